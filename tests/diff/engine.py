@@ -432,7 +432,7 @@ class Run:
 			self.settle()
 			return self.transcript()
 		except (Trouble, harness.Failure, OSError, subprocess.TimeoutExpired) as e:
-			if isinstance(e, harness.runner.TIMEOUTS):
+			if isinstance(e, harness.TIMEOUTS):
 				self.timed_out = e
 			return self.transcript() + ["trouble: %s" % e]
 		finally:

@@ -349,6 +349,8 @@ def takes(config):
 	try:
 		harness.Server(config, http=True).cleanup()
 		return True
+	except harness.Timeout:
+		raise
 	except harness.Failure:
 		return False
 

@@ -14,7 +14,23 @@ A test file is a program, which `tests/run FILE [CASE ...]` starts:
 The names that every test needs are imported here.  tests/README.md lists the other modules.
 """
 
-from harness.checks import Failure, Skip, Timeout, equal, factor, refused, seconds, true, wait_until
+from harness.checks import (
+	REFUSALS,
+	TIMEOUTS,
+	Closed,
+	Failure,
+	Skip,
+	Timeout,
+	about,
+	becomes,
+	before,
+	equal,
+	factor,
+	refused,
+	seconds,
+	true,
+	wait_until,
+)
 from harness.machine import Bystander, contention, in_time
 from harness.processes import children, gone, kill_quietly, proc_stat, read_text, tree
 from harness.runner import LONG, WORKERS, add, main, test
@@ -22,14 +38,20 @@ from harness.server import SOURCE, Server, build_dir, is_peer, server_binary
 
 __all__ = [
 	"LONG",
+	"REFUSALS",
 	"SOURCE",
+	"TIMEOUTS",
 	"WORKERS",
 	"Bystander",
+	"Closed",
 	"Failure",
 	"Server",
 	"Skip",
 	"Timeout",
+	"about",
 	"add",
+	"becomes",
+	"before",
 	"build_dir",
 	"children",
 	"contention",

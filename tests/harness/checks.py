@@ -3,8 +3,11 @@
 $NATSD_TIME_FACTOR stretches all deadlines, for sanitizers and valgrind.
 """
 
+import contextlib
 import errno
 import os
+import ssl
+import subprocess
 import time
 
 
@@ -16,8 +19,18 @@ class Timeout(Failure):
 	"""Nothing arrived before a deadline.  The runner may repeat the case if the machine stood still meanwhile."""
 
 
+class Closed(Failure):
+	"""The server has ended a connection from which more was expected."""
+
+
 class Skip(Exception):
 	"""This case cannot run here, and why."""
+
+
+# The harness's deadlines, and those of sockets and child processes.
+TIMEOUTS = (Timeout, TimeoutError, subprocess.TimeoutExpired)
+# How a client learns that it is not admitted.  A server that hangs has refused nothing.
+REFUSALS = (Closed, ConnectionError, ssl.SSLError)
 
 
 def factor():
@@ -43,6 +56,32 @@ def wait_until(predicate, what, timeout=10, every=0.002, slowing_to=0):
 		if time.monotonic() > end:
 			raise Timeout(f"waited {seconds(timeout):g} s in vain: {what}")
 		time.sleep(max(every, min(slowing_to, (time.monotonic() - begin) / 10)))
+
+
+def becomes(read, want, timeout=30, every=0.03):
+	"""Waits for a value.  One that is still wrong when it is read after the deadline is a wrong result."""
+	end = time.monotonic() + seconds(timeout)
+	while time.monotonic() < end:
+		if read() == want:
+			return
+		time.sleep(every)
+	equal(read(), want, "after waiting")
+
+
+def before(end, what):
+	"""For a loop with a deadline of its own, in time.monotonic()."""
+	if time.monotonic() > end:
+		raise Timeout(what)
+
+
+@contextlib.contextmanager
+def about(what):
+	"""Puts these words in front of a failure, and keeps its kind."""
+	try:
+		yield
+	except Failure as failure:
+		failure.args = (f"{what}: {failure}",)
+		raise
 
 
 def equal(got, want, what=""):

@@ -21,7 +21,7 @@ from pathlib import Path
 
 from harness import (
 	LONG,
-	Failure,
+	Closed,
 	Server,
 	Skip,
 	Timeout,
@@ -53,6 +53,8 @@ ACCOUNTS = """accounts {
 }
 system_account: SYS
 """
+# How a client notices that its server is stopped or killed.
+LOST_SERVER = (OSError, Closed, Timeout)
 chance = random.Random(SEED)
 
 
@@ -411,8 +413,8 @@ class Cluster(topology.Cluster):
 			        all(r["current"] or not self.named(r["name"]).up for r in followers) and nodes)
 		try:
 			return eventually(rests, f"{count} replicas of {asset}")
-		except Failure as failure:
-			raise type(failure)(f"{failure}: {group}") from None
+		except Timeout as failure:
+			raise Timeout(f"{failure}: {group}") from None
 
 	def elect(self, node, *assets):
 		def leads(asset):

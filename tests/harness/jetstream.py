@@ -9,7 +9,7 @@ import signal
 import time
 from datetime import UTC, datetime
 
-from harness import Failure, equal, true, wait_until
+from harness import becomes, equal, true
 from harness.wire import HEADERS, Client
 
 MS, SECOND = 10**6, 10**9
@@ -44,13 +44,6 @@ def code(reply):
 
 def has(found, **members):
 	equal({key: found.get(key) for key in members}, members, str(found)[:600])
-
-
-def becomes(read, want, timeout=30):
-	try:
-		wait_until(lambda: read() == want, "", timeout, every=0.03)
-	except Failure:
-		equal(read(), want, "after waiting")
 
 
 class Message:

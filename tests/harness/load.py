@@ -9,7 +9,7 @@ import asyncio
 import json
 import time
 
-from harness import Failure, contention, seconds
+from harness import Failure, Timeout, contention, seconds
 
 CONNECT = b'CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}\r\n'
 ECHO = {"js": "$SYS.REQ.DEV.ECHO.JS", "raft": "$SYS.REQ.DEV.ECHO.RAFT"}
@@ -186,7 +186,7 @@ class Load:
 		while not condition():
 			self.check()
 			if time.monotonic() > end:
-				raise Failure("waited in vain: " + what)
+				raise Timeout("waited in vain: " + what)
 			await asyncio.sleep(0.001)
 
 	def answered(self, asker, number, data, now):

@@ -9,19 +9,16 @@ server a case runs once, without the `natsd { }` block, which is how a test is c
 import argparse
 import os
 import signal
-import subprocess
 import sys
 import time
 import traceback
 
-from harness.checks import Failure, Skip, Timeout
+from harness.checks import TIMEOUTS, Failure, Skip
 from harness.machine import Bystander
 from harness.server import Server, is_peer, server_binary
 
 WORKERS = (1, 2, 8)
 LONG = bool(os.environ.get("NATSD_LONG"))
-# The harness's deadlines, and those of sockets and child processes.
-TIMEOUTS = (Timeout, TimeoutError, subprocess.TimeoutExpired)
 # A run of many minutes always meets some pause, so it is not repeated.
 REPEATS = 0 if os.environ.get("NATSD_FAULT_MINUTES") else 2
 

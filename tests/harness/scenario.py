@@ -9,9 +9,9 @@ import runpy
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Bystander, Server, Skip, add, is_peer
+from harness import TIMEOUTS, Bystander, Server, Skip, add, is_peer
 from harness.jetstream import JetStream, settings
-from harness.runner import TIMEOUTS, announce_repeat
+from harness.runner import announce_repeat
 
 Scenario = collections.namedtuple("Scenario", "name function config limits natsd_only")
 

@@ -8,7 +8,7 @@ import http.client
 import re
 import signal
 
-from harness import Failure, read_text, wait_until
+from harness import Timeout, read_text, wait_until
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
 
 NAMED = dict(HEADERS, name="the name", lang="python", version="1.2.3", protocol=1)
@@ -115,8 +115,8 @@ def ask_role(server, role, size):
 		c.pub("$SYS.REQ.DEV.ECHO." + role, "x" * size, "re")
 		try:
 			c.msg(3)
-		except Failure as e:
-			if "were dropped" in server.log() and "no line" in str(e):
+		except Timeout:
+			if "were dropped" in server.log():
 				raise ConnectionError("its answer was dropped")
 			raise
 

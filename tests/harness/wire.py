@@ -7,7 +7,7 @@ import select
 import socket
 import time
 
-from harness import Failure, Timeout, equal, seconds
+from harness import Closed, Failure, Timeout, equal, seconds
 
 Msg = collections.namedtuple("Msg", "subject sid reply header payload")
 
@@ -132,7 +132,7 @@ class Client:
 		if left <= 0:
 			raise Timeout("no %s in %g s; have %r" % (what, seconds(self.timeout), self.buffer[:400]))
 		if self.eof:
-			raise Failure("end of connection instead of %s; have %r" % (what, self.buffer[:400]))
+			raise Closed("end of connection instead of %s; have %r" % (what, self.buffer[:400]))
 		self.socket.settimeout(left)
 		try:
 			data = self.socket.recv(max(READ_BYTES, len(self.buffer)))

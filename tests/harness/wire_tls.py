@@ -4,7 +4,7 @@ a question that tests ask themselves."""
 import ssl
 import time
 
-from harness import Failure
+from harness import Closed
 from harness.wire import Client
 
 
@@ -49,4 +49,4 @@ class TlsClient(Client):
 		try:
 			super()._more(end, what)
 		except ssl.SSLError as e:
-			raise Failure("%s instead of %s" % (e, what))
+			raise Closed("%s instead of %s" % (e, what))

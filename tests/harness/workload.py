@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import Failure, Skip, build_dir, equal, seconds, true
-from harness.cluster import PATIENCE, Session, eventually, text_of
+from harness.cluster import LOST_SERVER, PATIENCE, Session, eventually, text_of
 from harness.jetstream import SECOND, code
 
 CHECKER = Path(os.environ.get("NATSD_CLIENTS_DIR") or Path(build_dir(), "clients"), "linearizable")
@@ -85,7 +85,7 @@ class Workload:
 						if step(js):
 							js.served = True
 							self.counts[step.__name__] += 1
-			except (OSError, Failure):
+			except LOST_SERVER:
 				if self.strict:
 					raise
 				self.ending.wait(0.1)

@@ -139,7 +139,8 @@ class Connection:
 				try:
 					msg = self.client.msg()
 				except Failure as why:
-					raise unfinished.failure(f"{why}\nstill expected: {unfinished.expected!r:.1000}") from None
+					report = unfinished.failure(f"{why}\nstill expected: {unfinished.expected!r:.1000}")
+					raise type(why)(report) from None
 				link, channel = self.routes[msg.sid]
 				link.receive(channel or msg.subject, decode(msg))
 

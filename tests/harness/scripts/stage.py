@@ -4,7 +4,7 @@ import base64
 import collections
 import signal
 
-from harness import Failure, equal, seconds, wait_until
+from harness import Failure, about, becomes, seconds
 from harness.cluster import ACCOUNTS, META, Cluster, Node, Session, eventually
 from harness.jetstream import SECOND, code, in_batch, schedule
 from harness.web import page
@@ -398,7 +398,5 @@ def expect_copies(stage, wanted, patience):
 			f"{asset} on {node}: " + str({key: (value, "instead of", wanted.get(asset, {}).get(key))
 			                               for key, value in state.items() if value != wanted.get(asset, {}).get(key)})
 			for node, copies in held.items() for asset, state in copies.items() if state != wanted.get(asset)]
-	try:
-		wait_until(lambda: not differences(), "", patience, every=0.01)
-	except Failure:
-		equal(differences(), [], "differences from the undisturbed server")
+	with about("differences from the undisturbed server"):
+		becomes(differences, [], patience, every=0.01)

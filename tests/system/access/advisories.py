@@ -14,7 +14,7 @@ import subprocess
 import time
 
 from harness.certs import Authority
-from harness import Failure, children, equal, main, read_text, seconds, test, true
+from harness import Closed, children, equal, main, read_text, seconds, test, true
 from harness.build import SANITIZED
 from harness.web import Web, get
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
@@ -261,7 +261,7 @@ def all_said(c):
 	"""Until PONG or the end."""
 	try:
 		return c.until(b"PONG\r\n")
-	except Failure:
+	except Closed:
 		return c.until_eof()
 
 

@@ -8,7 +8,7 @@ import json
 import statistics
 import time
 
-from harness import equal, main, seconds, test, true, wait_until
+from harness import before, equal, main, seconds, test, true, wait_until
 from harness.nkeys import Key
 from harness.operate import reload
 from harness.web import page
@@ -373,7 +373,7 @@ def bcrypt_delays_nobody(server):
 	beside, end = [], time.monotonic() + seconds(60)
 	while any(not answered(c) for c in slow):
 		beside += round_trips(alice, 20)
-		true(time.monotonic() < end, "all of them get an answer")
+		before(end, "all of them get an answer")
 	print("# round trip alone %.3f ms, beside %.3f ms (most %.1f ms), %d times" %
 	      (alone * 1e3, statistics.median(beside) * 1e3, max(beside) * 1e3, len(beside)))
 	true(len(beside) > 200, "others wait for bcrypt, or it took no time: %d round trips" %

@@ -15,7 +15,7 @@ import threading
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.transcripts import streams
-from harness import Failure, Skip, add, build_dir, equal, main, seconds, true, wait_until
+from harness import Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import JS
 from harness.wire import Client
@@ -74,7 +74,7 @@ class Program:
 		try:
 			code = self.process.wait(seconds(timeout))
 		except subprocess.TimeoutExpired:
-			raise Failure("the client hangs:\n" + self.output)
+			raise Timeout("the client hangs:\n" + self.output)
 		self.thread.join()
 		true(code == 0, "the client failed with %d:\n%s" % (code, self.output))
 

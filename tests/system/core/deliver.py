@@ -10,8 +10,7 @@ import signal
 import threading
 import time
 
-from harness import (WORKERS, Failure, equal, main, proc_stat, seconds, test, true,
-                   wait_until)
+from harness import WORKERS, Failure, Timeout, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
 
 
@@ -320,7 +319,7 @@ def request_and_reply(server):
 		while not stop.is_set():
 			try:
 				m = c.msg()
-			except Failure:
+			except Timeout:
 				continue
 			counts[c] += 1
 			c.pub(m.reply, m.payload)
@@ -392,7 +391,7 @@ def _pump(clients, outs, expected, limit):
 	end = time.monotonic() + limit
 	while any(n > 0 for n in want.values()):
 		if time.monotonic() > end:
-			raise Failure("left to read: %r, to send: %r" %
+			raise Timeout("left to read: %r, to send: %r" %
 			              (list(want.values()), [len(o) for o in out.values()]))
 		for key, ready in selector.select(1):
 			c = key.data

@@ -11,8 +11,7 @@ import statistics
 import struct
 import time
 
-from harness import (Failure, Skip, equal, main, read_text, seconds, test, true,
-                   wait_until)
+from harness import REFUSALS, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.topology import ALONE, peer
 from harness.web import page
@@ -120,7 +119,7 @@ def max_connections_33(server):
 		d.send('CONNECT {"verbose":false}\r\nPING\r\n')
 		try:
 			return d.line() == b"PONG"
-		except (Failure, OSError):
+		except REFUSALS:
 			return False
 	wait_until(free, "a place after one client left")
 	b.silent()
@@ -165,7 +164,7 @@ def stopped_reader(server, payload=65536):
 	end = time.monotonic() + seconds(30)
 	while "Slow Consumer Detected" not in server.log():
 		if time.monotonic() > end:
-			raise Failure("the slow consumer was not cut")
+			raise Timeout("the slow consumer was not cut")
 		publisher.send(line * 16)
 		publisher.silent()
 	publisher.silent()
@@ -307,7 +306,8 @@ def half_open_client_faults_83(server):
 			took, silent = vanishing_clients(server)
 		except (OSError, Failure) as e:
 			# One was given up before it vanished: we came too late to answer for it.
-			true(isinstance(e, OSError) or re.search("end of connection|Stale Connection", str(e)), str(e))
+			if not isinstance(e, REFUSALS) and "Stale Connection" not in str(e):
+				raise
 			continue
 		seen.append(max(took))
 		print("# gone after %s s" % " ".join("%.3f" % t for t in took))

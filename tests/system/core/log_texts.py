@@ -15,7 +15,7 @@ import socket
 import struct
 import time
 
-from harness import Failure, add, equal, is_peer, main, wait_until
+from harness import Failure, Timeout, add, equal, is_peer, main, wait_until
 from harness.wire import HEADERS, QUIET, Client
 
 EXPECTED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "log_texts.expected")
@@ -126,7 +126,7 @@ class Session:
 			return told(self.server, self.only)
 		try:
 			wait_until(lambda: len(told(self.server, self.only)) >= len(want), "lines", 2)
-		except Failure:
+		except Timeout:
 			pass
 		return told(self.server, self.only)
 

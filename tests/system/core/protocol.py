@@ -7,7 +7,7 @@ The numbers in the names of the cases are those of the client checklist (docs: t
 import json
 import re
 
-from harness import equal, main, test, true, Failure
+from harness import about, equal, main, test, true
 from harness.wire import HEADERS, QUIET, Client
 
 UNKNOWN = "Unknown Protocol Operation"
@@ -112,10 +112,8 @@ def connect_bad_json(server):
 	             '{"name":1}', "", '{"a":1}x', '{"verbose":true', '{"protocol":1.5}'):
 		c = Client(server)
 		c.send("CONNECT %s\r\n" % text)
-		try:
+		with about("CONNECT " + text):
 			c.expect_eof()
-		except Failure as e:
-			raise Failure("CONNECT %s: %s" % (text, e))
 
 
 @test()
@@ -125,11 +123,9 @@ def empty_line_5(server):
 	               "PINX", "PONX", "+OX", "-ERX", "SUB\r\n", "PUB\r\n", "HPUB\r\n"):
 		c = Client(server)
 		c.send(bytes_)
-		try:
+		with about(repr(bytes_)):
 			c.expect_err(UNKNOWN)
 			c.expect_eof()
-		except Failure as e:
-			raise Failure("%r: %s" % (bytes_, e))
 
 
 @test()
@@ -140,10 +136,8 @@ def silent_closes_6(server):
 	               "INFO {bad\r\n", "-ERR x\r\n"):
 		c = Client(server, QUIET)
 		c.send(bytes_)
-		try:
+		with about(repr(bytes_)):
 			c.expect_eof()
-		except Failure as e:
-			raise Failure("%r: %s" % (bytes_, e))
 
 
 @test()
@@ -152,10 +146,8 @@ def silent_closes_of_headers(server):
 	               "HPUB a -1 12\r\n", "HPUB a b c 12 12\r\n"):
 		c = Client(server, HEADERS)
 		c.send(bytes_)
-		try:
+		with about(repr(bytes_)):
 			c.expect_eof()
-		except Failure as e:
-			raise Failure("%r: %s" % (bytes_, e))
 
 
 @test()
@@ -474,11 +466,8 @@ def split_at_each_byte(server):
 	for at in range(1, len(DIALOGUE)):
 		with Client(server) as c:
 			c.send_split(DIALOGUE, at)
-			try:
+			with about("split %r | %r" % (DIALOGUE[max(0, at - 20):at], DIALOGUE[at:at + 20])):
 				expect_answers(c)
-			except Failure as e:
-				raise Failure("split %r | %r: %s" % (DIALOGUE[max(0, at - 20):at],
-				                                     DIALOGUE[at:at + 20], e))
 
 
 @test()

@@ -12,7 +12,7 @@ import threading
 import time
 
 from harness.certs import Authority
-from harness import LONG, Failure, Skip, equal, main, read_text, seconds, test, true
+from harness import LONG, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true
 from harness.nkeys import Key
 from harness.wire import QUIET, Client
 from harness.wire_tls import TlsClient
@@ -137,7 +137,9 @@ class Storm:
 		self.over.set()
 		for t in self.threads:
 			t.join(seconds(120))
-			true(not t.is_alive(), "a thread of the test hangs")
+			if t.is_alive():
+				self.check()
+				raise Timeout("a thread of the test hangs")
 		self.check()
 		print("# rounds: %s" % " ".join(str(t.rounds) for t in self.threads))
 		for t in self.threads:

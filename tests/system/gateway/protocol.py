@@ -554,7 +554,7 @@ def backoff_by_default():
 		link = remote.accept()
 		for wanted in (1, 2, 4, 8, 16, 32, 60, 60) if LONG else (1,):
 			link.close()
-			true(select.select([remote.socket], [], [], 2 * wanted + seconds(10))[0], "the next attempt")
+			wait_until(lambda: select.select([remote.socket], [], [], 1)[0], "the next attempt", 2 * wanted + 10)
 			link = remote.accept()
 			true(0.75 * wanted <= delay() <= 1.25 * wanted, f"{delay()} s for {wanted} s")
 

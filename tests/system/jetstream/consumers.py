@@ -7,7 +7,7 @@ import signal
 import time
 
 from harness.transcripts import TIME, difference, streams
-from harness import SOURCE, Failure, equal, main, test, true, wait_until
+from harness import SOURCE, Timeout, equal, main, test, true, wait_until
 from harness.wire import HEADERS, Client
 
 ACK = re.compile(r"(\$JS\.ACK\.[^ ]*?\.\d+\.\d+\.\d+\.)\d{19}(\.\d+)")
@@ -51,7 +51,7 @@ class Talk:
 		"""The next message as a line; None: there is none so soon."""
 		try:
 			m = self.client.msg(timeout=seconds)
-		except Failure:
+		except Timeout:
 			return None
 		reply = m.reply or ""
 		if reply.startswith("$JS.ACK"):

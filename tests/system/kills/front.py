@@ -9,19 +9,7 @@ import threading
 import time
 
 
-from harness import (
-	LONG,
-	Failure,
-	Server,
-	equal,
-	gone,
-	in_time,
-	main,
-	seconds,
-	test,
-	true,
-	wait_until,
-)
+from harness import LONG, Closed, Failure, Server, equal, gone, in_time, main, seconds, test, true, wait_until
 from harness.build import need_kill_points
 from harness.wire import HEADERS, QUIET, Client
 
@@ -47,13 +35,13 @@ class Knocker(threading.Thread):
 			try:
 				with Client(self.port, timeout=5) as c:
 					self.infos.append(c.info)
-			except Failure:
+			except Closed:
 				# Accepted by the front that was killed: a closed connection, not a refused one.
 				continue
 			except ConnectionResetError:
 				continue
-			except OSError as e:
-				self.why = "connect: %s" % e
+			except (OSError, Failure) as e:
+				self.why = e
 				return
 			self.took.append((begin, time.monotonic() - begin))
 
@@ -63,7 +51,7 @@ def connect_at_last(server):
 	while True:
 		try:
 			c = Client(server, QUIET)
-		except (Failure, ConnectionResetError):
+		except (Closed, ConnectionResetError):
 			continue
 		return c
 
@@ -105,7 +93,8 @@ def connects_succeed_faults_56(server):
 		for k in knockers:
 			k.join(seconds(10))
 	for k in knockers:
-		true(k.why is None, k.why)
+		if k.why:
+			raise k.why
 		true(k.took, "connects")
 	infos = [i for k in knockers for i in k.infos]
 	equal(len({i["server_id"] for i in infos}), 1, "the server stays itself")

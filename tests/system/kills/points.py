@@ -8,7 +8,7 @@ import asyncio
 
 from harness.load import OUTSTANDING, Load, report_times
 
-from harness import LONG, Failure, Server, add, main, true
+from harness import LONG, Server, about, add, main, true
 from harness.build import need_kill_points
 
 POINTS = {
@@ -33,10 +33,8 @@ def once(role, point, turn):
 		server.tolerant = True
 		# Some places are visited once for a batch, which can hold all outstanding requests.
 		load = Load(server, role, total=max(100, OUTSTANDING * (visit(point, turn) + 1)))
-		try:
+		with about("%s, %d workers" % (spec, workers)):
 			asyncio.run(load.run())
-		except Failure as e:
-			raise Failure("%s, %d workers: %s" % (spec, workers, e))
 		true(load.newest_life() > 1 or 2 in load.lives, "%s: nobody died" % spec)
 		return load.pauses()
 

@@ -13,7 +13,7 @@ import random
 import select
 import time
 
-from harness import LONG, Failure, add, equal, main, seconds, true, wait_until
+from harness import LONG, Closed, add, before, equal, main, seconds, true, wait_until
 from harness.certs import Authority
 from harness.claims import ask
 from harness.leaves import block, client, listener, port, start
@@ -194,9 +194,7 @@ class Meter:
 				self.d.offer("meter", str(self.sent), 2, id=self.sent)
 			while self.d.link.buffer or select.select([self.d.link.socket], [], [], 0)[0]:
 				self.take(*self.d.read())
-		except (OSError, Failure) as e:
-			if isinstance(e, Failure) and not self.d.link.eof:
-				raise
+		except (Closed, ConnectionError):
 			self.d.link.close()
 			self.d, self.online = Device(self.edge, "meter", clean=False, user="A", code=None), False
 
@@ -263,7 +261,7 @@ def run(net, hub, edge, leaf, rng):
 		t.heard -= {("t/open", other.topic) for other in talkers}
 	end = time.monotonic() + seconds(40)
 	while left := unfinished():
-		true(time.monotonic() < end, f"stalled: {left}; the meter has {len(meter.got)} and waits for {meter.open}")
+		before(end, f"stalled: {left}; the meter has {len(meter.got)} and waits for {meter.open}")
 		time.sleep(0.02)
 	equal(worker.seen, {kind: set(range(JOBS)) for kind in worker.seen})
 	equal((contents(site, "MIRROR"), contents(centre, "SOURCE")), (contents(centre, "DOWN"), contents(site, "UP")))

@@ -10,7 +10,7 @@ import os
 import pathlib
 import signal
 
-from harness import Failure, equal, main, test
+from harness import REFUSALS, equal, main, test
 from harness.gateways import SuperCluster
 from harness.leaves import accounts, client, listener, raw_leaf
 from harness.ocsp_responder import CA, Checked
@@ -57,7 +57,7 @@ def all_events():
 		with events("ping", "SERVER.<id>.STATSZ"):
 			system.pub("$SYS.REQ.SERVER.PING")
 		with (events("revoked", "SERVER.<id>.OCSP.PEER.LINK.INVALID", "SERVER.<id>.OCSP.PEER.CONN.REJECT"),
-		      contextlib.suppress(OSError, Failure)):
+		      contextlib.suppress(*REFUSALS)):
 			TlsClient(server, QUIET, cert=Checked("revoked")).flush()
 		with events("signal", "SERVER.<id>.LAMEDUCK", "SERVER.<id>.SHUTDOWN"):
 			server.signal(signal.SIGUSR2)

@@ -8,7 +8,7 @@ import signal
 import ssl
 import time
 
-from harness import LONG, Server, claims, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, claims, equal, main, test, true, wait_until
 from harness.certs import Authority
 from harness.mqtt import (
 	CONNACK,
@@ -336,7 +336,7 @@ def back_off(server):
 	for delay in delays:
 		begin = time.monotonic()
 		d = Device(server, "d", code=None)
-		true(select.select([d.link.socket], [], [], seconds(60))[0], "CONNACK")
+		wait_until(lambda d=d: select.select([d.link.socket], [], [], 1)[0], "CONNACK", 60)
 		true(time.monotonic() - begin >= delay, f"a delay of {delay} s")
 		equal(d.take(CONNACK).rest, b"\0\0")
 		d.leave()

@@ -13,8 +13,7 @@ import shutil
 import struct
 import tempfile
 
-from harness import (Failure, Server, Skip, add, build_dir, equal, main, true,
-                   wait_until)
+from harness import Failure, Server, Skip, Timeout, add, build_dir, equal, main, true, wait_until
 from harness.build import KILL_POINTS, SANITIZED, need_kill_points
 from harness.wire import HEADERS, QUIET, Client
 
@@ -76,7 +75,7 @@ def answers_again(server, role):
 	def served(c):
 		try:
 			data = ask(c, role, "hello", 0.5)
-		except Failure:
+		except Timeout:
 			return False
 		return data is not None and data["payload"] == "hello"
 	askers = [asker(server) for _ in range(ASKERS)]

@@ -12,7 +12,7 @@ import os
 import struct
 import tempfile
 
-from harness import LONG, Failure, Server, equal, main, test, true, wait_until
+from harness import LONG, TIMEOUTS, Failure, Server, Timeout, equal, main, test, true, wait_until
 from harness.build import need_kill_points
 from harness.steps import STEPS, Answered, Lost
 from harness.wire import QUIET, Client, parse_msgs
@@ -70,6 +70,8 @@ def attempt(server, step, what):
 	failed, looked = server.failed, len(server.log())
 	try:
 		step(server)
+	except TIMEOUTS as e:
+		raise Timeout("%s, %s: %s" % (step.__name__, what, e))
 	except (Failure, OSError) as e:
 		if server.failed == failed or not was_refused(e):
 			raise Failure("%s, %s: %s" % (step.__name__, what, e))
@@ -117,7 +119,7 @@ class Witness:
 				heard[c] += c.flush()
 				equal([m.payload for m in parse_msgs(heard[c].replace(b"PING\r\n", b""))], want)
 		except (Failure, OSError) as e:
-			raise Failure("%s: a bystander: %s" % (what, e))
+			raise (Timeout if isinstance(e, TIMEOUTS) else Failure)("%s: a bystander: %s" % (what, e))
 		equal(self.server.role("front"), self.front, "natsd-front after " + what)
 
 

@@ -14,8 +14,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Failure, equal, main, test, true
-from harness.cluster import META, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of, verb_for
+from harness import Failure, Timeout, equal, main, test, true
+from harness.cluster import LOST_SERVER, META, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of, verb_for
 from harness.jetstream import SECOND, becomes, code
 from harness.web import page, raftz
 
@@ -89,7 +89,7 @@ class Traffic:
 
 	def run(self):
 		while not self.ending.wait(0.02):
-			with contextlib.suppress(OSError, Failure), Session(self.chance.choice(self.cluster.servers), "A") as js:
+			with contextlib.suppress(*LOST_SERVER), Session(self.chance.choice(self.cluster.servers), "A") as js:
 				self.visit(js, {s.subject: s for s in self.streams if s.active}, next(numbers))
 
 	def visit(self, js, streams, visit):
@@ -198,7 +198,7 @@ def settle(c, streams):
 		return disorder(c, streams)
 	try:
 		eventually(lambda: not unsettled(), "the end of all changes")
-	except Failure as failure:
+	except Timeout as failure:
 		for node in c.servers:
 			print(f"# {node}: {raftz(node, 'acc=A')}")
 		raise Failure(f"{failure}: {unsettled()}") from None

@@ -44,7 +44,7 @@ class Stages(contextlib.ExitStack):
 			raise Failure("the servers are killed")
 
 	def play(self, script, patience):
-		"""None, or the steps up to the first difference and its description."""
+		"""None, or the steps up to the first difference and its Failure."""
 		reference = self.get("reference", Single)
 		disturbed = self.get("cluster", Replicated) if script[0][1] else self.get("single", Single)
 		for done, (verb, *arguments) in enumerate(script, 1):
@@ -58,7 +58,7 @@ class Stages(contextlib.ExitStack):
 					equal(found, wanted, "the result")
 				expect_copies(disturbed, state, patience)
 			except Failure as failure:
-				return script[:done], str(failure)
+				return script[:done], failure
 		reference.end()
 		disturbed.end()
 		return None
@@ -80,7 +80,7 @@ def settled(stage):
 def play_fixed(script):
 	try:
 		if failed := stages.play(script, PATIENCE):
-			raise Failure(f"at step {len(failed[0])}, {failed[0][-1]}: {failed[1]}")
+			raise type(failed[1])(f"at step {len(failed[0])}, {failed[0][-1]}: {failed[1]}")
 	except Exception:
 		stages.discard(quietly=False)
 		raise

@@ -15,8 +15,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Failure, equal, main, test, true
-from harness.cluster import PATIENCE, SEED, Cluster, Session, chance, eventually, text_of
+from harness import equal, main, test, true
+from harness.cluster import LOST_SERVER, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of
 from harness.jetstream import SECOND, becomes, in_batch
 from harness.topology import nats_server
 
@@ -55,7 +55,7 @@ class Traffic:
 	def run(self):
 		while not self.ending.wait(0.05):
 			node = self.chance.choice(self.cluster.servers)
-			with contextlib.suppress(OSError, Failure), Session(node, "A") as js:
+			with contextlib.suppress(*LOST_SERVER), Session(node, "A") as js:
 				inbox = js.listen(f"replies.{next(self.numbers)}.*")
 				for _ in range(5):
 					self.exchange(js, inbox, inbox.subject[:-1])

@@ -9,7 +9,7 @@ import tarfile
 import time
 from pathlib import Path
 
-from harness import Failure, add, equal, history, main, test, true, wait_until
+from harness import Timeout, add, equal, history, main, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import contains, refuses_to_start
 from harness.storage import DATA, check_sample, check_sample_goes_on, contents, file_server, store_of, tool, unpack
@@ -98,7 +98,7 @@ def serves_as_nats_server(server, expected):
 		history.go_on(js)
 		try:
 			wait_until(lambda: served() == expected["served"], "the same streams", 30, every=0.05)
-		except Failure:
+		except Timeout:
 			for name, found in served().items():
 				equal(found, expected["served"][name], name)
 			raise

@@ -22,7 +22,7 @@ import subprocess
 import tempfile
 import threading
 
-from harness import Failure, Server, Skip, build_dir, certs, equal, main, seconds, test, true, wait_until
+from harness import REFUSALS, Server, Skip, build_dir, certs, equal, main, seconds, test, true, wait_until
 from harness.claims import SYS, A, account, config, login, user
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient
@@ -389,7 +389,7 @@ def checks_peers(ocsp="ocsp_peer { verify: true, allow_when_ca_unreachable: true
 def admitted(server, cert):
 	try:
 		TlsClient(server, QUIET, cert=cert).flush()
-	except (Failure, OSError):
+	except REFUSALS:
 		return False
 	return True
 

@@ -11,8 +11,19 @@ import tempfile
 import time
 import urllib.request
 
-from harness import (Failure, Server, equal, is_peer, main, read_text, seconds, server_binary, test,
-                   true, wait_until)
+from harness import (
+	REFUSALS,
+	Server,
+	equal,
+	is_peer,
+	main,
+	read_text,
+	seconds,
+	server_binary,
+	test,
+	true,
+	wait_until,
+)
 from harness.wire import QUIET, Client
 
 
@@ -227,7 +238,7 @@ def lame_duck_47(server):
 	def closed():
 		try:
 			Client(server).close()
-		except (OSError, Failure):
+		except REFUSALS:
 			return True
 		return False
 	wait_until(closed, "new clients are refused")

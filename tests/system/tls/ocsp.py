@@ -11,7 +11,7 @@ import ssl
 import tempfile
 import time
 
-from harness import Failure, Server, certs, equal, main, seconds, test, true, wait_until
+from harness import REFUSALS, Server, certs, equal, main, seconds, test, true, wait_until
 from harness.claims import rejection
 from harness.ocsp_responder import CA, Checked, openssl
 from harness.operate import reload
@@ -128,7 +128,7 @@ def peers(options=""):
 def admitted(server, cert):
 	try:
 		TlsClient(server, QUIET, cert=cert).flush()
-	except (Failure, OSError):
+	except REFUSALS:
 		return False
 	return True
 

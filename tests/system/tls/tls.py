@@ -15,7 +15,7 @@ import time
 import warnings
 
 from harness.certs import Authority
-from harness import Failure, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
+from harness import REFUSALS, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
 from harness.operate import reload
 from harness.topology import Relay
 from harness.web import page
@@ -48,9 +48,7 @@ def shake_fails(server, first=False, cert=None, **kw):
 			c.send("PING\r\n")
 			data = c.socket.recv(100)
 			true(data == b"", "the server went on with %r" % data)
-	except (ssl.SSLError, ConnectionError, Failure):
-		return
-	except OSError:
+	except REFUSALS:
 		return
 
 
@@ -131,7 +129,7 @@ def handshake_in_time(server):
 	def attempt():
 		try:
 			return TlsClient(server, QUIET, first=True)
-		except (OSError, Failure):
+		except REFUSALS:
 			return None
 	return wait_until(attempt, "a handshake within the server's delay", 3)
 
@@ -432,7 +430,7 @@ def rate_limit(server):
 			with TlsClient(server, QUIET) as c:
 				ping(c)
 				return True
-		except (Failure, OSError):
+		except REFUSALS:
 			return False
 	wait_until(again, "the next window")
 
@@ -605,7 +603,7 @@ def front_is_killed(server):
 			with TlsClient(server, QUIET) as c:
 				ping(c)
 				return True
-		except (Failure, OSError):
+		except REFUSALS:
 			return False
 	wait_until(again, "a client of the next life")
 

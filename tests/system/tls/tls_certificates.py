@@ -6,7 +6,7 @@ import ssl
 import subprocess
 import time
 
-from harness import Failure, Server, add, equal, main, seconds, test, true, wait_until
+from harness import REFUSALS, Server, add, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority, make
 from harness.claims import login, refuses
 from harness.wire import QUIET
@@ -37,7 +37,7 @@ def visit(server, ctx, session=None):
 			c.socket = ctx.wrap_socket(c.socket, session=session)
 			c.connect(**QUIET)
 			c.flush()
-		except (OSError, Failure):
+		except REFUSALS:
 			return "refused", None
 		return "resumed" if c.socket.session_reused else "full", c.socket.session
 

@@ -10,7 +10,7 @@ import signal
 import tempfile
 import time
 
-from harness import Failure, Server, Skip, equal, main, read_text, test, true, wait_until
+from harness import REFUSALS, Failure, Server, Skip, equal, main, read_text, test, true, wait_until
 from harness.certs import Authority, make
 from harness.web import metrics, page
 from harness.wire import QUIET, Client
@@ -171,7 +171,7 @@ def authorities_and_switching_on():
 		server.wait_log("Reloaded server configuration")
 		try:
 			served(server, cert=stranger)
-		except (OSError, Failure):
+		except REFUSALS:
 			pass
 		else:
 			raise Failure("an unknown authority is trusted")
