@@ -59,6 +59,7 @@ SYSTEM_TESTS = \
 	tests/system/core/protocol.py \
 	tests/system/supervisor/process.py \
 	tests/system/core/slow.py \
+	tests/system/harness_self/repeats.py \
 	tests/system/core/gather.py
 # Those that need a build with --enable-killpoints, in whole or in part.
 SYSTEM_KILL_TESTS = \
@@ -74,6 +75,7 @@ SYSTEM_KILL_TESTS = \
 TESTS += $(SYSTEM_KILL_TESTS) $(SYSTEM_TESTS)
 dist_check_SCRIPTS += $(SYSTEM_TESTS) $(SYSTEM_KILL_TESTS)
 EXTRA_DIST += tests/system/clients/browser.py
+EXTRA_DIST += tests/system/harness_self/made_up.py
 EXTRA_DIST += tests/system/monitor/status_page.py
 EXTRA_DIST += tests/system/clients tests/system/core/unsnappy tests/system/monitor/event_fields.expected tests/system/core/log_texts.expected
 
