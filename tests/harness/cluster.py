@@ -1,6 +1,10 @@
 """A JetStream cluster on loopback, of which any node may be a nats-server.
 
 An asset is named "S" (a stream), "S.C" (a consumer) or META.  NATSD_SEED repeats the random choices.
+
+A calm cluster must answer each request at the first attempt.  Requests are repeated only while the test has disturbed
+it, since an election or a lost server may lose them (docs/replication.md).  Nodes and sessions report the faults and
+moves that they cause; for any other fault a test calls Cluster.disturb().
 """
 
 import base64
@@ -15,6 +19,7 @@ import signal
 import socket
 import struct
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -22,10 +27,13 @@ from pathlib import Path
 from harness import (
 	LONG,
 	Closed,
+	Failure,
 	Server,
 	Skip,
 	Timeout,
 	add,
+	becomes,
+	before,
 	build_dir,
 	equal,
 	gone,
@@ -35,12 +43,12 @@ from harness import (
 	seconds,
 	topology,
 	tree,
-	true,
 	volatile_disk,
 	wait_until,
 )
-from harness.jetstream import JetStream, becomes, code
-from harness.web import health, page, raftz
+from harness.jetstream import JetStream, code
+from harness.web import get, health, page, raftz
+from harness.wire import QUIET, Client
 
 META = "_meta_"
 PATIENCE = 30
@@ -55,6 +63,11 @@ system_account: SYS
 """
 # How a client notices that its server is stopped or killed.
 LOST_SERVER = (OSError, Closed, Timeout)
+# Requests that change subscriptions, those that may configure other replicas, and those that move a leader.
+SUBSCRIBING = re.compile(r"\$JS\.API\.(STREAM\.(CREATE|UPDATE|RESTORE|DELETE)|CONSUMER\.(DURABLE\.)?CREATE)\.")
+CONFIGURING = re.compile(r"\$JS\.API\.(?:STREAM\.(?:CREATE|UPDATE)|CONSUMER\.(?:DURABLE\.)?CREATE)\.(.+)")
+STEPPING_DOWN = re.compile(r"\$JS\.API\.\w+\.LEADER\.STEPDOWN")
+MOVING = re.compile(r"\$JS\.API\.(\w+\.PEER|SERVER|ACCOUNT\.STREAM|STREAM\.CANCEL_MOVE)\.|\$JS\.SNAPSHOT\.RESTORE\.|\$NRG\.")
 chance = random.Random(SEED)
 
 
@@ -66,39 +79,84 @@ def verb_for(asset, verb):
 	return f"META.{verb}" if asset == META else f"{'CONSUMER' if '.' in asset else 'STREAM'}.{verb}.{asset}"
 
 
+def is_unserved(m):
+	"""There is no responder, or no leader."""
+	return m.status == "503" or '"err_code":10008' in m.text
+
+
 class Session(JetStream):
 	"""In a cluster a request may get several replies or none, so each has a reply subject of its own."""
 
 	chunk_size = 1 << 16
+
+	def __init__(self, server, user=None):
+		self.cluster = getattr(server, "cluster", None)
+		super().__init__(server, user)
 
 	def open(self):
 		super().open()
 		self.prefix, self.numbers = self.replies.subject, itertools.count()
 		self.replies = self.listen(self.prefix + ".*")
 
+	def post(self, subject, body="", headers=None, reply=None):
+		if self.cluster:
+			self.cluster.notice(self.user, subject, body)
+		super().post(subject, body, headers, reply)
+
 	def msg(self, timeout=None):
 		if not self.has_message(time.monotonic() + seconds(PATIENCE)):
 			raise Timeout("no message")
 		return super().msg(timeout)
 
-	def attempt(self, subject, body="", headers=None, timeout=1):
-		"""The first reply, or None."""
+	def send_request(self, subject, body="", headers=None):
+		"""Returns a function that waits so many seconds for the first reply, and gives that or None."""
+		def wait(timeout):
+			while (m := self.poll(self.replies, timeout)) and m.subject != reply:
+				pass
+			return m
 		reply = f"{self.prefix}.{next(self.numbers)}"
 		self.post(subject, body, headers, reply)
-		while (m := self.poll(self.replies, timeout)) and m.subject != reply:
-			pass
-		return m
+		return wait
+
+	def attempt(self, subject, body="", headers=None, timeout=1):
+		"""The first reply, or None."""
+		return self.send_request(subject, body, headers)(timeout)
+
+	def is_excused(self, since):
+		return self.cluster is not None and self.cluster.was_disturbed(since)
+
+	def answer(self, what, send, is_refusal, patience):
+		"""The reply to send(), which is like send_request().  Only a disturbed cluster is asked again: after a
+		refusal, or `patience` seconds without a reply."""
+		end = time.monotonic() + seconds(PATIENCE)
+		while True:
+			since = self.cluster and self.cluster.calm_since
+			wait = send()
+			while (m := wait(patience)) is None and not self.is_excused(since):
+				before(end, f"no reply to {what}")
+			if m and not is_refusal(m):
+				return m
+			if not self.is_excused(since):
+				if self.cluster:
+					self.cluster.check_elections(self.user, what)
+				raise Failure(f"a calm cluster refuses {what}: {m.status} {m.text}")
+			before(end, f"no answer to {what}; at last {m and (m.status, m.text)}")
+			if m is None and patience > 1:
+				print(f"# no reply to {what}")
+			time.sleep(0.03)
 
 	def request(self, subject, body="", headers=None):
-		"""Repeated while there is no responder or no leader.  An election may also lose it."""
+		"""The reply is neither 503 nor error 10008; attempt() gives those."""
 		reads = ".INFO" in subject or ".GET." in subject
+		m = self.answer(subject, lambda: self.send_request(subject, body, headers), is_unserved, 1 if reads else seconds(6))
+		if self.cluster and SUBSCRIBING.match(subject):
+			self.cluster.await_routes(self)
+		return m
 
-		def answered():
-			m = self.attempt(subject, body, headers, 1 if reads else seconds(6))
-			if m is None and not reads:
-				print(f"# no reply to {subject}")
-			return m and m.status != "503" and '"err_code":10008' not in m.text and m
-		return eventually(answered, f"a reply to {subject}")
+	def round_trip(self):
+		if self.cluster:
+			self.cluster.await_routes(self)
+		super().round_trip()
 
 	def try_stream(self, name="S", verb="CREATE", **config):
 		return super().try_stream(name, verb, **{"num_replicas": 3} | config)
@@ -117,31 +175,40 @@ class Session(JetStream):
 		inbox = self.listen(f"_INBOX.{os.urandom(6).hex()}.*")
 		wanted = range(max(1, state["first_seq"]), state["last_seq"] + 1)
 		for at in range(0, len(wanted), 200):
-			window = wanted[at:at + 200]
+			window, since, replies = wanted[at:at + 200], self.cluster and self.cluster.calm_since, {}
 			for seq in window:
 				self.post(subject, {"seq": seq}, reply=inbox.subject[:-1] + str(seq))
-			replies = {int(m.subject.rsplit(".", 1)[1]): m.json
-			           for m in itertools.islice(iter(lambda: self.poll(inbox, 1), None), len(window))}
+			for _ in window:
+				if not (m := self.poll(inbox, 1) if self.is_excused(since) else inbox.next()):
+					break
+				replies[int(m.subject.rsplit(".", 1)[1])] = m
 			for seq in window:
-				reply = replies.get(seq)
-				if reply is None or code(reply) == 10008:
-					reply = self.request(subject, {"seq": seq}).json
-				if code(reply) != 10037:
-					found[seq] = self.checked(reply)["message"]
+				m = replies.get(seq)
+				if self.is_excused(since) and (m is None or is_unserved(m)):
+					m = self.request(subject, {"seq": seq})
+				if code(m.json) != 10037:
+					found[seq] = self.checked(m.json)["message"]
 		return found
 
+	def begin_pull(self, is_refusal, batch, name, stream, **more):
+		"""The inbox of a pull request that is served, and its first message."""
+		def send():
+			nonlocal inbox
+			inbox = self.pull(batch, name, stream, **more)
+			return lambda timeout: self.poll(inbox, timeout)
+		inbox = None
+		first = self.answer(f"a pull from {stream}.{name}", send, is_refusal, seconds(6))
+		return inbox, first
+
 	def fetch(self, batch=1, name="C", stream="S"):
-		"""A new leader's subscription may still be on its way."""
-		def served():
-			inbox = self.pull(batch, name, stream)
-			first = self.poll(inbox, seconds(6))
-			return first and not first.status and [first, *inbox.take(batch - 1)]
-		return eventually(served, "a delivery")
+		inbox, first = self.begin_pull(lambda m: m.status, batch, name, stream)
+		return [first, *inbox.take(batch - 1)]
 
 	def restore(self, request, archive):
 		"""The last request is not repeated: its reply may wait for consumers to gain their replicas."""
 		reply = self.attempt(self.upload(request, archive), timeout=seconds(PATIENCE))
-		true(reply is not None, "a reply to the end of the restore")
+		if reply is None:
+			raise Timeout("no reply to the end of the restore")
 		return reply.json
 
 	def group(self, asset="S"):
@@ -175,13 +242,15 @@ def next_item(inbox, op):
 @contextlib.contextmanager
 def frozen(node, role):
 	"""One program stands still.  Yields a function that ends this early."""
-	os.kill(pid := node.role(role), signal.SIGSTOP)
+	pid = node.signal_role(role, signal.SIGSTOP)
 	with contextlib.ExitStack() as stack:
 		stack.callback(kill_quietly, pid, signal.SIGCONT)
 		yield stack.close
 
 
 class Node(Server):
+	cluster = None
+
 	def __init__(self, name, config, port, binary, relay):
 		self.name, self.text, self.relay, self.id, self.disk = name, config, relay, None, None
 		super().__init__(config, workers=1, port=port, http=True, binary=binary, start=False)
@@ -206,7 +275,34 @@ class Node(Server):
 	def report(self):
 		return f"==== {self.name}\n{super().report()}"
 
+	def disturb(self):
+		if self.cluster:
+			self.cluster.disturb()
+
+	def start(self, wait=True):
+		self.disturb()
+		super().start(wait)
+
+	def stop(self, timeout=20):
+		self.disturb()
+		return super().stop(timeout)
+
+	def kill(self):
+		self.disturb()
+		super().kill()
+
+	def signal(self, sig):
+		"""A reload counts too: those of the tests cut routes, or take JetStream away."""
+		self.disturb()
+		super().signal(sig)
+
+	def signal_role(self, role, number):
+		self.disturb()
+		os.kill(pid := self.role(role), number)
+		return pid
+
 	def signal_all(self, number):
+		self.disturb()
 		for pid in (pids := tree(self.pid)):
 			kill_quietly(pid, number)
 		return pids
@@ -219,8 +315,11 @@ class Node(Server):
 
 	def kill_role(self, role):
 		self.kills += 1
-		os.kill(pid := self.role(role), signal.SIGKILL)
-		self.role(role, other_than=pid)
+		self.role(role, other_than=self.signal_role(role, signal.SIGKILL))
+
+	def stall_disk(self, how):
+		self.disturb()
+		self.disk.set_stalled(how)
 
 	def wipe(self):
 		shutil.rmtree(self.data)
@@ -277,6 +376,8 @@ class Cluster(topology.Cluster):
 		super().__init__(relayed=relayed)
 		self.binaries, self.volatile, self.jetstream = binaries or [None] * size, volatile, jetstream
 		self.sessions, self.admins = [], {}
+		self.calm_since, self.disturbances, self.layouts, self.calm_terms = None, {"fault"}, {}, {}
+		self.probes, self.probing = {}, threading.Lock()
 
 	def __enter__(self):
 		with contextlib.ExitStack() as on_failure:
@@ -319,10 +420,97 @@ class Cluster(topology.Cluster):
 
 	def close_sessions(self):
 		self.admins.clear()
+		self.close_probes()
 		while self.sessions:
 			self.sessions.pop().close()
 
+	# ---- disturbances ----
+
+	def disturb(self, kind="fault"):
+		"""From now on requests may be lost.  A "fault" lasts until recover(), a "move" until the case ends."""
+		self.disturbances.add(kind)
+		self.calm_since = None
+
+	def was_disturbed(self, since):
+		"""since: an earlier calm_since."""
+		return since is None or since != self.calm_since
+
+	def notice(self, user, subject, body):
+		if STEPPING_DOWN.match(subject):
+			self.disturb("step-down")
+		elif MOVING.match(subject):
+			self.disturb("move")
+		elif isinstance(body, dict) and (found := CONFIGURING.match(subject)):
+			config = body.get("config", body)
+			layout = isinstance(config, dict) and (config.get("num_replicas"), config.get("placement"))
+			if self.layouts.setdefault((user, found[1]), layout) != layout:
+				self.disturb("move")
+		elif subject.startswith("$JS.API.STREAM.DELETE."):
+			self.layouts.pop((user, subject.rsplit(".", 1)[1]), None)
+
+	def calm(self, *kinds):
+		"""These disturbances are over.  If they were the last, waits until all leaders can be reached from everywhere.
+		The promises are natsd's, so a cluster with a nats-server is never calm."""
+		self.disturbances -= set(kinds)
+		if self.disturbances or self.calm_since or any(node.peer for node in self.servers):
+			return
+		becomes(self.leaderless, set(), PATIENCE)
+		self.close_probes()
+		for js in {js.user: js for js in (self.js, *self.sessions) if js.cluster}.values():
+			self.exchange_fresh_marks(js)
+		self.calm_terms = {name: group["term"] for name, group in self.raft_groups("A")}
+		self.calm_since = None if self.disturbances else time.monotonic()
+
+	def leaderless(self):
+		"""A server names itself as a leader only once it has subscribed."""
+		assets, led = {META}, set()
+		for node in self.others():
+			if (answer := get(node, "jsz?accounts=1&consumers=1")).status != 200:
+				return {f"{node}: {answer.body}"}
+			report = answer.json()
+			copies = [(META, report.get("meta_cluster", {}))]
+			for account in report.get("account_details", []):
+				for s in account.get("stream_detail", []):
+					copies.append(((account["id"], s["name"]), s.get("cluster", {})))
+					copies += [((account["id"], s["name"], c["name"]), c.get("cluster", {}))
+					           for c in s.get("consumer_detail", [])]
+			assets |= {asset for asset, _ in copies}
+			led |= {asset for asset, group in copies if group.get("leader") == node.name}
+		return assets - led
+
+	def await_routes(self, js):
+		"""Replies of the API travel in the system account, which has routes of its own.  So a reply can overtake
+		what was sent before it in the client's account: the subscriptions of a new stream or consumer, and events."""
+		if self.calm_since:
+			self.exchange_fresh_marks(js)
+
+	def exchange_fresh_marks(self, js):
+		with self.probing:
+			if js.user not in self.probes:
+				self.probes[js.user] = [Client(node, {**QUIET, **js.credentials()}, PATIENCE) for node in self.others()]
+			self.exchange_marks(self.probes[js.user], every=0.001)
+
+	def close_probes(self):
+		with self.probing:
+			while self.probes:
+				for probe in self.probes.popitem()[1]:
+					probe.close()
+
+	def raft_groups(self, account):
+		return [pair for node in self.others() for query in ("", f"acc={account}")
+		        for groups in raftz(node, query).values() for pair in groups.items()]
+
+	def check_elections(self, account, what):
+		"""A starved machine can cause an election.  Then a refusal is a time-out, and no wrong result."""
+		if names := {name for name, group in self.raft_groups(account)
+		             if group["term"] > self.calm_terms.get(name, 1) or not group.get("leader")}:
+			raise Timeout(f"no answer to {what}, beside an election of {', '.join(names)} that the test did not cause")
+
 	# ---- nodes and clients ----
+
+	def split(self, some):
+		self.disturb()
+		return super().split(some)
 
 	def others(self, *nodes):
 		"""Those that run."""
@@ -364,6 +552,7 @@ class Cluster(topology.Cluster):
 		for node in nodes:
 			for stale in Path(node.dir).glob("*.ports"):  # of a killed server, whose pid may come again
 				stale.unlink()
+			node.cluster = self
 			node.start(wait=False)
 		for node in nodes:
 			node.wait_ready()
@@ -380,6 +569,7 @@ class Cluster(topology.Cluster):
 		for node in self.servers:
 			becomes(node.health, "ok", PATIENCE)
 		self.hosts(META, len(self.servers))
+		self.calm("fault")
 
 	def cut_power(self, *nodes):
 		"""Returns the number of lost writes."""
@@ -396,8 +586,15 @@ class Cluster(topology.Cluster):
 			return self.js.group(asset)
 		return next((meta for node in self.others() if (meta := node.meta()).get("leader") == node.name), {})
 
+	def peek(self, asset):
+		"""group(), for those that wait for a leader: empty without an answer."""
+		if asset == META:
+			return self.group(asset)
+		m = self.js.attempt("$JS.API." + verb_for(asset, "INFO"), timeout=seconds(1))
+		return m.json.get("cluster", {}) if m and not m.status else {}
+
 	def leader(self, asset="S"):
-		return eventually(lambda: (node := self.named(self.group(asset).get("leader"))) and node.up and node,
+		return eventually(lambda: (node := self.named(self.peek(asset).get("leader"))) and node.up and node,
 		                  f"a leader of {asset}")
 
 	def hosts(self, asset="S", count=3):
@@ -406,7 +603,7 @@ class Cluster(topology.Cluster):
 
 		def rests():
 			nonlocal group
-			group = self.group(asset)
+			group = self.peek(asset)
 			followers = group.get("replicas", [])
 			nodes = [self.named(name) for name in (group.get("leader"), *(r["name"] for r in followers))]
 			return (len(nodes) == count and all(nodes) and "desired" not in group and
@@ -424,6 +621,7 @@ class Cluster(topology.Cluster):
 			return self.leader(asset) is node
 		for asset in assets or ["S"]:
 			eventually(lambda asset=asset: leads(asset), f"{node} as the leader of {asset}")
+		self.calm("step-down")
 
 	def change_leader(self, asset="S"):
 		self.elect(self.hosts(asset)[1], asset)
@@ -438,8 +636,8 @@ class Cluster(topology.Cluster):
 		def is_cut():
 			self.js.store(subject, body=chance.randbytes(500000).hex())
 			self.js.api("STREAM.PURGE." + stream, {"filter": subject})
-			return all(now > then + 1 for now, then in zip(log_starts(), before))
-		before = log_starts()
+			return all(now > then + 1 for now, then in zip(log_starts(), earlier))
+		earlier = log_starts()
 		eventually(is_cut, "a snapshot")
 
 	def agreed_state(self, asset="S", count=3):
@@ -479,6 +677,8 @@ class Shared(contextlib.ExitStack):
 			for js in map(cluster.admin, ("A", "LIMITED")):
 				for name in js.api("STREAM.NAMES")["streams"] or []:
 					js.ask("STREAM.DELETE." + name)
+			cluster.layouts.clear()
+			cluster.calm("move", "step-down")
 			cluster.close_sessions()
 			equal([line for node in cluster.servers for line in node.complaints()], [])
 			self.cluster, kept = cluster, self.pop_all()

@@ -14,6 +14,7 @@ from harness.wire import HEADERS, Client
 
 MS, SECOND = 10**6, 10**9
 STORAGES = ("file", "memory")
+STARTING = (10008, 10005)  # the errors of a new cluster: it has no leader yet, or has not heard of all servers
 
 
 def settings(jetstream="", other=""):
@@ -81,7 +82,7 @@ class Inbox:
 
 	def rest(self):
 		"""What has arrived after a round trip to JetStream."""
-		self.js.ask("INFO")
+		self.js.round_trip()
 		return self.take(len(self.queue))
 
 	def close(self):
@@ -165,6 +166,9 @@ class JetStream(Client):
 
 	def ask(self, verb, body=""):
 		return self.request("$JS.API." + verb, body).json
+
+	def round_trip(self):
+		self.ask("INFO")
 
 	def api(self, verb, body=""):
 		return self.checked(self.ask(verb, body))
@@ -314,6 +318,7 @@ class JetStream(Client):
 
 	def kill_js(self):
 		self.server.tolerant = True
+		self.server.disturb()
 		restarts = self.server.log().count("natsd-js is back")
 		os.kill(self.server.role("js"), signal.SIGKILL)
 		self.server.wait_log("natsd-js is back", timeout=30, count=restarts + 1)

@@ -6,6 +6,7 @@ import re
 import socket
 
 from harness import Server, wait_until
+from harness.jetstream import STARTING, JetStream, code
 from harness.mqtt import api, config
 from harness.web import page
 
@@ -28,8 +29,9 @@ def cluster(*binaries, options="", rest=""):
 			f'server_name: s{port}, cluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}\n{rest}')),
 			binary=binary, http=True)) for port, binary in zip(ports, binaries)]
 		wait_until(lambda: all(page(s, "jsz").get("meta_cluster", {}).get("leader") for s in servers), "a leader", 30, 0.05)
-		wait_until(lambda: "error" not in api(servers[0], "STREAM.CREATE.S", {"name": "S", "num_replicas": len(ports)}),
-		           "all peers", 30, 0.1)
+		stream = {"name": "S", "num_replicas": len(ports)}
+		JetStream.checked(wait_until(lambda: code(r := api(servers[0], "STREAM.CREATE.S", stream)) not in STARTING and r,
+		                             "all peers", 30, 0.1))
 		yield servers
 
 

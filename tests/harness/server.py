@@ -160,6 +160,9 @@ class Server:
 			return pid if pid != other_than else None
 		return wait_until(living, "a life of natsd-%s" % name, timeout)
 
+	def disturb(self):
+		"""A test is about to cause a fault.  A node of a cluster takes note; see harness.cluster."""
+
 	def restart_role(self, name):
 		"""--signal restart-js or restart-raft, which must succeed."""
 		pid = self.role(name)

@@ -149,22 +149,23 @@ class Cluster(contextlib.ExitStack):
 		"""Until all that was subscribed and published so far has crossed every route."""
 		wait_until(self.is_complete, "a full mesh", 20, every=0.02)
 		for user in users:
-			self.exchange_marks([login(server, user) for server in self.servers])
+			with contextlib.ExitStack() as stack:
+				self.exchange_marks([stack.enter_context(login(server, user)) for server in self.servers])
 
 	@staticmethod
-	def exchange_marks(clients):
+	def exchange_marks(clients, every=0.01):
+		"""Each server sends a new subscription behind its earlier ones, and a message to it shows that it has arrived."""
 		subject, seen = f"mark.{next(numbers)}", set()
-		for c in clients:
-			c.sub(subject)
+		sids = [c.sub(subject) for c in clients]
 
 		def complete():
 			for i, c in enumerate(clients):
 				c.pub(subject, b"%d" % i)
-				seen.update((i, msg.payload) for msg in parse_msgs(c.flush()))
+				seen.update((i, msg.payload) for msg in parse_msgs(c.flush()) if msg.subject == subject)
 			return len(seen) == len(clients) ** 2
-		wait_until(complete, "marks from all servers", 20, every=0.01)
-		for c in clients:
-			c.close()
+		wait_until(complete, "marks from all servers", 20, every)
+		for c, sid in zip(clients, sids):
+			c.unsub(sid)
 
 
 def route_socket(server):

@@ -169,11 +169,8 @@ class Requests:
 		return got
 
 	def pull(self, stream, name, batch):
-		def answered():
-			inbox = self.js.pull(batch, name, stream, no_wait=True)
-			first = self.js.poll(inbox, seconds(6))
-			return first and first.status != "503" and (inbox, [first])
-		inbox, got = eventually(answered, "a reply to the pull request")
+		inbox, first = self.js.begin_pull(lambda m: m.status == "503", batch, name, stream, no_wait=True)
+		got = [first]
 		while len(got) < batch and not got[-1].status:
 			got.append(inbox.next())
 		inbox.close()
@@ -311,6 +308,7 @@ class Replicated(Requests):
 	def rest(self):
 		for asset in self.configs:
 			self.cluster.hosts(asset, self.count(asset))
+		self.cluster.calm("move")
 
 	def resume(self):
 		away, self.cluster.away = self.cluster.away, None

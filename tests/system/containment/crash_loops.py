@@ -137,6 +137,7 @@ def in_a_cluster(function):
 			for node in c.servers:
 				node.kills = 99
 			c.js.stream("OTHER")
+			c.disturb()  # by the faults that the names of streams ask for
 			function(c)
 			c.js.store("other.a")
 	add(function.__name__, run, server=False)
@@ -162,7 +163,7 @@ def an_assignment_that_crashes_every_server_can_be_deleted(c):
 	name = "fault-assignment-99"
 	c.js.stream(name)  # the fault begins with the second process
 	for node in c.servers:
-		os.kill(node.role("js"), signal.SIGKILL)
+		node.signal_role("js", signal.SIGKILL)
 	eventually(lambda: "reading its assignment" in str(c.js.ask(f"STREAM.INFO.{name}")), "its reason")
 	c.js.api(f"STREAM.DELETE.{name}")
 	equal(c.js.api("STREAM.NAMES")["streams"], ["OTHER"])
@@ -175,7 +176,7 @@ def another_server_leads_a_stream_that_is_offline_on_one(c):
 	c.js.consumer(stream=name)
 	leader = c.leader(name)
 	c.elect(leader, f"{name}.C")
-	os.kill(leader.role("js"), signal.SIGKILL)
+	leader.signal_role("js", signal.SIGKILL)
 	eventually(lambda: "loading it" in leader.health(), "offline")
 	c.js.store("s.a")
 	equal(seqs(c.js.fetch(stream=name)), [1])

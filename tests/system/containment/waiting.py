@@ -419,7 +419,7 @@ def a_new_leader_and_a_dead_letter_wait_for_what_they_read():
 		c.js.store("d.z", "q.a")
 		before = c.js.state("D")["last_seq"]
 		c.js.stream("M", storage="memory", **alone)
-		slow.disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+		slow.stall_disk(volatile_disk.ONLY_LARGE_READS)
 		try:
 			eventually(lambda: not is_exhausted() and "does not complete its reads" in slow.health(), "its health")
 			eventually(lambda: is_elected() or abstains(), "the election")
@@ -463,7 +463,7 @@ def an_interrupted_repair_goes_on_after_a_crash():
 				node.crash()
 			victim.disk.set_faults(0)
 			equal(c.js.request("$JS.API.DIRECT.GET.S", {"seq": 1}).text, "a")  # after the recount
-			victim.disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+			victim.stall_disk(volatile_disk.ONLY_LARGE_READS)
 			c.start(*c.servers[:2])
 			becomes(extent, [3, 6])
 			c.js.store("f.a")  # the gap is durable
@@ -735,6 +735,7 @@ def waiting_api_requests_count_against_their_own_account():
 def js_away(server):
 	"""Its next process is stopped before it is ready."""
 	server.tolerant = True
+	server.disturb()
 	while True:
 		backs, old = server.log().count("natsd-js is back"), server.role("js")
 		os.kill(old, signal.SIGKILL)
@@ -870,7 +871,7 @@ def a_leader_whose_disk_hangs_steps_down():
 		c.js.store("s.a")
 		leader = c.leader()
 		other = c.connect(c.others(leader)[0])
-		leader.disk.set_stalled(True)
+		leader.stall_disk(True)
 		try:
 			other.store("s.a", headers={"Nats-Msg-Id": "2"})
 			eventually(lambda: other.group().get("leader") not in (None, leader.name), "another leader")

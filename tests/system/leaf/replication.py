@@ -8,6 +8,7 @@ import signal
 import socket
 
 from harness import Timeout, add, equal, main, test, wait_until
+from harness.jetstream import STARTING, JetStream, code
 from harness.leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
 from harness.operate import reload
 from harness.web import page
@@ -26,14 +27,16 @@ def member(name, seed=None, domain="d"):
 
 
 def api(server, subject, body=""):
-	"""Repeats a request until it succeeds."""
+	"""These clusters are forming or electing, so a request is repeated while it finds no leader.  It must not fail."""
 	def once():
 		with client(server, "A") as c, contextlib.suppress(Timeout):
 			inbox = f"inbox.{server.port}.{c.info['client_id']}"
 			c.sub(inbox)
 			c.pub(subject, body and json.dumps(body), inbox)
-			reply = json.loads(c.msg(1).payload or '{"error": 503}')
-			return None if "error" in reply else reply
+			m = c.msg(1)
+			if m.header.startswith(b"NATS/1.0 503") or code(reply := json.loads(m.payload)) in STARTING:
+				return None
+			return JetStream.checked(reply)
 	return wait_until(once, subject, 30, every=0.05)
 
 

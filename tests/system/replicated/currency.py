@@ -88,6 +88,7 @@ def a_leader_with_an_unreadable_block_hands_over(c):
 	os.link(block, away := block.with_name("away"))
 	(loop := block.with_name("loop")).symlink_to(block.name)
 	loop.replace(block)
+	node.disturb()
 	node.restart_role("js")  # which may have the file open
 	eventually(lambda: "message" in js.request("$JS.API.STREAM.MSG.GET.S", {"seq": 1}).json, "another leader")
 	equal(js.fetch()[0].subject, "s.unreadable")
@@ -334,7 +335,7 @@ def a_memory_stream_outlives_the_loss_of_all_its_logs(c):
 	c.agreed_state()
 	c.agreed_state("S.C")
 	for node in c.servers:
-		os.kill(node.role("raft"), signal.SIGSTOP)
+		node.signal_role("raft", signal.SIGSTOP)
 	for node in c.servers:
 		node.kill_role("raft")
 	for node in c.servers:

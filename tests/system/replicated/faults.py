@@ -11,7 +11,7 @@ import os
 import signal
 import time
 
-from harness import equal, kill_quietly, main, test, true
+from harness import equal, main, test, true
 from harness.cluster import SEED, Cluster, chance
 from harness.workload import Workload, porcupine
 
@@ -62,7 +62,7 @@ def kill(role):
 
 
 def pause_child(_, node):
-	kill_quietly(node.role(chance.choice(("front", "js", "raft"))), signal.SIGSTOP)
+	node.signal_role(chance.choice(("front", "js", "raft")), signal.SIGSTOP)
 	node.kills += 1  # the supervisor's watchdog may end it
 	yield
 	node.signal_all(signal.SIGCONT)

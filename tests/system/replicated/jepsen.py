@@ -147,7 +147,7 @@ def a_hung_sync_neither_stops_natsd_raft_nor_is_acknowledged(c):
 	for _ in range(100):
 		c.js.store("s.a")
 	for node in hosts:
-		node.disk.set_stalled(True)
+		node.stall_disk(True)
 	try:
 		c.js.post("s.a", reply=replies.subject)
 		equal(c.js.poll(replies, 0.2), None)

@@ -26,6 +26,7 @@ def withholding(node, subject):
 
 def sever(a, b):
 	"""Only the routes between these two."""
+	a.disturb()
 	a.relay.block([b.id])
 	b.relay.block([a.id])
 

@@ -9,7 +9,7 @@ import signal
 import socket
 
 from harness import LONG, Server, Skip, equal, main, test, true, wait_until
-from harness.jetstream import JetStream
+from harness.jetstream import STARTING, JetStream, code
 from harness.operate import JS, contains, run
 from harness.web import get
 
@@ -37,9 +37,10 @@ def leader_of(servers, account="A"):
 
 
 def publish(server):
-	"""A new leader's interest may still be crossing a route."""
+	"""natsd-js subscribes a moment after natsd-raft has won an election."""
 	with JetStream(server, "A") as session:
-		return wait_until(lambda: not (m := session.request("R")).status and m.json.get("seq"), "an acknowledgement", every=0.02)
+		reply = wait_until(lambda: (m := session.request("R")).status != "503" and m, "a responder", every=0.02)
+		return session.checked(reply.json)["seq"]
 
 
 @contextlib.contextmanager
@@ -57,8 +58,9 @@ def cluster(binaries=(None, None, None)):
 			f'{JS}{ACCOUNTS}server_name: n{i + 1}\ncluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}\n',
 			binary=binary, http=True)) for i, (port, binary) in enumerate(zip(ports, binaries))]
 		with JetStream(leader_of(servers, "S"), "A") as session:
-			wait_until(lambda: "config" in session.try_stream("R", subjects=["R"], num_replicas=3),
-			           "the stream", every=0.1)
+			reply = wait_until(lambda: code(r := session.try_stream("R", subjects=["R"], num_replicas=3)) not in STARTING and r,
+			                   "a meta leader that knows all servers", every=0.1)
+			session.checked(reply)
 		yield servers
 
 

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Processes and servers of a cluster end, and come back."""
 
-import os
 import signal
 import subprocess
 
@@ -152,7 +151,7 @@ def answered_changes_survive_the_death_of_all(c):
 @case(natsd_only=True)
 def a_meta_leader_places_streams_after_its_js_hung(c):
 	node = c.leader(META)
-	os.kill(node.role("js"), signal.SIGSTOP)
+	node.signal_role("js", signal.SIGSTOP)
 	equal(node.health(), "JetStream system temporarily unavailable")
 	node.kill_role("js")
 	c.js.stream()

@@ -7,10 +7,10 @@ They share one cluster.
 import contextlib
 
 from harness import LONG, SOURCE, main
-from harness.cluster import ACCOUNTS, META, Cluster, eventually
+from harness.cluster import ACCOUNTS, META, SUBSCRIBING, Cluster, eventually, is_unserved
 from harness.jetstream import JetStream
 from harness.scenario import Troupe, accounts_of, borrow
-from harness.web import page
+from harness.web import get
 
 FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "schedules", "sources")
 # Why a scenario holds only on a single server.
@@ -36,14 +36,24 @@ HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "stream_p
 class Replicated(JetStream):
 	"""Waits for what a cluster does a moment later, and one server at once."""
 
-	def __init__(self, node, account, servers):
-		super().__init__(node, account)
-		self.node, self.account, self.servers = node, account, servers
-		self.has_stored = False
+	has_stored = False
+
+	def request(self, subject, body="", headers=None):
+		"""Nothing is repeated."""
+		m = super().request(subject, body, headers)
+		if is_unserved(m):
+			self.server.cluster.check_elections(self.user, subject)
+		elif SUBSCRIBING.match(subject):
+			self.server.cluster.await_routes(self)
+		return m
+
+	def round_trip(self):
+		self.server.cluster.await_routes(self)
+		super().round_trip()
 
 	def await_copies(self):
 		self.has_stored = False
-		eventually(lambda: all(map(self.is_current, self.servers)), "the copies from which consumers deliver")
+		eventually(lambda: all(map(self.is_current, self.server.cluster.servers)), "the copies from which consumers deliver")
 
 	def store(self, *subjects, **more):
 		result = super().store(*subjects, **more)
@@ -58,13 +68,15 @@ class Replicated(JetStream):
 
 	def post(self, subject, *args, **more):
 		if subject.startswith("$JS.API.DIRECT.GET."):
-			eventually(lambda: self.is_current(self.node), "the copy that answers direct gets")
+			eventually(lambda: self.is_current(self.server), "the copy that answers direct gets")
 		elif self.has_stored and subject.startswith("$JS.API.CONSUMER."):
 			self.await_copies()
 		super().post(subject, *args, **more)
 
 	def is_current(self, node):
-		details = page(node, f"jsz?acc={self.account}&streams=1")["account_details"][0]
+		if (answer := get(node, f"jsz?acc={self.user}&streams=1")).status == 503:
+			return False  # natsd-js has been silent for 2 s
+		details = answer.json()["account_details"][0]
 		return all(copy["state"][key] == self.ask("STREAM.INFO." + copy["name"]).get("state", {}).get(key)
 		           for copy in details.get("stream_detail", []) for key in ("messages", "last_seq"))
 
@@ -81,7 +93,7 @@ def one_cluster(scenarios):
 		accounts = ACCOUNTS.replace("accounts {\n", "accounts {\n" + accounts_of(scenarios), 1)
 
 	def play(s):
-		with Replicated(node, s.name, c.servers) as js:
+		with Replicated(node, s.name) as js:
 			s.function(js)
 		passed.add(s.name)
 	with Accounts() as c:

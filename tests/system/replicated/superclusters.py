@@ -8,6 +8,7 @@ from harness.cluster import ACCOUNTS, META, Cluster, Node, Shared
 from harness.jetstream import becomes, code, dead_letters, has
 from harness.topology import nats_server
 from harness.web import page
+from harness.wire import QUIET, Client
 from harness.workload import Workload
 
 
@@ -78,6 +79,7 @@ def deliveries_keep_their_subjects_across_links(c):
 	c.js.consumer("C@2", "S@1")
 	config = f'leafnodes {{ remotes: [{{url: "nats://A:A@{c.leaf_addresses[4]}"}}] }}, default_js_domain: {{"$G": d}}'
 	with Server(config, workers=1) as leaf:
+		c.exchange_marks([Client(leaf, QUIET), Client(c.servers[0], {**QUIET, **c.js.credentials()})])
 		for js in c.connect(c.east[1]), c.connect(c.west[0]), c.connect(leaf, None):
 			js.store("s.a@b")
 			(m,) = js.fetch(1, "C@2", "S@1")

@@ -204,6 +204,11 @@ for name in ("tmpfs", "ext4"):
 	    server=False, natsd_only=True)
 
 
+def fill_node(node):
+	node.disturb()  # a leader whose disk fails steps down
+	fill_folder(node.data)
+
+
 @test(server=False, natsd_only=True)
 def a_purge_cures_a_follower_that_alone_is_full():
 	with SmallCluster() as cluster:
@@ -214,7 +219,7 @@ def a_purge_cures_a_follower_that_alone_is_full():
 		follower = cluster.others(cluster.leader())[0]
 		follower.tolerant = True
 		wait_until(lambda: real_bytes(follower.data, ".blk") > 23e6, "the blocks")
-		fill_folder(follower.data)
+		fill_node(follower)
 		wait_until(lambda: "write error" in str(health(follower)), "a full follower")
 		for _ in range(5):
 			js.store("s.a", body="y" * 400000)
@@ -233,7 +238,7 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 			js.store("s.a", body="x" * 400000)
 		for node in cluster.servers:
 			wait_until(lambda node=node: sum(f.stat().st_size for f in node.data.rglob("*.blk")) > 23e6, "the blocks")
-			fill_folder(node.data)
+			fill_node(node)
 		leader = cluster.leader()
 		wait_until(lambda: "write error" in str(health(leader)), "a full leader")
 		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
@@ -257,7 +262,7 @@ def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
 				js.post("s.a", "in flight", reply=inbox.subject)
 			js.api("STREAM.INFO.S")
 			for node in cluster.servers:
-				fill_folder(node.data)
+				fill_node(node)
 			for node in cluster.servers:
 				node.wait_log("the disk is full")
 		if time.monotonic() - began < 0.3:  # too short for an election, after which replies may be missing
@@ -273,7 +278,7 @@ def use_up_journals(cluster, consumers):
 	js, refusals = cluster.js, dict.fromkeys(consumers, 0)
 	while min(refusals.values()) < 3:
 		for node in cluster.servers:
-			fill_folder(node.data)
+			fill_node(node)
 		for name in consumers:
 			inbox = js.pull(20, name, no_wait=True)
 			got = list(itertools.takewhile(lambda m: m and not m.status,

@@ -103,7 +103,7 @@ def overwritten_keys_survive_cuts_during_compaction():
 			while not gone(pid):
 				puts = [(f"KV.{rng.randrange(5 if i else 50)}", rng.randbytes(20000)) for i in range(60)]
 				for key, value in puts:
-					wait_until(lambda key=key, value=value: b"seq" in js.request(key, value).payload, "a put")
+					js.store(key, body=value)
 				values.update(puts)
 			for key, value in values.items():
 				seq = js.api("STREAM.MSG.GET.KV", {"last_by_subj": key})["message"]["seq"]
