@@ -199,6 +199,13 @@ count_sources(struct links *links, struct account *a, struct str sources, int de
 	}
 }
 
+/* Nothing answers in this server's JetStream domain until natsd-js has subscribed, and a leaf node cannot be made to wait. */
+static bool
+takes_messages(const struct leaf *l, struct str source)
+{
+	return (subject_valid(source) && (l->all->w->early == NULL || !str_starts(source, STR("$JS."))));
+}
+
 void
 leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
 {
@@ -207,7 +214,7 @@ leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
 	struct buf sources = BUF_INIT(MAPPED_BYTES_MAX);
 
 	for (size_t i = 0; i < config->nmappings; i++)
-		if (subject_valid(config->mappings[i].source) &&
+		if (takes_messages(l, config->mappings[i].source) &&
 		    buf_addf(&sources, STR_FMT "\n", STR_ARG(config->mappings[i].source)) != 0)
 			conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "its account's mappings");
 	if (!str_eq(buf_str(&sources), buf_str(&home->mapped))) {

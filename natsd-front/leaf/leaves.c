@@ -152,6 +152,22 @@ leaves_reload(struct leaves *all, const struct settings *old)
 		each_established(all, reload_compression);
 }
 
+static void
+announce_mappings(struct leaf *l)
+{
+	if (!leaf_is_closing(l))
+		leaf_announce_mappings(l, l->home);
+}
+
+void
+leaves_announce_jetstream(struct leaves *all)
+{
+	if (all == NULL)
+		return;
+	each_established(all, announce_mappings);
+	interest_update(all->w->shared->links);
+}
+
 void
 leaves_stop(struct leaves *all)
 {

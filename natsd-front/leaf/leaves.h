@@ -25,6 +25,9 @@ struct leaves *leaves_of(const struct worker *);
 void leaves_reload(struct leaves *, const struct settings *old);
 void leaves_stop(struct leaves *);
 
+/* leaves_announce_jetstream - the worker's early phase may have ended, before which the JetStream domain is not announced. */
+void leaves_announce_jetstream(struct leaves *);
+
 /* leaves_take_credentials - the supervisor has read a file that remotes wait for. */
 void leaves_take_credentials(struct leaves *, const struct local_creds *);
 

@@ -283,9 +283,11 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_PEER_STATE:
 		peer_state(w, &m.state);
 		early_update(w, false);
+		leaves_announce_jetstream(leaves_of(w));
 		return;
 	case LOCAL_SYNCED:
 		early_update(w, true);
+		leaves_announce_jetstream(leaves_of(w));
 		return;
 	case LOCAL_PEER_RINGS:
 		peer_fresh_rings(w, &m.rings);

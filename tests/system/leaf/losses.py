@@ -2,13 +2,16 @@
 """Nothing is lost silently at a leaf connection: sources resume, credentials are renewed, discards are counted."""
 
 import contextlib
+import os
 import pathlib
 import re
+import signal
 import tempfile
 import time
 
-from harness import LONG, Skip, claims, equal, main, read_text, seconds, test, true, wait_until
+from harness import LONG, Skip, claims, equal, main, proc_stat, read_text, test, true, wait_until
 from harness.claims import ask
+from harness.jetstream import JetStream
 from harness.leaves import (
 	RawHub,
 	accounts,
@@ -84,9 +87,26 @@ def mirror_resumes_with_its_link():
 		hub.start()
 		ask(client(hub), "S", "second")
 		leafs(leaf, 1)
-		begin = time.monotonic()
-		wait_until(lambda: info(site, "M")["state"]["messages"] == 2, "the second copy", 20, every=0.02)
-		true(time.monotonic() - begin < seconds(2), f"{time.monotonic() - begin:.1f} s after the link's return")
+		wait_until(lambda: info(site, "M")["state"]["messages"] == 2, "the second copy", 2, every=0.02)
+
+
+@test(server=False, natsd_only=True)
+def a_domain_is_announced_when_its_jetstream_serves():
+	"""A request that crossed the link earlier would be dropped, and a mirror would repeat its own only after 5 s."""
+	with start(domain("hub") + listener()) as hub, start(domain("leaf") + block(remote(hub))) as leaf:
+		hub.tolerant = True
+		js = hub.role("js")
+		os.kill(js, signal.SIGSTOP)
+		wait_until(lambda: proc_stat(js)[0] == "T", "natsd-js to halt")
+		os.kill(hub.role("front"), signal.SIGKILL)  # its successor has no word from natsd-js, as at a slow start
+		leaf.wait_log("JetStream using domains", count=2)
+		with JetStream(leaf) as site, JetStream(hub) as centre:
+			mark = centre.listen()
+			wait_until(lambda: site.pub(mark.subject) or site.flush() or centre.flush(), "the hub's interest")
+			equal(site.request("$JS.hub.API.INFO").status, "503")
+			os.kill(js, signal.SIGCONT)
+			reply = wait_until(lambda: (m := site.request("$JS.hub.API.INFO")).status != "503" and m, "the domain")
+			equal(reply.json["domain"], "hub")
 
 
 @test(server=False)
