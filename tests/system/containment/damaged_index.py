@@ -146,7 +146,8 @@ def each_use_waits_for_the_recount():
 		for done, (name, (function, _)) in enumerate(USES.items(), 1):
 			damage(server, name + ".key")
 			function(js, name, name + ".key")
-			equal((name, js.state(name)["num_subjects"], recounts(server)), (name, OTHERS + 1, done))
+			equal((name, js.state(name)["num_subjects"]), (name, OTHERS + 1))
+			becomes(lambda: recounts(server), done)  # the log may be behind the reply
 		equal(health(server)["status"], "ok")
 
 
@@ -200,7 +201,8 @@ def a_schedule_that_ends_displaces_no_other_message():
 		damage(follower, "s.key", first=2)
 		c.js.store("s.cancel", headers={"Nats-Schedule-Next": "purge", "Nats-Scheduler": "s.key"})
 		has(c.agreed_state(), first_seq=1, messages=LAST)
-		equal((recounts(follower), re.findall(r".*(?:differs|repair).*", follower.log())), (1, []))
+		becomes(lambda: recounts(follower), 1)
+		equal(re.findall(r".*(?:differs|repair).*", follower.log()), [])
 
 
 def a_batch_is_refused_while_its_subject_cannot_be_counted():

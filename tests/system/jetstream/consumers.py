@@ -289,7 +289,10 @@ def killed_while_it_delivers(workers):
 				life = server.role("js", other_than=life)
 				kills -= 1
 		talk.say("> $JS.API.CONSUMER.INFO.S.d\t")
-		info = json.loads(talk.hear(5).split(" ", 3)[3])
+		while (m := c.msg()).subject.startswith("A."):
+			pass  # a message that was redelivered before its confirmation is confirmed twice
+		equal(m.subject, "_I.x", "behind the last confirmation")
+		info = json.loads(m.payload)
 		equal((info["num_ack_pending"], info["num_pending"], info["num_waiting"]), (0, 0, 1))
 
 
