@@ -1,5 +1,9 @@
 TEST_LIBS = $(CHECK_LIBS) $(COMMON_LIBS)
 BENCHMARKS =
+# Tests start in this order.  The short unit tests come last, so that no processor is idle at the end.
+include tests/system/local.mk
+include tests/diff/local.mk
+include tests/unit/store.mk
 include tests/unit/ring.mk
 include tests/unit/conf.mk
 include tests/unit/access.mk
@@ -9,14 +13,11 @@ include tests/unit/front.mk
 include tests/unit/tls.mk
 include tests/unit/auth.mk
 include tests/unit/js.mk
-include tests/unit/store.mk
 include tests/unit/monitor.mk
 include tests/unit/oom.mk
 include tests/fuzz/local.mk
 include tests/sim/local.mk
 include tests/attack/local.mk
-include tests/diff/local.mk
-include tests/system/local.mk
 include tests/bench/local.mk
 
 AM_TESTS_ENVIRONMENT += NATSD_SANITIZED='$(SANITIZED_WORD)'; export NATSD_SANITIZED; \
@@ -58,6 +59,20 @@ check-threads: thread-programs
 # `all` would start a second make, which races with this one for the same objects.
 check-programs: all-am $(check_PROGRAMS) $(check_LIBRARIES) $(check_DATA)
 thread-programs: all-am $(filter $(check_PROGRAMS),$(THREAD_TESTS))
+# The unit tests with a sample of their fault positions, and one file of system tests for each subsystem.
+QUICK_SYSTEM_TESTS = tests/system/replicated/groups.py tests/system/kills/random_kills.py \
+	tests/system/storage/power_cut.py tests/system/jetstream/delivery.py tests/system/jetstream/api.py \
+	tests/system/routes/routes.py tests/system/gateway/superclusters.py tests/system/leaf/networks.py \
+	tests/system/mqtt/v311.py tests/system/core/websocket.py tests/system/core/protocol.py \
+	tests/system/access/permissions.py tests/system/access/callout.py tests/system/tls/tls_keys.py \
+	tests/system/monitor/pages.py tests/system/supervisor/reload.py tests/system/supervisor/js_restart.py
+QUICK_UNIT_TESTS = $(filter $(check_PROGRAMS),$(TESTS))
+QUICK_RUN = NATSD_QUICK=1 NATSD_WORKERS=2 $(MAKE) $(AM_MAKEFLAGS) -j$$((3 * $$(getconf _NPROCESSORS_ONLN))) check-TESTS
+check-quick: check-programs
+	$(QUICK_RUN) TESTS="$(firstword $(STORE_TESTS)) $(QUICK_SYSTEM_TESTS) $(filter-out $(firstword $(STORE_TESTS)),$(QUICK_UNIT_TESTS))"
+# For a build with link-time optimisation, as in the package.
+check-optimised: all-am tests/system/storage/natsd-js$(EXEEXT)
+	$(QUICK_RUN) TESTS="$(QUICK_SYSTEM_TESTS) tests/check-hardening"
 # Everything, with the long form of what has one, and deliberate faults that must be noticed.
 check-long:
 	NATSD_LONG=1 NATSD_WORKERS=1,2,8 $(MAKE) $(AM_MAKEFLAGS) check
@@ -67,3 +82,4 @@ check-long:
 EXTRA_DIST += tests/mutants tests/suites
 EXTRA_DIST += tests/check-openbsd tests/check-package
 EXTRA_DIST += tests/README.md tests/check-lint tests/lint .clang-tidy ruff.toml
+.PHONY: kill-programs check-kills thread-programs check-threads check-programs check-quick check-optimised check-long

@@ -16,6 +16,10 @@ else
 TIME_FACTOR = 1
 endif
 
+include tests/system/containment.mk
+include tests/system/storage.mk
+include tests/system/replicated.mk
+
 # Each list begins with what takes longest, so that no processor is idle at the end.
 SYSTEM_TESTS = \
 	tests/system/kills/supervisor.py \
@@ -110,9 +114,7 @@ check-browser: all tests/system/storage/set_config
 include tests/system/supervisor.mk
 include tests/system/monitor.mk
 include tests/system/jetstream.mk
-include tests/system/containment.mk
 include tests/system/leaf.mk
-include tests/system/replicated.mk
 include tests/system/gateway.mk
 include tests/system/mqtt.mk
 

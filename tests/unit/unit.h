@@ -30,14 +30,16 @@ unit_threads_only(void)
 	return (getenv("NATSD_THREADS_ONLY") != NULL);
 }
 
-/* unit_step - for a loop over all places: a sanitized build, which is slow, meets each n-th of them; others, and all with
- * NATSD_LONG, each one. */
+/* unit_step - for a loop over all places: a sanitized build, which is slow, and `make check-quick` meet each n-th of
+ * them; others, and all with NATSD_LONG, each one. */
 static inline unsigned
 unit_step(unsigned n)
 {
 	const char *sanitized = getenv("NATSD_SANITIZED");
 
-	return (sanitized != NULL && strcmp(sanitized, "yes") == 0 && getenv("NATSD_LONG") == NULL ? n : 1);
+	if (getenv("NATSD_LONG") != NULL)
+		return (1);
+	return (getenv("NATSD_QUICK") != NULL || (sanitized != NULL && strcmp(sanitized, "yes") == 0) ? n : 1);
 }
 
 /* unit_may_die - a child that damaged files of LMDB may kill does so by a signal, also where a sanitizer would make an

@@ -10,6 +10,7 @@
 #include "common/text/snappy.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unsnappy.h"
+#include "tests/unit/unit.h"
 
 #define BIG ((size_t)300000)
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/text/header.h"
+#include "tests/unit/unit.h"
 
 #define BLOCK "NATS/1.0\r\nNats-Msg-Id: 7\r\nX-Nats-Msg-Id: no\r\nother:  a: b \r\nNats-Msg-Id: 8\r\n" \
 	      "Empty:\r\n\r\n"

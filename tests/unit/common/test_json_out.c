@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "common/json/json_out.h"
+#include "tests/unit/unit.h"
 
 static void
 want(struct json_out *j, const char *expected)

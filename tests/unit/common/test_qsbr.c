@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/qsbr.h"
+#include "tests/unit/unit.h"
 
 struct thing {
 	struct qsbr_head head;

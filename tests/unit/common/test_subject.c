@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/subject/subject.h"
+#include "tests/unit/unit.h"
 
 /* One row a subject, one column a function of client.md 10.2. */
 static const struct {

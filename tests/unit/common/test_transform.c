@@ -8,6 +8,7 @@
 
 #include "common/subject/mapping.h"
 #include "common/subject/transform.h"
+#include "tests/unit/unit.h"
 
 static uint32_t
 always(void *ctx, uint32_t n)

@@ -7,6 +7,7 @@
 #include "common/subject/subject.h"
 #include "common/subject/trie_cache.h"
 #include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
 
 struct bench {
 	struct qsbr *qsbr;

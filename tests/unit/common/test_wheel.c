@@ -5,6 +5,7 @@
 
 #include "common/base/wheel.h"
 #include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
 
 #define TICK_NS (WHEEL_TICK_MS * NS_PER_MS)
 #define START (1000000 * TICK_NS + 7)

@@ -14,6 +14,7 @@
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/turn.h"
 #include "tests/unit/natsd-front/front_rig.h"
+#include "tests/unit/unit.h"
 
 static struct settings *
 make_settings(void (*change)(struct options *))

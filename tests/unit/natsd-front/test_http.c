@@ -19,6 +19,7 @@
 #include "natsd-front/monitor/http/http_conn.h"
 #include "natsd-front/base/http_request.h"
 #include "natsd-front/monitor/http/http_url.h"
+#include "tests/unit/unit.h"
 
 static const struct {
 	const char *head, *why; /* NULL: fine */

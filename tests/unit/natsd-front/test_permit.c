@@ -14,6 +14,7 @@
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/auth/permit_cache.h"
 #include "tests/unit/seed.h"
+#include "tests/unit/unit.h"
 
 #define LIST_MAX 12
 

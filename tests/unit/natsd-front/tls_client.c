@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "tests/unit/natsd-front/tls_client.h"
+#include "tests/unit/unit.h"
 
 #define DAY 86400L
 

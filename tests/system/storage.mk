@@ -1,0 +1,17 @@
+# The store through the running server.
+STORAGE_TESTS = tests/system/storage/full_disk.py tests/system/storage/space.py \
+	tests/system/storage/backup.py tests/system/storage/importing.py \
+	tests/system/storage/power_cut.py tests/system/storage/files.py \
+	tests/system/storage/releases.py tests/system/storage/long_requests.py \
+	tests/system/storage/large.py
+TESTS += $(STORAGE_TESTS)
+dist_check_SCRIPTS += $(STORAGE_TESTS)
+EXTRA_DIST += tests/system/storage/make_data.py tests/system/storage/data
+check_PROGRAMS += tests/system/storage/natsd-js
+tests_system_storage_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) \
+	tests/system/storage/power_cut_disk.c
+tests_system_storage_natsd_js_LDADD = tests/libdisktest.a $(natsd_js_natsd_js_LDADD)
+tests_system_storage_natsd_js_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=store_open
+check_PROGRAMS += tests/system/storage/set_config
+tests_system_storage_set_config_SOURCES = tests/system/storage/set_config.c
+tests_system_storage_set_config_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)
