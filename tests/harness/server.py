@@ -82,7 +82,7 @@ class Server:
 				raise
 
 	def configure(self, config):
-		"""A block of natsd's own takes the number of workers in; a second block would replace it.  Few
+		"""A block of natsd's own takes the number of workers in, since earlier releases merge no blocks.  Few
 		workers share a thread when they like; of many each has its own."""
 		if self.workers is not None:
 			own = "front_threads: %d, gather: %s" % (self.workers, "true" if self.workers < 8 else "false")

@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from harness import Skip, build_dir, equal, main, test, true, wait_until
-from harness.jetstream import JetStream
+from harness.jetstream import SECOND, JetStream
 from harness.operate import contains
 from harness.storage import contents, settings, store_of
 
@@ -15,8 +15,8 @@ MARK = b"}\norder_key"
 on_files = test(config=settings(), natsd_only=True)
 
 
-def is_marked(server):
-	return any(MARK in data for data in contents(store_of(server)).values())
+def is_marked(server, mark=MARK):
+	return any(mark in data for data in contents(store_of(server)).values())
 
 
 def store_consumer(server, name, text):
@@ -59,6 +59,23 @@ def a_store_without_marks_gets_them(server):
 	wait_until(lambda: is_marked(server), "the mark")
 
 
+@test(config=settings() + "\nnatsd { js_slice_steps: 500 }", natsd_only=True)
+def a_long_reset_is_marked(server):
+	with JetStream(server) as s:
+		s.stream()
+		s.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
+		s.fill(10000)
+		s.fetch(10000)
+		true(not is_marked(server, b"\nconsumer_task"), "a mark without a task")
+		s.api("CONSUMER.RESET.S.C")
+		wait_until(lambda: is_marked(server, b"\nconsumer_task"), "the mark")
+	server.stop()
+	server.configure(settings())
+	server.binary = os.environ.get("NATSD_OLD", server.binary)
+	server.start()
+	equal(refusal(server), "")
+
+
 @on_files
 def an_unknown_feature_takes_the_stream_offline(server):
 	with JetStream(server) as s:
@@ -68,7 +85,7 @@ def an_unknown_feature_takes_the_stream_offline(server):
 		store_consumer(server, name, text + "\nnovelty")
 		wait_until(lambda: 'the feature "novelty" needs a later release' in refusal(server), "the refusal")
 		equal(refusal(server, "OTHER"), "")
-		store_consumer(server, name, text + "\nconsumer_task")
+		store_consumer(server, name, text + "\norder_key\ncluster_letters\nconsumer_task\nrepair")
 		equal(refusal(server), "")
 	with JetStream(server) as s:
 		equal(s.api("CONSUMER.NAMES.S")["consumers"], ["C"])
