@@ -26,6 +26,7 @@
 	F(BATCH,	"batch")	/* atomic batches */				\
 	F(MULTI_GET,	"multi-get")	/* direct gets with multi_last */		\
 	F(PIPELINE,	"pipeline")	/* a purge right behind a read, on one server */ \
+	F(FLOOD,	"flood")	/* many info requests at once, which fill the rings */ \
 	F(LARGE,	"large")	/* messages around and above 64 KiB */		\
 	F(MEMORY,	"memory")	/* memory streams, where the faults spare them */ \
 	F(SINGLE,	"single")	/* streams with one replica in a cluster */	\

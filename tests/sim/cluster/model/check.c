@@ -13,6 +13,7 @@
 
 #define EXPIRY_SLACK_NS (1500 * MS)
 
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): m is a name that it declares */
 #define EACH_MESSAGE(m, h) for (struct message *m = (h)->messages; (m) != NULL; (m) = (m)->next)
 
 static const char *

@@ -48,7 +48,9 @@ dice_below(struct dice *d, unsigned n)
 static inline int64_t
 dice_between(struct dice *d, int64_t least, int64_t most)
 {
-	return (least + (int64_t)(dice_next(d) % (uint64_t)(most - least + 1)));
+	uint64_t count = (uint64_t)(most - least + 1), drawn = dice_next(d);
+
+	return (least + (int64_t)(count > 1 ? drawn % count : 0));
 }
 
 /* dice_scale - like dice_between, but each order of magnitude is about as likely; least > 0. */

@@ -6,6 +6,7 @@
 #include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
+#define BEAT_NS (100 * MS)
 #define ALWAYS FEATURES
 #define PUBLISHED (LOG | BUCKET | QUEUE)
 
@@ -34,6 +35,7 @@ static const struct operation operations[] = {
 	{ op_get, PUBLISHED, ALWAYS, 10 },
 	{ op_get_last, LOG | BUCKET, ALWAYS, 10 },
 	{ op_direct_get, PUBLISHED, ALWAYS, 6 },
+	{ op_flood, PUBLISHED, FEATURE_FLOOD, 3 },
 	{ op_multi_get, LOG | BUCKET, FEATURE_MULTI_GET, 10 },
 	{ op_consume, LOG | QUEUE, ALWAYS, 15 },
 };
@@ -93,6 +95,17 @@ churn(struct worker *w)
 		op_get(c, w->stream);
 }
 
+/* Clients often go on at the same beat, so that their requests meet in one turn of a server. */
+static void
+rest(struct client *c, int64_t most)
+{
+	int64_t until = now() + dice_scale(&c->dice, 100 * NS_PER_US, most);
+
+	if (dice_percent(&c->dice, 30))
+		until += BEAT_NS - until % BEAT_NS;
+	fiber_sleep(until - now());
+}
+
 static void
 work(void *worker)
 {
@@ -108,7 +121,7 @@ work(void *worker)
 			churn(w);
 		else
 			run_one(c, w->stream, weights);
-		fiber_sleep(dice_scale(&c->dice, 100 * NS_PER_US, pause));
+		rest(c, pause);
 	}
 	working--;
 }

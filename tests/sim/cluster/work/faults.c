@@ -151,7 +151,10 @@ cut_power(struct fault *f)
 	start_again(f);
 }
 
-/* All servers at the same moment. */
+/*
+ * All servers lose power at the same moment, and return one after another.
+ * With DESTROYS_COPY, one disk also loses the end of its Raft log, which it had synced.
+ */
 static void
 black_out(struct fault *f)
 {
@@ -163,6 +166,10 @@ black_out(struct fault *f)
 			cut[i] = is_claimed[i] = true;
 			server_cut_power(&servers[i], &f->dice);
 		}
+	if ((f->kind->traits & DESTROYS_COPY) != 0 && cut[f->server->index]) {
+		f->server->had_disk_fault = true;
+		volume_damage(&f->server->programs[RAFT], ".jnl", DAMAGE_ZEROED_END, &f->dice);
+	}
 	for (unsigned n = 0; n < cluster.servers; n++) {
 		unsigned i = (f->server->index + n) % cluster.servers;
 
@@ -339,7 +346,7 @@ flip_bit(struct fault *f)
 {
 	announce(f, "");
 	f->server->had_disk_fault = true;
-	(void)volume_damage(&f->server->programs[JS], ".blk", DAMAGE_BIT, &f->dice);
+	volume_damage(&f->server->programs[JS], ".blk", DAMAGE_BIT, &f->dice);
 }
 
 static void
@@ -352,7 +359,7 @@ damage_while_down(struct fault *f, unsigned program, const char *suffix)
 	else
 		server_kill(f->server);
 	f->server->had_disk_fault = true;
-	(void)volume_damage(&f->server->programs[program], suffix, dice_below(&f->dice, DAMAGES),
+	volume_damage(&f->server->programs[program], suffix, dice_below(&f->dice, DAMAGES),
 	    &f->dice);
 	start_again(f);
 }
@@ -372,7 +379,7 @@ damage_state(struct fault *f)
 static void
 damage_log(struct fault *f)
 {
-	damage_while_down(f, RAFT, "00000000.jnl");
+	damage_while_down(f, RAFT, ".jnl");
 }
 
 static void
@@ -503,6 +510,7 @@ static const struct fault_kind kinds[] = {
 	{ "damaged-block", damage_block, DAMAGES_FILES },
 	{ "damaged-state", damage_state, DAMAGES_FILES },
 	{ "damaged-log", damage_log, DAMAGES_FILES },
+	{ "torn-blackout", black_out, DAMAGES_FILES | CUTS_POWER },
 	{ "wiped-disk", wipe_disk, DAMAGES_FILES },
 	{ "clock-step", step_clock, 0 },
 	{ "step-down", step_down, NEEDS_CLUSTER },

@@ -157,6 +157,14 @@ op_get_last(struct client *c, struct stream *s)
 	(void)read_last(c, s, dice_below(&c->dice, s->keys), &found);
 }
 
+void
+op_flood(struct client *c, struct stream *s)
+{
+	for (int64_t n = dice_scale(&c->dice, 8, 128); n > 0; n--)
+		(void)client_send(c, "flood", text_of("$JS.API.STREAM.INFO.%s", s->name), "",
+		    STR(""));
+}
+
 /* ---- direct gets ---- */
 
 void
@@ -191,6 +199,9 @@ op_multi_get(struct client *c, struct stream *s)
 	const struct reply *r;
 	bool complete = true;
 
+	if (dice_percent(&c->dice, 50))
+		(planned(FEATURE_BATCH) && dice_percent(&c->dice, 50) ? op_batch : op_publish)(c,
+		    s);
 	while (succeeded(r = request_next(rq, PATIENCE_NS)) &&
 	    (m = direct_message(s, rq, r)) != NULL) {
 		const char *before = reply_header(r, "Nats-Last-Sequence");

@@ -73,6 +73,7 @@ struct stream {
 
 extern struct stream *streams; /* also the deleted ones */
 
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): s is a name that it declares */
 #define EACH_STREAM(s) for (struct stream *s = streams; (s) != NULL; (s) = (s)->next)
 
 /* ---- streams.c ---- */
@@ -152,6 +153,7 @@ bool read_next(struct client *, struct stream *, uint64_t from_seq, struct messa
 void op_get(struct client *, struct stream *);
 void op_get_last(struct client *, struct stream *);
 void op_direct_get(struct client *, struct stream *);
+void op_flood(struct client *, struct stream *);
 void op_multi_get(struct client *, struct stream *);
 void op_read_and_purge(struct client *, struct stream *); /* of a private stream */
 

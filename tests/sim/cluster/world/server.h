@@ -39,17 +39,16 @@ struct program {
 };
 
 struct server {
-	unsigned index;
 	const char *label; /* "n1": its name in the trace */
 	const char *name;  /* its server_name at the next start; at first the label */
 	bool up;
 	bool had_disk_fault; /* so its programs may exit with an error */
-	unsigned starts;
+	unsigned index, starts;
+	int accounts, memory_store, outbox;
 	struct options options;
 	struct program programs[PROGRAMS_EACH];
 	struct rings *rings;
 	struct front *front;
-	int accounts, memory_store, outbox;
 };
 
 /* What all servers of a run have in common. */
@@ -126,8 +125,8 @@ int volume_open(const struct program *);
 /* volume_lose_unsynced - each sector of each write that was not synced may be undone. */
 void volume_lose_unsynced(struct server *, struct dice *);
 
-/* volume_damage - one file of that program whose name ends so.  false: there is none. */
-bool volume_damage(const struct program *, const char *suffix, enum damage, struct dice *);
+/* volume_damage - one file of that program whose name ends so, if there is any. */
+void volume_damage(const struct program *, const char *suffix, enum damage, struct dice *);
 
 /* volume_wipe - replaces the disk of a server that is down. */
 void volume_wipe(struct server *);

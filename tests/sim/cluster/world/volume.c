@@ -159,13 +159,16 @@ volume_lose_unsynced(struct server *s, struct dice *dice)
 
 /* Journals end in zeros, where damage would go unnoticed. */
 static int64_t
-written_bytes(int fd, int64_t size)
+written_bytes(const struct file *f)
 {
-	uint8_t *bytes = allocate((size_t)size);
+	int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+	uint8_t *bytes = allocate((size_t)f->size + 1);
+	int64_t size = f->size;
 
 	need(pread(fd, bytes, (size_t)size, 0) == size);
-	while (size > 1 && bytes[size - 1] == 0)
+	while (size > 0 && bytes[size - 1] == 0)
 		size--;
+	close(fd);
 	free(bytes);
 	return (size);
 }
@@ -176,7 +179,7 @@ damage_file(const struct file *f, enum damage how, struct dice *dice)
 	static const char *const words[DAMAGES] = { "has a flipped bit at", "reads as zeros from",
 		"is cut off at", "is missing; it was longer than" };
 	int fd = open(f->path, O_RDWR | O_CLOEXEC);
-	int64_t end = written_bytes(fd, f->size), at = dice_between(dice, 0, end - 1);
+	int64_t end = written_bytes(f), at = dice_between(dice, 0, end - 1);
 	uint8_t byte;
 
 	if (how == DAMAGE_BIT) {
@@ -195,18 +198,22 @@ damage_file(const struct file *f, enum damage how, struct dice *dice)
 	    (long long)end);
 }
 
-bool
+/* Each byte is as likely as any other to be in the chosen file. */
+void
 volume_damage(const struct program *p, const char *suffix, enum damage how, struct dice *dice)
 {
-	unsigned count = 0;
+	const struct file *chosen = NULL;
+	int64_t total = 0;
 
 	list_files(folder_of(p));
-	for (unsigned i = 0; i < file_count; i++)
-		if (files[i].size > 0 && str_ends(str_of(files[i].path), str_of(suffix)))
-			files[count++] = files[i];
-	if (count > 0)
-		damage_file(&files[dice_below(dice, count)], how, dice);
-	return (count > 0);
+	for (const struct file *f = files; f < files + file_count; f++) {
+		int64_t bytes = str_ends(str_of(f->path), str_of(suffix)) ? written_bytes(f) : 0;
+
+		if (bytes > 0 && dice_between(dice, 1, total += bytes) <= bytes)
+			chosen = f;
+	}
+	if (chosen != NULL)
+		damage_file(chosen, how, dice);
 }
 
 /* ---- removing ---- */
