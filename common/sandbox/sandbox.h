@@ -13,6 +13,9 @@
  *	keeper	    its owner	JWTs or OCSP	below its directories  none		no
  *	lookup	    _natslookup	unchanged	reads the resolver's   connects		no
  *
+ * With links to other servers the front also connects.  If a reload adds its first link, the
+ * supervisor connects for it (struct ctl_dial_ask).
+ *
  * A keeper without directories is _natskeep in an empty root.  Where _natskeep or _natslookup does
  * not exist, nobody takes its place.
  * As root: the user changes, the root directory too.  Not as root: both are left out, the
