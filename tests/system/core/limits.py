@@ -314,7 +314,8 @@ def half_open_client_faults_83(server):
 		true(min(silent) >= INTERVAL - LATE, "gone too early, after %.3f s" % min(silent))
 		if max(took) <= INTERVAL * 3 + LATE:
 			return
-	true(seen, "none was answered for in time")
+	if not seen:
+		raise Timeout("no client answered its PINGs in time")
 	raise Failure("gone after %s s" % " ".join("%.3f" % t for t in seen))
 
 
