@@ -8,7 +8,7 @@ import json
 import statistics
 import time
 
-from harness import before, equal, main, seconds, test, true, wait_until
+from harness import equal, main, seconds, test, true, wait_until
 from harness.nkeys import Key
 from harness.operate import reload
 from harness.web import page
@@ -370,10 +370,10 @@ def bcrypt_delays_nobody(server):
 	slow = [Client(server) for _ in range(10)]
 	for c in slow:
 		c.connect(**{"user": "hash", "pass": "pw", "verbose": True})
-	beside, end = [], time.monotonic() + seconds(60)
-	while any(not answered(c) for c in slow):
+	beside = []
+	while len(beside) < 1000 and not all(answered(c) for c in slow):
 		beside += round_trips(alice, 20)
-		before(end, "all of them get an answer")
+	wait_until(lambda: all(answered(c) for c in slow), "an answer for each of them", 60, every=0.02)
 	print("# round trip alone %.3f ms, beside %.3f ms (most %.1f ms), %d times" %
 	      (alone * 1e3, statistics.median(beside) * 1e3, max(beside) * 1e3, len(beside)))
 	true(len(beside) > 200, "others wait for bcrypt, or it took no time: %d round trips" %

@@ -15,7 +15,7 @@ import socket
 import time
 
 from harness.certs import Authority
-from harness import Server, Skip, equal, main, read_text, seconds, test, true, wait_until
+from harness import LONG, Server, Skip, equal, main, read_text, seconds, test, true, wait_until
 from harness.build import SANITIZED
 from harness.web import page
 from harness.wire import QUIET, Client
@@ -113,24 +113,28 @@ def cost_of_a_crowd(server, n, data, bound, timeout):
 			friend.flush()
 
 
+# The whole crowd has to connect before the first of it times out.
+CROWD_TIMEOUT = 10 if LONG or SANITIZED else 4
+
+
 def many():
-	return 500 if SANITIZED else 10000
+	return 500 if SANITIZED else 10000 if LONG else 2000
 
 
-@test(workers=(2,), config=USERS % 10)
+@test(workers=(2,), config=USERS % CROWD_TIMEOUT)
 def idle_crowd_faults_79(server):
-	"""10,000 that say nothing."""
+	"""Thousands that say nothing."""
 	cost_of_a_crowd(server, many(), b"", PER_CONNECTION, 30)
 
 
-@test(workers=(2,), config=USERS % 10)
+@test(workers=(2,), config=USERS % CROWD_TIMEOUT)
 def half_a_connect_each_faults_79(server):
-	"""10,000 that send all they may: one line as long as a line may be, without its end."""
+	"""Thousands that send all they may: one line as long as a line may be, without its end."""
 	line = b'CONNECT {"name":"' + b"n" * (4096 - 9)
 	cost_of_a_crowd(server, many(), line, PER_CONNECTION, 30)
 
 
-@test(workers=(2,), config=TLS % (CERT.cert, CERT.key, 10), natsd_only=True)
+@test(workers=(2,), config=TLS % (CERT.cert, CERT.key, CROWD_TIMEOUT), natsd_only=True)
 def half_a_handshake_each_faults_79(server):
 	"""Those who begin a TLS record of the largest size and never end it."""
 	n = many() // 5

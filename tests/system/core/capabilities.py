@@ -8,7 +8,7 @@ import struct
 import threading
 
 from harness.certs import Authority, make
-from harness import Failure, equal, main, read_text, test, true, wait_until
+from harness import LONG, Failure, equal, main, read_text, test, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.operate import reload
 from harness.web import page
@@ -108,9 +108,9 @@ def users(gone=(), moved=(), denied=()):
 
 @test(workers=(1, 2), config=users())
 def reload_closes_only_whom_it_must_14_2(server):
-	"""1,000 clients of 20 users, five of whom change: gone and moved ones are closed, a narrowed one loses its
+	"""Many clients of 20 users, five of whom change: gone and moved ones are closed, a narrowed one loses its
 	subscription, everybody else misses no message."""
-	clients = [user(server, "u%d" % (i % 20)) for i in range(1000)]
+	clients = [user(server, "u%d" % (i % 20)) for i in range(1000 if LONG else 200)]
 	for c in clients:
 		c.sub("x")
 		c.sub("y")
@@ -326,7 +326,7 @@ def deliveries_share_writes_5_6(server):
 
 @test(http=True, workers=(1,), config="max_closed_clients: 1024")
 def the_newest_closed_connections_are_kept_10_1(server):
-	for n in range(3000):
+	for n in range(3000 if LONG else 1100):
 		with Client(server) as c:
 			c.send("CONNECT x\r\n" if n % 2 else "NONSENSE\r\n")
 			c.until_eof()

@@ -10,7 +10,7 @@ import signal
 import threading
 import time
 
-from harness import WORKERS, Failure, Timeout, equal, main, proc_stat, seconds, test, true, wait_until
+from harness import LONG, WORKERS, Failure, Timeout, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
 
 
@@ -91,7 +91,7 @@ def flush_across_two_connections(server):
 
 
 FAN = 100  # deliveries of one message: what keeps a worker busy
-TURNS = 3 if os.environ.get("NATSD_SANITIZED") == "yes" else 10
+TURNS = 10 if LONG else 3
 
 
 def sized(line, n):

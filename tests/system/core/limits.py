@@ -11,7 +11,7 @@ import statistics
 import struct
 import time
 
-from harness import REFUSALS, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true, wait_until
+from harness import LONG, REFUSALS, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.topology import ALONE, peer
 from harness.web import page
@@ -291,7 +291,8 @@ def vanishing_clients(server):
 		return given_up(server, c)
 	ends = {c: wait_until(lambda: gone(c), "the end of a vanished client", every=0.01) for c in lost}
 	for c in lost:
-		wait_until(lambda: stays.flush() is not None and not kernel_keeps(server, c), "the kernel to give up too", 5)
+		wait_until(lambda: stays.flush() is not None and not kernel_keeps(server, c), "the kernel to give up too", 5,
+		           every=0.05)
 	stays.close()
 	return [ends[c] - vanished[c] for c in lost], [ends[c] - spoke[c] for c in lost]
 
@@ -320,7 +321,8 @@ def half_open_client_faults_83(server):
 
 
 ROUNDS = 60
-TRIPS = 500
+ENOUGH = ROUNDS if LONG else 14  # rounds, if fewer than half of them were higher
+TRIPS = 500 if LONG else 300
 MOVED = 1.1  # the p99 of others may be so much higher
 
 
@@ -398,7 +400,7 @@ def check_p99(ratios):
 		moved.append(ratio)
 		n, higher = len(moved), sum(r > MOVED for r in moved)
 		settled = by_chance(n - higher, n) < 0.01
-		if settled or by_chance(higher, n) < 0.0001 or n == ROUNDS:
+		if settled or by_chance(higher, n) < 0.0001 or n == ROUNDS or (n >= ENOUGH and higher < n / 2):
 			break
 	print("# moved by %.1f %% in %d rounds, by more than a tenth in %d" %
 	      ((statistics.median(moved) - 1) * 100, n, higher))

@@ -5,10 +5,11 @@ Needs a build with --enable-killpoints (make check-kills).  NATSD_LONG=1: 50 tim
 """
 
 import asyncio
+import statistics
 
 from harness.load import OUTSTANDING, Load, report_times
 
-from harness import LONG, Server, about, add, main, true
+from harness import LONG, Server, about, add, main, seconds, true
 from harness.build import need_kill_points
 
 POINTS = {
@@ -18,6 +19,7 @@ POINTS = {
 	         "raft: after release", "raft: catalogue"),
 }
 TIMES = 50 if LONG else 6
+WORKERS = (2, 1, 8)
 BACK_S = 0.1
 
 
@@ -28,7 +30,7 @@ def visit(point, turn):
 
 def once(role, point, turn):
 	spec = "%s@%d" % (point, visit(point, turn))
-	workers = (2, 1, 8)[turn % 3]
+	workers = WORKERS[turn % len(WORKERS)]
 	with Server(workers=workers, dev_roles=True, env={"NATSD_KILL": spec}) as server:
 		server.tolerant = True
 		# Some places are visited once for a batch, which can hold all outstanding requests.
@@ -39,12 +41,19 @@ def once(role, point, turn):
 		return load.pauses()
 
 
+def are_short(point, pauses):
+	"""If not, the median is taken of more runs.  No reply precedes a death at the catalogue, so it has no pause."""
+	return statistics.median_high(pauses) <= seconds(BACK_S) if pauses else point.endswith("catalogue")
+
+
 def run_point(role, point):
 	def run():
 		need_kill_points()
 		pauses = []
 		for turn in range(TIMES):
 			pauses += once(role, point, turn)
+			if not LONG and turn + 1 >= len(WORKERS) and are_short(point, pauses):
+				break
 		if pauses:
 			report_times("pause around a death at \"%s\"" % point, pauses, BACK_S)
 	return run

@@ -8,12 +8,12 @@ import resource
 
 from harness.web import Web, page
 
-from harness import Skip, equal, main, read_text, test, true, wait_until
+from harness import LONG, Skip, equal, main, read_text, test, true, wait_until
 from harness.build import SANITIZED
 from harness.wire import QUIET, Client
 
 SHOWN = 2500  # more than two pages of the usual size
-CROWD = 2000 if SANITIZED else 10000
+CROWD = 10000 if LONG and not SANITIZED else 2000
 FEW = CROWD // 10
 PAGES = ("/connz?limit=%d" % CROWD, "/connz?limit=%d&sort=bytes_to&auth=1&subs=detail" % CROWD, "/metrics",
          "/metrics?connz=detailed")

@@ -4,7 +4,7 @@ the next life serves; later the one connection or request in whose work it happe
 and nobody else notices.  No crash, nothing that hangs, no message lost in silence.
 
 Needs a build with --enable-killpoints: natsd-front/process/alloc_plan.c.  NATSD_LONG=1: each allocation; else every 3rd
-of a step, every 11th of those of a fresh server.
+of a step, every 17th of the start and every 29th of a fresh server.
 """
 
 import mmap
@@ -17,7 +17,7 @@ from harness.build import need_kill_points
 from harness.steps import STEPS, Answered, Lost
 from harness.wire import QUIET, Client, parse_msgs
 
-STRIDE = 1 if LONG else 11
+START_STRIDE, FRESH_STRIDE = (1, 1) if LONG else (17, 29)
 STEPS_MAX = 3000  # allocations of one step: more means that it never ends
 TOLD = ("memory", "allocate")
 
@@ -123,9 +123,14 @@ class Witness:
 		equal(self.server.role("front"), self.front, "natsd-front after " + what)
 
 
+def places(share):
+	"""Each step is swept four times.  In the short form those sweeps, 0 to 3, share all but the first allocations."""
+	return range(1, STEPS_MAX) if LONG else [*range(1, 19, 3), *range(19 + 3 * share, STEPS_MAX, 12)]
+
+
 def sweep(server, witness, step, count):
 	"""Its 1st, 2nd, ... allocation fails, until it needs no more."""
-	for nth in range(1, STEPS_MAX, 1 if LONG else 3):
+	for nth in places(2 * (server.workers > 1) + (count > 1)):
 		what = "allocation %d of it, %d failed" % (nth, count)
 		failed = server.failed
 		server.fail_next(nth, count)
@@ -167,7 +172,7 @@ def fresh_server_faults_77():
 			whole_life(server)
 			last = max(last, server.asked - ready)
 			witness.looks("allocation %d after readiness" % nth)
-		nth += STRIDE
+		nth += FRESH_STRIDE
 	print("# %d allocations" % last)
 	true(last > 100, "the failing works")
 
@@ -190,7 +195,7 @@ def start_faults_77():
 				equal(len(deaths), 1, "deaths when allocation %d failed:\n%s" % (nth, server.log()))
 				true("exit status 1" in deaths[0], "not a crash: " + deaths[0])
 				true("[FTL] " in server.log(), "allocation %d: it does not say why it ended" % nth)
-		nth += STRIDE
+		nth += START_STRIDE
 	print("# %d allocations before it is ready, %d times it ended" % (nth, ended))
 	true(ended > 0, "the failing works")
 

@@ -15,7 +15,7 @@ import time
 import warnings
 
 from harness.certs import Authority
-from harness import REFUSALS, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
+from harness import LONG, REFUSALS, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
 from harness.operate import reload
 from harness.topology import Relay
 from harness.web import page
@@ -437,13 +437,14 @@ def rate_limit(server):
 
 @test(workers=WORKERS, config=block())
 def handshakes_delay_nobody(server):
-	"""While 200 handshakes run, another client's round trips stay short."""
+	"""While many handshakes run, another client's round trips stay short."""
+	count = 200 if LONG else 80
 	stop = threading.Event()
 	done = []
 
 	def shake_many():
 		ctx = context()
-		while not stop.is_set() and len(done) < 200:
+		while not stop.is_set() and len(done) < count:
 			with TlsClient(server, ctx=ctx):
 				done.append(1)
 
@@ -462,7 +463,7 @@ def handshakes_delay_nobody(server):
 		for t in threads:
 			t.join()
 	times.sort()
-	true(len(done) >= 200, "200 handshakes")
+	true(len(done) >= count, "all handshakes")
 	middle = times[len(times) // 2]
 	true(middle < 0.05 * factor(), "round trips took %.1f ms" % (middle * 1000))
 
@@ -497,7 +498,7 @@ def many_messages(server):
 	with TlsClient(server, QUIET) as sub, TlsClient(server, QUIET) as pub:
 		sub.sub("a.>")
 		ping(sub)
-		want = [(b"%d" % i) * (i % 300) for i in range(20000)]
+		want = [(b"%d" % i) * (i % 300) for i in range(20000 if LONG else 4000)]
 		data = b"".join(b"PUB a.%d %d\r\n%s\r\n" % (i, len(p), p) for i, p in enumerate(want))
 
 		def send():
