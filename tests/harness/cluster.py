@@ -298,8 +298,7 @@ class Node(Server):
 
 	def signal_role(self, role, number):
 		self.disturb()
-		os.kill(pid := self.role(role), number)
-		return pid
+		return super().signal_role(role, number)
 
 	def signal_all(self, number):
 		self.disturb()

@@ -163,6 +163,10 @@ class Server:
 	def disturb(self):
 		"""A test is about to cause a fault.  A node of a cluster takes note; see harness.cluster."""
 
+	def signal_role(self, name, sig):
+		os.kill(pid := self.role(name), sig)
+		return pid
+
 	def restart_role(self, name):
 		"""--signal restart-js or restart-raft, which must succeed."""
 		pid = self.role(name)
