@@ -5,6 +5,7 @@ $NATSD_TIME_FACTOR stretches all deadlines, for sanitizers and valgrind.
 
 import contextlib
 import errno
+import functools
 import os
 import ssl
 import subprocess
@@ -33,6 +34,7 @@ TIMEOUTS = (Timeout, TimeoutError, subprocess.TimeoutExpired)
 REFUSALS = (Closed, ConnectionError, ssl.SSLError)
 
 
+@functools.cache
 def factor():
 	return float(os.environ.get("NATSD_TIME_FACTOR", "1"))
 

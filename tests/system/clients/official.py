@@ -15,7 +15,7 @@ import threading
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.transcripts import streams
-from harness import Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
+from harness import LONG, Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import JS
 from harness.wire import Client
@@ -311,11 +311,11 @@ for name, function in (("python_jetstream", run_scenario("python", "jetstream"))
 
 
 def through_restarts(server):
-	"""The Go and Python clients publish, consume and watch keys while natsd-js is replaced 50 times."""
+	"""The Go and Python clients publish, consume and watch keys while natsd-js is replaced again and again."""
 	commands = [command_of(name) + [server.url, "restarts"] for name in ("go", "python")]
 	programs = [Program(command) for command in commands]
 	try:
-		for _ in range(50):
+		for _ in range(50 if LONG else 12):
 			for program, rounds in [(p, p.output.count("ROUND")) for p in programs]:
 				program.wait_for("ROUND %d\n" % (rounds + 1))
 			server.restart_role("js")
