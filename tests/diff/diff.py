@@ -278,6 +278,11 @@ def prune(passing):
 	return 0
 
 
+def meets_all(scenario):
+	"""Whether it runs with every number of workers.  One that has its own server needs a start for each run."""
+	return harness.LONG or not (SANITIZED or scenario.own)
+
+
 def check(book, names, args, live):
 	waiting = pending()
 	for name in waiting:
@@ -290,7 +295,7 @@ def check(book, names, args, live):
 		want = expectations(run_all(jobs_for(book, names, peer_binary(), None, Plan(0, 0)), args.jobs))
 	todo = []
 	for workers in args.workers:
-		ready = [n for n in names if n not in waiting and (harness.LONG or not SANITIZED or workers == plan.home(n))]
+		ready = [n for n in names if n not in waiting and (workers == plan.home(n) or meets_all(book.scenarios[n]))]
 		todo += jobs_for(book, ready, harness.server_binary(), workers, plan)
 	for name in [n for n in names if n in waiting]:
 		s = book.scenarios[name]

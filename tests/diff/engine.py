@@ -81,7 +81,7 @@ class Conn:
 			raise harness.Timeout("%s waits in vain; has %r" % (self.name, self.raw[-300:]))
 		self.socket.settimeout(left)
 		try:
-			data = self.socket.recv(1 << 18)
+			data = self.socket.recv(1 << 16)
 		except (socket.timeout, ssl.SSLWantReadError):
 			return True
 		except (ConnectionResetError, BrokenPipeError):
@@ -212,7 +212,7 @@ def http(port, request):
 		data = b""
 		while True:
 			try:
-				piece = s.recv(1 << 18)
+				piece = s.recv(1 << 16)
 			except ConnectionResetError:
 				break
 			if not piece:

@@ -299,7 +299,7 @@ def a_removal_cures_replicas_whose_journals_consumers_used_up(verb, body):
 			if len(hosts) == 3:
 				break
 		js.fill(20000)
-		js.fill(5000, "t.a", size=4000)
+		js.fill(1000, "t.a", size=20000)
 		for node in cluster.servers:
 			wait_until(lambda node=node: real_bytes(node.data, ".blk") > 20e6, "the blocks")
 		use_up_journals(cluster, hosts.values())
