@@ -17,6 +17,9 @@ import subprocess
 import tempfile
 import time
 
+# Reading the system's roots takes openssl longer than its work.
+OPENSSL_ENV = dict(os.environ, SSL_CERT_FILE=os.devnull)
+
 _dir = None
 _numbers = itertools.count(1)
 
@@ -31,8 +34,7 @@ def _path(name):
 
 
 def _openssl(*args, text=None):
-	env = dict(os.environ, SSL_CERT_FILE=os.devnull)  # reading the system's roots takes longer than the work
-	run = subprocess.run(["openssl", *args], input=text, capture_output=True, timeout=60, env=env)
+	run = subprocess.run(["openssl", *args], input=text, capture_output=True, timeout=60, env=OPENSSL_ENV)
 	if run.returncode != 0:
 		raise RuntimeError("openssl %s: %s" % (args[0], run.stderr.decode(errors="replace")))
 	return run.stdout

@@ -14,7 +14,8 @@ KNOWN = []
 
 
 def openssl(*args, data=b""):
-	return subprocess.run(["openssl", *args], input=data, capture_output=True, timeout=60, check=False).stdout
+	return subprocess.run(["openssl", *args], input=data, capture_output=True, timeout=60, check=False,
+	                      env=certs.OPENSSL_ENV).stdout
 
 
 class Responder(http.server.BaseHTTPRequestHandler):
