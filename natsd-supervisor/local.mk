@@ -17,6 +17,7 @@ natsd_supervisor_libconfig_a_SOURCES = \
 	natsd-supervisor/config/access_tree_proxies.c \
 	natsd-supervisor/config/cautions.h natsd-supervisor/config/cautions.c \
 	natsd-supervisor/config/cautions_logins.c \
+	natsd-supervisor/config/earlier_blocks.h natsd-supervisor/config/earlier_blocks.c \
 	natsd-supervisor/config/cli.h natsd-supervisor/config/cli.c natsd-supervisor/config/cli_usage.c \
 	natsd-supervisor/config/websocket_rules.h natsd-supervisor/config/websocket_rules.c \
 	natsd-supervisor/config/unix_rules.h natsd-supervisor/config/unix_rules.c \

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/mono.h"
 #include "natsd-supervisor/config/cautions.h"
+#include "natsd-supervisor/config/earlier_blocks.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/log/syslog_sink.h"
@@ -138,6 +139,7 @@ static void
 finish(struct server *s)
 {
 	s->reloading = false;
+	report_free(&s->reading.report);
 	if (!s->options.jetstream && !s->cli.dev_roles)
 		storage_close(&s->storage);
 	if (s->ready && !s->stopping && !s->lame_duck)
@@ -167,6 +169,9 @@ on_done(void *ctx, const char *why)
 	}
 	s->options = s->next;
 	memset(&s->next, 0, sizeof(s->next));
+	buf_free(&s->ignored);
+	s->ignored = s->reading.report.ignored;
+	s->reading.report.ignored = BUF_INIT(0);
 	options_set_log(&s->options);
 	reload_diff_log(&old, &s->options); /* into the log as it was, as nats-server tells it */
 	cautions_logins(&s->options, cautions_log);
@@ -203,7 +208,8 @@ load_next(struct server *s, struct report *report)
 	}
 	if (options_load(&s->next, &s->cli, s->guest, true, report) != 0)
 		return (-1);
-	if (check_next(s, &s->next, &e) == 0)
+	if (earlier_blocks_check_reload(&s->ignored, report, &e) == 0 &&
+	    check_next(s, &s->next, &e) == 0)
 		return (0);
 	(void)buf_addf(&report->errors, "%s", e.text);
 	options_free(&s->next);
@@ -239,19 +245,18 @@ static void
 on_files_read(void *ctx)
 {
 	struct server *s = ctx;
-	struct report report = s->reading.report;
+	struct report *report = &s->reading.report;
 	struct err e;
 
-	cautions_lines(buf_str(&report.cautions), cautions_log);
+	cautions_lines(buf_str(&report->cautions), cautions_log);
 	if (s->reading.storage.outbox != -1)
 		s->storage = s->reading.storage;
 	if (s->reading.result != 0) {
-		(void)buf_add(&report.errors, "", 1);
-		on_done(s, report.errors.len < 2 ? "out of memory" : (const char *)report.errors.data);
+		(void)buf_add(&report->errors, "", 1);
+		on_done(s, report->errors.len < 2 ? "out of memory" : (const char *)report->errors.data);
 	} else if (offer_next(s, &e) != 0) {
 		on_done(s, e.text);
 	}
-	report_free(&report);
 }
 
 /* The manager wants to know when by its own clock. */

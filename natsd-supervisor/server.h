@@ -46,6 +46,7 @@ struct server {
 	uint32_t generation; /* of the last configuration offered */
 	int64_t start_wall_ns;
 	struct buf cautions; /* about the configuration file, until there is a log */
+	struct buf ignored, earlier_socket; /* of the report on the running configuration */
 	char guest[ACCESS_GUEST_TEXT];
 
 	struct identity identity;

@@ -10,6 +10,7 @@
 #include "common/text/quote.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/config/cautions.h"
+#include "natsd-supervisor/config/earlier_blocks.h"
 #include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/reload.h"
 #include "natsd-supervisor/server.h"
@@ -128,7 +129,7 @@ check_start(const struct options *o, struct err *e)
 }
 
 static void
-test_reload(struct server *s)
+test_reload(struct server *s, const struct report *running)
 {
 	struct report report = REPORT_INIT;
 	struct cli cli = s->cli;
@@ -137,6 +138,8 @@ test_reload(struct server *s)
 	cli.config = cli.test_reload;
 	if (options_load(&s->next, &cli, s->guest, true, &report) != 0)
 		die_of(&report);
+	if (earlier_blocks_check_reload(&running->ignored, &report, &e) != 0)
+		die(e.text);
 	report_free(&report);
 	if (reload_check(s, &s->next, &e) == 0)
 		return;
@@ -159,7 +162,7 @@ end_test(struct server *s, const struct report *r)
 	cautions_inert(&s->options, print_caution);
 	cautions_files(&s->options, print_caution);
 	if (s->cli.test_reload != NULL)
-		test_reload(s);
+		test_reload(s, r);
 	fprintf(stderr, "%s: configuration file %s is valid (%s)\n", CLI_NAME, s->cli.config,
 	    s->options.config_digest);
 	if (s->cli.test_reload != NULL)
@@ -188,7 +191,9 @@ start_configuration(struct server *s)
 		die_of(&report);
 	fprintf(stderr, STR_FMT, STR_ARG(buf_str(&report.warnings)));
 	s->cautions = report.cautions;
-	report.cautions = BUF_INIT(0);
+	s->ignored = report.ignored;
+	s->earlier_socket = report.earlier_socket;
+	report.cautions = report.ignored = report.earlier_socket = BUF_INIT(0);
 	report_free(&report);
 	if (options_check(&s->options, &e) != 0 || operator_check_start(&s->options, &e) != 0 ||
 	    access_check_system(&s->options, &e) != 0 ||

@@ -367,9 +367,13 @@ start_unix_socket(struct server *s)
 
 	if (s->options.unix_path[0] == '\0')
 		return;
-	if (listen_unix_open(l, &s->options, &e) != 0)
+	if (listen_unix_open(l, &s->options, &e) == 0)
+		log_info("Listening for client connections on the Unix-domain socket %s", l->address);
+	else if (s->earlier_socket.len > 0) /* the option stays, and refuses logins by name alone */
+		log_warn(STR_FMT ": \"unix_socket\" in an earlier natsd block is ignored: %s",
+		    STR_ARG(buf_str(&s->earlier_socket)), e.text);
+	else
 		fatal("Unable to listen for local connections: %s", e.text);
-	log_info("Listening for client connections on the Unix-domain socket %s", l->address);
 }
 
 static void
@@ -688,5 +692,8 @@ start_end(struct server *s)
 		event_free(s->watchdog_event);
 	event_base_free(s->base);
 	options_free(&s->options);
+	report_free(&s->reading.report);
+	buf_free(&s->ignored);
+	buf_free(&s->earlier_socket);
 	return (status);
 }

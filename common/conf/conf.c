@@ -210,13 +210,17 @@ open_add(struct parser *p, struct conf_item item)
 }
 
 static int
-open_add_all(struct parser *p, const struct conf_value *map)
+open_add_all(struct parser *p, const struct conf_value *map, bool earlier)
 {
 	if (open_top(p)->n + map->map.n > MERGED_ITEMS_MAX)
 		return (err_set(p->err, "natsd blocks have more than %u keys", MERGED_ITEMS_MAX));
-	for (size_t i = 0; i < map->map.n; i++)
-		if (open_add(p, map->map.at[i]) != 0)
+	for (size_t i = 0; i < map->map.n; i++) {
+		struct conf_item item = map->map.at[i];
+
+		item.earlier |= earlier;
+		if (open_add(p, item) != 0)
 			return (-1);
+	}
 	return (0);
 }
 
@@ -238,7 +242,7 @@ merge_blocks(struct parser *p)
 		struct conf_item item = root->items[i];
 
 		if (conf_map_merges(&item)) {
-			if (open_add_all(p, item.value) != 0)
+			if (open_add_all(p, item.value, blocks > 1) != 0)
 				return (-1);
 			if (--blocks > 0)
 				continue;

@@ -34,6 +34,8 @@ struct conf_item { /* of a map, in the order of first appearance */
 	struct str key;
 	struct conf_pos key_pos;
 	struct conf_value *value;
+	bool earlier; /* it comes from a natsd block that another one follows */
+	bool ignored; /* for the tree's user; false at first */
 };
 
 struct conf_value {

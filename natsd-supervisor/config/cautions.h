@@ -28,4 +28,8 @@ void cautions_certificates(const struct options *, caution_fn *);
 /* cautions_logins - one that names the users who can log in over the network by name alone. */
 void cautions_logins(const struct options *, caution_fn *);
 
+/* cautions_socket_would_guard - whether it is such a user only for want of a Unix-domain socket. */
+struct access_user;
+bool cautions_socket_would_guard(const struct options *, const struct access_user *);
+
 #endif

@@ -76,18 +76,24 @@ callout_decides(const struct options *o, enum listener_id id, struct str name, u
 }
 
 static bool
-is_open(const struct options *o, const struct access_user *u)
+is_open(const struct options *o, const struct access_user *u, bool maps_uids)
 {
 	bool guarded;
 
 	if (u->nkey.n > 0 || u->password.n > 0 || u->proxy_required)
 		return (false);
-	guarded = options_map_uids(o) || allows(u, options_mapped_types(o));
+	guarded = maps_uids || allows(u, options_mapped_types(o));
 	for (enum listener_id id = 0; id < LISTENER_TCP_COUNT; id++)
 		if (allows(u, served_types(o, id)) && (!guarded || is_no_auth_user(o, id, u->name)) &&
 		    !callout_decides(o, id, u->name, u->account))
 			return (true);
 	return (false);
+}
+
+bool
+cautions_socket_would_guard(const struct options *o, const struct access_user *u)
+{
+	return (is_open(o, u, false) && !is_open(o, u, o->callout_issuer[0] == '\0'));
 }
 
 /* ---- users of one port ---- */
@@ -141,7 +147,7 @@ cautions_logins(const struct options *o, caution_fn *tell)
 	char text[LOG_TEXT_MAX], more[40] = "";
 
 	for (size_t i = 0; i < o->access->nusers; i++)
-		if (is_open(o, &o->access->users[i]))
+		if (is_open(o, &o->access->users[i], options_map_uids(o)))
 			add(&open, o->access->users[i].name);
 	add_single_clients(&open, o);
 	add_servers(&open, o);

@@ -9,6 +9,7 @@
 #include "common/text/duration.h"
 #include "natsd-supervisor/config/access_resolve.h"
 #include "natsd-supervisor/config/cluster_rules.h"
+#include "natsd-supervisor/config/earlier_blocks.h"
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
@@ -27,6 +28,8 @@ report_free(struct report *r)
 	buf_free(&r->warnings);
 	buf_free(&r->errors);
 	buf_free(&r->cautions);
+	buf_free(&r->ignored);
+	buf_free(&r->earlier_socket);
 }
 
 static void
@@ -76,22 +79,16 @@ default_hosts(struct options *o, struct err *e)
 }
 
 static int
-load_file(struct options *o, const char *path, bool *authorization, struct report *report,
-    struct err *e)
+load_file(struct options *o, const struct conf *c, const char *path, bool *authorization,
+    struct report *report, struct err *e)
 {
 	char digest[CONF_DIGEST_BYTES];
-	struct conf *c;
 
-	if ((c = conf_parse_file(path, &conf_reader_files, e)) == NULL)
-		return (-1);
 	if (conf_warning(c) != NULL)
 		(void)buf_addf(&report->warnings, "%s\n", conf_warning(c));
 	options_tree(o, c, path, report, authorization);
-	if (conf_digest(c, digest, e) != 0) {
-		conf_free(c);
+	if (conf_digest(c, digest, e) != 0)
 		return (-1);
-	}
-	conf_free(c);
 	free(o->config_digest);
 	if ((o->config_digest = strdup(digest)) == NULL)
 		return (err_set(e, "out of memory"));
@@ -112,10 +109,17 @@ begin_access(struct options *o, struct err *e)
 	return (0);
 }
 
-int
-options_load(struct options *o, const struct cli *cli, const char *guest, bool reload,
-    struct report *report)
+struct source {
+	struct conf *conf; /* NULL: no file */
+	const struct cli *cli;
+	const char *guest;
+	bool reload;
+};
+
+static int
+load(struct options *o, const struct source *from, struct report *report)
 {
+	const struct cli *cli = from->cli;
 	struct err e = { .sys = 0 };
 	bool authorization = false;
 
@@ -123,12 +127,12 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 		goto fail;
 	if (begin_access(o, &e) != 0)
 		goto fail;
-	if (cli->config != NULL && load_file(o, cli->config, &authorization, report, &e) != 0)
+	if (from->conf != NULL && load_file(o, from->conf, cli->config, &authorization, report, &e) != 0)
 		goto fail;
-	if (cli_apply(cli, o, reload, &e) != 0 || operator_resolve(o, &e) != 0)
+	if (cli_apply(cli, o, from->reload, &e) != 0 || operator_resolve(o, &e) != 0)
 		goto fail;
 	apply_defaults(o);
-	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, guest, &e) != 0)
+	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, from->guest, &e) != 0)
 		goto fail;
 	if (gateway_resolve(o, &e) != 0)
 		goto fail;
@@ -141,6 +145,45 @@ fail:
 		report_error(report, e.text);
 	options_free(o);
 	return (-1);
+}
+
+static int
+try_source(void *from, struct err *e)
+{
+	struct report report = REPORT_INIT;
+	struct options o = { 0 };
+	int rc = load(&o, from, &report);
+	struct str errors = buf_str(&report.errors), first = str_cut(&errors, '\n');
+
+	if (rc == 0)
+		rc = options_check(&o, e);
+	else
+		err_set(e, STR_FMT, STR_ARG(first));
+	options_free(&o);
+	report_free(&report);
+	return (rc);
+}
+
+int
+options_load(struct options *o, const struct cli *cli, const char *guest, bool reload,
+    struct report *report)
+{
+	struct source from = { .cli = cli, .guest = guest, .reload = reload };
+	struct err e = { .sys = 0 };
+	int rc;
+
+	if (cli->config == NULL)
+		return (load(o, &from, report));
+	if ((from.conf = conf_parse_file(cli->config, &conf_reader_files, &e)) == NULL) {
+		*o = (struct options){ 0 };
+		report_error(report, e.text);
+		return (-1);
+	}
+	earlier_blocks_sift(from.conf, try_source, &from, report);
+	if ((rc = load(o, &from, report)) == 0)
+		earlier_blocks_guard(o, report);
+	conf_free(from.conf);
+	return (rc);
 }
 
 /* What a flag said has not been compared with the table yet. */

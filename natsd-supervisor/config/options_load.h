@@ -16,10 +16,16 @@ struct report {
 	struct buf warnings;
 	struct buf errors;
 	struct buf cautions; /* warnings that nats-server lacks, for cautions_lines */
+
+	/* See earlier_blocks.h. */
+	struct buf ignored;	   /* lines: a quoted key, a tab, the place and the reason */
+	struct buf earlier_socket; /* the place of a unix_socket in an earlier block */
+	bool socket_ignored;
 };
 
 #define REPORT_INIT ((struct report){ .warnings = BUF_INIT(1u << 20), .errors = BUF_INIT(1u << 20), \
-	.cautions = BUF_INIT(1u << 20) })
+	.cautions = BUF_INIT(1u << 20), .ignored = BUF_INIT(1u << 20), \
+	.earlier_socket = BUF_INIT(1u << 20) })
 void report_free(struct report *);
 
 /*

@@ -186,6 +186,8 @@ set_block(struct loader *l, const struct block *b, const struct conf_value *map)
 		const struct conf_item *item = &map->map.at[i];
 		const struct block *inner = b->inner;
 
+		if (item->ignored)
+			continue;
 		loader_item(l, item);
 		while (inner != NULL && !loader_key(item->key, inner->key))
 			inner = inner->next;

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from harness import SOURCE, Server, Skip, equal, main, seconds, server_binary, test, true
 from harness.certs import Authority
-from harness.operate import contains, reload
+from harness.operate import contains, refuses_to_start, reload
 from harness.wire import QUIET, Client
 
 CERT = Authority().issue("server", san="IP:127.0.0.1")
@@ -113,6 +113,42 @@ def a_replaced_setting_is_named_with_both_lines():
 	equal(check("natsd { }\nmax_conn: 1\nmax_conn: 2\nX: [a]\nserver_tags: $X\nX: 2\nping_max: $X"), [])
 	equal(check("accounts { include g }", g="natsd { }\nnatsd { }"), [ignored("g:2", "natsd", "g:1")])
 	equal(check("natsd { events: true }\n" * 101)[20:], ["80 more settings are given twice"])
+
+
+@test(server=False, natsd_only=True)
+def a_wrong_option_of_an_earlier_block_is_ignored():
+	"""Earlier releases read only the last block."""
+	cluster = "server_name: n\njetstream: on\ncluster { name: c, port: 6222, routes: [nats://127.0.0.1:6223] }"
+	for wrong, rest in (("nonsense: 1", ""), ("mqtt5: 7", ""), ("ring_bytes: 100000", ""), ("js_threads: 4", cluster),
+	                    ("unix_socket { path: s, users: [{ uid: 1, user: missing }] }", "")):
+		[warning] = check(f"include g\nnatsd {{ gather: true }}\n{rest}", g=f"natsd {{ events: true\n{wrong} }}")
+		contains(warning, f'g:2: "{wrong.split()[0].rstrip(":")}" in an earlier natsd block is ignored: ')
+	with Server("natsd { events: true }\nnatsd { mqtt5: 7 }", start=False) as server:
+		refuses_to_start(server, "natsd.conf:2:")
+
+
+@test(server=False, natsd_only=True)
+def an_ignored_socket_opens_no_door():
+	users = """authorization { users: [{ user: app }, { user: guest }, { user: safe, password: p }] }
+		no_auth_user: guest\n"""
+	for wrong in "path: s, mode: rw", "path: missing/s":
+		text = users + f"natsd {{ unix_socket {{ {wrong} }} }}\nnatsd {{ events: true }}"
+		with Server(text) as server:
+			contains(server.log(), 'natsd.conf:3: "unix_socket" in an earlier natsd block is ignored')
+			for _ in range(2):
+				equal([admits(server, user="app"), admits(server), admits(server, user="safe", **{"pass": "p"})],
+				      [False, True, True])
+				reload(server)
+
+
+@test(server=False, natsd_only=True)
+def a_reload_ignores_no_further_option():
+	text = "natsd { nonsense: 1, events: %s }\nnatsd { mqtt5: true }"
+	with Server(text % "false") as server:
+		reload(server, text % "true", "Reloaded: events = true")
+		reload(server, text % "7", "Failed to reload server configuration")
+		reload(server, (text % "true").replace("nonsense: 1,", ""))
+		reload(server, text % "true", "Failed to reload server configuration")
 
 
 @test(server=False, natsd_only=True)
