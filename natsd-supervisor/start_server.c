@@ -108,6 +108,7 @@ start_process(struct server *s)
 	open_standard_fds();
 	raise_descriptors();
 	sigaction(SIGPIPE, &ignore, NULL);
+	sigaction(SIGXFSZ, &ignore, NULL); /* the call fails instead, and its error is logged */
 	notify_init();
 	s->start_wall_ns = wall_now().ns;
 	for (size_t i = 0; i < LISTENER_COUNT; i++)

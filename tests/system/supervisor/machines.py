@@ -119,6 +119,32 @@ def memory_streams_in_chunks(server):
 	equal(held, {Path(server.dir, "data/natsd").resolve()})
 
 
+@test(server=False, natsd_only=True)
+def memory_streams_reach_their_limit_before_their_store_is_full():
+	"""In both layouts, on a machine that seems to have 32 MiB."""
+	small = "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory; " \
+		f"echo {32 << 20} | tee memory.max >memory/memory.limit_in_bytes; cd - >/dev/null"
+	for wrapper in (), ("prlimit", f"--fsize={2 << 30}"):
+		with Server(JS, http=True, start=False) as server:
+			with_mounts(server, small, *wrapper)
+			server.start()
+			equal(limit := page(server, "/jsz")["config"]["max_memory"], 24 << 20)
+			with JetStream(server) as s:
+				s.stream("M", storage="memory")
+				while "error" not in (reply := s.publish("m.a", "x" * 100000)):
+					pass
+				used = page(server, "/jsz")["memory"]
+				true(0.99 * limit < used < 1.01 * limit, f"{reply} at {used} of {limit} bytes")
+				s.api("STREAM.PURGE.M")
+				s.store("m.a")
+
+
+@test(config=JS, start=False, natsd_only=True)
+def a_small_limit_on_file_sizes_is_reported(server):
+	under(server, "prlimit", f"--fsize={80 << 20}")
+	refuses_to_start(server, "too large")
+
+
 @test(workers=(2,), start=False, http=True, natsd_only=True)
 def reload_without_descriptors(server):
 	under(server, "sh", "-c", 'ulimit -n 100 && exec "$@"', "sh")
