@@ -87,9 +87,7 @@ config_put(struct stream *stored, const struct js_consumer *c, uint64_t epoch, s
 	struct buf value = BUF_UNBOUNDED;
 	enum store_result r;
 
-	wr_u64(&out, c->id);
-	wr_u64(&out, (uint64_t)c->created_wall);
-	wr_u64(&out, c->config->mem_storage || c->config->direct ? epoch : 0);
+	consumer_write_head(&out, c, epoch);
 	must(buf_add(&value, head, sizeof(head)));
 	STEPS_UNIT(must(consumer_config_encode(&value, c->config)));
 	must(stored_features_add(&value, consumer_features(c)));
@@ -703,10 +701,10 @@ load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value
 		consumers_free(s);
 		return (-1);
 	}
-	if (str_eq(key, STREAM_MARKS_KEY)) {
+	if (str_eq(key, STREAM_MARKS_KEY))
 		s->marks = features;
+	if (str_starts(key, STREAM_MARKS_KEY))
 		return (0);
-	}
 	config = consumer_config_read(text, true, &why);
 	if (config == NULL || name.n > JS_NAME_MAX) {
 		consumer_config_free(config);

@@ -2,7 +2,18 @@
 
 #include "natsd-js/consumer/consumer_marks.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "natsd-js/api/consumer_extension.h"
+
+void
+consumer_write_head(struct wr *out, const struct js_consumer *c, uint64_t epoch)
+{
+	wr_u64(out, c->id);
+	wr_u64(out, (uint64_t)c->created_wall);
+	wr_u64(out, c->config->mem_storage || c->config->direct ? epoch : 0);
+}
 
 /* One that is being restored or imported has no server yet; loading it corrects its marks. */
 unsigned
@@ -27,4 +38,28 @@ consumer_flush_marks(struct js_consumer *c, struct str key)
 	c->marks_changed = !js_stream_flush(c->stream, key, buf_str(&value));
 	buf_free(&value);
 	return (!c->marks_changed);
+}
+
+/* The mark has the consumer's run, so that the next run drops both or neither. */
+bool
+consumer_flush_start_mark(const struct js_consumer *c, bool unstarted)
+{
+	char key[SMALL_KEY_MAX], head[STORED_HEAD_BYTES];
+	struct wr out = wr_of(head, sizeof(head));
+	struct buf value = BUF_UNBOUNDED;
+	struct str stored;
+	bool done;
+
+	snprintf(key, sizeof(key), STR_FMT ".%" PRIx64, STR_ARG(STREAM_MARKS_KEY), c->id);
+	if (c->stream->offline != NULL ||
+	    unstarted == (stream_get(c->stream->stored, str_of(key), &stored) == STORE_OK))
+		return (true);
+	if (unstarted) {
+		consumer_write_head(&out, c, c->stream->lane->epoch);
+		must(buf_add(&value, head, sizeof(head)));
+		must(stored_features_add(&value, STORED_CONSUMER_TASK));
+	}
+	done = js_stream_flush(c->stream, str_of(key), buf_str(&value));
+	buf_free(&value);
+	return (done);
 }

@@ -5,11 +5,18 @@
 #include "natsd-js/api/stored_feature.h"
 #include "natsd-js/consumer/consumer.h"
 
+/* consumer_write_head - the STORED_HEAD_BYTES in front of its configuration. */
+void consumer_write_head(struct wr *, const struct js_consumer *, uint64_t epoch);
+
 /* consumer_features - those that it needs to be marked with. */
 unsigned consumer_features(const struct js_consumer *);
 
 /* consumer_flush_marks - corrects the marks under that key, unless the consumer has been deleted
  * there.  false: the commit is full. */
 bool consumer_flush_marks(struct js_consumer *, struct str key);
+
+/* consumer_flush_start_mark - notes whether a clustered consumer's start is still to be chosen.  The key
+ * is STREAM_MARKS_KEY, a dot and its id.  false: the commit is full. */
+bool consumer_flush_start_mark(const struct js_consumer *, bool unstarted);
 
 #endif

@@ -4,7 +4,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/api/stored_feature.h"
+#include "natsd-js/consumer/consumer_marks.h"
 #include "natsd-js/replica/letters.h"
 
 #define KEY_PREFIX  STR("replica/")
@@ -59,7 +59,10 @@ flush(struct dirty *d)
 	if (r->consumer == NULL && r->stream->offline == NULL &&
 	    !js_stream_flush_mark(r->stream, STORED_REPAIR, r->stream->repair_from != 0))
 		return (false);
-	return (put(r, (struct str){ bytes, wr_len(&out) }));
+	if (r->consumer != NULL && r->unstarted && !consumer_flush_start_mark(r->consumer, true))
+		return (false);
+	return (put(r, (struct str){ bytes, wr_len(&out) }) &&
+	    (r->consumer == NULL || consumer_flush_start_mark(r->consumer, r->unstarted)));
 }
 
 void
@@ -76,6 +79,8 @@ replica_forget(struct replica *r)
 {
 	lane_clean(r->stream->lane, &r->dirty);
 	(void)put(r, STR_NONE);
+	if (r->consumer != NULL)
+		(void)consumer_flush_start_mark(r->consumer, false);
 }
 
 static bool

@@ -575,13 +575,25 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 	return (true); /* proposals were refused beforehand: consumer_record_progress */
 }
 
+static void
+read_marks(struct js_stream *s)
+{
+	struct str value;
+
+	if (stream_get(s->stored, STREAM_MARKS_KEY, &value) == STORE_OK)
+		(void)stored_features_cut(&value, &s->marks, NULL);
+}
+
 bool
 js_stream_flush_mark(struct js_stream *s, unsigned feature, bool used)
 {
 	static const char consumer_head[STORED_HEAD_BYTES];
-	unsigned marks = used ? s->marks | feature : s->marks & ~feature;
 	struct buf value = BUF_UNBOUNDED;
+	unsigned marks;
 
+	if (s->loading != NULL) /* it may not have come to that key yet */
+		read_marks(s);
+	marks = used ? s->marks | feature : s->marks & ~feature;
 	if (marks == s->marks)
 		return (true);
 	if (marks != 0) {

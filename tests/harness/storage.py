@@ -2,8 +2,11 @@
 
 import json
 import os
+import re
+import shutil
 import subprocess
 import tarfile
+import tempfile
 import zlib
 from pathlib import Path
 
@@ -49,6 +52,15 @@ def crash(server):
 def tool(*args):
 	command = [Path(build_dir()) / "natsd-js/store/natsd-store", *args]
 	return subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
+
+
+def marks(folder, account="$G", stream="S"):
+	"""The sorted "consumer feature" of each mark, in the store_dir of a stopped server.  Consumer ids become ID."""
+	with tempfile.TemporaryDirectory() as copy:
+		shutil.copytree(Path(folder, "natsd"), Path(copy, "natsd"), ignore=shutil.ignore_patterns("reserve*"))
+		command = [Path(build_dir(), "tests/system/storage/list_marks"), copy, account, stream]
+		text = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=300, check=True).stdout
+	return sorted(re.sub(r"(?<=natsd\.features\.)\w+", "ID", text).splitlines())
 
 
 def unpack(name, folder):

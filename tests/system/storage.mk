@@ -15,3 +15,6 @@ tests_system_storage_natsd_js_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=store_open
 check_PROGRAMS += tests/system/storage/set_config
 tests_system_storage_set_config_SOURCES = tests/system/storage/set_config.c
 tests_system_storage_set_config_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)
+check_PROGRAMS += tests/system/storage/list_marks
+tests_system_storage_list_marks_SOURCES = tests/system/storage/list_marks.c
+tests_system_storage_list_marks_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) $(COMMON_LIBS)

@@ -24,6 +24,7 @@ from harness.jetstream import (
 	schedule,
 	settings,
 )
+from harness.storage import marks
 from harness.web import get, health, metric, page, raftz
 
 RING = 2 << 20
@@ -472,6 +473,7 @@ def an_interrupted_repair_goes_on_after_a_crash():
 		finally:
 			victim.disk.set_faults(0)
 			victim.disk.set_stalled(False)
+		equal(marks(victim.data, "A"), ["natsd.features repair"])
 		victim.disk.set_faults(volatile_disk.READING_FAILS, large.name)
 		c.start(victim)
 		victim.wait_log("'A > S' is stopped", 30)
@@ -479,6 +481,8 @@ def an_interrupted_repair_goes_on_after_a_crash():
 		eventually(lambda: (found := extent()) and found[0] == found[1], "a copy without a gap, before any leader compares it")
 		c.recover()
 		equal(c.agreed_messages(), texts)
+		victim.finish()
+		equal(marks(victim.data, "A"), [])
 
 
 def first_reads_wait(stalled):

@@ -3,20 +3,24 @@
 
 	formats.py --record FILE.tar.xz	writes a sample with this build; kept samples never change
 	formats.py --record-extensions FILE.tar.xz	likewise, with an order per key and receipts of dead letters
+	formats.py --record-marks FILE.tar.xz	likewise, with marks for earlier releases
 """
 
 import sys
 import tarfile
 from pathlib import Path
 
-from harness import equal, main, test
-from harness.cluster import Cluster
-from harness.jetstream import has, seqs
+from harness import equal, main, test, true
+from harness.cluster import META, Cluster
+from harness.jetstream import becomes, dead_letters, has, seqs
 from harness.letter_rounds import NEVER, send_round, store_letter
+from harness.storage import contents, marks
 
 SAMPLES = Path(__file__).resolve().parent / "data"
 CENTURY = 100 * 365 * 86400 * 10**9
 KEYED = {"C": 3, "ALONE": 1}  # consumers, and their replicas
+MARKS = ["KEYED order_key", "LETTERS cluster_letters"]
+START_MARK = "natsd.features.ID consumer_task"
 
 
 def restart(c):
@@ -25,13 +29,17 @@ def restart(c):
 	c.recover()
 
 
-def crash_and_save(c, path):
-	for node in c.servers:
-		node.crash()
+def save(c, path):
 	with tarfile.open(path, "w:xz", preset=1) as archive:
 		for node in c.servers:
 			archive.add(node.data, node.name)
 	c.recover()
+
+
+def crash_and_save(c, path):
+	for node in c.servers:
+		node.crash()
+	save(c, path)
 
 
 def record(path):
@@ -64,6 +72,43 @@ def record_extensions(path):
 		for asset in "S", "S.C", "D":
 			c.agreed_state(asset)
 		crash_and_save(c, path)
+
+
+def use_marked_features(c):
+	"""S is on n0 and n1.  With n1 stopped, NEW and GONE cannot choose their start."""
+	first, second, third = c.servers
+	c.js.stream(num_replicas=2, placement={"tags": ["!n2"]})
+	c.js.stream("D")
+	c.js.consumer("PLAIN")
+	c.js.consumer("KEYED", metadata={"natsd.order_key": "2"})
+	c.js.consumer("LETTERS", max_deliver=1, metadata=dead_letters("d.a"))
+	c.js.fill(3)
+	c.agreed_state("S", 2)
+	c.elect(third, META)
+	c.elect(second, "S")
+	second.crash()
+	for name in "NEW", "GONE":
+		c.js.post(f"$JS.API.CONSUMER.CREATE.S.{name}", reply="unanswered", body={"stream_name": "S", "config": {
+			"durable_name": name, "ack_policy": "explicit", "deliver_policy": "new"}})
+		becomes(lambda name=name: bool(first.copy_of("S." + name)), True)
+	c.js.post("$JS.API.CONSUMER.DELETE.S.GONE", reply="unanswered")
+	becomes(lambda: first.copy_of("S.GONE"), None)
+	first.finish()
+
+
+def record_marks(path):
+	with Cluster() as c:
+		use_marked_features(c)
+		c.servers[2].finish()
+		save(c, path)
+
+
+def check_marked_features(c):
+	equal(c.js.api("CONSUMER.NAMES.S")["consumers"], ["KEYED", "LETTERS", "NEW", "PLAIN"])
+	c.js.store("s.a")
+	for name, seq in ("KEYED", 1), ("LETTERS", 1), ("NEW", 4), ("PLAIN", 1):
+		equal(seqs(c.js.fetch(1, name)), [seq])
+		c.agreed_state("S." + name, 2)
 
 
 class Restored(Cluster):
@@ -101,9 +146,34 @@ def order_keys_and_receipts_open():
 		equal([send_round(c, meta_index=NEVER + origin)[1] for origin in (0, 1)], [[5], [6]])
 
 
+@test(server=False, natsd_only=True)
+def marks_open():
+	with Restored("marks.tar.xz") as c:
+		check_marked_features(c)
+
+
+@test(server=False, natsd_only=True)
+def marks_are_written_and_stay_in_the_store():
+	with Cluster() as c:
+		first = c.servers[0]
+		use_marked_features(c)
+		equal(set(marks(first.data, "A")), {*MARKS, START_MARK})
+		c.recover()
+		check_marked_features(c)
+		told = [str(c.js.api("CONSUMER.LIST.S")).encode(), c.js.backup()[1]]
+		for node in c.servers:
+			node.finish()
+			told += contents(node.data / "natsd-raft").values()
+		equal(marks(first.data, "A"), MARKS)
+		for text in b"cluster_letters", b"consumer_task", b"natsd.features":
+			true(not any(text in data for data in told), f"{text} has left the store")
+
+
 if sys.argv[1:2] == ["--record"]:
 	record(sys.argv[2])
 elif sys.argv[1:2] == ["--record-extensions"]:
 	record_extensions(sys.argv[2])
+elif sys.argv[1:2] == ["--record-marks"]:
+	record_marks(sys.argv[2])
 else:
 	main()

@@ -8,7 +8,7 @@ import subprocess
 from harness import Skip, build_dir, equal, main, test, true, wait_until
 from harness.jetstream import SECOND, JetStream
 from harness.operate import contains
-from harness.storage import contents, settings, store_of
+from harness.storage import contents, marks, settings, store_of
 
 ORDERED = {"metadata": {"natsd.order_key": "2"}}
 MARK = b"}\norder_key"
@@ -70,6 +70,7 @@ def a_long_reset_is_marked(server):
 		s.api("CONSUMER.RESET.S.C")
 		wait_until(lambda: is_marked(server, b"\nconsumer_task"), "the mark")
 	server.stop()
+	equal(marks(store_of(server).parent), [])
 	server.configure(settings())
 	server.binary = os.environ.get("NATSD_OLD", server.binary)
 	server.start()
