@@ -144,37 +144,26 @@ audit_await_recovery(void)
 
 /* ---- progress ---- */
 
+/* Older messages prove nothing, since the consumer's own server may have had them already. */
 static const char *
 serves(struct client *c, struct stream *s)
 {
-	struct message probe = message_plain(c, s->keys), *found;
+	struct message *probe = message_new(s, message_plain(c, s->keys)), *found;
 
-	probe.ttl_ns = planned(FEATURE_TTL) && !s->has_consumer ? SECONDS : 0;
-	if (!publish(c, s, message_new(s, probe)))
+	probe->ttl_ns = planned(FEATURE_TTL) && !s->has_consumer ? SECONDS : 0;
+	if (!publish(c, s, probe))
 		return ("a publish is not acknowledged");
-	if (!read_last(c, s, probe.key, &found))
-		return ("a get is not answered");
-	return (s->has_consumer && consume(c, s, true) == 0 ? "the consumer delivers nothing" :
-	    NULL);
-}
-
-/* One reply proves little: the consumer may have had a backlog on its own server. */
-static const char *
-keeps_serving(struct client *c, struct stream *s)
-{
-	const char *wrong = serves(c, s);
-
-	while (wrong == NULL && s->has_consumer && s->history.last_message->deliveries == 0)
+	while (s->has_consumer && probe->deliveries == 0)
 		if (consume(c, s, true) == 0)
-			wrong = "the consumer does not deliver a new message";
-	return (wrong);
+			return ("the consumer does not deliver a new message");
+	return (read_last(c, s, probe->key, &found) ? NULL : "a get is not answered");
 }
 
 static void
 await_service(struct client *c, struct stream *s)
 {
 	if (s->kind != LETTERS && (s->replicas >= 3 || !only_replicated))
-		await(c, s, keeps_serving, "progress", PROGRESS_NS);
+		await(c, s, serves, "progress", PROGRESS_NS);
 }
 
 static const char *
