@@ -180,9 +180,11 @@ program_started_as(const char *argv0, const struct program *own, char path[PATH_
 void
 program_follow(const char *started_as, const struct program *own, char path[PATH_MAX])
 {
-	if (realpath(started_as, path) != NULL && strcmp(path_base(path), path_base(own->path)) == 0)
-		return;
-	log_warn("%s no longer leads to a %s, so the programs of %s are used", started_as,
-	    path_base(own->path), own->path);
-	snprintf(path, PATH_MAX, "%s", own->path);
+	char real[PATH_MAX];
+
+	if (realpath(started_as, real) != NULL && strcmp(path_base(real), path_base(own->path)) == 0)
+		snprintf(path, PATH_MAX, "%s", real);
+	else
+		log_warn("%s no longer leads to a %s, so the programs of %s are used", started_as,
+		    path_base(own->path), path);
 }

@@ -640,6 +640,7 @@ supervise_start(struct supervise *s, struct err *e)
 	if (program_open_own(&s->own, e) != 0)
 		return (-1);
 	program_started_as(s->setup.argv0, &s->own, s->started_as);
+	memcpy(s->installation, s->own.path, sizeof(s->installation));
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		struct supervised *sd = &s->children[i];
 

@@ -220,6 +220,11 @@ def follows_a_switched_link_or_says_that_it_did_not():
 			equal((runs_from(linked, old), runs_from(linked, new)), (False, True))
 			direct.binary = linked.binary
 			contains(upgrade(direct)[1], f"installation of {old}/sbin/natsd-supervisor, not from that of this command")
+			link.unlink()
+			linked.binary = str(new / "sbin/nats-server")
+			linked.restart_role("js")
+			true(runs_from(linked, new), "a broken link has undone the upgrade")
+			linked.wait_log("no longer leads to")
 
 
 main()
