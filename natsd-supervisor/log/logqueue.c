@@ -126,6 +126,8 @@ admits(const struct logqueue *q, const struct entry *entry)
 		return (!q->ends_with_reopen || STAILQ_EMPTY(&q->entries));
 	if (entry->kind == ENTRY_RECONFIGURE)
 		return (true);
+	if (entry->level <= LOG_LVL_DEBUG) /* a trace must leave room for the report of a crash */
+		return (q->bytes + entry->n <= LOGQUEUE_BYTES / 4 * 3);
 	return (q->bytes + entry->n <= LOGQUEUE_BYTES * (entry->level == LOG_LVL_FATAL ? 2 : 1));
 }
 

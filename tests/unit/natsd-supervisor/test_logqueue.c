@@ -93,4 +93,25 @@ START_TEST(a_blocked_file_costs_lines_and_no_time)
 }
 END_TEST
 
-UNIT_MAIN("logqueue", tcase_add_loop_test(tc, a_blocked_file_costs_lines_and_no_time, 0, 2);)
+START_TEST(a_trace_leaves_room_for_an_error)
+{
+	static const char text[LINE_BYTES];
+	struct logfile file = { .disk = PTHREAD_MUTEX_INITIALIZER };
+	struct logqueue *q = logqueue_new(&file, NULL);
+	uint64_t dropped;
+
+	ck_assert_ptr_nonnull(q);
+	pthread_mutex_lock(&file.disk);
+	for (size_t n = 0; n < LINES; n++)
+		logqueue_write(q, LOG_LVL_TRACE, (int64_t)n, (struct str){ text, sizeof(text) });
+	dropped = logqueue_dropped(q);
+	for (size_t n = LINES; n < LINES + 10; n++)
+		logqueue_write(q, LOG_LVL_ERROR, (int64_t)n, (struct str){ text, sizeof(text) });
+	ck_assert(dropped > 0 && logqueue_dropped(q) == dropped);
+	pthread_mutex_unlock(&file.disk);
+	ck_assert(logqueue_close(q));
+}
+END_TEST
+
+UNIT_MAIN("logqueue", tcase_add_loop_test(tc, a_blocked_file_costs_lines_and_no_time, 0, 2);
+    tcase_add_test(tc, a_trace_leaves_room_for_an_error);)
