@@ -461,6 +461,7 @@ stop(struct server *s)
 	s->stopping = true;
 	notify_send("STOPPING=1");
 	log_info("Initiating Shutdown...");
+	close_listeners(s); /* the front has its own, until it stops */
 	run_files_update(s);
 	supervise_stop(s->supervise);
 }

@@ -140,6 +140,7 @@ struct supervise {
 	struct mono usage_asked;
 	bool ready, stopping, lame;
 	bool awaits_mqtt; /* the shutdown waits for MQTT_STOPPED */
+	unsigned overdue_hubs; /* deadlines of the shutdown that natsd-js or natsd-raft has missed */
 	uint64_t usage_permille;
 	uint64_t stop_ping; /* the front is stopped when it has answered this one; 0: not sent */
 

@@ -4,6 +4,9 @@
  * and natsd-lookup go last, since the front needs them to the end.
  *
  * Before all that, the front closes its MQTT clients, whose Wills need JetStream.
+ *
+ * A program that waits for a frozen disk outlives SIGKILL.  The others then stop without it, so that
+ * clients move on; only the supervisor waits, since the store is still locked.
  */
 #include "config.h"
 
@@ -17,6 +20,12 @@ hubs_run(const struct supervise *s)
 {
 	return (s->children[SUPERVISE_JS].child.pid != 0 ||
 	    s->children[SUPERVISE_RAFT].child.pid != 0);
+}
+
+static bool
+awaits_hubs(const struct supervise *s)
+{
+	return (hubs_run(s) && s->overdue_hubs < 2);
 }
 
 void
@@ -33,8 +42,16 @@ stop_overdue(evutil_socket_t fd, short what, void *arg)
 	}
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		if (s->children[i].child.state == CHILD_STOPPING ||
-		    (i == SUPERVISE_FRONT && !hubs_run(s)))
+		    (i == SUPERVISE_FRONT && !awaits_hubs(s)))
 			child_kill(&s->children[i].child, "slow to stop");
+	if (!awaits_hubs(s))
+		return;
+	if (++s->overdue_hubs == 1) {
+		event_add(s->deadline, &stop_time);
+		return;
+	}
+	log_warn("JetStream does not end, perhaps because of its disk; closing the connections");
+	stop_next(s);
 }
 
 void
@@ -62,11 +79,12 @@ stop_next(struct supervise *s)
 		stop_hubs(s);
 		return;
 	}
-	if (!s->stopping || hubs_run(s))
+	if (!s->stopping || awaits_hubs(s))
 		return;
 	if (front->child.pid == 0 && s->children[SUPERVISE_KEEPER].child.pid == 0 &&
 	    s->children[SUPERVISE_LOOKUP].child.pid == 0) {
-		s->setup.on_stopped(s->setup.ctx);
+		if (!hubs_run(s))
+			s->setup.on_stopped(s->setup.ctx);
 		return;
 	}
 	event_add(s->deadline, &stop_time);

@@ -8,7 +8,8 @@ import signal
 import socket
 from pathlib import Path
 
-from harness import LONG, Server, Skip, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, Skip, equal, gone, main, seconds, test, true, wait_until
+from harness.jetstream import JetStream
 from harness.operate import JS, contains
 from harness.volumes import volume
 from harness.wire import QUIET, Client
@@ -131,6 +132,26 @@ def a_shutdown_does_not_wait_for_ever():
 		equal(server.stop(), 0)
 		contains(server.log(), "although a file system does not respond")
 		true(not Path(server.ports_path).exists(), "the ports file is left")
+
+
+@test(server=False, natsd_only=True)
+def a_frozen_store_does_not_keep_the_clients_at_a_shutdown():
+	if not LONG:
+		raise Skip("takes six seconds")
+	with Server(JS, start=False) as server, volume(Path(server.dir, "data"), 128, "ext4") as data:
+		server.start()
+		with JetStream(server) as s:
+			s.stream()
+			front = server.role("front")
+			with frozen(data):
+				s.post("s.a")
+				s.flush()
+				server.signal(signal.SIGTERM)
+				wait_until(lambda: gone(front), "the end of the front", 20)
+				with socket.socket() as late:
+					true(late.connect_ex(("127.0.0.1", server.port)) != 0, "the port is open")
+				equal(server.process.poll(), None)
+		equal(server.stop(), 0)
 
 
 main()
