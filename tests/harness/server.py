@@ -144,6 +144,18 @@ class Server:
 	def log(self):
 		return read_text(self.log_path)
 
+	def settled_log(self):
+		"""The log with all that was logged before this call, for a check that counts lines or excludes one.
+
+		A reopening is logged behind the lines that the supervisor has.  A second one follows those that it
+		was still to read from its children."""
+		for _ in range(2):
+			if self.process.poll() is None:
+				count = self.log().count("File log re-opened")
+				self.process.send_signal(signal.SIGUSR1)
+				self.wait_log("File log re-opened", count=count + 1)
+		return self.log()
+
 	def wait_log(self, text, timeout=10, count=1):
 		return wait_until(lambda: self.log().count(text) >= count,
 		                  "log line %r, %d times" % (text, count), timeout, slowing_to=0.02)

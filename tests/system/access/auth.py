@@ -93,7 +93,7 @@ def refusals(server):
 	server.wait_log(' - authentication error - User "nobody"')
 	server.wait_log(' - authentication error - Token "[REDACTED]"')
 	server.wait_log(' - authentication error - Nkey "%s"' % OTHER_KEY.public)
-	true('"pw"' not in server.log() and "no\"" not in server.log(), "no password in the log")
+	true('"pw"' not in server.settled_log() and "no\"" not in server.log(), "no password in the log")
 
 
 @test(workers=ALL, config=ACCOUNTS)

@@ -181,7 +181,7 @@ def descriptors_run_out_faults_80(workers):
 		with Client(server, QUIET) as c:
 			c.silent()
 		equal(server.roles(), roles, "nobody died")
-		equal(server.log().count("Accept Error"), 1, "lines about it in a minute")
+		equal(server.settled_log().count("Accept Error"), 1, "lines about it in a minute")
 
 
 def all_that_wait_are_served(server, friend):

@@ -25,7 +25,7 @@ def on_one_server(function):
 			js.stream("OTHER")
 			function(js)
 			js.store("other.a")
-			true("step budget" not in server.log(), "no other fault")
+			true("step budget" not in server.settled_log(), "no other fault")
 	add(function.__name__, run, server=False)
 
 

@@ -202,7 +202,7 @@ def a_schedule_that_ends_displaces_no_other_message():
 		c.js.store("s.cancel", headers={"Nats-Schedule-Next": "purge", "Nats-Scheduler": "s.key"})
 		has(c.agreed_state(), first_seq=1, messages=LAST)
 		becomes(lambda: recounts(follower), 1)
-		equal(re.findall(r".*(?:differs|repair).*", follower.log()), [])
+		equal(re.findall(r".*(?:differs|repair).*", follower.settled_log()), [])
 
 
 def a_batch_is_refused_while_its_subject_cannot_be_counted():

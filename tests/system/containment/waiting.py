@@ -251,7 +251,7 @@ def await_stuck_reads(js):
 
 def nothing_is_damaged(js):
 	becomes(lambda: health(js.server)["status"], "ok")
-	equal([word for word in ("damaged", "made again", "lost") if word in js.server.log()], [])
+	equal([word for word in ("damaged", "made again", "lost") if word in js.server.settled_log()], [])
 
 
 @case
@@ -346,7 +346,7 @@ def messages_of_the_server_wait_for_what_their_checks_read():
 		outlast_stuck_reads(a, b, disk)
 		equal([seen[name].next().headers["Nats-Last-Sequence"] for name in ("w.out", "d.a")], ["1", "1"])
 		has(seen["k.a"].take(2)[1].headers, **{"Nats-Marker-Reason": "MaxAge", "Nats-Last-Sequence": "1"})
-		equal(([a.state(name)["last_seq"] for name in "WD"], "refuses" in a.server.log()), ([4, 3], False))
+		equal(([a.state(name)["last_seq"] for name in "WD"], "refuses" in a.server.settled_log()), ([4, 3], False))
 
 
 @case
@@ -624,7 +624,7 @@ def rotation_waits(fault, suffix):
 			js.open()
 		b.stream("M", storage="memory", max_msgs=10)
 		others_go_on(b, disk)
-		true("rotation is complete" not in a.server.log(), "the rotation waits")
+		true("rotation is complete" not in a.server.settled_log(), "the rotation waits")
 		disk.set_faults(0)
 		a.server.wait_log("key rotation is complete", 30)
 		a.server.configure(settings("key: new", SMALL_RINGS + ACCOUNTS))

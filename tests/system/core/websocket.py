@@ -576,7 +576,7 @@ def configuration_errors():
 def reload_refused(server):
 	reload(server, ws_config("authorization { token: second-secret }"), "config reload not supported for Websocket")
 	WsClient(server, QUIET | {"auth_token": "first-secret"}).silent()
-	true(server.peer or "-secret" not in server.log(), "a token is in the log")
+	true(server.peer or "-secret" not in server.settled_log(), "a token is in the log")
 
 
 @test(config=PLAIN, workers=(1,))

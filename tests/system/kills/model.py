@@ -87,7 +87,7 @@ def checked_server(label, env=None):
 		driver.compare_state()
 		crashes = [line for line in deaths(server) if signal.strsignal(signal.SIGKILL) not in line]
 		true(not crashes, f"natsd-js died by itself: {crashes}")
-		damage = re.findall(r".*\[ERR\].*stream [0-9a-f]{16}.*", server.log())
+		damage = re.findall(r".*\[ERR\].*stream [0-9a-f]{16}.*", server.settled_log())
 		true(not damage, f"the store reported damage: {damage}")
 		true(not any(Path(server.dir).rglob("*.set-aside")), "a block was set aside")
 		print(f"# {driver.sent.total()} requests of {len(driver.sent)} kinds, {len(deaths(server))} kills")

@@ -73,7 +73,7 @@ def hanging_js_faults_63(server):
 	stopped(server, "js")
 	c.pub("core", "x")
 	c.expect("MSG core 1 1\r\nx\r\n")
-	true("js" in server.log(), "the log names it")
+	true("js" in server.settled_log(), "the log names it")
 
 
 WATCHDOG_S = 6.5  # a program that is silent for so long is killed

@@ -166,7 +166,7 @@ def reloads():
 		link.until_eof()
 		second.until_eof()
 		equal(page(spoke, "varz")["leaf"]["remotes"][0]["urls"], ["127.0.0.1:7422"])
-		true("secret" not in spoke.log(), "no password in the log")
+		true("secret" not in spoke.settled_log(), "no password in the log")
 
 
 SHARING = accounts(A='exports: [{stream: "news.>"}]', B='imports: [{stream: {account: A, subject: "news.>"}}]')

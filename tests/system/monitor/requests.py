@@ -351,7 +351,7 @@ def trace_of_one_client_5_7(server):
 	for one in (traced, other):
 		one.until(b"again\r\n")
 	traced.flush()
-	cids = set(re.findall(r"\[TRC\].* - cid:(\d+) - ", server.log()))
+	cids = set(re.findall(r"\[TRC\].* - cid:(\d+) - ", server.settled_log()))
 	equal((cids, server.log().count(line)), ({str(traced.cid)}, 1))
 	equal(c.json(trace, '{"cid":999999,"trace":true}')["error"]["description"], "no such client id")
 
@@ -364,10 +364,10 @@ def trace_ends_with_its_client_5_7(server):
 	server.wait_log("cid:%d - \"A/user:a\" - <<- [PING]" % traced.cid)
 	traced.close()
 	wait_until(lambda: c.json("$SYS.REQ.ACCOUNT.A.CONNZ")["data"]["total"] == 0, "its end")
-	before = server.log().count("[TRC]")
+	before = server.settled_log().count("[TRC]")
 	c.flush()
 	Asker(server, "a").flush()
-	equal(server.log().count("[TRC]"), before)
+	equal(server.settled_log().count("[TRC]"), before)
 
 
 main()

@@ -340,7 +340,7 @@ def back_off(server):
 		true(time.monotonic() - begin >= delay, f"a delay of {delay} s")
 		equal(d.take(CONNACK).rest, b"\0\0")
 		d.leave()
-	equal(re.findall(r"delaying it by (\d+)s", server.log()), [str(delay) for delay in delays if delay])
+	equal(re.findall(r"delaying it by (\d+)s", server.settled_log()), [str(delay) for delay in delays if delay])
 
 
 main()

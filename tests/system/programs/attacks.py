@@ -91,7 +91,7 @@ def core_goes_on(core):
 
 def told_once(server, before, deaths):
 	"""One line of the victim's a violation; the supervisor's lines about the deaths stand beside it."""
-	lines = [line for line in server.log()[before:].splitlines() if "[ERR]" in line]
+	lines = [line for line in server.settled_log()[before:].splitlines() if "[ERR]" in line]
 	told = [line for line in lines if re.search(r"\] ring from |broke the rules of its ring", line)]
 	equal(len(told), deaths, "lines of the victim in\n" + "\n".join(lines) + "\n")
 
@@ -174,7 +174,7 @@ def died_twice_faults_61(workers):
 			equal((data["payload"], data["verdict"]), ("die", "error"))
 			core_goes_on(core)
 			equal(ask(c, "js", "after")["verdict"], "stored")
-		equal(server.log().count("natsd-js, life"), 2, "deaths")
+		equal(server.settled_log().count("natsd-js, life"), 2, "deaths")
 		core_goes_on(core)
 
 
@@ -215,7 +215,7 @@ def hangs_faults_63(workers):
 			equal((data["payload"], data["verdict"]), ("hang", "error"))
 			core_goes_on(core)
 			equal(ask(c, "js", "after")["verdict"], "stored")
-		true("silent beyond the watchdog" in server.log(), "the log says why")
+		true("silent beyond the watchdog" in server.settled_log(), "the log says why")
 
 
 def breaks_the_sandbox_faults_89(workers):
@@ -228,7 +228,7 @@ def breaks_the_sandbox_faults_89(workers):
 		with asker(server) as c:
 			data = ask(c, "js", "system", 30)
 			equal(data["verdict"], "error")
-			told = re.findall(r"\[FTL\] sandbox: forbidden system call (\d+)$", server.log(), re.M)
+			told = re.findall(r"\[FTL\] sandbox: forbidden system call (\d+)$", server.settled_log(), re.M)
 			equal(told, [str(call)] * 2, "the log names the call, once a life")
 			equal(ask(c, "js", "after")["verdict"], "stored")
 

@@ -55,7 +55,7 @@ def survives(c, fault):
 	c.recover()
 	stored = c.agreed_messages()
 	equal([seq for seq, text in acknowledged.items() if stored.get(seq) != text], [], "acknowledged messages that differ")
-	equal([line for node in c.servers for line in node.log().splitlines() if " lost" in line and "store:" in line], [])
+	equal([line for node in c.servers for line in node.settled_log().splitlines() if " lost" in line and "store:" in line], [])
 
 
 @case

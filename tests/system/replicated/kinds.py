@@ -149,7 +149,7 @@ def check(c, traffic):
 	true(len(traffic.stored["COUNTER"]) <= seq <= len(traffic.sent["COUNTER"]), f"the counter is {seq}")
 	for name in STREAMS | COPIES:
 		print(f"# {name}: {c.agreed_state(name)}", flush=True)
-	equal([line for node in c.servers for line in node.log().splitlines() if "differs from" in line], [])
+	equal([line for node in c.servers for line in node.settled_log().splitlines() if "differs from" in line], [])
 
 
 @test(server=False, natsd_only=True)

@@ -130,7 +130,7 @@ def a_deletion_that_natsd_raft_missed_is_made_up_for(c):
 			node.kill_role("raft")
 	node.wait_log("Deleting the Raft group " + group)
 	equal(len(c.agreed_messages("T")), 1)
-	equal(node.log().count("Deleting the Raft group"), before + 1)
+	equal(node.settled_log().count("Deleting the Raft group"), before + 1)
 
 
 @case(natsd_only=True)
@@ -149,7 +149,7 @@ def the_logs_of_a_disabled_account_are_kept(c):
 	usage.next()  # of the timer that also looks for unused logs
 	reload(node, node.text)
 	has(c.agreed_state(), messages=1)
-	true("Deleting the Raft group " + group not in node.log(), "the log is kept")
+	true("Deleting the Raft group " + group not in node.settled_log(), "the log is kept")
 
 
 @case(natsd_only=True)

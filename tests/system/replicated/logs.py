@@ -123,10 +123,10 @@ def the_first_host_of_a_memory_stream_does_not_lead_alone_after_losing_its_log(c
 	first = c.leader()
 	c.js.stream(verb="UPDATE", storage="memory")
 	c.hosts()
-	elected = first.log().count("new leader for stream")
+	elected = first.settled_log().count("new leader for stream")
 	first.kill_role("raft")
 	eventually(lambda: c.leader() is not first, "a leader that has the log")
-	equal(first.log().count("new leader for stream"), elected, "elections that it has won")
+	equal(first.settled_log().count("new leader for stream"), elected, "elections that it has won")
 	c.js.fill(3, first=3)
 	equal(len(c.agreed_messages()), 6)
 

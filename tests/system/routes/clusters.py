@@ -284,7 +284,7 @@ def server_updates_are_in_sequence(cluster, binaries):
 		seen.append(json.loads(updates.msg().payload))
 	numbers = [event["server"]["seq"] for event in seen]
 	equal(numbers, sorted(set(numbers)))
-	true("out of order" not in b.log(), "nats-server agrees")
+	true("out of order" not in b.settled_log(), "nats-server agrees")
 
 
 @pair_test

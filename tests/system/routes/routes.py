@@ -500,7 +500,7 @@ def reload_adds_and_removes():
 		for server in (a, b):
 			reload(server, config())
 		wait_until(lambda: not remotes(a) and not remotes(b), "no routes")
-		true("ss@" not in a.log() and "p@ss" not in a.log(), "no password in the log")
+		true("ss@" not in a.settled_log() and "p@ss" not in a.log(), "no password in the log")
 
 
 @on_the_wire(workers=(1,), config=ALONE + "\naccounts { S { users: [{user: S, password: p}] } }\nsystem_account: S")

@@ -131,7 +131,7 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 		wait_until(lambda: health(server)["status"] == "ok", "health", every=0.05)
 		equal([js.fetch(1, "C", "BAD")[0].payload, js.get("BAD", 20)], [b"<BAD 1>", b"<BAD 20>"])
 	server.wait_log("can be read again")
-	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\) cannot be read: open block", server.log())), 1)
+	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\) cannot be read: open block", server.settled_log())), 1)
 	server.stop()
 	block.write_bytes(b"rubbish")
 	server.start()
@@ -173,7 +173,7 @@ def the_loss_of_the_last_batch_of_a_state_file_is_reported(server):
 	with JetStream(server) as js:
 		equal((js.api("CONSUMER.LIST.BAD")["total"], js.get("BAD", 20), js.publish("BAD.x")["seq"]), (0, b"<BAD 20>", 21))
 	server.wait_log("the end of its state file is damaged")
-	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\)", server.log())), 1)
+	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\)", server.settled_log())), 1)
 
 
 @on_files
@@ -378,7 +378,7 @@ def kept(variant):
 				check_sample(js, expected)
 				equal(js.api("STREAM.INFO.S")["created"], expected["created"])
 				check_sample_goes_on(js)
-			true("[ERR]" not in server.log(), "errors in the log")
+			true("[ERR]" not in server.settled_log(), "errors in the log")
 	return case
 
 

@@ -44,7 +44,7 @@ def fails(server, reason):
 	status, output = run(server, "--signal", f"restart-js={server.pid}")
 	equal(status, 1, output)
 	contains(output, reason)
-	true(re.search("Failed to restart natsd-js: .*" + reason, server.log()), "the reason is not in the log")
+	true(re.search("Failed to restart natsd-js: .*" + reason, server.settled_log()), "the reason is not in the log")
 
 
 @test(server=False, natsd_only=True)
@@ -111,7 +111,7 @@ def several_at_once_and_reloads(server):
 	with ThreadPoolExecutor(3) as pool:
 		list(pool.map(restart_and_reload, range(9)))
 	server.wait_log("Reloaded server configuration")
-	true("[ERR]" not in server.log(), "an error in the log")
+	true("[ERR]" not in server.settled_log(), "an error in the log")
 
 
 main()

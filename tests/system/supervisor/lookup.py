@@ -306,7 +306,7 @@ def serves_a_new_front():
 		connects(server)
 		kill(dialler, "front")
 		dialler.wait_log("Leafnode connection created", count=2)
-		true("natsd-lookup, life" not in dialler.log(), "its replacement counted as a crash")
+		true("natsd-lookup, life" not in dialler.settled_log(), "its replacement counted as a crash")
 
 
 @test(server=False)

@@ -205,7 +205,7 @@ def one_that_dies_meanwhile(server):
 	n = len(server.log())
 	server.signal(signal.SIGHUP)
 	server.wait_log(TRAPPED)
-	true("Reloaded server configuration" not in server.log()[n:], "decided without natsd-js")
+	true("Reloaded server configuration" not in server.settled_log()[n:], "decided without natsd-js")
 	os.kill(js, signal.SIGKILL)
 	server.wait_log("Reloaded: ping_max = 7")
 	server.role("js", other_than=js)

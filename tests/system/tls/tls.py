@@ -393,7 +393,7 @@ def half_a_handshake(server):
 	server.wait_log("Client connection closed: TLS Handshake Failure", count=3)
 	true(re.search(r"TLS handshake timeout|TLS handshake error: .*timeout", server.log()),
 	     "the reason is told")
-	true("[ERR]" not in server.log(), "a timeout is no error")
+	true("[ERR]" not in server.settled_log(), "a timeout is no error")
 
 
 @test(workers=(1,), config=block() + "debug: true\n")
@@ -403,7 +403,7 @@ def no_handshake_at_all(server):
 		ends_silently(c)
 	server.wait_log("[DBG]")
 	server.wait_log("TLS handshake error: tls: first record does not look like a TLS handshake")
-	true("[ERR]" not in server.log(), "a probe is no error")
+	true("[ERR]" not in server.settled_log(), "a probe is no error")
 
 
 @test(workers=WORKERS, config=block(connection_rate_limit="3"))

@@ -208,7 +208,7 @@ def every_block():
 				gateway {{ name: c, {port} gateways: [{{ name: c, url: 'nats://127.0.0.1:1', {tls} }}] }}\n"""
 			with Server(text, http=True) as spoke, Server(links, http=True) as member, Client(member, QUIET) as c:
 				wait_until(lambda: page(spoke, "leafz")["leafs"], "the leaf node", every=0.02)
-				failed_attempts = spoke.log().count("Leafnode connection closed")
+				failed_attempts = spoke.settled_log().count("Leafnode connection closed")
 				files.swap(make("soon", ROOT, "subjectAltName=IP:127.0.0.1"))
 				for server in (spoke, member):
 					server.wait_log(APPLIED)
@@ -217,8 +217,8 @@ def every_block():
 				equal(sorted(block for (block, kind), (_, left) in shown.items() if left <= 3600),
 				      ["cluster.tls", "gateway.gateways.tls", "gateway.tls", "leafnodes.remotes.tls",
 				       "leafnodes.tls", "mqtt.tls", "resolver_tls", "tls", "websocket.tls"])
-				equal(spoke.log().count("Leafnode connection closed"), failed_attempts, "ends of the leaf node")
-				true(APPLIED not in hub.log(), "a server without tls_watch has reloaded")
+				equal(spoke.settled_log().count("Leafnode connection closed"), failed_attempts, "ends of the leaf node")
+				true(APPLIED not in hub.settled_log(), "a server without tls_watch has reloaded")
 
 
 @test(server=False, natsd_only=True)
