@@ -70,6 +70,7 @@ struct sub {
 	uint16_t worker;
 	bool may_refuse; /* permissions of its connection are asked for each delivery */
 	bool announced;	 /* to other servers; owner only */
+	_Atomic bool held; /* a queue member that is chosen last (throttle.h); written by the owner */
 	uint8_t kind;
 	uint8_t source; /* enum interest_source */
 	uint8_t role; /* SUB_ROLE: index of the role (peer.h) */
@@ -107,6 +108,12 @@ static inline uint64_t
 sub_max(const struct sub *s)
 {
 	return (atomic_load_explicit(&s->max, memory_order_relaxed));
+}
+
+static inline bool
+sub_is_held(const struct sub *s)
+{
+	return (atomic_load_explicit(&s->held, memory_order_relaxed));
 }
 
 /* sub_new - memory and texts; the caller fills the rest.  NULL: no memory. */

@@ -118,6 +118,7 @@ client_subscribe(struct conn *c, struct str subject, struct str queue, struct st
 	s->worker = (uint16_t)w->index;
 	s->number = ++c->subs_made;
 	s->may_refuse = c->permit != NULL && grants_filters(c->grants);
+	atomic_init(&s->held, queue.n != 0 && throttle_is_behind(c));
 	s->handle = slots_add(&w->subs, s);
 	if (s->handle.life == 0)
 		goto drop;

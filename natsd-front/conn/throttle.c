@@ -4,15 +4,15 @@
 
 #include <poll.h>
 #include <stdlib.h>
+#ifndef POLLRDHUP
+#include <sys/event.h>
+#include <unistd.h>
+#endif
 
 #include "natsd-front/account/rate_limit.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/auth_jwt.h"
-
-#ifndef POLLRDHUP
-#define POLLRDHUP 0 /* then only a reset is noticed, which the next write brings about */
-#endif
 
 struct throttle {
 	struct rate_publisher publisher;
@@ -40,15 +40,29 @@ end_wait(struct conn *c)
 	t->released = c->active_in = c->worker->now;
 }
 
+static void
+mark_members(struct conn *c, bool held)
+{
+	for (uint32_t i = 0; i < c->subs.size; i++) {
+		struct sub *s = c->subs.at[i];
+
+		if (s != NULL && s->queue_n != 0)
+			atomic_store_explicit(&s->held, held, memory_order_relaxed);
+	}
+}
+
 /* The caller sets the connection's timer. */
 static bool
 attempt(struct conn *c)
 {
 	struct throttle *t = c->throttle;
+	bool was_behind = throttle_is_behind(c);
 
 	if (rate_admit(&t->publisher, t->bytes, c->worker->now, &t->wake))
 		return (true);
 	t->held_at = c->worker->now;
+	if (!was_behind)
+		mark_members(c, true);
 	return (false);
 }
 
@@ -118,12 +132,36 @@ throttle_leave_account(struct conn *c)
 	count_leftover(c, false);
 }
 
+#ifdef POLLRDHUP
+static bool
+peer_has_closed(int fd)
+{
+	struct pollfd socket = { .fd = fd, .events = POLLRDHUP };
+
+	return (poll(&socket, 1, 0) == 1);
+}
+#else
+/* kqueue reports the end ahead of unread data, but libevent does not pass that flag on. */
+static bool
+peer_has_closed(int fd)
+{
+	struct kevent change = { .ident = (uintptr_t)fd, .filter = EVFILT_READ, .flags = EV_ADD }, event;
+	int queue = kqueue();
+	bool closed;
+
+	if (queue == -1)
+		return (false);
+	closed = kevent(queue, &change, 1, &event, 1, &(struct timespec){ 0 }) == 1 &&
+	    (event.flags & EV_EOF) != 0;
+	close(queue);
+	return (closed);
+}
+#endif
+
 void
 throttle_check_peer(struct conn *c)
 {
-	struct pollfd socket = { .fd = c->fd, .events = POLLRDHUP };
-
-	if (poll(&socket, 1, 0) == 1)
+	if (peer_has_closed(c->fd))
 		become_leftover(c);
 }
 
@@ -166,6 +204,8 @@ throttle_on_timer(struct conn *c)
 		conn_resume(c, CONN_PAUSE_RATE);
 	}
 	t->wake = rate_rest(&t->publisher, c->worker->now);
+	if (!throttle_is_behind(c))
+		mark_members(c, false);
 }
 
 /* ---- which limits ---- */
@@ -206,6 +246,7 @@ drop_limits(struct conn *c)
 		return;
 	set_limit(c, RATE_USER, NULL);
 	set_limit(c, RATE_ACCOUNT, NULL);
+	mark_members(c, false);
 	free(c->throttle);
 	c->throttle = NULL;
 }

@@ -7,7 +7,8 @@
  *
  * If the peer of a held connection closes, the connection becomes a leftover (CONN_LEFTOVER): it is
  * read to its end at the limited rate, but has left its queue groups and counts against no
- * max_connections.
+ * max_connections.  TCP shows no close before the peer's unsent data has arrived, so the queue
+ * subscriptions of a connection that is behind are chosen only if no other member is available.
  */
 #ifndef FRONT_CONN_THROTTLE_H
 #define FRONT_CONN_THROTTLE_H

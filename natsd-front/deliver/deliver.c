@@ -155,17 +155,26 @@ deliver_to_member(struct delivery *d, struct sub *s)
 	return (fan_add_queue(d->w->fan, s, sub_queue(s)) ? OFFER_AWAY : OFFER_REFUSED);
 }
 
-/* One member: from a random one on, the first that takes it. */
+/* One member: from a random one on, the first that takes it.  Held ones wait for a second round. */
 static bool
 deliver_queue(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
 {
 	enum offer result = OFFER_REFUSED;
+	bool passed_over = false;
 	uint32_t start;
 
 	if (d->w->shared->links != NULL)
 		return (deliver_queue_by_tier(d, r, q));
 	start = worker_random(d->w, q->n);
-	for (uint32_t i = 0; i < q->n && result == OFFER_REFUSED; i++)
+	for (uint32_t i = 0; i < q->n && result == OFFER_REFUSED; i++) {
+		struct sub *s = result_sub(r, q->first + (start + i) % q->n);
+
+		if (sub_is_held(s))
+			passed_over = true;
+		else
+			result = deliver_to_member(d, s);
+	}
+	for (uint32_t i = 0; passed_over && i < q->n && result == OFFER_REFUSED; i++)
 		result = deliver_to_member(d, result_sub(r, q->first + (start + i) % q->n));
 	return (result == OFFER_TAKEN);
 }

@@ -237,10 +237,10 @@ weight_in(const struct delivery *d, const struct sub *s, enum tier tier)
 	return (s->kind == SUB_REMOTE ? atomic_load_explicit(&s->weight, memory_order_relaxed) : 1);
 }
 
-/* From a member drawn by weight, once round the group. */
+/* From a member drawn by weight, once round the group.  passed_over NULL: held members too. */
 static enum offer
 offer_to_tier(struct delivery *d, const struct trie_result *r, const struct trie_queue *q,
-    enum tier tier)
+    enum tier tier, bool *passed_over)
 {
 	enum offer result = OFFER_REFUSED;
 	uint64_t sum = 0, drawn;
@@ -257,7 +257,11 @@ offer_to_tier(struct delivery *d, const struct trie_result *r, const struct trie
 	for (uint32_t i = 0; i < q->n && result == OFFER_REFUSED; i++) {
 		struct sub *s = member(r, q, (start + i) % q->n);
 
-		if (tier_of(d, s) == tier)
+		if (tier_of(d, s) != tier)
+			continue;
+		if (passed_over != NULL && sub_is_held(s))
+			*passed_over = true;
+		else
 			result = deliver_to_member(d, s);
 	}
 	return (result);
@@ -291,19 +295,22 @@ deliver_serves_queue(const struct msg *m, struct str name)
 bool
 deliver_queue_by_tier(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
 {
+	bool passed_over = false;
+	enum offer result;
+
 	if (!deliver_serves_queue(d->msg, q->name))
 		return (false);
-	if (d->msg->far && offer_to_tier(d, r, q, TIER_GATEWAY) == OFFER_TAKEN)
+	if (d->msg->far && offer_to_tier(d, r, q, TIER_GATEWAY, NULL) == OFFER_TAKEN)
 		return (true);
-	for (enum tier tier = TIER_CLUSTER; tier < TIER_GATEWAY; tier++) {
-		enum offer result = offer_to_tier(d, r, q, tier);
-
-		if (result != OFFER_REFUSED)
+	for (enum tier tier = TIER_CLUSTER; tier < TIER_GATEWAY; tier++)
+		if ((result = offer_to_tier(d, r, q, tier, &passed_over)) != OFFER_REFUSED)
 			return (result == OFFER_TAKEN);
-	}
-	return (to_nearest_gateway(d, r, q) ||
-	    (d->msg->source == MSG_FROM_ROUTE && !d->meets_import && d->via == NULL &&
-		deliver_reroute(d, r, q)));
+	if (to_nearest_gateway(d, r, q))
+		return (true);
+	if (passed_over && (result = offer_to_tier(d, r, q, TIER_CLUSTER, NULL)) != OFFER_REFUSED)
+		return (result == OFFER_TAKEN);
+	return (d->msg->source == MSG_FROM_ROUTE && !d->meets_import && d->via == NULL &&
+	    deliver_reroute(d, r, q));
 }
 
 static bool

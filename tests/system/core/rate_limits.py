@@ -83,6 +83,14 @@ def gets_held(server, c):
 	return c
 
 
+def fill_buffers(c):
+	"""Until the server's window is closed."""
+	c.socket.setblocking(False)
+	with contextlib.suppress(BlockingIOError):
+		while True:
+			c.socket.send(b"PONG\r\n" * 10000)
+
+
 def goes_freely(c):
 	c.pub("free", LONG)
 	c.pub("free", LONG)
@@ -165,10 +173,7 @@ def nobody_is_disconnected(server):
 	alice = client(server, "alice")
 	alice.sub("news")
 	gets_held(server, alice)
-	alice.socket.setblocking(False)
-	with contextlib.suppress(BlockingIOError):  # until the server's window is closed
-		while True:
-			alice.socket.send(b"PONG\r\n" * 10000)
+	fill_buffers(alice)
 	alice.auto_pong = False
 	wait_until(lambda: [c["held_ns"] > 1.7e9 for c in limited(server).values()] == [True, True],
 	           "both to outlast their deadlines", every=0.05)
@@ -212,6 +217,28 @@ def closed_client_leaves_its_queue_group(server):
 	reload(server, ACCOUNTS)
 	rest.msgs(3)
 	wait_until(lambda: page(server, "connz")["total"] == 2, "their input to end")
+
+
+@test(natsd_only=True, server=False)
+def held_member_is_chosen_last():
+	"""Its close waits behind the data that it could not send.  A server with links chooses in another way."""
+	for rest in (ACCOUNTS, ACCOUNTS + 'leafnodes { listen: "127.0.0.1:-1" }'):
+		with Server(limits("user: alice, bytes: 1", rest=rest), workers=2, http=True) as server:
+			gone, alice, bob = client(server, "alice"), client(server, "alice"), client(server, "bob")
+			for c, subject in ((gone, "jobs"), (alice, "chores"), (bob, "jobs")):
+				c.sub(subject, "workers")
+				c.flush()
+			fill_buffers(gets_held(server, gone))
+			gone.close()
+			gets_held(server, alice)
+			bob.send(numbered(40, b"jobs") + numbered(3, b"chores"))
+			receives(bob, 40)
+			receives(alice, 3)
+			bob.sub("chores", "workers")
+			reload(server, rest)
+			alice.flush()
+			bob.send(numbered(40, b"chores"))
+			equal(alice.msg().subject, "chores")
 
 
 @test(natsd_only=True, workers=(2,), http=True, config=device.config() + limits("user: alice, bytes: 1"))
