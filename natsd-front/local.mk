@@ -113,6 +113,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/bridge.c natsd-front/mqtt/bridge.h \
 	natsd-front/mqtt/choice.c natsd-front/mqtt/choice.h \
 	natsd-front/mqtt/client.c natsd-front/mqtt/client.h \
+	natsd-front/mqtt/codec/envelope.c natsd-front/mqtt/codec/envelope.h \
 	natsd-front/mqtt/codec/headers.c natsd-front/mqtt/codec/headers.h \
 	natsd-front/mqtt/codec/packet.c natsd-front/mqtt/codec/packet.h \
 	natsd-front/mqtt/codec/property.c natsd-front/mqtt/codec/property.h \

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "natsd-front/auth/permit.h"
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/conn/opening.h"
 #include "natsd-front/route/route.h"
 
@@ -34,6 +35,22 @@ on_interest(struct server_link *l, bool added, struct str text)
 		link_apply_sub(l, a, &line);
 }
 
+/* The topic of an MQTT message that is on its way to a member of a shared subscription; or empty. */
+static struct str
+relayed_topic(struct str subject)
+{
+	return (str_starts(subject, STR("$MQTT.relay.")) ? reserved_mqtt_content(subject) : STR_NONE);
+}
+
+static bool
+is_exported(const struct permit *exports, struct str subject)
+{
+	struct str topic = relayed_topic(subject);
+
+	return (permit_deliver(exports, subject, STR_NONE) &&
+	    (topic.n == 0 || permissions_export(exports, topic)));
+}
+
 static void
 on_msg(struct server_link *l, const struct parser_pub *p)
 {
@@ -56,7 +73,7 @@ write_msg(struct delivery *d, struct sub *outlet)
 	const struct msg_origin *from = d->msg->origin;
 	struct link_form form = { .verb = "RMSG" };
 
-	if (exports != NULL && !permit_deliver(exports, msg_to(d->msg), STR_NONE)) {
+	if (exports != NULL && !is_exported(exports, msg_to(d->msg))) {
 		discard(d->w, DISCARD_LINK_DENIED, d->account, msg_to(d->msg));
 		return (-1);
 	}

@@ -1,11 +1,13 @@
 /*
  * MQTT packets of both versions, and the conversions behind them.  The input also serves as a NATS
- * header block and as a Sparkplug payload.
+ * header block, as a relayed message and as a Sparkplug payload.
  */
 #include "config.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "natsd-front/mqtt/codec/envelope.h"
 #include "natsd-front/mqtt/codec/headers.h"
 #include "natsd-front/mqtt/codec/packet.h"
 #include "natsd-front/mqtt/codec/sparkplug.h"
@@ -70,6 +72,37 @@ parse(struct str input, bool v5)
 	must(p.nfilters == 0);
 }
 
+static bool
+open_envelope(struct str bytes, size_t header_bytes, struct msg *m, struct str *route)
+{
+	struct msg wrapper = { .subject = STR("relay.jobs"), .body = bytes, .hdr = (uint32_t)header_bytes };
+
+	return (mqtt_envelope_open(&wrapper, STR("relay."), STR("here"), m, route));
+}
+
+/* An envelope that opens can be made again, and gives the same message. */
+static void
+relay(struct str input)
+{
+	const char *end = memmem(input.p, input.n, "\r\n\r\n", 4);
+	struct buf stops = BUF_INIT((size_t)HEADERS_MAX), again = BUF_INIT((size_t)HEADERS_MAX);
+	struct str route, same_route;
+	struct msg m, same;
+
+	if (!open_envelope(input, end == NULL ? input.n : (size_t)(end + 4 - input.p), &m, &route))
+		return;
+	must(m.hdr <= m.body.n && str_eq(m.subject, STR("jobs")));
+	(void)properties_of((struct str){ m.body.p, m.hdr });
+	must(buf_addf(&stops, "here%s" STR_FMT, route.n > 0 ? " " : "", STR_ARG(route)) == 0 &&
+	    mqtt_envelope_headers(&again, buf_str(&stops), m.hdr, m.reply) == 0 &&
+	    buf_add_str(&again, m.body) == 0);
+	must(open_envelope(buf_str(&again), again.len - m.body.n, &same, &same_route));
+	must(same.hdr == m.hdr && str_eq(same.body, m.body) && str_eq(same.reply, m.reply) &&
+	    str_eq(same_route, route));
+	buf_free(&stops);
+	buf_free(&again);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -81,6 +114,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	parse(input, false);
 	parse(input, true);
 	(void)properties_of(input);
+	relay(input);
 	(void)sparkplug_kind_of(input);
 	must(sparkplug_stamp(input, NOW_MS, &scratch).n > 0);
 	buf_free(&scratch);

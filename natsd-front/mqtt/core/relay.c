@@ -4,9 +4,7 @@
 
 #include <stdio.h>
 
-#include "common/base/num.h"
-#include "common/subject/subject.h"
-#include "common/text/header.h"
+#include "natsd-front/mqtt/codec/envelope.h"
 #include "natsd-front/mqtt/codec/headers.h"
 #include "natsd-front/mqtt/core/delivery.h"
 #include "natsd-front/mqtt/core/device.h"
@@ -18,10 +16,7 @@
 #define PREFIX "$MQTT.relay."
 #define PREFIX_MAX (sizeof(PREFIX) + MQTT_NAME_MAX + 2) /* with the consumer and a wildcard */
 #define STOP_CHARS (2 * NAME_HASH_CHARS + 1)
-#define STOPS_MAX 64u
-#define ROUTE_HEADER STR("Nmqtt-Relay")
-#define SIZE_HEADER STR("Nmqtt-Headers")
-#define REPLY_HEADER STR("Nmqtt-Reply")
+#define STOPS_MAX (MQTT_ENVELOPE_STOPS_MAX / 2) /* in the own domain, and in all others */
 
 /* ---- names ---- */
 
@@ -132,13 +127,9 @@ plan_route(const struct mqtt_part *p, const struct msg *m, bool leaves_domain, s
 static bool
 forward(const struct mqtt_part *p, const struct msg *m, struct str reply, struct str route)
 {
-	char prefix[PREFIX_MAX], size[24];
+	char prefix[PREFIX_MAX];
 	struct buf headers = MQTT_BUF;
-	bool ok = buf_add_str(&headers, STR("NATS/1.0\r\n")) == 0 &&
-	    mqtt_header_add(&headers, ROUTE_HEADER, route) == 0 &&
-	    mqtt_header_add(&headers, SIZE_HEADER, (struct str){ size, num_put_u64(size, m->hdr) }) == 0 &&
-	    (!mqtt_is_header_value(reply) || mqtt_header_add(&headers, REPLY_HEADER, reply) == 0) &&
-	    buf_add_str(&headers, STR("\r\n")) == 0;
+	bool ok = mqtt_envelope_headers(&headers, route, m->hdr, reply) == 0;
 
 	if (ok)
 		mqtt_send(p->filter->session->tenant, &(struct mqtt_request){
@@ -222,35 +213,17 @@ mqtt_relay_live(const struct mqtt_part *p, const struct msg *m)
 
 /* ---- from other servers ---- */
 
-/* False: it is malformed. */
-static bool
-unwrap(const struct mqtt_part *p, const struct msg *wrapper, struct msg *m)
-{
-	struct str headers = { wrapper->body.p, wrapper->hdr };
-	char room[PREFIX_MAX];
-	struct str prefix = subject_of(p, "", room);
-	uint64_t size;
-
-	if (!str_starts(wrapper->subject, prefix) ||
-	    num_parse_u64(header_get(headers, SIZE_HEADER), 0, wrapper->body.n - headers.n, &size) != 0)
-		return (false);
-	*m = (struct msg){ .hdr = (uint32_t)size, .reply = header_get(headers, REPLY_HEADER),
-		.subject = { wrapper->subject.p + prefix.n, wrapper->subject.n - prefix.n },
-		.body = { headers.p + headers.n, wrapper->body.n - headers.n } };
-	return (m->reply.n == 0 || subject_valid(m->reply));
-}
-
 static void
 on_relayed(void *part, const struct msg *wrapper)
 {
 	const struct mqtt_part *p = part;
-	struct str route = header_get((struct str){ wrapper->body.p, wrapper->hdr }, ROUTE_HEADER);
-	char own[STOP_CHARS + 1];
+	char own[STOP_CHARS + 1], prefix[PREFIX_MAX];
 	struct mqtt_part *member;
+	struct str route;
 	struct msg m;
 
-	if (!str_eq(str_cut(&route, ' '), own_stop(p->filter->session->tenant, own)) ||
-	    !unwrap(p, wrapper, &m))
+	if (!mqtt_envelope_open(wrapper, subject_of(p, "", prefix),
+	    own_stop(p->filter->session->tenant, own), &m, &route))
 		return;
 	if ((member = permitted_member(p, m.subject)) == NULL)
 		move_on(p, &m, route);

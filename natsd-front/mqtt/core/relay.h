@@ -5,11 +5,7 @@
  * Another member on this server comes first.  Otherwise the message visits the other servers that
  * have members, until one has a permitted member.  They are known by their subscriptions to
  * "$MQTT.relay.<consumer>.>", in the queue "<node>@<hash of the domain>".  The message goes to
- * "$MQTT.relay.<consumer>.<subject>", whole, as the payload under these headers:
- *
- *	Nmqtt-Relay	the queues that it has yet to visit; all but the first ignore it
- *	Nmqtt-Headers	the bytes of its own headers
- *	Nmqtt-Reply	its reply subject, if it has one
+ * "$MQTT.relay.<consumer>.<subject>", in an envelope (codec/envelope.h) whose stops are those queues.
  *
  * A stored message is acknowledged by the member that gets it or by the last server, so JetStream
  * repeats it if it is lost on the way.  No acknowledgement crosses to another domain: there, the

@@ -6,8 +6,9 @@ import json
 import os
 import signal
 
-from harness import claims, equal, main, seconds, test, true, wait_until
+from harness import Server, claims, equal, main, read_text, seconds, test, true, wait_until
 from harness.claims import ask
+from harness.leaves import raw_leaf
 from harness.mqtt import (
 	PUBACK,
 	PUBREC,
@@ -282,6 +283,41 @@ def a_shared_job_finds_its_member_on_another_server():
 			d.silent()
 			d.leave()
 		wait_empty(a, "msgs", "consumer_count")
+
+
+def envelope(*stops):
+	return b"NATS/1.0\r\nNmqtt-Relay:%s\r\nNmqtt-Headers:0\r\n\r\n" % " ".join(stops).encode()
+
+
+@test(server=False, natsd_only=True)
+def only_servers_relay_jobs_and_never_in_a_circle():
+	def relay(topic, payload, *further):
+		header = envelope(stop, *further)
+		leaf.send(f"HMSG {prefix}{topic} | {stop} {len(header)} {len(header + payload)}\r\n".encode() +
+		          header + payload + b"\r\n")
+	with hub_server(rest=MEMBERS) as hub, raw_leaf(hub, "staff") as leaf, nats(hub) as user:
+		guest = worker(hub, "guest")
+		leaf.until(b"LS+ $MQTT.relay.")
+		group, stop = leaf.line().decode().split()[:2]
+		prefix = "$MQTT.relay." + group.removesuffix(">")
+		user.hpub(prefix + "jobs.open", envelope(stop), b"of a user")
+		user.until(b"Permissions Violation")
+		relay("jobs.open", b"in a circle", "other", stop)
+		relay("jobs.open", b"too far", *["other"] * 200)
+		relay("jobs.secret", b"denied")
+		relay("jobs.open", b"good", "other")
+		guest.expect("jobs/open", "good")
+
+
+@test(server=False, natsd_only=True)
+def a_relayed_job_obeys_the_exports_of_routes():
+	text = 'cluster { name: C, listen: "127.0.0.1:-1", routes: %s, permissions { export { deny: "jobs.secret" } } }'
+	with (Server(text % [], http=True) as a, Server(text % json.loads(read_text(a.ports_path))["cluster"]) as b,
+	      nats(a) as sender, nats(b, "$MQTT.relay.>") as receiver):
+		relays(a, "routez", 1)
+		for topic in ("jobs.secret", "jobs.open"):
+			sender.pub("$MQTT.relay.group." + topic)
+		equal(receiver.msg().subject, "$MQTT.relay.group.jobs.open")
 
 
 @test(server=False, natsd_only=True)
