@@ -41,6 +41,7 @@ natsd_supervisor_libconfig_a_SOURCES = \
 sbin_PROGRAMS += natsd-supervisor/natsd-supervisor
 natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/children/child.h natsd-supervisor/children/child.c \
+	natsd-supervisor/children/dialler.h natsd-supervisor/children/dialler.c \
 	natsd-supervisor/children/program.h natsd-supervisor/children/program.c \
 	natsd-supervisor/children/supervise_asks.c \
 	natsd-supervisor/chore/chore.h natsd-supervisor/chore/chore.c \

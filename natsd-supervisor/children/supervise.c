@@ -579,6 +579,7 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	s->setup.options = NULL; /* ours is the copy */
 	s->keeper.jwt_dir = s->keeper.ocsp.peers.fd = s->keeper.ocsp.staples.fd = s->keeper.updates = -1;
 	s->lookup = (struct lookup_parts){ .roots = -1, .key_channel = { -1, -1 } };
+	dialler_init(&s->dialler);
 	s->accounts = s->own.fd = -1;
 	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {

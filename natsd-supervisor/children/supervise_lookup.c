@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/log.h"
 #include "common/options/staple.h"
 #include "common/ring/shm.h"
 #include "natsd-supervisor/children/supervise_priv.h"
@@ -81,11 +82,25 @@ lookup_prepare(struct supervise *s, const struct options *o, int roots, struct e
 	return (0);
 }
 
+/* A front without links has no use for host names, and could send data out in them. */
+static int
+connect_hosts(struct supervise *s, struct err *e)
+{
+	if (!(s->lookup.serves_hosts = options_have_links(&s->options)))
+		return (0);
+	return (handover_link(s, &s->children[SUPERVISE_LOOKUP], CTL_STORE_LOOKUP_HOSTS, e));
+}
+
 void
 lookup_asked(struct supervise *s)
 {
-	if (options_have_links(&s->options))
-		start(s);
+	struct err e;
+
+	if (!options_have_links(&s->options))
+		return;
+	if (!s->lookup.serves_hosts && connect_hosts(s, &e) != 0)
+		log_error("%s", e.text);
+	start(s);
 }
 
 int
@@ -93,7 +108,7 @@ lookup_connect(struct supervise *s, struct err *e)
 {
 	struct supervised *lookup = &s->children[SUPERVISE_LOOKUP];
 
-	if (handover_link(s, lookup, CTL_STORE_LOOKUP_HOSTS, e) != 0)
+	if (connect_hosts(s, e) != 0)
 		return (-1);
 	return (handover_link(s, lookup, CTL_STORE_LOOKUP_HTTP, e));
 }

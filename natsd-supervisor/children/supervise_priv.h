@@ -7,6 +7,7 @@
 
 #include "common/message/key_op.h"
 #include "natsd-supervisor/children/child.h"
+#include "natsd-supervisor/children/dialler.h"
 #include "natsd-supervisor/children/rings.h"
 #include "natsd-supervisor/chore/chore.h"
 #include "natsd-supervisor/children/supervise.h"
@@ -83,6 +84,7 @@ struct keeper_parts {
 struct lookup_parts {
 	int roots;	    /* the system's authorities, in sealed memory */
 	int key_channel[2]; /* its end, the keeper's end */
+	bool serves_hosts;  /* the front has been given its socket for host names */
 };
 
 /* What a reload needs from the disk. */
@@ -134,6 +136,7 @@ struct supervise {
 	char installation[PATH_MAX]; /* to which supervisor that path led at the last restart */
 	struct keeper_parts keeper;
 	struct lookup_parts lookup;
+	struct dialler dialler;
 	struct event *tick, *wake, *deadline;
 	uint64_t pings, highest_cid;
 	uint64_t usage_cpu_ns;	/* at the front's last question */

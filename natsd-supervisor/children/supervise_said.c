@@ -1,11 +1,8 @@
 /* supervise_said - what the programs say to us, one function a message. */
 #include "config.h"
 
-#include <unistd.h>
-
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
-#include "common/message/lookup.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
 static bool
@@ -173,21 +170,15 @@ on_lookup_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	return (0);
 }
 
-/* A restarted front could make the same connection itself.  Without an answer, its attempt times out. */
 static int
 on_dial_ask(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_dial_ask m;
-	int fd, error;
 
 	if (ctl_get_dial_ask(msg, &m) != 0)
 		return (-1);
-	if (s->options.leaf.nremotes == 0 ||
-	    (fd = lookup_address_connect((const uint8_t *)m.address.p, m.port, &error)) == -1)
-		return (0);
-	(void)ctl_send_dial(sd->child.ctl, &(struct ctl_dial){ m.token, (uint16_t)error }, fd, NULL);
-	(void)close(fd);
-	supervise_flush(sd);
+	if (s->options.leaf.nremotes > 0) /* so a restarted front could connect by itself */
+		dialler_answer(&s->dialler, sd->child.ctl, &m);
 	return (0);
 }
 

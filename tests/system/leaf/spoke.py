@@ -2,11 +2,12 @@
 """Remotes: their configuration, and the dialling end of a leaf connection with the test as the hub."""
 
 import json
+import os
 import re
 import socket
 import tempfile
 
-from harness import claims, equal, main, read_text, seconds, test, true, wait_until
+from harness import Skip, claims, equal, main, read_text, seconds, test, true, wait_until
 from harness.claims import rejection
 from harness.leaves import RawHub, accounts, block, client, leafs, listener, relevant, remote, settle, start
 from harness.operate import reload
@@ -216,6 +217,20 @@ def the_first_remote_is_retried_and_learns_the_interest_of_routes():
 		closed.listen()
 		closed.settimeout(seconds(10))
 		closed.accept()[0].close()
+
+
+@test(server=False, natsd_only=True)
+def the_first_remote_is_dialled_as_the_front_s_user():
+	"""Packet filters go by the owner of a socket, who must not be the supervisor's root."""
+	if os.geteuid() != 0 or not os.path.exists("/proc/net/tcp"):
+		raise Skip("needs root on Linux")
+	hub = RawHub()
+	with start("") as alone:
+		reload(alone, f"leafnodes {{ remotes: [{remote(hub)}] }}")
+		with hub.accept():
+			rows = [line.split() for line in read_text("/proc/net/tcp").splitlines()]
+			user = re.search(r"Uid:\s*(\d+)", read_text(f"/proc/{alone.role('front')}/status")).group(1)
+			equal({row[7] for row in rows if row[2].endswith(f":{hub.port:04X}") and row[3] == "01"}, {user})
 
 
 @test(server=False, natsd_only=True)
