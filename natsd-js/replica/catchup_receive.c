@@ -8,6 +8,7 @@
 
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 
 #define STALL_NS	   (5 * NS_PER_S)
@@ -209,13 +210,23 @@ catchup_cancel(struct replica *r)
 	r->log.catchup = NULL;
 }
 
+/* An empty stream may have been restored with first_seq 1.  False: the store is busy. */
+static bool
+take_first_seq(struct js_stream *s, const struct stream_summary *goal)
+{
+	struct err err;
+
+	return (goal->first_seq != 1 || goal->last_seq != 0 ||
+	    STORE_TRY(stream_info_begin_at_one(s->stored, &err)) != STORE_BUSY);
+}
+
 static bool
 proceed(struct replica *r, uint64_t index)
 {
 	const struct catchup *c = r->log.catchup;
 
 	if (!remove_deleted(r->stream, r->log.catchup) || !fetch(r, index) || !lane_has_room(r->stream->lane, 0) ||
-	    (c->to_snapshot && !note_apply_summary(r, buf_str(&c->note))))
+	    !take_first_seq(r->stream, &c->goal) || (c->to_snapshot && !note_apply_summary(r, buf_str(&c->note))))
 		return (false);
 	if (c->fetched && !c->to_snapshot) /* nothing has told which of the earlier messages are displaced */
 		task_enforce_limits(r->stream, NULL);

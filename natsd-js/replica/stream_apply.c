@@ -14,6 +14,7 @@
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 
 static bool
@@ -416,7 +417,7 @@ begin_summary(struct replica *r)
 	buf_free(&s->deleted);
 	*s = (struct stream_summary){ .messages = stream_messages(stored), .bytes = stream_bytes(stored),
 		.last_seq = stream_last_seq(stored), .failed = r->log.failed, .deleted = BUF_UNBOUNDED };
-	s->first_seq = s->last_seq == 0 ? 0 : stream_first_seq(stored);
+	s->first_seq = s->last_seq == 0 ? (uint64_t)stream_info_begins_at_one(stored) : stream_first_seq(stored);
 	r->log.summarized = s->first_seq - (s->first_seq > 0);
 }
 

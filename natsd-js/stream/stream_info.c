@@ -140,12 +140,18 @@ stream_info_begin_at_one(struct stream *stored, struct err *err)
 	return (stream_put(stored, AT_ONE_KEY, STR("1"), err));
 }
 
-static uint64_t
-first_seq_while_unused(struct js_stream *s)
+bool
+stream_info_begins_at_one(struct stream *stored)
 {
 	struct str value;
 
-	return (stream_get(s->stored, AT_ONE_KEY, &value) == STORE_OK ? 1 : s->config->first_seq);
+	return (stream_get(stored, AT_ONE_KEY, &value) == STORE_OK);
+}
+
+static uint64_t
+first_seq_while_unused(struct js_stream *s)
+{
+	return (stream_info_begins_at_one(s->stored) ? 1 : s->config->first_seq);
 }
 
 void

@@ -28,6 +28,26 @@ def store_of(server):
 	return Path(server.dir) / "store" / "natsd"
 
 
+def s2(data):
+	"""An S2 stream of one uncompressed chunk."""
+	crc = 0xFFFFFFFF
+	for byte in data:
+		crc ^= byte
+		for _ in range(8):
+			crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+	crc ^= 0xFFFFFFFF
+	masked = ((crc >> 15 | crc << 17) + 0xA282EAD8) & 0xFFFFFFFF
+	return b"\xff\6\0\0S2sTwO\1" + (len(data) + 4).to_bytes(3, "little") + masked.to_bytes(4, "little") + data
+
+
+def entry(name, payload, seq=0):
+	return bytes([len(name), 0, seq, 0, len(payload)]) + name + payload
+
+
+def archive(rest=b"\0" * 5, **state):
+	return s2(b"NATSARC1" + entry(b"state.json", json.dumps(state).encode()) + rest)
+
+
 def contents(folder):
 	"""{path: bytes} of the files below a folder, in which a server may be at work."""
 	found = {}

@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from harness import LONG, equal, seconds, test, true, wait_until
+from harness import LONG, equal, seconds, storage, test, true, wait_until
 from harness.cluster import (
 	ACCOUNTS,
 	META,
@@ -248,6 +248,16 @@ def a_restore_follows_its_assignment(c):
 	becomes(lambda: js.api("CONSUMER.NAMES.S")["consumers"], ["C"])
 	js.checked(js.request(end).json)
 	equal(seqs(js.fetch(5)), [1, 2, 3, 4, 5])
+
+
+@case(natsd_only=True)
+def replicas_agree_on_the_first_sequence_of_a_restored_empty_stream(c):
+	request = backup_and_delete(c)[0]
+	request["config"]["num_replicas"] = 3
+	c.js.checked(c.js.restore(request, storage.archive(first_seq=1, last_seq=0)))
+	equal(c.agreed_state(), {"messages": 0, "bytes": 0, "first_seq": 1, "last_seq": 0})
+	c.js.store("s.a")
+	equal([c.agreed_state()[key] for key in ("first_seq", "last_seq")], [1, 1])
 
 
 @case(natsd_only=True)

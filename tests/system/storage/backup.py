@@ -11,39 +11,22 @@ from pathlib import Path
 from harness import Skip, equal, main, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.storage import (
+	archive,
 	check_sample,
 	check_sample_goes_on,
 	crash,
 	create,
 	describe,
+	entry,
 	file_server,
 	fill_sample,
+	s2,
 	settings,
 	store_of,
 	unpack,
 )
 
 on_files = test(config=settings(), natsd_only=True)
-
-
-def s2(data):
-	"""An S2 stream of one uncompressed chunk."""
-	crc = 0xFFFFFFFF
-	for byte in data:
-		crc ^= byte
-		for _ in range(8):
-			crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-	crc ^= 0xFFFFFFFF
-	masked = ((crc >> 15 | crc << 17) + 0xA282EAD8) & 0xFFFFFFFF
-	return b"\xff\6\0\0S2sTwO\1" + (len(data) + 4).to_bytes(3, "little") + masked.to_bytes(4, "little") + data
-
-
-def entry(name, payload, seq=0):
-	return bytes([len(name), 0, seq, 0, len(payload)]) + name + payload
-
-
-def archive(rest=b"\0" * 5, **state):
-	return s2(b"NATSARC1" + entry(b"state.json", json.dumps(state).encode()) + rest)
 
 
 def tar(name, data, more=()):
