@@ -15,6 +15,7 @@
 
 #include <check.h>
 
+#include "common/disk/disk_shm.h"
 #include "common/message/account_table.h"
 #include "common/base/mono.h"
 #include "common/options/options.h"
@@ -142,13 +143,16 @@ make_options(void)
 }
 
 void
-stage_open(struct stage *s, enum role role, int store)
+stage_open(struct stage *s, enum role role)
 {
+	uint64_t capacity = 1u << 30;
+
 	*s = (struct stage){ .role = role, .pid = -1 };
 	ck_assert_int_ne(s->accounts = account_table_make(&err), -1);
 	s->options = make_options();
-	s->store = store != -1 ? store : memfd_create("store", MFD_CLOEXEC);
+	s->store = memfd_create("store", MFD_CLOEXEC);
 	ck_assert_int_ne(s->store, -1);
+	ck_assert_int_eq(disk_shm_format(s->store, &capacity), 0);
 	ck_assert_int_eq(doorbell_make(&s->role_bell, &err), 0);
 	ck_assert_int_eq(doorbell_make(&s->front_bell, &err), 0);
 	front_open(&s->front, 1, &s->role_bell);

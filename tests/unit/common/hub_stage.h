@@ -38,7 +38,7 @@ struct stage {
 	struct ctl_msg msg; /* the last control message */
 };
 
-void stage_open(struct stage *, enum role, int store); /* store: -1 makes a memfd */
+void stage_open(struct stage *, enum role);
 void stage_close(struct stage *);		       /* kills what runs */
 
 /* stage_start - the next life, up to READY.  stage_try_start - up to GO: it may die before READY. */

@@ -17,9 +17,9 @@
 
 #include "common/message/account_table.h"
 #include "common/base/killpoint.h"
+#include "common/disk/disk_shm.h"
 #include "common/ring/ring_shared.h"
 #include "tests/unit/common/hub_stage.h"
-#include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/unit.h"
 
 #define FILE_HEAD 40u
@@ -151,15 +151,26 @@ read_answers(struct stage *s, struct book *book, unsigned answered)
 
 /* ---- what the store holds ---- */
 
+static struct disk *
+open_store(int fd)
+{
+	struct disk *disk = disk_shm(dup(fd));
+
+	ck_assert_ptr_nonnull(disk);
+	return (disk);
+}
+
 static unsigned
 read_store(int fd, struct book *book)
 {
+	struct disk *disk = open_store(fd);
+	int file = disk_open(disk, DISK_ROOT, "echo", DISK_READ);
 	uint8_t head[FILE_HEAD];
 	char payload[64];
 	unsigned n = 0;
-	off_t at = 0;
+	uint64_t at = 0;
 
-	while (pread(fd, head, FILE_HEAD, at) == (ssize_t)FILE_HEAD) {
+	while (file != -1 && disk_read(disk, file, head, FILE_HEAD, at) == (ssize_t)FILE_HEAD) {
 		struct rd in = rd_of(head, FILE_HEAD);
 		struct asked *a;
 		uint32_t len;
@@ -171,7 +182,7 @@ read_store(int fd, struct book *book)
 		position = rd_u64(&in);
 		ck_assert_uint_eq(rd_u64(&in), ++n);
 		ck_assert_uint_lt(len, sizeof(payload));
-		ck_assert_int_eq(pread(fd, payload, len, at + FILE_HEAD), (ssize_t)len);
+		ck_assert_int_eq(disk_read(disk, file, payload, len, at + FILE_HEAD), (ssize_t)len);
 		payload[len] = '\0';
 		a = asked_at(book, position);
 		ck_assert_str_eq(payload, a->payload);
@@ -179,7 +190,27 @@ read_store(int fd, struct book *book)
 			ck_assert_uint_eq(a->sequence, n);
 		at += FILE_HEAD + len;
 	}
+	if (file != -1)
+		disk_close(disk, file);
+	disk_free(disk);
 	return (n);
+}
+
+/* Appends the first bytes of the first record. */
+static void
+tear_store(int fd, size_t torn)
+{
+	struct disk *disk = open_store(fd);
+	int file = disk_open(disk, DISK_ROOT, "echo", DISK_WRITE);
+	uint8_t bytes[64];
+	struct iovec iov = { bytes, torn };
+	uint64_t size;
+
+	ck_assert_int_eq(disk_size(disk, file, &size), 0);
+	ck_assert_int_eq(disk_read(disk, file, bytes, torn, 0), (ssize_t)torn);
+	ck_assert_int_eq(disk_writev_all(disk, file, &iov, 1, size), 0);
+	disk_close(disk, file);
+	disk_free(disk);
 }
 
 /* ---- what they say ---- */
@@ -227,7 +258,7 @@ START_TEST(says_the_same_in_every_life)
 {
 	struct stage s;
 
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	for (unsigned life = 0; life < 3; life++) {
 		stage_start(&s, "");
 		expect_greeting(&s);
@@ -256,7 +287,7 @@ START_TEST(echoes)
 	struct stage s;
 
 	memset(&book, 0, sizeof(book));
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	stage_start(&s, "");
 	expect_greeting(&s);
 	for (unsigned i = 0; i < MANY; i++)
@@ -281,7 +312,7 @@ START_TEST(ends_with_its_supervisor)
 	struct stage s;
 	int status;
 
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	stage_start(&s, "");
 	shutdown(ctl_fd(s.ctl), SHUT_RDWR);
 	status = stage_wait_end(&s);
@@ -298,7 +329,7 @@ START_TEST(tells_its_status)
 	struct rd in;
 	json_t *body;
 
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	stage_start(&s, "");
 	expect_greeting(&s);
 	frame_send_status_ask(s.front.out, &(struct frame_status_ask){ .token = 99 }, NULL);
@@ -326,7 +357,7 @@ START_TEST(echoes_what_is_cut)
 	json_t *body, *data;
 
 	memset(payload, 'p', sizeof(payload));
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	stage_start(&s, "");
 	expect_greeting(&s);
 	for (unsigned i = 0; i < 10; i++) {
@@ -350,7 +381,7 @@ START_TEST(answers_wait_for_room)
 	struct stage s;
 
 	memset(&book, 0, sizeof(book));
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	stage_start(&s, "");
 	for (unsigned i = 0; i < MANY; i++) {
 		ask(&s, &book);
@@ -370,7 +401,7 @@ START_TEST(reload)
 	struct ctl_config_valid valid;
 	struct stage s;
 
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	stage_start(&s, "");
 	ck_assert_int_eq(ctl_send_config(s.ctl, &(struct ctl_config){ 2 }, s.options, NULL), 0);
 	stage_ctl(&s, CTL_CONFIG_VALID);
@@ -410,7 +441,7 @@ START_TEST(killed_at_random)
 	struct stage s;
 
 	memset(&book, 0, sizeof(book));
-	stage_open(&s, roles[_i], -1);
+	stage_open(&s, roles[_i]);
 	stage_start(&s, "");
 	while (book.n + 8 <= MANY) {
 		seed = seed * 1664525 + 1013904223;
@@ -443,7 +474,7 @@ killed_once(const char *point, unsigned visit)
 
 	memset(&book, 0, sizeof(book));
 	snprintf(spec, sizeof(spec), "%s@%u", point, visit);
-	stage_open(&s, point[0] == 'j' ? ROLE_JS : ROLE_RAFT, -1);
+	stage_open(&s, point[0] == 'j' ? ROLE_JS : ROLE_RAFT);
 	for (unsigned i = 0; i < POINT_REQUESTS; i++)
 		ask(&s, &book);
 	stage_try_start(&s, spec);
@@ -478,7 +509,7 @@ START_TEST(poison)
 	if (!KILLPOINT_BUILD)
 		return;
 	memset(&book, 0, sizeof(book));
-	stage_open(&s, ROLE_JS, -1);
+	stage_open(&s, ROLE_JS);
 	ask(&s, &book);
 	ask(&s, &book);
 	for (unsigned i = 0; i < 3; i++) {
@@ -499,23 +530,17 @@ END_TEST
 START_TEST(torn_tail_is_cut)
 {
 	static struct book book;
-	struct stat st;
 	struct stage s;
 
 	memset(&book, 0, sizeof(book));
-	stage_open(&s, ROLE_JS, -1);
+	stage_open(&s, ROLE_JS);
 	stage_start(&s, "");
 	for (unsigned i = 0; i < 3; i++)
 		ask(&s, &book);
 	read_answers(&s, &book, 3);
 	stage_kill(&s);
-	ck_assert_int_eq(fstat(s.store, &st), 0);
-	for (off_t torn = 1; torn < 50; torn += 7) {
-		uint8_t bytes[64];
-
-		/* the begin of a record as the first one is, in another place */
-		ck_assert_int_eq(pread(s.store, bytes, (size_t)torn, 0), torn);
-		ck_assert_int_eq(pwrite(s.store, bytes, (size_t)torn, st.st_size), torn);
+	for (size_t torn = 1; torn < 50; torn += 7) {
+		tear_store(s.store, torn);
 		stage_start(&s, "");
 		stage_kill(&s);
 		ck_assert_uint_eq(read_store(s.store, &book), 3);
@@ -529,32 +554,6 @@ START_TEST(torn_tail_is_cut)
 }
 END_TEST
 
-START_TEST(store_in_a_directory)
-{
-	static struct book book;
-	char path[] = "/tmp/test_hub.XXXXXX";
-	struct stage s;
-	int dir, fd;
-
-	memset(&book, 0, sizeof(book));
-	ck_assert_ptr_nonnull(mkdtemp(path));
-	ck_assert_int_eq(chmod(path, 0777), 0);
-	ck_assert_int_ne(dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1);
-	stage_open(&s, ROLE_JS, dir);
-	for (unsigned life = 1; life <= 3; life++) {
-		stage_start(&s, "");
-		ask(&s, &book);
-		read_answers(&s, &book, life);
-		stage_kill(&s);
-	}
-	ck_assert_int_ne(fd = openat(dir, "echo", O_RDONLY | O_CLOEXEC), -1);
-	ck_assert_uint_eq(read_store(fd, &book), 3);
-	close(fd);
-	stage_close(&s);
-	store_dir_remove(path);
-}
-END_TEST
-
 /* ---- the front dies ---- */
 
 START_TEST(old_rings_are_read_to_their_end)
@@ -565,7 +564,7 @@ START_TEST(old_rings_are_read_to_their_end)
 	struct stage s;
 
 	memset(&book, 0, sizeof(book));
-	stage_open(&s, ROLE_JS, -1);
+	stage_open(&s, ROLE_JS);
 	stage_start(&s, "");
 	expect_greeting(&s);
 	kill(s.pid, SIGSTOP);
@@ -601,7 +600,7 @@ lie(struct stage *s, void (*act)(struct stage *))
 	struct ctl_peer_fault fault;
 	int status;
 
-	stage_open(s, ROLE_JS, -1);
+	stage_open(s, ROLE_JS);
 	stage_start(s, "");
 	expect_greeting(s);
 	act(s);
@@ -663,6 +662,5 @@ UNIT_MAIN("hub",
     unit_rows(tc, killed_at_points, points);
     tcase_add_test(tc, poison);
     tcase_add_test(tc, torn_tail_is_cut);
-    tcase_add_test(tc, store_in_a_directory);
     tcase_add_test(tc, old_rings_are_read_to_their_end);
     unit_rows(tc, accuses_a_lying_front, lies);)
