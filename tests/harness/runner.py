@@ -7,13 +7,15 @@ server a case runs once, without the `natsd { }` block, which is how a test is c
 """
 
 import argparse
+import contextlib
 import os
 import signal
 import sys
+import threading
 import time
 import traceback
 
-from harness.checks import TIMEOUTS, Failure, Skip
+from harness.checks import TIMEOUTS, Closed, Failure, Skip
 from harness.machine import Bystander
 from harness.server import Server, is_peer, server_binary
 
@@ -23,6 +25,32 @@ LONG = bool(os.environ.get("NATSD_LONG"))
 REPEATS = 0 if os.environ.get("NATSD_FAULT_MINUTES") else 2
 
 _cases = []
+
+
+@contextlib.contextmanager
+def _failures_of_threads():
+	"""An exception that ends a thread fails the case, and a wrong result there outranks a time-out of the case.
+
+	Daemon threads are left out: they are relays and mock servers, which may outlive their case.
+	"""
+	raised, previous = [], threading.excepthook
+
+	def collect(args):
+		if not args.thread.daemon:
+			raised.append(args.exc_value)
+		previous(args)
+	threading.excepthook = collect
+	try:
+		yield
+	except TIMEOUTS:
+		# An OSError is usually the effect of the case's own clean-up.
+		if wrong := [e for e in raised if not isinstance(e, (*TIMEOUTS, Closed, OSError))]:
+			raise wrong[0] from None
+		raise
+	finally:
+		threading.excepthook = previous
+	if raised:
+		raise min(raised, key=lambda e: isinstance(e, TIMEOUTS))
 
 
 class Case:
@@ -42,6 +70,7 @@ class Case:
 		wanted = os.environ.get("NATSD_WORKERS")
 		return tuple(int(n) for n in wanted.split(",")) if wanted and len(self.workers) > 1 else self.workers
 
+	@_failures_of_threads()
 	def run(self, workers):
 		if self.natsd_only and is_peer():
 			raise Skip("only for natsd")

@@ -41,7 +41,13 @@ def wrong_while_waiting():
 	becomes(lambda: next(steps)(), 2)
 
 
-STEPS = {step.__name__: step for step in (pause, wrong, late, stays_wrong, wrong_while_waiting)}
+def wrong_in_a_thread():
+	thread = threading.Thread(target=wrong)
+	thread.start()
+	thread.join()
+
+
+STEPS = {step.__name__: step for step in (pause, wrong, late, stays_wrong, wrong_while_waiting, wrong_in_a_thread)}
 
 
 def behave(name, words):

@@ -31,6 +31,11 @@ def a_wrong_value_is_final():
 
 
 @case
+def a_wrong_value_is_final_in_a_thread():
+	expect([("case:wrong_in_a_thread", FAILS_AT_ONCE), ("case:pause,wrong_in_a_thread,late", FAILS_AT_ONCE), ("case:none", PASSES)])
+
+
+@case
 def a_time_out_is_repeated_only_beside_a_pause():
 	expect([("case:pause,late", PASSES_REPEATED), ("case:late", FAILS_AT_ONCE), ("case:always,pause,late", FAILS_REPEATED)])
 
