@@ -344,17 +344,6 @@ def run_share(seed, numbers, full, workers):
 	return found
 
 
-def takes(config):
-	"""Does natsd take this configuration?"""
-	try:
-		harness.Server(config, http=True).cleanup()
-		return True
-	except harness.Timeout:
-		raise
-	except harness.Failure:
-		return False
-
-
 def main():
 	parser = argparse.ArgumentParser()
 	parser.add_argument("-n", type=int, default=1000)
@@ -365,7 +354,7 @@ def main():
 	parser.add_argument("--plain", action="store_true", help="no users, no mappings")
 	args = parser.parse_args()
 	workers = [int(w) for w in args.w.split(",")]
-	full = not args.plain and takes(FULL)
+	full = not args.plain
 	print("seed %s, %s" % (args.seed, "users, permissions and mappings" if full else "neither users nor mappings"), flush=True)
 	numbers = [args.only] if args.only is not None else list(range(args.n))
 	shares = [numbers[i:i + 250] for i in range(0, len(numbers), 250)]

@@ -12,7 +12,7 @@ import signal
 import ssl
 import time
 
-from harness import Failure, Server, equal, main, read_text, seconds, test, true, wait_until
+from harness import REFUSALS, Failure, Server, equal, main, read_text, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.operate import contains, refuses_to_start, reload
@@ -487,9 +487,9 @@ def connection_types(server):
 
 
 def expect_no_upgrade(server, tls):
-	with contextlib.suppress(ssl.SSLError, ConnectionError, Failure):
+	with contextlib.suppress(*REFUSALS):
 		WsClient(server, tls=tls)
-		raise AssertionError("the client was accepted")
+		raise Failure("the client was accepted")
 
 
 def expect_certificate(client, name):
