@@ -34,10 +34,11 @@ WEBSOCKET = 'max_payload: 8MB\nhttp: "127.0.0.1:-1"\nwebsocket { listen: "127.0.
 
 
 def nats_cli():
-	folder = os.environ.get("NATSD_CLIENTS_DIR") or os.path.join(build_dir("release"), "clients")
+	tree = build_dir("bench")
+	folder = os.environ.get("NATSD_CLIENTS_DIR") or f"{tree}/clients{os.pathsep}{tree}/../clients"
 	program = shutil.which("nats", path=folder) or shutil.which("nats")
 	if program is None:
-		raise BenchError("the nats CLI is missing; `make clients` fetches it")
+		raise BenchError("the nats CLI is missing; `contrib/debian cli` builds it")
 	return program
 
 
