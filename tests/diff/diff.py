@@ -22,7 +22,6 @@ import traceback
 
 import engine
 import harness
-import normal
 import script
 import servers
 

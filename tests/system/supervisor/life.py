@@ -18,7 +18,7 @@ import urllib.request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-from harness import (Failure, Server, Skip, add, build_dir, children, equal, gone, main,
+from harness import (Failure, Skip, add, build_dir, children, equal, gone, main,
                    proc_stat, read_text, seconds, test, true, wait_until)
 from harness.wire import HEADERS, QUIET, Client
 
