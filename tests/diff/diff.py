@@ -131,7 +131,7 @@ def run_job(job):
 				if job.own:
 					host.end()
 					host = None
-				if run.timed_out and again > 0 and (pause >= harness.Bystander.LONG or run.began_late):
+				if run.timed_out and again > 0:
 					harness.runner.announce_repeat(name, pause, run.timed_out)
 					again -= 1
 					continue
