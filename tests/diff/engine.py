@@ -186,7 +186,6 @@ class Conn:
 				self.notes.append("tls: failed")
 			self.end = self.end or "<eof>"
 			if not self.info and time.monotonic() - self.opened > HANDSHAKE_FIRST_S:
-				self.run.began_late = True
 				self.run.timed_out = harness.Timeout("the TLS handshake began after the server's deadline")
 
 	def half(self):
@@ -244,8 +243,7 @@ class Run:
 		self.conns = {}
 		self.blocks = []
 		self.sent = 0
-		self.timed_out = None  # why the run missed a deadline, its own or that of the server
-		self.began_late = False  # a TLS handshake, for which the server waits only briefly
+		self.timed_out = None  # the server's deadline that this program missed; only then is a run repeated
 		self.waiting = None
 		self.logged = 0
 
@@ -432,8 +430,6 @@ class Run:
 			self.settle()
 			return self.transcript()
 		except (Trouble, harness.Failure, OSError, subprocess.TimeoutExpired) as e:
-			if isinstance(e, harness.TIMEOUTS):
-				self.timed_out = e
 			return self.transcript() + ["trouble: %s" % e]
 		finally:
 			for c in self.conns.values():

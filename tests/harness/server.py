@@ -12,10 +12,11 @@ import signal
 import subprocess
 import tempfile
 
-from harness.checks import Failure, Skip, Timeout, equal, seconds, wait_until
+from harness.checks import Failure, Skip, Timeout, equal, seconds, true, wait_until
 from harness.processes import children, gone, kill_quietly, read_text, tree
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
+LEAK = re.compile(r"LeakSanitizer|leaked in")
 SANITIZER = re.compile(r"(AddressSanitizer|ThreadSanitizer|LeakSanitizer|runtime error:|"
                        r"SUMMARY: \w*Sanitizer|Assertion .* failed)")
 
@@ -209,7 +210,7 @@ class Server:
 		text = self.log() + read_text(self.err_path)
 		found = [line for line in text.splitlines() if SANITIZER.search(line)]
 		if self.leaks_at_exit:
-			found = [line for line in found if not re.search(r"LeakSanitizer|leaked in", line)]
+			found = [line for line in found if not LEAK.search(line)]
 		if not self.tolerant:
 			found += [line for line in text.splitlines()
 			          if re.search(r"natsd-\w+, life \d+: ", line)]
@@ -235,7 +236,11 @@ class Server:
 
 	def finish(self):
 		"""A clean end: SIGTERM gives 0, nothing is left, nothing was reported."""
-		if self.process is None or self.process.poll() is not None:
+		if self.process is None:
+			return
+		if self.process.poll() is not None:  # the case has ended it, perhaps by an error that frees nothing
+			found = [line for line in self.complaints() if SANITIZER.search(line) and not LEAK.search(line)]
+			true(not found, "the server complained:\n" + "\n".join(found))
 			return
 		pids = list(children(self.pid))
 		code = self.stop()

@@ -180,7 +180,7 @@ def limit_and_lame_duck():
 				second.expect_err("maximum connections exceeded")
 			server.signal(signal.SIGUSR2)
 			true(c.read_info().get("ldm"), "no notice of lame duck mode")
-			true(not os.path.lexists(path_of(server)), "the socket still invites clients")
+			wait_until(lambda: not os.path.lexists(path_of(server)), "the supervisor to remove the socket")
 			server.signal(signal.SIGINT)
 			equal(server.process.wait(seconds(20)), 0)
 
