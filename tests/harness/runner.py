@@ -8,6 +8,7 @@ server a case runs once, without the `natsd { }` block, which is how a test is c
 
 import argparse
 import contextlib
+import faulthandler
 import os
 import signal
 import sys
@@ -15,7 +16,7 @@ import threading
 import time
 import traceback
 
-from harness.checks import TIMEOUTS, Closed, Failure, Skip
+from harness.checks import TIMEOUTS, Closed, Failure, Skip, seconds
 from harness.machine import Bystander
 from harness.server import Server, is_peer, server_binary
 
@@ -23,6 +24,9 @@ WORKERS = (1, 2, 8)
 LONG = bool(os.environ.get("NATSD_LONG"))
 # A run of many minutes always meets some pause, so it is not repeated.
 REPEATS = 0 if os.environ.get("NATSD_FAULT_MINUTES") else 2
+# A case that blocks without a deadline ends its file, and the log gets the stacks of all threads.
+HUNG_S = 300
+LIMITED = not (LONG or os.environ.get("NATSD_FAULT_MINUTES") or os.environ.get("NATSD_SEEDS"))
 
 _cases = []
 
@@ -161,6 +165,8 @@ def main():
 	        if not args.names or any(n in case.name for n in args.names)]
 	print(f"1..{len(runs)}", flush=True)
 	for number, (case, workers) in enumerate(runs, 1):
+		if LIMITED:
+			faulthandler.dump_traceback_later(seconds(HUNG_S), exit=True)
 		counts[_run_one(case, workers, number)] += 1
 	print("# {pass} passed, {fail} failed, {skip} skipped".format_map(counts))
 	print(f"# {time.monotonic() - begin:.1f} s, with {sum(os.times()[:4]):.1f} s of CPU")

@@ -207,7 +207,7 @@ class Server:
 
 	def complaints(self):
 		"""What no run may leave behind: sanitizer reports, children that died unasked."""
-		text = self.log() + read_text(self.err_path)
+		text = (self.log() if os.path.isfile(self.log_path) else "") + read_text(self.err_path)  # not a named pipe
 		found = [line for line in text.splitlines() if SANITIZER.search(line)]
 		if self.leaks_at_exit:
 			found = [line for line in found if not LEAK.search(line)]

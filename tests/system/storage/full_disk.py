@@ -6,7 +6,7 @@ import itertools
 import os
 import time
 
-from harness import add, equal, main, seconds, test, true, wait_until
+from harness import add, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
 from harness.jetstream import JetStream
 from harness.storage import crash, create, file_server, store_of
@@ -42,6 +42,13 @@ def within(limit, action, what):
 
 def fill(server):
 	return fill_folder(store_of(server).parent)
+
+
+def fill_beside_the_reserve(server):
+	"""natsd-js is halted meanwhile, since it would give up its reserve to the filler at the first failed write."""
+	with frozen(server, "js"):
+		wait_until(lambda: proc_stat(server.role("js"))[0] == "T", "natsd-js to halt")
+		return (store_of(server) / "reserve").exists() and fill(server)
 
 
 @test(server=False, natsd_only=True)
@@ -107,8 +114,9 @@ def removals_cure_it(kind, reserve):
 			true(js.get("S", 1) == first, "a read")
 			for verb in "STREAM.PURGE.T", "STREAM.DELETE.U":
 				if kind == "btrfs" and "DELETE" in verb:  # it needs free space even to overwrite the journal
-					wait_until((store_of(server) / "reserve").exists, "a new reserve")
-				fill(server)
+					wait_until(lambda: fill_beside_the_reserve(server), "a new reserve", every=0.05)
+				else:
+					fill(server)
 				left = real_bytes(store_of(server), ".blk") - 8e6
 				wait_until(lambda verb=verb: "error" not in js.ask(verb), verb, every=0.1)
 				wait_until(lambda left=left: real_bytes(store_of(server), ".blk") < left, f"the space of {verb}")
