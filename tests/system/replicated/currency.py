@@ -90,6 +90,14 @@ def a_leader_with_an_unreadable_block_hands_over(c):
 	loop.replace(block)
 	node.disturb()
 	node.restart_role("js")  # which may have the file open
+
+	def has_noticed():
+		"""If it handed over before its restart, it has to lead again to read the block."""
+		if node.health() == "ok" and c.leader() is not node:
+			js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": node.name}}, timeout=2)
+		js.attempt("$JS.API.STREAM.MSG.GET.S", {"seq": 1})
+		return "read error" in node.health()
+	eventually(has_noticed, "the read error")
 	eventually(lambda: "message" in js.request("$JS.API.STREAM.MSG.GET.S", {"seq": 1}).json, "another leader")
 	equal(js.fetch()[0].subject, "s.unreadable")
 	true("read error" in node.health(), node.health())
