@@ -308,7 +308,7 @@ START_TEST(waits_no_longer_than_it_may)
 }
 END_TEST
 
-UNIT_MAIN("store_memory", tcase_set_timeout(tc, 120);
+UNIT_MAIN("store_memory",
     tcase_add_test(tc, waits_no_longer_than_it_may);
     tcase_add_test(tc, gives_back_what_nobody_uses);
     tcase_add_test(tc, takes_what_it_was_given);)
