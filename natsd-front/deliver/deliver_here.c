@@ -103,7 +103,7 @@ note_trace(const struct delivery *d, const struct conn *c, const struct sub *sub
 }
 
 /* Permissions of its connection keep this message from it (client.md 11.4). */
-static bool
+static inline bool
 is_denied(const struct delivery *d, const struct conn *c, const struct sub *sub)
 {
 	return (c->permit != NULL && grants_filters(c->grants) &&
@@ -164,7 +164,8 @@ end_of_trace(struct delivery *d, struct conn *c, struct sub *sub)
 	return (true);
 }
 
-static bool
+/* Out of line, so that a delivery that is taken saves no registers for it. */
+static bool __attribute__((cold, noinline))
 refuse(struct delivery *d, struct conn *c, struct sub *sub, const char *why)
 {
 	note_trace(d, c, sub, why);
