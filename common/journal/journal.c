@@ -164,7 +164,7 @@ journal_end_ahead(struct journal_writer *w, uint16_t type, uint64_t owner, size_
 	struct stage *s = &w->stages[journal_ticket(w) % JOURNAL_STAGES];
 
 	assert(w->ahead != NULL);
-	*a = (struct journal_ahead){ .at = s->len, .n = n, .owner = owner };
+	*a = (struct journal_ahead){ .at = s->len };
 	if (s->ahead == NULL)
 		s->ahead_end = &s->ahead;
 	*s->ahead_end = a;
@@ -388,51 +388,6 @@ batch_collect(struct journal *j)
 			return;
 	}
 	j->first = w == j->first ? writer_behind(j, w) : w;
-}
-
-/* What has to be durable ahead of the batch: all of a writer at once, and only once. */
-static void
-ahead_do(struct journal *j, struct journal_writer *w, struct journal_ahead *list)
-{
-	w->ahead(w->ahead_arg, list, j->options.policy == JOURNAL_DURABLE);
-	for (struct journal_ahead *a = list; a != NULL; a = a->next)
-		if (a->type != 0)
-			journal_record_encode(a->payload - JOURNAL_RECORD_HEAD, &(struct journal_record_head){
-				.bytes = (uint32_t)(JOURNAL_RECORD_HEAD + a->n), .type = a->type,
-				.owner = a->owner });
-}
-
-static void
-batch_ahead(struct journal *j)
-{
-	struct journal_ahead *list = NULL, **end = &list;
-
-	for (unsigned i = 0; i < j->batch_parts; i++) {
-		struct stage *s = j->batch[i].stage;
-		struct journal_writer *w = j->batch[i].writer;
-
-		for (struct journal_ahead *a = s->ahead; a != NULL; a = a->next)
-			a->payload = s->data + a->at + JOURNAL_RECORD_HEAD;
-		if (s->ahead != NULL) {
-			*end = s->ahead;
-			end = s->ahead_end;
-			s->ahead = NULL;
-		}
-		if (list == NULL || (i + 1 < j->batch_parts && j->batch[i + 1].writer == w))
-			continue;
-		ahead_do(j, w, list);
-		list = NULL;
-		end = &list;
-	}
-}
-
-/* With an interval: what records that were written speak of becomes durable before them. */
-static void
-ahead_sync(struct journal *j)
-{
-	for (struct journal_writer *w = j->writers; w != NULL; w = w->next)
-		if (w->ahead != NULL)
-			w->ahead(w->ahead_arg, NULL, true);
 }
 
 /* The checks and links of the stage for the place where it goes; the place behind it. */
@@ -728,13 +683,15 @@ journal_run(struct journal *j)
 		mark |= trim(j);
 	if (j->batch_parts == 0) {
 		batch_collect(j);
-		batch_ahead(j);
+		ahead_write(j);
 	}
 	if (j->batch_parts == 0 && !mark) {
 		if (interval_is_over(j) && interval_sync(j, &err) != 0)
 			return (failed(j, &err));
 		return (segment_prepare(j) ? JOURNAL_RAN : JOURNAL_IDLE);
 	}
+	if (ahead_absorb(j, &err) != 0)
+		return (failed(j, &err));
 	/* The one try more, on another segment, that hides a single fault. */
 	if (batch_commit(j, &err) != 0 && batch_commit(j, &err) != 0)
 		return (failed(j, &err));

@@ -168,16 +168,14 @@ void journal_shorten(struct journal_writer *, bool (*fn)(void *, struct journal_
  * What has to be durable in another file ahead of a record.  The sync thread has the writer's
  * function see to it before the commit that holds the record: with JOURNAL_DURABLE it writes and
  * syncs, with JOURNAL_INTERVAL it is told of the sync (an empty list) before the journal's own, with
- * JOURNAL_NONE never.  What fails does not fail the commit: its record becomes another one, of the
- * same length, that says so.
+ * JOURNAL_NONE never.  Bytes that the function cannot write go into the commit instead, which may then
+ * exceed commit_bytes: the writers keep it below JOURNAL_SEGMENT_MAX.
  */
 struct journal_ahead {
 	struct journal_ahead *next; /* of one call */
-	uint8_t *payload;	    /* of the record, which the function may change */
-	size_t n;
-	uint16_t type;	/* out, when it failed: what the record becomes; 0: it stays */
-	uint64_t owner; /* the journal's, as `at` */
-	uint32_t at;
+	uint16_t type;	 /* out, after a failure: the record's new type; 0: the record stays */
+	struct str rest; /* out, with a type: is appended to the record's payload */
+	uint32_t at;	 /* of the record in its stage */
 };
 
 /* On the sync thread; the list is never empty but for JOURNAL_INTERVAL's sync. */

@@ -188,6 +188,14 @@ uint64_t journal_record_move(uint8_t *, uint64_t from, uint64_t to, uint64_t lin
 uint32_t journal_record_bytes(const uint8_t *); /* of one of our own */
 struct journal_entry journal_record_entry(const uint8_t *); /* likewise */
 
+/* journal_ahead.c */
+/* ahead_write - once for each batch: the writers write what has to be durable before it.
+ * ahead_absorb - the batch takes in the bytes that they could not write; -1: no memory, call again.
+ * ahead_sync - with an interval, before the journal's own sync. */
+void ahead_write(struct journal *);
+int ahead_absorb(struct journal *, struct err *);
+void ahead_sync(struct journal *);
+
 /* journal_coded.c */
 static inline bool
 journal_codes(const struct journal *j)

@@ -25,7 +25,7 @@ struct batch {
 		uint64_t count;		/* the highest batch sequence accepted */
 		uint64_t journal_bytes; /* atomic: what its commit will need */
 		uint64_t stored_seq;	/* fast: stream sequence of its last message */
-		uint64_t large_from;	/* fast: as in struct pub_ack */
+		uint64_t unused;	/* keeps the layout that an upgrade finds in the store */
 		uint64_t acked;		/* fast: the batch sequence last acknowledged */
 		uint64_t spacing;	/* fast: messages between two acknowledgements */
 	} progress;

@@ -140,7 +140,7 @@ finish(const struct fast *f)
 	bool duplicate = f->p->duplicate != 0 && f->seq == 1 && !f->tolerant;
 
 	publish_ack(f->rq, &(struct pub_ack){ .seq = duplicate ? f->p->duplicate : at->stored_seq,
-	    .duplicate = duplicate, .batch = f->id, .count = at->count, .large_from = at->large_from });
+	    .duplicate = duplicate, .batch = f->id, .count = at->count });
 	batch_close(f->b);
 }
 
@@ -211,8 +211,6 @@ store(const struct fast *f)
 	at->count = f->seq;
 	if (f->p->duplicate == 0)
 		at->stored_seq = f->p->proposed.m.seq;
-	if (at->large_from == 0 && publish_is_large(f->p))
-		at->large_from = at->stored_seq;
 	if (f->operation == OP_COMMIT)
 		finish(f);
 	else if (advance_flow(f))

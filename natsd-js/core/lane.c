@@ -29,15 +29,6 @@ on_fault(void *arg, const char *text)
 }
 
 static void
-on_failed_write(void *arg, uint64_t uid, uint64_t seq)
-{
-	struct lane_condition failed = { .uid = uid, .first = seq, .last = seq };
-	struct lane *l = arg;
-
-	must(buf_add(&l->failed, &failed, sizeof(failed)));
-}
-
-static void
 on_opening(void *arg, uint64_t uid)
 {
 	const struct lane *l = arg;
@@ -57,7 +48,6 @@ lane_free(struct lane *first)
 	if (first->store != NULL)
 		store_abandon(first->store);
 	disk_free(first->disk);
-	buf_free(&first->failed);
 	LANE_FOREACH(l, first) {
 		timers_free(&l->timers);
 		timers_free(&l->background);
@@ -78,16 +68,14 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 
 	for (unsigned i = 0; i < owners; i++) {
 		l[i] = (struct lane){ .hub = hub, .index = index, .owner = i, .owners = owners,
-			.first = l, .open = 2, .durable = 1, .threaded = options.thread,
-			.large_bytes = options.large_bytes };
-		l[i].scratch = l[i].pinned = l[i].held = l[i].failed = BUF_UNBOUNDED;
+			.first = l, .open = 2, .durable = 1, .threaded = options.thread };
+		l[i].scratch = l[i].pinned = l[i].held = BUF_UNBOUNDED;
 		TAILQ_INIT(&l[i].dirty);
 	}
 	l->disk = disk;
 	options.journal.joint = owners > 1;
 	options.report = on_report;
 	options.fault = on_fault;
-	options.failed = on_failed_write;
 	options.opening = on_opening;
 	options.arg = l;
 	options.closed = closed;

@@ -49,7 +49,6 @@ struct lane {
 	uint64_t epoch;		/* of the outbox */
 	struct store *store;
 	bool threaded;	      /* the store has a sync thread */
-	uint32_t large_bytes; /* the write of a larger record can fail by itself */
 	const char *failure;  /* why the journal cannot commit at present; NULL: it can */
 	struct timers timers; /* fired only while the commit has room */
 	struct timers background; /* long work that must not delay those; it has a slice of its own */
@@ -77,7 +76,6 @@ struct lane {
 	struct outbox outbox;
 	uint64_t send_at;	/* position of the next entry to send */
 	uint64_t recovered_end; /* entries below it are of an earlier process */
-	struct buf failed;	/* large messages that were not written: struct lane_condition */
 	struct notes *notes;
 	int64_t trim_at;
 	bool lazy;    /* changes without output are durable in a replicated log */
@@ -183,17 +181,6 @@ void lane_finish(struct lane *, const struct hub_place *);
 
 /* lane_progress - its output so far is done: the next process gets it with VERDICT_STORED and `number`. */
 void lane_progress(struct lane *, const struct hub_place *, uint64_t number);
-
-/*
- * lane_only_if - the next lane_publish counts only if the messages first..last of that stream were
- * all written, or, with `written` false, if they were not.  Large messages bypass the journal, so
- * their fate is known only with the commit.
- */
-struct lane_condition {
-	uint64_t uid, first, last;
-	bool written;
-};
-void lane_only_if(struct lane *, const struct lane_condition *);
 
 /* For lane.c: verdicts for what an earlier process finished; held output; committed output. */
 void lane_recover_output(struct lane *);

@@ -12,6 +12,12 @@
 
 enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_NOTE, ENTRY_PROGRESS };
 
+/* After an upgrade: an earlier release has queued two replies to a large message, each behind its condition. */
+struct condition {
+	uint64_t uid, first, last;
+	bool written;
+};
+
 struct progress {
 	struct hub_place place;
 	uint64_t verdict;
@@ -140,12 +146,6 @@ lane_note(struct lane *l, struct str note)
 }
 
 void
-lane_only_if(struct lane *l, const struct lane_condition *c)
-{
-	memcpy(reserve(l, ENTRY_CONDITION, sizeof(*c)), c, sizeof(*c));
-}
-
-void
 lane_release_held(struct lane *l)
 {
 	struct held_head head;
@@ -203,16 +203,11 @@ lane_use_notes(struct lane *l, struct notes *notes, note_reader *read, void *arg
 	}
 }
 
+/* If any write has failed, it may be this one, so the publisher gets neither reply. */
 static bool
-holds(const struct lane *l, const struct lane_condition *c)
+holds(const struct lane *l, const struct condition *c)
 {
-	const struct lane_condition *failed = (const void *)l->failed.data;
-
-	for (size_t i = 0; i < l->failed.len / sizeof(*failed); i++)
-		if (failed[i].uid == c->uid && failed[i].first >= c->first &&
-		    failed[i].first <= c->last)
-			return (!c->written);
-	return (c->written);
+	return (c->written && !store_replayed_refusal(l->store));
 }
 
 /* Without a front, output is dropped: its clients are gone.  false: the ring is full. */
@@ -261,6 +256,4 @@ lane_send(struct lane *l)
 		outbox_release(&l->outbox, l->send_at);
 	}
 	l->sent = l->durable;
-	if (l->outbox.released == l->outbox.end)
-		l->failed.len = 0;
 }

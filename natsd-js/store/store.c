@@ -86,6 +86,15 @@ stream_delete(struct stream *s, struct err *err)
 	return (STORE_OK);
 }
 
+bool
+store_replayed_refusal(const struct store *store)
+{
+	for (unsigned i = 0; i < store->shared->count; i++)
+		if (store->shared->owners[i]->recovery->failed_seq != 0)
+			return (true);
+	return (false);
+}
+
 void
 stream_each(struct store *store, bool (*fn)(void *, struct stream *), void *arg)
 {

@@ -82,9 +82,6 @@ struct store_options {
 	 * of it outlives a process that this stream ends.  Of several owners each calls it, from its
 	 * thread.  NULL: nobody wants to know. */
 	void (*opening)(void *arg, uint64_t uid);
-	/* A large record could not be written: called before its ticket is done, and again if
-	 * store_open replays that commit.  May be NULL. */
-	void (*failed)(void *arg, uint64_t uid, uint64_t seq);
 	void *arg;
 	/* Streams that have ended the process twice: they stay offline, and their files are left alone. */
 	const uint64_t *closed;
@@ -168,6 +165,9 @@ uint64_t store_done(struct store *);
 enum journal_ran store_run(struct store *);
 /* store_wait - until all that was submitted is done; STORE_ERROR when the journal fails. */
 enum store_result store_wait(struct store *, struct err *);
+
+/* store_replayed_refusal - its journal had a large message that an earlier release took back. */
+bool store_replayed_refusal(const struct store *);
 
 /* store_process_ends - from now on large tables are not freed, which would only delay the exit. */
 void store_process_ends(void);
@@ -345,9 +345,6 @@ enum removal {
 	REMOVAL_MAX_PER_SUBJECT,
 	REMOVAL_TTL,
 	REMOVAL_LOST, /* the medium has it no more */
-	REMOVAL_FAILED, /* it was never stored: a large record that could not be written.  Told
-			 * before its ticket is done: the answer is an error, not an
-			 * acknowledgement.  The stream is fenced, and says why. */
 };
 typedef void store_told(void *, uint64_t first, uint64_t last, struct str subject, enum removal);
 void stream_tell(struct stream *, store_told *, void *arg);
@@ -362,7 +359,7 @@ struct store_message {
 	int64_t expires; /* the same; 0: when the limit of age says so; STORE_NEVER: not even then */
 	struct str subject, headers, payload;
 	struct str id; /* of one that is stored: by which a second one is found out; not given out */
-	bool journalled; /* of one that is stored: it cannot fail by itself, if the journal can hold it */
+	bool journalled; /* of one that is stored: it goes through the journal even if it is large, if it fits */
 	bool logged;	 /* likewise: another log has it, so its commit is expected to stay open for a while */
 	bool promised;	 /* likewise: it was accepted before the disk was full, and may use the margin */
 };
@@ -374,8 +371,7 @@ uint64_t store_message_bytes(const struct store_message *);
 /*
  * stream_append - stores the message as the next sequence, which it fills in.  A time before that
  *	of the last message becomes that time.  STORE_BUSY, STORE_FULL, STORE_ERROR: nothing
- *	happened.  A large record may still fail by itself, before its ticket is done
- *	(REMOVAL_FAILED); what else is of its commit is done.
+ *	happened.  After STORE_OK the message shares the fate of its commit.
  * stream_advance - sequences up to `last`, at most STORE_SEQ_MAX, are used up without a message.
  */
 enum store_result stream_append(struct stream *, struct store_message *, struct err *);

@@ -32,21 +32,6 @@ publish_nak(struct request *rq, const struct api_failure *why)
 	request_reply(rq, headers, buf_str(body));
 }
 
-/* The error that takes the place of the next reply if a large message is not written. */
-static void
-nak_unless_written(struct request rq, const struct pub_ack *ack)
-{
-	struct lane_condition condition = { .uid = stream_uid(rq.stream->stored),
-		.first = ack->large_from, .last = ack->seq, .written = false };
-	struct api_failure why;
-
-	api_fail(&why, API_STREAM_STORE_FAILED, "the message could not be written", NULL);
-	lane_only_if(rq.lane, &condition);
-	publish_nak(&rq, &why);
-	condition.written = true;
-	lane_only_if(rq.lane, &condition);
-}
-
 static void
 add_batch(struct buf *body, const struct pub_ack *ack)
 {
@@ -67,8 +52,6 @@ publish_ack(const struct request *rq, const struct pub_ack *ack)
 
 	if (s->config->no_ack || rq->msg.reply.n == 0)
 		return;
-	if (ack->large_from != 0 && !stream_is_replicated(s))
-		nak_unless_written(*rq, ack);
 	body->len = 0;
 	at = must_have(buf_room(body, s->ack_head.n + 20));
 	body->len = str_place(&at, s->ack_head).n;
@@ -103,7 +86,7 @@ take_single(struct request *rq, struct publish *p)
 		return; /* it is acknowledged when it is committed */
 	seq = p->duplicate != 0 ? p->duplicate : p->proposed.m.seq;
 	publish_ack(rq, &(struct pub_ack){ .seq = seq, .duplicate = p->duplicate != 0,
-	    .total = p->total, .large_from = publish_is_large(p) ? seq : 0 });
+	    .total = p->total });
 }
 
 static void

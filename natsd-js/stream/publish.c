@@ -15,7 +15,6 @@
 #define STORED_SUBJECT_MAX 65535u
 #define HEADERS_MAX 65535u
 #define FILE_MESSAGE_MAX ((uint64_t)32 << 20) /* what nats-server can restore from a backup */
-#define RECORD_OVERHEAD_MAX 128u
 
 static int
 store_refuses(struct publish *p, const char *why)
@@ -489,7 +488,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->memory = ARENA_INIT;
 	p->h = &none;
 	p->proposed = (struct proposed_message){ .m = *m };
-	p->proposed.m.journalled |= origin != FROM_CLIENT; /* no publisher would learn of a failure */
+	p->proposed.m.journalled |= origin != FROM_CLIENT; /* their commits need no sync of a block */
 	p->proposed.m.logged = origin == FROM_LOG;
 	p->duplicate = p->on_subject = 0;
 	p->total = STR_NONE;
@@ -509,15 +508,6 @@ void
 publish_end(struct publish *p)
 {
 	arena_free(&p->memory);
-}
-
-bool
-publish_is_large(const struct publish *p)
-{
-	const struct store_message *m = &p->proposed.m;
-
-	return (m->subject.n + m->headers.n + m->payload.n + RECORD_OVERHEAD_MAX >
-	    p->stream->lane->large_bytes);
 }
 
 enum store_result

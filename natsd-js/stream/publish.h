@@ -87,13 +87,9 @@ struct pub_ack {
 	bool duplicate;
 	struct str total, batch;
 	uint64_t count;	     /* of the batch */
-	uint64_t large_from; /* a message from this sequence on may be large; 0: none is */
 };
 void publish_ack(const struct request *, const struct pub_ack *);
 void publish_nak(struct request *, const struct api_failure *);
-
-/* publish_is_large - its write can still fail after it was proposed: see lane_only_if. */
-bool publish_is_large(const struct publish *);
 
 /* message_last_used - the id and time that go with the stream's last sequence (message.c).  They are
  *	unknown while message_last_waits. */

@@ -22,8 +22,8 @@
  * already, or go there by themselves. */
 struct extent {
 	uint32_t at, bytes;
-	struct large *on_way; /* until its ticket is done; NULL: in the file */
-	bool is_void;	      /* it could not be written */
+	struct large *large; /* has its bytes; NULL: the file has them */
+	bool unwritten;	     /* the write has failed, so the extent owns `large` until its block is rewritten */
 };
 
 enum block_file {

@@ -14,6 +14,8 @@
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/large.h"
 
+#define ON_WAY_MAX (64u << 20) /* bytes of all owners; one commit may have to take them in */
+
 /* ---- where they lie ---- */
 
 int
@@ -37,7 +39,7 @@ extent_add(struct block *b, struct large *l)
 {
 	assert(l->at == b->len);
 	b->extents[b->extent_count++] = (struct extent){ .at = l->at, .bytes = l->bytes,
-		.on_way = l };
+		.large = l };
 	l->block = b;
 	b->len += l->bytes;
 }
@@ -66,7 +68,7 @@ bool
 extent_on_way(const struct block *b)
 {
 	for (uint32_t i = 0; i < b->extent_count; i++)
-		if (b->extents[i].on_way != NULL)
+		if (b->extents[i].large != NULL && !b->extents[i].unwritten)
 			return (true);
 	return (false);
 }
@@ -79,27 +81,48 @@ extent_landed(struct block *b)
 	for (uint32_t i = 0; i < b->extent_count; i++)
 		if (b->extents[i].at >= b->synced)
 			b->extents[kept++] = b->extents[i];
+		else
+			assert(b->extents[i].large == NULL);
 	b->extent_count = kept;
+}
+
+uint64_t
+extent_unwritten_bytes(const struct block *b)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		sum += b->extents[i].unwritten ? b->extents[i].bytes : 0;
+	return (sum);
 }
 
 void
 extent_free(struct block *b)
 {
-	for (uint32_t i = 0; i < b->extent_count; i++)
-		if (b->extents[i].on_way != NULL)
-			b->extents[i].on_way->block = NULL;
+	for (uint32_t i = 0; i < b->extent_count; i++) {
+		struct large *l = b->extents[i].large;
+
+		if (b->extents[i].unwritten) {
+			b->stream->store->blocks->tail_bytes -= l->bytes;
+			free(l->data);
+			free(l);
+		} else if (l != NULL) {
+			l->block = NULL;
+		}
+	}
 	free(b->extents);
 }
 
-/* It is in its file, or never will be. */
-static void
-extent_clear(struct large *l)
+/* NULL: its block is gone. */
+static struct extent *
+extent_of(const struct large *l)
 {
 	struct block *b = l->block;
 
 	for (uint32_t i = 0; b != NULL && i < b->extent_count; i++)
-		if (b->extents[i].on_way == l)
-			b->extents[i].on_way = NULL;
+		if (b->extents[i].large == l)
+			return (&b->extents[i]);
+	return (NULL);
 }
 
 /* ---- their way ---- */
@@ -134,7 +157,9 @@ large_free(struct store *store, struct large *l)
 bool
 large_waits(const struct store *store, size_t n)
 {
-	return (store->blocks->large_bytes > 0 && store->blocks->large_bytes + n > store->options.write_cache / 2);
+	uint64_t own = store->blocks->large_bytes, all = store->shared->large_bytes;
+
+	return ((own > 0 && own + n > store->options.write_cache / 2) || (all > 0 && all + n > ON_WAY_MAX));
 }
 
 void
@@ -142,6 +167,7 @@ large_send(struct store *store, struct large *l, uint64_t uid)
 {
 	l->ticket = journal_ticket(store->writer);
 	store->blocks->large_bytes += l->bytes;
+	store->shared->large_bytes += l->bytes;
 	store->blocks->large_heads += l->bytes;
 	l->next = NULL;
 	if (store->blocks->large_last != NULL)
@@ -163,13 +189,22 @@ large_take(struct store *store, uint64_t ticket)
 	if (l->next == NULL)
 		store->blocks->large_last = NULL;
 	store->blocks->large_bytes -= l->bytes;
+	store->shared->large_bytes -= l->bytes;
 	return (l);
 }
 
 void
 large_release(struct store *store, struct large *l)
 {
-	extent_clear(l);
+	struct extent *e = extent_of(l);
+
+	if (e != NULL && l->failed) {
+		e->unwritten = true;
+		store->blocks->tail_bytes += l->bytes;
+		return;
+	}
+	if (e != NULL)
+		e->large = NULL;
 	large_free(store, l);
 }
 

@@ -3,8 +3,8 @@
  * head (FORMAT, sections 2 and 3).
  *
  * The owner gives it its place and hangs its bytes on the head in the journal; the sync thread
- * writes and syncs them ahead of the commit.  One that cannot be written is a sequence without a
- * message, and the owner is told.
+ * writes and syncs them ahead of the commit.  If that fails, the commit takes the whole record, and its bytes
+ * stay in memory until a checkpoint has moved the block to another file.
  */
 #ifndef NATSD_JS_STORE_BLOCK_LARGE_H
 #define NATSD_JS_STORE_BLOCK_LARGE_H
@@ -16,7 +16,7 @@
 struct large {
 	struct journal_ahead ahead; /* first */
 	struct large *next;	    /* in the order of tickets */
-	uint64_t ticket, uid, seq;
+	uint64_t ticket, uid;
 	uint32_t number, at, bytes; /* its place, and with the zeros behind it */
 	bool is_new, packed;	    /* the file is to be made, and compressed */
 	bool direct;		    /* its bytes bypass the page cache */
@@ -45,12 +45,14 @@ uint32_t extent_bytes(const struct block *, uint32_t from, uint32_t to);
 bool extent_on_way(const struct block *);
 void extent_landed(struct block *);
 void extent_free(struct block *);
+uint64_t extent_unwritten_bytes(const struct block *);
 /* large_new - with room for so many bytes; NULL: no memory.  large_free - NULL is fine. */
 struct large *large_new(struct store *, uint32_t bytes);
 void large_free(struct store *, struct large *);
 /* large_waits - so much is on its way that a record of n bytes has to wait.  large_send - its head
  * is at the place that store_begin gave.
- * large_take - the next one that is done with this ticket, for large_release; NULL: none. */
+ * large_take - the next one that is done with this ticket, for large_release; NULL: none.
+ * large_release - frees it, or leaves it to its block if it was not written. */
 bool large_waits(const struct store *, size_t n);
 void large_send(struct store *, struct large *, uint64_t uid);
 struct large *large_take(struct store *, uint64_t ticket);

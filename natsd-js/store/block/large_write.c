@@ -143,17 +143,17 @@ has_failed(const struct larges *w, const struct large *l)
 	return (false);
 }
 
-/* The sequence is used up; the head in the journal says no more than that. */
+/* The head in the journal becomes the whole message. */
 static void
 fail(struct large *l, const struct err *err)
 {
-	struct wr out = wr_of(l->ahead.payload, l->ahead.n);
+	struct record r;
 
+	record_peek(l->data, &r);
 	l->failed = true;
 	l->err = *err;
-	memset(l->ahead.payload, 0, l->ahead.n);
-	wr_u64(&out, l->seq);
-	l->ahead.type = STORE_J_FAILED;
+	l->ahead.type = STORE_J_MESSAGE;
+	l->ahead.rest = (struct str){ (const char *)l->data + RECORD_HEAD, r.bytes - RECORD_HEAD };
 }
 
 /* The next one of the list that goes to the same file; NULL. */

@@ -282,13 +282,13 @@ memory_at(const struct block *b, uint32_t offset)
 static enum store_result
 scan_extent(struct block *b, const struct extent *e, struct scan *x, int *bad, struct err *err)
 {
-	struct record_bytes p = piece(b, e->on_way == NULL ? NULL : e->on_way->data, e->bytes,
+	struct record_bytes p = piece(b, e->large == NULL ? NULL : e->large->data, e->bytes,
 	    e->at);
-	int handle = e->on_way != NULL ? -1 : handle_get(b->stream, b->number, err);
+	int handle = e->large != NULL ? -1 : handle_get(b->stream, b->number, err);
 	uint8_t *data;
 	ssize_t got;
 
-	if (e->on_way != NULL) {
+	if (e->large != NULL) {
 		*bad = scan_piece(x, &p);
 		return (STORE_OK);
 	}
@@ -321,8 +321,7 @@ scan_rest(struct block *b, struct scan *x, int *bad, struct err *err)
 		e = extent_from(b, at);
 		if (e != NULL && e->at == at) {
 			end = at + e->bytes;
-			if (!e->is_void)
-				result = scan_extent(b, e, x, bad, err);
+			result = scan_extent(b, e, x, bad, err);
 			continue;
 		}
 		end = at < b->cut ? b->cut : b->len;
@@ -378,10 +377,10 @@ bytes_behind(const struct block *b, uint32_t offset, uint32_t *end)
 			*end = e->at;
 		return (memory_at(b, offset));
 	}
-	*end = e->is_void ? offset : e->at + e->bytes;
-	if (e->is_void || e->on_way == NULL)
+	*end = e->at + e->bytes;
+	if (e->large == NULL)
 		return (NULL);
-	return (e->on_way->data + (offset - e->at));
+	return (e->large->data + (offset - e->at));
 }
 
 static const uint8_t *

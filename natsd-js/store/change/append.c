@@ -157,17 +157,15 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	p = store_begin(s, LARGE_PAYLOAD + (id ? STREAM_IDS_ROOM : 0), !promised, &result, err);
 	if (p == NULL)
 		return (result);
+	if (!space_takes_large(s->store, n, promised, err))
+		return (STORE_FULL);
 	l = large_new(s->store, (uint32_t)n);
 	result = l == NULL ? store_no_memory(err) : prepare(s, r, n, true, &b, &sum, err);
-	/* It may turn out that it cannot be written. */
-	if (result == STORE_OK && block_kill_reserve(b, (uint32_t)(r->seq - b->first), 1) != 0)
-		result = store_no_memory(err);
 	if (result != STORE_OK) {
 		large_free(s->store, l);
 		return (result);
 	}
 	l->uid = s->uid;
-	l->seq = r->seq;
 	l->number = b->number;
 	l->at = b->len;
 	l->is_new = block_is_new(b);

@@ -47,8 +47,6 @@ enum store_result stream_remove_range(struct stream *, uint64_t first, uint64_t 
 /* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
 uint64_t removal_part(const struct stream *);
 int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
-/* block_void - the message was never stored.  block_kill_reserve was asked. */
-void block_void(struct block *, uint64_t seq, const struct record *);
 
 /* purge.c, limits.c: drop what an unfinished bulk removal remembers */
 void purge_forget(struct stream *);

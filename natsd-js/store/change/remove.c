@@ -123,21 +123,6 @@ drop_message(struct block *b, uint32_t number, const struct record *r)
 	b->bytes -= bytes < b->bytes ? bytes : b->bytes;
 }
 
-void
-block_void(struct block *b, uint64_t seq, const struct record *r)
-{
-	enum removal why = b->stream->why;
-
-	/* Of one that is gone the reader finds out by himself. */
-	if (b->ghost)
-		return;
-	stream_ids_failed(b->stream, seq);
-	b->stream->why = REMOVAL_FAILED;
-	drop_message(b, (uint32_t)(seq - b->first), r);
-	block_kill(b, (uint32_t)(seq - b->first), true);
-	b->stream->why = why;
-}
-
 static bool
 is_empty(const struct block *b)
 {

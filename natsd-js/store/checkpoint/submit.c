@@ -4,11 +4,9 @@
 #include "config.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <poll.h>
 
 #include "natsd-js/store/block/large.h"
-#include "natsd-js/store/change/change.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 
 #define WAIT_MS 100 /* a look at the journal's error, when nothing rings */
@@ -63,26 +61,6 @@ store_is_light(struct store *store)
 	return (journal_is_light(store->writer));
 }
 
-/* Its block is never written again: what lives in it moves, with the next checkpoint. */
-static void
-large_void(struct large *l)
-{
-	struct block *b = l->block;
-	struct record r;
-
-	b->broken = b->changed = true;
-	for (uint32_t i = 0; i < b->extent_count; i++)
-		b->extents[i].is_void |= b->extents[i].on_way == l;
-	store_handles_drop(b->stream->store, l->uid, b->number);
-	if (block_dead(b, (uint32_t)(l->seq - b->first)) ||
-	    record_decode(l->data, l->bytes, record_place(l->uid, RECORD_IN_BLOCK, l->number,
-		l->at), &r) != 0)
-		return;
-	bounded_reads_begin(); /* if the index is late, the subjects are counted again */
-	block_void(b, l->seq, &r);
-	(void)bounded_reads_end();
-}
-
 /* The checkpoint that counts on the stream's large records must not be written. */
 static void
 large_fence(struct stream *s, const struct err *err)
@@ -116,21 +94,19 @@ larges_check_syncs(struct store *store)
 		}
 }
 
+/* The journal has the message.  Its block is never written again: the next checkpoint moves it. */
 static void
-large_failed(struct store *store, struct large *l)
+large_failed(struct store *store, const struct large *l)
 {
 	struct stream *s = store_by_uid(store, l->uid);
 
-	if (store->options.failed != NULL)
-		store->options.failed(store->options.arg, l->uid, l->seq);
 	if (s == NULL)
 		return;
 	stream_before_change(s);
-	store_report(store, false, "stream %016" PRIx64 ": sequence %" PRIu64 " was not stored: %s",
-	    l->uid, l->seq, l->err.text);
 	large_fence(s, &l->err);
 	if (l->block != NULL)
-		large_void(l);
+		l->block->broken = l->block->changed = true;
+	store_handles_drop(store, l->uid, l->number);
 }
 
 uint64_t

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/block/large.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/commit/keep.h"
 
@@ -17,7 +17,8 @@ stream_waits(const struct stream *s)
 	uint64_t sum = 0;
 
 	for (uint32_t i = 0; i < s->blocks->count; i++)
-		sum += s->blocks->list[i]->tail.len + s->blocks->list[i]->kept.len;
+		sum += s->blocks->list[i]->tail.len + s->blocks->list[i]->kept.len +
+		    extent_unwritten_bytes(s->blocks->list[i]);
 	return (sum);
 }
 

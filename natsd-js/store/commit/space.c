@@ -112,12 +112,17 @@ all_waits(const struct store *store)
 	return (waits);
 }
 
+static uint64_t
+journal_margin(const struct store *first)
+{
+	return (least((uint64_t)MARGIN_SEGMENTS * first->options.journal.segment_bytes, first->commit->space.most));
+}
+
 /* Below this no message is taken. */
 static uint64_t
 margin(const struct store *store)
 {
-	return (all_waits(store) + least((uint64_t)MARGIN_SEGMENTS * store->options.journal.segment_bytes,
-	    store->commit->space.most));
+	return (all_waits(store) + journal_margin(store));
 }
 
 bool
@@ -126,6 +131,19 @@ space_allows(const struct store *store, uint64_t bytes)
 	uint64_t space;
 
 	return (disk_space(store->disk, store->top, &space) != 0 || space >= store->blocks->tail_bytes + 2 * bytes);
+}
+
+bool
+space_takes_large(const struct store *store, uint64_t bytes, bool promised, struct err *err)
+{
+	uint64_t space, need = store->shared->large_bytes + bytes;
+
+	if (!promised)
+		need += store->blocks->tail_bytes + journal_margin(store->shared->owners[0]);
+	if (disk_space(store->disk, store->top, &space) != 0 || space >= need)
+		return (true);
+	err_set(err, "the disk is full");
+	return (false);
 }
 
 void

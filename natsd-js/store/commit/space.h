@@ -41,7 +41,7 @@ struct space {
 	_Atomic bool wanted_all; /* and that owner has files to delete */
 	uint64_t held;	     /* bytes of the reserve */
 	uint64_t size;	     /* that it should have */
-	uint64_t most;	     /* that it may have */
+	_Atomic uint64_t most; /* that it may have */
 	uint64_t peak;	     /* of the bytes that waited for their files, since the last review */
 	_Atomic uint64_t live; /* bytes of this owner's messages, at its last review */
 	struct mono review_at;
@@ -50,12 +50,14 @@ struct space {
 /* space_open - after the folders.  space_turn - what the thread of the jobs is to do about it.
  * space_job_bytes - the size of the reserve afterwards.
  * space_allows - so many more bytes can be written beside those that wait.
+ * space_takes_large - a large record fits now.  One that did not would go to the journal, and stop that too.
  * space_lend_reserve - gives up the reserve if the store is full, and space_allows only without it.
  * space_landed - that is done.  space_failed - a write did not succeed. */
 void space_open(struct store *);
 enum space_job space_turn(struct store *, struct mono now);
 uint64_t space_job_bytes(const struct store *, enum space_job);
 bool space_allows(const struct store *, uint64_t bytes);
+bool space_takes_large(const struct store *, uint64_t bytes, bool promised, struct err *);
 void space_lend_reserve(struct store *, uint64_t bytes);
 void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
 void space_failed(struct store *, const struct err *);

@@ -31,7 +31,7 @@ enum store_journal { /* types of the journal's records */
 	STORE_J_CUT,
 	STORE_J_ERASE,
 	STORE_J_LARGE,
-	STORE_J_FAILED,
+	STORE_J_FAILED, /* only earlier releases write it */
 	STORE_J_RESTORE = 20,
 	STORE_J_SHOW,
 	STORE_J_ID,
@@ -74,6 +74,7 @@ struct store_shared {
 	struct store_coding coding;
 	struct catalogue_part catalogue[STORE_OWNERS_MAX]; /* as each of them has said it last */
 	_Atomic uint64_t waits[STORE_OWNERS_MAX]; /* bytes of each that go to files (space.h) */
+	_Atomic uint64_t large_bytes; /* of large records on their way */
 	_Atomic unsigned rekeying; /* owners that may still have blocks of another key */
 	_Atomic uint64_t rekeyed_bytes;
 	/* keep.h */

@@ -683,47 +683,6 @@ stream_ids_put(struct stream *s, struct str id, uint64_t seq, int64_t time)
 	put(s, p, &e);
 }
 
-/* The entry of the sequence, which is in no file yet, unless its id was put again since. */
-static bool
-unwritten_find(const struct ids *ids, uint64_t seq, struct id_entry *found)
-{
-	uint32_t count = ids->flight.count + ids->fresh.count;
-	bool there = false;
-
-	for (uint32_t i = 0; i < count; i++) {
-		const struct id_entry *e = i < ids->flight.count ? &ids->flight.list[i] :
-		    &ids->fresh.list[i - ids->flight.count];
-
-		if (!ids_is_free(e) && e->seq == seq && e->time != IDS_UNKNOWN) {
-			*found = *e;
-			there = true;
-		} else if (there && memcmp(e->hash, found->hash, sizeof(e->hash)) == 0) {
-			there = false;
-		}
-	}
-	return (there);
-}
-
-/* Also when the journal cannot take it: the next checkpoint says it. */
-void
-stream_ids_failed(struct stream *s, uint64_t seq)
-{
-	enum store_result result;
-	struct id_entry e;
-	uint8_t *p;
-
-	if (s->ids == NULL || !unwritten_find(s->ids, seq, &e) || reserve(s) != 0)
-		return;
-	e.time = IDS_UNKNOWN;
-	p = store_begin(s, IDS_ENTRY_BYTES, false, &result, NULL);
-	if (p != NULL) {
-		put(s, p, &e);
-	} else {
-		add(s, &e);
-		stream_touch(s);
-	}
-}
-
 enum store_result
 stream_id_put(struct stream *s, struct str id, uint64_t seq, int64_t time, struct err *err)
 {

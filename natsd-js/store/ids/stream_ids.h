@@ -35,7 +35,6 @@ stream_ids_wanted(const struct stream *s, struct str id)
  * memory.
  * stream_ids_prepare, stream_ids_put - with a message, whose place in the journal was begun with
  *	STREAM_IDS_ROOM more.
- * stream_ids_failed - the message with this sequence was not stored after all.
  * stream_ids_list - all that count, in the order of a log, to be freed in any case.  Not sliced.
  * stream_ids_cut, stream_ids_landed - as those of the sums.
  * stream_ids_state, stream_ids_load - what the state file says of their files. */
@@ -45,7 +44,6 @@ int stream_ids_truncate(struct stream *, uint64_t last);
 enum store_result stream_ids_admit(struct stream *, struct err *); /* its log has room */
 enum store_result stream_ids_prepare(struct stream *, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
-void stream_ids_failed(struct stream *, uint64_t seq);
 enum store_result stream_ids_list(struct stream *, struct id_list *, struct err *);
 int stream_ids_cut(struct stream *, struct ids_job *);
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);

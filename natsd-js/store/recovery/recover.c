@@ -653,7 +653,7 @@ replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 	return (result == 0 ? 0 : err_set(err, "out of memory"));
 }
 
-/* Reports a large record that was not written; true: the entry is that record's message id. */
+/* Notes a large record that an earlier release took back; true: the entry is that record's message id. */
 static bool
 replay_failure(struct store *store, const struct journal_entry *e)
 {
@@ -666,8 +666,6 @@ replay_failure(struct store *store, const struct journal_entry *e)
 		return (its_id);
 	store->recovery->failed_uid = e->owner;
 	store->recovery->failed_seq = rd_u64(&in);
-	if (store->options.failed != NULL)
-		store->options.failed(store->options.arg, e->owner, store->recovery->failed_seq);
 	return (false);
 }
 

@@ -665,12 +665,14 @@ def moving_a_block_after_a_failed_large_message_holds_up_no_other_stream():
 		a.store("s.a", body="kept")
 		becomes(lambda: page(a.server, "jsz?natsd=1")["write_cache_bytes"], 0)
 		disk.set_faults(volatile_disk.WRITING_FAILS | volatile_disk.READING_HANGS, ".blk")
-		true("error" in a.publish("s.a", "x" * 100000), "the write fails")
+		has(a.publish("s.a", "x" * 100000), seq=2)
+		true("error" in a.publish("s.a"), "the failed write has fenced the stream")
 		others_go_on(b, disk)
 		disk.set_faults(0)
 		wait_until(lambda: "error" not in a.publish("s.a"), "the fence to fall", every=0.05)
 		a.restart()
-		has(a.state(), messages=2)
+		has(a.state(), messages=3)
+		equal(base64.b64decode(a.api("STREAM.MSG.GET.S", {"seq": 2})["message"]["data"]), b"x" * 100000)
 		equal(base64.b64decode(a.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["data"]), b"kept")
 
 

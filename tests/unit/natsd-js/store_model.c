@@ -141,21 +141,15 @@ put_id(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	return (true);
 }
 
-/* A large one that could not be written: it was never there. */
+/* No fault of a write takes a message back. */
 static void
-told_failed(void *arg, uint64_t first, uint64_t last, struct str subject, enum removal why)
+told_asked(void *arg, uint64_t first, uint64_t last, struct str subject, enum removal why)
 {
-	struct model_stream *ms = arg;
-
+	(void)arg;
+	(void)first;
+	(void)last;
 	(void)subject;
-	if (why == REMOVAL_ASKED)
-		return;
-	ck_assert(why == REMOVAL_FAILED);
-	ck_assert(first == last && ms->messages[first].here);
-	ms->messages[first].here = false;
-	for (unsigned k = 0; k < MODEL_IDS; k++)
-		if (ms->ids[k].seq == first)
-			ms->ids[k].seq = 0;
+	ck_assert(why == REMOVAL_ASKED);
 }
 
 static bool
@@ -264,7 +258,7 @@ purge(struct model_stream *ms, struct stream *s, struct seed *seed)
 			matching += ms->messages[seq].here &&
 			    subject_matches(model_subject(ms->messages[seq].subject), filter);
 		matching = keep > matching ? 0 : matching - keep;
-		stream_tell(s, told_failed, ms);
+		stream_tell(s, told_asked, ms);
 		if (result != STORE_OK)
 			return (purge_half(ms, gone));
 		for (uint64_t seq = 1; seq <= ms->last && matching > 0; seq++)
@@ -278,7 +272,7 @@ purge(struct model_stream *ms, struct stream *s, struct seed *seed)
 		ck_assert_uint_eq(purged, expect);
 		return (true);
 	}
-	stream_tell(s, told_failed, ms);
+	stream_tell(s, told_asked, ms);
 	if (result != STORE_OK)
 		return (purge_half(ms, gone));
 	for (uint64_t seq = 1; seq < below && seq <= ms->last; seq++) {
@@ -316,7 +310,7 @@ enforce(struct model_stream *ms, struct stream *s, struct seed *seed)
 
 	stream_tell(s, told, ms);
 	result = stream_enforce(s, &l, NULL, NULL);
-	stream_tell(s, told_failed, ms);
+	stream_tell(s, told_asked, ms);
 	if (result != STORE_OK)
 		return (false);
 	ck_assert_uint_le(model_count(ms), l.max_msgs);
@@ -357,7 +351,7 @@ expire(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	stream_max_age(s, age, now);
 	stream_tell(s, told, ms);
 	result = stream_expire(s, now, may, ms, NULL);
-	stream_tell(s, told_failed, ms);
+	stream_tell(s, told_asked, ms);
 	for (uint64_t seq = 1; seq <= ms->last && result == STORE_OK; seq++) {
 		const struct model_message *m = &ms->messages[seq];
 		int64_t expires = model_expires(m);
@@ -403,7 +397,7 @@ truncate_to(struct model_stream *ms, struct stream *s, struct seed *seed)
 
 	stream_tell(s, told_gone, gone);
 	result = stream_truncate(s, to, NULL);
-	stream_tell(s, told_failed, ms);
+	stream_tell(s, told_asked, ms);
 	if (result != STORE_OK) /* what could be read of it may be gone */
 		return (purge_half(ms, gone));
 	for (uint64_t seq = to + 1; seq <= ms->last; seq++)
@@ -427,7 +421,7 @@ model_step(struct model *m, struct store *store, struct seed *seed, int64_t now)
 	if (s == NULL)
 		return (create(m, store, i, seed));
 	stream_ids(s, MODEL_WINDOW, ms->now = now);
-	stream_tell(s, told_failed, ms);
+	stream_tell(s, told_asked, ms);
 	if (what < 2)
 		return (put_id(ms, s, seed, now));
 	if (what < 69)

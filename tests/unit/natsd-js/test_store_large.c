@@ -1,6 +1,6 @@
 /*
  * Large records: only their heads are in the journal, their bytes lie in the block at once, and what
- * cannot be written was never stored.
+ * cannot be written goes to the journal.
  */
 #include "config.h"
 
@@ -275,33 +275,17 @@ END_TEST
 
 /* ---- what cannot be written ---- */
 
-static unsigned told_failed;
-
-static void
-told(void *arg, uint64_t first, uint64_t last, struct str subject, enum removal why)
-{
-	uint64_t *seq = arg;
-
-	ck_assert(why == REMOVAL_FAILED);
-	ck_assert(first == last && str_eq(subject, STR("large.one")));
-	*seq = first;
-	told_failed++;
-}
-
-/* Of a commit with another stream's change the large record alone fails.  _i: its writing, its sync. */
-START_TEST(one_that_fails_was_never_there_faults_48_49)
+/* The block fails in a commit with another stream's change.  _i: its writing, its sync. */
+START_TEST(one_that_fails_goes_to_the_journal_faults_48_49)
 {
 	struct disk *below = any_disk(64u << 20), *d = disk_faulty(below), *copy;
 	struct fault_plan plan = { .what = FAULT_ERROR, .error = _i == 0 ? ENOSPC : EIO, .nth = 1,
 		.kinds = 1u << (_i == 0 ? DISK_CALL_WRITE : DISK_CALL_SYNC) };
 	const struct fault_plan none = { .what = FAULT_NONE };
-	struct store *store = open_store(d);
+	struct store *store = open_store(d), *crashed;
 	struct stream *s = make(store, "S"), *other = make(store, "other");
 	struct stream_state st;
-	uint64_t seq = 0;
 
-	told_failed = 0;
-	stream_tell(s, told, &seq);
 	ck_assert(put(s, 1, LARGE) == STORE_OK);
 	wait(store);
 	disk_faulty_plan(d, &plan); /* the first call of the commit is that of the record */
@@ -311,8 +295,7 @@ START_TEST(one_that_fails_was_never_there_faults_48_49)
 	wait(store);
 	ck_assert(disk_faulty_hit(d));
 	disk_faulty_plan(d, &none);
-	ck_assert_uint_eq(told_failed, 1);
-	ck_assert_uint_eq(seq, 2);
+	ck_assert_ptr_nonnull(stream_fenced(s));
 	ck_assert(stream_fenced(s) != NULL && stream_fenced(other) == NULL);
 	ck_assert(put(s, 4, SMALL) == STORE_FULL);
 	ck_assert(put(other, 2, LARGE) == STORE_OK);
@@ -320,14 +303,16 @@ START_TEST(one_that_fails_was_never_there_faults_48_49)
 	for (unsigned life = 0; life < 2; life++) {
 		stream_state(s, &st);
 		ck_assert_uint_eq(st.last_seq, 3);
-		ck_assert_uint_eq(st.messages, 2);
+		ck_assert_uint_eq(st.messages, 3);
 		ck_assert_uint_eq(st.lost, 0);
-		ck_assert(is_there(s, 1, LARGE) && !is_there(s, 2, LARGE) && is_there(s, 3, SMALL));
+		ck_assert(is_there(s, 1, LARGE) && is_there(s, 2, LARGE) && is_there(s, 3, SMALL));
 		ck_assert(is_there(other, 1, SMALL) && is_there(other, 2, LARGE));
 		if (life == 1)
 			break;
 		copy = any_disk_copy(below); /* a crash now */
-		store_abandon(open_store(copy));
+		crashed = open_store(copy);
+		ck_assert(is_there(find(crashed, "S"), 2, LARGE) && is_there(find(crashed, "S"), 3, SMALL));
+		store_abandon(crashed);
 		ck_assert_uint_eq(reports, 0);
 		disk_free(copy);
 		checkpoint(store); /* heals, in a file of another number */
@@ -350,18 +335,7 @@ START_TEST(one_that_fails_was_never_there_faults_48_49)
 }
 END_TEST
 
-static void
-count_failed(void *arg, uint64_t first, uint64_t last, struct str subject, enum removal why)
-{
-	unsigned *count = arg;
-
-	(void)first;
-	(void)last;
-	(void)subject;
-	*count += why == REMOVAL_FAILED;
-}
-
-/* Three of one commit, each on its way while the next is copied.  What does not arrive is not there, whatever the
+/* Three of one commit, each on its way while the next is copied.  The journal has what does not arrive, whatever the
  * sync behind it says: the power goes then.  _i from 3 on: they are one direct write, and the sync of the file or
  * of its folder fails. */
 START_TEST(one_that_does_not_arrive_faults_47)
@@ -372,16 +346,14 @@ START_TEST(one_that_does_not_arrive_faults_47)
 	struct store *store = open_store(d);
 	struct stream *s = make(store, "S");
 	struct choice choice = choice_seed(0);
-	unsigned failed = 0;
 
 	s->blocks->read_at = _i < 3 ? 1000 : 0;
-	stream_tell(s, count_failed, &failed);
 	disk_faulty_plan(d, &plan);
 	for (uint64_t seq = 1; seq <= 3; seq++)
 		ck_assert(put(s, seq, LARGE) == STORE_OK);
 	wait(store);
 	ck_assert(disk_faulty_hit(d));
-	ck_assert_uint_eq(failed, 3);
+	ck_assert_ptr_nonnull(stream_fenced(s));
 	ck_assert(!disk_faulty_wrote_on(d));
 	choice.kind = 0;
 	image = any_disk_image(below, &choice);
@@ -389,7 +361,7 @@ START_TEST(one_that_does_not_arrive_faults_47)
 	store = open_store(image);
 	ck_assert_uint_eq(reports, 0);
 	for (uint64_t seq = 1; seq <= 3; seq++)
-		ck_assert(!is_there(find(store, "S"), seq, LARGE));
+		ck_assert(is_there(find(store, "S"), seq, LARGE));
 	store_abandon(store);
 	disk_free(image);
 	disk_free(d);
@@ -407,9 +379,7 @@ START_TEST(a_checkpoint_with_one_that_fails)
 	struct store *store = open_store(d);
 	struct stream *s = make(store, "S");
 	struct mono later = mono_add_ms(mono_now(), 2 * 3600 * 1000);
-	uint64_t seq = 0;
 
-	stream_tell(s, told, &seq);
 	ck_assert(put(s, 1, SMALL) == STORE_OK);
 	ck_assert(put(s, 2, LARGE) == STORE_OK);
 	ck_assert(put(s, 3, SMALL) == STORE_OK);
@@ -417,13 +387,13 @@ START_TEST(a_checkpoint_with_one_that_fails)
 	store_turn(store, later); /* the cut, which is not durable yet */
 	disk_faulty_plan(d, &plan);
 	wait(store);
-	ck_assert_uint_eq(seq, 2);
+	ck_assert_ptr_nonnull(stream_fenced(s));
 	disk_faulty_plan(d, &none);
 	store_turn(store, later);
 	store_abandon(store);
 	store = open_store(d);
 	s = find(store, "S");
-	ck_assert(is_there(s, 1, SMALL) && !is_there(s, 2, LARGE) && is_there(s, 3, SMALL));
+	ck_assert(is_there(s, 1, SMALL) && is_there(s, 2, LARGE) && is_there(s, 3, SMALL));
 	ck_assert_uint_eq(reports, 0);
 	checkpoint(store);
 	store_abandon(store);
@@ -444,9 +414,7 @@ START_TEST(two_that_fail_one_after_the_other)
 	struct store *store = open_store(d);
 	struct stream *s = make(store, "S");
 	struct mono later = mono_add_ms(mono_now(), 2 * 3600 * 1000);
-	uint64_t seq = 0;
 
-	stream_tell(s, told, &seq);
 	ck_assert(put(s, 1, SMALL) == STORE_OK);
 	ck_assert(put(s, 2, LARGE) == STORE_OK);
 	store_submit(store);
@@ -456,14 +424,13 @@ START_TEST(two_that_fail_one_after_the_other)
 	disk_faulty_plan(d, &plan);
 	store_run(store);
 	store_turn(store, later);
-	ck_assert_uint_eq(seq, 2);
+	ck_assert_ptr_nonnull(stream_fenced(s));
 	store_turn(store, mono_add_ms(later, 1000));
 	store_turn(store, mono_add_ms(later, 1000));
 	wait(store);
-	ck_assert_uint_eq(seq, 3);
 	for (unsigned life = 0; life < 3; life++) {
-		ck_assert(is_there(s, 1, SMALL) && !is_there(s, 2, LARGE) &&
-		    !is_there(s, 3, LARGE));
+		ck_assert(is_there(s, 1, SMALL) && is_there(s, 2, LARGE) &&
+		    is_there(s, 3, LARGE));
 		checkpoint(store);
 		store_abandon(store);
 		store = open_store(d);
@@ -473,6 +440,21 @@ START_TEST(two_that_fail_one_after_the_other)
 	store_abandon(store);
 	disk_free(d);
 	disk_free(below);
+}
+END_TEST
+
+START_TEST(one_without_space_is_refused_beforehand)
+{
+	struct disk *d = any_disk(3u << 20);
+	struct store *store = open_store(d);
+	struct stream *s = make(store, "S");
+
+	ck_assert(put(s, 1, 3u << 20) == STORE_FULL);
+	ck_assert(!store_changed(store));
+	ck_assert(put(s, 1, LARGE) == STORE_OK);
+	wait(store);
+	store_abandon(store);
+	disk_free(d);
 }
 END_TEST
 
@@ -664,9 +646,10 @@ UNIT_MAIN("store_large",
     if (!store_is_coded()) tcase_add_test(tc, only_the_head_is_journalled);
     tcase_add_test(tc, larger_than_the_journal);
     tcase_add_test(tc, memory_is_bounded);
-    if (!store_is_coded()) tcase_add_loop_test(tc, one_that_fails_was_never_there_faults_48_49, 0, 2);
+    if (!store_is_coded()) tcase_add_loop_test(tc, one_that_fails_goes_to_the_journal_faults_48_49, 0, 2);
     tcase_add_loop_test(tc, one_that_does_not_arrive_faults_47, 0, 5);
     tcase_add_test(tc, a_checkpoint_with_one_that_fails);
+    tcase_add_test(tc, one_without_space_is_refused_beforehand);
     tcase_add_test(tc, two_that_fail_one_after_the_other);
     if (!store_is_coded()) tcase_add_test(tc, damage_is_named);
     if (!store_is_coded()) tcase_add_test(tc, the_torn_end_never_happened);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "natsd-js/store/core/owner.h"
 #include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_rig.h"
@@ -198,41 +199,27 @@ START_TEST(promised_room_is_there)
 }
 END_TEST
 
-static void
-note_failure(void *arg, uint64_t uid, uint64_t seq)
+START_TEST(a_large_record_that_an_earlier_release_took_back_stays_away)
 {
-	(void)uid;
-	*(uint64_t *)arg = seq;
-}
+	struct disk *d = disk_memory(64u << 20);
+	struct store *store = rig_open(d);
+	struct stream *s = rig_make(store, "S");
+	uint8_t *failed = journal_begin(store->writer, 48);
+	uint64_t seq;
 
-START_TEST(a_failed_large_record_is_reported_again_after_a_crash)
-{
-	static const char payload[2000];
-	struct store_message m = { .subject = STR("a"), .id = STR("id"), .time = 1,
-		.payload = { .p = payload, .n = sizeof(payload) } };
-	struct disk *below = disk_memory(64u << 20), *d = disk_faulty(below);
-	struct store_options o = rig_options();
-	struct store *store;
-	uint64_t failed = 0, seq;
-
-	o.failed = note_failure;
-	o.arg = &failed;
-	store = store_open(d, &o, NULL);
-	rig_make(store, "S");
-	rig_checkpoint(store);
-	disk_faulty_plan(d, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO, .nth = 1,
-		.kinds = 1u << DISK_CALL_WRITE });
-	ck_assert(stream_append(rig_find(store, "S"), &m, NULL) == STORE_OK);
-	ck_assert(store_wait(store, NULL) == STORE_OK);
-	ck_assert_uint_eq(failed, 1);
+	memset(failed, 0, 48);
+	failed[0] = 1; /* its sequence */
+	journal_end(store->writer, STORE_J_FAILED, stream_uid(s), 48);
+	ck_assert(stream_id_put(s, STR("id"), 1, 1, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == STORE_OK && !store_replayed_refusal(store));
 	store_abandon(store);
-	failed = 0;
-	store = store_open(d, &o, NULL);
-	ck_assert_uint_eq(failed, 1);
-	ck_assert(stream_id(rig_find(store, "S"), m.id, 1, &seq, NULL) == STORE_NONE);
+	store = rig_open(d);
+	s = rig_find(store, "S");
+	ck_assert(store_replayed_refusal(store) && rig_damage == 0 && stream_messages(s) == 0);
+	ck_assert(stream_id(s, STR("id"), 1, &seq, NULL) == STORE_NONE);
+	ck_assert_uint_eq(rig_put(store, s), 2);
 	store_abandon(store);
 	disk_free(d);
-	disk_free(below);
 }
 END_TEST
 
@@ -294,5 +281,5 @@ UNIT_MAIN("store_room",
     tcase_add_test(tc, crashes_in_a_row_do_not_use_up_the_journal);
     tcase_add_test(tc, segments_grow_with_their_use);
     tcase_add_test(tc, promised_room_is_there);
-    tcase_add_test(tc, a_failed_large_record_is_reported_again_after_a_crash);
+    tcase_add_test(tc, a_large_record_that_an_earlier_release_took_back_stays_away);
     tcase_add_loop_test(tc, bulk_removals_work_in_slices, 0, sizeof(left) / sizeof(left[0]));)
