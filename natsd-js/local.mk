@@ -156,6 +156,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/diagnosis.c natsd-js/stream/diagnosis.h \
 	natsd-js/stream/direct.c \
 	natsd-js/stream/headers.c natsd-js/stream/headers.h \
+	natsd-js/stream/hold.c natsd-js/stream/hold.h \
 	natsd-js/stream/ingest.c \
 	natsd-js/stream/js_stream.c natsd-js/stream/js_stream.h \
 	natsd-js/stream/log.c natsd-js/stream/log.h \

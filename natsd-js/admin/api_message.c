@@ -8,6 +8,7 @@
 #include "common/text/base64.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/task.h"
 
@@ -123,6 +124,8 @@ api_message_delete(struct api_call *c)
 	if (read_body(c, &delete_record, &d, NULL) != 0 || (p.stream = api_stream(c)) == NULL ||
 	    decide_delete(c, p.stream, d.seq) != 0)
 		return (-1);
+	if (removal_awaits_readers(c->rq))
+		return (0);
 	p.removal.seq = d.seq;
 	p.removal.erase = !d.no_erase;
 	if (propose(&p, &c->why) != 0)

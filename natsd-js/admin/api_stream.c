@@ -9,6 +9,7 @@
 #include "natsd-js/api/overlap.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 
@@ -187,6 +188,8 @@ purge(struct api_call *c, const struct purge *asked)
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without a filter", NULL));
 	if (asked->keep > 0 && js_stream_is_busy(p.stream))
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without keep", NULL));
+	if (removal_awaits_readers(c->rq))
+		return (0);
 	if (asked->seq != 1 && propose(&p, &c->why) != 0)
 		return (-1);
 	if (asked->seq == 1 || !removal_defers_reply(c)) {

@@ -276,6 +276,10 @@ int64_t consumer_pause_left(const struct js_consumer *); /* 0: it is not paused 
 bool consumers_see(struct js_stream *, uint64_t seq, struct str subject);
 void consumers_lose(struct js_stream *, uint64_t first, uint64_t last, struct str subject, enum removal);
 
+/* consumers_are_delivering - a consumer with a waiting client has yet to deliver messages that have just arrived.
+ * That ends within a few turns unless more arrive. */
+bool consumers_are_delivering(const struct js_stream *);
+
 struct stream_change {
 	uint64_t first, last;
 	struct str subject; /* empty: not known, or not one */
@@ -312,6 +316,7 @@ void consumer_note_refiltered(struct js_consumer *);
 void news_add(struct js_stream *, const struct stream_change *);
 void news_load(struct js_stream *);
 bool news_load_waits(struct js_stream *);
+bool news_is_outstanding(const struct js_stream *);
 void news_free(struct js_stream *); /* what is stored stays */
 
 /* consumer_catch_up - with its stream's news.  false: call again.

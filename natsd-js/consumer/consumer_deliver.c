@@ -13,6 +13,7 @@
 
 #define STATUS_MAX (CONSUMER_SUBJECT_MAX + 256)
 #define TURN_MESSAGES 512u /* for one consumer, before the others have theirs */
+#define BURST_MAX 16384u   /* pending messages for whose delivery a purge waits */
 
 static void
 send_out(const struct js_consumer *c, struct frame_pub *pub)
@@ -158,10 +159,20 @@ postpone(struct js_consumer *c, int64_t until)
 	return (NEXT_LATER);
 }
 
+/* `from` was its position when the slice began. */
+static enum next
+end_slice(struct js_consumer *c, uint64_t from)
+{
+	if (c->progress.next_seq > from && consumer_left(c) <= BURST_MAX)
+		c->stream->delivers_at = c->js->now + 1;
+	return (postpone(c, c->js->now + 1));
+}
+
 enum next
 consumer_serve(struct js_consumer *c)
 {
 	bool push = consumer_is_push(c->config);
+	uint64_t from = c->progress.next_seq;
 	struct outgoing out;
 	enum next found;
 	int64_t at;
@@ -173,7 +184,7 @@ consumer_serve(struct js_consumer *c)
 		return (postpone(c, c->js->now));
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
 		if (n == TURN_MESSAGES || (n > 0 && steps_spent()) || !lane_has_room(c->stream->lane, 0))
-			return (postpone(c, c->js->now + 1));
+			return (end_slice(c, from));
 		if (!c->log->has_room(c))
 			return (postpone(c, c->js->now + BUSY_RETRY_NS));
 		if ((found = consumer_next(c, &out.next)) != NEXT_MESSAGE) {

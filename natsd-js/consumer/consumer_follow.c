@@ -63,8 +63,10 @@ gain_pending(struct js_consumer *c, uint64_t seq)
 	}
 	if (seq < c->skip_to)
 		c->skip_to = seq;
-	if (!c->limited)
-		consumer_wake(c);
+	if (c->limited)
+		return;
+	consumer_wake(c);
+	c->stream->delivers_at = c->js->now + 1;
 }
 
 struct arrival {
@@ -101,6 +103,14 @@ consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
 	s->searches++;
 	STEPS_UNIT((void)filter_tree_match(&s->filters, subject, see, &arrival));
 	return (arrival.passed);
+}
+
+/* The timers of an exhausted lane wait for the removal. */
+bool
+consumers_are_delivering(const struct js_stream *s)
+{
+	return ((timers_next(&s->lane->timers) <= s->delivers_at || news_is_outstanding(s)) &&
+	    !lane_is_exhausted(s->lane));
 }
 
 /* ---- removals ---- */

@@ -37,6 +37,12 @@ change_at(const struct news *n, size_t i)
 	return (((struct stream_change **)(void *)n->list.data)[i]);
 }
 
+bool
+news_is_outstanding(const struct js_stream *s)
+{
+	return (s->news != NULL && count_of(s->news) > 0);
+}
+
 /* ---- one consumer ---- */
 
 /* A full or failing disk must not keep reads and purges waiting. */

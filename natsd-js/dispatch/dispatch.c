@@ -3,6 +3,7 @@
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/parallel.h"
+#include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
@@ -150,7 +151,7 @@ request_may_start(struct request *rq)
 	rq->refusal = refusal_of(rq);
 	if (rq->poisoned || rq->refusal != NULL)
 		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
-	if (rq->stream != NULL && (is_busy_for(rq) || rq->stream->waits > 0 ||
+	if (rq->stream != NULL && !hold_is_own(rq) && (is_busy_for(rq) || rq->stream->waits > 0 ||
 	    (rq->gate != NULL && !lane_admits_removal(rq->stream->lane))))
 		return (false);
 	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL &&

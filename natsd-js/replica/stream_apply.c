@@ -298,6 +298,8 @@ may_remove_now(const struct js_stream *s, unsigned op, struct json_value body)
 	bool overtakes = op == OP_PURGE && pick_u64(request, "keep") == 0 && (filter.n == 0 || str_eq(filter, STR(">")));
 
 	arena_free(&memory);
+	if (consumers_are_delivering(s) && pick_object(body, "client").n > 0)
+		return (false);
 	return ((overtakes ? tasks_admit_removal(s) : !js_stream_is_busy(s)) && lane_admits_removal(s->lane));
 }
 

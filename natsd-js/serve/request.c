@@ -109,6 +109,8 @@ request_drop_lookup(struct request *rq)
 {
 	if (rq->lookup == NULL)
 		return;
+	if (rq->lookup->hold != NULL)
+		rq->lookup->hold->active = false;
 	STEPS_UNIT(stream_filter_free(rq->lookup->filter));
 	buf_free(&rq->lookup->text);
 	buf_free(&rq->lookup->page);
@@ -119,9 +121,16 @@ request_drop_lookup(struct request *rq)
 }
 
 void
-request_yield(struct request *rq, uint64_t progress)
+request_continue(struct request *rq, uint64_t progress)
 {
 	if (progress > rq->progress && progress == verdict_number(progress))
 		lane_progress(rq->lane, &rq->place, rq->progress = progress);
-	rq->deferred = rq->slow = true;
+	rq->deferred = true;
+}
+
+void
+request_yield(struct request *rq, uint64_t progress)
+{
+	request_continue(rq, progress);
+	rq->slow = true;
 }

@@ -5,7 +5,7 @@
  * are one commit.  When that commit has no room, or the stream is busy with a long task, the request
  * is parked behind the stream's earlier ones.  It stays in the inbox or in the hub's spill meanwhile,
  * and other streams go on.  A read that needs several slices waits in a second queue, so that it holds up
- * no change.
+ * no publish, unless it has to see one state (stream/hold.h).
  */
 #ifndef NATSD_JS_SERVE_REQUEST_H
 #define NATSD_JS_SERVE_REQUEST_H
@@ -76,8 +76,16 @@ struct request_queues { /* of a stream or an account */
 	struct request_queue parked, slow;
 };
 
+struct hold { /* of a stream; see stream/hold.h */
+	bool active;
+	int64_t series_at; /* when the first one since the last pause began */
+	int64_t last_slice_at;
+	uint64_t last_turn;
+};
+
 /* What a slow read has worked out so far. */
 struct lookup {
+	struct hold *hold; /* NULL: the stream may change between its slices */
 	struct stream_filter *filter;
 	unsigned stage;
 	uint64_t seq, left, last;
@@ -110,8 +118,10 @@ bool request_waits_if(struct request *, bool);
  * Its state is a struct lookup (stream/message_get.h).
  * request_yield - it goes on in a later turn.  If it has sent a part of its reply, `progress` (not 0,
  *	56 bits) tells how far; that is never lost.
+ * request_continue - the same, but it keeps its place ahead of later requests.
  */
 void request_yield(struct request *, uint64_t progress);
+void request_continue(struct request *, uint64_t progress);
 void request_drop_lookup(struct request *);
 
 struct str request_trimmed(struct str); /* a body without white space at its ends */

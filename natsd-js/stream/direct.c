@@ -9,6 +9,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/stream/headers.h"
+#include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/message_get.h"
 
 #define SUBJECTS_MAX 1024u
@@ -114,7 +115,7 @@ send_batch(struct reading *r, struct err *err)
 		if (steps_spent())
 			return (STORE_BUSY);
 	}
-	return (result == STORE_BUSY ? STORE_BUSY : STORE_OK);
+	return (result == STORE_NONE ? STORE_OK : result);
 }
 
 static void
@@ -123,17 +124,19 @@ read_batch(struct reading *r)
 	enum store_result result = STORE_OK;
 	struct err err;
 
+	if (!hold_may_begin(r->rq))
+		return;
 	r->l = request_lookup(r->rq, &r->get.next_by_subj, r->get.next_by_subj.n > 0);
 	if (r->l->stage != STAGE_SENDING)
 		result = count_batch(r, &err);
 	if (result == STORE_OK)
 		result = send_batch(r, &err);
 	if (result == STORE_BUSY)
-		request_yield(r->rq, r->l->last);
+		hold_stream(r->rq, r->l->last);
 	else if (result == STORE_OK)
 		say_end(r, 0);
 	else
-		status(r, "404 Message Not Found");
+		status(r, result == STORE_NONE ? "404 Message Not Found" : "500 it cannot be read");
 }
 
 /* ---- the last ones of several subjects ---- */
@@ -157,7 +160,6 @@ up_to(struct reading *r, uint64_t *seq)
 	return (STORE_OK);
 }
 
-/* A message that has gone since the list was made is left out. */
 static void
 send_lasts(struct reading *r)
 {
@@ -171,25 +173,25 @@ send_lasts(struct reading *r)
 		    STORE_TRY(stream_load(r->s->stored, seq, &m, &err));
 
 		if (result == STORE_BUSY) {
-			request_yield(r->rq, l->last);
+			hold_stream(r->rq, l->last);
 			return;
 		}
 		l->left = l->count - ++l->at;
-		if (result != STORE_OK && result != STORE_NONE) {
-			status(r, "404 Message Not Found");
+		if (result != STORE_OK && seq >= r->get.seq) {
+			status(r, "500 it cannot be read");
 			return;
 		}
 		if (result == STORE_OK && (say(r, &m) != 0 || l->sent == r->get.batch))
 			break;
 		if (l->at < l->count && steps_spent()) {
-			request_yield(r->rq, l->last);
+			hold_stream(r->rq, l->last);
 			return;
 		}
 	}
 	say_end(r, l->seq);
 }
 
-/* false: the request has been answered, or has yielded. */
+/* false: the request has been answered, or goes on later. */
 static bool
 list_lasts(struct reading *r)
 {
@@ -206,7 +208,7 @@ list_lasts(struct reading *r)
 	l->seqs = found.seqs;
 	l->count = found.count;
 	if (result == STORE_BUSY)
-		request_yield(r->rq, 0);
+		hold_stream(r->rq, 0);
 	else if (result != STORE_OK && result != STORE_NONE)
 		status(r, "500 it cannot be read");
 	else if (l->count > SUBJECTS_MAX)
@@ -221,6 +223,8 @@ list_lasts(struct reading *r)
 static void
 read_lasts(struct reading *r)
 {
+	if (!hold_may_begin(r->rq))
+		return;
 	r->l = request_lookup(r->rq, r->get.multi_last.list, r->get.multi_last.n);
 	if (r->l->stage == STAGE_SENDING || list_lasts(r))
 		send_lasts(r);

@@ -70,6 +70,7 @@ struct js_stream {
 	int64_t withdrawal_until; /* until then, later removals move it on */
 
 	struct request_queues requests;
+	struct hold hold; /* by the first of them */
 	uint64_t parked_with_account; /* until its account's queue has given out so many, see parking.c */
 
 	STAILQ_HEAD(, task) tasks; /* task.h */
@@ -97,6 +98,7 @@ struct js_stream {
 	uint64_t consumers_added;   /* ever, for a struct consumer_round */
 	uint32_t exempt_consumers;  /* of mirrors and sources: not counted against limits */
 	uint32_t consumers_led, consumers_offline;
+	int64_t delivers_at;	  /* the consumers that have waited for its newest messages are due by then */
 	bool news_full;		  /* so much news is outstanding that further changes have to wait */
 	struct news *news;	  /* consumer_news.c; NULL: there never were any */
 	uint64_t news_end;	  /* the number of the next one */
@@ -122,19 +124,21 @@ struct js_stream *api_stream(struct api_call *);
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
 /* js_stream_holds_consumers - by a long task, a repair, a recount, or loading, unloading or saving them.
- * js_stream_is_busy - with that, or its consumers are far behind: requests are parked, and timers try again later. */
+ * js_stream_is_busy - with that or a hold, or its consumers are far behind: requests are parked, and timers try
+ *	again later. */
 #define BUSY_RETRY_NS (5 * NS_PER_MS)
 static inline bool
 js_stream_holds_consumers(const struct js_stream *s)
 {
 	return (!STAILQ_EMPTY(&s->tasks) || s->repair_from != 0 || s->loading != NULL || s->frozen > 0 ||
+	    (s->hold.active && s->config->retention != RETENTION_LIMITS) ||
 	    (s->stored != NULL && stream_is_recounting(s->stored)));
 }
 
 static inline bool
 js_stream_is_busy(const struct js_stream *s)
 {
-	return (js_stream_holds_consumers(s) || s->news_full);
+	return (js_stream_holds_consumers(s) || s->news_full || s->hold.active);
 }
 
 /* js_stream_is_stalled - its publishes wait for a write that has taken LANE_STALLED_NS. */

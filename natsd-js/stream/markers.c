@@ -113,7 +113,7 @@ bool
 markers_catch_up(struct js_stream *s)
 {
 	if (s->offline != NULL || !stream_expiry_is_due(s->stored, s->js->wall) ||
-	    !lane_has_room(s->lane, 0) || !s->log->expires_alone(s))
+	    s->hold.active || !lane_has_room(s->lane, 0) || !s->log->expires_alone(s))
 		return (true);
 	s->expiry.fire = expire;
 	expire(&s->expiry);

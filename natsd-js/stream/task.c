@@ -349,7 +349,7 @@ waits_for_space(const struct js_stream *s)
 bool
 tasks_admit_removal(const struct js_stream *s)
 {
-	if (STAILQ_EMPTY(&s->tasks))
+	if (STAILQ_EMPTY(&s->tasks) || s->hold.active)
 		return (!js_stream_is_busy(s));
 	return (s->repair_from == 0 && s->loading == NULL && !stream_is_recounting(s->stored) && waits_for_space(s));
 }
@@ -362,7 +362,8 @@ on_timer(struct timer *timer)
 	const struct task *next;
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (stream_should_pause(s->stored) || stream_is_recounting(s->stored) || s->news_full || s->loading != NULL) {
+	if (stream_should_pause(s->stored) || stream_is_recounting(s->stored) || s->news_full || s->loading != NULL ||
+	    s->hold.active) {
 		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
 		return;
 	}
@@ -426,7 +427,8 @@ static void
 start(struct js_stream *s, struct task *t)
 {
 	struct err err;
-	enum store_result r = waits_for_batch(s) || waits_for_earlier_task(s, t) ? STORE_BUSY : slice(s, t, &err);
+	enum store_result r = s->hold.active || waits_for_batch(s) || waits_for_earlier_task(s, t) ? STORE_BUSY :
+	    slice(s, t, &err);
 
 	drop_progress(t);
 	if (r == STORE_BUSY)

@@ -1,0 +1,55 @@
+#include "config.h"
+
+#include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/hold.h"
+
+#define SERIES_NS (40 * NS_PER_MS)	     /* of holds in a row, after which there is a ... */
+#define PAUSE_NS (BUSY_RETRY_NS + NS_PER_MS) /* ... in which each waiting timer tries again */
+
+static bool
+has_paused(const struct js_stream *s)
+{
+	return (!s->hold.active && s->js->now - s->hold.last_slice_at > PAUSE_NS &&
+	    s->js->turns > s->hold.last_turn + 1);
+}
+
+static void
+note_slice(struct js_stream *s)
+{
+	s->hold.last_slice_at = s->js->now;
+	s->hold.last_turn = s->js->turns;
+}
+
+bool
+hold_may_begin(struct request *rq)
+{
+	struct js_stream *s = rq->stream;
+
+	if (!hold_is_own(rq))
+		return (!request_waits_if(rq, !has_paused(s) && s->hold.last_slice_at - s->hold.series_at > SERIES_NS));
+	note_slice(s);
+	return (true);
+}
+
+void
+hold_stream(struct request *rq, uint64_t progress)
+{
+	struct js_stream *s = rq->stream;
+
+	if (has_paused(s))
+		s->hold.series_at = s->js->now;
+	note_slice(s);
+	s->hold.active = true;
+	rq->lookup->hold = &s->hold;
+	request_continue(rq, progress);
+}
+
+bool
+removal_awaits_readers(struct request *rq)
+{
+	const struct js_stream *s = rq->stream;
+
+	if (request_waits_if(rq, s->requests.slow.count > 0 && !lane_is_exhausted(s->lane)))
+		return (true);
+	return (rq->deferred = consumers_are_delivering(s));
+}

@@ -1,0 +1,31 @@
+/*
+ * hold - a request that needs several slices of one state of its stream.
+ *
+ * Between its slices the stream is busy: later requests, expiry, tasks and a replica's log wait, and so do the
+ * consumers of a stream from which acknowledgements remove messages.  Other streams go on.  The hold belongs to the
+ * request's lookup, and ends with it.
+ */
+#ifndef NATSD_JS_STREAM_HOLD_H
+#define NATSD_JS_STREAM_HOLD_H
+
+#include "natsd-js/stream/js_stream.h"
+
+/* hold_may_begin - before each slice.  false: the request is deferred, because earlier holds have kept the stream's
+ * other work waiting for long enough. */
+bool hold_may_begin(struct request *);
+
+/* hold_stream - after a slice: the request, which has a lookup, goes on in a later turn.  `progress` is as for
+ * request_yield. */
+void hold_stream(struct request *, uint64_t progress);
+
+static inline bool
+hold_is_own(const struct request *rq)
+{
+	return (rq->lookup != NULL && rq->stream != NULL && rq->lookup->hold == &rq->stream->hold);
+}
+
+/* removal_awaits_readers - before a client's purge or deletion of a message.  true: its request is deferred, since
+ * it would overtake an earlier read, or the delivery to a waiting consumer. */
+bool removal_awaits_readers(struct request *);
+
+#endif
