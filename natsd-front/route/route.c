@@ -16,6 +16,23 @@ words_of(const struct route *r)
 	    (r->place.dedicated == NULL ? LINK_ACCOUNT : 0u));
 }
 
+/*
+ * Interest is announced once, so it is kept also for an account that only a later reload brings to this server.
+ * Half of all account numbers are reserved for such reloads.
+ */
+static struct account *
+account_for_interest(struct links *links, struct str name)
+{
+	struct accounts *all = &links->w->shared->accounts;
+	struct account *a = links_account_for_interest(links, name);
+	struct err e;
+
+	if (a != NULL || options_operator_mode(&links->w->settings->o) || all->highest >= ACCOUNTS_MAX / 2 ||
+	    memchr(name.p, 0, name.n) != NULL)
+		return (a);
+	return (accounts_named(all, name, &e));
+}
+
 static void
 on_interest(struct server_link *l, bool added, struct str text)
 {
@@ -29,7 +46,7 @@ on_interest(struct server_link *l, bool added, struct str text)
 	    !link_read_sub(l, added, text, any_origin && !added ? words & LINK_ACCOUNT : words, &line))
 		return;
 	if (a == NULL && added)
-		a = links_account_for_interest(r->cluster->links, line.account_name);
+		a = account_for_interest(r->cluster->links, line.account_name);
 	line.any_origin = any_origin;
 	if (permissions_export(r->cluster->exports, line.subject))
 		link_apply_sub(l, a, &line);

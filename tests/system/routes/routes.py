@@ -16,6 +16,7 @@ import time
 from harness import Server, equal, main, seconds, test, true, wait_until
 from harness.operate import reload
 from harness.topology import (
+	ACCOUNTS,
 	ALONE,
 	Cluster,
 	check_traffic,
@@ -167,7 +168,7 @@ def a_message_crosses_once(server):
 		r.expect(f"RS+ $G in{i}\r\nRMSG $G a.b + in{i} q 2\r\nhi\r\nRMSG $G a.b | q 0\r\n\r\n"
 		         "HMSG $G a.c 12 13\r\nNATS/1.0\r\n\r\nx\r\n")
 	(route,) = page(server, "routez")["routes"]
-	equal((route["remote_id"], route["out_msgs"], route["subscriptions"]), ("x", 9, 3))
+	equal((route["remote_id"], route["out_msgs"], route["subscriptions"]), ("x", 9, 4))
 
 
 @on_the_wire()
@@ -501,6 +502,26 @@ def reload_adds_and_removes():
 			reload(server, config())
 		wait_until(lambda: not remotes(a) and not remotes(b), "no routes")
 		true("ss@" not in a.settled_log() and "p@ss" not in a.log(), "no password in the log")
+
+
+@test(server=False, natsd_only=True)
+def an_account_arrives_by_a_rolling_reload():
+	more = ACCOUNTS.replace("accounts {", "accounts { NEW { users: [{user: NEW, password: p}] }\n")
+	with Cluster() as cluster:
+		a = cluster.add()
+		b = cluster.add([a])
+		cluster.settle()
+		reload(a, config(outside=more))
+		subscriber = login(a, "NEW")
+		subscriber.send("SUB x 1\r\nSUB x q 2\r\n")
+		subscriber.flush()
+		wait_until(lambda: "x" in [s for r in page(b, "routez?subs=1")["routes"]
+		                           for s in r.get("subscriptions_list", [])], "its interest")
+		true("NEW" not in page(b, "accountz")["accounts"], "the other server does not have the account")
+		reload(b, config([a], outside=more))
+		publisher = login(b, "NEW")
+		publisher.pub("x")
+		equal(sorted(subscriber.msg().sid for _ in range(2)), ["1", "2"])
 
 
 @on_the_wire(workers=(1,), config=ALONE + "\naccounts { S { users: [{user: S, password: p}] } }\nsystem_account: S")
