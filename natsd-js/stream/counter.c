@@ -1,15 +1,14 @@
 #include "config.h"
 
 #include <jansson.h>
-#include <openssl/bn.h>
-#include <openssl/crypto.h>
 
 #include "common/text/header.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/counter.h"
 
 #define SOURCES "Nats-Counter-Sources"
-#define DIGITS_MAX 100000u /* more than a header can bring; the conversion is quadratic */
+#define DIGITS_MAX 100000u /* more than a header can bring */
+#define DIGITS_PER_STEP 32u
 
 /* An optional sign, and digits. */
 static bool
@@ -46,34 +45,67 @@ counter_check(struct publish *p)
 
 /* ---- arithmetic on decimal text ---- */
 
-static BIGNUM *
-number_of(struct arena *memory, struct str text)
-{
-	BIGNUM *n = NULL;
+enum operation { ADD, SUBTRACT };
 
-	(void)BN_dec2bn(&n, must_copy(memory, text).p + (text.p[0] == '+'));
-	return (must_have(n));
+struct decimal {
+	bool negative;
+	struct str digits; /* without leading zeros, so zero has none */
+};
+
+static struct decimal
+decimal_of(struct str text)
+{
+	size_t skip = text.p[0] == '+' || text.p[0] == '-';
+
+	while (skip < text.n && text.p[skip] == '0')
+		skip++;
+	return ((struct decimal){ text.p[0] == '-', { text.p + skip, text.n - skip } });
+}
+
+/* `place` counts from the right. */
+static int
+digit_at(struct str digits, size_t place)
+{
+	return (place < digits.n ? digits.p[digits.n - 1 - place] - '0' : 0);
+}
+
+/* The magnitude of `large` is at least that of `small`.  The result is terminated. */
+static struct str
+sum_of(struct arena *memory, struct decimal large, struct decimal small)
+{
+	size_t places = large.digits.n + 1;
+	char *end = (char *)must_have(arena_get(memory, 1 + places + 1)) + 1 + places, *at = end;
+	int sign = large.negative == small.negative ? 1 : -1, carry = 0;
+
+	*end = '\0';
+	for (size_t place = 0; place < places; place++) {
+		int digit = digit_at(large.digits, place) + sign * digit_at(small.digits, place) + carry;
+
+		carry = digit < 0 ? -1 : digit > 9;
+		*--at = (char)('0' + digit - 10 * carry);
+	}
+	while (*at == '0' && at + 1 < end)
+		at++;
+	if (large.negative && *at != '0')
+		*--at = '-';
+	steps_take(places / DIGITS_PER_STEP);
+	return ((struct str){ at, (size_t)(end - at) });
 }
 
 /* Empty: a or b is no number. */
 static struct str
-compute(struct arena *memory, int (*op)(BIGNUM *, const BIGNUM *, const BIGNUM *), struct str a,
-    struct str b)
+compute(struct arena *memory, enum operation op, struct str a, struct str b)
 {
-	struct str result;
-	BIGNUM *x, *y;
-	char *text;
+	struct decimal x, y;
 
 	if (!is_number(a) || !is_number(b))
 		return (STR_NONE);
-	x = number_of(memory, a);
-	y = number_of(memory, b);
-	text = must_have(op(x, x, y) == 0 ? NULL : BN_bn2dec(x));
-	result = must_copy(memory, str_of(text));
-	OPENSSL_free(text);
-	BN_free(x);
-	BN_free(y);
-	return (result);
+	x = decimal_of(a);
+	y = decimal_of(b);
+	y.negative ^= op == SUBTRACT;
+	if (x.digits.n > y.digits.n || (x.digits.n == y.digits.n && memcmp(x.digits.p, y.digits.p, x.digits.n) >= 0))
+		return (sum_of(memory, x, y));
+	return (sum_of(memory, y, x));
 }
 
 /* ---- the total ---- */
@@ -130,7 +162,7 @@ sourced_increment(struct publish *p, struct str *sources)
 	struct str value = total_of(&p->memory, m->payload), subject = word(p->h->source, 4), change;
 	char *text;
 
-	change = compute(&p->memory, BN_sub, value, swap_share(&p->memory, all, word(p->h->source, 0),
+	change = compute(&p->memory, SUBTRACT, value, swap_share(&p->memory, all, word(p->h->source, 0),
 	    subject.n > 0 ? subject : m->subject, value));
 	if (change.n > 0) {
 		text = must_have(json_dumps(all, JSON_COMPACT | JSON_SORT_KEYS));
@@ -163,7 +195,7 @@ counter_add(struct publish *p, const struct publish *earlier)
 	}
 	if (p->h->source.n > 0)
 		increment = sourced_increment(p, &sources);
-	p->total = compute(&p->memory, BN_add, total, increment);
+	p->total = compute(&p->memory, ADD, total, increment);
 	if (p->total.n == 0 || (r != STORE_OK && r != STORE_NONE))
 		return (publish_refuse(p, API_MESSAGE_COUNTER_BROKEN));
 	if (sources.n > 0)

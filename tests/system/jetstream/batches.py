@@ -241,5 +241,14 @@ def trace_only_is_a_gap(js):
 	Fast(js, "a").send(1, START, flow(0)).send(2, APPEND, headers=traced).send(3, APPEND, gap(2, 3), done(1, 1))
 
 
+@scenario()
+def counters_add_decimals_of_any_length(js):
+	js.stream(allow_msg_counter=True)
+	total = 0
+	for step in ("-0", "+007", "-7", "-1", "1000", "1", "-1001", "9" * 4000, "2", "-1", "-2" + "0" * 4000, "-99", "123456789"):
+		total += int(step)
+		equal(js.publish("s.a", headers={"Nats-Incr": step})["val"], str(total))
+
+
 if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
 	main()
