@@ -10,6 +10,7 @@ JETSTREAM_SYSTEM_TESTS = \
 	tests/system/jetstream/schedules.py \
 	tests/system/jetstream/acks.py \
 	tests/system/jetstream/order.py \
+	tests/system/jetstream/reads.py \
 	tests/system/jetstream/imports.py
 TESTS += $(JETSTREAM_SYSTEM_TESTS)
 dist_check_SCRIPTS += $(JETSTREAM_SYSTEM_TESTS)

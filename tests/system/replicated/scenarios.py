@@ -12,10 +12,11 @@ from harness.jetstream import JetStream
 from harness.scenario import Troupe, accounts_of, borrow
 from harness.web import get
 
-FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "schedules", "sources")
+FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "reads", "schedules", "sources")
 # Why a scenario holds only on a single server.
 SINGLE = {
 	"exhausted_stays_if_its_letter_is_refused": "in a cluster the target may have another storage",
+	"a_purge_follows_earlier_reads": "any replica answers a direct get",
 	"audit_events": "the log does not carry the body of a purge",
 	"advisories": "elections are announced too",
 	"refused_configurations": "it expects replicas to be refused",
