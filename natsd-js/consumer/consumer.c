@@ -182,6 +182,7 @@ consumer_free(struct js_consumer *c)
 	buf_free(&c->chunks);
 	free(c->lasts.seqs);
 	free(c->latency);
+	free(c->refusal);
 	free(c->order);
 	free(c);
 }

@@ -27,6 +27,8 @@
 #include "natsd-js/consumer/log.h"
 #include "natsd-js/stream/proposal.h"
 
+struct publish;
+
 struct pull_body { /* the names are those of the JSON */
 	int64_t batch, expires, max_bytes, idle_heartbeat, min_pending, min_ack_pending, priority;
 	bool no_wait, is_json;
@@ -102,6 +104,11 @@ struct hitches {
 	} pull;
 };
 
+struct letter_refusal { /* the last one of a consumer's dead letters; not stored */
+	int64_t logged_at, retry_at;
+	char why[API_TEXT_MAX]; /* empty: all have been stored since */
+};
+
 /* deliver_policy last_per_subject: up to progress.lasts_until, only the listed sequences are delivered. */
 struct lasts {
 	uint64_t *seqs;
@@ -162,6 +169,7 @@ struct js_consumer {
 	struct push push;
 	struct replay replay;
 	struct hitches hitches;
+	struct letter_refusal *refusal; /* NULL: there was none */
 	struct histogram *latency; /* from storing to delivery; only with sample_freq */
 
 	struct timer timer;
@@ -453,6 +461,8 @@ void consumer_take_flow(struct request *, void *consumer);
 
 void consumer_take_ack(struct request *, void *consumer);
 
+#define OVERDUE_WALL NS_PER_S /* the stored or logged time of a delivery whose ack_wait counts as passed */
+
 /* consumer_propose_ack - 0; -1: it cannot be recorded, and must not be confirmed. */
 int consumer_propose_ack(struct js_consumer *, enum ack_kind, struct position);
 int consumer_propose_overdue(struct js_consumer *, struct position); /* likewise: its ack_wait has passed */
@@ -463,6 +473,7 @@ bool consumer_ack_older(struct js_consumer *, struct position);
 void consumer_lose_delivery(struct js_consumer *, struct delivery *); /* its message is gone */
 int64_t consumer_deadline(const struct js_consumer *, const struct delivery *);
 void consumer_await(struct js_consumer *, struct delivery *, int64_t since_wall);
+void consumer_await_retry(struct js_consumer *, struct delivery *, int64_t at); /* as LETTER_REFUSED */
 void consumer_tend_deliveries(struct js_consumer *); /* queues those that are overdue */
 
 /* consumer_undelivered - the front found no subscriber on `to` for that delivery. */
@@ -477,6 +488,12 @@ bool consumer_exhaust(struct js_consumer *, struct delivery *);
 bool consumer_end_delivery(struct js_consumer *, struct delivery *, bool drop);
 struct str consumer_letter_headers(const struct js_consumer *, const struct store_message *, uint64_t deliveries,
     struct arena *);
+
+/* consumer_retry_letter - the dead letter of that delivery was refused, and is tried again later. */
+void consumer_retry_letter(struct js_consumer *, struct delivery *, size_t bytes, struct str why);
+
+/* letter_publish - as publish_now, but a stream that would discard the message at once refuses it. */
+int letter_publish(struct publish *);
 
 /* ---- consumer_subject.c ---- */
 

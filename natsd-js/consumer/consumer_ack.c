@@ -5,6 +5,7 @@
 
 #include "common/text/duration.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 
@@ -44,32 +45,52 @@ on_settled(void *consumer, uint64_t seq)
 		retention_release(c->stream, seq);
 }
 
-int64_t
-consumer_deadline(const struct js_consumer *c, const struct delivery *d)
+static int64_t
+ack_wait_of(const struct js_consumer *c, const struct delivery *d)
 {
 	const struct json_ints *backoff = &c->config->backoff;
 
-	if (c->config->ack_policy == ACK_FLOW_CONTROL || d->letter)
-		return (TIMER_NEVER);
 	if (backoff->n == 0)
-		return (later(d->at, c->config->ack_wait));
-	return (later(d->at, backoff->list[d->again < backoff->n ? d->again : backoff->n - 1]));
+		return (c->config->ack_wait);
+	return (backoff->list[d->again < backoff->n ? d->again : backoff->n - 1]);
 }
 
-void
-consumer_await(struct js_consumer *c, struct delivery *d, int64_t since_wall)
+int64_t
+consumer_deadline(const struct js_consumer *c, const struct delivery *d)
 {
-	int64_t deadline;
+	if (c->config->ack_policy == ACK_FLOW_CONTROL || d->letter == LETTER_SENDING)
+		return (TIMER_NEVER);
+	return (d->letter == LETTER_REFUSED ? d->at : later(d->at, ack_wait_of(c, d)));
+}
 
-	deliveries_unqueue(&c->progress.open, d);
-	d->at = later(since_wall, c->js->now - c->js->wall);
-	consumer_changed(c, d->seq);
-	deadline = consumer_deadline(c, d);
+static inline void
+expect_deadline(struct js_consumer *c, int64_t deadline)
+{
 	c->overdue.next = earlier_of(c->overdue.next, deadline);
 	if (deadline < c->overdue_at) {
 		c->overdue_at = deadline;
 		consumer_due(c, deadline > c->js->now ? deadline : c->js->now + 1);
 	}
+}
+
+void
+consumer_await(struct js_consumer *c, struct delivery *d, int64_t since_wall)
+{
+	deliveries_unqueue(&c->progress.open, d);
+	d->at = later(since_wall, c->js->now - c->js->wall);
+	consumer_changed(c, d->seq);
+	expect_deadline(c, consumer_deadline(c, d));
+}
+
+void
+consumer_await_retry(struct js_consumer *c, struct delivery *d, int64_t at)
+{
+	deliveries_unqueue(&c->progress.open, d);
+	if (d->letter == LETTER_NONE)
+		consumer_changed(c, d->seq);
+	deliveries_mark_letter(&c->progress.open, d, LETTER_REFUSED);
+	d->at = at;
+	expect_deadline(c, at);
 }
 
 void
@@ -129,7 +150,7 @@ consumer_propose_ack(struct js_consumer *c, enum ack_kind kind, struct position 
 int
 consumer_propose_overdue(struct js_consumer *c, struct position at)
 {
-	return (propose_at(c, ACK_POSTPONE, at, NS_PER_S));
+	return (propose_at(c, ACK_POSTPONE, at, OVERDUE_WALL));
 }
 
 static struct position
@@ -198,6 +219,23 @@ read_delay(const struct js_consumer *c, struct str text, struct nak *nak)
 	return (false);
 }
 
+/* As in nats-server, a message that stays in the stream counts as exhausted only when a client wants the next one. */
+static bool
+ends_without_client(const struct js_consumer *c, const struct delivery *d)
+{
+	return (consumer_is_last_attempt(c, d) && consumer_exhaust_policy(c->config) != EXHAUST_KEEP);
+}
+
+static int
+reject(struct js_consumer *c, const struct ack_subject *a)
+{
+	struct delivery *d = pending(c, a->seq);
+
+	if (!ends_without_client(c, d))
+		return (consumer_propose_ack(c, ACK_REDELIVER, position_of(a)));
+	return (consumer_exhaust(c, d) || pending(c, a->seq) == NULL ? 0 : consumer_propose_overdue(c, position_of(a)));
+}
+
 static int
 on_nak(struct js_consumer *c, const struct ack_subject *a, struct str delay)
 {
@@ -208,7 +246,7 @@ on_nak(struct js_consumer *c, const struct ack_subject *a, struct str delay)
 		return (0);
 	advise_nak(c, a);
 	if (delay.n == 0 || !read_delay(c, delay, &nak))
-		return (consumer_propose_ack(c, ACK_REDELIVER, position_of(a)));
+		return (reject(c, a));
 	return (propose_at(c, ACK_POSTPONE, position_of(a),
 	    later(c->js->wall - c->config->ack_wait, nak.delay)));
 }
@@ -290,9 +328,21 @@ ack_around_letters(struct js_consumer *c, struct position at)
 	return (true);
 }
 
+/* After a restart or a change of leader, they are only overdue deliveries.  false: call again. */
+static bool
+find_letters(struct js_consumer *c)
+{
+	if ((c->overdue_at > c->js->now && c->overdue.from == 0) || consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER)
+		return (true);
+	consumer_tend_deliveries(c);
+	return (c->overdue.from == 0 || stream_fenced(c->stream->stored) != NULL);
+}
+
 bool
 consumer_ack_older(struct js_consumer *c, struct position at)
 {
+	if (!find_letters(c))
+		return (false);
 	if (c->progress.open.letters > 0)
 		return (ack_around_letters(c, at));
 	while (at.number > c->progress.floor.number) {
@@ -382,7 +432,8 @@ time_out_overdue(struct js_consumer *c)
 	if (c->overdue.from == 0)
 		c->overdue.next = TIMER_NEVER;
 	for (; d != NULL; d = deliveries_after(&c->progress.open, d)) {
-		int64_t deadline = d->given_up || d->queued ? TIMER_NEVER : consumer_deadline(c, d);
+		int64_t deadline = d->given_up || (d->queued && !ends_without_client(c, d)) ? TIMER_NEVER :
+		    consumer_deadline(c, d);
 
 		c->overdue.from = d->seq;
 		if (deadline > c->js->now)

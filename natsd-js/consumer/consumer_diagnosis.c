@@ -124,8 +124,18 @@ gets_no_input(const struct js_stream *s, struct diagnosis *d)
 }
 
 static bool
+has_refused_letters(const struct js_consumer *c)
+{
+	return (c->progress.open.letters > 0 && c->refusal != NULL && c->refusal->why[0] != '\0');
+}
+
+static bool
 awaits_letters(const struct js_consumer *c, struct diagnosis *d)
 {
+	if (has_refused_letters(c))
+		return (diagnose(d, CAUSE_DEAD_LETTER, 0, COUNT_FMT " cannot be stored under " STR_FMT ": %s.",
+		    COUNT_ARG(c->progress.open.letters, "dead letter"), STR_ARG(consumer_dead_letter(c->config)),
+		    c->refusal->why));
 	return (c->progress.open.letters > 0 && diagnose(d, CAUSE_DEAD_LETTER, 0, "The stream of " STR_FMT
 	    " has yet to confirm " COUNT_FMT ".", STR_ARG(consumer_dead_letter(c->config)),
 	    COUNT_ARG(c->progress.open.letters, "dead letter")));
@@ -347,6 +357,18 @@ explain_backlog(struct js_consumer *c, struct diagnosis *d)
 		    COUNT_ARG(undelivered(c), "message"));
 }
 
+/* They need an operator, also while other messages flow or have a cause of their own. */
+static void
+add_refused_letters(const struct js_consumer *c, struct diagnosis *d)
+{
+	struct diagnosis other = *d, letters;
+
+	if (d->cause == CAUSE_DEAD_LETTER || !has_refused_letters(c) || !awaits_letters(c, &letters))
+		return;
+	(void)diagnose(d, other.cause == CAUSE_DELIVERING ? CAUSE_DEAD_LETTER : other.cause, other.since_wall, "%s %s",
+	    other.reason, letters.reason);
+}
+
 void
 consumer_write_diagnosis(struct json_out *j, struct js_consumer *c)
 {
@@ -358,5 +380,6 @@ consumer_write_diagnosis(struct json_out *j, struct js_consumer *c)
 		else
 			explain_backlog(c, &d);
 	}
+	add_refused_letters(c, &d);
 	diagnosis_write(j, &d);
 }

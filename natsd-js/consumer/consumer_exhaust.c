@@ -1,14 +1,22 @@
 /*
  * A message has used up max_deliver.  As in nats-server it stays in the stream, unless the consumer's
- * metadata asks to drop it or to make a dead letter of it.
+ * metadata asks to drop it or to make a dead letter of it.  A dead letter that cannot be stored keeps its delivery
+ * open, and is tried until it can.
  */
 #include "config.h"
+
+#include <sys/param.h>
 
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/publish.h"
 
-enum copied { COPY_STORED, COPY_REFUSED, COPY_LATER };
+#define RETRY_NS NS_PER_S
+#define LOG_NS (60 * NS_PER_S)
+/* The retries of one consumer are spaced, to at most 10,000 letters or 10 MB a second. */
+#define LETTER_GAP_NS (100 * NS_PER_US)
+#define BYTE_GAP_NS 100
+#define LETTER_STEPS 16u
 
 bool
 consumer_is_last_attempt(const struct js_consumer *c, const struct delivery *d)
@@ -31,32 +39,125 @@ consumer_letter_headers(const struct js_consumer *c, const struct store_message 
 	return (must_copy(memory, headers_end(out)));
 }
 
-/* Only a stream of the same storage can take the copy in one commit with the acknowledgement. */
-static enum copied
-store_dead_letter(struct js_consumer *c, uint64_t seq, uint64_t deliveries)
+/* ---- the target ---- */
+
+static bool
+is_beyond(void *seq, void *consumer)
 {
-	struct str subject = consumer_dead_letter(c->config);
-	struct js_stream *s = c->stream, *to = filter_tree_first(&s->account->subjects, subject);
+	return (((const struct js_consumer *)consumer)->progress.next_seq > *(const uint64_t *)seq);
+}
+
+/* Why the stream would not keep the decided message; NULL: it would. */
+static const char *
+discards(struct publish *p)
+{
+	struct store_message *m = &p->proposed.m;
+	const struct js_stream *s = p->stream;
+	bool unwanted = false;
+
+	if (s->limits.max_bytes > 0 && store_message_bytes(m) > s->limits.max_bytes)
+		return ("the letter exceeds max_bytes of its stream");
+	if (s->config->retention == RETENTION_INTEREST)
+		STEPS_UNIT(unwanted = filter_tree_match(&s->filters, m->subject, is_beyond, &m->seq));
+	return (unwanted ? "its stream has interest retention, and no consumer for the letter" : NULL);
+}
+
+int
+letter_publish(struct publish *p)
+{
+	const char *why;
+
+	if (publish_decide(p) != 0)
+		return (-1);
+	if ((why = discards(p)) != NULL)
+		return (api_fail(&p->why, API_STREAM_STORE_FAILED, why, NULL));
+	return (publish_propose(p));
+}
+
+/* ---- the consumer ---- */
+
+static struct letter_refusal *
+note_refusal(struct js_consumer *c, struct str why)
+{
+	struct letter_refusal *last = c->refusal != NULL ? c->refusal : (c->refusal = must_alloc(sizeof(*last)));
+
+	str_terminate(last->why, sizeof(last->why), (struct str){ why.p, MIN(why.n, sizeof(last->why) - 1) });
+	if (last->logged_at == 0 || c->js->now - last->logged_at >= LOG_NS) {
+		last->logged_at = c->js->now;
+		log_warn("JetStream consumer '%s > %s > %s' keeps a dead letter, and tries again: %s",
+		    STREAM_ARG(c->stream), c->name.p, last->why);
+	}
+	return (last);
+}
+
+void
+consumer_retry_letter(struct js_consumer *c, struct delivery *d, size_t bytes, struct str why)
+{
+	struct letter_refusal *last = note_refusal(c, why);
+
+	last->retry_at = MAX(c->js->now + RETRY_NS, last->retry_at + LETTER_GAP_NS + (int64_t)bytes * BYTE_GAP_NS);
+	consumer_await_retry(c, d, last->retry_at);
+	steps_take(LETTER_STEPS);
+}
+
+/* STORE_BUSY: the target will take it in a moment. */
+static enum store_result
+copy_to(struct js_stream *to, const struct store_message *m, struct err *err)
+{
+	enum store_result r = STORE_OK;
+	struct publish p;
+
+	if (js_stream_is_busy(to) || !lane_has_room(to->lane, m->headers.n + m->payload.n))
+		return (STORE_BUSY);
+	publish_begin(&p, to, FROM_SERVER, m);
+	if (letter_publish(&p) != 0) {
+		(void)err_set(err, "%s", p.why.text);
+		r = p.late ? STORE_BUSY : STORE_ERROR;
+	}
+	publish_end(&p);
+	return (r);
+}
+
+/* Only a stream of the same storage can take the copy in one commit with the acknowledgement. */
+static enum store_result
+copy_letter(struct js_consumer *c, struct delivery d, size_t *bytes, struct err *err)
+{
+	struct store_message m, letter = { .subject = consumer_dead_letter(c->config) };
+	struct js_stream *s = c->stream, *to = filter_tree_first(&s->account->subjects, letter.subject);
 	struct arena memory = ARENA_INIT;
-	enum copied result = COPY_LATER;
 	enum store_result r;
-	struct store_message m;
-	struct err err;
 
 	if (to == NULL || to == s || to->offline != NULL || to->lane->first != s->lane->first) {
-		log_warn("JetStream consumer '%s > %s > %s' keeps a dead letter: no other stream of "
-			 "the same storage takes its subject", STREAM_ARG(s), c->name.p);
-		return (COPY_REFUSED);
+		(void)err_set(err, "no other stream of the same storage takes its subject");
+		return (STORE_ERROR);
 	}
-	if ((r = STORE_TRY(stream_load(s->stored, seq, &m, &err))) != STORE_OK)
-		return (r == STORE_BUSY ? COPY_LATER : COPY_REFUSED);
-	m.headers = consumer_letter_headers(c, &m, deliveries, &memory);
-	m.payload = must_copy(&memory, m.payload);
-	if (!js_stream_is_busy(to) && lane_has_room(to->lane, m.headers.n + m.payload.n) &&
-	    (r = publish_own(to, subject, m.headers, m.payload)) != STORE_BUSY)
-		result = r == STORE_OK ? COPY_STORED : COPY_REFUSED;
+	if ((r = STORE_TRY(stream_load(s->stored, d.seq, &m, err))) != STORE_OK)
+		return (r);
+	letter.headers = consumer_letter_headers(c, &m, (uint64_t)d.again + 1, &memory);
+	letter.payload = must_copy(&memory, m.payload);
+	*bytes = letter.payload.n;
+	r = copy_to(to, &letter, err);
 	arena_free(&memory);
-	return (result);
+	return (r);
+}
+
+static bool
+store_dead_letter(struct js_consumer *c, struct delivery *d)
+{
+	struct err err = { .text = "the message cannot be read" };
+	uint64_t seq = d->seq;
+	size_t bytes = 0;
+	enum store_result r = copy_letter(c, *d, &bytes, &err);
+
+	if ((d = deliveries_find(&c->progress.open, seq)) == NULL)
+		return (true); /* reading it found it lost */
+	if (r == STORE_OK)
+		return (consumer_end_delivery(c, d, true));
+	if (r == STORE_NONE)
+		consumer_lose_delivery(c, d);
+	else if (r != STORE_BUSY)
+		consumer_retry_letter(c, d, bytes, str_of(err.text));
+	return (r != STORE_BUSY);
 }
 
 /* In a cluster the delivery stays open until the target has confirmed the letter. */
@@ -64,10 +165,11 @@ static bool
 send_dead_letter(struct js_consumer *c, struct delivery *d)
 {
 	struct position at = { d->number, d->seq };
+	bool is_logged = d->letter != LETTER_NONE && d->queued == 0;
 
-	deliveries_mark_letter(&c->progress.open, d, true);
-	if (consumer_propose_overdue(c, at) != 0) {
-		deliveries_mark_letter(&c->progress.open, d, false);
+	deliveries_mark_letter(&c->progress.open, d, LETTER_SENDING);
+	if (!is_logged && consumer_propose_overdue(c, at) != 0) {
+		deliveries_mark_letter(&c->progress.open, d, LETTER_NONE);
 		return (false);
 	}
 	c->log->send_letter(c, at.seq);
@@ -83,6 +185,8 @@ consumer_end_delivery(struct js_consumer *c, struct delivery *d, bool drop)
 	if (consumer_propose_ack(c, drop ? ACK_ONE : ACK_EXHAUSTED, at) != 0)
 		return (false);
 	advise_max_deliveries(c, at.seq, deliveries);
+	if (c->refusal != NULL && c->progress.open.letters == 0)
+		*c->refusal = (struct letter_refusal){ .logged_at = c->refusal->logged_at };
 	return (true);
 }
 
@@ -90,22 +194,14 @@ bool
 consumer_exhaust(struct js_consumer *c, struct delivery *d)
 {
 	enum exhaust_policy policy = consumer_exhaust_policy(c->config);
-	bool drop = policy == EXHAUST_DROP;
-	uint64_t seq = d->seq;
 
-	if (!lane_has_room(c->stream->lane, 0) ||
-	    (policy == EXHAUST_DEAD_LETTER && consumer_leaves_fork(c)))
+	if (!lane_has_room(c->stream->lane, 0))
 		return (false);
-	if (policy == EXHAUST_DEAD_LETTER && c->log->send_letter != NULL)
+	if (policy != EXHAUST_DEAD_LETTER)
+		return (consumer_end_delivery(c, d, policy == EXHAUST_DROP));
+	if (consumer_leaves_fork(c))
+		return (false);
+	if (c->log->send_letter != NULL)
 		return (send_dead_letter(c, d));
-	if (policy == EXHAUST_DEAD_LETTER && stream_fenced(c->stream->stored) == NULL) {
-		enum copied copied = store_dead_letter(c, seq, (uint64_t)d->again + 1);
-
-		if (copied == COPY_LATER)
-			return (false);
-		if ((d = deliveries_find(&c->progress.open, seq)) == NULL)
-			return (true); /* reading it found it lost */
-		drop = copied == COPY_STORED;
-	}
-	return (consumer_end_delivery(c, d, drop));
+	return (stream_fenced(c->stream->stored) == NULL && store_dead_letter(c, d));
 }

@@ -244,7 +244,7 @@ chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[
 			continue;
 		wr_u8(&out, (uint8_t)(d->seq - first));
 		wr_u64(&out, d->number);
-		wr_u64(&out, (uint64_t)later(d->at, to_wall));
+		wr_u64(&out, (uint64_t)(d->letter != LETTER_NONE ? OVERDUE_WALL : later(d->at, to_wall)));
 		wr_u32(&out, d->again);
 		wr_u32(&out, d->queued);
 		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0) |

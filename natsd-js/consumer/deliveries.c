@@ -166,7 +166,8 @@ deliveries_drop(struct deliveries *d, struct delivery *e)
 		release_key(d, e);
 	deliveries_unqueue(d, e);
 	deliveries_count(d, e, 0);
-	deliveries_mark_letter(d, e, false);
+	if (e->letter != LETTER_NONE)
+		deliveries_mark_letter(d, e, LETTER_NONE);
 	d->open -= !e->given_up;
 	e->number = 0;
 	while (d->first < d->end && d->list[d->first].number == 0)
@@ -181,16 +182,18 @@ deliveries_give_up(struct deliveries *d, struct delivery *e)
 	if (e->key != 0 && !e->is_mark)
 		release_key(d, e);
 	deliveries_unqueue(d, e);
-	deliveries_mark_letter(d, e, false);
+	if (e->letter != LETTER_NONE)
+		deliveries_mark_letter(d, e, LETTER_NONE);
 	d->open -= !e->given_up;
 	e->given_up = true;
 }
 
 void
-deliveries_mark_letter(struct deliveries *d, struct delivery *e, bool letter)
+deliveries_mark_letter(struct deliveries *d, struct delivery *e, enum letter_state state)
 {
-	d->letters += (uint32_t)letter - e->letter;
-	e->letter = letter;
+	d->letters += (uint32_t)(state != LETTER_NONE) - (e->letter != LETTER_NONE);
+	d->sending += (uint32_t)(state == LETTER_SENDING) - (e->letter == LETTER_SENDING);
+	e->letter = (uint8_t)state;
 }
 
 void

@@ -16,6 +16,13 @@
 #include "common/base/sort.h"
 #include "natsd-js/consumer/order_keys.h"
 
+/* An exhausted delivery stays open until its dead letter is stored. */
+enum letter_state {
+	LETTER_NONE,
+	LETTER_SENDING, /* in a cluster (replica/letters.h); it has no deadline */
+	LETTER_REFUSED, /* it is tried again at the time `at` */
+};
+
 struct delivery {
 	uint64_t seq;	 /* in the stream */
 	uint64_t number; /* of its first delivery; 0: it is here no more */
@@ -24,7 +31,7 @@ struct delivery {
 	uint32_t queued; /* its ticket among those that are delivered again; 0: it has none */
 	bool given_up;	 /* delivered as often as it may be: it waits for nothing */
 	bool unseen;	 /* its last delivery reached nobody, and does not count */
-	bool letter;	 /* exhausted, and open until its dead letter is stored (replica/letters.h); not stored */
+	uint8_t letter;	 /* enum letter_state; such a delivery is stored as overdue */
 	bool is_mark;	 /* its message was never delivered; its number means nothing */
 	uint32_t key;	 /* its slot among the keys; 0: it has none */
 };
@@ -38,7 +45,8 @@ struct deliveries {
 	struct delivery *list;
 	uint32_t first, end, room; /* of the list */
 	uint32_t open;	   /* neither acknowledged nor given up */
-	uint32_t letters;  /* of those, with that mark */
+	uint32_t letters;  /* of those, waiting for a dead letter ... */
+	uint32_t sending;  /* ... in LETTER_SENDING */
 	uint32_t repeated; /* delivered more than once */
 	struct delivery_again *again; /* a ring; a ticket that its delivery has no more counts for nothing */
 	uint32_t again_first, again_count, again_room;
@@ -67,7 +75,7 @@ struct delivery *deliveries_within(struct deliveries *, uint64_t first, uint64_t
 struct delivery *deliveries_after(struct deliveries *, struct delivery *);
 void deliveries_drop(struct deliveries *, struct delivery *);
 void deliveries_give_up(struct deliveries *, struct delivery *);
-void deliveries_mark_letter(struct deliveries *, struct delivery *, bool);
+void deliveries_mark_letter(struct deliveries *, struct delivery *, enum letter_state);
 
 /*
  * deliveries_set_key - of one that was just added, which may become a mark; 0: it has none.  A key takes one delivery

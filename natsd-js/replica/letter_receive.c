@@ -67,7 +67,7 @@ store_letter(struct replica *r, const struct letter_origin *o, uint64_t seq, con
 
 	publish_begin(&p, r->stream, FROM_SERVER, m);
 	p.proposed.receipt = receipt_encode(o, seq, receipt);
-	if (publish_now(&p) == 0) {
+	if (letter_publish(&p) == 0) {
 		if (!stream_is_replicated(r->stream))
 			receipts_add(r, p.proposed.receipt);
 		wr_u64(&done->stored, seq);

@@ -1,6 +1,6 @@
 /*
  * The leader of a consumer sends its dead letters, in the order of the stream.  The deliveries that wait have the mark
- * `letter`, which is neither stored nor logged: a new leader finds them overdue, and marks them again.
+ * LETTER_SENDING, which is neither stored nor logged: a new leader finds them overdue, and marks them again.
  */
 #include "config.h"
 
@@ -26,6 +26,8 @@ struct letters { /* while some wait, or the target may have receipts */
 	uint64_t ticket;	     /* 0: none */
 	uint64_t from;		     /* no delivery below has the mark */
 	struct fifo stored, refused; /* u64: of the last reply, and not settled yet */
+	char why[API_TEXT_MAX];	     /* of its refusals */
+	size_t letter_bytes;	     /* the mean of the last round */
 	bool ended;		     /* the last reply had no ticket, so the target has no receipts */
 	bool after_reset;	     /* the next receipts are void */
 	bool warned;		     /* of a server of the target */
@@ -71,7 +73,7 @@ letters_due(struct js_consumer *c, uint64_t seq)
 void
 letters_resume(struct replica *r)
 {
-	if (consumer_dead_letter(r->consumer->config).n > 0 || r->consumer->progress.open.letters > 0)
+	if (consumer_dead_letter(r->consumer->config).n > 0 || r->consumer->progress.open.sending > 0)
 		begin(r);
 }
 
@@ -133,9 +135,7 @@ take_reply(struct request *rq, void *letters)
 
 	if (!round_reply_read(rq->msg.payload, &reply))
 		return;
-	if (reply.refused.n > 0)
-		log_warn("JetStream " REPLICA_FMT " keeps %zu dead letters, which their stream refuses: " STR_FMT,
-		    REPLICA_ARG(l->replica), reply.refused.n / sizeof(uint64_t), STR_ARG(reply.why));
+	(void)snprintf(l->why, sizeof(l->why), STR_FMT, STR_ARG(reply.why));
 	call_cancel(&l->call);
 	keep_list(&l->stored, l->after_reset ? STR_NONE : reply.stored);
 	keep_list(&l->refused, reply.refused);
@@ -161,8 +161,10 @@ settle(struct letters *l, struct fifo *seqs, bool stored)
 		struct rd in = fifo_peek(seqs);
 		struct delivery *d = deliveries_find(&l->consumer->progress.open, rd_u64(&in));
 
-		if (!has_room(l) || (d != NULL && !d->given_up && !consumer_end_delivery(l->consumer, d, stored)))
+		if (!has_room(l) || (stored && d != NULL && !d->given_up && !consumer_end_delivery(l->consumer, d, true)))
 			return (false);
+		if (!stored && d != NULL && d->letter == LETTER_SENDING)
+			consumer_retry_letter(l->consumer, d, l->letter_bytes, str_of(l->why));
 		steps_take(LETTER_STEPS);
 		fifo_drop_to(seqs, &in);
 		KILL_POINT("js: letter settled");
@@ -176,37 +178,33 @@ settle(struct letters *l, struct fifo *seqs, bool stored)
 static struct delivery *
 marked_from(struct deliveries *open, uint64_t *from)
 {
-	struct delivery *d = open->letters == 0 ? NULL : deliveries_from(open, *from);
+	struct delivery *d = open->sending == 0 ? NULL : deliveries_from(open, *from);
 
-	for (; d != NULL && !d->letter && !steps_spent(); d = deliveries_after(open, d))
+	for (; d != NULL && d->letter != LETTER_SENDING && !steps_spent(); d = deliveries_after(open, d))
 		steps_take(1);
 	if (d != NULL)
 		*from = d->seq;
-	return (d != NULL && d->letter ? d : NULL);
+	return (d != NULL && d->letter == LETTER_SENDING ? d : NULL);
 }
 
-/* Without a target the messages stay.  If the consumer no longer asks for letters, they time out again. */
+/* There is no target.  If the consumer no longer asks for letters, the deliveries time out again. */
 static void
 withdraw(struct letters *l)
 {
 	struct js_consumer *c = l->consumer;
 	bool asked = consumer_exhaust_policy(c->config) == EXHAUST_DEAD_LETTER;
-	uint32_t before = c->progress.open.letters;
 	struct delivery *d;
 
 	while (has_room(l) && (d = marked_from(&c->progress.open, &l->from)) != NULL) {
 		steps_take(LETTER_STEPS);
 		if (!asked) {
-			deliveries_mark_letter(&c->progress.open, d, false);
-			consumer_await(c, d, NS_PER_S);
-		} else if (!consumer_end_delivery(c, d, false)) {
-			break;
+			deliveries_mark_letter(&c->progress.open, d, LETTER_NONE);
+			consumer_await(c, d, OVERDUE_WALL);
+		} else {
+			consumer_retry_letter(c, d, 0, STR("no other stream takes its subject"));
 		}
 	}
-	if (asked && c->progress.open.letters < before)
-		log_warn("JetStream " REPLICA_FMT " keeps %" PRIu32 " dead letters: no other stream takes their subject",
-		    REPLICA_ARG(l->replica), before - c->progress.open.letters);
-	if (c->progress.open.letters == 0)
+	if (c->progress.open.sending == 0)
 		finish(l);
 	else
 		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
@@ -236,7 +234,7 @@ write_head(const struct letters *l, struct buf *body)
 	out = append(body, 8 + 8 + 1 + 2 + strlen(origin) + 4 + subject.n);
 	wr_u64(&out, l->ticket);
 	wr_u64(&out, l->replica->assigned);
-	wr_u8(&out, c->progress.open.letters > 0);
+	wr_u8(&out, c->progress.open.sending > 0);
 	wr_str16(&out, str_of(origin));
 	wr_str32(&out, subject);
 }
@@ -275,8 +273,7 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 	if (r == STORE_OK) {
 		write_letter(c, d, &m, body);
 	} else if (r != STORE_NONE) {
-		log_warn("JetStream " REPLICA_FMT " keeps a dead letter: %s", REPLICA_ARG(l->replica), err.text);
-		(void)consumer_end_delivery(c, d, false);
+		consumer_retry_letter(c, d, 0, str_of(err.text));
 	} else if (!s->log->awaits_repair(s, seq)) {
 		consumer_lose_delivery(c, d);
 	}
@@ -292,9 +289,10 @@ add_letters(struct letters *l, struct buf *body)
 	uint64_t seq = l->from;
 	unsigned n = 0;
 
-	while (d != NULL && add_letter(l, seq++, body) && ++n < ROUND_LETTERS && n < open->letters &&
+	while (d != NULL && add_letter(l, seq++, body) && ++n < ROUND_LETTERS && n < open->sending &&
 	    body->len < ROUND_BYTES && !steps_spent())
 		d = marked_from(open, &seq);
+	l->letter_bytes = n == 0 ? 0 : body->len / n;
 	return (n);
 }
 
@@ -306,7 +304,7 @@ send_round(struct letters *l, const struct asset *target)
 	char subject[CALL_SUBJECT_MAX];
 
 	write_head(l, &body);
-	if (l->ticket != 0 && c->progress.open.letters > 0 && add_letters(l, &body) == 0) {
+	if (l->ticket != 0 && c->progress.open.sending > 0 && add_letters(l, &body) == 0) {
 		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
 	} else {
 		(void)snprintf(subject, sizeof(subject), LETTERS_SUBJECT, target->catalog->name.p, target->name.p);
@@ -344,7 +342,7 @@ go_on(struct letters *l)
 	const struct asset *stream = cl->recovered ? asset_of(l->consumer->stream->replica) : NULL;
 	const struct asset *target = stream == NULL ? NULL : support_letter_target(stream, config);
 
-	if (l->ended && l->consumer->progress.open.letters == 0)
+	if (l->ended && l->consumer->progress.open.sending == 0)
 		finish(l);
 	else if (target != NULL && !has_plain_host(l, target))
 		send_round(l, target);

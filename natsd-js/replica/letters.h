@@ -44,7 +44,7 @@
 
 /* ---- letter_send.c ---- */
 
-void letters_due(struct js_consumer *, uint64_t seq); /* that delivery has got its mark `letter` */
+void letters_due(struct js_consumer *, uint64_t seq); /* that delivery has got the mark LETTER_SENDING */
 void letters_resume(struct replica *);		      /* it begins to lead */
 void letters_reset(struct replica *);		      /* the receipts are for deliveries that it no longer has */
 void letters_stop(struct replica *);

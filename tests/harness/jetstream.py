@@ -253,6 +253,13 @@ class JetStream(Client):
 	def settles(self, name="C", **members):
 		becomes(lambda: {key: value for key, value in self.progress(name).items() if key in members}, members)
 
+	def awaits_letters(self, why):
+		"""Until the diagnosis gives that reason for a refused dead letter."""
+		def is_reported():
+			found = self.api("CONSUMER.INFO.S.C", {"natsd_diagnose": True})["natsd"]
+			return found.get("held_up") and why in found["reason"]
+		becomes(is_reported, True)
+
 	def loses_pulls(self, left):
 		"""One server sees an UNSUB before the next request."""
 

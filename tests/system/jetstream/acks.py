@@ -76,16 +76,49 @@ def exhausted_is_a_dead_letter(js):
 
 @scenario(natsd_only=True)
 def exhausted_stays_if_its_letter_is_refused(js):
-	exhausted = js.advisories("CONSUMER.MAX_DELIVERIES")
 	js.stream(retention="workqueue")
 	js.stream("MEMORY", storage="memory")
 	js.stream("SMALL", max_msg_size=1)
-	for n, subject in enumerate(("nowhere", "s.own", "memory.a", "small.a"), 1):
-		js.consumer(max_deliver=1, ack_wait=MS, metadata=dead_letters(subject))
+	js.stream("TINY", max_bytes=10)
+	for n, (subject, why) in enumerate((("nowhere", "no other stream"), ("s.own", "no other stream"),
+	                                    ("memory.a", "no other stream"), ("small.a", "exceeds maximum"),
+	                                    ("tiny.a", "exceeds max_bytes")), 1):
+		js.consumer(max_deliver=1, metadata=dead_letters(subject))
 		js.store("s.a")
-		js.fetch()
-		exhausted.next()
+		js.ack(js.fetch()[0], "-NAK")
+		js.awaits_letters(why)
 		has(js.state(), messages=n)
+	js.stream("TINY", "UPDATE")
+	js.reaches("S", 0)
+	has(js.state("TINY"), messages=5)
+
+
+@scenario(natsd_only=True)
+def a_refused_letter_keeps_its_key_until_it_is_stored(js):
+	exhausted = js.advisories("CONSUMER.MAX_DELIVERIES")
+	js.stream(retention="workqueue")
+	js.stream("D", retention="interest")
+	js.consumer(max_deliver=1, ack_wait=3600 * SECOND, metadata=dead_letters("d.a") | {"natsd.order_key": "2"})
+	js.store("s.a", "s.a", "s.b")
+	js.ack(js.fetch()[0], "-NAK")
+	js.awaits_letters("no consumer for the letter")
+	inbox = js.pull(2)
+	equal((inbox.next().seq, inbox.rest(), exhausted.rest()), (3, [], []))
+	js.consumer("C", "D")
+	equal((inbox.next().seq, exhausted.next().json["stream_seq"]), (2, 1))
+	equal([m.headers["Nats-Sequence"] for m in js.contents("D")], ["1"])
+
+
+@scenario(settings(), natsd_only=True)
+def a_refused_letter_outlives_a_restart_and_later_acknowledgements(js):
+	prepare(js, 2, "interest", ack_policy="all", max_deliver=1, ack_wait=3600 * SECOND, metadata=dead_letters("d.a"))
+	first, second = js.fetch(2)
+	js.ack(first, "-NAK")
+	js.restart()
+	js.ack(second)
+	js.stream("D")
+	js.reaches("S", 0)
+	equal(js.texts("D"), ["0"])
 
 
 @scenario(natsd_only=True)
