@@ -118,6 +118,7 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 		jetstream_configured(js);
 		if (js->cluster != NULL)
 			cluster_start(js->cluster);
+		js->serves_since = mono_now().ns;
 		return (js);
 	}
 	jetstream_close(js, false);

@@ -54,6 +54,7 @@ struct frame_tail {
 	struct str client; /* MSG, JetStream API requests: the client as JSON; else STR_NONE */
 	uint64_t serial;   /* PUB: see FRAME_LANES; a dry run: its token; 0: none */
 	struct str to;	   /* PUB: who listens here gets it, and sees the frame's subject; STR_NONE: the same */
+	int64_t arrived;   /* MSG to natsd-js in a cluster: when the front took it, monotonic ns; 0: not said */
 };
 
 struct frame_hello { /* first on every fresh ring and at the begin of every life */

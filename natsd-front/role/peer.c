@@ -331,6 +331,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	const struct msg *m = d->msg;
 	const struct conn *publisher = delivery_sender(d);
 	struct peer *p = w->peers[s->role];
+	bool is_timed = s->role == PEER_JS && w->settings->o.js_cluster_size > 0;
 	struct frame_msg f = {
 		.account = s->account->id,
 		.sid = s->role_sid,
@@ -338,7 +339,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		.reply = m->reply,
 		.headers = { m->body.p, m->hdr },
 		.payload = { m->body.p + m->hdr, m->body.n - m->hdr },
-		.tail = { .has_cid = true },
+		.tail = { .has_cid = true, .arrived = is_timed ? mono_now().ns : 0 },
 	};
 
 	if (p == NULL || (!p->ready && !admits(w, p, s->account, m)))
@@ -440,9 +441,8 @@ void
 peers_check(struct worker *w)
 {
 	bool look = w->roles_unready;
-	unsigned i;
 
-	for (i = 0; i < PEER_COUNT; i++) {
+	for (unsigned i = 0; i < PEER_COUNT; i++) {
 		struct peer *p = w->peers[i];
 
 		if (p == NULL)
@@ -456,7 +456,7 @@ peers_check(struct worker *w)
 		return;
 	peers_look(w);
 	/* Woken when it releases something: then the waiting publishers go on. */
-	for (i = 0; i < PEER_COUNT; i++)
+	for (unsigned i = 0; i < PEER_COUNT; i++)
 		if (w->peers[i] != NULL && !w->peers[i]->ready)
 			ring_want_room(ring_out_ring(w->peers[i]->to));
 }

@@ -25,7 +25,7 @@ enum { /* beside enum request_kind */
 	CHANGE = REQUEST_API,
 	INFO = REQUEST_API | REQUEST_INFO | REQUEST_READS,
 	SURVEY = INFO | REQUEST_ACCOUNT,
-	MEMBERS = INFO | CLUSTER,
+	MEMBERS = INFO | CLUSTER | REQUEST_MOVES,
 	OPERATOR = CHANGE | SYSTEM | UNKNOWN,
 };
 
@@ -304,6 +304,9 @@ take(struct request *rq, void *arg)
 static int
 fail_with(struct api_call *c, void *why)
 {
+	const struct row *row = c->rq->route;
+
+	c->silent = is_forwarded(c->rq) && !cluster_is_responder(c, row->responder);
 	c->why = *(struct api_failure *)why;
 	c->not_run = true;
 	return (-1);
@@ -315,7 +318,7 @@ refuse(struct request *rq, const struct api_failure *why)
 	const struct row *row = rq->route;
 	struct api_failure copy = *why;
 
-	if (is_forwarded(rq) && !rq->js->cluster->leading)
+	if (row == &unknown_row && !rq->js->cluster->leading)
 		return;
 	if (row != NULL && row->type != NULL)
 		respond(rq, fail_with, &copy);

@@ -10,6 +10,7 @@
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/serve/repeats.h"
 
 #define RECOVERY_NS (2 * NS_PER_S) /* for which requests wait after a start */
 #define ACCOUNT_NS  NS_PER_S	   /* likewise for the JWT of their account */
@@ -80,15 +81,55 @@ wait_a_moment(struct api_call *c)
 	return (stay_silent(c));
 }
 
+/* A change belongs to the server that led when it arrived.  A read does no harm if it runs twice. */
+static bool
+was_for_predecessor(const struct request *rq, int64_t since)
+{
+	return ((rq->kind & (REQUEST_READS | REQUEST_MOVES)) != REQUEST_READS &&
+	    (request_predates(rq, since) || repeats_was_served(rq)));
+}
+
+static int64_t
+leads_since(const struct replica *r)
+{
+	return (r->consumer != NULL ? r->consumer->leads_since : r->stream->leads_since);
+}
+
+static int
+drop_stale(struct api_call *c)
+{
+	request_count_stale(c->rq);
+	return (stay_silent(c));
+}
+
+/*
+ * This server knows no leader of the group, but the request may have reached one.  If the client's own server is a
+ * member, that one can tell.  The delay lets a leader's reply come first.
+ */
+static int
+refuse_leaderless(struct api_call *c, const struct group *g)
+{
+	struct arena memory = ARENA_INIT;
+	uint64_t origin = peer_of_name(pick_str(client_of(c->rq), "server", &memory));
+	const struct cluster *cl = c->js->cluster;
+
+	arena_free(&memory);
+	if (origin != cl->self && (group_peer(g, origin)->state & PEER_MEMBER) && node_is_in_contact(cl, origin))
+		return (stay_silent(c));
+	return (refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL));
+}
+
 static int
 as_meta_leader(struct api_call *c, bool placing)
 {
 	struct cluster *cl = c->js->cluster;
 
 	if (meta_is_leaderless(cl))
-		return (api_refuse(c, API_CLUSTER_NOT_AVAIL));
+		return (refuse_leaderless(c, &cl->meta));
 	if (!group_is_elected(&cl->meta))
 		return (stay_silent(c));
+	if (was_for_predecessor(c->rq, cl->meta.took_over_at))
+		return (drop_stale(c));
 	if (!cl->leading || !group_has_room(&cl->meta) || tally_is_behind(cl) || (placing && !nodes_are_known(cl)))
 		return (wait_a_moment(c));
 	c->rq->lane = js_memory_lane(c->js);
@@ -106,8 +147,9 @@ refuse_missing(struct api_call *c, const struct asset *a)
 	    API_CONSUMER_NOT_FOUND;
 
 	if (!cl->leading)
-		return (meta_is_leaderless(cl) ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) :
-		    stay_silent(c));
+		return (meta_is_leaderless(cl) ? refuse_leaderless(c, &cl->meta) : stay_silent(c));
+	if (was_for_predecessor(c->rq, cl->meta.took_over_at))
+		return (drop_stale(c));
 	if (api_check_call(c) != 0)
 		return (-1);
 	return (asset_latest(a) != NULL ? refuse_later(c, error, NULL) : api_refuse(c, error));
@@ -124,7 +166,7 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 		return (diagnoses && !c->rq->deferred ? diagnosis_stand_by(c, true) : -1);
 	}
 	if (r != NULL && replica_is_leaderless(r))
-		return (info && a->parent == NULL ? 0 : api_refuse(c, API_CLUSTER_NOT_AVAIL));
+		return (info && a->parent == NULL ? 0 : refuse_leaderless(c, &r->group));
 	if (r != NULL && info && r->group.leader_since == 0 &&
 	    membership_preferred(&a->applied->group) == cl->self && c->js->wall - r->created < NEW_GROUP_NS)
 		return (0);
@@ -132,7 +174,9 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 		return (diagnosis_stand_by(c, r != NULL));
 	if (cl->leading && asset_is_offline(a))
 		return (refuse_later(c, a->parent == NULL ? API_STREAM_OFFLINE : API_CONSUMER_OFFLINE, NULL));
-	return (meta_is_leaderless(cl) ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) : stay_silent(c));
+	if (!meta_is_leaderless(cl) || (r != NULL && r->group.status.leader != 0))
+		return (stay_silent(c));
+	return (refuse_leaderless(c, &cl->meta));
 }
 
 static int
@@ -152,6 +196,8 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (refuse_later(c, API_CONSUMER_OFFLINE_REASON, r->consumer->offline));
 	if (r == NULL || r->duty != DUTY_LEAD)
 		return (as_follower(c, a, r, responder == ASSET_INFO));
+	if (was_for_predecessor(c->rq, leads_since(r)))
+		return (drop_stale(c));
 	if (r->logged && responder == ASSET_READER) {
 		group_confirm_read(&r->group);
 		c->rq->gate = &r->group.gate;
@@ -185,4 +231,23 @@ cluster_admit(struct api_call *c, enum responder responder)
 	if (responder == META_LEADER || responder == PLACING_LEADER || responder == CONSUMER_PLACER)
 		return (as_meta_leader(c, responder != META_LEADER));
 	return (responder == EVERY_SERVER ? 0 : as_asset_leader(c, c->consumer, responder));
+}
+
+bool
+cluster_is_responder(const struct api_call *c, enum responder responder)
+{
+	const struct cluster *cl = c->js->cluster;
+	const struct asset *a = NULL;
+	const struct replica *r;
+
+	if (responder == SUBSCRIBER)
+		return (false);
+	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
+		a = call_asset(c, STR_NONE);
+	else if (responder == ASSET_LEADER || responder == ASSET_READER || responder == ASSET_INFO)
+		a = call_asset(c, c->consumer);
+	if (a == NULL || a->applied == NULL)
+		return (cl->leading && !was_for_predecessor(c->rq, cl->meta.took_over_at));
+	r = asset_replica(a);
+	return (r != NULL && r->duty == DUTY_LEAD && !was_for_predecessor(c->rq, leads_since(r)));
 }

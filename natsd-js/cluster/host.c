@@ -244,6 +244,7 @@ create_stream(struct asset *a, struct js_account *account)
 	if (configure_stream(&s, account, a, &why) != 0)
 		return (fail(a, &why));
 	replica_new(s, NULL)->unannounced = a->created && as->state.n == 0;
+	replica_lead_from(s->replica, s->js->now);
 	s->replica->unrestored = was_being_restored(a);
 	return (follow(s->replica, a));
 }
@@ -366,6 +367,7 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 	if (c->replica == NULL) {
 		consumer_set_standby(c, true);
 		replica_new(s, c)->unannounced = a->created;
+		replica_lead_from(c->replica, s->js->now);
 		c->replica->unstarted = is_new && a->applied->state.n == 0;
 		host_restore_consumer(c, a->applied);
 	}

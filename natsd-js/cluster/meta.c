@@ -12,6 +12,7 @@
 #include "natsd-js/cluster/host.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/advisory.h"
 
 #define REMOVAL_STEPS 64u /* of one assignment */
@@ -200,6 +201,8 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		assignment_free(as); /* the item comes again */
 		return (0);
 	}
+	if (!group_owns_entry(&cl->meta))
+		repeats_note_served(cl->js, as->requester.subject, as->requester.reply);
 	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)

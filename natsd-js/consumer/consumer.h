@@ -180,6 +180,7 @@ struct js_consumer {
 	} idle;
 	bool paused;  /* when its timer last looked */
 	bool standby; /* it does not lead: no subscriptions, no timer */
+	int64_t leads_since; /* as that of a stream */
 	bool limited; /* delivery stopped at max_ack_pending */
 
 	struct dirty dirty;

@@ -8,8 +8,7 @@
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
 
-#define API_ABSENCE_NS (3 * NS_PER_S)	     /* clients give up after 5 s */
-#define LEADER_ABSENCE_NS (4500 * NS_PER_MS) /* natsd-raft hands its groups over after 5 s */
+#define API_ABSENCE_NS (3 * NS_PER_S) /* clients give up after 5 s */
 
 /* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
 static struct lane *
@@ -74,20 +73,31 @@ answer_without_endpoint(const struct request *rq)
 		request_no_responders(rq);
 }
 
+/* The front of an earlier release, which outlives an upgrade, does not say when a request arrived. */
+static int64_t
+estimate_arrival(const struct request *rq)
+{
+	return ((rq->msg.flags & FRAME_MSG_KEPT) ? rq->js->serves_since - blame_absence() : rq->js->now);
+}
+
 /*
- * While natsd-js is away the front keeps its subscriptions, and so a copy of all that a new leader serves.
- * Those must not run when this server leads again.
+ * While natsd-js is away or behind, the front keeps its subscriptions, and so a copy of all that a new leader serves.
+ * Those must not run when this server leads again.  admin/route.c applies that rule to the API.
  */
 static bool
 is_stale(const struct request *rq)
 {
-	if (!(rq->msg.flags & FRAME_MSG_KEPT) || rq->js->standalone || rq->progress != 0)
+	const struct endpoint_owner *owner;
+
+	if (rq->js->standalone || rq->progress != 0)
 		return (false);
 	if (rq->endpoint == NULL)
-		return (rq->stream == NULL);
-	if ((rq->kind & REQUEST_API) && blame_absence() > API_ABSENCE_NS)
-		return (true);
-	return (rq->gate != NULL && (rq->gate->overtaken || blame_absence() > LEADER_ABSENCE_NS));
+		return (rq->stream == NULL && (rq->msg.flags & FRAME_MSG_KEPT));
+	if (rq->kind & REQUEST_API)
+		return (request_predates(rq, rq->js->serves_since - API_ABSENCE_NS));
+	owner = &rq->endpoint->owner;
+	return (owner->stream != NULL &&
+	    request_predates(rq, owner->consumer != NULL ? owner->consumer->leads_since : owner->stream->leads_since));
 }
 
 static bool
@@ -97,8 +107,7 @@ drop_stale(struct request *rq)
 
 	if (!lane_has_room(memory, 0))
 		return (false);
-	if (rq->js->stale++ == 0)
-		log_warn("JetStream drops requests that were kept during its restart: other servers may have served them");
+	request_count_stale(rq);
 	lane_finish(memory, &rq->place);
 	request_drop_lookup(rq);
 	return (true);
@@ -190,7 +199,8 @@ run(struct request *rq)
 		e->owner.ops->take(rq, e->owner.arg);
 	if (rq->deferred)
 		return (false);
-	lane_finish(rq->lane, &rq->place);
+	if (!rq->adopted)
+		lane_finish(rq->lane, &rq->place);
 	request_drop_lookup(rq);
 	return (true);
 }
@@ -236,6 +246,8 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		hub_done(from->link, from->at, from->end);
 		return;
 	}
+	if (!js->standalone && rq.msg.tail.arrived == 0)
+		rq.msg.tail.arrived = estimate_arrival(&rq);
 	request_route(&rq);
 	e = rq.endpoint;
 	if (parallel_queue(&rq))

@@ -364,6 +364,7 @@ apply_entry(struct group *g, uint64_t index, uint64_t term, struct str items, un
 	struct log_item item = { .index = index, .term = term };
 	struct rd in = rest_of(g, index, items);
 
+	g->entry_term = term;
 	for (; group_item_next(&in, &item.type, &item.bytes); (*count)++) {
 		item.own = group_is_next_own(g, &item);
 		steps_take(ITEM_STEPS);
@@ -463,12 +464,23 @@ end_term(struct group *g, uint64_t next_leader)
 }
 
 static void
-take_status(struct group *g, struct str data)
+note_leader(struct group *g, const struct frame_group *f)
+{
+	if (group_is_elected(g)) {
+		g->led_term = g->status.term;
+		g->took_over_at = MAX(g->took_over_at, (int64_t)f->index);
+	} else if (g->status.leader != 0 && g->status.term <= g->led_term) {
+		g->led_term = 0; /* all members have lost the log, and its terms begin anew */
+	}
+}
+
+static void
+take_status(struct group *g, const struct frame_group *f)
 {
 	struct group_status st;
 	bool new_term;
 
-	if (group_status_decode(data, &st) != 0)
+	if (group_status_decode(f->data, &st) != 0)
 		fatal("natsd-raft sent a malformed status");
 	if ((new_term = st.leader != g->status.leader || st.term != g->status.term))
 		end_term(g, st.leader);
@@ -486,6 +498,7 @@ take_status(struct group *g, struct str data)
 	g->status = st;
 	g->status.peers = STR_NONE;
 	g->known = true;
+	note_leader(g, f);
 	g->ops->changed(g);
 }
 
@@ -552,7 +565,7 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 	else if (f->verb == GROUP_ITEMS_PIECE)
 		must(group_pieces_add(&g->pieces, f->index, f->data));
 	else if (f->verb == GROUP_STATUS)
-		take_status(g, f->data);
+		take_status(g, f);
 	else if (f->verb == GROUP_READ_OK && f->index > g->reads_confirmed)
 		g->reads_confirmed = f->index;
 	group_wake(g);
@@ -564,6 +577,12 @@ bool
 group_is_elected(const struct group *g)
 {
 	return (g->status.leader == g->js->groups->self);
+}
+
+bool
+group_owns_entry(const struct group *g)
+{
+	return (g->led_term != 0 && g->entry_term == g->led_term);
 }
 
 bool

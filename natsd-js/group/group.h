@@ -88,6 +88,9 @@ struct group {
 	 * of the election or the opening.  A leader decides nothing before that. */
 	uint64_t ready;
 	bool leading;
+	int64_t took_over_at; /* monotonic: from then on, no other server has led; see GROUP_STATUS */
+	uint64_t led_term;    /* the last term that this server has led; 0: none */
+	uint64_t entry_term;  /* of the entry that is being applied */
 	bool sending; /* proposals go to natsd-raft */
 	bool next_is_own; /* the first pending item is the one that is being applied */
 
@@ -145,6 +148,9 @@ bool group_is_elected(const struct group *);
 bool group_is_current(const struct group *);
 bool group_hears_leader(const struct group *); /* it is elected, or has a leader that is not silent */
 
+/* group_owns_entry - this server led the term of the entry that is being applied.  It alone replies and republishes
+ * for that entry, whoever leads now. */
+bool group_owns_entry(const struct group *);
 const struct group_peer *group_peer(const struct group *, uint64_t id); /* never NULL */
 struct peers group_peers(const struct group *, unsigned state);		/* with all these bits */
 

@@ -223,6 +223,15 @@ begin_term(struct replica *r, enum duty before)
 }
 
 void
+replica_lead_from(struct replica *r, int64_t at)
+{
+	int64_t *since = r->consumer != NULL ? &r->consumer->leads_since : &r->stream->leads_since;
+
+	if (at > *since)
+		*since = at;
+}
+
+void
 replica_set_duty(struct replica *r, enum duty duty)
 {
 	enum duty before = r->duty;
@@ -230,7 +239,9 @@ replica_set_duty(struct replica *r, enum duty duty)
 	if (duty == before)
 		return;
 	r->duty = duty;
-	r->group.gate.overtaken |= before == DUTY_RESUME && duty == DUTY_FOLLOW;
+	/* A copy that has served alone and founds a group has no predecessor. */
+	if (duty == DUTY_LEAD && !(before == DUTY_RESUME && r->unlogged))
+		replica_lead_from(r, r->group.took_over_at);
 	r->awaits_log = r->stepping_down = r->took_ledger = false;
 	r->resume_until = r->stream->js->now + RESUME_NS;
 	if (r->consumer != NULL) {
@@ -612,6 +623,7 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	if (r->logged && (!logged || strcmp(m->name, r->name) != 0)) {
 		if (!has_drained(r))
 			return (false);
+		replica_lead_from(r, r->duty == DUTY_FOLLOW ? r->stream->js->now : r->group.took_over_at);
 		delete_group(r);
 		replica_set_logged(r, false);
 	}

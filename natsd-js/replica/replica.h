@@ -157,6 +157,8 @@ const struct assignment *replica_assignment_since(const struct replica *, uint64
 bool replica_is_settled(const struct replica *);
 void replica_unsettle(struct replica *);
 
+/* replica_lead_from - requests that arrived before that time were for another leader, or for a namesake. */
+void replica_lead_from(struct replica *, int64_t at);
 void replica_set_duty(struct replica *, enum duty);
 void replica_set_logged(struct replica *, bool);
 void replica_step_down(struct replica *, uint64_t successor); /* 0: any */

@@ -10,6 +10,7 @@
 
 #include "natsd-js/api/pick.h"
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/serve/repeats.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
@@ -100,7 +101,7 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 		return (false);
 	if (!stream_store_copy(r, m, seq, true))
 		return (false);
-	if (m->reply.n > 0 && group_is_elected(&r->group))
+	if (m->reply.n > 0 && group_owns_entry(&r->group))
 		acknowledge(r, m, seq);
 	return (true);
 }
@@ -280,10 +281,13 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
 	if (op == OP_PURGE && done.result == 0 && r->group.leading)
 		note_end_of_purge(r, &done.p);
-	if (r->failure == NULL && asked.client.n > 0 && group_is_elected(&r->group)) {
+	if (r->failure == NULL && asked.client.n > 0) {
 		asked.subject = pick_str(body, "subject", memory);
 		asked.reply = pick_str(body, "reply", memory);
-		(void)answer_requester(s->account, js_memory_lane(s->js), &asked, write_removed, &done);
+		if (group_owns_entry(&r->group))
+			(void)answer_requester(s->account, js_memory_lane(s->js), &asked, write_removed, &done);
+		else
+			repeats_note_served(s->js, asked.subject, asked.reply);
 	}
 	return (r->failure == NULL);
 }

@@ -294,9 +294,9 @@ has_room(const struct js_stream *s)
 }
 
 static bool
-is_elected(const struct js_stream *s)
+owns_entry(const struct js_stream *s)
 {
-	return (!stream_is_replicated(s) || group_is_elected(&s->replica->group));
+	return (!stream_is_replicated(s) || (group_owns_entry(&s->replica->group) && s->replica->log.catchup == NULL));
 }
 
 static bool
@@ -372,7 +372,7 @@ const struct stream_log_ops replica_stream_log = {
 	.assigned = true,
 	.propose = propose_to_group,
 	.has_room = has_room,
-	.is_elected = is_elected,
+	.owns_entry = owns_entry,
 	.leads = leads,
 	.is_behind_meta = is_behind_meta,
 	.confirm_read = confirm_read,

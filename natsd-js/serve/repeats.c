@@ -7,6 +7,8 @@
 
 #define KEPT_NS (5 * NS_PER_S)
 #define AWAITED_NS (600 * NS_PER_S)
+#define SERVED_NS (60 * NS_PER_S)
+#define SERVED_BYTES_MAX ((size_t)8 << 20)
 #define BYTES_MAX ((size_t)128 << 20) /* of all; an account gets no more than it leaves to the others */
 
 struct kept { /* the texts follow */
@@ -27,7 +29,7 @@ struct kept_list {
 };
 
 struct repeats {
-	struct kept_list replies, awaited;
+	struct kept_list replies, awaited, served;
 };
 
 struct note_head { /* the texts follow */
@@ -75,8 +77,8 @@ list_add(struct kept_list *l, const struct kept *like)
 		k->counted->repeat_bytes += bytes_of(k);
 }
 
-static void
-remember(struct jetstream *js, const struct kept *k)
+static struct repeats *
+repeats_of(struct jetstream *js)
 {
 	struct repeats *r = js->repeats;
 
@@ -84,7 +86,16 @@ remember(struct jetstream *js, const struct kept *k)
 		r = js->repeats = must_alloc(sizeof(*r));
 		STAILQ_INIT(&r->replies.by_age);
 		STAILQ_INIT(&r->awaited.by_age);
+		STAILQ_INIT(&r->served.by_age);
 	}
+	return (r);
+}
+
+static void
+remember(struct jetstream *js, const struct kept *k)
+{
+	struct repeats *r = repeats_of(js);
+
 	list_add(k->request != 0 ? &r->awaited : &r->replies, k);
 }
 
@@ -205,6 +216,34 @@ repeats_keep(const struct request *rq, struct str headers, struct str payload)
 		    .payload = payload });
 }
 
+static uint64_t
+served_key(const struct jetstream *js, struct str subject, struct str reply)
+{
+	return (hash_on(hash_on(js_memory_lane(js)->epoch, subject), reply));
+}
+
+/* The import into the system account gives each request a reply subject of its own.  Any other may be used again. */
+void
+repeats_note_served(struct jetstream *js, struct str subject, struct str reply)
+{
+	struct kept_list *served;
+
+	if (!str_starts(reply, STR("_R_.")))
+		return;
+	served = &repeats_of(js)->served;
+	if (served->bytes > SERVED_BYTES_MAX)
+		list_expire(served, STAILQ_FIRST(&served->by_age)->until);
+	list_add(served, &(struct kept){ .key = served_key(js, subject, reply), .until = js->now + SERVED_NS });
+}
+
+bool
+repeats_was_served(const struct request *rq)
+{
+	const struct repeats *r = rq->js->repeats;
+
+	return (r != NULL && id_table_get(&r->served.by_key, served_key(rq->js, rq->msg.subject, rq->msg.reply)) != NULL);
+}
+
 void
 repeats_expire(struct jetstream *js, int64_t now)
 {
@@ -214,10 +253,12 @@ repeats_expire(struct jetstream *js, int64_t now)
 		return;
 	list_expire(&r->replies, now);
 	list_expire(&r->awaited, now);
-	if (r->replies.bytes + r->awaited.bytes > 0)
+	list_expire(&r->served, now);
+	if (r->replies.bytes + r->awaited.bytes + r->served.bytes > 0)
 		return;
 	id_table_free(&r->replies.by_key);
 	id_table_free(&r->awaited.by_key);
+	id_table_free(&r->served.by_key);
 	free(r);
 	js->repeats = NULL;
 }

@@ -20,6 +20,14 @@ bool repeats_answer(struct request *);
 void repeats_await(const struct request *);
 void repeats_keep(const struct request *, struct str headers, struct str payload);
 
+/*
+ * A slow route can bring a request to a new leader after its predecessor has served it.
+ * repeats_note_served - another server has logged the change that this request asked for.
+ * repeats_was_served - that was noted for this request, within the last minute.
+ */
+void repeats_note_served(struct jetstream *, struct str subject, struct str reply);
+bool repeats_was_served(const struct request *);
+
 /* repeats_expire - frees the replies that are too old at that time; TIMER_NEVER: everything. */
 void repeats_expire(struct jetstream *, int64_t now);
 

@@ -2,9 +2,25 @@
 
 #include <stdio.h>
 
+#include "common/base/log.h"
 #include "natsd-js/serve/account.h"
 
 #define STATUS_MAX 600u
+
+/* ---- requests for an earlier leader ---- */
+
+void
+request_count_stale(const struct request *rq)
+{
+	if (rq->js->stale++ == 0)
+		log_warn("JetStream drops requests that have waited here: other servers may have served them");
+}
+
+bool
+request_predates(const struct request *rq, int64_t leads_since)
+{
+	return (rq->msg.tail.arrived < leads_since);
+}
 
 /* ---- replies ---- */
 

@@ -24,12 +24,12 @@ enum request_kind {	  /* bits */
 	REQUEST_CLUSTER = 64, /* from another server: it overtakes parked requests */
 	REQUEST_FREES = 128,  /* gives disk space back, so it runs when the store is exhausted */
 	REQUEST_URGENT = 0x10000, /* it overtakes parked requests, and its reply waits for no disk */
+	REQUEST_MOVES = 0x20000,  /* beside REQUEST_READS: it changes no store, but a leader or the members */
 };
 
 /* Output that waits for a replicated log, and is dropped if this server stops leading it. */
 struct gate {
 	void (*publish)(struct gate *, struct frame_pub *);
-	bool overtaken; /* the last process of natsd-js led that log, and this one could not go on with it */
 };
 
 /* gate_publish - through the gate or, if that is NULL, with the lane's commit. */
@@ -63,6 +63,7 @@ struct request {
 	const char *refusal; /* from request_may_start: why the lane does not take it; NULL */
 	struct gate *gate;   /* of its replies; may be NULL */
 	bool deferred;
+	bool adopted; /* its take() has left the reply and lane_finish() to somebody else */
 };
 
 struct request_queue { /* zeroed: empty */
@@ -96,6 +97,11 @@ struct lookup {
 	struct json_out json; /* into the page */
 	struct name_walk walk;
 };
+
+/* request_predates - it reached this server before that time, at which its leadership began.  The leader before may
+ * have served it, so it must have no effect. */
+bool request_predates(const struct request *, int64_t leads_since);
+void request_count_stale(const struct request *);
 
 /* request_reply - nothing happens without a reply subject.  request_status - "NATS/1.0 <status>". */
 void request_reply(const struct request *, struct str headers, struct str payload);

@@ -42,6 +42,7 @@ struct jetstream {
 	/* Read once for a round of requests and once for a turn: monotonic, and since the epoch. */
 	int64_t now, wall;
 	bool clocks_stale;
+	int64_t serves_since; /* monotonic: when this process had opened its stores */
 
 	struct name_list accounts;	/* struct js_account, with and without JetStream */
 	struct id_table account_by_id;

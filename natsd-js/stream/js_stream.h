@@ -60,6 +60,7 @@ struct js_stream {
 	uint32_t waits;		  /* replicas, its own or its consumers', that park requests */
 	bool repair_fails;	  /* the last attempt at a repair met an error: requests are refused, except for its deletion */
 	bool standby;		  /* it does not lead: no publishers, no sources */
+	int64_t leads_since;	  /* monotonic; requests that arrived earlier were for another leader */
 	bool consumers_elsewhere; /* it cannot tell which messages are needed ... */
 	bool retention_waited;	  /* ... and has therefore kept some */
 	struct {		  /* the rest of a sweep, which waits for the log */

@@ -120,7 +120,7 @@ load_consumer_logs(struct js_stream *s, struct stream_keys_cursor *cursor)
 
 const struct stream_log_ops journal_stream_log = {
 	.has_room = always,
-	.is_elected = always,
+	.owns_entry = always,
 	.leads = always,
 	.is_behind_meta = never,
 	.confirm_read = do_nothing,

@@ -24,8 +24,9 @@ struct stream_log_ops {
 	int (*propose)(struct proposal *, struct api_failure *);
 	bool (*has_room)(const struct js_stream *); /* for more proposals */
 
-	/* is_elected - this server speaks for the stream.  leads - it also has all that is committed. */
-	bool (*is_elected)(const struct js_stream *);
+	/* owns_entry - this server has decided the change that is being applied, and so announces it.
+	 * leads - it is the leader, and has all that is committed. */
+	bool (*owns_entry)(const struct js_stream *);
 	bool (*leads)(const struct js_stream *);
 	/* is_behind_meta - other members may serve consumers that this server has not heard of. */
 	bool (*is_behind_meta)(const struct js_stream *);

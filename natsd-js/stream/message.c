@@ -176,7 +176,7 @@ message_apply(struct proposal *p)
 		passed = consumers_see(s, m->seq, m->subject);
 		if (s->schedules != NULL)
 			schedules_see(s, m);
-		if (s->republish != NULL && s->log->is_elected(s))
+		if (s->republish != NULL && s->log->owns_entry(s))
 			republish(s, pm);
 		if (!pm->fetched)
 			task_enforce_limits(s, &m->subject);

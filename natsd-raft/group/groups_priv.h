@@ -26,6 +26,8 @@ struct group {
 		uint64_t term;
 		uint64_t urgent, all; /* digests; 0: none since OPEN */
 	} reported;
+	uint64_t led_term;     /* the last term that this server has led */
+	int64_t took_over_at; /* see GROUP_STATUS */
 };
 
 struct groups {

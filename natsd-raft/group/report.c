@@ -136,7 +136,7 @@ send_status(struct groups *gs, struct group *g, bool due)
 	g->reported.urgent = urgent;
 	g->reported.all = all;
 	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_STATUS, .id = g->id,
-	    .term = g->raft->term, .data = { bytes, wr_len(&out) } });
+	    .term = g->raft->term, .index = (uint64_t)g->took_over_at, .data = { bytes, wr_len(&out) } });
 }
 
 /* ---- COMMITTED ---- */
@@ -218,10 +218,22 @@ deliver(struct groups *gs, struct group *g)
 	}
 }
 
+/* No other server has led between two consecutive terms.  A group that starts as the leader has kept its term. */
+static void
+note_election(struct group *g)
+{
+	if (g->raft->role != RAFT_LEADER)
+		return;
+	if (g->raft->term > g->led_term + 1 && g->reported.term != 0)
+		g->took_over_at = mono_now().ns;
+	g->led_term = g->raft->term;
+}
+
 /* A new term is reported before its entries; a leader's resignation after those it committed. */
 static void
 report(struct groups *gs, struct group *g, bool status_due)
 {
+	note_election(g);
 	if (g->raft->diverged && !g->failed)
 		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
 		    "with them, so keep its store_dir and see docs/troubleshooting.md");

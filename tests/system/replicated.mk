@@ -12,6 +12,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/logs.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/scenarios.py \
+	tests/system/replicated/once.py \
 	tests/system/replicated/outages.py \
 	tests/system/replicated/groups.py \
 	tests/system/replicated/lagging.py \

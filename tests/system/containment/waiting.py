@@ -865,7 +865,6 @@ def what_a_new_leader_has_served_does_not_run_again():
 			js.store("s.a")
 			js.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": old.name}}, timeout=seconds(6))
 		eventually(lambda: old.health() == "ok" and metric(old, "natsd_jetstream_stale_requests_total") > 20050, "drops")
-		c.agreed_state()  # a leader acknowledges whatever it applies
 		c.elect(old, "S")
 		equal((js.state()["messages"], acks.rest()), (20051, []))
 

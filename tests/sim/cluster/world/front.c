@@ -104,6 +104,8 @@ pass_to_program(const struct subscription *s, const struct packet *m)
 		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (!p->program->seems_up && m->source != FROM_JS)
 		f.flags |= FRAME_MSG_KEPT;
+	if (p->program->role == ROLE_JS && cluster.servers > 1)
+		f.tail.arrived = now();
 	if (frame_send_msg(p->to, &f, NULL) != 0)
 		return (false);
 	(void)ring_out_flush(p->to);
