@@ -9,6 +9,7 @@
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/parallel.h"
+#include "natsd-js/identity.h"
 #include "natsd-js/jetstream.h"
 #include "natsd-js/monitor.h"
 #include "natsd-js/serve/queue.h"
@@ -69,6 +70,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	struct coding_keys keys = { .cipher = CIPHER_NONE };
 	int rc = coding_keys_configure(&keys, js->options->js_cipher, js->options->js_key,
 	    js->options->js_prev_key, err);
+	bool has_new_user = false;
 	uint64_t space;
 
 	if (js->options->js_sync_interval > 0) {
@@ -86,9 +88,13 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	if (disk_space(storage->files, DISK_ROOT, &space) == 0)
 		store_options_fit(&o, MAX(space, VOLUME_MIN));
 	if (rc == 0)
+		rc = identity_check(storage->files, js->options, &has_new_user, err);
+	if (rc == 0)
 		rc = open_lane(js, STORAGE_FILE, storage->files, o, storage->outbox, err);
 	else
 		disk_free(storage->files);
+	if (rc == 0 && has_new_user)
+		identity_record(storage->files, js->options);
 	coding_keys_wipe(&keys);
 	return (rc);
 }

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/catalog/answer.h"
+#include "natsd-js/catalog/nodes.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
@@ -55,8 +56,22 @@ answers_send_deletions(struct asset *a)
 			    api_succeed, NULL);
 }
 
+/* For take_failure() in cluster/leader.c. */
+static void
+write_refuser(struct json_out *j, const struct asset *a, bool leads)
+{
+	json_key(j, "natsd");
+	json_object_begin(j);
+	write_peer(j, "peer", a->cluster->self);
+	json_ku64(j, "index", a->index);
+	json_ktime(j, "created", (struct wall){ a->applied->created }, false);
+	json_kbool_oe(j, "leads", leads);
+	json_kbool_oe(j, "is_new", a->created);
+	json_object_end(j);
+}
+
 void
-answers_fail(struct asset *a, const struct api_failure *why)
+answers_fail(struct asset *a, const struct api_failure *why, bool leads)
 {
 	bool stream = a->parent == NULL;
 	struct json_out j;
@@ -64,6 +79,8 @@ answers_fail(struct asset *a, const struct api_failure *why)
 	if (STAILQ_EMPTY(&a->answers))
 		return;
 	answers_drop(a);
+	if (a->applied == NULL)
+		return;
 	call_body_begin(a->cluster->js, &j);
 	write_asset_names(&j, a);
 	json_key(&j, stream ? "create_response" : "response");
@@ -73,7 +90,10 @@ answers_fail(struct asset *a, const struct api_failure *why)
 	json_key(&j, "error");
 	api_failure_write(&j, why);
 	json_object_end(&j);
-	json_kbool_oe(&j, "is_update", stream && !a->created);
+	/* Without this flag, nats-server and earlier releases delete the stream. */
+	json_kbool_oe(&j, "is_update", stream && (!a->created || a->applied->group.peers.n > 1));
+	if (!node_of(a->cluster, a->cluster->meta.status.leader)->plain)
+		write_refuser(&j, a, leads);
 	call_publish(a->cluster->js, stream ? STR(STREAM_ASSIGNMENT "RESULT") :
 	    STR(CONSUMER_ASSIGNMENT "RESULT"), STR_NONE, call_body_end(&j));
 }

@@ -19,7 +19,9 @@ struct answer {
 
 void answers_add(struct asset *, const struct requester *, bool deletion);
 void answers_send_deletions(struct asset *);
-void answers_fail(struct asset *, const struct api_failure *); /* through the meta leader */
+/* answers_fail - tells the meta leader that this server cannot follow the change.  Unless it `leads` the asset or is
+ * its only host, the others may still carry the request out. */
+void answers_fail(struct asset *, const struct api_failure *, bool leads);
 void answers_drop_first(struct asset *);
 void answers_drop(struct asset *);
 

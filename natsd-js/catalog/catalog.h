@@ -21,6 +21,7 @@
 
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."
 #define CONSUMER_ASSIGNMENT "$SYS.JSC.CONSUMER.ASSIGNMENT."
+#define NEW_ASSET_NS	    (5 * NS_PER_S) /* in which the refusals of its hosts take a creation back */
 #define LAG_REPORT_NS	    NS_PER_S /* between two reports of a copy that catches up */
 
 struct catalog { /* the assets of one account */
@@ -72,10 +73,13 @@ struct asset {
 	int64_t changed_at;
 	struct share share;
 	unsigned expiries; /* requests for its deletion that this server has sent */
+	int64_t retry_at;  /* this server could not host it, and tries again then; 0: it could */
 
 	/* Of the meta leader. */
 	struct peers behind; /* servers whose copy of the stream catches up ... */
 	int64_t behind_until; /* ... as reported; the set holds until then */
+	struct peers refusers;	/* servers that cannot host it ... */
+	uint64_t refused_index; /* ... as that entry of the meta log asks */
 	struct probe *probe; /* for an update of a push consumer; NULL: none waits */
 
 	bool unsettled; /* this server has yet to follow the change ... */

@@ -109,6 +109,8 @@ on_tick(struct timer *t)
 	}
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
+	if (cl->control->has_retries && cl->control->ticks % TICKS_PER_SECOND == 0)
+		host_retry(cl);
 	if (cl->js->now >= cl->groups.prune_at)
 		host_prune_groups(cl);
 	if (cl->repair_due && cl->leading && nodes_are_known(cl) && !(cl->meta.status.state & GROUP_CHANGING)) {

@@ -24,7 +24,7 @@ struct replica;
 
 enum pass_kind {
 	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_STUCK, PASS_STRAYS, PASS_LOGS,
-	PASS_USAGE, PASS_UNREADABLE, PASS_KINDS
+	PASS_USAGE, PASS_UNREADABLE, PASS_RETRY, PASS_CENSUS, PASS_KINDS
 };
 
 struct pass_ops { /* one of the first four is set */
@@ -50,6 +50,7 @@ struct control {
 	uint64_t intact_end; /* the last index then; UINT64_MAX: entries or votes may have been lost */
 	uint64_t logged_leader;
 	char *meta_failure;
+	bool has_retries; /* an asset has `retry_at` */
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
 	bool strays_await_stream; /* which is busy: they are registered when it is settled */
 	struct endpoint *leader_endpoints;

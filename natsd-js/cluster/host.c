@@ -15,6 +15,7 @@
 
 #define ASSET_STEPS 16u
 #define MARK_STEPS 2u
+#define RETRY_NS (2 * NEW_ASSET_NS) /* by then a refusal can no longer delete the stream */
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
 enum outcome { SETTLED, LATER, NEXT_TURN };
@@ -128,9 +129,32 @@ is_obsolete(const struct replica *r, const struct asset *a)
 static enum outcome
 fail(struct asset *a, const struct api_failure *why)
 {
-	log_warn("JetStream cannot host '%s > %s': %s", a->catalog->name.p, a->name.p, why->text);
-	answers_fail(a, why);
+	const struct replica *r = asset_replica(a);
+
+	if (a->retry_at == 0)
+		log_warn("JetStream cannot host '%s > %s': %s", a->catalog->name.p, a->name.p, why->text);
+	a->retry_at = a->cluster->js->now + RETRY_NS;
+	a->cluster->control->has_retries = true;
+	answers_fail(a, why, r != NULL && r->duty == DUTY_LEAD);
 	return (SETTLED);
+}
+
+static void
+retry_if_due(struct asset *a)
+{
+	if (a->retry_at > a->cluster->js->now)
+		a->cluster->control->has_retries = true;
+	else if (a->retry_at != 0)
+		asset_mark(a);
+}
+
+void
+host_retry(struct cluster *cl)
+{
+	if (pass_is_running(cl, PASS_RETRY))
+		return;
+	cl->control->has_retries = false;
+	pass_begin(cl, PASS_RETRY, (struct pass_ops){ .asset = retry_if_due });
 }
 
 static enum outcome
@@ -173,8 +197,7 @@ host_delete_orphan(struct js_stream *s, struct api_failure *why)
 	return (rc);
 }
 
-/* Other streams may not have followed their lowered limits or their removal here yet.  That is no reason to refuse,
- * since a refusal takes back a creation that the other hosts may have confirmed. */
+/* Other streams may not have followed their lowered limits or their removal here yet.  That is no reason to refuse. */
 static int
 may_reserve(const struct asset *a, const struct stream_config *config, const struct js_stream *old,
     struct api_failure *why)
@@ -231,6 +254,9 @@ create_stream(struct asset *a, struct js_account *account)
 
 	if (as->unsupported != NULL)
 		return (SETTLED);
+	/* While its refusal counts, this server must not help to elect a leader. */
+	if (account->js->now < a->retry_at)
+		return (STAILQ_EMPTY(&a->answers) ? SETTLED : LATER);
 	/* An assignment that the meta log has overtaken must not take publishes meanwhile. */
 	if (!a->created && (a->cluster->meta.status.state & GROUP_CATCHING_UP))
 		return (LATER);
@@ -309,6 +335,8 @@ settle_stream(struct asset *a)
 	if (s != NULL && (is_ahead(s->replica, a) || !(is_ready(s, a->applied) || ends_failed_repair(s, a))))
 		return (LATER);
 	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
+		if (s->lane->failure != NULL)
+			return (LATER);
 		if (!consumers_shed(s, a->removed))
 			return (NEXT_TURN);
 		STEPS_UNIT(rc = delete_stream(s, a->removed, &why));
@@ -391,6 +419,8 @@ settle_consumer(struct asset *a)
 		return (LATER);
 	if (c != NULL && (c->replica != NULL ? is_obsolete(c->replica, a) :
 	    a->applied != NULL && (!asset_is_here(a) || c->config->direct))) {
+		if (c->stream->lane->failure != NULL)
+			return (LATER);
 		if (delete_consumer(c, a, &why) != 0)
 			return (fail(a, &why));
 		c = NULL;
@@ -406,6 +436,8 @@ finish(struct asset *a)
 	struct replica *r = asset_replica(a);
 
 	a->unsettled = a->with_consumers = a->created = a->unseen = a->restoring = false;
+	if (a->retry_at <= a->cluster->js->now)
+		a->retry_at = 0;
 	a->marked = 0;
 	asset_set_removed(a, false);
 	if (a->proposal != 0 && !asset_is_in_flight(a)) {

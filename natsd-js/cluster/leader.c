@@ -4,8 +4,6 @@
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/stream/advisory.h"
 
-#define NEW_ASSET_NS (5 * NS_PER_S) /* in which a failure of a host takes a creation back */
-
 static struct asset *
 asset_named_in(const struct cluster *cl, struct json_value body, bool consumer)
 {
@@ -56,21 +54,58 @@ take_report(struct request *rq, void *cluster)
 		desired_take_report(a, body);
 }
 
+/* A nats-server does not name itself.  0: no such host is left. */
+static uint64_t
+unnamed_refuser(const struct asset *a, const struct peers *hosts)
+{
+	PEERS_FOREACH(id, hosts)
+		if (node_of(a->cluster, id)->plain && !peers_has(&a->refusers, id))
+			return (id);
+	return (0);
+}
+
+/* true: with this refusal, too few hosts remain to elect a leader. */
+static bool
+count_refusal(struct asset *a, struct json_value refuser)
+{
+	const struct peers *hosts = &asset_latest(a)->group.peers;
+	uint64_t peer = pick_peer(refuser, "peer"), index = peer != 0 ? pick_u64(refuser, "index") : a->index;
+
+	if (hosts->n == 1)
+		return (peer == 0 || peer == hosts->id[0]);
+	if (index > a->refused_index) {
+		a->refused_index = index;
+		a->refusers.n = 0;
+	}
+	if (peer == 0)
+		peer = unnamed_refuser(a, hosts);
+	if (index < a->refused_index || !peers_has(hosts, peer) || peers_has(&a->refusers, peer))
+		return (false);
+	peers_add(&a->refusers, peer);
+	return (hosts->n - a->refusers.n == majority_of(hosts->n) - 1);
+}
+
+/* The other hosts may have confirmed the request, and taken messages since. */
 static void
 take_failure(struct request *rq, void *cluster)
 {
 	static const char *const keys[] = { "create_response", "restore_response", "response" };
 	struct json_value body = pick_document(rq->msg.payload);
-	const struct assignment *as = asset_latest(asset_named_in(cluster, body, true));
+	struct json_value refuser = pick(body, "natsd");
+	struct asset *a = asset_named_in(cluster, body, true);
+	const struct assignment *as = asset_latest(a);
+	bool is_named = refuser.kind == JSON_OBJECT, has_failed;
+	bool is_new = is_named ? pick_bool(refuser, "is_new") : !pick_bool(body, "is_update");
 	struct str response = STR_NONE;
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys) && response.n == 0; i++)
 		response = pick_object(body, keys[i]);
-	if (as == NULL || response.n == 0)
+	if (as == NULL || response.n == 0 || (is_named && pick_time(refuser, "created") != as->created))
 		return;
-	if (as->requester.reply.n > 0)
+	has_failed = count_refusal(a, refuser);
+	if (as->requester.reply.n > 0 && (has_failed || !is_named || pick_bool(refuser, "leads")))
 		call_publish(rq->js, as->requester.reply, STR_NONE, response);
-	if (as->consumer.n == 0 && !pick_bool(body, "is_update") && as->state.n == 0 &&
+	if (has_failed && is_new && as->consumer.n == 0 && as->state.n == 0 &&
 	    rq->js->wall - as->created < NEW_ASSET_NS)
 		propose_removal_of(cluster, as);
 }

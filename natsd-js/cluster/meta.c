@@ -115,6 +115,7 @@ static void
 remove_asset(struct asset *a)
 {
 	host_cancel_restore(a);
+	a->retry_at = 0;
 	replace(a, NULL);
 }
 

@@ -5,12 +5,14 @@
 #include <sys/param.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/disk/disk.h"
+#include "common/disk/store_user.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
 #include "natsd-supervisor/children/memory_limit.h"
@@ -59,31 +61,69 @@ open_named(struct storage *st, const struct options *o, struct err *e)
 	return (open_dirs(st, e));
 }
 
-/* The first free one of nats, nats-2, nats-3...: tests of applications start servers side by side. */
-static int
-open_default(struct storage *st, struct err *e)
-{
-	const char *env = getenv("TMPDIR"), *tmp = env == NULL || env[0] == '\0' ? "/tmp" : env;
-	unsigned number = 1;
+enum default_dir { DIR_OWN, DIR_SPARE /* absent, or a single server's */, DIR_OF_MEMBER };
 
-	log_warn("Temporary storage directory used, data could be lost on system reboot");
-	snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats", tmp);
-	while ((st->claim = store_dir_claim(st->store_dir, e)) == -1 || open_dirs(st, e) != 0) {
-		if (e->sys != EWOULDBLOCK || ++number > DEFAULT_DIRS_MAX)
+static enum default_dir
+classify(const char *store_dir, struct str name)
+{
+	char path[PATH_MAX + sizeof("/natsd/" STORE_USER_FILE)], text[STORE_USER_BYTES_MAX];
+	struct store_user last;
+	ssize_t bytes = 0;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/natsd/" STORE_USER_FILE, store_dir);
+	if ((fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)) != -1) {
+		bytes = read(fd, text, sizeof(text));
+		close(fd);
+	}
+	last = store_user_read((struct str){ text, bytes > 0 ? (size_t)bytes : 0 });
+	if (str_eq(last.name, name) && access(store_dir, F_OK) == 0)
+		return (DIR_OWN);
+	return (last.clustered ? DIR_OF_MEMBER : DIR_SPARE);
+}
+
+/* Opens the first free directory of that kind.  Its number; 0: there is none; -1. */
+static int
+open_first(struct storage *st, const char *tmp, struct str name, enum default_dir kind, struct err *e)
+{
+	for (unsigned number = 1; number <= DEFAULT_DIRS_MAX; number++) {
+		if (number == 1)
+			snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats", tmp);
+		else
+			snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats-%u", tmp, number);
+		if (name.n == 0 && kind == DIR_OWN && access(st->store_dir, F_OK) != 0)
+			break; /* removing nats gives a server without a name an empty store */
+		if (classify(st->store_dir, name) != kind)
+			continue;
+		if ((st->claim = store_dir_claim(st->store_dir, e)) != -1 && open_dirs(st, e) == 0)
+			return ((int)number);
+		if (e->sys != EWOULDBLOCK)
 			return (-1);
 		close_dirs(st);
-		snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats-%u", tmp, number);
 	}
+	return (0);
+}
+
+/* One of nats, nats-2, nats-3...: tests of applications start servers side by side, and again in any order. */
+static int
+open_default(struct storage *st, struct str name, struct err *e)
+{
+	const char *env = getenv("TMPDIR"), *tmp = env == NULL || env[0] == '\0' ? "/tmp" : env;
+	int number;
+
+	log_warn("Temporary storage directory used, data could be lost on system reboot");
+	if ((number = open_first(st, tmp, name, DIR_OWN, e)) == 0 && (number = open_first(st, tmp, name, DIR_SPARE, e)) == 0)
+		return (err_set(e, "all default storage directories in \"%s\" are in use; set store_dir", tmp));
 	if (number > 1)
 		log_warn("The default storage directory \"%s/nats\" is in use; using \"%s\"", tmp,
 		    st->store_dir);
-	return (0);
+	return (number > 0 ? 0 : -1);
 }
 
 static int
 open_files(struct storage *st, const struct options *o, struct err *e)
 {
-	if ((o->store_dir[0] != '\0' ? open_named(st, o, e) : open_default(st, e)) != 0) {
+	if ((o->store_dir[0] != '\0' ? open_named(st, o, e) : open_default(st, str_of(o->server_name), e)) != 0) {
 		if (!disk_is_at_fault(e))
 			return (-1);
 		st->postponed = true;

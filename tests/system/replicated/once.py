@@ -1,8 +1,12 @@
 #!/usr/bin/env python3
 """A request takes effect once in the cluster and gets its reply, and only a request deletes data."""
 
-from harness import equal
+import re
+
+from harness import LONG, equal
 from harness.cluster import META, Shared, eventually, frozen
+from harness.jetstream import becomes, code
+from harness.operate import refuses_to_start, reload
 from harness.web import raftz
 
 shared = Shared()
@@ -59,6 +63,43 @@ def a_lagging_meta_leader_repeats_no_deletion(c):
 	c.recover()
 	js.stream("LATER", **config)
 	equal(js.state()["messages"], 10)
+
+
+def without_limited(node):
+	return re.sub(r", jetstream: \{max_file: .*?\}", "", node.text)
+
+
+@case(natsd_only=True)
+def only_a_majority_refuses_a_stream(c):
+	js, (leader, second, late) = c.admin("LIMITED"), c.servers
+	c.elect(leader, META)
+	reload(late, without_limited(late))
+	results = c.watch("$SYS.JSC.STREAM.ASSIGNMENT.RESULT", "SYS", on=leader)
+	js.stream()
+	js.fill(5)
+	results.next()
+	reload(second, without_limited(second))
+	equal(code(js.try_stream("T")), 10035)
+	becomes(lambda: js.api("STREAM.NAMES")["streams"], ["S"])
+	for node in second, late:
+		reload(node, node.text)
+	if LONG:
+		c.recover()  # the late server is healthy once it has its copy
+	equal(js.state()["messages"], 5)
+	js.api("STREAM.DELETE.S")
+
+
+@case(natsd_only=True)
+def a_member_under_another_name_keeps_its_streams(c):
+	node = c.servers[2]
+	c.js.stream(num_replicas=1, placement={"tags": [node.name]})
+	c.js.fill(3)
+	node.finish()
+	node.configure(node.text.replace("server_name: n2", "server_name: other"))
+	refuses_to_start(node, 'the store belongs to the cluster member "n2"')
+	node.configure(node.text)
+	c.recover()
+	equal(c.js.state()["messages"], 3)
 
 
 shared.main()

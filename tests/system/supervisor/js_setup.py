@@ -107,6 +107,19 @@ def servers_side_by_side_get_numbered_directories():
 			equal(store_one(second), 2, "the sequence after a restart")
 
 
+@test(server=False, natsd_only=True)
+def a_named_server_finds_its_default_directory():
+	with tempfile.TemporaryDirectory() as tmp:
+		def named(name):
+			return Server(args=("-js", "-n", name), env={"TMPDIR": tmp})
+		with named("a") as a, named("b") as b:
+			equal([store_one(server) for server in (a, a, b)], [1, 2, 1])
+		with named("b") as b, named("a") as a:
+			equal([store_one(a), store_one(b)], [3, 2])
+		with named("renamed") as a:
+			equal(store_one(a), 4)
+
+
 @test(config=JS + accounts(S="on") + "system_account: S", start=False)
 def not_on_the_system_account(server):
 	refuses_to_start(server, "Not allowed to enable JetStream on the system account")
