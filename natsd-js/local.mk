@@ -59,6 +59,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
 	natsd-js/cluster/denials.c \
 	natsd-js/cluster/desired.c \
+	natsd-js/cluster/handover.c \
 	natsd-js/cluster/host.c natsd-js/cluster/host.h \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
 	natsd-js/cluster/leaf_link.c \

@@ -124,6 +124,7 @@ struct cluster {
 	int64_t surveyed_at;   /* when all were last asked to describe themselves */
 	int64_t unknown_since; /* when a placement began to wait for that; 0: none does */
 	bool repair_due;       /* servers have come or gone */
+	bool has_new_names;    /* which the next natsd-js would not know */
 };
 
 /* asset_find - consumer empty: the stream.  NULL: it is neither applied nor proposed.

@@ -33,6 +33,15 @@ node_of(const struct cluster *cl, uint64_t id)
 	return (n != NULL ? n : &unknown);
 }
 
+void
+nodes_add_name(struct cluster *cl, struct str name)
+{
+	struct node *n = node_get(cl, peer_of_name(name));
+
+	if (n != NULL && n->name.n == 0)
+		n->name = must_copy(&n->memory, name);
+}
+
 /* ---- events ---- */
 
 /* NULL: the event is malformed, or from another domain. */
@@ -89,6 +98,7 @@ take_statsz(struct request *rq, void *cluster)
 	if (n == NULL)
 		return;
 	cl->repair_due |= !n->described && pick_bool(server, "jetstream");
+	cl->has_new_names |= n->name.n == 0;
 	describe(n, server, pick(pick(event, "statsz"), "jetstream"));
 	n->heard_at = cl->js->now;
 }
@@ -124,9 +134,8 @@ nodes_start(struct cluster *cl)
 {
 	static const struct endpoint_ops statsz = CALL_ENDPOINT(take_statsz),
 					 shutdown = CALL_ENDPOINT(take_shutdown);
-	struct node *self = must_have(node_get(cl, cl->self));
 
-	self->name = must_copy(&self->memory, js_server_name(cl->js));
+	nodes_add_name(cl, js_server_name(cl->js));
 	call_listen(cl->js, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.SHUTDOWN");
 	call_listen(cl->js, &cl->endpoints, &shutdown, cl, "$SYS.SERVER.*.LAMEDUCK");
 	call_listen(cl->js, &cl->endpoints, &statsz, cl, "$SYS.SERVER.*.STATSZ");

@@ -22,6 +22,7 @@ struct node {
 };
 
 void nodes_start(struct cluster *);
+void nodes_add_name(struct cluster *, struct str); /* of a server that has not described itself */
 void nodes_survey(struct cluster *);
 void nodes_tick(struct cluster *);
 void nodes_take_contacts(struct cluster *, struct str);

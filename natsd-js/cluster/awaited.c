@@ -15,8 +15,8 @@ on_timeout(struct timer *t)
 	awaited_answer(OWNER_OF(t, struct awaited, timeout));
 }
 
-struct awaited *
-awaited_new(struct api_call *c, api_writer *write, size_t state_bytes, int64_t ns)
+static struct awaited *
+begin(struct api_call *c, api_writer *write, size_t state_bytes, int64_t ns)
 {
 	struct awaited *w = must_alloc(sizeof(*w));
 	struct requester asked = requester_of(c->rq);
@@ -27,6 +27,16 @@ awaited_new(struct api_call *c, api_writer *write, size_t state_bytes, int64_t n
 	LIST_INSERT_HEAD(&c->js->cluster->control->awaited, w, link);
 	timer_set(&js_memory_lane(c->js)->timers, &w->timeout, c->js->now + ns);
 	c->silent = true;
+	return (w);
+}
+
+struct awaited *
+awaited_new(struct api_call *c, api_writer *write, size_t state_bytes, int64_t ns)
+{
+	struct awaited *w = begin(c, write, state_bytes, ns);
+
+	w->place = c->rq->place;
+	c->rq->adopted = true;
 	return (w);
 }
 
@@ -44,8 +54,13 @@ awaited_free(struct awaited *w)
 void
 awaited_answer(struct awaited *w)
 {
-	if (answer_requester(w->account, js_memory_lane(w->account->js), &w->requester, w->write, w->state))
-		awaited_free(w);
+	struct lane *lane = js_memory_lane(w->account->js);
+
+	if (!answer_requester(w->account, lane, &w->requester, w->write, w->state))
+		return;
+	if (w->place.end != 0)
+		lane_finish(lane, &w->place);
+	awaited_free(w);
 }
 
 /* ---- events ---- */
@@ -53,7 +68,7 @@ awaited_answer(struct awaited *w)
 static void
 await_event(struct api_call *c, enum awaited_event event, uint64_t subject, api_writer *write, int64_t ns)
 {
-	struct awaited *w = awaited_new(c, write, 1, ns);
+	struct awaited *w = begin(c, write, 1, ns);
 
 	w->event = event;
 	w->subject = subject;

@@ -1,5 +1,7 @@
 /*
  * awaited - an API request that this server answers when something else has happened, or its time is over.
+ *
+ * Unless it awaits an event that it has caused, it stays unfinished meanwhile, so the next natsd-js would run it again.
  */
 #ifndef NATSD_JS_CLUSTER_AWAITED_H
 #define NATSD_JS_CLUSTER_AWAITED_H
@@ -13,6 +15,7 @@ struct awaited {
 	struct js_account *account;
 	struct arena memory;
 	struct requester requester;
+	struct hub_place place; /* of the unfinished request; zeroed: it is finished */
 	api_writer *write;
 	void *state; /* its argument, in `memory` */
 	struct arena taken; /* more memory that is freed with it */

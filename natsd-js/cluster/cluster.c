@@ -100,6 +100,8 @@ on_tick(struct timer *t)
 	if (cl->control->ticks % TICKS_PER_SECOND == 1)
 		measure_log_budget(cl);
 	nodes_tick(cl);
+	if (cl->has_new_names)
+		STEPS_UNIT(handover_save(cl, false));
 	apply_while_exhausted(cl);
 	if (!bounded_reads_are_stuck())
 		cl->control->reads_worked_at = cl->js->now;
@@ -145,6 +147,7 @@ cluster_start(struct cluster *cl)
 	calls_start(cl->js);
 	meta_open(cl);
 	nodes_start(cl);
+	handover_load(cl);
 	usage_start(cl);
 	denials_start(cl);
 	timer_set(&js_memory_lane(cl->js)->timers, &cl->control->tick, cl->js->now);
@@ -153,6 +156,8 @@ cluster_start(struct cluster *cl)
 void
 cluster_stop(struct cluster *cl)
 {
+	if (hub_restarting(cl->js->hub))
+		handover_save(cl, true);
 	while (!LIST_EMPTY(&cl->control->awaited))
 		awaited_free(LIST_FIRST(&cl->control->awaited));
 	endpoints_close(&cl->endpoints);
@@ -186,8 +191,16 @@ cluster_free(struct cluster *cl)
 bool
 cluster_owes_output(const struct cluster *cl)
 {
+	const struct awaited *w;
+	const struct asset *a;
 	const struct group *g;
 
+	LIST_FOREACH(w, &cl->control->awaited, link)
+		if (w->event != AWAITS_NOTHING)
+			return (true);
+	TAILQ_FOREACH(a, &cl->unsettled, link)
+		if (a->created && !a->restoring)
+			return (true);
 	for (size_t i = 0; (g = id_table_next(&cl->groups.by_id, &i)) != NULL;)
 		if (!group_is_drained(g) || fifo_size(&g->held) > 0)
 			return (true);

@@ -9,6 +9,7 @@
  *
  *	cluster.c	start and end
  *	listing.h	reads the meta group's snapshot
+ *	handover.c	what the next natsd-js has to know
  *	usage.c		what an account uses over all servers
  *	report.c	monitoring and health
  *	denials.c	tells a consumer's leader of deliveries that permissions deny
@@ -48,6 +49,7 @@ struct control {
 	struct cluster *cluster;
 	uint64_t replay_end; /* the meta log's commit index at the start; UINT64_MAX: not known yet */
 	uint64_t intact_end; /* the last index then; UINT64_MAX: entries or votes may have been lost */
+	struct log_position unanswered_from; /* where the last process stopped; index UINT64_MAX: not known */
 	uint64_t logged_leader;
 	char *meta_failure;
 	bool has_retries; /* an asset has `retry_at` */
@@ -99,7 +101,7 @@ void cluster_start(struct cluster *);	/* after that */
 void cluster_stop(struct cluster *);	/* before they are unloaded */
 void cluster_free(struct cluster *);
 
-/* cluster_owes_output - replies or deliveries wait for a commit, and only this process knows them. */
+/* cluster_owes_output - replies, deliveries or new groups are about to be ready, and only this process knows them. */
 bool cluster_owes_output(const struct cluster *);
 
 void cluster_take_frame(struct cluster *, const struct frame_group *); /* from natsd-raft */
@@ -113,6 +115,13 @@ struct str meta_unpack(struct cluster *, struct str s2_stream); /* empty: malfor
 void meta_propose(struct cluster *, enum op, const struct assignment *); /* config empty: the struct */
 bool meta_is_leaderless(const struct cluster *);
 bool meta_is_applying(const struct cluster *); /* an item in slices: nothing is hosted or answered */
+
+/* ---- handover.c ---- */
+
+void handover_load(struct cluster *);
+void handover_save(struct cluster *, bool stops);
+/* handover_owes_reply - no earlier process has applied the next item of the meta log. */
+bool handover_owes_reply(const struct cluster *);
 
 /* ---- pass.c ---- */
 

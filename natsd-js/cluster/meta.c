@@ -142,7 +142,7 @@ static void
 apply_removal(struct asset *a, struct assignment *as)
 {
 	if (a->applied != NULL && (a->parent == NULL || !is_superseded(a, as))) {
-		if (a->cluster->recovered && answers_deletion(a))
+		if (handover_owes_reply(a->cluster) && answers_deletion(a))
 			answers_add(a, &as->requester, true);
 		remove_asset(a);
 	}
@@ -207,7 +207,7 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
-		apply_assignment(a, as, cl->recovered);
+		apply_assignment(a, as, handover_owes_reply(cl));
 	else
 		assignment_free(as);
 	return (0);

@@ -9,6 +9,7 @@
 #include "natsd-js/stream/task.h"
 
 #define API_ABSENCE_NS (3 * NS_PER_S) /* clients give up after 5 s */
+#define RESUBSCRIBE_NS (3 * NS_PER_S) /* after a restart, for a follower to find that it is current */
 
 /* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
 static struct lane *
@@ -65,11 +66,28 @@ request_route(struct request *rq)
 		e->owner.ops->route(rq);
 }
 
-/* In a cluster the request may have reached a new leader as well. */
+/* Direct gets go to a queue group, so no other server has a copy. */
+static bool
+is_direct_get(const struct request *rq)
+{
+	return (str_starts(rq->msg.subject, STR("$JS.API.DIRECT.GET.")));
+}
+
+/* The front has taken the get for a subscription of the previous process, which this one is about to repeat. */
+static bool
+awaits_endpoint(const struct request *rq)
+{
+	const struct jetstream *js = rq->js;
+
+	return (!js->standalone && hub_life(js->hub) > 1 && is_direct_get(rq) &&
+	    (js->loading_streams > 0 || js->now - js->serves_since < RESUBSCRIBE_NS));
+}
+
+/* In a cluster any other request may have reached a new leader as well. */
 static void
 answer_without_endpoint(const struct request *rq)
 {
-	if (rq->js->standalone)
+	if (rq->js->standalone || is_direct_get(rq))
 		request_no_responders(rq);
 }
 
@@ -92,7 +110,7 @@ is_stale(const struct request *rq)
 	if (rq->js->standalone || rq->progress != 0)
 		return (false);
 	if (rq->endpoint == NULL)
-		return (rq->stream == NULL && (rq->msg.flags & FRAME_MSG_KEPT));
+		return (rq->stream == NULL && (rq->msg.flags & FRAME_MSG_KEPT) && !is_direct_get(rq));
 	if (rq->kind & REQUEST_API)
 		return (request_predates(rq, rq->js->serves_since - API_ABSENCE_NS));
 	owner = &rq->endpoint->owner;
@@ -180,6 +198,8 @@ run(struct request *rq)
 
 	if (is_stale(rq))
 		return (drop_stale(rq));
+	if (e == NULL && request_waits_if(rq, awaits_endpoint(rq)))
+		return (false);
 	if ((rq->stream != NULL && !rq->poisoned && !markers_catch_up(rq->stream)) ||
 	    !request_may_start(rq))
 		return (false);

@@ -16,6 +16,7 @@ from harness.certs import Authority
 from harness.nkeys import Key
 from harness.transcripts import streams
 from harness import LONG, Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
+from harness.cluster import Cluster
 from harness.jetstream import JetStream
 from harness.operate import JS
 from harness.wire import Client
@@ -330,6 +331,29 @@ def through_restarts(server):
 
 
 add("through_restarts", through_restarts, workers=(2,), config=JS, natsd_only=True)
+
+
+def cluster_restarts():
+	"""The same in a cluster, on each server in turn.  Every other restart is that of an upgrade: natsd-raft follows."""
+	command = command_of("go")
+	with Cluster() as c:
+		# These exist beforehand, so that their subscriptions have reached the client's server.
+		c.js.stream("GO", subjects=["go"])
+		c.js.consumer("d", "GO")
+		program = Program([*command, c.servers[0].url.replace("//", "//A:A@"), "replicated"])
+		try:
+			for number in range(100 if LONG else 6):
+				program.wait_for("ROUND %d\n" % (program.output.count("ROUND") + 1))
+				for role in ("js", "raft")[:1 + number % 2]:
+					c.servers[number % 3].restart_role(role)
+			c.js.pub("stop")
+			c.js.flush()
+			program.finish()
+		finally:
+			program.stop()
+
+
+add("cluster_restarts", cluster_restarts, server=False, natsd_only=True)
 
 
 def go_unix_socket(server):

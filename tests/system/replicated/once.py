@@ -96,10 +96,22 @@ def a_member_under_another_name_keeps_its_streams(c):
 	c.js.fill(3)
 	node.finish()
 	node.configure(node.text.replace("server_name: n2", "server_name: other"))
+	node.kills += 1
 	refuses_to_start(node, 'the store belongs to the cluster member "n2"')
 	node.configure(node.text)
 	c.recover()
 	equal(c.js.state()["messages"], 3)
+
+
+@case(natsd_only=True)
+def a_dead_member_keeps_its_name_through_a_restart(c):
+	leader, _, dead = c.servers
+	c.js.stream()
+	c.elect(leader, META, "S")
+	c.hosts()
+	dead.crash()
+	leader.restart_role("js")
+	equal([peer["name"] for peer in c.js.group()["replicas"]], ["n1", "n2"])
 
 
 shared.main()

@@ -220,7 +220,60 @@ func streams(url string) {
 }
 
 // restarts runs rounds of publishing, consuming and watching, until a message on "stop".
-func restarts(url string) {
+func restarts(url string) { workUntilStopped(url, 1) }
+
+func replicatedRestarts(url string) { workUntilStopped(url, 3) }
+
+// Runs a request over and over beside the others. The result stops it, and waits for its last reply.
+func keepAsking(ask func(context.Context)) func() {
+	stop := make(chan bool)
+	go func() {
+		for {
+			ctx, cancel := context.WithTimeout(context.Background(), wait)
+			ask(ctx)
+			cancel()
+			select {
+			case <-stop:
+				return
+			case <-time.After(time.Millisecond):
+			}
+		}
+	}()
+	return func() { stop <- true }
+}
+
+// Direct gets, new watchers, and the creation, listing and deletion of consumers.
+func sideRequests(stream jetstream.Stream, kv jetstream.KeyValue) []func(context.Context) {
+	return []func(context.Context){func(ctx context.Context) {
+		if _, err := kv.Get(ctx, "key"); !errors.Is(err, jetstream.ErrKeyNotFound) { // a follower may be behind
+			check(wrap("get", err))
+		}
+	}, func(ctx context.Context) {
+		watch, err := kv.WatchAll(ctx)
+		check(wrap("watch", err))
+		insist(<-watch.Updates() != nil, "the value for a new watcher")
+		check(wrap("stop watching", watch.Stop()))
+	}, func(ctx context.Context) {
+		_, err := stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "brief"})
+		check(wrap("create", err))
+		list, count := stream.ListConsumers(ctx), 0
+		for range list.Info() {
+			count++
+		}
+		check(wrap("list", list.Err()))
+		insist(count == 2, "the listed consumers")
+		check(wrap("delete", stream.DeleteConsumer(ctx, "brief")))
+	}}
+}
+
+func wrap(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}
+
+func workUntilStopped(url string, replicas int) {
 	const batch = 20
 	ctx, cancel := context.WithTimeout(context.Background(), 30*wait)
 	defer cancel()
@@ -231,13 +284,13 @@ func restarts(url string) {
 	check(err)
 	js, err := jetstream.New(nc)
 	check(err)
-	stream, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "GO", Subjects: []string{"go"}})
+	stream, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "GO", Subjects: []string{"go"}, Replicas: replicas})
 	check(err)
 	consumer, err := stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "d"})
 	check(err)
 	messages, err := consumer.Messages()
 	check(err)
-	kv, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "GO", Storage: jetstream.MemoryStorage})
+	kv, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "GO", Storage: jetstream.MemoryStorage, Replicas: replicas})
 	check(err)
 	watch, err := kv.WatchAll(ctx)
 	check(err)
@@ -264,6 +317,11 @@ func restarts(url string) {
 		_, err = kv.Update(ctx, "key", []byte("value"), round-1)
 		check(err)
 		insist((<-watch.Updates()).Revision() == round, "an update lost or doubled")
+		if replicas > 1 && round == 1 {
+			for _, ask := range sideRequests(stream, kv) {
+				defer keepAsking(ask)()
+			}
+		}
 		fmt.Println("ROUND", round)
 	}
 	info, err := consumer.Info(ctx)
@@ -286,7 +344,7 @@ func unix(path string) {
 func main() {
 	scenarios := map[string]func(string){"publish": publish, "request": request, "queue": queue,
 		"headers": headers, "drain": drain, "reconnect": reconnect, "jetstream": streams,
-		"restarts": restarts, "unix": unix}
+		"restarts": restarts, "replicated": replicatedRestarts, "unix": unix}
 	scenarios[os.Args[2]](os.Args[1])
 	fmt.Println("DONE")
 }
