@@ -36,7 +36,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/commit/keep.h natsd-js/store/commit/mark.c natsd-js/store/commit/room.c \
 	natsd-js/store/commit/space.c natsd-js/store/commit/space.h \
 	natsd-js/store/ids/ids.c natsd-js/store/ids/ids.h natsd-js/store/ids/ids_copy.c \
-	natsd-js/store/ids/ids_file.c natsd-js/store/ids/ids_spill.c natsd-js/store/ids/stream_ids.c \
+	natsd-js/store/ids/ids_file.c natsd-js/store/ids/ids_spill.c natsd-js/store/ids/ids_transfer.c natsd-js/store/ids/stream_ids.c \
 	natsd-js/store/ids/stream_ids.h \
 	natsd-js/store/change/append.c natsd-js/store/change/change.h natsd-js/store/change/expire.c \
 	natsd-js/store/change/limits.c natsd-js/store/change/purge.c natsd-js/store/change/remove.c \

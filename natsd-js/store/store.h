@@ -507,6 +507,22 @@ enum store_result stream_id(struct stream *, struct str id, int64_t now, uint64_
 enum store_result stream_id_put(struct stream *, struct str id, uint64_t seq, int64_t time,
     struct err *);
 
+/*
+ * stream_ids_export - the known ids of a range of sequences, STORE_ID_BYTES each, in no order and perhaps twice.
+ *	STORE_BUSY: the slice or the writer, which needs 2 KiB, is used up; call again with the same cursor.
+ * stream_id_import - reads one of them, which becomes known unless it is so for a later message.  Results as for
+ *	stream_append.
+ */
+#define STORE_ID_BYTES 32u
+struct id_cursor {
+	uint64_t after, last;	  /* the range */
+	uint64_t part, end, slot; /* zeroed at first; valid until the store is closed */
+};
+struct rd;
+struct wr;
+enum store_result stream_ids_export(struct stream *, struct id_cursor *, struct wr *, struct err *);
+enum store_result stream_id_import(struct stream *, struct rd *, struct err *);
+
 /* ---- looking up ---- */
 
 /*

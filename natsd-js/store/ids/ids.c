@@ -167,6 +167,7 @@ ids_drop(struct ids *ids, uint32_t parts)
 	}
 	steps_take((before - ids->bytes) / FREED_PER_STEP);
 	ids->part_count -= parts;
+	ids->parts_dropped += parts;
 	memmove(ids->parts, ids->parts + parts, ids->part_count * sizeof(*ids->parts));
 }
 

@@ -26,6 +26,7 @@
 #include "natsd-js/store/base/discard.h"
 
 #define IDS_ENTRY_BYTES 32u
+#define IDS_PAGE_SLOTS 64u /* read from a file and checked together; the smallest part has as many */
 #define IDS_FILES 16u
 #define IDS_RECORD_MAX 4096u /* entries of a record that is written; those that are read may have 32,768 */
 #define IDS_NOT_SAID (-1)
@@ -84,6 +85,7 @@ struct ids {
 	int64_t now;	/* the latest time that was heard of */
 	struct id_part *parts; /* the oldest first */
 	uint32_t part_count, part_room;
+	uint64_t parts_dropped; /* since the store was opened */
 	uint32_t part_slots_max;
 	size_t bytes, lent;  /* of the slots in memory; of those that are being written */
 	uint32_t last_spill; /* number of a part's file; never used again */

@@ -16,9 +16,8 @@
 #include "common/base/checksum.h"
 #include "natsd-js/store/ids/stream_ids.h"
 
-#define PAGE_SLOTS 64u	  /* read and checked together; the smallest part has as many */
 #define WRITE_SLOTS 4096u /* written at once */
-#define PAGE_BYTES (PAGE_SLOTS * sizeof(struct id_entry))
+#define PAGE_BYTES (IDS_PAGE_SLOTS * sizeof(struct id_entry))
 #define FILE_STEPS 60u /* to open one */
 #define RETRY_MS 1000
 #define SUFFIX ".spill"
@@ -90,8 +89,8 @@ write_slots(struct disk *disk, int handle, struct spill *x, struct err *err)
 		if (disk_write_all(disk, handle, x->slots + x->written, n * sizeof(*x->slots),
 			x->written * sizeof(*x->slots)) != 0)
 			return (err_sys(err, "write %08x" SUFFIX, x->file));
-		for (uint32_t end = x->written + n; x->written < end; x->written += PAGE_SLOTS)
-			x->checks[x->written / PAGE_SLOTS] =
+		for (uint32_t end = x->written + n; x->written < end; x->written += IDS_PAGE_SLOTS)
+			x->checks[x->written / IDS_PAGE_SLOTS] =
 			    (uint32_t)XXH3_64bits(x->slots + x->written, PAGE_BYTES);
 		steps_take_bytes(2 * sizeof(*x->slots) * n);
 	} while (x->written < x->size && !steps_spent());
@@ -257,7 +256,7 @@ add_part(struct stream *s, struct spills *all)
 
 	while (p->slots == NULL || p->lent)
 		p++;
-	if ((checks = calloc(p->size / PAGE_SLOTS, sizeof(*checks))) == NULL)
+	if ((checks = calloc(p->size / IDS_PAGE_SLOTS, sizeof(*checks))) == NULL)
 		return (0);
 	p->closed = p->lent = true;
 	if (p->file == 0)
@@ -365,17 +364,35 @@ not_opened(void)
 	return (errno == ENOENT ? STORE_DAMAGED : STORE_ERROR);
 }
 
+enum store_result
+stream_ids_page(struct stream *s, const struct id_part *p, uint32_t page, struct id_entry slots[IDS_PAGE_SLOTS],
+    struct err *err)
+{
+	enum store_result result;
+	int handle;
+
+	if (p->slots != NULL) {
+		memcpy(slots, p->slots + (size_t)page * IDS_PAGE_SLOTS, PAGE_BYTES);
+		return (STORE_OK);
+	}
+	if ((handle = spill_open(s, p, err)) < 0)
+		return (not_opened());
+	result = read_page(s, handle, p, page, slots, err);
+	disk_close(s->store->disk, handle);
+	return (result);
+}
+
 static enum store_result
 find_in_file(struct stream *s, const struct id_part *p, uint32_t at, const struct id_entry *e,
     struct id_entry *found, struct err *err)
 {
 	int handle = spill_open(s, p, err);
 	enum store_result result = handle < 0 ? not_opened() : STORE_OK;
-	struct id_entry page[PAGE_SLOTS], *slot = NULL;
+	struct id_entry page[IDS_PAGE_SLOTS], *slot = NULL;
 
-	for (; result == STORE_OK && slot == NULL; at = ((at | (PAGE_SLOTS - 1)) + 1) & (p->size - 1))
-		if ((result = read_page(s, handle, p, at / PAGE_SLOTS, page, err)) == STORE_OK)
-			slot = ids_slot(page + at % PAGE_SLOTS, page + PAGE_SLOTS, e);
+	for (; result == STORE_OK && slot == NULL; at = ((at | (IDS_PAGE_SLOTS - 1)) + 1) & (p->size - 1))
+		if ((result = read_page(s, handle, p, at / IDS_PAGE_SLOTS, page, err)) == STORE_OK)
+			slot = ids_slot(page + at % IDS_PAGE_SLOTS, page + IDS_PAGE_SLOTS, e);
 	disk_close(s->store->disk, handle);
 	if (slot != NULL)
 		*found = *slot;
@@ -445,11 +462,11 @@ list_file(struct stream *s, const struct id_part *p, struct id_list *l, struct e
 {
 	int handle = spill_open(s, p, err);
 	enum store_result result = handle < 0 ? not_opened() : STORE_OK;
-	struct id_entry page[PAGE_SLOTS];
+	struct id_entry page[IDS_PAGE_SLOTS];
 
-	for (uint32_t i = 0; i < p->size / PAGE_SLOTS && result == STORE_OK; i++)
+	for (uint32_t i = 0; i < p->size / IDS_PAGE_SLOTS && result == STORE_OK; i++)
 		if ((result = read_page(s, handle, p, i, page, err)) == STORE_OK)
-			list_slots(s->ids, p, page, PAGE_SLOTS, l);
+			list_slots(s->ids, p, page, IDS_PAGE_SLOTS, l);
 	disk_close(s->store->disk, handle);
 	return (result);
 }

@@ -276,9 +276,8 @@ lists_take(struct stream *s, struct err *err)
 	return (*at < count ? store_unfinished(err) : STORE_OK);
 }
 
-/* The log will be read again. */
-static void
-forget(struct stream *s)
+void
+stream_ids_forget(struct stream *s)
 {
 	stream_ids_drop(s, s->ids->part_count);
 	s->ids->known = false;
@@ -296,7 +295,7 @@ stream_ids_load_log(struct stream *s, struct err *err)
 	if (result == STORE_OK)
 		result = lists_take(s, err);
 	if (result == STORE_ERROR && !bounded_reads_are_late())
-		forget(s);
+		stream_ids_forget(s);
 	s->ids->known = result == STORE_OK;
 	stream_ids_count(s);
 	return (result);
@@ -316,7 +315,7 @@ stream_ids_list(struct stream *s, struct id_list *l, struct err *err)
 		if (result == STORE_OK)
 			result = stream_ids_copy(s, l, err);
 		if (result == STORE_DAMAGED)
-			forget(s);
+			stream_ids_forget(s);
 	}
 	steps_release(held);
 	return (result == STORE_OK ? STORE_OK : STORE_ERROR);
@@ -634,7 +633,7 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 			result = stream_ids_find(s, &e, seq, err);
 		if (result != STORE_DAMAGED)
 			return (result);
-		forget(s);
+		stream_ids_forget(s);
 	}
 	return (STORE_ERROR);
 }
@@ -684,20 +683,24 @@ stream_ids_put(struct stream *s, struct str id, uint64_t seq, int64_t time)
 }
 
 enum store_result
-stream_id_put(struct stream *s, struct str id, uint64_t seq, int64_t time, struct err *err)
+stream_ids_record(struct stream *s, const struct id_entry *e, struct err *err)
 {
-	struct id_entry e = ids_entry(id, seq, time);
-	enum store_result result;
+	enum store_result result = stream_ids_prepare(s, err);
 	uint8_t *p;
 
-	if (!stream_ids_wanted(s, id))
-		return (STORE_OK);
-	result = stream_ids_prepare(s, err);
 	if (result != STORE_OK)
 		return (result);
 	p = store_begin(s, IDS_ENTRY_BYTES, true, &result, err);
 	if (p == NULL)
 		return (result);
-	put(s, p, &e);
+	put(s, p, e);
 	return (STORE_OK);
+}
+
+enum store_result
+stream_id_put(struct stream *s, struct str id, uint64_t seq, int64_t time, struct err *err)
+{
+	struct id_entry e = ids_entry(id, seq, time);
+
+	return (stream_ids_wanted(s, id) ? stream_ids_record(s, &e, err) : STORE_OK);
 }

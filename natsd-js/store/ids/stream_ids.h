@@ -51,6 +51,8 @@ size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);
 void stream_ids_free(struct stream *);
 enum store_result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
+void stream_ids_forget(struct stream *);			      /* the log will be read again */
+enum store_result stream_ids_record(struct stream *, const struct id_entry *, struct err *); /* as stream_id_put */
 /* stream_ids_encode - as records at the end of that file, behind what `to` holds.  -1: no memory. */
 int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *, struct buf *to);
 
@@ -77,6 +79,8 @@ void ids_copy_forget(struct ids *);
 enum store_result stream_ids_find(struct stream *, const struct id_entry *, uint64_t *seq,
     struct err *);
 enum store_result stream_ids_copy(struct stream *, struct id_list *, struct err *);
+enum store_result stream_ids_page(struct stream *, const struct id_part *, uint32_t page,
+    struct id_entry slots[IDS_PAGE_SLOTS], struct err *); /* a copy; results likewise */
 void stream_ids_drop(struct stream *, uint32_t parts);
 void stream_ids_count(struct stream *);
 bool store_ids_want_errand(const struct store *);
