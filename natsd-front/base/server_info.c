@@ -92,7 +92,7 @@ server_info_value(struct json_out *j, const struct options *o)
 	server_info_metadata(j, o);
 	server_info_features(j, o);
 	json_kbool(j, "jetstream", o->jetstream);
-	json_ku64(j, "flags", o->jetstream ? CAPABLE_OF_JETSTREAM | CAPABLE_OF_CONSUMER_EXTENSIONS | CAPABLE_OF_ADOPTING : 0);
+	json_ku64(j, "flags", o->jetstream ? CAPABLE_OF_ALL : 0);
 	json_ku64(j, "seq", 0);
 	json_ktime(j, "time", wall_now(), false);
 	json_object_end(j);

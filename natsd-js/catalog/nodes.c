@@ -75,6 +75,7 @@ describe(struct node *n, struct json_value server, struct json_value js)
 	if (n->jetstream) {
 		n->plain = !(pick_u64(server, "flags") & CAPABLE_OF_CONSUMER_EXTENSIONS);
 		n->ignores_offers = !(pick_u64(server, "flags") & CAPABLE_OF_ADOPTING);
+		n->cannot_reconcile = !(pick_u64(server, "flags") & CAPABLE_OF_RECONCILING);
 	}
 	arena_free(&before);
 	if (pick(js, "stats").kind != JSON_OBJECT)

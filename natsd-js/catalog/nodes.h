@@ -16,6 +16,7 @@ struct node {
 	bool dated;	/* a nats-server before 2.15, which refuses snapshots with sources */
 	bool plain;	/* it ignores natsd's consumer settings (support.h) */
 	bool ignores_offers; /* as meta leader it needs a restored consumer's state (cluster/adopt.c) */
+	bool cannot_reconcile; /* as a stream's leader (replica/reconcile.h) */
 	bool left;	/* it has announced its shutdown */
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */

@@ -241,3 +241,48 @@ stream_summary_decode(struct str bytes, struct stream_summary *s)
 		return (-1);
 	return (in.short_ ? -1 : 0);
 }
+
+/* ---- the gaps of a stream ---- */
+
+int
+op_gaps_add(struct buf *piece, uint64_t missing, uint64_t present)
+{
+	char pair[2 * 10];
+	struct wr out = wr_of(pair, sizeof(pair));
+
+	wr_uvarint(&out, missing);
+	wr_uvarint(&out, present);
+	return (buf_add(piece, pair, wr_len(&out)));
+}
+
+int
+op_gaps_begin(struct buf *piece, uint64_t listed, uint64_t last_seq)
+{
+	piece->len = 0;
+	return (op_gaps_add(piece, listed, last_seq));
+}
+
+int
+op_gaps_decode(struct str piece, struct seq_gaps *g)
+{
+	struct rd in = rd_of(piece.p, piece.n);
+	uint64_t listed = rd_uvarint(&in), last_seq = rd_uvarint(&in);
+
+	if (in.short_ || last_seq == UINT64_MAX || (listed != 0 && (listed != g->listed || last_seq != g->last_seq)))
+		return (-1);
+	if (listed == 0)
+		g->ranges.len = 0;
+	g->last_seq = last_seq;
+	g->listed = 0; /* after an error only a first piece fits */
+	while (rd_left(&in) > 0) {
+		struct seq_range gap = { listed + 1, rd_uvarint(&in) };
+		uint64_t present = rd_uvarint(&in);
+
+		if (in.short_ || gap.count > last_seq - listed || present > last_seq - listed - gap.count ||
+		    (gap.count > 0 && buf_add(&g->ranges, &gap, sizeof(gap)) != 0))
+			return (-1);
+		listed += gap.count + present;
+	}
+	g->listed = listed;
+	return (0);
+}

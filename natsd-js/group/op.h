@@ -76,6 +76,20 @@ struct seq_range {
 struct str op_range_encode(struct seq_range, char item[OP_RANGE_MAX]);
 int op_range_decode(struct str body, struct seq_range *);
 
+/*
+ * The sequences that a stream lacks, in pieces, between natsd servers.  A piece is a row of varints: the sequence
+ * before its first, the stream's last sequence, and then pairs of how many are missing and how many are there.
+ */
+struct seq_gaps {
+	uint64_t listed, last_seq; /* it is complete when they are equal */
+	struct buf ranges;	   /* struct seq_range; the caller sets its bound, and frees it */
+};
+
+/* 0; -1: a buffer is at its bound, or the piece is malformed or is neither the first nor the next. */
+int op_gaps_begin(struct buf *piece, uint64_t listed, uint64_t last_seq);
+int op_gaps_add(struct buf *piece, uint64_t missing, uint64_t present);
+int op_gaps_decode(struct str piece, struct seq_gaps *);
+
 /* ---- the snapshot of a stream ---- */
 
 struct stream_summary {

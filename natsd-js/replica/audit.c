@@ -18,7 +18,7 @@
 #include <stdio.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
@@ -272,7 +272,7 @@ repair(struct replica *r, uint64_t from)
 	replica_replay(r);
 	/* If the log itself leads to the difference, the next repair must start behind it. */
 	r->group.compaction.entries = r->group.compact_entries;
-	replica_listen(r);
+	reconcile_require(r, from - 1);
 	audit_continue_repair(r);
 }
 

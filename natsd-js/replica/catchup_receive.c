@@ -1,12 +1,13 @@
 /*
  * A snapshot describes a stream without its messages.  A replica that is behind one removes what the
  * snapshot lacks, and asks the leader for the rest.  Meanwhile it applies nothing and does not lead.
+ * Afterwards it has to be reconciled (reconcile.h).
  */
 #include "config.h"
 
 #include <inttypes.h>
 
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
@@ -17,7 +18,7 @@
 struct catchup {
 	struct stream_summary goal;
 	struct buf note;	  /* of that snapshot */
-	bool to_snapshot, fetched;
+	bool to_snapshot;
 	size_t range;		  /* of goal.deleted: the next to remove */
 	struct call call;
 	uint64_t leader;	  /* that was asked */
@@ -46,21 +47,21 @@ remove_range(struct js_stream *s, struct seq_range *range)
 	return (r != STORE_BUSY);
 }
 
-static bool
-remove_deleted(struct js_stream *s, struct catchup *c)
+bool
+catchup_remove(struct js_stream *s, uint64_t below, struct buf *list, size_t *next)
 {
-	struct seq_range *ranges = (void *)c->goal.deleted.data;
-	size_t count = c->goal.deleted.len / sizeof(*ranges);
+	struct seq_range *ranges = (void *)list->data;
+	size_t count = list->len / sizeof(*ranges);
 
 	if (js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
 		return (false);
-	if (c->goal.first_seq > 1 && c->goal.first_seq > stream_first_seq(s->stored))
-		task_purge(s, &(struct proposed_purge){ .below = c->goal.first_seq });
-	while (!js_stream_is_busy(s) && c->range < count && remove_range(s, &ranges[c->range]))
-		if (++c->range < count && steps_spent())
+	if (below > 1 && below > stream_first_seq(s->stored))
+		task_purge(s, &(struct proposed_purge){ .below = below });
+	while (!js_stream_is_busy(s) && *next < count && remove_range(s, &ranges[*next]))
+		if (++*next < count && steps_spent())
 			break;
 	js_stream_changed(s);
-	return (c->range == count && !js_stream_is_busy(s));
+	return (*next == count && !js_stream_is_busy(s));
 }
 
 /* ---- fetching ---- */
@@ -106,7 +107,6 @@ take(struct request *rq, void *replica)
 	last = range.first + range.count - 1;
 	if (stream_store_copy(r, &m, last < c->goal.last_seq ? last : c->goal.last_seq, false)) {
 		request_reply(rq, STR_NONE, STR_NONE);
-		c->fetched = true;
 		c->ask_at = rq->js->now + STALL_NS;
 	} else if (r->failure != NULL) {
 		request_reply(rq, STR_NONE, str_of(r->failure));
@@ -176,8 +176,6 @@ fetch(struct replica *r, uint64_t index)
 	if (!r->group.observer) {
 		log_info("Catchup for " REPLICA_FMT " up to sequence %" PRIu64, REPLICA_ARG(r),
 		    c->goal.last_seq);
-		r->log.was_current = false;
-		replica_listen(r);
 		replica_update_observing(r);
 	}
 	report_lag(r);
@@ -223,13 +221,12 @@ take_first_seq(struct js_stream *s, const struct stream_summary *goal)
 static bool
 proceed(struct replica *r, uint64_t index)
 {
-	const struct catchup *c = r->log.catchup;
+	struct catchup *c = r->log.catchup;
 
-	if (!remove_deleted(r->stream, r->log.catchup) || !fetch(r, index) || !lane_has_room(r->stream->lane, 0) ||
+	if (!catchup_remove(r->stream, c->goal.first_seq, &c->goal.deleted, &c->range) || !fetch(r, index) ||
+	    !lane_has_room(r->stream->lane, 0) ||
 	    !take_first_seq(r->stream, &c->goal) || (c->to_snapshot && !note_apply_summary(r, buf_str(&c->note))))
 		return (false);
-	if (c->fetched && !c->to_snapshot) /* nothing has told which of the earlier messages are displaced */
-		task_enforce_limits(r->stream, NULL);
 	r->log.failed = r->log.catchup->goal.failed;
 	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
 	catchup_cancel(r);
@@ -254,6 +251,8 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 			sources_take_summary(r->stream, goal->sources);
 		must(buf_add_str(&r->log.catchup->note, note_of_summary(goal)));
 		r->log.catchup->to_snapshot = true;
+		if (goal->last_seq > stream_last_seq(r->stream->stored))
+			reconcile_require(r, stream_last_seq(r->stream->stored));
 	}
 	return (proceed(r, item->index));
 }
@@ -265,6 +264,7 @@ catchup_to_sequence(struct replica *r, uint64_t seq, uint64_t index)
 		begin(r);
 		r->log.catchup->goal.last_seq = seq;
 		r->log.catchup->goal.failed = r->log.failed;
+		reconcile_require(r, stream_last_seq(r->stream->stored));
 	}
 	return (proceed(r, index));
 }

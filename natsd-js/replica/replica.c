@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
 
@@ -183,7 +184,7 @@ void
 replica_update_observing(struct replica *r)
 {
 	group_observe(&r->group, r->failure != NULL || r->stream->account->isolated ||
-	    (r->consumer == NULL ? r->log.catchup != NULL || r->stream->repair_from != 0 :
+	    (r->consumer == NULL ? r->log.catchup != NULL || r->stream->repair_from != 0 || reconcile_needs_leader(r) :
 	    r->stream->repair_fails || consumer_start_is_barred(r)));
 }
 

@@ -19,6 +19,7 @@
  *	consumer_saving.c	a consumer's state goes to the server that makes a backup
  *	consumer_start.c	when a new consumer may choose its first sequence
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
+ *	reconcile.h		what a copy that has fetched messages still needs to equal the others
  *	audit.c			compares digests with the leader, and repairs
  *	letters.h		dead letters, from a consumer's leader to that of their target
  *	roll_call.c		which members answer now
@@ -44,6 +45,7 @@ struct stream_log {
 	uint64_t failed;     /* message entries that got no sequence: those of broken batches */
 	uint64_t noted_term; /* of the leader whose notes order the configuration; 0: the meta log does */
 	uint64_t configured; /* index of the meta log that has the last noted configuration, and the first consumers */
+	bool unreconciled;   /* see reconcile.h */
 
 	bool replaying; /* the store is ahead of the log position */
 
@@ -64,6 +66,7 @@ struct stream_log {
 		bool complete; /* it is being stored */
 	} batch;
 	struct catchup *catchup; /* NULL: none is running */
+	struct reconciliation *reconciliation;
 	struct audit *audit;
 	struct stream_summary summary; /* of a snapshot that is being taken ... */
 	uint64_t summarized;	       /* ... up to this sequence */
@@ -295,6 +298,7 @@ void consumer_start_is_logged(struct replica *);
 /* These are called again until they return true. */
 bool catchup_to_snapshot(struct replica *, const struct log_item *);
 bool catchup_to_sequence(struct replica *, uint64_t seq, uint64_t index);
+bool catchup_remove(struct js_stream *, uint64_t below, struct buf *ranges, size_t *next_range);
 void catchup_cancel(struct replica *);
 
 void catchup_take_request(struct request *, void *replica);

@@ -9,6 +9,7 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -245,6 +246,8 @@ listen_as_stream(struct replica *r)
 		call_listen(r->cluster->js, &r->endpoints, &catchups, r, "%s", as->sync.p);
 	if (r->duty != DUTY_FOLLOW && c->subjects.n > 0)
 		letters_listen(r);
+	if (r->logged && r->duty == DUTY_LEAD)
+		reconcile_listen(r);
 	if (r->logged)
 		call_listen(r->cluster->js, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
 }

@@ -11,6 +11,7 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/serve/repeats.h"
+#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
@@ -32,6 +33,12 @@ static bool
 is_ready(struct js_stream *s, size_t bytes)
 {
 	return (!js_stream_is_busy(s) && lane_has_room(s->lane, bytes));
+}
+
+static bool
+awaits_reconciling(struct replica *r)
+{
+	return (r->log.unreconciled && r->log.catchup == NULL && !reconcile_advance(r));
 }
 
 /* ---- messages ---- */
@@ -57,6 +64,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 		return (false);
 	}
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
+	    (r->log.unreconciled && reconcile_omits(r, seq)) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
 	stored = publish_propose(&p) == 0;
 	replica_fail(r, stored || p.why.error == API_STREAM_TOO_MANY_REQUESTS ? NULL : p.why.text);
@@ -97,7 +105,7 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 	if (r->log.replaying || seq == last)
 		return (true);
 	if ((r->log.catchup != NULL || (seq > last + 1 && s->config->mirror == NULL)) &&
-	    !catchup_to_sequence(r, seq - 1, index))
+	    (!catchup_to_sequence(r, seq - 1, index) || awaits_reconciling(r)))
 		return (false);
 	if (!stream_store_copy(r, m, seq, true))
 		return (false);
@@ -342,6 +350,8 @@ take_item(struct replica *r, const struct log_item *item, unsigned op, struct st
 
 	if (item->type != ITEM_NORMAL)
 		return (item->type != ITEM_SNAPSHOT || item->own || catchup_to_snapshot(r, item));
+	if (awaits_reconciling(r))
+		return (false);
 	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
 		return (note_apply(r, note, item->term, item->own));
 	if (!note_precedes(r, item))
@@ -381,8 +391,10 @@ changed(struct group *g)
 
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
+	if (g->applied.index > 0 && r->stream->offline == NULL && r->stream->repair_from == 0)
+		(void)awaits_reconciling(r); /* the log may have no further item */
 	replica_group_changed(r);
-	if (!r->log.was_current && r->log.catchup == NULL && group_is_current(g)) {
+	if (!r->log.was_current && !r->log.unreconciled && r->log.catchup == NULL && group_is_current(g)) {
 		r->log.was_current = true;
 		replica_listen(r);
 	}
@@ -439,7 +451,7 @@ snapshot(struct group *g, struct buf *out)
 	if (!r->log.summarizing)
 		begin_summary(r);
 	if ((r->unlogged && g->leading) || (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
-	    !js_stream_is_busy(r->stream) && (g->status.size <= 1 || stream_lost(r->stream->stored, false) == 0)))
+	    !r->log.unreconciled && !js_stream_is_busy(r->stream) && (g->status.size <= 1 || stream_lost(r->stream->stored, false) == 0)))
 		result = list_gaps(r);
 	if (result == SNAPSHOT_TAKEN && message_last_waits(r->stream))
 		result = SNAPSHOT_UNFINISHED;
@@ -463,6 +475,7 @@ stream_log_free(struct replica *r)
 {
 	catchup_cancel(r);
 	catchup_stop_sending(r);
+	reconcile_free(r);
 	audit_free(r);
 	end_batch(r);
 	id_table_free(&r->log.touched);

@@ -59,9 +59,26 @@ check_summary(struct str item)
 	buf_free(&encoded);
 }
 
+static void
+check_gaps(struct str piece, struct seq_gaps *gaps)
+{
+	const struct seq_range *ranges;
+	uint64_t end = 1;
+
+	if (op_gaps_decode(piece, gaps) != 0)
+		return;
+	ranges = (const void *)gaps->ranges.data;
+	for (size_t i = 0; i < gaps->ranges.len / sizeof(*ranges); i++) {
+		assert(ranges[i].first >= end && ranges[i].count > 0);
+		end = ranges[i].first + ranges[i].count;
+	}
+	assert(end - 1 <= gaps->listed && gaps->listed <= gaps->last_seq);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+	struct seq_gaps gaps = { .ranges = BUF_INIT(1 << 20) };
 	struct str item;
 	unsigned type;
 
@@ -69,6 +86,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_message(item);
 		check_range(item);
 		check_summary(item);
+		check_gaps(item, &gaps);
 	}
+	buf_free(&gaps.ranges);
 	return (0);
 }

@@ -89,7 +89,7 @@ class Requests:
 		return self.publish(subject, text, {"Nats-Expected-Last-Subject-Sequence": revision + error})
 
 	def repeat(self, subject):
-		"""Only a message that is still stored: the ids of others are not part of snapshots."""
+		"""Only a message that is still stored: the ids of others are not part of backups."""
 		message = self.last(subject)
 		if not message or b"Nats-Msg-Id" not in base64.b64decode(message.get("hdrs", "")):
 			return None

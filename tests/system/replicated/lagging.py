@@ -52,6 +52,29 @@ def an_interest_stream_keeps_what_follows_the_creation_of_a_consumer(c):
 
 
 @case(natsd_only=True)
+def a_copy_that_has_caught_up_has_the_same_messages_and_ids(c):
+	js, (leader, _, absent), jobs = c.js, c.servers, 3000
+	js.stream(max_msgs_per_subject=2, duplicate_window=3600 * 1000 * MS)
+	c.elect(leader)
+	js.store("s.first", "s.key")
+	c.agreed_state()
+	absent.finish()
+	second = js.publish("s.key")["seq"]
+	for n in range(jobs):
+		js.post("s.job" if n % 2 else f"s.kept.{n}", headers={"Nats-Msg-Id": n})
+	c.compact("S")
+	js.remove(second, js.publish("s.key")["seq"])
+	c.recover()
+	c.elect(absent)
+	equal(js.texts(subject="s.key"), [])
+	before = c.agreed_state()
+	for n in range(jobs):
+		js.post("s.job", headers={"Nats-Msg-Id": n})
+	has(js.publish("s.job", headers={"Nats-Msg-Id": 1}), duplicate=True, seq=second + 2)
+	equal(c.agreed_state(), before)
+
+
+@case(natsd_only=True)
 def a_filter_update_is_answered_after_its_removals(c):
 	js, (other, leader, follower), inbox = c.js, c.servers, c.js.listen()
 	js.stream(num_replicas=2, retention="interest", placement={"tags": ["!n0"]})

@@ -175,7 +175,7 @@ report(struct server *s, struct str subject, bool with_stats)
 	char *server = text_of("{\"name\":\"%s\",\"id\":\"%s\",\"cluster\":\"sim\","
 	    "\"jetstream\":true,\"feature_flags\":{\"js_snapshot_sources\":true},"
 	    "\"flags\":%" PRIu64 "}", o->server_name, o->server_id,
-	    CAPABLE_OF_JETSTREAM | CAPABLE_OF_CONSUMER_EXTENSIONS | CAPABLE_OF_ADOPTING);
+	    CAPABLE_OF_ALL);
 	char *stats = text_of("{\"server\":%s,\"statsz\":{\"jetstream\":{\"stats\":{},"
 	    "\"config\":{\"max_memory\":%" PRId64 ",\"max_storage\":%" PRId64 "}}}}", server,
 	    o->js_max_memory, o->js_max_store);

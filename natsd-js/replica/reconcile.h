@@ -1,0 +1,50 @@
+/*
+ * reconcile - makes a copy that has fetched messages equal to one that has applied the whole log.
+ *
+ * A fetch brings what the leader holds now, for an earlier place of the log.  The entries behind that place then meet
+ * fewer messages than they did on the leader, so limits would remove others.  The fetch also lacks the ids of messages
+ * that are gone.  Before such a copy applies more, it therefore asks the leader for
+ *
+ *	1. the ids of the sequences that it has fetched, in pages;
+ *	2. the sequences that the leader lacks, all at one moment.
+ *
+ * It removes those, and stores none of them from the log.  From then on it holds only messages that are known to outlast
+ * that moment, and the entries up to it remove none of these.  So the copies are equal once it has reached the leader's
+ * last sequence.  Until then it is *unreconciled*, which is stored: it takes no snapshot and answers no direct get.
+ *
+ * Only a leader with CAPABLE_OF_RECONCILING is asked.  Requests are JSON, and name the leader's term.
+ *
+ *	ids	{term, after, last, process, part, end, slot}
+ *		reply: process, part, end, slot (u64 each: the cursor), u8 more follow, the ids (stream_ids_export)
+ *	gaps	{term, gaps: true}
+ *		replies: pieces (group/op.h)
+ */
+#ifndef NATSD_JS_REPLICA_RECONCILE_H
+#define NATSD_JS_REPLICA_RECONCILE_H
+
+#include "natsd-js/replica/replica.h"
+
+#define RECONCILE_SUBJECT "$JSC.RECONCILE.%s" /* the group's name */
+
+/* ---- reconcile.c: the follower ---- */
+
+/* reconcile_require - the copy is about to get the sequences behind `after` in another way than by the log. */
+void reconcile_require(struct replica *, uint64_t after);
+
+/* reconcile_advance - of an unreconciled copy that fetches nothing.  false: it may not apply its log yet, and its group
+ * is woken later. */
+bool reconcile_advance(struct replica *);
+
+/* reconcile_omits - the leader has removed this message of the log.  Sequences must rise from call to call. */
+bool reconcile_omits(struct replica *, uint64_t seq);
+
+/* reconcile_needs_leader - another member should lead.  That ends when none has been elected for a while. */
+bool reconcile_needs_leader(const struct replica *);
+
+void reconcile_free(struct replica *); /* it stays unreconciled */
+
+/* ---- reconcile_send.c: the leader ---- */
+
+void reconcile_listen(struct replica *);
+
+#endif
