@@ -43,7 +43,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/backup/receive.c \
 	natsd-js/backup/send.c \
 	natsd-js/backup/transfer.c natsd-js/backup/transfer.h \
-	natsd-js/batch/atomic.c \
+	natsd-js/batch/atomic.c natsd-js/batch/atomic.h \
+	natsd-js/batch/atomic_commit.c \
 	natsd-js/batch/batch.c natsd-js/batch/batch.h \
 	natsd-js/batch/fast.c \
 	natsd-js/catalog/answer.c natsd-js/catalog/answer.h \

@@ -6,136 +6,45 @@
 #include <inttypes.h>
 
 #include "common/base/num.h"
-#include "natsd-js/batch/batch.h"
+#include "natsd-js/batch/atomic.h"
 #include "natsd-js/stream/advisory.h"
+#include "natsd-js/stream/hold.h"
 
 #define MESSAGES_DEFAULT 1000
 #define STAGED_MAX ((size_t)64 << 20)
+#define ALL_STAGED_MAX (UINT64_C(1) << 30)
 #define CHANGES_PER_MESSAGE 3u /* itself, its id, and what it displaces */
 
-static size_t
-staged_size(const struct store_message *m)
+size_t
+atomic_staged_size(const struct store_message *m)
 {
 	return (3 * sizeof(uint32_t) + m->subject.n + m->headers.n + m->payload.n);
 }
 
-static size_t
-journal_size(const struct publish *p)
+size_t
+atomic_journal_size(const struct store_message *m)
 {
-	return (staged_size(&p->proposed.m) + (size_t)CHANGES_PER_MESSAGE * STORE_CHANGE_BYTES);
+	return (atomic_staged_size(m) + (size_t)CHANGES_PER_MESSAGE * STORE_CHANGE_BYTES);
 }
 
-static void
-stage(struct batch *b, const struct publish *p)
+void
+atomic_encode(struct buf *to, const struct store_message *m)
 {
-	const struct store_message *m = &p->proposed.m;
-	struct wr out = wr_of(must_have(buf_room(&b->staged, staged_size(m))), staged_size(m));
+	struct wr out = wr_of(must_have(buf_room(to, atomic_staged_size(m))), atomic_staged_size(m));
 
 	wr_str32(&out, m->subject);
 	wr_str32(&out, m->headers);
 	wr_str32(&out, m->payload);
-	b->staged.len += wr_len(&out);
-	b->progress.count++;
-	b->progress.journal_bytes += journal_size(p);
-}
-
-/* ---- the commit ---- */
-
-/* Begins all of them, whatever the result. */
-static int
-decide_all(const struct batch *b, struct publish *all, struct request *rq, struct api_failure *why)
-{
-	struct rd in = rd_of(b->staged.data, b->staged.len);
-	struct publish *end = all + b->progress.count, *p;
-	struct in_flight before = { .count = 0 };
-
-	for (p = all; p < end; p++) {
-		struct store_message m = { .subject = rd_str32(&in), .journalled = true };
-
-		m.headers = rd_str32(&in);
-		m.payload = rd_str32(&in);
-		publish_begin(p, b->stream, FROM_CLIENT, &m);
-		if (p + 1 == end && p->h->batch_commit.n == 0)
-			p->proposed.m.headers =
-			    headers_with(&p->memory, m.headers, "Nats-Batch-Commit", STR("1"));
-	}
-	if (rd_end(&in) != 0)
-		return (api_fail(why, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH, NULL, NULL));
-	for (p = all; p < end; p++) {
-		p->before = &before;
-		p->proposed.batch = b->id;
-		p->proposed.batch_seq = before.count + 1;
-		if ((p->proposed.batch_ends = p + 1 == end))
-			p->proposed.reply = rq->msg.reply;
-		if (publish_decide(p) != 0) {
-			rq->deferred = p->late;
-			*why = p->why;
-			break;
-		}
-	}
-	name_list_free(&before.subjects);
-	name_list_free(&before.ids);
-	return (p == end ? 0 : -1);
-}
-
-/* What the store would refuse in the middle is refused before the first message. */
-static int
-reserve_all(const struct publish *all, uint64_t count, struct api_failure *why)
-{
-	struct js_stream *s = all->stream;
-	size_t bytes = 0, ids = 0;
-	struct err err;
-
-	for (const struct publish *p = all; p < all + count; p++) {
-		bytes += journal_size(p);
-		ids += p->proposed.m.id.n > 0;
-	}
-	if (stream_can_take(s->stored, bytes, ids, &err) != STORE_OK)
-		return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
-	s->batch_bytes = bytes;
-	s->batch_messages = count;
-	return (0);
-}
-
-static int
-propose_all(struct publish *all, struct pub_ack *ack, struct api_failure *why)
-{
-	struct js_stream *s = all->stream;
-
-	if (reserve_all(all, ack->count, why) != 0)
-		return (-1);
-	for (struct publish *p = all; p < all + ack->count; p++) {
-		if (publish_propose(p) != 0) {
-			if (p > all) /* no memory, or an unreadable file: exiting takes all back */
-				fatal("an atomic batch is stored in part, and its commit abandoned: %s",
-				    p->why.text);
-			*why = p->why;
-			s->batch_bytes = 0;
-			return (-1);
-		}
-		s->batch_bytes -= journal_size(p);
-		ack->seq = p->proposed.m.seq;
-		ack->total = p->total;
-	}
-	return (0);
+	to->len += wr_len(&out);
 }
 
 static void
-commit(struct request *rq, struct batch *b)
+stage(struct batch *b, const struct store_message *m)
 {
-	struct pub_ack ack = { .batch = b->id, .count = b->progress.count };
-	struct publish *all = must_have(reallocarray(NULL, ack.count, sizeof(*all)));
-	struct api_failure why;
-	bool stored;
-
-	STEPS_UNIT(stored = decide_all(b, all, rq, &why) == 0 && propose_all(all, &ack, &why) == 0);
-	if (!stored && !rq->deferred)
-		publish_nak(rq, &why);
-	else if (stored && !stream_is_replicated(b->stream))
-		publish_ack(rq, &ack);
-	for (uint64_t i = 0; i < ack.count; i++)
-		publish_end(&all[i]);
-	free(all);
+	atomic_encode(&b->unstored, m);
+	b->progress.count++;
+	b->progress.journal_bytes += atomic_journal_size(m);
+	batch_changed(b, atomic_staged_size(m));
 }
 
 /* ---- one message ---- */
@@ -154,10 +63,22 @@ check_count(struct publish *p, uint64_t count)
 static int
 check_bytes(struct publish *p, const struct batch *b)
 {
-	if (b->staged.len + staged_size(&p->proposed.m) <= STAGED_MAX &&
-	    b->progress.journal_bytes + journal_size(p) <= store_commit_max(p->stream->lane->store))
+	if (b->staged_bytes + atomic_staged_size(&p->proposed.m) <= STAGED_MAX &&
+	    b->progress.journal_bytes + atomic_journal_size(&p->proposed.m) <= store_commit_max(p->stream->lane->store))
 		return (0);
 	return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes", STAGED_MAX));
+}
+
+/* Staged messages are in memory.  An account gets no more of that than it leaves to the others. */
+static int
+check_memory(struct publish *p)
+{
+	const struct js_account *a = p->stream->account;
+	uint64_t own = a->staged_bytes[STORAGE_FILE] + a->staged_bytes[STORAGE_MEMORY];
+
+	if (a->js->staged_bytes + own + 2 * atomic_staged_size(&p->proposed.m) <= ALL_STAGED_MAX)
+		return (0);
+	return (publish_refuse(p, API_ATOMIC_PUBLISH_TOO_MANY_INFLIGHT));
 }
 
 static int
@@ -191,7 +112,7 @@ abandon(struct batch *b, const char *reason)
 
 /* "eob" commits the batch without this message. */
 static int
-add(struct publish *p, struct batch *b, uint64_t seq)
+admit(struct publish *p, struct batch *b, uint64_t seq)
 {
 	bool eob = str_eq(p->h->batch_commit, STR("eob"));
 
@@ -207,23 +128,7 @@ add(struct publish *p, struct batch *b, uint64_t seq)
 	}
 	if (check_count(p, seq - eob) != 0 || (!eob && check_bytes(p, b) != 0))
 		return (abandon(b, "large"));
-	if (!eob)
-		stage(b, p);
-	return (0);
-}
-
-/* A request that is deferred will add its message again. */
-static void
-commit_or_unstage(struct request *rq, struct publish *p, struct batch *b, uint64_t seq)
-{
-	commit(rq, b);
-	if (!rq->deferred || seq == 1) {
-		batch_close(b);
-	} else if (b->progress.count == seq) {
-		b->staged.len -= staged_size(&p->proposed.m);
-		b->progress.count--;
-		b->progress.journal_bytes -= journal_size(p);
-	}
+	return (p->h->batch_commit.p == NULL && check_memory(p) != 0 ? abandon(b, "large") : 0);
 }
 
 void
@@ -233,15 +138,21 @@ batch_take_atomic(struct request *rq, struct publish *p)
 	bool commits = p->h->batch_commit.p != NULL;
 	uint64_t seq = 0;
 
-	if (b != NULL && commits &&
-	    !request_needs_room(rq, b->progress.journal_bytes + journal_size(p)))
+	if (commits && !hold_may_begin(rq))
 		return;
-	if (find_or_open(p, &b, &seq) != 0 || add(p, b, seq) != 0) {
+	if (hold_is_own(rq)) {
+		(void)batch_strip_level(p);
+		atomic_commit_continue(rq, b, p);
+	} else if (find_or_open(p, &b, &seq) != 0) {
+		publish_nak(rq, &p->why);
+		if (b != NULL && commits && p->why.error == API_ACCOUNT_RESOURCES_EXCEEDED)
+			batch_close(b); /* or its bytes would keep the account full until the timeout */
+	} else if (admit(p, b, seq) != 0) {
 		publish_nak(rq, &p->why);
 	} else if (commits) {
-		commit_or_unstage(rq, p, b, seq);
+		atomic_commit_begin(rq, b, p, !str_eq(p->h->batch_commit, STR("eob")));
 	} else {
-		batch_changed(b, staged_size(&p->proposed.m));
+		stage(b, &p->proposed.m);
 		if (!rq->stream->config->no_ack)
 			request_reply(rq, STR_NONE, STR_NONE);
 	}

@@ -7,11 +7,12 @@
 #include "config.h"
 
 #include "natsd-js/api/api_level.h"
-#include "natsd-js/batch/batch.h"
+#include "natsd-js/batch/atomic.h"
 #include "natsd-js/stream/advisory.h"
 
 #define KEY_PREFIX STR("staged/")
 #define PIECE_MAX ((size_t)512 << 10)
+#define OVERDUE_POLL_NS (100 * NS_PER_MS)
 #define TIMEOUT_DEFAULT (10 * NS_PER_S)
 
 static const struct {
@@ -23,17 +24,35 @@ struct batch_head { /* read only on this machine and before its next boot */
 	struct batch_progress progress;
 };
 
-static bool
-put_piece(const struct batch *b, uint32_t piece, const void *bytes, size_t n)
+static struct str
+key_of(const struct batch *b, uint32_t piece, char key[SMALL_KEY_MAX])
 {
-	char key[SMALL_KEY_MAX];
-	struct wr out = wr_of(key, sizeof(key));
+	struct wr out = wr_of(key, SMALL_KEY_MAX);
 
 	wr_bytes(&out, KEY_PREFIX.p, KEY_PREFIX.n);
 	wr_u8(&out, (uint8_t)b->kind);
 	wr_str16(&out, b->id);
 	wr_u32(&out, __builtin_bswap32(piece));
-	return (js_stream_flush(b->stream, (struct str){ key, wr_len(&out) }, (struct str){ bytes, n }));
+	return ((struct str){ key, wr_len(&out) });
+}
+
+static bool
+put_piece(const struct batch *b, uint32_t piece, const void *bytes, size_t n)
+{
+	char key[SMALL_KEY_MAX];
+
+	return (js_stream_flush(b->stream, key_of(b, piece, key), (struct str){ bytes, n }));
+}
+
+/* bytes: may be negative, modulo 2^64. */
+static void
+count_staged(struct batch *b, uint64_t bytes)
+{
+	if (bytes == 0)
+		return; /* a fast batch may change in a fork */
+	b->staged_bytes += bytes;
+	b->stream->account->staged_bytes[b->stream->lane->index] += bytes;
+	b->stream->js->staged_bytes += bytes;
 }
 
 static bool
@@ -41,25 +60,51 @@ flush(struct dirty *d)
 {
 	struct batch *b = OWNER_OF(d, struct batch, dirty);
 	struct batch_head head = { b->stream->lane->epoch, b->progress };
+	struct buf *rest = &b->unstored;
 
 	b->pieces += b->pieces == 0;
-	while (b->staged_stored < b->staged.len) {
-		size_t n = b->staged.len - b->staged_stored;
-
-		n = n < PIECE_MAX ? n : PIECE_MAX;
-		if (!put_piece(b, b->pieces, b->staged.data + b->staged_stored, n))
+	for (size_t at = 0, n; at < rest->len; at += n, b->pieces++) {
+		n = rest->len - at < PIECE_MAX ? rest->len - at : PIECE_MAX;
+		if (!put_piece(b, b->pieces, rest->data + at, n)) {
+			memmove(rest->data, rest->data + at, rest->len - at);
+			rest->len -= at;
 			return (false);
-		b->staged_stored += n;
-		b->pieces++;
+		}
 	}
+	buf_free(rest);
 	return (put_piece(b, 0, &head, sizeof(head)));
 }
 
+bool
+batch_gather(const struct batch *b, uint32_t *piece, struct buf *to)
+{
+	char key[SMALL_KEY_MAX];
+	struct str bytes;
+
+	while (*piece + 1 < b->pieces && stream_get(b->stream->stored, key_of(b, ++*piece, key), &bytes) == STORE_OK) {
+		must(buf_add_str(to, bytes));
+		steps_take_bytes(bytes.n);
+		if (steps_spent())
+			return (false);
+	}
+	if (b->unstored.len > 0)
+		must(buf_add_str(to, buf_str(&b->unstored)));
+	return (true);
+}
+
+/* Its next message may have arrived in time, and be waiting in the stream's queue. */
 static void
 on_timeout(struct timer *t)
 {
 	struct batch *b = OWNER_OF(t, struct batch, timeout);
+	const struct request_queue *q = &b->stream->requests.parked;
 
+	if (b->overdue_until == 0)
+		b->overdue_until = q->taken + q->count;
+	if (q->count > 0 && q->taken < b->overdue_until) {
+		timer_set(&b->stream->lane->timers, t, b->stream->js->now + OVERDUE_POLL_NS);
+		return;
+	}
 	if (b->kind == BATCH_ATOMIC)
 		advise_batch_abandoned(b->stream, b->id, "timeout");
 	batch_close(b);
@@ -82,6 +127,7 @@ restart_timeout(struct batch *b)
 {
 	const struct jetstream *js = b->stream->js;
 
+	b->overdue_until = 0;
 	timer_set(&b->stream->lane->timers, &b->timeout,
 	    later(js->now, or_default(js->options->js_max_batch_timeout, TIMEOUT_DEFAULT)));
 }
@@ -100,7 +146,7 @@ batch_open(struct js_stream *s, enum batch_kind kind, struct str id)
 	b = must_alloc(sizeof(*b) + id.n);
 	text = (char *)(b + 1);
 	*b = (struct batch){ .stream = s, .kind = kind, .id = str_place(&text, id),
-		.timeout.fire = on_timeout, .dirty.flush = flush, .staged = BUF_UNBOUNDED };
+		.timeout.fire = on_timeout, .dirty.flush = flush, .unstored = BUF_UNBOUNDED };
 	must(name_list_add(&s->batches[kind], b->id, b));
 	s->account->batches[kind]++;
 	restart_timeout(b);
@@ -113,6 +159,7 @@ batch_changed(struct batch *b, size_t staged_bytes)
 	size_t head = b->dirty.listed ? 0 : sizeof(struct batch_head) + (size_t)2 * STORE_CHANGE_BYTES;
 
 	lane_dirty(b->stream->lane, &b->dirty, head + staged_bytes);
+	count_staged(b, staged_bytes);
 	restart_timeout(b);
 }
 
@@ -125,7 +172,9 @@ batch_free(struct batch *b)
 	s->account->batches[b->kind]--;
 	timer_stop(&s->lane->timers, &b->timeout);
 	lane_clean(s->lane, &b->dirty);
-	buf_free(&b->staged);
+	count_staged(b, -(uint64_t)b->staged_bytes);
+	atomic_commit_free(b->commit);
+	buf_free(&b->unstored);
 	free(b);
 }
 
@@ -160,8 +209,7 @@ load_piece(void *arg, struct str key, struct str value)
 	struct batch_head head;
 
 	if (b != NULL && piece == b->pieces) {
-		must(buf_add_str(&b->staged, value));
-		b->staged_stored = b->staged.len;
+		count_staged(b, value.n);
 		b->pieces++;
 		return (true);
 	}

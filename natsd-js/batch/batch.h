@@ -30,9 +30,13 @@ struct batch {
 		uint64_t spacing;	/* fast: messages between two acknowledgements */
 	} progress;
 
-	struct buf staged; /* atomic: its messages */
-	size_t staged_stored;
-	uint32_t pieces; /* in the store */
+	uint64_t overdue_until; /* not 0: its time is up, unless one of the stream's first so many requests continues it */
+
+	/* Of an atomic one.  Its messages are in the store's pieces, and then in `unstored`. */
+	size_t staged_bytes; /* of both; they count against its account */
+	uint32_t pieces;
+	struct buf unstored;
+	struct atomic_commit *commit; /* NULL: none has begun */
 };
 
 /* A request whose publish is begun.  batch_is_fast - by its reply subject. */
@@ -44,6 +48,9 @@ struct batch *batch_find(const struct js_stream *, enum batch_kind, struct str i
 struct batch *batch_open(struct js_stream *, enum batch_kind, struct str id); /* NULL: too many */
 void batch_changed(struct batch *, size_t staged_bytes); /* its timeout begins anew */
 void batch_close(struct batch *);
+
+/* batch_gather - appends a slice of its staged bytes; *piece is 0 at first.  false: call again. */
+bool batch_gather(const struct batch *, uint32_t *piece, struct buf *to);
 
 /* batch_strip_level - removes Nats-Required-Api-Level.  -1: the level is too high. */
 int batch_strip_level(struct publish *);

@@ -8,7 +8,6 @@
 #include "natsd-js/api/pick.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/hold.h"
-#include "natsd-js/stream/message_get.h"
 
 #define PAGE_HEAD (4 * 8 + 1)
 #define PAGE_BYTES ((size_t)256 << 10)
@@ -73,7 +72,7 @@ send_gaps(struct request *rq)
 
 	if (!hold_may_begin(rq))
 		return;
-	l = request_lookup(rq, NULL, 0);
+	l = request_keep_lookup(rq);
 	r = list_gaps(stored, &l->seq, &l->text);
 	if ((r != STORE_OK && r != STORE_BUSY) || stream_lost(stored, false) > 0)
 		return;

@@ -120,6 +120,25 @@ request_claims(struct request *rq, struct lane *lane)
 
 /* ---- slow reads ---- */
 
+struct lookup *
+request_keep_lookup(struct request *rq)
+{
+	if (rq->lookup == NULL) {
+		rq->lookup = must_alloc(sizeof(*rq->lookup));
+		rq->lookup->text = rq->lookup->page = rq->lookup->key = BUF_UNBOUNDED;
+	}
+	return (rq->lookup);
+}
+
+void
+request_drop_filter(struct request *rq)
+{
+	if (rq->lookup == NULL)
+		return;
+	STEPS_UNIT(stream_filter_free(rq->lookup->filter));
+	rq->lookup->filter = NULL;
+}
+
 void
 request_drop_lookup(struct request *rq)
 {
@@ -127,7 +146,7 @@ request_drop_lookup(struct request *rq)
 		return;
 	if (rq->lookup->hold != NULL)
 		rq->lookup->hold->active = false;
-	STEPS_UNIT(stream_filter_free(rq->lookup->filter));
+	request_drop_filter(rq);
 	buf_free(&rq->lookup->text);
 	buf_free(&rq->lookup->page);
 	buf_free(&rq->lookup->key);

@@ -128,6 +128,8 @@ bool request_waits_if(struct request *, bool);
  */
 void request_yield(struct request *, uint64_t progress);
 void request_continue(struct request *, uint64_t progress);
+struct lookup *request_keep_lookup(struct request *); /* made if need be, without a filter */
+void request_drop_filter(struct request *);	      /* of its lookup, before another search */
 void request_drop_lookup(struct request *);
 
 struct str request_trimmed(struct str); /* a body without white space at its ends */

@@ -110,7 +110,7 @@ js_account_may_store(const struct js_account *a, const struct stream_config *c, 
 	if (limit < 0)
 		return (0);
 	used = (int64_t)a->used_bytes[c->storage] + a->tier_offset[tier][c->storage] +
-	    (int64_t)bytes * c->num_replicas;
+	    (int64_t)(bytes + a->staged_bytes[c->storage]) * c->num_replicas;
 	if ((tier > 1 ? used / tier : used) > limit)
 		return (api_fail(why, API_ACCOUNT_RESOURCES_EXCEEDED, NULL, NULL));
 	return (0);
@@ -120,5 +120,5 @@ bool
 js_account_has_space(const struct js_account *a, enum storage storage, uint64_t bytes)
 {
 	return (fits(a->js->lanes[storage]->used_bytes, bytes, server_limit(a->js, storage)) &&
-	    fits(a->used_bytes[storage], bytes, account_limit(js_account_limits(a, 1), storage)));
+	    fits(a->used_bytes[storage] + a->staged_bytes[storage], bytes, account_limit(js_account_limits(a, 1), storage)));
 }

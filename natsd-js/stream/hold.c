@@ -40,7 +40,7 @@ hold_stream(struct request *rq, uint64_t progress)
 		s->hold.series_at = s->js->now;
 	note_slice(s);
 	s->hold.active = true;
-	rq->lookup->hold = &s->hold;
+	request_keep_lookup(rq)->hold = &s->hold;
 	request_continue(rq, progress);
 }
 

@@ -14,8 +14,7 @@
  * other work waiting for long enough. */
 bool hold_may_begin(struct request *);
 
-/* hold_stream - after a slice: the request, which has a lookup, goes on in a later turn.  `progress` is as for
- * request_yield. */
+/* hold_stream - after a slice: the request goes on in a later turn.  `progress` is as for request_yield. */
 void hold_stream(struct request *, uint64_t progress);
 
 static inline bool

@@ -8,6 +8,7 @@
 #include "common/base/num.h"
 #include "common/text/header.h"
 #include "natsd-js/batch/batch.h"
+#include "natsd-js/stream/hold.h"
 
 void
 publish_nak(struct request *rq, const struct api_failure *why)
@@ -92,12 +93,10 @@ take_single(struct request *rq, struct publish *p)
 static void
 take_batched(struct request *rq, struct publish *p, const struct store_message *m)
 {
-	if (publish_reads_wait(rq, m))
-		return;
-	if (batch_is_fast(rq, p))
-		batch_take_fast(rq, p);
-	else
+	if (!batch_is_fast(rq, p))
 		batch_take_atomic(rq, p);
+	else if (!publish_reads_wait(rq, m))
+		batch_take_fast(rq, p);
 }
 
 static void
@@ -109,7 +108,7 @@ take(struct request *rq, void *arg)
 
 	(void)arg;
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
-	if (rq->stream->log->defers(&p))
+	if (!hold_is_own(rq) && rq->stream->log->defers(&p))
 		rq->deferred = true;
 	else if (batch_is_fast(rq, &p) || p.h->batch_id.n > 0)
 		take_batched(rq, &p, &m);

@@ -71,11 +71,7 @@ message_first_matching(struct stream *stored, struct str filter)
 struct lookup *
 request_lookup(struct request *rq, const struct str *subjects, unsigned n)
 {
-	if (rq->lookup == NULL) {
-		rq->lookup = must_alloc(sizeof(*rq->lookup));
-		rq->lookup->text = rq->lookup->page = rq->lookup->key = BUF_UNBOUNDED;
-	}
-	if (rq->lookup->filter == NULL && rq->stream != NULL)
+	if (request_keep_lookup(rq)->filter == NULL && rq->stream != NULL)
 		STEPS_UNIT(rq->lookup->filter = must_have(stream_filter_new(rq->stream->stored, subjects, n)));
 	return (rq->lookup);
 }

@@ -60,7 +60,7 @@ int publish_decide(struct publish *);
 int publish_propose(struct publish *);
 int publish_now(struct publish *);
 
-/* publish_reads_wait - reads in slices what deciding the message needs, for a batch, whose searches are not sliced.
+/* publish_reads_wait - reads in slices what deciding the message needs, for a fast batch, whose searches are not sliced.
  *	true: the request is deferred. */
 bool publish_reads_wait(struct request *, const struct store_message *);
 

@@ -34,6 +34,39 @@ def atomic_commit(js):
 	equal([m.headers for m in js.contents()], [{}, in_batch("b", "1"), in_batch("b", "2"), in_batch("b", "3", "1")])
 
 
+@scenario(settings(), natsd_only=True)
+def atomic_checks_let_other_streams_go_on(js):
+	subjects, count, replies = 20000, 8, js.listen()
+	js.stream(allow_atomic=True, storage="memory")
+	js.stream("OTHER", storage="memory")
+	for n in range(count):
+		js.fill(subjects // count, f"s.{{}}.k{n}")
+
+	def expecting(n):
+		return {"Nats-Expected-Last-Subject-Sequence": (n + 1) * subjects // count,
+		        "Nats-Expected-Last-Subject-Sequence-Subject": f"s.*.k{n}"}
+	for n in range(count):
+		equal(js.request("s.total", "", in_batch("b", n + 1) | expecting(n)).text, "")
+	head = f"NATS/1.0\r\nNats-Batch-Id: b\r\nNats-Batch-Sequence: {count + 1}\r\nNats-Batch-Commit: eob\r\n\r\n"
+	js.send(f"HPUB s.total {replies.subject} {len(head)} {len(head)}\r\n{head}\r\n"
+	        f"PUB s.0.k{count - 1} {replies.subject} 0\r\n\r\nPUB other.a {replies.subject} 0\r\n\r\n")
+	equal([m.json["seq"] for m in replies.take(3)], [1, subjects + count, subjects + count + 1])
+
+
+@scenario(settings(other="accounts { A { jetstream: { max_file: 100KB }, users: [{user: a, pass: a}] } }\nno_auth_user: a"),
+          natsd_only=True)
+def open_atomic_batches_count_against_the_account(js):
+	js.stream(allow_atomic=True)
+	for batch in "abc":
+		equal(js.request("s.a", bytes(30000), in_batch(batch, 1)).text, "")
+	js.kill_js()
+	equal(code(js.publish("s.a", bytes(30000), in_batch("d", 1))), 10002)
+	for seq, batch in enumerate("abc", 1):
+		has(js.publish("s.a", "", in_batch(batch, 2, "eob")), seq=seq)
+	js.api("STREAM.PURGE.S")
+	js.store("s.a", body=bytes(90000))
+
+
 @scenario()
 def atomic_end_marker(js):
 	js.stream(allow_atomic=True, storage="memory")

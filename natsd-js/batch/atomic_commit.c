@@ -1,0 +1,210 @@
+/*
+ * The commit of an atomic batch.  Its messages are gathered and decided in slices, while the request holds the stream
+ * (stream/hold.h).  Only storing them is one piece of work.
+ */
+#include "config.h"
+
+#include "natsd-js/batch/atomic.h"
+#include "natsd-js/stream/hold.h"
+
+#define MESSAGE_STEPS 4u
+
+enum outcome { DONE, AGAIN, REFUSED, START_OVER };
+
+struct atomic_commit {
+	struct buf messages; /* as they were staged, and the last one */
+	uint32_t pieces;     /* of the batch, that are gathered */
+	bool gathered;
+	size_t decided_bytes, journal_bytes;
+	uint64_t count, decided;
+	struct in_flight before;
+	struct api_failure why;
+	struct publish all[];
+};
+
+/* ---- deciding ---- */
+
+/* last: the message of the request itself, which counts unless it only ends the batch. */
+static enum outcome
+gather(const struct batch *b, struct atomic_commit *x, const struct publish *last)
+{
+	if (!batch_gather(b, &x->pieces, &x->messages))
+		return (AGAIN);
+	if (x->messages.len != b->staged_bytes) {
+		(void)api_fail(&x->why, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH, NULL, NULL);
+		return (REFUSED);
+	}
+	if (x->count > b->progress.count)
+		atomic_encode(&x->messages, &last->proposed.m);
+	x->gathered = true;
+	return (DONE);
+}
+
+static struct publish *
+begin_next(const struct batch *b, struct atomic_commit *x, struct rd *in)
+{
+	struct store_message m = { .subject = rd_str32(in), .journalled = true };
+	struct publish *p = &x->all[x->decided];
+
+	m.headers = rd_str32(in);
+	m.payload = rd_str32(in);
+	publish_begin(p, b->stream, FROM_CLIENT, &m);
+	p->before = &x->before;
+	p->proposed.batch = b->id;
+	p->proposed.batch_seq = x->decided + 1;
+	p->proposed.batch_ends = x->decided + 1 == x->count;
+	if (p->proposed.batch_ends && p->h->batch_commit.n == 0)
+		p->proposed.m.headers = headers_with(&p->memory, m.headers, "Nats-Batch-Commit", STR("1"));
+	steps_take(MESSAGE_STEPS);
+	steps_take_bytes(m.headers.n);
+	return (p);
+}
+
+/* A message's search is kept in the request's lookup until it is decided. */
+static enum outcome
+decide_next(struct request *rq, const struct batch *b, struct atomic_commit *x)
+{
+	struct rd in = rd_of(x->messages.data + x->decided_bytes, x->messages.len - x->decided_bytes);
+	struct publish *p = begin_next(b, x, &in);
+
+	p->rq = rq;
+	if (in.short_ ? publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH) != 0 : publish_decide(p) != 0) {
+		x->why = p->why;
+		publish_end(p);
+		return (p->late ? START_OVER : rq->deferred ? AGAIN : REFUSED);
+	}
+	p->rq = NULL;
+	request_drop_filter(rq);
+	x->decided++;
+	x->decided_bytes = x->messages.len - rd_left(&in);
+	return (x->decided < x->count && steps_spent() ? AGAIN : DONE);
+}
+
+/* ---- storing ---- */
+
+/* What the store would refuse in the middle is refused before the first message. */
+static int
+reserve_all(struct js_stream *s, struct atomic_commit *x)
+{
+	size_t bytes = 0, ids = 0;
+	struct err err;
+
+	for (const struct publish *p = x->all; p < x->all + x->count; p++) {
+		bytes += atomic_journal_size(&p->proposed.m);
+		ids += p->proposed.m.id.n > 0;
+	}
+	if (stream_can_take(s->stored, bytes, ids, &err) != STORE_OK)
+		return (api_fail(&x->why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
+	s->batch_bytes = bytes;
+	s->batch_messages = x->count;
+	return (0);
+}
+
+static int
+propose_all(struct js_stream *s, struct atomic_commit *x)
+{
+	for (struct publish *p = x->all; p < x->all + x->count; p++) {
+		if (publish_propose(p) != 0) {
+			if (p > x->all) /* no memory, or an unreadable file: exiting takes all back */
+				fatal("an atomic batch is stored in part, and its commit abandoned: %s", p->why.text);
+			x->why = p->why;
+			s->batch_bytes = 0;
+			return (-1);
+		}
+		s->batch_bytes -= atomic_journal_size(&p->proposed.m);
+	}
+	return (0);
+}
+
+static enum outcome
+store(struct request *rq, const struct batch *b, struct atomic_commit *x)
+{
+	struct publish *last = &x->all[x->count - 1];
+	struct js_stream *s = b->stream;
+	bool stored;
+
+	if (x->all[0].proposed.m.seq != s->log->last_seq(s) + 1)
+		return (START_OVER);
+	if (!request_needs_room(rq, x->journal_bytes))
+		return (AGAIN);
+	request_drop_lookup(rq);
+	last->proposed.reply = rq->msg.reply;
+	STEPS_UNIT(stored = reserve_all(s, x) == 0 && propose_all(s, x) == 0);
+	if (stored && !stream_is_replicated(s))
+		publish_ack(rq, &(struct pub_ack){ .seq = last->proposed.m.seq, .total = last->total, .batch = b->id,
+		    .count = x->count });
+	return (stored ? DONE : REFUSED);
+}
+
+/* ---- the whole ---- */
+
+/* The checks count the batch's messages themselves, so its staged bytes are left out of the account meanwhile. */
+static enum outcome
+slice(struct request *rq, const struct batch *b, const struct publish *last)
+{
+	uint64_t *staged = &b->stream->account->staged_bytes[b->stream->lane->index];
+	struct atomic_commit *x = b->commit;
+	enum outcome outcome = x->gathered ? DONE : gather(b, x, last);
+
+	*staged -= b->staged_bytes;
+	while (outcome == DONE && x->decided < x->count)
+		outcome = decide_next(rq, b, x);
+	*staged += b->staged_bytes;
+	return (outcome == DONE ? store(rq, b, x) : outcome);
+}
+
+/* A hold keeps the messages as they are, but not the leadership, a replica's configuration or the account. */
+static bool
+is_overtaken(const struct request *rq, const struct batch *b)
+{
+	const struct js_stream *s = rq->stream;
+
+	return (b == NULL || b->commit == NULL || s->waits > 0 || s->loading != NULL || s->frozen > 0);
+}
+
+void
+atomic_commit_continue(struct request *rq, struct batch *b, const struct publish *last)
+{
+	switch (is_overtaken(rq, b) ? START_OVER : slice(rq, b, last)) {
+	case AGAIN:
+		hold_stream(rq, 0);
+		break;
+	case START_OVER:
+		request_drop_lookup(rq);
+		rq->deferred = true;
+		break;
+	case REFUSED:
+		publish_nak(rq, &b->commit->why);
+		batch_close(b);
+		break;
+	case DONE:
+		batch_close(b);
+		break;
+	}
+}
+
+void
+atomic_commit_begin(struct request *rq, struct batch *b, const struct publish *last, bool with_last)
+{
+	uint64_t count = b->progress.count + with_last;
+
+	atomic_commit_free(b->commit);
+	b->commit = must_have(malloc(sizeof(*b->commit) + count * sizeof(struct publish)));
+	*b->commit = (struct atomic_commit){ .messages = BUF_UNBOUNDED, .count = count,
+		.journal_bytes = b->progress.journal_bytes + atomic_journal_size(&last->proposed.m) };
+	(void)must_have(buf_room(&b->commit->messages, b->staged_bytes + atomic_staged_size(&last->proposed.m)));
+	atomic_commit_continue(rq, b, last);
+}
+
+void
+atomic_commit_free(struct atomic_commit *x)
+{
+	if (x == NULL)
+		return;
+	for (uint64_t i = 0; i < x->decided; i++)
+		publish_end(&x->all[i]);
+	name_list_free(&x->before.subjects);
+	name_list_free(&x->before.ids);
+	buf_free(&x->messages);
+	free(x);
+}
