@@ -57,6 +57,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/visit.c natsd-js/catalog/visit.h \
 	natsd-js/cluster/adopt.c \
 	natsd-js/cluster/awaited.c natsd-js/cluster/awaited.h \
+	natsd-js/cluster/census.c \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
 	natsd-js/cluster/denials.c \
 	natsd-js/cluster/desired.c \

@@ -102,6 +102,8 @@ asset_apply(struct asset *a, struct assignment *as)
 	assignment_free(a->applied);
 	a->applied = as;
 	a->index = a->cluster->meta_index;
+	if (a->parent != NULL)
+		a->parent->consumers_index = a->index;
 	a->changed_at = a->cluster->js->now;
 	tally_update(a);
 	asset_mark(a);

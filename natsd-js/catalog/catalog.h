@@ -70,6 +70,7 @@ struct asset {
 	struct assignment *proposed; /* while that is in flight; NULL: a removal */
 	struct assignment *applied;  /* NULL: it does not exist */
 	uint64_t index;		     /* in the meta log, of its last change */
+	uint64_t consumers_index;    /* likewise, of the last change of one of its consumers */
 	int64_t changed_at;
 	struct share share;
 	unsigned expiries; /* requests for its deletion that this server has sent */

@@ -109,6 +109,8 @@ on_tick(struct timer *t)
 		resign_if_stuck(cl);
 		resign_if_unreadable(cl);
 	}
+	if (cl->control->ticks % TICKS_PER_SECOND == 2)
+		census_tick(cl);
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
 	if (cl->control->has_retries && cl->control->ticks % TICKS_PER_SECOND == 0)

@@ -37,6 +37,8 @@ host_count_consumers(struct asset *stream)
 		return;
 	before = retention_lacks_consumers(r->stream);
 	r->stream->consumers_elsewhere = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
+	if (r->log.counted_in != stream->cluster->currency)
+		r->log.census_term = 0;
 	r->log.counted_in = stream->cluster->currency;
 	r->log.counted_at = stream->cluster->meta.applied.index;
 	if (before && !retention_lacks_consumers(r->stream) && r->stream->retention_waited)

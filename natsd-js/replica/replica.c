@@ -86,7 +86,7 @@ delete_group(struct replica *r)
 		group_delete(r->stream->js, str_of(r->name));
 	r->group.applied = (struct log_position){ .index = 0 };
 	if (r->consumer == NULL)
-		r->log.failed = r->log.noted_term = r->log.configured = 0;
+		r->log.failed = r->log.noted_term = r->log.census_term = r->log.configured = 0;
 }
 
 void

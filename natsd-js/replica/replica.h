@@ -74,6 +74,7 @@ struct stream_log {
 	uint32_t consumers; /* that have a replica here */
 	uint64_t counted_in; /* the cluster's `currency` when they were last compared with the assignments */
 	uint64_t counted_at; /* the entry of the meta log that was applied then */
+	uint64_t census_term; /* in which, since then, a majority of the members knew no others; 0: none */
 	struct consumer_round assigned; /* over the consumers whose assignments a first log waits for */
 };
 
@@ -322,6 +323,11 @@ bool audit_awaits_repair(struct js_stream *, uint64_t seq); /* see struct stream
 struct peers roll_call_poll(struct roll_call **, struct replica *);
 uint64_t roll_call_last_seq(const struct roll_call *); /* of the stream, when they answered */
 bool roll_call_is_ahead(const struct roll_call *); /* one had applied more of its log than this server has now */
+/* roll_call_census - whether a majority has answered in the stream's present term, and nobody knew a newer assignment
+ * of the stream or its consumers. */
+enum census { CENSUS_OPEN, CENSUS_AGREES, CENSUS_FAILED };
+enum census roll_call_census(const struct roll_call *);
+void roll_call_write_census(struct json_out *, const struct replica *stream); /* into an answer */
 void roll_call_end(struct roll_call **); /* also of none */
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 

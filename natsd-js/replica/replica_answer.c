@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include "natsd-js/catalog/answer.h"
+#include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
@@ -47,6 +48,7 @@ announce(const struct replica *r)
 /*
  * The leader of an interest stream drops what no consumer that it knows wants, so it must know this one
  * before a client does.  So must the members that could lead next, unless they know that they are behind.
+ * A majority must in any case, since those can vouch for a later leader (cluster/census.c).
  * The reply counts from this server's copy, so that must have the removals which a new filter has caused.
  */
 static bool
@@ -60,6 +62,8 @@ awaits_stream(struct replica *r, const struct answer *oldest)
 		return (false);
 	present = roll_call_poll(&r->roll_call, r);
 	members = group_peers(g, PEER_MEMBER);
+	if (peers_common(&present, &members).n < majority_of(members.n) && support_plain_host(asset_of(r)) == 0)
+		return (true);
 	PEERS_FOREACH(id, &members)
 		if (!peers_has(&present, id) && (id == g->status.leader ||
 		    (node_is_in_contact(r->cluster, id) && g->js->now - oldest->at < CUT_OFF_NS)))
@@ -88,7 +92,8 @@ answers_send(struct replica *r)
 		replica_due(r, r->stream->js->now + NS_PER_MS);
 		return;
 	}
-	roll_call_end(&r->roll_call);
+	if (r->consumer != NULL)
+		roll_call_end(&r->roll_call);
 	if (leads && r->unannounced)
 		announce(r);
 	r->unannounced = false;

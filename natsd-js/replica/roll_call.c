@@ -4,6 +4,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/api/pick.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
@@ -16,7 +18,9 @@ struct roll_call {
 	uint64_t meta_index;
 	int64_t ask_at, interval;
 	struct peers present;
-	uint64_t last_seq, applied; /* the highest among the answers */
+	struct peers counted;	 /* those that have said `assigned` */
+	uint64_t term, currency; /* of the stream's group and of the cluster, when it began */
+	uint64_t last_seq, applied, assigned; /* the highest among the answers */
 	struct call question;
 };
 
@@ -35,6 +39,9 @@ take_answer(struct request *rq, void *roll_call)
 		call->last_seq = last_seq;
 	if (pick_u64(body, "applied") > call->applied && !peers_has(&call->present, peer))
 		call->applied = pick_u64(body, "applied");
+	if (pick_u64(body, "assigned") != 0)
+		peers_add(&call->counted, peer);
+	call->assigned = MAX(call->assigned, pick_u64(body, "assigned"));
 	peers_add(&call->present, peer != 0 ? peer : r->stream->replica->group.status.leader);
 	replica_due(r, rq->js->now);
 }
@@ -45,6 +52,7 @@ begin(struct replica *r, uint64_t meta_index)
 	struct roll_call *call = must_alloc(sizeof(*call));
 
 	*call = (struct roll_call){ .replica = r, .meta_index = meta_index,
+		.term = r->stream->replica->group.status.term, .currency = r->cluster->currency,
 		.interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
 	call_begin(&call->question, r->stream->js, take_answer, call);
 	return (call);
@@ -91,6 +99,37 @@ bool
 roll_call_is_ahead(const struct roll_call *call)
 {
 	return (call->applied > call->replica->stream->replica->group.applied.index);
+}
+
+/* The index in the meta log of the last change of the stream or its consumers.  0: this server cannot tell, because
+ * its store is ahead of what it has applied of that log. */
+static uint64_t
+last_assigned(const struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+
+	if (a == NULL || !r->cluster->recovered || r->stream->loading != NULL || r->log.consumers > a->applied_consumers)
+		return (0);
+	return (MAX(a->index, a->consumers_index));
+}
+
+void
+roll_call_write_census(struct json_out *j, const struct replica *r)
+{
+	json_ku64_oe(j, "assigned", last_assigned(r));
+}
+
+enum census
+roll_call_census(const struct roll_call *call)
+{
+	const struct replica *r = call->replica;
+	struct peers members = group_peers(&r->group, PEER_MEMBER), counted = call->counted;
+
+	if (call->term != r->group.status.term || call->currency != r->cluster->currency ||
+	    call->assigned > r->cluster->meta.applied.index || last_assigned(r) == 0)
+		return (CENSUS_FAILED);
+	peers_add(&counted, r->cluster->self);
+	return (peers_common(&counted, &members).n >= majority_of(members.n) ? CENSUS_AGREES : CENSUS_OPEN);
 }
 
 void

@@ -303,8 +303,9 @@ static bool
 is_behind_meta(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
+	bool is_informed = r->cluster->current || (r->log.census_term != 0 && r->log.census_term == r->group.status.term);
 
-	return (r->logged && (!r->cluster->current || r->log.counted_in != r->cluster->currency ||
+	return (r->logged && (!is_informed || r->log.counted_in != r->cluster->currency ||
 	    r->log.counted_at < r->log.configured));
 }
 

@@ -75,6 +75,26 @@ def a_copy_that_has_caught_up_has_the_same_messages_and_ids(c):
 
 
 @case(natsd_only=True)
+def a_leader_that_has_missed_a_consumer_removes_nothing(c):
+	between, meta_leader, ignorant = c.servers
+	js = c.connect(between)
+	js.stream(retention="interest")
+	c.elect(meta_leader, META)
+	c.elect(between)
+	c.hosts()
+	questions = c.watch("$JSC.SI.A.S", "SYS", on=between)
+	sever(meta_leader, ignorant)
+	js.consumer()
+	js.store("s.a")
+	c.elect(ignorant)
+	for _ in range(3):  # it asks the other members once a second
+		eventually(lambda: "consumer" not in questions.next().json, "a census")
+	js.store("s.a")
+	c.recover()
+	equal(seqs(js.fetch(2)), [1, 2])
+
+
+@case(natsd_only=True)
 def a_filter_update_is_answered_after_its_removals(c):
 	js, (other, leader, follower), inbox = c.js, c.servers, c.js.listen()
 	js.stream(num_replicas=2, retention="interest", placement={"tags": ["!n0"]})

@@ -3,9 +3,9 @@
 
 import re
 
-from harness import LONG, equal
-from harness.cluster import META, Shared, eventually, frozen
-from harness.jetstream import becomes, code
+from harness import LONG, equal, test
+from harness.cluster import META, Cluster, Shared, eventually, frozen
+from harness.jetstream import becomes, code, seqs
 from harness.operate import refuses_to_start, reload
 from harness.web import raftz
 
@@ -112,6 +112,28 @@ def a_dead_member_keeps_its_name_through_a_restart(c):
 	dead.crash()
 	leader.restart_role("js")
 	equal([peer["name"] for peer in c.js.group()["replicas"]], ["n1", "n2"])
+
+
+@test(server=False, natsd_only=True)
+def the_data_path_needs_no_meta_leader():
+	with Cluster(size=4) as c:
+		js, config = c.js, {"num_replicas": 2, "placement": {"tags": ["zone:0"]}}
+		js.stream(retention="interest", **config)
+		js.consumer()
+		js.stream("T", **config)
+		js.consumer("C", "T", num_replicas=1)
+		js.store("s.a", "s.a", "t.a")
+		c.elect(c.servers[1], META)
+		host = c.leader("T.C")
+		for node in c.servers[2], c.servers[1]:
+			node.crash()
+		host.finish()
+		c.start(host)
+		becomes(lambda: [node.meta().get("leader") for node in c.others()], [None, None])
+		js = c.connect(host)
+		js.request(js.fetch()[0].reply, "+ACK")
+		eventually(lambda: js.state()["first_seq"] == 2, "the removal")
+		equal((js.state()["messages"], seqs(js.fetch(stream="T"))), (1, [1]))
 
 
 shared.main()
