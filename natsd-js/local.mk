@@ -50,6 +50,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/answer.c natsd-js/catalog/answer.h \
 	natsd-js/catalog/assignment.c natsd-js/catalog/assignment.h \
 	natsd-js/catalog/catalog.c natsd-js/catalog/catalog.h \
+	natsd-js/catalog/check.c \
 	natsd-js/catalog/location.c natsd-js/catalog/location.h \
 	natsd-js/catalog/nodes.c natsd-js/catalog/nodes.h \
 	natsd-js/catalog/support.c natsd-js/catalog/support.h \

@@ -90,6 +90,7 @@ is_listed(const struct assignment *as)
 void
 asset_apply(struct asset *a, struct assignment *as)
 {
+	asset_require(a, as != NULL || a->applied_consumers == 0, "a stream is removed after its consumers");
 	if (a->parent != NULL)
 		a->parent->applied_consumers += (uint32_t)(as != NULL) - (a->applied != NULL);
 	location_leave(&a->applied_location);
@@ -107,6 +108,7 @@ asset_apply(struct asset *a, struct assignment *as)
 	a->changed_at = a->cluster->js->now;
 	tally_update(a);
 	asset_mark(a);
+	asset_check(a);
 }
 
 void

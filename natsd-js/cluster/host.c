@@ -128,6 +128,13 @@ is_obsolete(const struct replica *r, const struct asset *a)
 	    membership_preferred(&as->group) != a->cluster->self));
 }
 
+static void
+check_deletion(const struct asset *a)
+{
+	asset_require(a, a->cluster->recovered && !meta_is_applying(a->cluster) && (a->removed || a->applied != NULL),
+	    "only a committed entry deletes a copy");
+}
+
 static enum outcome
 fail(struct asset *a, const struct api_failure *why)
 {
@@ -168,6 +175,7 @@ follow(struct replica *r, struct asset *a)
 		return (SETTLED);
 	}
 	replica_fail(r, NULL);
+	asset_require(a, asset_is_here(a), "a copy follows only an assignment to its server");
 	r->assigned = a->index;
 	return (replica_assign(r, a->applied, a->created) ? SETTLED : LATER);
 }
@@ -339,6 +347,7 @@ settle_stream(struct asset *a)
 	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
 		if (s->lane->failure != NULL)
 			return (LATER);
+		check_deletion(a);
 		if (!consumers_shed(s, a->removed))
 			return (NEXT_TURN);
 		STEPS_UNIT(rc = delete_stream(s, a->removed, &why));
@@ -423,6 +432,7 @@ settle_consumer(struct asset *a)
 	    a->applied != NULL && (!asset_is_here(a) || c->config->direct))) {
 		if (c->stream->lane->failure != NULL)
 			return (LATER);
+		check_deletion(a);
 		if (delete_consumer(c, a, &why) != 0)
 			return (fail(a, &why));
 		c = NULL;
@@ -452,6 +462,7 @@ finish(struct asset *a)
 		answers_send(r);
 	else
 		answers_drop(a);
+	asset_check(a);
 	asset_release(a);
 }
 

@@ -72,6 +72,7 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 		a->removal = a->listed_after = a->proposal;
 		tally_update_consumers(a);
 	}
+	asset_check(a);
 }
 
 /* ---- applying ---- */
