@@ -58,7 +58,6 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/visit.c natsd-js/catalog/visit.h \
 	natsd-js/cluster/adopt.c \
 	natsd-js/cluster/awaited.c natsd-js/cluster/awaited.h \
-	natsd-js/cluster/census.c \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
 	natsd-js/cluster/denials.c \
 	natsd-js/cluster/desired.c \
@@ -118,6 +117,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/audit.c \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
+	natsd-js/replica/census.c \
 	natsd-js/replica/consumer_founding.c \
 	natsd-js/replica/consumer_log.c \
 	natsd-js/replica/consumer_saving.c \

@@ -81,6 +81,29 @@ apply_while_exhausted(struct cluster *cl)
 }
 
 static void
+ask_members(struct replica *r)
+{
+	struct asset *a = asset_of(r);
+
+	if (a == NULL || !asset_is_here(a) || !asset_is_settled(a))
+		return;
+	if (r->consumer == NULL) {
+		host_count_consumers(a);
+		census_repeat(r);
+	} else if (!r->confirmed && r->stream->replica->log.census_term != 0) {
+		replica_confirm(r);
+	}
+}
+
+/* The census is repeated, since a member that still reaches a meta leader may learn of more consumers. */
+static void
+do_without_meta_leader(struct cluster *cl)
+{
+	if (cl->recovered && cl->meta.status.leader == 0 && !pass_is_running(cl, PASS_CENSUS))
+		pass_begin(cl, PASS_CENSUS, (struct pass_ops){ .replica = ask_members });
+}
+
+static void
 measure_log_budget(struct cluster *cl)
 {
 	uint64_t bytes = store_room(cl->js->lanes[STORAGE_FILE]->store) / LOG_BUDGET_PART;
@@ -110,7 +133,7 @@ on_tick(struct timer *t)
 		resign_if_unreadable(cl);
 	}
 	if (cl->control->ticks % TICKS_PER_SECOND == 2)
-		census_tick(cl);
+		do_without_meta_leader(cl);
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
 	if (cl->control->has_retries && cl->control->ticks % TICKS_PER_SECOND == 0)

@@ -9,7 +9,6 @@
  *
  *	cluster.c	start and end
  *	listing.h	reads the meta group's snapshot
- *	census.c	which consumers a stream has, while there is no meta leader
  *	handover.c	what the next natsd-js has to know
  *	usage.c		what an account uses over all servers
  *	report.c	monitoring and health
@@ -116,10 +115,6 @@ struct str meta_unpack(struct cluster *, struct str s2_stream); /* empty: malfor
 void meta_propose(struct cluster *, enum op, const struct assignment *); /* config empty: the struct */
 bool meta_is_leaderless(const struct cluster *);
 bool meta_is_applying(const struct cluster *); /* an item in slices: nothing is hosted or answered */
-
-/* ---- census.c ---- */
-
-void census_tick(struct cluster *); /* once a second */
 
 /* ---- handover.c ---- */
 

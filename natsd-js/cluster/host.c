@@ -37,10 +37,12 @@ host_count_consumers(struct asset *stream)
 		return;
 	before = retention_lacks_consumers(r->stream);
 	r->stream->consumers_elsewhere = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
-	if (r->log.counted_in != stream->cluster->currency)
-		r->log.census_term = 0;
+	if (r->log.counted_in != stream->cluster->currency && !stream->cluster->current)
+		r->log.census_term = 0; /* the last census may have relied on the meta log */
 	r->log.counted_in = stream->cluster->currency;
 	r->log.counted_at = stream->cluster->meta.applied.index;
+	if (r->logged && r->duty == DUTY_LEAD && retention_lacks_consumers(r->stream))
+		replica_due(r, r->stream->js->now);
 	if (before && !retention_lacks_consumers(r->stream) && r->stream->retention_waited)
 		retention_review(r->stream);
 }

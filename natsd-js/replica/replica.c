@@ -442,6 +442,7 @@ on_timer(struct timer *t)
 	migration_tend(r);
 	if (r->consumer == NULL) {
 		note_tend(r);
+		census_tend(r);
 		audit_tend(r);
 	}
 }

@@ -23,6 +23,7 @@
  *	audit.c			compares digests with the leader, and repairs
  *	letters.h		dead letters, from a consumer's leader to that of their target
  *	roll_call.c		which members answer now
+ *	census.c		whether they know consumers that this server does not
  *	migrate.c		walks the group to the members that the meta leader wants
  */
 #ifndef NATSD_JS_REPLICA_REPLICA_H
@@ -74,7 +75,7 @@ struct stream_log {
 	uint32_t consumers; /* that have a replica here */
 	uint64_t counted_in; /* the cluster's `currency` when they were last compared with the assignments */
 	uint64_t counted_at; /* the entry of the meta log that was applied then */
-	uint64_t census_term; /* in which, since then, a majority of the members knew no others; 0: none */
+	uint64_t census_term; /* in which a majority of the members knew no others; 0: none */
 	struct consumer_round assigned; /* over the consumers whose assignments a first log waits for */
 };
 
@@ -111,7 +112,7 @@ struct replica {
 	char *failure; /* why it applies nothing; NULL: it does */
 	struct timer timer;
 	struct endpoint *endpoints;
-	struct roll_call *roll_call; /* before a consumer is announced; NULL: none is running */
+	struct roll_call *roll_call; /* before a consumer is announced, or a stream's census; NULL: none is running */
 	struct founding *founding;   /* a consumer's state is prepared for its first log; NULL: it is not */
 	struct saving *saving;	     /* it is being sent for a backup; NULL: it is not */
 	struct migration *migration; /* NULL: the members are as assigned */
@@ -316,6 +317,12 @@ void audit_resume_repair(struct replica *, uint64_t from); /* after it is loaded
 
 bool audit_awaits_repair(struct js_stream *, uint64_t seq); /* see struct stream_log_ops */
 
+/* ---- census.c, for the replica of a stream ---- */
+
+bool census_knows_consumers(const struct replica *); /* no other member has confirmed one that is unknown here */
+void census_tend(struct replica *);
+void census_repeat(struct replica *);
+
 /* ---- roll_call.c ---- */
 
 /* roll_call_poll - the servers of the stream that have confirmed the replica's present assignment, which
@@ -323,10 +330,10 @@ bool audit_awaits_repair(struct js_stream *, uint64_t seq); /* see struct stream
 struct peers roll_call_poll(struct roll_call **, struct replica *);
 uint64_t roll_call_last_seq(const struct roll_call *); /* of the stream, when they answered */
 bool roll_call_is_ahead(const struct roll_call *); /* one had applied more of its log than this server has now */
-/* roll_call_census - whether a majority has answered in the stream's present term, and nobody knew a newer assignment
+/* roll_call_census - polls whether a majority has answered in the stream's present term, and nobody knew a newer assignment
  * of the stream or its consumers. */
 enum census { CENSUS_OPEN, CENSUS_AGREES, CENSUS_FAILED };
-enum census roll_call_census(const struct roll_call *);
+enum census roll_call_census(struct roll_call **, struct replica *stream);
 void roll_call_write_census(struct json_out *, const struct replica *stream); /* into an answer */
 void roll_call_end(struct roll_call **); /* also of none */
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);

@@ -19,7 +19,7 @@ struct roll_call {
 	int64_t ask_at, interval;
 	struct peers present;
 	struct peers counted;	 /* those that have said `assigned` */
-	uint64_t term, currency; /* of the stream's group and of the cluster, when it began */
+	uint64_t term;		 /* of the stream's group, when it began */
 	uint64_t last_seq, applied, assigned; /* the highest among the answers */
 	struct call question;
 };
@@ -52,7 +52,7 @@ begin(struct replica *r, uint64_t meta_index)
 	struct roll_call *call = must_alloc(sizeof(*call));
 
 	*call = (struct roll_call){ .replica = r, .meta_index = meta_index,
-		.term = r->stream->replica->group.status.term, .currency = r->cluster->currency,
+		.term = r->stream->replica->group.status.term,
 		.interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
 	call_begin(&call->question, r->stream->js, take_answer, call);
 	return (call);
@@ -74,11 +74,9 @@ ask(struct roll_call *call)
 	call->interval = earlier_of(2 * call->interval, REPEAT_MAX_NS);
 }
 
-struct peers
-roll_call_poll(struct roll_call **call, struct replica *r)
+static void
+keep_asking(struct roll_call **call, struct replica *r, uint64_t meta_index)
 {
-	uint64_t meta_index = asset_of(r)->index;
-
 	if (*call != NULL && (*call)->meta_index != meta_index)
 		roll_call_end(call);
 	if (*call == NULL)
@@ -86,6 +84,12 @@ roll_call_poll(struct roll_call **call, struct replica *r)
 	if (r->stream->js->now >= (*call)->ask_at)
 		ask(*call);
 	replica_due(r, (*call)->ask_at);
+}
+
+struct peers
+roll_call_poll(struct roll_call **call, struct replica *r)
+{
+	keep_asking(call, r, asset_of(r)->index);
 	return ((*call)->present);
 }
 
@@ -119,15 +123,18 @@ roll_call_write_census(struct json_out *j, const struct replica *r)
 	json_ku64_oe(j, "assigned", last_assigned(r));
 }
 
+/* Earlier releases do not say `assigned`.  Their answers count while the meta log is current here. */
 enum census
-roll_call_census(const struct roll_call *call)
+roll_call_census(struct roll_call **call, struct replica *r)
 {
-	const struct replica *r = call->replica;
-	struct peers members = group_peers(&r->group, PEER_MEMBER), counted = call->counted;
+	struct peers members = group_peers(&r->group, PEER_MEMBER), counted;
 
-	if (call->term != r->group.status.term || call->currency != r->cluster->currency ||
-	    call->assigned > r->cluster->meta.applied.index || last_assigned(r) == 0)
+	if (*call != NULL && (*call)->term != r->group.status.term)
+		roll_call_end(call);
+	keep_asking(call, r, 1); /* members that are behind answer too */
+	if ((*call)->assigned > r->cluster->meta.applied.index || (!r->cluster->current && last_assigned(r) == 0))
 		return (CENSUS_FAILED);
+	counted = r->cluster->current ? (*call)->present : (*call)->counted;
 	peers_add(&counted, r->cluster->self);
 	return (peers_common(&counted, &members).n >= majority_of(members.n) ? CENSUS_AGREES : CENSUS_OPEN);
 }

@@ -303,9 +303,8 @@ static bool
 is_behind_meta(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
-	bool is_informed = r->cluster->current || (r->log.census_term != 0 && r->log.census_term == r->group.status.term);
 
-	return (r->logged && (!is_informed || r->log.counted_in != r->cluster->currency ||
+	return (r->logged && (!census_knows_consumers(r) || r->log.counted_in != r->cluster->currency ||
 	    r->log.counted_at < r->log.configured));
 }
 

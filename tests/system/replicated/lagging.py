@@ -87,7 +87,9 @@ def a_leader_that_has_missed_a_consumer_removes_nothing(c):
 	js.consumer()
 	js.store("s.a")
 	c.elect(ignorant)
-	for _ in range(3):  # it asks the other members once a second
+	becomes(lambda: ignorant.meta().get("leader"), None)
+	questions.rest()
+	for _ in range(15):  # it keeps asking the other members
 		eventually(lambda: "consumer" not in questions.next().json, "a census")
 	js.store("s.a")
 	c.recover()
