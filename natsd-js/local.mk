@@ -115,6 +115,9 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/jetstream.c natsd-js/jetstream.h \
 	natsd-js/monitor.c natsd-js/monitor.h \
 	natsd-js/replica/audit.c \
+	natsd-js/replica/fitness.c natsd-js/replica/fitness.h \
+	natsd-js/replica/refetch.c \
+	natsd-js/replica/replica_check.c \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
 	natsd-js/replica/census.c \

@@ -378,27 +378,21 @@ write_fault(struct list *faults, const struct js_stream *s, const char *what, co
 	json_object_end(faults->j);
 }
 
-/* A loss stops counting against health once limits or a purge have passed it. */
+/* check_asset lists the states that concern a replica's log. */
 static void
 check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 {
-	const char *fenced = stream_fenced(s->stored);
+	static const char *const kinds[] = { [FITNESS_FULL] = "write error", [FITNESS_FENCED] = "write error",
+		[FITNESS_WRITES_HANG] = "write error", [FITNESS_UNREADABLE] = "read error",
+		[FITNESS_READS_HANG] = "read error", [FITNESS_OFFLINE] = "could not be recovered" };
+	const char *reason;
+	enum fitness state = fitness_of(s, &reason);
+	uint64_t lost = stream_lost(s->stored);
 	char count[64];
-	uint64_t lost;
 
-	if (s->offline != NULL) {
-		write_fault(faults, s, "could not be recovered", s->offline);
-	} else if (fenced != NULL || s->lane->failure != NULL) {
-		write_fault(faults, s, "write error", fenced != NULL ? fenced : s->lane->failure);
-	} else if (js_stream_is_stalled(s)) {
-		write_fault(faults, s, "write error", "the disk does not complete its writes");
-	} else if (s->lane->index == STORAGE_FILE && bounded_reads_are_stuck()) {
-		write_fault(faults, s, "read error", "the disk does not complete its reads");
-	} else if (stream_unreadable(s->stored) != NULL) {
-		write_fault(faults, s, "read error", stream_unreadable(s->stored));
-	} else if (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store)) {
-		write_fault(faults, s, "write error", "the disk is full");
-	} else if ((lost = stream_lost(s->stored, (parts & QUERY_PAST_LOSSES) != 0)) > 0) {
+	if (kinds[state] != NULL) {
+		write_fault(faults, s, kinds[state], reason);
+	} else if (state == FITNESS_DAMAGED || (lost > 0 && (parts & QUERY_PAST_LOSSES) != 0)) {
 		snprintf(count, sizeof(count), "%llu message(s) lost", (unsigned long long)lost);
 		write_fault(faults, s, "is damaged", count);
 	}

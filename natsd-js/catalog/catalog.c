@@ -153,6 +153,7 @@ asset_free(struct asset *a)
 	answers_drop(a);
 	assignment_free(a->applied);
 	assignment_free(a->proposed);
+	free(a->reports);
 	free(a);
 }
 

@@ -22,7 +22,7 @@
 #define STREAM_ASSIGNMENT   "$SYS.JSC.STREAM.ASSIGNMENT."
 #define CONSUMER_ASSIGNMENT "$SYS.JSC.CONSUMER.ASSIGNMENT."
 #define NEW_ASSET_NS	    (5 * NS_PER_S) /* in which the refusals of its hosts take a creation back */
-#define LAG_REPORT_NS	    NS_PER_S /* between two reports of a copy that catches up */
+#define LAG_REPORT_NS	    NS_PER_S /* between two reports of an unfit copy */
 
 struct catalog { /* the assets of one account */
 	struct str name;
@@ -75,10 +75,9 @@ struct asset {
 	struct share share;
 	unsigned expiries; /* requests for its deletion that this server has sent */
 	int64_t retry_at;  /* this server could not host it, and tries again then; 0: it could */
+	struct fitness_report *reports; /* PEERS_MAX, on the unfit copies of the stream; NULL: there never was one */
 
 	/* Of the meta leader. */
-	struct peers behind; /* servers whose copy of the stream catches up ... */
-	int64_t behind_until; /* ... as reported; the set holds until then */
 	struct peers refusers;	/* servers that cannot host it ... */
 	uint64_t refused_index; /* ... as that entry of the meta log asks */
 	struct probe *probe; /* for an update of a push consumer; NULL: none waits */
@@ -124,6 +123,7 @@ struct cluster {
 	struct call survey;
 	int64_t surveyed_at;   /* when all were last asked to describe themselves */
 	int64_t unknown_since; /* when a placement began to wait for that; 0: none does */
+	bool fitness_due;      /* a copy is unfit, or has just been */
 	bool repair_due;       /* servers have come or gone */
 	bool has_new_names;    /* which the next natsd-js would not know */
 };

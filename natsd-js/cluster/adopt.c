@@ -108,7 +108,9 @@ adopt_if_assigned(struct js_stream *s)
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
 	s->js->cluster->control->has_strays = true;
-	if (s->replica == NULL && (a == NULL || !host_adopt(a, s)))
+	if (a != NULL)
+		refetch_adopt(a);
+	if (s->replica == NULL && s->offline == NULL && (a == NULL || !host_adopt(a, s)))
 		log_warn("JetStream stream " STREAM_FMT " is from outside the cluster, and is not served "
 		    "until it is created with one replica on this server", STREAM_ARG(s));
 }

@@ -11,62 +11,39 @@
 
 #define TICK_NS		 (250 * NS_PER_MS)
 #define TICKS_PER_SECOND 4u
-#define GIVE_WAY_NS	 (60 * NS_PER_S)
 
 #define LOG_BUDGET_PART 64u /* of the room; images and the previous generation multiply it */
 #define LOG_BUDGET_MIN ((uint64_t)1 << 20)
 #define LOG_BUDGET_MAX ((uint64_t)64 << 20)
 
-static bool
-can_hand_over(const struct group *g)
-{
-	return (g->id != 0 && g->lane->index == STORAGE_FILE && g->status.size > 1);
-}
-
-static void
-abstain_if_stuck(struct replica *r)
-{
-	group_abstain(&r->group, r->cluster->control->stuck && can_hand_over(&r->group));
-}
-
-/* A store that has failed and is full, or whose disk hangs, serves nothing, while natsd-raft may still be
- * able to lead.  The meta group reads no stream. */
+/* With a store that has failed and is full, or whose disk hangs, natsd-raft may still be able to lead. */
 static void
 resign_if_stuck(struct cluster *cl)
 {
 	struct lane *files = cl->js->lanes[STORAGE_FILE];
-	bool writes = lane_is_stalled(files, cl->js->now) || (files->failure != NULL && !lane_has_room(files, 0));
-	bool stuck = writes || cl->js->now - cl->control->reads_worked_at > LANE_STALLED_NS;
-	bool changed = stuck != cl->control->stuck;
 
-	cl->control->stuck = stuck;
-	if (writes && can_hand_over(&cl->meta) && group_is_elected(&cl->meta))
+	if ((lane_is_stalled(files, cl->js->now) || (files->failure != NULL && !lane_has_room(files, 0))) &&
+	    cl->meta.status.size > 1 && group_is_elected(&cl->meta))
 		group_command(&cl->meta, GROUP_STEP_DOWN, 0, STR_NONE);
-	if (changed || (stuck && !pass_is_running(cl, PASS_STUCK)))
-		pass_begin(cl, PASS_STUCK, (struct pass_ops){ .replica = abstain_if_stuck });
 }
 
-/* The replica stays eligible, because the copies of the others may be no better.  Then each leads for a while. */
+/* A healthy server does not visit its replicas.  They notice the changes of their groups by themselves. */
 static void
-give_way_if_unreadable(struct replica *r)
+watch_fitness(struct cluster *cl)
 {
-	int64_t now = r->cluster->js->now;
+	struct lane *files = cl->js->lanes[STORAGE_FILE];
+	const struct store *owner;
+	uint64_t faults = 0;
 
-	if (!r->group.leading || r->stepping_down || !can_hand_over(&r->group) || now < r->gives_way_at ||
-	    r->stream->stored == NULL || stream_unreadable(r->stream->stored) == NULL)
+	for (unsigned i = 0; (owner = store_owner_at(files->store, i)) != NULL; i++)
+		faults += store_faults(owner);
+	cl->fitness_due |= faults != cl->control->store_faults || files->failure != NULL || store_is_full(files->store) ||
+	    lane_is_stalled(files, cl->js->now) || bounded_reads_are_stuck();
+	cl->control->store_faults = faults;
+	if (!cl->fitness_due || pass_is_running(cl, PASS_FITNESS))
 		return;
-	r->gives_way_at = now + GIVE_WAY_NS;
-	replica_step_down(r, 0);
-}
-
-static void
-resign_if_unreadable(struct cluster *cl)
-{
-	struct store *owner;
-
-	for (unsigned i = 0; (owner = store_owner_at(cl->js->lanes[STORAGE_FILE]->store, i)) != NULL; i++)
-		if (store_has_unreadable(owner) && !pass_is_running(cl, PASS_UNREADABLE))
-			pass_begin(cl, PASS_UNREADABLE, (struct pass_ops){ .replica = give_way_if_unreadable });
+	cl->fitness_due = false;
+	pass_begin(cl, PASS_FITNESS, (struct pass_ops){ .replica = fitness_tend });
 }
 
 /* An exhausted lane fires no timers, but the logs have to go on up to the purge or deletion that frees space. */
@@ -126,12 +103,9 @@ on_tick(struct timer *t)
 	if (cl->has_new_names)
 		STEPS_UNIT(handover_save(cl, false));
 	apply_while_exhausted(cl);
-	if (!bounded_reads_are_stuck())
-		cl->control->reads_worked_at = cl->js->now;
-	if (cl->control->ticks % TICKS_PER_SECOND == 0) {
+	watch_fitness(cl);
+	if (cl->control->ticks % TICKS_PER_SECOND == 0)
 		resign_if_stuck(cl);
-		resign_if_unreadable(cl);
-	}
 	if (cl->control->ticks % TICKS_PER_SECOND == 2)
 		do_without_meta_leader(cl);
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
@@ -157,7 +131,7 @@ cluster_new(struct jetstream *js)
 		.calls.body = BUF_UNBOUNDED, .started_at = js->now, .started_wall = js->options->start_wall_ns,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED, .unpacked = BUF_UNBOUNDED };
 	*cl->control = (struct control){ .cluster = cl, .replay_end = UINT64_MAX, .intact_end = UINT64_MAX,
-		.tick.fire = on_tick, .reads_worked_at = js->now, .kept_logs = BUF_UNBOUNDED };
+		.tick.fire = on_tick, .kept_logs = BUF_UNBOUNDED };
 	js->groups = &cl->groups;
 	js->calls = &cl->calls;
 	group_init(&cl->meta, js);
@@ -169,7 +143,10 @@ cluster_new(struct jetstream *js)
 void
 cluster_start(struct cluster *cl)
 {
+	static const struct endpoint_ops reports = CALL_ENDPOINT(fitness_take_report);
+
 	calls_start(cl->js);
+	call_listen(cl->js, &cl->endpoints, &reports, cl, STREAM_ASSIGNMENT "BEHIND");
 	meta_open(cl);
 	nodes_start(cl);
 	handover_load(cl);

@@ -24,8 +24,8 @@ struct js_consumer;
 struct replica;
 
 enum pass_kind {
-	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_STUCK, PASS_STRAYS, PASS_LOGS,
-	PASS_USAGE, PASS_UNREADABLE, PASS_RETRY, PASS_CENSUS, PASS_KINDS
+	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_FITNESS, PASS_STRAYS, PASS_LOGS,
+	PASS_USAGE, PASS_RETRY, PASS_CENSUS, PASS_KINDS
 };
 
 struct pass_ops { /* one of the first four is set */
@@ -58,8 +58,7 @@ struct control {
 	struct endpoint *leader_endpoints;
 	struct timer tick;
 	uint64_t ticks;
-	int64_t reads_worked_at; /* the last tick at which no read was stuck */
-	bool stuck;		 /* the replicas in files are told to abstain */
+	uint64_t store_faults; /* as of the last tick */
 	bool repeats_usage, usage_is_due; /* unchanged figures are published by this pass; by the next */
 	struct buf kept_logs;		  /* names, while the others are looked for */
 	struct pass passes[PASS_KINDS];

@@ -113,6 +113,8 @@ is_ready(struct js_stream *s, const struct assignment *as)
 static bool
 is_ahead(const struct replica *r, const struct asset *a)
 {
+	if (r != NULL && r->assigned == 0 && r->stream->offline != NULL) /* it has lost that index with its state */
+		return (!a->cluster->was_current);
 	return (r != NULL && r->assigned > a->cluster->meta_index &&
 	    (a->applied == NULL || a->applied->created <= r->created));
 }
@@ -328,6 +330,19 @@ ends_failed_repair(struct js_stream *s, const struct asset *a)
 	return (s->repair_fails && is_obsolete(s->replica, a) && lane_admits_removal(s->lane));
 }
 
+/* Its logs stay, with their votes.  The next round creates the stream again. */
+static enum outcome
+discard_offline(struct asset *a, struct js_stream *s)
+{
+	struct api_failure why;
+	int rc;
+
+	log_warn("JetStream stream " STREAM_FMT " is offline here, and is fetched again from its leader", STREAM_ARG(s));
+	s->replica->log.refetch.discards = false;
+	STEPS_UNIT(rc = propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, &why));
+	return (rc == 0 ? LATER : fail(a, &why));
+}
+
 static enum outcome
 settle_stream(struct asset *a)
 {
@@ -359,6 +374,8 @@ settle_stream(struct asset *a)
 	}
 	if (!asset_is_here(a))
 		return (SETTLED);
+	if (s != NULL && s->replica != NULL && s->replica->log.refetch.discards && refetch_covers(s, a->applied))
+		return (discard_offline(a, s));
 	return (s == NULL ? create_stream(a, account) : update_stream(a, s));
 }
 

@@ -130,20 +130,6 @@ take_failed_restore(struct request *rq, void *cluster)
 		propose_removal_of(cluster, as);
 }
 
-static void
-take_lag(struct request *rq, void *cluster)
-{
-	struct json_value body = pick_document(rq->msg.payload);
-	struct asset *a = asset_named_in(cluster, body, false);
-
-	if (a == NULL)
-		return;
-	if (rq->js->now >= a->behind_until)
-		a->behind.n = 0;
-	peers_add(&a->behind, pick_peer(body, "peer"));
-	a->behind_until = rq->js->now + 2 * LAG_REPORT_NS;
-}
-
 /* The consumer begins on the server that has its state, and is scaled up to its placement.  false: it cannot. */
 static bool
 begin_on(struct cluster *cl, const struct assignment *stream, struct assignment *as, uint64_t host)
@@ -194,7 +180,6 @@ leader_begin(struct cluster *cl)
 					 failures = CALL_ENDPOINT(take_failure),
 					 expiries = CALL_ENDPOINT(take_expiry),
 					 restores = CALL_ENDPOINT(take_failed_restore),
-					 lags = CALL_ENDPOINT(take_lag),
 					 consumers = CALL_ENDPOINT(take_consumer);
 	struct endpoint **list = &cl->control->leader_endpoints;
 	struct advisory a;
@@ -205,7 +190,6 @@ leader_begin(struct cluster *cl)
 	call_listen(cl->js, list, &consumers, cl, CONSUMER_ASSIGNMENT "CREATE");
 	call_listen(cl->js, list, &consumers, cl, CONSUMER_ASSIGNMENT "ADOPT");
 	call_listen(cl->js, list, &restores, cl, STREAM_ASSIGNMENT "ABANDON");
-	call_listen(cl->js, list, &lags, cl, STREAM_ASSIGNMENT "BEHIND");
 	cl->repair_due = true;
 	cl->unknown_since = 0;
 	nodes_survey(cl);

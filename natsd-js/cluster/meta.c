@@ -83,6 +83,7 @@ replace(struct asset *a, struct assignment *as)
 	if (as == NULL && a->applied != NULL)
 		asset_set_removed(a, true);
 	asset_apply(a, as);
+	refetch_adopt(a);
 }
 
 /*

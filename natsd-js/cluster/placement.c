@@ -9,6 +9,7 @@
 #include "common/base/num.h"
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/cluster/leader.h"
+#include "natsd-js/replica/fitness.h"
 
 #define TAGS_REPORTED 64u
 
@@ -293,13 +294,24 @@ place_among(const struct cluster *cl, const struct membership *stream, struct pe
 	return (online);
 }
 
-/* While its stream moves, a consumer starts where the messages are, and follows later.  A copy that catches
- * up could not choose its start. */
+/* At least n of the pool, with the best copies of the stream.  A server that is not current cannot report on its copy. */
+static struct peers
+fittest(const struct asset *stream, const struct peers *pool, unsigned n)
+{
+	struct peers best = { .n = 0 };
+
+	for (enum fitness state = FITNESS_FIT; state <= FITNESS_OFFLINE && best.n < n; state++)
+		PEERS_FOREACH(id, pool)
+			if ((rank_of(stream->cluster, id) == 0 ? fitness_of_peer(stream, id).state : FITNESS_OFFLINE) == state)
+				peers_add(&best, id);
+	return (best);
+}
+
+/* While its stream moves, a consumer starts where the messages are, and follows later. */
 bool
 consumer_place(struct cluster *cl, const struct assignment *stream, struct assignment *as)
 {
 	const struct asset *a = asset_find(cl, stream->account, stream->stream, STR_NONE);
-	struct peers behind = cl->js->now < a->behind_until ? a->behind : (struct peers){ .n = 0 };
 	const struct membership *m = &stream->group;
 	struct peers pool = m->desired.members.n > 0 ? m->desired.members : m->peers, chosen = { 0 };
 	unsigned n = consumer_replicas(as->consumer_config, stream->stream_config);
@@ -307,15 +319,14 @@ consumer_place(struct cluster *cl, const struct assignment *stream, struct assig
 	if (peers_within(membership_target(m), &pool))
 		pool = *membership_target(m);
 	n = n < pool.n ? n : pool.n;
-	if (peers_without(&pool, &behind).n >= n)
-		pool = peers_without(&pool, &behind);
-	if (place_among(cl, m, pool, &chosen, n) < majority_of(n) ||
+	if (place_among(cl, m, fittest(a, &pool, n), &chosen, n) < majority_of(n) ||
 	    (n > 1 && !placement_has_room(cl, &chosen)))
 		return (false);
 	as->group.memory = m->memory || as->consumer_config->mem_storage;
 	membership_begin(cl, as, &chosen, m->cluster);
-	if (peers_has(&behind, as->group.preferred) && !peers_within(&chosen, &behind))
-		as->group.preferred = peers_without(&chosen, &behind).id[0];
+	pool = fittest(a, &chosen, 1);
+	if (!peers_has(&pool, as->group.preferred))
+		as->group.preferred = pool.id[0];
 	return (true);
 }
 

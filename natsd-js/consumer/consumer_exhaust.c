@@ -131,7 +131,7 @@ copy_letter(struct js_consumer *c, struct delivery d, size_t *bytes, struct err 
 		(void)err_set(err, "no other stream of the same storage takes its subject");
 		return (STORE_ERROR);
 	}
-	if ((r = STORE_TRY(stream_load(s->stored, d.seq, &m, err))) != STORE_OK)
+	if ((r = STORE_TRY(stream_load_surviving(s->stored, d.seq, &m, err))) != STORE_OK)
 		return (r);
 	letter.headers = consumer_letter_headers(c, &m, (uint64_t)d.again + 1, &memory);
 	letter.payload = must_copy(&memory, m.payload);

@@ -76,7 +76,8 @@ list_lasts(struct js_consumer *c, struct err *err)
 	size_t low = 0, high;
 
 	set_lasts(c, c->progress.lasts_until);
-	if ((r = STORE_TRY(stream_lasts(filter_of(c), c->progress.lasts_until, SIZE_MAX, &found, err))) != STORE_OK) {
+	r = STORE_TRY(stream_lasts(filter_of(c), c->progress.lasts_until, SIZE_MAX, &found, err));
+	if (r != STORE_OK && (r != STORE_DAMAGED || stream_awaits_repair(c->stream->stored))) {
 		free(found.seqs);
 		return (r);
 	}
@@ -119,7 +120,7 @@ count_slice(struct js_consumer *c)
 	c->left = (int64_t)found.messages + (c->counted.upto != 0 ? c->counted.left : 0);
 	c->left_known = true;
 	rest_filter(c);
-	if (c->left == 0)
+	if (c->left == 0 && !stream_awaits_repair(c->stream->stored))
 		c->skip_to = UINT64_MAX;
 	return (STORE_OK);
 }
@@ -200,7 +201,7 @@ find_start_time(struct js_consumer *c, uint64_t last, uint64_t *seq)
 
 	if (stream_at_time(c->stream->stored, json_when_ns(&c->config->opt_start_time), seq, &err) != STORE_OK)
 		*seq = 0;
-	else if (is_filtered(c) && (r = stream_next(filter_of(c), *seq, &m, &err)) == STORE_OK && m.seq < last)
+	else if (is_filtered(c) && (r = stream_next_surviving(filter_of(c), *seq, &m, &err)) == STORE_OK && m.seq < last)
 		*seq = m.seq;
 	return (r);
 }
@@ -297,6 +298,8 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 	struct delivery *d;
 
 	while ((d = deliveries_peek(&c->progress.open)) != NULL) {
+		uint64_t seq = d->seq;
+
 		if (consumer_is_last_attempt(c, d)) {
 			if (!consumer_exhaust(c, d) || steps_spent())
 				return (STORE_BUSY);
@@ -305,9 +308,10 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 		if (c->log->assigned && d->seq > stream_last_seq(c->stream->stored))
 			return (STORE_BUSY); /* this copy of the stream is behind */
 		next->attempt = d->again + (d->unseen ? 1 : 2);
-		if ((r = STORE_TRY(stream_load(c->stream->stored, d->seq, &next->m, err))) != STORE_NONE)
+		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, seq, &next->m, err))) != STORE_NONE)
 			return (r);
-		consumer_lose_delivery(c, d);
+		if ((d = deliveries_find(&c->progress.open, seq)) != NULL) /* a read that finds the loss ends it too */
+			consumer_lose_delivery(c, d);
 		if (steps_spent())
 			return (STORE_BUSY);
 	}
@@ -325,7 +329,7 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 	for (; l->at < l->count; l->at++) {
 		if (l->seqs[l->at] < c->progress.next_seq)
 			continue;
-		if ((r = STORE_TRY(stream_load(c->stream->stored, l->seqs[l->at], m, err))) != STORE_NONE)
+		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, l->seqs[l->at], m, err))) != STORE_NONE)
 			return (r);
 		if (steps_spent()) {
 			l->at++;
@@ -345,11 +349,9 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	uint64_t last;
 
 	if (r == STORE_NONE && c->skip_to != UINT64_MAX)
-		r = STORE_TRY(stream_next(filter_of(c),
+		r = STORE_TRY(stream_next_surviving(filter_of(c),
 		    c->skip_to > c->progress.next_seq ? c->skip_to : c->progress.next_seq, m, err));
 	rest_filter(c);
-	if (c->stream->log->awaits_repair(c->stream, c->progress.next_seq))
-		return (STORE_ERROR);
 	if (r != STORE_NONE)
 		return (r);
 	last = stream_last_seq(c->stream->stored);
@@ -381,7 +383,7 @@ next_in_order(struct js_consumer *c, struct next_message *next, struct err *err)
 void
 consumer_retry(struct js_consumer *c, enum store_result r)
 {
-	consumer_due(c, c->js->now + (r == STORE_ERROR ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
+	consumer_due(c, c->js->now + (r != STORE_BUSY ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
 }
 
 enum next

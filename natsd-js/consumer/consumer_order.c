@@ -166,10 +166,8 @@ static enum store_result
 search_step(struct js_consumer *c, struct order_key *k, struct err *err)
 {
 	struct store_message m;
-	enum store_result r = STORE_TRY(stream_next(c->order->search.filter, k->hints.listed_to + 1, &m, err));
+	enum store_result r = STORE_TRY(stream_next_surviving(c->order->search.filter, k->hints.listed_to + 1, &m, err));
 
-	if (c->stream->log->awaits_repair(c->stream, k->held))
-		return (STORE_ERROR);
 	if (r != STORE_OK && r != STORE_NONE)
 		return (r);
 	steps_take(1);
@@ -213,9 +211,7 @@ load_marked(struct js_consumer *c, const struct order_key *k, struct store_messa
 
 	if (c->log->assigned && last_held(c, k) > stream_last_seq(c->stream->stored))
 		return (STORE_BUSY); /* this copy of the stream is behind */
-	r = STORE_TRY(stream_load(c->stream->stored, k->held, m, err));
-	if (c->stream->log->awaits_repair(c->stream, k->held))
-		return (STORE_ERROR);
+	r = STORE_TRY(stream_load_surviving(c->stream->stored, k->held, m, err));
 	return (r == STORE_OK && !is_of_key(c, m, k) ? STORE_NONE : r);
 }
 
@@ -247,8 +243,8 @@ find_successor(struct js_consumer *c, struct order_key *k, uint64_t *seq, struct
 		r = STORE_TRY(stream_count_range(c->stream->stored, *seq, *seq, &live, err));
 		if (r != STORE_OK || live > 0)
 			return (r);
-		if (c->stream->log->awaits_repair(c->stream, k->held))
-			return (STORE_ERROR);
+		if (stream_awaits_repair(c->stream->stored))
+			return (STORE_DAMAGED);
 		order_hints_drop_up_to(h, *seq);
 		steps_take(1);
 	}

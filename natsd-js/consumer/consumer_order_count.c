@@ -73,7 +73,7 @@ count_one(struct js_consumer *c)
 	enum store_result r;
 	struct err err;
 
-	r = STORE_TRY(stream_next(n->filter, n->at, &m, &err));
+	r = STORE_TRY(stream_next_surviving(n->filter, n->at, &m, &err));
 	if (n->state != HELD_COUNTING)
 		return (STORE_BUSY); /* the read has found messages lost */
 	if (r != STORE_OK && r != STORE_NONE)

@@ -132,7 +132,7 @@ bool groups_are_open(const struct groups *); /* the running natsd-raft was told 
 void group_wake(struct group *);
 void group_compact_soon(struct group *);
 void group_observe(struct group *, bool); /* by the state of its owner */
-void group_abstain(struct group *, bool); /* by the state of the disk */
+void group_abstain(struct group *, bool); /* in favour of a better member */
 void group_move_traffic(struct group *, uint32_t account);
 struct group_open group_opening(const struct group *);
 

@@ -1,11 +1,10 @@
 /*
- * Finds a replica whose messages differ from its leader's, and repairs it.
+ * Finds a replica whose messages differ from its leader's.
  *
  * A follower walks its stream in slices and asks the leader for the digest of each; nats-server does
  * not answer.  Removals reach two members at different times, so a difference counts only when both
- * digests stay the same for three rounds.  The repair cuts the stream before that slice, and applies
- * snapshot and log again.  Messages that the medium has lost are such a difference, and a leader that
- * has lost some hands over.  So does a leader that differs from a majority.
+ * digests stay the same for three rounds.  The stream is then fetched again from that slice on (refetch.c).
+ * A leader that differs from a majority hands over.
  *
  * Under a leader that orders expiry and configuration in the log, the comparison begins at the lower of
  * the two first sequences.  Under others each member removes its oldest messages at its own time.
@@ -14,11 +13,10 @@
 
 #include <sys/param.h>
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "natsd-js/api/pick.h"
-#include "natsd-js/replica/reconcile.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
@@ -26,9 +24,7 @@
 #define STEP_NS		NS_PER_S
 #define FIRST_PASS_NS	(2 * NS_PER_S)
 #define PASS_NS		(3600 * NS_PER_S) /* between two passes */
-#define ASK_AGAIN_NS	(5 * NS_PER_S) /* about lost messages: a new leader does not answer at once */
-#define HAND_OVER_NS	(60 * NS_PER_S)
-#define WITHHOLD_NS	(30 * NS_PER_S) /* for which consumers wait for lost messages */
+#define ASK_AGAIN_NS	(5 * NS_PER_S) /* a new leader does not answer at once */
 #define CONFIRMATIONS	3u
 
 struct audit {
@@ -41,8 +37,6 @@ struct audit {
 	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
 	struct call call;
 	int64_t room_at;      /* when a full follower asks again */
-	uint64_t losses;      /* of the medium, that were noticed ... */
-	int64_t lost_at;      /* ... last at this time */
 };
 
 /* A slice is small enough for one turn. */
@@ -85,10 +79,8 @@ audit_take_request(struct request *rq, void *replica)
 	if (pick_bool(body, "outvoted") && !r->stepping_down)
 		replica_step_down(r, 0);
 	if (read_digest(r, first, last, &digest) != STORE_OK ||
-	    stream_lost(r->stream->stored, false) > 0) {
-		replica_due(r, rq->js->now);
+	    (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
 		return;
-	}
 	call_body_begin(r->cluster->js, &j);
 	json_ku64(&j, "digest", digest);
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
@@ -102,7 +94,7 @@ static void
 continue_from(struct audit *a, uint64_t seq)
 {
 	call_cancel(&a->call);
-	*a = (struct audit){ .first = seq, .losses = a->losses, .lost_at = a->lost_at };
+	*a = (struct audit){ .first = seq };
 }
 
 static void
@@ -115,46 +107,46 @@ take_digest(struct request *rq, void *replica)
 	enum store_result result = read_digest(r, a->first, a->last, &own);
 	uint64_t leader_first = pick_u64(body, "first_seq"), own_first = stream_first_seq(r->stream->stored);
 	bool exact = r->log.noted_term == a->term;
-	bool lost = stream_lost_after(r->stream->stored, a->first - 1) == a->first;
 
 	if (pick_bool(body, "agrees")) {
 		a->agreeing++;
 		return;
 	}
-	if (result == STORE_BUSY)
-		return; /* a slow disk is no difference; the next pass asks again */
+	if (result == STORE_BUSY || stream_lost(r->stream->stored) > 0)
+		return; /* a slow disk is no difference, and a loss is repaired in any case */
 	difference = pick_u64(body, "digest") ^ (result == STORE_OK ? own : 0);
-	if (lost && leader_first > a->first) {
-		continue_from(a, leader_first);
-	} else if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {
+	if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {
 		continue_from(a, leader_first);
 		a->head = leader_first;
-	} else if (!lost && (difference == 0 || (!exact && (leader_first > a->first || own_first > a->first)))) {
+	} else if (difference == 0 || (!exact && (leader_first > a->first || own_first > a->first))) {
 		continue_from(a, a->last + 1);
 	} else if (r->group.applied.index >= pick_u64(body, "applied")) {
-		a->rounds = lost || difference == a->difference ? a->rounds + 1 : 1;
+		a->rounds = difference == a->difference ? a->rounds + 1 : 1;
 		a->difference = difference;
 	}
-	a->at = rq->js->now + (lost && a->rounds > 0 ? 0 : STEP_NS);
+	a->at = rq->js->now + STEP_NS;
 	replica_due(r, a->at);
+}
+
+uint64_t
+audit_slice_end(const struct stream *stored, uint64_t first)
+{
+	uint64_t span = SLICE_BYTES / (stream_bytes(stored) / (stream_messages(stored) + 1) + 1);
+
+	return (first + MIN(MIN(span, SLICE_MAX - 1), stream_last_seq(stored) - first));
 }
 
 /* false: the pass is over. */
 static bool
 choose_slice(struct stream *stored, struct audit *a)
 {
-	uint64_t span = SLICE_BYTES / (stream_bytes(stored) / (stream_messages(stored) + 1) + 1);
-	uint64_t lost = stream_lost_after(stored, a->first - (a->first > 0));
 	uint64_t first = stream_first_seq(stored), last = stream_last_seq(stored);
 
-	if (lost != 0)
-		a->first = lost;
-	else if (a->head == 0 && a->first < first)
+	if (a->head == 0 && a->first < first)
 		a->first = a->first == 0 && first > last ? last : first; /* an empty copy asks too */
 	if (a->first == 0 || a->first > last)
 		return (false);
-	span = span < SLICE_MAX ? span : SLICE_MAX - 1;
-	a->last = last - a->first > span ? a->first + span : last;
+	a->last = audit_slice_end(stored, a->first);
 	return (true);
 }
 
@@ -207,75 +199,6 @@ ask_for_room(struct replica *r, struct audit *a, int64_t now)
 	replica_due(r, a->room_at);
 }
 
-/* Its consumers cannot deliver here meanwhile.  NULL: it works. */
-static void
-set_repair_failure(struct replica *r, const char *why)
-{
-	struct js_consumer *c;
-
-	replica_fail(r, why);
-	if (r->stream->repair_fails == (why != NULL))
-		return;
-	r->stream->repair_fails = why != NULL;
-	STEPS_UNIT(NAME_LIST_FOREACH(c, &r->stream->consumers) if (c->replica != NULL) replica_update_observing(c->replica));
-}
-
-/* A cut that is interrupted may leave a gap, so the repair ends only with a complete one. */
-void
-audit_continue_repair(struct replica *r)
-{
-	struct js_stream *s = r->stream;
-	enum store_result result;
-	struct err err;
-
-	if (s->loading != NULL) {
-		replica_due(r, s->js->now + BUSY_RETRY_NS);
-		return;
-	}
-	result = STORE_TRY(stream_truncate(s->stored, s->repair_from - 1, &err));
-	js_stream_drop_filters(s);
-	js_stream_changed(s);
-	if (result != STORE_OK) {
-		if (result != STORE_BUSY)
-			set_repair_failure(r, err.text);
-		replica_due(r, s->js->now + (result == STORE_BUSY ? 1 : STEP_NS));
-		return;
-	}
-	s->repair_from = 0;
-	stream_forget_time(s->stored);
-	replica_changed(r);
-	set_repair_failure(r, NULL);
-	replica_update_observing(r);
-	group_wake(&r->group);
-}
-
-void
-audit_resume_repair(struct replica *r, uint64_t from)
-{
-	if (from == 0 || r->stream->offline != NULL)
-		return;
-	log_warn("JetStream " REPLICA_FMT " continues its repair from sequence %" PRIu64, REPLICA_ARG(r), from);
-	r->stream->repair_from = from;
-	replica_due(r, r->stream->js->now);
-}
-
-/*
- * The messages come back, so consumers keep their open deliveries.  The repair is stored, and the position in the
- * log is reset, before any is removed: after a crash the replica must not take itself for complete.
- */
-static void
-repair(struct replica *r, uint64_t from)
-{
-	log_warn("JetStream " REPLICA_FMT " differs from its leader, and is fetched again from "
-	    "sequence %" PRIu64, REPLICA_ARG(r), from);
-	r->stream->repair_from = from;
-	replica_replay(r);
-	/* If the log itself leads to the difference, the next repair must start behind it. */
-	r->group.compaction.entries = r->group.compact_entries;
-	reconcile_require(r, from - 1);
-	audit_continue_repair(r);
-}
-
 static void
 step(struct replica *r, struct audit *a, int64_t now)
 {
@@ -285,50 +208,9 @@ step(struct replica *r, struct audit *a, int64_t now)
 		a->first = 0;
 		return;
 	}
-	if (stream_lost(r->stream->stored, false) > 0)
+	if (r->log.noted_term == a->term) /* the leader is a natsd */
 		a->at = now + ASK_AGAIN_NS;
 	ask(r, a);
-}
-
-/* A loss at the start of the stream looks like a removal, so each new one begins a pass. */
-static void
-notice_losses(struct replica *r, struct audit *a, int64_t now)
-{
-	uint64_t losses = stream_lost(r->stream->stored, true);
-
-	if (losses <= a->losses)
-		return;
-	continue_from(a, 0);
-	a->losses = losses;
-	a->lost_at = now;
-}
-
-/* If all members have lost messages, each leads for a while. */
-static void
-hand_over_if_damaged(struct replica *r, const struct audit *a, int64_t now)
-{
-	bool recent = a->losses > 0 && now < a->lost_at + WITHHOLD_NS;
-	int64_t at = r->group.leader_changed_at + (recent ? STEP_NS : HAND_OVER_NS);
-
-	if (r->group.status.size < 2 || (!recent && stream_lost(r->stream->stored, false) == 0))
-		return;
-	if (now < at)
-		replica_due(r, at);
-	else if (!r->stepping_down)
-		replica_step_down(r, 0);
-}
-
-bool
-audit_awaits_repair(struct js_stream *s, uint64_t seq)
-{
-	struct replica *r = s->replica;
-	const struct audit *a = r->log.audit;
-
-	if (r->group.status.size < 2 || stream_lost_after(s->stored, seq - 1) == 0)
-		return (false);
-	replica_due(r, s->js->now);
-	return (a == NULL || a->losses < stream_lost(s->stored, true) ||
-	    s->js->now < a->lost_at + WITHHOLD_NS);
 }
 
 void
@@ -341,14 +223,11 @@ audit_tend(struct replica *r)
 		a = r->log.audit = must_alloc(sizeof(*a));
 		a->at = now + FIRST_PASS_NS;
 	}
-	notice_losses(r, a, now);
-	if (stream_lost(r->stream->stored, false) > 0)
-		a->at = earlier_of(a->at, now + HAND_OVER_NS);
 	if (call_is_open(&a->call) && a->term != r->group.status.term)
 		a->at = earlier_of(a->at, now + STEP_NS);
-	if (r->duty == DUTY_LEAD) {
-		hand_over_if_damaged(r, a, now);
-	} else if (store_is_full(r->stream->lane->store) || stream_fenced(r->stream->stored) != NULL) {
+	if (r->duty == DUTY_LEAD)
+		return;
+	if (store_is_full(r->stream->lane->store) || stream_fenced(r->stream->stored) != NULL) {
 		ask_for_room(r, a, now);
 	} else if (now < a->at) {
 		replica_due(r, a->at);
@@ -356,7 +235,7 @@ audit_tend(struct replica *r)
 		replica_due(r, now + STEP_NS);
 	} else if (group_is_current(&r->group) && r->log.catchup == NULL) {
 		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
-			repair(r, a->first);
+			refetch_begin(r, a->first);
 			return;
 		}
 		step(r, a, now);

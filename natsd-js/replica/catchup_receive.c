@@ -18,11 +18,11 @@
 struct catchup {
 	struct stream_summary goal;
 	struct buf note;	  /* of that snapshot */
-	bool to_snapshot;
+	bool to_snapshot, announced;
 	size_t range;		  /* of goal.deleted: the next to remove */
 	struct call call;
 	uint64_t leader;	  /* that was asked */
-	int64_t ask_at, report_at;
+	int64_t ask_at;
 };
 
 /* ---- removing ---- */
@@ -145,21 +145,6 @@ give_up(struct replica *r, uint64_t last)
 	return (stream_store_copy(r, &(struct op_message){ .time = 0 }, last, false));
 }
 
-/* The meta leader then places new consumers on other members. */
-static void
-report_lag(struct replica *r)
-{
-	struct json_out j;
-
-	if (r->stream->js->now < r->log.catchup->report_at)
-		return;
-	r->log.catchup->report_at = r->stream->js->now + LAG_REPORT_NS;
-	call_body_begin(r->cluster->js, &j);
-	write_asset_names(&j, asset_of(r));
-	write_peer(&j, "peer", r->cluster->self);
-	call_publish(r->cluster->js, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, call_body_end(&j));
-}
-
 static bool
 fetch(struct replica *r, uint64_t index)
 {
@@ -173,12 +158,12 @@ fetch(struct replica *r, uint64_t index)
 		return (false);
 	if (as->group.peers.n == 1 && st->size == 1)
 		return (give_up(r, c->goal.last_seq));
-	if (!r->group.observer) {
+	if (!c->announced) {
+		c->announced = true;
 		log_info("Catchup for " REPLICA_FMT " up to sequence %" PRIu64, REPLICA_ARG(r),
 		    c->goal.last_seq);
-		replica_update_observing(r);
+		fitness_review(r);
 	}
-	report_lag(r);
 	if (st->leader != 0 && !group_is_elected(&r->group) &&
 	    (st->leader != c->leader || r->stream->js->now >= c->ask_at))
 		ask(r, as, index);
@@ -230,7 +215,7 @@ proceed(struct replica *r, uint64_t index)
 	r->log.failed = r->log.catchup->goal.failed;
 	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
 	catchup_cancel(r);
-	replica_update_observing(r);
+	fitness_review(r);
 	return (true);
 }
 

@@ -70,12 +70,12 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	char item[OP_RANGE_MAX];
 	struct store_message m;
 	struct err err;
-	enum store_result found = STORE_TRY(stream_next(all, x->next, &m, &err));
+	enum store_result found = STORE_TRY(stream_next_surviving(all, x->next, &m, &err));
 	uint64_t seq = found == STORE_OK && m.seq <= x->last ? m.seq : x->last + 1;
 
 	if (found == STORE_BUSY)
 		return (true);
-	if ((found != STORE_OK && found != STORE_NONE) || audit_awaits_repair(x->replica->stream, x->next))
+	if (found != STORE_OK && found != STORE_NONE)
 		return (false);
 	if (seq > x->next)
 		call_publish(x->replica->cluster->js, x->inbox, STR_NONE,

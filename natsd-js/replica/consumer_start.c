@@ -17,6 +17,8 @@ await_copy(struct replica *r)
 	int64_t now = r->stream->js->now;
 	struct peers present;
 
+	if (stream_awaits_repair(r->stream->stored))
+		return (now + BEHIND_NS);
 	if (copy->duty == DUTY_LEAD)
 		return (0);
 	if (!copy->logged || copy->log.catchup != NULL || replica_assignment(r) == NULL)
@@ -33,7 +35,6 @@ finish(struct replica *r)
 {
 	r->unstarted = false;
 	replica_changed(r);
-	replica_update_observing(r);
 }
 
 bool
@@ -44,7 +45,6 @@ consumer_start(struct replica *r)
 
 	if (!r->unstarted && !r->seeking)
 		return (true);
-	replica_update_observing(r);
 	if (!r->seeking && !js_stream_is_busy(s) && lane_has_room(s->lane, 0) && (at = await_copy(r)) == 0) {
 		consumer_seek(r->consumer, 0);
 		r->seeking = true;
@@ -67,14 +67,4 @@ consumer_start_is_logged(struct replica *r)
 		finish(r);
 	}
 	replica_due(r, r->stream->js->now); /* the reply to its creation has waited */
-}
-
-bool
-consumer_start_is_barred(struct replica *r)
-{
-	bool barred = r->unstarted && r->stream->replica->log.catchup != NULL;
-
-	if (barred)
-		replica_due(r, r->stream->js->now + BEHIND_NS);
-	return (barred);
 }

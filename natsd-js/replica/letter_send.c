@@ -267,14 +267,14 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 
 	if (seq > stream_last_seq(s->stored))
 		return (false); /* this copy of the stream is behind */
-	r = STORE_TRY(stream_load(s->stored, seq, &m, &err));
+	r = STORE_TRY(stream_load_surviving(s->stored, seq, &m, &err));
 	if (r == STORE_BUSY || (d = deliveries_find(&c->progress.open, seq)) == NULL)
 		return (false);
 	if (r == STORE_OK) {
 		write_letter(c, d, &m, body);
 	} else if (r != STORE_NONE) {
 		consumer_retry_letter(c, d, 0, str_of(err.text));
-	} else if (!s->log->awaits_repair(s, seq)) {
+	} else {
 		consumer_lose_delivery(c, d);
 	}
 	return (r == STORE_OK);

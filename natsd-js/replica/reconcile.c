@@ -241,7 +241,7 @@ reconcile_advance(struct replica *r)
 	if (x->stage != APPLYING) {
 		bool done = advance(r, x);
 
-		replica_update_observing(r);
+		fitness_review(r);
 		if (!done) {
 			timer_advance(&g->lane->timers, &g->apply_timer,
 			    g->js->now + (call_is_open(&x->call) ? POLL_NS : steps_spent() ? 1 : BUSY_RETRY_NS));

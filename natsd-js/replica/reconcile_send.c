@@ -74,7 +74,7 @@ send_gaps(struct request *rq)
 		return;
 	l = request_keep_lookup(rq);
 	r = list_gaps(stored, &l->seq, &l->text);
-	if ((r != STORE_OK && r != STORE_BUSY) || stream_lost(stored, false) > 0)
+	if (r != STORE_OK && r != STORE_BUSY)
 		return;
 	request_reply(rq, STR_NONE, buf_str(&l->text));
 	if (r == STORE_BUSY)

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "natsd-js/replica/letters.h"
-#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
 
@@ -49,7 +48,8 @@ close_group(struct replica *r)
 	group_close(&r->group);
 	r->awaits_log = r->leaving = r->stepping_down = r->took_ledger = false;
 	r->left_commit = 0;
-	replica_fail(r, NULL);
+	free(r->failure);
+	r->failure = NULL;
 }
 
 void
@@ -181,14 +181,6 @@ replica_update_parking(struct replica *r)
 }
 
 void
-replica_update_observing(struct replica *r)
-{
-	group_observe(&r->group, r->failure != NULL || r->stream->account->isolated ||
-	    (r->consumer == NULL ? r->log.catchup != NULL || r->stream->repair_from != 0 || reconcile_needs_leader(r) :
-	    r->stream->repair_fails || consumer_start_is_barred(r)));
-}
-
-void
 replica_fail(struct replica *r, const char *why)
 {
 	if ((why == NULL) == (r->failure == NULL))
@@ -200,7 +192,7 @@ replica_fail(struct replica *r, const char *why)
 	if (why != NULL)
 		must(asprintf(&r->failure, "%s write error: %s",
 		    r->consumer == NULL ? "stream" : "consumer", why) < 0);
-	replica_update_observing(r);
+	fitness_review(r);
 }
 
 void
@@ -361,6 +353,7 @@ replica_group_changed(struct replica *r)
 	bool expected = group_is_elected(g) ||
 	    (g->status.leader == 0 && (!g->known || r->unlogged || is_only_member(r)));
 
+	fitness_review(r);
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
 	if (g->leading && r->failure == NULL && !abandons_restore(r) && consumer_start(r) && consumer_log_prepare_lead(r) &&
 	    stream_log_prepare_lead(r))
@@ -418,10 +411,9 @@ on_timer(struct timer *t)
 	int64_t now = r->stream->js->now;
 
 	replica_at_work(r, WORK_TIMER);
-	if (r->consumer == NULL && r->stream->repair_from != 0) {
-		audit_continue_repair(r);
+	replica_check(r);
+	if (r->consumer == NULL && refetch_tend(r))
 		return;
-	}
 	if (r->duty == DUTY_RESUME && now >= r->resume_until)
 		replica_set_duty(r, DUTY_FOLLOW);
 	else if (r->duty == DUTY_RESUME)
@@ -430,8 +422,6 @@ on_timer(struct timer *t)
 		lead_alone(r);
 	else if (r->group.leading && r->duty != DUTY_LEAD)
 		replica_group_changed(r);
-	if (r->unstarted)
-		replica_update_observing(r);
 	answers_send(r);
 	if (!r->group.known || r->cluster->removed)
 		return;
@@ -491,7 +481,7 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 	    .account = r->stream->account->name, .traffic_account = traffic_account(r),
 	    .options = options | GROUP_MANAGED | (memory ? GROUP_VOLATILE : 0),
 	    .peers = { ids, wr_len(&out) } });
-	replica_update_observing(r);
+	fitness_review(r);
 }
 
 void
@@ -650,7 +640,7 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	}
 	replica_listen(r);
 	replica_update_parking(r);
-	replica_update_observing(r);
+	fitness_review(r);
 	replica_changed(r);
 	replica_due(r, r->stream->js->now);
 	return (true);

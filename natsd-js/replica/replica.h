@@ -20,7 +20,9 @@
  *	consumer_start.c	when a new consumer may choose its first sequence
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	reconcile.h		what a copy that has fetched messages still needs to equal the others
- *	audit.c			compares digests with the leader, and repairs
+ *	audit.c			compares digests with the leader
+ *	fitness.h		whether the copy can do its job; refetch.c: its repair
+ *	replica_check.c		its invariants
  *	letters.h		dead letters, from a consumer's leader to that of their target
  *	roll_call.c		which members answer now
  *	census.c		whether they know consumers that this server does not
@@ -29,7 +31,7 @@
 #ifndef NATSD_JS_REPLICA_REPLICA_H
 #define NATSD_JS_REPLICA_REPLICA_H
 
-#include "natsd-js/catalog/nodes.h"
+#include "natsd-js/replica/fitness.h"
 #include "natsd-js/replica/ledger.h"
 #include "natsd-js/stream/proposal.h"
 
@@ -39,6 +41,13 @@ enum duty {
 	DUTY_FOLLOW,
 	DUTY_RESUME, /* it is subscribed and expects to lead in a moment: requests are parked */
 	DUTY_LEAD,
+};
+
+struct refetch { /* before a repair begins */
+	struct call call;
+	uint64_t term, from;	       /* that leader has no known loss from this lost sequence on; 0: none has said so */
+	uint64_t verified, asked, end; /* how far it has read its messages; is reading; has to */
+	bool discards;		       /* it has no loss at all, so this offline copy is to be made anew */
 };
 
 struct stream_log {
@@ -69,6 +78,8 @@ struct stream_log {
 	struct catchup *catchup; /* NULL: none is running */
 	struct reconciliation *reconciliation;
 	struct audit *audit;
+	struct standing standing;
+	struct refetch refetch;
 	struct stream_summary summary; /* of a snapshot that is being taken ... */
 	uint64_t summarized;	       /* ... up to this sequence */
 	bool summarizing, was_current;
@@ -96,7 +107,7 @@ struct replica {
 	struct group group;
 	enum duty duty;
 	int64_t resume_until;
-	int64_t gives_way_at; /* not before: its next step-down for an unreadable block */
+	struct stand_in stand_in;
 	bool parks;	    /* it is counted in its stream's `waits` */
 	bool confirmed;	    /* its assignment is known to have held after the server's start */
 	bool seeking;	    /* a task searches for the consumer's first sequence */
@@ -170,7 +181,6 @@ void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
 void replica_due(struct replica *, int64_t at);
 void replica_fire_timers(struct replica *); /* those that an exhausted lane holds back */
 void replica_update_parking(struct replica *);
-void replica_update_observing(struct replica *);
 void replica_group_changed(struct replica *);
 void replica_confirm(struct replica *); /* the meta log is current, and has its assignment */
 void replica_lose_log(struct group *);
@@ -197,6 +207,7 @@ void replica_forget(struct replica *);
 void replica_listen(struct replica *); /* subscribes as its duty and configuration ask */
 void replica_write_cluster(struct json_out *, const struct replica *);
 void replica_advise(const struct replica *, bool elected); /* else: the quorum is lost */
+const char *replica_log_fault(const struct replica *);	   /* why its group has GROUP_FAILED */
 const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
 
 /* replica_is_held_back - its consumer must not deliver, since a member would ignore a setting.  This is logged once. */
@@ -289,10 +300,8 @@ void founding_free(struct replica *);
 
 /* ---- consumer_start.c ---- */
 
-/* consumer_start - before the replica serves.  false: not yet; its timer is set.
- * consumer_start_is_barred - its stream catches up, so another member should be the first leader. */
+/* consumer_start - before the replica serves.  false: not yet; its timer is set. */
 bool consumer_start(struct replica *);
-bool consumer_start_is_barred(struct replica *);
 void consumer_start_is_logged(struct replica *);
 
 /* ---- catchup_receive.c, catchup_send.c ---- */
@@ -311,11 +320,25 @@ uint64_t catchup_lag(const struct replica *, uint64_t peer); /* messages still t
 
 void audit_tend(struct replica *);
 void audit_take_request(struct request *, void *replica);
+/* audit_slice_end - of the longest slice from `first` on whose digest may be asked for. */
+uint64_t audit_slice_end(const struct stream *, uint64_t first);
 void audit_free(struct replica *);
-void audit_continue_repair(struct replica *); /* one slice, while its stream has `repair_from` */
-void audit_resume_repair(struct replica *, uint64_t from); /* after it is loaded; 0: none was running */
 
-bool audit_awaits_repair(struct js_stream *, uint64_t seq); /* see struct stream_log_ops */
+/* ---- refetch.c ---- */
+
+void refetch_ask(struct replica *); /* whether the leader has what this copy has lost; fine if that is nothing */
+void refetch_begin(struct replica *, uint64_t from);
+void refetch_resume(struct replica *, uint64_t from); /* after it is loaded; 0: none was running */
+bool refetch_tend(struct replica *);		      /* true: a slice of a repair has run */
+
+/* refetch_covers - the stream is an offline copy of that assignment, which peers can replace.
+ * refetch_adopt - for each assignment that is applied: such a copy gets back the replica that it lost with its state. */
+bool refetch_covers(const struct js_stream *, const struct assignment *);
+void refetch_adopt(const struct asset *);
+
+/* ---- replica_check.c ---- */
+
+void replica_check(const struct replica *); /* builds with kill points check more */
 
 /* ---- census.c, for the replica of a stream ---- */
 

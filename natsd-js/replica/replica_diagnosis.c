@@ -48,6 +48,23 @@ explain_standby(const struct replica *r, struct diagnosis *d)
 	return (diagnose(d, CAUSE_STARTING, 0, "This server is about to take the lead."));
 }
 
+/* The consumer itself explains a disk that is full, fails or hangs, as on a single server. */
+static bool
+explain_copy(const struct js_stream *s, struct diagnosis *d)
+{
+	const char *reason;
+	enum fitness state = fitness_of(s, &reason);
+
+	if (state >= FITNESS_STOPPED)
+		return (diagnose(d, CAUSE_OFFLINE, 0, "The stream's replica on this server is offline: %s.", reason));
+	if (state >= FITNESS_CATCHING_UP || (state == FITNESS_BEHIND && s->replica->log.standing.state == state))
+		return (diagnose(d, CAUSE_CATCHING_UP, 0,
+		    "The stream's replica on this server is catching up, and has reached sequence %" PRIu64 ".",
+		    stream_last_seq(s->stored)));
+	return ((state == FITNESS_LOG_FAILS || (state == FITNESS_DAMAGED && stream_awaits_repair(s->stored))) &&
+	    diagnose(d, CAUSE_DISK_ERROR, 0, "The stream's replica on this server cannot serve: %s.", reason));
+}
+
 bool
 replica_diagnose_stream(const struct js_stream *s, bool for_consumer, struct diagnosis *d)
 {
@@ -57,11 +74,7 @@ replica_diagnose_stream(const struct js_stream *s, bool for_consumer, struct dia
 		return (true);
 	if (!for_consumer)
 		return (r->duty != DUTY_LEAD && explain_standby(r, d));
-	if (r->failure != NULL)
-		return (diagnose(d, CAUSE_OFFLINE, 0, "The stream's replica on this server is offline: %s.", r->failure));
-	return (r->log.catchup != NULL && diagnose(d, CAUSE_CATCHING_UP, 0,
-	    "The stream's replica on this server is catching up, and has reached sequence %" PRIu64 ".",
-	    stream_last_seq(s->stored)));
+	return (explain_copy(s, d));
 }
 
 bool

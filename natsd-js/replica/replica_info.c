@@ -142,26 +142,33 @@ replica_is_held_back(struct replica *r)
 }
 
 const char *
+replica_log_fault(const struct replica *r)
+{
+	return (r->group.status.state & GROUP_DIVERGED ? "its log and the leader's are of different histories" :
+	    "node write error: its log cannot be written");
+}
+
+/* The faults of a stream's store are listed with the stream, as on a single server. */
+const char *
 replica_fault(const struct replica *r)
 {
 	const struct group *g = &r->group;
 	int64_t since = g->js->now - g->leader_changed_at;
+	const char *reason;
 
 	if (ignoring_member(r) != 0)
 		return ("one of its servers does not support its natsd.* settings");
 	if (!r->logged || (r->created > r->cluster->started_wall &&
-	    g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL))
+	    g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL && !(g->status.state & GROUP_FAILED)))
 		return (NULL);
 	if (r->failure != NULL)
 		return (r->failure);
 	if (g->id == 0)
 		return ("group node missing");
-	if (g->status.state & GROUP_DIVERGED)
-		return ("its log and the leader's are of different histories");
-	if (g->status.state & GROUP_FAILED)
-		return ("node write error: its log cannot be written");
-	if (r->consumer == NULL && r->log.catchup != NULL)
-		return ("stream catching up");
+	if (g->status.state & (GROUP_DIVERGED | GROUP_FAILED))
+		return (replica_log_fault(r));
+	if (r->consumer == NULL && fitness_of(r->stream, &reason) >= FITNESS_CATCHING_UP)
+		return (reason);
 	if (g->status.leader == 0 ?
 	    (g->leader_since != 0 && since < CHANGE_GRACE_NS) || since > LEADERLESS_NS :
 	    group_is_current(g) || (g->status.state & GROUP_LEARNER))
@@ -235,7 +242,7 @@ listen_as_stream(struct replica *r)
 					 digests = CALL_ENDPOINT(audit_take_request);
 	const struct assignment *as = replica_assignment(r);
 	const struct stream_config *c = r->stream->config;
-	bool readable = r->duty != DUTY_FOLLOW || r->log.was_current;
+	bool readable = r->duty != DUTY_FOLLOW || (r->log.was_current && !r->log.standing.withdrawn);
 
 	call_listen(r->cluster->js, &r->endpoints, &info_requests, r, "$JSC.SI.%s.%s",
 	    STREAM_ARG(r->stream));

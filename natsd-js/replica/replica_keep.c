@@ -41,6 +41,7 @@ flush(struct dirty *d)
 	char bytes[STATE_BYTES];
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
+	replica_check(r);
 	wr_u64(&out, (uint64_t)r->created);
 	wr_u64(&out, r->assigned);
 	wr_u64(&out, r->duty == DUTY_FOLLOW ? 0 : r->stream->lane->epoch);
@@ -111,7 +112,7 @@ load(void *stream, struct str consumer, struct str value)
 		r->log.unreconciled = (flags & STATE_UNRECONCILED) != 0;
 		r->log.noted_term = rd_u64(&in);
 		r->log.configured = rd_u64(&in);
-		audit_resume_repair(r, rd_u64(&in));
+		refetch_resume(r, rd_u64(&in));
 	}
 	r->unlogged = (flags & STATE_UNLOGGED) != 0;
 	r->unstarted = (flags & STATE_UNSTARTED) != 0;

@@ -54,8 +54,8 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 
 	if (!is_ready(s, m->subject.n + m->headers.n + m->payload.n))
 		return (false);
-	/* On a full disk the leader proposes no more, and has to stay in office for the purge. */
-	copy.promised = r->group.leading;
+	/* If all disks are full, the last leader has to store what it proposed, so that it can lead for the purge. */
+	copy.promised = r->group.leading || seq <= r->log.last_proposed;
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
 	bounded_reads_begin();
 	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM) && m->drawn.n == 0);
@@ -128,7 +128,8 @@ static void
 reject_batch(struct replica *r)
 {
 	r->log.failed += r->log.batch.count;
-	r->log.last_proposed -= r->log.batch.count;
+	if (r->group.leading)
+		r->log.last_proposed -= r->log.batch.count;
 	end_batch(r);
 }
 
@@ -262,7 +263,7 @@ log_ends_of_purges(struct replica *r)
 		struct api_failure why;
 
 		STEPS_UNIT(end.purge.what.below = message_first_matching(s->stored, end.purge.what.filter));
-		if (end.purge.what.below > 1 && stream_lost(s->stored, false) == 0)
+		if (end.purge.what.below > 1 && stream_lost(s->stored) == 0)
 			(void)propose(&end, &why);
 		fifo_drop_to(&r->log.purges, &in);
 	}
@@ -451,8 +452,10 @@ snapshot(struct group *g, struct buf *out)
 	if (!r->log.summarizing)
 		begin_summary(r);
 	if ((r->unlogged && g->leading) || (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
-	    !r->log.unreconciled && !js_stream_is_busy(r->stream) && (g->status.size <= 1 || stream_lost(r->stream->stored, false) == 0)))
+	    !r->log.unreconciled && !js_stream_is_busy(r->stream)))
 		result = list_gaps(r);
+	if (stream_awaits_repair(r->stream->stored) && !(r->unlogged && g->leading))
+		result = SNAPSHOT_NOT_NOW;
 	if (result == SNAPSHOT_TAKEN && message_last_waits(r->stream))
 		result = SNAPSHOT_UNFINISHED;
 	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
@@ -477,11 +480,13 @@ stream_log_free(struct replica *r)
 	catchup_stop_sending(r);
 	reconcile_free(r);
 	audit_free(r);
+	call_cancel(&r->log.refetch.call);
+	r->log.refetch.from = 0;
 	end_batch(r);
 	id_table_free(&r->log.touched);
 	fifo_free(&r->log.touches);
 	fifo_free(&r->log.purges);
-	r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
+	r->log.last_proposed = r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
 	buf_free(&r->log.summary.deleted);
 	r->log.was_current = r->log.replaying = r->log.summarizing = false;
 }

@@ -384,7 +384,6 @@ const struct stream_log_ops replica_stream_log = {
 	.expires_alone = note_expires_alone,
 	.log_expiry = note_expiry,
 	.log_positions = note_positions,
-	.awaits_repair = audit_awaits_repair,
 	.created = created,
 	.consumer_count = assigned_consumers,
 	.requested_config = requested_config,

@@ -285,7 +285,7 @@ on_timer(struct timer *t)
 	enum store_result r;
 
 	js_stream_at_work(s, WORK_TIMER);
-	r = js_stream_is_busy(s) ? STORE_BUSY : STORE_TRY(stream_load(s->stored, e->seq, &m, &err));
+	r = js_stream_is_busy(s) ? STORE_BUSY : STORE_TRY(stream_load_surviving(s->stored, e->seq, &m, &err));
 	if (r == STORE_OK && e->at <= s->schedules->fired_until)
 		skip_fired(e, &m, &memory);
 	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
@@ -331,7 +331,7 @@ search(struct timer *t)
 	js_stream_at_work(s, WORK_TIMER);
 	while (!steps_spent() && lane_has_room(s->lane, 0)) {
 		r = all->search_at > all->search_end ? STORE_NONE :
-						       STORE_TRY(stream_next(f, all->search_at, &m, &err));
+						       STORE_TRY(stream_next_surviving(f, all->search_at, &m, &err));
 		if (r != STORE_OK || (header_get(m.headers, STR("Nats-Schedule")).n > 0 &&
 		    find(s, m.subject) == NULL && !adopt_if_last(s, m)))
 			break;

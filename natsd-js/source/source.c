@@ -279,7 +279,7 @@ source_search(struct source *src)
 	struct err err;
 
 	for (uint64_t seq = from;
-	     (r = STORE_TRY(stream_next(all, seq, &m, &err))) == STORE_OK && m.seq < src->search_below; seq = m.seq + 1) {
+	     (r = STORE_TRY(stream_next_surviving(all, seq, &m, &err))) == STORE_OK && m.seq < src->search_below; seq = m.seq + 1) {
 		struct str header = header_get(m.headers, STR("Nats-Stream-Source"));
 
 		if (header.n > 0)
@@ -287,7 +287,7 @@ source_search(struct source *src)
 		empty = false;
 	}
 	stream_filter_free(all);
-	if (r == STORE_BUSY) { /* the span is read again */
+	if (r == STORE_BUSY || r == STORE_DAMAGED) { /* the span is read again */
 		src->committed_seq = before;
 		return;
 	}

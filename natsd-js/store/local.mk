@@ -14,7 +14,8 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/block/block.c natsd-js/store/block/block.h natsd-js/store/block/contents.c \
 	natsd-js/store/block/contents.h natsd-js/store/block/contents_read.c natsd-js/store/block/hashes.c \
 	natsd-js/store/block/large.c natsd-js/store/block/large.h natsd-js/store/block/large_write.c \
-	natsd-js/store/block/load.c natsd-js/store/block/messages.c natsd-js/store/block/pin.c \
+	natsd-js/store/block/load.c natsd-js/store/block/losses.c \
+	natsd-js/store/block/messages.c natsd-js/store/block/pin.c \
 	natsd-js/store/block/pin.h natsd-js/store/block/read.c natsd-js/store/block/tail.c \
 	natsd-js/store/block/unreadable.c \
 	natsd-js/store/subject/prefixes.c natsd-js/store/subject/prefixes.h natsd-js/store/subject/recount.c \

@@ -113,6 +113,6 @@ stream_state(struct stream *s, struct stream_state *st)
 
 	*st = (struct stream_state){ .messages = s->messages, .bytes = s->bytes,
 		.first_seq = first, .last_seq = s->last_seq, .last_time = s->last_time,
-		.deleted = s->last_seq + 1 - first - s->messages, .lost = s->blocks->lost.size,
+		.deleted = s->last_seq + 1 - first - s->messages, .lost = s->blocks->losses.seqs.size,
 		.subjects = stream_sums_count(s), .blocks = s->blocks->count };
 }

@@ -99,7 +99,7 @@ enum store_result {
 	STORE_NONE,    /* there is no such stream, message, key */
 	STORE_BUSY,    /* submit, wait for what is on its way, or checkpoint, or a slice is over; then again */
 	STORE_FULL,    /* no space: of the disk */
-	STORE_DAMAGED, /* it is there, but its bytes do not verify; never the wrong bytes */
+	STORE_DAMAGED, /* the answer depends on a message that is lost; never the wrong bytes */
 	STORE_ERROR,   /* the reason is in *err */
 };
 
@@ -304,21 +304,43 @@ bool store_has_unreadable(const struct store *);
  * a subject's sum are late, as on a hung disk (STORE_TRY); stream_state has too few subjects. */
 bool stream_is_recounting(const struct stream *);
 
-/* stream_lost - sequences that the medium lost: ever, or only from the first message on. */
-uint64_t stream_lost(struct stream *, bool ever);
+/* stream_state_is_lost - it is offline, and not because of a failed read that may succeed at the next start.
+ * store_faults - rises when a stream of this owner is fenced, fails to read a block, or loses a message. */
+bool stream_state_is_lost(const struct stream *);
+uint64_t store_faults(const struct store *);
 
 /* stream_compress - its blocks are compressed from the next one on; for this life of the store. */
 void stream_compress(struct stream *, bool);
 
-/* stream_lost_after - the next sequence that damage has taken since the store was opened; 0: none. */
+/*
+ * Losses.  A message that the medium has damaged is *lost*, also after a restart, until a removal or a truncation
+ * covers its sequence.  A read or search whose answer might have been that message returns STORE_DAMAGED.  Counts
+ * are of the surviving messages.
+ */
+enum loss_outlook {
+	LOSSES_FINAL,	     /* there is no other copy: a loss is told like a removal, and first_seq passes it */
+	LOSSES_AWAIT_REPAIR, /* neither happens, since the message will return */
+	LOSSES_GIVEN_UP,     /* no other copy has the present ones; the next loss awaits repair again */
+};
+void stream_set_outlook(struct stream *, enum loss_outlook); /* for this life of the store */
+bool stream_awaits_repair(const struct stream *);	     /* it has losses with that outlook */
+
+/* stream_lost - how many.  stream_lost_recently - from first_seq on, if any was found since the store was opened.
+ * These give a lost sequence, or 0.  stream_lost_among - the first in first..last that may have matched one of the
+ * subjects (none: any); *err then names it. */
+uint64_t stream_lost(const struct stream *);
+uint64_t stream_lost_recently(const struct stream *);
 uint64_t stream_lost_after(const struct stream *, uint64_t seq);
+uint64_t stream_last_lost(const struct stream *);
+uint64_t stream_lost_among(const struct stream *, const struct str *subjects, unsigned n, uint64_t first,
+    uint64_t last, struct err *);
 
 struct stream_state {
 	uint64_t messages, bytes; /* bytes as nats-server counts them */
 	uint64_t first_seq, last_seq;
 	int64_t last_time;
 	uint64_t deleted;  /* sequences between first and last that hold nothing */
-	uint64_t lost;	   /* of these: the medium lost them */
+	uint64_t lost;	   /* see stream_lost */
 	uint64_t subjects;
 	uint64_t blocks;
 };
@@ -384,7 +406,7 @@ enum store_result stream_can_take(struct stream *, size_t bytes, size_t ids, str
 enum store_result stream_load(struct stream *, uint64_t seq, struct store_message *, struct err *);
 
 /* stream_next_run - the first sequences in a row, from seq on, that all hold a message.  The next run
- * may follow without a gap. */
+ * may follow without a gap.  A loss that awaits repair counts as a message, so that no copy takes it for a removal. */
 enum store_result stream_next_run(struct stream *, uint64_t seq, uint64_t *first, uint64_t *last,
     struct err *);
 
@@ -544,15 +566,22 @@ void stream_filter_rest(struct stream_filter *, uint64_t most);
 struct str stream_pattern(const struct stream *);
 
 /* stream_next - the first message at or after seq that matches.  Sliced, unless the filter is empty.
+ *	With STORE_DAMAGED, the message has only the lost sequence.
  * stream_last - the last message of a literal subject, at or below `upto` (UINT64_MAX: any). */
 enum store_result stream_next(struct stream_filter *, uint64_t seq, struct store_message *,
     struct err *);
 enum store_result stream_last(struct stream *, struct str subject, uint64_t upto,
     struct store_message *, struct err *);
 
+/* For a reader that must not wait for ever: as stream_next and stream_load, but a loss that awaits no repair counts as
+ * a removal.  The search that finds such a loss returns STORE_BUSY. */
+enum store_result stream_next_surviving(struct stream_filter *, uint64_t seq, struct store_message *, struct err *);
+enum store_result stream_load_surviving(struct stream *, uint64_t seq, struct store_message *, struct err *);
+
 /*
  * stream_lasts - the sequence of the last message at or below `upto` of each subject that matches, in
  *	rising order.  With more than `max` (SIZE_MAX: any number), count is max + 1 and seqs NULL.  Sliced.
+ *	With STORE_DAMAGED the list is that of the surviving messages.
  * stream_at_time - the first sequence of a message that is not older than `time`; last + 1: none.
  */
 struct stream_lasts {

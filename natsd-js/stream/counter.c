@@ -5,6 +5,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/counter.h"
+#include "natsd-js/stream/message_get.h"
 
 #define SOURCES "Nats-Counter-Sources"
 #define DIGITS_MAX 100000u /* more than a header can bring */
@@ -188,7 +189,7 @@ counter_add(struct publish *p, const struct publish *earlier)
 	if (earlier != NULL)
 		last = earlier->proposed.m;
 	else
-		r = stream_last(p->stream->stored, m->subject, UINT64_MAX, &last, &err);
+		r = message_last(p->stream->stored, NULL, m->subject, &last, &err);
 	if (r == STORE_OK) {
 		total = total_of(&p->memory, last.payload);
 		sources = header_get(last.headers, STR(SOURCES));

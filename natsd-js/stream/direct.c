@@ -96,7 +96,10 @@ count_batch(struct reading *r, struct err *err)
 		return (result);
 	l->stage = STAGE_SENDING;
 	l->left = st.messages;
-	return (st.messages == 0 ? STORE_NONE : STORE_OK);
+	if (st.messages > 0)
+		return (STORE_OK);
+	return (stream_lost_among(r->s->stored, &r->get.next_by_subj, r->get.next_by_subj.n > 0, l->seq, UINT64_MAX, err) != 0 ?
+	    STORE_DAMAGED : STORE_NONE);
 }
 
 /* STORE_BUSY: there is more. */

@@ -13,8 +13,6 @@
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
-#define CONFIG_KEY STR("config")
-
 struct stream_loading { /* or unloading, which has a stopped timer */
 	struct js_stream *stream;
 	struct consumers_loading consumers;
@@ -123,7 +121,7 @@ js_stream_store_config(struct stream *stored, const struct stream_config *c, str
 	json_begin(&j, &text, 0);
 	STEPS_UNIT(stream_config_write(&j, c, false));
 	must(json_end(&j));
-	r = stream_put(stored, CONFIG_KEY, buf_str(&text), err);
+	r = stream_put(stored, STREAM_CONFIG_KEY, buf_str(&text), err);
 	text.len = 0;
 	for (unsigned i = 0; i < c->subjects.n; i++)
 		must(buf_addf(&text, "%s" STR_FMT, i > 0 ? " " : "", STR_ARG(c->subjects.list[i])));
@@ -212,6 +210,7 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 	STAILQ_INIT(&s->tasks);
 	must(name_list_add(&a->streams, s->name, s));
 	stream_tell(stored, on_removal, s);
+	stream_set_outlook(stored, a->js->standalone ? LOSSES_FINAL : LOSSES_AWAIT_REPAIR); /* until its replica knows */
 	return (s);
 }
 
@@ -258,7 +257,7 @@ read_config(struct stream *stored, struct err *err)
 	struct api_failure why;
 	struct str text;
 
-	if (stream_get(stored, CONFIG_KEY, &text) != STORE_OK) {
+	if (stream_get(stored, STREAM_CONFIG_KEY, &text) != STORE_OK) {
 		const char *fenced = stream_fenced(stored);
 
 		(void)err_set(err, "%s", fenced != NULL ? fenced : "its configuration is lost");

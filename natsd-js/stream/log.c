@@ -75,14 +75,6 @@ log_expiry(struct js_stream *s)
 	return (false);
 }
 
-static bool
-awaits_repair(struct js_stream *s, uint64_t seq)
-{
-	(void)s;
-	(void)seq;
-	return (false);
-}
-
 static int64_t
 created(const struct js_stream *s)
 {
@@ -132,7 +124,6 @@ const struct stream_log_ops journal_stream_log = {
 	.expires_alone = expires_alone,
 	.log_expiry = log_expiry,
 	.log_positions = do_nothing,
-	.awaits_repair = awaits_repair,
 	.created = created,
 	.consumer_count = consumer_count,
 	.requested_config = requested_config,

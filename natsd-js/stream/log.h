@@ -48,8 +48,6 @@ struct stream_log_ops {
 	bool (*expires_alone)(const struct js_stream *);
 	bool (*log_expiry)(struct js_stream *);
 	void (*log_positions)(struct js_stream *); /* of its sources */
-	/* awaits_repair - the medium has just lost messages from `seq` on, which may still return. */
-	bool (*awaits_repair)(struct js_stream *, uint64_t seq);
 
 	/* ---- for its info ---- */
 	int64_t (*created)(const struct js_stream *);

@@ -4,6 +4,9 @@
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/message_get.h"
 
+#define PURGES_KEY STR("purged-since-loss")
+#define PURGES_BYTES UINT16_MAX /* the oldest give way */
+
 static const struct json_field fields[] = { ALWAYS(message_get, UINT64, seq), ALWAYS(message_get, STR, last_by_subj),
 	ALWAYS(message_get, STR, next_by_subj), ALWAYS(message_get, INT, batch), ALWAYS(message_get, INT, max_bytes),
 	ALWAYS(message_get, TIME, start_time), ALWAYS(message_get, STRS, multi_last),
@@ -11,16 +14,86 @@ static const struct json_field fields[] = { ALWAYS(message_get, UINT64, seq), AL
 	ALWAYS(message_get, BOOL, no_hdr) };
 const struct json_record message_get_record = JSON_RECORD("JSApiMsgGetRequest", fields);
 
+/* ---- subjects that were purged after a loss: a list of last sequence u64, filter str16 ---- */
+
+static struct rd
+purges_of(struct stream *s)
+{
+	struct str value;
+
+	return (stream_get(s, PURGES_KEY, &value) == STORE_OK ? rd_of(value.p, value.n) : rd_of("", 0));
+}
+
+static bool
+is_purged_since_loss(struct stream *s, struct str subject)
+{
+	for (struct rd in = purges_of(s); rd_left(&in) > 0 && !in.short_;) {
+		uint64_t last = rd_u64(&in);
+
+		if (subject_subset(subject, rd_str16(&in)) && last >= stream_last_lost(s))
+			return (true);
+	}
+	return (false);
+}
+
+static void
+add_purge(struct buf *list, uint64_t last, struct str filter)
+{
+	size_t n = 8 + 2 + filter.n;
+	uint8_t *p = buf_room(list, n);
+	struct wr out;
+
+	if (p == NULL)
+		return;
+	out = wr_of(p, n);
+	wr_u64(&out, last);
+	wr_str16(&out, filter);
+	list->len += n;
+}
+
+enum store_result
+message_note_purge(struct stream *s, struct str filter, struct err *err)
+{
+	struct buf list = BUF_INIT(PURGES_BYTES);
+	enum store_result r;
+
+	if (stream_lost(s) == 0 || is_purged_since_loss(s, filter))
+		return (STORE_OK);
+	add_purge(&list, stream_last_seq(s), filter);
+	for (struct rd in = purges_of(s); rd_left(&in) > 0 && !in.short_;) {
+		uint64_t last = rd_u64(&in);
+		struct str earlier = rd_str16(&in);
+
+		if (last >= stream_last_lost(s))
+			add_purge(&list, last, earlier);
+	}
+	r = stream_put(s, PURGES_KEY, buf_str(&list), err);
+	buf_free(&list);
+	return (r == STORE_BUSY ? STORE_BUSY : STORE_OK); /* without the note, reads only go on failing */
+}
+
+/* ---- finding ---- */
+
+static enum store_result
+last_matching(struct stream *s, struct stream_filter *f, struct store_message *m, struct err *err)
+{
+	struct filter_state st = { .messages = 0 };
+	enum store_result r = stream_filtered(f, 0, &st, err);
+
+	if (r != STORE_OK)
+		return (r);
+	if (stream_lost_among(s, NULL, 0, st.last_seq, UINT64_MAX, err) != 0)
+		return (STORE_DAMAGED);
+	return (st.messages == 0 ? STORE_NONE : stream_load(s, st.last_seq, m, err));
+}
+
 enum store_result
 message_last(struct stream *s, struct stream_filter *f, struct str subject, struct store_message *m, struct err *err)
 {
-	struct filter_state st = { .messages = 0 };
-	enum store_result r;
+	enum store_result r = subject_has_wildcard(subject) ? last_matching(s, f, m, err) :
+	    stream_last(s, subject, UINT64_MAX, m, err);
 
-	if (!subject_has_wildcard(subject))
-		return (stream_last(s, subject, UINT64_MAX, m, err));
-	r = stream_filtered(f, 0, &st, err);
-	return (r != STORE_OK ? r : st.messages == 0 ? STORE_NONE : stream_load(s, st.last_seq, m, err));
+	return (r == STORE_DAMAGED && !stream_awaits_repair(s) && is_purged_since_loss(s, subject) ? STORE_NONE : r);
 }
 
 static enum store_result

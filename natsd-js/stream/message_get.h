@@ -22,6 +22,10 @@ struct lookup *request_lookup(struct request *, const struct str *subjects, unsi
 /* message_first_matching - no message below this sequence matches the filter, which may be empty. */
 uint64_t message_first_matching(struct stream *, struct str filter);
 
+/* message_note_purge - all messages of the filter are purged, so no earlier loss can hide its last one.
+ * STORE_OK, or STORE_BUSY. */
+enum store_result message_note_purge(struct stream *, struct str filter, struct err *);
+
 /* message_last - the last one that matches the filter, which is on that subject; it may be NULL for a literal one.
  * message_find - the one message of its stream that a request asks for.  STORE_BUSY: the request has yielded. */
 enum store_result message_last(struct stream *, struct stream_filter *, struct str subject, struct store_message *,

@@ -338,7 +338,7 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 		if (n == SWEEP_SLICE || (n > 0 && steps_spent()) || !lane_has_room(s->lane, 0))
 			r = STORE_BUSY;
 		else
-			r = STORE_TRY(stream_next(p->search, *seq, &m, err));
+			r = STORE_TRY(stream_next_surviving(p->search, *seq, &m, err));
 		if (r == STORE_OK)
 			r = sweep_one(s, p, &m, unwanted, err);
 		if (r == STORE_OK)
@@ -350,7 +350,7 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 		postpone_sweep(s, *seq, unwanted);
 		return (STORE_OK);
 	}
-	return (r == STORE_NONE ? STORE_OK : r);
+	return (r == STORE_NONE || r == STORE_DAMAGED ? STORE_OK : r); /* a whole copy takes over, and sweeps */
 }
 
 enum store_result

@@ -4,6 +4,7 @@
 
 #include "natsd-js/api/stored_feature.h"
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
@@ -65,6 +66,8 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	t->purged += purged;
+	if (r == STORE_OK && t->filter.n > 0 && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
+		r = message_note_purge(s->stored, t->filter, err);
 	return (r);
 }
 

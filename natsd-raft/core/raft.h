@@ -229,12 +229,14 @@ void raft_create(struct raft *, const struct wire_members *, bool doubt);
  * raft_restore - replays a record.  -1: it is malformed or does not fit; nothing changed.
  * raft_restore_vote - takes only term and vote from a state record, for a log that has a gap.
  * raft_distrust - records were lost: the member is in doubt, also of its term and vote.
+ * raft_doubt - the same after the replay, also for a running group, which stops leading.  It is recorded.
  * raft_forget - drops all but term and vote, which stay trusted; raft_create() has to follow.
  * raft_save - writes records that replace all earlier ones.
  */
 int raft_restore(struct raft *, uint16_t type, struct str record);
 void raft_restore_vote(struct raft *, struct str record);
 void raft_distrust(struct raft *);
+void raft_doubt(struct raft *);
 void raft_forget(struct raft *);
 void raft_save(struct raft *);
 

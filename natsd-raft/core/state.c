@@ -224,6 +224,17 @@ raft_distrust(struct raft *g)
 	g->suspended = false;
 }
 
+void
+raft_doubt(struct raft *g)
+{
+	if (g->started) {
+		follower_wake(g);
+		election_follow(g, g->term);
+	}
+	raft_distrust(g);
+	state_write(g);
+}
+
 /* ---- starting and stopping ---- */
 
 void

@@ -1,6 +1,7 @@
 /* The frames from natsd-js. */
 #include "config.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
@@ -80,6 +81,24 @@ run(struct groups *gs, struct group *g, const struct group_open *o)
 		raft_campaign(g->raft);
 }
 
+/*
+ * natsd-js applies only what is durable here, so a log that ends before that has lost synced records, although the
+ * journal seemed to end in order.  All groups share the journal.
+ */
+static void
+doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_t applied)
+{
+	const struct raft *r = opened->raft;
+
+	/* A group without any log is in doubt by itself, and may just have been deleted. */
+	if (applied <= r->log.last.index || opened->in_memory || r->started || (r->doubt && r->term_unsure))
+		return;
+	log_error("Raft log has lost its end, groups will catch up from their peers: %s ends at %" PRIu64 ", and %" PRIu64
+	    " was applied", r->name, r->log.last.index, applied);
+	for (struct stored_group *g = raft_store_first(gs->store); g != NULL; g = TAILQ_NEXT(g, link))
+		raft_doubt(g->raft);
+}
+
 static void
 open_group(struct groups *gs, const struct frame_group *f)
 {
@@ -105,6 +124,7 @@ open_group(struct groups *gs, const struct frame_group *f)
 	g->unconsumed = g->read_term = g->pieces.index = 0;
 	g->failed = false;
 	memset(&g->reported, 0, sizeof(g->reported));
+	doubt_if_shortened(gs, stored, f->index);
 	run(gs, g, &o);
 	g->delivered = f->index <= g->raft->log.last.index ? f->index : 0;
 	report_group(gs, g); /* before the log grows: natsd-js makes the same comparison */

@@ -12,6 +12,7 @@
 #define GENERATION_BYTES ((uint64_t)32 << 20)
 #define VOLUME_MIN ((uint64_t)32 << 20) /* a fuller disk gets no smaller sizes */
 #define JS_AWAY_MS 5000
+#define DISK_HUNG_MS 5000
 #define SID_INBOX (UINT64_C(1) << 32) /* plus the account */
 #define SID_GROUP (UINT64_C(1) << 63) /* or'ed to the key */
 
@@ -175,12 +176,25 @@ check_reopening(struct groups *gs)
 		}
 }
 
+/* An idle group would notice a disk that hangs only after its own next entry. */
+static bool
+disk_hangs(struct groups *gs, struct err *e)
+{
+	if (gs->host->synced > gs->disk_synced || gs->host->synced >= gs->host->written)
+		gs->disk_seen = gs->host->now;
+	gs->disk_synced = gs->host->synced;
+	if (gs->host->now - gs->disk_seen <= DISK_HUNG_MS)
+		return (false);
+	(void)err_set(e, "the disk does not complete its writes");
+	return (true);
+}
+
 /* A server that is leaving, or cannot apply or store entries, leaves the leading to others. */
 static void
 check_fitness(struct groups *gs)
 {
 	struct err e;
-	bool failed = raft_store_error(gs->store, &e), stand_by;
+	bool failed = raft_store_error(gs->store, &e) || disk_hangs(gs, &e), stand_by;
 	struct group *g;
 
 	if (hub_js_is_up(gs->hub))
@@ -206,9 +220,9 @@ groups_turn(struct groups *gs)
 	groups_read_clock(gs);
 	if (!gs->announced)
 		report_ready(gs);
+	raft_synced(gs->host, raft_store_synced(gs->store));
 	check_fitness(gs);
 	check_reopening(gs);
-	raft_synced(gs->host, raft_store_synced(gs->store));
 	core_due = raft_flush(gs->host);
 	report_due = report_turn(gs);
 	(void)hub_flush(gs->hub); /* the followers' way to their disks is longer than ours */
@@ -285,7 +299,7 @@ groups_open(struct hub *hub, struct err *e)
 		groups_free(gs);
 		return (NULL);
 	}
-	gs->js_seen = now_ms();
+	gs->js_seen = gs->disk_seen = now_ms();
 	return (gs);
 }
 

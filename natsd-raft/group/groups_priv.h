@@ -42,6 +42,8 @@ struct groups {
 	const struct hub_request *request; /* being handled */
 	uint64_t serial;		   /* the highest of natsd-js */
 	int64_t js_seen, statuses_at, contacts_at;
+	int64_t disk_seen;    /* when the disk last was idle, or had got further ... */
+	uint64_t disk_synced; /* ... than this position */
 	uint64_t js_life;   /* of the newest natsd-js that has opened a group */
 	int64_t reopen_end; /* by then it has opened those that it serves; 0: that is over */
 	bool clock_read; /* in this turn */

@@ -7,6 +7,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/formats.py \
 	tests/system/replicated/invisible.py \
 	tests/system/replicated/letters.py \
+	tests/system/replicated/fitness.py \
 	tests/system/replicated/jepsen.py \
 	tests/system/replicated/kinds.py \
 	tests/system/replicated/logs.py \

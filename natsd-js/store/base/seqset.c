@@ -67,6 +67,27 @@ seqset_add(struct seqset *s, uint64_t first, uint64_t last)
 	return (0);
 }
 
+int
+seqset_remove(struct seqset *s, uint64_t first, uint64_t last)
+{
+	struct seqrange around;
+	size_t i;
+
+	/* Once it is added, a single range covers it. */
+	if (seqset_reserve(s, 3) != 0 || seqset_add(s, first, last) != 0)
+		return (-1);
+	i = find(s, first);
+	around = s->ranges[i];
+	s->count--;
+	s->size -= around.last - around.first + 1;
+	memmove(&s->ranges[i], &s->ranges[i + 1], (s->count - i) * sizeof(*s->ranges));
+	if (around.first < first)
+		(void)seqset_add(s, around.first, first - 1);
+	if (around.last > last)
+		(void)seqset_add(s, last + 1, around.last);
+	return (0);
+}
+
 bool
 seqset_has(const struct seqset *s, uint64_t seq)
 {

@@ -27,6 +27,7 @@ struct seqset {
  */
 int seqset_reserve(struct seqset *, size_t changes);
 int seqset_add(struct seqset *, uint64_t first, uint64_t last);
+int seqset_remove(struct seqset *, uint64_t first, uint64_t last); /* likewise */
 bool seqset_has(const struct seqset *, uint64_t seq);
 uint64_t seqset_next(const struct seqset *, uint64_t seq); /* the lowest >= seq in it; 0: none */
 

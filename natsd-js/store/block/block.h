@@ -132,6 +132,17 @@ early_bytes(const struct store *store)
 	return (store->options.write_cache / 64 + 2 * EARLY_RECORD_MIN);
 }
 
+struct losses { /* of one stream */
+	struct seqset seqs;
+	struct lost_subject {
+		uint64_t seq;
+		uint32_t hash;
+	} *hashed; /* the subjects of some of them */
+	uint32_t hashed_count;
+	enum loss_outlook outlook;
+	bool is_recent; /* one was found since the store was opened */
+};
+
 struct block_list { /* of one stream */
 	struct block **list; /* by sequence */
 	uint32_t count, room;
@@ -143,7 +154,7 @@ struct block_list { /* of one stream */
 	uint32_t erasure_count, erasure_room;
 	struct seqset removed;	     /* used, gone, and in the span of no block */
 	struct seqset removed_fresh; /* of these: not in the state file yet */
-	struct seqset lost;	     /* the medium lost them; they are dead, too */
+	struct losses losses;
 	uint64_t cut_seq;	     /* the last sequence before a truncation since opening; 0: none */
 	int64_t read_at;	     /* time of the last message when a file was last read; 0: none was */
 	struct pins *pins;	     /* of running snapshots */
@@ -372,7 +383,18 @@ uint64_t record_counts(const struct record *);
 /* stream_live_next - the first message at or behind seq; *found 0: none.  STORE_ERROR: a block there cannot be
  * read. */
 enum store_result stream_live_next(struct stream *, uint64_t seq, uint64_t *found, struct err *);
+/* stream_first_live - as stream_first_seq, without losses.  stream_first_held - with all of them. */
+uint64_t stream_first_live(const struct stream *);
+uint64_t stream_first_held(const struct stream *);
+
+/* losses.c */
 /* block_lost - a live message cannot be read any more, and is dead from now on.  The caller reports it. */
 void block_lost(struct block *, uint64_t seq);
+void losses_add(struct stream *, uint64_t first, uint64_t last); /* sequences that no block holds */
+void losses_forget(struct stream *, uint64_t first, uint64_t last);
+void losses_free(struct stream *);
+/* The payload of their record in the state file.  -1: no memory. */
+int losses_encode(const struct stream *, struct buf *);
+int losses_decode(struct stream *, struct str);
 
 #endif

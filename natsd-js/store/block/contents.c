@@ -217,7 +217,8 @@ contents_collect(const struct record_bytes *p, uint64_t first, uint64_t last, st
 	m.steps = calloc(m.numbers / CONTENTS_STEP + 1, sizeof(*m.steps));
 	if (m.is != NULL && m.hashes != NULL && m.steps != NULL) {
 		collect(&m, p);
-		if (sort(&m) == 0)
+		/* A message that is neither there nor dead is damaged, and searches would pass over it unnoticed. */
+		if (memchr(m.is, 0, m.numbers) == NULL && sort(&m) == 0)
 			result = emit(&m, payload);
 	}
 	free(m.is);

@@ -89,4 +89,7 @@ uint32_t contents_from(struct contents *, uint32_t at, uint32_t count, uint32_t 
 uint32_t contents_step(struct contents *, uint32_t i);
 void contents_pair(struct contents *, uint32_t i, uint32_t *first, uint32_t *count);
 
+/* contents_hash_of - the subject hash of one message, by a search of all.  false: it is not listed. */
+bool contents_hash_of(struct contents *, uint32_t number, uint32_t *hash);
+
 #endif

@@ -260,3 +260,18 @@ contents_from(struct contents *c, uint32_t at, uint32_t count, uint32_t from)
 	}
 	return (low);
 }
+
+bool
+contents_hash_of(struct contents *c, uint32_t number, uint32_t *hash)
+{
+	uint32_t at = 0, i = 0;
+
+	while (at < c->messages && !c->bad && contents_number(c, at) != number)
+		at++;
+	while (i + 1 < c->subjects && !c->bad && subject_word(c, i + 1, 1) <= at)
+		i++;
+	if (at == c->messages)
+		return (false);
+	*hash = subject_word(c, i, 0);
+	return (!c->bad);
+}

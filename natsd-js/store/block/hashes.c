@@ -175,6 +175,9 @@ load(struct block *b, struct err *err)
 	enum store_result result = grow(b, block_numbers(b)) != 0 ? store_no_memory(err) :
 	    block_scan(b, note_record, b, &gaps, err);
 
+	/* No search would find a damaged message by its tag, so it has to be known as lost. */
+	if (result == STORE_OK && gaps > 0)
+		result = block_verify(b, err);
 	if (result != STORE_OK) {
 		block_hash_drop(b);
 		b->hashed = HASHES_FAILED;

@@ -1,5 +1,5 @@
 /*
- * The messages of a stream by sequence: their sizes, reading them, and those that the medium lost.
+ * The messages of a stream by sequence: their sizes, and reading them.
  */
 #include "config.h"
 
@@ -45,40 +45,6 @@ record_counts(const struct record *r)
 	return (store_message_bytes(&m));
 }
 
-void
-block_lost(struct block *b, uint64_t seq)
-{
-	uint32_t number = (uint32_t)(seq - b->first);
-	struct stream *s = b->stream;
-
-	/* A snapshot that reads a ghost finds the damage itself. */
-	if (b->ghost || block_kill_reserve(b, number, 0) != 0)
-		return;
-	block_kill(b, number, false);
-	if (s->told != NULL && !s->store->replaying)
-		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
-	s->store->blocks->on_loss(s, seq);
-	s->point_moves = true; /* so that an index without the loss is seen to be outdated */
-	s->epoch++;
-	s->messages--;
-	b->live--;
-	seqset_add(&s->blocks->lost, seq, seq);
-}
-
-uint64_t
-stream_lost_after(const struct stream *s, uint64_t seq)
-{
-	return (seqset_next(&s->blocks->lost, seq + 1));
-}
-
-uint64_t
-stream_lost(struct stream *s, bool ever)
-{
-	if (ever || s->blocks->lost.size == 0)
-		return (s->blocks->lost.size);
-	return (s->messages == 0 ? 0 : seqset_count(&s->blocks->lost, stream_first_seq(s), s->last_seq));
-}
-
 enum store_result
 stream_live_next(struct stream *s, uint64_t seq, uint64_t *found, struct err *err)
 {
@@ -101,7 +67,7 @@ stream_live_next(struct stream *s, uint64_t seq, uint64_t *found, struct err *er
 }
 
 uint64_t
-stream_first_seq(const struct stream *s)
+stream_first_live(const struct stream *s)
 {
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
@@ -119,6 +85,20 @@ stream_first_seq(const struct stream *s)
 		return (b->first + number);
 	}
 	return (s->last_seq + 1);
+}
+
+uint64_t
+stream_first_held(const struct stream *s)
+{
+	uint64_t live = stream_first_live(s), lost = stream_lost_after(s, 0);
+
+	return (lost != 0 && lost < live ? lost : live);
+}
+
+uint64_t
+stream_first_seq(const struct stream *s)
+{
+	return (s->blocks->losses.outlook == LOSSES_AWAIT_REPAIR ? stream_first_held(s) : stream_first_live(s));
 }
 
 /* What cannot be read any more counts as lost from then on. */
@@ -149,10 +129,10 @@ stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err 
 		result = STORE_NONE;
 	else if (result == STORE_OK)
 		result = read_live(b, seq, &r, err);
-	if (result == STORE_NONE && seqset_has(&s->blocks->lost, seq)) {
-		err_set(err, "the medium lost this sequence");
+	if (result == STORE_NONE && stream_lost_among(s, NULL, 0, seq, seq, err) != 0)
 		return (STORE_DAMAGED);
-	}
+	if (result == STORE_OK && s->blocks->losses.seqs.size > 0) /* an operator may have put the file back */
+		losses_forget(s, seq, seq);
 	if (result == STORE_OK)
 		*m = (struct store_message){ .seq = r.seq, .time = r.time,
 			.expires = r.expires, .subject = r.subject, .headers = r.headers, .payload = r.payload };
@@ -160,7 +140,15 @@ stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err 
 }
 
 enum store_result
-stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
+stream_load_surviving(struct stream *s, uint64_t seq, struct store_message *m, struct err *err)
+{
+	enum store_result result = stream_load(s, seq, m, err);
+
+	return (result == STORE_DAMAGED && !stream_awaits_repair(s) ? STORE_NONE : result);
+}
+
+static enum store_result
+next_live_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
 {
 	enum store_result result = stream_ready(s, err);
 
@@ -180,4 +168,17 @@ stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last,
 		return (STORE_OK);
 	}
 	return (result == STORE_OK ? STORE_NONE : result);
+}
+
+enum store_result
+stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
+{
+	enum store_result result = next_live_run(s, seq, first, last, err);
+	uint64_t lost = stream_awaits_repair(s) ? seqset_next(&s->blocks->losses.seqs, seq) : 0;
+
+	if (lost == 0 || (result == STORE_OK ? *first <= lost : result != STORE_NONE))
+		return (result);
+	*first = lost;
+	*last = seqset_next_absent(&s->blocks->losses.seqs, lost) - 1;
+	return (STORE_OK);
 }

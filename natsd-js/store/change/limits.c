@@ -46,6 +46,8 @@ stream_admits(struct stream *s, const struct stream_limits *l, const struct stor
 		return ("message size exceeds maximum allowed");
 	if (!l->discard_new)
 		return (NULL);
+	if (stream_awaits_repair(s))
+		return ("the messages cannot be counted until this replica is repaired");
 	if (by_subject && s->sums->doubtful)
 		return ("the messages of the subject cannot be counted");
 	if (full && l->discard_new_per_subject)

@@ -203,6 +203,7 @@ stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *d
 		return (err_set(err, "out of memory"));
 	if (is_all(s, first, last)) {
 		drop_all(s);
+		losses_forget(s, first, last);
 		stream_touch(s);
 		return (0);
 	}
@@ -211,11 +212,12 @@ stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *d
 
 		if (b->first > last)
 			break;
-		if (b->live > 0)
+		if (b->live > 0 || stream_lost(s) > 0)
 			result = drop_within(b, first > b->first ? (uint32_t)(first - b->first) : 0,
 			    (uint32_t)((last < b->last ? last : b->last) - b->first), done, err);
 		emptied |= is_empty(b);
 	}
+	losses_forget(s, first, result == 0 ? last : *done - 1);
 	if (emptied)
 		stream_forget_empty(s);
 	stream_touch(s);
@@ -280,7 +282,6 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	stream_forget_empty(s);
 	seqset_cut(&s->blocks->removed, last);
 	seqset_cut(&s->blocks->removed_fresh, last);
-	seqset_cut(&s->blocks->lost, last);
 	s->last_seq = last;
 	if (s->sums->doubtful)
 		recount_request(s);
@@ -375,6 +376,15 @@ put_range(struct stream *s, uint8_t *p, uint64_t first, uint64_t last)
 	store_end(s, STORE_J_REMOVE, RANGE_BYTES);
 }
 
+/* A limit that takes the oldest message would have taken the lost ones before it. */
+static bool
+passes_losses(const struct stream *s, uint64_t first)
+{
+	return (stream_lost(s) > 0 &&
+	    (s->why == REMOVAL_MAX_MSGS || s->why == REMOVAL_MAX_BYTES || s->why == REMOVAL_MAX_AGE) &&
+	    first == stream_first_live(s));
+}
+
 enum store_result
 stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err *err)
 {
@@ -383,6 +393,8 @@ stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err 
 	uint8_t *p;
 
 	assert(first <= last && last <= s->last_seq);
+	if (passes_losses(s, first))
+		first = stream_first_held(s);
 	p = store_begin(s, RANGE_BYTES, false, &result, err);
 	if (p == NULL)
 		return (result);
@@ -406,11 +418,20 @@ live_at(struct stream *s, uint64_t seq, struct err *err)
 	return (result);
 }
 
+/* Limits did not count a lost message, so a replica may have kept too many before it.  Only a repair corrects that. */
+static bool
+is_removable_loss(const struct stream *s, uint64_t seq)
+{
+	return (seqset_has(&s->blocks->losses.seqs, seq) && (!stream_awaits_repair(s) || seq == stream_first_held(s)));
+}
+
 enum store_result
 stream_remove(struct stream *s, uint64_t seq, struct err *err)
 {
 	enum store_result result = live_at(s, seq, err);
 
+	if (result == STORE_NONE && is_removable_loss(s, seq))
+		result = STORE_OK;
 	return (result != STORE_OK ? result : stream_remove_range(s, seq, seq, err));
 }
 
@@ -459,11 +480,13 @@ stream_advance(struct stream *s, uint64_t last, struct err *err)
 enum store_result
 stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 {
-	enum store_result result = live_at(s, seq, err);
+	struct store_message m;
+	enum store_result result = stream_load(s, seq, &m, err);
 
-	if (result != STORE_OK)
+	if (result != STORE_OK && result != STORE_DAMAGED)
 		return (result);
-	result = put_sequence(s, STORE_J_ERASE, seq, err);
+	/* The place of a damaged record is not known, so it can only be removed. */
+	result = result == STORE_DAMAGED ? stream_remove(s, seq, err) : put_sequence(s, STORE_J_ERASE, seq, err);
 	if (result == STORE_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
 		*cut = store_cut_soon(s->store);
 	return (result);
@@ -542,7 +565,7 @@ enum store_result
 stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 {
 	enum store_result result = stream_ready(s, err);
-	uint64_t first = stream_first_seq(s), had = s->messages;
+	uint64_t first = stream_first_held(s), had = s->messages;
 
 	if (result == STORE_OK && first <= s->last_seq)
 		result = stream_remove_range(s, first, s->last_seq, err);
@@ -573,7 +596,7 @@ oldest_part(const struct stream *s, uint64_t first, uint64_t last)
 enum store_result
 stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err *err)
 {
-	uint64_t first = stream_first_seq(s), had = s->messages;
+	uint64_t first = stream_first_held(s), had = s->messages;
 	enum store_result result = stream_ready(s, err);
 
 	*purged = 0;
@@ -583,7 +606,7 @@ stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err 
 		result = stream_purge_all(s, purged, err);
 		return (result != STORE_OK ? result : stream_advance(s, seq - 1, err));
 	}
-	for (unsigned parts = 0; result == STORE_OK && first < seq; first = stream_first_seq(s)) {
+	for (unsigned parts = 0; result == STORE_OK && first < seq; first = stream_first_held(s)) {
 		uint64_t last = is_all(s, first, seq - 1) ? seq - 1 : oldest_part(s, first, seq - 1);
 
 		result = part_begin(s, &parts, err);
@@ -608,6 +631,8 @@ stream_purge_keep(struct stream *s, uint64_t keep, uint64_t *purged, struct err 
 		result = stream_live_next(s, last + 1, &last, err);
 	if (result == STORE_OK)
 		result = stream_purge_below(s, last + 1, purged, err);
+	if (result == STORE_OK && s->messages == keep && stream_first_held(s) < stream_first_live(s))
+		result = stream_remove_range(s, stream_first_held(s), stream_first_live(s) - 1, err);
 	if (result != STORE_OK || s->messages <= keep)
 		return (result);
 	err_set(err, "more is left to remove");

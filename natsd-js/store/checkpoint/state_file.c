@@ -25,6 +25,7 @@
 #define LINK_AT 8u	     /* in a record */
 #define SMALLS_AT_ONCE 4096u /* more are left to the job */
 #define FILL_STEPS 3u
+#define RECORD_LOSSES RECORD_WITHIN /* a type that earlier releases verify, and pass over in this file */
 
 _Static_assert(COPIES == JOB_POINTS, "each copy ends with a point");
 
@@ -180,7 +181,7 @@ put_point(struct state_out *o, uint64_t commit)
 	wr_u32(&out, s->blocks->last_number);
 	wr_u32(&out, o->records);
 	wr_u64(&out, commit);
-	wr_u64(&out, s->blocks->lost.size);
+	wr_u64(&out, s->blocks->losses.seqs.size);
 	put(o, &(struct record){ .type = RECORD_POINT, .flags = s->files->state_serial,
 		.seq = s->last_seq, .time = s->last_time, .subject = pattern_text(&s->sums->pattern),
 		.payload = { .p = (const char *)payload, .n = sizeof(payload) } });
@@ -198,6 +199,17 @@ put_ids(struct state_out *o)
 }
 
 static void
+put_losses(struct state_out *o)
+{
+	struct buf payload = BUF_INIT(STATE_MAX);
+
+	if (losses_encode(o->stream, &payload) != 0)
+		o->failed = -1;
+	put(o, &(struct record){ .type = RECORD_LOSSES, .payload = buf_str(&payload) });
+	buf_free(&payload);
+}
+
+static void
 put_copy(struct state_out *o)
 {
 	struct stream *s = o->stream;
@@ -208,6 +220,8 @@ put_copy(struct state_out *o)
 			.seq = s->uid, .time = s->created, .subject = s->account,
 			.headers = s->name, .payload = s->hidden ? STR("h") : STR_NONE });
 	put_ranges(o, o->whole ? &s->blocks->removed : &s->blocks->removed_fresh);
+	if (stream_lost(s) > 0)
+		put_losses(o);
 	put_smalls(o);
 	if (s->ids != NULL && (o->whole || s->ids->changed))
 		put_ids(o);
@@ -385,6 +399,8 @@ apply_point(struct entries *e, const struct record *r)
 	s->blocks->last_number = rd_u32(&in);
 	(void)rd_u32(&in);
 	s->point_commit = rd_u64(&in);
+	if (rd_u64(&in) == 0)
+		losses_free(s);
 	s->files->state_serial = r->flags;
 	pattern_set(&s->sums->pattern, r->subject);
 	e->point = true;
@@ -414,6 +430,9 @@ apply(struct entries *e, const struct record *r, struct err *err)
 		break;
 	case RECORD_ENTRY:
 		result = apply_entry(s, r);
+		break;
+	case RECORD_LOSSES:
+		result = losses_decode(s, r->payload);
 		break;
 	case RECORD_IDS:
 		result = stream_ids_load(s, r->payload);

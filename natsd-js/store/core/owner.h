@@ -101,6 +101,7 @@ struct errand {
 struct store {
 	struct store_shared *shared;
 	unsigned number; /* among the owners */
+	uint64_t faults; /* see store_faults */
 	struct store_options options;
 	char *index_path;     /* of an owner but the first */
 	struct doorbell bell; /* ours, when there is a thread and the owner has none */

@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -36,6 +37,7 @@ stream_fence(struct stream *s, const struct err *err)
 		store_report_fault(s->store, what, err->text);
 	snprintf(s->fence, sizeof(s->fence), "%.150s", err->text);
 	s->fence_sys = err->sys;
+	s->store->faults++;
 }
 
 void
@@ -51,6 +53,18 @@ const char *
 stream_fenced(const struct stream *s)
 {
 	return (s->fence[0] == '\0' ? NULL : s->fence);
+}
+
+bool
+stream_state_is_lost(const struct stream *s)
+{
+	return (stream_is_offline(s) && (s->fence_sys == 0 || s->fence_sys == ENOENT));
+}
+
+uint64_t
+store_faults(const struct store *store)
+{
+	return (store->faults);
 }
 
 int

@@ -78,16 +78,11 @@ enum store_result
 stream_digest(struct stream *s, uint64_t first, uint64_t last, uint64_t *digest, struct err *err)
 {
 	struct digest d = digest_take(s, first, last);
-	uint64_t began = steps_taken(), seq = stream_first_seq(s);
+	uint64_t began = steps_taken(), seq;
 	enum store_result result;
 	struct store_message m;
 
 	*digest = 0;
-	/* What was lost below the first message is no difference any more. */
-	if (seqset_count(&s->blocks->lost, seq < first ? first : seq, last) > 0) {
-		err_set(err, "the medium lost some of them");
-		return (STORE_DAMAGED);
-	}
 	while ((result = stream_live_next(s, d.next, &seq, err)) == STORE_OK && seq != 0 &&
 	    seq <= last) {
 		if (slice_is_over(began))
@@ -97,6 +92,8 @@ stream_digest(struct stream *s, uint64_t first, uint64_t last, uint64_t *digest,
 			return (result);
 		digest_add(&d, &m);
 	}
+	if (stream_lost_among(s, NULL, 0, first, last, err) != 0)
+		return (STORE_DAMAGED);
 	*digest = d.value;
 	return (result);
 }

@@ -205,9 +205,8 @@ last_of(struct stream *s, struct str subject, uint64_t upto, uint64_t *seq, stru
 	return (result);
 }
 
-enum store_result
-stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_message *m,
-    struct err *err)
+static enum store_result
+load_last(struct stream *s, struct str subject, uint64_t upto, struct store_message *m, struct err *err)
 {
 	enum store_result result = STORE_OK;
 
@@ -227,6 +226,17 @@ stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_me
 		recount_request(s);
 	}
 	return (STORE_NONE);
+}
+
+enum store_result
+stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_message *m,
+    struct err *err)
+{
+	enum store_result result = load_last(s, subject, upto, m, err);
+
+	if (result != STORE_OK && result != STORE_NONE)
+		return (result);
+	return (stream_lost_among(s, &subject, 1, result == STORE_OK ? m->seq : 0, upto, err) != 0 ? STORE_DAMAGED : result);
 }
 
 /* The live message of the block in the middle of low..high, or one before it; INDEX_NONE. */
@@ -267,8 +277,8 @@ within_at_time(struct block *b, int64_t time, uint32_t *number, struct err *err)
 	return (STORE_OK);
 }
 
-enum store_result
-stream_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
+static enum store_result
+live_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
 {
 	*seq = s->last_seq + 1;
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
@@ -292,4 +302,21 @@ stream_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
 		return (STORE_OK);
 	}
 	return (stream_ready(s, err));
+}
+
+/* The time of a lost message is not known: directly before the one that is found, it may be new enough too. */
+enum store_result
+stream_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
+{
+	enum store_result result = live_at_time(s, time, seq, err);
+	uint64_t lost, live = 0;
+
+	while (result == STORE_OK && (lost = stream_lost_after(s, live)) != 0 && lost < *seq) {
+		result = stream_live_next(s, lost, &live, err);
+		if (result == STORE_OK && (live == 0 || live >= *seq)) {
+			*seq = lost;
+			break;
+		}
+	}
+	return (result);
 }

@@ -204,6 +204,15 @@ lasts_slice(struct stream_filter *f, uint64_t upto, size_t max, struct stream_la
 	return (result);
 }
 
+/* A loss cannot matter if each subject that is asked for has a later message. */
+static bool
+may_lack_lasts(const struct stream_filter *f, uint64_t upto, const struct stream_lasts *found, struct err *err)
+{
+	uint64_t from = f->literals && found->count == f->count && found->seqs != NULL ? found->seqs[0] : 0;
+
+	return (stream_lost_among(f->stream, f->subjects, f->count, from, upto, err) != 0);
+}
+
 enum store_result
 stream_lasts(struct stream_filter *f, uint64_t upto, size_t max, struct stream_lasts *out,
     struct err *err)
@@ -216,7 +225,8 @@ stream_lasts(struct stream_filter *f, uint64_t upto, size_t max, struct stream_l
 			result = lasts_slice(f, upto, max, out, err);
 	if (result != STORE_BUSY)
 		filter_rows_free(f);
-	return (filter_end(f, result == STORE_NONE ? made_again(err) : result, err));
+	result = filter_end(f, result == STORE_NONE ? made_again(err) : result, err);
+	return (result == STORE_OK && may_lack_lasts(f, upto, out, err) ? STORE_DAMAGED : result);
 }
 
 /* ---- the sums ---- */

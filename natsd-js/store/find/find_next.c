@@ -421,16 +421,32 @@ filter_next(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *e
 	return (filter_end(f, search_next(f, &f->next, from, seq, err), err));
 }
 
-enum store_result
-stream_next(struct stream_filter *f, uint64_t seq, struct store_message *m, struct err *err)
+static enum store_result
+load_next(struct stream_filter *f, uint64_t seq, bool surviving, struct store_message *m, struct err *err)
 {
-	uint64_t found;
+	uint64_t found, lost = 0;
 	enum store_result result = filter_next(f, seq, &found, err);
 
 	if (result != STORE_OK)
 		return (result);
-	if (found == 0)
+	if (f->stream->blocks->losses.seqs.size > 0 && (!surviving || stream_awaits_repair(f->stream)))
+		lost = stream_lost_among(f->stream, f->subjects, f->count, seq, found != 0 ? found - 1 : UINT64_MAX, err);
+	if (found == 0 && lost == 0)
 		return (STORE_NONE);
-	m->seq = found; /* also when its bytes are damaged: the caller goes on behind it */
-	return (stream_load(f->stream, found, m, err));
+	m->seq = lost != 0 ? lost : found;
+	return (lost != 0 ? STORE_DAMAGED : stream_load(f->stream, found, m, err));
+}
+
+enum store_result
+stream_next(struct stream_filter *f, uint64_t seq, struct store_message *m, struct err *err)
+{
+	return (load_next(f, seq, false, m, err));
+}
+
+enum store_result
+stream_next_surviving(struct stream_filter *f, uint64_t seq, struct store_message *m, struct err *err)
+{
+	enum store_result result = load_next(f, seq, true, m, err);
+
+	return (result == STORE_DAMAGED && !stream_awaits_repair(f->stream) ? store_unfinished(err) : result);
 }

@@ -42,6 +42,7 @@ forget_what_was_read(struct stream *s)
 	subjects_clear(&s->sums->subjects, &s->store->discarded);
 	s->epoch++;
 	seqset_clear(&s->blocks->removed);
+	losses_free(s);
 	s->messages = s->bytes = 0;
 }
 
@@ -50,6 +51,7 @@ stream_offline(struct stream *s, const struct err *err)
 {
 	forget_what_was_read(s);
 	s->state = STREAM_OFFLINE;
+	s->fence_sys = err->sys;
 	snprintf(s->fence, sizeof(s->fence), "offline: %.140s", err->text);
 }
 
@@ -262,7 +264,7 @@ lose_up_to(struct stream *s, uint64_t last)
 	if (b != NULL)
 		b->sealed = b->changed = true;
 	if (stream_apply_advance(s, last) == 0)
-		seqset_add(&s->blocks->lost, before + 1, last);
+		losses_add(s, before + 1, last);
 }
 
 /*
@@ -495,7 +497,7 @@ replay_gap(struct stream *s, uint64_t seq)
 {
 	store_report(s->store, true, "stream %016" PRIx64 ": sequences %" PRIu64 " to %" PRIu64
 	    " are lost", s->uid, s->last_seq + 1, seq - 1);
-	seqset_add(&s->blocks->lost, s->last_seq + 1, seq - 1);
+	losses_add(s, s->last_seq + 1, seq - 1);
 	(void)stream_apply_advance(s, seq - 1);
 }
 
@@ -613,7 +615,7 @@ replay_id(struct stream *s, struct rd *in)
 	struct id_entry e = ids_entry_get(in);
 
 	/* Of a large message whose bytes are gone nobody was told. */
-	return (rd_end(in) != 0 || seqset_has(&s->blocks->lost, e.seq) ? 0 : stream_ids_apply(s, &e));
+	return (rd_end(in) != 0 || seqset_has(&s->blocks->losses.seqs, e.seq) ? 0 : stream_ids_apply(s, &e));
 }
 
 static int

@@ -103,7 +103,7 @@ stream_free(struct stream *s)
 	free(s->blocks->erasures);
 	seqset_free(&s->blocks->removed);
 	seqset_free(&s->blocks->removed_fresh);
-	seqset_free(&s->blocks->lost);
+	losses_free(s);
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_free(&s->removal->refused[i]);
 	subjects_clear(&s->sums->subjects, &s->store->discarded);

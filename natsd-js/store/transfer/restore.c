@@ -187,7 +187,7 @@ take_range(struct restore *r, const struct record *rec, struct err *err)
 
 	if (rec->seq != s->last_seq + 1 || last < rec->seq || last > r->last_seq)
 		return (wrong(r, err, "sequences that do not follow"));
-	if ((rec->flags & SNAPSHOT_LOST) != 0 && seqset_add(&s->blocks->lost, rec->seq, last) != 0)
+	if ((rec->flags & SNAPSHOT_LOST) != 0 && seqset_add(&s->blocks->losses.seqs, rec->seq, last) != 0)
 		return (store_no_memory(err));
 	return (stream_apply_advance(s, last) == 0 ? STORE_OK : store_no_memory(err));
 }
@@ -218,7 +218,7 @@ take_end(struct restore *r, const struct record *rec, struct err *err)
 	    records = rd_u64(&in);
 
 	if (rd_end(&in) != 0 || rec->seq != s->last_seq || rec->seq != r->last_seq ||
-	    messages != s->messages || bytes != r->bytes || lost != s->blocks->lost.size ||
+	    messages != s->messages || bytes != r->bytes || lost != s->blocks->losses.seqs.size ||
 	    records != r->records)
 		return (wrong(r, err, "an end that does not fit"));
 	if (rec->time > s->last_time)

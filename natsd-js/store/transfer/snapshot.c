@@ -234,7 +234,7 @@ put_range(struct snapshot *x, uint64_t last, bool lost, struct err *err)
 static enum store_result
 put_gap(struct snapshot *x, uint64_t last, struct err *err)
 {
-	const struct seqset *lost = &x->pins.stream->blocks->lost;
+	const struct seqset *lost = &x->pins.stream->blocks->losses.seqs;
 
 	for (size_t i = 0; i < lost->count; i++) {
 		const struct seqrange *range = &lost->ranges[i];

@@ -54,7 +54,7 @@ def bit_flips_in_the_blocks_of_a_minority_7549(c):
 		true(node.damage("natsd/streams/*/*.blk", texts[seq].encode()), "the message is in a block")
 	c.start(*victims)
 	c.elect(victims[1], "S.C")
-	equal([m.text for m in c.js.fetch(20)], list(texts.values()))
+	equal([c.js.fetch()[0].text for _ in texts], list(texts.values()))  # a pull ends when its leader gives way
 	for node in victims:
 		node.wait_log("differs from its leader", timeout=40)
 	c.recover()

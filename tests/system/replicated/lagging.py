@@ -268,12 +268,16 @@ def lists_show_what_a_host_has_answered_before_the_meta_leader_applied_it(c):
 
 
 @contextlib.contextmanager
-def stalled_catch_up(c):
+def stalled_catch_up(c, hosts_consumer_alone=False):
 	"""Yields a server that lacks the three messages of S, and whose requests for them stay on it."""
 	late = c.servers[2]
 	c.js.stream()
 	c.js.consumer(filter_subject="s.a")
 	c.elect(c.servers[0], META, "S", "S.C")
+	if hosts_consumer_alone:
+		c.elect(late, "S.C")
+		c.js.consumer(filter_subject="s.a", num_replicas=1)
+		equal(c.hosts("S.C", 1), [late])
 	late.finish()
 	c.js.fill(3)
 	c.compact("S")
@@ -286,8 +290,8 @@ def stalled_catch_up(c):
 
 @case(natsd_only=True)
 def a_pull_request_waits_for_the_catch_up_of_its_server(c):
-	with stalled_catch_up(c) as late:
-		c.elect(late, "S.C")
+	with stalled_catch_up(c, hosts_consumer_alone=True) as late:
+		c.js.settles(num_waiting=0)
 		waiting = c.connect(late).pull(3)
 		c.js.settles(num_waiting=1)
 	began = time.monotonic()

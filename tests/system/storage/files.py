@@ -78,6 +78,35 @@ def a_damaged_record_is_never_served(server):
 
 
 @on_files
+def a_lost_value_hides_the_older_ones_until_its_key_is_cured(server):
+	def last(key):
+		reply = js.ask("STREAM.MSG.GET.K", {"last_by_subj": key})
+		return reply["message"]["seq"] if "message" in reply else reply["error"]["description"]
+
+	with JetStream(server) as js:
+		js.stream("K", subjects=["k.*"])
+		for key, value in ("other", "1"), ("a", "old"), ("b", "old"), ("a", "<new>"), ("b", "<new>"), ("c", "<new>"):
+			js.publish("k." + key, value)
+		wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
+		block, = store_of(server).glob("streams/*/*.blk")
+		with open(block, "r+b") as file:
+			file.write(block.read_bytes().replace(b"<new>", b"<NEW>"))
+		equal(js.get("K", 4), None)
+		equal(last("k.other"), 1)
+	server.stop()
+	server.start()
+	with JetStream(server) as js:
+		equal(js.state("K")["lost"]["msgs"], [4, 5, 6])
+		equal([last("k." + key) for key in "abc*"], [f"the message with sequence {seq} is lost" for seq in (4, 5, 6, 4)])
+		equal(js.publish("k.a", "again")["seq"], 7)
+		js.api("STREAM.PURGE.K", {"filter": "k.b"})
+		js.api("STREAM.MSG.DELETE.K", {"seq": 6})
+		equal([last(key) for key in ("k.other", "k.a", "k.b", "k.c")], [1, 7, "no message found", "no message found"])
+		js.api("STREAM.PURGE.K", {"seq": 7})
+		true("lost" not in js.state("K"), "a purge has passed the losses")
+
+
+@on_files
 def a_write_error_fences_one_stream(server):
 	with JetStream(server) as js:
 		folder = two_streams(server, js).parent

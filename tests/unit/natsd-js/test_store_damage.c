@@ -382,7 +382,79 @@ START_TEST(new_journal_goes_on_behind_the_states)
 }
 END_TEST
 
+/* The first block is missing, and an earlier life of the store has found that. */
+static struct store *
+open_with_lost_start(struct disk *d)
+{
+	char name[20];
+	int folder = stream_folder_open(d, name, uid_of(d));
+	struct store *store;
+	struct seen seen;
+	struct err err;
+
+	ck_assert_int_eq(disk_unlink(d, folder, "00000001.blk"), 0);
+	disk_close(d, folder);
+	look(store = open_store(d, &err), &seen);
+	ck_assert_uint_gt(seen.damaged, 2);
+	ck_assert_int_eq(store_close(store, &err), 0);
+	return (open_store(d, &err));
+}
+
+START_TEST(a_loss_outlives_a_restart_and_fails_the_reads_across_it)
+{
+	struct disk *d = base(true);
+	struct store *store = open_with_lost_start(d);
+	struct stream *s = stream_find(store, STR("A"), STR("S"));
+	struct stream_filter *all = stream_filter_new(s, NULL, 0);
+	struct stream_lasts lasts;
+	struct store_message m;
+	struct err err;
+	uint64_t n;
+
+	ck_assert(stream_lost_after(s, 0) == 1 && stream_lost_recently(s) == 0);
+	ck_assert(stream_next(all, 0, &m, &err) == STORE_DAMAGED && m.seq == 1);
+	ck_assert(stream_last(s, STR("unknown"), UINT64_MAX, &m, &err) == STORE_DAMAGED);
+	ck_assert(stream_digest(s, 1, MESSAGES, &n, &err) == STORE_DAMAGED);
+	ck_assert(stream_at_time(s, 0, &n, &err) == STORE_OK && n == 1);
+	ck_assert(stream_lasts(all, MESSAGES, SIZE_MAX, &lasts, &err) == STORE_DAMAGED);
+	free(lasts.seqs);
+	ck_assert(stream_next_surviving(all, 0, &m, &err) == STORE_OK && m.seq == stream_first_seq(s));
+	stream_set_outlook(s, LOSSES_AWAIT_REPAIR);
+	ck_assert(stream_next_surviving(all, 0, &m, &err) == STORE_DAMAGED && stream_first_seq(s) == 1);
+	ck_assert(stream_remove(s, 2, &err) == STORE_NONE && stream_load_surviving(s, 2, &m, &err) == STORE_DAMAGED);
+	stream_filter_free(all);
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
+/* Once from the journal, and once from the state file. */
+START_TEST(a_removal_ends_a_loss_for_good)
+{
+	struct disk *d = base(true);
+	struct store *store = open_with_lost_start(d);
+	struct stream *s = stream_find(store, STR("A"), STR("S"));
+	struct stream_limits limits = { .max_msgs = stream_messages(s) - 1 };
+	uint64_t left = _i == 0 ? stream_lost(s) - 1 : 0, purged;
+	struct seen seen;
+	struct err err;
+
+	ck_assert((_i == 0 ? stream_remove(s, 2, &err) : _i == 1 ? stream_enforce(s, &limits, NULL, &err) :
+	    _i == 2 ? stream_purge_all(s, &purged, &err) : stream_truncate(s, 0, &err)) == STORE_OK);
+	ck_assert(store_wait(store, &err) == STORE_OK);
+	store_abandon(store);
+	for (unsigned life = 0; life < 2; life++) {
+		look(store = open_store(d, &err), &seen);
+		ck_assert_uint_eq(seen.damaged, left);
+		ck_assert_int_eq(store_close(store, &err), 0);
+	}
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_damage",
+    tcase_add_test(tc, a_loss_outlives_a_restart_and_fails_the_reads_across_it);
+    tcase_add_loop_test(tc, a_removal_ends_a_loss_for_good, 0, 4);
     tcase_add_test(tc, new_journal_goes_on_behind_the_states);
     tcase_add_test(tc, one_bit_clean);
     tcase_add_test(tc, one_bit_with_a_journal);

@@ -199,7 +199,7 @@ holds(struct store *store, const struct expected *c)
 		    found != STORE_OK || !str_eq(m.payload, payload(c->what[seq])))
 			return (false);
 	}
-	return (stream_last_seq(s) == c->last && stream_lost(s, true) == 0);
+	return (stream_last_seq(s) == c->last && stream_lost(s) == 0);
 }
 
 static void

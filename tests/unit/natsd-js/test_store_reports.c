@@ -192,7 +192,7 @@ START_TEST(the_retry_waits_for_a_file_that_was_taken_away)
 	fail_calls(0, 0);
 	rename_file("00000001.blk", "away");
 	let_seconds_pass(2);
-	ck_assert(stream_unreadable(s) != NULL && stream_lost(s, true) == 0);
+	ck_assert(stream_unreadable(s) != NULL && stream_lost(s) == 0);
 	if (_i == 0)
 		rename_file("away", "00000001.blk");
 	else

@@ -497,14 +497,14 @@ START_TEST(the_scrub_goes_on_within_a_block)
 	rig.options.care_rate = 1u << 30;
 	slice_rig_reopen(&rig);
 	spoil_first_block(80 + 48 * 50000 + 40); /* the subject of a message */
-	for (; stream_lost(rig.stream, true) == 0 && turns < 20; turns++) {
+	for (; stream_lost(rig.stream) == 0 && turns < 20; turns++) {
 		now = mono_add_ms(now, 1000);
 		steps_begin_turn(STEPS_SLICE_MIN);
 		store_turn(rig.store, now);
 		steps_end_turn();
 	}
 	ck_assert_uint_gt(turns, 1);
-	ck_assert_uint_eq(stream_lost(rig.stream, true), 1);
+	ck_assert_uint_eq(stream_lost(rig.stream), 1);
 	slice_rig_end(&rig);
 }
 END_TEST

@@ -162,8 +162,14 @@ serves(struct client *c, struct stream *s)
 static void
 await_service(struct client *c, struct stream *s)
 {
-	if (s->kind != LETTERS && (s->replicas >= 3 || !only_replicated))
-		await(c, s, serves, "progress", PROGRESS_NS);
+	int64_t fault_began = now() - LASTING_SETTLES_NS;
+
+	if (s->kind == LETTERS || (s->replicas < 3 && only_replicated))
+		return;
+	await(c, s, serves, "progress", PROGRESS_NS);
+	if (only_replicated && now() - fault_began > FAILOVER_NS)
+		violation("failover", s->name, "it serves again only after %.1f s",
+		    (double)(now() - fault_began) / 1e9);
 }
 
 static const char *

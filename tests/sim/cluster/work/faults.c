@@ -12,7 +12,6 @@
 #include "tests/sim/cluster/work/work.h"
 
 #define DURATION_MAX_NS (10 * SECONDS)
-#define LASTING_SETTLES_NS SECONDS
 
 struct fault {
 	const struct fault_kind *kind;

@@ -22,6 +22,7 @@
  *	letter		a dead letter does not arrive, or arrives twice
  *	replicas	the copies of a stream differ in the end
  *	progress	a healthy majority does not serve in time
+ *	failover	it takes more than FAILOVER_NS after a lasting fault has begun
  *	recovery	the cluster does not become whole after its faults
  *	leftover	files or subscriptions remain
  */
@@ -35,6 +36,8 @@
 #define MESSAGE_BYTES_MAX (160u << 10)
 #define TTL_MAX_NS (3 * SECONDS)
 #define PATIENCE_NS (2 * SECONDS)   /* of a client, for one reply */
+#define LASTING_SETTLES_NS SECONDS  /* from the start of a lasting fault to the first probe */
+#define FAILOVER_NS (10 * SECONDS)  /* from there to the end of one that succeeds */
 #define PROGRESS_NS (20 * SECONDS)  /* within which a healthy majority serves */
 #define RECOVERY_NS (90 * SECONDS)  /* within which the cluster is whole after its faults */
 #define ACK_WAIT_NS SECONDS

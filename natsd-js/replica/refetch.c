@@ -1,0 +1,243 @@
+/*
+ * The repair of a copy that has lost messages, differs from its leader, or is offline because of its files.
+ *
+ * The stream is cut before the first bad sequence, or discarded as a whole, and its snapshot and log are applied again.
+ * That also removes good messages, so it begins only when a leader has shown that it has no loss among them.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "natsd-js/api/pick.h"
+#include "natsd-js/replica/reconcile.h"
+
+#define RETRY_NS NS_PER_S
+
+/* ---- cutting ---- */
+
+/* NULL: it works. */
+static void
+set_failure(struct replica *r, const char *why)
+{
+	r->stream->repair_fails = why != NULL;
+	replica_fail(r, why);
+}
+
+/* A cut that is interrupted may leave a gap, so the repair ends only with a complete one. */
+static void
+continue_cut(struct replica *r)
+{
+	struct js_stream *s = r->stream;
+	enum store_result result;
+	struct err err;
+
+	if (s->loading != NULL) {
+		replica_due(r, s->js->now + BUSY_RETRY_NS);
+		return;
+	}
+	result = STORE_TRY(stream_truncate(s->stored, s->repair_from - 1, &err));
+	js_stream_drop_filters(s);
+	js_stream_changed(s);
+	if (result != STORE_OK) {
+		if (result != STORE_BUSY)
+			set_failure(r, err.text);
+		replica_due(r, s->js->now + (result == STORE_BUSY ? 1 : RETRY_NS));
+		return;
+	}
+	s->repair_from = 0;
+	stream_forget_time(s->stored);
+	replica_changed(r);
+	set_failure(r, NULL);
+	fitness_review(r);
+	group_wake(&r->group);
+}
+
+void
+refetch_resume(struct replica *r, uint64_t from)
+{
+	if (from == 0 || r->stream->offline != NULL)
+		return;
+	log_warn("JetStream " REPLICA_FMT " continues its repair from sequence %" PRIu64, REPLICA_ARG(r), from);
+	r->stream->repair_from = from;
+	replica_due(r, r->stream->js->now);
+}
+
+/*
+ * The messages come back, so consumers keep their open deliveries.  The repair is stored, and the position in the
+ * log is reset, before any is removed: after a crash the replica must not take itself for complete.
+ */
+void
+refetch_begin(struct replica *r, uint64_t from)
+{
+	log_warn("JetStream " REPLICA_FMT " differs from its leader, and is fetched again from "
+	    "sequence %" PRIu64, REPLICA_ARG(r), from);
+	r->stream->repair_from = from;
+	replica_replay(r);
+	/* If the log itself leads to the difference, the next repair must start behind it. */
+	r->group.compaction.entries = r->group.compact_entries;
+	reconcile_require(r, from - 1);
+	continue_cut(r);
+}
+
+static bool
+may_cut(const struct replica *r)
+{
+	return (stream_lost(r->stream->stored) > 0 && group_hears_leader(&r->group) && !group_is_elected(&r->group) &&
+	    r->log.catchup == NULL && !js_stream_is_busy(r->stream));
+}
+
+bool
+refetch_tend(struct replica *r)
+{
+	const struct refetch *x = &r->log.refetch;
+
+	if (r->stream->repair_from != 0)
+		continue_cut(r);
+	else if (x->from != 0 && x->verified >= x->end && x->term == r->group.status.term && may_cut(r) &&
+	    stream_lost_after(r->stream->stored, x->from - 1) == x->from)
+		refetch_begin(r, x->from);
+	else
+		return (false);
+	return (true);
+}
+
+/* ---- an offline copy ---- */
+
+/* The store has nothing of such a copy but its identity.  One that has ended natsd-js would do so again. */
+bool
+refetch_covers(const struct js_stream *s, const struct assignment *as)
+{
+	struct str value;
+
+	return (s->offline != NULL && as->unsupported == NULL && as->group.peers.n > 1 &&
+	    stream_created(s->stored) == as->created && stream_get(s->stored, STREAM_CONFIG_KEY, &value) != STORE_OK &&
+	    blame_reason(s->blame) == NULL &&
+	    blame_reason(blame_key_of_file(s->lane->index, stream_uid(s->stored))) == NULL);
+}
+
+void
+refetch_adopt(const struct asset *a)
+{
+	const struct js_account *account = a->parent == NULL && a->applied != NULL ? asset_account(a) : NULL;
+	struct js_stream *s = account == NULL ? NULL : js_stream_find(account, a->name);
+
+	if (s == NULL || s->offline == NULL)
+		return;
+	if (s->replica == NULL && refetch_covers(s, a->applied)) {
+		replica_new(s, NULL)->created = a->applied->created;
+		replica_set_logged(s->replica, true);
+	}
+	if (s->replica != NULL && s->replica->assigned == 0 && s->replica->created == a->applied->created)
+		memcpy(s->replica->name, a->applied->group.name, sizeof(s->replica->name));
+}
+
+static bool
+has_only_copy_of_consumer(const struct asset *stream)
+{
+	const struct asset *c;
+
+	NAME_LIST_FOREACH(c, &stream->consumers)
+		if (asset_is_here(c) && c->applied->group.peers.n == 1 && !c->applied->group.memory)
+			return (true);
+	return (false);
+}
+
+static bool
+may_discard(const struct replica *r, const struct asset *a)
+{
+	return (refetch_covers(r->stream, a->applied) &&
+	    (stream_state_is_lost(r->stream->stored) || !has_only_copy_of_consumer(a)));
+}
+
+/* ---- asking the leader, which may be a nats-server ---- */
+
+/* The leader may not have found its own damage yet.  A digest makes it read the messages that the cut would remove. */
+static void
+verify_next_slice(struct replica *r)
+{
+	struct refetch *x = &r->log.refetch;
+	char subject[GROUP_NAME_MAX + 16];
+	uint64_t first = x->verified + 1, last;
+	struct json_out j;
+	struct err err;
+
+	if (x->verified >= x->end || first > stream_last_seq(r->stream->stored) ||
+	    STORE_TRY(stream_next_run(r->stream->stored, first, &first, &last, &err)) == STORE_NONE) {
+		x->verified = x->end;
+		replica_due(r, r->stream->js->now);
+		return;
+	}
+	x->asked = MIN(audit_slice_end(r->stream->stored, first), MAX(first, x->end));
+	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
+	call_body_begin(r->stream->js, &j);
+	json_ku64(&j, "first", first);
+	json_ku64(&j, "last", x->asked);
+	json_kbool(&j, "verify", true);
+	call_send(&x->call, str_of(subject), x->asked, call_body_end(&j));
+}
+
+/* nats-server gives no digests. */
+static void
+plan_cut(struct replica *r, const struct fitness_report *leader, uint64_t its_last_seq)
+{
+	uint64_t from = stream_lost_after(r->stream->stored, leader->last_lost);
+	struct refetch *x = &r->log.refetch;
+
+	if (x->from != from || x->term != r->group.status.term) {
+		x->term = r->group.status.term;
+		x->from = from;
+		x->verified = from - (from > 0);
+		x->asked = 0;
+		x->end = node_of(r->cluster, leader->peer)->plain ? 0 : its_last_seq;
+	}
+	if (from != 0)
+		verify_next_slice(r);
+}
+
+static void
+take_info(struct replica *r, struct json_value info)
+{
+	struct arena memory = ARENA_INIT;
+	struct str name = pick_str(pick(info, "cluster"), "leader", &memory);
+	struct fitness_report leader = fitness_of_peer(asset_of(r), name.n > 0 ? peer_of_name(name) : 0);
+	bool has_losses = pick(pick(info, "state"), "lost").kind == JSON_OBJECT;
+
+	arena_free(&memory);
+	if (leader.peer == 0 || (has_losses ? leader.state != FITNESS_DAMAGED : leader.state >= FITNESS_UNREADABLE))
+		return;
+	if (r->stream->offline == NULL) {
+		plan_cut(r, &leader, pick_u64(pick(info, "state"), "last_seq"));
+	} else if (!has_losses) {
+		r->log.refetch.discards = true;
+		replica_unsettle(r);
+	}
+}
+
+static void
+take_reply(struct request *rq, void *replica)
+{
+	struct replica *r = replica;
+
+	if (call_part(rq) == 0) {
+		take_info(r, pick_document(rq->msg.payload));
+	} else if (call_part(rq) == r->log.refetch.asked) {
+		r->log.refetch.verified = r->log.refetch.asked;
+		verify_next_slice(r);
+	}
+}
+
+void
+refetch_ask(struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+	char subject[CALL_SUBJECT_MAX];
+
+	if (a == NULL || a->applied == NULL || !(r->stream->offline != NULL ? may_discard(r, a) : may_cut(r)))
+		return;
+	if (!call_is_open(&r->log.refetch.call))
+		call_begin(&r->log.refetch.call, r->stream->js, take_reply, r);
+	call_send(&r->log.refetch.call, asset_info_subject(a, subject), 0, STR_NONE);
+}

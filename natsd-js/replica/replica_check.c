@@ -1,0 +1,74 @@
+/*
+ * What holds for a replica between two turns.  A violation ends natsd-js before the turn's changes are committed.
+ */
+#include "config.h"
+
+#include "natsd-js/replica/replica.h"
+
+#ifdef NATSD_KILLPOINTS
+#define THOROUGH true
+#else
+#define THOROUGH false
+#endif
+
+#define HOLDS(condition) require(r, (condition), #condition)
+
+static void
+require(const struct replica *r, bool holds, const char *condition)
+{
+	if (!holds)
+		bug("JetStream " REPLICA_FMT " violates %s", REPLICA_ARG(r), condition);
+}
+
+static void
+check_group(const struct replica *r, const struct group *g)
+{
+	HOLDS((r->consumer != NULL ? r->consumer->gate : r->stream->gate) == (r->logged ? &g->gate : NULL));
+	HOLDS(!g->sending || g->leading);
+	HOLDS(!g->leading || group_is_elected(g));
+	HOLDS(group_is_drained(g) == (fifo_size(&g->pending) == 0));
+	HOLDS(g->unsent <= fifo_size(&g->pending));
+	HOLDS(g->id == 0 || r->failure == NULL || g->observer);
+	HOLDS(g->id == 0 || r->duty != DUTY_LEAD || g->leading);
+	HOLDS(!r->parks || r->stream->waits > 0);
+}
+
+static void
+check_copy(const struct replica *r, const struct js_stream *s)
+{
+	HOLDS(s->replica == r);
+	HOLDS(s->standby == (r->duty == DUTY_FOLLOW));
+	HOLDS(s->repair_from != 0 || !s->repair_fails);
+	HOLDS(s->repair_from == 0 || r->group.id == 0 || r->group.observer);
+	HOLDS(r->duty == DUTY_LEAD || LIST_EMPTY(&r->log.senders));
+	HOLDS(!r->log.batch.complete || r->log.batch.count > 0);
+	HOLDS(r->log.consumers <= s->consumers.count);
+	HOLDS(r->log.standing.state != FITNESS_FIT || !(r->log.standing.withdrawn || r->group.abstains));
+	HOLDS(stream_last_lost(s->stored) <= stream_last_seq(s->stored));
+}
+
+static void
+check_consumer(const struct replica *r, const struct js_consumer *c)
+{
+	HOLDS(c->replica == r && c->stream == r->stream && r->stream->replica != NULL);
+	HOLDS(r->duty == DUTY_FOLLOW || !c->standby);
+	HOLDS(r->duty != DUTY_FOLLOW || r->saving == NULL);
+}
+
+void
+replica_check(const struct replica *r)
+{
+	const struct group *g = &r->group;
+
+	HOLDS(g->id == 0 || r->logged);
+	HOLDS(g->id == 0 || g->applied.index <= g->received);
+	HOLDS(g->confirmed <= g->proposed);
+	HOLDS(r->consumer != NULL || r->stream->repair_from == 0 || g->applied.index == 0);
+	if (!THOROUGH)
+		return;
+	check_group(r, g);
+	if (r->consumer != NULL)
+		check_consumer(r, r->consumer);
+	else
+		check_copy(r, r->stream);
+}

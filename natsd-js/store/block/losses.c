@@ -1,0 +1,236 @@
+/*
+ * The messages that the medium has lost.
+ *
+ * A lost message is dead in its block, like a removed one.  This record tells the two apart until a removal or a
+ * truncation covers the sequence.  It also keeps the subject hashes of the first few, where the block's tables still
+ * had them, so that a search for another subject may cross the gap.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/base/cursor.h"
+#include "common/base/log.h"
+#include "natsd-js/store/block/block.h"
+
+#define HASHED_MAX 64u
+#define HASHED_BYTES 12u
+#define RANGE_BYTES 16u
+
+/* ---- changes ---- */
+
+/* Without this record a loss would pass for a removal, so the process must not go on. */
+static void
+insist(int result)
+{
+	if (result != 0)
+		fatal("store: no memory for the record of lost messages");
+}
+
+void
+losses_add(struct stream *s, uint64_t first, uint64_t last)
+{
+	struct losses *l = &s->blocks->losses;
+
+	if (seqset_count(&l->seqs, first, last) > last - first)
+		return;
+	insist(seqset_add(&l->seqs, first, last));
+	l->is_recent = true;
+	if (l->outlook == LOSSES_GIVEN_UP)
+		l->outlook = LOSSES_AWAIT_REPAIR;
+	s->store->faults++;
+	if (!stream_is_unread(s))
+		stream_touch(s);
+}
+
+static void
+add_hash(struct losses *l, uint64_t seq, uint32_t hash)
+{
+	if (l->hashed == NULL)
+		l->hashed = calloc(HASHED_MAX, sizeof(*l->hashed));
+	if (l->hashed != NULL && l->hashed_count < HASHED_MAX)
+		l->hashed[l->hashed_count++] = (struct lost_subject){ seq, hash };
+}
+
+static void
+note_subject(struct block *b, uint32_t number)
+{
+	struct losses *l = &b->stream->blocks->losses;
+	struct steps_held held = steps_hold();
+	uint32_t hash;
+
+	if (number < b->hashes_room && b->hashes[number] != 0)
+		add_hash(l, b->first + number, (uint32_t)b->hashes[number]);
+	else if (b->contents != NULL && contents_hash_of(b->contents, number, &hash))
+		add_hash(l, b->first + number, hash);
+	steps_release(held);
+}
+
+void
+block_lost(struct block *b, uint64_t seq)
+{
+	uint32_t number = (uint32_t)(seq - b->first);
+	struct stream *s = b->stream;
+	const struct losses *l = &s->blocks->losses;
+
+	/* A snapshot that reads a ghost finds the damage itself. */
+	if (b->ghost || block_kill_reserve(b, number, 0) != 0)
+		return;
+	if (l->seqs.size < HASHED_MAX && !seqset_has(&l->seqs, seq))
+		note_subject(b, number);
+	block_kill(b, number, false);
+	if (s->told != NULL && !s->store->replaying && l->outlook == LOSSES_FINAL)
+		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
+	s->store->blocks->on_loss(s, seq);
+	s->point_moves = true; /* so that an index without the loss is seen to be outdated */
+	s->epoch++;
+	s->messages--;
+	b->live--;
+	losses_add(s, seq, seq);
+}
+
+void
+losses_forget(struct stream *s, uint64_t first, uint64_t last)
+{
+	struct losses *l = &s->blocks->losses;
+	uint32_t kept = 0;
+
+	if (l->seqs.size == 0 || first > last || seqset_count(&l->seqs, first, last) == 0)
+		return;
+	insist(seqset_remove(&l->seqs, first, last));
+	for (uint32_t i = 0; i < l->hashed_count; i++)
+		if (l->hashed[i].seq < first || l->hashed[i].seq > last)
+			l->hashed[kept++] = l->hashed[i];
+	l->hashed_count = kept;
+	stream_touch(s);
+}
+
+void
+losses_free(struct stream *s)
+{
+	struct losses *l = &s->blocks->losses;
+
+	seqset_free(&l->seqs);
+	free(l->hashed);
+	*l = (struct losses){ .outlook = l->outlook };
+}
+
+void
+stream_set_outlook(struct stream *s, enum loss_outlook outlook)
+{
+	s->blocks->losses.outlook = outlook;
+}
+
+/* ---- questions ---- */
+
+uint64_t
+stream_lost(const struct stream *s)
+{
+	return (s->blocks->losses.seqs.size);
+}
+
+uint64_t
+stream_lost_recently(const struct stream *s)
+{
+	const struct losses *l = &s->blocks->losses;
+
+	return (l->is_recent ? seqset_count(&l->seqs, stream_first_seq(s), UINT64_MAX) : 0);
+}
+
+uint64_t
+stream_lost_after(const struct stream *s, uint64_t seq)
+{
+	return (seqset_next(&s->blocks->losses.seqs, seq + 1));
+}
+
+uint64_t
+stream_last_lost(const struct stream *s)
+{
+	const struct seqset *lost = &s->blocks->losses.seqs;
+
+	return (lost->count == 0 ? 0 : lost->ranges[lost->count - 1].last);
+}
+
+bool
+stream_awaits_repair(const struct stream *s)
+{
+	return (stream_lost(s) > 0 && s->blocks->losses.outlook == LOSSES_AWAIT_REPAIR);
+}
+
+static bool
+may_have_matched(const struct losses *l, uint64_t seq, const struct str *subjects, unsigned n)
+{
+	uint32_t at = 0;
+
+	while (at < l->hashed_count && l->hashed[at].seq != seq)
+		at++;
+	if (at == l->hashed_count || n == 0)
+		return (true);
+	for (unsigned i = 0; i < n; i++)
+		if (subject_has_wildcard(subjects[i]) || (uint32_t)subject_hash(subjects[i]) == l->hashed[at].hash)
+			return (true);
+	return (false);
+}
+
+uint64_t
+stream_lost_among(const struct stream *s, const struct str *subjects, unsigned n, uint64_t first, uint64_t last,
+    struct err *err)
+{
+	const struct losses *l = &s->blocks->losses;
+	uint64_t seq = l->seqs.size == 0 ? 0 : seqset_next(&l->seqs, first);
+
+	while (seq != 0 && seq <= last && !may_have_matched(l, seq, subjects, n))
+		seq = seqset_next(&l->seqs, seq + 1);
+	if (seq == 0 || seq > last)
+		return (0);
+	err_set(err, "the message with sequence %" PRIu64 " is lost", seq);
+	return (seq);
+}
+
+/* ---- in the state file ---- */
+
+int
+losses_encode(const struct stream *s, struct buf *to)
+{
+	const struct losses *l = &s->blocks->losses;
+	size_t n = 4 + (size_t)l->hashed_count * HASHED_BYTES + l->seqs.count * RANGE_BYTES;
+	uint8_t *p = buf_room(to, n);
+	struct wr out;
+
+	if (p == NULL)
+		return (-1);
+	out = wr_of(p, n);
+	wr_u32(&out, l->hashed_count);
+	for (uint32_t i = 0; i < l->hashed_count; i++) {
+		wr_u64(&out, l->hashed[i].seq);
+		wr_u32(&out, l->hashed[i].hash);
+	}
+	for (size_t i = 0; i < l->seqs.count; i++) {
+		wr_u64(&out, l->seqs.ranges[i].first);
+		wr_u64(&out, l->seqs.ranges[i].last);
+	}
+	to->len += n;
+	return (0);
+}
+
+int
+losses_decode(struct stream *s, struct str payload)
+{
+	struct losses *l = &s->blocks->losses;
+	struct rd in = rd_of(payload.p, payload.n);
+
+	losses_free(s);
+	for (uint32_t n = rd_u32(&in); n > 0 && rd_left(&in) >= HASHED_BYTES; n--) {
+		uint64_t seq = rd_u64(&in);
+
+		add_hash(l, seq, rd_u32(&in));
+	}
+	while (rd_left(&in) >= RANGE_BYTES) {
+		uint64_t first = rd_u64(&in), last = rd_u64(&in);
+
+		if (first > 0 && first <= last && last <= STORE_SEQ_MAX && seqset_add(&l->seqs, first, last) != 0)
+			return (-1);
+	}
+	return (0);
+}

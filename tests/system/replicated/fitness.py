@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+"""A copy that has lost messages, its state or the end of its log decides nothing, and is repaired from the others."""
+
+import os
+
+from harness import equal, true
+from harness.cluster import Shared, eventually
+from harness.jetstream import becomes, code, seqs
+
+shared = Shared()
+case = shared.case(natsd_only=True)
+TEXTS = {seq: f"<value {seq}>" for seq in range(1, 7)}
+
+
+def fill(c, **config):
+	c.js.stream(**config)
+	for seq, text in TEXTS.items():
+		c.js.store(f"s.{seq}", body=text)
+	c.agreed_state()
+
+
+def damage(node, seq):
+	node.disturb()
+	true(node.damage("natsd/streams/*/*.blk", TEXTS[seq].encode()), "the message is in a block")
+
+
+def damage_all(c, *losses):
+	c.compact("S")  # or each would find the messages in its log
+	for node in c.servers:
+		node.finish()
+	for node, lost in zip(c.servers, losses):
+		for seq in lost:
+			damage(node, seq)
+	c.start(*c.servers)
+
+
+@case
+def a_damaged_leader_grants_no_lock_and_ends_no_job(c):
+	js, victim = c.js, c.servers[1]
+	fill(c, retention="workqueue")
+	js.consumer()
+	c.elect(victim, "S", "S.C")
+	jobs = js.fetch(len(TEXTS))
+	victim.disturb()
+	eventually(lambda: victim.damage("natsd/streams/*/*.blk", TEXTS[1].encode()), "a checkpoint")
+	for job in jobs:
+		js.request(job.reply, b"-NAK")
+
+	def a_whole_copy_refuses():
+		reply = js.attempt("s.1", "taken twice", headers={"Nats-Expected-Last-Subject-Sequence": 0})
+		true(not reply or reply.status or code(reply.json), "the key was created again")
+		return reply and not reply.status and code(reply.json) == 10071
+	eventually(a_whole_copy_refuses, "the key's sequence")
+	c.recover()
+	equal(c.agreed_messages(), TEXTS)
+	equal(seqs(js.fetch(len(TEXTS))), list(TEXTS))
+
+
+@case
+def copies_with_different_losses_repair_each_other(c):
+	fill(c)
+	damage_all(c, [1, 4], [2, 5], [3, 6])
+	for seq in TEXTS:
+		eventually(lambda seq=seq: "message" in c.js.ask("STREAM.MSG.GET.S", {"seq": seq}), f"message {seq}")
+	c.recover()
+	equal(c.agreed_messages(), TEXTS)
+
+
+@case
+def a_loss_of_all_copies_stops_no_consumer_and_can_be_deleted(c):
+	def finds_it(node):
+		c.js.attempt("$JS.API.STREAM.MSG.GET.S", {"seq": 3})
+		return "is damaged" in node.health()
+
+	fill(c)
+	c.js.consumer()
+	damage_all(c, [3], [3], [3])
+	for node in c.servers:
+		eventually(lambda node=node: finds_it(node), "the loss")
+	equal(seqs(c.js.fetch(5)), [1, 2, 4, 5, 6])
+	c.js.api("STREAM.MSG.DELETE.S", {"seq": 3})
+	c.recover()
+	equal(list(c.agreed_messages()), [1, 2, 4, 5, 6])
+
+
+@case
+def a_copy_without_its_state_is_fetched_again(c):
+	fill(c)
+	c.js.consumer()
+	victim = c.servers[2]
+	victim.finish()
+	for path in victim.data.glob("natsd/streams/*/state"):
+		os.truncate(path, 0)
+	c.recover()
+	equal(c.agreed_messages(), TEXTS)
+	c.elect(victim, "S.C")
+	equal(seqs(c.js.fetch(len(TEXTS))), list(TEXTS))
+
+
+@case
+def a_log_that_ends_before_the_store_elects_no_stale_member(c):
+	leader, victim, stale = c.servers
+	c.js.stream()
+	c.elect(leader)
+	stale.finish()
+	c.js.store("s.a", body="x" * 8192)
+	c.js.store("s.a", body="<acknowledged>")
+	eventually(lambda: any(b"<acknowledged>" in path.read_bytes() for path in victim.data.glob("**/*.blk")), "a checkpoint")
+	victim.crash()
+	leader.crash()
+	for path in victim.data.glob("natsd-raft/*"):
+		data = path.read_bytes()
+		if (at := data.find(b"<acknowledged>")) >= 0:
+			path.write_bytes(data[:at - at % 4096].ljust(len(data), b"\0"))
+	c.start(victim, stale)
+	victim.wait_log("groups will catch up from their peers")
+	c.recover()
+	becomes(lambda: c.agreed_messages().get(2), "<acknowledged>")
+
+
+shared.main()
