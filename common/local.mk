@@ -23,6 +23,7 @@ common_libcommon_a_SOURCES = \
 	common/disk/coded_view.c common/disk/coded_write.c common/disk/coded_erase.c \
 	common/journal/journal.h common/journal/journal_priv.h common/journal/journal.c common/journal/journal_format.c \
 	common/journal/journal_ahead.c common/journal/journal_coded.c common/journal/journal_open.c common/journal/journal_repair.c common/journal/journal_scan.c common/journal/journal_segment.c common/journal/journal_status.c common/journal/journal_thread.c \
+	common/journal/journal_witness.c \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \

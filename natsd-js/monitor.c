@@ -394,7 +394,7 @@ check_stream(struct list *faults, const struct js_stream *s, uint32_t parts)
 		write_fault(faults, s, kinds[state], reason);
 	} else if (state == FITNESS_DAMAGED || (lost > 0 && (parts & QUERY_PAST_LOSSES) != 0)) {
 		snprintf(count, sizeof(count), "%llu message(s) lost", (unsigned long long)lost);
-		write_fault(faults, s, "is damaged", count);
+		write_fault(faults, s, "is damaged", lost > 0 ? count : reason);
 	}
 }
 

@@ -564,6 +564,8 @@ batch_commit(struct journal *j, struct err *err)
 	j->commit_link = head.check;
 	j->released_said = head.released;
 	j->plain_end = head.records > 0;
+	if (j->options.witnessed && head.records > 0)
+		witness_write(j);
 	if (j->options.policy != JOURNAL_INTERVAL) {
 		atomic_store(&j->synced, j->number);
 		segment_recycle(j, head.released);

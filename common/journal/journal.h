@@ -66,6 +66,7 @@ struct journal_options {
 	uint64_t id;	     /* 0: that of the segments found, or a random one */
 	uint64_t known;	     /* a commit that the owners know of: new ones have higher numbers, also
 			      * when the files that had it are gone */
+	bool witnessed;	     /* with JOURNAL_DURABLE: a file beside the segments gives `known` */
 	bool read_only;	     /* nothing is changed, and nothing can be written: for tools */
 	bool joint;	     /* the writers commit together: see journal_divide */
 	bool packed;	     /* commits are compressed */

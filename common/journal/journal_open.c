@@ -55,6 +55,9 @@ journal_open(struct disk *disk, int dir, const struct journal_options *options,
 	j->options.keys = NULL;
 	j->bell = DOORBELL_NONE;
 	pthread_mutex_init(&j->error_lock, NULL);
+	j->witness = -1;
+	if (options->witnessed)
+		j->options.known = witness_read(j);
 	if (journal_scan(j, replay, err) != 0) {
 		journal_free(j);
 		return (NULL);
@@ -98,6 +101,7 @@ journal_free(struct journal *j)
 	for (unsigned i = 0; i < j->segment_count; i++)
 		if (j->segments[i].state != SEGMENT_NONE)
 			disk_close(j->disk, j->segments[i].handle);
+	disk_close(j->disk, j->witness);
 	free(j->repair);
 	free(j->segments);
 	journal_coding_free(&j->coding);

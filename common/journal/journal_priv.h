@@ -109,6 +109,7 @@ struct batch_part {
 
 struct journal {
 	struct disk *disk;
+	int witness; /* its handle; -1: none */
 	int dir;
 	struct journal_options options;
 	struct journal_coding coding; /* of whoever runs journal_run(), and of opening */
@@ -257,5 +258,9 @@ int journal_scan(struct journal *, const struct journal_replay *, struct err *);
 /* journal_thread.c */
 void journal_thread_stop(struct journal *);
 void journal_wake(struct journal *);
+
+/* journal_witness.c.  witness_read - the commit that it names; 0: none. */
+uint64_t witness_read(struct journal *);
+void witness_write(struct journal *);
 
 #endif

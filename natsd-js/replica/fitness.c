@@ -66,6 +66,8 @@ judge_store(const struct js_stream *s)
 		return ((struct verdict){ FITNESS_READS_HANG, "the disk does not complete its reads" });
 	if (stream_is_replicated(s) && stream_lost(s->stored) > 0)
 		return ((struct verdict){ FITNESS_DAMAGED, "it has lost messages" });
+	if (stream_is_replicated(s) && stream_lost_removals(s->stored))
+		return ((struct verdict){ FITNESS_DAMAGED, "it may hold messages that were removed" });
 	if (stream_unreadable(s->stored) != NULL)
 		return ((struct verdict){ FITNESS_UNREADABLE, stream_unreadable(s->stored) });
 	if (fenced != NULL)

@@ -20,7 +20,7 @@ enum fitness { /* from best to worst */
 	FITNESS_FULL,	    /* its disk is */
 	FITNESS_FENCED,	    /* its files or the journal cannot be written */
 	FITNESS_UNREADABLE, /* one of its blocks is */
-	FITNESS_DAMAGED,    /* it has lost messages */
+	FITNESS_DAMAGED,    /* it has lost messages, or the record of removals */
 	FITNESS_READS_HANG,
 	FITNESS_WRITES_HANG,
 	FITNESS_LOG_FAILS,   /* natsd-raft cannot keep its log */

@@ -229,12 +229,25 @@ take_reply(struct request *rq, void *replica)
 	}
 }
 
+/* Nothing has to be fetched for that: reconciling removes what the leader lacks. */
+static void
+ask_for_removals(struct replica *r)
+{
+	if (!stream_lost_removals(r->stream->stored) || !group_hears_leader(&r->group) || group_is_elected(&r->group))
+		return;
+	log_warn("JetStream " REPLICA_FMT " asks its leader which messages are removed", REPLICA_ARG(r));
+	stream_trust_removals(r->stream->stored);
+	reconcile_require(r, 0);
+	group_wake(&r->group);
+}
+
 void
 refetch_ask(struct replica *r)
 {
 	const struct asset *a = asset_of(r);
 	char subject[CALL_SUBJECT_MAX];
 
+	ask_for_removals(r);
 	if (a == NULL || a->applied == NULL || !(r->stream->offline != NULL ? may_discard(r, a) : may_cut(r)))
 		return;
 	if (!call_is_open(&r->log.refetch.call))

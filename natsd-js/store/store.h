@@ -325,6 +325,11 @@ enum loss_outlook {
 void stream_set_outlook(struct stream *, enum loss_outlook); /* for this life of the store */
 bool stream_awaits_repair(const struct stream *);	     /* it has losses with that outlook */
 
+/* stream_lost_removals - damage has hit the record of removals, so removed messages may be back.  That holds until
+ * stream_trust_removals, or the end of this life of the store. */
+bool stream_lost_removals(const struct stream *);
+void stream_trust_removals(struct stream *);
+
 /* stream_lost - how many.  stream_lost_recently - from first_seq on, if any was found since the store was opened.
  * These give a lost sequence, or 0.  stream_lost_among - the first in first..last that may have matched one of the
  * subjects (none: any); *err then names it. */

@@ -128,6 +128,7 @@ store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 		.first_bytes = MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes),
 		.segments = JOURNAL_SEGMENTS_MAX,
 		.policy = JOURNAL_DURABLE,
+		.witnessed = true,
 		.keys = s->options.keys };
 	struct replay r = { .store = s, .record = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };
 	struct journal_replay replay = { .apply = on_record, .report = on_report, .arg = &r };

@@ -160,6 +160,7 @@ struct block_list { /* of one stream */
 	struct pins *pins;	     /* of running snapshots */
 	struct block *ghosts;
 	struct early early;
+	bool lost_removals;
 	char read_error[120]; /* of one of its unreadable blocks; empty: it has none */
 };
 
@@ -392,6 +393,8 @@ uint64_t stream_first_held(const struct stream *);
 void block_lost(struct block *, uint64_t seq);
 void losses_add(struct stream *, uint64_t first, uint64_t last); /* sequences that no block holds */
 void losses_forget(struct stream *, uint64_t first, uint64_t last);
+void losses_remove(struct stream *, uint64_t first, uint64_t last); /* and tells of those that were not told */
+void losses_add_removals(struct stream *); /* see stream_lost_removals */
 void losses_free(struct stream *);
 /* The payload of their record in the state file.  -1: no memory. */
 int losses_encode(const struct stream *, struct buf *);

@@ -71,7 +71,7 @@ static void
 know_take(struct knowing *k, unsigned gaps, bool all)
 {
 	struct block *b = k->b;
-	uint64_t live;
+	uint64_t live, said = b->live;
 
 	free(b->dead);
 	free(b->steps);
@@ -95,6 +95,11 @@ know_take(struct knowing *k, unsigned gaps, bool all)
 	b->live = (uint32_t)live;
 	if (all) /* of it was looked at */
 		know_lost(k);
+	if (gaps > 0 && b->live > said && !b->ghost) {
+		losses_add_removals(b->stream);
+		b->stream->store->blocks->on_loss(b->stream, b->first);
+		b->stream->epoch++;
+	}
 }
 
 /* ---- what it says of itself ---- */

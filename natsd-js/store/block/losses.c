@@ -107,6 +107,32 @@ losses_forget(struct stream *s, uint64_t first, uint64_t last)
 }
 
 void
+losses_remove(struct stream *s, uint64_t first, uint64_t last)
+{
+	const struct losses *l = &s->blocks->losses;
+	uint64_t lost = stream_lost_among(s, NULL, 0, first, last, NULL);
+
+	if (lost == 0)
+		return;
+	if (s->told != NULL && !s->store->replaying && l->outlook != LOSSES_FINAL)
+		s->told(s->told_arg, lost, last, STR_NONE, REMOVAL_LOST);
+	losses_forget(s, first, last);
+}
+
+void
+losses_add_removals(struct stream *s)
+{
+	s->blocks->lost_removals = true;
+	s->store->faults++;
+}
+
+void
+stream_trust_removals(struct stream *s)
+{
+	s->blocks->lost_removals = false;
+}
+
+void
 losses_free(struct stream *s)
 {
 	struct losses *l = &s->blocks->losses;
@@ -150,6 +176,12 @@ stream_last_lost(const struct stream *s)
 	const struct seqset *lost = &s->blocks->losses.seqs;
 
 	return (lost->count == 0 ? 0 : lost->ranges[lost->count - 1].last);
+}
+
+bool
+stream_lost_removals(const struct stream *s)
+{
+	return (s->blocks->lost_removals);
 }
 
 bool

@@ -158,6 +158,9 @@ drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct 
 			break;
 		drop_message(b, n, result == STORE_OK ? &r : NULL);
 		block_kill(b, n, false);
+		/* Each further damaged message would cost a scan of the block. */
+		if (result == STORE_DAMAGED && !b->stream->store->replaying && block_live_next(b, n + 1) <= to)
+			(void)block_verify(b, NULL);
 	}
 	*done = b->first + (n <= to ? n : to + 1);
 	if (*done > b->first + from)
@@ -217,7 +220,7 @@ stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *d
 			    (uint32_t)((last < b->last ? last : b->last) - b->first), done, err);
 		emptied |= is_empty(b);
 	}
-	losses_forget(s, first, result == 0 ? last : *done - 1);
+	losses_remove(s, first, result == 0 ? last : *done - 1);
 	if (emptied)
 		stream_forget_empty(s);
 	stream_touch(s);

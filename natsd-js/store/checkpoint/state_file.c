@@ -564,6 +564,8 @@ state_load(struct stream *s, int folder, struct err *err)
 	s->files->dropped = points.last;
 	small_written(s);
 	blocks_order(s);
+	if (points.damaged >= COPIES)
+		losses_add_removals(s);
 	if (points.damaged > 0 || points.whole != COPIES) {
 		stream_touch(s); /* the next checkpoint makes it whole again */
 		s->state_whole = true;

@@ -365,6 +365,7 @@ batch_settle(struct stream *s)
 	    "damaged, and its last changes to consumers, configuration and messages are lost", s->uid,
 	    STR_ARG(s->account), STR_ARG(s->name));
 	s->state_whole = s->point_moves = true;
+	losses_add_removals(s);
 	recount_request(s);
 	stream_touch(s);
 	return (true);
@@ -408,6 +409,8 @@ stream_settle(struct stream *s)
 	if (stream_is_offline(s))
 		return;
 	(void)in_work(s, NULL);
+	if (s->store->recovery->journal_damaged)
+		losses_add_removals(s);
 	/* One that the catalogue does not know yet may have one, too. */
 	folder = stream_folder(s, NULL);
 	if (folder < 0)

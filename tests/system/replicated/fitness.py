@@ -6,6 +6,7 @@ import os
 from harness import equal, true
 from harness.cluster import Shared, eventually
 from harness.jetstream import becomes, code, seqs
+from harness.workload import Workload
 
 shared = Shared()
 case = shared.case(natsd_only=True)
@@ -84,6 +85,42 @@ def a_loss_of_all_copies_stops_no_consumer_and_can_be_deleted(c):
 
 
 @case
+def a_copy_that_has_lost_its_removals_learns_them_again(c):
+	victim = c.servers[2]
+	c.js.stream()
+	for number in range(80):
+		c.js.store(f"s.{number % 2}")
+	c.agreed_state()
+	victim.finish()
+	block, = victim.data.glob("natsd/streams/*/*.blk")
+	size = block.stat().st_size
+	c.recover()
+	c.js.api("STREAM.PURGE.S", {"filter": "s.0"})  # more gaps than the state file lists
+	c.agreed_state()
+	victim.finish()
+	os.truncate(block, size)
+	c.start(victim)
+	victim.wait_log("asks its leader which messages are removed", 30)
+	c.recover()
+	equal(list(c.agreed_messages()), list(range(2, 81, 2)))
+
+
+@case
+def a_missing_first_block_is_fetched_once_under_load(c):
+	victim = c.servers[2]
+	with Workload(c, nodes=c.servers[:1], pause=0.005) as load:
+		load.advance()
+		victim.finish()
+		repairs = victim.log().count("is fetched again")
+		min(victim.data.glob("natsd/streams/*/*.blk")).unlink()
+		c.start(victim)
+		victim.wait_log("is fetched again", 30, count=repairs + 1)
+		c.recover()
+	load.check()
+	equal(victim.log().count("is fetched again"), repairs + 1)
+
+
+@case
 def a_copy_without_its_state_is_fetched_again(c):
 	fill(c)
 	c.js.consumer()
@@ -98,7 +135,7 @@ def a_copy_without_its_state_is_fetched_again(c):
 
 
 @case
-def a_log_that_ends_before_the_store_elects_no_stale_member(c):
+def a_log_that_ends_before_the_store_is_in_doubt(c):
 	leader, victim, stale = c.servers
 	c.js.stream()
 	c.elect(leader)
@@ -108,12 +145,13 @@ def a_log_that_ends_before_the_store_elects_no_stale_member(c):
 	eventually(lambda: any(b"<acknowledged>" in path.read_bytes() for path in victim.data.glob("**/*.blk")), "a checkpoint")
 	victim.crash()
 	leader.crash()
+	(victim.data / "natsd-raft/synced").unlink()  # as a power cut may leave it
 	for path in victim.data.glob("natsd-raft/*"):
 		data = path.read_bytes()
 		if (at := data.find(b"<acknowledged>")) >= 0:
 			path.write_bytes(data[:at - at % 4096].ljust(len(data), b"\0"))
 	c.start(victim, stale)
-	victim.wait_log("groups will catch up from their peers")
+	victim.wait_log("groups will catch up from their peers", 30)
 	c.recover()
 	becomes(lambda: c.agreed_messages().get(2), "<acknowledged>")
 

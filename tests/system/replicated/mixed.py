@@ -41,6 +41,25 @@ def nats_server_is_replaced_node_by_node_and_back():
 
 
 @case
+def a_damaged_copy_is_repaired_from_nats_server():
+	with cluster("ssd") as c:
+		victim = c.servers[2]
+		c.js.stream()
+		for text in "the damaged one", "b":
+			c.js.store("s.a", body=text)
+		c.agreed_state()
+		victim.finish()
+		true(victim.damage("natsd/streams/*/*.blk", b"the damaged one"), "the message is in a block")
+		c.start(victim)
+		becomes(lambda: victim.copy_of() and "is fetched again from sequence 1" in victim.log(), True)
+		c.recover()
+		victim.finish()
+		os.truncate(next(victim.data.glob("natsd/streams/*/state")), 0)
+		c.recover()
+		equal(c.agreed_messages(), {1: "the damaged one", 2: "b"})
+
+
+@case
 def nats_server_is_replaced_on_its_old_volumes():
 	with cluster("sss") as c:
 		with Workload(c, keys=2, pause=0.1) as load:

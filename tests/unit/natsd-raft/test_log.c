@@ -264,6 +264,15 @@ START_TEST(damage_leaves_a_prefix_in_doubt)
 }
 END_TEST
 
+START_TEST(damage_of_the_last_commit_is_no_torn_write)
+{
+	append(start("G", false), STR("secret"));
+	ck_assert_uint_eq(damage_secrets(), 1);
+	reopen();
+	ck_assert(found(server, "G")->doubt);
+}
+END_TEST
+
 START_TEST(the_log_is_encrypted)
 {
 	ck_assert_int_eq(coding_keys_configure(&keys, "aes", "key", "", NULL), 0);
@@ -372,6 +381,7 @@ UNIT_MAIN("log",
 	tcase_add_test(tc, power_cuts_keep_what_was_committed);
 	tcase_add_test(tc, groups_share_a_sync_and_wait_for_a_full_disk);
 	tcase_add_test(tc, damage_leaves_a_prefix_in_doubt);
+	tcase_add_test(tc, damage_of_the_last_commit_is_no_torn_write);
 	tcase_add_test(tc, the_log_is_encrypted);
 	tcase_add_loop_test(tc, a_suspension_counts_once_and_in_one_run, 0, 2);
 	tcase_add_loop_test(tc, version_1_opens, 0, 2);

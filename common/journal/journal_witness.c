@@ -1,0 +1,50 @@
+/*
+ * The witness: a file that names the last synced commit, so that a journal that has lost its end, or its newest
+ * segment, is not taken for one whose last write was torn.
+ *
+ * It is written after each sync and never synced itself.  After a power cut or a failure it may therefore name an
+ * earlier commit or none, but never a later one.
+ */
+#include "config.h"
+
+#include <errno.h>
+
+#include "common/base/cursor.h"
+#include "common/journal/journal_priv.h"
+
+#define WITNESS_NAME "synced"
+#define WITNESS_BYTES 16u
+
+static uint64_t
+check_of(uint64_t commit)
+{
+	return (journal_place(0, commit, 0));
+}
+
+uint64_t
+witness_read(struct journal *j)
+{
+	uint8_t bytes[WITNESS_BYTES] = { 0 };
+	struct rd in = rd_of(bytes, sizeof(bytes));
+	uint64_t commit;
+
+	j->witness = disk_open(j->disk, j->dir, WITNESS_NAME, DISK_WRITE);
+	if (j->witness < 0 || disk_read_all(j->disk, j->witness, bytes, sizeof(bytes), 0) != 0)
+		return (0);
+	commit = rd_u64(&in);
+	return (rd_u64(&in) == check_of(commit) ? commit : 0);
+}
+
+void
+witness_write(struct journal *j)
+{
+	uint8_t bytes[WITNESS_BYTES];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	if (j->witness < 0 && (j->witness = disk_open(j->disk, j->dir, WITNESS_NAME, DISK_CREATE)) < 0 && errno == EEXIST)
+		j->witness = disk_open(j->disk, j->dir, WITNESS_NAME, DISK_WRITE);
+	wr_u64(&out, j->number);
+	wr_u64(&out, check_of(j->number));
+	if (j->witness >= 0)
+		(void)disk_write_all(j->disk, j->witness, bytes, sizeof(bytes), 0);
+}
