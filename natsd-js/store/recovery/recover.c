@@ -408,9 +408,9 @@ stream_settle(struct stream *s)
 		files_are_gone(s);
 	if (stream_is_offline(s))
 		return;
-	(void)in_work(s, NULL);
 	if (s->store->recovery->journal_damaged)
 		losses_add_removals(s);
+	(void)in_work(s, NULL);
 	/* One that the catalogue does not know yet may have one, too. */
 	folder = stream_folder(s, NULL);
 	if (folder < 0)
