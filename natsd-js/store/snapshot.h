@@ -50,7 +50,7 @@ enum store_result snapshot_read(struct snapshot *, void *buf, size_t room, size_
 void snapshot_end(struct snapshot *);
 
 /* snapshot_next - instead of snapshot_read: the next message, borrowed.  Damaged ones are left out.
- * STORE_NONE: that was all; STORE_ERROR: the stream is gone, or a block cannot be read. */
+ * STORE_NONE: that was all; STORE_ERROR: the stream is gone, a block cannot be read, or a loss awaits repair. */
 enum store_result snapshot_next(struct snapshot *, struct store_message *, struct err *);
 
 #endif

@@ -421,11 +421,12 @@ live_at(struct stream *s, uint64_t seq, struct err *err)
 	return (result);
 }
 
-/* Limits did not count a lost message, so a replica may have kept too many before it.  Only a repair corrects that. */
-static bool
-is_removable_loss(const struct stream *s, uint64_t seq)
+/* Limits did not count a lost message, so a replica may have kept too many before it.  The loss then stays until the
+ * repair, which corrects that and does not bring the message back. */
+static enum store_result
+remove_lost(struct stream *s, uint64_t seq, struct err *err)
 {
-	return (seqset_has(&s->blocks->losses.seqs, seq) && (!stream_awaits_repair(s) || seq == stream_first_held(s)));
+	return (stream_awaits_repair(s) && seq != stream_first_held(s) ? STORE_OK : stream_remove_range(s, seq, seq, err));
 }
 
 enum store_result
@@ -433,8 +434,8 @@ stream_remove(struct stream *s, uint64_t seq, struct err *err)
 {
 	enum store_result result = live_at(s, seq, err);
 
-	if (result == STORE_NONE && is_removable_loss(s, seq))
-		result = STORE_OK;
+	if (result == STORE_NONE && seqset_has(&s->blocks->losses.seqs, seq))
+		return (remove_lost(s, seq, err));
 	return (result != STORE_OK ? result : stream_remove_range(s, seq, seq, err));
 }
 

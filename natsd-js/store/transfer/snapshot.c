@@ -316,6 +316,21 @@ put_next(struct snapshot *x, struct err *err)
 	return (put_gap(x, seq == 0 ? x->info.last_seq : seq - 1, err));
 }
 
+/* A backup must not lack what another copy still has. */
+static bool
+is_spoilt(struct snapshot *x, uint64_t damaged, struct err *err)
+{
+	struct stream *s = x->pins.stream;
+	struct store_message m;
+
+	if (s->blocks->losses.outlook == LOSSES_FINAL || (damaged == 0 && !stream_awaits_repair(s)))
+		return (false);
+	if (damaged != 0)
+		(void)stream_load(s, damaged, &m, NULL); /* which records the loss */
+	err_set(err, "this replica has lost messages, and is about to be repaired");
+	return (true);
+}
+
 enum store_result
 snapshot_next(struct snapshot *x, struct store_message *m, struct err *err)
 {
@@ -328,11 +343,13 @@ snapshot_next(struct snapshot *x, struct store_message *m, struct err *err)
 		return (STORE_ERROR);
 	}
 	do {
-		if (seek(x, &seq, err) != STORE_OK)
+		if (seek(x, &seq, err) != STORE_OK || is_spoilt(x, 0, err))
 			return (STORE_ERROR);
 		if (seq == 0)
 			return (STORE_NONE);
 		result = block_read(x->pins.blocks[x->pins.block_at].block, seq, &r, err);
+		if (result == STORE_DAMAGED && is_spoilt(x, seq, err))
+			result = STORE_ERROR;
 		x->seq = seq + (result != STORE_ERROR);
 	} while (result == STORE_DAMAGED);
 	if (result != STORE_OK)
