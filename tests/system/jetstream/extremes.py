@@ -160,7 +160,8 @@ def long_subjects_in_consumers(js):
 		js.ask("STREAM.PURGE.S", {"filter": subject})
 		if not code(js.try_consumer(f"D{n}", "O", max_deliver=1, ack_wait=MS, metadata=dead_letters(subject))):
 			js.fetch(1, f"D{n}", "O")
-			becomes(lambda n=n: js.progress(f"D{n}", "O")["num_ack_pending"], 0)
+			becomes(lambda n=n: js.api(f"CONSUMER.INFO.O.D{n}", {"natsd_diagnose": True})["natsd"]["code"] in
+			        ("caught_up", "dead_letter_waits"), True)
 	survives(js)
 
 
