@@ -94,6 +94,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/log.c natsd-js/consumer/log.h \
 	natsd-js/consumer/order_keys.c natsd-js/consumer/order_keys.h \
 	natsd-js/consumer/progress.c natsd-js/consumer/progress.h \
+	natsd-js/consumer/progress_check.c \
 	natsd-js/core/blame.c natsd-js/core/blame.h \
 	natsd-js/core/crew.c natsd-js/core/crew.h \
 	natsd-js/core/fifo.h \

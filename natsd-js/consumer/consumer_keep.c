@@ -376,7 +376,10 @@ flush(struct dirty *d)
 {
 	struct js_consumer *c = OWNER_OF(d, struct js_consumer, dirty);
 	char bytes[CURSOR_BYTES], key[SMALL_KEY_MAX];
+	const char *rule = progress_broken_rule(&c->progress);
 
+	if (rule != NULL)
+		bug("JetStream consumer '%s > %s > %s' breaks the rule that %s", STREAM_ARG(c->stream), c->name.p, rule);
 	if (c->marks_changed && !consumer_flush_marks(c, config_key(key, c->name)))
 		return (false);
 	return (flush_chunks(c) && (!c->pulls_changed || flush_pulls(c)) &&

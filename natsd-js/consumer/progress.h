@@ -71,6 +71,9 @@ progress_bounds(const struct progress *p)
 	return ((struct bounds){ p->next_seq, p->lasts_until, p->settled_from, p->key_seed });
 }
 
+/* progress_broken_rule - NULL: it is consistent.  Builds with kill points also recount a short list of deliveries. */
+const char *progress_broken_rule(const struct progress *);
+
 void position_limit(struct position *, struct position most);
 
 #endif
