@@ -5,9 +5,11 @@
 
 #include <stdlib.h>
 
+#include "common/subject/subject.h"
 #include "common/text/base64.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/task.h"
@@ -70,6 +72,31 @@ write_message(struct json_out *j, const struct store_message *m, bool headers)
 	json_object_end(j);
 }
 
+static bool
+may_be_in_flight(struct js_stream *s, const struct message_get *g)
+{
+	if (g->next_by_subj.n > 0 || g->start_time.said || g->seq > stream_last_seq(s->stored))
+		return (true);
+	return ((g->last_by_subj.n > 0 && subject_has_wildcard(g->last_by_subj)) || s->log->touches(s, g->last_by_subj));
+}
+
+/* A follower can apply a proposal, and show it to a direct get, before the leader does.  true: the get is deferred. */
+static bool
+awaits_proposals(struct request *rq, const struct message_get *g)
+{
+	struct js_stream *s = rq->stream;
+
+	if (!stream_is_replicated(s) || rq->slow || group_is_drained(&s->replica->group))
+		return (false);
+	if (rq->awaited == 0 && may_be_in_flight(s, g))
+		rq->awaited = s->log->proposed(s);
+	if (!s->log->is_in_flight(s, rq->awaited))
+		return (false);
+	s->replica->awaits_log = rq->deferred = true;
+	replica_update_parking(s->replica);
+	return (true);
+}
+
 int
 api_message_get(struct api_call *c)
 {
@@ -82,7 +109,7 @@ api_message_get(struct api_call *c)
 
 	if (rc == 0 && !makes_sense(&g))
 		rc = api_refuse(c, API_BAD_REQUEST);
-	if (rc == 0 && api_stream(c) == NULL)
+	if (rc == 0 && (api_stream(c) == NULL || awaits_proposals(c->rq, &g)))
 		rc = -1;
 	if (rc == 0) {
 		r = message_find(c->rq, &g, &m, &err);

@@ -47,7 +47,7 @@ struct request {
 	struct hub_place place;
 	struct frame_msg msg; /* borrowed */
 	int64_t waits_since;  /* for something that takes long or never comes; 0: it does not */
-	uint64_t awaited;     /* the proposal to the meta log that a list waits for; 0: none yet */
+	uint64_t awaited;     /* the proposal that a list or a get waits for; 0: none yet */
 	bool poisoned;	      /* it has ended natsd-js before */
 	bool slow;	      /* it has yielded */
 	uint64_t progress;    /* see request_yield */

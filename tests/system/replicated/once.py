@@ -65,6 +65,16 @@ def a_lagging_meta_leader_repeats_no_deletion(c):
 	equal(js.state()["messages"], 10)
 
 
+@case(natsd_only=True)
+def a_get_sees_what_its_leader_has_proposed(c):
+	c.js.stream()
+	js = c.connect(c.leader())
+	replies = js.listen()
+	for seq, body in enumerate(('{"last_by_subj":"s.a"}', '{"seq":2}', '{"last_by_subj":"s.*"}'), 1):
+		js.send(f"PUB s.a 0\r\n\r\nPUB $JS.API.STREAM.MSG.GET.S {replies.subject} {len(body)}\r\n{body}\r\n")
+		equal(js.checked(replies.next().json)["message"]["seq"], seq)
+
+
 def without_limited(node):
 	return re.sub(r", jetstream: \{max_file: .*?\}", "", node.text)
 
