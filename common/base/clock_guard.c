@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <stdbool.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "common/base/clock_guard.h"
@@ -11,15 +12,27 @@
 #define BOOT_CLOCK CLOCK_MONOTONIC
 #endif
 
+static int64_t
+believe(struct clock_guard *g, int64_t wall, int64_t boot)
+{
+	if (g->started != 0 && g->offset - (wall - boot) >= CLOCK_GUARD_JUMP_NS && boot >= g->left_until) {
+		g->left = g->offset;
+		g->left_until = boot + CLOCK_GUARD_NS;
+	}
+	g->offset = wall - boot;
+	g->jumped_at = 0;
+	g->started = 1;
+	return (wall);
+}
+
 int64_t
 clock_guard(struct clock_guard *g, int64_t wall, int64_t boot)
 {
 	int64_t offset = wall - boot;
 
-	if (g->started == 0 || offset - g->offset < CLOCK_GUARD_JUMP_NS) {
-		*g = (struct clock_guard){ .offset = offset, .started = 1 };
-		return (wall);
-	}
+	if (g->started == 0 || offset - g->offset < CLOCK_GUARD_JUMP_NS ||
+	    (boot < g->left_until && llabs(offset - g->left) < CLOCK_GUARD_JUMP_NS))
+		return (believe(g, wall, boot));
 	/* Further forward: that one has to stand by itself. */
 	if (g->jumped_at == 0 || offset - g->jumped_to >= CLOCK_GUARD_JUMP_NS) {
 		g->jumped_at = boot;
@@ -27,8 +40,7 @@ clock_guard(struct clock_guard *g, int64_t wall, int64_t boot)
 	}
 	if (boot - g->jumped_at < CLOCK_GUARD_NS)
 		return (boot + g->offset);
-	*g = (struct clock_guard){ .offset = offset, .started = 1 };
-	return (wall);
+	return (believe(g, wall, boot));
 }
 
 int64_t

@@ -4,7 +4,8 @@
  *
  * A jump forward that the time since the start of the machine does not explain (which goes on while it
  * is suspended) has to stand for CLOCK_GUARD_NS.  Until then time goes on as if it had not happened.
- * Back it is believed at once: then things only live longer.
+ * Back it is believed at once: then things only live longer.  So is the return from there within
+ * CLOCK_GUARD_NS.
  */
 #ifndef COMMON_CLOCK_GUARD_H
 #define COMMON_CLOCK_GUARD_H
@@ -20,6 +21,8 @@ struct clock_guard { /* zeros: the first time is believed */
 	int64_t offset;	    /* wall - boot, as it is believed */
 	int64_t jumped_to;  /* another one, which has to stand, */
 	int64_t jumped_at;  /* since then, by boot; 0: none */
+	int64_t left;	    /* the offset before the last jump back, */
+	int64_t left_until; /* to which the clock may return until then */
 	int64_t started;
 };
 

@@ -48,7 +48,6 @@ continue_cut(struct replica *r)
 		return;
 	}
 	s->repair_from = 0;
-	stream_forget_time(s->stored);
 	replica_changed(r);
 	set_failure(r, NULL);
 	fitness_review(r);

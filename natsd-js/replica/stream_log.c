@@ -31,6 +31,13 @@ key_of(unsigned kind, struct str text)
 	return (keyed_hash(text) + kind);
 }
 
+/* An expiry asks while its own note is in flight, which is too late to begin. */
+static bool
+is_tracking(const struct replica *r)
+{
+	return (r->log.tracking || r->stream->config->subject_delete_marker_ttl > 0);
+}
+
 /* The table holds the number of the last proposal with that key. */
 static void
 touch(struct replica *r, unsigned kind, struct str text)
@@ -38,7 +45,7 @@ touch(struct replica *r, unsigned kind, struct str text)
 	uint64_t key;
 	struct wr out;
 
-	if (!r->log.tracking || text.n == 0)
+	if (!is_tracking(r) || text.n == 0)
 		return;
 	key = key_of(kind, text);
 	/* NOLINTNEXTLINE(performance-no-int-to-ptr) */
@@ -67,7 +74,7 @@ stream_log_forget_applied(struct replica *r)
 static bool
 is_touched(struct replica *r, unsigned kind, struct str text)
 {
-	if (!r->log.tracking)
+	if (!is_tracking(r))
 		r->log.barrier = r->group.proposed;
 	r->log.tracking = true;
 	return (r->log.barrier > r->group.confirmed ||

@@ -10,6 +10,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/base/record.c natsd-js/store/base/record.h natsd-js/store/base/seqset.c \
 	natsd-js/store/base/seqset.h natsd-js/store/base/table.c natsd-js/store/base/table.h \
 	natsd-js/store/core/owner.c natsd-js/store/core/owner.h natsd-js/store/core/stream.c \
+	natsd-js/store/core/timeline.c natsd-js/store/core/timeline.h natsd-js/store/find/find_time.c \
 	natsd-js/store/core/stream.h natsd-js/store/core/keys_file.c natsd-js/store/core/keys_file.h \
 	natsd-js/store/block/block.c natsd-js/store/block/block.h natsd-js/store/block/contents.c \
 	natsd-js/store/block/contents.h natsd-js/store/block/contents_read.c natsd-js/store/block/hashes.c \

@@ -396,8 +396,8 @@ struct store_message {
 uint64_t store_message_bytes(const struct store_message *);
 
 /*
- * stream_append - stores the message as the next sequence, which it fills in.  A time before that
- *	of the last message becomes that time.  STORE_BUSY, STORE_FULL, STORE_ERROR: nothing
+ * stream_append - stores the message as the next sequence, which it fills in.  It keeps its time, even
+ *	one before that of the last message.  STORE_BUSY, STORE_FULL, STORE_ERROR: nothing
  *	happened.  After STORE_OK the message shares the fate of its commit.
  * stream_advance - sequences up to `last`, at most STORE_SEQ_MAX, are used up without a message.
  */
@@ -436,9 +436,6 @@ uint64_t store_cut_soon(struct store *);
  * replicated log.  Sliced, from the end. */
 enum store_result stream_truncate(struct stream *, uint64_t last, struct err *);
 
-/* stream_forget_time - after that: the next message may be older than those that went. */
-void stream_forget_time(struct stream *);
-
 /*
  * stream_purge_all - everything; first becomes last + 1.
  * stream_purge_below - everything below seq (compact); beyond the last one the stream jumps: first
@@ -476,6 +473,9 @@ const char *stream_admits(struct stream *, const struct stream_limits *,
  */
 enum store_result stream_enforce(struct stream *, const struct stream_limits *,
     const struct str *subject, struct err *);
+
+/* stream_misses_limit - stream_enforce has passed over a subject that it could not count. */
+bool stream_misses_limit(const struct stream *);
 
 /* ---- age ---- */
 
@@ -588,6 +588,7 @@ enum store_result stream_load_surviving(struct stream *, uint64_t seq, struct st
  *	rising order.  With more than `max` (SIZE_MAX: any number), count is max + 1 and seqs NULL.  Sliced.
  *	With STORE_DAMAGED the list is that of the surviving messages.
  * stream_at_time - the first sequence of a message that is not older than `time`; last + 1: none.
+ *	A message from the future counts as older if the clock was corrected before `time`.
  */
 struct stream_lasts {
 	uint64_t *seqs; /* the caller's to free(); NULL: none */

@@ -110,7 +110,8 @@ send_batch(struct reading *r, struct err *err)
 	struct store_message m;
 	enum store_result result;
 
-	while ((result = STORE_TRY(stream_next(l->filter, l->seq, &m, err))) == STORE_OK) {
+	while ((result = STORE_TRY(stream_next(l->filter, l->seq, &m, err))) == STORE_OK &&
+	    (result = message_vouch(r->s, &m, err)) == STORE_OK) {
 		l->seq = m.seq + 1;
 		l->left -= l->left > 0 && !r->get.no_hdr;
 		if (say(r, &m) != 0 || l->sent == r->get.batch)
@@ -180,7 +181,7 @@ send_lasts(struct reading *r)
 			return;
 		}
 		l->left = l->count - ++l->at;
-		if (result != STORE_OK && seq >= r->get.seq) {
+		if (seq >= r->get.seq && (result != STORE_OK || message_vouch(r->s, &m, &err) != STORE_OK)) {
 			status(r, "500 it cannot be read");
 			return;
 		}

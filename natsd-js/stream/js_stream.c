@@ -208,6 +208,7 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 	if (a->requests.parked.count > 0)
 		s->parked_with_account = a->requests.parked.taken + a->requests.parked.count;
 	STAILQ_INIT(&s->tasks);
+	STAILQ_INIT(&s->blocked_tasks);
 	must(name_list_add(&a->streams, s->name, s));
 	stream_tell(stored, on_removal, s);
 	stream_set_outlook(stored, a->js->standalone ? LOSSES_FINAL : LOSSES_AWAIT_REPAIR); /* until its replica knows */

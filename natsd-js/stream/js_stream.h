@@ -46,6 +46,9 @@ struct js_stream {
 
 	/* Of the work in progress.  Only tasks, open batches and schedules are stored. */
 	uint64_t commit;     /* of its lane: the last one that concerns this stream */
+	struct first_stored {
+		uint64_t commit, seq;
+	} first_stored[2];   /* in the open commit and the one in flight, at their numbers modulo 2 */
 	uint64_t used_bytes; /* as counted in account and lane ... */
 	unsigned used_replicas; /* ... under this number of replicas */
 	bool uncounted;	     /* it has changed in this fork, and is on its owner's list */
@@ -74,9 +77,9 @@ struct js_stream {
 	struct hold hold; /* by the first of them */
 	uint64_t parked_with_account; /* until its account's queue has given out so many, see parking.c */
 
-	STAILQ_HEAD(, task) tasks; /* task.h */
+	STAILQ_HEAD(task_list, task) tasks, blocked_tasks; /* task.h */
 	struct task *newest_task;  /* that the last removal has left; may be NULL */
-	struct timer task_timer;
+	struct timer task_timer, unblock_timer;
 	struct dirty tasks_dirty;
 	unsigned marks; /* the features that are stored under STREAM_MARKS_KEY */
 	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
@@ -124,6 +127,13 @@ struct js_stream *api_stream(struct api_call *);
 /* js_walk_children - for a name_walk through accounts, streams and consumers. */
 const struct name_list *js_walk_children(void *item, unsigned depth);
 
+/* js_stream_is_blocked - it is a replica that waits at a removal which its disk holds up. */
+static inline bool
+js_stream_is_blocked(const struct js_stream *s)
+{
+	return (!STAILQ_EMPTY(&s->blocked_tasks) && stream_is_replicated(s));
+}
+
 /* js_stream_holds_consumers - by a long task, a repair, a recount, or loading, unloading or saving them.
  * js_stream_is_busy - with that or a hold, or its consumers are far behind: requests are parked, and timers try
  *	again later. */
@@ -133,7 +143,7 @@ js_stream_holds_consumers(const struct js_stream *s)
 {
 	return (!STAILQ_EMPTY(&s->tasks) || s->repair_from != 0 || s->loading != NULL || s->frozen > 0 ||
 	    (s->hold.active && s->config->retention != RETENTION_LIMITS) ||
-	    (s->stored != NULL && stream_is_recounting(s->stored)));
+	    js_stream_is_blocked(s) || (s->stored != NULL && stream_is_recounting(s->stored)));
 }
 
 static inline bool

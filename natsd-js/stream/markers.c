@@ -12,6 +12,7 @@
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 #define MARKERS_TURN 1000u
 #define MARKER_STEPS 16u
@@ -69,20 +70,22 @@ mark(struct js_stream *s, const char *subject)
 bool
 markers_expire_at(struct js_stream *s, int64_t time)
 {
-	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter, done;
+	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter;
 	struct markers all;
-	struct err err;
+	struct err err = { .sys = 0 };
+	enum store_result r;
 
 	all.stream = s;
 	all.n = 0;
-	done = STORE_TRY(stream_expire_at(s->stored, time, marks ? may_go : NULL, &all, &err)) != STORE_BUSY;
+	r = STORE_TRY(stream_expire_at(s->stored, time, marks ? may_go : NULL, &all, &err));
 	for (unsigned i = 0; i < all.n; i++) {
 		if (lane_has_room(s->lane, 0)) /* else, and if the disk is late, the store asks again */
 			mark(s, all.subjects[i]);
 		free(all.subjects[i]);
 	}
 	js_stream_changed(s);
-	return (done);
+	/* A stream that expires by its own clock tries again with its timer.  An entry of the log comes only once. */
+	return (r == STORE_OK || (r != STORE_BUSY && (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err))));
 }
 
 static void

@@ -8,6 +8,7 @@
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/advisory.h"
+#include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
@@ -102,6 +103,30 @@ message_restore_last(struct js_stream *s, int64_t time, struct str id)
 	store_last(s);
 }
 
+/* ---- messages in doubt ---- */
+
+/* Reads wait for no commit while the journal fails, and a power cut would give the sequence to another message. */
+static bool
+awaits_journal(const struct js_stream *s, uint64_t seq)
+{
+	for (unsigned i = 0; i < 2 && s->lane->failure != NULL && !stream_is_replicated(s); i++)
+		if (s->first_stored[i].commit > s->lane->durable && seq >= s->first_stored[i].seq)
+			return (true);
+	return (false);
+}
+
+enum store_result
+message_vouch(const struct js_stream *s, const struct store_message *m, struct err *err)
+{
+	if (awaits_journal(s, m->seq))
+		(void)err_set(err, "%s", s->lane->failure);
+	else if (tasks_block_message(s, m))
+		(void)err_set(err, TASKS_BLOCKED_TEXT);
+	else
+		return (STORE_OK);
+	return (STORE_ERROR);
+}
+
 /* ---- the proposal ---- */
 
 static enum store_result
@@ -165,8 +190,11 @@ message_apply(struct proposal *p)
 	const struct proposed_message *pm = p->message;
 	const struct store_message *m = &pm->m;
 	struct js_stream *s = p->stream;
+	struct first_stored *first = &s->first_stored[s->lane->open % 2];
 	bool passed = false;
 
+	if (first->commit != s->lane->open)
+		*first = (struct first_stored){ s->lane->open, m->seq };
 	set_last(s, m->time, pm->id);
 	if (pm->id.n > 0 || pm->skipped)
 		store_last(s);

@@ -120,7 +120,7 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 
 	if (r == STORE_BUSY)
 		request_yield(rq, 0);
-	return (r);
+	return (r == STORE_OK ? message_vouch(rq->stream, m, err) : r);
 }
 
 uint64_t

@@ -35,4 +35,8 @@ enum store_result message_find(struct request *, const struct message_get *, str
 /* direct_get - a request on $JS.API.DIRECT.GET.<stream>[.<subject>]. */
 void direct_get(struct request *, struct str subject);
 
+/* message_vouch - for a message that a get has found (message.c).  STORE_ERROR: it must not be shown, since a fault
+ *	of the disk holds up its commit or its removal. */
+enum store_result message_vouch(const struct js_stream *, const struct store_message *, struct err *);
+
 #endif

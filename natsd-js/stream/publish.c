@@ -11,6 +11,7 @@
 #include "natsd-js/stream/counter.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/task.h"
 
 #define STORED_SUBJECT_MAX 65535u
 #define HEADERS_MAX 65535u
@@ -115,6 +116,8 @@ check_storage(struct publish *p)
 	}
 	if (stream_is_replicated(p->stream) && stream_fenced(p->stream->stored) != NULL)
 		return (store_refuses(p, stream_fenced(p->stream->stored)));
+	if (tasks_block_subject(p->stream, p->proposed.m.subject))
+		return (store_refuses(p, TASKS_BLOCKED_TEXT));
 	if (p->before != NULL)
 		bytes += p->before->bytes;
 	return (js_account_may_store(p->stream->account, p->stream->config, bytes, &p->why));

@@ -171,6 +171,13 @@ retention_resume(struct js_stream *s)
 	task_sweep(s, STR_NONE, s->sweep.from, s->sweep.unwanted);
 }
 
+/* The message is still there, so a task has to try again. */
+static bool
+is_left(enum store_result r)
+{
+	return (r == STORE_BUSY || r == STORE_ERROR || r == STORE_FULL);
+}
+
 void
 retention_release(struct js_stream *s, uint64_t seq)
 {
@@ -181,14 +188,14 @@ retention_release(struct js_stream *s, uint64_t seq)
 	if (!may_remove(s) || task_extend_sweep(s, seq))
 		return;
 	if (s->consumers.count > 1 || s->log->assigned) {
-		if ((r = STORE_TRY(stream_load(s->stored, seq, &m, &err))) == STORE_BUSY)
+		if (is_left(r = STORE_TRY(stream_load(s->stored, seq, &m, &err))))
 			task_sweep(s, STR_NONE, seq, false);
 		if (r != STORE_OK || is_needed(s, &m))
 			return;
 	}
 	if (!s->log->has_room(s))
 		postpone_sweep(s, seq, false);
-	else if (!lane_has_room(s->lane, 0) || retention_remove(s, seq) == STORE_BUSY)
+	else if (!lane_has_room(s->lane, 0) || is_left(retention_remove(s, seq)))
 		task_sweep(s, STR_NONE, seq, false);
 	js_stream_changed(s);
 }

@@ -166,7 +166,7 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 	if (st.messages == 0 || STORE_TRY(stream_load(s->stored, st.first_seq, &first, &err)) != STORE_OK)
 		first.time = 0;
 	/* A message without interest is not stored, but its time is the last. */
-	if (s->config->retention == RETENTION_INTEREST && !message_last_waits(s) && message_last_used(s)->time > st.last_time)
+	if (s->config->retention == RETENTION_INTEREST && !message_last_waits(s) && message_last_used(s)->time != 0)
 		st.last_time = s->last.time;
 	json_ku64(j, "messages", st.messages);
 	json_ku64(j, "bytes", st.bytes);

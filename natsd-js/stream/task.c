@@ -1,13 +1,12 @@
 #include "config.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "natsd-js/api/stored_feature.h"
-#include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/message_get.h"
-#include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
-#include "natsd-js/stream/task.h"
+#include "natsd-js/stream/task_priv.h"
 
 #define TASKS_KEY STR("tasks")
 #define PURGE_SPAN 4096u /* sequences of one slice */
@@ -17,24 +16,8 @@
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define EXHAUSTED_NS (100 * NS_PER_MS)
+#define BLOCKED_NS (500 * NS_PER_MS) /* between two attempts */
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
-
-enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP_UNWANTED, TASK_START, TASK_RESET,
-	TASK_REQUEUE };
-
-struct task {
-	STAILQ_ENTRY(task) link;
-	enum task_kind kind;
-	struct str filter;		/* from TASK_START on: the consumer's name */
-	struct sweep_progress sweep;
-	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut; else: the consumer's id */
-	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery */
-	uint64_t purged;
-	struct purge_followers followers; /* once a purge has removed its messages */
-	int64_t queued_at; /* monotonic; not stored */
-	struct frame_msg request; /* to reply to; without a subject: none */
-	struct arena memory;
-};
 
 /* ---- one slice ---- */
 
@@ -111,6 +94,18 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 }
 
 static enum store_result
+limits_slice(struct js_stream *s, const struct str *subject, struct err *err)
+{
+	enum store_result r = STORE_TRY(stream_enforce(s->stored, &s->limits, subject, err));
+
+	if (r != STORE_OK || s->limits.max_per_subject == 0 || !stream_misses_limit(s->stored))
+		return (r);
+	errno = EAGAIN;
+	(void)err_sys(err, "count the messages of a subject");
+	return (STORE_ERROR);
+}
+
+static enum store_result
 sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	if (t->sweep.search == NULL)
@@ -156,7 +151,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 	case TASK_ERASE:
 		return (await_erasure(s, t, err));
 	case TASK_LIMITS:
-		return (STORE_TRY(stream_enforce(s->stored, &s->limits, t->filter.n > 0 ? &t->filter : NULL, err)));
+		return (limits_slice(s, t->filter.n > 0 ? &t->filter : NULL, err));
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
 		return (sweep_slice(s, t, err));
@@ -232,24 +227,35 @@ feature_of(enum task_kind kind)
 	return (STORED_HARMLESS);
 }
 
+/* Returns the features of the tasks. */
+static unsigned
+encode_list(struct buf *value, const struct task_list *list, uint64_t epoch)
+{
+	const struct task *t;
+	unsigned features = 0;
+
+	STAILQ_FOREACH(t, list, link) {
+		struct wr out = wr_of(must_have(buf_room(value, task_bytes(t))), task_bytes(t));
+
+		if (value->len + task_bytes(t) > STORE_SLACK_BYTES)
+			break; /* the rest is stored as the list gets shorter */
+		task_encode(&out, t, epoch);
+		value->len += wr_len(&out);
+		features |= feature_of(t->kind);
+	}
+	return (features);
+}
+
 static bool
 flush_tasks(struct dirty *d)
 {
 	struct js_stream *s = OWNER_OF(d, struct js_stream, tasks_dirty);
 	struct buf *value = &s->lane->scratch;
-	const struct task *t;
-	unsigned features = 0;
+	unsigned features;
 
 	value->len = 0;
-	STAILQ_FOREACH(t, &s->tasks, link) {
-		struct wr out = wr_of(must_have(buf_room(value, task_bytes(t))), task_bytes(t));
-
-		if (value->len + task_bytes(t) > STORE_SLACK_BYTES)
-			break; /* the rest is stored as the list gets shorter */
-		task_encode(&out, t, s->lane->epoch);
-		value->len += wr_len(&out);
-		features |= feature_of(t->kind);
-	}
+	features = encode_list(value, &s->blocked_tasks, s->lane->epoch);
+	features |= encode_list(value, &s->tasks, s->lane->epoch);
 	return (js_stream_flush_mark(s, features, true) && js_stream_flush(s, TASKS_KEY, buf_str(value)) &&
 	    js_stream_flush_mark(s, STORED_CONSUMER_TASK & ~features, false));
 }
@@ -317,19 +323,54 @@ report(struct js_stream *s, const struct task *t, const char *failure)
 		s->js->api->reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
 }
 
-/* One slice of the first task.  true: that has ended it. */
+/* The blocked tasks return to the head of the queue. */
+static void
+on_unblock(struct timer *timer)
+{
+	struct js_stream *s = OWNER_OF(timer, struct js_stream, unblock_timer);
+
+	if (!STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s)) { /* a task that has begun ends first */
+		timer_set(&s->lane->background, timer, s->js->now + BUSY_RETRY_NS);
+	} else {
+		STAILQ_CONCAT(&s->blocked_tasks, &s->tasks);
+		STAILQ_CONCAT(&s->tasks, &s->blocked_tasks);
+	}
+	timer_advance(&s->lane->background, &s->task_timer, s->js->now);
+}
+
+static void
+block_first(struct js_stream *s)
+{
+	struct task *t = STAILQ_FIRST(&s->tasks);
+
+	if (task_joins_blocked(s, t)) {
+		drop_first(s);
+		return;
+	}
+	STAILQ_REMOVE_HEAD(&s->tasks, link);
+	STAILQ_INSERT_TAIL(&s->blocked_tasks, t, link);
+	if (s->newest_task == t)
+		s->newest_task = NULL;
+	drop_progress(t);
+	s->unblock_timer.fire = on_unblock;
+	timer_advance(&s->lane->background, &s->unblock_timer, s->js->now + BLOCKED_NS);
+}
+
+/* One slice of the first task.  true: it has left the queue. */
 static bool
 advance(struct js_stream *s)
 {
 	struct task *t = STAILQ_FIRST(&s->tasks);
-	struct err err;
+	struct err err = { .sys = 0 };
 	enum store_result r = slice(s, t, &err);
 
 	if (r != STORE_BUSY || (t->kind != TASK_ERASE && t->kind != TASK_START)) {
 		js_stream_changed(s);
 		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 	}
-	if (r != STORE_BUSY) {
+	if (r != STORE_OK && r != STORE_BUSY && task_outlasts(s, t, &err)) {
+		block_first(s);
+	} else if (r != STORE_BUSY) {
 		report(s, t, r == STORE_OK ? NULL : err.text);
 		drop_first(s);
 	}
@@ -352,9 +393,10 @@ waits_for_space(const struct js_stream *s)
 bool
 tasks_admit_removal(const struct js_stream *s)
 {
-	if (STAILQ_EMPTY(&s->tasks) || s->hold.active)
+	if ((STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s)) || s->hold.active)
 		return (!js_stream_is_busy(s));
-	return (s->repair_from == 0 && s->loading == NULL && !stream_is_recounting(s->stored) && waits_for_space(s));
+	return (s->repair_from == 0 && s->loading == NULL && !stream_is_recounting(s->stored) &&
+	    (js_stream_is_blocked(s) || waits_for_space(s)));
 }
 
 /* Each commit stores the whole list, so short tasks share one. */
@@ -370,11 +412,14 @@ on_timer(struct timer *timer)
 		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
 		return;
 	}
+	if (js_stream_is_blocked(s))
+		return;
 	if (waits_for_space(s)) {
 		timer_set(&s->lane->background, timer, s->js->now + EXHAUSTED_NS);
 		return;
 	}
-	while (advance(s) && !STAILQ_EMPTY(&s->tasks) && !steps_spent() && lane_has_room(s->lane, 0))
+	while (advance(s) && !STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s) && !steps_spent() &&
+	    lane_has_room(s->lane, 0))
 		steps_take(TASK_STEPS);
 	if ((next = STAILQ_FIRST(&s->tasks)) != NULL)
 		timer_set(&s->lane->background, timer,
@@ -434,10 +479,8 @@ start(struct js_stream *s, struct task *t)
 	    slice(s, t, &err);
 
 	drop_progress(t);
-	if (r == STORE_BUSY)
+	if (r != STORE_OK)
 		enqueue(s, t);
-	else if (r != STORE_OK)
-		report(s, t, err.text);
 }
 
 void
@@ -453,8 +496,7 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 	struct err err;
 
 	/* Nearly always the first call is enough. */
-	if (waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) ||
-	    STORE_TRY(stream_enforce(s->stored, &s->limits, subject, &err)) != STORE_OK)
+	if (waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || limits_slice(s, subject, &err) != STORE_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? *subject : STR_NONE });
 }
@@ -575,7 +617,9 @@ void
 tasks_free(struct js_stream *s)
 {
 	timer_stop(&s->lane->background, &s->task_timer);
+	timer_stop(&s->lane->background, &s->unblock_timer);
 	lane_clean(s->lane, &s->tasks_dirty);
+	STAILQ_CONCAT(&s->tasks, &s->blocked_tasks);
 	while (!STAILQ_EMPTY(&s->tasks))
 		drop_first(s);
 }
@@ -601,7 +645,7 @@ purge_record(struct proposal *p, struct api_failure *why)
 	drop_progress(&t);
 	p->purge.purged = t.purged;
 	p->purge.unfinished = r != STORE_OK;
-	if (r != STORE_OK && r != STORE_BUSY && t.purged == 0)
+	if (r != STORE_OK && r != STORE_BUSY && t.purged == 0 && !p->committed)
 		return (api_fail(why, API_STREAM_GENERAL, err.text, NULL));
 	return (0);
 }
@@ -619,7 +663,7 @@ int
 removal_record(struct proposal *p, struct api_failure *why)
 {
 	struct stream *stored = p->stream->stored;
-	struct err err;
+	struct err err = { .sys = 0 };
 	enum store_result r;
 
 	bounded_reads_begin();
@@ -628,6 +672,7 @@ removal_record(struct proposal *p, struct api_failure *why)
 	p->late = bounded_reads_end() && r != STORE_OK;
 	if (r == STORE_NONE)
 		return (api_failf(why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, p->removal.seq));
+	p->late |= p->committed && r != STORE_OK && removal_may_succeed_later(p->stream, &err);
 	return (r == STORE_OK ? 0 : api_fail(why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));
 }
 

@@ -37,9 +37,20 @@ bool task_defers_reply(struct api_call *);
 /* removal_defers_reply - the same, or the replicated log has taken the proposal, and replies. */
 bool removal_defers_reply(struct api_call *);
 
-/* tasks_admit_removal - the stream is not busy, or only with tasks that wait for space on an exhausted lane.  Reads,
- * a purge without a filter and its deletion overtake those. */
+/* tasks_admit_removal - the stream is not busy, or only with tasks that wait for space on an exhausted lane, or
+ * are blocked.  Reads, a purge without a filter and its deletion overtake those. */
 bool tasks_admit_removal(const struct js_stream *);
+
+/*
+ * A task that fails by a fault of the disk is *blocked*, and is tried again twice a second (task_blocked.c).
+ * removal_may_succeed_later - the error of a removal is such a fault.
+ * tasks_block_subject - a message on that subject has to be refused meanwhile.
+ * tasks_block_message - the stored message may be one that should be gone.
+ */
+#define TASKS_BLOCKED_TEXT "older messages cannot be removed until the stream's files work again"
+bool removal_may_succeed_later(const struct js_stream *, const struct err *);
+bool tasks_block_subject(const struct js_stream *, struct str subject);
+bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
 /* tasks_store_cleanup - a stream from elsewhere applies its limits and retention when it is loaded. */
 enum store_result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);

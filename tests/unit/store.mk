@@ -20,7 +20,7 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_stuck tests/unit/natsd-js/test_store_full \
 	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
 	tests/unit/natsd-js/test_store_slices tests/unit/natsd-js/test_store_costs \
-	tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
+	tests/unit/natsd-js/test_store_clock tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
 	tests/unit/natsd-js/test_store_space tests/unit/natsd-js/test_store_rebuild tests/unit/natsd-js/test_store_reports \
 	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed
 check_PROGRAMS += $(STORE_TESTS)
@@ -95,6 +95,9 @@ tests_unit_natsd_js_test_store_index_SOURCES = tests/unit/natsd-js/test_store_in
 tests_unit_natsd_js_test_store_index_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_memory_SOURCES = tests/unit/natsd-js/test_store_memory.c tests/unit/natsd-js/store_dir.h
 tests_unit_natsd_js_test_store_memory_LDADD = $(STORE_TEST_LIBS)
+tests_unit_natsd_js_test_store_clock_SOURCES = tests/unit/natsd-js/test_store_clock.c \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_store_clock_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_room_SOURCES = tests/unit/natsd-js/test_store_room.c \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_store_room_LDADD = $(STORE_TEST_LIBS)

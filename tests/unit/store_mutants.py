@@ -136,7 +136,7 @@ MUTANTS = [
     ("files of neighbours stay", "natsd-js/store/reclaim/rewrite.c", "stream_gone_add(s, s->blocks->list[i]->number, damaged) != 0",
      "(i > at ? 0 : stream_gone_add(s, s->blocks->list[i]->number, damaged)) != 0", [CARE]),
     ("last sequence from nowhere", "natsd-js/store/checkpoint/state_file.c", "s->last_seq = r->seq;", "s->last_seq = 0;", [FAULTS]),
-    ("time of the clock", "natsd-js/store/change/append.c", ".time = m->time < s->last_time ? s->last_time : m->time,", ".time = m->time,", [FAULTS]),
+    ("falls of the time are not stored", "natsd-js/store/checkpoint/state_file.c", "\t\tput_falls(o);", "\t\t(void)put_falls;", [MODEL]),
     ("small state not read back", "natsd-js/store/recovery/recover.c", "result = replay_small(s, &in);", "result = 0;", [FAULTS]),
     ("small state stands once", "natsd-js/store/checkpoint/state_file.c", "\tput_smalls(o);\n\tif", "\tstatic int k; if (k++ % 2 == 0) put_smalls(o);\n\tif", [FAULTS]),
     ("what a read finds does not count", "natsd-js/store/block/messages.c", "\tblock_lost(b, seq);", "", [FAULTS]),

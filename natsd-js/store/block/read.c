@@ -42,7 +42,7 @@ folder_of_blocks(struct stream *s, struct err *err)
 bool
 stream_has_readers(const struct stream *s)
 {
-	return (s->blocks->read_at != 0 && s->last_time / NS_PER_S - s->blocks->read_at / NS_PER_S < READERS_S);
+	return (s->blocks->read_at != 0 && llabs(s->last_time / NS_PER_S - s->blocks->read_at / NS_PER_S) < READERS_S);
 }
 
 void

@@ -102,6 +102,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	s->messages++;
 	s->bytes += bytes;
 	s->last_seq = r->seq;
+	timeline_add(&s->timeline, r->seq, s->last_time, r->time);
 	s->last_time = r->time;
 }
 
@@ -110,6 +111,9 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
     struct subject_sum **sum, struct err *err)
 {
 	*sum = NULL;
+	if (r->time < s->last_time &&
+	    timeline_reserve(&s->timeline, s->messages == 0 ? r->seq : s->blocks->list[0]->first) != 0)
+		return (store_no_memory(err));
 	*b = block_for(s, r->seq, n, large);
 	if (*b == NULL || block_reserve(*b, (uint32_t)(r->seq - (*b)->first)) != 0 ||
 	    (large ? extent_reserve(*b) : block_room_write(*b, n)) != 0 ||
@@ -263,7 +267,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 {
 	bool promised = m->promised && stream_fenced(s) == NULL;
 	struct record r = { .type = RECORD_MESSAGE, .seq = s->last_seq + 1,
-		.time = m->time < s->last_time ? s->last_time : m->time, .subject = m->subject,
+		.time = m->time, .subject = m->subject,
 		.expires = m->expires, .headers = m->headers, .payload = m->payload };
 	size_t n = record_length(&r);
 	bool id = stream_ids_wanted(s, m->id), whole;
@@ -273,7 +277,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		err_set(err, n == 0 ? "message too large" : "no sequence is left");
 		return (STORE_ERROR);
 	}
-	if (id && (result = stream_ids_prepare(s, err)) != STORE_OK)
+	if (id && (result = stream_ids_prepare(s, m->time, err)) != STORE_OK)
 		return (result);
 	whole = n <= store_record_max(s->store) ||
 	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
@@ -290,7 +294,6 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	m->seq = r.seq;
-	m->time = r.time;
 	return (STORE_OK);
 }
 

@@ -18,7 +18,7 @@ struct stream_removal {
 	bool limit_missed; /* a subject could not be counted, so it may be above its limit */
 	bool ttl_ignored;
 	int64_t max_age;  /* ns; 0: none */
-	uint64_t ageless; /* no message below this sequence will ever be too old */
+	struct aging aging; /* of the first period of its timeline, whose oldest message is read when needed */
 	int64_t expires;  /* wall clock: when something may be due; 0: never */
 	struct wheel_timer timer;
 	struct seqset refused[EXPIRE_WHILES]; /* whose expiry was refused in this period, the last one, ... */
@@ -27,7 +27,7 @@ struct stream_removal {
 
 struct store_expiry {
 	struct wheel *wheel;	 /* the timers of the streams */
-	struct clock_guard wall; /* of the machine's clock */
+	int64_t offset;		 /* of the wall clock from the monotonic one, when they were set */
 };
 
 /* append.c */

@@ -21,7 +21,7 @@
 void
 stream_expires(struct stream *s, int64_t when)
 {
-	int64_t now = clock_guard_now(&s->store->expiry->wall, wall_now().ns), in;
+	int64_t now = store_wall(s->store), in;
 
 	if (s->removal->expires != 0 && s->removal->expires <= when)
 		return;
@@ -72,12 +72,18 @@ expires_again(struct stream *s, int64_t least)
 		if (b->expires != 0 && (when == 0 || b->expires < when))
 			when = b->expires;
 	}
+	for (uint32_t i = 0; i < s->timeline.count && s->removal->max_age > 0; i++) {
+		int64_t at = stream_too_old(s, s->timeline.falls[i].aging.oldest);
+
+		if (at != INT64_MAX && (when == 0 || at < when))
+			when = at;
+	}
 	/* What cannot be read now is tried again. */
 	bounded_reads_begin();
-	if (s->removal->max_age > 0 && stream_live_next(s, s->removal->ageless, &seq, NULL) != STORE_OK &&
+	if (s->removal->max_age > 0 && stream_live_next(s, s->removal->aging.from, &seq, NULL) != STORE_OK &&
 	    !stream_is_offline(s))
 		when = least;
-	result = seq == 0 ? STORE_NONE : stream_load(s, seq, &m, NULL);
+	result = seq == 0 || seq > period_last(&s->timeline, 0) ? STORE_NONE : stream_load(s, seq, &m, NULL);
 	(void)bounded_reads_end();
 	if (result == STORE_ERROR)
 		when = least;
@@ -114,7 +120,7 @@ stream_expiry_is_due(struct stream *s, int64_t now)
 
 struct expiry { /* where an unfinished stream_expire goes on */
 	uint64_t aged;	   /* below it, what is too old is gone or was refused */
-	bool refused;	   /* some of that was */
+	uint64_t refused;  /* below it are all that were refused */
 	uint64_t ttl_from; /* the blocks below it are done */
 	uint64_t *list;	   /* what was found due in the last of them */
 	size_t at, count, room;
@@ -204,36 +210,63 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 	return (result);
 }
 
-/* From the oldest one on; those that never expire are passed over, and those at the beginning only once. */
+/* From the oldest message on; those that never expire are passed over, and those at the beginning only once. */
 static enum store_result
-expire_by_age(struct expiring *x)
+expire_period(struct expiring *x, struct aging *aging, uint64_t last)
 {
 	struct stream *s = x->stream;
-	uint64_t seq = s->removal->ageless > x->progress->aged ? s->removal->ageless : x->progress->aged;
+	struct expiry *e = x->progress;
+	uint64_t seq = aging->from > e->aged ? aging->from : e->aged;
 	enum store_result result;
 	struct store_message m;
 
-	while ((result = stream_live_next(s, seq, &seq, x->err)) == STORE_OK && seq != 0) {
+	while ((result = stream_live_next(s, seq, &seq, x->err)) == STORE_OK && seq != 0 && seq <= last) {
 		unsigned removals = x->steps; /* they end a slice by themselves */
 
-		result = stream_load(s, seq++, &m, x->err);
+		x->refused = false;
+		result = stream_load(s, seq, &m, x->err);
 		/* One that cannot be read has no known age. */
 		if (result == STORE_DAMAGED)
 			result = STORE_OK;
 		else if (result == STORE_OK && m.time > x->now - s->removal->max_age)
-			return (STORE_OK);
+			break;
 		else if (result == STORE_OK && (m.expires != STORE_NEVER || s->removal->ttl_ignored))
 			result = expire_one(x, &m, REMOVAL_MAX_AGE);
 		if (result != STORE_OK)
 			return (result);
-		x->progress->aged = seq;
-		x->progress->refused |= x->refused;
-		if (!x->progress->refused)
-			s->removal->ageless = seq;
+		e->aged = ++seq;
+		if (x->refused)
+			e->refused = seq;
+		if (e->refused <= aging->from)
+			aging->from = seq;
 		if (slice_is_over(x->began) && x->steps == removals)
 			return (store_unfinished(x->err));
 	}
+	if (result == STORE_OK && e->refused <= aging->from)
+		aging->oldest = seq != 0 && seq <= last ? m.time : INT64_MAX;
 	return (result);
+}
+
+static enum store_result
+expire_by_age(struct expiring *x)
+{
+	struct stream *s = x->stream;
+	struct timeline *t = &s->timeline;
+
+	for (uint32_t i = 0; i <= t->count; i++) {
+		struct aging *aging = i == 0 ? &s->removal->aging : &t->falls[i - 1].aging;
+		uint64_t last = period_last(t, i);
+		enum store_result result;
+
+		if (last < x->progress->aged || (i > 0 && aging->oldest > x->now - s->removal->max_age))
+			continue;
+		if ((result = expire_period(x, aging, last)) != STORE_OK || i == t->count)
+			return (result);
+		x->progress->aged = last + 1;
+		if (slice_is_over(x->began))
+			return (store_unfinished(x->err));
+	}
+	return (STORE_OK);
 }
 
 static void
@@ -454,19 +487,25 @@ fired(struct wheel_timer *t, void *arg)
 	d->fn(d->arg, r->stream);
 }
 
+/* At the start, and when the wall clock was set. */
+static void
+timers_set(struct store *store, struct mono now)
+{
+	if (store->expiry->wheel == NULL && (store->expiry->wheel = wheel_new(now)) == NULL)
+		return;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		expires_again(s, 1);
+}
+
 void
 store_due(struct store *store, struct mono now, void (*fn)(void *, struct stream *), void *arg)
 {
 	struct due_streams d = { .fn = fn, .arg = arg };
+	int64_t offset = store_wall(store) - mono_now().ns;
 
-	if (store->expiry->wheel == NULL) {
-		struct steps_held held = steps_hold();
-
-		store->expiry->wheel = wheel_new(now);
-		for (struct stream *s = store->all; store->expiry->wheel != NULL && s != NULL;
-		     s = s->next_all)
-			expires_again(s, 1);
-		steps_release(held);
+	if (store->expiry->wheel == NULL || llabs(offset - store->expiry->offset) > SPACING_NS) {
+		store->expiry->offset = offset;
+		STEPS_UNIT(timers_set(store, now));
 	}
 	if (store->expiry->wheel != NULL)
 		wheel_run(store->expiry->wheel, now, fired, &d);

@@ -232,6 +232,12 @@ enforce(struct stream *s, const struct stream_limits *l, const struct str *subje
 	return (result);
 }
 
+bool
+stream_misses_limit(const struct stream *s)
+{
+	return (s->removal->limit_missed);
+}
+
 enum store_result
 stream_enforce(struct stream *s, const struct stream_limits *l, const struct str *subject,
     struct err *err)

@@ -275,11 +275,13 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	if (stream_apply_remove(s, last + 1, s->last_seq, done, err) != 0 ||
 	    stream_ids_truncate(s, last) != 0)
 		return (-1);
+	s->last_time = timeline_cut(&s->timeline, last, s->last_time);
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		b = s->blocks->list[i];
 		if (b->last <= last)
 			continue;
 		b->sealed = b->changed = true;
+		b->last_time = s->last_time;
 		b->last = b->first > last ? b->first - 1 : last;
 	}
 	stream_forget_empty(s);
@@ -288,7 +290,8 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	s->last_seq = last;
 	if (s->sums->doubtful)
 		recount_request(s);
-	s->removal->ageless = s->removal->ageless > last ? last + 1 : s->removal->ageless;
+	if (s->removal->aging.from > last)
+		s->removal->aging.from = last + 1;
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_cut(&s->removal->refused[i], last);
 	s->state_whole = true; /* ranges that it knows are void */
@@ -557,12 +560,6 @@ stream_truncate(struct stream *s, uint64_t last, struct err *err)
 			result = put_sequence(s, STORE_J_CUT, cut_part(s, last), err);
 	}
 	return (result);
-}
-
-void
-stream_forget_time(struct stream *s)
-{
-	s->last_time = 0;
 }
 
 enum store_result

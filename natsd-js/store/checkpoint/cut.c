@@ -217,7 +217,7 @@ cut_done(struct stream *s)
 	small_written(s);
 	s->blocks->early = (struct early){ .on = s->blocks->early.bytes >= early_bytes(s->store) };
 	seqset_clear(&s->blocks->removed_fresh);
-	s->state_whole = s->point_moves = false;
+	s->state_whole = s->point_moves = s->timeline.changed = false;
 	s->blocks->erasure_count = 0;
 	if (s->ids != NULL)
 		s->ids->changed = false;

@@ -210,6 +210,16 @@ put_losses(struct state_out *o)
 }
 
 static void
+put_falls(struct state_out *o)
+{
+	uint8_t payload[TIMELINE_FALLS * TIMELINE_FALL_BYTES];
+	struct wr out = wr_of(payload, sizeof(payload));
+
+	timeline_encode(&o->stream->timeline, &out);
+	put(o, &(struct record){ .type = RECORD_FALLS, .payload = { (const char *)payload, wr_len(&out) } });
+}
+
+static void
 put_copy(struct state_out *o)
 {
 	struct stream *s = o->stream;
@@ -223,6 +233,8 @@ put_copy(struct state_out *o)
 	if (stream_lost(s) > 0)
 		put_losses(o);
 	put_smalls(o);
+	if (o->whole ? s->timeline.count > 0 : s->timeline.changed)
+		put_falls(o);
 	if (s->ids != NULL && (o->whole || s->ids->changed))
 		put_ids(o);
 	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
@@ -433,6 +445,9 @@ apply(struct entries *e, const struct record *r, struct err *err)
 		break;
 	case RECORD_LOSSES:
 		result = losses_decode(s, r->payload);
+		break;
+	case RECORD_FALLS:
+		result = timeline_decode(&s->timeline, r->payload);
 		break;
 	case RECORD_IDS:
 		result = stream_ids_load(s, r->payload);

@@ -131,6 +131,7 @@ struct store {
 	struct buf scratch;
 	struct discarded *discarded; /* memory that is still to be freed */
 	struct clock_guard clock;    /* of the times that the caller passes */
+	struct clock_guard wall;     /* of the machine's clock */
 
 	struct block_cache *blocks;
 	struct subject_cache *subjects;
@@ -154,6 +155,13 @@ static inline bool
 checkpoint_writes(const struct store *store)
 {
 	return (store->phase == CHECKPOINT_WRITING || store->phase == CHECKPOINT_ASIDE);
+}
+
+/* store_wall - the machine's wall clock, as far as it is believed. */
+static inline int64_t
+store_wall(struct store *store)
+{
+	return (clock_guard_now(&store->wall, wall_now().ns));
 }
 
 /* store_report - a line for the log.  store_report_fault - `what` has begun to fail. */

@@ -7,6 +7,7 @@
 #define NATSD_JS_STORE_CORE_STREAM_H
 
 #include "natsd-js/store/core/owner.h"
+#include "natsd-js/store/core/timeline.h"
 
 enum stream_readiness {
 	STREAM_ONLINE,
@@ -47,6 +48,7 @@ struct stream {
 
 	uint64_t last_seq;
 	int64_t last_time;
+	struct timeline timeline;
 	uint64_t messages, bytes;
 	uint64_t epoch; /* changes when all that filters remember becomes void */
 

@@ -1,5 +1,5 @@
 /*
- * Looking up one subject or a time.  These calls are not sliced: each counts as one piece of work.
+ * Looking up one subject.  These calls are not sliced: each counts as one piece of work.
  */
 #include "config.h"
 
@@ -237,86 +237,4 @@ stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_me
 	if (result != STORE_OK && result != STORE_NONE)
 		return (result);
 	return (stream_lost_among(s, &subject, 1, result == STORE_OK ? m->seq : 0, upto, err) != 0 ? STORE_DAMAGED : result);
-}
-
-/* The live message of the block in the middle of low..high, or one before it; INDEX_NONE. */
-static uint32_t
-middle(const struct block *b, uint32_t low, uint32_t high)
-{
-	uint32_t at = block_live_prev(b, low + (high - low) / 2);
-
-	return (at == INDEX_NONE || at < low ? INDEX_NONE : at);
-}
-
-/* Times of a stream never fall: the first number of the block that is not older. */
-static enum store_result
-within_at_time(struct block *b, int64_t time, uint32_t *number, struct err *err)
-{
-	uint32_t low = 0, high = block_numbers(b), at;
-	struct record r;
-
-	while (low < high) {
-		enum store_result result;
-
-		at = middle(b, low, high - 1);
-		if (at == INDEX_NONE) { /* the lower half is dead */
-			low = low + (high - 1 - low) / 2 + 1;
-			continue;
-		}
-		result = block_read(b, b->first + at, &r, err);
-		if (result == STORE_DAMAGED)
-			block_lost(b, b->first + at);
-		else if (result != STORE_OK)
-			return (result);
-		else if (r.time < time)
-			low = low + (high - 1 - low) / 2 + 1;
-		else
-			high = at;
-	}
-	*number = block_live_next(b, low);
-	return (STORE_OK);
-}
-
-static enum store_result
-live_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
-{
-	*seq = s->last_seq + 1;
-	for (uint32_t i = 0; i < s->blocks->count; i++) {
-		struct block *b = s->blocks->list[i];
-		enum store_result result;
-		struct steps_held held;
-		uint32_t number;
-
-		if (b->live == 0 || b->last_time < time)
-			continue;
-		held = steps_hold();
-		result = block_know(b, err);
-		if (result == STORE_OK)
-			result = within_at_time(b, time, &number, err);
-		steps_release(held);
-		if (result != STORE_OK)
-			return (result);
-		if (number == INDEX_NONE)
-			continue;
-		*seq = b->first + number;
-		return (STORE_OK);
-	}
-	return (stream_ready(s, err));
-}
-
-/* The time of a lost message is not known: directly before the one that is found, it may be new enough too. */
-enum store_result
-stream_at_time(struct stream *s, int64_t time, uint64_t *seq, struct err *err)
-{
-	enum store_result result = live_at_time(s, time, seq, err);
-	uint64_t lost, live = 0;
-
-	while (result == STORE_OK && (lost = stream_lost_after(s, live)) != 0 && lost < *seq) {
-		result = stream_live_next(s, lost, &live, err);
-		if (result == STORE_OK && (live == 0 || live >= *seq)) {
-			*seq = lost;
-			break;
-		}
-	}
-	return (result);
 }

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "common/base/clock_guard.h"
 #include "common/base/keyed_hash.h"
 #include "common/base/steps.h"
 #include "natsd-js/store/ids/ids.h"
@@ -38,7 +39,7 @@ is_over(const struct ids *ids, int64_t time)
 bool
 ids_counts(const struct ids *ids, const struct id_part *p, const struct id_entry *e)
 {
-	return (e->seq <= p->last_seq && e->time != IDS_UNKNOWN && !is_over(ids, e->time));
+	return (e->seq <= p->last_seq && e->time != IDS_UNKNOWN && !is_over(ids, MIN(e->time, p->last_time)));
 }
 
 struct id_key
@@ -171,6 +172,53 @@ ids_drop(struct ids *ids, uint32_t parts)
 	memmove(ids->parts, ids->parts + parts, ids->part_count * sizeof(*ids->parts));
 }
 
+/* ---- a clock that was ahead ---- */
+
+bool
+ids_is_ahead(const struct ids *ids, int64_t time, int64_t now)
+{
+	return (ids->window != IDS_NOT_SAID && time > now &&
+	    (uint64_t)time - (uint64_t)now > (uint64_t)ids->window + CLOCK_GUARD_JUMP_NS);
+}
+
+static void
+file_pull_back(struct id_file *f, int64_t now)
+{
+	f->first_time = MIN(f->first_time, now);
+	f->last_time = MIN(f->last_time, now);
+}
+
+static void
+list_pull_back(struct id_list *l, int64_t now)
+{
+	for (uint32_t i = 0; i < l->count; i++)
+		l->list[i].time = MIN(l->list[i].time, now);
+}
+
+/* Entries in parts and files stay as they are, but count at most from the last_time of those. */
+void
+ids_set_clock(struct ids *ids, int64_t now)
+{
+	ids->now = now;
+	if (!ids_is_ahead(ids, ids->latest, now))
+		return;
+	for (uint32_t i = 0; i < ids->part_count; i++) {
+		struct id_part *p = &ids->parts[i];
+
+		p->closed |= p->used > 0;
+		p->first_time = MIN(p->first_time, now);
+		p->last_time = MIN(p->last_time, now);
+	}
+	for (uint32_t i = 0; i < ids->file_count; i++)
+		file_pull_back(&ids->files[i], now);
+	file_pull_back(&ids->writing, now);
+	file_pull_back(&ids->copy.to, now);
+	list_pull_back(&ids->fresh, now);
+	list_pull_back(&ids->flight, now);
+	ids->latest = now;
+	ids->changed = ids->rotate = true;
+}
+
 /* ---- entries ---- */
 
 static int
@@ -242,8 +290,8 @@ take(struct ids *ids, const struct id_entry *e)
 static void
 see_time(struct ids *ids, const struct id_entry *e)
 {
-	if (!ids_is_free(e) && e->time > ids->now)
-		ids->now = e->time;
+	if (!ids_is_free(e) && e->time > ids->latest)
+		ids->latest = e->time;
 }
 
 void

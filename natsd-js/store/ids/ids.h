@@ -82,7 +82,8 @@ struct ids_copy { /* the log, encoded for the file that replaces it */
 struct ids {
 	size_t counted; /* bytes of the table that the store knows of */
 	int64_t window; /* ns; 0: none are kept; IDS_NOT_SAID */
-	int64_t now;	/* the latest time that was heard of */
+	int64_t now;	/* by the clock, or by the last id if that is older */
+	int64_t latest; /* no id counts from a later time */
 	struct id_part *parts; /* the oldest first */
 	uint32_t part_count, part_room;
 	uint64_t parts_dropped; /* since the store was opened */
@@ -98,6 +99,7 @@ struct ids {
 	uint32_t last_file; /* number; never used again */
 	uint32_t unlink_from; /* files from this number on up to the first may still be there */
 	bool changed; /* the state file says something else */
+	bool rotate;  /* the last file has ids from the future, so its last_time must not rise */
 	bool renew;   /* a file failed: what it should hold goes to another one */
 	struct ids_copy copy;
 	bool is_writing;
@@ -106,6 +108,11 @@ struct ids {
 };
 
 struct id_entry ids_entry(struct str id, uint64_t seq, int64_t time);
+
+/* ids_is_ahead - an id of that time is from a wrong clock, and would be known for more than twice the window.
+ * ids_set_clock - the ids that are so far ahead count from now on, so that they end and hold up no others. */
+bool ids_is_ahead(const struct ids *, int64_t time, int64_t now);
+void ids_set_clock(struct ids *, int64_t now);
 
 /* ids_reserve - the next ids_add needs no memory.  -1: none.
  * ids_add - the next entry of the log, and its effect. */

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/checksum.h"
 #include "natsd-js/store/ids/stream_ids.h"
@@ -452,8 +453,8 @@ list_slots(const struct ids *ids, const struct id_part *p, const struct id_entry
 
 		if (ids_is_free(e) || !(hides || ids_counts(ids, p, e)))
 			continue;
-		l->list[l->count++] = hides ?
-		    (struct id_entry){ .hash = { e->hash[0], e->hash[1] }, .time = IDS_UNKNOWN } : *e;
+		l->list[l->count++] = (struct id_entry){ .hash = { e->hash[0], e->hash[1] }, .seq = hides ? 0 : e->seq,
+			.time = hides ? IDS_UNKNOWN : MIN(e->time, p->last_time) };
 	}
 }
 

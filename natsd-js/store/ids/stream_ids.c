@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/block.h"
@@ -121,7 +122,7 @@ goes_on(const struct reading *x, size_t at)
 }
 
 static enum store_result
-record_take(struct stream *s, const struct record *r, struct err *err)
+record_take(struct stream *s, const struct id_file *f, const struct record *r, struct err *err)
 {
 	struct rd in = rd_of(r->payload.p, r->payload.n);
 	struct steps_held held = steps_hold();
@@ -130,6 +131,7 @@ record_take(struct stream *s, const struct record *r, struct err *err)
 	while (result == 0 && r->type == RECORD_IDS && rd_left(&in) >= IDS_ENTRY_BYTES) {
 		struct id_entry e = ids_entry_get(&in);
 
+		e.time = MIN(e.time, f->last_time);
 		result = ids_apply(s->ids, &e);
 	}
 	steps_take_bytes(r->bytes);
@@ -164,7 +166,7 @@ piece_take(struct reading *x, size_t most, struct err *err)
 		at->lost += found - next;
 		next = found < p->n ? found + record_padded(r.bytes) : found;
 		if (found < p->n)
-			result = record_take(x->stream, &r, err);
+			result = record_take(x->stream, x->file, &r, err);
 	}
 	if (next == 0 && most == PIECE) { /* it is cut */
 		at->lost += (size_t)left;
@@ -347,7 +349,7 @@ wants_new_file(const struct ids *ids)
 	f = &ids->files[ids->file_count - 1];
 	if (ids->file_count == IDS_FILES)
 		return (false);
-	return (f->bytes > FILE_BYTES_MAX || (f->bytes > FILE_BYTES &&
+	return (ids->rotate || f->bytes > FILE_BYTES_MAX || (f->bytes > FILE_BYTES &&
 	    ids->window != IDS_NOT_SAID &&
 	    ids->now - f->first_time > ids->window / FILES_OF_WINDOW));
 }
@@ -477,6 +479,7 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 	whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK;
 	(void)bounded_reads_end();
 	j->is_new = ids->renew || wants_new_file(ids);
+	ids->rotate = false;
 	if (j->is_new)
 		ids->writing = (struct id_file){ .number = ++ids->last_file,
 			.first_time = ids->now, .last_time = INT64_MIN };
@@ -572,6 +575,7 @@ stream_ids_load(struct stream *s, struct str payload)
 	ids->last_file = last;
 	ids->file_count = count;
 	ids->known = count == 0;
+	ids->latest = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct id_file *f = &ids->files[i];
 
@@ -580,6 +584,7 @@ stream_ids_load(struct stream *s, struct str payload)
 		f->link = rd_u32(&in);
 		f->first_time = (int64_t)rd_u64(&in);
 		f->last_time = (int64_t)rd_u64(&in);
+		ids->latest = MAX(ids->latest, f->last_time);
 		if (f->number > last)
 			ids->file_count = i < ids->file_count ? i : ids->file_count;
 	}
@@ -600,8 +605,7 @@ stream_ids(struct stream *s, int64_t window, int64_t now)
 		return;
 	now = clock_guard_now(&s->store->clock, now);
 	ids->window = window > 0 ? window : 0;
-	if (now > ids->now)
-		ids->now = now;
+	ids_set_clock(ids, now);
 	stream_ids_drop(s, window > 0 ? ids_over(ids) : ids->part_count);
 	if (window > 0)
 		return;
@@ -624,9 +628,7 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 		return (stream_ready(s, err));
 	if (s->ids == NULL || s->ids->window == 0)
 		return (STORE_NONE);
-	now = clock_guard_now(&s->store->clock, now);
-	if (now > s->ids->now)
-		s->ids->now = now;
+	ids_set_clock(s->ids, clock_guard_now(&s->store->clock, now));
 	for (unsigned i = 0; i < 2; i++) {
 		result = stream_ids_load_log(s, err);
 		if (result == STORE_OK)
@@ -640,12 +642,15 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 
 /* With room for it in the journal, and memory. */
 static void
-put(struct stream *s, uint8_t *p, const struct id_entry *e)
+put(struct stream *s, uint8_t *p, const struct id_entry *given)
 {
+	struct id_entry e = *given;
 	struct wr out = wr_of(p, IDS_ENTRY_BYTES);
 
-	ids_entry_put(&out, e);
-	add(s, e);
+	if (ids_is_ahead(s->ids, e.time, s->ids->now))
+		e.time = s->ids->now;
+	ids_entry_put(&out, &e);
+	add(s, &e);
 	store_end(s, STORE_J_ID, IDS_ENTRY_BYTES);
 }
 
@@ -663,12 +668,28 @@ stream_ids_admit(struct stream *s, struct err *err)
 	return (STORE_FULL);
 }
 
+/* A follower looks nothing up, so its ids move its time on.  The clock is asked only where they jump. */
+static void
+follow_time(struct stream *s, int64_t time)
+{
+	struct ids *ids = s->ids;
+	int64_t now = MAX(ids->now, time);
+
+	if (time > ids->now + NS_PER_S || time < ids->now - NS_PER_S) {
+		ids_set_clock(ids, store_wall(s->store));
+		now = MIN(now, ids->now);
+	}
+	ids->now = now;
+}
+
 enum store_result
-stream_ids_prepare(struct stream *s, struct err *err)
+stream_ids_prepare(struct stream *s, int64_t time, struct err *err)
 {
 	enum store_result result = stream_ids_admit(s, err);
 
 	stream_before_change(s);
+	if (result == STORE_OK)
+		follow_time(s, time);
 	return (result == STORE_OK && reserve(s) != 0 ? store_no_memory(err) : result);
 }
 
@@ -685,7 +706,7 @@ stream_ids_put(struct stream *s, struct str id, uint64_t seq, int64_t time)
 enum store_result
 stream_ids_record(struct stream *s, const struct id_entry *e, struct err *err)
 {
-	enum store_result result = stream_ids_prepare(s, err);
+	enum store_result result = stream_ids_prepare(s, e->time, err);
 	uint8_t *p;
 
 	if (result != STORE_OK)

@@ -42,7 +42,7 @@ stream_ids_wanted(const struct stream *s, struct str id)
 int stream_ids_apply(struct stream *, const struct id_entry *);
 int stream_ids_truncate(struct stream *, uint64_t last);
 enum store_result stream_ids_admit(struct stream *, struct err *); /* its log has room */
-enum store_result stream_ids_prepare(struct stream *, struct err *);
+enum store_result stream_ids_prepare(struct stream *, int64_t time, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
 enum store_result stream_ids_list(struct stream *, struct id_list *, struct err *);
 int stream_ids_cut(struct stream *, struct ids_job *);

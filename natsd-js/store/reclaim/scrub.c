@@ -44,7 +44,7 @@ is_sparse(const struct block *b)
 static bool
 scrub_is_due(const struct block *b, int64_t now)
 {
-	int64_t last = b->scrubbed > b->last_time ? b->scrubbed : b->last_time;
+	int64_t last = b->scrubbed > b->last_time || b->last_time > now ? b->scrubbed : b->last_time;
 
 	return (now < last || now - last >= b->stream->store->options.scrub_ns);
 }

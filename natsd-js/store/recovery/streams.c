@@ -98,6 +98,7 @@ stream_free(struct stream *s)
 		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		block_free(s->store, s->blocks->list[i]);
+	free(s->timeline.falls);
 	free(s->blocks->list);
 	free(s->blocks->gone);
 	free(s->blocks->erasures);

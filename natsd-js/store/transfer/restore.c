@@ -200,8 +200,6 @@ take_message(struct restore *r, const struct record *rec, struct err *err)
 
 	if (rec->seq != s->last_seq + 1 || rec->seq > r->last_seq)
 		return (wrong(r, err, "a sequence that does not follow"));
-	if (copy.time < s->last_time)
-		copy.time = s->last_time;
 	copy.flags = 0;
 	if (stream_apply_message(s, &copy, err) != 0)
 		return (STORE_ERROR);
@@ -380,7 +378,7 @@ restore_message(struct restore *r, const struct store_message *m, struct err *er
 {
 	struct stream *s = r->stream;
 	struct record rec = { .type = RECORD_MESSAGE, .seq = m->seq, .expires = m->expires,
-		.time = m->time < s->last_time ? s->last_time : m->time, .subject = m->subject,
+		.time = m->time, .subject = m->subject,
 		.headers = m->headers, .payload = m->payload };
 	struct id_entry id;
 
@@ -393,7 +391,7 @@ restore_message(struct restore *r, const struct store_message *m, struct err *er
 	if (m->id.n == 0)
 		return (0);
 	id = ids_entry(m->id, rec.seq, rec.time);
-	if (stream_ids_prepare(s, err) != STORE_OK)
+	if (stream_ids_prepare(s, m->time, err) != STORE_OK)
 		return (-1);
 	return (stream_ids_apply(s, &id) == 0 ? 0 : err_set(err, "out of memory"));
 }

@@ -86,6 +86,7 @@ def reads_go_on_while_the_journal_fails():
 		a.post("s.a")
 		wait_until(lambda: "write error" in str(health(a.server)), "the failure")
 		equal(base64.b64decode(a.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["data"]), b"durable")
+		true("error" in a.ask("STREAM.MSG.GET.S", {"seq": 2}), "a power cut would give this sequence to another message")
 		equal(a.api("STREAM.INFO.S")["state"]["first_seq"], 1)
 		disk.set_full(False)
 

@@ -171,6 +171,27 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 
 
 @on_files
+def a_removal_waits_for_an_unreadable_block(server):
+	with JetStream(server) as js:
+		js.stream("KV", subjects=["KV.*"], max_msgs_per_subject=1)
+		js.store("KV.a")
+	server.stop()
+	block = next(store_of(server).rglob("*.blk"))
+	away = block.rename(store_of(server).parent / "away")
+	block.symlink_to(block.name)
+	server.configure(settings() + "\nnatsd { write_cache_age: 1h }")
+	server.start()
+	with JetStream(server) as js:
+		js.store("KV.a", "KV.b")
+		true("cannot be removed" in js.publish("KV.a")["error"]["description"], "the key has too many values")
+		server.restart_role("js")
+		equal(js.state("KV")["messages"], 3)
+		away.replace(block)
+		wait_until(lambda: js.state("KV")["messages"] == 2, "the removal", every=0.05)
+		js.store("KV.a")
+
+
+@on_files
 def a_recount_waits_for_an_unreadable_block(server):
 	with JetStream(server) as js:
 		block = two_streams(server, js)

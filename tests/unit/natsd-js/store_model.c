@@ -167,6 +167,10 @@ append(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	if (ms->last + 1 >= MODEL_SEQS)
 		return (true);
 	m.time = now - (int64_t)seed_below(seed, 5);
+	if (m.what % 37 == 0) /* a wrong clock */
+		m.time += (int64_t)(m.what % 900) - 300;
+	if (k < MODEL_IDS) /* test_store_clock.c has ids from a wrong clock */
+		m.time = now;
 	m.expires = now + 1 + (int64_t)seed_below(seed, 400);
 	model_fill(&m, &full, memory);
 	full.id = k < MODEL_IDS ? model_id(k, text) : STR_NONE;
@@ -174,8 +178,7 @@ append(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	if (result != STORE_OK)
 		return (false);
 	ck_assert_uint_eq(full.seq, ms->last + 1);
-	ck_assert_int_ge(full.time, ms->last_time);
-	m.time = full.time;
+	ck_assert_int_eq(full.time, m.time);
 	ms->messages[++ms->last] = m;
 	ms->last_time = full.time;
 	if (k < MODEL_IDS)

@@ -122,7 +122,7 @@ END_TEST
 
 /* ---- 14 ---- */
 
-START_TEST(times_never_decrease_faults_14)
+START_TEST(messages_keep_their_times_faults_14)
 {
 	struct disk *d = any_disk(64u << 20);
 	struct store *store = rig_open(d);
@@ -133,9 +133,8 @@ START_TEST(times_never_decrease_faults_14)
 
 	for (unsigned i = 0; i < 40; i++) {
 		m = (struct store_message){ .subject = STR("s"), .time = i % 4 == 3 ? now - hour : now };
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-		ck_assert_int_ge(m.time, last);
 		last = m.time;
+		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
 		ck_assert(store_wait(store, NULL) == STORE_OK);
 		ck_assert(stream_load(s, m.seq, &m, NULL) == STORE_OK);
 		ck_assert_int_eq(m.time, last);
@@ -710,7 +709,7 @@ UNIT_MAIN("store_faults",
     tcase_add_test(tc, part_that_does_not_arrive_finishes_the_file_faults_47);
     tcase_add_test(tc, stream_that_kills_twice_is_offline_faults_62);
     if (!store_coding_changes()) tcase_add_test(tc, sequences_never_go_back_faults_13);
-    tcase_add_test(tc, times_never_decrease_faults_14);
+    tcase_add_test(tc, messages_keep_their_times_faults_14);
     tcase_add_loop_test(tc, a_purge_is_whole_faults_19, 0, 4);
     if (!store_coding_changes()) tcase_add_test(tc, config_survives_kills_faults_22);
     tcase_add_test(tc, consumer_state_has_a_second_copy_faults_29);

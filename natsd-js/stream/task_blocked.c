@@ -1,0 +1,106 @@
+/*
+ * Removals that the disk holds up, mostly by a block that cannot be read.  None is skipped.
+ *
+ * A replica applies nothing until its removal is done.  A stream without peers stays in service, but takes no
+ * message and answers no get that a blocked removal may concern.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include "common/subject/subject.h"
+#include "natsd-js/stream/task_priv.h"
+
+#define BLOCKED_MAX 64u /* tasks, from which on the stream takes no message at all */
+
+bool
+removal_may_succeed_later(const struct js_stream *s, const struct err *err)
+{
+	return (err->sys != 0 || stream_unreadable(s->stored) != NULL ||
+	    (s->offline == NULL && stream_fenced(s->stored) != NULL));
+}
+
+static bool
+is_sweep(const struct task *t)
+{
+	return (t->kind == TASK_SWEEP || t->kind == TASK_SWEEP_UNWANTED);
+}
+
+bool
+task_outlasts(const struct js_stream *s, const struct task *t, const struct err *err)
+{
+	/* A client's purge that has changed nothing anywhere can still be refused. */
+	if (t->kind == TASK_PURGE && t->purged == 0 && t->request.subject.n > 0 && !stream_is_replicated(s))
+		return (false);
+	return ((t->kind == TASK_PURGE || t->kind == TASK_LIMITS || is_sweep(t)) && removal_may_succeed_later(s, err));
+}
+
+bool
+task_joins_blocked(struct js_stream *s, const struct task *t)
+{
+	struct task *blocked;
+
+	if (!is_sweep(t) || t->request.subject.n > 0)
+		return (false);
+	STAILQ_FOREACH(blocked, &s->blocked_tasks, link) {
+		if (blocked->kind != t->kind || !str_eq(blocked->filter, t->filter) || (blocked->keep == 0) != (t->keep == 0))
+			continue;
+		blocked->seq = MIN(blocked->seq, t->seq);
+		blocked->keep = MAX(blocked->keep, t->keep);
+		return (true);
+	}
+	return (false);
+}
+
+static bool
+concerns(const struct task *t, struct str subject)
+{
+	return ((t->kind == TASK_PURGE || t->kind == TASK_LIMITS) &&
+	    (t->filter.n == 0 || subject_matches(subject, t->filter)));
+}
+
+static bool
+exceeds_limits(const struct js_stream *s)
+{
+	const struct stream_limits *l = &s->limits;
+
+	return (!l->discard_new && ((l->max_msgs > 0 && stream_messages(s->stored) > l->max_msgs) ||
+	    (l->max_bytes > 0 && stream_bytes(s->stored) > l->max_bytes)));
+}
+
+bool
+tasks_block_subject(const struct js_stream *s, struct str subject)
+{
+	const struct task *t;
+	unsigned count = 0;
+
+	STAILQ_FOREACH(t, &s->blocked_tasks, link)
+		if (concerns(t, subject) || exceeds_limits(s) || ++count == BLOCKED_MAX)
+			return (true);
+	return (false);
+}
+
+static bool
+may_remove(const struct js_stream *s, const struct task *t, const struct store_message *m)
+{
+	uint64_t newer = stream_last_seq(s->stored) - m->seq; /* messages, at most */
+	const struct stream_limits *l = &s->limits;
+
+	if (t->kind == TASK_PURGE)
+		return (concerns(t, m->subject) && (t->seq == 0 || m->seq < t->seq));
+	return ((concerns(t, m->subject) && l->max_per_subject > 0 && newer >= l->max_per_subject) ||
+	    (exceeds_limits(s) && l->max_msgs > 0 && newer >= l->max_msgs));
+}
+
+bool
+tasks_block_message(const struct js_stream *s, const struct store_message *m)
+{
+	const struct task *t;
+
+	if (js_stream_is_blocked(s))
+		return (true);
+	STAILQ_FOREACH(t, &s->blocked_tasks, link)
+		if (may_remove(s, t, m))
+			return (true);
+	return (false);
+}
