@@ -37,6 +37,9 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 {
 	size_t bytes = HUB_OUTBOX_BYTES / STORAGES;
 
+	/* The caches without an option shrink with the others, which follow the memory limit. */
+	o.id_cache = MIN(o.id_cache, (uint64_t)MAX(js->options->subject_cache, js->options->write_cache));
+	o.read_cache = MIN(o.read_cache, o.id_cache / 4);
 	o.scrub_ns = 3600 * NS_PER_S;
 	o.recount_at_open = 10000;
 	o.journal.commit_bytes = 96u << 20; /* an ordinary commit and the largest atomic batch */

@@ -88,6 +88,7 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 	if (outbox_attach(&l->outbox, memory, bytes, err) != 0 ||
 	    (l->store = store_open(disk, &options, err)) == NULL ||
 	    outbox_recover(&l->outbox, store_marked(l->store, l->outbox.epoch), err) != 0) {
+		blame_nobody(); /* the stream that was read last is not why the store failed */
 		lane_free(l);
 		return (NULL);
 	}

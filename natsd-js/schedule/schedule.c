@@ -16,7 +16,7 @@
 
 #define KEY_PREFIX STR("timer/")
 #define SEARCHED_KEY STR("timers")
-#define RECHECK_NS (3600 * NS_PER_S) /* the wall clock may be set, or the message purged */
+#define RECHECK_NS (3600 * NS_PER_S) /* the wall clock may be set */
 #define GRID_NS (4 * NS_PER_MS)
 
 struct schedule {
@@ -31,7 +31,7 @@ struct schedules {
 	struct js_stream *stream;
 	struct id_table by_subject;
 	uint64_t seed; /* of the hash: clients cannot make subjects collide */
-	struct timer search;
+	struct timer search, prune;
 	uint64_t search_at, search_end;
 	int64_t fired_until; /* another server has done the repetitions that were due before */
 };
@@ -182,8 +182,40 @@ schedules_lose(struct js_stream *s, uint64_t seq, struct str subject)
 {
 	struct schedule *e = subject.n == 0 ? NULL : find(s, subject);
 
-	if (e != NULL && e->seq == seq)
+	if (subject.n == 0)
+		timer_advance(&s->lane->timers, &s->schedules->prune, s->js->now);
+	else if (e != NULL && e->seq == seq)
 		timer_advance(&s->lane->timers, &e->timer, s->js->now);
+}
+
+static bool
+take_first_subject(void *subject, struct str key, struct str value)
+{
+	struct rd in = rd_of(value.p, value.n);
+
+	(void)key;
+	(void)rd_u64(&in);
+	*(struct str *)subject = rd_bytes(&in, rd_left(&in));
+	return (false);
+}
+
+/* Cancels the schedules below the first message: a purge of all names no subjects. */
+static void
+prune(struct timer *t)
+{
+	struct js_stream *s = OWNER_OF(t, struct schedules, prune)->stream;
+
+	js_stream_at_work(s, WORK_TIMER);
+	while (!steps_spent() && !js_stream_is_busy(s) && lane_has_room(s->lane, 0)) {
+		struct str subject = STR_NONE;
+		struct schedule *e;
+
+		(void)stream_keys_from(s->stored, KEY_PREFIX, NULL, take_first_subject, &subject);
+		if (subject.n == 0 || (e = find(s, subject)) == NULL || e->seq >= stream_first_seq(s->stored))
+			return;
+		cancel(e);
+	}
+	timer_set(&s->lane->timers, t, s->js->now + (steps_spent() ? 1 : BUSY_RETRY_NS));
 }
 
 /* ---- firing ---- */
@@ -365,9 +397,10 @@ schedules_configure(struct js_stream *s)
 	if (!s->config->allow_msg_schedules || s->schedules != NULL)
 		return;
 	s->schedules = must_alloc(sizeof(*s->schedules));
-	*s->schedules = (struct schedules){ .stream = s, .seed = random_u64(), .search.fire = search,
+	*s->schedules = (struct schedules){ .stream = s, .seed = random_u64(), .search.fire = search, .prune.fire = prune,
 		.search_end = stream_last_seq(s->stored) };
 	js_stream_read_keys(s, KEY_PREFIX, load_one, s);
+	timer_set(&s->lane->timers, &s->schedules->prune, s->js->now);
 	if (stream_get(s->stored, SEARCHED_KEY, &value) != STORE_OK)
 		timer_set(&s->lane->timers, &s->schedules->search, s->js->now);
 }
@@ -384,6 +417,7 @@ schedules_free(struct js_stream *s)
 		free(e);
 	}
 	timer_stop(&s->lane->timers, &s->schedules->search);
+	timer_stop(&s->lane->timers, &s->schedules->prune);
 	id_table_free(&s->schedules->by_subject);
 	free(s->schedules);
 }

@@ -425,9 +425,11 @@ enum store_result stream_remove(struct stream *, uint64_t seq, struct err *);
 
 /*
  * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The
- *	removal is durable with its ticket, the erasure when store_cuts() >= *cut.
+ *	removal is durable with its ticket, the erasure when stream_is_erased(*cut).
+ * store_cuts - the last checkpoint that has succeeded, except for fenced streams.
  */
 enum store_result stream_erase(struct stream *, uint64_t seq, uint64_t *cut, struct err *);
+bool stream_is_erased(const struct stream *, uint64_t cut);
 uint64_t store_cuts(const struct store *);
 /* store_cut_soon - asks for a checkpoint; returns the cut that covers every erasure so far. */
 uint64_t store_cut_soon(struct store *);

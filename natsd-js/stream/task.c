@@ -84,7 +84,7 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 {
 	const char *fenced = stream_fenced(s->stored);
 
-	if (store_cuts(s->lane->store) >= t->seq)
+	if (stream_is_erased(s->stored, t->seq))
 		return (STORE_OK);
 	if (fenced == NULL && s->js->now - t->queued_at < ERASE_WAIT_NS)
 		return (STORE_BUSY);

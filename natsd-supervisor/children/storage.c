@@ -19,6 +19,8 @@
 #include "natsd-supervisor/children/store_dir.h"
 #include "natsd-supervisor/children/switching.h"
 
+#define OTHER_MEMORY_MAX ((uint64_t)1 << 30) /* for caches, rings and connections */
+#define BUDGET_MIN ((uint64_t)2 << 20)
 #define STORE_OVERHEAD ((uint64_t)16 << 20) /* of any store: journal and reserve */
 #define DEFAULT_DIRS_MAX 1000u
 
@@ -134,14 +136,18 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 	return (0);
 }
 
+/* By default the capacity leaves room for everything else.  An operator who sets a limit may use all memory. */
 static int
-open_memory(struct storage *st, struct err *e)
+open_memory(struct storage *st, const struct options *o, struct err *e)
 {
-	uint64_t limit = memory_limit(), room;
+	uint64_t limit = st->memory_limit = memory_limit(), room;
+	uint64_t wanted = o->js_max_memory < 0 ? limit - MIN(limit / 2, OTHER_MEMORY_MAX) : limit + STORE_OVERHEAD;
 
-	if (volatile_make(&st->memory, limit + STORE_OVERHEAD, e) != 0)
+	if (volatile_make(&st->memory, wanted, e) != 0)
 		return (-1);
-	room = st->memory.room - MIN(st->memory.room, STORE_OVERHEAD);
+	room = st->memory.room;
+	if (room < wanted)
+		room -= MIN(room, STORE_OVERHEAD);
 	st->default_max_memory = share(MIN(limit, room));
 	st->outbox = shm_make("natsd-outbox", HUB_KEPT_BYTES, e);
 	return (st->outbox == -1 ? -1 : 0);
@@ -154,7 +160,7 @@ storage_open(struct storage *st, const struct options *o, struct err *e)
 	st->clustered = o->js_cluster_size > 0;
 	if (o->jetstream)
 		log_info("Starting JetStream");
-	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, e) != 0) {
+	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, o, e) != 0) {
 		storage_close(st);
 		return (err_wrap(e, "Can't start JetStream"));
 	}
@@ -195,6 +201,22 @@ storage_close(struct storage *st)
 	*st = STORAGE_CLOSED;
 }
 
+/* Halves a size that is at its default until it is within its part of the memory. */
+static void
+fit(int64_t *bytes, const char *option, uint64_t part)
+{
+	if (*bytes != options_row(option)->number)
+		return;
+	while ((uint64_t)*bytes > MAX(part, BUDGET_MIN))
+		*bytes /= 2;
+}
+
+bool
+storage_fills_memory(const struct storage *st)
+{
+	return (volatile_bytes(&st->memory) > st->memory_limit / 4);
+}
+
 int
 storage_resolve(const struct storage *st, struct options *o, struct err *e)
 {
@@ -208,6 +230,9 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		o->js_max_memory = st->default_max_memory;
 	if (o->js_max_store < 0 || (st->files == -1 && !st->postponed))
 		o->js_max_store = st->default_max_store;
+	fit(&o->subject_cache, "subject_cache", st->memory_limit / 16);
+	fit(&o->write_cache, "write_cache", st->memory_limit / 16);
+	fit(&o->ring_bytes, "ring_bytes", st->memory_limit / 16);
 	o->js_replaces = st->replaces;
 	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));
 }

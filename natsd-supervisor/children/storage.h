@@ -20,6 +20,7 @@ struct storage {
 	bool clustered;
 	bool replaces;		      /* as of switching_check */
 	char store_dir[PATH_MAX];
+	uint64_t memory_limit;
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
 };
 
@@ -38,6 +39,9 @@ void storage_take_dirs(struct storage *, struct storage *copy);
 
 /* storage_close - discards memory streams and unlocks the directory; a closed one is fine. */
 void storage_close(struct storage *);
+
+/* storage_fills_memory - memory streams take so much that they may be why the kernel kills natsd-js. */
+bool storage_fills_memory(const struct storage *);
 
 /* storage_resolve - fills in store_dir and the limits that the options leave open.  0; -1. */
 int storage_resolve(const struct storage *, struct options *, struct err *);

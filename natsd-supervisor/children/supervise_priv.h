@@ -36,6 +36,7 @@ struct supervised {
 	bool offered;	   /* this process has the options of the reload under way */
 	bool awaited;	   /* the present step of the reload waits for it */
 	unsigned probe;	   /* act that is being tried */
+	unsigned starved_lives; /* in a row: short, and killed beside large memory streams */
 };
 
 /* The keeper and natsd-lookup have sockets to the front instead. */

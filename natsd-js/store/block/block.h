@@ -345,6 +345,12 @@ void open_block_close(struct store *, struct open_block *); /* also when it is n
 /* block_open - 0: its file can be opened; -1, also if it is missing. */
 int block_open(struct block *, struct err *);
 
+/* check.c */
+/* stream_check_ends - in constant time, after each append and removal.
+ * store_check - all blocks of changed streams; builds with kill points call it before each commit. */
+void stream_check_ends(const struct stream *);
+void store_check(const struct store *);
+
 /* unreadable.c */
 /* block_read_failed - a read has ended with STORE_ERROR.  store_want_retry - another round is needed, also without
  * such a block.  store_retry_reads - in each turn; true: a round has ended, which happens at most once a second. */

@@ -154,12 +154,11 @@ large_free(struct store *store, struct large *l)
 	free(l);
 }
 
+/* The size of the next record does not count, or a run of smaller ones would keep it out for good. */
 bool
-large_waits(const struct store *store, size_t n)
+large_waits(const struct store *store)
 {
-	uint64_t own = store->blocks->large_bytes, all = store->shared->large_bytes;
-
-	return ((own > 0 && own + n > store->options.write_cache / 2) || (all > 0 && all + n > ON_WAY_MAX));
+	return (store->blocks->large_bytes > store->options.write_cache / 2 || store->shared->large_bytes > ON_WAY_MAX);
 }
 
 void

@@ -49,11 +49,11 @@ uint64_t extent_unwritten_bytes(const struct block *);
 /* large_new - with room for so many bytes; NULL: no memory.  large_free - NULL is fine. */
 struct large *large_new(struct store *, uint32_t bytes);
 void large_free(struct store *, struct large *);
-/* large_waits - so much is on its way that a record of n bytes has to wait.  large_send - its head
+/* large_waits - so much is on its way that the next one has to wait.  large_send - its head
  * is at the place that store_begin gave.
  * large_take - the next one that is done with this ticket, for large_release; NULL: none.
  * large_release - frees it, or leaves it to its block if it was not written. */
-bool large_waits(const struct store *, size_t n);
+bool large_waits(const struct store *);
 void large_send(struct store *, struct large *, uint64_t uid);
 struct large *large_take(struct store *, uint64_t ticket);
 void large_release(struct store *, struct large *);

@@ -154,7 +154,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	struct large *l;
 	uint8_t *p;
 
-	if (!s->store->commit->room_promised && large_waits(s->store, n)) {
+	if (!s->store->commit->room_promised && large_waits(s->store)) {
 		err_set(err, "large records are on their way");
 		return (STORE_BUSY);
 	}
@@ -293,6 +293,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		count_early(s, n);
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
+	stream_check_ends(s);
 	m->seq = r.seq;
 	return (STORE_OK);
 }

@@ -408,6 +408,7 @@ stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err 
 		put_range(s, p, first, done - 1);
 		return (STORE_ERROR);
 	}
+	stream_check_ends(s);
 	put_range(s, p, first, last);
 	return (STORE_OK);
 }

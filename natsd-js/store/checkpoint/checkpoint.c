@@ -129,7 +129,6 @@ cut_one(struct stream *s)
 	s->dirty = false;
 	if (stream_is_stuck(s)) {
 		stream_stick(s);
-		c->owes_erasure |= s->blocks->erasure_count > 0;
 		return;
 	}
 	STEPS_UNIT(j = cut_stream(s, &err); steps_take(CUT_STEPS));
@@ -181,7 +180,7 @@ cut_begin(struct store *store, struct mono now)
 	store->commit->loose_bytes = store->commit->expiry_bytes = 0;
 	store->blocks->large_heads = 0;
 	store->checkpoint->created = 0;
-	store->cut_failed = store->checkpoint->owes_erasure = false;
+	store->cut_failed = false;
 	store->checkpoint->begun_at = now;
 	store->checkpoint->ticket = journal_ticket(store->writer) - 1;
 	/* Without a ticket nothing was written since the store was opened. */
@@ -455,8 +454,7 @@ cut_end(struct store *store, struct mono now)
 		return;
 	}
 	store->checkpoint->retry_at = now;
-	if (!store->checkpoint->owes_erasure)
-		store->checkpoint->cuts = store->cuts_begun;
+	store->checkpoint->cuts = store->cuts_begun;
 	if (store->checkpoint->stuck_records == STUCK_RECORDS_HELD)
 		return;
 	journal_release(store->writer, store->checkpoint->commit);

@@ -23,7 +23,6 @@ struct checkpoint {
 	struct mono sent_at;	 /* when the thread got them */
 	enum stuck_records stuck_records;
 	bool erasing;	   /* it has erasures, so the journal is wiped behind it */
-	bool owes_erasure; /* a stuck stream has one that it leaves out */
 	struct err err;	   /* of its first failure */
 
 	bool writes_early;	 /* its jobs are early writes */
@@ -55,6 +54,7 @@ struct stream_files {
 	struct mono probe_at;
 	uint8_t state_serial;		  /* of the state file's last batch */
 	uint64_t state_bytes, state_live; /* its size, and that when it was last written anew */
+	uint64_t smalls_peak;		  /* the most bytes of small state since then */
 	struct dropped_batch dropped;
 
 	/* As the catalogue had them at opening. */

@@ -153,6 +153,13 @@ cut_erasures(struct stream *s, struct job *j)
 	return (0);
 }
 
+bool
+stream_is_erased(const struct stream *s, uint64_t cut)
+{
+	return (store_cuts(s->store) >= cut && s->blocks->erasure_count == 0 &&
+	    (s->job == NULL || s->job->erasure_count == 0));
+}
+
 int
 cut_gone(struct stream *s, struct job *j)
 {

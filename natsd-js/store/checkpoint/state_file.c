@@ -251,11 +251,14 @@ state_encode(struct stream *s, struct job *j)
 {
 	uint64_t slack = s->store->options.in_memory || store_is_full(s->store) ? STATE_SLACK_FULL : STATE_SLACK;
 	bool whole = s->state_whole || s->files->state_bytes == 0 ||
-	    s->files->state_bytes > 2 * s->files->state_live + slack;
+	    s->files->state_bytes > 2 * s->files->state_live + slack ||
+	    s->files->smalls_peak > 2 * s->smalls->live_bytes + slack;
 	struct state_out o = { .stream = s, .job = j, .buf = &j->state, .whole = whole,
 		.base = whole ? 0 : s->files->state_bytes };
 
 	s->files->state_serial++; /* another one than that of the batch before */
+	if (whole || s->smalls->live_bytes > s->files->smalls_peak)
+		s->files->smalls_peak = s->smalls->live_bytes;
 	j->state_whole = whole;
 	j->state_at = o.base;
 	j->smalls = small_batch(s, whole);
@@ -576,6 +579,7 @@ state_load(struct stream *s, int folder, struct err *err)
 	if (result == 0 && !e.point)
 		return (err_set(err, "state: no point of it stands"));
 	s->files->state_bytes = s->files->state_live = points.end;
+	s->files->smalls_peak = s->smalls->live_bytes;
 	s->files->dropped = points.last;
 	small_written(s);
 	blocks_order(s);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <poll.h>
 
+#include "common/base/killpoint.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 
@@ -19,6 +20,8 @@ owner_prepare(struct store *store)
 	checkpoint_note(store);
 	mark_put(store);
 	submit.bytes = journal_staged(store->writer);
+	if (KILLPOINT_BUILD && submit.bytes > 0)
+		store_check(store);
 	if (submit.bytes > 0)
 		store->commit->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
 	store->commit->room_promised = false;

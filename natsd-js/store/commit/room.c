@@ -123,7 +123,7 @@ has_room(struct store *store, size_t bytes)
 	if (journal_free_segments(store->journal) <
 	    RESERVE_SEGMENTS + segments_needed(store, staged))
 		return (false);
-	if (bytes > store->options.large_bytes && large_waits(store, bytes))
+	if (bytes > store->options.large_bytes && large_waits(store))
 		return (false);
 	return (bytes + slack(store) <= store_record_max(store) || folders_are_made(store));
 }

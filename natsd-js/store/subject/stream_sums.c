@@ -436,6 +436,7 @@ stream_sums_landed(struct stream *s, const struct sums_job *j, bool failed)
 	s->store->subjects->failing = j->failed;
 	if (!failed) {
 		s->sums->landed = j->cut;
+		s->store->subjects->trimming |= !s->sums->doubtful && subjects_sweep_begin(t);
 		if (j->whole)
 			s->sums->commit = j->point.commit;
 		if (t->dirty > 0)

@@ -10,6 +10,7 @@
 #include "natsd-js/store/subject/subjects.h"
 
 #define FORGET_STEPS 3u
+#define EMPTY_KEPT 1024u /* sums without messages; the subjects of a work queue soon return */
 
 static inline struct str
 text_of(const void *sum)
@@ -184,13 +185,23 @@ subjects_trim_begin(struct subjects *t, size_t bytes)
 }
 
 bool
+subjects_sweep_begin(struct subjects *t)
+{
+	if (t->sums.count < 2 * t->count + EMPTY_KEPT)
+		return (false);
+	subjects_trim_begin(t, SIZE_MAX);
+	t->sweeping = true;
+	return (true);
+}
+
+bool
 subjects_trim(struct subjects *t, uint32_t landed)
 {
-	while (t->trim_left > 0 && t->bytes > t->trim_to) {
+	while (t->trim_left > 0 && (t->sweeping || t->bytes > t->trim_to)) {
 		struct subject_sum *s = table_at(&t->sums, &t->hand);
 
 		t->trim_left--;
-		if (s != NULL && !s->dirty && s->cut <= landed) {
+		if (s != NULL && !s->dirty && s->cut <= landed && (s->count == 0 || t->bytes > t->trim_to)) {
 			t->partial |= s->count > 0;
 			subjects_forget(t, s);
 			steps_take(FORGET_STEPS);
@@ -202,6 +213,7 @@ subjects_trim(struct subjects *t, uint32_t landed)
 			return (false);
 	}
 	t->trim_left = 0;
+	t->sweeping = false;
 	return (true);
 }
 

@@ -41,6 +41,7 @@ struct subjects {
 	struct table_cursor hand; /* where the next one to give up is looked for */
 	size_t trim_to, trim_left; /* bytes that may stay; sums that are still to be looked at */
 	uint64_t count; /* subjects with messages, in memory or not */
+	bool sweeping;	/* this trim gives up the sums without messages, even below trim_to */
 	bool partial;	/* some are not in memory */
 };
 
@@ -74,10 +75,12 @@ void subjects_behind(struct subjects *, struct subject_sum *, bool behind);
 
 /*
  * subjects_trim_begin - sums are to be given up until they take at most `bytes`.
+ * subjects_sweep_begin - likewise all those without messages; false: too few are.
  * subjects_trim - gives up those of which the disk knows everything up to cut `landed`.  false: the
  *	slice of steps is used up, call again.
  */
 void subjects_trim_begin(struct subjects *, size_t bytes);
+bool subjects_sweep_begin(struct subjects *);
 bool subjects_trim(struct subjects *, uint32_t landed);
 
 void subjects_clear(struct subjects *, struct discarded **); /* leaves it empty */

@@ -192,6 +192,22 @@ def a_removal_waits_for_an_unreadable_block(server):
 
 
 @on_files
+def purged_schedules_leave_the_state_file(server):
+	with JetStream(server) as js:
+		js.stream("S", subjects=["s.>"], allow_msg_schedules=True)
+		for n in range(1000):
+			js.post(f"s.{n:0200}", "", {"Nats-Schedule": "@at 2099-01-01T00:00:00Z", "Nats-Schedule-Target": "s.due"})
+		js.store("s.a")
+	server.stop()
+	state = next(store_of(server).rglob("state"))
+	true(state.stat().st_size > 400000, "the schedules are stored")
+	server.start()
+	with JetStream(server) as js:
+		js.api("STREAM.PURGE.S")
+		wait_until(lambda: state.stat().st_size < 200000, "a smaller state file", every=0.05)
+
+
+@on_files
 def a_recount_waits_for_an_unreadable_block(server):
 	with JetStream(server) as js:
 		block = two_streams(server, js)

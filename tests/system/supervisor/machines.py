@@ -20,6 +20,8 @@ from harness.web import Web, page
 from harness.wire import Client
 
 UNIT = Path(__file__).resolve().parents[3] / "contrib/separate-users.conf"
+SMALL_MACHINE = "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory; " \
+	f"echo {32 << 20} | tee memory.max >memory/memory.limit_in_bytes; cd - >/dev/null"
 
 
 def receive_until(receiver, mark):
@@ -122,13 +124,11 @@ def memory_streams_in_chunks(server):
 @test(server=False, natsd_only=True)
 def memory_streams_reach_their_limit_before_their_store_is_full():
 	"""In both layouts, on a machine that seems to have 32 MiB."""
-	small = "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory; " \
-		f"echo {32 << 20} | tee memory.max >memory/memory.limit_in_bytes; cd - >/dev/null"
 	for wrapper in (), ("prlimit", f"--fsize={2 << 30}"):
 		with Server(JS, http=True, start=False) as server:
-			with_mounts(server, small, *wrapper)
+			with_mounts(server, SMALL_MACHINE, *wrapper)
 			server.start()
-			equal(limit := page(server, "/jsz")["config"]["max_memory"], 24 << 20)
+			equal(limit := page(server, "/jsz")["config"]["max_memory"], 12 << 20)
 			with JetStream(server) as s:
 				s.stream("M", storage="memory")
 				while "error" not in (reply := s.publish("m.a", "x" * 100000)):
@@ -137,6 +137,29 @@ def memory_streams_reach_their_limit_before_their_store_is_full():
 				true(0.99 * limit < used < 1.01 * limit, f"{reply} at {used} of {limit} bytes")
 				s.api("STREAM.PURGE.M")
 				s.store("m.a")
+
+
+@test(server=False, natsd_only=True)
+def subjects_count_as_memory_and_repeated_kills_end_the_server():
+	with Server(JS, http=True, start=False) as server:
+		with_mounts(server, SMALL_MACHINE)
+		server.start()
+		with JetStream(server) as s:
+			s.stream("M", storage="memory")
+			for n in range(6000):
+				if "error" in s.publish(f"m.{n:02000}"):
+					break
+			true(s.state("M")["bytes"] < 11 << 20, "a subject is in its block and on the heap")
+			s.api("STREAM.PURGE.M")
+			while s.state("M")["bytes"] < 10 << 20:
+				s.publish("m.a", "x" * 100000)
+			server.tolerant = True
+			server.restart_role("js")
+			for _ in range(5):
+				wait_until(lambda: s.state("M"), "natsd-js")
+				os.kill(server.role("js"), signal.SIGKILL)
+		server.wait_log("probably for lack of memory")
+		equal(server.process.wait(seconds(10)), 1)
 
 
 @test(config=JS, start=False, natsd_only=True)

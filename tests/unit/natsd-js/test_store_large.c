@@ -255,6 +255,9 @@ START_TEST(memory_is_bounded)
 	o.write_cache = 4 * LARGE;
 	store = open_as(d, &o);
 	s = make(store, "S");
+	ck_assert(put(s, ++n, LARGE) == STORE_OK);
+	ck_assert(store_has_room(store, 8 * LARGE)); /* a larger one has the same chance */
+	store_submit(store);
 	while (n < 100 && put(s, n + 1, LARGE) == STORE_OK)
 		n++;
 	ck_assert_uint_le(n, 2);

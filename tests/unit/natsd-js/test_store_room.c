@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "natsd-js/store/core/owner.h"
+#include "natsd-js/store/subject/subjects.h"
 #include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_rig.h"
@@ -223,6 +224,28 @@ START_TEST(a_large_record_that_an_earlier_release_took_back_stays_away)
 }
 END_TEST
 
+START_TEST(subjects_without_messages_leave_the_memory)
+{
+	struct subjects t = { .bytes = 0 };
+	char text[20];
+
+	for (unsigned i = 1; i <= 3000; i++) {
+		struct subject_sum *sum;
+
+		snprintf(text, sizeof(text), "s.%u", i);
+		sum = subjects_add(&t, str_of(text));
+		subjects_count_in(&t, sum, i);
+		if (i > 10)
+			subjects_count_out(&t, sum, i);
+		if (i != 11) /* the index lacks this removal */
+			subjects_clean(&t, sum);
+	}
+	ck_assert(subjects_sweep_begin(&t) && subjects_trim(&t, 0));
+	ck_assert(t.sums.count < 30 && !t.partial && subjects_find(&t, STR("s.11")) != NULL);
+	subjects_clear(&t, NULL);
+}
+END_TEST
+
 /* Five ways to remove much, and how many messages each leaves. */
 static const uint64_t left[] = { MANY / 2 + 3, 3, 100, 3, 0 };
 
@@ -281,5 +304,6 @@ UNIT_MAIN("store_room",
     tcase_add_test(tc, crashes_in_a_row_do_not_use_up_the_journal);
     tcase_add_test(tc, segments_grow_with_their_use);
     tcase_add_test(tc, promised_room_is_there);
+    tcase_add_test(tc, subjects_without_messages_leave_the_memory);
     tcase_add_test(tc, a_large_record_that_an_earlier_release_took_back_stays_away);
     tcase_add_loop_test(tc, bulk_removals_work_in_slices, 0, sizeof(left) / sizeof(left[0]));)

@@ -299,6 +299,29 @@ START_TEST(the_last_change_is_kept)
 }
 END_TEST
 
+START_TEST(a_stuck_erasure_holds_up_no_other)
+{
+	struct disk *below = any_disk(64u << 20);
+	struct rig_disk *d = rig_disk(below);
+	struct store *store = rig_open(rig_disk_of(d));
+	struct stream *bad = rig_make(store, "bad"), *good = rig_make(store, "good");
+	uint64_t bad_cut, good_cut;
+
+	ck_assert(rig_put(store, bad) == 1 && rig_put(store, good) == 1);
+	rig_checkpoint(store);
+	snprintf(folder, sizeof(folder), "%016" PRIx64, stream_uid(bad));
+	rig_disk_spoil(d, folder, EIO);
+	ck_assert(stream_erase(bad, 1, &bad_cut, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == STORE_ERROR);
+	ck_assert(stream_erase(good, 1, &good_cut, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == STORE_ERROR);
+	ck_assert(stream_is_erased(good, good_cut) && !stream_is_erased(bad, bad_cut));
+	store_abandon(store);
+	rig_disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
 /* ---- power cuts ---- */
 
 struct cutting {
@@ -429,4 +452,5 @@ UNIT_MAIN("store_stuck",
     tcase_add_test(tc, offline_holds_up_nobody);
     tcase_add_test(tc, deleted_stays_deleted);
     tcase_add_test(tc, the_last_change_is_kept);
+    tcase_add_test(tc, a_stuck_erasure_holds_up_no_other);
     tcase_add_loop_test(tc, power_cuts_at_any_time, 0, 2);)
