@@ -325,6 +325,9 @@ enum loss_outlook {
 void stream_set_outlook(struct stream *, enum loss_outlook); /* for this life of the store */
 bool stream_awaits_repair(const struct stream *);	     /* it has losses with that outlook */
 
+/* stream_pass_losses - for this life of the store, all reads pass over the known losses that await no repair. */
+void stream_pass_losses(struct stream *);
+
 /* stream_lost_removals - damage has hit the record of removals, so removed messages may be back.  That holds until
  * stream_trust_removals, or the end of this life of the store. */
 bool stream_lost_removals(const struct stream *);

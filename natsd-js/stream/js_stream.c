@@ -212,6 +212,9 @@ js_stream_new(struct js_account *a, struct lane *lane, struct stream *stored)
 	must(name_list_add(&a->streams, s->name, s));
 	stream_tell(stored, on_removal, s);
 	stream_set_outlook(stored, a->js->standalone ? LOSSES_FINAL : LOSSES_AWAIT_REPAIR); /* until its replica knows */
+	/* The broker searches these for every device, so one lost record would shut all of them out. */
+	if (str_starts(name, STR("$MQTT_")))
+		stream_pass_losses(stored);
 	return (s);
 }
 

@@ -160,7 +160,7 @@ struct block_list { /* of one stream */
 	struct pins *pins;	     /* of running snapshots */
 	struct block *ghosts;
 	struct early early;
-	bool lost_removals;
+	bool lost_removals, passes_losses; /* see store.h */
 	char read_error[120]; /* of one of its unreadable blocks; empty: it has none */
 };
 

@@ -110,9 +110,9 @@ void
 losses_remove(struct stream *s, uint64_t first, uint64_t last)
 {
 	const struct losses *l = &s->blocks->losses;
-	uint64_t lost = stream_lost_among(s, NULL, 0, first, last, NULL);
+	uint64_t lost = l->seqs.size == 0 ? 0 : seqset_next(&l->seqs, first);
 
-	if (lost == 0)
+	if (lost == 0 || lost > last)
 		return;
 	if (s->told != NULL && !s->store->replaying && l->outlook != LOSSES_FINAL)
 		s->told(s->told_arg, lost, last, STR_NONE, REMOVAL_LOST);
@@ -146,6 +146,12 @@ void
 stream_set_outlook(struct stream *s, enum loss_outlook outlook)
 {
 	s->blocks->losses.outlook = outlook;
+}
+
+void
+stream_pass_losses(struct stream *s)
+{
+	s->blocks->passes_losses = true;
 }
 
 /* ---- questions ---- */
@@ -214,7 +220,7 @@ stream_lost_among(const struct stream *s, const struct str *subjects, unsigned n
 
 	while (seq != 0 && seq <= last && !may_have_matched(l, seq, subjects, n))
 		seq = seqset_next(&l->seqs, seq + 1);
-	if (seq == 0 || seq > last)
+	if (seq == 0 || seq > last || (s->blocks->passes_losses && !stream_awaits_repair(s)))
 		return (0);
 	err_set(err, "the message with sequence %" PRIu64 " is lost", seq);
 	return (seq);

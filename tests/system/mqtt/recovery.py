@@ -7,6 +7,7 @@ import random
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from harness import equal, main, test, wait_until
 from harness.mqtt import (
@@ -42,6 +43,20 @@ def start_again(server):
 	server.finish()
 	os.unlink(server.log_path)
 	server.start()
+
+
+@test(config=PLAIN, natsd_only=True)
+def a_lost_retained_message_hides_no_other(server):
+	d = Device(server)
+	for topic, text in ("t/a", "the damaged one"), ("t/b", "whole"):
+		d.publish(topic, text, 1, retain=True)
+	wait_until(lambda: state(server, "rmsgs")["messages"] == 2, "both messages")
+	server.finish()
+	for path in Path(server.dir).rglob("*.blk"):
+		path.write_bytes(path.read_bytes().replace(b"the damaged one", b"THE DAMAGED ONE"))
+	server.start()
+	equal(state(server, "rmsgs")["lost"]["msgs"], [1])
+	Device(server).subscribe("t/#").expect("t/b", "whole", 0, True)
 
 
 @test(config=config('js_api_timeout: "60s"'), workers=(1, 2), natsd_only=True)
