@@ -328,6 +328,16 @@ def mirrors_and_sources_continue_under_a_new_leader(c):
 	equal(c.agreed_messages("T"), dict(enumerate("1456", 1)))
 
 
+@case(natsd_only=True)
+def the_first_ttl_ends_before_a_later_one(c):
+	js = c.js
+	js.stream(allow_msg_ttl=True, max_msgs_per_subject=1, subject_delete_marker_ttl=600 * SECOND)
+	js.store("s.first", headers={"Nats-TTL": "1s"})
+	js.store("s.second", headers={"Nats-TTL": "2s"})
+	becomes(lambda: js.state()["last_seq"], 4)
+	equal(js.api("STREAM.MSG.GET.S", {"seq": 3})["message"]["subject"], "s.first")
+
+
 @case()
 def schedules_and_markers_fire_once_under_a_new_leader(c):
 	js = c.js
