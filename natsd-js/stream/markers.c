@@ -97,7 +97,7 @@ expire(struct timer *timer)
 	if (!s->log->expires_alone(s)) {
 		if (!s->log->log_expiry(s))
 			timer_set(&s->lane->timers, timer, s->js->now + NOT_CURRENT_NS);
-	} else if (js_stream_is_busy(s)) {
+	} else if (js_stream_is_busy(s) || tasks_block_limits(s)) {
 		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);
 	} else if (!markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall))) {
 		timer_set(&s->lane->timers, timer, s->js->now + 1);
@@ -116,7 +116,7 @@ bool
 markers_catch_up(struct js_stream *s)
 {
 	if (s->offline != NULL || !stream_expiry_is_due(s->stored, s->js->wall) ||
-	    s->hold.active || !lane_has_room(s->lane, 0) || !s->log->expires_alone(s))
+	    s->hold.active || !lane_has_room(s->lane, 0) || !s->log->expires_alone(s) || tasks_block_limits(s))
 		return (true);
 	s->expiry.fire = expire;
 	expire(&s->expiry);

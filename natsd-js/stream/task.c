@@ -666,6 +666,8 @@ removal_record(struct proposal *p, struct api_failure *why)
 	struct err err = { .sys = 0 };
 	enum store_result r;
 
+	if (!p->committed && tasks_block_limits(p->stream))
+		return (api_fail(why, API_STREAM_MSG_DELETE_FAILED, TASKS_BLOCKED_TEXT, NULL));
 	bounded_reads_begin();
 	r = p->removal.erase ? stream_erase(stored, p->removal.seq, &p->removal.cut, &err) :
 	    stream_remove(stored, p->removal.seq, &err);

@@ -80,6 +80,17 @@ tasks_block_subject(const struct js_stream *s, struct str subject)
 	return (false);
 }
 
+bool
+tasks_block_limits(const struct js_stream *s)
+{
+	const struct task *t;
+
+	STAILQ_FOREACH(t, &s->blocked_tasks, link)
+		if (t->kind == TASK_LIMITS)
+			return (true);
+	return (false);
+}
+
 static bool
 may_remove(const struct js_stream *s, const struct task *t, const struct store_message *m)
 {
