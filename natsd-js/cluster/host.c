@@ -132,6 +132,17 @@ is_obsolete(const struct replica *r, const struct asset *a)
 	    membership_preferred(&as->group) != a->cluster->self));
 }
 
+/* A stream with one replica gets a new group when it moves.  So this is its only copy, in a store that does not
+ * record the name under which it was written (identity.h). */
+static bool
+is_of_another_name(const struct replica *r, const struct asset *stream)
+{
+	const struct assignment *as = stream->applied;
+
+	return (r != NULL && !r->logged && as != NULL && as->group.peers.n == 1 && !as->group.desired.set &&
+	    !asset_is_here(stream) && strcmp(as->group.name, r->name) == 0);
+}
+
 static void
 check_deletion(const struct asset *a)
 {
@@ -361,6 +372,11 @@ settle_stream(struct asset *a)
 		js_stream_at_work(s, WORK_APPLY);
 	if (s != NULL && (is_ahead(s->replica, a) || !(is_ready(s, a->applied) || ends_failed_repair(s, a))))
 		return (LATER);
+	if (s != NULL && is_of_another_name(s->replica, a)) {
+		replica_fail(s->replica, "it belongs to another server_name, and its data is kept");
+		replica_retire(s->replica);
+		return (SETTLED);
+	}
 	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
 		if (s->lane->failure != NULL)
 			return (LATER);
@@ -441,7 +457,7 @@ settle_consumer(struct asset *a)
 
 	if (a->parent->unsettled)
 		return (LATER);
-	if (of_stream == NULL || of_stream->stream->offline != NULL)
+	if (of_stream == NULL || of_stream->stream->offline != NULL || is_of_another_name(of_stream, a->parent))
 		return (SETTLED);
 	if ((c = js_consumer_find(of_stream->stream, a->name)) != NULL)
 		consumer_at_work(c, WORK_APPLY);
