@@ -16,6 +16,7 @@
 #include "natsd-js/schedule/zone.h"
 #include "natsd-js/serve/state.h"
 #include "natsd-js/service.h"
+#include "natsd-js/stream/hold.h"
 
 struct service {
 	struct echo *echo;	     /* NULL without --dev-roles */
@@ -216,11 +217,11 @@ service_configured(void *ctx, struct hub *h)
 }
 
 static bool
-service_awaits_raft(void *ctx)
+service_owes_output(void *ctx)
 {
 	const struct jetstream *js = ((struct service *)ctx)->jetstream;
 
-	return (js != NULL && js->cluster != NULL && cluster_owes_output(js->cluster));
+	return (js != NULL && (holds_owe_output(js) || (js->cluster != NULL && cluster_owes_output(js->cluster))));
 }
 
 static void
@@ -253,6 +254,6 @@ const struct hub_role service_role = {
 	.status = service_status,
 	.report = service_report,
 	.configured = service_configured,
-	.awaits_sibling = service_awaits_raft,
+	.awaits_sibling = service_owes_output,
 	.stop = service_stop,
 };

@@ -1,7 +1,12 @@
 /*
  * Messages read directly: they come as they are, with headers that say which they are (jetstream-streams.md 11).
+ *
+ * A get of several messages sees the state at the end of its search, which the store keeps up to date.  From then on
+ * it holds the stream.
  */
 #include "config.h"
+
+#include <xxhash.h>
 
 #include "common/base/log.h"
 #include "common/json/json_in.h"
@@ -51,13 +56,13 @@ reply_with(struct reading *r, const struct store_message *m, bool several)
 
 /* ---- several ---- */
 
-/* -1: no more than this one: what is left is asked for again. */
+/* is_new: no earlier natsd-js has sent it.  -1: no more than this one: what is left is asked for again. */
 static int
-say(struct reading *r, const struct store_message *m)
+say(struct reading *r, const struct store_message *m, bool is_new)
 {
 	int64_t most = r->get.max_bytes > 0 ? r->get.max_bytes : r->s->js->options->max_pending;
 
-	if (m->seq > r->rq->progress) /* else an earlier attempt has sent it */
+	if (is_new)
 		reply_with(r, m, true);
 	r->l->last = m->seq;
 	r->l->bytes += (int64_t)(m->subject.n + m->headers.n + m->payload.n);
@@ -114,7 +119,7 @@ send_batch(struct reading *r, struct err *err)
 	    (result = message_vouch(r->s, &m, err)) == STORE_OK) {
 		l->seq = m.seq + 1;
 		l->left -= l->left > 0 && !r->get.no_hdr;
-		if (say(r, &m) != 0 || l->sent == r->get.batch)
+		if (say(r, &m, m.seq > r->rq->progress) != 0 || l->sent == r->get.batch)
 			break;
 		if (steps_spent())
 			return (STORE_BUSY);
@@ -135,7 +140,9 @@ read_batch(struct reading *r)
 		result = count_batch(r, &err);
 	if (result == STORE_OK)
 		result = send_batch(r, &err);
-	if (result == STORE_BUSY)
+	if (result == STORE_BUSY && r->l->stage != STAGE_SENDING)
+		request_yield(r->rq, 0);
+	else if (result == STORE_BUSY)
 		hold_stream(r->rq, r->l->last);
 	else if (result == STORE_OK)
 		say_end(r, 0);
@@ -145,7 +152,7 @@ read_batch(struct reading *r)
 
 /* ---- the last ones of several subjects ---- */
 
-/* STORE_NONE: there is nothing. */
+/* UINT64_MAX: the last sequence when the search ends.  STORE_NONE: there is nothing. */
 static enum store_result
 up_to(struct reading *r, uint64_t *seq)
 {
@@ -154,7 +161,7 @@ up_to(struct reading *r, uint64_t *seq)
 	struct err err;
 
 	stream_state(r->s->stored, &st);
-	*seq = r->get.up_to_seq > 0 ? r->get.up_to_seq : st.last_seq;
+	*seq = r->get.up_to_seq > 0 ? r->get.up_to_seq : UINT64_MAX;
 	if (!when->said)
 		return (STORE_OK);
 	if (stream_at_time(r->s->stored, json_when_ns(when), seq, &err) != STORE_OK ||
@@ -162,6 +169,19 @@ up_to(struct reading *r, uint64_t *seq)
 		return (STORE_NONE);
 	(*seq)--;
 	return (STORE_OK);
+}
+
+static uint32_t
+digest_of_lasts(const struct lookup *l)
+{
+	return ((uint32_t)XXH3_64bits(l->seqs, l->count * sizeof(*l->seqs)));
+}
+
+/* The place in the list, and its digest: after a crash the reply may go on only with the same list. */
+static uint64_t
+progress_of_lasts(const struct lookup *l)
+{
+	return (l->sent == 0 ? 0 : (uint64_t)l->at << 32 | digest_of_lasts(l));
 }
 
 static void
@@ -177,7 +197,7 @@ send_lasts(struct reading *r)
 		    STORE_TRY(stream_load(r->s->stored, seq, &m, &err));
 
 		if (result == STORE_BUSY) {
-			hold_stream(r->rq, l->last);
+			hold_stream(r->rq, progress_of_lasts(l));
 			return;
 		}
 		l->left = l->count - ++l->at;
@@ -185,14 +205,21 @@ send_lasts(struct reading *r)
 			status(r, "500 it cannot be read");
 			return;
 		}
-		if (result == STORE_OK && (say(r, &m) != 0 || l->sent == r->get.batch))
+		if (result == STORE_OK && (say(r, &m, l->at > r->rq->progress >> 32) != 0 || l->sent == r->get.batch))
 			break;
 		if (l->at < l->count && steps_spent()) {
-			hold_stream(r->rq, l->last);
+			hold_stream(r->rq, progress_of_lasts(l));
 			return;
 		}
 	}
-	say_end(r, l->seq);
+	say_end(r, r->get.up_to_seq > 0 || r->get.up_to_time.said ? l->seq : stream_last_seq(r->s->stored));
+}
+
+/* A message that arrives now would count, but lie beyond the sequence that up_to() has chosen. */
+static bool
+has_future_bound(const struct reading *r)
+{
+	return (r->get.up_to_time.said && json_when_ns(&r->get.up_to_time) >= r->s->js->wall);
 }
 
 /* false: the request has been answered, or goes on later. */
@@ -211,14 +238,18 @@ list_lasts(struct reading *r)
 	free(l->seqs);
 	l->seqs = found.seqs;
 	l->count = found.count;
-	if (result == STORE_BUSY)
+	if (result == STORE_BUSY && (has_future_bound(r) || hold_is_own(r->rq)))
 		hold_stream(r->rq, 0);
+	else if (result == STORE_BUSY)
+		request_yield(r->rq, 0);
 	else if (result != STORE_OK && result != STORE_NONE)
 		status(r, "500 it cannot be read");
 	else if (l->count > SUBJECTS_MAX)
 		status(r, "413 Too Many Results");
 	else if (l->count == 0)
 		status(r, "404 No Results");
+	else if (r->rq->progress != 0 && (uint32_t)r->rq->progress != digest_of_lasts(l))
+		status(r, "500 the stream has changed during a restart");
 	else
 		l->stage = STAGE_SENDING;
 	return (l->stage == STAGE_SENDING);

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/consumer/consumer.h"
+#include "natsd-js/serve/queue.h"
 #include "natsd-js/stream/hold.h"
 
 #define SERIES_NS (40 * NS_PER_MS)	     /* of holds in a row, after which there is a ... */
@@ -11,6 +12,15 @@ has_paused(const struct js_stream *s)
 {
 	return (!s->hold.active && s->js->now - s->hold.last_slice_at > PAUSE_NS &&
 	    s->js->turns > s->hold.last_turn + 1);
+}
+
+/* A slow read is among the work that the pause is for. */
+static bool
+awaits_pause(const struct request *rq)
+{
+	const struct js_stream *s = rq->stream;
+
+	return (!rq->slow && !has_paused(s) && s->hold.last_slice_at - s->hold.series_at > SERIES_NS);
 }
 
 static void
@@ -26,7 +36,7 @@ hold_may_begin(struct request *rq)
 	struct js_stream *s = rq->stream;
 
 	if (!hold_is_own(rq))
-		return (!request_waits_if(rq, !has_paused(s) && s->hold.last_slice_at - s->hold.series_at > SERIES_NS));
+		return (!request_waits_if(rq, hub_restarting(s->js->hub) || awaits_pause(rq)));
 	note_slice(s);
 	return (true);
 }
@@ -42,6 +52,20 @@ hold_stream(struct request *rq, uint64_t progress)
 	s->hold.active = true;
 	request_keep_lookup(rq)->hold = &s->hold;
 	request_continue(rq, progress);
+}
+
+bool
+holds_owe_output(const struct jetstream *js)
+{
+	const struct request_queue *q;
+
+	TAILQ_FOREACH(q, &js->queues, link) {
+		const struct request *rq = &STAILQ_FIRST(&q->list)->rq;
+
+		if (rq->progress != 0 && rq->lookup != NULL && rq->lookup->hold != NULL)
+			return (true);
+	}
+	return (false);
 }
 
 bool

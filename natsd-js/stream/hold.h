@@ -11,7 +11,7 @@
 #include "natsd-js/stream/js_stream.h"
 
 /* hold_may_begin - before each slice.  false: the request is deferred, because earlier holds have kept the stream's
- * other work waiting for long enough. */
+ * other work waiting for long enough, or natsd-js is about to restart. */
 bool hold_may_begin(struct request *);
 
 /* hold_stream - after a slice: the request goes on in a later turn.  `progress` is as for request_yield. */
@@ -22,6 +22,9 @@ hold_is_own(const struct request *rq)
 {
 	return (rq->lookup != NULL && rq->stream != NULL && rq->lookup->hold == &rq->stream->hold);
 }
+
+/* holds_owe_output - a request has sent a part of its reply, and the next natsd-js might see another state. */
+bool holds_owe_output(const struct jetstream *);
 
 /* removal_awaits_readers - before a client's purge or deletion of a message.  true: its request is deferred, since
  * it would overtake an earlier read, or the delivery to a waiting consumer. */

@@ -2,10 +2,11 @@
 """A read that takes several slices sees one state, and a later removal overtakes no read or delivery."""
 
 from harness import equal, main
-from harness.jetstream import in_batch, seqs
+from harness.jetstream import in_batch, seqs, settings
 from harness.scenario import scenario
 
 KEYS = 400
+SMALL_SLICES = settings(other="natsd { js_slice_steps: 100 }")
 
 
 def frame(subject, body="", reply=""):
@@ -39,6 +40,18 @@ def last_messages_are_of_one_batch(js):
 	for inbox in inboxes:
 		found = until_status(inbox)
 		equal((len(found), len({m.text[0] for m in found})), (KEYS, 1))
+
+
+@scenario(SMALL_SLICES, natsd_only=True)
+def a_long_search_holds_up_no_publish(js):
+	js.stream(max_msgs_per_subject=1, allow_direct=True)
+	js.store("s.a.key", "s.b.key")
+	js.fill(20000, "s.{}.x")
+	inbox = js.listen()
+	for value, get in enumerate(('{"multi_last": ["s.*.key"]}', '{"next_by_subj": "s.*.key", "batch": 9}')):
+		js.send(frame("$JS.API.DIRECT.GET.S", get, inbox.subject) * 5 + frame("s.a.key", str(value)))
+		results = [[m.text for m in until_status(inbox)] for _ in range(5)]
+		equal(({len(found) for found in results}, results[-1]), ({2}, ["", str(value)]))
 
 
 @scenario(natsd_only=True)

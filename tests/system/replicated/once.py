@@ -3,7 +3,7 @@
 
 import re
 
-from harness import LONG, equal, test
+from harness import LONG, equal, test, true
 from harness.cluster import META, Cluster, Shared, eventually, frozen
 from harness.jetstream import becomes, code, seqs
 from harness.operate import refuses_to_start, reload
@@ -111,6 +111,50 @@ def a_member_under_another_name_keeps_its_streams(c):
 	node.configure(node.text)
 	c.recover()
 	equal(c.js.state()["messages"], 3)
+
+
+@test(server=False, natsd_only=True)
+def a_store_without_a_name_keeps_the_only_copy():
+	def start_as(name):
+		node.finish()
+		(node.data / "natsd/server").unlink()
+		node.configure(node.text.replace("server_name: n2", f"server_name: {name}"))
+		node.start()
+	with Cluster() as c:
+		node = c.servers[2]
+		c.elect(c.servers[0], META)
+		c.js.stream(num_replicas=1, placement={"tags": [node.name]})
+		c.js.consumer()
+		c.js.fill(3)
+		c.js.ack(c.js.fetch()[0])
+		start_as("other")
+		node.wait_log("it belongs to another server_name", timeout=30)
+		start_as("n2")
+		equal(seqs(c.js.fetch(2)), [2, 3])
+
+
+@case(natsd_only=True)
+def a_get_of_last_messages_mixes_no_states_through_a_restart(c):
+	js, (leader, follower, _), keys, gets = c.js, c.servers, 500, 40
+	js.stream(max_msgs_per_subject=1, allow_direct=True)
+	c.elect(leader)
+	js.fill(keys, "s.{}", size=2000)
+	c.agreed_state()
+	reader = c.connect(follower)
+	for restart, endings in (follower.restart_role, {"204", "503"}), (follower.kill_role, {"204", "500", "503"}):
+		inboxes = [reader.listen() for _ in range(gets)]
+		for inbox in inboxes:
+			reader.post("$JS.API.DIRECT.GET.S", {"multi_last": ["s.*"]}, reply=inbox.subject)
+		reader.receive()
+		js.store("s.1" if "500" in endings else "s.0")
+		restart("js")
+		for inbox in inboxes:
+			found = []
+			while not (m := inbox.next()).status:
+				found.append(m.headers["Nats-Subject"])
+			true(m.status[:3] in endings, m.status)  # 503: a follower that lags gives way
+			if m.status == "204 EOB":
+				equal((len(found), len(set(found))), (keys, keys))
 
 
 @case(natsd_only=True)
