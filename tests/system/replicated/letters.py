@@ -24,9 +24,10 @@ def alone_on(node, **config):
 
 
 def exhaust_all(c):
-	"""A pull request ends with its leader, so it is repeated."""
+	"""A pull request ends with its leader, so it is repeated.  Deliveries to a closed connection need one too."""
 	def is_empty():
-		if c.js.progress()["num_pending"] > 0:
+		info = c.js.progress()
+		if info["num_pending"] + info["num_ack_pending"] > 0:
 			c.js.pull(100000, no_wait=True)
 		return c.js.state()["messages"] == 0
 	eventually(is_empty, "the end of all messages")
