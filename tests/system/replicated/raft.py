@@ -57,7 +57,9 @@ def cluster(binaries=(None, None, None)):
 		servers = [stack.enter_context(Server(
 			f'{JS}{ACCOUNTS}server_name: n{i + 1}\ncluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}\n',
 			binary=binary, http=True)) for i, (port, binary) in enumerate(zip(ports, binaries))]
-		with JetStream(leader_of(servers, "S"), "A") as session:
+		leader = leader_of(servers, "S")
+		wait_until(lambda: get(leader, "/healthz").status == 200, "natsd-js to learn of the election", 30, every=0.02)
+		with JetStream(leader, "A") as session:
 			reply = wait_until(lambda: code(r := session.try_stream("R", subjects=["R"], num_replicas=3)) not in STARTING and r,
 			                   "a meta leader that knows all servers", every=0.1)
 			session.checked(reply)
