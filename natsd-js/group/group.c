@@ -467,8 +467,9 @@ static void
 note_leader(struct group *g, const struct frame_group *f)
 {
 	if (group_is_elected(g)) {
+		if (g->led_term != g->status.term)
+			g->took_over_at = MAX(g->took_over_at, (int64_t)f->index);
 		g->led_term = g->status.term;
-		g->took_over_at = MAX(g->took_over_at, (int64_t)f->index);
 	} else if (g->status.leader != 0 && g->status.term <= g->led_term) {
 		g->led_term = 0; /* all members have lost the log, and its terms begin anew */
 	}

@@ -88,6 +88,7 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 
 	r->suspended =
 	    record->type == RECORD_SUSPENDED && rd_u64(&in) == r->store->options.server_run;
+	r->store->takeover = r->suspended ? (int64_t)rd_u64(&in) : 0;
 	if (record->type == RECORD_STARTED && rd_u64(&in) > STORE_VERSION)
 		return (err_set(e, "it was written by a newer natsd; install that version again"));
 	if (record->type == RECORD_IMAGE) {

@@ -72,13 +72,11 @@ write_record(struct stored_group *g, uint16_t type, struct str record)
 }
 
 static void
-write_mark(struct raft_store *s, uint16_t type, uint64_t value)
+write_mark(struct raft_store *s, uint16_t type, const uint64_t *words, size_t count)
 {
-	uint64_t bytes = htole64(value);
 	uint32_t serial = 0;
 
-	(void)spool_write(&s->spool, type, 0, &serial,
-	    (struct str){ (char *)&bytes, sizeof(bytes) });
+	(void)spool_write(&s->spool, type, 0, &serial, (struct str){ (const char *)words, count * sizeof(*words) });
 }
 
 uint64_t
@@ -156,7 +154,7 @@ begin_generation(struct raft_store *s)
 	s->generation.image_bytes = 0;
 	s->generation.releases = journal_synced(s->spool.journal);
 	s->generation.complete = false;
-	write_mark(s, RECORD_STARTED, STORE_VERSION);
+	write_mark(s, RECORD_STARTED, &(uint64_t){ htole64(STORE_VERSION) }, 1);
 	s->generation.end = s->spool.written;
 }
 
@@ -332,8 +330,14 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 	return (s);
 }
 
+int64_t
+raft_store_takeover(const struct raft_store *s)
+{
+	return (s->takeover);
+}
+
 void
-raft_store_stop(struct raft_store *s, bool restart)
+raft_store_stop(struct raft_store *s, bool restart, int64_t takeover)
 {
 	struct stored_group *g;
 
@@ -342,7 +346,7 @@ raft_store_stop(struct raft_store *s, bool restart)
 		for (size_t at = 0; (g = id_table_next(&s->by_key, &at)) != NULL;)
 			if (g->in_memory)
 				write_image(g);
-		write_mark(s, RECORD_SUSPENDED, s->options.server_run);
+		write_mark(s, RECORD_SUSPENDED, (uint64_t[]){ htole64(s->options.server_run), htole64((uint64_t)takeover) }, 2);
 	}
 	if (!wait_for_disk(s))
 		return;

@@ -39,12 +39,14 @@ struct raft_store_options {
 /*
  * raft_store_open - restores all groups, without starting them.  The host's write() must lead to
  *	raft_store_write().  The disk stays the caller's.  NULL: the reason.
- * raft_store_stop - waits for the disk, at most two seconds.  restart: the groups are suspended.
+ * raft_store_stop - waits for the disk, at most two seconds.  restart: the groups are suspended, and the next
+ *	process gets `takeover` from raft_store_takeover; after any other start that is 0.
  * raft_store_free - frees the groups too; what is not durable may be lost.
  */
 struct raft_store *raft_store_open(struct disk *, struct raft_host *,
     const struct raft_store_options *, struct err *);
-void raft_store_stop(struct raft_store *, bool restart);
+void raft_store_stop(struct raft_store *, bool restart, int64_t takeover);
+int64_t raft_store_takeover(const struct raft_store *);
 void raft_store_free(struct raft_store *);
 
 /* raft_store_create - a group without a log gets an empty one.  NULL: another name has its key. */

@@ -35,6 +35,7 @@ struct raft_store {
 	struct id_table by_key;
 	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
 	bool suspending;
+	int64_t takeover; /* see raft_store_takeover */
 	int64_t review_at; /* of the journal's size */
 	uint64_t reviewed; /* the position then */
 

@@ -298,7 +298,7 @@ START_TEST(a_suspension_counts_once_and_in_one_run)
 	ck_assert_uint_eq(damage_secrets(), 0);
 	raft_suspend(file);
 	raft_suspend(memory);
-	raft_store_stop(server.store, true);
+	raft_store_stop(server.store, true, 0);
 	if (_i == 0) {
 		reopen();
 		ck_assert_uint_eq(start("file", false)->term, 1);
@@ -323,7 +323,7 @@ write_sample(void)
 	append(start("memory", true), STR("lost"));
 	raft_store_delete(start("deleted", false)->owner);
 	raft_suspend(g);
-	raft_store_stop(server.store, true);
+	raft_store_stop(server.store, true, 0);
 }
 
 static bool
