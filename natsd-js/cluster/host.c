@@ -132,15 +132,15 @@ is_obsolete(const struct replica *r, const struct asset *a)
 	    membership_preferred(&as->group) != a->cluster->self));
 }
 
-/* A stream with one replica gets a new group when it moves.  So this is its only copy, in a store that does not
+/* Only a copy that was assigned to this server can have been moved away.  Any other is in a store that does not
  * record the name under which it was written (identity.h). */
 static bool
 is_of_another_name(const struct replica *r, const struct asset *stream)
 {
 	const struct assignment *as = stream->applied;
 
-	return (r != NULL && !r->logged && as != NULL && as->group.peers.n == 1 && !as->group.desired.set &&
-	    !asset_is_here(stream) && strcmp(as->group.name, r->name) == 0);
+	return (r != NULL && r->assigned != 0 && r->log.member != stream->cluster->self && as != NULL &&
+	    !asset_is_here(stream) && assignment_is(as, r->created, r->name));
 }
 
 static void

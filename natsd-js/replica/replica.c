@@ -622,6 +622,10 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	r->leaving = r->took_ledger = false;
 	r->left_commit = 0;
 	r->created = as->created;
+	if (r->consumer == NULL && r->log.member != r->cluster->self) {
+		r->log.member = r->cluster->self;
+		replica_changed(r);
+	}
 	memcpy(r->name, m->name, sizeof(r->name));
 	r->confirmed |= created || r->cluster->was_current || r->duty != DUTY_FOLLOW;
 	if (!logged) {

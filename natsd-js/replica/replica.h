@@ -55,6 +55,7 @@ struct stream_log {
 	uint64_t failed;     /* message entries that got no sequence: those of broken batches */
 	uint64_t noted_term; /* of the leader whose notes order the configuration; 0: the meta log does */
 	uint64_t configured; /* index of the meta log that has the last noted configuration, and the first consumers */
+	uint64_t member;     /* this server's peer id when it last followed its assignment; 0: not known */
 	bool unreconciled;   /* see reconcile.h */
 
 	bool replaying; /* the store is ahead of the log position */

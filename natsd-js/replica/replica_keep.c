@@ -54,9 +54,9 @@ flush(struct dirty *d)
 	if (r->consumer == NULL) {
 		wr_u64(&out, r->log.noted_term);
 		wr_u64(&out, r->log.configured);
-	}
-	if (r->consumer == NULL && r->stream->repair_from != 0)
 		wr_u64(&out, r->stream->repair_from);
+		wr_u64(&out, r->log.member);
+	}
 	if (r->consumer == NULL && r->stream->offline == NULL &&
 	    !js_stream_flush_mark(r->stream, STORED_REPAIR, r->stream->repair_from != 0))
 		return (false);
@@ -113,6 +113,7 @@ load(void *stream, struct str consumer, struct str value)
 		r->log.noted_term = rd_u64(&in);
 		r->log.configured = rd_u64(&in);
 		refetch_resume(r, rd_u64(&in));
+		r->log.member = rd_u64(&in);
 	}
 	r->unlogged = (flags & STATE_UNLOGGED) != 0;
 	r->unstarted = (flags & STATE_UNSTARTED) != 0;

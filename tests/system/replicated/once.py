@@ -49,6 +49,24 @@ def a_lagging_successor_repeats_no_purge_and_no_reply(c):
 
 
 @case(natsd_only=True)
+def a_takeover_is_remembered_when_both_programs_restart(c):
+	js, (leader, laggard, _) = c.js, c.servers
+	js.stream()
+	c.elect(leader, META, "S")
+	c.hosts()
+	group = js.group()["raft_group"]
+	with frozen(laggard, "js"):
+		js.post("$JS.API.STREAM.PURGE.S")  # without a reply subject, the log does not identify it
+		js.state()
+		js.fill(10)
+		hand_over(js, "$JS.API.STREAM.LEADER.STEPDOWN.S", laggard, "A", group)
+		laggard.restart_role("raft")
+		laggard.kill_role("js")
+	c.recover()
+	equal(c.agreed_state()["messages"], 10)
+
+
+@case(natsd_only=True)
 def a_lagging_meta_leader_repeats_no_deletion(c):
 	js, (leader, laggard, _) = c.js, c.servers
 	config = {"num_replicas": 1, "placement": {"tags": [leader.name]}}
@@ -114,7 +132,7 @@ def a_member_under_another_name_keeps_its_streams(c):
 
 
 @test(server=False, natsd_only=True)
-def a_store_without_a_name_keeps_the_only_copy():
+def a_store_without_a_name_keeps_its_copies():
 	def start_as(name):
 		node.finish()
 		(node.data / "natsd/server").unlink()
@@ -127,10 +145,14 @@ def a_store_without_a_name_keeps_the_only_copy():
 		c.js.consumer()
 		c.js.fill(3)
 		c.js.ack(c.js.fetch()[0])
+		c.js.stream("R")
+		c.js.fill(3, "r.a")
+		c.agreed_state("R")
 		start_as("other")
-		node.wait_log("it belongs to another server_name", timeout=30)
+		node.wait_log("it belongs to another server_name", timeout=30, count=2)
 		start_as("n2")
 		equal(seqs(c.js.fetch(2)), [2, 3])
+		equal(c.agreed_state("R")["messages"], 3)
 
 
 @case(natsd_only=True)
