@@ -390,7 +390,7 @@ settle_stream(struct asset *a)
 	}
 	if (!asset_is_here(a))
 		return (SETTLED);
-	if (s != NULL && s->replica != NULL && s->replica->log.refetch.discards && refetch_covers(s, a->applied))
+	if (s != NULL && s->replica != NULL && refetch_discards(s->replica, a))
 		return (discard_offline(a, s));
 	return (s == NULL ? create_stream(a, account) : update_stream(a, s));
 }

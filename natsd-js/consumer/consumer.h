@@ -112,6 +112,7 @@ struct letter_refusal { /* the last one of a consumer's dead letters; not stored
 /* deliver_policy last_per_subject: up to progress.lasts_until, only the listed sequences are delivered. */
 struct lasts {
 	uint64_t *seqs;
+	uint64_t lost; /* a sequence that may have replaced the next one, which therefore waits; 0: none */
 	uint32_t count, at;
 };
 

@@ -86,6 +86,9 @@ is_out_of_service(struct js_consumer *c, struct diagnosis *d)
 {
 	if (c->offline != NULL)
 		return (diagnose(d, CAUSE_OFFLINE, 0, "The consumer is offline: %s.", c->offline));
+	if (c->lasts.lost != 0)
+		return (diagnose(d, CAUSE_DISK_ERROR, 0, "Message %" PRIu64 " is lost, and may have been the last of its "
+		    "subject; deleting that sequence lets the consumer go on with the value before.", c->lasts.lost));
 	return ((c->log->diagnose != NULL && c->log->diagnose(c, d)) || stream_diagnose_store(c->stream, d));
 }
 

@@ -210,10 +210,16 @@ static enum store_result
 find_last(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
 	struct filter_state found = { .last_seq = last };
+	unsigned n;
+	const struct str *filters = consumer_filters(c->config, &n);
+	uint64_t lost;
 	struct err err;
 	enum store_result r = is_filtered(c) ? stream_filtered(filter_of(c), 0, &found, &err) : STORE_OK;
 
 	*seq = r == STORE_OK ? found.last_seq : 0;
+	/* If the last one may be lost, the one before must not take its place. */
+	if (r == STORE_OK && (lost = stream_lost_among(c->stream->stored, filters, n, *seq, last, NULL)) != 0)
+		*seq = lost;
 	return (r);
 }
 
@@ -318,6 +324,14 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 	return (c->progress.open.queued > 0 && steps_spent() ? STORE_BUSY : STORE_NONE);
 }
 
+/* A listed message must not pass for the last of its subject while a later one may be lost. */
+static enum store_result
+vouch_for_last(struct js_consumer *c, const struct store_message *m, struct err *err)
+{
+	c->lasts.lost = stream_lost_among(c->stream->stored, &m->subject, 1, m->seq, c->progress.lasts_until, err);
+	return (c->lasts.lost != 0 ? STORE_DAMAGED : STORE_OK);
+}
+
 static enum store_result
 next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 {
@@ -330,7 +344,7 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 		if (l->seqs[l->at] < c->progress.next_seq)
 			continue;
 		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, l->seqs[l->at], m, err))) != STORE_NONE)
-			return (r);
+			return (r == STORE_OK ? vouch_for_last(c, m, err) : r);
 		if (steps_spent()) {
 			l->at++;
 			return (STORE_BUSY);

@@ -107,12 +107,30 @@ op_message_decode(struct str item, struct op_message *m, struct buf *unpacked)
 
 /* ---- ranges ---- */
 
+static struct str
+encode_range(struct seq_range range, const char *more, char item[OP_RANGE_MAX])
+{
+	(void)snprintf(item, OP_RANGE_MAX, "%c{\"First\":%" PRIu64 ",\"Num\":%" PRIu64 "%s}\n",
+	    OP_DELETE_RANGE, range.first, range.count, more);
+	return (str_of(item));
+}
+
 struct str
 op_range_encode(struct seq_range range, char item[OP_RANGE_MAX])
 {
-	(void)snprintf(item, OP_RANGE_MAX, "%c{\"First\":%" PRIu64 ",\"Num\":%" PRIu64 "}\n",
-	    OP_DELETE_RANGE, range.first, range.count);
-	return (str_of(item));
+	return (encode_range(range, "", item));
+}
+
+struct str
+op_lost_range_encode(struct seq_range range, char item[OP_RANGE_MAX])
+{
+	return (encode_range(range, ",\"lost\":true", item));
+}
+
+bool
+op_is_lost_range(struct str item)
+{
+	return (op_cut(&item) == OP_DELETE_RANGE && pick_bool(pick_document(item), "lost"));
 }
 
 int

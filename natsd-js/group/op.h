@@ -72,8 +72,11 @@ struct seq_range {
 	uint64_t first, count; /* their sum does not wrap */
 };
 
-#define OP_RANGE_MAX 64u
+#define OP_RANGE_MAX 80u
 struct str op_range_encode(struct seq_range, char item[OP_RANGE_MAX]);
+/* In a catch-up, a range that every copy has lost.  nats-server and earlier releases take it for a deleted one. */
+struct str op_lost_range_encode(struct seq_range, char item[OP_RANGE_MAX]);
+bool op_is_lost_range(struct str item);
 int op_range_decode(struct str body, struct seq_range *);
 
 /*

@@ -129,11 +129,17 @@ take_digest(struct request *rq, void *replica)
 }
 
 uint64_t
+audit_slice_span(uint64_t messages, uint64_t bytes)
+{
+	return (MIN(SLICE_BYTES / MAX(bytes / MAX(messages, 1), 1) + 1, SLICE_MAX));
+}
+
+uint64_t
 audit_slice_end(const struct stream *stored, uint64_t first)
 {
-	uint64_t span = SLICE_BYTES / (stream_bytes(stored) / (stream_messages(stored) + 1) + 1);
+	uint64_t span = audit_slice_span(stream_messages(stored), stream_bytes(stored));
 
-	return (first + MIN(MIN(span, SLICE_MAX - 1), stream_last_seq(stored) - first));
+	return (first + MIN(span - 1, stream_last_seq(stored) - first));
 }
 
 /* false: the pass is over. */

@@ -4,6 +4,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdio.h>
 
 #include "common/base/num.h"
@@ -63,11 +65,27 @@ send_message(struct catchup_sender *x, const struct store_message *stored)
 	cl->catchup_bytes += bytes;
 }
 
+/* The first part of the gap before `end` that is all deleted or all lost. */
+static void
+send_gap(struct catchup_sender *x, uint64_t end)
+{
+	const struct stream *stored = x->replica->stream->stored;
+	uint64_t lost = stream_lost_after(stored, x->next - 1);
+	bool is_lost = lost != 0 && lost == x->next;
+	char item[OP_RANGE_MAX];
+
+	if (lost != 0)
+		end = MIN(end, is_lost ? stream_lost_run_end(stored, lost) + 1 : lost);
+	call_publish(x->replica->cluster->js, x->inbox, STR_NONE,
+	    (is_lost ? op_lost_range_encode : op_range_encode)((struct seq_range){ x->next, end - x->next }, item));
+	steps_take(1);
+	x->next = end;
+}
+
 /* The next message and the gap before it.  false: they cannot be read, or the medium lost some. */
 static bool
 send_next(struct catchup_sender *x, struct stream_filter *all)
 {
-	char item[OP_RANGE_MAX];
 	struct store_message m;
 	struct err err;
 	enum store_result found = STORE_TRY(stream_next_surviving(all, x->next, &m, &err));
@@ -78,10 +96,8 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	if (found != STORE_OK && found != STORE_NONE)
 		return (false);
 	if (seq > x->next)
-		call_publish(x->replica->cluster->js, x->inbox, STR_NONE,
-		    op_range_encode((struct seq_range){ x->next, seq - x->next }, item));
-	x->next = seq;
-	if (seq <= x->last) {
+		send_gap(x, seq);
+	if (seq == x->next && seq <= x->last) {
 		send_message(x, &m);
 		x->next++;
 	}

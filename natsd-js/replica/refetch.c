@@ -106,8 +106,8 @@ refetch_tend(struct replica *r)
 /* ---- an offline copy ---- */
 
 /* The store has nothing of such a copy but its identity.  One that has ended natsd-js would do so again. */
-bool
-refetch_covers(const struct js_stream *s, const struct assignment *as)
+static bool
+can_be_replaced(const struct js_stream *s, const struct assignment *as)
 {
 	struct str value;
 
@@ -125,7 +125,7 @@ refetch_adopt(const struct asset *a)
 
 	if (s == NULL || s->offline == NULL)
 		return;
-	if (s->replica == NULL && refetch_covers(s, a->applied)) {
+	if (s->replica == NULL && can_be_replaced(s, a->applied)) {
 		replica_new(s, NULL)->created = a->applied->created;
 		replica_set_logged(s->replica, true);
 	}
@@ -147,20 +147,40 @@ has_only_copy_of_consumer(const struct asset *stream)
 static bool
 may_discard(const struct replica *r, const struct asset *a)
 {
-	return (refetch_covers(r->stream, a->applied) &&
+	return (can_be_replaced(r->stream, a->applied) &&
 	    (stream_state_is_lost(r->stream->stored) || !has_only_copy_of_consumer(a)));
+}
+
+/* The meta log may have named further consumers since the leader was asked. */
+bool
+refetch_discards(const struct replica *r, const struct asset *a)
+{
+	return (r->log.refetch.discards && may_discard(r, a));
 }
 
 /* ---- asking the leader, which may be a nats-server ---- */
 
-/* The leader may not have found its own damage yet.  A digest makes it read the messages that the cut would remove. */
+/* The leader may not have found its own damage yet.  A digest makes it read the messages that would be removed here. */
+static void
+ask_to_read(struct replica *r, uint64_t first, uint64_t last)
+{
+	char subject[GROUP_NAME_MAX + 16];
+	struct json_out j;
+
+	r->log.refetch.asked = last;
+	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
+	call_body_begin(r->stream->js, &j);
+	json_ku64(&j, "first", first);
+	json_ku64(&j, "last", last);
+	json_kbool(&j, "verify", true);
+	call_send(&r->log.refetch.call, str_of(subject), last, call_body_end(&j));
+}
+
 static void
 verify_next_slice(struct replica *r)
 {
 	struct refetch *x = &r->log.refetch;
-	char subject[GROUP_NAME_MAX + 16];
 	uint64_t first = x->verified + 1, last;
-	struct json_out j;
 	struct err err;
 
 	if (x->verified >= x->end || first > stream_last_seq(r->stream->stored) ||
@@ -169,13 +189,36 @@ verify_next_slice(struct replica *r)
 		replica_due(r, r->stream->js->now);
 		return;
 	}
-	x->asked = MIN(audit_slice_end(r->stream->stored, first), MAX(first, x->end));
-	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
-	call_body_begin(r->stream->js, &j);
-	json_ku64(&j, "first", first);
-	json_ku64(&j, "last", x->asked);
-	json_kbool(&j, "verify", true);
-	call_send(&x->call, str_of(subject), x->asked, call_body_end(&j));
+	ask_to_read(r, first, MIN(audit_slice_end(r->stream->stored, first), MAX(first, x->end)));
+}
+
+/* An offline copy cannot tell which messages it has, so the leader reads all. */
+static void
+verify_for_discard(struct replica *r)
+{
+	struct refetch *x = &r->log.refetch;
+
+	x->discards = x->verified >= x->end;
+	if (x->discards)
+		replica_unsettle(r);
+	else
+		ask_to_read(r, x->verified + 1, MIN(x->verified + x->span, x->end));
+}
+
+static void
+plan_discard(struct replica *r, uint64_t leader, struct json_value state)
+{
+	uint64_t first = pick_u64(state, "first_seq");
+	struct refetch *x = &r->log.refetch;
+
+	if (x->leader != leader) {
+		x->leader = leader;
+		x->verified = x->asked = 0;
+		x->end = node_of(r->cluster, leader)->plain ? 0 : pick_u64(state, "last_seq");
+		x->span = audit_slice_span(pick_u64(state, "messages"), pick_u64(state, "bytes"));
+	}
+	x->verified = MAX(x->verified, first - (first > 0));
+	verify_for_discard(r);
 }
 
 /* nats-server gives no digests. */
@@ -207,12 +250,10 @@ take_info(struct replica *r, struct json_value info)
 	arena_free(&memory);
 	if (leader.peer == 0 || (has_losses ? leader.state != FITNESS_DAMAGED : leader.state >= FITNESS_UNREADABLE))
 		return;
-	if (r->stream->offline == NULL) {
+	if (r->stream->offline == NULL)
 		plan_cut(r, &leader, pick_u64(pick(info, "state"), "last_seq"));
-	} else if (!has_losses) {
-		r->log.refetch.discards = true;
-		replica_unsettle(r);
-	}
+	else if (!has_losses)
+		plan_discard(r, leader.peer, pick(info, "state"));
 }
 
 static void
@@ -224,7 +265,7 @@ take_reply(struct request *rq, void *replica)
 		take_info(r, pick_document(rq->msg.payload));
 	} else if (call_part(rq) == r->log.refetch.asked) {
 		r->log.refetch.verified = r->log.refetch.asked;
-		verify_next_slice(r);
+		(r->stream->offline != NULL ? verify_for_discard : verify_next_slice)(r);
 	}
 }
 

@@ -47,6 +47,7 @@ struct refetch { /* before a repair begins */
 	struct call call;
 	uint64_t term, from;	       /* that leader has no known loss from this lost sequence on; 0: none has said so */
 	uint64_t verified, asked, end; /* how far it has read its messages; is reading; has to */
+	uint64_t leader, span;	       /* of an offline copy: who reads, and how many sequences at a time */
 	bool discards;		       /* it has no loss at all, so this offline copy is to be made anew */
 };
 
@@ -323,6 +324,7 @@ void audit_tend(struct replica *);
 void audit_take_request(struct request *, void *replica);
 /* audit_slice_end - of the longest slice from `first` on whose digest may be asked for. */
 uint64_t audit_slice_end(const struct stream *, uint64_t first);
+uint64_t audit_slice_span(uint64_t messages, uint64_t bytes); /* its sequences, in a stream of that size */
 void audit_free(struct replica *);
 
 /* ---- refetch.c ---- */
@@ -332,9 +334,9 @@ void refetch_begin(struct replica *, uint64_t from);
 void refetch_resume(struct replica *, uint64_t from); /* after it is loaded; 0: none was running */
 bool refetch_tend(struct replica *);		      /* true: a slice of a repair has run */
 
-/* refetch_covers - the stream is an offline copy of that assignment, which peers can replace.
+/* refetch_discards - it is an offline copy of that asset, and its leader has shown that it can replace it.
  * refetch_adopt - for each assignment that is applied: such a copy gets back the replica that it lost with its state. */
-bool refetch_covers(const struct js_stream *, const struct assignment *);
+bool refetch_discards(const struct replica *, const struct asset *);
 void refetch_adopt(const struct asset *);
 
 /* ---- replica_check.c ---- */

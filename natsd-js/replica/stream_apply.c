@@ -437,6 +437,8 @@ begin_summary(struct replica *r)
 	*s = (struct stream_summary){ .messages = stream_messages(stored), .bytes = stream_bytes(stored),
 		.last_seq = stream_last_seq(stored), .failed = r->log.failed, .deleted = BUF_UNBOUNDED };
 	s->first_seq = s->last_seq == 0 ? (uint64_t)stream_info_begins_at_one(stored) : stream_first_seq(stored);
+	if (s->messages > 0 && stream_lost(stored) > 0 && stream_lost_after(stored, 0) < s->first_seq)
+		s->first_seq = stream_lost_after(stored, 0);
 	r->log.summarized = s->first_seq - (s->first_seq > 0);
 }
 

@@ -325,6 +325,11 @@ enum loss_outlook {
 void stream_set_outlook(struct stream *, enum loss_outlook); /* for this life of the store */
 bool stream_awaits_repair(const struct stream *);	     /* it has losses with that outlook */
 
+/* stream_inherit_losses - the copy that this one is fetched from has lost these sequences, which hold nothing here.
+ * stream_lost_run_end - the last of the lost sequences in a row that begin with this one. */
+void stream_inherit_losses(struct stream *, uint64_t first, uint64_t last);
+uint64_t stream_lost_run_end(const struct stream *, uint64_t seq);
+
 /* stream_pass_losses - for this life of the store, all reads pass over the known losses that await no repair. */
 void stream_pass_losses(struct stream *);
 
@@ -414,7 +419,7 @@ enum store_result stream_can_take(struct stream *, size_t bytes, size_t ids, str
 enum store_result stream_load(struct stream *, uint64_t seq, struct store_message *, struct err *);
 
 /* stream_next_run - the first sequences in a row, from seq on, that all hold a message.  The next run
- * may follow without a gap.  A loss that awaits repair counts as a message, so that no copy takes it for a removal. */
+ * may follow without a gap.  The loss of a replica counts as a message, so that no copy takes it for a removal. */
 enum store_result stream_next_run(struct stream *, uint64_t seq, uint64_t *first, uint64_t *last,
     struct err *);
 

@@ -122,6 +122,8 @@ message_vouch(const struct js_stream *s, const struct store_message *m, struct e
 		(void)err_set(err, "%s", s->lane->failure);
 	else if (tasks_block_message(s, m))
 		(void)err_set(err, TASKS_BLOCKED_TEXT);
+	else if (stream_is_replicated(s) && stream_lost_removals(s->stored))
+		(void)err_set(err, "this replica may hold messages that were removed");
 	else
 		return (STORE_OK);
 	return (STORE_ERROR);

@@ -44,6 +44,12 @@ losses_add(struct stream *s, uint64_t first, uint64_t last)
 		stream_touch(s);
 }
 
+void
+stream_inherit_losses(struct stream *s, uint64_t first, uint64_t last)
+{
+	losses_add(s, first, last);
+}
+
 static void
 add_hash(struct losses *l, uint64_t seq, uint32_t hash)
 {
@@ -174,6 +180,12 @@ uint64_t
 stream_lost_after(const struct stream *s, uint64_t seq)
 {
 	return (seqset_next(&s->blocks->losses.seqs, seq + 1));
+}
+
+uint64_t
+stream_lost_run_end(const struct stream *s, uint64_t seq)
+{
+	return (seqset_next_absent(&s->blocks->losses.seqs, seq) - 1);
 }
 
 uint64_t

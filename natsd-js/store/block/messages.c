@@ -174,11 +174,11 @@ enum store_result
 stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
 {
 	enum store_result result = next_live_run(s, seq, first, last, err);
-	uint64_t lost = stream_awaits_repair(s) ? seqset_next(&s->blocks->losses.seqs, seq) : 0;
+	uint64_t lost = s->blocks->losses.outlook != LOSSES_FINAL ? seqset_next(&s->blocks->losses.seqs, seq) : 0;
 
 	if (lost == 0 || (result == STORE_OK ? *first <= lost : result != STORE_NONE))
 		return (result);
 	*first = lost;
-	*last = seqset_next_absent(&s->blocks->losses.seqs, lost) - 1;
+	*last = stream_lost_run_end(s, lost);
 	return (STORE_OK);
 }

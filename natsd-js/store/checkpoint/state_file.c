@@ -458,7 +458,8 @@ apply(struct entries *e, const struct record *r, struct err *err)
 	default:
 		break;
 	}
-	return (result == 0 ? 0 : err_set(err, "state: out of memory"));
+	errno = ENOMEM; /* an error without a number would mean that the state is lost */
+	return (result == 0 ? 0 : err_sys(err, "state"));
 }
 
 struct points {

@@ -102,8 +102,10 @@ stream_recover(struct stream *s, struct err *err)
 		s->bytes += s->blocks->list[i]->bytes;
 	}
 	/* A recount that an unreadable block has stopped is tried again in the turns. */
-	if (result == 0 && stream_sums_open(s, err) != 0 && stream_unreadable(s) == NULL)
+	if (result == 0 && stream_sums_open(s, err) != 0 && stream_unreadable(s) == NULL) {
+		err->sys = err->sys == 0 ? EIO : err->sys; /* see stream_state_is_lost */
 		result = -1;
+	}
 	if (s->sums->commit > s->files->dropped.commit)
 		s->files->dropped.commit = s->sums->commit;
 	disk_close(s->store->disk, folder);

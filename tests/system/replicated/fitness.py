@@ -85,6 +85,30 @@ def a_loss_of_all_copies_stops_no_consumer_and_can_be_deleted(c):
 
 
 @case
+def new_members_inherit_a_loss(c):
+	c.js.stream(num_replicas=1)
+	for seq, text in TEXTS.items():
+		c.js.store(f"s.{seq}", body=text)
+	c.js.remove(3)
+	host = c.leader()
+	host.finish()
+	for seq in 1, 4:
+		damage(host, seq)
+	c.start(host)
+	eventually(lambda: "lost" in c.js.ask("STREAM.INFO.S").get("state", {}), "the loss")
+	c.js.stream(verb="UPDATE", num_replicas=3)
+	for node in c.servers:
+		eventually(lambda node=node: "is damaged" in node.health(), "the loss on each member")
+	c.elect(c.others(host)[0])
+	equal(c.js.state()["lost"]["msgs"], [1, 4])
+	c.js.consumer()
+	equal(seqs(c.js.fetch(3)), [2, 5, 6])
+	c.js.remove(1, 4)
+	c.recover()
+	equal(list(c.agreed_messages()), [2, 5, 6])
+
+
+@case
 def a_copy_that_has_lost_its_removals_learns_them_again(c):
 	victim = c.servers[2]
 	c.js.stream()
@@ -132,6 +156,28 @@ def a_copy_without_its_state_is_fetched_again(c):
 	equal(c.agreed_messages(), TEXTS)
 	c.elect(victim, "S.C")
 	equal(seqs(c.js.fetch(len(TEXTS))), list(TEXTS))
+
+
+@case
+def an_offline_copy_stays_while_its_leader_hides_a_loss(c):
+	fill(c)
+	c.js.fill(20, size=500_000)  # a start checks only the last block
+	victim = c.servers[2]
+	c.compact("S")
+	for node in c.servers:
+		node.finish()
+	state, = victim.data.glob("natsd/streams/*/state")
+	saved = state.read_bytes()
+	state.write_bytes(b"")
+	for node in c.servers[:2]:
+		damage(node, 3)
+	c.start(*c.servers)
+	for node in c.others(victim):
+		eventually(lambda node=node: "is damaged" in node.health(), "the loss")
+	victim.finish()
+	state.write_bytes(saved)
+	c.recover()
+	equal(c.agreed_messages().get(3), TEXTS[3])
 
 
 @case

@@ -98,10 +98,18 @@ def a_lost_value_hides_the_older_ones_until_its_key_is_cured(server):
 	with JetStream(server) as js:
 		equal(js.state("K")["lost"]["msgs"], [4, 5, 6])
 		equal([last("k." + key) for key in "abc*"], [f"the message with sequence {seq} is lost" for seq in (4, 5, 6, 4)])
+		equal(js.consumer("L", "K", deliver_policy="last", filter_subject="k.b")["num_pending"], 0)
+		js.consumer("W", "K", deliver_policy="last_per_subject", filter_subjects=["k.other", "k.b"])
+		watcher = js.pull(2, "W", "K")
+		equal(watcher.next().payload, b"1")
+		js.round_trip()
+		equal(watcher.rest(), [])
 		equal(js.publish("k.a", "again")["seq"], 7)
 		js.api("STREAM.PURGE.K", {"filter": "k.b"})
 		js.api("STREAM.MSG.DELETE.K", {"seq": 6})
 		equal([last(key) for key in ("k.other", "k.a", "k.b", "k.c")], [1, 7, "no message found", "no message found"])
+		js.publish("k.b", "cured")
+		equal(watcher.next().payload, b"cured")
 		js.api("STREAM.PURGE.K", {"seq": 7})
 		true("lost" not in js.state("K"), "a purge has passed the losses")
 
