@@ -349,6 +349,20 @@ frees_another(const struct journal *j)
 	return (false);
 }
 
+/* Failures use up segments that the writers had counted on, and nothing is released before their commits are written.
+ * One extra file is left for the commit that says so. */
+static bool
+replaces_broken(const struct journal *j)
+{
+	unsigned used = 0, broken = 0;
+
+	for (const struct segment *s = j->segments; s < j->segments + j->segment_count; s++) {
+		used += s->state != SEGMENT_NONE && s->state != SEGMENT_FREE;
+		broken += s->state == SEGMENT_BROKEN;
+	}
+	return (!j->no_room && broken > 0 && used + 1 < j->options.segments + MIN(broken, JOURNAL_EXTRA_SEGMENTS));
+}
+
 /* The last free segment is for a commit that says what was released: else that could never be said
  * and the journal were full for good. */
 static struct segment *
@@ -362,7 +376,7 @@ segment_take(struct journal *j, struct err *err)
 	if (j->no_room)
 		(void)segment_grow(j, 0, NULL);
 	segment_count_free(j);
-	if (journal_free_segments(j) < 2 && !frees_another(j) && !atomic_load(&j->use_last)) {
+	if (journal_free_segments(j) < 2 && !frees_another(j) && !replaces_broken(j) && !atomic_load(&j->use_last)) {
 		errno = ENOSPC;
 		if (!j->no_room)
 			err_sys(err, "all %u journal segments are in use", j->options.segments);

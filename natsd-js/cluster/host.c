@@ -300,6 +300,14 @@ create_stream(struct asset *a, struct js_account *account)
 	return (follow(s->replica, a));
 }
 
+/* A journal that fails in the turn of its creation can commit a stream without its replica. */
+static bool
+is_half_created(const struct js_stream *s, const struct assignment *as)
+{
+	return (s->replica == NULL && s->offline == NULL && as->group.peers.n > 1 && as->state.n == 0 &&
+	    stream_created(s->stored) == as->created && stream_messages(s->stored) == 0 && s->consumers.count == 0);
+}
+
 static enum outcome
 update_stream(struct asset *a, struct js_stream *s)
 {
@@ -307,6 +315,8 @@ update_stream(struct asset *a, struct js_stream *s)
 	enum outcome outcome;
 	bool noted;
 
+	if (is_half_created(s, a->applied))
+		replica_lead_from(replica_new(s, NULL), s->js->now);
 	if (s->replica == NULL && !host_adopt(a, s)) {
 		api_fail(&why, API_STREAM_CREATE,
 		    "a server holds a stream of that name from outside the cluster", NULL);

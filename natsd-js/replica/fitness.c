@@ -70,6 +70,8 @@ judge_store(const struct js_stream *s)
 		return ((struct verdict){ FITNESS_DAMAGED, "it may hold messages that were removed" });
 	if (stream_unreadable(s->stored) != NULL)
 		return ((struct verdict){ FITNESS_UNREADABLE, stream_unreadable(s->stored) });
+	if (s->js->now < s->ids_unreadable_until)
+		return ((struct verdict){ FITNESS_UNREADABLE, "its message ids cannot be read" });
 	if (fenced != NULL)
 		return ((struct verdict){ FITNESS_FENCED, fenced });
 	if (files && store_is_full(s->lane->store))

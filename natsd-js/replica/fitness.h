@@ -19,7 +19,7 @@ enum fitness { /* from best to worst */
 	FITNESS_CUT_OFF,    /* it hears no leader, or leads without hearing a majority */
 	FITNESS_FULL,	    /* its disk is */
 	FITNESS_FENCED,	    /* its files or the journal cannot be written */
-	FITNESS_UNREADABLE, /* one of its blocks is */
+	FITNESS_UNREADABLE, /* one of its blocks is, or its message ids */
 	FITNESS_DAMAGED,    /* it has lost messages, or the record of removals */
 	FITNESS_READS_HANG,
 	FITNESS_WRITES_HANG,

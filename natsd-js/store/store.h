@@ -298,6 +298,7 @@ const char *stream_fenced(const struct stream *);
  *	files again each second.  A read that has only timed out does not count.
  * store_has_unreadable - that may be so for a stream of this owner. */
 const char *stream_unreadable(const struct stream *);
+void stream_count_fault(struct stream *); /* one that its user has met, in store_faults */
 bool store_has_unreadable(const struct store *);
 
 /* stream_is_recounting - its subject sums are being rebuilt, in the store's turns.  Calls that need

@@ -54,6 +54,7 @@ struct js_stream {
 	bool uncounted;	     /* it has changed in this fork, and is on its owner's list */
 	SLIST_ENTRY(js_stream) changed;
 	struct timer expiry;
+	int64_t ids_unreadable_until; /* monotonic; a replica counts as unfit for a while after a failed search of its ids */
 
 	/* Its log. */
 	const struct stream_log_ops *log;

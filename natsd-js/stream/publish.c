@@ -13,6 +13,7 @@
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
+#define IDS_UNREADABLE_NS (5 * NS_PER_S)
 #define STORED_SUBJECT_MAX 65535u
 #define HEADERS_MAX 65535u
 #define FILE_MESSAGE_MAX ((uint64_t)32 << 20) /* what nats-server can restore from a backup */
@@ -190,6 +191,16 @@ check_expectations(struct publish *p)
 	return (0);
 }
 
+/* Only a leader searches its ids, so nothing would show that they can be read again. */
+static void
+note_unreadable_ids(struct js_stream *s)
+{
+	if (!stream_is_replicated(s) || bounded_reads_are_late())
+		return;
+	s->ids_unreadable_until = s->js->now + IDS_UNREADABLE_NS;
+	stream_count_fault(s->stored);
+}
+
 static int
 check_duplicate(struct publish *p)
 {
@@ -209,6 +220,8 @@ check_duplicate(struct publish *p)
 		p->rq->deferred = true;
 	if (r != STORE_OK)
 		p->duplicate = 0;
+	if (r == STORE_ERROR)
+		note_unreadable_ids(p->stream);
 	if (p->before != NULL && (r == STORE_OK || name_list_find(&p->before->ids, m->id) != NULL))
 		return (publish_refuse(p, API_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE));
 	return (r == STORE_OK || r == STORE_NONE ? 0 : store_refuses(p, err.text));

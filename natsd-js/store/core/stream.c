@@ -61,6 +61,12 @@ stream_state_is_lost(const struct stream *s)
 	return (stream_is_offline(s) && (s->fence_sys == 0 || s->fence_sys == ENOENT));
 }
 
+void
+stream_count_fault(struct stream *s)
+{
+	s->store->faults++;
+}
+
 uint64_t
 store_faults(const struct store *store)
 {

@@ -183,6 +183,7 @@ def an_offline_copy_stays_while_its_leader_hides_a_loss(c):
 @case
 def a_log_that_ends_before_the_store_is_in_doubt(c):
 	leader, victim, stale = c.servers
+	eventually(lambda: not os.listdir(victim.data / "natsd/streams"), "the files of earlier streams to go")
 	c.js.stream()
 	c.elect(leader)
 	stale.finish()

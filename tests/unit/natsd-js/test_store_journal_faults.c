@@ -343,6 +343,35 @@ START_TEST(every_call_fails_once)
 }
 END_TEST
 
+/* Each failure ends a segment with one commit in it, and the writer releases nothing meanwhile. */
+START_TEST(broken_segments_leave_room_for_the_commits_in_flight)
+{
+	const struct fault_plan once = { .what = FAULT_ERROR, .error = EIO, .kinds = 1u << DISK_CALL_SYNC, .nth = 1 };
+	struct disk *below = any_disk(1 << 24), *d = disk_faulty(below);
+	struct found f;
+	struct journal *j = open_journal(d, &journal_small, &f);
+	struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+
+	for (uint32_t i = 0; i <= journal_small.segments; i++) {
+		uint64_t ticket;
+
+		ck_assert_int_eq(put(w, i), 0);
+		ticket = journal_submit(w);
+		for (unsigned tries = 0; tries < 8; tries++)
+			(void)journal_run(j);
+		ck_assert_uint_eq(journal_done(w), ticket);
+		disk_faulty_plan(d, &once);
+	}
+	journal_free(j);
+	j = open_journal(below, &journal_small, &f);
+	ck_assert_uint_eq(f.damage, 0);
+	ck_assert_uint_eq(f.count, journal_small.segments + 1);
+	journal_free(j);
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
 /* ---- damage ---- */
 
 #define DAMAGE_RECORDS 24u
@@ -523,6 +552,7 @@ add_tests(TCase *tc)
 	tcase_add_test(tc, cuts_with_interval_leave_a_prefix);
 	tcase_add_loop_test(tc, a_failed_sync_with_interval_heals, 0, 2);
 	tcase_add_test(tc, cut_after_cut);
+	tcase_add_test(tc, broken_segments_leave_room_for_the_commits_in_flight);
 	unit_rows(tc, every_call_fails_once, faults);
 	if (!store_is_coded())
 		tcase_add_test(tc, one_bit_costs_one_record);
