@@ -60,7 +60,7 @@ struct journal_options {
 	uint32_t segment_bytes; /* of new segments; a multiple of 512 */
 	uint32_t first_bytes;	/* if not 0, segments start so small and grow as they fill */
 	uint32_t commit_bytes;	/* if larger, one commit may be so large, in a segment made for it */
-	uint32_t segments;	/* at most so many files */
+	uint32_t segments;	/* at most so many files, beside those that a fault or a restart has ended */
 	enum journal_policy policy;
 	int64_t interval_ns; /* of JOURNAL_INTERVAL */
 	uint64_t id;	     /* 0: that of the segments found, or a random one */

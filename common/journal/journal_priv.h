@@ -30,6 +30,7 @@ struct segment {
 	enum segment_state state;
 	uint64_t wipe; /* to be overwritten once it is free, since this wish; 0: not */
 	bool head_due; /* active: its header goes with the first commit */
+	bool ours;     /* it was begun since the journal was opened */
 	uint32_t slot;
 	int handle;
 	uint64_t bytes;
@@ -114,7 +115,7 @@ struct journal {
 	struct journal_options options;
 	struct journal_coding coding; /* of whoever runs journal_run(), and of opening */
 	uint64_t id;
-	struct segment *segments; /* with room for at least options.segments */
+	struct segment *segments; /* moves when a file is added */
 	unsigned segment_count;	  /* entries that are or were in use */
 	uint32_t size; /* of new segments: from first_bytes up to segment_bytes */
 	uint64_t written; /* bytes since the last journal_trim() */

@@ -213,7 +213,7 @@ segments_find(struct scan *s)
 	if (slots.no_memory)
 		result = err_set(s->err, "list the journal: out of memory");
 	j->segments = result != 0 ? NULL :
-	    calloc(slots.count + j->options.segments + JOURNAL_EXTRA_SEGMENTS, sizeof(*j->segments));
+	    calloc(slots.count + 1, sizeof(*j->segments));
 	if (result == 0 && j->segments == NULL)
 		result = err_set(s->err, "journal: out of memory");
 	for (unsigned i = 0; result == 0 && i < slots.count; i++) {

@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/journal/journal_priv.h"
@@ -262,6 +263,21 @@ segment_replace(struct journal *j, struct segment *s, const uint8_t *data, size_
 	return (0);
 }
 
+static struct segment *
+table_extend(struct journal *j)
+{
+	ptrdiff_t active = j->active == NULL ? -1 : j->active - j->segments;
+	struct segment *table = calloc(j->segment_count + 1, sizeof(*table));
+
+	if (table == NULL)
+		return (NULL);
+	memcpy(table, j->segments, j->segment_count * sizeof(*table));
+	free(j->segments);
+	j->segments = table;
+	j->active = active < 0 ? NULL : &table[active];
+	return (&table[j->segment_count++]);
+}
+
 /* A file more, if the options allow one. */
 static struct segment *
 segment_grow(struct journal *j, unsigned extra, struct err *err)
@@ -282,8 +298,10 @@ segment_grow(struct journal *j, unsigned extra, struct err *err)
 		err_sys(err, "all %u journal segments are in use", files);
 		return (NULL);
 	}
-	if (none == NULL)
-		none = &j->segments[j->segment_count++];
+	if (none == NULL && (none = table_extend(j)) == NULL) {
+		err_sys(err, "add a journal segment");
+		return (NULL);
+	}
 	j->no_room = segment_make(j, none, &j->no_room_why) != 0;
 	if (j->no_room && err != NULL)
 		*err = j->no_room_why;
@@ -323,11 +341,23 @@ has_spares(struct journal *j)
 	    count_segments(j, j->size, UINT64_MAX, true) >= MIN(SPARE_SEGMENTS, journal_free_segments(j)));
 }
 
+/* Those that hold nothing, and could not be removed before. */
+static void
+forget_broken(struct journal *j)
+{
+	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
+		if (s->state == SEGMENT_BROKEN && s->last == 0) {
+			segment_forget(j, s);
+			segment_count_free(j);
+		}
+}
+
 bool
 segment_prepare(struct journal *j)
 {
 	bool made;
 
+	forget_broken(j);
 	if (has_spares(j))
 		return (false);
 	if (j->no_room)
@@ -349,18 +379,28 @@ frees_another(const struct journal *j)
 	return (false);
 }
 
-/* Failures use up segments that the writers had counted on, and nothing is released before their commits are written.
- * One extra file is left for the commit that says so. */
-static bool
-replaces_broken(const struct journal *j)
+/*
+ * Writers cannot foresee that a fault or a restart ends a segment, and release nothing until their commits
+ * are done.  Such segments therefore slow them down through journal_free_segments(), but refuse no commit.
+ */
+static unsigned
+count_ended_early(const struct journal *j)
 {
-	unsigned used = 0, broken = 0;
+	unsigned n = 0;
 
-	for (const struct segment *s = j->segments; s < j->segments + j->segment_count; s++) {
+	for (const struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
+		n += s->state == SEGMENT_BROKEN || (s->state == SEGMENT_FULL && !s->ours);
+	return (n);
+}
+
+static bool
+has_two_left(const struct journal *j, unsigned ended_early)
+{
+	unsigned used = 0;
+
+	for (const struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
 		used += s->state != SEGMENT_NONE && s->state != SEGMENT_FREE;
-		broken += s->state == SEGMENT_BROKEN;
-	}
-	return (!j->no_room && broken > 0 && used + 1 < j->options.segments + MIN(broken, JOURNAL_EXTRA_SEGMENTS));
+	return (journal_free_segments(j) >= 2 || (!j->no_room && used + 2 <= j->options.segments + ended_early));
 }
 
 /* The last free segment is for a commit that says what was released: else that could never be said
@@ -369,14 +409,14 @@ static struct segment *
 segment_take(struct journal *j, struct err *err)
 {
 	struct segment *s;
+	unsigned ended_early;
 
-	for (unsigned i = 0; i < j->segment_count; i++)
-		if (j->segments[i].state == SEGMENT_BROKEN && j->segments[i].last == 0)
-			segment_forget(j, &j->segments[i]);
+	forget_broken(j);
+	ended_early = count_ended_early(j);
 	if (j->no_room)
-		(void)segment_grow(j, 0, NULL);
+		(void)segment_grow(j, ended_early, NULL);
 	segment_count_free(j);
-	if (journal_free_segments(j) < 2 && !frees_another(j) && !replaces_broken(j) && !atomic_load(&j->use_last)) {
+	if (!has_two_left(j, ended_early) && !frees_another(j) && !atomic_load(&j->use_last)) {
 		errno = ENOSPC;
 		if (!j->no_room)
 			err_sys(err, "all %u journal segments are in use", j->options.segments);
@@ -385,7 +425,7 @@ segment_take(struct journal *j, struct err *err)
 		return (NULL);
 	}
 	s = segment_free_one(j);
-	return (s == NULL ? segment_grow(j, JOURNAL_EXTRA_SEGMENTS, err) : s);
+	return (s == NULL ? segment_grow(j, ended_early + JOURNAL_EXTRA_SEGMENTS, err) : s);
 }
 
 uint32_t
@@ -433,7 +473,7 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 	if (s == NULL)
 		return (-1);
 	s->state = SEGMENT_ACTIVE;
-	s->head_due = true;
+	s->head_due = s->ours = true;
 	s->serial = ++j->serial;
 	s->first = first;
 	s->released = atomic_load(&j->released);
@@ -561,8 +601,9 @@ segment_recycle(struct journal *j, uint64_t released)
 		if (s->state == SEGMENT_FULL)
 			s->state = SEGMENT_FREE;
 		else if (s->state == SEGMENT_BROKEN)
-			segment_forget(j, s);
+			s->last = 0;
 	}
+	forget_broken(j);
 	segment_wipe_free(j);
 	forget_oversized(j);
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/journal_rig.h"
 #include "tests/unit/unit.h"
@@ -399,6 +400,35 @@ START_TEST(a_commit_outgrows_a_segment)
 }
 END_TEST
 
+START_TEST(faults_and_restarts_do_not_use_up_the_segments)
+{
+	struct disk *below = any_disk(1 << 24), *d = disk_faulty(below);
+	struct found f;
+	uint32_t n = 0;
+
+	for (unsigned life = 0; life < 2; life++) {
+		struct journal *j = open_journal(d, &journal_small, &f);
+		struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+
+		ck_assert_uint_eq(f.count, n);
+		for (unsigned i = 0; i < journal_small.segments + 8; i++) {
+			disk_faulty_plan(d, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO,
+			    .kinds = 1u << DISK_CALL_WRITE, .nth = 1 });
+			put_and_run(j, w, n++);
+		}
+		ck_assert_uint_lt(journal_free_segments(j), 2);
+		if (life == 1) {
+			journal_release(w, journal_synced(j));
+			put_and_run(j, w, n);
+			ck_assert_uint_ge(journal_free_segments(j), 2);
+		}
+		journal_free(j);
+	}
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
 static void
 add_tests(TCase *tc)
 {
@@ -408,6 +438,7 @@ add_tests(TCase *tc)
 	tcase_add_test(tc, comes_back);
 	tcase_add_test(tc, is_used_again);
 	tcase_add_loop_test(tc, is_full, 0, 2);
+	tcase_add_test(tc, faults_and_restarts_do_not_use_up_the_segments);
 	tcase_add_test(tc, the_size_of_segments_changes);
 	tcase_add_test(tc, keeps_what_one_writer_needs);
 	tcase_add_test(tc, writers_take_turns);
