@@ -148,6 +148,15 @@ void option_set_number(struct options *, const struct option_row *, int64_t);
 const char *option_string(const struct options *, const struct option_row *);
 int option_set_string(struct options *, const struct option_row *, struct str, struct err *);
 
+/* options_budget - `most` bytes, but no more than one of so many parts of the container's memory. */
+static inline uint64_t
+options_budget(const struct options *o, uint64_t most, unsigned parts)
+{
+	uint64_t part = (uint64_t)o->memory_limit / parts;
+
+	return (part > 0 && part < most ? part : most);
+}
+
 /* option_differs - whether two configurations say different things there. */
 bool option_differs(const struct option_row *, const struct options *, const struct options *);
 

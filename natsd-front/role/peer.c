@@ -24,8 +24,7 @@
 #include "natsd-front/role/watch.h"
 
 #define LINK_BUFFER_BYTES ((size_t)128 << 20) /* nats-server's default for max_buffered_size */
-#define RESERVE_BYTES ((size_t)64 << 20) /* beyond that, so that one account cannot shut the others out */
-#define RESERVE_SHARE_BYTES (8u << 20)	 /* of one account */
+#define RESERVE_BYTES ((size_t)64 << 20) /* beyond that; an account gets an eighth, and shuts no other out */
 #define RECORD_OVERHEAD_BYTES 128u
 #define PEER_LIST_MAX (LINK_BUFFER_BYTES + RESERVE_BYTES + ((size_t)96 << 20)) /* and the largest message */
 #define PEER_DRAIN_FRAMES 1024		 /* of one role in one turn */
@@ -261,18 +260,19 @@ refuse_link_message(struct worker *w, struct account *a, const struct msg *m)
 }
 
 static bool
-takes_room(struct peer *p, const struct account *a, const struct msg *m)
+takes_room(const struct options *o, struct peer *p, const struct account *a, const struct msg *m)
 {
 	uint32_t *used = &p->reserve_used[a->id % PEER_RESERVE_SHARES];
 	size_t listed = ring_out_listed_bytes(p->to);
+	uint64_t buffer = options_budget(o, LINK_BUFFER_BYTES, 16), reserve = options_budget(o, RESERVE_BYTES, 32);
 
 	if (p->faulty || p->index != PEER_JS)
 		return (!p->faulty && listed == 0);
-	if (listed <= LINK_BUFFER_BYTES / 2)
+	if (listed <= buffer / 2)
 		*used = 0;
-	if (listed <= LINK_BUFFER_BYTES)
+	if (listed <= buffer)
 		return (true);
-	if (listed > LINK_BUFFER_BYTES + RESERVE_BYTES || *used >= RESERVE_SHARE_BYTES)
+	if (listed > buffer + reserve || *used >= reserve / 8)
 		return (false);
 	*used += (uint32_t)(m->subject.n + m->body.n + RECORD_OVERHEAD_BYTES);
 	return (true);
@@ -289,7 +289,7 @@ admits(struct worker *w, struct peer *p, struct account *a, const struct msg *m)
 		return (false); /* early.c has a copy */
 	if (of_client && p->state != CTL_PEER_UP && is_api_request(p, m->subject))
 		return (false);
-	if (takes_room(p, a, m))
+	if (takes_room(&w->settings->o, p, a, m))
 		return (true);
 	if (m->origin == NULL) {
 		w->stats.unstored++;

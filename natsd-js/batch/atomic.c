@@ -75,8 +75,9 @@ check_memory(struct publish *p)
 {
 	const struct js_account *a = p->stream->account;
 	uint64_t own = a->staged_bytes[STORAGE_FILE] + a->staged_bytes[STORAGE_MEMORY];
+	uint64_t most = options_budget(a->js->options, ALL_STAGED_MAX, 8);
 
-	if (a->js->staged_bytes + own + 2 * atomic_staged_size(&p->proposed.m) <= ALL_STAGED_MAX)
+	if (a->js->staged_bytes + own + 2 * atomic_staged_size(&p->proposed.m) <= most)
 		return (0);
 	return (publish_refuse(p, API_ATOMIC_PUBLISH_TOO_MANY_INFLIGHT));
 }

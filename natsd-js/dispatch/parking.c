@@ -88,8 +88,10 @@ exceeds_spill(const struct request *rq, const struct request_queue *q)
 	const struct js_account *a = account_of(rq);
 	uint64_t spilled = hub_spilled_bytes(rq->js->hub), queued = q->bytes + q->count * SPILL_CHUNK_BYTES;
 	int64_t configured = rq->js->options->js_max_buffered_size;
-	uint64_t most = configured > (int64_t)BUFFERED_DEFAULT ? (uint64_t)configured : BUFFERED_DEFAULT;
-	uint64_t unused = HUB_SPILL_BYTES - spilled;
+	uint64_t usual = options_budget(rq->js->options, BUFFERED_DEFAULT, 16);
+	uint64_t most = configured > (int64_t)usual ? (uint64_t)configured : usual;
+	uint64_t all = most > usual ? HUB_SPILL_BYTES : options_budget(rq->js->options, HUB_SPILL_BYTES, 4);
+	uint64_t unused = all > spilled ? all - spilled : 0;
 
 	return ((spilled > most && queued > most) || (a != NULL && spilled > unused && a->parked_bytes > unused));
 }

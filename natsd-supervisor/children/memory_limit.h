@@ -2,9 +2,11 @@
 #ifndef SUPERVISOR_MEMORY_LIMIT_H
 #define SUPERVISOR_MEMORY_LIMIT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
-/* memory_limit - bytes: the least of the machine's memory and the limits of our cgroups. */
-uint64_t memory_limit(void);
+/* memory_limit - bytes: the least of the machine's memory and the limits of our cgroups.
+ * *contained: it is that of a cgroup. */
+uint64_t memory_limit(bool *contained);
 
 #endif

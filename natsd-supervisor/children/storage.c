@@ -136,12 +136,13 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 	return (0);
 }
 
-/* By default the capacity leaves room for everything else.  An operator who sets a limit may use all memory. */
+/* In a container the capacity leaves room for everything else.  An operator who sets a limit may use all memory. */
 static int
 open_memory(struct storage *st, const struct options *o, struct err *e)
 {
-	uint64_t limit = st->memory_limit = memory_limit(), room;
-	uint64_t wanted = o->js_max_memory < 0 ? limit - MIN(limit / 2, OTHER_MEMORY_MAX) : limit + STORE_OVERHEAD;
+	uint64_t limit = st->memory_limit = memory_limit(&st->contained), room;
+	uint64_t wanted = st->contained && o->js_max_memory < 0 ? limit - MIN(limit / 2, OTHER_MEMORY_MAX) :
+	    limit + STORE_OVERHEAD;
 
 	if (volatile_make(&st->memory, wanted, e) != 0)
 		return (-1);
@@ -233,6 +234,7 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 	fit(&o->subject_cache, "subject_cache", st->memory_limit / 16);
 	fit(&o->write_cache, "write_cache", st->memory_limit / 16);
 	fit(&o->ring_bytes, "ring_bytes", st->memory_limit / 16);
+	o->memory_limit = st->contained ? (int64_t)st->memory_limit : 0;
 	o->js_replaces = st->replaces;
 	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));
 }

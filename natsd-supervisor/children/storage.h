@@ -21,6 +21,7 @@ struct storage {
 	bool replaces;		      /* as of switching_check */
 	char store_dir[PATH_MAX];
 	uint64_t memory_limit;
+	bool contained; /* that is the limit of a cgroup */
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
 };
 
