@@ -109,4 +109,5 @@ message_delivered(struct message *m, unsigned count, int64_t pulled_at, unsigned
 		    seconds_of(m->ack_confirmed_at));
 	if (m->deliveries < count)
 		m->deliveries = count;
+	m->may_be_uncounted &= count < m->deliveries;
 }

@@ -44,6 +44,8 @@ struct message {
 	uint64_t seq;		 /* 0: unknown */
 	int64_t stored_by;	 /* when it was first seen or acknowledged */
 	unsigned deliveries;	 /* the highest count that one has shown */
+	int64_t delivered_at;	 /* the last time */
+	bool may_be_uncounted;	 /* a power cut may have taken that delivery back */
 	int64_t ack_confirmed_at; /* NEVER */
 	uint64_t letter_seq;	  /* of its dead letter; 0: none was seen */
 

@@ -178,7 +178,7 @@ has_no_exhausted_job(struct client *c, struct stream *s)
 	struct message *found;
 
 	for (const struct message *m = s->history.messages; m != NULL; m = m->next)
-		if (m->deliveries >= MAX_DELIVER &&
+		if (m->deliveries >= MAX_DELIVER && !m->may_be_uncounted &&
 		    (!read_next(c, s, m->seq, &found) || found == m))
 			return (text_of("m%u has used up its deliveries, and is still there",
 			    m->number));

@@ -60,6 +60,7 @@ take_delivery(struct stream *s, const struct request *pull, const struct packet 
 	if (m == NULL)
 		return (NULL);
 	message_delivered(m, (unsigned)number_in(p->reply, 4), pull->sent_at, pull->number);
+	m->delivered_at = now();
 	if (s->orders_keys)
 		history_add_reading(&s->history,
 		    &(struct reading){ .request = pull->number, .rule = "order", .key = m->key,

@@ -141,11 +141,21 @@ kill_server(struct fault *f)
 	start_again(f);
 }
 
+/* A consumer without peers delivers before its commit is synced (docs/js.md), which a failing disk delays. */
+static void
+doubt_deliveries(const struct server *server)
+{
+	EACH_STREAM(s)
+		for (struct message *m = s->history.messages; s->replicas == 1 && m != NULL; m = m->next)
+			m->may_be_uncounted |= server->had_disk_fault || now() - m->delivered_at < 200 * MS;
+}
+
 static void
 cut_power(struct fault *f)
 {
 	if (!claim(f))
 		return;
+	doubt_deliveries(f->server);
 	server_cut_power(f->server, &f->dice);
 	start_again(f);
 }
@@ -163,6 +173,7 @@ black_out(struct fault *f)
 	for (unsigned i = 0; i < cluster.servers; i++)
 		if (!is_claimed[i]) {
 			cut[i] = is_claimed[i] = true;
+			doubt_deliveries(&servers[i]);
 			server_cut_power(&servers[i], &f->dice);
 		}
 	if ((f->kind->traits & DESTROYS_COPY) != 0 && cut[f->server->index]) {
