@@ -31,4 +31,8 @@ struct clock_guard { /* zeros: the first time is believed */
 int64_t clock_guard(struct clock_guard *, int64_t wall, int64_t boot);
 int64_t clock_guard_now(struct clock_guard *, int64_t wall);
 
+/* clock_guard_recall - an earlier process saw the time `seen`.  If the clock is behind that, it was set back:
+ * its return is believed, also after a downtime of up to CLOCK_GUARD_NS. */
+void clock_guard_recall(struct clock_guard *, int64_t wall, int64_t seen);
+
 #endif

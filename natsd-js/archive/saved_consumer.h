@@ -22,6 +22,7 @@ struct saved_delivery {
 	uint64_t redeliveries;
 	uint64_t key; /* of a pending one with an order per key; else 0 */
 	bool is_mark; /* as in struct delivery; it is saved as pending */
+	bool is_past; /* the time had passed when it was saved */
 };
 
 struct saved_state { /* zeroed: nothing was delivered */

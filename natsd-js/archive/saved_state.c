@@ -74,6 +74,7 @@ saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : p->floor.number + 1;
 		struct delivery *d = must_have(deliveries_add(open, from->stream_seq, number, from->time));
 
+		d->is_past = from->is_past;
 		deliveries_count(open, d,
 		    from->redeliveries < INT32_MAX ? (uint32_t)from->redeliveries : INT32_MAX);
 		if (!from->pending)

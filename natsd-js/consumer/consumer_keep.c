@@ -33,7 +33,7 @@
 #define BACKLOG_LONG 1024u /* sequences */
 #define PULL_BYTES (8 * 8 + 2 + 2 + NAME_LONG + 2) /* and the reply subject */
 
-enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2, OPEN_KEYED = 4, OPEN_MARK = 8 };
+enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2, OPEN_KEYED = 4, OPEN_MARK = 8, OPEN_PAST = 16 };
 enum { PULL_NO_WAIT = 1, PULL_GROUPED = 2, PULL_SERVED = 4 };
 
 static uint64_t
@@ -248,7 +248,8 @@ chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[
 		wr_u32(&out, d->again);
 		wr_u32(&out, d->queued);
 		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0) |
-		    (d->key != 0 ? OPEN_KEYED : 0) | (d->is_mark ? OPEN_MARK : 0)));
+		    (d->key != 0 ? OPEN_KEYED : 0) | (d->is_mark ? OPEN_MARK : 0) |
+		    (to_wall != 0 && d->at <= c->js->now ? OPEN_PAST : 0)));
 		if (d->key != 0)
 			wr_u64(&out, deliveries_key_of(&c->progress.open, d));
 	}
@@ -275,6 +276,8 @@ chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 		if (number == 0 || seq >= c->progress.next_seq ||
 		    (open->end > 0 && open->list[open->end - 1].seq >= seq))
 			continue;
+		if ((flags & OPEN_PAST) && at > c->js->now) /* the clock was set back */
+			at = c->js->now;
 		d = must_have(deliveries_add(open, seq, number, at));
 		deliveries_count(open, d, again);
 		d->unseen = (flags & OPEN_UNSEEN) != 0;

@@ -214,7 +214,7 @@ copy_ledger(struct replica *r)
 {
 	const struct jetstream *js = r->stream->js;
 
-	return (ledger_copy(&r->ledger, js->now - js->wall) &&
+	return (ledger_copy(&r->ledger, js->wall, js->now) &&
 	    (r->consumer->rewrite == NULL || lane_is_exhausted(r->stream->lane)));
 }
 
@@ -245,7 +245,7 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 {
 	if (!l->started)
 		return;
-	STEPS_UNIT((void)ledger_copy(l, c->js->now - c->js->wall));
+	STEPS_UNIT((void)ledger_copy(l, c->js->wall, c->js->now));
 	consumer_replace_deliveries(c, &l->copy);
 	consumer_take_positions(c, l);
 	consumer_note_refiltered(c);

@@ -101,6 +101,7 @@ apply_delivered(const struct change *c, struct rd *in)
 	int64_t time = rd_varint(in);
 	bool awaits_ack = c->config->ack_policy != ACK_NONE;
 	struct progress *p = &c->l->progress;
+	bool is_delivery = at.number > p->delivered.number; /* a delay repeats an earlier number */
 	struct delivery *d;
 
 	if (in->short_ || (at.seq >= p->next_seq && at.number == 0))
@@ -111,6 +112,7 @@ apply_delivered(const struct change *c, struct rd *in)
 	if (d == NULL)
 		return;
 	d->at = time < 0 ? 0 : time;
+	d->is_past = is_delivery;
 	if (is_given_up(c, attempt, in))
 		progress_give_up(p, d, attempt);
 }
@@ -378,8 +380,10 @@ encode_delivery(const struct ledger *l, const struct delivery *d, struct buf *to
 
 	wr_uvarint(&out, d->seq - l->progress.floor.seq);
 	if (l->writing.stage == LEDGER_PENDING) {
+		int64_t ago = l->writing.seconds - d->at / NS_PER_S;
+
 		wr_uvarint(&out, d->number - l->progress.floor.number);
-		wr_varint(&out, l->writing.seconds - d->at / NS_PER_S);
+		wr_varint(&out, d->is_past && ago < 0 ? 0 : ago);
 	} else {
 		wr_uvarint(&out, d->again);
 	}
@@ -457,9 +461,9 @@ ledger_encode(struct ledger *l, int64_t now, struct buf *to)
 }
 
 bool
-ledger_copy(struct ledger *l, int64_t ns)
+ledger_copy(struct ledger *l, int64_t wall, int64_t now)
 {
-	int more = deliveries_copy(&l->copy, &l->progress.open, ns);
+	int more = deliveries_copy(&l->copy, &l->progress.open, now - wall, now);
 
 	must(more < 0);
 	return (more == 0);

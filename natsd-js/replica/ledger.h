@@ -60,8 +60,8 @@ void ledger_cancel_decoding(struct ledger *);
 /* ledger_encode - appends a slice.  false: call again, with the ledger unchanged. */
 bool ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);
 
-/* ledger_copy - a slice of `copy`, with times moved by `ns`; each item begins it anew.  false: call again. */
-bool ledger_copy(struct ledger *, int64_t ns);
+/* ledger_copy - a slice of `copy`, with monotonic times; each item begins it anew.  false: call again. */
+bool ledger_copy(struct ledger *, int64_t wall, int64_t now);
 
 void ledger_forget_pulls(struct ledger *);
 void ledger_free(struct ledger *); /* and zeroes it */

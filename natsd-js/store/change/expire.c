@@ -96,10 +96,24 @@ expires_again(struct stream *s, int64_t least)
 		stream_expires(s, when > least ? when : least);
 }
 
+/* After a restart, only the times of messages show that the clock was set back. */
+static void
+recall_times(struct stream *s, int64_t now)
+{
+	const struct timeline *t = &s->timeline;
+	int64_t seen = s->last_time;
+
+	if (t->count > 0 && t->falls[t->count - 1].before > seen)
+		seen = t->falls[t->count - 1].before;
+	clock_guard_recall(&s->store->clock, now, seen);
+	clock_guard_recall(&s->store->wall, now, seen);
+}
+
 void
 stream_max_age(struct stream *s, int64_t ns, int64_t now)
 {
 	s->removal->max_age = ns;
+	recall_times(s, now);
 	expires_again(s, now);
 }
 

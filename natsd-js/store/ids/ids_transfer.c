@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/store/ids/stream_ids.h"
 
 #define SLOTS_PER_STEP 8u
@@ -15,9 +17,11 @@ export_page(struct stream *s, const struct id_part *p, const struct id_cursor *a
 	struct id_entry page[IDS_PAGE_SLOTS];
 	enum store_result result = stream_ids_page(s, p, (uint32_t)(at->slot / IDS_PAGE_SLOTS), page, err);
 
-	for (const struct id_entry *e = page; result == STORE_OK && e < page + IDS_PAGE_SLOTS; e++)
-		if (!ids_is_free(e) && ids_counts(s->ids, p, e) && e->seq > at->after && e->seq <= at->last)
+	for (struct id_entry *e = page; result == STORE_OK && e < page + IDS_PAGE_SLOTS; e++)
+		if (!ids_is_free(e) && ids_counts(s->ids, p, e) && e->seq > at->after && e->seq <= at->last) {
+			e->time = MIN(e->time, p->last_time); /* see ids_set_clock */
 			ids_entry_put(out, e);
+		}
 	steps_take(IDS_PAGE_SLOTS / SLOTS_PER_STEP);
 	return (result);
 }

@@ -169,7 +169,22 @@ START_TEST(a_clock_that_was_set_back_may_return)
 }
 END_TEST
 
+START_TEST(a_clock_that_is_behind_at_the_start_may_return)
+{
+	begin();
+	put(now + YEAR, "a");
+	put(now, "b");
+	restart(_i);
+	stream_max_age(stream, SECOND, now);
+	ck_assert_int_eq(stream_expiry_time(stream, now), now);
+	ck_assert_int_lt(stream_expiry_time(stream, now + YEAR / 2), now + YEAR / 4);
+	ck_assert_int_eq(stream_expiry_time(stream, now + YEAR + 300 * SECOND), now + YEAR + 300 * SECOND);
+	finish();
+}
+END_TEST
+
 UNIT_MAIN("store_clock",
+    tcase_add_loop_test(tc, a_clock_that_is_behind_at_the_start_may_return, FROM_JOURNAL, RESTARTS);
     tcase_add_loop_test(tc, searches_and_max_age_pass_wrong_times, 0, RESTARTS);
     tcase_add_test(tc, many_small_falls_do_not_hide_a_large_one);
     tcase_add_loop_test(tc, an_id_from_the_future_ends_no_other, 0, RESTARTS);
