@@ -87,10 +87,10 @@ struct group {
 	/* `ready` is the index at which this server has applied all that its leader had at the time
 	 * of the election or the opening.  A leader decides nothing before that. */
 	uint64_t ready;
-	bool leading;
 	int64_t took_over_at; /* monotonic: from then on, no other server has led; see GROUP_STATUS */
 	uint64_t led_term;    /* the last term that this server has led; 0: none */
 	uint64_t entry_term;  /* of the entry that is being applied */
+	bool leading;
 	bool sending; /* proposals go to natsd-raft */
 	bool next_is_own; /* the first pending item is the one that is being applied */
 
