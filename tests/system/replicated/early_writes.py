@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The payloads of a busy replicated stream skip the store's journal, and faults lose none of them."""
 
+import glob
 import itertools
 
 from harness import equal, true
@@ -33,9 +34,9 @@ def burst(js, acknowledged, fault=None):
 def skips_the_journal(c, node, acknowledged):
 	def find(pattern):
 		files = []
-		for path in node.data.glob(pattern):
+		for name in glob.glob(pattern, root_dir=node.data):  # unlike Path.glob, it bears a folder that vanishes
 			try:
-				files.append(path.read_bytes())
+				files.append((node.data / name).read_bytes())
 			except FileNotFoundError:
 				pass
 		return {mark for mark in marks if any(mark in data for data in files)}

@@ -68,9 +68,8 @@ class Replicated(JetStream):
 		return reply
 
 	def post(self, subject, *args, **more):
-		if subject.startswith("$JS.API.DIRECT.GET."):
-			eventually(lambda: self.is_current(self.server), "the copy that answers direct gets")
-		elif self.has_stored and subject.startswith("$JS.API.CONSUMER."):
+		"""Any copy may answer a direct get."""
+		if subject.startswith("$JS.API.DIRECT.GET.") or (self.has_stored and subject.startswith("$JS.API.CONSUMER.")):
 			self.await_copies()
 		super().post(subject, *args, **more)
 
