@@ -29,7 +29,6 @@ struct js_stream {
 	struct str name; /* terminated */
 	uint64_t id;	 /* unique over both stores */
 	uint64_t blame;	 /* its key (core/blame.h) */
-	bool suspect;	 /* a death counts against it */
 	struct stream_config *claimed; /* while it is offline: its subjects stay taken; may be NULL */
 	char *offline;	 /* why it can only be deleted; NULL: it is in service */
 
@@ -85,6 +84,7 @@ struct js_stream {
 	unsigned marks; /* the features that are stored under STREAM_MARKS_KEY */
 	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
 	unsigned frozen;		/* backups that are saving its consumers */
+	bool suspect; /* a death counts against it */
 	bool purging; /* what the store removes now is part of a purge */
 
 	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */
