@@ -76,6 +76,7 @@ check-optimised: all-am tests/system/storage/natsd-js$(EXEEXT)
 # Everything, with the long form of what has one, and deliberate faults that must be noticed.
 check-long:
 	NATSD_LONG=1 NATSD_WORKERS=1,2,8 $(MAKE) $(AM_MAKEFLAGS) check
+	NATSD_LONG=1 $(srcdir)/contrib/debian lint
 	$(srcdir)/tests/mutants/run
 	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/suites/run || test $$? = 77
 # That the deliberate faults still fit the tree is looked at each time.
