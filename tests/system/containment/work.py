@@ -158,7 +158,8 @@ def a_page_of_subjects_has_each_once_while_others_come_and_go(js):
 	true({subject_of(seq) for seq in range(2, COUNT + 1)} <= set(names), "none is left out")
 
 
-@scenario(settings(), natsd_only=True)
+# The reply exceeds the socket's buffers, and the client does not read while it waits for the restart.
+@scenario(settings(other='write_deadline: "5m"'), natsd_only=True)
 def a_batch_that_a_crash_interrupts_repeats_no_message(js):
 	fill(js)
 	inbox = direct(js, seq=1, batch=COUNT)
