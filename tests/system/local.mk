@@ -1,6 +1,6 @@
 # System tests: programs in Python 3 (standard library) that start the real servers.
 TEST_EXTENSIONS = .py
-PY_LOG_COMPILER = python3
+PY_LOG_COMPILER = $${PYTHON:-python3}
 # They speak TAP: each case counts.  A failed case says so itself, the exit status adds nothing.
 PY_LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(SHELL) $(top_srcdir)/build-aux/tap-driver.sh --ignore-exit
 AM_TESTS_ENVIRONMENT = \
