@@ -106,7 +106,8 @@ keep(const struct request *rq, struct kept *k)
 	const struct repeats *r = rq->js->repeats;
 	struct buf note = BUF_UNBOUNDED;
 
-	if (rq->account->repeat_bytes + bytes_of(k) + (r == NULL ? 0 : r->replies.bytes + r->awaited.bytes) > BYTES_MAX)
+	if (rq->account->repeat_bytes + bytes_of(k) + (r == NULL ? 0 : r->replies.bytes + r->awaited.bytes) >
+	    options_budget(rq->js->options, BYTES_MAX, 32))
 		return;
 	k->counted = rq->account;
 	remember(rq->js, k);
@@ -231,7 +232,7 @@ repeats_note_served(struct jetstream *js, struct str subject, struct str reply)
 	if (!str_starts(reply, STR("_R_.")))
 		return;
 	served = &repeats_of(js)->served;
-	if (served->bytes > SERVED_BYTES_MAX)
+	if (served->bytes > options_budget(js->options, SERVED_BYTES_MAX, 64))
 		list_expire(served, STAILQ_FIRST(&served->by_age)->until);
 	list_add(served, &(struct kept){ .key = served_key(js, subject, reply), .until = js->now + SERVED_NS });
 }

@@ -169,3 +169,10 @@ request_yield(struct request *rq, uint64_t progress)
 	request_continue(rq, progress);
 	rq->slow = true;
 }
+
+void
+request_yield_search(struct request *rq)
+{
+	request_yield(rq, 0);
+	rq->searches = true;
+}

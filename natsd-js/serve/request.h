@@ -5,7 +5,7 @@
  * are one commit.  When that commit has no room, or the stream is busy with a long task, the request
  * is parked behind the stream's earlier ones.  It stays in the inbox or in the hub's spill meanwhile,
  * and other streams go on.  A read that needs several slices waits in a second queue, so that it holds up
- * no publish, unless it has to see one state (stream/hold.h).
+ * no other connection's publish, unless it has to see one state (stream/hold.h).
  */
 #ifndef NATSD_JS_SERVE_REQUEST_H
 #define NATSD_JS_SERVE_REQUEST_H
@@ -50,6 +50,7 @@ struct request {
 	uint64_t awaited;     /* the proposal that a list or a get waits for; 0: none yet */
 	bool poisoned;	      /* it has ended natsd-js before */
 	bool slow;	      /* it has yielded */
+	bool searches;	      /* it has yielded, and is a get of messages */
 	uint64_t progress;    /* see request_yield */
 	struct lookup *lookup; /* of a slow read */
 
@@ -124,9 +125,11 @@ bool request_waits_if(struct request *, bool);
  * Its state is a struct lookup (stream/message_get.h).
  * request_yield - it goes on in a later turn.  If it has sent a part of its reply, `progress` (not 0,
  *	56 bits) tells how far; that is never lost.
+ * request_yield_search - the same for a get, which its connection's later publishes wait for.
  * request_continue - the same, but it keeps its place ahead of later requests.
  */
 void request_yield(struct request *, uint64_t progress);
+void request_yield_search(struct request *);
 void request_continue(struct request *, uint64_t progress);
 struct lookup *request_keep_lookup(struct request *); /* made if need be, without a filter */
 void request_drop_filter(struct request *);	      /* of its lookup, before another search */

@@ -2,7 +2,7 @@
  * Messages read directly: they come as they are, with headers that say which they are (jetstream-streams.md 11).
  *
  * A get of several messages sees the state at the end of its search, which the store keeps up to date.  From then on
- * it holds the stream.
+ * it holds the stream.  After a crash it searches again, and goes on only if the part that was sent is unchanged.
  */
 #include "config.h"
 
@@ -18,6 +18,8 @@
 #include "natsd-js/stream/message_get.h"
 
 #define SUBJECTS_MAX 1024u
+#define BATCH_MAX (INT64_C(1) << 23) /* so that the count fits into a request's progress */
+#define CHANGED "500 the stream has changed during a restart"
 #define BACKLOG_MAX ((uint64_t)80 << 20) /* of the outbox, whatever max_bytes says */
 
 enum stage { STAGE_NEW, STAGE_COUNTING, STAGE_SENDING };
@@ -67,7 +69,7 @@ say(struct reading *r, const struct store_message *m, bool is_new)
 	r->l->last = m->seq;
 	r->l->bytes += (int64_t)(m->subject.n + m->headers.n + m->payload.n);
 	r->l->sent++;
-	return (r->l->bytes >= most || lane_backlog(r->rq->lane) >= BACKLOG_MAX ? -1 : 0);
+	return (r->l->bytes >= most || (is_new && lane_backlog(r->rq->lane) >= BACKLOG_MAX) ? -1 : 0);
 }
 
 static void
@@ -107,6 +109,29 @@ count_batch(struct reading *r, struct err *err)
 	    STORE_DAMAGED : STORE_NONE);
 }
 
+/* How many messages were sent, and the last one.  Messages below that can only go, so after a crash the same two
+ * numbers show that what was sent also begins the reply in the present state. */
+static uint64_t
+progress_of_batch(const struct lookup *l)
+{
+	return ((uint64_t)l->sent << 32 | (uint32_t)l->last);
+}
+
+/* Before an upgrade, the progress may have been just the last sequence. */
+static bool
+was_sent(const struct reading *r, uint64_t seq)
+{
+	uint64_t count = r->rq->progress >> 32;
+
+	return (count == 0 ? seq <= r->rq->progress : (uint64_t)r->l->sent < count);
+}
+
+static bool
+differs_from_sent(const struct reading *r)
+{
+	return ((uint64_t)r->l->sent <= r->rq->progress >> 32 && progress_of_batch(r->l) != r->rq->progress);
+}
+
 /* STORE_BUSY: there is more. */
 static enum store_result
 send_batch(struct reading *r, struct err *err)
@@ -119,7 +144,8 @@ send_batch(struct reading *r, struct err *err)
 	    (result = message_vouch(r->s, &m, err)) == STORE_OK) {
 		l->seq = m.seq + 1;
 		l->left -= l->left > 0 && !r->get.no_hdr;
-		if (say(r, &m, m.seq > r->rq->progress) != 0 || l->sent == r->get.batch)
+		if (say(r, &m, !was_sent(r, m.seq)) != 0 || l->sent == r->get.batch || l->sent == BATCH_MAX ||
+		    (!was_sent(r, m.seq) && differs_from_sent(r)))
 			break;
 		if (steps_spent())
 			return (STORE_BUSY);
@@ -140,10 +166,12 @@ read_batch(struct reading *r)
 		result = count_batch(r, &err);
 	if (result == STORE_OK)
 		result = send_batch(r, &err);
-	if (result == STORE_BUSY && r->l->stage != STAGE_SENDING)
-		request_yield(r->rq, 0);
+	if (result == STORE_BUSY && r->l->stage != STAGE_SENDING && r->rq->progress == 0)
+		request_yield_search(r->rq);
 	else if (result == STORE_BUSY)
-		hold_stream(r->rq, r->l->last);
+		hold_stream(r->rq, was_sent(r, r->l->seq) ? 0 : progress_of_batch(r->l));
+	else if (differs_from_sent(r))
+		status(r, CHANGED);
 	else if (result == STORE_OK)
 		say_end(r, 0);
 	else
@@ -238,10 +266,10 @@ list_lasts(struct reading *r)
 	free(l->seqs);
 	l->seqs = found.seqs;
 	l->count = found.count;
-	if (result == STORE_BUSY && (has_future_bound(r) || hold_is_own(r->rq)))
+	if (result == STORE_BUSY && (has_future_bound(r) || hold_is_own(r->rq) || r->rq->progress != 0))
 		hold_stream(r->rq, 0);
 	else if (result == STORE_BUSY)
-		request_yield(r->rq, 0);
+		request_yield_search(r->rq);
 	else if (result != STORE_OK && result != STORE_NONE)
 		status(r, "500 it cannot be read");
 	else if (l->count > SUBJECTS_MAX)
@@ -249,7 +277,7 @@ list_lasts(struct reading *r)
 	else if (l->count == 0)
 		status(r, "404 No Results");
 	else if (r->rq->progress != 0 && (uint32_t)r->rq->progress != digest_of_lasts(l))
-		status(r, "500 the stream has changed during a restart");
+		status(r, CHANGED);
 	else
 		l->stage = STAGE_SENDING;
 	return (l->stage == STAGE_SENDING);

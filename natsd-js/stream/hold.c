@@ -6,6 +6,7 @@
 
 #define SERIES_NS (40 * NS_PER_MS)	     /* of holds in a row, after which there is a ... */
 #define PAUSE_NS (BUSY_RETRY_NS + NS_PER_MS) /* ... in which each waiting timer tries again */
+#define READS_CHECKED 64u /* a publish waits behind more slow reads than these, if any of them is a get */
 
 static bool
 has_paused(const struct js_stream *s)
@@ -76,4 +77,28 @@ removal_awaits_readers(struct request *rq)
 	if (request_waits_if(rq, s->requests.slow.count > 0 && !lane_is_exhausted(s->lane)))
 		return (true);
 	return (rq->deferred = consumers_are_delivering(s));
+}
+
+static bool
+follows_search(const struct request *rq, bool rolls_up)
+{
+	uint64_t cid = rq->msg.tail.cid;
+	const struct parked *p;
+	unsigned checked = 0;
+	bool any = false;
+
+	STAILQ_FOREACH(p, &rq->stream->requests.slow.list, link) {
+		if (p->rq.searches && (rolls_up || (cid != 0 && cid == p->rq.msg.tail.cid)))
+			return (true);
+		any |= p->rq.searches;
+		if (++checked > READS_CHECKED)
+			return (any || rolls_up);
+	}
+	return (false);
+}
+
+bool
+publish_awaits_readers(struct request *rq, bool rolls_up)
+{
+	return (request_waits_if(rq, rq->stream->requests.slow.count > 0 && follows_search(rq, rolls_up)));
 }

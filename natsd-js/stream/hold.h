@@ -30,4 +30,8 @@ bool holds_owe_output(const struct jetstream *);
  * it would overtake an earlier read, or the delivery to a waiting consumer. */
 bool removal_awaits_readers(struct request *);
 
+/* publish_awaits_readers - likewise before a client's publish, which follows the gets of its own connection.
+ * A roll-up is a purge, and follows all gets. */
+bool publish_awaits_readers(struct request *, bool rolls_up);
+
 #endif

@@ -108,7 +108,7 @@ take(struct request *rq, void *arg)
 
 	(void)arg;
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
-	if (!hold_is_own(rq) && rq->stream->log->defers(&p))
+	if (!hold_is_own(rq) && (publish_awaits_readers(rq, p.h->rollup.n > 0) || rq->stream->log->defers(&p)))
 		rq->deferred = true;
 	else if (batch_is_fast(rq, &p) || p.h->batch_id.n > 0)
 		take_batched(rq, &p, &m);

@@ -119,7 +119,7 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 	enum store_result r = STORE_TRY(find(rq, g, m, err));
 
 	if (r == STORE_BUSY)
-		request_yield(rq, 0);
+		request_yield_search(rq);
 	return (r == STORE_OK ? message_vouch(rq->stream, m, err) : r);
 }
 

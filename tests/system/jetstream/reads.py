@@ -1,8 +1,12 @@
 #!/usr/bin/env python3
 """A read that takes several slices sees one state, and a later removal overtakes no read or delivery."""
 
-from harness import equal, main
-from harness.jetstream import in_batch, seqs, settings
+import signal
+import time
+
+from harness import equal, main, true
+from harness.cluster import frozen
+from harness.jetstream import JetStream, in_batch, seqs, settings
 from harness.scenario import scenario
 
 KEYS = 400
@@ -43,15 +47,47 @@ def last_messages_are_of_one_batch(js):
 
 
 @scenario(SMALL_SLICES, natsd_only=True)
-def a_long_search_holds_up_no_publish(js):
-	js.stream(max_msgs_per_subject=1, allow_direct=True)
-	js.store("s.a.key", "s.b.key")
+def a_long_search_holds_up_only_roll_ups_and_its_own_connection(js):
+	def values_beside(get, writer, value, headers=None):
+		js.store("s.a.key", body="old")
+		with frozen(js.server, "js"):
+			js.send(frame("$JS.API.DIRECT.GET.S", get, inbox.subject) * 5)
+			js.flush()
+			writer.post("s.a.key", value, headers)
+			writer.flush()
+		results = [[m.text for m in until_status(inbox)] for _ in range(5)]
+		equal({len(found) for found in results}, {2})
+		return results[-1]
+	js.stream(max_msgs_per_subject=1, allow_direct=True, allow_rollup_hdrs=True)
+	js.store("s.b.key")
 	js.fill(20000, "s.{}.x")
 	inbox = js.listen()
-	for value, get in enumerate(('{"multi_last": ["s.*.key"]}', '{"next_by_subj": "s.*.key", "batch": 9}')):
-		js.send(frame("$JS.API.DIRECT.GET.S", get, inbox.subject) * 5 + frame("s.a.key", str(value)))
-		results = [[m.text for m in until_status(inbox)] for _ in range(5)]
-		equal(({len(found) for found in results}, results[-1]), ({2}, ["", str(value)]))
+	with JetStream(js.server) as other:
+		for get in '{"multi_last": ["s.*.key"]}', '{"next_by_subj": "s.*.key", "batch": 9}':
+			equal(values_beside(get, other, "new"), ["", "new"])
+			equal(values_beside(get, other, "purged", {"Nats-Rollup": "sub"}), ["", "old"])
+			equal(values_beside(get, js, "own"), ["", "old"])
+
+
+@scenario(settings(other="natsd { ring_bytes: 2MB }"), natsd_only=True)
+def a_batch_mixes_no_states_through_a_crash(js):
+	"""The reply is stuck before the front while its first and last message expire."""
+	js.stream(allow_direct=True, allow_msg_ttl=True, storage="memory")
+	js.server.tolerant, inbox = True, js.listen()
+	js.store("s.first", headers={"Nats-TTL": "1s"})
+	js.pipeline([("s.a", bytes(50000))] * KEYS)
+	js.store("s.last", headers={"Nats-TTL": "1s"})
+	with frozen(js.server, "js") as thaw:
+		js.post("$JS.API.DIRECT.GET.S", {"seq": 1, "batch": 9999}, reply=inbox.subject)
+		js.flush()
+		with frozen(js.server, "front"):
+			thaw()
+			time.sleep(1)  # the TTL
+			js.server.signal_role("js", signal.SIGKILL)
+	found = set()
+	while not (m := inbox.next()).status:
+		found.add(m.headers["Nats-Subject"])
+	true(m.status.startswith("500") or "s.first" not in found or "s.last" in found, f"{m.status} after {found}")
 
 
 @scenario(natsd_only=True)
