@@ -290,6 +290,7 @@ fire_timers(struct jetstream *js, struct lane *first, void (*fire)(struct lane *
 static void
 find_expiries(struct lane *l, int64_t now)
 {
+	store_see_clock(l->store, wall_now().ns);
 	store_due(l->store, (struct mono){ now }, on_expiry, NULL);
 }
 

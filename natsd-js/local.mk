@@ -80,7 +80,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_follow.c \
 	natsd-js/consumer/consumer_group.c \
 	natsd-js/consumer/consumer_info.c \
-	natsd-js/consumer/consumer_keep.c \
+	natsd-js/consumer/consumer_keep.c natsd-js/consumer/chunk.h natsd-js/consumer/chunk.c \
 	natsd-js/consumer/consumer_marks.h natsd-js/consumer/consumer_marks.c \
 	natsd-js/consumer/consumer_news.c \
 	natsd-js/consumer/consumer_next.c \

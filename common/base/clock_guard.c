@@ -1,6 +1,7 @@
 #include "config.h"
 
-#include <stdbool.h>
+#include <sys/param.h>
+
 #include <time.h>
 
 #include "common/base/clock_guard.h"
@@ -11,36 +12,53 @@
 #define BOOT_CLOCK CLOCK_MONOTONIC
 #endif
 
+#define NEAR_NS (CLOCK_GUARD_NS + CLOCK_GUARD_JUMP_NS) /* a witness may be so old */
+
+static void
+expect(struct clock_guard *g, int64_t offset, int64_t boot)
+{
+	if (boot >= g->expected_until || offset > g->expected)
+		g->expected = offset;
+	g->expected_until = boot + CLOCK_GUARD_NS;
+}
+
+static bool
+is_correction(const struct clock_guard *g, int64_t offset, int64_t boot)
+{
+	return (boot < g->expected_until && offset > g->expected - NEAR_NS && offset < g->expected + NEAR_NS);
+}
+
 static int64_t
 believe(struct clock_guard *g, int64_t wall, int64_t boot)
 {
-	if (g->started != 0 && g->offset - (wall - boot) >= CLOCK_GUARD_JUMP_NS && boot >= g->left_until) {
-		g->left = g->offset;
-		g->left_until = boot + CLOCK_GUARD_NS;
-	}
+	if (!g->started)
+		g->started_at = boot;
+	else if (g->offset - (wall - boot) >= CLOCK_GUARD_JUMP_NS)
+		expect(g, g->offset, boot);
 	g->offset = wall - boot;
-	g->jumped_at = 0;
-	g->started = 1;
+	g->doubt.at = 0;
+	g->started = true;
 	return (wall);
 }
 
 int64_t
 clock_guard(struct clock_guard *g, int64_t wall, int64_t boot)
 {
-	int64_t offset = wall - boot;
+	int64_t offset = wall - boot, unread = MIN(boot - g->read_at, CLOCK_GUARD_JUMP_NS / 2);
 
-	if (g->started == 0 || offset - g->offset < CLOCK_GUARD_JUMP_NS ||
-	    (boot < g->left_until && offset < g->left + CLOCK_GUARD_JUMP_NS &&
-	    offset > g->left - CLOCK_GUARD_NS - CLOCK_GUARD_JUMP_NS))
+	g->read_at = boot;
+	if (!g->started || offset - g->offset < CLOCK_GUARD_JUMP_NS || is_correction(g, offset, boot))
 		return (believe(g, wall, boot));
-	/* Further forward: that one has to stand by itself. */
-	if (g->jumped_at == 0 || offset - g->jumped_to >= CLOCK_GUARD_JUMP_NS) {
-		g->jumped_at = boot;
-		g->jumped_to = offset;
+	/* A further jump has to stand by itself. */
+	if (g->doubt.at == 0 || offset - g->doubt.offset >= CLOCK_GUARD_JUMP_NS) {
+		g->doubt.landing = wall - unread;
+		if (g->doubt.at == 0)
+			g->doubt.first_landing = g->doubt.landing;
+		g->doubt.at = boot;
+		g->doubt.offset = offset;
 	}
-	if (boot - g->jumped_at < CLOCK_GUARD_NS)
-		return (boot + g->offset);
-	return (believe(g, wall, boot));
+	g->doubt.first_landing = MIN(g->doubt.first_landing, wall - unread); /* it may have gone a part of the way back */
+	return (boot - g->doubt.at < CLOCK_GUARD_NS ? boot + g->offset : believe(g, wall, boot));
 }
 
 static int64_t
@@ -57,16 +75,19 @@ clock_guard_now(struct clock_guard *g, int64_t wall)
 	return (clock_guard(g, wall, boot_now()));
 }
 
-void
-clock_guard_recall(struct clock_guard *g, int64_t wall, int64_t seen)
+int64_t
+clock_guard_for(struct clock_guard *g, int64_t wall, int64_t earliest)
 {
-	int64_t boot, left;
+	int64_t believed = clock_guard_now(g, wall);
 
-	if (seen <= wall + NS_PER_S || seen > INT64_MAX - 2 * CLOCK_GUARD_NS)
-		return;
-	boot = boot_now();
-	left = seen + CLOCK_GUARD_NS - boot;
-	if (boot >= g->left_until || left > g->left)
-		g->left = left;
-	g->left_until = boot + CLOCK_GUARD_NS;
+	return (earliest >= g->doubt.landing ? wall : believed);
+}
+
+bool
+clock_guard_witness(struct clock_guard *g, int64_t seen)
+{
+	if (!clock_guard_is_surprised(g, seen) || seen >= (g->doubt.at != 0 ? g->doubt.first_landing : INT64_MAX - NEAR_NS))
+		return (false);
+	expect(g, seen - g->read_at, g->read_at);
+	return (true);
 }

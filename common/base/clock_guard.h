@@ -3,13 +3,14 @@
  * mistake is not believed at once.
  *
  * A jump forward that the time since the start of the machine does not explain (which goes on while it
- * is suspended) has to stand for CLOCK_GUARD_NS.  Until then time goes on as if it had not happened.
- * Back it is believed at once: then things only live longer.  So is the return from there within
- * CLOCK_GUARD_NS.
+ * is suspended) is doubted for CLOCK_GUARD_NS.  Until then time goes on as if it had not happened.
+ * A jump back is believed at once, since things then only live longer.  So is a correction: a jump to
+ * about a time that this clock has recently left, or that a witness has shown.
  */
 #ifndef COMMON_CLOCK_GUARD_H
 #define COMMON_CLOCK_GUARD_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/mono.h"
@@ -17,13 +18,17 @@
 #define CLOCK_GUARD_NS (600 * NS_PER_S)
 #define CLOCK_GUARD_JUMP_NS (60 * NS_PER_S) /* less is no jump */
 
+/* An offset is wall time less boot time.  Members that end in _at or _until are boot times. */
 struct clock_guard { /* zeros: the first time is believed */
-	int64_t offset;	    /* wall - boot, as it is believed */
-	int64_t jumped_to;  /* another one, which has to stand, */
-	int64_t jumped_at;  /* since then, by boot; 0: none */
-	int64_t left;	    /* the offset before the last jump back, */
-	int64_t left_until; /* to which the clock may return until then */
-	int64_t started;
+	bool started;
+	int64_t started_at, read_at;
+	int64_t offset; /* the one that is believed */
+	struct {
+		int64_t at; /* 0: no jump is in doubt */
+		int64_t offset;
+		int64_t first_landing, landing; /* the wall times after the first and the latest jump */
+	} doubt;
+	int64_t expected, expected_until; /* the offset of a correction */
 };
 
 /* clock_guard - the time to be used, when the clocks say these.  clock_guard_now - when the wall clock
@@ -31,8 +36,21 @@ struct clock_guard { /* zeros: the first time is believed */
 int64_t clock_guard(struct clock_guard *, int64_t wall, int64_t boot);
 int64_t clock_guard_now(struct clock_guard *, int64_t wall);
 
-/* clock_guard_recall - an earlier process saw the time `seen`.  If the clock is behind that, it was set back:
- * its return is believed, also after a downtime of up to CLOCK_GUARD_NS. */
-void clock_guard_recall(struct clock_guard *, int64_t wall, int64_t seen);
+/* clock_guard_for - the time for a set of deadlines, given the earliest.  A jump that has skipped none of them
+ * needs no doubt. */
+int64_t clock_guard_for(struct clock_guard *, int64_t wall, int64_t earliest);
+
+/* clock_guard_witness - `seen` is a stored time.  If this clock cannot have shown it since the start, an earlier
+ * process or another server has, and this clock may have started behind.  That counts only for the first
+ * CLOCK_GUARD_NS, so that one server's wrong jump does not vouch for another's.  The clock must have been read
+ * since `seen` was.  false: it does not count. */
+bool clock_guard_witness(struct clock_guard *, int64_t seen);
+
+/* clock_guard_is_surprised - whether clock_guard_witness is worth a reading of the clock. */
+static inline bool
+clock_guard_is_surprised(const struct clock_guard *g, int64_t seen)
+{
+	return (g->started && g->read_at - g->started_at < CLOCK_GUARD_NS && seen > g->read_at + g->offset + NS_PER_S);
+}
 
 #endif

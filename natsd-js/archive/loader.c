@@ -143,7 +143,7 @@ store_last_deliveries(struct loader *l, struct saved_state *s, struct err *err)
 		s->count--;
 	part.list += s->count;
 	part.count -= s->count;
-	saved_state_unpack(&part, &c.progress);
+	saved_state_unpack(&part, 0, &c.progress);
 	result = consumer_store_deliveries(restore_stream(l->restore), &c, err);
 	deliveries_free(&c.progress.open);
 	return (result);
@@ -161,7 +161,7 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 	if (check_consumer(l, from, err) != 0)
 		return (-1);
 	if (from->has_state)
-		saved_state_unpack(&from->state, p);
+		saved_state_unpack(&from->state, 0, p);
 	else if (c.config->deliver_policy == DELIVER_NEW)
 		progress_start(p, l->last_seq + 1);
 	else

@@ -489,7 +489,6 @@ decode_delivery(struct saved_state *s, struct saved_decoding *r, struct rd *in)
 	if (r->version > 1)
 		d.consumer_seq = s->ack_floor.consumer_seq + rd_uvarint(in);
 	seconds = (uint64_t)rd_varint(in);
-	d.is_past = r->version > 1 && (int64_t)seconds >= 0;
 	seconds = r->version > 1 ? r->base - seconds : r->base + seconds;
 	d.time = seconds < INT64_MAX / NS_PER_S ? (int64_t)seconds * NS_PER_S : 0;
 	return (add_delivery(s, &d, &r->unordered));

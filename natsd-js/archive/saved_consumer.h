@@ -22,7 +22,6 @@ struct saved_delivery {
 	uint64_t redeliveries;
 	uint64_t key; /* of a pending one with an order per key; else 0 */
 	bool is_mark; /* as in struct delivery; it is saved as pending */
-	bool is_past; /* the time had passed when it was saved */
 };
 
 struct saved_state { /* zeroed: nothing was delivered */
@@ -95,14 +94,14 @@ void saved_delivery_write(struct json_out *, const struct saved_delivery *, bool
 void saved_consumer_write_tail(struct json_out *, const struct saved_state *);
 
 /* saved_state_of - a running consumer's; the caller frees its list.
- * saved_state_unpack - into a progress without deliveries.  Their times are then since the epoch.
+ * saved_state_unpack - into a progress without deliveries.  Their times are then since the epoch, plus `shift`.
  * saved_state_unpack_part - a slice of that.  false: call again. */
 struct js_consumer;
 void saved_state_of(struct js_consumer *, struct saved_state *);
 struct saved_state saved_positions_of(struct js_consumer *); /* without the list */
 struct saved_delivery saved_delivery_of(const struct js_consumer *, const struct deliveries *shown, const struct delivery *);
-void saved_state_unpack(const struct saved_state *, struct progress *);
-bool saved_state_unpack_part(const struct saved_state *, struct progress *);
+void saved_state_unpack(const struct saved_state *, int64_t shift, struct progress *);
+bool saved_state_unpack_part(const struct saved_state *, int64_t shift, struct progress *);
 
 int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */
 

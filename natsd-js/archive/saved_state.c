@@ -20,7 +20,7 @@ saved_positions_of(struct js_consumer *c)
 struct saved_delivery
 saved_delivery_of(const struct js_consumer *c, const struct deliveries *shown, const struct delivery *d)
 {
-	int64_t time = later(d->at, shown == &c->progress.open ? c->js->wall - c->js->now : 0);
+	int64_t time = later(d->at, c->js->wall - c->js->now);
 
 	return ((struct saved_delivery){ .stream_seq = d->seq, .pending = !d->given_up || d->is_mark,
 	    .consumer_seq = d->number, .redeliveries = d->again, .time = d->queued != 0 || d->is_mark || time < 1 ? 1 : time,
@@ -58,7 +58,7 @@ count_unpacked(const struct saved_state *s, const struct deliveries *open)
 }
 
 bool
-saved_state_unpack_part(const struct saved_state *s, struct progress *p)
+saved_state_unpack_part(const struct saved_state *s, int64_t shift, struct progress *p)
 {
 	struct deliveries *open = &p->open;
 	size_t done = count_unpacked(s, open);
@@ -72,9 +72,8 @@ saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 	while (done < s->count) {
 		const struct saved_delivery *from = &s->list[done++];
 		uint64_t number = from->consumer_seq != 0 ? from->consumer_seq : p->floor.number + 1;
-		struct delivery *d = must_have(deliveries_add(open, from->stream_seq, number, from->time));
+		struct delivery *d = must_have(deliveries_add(open, from->stream_seq, number, later(from->time, shift)));
 
-		d->is_past = from->is_past;
 		deliveries_count(open, d,
 		    from->redeliveries < INT32_MAX ? (uint32_t)from->redeliveries : INT32_MAX);
 		if (!from->pending)
@@ -88,7 +87,7 @@ saved_state_unpack_part(const struct saved_state *s, struct progress *p)
 }
 
 void
-saved_state_unpack(const struct saved_state *s, struct progress *p)
+saved_state_unpack(const struct saved_state *s, int64_t shift, struct progress *p)
 {
-	STEPS_UNIT((void)saved_state_unpack_part(s, p));
+	STEPS_UNIT((void)saved_state_unpack_part(s, shift, p));
 }

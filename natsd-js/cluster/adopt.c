@@ -62,7 +62,7 @@ take_assigned_state(struct js_consumer *c, const struct assignment *as)
 	saved = must_have(saved_consumer_new(c->name));
 	must(buf_addf(&entry, "{\"config\":%s,\"state\":%s}", as->config.p, as->state.p));
 	if (saved_consumer_read_entry(saved, buf_str(&entry), &err) == 0)
-		ledger_set(&r->ledger, &saved->state, c->filters_hash);
+		ledger_set(&r->ledger, &saved->state, js_clocks(c->js), c->filters_hash);
 	else
 		log_warn("JetStream " REPLICA_FMT " starts without its state: %s", REPLICA_ARG(r), err.text);
 	consumer_take_ledger(c, &r->ledger);

@@ -11,6 +11,7 @@
  */
 #include "config.h"
 
+#include "natsd-js/consumer/chunk.h"
 #include "natsd-js/consumer/consumer_marks.h"
 #include "natsd-js/consumer/consumer_order.h"
 
@@ -23,17 +24,13 @@
 #define PULL_PREFIX STR(PULL_KEYS)
 
 #define LOAD_STEPS 100u /* of one consumer */
-#define CHUNK CONSUMER_CHUNK
 #define REWRITE_CHUNKS 32u /* in one turn */
 #define CHUNK_STEPS 8u
 #define FORGET_STEPS 64u /* of one chunk */
-#define OPEN_BYTES 26u
-#define KEYED_BYTES (OPEN_BYTES + 8u)
 #define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 6 * 8)
 #define BACKLOG_LONG 1024u /* sequences */
 #define PULL_BYTES (8 * 8 + 2 + 2 + NAME_LONG + 2) /* and the reply subject */
 
-enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2, OPEN_KEYED = 4, OPEN_MARK = 8, OPEN_PAST = 16 };
 enum { PULL_NO_WAIT = 1, PULL_GROUPED = 2, PULL_SERVED = 4 };
 
 static uint64_t
@@ -230,67 +227,6 @@ consumer_record_progress(struct proposal *p, struct api_failure *why)
 	return (api_fail(why, API_STREAM_STORE_FAILED, stream_fenced(stored), NULL));
 }
 
-/* ---- open deliveries ---- */
-
-static struct str
-chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[CHUNK * KEYED_BYTES])
-{
-	uint64_t first = chunk * CHUNK, last = first + CHUNK - 1;
-	const struct delivery *d = deliveries_within(&c->progress.open, first, last);
-	struct wr out = wr_of(bytes, (size_t)CHUNK * KEYED_BYTES);
-
-	for (; d != NULL && d < c->progress.open.list + c->progress.open.end && d->seq <= last; d++) {
-		if (d->number == 0)
-			continue;
-		wr_u8(&out, (uint8_t)(d->seq - first));
-		wr_u64(&out, d->number);
-		wr_u64(&out, (uint64_t)(d->letter != LETTER_NONE ? OVERDUE_WALL : later(d->at, to_wall)));
-		wr_u32(&out, d->again);
-		wr_u32(&out, d->queued);
-		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0) |
-		    (d->key != 0 ? OPEN_KEYED : 0) | (d->is_mark ? OPEN_MARK : 0) |
-		    (to_wall != 0 && d->at <= c->js->now ? OPEN_PAST : 0)));
-		if (d->key != 0)
-			wr_u64(&out, deliveries_key_of(&c->progress.open, d));
-	}
-	return (written(bytes, &out));
-}
-
-static bool
-chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
-{
-	struct deliveries *open = &c->progress.open;
-
-	steps_take(CHUNK);
-	while (rd_left(in) >= OPEN_BYTES) {
-		uint64_t seq = chunk * CHUNK + rd_u8(in), number = rd_u64(in);
-		int64_t at = later((int64_t)rd_u64(in), c->js->now - c->js->wall);
-		uint32_t again = rd_u32(in), ticket = rd_u32(in), flags = rd_u8(in);
-		uint64_t key = flags & OPEN_KEYED ? rd_u64(in) : 0;
-		struct delivery *d;
-
-		/* After damage or an interrupted rewrite a chunk may be newer or older than the cursor.
-		 * Left in the store, such a delivery would be open again once the cursor has passed it. */
-		if (seq >= c->progress.next_seq)
-			consumer_changed(c, seq);
-		if (number == 0 || seq >= c->progress.next_seq ||
-		    (open->end > 0 && open->list[open->end - 1].seq >= seq))
-			continue;
-		if ((flags & OPEN_PAST) && at > c->js->now) /* the clock was set back */
-			at = c->js->now;
-		d = must_have(deliveries_add(open, seq, number, at));
-		deliveries_count(open, d, again);
-		d->unseen = (flags & OPEN_UNSEEN) != 0;
-		if (flags & OPEN_GIVEN_UP)
-			deliveries_give_up(open, d);
-		else if (ticket != 0)
-			must(deliveries_restore(open, d, ticket));
-		if (!deliveries_set_key(open, d, key, (flags & OPEN_MARK) != 0))
-			consumer_changed(c, seq);
-	}
-	return (true);
-}
-
 /* ---- waiting requests ---- */
 
 static struct str
@@ -346,7 +282,7 @@ pull_decode(struct js_consumer *c, uint64_t id, struct rd *in)
 static bool
 flush_chunks(struct js_consumer *c)
 {
-	char bytes[CHUNK * KEYED_BYTES];
+	char bytes[CHUNK_BYTES];
 	uint64_t chunk;
 
 	for (; c->chunks.len > 0; c->chunks.len -= sizeof(chunk)) {
@@ -415,7 +351,7 @@ consumer_changed(struct js_consumer *c, uint64_t seq)
 	if (seq != 0 && !is_listed(c, chunk)) {
 		must(buf_add(&c->chunks, &chunk, sizeof(chunk)));
 		lane_dirty(c->stream->lane, &c->dirty,
-		    CHUNK * (c->order != NULL ? KEYED_BYTES : OPEN_BYTES) + STORE_CHANGE_BYTES);
+		    CHUNK * (c->order != NULL ? KEYED_BYTES : OPEN_BYTES) + STAMP_BYTES + STORE_CHANGE_BYTES);
 	}
 }
 
@@ -611,7 +547,7 @@ consumer_forget_config(const struct js_consumer *c)
 int
 consumer_store_deliveries(struct stream *stored, struct js_consumer *c, struct err *err)
 {
-	char key[SMALL_KEY_MAX], bytes[CHUNK * KEYED_BYTES];
+	char key[SMALL_KEY_MAX], bytes[CHUNK_BYTES];
 	const struct delivery *d;
 
 	for (uint64_t chunk = 0; (d = deliveries_from(&c->progress.open, chunk * CHUNK)) != NULL; chunk++) {

@@ -94,7 +94,7 @@ place_of(const struct deliveries *d, uint64_t seq)
 }
 
 int
-deliveries_copy(struct deliveries *to, const struct deliveries *from, int64_t ns, int64_t now)
+deliveries_copy(struct deliveries *to, const struct deliveries *from)
 {
 	for (uint32_t i = place_of(from, to->end == 0 ? 0 : to->list[to->end - 1].seq + 1); i < from->end; i++) {
 		const struct delivery *d = &from->list[i];
@@ -106,10 +106,8 @@ deliveries_copy(struct deliveries *to, const struct deliveries *from, int64_t ns
 		if (make_room(to) != 0)
 			return (-1);
 		steps_take(1);
-		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = later(d->at, ns),
+		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = d->at,
 			.again = d->again, .given_up = d->given_up };
-		if (d->is_past && to->list[to->end - 1].at > now)
-			to->list[to->end - 1].at = now;
 		if (d->key != 0)
 			(void)deliveries_set_key(to, &to->list[to->end - 1], deliveries_key_of(from, d), d->is_mark);
 	}

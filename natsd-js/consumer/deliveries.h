@@ -30,8 +30,7 @@ struct delivery {
 	uint32_t again;	 /* deliveries after the first */
 	uint32_t queued; /* its ticket among those that are delivered again; 0: it has none */
 	bool given_up;	 /* delivered as often as it may be: it waits for nothing */
-	bool is_past : 1; /* in a ledger: `at` is that of a delivery, not of a delay, so it cannot lie ahead */
-	bool unseen : 1; /* its last delivery reached nobody, and does not count */
+	bool unseen;	 /* its last delivery reached nobody, and does not count */
 	uint8_t letter;	 /* enum letter_state; such a delivery is stored as overdue */
 	bool is_mark;	 /* its message was never delivered; its number means nothing */
 	uint32_t key;	 /* its slot among the keys; 0: it has none */
@@ -61,9 +60,9 @@ struct deliveries {
 
 void deliveries_free(struct deliveries *); /* and empty again */
 
-/* deliveries_copy - a slice of those above the last one in `to`, without the queue, and with their times moved by
- * `ns`, but those of the past to `now` at most.  0: all are there; 1: call again; -1: no memory. */
-int deliveries_copy(struct deliveries *to, const struct deliveries *, int64_t ns, int64_t now);
+/* deliveries_copy - a slice of those above the last one in `to`, without the queue.
+ * 0: all are there; 1: call again; -1: no memory. */
+int deliveries_copy(struct deliveries *to, const struct deliveries *);
 
 /* deliveries_add - seq is above all others.  NULL: no memory.  Pointers are good until the next one is added. */
 struct delivery *deliveries_add(struct deliveries *, uint64_t seq, uint64_t number, int64_t at);

@@ -32,6 +32,18 @@ later(int64_t at, int64_t ns)
 	return (sum);
 }
 
+struct clocks { /* read at one moment */
+	int64_t wall, now;
+};
+
+/* clocks_shift - what turns the wall times of a record into monotonic ones, given the writer's wall time.  A record
+ * from the future counts as written now, so that no wait outlasts its own length. */
+static inline int64_t
+clocks_shift(struct clocks c, int64_t written)
+{
+	return (c.now - (written > c.wall ? written : c.wall));
+}
+
 static inline int64_t
 earlier_of(int64_t a, int64_t b)
 {

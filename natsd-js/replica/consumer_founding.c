@@ -18,7 +18,7 @@ begin(struct replica *r)
 	positions = saved_positions_of(r->consumer);
 	r->founding = must_alloc(sizeof(*r->founding));
 	r->founding->snapshot = r->founding->lost = BUF_UNBOUNDED;
-	ledger_set(&r->founding->state, &positions, r->consumer->filters_hash);
+	ledger_set(&r->founding->state, &positions, js_clocks(r->stream->js), r->consumer->filters_hash);
 }
 
 /* false: call again. */
@@ -28,7 +28,8 @@ copy_deliveries(struct founding *f, struct js_consumer *c, struct deliveries *op
 	struct deliveries *to = &f->state.progress.open;
 
 	for (struct delivery *d = deliveries_from(open, f->from); d != NULL; d = deliveries_after(open, d)) {
-		struct delivery *copy = must_have(deliveries_add(to, d->seq, d->number, saved_delivery_of(c, open, d).time));
+		int64_t at = later(saved_delivery_of(c, open, d).time, c->js->now - c->js->wall);
+		struct delivery *copy = must_have(deliveries_add(to, d->seq, d->number, at));
 
 		deliveries_count(to, copy, d->again);
 		if (d->given_up)
@@ -54,7 +55,7 @@ founding_advance(struct replica *r)
 		return (true);
 	f->copied = f->copied ||
 	    copy_deliveries(f, r->consumer, r->ledger.started ? &r->ledger.progress.open : &r->consumer->progress.open);
-	if (!f->copied || !ledger_encode(&f->state, r->stream->js->wall, &f->snapshot))
+	if (!f->copied || !ledger_encode(&f->state, js_clocks(r->stream->js), &f->snapshot))
 		return (false);
 	f->encoded = true;
 	steps_take_bytes(f->state.progress.open.room * sizeof(struct delivery));

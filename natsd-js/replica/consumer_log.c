@@ -58,6 +58,17 @@ log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64
 	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
 }
 
+static void
+log_postponed(struct js_consumer *c, struct position at, int64_t time)
+{
+	char item[ITEM_MAX];
+	struct wr out = begin_delivered(item, at, 1, time);
+
+	wr_u8(&out, 0);
+	wr_u64(&out, (uint64_t)c->js->wall);
+	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
+}
+
 /* alone: only this message, whatever the consumer's policy. */
 static void
 log_acked(struct js_consumer *c, struct position at, bool alone)
@@ -106,8 +117,10 @@ log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 		log_acked(c, at, c->config->ack_policy != ACK_EXPLICIT);
 	else if (p->progress.ack == ACK_EXHAUSTED)
 		log_delivered(c, at, (uint64_t)d->again + 2, p->time, true);
+	else if (p->progress.ack == ACK_POSTPONE)
+		log_postponed(c, at, p->time);
 	else
-		log_delivered(c, at, 1, p->progress.ack == ACK_POSTPONE ? p->time : NS_PER_S, false);
+		log_delivered(c, at, 1, NS_PER_S, false);
 }
 
 static void
@@ -212,10 +225,7 @@ consumer_take_positions(struct js_consumer *c, const struct ledger *l)
 static bool
 copy_ledger(struct replica *r)
 {
-	const struct jetstream *js = r->stream->js;
-
-	return (ledger_copy(&r->ledger, js->wall, js->now) &&
-	    (r->consumer->rewrite == NULL || lane_is_exhausted(r->stream->lane)));
+	return (ledger_copy(&r->ledger) && (r->consumer->rewrite == NULL || lane_is_exhausted(r->stream->lane)));
 }
 
 /* For all that the consumer did before it had this log. */
@@ -245,7 +255,7 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 {
 	if (!l->started)
 		return;
-	STEPS_UNIT((void)ledger_copy(l, c->js->wall, c->js->now));
+	STEPS_UNIT((void)ledger_copy(l));
 	consumer_replace_deliveries(c, &l->copy);
 	consumer_take_positions(c, l);
 	consumer_note_refiltered(c);
@@ -386,6 +396,7 @@ static bool
 apply(struct group *g, const struct log_item *item)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
+	struct ledger_item logged = { item->bytes, js_clocks(g->js), !r->ledger.replaying && group_is_current(g) };
 	struct str body = item->bytes;
 	unsigned op = op_cut(&body);
 	uint64_t from = r->ledger.progress.next_seq;
@@ -401,9 +412,9 @@ apply(struct group *g, const struct log_item *item)
 	if (item->type == ITEM_NORMAL && !apply_parts(r, item->bytes))
 		return (false);
 	if (item->type == ITEM_NORMAL)
-		STEPS_UNIT(rc = ledger_apply(&r->ledger, r->consumer->config, item->bytes, on_settled, r));
+		STEPS_UNIT(rc = ledger_apply(&r->ledger, r->consumer->config, logged, on_settled, r));
 	else if (item->type == ITEM_SNAPSHOT)
-		rc = ledger_decode(&r->ledger, item->bytes);
+		rc = ledger_decode(&r->ledger, logged.applied, item->bytes);
 	if (rc > 0)
 		return (false);
 	if (rc != 0) {
@@ -449,7 +460,7 @@ snapshot(struct group *g, struct buf *out)
 	consumer_at_work(r->consumer, WORK_APPLY);
 	if (!r->ledger.started)
 		return (SNAPSHOT_NOT_NOW);
-	return (ledger_encode(&r->ledger, g->js->wall, out) ? SNAPSHOT_TAKEN : SNAPSHOT_UNFINISHED);
+	return (ledger_encode(&r->ledger, js_clocks(g->js), out) ? SNAPSHOT_TAKEN : SNAPSHOT_UNFINISHED);
 }
 
 const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_lose_log };

@@ -16,6 +16,7 @@ struct change {
 	const struct consumer_config *config;
 	progress_settled *settled;
 	void *arg;
+	const struct ledger_item *item;
 };
 
 /* ---- the trailer ---- */
@@ -93,6 +94,22 @@ deliver_with_key(struct progress *p, struct position at, struct rd *in)
 	return (progress_deliver_first(p, at, key, successor));
 }
 
+/* A delivery bears the time of its writing.  Any other item repeats an earlier number, and may end in that time. */
+static int64_t
+monotonic_time(const struct change *c, struct position at, int64_t time, struct rd rest)
+{
+	struct clocks clocks = c->item->applied;
+	int64_t written = 0;
+
+	if (at.number > c->l->progress.delivered.number)
+		written = time;
+	else if (rd_left(&rest) == 1 + sizeof(uint64_t) && rd_u8(&rest) == 0)
+		written = (int64_t)rd_u64(&rest);
+	if (c->item->is_fresh && written > 0)
+		clocks.wall = written;
+	return (later(time < 0 ? 0 : time, clocks_shift(clocks, written)));
+}
+
 static void
 apply_delivered(const struct change *c, struct rd *in)
 {
@@ -101,18 +118,17 @@ apply_delivered(const struct change *c, struct rd *in)
 	int64_t time = rd_varint(in);
 	bool awaits_ack = c->config->ack_policy != ACK_NONE;
 	struct progress *p = &c->l->progress;
-	bool is_delivery = at.number > p->delivered.number; /* a delay repeats an earlier number */
 	struct delivery *d;
 
 	if (in->short_ || (at.seq >= p->next_seq && at.number == 0))
 		return;
+	time = monotonic_time(c, at, time, *in);
 	d = has_key(in) ? deliver_with_key(p, at, in) : progress_deliver(p, at, attempt, awaits_ack);
 	if (!awaits_ack && at.seq <= p->delivered.seq)
 		c->settled(c->arg, at.seq);
 	if (d == NULL)
 		return;
-	d->at = time < 0 ? 0 : time;
-	d->is_past = is_delivery;
+	d->at = time;
 	if (is_given_up(c, attempt, in))
 		progress_give_up(p, d, attempt);
 }
@@ -187,10 +203,11 @@ apply_pull(struct ledger *l, struct str reply, bool waits)
 }
 
 int
-ledger_apply(struct ledger *l, const struct consumer_config *config, struct str item,
+ledger_apply(struct ledger *l, const struct consumer_config *config, struct ledger_item logged,
     progress_settled *settled, void *arg)
 {
-	const struct change c = { l, config, settled, arg };
+	const struct change c = { l, config, settled, arg, &logged };
+	struct str item = logged.bytes;
 	unsigned op = op_cut(&item);
 	struct rd in = rd_of(item.p, item.n);
 
@@ -294,11 +311,11 @@ replace_progress(struct ledger *l, struct progress *by, const struct saved_state
 }
 
 void
-ledger_set(struct ledger *l, const struct saved_state *s, uint64_t filters_hash)
+ledger_set(struct ledger *l, const struct saved_state *s, struct clocks clocks, uint64_t filters_hash)
 {
 	struct progress unpacked = { .next_seq = 0 };
 
-	saved_state_unpack(s, &unpacked);
+	saved_state_unpack(s, clocks_shift(clocks, 0), &unpacked);
 	replace_progress(l, &unpacked, s, filters_hash);
 }
 
@@ -319,14 +336,15 @@ last_sent(const struct saved_state *s)
 }
 
 int
-ledger_decode(struct ledger *l, struct str snapshot)
+ledger_decode(struct ledger *l, struct clocks clocks, struct str snapshot)
 {
 	struct ledger_reading *r = l->reading != NULL ? l->reading : (l->reading = must_alloc(sizeof(*r)));
 	const struct saved_state *s = &r->saved.state;
 	struct err err;
 	int rc = r->saved.has_state ? 0 : saved_consumer_decode_part(&r->saved, &r->decoding, snapshot, &err);
+	int64_t written = r->decoding.base < INT64_MAX / NS_PER_S ? (int64_t)r->decoding.base * NS_PER_S : 0;
 
-	if (rc > 0 || (r->saved.has_state && !saved_state_unpack_part(s, &r->unpacked)))
+	if (rc > 0 || (r->saved.has_state && !saved_state_unpack_part(s, clocks_shift(clocks, written), &r->unpacked)))
 		return (1);
 	if (r->saved.has_state) {
 		replace_progress(l, &r->unpacked, s, 0);
@@ -368,7 +386,7 @@ encode_head(const struct ledger *l, struct buf *to)
 	wr_uvarint(&out, l->bounded ? p->next_seq - 1 : p->delivered.seq);
 	wr_uvarint(&out, p->open.open + p->open.marks);
 	if (p->open.open + p->open.marks > 0)
-		wr_varint(&out, l->writing.seconds);
+		wr_varint(&out, l->writing.began.wall / NS_PER_S);
 	to->len += wr_len(&out);
 }
 
@@ -380,10 +398,10 @@ encode_delivery(const struct ledger *l, const struct delivery *d, struct buf *to
 
 	wr_uvarint(&out, d->seq - l->progress.floor.seq);
 	if (l->writing.stage == LEDGER_PENDING) {
-		int64_t ago = l->writing.seconds - d->at / NS_PER_S;
+		int64_t time = later(d->at, l->writing.began.wall - l->writing.began.now);
 
 		wr_uvarint(&out, d->number - l->progress.floor.number);
-		wr_varint(&out, d->is_past && ago < 0 ? 0 : ago);
+		wr_varint(&out, l->writing.began.wall / NS_PER_S - (time > NS_PER_S ? time / NS_PER_S : 1));
 	} else {
 		wr_uvarint(&out, d->again);
 	}
@@ -424,13 +442,13 @@ encode_deliveries(struct ledger *l, struct buf *to)
 }
 
 bool
-ledger_encode(struct ledger *l, int64_t now, struct buf *to)
+ledger_encode(struct ledger *l, struct clocks clocks, struct buf *to)
 {
 	struct wr out;
 
 	if (l->writing.stage == LEDGER_HEAD) {
 		l->writing.stage = LEDGER_PENDING;
-		l->writing.seconds = now / NS_PER_S;
+		l->writing.began = clocks;
 		encode_head(l, to);
 	}
 	if (l->writing.stage == LEDGER_PENDING) {
@@ -461,9 +479,9 @@ ledger_encode(struct ledger *l, int64_t now, struct buf *to)
 }
 
 bool
-ledger_copy(struct ledger *l, int64_t wall, int64_t now)
+ledger_copy(struct ledger *l)
 {
-	int more = deliveries_copy(&l->copy, &l->progress.open, now - wall, now);
+	int more = deliveries_copy(&l->copy, &l->progress.open);
 
 	must(more < 0);
 	return (more == 0);

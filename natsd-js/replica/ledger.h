@@ -7,7 +7,11 @@
  *
  * natsd appends a trailer to OP_SKIP and to snapshots, which other servers ignore.  It has seven u64:
  * the last delivered sequence, the floor's number and sequence, lasts_until, settled_from, the hash of
- * the filters, and a mark.  A redelivery ends in a byte that is 1 if the message is given up.
+ * the filters, and a mark.  A redelivery ends in a byte that is 1 if the message is given up.  A delayed NAK or
+ * a report of progress ends in a byte 0 and u64 the leader's wall time.
+ *
+ * Items hold wall times, and the ledger monotonic ones.  An item that is applied as it is committed counts as written
+ * now, so that the clocks of the members need not agree.  Only the age of other items is taken from the wall clock.
  *
  * A consumer with an order per key adds:
  *	to a first delivery	a byte 0, u64 its key, uvarint where the key's mark moves (0: it has none)
@@ -25,7 +29,7 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	bool started;
 	bool replaying; /* a later item may reset it, so it has finished with no message */
 	bool bounded;	/* a natsd has logged the bounds; else only next_seq is known */
-	struct progress progress; /* its times are since the epoch */
+	struct progress progress;
 	uint64_t filters_hash; /* for which settled_from holds */
 	struct name_list pulls; /* reply subjects of waiting requests; not in snapshots */
 	struct deliveries copy; /* of the open ones so far, for the consumer that is about to lead */
@@ -34,13 +38,18 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	struct {		/* a snapshot that is being written */
 		enum { LEDGER_HEAD, LEDGER_PENDING, LEDGER_REPEATED, LEDGER_KEYS } stage;
 		uint64_t from; /* the next delivery */
-		int64_t seconds;
+		struct clocks began;
 	} writing;
 };
 
+struct ledger_item {
+	struct str bytes;
+	struct clocks applied;
+	bool is_fresh; /* it comes from no replay or catch-up */
+};
+
 /* ledger_apply - one item.  0; -1: it is malformed, or no consumer operation. */
-int ledger_apply(struct ledger *, const struct consumer_config *, struct str item, progress_settled *,
-    void *arg);
+int ledger_apply(struct ledger *, const struct consumer_config *, struct ledger_item, progress_settled *, void *arg);
 
 /* ledger_apply_part - before that, for an item that acknowledges very many deliveries: the oldest of them.
  * false: ledger_apply can do the rest. */
@@ -50,18 +59,18 @@ bool ledger_apply_part(struct ledger *, const struct consumer_config *, struct s
 #define LEDGER_TRAILER_BYTES (7 * sizeof(uint64_t))
 void ledger_write_trailer(struct wr *, const struct progress *, uint64_t filters_hash);
 
-void ledger_set(struct ledger *, const struct saved_state *, uint64_t filters_hash);
+void ledger_set(struct ledger *, const struct saved_state *, struct clocks, uint64_t filters_hash);
 
 /* ledger_decode - a slice; the state changes with the last.  0; -1: malformed; 1: call again with the same bytes,
  * or else ledger_cancel_decoding. */
-int ledger_decode(struct ledger *, struct str snapshot);
+int ledger_decode(struct ledger *, struct clocks, struct str snapshot);
 void ledger_cancel_decoding(struct ledger *);
 
 /* ledger_encode - appends a slice.  false: call again, with the ledger unchanged. */
-bool ledger_encode(struct ledger *, int64_t now, struct buf *snapshot);
+bool ledger_encode(struct ledger *, struct clocks, struct buf *snapshot);
 
-/* ledger_copy - a slice of `copy`, with monotonic times; each item begins it anew.  false: call again. */
-bool ledger_copy(struct ledger *, int64_t wall, int64_t now);
+/* ledger_copy - a slice of `copy`; each item begins it anew.  false: call again. */
+bool ledger_copy(struct ledger *);
 
 void ledger_forget_pulls(struct ledger *);
 void ledger_free(struct ledger *); /* and zeroes it */

@@ -86,6 +86,12 @@ js_memory_lane(const struct jetstream *js)
 	return (js->lanes[STORAGE_MEMORY]);
 }
 
+static inline struct clocks
+js_clocks(const struct jetstream *js)
+{
+	return ((struct clocks){ js->wall, js->now });
+}
+
 /* js_server_name - as advisories and stream info show it. */
 static inline struct str
 js_server_name(const struct jetstream *js)

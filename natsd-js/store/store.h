@@ -502,9 +502,11 @@ bool stream_misses_limit(const struct stream *);
  *	Others go when they are due.
  *	STORE_BUSY: some is left, ask again after a submit.
  * A clock that was set forward expires nothing until that has stood for a while (common/base/clock_guard.h).
+ * store_see_clock - with each turn, so that the store knows which times a jump has skipped.
  */
 #define EXPIRE_AGAIN_NS (2 * NS_PER_S)
 void stream_max_age(struct stream *, int64_t ns, int64_t now);
+void store_see_clock(struct store *, int64_t now);
 void store_due(struct store *, struct mono now, void (*fn)(void *, struct stream *), void *arg);
 bool store_due_next(const struct store *, struct mono *when);
 enum store_result stream_expire(struct stream *, int64_t now,

@@ -7,6 +7,8 @@
 #include "natsd-js/replica/ledger.h"
 #include "tests/fuzz/fuzz.h"
 
+static const struct clocks clocks = { 1900000000 * NS_PER_S, 1900000000 * NS_PER_S };
+
 static void
 on_settled(void *ledger, uint64_t seq)
 {
@@ -23,11 +25,11 @@ replay(struct rd in, const struct consumer_config *config)
 
 	while (group_item_next(&in, &type, &item))
 		if (type == ITEM_SNAPSHOT)
-			(void)ledger_decode(&l, item);
+			(void)ledger_decode(&l, clocks, item);
 		else
-			(void)ledger_apply(&l, config, item, on_settled, &l);
-	ledger_encode(&l, 1800000000 * NS_PER_S, &snapshot);
-	assert(ledger_decode(&again, buf_str(&snapshot)) == 0);
+			(void)ledger_apply(&l, config, (struct ledger_item){ item, clocks, false }, on_settled, &l);
+	ledger_encode(&l, clocks, &snapshot);
+	assert(ledger_decode(&again, clocks, buf_str(&snapshot)) == 0);
 	assert(again.progress.delivered.seq == l.progress.delivered.seq);
 	buf_free(&snapshot);
 	ledger_free(&again);

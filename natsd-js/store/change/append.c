@@ -87,6 +87,8 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	block_put(b, number, offset, sum != NULL ? sum->tag : subject_tag(r->subject));
 	b->bytes += bytes;
 	b->last_time = r->time;
+	if (clock_guard_is_surprised(&s->store->clock, r->time))
+		store_witness(s->store, r->time);
 	if (r->expires != 0)
 		block_expires(b, r->expires);
 	if (s->removal->max_age > 0 && r->expires != STORE_NEVER &&

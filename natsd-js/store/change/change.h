@@ -28,6 +28,7 @@ struct stream_removal {
 struct store_expiry {
 	struct wheel *wheel;	 /* the timers of the streams */
 	int64_t offset;		 /* of the wall clock from the monotonic one, when they were set */
+	int64_t raw_offset; /* likewise, with a jump that is in doubt */
 };
 
 /* append.c */
@@ -64,5 +65,7 @@ stream_too_old(const struct stream *s, int64_t time)
 void stream_expires(struct stream *, int64_t when);
 void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
 void block_expires(struct block *, int64_t expires); /* of the message that is its last one */
+
+void store_witness(struct store *, int64_t seen); /* see clock_guard_witness */
 
 #endif

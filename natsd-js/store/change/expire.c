@@ -21,13 +21,14 @@
 void
 stream_expires(struct stream *s, int64_t when)
 {
-	int64_t now = store_wall(s->store), in;
+	int64_t now, in;
 
 	if (s->removal->expires != 0 && s->removal->expires <= when)
 		return;
 	s->removal->expires = when;
 	if (s->store->expiry->wheel == NULL || s->hidden)
 		return;
+	now = clock_guard_for(&s->store->wall, wall_now().ns, when);
 	in = when <= now ? 0 : when - now;
 	wheel_set(s->store->expiry->wheel, &s->removal->timer, mono_add_ns(mono_now(), in));
 }
@@ -96,25 +97,31 @@ expires_again(struct stream *s, int64_t least)
 		stream_expires(s, when > least ? when : least);
 }
 
-/* After a restart, only the times of messages show that the clock was set back. */
-static void
-recall_times(struct stream *s, int64_t now)
+void
+store_see_clock(struct store *store, int64_t now)
 {
-	const struct timeline *t = &s->timeline;
-	int64_t seen = s->last_time;
+	(void)clock_guard_now(&store->clock, now);
+}
 
-	if (t->count > 0 && t->falls[t->count - 1].before > seen)
-		seen = t->falls[t->count - 1].before;
-	clock_guard_recall(&s->store->clock, now, seen);
-	clock_guard_recall(&s->store->wall, now, seen);
+void
+store_witness(struct store *store, int64_t seen)
+{
+	(void)store_wall(store);
+	if (clock_guard_witness(&store->wall, seen))
+		(void)clock_guard_witness(&store->clock, seen);
 }
 
 void
 stream_max_age(struct stream *s, int64_t ns, int64_t now)
 {
+	const struct timeline *t = &s->timeline;
+
 	s->removal->max_age = ns;
-	recall_times(s, now);
-	expires_again(s, now);
+	store_see_clock(s->store, now);
+	store_witness(s->store, s->last_time);
+	if (t->count > 0)
+		store_witness(s->store, t->falls[t->count - 1].before);
+	expires_again(s, clock_guard_now(&s->store->clock, now));
 }
 
 void
@@ -127,7 +134,7 @@ bool
 stream_expiry_is_due(struct stream *s, int64_t now)
 {
 	return (s->removal->expires != 0 && s->removal->expires <= now && !stream_is_offline(s) &&
-	    s->removal->expires <= clock_guard_now(&s->store->clock, now));
+	    s->removal->expires <= stream_expiry_time(s, now));
 }
 
 /* ---- what is due ---- */
@@ -450,7 +457,7 @@ expire_by_ttl(struct expiring *x)
 int64_t
 stream_expiry_time(struct stream *s, int64_t now)
 {
-	return (clock_guard_now(&s->store->clock, now));
+	return (clock_guard_for(&s->store->clock, now, s->removal->expires <= now ? s->removal->expires : 0));
 }
 
 enum store_result
@@ -515,9 +522,11 @@ void
 store_due(struct store *store, struct mono now, void (*fn)(void *, struct stream *), void *arg)
 {
 	struct due_streams d = { .fn = fn, .arg = arg };
-	int64_t offset = store_wall(store) - mono_now().ns;
+	int64_t mono = mono_now().ns, offset = store_wall(store) - mono, raw_offset = wall_now().ns - mono;
 
-	if (store->expiry->wheel == NULL || llabs(offset - store->expiry->offset) > SPACING_NS) {
+	if (store->expiry->wheel == NULL || llabs(offset - store->expiry->offset) > SPACING_NS ||
+	    llabs(raw_offset - store->expiry->raw_offset) > SPACING_NS) {
+		store->expiry->raw_offset = raw_offset;
 		store->expiry->offset = offset;
 		STEPS_UNIT(timers_set(store, now));
 	}

@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include "common/base/varint.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -14,6 +15,8 @@
 #include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"
 #include "tests/unit/unit.h"
+
+static const struct clocks clocks = { 1900000000 * NS_PER_S, 1900000000 * NS_PER_S };
 
 #define assert_same(a, b)                                                                          \
 	ck_assert_msg(str_eq(a, b), STR_FMT "\n" STR_FMT, STR_ARG(a), STR_ARG(b))
@@ -225,6 +228,43 @@ assert_ledger(struct ledger *l)
 	ledger_free(l);
 }
 
+/* Applies the first delivery, or a later item about it.  Returns from when, relative to now, it waits. */
+static int64_t
+waits_from(struct ledger *l, int64_t written, int64_t delay, bool is_fresh)
+{
+	const struct consumer_config config = { .ack_policy = ACK_EXPLICIT };
+	char item[32];
+	struct wr out = wr_of(item, sizeof(item));
+
+	wr_bytes(&out, (uint8_t[]){ OP_DELIVERED, 1, 1, 1 }, 4);
+	wr_varint(&out, written + delay);
+	if (l->started) {
+		wr_u8(&out, 0);
+		wr_u64(&out, (uint64_t)written);
+	}
+	ck_assert(ledger_apply(l, &config, (struct ledger_item){ { item, wr_len(&out) }, clocks, is_fresh }, NULL, NULL) == 0);
+	return (deliveries_find(&l->progress.open, 1)->at - clocks.now);
+}
+
+START_TEST(a_delay_does_not_depend_on_the_leaders_clock)
+{
+	const int64_t error = 500 * NS_PER_S, delay = 7 * NS_PER_S;
+	struct ledger l = { .started = false };
+	struct buf snapshot = BUF_UNBOUNDED;
+
+	ck_assert_int_eq(waits_from(&l, clocks.wall - error, 0, true), 0);
+	ck_assert_int_eq(waits_from(&l, clocks.wall - error, delay, true), delay);
+	ck_assert_int_eq(waits_from(&l, clocks.wall + error, delay, true), delay);
+	ck_assert_int_eq(waits_from(&l, clocks.wall - NS_PER_S, delay, false), delay - NS_PER_S);
+	ck_assert_int_eq(waits_from(&l, clocks.wall + error, delay, false), delay);
+	ck_assert(ledger_encode(&l, (struct clocks){ clocks.wall + error, clocks.now }, &snapshot));
+	ck_assert_int_eq(ledger_decode(&l, clocks, buf_str(&snapshot)), 0);
+	ck_assert_int_eq(deliveries_find(&l.progress.open, 1)->at, clocks.now + delay);
+	buf_free(&snapshot);
+	ledger_free(&l);
+}
+END_TEST
+
 START_TEST(a_consumer_log_leads_to_its_snapshot)
 {
 	const struct consumer_config config = { .ack_policy = ACK_EXPLICIT };
@@ -233,13 +273,13 @@ START_TEST(a_consumer_log_leads_to_its_snapshot)
 	unsigned settled = 0;
 
 	for (struct rd in = recorded("ledger/log"); rd_left(&in) > 0;)
-		ck_assert(ledger_apply(&l, &config, next_item(&in), note_settled, &settled) == 0);
+		ck_assert(ledger_apply(&l, &config, (struct ledger_item){ next_item(&in), clocks, false }, note_settled, &settled) == 0);
 	ck_assert_uint_eq(settled, 1u << 1 | 1u << 3);
-	ledger_encode(&l, deliveries_find(&l.progress.open, 4)->at, &own);
+	ledger_encode(&l, clocks, &own);
 	assert_ledger(&l);
-	ck_assert_int_eq(ledger_decode(&l, recorded_item("ledger/snapshot")), 0);
+	ck_assert_int_eq(ledger_decode(&l, clocks, recorded_item("ledger/snapshot")), 0);
 	assert_ledger(&l);
-	ck_assert_int_eq(ledger_decode(&l, buf_str(&own)), 0);
+	ck_assert_int_eq(ledger_decode(&l, clocks, buf_str(&own)), 0);
 	assert_ledger(&l);
 	buf_free(&own);
 }
@@ -279,11 +319,11 @@ START_TEST(a_snapshot_is_written_and_read_in_slices)
 	deliver_many(&from);
 	do
 		next_turn(&writing);
-	while (!ledger_encode(&from, NS_PER_S, &snapshot));
+	while (!ledger_encode(&from, clocks, &snapshot));
 	do {
 		next_turn(&reading);
 		ck_assert(!to.started);
-	} while ((more = ledger_decode(&to, buf_str(&snapshot))) > 0);
+	} while ((more = ledger_decode(&to, clocks, buf_str(&snapshot))) > 0);
 	steps_end_turn();
 	ck_assert(more == 0 && writing > MANY / STEPS_SLICE_MIN && reading > MANY / STEPS_SLICE_MIN);
 	for (uint64_t seq = 1; seq <= MANY; seq++) {
@@ -320,7 +360,7 @@ START_TEST(one_acknowledgement_of_many_is_applied_in_parts)
 	while (ledger_apply_part(&l, &config, item, count_settled, &settled))
 		continue;
 	ck_assert(settled > last - 400 && settled < last);
-	ck_assert_int_eq(ledger_apply(&l, &config, item, count_settled, &settled), 0);
+	ck_assert_int_eq(ledger_apply(&l, &config, (struct ledger_item){ item, clocks, false }, count_settled, &settled), 0);
 	ck_assert(settled == last && l.progress.floor.number == last && l.progress.floor.seq == last);
 	ledger_free(&l);
 }
@@ -355,7 +395,7 @@ START_TEST(one_acknowledgement_of_many_exhausted_is_applied_in_parts)
 	for (uint64_t before = 0; ledger_apply_part(&l, &config, item, count_any, &settled); before = settled)
 		ck_assert_uint_lt(settled - before, 400);
 	ck_assert(settled > last - 400 && settled < last);
-	ck_assert_int_eq(ledger_apply(&l, &config, item, count_any, &settled), 0);
+	ck_assert_int_eq(ledger_apply(&l, &config, (struct ledger_item){ item, clocks, false }, count_any, &settled), 0);
 	ck_assert(settled == last && l.progress.floor.number == last && l.progress.floor.seq == last);
 	ck_assert_uint_eq(l.progress.open.open, MANY - last);
 	ledger_free(&l);
@@ -391,4 +431,5 @@ UNIT_MAIN("replication", tcase_add_test(tc, a_snapshot_is_written_and_read_in_sl
     tcase_add_test(tc, plain_packed_and_batched_messages);
     tcase_add_test(tc, a_gap_of_a_mirror_is_a_range);
     tcase_add_test(tc, stream_snapshots_of_both_versions);
+    tcase_add_test(tc, a_delay_does_not_depend_on_the_leaders_clock);
     tcase_add_test(tc, a_consumer_log_leads_to_its_snapshot);)

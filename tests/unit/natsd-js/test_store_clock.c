@@ -183,7 +183,34 @@ START_TEST(a_clock_that_is_behind_at_the_start_may_return)
 }
 END_TEST
 
+START_TEST(only_a_jump_over_a_deadline_is_doubted)
+{
+	begin();
+	stream_max_age(stream, 10 * SECOND, now);
+	if (_i)
+		put(now, "");
+	store_see_clock(store, now + YEAR);
+	put(now + YEAR, "");
+	stream_max_age(stream, 10 * SECOND, now + YEAR + SECOND);
+	ck_assert_uint_eq(left_at(now + YEAR + 9 * SECOND), _i ? 2 : 1);
+	ck_assert_uint_eq(left_at(now + YEAR + 10 * SECOND), _i ? 2 : 0);
+	finish();
+}
+END_TEST
+
+START_TEST(a_message_of_another_server_vouches_for_a_correction)
+{
+	begin();
+	stream_max_age(stream, SECOND, now);
+	put(now + YEAR, "");
+	ck_assert_uint_eq(left_at(now + YEAR + 100 * SECOND), 0);
+	finish();
+}
+END_TEST
+
 UNIT_MAIN("store_clock",
+    tcase_add_loop_test(tc, only_a_jump_over_a_deadline_is_doubted, 0, 2);
+    tcase_add_test(tc, a_message_of_another_server_vouches_for_a_correction);
     tcase_add_loop_test(tc, a_clock_that_is_behind_at_the_start_may_return, FROM_JOURNAL, RESTARTS);
     tcase_add_loop_test(tc, searches_and_max_age_pass_wrong_times, 0, RESTARTS);
     tcase_add_test(tc, many_small_falls_do_not_hide_a_large_one);

@@ -11,6 +11,8 @@
 #define PULL_NS (300 * MS)
 #define BATCH_MAX 32
 
+static const char *const refusals[] = { "-NAK", "-NAK", "-NAK {\"delay\":1200000000}", "+WPI" };
+
 /*
  * A number in "$JS.ACK. ... .<deliveries>.<seq>.<consumer's seq>.<time>.<pending>", from the end.
  */
@@ -85,7 +87,8 @@ consume(struct client *c, struct stream *s, bool reliably)
 		if (reliably || dice_percent(&c->dice, 70))
 			ack = acknowledge(c, s, m, r->packet->reply.p);
 		else if (dice_percent(&c->dice, 60))
-			(void)client_send(c, s->name, r->packet->reply.p, "", STR("-NAK"));
+			(void)client_send(c, s->name, r->packet->reply.p, "",
+			    str_of(refusals[dice_between(&c->dice, 0, 3)]));
 	}
 	if (ack != NULL)
 		(void)request_next(ack, PATIENCE_NS);

@@ -407,12 +407,15 @@ wipe_disk(struct fault *f)
 static void
 step_clock(struct fault *f)
 {
-	int64_t step = dice_scale(&f->dice, 100 * MS, 600 * SECONDS);
+	int64_t least = dice_percent(&f->dice, 50) ? 100 * MS : 60 * SECONDS; /* natsd doubts only large steps */
+	int64_t step = dice_scale(&f->dice, least, 600 * SECONDS);
 
 	step = dice_percent(&f->dice, 50) ? step : -step;
 	announce(f, text_of("by %.3f s", (double)step / 1e9));
 	clocks.were_wrong = true;
 	machine_of(f->server)->wall_offset_ns += step;
+	if (dice_percent(&f->dice, 40))
+		program_stop(&f->server->programs[JS], true);
 	hold(f);
 	machine_of(f->server)->wall_offset_ns -= step;
 	clocks.right_since = now();
