@@ -299,6 +299,29 @@ abandons_restore(struct replica *r)
 	return (a != NULL && (a->applied == NULL || a->applied->state.n > 0));
 }
 
+/*
+ * The server that has restored a stream may lose the lead before it has logged its snapshot.  Any other
+ * member would then serve an empty stream, so it hands the lead back.
+ */
+static bool
+awaits_founder(struct replica *r)
+{
+	bool is_blank = r->consumer == NULL && r->duty != DUTY_LEAD && r->log.configured == 0 && r->log.noted_term == 0 &&
+	    r->stream->offline == NULL && stream_last_seq(r->stream->stored) == 0;
+	const struct assignment *as = is_blank ? replica_assignment(r) : NULL;
+	uint64_t founder = as != NULL && as->group.scale_up && !as->group.desired.set ? as->group.preferred : 0;
+	unsigned state = group_peer(&r->group, founder)->state;
+
+	/* A nats-server logs no configuration, so its empty stream cannot be told from a missing one. */
+	if (founder == r->cluster->self || !(state & PEER_MEMBER) || node_of(r->cluster, founder)->ignores_offers)
+		return (false);
+	if ((state & PEER_LIVE) && r->stream->js->now >= r->resume_until) {
+		group_command(&r->group, GROUP_STEP_DOWN, founder, STR_NONE);
+		r->resume_until = r->stream->js->now + NS_PER_S;
+	}
+	return (true);
+}
+
 /* A copy without peers might have been deleted or moved while its server was down. */
 static void
 lead_alone(struct replica *r)
@@ -355,8 +378,8 @@ replica_group_changed(struct replica *r)
 
 	fitness_review(r);
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
-	if (g->leading && r->failure == NULL && !abandons_restore(r) && consumer_start(r) && consumer_log_prepare_lead(r) &&
-	    stream_log_prepare_lead(r))
+	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) && consumer_start(r) &&
+	    consumer_log_prepare_lead(r) && stream_log_prepare_lead(r))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);
