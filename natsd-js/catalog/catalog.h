@@ -124,6 +124,7 @@ struct cluster {
 	int64_t surveyed_at;   /* when all were last asked to describe themselves */
 	int64_t unknown_since; /* when a placement began to wait for that; 0: none does */
 	bool fitness_due;      /* a copy is unfit, or has just been */
+	bool misses_meta_leader; /* although a majority of the servers is in contact */
 	bool repair_due;       /* servers have come or gone */
 	bool has_new_names;    /* which the next natsd-js would not know */
 };

@@ -12,6 +12,7 @@
 #define TICK_NS		 (250 * NS_PER_MS)
 #define TICKS_PER_SECOND 4u
 
+#define META_ELECTION_NS (4 * NS_PER_S)
 #define LOG_BUDGET_PART 64u /* of the room; images and the previous generation multiply it */
 #define LOG_BUDGET_MIN ((uint64_t)1 << 20)
 #define LOG_BUDGET_MAX ((uint64_t)64 << 20)
@@ -27,6 +28,21 @@ resign_if_stuck(struct cluster *cl)
 		group_command(&cl->meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
 
+/* A majority that is in contact has elected a leader by now, so the route to that one is missing. */
+static bool
+misses_meta_leader(const struct cluster *cl)
+{
+	const struct group *g = &cl->meta;
+	unsigned in_contact = 0;
+
+	if (!g->known || g->status.leader != 0 || cl->js->now - g->leader_changed_at < META_ELECTION_NS)
+		return (false);
+	for (unsigned i = 0; i < g->peer_count; i++)
+		in_contact += (g->peers[i].state & PEER_MEMBER) != 0 &&
+		    (g->peers[i].id == cl->self || node_is_in_contact(cl, g->peers[i].id));
+	return (in_contact >= g->status.quorum);
+}
+
 /* A healthy server does not visit its replicas.  They notice the changes of their groups by themselves. */
 static void
 watch_fitness(struct cluster *cl)
@@ -37,8 +53,9 @@ watch_fitness(struct cluster *cl)
 
 	for (unsigned i = 0; (owner = store_owner_at(files->store, i)) != NULL; i++)
 		faults += store_faults(owner);
+	cl->misses_meta_leader = misses_meta_leader(cl);
 	cl->fitness_due |= faults != cl->control->store_faults || files->failure != NULL || store_is_full(files->store) ||
-	    lane_is_stalled(files, cl->js->now) || bounded_reads_are_stuck();
+	    lane_is_stalled(files, cl->js->now) || bounded_reads_are_stuck() || cl->misses_meta_leader;
 	cl->control->store_faults = faults;
 	if (!cl->fitness_due || pass_is_running(cl, PASS_FITNESS))
 		return;

@@ -20,6 +20,7 @@ static const struct {
 	[FITNESS_FIT] = { "fit", 0, false },
 	[FITNESS_BEHIND] = { "behind", ELECTION_NS, true },
 	[FITNESS_CUT_OFF] = { "cut off", ELECTION_NS, true },
+	[FITNESS_UNINFORMED] = { "uninformed", 0, true },
 	[FITNESS_FULL] = { "full", 0, true },
 	[FITNESS_FENCED] = { "fenced", 0, true },
 	[FITNESS_UNREADABLE] = { "unreadable", 0, false },
@@ -105,6 +106,8 @@ fitness_of(const struct js_stream *s, const char **reason)
 		v = judge_store(s);
 	if (v.state == FITNESS_FIT && stream_is_replicated(s))
 		v = judge_contact(&s->replica->group);
+	if (v.state == FITNESS_FIT && stream_is_replicated(s) && s->js->cluster->misses_meta_leader)
+		v = (struct verdict){ FITNESS_UNINFORMED, "its server cannot reach the meta leader" };
 	if (reason != NULL)
 		*reason = v.reason;
 	return (v.state);
