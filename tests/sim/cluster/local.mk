@@ -1,5 +1,5 @@
 # The simulator of a JetStream cluster.  Its shim needs Linux with glibc, and cannot share a program with a sanitizer.
-EXTRA_DIST += tests/sim/cluster/README.md tests/sim/cluster/check
+EXTRA_DIST += tests/sim/cluster/README.md tests/sim/cluster/check tests/sim/cluster/coverage
 if GLIBC_HEAP
 if !SANITIZED
 check_PROGRAMS += tests/sim/cluster/simulate tests/sim/cluster/natsd-js tests/sim/cluster/natsd-raft
@@ -12,7 +12,7 @@ SIM_LOCKSTEP = tests/sim/cluster/shim/chance.h \
 SIM_LOCKSTEP_WRAPS = -Wl,--wrap=doorbell_make,--wrap=doorbell_ring,--wrap=doorbell_clear
 
 SIM_SHIM = $(SIM_LOCKSTEP) tests/sim/cluster/shim/shim.h tests/sim/cluster/shim/files.c \
-	tests/sim/cluster/shim/system.c tests/sim/cluster/shim/threads.c
+	tests/sim/cluster/shim/heap.c tests/sim/cluster/shim/system.c tests/sim/cluster/shim/threads.c
 SIM_SHIM_WRAPS = $(SIM_LOCKSTEP_WRAPS) \
 	-Wl,--wrap=pthread_create,--wrap=pthread_join,--wrap=sem_wait,--wrap=sem_post,--wrap=nanosleep \
 	-Wl,--wrap=pthread_mutex_lock,--wrap=pthread_mutex_timedlock,--wrap=pthread_mutex_unlock \
@@ -42,6 +42,12 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/work/consume.c tests/sim/cluster/work/leftovers.c \
 	tests/sim/cluster/work/publish.c tests/sim/cluster/work/read.c \
 	tests/sim/cluster/work/streams.c \
+	tests/sim/cluster/work/backup.c tests/sim/cluster/work/copies.c \
+	tests/sim/cluster/work/counter.c tests/sim/cluster/work/inspect.c \
+	tests/sim/cluster/work/neighbour.c tests/sim/cluster/work/readers.c \
+	tests/sim/cluster/work/script.h tests/sim/cluster/work/script.c \
+	tests/sim/cluster/work/script_list.c tests/sim/cluster/work/timetable.c \
+	tests/sim/cluster/work/fault.h tests/sim/cluster/work/operator.c \
 	tests/sim/cluster/work/faults.h tests/sim/cluster/work/faults.c \
 	tests/sim/cluster/world/client.h tests/sim/cluster/world/client.c \
 	tests/sim/cluster/world/router.h tests/sim/cluster/world/router.c \

@@ -22,7 +22,7 @@ struct plan plan;
 static const char *
 feature_name(unsigned feature)
 {
-#define FEATURE_NAME(NAME, name) name,
+#define FEATURE_NAME(NAME, name, percent) name,
 	static const char *const names[] = { FEATURE_LIST(FEATURE_NAME) NULL };
 
 	return (names[feature]);
@@ -144,6 +144,18 @@ choose_set(uint64_t seed, const char *(*member)(unsigned), unsigned salt, unsign
 	return (set);
 }
 
+static uint64_t
+choose_features(uint64_t seed)
+{
+#define FEATURE_PERCENT(NAME, name, percent) percent,
+	static const unsigned percents[] = { FEATURE_LIST(FEATURE_PERCENT) };
+	uint64_t set = 0;
+
+	for (unsigned i = 0; i < FEATURES; i++)
+		set |= choose_set(seed, feature_name, 0, percents[i]) & UINT64_C(1) << i;
+	return (set);
+}
+
 struct plan
 plan_make(uint64_t seed, char *const *words)
 {
@@ -154,7 +166,7 @@ plan_make(uint64_t seed, char *const *words)
 	p.servers = sizes[dice_below(&dice, sizeof(sizes) / sizeof(sizes[0]))];
 	p.clients = (uint64_t)dice_between(&dice, 2, 5);
 	p.seconds = (uint64_t)dice_between(&dice, 3, 12);
-	p.features = choose_set(seed, feature_name, 0, 50);
+	p.features = choose_features(seed);
 	p.faults = choose_set(seed, fault_name, 0, (unsigned)dice_scale(&dice, 4, 45));
 	p.lasting = choose_set(seed, fault_name, 1, 15);
 	for (; *words != NULL; words++)

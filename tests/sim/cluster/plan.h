@@ -10,35 +10,50 @@
 #include "tests/sim/cluster/world/trace.h"
 
 /* clang-format off */
-#define FEATURE_LIST(F)									\
-	F(LOG,		"log")		/* streams with limits retention, some with a consumer */ \
-	F(KV,		"kv")		/* buckets: a few messages for each subject */	\
-	F(QUEUE,	"queue")	/* work queues and interest streams */		\
-	F(CHURN,	"churn")	/* streams that are deleted and created again */ \
-	F(IDS,		"ids")		/* Nats-Msg-Id, and publishes that are repeated */ \
-	F(LATE_REPEAT,	"late-repeat")	/* also long after their acknowledgement */	\
-	F(EXPECT,	"expect")	/* expected sequences */			\
-	F(PURGE,	"purge")							\
-	F(DELETE,	"delete")	/* of single messages, also erasing */		\
-	F(ROLLUP,	"rollup")							\
-	F(LIMITS,	"limits")	/* max_msgs */					\
-	F(TTL,		"ttl")								\
-	F(BATCH,	"batch")	/* atomic batches */				\
-	F(MULTI_GET,	"multi-get")	/* direct gets with multi_last */		\
-	F(PIPELINE,	"pipeline")	/* a purge right behind a read, on one server */ \
-	F(FLOOD,	"flood")	/* many info requests at once, which fill the rings */ \
-	F(LARGE,	"large")	/* messages around and above 64 KiB */		\
-	F(MEMORY,	"memory")	/* memory streams, where the faults spare them */ \
-	F(SINGLE,	"single")	/* streams with one replica in a cluster */	\
-	F(LETTERS,	"letters")	/* dead letters */				\
-	F(IDLE_LETTERS,	"idle-letters")	/* they have to be made without a further pull */ \
-	F(REFUSED_LETTERS, "refused-letters") /* their target takes none for a while */	\
-	F(ORDER,	"order")	/* order per key */				\
-	F(SEALED,	"sealed")	/* encryption and compression */		\
-	F(TINY,		"tiny")		/* blocks, slices, caches, logs, rings, volumes */
+/* Each feature, with the percentage of the seeds that have it. */
+#define FEATURE_LIST(F) \
+	F(LOG, "log", 35)			/* streams with limits retention, some with a consumer */ \
+	F(KV, "kv", 35)				/* buckets: a few messages for each subject */ \
+	F(QUEUE, "queue", 40)			/* work queues and interest streams */ \
+	F(CHURN, "churn", 25)			/* streams that are deleted and created again */ \
+	F(IDS, "ids", 50)			/* Nats-Msg-Id, and publishes that are repeated */ \
+	F(LATE_REPEAT, "late-repeat", 50)	/* also long after their acknowledgement */ \
+	F(EXPECT, "expect", 50)			/* expected sequences */ \
+	F(PURGE, "purge", 50) \
+	F(DELETE, "delete", 50)			/* of single messages, also erasing */ \
+	F(ROLLUP, "rollup", 50) \
+	F(LIMITS, "limits", 50)			/* max_msgs */ \
+	F(TTL, "ttl", 50) \
+	F(BATCH, "batch", 50)			/* atomic batches */ \
+	F(MULTI_GET, "multi-get", 50)		/* direct gets with multi_last */ \
+	F(PIPELINE, "pipeline", 50)		/* a purge right behind a read, on one server */ \
+	F(FLOOD, "flood", 25)			/* many info requests at once, which fill the rings */ \
+	F(LARGE, "large", 50)			/* messages around and above 64 KiB */ \
+	F(MEMORY, "memory", 50)			/* memory streams, where the faults spare them */ \
+	F(SINGLE, "single", 50)			/* streams with one replica in a cluster */ \
+	F(LETTERS, "letters", 50)		/* dead letters */ \
+	F(IDLE_LETTERS, "idle-letters", 50)	/* they have to be made without a further pull */ \
+	F(REFUSED_LETTERS, "refused-letters", 50)	/* their target takes none for a while */ \
+	F(ORDER, "order", 50)			/* order per key */ \
+	F(SEALED, "sealed", 50)			/* encryption and compression */ \
+	F(TINY, "tiny", 50)			/* blocks, slices, caches, logs, rings, volumes */ \
+	F(FAST_BATCH, "fast-batch", 0) \
+	F(INSPECT, "inspect", 0)		/* lists, infos, diagnoses and monitoring */ \
+	F(MIRROR, "mirror", 0) \
+	F(SOURCE, "source", 0)			/* of a log or a bucket */ \
+	F(FEED, "feed", 0)			/* a source that empties a work queue */ \
+	F(PULL, "pull", 0)			/* short-lived pull consumers of all kinds */ \
+	F(PUSH, "push", 0)			/* the same for push consumers */ \
+	F(COUNTER, "counter", 0) \
+	F(SCHEDULE, "schedule", 0) \
+	F(BACKUP, "backup", 0)			/* and its restore in another account */ \
+	F(SCRIPTS, "scripts", 0)		/* the dialogues of work/script_list.c */ \
+	F(NEIGHBOUR, "neighbour", 0)		/* one account floods, another is timed */ \
+	F(ACCOUNT_PURGE, "account-purge", 0)	/* deletes the streams in the end */ \
+	F(HEAP, "heap", 0)
 /* clang-format on */
 
-#define FEATURE_ENUM(NAME, name) FEATURE_##NAME,
+#define FEATURE_ENUM(NAME, name, percent) FEATURE_##NAME,
 enum feature { FEATURE_LIST(FEATURE_ENUM) FEATURES };
 #undef FEATURE_ENUM
 

@@ -46,7 +46,7 @@ configure(struct options *o)
 {
 	o->max_payload = 2 * MESSAGE_BYTES_MAX;
 	o->ring_bytes = MIB << size_of("rings", 1, 3, 4);
-	o->js_slice_steps = size_of("slices", 20, 2000, 0);
+	o->js_slice_steps = planned(FEATURE_NEIGHBOUR) ? NEIGHBOUR_SLICE_STEPS : size_of("slices", 20, 2000, 0);
 	o->js_meta_compact = size_of("meta log", 1, 20, 0);
 	o->raft_compact_count = size_of("logs", 2, 100, 0);
 	o->js_max_catchup = size_of("catch-up", KIB, MIB, o->js_max_catchup);
@@ -67,6 +67,7 @@ build_world(const char *programs, const char *folder)
 
 	lockstep->tuning = (struct tuning){
 		.preempt_permille = (unsigned)speed_of("preemption", 1, 64) - 1,
+		.step_ns = 100,
 		.miss_percent = (unsigned)size_of("page cache", 1, 100, 0),
 		.tracks_unsynced = faults_include(CUTS_POWER),
 		.block_bytes = (uint32_t)size_of("blocks", KIB, 256 * KIB, 0),
@@ -112,6 +113,11 @@ course(void *unused)
 	trace(NULL, "---- audit");
 	audit_progress(false);
 	audit_contents();
+
+	if (planned(FEATURE_NEIGHBOUR)) {
+		trace(NULL, "---- one account floods");
+		neighbour_check();
+	}
 
 	trace(NULL, "---- deletion");
 	streams_delete();

@@ -131,13 +131,25 @@ apply_limit(struct message *m, uint32_t key, unsigned n)
 	}
 }
 
+/* Whether as many later messages as the purge keeps were there all the while. */
+static bool
+exceeds_keep(const struct removal *r, const struct message *m)
+{
+	unsigned count = 0;
+
+	for (const struct message *x = m->history->messages; x != NULL && count < r->keep; x = x->next)
+		count += has_key(x, r->key) && follows(x, m) && x->stored_by < r->sent_at &&
+		    MIN(x->removable_at, x->replaceable_at) > r->answered_at;
+	return (count == r->keep);
+}
+
 static void
 apply_removals(struct message *m)
 {
 	const struct removal *exact = NULL;
 
 	for (const struct removal *r = m->history->removals; r != NULL; r = r->next) {
-		if (r->outcome != SUCCEEDED || r->is_deferred || r->keep > 0 || !covers(r, m))
+		if (r->outcome != SUCCEEDED || r->is_deferred || !covers(r, m) || !exceeds_keep(r, m))
 			continue;
 		if (r->is_exact && exact != NULL)
 			violation("twice", m->history->name, "#%u and #%u have both removed %s",
@@ -250,8 +262,20 @@ check_stored(struct message *m)
 	check_expectations(m);
 }
 
+/* A fast batch confirms its messages without their sequences. */
+static void
+check_fast_batch(const struct message *m, bool is_complete)
+{
+	if (is_refused(m))
+		violation("refused", m->history->name, "%s is confirmed behind a gap", describe(m));
+	if (follows(m, m->stored_before))
+		violation("sequence", m->history->name, "%s is out of its batch's order", describe(m));
+	if (is_complete && m->seq == 0 && MIN(m->removable_at, m->replaceable_at) == NEVER)
+		violation("lost", m->history->name, "%s was confirmed with its batch", describe(m));
+}
+
 void
-history_check(struct history *h, const struct model_clocks *clocks)
+history_check(struct history *h, const struct model_clocks *clocks, bool is_complete)
 {
 	EACH_MESSAGE(m, h)
 		derive_removable(m, clocks);
@@ -263,6 +287,9 @@ history_check(struct history *h, const struct model_clocks *clocks)
 	EACH_MESSAGE(m, h)
 		if (m->seq != 0)
 			check_stored(m);
+	EACH_MESSAGE(m, h)
+		if (m->stored_before != NULL)
+			check_fast_batch(m, is_complete);
 	for (const struct reading *r = h->readings; r != NULL; r = r->next)
 		check_found(h, r, "#");
 }

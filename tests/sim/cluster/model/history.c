@@ -44,7 +44,7 @@ history_add_removal(struct history *h, const struct removal *given)
 	return (r);
 }
 
-void
+struct reading *
 history_add_reading(struct history *h, const struct reading *given)
 {
 	struct reading *r = allocate(sizeof(*r));
@@ -53,6 +53,7 @@ history_add_reading(struct history *h, const struct reading *given)
 	r->next = h->readings;
 	r->answered_at = now();
 	h->readings = r;
+	return (r);
 }
 
 struct message *
@@ -107,7 +108,9 @@ message_delivered(struct message *m, unsigned count, int64_t pulled_at, unsigned
 		violation("redelivered", m->history->name,
 		    "#%u gets m%u, whose acknowledgement was confirmed at %.6f", request, m->number,
 		    seconds_of(m->ack_confirmed_at));
-	if (m->deliveries < count)
+	if (m->deliveries < count) {
 		m->deliveries = count;
+		m->pulled_at = pulled_at;
+	}
 	m->may_be_uncounted &= count < m->deliveries;
 }

@@ -38,6 +38,7 @@ struct message {
 	int64_t ttl_ns;			      /* 0: none */
 	uint64_t expects_seq, expects_key_seq; /* as the last of the stream, of its key; NO_SEQ */
 	struct message *batch;		      /* the first of its atomic batch; NULL */
+	struct message *stored_before;	      /* the next of its fast batch, if both are confirmed */
 	unsigned attempts, refusals;
 	int64_t sent_at;
 
@@ -47,7 +48,8 @@ struct message {
 	int64_t delivered_at;	 /* the last time */
 	bool may_be_uncounted;	 /* a power cut may have taken that delivery back */
 	int64_t ack_confirmed_at; /* NEVER */
-	uint64_t letter_seq;	  /* of its dead letter; 0: none was seen */
+	int64_t pulled_at;	  /* when the pull for the highest count was sent */
+	uint64_t copy_seq;	  /* of its dead letter, or its copy by a source; 0: none was seen */
 
 	/* Derived by the check: */
 	int64_t removable_at; /* otherwise than by a later message of its key */
@@ -108,7 +110,7 @@ struct model_clocks {
  */
 struct message *history_add_message(struct history *, const struct message *);
 struct removal *history_add_removal(struct history *, const struct removal *);
-void history_add_reading(struct history *, const struct reading *);
+struct reading *history_add_reading(struct history *, const struct reading *);
 
 /* message_numbered - NULL: there is none. */
 struct message *message_numbered(uint64_t number);
@@ -122,6 +124,7 @@ void message_has_seq(struct message *, uint64_t seq, unsigned request);
 /* message_delivered - for the count-th time, to a pull request that was sent then. */
 void message_delivered(struct message *, unsigned count, int64_t pulled_at, unsigned request);
 
-void history_check(struct history *, const struct model_clocks *);
+/* history_check - is_complete: the whole stream has been read since its last message was sent. */
+void history_check(struct history *, const struct model_clocks *, bool is_complete);
 
 #endif

@@ -33,6 +33,7 @@ struct task {
 	bool used;
 	unsigned process;
 	int64_t deadline;
+	int64_t busy_until; /* with the work that it has done; nothing wakes it before */
 	uint32_t bells[TASK_BELLS]; /* 0: none */
 	bool wants_mail;
 	uintptr_t key; /* the address of a mutex, condition, semaphore or thread; 0: none */
@@ -57,12 +58,18 @@ struct disk_faults {
 	bool blocks_only; /* ... and only on the block files of streams */
 };
 
+struct heap {
+	int64_t blocks, bytes;
+};
+
 /* The place of natsd-js or natsd-raft on one server.  It outlives the processes that fill it. */
 struct process {
 	struct dice dice;
 	bool has_mail; /* the simulator has written to the control socket */
 	bool has_said; /* the program has written to that, or to the log */
 	struct disk_faults faults;
+	struct heap heap;
+	int kill_signal; /* in place of SIGKILL; 0 */
 };
 
 /* A write that a power cut may take back.  The `kept` bytes that it replaced are in `before`. */
@@ -86,6 +93,7 @@ struct machine {
 struct tuning {
 	unsigned preempt_permille; /* of the readings of the clock */
 	unsigned miss_percent;	   /* of the reads from the page cache */
+	int64_t step_ns;	   /* the cost of work, by common/base/steps.h */
 	bool tracks_unsynced;
 	uint32_t block_bytes;
 	uint64_t read_cache, id_cache;

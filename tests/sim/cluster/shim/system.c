@@ -5,6 +5,7 @@
 #include "config.h"
 
 #include <sys/param.h>
+#include <sys/prctl.h>
 #include <sys/time.h>
 
 #include <execinfo.h>
@@ -105,4 +106,29 @@ catch_crashes(void)
 	(void)signal(SIGSEGV, print_stack);
 	(void)signal(SIGABRT, print_stack);
 	(void)signal(SIGXCPU, print_stack);
+}
+
+/* ---- coverage ---- */
+
+void gcov_dump(void) __asm__("__gcov_dump") __attribute__((weak));
+
+/* NOLINTBEGIN(bugprone-signal-handler,cert-msc54-cpp,cert-sig30-c): all threads wait for the baton */
+static void
+dump_and_die(int signal_number)
+{
+	(void)signal_number;
+	gcov_dump();
+	(void)raise(SIGKILL);
+}
+/* NOLINTEND(bugprone-signal-handler,cert-msc54-cpp,cert-sig30-c) */
+
+/* SIGKILL would lose the counters of a build for coverage. */
+__attribute__((constructor)) static void
+catch_kills(void)
+{
+	if (gcov_dump == NULL)
+		return;
+	own_process->kill_signal = SIGVTALRM;
+	(void)signal(SIGVTALRM, dump_and_die);
+	(void)prctl(PR_SET_PDEATHSIG, SIGVTALRM);
 }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
+#include "common/base/steps.h"
 #include "common/message/ctl.h"
 #include "tests/sim/cluster/shim/shim.h"
 
@@ -31,6 +32,7 @@ struct process *own_process;
 struct machine *own_machine;
 static struct thread *threads;
 static _Thread_local struct task *own_task;
+static _Thread_local uint64_t steps_paid;
 
 /* ---- the baton ---- */
 
@@ -42,6 +44,8 @@ yield(int64_t deadline)
 	int saved = errno;
 
 	t->deadline = deadline;
+	t->busy_until = lockstep->now + (int64_t)(steps_taken() - steps_paid) * lockstep->tuning.step_ns;
+	steps_paid = steps_taken();
 	baton_give(&lockstep->simulator_has_baton);
 	baton_await(&t->has_baton);
 	memset(t->bells, 0, sizeof(t->bells));
@@ -84,6 +88,7 @@ join_lockstep(void)
 	own_task = &lockstep->tasks[lockstep->starting];
 	own_process = &lockstep->processes[own_task->process];
 	own_machine = &lockstep->machines[own_task->process / PROGRAMS_EACH];
+	heap_begin();
 	yield(lockstep->now);
 }
 
@@ -97,7 +102,9 @@ run_thread(void *arg)
 
 	own_task = t->task;
 	baton_await(&own_task->has_baton);
+	heap_is_counted = true;
 	result = t->run(t->arg);
+	heap_is_counted = false;
 	t->done = true;
 	signal_key(t);
 	own_task->used = false;
@@ -108,14 +115,16 @@ run_thread(void *arg)
 WRAP(int, pthread_create,
     (pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *), void *arg))
 {
-	struct thread *t = malloc(sizeof(*t));
+	struct thread *t;
 
-	if (t == NULL)
+	heap_is_counted = false;
+	if ((t = malloc(sizeof(*t))) == NULL)
 		lockstep_fail("no memory");
 	*t = (struct thread){ threads, .task = task_new(own_task->process), .run = run,
 	    .arg = arg };
 	if (real_pthread_create(&t->id, attr, run_thread, t) != 0)
 		lockstep_fail("no more threads");
+	heap_is_counted = true;
 	threads = t;
 	*id = t->id;
 	return (0);
@@ -124,12 +133,16 @@ WRAP(int, pthread_create,
 WRAP(int, pthread_join, (pthread_t id, void **result))
 {
 	struct thread *t = threads;
+	int error;
 
 	while (!pthread_equal(t->id, id))
 		t = t->next;
 	while (!t->done)
 		(void)await_key(t, NEVER);
-	return (real_pthread_join(id, result));
+	heap_is_counted = false;
+	error = real_pthread_join(id, result);
+	heap_is_counted = true;
+	return (error);
 }
 
 /* ---- locks, conditions and semaphores ---- */

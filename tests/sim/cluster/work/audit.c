@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "common/base/buf.h"
 #include "tests/sim/cluster/work/faults.h"
@@ -14,10 +15,6 @@
 
 #define RETRY_NS (500 * MS)
 #define LISTING_BYTES (1u << 20)
-#define STATUS_NOT_FOUND 404u
-
-/* A condition that is asked again and again: NULL if it holds, or else what is wrong. */
-typedef const char *condition(struct client *, struct stream *);
 
 struct job {
 	void (*run)(struct client *, struct stream *);
@@ -28,7 +25,7 @@ static unsigned running;
 static bool only_replicated;
 static int64_t calm_since;
 
-/* Before the end, it is not known which jobs have left as dead letters. */
+/* Before the end, it is not known which jobs have left as dead letters, or for a source. */
 static void
 check_histories(bool at_end)
 {
@@ -36,8 +33,8 @@ check_histories(bool at_end)
 
 	clocks.calm_since = !at_end ? now() : faults_have_begun(0) ? calm_since : 0;
 	EACH_STREAM(s)
-		if (at_end || s->letters == NULL)
-			history_check(&s->history, &clocks);
+		if (at_end || s->kind != QUEUE || (s->has_consumer && s->letters == NULL))
+			history_check(&s->history, &clocks, at_end && s->exists);
 }
 
 /* If safety is violated too, that is the better report. */
@@ -139,6 +136,8 @@ audit_await_recovery(void)
 			violation("recovery", NULL, "a program of %s does not start", s->label);
 	}
 	for_each_stream(await_whole);
+	for (struct server *s = servers; s < servers + cluster.servers; s++)
+		s->had_disk_fault = false;
 	calm_since = now();
 }
 
@@ -159,17 +158,28 @@ serves(struct client *c, struct stream *s)
 	return (read_last(c, s, probe->key, &found) ? NULL : "a get is not answered");
 }
 
+/* These requests need the meta group too. */
+static const char *
+can_be_managed(struct client *c, struct stream *s)
+{
+	if (!succeeded(stream_configure(c, s, "UPDATE")))
+		return ("an update is not confirmed");
+	return (succeeded(api_ask(c, s, "STREAM.INFO", "")) ? NULL : "its info is not answered");
+}
+
 static void
 await_service(struct client *c, struct stream *s)
 {
 	int64_t fault_began = now() - LASTING_SETTLES_NS;
 
-	if (s->kind == LETTERS || (s->replicas < 3 && only_replicated))
+	if ((s->kind & PUBLISHED) == 0 || (s->replicas < 3 && only_replicated))
 		return;
 	await(c, s, serves, "progress", PROGRESS_NS);
 	if (only_replicated && now() - fault_began > FAILOVER_NS)
 		violation("failover", s->name, "it serves again only after %.1f s",
 		    (double)(now() - fault_began) / 1e9);
+	if (only_replicated)
+		await(c, s, can_be_managed, "progress", PROGRESS_NS);
 }
 
 static const char *
@@ -231,7 +241,32 @@ is_drained(struct client *c, struct stream *s)
 static uint64_t
 seq_in(const struct stream *s, const struct message *m)
 {
-	return (s->kind == LETTERS ? m->letter_seq : m->seq);
+	return ((s->kind & (LETTERS | SOURCED)) != 0 ? m->copy_seq : m->seq);
+}
+
+static bool
+is_modelled(const struct stream *s)
+{
+	return ((s->kind & (PUBLISHED | COPIED)) != 0);
+}
+
+/* Where the model does not know the payloads, the copies are compared by a hash of each. */
+static void
+list_hash(struct buf *list, struct str payload)
+{
+	(void)buf_addf(list, ":%04x", (uint16_t)XXH3_64bits(payload.p, payload.n));
+}
+
+static bool
+list_unmodelled(struct client *c, struct stream *s, struct buf *list)
+{
+	for (struct stored m = { .seq = 0 }; read_stored(c, s, m.seq + 1, &m);) {
+		if (m.seq == 0)
+			return (true);
+		(void)buf_addf(list, " %" PRIu64, m.seq);
+		list_hash(list, m.payload);
+	}
+	return (false);
 }
 
 static bool
@@ -239,6 +274,8 @@ list_by_leader(struct client *c, struct stream *s, struct buf *list)
 {
 	struct message *m;
 
+	if (!is_modelled(s))
+		return (list_unmodelled(c, s, list));
 	for (uint64_t seq = 1; read_next(c, s, seq, &m); seq = seq_in(s, m) + 1) {
 		if (m == NULL)
 			return (true);
@@ -255,17 +292,20 @@ list_copy(struct stream *s, struct server *server, struct buf *list)
 {
 	static unsigned count;
 	struct client *c = client_new(text_of("copy%u", ++count), s->account);
-	const struct message *m;
 	const struct reply *r;
 	struct request *rq;
 
 	client_connect(c, server);
 	c->stays_local = true;
 	rq = api_send(c, s, "DIRECT.GET", GET_ALL);
-	while (succeeded(r = request_next(rq, PROGRESS_NS)) &&
-	    (m = direct_message(s, rq, r)) != NULL)
-		(void)buf_addf(list, " %" PRIu64, seq_in(s, m));
-	router_unsubscribe(c->inbox);
+	while (succeeded(r = request_next(rq, PROGRESS_NS))) {
+		(void)buf_addf(list, " %s", reply_header(r, "Nats-Sequence"));
+		if (is_modelled(s))
+			(void)direct_message(s, rq, r);
+		else
+			list_hash(list, r->packet->payload);
+	}
+	client_disconnect(c);
 	if (r != NULL && (r->status == STATUS_END_OF_BATCH || r->status == STATUS_NOT_FOUND))
 		return (NULL);
 	return (r != NULL && r->status == STATUS_NO_RESPONDERS ? "" : "a direct get fails");
@@ -284,6 +324,23 @@ difference(const struct server *server, struct str copy, struct str leader)
 }
 
 static const char *
+info_agrees(struct client *c, struct stream *s, struct str list)
+{
+	const struct reply *info = api_ask(c, s, "STREAM.INFO", "");
+	uint64_t count = 0;
+
+	if (!succeeded(info))
+		return ("the stream's info fails");
+	for (size_t i = 0; i < list.n; i++)
+		count += list.p[i] == ' ';
+	if (reply_number(info, "state.messages") == count && reply_number(info, "state.last_seq") >= s->highest_seq &&
+	    (count == 0 || str_starts(list, str_of(text_of(" %" PRIu64, reply_number(info, "state.first_seq"))))))
+		return (NULL);
+	return (text_of("the leader has %" PRIu64 " messages, and the state %s", count,
+	    json_dumps(reply_member(info, "state"), JSON_COMPACT)));
+}
+
+static const char *
 has_equal_copies(struct client *c, struct stream *s)
 {
 	struct buf leader = BUF_INIT(LISTING_BYTES), copy = BUF_INIT(LISTING_BYTES);
@@ -299,6 +356,8 @@ has_equal_copies(struct client *c, struct stream *s)
 		else if (wrong != NULL && wrong[0] == '\0') /* it has no copy */
 			wrong = NULL;
 	}
+	if (wrong == NULL)
+		wrong = info_agrees(c, s, buf_str(&leader));
 	buf_free(&leader);
 	buf_free(&copy);
 	if (wrong == NULL && copies != s->replicas)
@@ -311,12 +370,23 @@ drain(struct client *c, struct stream *s)
 {
 	if (s->has_consumer)
 		await(c, s, is_drained, "progress", PROGRESS_NS);
+	await(c, s, readers_have_all, "progress", PROGRESS_NS);
+	if ((s->kind & (MIRROR | SOURCED)) != 0)
+		await(c, s, copy_is_complete, "copy", RECOVERY_NS);
+	if (s->kind == COUNTER)
+		await(c, s, counter_adds_up, "counter", PROGRESS_NS);
+	if (s->kind == TIMETABLE)
+		await(c, s, timetable_is_kept, "schedule", PROGRESS_NS);
 }
 
 static void
 compare_copies(struct client *c, struct stream *s)
 {
 	await(c, s, has_equal_copies, "replicas", RECOVERY_NS);
+	if (planned(FEATURE_INSPECT)) {
+		await(c, s, stream_is_listed, "info", PROGRESS_NS);
+		await(c, s, stream_is_healthy, "info", RECOVERY_NS);
+	}
 }
 
 void

@@ -8,7 +8,6 @@
 
 #define BEAT_NS (100 * MS)
 #define ALWAYS FEATURES
-#define PUBLISHED (LOG | BUCKET | QUEUE)
 
 struct operation {
 	void (*run)(struct client *, struct stream *);
@@ -21,6 +20,7 @@ struct worker {
 	struct client *client;
 	struct stream *stream;
 	int64_t end;
+	void (*only)(struct client *, struct stream *); /* in place of the mix; NULL */
 };
 
 static const struct operation operations[] = {
@@ -30,6 +30,7 @@ static const struct operation operations[] = {
 	{ op_append, LOG, FEATURE_EXPECT, 8 },
 	{ op_compare_and_set, BUCKET, FEATURE_EXPECT, 25 },
 	{ op_batch, PUBLISHED, FEATURE_BATCH, 4 },
+	{ op_fast_batch, PUBLISHED, FEATURE_FAST_BATCH, 3 },
 	{ op_purge, LOG | BUCKET, FEATURE_PURGE, 4 },
 	{ op_delete, LOG | BUCKET, FEATURE_DELETE, 8 },
 	{ op_get, PUBLISHED, ALWAYS, 10 },
@@ -38,6 +39,10 @@ static const struct operation operations[] = {
 	{ op_flood, PUBLISHED, FEATURE_FLOOD, 3 },
 	{ op_multi_get, LOG | BUCKET, FEATURE_MULTI_GET, 10 },
 	{ op_consume, LOG | QUEUE, ALWAYS, 15 },
+	{ op_inspect, PUBLISHED, FEATURE_INSPECT, 8 },
+	{ op_backup, PUBLISHED, FEATURE_BACKUP, 4 },
+	{ op_count, COUNTER, ALWAYS, 1 },
+	{ op_schedule, TIMETABLE, ALWAYS, 1 },
 };
 #define OPERATIONS (sizeof(operations) / sizeof(operations[0]))
 
@@ -117,7 +122,9 @@ work(void *worker)
 	for (unsigned i = 0; i < OPERATIONS; i++)
 		weights[i] = operations[i].weight * (unsigned)dice_scale(&c->dice, 1, 8);
 	while (now() < w->end) {
-		if (w->stream->is_private)
+		if (w->only != NULL)
+			w->only(c, w->stream);
+		else if (w->stream->is_private)
 			churn(w);
 		else
 			run_one(c, w->stream, weights);
@@ -135,15 +142,24 @@ judge_time_out(const struct request *rq)
 		    seconds_of(rq->sent_at));
 }
 
-static void
+static struct worker *
 start_worker(const char *name, struct stream *s, int64_t end)
 {
 	struct worker *w = allocate(sizeof(*w));
 
-	*w = (struct worker){ client_new(name, s->account), s, end };
+	*w = (struct worker){ client_new(name, s->account), s, end, NULL };
 	w->client->on_time_out = judge_time_out;
 	working++;
 	fiber_start(work, w);
+	return (w);
+}
+
+static void
+start_reader(const char *name, void (*op)(struct client *, struct stream *), int64_t end)
+{
+	struct dice dice = dice_for(plan.seed, name, 1);
+
+	start_worker(name, stream_pick(&dice, LOG | BUCKET, 0), end)->only = op;
 }
 
 void
@@ -151,7 +167,7 @@ clients_work_until(int64_t end)
 {
 	for (unsigned i = 0; i < plan.clients; i++) {
 		struct dice dice = dice_for(plan.seed, "stream of client", i);
-		struct stream *s = stream_pick(&dice, PUBLISHED, 0);
+		struct stream *s = stream_pick(&dice, PUBLISHED | COUNTER | TIMETABLE, 0);
 
 		if (s != NULL)
 			start_worker(text_of("c%u", i + 1), s, end);
@@ -159,6 +175,12 @@ clients_work_until(int64_t end)
 	EACH_STREAM(s)
 		if (s->is_private)
 			start_worker("churn", s, end);
+	if (planned(FEATURE_PULL))
+		start_reader("pull", op_pull_reader, end);
+	if (planned(FEATURE_PUSH))
+		start_reader("push", op_push_reader, end);
+	if (planned(FEATURE_SCRIPTS))
+		scripts_run_until(end);
 	while (working > 0)
 		fiber_sleep(50 * MS);
 }

@@ -13,12 +13,10 @@
 
 static const char *const refusals[] = { "-NAK", "-NAK", "-NAK {\"delay\":1200000000}", "+WPI" };
 
-/*
- * A number in "$JS.ACK. ... .<deliveries>.<seq>.<consumer's seq>.<time>.<pending>", from the end.
- */
-static uint64_t
-number_in(struct str subject, unsigned from_end)
+uint64_t
+ack_token(struct str subject, enum ack_token token)
 {
+	unsigned from_end = token;
 	uint64_t number = 0;
 	const char *dot;
 
@@ -56,13 +54,15 @@ acknowledge(struct client *c, struct stream *s, struct message *m, const char *s
 static struct message *
 take_delivery(struct stream *s, const struct request *pull, const struct packet *p)
 {
-	struct message *m = stream_recognise(s, pull, p->subject.p, number_in(p->reply, 3),
+	struct message *m = stream_recognise(s, pull, p->subject.p, ack_token(p->reply, ACK_SEQ),
 	    p->payload);
 
 	if (m == NULL)
 		return (NULL);
-	message_delivered(m, (unsigned)number_in(p->reply, 4), pull->sent_at, pull->number);
+	message_delivered(m, (unsigned)ack_token(p->reply, ACK_COUNT), pull->sent_at, pull->number);
 	m->delivered_at = now();
+	if (s->letters != NULL && m->deliveries > MAX_DELIVER)
+		violation("delivery", s->name, "m%u is delivered %u times", m->number, m->deliveries);
 	if (s->orders_keys)
 		history_add_reading(&s->history,
 		    &(struct reading){ .request = pull->number, .rule = "order", .key = m->key,

@@ -7,21 +7,11 @@
 
 #include <inttypes.h>
 
-#include "common/message/account_table.h"
+#include "tests/sim/cluster/work/fault.h"
 #include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
 #define DURATION_MAX_NS (10 * SECONDS)
-
-struct fault {
-	const struct fault_kind *kind;
-	unsigned number;
-	struct dice dice;
-	struct server *server, *other;
-	struct program *program; /* of that server */
-	int64_t begins_at, duration_ns;
-	bool lasts;
-};
 
 struct fault_kind {
 	const char *name;
@@ -35,13 +25,13 @@ static bool keep_lasting;
 static struct model_clocks clocks;
 static bool is_claimed[SERVERS_MAX]; /* by a fault that stops and starts it */
 
-static void
+void
 announce(const struct fault *f, const char *detail)
 {
 	trace(NULL, "FAULT %u: %s %s %s", f->number, f->kind->name, f->server->label, detail);
 }
 
-static void
+void
 hold(const struct fault *f)
 {
 	fiber_sleep(f->duration_ns);
@@ -105,7 +95,7 @@ slow_program(struct fault *f)
 
 /* ---- servers ---- */
 
-static bool
+bool
 claim(const struct fault *f)
 {
 	if (is_claimed[f->server->index])
@@ -115,7 +105,7 @@ claim(const struct fault *f)
 	return (true);
 }
 
-static void
+void
 start_again(const struct fault *f)
 {
 	hold(f);
@@ -196,6 +186,8 @@ black_out(struct fault *f)
 static void
 rename_server(struct fault *f)
 {
+	const char *name = f->server->name;
+
 	if (!claim(f))
 		return;
 	server_stop(f->server);
@@ -204,7 +196,7 @@ rename_server(struct fault *f)
 	server_start(f->server);
 	fiber_sleep(f->duration_ns);
 	server_stop(f->server);
-	f->server->name = f->server->label;
+	f->server->name = name;
 	start_again(f);
 }
 
@@ -421,78 +413,6 @@ step_clock(struct fault *f)
 	clocks.right_since = now();
 }
 
-/* ---- an operator's requests ---- */
-
-static struct client *
-operator_of(const struct fault *f, uint32_t account)
-{
-	return (client_new(text_of("operator%u", f->number), account));
-}
-
-static const char *
-preference(struct fault *f)
-{
-	return (dice_percent(&f->dice, 30) ? "" :
-	    text_of("{\"placement\":{\"preferred\":\"%s\"}}", f->server->label));
-}
-
-static void
-step_down(struct fault *f)
-{
-	const struct stream *s = stream_pick(&f->dice, ~0u, 0);
-
-	announce(f, "");
-	if (s != NULL)
-		(void)api_ask(operator_of(f, s->account), s, s->has_consumer &&
-		    dice_percent(&f->dice, 40) ? "CONSUMER.LEADER.STEPDOWN" :
-		    "STREAM.LEADER.STEPDOWN", preference(f));
-}
-
-static void
-step_down_meta(struct fault *f)
-{
-	announce(f, "");
-	(void)request_next(client_send(operator_of(f, ACCOUNT_SYSTEM), NULL,
-	    "$JS.API.META.LEADER.STEPDOWN", "", str_of(preference(f))), PATIENCE_NS);
-}
-
-/* Makes a server lead that has only just been paused. */
-static void
-hand_over_to_laggard(struct fault *f)
-{
-	f->program = &f->server->programs[JS];
-	f->duration_ns = dice_between(&f->dice, 300 * MS, 2 * SECONDS);
-	pace_of(f->program->process)->paused_until = now() + f->duration_ns;
-	fiber_sleep(f->duration_ns * 3 / 4);
-	(dice_percent(&f->dice, 60) ? step_down : step_down_meta)(f);
-}
-
-static void
-scale(struct fault *f)
-{
-	struct stream *s = stream_pick(&f->dice, LOG | BUCKET | QUEUE, 0);
-	unsigned least = faults_include(DESTROYS_COPY) ? 3 : 1;
-
-	if (s == NULL)
-		return;
-	s->replicas = (unsigned)dice_between(&f->dice, least, cluster.servers);
-	announce(f, text_of("%s to %u replicas", s->name, s->replicas));
-	(void)stream_configure(operator_of(f, s->account), s, "UPDATE");
-}
-
-static void
-move(struct fault *f)
-{
-	const struct stream *s = stream_pick(&f->dice, ~0u, 0);
-
-	if (s == NULL)
-		return;
-	announce(f, s->name);
-	(void)request_next(client_send(operator_of(f, ACCOUNT_SYSTEM), s->name,
-	    text_of("$JS.API.ACCOUNT.STREAM.MOVE.%s.%s", account_name(s->account), s->name), "",
-	    str_of(text_of("{\"server\":\"%s\"}", f->server->label))), PATIENCE_NS);
-}
-
 /* ---- the faults of a run ---- */
 
 #define DAMAGES_FILES (NEEDS_CLUSTER | LOSES_MEMORY | DESTROYS_COPY)
@@ -529,8 +449,15 @@ static const struct fault_kind kinds[] = {
 	{ "step-down", step_down, NEEDS_CLUSTER },
 	{ "meta-step-down", step_down_meta, NEEDS_CLUSTER },
 	{ "laggard-leads", hand_over_to_laggard, NEEDS_CLUSTER },
-	{ "scale", scale, NEEDS_CLUSTER },
-	{ "move", move, NEEDS_CLUSTER },
+	{ "scale", scale_stream, NEEDS_CLUSTER },
+	{ "move", move_stream, NEEDS_CLUSTER },
+	{ "cancel-move", cancel_move, NEEDS_CLUSTER },
+	{ "evacuate", evacuate, NEEDS_CLUSTER },
+	{ "remove-peer", remove_peer, NEEDS_CLUSTER | DESTROYS_COPY },
+	{ "replace-server", replace_server, DAMAGES_FILES },
+	{ "reload", reload_options, INVISIBLE },
+	{ "reload-limits", reload_limits, 0 },
+	{ "reload-account", reload_account, LOSES_MEMORY },
 	{ NULL, NULL, 0 },
 };
 

@@ -116,6 +116,16 @@ is_refusal(const struct request *rq, const struct reply *r)
 	    strstr(reply_text(r, "error.description"), "removed but not yet erased") == NULL);
 }
 
+/* The refusal names the last sequence, which must not be the expected one. */
+static bool
+may_be_wrong(const struct message *m, const struct reply *r)
+{
+	uint64_t expected = MIN(m->expects_seq, m->expects_key_seq);
+
+	return (expected != NO_SEQ && strcmp(reply_text(r, "error.description"),
+	    text_of("wrong last sequence: %" PRIu64, expected)) != 0);
+}
+
 static void
 take_acknowledgement(struct request *rq, const struct reply *r)
 {
@@ -124,6 +134,8 @@ take_acknowledgement(struct request *rq, const struct reply *r)
 	check_confirmed_once(rq);
 	if (succeeded(r) && reply_number(r, "seq") != 0)
 		message_has_seq(m, reply_number(r, "seq"), rq->number);
+	if (r->error != ERROR_WRONG_SEQUENCE || !may_be_wrong(m, r))
+		judge_error(&(struct stream){ .name = rq->topic }, r);
 	if (!is_refusal(rq, r))
 		return;
 	for (struct message *x = m->batch; x != NULL && x != m; x = x->next)
@@ -259,6 +271,43 @@ op_batch(struct client *c, struct stream *s)
 	}
 }
 
+/* The last reply to a fast batch that tolerates no gap says how many of its messages are stored. */
+static void
+take_fast_reply(struct request *rq, const struct reply *r)
+{
+	struct message *m = rq->arg;
+	uint64_t count = reply_number(r, "count");
+
+	if (!succeeded(r) || count == 0)
+		return;
+	for (; count > 1 && m->next != NULL; count--, m = m->next)
+		m->stored_before = m->next;
+	message_has_seq(m, reply_number(r, "seq"), rq->number);
+}
+
+/* The messages behind a deliberate gap must be refused. */
+void
+op_fast_batch(struct client *c, struct stream *s)
+{
+	enum { START, APPEND, COMMIT };
+	unsigned count = (unsigned)dice_scale(&c->dice, 2, BURST_MAX), flow = 1 + dice_below(&c->dice, 8);
+	unsigned gap_behind = dice_percent(&c->dice, 20) ? 1 + dice_below(&c->dice, count) : count;
+	struct message *first = NULL;
+
+	for (unsigned i = 1; i <= count; i++) {
+		struct message *m = message_new(s, message_plain(c, i % s->keys));
+		struct request *rq = send_message(c, s, m, "");
+
+		rq->arg = first = first == NULL ? m : first;
+		rq->on_reply = take_fast_reply;
+		m->refusals = i > gap_behind;
+		request_extend_inbox(rq, text_of("f%u.%u.fail.%u.%d.$FI", first->number, flow,
+		    i + (i > gap_behind), i == 1 ? START : i == count ? COMMIT : APPEND));
+		if (i == count)
+			(void)request_next(rq, PATIENCE_NS);
+	}
+}
+
 /* ---- removing ---- */
 
 static void
@@ -269,6 +318,8 @@ remove_messages(struct client *c, struct stream *s, const char *operation, const
 
 	removal_follow(rq, history_add_removal(&s->history, removal));
 	(void)request_next(rq, PATIENCE_NS);
+	if (!removal->is_exact)
+		judge_error(s, rq->first);
 }
 
 void

@@ -32,38 +32,23 @@ message_with(struct str payload)
 	return (m);
 }
 
-/* A dead letter has the payload of its job.  That the job may be gone is known only from it. */
-static void
-note_letter(struct message *job, const struct request *rq, uint64_t seq)
-{
-	if (job->letter_seq != 0 && job->letter_seq != seq)
-		violation("letter", job->history->name,
-		    "m%u has the dead letters %" PRIu64 " and %" PRIu64, job->number,
-		    job->letter_seq, seq);
-	if (job->letter_seq == 0)
-		history_add_removal(job->history,
-		    &(struct removal){ .request = rq->number, .key = job->key, .first_seq =
-		    job->seq, .last_seq = job->seq, .is_deferred = true })->sent_at = job->sent_at;
-	job->letter_seq = seq;
-}
-
 struct message *
 stream_recognise(struct stream *s, const struct request *rq, const char *subject, uint64_t seq,
     struct str payload)
 {
 	struct message *m = message_with(payload);
+	const struct stream *origin = s->origin != NULL ? s->origin : s;
 
-	if (m != NULL && s->kind == LETTERS) {
-		note_letter(m, rq, seq);
-		return (m);
-	}
-	if (m == NULL || m->history != &s->history ||
-	    strcmp(subject, stream_subject(s, m->key)) != 0) {
+	if (m == NULL || m->history != &origin->history || strcmp(subject,
+	    stream_subject(s->kind == MIRROR ? origin : s, s->kind == LETTERS ? 0 : m->key)) != 0) {
 		violation("corrupt", s->name,
 		    "#%u shows at sequence %" PRIu64 " what nobody has published", rq->number, seq);
 		return (NULL);
 	}
-	message_has_seq(m, seq, rq->number);
+	if (s->origin != NULL)
+		copy_seen(s, m, seq, rq->number);
+	else
+		message_has_seq(m, seq, rq->number);
 	s->highest_seq = MAX(s->highest_seq, seq);
 	return (m);
 }
@@ -79,23 +64,63 @@ direct_message(struct stream *s, const struct request *rq, const struct reply *r
 
 /* ---- linearizable gets ---- */
 
-/* Fills in what the reply says, but not the range.  false: it says nothing. */
+static struct str
+decoded(const char *base64)
+{
+	size_t room = strlen(base64);
+	uint8_t *bytes = allocate(room + 1);
+	size_t n = base64_decode_std(str_of(base64), bytes, room);
+
+	return ((struct str){ (char *)bytes, n == SIZE_MAX ? 0 : n });
+}
+
+static bool
+get_stored(struct client *c, struct stream *s, const char *body, struct stored *m)
+{
+	struct request *rq = api_send(c, s, "STREAM.MSG.GET", body);
+	const struct reply *r = request_next(rq, PATIENCE_NS);
+
+	*m = (struct stored){ .request = rq };
+	if (r != NULL && r->error == ERROR_NO_MESSAGE)
+		return (true);
+	judge_error(s, r);
+	if (succeeded(r))
+		*m = (struct stored){ rq, reply_number(r, "message.seq"), reply_text(r, "message.subject"),
+			reply_text(r, "message.time"), decoded(reply_text(r, "message.hdrs")),
+			decoded(reply_text(r, "message.data")) };
+	return (succeeded(r));
+}
+
+bool
+read_stored(struct client *c, struct stream *s, uint64_t from_seq, struct stored *m)
+{
+	return (get_stored(c, s, json_of("{'seq':%" PRIu64 ",'next_by_subj':'>'}", from_seq), m));
+}
+
+/* The reading still has the key and the range that were asked for. */
+static void
+check_asked_for(const struct stream *s, const struct reading *r, uint64_t seq)
+{
+	if (seq < r->first_seq || seq > r->last_seq || (r->key != ANY_KEY && r->key != r->found->key))
+		violation("corrupt", s->name, "#%u shows m%u, which it did not ask for", r->request,
+		    r->found->number);
+}
+
+/* Fills in what the reply says, but leaves the range that was asked for.  false: it says nothing. */
 static bool
 get(struct client *c, struct stream *s, const char *body, struct reading *reading)
 {
-	static uint8_t payload[MESSAGE_BYTES_MAX];
-	struct request *rq = api_send(c, s, "STREAM.MSG.GET", body);
-	const struct reply *r = request_next(rq, PATIENCE_NS);
-	size_t n;
+	struct stored m;
 
-	reading->request = rq->number;
-	reading->sent_at = rq->sent_at;
-	if (!succeeded(r))
-		return (r != NULL && r->error == ERROR_NO_MESSAGE);
-	n = base64_decode_std(str_of(reply_text(r, "message.data")), payload, sizeof(payload));
-	reading->stored_up_to = reply_number(r, "message.seq");
-	reading->found = stream_recognise(s, rq, reply_text(r, "message.subject"),
-	    reading->stored_up_to, (struct str){ (char *)payload, n == SIZE_MAX ? 0 : n });
+	if (!get_stored(c, s, body, &m))
+		return (false);
+	reading->request = m.request->number;
+	reading->sent_at = m.request->sent_at;
+	reading->stored_up_to = m.seq;
+	if (m.seq == 0)
+		return (true);
+	if ((reading->found = stream_recognise(s, m.request, m.subject, m.seq, m.payload)) != NULL)
+		check_asked_for(s, reading, m.seq);
 	return (reading->found != NULL);
 }
 
@@ -115,12 +140,12 @@ read_last(struct client *c, struct stream *s, uint32_t key, struct message **fou
 bool
 read_next(struct client *c, struct stream *s, uint64_t from_seq, struct message **found)
 {
-	struct reading r = { .key = ANY_KEY, .first_seq = from_seq };
+	struct reading r = { .key = ANY_KEY, .first_seq = from_seq, .last_seq = NO_SEQ };
 
 	if (!get(c, s, text_of("{\"seq\":%" PRIu64 ",\"next_by_subj\":\">\"}", from_seq), &r))
 		return (false);
 	r.last_seq = r.found == NULL ? NO_SEQ : r.stored_up_to - 1;
-	if (s->kind != LETTERS)
+	if (s->origin == NULL)
 		history_add_reading(&s->history, &r);
 	*found = r.found;
 	return (true);
@@ -138,7 +163,7 @@ void
 op_get(struct client *c, struct stream *s)
 {
 	uint64_t seq = choose_seq(c, s);
-	struct reading r = { .key = ANY_KEY, .first_seq = seq };
+	struct reading r = { .key = ANY_KEY, .first_seq = seq, .last_seq = seq };
 	struct message *found;
 
 	if (dice_percent(&c->dice, 50)) {
@@ -167,15 +192,26 @@ op_flood(struct client *c, struct stream *s)
 
 /* ---- direct gets ---- */
 
+/* A single server has no copy that could be behind. */
 void
 op_direct_get(struct client *c, struct stream *s)
 {
+	uint32_t key = dice_percent(&c->dice, 50) ? ANY_KEY : dice_below(&c->dice, s->keys);
+	uint64_t seq = choose_seq(c, s);
 	struct request *rq = api_send(c, s, "DIRECT.GET",
-	    text_of("{\"seq\":%" PRIu64 "}", choose_seq(c, s)));
+	    json_of("{'seq':%" PRIu64 ",'next_by_subj':'%s'}", seq, stream_subject(s, key)));
+	struct reading gap = { .request = rq->number, .key = key, .first_seq = seq, .last_seq = NO_SEQ,
+		.may_be_stale = cluster.servers > 1, .sent_at = rq->sent_at };
 	const struct reply *r = request_next(rq, PATIENCE_NS);
 
-	if (succeeded(r))
-		(void)direct_message(s, rq, r);
+	if (succeeded(r) && (gap.found = direct_message(s, rq, r)) != NULL) {
+		check_asked_for(s, &gap, gap.found->seq);
+		gap.stored_up_to = gap.last_seq = gap.found->seq - 1;
+	} else if (r == NULL || r->status != STATUS_NOT_FOUND) {
+		judge_error(s, r);
+		return;
+	}
+	history_add_reading(&s->history, &gap);
 }
 
 /* A state that has one message of a batch has had all of them. */

@@ -4,7 +4,11 @@
 #include "config.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <time.h>
 
+#include "common/message/account_table.h"
 #include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
@@ -34,6 +38,41 @@ stream_pick(struct dice *dice, unsigned kinds, uint32_t account)
 }
 
 /* ---- the API ---- */
+
+char *
+json_of(const char *format, ...)
+{
+	va_list ap;
+	char *text;
+
+	va_start(ap, format);
+	if (vasprintf(&text, format, ap) < 0)
+		lockstep_fail("no memory");
+	va_end(ap);
+	for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;)
+		*quote = '"';
+	return (text);
+}
+
+const char *
+wall_text(int64_t time)
+{
+	time_t seconds = (WALL_ORIGIN + time - TIME_ORIGIN) / SECONDS;
+	char text[32];
+	struct tm tm;
+
+	(void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
+	return (text_of("%s.%09" PRId64 "Z", text, time % SECONDS));
+}
+
+/* "No responders" needs no fault, since a new subscription takes a moment to reach all servers. */
+void
+judge_error(const struct stream *s, const struct reply *r)
+{
+	if (r != NULL && r->error != 0 && r->error != STATUS_NO_RESPONDERS && !faults_have_begun(INVISIBLE))
+		violation("declined", s->name, "nothing has failed, but %s gets error %u %s",
+		    r->packet->subject.p, r->error, reply_text(r, "error.description"));
+}
 
 struct request *
 api_send(struct client *c, const struct stream *s, const char *operation, const char *body)
@@ -76,15 +115,17 @@ static const char *
 stream_config(const struct stream *s)
 {
 	bool is_full = s->refuses && strcmp(s->retention, "limits") == 0;
+	const char *subjects = (s->kind & (MIRROR | SOURCED)) != 0 ? "" :
+	    text_of("'%s'", stream_subject(s, ANY_KEY));
+	const char *settings = s->settings != NULL ? s->settings :
+	    "'allow_rollup_hdrs':true,'allow_msg_ttl':true,'allow_atomic':true,'allow_batched':true";
 
-	return (text_of("{\"name\":\"%s\",\"subjects\":[\"%s\"],\"num_replicas\":%u,"
-	    "\"retention\":\"%s\",\"storage\":\"%s\",\"max_msgs\":%u,\"max_msgs_per_subject\":%u,"
-	    "\"discard\":\"%s\",\"compression\":\"%s\",\"duplicate_window\":%" PRId64 ","
-	    "\"allow_direct\":true,\"allow_rollup_hdrs\":true,\"allow_msg_ttl\":true,"
-	    "\"allow_atomic\":true}", s->name, stream_subject(s, ANY_KEY), s->replicas,
+	return (json_of("{'name':'%s','subjects':[%s],'num_replicas':%u,'retention':'%s',"
+	    "'storage':'%s','max_msgs':%u,'max_msgs_per_subject':%u,'discard':'%s','compression':'%s',"
+	    "'duplicate_window':%" PRId64 ",'allow_direct':true,%s}", s->name, subjects, s->replicas,
 	    s->retention, s->in_memory ? "memory" : "file", is_full ? 1 : s->history.max_messages,
 	    s->history.max_per_key, is_full ? "new" : "old", s->compressed ? "s2" : "none",
-	    DUPLICATE_WINDOW_NS));
+	    (s->kind & (SOURCED | AD_HOC)) != 0 ? 0 : DUPLICATE_WINDOW_NS, settings));
 }
 
 static const char *
@@ -136,8 +177,8 @@ stream_add(const struct stream *given)
 	return (s);
 }
 
-static struct stream
-choose_basics(const char *name, enum stream_kind kind, struct dice *dice)
+struct stream
+stream_basics(const char *name, enum stream_kind kind, struct dice *dice)
 {
 	struct stream s = { .name = name, .kind = kind, .retention = "limits" };
 	bool single = dice_percent(dice, 30), in_memory = dice_percent(dice, 40);
@@ -157,7 +198,7 @@ static void
 add_log(const char *name, bool is_private)
 {
 	struct dice dice = dice_for(plan.seed, name, 0);
-	struct stream s = choose_basics(name, LOG, &dice);
+	struct stream s = stream_basics(name, LOG, &dice);
 
 	s.is_private = is_private;
 	s.has_consumer = dice_percent(&dice, 50) && !is_private;
@@ -170,7 +211,7 @@ static void
 add_bucket(void)
 {
 	struct dice dice = dice_for(plan.seed, "KV", 0);
-	struct stream s = choose_basics("KV", BUCKET, &dice);
+	struct stream s = stream_basics("KV", BUCKET, &dice);
 
 	s.history.max_per_key = (unsigned)dice_scale(&dice, 1, 4);
 	(void)stream_add(&s);
@@ -180,7 +221,7 @@ static void
 add_queue(void)
 {
 	struct dice dice = dice_for(plan.seed, "JOBS", 0);
-	struct stream s = choose_basics("JOBS", QUEUE, &dice), letters = s;
+	struct stream s = stream_basics("JOBS", QUEUE, &dice), letters = s;
 
 	s.retention = dice_percent(&dice, 70) ? "workqueue" : "interest";
 	s.has_consumer = true;
@@ -192,8 +233,40 @@ add_queue(void)
 		letters.retention = letters.refuses &&
 		    dice_percent(&dice, 50) ? "interest" : "limits";
 		s.letters = stream_add(&letters);
+		s.letters->origin = stream_add(&s);
+	} else {
+		(void)stream_add(&s);
 	}
+}
+
+static void
+add_special(const char *name, enum stream_kind kind, const char *settings)
+{
+	struct dice dice = dice_for(plan.seed, name, 0);
+	struct stream s = stream_basics(name, kind, &dice);
+
+	s.settings = settings;
 	(void)stream_add(&s);
+}
+
+void
+stream_create(struct stream *s)
+{
+	struct client *c = client_new(text_of("create-%s", s->name), s->account);
+
+	s->exists = api_insist(c, s, "STREAM.CREATE", stream_config(s), 0) != NULL;
+	if (s->has_consumer)
+		(void)api_insist(c, s, "CONSUMER.CREATE", consumer_config(s), 0);
+}
+
+static bool
+needs_log(void)
+{
+	if (planned(FEATURE_MIRROR) || planned(FEATURE_SOURCE) || planned(FEATURE_PULL) ||
+	    planned(FEATURE_PUSH) || planned(FEATURE_BACKUP))
+		return (!planned(FEATURE_KV));
+	return (streams == NULL && !planned(FEATURE_CHURN) && !planned(FEATURE_FEED) &&
+	    !planned(FEATURE_SCRIPTS));
 }
 
 void
@@ -203,29 +276,50 @@ streams_create(void)
 		add_bucket();
 	if (planned(FEATURE_QUEUE))
 		add_queue();
-	if (planned(FEATURE_LOG) || (streams == NULL && !planned(FEATURE_CHURN)))
+	if (planned(FEATURE_COUNTER))
+		add_special("COUNTER", COUNTER, "'allow_msg_counter':true");
+	if (planned(FEATURE_SCHEDULE))
+		add_special("TIMETABLE", TIMETABLE, "'allow_msg_schedules':true,'allow_rollup_hdrs':true");
+	if (planned(FEATURE_LOG) || needs_log())
 		add_log("LOG", false);
 	if (planned(FEATURE_CHURN))
 		add_log("CHURN", true);
+	copies_add();
 	EACH_STREAM(s)
-		s->exists = api_insist(client_new(text_of("create-%s", s->name), s->account), s,
-		    "STREAM.CREATE", stream_config(s), 0) != NULL;
+		if (!s->has_consumer)
+			stream_create(s);
 	EACH_STREAM(s)
 		if (s->has_consumer)
-			(void)api_insist(client_new(text_of("consume-%s", s->name), s->account), s,
-			    "CONSUMER.CREATE", consumer_config(s), 0);
+			stream_create(s);
+}
+
+/* The streams of the other accounts have to stay. */
+static void
+purge_account(uint32_t account)
+{
+	(void)api_insist(client_new("purge", ACCOUNT_SYSTEM),
+	    &(struct stream){ .name = account_name(account) }, "ACCOUNT.PURGE", "", 0);
+	EACH_STREAM(s)
+		if (s->exists && s->account != account)
+			(void)api_insist(client_new(text_of("spared-%s", s->name), s->account), s,
+			    "STREAM.INFO", "", 0);
 }
 
 void
 streams_delete(void)
 {
-	const char *last = "";
+	uint32_t purged = planned(FEATURE_ACCOUNT_PURGE) && streams != NULL ? streams->account : 0;
+	unsigned count = 0;
 
+	if (purged != 0)
+		purge_account(purged);
 	EACH_STREAM(s) {
-		if (strcmp(s->name, last) != 0)
-			(void)api_insist(client_new(text_of("delete-%s", s->name), s->account), s,
+		bool follows_namesake = s->next != NULL && s->next->name == s->name &&
+		    s->next->account == s->account;
+
+		if (s->account != purged && !follows_namesake)
+			(void)api_insist(client_new(text_of("delete%u", ++count), s->account), s,
 			    "STREAM.DELETE", "", ERROR_NO_STREAM);
 		s->exists = false;
-		last = s->name;
 	}
 }

@@ -118,11 +118,11 @@ static bool
 take_reply(const struct subscription *s, const struct packet *packet)
 {
 	struct str to = packet->to.n > 0 ? packet->to : packet->subject;
-	size_t prefix = s->subject.n - strlen("*");
+	size_t prefix = s->subject.n - strlen(">");
+	struct str tokens = { to.p + prefix, to.n - prefix };
 	uint64_t number;
 
-	if (num_parse_u64((struct str){ to.p + prefix, to.n - prefix }, 1, request_count,
-	    &number) != 0)
+	if (num_parse_u64(str_cut(&tokens, '.'), 1, request_count, &number) != 0)
 		violation("stray", NULL, "a reply to " STR_FMT ", which nobody asked for",
 		    STR_ARG(to));
 	else
@@ -139,7 +139,7 @@ request_next(struct request *rq, int64_t patience_ns)
 	rq->client->waiting = NULL;
 	if (rq->read == rq->last) {
 		trace(rq->topic, "%s #%u  times out", rq->client->name, rq->number);
-		if (rq->client->on_time_out != NULL)
+		if (rq->client->on_time_out != NULL && rq != rq->client->deliveries)
 			rq->client->on_time_out(rq);
 		return (NULL);
 	}
@@ -156,14 +156,25 @@ is_connected(const struct client *c)
 }
 
 void
-client_connect(struct client *c, struct server *s)
+client_disconnect(struct client *c)
 {
 	if (is_connected(c))
 		router_unsubscribe(c->inbox);
+	if (is_connected(c) && c->listens != NULL)
+		router_unsubscribe(c->listens);
+	c->server = NULL;
+}
+
+void
+client_connect(struct client *c, struct server *s)
+{
+	client_disconnect(c);
 	c->server = s;
 	c->server_starts = s->starts;
 	c->inbox = router_subscribe(s->index, &(struct subscription){ .account = c->account,
-	    .subject = str_of(text_of("_INBOX.%s.*", c->name)), .take = take_reply, .owner = c });
+	    .subject = str_of(text_of("_INBOX.%s.>", c->name)), .take = take_reply, .owner = c });
+	if (c->deliveries != NULL)
+		c->listens = router_subscribe(s->index, &c->listening);
 }
 
 void
@@ -248,6 +259,45 @@ client_send(struct client *c, const char *topic, const char *subject, const char
 		schedule_at(now() + dice_between(&c->dice, 10, 100) * NS_PER_US, send_unsent, c);
 	STAILQ_INSERT_TAIL(&c->unsent, rq, unsent);
 	return (rq);
+}
+
+void
+client_tell(struct client *c, const char *topic, const char *subject, const char *payload)
+{
+	client_send(c, topic, subject, "", str_of(payload))->packet->reply = STR("");
+}
+
+void
+request_extend_inbox(struct request *rq, const char *tokens)
+{
+	rq->packet->reply = str_of(text_of("%s.%s", rq->packet->reply.p, tokens));
+}
+
+/* ---- a subscription ---- */
+
+static bool
+take_delivery(const struct subscription *s, const struct packet *packet)
+{
+	add_reply(s->owner, packet);
+	return (true);
+}
+
+void
+client_listen(struct client *c, const char *topic, const char *subject, const char *queue)
+{
+	client_disconnect(c);
+	c->deliveries = allocate(sizeof(*c->deliveries));
+	*c->deliveries = (struct request){ .client = c, .topic = topic, .sent_at = now() };
+	c->listening = (struct subscription){ .account = c->account, .subject = str_of(subject),
+		.queue = str_of(queue), .take = take_delivery, .owner = c->deliveries };
+	(void)connect_anywhere(c);
+}
+
+const struct reply *
+client_receive(struct client *c, int64_t patience_ns)
+{
+	(void)connect_anywhere(c);
+	return (request_next(c->deliveries, now() - c->deliveries->sent_at + patience_ns));
 }
 
 struct client *

@@ -44,6 +44,8 @@ struct client {
 	struct server *server; /* NULL: not connected */
 	unsigned server_starts;
 	struct subscription *inbox;
+	struct request *deliveries; /* see client_listen */
+	struct subscription listening, *listens;
 	bool stays_local; /* its requests take no route */
 	void (*on_time_out)(const struct request *); /* may be NULL */
 	struct fiber *waiting;
@@ -61,6 +63,22 @@ void clients_avoid(unsigned servers);
 /* client_send - headers: "Key: value\r\n" for each, or empty.  topic: for the trace. */
 struct request *client_send(struct client *, const char *topic, const char *subject,
     const char *headers, struct str payload);
+
+/* client_tell - a message without a reply subject. */
+void client_tell(struct client *, const char *topic, const char *subject, const char *payload);
+
+/* request_extend_inbox - appends tokens to the reply subject of a request that has just been made. */
+void request_extend_inbox(struct request *, const char *tokens);
+
+/*
+ * client_listen - subscribes to one subject beside the inbox, in a queue group unless that is empty.
+ * client_receive - waits so long for the next message there.  NULL: none came.
+ */
+void client_listen(struct client *, const char *topic, const char *subject, const char *queue);
+const struct reply *client_receive(struct client *, int64_t patience_ns);
+
+/* client_disconnect - ends its subscriptions, until it is used again. */
+void client_disconnect(struct client *);
 
 /* request_next - waits for its next reply, until so long after it was sent.  NULL: none came. */
 const struct reply *request_next(struct request *, int64_t patience_ns);

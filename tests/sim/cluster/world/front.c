@@ -44,7 +44,16 @@ struct peer {
 	unsigned count;
 };
 
+/* A monitoring page that waits for its report. */
+struct page {
+	struct page *next;
+	uint64_t token;
+	const char *text;
+	bool is_complete;
+};
+
 struct front {
+	struct page *pages;
 	struct server *server; /* NULL: it has ended */
 	struct peer peers[PROGRAMS_EACH];
 	struct watch watches[WATCHES_MAX];
@@ -281,6 +290,39 @@ on_unwatch(struct front *f, struct peer *p, struct rd *in)
 	end_watches(f, u.id, 0);
 }
 
+/* ---- monitoring ---- */
+
+const char *
+front_report(struct server *s, uint32_t parts, int64_t patience_ns)
+{
+	struct page *page = allocate(sizeof(*page));
+	int64_t deadline = now() + patience_ns;
+	struct front *f = s->front;
+
+	*page = (struct page){ f->pages, f->pages == NULL ? 1 : f->pages->token + 1, "", false };
+	f->pages = page;
+	(void)frame_send_status_ask(f->peers[JS].to, &(struct frame_status_ask){ .token = page->token,
+	    .until_ns = (uint64_t)deadline, .query = { .parts = parts, .limit = ACCOUNT_IDS } }, NULL);
+	(void)ring_out_flush(f->peers[JS].to);
+	while (!page->is_complete && now() < deadline)
+		fiber_sleep(5 * MS);
+	return (page->is_complete ? page->text : NULL);
+}
+
+static void
+on_status(struct front *f, struct peer *p, struct rd *in)
+{
+	struct frame_status s;
+
+	(void)p;
+	need(frame_status_decode(in, &s) == 0, "take a STATUS");
+	for (struct page *page = f->pages; page != NULL; page = page->next)
+		if (page->token == s.token && !page->is_complete) {
+			page->text = text_of("%.*s" STR_FMT, (int)s.offset, page->text, STR_ARG(s.json));
+			page->is_complete = !s.more;
+		}
+}
+
 /* ---- from a program ---- */
 
 static struct subscription **
@@ -391,7 +433,7 @@ on_frame(struct front *f, struct peer *p, const struct ring_rec *frame)
 	static void (*const handlers[])(struct front *, struct peer *, struct rd *) = {
 		[FRAME_HELLO] = on_hello, [FRAME_SUB] = on_sub, [FRAME_UNSUB] = on_unsub,
 		[FRAME_SYNCED] = on_synced, [FRAME_PUB] = on_pub, [FRAME_WATCH] = on_watch,
-		[FRAME_UNWATCH] = on_unwatch,
+		[FRAME_UNWATCH] = on_unwatch, [FRAME_STATUS] = on_status,
 	};
 	struct rd in = rd_of(frame->data, frame->len);
 

@@ -100,7 +100,7 @@ hand_config(struct program *p)
 	sent(p, options_encode(&p->server->options, p->role, &bytes, &n, &err));
 	fd = shm_make_sealed_copy("options", bytes, n, &err);
 	options_encoded_free(bytes, n);
-	sent(p, ctl_send_config(p->ctl, &(struct ctl_config){ 1 }, fd, &err));
+	sent(p, ctl_send_config(p->ctl, &(struct ctl_config){ (uint32_t)p->server->options.generation }, fd, &err));
 	close(fd);
 }
 
@@ -185,7 +185,7 @@ judge_exit(const struct program *p, int status)
 	if (WIFSIGNALED(status))
 		violation("crash", NULL, "natsd-%s of %s died of signal %d", name_of(p),
 		    p->server->label, WTERMSIG(status));
-	else if ((WEXITSTATUS(status) != 0 || !p->stopping) && !p->server->had_disk_fault)
+	else if (WEXITSTATUS(status) == 0 ? !p->stopping : !p->server->had_disk_fault)
 		violation("crash", NULL, "natsd-%s of %s exited with status %d", name_of(p),
 		    p->server->label, WEXITSTATUS(status));
 }
@@ -227,10 +227,12 @@ bury(struct program *p, bool killed)
 static void
 kill_for(struct program *p, bool fault)
 {
+	int own_signal = lockstep->processes[p->process].kill_signal;
+
 	if (p->pid == 0)
 		return;
 	p->after_fault = fault;
-	kill(p->pid, SIGKILL);
+	kill(p->pid, own_signal != 0 ? own_signal : SIGKILL);
 	bury(p, true);
 }
 
@@ -257,6 +259,25 @@ program_stop(struct program *p, bool restart)
 
 /* ---- while it runs ---- */
 
+/* The options are always valid, so CONFIG_USE need not wait for the program to say so. */
+void
+program_reload(struct program *p)
+{
+	struct ctl_config_use use = { (uint32_t)p->server->options.generation };
+
+	if (p->pid == 0 || p->stopping)
+		return;
+	hand_config(p);
+	sent(p, ctl_send_config_use(p->ctl, &use, &err));
+}
+
+static bool
+is_hindered(const struct program *p)
+{
+	return (pace_of(p->process)->paused_until > now() || pace_of(p->process)->lag_ns > 0 ||
+	    disk_faults_of(p)->hung || disk_faults_of(p)->delay_ns > 0);
+}
+
 static void
 watch(void *program)
 {
@@ -265,8 +286,13 @@ watch(void *program)
 	schedule_at(now() + SECONDS, watch, p);
 	if (p->pid == 0)
 		return;
+	if (is_hindered(p))
+		p->hindered_at = now();
 	if (++p->silent_ticks > (p->state == PROGRAM_UP ? SILENT_TICKS : STARTING_SILENT_TICKS)) {
 		trace(NULL, "%s %s does not answer the watchdog", p->server->label, name_of(p));
+		if (now() - p->hindered_at > SILENT_TICKS * SECONDS)
+			violation("hangs", NULL, "natsd-%s of %s is silent, and no fault holds it up",
+			    name_of(p), p->server->label);
 		kill_for(p, true);
 	} else if (p->state == PROGRAM_UP) {
 		sent(p, ctl_send_ping(p->ctl, &(struct ctl_ping){ .number = 1 }, &err));
@@ -289,6 +315,7 @@ read_log(struct program *p)
 static void
 read_control(struct program *p)
 {
+	struct ctl_config_valid valid;
 	struct ctl_msg m;
 
 	while (ctl_recv(p->ctl, &m, &err) == 1) {
@@ -296,6 +323,9 @@ read_control(struct program *p)
 		if (m.type == CTL_PEER_FAULT)
 			violation("crash", NULL, "natsd-%s of %s reports a broken ring", name_of(p),
 			    p->server->label);
+		if (m.type == CTL_CONFIG_VALID && ctl_get_config_valid(&m, &valid) == 0 && valid.why.n > 0)
+			violation("reload", NULL, "natsd-%s of %s refuses: " STR_FMT, name_of(p),
+			    p->server->label, STR_ARG(valid.why));
 		if (m.type == CTL_READY) {
 			trace(NULL, "%s %s is ready", p->server->label, name_of(p));
 			p->state = PROGRAM_UP;

@@ -165,7 +165,7 @@ due_time(struct task *t)
 
 	if (t->woken_at == NEVER && is_woken(t))
 		t->woken_at = now();
-	time = MIN(t->deadline, t->woken_at);
+	time = MAX(MIN(t->deadline, t->woken_at), t->busy_until);
 	return (time == NEVER ? NEVER : MAX(time, paces[t->process].paused_until) + t->lag);
 }
 

@@ -11,7 +11,6 @@
 #include "tests/sim/cluster/world/server.h"
 #include "tests/sim/cluster/world/trace.h"
 
-#define WALL_ORIGIN (INT64_C(1800000000) * NS_PER_S)
 #define MEMORY_BYTES ((int64_t)1 << 30)
 #define STOP_PATIENCE_NS (10 * SECONDS)
 
@@ -119,6 +118,27 @@ server_is_ready(const struct server *s)
 {
 	return (s->up && s->programs[JS].state == PROGRAM_UP && !s->programs[JS].stopping &&
 	    (cluster.servers == 1 || s->programs[RAFT].state == PROGRAM_UP));
+}
+
+/* ---- reloads ---- */
+
+struct access_jetstream *
+server_limits(struct server *s, uint32_t account)
+{
+	struct access_account *a = s->options.access->accounts;
+
+	while (!str_eq(a->name, str_of(account_name(account))))
+		a++;
+	return (&a->jetstream);
+}
+
+void
+server_reload(struct server *s)
+{
+	trace(NULL, "%s reloads", s->label);
+	s->options.generation++;
+	program_reload(&s->programs[JS]);
+	program_reload(&s->programs[RAFT]);
 }
 
 /* ---- the ends ---- */

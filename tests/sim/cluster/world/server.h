@@ -15,6 +15,7 @@
 #include "common/options/options.h"
 #include "tests/sim/cluster/world/router.h"
 
+#define WALL_ORIGIN (INT64_C(1800000000) * NS_PER_S)
 #define CLIENT_ACCOUNTS 3u
 #define FIRST_CLIENT_ACCOUNT 3u /* behind $G and $SYS */
 
@@ -35,6 +36,7 @@ struct program {
 	bool stopping, restarting, after_fault;
 	unsigned silent_ticks, short_lives;
 	int64_t started_at, start_at;
+	int64_t hindered_at; /* when a fault was last seen to pause or slow it, or its disk */
 	int64_t crashed_at; /* when it last ended without being asked to */
 };
 
@@ -42,7 +44,7 @@ struct server {
 	const char *label; /* "n1": its name in the trace */
 	const char *name;  /* its server_name at the next start; at first the label */
 	bool up;
-	bool had_disk_fault; /* so its programs may exit with an error */
+	bool had_disk_fault; /* so its programs may exit with an error, until the recovery */
 	unsigned index, starts;
 	int accounts, memory_store, outbox;
 	struct options options;
@@ -87,6 +89,11 @@ void server_stop(struct server *); /* in order; from a fiber, which waits for th
 void server_kill(struct server *);
 void server_cut_power(struct server *, struct dice *);
 
+/* server_limits - those of an account, in the options of a server that is up.
+ * server_reload - hands the options, which the caller has changed, to the programs. */
+struct access_jetstream *server_limits(struct server *, uint32_t account);
+void server_reload(struct server *);
+
 /* server_is_ready - it is up, and so are its programs. */
 bool server_is_ready(const struct server *);
 
@@ -96,6 +103,7 @@ void program_init(struct program *, struct server *, unsigned which);
 void program_start(struct program *);
 void program_kill(struct program *); /* it is restarted if its server is up */
 void program_stop(struct program *, bool restart);
+void program_reload(struct program *);
 
 /* ---- front.c ---- */
 
@@ -112,6 +120,9 @@ bool front_publish(struct server *, const struct packet *);
 
 /* front_holds_back - natsd-front would pause a client that publishes this. */
 bool front_holds_back(const struct server *, struct str subject);
+
+/* front_report - asks natsd-js as a monitoring page does, and waits.  NULL: no answer came. */
+const char *front_report(struct server *, uint32_t parts, int64_t patience_ns);
 
 unsigned front_subscriptions(const struct program *);
 

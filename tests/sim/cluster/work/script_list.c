@@ -1,0 +1,224 @@
+/*
+ * The scripts; script.h explains their signs.
+ */
+#include "config.h"
+
+#include "tests/sim/cluster/work/script.h"
+
+#define S "000000000" /* behind a number of seconds */
+#define END { STEP_END, 0, "", "", "", "" }
+#define CONFIG(settings) { STEP_CONFIG, 0, "", "", settings, "" }
+#define API(kind, verb, body, error, shows) { STEP_##kind, error, "$JS.API." verb, "", body, shows }
+
+/* The payload of a message is "p" and its sequence. */
+#define PUT_WITH(key, headers, seq) { STEP_CHANGE, 0, "~." key, headers, "p" #seq, "'seq':" #seq }
+#define PUT(key, seq) PUT_WITH(key, "", seq)
+#define REFUSED(key, headers, error) { STEP_CHANGE, error, "~." key, headers, "refused", "" }
+#define HAS(seq) API(READ, "STREAM.MSG.GET.@", "{'seq':" #seq "}", 0, "")
+#define LACKS(seq) API(READ, "STREAM.MSG.GET.@", "{'seq':" #seq "}", 10037, "")
+#define LOSES(seq) API(SOON, "STREAM.MSG.GET.@", "{'seq':" #seq "}", 10037, "")
+#define STATE(shows) API(SOON, "STREAM.INFO.@", "", 0, shows)
+#define DIRECT(body, status, shows) API(SOON, "DIRECT.GET.@", body, status, shows)
+#define BATCH(id, number) "Nats-Batch-Id: " id "\r\nNats-Batch-Sequence: " #number "\r\n"
+#define STAGE(key, headers) { STEP_CHANGE, 0, "~." key, headers, "staged", "" }
+
+#define CONSUMER_FAILS(name, settings, error) API(CHANGE, "CONSUMER.CREATE.@." name, "{'stream_name':'@'," \
+	"'config':{'durable_name':'" name "','ack_policy':'explicit','ack_wait':600" S "," settings "}}", error, "")
+#define CONSUMER(name, settings) CONSUMER_FAILS(name, settings, 0)
+#define INFO(name, shows) API(CALM, "CONSUMER.INFO.@." name, "{'natsd_diagnose':true}", 0, shows)
+#define PULL(name, body, status, shows) API(CALM, "CONSUMER.MSG.NEXT.@." name, body, status, shows)
+#define NEXT(name, seq) PULL(name, "{'batch':1,'expires':3" S "}", 0, "p" #seq)
+#define NOTHING(name) PULL(name, "{'batch':1,'expires':100000000}", 408, "")
+#define ANSWER(body) { STEP_CALM, 0, "^", "", body, "" }
+#define HEAR(status, shows) { STEP_HEAR, status, "", "", "", shows }
+
+/* ---- streams ---- */
+
+static const struct step discard_new[] = {
+	CONFIG("'discard':'new','max_msgs':3,'max_msgs_per_subject':2,'discard_new_per_subject':true,'max_msg_size':40"),
+	PUT("a", 1), PUT("a", 2), REFUSED("a", "", 10077),
+	REFUSED("b", "Padding: more than the stream takes\r\n", 10054),
+	PUT("b", 3), REFUSED("c", "", 10077),
+	API(CHANGE, "STREAM.MSG.DELETE.@", "{'seq':2}", 0, ""), PUT("c", 4),
+	CONFIG("'discard':'new','max_bytes':170"),
+	REFUSED("d", "Padding: far more than the three messages have left of the stream's 170 bytes\r\n", 10077),
+	HAS(1), LACKS(5), END
+};
+
+static const struct step lowered_limits[] = {
+	CONFIG("'first_seq':11"),
+	PUT("a", 11), PUT("b", 12), PUT("b", 13), PUT("c", 14), PUT("c", 15), PUT("d", 16),
+	CONSUMER("A", "'max_deliver':5"), NEXT("A", 11),
+	CONFIG("'first_seq':11,'max_msgs_per_subject':1"), LACKS(12), HAS(11),
+	CONFIG("'first_seq':11,'max_msgs':3"), LACKS(11), HAS(13),
+	CONFIG("'first_seq':11,'max_bytes':55,'compression':'s2'"), LACKS(15), HAS(16),
+	PUT("e", 17), LACKS(16), NEXT("A", 17),
+	CONFIG("'first_seq':11,'max_age':1" S), LOSES(17), STATE("'messages':0 'last_seq':17"), END
+};
+
+static const struct step markers[] = {
+	CONFIG("'max_age':1" S ",'allow_msg_ttl':true,'allow_rollup_hdrs':true,'subject_delete_marker_ttl':1" S),
+	PUT_WITH("a", "Nats-TTL: never\r\n", 1), REFUSED("b", "Nats-TTL: soon\r\n", 10165), PUT("b", 2),
+	LOSES(2), STATE("'messages':1, 'last_seq':3,"), HAS(1), PUT("c", 4), END
+};
+
+static const struct step guards[] = {
+	CONFIG("'allow_rollup_hdrs':true"),
+	PUT_WITH("a", "Nats-Msg-Id: one\r\nNats-Expected-Stream: @\r\n", 1),
+	REFUSED("a", "Nats-Expected-Stream: OTHER\r\n", 10060),
+	REFUSED("a", "Nats-Expected-Last-Msg-Id: two\r\n", 10070),
+	PUT_WITH("b", "Nats-Expected-Last-Msg-Id: one\r\n", 2),
+	REFUSED("c", "Nats-Expected-Last-Subject-Sequence: 1\r\nNats-Expected-Last-Subject-Sequence-Subject: ~.*\r\n", 10071),
+	PUT_WITH("c", "Nats-Expected-Last-Subject-Sequence: 2\r\nNats-Expected-Last-Subject-Sequence-Subject: ~.*\r\n", 3),
+	REFUSED("a", "Nats-TTL: 1s\r\n", 10166), REFUSED("a", "Nats-Incr: +1\r\n", 10168),
+	REFUSED("a", "Nats-Rollup: some\r\n", 10111), PUT_WITH("d", "Nats-Rollup: all\r\n", 4), LACKS(3),
+	CONFIG("'deny_delete':true,'deny_purge':true"), REFUSED("a", "Nats-Rollup: all\r\n", 10111),
+	API(CHANGE, "STREAM.MSG.DELETE.@", "{'seq':4}", 10057, ""), API(CHANGE, "STREAM.PURGE.@", "", 10110, ""),
+	CONFIG("'deny_delete':true,'deny_purge':true,'sealed':true"), REFUSED("a", "", 10109), HAS(4), LACKS(5), END
+};
+
+static const struct step republish[] = {
+	CONFIG("'subject_transform':{'src':'~.*','dest':'~.x.{{wildcard(1)}}'},'republish':{'src':'~.x.a','dest':'heard.@'},"
+	    "'subjects':['~.>']"),
+	PUT("b", 1), PUT("a", 2), HEAR(0, "p2 ~.x.a"),
+	API(READ, "STREAM.MSG.GET.@", "{'last_by_subj':'~.x.*'}", 0, "~.x.a 'seq':2"),
+	CONFIG("'subjects':['~.c','~.d'],'republish':{'src':'~.c','dest':'heard.@','headers_only':true}"),
+	PUT_WITH("c", "Colour: red\r\n", 3), HEAR(0, "Nats-Msg-Size red !p3"),
+	{ STEP_CHANGE, 0, "$JS.API.STREAM.PURGE.@", "Nats-Request-Id: @\r\n", "", "'purged':3" }, PUT("d", 4),
+	{ STEP_CALM, 0, "$JS.API.STREAM.PURGE.@", "Nats-Request-Id: @\r\n", "", "'purged':3" }, HAS(4), END
+};
+
+static const struct step reads[] = {
+	CONFIG("'duplicate_window':1" S),
+	PUT_WITH("a", "Nats-Msg-Id: one\r\n", 1), PUT("b", 2), PUT("a", 3),
+	API(SOON, "DIRECT.GET.@.~.a", "", 0, "p3"), DIRECT("{'last_by_subj':'~.b','no_hdr':true}", 0, "p2 !Nats-"),
+	DIRECT("{'seq':2}", 0, "p2"), DIRECT("{'seq':4}", 404, ""), DIRECT("{}", 408, ""), DIRECT("{", 408, ""),
+	DIRECT("{'seq':1,'last_by_subj':'~.a'}", 408, ""),
+	DIRECT("{'start_time':'2001-01-01T00:00:00Z','batch':2,'max_bytes':10}", 0, "p1"),
+	DIRECT("{'start_time':'2101-01-01T00:00:00Z'}", 404, ""),
+	DIRECT("{'multi_last':['~.a','~.b'],'up_to_seq':2}", 0, "p1"),
+	DIRECT("{'multi_last':['~.*'],'up_to_time':'2101-01-01T00:00:00Z','batch':1}", 0, "p2"),
+	API(READ, "STREAM.MSG.GET.@", "{'start_time':'2001-01-01T00:00:00Z','next_by_subj':'~.b'}", 0, "'seq':2"),
+	API(CHANGE, "STREAM.PURGE.@", "{'filter':'*.*.a','keep':1}", 0, "'purged':1"),
+	{ STEP_SOON, 0, "~.a", "Nats-Msg-Id: one\r\n", "again", "!duplicate" }, END
+};
+
+static const struct step batches[] = {
+	CONFIG("'allow_atomic':true,'allow_rollup_hdrs':true,'discard':'new','max_msgs':5,'max_msgs_per_subject':2"),
+	STAGE("a", BATCH("gap", 1)), REFUSED("a", BATCH("gap", 3), 10176),
+	STAGE("a", BATCH("x", 1) "Nats-Expected-Last-Sequence: 0\r\nNats-Msg-Id: one\r\n"),
+	STAGE("b", BATCH("x", 2) "Nats-Expected-Last-Subject-Sequence: 0\r\n"), LACKS(1),
+	PUT_WITH("c", BATCH("x", 3) "Nats-Batch-Commit: eob\r\n", 2),
+	STAGE("c", BATCH("y", 1)),
+	REFUSED("a", BATCH("y", 2) "Nats-Expected-Last-Subject-Sequence: 0\r\nNats-Batch-Commit: 1\r\n", 10071),
+	STAGE("a", BATCH("z", 1) "Nats-Rollup: sub\r\n"), PUT_WITH("d", BATCH("z", 2) "Nats-Batch-Commit: 1\r\n", 4),
+	STAGE("e", BATCH("full", 1)), STAGE("f", BATCH("full", 2)),
+	REFUSED("g", BATCH("full", 3) "Nats-Batch-Commit: 1\r\n", 10077),
+	LACKS(1), LACKS(5), STAGE("a", BATCH("open", 1)), END
+};
+
+static const struct step counters[] = {
+	CONFIG("'allow_msg_counter':true,'max_msgs_per_subject':1"),
+	{ STEP_CHANGE, 0, "~.a", "Nats-Incr: +99\r\n", "", "'99'" },
+	{ STEP_CHANGE, 0, "~.a", "Nats-Incr: -100\r\n", "", "'-1'" },
+	{ STEP_CHANGE, 0, "~.b", "Nats-Incr: 007\r\n", "", "'7'" },
+	{ STEP_CHANGE, 10171, "~.a", "Nats-Incr: one\r\n", "", "" }, REFUSED("a", "", 10169),
+	REFUSED("a", "Nats-Incr: 1\r\n", 10170), { STEP_CHANGE, 0, "~.a", "Nats-Incr: 1\r\n", "", "'0'" },
+	{ STEP_CHANGE, 0, "~.b", "Nats-Incr: 993\r\n", "", "'1000'" }, END
+};
+
+/* ---- consumers ---- */
+
+static const struct step interest[] = {
+	CONFIG("'retention':'limits'"), PUT("a", 1),
+	CONSUMER("A", "'filter_subjects':['~.a','~.b']"), CONSUMER("B", "'filter_subject':'~.b','ack_policy':'all'"),
+	NEXT("A", 1), ANSWER("+ACK"), HAS(1), CONFIG("'retention':'interest'"), LOSES(1),
+	PUT("b", 2), PUT("b", 3), PUT("a", 4), PUT("z", 5), PUT("b", 6), LOSES(5),
+	NEXT("A", 2), ANSWER("+ACK"), HAS(2), NEXT("B", 2), NEXT("B", 3), ANSWER("+ACK"), LOSES(2), HAS(3),
+	CONSUMER("A", "'filter_subject':'~.b'"), LOSES(4),
+	API(CHANGE, "CONSUMER.DELETE.@.A", "", 0, ""), LOSES(3), HAS(6),
+	API(CHANGE, "CONSUMER.RESET.@.B", "{'seq':7}", 0, ""), LOSES(6), END
+};
+
+static const struct step work_queue[] = {
+	CONFIG("'retention':'workqueue','max_consumers':2"), PUT("a", 1), PUT("b", 2), PUT("a", 3), PUT("a", 4),
+	CONSUMER("A", "'filter_subject':'~.a','max_deliver':1,'metadata':{'natsd.max_deliver_policy':'drop'}"),
+	CONSUMER_FAILS("B", "'filter_subject':'~.*'", 10100), CONSUMER("B", "'filter_subject':'~.b','max_deliver':1"),
+	CONSUMER_FAILS("D", "'filter_subject':'~.d'", 10026),
+	NEXT("A", 1), ANSWER("-NAK"), NEXT("A", 3), LOSES(1),
+	{ STEP_CALM, 0, "^", "", "+NXT", "p4" }, ANSWER("+TERM it is broken"), LOSES(4),
+	NEXT("B", 2), ANSWER("-NAK"), NOTHING("B"), INFO("B", "'num_pending':0"), HAS(2),
+	API(CHANGE, "CONSUMER.DELETE.@.B", "", 0, ""), HAS(2), END
+};
+
+static const struct step pins[] = {
+	CONFIG("'max_msgs':9"), PUT("a", 1), PUT("a", 2), PUT("a", 3), PUT("a", 4),
+	CONSUMER("A", "'priority_groups':['g'],'priority_policy':'pinned_client','priority_timeout':2" S),
+	PULL("A", "{'batch':1}", 400, ""), PULL("A", "{'batch':1,'group':'h'}", 400, ""),
+	PULL("A", "{'batch':1,'group':'g'}", 0, "p1 Nats-Pin-Id"),
+	PULL("A", "{'batch':1,'group':'g','expires':100000000}", 408, ""),
+	PULL("A", "{'batch':1,'group':'g','id':'other'}", 423, ""), INFO("A", "%"),
+	PULL("A", "{'batch':1,'group':'g','id':'%'}", 0, "p2"),
+	API(CHANGE, "CONSUMER.UNPIN.@.A", "{'group':'g'}", 0, ""),
+	PULL("A", "{'batch':1,'group':'g','expires':100000000}", 0, "p3"),
+	PULL("A", "{'batch':1,'group':'g'}", 0, "p4"), END
+};
+
+static const struct step priorities[] = {
+	CONFIG("'max_msgs':9"), PUT("a", 1), PUT("a", 2),
+	CONSUMER("A", "'priority_groups':['g'],'priority_policy':'overflow'"),
+	PULL("A", "{'batch':1,'group':'g','min_pending':3,'expires':3" S ",'idle_heartbeat':200000000}", 100, ""),
+	INFO("A", "'num_waiting':1"), PULL("A", "{'batch':1,'group':'g','min_pending':2}", 0, "p1"),
+	PULL("A", "{'batch':1,'group':'g','min_ack_pending':1}", 0, "p2"), PULL("A", "{'group':'g','id':'x'}", 400, ""),
+	CONSUMER("B", "'priority_groups':['g'],'priority_policy':'prioritized'"),
+	PULL("B", "{'group':'g','priority':10}", 400, ""), PULL("B", "{'group':'g','min_pending':1}", 400, ""),
+	PULL("B", "{'batch':4,'group':'g','priority':5}", 0, "p1"),
+	PULL("B", "{'batch':1,'group':'g','priority':1,'expires':3" S ",'idle_heartbeat':200000000}", 100, ""),
+	PUT("a", 3), INFO("B", "'num_waiting':1"), API(CHANGE, "CONSUMER.DELETE.@.B", "", 0, ""), END
+};
+
+static const struct step pull_limits[] = {
+	CONFIG("'max_msgs':9"),
+	CONSUMER("A", "'max_batch':2,'max_expires':3" S ",'max_bytes':1000,'max_waiting':1,'max_ack_pending':1"),
+	PULL("A", "{'no_wait':true}", 404, ""), PULL("A", "3", 409, "MaxRequestBatch"), PULL("A", "{'batch':", 400, ""),
+	PULL("A", "{'expires':4" S "}", 409, "MaxRequestExpires"), PULL("A", "{'max_bytes':1001}", 409, "MaxRequestMaxBytes"),
+	PULL("A", "{'expires':1" S ",'idle_heartbeat':1" S "}", 400, ""),
+	PUT("a", 1), PUT("a", 2), PULL("A", "{'batch':1,'max_bytes':5}", 409, "MaxBytes"),
+	PULL("A", "{'batch':2,'max_bytes':900}", 0, "p1"), PULL("A", "", 409, "MaxWaiting"),
+	INFO("A", "'num_ack_pending':1 'num_pending':1"), API(CHANGE, "STREAM.PURGE.@", "{'seq':2}", 0, "'purged':1"),
+	INFO("A", "'num_ack_pending':1 'num_pending':0"),
+	API(CHANGE, "CONSUMER.RESET.@.A", "", 0, ""), NEXT("A", 2),
+	CONSUMER("B", "'filter_subject':'elsewhere','inactive_threshold':1" S), INFO("B", "'num_pending':0"),
+	API(SOON, "CONSUMER.INFO.@.B", "", 10014, ""), END
+};
+
+static const struct step pushes[] = {
+	CONFIG("'max_msgs':9"), PUT("a", 1), PUT("a", 2),
+	CONSUMER("A", "'deliver_subject':'nobody.@','headers_only':true,'replay_policy':'original'"),
+	INFO("A", "'num_pending':2"), CONSUMER("A", "'deliver_subject':'heard.@','headers_only':true,'replay_policy':'original'"),
+	HEAR(0, "Nats-Msg-Size !p1"), HEAR(0, "Nats-Msg-Size !p2"), INFO("A", "'push_bound':true 'num_ack_pending':2"),
+	API(CHANGE, "CONSUMER.PAUSE.@.A", "{'pause_until':'2101-01-01T00:00:00Z'}", 0, "'paused':true"),
+	PUT("b", 3), INFO("A", "'num_pending':1"), API(CHANGE, "CONSUMER.PAUSE.@.A", "", 0, "'paused':false"), HEAR(0, "~.b"),
+	API(CHANGE, "CONSUMER.CREATE.@", "{'stream_name':'@','config':{'deliver_subject':'heard.@','ack_policy':'none',"
+	    "'deliver_policy':'last','idle_heartbeat':500000000,'mem_storage':true}}", 0, ""),
+	HEAR(0, "p3"), HEAR(100, "Heartbeat"), END
+};
+
+#define ORDERED "'metadata':{'natsd.order_key':'3'}"
+
+static const struct step held_keys[] = {
+	CONFIG("'max_msgs':9"), PUT("a", 1), PUT("a", 2), PUT("a", 3), PUT("b", 4), PUT("b", 5), PUT("a", 6), PUT("b", 7),
+	CONSUMER("A", ORDERED), NEXT("A", 1), NEXT("A", 4), NOTHING("A"), INFO("A", "'num_pending':5"),
+	API(CHANGE, "STREAM.MSG.DELETE.@", "{'seq':2}", 0, ""), API(CHANGE, "STREAM.PURGE.@", "{'seq':2}", 0, ""),
+	NEXT("A", 3), CONSUMER("A", ORDERED ",'filter_subject':'~.a'"), INFO("A", "'num_pending':1"),
+	ANSWER("+TERM"), NEXT("A", 6), API(CHANGE, "CONSUMER.RESET.@.A", "{'seq':1}", 0, ""), NEXT("A", 3), NOTHING("A"),
+	API(CHANGE, "STREAM.PURGE.@", "", 0, "'purged':5"), INFO("A", "'num_pending':0 'num_ack_pending':0"), END
+};
+
+const struct script scripts[] = {
+	{ "DISCARD", discard_new }, { "LOWERED", lowered_limits }, { "MARKERS", markers }, { "GUARDS", guards },
+	{ "REPUBLISH", republish }, { "GETS", reads }, { "BATCHES", batches }, { "SUMS", counters },
+	{ "INTEREST", interest }, { "WORK", work_queue }, { "PINS", pins }, { "PRIORITIES", priorities },
+	{ "PULLS", pull_limits }, { "PUSHES", pushes }, { "HELD", held_keys },
+};
+const unsigned script_count = sizeof(scripts) / sizeof(scripts[0]);
