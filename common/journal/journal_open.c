@@ -56,9 +56,7 @@ journal_open(struct disk *disk, int dir, const struct journal_options *options,
 	j->bell = DOORBELL_NONE;
 	pthread_mutex_init(&j->error_lock, NULL);
 	j->witness = -1;
-	if (options->witnessed)
-		j->options.known = witness_read(j);
-	if (journal_scan(j, replay, err) != 0) {
+	if ((options->witnessed && witness_read(j, err) != 0) || journal_scan(j, replay, err) != 0) {
 		journal_free(j);
 		return (NULL);
 	}

@@ -260,8 +260,8 @@ int journal_scan(struct journal *, const struct journal_replay *, struct err *);
 void journal_thread_stop(struct journal *);
 void journal_wake(struct journal *);
 
-/* journal_witness.c.  witness_read - the commit that it names; 0: none. */
-uint64_t witness_read(struct journal *);
+/* journal_witness.c.  witness_read - sets options.known, if it names a commit.  -1: it cannot be read. */
+int witness_read(struct journal *, struct err *);
 void witness_write(struct journal *);
 
 #endif

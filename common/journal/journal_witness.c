@@ -21,8 +21,8 @@ check_of(uint64_t commit)
 	return (journal_place(0, commit, 0));
 }
 
-uint64_t
-witness_read(struct journal *j)
+int
+witness_read(struct journal *j, struct err *err)
 {
 	uint8_t bytes[WITNESS_BYTES] = { 0 };
 	struct rd in = rd_of(bytes, sizeof(bytes));
@@ -30,9 +30,11 @@ witness_read(struct journal *j)
 
 	j->witness = disk_open(j->disk, j->dir, WITNESS_NAME, DISK_WRITE);
 	if (j->witness < 0 || disk_read_all(j->disk, j->witness, bytes, sizeof(bytes), 0) != 0)
-		return (0);
+		return (errno == ENOENT || errno == ENODATA ? 0 : err_sys(err, "read the file " WITNESS_NAME));
 	commit = rd_u64(&in);
-	return (rd_u64(&in) == check_of(commit) ? commit : 0);
+	if (rd_u64(&in) == check_of(commit))
+		j->options.known = commit;
+	return (0);
 }
 
 void

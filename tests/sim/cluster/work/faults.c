@@ -140,13 +140,25 @@ doubt_deliveries(const struct server *server)
 			m->may_be_uncounted |= server->had_disk_fault || now() - m->delivered_at < 200 * MS;
 }
 
+/*
+ * A log that loses its synced end, while a power cut takes back the record of that end, equals one that a power cut
+ * alone can leave (docs/raft.md).  So the one server whose files are damaged keeps that record.
+ */
+static void
+lose_power(struct server *s, struct dice *dice)
+{
+	if (faults_include(DESTROYS_COPY) && s->index == plan.seed % cluster.servers)
+		volume_write_back(&s->programs[RAFT], "synced");
+	doubt_deliveries(s);
+	server_cut_power(s, dice);
+}
+
 static void
 cut_power(struct fault *f)
 {
 	if (!claim(f))
 		return;
-	doubt_deliveries(f->server);
-	server_cut_power(f->server, &f->dice);
+	lose_power(f->server, &f->dice);
 	start_again(f);
 }
 
@@ -163,8 +175,7 @@ black_out(struct fault *f)
 	for (unsigned i = 0; i < cluster.servers; i++)
 		if (!is_claimed[i]) {
 			cut[i] = is_claimed[i] = true;
-			doubt_deliveries(&servers[i]);
-			server_cut_power(&servers[i], &f->dice);
+			lose_power(&servers[i], &f->dice);
 		}
 	if ((f->kind->traits & DESTROYS_COPY) != 0 && cut[f->server->index]) {
 		f->server->had_disk_fault = true;

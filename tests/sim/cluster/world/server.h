@@ -136,6 +136,9 @@ int volume_open(const struct program *);
 /* volume_lose_unsynced - each sector of each write that was not synced may be undone. */
 void volume_lose_unsynced(struct server *, struct dice *);
 
+/* volume_write_back - the kernel has written this file of the program, so a power cut leaves it as it is. */
+void volume_write_back(const struct program *, const char *name);
+
 /* volume_damage - one file of that program whose name ends so, if there is any. */
 void volume_damage(const struct program *, const char *suffix, enum damage, struct dice *);
 

@@ -155,6 +155,21 @@ volume_lose_unsynced(struct server *s, struct dice *dice)
 	m->before_used = 0;
 }
 
+void
+volume_write_back(const struct program *p, const char *name)
+{
+	struct machine *m = machine_of(p->server);
+	unsigned count = 0;
+	struct stat st;
+
+	if (stat(text_of("%s/%s", folder_of(p), name), &st) != 0)
+		return;
+	for (unsigned i = 0; i < m->unsynced_count; i++)
+		if (m->unsynced[i].inode != st.st_ino)
+			m->unsynced[count++] = m->unsynced[i];
+	m->unsynced_count = count;
+}
+
 /* ---- damage ---- */
 
 /* Journals end in zeros, where damage would go unnoticed. */
