@@ -71,6 +71,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/placement.c \
 	natsd-js/cluster/repair.c \
 	natsd-js/cluster/report.c \
+	natsd-js/cluster/tombstones.c \
 	natsd-js/cluster/usage.c \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
 	natsd-js/consumer/consumer_ack.c \
@@ -117,6 +118,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/monitor.c natsd-js/monitor.h \
 	natsd-js/replica/audit.c \
 	natsd-js/replica/fitness.c natsd-js/replica/fitness.h \
+	natsd-js/replica/loss_match.c natsd-js/replica/loss_match.h \
 	natsd-js/replica/refetch.c \
 	natsd-js/replica/replica_check.c \
 	natsd-js/replica/catchup_receive.c \
@@ -165,6 +167,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/annex.c natsd-js/stream/annex.h \
 	natsd-js/stream/counter.c natsd-js/stream/counter.h \
 	natsd-js/stream/diagnosis.c natsd-js/stream/diagnosis.h \
+	natsd-js/stream/verdict.c natsd-js/stream/verdict.h \
 	natsd-js/stream/direct.c \
 	natsd-js/stream/headers.c natsd-js/stream/headers.h \
 	natsd-js/stream/hold.c natsd-js/stream/hold.h \

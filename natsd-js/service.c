@@ -23,6 +23,7 @@ struct service {
 	struct jetstream *jetstream; /* NULL: not open */
 	struct hub *hub;
 	struct jetstream_storage storage; /* until it is open */
+	bool reopens;			  /* it restarts of its own accord */
 };
 
 struct service *
@@ -180,13 +181,36 @@ service_group(void *ctx, const struct frame_group *f)
 		jetstream_group(s->jetstream, f);
 }
 
+/* A restart is the one way from a stream's files and journal records to a stream in service. */
+static void
+reopen_if_wanted(struct service *s)
+{
+	struct lane *files = s->jetstream->lanes[STORAGE_FILE], *l;
+	bool wanted = false;
+
+	if (files == NULL || files->failure != NULL || s->reopens)
+		return;
+	LANE_FOREACH(l, files)
+		wanted |= store_wants_reopening(l->store);
+	if (!wanted || store_is_full(files->store) || !blame_allows_reopening(s->jetstream->now))
+		return;
+	log_info("Restarting natsd-js to open a stream that could not be read");
+	s->reopens = true;
+	hub_restart(s->hub);
+}
+
 static int
 service_turn(void *ctx, struct hub *h)
 {
 	struct service *s = ctx;
+	int sleep_ms;
 
 	(void)h;
-	return (s->jetstream == NULL ? -1 : jetstream_turn(s->jetstream));
+	if (s->jetstream == NULL)
+		return (-1);
+	sleep_ms = jetstream_turn(s->jetstream);
+	reopen_if_wanted(s);
+	return (sleep_ms);
 }
 
 static void
@@ -234,7 +258,10 @@ service_stop(void *ctx, struct hub *h)
 	if (s->jetstream != NULL)
 		jetstream_close(s->jetstream, !hub_restarting(h));
 	s->jetstream = NULL;
-	blame_detach();
+	if (s->reopens)
+		blame_nobody(); /* the assets that have ended natsd-js stay offline */
+	else
+		blame_detach();
 }
 
 const struct hub_role service_role = {

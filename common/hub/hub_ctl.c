@@ -399,6 +399,13 @@ hub_js_is_up(const struct hub *h)
 	return (h->js_up);
 }
 
+void
+hub_restart(struct hub *h)
+{
+	if (!h->stopping)
+		h->stopping = h->restarting = true;
+}
+
 bool
 hub_restarting(const struct hub *h)
 {

@@ -32,7 +32,7 @@ is_orphan(const struct js_stream *s)
 {
 	const struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
-	return (a == NULL || (asset_is_settled(a) && (s->replica == NULL || a->applied == NULL)));
+	return (a == NULL || (asset_is_settled(a) && (s->replica == NULL || !asset_is_here(a))));
 }
 
 static void

@@ -264,6 +264,7 @@ retire_if_orphaned(struct replica *r)
 	if (!r->cluster->removed)
 		log_warn("Detected orphaned " REPLICA_FMT ": it has no assignment, and its data is kept",
 		    REPLICA_ARG(r));
+	r->cluster->control->has_orphans = true;
 	replica_retire(r);
 }
 

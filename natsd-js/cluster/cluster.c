@@ -55,7 +55,8 @@ watch_fitness(struct cluster *cl)
 		faults += store_faults(owner);
 	cl->misses_meta_leader = misses_meta_leader(cl);
 	cl->fitness_due |= faults != cl->control->store_faults || files->failure != NULL || store_is_full(files->store) ||
-	    lane_is_stalled(files, cl->js->now) || bounded_reads_are_stuck() || cl->misses_meta_leader;
+	    lane_is_exhausted(files) || lane_is_stalled(files, cl->js->now) || bounded_reads_are_stuck() ||
+	    cl->misses_meta_leader;
 	cl->control->store_faults = faults;
 	if (!cl->fitness_due || pass_is_running(cl, PASS_FITNESS))
 		return;
@@ -129,6 +130,8 @@ on_tick(struct timer *t)
 		host_register_strays(cl);
 	if (cl->control->has_retries && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_retry(cl);
+	if (cl->control->ticks % (uint64_t)(5 * TICKS_PER_SECOND) == 0)
+		tombstones_ask(cl);
 	if (cl->js->now >= cl->groups.prune_at)
 		host_prune_groups(cl);
 	if (cl->repair_due && cl->leading && nodes_are_known(cl) && !(cl->meta.status.state & GROUP_CHANGING)) {
@@ -169,6 +172,7 @@ cluster_start(struct cluster *cl)
 	handover_load(cl);
 	usage_start(cl);
 	denials_start(cl);
+	tombstones_start(cl);
 	timer_set(&js_memory_lane(cl->js)->timers, &cl->control->tick, cl->js->now);
 }
 

@@ -53,6 +53,9 @@ struct control {
 	uint64_t logged_leader;
 	char *meta_failure;
 	bool has_retries; /* an asset has `retry_at` */
+	struct call tombstone_call;
+	uint64_t tombstones_cut; /* the checkpoint that stores the last tombstone */
+	bool has_orphans;
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
 	bool strays_await_stream; /* which is busy: they are registered when it is settled */
 	struct endpoint *leader_endpoints;

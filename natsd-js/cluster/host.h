@@ -3,6 +3,7 @@
  *
  *	host.c		creates, updates and deletes them
  *	adopt.c		those that the meta log did not create here
+ *	tombstones.c	those whose deletion this server has missed
  */
 #ifndef NATSD_JS_CLUSTER_HOST_H
 #define NATSD_JS_CLUSTER_HOST_H
@@ -19,6 +20,10 @@ void host_retire_orphans(struct cluster *);
 void host_prune_groups(struct cluster *); /* deletes the logs that nothing here refers to, once all is settled */
 void host_retry(struct cluster *); /* the assets that this server could not host, if their time has come */
 void host_register_strays(struct cluster *);
+
+void tombstones_start(struct cluster *);
+void tombstones_add(const struct asset *stream); /* its assignment is about to be removed */
+void tombstones_ask(struct cluster *);		 /* about the orphans, if there are any */
 
 int host_delete_orphan(struct js_stream *, struct api_failure *); /* 0; -1 */
 

@@ -116,6 +116,8 @@ remove_consumers(struct asset *a)
 static void
 remove_asset(struct asset *a)
 {
+	if (a->parent == NULL && a->applied != NULL)
+		tombstones_add(a);
 	host_cancel_restore(a);
 	a->retry_at = 0;
 	replace(a, NULL);
@@ -498,6 +500,7 @@ snapshot(struct group *g, struct buf *out)
 	if (more > 0)
 		return (SNAPSHOT_UNFINISHED);
 	buf_free(text);
+	g->compaction.cut = cl->control->tombstones_cut;
 	return (SNAPSHOT_TAKEN);
 }
 

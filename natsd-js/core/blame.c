@@ -17,6 +17,7 @@
 #define FAULT_POINTS 2u /* a fault in a request has 1 */
 #define POINTS_MAX 4u
 #define KILLS_MAX 3u
+#define REOPEN_PAUSE_MAX_NS (3600 * NS_PER_S)
 
 struct suspect {
 	uint64_t key;
@@ -30,6 +31,7 @@ struct shared {
 	int64_t alive_at;
 	uint32_t count;
 	struct suspect suspects[BLAME_SUSPECTS];
+	int64_t reopen_at, reopen_pause; /* see blame_allows_reopening */
 };
 static_assert(sizeof(struct shared) <= HUB_BLAME_BYTES, "it fits its memory");
 
@@ -67,6 +69,19 @@ blame_absence(void)
 	if (first_turn_at == 0)
 		blame_alive(mono_now().ns);
 	return (absence);
+}
+
+bool
+blame_allows_reopening(int64_t now)
+{
+	if (now < shared->reopen_at)
+		return (false);
+	if (shared->reopen_pause == 0 || now - shared->reopen_at > REOPEN_PAUSE_MAX_NS)
+		shared->reopen_pause = NS_PER_S;
+	else if (shared->reopen_pause < REOPEN_PAUSE_MAX_NS)
+		shared->reopen_pause *= 2;
+	shared->reopen_at = now + shared->reopen_pause;
+	return (true);
 }
 
 /* ---- the suspects ---- */

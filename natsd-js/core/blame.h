@@ -42,6 +42,10 @@ void blame_detach(void);
 void blame_alive(int64_t now);
 int64_t blame_absence(void);
 
+/* blame_allows_reopening - natsd-js may restart itself for a stream that it could not read.  That may fail again, so
+ * each yes doubles the pause before the next one, from a second to about an hour. */
+bool blame_allows_reopening(int64_t now);
+
 extern _Atomic uint64_t *blame_slot; /* private */
 
 /* blame_note - until the next note, or blame_nobody. */

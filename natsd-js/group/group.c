@@ -71,7 +71,7 @@ group_opening(const struct group *g)
 static bool
 is_barred(const struct group *g)
 {
-	return (g->observer || g->abstains);
+	return ((g->observer || g->abstains) && !g->relays);
 }
 
 static void
@@ -181,6 +181,12 @@ group_abstain(struct group *g, bool abstains)
 	set_bar(g, &g->abstains, abstains);
 }
 
+void
+group_relay(struct group *g, bool relays)
+{
+	set_bar(g, &g->relays, relays);
+}
+
 /* With the peers of the first opening, a group that grew from this server would elect it alone. */
 void
 group_reassign(struct group *g, const struct peers *peers, bool joined)
@@ -284,7 +290,10 @@ take_snapshot(struct group *g)
 	g->compaction.index = g->applied.index;
 	g->compaction.commit = g->lane->open;
 	lane_hurry(g->lane);
-	g->compaction.cut = g->unsynced ? store_cut_soon(g->lane->store) : 0;
+	if (g->unsynced)
+		g->compaction.cut = store_cut_soon(g->lane->store);
+	else if (store_cuts(g->lane->store) < g->compaction.cut)
+		(void)store_cut_soon(g->lane->store);
 }
 
 /* false: the rest goes in a later turn. */

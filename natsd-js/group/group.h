@@ -76,6 +76,7 @@ struct group {
 	uint32_t raft_life; /* to which that was sent last */
 	TAILQ_ENTRY(group) link;
 	bool observer, abstains; /* with either it gives up the leadership and does not campaign */
+	bool relays;		 /* it campaigns all the same */
 
 	bool known; /* the running natsd-raft has sent a status */
 	struct group_status status;
@@ -133,6 +134,7 @@ void group_wake(struct group *);
 void group_compact_soon(struct group *);
 void group_observe(struct group *, bool); /* by the state of its owner */
 void group_abstain(struct group *, bool); /* in favour of a better member */
+void group_relay(struct group *, bool);	  /* so that a better member gets its log */
 void group_move_traffic(struct group *, uint32_t account);
 struct group_open group_opening(const struct group *);
 

@@ -107,7 +107,7 @@ take(struct request *rq, void *replica)
 	last = range.first + range.count - 1;
 	if (stream_store_copy(r, &m, last < c->goal.last_seq ? last : c->goal.last_seq, false)) {
 		if (op_is_lost_range(rq->msg.payload))
-			stream_inherit_losses(r->stream->stored, range.first, stream_last_seq(r->stream->stored));
+			stream_inherit_losses(r->stream->stored, range.first);
 		request_reply(rq, STR_NONE, STR_NONE);
 		c->ask_at = rq->js->now + STALL_NS;
 	} else if (r->failure != NULL) {

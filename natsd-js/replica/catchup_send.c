@@ -82,8 +82,26 @@ send_gap(struct catchup_sender *x, uint64_t end)
 	x->next = end;
 }
 
-/* The next message and the gap before it.  false: they cannot be read, or the medium lost some. */
-static bool
+enum sending { SENDING, AWAITING_REPAIR, FAILED };
+
+/* A nats-server or an earlier release takes a loss for a deletion, so it is sent only once no member can repair it. */
+static enum sending
+send_loss(struct catchup_sender *x)
+{
+	struct stream *stored = x->replica->stream->stored;
+	uint64_t lost = stream_lost_after(stored, x->next - 1), first, last;
+	struct err err;
+
+	if (STORE_TRY(stream_next_run(stored, x->next, &first, &last, &err)) != STORE_OK || first != lost)
+		return (FAILED);
+	if (lost == x->next && lost <= fitness_last_repairable(x->replica))
+		return (AWAITING_REPAIR);
+	send_gap(x, x->last + 1);
+	return (SENDING);
+}
+
+/* The next message and the gap before it. */
+static enum sending
 send_next(struct catchup_sender *x, struct stream_filter *all)
 {
 	struct store_message m;
@@ -91,17 +109,17 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	enum store_result found = STORE_TRY(stream_next_surviving(all, x->next, &m, &err));
 	uint64_t seq = found == STORE_OK && m.seq <= x->last ? m.seq : x->last + 1;
 
-	if (found == STORE_BUSY)
-		return (true);
+	if (found == STORE_DAMAGED)
+		return (send_loss(x));
 	if (found != STORE_OK && found != STORE_NONE)
-		return (false);
+		return (found == STORE_BUSY ? SENDING : FAILED);
 	if (seq > x->next)
 		send_gap(x, seq);
 	if (seq == x->next && seq <= x->last) {
 		send_message(x, &m);
 		x->next++;
 	}
-	return (true);
+	return (SENDING);
 }
 
 static bool
@@ -119,17 +137,17 @@ on_timer(struct timer *t)
 	struct catchup_sender *x = OWNER_OF(t, struct catchup_sender, timer);
 	struct js_stream *s = x->replica->stream;
 	struct stream_filter *all = must_have(stream_filter_new(s->stored, NULL, 0));
-	bool good = s->js->now - x->heard_at < SILENCE_NS;
+	enum sending state = s->js->now - x->heard_at < SILENCE_NS ? SENDING : FAILED;
 
 	js_stream_at_work(s, WORK_TIMER);
-	while (good && !steps_spent() && x->next <= x->last && has_window(x))
-		good = send_next(x, all);
+	while (state == SENDING && !steps_spent() && x->next <= x->last && has_window(x))
+		state = send_next(x, all);
 	stream_filter_free(all);
-	if (good && x->next <= x->last) {
-		wake(x, has_window(x) ? 1 : 20 * NS_PER_MS);
+	if (state != FAILED && x->next <= x->last) {
+		wake(x, state == SENDING && has_window(x) ? 1 : 20 * NS_PER_MS);
 		return;
 	}
-	if (good)
+	if (state != FAILED)
 		call_publish(x->replica->cluster->js, x->inbox, STR_NONE, STR_NONE);
 	sender_free(x);
 }

@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "common/disk/bounded_read.h"
 #include "natsd-js/api/pick.h"
 #include "natsd-js/replica/reconcile.h"
 
@@ -36,78 +35,45 @@ static const struct {
 
 /* ---- the verdict ---- */
 
-struct verdict {
-	enum fitness state;
-	const char *reason;
-};
-
 static struct verdict
 judge_applying(const struct replica *r)
 {
 	if (r->failure != NULL)
-		return ((struct verdict){ FITNESS_STOPPED, r->failure });
+		return (verdict_of(FITNESS_STOPPED, r->failure));
 	if (r->stream->repair_from != 0)
-		return ((struct verdict){ FITNESS_UNDER_REPAIR, "stream under repair" });
+		return (verdict_of(FITNESS_UNDER_REPAIR, "stream under repair"));
 	if (r->log.catchup != NULL || reconcile_needs_leader(r))
-		return ((struct verdict){ FITNESS_CATCHING_UP, "stream catching up" });
+		return (verdict_of(FITNESS_CATCHING_UP, "stream catching up"));
 	if (r->group.status.state & GROUP_FAILED)
-		return ((struct verdict){ FITNESS_LOG_FAILS, replica_log_fault(r) });
-	return ((struct verdict){ FITNESS_FIT, NULL });
-}
-
-static struct verdict
-judge_store(const struct js_stream *s)
-{
-	const char *fenced = stream_fenced(s->stored) != NULL ? stream_fenced(s->stored) : s->lane->failure;
-	bool files = s->lane->index == STORAGE_FILE;
-
-	if (s->lane->failure == NULL && js_stream_is_stalled(s))
-		return ((struct verdict){ FITNESS_WRITES_HANG, "the disk does not complete its writes" });
-	if (files && bounded_reads_are_stuck())
-		return ((struct verdict){ FITNESS_READS_HANG, "the disk does not complete its reads" });
-	if (stream_is_replicated(s) && stream_lost(s->stored) > 0)
-		return ((struct verdict){ FITNESS_DAMAGED, "it has lost messages" });
-	if (stream_is_replicated(s) && stream_lost_removals(s->stored))
-		return ((struct verdict){ FITNESS_DAMAGED, "it may hold messages that were removed" });
-	if (stream_unreadable(s->stored) != NULL)
-		return ((struct verdict){ FITNESS_UNREADABLE, stream_unreadable(s->stored) });
-	if (s->js->now < s->ids_unreadable_until)
-		return ((struct verdict){ FITNESS_UNREADABLE, "its message ids cannot be read" });
-	if (fenced != NULL)
-		return ((struct verdict){ FITNESS_FENCED, fenced });
-	if (files && store_is_full(s->lane->store))
-		return ((struct verdict){ FITNESS_FULL, "the disk is full" });
-	/* Nothing can repair the only copy, so an old loss must not keep its server from becoming healthy. */
-	if (stream_lost_recently(s->stored) > 0)
-		return ((struct verdict){ FITNESS_DAMAGED, "it has lost messages" });
-	return ((struct verdict){ FITNESS_FIT, NULL });
+		return (verdict_of(FITNESS_LOG_FAILS, replica_log_fault(r)));
+	return (verdict_of(FITNESS_FIT, NULL));
 }
 
 static struct verdict
 judge_contact(const struct group *g)
 {
 	if (!group_hears_leader(g))
-		return ((struct verdict){ FITNESS_CUT_OFF, "it hears no leader" });
+		return (verdict_of(FITNESS_CUT_OFF, "it hears no leader"));
 	if (group_is_elected(g) && group_peers(g, PEER_MEMBER | PEER_LIVE).n < g->status.quorum)
-		return ((struct verdict){ FITNESS_CUT_OFF, "it hears no majority" });
+		return (verdict_of(FITNESS_CUT_OFF, "it hears no majority"));
 	if (!group_is_current(g))
-		return ((struct verdict){ FITNESS_BEHIND, "it is behind its leader" });
-	return ((struct verdict){ FITNESS_FIT, NULL });
+		return (verdict_of(FITNESS_BEHIND, "it is behind its leader"));
+	return (verdict_of(FITNESS_FIT, NULL));
 }
 
 enum fitness
 fitness_of(const struct js_stream *s, const char **reason)
 {
-	struct verdict v = { s->offline != NULL ? FITNESS_OFFLINE : FITNESS_FIT, s->offline };
+	struct verdict v = verdict_of(s->offline != NULL ? FITNESS_OFFLINE : FITNESS_FIT, s->offline);
 
 	if (v.state == FITNESS_FIT && stream_is_replicated(s))
 		v = judge_applying(s->replica);
 	if (v.state == FITNESS_FIT)
-		v = judge_store(s);
+		v = verdict_on_store(s);
 	if (v.state == FITNESS_FIT && stream_is_replicated(s))
 		v = judge_contact(&s->replica->group);
 	if (v.state == FITNESS_FIT && stream_is_replicated(s) && s->js->cluster->misses_meta_leader)
-		v = (struct verdict){ FITNESS_UNINFORMED, "its server cannot reach the meta leader" };
+		v = verdict_of(FITNESS_UNINFORMED, "its server cannot reach the meta leader");
 	if (reason != NULL)
 		*reason = v.reason;
 	return (v.state);
@@ -115,20 +81,10 @@ fitness_of(const struct js_stream *s, const char **reason)
 
 /* ---- reports ---- */
 
-static struct fitness_report
-own_report(const struct replica *r)
-{
-	const struct stream *stored = r->stream->stored;
-
-	return ((struct fitness_report){ .peer = r->cluster->self, .state = r->log.standing.state,
-		.last_seq = stream_last_seq(stored), .last_lost = stream_last_lost(stored), .lost = stream_lost(stored) });
-}
-
 /* Earlier releases know this subject for a copy that catches up, and also place no consumer on its sender. */
 static void
 send_report(struct replica *r)
 {
-	struct fitness_report own = own_report(r);
 	struct jetstream *js = r->stream->js;
 	struct json_out j;
 
@@ -136,11 +92,10 @@ send_report(struct replica *r)
 	call_body_begin(js, &j);
 	json_kstr(&j, "account", r->stream->account->name);
 	json_kstr(&j, "stream", r->stream->name);
-	write_peer(&j, "peer", own.peer);
-	json_kstr(&j, "state", str_of(states[own.state].name));
-	json_ku64(&j, "last_seq", own.last_seq);
-	json_ku64_oe(&j, "last_lost", own.last_lost);
-	json_ku64_oe(&j, "lost", own.lost);
+	write_peer(&j, "peer", r->cluster->self);
+	json_kstr(&j, "state", str_of(states[r->log.standing.state].name));
+	json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));
+	loss_match_write(&j, r->stream->stored);
 	call_publish(js, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, call_body_end(&j));
 }
 
@@ -168,19 +123,78 @@ keep_report(struct asset *a, const struct fitness_report *report)
 	*place = *report;
 }
 
+/* A copy that only lags gets its further messages from the log. */
+static uint64_t
+end_of_copy(enum fitness state, struct json_value described)
+{
+	return (state == FITNESS_CATCHING_UP ? pick_u64(described, "last_seq") : UINT64_MAX);
+}
+
 void
 fitness_take_report(struct request *rq, void *cluster)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	struct arena memory = ARENA_INIT;
 	struct asset *a = asset_find(cluster, pick_str(body, "account", &memory), pick_str(body, "stream", &memory), STR_NONE);
-	struct fitness_report report = { .peer = pick_peer(body, "peer"), .until = rq->js->now + REPORT_LIFE_NS,
-		.state = state_named(pick_str(body, "state", &memory)), .last_seq = pick_u64(body, "last_seq"),
-		.last_lost = pick_u64(body, "last_lost"), .lost = pick_u64(body, "lost") };
+	struct fitness_report report = fitness_of_peer(a, pick_peer(body, "peer"));
+	const struct replica *r = a == NULL ? NULL : asset_replica(a);
 
+	report.until = rq->js->now + REPORT_LIFE_NS;
+	report.state = state_named(pick_str(body, "state", &memory));
+	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER)
+		report.losses = loss_match_report(r->stream->stored, body, end_of_copy(report.state, body));
 	arena_free(&memory);
 	if (a != NULL)
 		keep_report(a, &report);
+}
+
+static struct peers
+other_members(const struct replica *r)
+{
+	struct peers members = group_peers(&r->group, PEER_MEMBER);
+
+	peers_remove(&members, r->cluster->self);
+	return (members);
+}
+
+/* The state of a nats-server or an earlier release takes the place of its report. */
+static void
+take_polled_state(struct request *rq, void *replica)
+{
+	struct json_value body = pick_document(rq->msg.payload), state = pick(body, "state");
+	struct fitness_report report = { .peer = pick_peer(body, "peer"), .until = rq->js->now + REPORT_LIFE_NS };
+	uint64_t last_seq = pick_u64(state, "last_seq");
+	const struct replica *r = replica;
+	struct asset *a = asset_of(r);
+	bool fetches;
+
+	if (a == NULL || !node_of(r->cluster, report.peer)->cannot_reconcile)
+		return;
+	fetches = catchup_lag(r, report.peer) > 0;
+	if (fetches || last_seq < stream_lost_after(r->stream->stored, 0))
+		report.state = FITNESS_CATCHING_UP;
+	else if (pick(state, "lost").kind == JSON_OBJECT)
+		report.state = FITNESS_DAMAGED;
+	report.losses = loss_match_state(r->stream->stored, state, fetches ? last_seq : UINT64_MAX);
+	keep_report(a, &report);
+}
+
+static void
+poll_silent_members(struct replica *r)
+{
+	struct call *poll = &r->log.standing.poll;
+	struct peers others = other_members(r);
+	const struct asset *a = asset_of(r);
+	char subject[CALL_SUBJECT_MAX];
+	bool any = false;
+
+	PEERS_FOREACH(id, &others)
+		any |= node_of(r->cluster, id)->cannot_reconcile;
+	if (!any || a == NULL)
+		return;
+	if (!call_is_open(poll))
+		call_begin(poll, r->stream->js, take_polled_state, r);
+	call_send(poll, asset_info_subject(a, subject), 0, STR("{\"state\":true}"));
 }
 
 struct fitness_report
@@ -194,22 +208,22 @@ fitness_of_peer(const struct asset *stream, uint64_t peer)
 
 /* ---- comparing copies ---- */
 
-/* Of two damaged copies, the one that is whole from an earlier sequence on can repair the end of the other. */
+/* Of two damaged copies, the one that holds the last message in which they differ can repair the end of the other. */
 static bool
-is_better(struct fitness_report a, struct fitness_report b)
+has_better_copy(const struct replica *copy, uint64_t peer)
 {
-	if (a.state != b.state)
-		return (a.state < b.state);
-	return (a.last_lost != b.last_lost ? a.last_lost < b.last_lost : a.lost < b.lost);
-}
+	struct fitness_report report = fitness_of_peer(asset_of(copy), peer);
+	const struct node *node = node_of(copy->cluster, peer);
+	struct loss_match losses;
 
-static struct peers
-other_members(const struct replica *r)
-{
-	struct peers members = group_peers(&r->group, PEER_MEMBER);
-
-	peers_remove(&members, r->cluster->self);
-	return (members);
+	/* Its answer to the poll is awaited, since a nats-server accepts the lead even while it lacks messages. */
+	if (copy->log.standing.state == FITNESS_DAMAGED && stream_lost(copy->stream->stored) > 0 && report.until == 0 &&
+	    node->cannot_reconcile && !node->dated)
+		return (false);
+	if (report.state != copy->log.standing.state)
+		return (report.state < copy->log.standing.state);
+	losses = loss_match_now(copy->stream->stored, report.losses);
+	return (losses.offers > losses.needs);
 }
 
 static bool
@@ -230,27 +244,39 @@ gives_way(const struct replica *r)
 		return (false);
 	others = other_members(r);
 	PEERS_FOREACH(id, &others)
-		if (is_in_contact(r, id) && is_better(fitness_of_peer(asset_of(copy), id), own_report(copy)))
+		if (is_in_contact(r, id) && has_better_copy(copy, id))
 			return (true);
 	return (r->group.peer_count == 0);
 }
 
-/* A member that is silent may have the lost messages. */
+/* The members that it does not hear may have a leader and take writes, unless they have announced their shutdown. */
 static bool
-is_beyond_repair(const struct replica *r)
+is_outnumbered(const struct replica *r)
 {
-	struct fitness_report own = own_report(r);
+	unsigned unheard = 0;
+	struct peers others;
+
+	if (r->log.standing.state == FITNESS_FIT || r->stream->js->now < r->log.standing.gives_way_at ||
+	    judge_contact(&r->group).state != FITNESS_CUT_OFF)
+		return (false);
+	others = other_members(r);
+	PEERS_FOREACH(id, &others)
+		unheard += !is_in_contact(r, id) && !node_of(r->cluster, id)->left;
+	return (unheard > 0 && unheard >= r->group.status.quorum);
+}
+
+uint64_t
+fitness_last_repairable(const struct replica *r)
+{
+	uint64_t last = r->group.peer_count == 0 ? stream_last_lost(r->stream->stored) : 0;
 	struct peers others = other_members(r);
 
 	PEERS_FOREACH(id, &others) {
-		struct fitness_report peer = fitness_of_peer(asset_of(r), id);
-		bool shares_loss = peer.last_lost == own.last_lost && peer.lost >= own.lost;
-		bool never_had_it = peer.state == FITNESS_CATCHING_UP && peer.last_seq < own.last_lost;
+		struct loss_match losses = loss_match_now(r->stream->stored, fitness_of_peer(asset_of(r), id).losses);
 
-		if (!shares_loss && !never_had_it)
-			return (false);
+		last = MAX(last, losses.offers);
 	}
-	return (r->group.peer_count > 0);
+	return (last);
 }
 
 /* ---- the consequences ---- */
@@ -270,6 +296,28 @@ update_standing(struct standing *st, enum fitness state, int64_t now)
 	st->differs_since = 0;
 }
 
+static bool
+is_vacant(const struct group *g)
+{
+	return (g->known && g->status.leader == 0 && g->js->now - g->leader_changed_at > VACANCY_NS);
+}
+
+/* A copy that applies nothing may have the only log that can win.  It is then elected only to pass that log on. */
+static bool
+must_relay_log(const struct replica *r)
+{
+	struct peers others;
+
+	if (!is_vacant(&r->group) || r->stream->account->isolated ||
+	    (r->log.catchup == NULL && r->failure == NULL && r->stream->repair_from == 0))
+		return (false);
+	others = other_members(r);
+	PEERS_FOREACH(id, &others)
+		if (is_in_contact(r, id) && fitness_of_peer(asset_of(r), id).state < FITNESS_LOG_FAILS)
+			return (true);
+	return (false);
+}
+
 /* A better copy may be unable to win, because its log is shorter or its natsd-js is away. */
 static bool
 stands_in(struct replica *r)
@@ -277,7 +325,7 @@ stands_in(struct replica *r)
 	struct stand_in *x = &r->stand_in;
 	int64_t now = r->stream->js->now;
 
-	if (r->group.known && r->group.status.leader == 0 && now - r->group.leader_changed_at > VACANCY_NS) {
+	if (is_vacant(&r->group)) {
 		if (now >= x->until)
 			x->span = MIN(MAX(2 * x->span, STAND_IN_MIN_NS), STAND_IN_MAX_NS);
 		x->until = now + x->span;
@@ -300,15 +348,18 @@ review_copy(struct replica *r)
 {
 	enum fitness state = r->logged ? fitness_of(r->stream, NULL) : FITNESS_FIT;
 	struct standing *st = &r->log.standing;
-	bool withdrawn = st->withdrawn;
+	unsigned gets_before = st->direct_gets;
+	bool yields;
 
 	r->cluster->fitness_due |= state != FITNESS_FIT || st->state != FITNESS_FIT;
 	update_standing(st, state, r->stream->js->now);
 	stream_set_outlook(r->stream->stored, !r->logged ? LOSSES_FINAL :
-	    stream_lost(r->stream->stored) > 0 && is_beyond_repair(r) ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
-	st->withdrawn = gives_way(r);
-	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, st->withdrawn && st->state > FITNESS_CUT_OFF);
-	if (st->withdrawn != withdrawn)
+	    stream_lost(r->stream->stored) > 0 && fitness_last_repairable(r) == 0 ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
+	yields = gives_way(r);
+	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, yields && st->state > FITNESS_CUT_OFF);
+	group_relay(&r->group, must_relay_log(r));
+	st->direct_gets = is_outnumbered(r) ? GETS_NONE : yields ? GETS_AS_LEADER : GETS_ANSWERED;
+	if (st->direct_gets != gets_before)
 		replica_listen(r);
 }
 
@@ -328,5 +379,7 @@ fitness_tend(struct replica *r)
 	if (r->consumer != NULL || r->log.standing.state == FITNESS_FIT || r->stream->js->now < r->log.standing.report_at)
 		return;
 	send_report(r);
+	if (stream_lost(r->stream->stored) > 0)
+		poll_silent_members(r);
 	refetch_ask(r);
 }

@@ -2,7 +2,7 @@
  * The repair of a copy that has lost messages, differs from its leader, or is offline because of its files.
  *
  * The stream is cut before the first bad sequence, or discarded as a whole, and its snapshot and log are applied again.
- * That also removes good messages, so it begins only when a leader has shown that it has no loss among them.
+ * That also removes good messages, so it begins only when a leader has shown that it holds them all.
  */
 #include "config.h"
 
@@ -179,17 +179,27 @@ ask_to_read(struct replica *r, uint64_t first, uint64_t last)
 static void
 verify_next_slice(struct replica *r)
 {
+	struct stream *stored = r->stream->stored;
 	struct refetch *x = &r->log.refetch;
-	uint64_t first = x->verified + 1, last;
+	uint64_t first, last, shared;
 	struct err err;
 
-	if (x->verified >= x->end || first > stream_last_seq(r->stream->stored) ||
-	    STORE_TRY(stream_next_run(r->stream->stored, first, &first, &last, &err)) == STORE_NONE) {
-		x->verified = x->end;
-		replica_due(r, r->stream->js->now);
-		return;
+	for (;;) {
+		first = x->verified + 1;
+		if (x->verified >= x->end || first > stream_last_seq(stored) ||
+		    STORE_TRY(stream_next_run(stored, first, &first, &last, &err)) == STORE_NONE) {
+			x->verified = x->end;
+			replica_due(r, r->stream->js->now);
+			return;
+		}
+		if ((shared = stream_lost_after(stored, MAX(first - 1, x->shared_above))) != first)
+			break;
+		x->verified = stream_lost_run_end(stored, shared);
+		if (steps_spent())
+			return; /* the leader's next info continues this */
 	}
-	ask_to_read(r, first, MIN(audit_slice_end(r->stream->stored, first), MAX(first, x->end)));
+	last = MIN(audit_slice_end(stored, first), MAX(first, x->end));
+	ask_to_read(r, first, shared != 0 ? MIN(last, shared - 1) : last);
 }
 
 /* An offline copy cannot tell which messages it has, so the leader reads all. */
@@ -221,13 +231,16 @@ plan_discard(struct replica *r, uint64_t leader, struct json_value state)
 	verify_for_discard(r);
 }
 
-/* nats-server gives no digests. */
+/* The cut passes a loss of the leader only if every copy shares it.  nats-server gives no digests. */
 static void
 plan_cut(struct replica *r, const struct fitness_report *leader, uint64_t its_last_seq)
 {
-	uint64_t from = stream_lost_after(r->stream->stored, leader->last_lost);
+	struct loss_match m = loss_match_now(r->stream->stored, leader->losses);
+	bool passes_shared = m.offers > m.needs && m.offers == fitness_last_repairable(r);
+	uint64_t from = stream_lost_after(r->stream->stored, passes_shared ? m.lost_below : m.last_lost);
 	struct refetch *x = &r->log.refetch;
 
+	x->shared_above = m.offers;
 	if (x->from != from || x->term != r->group.status.term) {
 		x->term = r->group.status.term;
 		x->from = from;

@@ -45,7 +45,8 @@ enum duty {
 
 struct refetch { /* before a repair begins */
 	struct call call;
-	uint64_t term, from;	       /* that leader has no known loss from this lost sequence on; 0: none has said so */
+	uint64_t term, from;	       /* that leader can replace all from this lost sequence on; 0: none has said so */
+	uint64_t shared_above;	       /* the losses behind this sequence are those of every copy */
 	uint64_t verified, asked, end; /* how far it has read its messages; is reading; has to */
 	uint64_t leader, span;	       /* of an offline copy: who reads, and how many sequences at a time */
 	bool discards;		       /* it has no loss at all, so this offline copy is to be made anew */

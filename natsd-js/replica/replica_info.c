@@ -242,7 +242,8 @@ listen_as_stream(struct replica *r)
 					 digests = CALL_ENDPOINT(audit_take_request);
 	const struct assignment *as = replica_assignment(r);
 	const struct stream_config *c = r->stream->config;
-	bool readable = r->duty != DUTY_FOLLOW || (r->log.was_current && !r->log.standing.withdrawn);
+	bool readable = r->duty != DUTY_FOLLOW ? r->log.standing.direct_gets != GETS_NONE :
+	    r->log.was_current && r->log.standing.direct_gets == GETS_ANSWERED;
 
 	call_listen(r->cluster->js, &r->endpoints, &info_requests, r, "$JSC.SI.%s.%s",
 	    STREAM_ARG(r->stream));

@@ -482,6 +482,7 @@ stream_log_free(struct replica *r)
 	catchup_stop_sending(r);
 	reconcile_free(r);
 	audit_free(r);
+	call_cancel(&r->log.standing.poll);
 	call_cancel(&r->log.refetch.call);
 	r->log.refetch.from = 0;
 	end_batch(r);

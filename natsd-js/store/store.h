@@ -310,6 +310,15 @@ bool stream_is_recounting(const struct stream *);
 bool stream_state_is_lost(const struct stream *);
 uint64_t store_faults(const struct store *);
 
+/* store_wants_reopening - a stream of this owner is offline after a failed read, and all its files can be read now. */
+bool store_wants_reopening(struct store *);
+
+/* Tombstones are numbers other than 0 that stand for deleted streams.  The catalogue keeps the last STORE_TOMBSTONES,
+ * from the next checkpoint on.  Of the first owner only. */
+#define STORE_TOMBSTONES 512u
+uint64_t store_add_tombstone(struct store *, uint64_t); /* a new one; it is durable when store_cuts reaches the result */
+bool store_has_tombstone(const struct store *, uint64_t);
+
 /* stream_compress - its blocks are compressed from the next one on; for this life of the store. */
 void stream_compress(struct stream *, bool);
 
@@ -326,10 +335,16 @@ enum loss_outlook {
 void stream_set_outlook(struct stream *, enum loss_outlook); /* for this life of the store */
 bool stream_awaits_repair(const struct stream *);	     /* it has losses with that outlook */
 
-/* stream_inherit_losses - the copy that this one is fetched from has lost these sequences, which hold nothing here.
+/* stream_inherit_losses - the copy that this one is fetched from has lost the sequences from `first` on, which
+ * stream_advance has just used up.
  * stream_lost_run_end - the last of the lost sequences in a row that begin with this one. */
-void stream_inherit_losses(struct stream *, uint64_t first, uint64_t last);
+void stream_inherit_losses(struct stream *, uint64_t first);
 uint64_t stream_lost_run_end(const struct stream *, uint64_t seq);
+
+/* stream_lost_digest - of the lost sequences up to `last`; the same on every server, and 0 if there are none.
+ * stream_lost_before_runs - the lost sequence that precedes the last n runs; 0: there are no more runs. */
+uint64_t stream_lost_digest(const struct stream *, uint64_t last);
+uint64_t stream_lost_before_runs(const struct stream *, size_t n);
 
 /* stream_pass_losses - for this life of the store, all reads pass over the known losses that await no repair. */
 void stream_pass_losses(struct stream *);

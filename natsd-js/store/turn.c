@@ -57,6 +57,7 @@ store_tend(struct store *store, struct mono now)
 	store_rotation_tend(store, now);
 	store_scrub(store, now);
 	checkpoint_tend_aside(store, now);
+	revival_tend(store, now);
 }
 
 void

@@ -6,6 +6,7 @@
 
 #include "common/subject/subject.h"
 #include "natsd-js/stream/diagnosis.h"
+#include "natsd-js/stream/verdict.h"
 
 #define DIAGNOSIS_STEPS 8u
 #define PAIRS_MAX 256u /* of a filter and a subject, that are compared */
@@ -69,32 +70,33 @@ cause_of(const char *write_error)
 bool
 stream_diagnose_hang(const struct js_stream *s, struct diagnosis *d)
 {
-	int64_t since = lane_is_stalled(s->lane, s->js->now) ? s->lane->first->in_flight.since : 0;
+	struct verdict v = verdict_on_store(s);
 
-	if (js_stream_is_stalled(s))
-		return (diagnose(d, CAUSE_DISK_STALLED, diagnosis_wall(s->js, since), "The disk does not complete its writes."));
-	return (s->lane->index == STORAGE_FILE && bounded_reads_are_stuck() &&
-	    diagnose(d, CAUSE_DISK_STALLED, 0, "The disk does not complete its reads."));
+	return ((v.state == FITNESS_READS_HANG || v.state == FITNESS_WRITES_HANG) &&
+	    diagnose(d, CAUSE_DISK_STALLED, diagnosis_wall(s->js, v.since), "The disk does not complete its %s.",
+	    v.state == FITNESS_READS_HANG ? "reads" : "writes"));
 }
 
 bool
 stream_diagnose_store(const struct js_stream *s, struct diagnosis *d)
 {
-	if (s->lane->failure != NULL)
-		return (diagnose(d, cause_of(s->lane->failure), 0, "The store cannot write: %s.", s->lane->failure));
-	if (lane_is_exhausted(s->lane))
-		return (diagnose(d, CAUSE_DISK_FULL, 0, "The disk is full, and the store can record nothing."));
-	return (stream_diagnose_hang(s, d));
+	struct verdict v = verdict_on_writing(s);
+
+	if (!v.records_nothing)
+		return (stream_diagnose_hang(s, d));
+	if (v.state == FITNESS_FENCED)
+		return (diagnose(d, cause_of(v.reason), 0, "The store cannot write: %s.", v.reason));
+	return (diagnose(d, CAUSE_DISK_FULL, 0, "The disk is full, and the store can record nothing."));
 }
 
 bool
 stream_diagnose_intake(const struct js_stream *s, struct diagnosis *d)
 {
-	const char *fenced = stream_fenced(s->stored);
+	struct verdict v = verdict_on_writing(s);
 
-	if (fenced != NULL)
-		return (diagnose(d, cause_of(fenced), 0, "The stream takes no new messages: %s.", fenced));
-	return (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store) &&
+	if (v.state == FITNESS_FENCED)
+		return (diagnose(d, cause_of(v.reason), 0, "The stream takes no new messages: %s.", v.reason));
+	return (v.state == FITNESS_FULL &&
 	    diagnose(d, CAUSE_DISK_FULL, 0, "The disk is full, so the stream takes no new messages."));
 }
 

@@ -405,7 +405,9 @@ give_up_without_memory(struct supervise *s, struct supervised *sd, int status)
 static void
 bury(struct supervise *s, struct supervised *sd, int status)
 {
-	bool asked = sd->child.state == CHILD_STOPPING || s->stopping ||
+	bool restarts_itself = sd->child.role == ROLE_JS && sd->child.state == CHILD_UP && status == 0 &&
+	    !sd->child.replaced_rings;
+	bool asked = sd->child.state == CHILD_STOPPING || s->stopping || restarts_itself ||
 	    (sd->child.role == ROLE_LOOKUP && status == 0); /* it makes way for a new process */
 
 	drop_events(sd);
@@ -416,6 +418,8 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	sd->child.after_fault = died_by_fault(sd, status);
 	child_buried(&sd->child, status, asked);
 	tell_lost(s, sd);
+	if (restarts_itself && sd->wanted && !s->stopping)
+		supervise_start_soon(s, sd);
 	if (asked || !sd->wanted) {
 		stop_next(s);
 		return;

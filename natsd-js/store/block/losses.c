@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "common/base/cursor.h"
 #include "common/base/log.h"
@@ -42,12 +43,6 @@ losses_add(struct stream *s, uint64_t first, uint64_t last)
 	s->store->faults++;
 	if (!stream_is_unread(s))
 		stream_touch(s);
-}
-
-void
-stream_inherit_losses(struct stream *s, uint64_t first, uint64_t last)
-{
-	losses_add(s, first, last);
 }
 
 static void
@@ -194,6 +189,31 @@ stream_last_lost(const struct stream *s)
 	const struct seqset *lost = &s->blocks->losses.seqs;
 
 	return (lost->count == 0 ? 0 : lost->ranges[lost->count - 1].last);
+}
+
+uint64_t
+stream_lost_before_runs(const struct stream *s, size_t n)
+{
+	const struct seqset *lost = &s->blocks->losses.seqs;
+
+	return (lost->count <= n ? 0 : lost->ranges[lost->count - n - 1].last);
+}
+
+uint64_t
+stream_lost_digest(const struct stream *s, uint64_t last)
+{
+	const struct seqset *lost = &s->blocks->losses.seqs;
+	uint64_t digest = 0;
+
+	for (size_t i = 0; i < lost->count && lost->ranges[i].first <= last; i++) {
+		uint8_t range[RANGE_BYTES];
+		struct wr out = wr_of(range, sizeof(range));
+
+		wr_u64(&out, lost->ranges[i].first);
+		wr_u64(&out, lost->ranges[i].last < last ? lost->ranges[i].last : last);
+		digest = XXH3_64bits_withSeed(range, sizeof(range), digest);
+	}
+	return (digest);
 }
 
 bool

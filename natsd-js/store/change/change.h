@@ -40,6 +40,7 @@ int stream_apply_message(struct stream *, const struct record *, struct err *);
 int stream_apply_remove(struct stream *, uint64_t first, uint64_t last, uint64_t *done,
     struct err *);
 int stream_apply_advance(struct stream *, uint64_t last);
+int stream_replay_advance(struct stream *, struct str record); /* with the losses that it names */
 int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err *);
 void stream_forget_empty(struct stream *); /* blocks in which nothing lives */
 int stream_drop_empty(struct stream *);    /* the same, outside a removal; -1: no memory */

@@ -485,6 +485,35 @@ stream_advance(struct stream *s, uint64_t last, struct err *err)
 	    put_sequence(s, STORE_J_ADVANCE, last, err));
 }
 
+/* No later read would find this loss again, so it is committed with the sequences that it concerns. */
+void
+stream_inherit_losses(struct stream *s, uint64_t first)
+{
+	enum store_result result;
+	struct err err;
+	uint8_t *p = store_begin(s, RANGE_BYTES, false, &result, &err);
+	struct wr out;
+
+	losses_add(s, first, s->last_seq);
+	if (p == NULL)
+		return; /* the next checkpoint records it */
+	out = wr_of(p, RANGE_BYTES);
+	wr_u64(&out, s->last_seq);
+	wr_u64(&out, first);
+	store_end(s, STORE_J_ADVANCE, RANGE_BYTES);
+}
+
+int
+stream_replay_advance(struct stream *s, struct str record)
+{
+	struct rd in = rd_of(record.p, record.n);
+	uint64_t last = rd_u64(&in), first_lost = rd_u64(&in);
+
+	if (first_lost != 0 && first_lost <= last && last <= s->last_seq)
+		losses_add(s, first_lost, last);
+	return (stream_apply_advance(s, last));
+}
+
 enum store_result
 stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 {

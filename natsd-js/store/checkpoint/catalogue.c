@@ -73,6 +73,20 @@ entry_of(struct stream *s)
 }
 
 static int
+tombstones_put(const struct store *store, struct catalogue_part *part)
+{
+	for (unsigned i = 0; i < STORE_TOMBSTONES; i++) {
+		struct catalogue_entry x = { .what = ENTRY_DELETED,
+			.e = { .uid = store->tombstones[(store->tombstones_added + i) % STORE_TOMBSTONES], .created = 1 } };
+
+		if (x.e.uid != 0 && entry_put(&part->entries, &x) != 0)
+			return (-1);
+		part->count += x.e.uid != 0;
+	}
+	return (0);
+}
+
+static int
 encode(const struct store *store, bool all, struct catalogue_part *part)
 {
 	int result = 0;
@@ -91,6 +105,8 @@ encode(const struct store *store, bool all, struct catalogue_part *part)
 		    &(struct catalogue_entry){ .what = ENTRY_DELETED, .e = { .uid = d->uid } });
 		part->count++;
 	}
+	if (result == 0)
+		result = tombstones_put(store, part);
 	if (result != 0)
 		buf_free(&part->entries);
 	return (result);

@@ -58,6 +58,7 @@ struct stream_files {
 	struct dropped_batch dropped;
 
 	/* As the catalogue had them at opening. */
+	char *read_up_to; /* while it is offline: its files up to this name can be read again; may be NULL */
 	char *said; /* the subjects; NULL: none */
 	uint32_t said_len;
 	int64_t used; /* the time of the last message */

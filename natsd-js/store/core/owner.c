@@ -171,6 +171,23 @@ store_dead_add(struct store *store, uint64_t uid, bool named)
 	return (0);
 }
 
+bool
+store_has_tombstone(const struct store *store, uint64_t tombstone)
+{
+	for (unsigned i = 0; i < STORE_TOMBSTONES && store->tombstones[i] != 0; i++)
+		if (store->tombstones[i] == tombstone)
+			return (true);
+	return (false);
+}
+
+uint64_t
+store_add_tombstone(struct store *store, uint64_t tombstone)
+{
+	store->tombstones[store->tombstones_added++ % STORE_TOMBSTONES] = tombstone;
+	store->catalogue_dirty = true;
+	return (store->cuts_begun + 1);
+}
+
 uint64_t
 store_uid_make(struct store *store)
 {

@@ -117,6 +117,7 @@ struct store {
 	uint32_t stream_count;
 	struct stream *dirty; /* those with changes that only the journal has */
 	struct dead_stream *dead;
+	uint64_t tombstones[STORE_TOMBSTONES], tombstones_added; /* a ring; 0: free */
 	bool catalogue_dirty;
 
 	/* Any layer may ask for a checkpoint, and see how far it is. */

@@ -34,6 +34,10 @@ entry_load(void *arg, const struct catalogue_entry *x, struct err *err)
 
 	if (store_by_uid(store, e->uid) != NULL)
 		return (err_set(err, "catalogue: entry %016" PRIx64 " stands twice", e->uid));
+	if (x->what == ENTRY_DELETED && e->created != 0) {
+		(void)store_add_tombstone(store->shared->owners[0], e->uid);
+		return (0);
+	}
 	if (x->what == ENTRY_DELETED) {
 		store->catalogue_dirty = true;
 		return (store_dead_add(store, e->uid, true) == 0 ? 0 :

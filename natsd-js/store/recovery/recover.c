@@ -52,6 +52,7 @@ stream_offline(struct stream *s, const struct err *err)
 	forget_what_was_read(s);
 	s->state = STREAM_OFFLINE;
 	s->fence_sys = err->sys;
+	s->store->recovery->revival.wanted = true;
 	snprintf(s->fence, sizeof(s->fence), "offline: %.140s", err->text);
 }
 
@@ -643,7 +644,7 @@ replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 		return (stream_apply_erase(s, rd_u64(&in), err));
 	case STORE_J_ADVANCE:
 	case STORE_J_FAILED:
-		result = stream_apply_advance(s, rd_u64(&in));
+		result = stream_replay_advance(s, e->type == STORE_J_ADVANCE ? e->payload : rd_bytes(&in, 8));
 		break;
 	case STORE_J_SMALL:
 		result = replay_small(s, &in);

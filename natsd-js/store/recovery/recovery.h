@@ -12,7 +12,14 @@ struct later_stream { /* one that is still to be read */
 	int64_t used;
 };
 
+struct revival {
+	bool wanted; /* a stream may be offline */
+	struct mono at;
+	uint64_t failed_uid, readable_uid; /* the last streams with these results; 0: none */
+};
+
 struct recovery {
+	struct revival revival;
 	struct later_stream *later; /* the next one is the last */
 	uint32_t later_count;
 	struct dead_stream *twins; /* folders whose streams have the name of another */
@@ -60,6 +67,9 @@ void store_forget_hidden(struct store *);
 int later_begin(struct store *);
 void later_turn(struct store *);
 void stream_read(struct stream *);
+
+/* revival.c */
+void revival_tend(struct store *, struct mono now);
 
 /* recover.c */
 void stream_offline(struct stream *, const struct err *);

@@ -116,5 +116,6 @@ stream_free(struct stream *s)
 	memcpy(&text, &s->account.p, sizeof(text));
 	free(text);
 	free(s->files->said);
+	free(s->files->read_up_to);
 	free(s);
 }

@@ -4,7 +4,7 @@
 import os
 
 from harness import equal, true
-from harness.cluster import Shared, eventually
+from harness.cluster import PATIENCE, Shared, eventually, frozen
 from harness.jetstream import becomes, code, seqs
 from harness.workload import Workload
 
@@ -85,6 +85,44 @@ def a_loss_of_all_copies_stops_no_consumer_and_can_be_deleted(c):
 
 
 @case
+def only_the_losses_that_all_copies_share_are_passed_over(c):
+	fill(c)
+	c.js.consumer()
+	damage_all(c, [1, 3, 5], [2, 3, 5], [3, 4, 5])
+	inbox = c.js.listen()
+
+	def reaches_the_end():
+		c.js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", {"batch": 6, "no_wait": True}, reply=inbox.subject)
+		return any(m.text == TEXTS[6] for m in iter(lambda: c.js.poll(inbox, 0.2), None))
+	eventually(reaches_the_end, "the last message")
+	becomes(lambda: c.js.api("CONSUMER.INFO.S.C")["num_ack_pending"], 4)
+	becomes(lambda: c.js.state()["lost"]["msgs"], [3, 5])
+	c.js.remove(3, 5)
+	c.recover()
+	equal(list(c.agreed_messages()), [1, 2, 4, 6])
+
+
+@case
+def a_copy_answers_no_direct_get_while_a_majority_may_go_on_without_it(c):
+	def answers():
+		m = c.js.attempt("$JS.API.DIRECT.GET.S", {"seq": 1})
+		return m and m.status != "503"
+
+	fill(c, allow_direct=True)
+	c.elect(c.servers[0])
+	for node in c.servers[1:]:
+		node.crash()
+	becomes(answers, False, PATIENCE)
+	c.recover()
+	stalls = c.servers[0].log().count("has NO quorum")
+	c.elect(c.servers[1])
+	for node in c.servers[:0:-1]:
+		node.finish()
+	c.servers[0].wait_log("has NO quorum", PATIENCE, count=stalls + 1)
+	true(answers(), "the last running copy is silent")
+
+
+@case
 def new_members_inherit_a_loss(c):
 	c.js.stream(num_replicas=1)
 	for seq, text in TEXTS.items():
@@ -99,7 +137,9 @@ def new_members_inherit_a_loss(c):
 	c.js.stream(verb="UPDATE", num_replicas=3)
 	for node in c.servers:
 		eventually(lambda node=node: "is damaged" in node.health(), "the loss on each member")
-	c.elect(c.others(host)[0])
+	heir = c.others(host)[0]
+	heir.kill_role("js")
+	c.elect(heir)
 	equal(c.js.state()["lost"]["msgs"], [1, 4])
 	c.js.consumer()
 	equal(seqs(c.js.fetch(3)), [2, 5, 6])
@@ -201,6 +241,25 @@ def a_log_that_ends_before_the_store_is_in_doubt(c):
 	victim.wait_log("groups will catch up from their peers", 30)
 	c.recover()
 	becomes(lambda: c.agreed_messages().get(2), "<acknowledged>")
+
+
+@case
+def a_copy_that_lacks_messages_passes_the_longest_log_on(c):
+	leader, whole, behind = c.servers
+	c.js.stream()
+	c.elect(leader)
+	behind.finish()
+	c.js.store("s.a", body="fetched")
+	c.compact("S")
+	whole.finish()
+	c.js.attempt("s.a", "only in the log", timeout=0.2)
+	catchups = behind.log().count("Catchup for")
+	with frozen(leader, "js"):
+		c.start(behind)
+		behind.wait_log("Catchup for", PATIENCE, count=catchups + 1)
+		leader.crash()
+	c.start(whole)
+	equal(c.js.get("S", 1), b"fetched")
 
 
 shared.main()

@@ -2,10 +2,11 @@
 """What the replicated log of a stream holds, and when it is compacted."""
 
 import json
+import shutil
 import struct
 
 from harness import equal, test, true
-from harness.cluster import PATIENCE, Cluster, Shared, entry_items, eventually
+from harness.cluster import META, PATIENCE, Cluster, Shared, entry_items, eventually
 from harness.operate import reload
 from harness.web import raftz
 
@@ -129,6 +130,22 @@ def the_first_host_of_a_memory_stream_does_not_lead_alone_after_losing_its_log(c
 	equal(first.settled_log().count("new leader for stream"), elected, "elections that it has won")
 	c.js.fill(3, first=3)
 	equal(len(c.agreed_messages()), 6)
+
+
+@case(natsd_only=True)
+def a_copy_whose_deletion_is_in_no_log_is_removed(c):
+	victim = c.servers[2]
+	set_policy(c, "age: 100ms")
+	c.js.stream()
+	c.hosts()
+	victim.finish()
+	c.js.api("STREAM.DELETE.S")
+	eventually(lambda: all(raftz(node, "acc=SYS")["SYS"][META]["wal"]["messages"] == 0 for node in c.others()), "snapshots")
+	c.cut_power(*c.others())
+	shutil.rmtree(victim.data / "natsd-raft")
+	c.recover()
+	eventually(lambda: not any(victim.data.glob("natsd/streams/*")), "the copy to go")
+	set_policy(c, "")
 
 
 shared.main()

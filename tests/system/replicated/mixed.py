@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """natsd and nats-server in one cluster.  These cases need a nats-server and NATSD_LONG.
 
-One needs NATSD_OLD instead, the natsd-supervisor of an earlier release.
+Some need NATSD_OLD instead, the natsd-supervisor of an earlier release.
 """
 
 import os
@@ -57,6 +57,57 @@ def a_damaged_copy_is_repaired_from_nats_server():
 		os.truncate(next(victim.data.glob("natsd/streams/*/state")), 0)
 		c.recover()
 		equal(c.agreed_messages(), {1: "the damaged one", 2: "b"})
+
+
+def a_loss_is_passed_on(c):
+	"""The first server has the only copy, with a loss, and the stream is then scaled up."""
+	host = c.servers[0]
+	c.js.stream(num_replicas=1, placement={"tags": [host.name]})
+	for text in "a", "the damaged one", "c":
+		c.js.store("s.a", body=text)
+	host.finish()
+	true(host.damage("natsd/streams/*/*.blk", b"the damaged one"), "the message is in a block")
+	c.start(host)
+	c.js.ask("STREAM.MSG.GET.S", {"seq": 2})
+	becomes(lambda: "lost" in c.js.ask("STREAM.INFO.S").get("state", {}), True)
+	c.js.stream(verb="UPDATE", num_replicas=3)
+	c.recover()
+	equal(c.agreed_messages(), {1: "a", 3: "c"})
+	c.js.consumer()
+	equal(seqs(c.js.fetch(2)), [1, 3])
+
+
+@case
+def nats_server_takes_a_loss_of_the_only_copy_for_a_deletion():
+	with cluster("dds") as c:
+		a_loss_is_passed_on(c)
+
+
+@case
+def an_earlier_release_takes_a_loss_of_the_only_copy_for_a_deletion():
+	if not (old := os.environ.get("NATSD_OLD")):
+		raise Skip("no NATSD_OLD")
+	with Cluster(binaries=[None, old, old]) as c:
+		a_loss_is_passed_on(c)
+
+
+@case
+def a_loss_that_nats_server_shares_stops_no_consumer():
+	with cluster("dds") as c:
+		c.js.stream()
+		for text in "a", "the damaged one", "c":
+			c.js.store("s.a", body=text)
+		c.js.consumer()
+		c.compact("S")
+		for node in c.servers:
+			node.finish()
+		for node in c.servers:
+			true(node.damage("**/*.blk", b"the damaged one"), "the message is in a block")
+		c.start(*c.servers)
+		c.leader()
+		c.js.attempt("$JS.API.STREAM.MSG.GET.S", {"seq": 2})
+		c.elect(c.servers[0], "S.C")
+		equal(seqs(c.js.fetch(2)), [1, 3])
 
 
 @case

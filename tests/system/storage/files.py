@@ -152,6 +152,25 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 
 
 @on_files
+def an_offline_stream_returns_when_its_files_can_be_read(server):
+	with JetStream(server) as js:
+		state = two_streams(server, js).parent / "state"
+		js.publish("BAD.x", b"in the journal")
+	crash(server)
+	away = state.rename(store_of(server).parent / "away")
+	state.symlink_to(state.name)
+	server.start()
+	with JetStream(server) as js:
+		true("offline" in js.ask("STREAM.INFO.BAD")["error"]["description"], "not offline")
+		only_bad_is_named(server, js)
+		away.replace(state)
+		wait_until(lambda: "error" not in js.ask("STREAM.INFO.BAD"), "the stream", every=0.02)
+		equal([js.get("BAD", 20), js.get("BAD", 21)], [b"<BAD 20>", b"in the journal"])
+	log = server.settled_log()
+	equal((log.count("Restarting natsd-js"), log.count("natsd-js, life")), (1, 0))
+
+
+@on_files
 def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 	with JetStream(server) as js:
 		block = two_streams(server, js)

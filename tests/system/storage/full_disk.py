@@ -255,6 +255,29 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 
 
 @test(server=False, natsd_only=True)
+def reads_and_deletions_go_on_when_all_disks_are_full():
+	with SmallCluster() as cluster:
+		js = cluster.js
+		js.stream(allow_direct=True)
+		js.stream("T")
+		js.consumer()
+		for _ in range(60):
+			js.store("s.a", body="x" * 400000)
+		for node in cluster.servers:
+			wait_until(lambda node=node: real_bytes(node.data, ".blk") > 23e6, "the blocks")
+			fill_node(node)
+		for node in cluster.servers:
+			wait_until(lambda node=node: "write error" in str(health(node)), "a full server")
+		equal(len(js.request("$JS.API.DIRECT.GET.S", {"seq": 1}).payload), 400000)
+		js.api("STREAM.MSG.GET.S", {"seq": 2})
+		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
+		js.api("CONSUMER.DELETE.S.C")
+		js.api("STREAM.DELETE.S")
+		wait_until(lambda: "error" not in js.publish("t.a", "after"), "publishing again")
+		cluster.recover()
+
+
+@test(server=False, natsd_only=True)
 def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
 	with SmallCluster() as cluster:
 		js = cluster.js

@@ -204,7 +204,7 @@ bury(struct program *p, bool killed)
 		t->used &= t->process != p->process;
 	if (!killed)
 		judge_exit(p, status);
-	orderly = p->stopping && status == 0;
+	orderly = status == 0;
 	trace(NULL, "%s %s %s", p->server->label, name_of(p), killed ? "is killed" : "has exited");
 	ctl_free(p->ctl);
 	close(p->log);
