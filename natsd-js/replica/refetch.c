@@ -286,7 +286,10 @@ take_reply(struct request *rq, void *replica)
 static void
 ask_for_removals(struct replica *r)
 {
-	if (!stream_lost_removals(r->stream->stored) || !group_hears_leader(&r->group) || group_is_elected(&r->group))
+	if (!stream_lost_removals(r->stream->stored))
+		return;
+	replica_changed(r);
+	if (!group_hears_leader(&r->group) || group_is_elected(&r->group))
 		return;
 	log_warn("JetStream " REPLICA_FMT " asks its leader which messages are removed", REPLICA_ARG(r));
 	stream_trust_removals(r->stream->stored);

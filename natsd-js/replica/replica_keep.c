@@ -33,6 +33,13 @@ restart_position(const struct replica *r)
 	return (r->log.batch.count > 0 ? r->log.batch.start : r->group.applied);
 }
 
+/* The store forgets at a restart that removed messages may be back. */
+static bool
+restarts_unreconciled(const struct replica *r)
+{
+	return (r->consumer == NULL && (r->log.unreconciled || (r->logged && stream_lost_removals(r->stream->stored))));
+}
+
 static bool
 flush(struct dirty *d)
 {
@@ -49,7 +56,7 @@ flush(struct dirty *d)
 	wr_u64(&out, position.index);
 	wr_u32(&out, position.items);
 	wr_u8(&out, (uint8_t)((r->logged ? STATE_LOGGED : 0) | (r->unlogged ? STATE_UNLOGGED : 0) |
-	    (r->unstarted ? STATE_UNSTARTED : 0) | (r->consumer == NULL && r->log.unreconciled ? STATE_UNRECONCILED : 0)));
+	    (r->unstarted ? STATE_UNSTARTED : 0) | (restarts_unreconciled(r) ? STATE_UNRECONCILED : 0)));
 	wr_str16(&out, str_of(r->name));
 	if (r->consumer == NULL) {
 		wr_u64(&out, r->log.noted_term);

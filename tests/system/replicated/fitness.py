@@ -148,9 +148,7 @@ def new_members_inherit_a_loss(c):
 	equal(list(c.agreed_messages()), [2, 5, 6])
 
 
-@case
-def a_copy_that_has_lost_its_removals_learns_them_again(c):
-	victim = c.servers[2]
+def lose_removals(c, victim):
 	c.js.stream()
 	for number in range(80):
 		c.js.store(f"s.{number % 2}")
@@ -163,6 +161,31 @@ def a_copy_that_has_lost_its_removals_learns_them_again(c):
 	c.agreed_state()
 	victim.finish()
 	os.truncate(block, size)
+
+
+@case
+def a_restart_does_not_hide_lost_removals(c):
+	victim = c.servers[2]
+	lose_removals(c, victim)
+	group = c.group("S")["raft_group"]
+	for node in c.others():
+		node.finish()
+	c.start(victim)
+
+	def finds_it():
+		c.system.post("$JSC.DIGEST." + group, {"first": 1, "last": 80, "digest": 1})  # makes it read the block
+		return (victim.copy_of() or {}).get("messages", 0) > 40
+	eventually(finds_it, "the removed messages")
+	victim.wait_log("has NO quorum", PATIENCE, count=victim.log().count("has NO quorum") + 1)
+	victim.finish()
+	c.recover()
+	equal(victim.copy_of()["messages"], 40)
+
+
+@case
+def a_copy_that_has_lost_its_removals_learns_them_again(c):
+	victim = c.servers[2]
+	lose_removals(c, victim)
 	c.start(victim)
 	victim.wait_log("asks its leader which messages are removed", 30)
 	c.recover()
