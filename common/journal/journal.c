@@ -103,6 +103,22 @@ stage_grow(struct stage *s, uint32_t need, uint32_t max)
 	return (0);
 }
 
+/* Takes the buffer of a stage that is done, so that there are only as many as were in use at once. */
+static void
+stage_inherit(struct journal_writer *w, struct stage *s)
+{
+	uint64_t ticket = journal_ticket(w);
+
+	for (uint64_t t = journal_done(w); t > 0 && ticket - t < JOURNAL_STAGES && s->data == NULL; t--) {
+		struct stage *done = &w->stages[t % JOURNAL_STAGES];
+
+		s->data = done->data;
+		s->room = done->room;
+		done->data = NULL;
+		done->room = 0;
+	}
+}
+
 uint8_t *
 journal_begin(struct journal_writer *w, size_t n)
 {
@@ -118,6 +134,8 @@ journal_begin(struct journal_writer *w, size_t n)
 		errno = EAGAIN;
 		return (NULL);
 	}
+	if (s->data == NULL)
+		stage_inherit(w, s);
 	if (need > s->room - s->len && stage_grow(s, s->len + need, max) != 0)
 		return (NULL);
 	return (s->data + s->len + JOURNAL_RECORD_HEAD);
@@ -573,20 +591,6 @@ batch_commit(struct journal *j, struct err *err)
 	return (0);
 }
 
-/* Without a sync thread one buffer serves all stages. */
-static void
-pass_buffer_on(struct batch_part *part)
-{
-	struct stage *next = &part->writer->stages[(part->ticket + 1) % JOURNAL_STAGES];
-
-	if (next->data != NULL)
-		return;
-	next->data = part->stage->data;
-	next->room = part->stage->room;
-	part->stage->data = NULL;
-	part->stage->room = 0;
-}
-
 static void
 batch_complete(struct journal *j)
 {
@@ -600,8 +604,6 @@ batch_complete(struct journal *j)
 			free(part->stage->data);
 			*part->stage = (struct stage){ .commit = j->number };
 		}
-		if (j->options.policy == JOURNAL_NONE && !j->running)
-			pass_buffer_on(part);
 		atomic_store_explicit(&part->writer->done, part->ticket, memory_order_release);
 		if (i + 1 == j->batch_parts || j->batch[i + 1].writer != part->writer)
 			doorbell_ring(&part->writer->bell);

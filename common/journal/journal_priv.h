@@ -35,6 +35,7 @@ struct segment {
 	int handle;
 	uint64_t bytes;
 	uint64_t zeros; /* so many bytes at its end are known to be zero */
+	uint64_t unwritten; /* before its first use: so many bytes at its end are only allocated */
 	uint64_t serial, first, released; /* as its header says */
 	uint64_t last;			  /* highest commit in it; 0: none */
 };
@@ -229,7 +230,7 @@ int segment_append(struct journal *, struct iovec *, int n);
 uint32_t segment_size_for(const struct journal *, uint64_t n);
 /* segment_next - a segment for commit `first`, of n bytes, becomes active; -1: none, or no space. */
 int segment_next(struct journal *, uint64_t first, uint64_t n, struct err *);
-/* segment_prepare - one is kept ready, filled with zeros; false: none was needed or possible. */
+/* segment_prepare - a step towards one that is ready, filled with zeros; false: none was needed or possible. */
 bool segment_prepare(struct journal *);
 /* segment_shrink - to the smallest size.  true: a commit is needed before larger ones can go. */
 bool segment_shrink(struct journal *);

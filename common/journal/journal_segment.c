@@ -136,18 +136,26 @@ fill(const struct journal *j, int handle, uint64_t bytes)
 }
 
 /*
- * Gives a new file its space.  The first write to space that is only allocated changes the file's metadata,
- * which makes its sync slower.  Zeros are written to avoid that only where many small commits are synced.
+ * The first write to space that is only allocated changes the file's metadata, which makes its sync slower.
+ * Zeros are written to avoid that only where many small commits are synced.
  */
-static int
-provide(const struct journal *j, int handle, uint64_t bytes)
+static bool
+wants_zeros(const struct journal *j)
 {
-	if (j->options.policy == JOURNAL_DURABLE && j->usual_bytes < LARGE_COMMIT &&
-	    bytes <= j->options.segment_bytes)
+	return (j->options.policy == JOURNAL_DURABLE && j->usual_bytes < LARGE_COMMIT);
+}
+
+/* Gives a new file its space.  A large one gets its zeros later, between commits. */
+static int
+provide(const struct journal *j, int handle, uint64_t bytes, uint64_t *unwritten)
+{
+	*unwritten = 0;
+	if (wants_zeros(j) && bytes <= FILL_BYTES)
 		return (fill(j, handle, bytes));
-	if (disk_allocate(j->disk, handle, bytes) == 0)
-		return (disk_sync(j->disk, handle));
-	return (errno == ENOTSUP ? fill(j, handle, bytes) : -1);
+	if (disk_allocate(j->disk, handle, bytes) != 0)
+		return (errno == ENOTSUP ? fill(j, handle, bytes) : -1);
+	*unwritten = bytes;
+	return (disk_sync(j->disk, handle));
 }
 
 /* Overwrites the part that was used. */
@@ -213,6 +221,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 {
 	char name[JOURNAL_NAME_BYTES], fresh[JOURNAL_NAME_BYTES];
 	uint32_t slot = slot_unused(j);
+	uint64_t unwritten;
 	int handle;
 
 	segment_name(name, slot);
@@ -222,7 +231,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 	handle = disk_open(j->disk, j->dir, fresh, DISK_CREATE);
 	if (handle < 0)
 		return (err_sys(err, "create journal segment %s", fresh));
-	if (provide(j, handle, j->size) != 0 ||
+	if (provide(j, handle, j->size, &unwritten) != 0 ||
 	    disk_rename(j->disk, j->dir, fresh, j->dir, name) != 0 ||
 	    disk_sync(j->disk, j->dir) != 0) {
 		err_sys(err, "fill journal segment %s", name);
@@ -233,7 +242,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 		return (-1);
 	}
 	*s = (struct segment){ .state = SEGMENT_FREE, .slot = slot, .handle = handle,
-		.bytes = j->size, .zeros = j->size };
+		.bytes = j->size, .zeros = j->size, .unwritten = unwritten };
 	return (0);
 }
 
@@ -352,6 +361,23 @@ forget_broken(struct journal *j)
 		}
 }
 
+/* Writes one piece of a spare segment's zeros.  false: none is wanted. */
+static bool
+fill_piece(struct journal *j, struct segment *s)
+{
+	size_t bytes = (size_t)MIN(s->unwritten, FILL_BYTES);
+	struct iovec piece = disk_part(zeros, bytes);
+	uint64_t at = s->bytes - s->unwritten;
+
+	if (bytes == 0 || !wants_zeros(j))
+		return (false);
+	s->unwritten -= bytes;
+	/* After a failure it still reads as zeros, and a lasting fault shows with its first commit. */
+	if (write_parts(j, s->handle, &piece, 1, at) != 0 || disk_sync(j->disk, s->handle) != 0)
+		s->unwritten = 0;
+	return (true);
+}
+
 bool
 segment_prepare(struct journal *j)
 {
@@ -359,7 +385,7 @@ segment_prepare(struct journal *j)
 
 	forget_broken(j);
 	if (has_spares(j))
-		return (false);
+		return (fill_piece(j, segment_free_one(j)));
 	if (j->no_room)
 		j->size = segment_size_for(j, 0);
 	made = segment_grow(j, 0, NULL) != NULL;
@@ -474,6 +500,7 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 		return (-1);
 	s->state = SEGMENT_ACTIVE;
 	s->head_due = s->ours = true;
+	s->unwritten = 0;
 	s->serial = ++j->serial;
 	s->first = first;
 	s->released = atomic_load(&j->released);

@@ -218,12 +218,14 @@ START_TEST(zeros_are_written_only_for_small_synced_commits)
 			memcpy(journal_begin(w, n), source, n);
 			journal_end(w, 1, 1, n);
 			journal_submit(w);
-			run_all(j);
+			for (uint64_t before = fs.direct + fs.cached; journal_run(j) == JOURNAL_RAN; before = fs.direct + fs.cached)
+				if (fs.allocate_error == 0 && fs.direct + fs.cached - before > n + MIB / 2)
+					ck_abort_msg("a commit waits for the zeros of a whole segment");
 		}
 	}
 	ck_assert(!journal_error(j, NULL));
 	ck_assert_int_eq(fs.direct + fs.cached > payload * 3 / 2, fills[_i].zeros);
-	ck_assert_int_eq(fs.allocated == 0, fills[_i].zeros);
+	ck_assert_int_eq(fs.allocated == 0, fs.allocate_error != 0);
 	journal_free(j);
 	disk_remove(d);
 }
