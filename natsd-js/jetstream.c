@@ -81,6 +81,9 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 		o.journal.interval_ns = js->options->js_sync_interval;
 	}
 	o.write_cache = (uint64_t)js->options->write_cache / 2; /* one half fills, one is written */
+	/* Two commits are in memory, each of up to a segment. */
+	o.journal.segment_bytes =
+	    journal_segment_for(options_budget(js->options, o.journal.segment_bytes, 64), o.journal.segment_bytes);
 	o.subject_cache = (uint64_t)js->options->subject_cache;
 	o.write_age_ns = js->options->write_cache_age;
 	o.keys = keys.count > 0 ? &keys : NULL;

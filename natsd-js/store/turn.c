@@ -14,6 +14,7 @@ bool
 store_has_slices(const struct store *store)
 {
 	return (store->uncut != NULL || (checkpoint_writes(store) && !store->options.thread) ||
+	    store->discarded != NULL || store->subjects->trimming ||
 	    (store->subjects->recounting && store->subjects->recount_advanced));
 }
 
@@ -40,6 +41,7 @@ store_tend(struct store *store, struct mono now)
 		store_sums_trim(store);
 	store_sums_tend(store);
 	discard_more(&store->discarded);
+	heap_tend(store, now);
 	pages_tend(store, now);
 	store_known_trim(store);
 	store_spares_trim(store, now);

@@ -691,6 +691,8 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now) &&
 	    store->checkpoint->early_closed != journal_ticket(store->writer))
 		early_begin(store);
+	if (!checkpoint_runs(store) && !wants(store, now))
+		checkpoint_errand(store, store_sums_tidying(store, now));
 	if (checkpoint_runs(store))
 		cut_go_on(store, now);
 }

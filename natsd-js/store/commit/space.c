@@ -5,7 +5,6 @@
 
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/commit/commit.h"
-#include "natsd-js/store/subject/stream_sums.h"
 
 #define AMPLE_BYTES (UINT64_C(1) << 30)
 #define RESERVE_DELAY_MS 10000 /* writing it would slow down the first commits of a new store */
@@ -225,18 +224,6 @@ space_is_tight(const struct store *store)
 	return (store->shared->owners[0]->commit->space.tight);
 }
 
-/* Memory streams have all their subjects on the heap, which competes for the same memory as their files. */
-static uint64_t
-heap_bytes(const struct store *store)
-{
-	uint64_t bytes = 0;
-
-	for (unsigned i = 0; store->options.in_memory && i < store->shared->count; i++)
-		for (const struct stream *s = store->shared->owners[i]->all; s != NULL; s = s->next_all)
-			bytes += s->sums->subjects.bytes;
-	return (bytes);
-}
-
 enum space_job
 space_turn(struct store *store, struct mono now)
 {
@@ -255,7 +242,8 @@ space_turn(struct store *store, struct mono now)
 	if (disk_space(store->disk, store->top, &space) != 0)
 		return (SPACE_NOTHING);
 	reserve_limit(store, space);
-	space -= least(space, heap_bytes(store));
+	if (store->options.in_memory) /* their subjects compete for the same memory as their files */
+		space -= least(space, x->heap.held);
 	need = margin(store);
 	/* Once it was full there has to be room for the reserve, too. */
 	x->full = space < need + (x->full && x->held < least(x->size, SPACE_RESERVE_SMALL) ? x->size : 0);

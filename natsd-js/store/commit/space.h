@@ -30,6 +30,12 @@ struct store;
 
 enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
 
+struct heap_use { /* by the subjects and small state of all owners; reclaim/heap.c keeps it */
+	uint64_t held;	 /* the most bytes since pages were last returned */
+	uint64_t recent; /* the most since the last review */
+	struct mono look_at, review_at;
+};
+
 struct space {
 	struct mono look_at;
 	struct mono reserve_at; /* with ample space, the reserve is not made before */
@@ -45,6 +51,7 @@ struct space {
 	uint64_t peak;	     /* of the bytes that waited for their files, since the last review */
 	_Atomic uint64_t live; /* bytes of this owner's messages, at its last review */
 	struct mono review_at;
+	struct heap_use heap;
 };
 
 /* space_open - after the folders.  space_turn - what the thread of the jobs is to do about it.

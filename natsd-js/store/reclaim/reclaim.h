@@ -60,4 +60,7 @@ void compaction_tend(struct store *, struct mono now);
 void store_rekey(struct store *, struct mono now);
 void store_scrub(struct store *, struct mono now);
 
+/* heap_tend - returns the pages of freed subjects and small state to the system. */
+void heap_tend(struct store *, struct mono now);
+
 #endif

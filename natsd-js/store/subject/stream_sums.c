@@ -505,6 +505,46 @@ store_sums_renewal(struct store *store)
 	return (&x->errand);
 }
 
+#define TIDY_MS 1000
+
+struct tidying {
+	struct errand errand;
+	struct sums *index;
+	bool more;
+};
+
+static bool
+tidying_run(struct errand *errand)
+{
+	struct tidying *x = (struct tidying *)errand;
+
+	x->more = sums_tidy(x->index);
+	return (true);
+}
+
+static void
+tidying_end(struct errand *errand, struct store *store)
+{
+	if (store != NULL)
+		store->subjects->tidying = ((struct tidying *)errand)->more;
+	free(errand);
+}
+
+struct errand *
+store_sums_tidying(struct store *store, struct mono now)
+{
+	struct subject_cache *c = store->subjects;
+	struct tidying *x;
+
+	if (c->index == NULL || c->recounting || (!c->tidying && mono_before(now, c->tidy_at)))
+		return (NULL);
+	c->tidy_at = mono_add_ms(now, TIDY_MS);
+	if ((!c->tidying && !sums_is_untidy(c->index)) || (x = malloc(sizeof(*x))) == NULL)
+		return (NULL);
+	*x = (struct tidying){ .errand = { tidying_run, tidying_end }, .index = c->index };
+	return (&x->errand);
+}
+
 /* Streams that take more than an equal share of the cache give up the excess, each by what it has. */
 void
 store_sums_trim(struct store *store)

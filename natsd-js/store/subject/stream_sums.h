@@ -38,6 +38,8 @@ struct subject_cache { /* of one owner */
 	/* Some stream has such work left for the turns. */
 	bool trimming, behind, recounting;
 	bool recount_advanced; /* in the last turn, without a late read */
+	bool tidying;	       /* the index is dropping its void keys */
+	struct mono tidy_at;
 };
 
 struct sums_job { /* the part of one stream in a checkpoint */
@@ -76,6 +78,7 @@ void store_sums_trim(struct store *); /* begins to give up what exceeds the cach
 void store_sums_tend(struct store *); /* in each turn: a slice of that */
 /* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
 struct errand *store_sums_renewal(struct store *);
+struct errand *store_sums_tidying(struct store *, struct mono now); /* likewise, that drops its void keys */
 /* store_sums_stage - before a checkpoint: encodes dirty sums for it.  false: the slice of steps is used
  * up, and too many are left. */
 bool store_sums_stage(struct store *);

@@ -112,4 +112,12 @@ int sums_put(struct sums *, struct buf *, uint64_t uid, struct str subject, cons
 int sums_write(struct sums *, const struct sums_batch *, unsigned n, struct err *);
 enum sums_result sums_remove(struct sums *, uint64_t uid);
 
+/*
+ * Runs are merged as batches come, so those of a store that only loses subjects would stay.
+ * sums_is_untidy - the owner asks now and then whether to have sums_tidy called.
+ * sums_tidy - if most keys are void, merges some of them away.  true: more is left.
+ */
+bool sums_is_untidy(struct sums *);
+bool sums_tidy(struct sums *);
+
 #endif

@@ -79,6 +79,9 @@ struct sums {
 	_Atomic unsigned version; /* of runs */
 	_Atomic uint64_t since;	  /* runs from this one on count for all streams */
 	_Atomic bool settled;	  /* merges may begin */
+	_Atomic bool changed;	  /* since sums_tidy has last counted the void keys */
+	_Atomic bool has_retired;
+	unsigned asked_version;	  /* at the last sums_is_untidy */
 	struct sums_set seen;	  /* the owner's */
 	unsigned seen_version;
 

@@ -21,6 +21,8 @@
 #define MERGE_LEAST 4096u
 #define MERGE_TIER 4u /* runs of about one size become one */
 #define RUNS_MANY 40u /* then merges are not put off */
+#define VOID_KEPT 32768u /* keys; more than `fresh` can remove */
+#define TIDY_AT_ONCE 65536u
 #define REST 64u      /* batches, after a merge that failed */
 
 static int
@@ -178,6 +180,7 @@ sums_retired_drop(struct sums *s, bool all)
 			at = &r->next_retired;
 		}
 	}
+	s->has_retired = s->retired != NULL;
 }
 
 /* `gone` neighbours from `at` on are replaced by the run, if there is one; whatever else is in txn happens with
@@ -324,6 +327,7 @@ sums_remove(struct sums *s, uint64_t uid)
 	pthread_mutex_lock(&s->writing);
 	digest = s->digest;
 	result = remove_some(s, uid);
+	s->changed = true;
 	s->digest = result == SUMS_ERROR ? digest : s->digest;
 	pthread_mutex_unlock(&s->writing);
 	return (result);
@@ -421,10 +425,8 @@ worth_merging(const struct sums *s)
 }
 
 static void
-merges_plan(struct sums *s)
+merges_plan(struct sums *s, unsigned count)
 {
-	unsigned count = worth_merging(s);
-
 	if (count == 0)
 		return;
 	for (unsigned i = 0; i < MERGES_MAX; i++) {
@@ -549,12 +551,78 @@ merges_go_on(struct sums *s, uint64_t most)
 		return;
 	}
 	while (most > 0 && s->rest == 0) {
-		merges_plan(s);
+		merges_plan(s, worth_merging(s));
 		g = smallest(s);
 		if (g == NULL)
 			return;
 		most = merging_go_on(s, g, most);
 	}
+}
+
+static uint64_t
+keys_of(const struct sums_set *runs)
+{
+	uint64_t keys = 0;
+
+	for (unsigned i = 0; i < runs->count; i++)
+		keys += runs->list[i]->keys;
+	return (keys);
+}
+
+/* By the points of all streams.  A damaged run is left alone. */
+static bool
+is_mostly_void(struct sums *s)
+{
+	uint64_t subjects = 0, since;
+	struct sums_point p;
+	MDB_val key, value;
+	MDB_cursor *at;
+	MDB_txn *txn;
+	int error;
+
+	for (unsigned i = 0; i < s->runs.count; i++)
+		if (s->runs.list[i]->busy)
+			return (false);
+	if (mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn) != 0)
+		return (false);
+	if ((error = mdb_cursor_open(txn, s->table, &at)) == 0) {
+		while ((error = mdb_cursor_get(at, &key, &value, MDB_NEXT)) == 0)
+			if (key.mv_size == 9 && ((const uint8_t *)key.mv_data)[8] == TAG_POINT &&
+			    sums_point_read(&key, &value, &p, &since) == 0)
+				subjects += p.subjects;
+		mdb_cursor_close(at);
+	}
+	mdb_txn_abort(txn);
+	return (error == MDB_NOTFOUND && keys_of(&s->runs) > 2 * subjects + VOID_KEPT);
+}
+
+/* While new runs come, their batches do the merging.  Looking at the runs also lets go of the retired ones. */
+bool
+sums_is_untidy(struct sums *s)
+{
+	uint64_t keys = keys_of(sums_runs_see(s));
+	bool is_calm = s->seen_version == s->asked_version;
+
+	s->asked_version = s->seen_version;
+	return (is_calm && s->settled && (s->has_retired || (s->changed && keys > VOID_KEPT)));
+}
+
+bool
+sums_tidy(struct sums *s)
+{
+	bool more = false;
+
+	disk_may_wait(true);
+	pthread_mutex_lock(&s->writing);
+	if (s->env != NULL && s->rest == 0) {
+		if (smallest(s) == NULL && atomic_exchange(&s->changed, false) && is_mostly_void(s))
+			merges_plan(s, s->runs.count);
+		if ((more = smallest(s) != NULL))
+			(void)merging_go_on(s, smallest(s), TIDY_AT_ONCE);
+	}
+	sums_retired_drop(s, false);
+	pthread_mutex_unlock(&s->writing);
+	return (more);
 }
 
 /* ---- writing ---- */
@@ -690,6 +758,7 @@ sums_write(struct sums *s, const struct sums_batch *batches, unsigned n, struct 
 	if (error == 0)
 		error = write_all(s, txn, batches, n, list, count);
 	free(list);
+	s->changed = true;
 	if (error != 0)
 		s->digest = digest;
 	else

@@ -11,6 +11,7 @@ import signal
 import subprocess
 
 from harness import add, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from harness.build import SANITIZED
 from harness.jetstream import JetStream
 from harness.storage import (
 	check_sample,
@@ -26,6 +27,7 @@ from harness.storage import (
 	tool,
 	unpack,
 )
+from harness.volumes import real_bytes
 from harness.web import get, health, page
 
 on_files = test(config=settings() + "\nnatsd { write_cache_age: 50ms }", natsd_only=True, http=True)
@@ -216,6 +218,25 @@ def a_removal_waits_for_an_unreadable_block(server):
 		away.replace(block)
 		wait_until(lambda: js.state("KV")["messages"] == 2, "the removal", every=0.05)
 		js.store("KV.a")
+
+
+@on_files
+def purged_subjects_leave_the_index_and_the_heap(server):
+	def heap():
+		return int(re.search(r"RssAnon:\s*(\d+)", read_text(f"/proc/{server.role('js')}/status"))[1]) << 10
+
+	def index():
+		return real_bytes(store_of(server) / "index")
+	with JetStream(server) as js:
+		js.stream("S", subjects=["s.>"])
+		js.fill(80000, "s.{:0200}")
+		js.stream("T", subjects=["t.>"])
+		js.store("t.a")
+		wait_until(lambda: index() > 16 << 20, "the index", timeout=30, every=0.05)
+		js.api("STREAM.PURGE.S")
+		wait_until(lambda: index() < 4 << 20, "a smaller index", timeout=30, every=0.05)
+		if not SANITIZED:
+			wait_until(lambda: heap() < 20 << 20, "a smaller heap", timeout=30, every=0.05)
 
 
 @on_files

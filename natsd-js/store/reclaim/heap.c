@@ -1,0 +1,64 @@
+/*
+ * glibc returns only the top of its heap by itself, so one later allocation would keep the memory of a deleted stream.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
+
+#include "natsd-js/store/change/small.h"
+#include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/reclaim/reclaim.h"
+#include "natsd-js/store/subject/stream_sums.h"
+
+#define REVIEW_MS 1000
+#define RETURNED_LEAST (UINT64_C(1) << 20) /* bytes, and so many parts of the peak: */
+#define RETURNED_PARTS 8u
+
+#ifndef __GLIBC__
+#define malloc_trim(keep) 0 /* other allocators return free pages by themselves */
+#endif
+
+/* What is being freed in slices belongs to no stream any more, and counts as it did. */
+static uint64_t
+bytes_in_use(const struct heap_use *h, const struct store *any)
+{
+	uint64_t bytes = 0, least = 0;
+
+	for (unsigned i = 0; i < any->shared->count; i++) {
+		const struct store *owner = any->shared->owners[i];
+
+		if (owner->discarded != NULL || owner->dead != NULL)
+			least = h->held;
+		for (const struct stream *s = owner->all; s != NULL; s = s->next_all)
+			bytes += s->sums->subjects.bytes + s->smalls->live_bytes;
+	}
+	return (MAX(bytes, least));
+}
+
+void
+heap_tend(struct store *store, struct mono now)
+{
+	struct heap_use *h = &store->commit->space.heap;
+	uint64_t bytes;
+
+	if (store->number != 0 || mono_before(now, h->look_at))
+		return;
+	h->look_at = mono_add_ms(now, store->options.in_memory ? SPACE_MS : REVIEW_MS);
+	bytes = bytes_in_use(h, store);
+	h->held = MAX(h->held, bytes);
+	h->recent = MAX(h->recent, bytes);
+	if (store->options.in_memory && store_is_full(store)) /* publishers wait for it */
+		h->recent = bytes;
+	else if (mono_before(now, h->review_at))
+		return;
+	if (h->held - h->recent >= MAX(RETURNED_LEAST, h->held / RETURNED_PARTS)) {
+		(void)malloc_trim(0);
+		h->held = h->recent;
+	}
+	h->recent = bytes;
+	h->review_at = mono_add_ms(now, REVIEW_MS);
+}
