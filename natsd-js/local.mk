@@ -108,6 +108,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/dispatch/dispatch.c natsd-js/dispatch/dispatch.h \
 	natsd-js/dispatch/parallel.c natsd-js/dispatch/parallel.h \
 	natsd-js/dispatch/parking.c \
+	natsd-js/dispatch/share.h natsd-js/dispatch/share.c \
 	natsd-js/group/call.c natsd-js/group/call.h \
 	natsd-js/group/group.c natsd-js/group/group.h \
 	natsd-js/group/group_lead.c \

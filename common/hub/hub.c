@@ -181,7 +181,7 @@ work(struct hub *h)
 
 	if (h->role->slice_steps != NULL)
 		steps_begin_turn(h->role->slice_steps(hub_options(h)));
-	more = hub_drain(h);
+	more = h->behind = hub_drain(h);
 	h->deputy.batches += h->taken != taken;
 	role_turn(h);
 	steps_end_turn();
@@ -306,6 +306,12 @@ uint32_t
 hub_life(const struct hub *h)
 {
 	return (ctl_life(h->ctl));
+}
+
+bool
+hub_is_behind(const struct hub *h)
+{
+	return (h->behind);
 }
 
 bool

@@ -105,6 +105,7 @@ uint64_t hub_server_life(const struct hub *); /* random; new at each start of th
 bool hub_restarting(const struct hub *);      /* stopping for a restart of this process alone */
 void hub_restart(struct hub *);		      /* natsd-js stops so after this turn, without being asked */
 bool hub_lame_duck(const struct hub *);	      /* known to natsd-raft only, as is the next */
+bool hub_is_behind(const struct hub *);	      /* the latest turn has left input in the rings */
 bool hub_js_is_up(const struct hub *);
 bool hub_after_fault(const struct hub *); /* a fault signal or the watchdog ended the last process */
 

@@ -94,6 +94,7 @@ struct hub {
 	bool dev;
 	bool has_options, running, stopping;
 	bool announcing; /* the newest front has yet to get the rest of the interest, and SYNCED */
+	bool behind; /* see hub_is_behind */
 	bool owes_sweep; /* the last SYNCED has left the interest of earlier lives in place */
 	uint64_t useful;
 	char *kill_spec;

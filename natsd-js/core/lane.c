@@ -73,6 +73,7 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 		TAILQ_INIT(&l[i].dirty);
 	}
 	l->disk = disk;
+	l->backlog_max = options_budget(hub_options(hub), BACKLOG_MAX, 128);
 	options.journal.joint = owners > 1;
 	options.report = on_report;
 	options.fault = on_fault;
@@ -131,7 +132,7 @@ lane_has_room(struct lane *l, size_t bytes)
 	/* The store would take such a sum for one large message. */
 	if (dirty > 0 && dirty + bytes > store_commit_max(l->store))
 		return (false);
-	return (lane_backlog(l) < BACKLOG_MAX && store_has_room(l->store, dirty + bytes));
+	return (lane_backlog(l) < l->first->backlog_max && store_has_room(l->store, dirty + bytes));
 }
 
 bool
@@ -356,11 +357,20 @@ end_commit(struct lane *l, int64_t now)
 	submit(l);
 }
 
+/* It follows a disk that gets slower by a sixty-fourth with each commit. */
+static void
+note_duration(struct lane *l, int64_t ns)
+{
+	l->fastest_ns = l->fastest_ns == 0 ? ns : earlier_of(ns, l->fastest_ns + l->fastest_ns / 64 + 1);
+}
+
 void
 lane_commit(struct lane *l, int64_t now)
 {
 	if (l->in_flight.number != 0 && !l->threaded)
 		(void)store_run(l->store); /* it failed before */
+	else if (l->in_flight.number != 0 && store_all_done(l->store))
+		note_duration(l, now - l->in_flight.since);
 	note_durable(l);
 	if (l->in_flight.number == 0 && !may_wait(l, now)) {
 		STEPS_UNIT(end_commit(l, now)); /* it writes what earlier slices have changed */

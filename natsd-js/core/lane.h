@@ -72,8 +72,10 @@ struct lane {
 		uint64_t outbox_end;
 		int64_t since;
 	} in_flight;
+	int64_t fastest_ns; /* of its recent commits */
 
 	struct outbox outbox;
+	uint64_t backlog_max;
 	uint64_t send_at;	/* position of the next entry to send */
 	uint64_t recovered_end; /* entries below it are of an earlier process */
 	struct notes *notes;

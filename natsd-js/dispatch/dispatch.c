@@ -3,6 +3,7 @@
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/parallel.h"
+#include "natsd-js/dispatch/share.h"
 #include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/publish.h"
@@ -182,7 +183,7 @@ request_may_start(struct request *rq)
 	    (rq->gate != NULL && !lane_admits_removal(rq->stream->lane))))
 		return (false);
 	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL &&
-	    (stream_should_pause(rq->stream->stored) || message_last_waits(rq->stream)))
+	    (stream_should_pause(rq->stream->stored) || message_last_waits(rq->stream) || share_is_spent(rq)))
 		return (false);
 	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
 		return (false);
@@ -219,6 +220,8 @@ run(struct request *rq)
 		e->owner.ops->take(rq, e->owner.arg);
 	if (rq->deferred)
 		return (false);
+	if (rq->kind & REQUEST_INGEST)
+		share_count(rq);
 	if (!rq->adopted)
 		lane_finish(rq->lane, &rq->place);
 	request_drop_lookup(rq);

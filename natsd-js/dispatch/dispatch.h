@@ -3,6 +3,7 @@
  *
  *	dispatch.c	routes a request by its subscription, and runs it
  *	parking.c	parks those that cannot run yet, and resumes them
+ *	share.h		holds back the publishes of a busy account
  *	parallel.h	runs those of different owners side by side
  */
 #ifndef NATSD_JS_DISPATCH_DISPATCH_H

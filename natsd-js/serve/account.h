@@ -41,6 +41,10 @@ struct js_account {
 	/* Commits of the file lane: the last to change one of its streams, and which of them exist. */
 	_Atomic uint64_t commit;
 	uint64_t catalogue_commit;
+	struct { /* dispatch/share.h */
+		uint64_t commit, bytes;
+		int64_t began, heavy_until;
+	} share;
 
 	struct request_queues requests;	      /* those that name no existing stream */
 	uint64_t parked_bytes, parked_api[2]; /* in those queues and in its streams' */

@@ -63,6 +63,7 @@ struct request {
 	struct lane *lane;
 	const char *refusal; /* from request_may_start: why the lane does not take it; NULL */
 	struct gate *gate;   /* of its replies; may be NULL */
+	bool crowds; /* a publish of a busy account beside a quiet one (dispatch/share.h) */
 	bool deferred;
 	bool adopted; /* its take() has left the reply and lane_finish() to somebody else */
 };

@@ -72,6 +72,10 @@ struct jetstream {
 	uint64_t stale;			/* dropped, because another server may have served them */
 	uint64_t refused;		/* because their queue was full */
 	int64_t refusal_logged_at;
+	struct { /* the last account that has published little (dispatch/share.h) */
+		uint32_t account;
+		int64_t until, other_until; /* of that account, and of the one before */
+	} light;
 
 	struct report *report; /* monitor.c: the one in work */
 	unsigned turns;

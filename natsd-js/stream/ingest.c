@@ -107,6 +107,7 @@ take(struct request *rq, void *arg)
 	struct publish p;
 
 	(void)arg;
+	m.journalled = rq->crowds && m.payload.n <= STORE_SLACK_BYTES; /* its block would cost the commit a second sync */
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
 	if (!hold_is_own(rq) && (publish_awaits_readers(rq, p.h->rollup.n > 0) || rq->stream->log->defers(&p)))
 		rq->deferred = true;

@@ -908,4 +908,22 @@ def a_leader_that_cannot_commit_steps_down():
 		js.store("f.a")
 
 
+@case
+def a_burst_leaves_room_in_the_commit_for_another_account():
+	"""Without syncs the share is small on any disk."""
+	config = settings("sync_interval: 1m", "natsd { js_slice_steps: 10000 }\n" + ACCOUNTS)
+	with Server(config) as server, JetStream(server, "a") as a, JetStream(server, "b") as b:
+		def overtakes():
+			b.store(*["s.a"] * 10)
+			with frozen(a.server, "js"):
+				a.send(f"PUB s.a 1000\r\n{0:01000}\r\n" * 5000)
+				a.flush()
+				b.post("s.a")
+				b.flush()
+			return a.state()["last_ts"] > b.state()["last_ts"]
+		a.stream()
+		b.stream()
+		eventually(overtakes, "a message that is stored before the end of an earlier burst")
+
+
 main()
