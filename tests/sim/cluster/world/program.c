@@ -182,10 +182,12 @@ start_later(struct program *p)
 static void
 judge_exit(const struct program *p, int status)
 {
+	bool may_reopen = p->role == ROLE_JS && p->server->had_disk_fault; /* a stream that it could not read */
+
 	if (WIFSIGNALED(status))
 		violation("crash", NULL, "natsd-%s of %s died of signal %d", name_of(p),
 		    p->server->label, WTERMSIG(status));
-	else if (WEXITSTATUS(status) == 0 ? !p->stopping : !p->server->had_disk_fault)
+	else if (WEXITSTATUS(status) == 0 ? !p->stopping && !may_reopen : !p->server->had_disk_fault)
 		violation("crash", NULL, "natsd-%s of %s exited with status %d", name_of(p),
 		    p->server->label, WEXITSTATUS(status));
 }
