@@ -31,6 +31,21 @@ is_awaited(const struct endpoint_owner *o)
 	return (o->account->loading != NULL || o->is_loading);
 }
 
+/* An account that was unloaded a moment ago may still have an UNSUB in the outbox, so a SUB follows that too. */
+static void
+subscribe(const struct endpoint_owner *o, const struct frame_sub *sub)
+{
+	struct jetstream *js = o->account->js;
+
+	if (is_awaited(o) && hub_front(js->hub, 0) != NULL) {
+		hub_subscribe(js->hub, sub->account, sub->sid, sub->subject, sub->queue);
+		if (o->account->loading == NULL || lane_backlog(lane_of(o)) == 0)
+			return;
+	}
+	if (id_table_get(&js->endpoints, sub->sid) == NULL)
+		lane_subscribe(lane_of(o), sub);
+}
+
 void
 endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct str subject)
 {
@@ -54,10 +69,8 @@ endpoint_open(struct endpoint **list, const struct endpoint_owner *owner, struct
 	*list = e;
 	TAILQ_INSERT_TAIL(&js->endpoint_list, e, link);
 	steps_take(ENDPOINT_STEPS);
-	if (js->announced && is_awaited(owner) && hub_front(js->hub, 0) != NULL)
-		hub_subscribe(js->hub, sub.account, sub.sid, subject, sub.queue);
-	else if (js->announced && id_table_get(&js->endpoints, e->sid) == NULL)
-		lane_subscribe(lane_of(owner), &sub);
+	if (js->announced)
+		subscribe(owner, &sub);
 	must(id_table_put(&js->endpoints, e->sid, e));
 }
 
