@@ -9,6 +9,7 @@
 #include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/advisory.h"
 
+#define CLOCK_CHECK_NS (5 * NS_PER_S) /* a pause ends by the wall clock, which may be set forward */
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)
 #define INACTIVE_SLACK (100 * NS_PER_MS) /* a client that pulls just in time still finds it */
 
@@ -33,7 +34,7 @@ tend_pause(struct js_consumer *c)
 	int64_t left = consumer_pause_left(c);
 
 	if (left > 0)
-		consumer_due(c, later(c->js->now, left));
+		consumer_due(c, later(c->js->now, earlier_of(left, CLOCK_CHECK_NS)));
 	else if (c->paused)
 		advise_pause(c);
 	c->paused = left > 0;

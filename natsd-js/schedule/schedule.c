@@ -16,7 +16,8 @@
 
 #define KEY_PREFIX STR("timer/")
 #define SEARCHED_KEY STR("timers")
-#define RECHECK_NS (3600 * NS_PER_S) /* the wall clock may be set */
+#define RECHECK_NS (3600 * NS_PER_S) /* for a schedule that moved in its table while all were armed again */
+#define CLOCK_CHECK_NS (5 * NS_PER_S)
 #define GRID_NS (4 * NS_PER_MS)
 
 struct schedule {
@@ -28,6 +29,9 @@ struct schedule {
 };
 
 struct schedules {
+	struct timer clock;
+	int64_t least_offset; /* of the wall clock from the monotonic one, when any was armed */
+	size_t rearm_at;      /* in the table; 0: they are not being armed again */
 	struct js_stream *stream;
 	struct id_table by_subject;
 	uint64_t seed; /* of the hash: clients cannot make subjects collide */
@@ -105,10 +109,39 @@ static void
 arm(struct schedule *e)
 {
 	const struct jetstream *js = e->stream->js;
+	struct schedules *all = e->stream->schedules;
 	int64_t at = js->now + (e->at > js->wall ? earlier_of(e->at - js->wall, RECHECK_NS) : 0);
 
+	all->least_offset = earlier_of(all->least_offset, js->wall - js->now);
+	timer_advance(&e->stream->lane->timers, &all->clock, js->now + CLOCK_CHECK_NS);
 	timer_set(&e->stream->lane->timers, &e->timer,
 	    (at / GRID_NS + 1) * GRID_NS + (int64_t)(e->seq % GRID_NS));
+}
+
+/* Timers run on the monotonic clock, so they are late once the wall clock has been set forward. */
+static void
+follow_clock(struct timer *t)
+{
+	struct schedules *all = OWNER_OF(t, struct schedules, clock);
+	struct js_stream *s = all->stream;
+	int64_t offset = s->js->wall - s->js->now;
+	struct schedule *e;
+
+	if (all->by_subject.count > 0)
+		timer_set(&s->lane->timers, t, s->js->now + CLOCK_CHECK_NS);
+	if (all->rearm_at == 0 && offset - NS_PER_S < all->least_offset)
+		return;
+	if (all->rearm_at == 0)
+		all->least_offset = offset;
+	while ((e = id_table_next(&all->by_subject, &all->rearm_at)) != NULL) {
+		arm(e);
+		steps_take(1);
+		if (steps_spent()) {
+			timer_set(&s->lane->timers, t, s->js->now + 1);
+			return;
+		}
+	}
+	all->rearm_at = 0;
 }
 
 static struct schedule *
@@ -398,7 +431,7 @@ schedules_configure(struct js_stream *s)
 		return;
 	s->schedules = must_alloc(sizeof(*s->schedules));
 	*s->schedules = (struct schedules){ .stream = s, .seed = random_u64(), .search.fire = search, .prune.fire = prune,
-		.search_end = stream_last_seq(s->stored) };
+		.clock.fire = follow_clock, .least_offset = INT64_MAX, .search_end = stream_last_seq(s->stored) };
 	js_stream_read_keys(s, KEY_PREFIX, load_one, s);
 	timer_set(&s->lane->timers, &s->schedules->prune, s->js->now);
 	if (stream_get(s->stored, SEARCHED_KEY, &value) != STORE_OK)
@@ -418,6 +451,7 @@ schedules_free(struct js_stream *s)
 	}
 	timer_stop(&s->lane->timers, &s->schedules->search);
 	timer_stop(&s->lane->timers, &s->schedules->prune);
+	timer_stop(&s->lane->timers, &s->schedules->clock);
 	id_table_free(&s->schedules->by_subject);
 	free(s->schedules);
 }
