@@ -290,6 +290,8 @@ update_standing(struct standing *st, enum fitness state, int64_t now)
 		return;
 	if (st->state == FITNESS_FIT || !states[state].often_shared)
 		st->gives_way_at = now + (states[state].often_shared ? LAG_REPORT_NS : 0);
+	if (st->state == FITNESS_FIT)
+		st->fit_at = now;
 	if (state != st->state)
 		st->report_at = now;
 	st->state = state;
@@ -372,6 +374,18 @@ fitness_review(struct replica *r)
 		set_candidacy(r, r->failure != NULL, gives_way(r));
 }
 
+/* Updates and new consumers pass through the queue of the meta leader's own copy, so a stuck copy holds them up. */
+static void
+resign_meta_if_stuck(const struct replica *r)
+{
+	struct group *meta = &r->cluster->meta;
+	const struct js_stream *s = r->stream;
+
+	if (gives_way(r) && (s->requests.parked.count > 0 || s->repair_fails) && group_is_elected(meta) &&
+	    s->js->now - MAX(meta->leader_changed_at, r->log.standing.fit_at) > LANE_STALLED_NS)
+		group_command(meta, GROUP_STEP_DOWN, 0, STR_NONE);
+}
+
 void
 fitness_tend(struct replica *r)
 {
@@ -381,5 +395,6 @@ fitness_tend(struct replica *r)
 	send_report(r);
 	if (stream_lost(r->stream->stored) > 0)
 		poll_silent_members(r);
+	resign_meta_if_stuck(r);
 	refetch_ask(r);
 }

@@ -29,6 +29,7 @@ struct fitness_report {
 struct standing { /* of a stream's replica */
 	enum fitness state;    /* that it acts on: a brief spell of some states does not count */
 	int64_t differs_since; /* fitness_of has given another one; 0: it has not */
+	int64_t fit_at;	       /* when it last was */
 	int64_t gives_way_at, report_at;
 	enum { GETS_ANSWERED, GETS_AS_LEADER, GETS_NONE } direct_gets;
 	struct call poll; /* of the members that do not report their losses */
