@@ -26,7 +26,8 @@ SIM_SHIM_WRAPS = $(SIM_LOCKSTEP_WRAPS) \
 
 tests_sim_cluster_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) $(SIM_SHIM) \
 	tests/sim/cluster/shim/js.c
-tests_sim_cluster_natsd_js_LDFLAGS = $(AM_LDFLAGS) $(SIM_SHIM_WRAPS) -Wl,--wrap=store_open,--wrap=zones_load
+tests_sim_cluster_natsd_js_LDFLAGS = $(AM_LDFLAGS) $(SIM_SHIM_WRAPS) -Wl,--wrap=store_open,--wrap=zones_load \
+	-Wl,--wrap=steps_use_clock
 tests_sim_cluster_natsd_js_LDADD = $(natsd_js_natsd_js_LDADD)
 
 tests_sim_cluster_natsd_raft_SOURCES = $(natsd_raft_natsd_raft_SOURCES) $(SIM_SHIM)
@@ -47,7 +48,7 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/work/neighbour.c tests/sim/cluster/work/readers.c \
 	tests/sim/cluster/work/script.h tests/sim/cluster/work/script.c \
 	tests/sim/cluster/work/script_list.c tests/sim/cluster/work/timetable.c \
-	tests/sim/cluster/work/fault.h tests/sim/cluster/work/operator.c \
+	tests/sim/cluster/work/fault.h tests/sim/cluster/work/operator.c tests/sim/cluster/work/bulk.c \
 	tests/sim/cluster/work/faults.h tests/sim/cluster/work/faults.c \
 	tests/sim/cluster/world/client.h tests/sim/cluster/world/client.c \
 	tests/sim/cluster/world/router.h tests/sim/cluster/world/router.c \

@@ -37,20 +37,25 @@
 	F(ORDER, "order", 50)			/* order per key */ \
 	F(SEALED, "sealed", 50)			/* encryption and compression */ \
 	F(TINY, "tiny", 50)			/* blocks, slices, caches, logs, rings, volumes */ \
-	F(FAST_BATCH, "fast-batch", 0) \
-	F(INSPECT, "inspect", 0)		/* lists, infos, diagnoses and monitoring */ \
-	F(MIRROR, "mirror", 0) \
-	F(SOURCE, "source", 0)			/* of a log or a bucket */ \
-	F(FEED, "feed", 0)			/* a source that empties a work queue */ \
-	F(PULL, "pull", 0)			/* short-lived pull consumers of all kinds */ \
-	F(PUSH, "push", 0)			/* the same for push consumers */ \
-	F(COUNTER, "counter", 0) \
-	F(SCHEDULE, "schedule", 0) \
-	F(BACKUP, "backup", 0)			/* and its restore in another account */ \
-	F(SCRIPTS, "scripts", 0)		/* the dialogues of work/script_list.c */ \
-	F(NEIGHBOUR, "neighbour", 0)		/* one account floods, another is timed */ \
-	F(ACCOUNT_PURGE, "account-purge", 0)	/* deletes the streams in the end */ \
-	F(HEAP, "heap", 0)
+	F(FAST_BATCH, "fast-batch", 25) \
+	F(INSPECT, "inspect", 20)		/* lists, infos, diagnoses and monitoring */ \
+	F(MIRROR, "mirror", 6) \
+	F(SOURCE, "source", 6)			/* of a log or a bucket */ \
+	F(FEED, "feed", 6)			/* a source that empties a work queue */ \
+	F(PULL, "pull", 10)			/* short-lived pull consumers of all kinds */ \
+	F(PUSH, "push", 10)			/* the same for push consumers */ \
+	F(COUNTER, "counter", 5) \
+	F(SCHEDULE, "schedule", 5) \
+	F(BACKUP, "backup", 10)			/* and its restore in another account */ \
+	F(SCRIPTS, "scripts", 15)		/* the dialogues of work/script_list.c */ \
+	F(NEIGHBOUR, "neighbour", 2)		/* one account floods, another is timed */ \
+	F(ACCOUNT_PURGE, "account-purge", 10)	/* deletes the streams in the end */ \
+	F(UPKEEP, "upkeep", 25)			/* more tiny sizes: early scrubs, a small subject cache */ \
+	F(WIDE, "wide", 20)			/* on one server, thousands of subjects and ids */ \
+	F(CROWD, "crowd", 20)			/* on one server, more consumers than a turn visits */ \
+	F(REKEY, "rekey", 30)			/* a server that starts again has a new key */ \
+	F(LAZY_SYNC, "lazy-sync", 10)		/* sync_interval, where no fault cuts the power */ \
+	F(HEAP, "heap", 6)			/* memory returns to its start */
 /* clang-format on */
 
 #define FEATURE_ENUM(NAME, name, percent) FEATURE_##NAME,

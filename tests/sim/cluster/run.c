@@ -41,12 +41,30 @@ speed_of(const char *what, int64_t least, int64_t most)
 	return (dice_scale(&dice, least, most));
 }
 
+static int64_t
+upkeep_size_of(const char *what, int64_t least, int64_t most)
+{
+	struct dice dice = dice_for(plan.seed, what, 0);
+
+	return (planned(FEATURE_UPKEEP) && dice_percent(&dice, 60) ? dice_scale(&dice, least, most) : 0);
+}
+
 static void
-configure(struct options *o)
+set_keys(struct options *o, unsigned start)
+{
+	bool has_changed = planned(FEATURE_REKEY) && start > 1;
+
+	if (option_set_string(o, options_row("js_key"), has_changed ? STR("second") : STR("first"), NULL) != 0 ||
+	    option_set_string(o, options_row("js_prev_key"), has_changed ? STR("first") : STR(""), NULL) != 0)
+		lockstep_fail("no memory");
+}
+
+static void
+configure(struct options *o, unsigned start)
 {
 	o->max_payload = 2 * MESSAGE_BYTES_MAX;
 	o->ring_bytes = MIB << size_of("rings", 1, 3, 4);
-	o->js_slice_steps = planned(FEATURE_NEIGHBOUR) ? NEIGHBOUR_SLICE_STEPS : size_of("slices", 20, 2000, 0);
+	o->js_slice_steps = size_of("slices", 20, 2000, 0);
 	o->js_meta_compact = size_of("meta log", 1, 20, 0);
 	o->raft_compact_count = size_of("logs", 2, 100, 0);
 	o->js_max_catchup = size_of("catch-up", KIB, MIB, o->js_max_catchup);
@@ -54,9 +72,12 @@ configure(struct options *o)
 	o->write_cache_age = size_of("checkpoints", 20 * MS, SECONDS, o->write_cache_age);
 	o->js_threads = size_of("threads", 2, 4, 1);
 	o->js_parallel_work = size_of("forks", 1, 16, o->js_parallel_work);
-	if (planned(FEATURE_SEALED) && plan.seed % 2 == 0 &&
-	    option_set_string(o, options_row("js_key"), STR("simulated"), NULL) != 0)
-		lockstep_fail("no memory");
+	if (planned(FEATURE_NEIGHBOUR) || (planned(FEATURE_CROWD) && plan.servers == 1))
+		o->js_slice_steps = SHORT_SLICE_STEPS;
+	if (planned(FEATURE_LAZY_SYNC) && !faults_include(CUTS_POWER))
+		o->js_sync_interval = speed_of("syncs", 100 * MS, 10 * SECONDS);
+	if (planned(FEATURE_SEALED) && plan.seed % 2 == 0)
+		set_keys(o, start);
 }
 
 static void
@@ -71,6 +92,10 @@ build_world(const char *programs, const char *folder)
 		.miss_percent = (unsigned)size_of("page cache", 1, 100, 0),
 		.tracks_unsynced = faults_include(CUTS_POWER),
 		.block_bytes = (uint32_t)size_of("blocks", KIB, 256 * KIB, 0),
+		.subject_cache = (uint64_t)upkeep_size_of("subject cache", 4 * KIB, 64 * KIB),
+		.large_bytes = (uint32_t)upkeep_size_of("large messages", KIB, 4 * KIB),
+		.scrub_ns = upkeep_size_of("scrubs", SECONDS, 8 * SECONDS),
+		.recount_at_open = (uint64_t)upkeep_size_of("recounts", 1, 64),
 		.read_cache = (uint64_t)size_of("read cache", 1, 64 * KIB, 0),
 		.id_cache = (uint64_t)size_of("id cache", 4 * KIB, 256 * KIB, 0),
 	};

@@ -19,7 +19,20 @@ WRAP(struct store *, store_open,
 		o.read_cache = t->read_cache;
 	if (t->id_cache != 0)
 		o.id_cache = t->id_cache;
+	if (t->subject_cache != 0)
+		o.subject_cache = t->subject_cache;
+	if (t->large_bytes != 0)
+		o.large_bytes = t->large_bytes;
+	if (t->scrub_ns != 0)
+		o.scrub_ns = t->scrub_ns;
+	if (t->recount_at_open != 0)
+		o.recount_at_open = t->recount_at_open;
 	return (real_store_open(disk, &o, err));
+}
+
+/* Steps cost virtual time, so time must not count as steps again. */
+WRAP(void, steps_use_clock, (void))
+{
 }
 
 /* The time zones are the real system's, and only schedules need them. */

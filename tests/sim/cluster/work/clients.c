@@ -16,6 +16,12 @@ struct operation {
 	unsigned weight;
 };
 
+/* Work that brings its own clients and streams. */
+struct errand {
+	void (*run)(int64_t end);
+	int64_t end;
+};
+
 struct worker {
 	struct client *client;
 	struct stream *stream;
@@ -162,6 +168,25 @@ start_reader(const char *name, void (*op)(struct client *, struct stream *), int
 	start_worker(name, stream_pick(&dice, LOG | BUCKET, 0), end)->only = op;
 }
 
+static void
+run_errand(void *errand)
+{
+	const struct errand *e = errand;
+
+	e->run(e->end);
+	working--;
+}
+
+static void
+start_errand(void (*run)(int64_t), int64_t end)
+{
+	struct errand *e = allocate(sizeof(*e));
+
+	*e = (struct errand){ run, end };
+	working++;
+	fiber_start(run_errand, e);
+}
+
 void
 clients_work_until(int64_t end)
 {
@@ -180,7 +205,11 @@ clients_work_until(int64_t end)
 	if (planned(FEATURE_PUSH))
 		start_reader("push", op_push_reader, end);
 	if (planned(FEATURE_SCRIPTS))
-		scripts_run_until(end);
+		start_errand(scripts_run_until, end);
+	if (planned(FEATURE_WIDE) && cluster.servers == 1)
+		start_errand(bulk_of_subjects, end);
+	if (planned(FEATURE_CROWD) && cluster.servers == 1)
+		start_errand(bulk_of_consumers, end);
 	while (working > 0)
 		fiber_sleep(50 * MS);
 }

@@ -18,9 +18,9 @@
 #define RETRY_NS (250 * MS)
 #define FORGETTING_NS (150 * SECONDS) /* served requests and deleted groups are remembered for a while */
 #define SPARE_FILE_BYTES (16 << 20)   /* the segments of a journal are reused */
-#define SPARE_VOLATILE_BYTES (1 << 20)
+#define SPARE_VOLATILE_BYTES (8 << 20)
 
-static const struct heap slack[PROGRAMS_EACH] = { [JS] = { 80, 4 << 20 }, [RAFT] = { 16, 4 << 20 } };
+static const struct heap slack[PROGRAMS_EACH] = { [JS] = { 80, 8 << 20 }, [RAFT] = { 16, 8 << 20 } };
 
 static unsigned first_subscriptions[PROGRAMS_EACH];
 static struct heap first_heap[PROGRAMS_EACH], first_exit[PROGRAMS_EACH];

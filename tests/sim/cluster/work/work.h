@@ -10,6 +10,7 @@
  *	counter.c, timetable.c, backup.c	counters; schedules; backups and restores
  *	inspect.c	lists, infos and monitoring reports
  *	script.c	fixed dialogues, for the other settings and requests
+ *	bulk.c		many subjects, ids or consumers
  *	neighbour.c	one account's flood beside another's requests
  *	clients.c	the mix of these
  *	audit.c		progress, and the contents at the end
@@ -34,6 +35,7 @@
  *	backup		a restored stream is not a state that its original had
  *	info		a list, an info or a health report contradicts the streams
  *	script		a dialogue gets another reply than the one that it states
+ *	bulk		a count, or a subject's last message, is wrong among very many
  *	reload		new options are refused, or not in force
  *	neighbour	a request takes more than NEIGHBOUR_NS beside another account's flood
  *	replicas	the copies of a stream differ in the end
@@ -57,7 +59,7 @@
 #define PROGRESS_NS (20 * SECONDS)  /* within which a healthy majority serves */
 #define RECOVERY_NS (90 * SECONDS)  /* within which the cluster is whole after its faults */
 #define NEIGHBOUR_NS (500 * MS)
-#define NEIGHBOUR_SLICE_STEPS 200
+#define SHORT_SLICE_STEPS 200 /* with the features "neighbour" and "crowd" */
 #define ACK_WAIT_NS SECONDS
 #define MAX_DELIVER 2u		    /* of consumers with dead letters */
 #define CONSUMER "C"
@@ -268,6 +270,12 @@ void op_backup(struct client *, struct stream *);
 
 void scripts_run_until(int64_t end);
 void neighbour_check(void);
+
+/* ---- bulk.c ---- */
+
+/* Each makes a stream of its own, and works on it until the end. */
+void bulk_of_subjects(int64_t end);
+void bulk_of_consumers(int64_t end);
 
 /* ---- inspect.c ---- */
 

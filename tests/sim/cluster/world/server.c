@@ -60,7 +60,7 @@ make_options(struct server *s)
 	set_text(o, "server_name", s->name);
 	set_text(o, "cluster_name", cluster.servers > 1 ? "sim" : "");
 	set_text(o, "store_dir", "/store");
-	cluster.configure(o);
+	cluster.configure(o, s->starts);
 }
 
 static void

@@ -61,7 +61,7 @@ struct cluster_setup {
 	const char *folder;   /* for the stores */
 	int lockstep_fd;
 	int64_t volume_bytes, sync_ns;
-	void (*configure)(struct options *); /* at each start of a server */
+	void (*configure)(struct options *, unsigned start); /* at each start of a server, from 1 */
 };
 
 extern struct cluster_setup cluster;
