@@ -36,9 +36,26 @@ believe(struct clock_guard *g, int64_t wall, int64_t boot)
 	else if (g->offset - (wall - boot) >= CLOCK_GUARD_JUMP_NS)
 		expect(g, g->offset, boot);
 	g->offset = wall - boot;
-	g->doubt.at = 0;
+	g->doubted = 0;
 	g->started = true;
 	return (wall);
+}
+
+/* The clock may also have gone a part of the way back. */
+static void
+doubt(struct clock_guard *g, struct clock_jump now, int64_t boot)
+{
+	struct clock_jump *last;
+
+	while (g->doubted > 0 && g->jumps[g->doubted - 1].offset - now.offset >= CLOCK_GUARD_JUMP_NS)
+		g->doubted--;
+	if (g->doubted == 0 || now.offset - g->jumps[g->doubted - 1].offset >= CLOCK_GUARD_JUMP_NS) {
+		g->doubted += g->doubted < CLOCK_GUARD_JUMPS;
+		g->jumps[g->doubted - 1] = now;
+		g->jumped_at = boot;
+	}
+	last = &g->jumps[g->doubted - 1];
+	*last = (struct clock_jump){ now.offset, MIN(last->landing, now.landing) };
 }
 
 int64_t
@@ -49,16 +66,8 @@ clock_guard(struct clock_guard *g, int64_t wall, int64_t boot)
 	g->read_at = boot;
 	if (!g->started || offset - g->offset < CLOCK_GUARD_JUMP_NS || is_correction(g, offset, boot))
 		return (believe(g, wall, boot));
-	/* A further jump has to stand by itself. */
-	if (g->doubt.at == 0 || offset - g->doubt.offset >= CLOCK_GUARD_JUMP_NS) {
-		g->doubt.landing = wall - unread;
-		if (g->doubt.at == 0)
-			g->doubt.first_landing = g->doubt.landing;
-		g->doubt.at = boot;
-		g->doubt.offset = offset;
-	}
-	g->doubt.first_landing = MIN(g->doubt.first_landing, wall - unread); /* it may have gone a part of the way back */
-	return (boot - g->doubt.at < CLOCK_GUARD_NS ? boot + g->offset : believe(g, wall, boot));
+	doubt(g, (struct clock_jump){ offset, wall - unread }, boot);
+	return (boot - g->jumped_at < CLOCK_GUARD_NS ? boot + g->offset : believe(g, wall, boot));
 }
 
 static int64_t
@@ -80,13 +89,15 @@ clock_guard_for(struct clock_guard *g, int64_t wall, int64_t earliest)
 {
 	int64_t believed = clock_guard_now(g, wall);
 
-	return (earliest >= g->doubt.landing ? wall : believed);
+	for (unsigned i = 0; i < g->doubted && g->jumps[i].landing <= earliest; i++)
+		believed = g->read_at + g->jumps[i].offset;
+	return (MIN(believed, wall));
 }
 
 bool
 clock_guard_witness(struct clock_guard *g, int64_t seen)
 {
-	if (!clock_guard_is_surprised(g, seen) || seen >= (g->doubt.at != 0 ? g->doubt.first_landing : INT64_MAX - NEAR_NS))
+	if (!clock_guard_is_surprised(g, seen) || seen >= (g->doubted > 0 ? g->jumps[0].landing : INT64_MAX - NEAR_NS))
 		return (false);
 	expect(g, seen - g->read_at, g->read_at);
 	return (true);

@@ -17,17 +17,18 @@
 
 #define CLOCK_GUARD_NS (600 * NS_PER_S)
 #define CLOCK_GUARD_JUMP_NS (60 * NS_PER_S) /* less is no jump */
+#define CLOCK_GUARD_JUMPS 8u		    /* a further one is joined with the last */
 
 /* An offset is wall time less boot time.  Members that end in _at or _until are boot times. */
 struct clock_guard { /* zeros: the first time is believed */
 	bool started;
 	int64_t started_at, read_at;
 	int64_t offset; /* the one that is believed */
-	struct {
-		int64_t at; /* 0: no jump is in doubt */
-		int64_t offset;
-		int64_t first_landing, landing; /* the wall times after the first and the latest jump */
-	} doubt;
+	struct clock_jump {
+		int64_t offset, landing; /* the wall time right after it */
+	} jumps[CLOCK_GUARD_JUMPS];	 /* those in doubt, each further forward */
+	unsigned doubted;
+	int64_t jumped_at; /* the latest has to stand by itself */
 	int64_t expected, expected_until; /* the offset of a correction */
 };
 

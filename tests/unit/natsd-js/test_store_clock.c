@@ -198,6 +198,18 @@ START_TEST(only_a_jump_over_a_deadline_is_doubted)
 }
 END_TEST
 
+START_TEST(each_deadline_keeps_to_the_clock_before_its_jump)
+{
+	struct clock_guard g = { .started = false };
+
+	(void)clock_guard_now(&g, YEAR);
+	(void)clock_guard_now(&g, 2 * YEAR);
+	(void)clock_guard_now(&g, 4 * YEAR);
+	for (int64_t year = 1; year <= 3; year++)
+		ck_assert_int_eq(clock_guard_for(&g, 3 * YEAR, year * YEAR + SECOND) / YEAR, year);
+}
+END_TEST
+
 START_TEST(a_message_of_another_server_vouches_for_a_correction)
 {
 	begin();
@@ -210,6 +222,7 @@ END_TEST
 
 UNIT_MAIN("store_clock",
     tcase_add_loop_test(tc, only_a_jump_over_a_deadline_is_doubted, 0, 2);
+    tcase_add_test(tc, each_deadline_keeps_to_the_clock_before_its_jump);
     tcase_add_test(tc, a_message_of_another_server_vouches_for_a_correction);
     tcase_add_loop_test(tc, a_clock_that_is_behind_at_the_start_may_return, FROM_JOURNAL, RESTARTS);
     tcase_add_loop_test(tc, searches_and_max_age_pass_wrong_times, 0, RESTARTS);
