@@ -12,6 +12,7 @@
 #include "natsd-js/stream/task_priv.h"
 
 #define BLOCKED_MAX 64u /* tasks, from which on the stream takes no message at all */
+#define COUNTED_BYTES_MIN 16u /* of any message */
 
 bool
 removal_may_succeed_later(const struct js_stream *s, const struct err *err)
@@ -95,12 +96,15 @@ static bool
 may_remove(const struct js_stream *s, const struct task *t, const struct store_message *m)
 {
 	uint64_t newer = stream_last_seq(s->stored) - m->seq; /* messages, at most */
+	uint64_t older = stream_messages(s->stored) - MIN(newer + 1, stream_messages(s->stored)); /* at least */
 	const struct stream_limits *l = &s->limits;
 
 	if (t->kind == TASK_PURGE)
 		return (concerns(t, m->subject) && (t->seq == 0 || m->seq < t->seq));
 	return ((concerns(t, m->subject) && l->max_per_subject > 0 && newer >= l->max_per_subject) ||
-	    (exceeds_limits(s) && l->max_msgs > 0 && newer >= l->max_msgs));
+	    (exceeds_limits(s) && l->max_msgs > 0 && newer >= l->max_msgs) ||
+	    (exceeds_limits(s) && l->max_bytes > 0 && newer > 0 &&
+	    stream_bytes(s->stored) > l->max_bytes + older * COUNTED_BYTES_MIN));
 }
 
 bool
