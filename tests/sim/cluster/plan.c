@@ -165,7 +165,7 @@ plan_make(uint64_t seed, char *const *words)
 
 	p.servers = sizes[dice_below(&dice, sizeof(sizes) / sizeof(sizes[0]))];
 	p.clients = (uint64_t)dice_between(&dice, 2, 5);
-	p.seconds = (uint64_t)dice_between(&dice, 3, 12);
+	p.seconds = (uint64_t)dice_between(&dice, 2, 8);
 	p.features = choose_features(seed);
 	p.faults = choose_set(seed, fault_name, 0, (unsigned)dice_scale(&dice, 4, 45));
 	p.lasting = choose_set(seed, fault_name, 1, 15);

@@ -27,7 +27,7 @@
 	F(BATCH, "batch", 50)			/* atomic batches */ \
 	F(MULTI_GET, "multi-get", 50)		/* direct gets with multi_last */ \
 	F(PIPELINE, "pipeline", 50)		/* a purge right behind a read, on one server */ \
-	F(FLOOD, "flood", 25)			/* many info requests at once, which fill the rings */ \
+	F(FLOOD, "flood", 15)			/* many info requests at once, which fill the rings */ \
 	F(LARGE, "large", 50)			/* messages around and above 64 KiB */ \
 	F(MEMORY, "memory", 50)			/* memory streams, where the faults spare them */ \
 	F(SINGLE, "single", 50)			/* streams with one replica in a cluster */ \

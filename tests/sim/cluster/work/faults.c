@@ -559,7 +559,7 @@ void
 faults_begin(int64_t end)
 {
 	struct dice dice = dice_for(plan.seed, "faults", 0);
-	int64_t gap = dice_scale(&dice, 600 * MS, 4 * SECONDS), time = now();
+	int64_t gap = dice_scale(&dice, 400 * MS, 3 * SECONDS), time = now();
 
 	for (unsigned i = 0; i < FAULTS_MAX && (time += dice_between(&dice, 0, gap)) < end; i++) {
 		const struct fault_kind *kind = choose_kind(plan.faults, 0, i);

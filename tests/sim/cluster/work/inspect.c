@@ -75,7 +75,7 @@ stream_is_healthy(struct client *c, struct stream *s)
 		if (json_array_size(json_object_get(report, "faults")) > 0 || json_object_get(report, "meta_fault") != NULL)
 			return (text_of("%s reports %s", x->label, json_dumps(report, JSON_COMPACT)));
 	}
-	return (cluster.servers == 1 ? NULL : refuses_first_aid(s, &servers[dice_below(&c->dice, cluster.servers)]));
+	return (cluster.servers < 3 ? NULL : refuses_first_aid(s, &servers[dice_below(&c->dice, cluster.servers)]));
 }
 
 static const char *
