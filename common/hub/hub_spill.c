@@ -104,6 +104,8 @@ hub_spill_done(struct hub_link *l, uint64_t at)
 		return;
 	spill_remove(&l->hub->spill, handle);
 	id_table_remove(&l->spilled, at);
+	if (l->spilled.count == 0)
+		id_table_free(&l->spilled);
 	l->spill_finished = true;
 }
 
