@@ -27,24 +27,31 @@ struct catchup {
 
 /* ---- removing ---- */
 
+/* Nothing would repeat a removal that an unreadable block has made fail. */
+static bool
+must_retry(const struct js_stream *s, enum store_result r, const struct err *err)
+{
+	return (r == STORE_BUSY || (r == STORE_ERROR && removal_may_succeed_later(s, err)));
+}
+
 static bool
 remove_range(struct js_stream *s, struct seq_range *range)
 {
 	uint64_t end = range->first + range->count, seq, last;
 	enum store_result r;
-	struct err err;
+	struct err err = { .sys = 0 };
 
 	steps_take(1);
 	while ((r = STORE_TRY(stream_next_run(s->stored, range->first, &seq, &last, &err))) == STORE_OK && seq < end)
 		for (; seq <= last && seq < end; seq++) {
-			if (!lane_has_room(s->lane, 0) || STORE_TRY(stream_remove(s->stored, seq, &err)) == STORE_BUSY)
+			if (!lane_has_room(s->lane, 0) || must_retry(s, STORE_TRY(stream_remove(s->stored, seq, &err)), &err))
 				return (false);
 			*range = (struct seq_range){ seq + 1, end - seq - 1 };
 			steps_take(1);
 			if (steps_spent())
 				return (false);
 		}
-	return (r != STORE_BUSY);
+	return (!must_retry(s, r, &err));
 }
 
 bool
