@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/base/array.h"
 #include "common/base/name_list.h"
 
 /* Whether the name is there; *place is where it is or belongs. */
@@ -33,15 +34,8 @@ name_list_add(struct name_list *l, struct str name, void *item)
 {
 	uint32_t i;
 
-	if (l->count == l->room) {
-		uint32_t room = l->room == 0 ? 1 : l->room * 2;
-		struct name_entry *at = reallocarray(l->at, room, sizeof(*at));
-
-		if (at == NULL)
-			return (-1);
-		l->at = at;
-		l->room = room;
-	}
+	if (ARRAY_RESERVE(l->at, l->room, l->count + 1) != 0)
+		return (-1);
 	(void)locate(l, name, &i);
 	memmove(&l->at[i + 1], &l->at[i], (l->count++ - i) * sizeof(*l->at));
 	l->at[i] = (struct name_entry){ .name = name, .item = item };

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/base/array.h"
 #include "common/conf/conf.h"
 
 #include <assert.h>
@@ -103,22 +104,6 @@ conf_copy(struct conf *c, struct str s)
 	return (p);
 }
 
-/* Makes room for one more of `each` bytes in a growing array. */
-static int
-grow(void **at, size_t n, size_t *size, size_t each)
-{
-	size_t want = *size == 0 ? 8 : *size * 2;
-	void *p;
-
-	if (n < *size)
-		return (0);
-	if ((p = reallocarray(*at, want, each)) == NULL)
-		return (-1);
-	*at = p;
-	*size = want;
-	return (0);
-}
-
 static int
 no_memory(const struct parser *p)
 {
@@ -203,7 +188,7 @@ open_add(struct parser *p, struct conf_item item)
 {
 	struct open *o = open_top(p);
 
-	if (grow((void **)&o->items, o->n, &o->size, sizeof(*o->items)) != 0)
+	if (ARRAY_RESERVE(o->items, o->size, o->n + 1) != 0)
 		return (no_memory(p));
 	o->items[o->n++] = item;
 	return (0);
@@ -262,7 +247,7 @@ key_push(struct parser *p, struct str name, struct conf_pos pos)
 {
 	char *copy = conf_copy(p->conf, name);
 
-	if (copy == NULL || grow((void **)&p->keys, p->nkeys, &p->keys_size, sizeof(*p->keys)) != 0)
+	if (copy == NULL || ARRAY_RESERVE(p->keys, p->keys_size, p->nkeys + 1) != 0)
 		return (no_memory(p));
 	p->keys[p->nkeys++] = (struct key){ .name = { .p = copy, .n = name.n }, .pos = pos };
 	return (0);
@@ -279,7 +264,7 @@ value_put(struct parser *p, struct conf_value *v)
 	struct key key;
 
 	if (!o->is_map) {
-		if (grow((void **)&o->values, o->n, &o->size, sizeof(*o->values)) != 0)
+		if (ARRAY_RESERVE(o->values, o->size, o->n + 1) != 0)
 			return (no_memory(p));
 		o->values[o->n++] = v;
 		return (0);

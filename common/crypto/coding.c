@@ -9,6 +9,7 @@
 #include <sys/random.h>
 #include <zstd.h>
 
+#include "common/base/array.h"
 #include "common/crypto/coding.h"
 #include "common/base/cursor.h"
 
@@ -184,16 +185,7 @@ coder_free(struct coder *c)
 static uint8_t *
 text_room(struct coder *c, size_t n)
 {
-	uint8_t *text;
-
-	if (n <= c->room)
-		return (c->text);
-	text = realloc(c->text, n);
-	if (text == NULL)
-		return (NULL);
-	c->text = text;
-	c->room = n;
-	return (text);
+	return (ARRAY_RESERVE(c->text, c->room, n) != 0 ? NULL : c->text);
 }
 
 int

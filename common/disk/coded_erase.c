@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/disk/disk_coded_priv.h"
 
 struct erasing {
@@ -28,15 +29,8 @@ struct erasing {
 static int
 list_add(struct erasing *e, const struct frame *f)
 {
-	struct frame *list;
-
-	if (e->count == e->room) {
-		list = reallocarray(e->list, e->room * 2 + 8, sizeof(*list));
-		if (list == NULL)
-			return (-1);
-		e->list = list;
-		e->room = e->room * 2 + 8;
-	}
+	if (ARRAY_RESERVE(e->list, e->room, e->count + 1) != 0)
+		return (-1);
 	e->list[e->count++] = *f;
 	return (0);
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/disk/disk_coded_priv.h"
 
 #define READ_LEAST 4096u
@@ -32,17 +33,7 @@ view_clear(struct view *v, uint64_t erasures)
 int
 view_reserve(struct view *v)
 {
-	unsigned room = v->room == 0 ? 8 : v->room * 2;
-	struct run *runs;
-
-	if (v->count < v->room || v->room == RUNS_MAX)
-		return (0);
-	runs = reallocarray(v->runs, room, sizeof(*runs));
-	if (runs == NULL)
-		return (-1);
-	v->runs = runs;
-	v->room = room;
-	return (0);
+	return (v->room == RUNS_MAX ? 0 : ARRAY_RESERVE(v->runs, v->room, v->count + 1));
 }
 
 /* Two neighbours become one. */
@@ -168,7 +159,6 @@ static int
 map_load(struct coded *c, struct desk *d, int handle, struct coded_file *f, uint64_t end)
 {
 	struct view *v = &f->view;
-	struct run *runs;
 	struct frame last, map;
 	const uint8_t *p;
 	int got = last_find(c, d, handle, f, end, &last);
@@ -178,13 +168,8 @@ map_load(struct coded *c, struct desk *d, int handle, struct coded_file *f, uint
 	map.at = last.kind == FRAME_MAP ? last.at : last.map;
 	if (map.at < CODED_START)
 		return (0);
-	if (v->room < RUNS_MAX) {
-		runs = reallocarray(v->runs, RUNS_MAX, sizeof(*runs));
-		if (runs == NULL)
-			return (-1);
-		v->runs = runs;
-		v->room = RUNS_MAX;
-	}
+	if (ARRAY_RESERVE(v->runs, v->room, RUNS_MAX) != 0)
+		return (-1);
 	p = raw_get(c, d, handle, map.at, FRAME_HEAD);
 	if (p == NULL || frame_head_decode(p, f->check, &map) != 0 || map.kind != FRAME_MAP)
 		return (p == NULL && errno != 0 ? -1 : 0);
@@ -257,19 +242,9 @@ view_refresh(struct coded *c, struct desk *d, int handle, struct coded_file *f)
 static int
 frames_add(struct desk *d, const struct frame *f)
 {
-	unsigned room = d->frame_room == 0 ? 64 : d->frame_room * 2;
-	const struct frame *last = d->frame_count == 0 ? NULL : &d->frames[d->frame_count - 1];
-	struct frame *frames;
-
-	if (d->frame_count == d->frame_room) {
-		frames = reallocarray(d->frames, room, sizeof(*frames));
-		if (frames == NULL)
-			return (-1);
-		d->frames = frames;
-		d->frame_room = room;
-		last = d->frame_count == 0 ? NULL : &frames[d->frame_count - 1];
-	}
-	d->in_order &= last == NULL || frame_to(last) <= f->from;
+	if (ARRAY_RESERVE(d->frames, d->frame_room, d->frame_count + 1) != 0)
+		return (-1);
+	d->in_order &= d->frame_count == 0 || frame_to(&d->frames[d->frame_count - 1]) <= f->from;
 	d->frames[d->frame_count++] = *f;
 	return (0);
 }

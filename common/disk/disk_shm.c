@@ -14,6 +14,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "common/base/array.h"
 #include "common/base/id_table.h"
 #include "common/disk/disk_shm.h"
 #include "common/disk/shm_chunks.h"
@@ -236,14 +237,10 @@ node_remove(struct shm_disk *d, struct node *n)
 static struct node *
 slot_add(struct shm_disk *d, const struct entry *e)
 {
-	struct node **nodes, *n;
+	struct node *n;
 
-	if (d->count == d->room) {
-		if ((nodes = reallocarray(d->nodes, d->room * 2 + 64, sizeof(struct node *))) == NULL)
-			return (NULL);
-		d->nodes = nodes;
-		d->room = d->room * 2 + 64;
-	}
+	if (ARRAY_RESERVE(d->nodes, d->room, d->count + 1) != 0)
+		return (NULL);
 	if ((n = calloc(1, sizeof(*n))) == NULL)
 		return (NULL);
 	n->e = *e;

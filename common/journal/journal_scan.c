@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/journal/journal_priv.h"
 
 #define RESYNC_FACTOR 64u /* bytes hashed for each byte looked at, before it is given up */
@@ -71,18 +72,13 @@ static bool
 slot_found(void *arg, const char *name, bool is_dir)
 {
 	struct slots *slots = arg;
-	uint32_t slot, *list;
+	uint32_t slot;
 
 	if (is_dir || !segment_name_parse(name, &slot))
 		return (true);
-	if (slots->count == slots->room) {
-		slots->room = slots->room * 2 + 16;
-		list = reallocarray(slots->list, slots->room, sizeof(*list));
-		if (list == NULL) {
-			slots->no_memory = true;
-			return (false);
-		}
-		slots->list = list;
+	if (ARRAY_RESERVE(slots->list, slots->room, slots->count + 1) != 0) {
+		slots->no_memory = true;
+		return (false);
 	}
 	slots->list[slots->count++] = slot;
 	return (true);

@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include "common/base/array.h"
 #include "common/subject/subject_set.h"
 
 #include <assert.h>
@@ -98,37 +99,14 @@ edges_grow(struct subject_set *s, uint32_t n)
 
 /* ---- building ---- */
 
-static int
-array_grow(void **at, uint32_t *size, uint32_t want, size_t each)
-{
-	uint32_t n = *size == 0 ? 8 : *size;
-	void *p;
-
-	while (n < want)
-		n *= 2;
-	if (n == *size)
-		return (0);
-	if ((p = reallocarray(*at, n, each)) == NULL)
-		return (-1);
-	*at = p;
-	*size = n;
-	return (0);
-}
-
 /* Whatever one subject may need, so that adding it cannot fail halfway. */
 static int
 reserve(struct subject_set *s, uint32_t tokens)
 {
-	void *nodes = s->nodes, *queues = s->queues;
-	int rc;
-
-	rc = array_grow(&nodes, &s->nodes_size, s->nnodes + tokens, sizeof(*s->nodes));
-	s->nodes = nodes;
-	if (rc != 0)
+	if (ARRAY_RESERVE(s->nodes, s->nodes_size, s->nnodes + tokens) != 0 ||
+	    ARRAY_RESERVE(s->queues, s->queues_size, s->nqueues + 1) != 0)
 		return (-1);
-	rc = array_grow(&queues, &s->queues_size, s->nqueues + 1, sizeof(*s->queues));
-	s->queues = queues;
-	return (rc != 0 ? -1 : edges_grow(s, tokens));
+	return (edges_grow(s, tokens));
 }
 
 static uint32_t

@@ -8,6 +8,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "common/base/array.h"
 #include "common/subject/subject.h"
 #include "common/subject/trie.h"
 #include "common/subject/trie_table.h"
@@ -562,32 +563,14 @@ collect(struct trie_result *out, const struct trie_node *node)
 	return (collect_groups(out, node));
 }
 
-/* A larger array in place of one of *have elements; NULL: no memory, the old one stays. */
-static void *
-enlarge(void *array, uint32_t *have, size_t size)
-{
-	uint32_t want = *have < 8 ? 8 : *have * 2;
-	void *p;
-
-	if (*have > UINT32_MAX / 2 || (p = reallocarray(array, want, size)) == NULL)
-		return (NULL);
-	*have = want;
-	return (p);
-}
-
 static int
 collect_subs(struct trie_result *out, struct trie_sub *_Atomic const *head)
 {
 	struct trie_sub *sub = atomic_load_explicit(head, memory_order_acquire);
-	void *p;
 
 	for (; sub != NULL; sub = atomic_load_explicit(&sub->next, memory_order_acquire)) {
-		if (out->total == out->subs_size) {
-			p = enlarge(out->subs, &out->subs_size, sizeof(*out->subs));
-			if (p == NULL)
-				return (-1);
-			out->subs = p;
-		}
+		if (ARRAY_RESERVE(out->subs, out->subs_size, out->total + 1) != 0)
+			return (-1);
 		out->subs[out->total++] = sub;
 	}
 	return (0);
@@ -598,15 +581,10 @@ collect_groups(struct trie_result *out, const struct trie_node *node)
 {
 	struct trie_table_iter it = trie_table_iter(&node->groups);
 	struct trie_name *group;
-	void *p;
 
 	while ((group = trie_table_next(&it)) != NULL) {
-		if (out->nfound == out->found_size) {
-			p = enlarge(out->found, &out->found_size, sizeof(*out->found));
-			if (p == NULL)
-				return (-1);
-			out->found = p;
-		}
+		if (ARRAY_RESERVE(out->found, out->found_size, out->nfound + 1) != 0)
+			return (-1);
 		out->found[out->nfound++] = (struct trie_group *)group;
 	}
 	return (0);
@@ -615,14 +593,8 @@ collect_groups(struct trie_result *out, const struct trie_node *node)
 static struct trie_queue *
 add_queue(struct trie_result *out, struct str name)
 {
-	void *p;
-
-	if (out->nqueues == out->queues_size) {
-		p = enlarge(out->queues, &out->queues_size, sizeof(*out->queues));
-		if (p == NULL)
-			return (NULL);
-		out->queues = p;
-	}
+	if (ARRAY_RESERVE(out->queues, out->queues_size, out->nqueues + 1) != 0)
+		return (NULL);
 	out->queues[out->nqueues] = (struct trie_queue){ .name = name, .first = out->total };
 	return (&out->queues[out->nqueues++]);
 }

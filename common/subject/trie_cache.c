@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "common/base/array.h"
 #include "common/subject/subject.h"
 #include "common/subject/trie_cache.h"
 
@@ -239,20 +240,8 @@ trie_cache_match(struct trie_cache *c, uint32_t account, struct trie *t, struct 
 static struct share *
 share_of(struct trie_cache *c, uint32_t account)
 {
-	struct share *shares;
-	uint32_t n = c->nshares == 0 ? 16 : c->nshares;
-
-	if (account < c->nshares)
-		return (&c->shares[account]);
-	if (account >= SHARES_MAX)
+	if (account >= SHARES_MAX || ARRAY_RESERVE_ZEROED(c->shares, c->nshares, account + 1) != 0)
 		return (&c->others);
-	while (n <= account)
-		n *= 2;
-	if ((shares = reallocarray(c->shares, n, sizeof(*shares))) == NULL)
-		return (&c->others);
-	memset(shares + c->nshares, 0, (n - c->nshares) * sizeof(*shares));
-	c->shares = shares;
-	c->nshares = n;
 	return (&c->shares[account]);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/array.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/auth/bcrypt.h"
 #include "natsd-front/auth/dn.h"
@@ -69,15 +70,10 @@ static int
 add_permit(struct auth_table *t, const struct access_permissions *p, const struct permit **to,
     struct err *e)
 {
-	struct permit **grown, *permit;
+	struct permit *permit;
 
-	if ((t->npermits & (t->npermits - 1)) == 0) {
-		grown = reallocarray(t->permits, t->npermits == 0 ? 1 : t->npermits * 2,
-		    sizeof(*grown));
-		if (grown == NULL)
-			return (err_set(e, "no memory for permissions"));
-		t->permits = grown;
-	}
+	if (ARRAY_RESERVE(t->permits, t->permits_room, t->npermits + 1) != 0)
+		return (err_set(e, "no memory for permissions"));
 	if ((permit = permit_new(p, e)) == NULL)
 		return (-1);
 	t->permits[t->npermits++] = permit;

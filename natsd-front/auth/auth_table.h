@@ -51,7 +51,7 @@ struct auth_table {
 	struct auth_user *users; /* in the order of the configuration */
 	size_t n;
 	struct permit **permits; /* of all users, each once */
-	size_t npermits;
+	size_t npermits, permits_room;
 	struct dn **dns;	 /* [n]: names that are those of certificates; NULL: not asked for */
 	uint32_t *slots;	 /* open addressing by name: index + 1; 0: free */
 	size_t nslots;		 /* a power of two */

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/base/array.h"
 #include "natsd-front/base/slots.h"
 
 #define SLOTS_FIRST 64u
@@ -10,21 +11,14 @@
 static int
 slots_grow(struct slots *s)
 {
-	uint32_t size = s->size == 0 ? SLOTS_FIRST : s->size * 2;
-	struct slot *slots;
-	uint32_t i;
+	uint32_t first = s->size;
 
-	if (size <= s->size || size == SLOTS_END)
+	if (ARRAY_RESERVE(s->slots, s->size, first == 0 ? SLOTS_FIRST : first + 1) != 0)
 		return (-1);
-	slots = reallocarray(s->slots, size, sizeof(*slots));
-	if (slots == NULL)
-		return (-1);
-	for (i = s->size; i < size; i++)
-		slots[i] = (struct slot){ .life = 0,
-			.next_free = i + 1 < size ? i + 1 : SLOTS_END };
-	s->free_head = s->size;
-	s->slots = slots;
-	s->size = size;
+	for (uint32_t i = first; i < s->size; i++)
+		s->slots[i] = (struct slot){ .life = 0,
+			.next_free = i + 1 < s->size ? i + 1 : SLOTS_END };
+	s->free_head = first;
 	return (0);
 }
 

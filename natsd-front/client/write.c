@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/num.h"
 #include "natsd-front/client/client_priv.h"
 #include "natsd-front/conn/trace.h"
@@ -23,17 +24,11 @@ make_plain_line(struct delivery *d)
 {
 	struct fan *f = d->w->fan;
 	size_t want = MSG_LINE_MAX(d->msg->reply.n);
-	char *line;
 
 	if (d->plain_line.n != 0)
 		return (true);
-	if (f->line_size < want) {
-		line = realloc(f->line, want);
-		if (line == NULL)
-			return (false);
-		f->line = line;
-		f->line_size = want;
-	}
+	if (ARRAY_RESERVE(f->line, f->line_size, want) != 0)
+		return (false);
 	d->plain_line = (struct str){ f->line, msg_line_plain(f->line, d->msg) };
 	return (true);
 }

@@ -3,30 +3,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/worker/worker.h"
-
-#define SIZE_FIRST 16u
 
 /* NULL: no memory. */
 static struct tally *
 tally_of(struct worker *w, const struct account *a)
 {
 	struct tallies *t = &w->tallies;
-	uint32_t size = t->size == 0 ? SIZE_FIRST : t->size;
-	struct tally *at;
 
-	if (a->id < t->size)
-		return (&t->at[a->id]);
-	while (size <= a->id)
-		size *= 2;
-	if ((at = reallocarray(t->at, size, sizeof(*at))) == NULL)
-		return (NULL);
-	memset(at + t->size, 0, (size - t->size) * sizeof(*at));
-	t->at = at;
-	t->size = size;
-	return (&at[a->id]);
+	return (ARRAY_RESERVE_ZEROED(t->at, t->size, a->id + 1) != 0 ? NULL : &t->at[a->id]);
 }
 
 void

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/message/frame.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/deliver/fan.h"
@@ -336,26 +337,16 @@ fan_free(struct fan *f, unsigned nworkers)
 	free(f);
 }
 
-#define FAN_FIRST 16u
-
 bool
 fan_add(struct fan *f, struct sub *s)
 {
 	struct fan_list *l = &f->to[s->worker];
-	uint32_t size;
-	struct handle *at;
 
 	if (!sub_claim(s))
 		return (false);
-	if (l->n == l->size) {
-		size = l->size == 0 ? FAN_FIRST : l->size * 2;
-		at = reallocarray(l->at, size, sizeof(*at));
-		if (at == NULL) {
-			f->starved = true;
-			return (false);
-		}
-		l->at = at;
-		l->size = size;
+	if (ARRAY_RESERVE(l->at, l->size, l->n + 1) != 0) {
+		f->starved = true;
+		return (false);
 	}
 	l->at[l->n++] = s->handle;
 	f->remote++;
@@ -366,20 +357,11 @@ fan_add(struct fan *f, struct sub *s)
 bool
 fan_add_queue(struct fan *f, struct sub *s, struct str name)
 {
-	uint32_t size;
-	struct fan_queue *q;
-
 	if (!sub_claim(s))
 		return (false);
-	if (f->nqueues == f->queues_size) {
-		size = f->queues_size == 0 ? FAN_FIRST : f->queues_size * 2;
-		q = reallocarray(f->queues, size, sizeof(*q));
-		if (q == NULL) {
-			f->starved = true;
-			return (false);
-		}
-		f->queues = q;
-		f->queues_size = size;
+	if (ARRAY_RESERVE(f->queues, f->queues_size, f->nqueues + 1) != 0) {
+		f->starved = true;
+		return (false);
 	}
 	f->sure |= !s->may_refuse;
 	f->queues[f->nqueues++] = (struct fan_queue){ s->handle, s->worker, name };

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/base/array.h"
 #include "common/base/num.h"
 #include "natsd-front/deliver/trace_request.h"
 
@@ -87,15 +88,8 @@ next_pair(struct str *rest, struct str *key, struct str *value)
 static int
 pairs_add(struct trace_request *r, struct str key, struct str value)
 {
-	struct trace_pair *p;
-
-	/* It holds one less than a power of two, and is full. */
-	if ((r->npairs & (r->npairs + 1)) == 0) {
-		p = reallocarray(r->pairs, r->npairs * 2 + 1, sizeof(*p));
-		if (p == NULL)
-			return (-1);
-		r->pairs = p;
-	}
+	if (ARRAY_RESERVE(r->pairs, r->pairs_room, r->npairs + 1) != 0)
+		return (-1);
 	r->pairs[r->npairs] = (struct trace_pair){ key, value, r->npairs };
 	r->npairs++;
 	return (0);

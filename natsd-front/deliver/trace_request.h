@@ -27,7 +27,7 @@ struct trace_pair {
 /* Strings lie in the headers. */
 struct trace_request {
 	struct trace_pair *pairs; /* all of the message, in its order */
-	size_t npairs;
+	size_t npairs, pairs_room;
 	struct str dest;   /* n 0: traceparent asks, the account says where to */
 	struct str origin; /* n 0: not there */
 	bool only;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/json/json_in.h"
 #include "common/options/access.h"
 #include "natsd-front/monitor/closed.h"
@@ -203,19 +204,12 @@ static void
 copy_closed(const struct snapshot_conn *c, void *arg)
 {
 	struct closed_list *l = arg;
-	struct snapshot_conn *at;
-	size_t size;
 
 	if (l->failed)
 		return;
-	if (l->n == l->size) {
-		size = l->size == 0 ? 64 : l->size * 2;
-		if ((at = reallocarray(l->at, size, sizeof(*at))) == NULL) {
-			l->failed = true;
-			return;
-		}
-		l->at = at;
-		l->size = size;
+	if (ARRAY_RESERVE(l->at, l->size, l->n + 1) != 0) {
+		l->failed = true;
+		return;
 	}
 	if (snapshot_conn_copy(&l->at[l->n++], c, l->subs) != 0)
 		l->failed = true;

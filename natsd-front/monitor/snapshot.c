@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/message/ctl.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/gateway/gateways.h"
@@ -61,21 +62,9 @@ ask_unref(struct snapshot_ask *ask)
 /* ---- the worker's side ---- */
 
 static int
-part_grow(struct snapshot_part *part, uint32_t size)
-{
-	struct snapshot_conn *conns = reallocarray(part->conns, size, sizeof(*conns));
-
-	if (conns == NULL)
-		return (-1);
-	part->conns = conns;
-	part->conns_size = size;
-	return (0);
-}
-
-static int
 copy_conn(struct snapshot_part *part, const struct conn *c, bool subs)
 {
-	if (part->nconns == part->conns_size && part_grow(part, part->conns_size * 2 + 1) != 0)
+	if (ARRAY_RESERVE(part->conns, part->conns_size, part->nconns + 1) != 0)
 		return (-1);
 	return (snapshot_conn_of(&part->conns[part->nconns++], c, subs));
 }
@@ -205,7 +194,7 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 		return (-1);
 	if ((ask->what & SNAPSHOT_CONNS) == 0 || ask->cid != 0 || w->conns.used == 0)
 		return (0);
-	return (part_grow(part, w->conns.used));
+	return (ARRAY_RESERVE(part->conns, part->conns_size, w->conns.used));
 }
 
 static void

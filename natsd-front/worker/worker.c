@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/array.h"
 #include "natsd-front/worker/worker.h"
 #include "natsd-front/worker/errand.h"
 
@@ -17,31 +18,16 @@ worker_random(struct worker *w, uint32_t n)
 	return ((uint32_t)(((x >> 32) * n) >> 32));
 }
 
-static char *
-room_of(char **room, size_t *size, size_t n)
-{
-	char *p;
-
-	if (*size < n) {
-		p = realloc(*room, n);
-		if (p == NULL)
-			return (NULL);
-		*room = p;
-		*size = n;
-	}
-	return (*room);
-}
-
 char *
 worker_scratch(struct worker *w, size_t n)
 {
-	return (room_of(&w->scratch, &w->scratch_size, n));
+	return (ARRAY_RESERVE(w->scratch, w->scratch_size, n) != 0 ? NULL : w->scratch);
 }
 
 char *
 worker_mapped(struct worker *w, size_t n)
 {
-	return (room_of(&w->mapped, &w->mapped_size, n));
+	return (ARRAY_RESERVE(w->mapped, w->mapped_size, n) != 0 ? NULL : w->mapped);
 }
 
 void

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/num.h"
 #include "common/base/steps.h"
 #include "common/base/varint.h"
@@ -39,15 +40,8 @@ saved_consumer_free(struct saved_consumer *c)
 int
 saved_state_add(struct saved_state *s, const struct saved_delivery *d)
 {
-	struct saved_delivery *list;
-
-	if (s->count == s->room) {
-		list = reallocarray(s->list, s->room * 2 + 4, sizeof(*list));
-		if (list == NULL)
-			return (-1);
-		s->list = list;
-		s->room = s->room * 2 + 4;
-	}
+	if (ARRAY_RESERVE(s->list, s->room, s->count + 1) != 0)
+		return (-1);
 	s->list[s->count++] = *d;
 	return (0);
 }

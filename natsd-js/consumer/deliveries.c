@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/array.h"
 #include "common/base/steps.h"
 #include "natsd-js/consumer/deliveries.h"
 #include "natsd-js/core/must.h"
@@ -48,20 +49,12 @@ close_gaps(struct deliveries *d)
 static int
 make_room(struct deliveries *d)
 {
-	uint32_t room = d->room == 0 ? ROOM_FIRST : d->room * 2;
-	struct delivery *list;
-
 	if (d->end < d->room)
 		return (0);
 	close_gaps(d);
-	if (d->end < d->room / 2)
-		return (0);
-	list = reallocarray(d->list, room, sizeof(*list));
-	if (list == NULL)
-		return (d->end < d->room ? 0 : -1);
-	d->list = list;
-	d->room = room;
-	return (0);
+	if (d->end >= d->room / 2)
+		(void)ARRAY_RESERVE(d->list, d->room, d->room == 0 ? ROOM_FIRST : d->room + 1);
+	return (d->end < d->room ? 0 : -1);
 }
 
 struct delivery *
@@ -210,10 +203,7 @@ deliveries_count(struct deliveries *d, struct delivery *e, uint32_t n)
 static void
 move_tail(struct deliveries *d, uint32_t at, uint32_t n)
 {
-	if (d->end + n >= d->room) {
-		d->room *= 2;
-		d->list = must_have(reallocarray(d->list, d->room, sizeof(*d->list)));
-	}
+	must(ARRAY_RESERVE(d->list, d->room, d->end + n + 1));
 	memmove(&d->list[at + n], &d->list[at], (d->end - at) * sizeof(*d->list));
 	steps_take((d->end - at) / MOVES_PER_STEP);
 	d->end += n;
@@ -354,17 +344,12 @@ deliveries_sent_from(struct deliveries *d, uint64_t seq)
 static int
 again_room(struct deliveries *d)
 {
-	uint32_t room = d->again_room == 0 ? ROOM_FIRST : d->again_room * 2;
-	struct delivery_again *ring;
+	uint32_t old_room = d->again_room;
 
-	if (d->again_count < d->again_room)
-		return (0);
-	ring = reallocarray(d->again, room, sizeof(*ring));
-	if (ring == NULL)
+	if (ARRAY_RESERVE(d->again, d->again_room, d->again_count + 1) != 0)
 		return (-1);
-	memcpy(ring + d->again_room, ring, d->again_first * sizeof(*ring)); /* the part that had wrapped around */
-	d->again = ring;
-	d->again_room = room;
+	if (d->again_room > old_room) /* move the part that had wrapped around */
+		memcpy(d->again + old_room, d->again, d->again_first * sizeof(*d->again));
 	return (0);
 }
 

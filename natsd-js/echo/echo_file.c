@@ -7,6 +7,7 @@
 #define XXH_STATIC_LINKING_ONLY /* a state on the stack */
 #include <xxhash.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "common/base/log.h"
 #include "common/disk/disk.h"
@@ -29,7 +30,7 @@ struct echo_file {
 	uint64_t size; /* bytes of whole records */
 	uint64_t last; /* sequence */
 	struct mark *marks;
-	size_t nmarks;
+	size_t nmarks, marks_room;
 };
 
 struct head {
@@ -91,12 +92,11 @@ mark_of(const struct echo_file *f, uint64_t ring)
 static int
 mark_raise(struct echo_file *f, uint64_t ring, uint64_t position, struct err *e)
 {
-	struct mark *m = mark_of(f, ring), *more;
+	struct mark *m = mark_of(f, ring);
 
 	if (m == NULL) {
-		if ((more = reallocarray(f->marks, f->nmarks + 1, sizeof(*more))) == NULL)
+		if (ARRAY_RESERVE(f->marks, f->marks_room, f->nmarks + 1) != 0)
 			return (err_set(e, "marks: no memory"));
-		f->marks = more;
 		m = &f->marks[f->nmarks++];
 		*m = (struct mark){ .ring = ring };
 	}
@@ -130,19 +130,14 @@ window_at(const struct echo_file *f, struct window *w, uint64_t offset, size_t n
     struct err *e)
 {
 	size_t want = end - offset < WINDOW_BYTES ? (size_t)(end - offset) : WINDOW_BYTES;
-	uint8_t *more;
 	ssize_t got;
 
 	if (offset >= w->from && offset + n <= w->from + w->n)
 		return (w->data + (offset - w->from));
 	want = want < n ? n : want;
-	if (want > w->room) {
-		if ((more = realloc(w->data, want)) == NULL) {
-			err_set(e, "echo file: no memory");
-			return (NULL);
-		}
-		w->data = more;
-		w->room = want;
+	if (ARRAY_RESERVE(w->data, w->room, want) != 0) {
+		err_set(e, "echo file: no memory");
+		return (NULL);
 	}
 	errno = ENODATA;
 	got = disk_read(f->disk, f->handle, w->data, want, offset);

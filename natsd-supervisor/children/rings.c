@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/array.h"
 #include "common/base/log.h"
 #include "common/ring/ring.h"
 #include "natsd-supervisor/children/rings.h"
@@ -213,15 +214,8 @@ link_find(struct rings *rs, enum role from, enum role to, uint32_t thread)
 static int
 keep_old(struct rings *rs, struct link *l, uint32_t front_life, struct err *e)
 {
-	struct old_link *more;
-
-	if (rs->nold == rs->old_size) {
-		more = reallocarray(rs->old, rs->old_size * 2 + 16, sizeof(*more));
-		if (more == NULL)
-			return (err_set(e, "rings: no memory"));
-		rs->old = more;
-		rs->old_size = rs->old_size * 2 + 16;
-	}
+	if (ARRAY_RESERVE(rs->old, rs->old_size, rs->nold + 1) != 0)
+		return (err_set(e, "rings: no memory"));
 	rs->old[rs->nold++] = (struct old_link){ *l, front_life };
 	l->memory = -1;
 	return (0);

@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/array.h"
 #include "common/base/mono.h"
 #include "natsd-supervisor/log/logfile.h"
 #include "natsd-supervisor/log/syslog_sink.h"
@@ -344,18 +345,16 @@ static size_t
 list_backups(const char *dir, const char *base, char ***names)
 {
 	struct dirent *d;
-	size_t n = 0;
-	char **more;
+	size_t n = 0, room = 0;
 	DIR *entries = opendir(dir);
 
 	*names = NULL;
 	while (entries != NULL && (d = readdir(entries)) != NULL) {
 		if (!is_backup(d->d_name, base))
 			continue;
-		if ((more = reallocarray(*names, n + 1, sizeof(**names))) == NULL)
+		if (ARRAY_RESERVE(*names, room, n + 1) != 0)
 			break;
-		*names = more;
-		if ((more[n] = strdup(d->d_name)) != NULL)
+		if (((*names)[n] = strdup(d->d_name)) != NULL)
 			n++;
 	}
 	if (entries != NULL)

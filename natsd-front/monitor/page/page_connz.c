@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/array.h"
 #include "common/subject/subject.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/monitor/page/page_claims.h"
@@ -272,21 +273,13 @@ passes(const struct page_connz *o, const struct snapshot_conn *c)
 static void
 consider(struct selection *s, const struct page_connz *o, const struct snapshot_conn *c)
 {
-	const struct snapshot_conn **list;
-	size_t size;
-
 	if (!in_account(o, c))
 		return;
 	if (!passes(o, c) || s->failed || (o->cid != 0 && s->n == 1))
 		return;
-	if (s->n == s->size) {
-		size = s->size == 0 ? 64 : s->size * 2;
-		if ((list = reallocarray(s->list, size, sizeof(*list))) == NULL) {
-			s->failed = true;
-			return;
-		}
-		s->list = list;
-		s->size = size;
+	if (ARRAY_RESERVE(s->list, s->size, s->n + 1) != 0) {
+		s->failed = true;
+		return;
 	}
 	s->list[s->n++] = c;
 }

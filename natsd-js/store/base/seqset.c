@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "natsd-js/store/base/seqset.h"
 
 /* The first range whose last is >= seq; count when there is none. */
@@ -27,19 +28,7 @@ find(const struct seqset *s, uint64_t seq)
 int
 seqset_reserve(struct seqset *s, size_t changes)
 {
-	size_t room = s->room < 4 ? 4 : s->room;
-	struct seqrange *ranges;
-
-	if (s->count + changes <= s->room)
-		return (0);
-	while (room < s->count + changes)
-		room *= 2;
-	ranges = reallocarray(s->ranges, room, sizeof(*ranges));
-	if (ranges == NULL)
-		return (-1);
-	s->ranges = ranges;
-	s->room = room;
-	return (0);
+	return (ARRAY_RESERVE(s->ranges, s->room, s->count + changes));
 }
 
 int

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/block/pin.h"
@@ -67,28 +68,12 @@ block_alone(struct stream *s, uint64_t first_seq)
 	return (b);
 }
 
-static int
-blocks_grow(struct stream *s)
-{
-	uint32_t room = s->blocks->room == 0 ? 4 : s->blocks->room * 2;
-	struct block **blocks;
-
-	if (s->blocks->count < s->blocks->room)
-		return (0);
-	blocks = reallocarray(s->blocks->list, room, sizeof(struct block *));
-	if (blocks == NULL)
-		return (-1);
-	s->blocks->list = blocks;
-	s->blocks->room = room;
-	return (0);
-}
-
 struct block *
 block_new(struct stream *s, uint64_t first_seq)
 {
 	struct block *b, *last;
 
-	if (blocks_grow(s) != 0)
+	if (ARRAY_RESERVE(s->blocks->list, s->blocks->room, s->blocks->count + 1) != 0)
 		return (NULL);
 	b = block_alone(s, first_seq);
 	if (b == NULL)
@@ -223,40 +208,13 @@ block_live_count(const struct block *b, uint32_t from)
 static int
 steps_reserve(struct block *b, uint32_t number)
 {
-	uint32_t need = number / BLOCK_STEP + 1, room = b->steps_room == 0 ? 8 : b->steps_room;
-	uint32_t *steps;
-
-	if (need <= b->steps_room)
-		return (0);
-	while (room < need)
-		room *= 2;
-	steps = reallocarray(b->steps, room, sizeof(*steps));
-	if (steps == NULL)
-		return (-1);
-	memset(steps + b->steps_room, 0, (room - b->steps_room) * sizeof(*steps));
-	b->steps = steps;
-	b->steps_room = room;
-	return (0);
+	return (ARRAY_RESERVE_ZEROED(b->steps, b->steps_room, number / BLOCK_STEP + 1));
 }
 
 static int
 dead_reserve(struct block *b, uint32_t number)
 {
-	uint32_t need = number / 64 + 1, room = b->dead_words;
-	uint64_t *dead;
-
-	if (need <= room)
-		return (0);
-	room = room == 0 ? 4 : room;
-	while (room < need)
-		room *= 2;
-	dead = reallocarray(b->dead, room, sizeof(*dead));
-	if (dead == NULL)
-		return (-1);
-	memset(dead + b->dead_words, 0, (room - b->dead_words) * sizeof(*dead));
-	b->dead = dead;
-	b->dead_words = room;
-	return (0);
+	return (ARRAY_RESERVE_ZEROED(b->dead, b->dead_words, number / 64 + 1));
 }
 
 int
@@ -422,16 +380,8 @@ block_numbered(struct stream *s, uint32_t number)
 int
 stream_gone_add(struct stream *s, uint32_t number, bool keep)
 {
-	uint32_t room = s->blocks->gone_room == 0 ? 8 : s->blocks->gone_room * 2;
-	struct gone_block *list;
-
-	if (s->blocks->gone_count == s->blocks->gone_room) {
-		list = reallocarray(s->blocks->gone, room, sizeof(*list));
-		if (list == NULL)
-			return (-1);
-		s->blocks->gone = list;
-		s->blocks->gone_room = room;
-	}
+	if (ARRAY_RESERVE(s->blocks->gone, s->blocks->gone_room, s->blocks->gone_count + 1) != 0)
+		return (-1);
 	s->blocks->gone[s->blocks->gone_count++] = (struct gone_block){ .number = number, .keep = keep };
 	return (0);
 }

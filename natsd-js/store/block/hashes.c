@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "natsd-js/store/block/block.h"
 
 #define SHARE 8u /* of the write cache, for the tags of blocks that nobody has searched */
@@ -125,20 +126,15 @@ grow(struct block *b, uint32_t number)
 {
 	struct store *store = b->stream->store;
 	uint32_t room = b->hashes_room == 0 ? 16 : b->hashes_room;
-	uint64_t *hashes;
 	size_t more;
 
 	while (room <= number)
 		room *= 2;
-	more = (room - b->hashes_room) * sizeof(*hashes);
+	more = (room - b->hashes_room) * sizeof(*b->hashes);
 	if (!b->searched && store->blocks->hashes_bytes + more > store->options.write_cache / SHARE)
 		return (-1);
-	hashes = reallocarray(b->hashes, room, sizeof(*hashes));
-	if (hashes == NULL)
+	if (ARRAY_RESERVE_ZEROED(b->hashes, b->hashes_room, room) != 0)
 		return (-1);
-	memset(hashes + b->hashes_room, 0, more);
-	b->hashes = hashes;
-	b->hashes_room = room;
 	store->blocks->hashes_bytes += b->searched ? 0 : more;
 	free(b->chains);
 	b->chains = NULL;

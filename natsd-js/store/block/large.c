@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/large.h"
 
@@ -21,17 +22,7 @@
 int
 extent_reserve(struct block *b)
 {
-	uint32_t room = b->extent_room == 0 ? 8 : b->extent_room * 2;
-	struct extent *list;
-
-	if (b->extent_count < b->extent_room)
-		return (0);
-	list = reallocarray(b->extents, room, sizeof(*list));
-	if (list == NULL)
-		return (-1);
-	b->extents = list;
-	b->extent_room = room;
-	return (0);
+	return (ARRAY_RESERVE(b->extents, b->extent_room, b->extent_count + 1));
 }
 
 void

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/core/keys_file.h"
@@ -114,20 +115,13 @@ file_sync(struct larges *w, int folder, int handle, const struct large_file *f, 
 static int
 unsynced_add(struct larges *w, const struct large_file *f)
 {
-	struct large_file *list;
-
 	for (size_t i = 0; i < w->unsynced_count; i++)
 		if (w->unsynced[i].uid == f->uid && w->unsynced[i].number == f->number) {
 			w->unsynced[i].is_new |= f->is_new;
 			return (0);
 		}
-	if (w->unsynced_count == w->unsynced_room) {
-		list = reallocarray(w->unsynced, w->unsynced_room * 2 + 8, sizeof(*list));
-		if (list == NULL)
-			return (-1);
-		w->unsynced = list;
-		w->unsynced_room = w->unsynced_room * 2 + 8;
-	}
+	if (ARRAY_RESERVE(w->unsynced, w->unsynced_room, w->unsynced_count + 1) != 0)
+		return (-1);
 	w->unsynced[w->unsynced_count++] = *f;
 	return (0);
 }

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/subject/stream_sums.h"
@@ -337,14 +338,8 @@ deadlines_prepare(struct block *b, struct err *err)
 static int
 due_add(struct expiry *e, uint64_t seq)
 {
-	if (e->count == e->room) {
-		uint64_t *list = reallocarray(e->list, e->room * 2 + 16, sizeof(*list));
-
-		if (list == NULL)
-			return (-1);
-		e->list = list;
-		e->room = e->room * 2 + 16;
-	}
+	if (ARRAY_RESERVE(e->list, e->room, e->count + 1) != 0)
+		return (-1);
 	e->list[e->count++] = seq;
 	return (0);
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/pin.h"
 #include "natsd-js/store/change/change.h"
@@ -30,16 +31,9 @@ static int
 reserve(struct stream *s)
 {
 	uint32_t need = s->blocks->gone_count + s->blocks->count;
-	struct gone_block *list;
 
-	if (need > s->blocks->gone_room) {
-		list = reallocarray(s->blocks->gone, need * 2, sizeof(*list));
-		if (list == NULL)
-			return (-1);
-		s->blocks->gone = list;
-		s->blocks->gone_room = need * 2;
-	}
-	if (seqset_reserve(&s->blocks->removed, (size_t)s->blocks->count + 1) != 0 ||
+	if (ARRAY_RESERVE(s->blocks->gone, s->blocks->gone_room, need) != 0 ||
+	    seqset_reserve(&s->blocks->removed, (size_t)s->blocks->count + 1) != 0 ||
 	    seqset_reserve(&s->blocks->removed_fresh, (size_t)s->blocks->count + 1) != 0)
 		return (-1);
 	return (0);
@@ -303,19 +297,13 @@ static int
 erasure_note(struct block *b, uint64_t seq, struct err *err)
 {
 	struct stream *s = b->stream;
-	uint32_t room = s->blocks->erasure_room == 0 ? 4 : s->blocks->erasure_room * 2, at;
-	struct erasure *list;
+	uint32_t at;
 	struct record r;
 
 	if (block_place(b, seq, &at, &r, err) != STORE_OK)
 		return (-1);
-	if (s->blocks->erasure_count == s->blocks->erasure_room) {
-		list = reallocarray(s->blocks->erasures, room, sizeof(*list));
-		if (list == NULL)
-			return (err_set(err, "out of memory"));
-		s->blocks->erasures = list;
-		s->blocks->erasure_room = room;
-	}
+	if (ARRAY_RESERVE(s->blocks->erasures, s->blocks->erasure_room, s->blocks->erasure_count + 1) != 0)
+		return (err_set(err, "out of memory"));
 	s->blocks->erasures[s->blocks->erasure_count] = (struct erasure){ .number = b->number, .at = at,
 		.bytes = (uint32_t)record_padded(r.bytes), .link = r.link };
 	if (b->pins == 0)

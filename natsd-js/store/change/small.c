@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "common/base/log.h"
 #include "natsd-js/store/change/small.h"
@@ -68,21 +69,6 @@ record_bytes(const struct small *m, bool gone)
 }
 
 /* ---- the list ---- */
-
-static int
-list_reserve(struct smalls *all)
-{
-	uint32_t room = all->room == 0 ? 4 : all->room * 2;
-	struct small **list;
-
-	if (all->count < all->room)
-		return (0);
-	if (room < all->room || (list = reallocarray(all->list, room, sizeof(struct small *))) == NULL)
-		return (-1);
-	all->list = list;
-	all->room = room;
-	return (0);
-}
 
 static void
 move_to(struct smalls *all, struct small *m, uint32_t place)
@@ -159,7 +145,8 @@ small_set(struct stream *s, struct str key, struct str value)
 
 	steps_take(KEY_STEPS);
 	if (old == NULL || old->value.n != value.n || old->holders > 1 || is_held(all, old)) {
-		if (list_reserve(all) != 0 || (m = malloc(sizeof(*m) + key.n + value.n)) == NULL)
+		if (ARRAY_RESERVE(all->list, all->room, all->count + 1) != 0 ||
+		    (m = malloc(sizeof(*m) + key.n + value.n)) == NULL)
 			return (-1);
 		*m = (struct small){ .key = { m->text, key.n }, .value = { m->text + key.n, value.n },
 			.born = all->holds, .holders = 1 };

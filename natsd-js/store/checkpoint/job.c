@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
 
@@ -66,16 +67,8 @@ job_free(struct job *j)
 struct job_block *
 job_block(struct job *j)
 {
-	uint32_t room = j->block_room == 0 ? 2 : j->block_room * 2;
-	struct job_block *blocks;
-
-	if (j->block_count == j->block_room) {
-		blocks = reallocarray(j->blocks, room, sizeof(*blocks));
-		if (blocks == NULL)
-			return (NULL);
-		j->blocks = blocks;
-		j->block_room = room;
-	}
+	if (ARRAY_RESERVE(j->blocks, j->block_room, j->block_count + 1) != 0)
+		return (NULL);
 	j->blocks[j->block_count] = (struct job_block){ .handle = -1 };
 	return (&j->blocks[j->block_count++]);
 }
@@ -91,17 +84,11 @@ static bool
 name_found(void *arg, const char *name, bool is_dir)
 {
 	struct names *n = arg;
-	char(*list)[DISK_NAME_MAX + 1];
 
 	if (is_dir || strlen(name) > DISK_NAME_MAX)
 		return (true);
-	if (n->count == n->room) {
-		list = reallocarray(n->list, n->room * 2 + 16, sizeof(*list));
-		if (list == NULL)
-			return (false);
-		n->list = list;
-		n->room = n->room * 2 + 16;
-	}
+	if (ARRAY_RESERVE(n->list, n->room, n->count + 1) != 0)
+		return (false);
 	snprintf(n->list[n->count++], sizeof(*n->list), "%s", name);
 	return (true);
 }

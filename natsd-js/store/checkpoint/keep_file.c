@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "common/journal/journal.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
@@ -297,7 +298,7 @@ static bool
 copy_found(void *arg, const char *name, bool is_dir)
 {
 	struct copies *c = arg;
-	struct copy_id id, *list;
+	struct copy_id id;
 	char again[NAME_BYTES];
 
 	c->any |= !is_dir;
@@ -306,14 +307,9 @@ copy_found(void *arg, const char *name, bool is_dir)
 	all_name(again, &id);
 	if (strcmp(name, again) != 0)
 		return (true);
-	if (c->count == c->room) {
-		list = reallocarray(c->list, c->room * 2 + 16, sizeof(*list));
-		c->no_memory = list == NULL;
-		if (list == NULL)
-			return (false);
-		c->list = list;
-		c->room = c->room * 2 + 16;
-	}
+	c->no_memory = ARRAY_RESERVE(c->list, c->room, c->count + 1) != 0;
+	if (c->no_memory)
+		return (false);
 	c->list[c->count++] = id;
 	return (true);
 }

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "common/base/log.h"
 #include "natsd-js/store/block/block.h"
@@ -333,16 +334,10 @@ entry_gone(struct stream *s, uint32_t number)
 static struct block *
 entry_make(struct stream *s, uint32_t number)
 {
-	uint32_t room = s->blocks->room == 0 ? 4 : s->blocks->room * 2;
-	struct block **blocks, *b;
+	struct block *b;
 
-	if (s->blocks->count == s->blocks->room) {
-		blocks = reallocarray(s->blocks->list, room, sizeof(struct block *));
-		if (blocks == NULL)
-			return (NULL);
-		s->blocks->list = blocks;
-		s->blocks->room = room;
-	}
+	if (ARRAY_RESERVE(s->blocks->list, s->blocks->room, s->blocks->count + 1) != 0)
+		return (NULL);
 	b = calloc(1, sizeof(*b));
 	if (b == NULL)
 		return (NULL);

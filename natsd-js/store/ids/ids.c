@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "common/base/array.h"
 #include "common/base/clock_guard.h"
 #include "common/base/keyed_hash.h"
 #include "common/base/steps.h"
@@ -107,19 +108,14 @@ next_slots_max(const struct ids *ids)
 static int
 part_add(struct ids *ids)
 {
-	struct id_part p = { .size = SLOTS_LEAST, .last_seq = UINT64_MAX }, *parts = ids->parts;
+	struct id_part p = { .size = SLOTS_LEAST, .last_seq = UINT64_MAX };
 	double live = ids->part_count == 0 ? 0 : live_ids(ids);
 	uint32_t most = next_slots_max(ids);
 
 	while (2 * p.size <= most && p.size < (p.size < SLOTS_QUICK ? 3 * live : live))
 		p.size *= 2;
-	if (ids->part_count == ids->part_room) {
-		parts = reallocarray(parts, 2 * (size_t)ids->part_room + 2, sizeof(*parts));
-		if (parts == NULL)
-			return (-1);
-		ids->parts = parts;
-		ids->part_room = 2 * ids->part_room + 2;
-	}
+	if (ARRAY_RESERVE(ids->parts, ids->part_room, ids->part_count + 1) != 0)
+		return (-1);
 	p.slots = calloc(p.size, sizeof(*p.slots));
 	p.filter = calloc(p.size / IDS_FILTER_SLOTS, sizeof(*p.filter));
 	if (p.slots == NULL || p.filter == NULL) {
@@ -128,7 +124,7 @@ part_add(struct ids *ids)
 		return (-1);
 	}
 	p.first_time = p.last_time = ids->now;
-	parts[ids->part_count++] = p;
+	ids->parts[ids->part_count++] = p;
 	ids->bytes += p.size * sizeof(*p.slots);
 	return (0);
 }
@@ -224,17 +220,7 @@ ids_set_clock(struct ids *ids, int64_t now)
 static int
 list_reserve(struct id_list *l)
 {
-	uint32_t room = l->room == 0 ? 16 : l->room * 2;
-	struct id_entry *list;
-
-	if (l->count < l->room)
-		return (0);
-	list = reallocarray(l->list, room, sizeof(*list));
-	if (list == NULL)
-		return (-1);
-	l->list = list;
-	l->room = room;
-	return (0);
+	return (ARRAY_RESERVE(l->list, l->room, l->count + 1));
 }
 
 int

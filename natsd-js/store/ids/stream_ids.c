@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/commit/commit.h"
@@ -359,8 +360,6 @@ static int
 gather(struct ids *ids)
 {
 	struct id_list *to = &ids->flight, *from = &ids->fresh;
-	struct id_entry *list;
-
 	if (from->count == 0)
 		return (0);
 	if (to->list == NULL) {
@@ -368,13 +367,8 @@ gather(struct ids *ids)
 		*from = (struct id_list){ .count = 0 };
 		return (0);
 	}
-	if (to->count + from->count > to->room) {
-		list = reallocarray(to->list, to->count + from->count, sizeof(*list));
-		if (list == NULL)
-			return (-1);
-		to->list = list;
-		to->room = to->count + from->count;
-	}
+	if (ARRAY_RESERVE(to->list, to->room, to->count + from->count) != 0)
+		return (-1);
 	memcpy(to->list + to->count, from->list, from->count * sizeof(*from->list));
 	to->count += from->count;
 	free(from->list);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/recovery/recovery.h"
 
@@ -177,18 +178,12 @@ static bool
 stray_found(void *arg, const char *name, bool is_dir)
 {
 	struct strays *x = arg;
-	char (*names)[20];
 	uint64_t uid;
 
 	if (!is_dir || !uid_parse(name, &uid) || is_known(x->store->shared, uid))
 		return (true);
-	if (x->count == x->room) {
-		names = reallocarray(x->names, x->room * 2 + 4, sizeof(*names));
-		if (names == NULL)
-			return (false);
-		x->names = names;
-		x->room = x->room * 2 + 4;
-	}
+	if (ARRAY_RESERVE(x->names, x->room, x->count + 1) != 0)
+		return (false);
 	snprintf(x->names[x->count++], sizeof(*x->names), "%s", name);
 	return (true);
 }

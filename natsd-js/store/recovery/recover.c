@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/change/change.h"
@@ -166,7 +167,6 @@ static bool
 file_found(void *arg, const char *name, bool is_dir)
 {
 	struct extras *x = arg;
-	struct extra *list;
 	uint32_t number;
 
 	if (!is_dir && ids_spill_is_named(name))
@@ -174,14 +174,9 @@ file_found(void *arg, const char *name, bool is_dir)
 	if (is_dir || strlen(name) != 12 || !number_parse(name, &number) ||
 	    is_known(x, number))
 		return (true);
-	if (x->count == x->room) {
-		x->room = x->room * 2 + 16;
-		list = reallocarray(x->list, x->room, sizeof(*list));
-		if (list == NULL) {
-			x->no_memory = true;
-			return (false);
-		}
-		x->list = list;
+	if (ARRAY_RESERVE(x->list, x->room, x->count + 1) != 0) {
+		x->no_memory = true;
+		return (false);
 	}
 	x->list[x->count++] = (struct extra){ .number = number };
 	return (true);
