@@ -3,86 +3,293 @@
 #include <stdlib.h>
 
 #include "common/base/id_table.h"
+#include "common/base/steps.h"
 
-#define SIZE_FIRST 8u
+#define SLOTS_FIRST 4u
+#define SLOTS_SPLIT 4096u    /* a part of this size is split rather than enlarged */
+#define ITEMS_PER_ENTRY 256u /* the directory doubles only while it has so many for each entry */
+#define PREFETCH 16u	     /* slots ahead: items lie all over the heap */
 
-/* Linear probing: the slot that holds the id, or the free one where it belongs. */
-static struct id_slot *
-slot_of(const struct id_table *t, uint64_t id)
+/* Linear probing; at most three quarters of the slots are used. */
+struct id_table_part {
+	uint32_t mask, used;
+	unsigned depth; /* the number of high bits that its mixed ids have in common */
+	struct slot {
+		uint64_t id;
+		void *item; /* NULL: the slot is free */
+	} slots[];
+};
+
+/* The high bits choose the part, and the low bits the slot. */
+static uint32_t
+mixed(uint64_t id)
 {
-	size_t i = (size_t)(id * UINT64_C(0x9e3779b97f4a7c15) >> 32) & (t->size - 1);
+	return ((uint32_t)(id * UINT64_C(0x9e3779b97f4a7c15) >> 32));
+}
 
-	while (t->slots[i].item != NULL && t->slots[i].id != id)
-		i = (i + 1) & (t->size - 1);
-	return (&t->slots[i]);
+static size_t
+entry_of(const struct id_table *t, uint64_t id)
+{
+	return ((uint64_t)mixed(id) >> (32 - t->depth));
+}
+
+static struct id_table_part *
+part_at(const struct id_table *t, size_t entry)
+{
+	return (t->depth == 0 ? t->only : t->parts[entry]);
+}
+
+/* How many entries of the directory lead to the part. */
+static size_t
+span_of(const struct id_table *t, const struct id_table_part *p)
+{
+	return ((size_t)1 << (t->depth - p->depth));
+}
+
+/* ---- searching ---- */
+
+/* Without has_key, any item with that id matches. */
+static inline struct slot *
+search(const struct id_table *t, uint64_t id, const void *key,
+    bool (*has_key)(const void *, const void *))
+{
+	struct id_table_part *p;
+
+	if (t->count == 0)
+		return (NULL);
+	p = part_at(t, entry_of(t, id));
+	for (uint32_t i = mixed(id) & p->mask; p->slots[i].item != NULL; i = (i + 1) & p->mask)
+		if (p->slots[i].id == id && (has_key == NULL || has_key(p->slots[i].item, key)))
+			return (&p->slots[i]);
+	return (NULL);
+}
+
+static void *
+item_in(const struct slot *slot)
+{
+	return (slot == NULL ? NULL : slot->item);
+}
+
+void *
+id_table_get(const struct id_table *t, uint64_t id)
+{
+	return (item_in(search(t, id, NULL, NULL)));
+}
+
+void *
+id_table_match(const struct id_table *t, uint64_t hash, const void *key,
+    bool (*has_key)(const void *, const void *))
+{
+	return (item_in(search(t, hash, key, has_key)));
+}
+
+struct text_key {
+	struct str text;
+	struct str (*text_of)(const void *);
+};
+
+static bool
+has_text(const void *item, const void *key)
+{
+	const struct text_key *k = key;
+
+	return (str_eq(k->text_of(item), k->text));
+}
+
+void *
+id_table_find(const struct id_table *t, uint64_t hash, struct str text,
+    struct str (*text_of)(const void *))
+{
+	return (item_in(search(t, hash, &(struct text_key){ text, text_of }, has_text)));
+}
+
+/* The cursor has the entry of the directory in its high half, and the slot in its low half. */
+void *
+id_table_next(const struct id_table *t, size_t *cursor)
+{
+	for (size_t entry; t->count > 0 && (entry = *cursor >> 32) < (size_t)1 << t->depth;) {
+		const struct id_table_part *p = part_at(t, entry);
+
+		for (uint32_t i = (uint32_t)*cursor; p->used > 0 && i <= p->mask; i++) {
+			if (p->slots[i].item == NULL)
+				continue;
+			__builtin_prefetch(p->slots[(i + PREFETCH) & p->mask].item);
+			*cursor = entry << 32 | (i + 1);
+			return (p->slots[i].item);
+		}
+		*cursor = ((entry | (span_of(t, p) - 1)) + 1) << 32;
+	}
+	return (NULL);
+}
+
+/* ---- adding ---- */
+
+static struct id_table_part *
+part_new(size_t slots, unsigned depth)
+{
+	struct id_table_part *p = calloc(1, sizeof(*p) + slots * sizeof(struct slot));
+
+	if (p != NULL) {
+		p->mask = (uint32_t)(slots - 1);
+		p->depth = depth;
+	}
+	return (p);
+}
+
+static void
+place(struct id_table *t, struct slot slot)
+{
+	struct id_table_part *p = part_at(t, entry_of(t, slot.id));
+	uint32_t i = mixed(slot.id) & p->mask;
+
+	while (p->slots[i].item != NULL)
+		i = (i + 1) & p->mask;
+	p->slots[i] = slot;
+	p->used++;
 }
 
 static int
-grow(struct id_table *t)
+double_directory(struct id_table *t)
 {
-	struct id_table next = { .size = t->size == 0 ? SIZE_FIRST : t->size * 2 };
+	size_t entries = (size_t)2 << t->depth;
+	struct id_table_part **parts = calloc(entries, sizeof(struct id_table_part *));
 
-	if ((next.slots = calloc(next.size, sizeof(*next.slots))) == NULL)
+	if (parts == NULL)
 		return (-1);
-	for (size_t i = 0; i < t->size; i++)
-		if (t->slots[i].item != NULL)
-			*slot_of(&next, t->slots[i].id) = t->slots[i];
-	free(t->slots);
-	t->slots = next.slots;
-	t->size = next.size;
+	for (size_t i = 0; i < entries; i++)
+		parts[i] = part_at(t, i / 2);
+	if (t->depth > 0)
+		free(t->parts);
+	t->parts = parts;
+	t->depth++;
+	return (0);
+}
+
+/* Replaces the part of this id by two, or by a larger one.  Ids that crowd one part cannot inflate the directory. */
+static int
+grow(struct id_table *t, uint64_t id)
+{
+	struct id_table_part *old = part_at(t, entry_of(t, id)), *low, *high, **entries;
+	size_t slots = (size_t)old->mask + 1, span;
+	bool split = slots >= SLOTS_SPLIT && t->count >> old->depth >= ITEMS_PER_ENTRY;
+
+	if (split && old->depth == t->depth && double_directory(t) != 0)
+		return (-1);
+	low = part_new(split ? slots : 2 * slots, old->depth + split);
+	high = split && low != NULL ? part_new(slots, low->depth) : low;
+	if (high == NULL) {
+		free(low);
+		return (-1);
+	}
+	span = span_of(t, old);
+	entries = t->depth == 0 ? &t->only : t->parts + entry_of(t, id) / span * span;
+	for (size_t i = 0; i < span; i++)
+		entries[i] = i < span / 2 ? low : high;
+	for (size_t i = 0; i < slots; i++)
+		if (old->slots[i].item != NULL)
+			place(t, old->slots[i]);
+	steps_take(old->used / 16);
+	free(old);
+	return (0);
+}
+
+static bool
+is_full(const struct id_table_part *p)
+{
+	return (p->used >= p->mask - p->mask / 4);
+}
+
+int
+id_table_add(struct id_table *t, uint64_t hash, void *item)
+{
+	if (t->only == NULL && (t->only = part_new(SLOTS_FIRST, 0)) == NULL)
+		return (-1);
+	while (is_full(part_at(t, entry_of(t, hash))))
+		if (grow(t, hash) != 0)
+			return (-1);
+	place(t, (struct slot){ hash, item });
+	t->count++;
 	return (0);
 }
 
 int
 id_table_put(struct id_table *t, uint64_t id, void *item)
 {
-	struct id_slot *slot;
+	struct slot *slot = search(t, id, NULL, NULL);
 
-	if (t->count >= t->size / 2 && grow(t) != 0)
-		return (-1);
-	slot = slot_of(t, id);
-	t->count += slot->item == NULL;
-	*slot = (struct id_slot){ .id = id, .item = item };
+	if (slot == NULL)
+		return (id_table_add(t, id, item));
+	slot->item = item;
 	return (0);
 }
 
-void *
-id_table_get(const struct id_table *t, uint64_t id)
+/* ---- removing ---- */
+
+/* Moves back the items that a search would not find across the gap. */
+static void
+vacate(struct id_table *t, const struct slot *slot)
 {
-	return (t->count == 0 ? NULL : slot_of(t, id)->item);
+	struct id_table_part *p;
+	uint32_t gap;
+
+	if (slot == NULL)
+		return;
+	p = part_at(t, entry_of(t, slot->id));
+	gap = (uint32_t)(slot - p->slots);
+	for (uint32_t i = (gap + 1) & p->mask; p->slots[i].item != NULL; i = (i + 1) & p->mask) {
+		if (((i - mixed(p->slots[i].id)) & p->mask) < ((i - gap) & p->mask))
+			continue;
+		p->slots[gap] = p->slots[i];
+		gap = i;
+	}
+	p->slots[gap].item = NULL;
+	p->used--;
+	t->count--;
 }
 
 void
 id_table_remove(struct id_table *t, uint64_t id)
 {
-	struct id_slot *slot, moved;
-	size_t mask = t->size - 1;
+	vacate(t, search(t, id, NULL, NULL));
+}
 
-	if (t->count == 0 || (slot = slot_of(t, id))->item == NULL)
-		return;
-	slot->item = NULL;
-	t->count--;
-	/* The rest of the run may have probed past this slot: insert it again. */
-	for (size_t i = (size_t)(slot - t->slots) + 1; t->slots[i & mask].item != NULL; i++) {
-		moved = t->slots[i & mask];
-		t->slots[i & mask].item = NULL;
-		*slot_of(t, moved.id) = moved;
+static bool
+is_same(const void *item, const void *other)
+{
+	return (item == other);
+}
+
+void
+id_table_remove_item(struct id_table *t, uint64_t hash, const void *item)
+{
+	vacate(t, search(t, hash, item, is_same));
+}
+
+bool
+id_table_free_part(struct id_table *t, size_t *cursor, bool items)
+{
+	struct id_table_part *p = part_at(t, *cursor);
+
+	if (p == NULL)
+		return (true);
+	for (uint32_t i = 0; items && i <= p->mask; i++) {
+		__builtin_prefetch(p->slots[(i + PREFETCH) & p->mask].item);
+		free(p->slots[i].item);
 	}
+	*cursor += span_of(t, p);
+	t->count -= p->used;
+	free(p);
+	if (*cursor < (size_t)1 << t->depth)
+		return (false);
+	if (t->depth > 0)
+		free(t->parts);
+	*t = (struct id_table){ .count = 0 };
+	return (true);
 }
 
 void
 id_table_free(struct id_table *t)
 {
-	free(t->slots);
-	*t = (struct id_table){ .slots = NULL };
-}
-
-void *
-id_table_next(const struct id_table *t, size_t *cursor)
-{
-	void *item = NULL;
-
-	while (item == NULL && *cursor < t->size)
-		item = t->slots[(*cursor)++].item;
-	return (item);
+	for (size_t cursor = 0; !id_table_free_part(t, &cursor, false);)
+		continue;
 }

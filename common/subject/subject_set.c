@@ -5,6 +5,7 @@
 #include "config.h"
 
 #include "common/base/array.h"
+#include "common/base/id_table.h"
 #include "common/subject/subject_set.h"
 
 #include <assert.h>
@@ -32,81 +33,54 @@ struct set_node {
 };
 
 struct set_edge {
-	struct str token; /* p NULL: free */
+	struct str token;
 	uint32_t from, to;
 };
 
 struct set_text { /* copies of subjects and queues: edges point into them */
 	struct set_text *next;
-	char bytes[];
+	struct set_edge edges[]; /* one for each token, used or not; then the bytes */
 };
 
 struct subject_set {
 	struct set_node *nodes;
 	struct set_queue *queues;
-	struct set_edge *edges; /* [size], a power of two; open addressing, at most half full */
+	struct id_table edges;
 	struct set_text *texts;
 	uint32_t nnodes, nodes_size, nqueues, queues_size;
-	uint32_t nedges, edges_size;
 };
 
 /* ---- edges ---- */
 
-static uint32_t
-edge_place(const struct subject_set *s, uint32_t from, struct str token)
+static uint64_t
+edge_hash(uint32_t from, struct str token)
 {
-	uint64_t h = subject_hash(token) ^ (from * 0x9e3779b97f4a7c15u);
-	uint32_t i = (uint32_t)(h ^ (h >> 32)) & (s->edges_size - 1);
+	return (subject_hash(token) + from); /* for one token, it differs with the node */
+}
 
-	while (s->edges[i].token.p != NULL &&
-	    (s->edges[i].from != from || !str_eq(s->edges[i].token, token)))
-		i = (i + 1) & (s->edges_size - 1);
-	return (i);
+static struct str
+token_of(const void *edge)
+{
+	return (((const struct set_edge *)edge)->token);
 }
 
 static uint32_t
 edge_find(const struct subject_set *s, uint32_t from, struct str token)
 {
-	uint32_t i;
+	const struct set_edge *e = id_table_find(&s->edges, edge_hash(from, token), token, token_of);
 
-	if (s->nedges == 0)
-		return (NONE);
-	i = edge_place(s, from, token);
-	return (s->edges[i].token.p == NULL ? NONE : s->edges[i].to);
-}
-
-/* Room for n more edges. */
-static int
-edges_grow(struct subject_set *s, uint32_t n)
-{
-	uint32_t old_size = s->edges_size, size = old_size == 0 ? 16 : old_size;
-	struct set_edge *old = s->edges, *fresh;
-
-	while (size / 2 < s->nedges + n)
-		size *= 2;
-	if (size == old_size)
-		return (0);
-	if ((fresh = calloc(size, sizeof(*fresh))) == NULL)
-		return (-1);
-	s->edges = fresh;
-	s->edges_size = size;
-	for (uint32_t i = 0; i < old_size; i++)
-		if (old[i].token.p != NULL)
-			s->edges[edge_place(s, old[i].from, old[i].token)] = old[i];
-	free(old);
-	return (0);
+	return (e == NULL ? NONE : e->to);
 }
 
 /* ---- building ---- */
 
-/* Whatever one subject may need, so that adding it cannot fail halfway. */
 static int
 reserve(struct subject_set *s, uint32_t tokens)
 {
 	if (ARRAY_RESERVE(s->nodes, s->nodes_size, s->nnodes + tokens) != 0 ||
 	    ARRAY_RESERVE(s->queues, s->queues_size, s->nqueues + 1) != 0)
 		return (-1);
-	return (edges_grow(s, tokens));
+	return (0);
 }
 
 static uint32_t
@@ -118,11 +92,13 @@ node_add(struct subject_set *s)
 	return (s->nnodes++);
 }
 
+/* Returns the node behind the token, and uses `e` if that needs a new edge.  NONE: no memory. */
 static uint32_t
-step(struct subject_set *s, uint32_t from, struct str token)
+step(struct subject_set *s, uint32_t from, struct str token, struct set_edge *e)
 {
-	uint32_t i, *wild;
+	uint32_t *wild;
 
+	*e = (struct set_edge){ .token = token, .from = from };
 	s->nodes[from].inner = true;
 	if (token.n == 1 && (token.p[0] == '*' || token.p[0] == '>')) {
 		wild = token.p[0] == '*' ? &s->nodes[from].star : &s->nodes[from].rest;
@@ -132,50 +108,60 @@ step(struct subject_set *s, uint32_t from, struct str token)
 			return (*wild);
 		return (node_add(s));
 	}
-	i = edge_place(s, from, token);
-	if (s->edges[i].token.p == NULL) {
-		s->edges[i] = (struct set_edge){ .token = token, .from = from, .to = node_add(s) };
-		s->nedges++;
-		s->nodes[s->edges[i].to].sibling = s->nodes[from].child;
-		s->nodes[from].child = s->edges[i].to;
-	}
-	return (s->edges[i].to);
+	if ((e->to = edge_find(s, from, token)) != NONE)
+		return (e->to);
+	if (id_table_add(&s->edges, edge_hash(from, token), e) != 0)
+		return (NONE);
+	e->to = node_add(s);
+	s->nodes[e->to].sibling = s->nodes[from].child;
+	return (s->nodes[from].child = e->to);
 }
 
-static struct set_text *
-text_new(struct subject_set *s, struct str subject, struct str queue)
+/* Returns the subject's node.  NONE: no memory, and the new branch is cut off again. */
+static uint32_t
+path_add(struct subject_set *s, struct str subject, struct set_edge *edges)
 {
-	struct set_text *t = malloc(sizeof(*t) + subject.n + queue.n);
+	struct subject_iter it = subject_iter(subject);
+	uint32_t old_nodes = s->nnodes, at = ROOT, fork = ROOT, n = 0;
+	struct set_node before = s->nodes[ROOT];
+	struct str token;
 
-	if (t == NULL)
-		return (NULL);
-	memcpy(t->bytes, subject.p, subject.n);
-	if (queue.n != 0)
-		memcpy(t->bytes + subject.n, queue.p, queue.n);
-	t->next = s->texts;
-	s->texts = t;
-	return (t);
+	while (at != NONE && subject_next(&it, &token)) {
+		if (at < old_nodes)
+			before = s->nodes[fork = at];
+		at = step(s, at, token, &edges[n++]);
+	}
+	if (at != NONE)
+		return (at);
+	while (n-- > 0)
+		id_table_remove_item(&s->edges, edge_hash(edges[n].from, edges[n].token), &edges[n]);
+	s->nodes[fork] = before;
+	s->nnodes = old_nodes;
+	return (NONE);
 }
 
 int
 subject_set_add(struct subject_set *s, struct str subject, struct str queue)
 {
-	struct subject_iter it;
+	uint32_t tokens = subject_tokens(subject), at;
 	struct set_text *t;
-	struct str token;
-	uint32_t at = ROOT;
+	char *bytes;
 
 	assert(subject_valid_sub(subject));
-	if (reserve(s, subject_tokens(subject)) != 0 || (t = text_new(s, subject, queue)) == NULL)
+	if (reserve(s, tokens) != 0 ||
+	    (t = malloc(sizeof(*t) + tokens * sizeof(*t->edges) + subject.n + queue.n)) == NULL)
 		return (-1);
-	it = subject_iter((struct str){ t->bytes, subject.n });
-	while (subject_next(&it, &token))
-		at = step(s, at, token);
+	t->next = s->texts;
+	s->texts = t;
+	bytes = memcpy(t->edges + tokens, subject.p, subject.n);
+	if ((at = path_add(s, (struct str){ bytes, subject.n }, t->edges)) == NONE)
+		return (-1);
 	if (queue.n == 0) {
 		s->nodes[at].plain = true;
 		return (0);
 	}
-	s->queues[s->nqueues] = (struct set_queue){ .pattern = { t->bytes + subject.n, queue.n },
+	memcpy(bytes + subject.n, queue.p, queue.n);
+	s->queues[s->nqueues] = (struct set_queue){ .pattern = { bytes + subject.n, queue.n },
 		.next = s->nodes[at].queues };
 	s->nodes[at].queues = s->nqueues++;
 	return (0);
@@ -209,7 +195,7 @@ subject_set_free(struct subject_set *s)
 	}
 	free(s->nodes);
 	free(s->queues);
-	free(s->edges);
+	id_table_free(&s->edges);
 	free(s);
 }
 

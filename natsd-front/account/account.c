@@ -4,25 +4,24 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/keyed_hash.h"
 #include "natsd-front/account/account.h"
 
-#define NAME_BUCKETS 4096u /* a power of two */
-
-static struct account **
-bucket_of(const struct accounts *all, struct str name)
+static struct str
+name_of(const void *account)
 {
-	return (&all->by_name[XXH3_64bits(name.p, name.n) & (NAME_BUCKETS - 1)]);
+	return (str_of(((const struct account *)account)->name));
 }
 
-static void
+static int
 account_link(struct accounts *all, struct account *a)
 {
-	struct account **bucket = bucket_of(all, str_of(a->name));
+	int rc;
 
-	a->name_next = *bucket;
 	pthread_mutex_lock(&all->lock);
-	*bucket = a;
+	rc = id_table_add(&all->by_name, keyed_hash(name_of(a)), a);
 	pthread_mutex_unlock(&all->lock);
+	return (rc);
 }
 
 static struct account *
@@ -35,11 +34,11 @@ account_new(struct accounts *all, uint32_t id, struct str name)
 	a->id = id;
 	memcpy(a->name, name.p, name.n);
 	a->trie = trie_new(all->qsbr);
-	if (a->trie == NULL) {
+	if (a->trie == NULL || account_link(all, a) != 0) {
+		trie_free(a->trie);
 		free(a);
 		return (NULL);
 	}
-	account_link(all, a);
 	atomic_store_explicit(&all->by_id[id], a, memory_order_release);
 	if (id > all->highest)
 		all->highest = id;
@@ -67,8 +66,7 @@ accounts_init(struct accounts *all, struct qsbr *qsbr)
 	pthread_mutex_init(&all->lock, NULL);
 	pthread_mutex_init(&all->adding, NULL);
 	all->by_id = calloc(ACCOUNTS_MAX, sizeof(*all->by_id)); /* touched as far as used */
-	all->by_name = calloc(NAME_BUCKETS, sizeof(struct account *));
-	if (all->by_id == NULL || all->by_name == NULL)
+	if (all->by_id == NULL)
 		return (-1);
 	all->global = account_new(all, ACCOUNT_GLOBAL, STR("$G"));
 	all->system = account_new(all, ACCOUNT_SYSTEM, STR("$SYS"));
@@ -81,7 +79,7 @@ accounts_free(struct accounts *all)
 	for (uint32_t id = 1; id <= all->highest; id++)
 		account_free(all->by_id[id]);
 	free(all->by_id);
-	free(all->by_name);
+	id_table_free(&all->by_name);
 }
 
 struct account *
@@ -95,12 +93,7 @@ accounts_get(const struct accounts *all, uint32_t id)
 static struct account *
 find(const struct accounts *all, struct str name)
 {
-	struct account *a;
-
-	for (a = *bucket_of(all, name); a != NULL; a = a->name_next)
-		if (str_eq(str_of(a->name), name))
-			return (a);
-	return (NULL);
+	return (id_table_find(&all->by_name, keyed_hash(name), name, name_of));
 }
 
 struct account *
@@ -172,17 +165,14 @@ accounts_use_table(struct accounts *all, struct account_table *table, struct err
 int
 accounts_name_system(struct accounts *all, struct str name, struct err *e)
 {
-	struct account **at, *a = all->system;
+	struct account *a = all->system;
 
 	if (name.n == 0 || name.n > ACCOUNT_NAME_MAX)
 		return (err_set(e, "system account name of %zu bytes", name.n));
-	for (at = bucket_of(all, str_of(a->name)); *at != a; at = &(*at)->name_next)
-		continue;
-	*at = a->name_next;
+	id_table_remove_item(&all->by_name, keyed_hash(name_of(a)), a);
 	memset(a->name, 0, sizeof(a->name));
 	memcpy(a->name, name.p, name.n);
-	account_link(all, a);
-	return (0);
+	return (account_link(all, a) == 0 ? 0 : err_set(e, "no memory for the system account"));
 }
 
 void

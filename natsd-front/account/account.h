@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "common/base/histogram.h"
+#include "common/base/id_table.h"
 #include "common/base/qsbr.h"
 #include "common/message/account_table.h"
 #include "common/subject/trie.h"
@@ -46,14 +47,13 @@ struct account {
 	struct export_latency *_Atomic latencies;
 	struct claimed *claimed; /* its JWT (claimed.h); NULL: none */
 	atomic_bool in_service;	 /* that JWT has reached all workers and natsd-js */
-	struct account *name_next; /* same bucket */
 	char name[ACCOUNT_NAME_MAX + 1];
 };
 
 struct accounts {
 	struct account *global, *system; /* $G, and the system account, usually $SYS */
 	struct account *_Atomic *by_id;	 /* [ACCOUNTS_MAX] */
-	struct account **by_name;	 /* hash buckets */
+	struct id_table by_name;
 	pthread_mutex_t lock; /* of by_name and account.claimed; the main thread reads without it */
 	pthread_mutex_t adding; /* held by the one thread that may change by_name */
 	_Atomic uint32_t highest;	 /* of the numbers in use */

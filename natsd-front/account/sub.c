@@ -1,6 +1,5 @@
 #include "config.h"
 
-#include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -65,91 +64,28 @@ sub_retire(struct qsbr *q, struct sub *s)
 	qsbr_retire(q, &s->retire, sub_reclaim);
 }
 
-#define SUB_MAP_FIRST 4u
-
-static uint32_t
-sub_map_home(const struct sub_map *m, const struct sub *s)
+static struct str
+sid_of(const void *s)
 {
-	return (s->sid_hash & (m->size - 1));
+	return (sub_sid(s));
 }
 
 struct sub *
-sub_map_find(const struct sub_map *m, struct str sid)
+sub_map_find(const struct id_table *m, struct str sid)
 {
-	uint32_t hash = (uint32_t)keyed_hash(sid), i;
-
-	if (m->size == 0)
-		return (NULL);
-	for (i = hash & (m->size - 1); m->at[i] != NULL; i = (i + 1) & (m->size - 1))
-		if (m->at[i]->sid_hash == hash && str_eq(sub_sid(m->at[i]), sid))
-			return (m->at[i]);
-	return (NULL);
-}
-
-static void
-sub_map_put(struct sub_map *m, struct sub *s)
-{
-	uint32_t i = sub_map_home(m, s);
-
-	while (m->at[i] != NULL)
-		i = (i + 1) & (m->size - 1);
-	m->at[i] = s;
-	m->used++;
-}
-
-static int
-sub_map_grow(struct sub_map *m)
-{
-	struct sub_map bigger = { .size = m->size == 0 ? SUB_MAP_FIRST : m->size * 2 };
-	uint32_t i;
-
-	if (bigger.size <= m->size)
-		return (-1);
-	bigger.at = calloc(bigger.size, sizeof(*bigger.at));
-	if (bigger.at == NULL)
-		return (-1);
-	for (i = 0; i < m->size; i++)
-		if (m->at[i] != NULL)
-			sub_map_put(&bigger, m->at[i]);
-	free(m->at);
-	*m = bigger;
-	return (0);
+	return (id_table_find(m, (uint32_t)keyed_hash(sid), sid, sid_of));
 }
 
 int
-sub_map_add(struct sub_map *m, struct sub *s)
+sub_map_add(struct id_table *m, struct sub *s)
 {
-	if ((m->used + 1) * 4 > m->size * 3 && sub_map_grow(m) != 0)
-		return (-1);
-	sub_map_put(m, s);
-	return (0);
+	return (id_table_add(m, s->sid_hash, s));
 }
 
 void
-sub_map_remove(struct sub_map *m, struct sub *s)
+sub_map_remove(struct id_table *m, struct sub *s)
 {
-	uint32_t mask = m->size - 1, i = sub_map_home(m, s), j, home;
-
-	while (m->at[i] != s) {
-		assert(m->at[i] != NULL);
-		i = (i + 1) & mask;
-	}
-	/* Close the gap: move back whatever would not be found across it. */
-	for (j = (i + 1) & mask; m->at[j] != NULL; j = (j + 1) & mask) {
-		home = sub_map_home(m, m->at[j]);
-		if (((j - home) & mask) >= ((j - i) & mask)) {
-			m->at[i] = m->at[j];
-			i = j;
-		}
-	}
-	m->at[i] = NULL;
-	if (--m->used == 0)
-		sub_map_free(m);
-}
-
-void
-sub_map_free(struct sub_map *m)
-{
-	free(m->at);
-	*m = (struct sub_map){ .at = NULL };
+	id_table_remove_item(m, s->sid_hash, s);
+	if (m->count == 0)
+		id_table_free(m);
 }

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/id_table.h"
 #include "common/base/qsbr.h"
 #include "common/base/str.h"
 #include "common/subject/trie.h"
@@ -155,19 +156,9 @@ sub_is_of_leaf(const struct sub *s)
 	return (s->source == INTEREST_LEAF || s->source == INTEREST_HUB);
 }
 
-/*
- * sub_map - the subscriptions of one connection by their sid: open addressing, no memory while
- * empty.
- */
-struct sub_map {
-	struct sub **at; /* size entries, NULL: free */
-	uint32_t size;	 /* a power of two, or 0 */
-	uint32_t used;
-};
-
-struct sub *sub_map_find(const struct sub_map *, struct str sid);
-int sub_map_add(struct sub_map *, struct sub *); /* 0; -1: no memory.  The sid is new */
-void sub_map_remove(struct sub_map *, struct sub *);
-void sub_map_free(struct sub_map *); /* the table, not the subscriptions */
+/* sub_map - a table of subscriptions by their sid.  It holds no memory while it is empty. */
+struct sub *sub_map_find(const struct id_table *, struct str sid);
+int sub_map_add(struct id_table *, struct sub *); /* 0; -1: no memory.  The sid is new */
+void sub_map_remove(struct id_table *, struct sub *);
 
 #endif

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "common/base/array.h"
+#include "common/base/keyed_hash.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/auth/bcrypt.h"
 #include "natsd-front/auth/dn.h"
@@ -13,30 +13,23 @@
 
 /* ---- looking up ---- */
 
-/* Where the name stands, or the free slot where it belongs. */
-static size_t
-slot_of(const struct auth_table *t, struct str name, bool is_nkey)
+static struct str
+name_of(const void *user)
 {
-	size_t at = XXH3_64bits_withSeed(name.p, name.n, is_nkey) & (t->nslots - 1);
-	const struct auth_user *u;
+	return (((const struct auth_user *)user)->name);
+}
 
-	for (; t->slots[at] != 0; at = (at + 1) & (t->nslots - 1)) {
-		u = &t->users[t->slots[at] - 1];
-		if (u->is_nkey == is_nkey && str_eq(u->name, name))
-			break;
-	}
-	return (at);
+/* A user's name may equal an nkey; their hashes then differ. */
+static uint64_t
+hash_of(struct str name, bool is_nkey)
+{
+	return (keyed_hash(name) + is_nkey);
 }
 
 static const struct auth_user *
 find(const struct auth_table *t, struct str name, bool is_nkey)
 {
-	size_t at;
-
-	if (t->nslots == 0 || name.n == 0)
-		return (NULL);
-	at = slot_of(t, name, is_nkey);
-	return (t->slots[at] == 0 ? NULL : &t->users[t->slots[at] - 1]);
+	return (name.n == 0 ? NULL : id_table_find(&t->by_name, hash_of(name, is_nkey), name, name_of));
 }
 
 const struct auth_user *
@@ -102,7 +95,6 @@ add_user(struct auth_table *t, size_t i, struct err *e)
 {
 	const struct access_user *said = &t->access->users[i];
 	struct auth_user *u = &t->users[i];
-	size_t slot;
 
 	u->said = said;
 	u->is_nkey = said->nkey.n != 0;
@@ -114,11 +106,11 @@ add_user(struct auth_table *t, size_t i, struct err *e)
 		t->has_nkeys = true;
 	else
 		t->has_users = true;
-	slot = slot_of(t, u->name, u->is_nkey);
-	if (u->name.n == 0 || t->slots[slot] != 0)
+	if (u->name.n == 0 || find(t, u->name, u->is_nkey) != NULL)
 		return (err_set(e, "user without a name, or there twice: " STR_FMT,
 		    STR_ARG(u->name)));
-	t->slots[slot] = (uint32_t)i + 1;
+	if (id_table_add(&t->by_name, hash_of(u->name, u->is_nkey), u) != 0)
+		return (err_set(e, "no memory for users"));
 	t->n = i + 1;
 	if (said->account >= t->access->naccounts)
 		return (err_set(e, "user of an account that is not there"));
@@ -134,13 +126,10 @@ add_users(struct auth_table *t, bool certificates, struct err *e)
 
 	if (n == 0)
 		return (0);
-	for (t->nslots = 4; t->nslots < n * 2; t->nslots *= 2)
-		continue;
 	t->users = calloc(n, sizeof(*t->users));
-	t->slots = calloc(t->nslots, sizeof(*t->slots));
 	if (certificates)
 		t->dns = calloc(n, sizeof(*t->dns));
-	if (t->users == NULL || t->slots == NULL || (certificates && t->dns == NULL))
+	if (t->users == NULL || (certificates && t->dns == NULL))
 		return (err_set(e, "no memory for %zu users", n));
 	for (i = 0; i < n; i++)
 		if (add_user(t, i, e) != 0)
@@ -241,7 +230,7 @@ auth_table_free(struct auth_table *t)
 	free(t->dns);
 	free(t->permits);
 	free(t->users);
-	free(t->slots);
+	id_table_free(&t->by_name);
 	free(t->proxies);
 	free(t);
 }

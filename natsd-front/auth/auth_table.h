@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/base/id_table.h"
 #include "common/options/access.h"
 #include "common/options/listener.h"
 #include "common/base/err.h"
@@ -53,8 +54,7 @@ struct auth_table {
 	struct permit **permits; /* of all users, each once */
 	size_t npermits, permits_room;
 	struct dn **dns;	 /* [n]: names that are those of certificates; NULL: not asked for */
-	uint32_t *slots;	 /* open addressing by name: index + 1; 0: free */
-	size_t nslots;		 /* a power of two */
+	struct id_table by_name; /* the users */
 };
 
 /* auth_table_new - certificates: user names may be those of certificates.  NULL: the reason. */

@@ -95,7 +95,7 @@ client_may_subscribe(struct conn *c, struct str subject, struct str queue, struc
 		return (false);
 	}
 	if (c->limits->max_subs != SETTINGS_NO_SUBS_LIMIT &&
-	    c->subs.used >= c->limits->max_subs) {
+	    c->subs.count >= c->limits->max_subs) {
 		if (shared_may_log(&a->subs_logged_ns, c->worker->now.ns, SUBS_LOG_NS))
 			conn_log(c, LOG_LVL_ERROR, "maximum subscriptions exceeded");
 		conn_err(c, "maximum subscriptions exceeded");
@@ -404,15 +404,10 @@ client_greet(struct conn *c)
 void
 client_drop_subs(struct conn *c)
 {
-	uint32_t i = 0;
+	struct sub *s;
 
-	/* Removing one may move another into its place. */
-	while (c->subs.used != 0) {
-		if (c->subs.at[i] != NULL)
-			client_drop_sub(c, c->subs.at[i]);
-		else
-			i = (i + 1) & (c->subs.size - 1);
-	}
+	for (size_t at = 0; (s = id_table_next(&c->subs, &at)) != NULL; at--)
+		client_drop_sub(c, s);
 }
 
 static void

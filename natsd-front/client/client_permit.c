@@ -44,19 +44,15 @@ keep_sub(struct conn *c, const struct sub *s)
 void
 client_permit_moved(struct conn *c, const struct permit *from)
 {
-	uint32_t i = 0;
 	struct sub *s;
 
 	if (c->grants != NULL)
 		grants_moved(c->grants, from, c->permit);
-	/* Removing one may move another into its place. */
-	while (i < c->subs.size) {
-		s = c->subs.at[i];
-		if (s == NULL || keep_sub(c, s)) {
-			i++;
+	for (size_t at = 0; (s = id_table_next(&c->subs, &at)) != NULL;) {
+		if (keep_sub(c, s))
 			continue;
-		}
 		tell_removed(c, s);
 		client_drop_sub(c, s);
+		at--;
 	}
 }

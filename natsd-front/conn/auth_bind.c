@@ -73,7 +73,7 @@ check_subs(struct conn *c)
 {
 	struct worker *w = c->worker;
 
-	if (c->limits->max_subs == SETTINGS_NO_SUBS_LIMIT || c->subs.used < c->limits->max_subs)
+	if (c->limits->max_subs == SETTINGS_NO_SUBS_LIMIT || c->subs.count < c->limits->max_subs)
 		return;
 	if (shared_may_log(&c->account->subs_logged_ns, w->now.ns, SUBS_LOG_NS))
 		conn_log(c, LOG_LVL_ERROR, "maximum subscriptions exceeded");
@@ -120,7 +120,7 @@ void
 auth_rebind(struct conn *c, const struct account_settings *to, const struct auth_user *u)
 {
 	point_at(c, to, u);
-	if (c->subs.used > to->max_subs || to->max_subs == 0)
+	if (c->subs.count > to->max_subs || to->max_subs == 0)
 		check_subs(c);
 }
 

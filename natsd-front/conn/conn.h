@@ -155,7 +155,7 @@ struct conn {
 	int32_t max_payload;
 
 	uint64_t in_msgs, in_bytes, out_msgs, out_bytes, stalls;
-	struct sub_map subs;
+	struct id_table subs;
 	uint64_t subs_made; /* ever */
 	struct handle leaving; /* the subscription that goes when its marks are back (confirm.h) */
 	struct conn_labels *labels;

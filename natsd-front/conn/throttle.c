@@ -43,10 +43,10 @@ end_wait(struct conn *c)
 static void
 mark_members(struct conn *c, bool held)
 {
-	for (uint32_t i = 0; i < c->subs.size; i++) {
-		struct sub *s = c->subs.at[i];
+	struct sub *s;
 
-		if (s != NULL && s->queue_n != 0)
+	for (size_t at = 0; (s = id_table_next(&c->subs, &at)) != NULL;) {
+		if (s->queue_n != 0)
 			atomic_store_explicit(&s->held, held, memory_order_relaxed);
 	}
 }

@@ -38,8 +38,8 @@ enum gateway_mode { MODE_OPTIMISTIC, MODE_TRANSITIONING, MODE_INTEREST_ONLY };
 struct gateway_account {
 	enum gateway_mode mode;
 	bool declined;		 /* by A- */
-	struct sub_map unwanted; /* outbound and optimistic: the subjects turned down by RS- */
-	struct sub_map waiting;	 /* outbound: subscriptions, while the account is unknown here */
+	struct id_table unwanted; /* outbound and optimistic: the subjects turned down by RS- */
+	struct id_table waiting;	 /* outbound: subscriptions, while the account is unknown here */
 	char name[];
 };
 

@@ -15,7 +15,7 @@
 /* ---- sets of lines that stand in no trie ---- */
 
 static void
-set_add(struct gateway *g, struct sub_map *set, struct str key, const struct link_sub *line)
+set_add(struct gateway *g, struct id_table *set, struct str key, const struct link_sub *line)
 {
 	struct sub *s;
 
@@ -29,7 +29,7 @@ set_add(struct gateway *g, struct sub_map *set, struct str key, const struct lin
 }
 
 static void
-set_remove(struct sub_map *set, struct sub *s)
+set_remove(struct id_table *set, struct sub *s)
 {
 	if (s != NULL)
 		sub_map_remove(set, s);
@@ -37,11 +37,13 @@ set_remove(struct sub_map *set, struct sub *s)
 }
 
 static void
-set_clear(struct sub_map *set)
+set_clear(struct id_table *set)
 {
-	for (uint32_t i = 0; i < set->size; i++)
-		sub_free(set->at[i]);
-	sub_map_free(set);
+	struct sub *s;
+
+	for (size_t at = 0; (s = id_table_next(set, &at)) != NULL;)
+		sub_free(s);
+	id_table_free(set);
 }
 
 void
@@ -68,15 +70,16 @@ update_catch_all(struct gateway *g, struct str name)
 static void
 take_refusal(struct gateway *g, struct gateway_account *ga, const struct link_sub *line)
 {
-	struct sub_map *set = &ga->unwanted;
+	struct id_table *set = &ga->unwanted;
+	struct sub *s;
 
-	if (line->weight == 0 && set->used < UNWANTED_MAX)
+	if (line->weight == 0 && set->count < UNWANTED_MAX)
 		set_add(g, set, line->subject, line);
-	for (uint32_t i = 0; line->weight != 0 && i < set->size;)
-		if (set->at[i] != NULL && subject_subset(sub_subject(set->at[i]), line->subject))
-			set_remove(set, set->at[i]); /* which may move another one here */
-		else
-			i++;
+	for (size_t at = 0; line->weight != 0 && (s = id_table_next(set, &at)) != NULL;)
+		if (subject_subset(sub_subject(s), line->subject)) {
+			set_remove(set, s);
+			at--;
+		}
 }
 
 /* An A- that nats-server 2.15.2 sends for an interest-only account changes nothing. */
@@ -106,13 +109,11 @@ wanted_despite_refusals(const struct gateway *g, const struct delivery *d)
 static void
 apply_waiting(struct gateway *g, struct gateway_account *ga, struct account *a)
 {
-	for (uint32_t i = 0; i < ga->waiting.size; i++) {
-		const struct sub *s = ga->waiting.at[i];
+	const struct sub *s;
 
-		if (s != NULL)
-			link_apply_sub(&g->link, a, &(struct link_sub){ .subject = sub_subject(s),
-			    .queue = sub_queue(s), .weight = 1, .key = sub_sid(s) });
-	}
+	for (size_t at = 0; (s = id_table_next(&ga->waiting, &at)) != NULL;)
+		link_apply_sub(&g->link, a, &(struct link_sub){ .subject = sub_subject(s),
+		    .queue = sub_queue(s), .weight = 1, .key = sub_sid(s) });
 	set_clear(&ga->waiting);
 }
 

@@ -103,7 +103,7 @@ may_subscribe(struct leaf *l, const struct link_sub *s)
 	} else if (permit != NULL && !subject_has_wildcard(s->subject) &&
 	    !leaf_is_control_subject(s->subject) && !permit_publish(permit, s->subject)) {
 		violation(l, "Subscription", s->subject);
-	} else if (c->subs.used >= c->limits->max_subs && sub_map_find(&c->subs, s->key) == NULL) {
+	} else if (c->subs.count >= c->limits->max_subs && sub_map_find(&c->subs, s->key) == NULL) {
 		conn_log_seldom(c, LOG_LVL_ERROR, "maximum subscriptions exceeded");
 		conn_err(c, "maximum subscriptions exceeded");
 	} else {

@@ -159,27 +159,26 @@ link_report_subs(struct worker *w, unsigned sources)
 {
 	for (uint32_t i = 0; i < w->server_conns.size; i++) {
 		const struct conn *c = slots_at(&w->server_conns, i);
+		const struct sub *s;
 
-		for (uint32_t k = 0; c != NULL && c->link != NULL && k < c->subs.size; k++) {
-			const struct sub *s = c->subs.at[k];
-
-			if (s != NULL && (sources & INTEREST_BIT(s->source)) != 0)
+		if (c == NULL || c->link == NULL)
+			continue;
+		for (size_t at = 0; (s = id_table_next(&c->subs, &at)) != NULL;)
+			if ((sources & INTEREST_BIT(s->source)) != 0)
 				report(c->link, s, (int64_t)s->weight);
-		}
 	}
 }
 
-/* A removal may move another subscription into the same place. */
 void
 link_drop_subs(struct server_link *l, bool (*unwanted)(const struct sub *, void *), void *ctx)
 {
-	const struct sub_map *subs = &l->conn->subs;
+	struct sub *s;
 
-	for (uint32_t i = 0; i < subs->size;)
-		if (subs->at[i] != NULL && (unwanted == NULL || unwanted(subs->at[i], ctx)))
-			unsubscribe(l, subs->at[i]);
-		else
-			i++;
+	for (size_t at = 0; (s = id_table_next(&l->conn->subs, &at)) != NULL;)
+		if (unwanted == NULL || unwanted(s, ctx)) {
+			unsubscribe(l, s);
+			at--;
+		}
 }
 
 void

@@ -92,7 +92,7 @@ fill_conns(struct worker *w, const struct snapshot_ask *ask, struct snapshot_par
 			continue;
 		if (copy_conn(part, c, subs) != 0)
 			return (-1);
-		copies += 1 + (subs ? c->subs.used : 0);
+		copies += 1 + (subs ? (uint32_t)c->subs.count : 0);
 	}
 	if (ask->cid == 0)
 		part->conns_open = part->nconns;

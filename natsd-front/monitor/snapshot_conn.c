@@ -52,21 +52,18 @@ static int
 copy_subs(struct snapshot_conn *to, const struct conn *c)
 {
 	const struct sub *s;
-	uint32_t i, n = 0;
+	uint32_t n = 0;
 	size_t bytes = 0;
 	char *texts;
 
-	if (c->subs.used == 0)
+	if (c->subs.count == 0)
 		return (0);
-	for (i = 0; i < c->subs.size; i++)
-		if ((s = c->subs.at[i]) != NULL)
-			bytes += s->subject_n + s->queue_n + s->sid_n + 3u;
-	if ((to->subs = subs_block(c->subs.used, bytes, &texts)) == NULL)
+	for (size_t at = 0; (s = id_table_next(&c->subs, &at)) != NULL;)
+		bytes += s->subject_n + s->queue_n + s->sid_n + 3u;
+	if ((to->subs = subs_block((uint32_t)c->subs.count, bytes, &texts)) == NULL)
 		return (-1);
-	to->subs_bytes = c->subs.used * sizeof(*to->subs) + bytes;
-	for (i = 0; i < c->subs.size; i++) {
-		if ((s = c->subs.at[i]) == NULL)
-			continue;
+	to->subs_bytes = c->subs.count * sizeof(*to->subs) + bytes;
+	for (size_t at = 0; (s = id_table_next(&c->subs, &at)) != NULL;) {
 		to->subs[n] = (struct snapshot_sub){ .account = s->account, .cid = c->cid,
 			.msgs = s->delivered, .max = s->max };
 		to->subs[n].subject = put_text(&texts, sub_subject(s));
@@ -205,7 +202,7 @@ snapshot_conn_of(struct snapshot_conn *to, const struct conn *c, bool with_subs)
 		.out_bytes = c->out_bytes,
 		.stalls = c->stalls,
 		.throttle = throttle_report(c),
-		.nsubs = c->subs.used,
+		.nsubs = (uint32_t)c->subs.count,
 		.account = c->account->name,
 	};
 	conn_client_ip(c, to->ip);

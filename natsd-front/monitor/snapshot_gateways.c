@@ -19,7 +19,7 @@ copy_accounts(struct arena *arena, struct snapshot_gateway *to, const struct gat
 		struct snapshot_gateway_account *copy = &to->accounts[to->naccounts++];
 
 		copy->mode = modes[ga->mode];
-		copy->unwanted = ga->unwanted.used;
+		copy->unwanted = (uint32_t)ga->unwanted.count;
 		copy->name = arena_str(arena, str_of(ga->name));
 	}
 	return (true);

@@ -44,7 +44,7 @@ subscribe(struct mqtt_device *d, struct mqtt_part *p, struct str queue)
 	struct sub *sub;
 
 	if (!client_may_subscribe(c, p->subject, STR_NONE, str_of(p->key)))
-		return (c->subs.used >= c->limits->max_subs ? MQTT_QUOTA_EXCEEDED : MQTT_NOT_AUTHORIZED);
+		return (c->subs.count >= c->limits->max_subs ? MQTT_QUOTA_EXCEEDED : MQTT_NOT_AUTHORIZED);
 	if ((sub = client_subscribe(c, p->subject, queue, str_of(p->key))) == NULL)
 		return (MQTT_FAILED);
 	sub->owner = p;

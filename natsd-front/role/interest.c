@@ -3,25 +3,27 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "common/base/keyed_hash.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/account/sub_log.h"
 
-#define BUCKETS_FIRST 64u
+struct key {
+	uint64_t sid;
+	uint32_t account, role;
+};
 
 struct entry {
-	struct entry *next;
+	struct key key;
 	struct sub *sub;
-	uint64_t sid, life;
-	unsigned role, ring;
+	uint64_t life;
+	unsigned ring;
 };
 
 struct interest {
 	pthread_mutex_t lock;
-	struct entry **buckets;
-	uint32_t size; /* a power of two */
-	uint32_t used;
+	struct id_table entries;
 };
 
 struct interest *
@@ -31,56 +33,22 @@ interest_new(void)
 
 	if (in == NULL)
 		return (NULL);
-	in->buckets = calloc(BUCKETS_FIRST, sizeof(struct entry *));
-	if (in->buckets == NULL) {
-		free(in);
-		return (NULL);
-	}
-	in->size = BUCKETS_FIRST;
 	pthread_mutex_init(&in->lock, NULL);
 	return (in);
 }
 
-static struct entry **
-bucket_of(const struct interest *in, unsigned role, uint32_t account, uint64_t sid)
+static struct str
+bytes_of(const void *key) /* or an entry, which begins with its key */
 {
-	uint64_t h = (sid ^ (uint64_t)account << 40 ^ (uint64_t)role << 60) * 0x9e3779b97f4a7c15ull;
-
-	return (&in->buckets[(h >> 32) & (in->size - 1)]);
+	return ((struct str){ key, sizeof(struct key) });
 }
 
-static struct entry **
+static struct entry *
 find(const struct interest *in, unsigned role, uint32_t account, uint64_t sid)
 {
-	struct entry **e = bucket_of(in, role, account, sid);
+	struct key key = { sid, account, role };
 
-	while (*e != NULL &&
-	    ((*e)->role != role || (*e)->sid != sid || (*e)->sub->account->id != account))
-		e = &(*e)->next;
-	return (e);
-}
-
-static void
-grow(struct interest *in)
-{
-	struct interest bigger = { .size = in->size * 2 };
-	struct entry *e, **to;
-	uint32_t i;
-
-	bigger.buckets = calloc(bigger.size, sizeof(struct entry *));
-	if (bigger.buckets == NULL)
-		return; /* longer chains, nothing worse */
-	for (i = 0; i < in->size; i++) {
-		while ((e = in->buckets[i]) != NULL) {
-			in->buckets[i] = e->next;
-			to = bucket_of(&bigger, e->role, e->sub->account->id, e->sid);
-			e->next = *to;
-			*to = e;
-		}
-	}
-	free(in->buckets);
-	in->buckets = bigger.buckets;
-	in->size = bigger.size;
+	return (id_table_find(&in->entries, keyed_hash(bytes_of(&key)), bytes_of(&key), bytes_of));
 }
 
 static void
@@ -124,14 +92,12 @@ role_sub(struct shared *sh, unsigned role, struct account *a, uint64_t sid, stru
 }
 
 static void
-remove_at(struct interest *in, struct shared *sh, struct entry **at)
+entry_remove(struct interest *in, struct shared *sh, struct entry *e)
 {
-	struct entry *e = *at;
-
-	*at = e->next;
-	sub_out(sh, e->sub);
+	id_table_remove_item(&in->entries, keyed_hash(bytes_of(e)), e);
+	if (e->sub != NULL)
+		sub_out(sh, e->sub);
 	free(e);
-	in->used--;
 }
 
 /* Known under that id already: the same again, or another subject in its place. */
@@ -142,7 +108,7 @@ renew(struct shared *sh, struct entry *e, struct str subject, struct str queue)
 
 	if (str_eq(sub_subject(e->sub), subject) && str_eq(sub_queue(e->sub), queue))
 		return (0);
-	s = role_sub(sh, e->role, e->sub->account, e->sid, subject, queue);
+	s = role_sub(sh, e->key.role, e->sub->account, e->key.sid, subject, queue);
 	if (s == NULL)
 		return (-1);
 	sub_out(sh, e->sub);
@@ -154,24 +120,16 @@ static struct entry *
 entry_new(struct interest *in, struct shared *sh, unsigned role, struct account *a, uint64_t sid,
     struct str subject, struct str queue)
 {
-	struct entry *e = calloc(1, sizeof(*e)), **at;
+	struct entry *e = calloc(1, sizeof(*e));
 
 	if (e == NULL)
 		return (NULL);
-	e->sub = role_sub(sh, role, a, sid, subject, queue);
-	if (e->sub == NULL) {
-		free(e);
-		return (NULL);
-	}
-	e->role = role;
-	e->sid = sid;
-	if (in->used >= in->size)
-		grow(in);
-	at = bucket_of(in, role, a->id, sid);
-	e->next = *at;
-	*at = e;
-	in->used++;
-	return (e);
+	e->key = (struct key){ sid, a->id, role };
+	if (id_table_add(&in->entries, keyed_hash(bytes_of(e)), e) == 0 &&
+	    (e->sub = role_sub(sh, role, a, sid, subject, queue)) != NULL)
+		return (e);
+	entry_remove(in, sh, e);
+	return (NULL);
 }
 
 int
@@ -182,7 +140,7 @@ interest_sub(struct interest *in, struct shared *sh, unsigned role, unsigned rin
 	int rc = -1;
 
 	pthread_mutex_lock(&in->lock);
-	e = *find(in, role, a->id, sid);
+	e = find(in, role, a->id, sid);
 	if (e == NULL)
 		e = entry_new(in, sh, role, a, sid, subject, queue);
 	if (e != NULL && renew(sh, e, subject, queue) == 0) {
@@ -197,12 +155,12 @@ interest_sub(struct interest *in, struct shared *sh, unsigned role, unsigned rin
 int
 interest_announce(struct interest *in, struct shared *sh)
 {
+	struct entry *e;
 	bool ok = true;
 
 	pthread_mutex_lock(&in->lock);
-	for (uint32_t i = 0; i < in->size; i++)
-		for (struct entry *e = in->buckets[i]; e != NULL; e = e->next)
-			ok &= e->sub->announced || sub_log_add(sh->sub_log, e->sub);
+	for (size_t at = 0; (e = id_table_next(&in->entries, &at)) != NULL;)
+		ok &= e->sub->announced || sub_log_add(sh->sub_log, e->sub);
 	pthread_mutex_unlock(&in->lock);
 	return (ok ? 0 : -1);
 }
@@ -212,13 +170,12 @@ interest_unsub(struct interest *in, struct shared *sh, unsigned role, struct acc
     uint64_t sid)
 {
 	struct str subject = STR_NONE;
-	struct entry **at;
+	struct entry *e;
 
 	pthread_mutex_lock(&in->lock);
-	at = find(in, role, a->id, sid);
-	if (*at != NULL) {
-		subject = sub_subject((*at)->sub);
-		remove_at(in, sh, at);
+	if ((e = find(in, role, a->id, sid)) != NULL) {
+		subject = sub_subject(e->sub);
+		entry_remove(in, sh, e);
 	}
 	pthread_mutex_unlock(&in->lock);
 	return (subject);
@@ -228,45 +185,25 @@ void
 interest_synced(struct interest *in, struct shared *sh, unsigned role, unsigned ring,
     uint64_t life)
 {
-	struct entry **at;
-	uint32_t i;
-
-	pthread_mutex_lock(&in->lock);
-	for (i = 0; i < in->size; i++) {
-		at = &in->buckets[i];
-		while (*at != NULL) {
-			if ((*at)->role == role && (*at)->ring == ring && (*at)->life < life)
-				remove_at(in, sh, at);
-			else
-				at = &(*at)->next;
-		}
-	}
-	pthread_mutex_unlock(&in->lock);
-}
-
-uint32_t
-interest_count(struct interest *in, unsigned role)
-{
 	struct entry *e;
-	uint32_t i, n = 0;
 
 	pthread_mutex_lock(&in->lock);
-	for (i = 0; i < in->size; i++)
-		for (e = in->buckets[i]; e != NULL; e = e->next)
-			n += e->role == role;
+	for (size_t at = 0; (e = id_table_next(&in->entries, &at)) != NULL;)
+		if (e->key.role == role && e->ring == ring && e->life < life) {
+			entry_remove(in, sh, e);
+			at--;
+		}
 	pthread_mutex_unlock(&in->lock);
-	return (n);
 }
 
 void
 interest_free(struct interest *in, struct shared *sh)
 {
-	uint32_t i;
+	struct entry *e;
 
-	for (i = 0; i < in->size; i++)
-		while (in->buckets[i] != NULL)
-			remove_at(in, sh, &in->buckets[i]);
-	free(in->buckets);
+	for (size_t at = 0; (e = id_table_next(&in->entries, &at)) != NULL; at--)
+		entry_remove(in, sh, e);
+	id_table_free(&in->entries);
 	pthread_mutex_destroy(&in->lock);
 	free(in);
 }

@@ -37,6 +37,4 @@ void interest_synced(struct interest *, struct shared *, unsigned role, unsigned
 /* interest_announce - adds those made before sh->sub_log existed to it.  0; -1: no memory. */
 int interest_announce(struct interest *, struct shared *);
 
-uint32_t interest_count(struct interest *, unsigned role);
-
 #endif

@@ -293,12 +293,12 @@ cluster_reload(struct cluster *cl, const struct settings *old)
 /* ---- monitoring ---- */
 
 static int
-list_subs(struct buf *out, const struct sub_map *subs)
+list_subs(struct buf *out, const struct id_table *subs)
 {
-	for (uint32_t i = 0; i < subs->size; i++) {
-		const struct sub *s = subs->at[i];
+	const struct sub *s;
 
-		if (s != NULL && buf_addf(out, "%s " STR_FMT " " STR_FMT "\n", s->account->name,
+	for (size_t at = 0; (s = id_table_next(subs, &at)) != NULL;) {
+		if (buf_addf(out, "%s " STR_FMT " " STR_FMT "\n", s->account->name,
 		    STR_ARG(sub_subject(s)), STR_ARG(sub_queue(s))) != 0)
 			return (-1);
 	}
@@ -313,7 +313,7 @@ report_one(struct route_report *to, const struct route *r, bool subs)
 	*to = (struct route_report){ .rid = c->cid, .port = c->port, .rtt_ns = c->rtt_ns,
 		.in_msgs = c->in_msgs, .in_bytes = c->in_bytes,
 		.out_msgs = c->out_msgs, .out_bytes = c->out_bytes,
-		.pending = c->out.pending, .subs = c->subs.used,
+		.pending = c->out.pending, .subs = c->subs.count,
 		.start_wall_ns = c->start_wall_ns, .last_wall_ns = c->last_wall_ns,
 		.account = r->place.dedicated != NULL ? r->place.dedicated->name : NULL,
 		.compression = compression_name(compression_in_use(&r->link, r->compression)),

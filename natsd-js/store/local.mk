@@ -8,7 +8,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/base/deadlines.c natsd-js/store/base/deadlines.h natsd-js/store/base/discard.c \
 	natsd-js/store/base/discard.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \
 	natsd-js/store/base/record.c natsd-js/store/base/record.h natsd-js/store/base/seqset.c \
-	natsd-js/store/base/seqset.h natsd-js/store/base/table.c natsd-js/store/base/table.h \
+	natsd-js/store/base/seqset.h \
 	natsd-js/store/core/owner.c natsd-js/store/core/owner.h natsd-js/store/core/stream.c \
 	natsd-js/store/core/timeline.c natsd-js/store/core/timeline.h natsd-js/store/find/find_time.c \
 	natsd-js/store/core/stream.h natsd-js/store/core/keys_file.c natsd-js/store/core/keys_file.h \

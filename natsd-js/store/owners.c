@@ -159,6 +159,8 @@ owner_free(struct store *store)
 		open_block_close(store, &store->blocks->open[i]);
 	doorbell_close(&store->bell);
 	wheel_free(store->expiry->wheel);
+	id_table_free(&store->by_uid);
+	id_table_free(&store->by_name);
 	buf_free(&store->scratch);
 	free(store->blocks->window.data);
 	free(store->index_path);

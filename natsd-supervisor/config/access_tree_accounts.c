@@ -252,7 +252,7 @@ one_account(struct access_tree *t, const struct conf_item *item)
 static void
 account_names(struct access_tree *t, const struct conf_value *v)
 {
-	struct names seen = { .at = NULL };
+	struct names seen = { .table.count = 0 };
 	int rc = 1;
 
 	for (size_t i = 0; i < v->array.n && rc >= 0; i++) {

@@ -6,12 +6,13 @@
 
 #include <stddef.h>
 
+#include "common/base/arena.h"
+#include "common/base/id_table.h"
 #include "common/base/str.h"
 
 struct names { /* all zero: empty */
-	struct str *at; /* slots; a free one has p == NULL */
-	size_t size;	/* a power of two, or 0 */
-	size_t n;
+	struct id_table table;
+	struct arena items;
 };
 
 /* names_add - 1: it is new and now among them, borrowed; 0: it was there; -1: no memory. */

@@ -15,6 +15,7 @@ struct discarded {
 };
 
 #define SORTING_BYTES 65536u
+#define TABLE_PART_STEPS 64u
 
 static bool process_ends;
 
@@ -77,4 +78,30 @@ discard_more(struct discarded **list)
 		if (steps_spent())
 			return;
 	}
+}
+
+struct draining {
+	struct id_table table;
+	size_t cursor;
+	bool items;
+};
+
+static bool
+free_table_part(void *state)
+{
+	struct draining *d = state;
+	size_t before = d->table.count;
+	bool done = id_table_free_part(&d->table, &d->cursor, d->items);
+
+	steps_take((d->items ? 2 * (before - d->table.count) : 0) + (done ? 0 : TABLE_PART_STEPS));
+	return (done);
+}
+
+void
+discard_table(struct discarded **list, struct id_table *t, bool items)
+{
+	struct draining d = { .table = *t, .items = items };
+
+	discard(list, free_table_part, &d, sizeof(d));
+	*t = (struct id_table){ .count = 0 };
 }

@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/base/id_table.h"
+
 struct discarded; /* a list of them; NULL: empty */
 
 /* Frees a piece, and counts its steps.  true: nothing is left. */
@@ -19,5 +21,8 @@ typedef bool discard_fn(void *state);
  */
 void discard(struct discarded **list, discard_fn *, void *state, size_t state_bytes);
 void discard_more(struct discarded **list);
+
+/* discard_table - leaves the table empty, and discards its memory; with `items` also each of them, by free(). */
+void discard_table(struct discarded **list, struct id_table *, bool items);
 
 #endif

@@ -85,66 +85,59 @@ store_file_open(struct disk *disk, int folder, const char *name, enum disk_open 
 
 /* ---- its streams ---- */
 
-static struct stream **
-uid_bucket(struct store *store, uint64_t uid)
+struct full_name {
+	struct str account, name;
+};
+
+static uint64_t
+name_hash(struct str account, struct str name)
 {
-	return (&store->by_uid[uid % STORE_BUCKETS]);
+	return (keyed_hash(account) * 31 + keyed_hash(name));
 }
 
-static struct stream **
-name_bucket(struct store *store, struct str account, struct str name)
+static bool
+is_visible_as(const void *stream, const void *key)
 {
-	return (&store->by_name[(keyed_hash(account) * 31 + keyed_hash(name)) % STORE_BUCKETS]);
+	const struct stream *s = stream;
+	const struct full_name *n = key;
+
+	return (!s->hidden && str_eq(s->name, n->name) && str_eq(s->account, n->account));
 }
 
 struct stream *
 store_by_uid(struct store *store, uint64_t uid)
 {
-	struct stream *s = *uid_bucket(store, uid);
-
-	while (s != NULL && s->uid != uid)
-		s = s->next_uid;
-	return (s);
+	return (id_table_get(&store->by_uid, uid));
 }
 
 struct stream *
 store_by_name(struct store *store, struct str account, struct str name)
 {
-	struct stream *s = *name_bucket(store, account, name);
-
-	while (s != NULL && (s->hidden || !(str_eq(s->name, name) && str_eq(s->account, account))))
-		s = s->next_name;
-	return (s);
+	return (id_table_match(&store->by_name, name_hash(account, name),
+	    &(struct full_name){ account, name }, is_visible_as));
 }
 
-void
+int
 store_link(struct store *store, struct stream *s)
 {
-	struct stream **bucket = uid_bucket(store, s->uid);
-
-	s->next_uid = *bucket;
-	*bucket = s;
-	bucket = name_bucket(store, s->account, s->name);
-	s->next_name = *bucket;
-	*bucket = s;
+	if (id_table_add(&store->by_uid, s->uid, s) != 0 ||
+	    id_table_add(&store->by_name, name_hash(s->account, s->name), s) != 0) {
+		id_table_remove_item(&store->by_uid, s->uid, s);
+		return (-1);
+	}
 	s->next_all = store->all;
 	if (store->all != NULL)
 		store->all->prev_all = s;
 	store->all = s;
 	store->stream_count++;
+	return (0);
 }
 
 void
 store_unlink(struct store *store, struct stream *s)
 {
-	struct stream **at;
-
-	for (at = uid_bucket(store, s->uid); *at != s; at = &(*at)->next_uid)
-		;
-	*at = s->next_uid;
-	for (at = name_bucket(store, s->account, s->name); *at != s; at = &(*at)->next_name)
-		;
-	*at = s->next_name;
+	id_table_remove_item(&store->by_uid, s->uid, s);
+	id_table_remove_item(&store->by_name, name_hash(s->account, s->name), s);
 	if (s->prev_all != NULL)
 		s->prev_all->next_all = s->next_all;
 	else
@@ -207,7 +200,6 @@ store_name_hash(struct str account, struct str name)
 	return (XXH3_64bits_withSeed(name.p, name.n, XXH3_64bits(account.p, account.n)));
 }
 
-/* Other bits than those that choose a bucket among the streams of one owner. */
 struct store *
 owner_of_name(const struct store_shared *shared, struct str account, struct str name)
 {

@@ -18,8 +18,6 @@
 #include "natsd-js/store/base/discard.h"
 #include "natsd-js/store/store.h"
 
-#define STORE_BUCKETS 4096u
-
 enum store_journal { /* types of the journal's records */
 	STORE_J_MESSAGE = 1,
 	STORE_J_REMOVE,
@@ -113,7 +111,8 @@ struct store {
 	struct journal_writer *writer;
 	bool replaying;
 
-	struct stream *by_uid[STORE_BUCKETS], *by_name[STORE_BUCKETS], *all;
+	struct id_table by_uid, by_name;
+	struct stream *all;
 	uint32_t stream_count;
 	struct stream *dirty; /* those with changes that only the journal has */
 	struct dead_stream *dead;
@@ -186,12 +185,12 @@ int store_file_open(struct disk *, int folder, const char *name, enum disk_open,
 
 /*
  * store_by_uid, store_by_name - NULL: none.  The latter skips hidden streams.  Neither reads an unread one.
- * store_link, store_unlink - the stream is known from now on, or no longer.
+ * store_link, store_unlink - the stream is known from now on, or no longer.  0; -1: no memory.
  * store_dead_add - the folder of a deleted stream is to be removed; -1: no memory.
  */
 struct stream *store_by_uid(struct store *, uint64_t uid);
 struct stream *store_by_name(struct store *, struct str account, struct str name);
-void store_link(struct store *, struct stream *);
+int store_link(struct store *, struct stream *);
 void store_unlink(struct store *, struct stream *);
 int store_dead_add(struct store *, uint64_t uid, bool named);
 uint64_t store_uid_make(struct store *); /* one that was never used */

@@ -30,7 +30,6 @@ enum stream_folder {
 
 struct stream {
 	struct store *store;
-	struct stream *next_uid, *next_name; /* in their buckets */
 	struct stream *next_all, *prev_all;
 	struct stream *next_dirty, **prev_dirty;
 	uint64_t dirty_since; /* the store's cuts_begun then */

@@ -35,7 +35,7 @@ add(struct census *c, uint32_t hash, struct str subject, const struct sum *sum)
 	struct name *n = row == NULL ? NULL : (void *)(row + c->kind->row_bytes);
 
 	steps_take(ROW_STEPS);
-	if (n == NULL || table_add(&c->rows, hash, n) != 0) {
+	if (n == NULL || id_table_add(&c->rows, hash, n) != 0) {
 		c->failed = true;
 		return (false);
 	}
@@ -51,7 +51,7 @@ visit(void *arg, struct str subject, const struct sum *sum)
 	struct census *c = arg;
 	uint32_t hash = (uint32_t)keyed_hash(subject);
 
-	return (table_find(&c->rows, hash, subject, name_text) != NULL || add(c, hash, subject, sum));
+	return (id_table_find(&c->rows, hash, subject, name_text) != NULL || add(c, hash, subject, sum));
 }
 
 void
@@ -59,7 +59,7 @@ census_change(struct census *c, const struct change *change)
 {
 	struct str subject = subject_text(change->sum);
 	uint32_t hash = (uint32_t)keyed_hash(subject);
-	char *name = table_find(&c->rows, hash, subject, name_text);
+	char *name = id_table_find(&c->rows, hash, subject, name_text);
 	struct sum sum = sum_of(change->sum);
 
 	if (name != NULL)
@@ -105,6 +105,6 @@ census_end(struct census *c)
 		return;
 	c->stream->store->find->census_rows -= c->rows.count;
 	walk_free(c->walk);
-	table_discard(&c->rows, false, &c->stream->store->discarded);
+	discard_table(&c->stream->store->discarded, &c->rows, false);
 	discard(&c->stream->store->discarded, free_rows, &c->memory, sizeof(c->memory));
 }

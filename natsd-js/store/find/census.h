@@ -30,7 +30,7 @@ struct census {
 	void *arg;
 	struct stream *stream; /* NULL: it was not begun */
 	struct walk *walk; /* NULL: it has ended */
-	struct table rows;
+	struct id_table rows;
 	struct arena memory;
 	bool failed; /* out of memory; the callbacks may set it */
 };

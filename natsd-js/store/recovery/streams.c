@@ -72,8 +72,11 @@ stream_new(struct store *store, uint64_t uid, int64_t created, struct str accoun
 	s->created = created;
 	s->account = (struct str){ .p = text, .n = account.n };
 	s->name = (struct str){ .p = text + account.n, .n = name.n };
-	store_link(store, s);
-	return (s);
+	if (store_link(store, s) == 0)
+		return (s);
+	free(s);
+	free(text);
+	return (NULL);
 }
 
 void

@@ -6,7 +6,7 @@
 #include "common/base/keyed_hash.h"
 #include "natsd-js/store/subject/prefixes.h"
 
-#define GROUP_EXTRA 32u /* bytes of malloc and of the table, per group */
+#define GROUP_EXTRA 40u /* bytes of malloc and of the table, per group */
 
 static void
 store_link(struct prefix_link **head, struct prefix_link *link)
@@ -43,7 +43,7 @@ prefix_of(const char *p, size_t n)
 struct prefix_group *
 prefixes_find(const struct prefixes *t, struct str prefix)
 {
-	return (table_find(&t->groups, (uint32_t)keyed_hash(prefix), prefix, prefix_text));
+	return (id_table_find(&t->groups, (uint32_t)keyed_hash(prefix), prefix, prefix_text));
 }
 
 static void
@@ -64,7 +64,7 @@ group_prune(struct prefixes *t, struct prefix_group *g)
 	while (g != NULL && g->groups == NULL && g->subjects == NULL) {
 		struct prefix_group *parent = g->parent;
 
-		table_remove(&t->groups, g->hash, g);
+		id_table_remove_item(&t->groups, g->hash, g);
 		if (parent != NULL)
 			group_unlink(t, g);
 		t->bytes -= sizeof(*g) + g->len + GROUP_EXTRA;
@@ -77,14 +77,14 @@ static struct prefix_group *
 group_get(struct prefixes *t, struct str prefix)
 {
 	uint32_t hash = (uint32_t)keyed_hash(prefix);
-	struct prefix_group *g = table_find(&t->groups, hash, prefix, prefix_text), *parent = NULL;
+	struct prefix_group *g = id_table_find(&t->groups, hash, prefix, prefix_text), *parent = NULL;
 
 	if (g != NULL)
 		return (g);
 	if (prefix.n > 0 && (parent = group_get(t, prefix_of(prefix.p, prefix.n - 1))) == NULL)
 		return (NULL);
 	g = malloc(sizeof(*g) + prefix.n);
-	if (g == NULL || table_add(&t->groups, hash, g) != 0) {
+	if (g == NULL || id_table_add(&t->groups, hash, g) != 0) {
 		free(g);
 		group_prune(t, parent);
 		return (NULL);
@@ -132,6 +132,6 @@ prefixes_clear(struct prefixes *t, struct discarded **list)
 		c->subject = NULL;
 		memset(c->groups, 0, sizeof(c->groups));
 	}
-	table_discard(&t->groups, true, list);
+	discard_table(list, &t->groups, true);
 	t->bytes = 0;
 }

@@ -12,8 +12,9 @@
 #include <stddef.h>
 #include <sys/queue.h>
 
+#include "common/base/id_table.h"
 #include "common/base/str.h"
-#include "natsd-js/store/base/table.h"
+#include "natsd-js/store/base/discard.h"
 
 #define PREFIX_TOKENS_MAX 12u /* bounds the groups that one subject can make */
 
@@ -38,7 +39,7 @@ struct prefix_cursor {
 };
 
 struct prefixes {
-	struct table groups;
+	struct id_table groups;
 	LIST_HEAD(, prefix_cursor) cursors;
 	size_t bytes; /* that the groups take */
 };

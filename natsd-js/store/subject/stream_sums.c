@@ -415,11 +415,10 @@ stream_sums_cut(struct stream *s, struct sums_job *j)
 static void
 dirty_again(struct subjects *t, uint32_t cut)
 {
-	struct table_cursor cursor = { .part = 0 };
 	struct subject_sum *sum;
 
 	steps_take(t->sums.count);
-	for (; (sum = table_at(&t->sums, &cursor)) != NULL; cursor.slot++)
+	for (size_t cursor = 0; (sum = id_table_next(&t->sums, &cursor)) != NULL;)
 		if (sum->cut >= cut)
 			subjects_changed(t, sum);
 }

@@ -27,13 +27,13 @@ hash_of(const struct subject_sum *s)
 struct subject_sum *
 subjects_find(const struct subjects *t, struct str subject)
 {
-	return (table_find(&t->sums, (uint32_t)keyed_hash(subject), subject, text_of));
+	return (id_table_find(&t->sums, (uint32_t)keyed_hash(subject), subject, text_of));
 }
 
 static size_t
 bytes_of(const struct subject_sum *s)
 {
-	return (offsetof(struct subject_sum, text) + s->len + 24); /* with malloc and the table */
+	return (offsetof(struct subject_sum, text) + s->len + 32); /* with malloc and the table */
 }
 
 static struct subject_sum *
@@ -48,12 +48,12 @@ add(struct subjects *t, struct str subject, uint32_t hash)
 	s->tag = subject_tag_with(subject, hash);
 	if (subject.n > 0)
 		memcpy(s->text, subject.p, subject.n);
-	if (table_add(&t->sums, hash_of(s), s) != 0) {
+	if (id_table_add(&t->sums, hash_of(s), s) != 0) {
 		free(s);
 		return (NULL);
 	}
 	if (prefixes_add(&t->prefixes, subject, &s->link) != 0) {
-		table_remove(&t->sums, hash_of(s), s);
+		id_table_remove_item(&t->sums, hash_of(s), s);
 		free(s);
 		return (NULL);
 	}
@@ -85,7 +85,7 @@ subjects_get(struct subjects *t, struct str subject, bool *added)
 	if (t->repeated && s != NULL && str_eq(subject_text(s), subject))
 		return (s);
 	hash = (uint32_t)keyed_hash(subject);
-	s = table_find(&t->sums, hash, subject, text_of);
+	s = id_table_find(&t->sums, hash, subject, text_of);
 	if (s == NULL)
 		*added = (s = add(t, subject, hash)) != NULL;
 	t->repeated = s == t->recent;
@@ -99,7 +99,7 @@ subjects_forget(struct subjects *t, struct subject_sum *s)
 	size_t grouped = t->prefixes.bytes;
 
 	t->recent = NULL;
-	table_remove(&t->sums, hash_of(s), s);
+	id_table_remove_item(&t->sums, hash_of(s), s);
 	prefixes_remove(&t->prefixes, subject_text(s), &s->link);
 	t->bytes -= bytes_of(s) + grouped - t->prefixes.bytes;
 	subjects_clean(t, s);
@@ -198,16 +198,18 @@ bool
 subjects_trim(struct subjects *t, uint32_t landed)
 {
 	while (t->trim_left > 0 && (t->sweeping || t->bytes > t->trim_to)) {
-		struct subject_sum *s = table_at(&t->sums, &t->hand);
+		struct subject_sum *s = id_table_next(&t->sums, &t->hand);
 
 		t->trim_left--;
 		if (s != NULL && !s->dirty && s->cut <= landed && (s->count == 0 || t->bytes > t->trim_to)) {
 			t->partial |= s->count > 0;
 			subjects_forget(t, s);
+			t->hand--;
 			steps_take(FORGET_STEPS);
 		} else if (s != NULL) {
-			t->hand.slot++;
 			steps_take(1);
+		} else {
+			t->hand = 0;
 		}
 		if (steps_spent())
 			return (false);
@@ -221,7 +223,7 @@ void
 subjects_clear(struct subjects *t, struct discarded **list)
 {
 	prefixes_clear(&t->prefixes, list);
-	table_discard(&t->sums, true, list);
+	discard_table(list, &t->sums, true);
 	t->recent = NULL;
 	LIST_INIT(&t->dirty_list);
 	LIST_INIT(&t->behind_list);

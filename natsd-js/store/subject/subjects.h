@@ -31,14 +31,14 @@ struct subject_sum {
 };
 
 struct subjects {
-	struct table sums; /* by the keyed half of their tags */
+	struct id_table sums; /* by the keyed half of their tags */
 	struct prefixes prefixes;
 	struct subject_sum *recent; /* that was found or added last; NULL */
 	bool repeated;		    /* twice in a row */
 	size_t bytes; /* of all sums and prefixes */
 	LIST_HEAD(, subject_sum) dirty_list, behind_list; /* a sum that is behind is dirty, too */
 	size_t dirty, behind;				  /* how many */
-	struct table_cursor hand; /* where the next one to give up is looked for */
+	size_t hand; /* where the next one to give up is looked for */
 	size_t trim_to, trim_left; /* bytes that may stay; sums that are still to be looked at */
 	uint64_t count; /* subjects with messages, in memory or not */
 	bool sweeping;	/* this trim gives up the sums without messages, even below trim_to */

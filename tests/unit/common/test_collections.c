@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include "common/base/array.h"
 #include "common/base/histogram.h"
 #include "common/base/id_table.h"
 #include "common/base/sort.h"
@@ -75,7 +76,7 @@ END_TEST
 START_TEST(ids_survive_the_removal_of_others)
 {
 	struct seed seed = seed_start("id_table");
-	struct id_table table = { .slots = NULL };
+	struct id_table table = { .count = 0 };
 	uint64_t ids[ITEMS];
 	bool there[ITEMS] = { false };
 
@@ -179,7 +180,64 @@ START_TEST(a_sort_takes_turns)
 }
 END_TEST
 
+/* The inverse of the table's multiplier makes ids that all belong to its first part. */
+static uint64_t
+id_of(uint64_t i, bool crowded)
+{
+	return (crowded ? (i << 32) * UINT64_C(0xf1de83e19937733d) : i / 2);
+}
+
+static bool
+is_same(const void *item, const void *key)
+{
+	return (item == key);
+}
+
+START_TEST(a_walk_that_removes_misses_no_item_of_a_large_table)
+{
+	static bool seen[30000];
+	size_t count = _i ? 8000 : sizeof(seen);
+	struct id_table t = { .count = 0 };
+	bool *item;
+
+	memset(seen, 0, sizeof(seen));
+	for (size_t i = 0; i < count; i++)
+		if (id_table_add(&t, id_of(i, _i), &seen[i]) != 0)
+			ck_abort_msg("item %zu is refused", i);
+	ck_assert(t.depth > 0 && t.depth <= 6);
+	for (size_t at = 0; (item = id_table_next(&t, &at)) != NULL; *item = true)
+		if ((item - seen) % 4 == 0) {
+			id_table_remove_item(&t, id_of((size_t)(item - seen), _i), item);
+			at--;
+		}
+	ck_assert_uint_eq(t.count, count / 4 * 3);
+	for (size_t i = 0; i < count; i++)
+		if (!seen[i] || (id_table_match(&t, id_of(i, _i), &seen[i], is_same) == NULL) != (i % 4 == 0))
+			ck_abort_msg("item %zu is missed or misplaced", i);
+	id_table_free(&t);
+}
+END_TEST
+
+START_TEST(an_array_keeps_its_elements_and_refuses_an_overflow)
+{
+	uint64_t *at = NULL;
+	uint32_t room = 0;
+
+	for (uint32_t i = 0; i < 100; i++) {
+		ck_assert_int_eq(ARRAY_RESERVE_ZEROED(at, room, i + 1), 0);
+		at[i] += i;
+	}
+	ck_assert_int_eq(ARRAY_RESERVE(at, room, UINT32_MAX - 1), -1);
+	ck_assert_uint_eq(room, 128);
+	for (uint32_t i = 0; i < room; i++)
+		ck_assert_uint_eq(at[i], i < 100 ? i : 0);
+	free(at);
+}
+END_TEST
+
 UNIT_MAIN("collections",
+    tcase_add_test(tc, an_array_keeps_its_elements_and_refuses_an_overflow);
+    tcase_add_loop_test(tc, a_walk_that_removes_misses_no_item_of_a_large_table, 0, 2);
     tcase_add_loop_test(tc, a_sort_takes_turns, 0, 7);
     tcase_add_test(tc, a_tree_stays_ordered_and_shallow);
     tcase_add_test(tc, filters_are_found_once);

@@ -80,7 +80,7 @@ START_TEST(test_sub_map_against_a_list)
 {
 	enum { SIDS = 300, TURNS = 20000 };
 	static struct sub *list[SIDS];
-	struct sub_map map = { .at = NULL };
+	struct id_table map = { .count = 0 };
 	uint64_t random = 88172645463325252ull;
 	unsigned turn, i, used = 0;
 	char sid[32];
@@ -103,7 +103,7 @@ START_TEST(test_sub_map_against_a_list)
 			list[i] = NULL;
 			used--;
 		}
-		ck_assert_uint_eq(map.used, used);
+		ck_assert_uint_eq(map.count, used);
 	}
 	for (i = 0; i < SIDS; i++) {
 		if (list[i] == NULL)
@@ -111,7 +111,7 @@ START_TEST(test_sub_map_against_a_list)
 		sub_map_remove(&map, list[i]);
 		sub_free(list[i]);
 	}
-	ck_assert_ptr_null(map.at);
+	ck_assert_ptr_null(map.only);
 }
 END_TEST
 

@@ -315,7 +315,7 @@ END_TEST
 START_TEST(many_names)
 {
 	static char text[20000][8];
-	struct names n = { .at = NULL };
+	struct names n = { .table.count = 0 };
 
 	for (size_t i = 0; i < 20000; i++) {
 		snprintf(text[i], sizeof(text[i]), "n%zu", i);
@@ -325,7 +325,7 @@ START_TEST(many_names)
 		ck_assert_int_eq(names_add(&n, str_of(text[i])), 0);
 	ck_assert_int_eq(names_add(&n, STR("")), 1);
 	ck_assert_int_eq(names_add(&n, STR_NONE), 0);
-	ck_assert_uint_eq(n.n, 20001);
+	ck_assert_uint_eq(n.table.count, 20001);
 	names_free(&n);
 }
 END_TEST
