@@ -25,7 +25,7 @@ common_libcommon_a_SOURCES = \
 	common/journal/journal_ahead.c common/journal/journal_coded.c common/journal/journal_open.c common/journal/journal_repair.c common/journal/journal_scan.c common/journal/journal_segment.c common/journal/journal_status.c common/journal/journal_thread.c \
 	common/journal/journal_witness.c \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
-	common/base/array.h common/base/array.c \
+	common/base/array.h common/base/array.c common/base/heap.h common/base/heap.c \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \
 	common/base/sort.h common/base/sort.c \

@@ -1,10 +1,10 @@
 #include "config.h"
 
+#include "common/base/array.h"
 #include "common/base/steps.h"
 #include "natsd-js/consumer/order_keys.h"
 #include "natsd-js/core/must.h"
 
-#define ROOM_FIRST 16u
 #define KEYS_PER_STEP 16u
 
 /* ---- hints ---- */
@@ -49,57 +49,44 @@ order_keys_forget_hints(struct order_keys *t)
 /* ---- the heaps ---- */
 
 static void
-put(struct order_keys *t, struct order_heap *h, uint32_t place, struct order_rank rank)
+placed_open(struct heap *h, uint32_t index)
 {
-	h->at[place] = rank;
-	t->at[rank.slot].place = place;
+	OWNER_OF(h, struct order_keys, open)->at[h->at[index].number].place = index;
 }
 
-/* Moves the free place up or down to where the rank belongs. */
 static void
-sift(struct order_keys *t, struct order_heap *h, uint32_t place, struct order_rank rank)
+placed_ready(struct heap *h, uint32_t index)
 {
-	uint32_t child;
-
-	for (; place > 0 && h->at[(place - 1) / 2].value > rank.value; place = (place - 1) / 2)
-		put(t, h, place, h->at[(place - 1) / 2]);
-	for (; (child = 2 * place + 1) < h->count; place = child) {
-		child += child + 1 < h->count && h->at[child + 1].value < h->at[child].value;
-		if (h->at[child].value >= rank.value)
-			break;
-		put(t, h, place, h->at[child]);
-	}
-	put(t, h, place, rank);
+	OWNER_OF(h, struct order_keys, ready)->at[h->at[index].number].place = index;
 }
 
 static void
 leave_heap(struct order_keys *t, const struct order_key *k)
 {
-	struct order_heap *h = k->number != 0 ? &t->open : &t->ready;
-
-	if ((k->number != 0 || k->held != 0) && k->place < --h->count)
-		sift(t, h, k->place, h->at[h->count]);
+	if (k->number != 0 || k->held != 0)
+		heap_remove(k->number != 0 ? &t->open : &t->ready, k->place);
 }
 
+/* Flipping the top bit keeps the order of unsigned numbers among signed ranks. */
 static void
 enter_heap(struct order_keys *t, uint32_t slot)
 {
 	const struct order_key *k = &t->at[slot];
-	struct order_heap *h = k->number != 0 ? &t->open : &t->ready;
+	int64_t rank = (int64_t)(k->number != 0 ? k->number : k->held) ^ INT64_MIN;
 
-	sift(t, h, h->count++, (struct order_rank){ k->number != 0 ? k->number : k->held, slot });
+	must(heap_add(k->number != 0 ? &t->open : &t->ready, (struct heap_entry){ .rank = rank, .number = slot }));
 }
 
 struct order_key *
 order_keys_first_ready(const struct order_keys *t)
 {
-	return (t == NULL || t->ready.count == 0 ? NULL : &t->at[t->ready.at[0].slot]);
+	return (t == NULL || t->ready.count == 0 ? NULL : &t->at[t->ready.at[0].number]);
 }
 
 uint64_t
 order_keys_first_number(const struct order_keys *t)
 {
-	return (t == NULL || t->open.count == 0 ? 0 : t->open.at[0].value);
+	return (t == NULL || t->open.count == 0 ? 0 : t->at[t->open.at[0].number].number);
 }
 
 uint64_t
@@ -118,50 +105,17 @@ order_keys_first_held(const struct order_keys *t)
 
 /* ---- the table ---- */
 
-static uint32_t *
-bucket_of(const struct order_keys *t, uint64_t hash)
+/* Keys move when their array grows, so the table holds slot numbers in place of pointers.  0: none. */
+static uint32_t
+slot_of(const struct order_keys *t, uint64_t hash)
 {
-	return (&t->buckets[hash & (t->room - 1)]);
-}
-
-/* The link that leads to the key, or else ends its bucket. */
-static uint32_t *
-link_to(const struct order_keys *t, uint64_t hash)
-{
-	uint32_t *link = bucket_of(t, hash);
-
-	while (*link != 0 && t->at[*link].hash != hash)
-		link = &t->at[*link].next;
-	return (link);
-}
-
-static void
-enter_bucket(struct order_keys *t, uint32_t slot)
-{
-	uint32_t *bucket = bucket_of(t, t->at[slot].hash);
-
-	t->at[slot].next = *bucket;
-	*bucket = slot;
-}
-
-/* No slot is free. */
-static void
-grow(struct order_keys *t)
-{
-	t->room = t->room == 0 ? ROOM_FIRST : t->room * 2;
-	t->at = must_have(reallocarray(t->at, t->room, sizeof(*t->at)));
-	t->open.at = must_have(reallocarray(t->open.at, t->room, sizeof(*t->open.at)));
-	t->ready.at = must_have(reallocarray(t->ready.at, t->room, sizeof(*t->ready.at)));
-	free(t->buckets);
-	t->buckets = must_alloc(t->room * sizeof(*t->buckets));
-	for (uint32_t slot = 1; slot < t->used; slot++)
-		enter_bucket(t, slot);
+	return ((uint32_t)(uintptr_t)id_table_get(&t->slots, hash));
 }
 
 struct order_key *
 order_keys_find(const struct order_keys *t, uint64_t hash)
 {
-	uint32_t slot = t == NULL ? 0 : *link_to(t, hash);
+	uint32_t slot = t == NULL ? 0 : slot_of(t, hash);
 
 	return (slot == 0 ? NULL : &t->at[slot]);
 }
@@ -174,19 +128,17 @@ order_keys_slot(struct order_keys **table, uint64_t hash)
 
 	if (t == NULL) {
 		t = *table = must_alloc(sizeof(*t));
-		t->used = 1;
-		grow(t);
+		*t = (struct order_keys){ .used = 1, .open.placed = placed_open, .ready.placed = placed_ready };
 	}
-	if ((slot = *link_to(t, hash)) != 0)
+	if ((slot = slot_of(t, hash)) != 0)
 		return (slot);
-	if (t->free == 0 && t->used == t->room)
-		grow(t);
 	if ((slot = t->free) != 0)
 		t->free = t->at[slot].next;
 	else
 		slot = t->used++;
+	must(ARRAY_RESERVE(t->at, t->room, t->used));
 	t->at[slot] = (struct order_key){ .hash = hash };
-	enter_bucket(t, slot);
+	must(id_table_put(&t->slots, hash, (void *)(uintptr_t)slot));
 	return (slot);
 }
 
@@ -206,7 +158,7 @@ order_keys_set(struct order_keys *t, uint32_t slot, uint64_t number, uint64_t he
 		enter_heap(t, slot);
 		return;
 	}
-	*link_to(t, k->hash) = k->next;
+	id_table_remove(&t->slots, k->hash);
 	k->next = t->free;
 	t->free = slot;
 }
@@ -219,8 +171,8 @@ order_keys_free(struct order_keys *t)
 	for (uint32_t slot = 1; slot < t->used; slot++)
 		free(t->at[slot].hints.seqs);
 	free(t->at);
-	free(t->buckets);
-	free(t->open.at);
-	free(t->ready.at);
+	id_table_free(&t->slots);
+	heap_free(&t->open);
+	heap_free(&t->ready);
 	free(t);
 }

@@ -10,6 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/heap.h"
+#include "common/base/id_table.h"
+
 #define ORDER_HINTS 32u
 
 /* What is known of a key's held messages behind the first.  It spares searches, and is not stored. */
@@ -24,24 +27,16 @@ struct order_key {
 	uint64_t hash;
 	uint64_t number; /* of its open delivery; 0: it has none */
 	uint64_t held;	 /* its messages from here on are undelivered; 0: none was passed over */
-	uint32_t next;	 /* private: in its bucket, or among the free ones */
+	uint32_t next;	 /* private: among the free ones */
 	uint32_t place;	 /* private: in its heap */
 	struct order_hints hints;
 };
 
-struct order_heap { /* private */
-	struct order_rank {
-		uint64_t value;
-		uint32_t slot;
-	} *at;
-	uint32_t count;
-};
-
 struct order_keys {
 	struct order_key *at; /* by slot, from 1 */
-	uint32_t *buckets;
+	struct id_table slots; /* by hash */
 	uint32_t room, used, free;
-	struct order_heap open, ready; /* by number; by first held message */
+	struct heap open, ready; /* by number; by first held message */
 };
 
 /* Each of these takes NULL for a table without keys.  Pointers to keys are good until the next one is added. */

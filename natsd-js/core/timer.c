@@ -4,55 +4,39 @@
 #include "natsd-js/core/timer.h"
 
 static void
-put(struct timers *all, uint32_t place, struct timer *t)
+note_place(struct heap *h, uint32_t index)
 {
-	all->heap[place] = t;
-	t->place = place;
+	((struct timer *)h->at[index].item)->place = index + 1;
 }
 
-/* Moves the hole at `place` up or down until the timer fits into it. */
-static void
-sift(struct timers *all, uint32_t place, struct timer *t)
+static struct timer *
+first(const struct timers *all)
 {
-	uint32_t child;
-
-	for (; place > 1 && all->heap[place / 2]->at > t->at; place /= 2)
-		put(all, place, all->heap[place / 2]);
-	for (; (child = place * 2) <= all->count; place = child) {
-		if (child < all->count && all->heap[child + 1]->at < all->heap[child]->at)
-			child++;
-		if (all->heap[child]->at >= t->at)
-			break;
-		put(all, place, all->heap[child]);
-	}
-	put(all, place, t);
+	return (all->heap.at[0].item);
 }
 
 void
 timer_set(struct timers *all, struct timer *t, int64_t at)
 {
+	struct heap_entry e = { .rank = at, .item = t };
+
 	if (at == TIMER_NEVER) {
 		timer_stop(all, t);
 		return;
 	}
-	if (t->place == 0 && all->count + 1 >= all->room) {
-		all->room = all->room == 0 ? 16 : all->room * 2;
-		all->heap = must_have(reallocarray(all->heap, all->room, sizeof(struct timer *)));
-	}
 	t->at = at;
-	sift(all, t->place != 0 ? t->place : ++all->count, t);
+	all->heap.placed = note_place;
+	if (t->place == 0)
+		must(heap_add(&all->heap, e));
+	else
+		heap_replace(&all->heap, t->place - 1, e);
 }
 
 void
 timer_stop(struct timers *all, struct timer *t)
 {
-	struct timer *last;
-
-	if (t->place == 0)
-		return;
-	last = all->heap[all->count--];
-	if (last != t)
-		sift(all, t->place, last);
+	if (t->place != 0)
+		heap_remove(&all->heap, t->place - 1);
 	t->place = 0;
 }
 
@@ -66,19 +50,19 @@ timer_advance(struct timers *all, struct timer *t, int64_t at)
 int64_t
 timers_next(const struct timers *all)
 {
-	return (all->count == 0 ? TIMER_NEVER : all->heap[1]->at);
+	return (all->heap.count == 0 ? TIMER_NEVER : first(all)->at);
 }
 
 bool
 timers_next_is_local(const struct timers *all)
 {
-	return (all->count > 0 && all->heap[1]->local);
+	return (all->heap.count > 0 && first(all)->local);
 }
 
 void
 timers_fire(struct timers *all)
 {
-	struct timer *t = all->heap[1];
+	struct timer *t = first(all);
 
 	timer_stop(all, t);
 	t->fire(t);
@@ -96,6 +80,5 @@ timer_fire_if_due(struct timers *timers, struct timer *t, int64_t now)
 void
 timers_free(struct timers *all)
 {
-	free(all->heap);
-	*all = (struct timers){ .heap = NULL };
+	heap_free(&all->heap);
 }

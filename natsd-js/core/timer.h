@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/heap.h"
+
 #define TIMER_NEVER INT64_MAX
 
 struct timer { /* a member of its owner, who sets `fire` */
@@ -17,8 +19,7 @@ struct timer { /* a member of its owner, who sets `fire` */
 };
 
 struct timers { /* zeroed: empty */
-	struct timer **heap;
-	uint32_t count, room;
+	struct heap heap;
 };
 
 /* later - at + ns, or TIMER_NEVER if that is out of range: clients choose most durations. */

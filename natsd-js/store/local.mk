@@ -5,7 +5,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/open.c natsd-js/store/owners.c natsd-js/store/owners.h \
 	natsd-js/store/restore.h natsd-js/store/snapshot.h natsd-js/store/store.c \
 	natsd-js/store/store.h natsd-js/store/turn.c \
-	natsd-js/store/base/deadlines.c natsd-js/store/base/deadlines.h natsd-js/store/base/discard.c \
+	natsd-js/store/base/discard.c \
 	natsd-js/store/base/discard.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \
 	natsd-js/store/base/record.c natsd-js/store/base/record.h natsd-js/store/base/seqset.c \
 	natsd-js/store/base/seqset.h \

@@ -74,7 +74,7 @@ MUTANTS = [
     ("cut not in the journal", "natsd-js/store/change/remove.c", "\tstore_end(s, type, 8);", "\tif (type != STORE_J_CUT) store_end(s, type, 8);", [MODEL]),
     ("journal not wiped", "natsd-js/store/checkpoint/checkpoint.c", "store->checkpoint->wipe = journal_wipe(store->journal);", "store->checkpoint->wipe = 0;", [CARE]),
     ("erasure not written", "natsd-js/store/checkpoint/job_stream.c", "return (erasures_do(disk, j, err) != 0 || ", "return (", [CARE]),
-    ("expired too late", "natsd-js/store/change/expire.c", "d->heap[i].at <= now) {", "d->heap[i].at <= now - 40) {", [MODEL]),
+    ("expired too late", "natsd-js/store/change/expire.c", "d->at[i].rank <= now) {", "d->at[i].rank <= now - 40) {", [MODEL]),
     ("written anew without the last", "natsd-js/store/reclaim/rewrite.c", "if (r.type != RECORD_MESSAGE || r.seq < m->from->first || r.seq > m->from->last)",
      "if (r.type != RECORD_MESSAGE || r.seq < m->from->first || r.seq >= m->from->last)", [MODEL, CARE]),
     ("a file goes that a snapshot needs", "natsd-js/store/checkpoint/cut.c",

@@ -365,7 +365,7 @@ void
 block_deadlines_drop(struct block *b)
 {
 	b->stream->store->blocks->deadlines -= b->deadlines.count;
-	deadlines_free(&b->deadlines);
+	heap_free(&b->deadlines);
 }
 
 struct block *

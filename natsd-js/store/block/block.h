@@ -6,7 +6,7 @@
 
 #include <sys/queue.h>
 
-#include "natsd-js/store/base/deadlines.h"
+#include "common/base/heap.h"
 #include "natsd-js/store/base/seqset.h"
 #include "natsd-js/store/block/contents.h"
 #include "natsd-js/store/core/stream.h"
@@ -96,7 +96,7 @@ struct block {
 
 	int64_t scrubbed; /* wall clock; 0: not since the store was opened */
 	int64_t expires;  /* no message of it expires by its TTL before; 0: none has one */
-	struct deadlines deadlines;
+	struct heap deadlines; /* expiry times by number, once the first is due; removed messages stay until they reach the top */
 	bool never; /* some messages are exempt from the limit of age */
 
 	bool ghost;	       /* removed, but still pinned; it counts for nothing */

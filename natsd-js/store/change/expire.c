@@ -37,7 +37,7 @@ stream_expires(struct stream *s, int64_t when)
 static int
 deadline_add(struct block *b, uint32_t number, int64_t at)
 {
-	if (deadlines_add(&b->deadlines, (struct deadline){ .at = at, .number = number }) != 0) {
+	if (heap_add(&b->deadlines, (struct heap_entry){ .rank = at, .number = number }) != 0) {
 		block_deadlines_drop(b);
 		return (-1);
 	}
@@ -52,7 +52,7 @@ block_expires(struct block *b, int64_t expires)
 		b->never = true;
 		return;
 	}
-	if (b->deadlines.heap != NULL)
+	if (b->deadlines.at != NULL)
 		(void)deadline_add(b, block_numbers(b) - 1, expires);
 	if (b->expires == 0 || expires < b->expires)
 		b->expires = expires;
@@ -320,14 +320,14 @@ deadline_record(void *arg, const struct record *r, uint32_t offset)
 static enum store_result
 deadlines_prepare(struct block *b, struct err *err)
 {
-	struct deadlines *d = &b->deadlines;
+	struct heap *d = &b->deadlines;
 	enum store_result result = block_know(b, err);
 	uint32_t popped = 0;
 
-	if (result == STORE_OK && d->heap == NULL)
+	if (result == STORE_OK && d->at == NULL)
 		result = block_scan(b, deadline_record, b, NULL, err);
-	for (; result == STORE_OK && d->count > 0 && !is_live(b, d->heap[0].number); popped++)
-		deadlines_pop(d);
+	for (; result == STORE_OK && d->count > 0 && !is_live(b, d->at[0].number); popped++)
+		heap_remove(d, 0);
 	b->stream->store->blocks->deadlines -= popped;
 	steps_take(1 + popped);
 	if (result != STORE_OK)
@@ -348,18 +348,18 @@ due_add(struct expiry *e, uint64_t seq)
 static int
 due_collect(struct expiry *e, const struct block *b, int64_t now)
 {
-	const struct deadlines *d = &b->deadlines;
+	const struct heap *d = &b->deadlines;
 	uint32_t i = 0;
 
 	for (;;) {
-		if (i < d->count && d->heap[i].at <= now) {
-			if (is_live(b, d->heap[i].number) && due_add(e, b->first + d->heap[i].number) != 0)
+		if (i < d->count && d->at[i].rank <= now) {
+			if (is_live(b, d->at[i].number) && due_add(e, b->first + d->at[i].number) != 0)
 				return (-1);
 			i = 2 * i + 1;
 			continue;
 		}
 		if (i < d->count)
-			due_next(e, d->heap[i].at);
+			due_next(e, d->at[i].rank);
 		while (i > 0 && i % 2 == 0) /* a right child: its parent is done */
 			i = (i - 1) / 2;
 		if (i++ == 0)

@@ -107,7 +107,7 @@ on_timer(struct timer *t)
 START_TEST(the_earliest_timer_is_next)
 {
 	struct seed seed = seed_start("timers");
-	struct timers all = { .heap = NULL };
+	struct timers all = { .heap.count = 0 };
 
 	for (unsigned i = 0; i < TIMERS; i++) {
 		timers[i].fire = on_timer;
@@ -122,7 +122,7 @@ START_TEST(the_earliest_timer_is_next)
 		} else if (step < 5) {
 			timer_advance(&all, &timers[i], at);
 			due[i] = earlier_of(due[i], at);
-		} else if (all.count > 0) {
+		} else if (all.heap.count > 0) {
 			timers_fire(&all);
 		}
 		for (i = 0; i < TIMERS; i++)
