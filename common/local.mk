@@ -68,8 +68,8 @@ common_libcommon_a_SOURCES = \
 	common/subject/trie.h common/subject/trie.c \
 	common/subject/trie_cache.h common/subject/trie_cache.c \
 	common/text/header.h common/text/header.c \
-	common/base/varint.h common/s2/s2.h common/s2/s2.c common/s2/s2_encode.c \
-	common/text/snappy.h common/text/snappy.c common/text/encoding.h common/text/encoding.c \
+	common/base/varint.h common/s2/s2.h common/s2/s2.c common/s2/s2_crc.c common/s2/s2_encode.c \
+	common/text/encoding.h common/text/encoding.c \
 	common/json/json_out.h common/json/json_out.c common/json/json_in.h common/json/json_in.c \
 	common/json/json_record.h common/json/json_record.c common/json/json_record_write.c common/json/json_when.h common/json/json_when.c \
 	common/message/account_table.h common/message/account_table.c \

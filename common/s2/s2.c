@@ -4,7 +4,6 @@
 
 #include "common/base/varint.h"
 #include "common/s2/s2.h"
-#include "common/text/snappy.h"
 
 #define PART_BYTES 65536u
 

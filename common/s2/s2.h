@@ -3,6 +3,7 @@
  *
  * A block is a length and compressed bytes.  A stream is an identifier and chunks, each a block with
  * a checksum.  Every Snappy stream is an S2 stream, and so are several streams in a row.
+ * Debian's Snappy library is C++, whose run-time would be larger than all of natsd-front.
  * https://github.com/klauspost/compress/tree/master/s2#format-extensions
  */
 #ifndef COMMON_S2_S2_H
@@ -32,6 +33,11 @@ int s2_decode_part(struct buf *out, struct str block, struct s2_progress *, stru
 
 /* s2_write - appends a whole stream.  0; -1: out cannot grow. */
 int s2_write(struct buf *out, struct str plain, enum s2_level);
+
+/* snappy_frame - the same without S2's extensions, for readers that know only Snappy.
+ * snappy_crc - the checksum of a chunk: CRC-32C, masked. */
+int snappy_frame(struct buf *out, const void *, size_t n);
+uint32_t snappy_crc(const void *, size_t n);
 
 struct s2_reader { /* zeroed at the start of a stream */
 	bool begun;

@@ -5,7 +5,6 @@
 
 #include "common/base/varint.h"
 #include "common/s2/s2.h"
-#include "common/text/snappy.h"
 
 #define WINDOW 65536u /* matches stay within pieces of this size, so positions have 16 bits */
 #define TABLE_BITS_MAX 15u
@@ -14,13 +13,14 @@
 #define CHUNK_HEAD 8u
 
 static const struct effort {
-	unsigned table_bits, skip_shift;
+	unsigned table_bits, skip_shift; /* no table: no compression */
 	bool index_matches;
+	bool snappy; /* no repeats, and chunks of one window */
 } efforts[] = {
-	[S2_FAST] = { 12, 5, false },
-	[S2_BETTER] = { 14, 7, false },
-	[S2_BEST] = { TABLE_BITS_MAX, 16, true },
-};
+	[S2_FAST] = { 12, 5, false, false },
+	[S2_BETTER] = { 14, 7, false, false },
+	[S2_BEST] = { TABLE_BITS_MAX, 16, true, false },
+}, snappy_effort = { 12, 5, false, true };
 
 static void
 put_literal(struct wr *out, const char *p, size_t n)
@@ -38,7 +38,7 @@ put_literal(struct wr *out, const char *p, size_t n)
 
 /* A copy holds 64 bytes; the rest of a long match is a repeat of its offset. */
 static void
-put_copy(struct wr *out, size_t offset, size_t n)
+put_copy(struct wr *out, size_t offset, size_t n, bool repeats)
 {
 	for (size_t part; n > 0; n -= part) {
 		part = n < 64 ? n : 64;
@@ -49,7 +49,7 @@ put_copy(struct wr *out, size_t offset, size_t n)
 			wr_u8(out, (uint8_t)(2 | (part - 1) << 2));
 			wr_u16(out, (uint16_t)offset);
 		}
-		if (n - part >= 260) {
+		if (repeats && n - part >= 260) {
 			wr_u16(out, 1 | 6 << 2);
 			wr_u16(out, (uint16_t)(n - part - 260));
 			return;
@@ -99,7 +99,7 @@ compress_window(struct wr *out, const char *p, size_t n, const struct effort *ef
 		}
 		put_literal(out, p + done, at - done);
 		done = at + match_length(p + from, p + at, n - at);
-		put_copy(out, at - from, done - at);
+		put_copy(out, at - from, done - at, !effort->snappy);
 		while (effort->index_matches && ++at + MATCH_MIN <= done)
 			seen[slot_of(p + at, bits)] = (uint16_t)at;
 		at = done;
@@ -107,8 +107,8 @@ compress_window(struct wr *out, const char *p, size_t n, const struct effort *ef
 	put_literal(out, p + done, n - done);
 }
 
-int
-s2_encode_part(struct buf *out, struct str plain, struct s2_progress *p, enum s2_level level)
+static int
+encode_part(struct buf *out, struct str plain, struct s2_progress *p, const struct effort *effort)
 {
 	size_t n = plain.n - p->read < WINDOW ? plain.n - p->read : WINDOW, most = 32 + n + n / 6;
 	uint8_t *to = plain.n <= UINT32_MAX ? buf_room(out, most) : NULL;
@@ -119,31 +119,43 @@ s2_encode_part(struct buf *out, struct str plain, struct s2_progress *p, enum s2
 	block = wr_of(to, most);
 	if (p->read == 0)
 		wr_uvarint(&block, plain.n);
-	if (n > 0 && level == S2_UNCOMPRESSED)
+	if (n > 0 && effort->table_bits == 0)
 		put_literal(&block, plain.p + p->read, n);
 	else if (n > 0)
-		compress_window(&block, plain.p + p->read, n, &efforts[level]);
+		compress_window(&block, plain.p + p->read, n, effort);
 	out->len += wr_len(&block);
 	p->read += n;
 	return (wr_end(&block) != 0 ? -1 : p->read < plain.n);
 }
 
 int
-s2_encode_block(struct buf *out, struct str plain, enum s2_level level)
+s2_encode_part(struct buf *out, struct str plain, struct s2_progress *p, enum s2_level level)
+{
+	return (encode_part(out, plain, p, &efforts[level]));
+}
+
+static int
+encode_block(struct buf *out, struct str plain, const struct effort *effort)
 {
 	struct s2_progress progress = { .read = 0 };
 	size_t before = out->len;
 	int more;
 
-	while ((more = s2_encode_part(out, plain, &progress, level)) > 0)
+	while ((more = encode_part(out, plain, &progress, effort)) > 0)
 		continue;
 	if (more < 0)
 		out->len = before;
 	return (more);
 }
 
+int
+s2_encode_block(struct buf *out, struct str plain, enum s2_level level)
+{
+	return (encode_block(out, plain, &efforts[level]));
+}
+
 static int
-add_chunk(struct buf *out, struct str plain, enum s2_level level)
+add_chunk(struct buf *out, struct str plain, const struct effort *effort)
 {
 	size_t body = out->len + CHUNK_HEAD;
 	struct wr head;
@@ -152,7 +164,7 @@ add_chunk(struct buf *out, struct str plain, enum s2_level level)
 	if (buf_room(out, CHUNK_HEAD) == NULL)
 		return (-1);
 	out->len = body;
-	stored = level == S2_UNCOMPRESSED || s2_encode_block(out, plain, level) != 0 ||
+	stored = effort->table_bits == 0 || encode_block(out, plain, effort) != 0 ||
 	    out->len - body >= plain.n;
 	if (stored) {
 		out->len = body;
@@ -165,14 +177,27 @@ add_chunk(struct buf *out, struct str plain, enum s2_level level)
 	return (0);
 }
 
+static int
+write_stream(struct buf *out, struct str plain, const struct effort *effort)
+{
+	int rc = buf_add_str(out, effort->snappy ? STR("\xff\x06\0\0sNaPpY") : STR("\xff\x06\0\0S2sTwO"));
+	size_t most = effort->snappy ? WINDOW : CHUNK_BYTES;
+
+	for (size_t at = 0, n; rc == 0 && at < plain.n; at += n) {
+		n = plain.n - at < most ? plain.n - at : most;
+		rc = add_chunk(out, (struct str){ plain.p + at, n }, effort);
+	}
+	return (rc);
+}
+
 int
 s2_write(struct buf *out, struct str plain, enum s2_level level)
 {
-	int rc = buf_add_str(out, STR("\xff\x06\0\0S2sTwO"));
+	return (write_stream(out, plain, &efforts[level]));
+}
 
-	for (size_t at = 0, n; rc == 0 && at < plain.n; at += n) {
-		n = plain.n - at < CHUNK_BYTES ? plain.n - at : CHUNK_BYTES;
-		rc = add_chunk(out, (struct str){ plain.p + at, n }, level);
-	}
-	return (rc);
+int
+snappy_frame(struct buf *out, const void *plain, size_t n)
+{
+	return (write_stream(out, (struct str){ plain, n }, &snappy_effort));
 }

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/s2/s2.h"
 #include "common/text/encoding.h"
 
 #include <stdbool.h>
@@ -8,7 +9,6 @@
 #define ZLIB_CONST /* input is not written to */
 #include <zlib.h>
 
-#include "common/text/snappy.h"
 
 #define GZIP_WINDOW (15 + 16) /* zlib's way to say gzip */
 #define GZIP_MEMORY 8

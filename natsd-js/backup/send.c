@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/s2/s2.h"
 #include "common/subject/subject.h"
-#include "common/text/snappy.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/archive/natsarc.h"

@@ -6,7 +6,6 @@
 #include "common/jwt/fields.h"
 #include "common/text/base64.h"
 #include "common/s2/s2.h"
-#include "common/text/snappy.h"
 #include "natsd-supervisor/keeper/files.h"
 #include "natsd-supervisor/keeper/ocsp_file.h"
 

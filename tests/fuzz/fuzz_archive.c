@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "common/base/cursor.h"
+#include "common/s2/s2.h"
 #include "tests/support/disk_memory.h"
-#include "common/text/snappy.h"
 #include "natsd-js/archive/blocks.h"
 #include "natsd-js/archive/decrypt.h"
 #include "natsd-js/archive/unpack.h"

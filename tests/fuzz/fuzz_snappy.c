@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/text/snappy.h"
+#include "common/s2/s2.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/unsnappy.h"
 

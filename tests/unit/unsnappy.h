@@ -9,7 +9,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "common/text/snappy.h"
+#include "common/s2/s2.h"
+
 
 struct unsnappy {
 	uint8_t *out;

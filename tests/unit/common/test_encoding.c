@@ -6,8 +6,8 @@
 #include <string.h>
 #include <zlib.h>
 
+#include "common/s2/s2.h"
 #include "common/text/encoding.h"
-#include "common/text/snappy.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unsnappy.h"
 #include "tests/unit/unit.h"
