@@ -26,6 +26,7 @@ common_libcommon_a_SOURCES = \
 	common/journal/journal_witness.c \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
 	common/base/array.h common/base/array.c common/base/heap.h common/base/heap.c \
+	common/base/zone.h common/base/zone.c common/base/zone_files.c \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \
 	common/base/sort.h common/base/sort.c \

@@ -298,7 +298,6 @@ natsd_front_natsd_front_LDFLAGS = $(OPTIMISED_LINK)
 endif
 dist_man_MANS += natsd-front/natsd-front.8
 natsd_front_libfront_a_SOURCES += \
-	natsd-front/base/zones.c natsd-front/base/zones.h \
 	natsd-front/net/lookup_link.c natsd-front/net/lookup_link.h \
 	natsd-front/account/claimed.c natsd-front/account/claimed.h \
 	natsd-front/account/login.c natsd-front/account/login.h \

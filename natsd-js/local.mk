@@ -149,7 +149,6 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/schedule/pattern.c natsd-js/schedule/pattern.h \
 	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
 	natsd-js/schedule/schedule_check.c \
-	natsd-js/schedule/zone.c natsd-js/schedule/zone.h \
 	natsd-js/serve/account.c natsd-js/serve/account.h \
 	natsd-js/serve/api_call.c natsd-js/serve/api_call.h \
 	natsd-js/serve/endpoint.c natsd-js/serve/endpoint.h \

@@ -6,6 +6,7 @@
 
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
+#include "common/base/zone.h"
 #include "common/disk/disk_shm.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
@@ -13,7 +14,6 @@
 #include "natsd-js/echo/echo.h"
 #include "natsd-js/jetstream.h"
 #include "natsd-js/monitor.h"
-#include "natsd-js/schedule/zone.h"
 #include "natsd-js/serve/state.h"
 #include "natsd-js/service.h"
 #include "natsd-js/stream/hold.h"
@@ -77,7 +77,7 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 		hub_use_spill(h, kept + HUB_OUTBOX_BYTES + HUB_BLAME_BYTES, HUB_SPILL_BYTES);
 		s->storage.memory = disk_of(store, disk_posix_unbounded);
 		s->storage.owners = owner_count(hub_options(h));
-		zones_load();
+		must(zones_load());
 	}
 	if (hub_file_store(h) != -1) {
 		/* LMDB opens by path, in the working directory that the sandbox would set. */

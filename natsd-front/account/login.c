@@ -1,10 +1,14 @@
 #include "config.h"
 
 #include <stdlib.h>
+#include <time.h>
 
+#include "common/base/zone.h"
 #include "common/text/quote.h"
 #include "natsd-front/account/login.h"
 #include "natsd-front/auth/permit.h"
+
+#define DAY_S 86400
 
 struct login *
 login_new(struct str token, struct err *e)
@@ -94,13 +98,25 @@ check_issuer(struct login *l, const struct settings *s, const struct claimed *c,
 	return (login_review(l, s, c, e) == LOGIN_OK ? 0 : -1);
 }
 
+/* The local zone is the C library's, which follows $TZ.  -1: the zone is unknown. */
+static int
+second_of_day(struct str name, time_t now)
+{
+	struct zone zone;
+	struct tm tm;
+
+	if (name.n == 0 || str_eq(name, STR("Local")))
+		return (localtime_r(&now, &tm) == NULL ? -1 : (int)((now + tm.tm_gmtoff) % DAY_S));
+	return (zone_find(name, &zone) != 0 ? -1 : (int)((now + zone_offset(&zone, now)) % DAY_S));
+}
+
 /* From where, when and how the user may connect. */
 static int
 check_circumstances(struct login *l, const struct user_rights *r, const struct login_facts *f,
     const char *account, struct err *e)
 {
 	int64_t now = jwt_now();
-	int second = zones_second_of_day(f->zones, r->zone, now), left;
+	int second = second_of_day(r->zone, now), left;
 	char quoted[QUOTE_TEXT_MAX];
 
 	if (second < 0)

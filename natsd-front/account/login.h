@@ -9,7 +9,6 @@
 
 #include "natsd-front/account/claimed.h"
 #include "natsd-front/auth/auth_table.h"
-#include "natsd-front/base/zones.h"
 
 struct login {
 	struct arena arena;
@@ -25,7 +24,6 @@ struct login {
 };
 
 struct login_facts {
-	const struct zones *zones;
 	unsigned type; /* one bit of enum access_type */
 	const char *ip;
 	bool proxied; /* by a trusted proxy */

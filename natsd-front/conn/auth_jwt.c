@@ -210,7 +210,7 @@ examine(struct conn *c, struct login *l)
 	const struct account_settings *configured = operator ? NULL : settings_account(s, name);
 	struct claimed *claimed = operator ? issuing_account(l, c->worker) : NULL;
 	char ip[CONN_IP_MAX], quoted[QUOTE_TEXT_MAX];
-	struct login_facts facts = { .zones = c->worker->shared->zones, .type = conn_access_type(c),
+	struct login_facts facts = { .type = conn_access_type(c),
 		.ip = ip, .proxied = auth_proxy(c)[0] != '\0' };
 	enum login_verdict verdict = LOGIN_REFUSED;
 	struct login_terms *terms = NULL;

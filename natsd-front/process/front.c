@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/zone.h"
 #include "common/options/access.h"
 #include "common/base/log.h"
 #include "common/base/resident.h"
@@ -24,7 +25,6 @@
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/request/request.h"
-#include "natsd-front/base/zones.h"
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/account/sub_log.h"
 #include "natsd-front/link/interest_set.h"
@@ -293,8 +293,7 @@ make_resolver(struct front *f, struct err *e)
 		.tell_workers = resolver_tells, .ready = resolver_ready };
 	const struct options *o = &f->settings->o;
 
-	if ((options_operator_mode(o) || o->callout_issuer[0] != '\0') &&
-	    (f->shared->zones = zones_load()) == NULL)
+	if ((options_operator_mode(o) || o->callout_issuer[0] != '\0') && zones_load() != 0)
 		return (err_set(e, "no memory for time zones"));
 	if (!options_operator_mode(o))
 		return (0);
@@ -462,7 +461,6 @@ front_free(struct front *f)
 	front_ocsp_free(f);
 	lookup_link_free(f->http);
 	if (f->shared != NULL)
-		zones_free(f->shared->zones);
 	free_event(f->lame_event);
 	free_event(f->synced_event);
 	free_event(f->bell_event);

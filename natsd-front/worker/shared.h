@@ -78,7 +78,6 @@ struct shared {
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */
-	struct zones *zones;	   /* NULL: no user is a JWT */
 	_Atomic size_t errand_bytes; /* of the messages that wait for the resolver */
 	_Atomic uint64_t pinned_account_fails;
 	struct ocsp_cache_stats ocsp_cache;

@@ -9,7 +9,7 @@
 #ifndef NATSD_JS_SCHEDULE_PATTERN_H
 #define NATSD_JS_SCHEDULE_PATTERN_H
 
-#include "natsd-js/schedule/zone.h"
+#include "common/base/zone.h"
 
 enum cron_field { CRON_SECOND, CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRON_WEEKDAY, CRON_FIELDS };
 

@@ -70,6 +70,28 @@ START_TEST(offsets_as_the_c_library)
 }
 END_TEST
 
+/* Morocco and Palestine list future changes that no rule describes. */
+static const char *const names[] = { "Africa/Casablanca", "Asia/Gaza", "Europe/Berlin", "America/Nuuk", "Asia/Tokyo" };
+
+START_TEST(named_zones_as_the_c_library)
+{
+	struct zone z;
+	struct tm tm;
+
+	ck_assert_int_eq(zones_load(), 0);
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+		ck_assert_int_eq(zone_find(str_of(names[i]), &z), 0);
+		/* NOLINTNEXTLINE(concurrency-mt-unsafe): the test has one thread */
+		ck_assert_int_eq(setenv("TZ", names[i], 1), 0);
+		tzset();
+		for (time_t t = time(NULL), end = t + INT64_C(70) * 366 * 86400; t < end; t += 90000)
+			if (zone_offset(&z, t) != localtime_r(&t, &tm)->tm_gmtoff)
+				ck_abort_msg("%s differs at %lld", names[i], (long long)t);
+	}
+}
+END_TEST
+
 UNIT_MAIN("pattern",
+    tcase_add_test(tc, named_zones_as_the_c_library);
     unit_rows(tc, next_firing, patterns);
     unit_rows(tc, offsets_as_the_c_library, rules);)

@@ -36,6 +36,7 @@ WRAP(void, steps_use_clock, (void))
 }
 
 /* The time zones are the real system's, and only schedules need them. */
-WRAP(void, zones_load, (void))
+WRAP(int, zones_load, (void))
 {
+	return (0);
 }

@@ -1,23 +1,11 @@
 #include "config.h"
 
 #include <ctype.h>
-#include <fcntl.h>
-#include <fts.h>
 #include <time.h>
-#include <unistd.h>
 
-#include "common/base/name_list.h"
-#include "natsd-js/core/must.h"
-#include "natsd-js/schedule/zone.h"
+#include "common/base/zone.h"
 
-#define ZONEINFO "/usr/share/zoneinfo"
-#define RULE_MAX 80
 #define DAY INT64_C(86400)
-
-static struct name_list zones;
-static struct arena memory;
-
-/* ---- the rule ---- */
 
 static bool
 skip(struct str *s, char c)
@@ -103,6 +91,9 @@ zone_offset(const struct zone *z, int64_t time)
 	int64_t begin, end;
 	struct tm tm;
 
+	for (size_t i = 0; i < z->period_count; i++)
+		if (time < z->periods[i].until)
+			return (z->periods[i].offset);
 	if (z->standard == z->daylight || gmtime_r(&(time_t){ time }, &tm) == NULL)
 		return (z->standard);
 	begin = change_in(&z->begin, tm.tm_year) - z->standard;
@@ -110,55 +101,4 @@ zone_offset(const struct zone *z, int64_t time)
 	if (begin < end)
 		return (time >= begin && time < end ? z->daylight : z->standard);
 	return (time >= end && time < begin ? z->standard : z->daylight);
-}
-
-/* ---- the machine's zones ---- */
-
-static void
-load_file(const char *path, struct str name)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	char tail[RULE_MAX];
-	const char *line;
-	struct zone z;
-	ssize_t n;
-
-	if (fd == -1)
-		return;
-	n = lseek(fd, -RULE_MAX, SEEK_END) == -1 ? -1 : read(fd, tail, sizeof(tail));
-	close(fd);
-	if (n == RULE_MAX && (line = memrchr(tail, '\n', RULE_MAX - 1)) != NULL &&
-	    zone_parse((struct str){ line + 1, (size_t)(tail + RULE_MAX - line) - 2 }, &z) == 0)
-		must(name_list_add(&zones, must_copy(&memory, name),
-		    memcpy(must_have(arena_get(&memory, sizeof(z))), &z, sizeof(z))));
-}
-
-void
-zones_load(void)
-{
-	char root[] = ZONEINFO, *roots[] = { root, NULL };
-	FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT, NULL);
-	FTSENT *e;
-
-	tzset(); /* gmtime_r would, inside the sandbox */
-	load_file("/etc/localtime", STR("Local"));
-	while (tree != NULL && (e = fts_read(tree)) != NULL) {
-		if (e->fts_level == 0)
-			continue;
-		if (!isupper((unsigned char)e->fts_name[0])) /* posix/, right/, zone.tab */
-			(void)fts_set(tree, e, FTS_SKIP);
-		else if (e->fts_info != FTS_D && e->fts_info != FTS_DP)
-			load_file(e->fts_path, str_of(e->fts_path + sizeof(ZONEINFO)));
-	}
-	if (tree != NULL)
-		(void)fts_close(tree);
-}
-
-int
-zone_find(struct str name, struct zone *z)
-{
-	const struct zone *found = name_list_find(&zones, name);
-
-	*z = found != NULL ? *found : (struct zone){ .standard = 0 };
-	return (found != NULL || str_eq(name, STR("UTC")) || str_eq(name, STR("Local")) ? 0 : -1);
 }
