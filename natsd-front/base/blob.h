@@ -55,11 +55,4 @@ blob_share(struct blob *b)
 
 void blob_drop(struct blob_store *here, struct blob *);
 
-/* blob_alone - the caller is its only user: it may write to it. */
-static inline int
-blob_alone(const struct blob *b)
-{
-	return (atomic_load_explicit(&b->users, memory_order_acquire) == 1);
-}
-
 #endif

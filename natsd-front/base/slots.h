@@ -57,10 +57,4 @@ slots_at(const struct slots *s, uint32_t slot)
 	return (slot < s->size ? s->slots[slot].object : NULL);
 }
 
-static inline bool
-handle_eq(struct handle a, struct handle b)
-{
-	return (a.slot == b.slot && a.life == b.life);
-}
-
 #endif

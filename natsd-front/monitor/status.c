@@ -17,7 +17,7 @@ struct status {
 	pthread_cond_t came; /* usage */
 	struct status_role roles[STATUS_ROLES];
 	const struct settings *settings; /* held */
-	bool lame, listening, over;
+	bool listening, over;
 	uint64_t asked, sent; /* tokens: wanted by the monitor, passed on by main */
 	struct ctl_usage usage;
 	uint64_t reload_asked, reload_sent, reload_said; /* likewise */
@@ -103,14 +103,6 @@ status_set_role(struct status *s, unsigned index, const struct ctl_peer *p)
 }
 
 void
-status_set_lame(struct status *s)
-{
-	pthread_mutex_lock(&s->lock);
-	s->lame = true;
-	pthread_mutex_unlock(&s->lock);
-}
-
-void
 status_set_listening(struct status *s, bool listening)
 {
 	pthread_mutex_lock(&s->lock);
@@ -182,17 +174,6 @@ status_role(struct status *s, unsigned index, struct status_role *out)
 	pthread_mutex_lock(&s->lock);
 	*out = s->roles[index];
 	pthread_mutex_unlock(&s->lock);
-}
-
-bool
-status_lame(struct status *s)
-{
-	bool lame;
-
-	pthread_mutex_lock(&s->lock);
-	lame = s->lame;
-	pthread_mutex_unlock(&s->lock);
-	return (lame);
 }
 
 bool

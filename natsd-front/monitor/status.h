@@ -47,7 +47,6 @@ const struct settings *status_settings(struct status *);
 struct tls_context *status_tls(struct status *);
 
 void status_set_role(struct status *, unsigned index, const struct ctl_peer *);
-void status_set_lame(struct status *);
 void status_set_listening(struct status *, bool); /* for clients */
 
 /* status_usage_wanted - somebody waits for figures: the token to ask the supervisor with, or 0. */
@@ -67,7 +66,6 @@ void status_main_bell(struct status *, const struct doorbell *);
 /* ---- the monitoring thread ---- */
 
 void status_role(struct status *, unsigned index, struct status_role *);
-bool status_lame(struct status *);
 bool status_listening(struct status *);
 
 /* status_usage - processor and memory of all processes; waits at most timeout_ms.  0; -1: no

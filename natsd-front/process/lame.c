@@ -104,7 +104,6 @@ lame_begin(struct front *f)
 		return;
 	log_info("Entering lame duck mode, stop accepting new clients");
 	f->lame = LAME_GRACE;
-	status_set_lame(f->status);
 	accept_end(f);
 	announce_end(f); /* who hears of it would take the server for one that stays */
 	f->lame_event = event_new(f->base, -1, 0, on_lame, f);

@@ -36,18 +36,6 @@ const struct child_policy child_policy = {
 	.ping_ms = 1000,
 };
 
-const char *
-child_state_name(enum child_state state)
-{
-	static const char *const names[] = { [CHILD_WAITING] = "waiting",
-		[CHILD_STARTING] = "starting",
-		[CHILD_UP] = "up",
-		[CHILD_STOPPING] = "stopping",
-		[CHILD_GONE] = "gone" };
-
-	return (names[state]);
-}
-
 /* ---- the new process, between fork and exec; other threads may have held locks ---- */
 
 /* Told as the program itself would: its last words. */

@@ -76,6 +76,4 @@ void child_kill(struct child *, const char *why); /* SIGKILL; "": its own death 
 /* child_not_started - there was no process to begin with: waits as after a useless life. */
 void child_not_started(struct child *, const char *why);
 
-const char *child_state_name(enum child_state);
-
 #endif
