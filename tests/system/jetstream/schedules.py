@@ -77,7 +77,7 @@ def samples_a_subject(js):
 
 @scenario()
 def cancellations(js):
-	out, due = scheduler(js, storage="memory"), schedule("@at " + from_now(seconds(2)))
+	out, due = scheduler(js, storage="memory"), schedule("@every 1s")
 	js.store("s.deleted", "s.purged", "s.overwritten", "s.moved", "s.ended", "s.target", "s.kept", headers=due)
 	js.remove(1)
 	js.api("STREAM.PURGE.S", {"filter": "s.purged"})
@@ -85,8 +85,11 @@ def cancellations(js):
 	js.store("s.moved", headers=schedule("@every 1h"))
 	js.store("s.note", headers={"Nats-Schedule-Next": "purge", "Nats-Scheduler": "s.ended"})
 	js.store("s.job", headers=schedule(PAST, "s.target"))
-	equal(out.next().headers["Nats-Scheduler"], "s.kept")
-	equal((out.rest(), js.texts(subject="s.ended")), ([], []))
+	becomes(lambda: js.contents(subject="s.job"), [])
+	cancelled = js.state()["last_seq"]
+	later = (m.headers["Nats-Scheduler"] for m in iter(out.next, None) if m.seq > cancelled)
+	equal([next(later) for _ in range(2)], ["s.kept"] * 2, "what fires within a whole period")
+	equal(js.texts(subject="s.ended"), [])
 
 
 @scenario()
