@@ -447,13 +447,13 @@ def an_interrupted_repair_goes_on_after_a_crash():
 		victim.disk.set_block_bytes(16 << 10)
 		victim.finish()
 		c.recover()
-		c.js.stream(allow_direct=True)
+		c.js.stream()
 		c.js.stream("F", num_replicas=1, placement={"tags": [victim.name]})
 		c.elect(c.servers[0], "S")
 		texts = dict(enumerate(["a", "the damaged one", "b", "c", "x" * 40000, "d"], 1))
 		for seq, text in texts.items():
 			c.js.store("s.a", body=text, headers={"Nats-Msg-Id": seq})
-		c.agreed_state()
+		whole = c.agreed_state()["bytes"]
 		victim.finish()
 		true(victim.damage("natsd/streams/*/*.blk", b"the damaged one"), "the message is in a block")
 		large = max(victim.data.glob("natsd/streams/*/*.blk"), key=os.path.getsize)
@@ -464,7 +464,7 @@ def an_interrupted_repair_goes_on_after_a_crash():
 			for node in c.others(victim):
 				node.crash()
 			victim.disk.set_faults(0)
-			equal(c.js.request("$JS.API.DIRECT.GET.S", {"seq": 1}).text, "a")  # after the recount
+			eventually(lambda: (copy := victim.copy_of()) and copy["bytes"] < whole, "the end of the recount")
 			victim.stall_disk(volatile_disk.ONLY_LARGE_READS)
 			c.start(*c.servers[:2])
 			becomes(extent, [3, 6])
