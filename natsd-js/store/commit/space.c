@@ -242,8 +242,9 @@ space_turn(struct store *store, struct mono now)
 	if (disk_space(store->disk, store->top, &space) != 0)
 		return (SPACE_NOTHING);
 	reserve_limit(store, space);
-	if (store->options.in_memory) /* their subjects compete for the same memory as their files */
-		space -= least(space, x->heap.held);
+	/* The subjects of memory streams compete for the same memory as their files. */
+	for (unsigned i = 0; store->options.in_memory && i < store->shared->count; i++)
+		space -= least(space, store->shared->owners[i]->commit->space.heap.held);
 	need = margin(store);
 	/* Once it was full there has to be room for the reserve, too. */
 	x->full = space < need + (x->full && x->held < least(x->size, SPACE_RESERVE_SMALL) ? x->size : 0);

@@ -30,9 +30,9 @@ struct store;
 
 enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
 
-struct heap_use { /* by the subjects and small state of all owners; reclaim/heap.c keeps it */
-	uint64_t held;	 /* the most bytes since pages were last returned */
-	uint64_t recent; /* the most since the last review */
+struct heap_use { /* by the subjects and small state of one owner; reclaim/heap.c keeps it */
+	_Atomic uint64_t held; /* the most bytes since pages were last returned */
+	uint64_t recent;       /* the most since the last review */
 	struct mono look_at, review_at;
 };
 

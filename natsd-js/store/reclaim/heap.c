@@ -22,21 +22,15 @@
 #define malloc_trim(keep) 0 /* other allocators return free pages by themselves */
 #endif
 
-/* What is being freed in slices belongs to no stream any more, and counts as it did. */
+/* The most since the last look.  What is being freed in slices belongs to no stream any more, and counts as it did. */
 static uint64_t
-bytes_in_use(const struct heap_use *h, const struct store *any)
+bytes_in_use(const struct heap_use *h, const struct store *store)
 {
-	uint64_t bytes = 0, least = 0;
+	uint64_t bytes = store->subjects->dropped_bytes;
 
-	for (unsigned i = 0; i < any->shared->count; i++) {
-		const struct store *owner = any->shared->owners[i];
-
-		if (owner->discarded != NULL || owner->dead != NULL)
-			least = h->held;
-		for (const struct stream *s = owner->all; s != NULL; s = s->next_all)
-			bytes += s->sums->subjects.bytes + s->smalls->live_bytes;
-	}
-	return (MAX(bytes, least));
+	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
+		bytes += s->sums->subjects.bytes + s->smalls->live_bytes;
+	return (store->discarded != NULL || store->dead != NULL ? MAX(bytes, h->held) : bytes);
 }
 
 void
@@ -45,10 +39,11 @@ heap_tend(struct store *store, struct mono now)
 	struct heap_use *h = &store->commit->space.heap;
 	uint64_t bytes;
 
-	if (store->number != 0 || mono_before(now, h->look_at))
+	if (mono_before(now, h->look_at))
 		return;
 	h->look_at = mono_add_ms(now, store->options.in_memory ? SPACE_MS : REVIEW_MS);
 	bytes = bytes_in_use(h, store);
+	store->subjects->dropped_bytes = 0;
 	h->held = MAX(h->held, bytes);
 	h->recent = MAX(h->recent, bytes);
 	if (store->options.in_memory && store_is_full(store)) /* publishers wait for it */

@@ -110,8 +110,7 @@ stream_free(struct stream *s)
 	losses_free(s);
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_free(&s->removal->refused[i]);
-	subjects_clear(&s->sums->subjects, &s->store->discarded);
-	buf_free(&s->sums->staged);
+	stream_sums_clear(s);
 	free(s->find->digests);
 	expiry_forget(s);
 	stream_ids_free(s);

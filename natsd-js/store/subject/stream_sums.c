@@ -27,6 +27,7 @@ staged_drop(struct stream *s)
 void
 stream_sums_clear(struct stream *s)
 {
+	s->store->subjects->dropped_bytes += s->sums->subjects.bytes;
 	subjects_clear(&s->sums->subjects, &s->store->discarded);
 	staged_drop(s);
 	s->sums->clear = true;
@@ -569,14 +570,25 @@ store_sums_trim(struct store *store)
 	store_sums_tend(store);
 }
 
+static bool
+trim_slice(struct stream *s)
+{
+	struct subjects *t = &s->sums->subjects;
+	size_t before = t->bytes;
+	bool sweeps = t->sweeping, done = subjects_trim(t, s->sums->landed);
+
+	if (sweeps)
+		s->store->subjects->dropped_bytes += before - t->bytes;
+	return (done);
+}
+
 void
 store_sums_tend(struct store *store)
 {
 	if (!store->subjects->trimming)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (s->sums->subjects.trim_left > 0 && s->sums->recount.state != RECOUNT_IN_MEMORY &&
-		    !subjects_trim(&s->sums->subjects, s->sums->landed))
+		if (s->sums->subjects.trim_left > 0 && s->sums->recount.state != RECOUNT_IN_MEMORY && !trim_slice(s))
 			return;
 	store->subjects->trimming = false;
 }

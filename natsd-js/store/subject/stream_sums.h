@@ -32,6 +32,7 @@ struct subject_cache { /* of one owner */
 	bool renewing; /* the thread of the jobs has it to itself */
 	uint64_t verify_uid; /* the stream whose part is being verified; 0: none is left */
 	unsigned fetched;    /* sums read from it since the last trim */
+	uint64_t dropped_bytes; /* of subjects without messages, since heap_tend has last looked */
 	bool full;	     /* so many sums are dirty that it is time for a checkpoint */
 	bool over;	     /* so many that changes have to wait for it */
 

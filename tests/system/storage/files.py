@@ -234,7 +234,8 @@ def purged_subjects_leave_the_index_and_the_heap(server):
 		js.store("t.a")
 		wait_until(lambda: index() > 16 << 20, "the index", timeout=30, every=0.05)
 		js.api("STREAM.PURGE.S")
-		wait_until(lambda: index() < 4 << 20, "a smaller index", timeout=30, every=0.05)
+		# Up to 32,768 of the keys may stay, if a merge has dropped the others.
+		wait_until(lambda: index() < 13 << 20, "a smaller index", timeout=30, every=0.05)
 		if not SANITIZED:
 			wait_until(lambda: heap() < 20 << 20, "a smaller heap", timeout=30, every=0.05)
 

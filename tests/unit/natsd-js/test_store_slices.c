@@ -13,7 +13,9 @@
 
 #include "common/subject/subject.h"
 #include "natsd-js/store/change/small.h"
+#include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/filter.h"
+#include "natsd-js/store/reclaim/reclaim.h"
 #include "tests/unit/natsd-js/slice_rig.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
@@ -679,7 +681,31 @@ START_TEST(held_keys_do_not_change)
 }
 END_TEST
 
+START_TEST(subjects_between_two_looks_count_as_heap)
+{
+	char subject[1001];
+	struct mono now = mono_add_ms(mono_now(), 3600 * 1000); /* the rig's own turns do not look before then */
+	uint64_t purged;
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 1u << 20);
+	heap_tend(rig.store, now);
+	for (unsigned i = 0; i < 2000; i++) {
+		(void)snprintf(subject, sizeof(subject), "%01000u", i);
+		last = slice_rig_append(&rig, (struct store_message){ .subject = str_of(subject) });
+	}
+	slice_rig_settle(&rig);
+	ck_assert(stream_purge_below(rig.stream, last + 1, &purged, NULL) == STORE_OK);
+	heap_tend(rig.store, now = mono_add_ms(now, 1000));
+	ck_assert_uint_gt(rig.store->commit->space.heap.held, 2000000);
+	for (unsigned i = 0; i < 2; i++)
+		heap_tend(rig.store, now = mono_add_ms(now, 1000));
+	ck_assert_uint_eq(rig.store->commit->space.heap.held, 0);
+	slice_rig_end(&rig);
+}
+END_TEST
+
 UNIT_MAIN("store_slices",
+    tcase_add_test(tc, subjects_between_two_looks_count_as_heap);
     tcase_add_loop_test(tc, counts_and_searches_are_exact, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, lasts_and_pages_are_exact, 0, SUMS_PLACES);
     tcase_add_test(tc, writers_do_not_keep_an_answer_away);
