@@ -356,6 +356,9 @@ hub_ctl_read(struct hub *h)
 
 	while (!h->stopping && next(h, &m) == 1)
 		;
+	/* A message behind STOP stays unread, and would keep the event loop from returning. */
+	if (h->stopping)
+		event_base_loopbreak(h->base);
 }
 
 void
