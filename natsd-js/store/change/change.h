@@ -48,6 +48,7 @@ int stream_drop_empty(struct stream *);    /* the same, outside a removal; -1: n
 enum store_result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
 /* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
 uint64_t removal_part(const struct stream *);
+uint64_t removal_part_at(struct stream *, uint64_t seq); /* fewer where the messages are large */
 int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
 
 /* purge.c, limits.c: drop what an unfinished bulk removal remembers */

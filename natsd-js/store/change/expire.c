@@ -323,9 +323,13 @@ deadlines_prepare(struct block *b, struct err *err)
 	struct heap *d = &b->deadlines;
 	enum store_result result = block_know(b, err);
 	uint32_t popped = 0;
+	unsigned gaps = 0;
 
 	if (result == STORE_OK && d->at == NULL)
-		result = block_scan(b, deadline_record, b, NULL, err);
+		result = block_scan(b, deadline_record, b, &gaps, err);
+	/* A damaged message would never expire, and limits would remove a good one in its place. */
+	if (result == STORE_OK && gaps > 0)
+		result = block_verify(b, err);
 	for (; result == STORE_OK && d->count > 0 && !is_live(b, d->at[0].number); popped++)
 		heap_remove(d, 0);
 	b->stream->store->blocks->deadlines -= popped;

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdlib.h>
 
 #include "natsd-js/store/change/change.h"
@@ -42,13 +44,15 @@ static enum store_result
 purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, struct err *err)
 {
 	struct stream *s = p->filter->stream;
-	uint64_t next, run, had, longest = removal_part(s) < SLICE_STEPS ? removal_part(s) : SLICE_STEPS;
+	uint64_t next, run, had, longest;
 	enum store_result result = filter_next(p->filter, p->from, &next, err), found = STORE_OK;
 	unsigned steps = 0;
 
 	while (result == STORE_OK && next != 0 && next < below && *purged < most) {
 		p->from = next;
-		result = store_slice_step(s->store, &steps, err);
+		longest = MIN(removal_part_at(s, next), SLICE_STEPS);
+		result = steps > 0 && longest < removal_part(s) && steps_spent() ? store_unfinished(err) :
+		    store_slice_step(s->store, &steps, err);
 		for (run = 0; result == STORE_OK && found == STORE_OK && next == p->from + run &&
 		    next < below && *purged + run < most && run < longest; run++)
 			found = filter_next(p->filter, next + 1, &next, err);

@@ -538,6 +538,15 @@ part_weight(const struct block *b)
 	return (b->live == 0 ? 1 : 1 + b->bytes / b->live / PART_MESSAGE_BYTES);
 }
 
+uint64_t
+removal_part_at(struct stream *s, uint64_t seq)
+{
+	const struct block *b = block_find(s, seq);
+	uint64_t weight = b == NULL ? 1 : part_weight(b);
+
+	return ((removal_part(s) + weight - 1) / weight);
+}
+
 static enum store_result
 part_begin(struct stream *s, unsigned *parts, struct err *err)
 {

@@ -149,14 +149,15 @@ is_known(struct extras *x, uint32_t number)
 	return (false);
 }
 
-/* Blocks that went before: only their files are of interest, if there still are any. */
+/* A block that went earlier matters only if its file remains.  One that the replay has emptied is still in the state
+ * file, even if a full disk has made its file go first. */
 static void
 gone_keep_found(struct stream *s)
 {
 	uint32_t kept = 0;
 
 	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
-		if (s->blocks->gone[i].there)
+		if (s->blocks->gone[i].there || s->blocks->gone[i].emptied)
 			s->blocks->gone[kept++] = s->blocks->gone[i];
 	s->blocks->gone_count = kept;
 	if (kept > 0)

@@ -157,6 +157,45 @@ START_TEST(a_scan_reports_it_too_and_a_purge_clears_it)
 }
 END_TEST
 
+/* On a full disk its file goes as soon as the journal has the removal. */
+START_TEST(an_emptied_block_without_its_file_stays_removed)
+{
+	uint64_t purged;
+
+	begin(true);
+	ck_assert(s->blocks->list[0]->sealed);
+	ck_assert(stream_purge_below(s, s->blocks->list[0]->last + 1, &purged, NULL) == STORE_OK);
+	store_submit(store);
+	ck_assert(store_wait(store, NULL) == STORE_OK);
+	store_abandon(store);
+	rename_file("00000001.blk", "away");
+	open_store(true);
+	close_store();
+	open_store(true);
+	ck_assert_uint_eq(stream_messages(s), MESSAGES - purged);
+	ck_assert_uint_eq(stream_lost(s), 0);
+	end();
+}
+END_TEST
+
+START_TEST(a_search_for_expiry_times_finds_lost_messages)
+{
+	struct store_message m = { .subject = STR("ttl"), .expires = wall_now().ns };
+	char name[BLOCK_NAME_BYTES];
+
+	begin(true);
+	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	block_name(name, block_find(s, m.seq)->number);
+	close_store();
+	open_store(true);
+	rename_file(name, "away");
+	stream_max_age(s, 0, m.expires);
+	(void)stream_expire(s, m.expires + NS_PER_S, NULL, NULL, NULL);
+	ck_assert_uint_eq(stream_last_lost(s), m.seq);
+	end();
+}
+END_TEST
+
 START_TEST(a_late_read_is_no_fault)
 {
 	begin(true);
@@ -431,6 +470,8 @@ END_TEST
 UNIT_MAIN("store_reports",
     tcase_add_loop_test(tc, an_unreadable_block_is_reported_once_and_clears_by_itself, 0, 2);
     tcase_add_test(tc, a_scan_reports_it_too_and_a_purge_clears_it);
+    tcase_add_test(tc, an_emptied_block_without_its_file_stays_removed);
+    tcase_add_test(tc, a_search_for_expiry_times_finds_lost_messages);
     tcase_add_test(tc, a_late_read_is_no_fault);
     tcase_add_loop_test(tc, a_lack_of_resources_is_no_fault, 0, 5);
     tcase_add_loop_test(tc, the_retry_waits_for_a_file_that_was_taken_away, 0, 2);

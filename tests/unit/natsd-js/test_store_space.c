@@ -211,7 +211,7 @@ cut_power(void *arg, struct disk *d)
 	store_abandon(recovered);
 	disk_free(image);
 	cuts++;
-	steps_release(held);
+	(void)steps_unhold(held); /* this recovery is no work of the interrupted turn */
 }
 
 START_TEST(a_power_cut_during_compaction_loses_nothing)
@@ -312,6 +312,27 @@ START_TEST(a_removal_frees_space_after_the_reserve_was_taken)
 	ck_assert((_i == 0 ? stream_purge_all(stream, &purged, NULL) : stream_delete(stream, NULL)) == STORE_OK);
 	pass_seconds(20);
 	ck_assert_uint_eq(usage(".blk").bytes, 0);
+	end();
+}
+END_TEST
+
+START_TEST(a_filtered_purge_of_large_messages_keeps_to_its_slices)
+{
+	enum store_result result = STORE_BUSY;
+	uint64_t purged;
+
+	configure(4u << 20);
+	begin();
+	for (unsigned i = 0; i < 64; i++)
+		overwrite(i / 60, sizeof(payload), &(uint64_t){ 0 });
+	pass_seconds(3);
+	while (result == STORE_BUSY) {
+		steps_begin_turn(STEPS_SLICE_MIN);
+		result = stream_purge_filter(stream, STR("k.0"), 0, 0, &purged, NULL);
+		steps_end_turn();
+		ck_assert_uint_le(purged, 8);
+	}
+	ck_assert_uint_eq(stream_messages(stream), 4);
 	end();
 }
 END_TEST
@@ -428,4 +449,5 @@ UNIT_MAIN("store_space",
     tcase_add_test(tc, an_open_block_is_reclaimed);
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
     tcase_add_loop_test(tc, journal_and_reserve_follow_the_traffic, 0, 2);
+    tcase_add_test(tc, a_filtered_purge_of_large_messages_keeps_to_its_slices);
     tcase_add_loop_test(tc, a_removal_frees_space_after_the_reserve_was_taken, 0, 2);)
