@@ -99,7 +99,8 @@ count_batch(struct reading *r, struct err *err)
 			return (STORE_BUSY);
 		l->stage = STAGE_COUNTING;
 	}
-	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != STORE_OK)
+	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != STORE_OK ||
+	    (result = message_vouch_gap(r->s, r->get.next_by_subj, l->seq, UINT64_MAX, err)) != STORE_OK)
 		return (result);
 	l->stage = STAGE_SENDING;
 	l->left = st.messages;
@@ -263,6 +264,8 @@ list_lasts(struct reading *r)
 		l->stage = STAGE_COUNTING;
 		result = STORE_TRY(stream_lasts(l->filter, l->seq, SUBJECTS_MAX, &found, &err));
 	}
+	for (size_t i = 0; i < r->get.multi_last.n && result == STORE_OK; i++)
+		result = message_vouch_gap(r->s, r->get.multi_last.list[i], 0, l->seq, &err);
 	free(l->seqs);
 	l->seqs = found.seqs;
 	l->count = found.count;

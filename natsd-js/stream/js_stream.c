@@ -10,6 +10,7 @@
 #include "natsd-js/serve/queue.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/advisory.h"
+#include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
@@ -174,6 +175,8 @@ on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum re
 
 	if (s->repair_from != 0)
 		return;
+	if (why != REMOVAL_MAX_AGE && why != REMOVAL_TTL && why != REMOVAL_LOST) /* these would go again */
+		message_note_removal(s, first, last, subject);
 	if (s->consumers.count > 0)
 		consumers_lose(s, first, last, subject, why);
 	if (s->schedules != NULL)

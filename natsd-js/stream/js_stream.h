@@ -48,6 +48,10 @@ struct js_stream {
 	struct first_stored {
 		uint64_t commit, seq;
 	} first_stored[2];   /* in the open commit and the one in flight, at their numbers modulo 2 */
+	struct fresh_gap {
+		uint64_t commit, first, last;
+		uint64_t subjects; /* a bit for the hash of each */
+	} fresh_gaps[2];     /* likewise, around the messages that they remove */
 	uint64_t used_bytes; /* as counted in account and lane ... */
 	unsigned used_replicas; /* ... under this number of replicas */
 	bool uncounted;	     /* it has changed in this fork, and is on its owner's list */

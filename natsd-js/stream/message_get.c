@@ -1,5 +1,9 @@
 #include "config.h"
 
+#include <sys/param.h>
+
+#include <xxhash.h>
+
 #include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/message_get.h"
@@ -72,6 +76,52 @@ message_note_purge(struct stream *s, struct str filter, struct err *err)
 	return (r == STORE_BUSY ? STORE_BUSY : STORE_OK); /* without the note, reads only go on failing */
 }
 
+/* ---- removals that are not committed ---- */
+
+static uint64_t
+subject_bits(struct str subject)
+{
+	return (subject.n == 0 ? UINT64_MAX : UINT64_C(1) << XXH3_64bits(subject.p, subject.n) % 64);
+}
+
+void
+message_note_removal(struct js_stream *s, uint64_t first, uint64_t last, struct str subject)
+{
+	struct fresh_gap *gap = &s->fresh_gaps[s->lane->open % 2];
+
+	if (gap->commit != s->lane->open)
+		*gap = (struct fresh_gap){ .commit = s->lane->open, .first = first };
+	gap->first = MIN(gap->first, first);
+	gap->last = MAX(gap->last, last);
+	gap->subjects |= subject_bits(subject);
+}
+
+enum store_result
+message_vouch_gap(const struct js_stream *s, struct str filter, uint64_t first, uint64_t last, struct err *err)
+{
+	if (s->lane->failure == NULL || stream_is_replicated(s))
+		return (STORE_OK);
+	for (const struct fresh_gap *gap = s->fresh_gaps; gap < s->fresh_gaps + 2; gap++)
+		if (gap->commit > s->lane->durable && MAX(first, gap->first) <= MIN(last, gap->last) &&
+		    (subject_has_wildcard(filter) || (gap->subjects & subject_bits(filter)) != 0)) {
+			(void)err_set(err, "%s", s->lane->failure);
+			return (STORE_ERROR);
+		}
+	return (STORE_OK);
+}
+
+/* found: the sequence of the answer, or 0. */
+static enum store_result
+vouch_for_search(const struct js_stream *s, const struct message_get *g, uint64_t found, struct err *err)
+{
+	if (g->last_by_subj.n > 0)
+		return (message_vouch_gap(s, g->last_by_subj, found + 1, UINT64_MAX, err));
+	if (found != 0)
+		return (message_vouch_gap(s, g->next_by_subj, g->seq, found - 1, err));
+	return (message_vouch_gap(s, g->next_by_subj, g->seq,
+	    g->next_by_subj.n == 0 && !g->start_time.said ? g->seq : UINT64_MAX, err));
+}
+
 /* ---- finding ---- */
 
 static enum store_result
@@ -120,6 +170,8 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 
 	if (r == STORE_BUSY)
 		request_yield_search(rq);
+	if ((r == STORE_OK || r == STORE_NONE) && vouch_for_search(rq->stream, g, r == STORE_OK ? m->seq : 0, err) != STORE_OK)
+		return (STORE_ERROR);
 	return (r == STORE_OK ? message_vouch(rq->stream, m, err) : r);
 }
 

@@ -39,4 +39,10 @@ void direct_get(struct request *, struct str subject);
  *	of the disk holds up its commit or its removal. */
 enum store_result message_vouch(const struct js_stream *, const struct store_message *, struct err *);
 
+/* message_vouch_gap - for the sequences in which a get has found nothing that matches.  STORE_ERROR: a removal there
+ *	waits for a failing journal, and a restart would undo it. */
+enum store_result message_vouch_gap(const struct js_stream *, struct str filter, uint64_t first, uint64_t last,
+    struct err *);
+void message_note_removal(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
+
 #endif

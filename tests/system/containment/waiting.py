@@ -92,6 +92,20 @@ def reads_go_on_while_the_journal_fails():
 
 
 @case
+def no_get_shows_a_removal_that_a_failing_journal_holds_up():
+	with slow_disk() as (a, _, disk):
+		a.stream(verb="UPDATE", max_msgs_per_subject=1)
+		a.store("s.other")
+		a.store("s.a")
+		disk.set_full(True)
+		a.post("s.a")
+		wait_until(lambda: "write error" in str(health(a.server)), "the failure")
+		has(a.ask("STREAM.MSG.GET.S", {"seq": 2})["error"], code=500)
+		has(a.api("STREAM.MSG.GET.S", {"last_by_subj": "s.other"})["message"], seq=1)
+		disk.set_full(False)
+
+
+@case
 def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 	with slow_disk() as (a, b, disk):
 		disk.set_stalled(True)
