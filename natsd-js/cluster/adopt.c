@@ -108,6 +108,7 @@ adopt_if_assigned(struct js_stream *s)
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
 	s->js->cluster->control->has_strays = true;
+	s->js->cluster->control->has_orphans |= a == NULL && s->js->cluster->was_current;
 	if (a != NULL)
 		refetch_adopt(a);
 	if (s->replica == NULL && s->offline == NULL && (a == NULL || !host_adopt(a, s)))

@@ -77,9 +77,20 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 
 /* ---- applying ---- */
 
+/* A log outlasts its replica when the account loses JetStream.  Those from before the start are pruned instead. */
+static void
+drop_unused_log(const struct asset *a, const struct assignment *next)
+{
+	if (a->cluster->was_current && asset_is_here(a) && asset_replica(a) == NULL &&
+	    (next == NULL || !peers_has(&next->group.peers, a->cluster->self) ||
+	    (next->group.memory && strcmp(next->group.name, a->applied->group.name) != 0)))
+		group_delete(a->cluster->js, str_of(a->applied->group.name));
+}
+
 static void
 replace(struct asset *a, struct assignment *as)
 {
+	drop_unused_log(a, as);
 	if (as == NULL && a->applied != NULL)
 		asset_set_removed(a, true);
 	asset_apply(a, as);
