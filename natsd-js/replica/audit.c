@@ -241,6 +241,7 @@ audit_tend(struct replica *r)
 		replica_due(r, now + STEP_NS);
 	} else if (group_is_current(&r->group) && r->log.catchup == NULL) {
 		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
+			r->log.missed_head = a->first < stream_first_seq(r->stream->stored) ? a->first : 0;
 			refetch_begin(r, a->first);
 			return;
 		}

@@ -241,6 +241,9 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 			replica_fail(r, "corrupt stream snapshot detected");
 			return (false);
 		}
+		if (r->log.missed_head != 0 && r->log.missed_head < goal->first_seq && r->log.unreconciled)
+			goal->first_seq = r->log.missed_head;
+		r->log.missed_head = 0;
 		if (goal->source_count > 0 && goal->last_seq >= stream_last_seq(r->stream->stored))
 			sources_take_summary(r->stream, goal->sources);
 		must(buf_add_str(&r->log.catchup->note, note_of_summary(goal)));

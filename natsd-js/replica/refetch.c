@@ -308,5 +308,7 @@ refetch_ask(struct replica *r)
 		return;
 	if (!call_is_open(&r->log.refetch.call))
 		call_begin(&r->log.refetch.call, r->stream->js, take_reply, r);
+	else if (r->stream->offline != NULL && r->log.refetch.leader == 0) /* an election may need this member's vote */
+		replica_open_offline(r, &a->applied->group);
 	call_send(&r->log.refetch.call, asset_info_subject(a, subject), 0, STR_NONE);
 }

@@ -488,7 +488,7 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 	char ids[PEERS_MAX * PEER_ID_BYTES];
 	struct wr out = wr_of(ids, sizeof(ids));
 	struct group *g = &r->group;
-	bool memory = r->stream->config->storage == STORAGE_MEMORY ||
+	bool memory = r->stream->lane->index == STORAGE_MEMORY ||
 	    (r->consumer != NULL && r->consumer->config->mem_storage);
 
 	PEERS_FOREACH(id, peers)
@@ -518,6 +518,13 @@ replica_replay(struct replica *r)
 	r->log.failed = 0;
 	replica_changed(r);
 	open_group(r, &members, 0);
+}
+
+void
+replica_open_offline(struct replica *r, const struct membership *m)
+{
+	if (r->group.id == 0 && r->logged && strcmp(m->name, r->name) == 0)
+		open_group(r, &m->peers, GROUP_OBSERVER | (m->desired.set ? GROUP_JOINING : 0));
 }
 
 /* The last member's log may hold acknowledged changes: they must be durable in the store first. */

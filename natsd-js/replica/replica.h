@@ -59,8 +59,9 @@ struct stream_log {
 	uint64_t configured; /* index of the meta log that has the last noted configuration, and the first consumers */
 	uint64_t member;     /* this server's peer id when it last followed its assignment; 0: not known */
 	bool unreconciled;   /* see reconcile.h */
+	bool replaying;	     /* the store is ahead of the log position */
 
-	bool replaying; /* the store is ahead of the log position */
+	uint64_t missed_head; /* the leader has this sequence, although this member's own snapshot begins later; 0: none */
 
 	/* Of the leader. */
 	uint64_t config_note, expiry_note; /* the last such proposals */
@@ -189,6 +190,7 @@ void replica_confirm(struct replica *); /* the meta log is current, and has its 
 void replica_lose_log(struct group *);
 void replica_note_logged(struct replica *, const struct log_item *); /* after it is applied */
 void replica_replay(struct replica *); /* applies snapshot and log again */
+void replica_open_offline(struct replica *, const struct membership *); /* its log votes, and nothing is applied */
 
 /* replica_fail - it cannot apply its next item, and must not lead; NULL: it can again. */
 void replica_fail(struct replica *, const char *why);

@@ -11,7 +11,7 @@
 #define LOAD_STEPS  64u
 #define STATE_BYTES (9 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
 
-enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_UNRECONCILED = 128 };
+enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_REPLAYING = 64, STATE_UNRECONCILED = 128 };
 
 static bool
 put(const struct replica *r, struct str value)
@@ -56,7 +56,8 @@ flush(struct dirty *d)
 	wr_u64(&out, position.index);
 	wr_u32(&out, position.items);
 	wr_u8(&out, (uint8_t)((r->logged ? STATE_LOGGED : 0) | (r->unlogged ? STATE_UNLOGGED : 0) |
-	    (r->unstarted ? STATE_UNSTARTED : 0) | (restarts_unreconciled(r) ? STATE_UNRECONCILED : 0)));
+	    (r->unstarted ? STATE_UNSTARTED : 0) | (restarts_unreconciled(r) ? STATE_UNRECONCILED : 0) |
+	    (r->consumer == NULL && r->log.replaying ? STATE_REPLAYING : 0)));
 	wr_str16(&out, str_of(r->name));
 	if (r->consumer == NULL) {
 		wr_u64(&out, r->log.noted_term);
@@ -117,6 +118,7 @@ load(void *stream, struct str consumer, struct str value)
 	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
 	if (c == NULL) {
 		r->log.unreconciled = (flags & STATE_UNRECONCILED) != 0;
+		r->log.replaying = (flags & STATE_REPLAYING) != 0;
 		r->log.noted_term = rd_u64(&in);
 		r->log.configured = rd_u64(&in);
 		refetch_resume(r, rd_u64(&in));

@@ -375,8 +375,10 @@ apply(struct group *g, const struct log_item *item)
 	replica_changed(r);
 	if (g->applied.index == 0 && g->applied.items == 0) { /* also after the log was lost */
 		r->log.failed = 0;
+		r->log.replaying = stream_messages(r->stream->stored) > 0;
 		end_batch(r);
 	}
+	r->log.replaying &= !item->own || item->type != ITEM_SNAPSHOT;
 	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
 		reject_batch(r);
 	if (!take_item(r, item, op, body))

@@ -208,6 +208,40 @@ def a_missing_first_block_is_fetched_once_under_load(c):
 
 
 @case
+def a_repair_does_not_repeat_a_purge_of_the_empty_stream(c):
+	victim = c.servers[2]
+	c.js.stream()
+	c.js.api("STREAM.PURGE.S", {"keep": 1})
+	fill(c)
+	c.elect(victim, "S")
+	victim.disturb()
+	eventually(lambda: victim.damage("natsd/streams/*/*.blk", TEXTS[5].encode()), "a checkpoint")
+	repairs = victim.log().count("is fetched again")
+	c.js.attempt("$JS.API.STREAM.MSG.GET.S", {"seq": 5})
+	victim.wait_log("is fetched again", PATIENCE, count=repairs + 1)
+	c.recover()
+	equal(c.agreed_messages(), TEXTS)
+	equal(victim.log().count("is fetched again"), repairs + 1)
+
+
+@case
+def a_copy_without_its_state_helps_to_elect_the_leader_that_repairs_it(c):
+	fill(c)
+	healthy, absent, victim = c.servers
+	c.elect(healthy, "S")
+	for node in absent, victim, healthy:
+		node.finish()
+	victim.disturb()
+	for state in victim.data.glob("natsd/streams/*/state"):
+		state.unlink()
+	repairs = victim.log().count("is fetched again")
+	c.start(healthy, victim)
+	victim.wait_log("is fetched again", PATIENCE, count=repairs + 1)
+	c.recover()
+	equal(c.agreed_messages(), TEXTS)
+
+
+@case
 def a_copy_without_its_state_is_fetched_again(c):
 	fill(c)
 	c.js.consumer()
