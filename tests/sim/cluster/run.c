@@ -16,7 +16,7 @@
 #include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
-#define REAL_SECONDS_MAX 900u /* ends a run in which a thread waits without the shim */
+#define STANDSTILL_SECONDS 300u /* of real time without a single step */
 #define KIB ((int64_t)1 << 10)
 #define MIB ((int64_t)1 << 20)
 #define GIB ((int64_t)1 << 30)
@@ -150,6 +150,18 @@ course(void *unused)
 	trace_end();
 }
 
+/* A thread that waits without the shim stops a run for good.  A busy machine only slows it down. */
+static void
+end_if_stuck(int signal_number)
+{
+	static uint64_t steps;
+
+	if (trace_verdict()->steps == steps)
+		_exit(signal_number);
+	steps = trace_verdict()->steps;
+	(void)alarm(STANDSTILL_SECONDS);
+}
+
 /* A file system in memory is several times faster. */
 static char *
 make_folder(void)
@@ -181,9 +193,10 @@ plan_run(const struct plan *p, const char *programs)
 		lockstep_fail("no process for a run");
 	if (pid == 0) {
 		(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-		(void)alarm(REAL_SECONDS_MAX);
 		plan = *p;
 		trace_begin(&plan.trace, shared);
+		(void)sigaction(SIGALRM, &(struct sigaction){ .sa_handler = end_if_stuck, .sa_flags = SA_RESTART }, NULL);
+		(void)alarm(STANDSTILL_SECONDS);
 		build_world(programs, folder);
 		fiber_start(course, NULL);
 		schedule_run();

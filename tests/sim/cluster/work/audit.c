@@ -137,7 +137,7 @@ audit_await_recovery(void)
 	}
 	for_each_stream(await_whole);
 	for (struct server *s = servers; s < servers + cluster.servers; s++)
-		s->had_disk_fault = false;
+		s->had_disk_fault = s->had_failed_reads = false;
 	calm_since = now();
 }
 
@@ -380,8 +380,17 @@ drain(struct client *c, struct stream *s)
 }
 
 static void
+judge_time_out(const struct request *rq)
+{
+	violation("unanswered", rq->topic, "#%u has no reply, although the cluster has recovered", rq->number);
+}
+
+/* These reads may be the first to find damage, which changes leaders. */
+static void
 compare_copies(struct client *c, struct stream *s)
 {
+	if (!faults_include(DESTROYS_COPY))
+		c->on_time_out = judge_time_out;
 	await(c, s, has_equal_copies, "replicas", RECOVERY_NS);
 	if (planned(FEATURE_INSPECT)) {
 		await(c, s, stream_is_listed, "info", PROGRESS_NS);

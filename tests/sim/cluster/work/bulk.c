@@ -46,6 +46,17 @@ expect(const struct bulk *b, const struct reply *r, const char *path, uint64_t v
 		    path, reply_number(r, path), value);
 }
 
+/* Replaced messages are counted while an unreadable block holds up their removal (docs/store.md). */
+static void
+await_removals(const struct bulk *b)
+{
+	int64_t deadline = now() + RECOVERY_NS;
+
+	while (servers[0].had_failed_reads && now() < deadline &&
+	    reply_number(insist(b, "STREAM.INFO", "", "", 0), "state.messages") > b->messages)
+		fiber_sleep(200 * MS);
+}
+
 static struct bulk *
 begin(const char *name, unsigned keys)
 {
@@ -123,6 +134,7 @@ check_key(const struct bulk *b, unsigned key)
 	    "message.seq", last);
 	expect(b, insist(b, "STREAM.MSG.GET", "", json_of("{'last_by_subj':'%s.g0.k%u'}", b->stream->name, key),
 	    ERROR_NO_MESSAGE), "message.seq", b->seqs[0][key]);
+	await_removals(b);
 	r = insist(b, "STREAM.INFO", "", json_of("{'subjects_filter':'*.*.k%u'}", key), 0);
 	expect(b, r, "state.messages", b->messages);
 	expect(b, r, "total", count);
@@ -165,6 +177,7 @@ bulk_of_consumers(int64_t end)
 		    "{'durable_name':'N%u','ack_policy':'explicit','filter_subject':'%s'}}", i, i % 2 ? "" : "CROWD.>"), 0);
 	for (unsigned round = 1; round <= 2 * ROUNDS; round++) {
 		change_group(b, round);
+		await_removals(b);
 		check_consumer(b, text_of(".N%u", 7 * dice_below(&b->client->dice, CONSUMERS / 7)));
 		fiber_sleep(pause / 2);
 	}

@@ -142,7 +142,7 @@ work(void *worker)
 static void
 judge_time_out(const struct request *rq)
 {
-	if (!faults_have_begun(INVISIBLE))
+	if (!faults_have_begun(INVISIBLE | LOSES_NO_REPLY))
 		violation("unanswered", rq->topic,
 		    "#%u, sent at %.6f, has no reply, and nothing has failed", rq->number,
 		    seconds_of(rq->sent_at));

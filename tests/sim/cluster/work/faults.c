@@ -284,6 +284,7 @@ disturb_disk(struct fault *f, struct disk_faults faults, const char *detail)
 
 	announce(f, text_of("%s %s", both ? "js and raft" : role_name(f->program->role), detail));
 	f->server->had_disk_fault |= faults.failing != 0;
+	f->server->had_failed_reads |= (faults.failing & FAIL_READS) != 0;
 	for (struct program *p = f->server->programs; p < f->server->programs + PROGRAMS_EACH; p++)
 		if (both || p == f->program)
 			*disk_faults_of(p) = faults;
@@ -456,7 +457,7 @@ static const struct fault_kind kinds[] = {
 	{ "damaged-log", damage_log, DAMAGES_FILES },
 	{ "torn-blackout", black_out, DAMAGES_FILES | CUTS_POWER },
 	{ "wiped-disk", wipe_disk, DAMAGES_FILES },
-	{ "clock-step", step_clock, 0 },
+	{ "clock-step", step_clock, LOSES_NO_REPLY },
 	{ "step-down", step_down, NEEDS_CLUSTER },
 	{ "meta-step-down", step_down_meta, NEEDS_CLUSTER },
 	{ "laggard-leads", hand_over_to_laggard, NEEDS_CLUSTER },
@@ -467,7 +468,7 @@ static const struct fault_kind kinds[] = {
 	{ "remove-peer", remove_peer, NEEDS_CLUSTER | DESTROYS_COPY },
 	{ "replace-server", replace_server, DAMAGES_FILES },
 	{ "reload", reload_options, INVISIBLE },
-	{ "reload-limits", reload_limits, 0 },
+	{ "reload-limits", reload_limits, LOSES_NO_REPLY },
 	{ "reload-account", reload_account, LOSES_MEMORY },
 	{ NULL, NULL, 0 },
 };

@@ -17,6 +17,7 @@ enum fault_trait {
 	DESTROYS_COPY = 8, /* nor need streams with one replica */
 	CUTS_POWER = 16,
 	INVISIBLE = 32, /* every request gets its reply all the same */
+	LOSES_NO_REPLY = 64, /* but it may cause errors */
 };
 
 /* fault_name - of each kind; NULL behind the last. */

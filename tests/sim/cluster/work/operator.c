@@ -9,6 +9,7 @@
 #include "tests/sim/cluster/work/work.h"
 
 #define ERROR_NOT_MEMBER 10044u
+#define DENIALS 6u /* a server that has died while it was joining can become a member a moment later */
 
 static struct client *
 operator_of(const struct fault *f, uint32_t account)
@@ -163,13 +164,14 @@ void
 replace_server(struct fault *f)
 {
 	int64_t deadline = now() + RECOVERY_NS;
+	unsigned denials = 0;
 	const struct reply *r;
 
 	if (!claim(f))
 		return;
 	server_kill(f->server);
 	while (!succeeded(r = ask_system(f, "SERVER.REMOVE", peer_of(f))) &&
-	    (r == NULL || r->error != ERROR_NOT_MEMBER) && now() < deadline)
+	    (r == NULL || r->error != ERROR_NOT_MEMBER || ++denials < DENIALS) && now() < deadline)
 		fiber_sleep(500 * MS);
 	if (now() >= deadline)
 		violation("recovery", NULL, "%s cannot be removed", f->server->name);

@@ -141,6 +141,7 @@ program_start(struct program *p)
 	spawn(p);
 	p->state = PROGRAM_STARTING;
 	p->started_at = now();
+	p->announced_reopening = false;
 	p->silent_ticks = 0;
 	sent(p, ctl_send_hello(p->ctl, &hello, &err));
 	hand_config(p);
@@ -182,12 +183,13 @@ start_later(struct program *p)
 static void
 judge_exit(const struct program *p, int status)
 {
-	bool may_reopen = p->role == ROLE_JS && p->server->had_disk_fault; /* a stream that it could not read */
+	bool may_reopen = p->announced_reopening && p->server->had_failed_reads;
+	bool may_fail = p->state == PROGRAM_STARTING && p->server->had_disk_fault;
 
 	if (WIFSIGNALED(status))
 		violation("crash", NULL, "natsd-%s of %s died of signal %d", name_of(p),
 		    p->server->label, WTERMSIG(status));
-	else if (WEXITSTATUS(status) == 0 ? !p->stopping && !may_reopen : !p->server->had_disk_fault)
+	else if (WEXITSTATUS(status) == 0 ? !p->stopping && !may_reopen : !may_fail)
 		violation("crash", NULL, "natsd-%s of %s exited with status %d", name_of(p),
 		    p->server->label, WEXITSTATUS(status));
 }
@@ -254,6 +256,8 @@ program_stop(struct program *p, bool restart)
 	p->restarting = restart;
 	if (!p->stopping)
 		sent(p, ctl_send_stop(p->ctl, &(struct ctl_stop){ .restart = restart }, &err));
+	if (p->state == PROGRAM_UP && p->life % 2 == 1) /* the watchdog's next question may be close behind */
+		sent(p, ctl_send_ping(p->ctl, &(struct ctl_ping){ .number = 1 }, &err));
 	p->stopping = true;
 	if (!restart)
 		tell_state(p, false);
@@ -308,7 +312,10 @@ read_log(struct program *p)
 	ssize_t n;
 
 	while ((n = recv(p->log, record, sizeof(record), 0)) >= LOG_RECORD_HEAD) {
-		trace_bytes(record + LOG_RECORD_HEAD, (size_t)n - LOG_RECORD_HEAD);
+		struct str text = { record + LOG_RECORD_HEAD, (size_t)n - LOG_RECORD_HEAD };
+
+		p->announced_reopening |= str_starts(text, STR("Restarting natsd-js to open a stream"));
+		trace_bytes(text.p, text.n);
 		trace(NULL, "%s %s logs: %.*s", p->server->label, name_of(p),
 		    (int)n - LOG_RECORD_HEAD, record + LOG_RECORD_HEAD);
 	}

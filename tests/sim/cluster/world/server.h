@@ -34,6 +34,7 @@ struct program {
 	uint32_t life, restarts;
 	bool seems_up; /* to the front, which is not told of an orderly restart */
 	bool stopping, restarting, after_fault;
+	bool announced_reopening; /* of a stream that it could not read */
 	unsigned silent_ticks, short_lives;
 	int64_t started_at, start_at;
 	int64_t hindered_at; /* when a fault was last seen to pause or slow it, or its disk */
@@ -45,6 +46,7 @@ struct server {
 	const char *name;  /* its server_name at the next start; at first the label */
 	bool up;
 	bool had_disk_fault; /* so its programs may exit with an error, until the recovery */
+	bool had_failed_reads;
 	unsigned index, starts;
 	int accounts, memory_store, outbox;
 	struct options options;
