@@ -14,18 +14,34 @@
 
 #define NEAR_NS (CLOCK_GUARD_NS + CLOCK_GUARD_JUMP_NS) /* a witness may be so old */
 
+static uint64_t
+distance(const struct clock_correction *c, int64_t offset)
+{
+	return ((uint64_t)MAX(c->offset, offset) - (uint64_t)MIN(c->offset, offset));
+}
+
+/* It takes the place of a similar one, of one that has ended, or else of the nearest. */
 static void
 expect(struct clock_guard *g, int64_t offset, int64_t boot)
 {
-	if (boot >= g->expected_until || offset > g->expected)
-		g->expected = offset;
-	g->expected_until = boot + CLOCK_GUARD_NS;
+	struct clock_correction *nearest = g->expected, *ended = NULL;
+
+	for (struct clock_correction *c = g->expected; c < g->expected + CLOCK_GUARD_JUMPS; c++) {
+		nearest = distance(c, offset) < distance(nearest, offset) ? c : nearest;
+		ended = boot >= c->until ? c : ended;
+	}
+	if (ended != NULL && distance(nearest, offset) >= (uint64_t)CLOCK_GUARD_JUMP_NS)
+		nearest = ended;
+	*nearest = (struct clock_correction){ offset, boot + CLOCK_GUARD_NS };
 }
 
 static bool
 is_correction(const struct clock_guard *g, int64_t offset, int64_t boot)
 {
-	return (boot < g->expected_until && offset > g->expected - NEAR_NS && offset < g->expected + NEAR_NS);
+	for (const struct clock_correction *c = g->expected; c < g->expected + CLOCK_GUARD_JUMPS; c++)
+		if (boot < c->until && distance(c, offset) < (uint64_t)NEAR_NS)
+			return (true);
+	return (false);
 }
 
 static int64_t

@@ -29,7 +29,9 @@ struct clock_guard { /* zeros: the first time is believed */
 	} jumps[CLOCK_GUARD_JUMPS];	 /* those in doubt, each further forward */
 	unsigned doubted;
 	int64_t jumped_at; /* the latest has to stand by itself */
-	int64_t expected, expected_until; /* the offset of a correction */
+	struct clock_correction {
+		int64_t offset, until;
+	} expected[CLOCK_GUARD_JUMPS]; /* several, since some may be mistakes themselves */
 };
 
 /* clock_guard - the time to be used, when the clocks say these.  clock_guard_now - when the wall clock

@@ -120,8 +120,8 @@ stream_max_age(struct stream *s, int64_t ns, int64_t now)
 	s->removal->max_age = ns;
 	store_see_clock(s->store, now);
 	store_witness(s->store, s->last_time);
-	if (t->count > 0)
-		store_witness(s->store, t->falls[t->count - 1].before);
+	for (uint32_t i = 0; i < t->count; i++)
+		store_witness(s->store, t->falls[i].before);
 	expires_again(s, clock_guard_now(&s->store->clock, now));
 }
 

@@ -172,7 +172,9 @@ END_TEST
 START_TEST(a_clock_that_is_behind_at_the_start_may_return)
 {
 	begin();
+	put(now + 3 * YEAR, "wrong");
 	put(now + YEAR, "a");
+	put(now + SECOND, "b");
 	put(now, "b");
 	restart(_i);
 	stream_max_age(stream, SECOND, now);
