@@ -47,6 +47,7 @@ struct message {
 	unsigned deliveries;	 /* the highest count that one has shown */
 	int64_t delivered_at;	 /* the last time */
 	bool may_be_uncounted;	 /* a power cut may have taken that delivery back */
+	bool may_have_left;	 /* its copy was seen, and its own sequence was known then */
 	int64_t ack_confirmed_at; /* NEVER */
 	int64_t pulled_at;	  /* when the pull for the highest count was sent */
 	uint64_t copy_seq;	  /* of its dead letter, or its copy by a source; 0: none was seen */

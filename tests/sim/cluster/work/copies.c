@@ -49,6 +49,7 @@ allow_removal(struct message *job, unsigned request)
 	    .key = job->key, .first_seq = job->seq, .last_seq = job->seq, .is_deferred = true });
 
 	r->sent_at = MAX(job->sent_at, job->pulled_at);
+	job->may_have_left = job->seq != 0;
 }
 
 void
@@ -68,7 +69,7 @@ copy_seen(const struct stream *s, struct message *m, uint64_t seq, unsigned requ
 	if (s->kind == LETTERS && m->deliveries < MAX_DELIVER && !faults_have_begun(INVISIBLE))
 		violation(rule, s->origin->name, "m%u is a dead letter after %u deliveries", m->number,
 		    m->deliveries);
-	if (m->copy_seq == 0 && s->origin->kind == QUEUE)
+	if (!m->may_have_left && s->origin->kind == QUEUE)
 		allow_removal(m, request);
 	m->copy_seq = seq;
 }

@@ -19,8 +19,9 @@
 #define FORGETTING_NS (150 * SECONDS) /* served requests and deleted groups are remembered for a while */
 #define SPARE_FILE_BYTES (16 << 20)   /* the segments of a journal are reused */
 #define SPARE_VOLATILE_BYTES (8 << 20)
+#define INDEX_PAGES 128		      /* LMDB keeps those of its largest transaction */
 
-static const struct heap slack[PROGRAMS_EACH] = { [JS] = { 80, 8 << 20 }, [RAFT] = { 16, 8 << 20 } };
+static const struct heap slack[PROGRAMS_EACH] = { [JS] = { 80, 6 << 20 }, [RAFT] = { 16, 4 << 20 } };
 
 static unsigned first_subscriptions[PROGRAMS_EACH];
 static struct heap first_heap[PROGRAMS_EACH], first_exit[PROGRAMS_EACH];
@@ -115,10 +116,11 @@ static const char *
 find_memory(void)
 {
 	for (unsigned i = 0; i < PROGRAMS_EACH; i++) {
+		int64_t pages = i == JS && planned(FEATURE_WIDE) && cluster.servers == 1 ? INDEX_PAGES : 0;
 		struct heap h = largest_heap(i);
 
 		h = (struct heap){ h.blocks - first_heap[i].blocks, h.bytes - first_heap[i].bytes };
-		if (h.blocks > slack[i].blocks || h.bytes > slack[i].bytes)
+		if (h.blocks > slack[i].blocks + pages || h.bytes > slack[i].bytes)
 			return (text_of("a natsd-%s has grown by %" PRId64 " blocks and %" PRId64 " bytes",
 			    role_name(servers[0].programs[i].role), h.blocks, h.bytes));
 	}
