@@ -33,7 +33,7 @@ _cases = []
 
 @contextlib.contextmanager
 def _failures_of_threads():
-	"""An exception that ends a thread fails the case, and a wrong result there outranks a time-out of the case.
+	"""An exception that ends a thread fails the case, and a wrong result there outranks a time-out or skip of the case.
 
 	Daemon threads are left out: they are relays and mock servers, which may outlive their case.
 	"""
@@ -46,7 +46,7 @@ def _failures_of_threads():
 	threading.excepthook = collect
 	try:
 		yield
-	except TIMEOUTS:
+	except (*TIMEOUTS, Skip):
 		# An OSError is usually the effect of the case's own clean-up.
 		if wrong := [e for e in raised if not isinstance(e, (*TIMEOUTS, Closed, OSError))]:
 			raise wrong[0] from None
@@ -104,6 +104,16 @@ def add(name, function, **kw):
 	test(**kw)(function)
 
 
+def is_only_late(error):
+	"""It is a time-out, and not one of the clean-up after a wrong result."""
+	if not isinstance(error, TIMEOUTS):
+		return False
+	while error := error.__context__:
+		if not isinstance(error, (*TIMEOUTS, OSError)):
+			return False
+	return True
+
+
 def repeating_timeouts(function, label):
 	"""Calls the function, and again after a time-out during which the machine stood still.  Any other failure is final."""
 	for repeats_left in range(REPEATS, -1, -1):
@@ -111,7 +121,7 @@ def repeating_timeouts(function, label):
 			try:
 				return function()
 			except TIMEOUTS as e:
-				if machine.late < Bystander.LONG or not repeats_left:
+				if machine.late < Bystander.LONG or not repeats_left or not is_only_late(e):
 					raise
 				announce_repeat(label, machine.late, e)
 
@@ -135,6 +145,8 @@ def _run_one(case, workers, number):
 			where = traceback.extract_tb(e.__traceback__)
 			at = " < ".join(f"{os.path.basename(f.filename)}:{f.lineno}" for f in reversed(where))
 			text = f"{e}\nat {at}"
+			if isinstance(e, TIMEOUTS) and not is_only_late(e):
+				text += f"\nafter {e.__context__!r}"
 		else:
 			text = traceback.format_exc()
 		print(f"not ok {number} - {label}")

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import TIMEOUTS, Bystander, Server, Skip, add, is_peer
 from harness.jetstream import JetStream, settings
-from harness.runner import announce_repeat
+from harness.runner import announce_repeat, is_only_late
 
 Scenario = collections.namedtuple("Scenario", "name function config limits natsd_only")
 
@@ -46,7 +46,7 @@ class Troupe:
 				with Bystander() as machine, ThreadPoolExecutor(self.at_once or 1 + len(others)) as pool:
 					own, *futures = [pool.submit(play, s) for s in (first, *others)]
 				for s, future in zip(others, futures):
-					if machine.late >= Bystander.LONG and isinstance(future.exception(), TIMEOUTS):
+					if machine.late >= Bystander.LONG and is_only_late(future.exception()):
 						announce_repeat(s.name, machine.late, future.exception())
 					else:
 						self.outcomes[s.name] = future

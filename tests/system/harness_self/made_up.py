@@ -47,7 +47,14 @@ def wrong_in_a_thread():
 	thread.join()
 
 
-STEPS = {step.__name__: step for step in (pause, wrong, late, stays_wrong, wrong_while_waiting, wrong_in_a_thread)}
+def wrong_then_late():
+	try:
+		wrong()
+	finally:
+		late()
+
+
+STEPS = {step.__name__: step for step in (pause, wrong, late, stays_wrong, wrong_while_waiting, wrong_in_a_thread, wrong_then_late)}
 
 
 def behave(name, words):

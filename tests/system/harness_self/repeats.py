@@ -27,7 +27,7 @@ def expect(cases, **env):
 
 @case
 def a_wrong_value_is_final():
-	expect([(f"case:pause,{step}", FAILS_AT_ONCE) for step in ("wrong", "stays_wrong", "wrong_while_waiting")])
+	expect([(f"case:pause,{step}", FAILS_AT_ONCE) for step in ("wrong", "stays_wrong", "wrong_while_waiting", "wrong_then_late")])
 
 
 @case
@@ -42,7 +42,8 @@ def a_time_out_is_repeated_only_beside_a_pause():
 
 @case
 def a_wrong_value_is_final_in_a_scenario():
-	expect([("scenario:pause,wrong", FAILS_AT_ONCE), ("scenario:wrong", FAILS_AT_ONCE), ("scenario:none", PASSES)])
+	expect([("scenario:pause,wrong", FAILS_AT_ONCE), ("scenario:wrong", FAILS_AT_ONCE), ("scenario:none", PASSES),
+	        ("scenario:wrong_then_late", FAILS_AT_ONCE)])
 
 
 @case
