@@ -1,8 +1,8 @@
 /*
- * zone - named time zones from now on, without a file system.
+ * zone - named time zones from 2025 on, without a file system.
  *
  * The C library knows one zone per process and would open its file on demand.  So all zones are read before
- * the sandbox is entered: their future transitions, and the POSIX TZ rule that holds after the last (RFC 8536).
+ * the sandbox is entered: their listed transitions, and the POSIX TZ rule that holds after the last (RFC 8536).
  * They do not change afterwards, and any thread may use them.
  */
 #ifndef NATSD_COMMON_BASE_ZONE_H

@@ -14,6 +14,7 @@
 #define FILE_MAX 16384u
 #define HEADER_BYTES 44u
 #define TYPE_BYTES 6u
+#define KEPT_FROM INT64_C(1735689600) /* 2025; not the present, since the clock may be ahead at the start */
 
 static struct name_list zones;
 static struct arena memory;
@@ -58,11 +59,10 @@ read_block(struct block *b, const uint8_t *p, const uint8_t *end, size_t time_by
 static bool
 read_periods(struct zone *z, const struct block *b)
 {
-	int64_t now = time(NULL);
 	struct zone_period *periods;
 	size_t i = b->ntimes;
 
-	while (i > 0 && (int64_t)big_endian(b->times + 8 * (i - 1), 8) > now)
+	while (i > 0 && (int64_t)big_endian(b->times + 8 * (i - 1), 8) > KEPT_FROM)
 		i--;
 	if (i == b->ntimes)
 		return (true);

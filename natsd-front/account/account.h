@@ -54,7 +54,7 @@ struct accounts {
 	struct account *global, *system; /* $G, and the system account, usually $SYS */
 	struct account *_Atomic *by_id;	 /* [ACCOUNTS_MAX] */
 	struct id_table by_name;
-	pthread_mutex_t lock; /* of by_name and account.claimed; the main thread reads without it */
+	pthread_mutex_t lock; /* of by_name and account.claimed; the main thread reads the latter without it */
 	pthread_mutex_t adding; /* held by the one thread that may change by_name */
 	_Atomic uint32_t highest;	 /* of the numbers in use */
 	struct account_table *table;	 /* the source of numbers; NULL in tests */

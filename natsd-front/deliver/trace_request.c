@@ -138,7 +138,7 @@ trace_request_free(struct trace_request *r)
 {
 	free(r->pairs);
 	r->pairs = NULL;
-	r->npairs = 0;
+	r->npairs = r->pairs_room = 0;
 }
 
 struct str

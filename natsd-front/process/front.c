@@ -460,7 +460,6 @@ front_free(struct front *f)
 	resolver_free(f->resolver);
 	front_ocsp_free(f);
 	lookup_link_free(f->http);
-	if (f->shared != NULL)
 	free_event(f->lame_event);
 	free_event(f->synced_event);
 	free_event(f->bell_event);

@@ -84,7 +84,7 @@ START_TEST(named_zones_as_the_c_library)
 		/* NOLINTNEXTLINE(concurrency-mt-unsafe): the test has one thread */
 		ck_assert_int_eq(setenv("TZ", names[i], 1), 0);
 		tzset();
-		for (time_t t = time(NULL), end = t + INT64_C(70) * 366 * 86400; t < end; t += 90000)
+		for (time_t t = 1735689600, end = t + INT64_C(70) * 366 * 86400; t < end; t += 90000)
 			if (zone_offset(&z, t) != localtime_r(&t, &tm)->tm_gmtoff)
 				ck_abort_msg("%s differs at %lld", names[i], (long long)t);
 	}
