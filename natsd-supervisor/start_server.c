@@ -24,7 +24,6 @@
 #include "common/options/tls_options.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/children/cgroup.h"
-#include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/config/cautions.h"
 #include "natsd-supervisor/config/features.h"
 #include "natsd-supervisor/config/gateway_rules.h"
@@ -41,7 +40,6 @@
 #include "natsd-supervisor/children/wrapper.h"
 #include "natsd-supervisor/config/operator.h"
 
-#define WORKER_MEMORY (UINT64_C(256) << 20)
 #define PAYLOAD_FRIENDLY (8 << 20)
 #define CHORES_END_MS 5000
 #define LAME_DUCK_SPARE_US 30000000 /* for the shutdown that follows it */
@@ -79,21 +77,10 @@ usable_processors(void)
 	return ((int64_t)(quota < cores ? quota : cores));
 }
 
-/* Half of the processors, unless the file says how many. */
 static int64_t
-default_threads(int64_t processors)
+default_threads(const struct options *o)
 {
-	return (processors < 4 ? 1 : processors > 256 ? 128 : processors / 2);
-}
-
-/* Each worker has its own ring to natsd-js and its own backlog, so a small container affords only a few. */
-static int64_t
-affordable_threads(const struct options *o, int64_t wanted)
-{
-	bool contained = false;
-	int64_t most = o->jetstream ? (int64_t)(memory_limit(&contained) / WORKER_MEMORY) : 0;
-
-	return (!contained || wanted <= most ? wanted : most > 0 ? most : 1);
+	return (cgroup_workers(o->processors, o->jetstream ? cgroup_memory(CGROUP_MEMBERSHIP, CGROUP_ROOT) : UINT64_MAX));
 }
 
 /* While there is nobody to act on them, signals wait: they neither end us half started nor half
@@ -129,7 +116,7 @@ start_process(struct server *s)
 	s->storage = STORAGE_CLOSED;
 	s->options.processors = usable_processors();
 	if (s->options.front_threads == 0)
-		s->options.front_threads = affordable_threads(&s->options, default_threads(s->options.processors));
+		s->options.front_threads = default_threads(&s->options);
 	if ((s->base = event_base_new()) == NULL)
 		fatal("event loop: out of memory");
 	if ((s->chores = chores_new(s->base, &e)) == NULL)

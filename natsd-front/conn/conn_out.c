@@ -24,9 +24,10 @@
 static size_t
 max_pending(const struct conn *c)
 {
-	size_t max = c->worker->settings->max_pending;
+	const struct settings *s = c->worker->settings;
+	size_t least = c->link == NULL ? 0 : (size_t)options_budget(&s->o, LINK_PENDING_MIN, 4);
 
-	return (c->link != NULL && max < LINK_PENDING_MIN ? LINK_PENDING_MIN : max);
+	return (s->max_pending < least ? least : s->max_pending);
 }
 
 static int64_t

@@ -63,13 +63,14 @@ static int
 say(struct reading *r, const struct store_message *m, bool is_new)
 {
 	int64_t most = r->get.max_bytes > 0 ? r->get.max_bytes : r->s->js->options->max_pending;
+	uint64_t backlog = options_budget(r->s->js->options, BACKLOG_MAX, 8);
 
 	if (is_new)
 		reply_with(r, m, true);
 	r->l->last = m->seq;
 	r->l->bytes += (int64_t)(m->subject.n + m->headers.n + m->payload.n);
 	r->l->sent++;
-	return (r->l->bytes >= most || (is_new && lane_backlog(r->rq->lane) >= BACKLOG_MAX) ? -1 : 0);
+	return (r->l->bytes >= most || (is_new && lane_backlog(r->rq->lane) >= backlog) ? -1 : 0);
 }
 
 static void

@@ -143,3 +143,14 @@ cgroup_processors(const char *membership, const char *root)
 	return (least_limit(membership, root,
 	    &(struct controller){ "cpu", processors_v1, processors_v2 }));
 }
+
+#define WORKERS_MOST 128
+#define WORKER_MEMORY (UINT64_C(256) << 20) /* each has its own ring to natsd-js and its own backlog */
+
+int64_t
+cgroup_workers(int64_t processors, uint64_t memory)
+{
+	int64_t workers = MIN(processors / 2, (int64_t)(memory / WORKER_MEMORY));
+
+	return (workers < 1 ? 1 : MIN(workers, WORKERS_MOST));
+}

@@ -18,4 +18,7 @@ uint64_t cgroup_memory(const char *membership, const char *root);
 /* cgroup_processors - the quota of processor time, rounded up to whole processors. */
 uint64_t cgroup_processors(const char *membership, const char *root);
 
+/* cgroup_workers - how many workers natsd-front gets by default under such limits. */
+int64_t cgroup_workers(int64_t processors, uint64_t memory);
+
 #endif

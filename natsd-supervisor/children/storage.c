@@ -234,6 +234,8 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 	fit(&o->subject_cache, "subject_cache", st->memory_limit / 16);
 	fit(&o->write_cache, "write_cache", st->memory_limit / 16);
 	fit(&o->ring_bytes, "ring_bytes", st->memory_limit / 16);
+	if (st->contained) /* halving leaves more than max_payload */
+		fit(&o->max_pending, "max_pending", MAX(st->memory_limit / 8, 2 * (uint64_t)o->max_payload));
 	o->memory_limit = st->contained ? (int64_t)st->memory_limit : 0;
 	o->js_replaces = st->replaces;
 	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));

@@ -81,5 +81,17 @@ START_TEST(quota_is_rounded_up)
 }
 END_TEST
 
-UNIT_MAIN("cgroup", tcase_add_test(tc, least_of_the_ancestors);
+START_TEST(workers_follow_processors_and_memory)
+{
+	ck_assert_int_eq(cgroup_workers(1, UINT64_MAX), 1);
+	ck_assert_int_eq(cgroup_workers(64, UINT64_MAX), 32);
+	ck_assert_int_eq(cgroup_workers(512, UINT64_MAX), 128);
+	ck_assert_int_eq(cgroup_workers(64, 128u << 20), 1);
+	ck_assert_int_eq(cgroup_workers(64, 1023u << 20), 3);
+	ck_assert_int_eq(cgroup_workers(4, 1024u << 20), 2);
+}
+END_TEST
+
+UNIT_MAIN("cgroup", tcase_add_test(tc, workers_follow_processors_and_memory);
+    tcase_add_test(tc, least_of_the_ancestors);
     tcase_add_test(tc, quota_is_rounded_up);)
