@@ -7,9 +7,12 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdio.h>
 
 #include "common/base/checksum.h"
+#include "common/base/clock_guard.h"
 #include "common/subject/subject.h"
 #include "common/text/header.h"
 #include "natsd-js/schedule/schedule.h"
@@ -19,19 +22,21 @@
 #define RECHECK_NS (3600 * NS_PER_S) /* for a schedule that moved in its table while all were armed again */
 #define CLOCK_CHECK_NS (5 * NS_PER_S)
 #define GRID_NS (4 * NS_PER_MS)
+#define SCHEDULE_BYTES 300u /* on the heap, with its small state and without its subject */
 
 struct schedule {
 	struct js_stream *stream;
 	struct timer timer;
 	uint64_t seq;
 	int64_t at; /* ns since the epoch */
+	int64_t sooner; /* the time that replaces `at`, if that comes from a clock that was ahead; else 0 */
 	struct str subject;
 };
 
 struct schedules {
 	struct timer clock;
-	int64_t least_offset; /* of the wall clock from the monotonic one, when any was armed */
-	size_t rearm_at;      /* in the table; 0: they are not being armed again */
+	int64_t least_offset, most_offset; /* of the wall clock from the monotonic one, when any was armed */
+	size_t rearm_at; /* in the table; 0: they are not being armed again */
 	struct js_stream *stream;
 	struct id_table by_subject;
 	uint64_t seed; /* of the hash: clients cannot make subjects collide */
@@ -110,15 +115,29 @@ arm(struct schedule *e)
 {
 	const struct jetstream *js = e->stream->js;
 	struct schedules *all = e->stream->schedules;
-	int64_t at = js->now + (e->at > js->wall ? earlier_of(e->at - js->wall, RECHECK_NS) : 0);
+	int64_t due = e->sooner != 0 ? e->sooner : e->at;
+	int64_t at = js->now + (due > js->wall ? earlier_of(due - js->wall, RECHECK_NS) : 0);
 
-	all->least_offset = earlier_of(all->least_offset, js->wall - js->now);
+	all->least_offset = MIN(all->least_offset, js->wall - js->now);
+	all->most_offset = MAX(all->most_offset, js->wall - js->now);
 	timer_advance(&e->stream->lane->timers, &all->clock, js->now + CLOCK_CHECK_NS);
 	timer_set(&e->stream->lane->timers, &e->timer,
 	    (at / GRID_NS + 1) * GRID_NS + (int64_t)(e->seq % GRID_NS));
 }
 
-/* Timers run on the monotonic clock, so they are late once the wall clock has been set forward. */
+/* Its time may come from a clock that was ahead.  If the stream has seen such a clock, the timer looks at once. */
+static void
+arm_unchecked(struct schedule *e)
+{
+	struct js_stream *s = e->stream;
+	int64_t plausible = s->js->wall + CLOCK_GUARD_JUMP_NS;
+
+	arm(e);
+	if (e->at > plausible && stream_highest_time(s->stored) > plausible)
+		timer_advance(&s->lane->timers, &e->timer, s->js->now);
+}
+
+/* Timers run on the monotonic clock, so they are armed again once the wall clock has been set. */
 static void
 follow_clock(struct timer *t)
 {
@@ -129,12 +148,13 @@ follow_clock(struct timer *t)
 
 	if (all->by_subject.count > 0)
 		timer_set(&s->lane->timers, t, s->js->now + CLOCK_CHECK_NS);
-	if (all->rearm_at == 0 && offset - NS_PER_S < all->least_offset)
+	if (all->rearm_at == 0 && offset - NS_PER_S < all->least_offset && offset + NS_PER_S > all->most_offset)
 		return;
 	if (all->rearm_at == 0)
-		all->least_offset = offset;
+		all->least_offset = all->most_offset = offset;
 	while ((e = id_table_next(&all->by_subject, &all->rearm_at)) != NULL) {
-		arm(e);
+		if (e->timer.at > s->js->now)
+			arm_unchecked(e);
 		steps_take(1);
 		if (steps_spent()) {
 			timer_set(&s->lane->timers, t, s->js->now + 1);
@@ -144,16 +164,48 @@ follow_clock(struct timer *t)
 	all->rearm_at = 0;
 }
 
+static int64_t
+heap_bytes(struct str subject)
+{
+	return ((int64_t)(SCHEDULE_BYTES + 2 * subject.n));
+}
+
+static void
+count_heap(struct js_stream *s, int64_t bytes)
+{
+	s->account->schedule_bytes += bytes;
+	s->js->schedule_bytes += bytes;
+}
+
+/* An account gets no more of the memory for schedules than it leaves to the others. */
+bool
+schedule_has_room(const struct js_stream *s, struct str subject)
+{
+	int64_t most = (int64_t)options_budget(s->js->options, INT64_MAX, 8);
+
+	return (s->js->schedule_bytes + s->account->schedule_bytes < most ||
+	    (s->schedules != NULL && find(s, subject) != NULL));
+}
+
 static struct schedule *
 add(struct js_stream *s, struct str subject, uint64_t seq, int64_t at)
 {
 	struct schedule *e = must_alloc(sizeof(*e) + subject.n);
 	char *text = (char *)(e + 1);
 
-	*e = (struct schedule){ s, { .fire = on_timer }, seq, at, str_place(&text, subject) };
+	*e = (struct schedule){ s, { .fire = on_timer }, seq, at, 0, str_place(&text, subject) };
 	must(id_table_put(&s->schedules->by_subject, hash_of(s, subject), e));
-	arm(e);
+	count_heap(s, heap_bytes(subject));
+	arm_unchecked(e);
 	return (e);
+}
+
+static void
+release(struct schedule *e)
+{
+	count_heap(e->stream, -heap_bytes(e->subject));
+	timer_stop(&e->stream->lane->timers, &e->timer);
+	free(e);
 }
 
 static void
@@ -163,8 +215,7 @@ cancel(struct schedule *e)
 
 	store(e, false);
 	id_table_remove(&s->schedules->by_subject, hash_of(s, e->subject));
-	timer_stop(&s->lane->timers, &e->timer);
-	free(e);
+	release(e);
 }
 
 int
@@ -182,14 +233,19 @@ schedule_announced(struct str next, int64_t *at)
 	return (0);
 }
 
-/* A follower learns the next time of a schedule from the messages that the leader produced. */
+/* A follower learns the next time of a schedule from the messages that the leader produced.  So does a leader that
+ * replays its log after a restart; any other leader is at that time already, or beyond it. */
 static void
 follow_leader(struct schedule *e, struct str next)
 {
-	if (e == NULL || schedule_announced(next, &e->at) != 0)
+	int64_t at;
+
+	if (e == NULL || schedule_announced(next, &at) != 0 || (!e->stream->standby && at <= e->at))
 		return;
+	e->at = at;
+	e->sooner = 0;
 	store(e, true);
-	arm(e);
+	arm_unchecked(e);
 }
 
 void
@@ -203,7 +259,7 @@ schedules_see(struct js_stream *s, const struct store_message *m)
 	headers_read(&h, m->headers);
 	if (replaced != NULL)
 		cancel(replaced);
-	if (s->standby && h.scheduler.n > 0 && h.schedule_next.n > 0)
+	if ((s->standby || stream_is_replicated(s)) && h.scheduler.n > 0 && h.schedule_next.n > 0)
 		follow_leader(find(s, h.scheduler), h.schedule_next);
 	if (h.schedule.n > 0 && schedule_next(&h, m->time, m->time, &at, &repeats) == 0)
 		store(add(s, m->subject, m->seq, at), true);
@@ -339,6 +395,40 @@ skip_fired(struct schedule *e, struct store_message *m, struct arena *memory)
 	}
 }
 
+/* Its next time by this clock, if waiting for its own would skip a minute and then two repetitions; else 0.
+ * After a smaller correction, nothing that has fired is repeated. */
+static int64_t
+time_after_correction(const struct schedule *e, const struct store_message *m)
+{
+	int64_t wall = e->stream->js->wall, at = wall + CLOCK_GUARD_JUMP_NS;
+	struct js_headers h;
+	bool repeats;
+
+	if (at >= e->at)
+		return (0);
+	headers_read(&h, m->headers);
+	for (unsigned i = 0; i < 2; i++)
+		if (schedule_next(&h, at, at, &at, &repeats) != 0 || !repeats || at >= e->at)
+			return (0);
+	return (schedule_next(&h, wall, wall, &at, &repeats) == 0 ? at : 0);
+}
+
+/* The stored time stays until the sooner one has come, since this clock may be the wrong one. */
+static void
+follow_correction(struct schedule *e, const struct store_message *m)
+{
+	struct js_stream *s = e->stream;
+	int64_t next = time_after_correction(e, m);
+
+	if (next == 0 || e->sooner == 0 || e->sooner > next || s->standby) {
+		e->sooner = next;
+	} else if (e->sooner <= s->js->wall) {
+		e->at = e->sooner;
+		e->sooner = 0;
+		s->schedules->fired_until = earlier_of(s->schedules->fired_until, e->at - 1);
+	}
+}
+
 static void
 on_timer(struct timer *t)
 {
@@ -353,6 +443,8 @@ on_timer(struct timer *t)
 	r = js_stream_is_busy(s) ? STORE_BUSY : STORE_TRY(stream_load_surviving(s->stored, e->seq, &m, &err));
 	if (r == STORE_OK && e->at <= s->schedules->fired_until)
 		skip_fired(e, &m, &memory);
+	if (r == STORE_OK)
+		follow_correction(e, &m);
 	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
 		r = s->standby ? STORE_ERROR : STORE_BUSY;
 	else if (r == STORE_OK && e->at <= s->js->wall)
@@ -431,7 +523,8 @@ schedules_configure(struct js_stream *s)
 		return;
 	s->schedules = must_alloc(sizeof(*s->schedules));
 	*s->schedules = (struct schedules){ .stream = s, .seed = random_u64(), .search.fire = search, .prune.fire = prune,
-		.clock.fire = follow_clock, .least_offset = INT64_MAX, .search_end = stream_last_seq(s->stored) };
+		.clock.fire = follow_clock, .least_offset = INT64_MAX, .most_offset = INT64_MIN,
+		.search_end = stream_last_seq(s->stored) };
 	js_stream_read_keys(s, KEY_PREFIX, load_one, s);
 	timer_set(&s->lane->timers, &s->schedules->prune, s->js->now);
 	if (stream_get(s->stored, SEARCHED_KEY, &value) != STORE_OK)
@@ -445,10 +538,8 @@ schedules_free(struct js_stream *s)
 
 	if (s->schedules == NULL)
 		return;
-	for (size_t i = 0; (e = id_table_next(&s->schedules->by_subject, &i)) != NULL;) {
-		timer_stop(&s->lane->timers, &e->timer);
-		free(e);
-	}
+	for (size_t i = 0; (e = id_table_next(&s->schedules->by_subject, &i)) != NULL;)
+		release(e);
 	timer_stop(&s->lane->timers, &s->schedules->search);
 	timer_stop(&s->lane->timers, &s->schedules->prune);
 	timer_stop(&s->lane->timers, &s->schedules->clock);

@@ -13,6 +13,9 @@
 /* schedule_check - the scheduling headers of a message (schedule_check.c).  0; -1: p->why. */
 int schedule_check(struct publish *);
 
+/* schedule_has_room - live schedules are on the heap, so a container's memory limits their number. */
+bool schedule_has_room(const struct js_stream *, struct str subject);
+
 /* schedule_next - as pattern_next, from the headers.  0, or the error that they deserve. */
 enum api_error schedule_next(const struct js_headers *, int64_t previous, int64_t now, int64_t *next,
     bool *repeats);

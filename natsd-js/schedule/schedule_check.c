@@ -58,7 +58,7 @@ schedule_error(const struct publish *p)
 		return (API_MESSAGE_SCHEDULES_SOURCE_INVALID);
 	if (h->rollup.n > 0 && !str_eq(h->rollup, STR("sub")))
 		return (API_MESSAGE_SCHEDULES_ROLLUP_INVALID);
-	return (0);
+	return (schedule_has_room(p->stream, p->proposed.m.subject) ? 0 : API_MEMORY_RESOURCES_EXCEEDED);
 }
 
 /* A client may end a schedule with another message, but purge nothing else that way. */

@@ -35,6 +35,7 @@ struct js_account {
 	uint64_t used_by_replicas[1 + JS_REPLICAS_MAX][STORAGES]; /* the part of its streams */
 	uint64_t api_total, api_errors;
 	uint64_t staged_bytes[STORAGES]; /* of open atomic batches */
+	_Atomic int64_t schedule_bytes;	 /* of live schedules, on the heap */
 	_Atomic uint32_t batches[2]; /* open ones, by enum batch_kind */
 	size_t repeat_bytes;	     /* of the replies that repeats.h keeps */
 

@@ -62,6 +62,7 @@ struct jetstream {
 	pthread_mutex_t watch_lock; /* owners begin and end watches in a fork */
 	bool announced; /* the front has the catalogue or is getting it, and is told of each change */
 	uint64_t staged_bytes; /* of all open atomic batches */
+	_Atomic int64_t schedule_bytes; /* of all live schedules, on the heap */
 	uint64_t loading_streams; /* or unloading */
 
 	TAILQ_HEAD(, request_queue) queues; /* those that are not empty, in turn */

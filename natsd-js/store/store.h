@@ -380,6 +380,7 @@ uint64_t stream_messages(const struct stream *);
 uint64_t stream_bytes(const struct stream *);
 uint64_t stream_first_seq(const struct stream *);
 uint64_t stream_last_seq(const struct stream *);
+int64_t stream_highest_time(const struct stream *); /* also of messages from before the clock was set back */
 
 /* ---- messages ---- */
 

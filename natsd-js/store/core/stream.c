@@ -144,3 +144,14 @@ stream_last_seq(const struct stream *s)
 {
 	return (s->last_seq);
 }
+
+int64_t
+stream_highest_time(const struct stream *s)
+{
+	int64_t time = s->last_time;
+
+	for (uint32_t i = 0; i < s->timeline.count; i++)
+		if (s->timeline.falls[i].before > time)
+			time = s->timeline.falls[i].before;
+	return (time);
+}

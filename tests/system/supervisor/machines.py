@@ -14,7 +14,7 @@ from pathlib import Path
 
 from harness import Server, Skip, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
-from harness.jetstream import JetStream
+from harness.jetstream import JetStream, code, schedule
 from harness.operate import JS, contains, refuses_to_start, reload, run, under
 from harness.web import Web, page
 from harness.wire import Client
@@ -162,6 +162,26 @@ def subjects_count_as_memory_and_repeated_kills_end_the_server():
 		equal(server.process.wait(seconds(10)), 1)
 
 
+@test(config=JS, start=False, http=True, natsd_only=True)
+def schedules_and_pending_output_follow_the_memory_limit(server):
+	def plan(n):
+		return code(s.publish(f"s.{n:02000}", headers=schedule("@every 1h")))
+	with_mounts(server, SMALL_MACHINE)
+	server.start()
+	for more, most in ("", 4 << 20), ("max_payload: 5MB", 8 << 20), ("", 4 << 20):
+		reload(server, f"{JS}\n{more}")
+		equal(page(server, "/varz")["max_pending"], most)
+	with JetStream(server) as s:
+		s.stream(allow_msg_schedules=True)
+		codes = [plan(n) for n in range(600)]
+		equal((set(codes[:400]), codes[-1]), ({None}, 10028))
+		server.restart_role("js")
+		equal((plan(600), plan(0)), (10028, None), "a new schedule, and a replaced one")
+		s.store("s.plain")
+		s.api("STREAM.PURGE.S")
+		wait_until(lambda: plan(600) is None, "room for a schedule")
+
+
 @test(config=JS, start=False, natsd_only=True)
 def a_small_limit_on_file_sizes_is_reported(server):
 	under(server, "prlimit", f"--fsize={80 << 20}")
@@ -214,8 +234,8 @@ def reload_wait_reports_the_outcome(server):
 	                                            ("server_name: other", 1, "not supported", 1000),
 	                                            ("max_payload: 2000", 0, "", 2000)):
 		server.configure(config)
-		code, output = run(server, "--signal", f"reload-wait={server.pid}")
-		equal((code, page(server, "/varz")["max_payload"]), (status, max_payload), output)
+		exit_code, output = run(server, "--signal", f"reload-wait={server.pid}")
+		equal((exit_code, page(server, "/varz")["max_payload"]), (status, max_payload), output)
 		contains(output, reason)
 
 

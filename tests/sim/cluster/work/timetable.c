@@ -4,6 +4,8 @@
 #include "config.h"
 
 #include "common/base/num.h"
+#include "common/json/json_record.h"
+#include "common/json/json_when.h"
 #include "common/text/header.h"
 #include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
@@ -66,6 +68,22 @@ op_schedule(struct client *c, struct stream *s)
 	fiber_sleep(dice_between(&c->dice, 0, SECONDS));
 }
 
+static int64_t
+time_of(const char *text)
+{
+	char why[JSON_RECORD_WHY_MAX];
+	struct json_when when;
+
+	return (json_when_read(str_of(text_of("\"%s\"", text)), &when, why) == 0 ? json_when_ns(&when) : 0);
+}
+
+/* A repeating schedule does not wait for a clock that was set far back. */
+static bool
+follows_clock_back(const char *before, const char *next)
+{
+	return (faults_clocks().were_wrong && time_of(before) - time_of(next) >= 60 * SECONDS);
+}
+
 /* A single firing announces "purge", so a second one repeats that. */
 static void
 check_firing(const struct stream *s, const struct stored *m, struct firings *all)
@@ -76,7 +94,7 @@ check_firing(const struct stream *s, const struct stored *m, struct firings *all
 
 	if (num_parse_u64(m->payload, 0, SCHEDULES_MAX - 1, &n) != 0 || n >= count)
 		wrong = "with another payload";
-	else if (all[n].count > 0 && strcmp(next, all[n].next) <= 0)
+	else if (all[n].count > 0 && strcmp(next, all[n].next) <= 0 && !follows_clock_back(all[n].next, next))
 		wrong = "twice";
 	else if (schedules[n].ended_by != 0 && m->seq > schedules[n].ended_by)
 		wrong = "after its end";
@@ -93,7 +111,7 @@ const char *
 timetable_is_kept(struct client *c, struct stream *s)
 {
 	struct firings firings[SCHEDULES_MAX] = { { 0, NULL } };
-	const char *recently = wall_text(now() - 2 * SECONDS);
+	const char *recently = wall_text(now() - 2 * SECONDS), *soon = wall_text(now() + 65 * SECONDS);
 	struct stored m = { .seq = 0 };
 
 	do {
@@ -108,6 +126,8 @@ timetable_is_kept(struct client *c, struct stream *s)
 		if (is_due && schedules[n].is_confirmed && !schedules[n].may_be_ended &&
 		    (firings[n].count == 0 || (n < REPEATING && strcmp(firings[n].next, recently) < 0)))
 			return (text_of("schedule %u does not fire", n));
+		if (n < REPEATING && !schedules[n].may_be_ended && firings[n].count > 0 && strcmp(firings[n].next, soon) > 0)
+			return (text_of("schedule %u waits for the time of a wrong clock", n));
 		if (n < REPEATING && !end_schedule(c, s, n))
 			return ("a publish is not acknowledged");
 	}
