@@ -307,13 +307,10 @@ void
 groups_close(struct groups *gs)
 {
 	bool restart = hub_restarting(gs->hub);
-	int64_t takeover = raft_store_takeover(gs->store);
 	struct group *g;
 
 	groups_read_clock(gs);
 	TAILQ_FOREACH(g, &gs->all, link) {
-		if (g->took_over_at > takeover)
-			takeover = g->took_over_at;
 		if (restart)
 			raft_suspend(g->raft);
 		else
@@ -321,6 +318,6 @@ groups_close(struct groups *gs)
 	}
 	raft_host_leave(gs->host, restart);
 	(void)hub_flush(gs->hub);
-	raft_store_stop(gs->store, restart, takeover);
+	raft_store_stop(gs->store, restart);
 	groups_free(gs);
 }

@@ -26,9 +26,14 @@ struct group {
 		uint64_t term;
 		uint64_t urgent, all; /* digests; 0: none since OPEN */
 	} reported;
-	uint64_t led_term;     /* the last term that this server has led */
-	int64_t took_over_at; /* see GROUP_STATUS */
+	uint64_t led_term; /* the last term that this server has led */
 };
+
+static inline struct stored_group *
+stored_of(const struct group *g)
+{
+	return (g->raft->owner);
+}
 
 struct groups {
 	struct hub *hub;

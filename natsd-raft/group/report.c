@@ -136,7 +136,7 @@ send_status(struct groups *gs, struct group *g, bool due)
 	g->reported.urgent = urgent;
 	g->reported.all = all;
 	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_STATUS, .id = g->id,
-	    .term = g->raft->term, .index = (uint64_t)g->took_over_at, .data = { bytes, wr_len(&out) } });
+	    .term = g->raft->term, .index = (uint64_t)stored_of(g)->took_over_at, .data = { bytes, wr_len(&out) } });
 }
 
 /* ---- COMMITTED ---- */
@@ -220,12 +220,12 @@ deliver(struct groups *gs, struct group *g)
 
 /* No other server has led between two consecutive terms.  A group that starts as the leader has kept its term. */
 static void
-note_election(const struct groups *gs, struct group *g)
+note_election(struct group *g)
 {
 	if (g->raft->role != RAFT_LEADER)
 		return;
-	if (g->raft->term > g->led_term + 1)
-		g->took_over_at = g->reported.term != 0 ? mono_now().ns : raft_store_takeover(gs->store);
+	if (g->raft->term > g->led_term + 1 && g->reported.term != 0)
+		stored_of(g)->took_over_at = mono_now().ns;
 	g->led_term = g->raft->term;
 }
 
@@ -233,7 +233,7 @@ note_election(const struct groups *gs, struct group *g)
 static void
 report(struct groups *gs, struct group *g, bool status_due)
 {
-	note_election(gs, g);
+	note_election(g);
 	if (g->raft->diverged && !g->failed)
 		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
 		    "with them, so keep its store_dir and see docs/troubleshooting.md");

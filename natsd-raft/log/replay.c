@@ -16,6 +16,7 @@ struct replay {
 	struct raft_store *store;
 	struct stored_group *image; /* being read */
 	struct buf record;	    /* the pieces so far */
+	uint16_t last_type;
 	bool damaged, suspended;
 };
 
@@ -77,6 +78,24 @@ add_piece(struct replay *r, struct stored_group *g, uint16_t type, uint8_t flags
 	return (0);
 }
 
+/* An earlier release has recorded only the latest takeover of all groups. */
+static void
+restore_takeovers(struct replay *r, uint16_t type, struct rd *in)
+{
+	struct stored_group *g;
+
+	if (r->suspended && r->last_type != RECORD_TAKEOVER) {
+		int64_t latest = (int64_t)rd_u64(in);
+
+		TAILQ_FOREACH(g, &r->store->groups, link)
+			g->took_over_at = latest;
+	} else if (type == RECORD_TAKEOVER && rd_u64(in) == r->store->options.server_run &&
+	    (g = id_table_get(&r->store->by_key, rd_u64(in))) != NULL) {
+		g->took_over_at = (int64_t)rd_u64(in);
+	}
+	r->last_type = type;
+}
+
 static int
 on_record(void *arg, const struct journal_entry *record, struct err *e)
 {
@@ -88,7 +107,7 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 
 	r->suspended =
 	    record->type == RECORD_SUSPENDED && rd_u64(&in) == r->store->options.server_run;
-	r->store->takeover = r->suspended ? (int64_t)rd_u64(&in) : 0;
+	restore_takeovers(r, record->type, &in);
 	if (record->type == RECORD_STARTED && rd_u64(&in) > STORE_VERSION)
 		return (err_set(e, "it was written by a newer natsd; install that version again"));
 	if (record->type == RECORD_IMAGE) {

@@ -330,24 +330,31 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 	return (s);
 }
 
-int64_t
-raft_store_takeover(const struct raft_store *s)
+static void
+suspend(struct raft_store *s)
 {
-	return (s->takeover);
+	struct stored_group *g;
+	uint64_t latest = 0;
+
+	s->suspending = true;
+	for (size_t at = 0; (g = id_table_next(&s->by_key, &at)) != NULL;)
+		if (g->in_memory)
+			write_image(g);
+	TAILQ_FOREACH(g, &s->groups, link) {
+		uint64_t time = (uint64_t)g->took_over_at;
+
+		if (time != 0)
+			write_mark(s, RECORD_TAKEOVER, (uint64_t[]){ htole64(s->options.server_run), htole64(g->key), htole64(time) }, 3);
+		latest = time > latest ? time : latest;
+	}
+	write_mark(s, RECORD_SUSPENDED, (uint64_t[]){ htole64(s->options.server_run), htole64(latest) }, 2);
 }
 
 void
-raft_store_stop(struct raft_store *s, bool restart, int64_t takeover)
+raft_store_stop(struct raft_store *s, bool restart)
 {
-	struct stored_group *g;
-
-	if (restart) {
-		s->suspending = true;
-		for (size_t at = 0; (g = id_table_next(&s->by_key, &at)) != NULL;)
-			if (g->in_memory)
-				write_image(g);
-		write_mark(s, RECORD_SUSPENDED, (uint64_t[]){ htole64(s->options.server_run), htole64((uint64_t)takeover) }, 2);
-	}
+	if (restart)
+		suspend(s);
 	if (!wait_for_disk(s))
 		return;
 	/* Or the next start would still need the key of the previous generation. */

@@ -18,6 +18,7 @@ struct stored_group { /* the owner of its struct raft */
 	struct raft *raft; /* without a snapshot, only term and vote were stored */
 	struct raft_store *store;
 	void *user;
+	int64_t took_over_at; /* see GROUP_STATUS; only an orderly restart keeps it */
 	uint64_t key;
 	uint64_t generation; /* of its last image */
 	uint32_t serial;     /* of its last journal record */
@@ -39,14 +40,12 @@ struct raft_store_options {
 /*
  * raft_store_open - restores all groups, without starting them.  The host's write() must lead to
  *	raft_store_write().  The disk stays the caller's.  NULL: the reason.
- * raft_store_stop - waits for the disk, at most two seconds.  restart: the groups are suspended, and the next
- *	process gets `takeover` from raft_store_takeover; after any other start that is 0.
+ * raft_store_stop - waits for the disk, at most two seconds.  restart: the groups are suspended.
  * raft_store_free - frees the groups too; what is not durable may be lost.
  */
 struct raft_store *raft_store_open(struct disk *, struct raft_host *,
     const struct raft_store_options *, struct err *);
-void raft_store_stop(struct raft_store *, bool restart, int64_t takeover);
-int64_t raft_store_takeover(const struct raft_store *);
+void raft_store_stop(struct raft_store *, bool restart);
 void raft_store_free(struct raft_store *);
 
 /* raft_store_create - a group without a log gets an empty one.  NULL: another name has its key. */

@@ -7,7 +7,7 @@
 #define STORE_VERSION 1u
 #define PIECE_HEAD 5u
 
-enum { RECORD_IMAGE = 16, RECORD_IMAGE_END, RECORD_DELETE, RECORD_STARTED, RECORD_SUSPENDED };
+enum { RECORD_IMAGE = 16, RECORD_IMAGE_END, RECORD_DELETE, RECORD_STARTED, RECORD_SUSPENDED, RECORD_TAKEOVER };
 enum { PIECE_FIRST = 1, PIECE_LAST = 2 };
 enum { IMAGE_IN_MEMORY = 1 };
 
@@ -35,7 +35,6 @@ struct raft_store {
 	struct id_table by_key;
 	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
 	bool suspending;
-	int64_t takeover; /* see raft_store_takeover */
 	int64_t review_at; /* of the journal's size */
 	uint64_t reviewed; /* the position then */
 

@@ -296,11 +296,14 @@ START_TEST(a_suspension_counts_once_and_in_one_run)
 	append(memory, STR("secret"));
 	ck_assert_uint_eq(raft_applicable(memory), 2);
 	ck_assert_uint_eq(damage_secrets(), 0);
+	raft_store_find(server.store, STR("memory"))->took_over_at = 7;
 	raft_suspend(file);
 	raft_suspend(memory);
-	raft_store_stop(server.store, true, 0);
+	raft_store_stop(server.store, true);
 	if (_i == 0) {
 		reopen();
+		ck_assert_int_eq(raft_store_find(server.store, STR("memory"))->took_over_at, 7);
+		ck_assert_int_eq(raft_store_find(server.store, STR("file"))->took_over_at, 0);
 		ck_assert_uint_eq(start("file", false)->term, 1);
 		expect_entry(start("memory", true), 2, STR("secret"));
 	} else {
@@ -323,7 +326,7 @@ write_sample(void)
 	append(start("memory", true), STR("lost"));
 	raft_store_delete(start("deleted", false)->owner);
 	raft_suspend(g);
-	raft_store_stop(server.store, true, 0);
+	raft_store_stop(server.store, true);
 }
 
 static bool
