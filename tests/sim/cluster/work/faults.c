@@ -142,12 +142,12 @@ doubt_deliveries(const struct server *server)
 
 /*
  * A log that loses its synced end, while a power cut takes back the record of that end, equals one that a power cut
- * alone can leave (docs/raft.md).  So the one server whose files are damaged keeps that record.
+ * alone can leave (docs/raft.md).  So the one server whose log is damaged keeps that record.
  */
 static void
 lose_power(struct server *s, struct dice *dice)
 {
-	if (faults_include(DESTROYS_COPY) && s->index == plan.seed % cluster.servers)
+	if (faults_include(DAMAGES_LOG) && s->index == plan.seed % cluster.servers)
 		volume_write_back(&s->programs[RAFT], "synced");
 	doubt_deliveries(s);
 	server_cut_power(s, dice);
@@ -454,8 +454,8 @@ static const struct fault_kind kinds[] = {
 	{ "flipped-bit", flip_bit, NEEDS_CLUSTER | DESTROYS_COPY },
 	{ "damaged-block", damage_block, DAMAGES_FILES },
 	{ "damaged-state", damage_state, DAMAGES_FILES },
-	{ "damaged-log", damage_log, DAMAGES_FILES },
-	{ "torn-blackout", black_out, DAMAGES_FILES | CUTS_POWER },
+	{ "damaged-log", damage_log, DAMAGES_FILES | DAMAGES_LOG },
+	{ "torn-blackout", black_out, DAMAGES_FILES | DAMAGES_LOG | CUTS_POWER },
 	{ "wiped-disk", wipe_disk, DAMAGES_FILES },
 	{ "clock-step", step_clock, LOSES_NO_REPLY },
 	{ "step-down", step_down, NEEDS_CLUSTER },

@@ -18,6 +18,7 @@ enum fault_trait {
 	CUTS_POWER = 16,
 	INVISIBLE = 32, /* every request gets its reply all the same */
 	LOSES_NO_REPLY = 64, /* but it may cause errors */
+	DAMAGES_LOG = 128,
 };
 
 /* fault_name - of each kind; NULL behind the last. */
