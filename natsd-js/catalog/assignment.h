@@ -95,6 +95,13 @@ membership_preferred(const struct membership *m)
 	return (m->peers.n == 1 ? m->peers.id[0] : m->desired.set ? m->desired.preferred : m->preferred);
 }
 
+/* membership_founder - the member that had data before the group had a log; 0: none. */
+static inline uint64_t
+membership_founder(const struct membership *m)
+{
+	return (m->scale_up && peers_has(&m->peers, m->preferred) ? m->preferred : 0);
+}
+
 /* Members of JSON objects; the writers leave out what is empty. */
 uint64_t pick_peer(struct json_value object, const char *name);
 struct peers pick_peers(struct json_value object, const char *name);

@@ -127,7 +127,8 @@ remove_consumers(struct asset *a)
 static void
 remove_asset(struct asset *a)
 {
-	if (a->parent == NULL && a->applied != NULL)
+	/* A log that was lost is applied again from its start, where the later streams are missing and not deleted. */
+	if (a->parent == NULL && a->applied != NULL && a->cluster->meta_index >= a->index)
 		tombstones_add(a);
 	host_cancel_restore(a);
 	a->retry_at = 0;
@@ -164,6 +165,18 @@ apply_removal(struct asset *a, struct assignment *as)
 	assignment_free(as);
 }
 
+/* Every kind of meta leader drops the founder with an update, although it may still be the only member with messages.
+ * Only the end of a migration shows that the group has had a working leader. */
+static void
+keep_founder(struct membership *m, const struct membership *before)
+{
+	if (m->scale_up || membership_founder(before) == 0 || before->peers.n == 1 || strcmp(m->name, before->name) != 0 ||
+	    (before->desired.set && !m->desired.set))
+		return;
+	m->scale_up = true;
+	m->preferred = before->preferred;
+}
+
 /* The steps of a migration repeat the reply subject of its request. */
 static void
 apply_assignment(struct asset *a, struct assignment *as, bool live)
@@ -179,6 +192,8 @@ apply_assignment(struct asset *a, struct assignment *as, bool live)
 	if (a->applied == NULL) {
 		a->created = live && (a->cluster->was_current || as->created > a->cluster->started_wall);
 		a->unseen = a->cluster->meta_index > a->cluster->control->intact_end;
+	} else if (a->parent == NULL) {
+		keep_founder(&as->group, &a->applied->group);
 	}
 	replace(a, as);
 	if (live && asked && asset_is_here(a) && (a->parent != NULL || as->state.n == 0))

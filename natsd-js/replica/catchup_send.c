@@ -6,6 +6,7 @@
 
 #include <sys/param.h>
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "common/base/num.h"
@@ -21,6 +22,7 @@ struct catchup_sender {
 	uint64_t peer, next, last;
 	uint64_t outstanding; /* bytes */
 	int64_t heard_at;
+	bool warned;
 	struct timer timer;
 	struct endpoint *acks;
 	char ack_prefix[CALL_INBOX_MAX];
@@ -65,6 +67,17 @@ send_message(struct catchup_sender *x, const struct store_message *stored)
 	cl->catchup_bytes += bytes;
 }
 
+static void
+warn_of_deletion(struct catchup_sender *x)
+{
+	const struct node *node = node_of(x->replica->cluster, x->peer);
+
+	if (node->cannot_reconcile && !x->warned)
+		log_warn("JetStream " REPLICA_FMT " has lost messages on every copy, from sequence %" PRIu64 "; server "
+		    STR_FMT " can only take them for deleted", REPLICA_ARG(x->replica), x->next, STR_ARG(node->name));
+	x->warned = true;
+}
+
 /* The first part of the gap before `end` that is all deleted or all lost. */
 static void
 send_gap(struct catchup_sender *x, uint64_t end)
@@ -74,6 +87,8 @@ send_gap(struct catchup_sender *x, uint64_t end)
 	bool is_lost = lost != 0 && lost == x->next;
 	char item[OP_RANGE_MAX];
 
+	if (is_lost)
+		warn_of_deletion(x);
 	if (lost != 0)
 		end = MIN(end, is_lost ? stream_lost_run_end(stored, lost) + 1 : lost);
 	call_publish(x->replica->cluster->js, x->inbox, STR_NONE,

@@ -17,9 +17,9 @@ static const struct {
 	bool often_shared;   /* by all copies at once, so the reports of the others are awaited before giving way */
 } states[] = {
 	[FITNESS_FIT] = { "fit", 0, false },
+	[FITNESS_UNINFORMED] = { "uninformed", 0, true },
 	[FITNESS_BEHIND] = { "behind", ELECTION_NS, true },
 	[FITNESS_CUT_OFF] = { "cut off", ELECTION_NS, true },
-	[FITNESS_UNINFORMED] = { "uninformed", 0, true },
 	[FITNESS_FULL] = { "full", 0, true },
 	[FITNESS_FENCED] = { "fenced", 0, true },
 	[FITNESS_UNREADABLE] = { "unreadable", 0, false },
@@ -95,7 +95,8 @@ send_report(struct replica *r)
 	write_peer(&j, "peer", r->cluster->self);
 	json_kstr(&j, "state", str_of(states[r->log.standing.state].name));
 	json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));
-	loss_match_write(&j, r->stream->stored);
+	json_kbool_oe(&j, "lost_removals", stream_lost_removals(r->stream->stored));
+	loss_match_write(&j, r->stream->stored, &r->log.standing.unlisted);
 	call_publish(js, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, call_body_end(&j));
 }
 
@@ -141,8 +142,9 @@ fitness_take_report(struct request *rq, void *cluster)
 
 	report.until = rq->js->now + REPORT_LIFE_NS;
 	report.state = state_named(pick_str(body, "state", &memory));
+	report.lost_removals = pick_bool(body, "lost_removals");
 	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER)
-		report.losses = loss_match_report(r->stream->stored, body, end_of_copy(report.state, body));
+		report.losses = loss_match_report(r->stream->stored, report.losses, body, end_of_copy(report.state, body));
 	arena_free(&memory);
 	if (a != NULL)
 		keep_report(a, &report);
@@ -222,6 +224,8 @@ has_better_copy(const struct replica *copy, uint64_t peer)
 		return (false);
 	if (report.state != copy->log.standing.state)
 		return (report.state < copy->log.standing.state);
+	if (report.lost_removals != stream_lost_removals(copy->stream->stored))
+		return (!report.lost_removals); /* only a follower can learn them again */
 	losses = loss_match_now(copy->stream->stored, report.losses);
 	return (losses.offers > losses.needs);
 }
@@ -344,7 +348,18 @@ set_candidacy(struct replica *r, bool unable, bool yields)
 	group_observe(&r->group, unable || r->stream->account->isolated);
 }
 
-/* Raft itself keeps a copy that is behind or cut off from leading its stream, and needs it to campaign. */
+/* Raft itself keeps a copy that is behind or cut off from leading its stream, and needs it to campaign.
+ * No other member can lead before the founder has logged its messages. */
+static bool
+must_campaign(const struct replica *r)
+{
+	const struct assignment *as = r->unlogged ? replica_assignment(r) : NULL;
+	enum fitness state = r->log.standing.state;
+
+	return (state == FITNESS_BEHIND || state == FITNESS_CUT_OFF ||
+	    (state <= FITNESS_DAMAGED && as != NULL && membership_founder(&as->group) == r->cluster->self));
+}
+
 static void
 review_copy(struct replica *r)
 {
@@ -358,7 +373,7 @@ review_copy(struct replica *r)
 	stream_set_outlook(r->stream->stored, !r->logged ? LOSSES_FINAL :
 	    stream_lost(r->stream->stored) > 0 && fitness_last_repairable(r) == 0 ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
 	yields = gives_way(r);
-	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, yields && st->state > FITNESS_CUT_OFF);
+	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, yields && !must_campaign(r));
 	group_relay(&r->group, must_relay_log(r));
 	st->direct_gets = is_outnumbered(r) ? GETS_NONE : yields ? GETS_AS_LEADER : GETS_ANSWERED;
 	if (st->direct_gets != gets_before)

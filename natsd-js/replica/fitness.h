@@ -23,6 +23,7 @@ struct fitness_report {
 	uint64_t peer;
 	int64_t until;
 	enum fitness state;
+	bool lost_removals;
 	struct loss_match losses;
 };
 
@@ -31,6 +32,7 @@ struct standing { /* of a stream's replica */
 	int64_t differs_since; /* fitness_of has given another one; 0: it has not */
 	int64_t fit_at;	       /* when it last was */
 	int64_t gives_way_at, report_at;
+	uint64_t unlisted; /* see loss_match_write */
 	enum { GETS_ANSWERED, GETS_AS_LEADER, GETS_NONE } direct_gets;
 	struct call poll; /* of the members that do not report their losses */
 };

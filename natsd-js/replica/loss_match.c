@@ -15,17 +15,20 @@ struct comparison {
 };
 
 void
-loss_match_write(struct json_out *j, const struct stream *s)
+loss_match_write(struct json_out *j, const struct stream *s, uint64_t *unlisted)
 {
-	uint64_t seq = stream_lost_before_runs(s, RUNS_MAX);
+	uint64_t upto = *unlisted != 0 ? *unlisted : stream_last_lost(s);
+	uint64_t seq = *unlisted = stream_lost_before_runs(s, upto, RUNS_MAX);
 
 	if (stream_lost(s) == 0)
 		return;
 	json_ku64(j, "lost_digest", stream_lost_digest(s, UINT64_MAX));
+	json_ku64(j, "last_lost", stream_last_lost(s));
+	json_ku64(j, "listed_upto", upto);
 	json_ku64_oe(j, "unlisted", seq);
 	json_key(j, "lost_runs");
 	json_array_begin(j);
-	while ((seq = stream_lost_after(s, seq)) != 0) {
+	while ((seq = stream_lost_after(s, seq)) != 0 && seq <= upto) {
 		json_u64(j, seq);
 		seq = stream_lost_run_end(s, seq);
 		json_u64(j, seq);
@@ -72,20 +75,58 @@ next_sequence(struct json_value list, size_t *at, uint64_t *seq)
 	return (pick_next(list, at, &number) && num_parse_u64(number.text, 1, INT64_MAX, seq) == 0);
 }
 
-struct loss_match
-loss_match_report(const struct stream *own, struct json_value report, uint64_t end)
+static struct comparison
+compare_above(const struct stream *own, uint64_t end, uint64_t seq)
 {
-	struct comparison c = { .own = own, .end = end, .match.own_digest = stream_lost_digest(own, UINT64_MAX) };
+	return ((struct comparison){ own, end,
+	    { .last_lost = seq, .offers = seq, .lost_below = seq, .needs = seq, .unlisted = seq } });
+}
+
+/* What follows from a report without its runs. */
+static struct loss_match
+begin_match(const struct stream *own, struct json_value report, uint64_t end)
+{
+	uint64_t digest = pick_u64(report, "lost_digest"), last_lost = pick_u64(report, "last_lost");
+	struct comparison c = compare_above(own, end, digest == stream_lost_digest(own, end) ? 0 : last_lost);
+
+	c.match.last_lost = last_lost;
+	c.match.own_digest = stream_lost_digest(own, UINT64_MAX);
+	c.match.peer_digest = digest;
+	c.match.end = end;
+	add_held(&c, UINT64_MAX);
+	return (c.match);
+}
+
+/* A difference that lies above these runs is the highest one, and stays. */
+static void
+add_runs(struct loss_match *m, const struct stream *own, struct json_value report)
+{
+	struct comparison c = compare_above(own, m->end, pick_u64(report, "unlisted"));
 	struct json_value runs = pick(report, "lost_runs");
 	uint64_t first, last;
 
-	c.match.last_lost = pick_u64(report, "unlisted");
-	if (pick_u64(report, "lost_digest") != stream_lost_digest(own, end))
-		c.match.offers = c.match.needs = c.match.lost_below = c.match.last_lost;
 	for (size_t at = 0; next_sequence(runs, &at, &first) && next_sequence(runs, &at, &last);)
 		add_lost(&c, first, last);
-	add_held(&c, UINT64_MAX);
-	return (c.match);
+	add_held(&c, m->unlisted);
+	if (m->offers == m->unlisted) {
+		m->offers = c.match.offers;
+		m->lost_below = c.match.lost_below;
+	}
+	if (m->needs == m->unlisted)
+		m->needs = c.match.needs;
+	m->unlisted = c.match.unlisted;
+}
+
+struct loss_match
+loss_match_report(const struct stream *own, struct loss_match before, struct json_value report, uint64_t end)
+{
+	struct loss_match m = begin_match(own, report, end);
+
+	if (m.own_digest == before.own_digest && m.peer_digest == before.peer_digest && end == before.end)
+		m = before;
+	if (m.unlisted != 0 && m.unlisted == pick_u64(report, "listed_upto"))
+		add_runs(&m, own, report);
+	return (m);
 }
 
 struct loss_match

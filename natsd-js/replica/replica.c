@@ -309,7 +309,7 @@ awaits_founder(struct replica *r)
 	bool is_blank = r->consumer == NULL && r->duty != DUTY_LEAD && r->log.configured == 0 && r->log.noted_term == 0 &&
 	    r->stream->offline == NULL && stream_last_seq(r->stream->stored) == 0;
 	const struct assignment *as = is_blank ? replica_assignment(r) : NULL;
-	uint64_t founder = as != NULL && as->group.scale_up && !as->group.desired.set ? as->group.preferred : 0;
+	uint64_t founder = as != NULL ? membership_founder(&as->group) : 0;
 	unsigned state = group_peer(&r->group, founder)->state;
 
 	/* A nats-server logs no configuration, so its empty stream cannot be told from a missing one. */

@@ -342,15 +342,15 @@ void stream_inherit_losses(struct stream *, uint64_t first);
 uint64_t stream_lost_run_end(const struct stream *, uint64_t seq);
 
 /* stream_lost_digest - of the lost sequences up to `last`; the same on every server, and 0 if there are none.
- * stream_lost_before_runs - the lost sequence that precedes the last n runs; 0: there are no more runs. */
+ * stream_lost_before_runs - the lost sequence that precedes the last n runs up to `last`; 0: there are no more runs. */
 uint64_t stream_lost_digest(const struct stream *, uint64_t last);
-uint64_t stream_lost_before_runs(const struct stream *, size_t n);
+uint64_t stream_lost_before_runs(const struct stream *, uint64_t last, size_t n);
 
 /* stream_pass_losses - for this life of the store, all reads pass over the known losses that await no repair. */
 void stream_pass_losses(struct stream *);
 
-/* stream_lost_removals - damage has hit the record of removals, so removed messages may be back.  That holds until
- * stream_trust_removals, or the end of this life of the store. */
+/* stream_lost_removals - damage has hit the record of removals, so removed messages may be back; or limits have not
+ * counted a lost message that is now removed.  That holds until stream_trust_removals, or the end of this life of the store. */
 bool stream_lost_removals(const struct stream *);
 void stream_trust_removals(struct stream *);
 

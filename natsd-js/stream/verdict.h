@@ -13,9 +13,9 @@ struct js_stream;
 
 enum fitness { /* from best to worst */
 	FITNESS_FIT,
+	FITNESS_UNINFORMED, /* its server cannot reach the meta leader, and so learns of no update */
 	FITNESS_BEHIND,	    /* it lacks entries that its leader has committed */
 	FITNESS_CUT_OFF,    /* it hears no leader, or leads without hearing a majority */
-	FITNESS_UNINFORMED, /* its server cannot reach the meta leader, and so learns of no update */
 	FITNESS_FULL,	    /* its disk is */
 	FITNESS_FENCED,	    /* its files or the journal cannot be written */
 	FITNESS_UNREADABLE, /* one of its blocks is, or its message ids */

@@ -25,6 +25,12 @@ tests_unit_natsd_js_test_js_parts_SOURCES = tests/unit/natsd-js/test_js_parts.c 
 	natsd-js/consumer/order_keys.c natsd-js/serve/names.c
 tests_unit_natsd_js_test_js_parts_LDADD = natsd-js/api/libapi.a $(TEST_LIBS)
 
+check_PROGRAMS += tests/unit/natsd-js/test_loss_match
+TESTS += tests/unit/natsd-js/test_loss_match
+tests_unit_natsd_js_test_loss_match_SOURCES = tests/unit/natsd-js/test_loss_match.c \
+	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
+tests_unit_natsd_js_test_loss_match_LDADD = $(JETSTREAM_LIBS) $(STORE_TEST_LIBS)
+
 check_PROGRAMS += tests/unit/natsd-js/test_replication
 TESTS += tests/unit/natsd-js/test_replication
 tests_unit_natsd_js_test_replication_SOURCES = tests/unit/natsd-js/test_replication.c

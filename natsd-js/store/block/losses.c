@@ -192,11 +192,14 @@ stream_last_lost(const struct stream *s)
 }
 
 uint64_t
-stream_lost_before_runs(const struct stream *s, size_t n)
+stream_lost_before_runs(const struct stream *s, uint64_t last, size_t n)
 {
 	const struct seqset *lost = &s->blocks->losses.seqs;
+	size_t count = lost->count;
 
-	return (lost->count <= n ? 0 : lost->ranges[lost->count - n - 1].last);
+	while (count > 0 && lost->ranges[count - 1].first > last)
+		count--;
+	return (count <= n ? 0 : lost->ranges[count - n - 1].last);
 }
 
 uint64_t

@@ -413,12 +413,13 @@ live_at(struct stream *s, uint64_t seq, struct err *err)
 	return (result);
 }
 
-/* Limits did not count a lost message, so a replica may have kept too many before it.  The loss then stays until the
- * repair, which corrects that and does not bring the message back. */
+/* Limits did not count a lost message, so a replica may have kept too many before it. */
 static enum store_result
 remove_lost(struct stream *s, uint64_t seq, struct err *err)
 {
-	return (stream_awaits_repair(s) && seq != stream_first_held(s) ? STORE_OK : stream_remove_range(s, seq, seq, err));
+	if (stream_awaits_repair(s) && seq != stream_first_held(s))
+		losses_add_removals(s);
+	return (stream_remove_range(s, seq, seq, err));
 }
 
 enum store_result

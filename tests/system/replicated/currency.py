@@ -283,6 +283,36 @@ def a_restore_that_its_server_does_not_survive_leaves_nothing(c):
 
 
 @case(natsd_only=True)
+def no_update_lets_an_empty_member_lead_a_restored_stream(c):
+	def groups():
+		return [group for node in c.others(founder) for group in raftz(node, "acc=A").get("A", {}).values()]
+
+	request, archive = backup_and_delete(c)
+	config = request["config"]
+	config["num_replicas"] = 3
+	end = c.js.upload(request, archive)
+	founder, = eventually(lambda: len(found := [n for n in c.servers if not n.copy_of()]) == 1 and found, "the other members")
+	other = c.others(founder)[0]
+	c.elect(other, META)
+	js = c.connect(other)
+	js.stream("F", num_replicas=1, placement={"tags": [founder.name]})
+	with frozen(founder, "raft") as resume_raft:
+		js.checked(js.request(end).json)
+		for _ in range(3):  # natsd-js asks for the group after a commit and a pause of 5 ms
+			time.sleep(0.01)
+			js.store("f.a")
+		with frozen(founder, "js"):
+			resume_raft()
+			eventually(lambda: all(g["committed"] and g.get("leader") and not g.get("catching_up") for g in groups()), "a log")
+			founder.crash()
+	eventually(lambda: any(g["state"] == "LEADER" for g in groups()), "an empty leader")
+	for change in {"description": "new"}, {"num_replicas": 2}, {"num_replicas": 3}:
+		js.attempt("$JS.API.STREAM.UPDATE.S", config | change, timeout=0.3)
+	c.recover()
+	equal(len(c.agreed_messages()), 5)
+
+
+@case(natsd_only=True)
 def orphans_are_listed_and_deleted(c):
 	node, named = c.servers[2], {"server": "n2", "account": "A"}
 	c.js.stream()

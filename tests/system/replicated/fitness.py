@@ -25,14 +25,14 @@ def damage(node, seq):
 	true(node.damage("natsd/streams/*/*.blk", TEXTS[seq].encode()), "the message is in a block")
 
 
-def damage_all(c, *losses):
+def damage_all(c, *losses, start=3):
 	c.compact("S")  # or each would find the messages in its log
 	for node in c.servers:
 		node.finish()
 	for node, lost in zip(c.servers, losses):
 		for seq in lost:
 			damage(node, seq)
-	c.start(*c.servers)
+	c.start(*c.servers[:start])
 
 
 @case
@@ -100,6 +100,46 @@ def only_the_losses_that_all_copies_share_are_passed_over(c):
 	c.js.remove(3, 5)
 	c.recover()
 	equal(list(c.agreed_messages()), [1, 2, 4, 6])
+
+
+@shared.case(natsd_only=True, long=True)
+def a_loss_below_many_shared_ones_is_repaired(c):
+	runs = 1100  # more than one report lists
+	fill(c)
+	for _ in range(runs):
+		c.js.post("s.a", "<shared>")
+		c.js.post("s.a")
+	c.js.store("s.a")
+	c.js.consumer()
+	c.compact("S")
+	for node in c.servers:
+		node.finish()
+	for node in c.servers:
+		equal(node.damage("natsd/streams/*/*.blk", b"<shared>"), runs)
+	damage(c.servers[1], 2)
+	c.start(*c.servers)
+
+	def delivered():
+		c.js.pull(1000, no_wait=True)
+		return c.js.ask("CONSUMER.INFO.S.C").get("num_ack_pending")
+	becomes(delivered, 1000, PATIENCE)
+	becomes(lambda: [node.copy_of()["messages"] for node in c.servers], [len(TEXTS) + runs + 1] * 3, PATIENCE)
+	c.js.api("STREAM.PURGE.S")
+
+
+@case
+def a_loss_can_be_deleted_while_its_repair_awaits_a_dead_member(c):
+	fill(c)
+	c.js.consumer()
+	damage_all(c, [3, 5], [3, 5], [], start=2)
+	becomes(lambda: c.js.ask("STREAM.MSG.GET.S", {"seq": 3}) and
+	        all("is damaged" in node.health() for node in c.others()), True, PATIENCE)
+	c.js.ask("STREAM.MSG.DELETE.S", {"seq": 3})
+	eventually(lambda: code(c.js.ask("STREAM.MSG.GET.S", {"seq": 3})) == 10037, "the deletion")
+	eventually(lambda: "message" in c.js.ask("STREAM.MSG.GET.S", {"seq": 4}), "a get")
+	eventually(lambda: c.js.pull(6, no_wait=True) and c.js.ask("CONSUMER.INFO.S.C").get("num_ack_pending") == 3, "deliveries")
+	c.recover()
+	equal(list(c.agreed_messages()), [1, 2, 4, 5, 6])
 
 
 @case

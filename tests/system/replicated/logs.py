@@ -148,4 +148,22 @@ def a_copy_whose_deletion_is_in_no_log_is_removed(c):
 	set_policy(c, "")
 
 
+@case(natsd_only=True)
+def a_copy_whose_move_is_in_no_log_is_removed(c):
+	victim = c.servers[2]
+	set_policy(c, "age: 100ms")
+	c.js.stream()
+	c.js.store("s.a")
+	c.agreed_state()
+	victim.finish()
+	c.js.stream(verb="UPDATE", num_replicas=1)
+	c.hosts(count=1)
+	eventually(lambda: all(raftz(node, "acc=SYS")["SYS"][META]["wal"]["messages"] == 0 for node in c.others()), "snapshots")
+	shutil.rmtree(victim.data / "natsd-raft")
+	c.recover()
+	eventually(lambda: not any(victim.data.glob("natsd/streams/*")), "the copy to go")
+	equal(c.js.state()["messages"], 1)
+	set_policy(c, "")
+
+
 shared.main()

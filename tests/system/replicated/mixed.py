@@ -71,6 +71,7 @@ def a_loss_is_passed_on(c):
 	c.js.ask("STREAM.MSG.GET.S", {"seq": 2})
 	becomes(lambda: "lost" in c.js.ask("STREAM.INFO.S").get("state", {}), True)
 	c.js.stream(verb="UPDATE", num_replicas=3)
+	eventually(lambda: any("can only take them for deleted" in node.log() for node in c.servers), "the warning")
 	c.recover()
 	equal(c.agreed_messages(), {1: "a", 3: "c"})
 	c.js.consumer()

@@ -423,7 +423,9 @@ START_TEST(a_loss_outlives_a_restart_and_fails_the_reads_across_it)
 	ck_assert(stream_next_surviving(all, 0, &m, &err) == STORE_OK && m.seq == stream_first_seq(s));
 	stream_set_outlook(s, LOSSES_AWAIT_REPAIR);
 	ck_assert(stream_next_surviving(all, 0, &m, &err) == STORE_DAMAGED && stream_first_seq(s) == 1);
-	ck_assert(stream_remove(s, 2, &err) == STORE_OK && stream_load_surviving(s, 2, &m, &err) == STORE_DAMAGED);
+	ck_assert(stream_load_surviving(s, 2, &m, &err) == STORE_DAMAGED);
+	stream_trust_removals(s);
+	ck_assert(stream_remove(s, 2, &err) == STORE_OK && stream_load(s, 2, &m, &err) == STORE_NONE && stream_lost_removals(s));
 	ck_assert(snapshot_begin_messages(s, &backup, &err) == STORE_OK && snapshot_next(backup, &m, &err) == STORE_ERROR);
 	snapshot_end(backup);
 	stream_filter_free(all);
