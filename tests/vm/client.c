@@ -4,6 +4,7 @@
  *	client ask SUBJECT BODY			prints the reply
  *	client put PREFIX KEYS BYTES COUNT	publishes to PREFIX.0 and so on, until one is refused; prints how many
  *						were stored, and the refusal
+ *	client plan PREFIX COUNT		likewise, but schedules
  *	client pull STREAM.CONSUMER BATCH COUNT	fetches so many batches
  *
  * It fails if a reply takes a minute.
@@ -70,7 +71,7 @@ next_reply(void)
 }
 
 static void
-put(const char *prefix, size_t keys, size_t bytes, size_t count)
+put(const char *prefix, size_t keys, size_t bytes, size_t count, const char *headers)
 {
 	static char payload[1u << 20];
 	char refusal[200] = "";
@@ -80,7 +81,11 @@ put(const char *prefix, size_t keys, size_t bytes, size_t count)
 		errx(2, "no keys, or too many bytes");
 	while (sent < count && stored == sent) {
 		for (; sent < count && waiting < WINDOW && waiting * bytes < WINDOW_BYTES; waiting++) {
-			(void)fprintf(out, "PUB %s.%zu r %zu\r\n", prefix, sent++ % keys, bytes);
+			if (headers == NULL)
+				(void)fprintf(out, "PUB %s.%zu r %zu\r\n", prefix, sent++ % keys, bytes);
+			else
+				(void)fprintf(out, "HPUB %s.%zu r %zu %zu\r\n%s", prefix, sent++ % keys, strlen(headers),
+				    strlen(headers) + bytes, headers);
 			(void)fwrite(payload, 1, bytes, out);
 			(void)fputs("\r\n", out);
 		}
@@ -94,6 +99,16 @@ put(const char *prefix, size_t keys, size_t bytes, size_t count)
 		}
 	}
 	printf("%zu%s\n", stored, refusal);
+}
+
+static void
+plan(const char *prefix, size_t count)
+{
+	char headers[200];
+
+	(void)snprintf(headers, sizeof(headers),
+	    "NATS/1.0\r\nNats-Schedule: @every 1h\r\nNats-Schedule-Target: %.100s.out\r\n\r\n", prefix);
+	put(prefix, count, 0, count, headers);
 }
 
 static void
@@ -114,11 +129,14 @@ main(int argc, char *argv[])
 		(void)fprintf(out, "PUB %s r %zu\r\n%s\r\n", argv[2], strlen(argv[3]), argv[3]);
 		puts(next_reply());
 	} else if (argc == 6 && strcmp(argv[1], "put") == 0) {
-		put(argv[2], number(argv[3]), number(argv[4]), number(argv[5]));
+		put(argv[2], number(argv[3]), number(argv[4]), number(argv[5]), NULL);
+	} else if (argc == 4 && strcmp(argv[1], "plan") == 0) {
+		plan(argv[2], number(argv[3]));
 	} else if (argc == 5 && strcmp(argv[1], "pull") == 0) {
 		pull(argv[2], argv[3], number(argv[4]));
 	} else {
-		errx(2, "usage: client ask SUBJECT BODY | put PREFIX KEYS BYTES COUNT | pull STREAM.CONSUMER BATCH COUNT");
+		errx(2, "usage: client ask SUBJECT BODY | put PREFIX KEYS BYTES COUNT | plan PREFIX COUNT | "
+		    "pull STREAM.CONSUMER BATCH COUNT");
 	}
 	return (0);
 }
