@@ -81,7 +81,7 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 static void
 drop_unused_log(const struct asset *a, const struct assignment *next)
 {
-	if (a->cluster->was_current && asset_is_here(a) && asset_replica(a) == NULL &&
+	if (a->cluster->was_current && a->applied != NULL && asset_is_here(a) && asset_replica(a) == NULL &&
 	    (next == NULL || !peers_has(&next->group.peers, a->cluster->self) ||
 	    (next->group.memory && strcmp(next->group.name, a->applied->group.name) != 0)))
 		group_delete(a->cluster->js, str_of(a->applied->group.name));

@@ -7,7 +7,7 @@ Some need NATSD_OLD instead, the natsd-supervisor of an earlier release.
 import os
 
 from harness import LONG, Skip, equal, main, server_binary, test, true
-from harness.cluster import META, SEED, Cluster
+from harness.cluster import META, SEED, Cluster, eventually
 from harness.jetstream import SECOND, becomes, code, dead_letters, has, in_batch, seqs
 from harness.scripts.stage import copies_on
 from harness.topology import nats_server
