@@ -15,6 +15,7 @@
 
 #define RETRY_NS (500 * MS)
 #define LISTING_BYTES (1u << 20)
+#define MIRROR_TRIES 8u /* after which a server is taken to have only the mirror */
 
 struct job {
 	void (*run)(struct client *, struct stream *);
@@ -287,6 +288,13 @@ list_by_leader(struct client *c, struct stream *s, struct buf *list)
 	return (false);
 }
 
+/* An update gives a mirror `mirror_direct`, and it then shares the direct gets of its origin. */
+static bool
+is_from_mirror(const struct stream *s, const struct reply *r)
+{
+	return (s->kind != MIRROR && succeeded(r) && strcmp(reply_header(r, "Nats-Stream"), "MIRROR") == 0);
+}
+
 static const char *
 list_copy(struct stream *s, struct server *server, struct buf *list)
 {
@@ -294,11 +302,15 @@ list_copy(struct stream *s, struct server *server, struct buf *list)
 	struct client *c = client_new(text_of("copy%u", ++count), s->account);
 	const struct reply *r;
 	struct request *rq;
+	unsigned tries = 0;
 
 	client_connect(c, server);
 	c->stays_local = true;
-	rq = api_send(c, s, "DIRECT.GET", GET_ALL);
-	while (succeeded(r = request_next(rq, PROGRESS_NS))) {
+	do {
+		rq = api_send(c, s, "DIRECT.GET", GET_ALL);
+		r = request_next(rq, PROGRESS_NS);
+	} while (is_from_mirror(s, r) && ++tries < MIRROR_TRIES);
+	for (; succeeded(r) && !is_from_mirror(s, r); r = request_next(rq, PROGRESS_NS)) {
 		(void)buf_addf(list, " %s", reply_header(r, "Nats-Sequence"));
 		if (is_modelled(s))
 			(void)direct_message(s, rq, r);
@@ -308,7 +320,7 @@ list_copy(struct stream *s, struct server *server, struct buf *list)
 	client_disconnect(c);
 	if (r != NULL && (r->status == STATUS_END_OF_BATCH || r->status == STATUS_NOT_FOUND))
 		return (NULL);
-	return (r != NULL && r->status == STATUS_NO_RESPONDERS ? "" : "a direct get fails");
+	return (is_from_mirror(s, r) || (r != NULL && r->status == STATUS_NO_RESPONDERS) ? "" : "a direct get fails");
 }
 
 static const char *
