@@ -350,7 +350,7 @@ reset_refusal(const struct js_consumer *o, uint64_t seq)
 	if (c->deliver_policy != DELIVER_BY_START_TIME)
 		return ("not allowed");
 	return (stream_at_time(o->stream->stored, json_when_ns(&c->opt_start_time), &first,
-	    &err) != STORE_OK || seq < first ? "below start time" : NULL);
+	    &err) != RESULT_OK || seq < first ? "below start time" : NULL);
 }
 
 int

@@ -103,7 +103,7 @@ api_message_get(struct api_call *c)
 	struct arena memory = ARENA_INIT;
 	struct message_get g = { .seq = 0 };
 	struct store_message m;
-	enum store_result r;
+	enum result r;
 	struct err err = { .text = "the message cannot be read" };
 	int rc = read_body(c, &message_get_record, &g, &memory);
 
@@ -113,9 +113,9 @@ api_message_get(struct api_call *c)
 		rc = -1;
 	if (rc == 0) {
 		r = message_find(c->rq, &g, &m, &err);
-		if (r == STORE_OK)
+		if (r == RESULT_OK)
 			write_message(c->j, &m, !g.no_hdr);
-		else if (r == STORE_NONE)
+		else if (r == RESULT_NONE)
 			rc = api_refuse(c, API_NO_MESSAGE_FOUND);
 		else
 			rc = api_fail(&c->why, API_STREAM_GENERAL, err.text, NULL);

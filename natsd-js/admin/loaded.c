@@ -399,7 +399,7 @@ delete_all(struct jetstream *js, struct str name, struct api_failure *why)
 			STEPS_UNIT(stream_each(l->store, find_of_account, &search));
 		if (search.found == NULL)
 			break;
-		if (stream_delete(search.found, &err) != STORE_OK)
+		if (stream_delete(search.found, &err) != RESULT_OK)
 			return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
 	}
 	return (0);

@@ -21,7 +21,7 @@ loader_begin(struct loader *l, struct store *store, struct str account,
 
 	*l = (struct loader){ .config = config, .began = id.created, .max_payload = UINT64_MAX,
 		.around = { .stream = config, .standalone = true, .existing = true }, .annex = BUF_UNBOUNDED };
-	if (restore_begin(store, &id, &l->restore, err) != STORE_OK)
+	if (restore_begin(store, &id, &l->restore, err) != RESULT_OK)
 		return (-1);
 	stream_compress(restore_stream(l->restore), compress);
 	return (0);
@@ -215,10 +215,10 @@ loader_complete(struct loader *l, struct err *err)
 		return (-1);
 	if (l->progress != NULL && saved_progress_store(l->progress, stored, err) != 0)
 		return (-1);
-	if (js_stream_store_config(stored, l->config, err) != STORE_OK ||
-	    tasks_store_cleanup(stored, l->config, err) != STORE_OK)
+	if (js_stream_store_config(stored, l->config, err) != RESULT_OK ||
+	    tasks_store_cleanup(stored, l->config, err) != RESULT_OK)
 		return (-1);
-	if (l->begins_at_one && stream_info_begin_at_one(stored, err) != STORE_OK)
+	if (l->begins_at_one && stream_info_begin_at_one(stored, err) != RESULT_OK)
 		return (-1);
 	return (restore_complete(l->restore, l->created, l->last_seq, l->last_time, err));
 }

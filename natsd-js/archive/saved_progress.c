@@ -208,12 +208,12 @@ saved_progress_store(const struct saved_progress *p, struct stream *s, struct er
 	const struct entry *e;
 
 	for (size_t i = 0; (e = id_table_next(&p->sources.entries, &i)) != NULL;)
-		if (e->seq > 0 && source_store_detached(s, e->name, e->seq, e->identity, err) != STORE_OK)
+		if (e->seq > 0 && source_store_detached(s, e->name, e->seq, e->identity, err) != RESULT_OK)
 			return (-1);
 	if (!p->config->allow_msg_schedules)
 		return (0);
 	for (size_t i = 0; (e = id_table_next(&p->schedules.entries, &i)) != NULL;)
-		if (schedule_store_detached(s, e->name, e->seq, e->at, err) != STORE_OK)
+		if (schedule_store_detached(s, e->name, e->seq, e->at, err) != RESULT_OK)
 			return (-1);
-	return (schedules_complete_detached(s, err) == STORE_OK ? 0 : -1);
+	return (schedules_complete_detached(s, err) == RESULT_OK ? 0 : -1);
 }

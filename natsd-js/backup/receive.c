@@ -183,10 +183,10 @@ read_slice(struct receiver *x)
 	bool memory = x->config->storage == STORAGE_MEMORY;
 	enum step step = STEP_FAILED;
 	struct err err;
-	enum store_result ready = restore_ready(x->loader.restore, &err);
+	enum result ready = restore_ready(x->loader.restore, &err);
 	int more = 0;
 
-	if (ready == STORE_OK)
+	if (ready == RESULT_OK)
 		step = x->unpacked ? STEP_DONE : unpack_slice(x->unpack, x->end_reply.n > 0, &err);
 	else if (ready == STORE_BUSY)
 		step = STEP_AGAIN;
@@ -229,7 +229,7 @@ try_to_show(struct receiver *x)
 {
 	struct request rq = request_of(x, STR_NONE);
 	struct api_call call = { .js = rq.js, .account = rq.account, .rq = &rq, .restores = true };
-	enum store_result result = STORE_BUSY;
+	enum result result = STORE_BUSY;
 	struct stream *stored = NULL;
 	struct err err;
 
@@ -239,7 +239,7 @@ try_to_show(struct receiver *x)
 		fail_to_add(x, &call.why);
 	else if (request_claims(&rq, x->t.lane))
 		result = restore_end(&x->loader.restore, &stored, &err);
-	if (result == STORE_OK) {
+	if (result == RESULT_OK) {
 		struct js_stream *s = x->ops->load(rq.account, x->t.lane, stored);
 
 		if (s == NULL)

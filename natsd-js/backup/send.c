@@ -177,15 +177,15 @@ produce_slice(struct sender *x, struct err *err)
 {
 	while (x->snapshot != NULL && x->plain.len < SLICE_BYTES && !steps_spent()) {
 		struct store_message m = { .seq = 0 }; /* as such, it ends the archive */
-		enum store_result result = STORE_TRY(snapshot_next(x->snapshot, &m, err));
+		enum result result = STORE_TRY(snapshot_next(x->snapshot, &m, err));
 
-		if (result == STORE_ERROR)
+		if (result == RESULT_ERROR)
 			return (-1);
 		if (result == STORE_BUSY)
 			break;
 		steps_take_bytes(4 * m.payload.n); /* it is compressed, too */
 		must(natsarc_write(&x->plain, &m));
-		if (result == STORE_NONE) {
+		if (result == RESULT_NONE) {
 			snapshot_end(x->snapshot);
 			x->snapshot = NULL;
 		}
@@ -399,7 +399,7 @@ take_request(struct api_call *c, struct backup_consumers *consumers, struct aren
 	if (asked.deliver_subject.n > FRAME_SUBJECT_MAX / 2 ||
 	    !subject_valid_publish(asked.deliver_subject) || js_is_reserved(asked.deliver_subject))
 		return (api_refuse(c, API_SNAPSHOT_DELIVER_SUBJECT_INVALID));
-	if (snapshot_begin_messages(s->stored, &snapshot, &err) != STORE_OK)
+	if (snapshot_begin_messages(s->stored, &snapshot, &err) != RESULT_OK)
 		return (api_fail(&c->why, API_STREAM_SNAPSHOT, err.text, NULL));
 	STEPS_UNIT(x = start(c, &asked, snapshot));
 	begin_archive(x, s, consumers);

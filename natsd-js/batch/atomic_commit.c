@@ -93,7 +93,7 @@ reserve_all(struct js_stream *s, struct atomic_commit *x)
 		bytes += atomic_journal_size(&p->proposed.m);
 		ids += p->proposed.m.id.n > 0;
 	}
-	if (stream_can_take(s->stored, bytes, ids, &err) != STORE_OK)
+	if (stream_can_take(s->stored, bytes, ids, &err) != RESULT_OK)
 		return (api_fail(&x->why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
 	s->batch_bytes = bytes;
 	s->batch_messages = x->count;

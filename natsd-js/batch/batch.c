@@ -81,7 +81,7 @@ batch_gather(const struct batch *b, uint32_t *piece, struct buf *to)
 	char key[SMALL_KEY_MAX];
 	struct str bytes;
 
-	while (*piece + 1 < b->pieces && stream_get(b->stream->stored, key_of(b, ++*piece, key), &bytes) == STORE_OK) {
+	while (*piece + 1 < b->pieces && stream_get(b->stream->stored, key_of(b, ++*piece, key), &bytes) == RESULT_OK) {
 		must(buf_add_str(to, bytes));
 		steps_take_bytes(bytes.n);
 		if (steps_spent())

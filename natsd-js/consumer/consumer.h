@@ -392,7 +392,7 @@ struct next_message {
 
 /* consumer_next - the message to deliver.  It stays the next one until it is delivered. */
 enum next consumer_next(struct js_consumer *, struct next_message *);
-void consumer_retry(struct js_consumer *, enum store_result); /* sets its timer after a read with that result */
+void consumer_retry(struct js_consumer *, enum result); /* sets its timer after a read with that result */
 
 /* ---- consumer_deliver.c ---- */
 

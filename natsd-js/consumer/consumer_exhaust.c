@@ -101,10 +101,10 @@ consumer_retry_letter(struct js_consumer *c, struct delivery *d, size_t bytes, s
 }
 
 /* STORE_BUSY: the target will take it in a moment. */
-static enum store_result
+static enum result
 copy_to(struct js_stream *to, const struct store_message *m, struct err *err)
 {
-	enum store_result r = STORE_OK;
+	enum result r = RESULT_OK;
 	struct publish p;
 
 	if (js_stream_is_busy(to) || !lane_has_room(to->lane, m->headers.n + m->payload.n))
@@ -112,26 +112,26 @@ copy_to(struct js_stream *to, const struct store_message *m, struct err *err)
 	publish_begin(&p, to, FROM_SERVER, m);
 	if (letter_publish(&p) != 0) {
 		(void)err_set(err, "%s", p.why.text);
-		r = p.late ? STORE_BUSY : STORE_ERROR;
+		r = p.late ? STORE_BUSY : RESULT_ERROR;
 	}
 	publish_end(&p);
 	return (r);
 }
 
 /* Only a stream of the same storage can take the copy in one commit with the acknowledgement. */
-static enum store_result
+static enum result
 copy_letter(struct js_consumer *c, struct delivery d, size_t *bytes, struct err *err)
 {
 	struct store_message m, letter = { .subject = consumer_dead_letter(c->config) };
 	struct js_stream *s = c->stream, *to = filter_tree_first(&s->account->subjects, letter.subject);
 	struct arena memory = ARENA_INIT;
-	enum store_result r;
+	enum result r;
 
 	if (to == NULL || to == s || to->offline != NULL || to->lane->first != s->lane->first) {
 		(void)err_set(err, "no other stream of the same storage takes its subject");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
-	if ((r = STORE_TRY(stream_load_surviving(s->stored, d.seq, &m, err))) != STORE_OK)
+	if ((r = STORE_TRY(stream_load_surviving(s->stored, d.seq, &m, err))) != RESULT_OK)
 		return (r);
 	letter.headers = consumer_letter_headers(c, &m, (uint64_t)d.again + 1, &memory);
 	letter.payload = must_copy(&memory, m.payload);
@@ -147,13 +147,13 @@ store_dead_letter(struct js_consumer *c, struct delivery *d)
 	struct err err = { .text = "the message cannot be read" };
 	uint64_t seq = d->seq;
 	size_t bytes = 0;
-	enum store_result r = copy_letter(c, *d, &bytes, &err);
+	enum result r = copy_letter(c, *d, &bytes, &err);
 
 	if ((d = deliveries_find(&c->progress.open, seq)) == NULL)
 		return (true); /* reading it found it lost */
-	if (r == STORE_OK)
+	if (r == RESULT_OK)
 		return (consumer_end_delivery(c, d, true));
-	if (r == STORE_NONE)
+	if (r == RESULT_NONE)
 		consumer_lose_delivery(c, d);
 	else if (r != STORE_BUSY)
 		consumer_retry_letter(c, d, bytes, str_of(err.text));

@@ -76,13 +76,13 @@ put(const struct js_consumer *c, struct str prefix, uint64_t number, struct str 
 
 /* ---- the configuration ---- */
 
-static enum store_result
+static enum result
 config_put(struct stream *stored, const struct js_consumer *c, uint64_t epoch, struct err *err)
 {
 	char key[SMALL_KEY_MAX], head[STORED_HEAD_BYTES];
 	struct wr out = wr_of(head, sizeof(head));
 	struct buf value = BUF_UNBOUNDED;
-	enum store_result r;
+	enum result r;
 
 	consumer_write_head(&out, c, epoch);
 	must(buf_add(&value, head, sizeof(head)));
@@ -100,7 +100,7 @@ consumer_record_config(struct proposal *p, struct api_failure *why)
 		.id = p->definition.id, .name = p->definition.name, .created_wall = p->definition.created };
 	struct err err;
 
-	if (config_put(p->stream->stored, &proposed, epoch_of(p->stream), &err) == STORE_OK)
+	if (config_put(p->stream->stored, &proposed, epoch_of(p->stream), &err) == RESULT_OK)
 		return (0);
 	log_error("consumer of stream " STREAM_FMT ": %s", STREAM_ARG(p->stream), err.text);
 	return (api_fail(why, API_CONSUMER_CREATE, "error creating store for consumer", NULL));
@@ -113,7 +113,7 @@ consumer_record_delete(struct proposal *p, struct api_failure *why)
 	struct err err;
 
 	consumer_catch_up_at_once(p->consumer);
-	if (stream_unset(p->stream->stored, config_key(key, p->consumer->name), &err) != STORE_OK)
+	if (stream_unset(p->stream->stored, config_key(key, p->consumer->name), &err) != RESULT_OK)
 		return (api_fail(why, API_STREAM_GENERAL, err.text, NULL));
 	return (0);
 }
@@ -155,7 +155,7 @@ count_decode(struct js_consumer *c, struct rd *in)
 	    left > upto)
 		return;
 	if (unused == sequences_without_message(stored) ||
-	    (STORE_TRY(stream_count_range(stored, c->progress.next_seq, upto, &live, &err)) == STORE_OK &&
+	    (STORE_TRY(stream_count_range(stored, c->progress.next_seq, upto, &live, &err)) == RESULT_OK &&
 	    live == upto - c->progress.next_seq + 1)) {
 		c->counted.upto = c->left_stored_at = upto;
 		c->counted.left = c->left = (int64_t)left;
@@ -222,7 +222,7 @@ consumer_record_progress(struct proposal *p, struct api_failure *why)
 	struct err err;
 
 	if (stream_fenced(stored) == NULL || stream_put(stored, state_key(key, CURSOR_PREFIX,
-		p->consumer, 0), cursor_encode(p->consumer, bytes), &err) == STORE_OK)
+		p->consumer, 0), cursor_encode(p->consumer, bytes), &err) == RESULT_OK)
 		return (0);
 	return (api_fail(why, API_STREAM_STORE_FAILED, stream_fenced(stored), NULL));
 }
@@ -553,7 +553,7 @@ consumer_store_deliveries(struct stream *stored, struct js_consumer *c, struct e
 	for (uint64_t chunk = 0; (d = deliveries_from(&c->progress.open, chunk * CHUNK)) != NULL; chunk++) {
 		chunk = d->seq / CHUNK;
 		if (stream_put(stored, state_key(key, OPEN_PREFIX, c, chunk),
-			chunk_encode(c, chunk, 0, bytes), err) != STORE_OK)
+			chunk_encode(c, chunk, 0, bytes), err) != RESULT_OK)
 			return (-1);
 		steps_take(CHUNK);
 	}
@@ -566,9 +566,9 @@ consumer_store_detached(struct stream *stored, struct js_consumer *c, uint64_t e
 	char key[SMALL_KEY_MAX], bytes[CURSOR_BYTES];
 
 	if (consumer_store_deliveries(stored, c, err) != 0 ||
-	    stream_put(stored, state_key(key, CURSOR_PREFIX, c, 0), cursor_encode(c, bytes), err) != STORE_OK)
+	    stream_put(stored, state_key(key, CURSOR_PREFIX, c, 0), cursor_encode(c, bytes), err) != RESULT_OK)
 		return (-1);
-	return (config_put(stored, c, epoch, err) == STORE_OK ? 0 : -1);
+	return (config_put(stored, c, epoch, err) == RESULT_OK ? 0 : -1);
 }
 
 /* ---- loading ---- */

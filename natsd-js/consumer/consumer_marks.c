@@ -29,7 +29,7 @@ consumer_flush_marks(struct js_consumer *c, struct str key)
 	struct str stored, text;
 
 	c->marks_changed = false;
-	if (stream_get(c->stream->stored, key, &stored) != STORE_OK || stored.n < STORED_HEAD_BYTES)
+	if (stream_get(c->stream->stored, key, &stored) != RESULT_OK || stored.n < STORED_HEAD_BYTES)
 		return (true);
 	text = (struct str){ stored.p + STORED_HEAD_BYTES, stored.n - STORED_HEAD_BYTES };
 	(void)stored_features_cut(&text, &(unsigned){ 0 }, NULL);
@@ -52,7 +52,7 @@ consumer_flush_start_mark(const struct js_consumer *c, bool unstarted)
 
 	snprintf(key, sizeof(key), STR_FMT ".%" PRIx64, STR_ARG(STREAM_MARKS_KEY), c->id);
 	if (c->stream->offline != NULL ||
-	    unstarted == (stream_get(c->stream->stored, str_of(key), &stored) == STORE_OK))
+	    unstarted == (stream_get(c->stream->stored, str_of(key), &stored) == RESULT_OK))
 		return (true);
 	if (unstarted) {
 		consumer_write_head(&out, c, c->stream->lane->epoch);

@@ -121,7 +121,7 @@ is_gone(struct js_stream *s, const struct stream_change *loss)
 	uint64_t live;
 
 	return (loss->first != loss->last ||
-	    STORE_TRY(stream_count_range(s->stored, loss->first, loss->last, &live, &err)) != STORE_OK || live == 0);
+	    STORE_TRY(stream_count_range(s->stored, loss->first, loss->last, &live, &err)) != RESULT_OK || live == 0);
 }
 
 static bool
@@ -141,7 +141,7 @@ news_load_waits(struct js_stream *s)
 	struct stream_change loss;
 	struct str value;
 
-	if (stream_get(s->stored, LOSSES_KEY, &value) != STORE_OK)
+	if (stream_get(s->stored, LOSSES_KEY, &value) != RESULT_OK)
 		return (false);
 	bounded_reads_begin();
 	for (struct rd in = rd_of(value.p, value.n); next_loss(&in, &loss);)
@@ -155,7 +155,7 @@ news_load(struct js_stream *s)
 	struct stream_change loss;
 	struct str value;
 
-	if (stream_get(s->stored, LOSSES_KEY, &value) != STORE_OK)
+	if (stream_get(s->stored, LOSSES_KEY, &value) != RESULT_OK)
 		return;
 	for (struct rd in = rd_of(value.p, value.n); next_loss(&in, &loss);)
 		if (is_gone(s, &loss))

@@ -67,17 +67,17 @@ set_lasts(struct js_consumer *c, uint64_t resume)
 	c->progress.lasts_until = resume;
 }
 
-static enum store_result
+static enum result
 list_lasts(struct js_consumer *c, struct err *err)
 {
 	struct lasts *l = &c->lasts;
-	enum store_result r;
+	enum result r;
 	struct stream_lasts found;
 	size_t low = 0, high;
 
 	set_lasts(c, c->progress.lasts_until);
 	r = STORE_TRY(stream_lasts(filter_of(c), c->progress.lasts_until, SIZE_MAX, &found, err));
-	if (r != STORE_OK && (r != STORE_DAMAGED || stream_awaits_repair(c->stream->stored))) {
+	if (r != RESULT_OK && (r != RESULT_DAMAGED || stream_awaits_repair(c->stream->stored))) {
 		free(found.seqs);
 		return (r);
 	}
@@ -94,43 +94,43 @@ list_lasts(struct js_consumer *c, struct err *err)
 	l->at = (uint32_t)low;
 	c->counted.upto = c->progress.lasts_until;
 	c->counted.left = l->count - l->at;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* After a read error the count stays unknown, and the last one is shown. */
-static enum store_result
+static enum result
 count_slice(struct js_consumer *c)
 {
 	struct filter_state found;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	if (!consumer_catch_up(c))
 		return (STORE_BUSY);
 	if (c->left_known)
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (c->log->assigned && c->progress.lasts_until > stream_last_seq(c->stream->stored))
-		return (STORE_ERROR); /* this copy of the stream is behind */
-	if (c->counted.upto == 0 && c->progress.lasts_until != 0 && (r = list_lasts(c, &err)) != STORE_OK)
+		return (RESULT_ERROR); /* this copy of the stream is behind */
+	if (c->counted.upto == 0 && c->progress.lasts_until != 0 && (r = list_lasts(c, &err)) != RESULT_OK)
 		return (r);
 	r = STORE_TRY(stream_filtered(filter_of(c),
 	    c->counted.upto >= c->progress.next_seq ? c->counted.upto + 1 : c->progress.next_seq, &found, &err));
-	if (r != STORE_OK)
+	if (r != RESULT_OK)
 		return (r);
 	c->left = (int64_t)found.messages + (c->counted.upto != 0 ? c->counted.left : 0);
 	c->left_known = true;
 	rest_filter(c);
 	if (c->left == 0 && !stream_awaits_repair(c->stream->stored))
 		c->skip_to = UINT64_MAX;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 count_with_held(struct js_consumer *c)
 {
-	enum store_result r = count_slice(c);
+	enum result r = count_slice(c);
 
-	return (r == STORE_OK && c->order != NULL ? held_count_slice(c) : r);
+	return (r == RESULT_OK && c->order != NULL ? held_count_slice(c) : r);
 }
 
 /* Held messages are counted one by one, which is too slow for deliveries to wait. */
@@ -192,21 +192,21 @@ is_filtered(const struct js_consumer *c)
 }
 
 /* These set *seq unless they return STORE_BUSY.  After an error the consumer starts at the first message. */
-static enum store_result
+static enum result
 find_start_time(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
-	enum store_result r = STORE_NONE;
+	enum result r = RESULT_NONE;
 	struct store_message m;
 	struct err err;
 
-	if (stream_at_time(c->stream->stored, json_when_ns(&c->config->opt_start_time), seq, &err) != STORE_OK)
+	if (stream_at_time(c->stream->stored, json_when_ns(&c->config->opt_start_time), seq, &err) != RESULT_OK)
 		*seq = 0;
-	else if (is_filtered(c) && (r = stream_next_surviving(filter_of(c), *seq, &m, &err)) == STORE_OK && m.seq < last)
+	else if (is_filtered(c) && (r = stream_next_surviving(filter_of(c), *seq, &m, &err)) == RESULT_OK && m.seq < last)
 		*seq = m.seq;
 	return (r);
 }
 
-static enum store_result
+static enum result
 find_last(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
 	struct filter_state found = { .last_seq = last };
@@ -214,21 +214,21 @@ find_last(struct js_consumer *c, uint64_t last, uint64_t *seq)
 	const struct str *filters = consumer_filters(c->config, &n);
 	uint64_t lost;
 	struct err err;
-	enum store_result r = is_filtered(c) ? stream_filtered(filter_of(c), 0, &found, &err) : STORE_OK;
+	enum result r = is_filtered(c) ? stream_filtered(filter_of(c), 0, &found, &err) : RESULT_OK;
 
-	*seq = r == STORE_OK ? found.last_seq : 0;
+	*seq = r == RESULT_OK ? found.last_seq : 0;
 	/* If the last one may be lost, the one before must not take its place. */
-	if (r == STORE_OK && (lost = stream_lost_among(c->stream->stored, filters, n, *seq, last, NULL)) != 0)
+	if (r == RESULT_OK && (lost = stream_lost_among(c->stream->stored, filters, n, *seq, last, NULL)) != 0)
 		*seq = lost;
 	return (r);
 }
 
-static enum store_result
+static enum result
 find_first_listed(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
-	enum store_result r = count_slice(c);
+	enum result r = count_slice(c);
 
-	if (r == STORE_OK)
+	if (r == RESULT_OK)
 		*seq = c->lasts.count > 0 ? c->lasts.seqs[0] : last;
 	return (r);
 }
@@ -245,7 +245,7 @@ consumer_find_start(struct js_consumer *c)
 {
 	uint64_t seq = c->config->opt_start_seq, first = stream_first_seq(c->stream->stored);
 	uint64_t last = stream_last_seq(c->stream->stored);
-	enum store_result r = STORE_OK;
+	enum result r = RESULT_OK;
 
 	if (c->config->deliver_policy == DELIVER_LAST)
 		r = STORE_TRY(find_last(c, last, &seq));
@@ -297,10 +297,10 @@ consumer_set_bounds(struct js_consumer *c, const struct bounds *b)
 
 /* ---- the next one ---- */
 
-static enum store_result
+static enum result
 next_redelivery(struct js_consumer *c, struct next_message *next, struct err *err)
 {
-	enum store_result r;
+	enum result r;
 	struct delivery *d;
 
 	while ((d = deliveries_peek(&c->progress.open)) != NULL) {
@@ -314,37 +314,37 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 		if (c->log->assigned && d->seq > stream_last_seq(c->stream->stored))
 			return (STORE_BUSY); /* this copy of the stream is behind */
 		next->attempt = d->again + (d->unseen ? 1 : 2);
-		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, seq, &next->m, err))) != STORE_NONE)
+		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, seq, &next->m, err))) != RESULT_NONE)
 			return (r);
 		if ((d = deliveries_find(&c->progress.open, seq)) != NULL) /* a read that finds the loss ends it too */
 			consumer_lose_delivery(c, d);
 		if (steps_spent())
 			return (STORE_BUSY);
 	}
-	return (c->progress.open.queued > 0 && steps_spent() ? STORE_BUSY : STORE_NONE);
+	return (c->progress.open.queued > 0 && steps_spent() ? STORE_BUSY : RESULT_NONE);
 }
 
 /* A listed message must not pass for the last of its subject while a later one may be lost. */
-static enum store_result
+static enum result
 vouch_for_last(struct js_consumer *c, const struct store_message *m, struct err *err)
 {
 	c->lasts.lost = stream_lost_among(c->stream->stored, &m->subject, 1, m->seq, c->progress.lasts_until, err);
-	return (c->lasts.lost != 0 ? STORE_DAMAGED : STORE_OK);
+	return (c->lasts.lost != 0 ? RESULT_DAMAGED : RESULT_OK);
 }
 
-static enum store_result
+static enum result
 next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 {
 	struct lasts *l = &c->lasts;
-	enum store_result r;
+	enum result r;
 
 	if (!c->left_known)
-		return (STORE_ERROR); /* the list could not be made */
+		return (RESULT_ERROR); /* the list could not be made */
 	for (; l->at < l->count; l->at++) {
 		if (l->seqs[l->at] < c->progress.next_seq)
 			continue;
-		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, l->seqs[l->at], m, err))) != STORE_NONE)
-			return (r == STORE_OK ? vouch_for_last(c, m, err) : r);
+		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, l->seqs[l->at], m, err))) != RESULT_NONE)
+			return (r == RESULT_OK ? vouch_for_last(c, m, err) : r);
 		if (steps_spent()) {
 			l->at++;
 			return (STORE_BUSY);
@@ -353,20 +353,20 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 	progress_skip(&c->progress, c->progress.lasts_until + 1);
 	set_lasts(c, 0);
 	consumer_moved(c);
-	return (STORE_NONE);
+	return (RESULT_NONE);
 }
 
-static enum store_result
+static enum result
 next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 {
-	enum store_result r = c->progress.lasts_until != 0 ? next_listed(c, m, err) : STORE_NONE;
+	enum result r = c->progress.lasts_until != 0 ? next_listed(c, m, err) : RESULT_NONE;
 	uint64_t last;
 
-	if (r == STORE_NONE && c->skip_to != UINT64_MAX)
+	if (r == RESULT_NONE && c->skip_to != UINT64_MAX)
 		r = STORE_TRY(stream_next_surviving(filter_of(c),
 		    c->skip_to > c->progress.next_seq ? c->skip_to : c->progress.next_seq, m, err));
 	rest_filter(c);
-	if (r != STORE_NONE)
+	if (r != RESULT_NONE)
 		return (r);
 	last = stream_last_seq(c->stream->stored);
 	if (c->progress.next_seq <= last) {
@@ -375,27 +375,27 @@ next_new(struct js_consumer *c, struct store_message *m, struct err *err)
 	}
 	c->skip_to = UINT64_MAX;
 	c->left = 0;
-	return (STORE_NONE);
+	return (RESULT_NONE);
 }
 
-static enum store_result
+static enum result
 next_in_order(struct js_consumer *c, struct next_message *next, struct err *err)
 {
-	enum store_result r = consumer_order_next(c, next, err);
+	enum result r = consumer_order_next(c, next, err);
 	uint64_t passed_to = 0;
 
-	while (r == STORE_NONE && (r = next_new(c, &next->m, err)) == STORE_OK && consumer_order_pass(c, next)) {
+	while (r == RESULT_NONE && (r = next_new(c, &next->m, err)) == RESULT_OK && consumer_order_pass(c, next)) {
 		passed_to = c->progress.next_seq;
-		r = steps_spent() || !lane_has_room(c->stream->lane, 0) ? STORE_BUSY : STORE_NONE;
+		r = steps_spent() || !lane_has_room(c->stream->lane, 0) ? STORE_BUSY : RESULT_NONE;
 	}
-	if (r != STORE_OK && passed_to == c->progress.next_seq)
+	if (r != RESULT_OK && passed_to == c->progress.next_seq)
 		consumer_moved(c);
 	return (r);
 }
 
 /* What cannot be read is not skipped: the store reports it as lost if it is. */
 void
-consumer_retry(struct js_consumer *c, enum store_result r)
+consumer_retry(struct js_consumer *c, enum result r)
 {
 	consumer_due(c, c->js->now + (r != STORE_BUSY ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
 }
@@ -404,7 +404,7 @@ enum next
 consumer_next(struct js_consumer *c, struct next_message *next)
 {
 	int64_t most = c->config->max_ack_pending;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	if (!(counts_only_held(c) && c->count_timer.place != 0) && !consumer_count(c))
@@ -415,15 +415,15 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	}
 	next->left = consumer_left(c);
 	next->key = next->successor = 0;
-	if ((r = next_redelivery(c, next, &err)) == STORE_NONE) {
+	if ((r = next_redelivery(c, next, &err)) == RESULT_NONE) {
 		if (most > 0 && consumer_unacknowledged(c) >= most)
 			return (NEXT_LIMIT);
 		next->attempt = 1;
 		next->left -= next->left > 0;
 		r = c->order == NULL ? next_new(c, &next->m, &err) : next_in_order(c, next, &err);
 	}
-	if (r == STORE_OK || r == STORE_NONE)
-		return (r == STORE_OK ? NEXT_MESSAGE : NEXT_NONE);
+	if (r == RESULT_OK || r == RESULT_NONE)
+		return (r == RESULT_OK ? NEXT_MESSAGE : NEXT_NONE);
 	consumer_retry(c, r);
 	return (NEXT_LATER);
 }

@@ -162,131 +162,131 @@ last_held(const struct js_consumer *c, const struct order_key *k)
 	return (k->hints.last != 0 ? k->hints.last : c->progress.next_seq - 1);
 }
 
-static enum store_result
+static enum result
 search_step(struct js_consumer *c, struct order_key *k, struct err *err)
 {
 	struct store_message m;
-	enum store_result r = STORE_TRY(stream_next_surviving(c->order->search.filter, k->hints.listed_to + 1, &m, err));
+	enum result r = STORE_TRY(stream_next_surviving(c->order->search.filter, k->hints.listed_to + 1, &m, err));
 
-	if (r != STORE_OK && r != STORE_NONE)
+	if (r != RESULT_OK && r != RESULT_NONE)
 		return (r);
 	steps_take(1);
-	if (r == STORE_NONE || m.seq > last_held(c, k))
+	if (r == RESULT_NONE || m.seq > last_held(c, k))
 		k->hints.listed_to = k->hints.last = last_held(c, k);
 	else if (is_of_key(c, &m, k) && deliveries_find(&c->progress.open, m.seq) == NULL)
 		(void)order_hints_add(&k->hints, m.seq);
 	else
 		k->hints.listed_to = m.seq;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* There is one search at a time, and nothing is passed over meanwhile. */
-static enum store_result
+static enum result
 finish_search(struct js_consumer *c, struct err *err)
 {
 	struct order *o = c->order;
 	struct order_key *k;
-	enum store_result r;
+	enum result r;
 
 	if (o->search.filter == NULL)
-		return (STORE_OK);
+		return (RESULT_OK);
 	k = order_keys_find(c->progress.open.keys, o->search.key);
 	while (k != NULL && k->held != 0 && k->hints.count < o->search.wanted && k->hints.listed_to < last_held(c, k)) {
-		if ((r = search_step(c, k, err)) != STORE_OK)
+		if ((r = search_step(c, k, err)) != RESULT_OK)
 			return (r);
 		if (steps_spent())
 			return (STORE_BUSY);
 	}
 	end_search(o);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* ---- marks ---- */
 
-/* STORE_NONE: the message has gone, or matches no more. */
-static enum store_result
+/* RESULT_NONE: the message has gone, or matches no more. */
+static enum result
 load_marked(struct js_consumer *c, const struct order_key *k, struct store_message *m, struct err *err)
 {
-	enum store_result r;
+	enum result r;
 
 	if (c->log->assigned && last_held(c, k) > stream_last_seq(c->stream->stored))
 		return (STORE_BUSY); /* this copy of the stream is behind */
 	r = STORE_TRY(stream_load_surviving(c->stream->stored, k->held, m, err));
-	return (r == STORE_OK && !is_of_key(c, m, k) ? STORE_NONE : r);
+	return (r == RESULT_OK && !is_of_key(c, m, k) ? RESULT_NONE : r);
 }
 
-static enum store_result
+static enum result
 search_behind_mark(struct js_consumer *c, const struct order_key *k, struct err *err)
 {
 	struct store_message m;
-	enum store_result r = load_marked(c, k, &m, err);
+	enum result r = load_marked(c, k, &m, err);
 
-	if (r != STORE_OK && r != STORE_NONE)
+	if (r != RESULT_OK && r != RESULT_NONE)
 		return (r);
-	STEPS_UNIT(begin_search(c, k, r == STORE_OK ? m.subject : STR_NONE));
+	STEPS_UNIT(begin_search(c, k, r == RESULT_OK ? m.subject : STR_NONE));
 	return (finish_search(c, err));
 }
 
 /* The key's next held message behind its mark; 0: none. */
-static enum store_result
+static enum result
 find_successor(struct js_consumer *c, struct order_key *k, uint64_t *seq, struct err *err)
 {
 	struct order_hints *h = &k->hints;
-	enum store_result r;
+	enum result r;
 	uint64_t live;
 
 	for (;;) {
-		if (h->count == 0 && h->listed_to < last_held(c, k) && (r = search_behind_mark(c, k, err)) != STORE_OK)
+		if (h->count == 0 && h->listed_to < last_held(c, k) && (r = search_behind_mark(c, k, err)) != RESULT_OK)
 			return (r);
 		if ((*seq = h->count > 0 ? h->seqs[h->first] : 0) == 0 || *seq > c->order->lost_up_to)
-			return (STORE_OK);
+			return (RESULT_OK);
 		r = STORE_TRY(stream_count_range(c->stream->stored, *seq, *seq, &live, err));
-		if (r != STORE_OK || live > 0)
+		if (r != RESULT_OK || live > 0)
 			return (r);
 		if (stream_awaits_repair(c->stream->stored))
-			return (STORE_DAMAGED);
+			return (RESULT_DAMAGED);
 		order_hints_drop_up_to(h, *seq);
 		steps_take(1);
 	}
 }
 
 /* Of a mark without its message. */
-static enum store_result
+static enum result
 move_on(struct js_consumer *c, struct order_key *k, struct err *err)
 {
-	enum store_result r;
+	enum result r;
 	uint64_t seq;
 
 	if (!lane_has_room(c->stream->lane, 0))
 		return (STORE_BUSY);
-	if ((r = find_successor(c, k, &seq, err)) == STORE_OK)
+	if ((r = find_successor(c, k, &seq, err)) == RESULT_OK)
 		move_mark(c, k, seq);
 	return (r);
 }
 
-static enum store_result
+static enum result
 check_marks(struct js_consumer *c, struct err *err)
 {
 	struct deliveries *open = &c->progress.open;
 	struct order *o = c->order;
-	enum store_result r = finish_search(c, err);
+	enum result r = finish_search(c, err);
 	const struct delivery *d;
 	struct store_message m;
 
-	while (r == STORE_OK && open->marks > 0 && o->doubted.last != 0 &&
+	while (r == RESULT_OK && open->marks > 0 && o->doubted.last != 0 &&
 	    (d = deliveries_within(open, o->doubted.first, o->doubted.last)) != NULL) {
 		struct order_key *k = d->is_mark ? &open->keys->at[d->key] : NULL;
 		uint64_t seq = d->seq;
 
-		if (k != NULL && (r = load_marked(c, k, &m, err)) == STORE_NONE)
+		if (k != NULL && (r = load_marked(c, k, &m, err)) == RESULT_NONE)
 			r = move_on(c, k, err);
-		if (r != STORE_OK)
+		if (r != RESULT_OK)
 			break;
 		o->doubted.first = seq + 1;
 		steps_take(1);
-		r = steps_spent() ? STORE_BUSY : STORE_OK;
+		r = steps_spent() ? STORE_BUSY : RESULT_OK;
 	}
-	if (r == STORE_OK)
+	if (r == RESULT_OK)
 		o->doubted.last = 0;
 	return (r);
 }
@@ -301,12 +301,12 @@ doubt_marks(struct order *o, uint64_t first, uint64_t last)
 void
 consumer_order_tend(struct js_consumer *c)
 {
-	enum store_result r;
+	enum result r;
 	struct err err;
 
-	r = c->order->doubted.last == 0 ? STORE_OK : check_marks(c, &err);
-	c->order->doubted.stalled = r != STORE_OK && !steps_spent();
-	if (r != STORE_OK)
+	r = c->order->doubted.last == 0 ? RESULT_OK : check_marks(c, &err);
+	c->order->doubted.stalled = r != RESULT_OK && !steps_spent();
+	if (r != RESULT_OK)
 		consumer_retry(c, r);
 }
 
@@ -348,23 +348,23 @@ consumer_order_forget(struct js_consumer *c)
 
 /* ---- deliveries ---- */
 
-enum store_result
+enum result
 consumer_order_next(struct js_consumer *c, struct next_message *next, struct err *err)
 {
-	enum store_result r = check_marks(c, err);
+	enum result r = check_marks(c, err);
 	struct order_key *k;
 
 	next->successor = 0;
-	while (r == STORE_OK && (k = order_keys_first_ready(c->progress.open.keys)) != NULL) {
+	while (r == RESULT_OK && (k = order_keys_first_ready(c->progress.open.keys)) != NULL) {
 		next->key = k->hash;
-		if ((r = find_successor(c, k, &next->successor, err)) != STORE_OK ||
-		    (r = load_marked(c, k, &next->m, err)) != STORE_NONE)
+		if ((r = find_successor(c, k, &next->successor, err)) != RESULT_OK ||
+		    (r = load_marked(c, k, &next->m, err)) != RESULT_NONE)
 			return (r);
-		if ((r = move_on(c, k, err)) == STORE_OK && steps_spent())
+		if ((r = move_on(c, k, err)) == RESULT_OK && steps_spent())
 			r = STORE_BUSY;
 		next->successor = 0;
 	}
-	return (r == STORE_OK ? STORE_NONE : r);
+	return (r == RESULT_OK ? RESULT_NONE : r);
 }
 
 bool

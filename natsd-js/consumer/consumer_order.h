@@ -59,10 +59,10 @@ uint64_t consumer_order_key(const struct progress *, struct str subject); /* its
 /* consumer_order_holds - by that progress, which has passed the message. */
 bool consumer_order_holds(const struct progress *, uint64_t seq, struct str subject);
 
-/* consumer_order_next - the first held message whose key is free.  STORE_NONE: there is none.
+/* consumer_order_next - the first held message whose key is free.  RESULT_NONE: there is none.
  * consumer_order_pass - true: the key of this new message is in use, and it is held now.  After some of those the
  *	caller records the position, by a delivery or by consumer_moved. */
-enum store_result consumer_order_next(struct js_consumer *, struct next_message *, struct err *);
+enum result consumer_order_next(struct js_consumer *, struct next_message *, struct err *);
 bool consumer_order_pass(struct js_consumer *, struct next_message *);
 
 struct delivery *consumer_order_apply_delivery(struct js_consumer *, const struct proposal *); /* a first one */
@@ -79,11 +79,11 @@ bool consumer_order_is_tended(struct js_consumer *);
 
 /* ---- consumer_order_count.c ---- */
 
-/* held_count_slice - STORE_OK: the consumer's `held` is exact.  It may deliver between the slices.
+/* held_count_slice - RESULT_OK: the consumer's `held` is exact.  It may deliver between the slices.
  * held_count_add - that message has become held (1), or is held no more (-1).
  * held_count_follow - as consumer_order_follow. */
 bool held_count_is_known(struct js_consumer *);
-enum store_result held_count_slice(struct js_consumer *);
+enum result held_count_slice(struct js_consumer *);
 void held_count_add(struct js_consumer *, uint64_t seq, int change);
 void held_count_follow(struct js_consumer *, const struct stream_change *);
 void held_count_forget(struct js_consumer *);

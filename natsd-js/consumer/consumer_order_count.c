@@ -65,43 +65,43 @@ held_count_is_known(struct js_consumer *c)
 	return (n->state == HELD_KNOWN);
 }
 
-static enum store_result
+static enum result
 count_one(struct js_consumer *c)
 {
 	struct held_count *n = &c->order->count;
 	struct store_message m;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	r = STORE_TRY(stream_next_surviving(n->filter, n->at, &m, &err));
 	if (n->state != HELD_COUNTING)
 		return (STORE_BUSY); /* the read has found messages lost */
-	if (r != STORE_OK && r != STORE_NONE)
+	if (r != RESULT_OK && r != RESULT_NONE)
 		return (r);
 	steps_take(1);
-	n->at = r == STORE_OK ? m.seq + 1 : n->end;
-	n->found += r == STORE_OK && m.seq < n->end && is_held(c, m.seq, m.subject);
-	return (n->at < n->end && steps_spent() ? STORE_BUSY : STORE_OK);
+	n->at = r == RESULT_OK ? m.seq + 1 : n->end;
+	n->found += r == RESULT_OK && m.seq < n->end && is_held(c, m.seq, m.subject);
+	return (n->at < n->end && steps_spent() ? STORE_BUSY : RESULT_OK);
 }
 
-enum store_result
+enum result
 held_count_slice(struct js_consumer *c)
 {
 	struct held_count *n = &c->order->count;
-	enum store_result r;
+	enum result r;
 
 	if (held_count_is_known(c))
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (n->state == HELD_UNKNOWN)
 		begin(c);
 	while (n->at < n->end)
-		if ((r = count_one(c)) != STORE_OK)
+		if ((r = count_one(c)) != RESULT_OK)
 			return (r);
 	end_reading(n);
 	n->state = HELD_KNOWN;
 	n->shown_until = c->js->now > n->began ? c->js->now + SHOWN_NS : 0;
 	c->held = n->found;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* ---- changes ---- */

@@ -421,7 +421,7 @@ checkpoint_all(struct lane *first, struct err *err)
 	struct lane *l;
 
 	LANE_FOREACH(l, first)
-		if (store_checkpoint(l->store, err) != STORE_OK)
+		if (store_checkpoint(l->store, err) != RESULT_OK)
 			return (false);
 	return (true);
 }
@@ -434,7 +434,7 @@ lane_close(struct lane *l, bool checkpoint)
 
 	do {
 		submit(l);
-		good = store_wait(l->store, &err) == STORE_OK;
+		good = store_wait(l->store, &err) == RESULT_OK;
 		note_durable(l);
 	} while (good && !all_flushed(l) && checkpoint_all(l, &err));
 	lane_send(l);

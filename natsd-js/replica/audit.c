@@ -40,10 +40,10 @@ struct audit {
 };
 
 /* A slice is small enough for one turn. */
-static enum store_result
+static enum result
 read_digest(const struct replica *r, uint64_t first, uint64_t last, uint64_t *digest)
 {
-	enum store_result result;
+	enum result result;
 	struct err err;
 
 	STEPS_UNIT(result = STORE_TRY(stream_digest(r->stream->stored, first, last, digest, &err)));
@@ -55,7 +55,7 @@ digest_of(const struct replica *r, uint64_t first, uint64_t last)
 {
 	uint64_t digest;
 
-	return (read_digest(r, first, last, &digest) == STORE_OK ? digest : 0);
+	return (read_digest(r, first, last, &digest) == RESULT_OK ? digest : 0);
 }
 
 /* ---- the other members ---- */
@@ -78,7 +78,7 @@ audit_take_request(struct request *rq, void *replica)
 	}
 	if (pick_bool(body, "outvoted") && !r->stepping_down)
 		replica_step_down(r, 0);
-	if (read_digest(r, first, last, &digest) != STORE_OK ||
+	if (read_digest(r, first, last, &digest) != RESULT_OK ||
 	    (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
 		return;
 	call_body_begin(r->cluster->js, &j);
@@ -104,7 +104,7 @@ take_digest(struct request *rq, void *replica)
 	struct replica *r = replica;
 	struct audit *a = r->log.audit;
 	uint64_t own = 0, difference;
-	enum store_result result = read_digest(r, a->first, a->last, &own);
+	enum result result = read_digest(r, a->first, a->last, &own);
 	uint64_t leader_first = pick_u64(body, "first_seq"), own_first = stream_first_seq(r->stream->stored);
 	bool exact = r->log.noted_term == a->term;
 
@@ -114,7 +114,7 @@ take_digest(struct request *rq, void *replica)
 	}
 	if (result == STORE_BUSY || stream_lost(r->stream->stored) > 0)
 		return; /* a slow disk is no difference, and a loss is repaired in any case */
-	difference = pick_u64(body, "digest") ^ (result == STORE_OK ? own : 0);
+	difference = pick_u64(body, "digest") ^ (result == RESULT_OK ? own : 0);
 	if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {
 		continue_from(a, leader_first);
 		a->head = leader_first;

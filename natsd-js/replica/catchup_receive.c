@@ -29,20 +29,20 @@ struct catchup {
 
 /* Nothing would repeat a removal that an unreadable block has made fail. */
 static bool
-must_retry(const struct js_stream *s, enum store_result r, const struct err *err)
+must_retry(const struct js_stream *s, enum result r, const struct err *err)
 {
-	return (r == STORE_BUSY || (r == STORE_ERROR && removal_may_succeed_later(s, err)));
+	return (r == STORE_BUSY || (r == RESULT_ERROR && removal_may_succeed_later(s, err)));
 }
 
 static bool
 remove_range(struct js_stream *s, struct seq_range *range)
 {
 	uint64_t end = range->first + range->count, seq, last;
-	enum store_result r;
+	enum result r;
 	struct err err = { .sys = 0 };
 
 	steps_take(1);
-	while ((r = STORE_TRY(stream_next_run(s->stored, range->first, &seq, &last, &err))) == STORE_OK && seq < end)
+	while ((r = STORE_TRY(stream_next_run(s->stored, range->first, &seq, &last, &err))) == RESULT_OK && seq < end)
 		for (; seq <= last && seq < end; seq++) {
 			if (!lane_has_room(s->lane, 0) || must_retry(s, STORE_TRY(stream_remove(s->stored, seq, &err)), &err))
 				return (false);

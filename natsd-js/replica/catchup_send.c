@@ -107,7 +107,7 @@ send_loss(struct catchup_sender *x)
 	uint64_t lost = stream_lost_after(stored, x->next - 1), first, last;
 	struct err err;
 
-	if (STORE_TRY(stream_next_run(stored, x->next, &first, &last, &err)) != STORE_OK || first != lost)
+	if (STORE_TRY(stream_next_run(stored, x->next, &first, &last, &err)) != RESULT_OK || first != lost)
 		return (FAILED);
 	if (lost == x->next && lost <= fitness_last_repairable(x->replica))
 		return (AWAITING_REPAIR);
@@ -121,12 +121,12 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 {
 	struct store_message m;
 	struct err err;
-	enum store_result found = STORE_TRY(stream_next_surviving(all, x->next, &m, &err));
-	uint64_t seq = found == STORE_OK && m.seq <= x->last ? m.seq : x->last + 1;
+	enum result found = STORE_TRY(stream_next_surviving(all, x->next, &m, &err));
+	uint64_t seq = found == RESULT_OK && m.seq <= x->last ? m.seq : x->last + 1;
 
-	if (found == STORE_DAMAGED)
+	if (found == RESULT_DAMAGED)
 		return (send_loss(x));
-	if (found != STORE_OK && found != STORE_NONE)
+	if (found != RESULT_OK && found != RESULT_NONE)
 		return (found == STORE_BUSY ? SENDING : FAILED);
 	if (seq > x->next)
 		send_gap(x, seq);

@@ -261,7 +261,7 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 	struct js_consumer *c = l->consumer;
 	struct js_stream *s = c->stream;
 	struct store_message m;
-	enum store_result r;
+	enum result r;
 	struct delivery *d;
 	struct err err;
 
@@ -270,14 +270,14 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 	r = STORE_TRY(stream_load_surviving(s->stored, seq, &m, &err));
 	if (r == STORE_BUSY || (d = deliveries_find(&c->progress.open, seq)) == NULL)
 		return (false);
-	if (r == STORE_OK) {
+	if (r == RESULT_OK) {
 		write_letter(c, d, &m, body);
-	} else if (r != STORE_NONE) {
+	} else if (r != RESULT_NONE) {
 		consumer_retry_letter(c, d, 0, str_of(err.text));
 	} else {
 		consumer_lose_delivery(c, d);
 	}
-	return (r == STORE_OK);
+	return (r == RESULT_OK);
 }
 
 /* Returns how many. */

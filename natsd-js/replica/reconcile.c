@@ -116,7 +116,7 @@ store_ids(struct js_stream *s, struct fifo *ids)
 		struct rd in = fifo_peek(ids);
 
 		if (steps_spent() || !lane_has_room(s->lane, 0) || stream_should_pause(s->stored) ||
-		    STORE_TRY(stream_id_import(s->stored, &in, &err)) != STORE_OK)
+		    STORE_TRY(stream_id_import(s->stored, &in, &err)) != RESULT_OK)
 			return (false);
 		fifo_drop_to(ids, &in);
 		js_stream_touch(s);

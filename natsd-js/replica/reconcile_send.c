@@ -20,7 +20,7 @@ send_ids(struct request *rq, struct json_value body)
 	struct id_cursor at = { .after = pick_u64(body, "after"), .last = pick_u64(body, "last") };
 	char *page = must_have(malloc(PAGE_HEAD + PAGE_BYTES));
 	struct wr head = wr_of(page, PAGE_HEAD), ids = wr_of(page + PAGE_HEAD, PAGE_BYTES);
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	if (pick_u64(body, "process") == process) {
@@ -34,13 +34,13 @@ send_ids(struct request *rq, struct json_value body)
 	wr_u64(&head, at.end);
 	wr_u64(&head, at.slot);
 	wr_u8(&head, r == STORE_BUSY);
-	if (r == STORE_OK || r == STORE_BUSY)
+	if (r == RESULT_OK || r == STORE_BUSY)
 		request_reply(rq, STR_NONE, (struct str){ page, PAGE_HEAD + wr_len(&ids) });
 	free(page);
 }
 
 /* A slice of the sequences behind *listed.  STORE_BUSY: there are more. */
-static enum store_result
+static enum result
 list_gaps(struct stream *stored, uint64_t *listed, struct buf *piece)
 {
 	uint64_t end = stream_last_seq(stored), first = 0, last = 0;
@@ -48,11 +48,11 @@ list_gaps(struct stream *stored, uint64_t *listed, struct buf *piece)
 
 	must(op_gaps_begin(piece, *listed, end));
 	while (*listed < end) {
-		enum store_result r = STORE_TRY(stream_next_run(stored, *listed + 1, &first, &last, &err));
+		enum result r = STORE_TRY(stream_next_run(stored, *listed + 1, &first, &last, &err));
 
-		if (r == STORE_NONE)
+		if (r == RESULT_NONE)
 			first = (last = end) + 1;
-		else if (r != STORE_OK)
+		else if (r != RESULT_OK)
 			return (r);
 		must(op_gaps_add(piece, first - 1 - *listed, last + 1 - first));
 		*listed = last;
@@ -60,21 +60,21 @@ list_gaps(struct stream *stored, uint64_t *listed, struct buf *piece)
 		if (*listed < end && (steps_spent() || piece->len >= PAGE_BYTES))
 			return (STORE_BUSY);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static void
 send_gaps(struct request *rq)
 {
 	struct stream *stored = rq->stream->stored;
-	enum store_result r;
+	enum result r;
 	struct lookup *l;
 
 	if (!hold_may_begin(rq))
 		return;
 	l = request_keep_lookup(rq);
 	r = list_gaps(stored, &l->seq, &l->text);
-	if (r != STORE_OK && r != STORE_BUSY)
+	if (r != RESULT_OK && r != STORE_BUSY)
 		return;
 	request_reply(rq, STR_NONE, buf_str(&l->text));
 	if (r == STORE_BUSY)

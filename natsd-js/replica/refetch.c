@@ -31,7 +31,7 @@ static void
 continue_cut(struct replica *r)
 {
 	struct js_stream *s = r->stream;
-	enum store_result result;
+	enum result result;
 	struct err err;
 
 	if (s->loading != NULL) {
@@ -41,7 +41,7 @@ continue_cut(struct replica *r)
 	result = STORE_TRY(stream_truncate(s->stored, s->repair_from - 1, &err));
 	js_stream_drop_filters(s);
 	js_stream_changed(s);
-	if (result != STORE_OK) {
+	if (result != RESULT_OK) {
 		if (result != STORE_BUSY)
 			set_failure(r, err.text);
 		replica_due(r, s->js->now + (result == STORE_BUSY ? 1 : RETRY_NS));
@@ -112,7 +112,7 @@ can_be_replaced(const struct js_stream *s, const struct assignment *as)
 	struct str value;
 
 	return (s->offline != NULL && as->unsupported == NULL && as->group.peers.n > 1 &&
-	    stream_created(s->stored) == as->created && stream_get(s->stored, STREAM_CONFIG_KEY, &value) != STORE_OK &&
+	    stream_created(s->stored) == as->created && stream_get(s->stored, STREAM_CONFIG_KEY, &value) != RESULT_OK &&
 	    blame_reason(s->blame) == NULL &&
 	    blame_reason(blame_key_of_file(s->lane->index, stream_uid(s->stored))) == NULL);
 }
@@ -187,7 +187,7 @@ verify_next_slice(struct replica *r)
 	for (;;) {
 		first = x->verified + 1;
 		if (x->verified >= x->end || first > stream_last_seq(stored) ||
-		    STORE_TRY(stream_next_run(stored, first, &first, &last, &err)) == STORE_NONE) {
+		    STORE_TRY(stream_next_run(stored, first, &first, &last, &err)) == RESULT_NONE) {
 			x->verified = x->end;
 			replica_due(r, r->stream->js->now);
 			return;

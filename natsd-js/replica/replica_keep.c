@@ -150,7 +150,7 @@ replicas_load(struct js_stream *s)
 {
 	struct str value;
 
-	if (stream_get(s->stored, KEY_PREFIX, &value) == STORE_OK) {
+	if (stream_get(s->stored, KEY_PREFIX, &value) == RESULT_OK) {
 		(void)load(s, STR_NONE, value);
 		receipts_load(s->replica);
 	}

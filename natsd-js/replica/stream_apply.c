@@ -412,11 +412,11 @@ list_gaps(struct replica *r)
 
 	while (s->messages > 0 && r->log.summarized < s->last_seq) {
 		uint64_t seq = r->log.summarized + 1;
-		enum store_result found = STORE_TRY(stream_next_run(r->stream->stored, seq, &first, &last, &err));
+		enum result found = STORE_TRY(stream_next_run(r->stream->stored, seq, &first, &last, &err));
 
-		if (found == STORE_NONE || (found == STORE_OK && first > s->last_seq))
+		if (found == RESULT_NONE || (found == RESULT_OK && first > s->last_seq))
 			first = (last = s->last_seq) + 1;
-		else if (found != STORE_OK)
+		else if (found != RESULT_OK)
 			return (found == STORE_BUSY ? SNAPSHOT_UNFINISHED : SNAPSHOT_NOT_NOW);
 		if (first > seq)
 			must(buf_add(&s->deleted, &(struct seq_range){ seq, first - seq },

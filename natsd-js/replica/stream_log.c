@@ -261,7 +261,7 @@ read_for_term(const struct replica *r)
 	struct err err;
 
 	(void)message_last_used(s);
-	while (r->unlogged && stream_next_run(s->stored, last + 1, &first, &last, &err) == STORE_OK)
+	while (r->unlogged && stream_next_run(s->stored, last + 1, &first, &last, &err) == RESULT_OK)
 		;
 }
 

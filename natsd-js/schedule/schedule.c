@@ -90,12 +90,12 @@ store(const struct schedule *e, bool live)
 	    live ? encode(e->subject, e->at, &e->stream->lane->scratch) : STR_NONE);
 }
 
-enum store_result
+enum result
 schedule_store_detached(struct stream *stored, struct str subject, uint64_t seq, int64_t at,
     struct err *err)
 {
 	struct buf value = BUF_UNBOUNDED;
-	enum store_result result;
+	enum result result;
 	char key[SMALL_KEY_MAX];
 
 	result = stream_put(stored, key_of(seq, key), encode(subject, at, &value), err);
@@ -103,7 +103,7 @@ schedule_store_detached(struct stream *stored, struct str subject, uint64_t seq,
 	return (result);
 }
 
-enum store_result
+enum result
 schedules_complete_detached(struct stream *stored, struct err *err)
 {
 	return (stream_put(stored, SEARCHED_KEY, STR("1"), err));
@@ -334,14 +334,14 @@ copy_headers(const struct schedule *e, const struct js_headers *h, struct str ow
 	return (must_copy(memory, headers_end(out)));
 }
 
-/* STORE_OK: e->at is its next time.  STORE_NONE: it is over.  Anything else: try again. */
-static enum store_result
+/* RESULT_OK: e->at is its next time.  RESULT_NONE: it is over.  Anything else: try again. */
+static enum result
 fire(struct schedule *e, struct store_message m, struct arena *memory)
 {
 	struct js_stream *s = e->stream;
 	struct store_message sampled;
 	char text[JSON_WHEN_MAX];
-	enum store_result r;
+	enum result r;
 	struct js_headers h;
 	struct err err;
 	bool repeats;
@@ -351,10 +351,10 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 	headers_read(&h, m.headers);
 	if (!subject_valid_publish(h.schedule_target) || str_eq(h.schedule_target, e->subject) ||
 	    schedule_next(&h, e->at, s->js->wall, &next, &repeats) != 0)
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	if (h.schedule_source.n > 0 &&
-	    (r = STORE_TRY(stream_last(s->stored, h.schedule_source, UINT64_MAX, &sampled, &err))) != STORE_NONE) {
-		if (r != STORE_OK)
+	    (r = STORE_TRY(stream_last(s->stored, h.schedule_source, UINT64_MAX, &sampled, &err))) != RESULT_NONE) {
+		if (r != RESULT_OK)
 			return (r);
 		m = sampled;
 		keep(memory, &m);
@@ -363,13 +363,13 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 	    repeats ? time_text(next - next % NS_PER_S, text) : STR("purge"), memory);
 	if (!lane_has_room(s->lane, m.headers.n + m.payload.n))
 		return (STORE_BUSY);
-	if ((r = publish_own(s, h.schedule_target, m.headers, m.payload)) != STORE_OK)
+	if ((r = publish_own(s, h.schedule_target, m.headers, m.payload)) != RESULT_OK)
 		return (r);
 	if (!repeats) /* a replicated one ends when its message is committed */
-		return (stream_is_replicated(s) ? STORE_BUSY : STORE_NONE);
+		return (stream_is_replicated(s) ? STORE_BUSY : RESULT_NONE);
 	e->at = next;
 	store(e, true);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 void
@@ -437,21 +437,21 @@ on_timer(struct timer *t)
 	struct arena memory = ARENA_INIT;
 	struct store_message m;
 	struct err err;
-	enum store_result r;
+	enum result r;
 
 	js_stream_at_work(s, WORK_TIMER);
 	r = js_stream_is_busy(s) ? STORE_BUSY : STORE_TRY(stream_load_surviving(s->stored, e->seq, &m, &err));
-	if (r == STORE_OK && e->at <= s->schedules->fired_until)
+	if (r == RESULT_OK && e->at <= s->schedules->fired_until)
 		skip_fired(e, &m, &memory);
-	if (r == STORE_OK)
+	if (r == RESULT_OK)
 		follow_correction(e, &m);
-	if (r == STORE_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
-		r = s->standby ? STORE_ERROR : STORE_BUSY;
-	else if (r == STORE_OK && e->at <= s->js->wall)
-		r = s->config->sealed ? STORE_NONE : fire(e, m, &memory);
-	if (r == STORE_OK)
+	if (r == RESULT_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
+		r = s->standby ? RESULT_ERROR : STORE_BUSY;
+	else if (r == RESULT_OK && e->at <= s->js->wall)
+		r = s->config->sealed ? RESULT_NONE : fire(e, m, &memory);
+	if (r == RESULT_OK)
 		arm(e);
-	else if (r == STORE_NONE)
+	else if (r == RESULT_NONE)
 		cancel(e);
 	else
 		timer_set(&s->lane->timers, t, s->js->now + (r == STORE_BUSY ? BUSY_RETRY_NS : NS_PER_S));
@@ -467,9 +467,9 @@ adopt_if_last(struct js_stream *s, struct store_message m)
 	struct arena memory = ARENA_INIT;
 	uint64_t seq = m.seq;
 	struct err err;
-	enum store_result r = STORE_TRY(stream_last(s->stored, must_copy(&memory, m.subject), UINT64_MAX, &m, &err));
+	enum result r = STORE_TRY(stream_last(s->stored, must_copy(&memory, m.subject), UINT64_MAX, &m, &err));
 
-	if (r == STORE_OK && m.seq == seq)
+	if (r == RESULT_OK && m.seq == seq)
 		schedules_see(s, &m);
 	arena_free(&memory);
 	return (r != STORE_BUSY);
@@ -481,24 +481,24 @@ search(struct timer *t)
 	struct schedules *all = OWNER_OF(t, struct schedules, search);
 	struct js_stream *s = all->stream;
 	struct stream_filter *f = must_have(stream_filter_new(s->stored, NULL, 0));
-	enum store_result r = STORE_OK;
+	enum result r = RESULT_OK;
 	struct store_message m;
 	struct err err;
 
 	js_stream_at_work(s, WORK_TIMER);
 	while (!steps_spent() && lane_has_room(s->lane, 0)) {
-		r = all->search_at > all->search_end ? STORE_NONE :
+		r = all->search_at > all->search_end ? RESULT_NONE :
 						       STORE_TRY(stream_next_surviving(f, all->search_at, &m, &err));
-		if (r != STORE_OK || (header_get(m.headers, STR("Nats-Schedule")).n > 0 &&
+		if (r != RESULT_OK || (header_get(m.headers, STR("Nats-Schedule")).n > 0 &&
 		    find(s, m.subject) == NULL && !adopt_if_last(s, m)))
 			break;
 		all->search_at = m.seq + 1;
 	}
 	stream_filter_free(f);
-	if (r == STORE_NONE)
+	if (r == RESULT_NONE)
 		(void)js_stream_flush(s, SEARCHED_KEY, STR("1"));
 	else
-		timer_set(&s->lane->timers, t, s->js->now + (r == STORE_OK || r == STORE_BUSY ? 1 : NS_PER_S));
+		timer_set(&s->lane->timers, t, s->js->now + (r == RESULT_OK || r == STORE_BUSY ? 1 : NS_PER_S));
 }
 
 static bool
@@ -527,7 +527,7 @@ schedules_configure(struct js_stream *s)
 		.search_end = stream_last_seq(s->stored) };
 	js_stream_read_keys(s, KEY_PREFIX, load_one, s);
 	timer_set(&s->lane->timers, &s->schedules->prune, s->js->now);
-	if (stream_get(s->stored, SEARCHED_KEY, &value) != STORE_OK)
+	if (stream_get(s->stored, SEARCHED_KEY, &value) != RESULT_OK)
 		timer_set(&s->lane->timers, &s->schedules->search, s->js->now);
 }
 

@@ -25,9 +25,9 @@ int schedule_announced(struct str next, int64_t *at);
 
 /* Into a stream that is not loaded: one schedule with its next time; that there are no others, so
  * that the messages are not searched.  Results as of stream_put. */
-enum store_result schedule_store_detached(struct stream *, struct str subject, uint64_t seq,
+enum result schedule_store_detached(struct stream *, struct str subject, uint64_t seq,
     int64_t at, struct err *);
-enum store_result schedules_complete_detached(struct stream *, struct err *);
+enum result schedules_complete_detached(struct stream *, struct err *);
 
 /* For a stream with schedules: a message was stored; one is about to go. */
 void schedules_see(struct js_stream *, const struct store_message *);

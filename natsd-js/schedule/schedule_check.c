@@ -66,7 +66,7 @@ static enum api_error
 cancellation_error(const struct publish *p)
 {
 	struct store_message last;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	if (!str_eq(p->h->schedule_next, STR("purge")) || !is_other_subject(p, p->h->scheduler))
@@ -74,7 +74,7 @@ cancellation_error(const struct publish *p)
 	if (!p->stream->config->allow_msg_schedules)
 		return (API_MESSAGE_SCHEDULES_DISABLED);
 	r = stream_last(p->stream->stored, p->h->scheduler, UINT64_MAX, &last, &err);
-	if (r == STORE_NONE || (r == STORE_OK && header_get(last.headers, STR("Nats-Schedule")).n > 0))
+	if (r == RESULT_NONE || (r == RESULT_OK && header_get(last.headers, STR("Nats-Schedule")).n > 0))
 		return (0);
 	return (API_MESSAGE_SCHEDULES_SCHEDULER_INVALID);
 }

@@ -63,13 +63,13 @@ flush(struct dirty *d)
 	    running ? src->endpoints->subject : STR_NONE, &lane->scratch)));
 }
 
-enum store_result
+enum result
 source_store_detached(struct stream *stored, struct str name, uint64_t seq, const char *identity,
     struct err *err)
 {
 	struct source src = { .name = name, .committed_seq = seq };
 	struct buf value = BUF_UNBOUNDED;
-	enum store_result result;
+	enum result result;
 	char key[KEY_BYTES];
 
 	str_terminate(src.identity, sizeof(src.identity), str_of(identity));
@@ -97,7 +97,7 @@ load(struct source *src)
 	struct rd in;
 
 	timer_set(&s->lane->timers, &src->timer, s->js->now);
-	if (stream_get(s->stored, key_of(src, key), &value) != STORE_OK) {
+	if (stream_get(s->stored, key_of(src, key), &value) != RESULT_OK) {
 		src->state = src->mirror ? SOURCE_WAITING : SOURCE_SEARCHING;
 		src->search_below = stream_last_seq(s->stored) + 1;
 		src->search_span = SEARCH_SPAN;
@@ -274,12 +274,12 @@ source_search(struct source *src)
 	uint64_t from = src->search_below > src->search_span ? src->search_below - src->search_span : 0;
 	struct store_message m;
 	uint64_t before = src->committed_seq;
-	enum store_result r;
+	enum result r;
 	bool empty = true;
 	struct err err;
 
 	for (uint64_t seq = from;
-	     (r = STORE_TRY(stream_next_surviving(all, seq, &m, &err))) == STORE_OK && m.seq < src->search_below; seq = m.seq + 1) {
+	     (r = STORE_TRY(stream_next_surviving(all, seq, &m, &err))) == RESULT_OK && m.seq < src->search_below; seq = m.seq + 1) {
 		struct str header = header_get(m.headers, STR("Nats-Stream-Source"));
 
 		if (header.n > 0)
@@ -287,7 +287,7 @@ source_search(struct source *src)
 		empty = false;
 	}
 	stream_filter_free(all);
-	if (r == STORE_BUSY || r == STORE_DAMAGED) { /* the span is read again */
+	if (r == STORE_BUSY || r == RESULT_DAMAGED) { /* the span is read again */
 		src->committed_seq = before;
 		return;
 	}

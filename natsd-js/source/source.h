@@ -43,7 +43,7 @@ void sources_read_positions(struct js_stream *, struct json_value annex);
 struct str source_name(const struct stream_source *, struct buf *);
 void source_read_position(const struct stream_source *, struct str name, struct str header,
     uint64_t *seq, char identity[NAME_SHORT]);
-enum store_result source_store_detached(struct stream *, struct str name, uint64_t seq,
+enum result source_store_detached(struct stream *, struct str name, uint64_t seq,
     const char *identity, struct err *);
 
 /* sources_write - the member "mirror" or "sources" of stream info, if it has one. */

@@ -37,6 +37,7 @@
 #include "common/journal/journal.h"
 #include "common/base/mono.h"
 #include "common/base/str.h"
+#include "natsd-js/store/result.h"
 
 struct store;
 struct stream;
@@ -93,15 +94,6 @@ struct store_options {
 struct store_options store_options_default(void);
 void store_options_fit(struct store_options *, uint64_t bytes);
 void store_options_fit_memory(struct store_options *, uint64_t overhead);
-
-enum store_result {
-	STORE_OK,
-	STORE_NONE,    /* there is no such stream, message, key */
-	STORE_BUSY,    /* submit, wait for what is on its way, or checkpoint, or a slice is over; then again */
-	STORE_FULL,    /* no space: of the disk */
-	STORE_DAMAGED, /* the answer depends on a message that is lost; never the wrong bytes */
-	STORE_ERROR,   /* the reason is in *err */
-};
 
 /*
  * STORE_TRY - around a call that the caller repeats after STORE_BUSY.  That is also its result where it would

@@ -181,7 +181,7 @@ counter_add(struct publish *p, const struct publish *earlier)
 	struct store_message *m = &p->proposed.m, last;
 	struct str total = STR("0"), sources = STR_NONE, increment = p->h->increment;
 	struct buf *payload = &p->stream->lane->scratch;
-	enum store_result r = STORE_OK;
+	enum result r = RESULT_OK;
 	struct err err;
 
 	if (increment.n == 0)
@@ -190,14 +190,14 @@ counter_add(struct publish *p, const struct publish *earlier)
 		last = earlier->proposed.m;
 	else
 		r = message_last(p->stream->stored, NULL, m->subject, &last, &err);
-	if (r == STORE_OK) {
+	if (r == RESULT_OK) {
 		total = total_of(&p->memory, last.payload);
 		sources = header_get(last.headers, STR(SOURCES));
 	}
 	if (p->h->source.n > 0)
 		increment = sourced_increment(p, &sources);
 	p->total = compute(&p->memory, ADD, total, increment);
-	if (p->total.n == 0 || (r != STORE_OK && r != STORE_NONE))
+	if (p->total.n == 0 || (r != RESULT_OK && r != RESULT_NONE))
 		return (publish_refuse(p, API_MESSAGE_COUNTER_BROKEN));
 	if (sources.n > 0)
 		m->headers = headers_with(&p->memory, m->headers, SOURCES, sources);

@@ -86,13 +86,13 @@ say_end(struct reading *r, uint64_t up_to)
 	request_reply(r->rq, headers_end(out), STR_NONE);
 }
 
-static enum store_result
+static enum result
 count_batch(struct reading *r, struct err *err)
 {
 	const struct json_when *start = &r->get.start_time;
 	struct filter_state st = { .messages = 0 };
 	struct lookup *l = r->l;
-	enum store_result result;
+	enum result result;
 
 	if (l->stage == STAGE_NEW) {
 		l->seq = r->get.seq;
@@ -100,15 +100,15 @@ count_batch(struct reading *r, struct err *err)
 			return (STORE_BUSY);
 		l->stage = STAGE_COUNTING;
 	}
-	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != STORE_OK ||
-	    (result = message_vouch_gap(r->s, r->get.next_by_subj, l->seq, UINT64_MAX, err)) != STORE_OK)
+	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != RESULT_OK ||
+	    (result = message_vouch_gap(r->s, r->get.next_by_subj, l->seq, UINT64_MAX, err)) != RESULT_OK)
 		return (result);
 	l->stage = STAGE_SENDING;
 	l->left = st.messages;
 	if (st.messages > 0)
-		return (STORE_OK);
+		return (RESULT_OK);
 	return (stream_lost_among(r->s->stored, &r->get.next_by_subj, r->get.next_by_subj.n > 0, l->seq, UINT64_MAX, err) != 0 ?
-	    STORE_DAMAGED : STORE_NONE);
+	    RESULT_DAMAGED : RESULT_NONE);
 }
 
 /* How many messages were sent, and the last one.  Messages below that can only go, so after a crash the same two
@@ -135,15 +135,15 @@ differs_from_sent(const struct reading *r)
 }
 
 /* STORE_BUSY: there is more. */
-static enum store_result
+static enum result
 send_batch(struct reading *r, struct err *err)
 {
 	struct lookup *l = r->l;
 	struct store_message m;
-	enum store_result result;
+	enum result result;
 
-	while ((result = STORE_TRY(stream_next(l->filter, l->seq, &m, err))) == STORE_OK &&
-	    (result = message_vouch(r->s, &m, err)) == STORE_OK) {
+	while ((result = STORE_TRY(stream_next(l->filter, l->seq, &m, err))) == RESULT_OK &&
+	    (result = message_vouch(r->s, &m, err)) == RESULT_OK) {
 		l->seq = m.seq + 1;
 		l->left -= l->left > 0 && !r->get.no_hdr;
 		if (say(r, &m, !was_sent(r, m.seq)) != 0 || l->sent == r->get.batch || l->sent == BATCH_MAX ||
@@ -152,13 +152,13 @@ send_batch(struct reading *r, struct err *err)
 		if (steps_spent())
 			return (STORE_BUSY);
 	}
-	return (result == STORE_NONE ? STORE_OK : result);
+	return (result == RESULT_NONE ? RESULT_OK : result);
 }
 
 static void
 read_batch(struct reading *r)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	struct err err;
 
 	if (!hold_may_begin(r->rq))
@@ -166,7 +166,7 @@ read_batch(struct reading *r)
 	r->l = request_lookup(r->rq, &r->get.next_by_subj, r->get.next_by_subj.n > 0);
 	if (r->l->stage != STAGE_SENDING)
 		result = count_batch(r, &err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = send_batch(r, &err);
 	if (result == STORE_BUSY && r->l->stage != STAGE_SENDING && r->rq->progress == 0)
 		request_yield_search(r->rq);
@@ -174,16 +174,16 @@ read_batch(struct reading *r)
 		hold_stream(r->rq, was_sent(r, r->l->seq) ? 0 : progress_of_batch(r->l));
 	else if (differs_from_sent(r))
 		status(r, CHANGED);
-	else if (result == STORE_OK)
+	else if (result == RESULT_OK)
 		say_end(r, 0);
 	else
-		status(r, result == STORE_NONE ? "404 Message Not Found" : "500 it cannot be read");
+		status(r, result == RESULT_NONE ? "404 Message Not Found" : "500 it cannot be read");
 }
 
 /* ---- the last ones of several subjects ---- */
 
-/* UINT64_MAX: the last sequence when the search ends.  STORE_NONE: there is nothing. */
-static enum store_result
+/* UINT64_MAX: the last sequence when the search ends.  RESULT_NONE: there is nothing. */
+static enum result
 up_to(struct reading *r, uint64_t *seq)
 {
 	const struct json_when *when = &r->get.up_to_time;
@@ -193,12 +193,12 @@ up_to(struct reading *r, uint64_t *seq)
 	stream_state(r->s->stored, &st);
 	*seq = r->get.up_to_seq > 0 ? r->get.up_to_seq : UINT64_MAX;
 	if (!when->said)
-		return (STORE_OK);
-	if (stream_at_time(r->s->stored, json_when_ns(when), seq, &err) != STORE_OK ||
+		return (RESULT_OK);
+	if (stream_at_time(r->s->stored, json_when_ns(when), seq, &err) != RESULT_OK ||
 	    *seq <= st.first_seq)
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	(*seq)--;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static uint32_t
@@ -223,7 +223,7 @@ send_lasts(struct reading *r)
 
 	while (l->at < l->count) {
 		uint64_t seq = l->seqs[l->at];
-		enum store_result result = seq < r->get.seq ? STORE_NONE :
+		enum result result = seq < r->get.seq ? RESULT_NONE :
 		    STORE_TRY(stream_load(r->s->stored, seq, &m, &err));
 
 		if (result == STORE_BUSY) {
@@ -231,11 +231,11 @@ send_lasts(struct reading *r)
 			return;
 		}
 		l->left = l->count - ++l->at;
-		if (seq >= r->get.seq && (result != STORE_OK || message_vouch(r->s, &m, &err) != STORE_OK)) {
+		if (seq >= r->get.seq && (result != RESULT_OK || message_vouch(r->s, &m, &err) != RESULT_OK)) {
 			status(r, "500 it cannot be read");
 			return;
 		}
-		if (result == STORE_OK && (say(r, &m, l->at > r->rq->progress >> 32) != 0 || l->sent == r->get.batch))
+		if (result == RESULT_OK && (say(r, &m, l->at > r->rq->progress >> 32) != 0 || l->sent == r->get.batch))
 			break;
 		if (l->at < l->count && steps_spent()) {
 			hold_stream(r->rq, progress_of_lasts(l));
@@ -258,14 +258,14 @@ list_lasts(struct reading *r)
 {
 	struct lookup *l = r->l;
 	struct stream_lasts found = { .count = 0 };
-	enum store_result result = l->stage == STAGE_NEW ? STORE_TRY(up_to(r, &l->seq)) : STORE_OK;
+	enum result result = l->stage == STAGE_NEW ? STORE_TRY(up_to(r, &l->seq)) : RESULT_OK;
 	struct err err;
 
-	if (result == STORE_OK) {
+	if (result == RESULT_OK) {
 		l->stage = STAGE_COUNTING;
 		result = STORE_TRY(stream_lasts(l->filter, l->seq, SUBJECTS_MAX, &found, &err));
 	}
-	for (size_t i = 0; i < r->get.multi_last.n && result == STORE_OK; i++)
+	for (size_t i = 0; i < r->get.multi_last.n && result == RESULT_OK; i++)
 		result = message_vouch_gap(r->s, r->get.multi_last.list[i], 0, l->seq, &err);
 	free(l->seqs);
 	l->seqs = found.seqs;
@@ -274,7 +274,7 @@ list_lasts(struct reading *r)
 		hold_stream(r->rq, 0);
 	else if (result == STORE_BUSY)
 		request_yield_search(r->rq);
-	else if (result != STORE_OK && result != STORE_NONE)
+	else if (result != RESULT_OK && result != RESULT_NONE)
 		status(r, "500 it cannot be read");
 	else if (l->count > SUBJECTS_MAX)
 		status(r, "413 Too Many Results");
@@ -304,12 +304,12 @@ read_one(struct reading *r)
 {
 	struct store_message m;
 	struct err err;
-	enum store_result found = message_find(r->rq, &r->get, &m, &err);
+	enum result found = message_find(r->rq, &r->get, &m, &err);
 
-	if (found == STORE_OK)
+	if (found == RESULT_OK)
 		reply_with(r, &m, false);
 	else if (found != STORE_BUSY)
-		status(r, found == STORE_NONE ? "404 Message Not Found" : "500 it cannot be read");
+		status(r, found == RESULT_NONE ? "404 Message Not Found" : "500 it cannot be read");
 }
 
 /* ---- the request ---- */

@@ -112,11 +112,11 @@ configure_store(struct js_stream *s)
 	stream_compress(s->stored, c->storage == STORAGE_FILE && c->compression != 0);
 }
 
-enum store_result
+enum result
 js_stream_store_config(struct stream *stored, const struct stream_config *c, struct err *err)
 {
 	struct buf text = BUF_UNBOUNDED;
-	enum store_result r;
+	enum result r;
 	struct json_out j;
 
 	json_begin(&j, &text, 0);
@@ -126,7 +126,7 @@ js_stream_store_config(struct stream *stored, const struct stream_config *c, str
 	text.len = 0;
 	for (unsigned i = 0; i < c->subjects.n; i++)
 		must(buf_addf(&text, "%s" STR_FMT, i > 0 ? " " : "", STR_ARG(c->subjects.list[i])));
-	if (r == STORE_OK) /* only for listings of the store: the configuration decides */
+	if (r == RESULT_OK) /* only for listings of the store: the configuration decides */
 		(void)stream_put(stored, STORE_SUBJECTS, buf_str(&text), err);
 	buf_free(&text);
 	return (r);
@@ -264,7 +264,7 @@ read_config(struct stream *stored, struct err *err)
 	struct api_failure why;
 	struct str text;
 
-	if (stream_get(stored, STREAM_CONFIG_KEY, &text) != STORE_OK) {
+	if (stream_get(stored, STREAM_CONFIG_KEY, &text) != RESULT_OK) {
 		const char *fenced = stream_fenced(stored);
 
 		(void)err_set(err, "%s", fenced != NULL ? fenced : "its configuration is lost");
@@ -486,8 +486,8 @@ js_stream_record_create(struct proposal *p, struct api_failure *why)
 
 	if (blamed != NULL) /* natsd-js died before the creation was durable */
 		return (api_fail(why, API_STREAM_OFFLINE_REASON, blamed, NULL));
-	if (stream_create(js_account_lane(a, c)->store, &id, &p->setup.stored, &err) == STORE_OK) {
-		if (js_stream_store_config(p->setup.stored, c, &err) == STORE_OK)
+	if (stream_create(js_account_lane(a, c)->store, &id, &p->setup.stored, &err) == RESULT_OK) {
+		if (js_stream_store_config(p->setup.stored, c, &err) == RESULT_OK)
 			return (0);
 		(void)stream_delete(p->setup.stored, &ignored);
 	}
@@ -513,7 +513,7 @@ js_stream_record_update(struct proposal *p, struct api_failure *why)
 {
 	struct err err;
 
-	if (js_stream_store_config(p->stream->stored, p->setup.config, &err) != STORE_OK)
+	if (js_stream_store_config(p->stream->stored, p->setup.config, &err) != RESULT_OK)
 		return (api_fail(why, API_STREAM_UPDATE, err.text, NULL));
 	return (0);
 }
@@ -542,7 +542,7 @@ js_stream_record_delete(struct proposal *p, struct api_failure *why)
 
 	STEPS_UNIT(NAME_LIST_FOREACH(c, &p->stream->consumers) consumer_catch_up_at_once(c));
 	js_stream_drop_filters(p->stream);
-	if (stream_delete(p->stream->stored, &err) != STORE_OK)
+	if (stream_delete(p->stream->stored, &err) != RESULT_OK)
 		return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
 	blame_forget(file_key);
 	blame_forget(p->stream->blame);
@@ -568,10 +568,10 @@ bool
 js_stream_flush(struct js_stream *s, struct str key, struct str value)
 {
 	struct err err;
-	enum store_result r = value.n > 0 ? stream_put(s->stored, key, value, &err) :
+	enum result r = value.n > 0 ? stream_put(s->stored, key, value, &err) :
 					    stream_unset(s->stored, key, &err);
 
-	if (r == STORE_OK || r == STORE_NONE)
+	if (r == RESULT_OK || r == RESULT_NONE)
 		return (true);
 	if (r == STORE_BUSY || store_failure(s->lane->store) != NULL)
 		return (false);
@@ -586,7 +586,7 @@ read_marks(struct js_stream *s)
 {
 	struct str value;
 
-	if (stream_get(s->stored, STREAM_MARKS_KEY, &value) == STORE_OK)
+	if (stream_get(s->stored, STREAM_MARKS_KEY, &value) == RESULT_OK)
 		(void)stored_features_cut(&value, &s->marks, NULL);
 }
 

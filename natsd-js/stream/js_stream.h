@@ -213,7 +213,7 @@ void js_stream_restored(struct js_stream *);
 
 /* js_stream_store_config - where js_stream_load finds it.  Results as of stream_put. */
 #define STREAM_CONFIG_KEY STR("config")
-enum store_result js_stream_store_config(struct stream *, const struct stream_config *, struct err *);
+enum result js_stream_store_config(struct stream *, const struct stream_config *, struct err *);
 
 /* js_stream_flush - sets small state, or removes it if the value is empty, for a struct dirty.
  * false: the commit is full. */

@@ -73,7 +73,7 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter;
 	struct markers all;
 	struct err err = { .sys = 0 };
-	enum store_result r;
+	enum result r;
 
 	all.stream = s;
 	all.n = 0;
@@ -85,7 +85,7 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	}
 	js_stream_changed(s);
 	/* A stream that expires by its own clock tries again with its timer.  An entry of the log comes only once. */
-	return (r == STORE_OK || (r != STORE_BUSY && (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err))));
+	return (r == RESULT_OK || (r != STORE_BUSY && (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err))));
 }
 
 static void

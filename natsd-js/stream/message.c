@@ -52,7 +52,7 @@ message_last_used(struct js_stream *s)
 	struct str value;
 	struct err err;
 
-	if (!s->last.known && stream_get(s->stored, LAST_KEY, &value) == STORE_OK) {
+	if (!s->last.known && stream_get(s->stored, LAST_KEY, &value) == RESULT_OK) {
 		struct rd in = rd_of(value.p, value.n);
 
 		if (rd_u64(&in) == seq) {
@@ -61,7 +61,7 @@ message_last_used(struct js_stream *s)
 			set_last(s, time, rd_bytes(&in, rd_left(&in)));
 		}
 	}
-	if (!s->last.known && seq > 0 && STORE_TRY(stream_load(s->stored, seq, &m, &err)) == STORE_OK)
+	if (!s->last.known && seq > 0 && STORE_TRY(stream_load(s->stored, seq, &m, &err)) == RESULT_OK)
 		set_last(s, m.time, header_get(m.headers, STR("Nats-Msg-Id")));
 	return (&s->last);
 }
@@ -115,7 +115,7 @@ awaits_journal(const struct js_stream *s, uint64_t seq)
 	return (false);
 }
 
-enum store_result
+enum result
 message_vouch(const struct js_stream *s, const struct store_message *m, struct err *err)
 {
 	if (awaits_journal(s, m->seq))
@@ -125,23 +125,23 @@ message_vouch(const struct js_stream *s, const struct store_message *m, struct e
 	else if (stream_is_replicated(s) && stream_lost_removals(s->stored))
 		(void)err_set(err, "this replica may hold messages that were removed");
 	else
-		return (STORE_OK);
-	return (STORE_ERROR);
+		return (RESULT_OK);
+	return (RESULT_ERROR);
 }
 
 /* ---- the proposal ---- */
 
-static enum store_result
+static enum result
 store(struct stream *stored, struct proposed_message *pm, struct err *err)
 {
 	uint64_t unused = pm->m.seq - !pm->skipped; /* sequences up to this one get no message */
-	enum store_result r = STORE_OK;
+	enum result r = RESULT_OK;
 
 	if (!pm->skipped && pm->m.seq <= stream_last_seq(stored)) {
 		(void)err_set(err, "its sequence is already used");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
-	if (unused > stream_last_seq(stored) && (r = stream_advance(stored, unused, err)) != STORE_OK)
+	if (unused > stream_last_seq(stored) && (r = stream_advance(stored, unused, err)) != RESULT_OK)
 		return (r);
 	if (!pm->skipped)
 		return (stream_append(stored, &pm->m, err));
@@ -152,13 +152,13 @@ int
 message_record(struct proposal *p, struct api_failure *why)
 {
 	struct err err;
-	enum store_result r = store(p->stream->stored, p->message, &err);
+	enum result r = store(p->stream->stored, p->message, &err);
 
-	if (r == STORE_OK)
+	if (r == RESULT_OK)
 		return (0);
 	if (r == STORE_BUSY)
 		return (api_fail(why, API_STREAM_TOO_MANY_REQUESTS, NULL, NULL));
-	if (r != STORE_FULL || stream_fenced(p->stream->stored) != NULL)
+	if (r != RESULT_FULL || stream_fenced(p->stream->stored) != NULL)
 		return (api_fail(why, API_STREAM_STORE_FAILED, err.text, NULL));
 	advise_out_of_storage(p->stream);
 	return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));

@@ -25,7 +25,7 @@ purges_of(struct stream *s)
 {
 	struct str value;
 
-	return (stream_get(s, PURGES_KEY, &value) == STORE_OK ? rd_of(value.p, value.n) : rd_of("", 0));
+	return (stream_get(s, PURGES_KEY, &value) == RESULT_OK ? rd_of(value.p, value.n) : rd_of("", 0));
 }
 
 static bool
@@ -55,14 +55,14 @@ add_purge(struct buf *list, uint64_t last, struct str filter)
 	list->len += n;
 }
 
-enum store_result
+enum result
 message_note_purge(struct stream *s, struct str filter, struct err *err)
 {
 	struct buf list = BUF_INIT(PURGES_BYTES);
-	enum store_result r;
+	enum result r;
 
 	if (stream_lost(s) == 0 || is_purged_since_loss(s, filter))
-		return (STORE_OK);
+		return (RESULT_OK);
 	add_purge(&list, stream_last_seq(s), filter);
 	for (struct rd in = purges_of(s); rd_left(&in) > 0 && !in.short_;) {
 		uint64_t last = rd_u64(&in);
@@ -73,7 +73,7 @@ message_note_purge(struct stream *s, struct str filter, struct err *err)
 	}
 	r = stream_put(s, PURGES_KEY, buf_str(&list), err);
 	buf_free(&list);
-	return (r == STORE_BUSY ? STORE_BUSY : STORE_OK); /* without the note, reads only go on failing */
+	return (r == STORE_BUSY ? STORE_BUSY : RESULT_OK); /* without the note, reads only go on failing */
 }
 
 /* ---- removals that are not committed ---- */
@@ -96,22 +96,22 @@ message_note_removal(struct js_stream *s, uint64_t first, uint64_t last, struct 
 	gap->subjects |= subject_bits(subject);
 }
 
-enum store_result
+enum result
 message_vouch_gap(const struct js_stream *s, struct str filter, uint64_t first, uint64_t last, struct err *err)
 {
 	if (s->lane->failure == NULL || stream_is_replicated(s))
-		return (STORE_OK);
+		return (RESULT_OK);
 	for (const struct fresh_gap *gap = s->fresh_gaps; gap < s->fresh_gaps + 2; gap++)
 		if (gap->commit > s->lane->durable && MAX(first, gap->first) <= MIN(last, gap->last) &&
 		    (subject_has_wildcard(filter) || (gap->subjects & subject_bits(filter)) != 0)) {
 			(void)err_set(err, "%s", s->lane->failure);
-			return (STORE_ERROR);
+			return (RESULT_ERROR);
 		}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* found: the sequence of the answer, or 0. */
-static enum store_result
+static enum result
 vouch_for_search(const struct js_stream *s, const struct message_get *g, uint64_t found, struct err *err)
 {
 	if (g->last_by_subj.n > 0)
@@ -124,55 +124,55 @@ vouch_for_search(const struct js_stream *s, const struct message_get *g, uint64_
 
 /* ---- finding ---- */
 
-static enum store_result
+static enum result
 last_matching(struct stream *s, struct stream_filter *f, struct store_message *m, struct err *err)
 {
 	struct filter_state st = { .messages = 0 };
-	enum store_result r = stream_filtered(f, 0, &st, err);
+	enum result r = stream_filtered(f, 0, &st, err);
 
-	if (r != STORE_OK)
+	if (r != RESULT_OK)
 		return (r);
 	if (stream_lost_among(s, NULL, 0, st.last_seq, UINT64_MAX, err) != 0)
-		return (STORE_DAMAGED);
-	return (st.messages == 0 ? STORE_NONE : stream_load(s, st.last_seq, m, err));
+		return (RESULT_DAMAGED);
+	return (st.messages == 0 ? RESULT_NONE : stream_load(s, st.last_seq, m, err));
 }
 
-enum store_result
+enum result
 message_last(struct stream *s, struct stream_filter *f, struct str subject, struct store_message *m, struct err *err)
 {
-	enum store_result r = subject_has_wildcard(subject) ? last_matching(s, f, m, err) :
+	enum result r = subject_has_wildcard(subject) ? last_matching(s, f, m, err) :
 	    stream_last(s, subject, UINT64_MAX, m, err);
 
-	return (r == STORE_DAMAGED && !stream_awaits_repair(s) && is_purged_since_loss(s, subject) ? STORE_NONE : r);
+	return (r == RESULT_DAMAGED && !stream_awaits_repair(s) && is_purged_since_loss(s, subject) ? RESULT_NONE : r);
 }
 
-static enum store_result
+static enum result
 find(struct request *rq, const struct message_get *g, struct store_message *m, struct err *err)
 {
 	struct stream *s = rq->stream->stored;
 	uint64_t from = g->seq;
-	enum store_result r;
+	enum result r;
 
 	if (g->last_by_subj.n > 0)
 		return (message_last(s, subject_has_wildcard(g->last_by_subj) ?
 		    request_lookup(rq, &g->last_by_subj, 1)->filter : NULL, g->last_by_subj, m, err));
 	if (g->next_by_subj.n == 0 && !g->start_time.said)
 		return (stream_load(s, g->seq, m, err));
-	if (g->start_time.said && (r = stream_at_time(s, json_when_ns(&g->start_time), &from, err)) != STORE_OK)
+	if (g->start_time.said && (r = stream_at_time(s, json_when_ns(&g->start_time), &from, err)) != RESULT_OK)
 		return (r);
 	return (stream_next(request_lookup(rq, &g->next_by_subj, g->next_by_subj.n > 0)->filter, from, m, err));
 }
 
-enum store_result
+enum result
 message_find(struct request *rq, const struct message_get *g, struct store_message *m, struct err *err)
 {
-	enum store_result r = STORE_TRY(find(rq, g, m, err));
+	enum result r = STORE_TRY(find(rq, g, m, err));
 
 	if (r == STORE_BUSY)
 		request_yield_search(rq);
-	if ((r == STORE_OK || r == STORE_NONE) && vouch_for_search(rq->stream, g, r == STORE_OK ? m->seq : 0, err) != STORE_OK)
-		return (STORE_ERROR);
-	return (r == STORE_OK ? message_vouch(rq->stream, m, err) : r);
+	if ((r == RESULT_OK || r == RESULT_NONE) && vouch_for_search(rq->stream, g, r == RESULT_OK ? m->seq : 0, err) != RESULT_OK)
+		return (RESULT_ERROR);
+	return (r == RESULT_OK ? message_vouch(rq->stream, m, err) : r);
 }
 
 uint64_t
@@ -180,7 +180,7 @@ message_first_matching(struct stream *stored, struct str filter)
 {
 	struct stream_filter *f;
 	struct store_message m;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	if (filter.n == 0)
@@ -188,9 +188,9 @@ message_first_matching(struct stream *stored, struct str filter)
 	f = must_have(stream_filter_new(stored, &filter, 1));
 	r = STORE_TRY(stream_next(f, 0, &m, &err));
 	stream_filter_free(f);
-	if (r == STORE_NONE)
+	if (r == RESULT_NONE)
 		return (stream_last_seq(stored) + 1);
-	return (r == STORE_OK ? m.seq : stream_first_seq(stored));
+	return (r == RESULT_OK ? m.seq : stream_first_seq(stored));
 }
 
 struct lookup *

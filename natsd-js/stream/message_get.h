@@ -23,25 +23,25 @@ struct lookup *request_lookup(struct request *, const struct str *subjects, unsi
 uint64_t message_first_matching(struct stream *, struct str filter);
 
 /* message_note_purge - all messages of the filter are purged, so no earlier loss can hide its last one.
- * STORE_OK, or STORE_BUSY. */
-enum store_result message_note_purge(struct stream *, struct str filter, struct err *);
+ * RESULT_OK, or STORE_BUSY. */
+enum result message_note_purge(struct stream *, struct str filter, struct err *);
 
 /* message_last - the last one that matches the filter, which is on that subject; it may be NULL for a literal one.
  * message_find - the one message of its stream that a request asks for.  STORE_BUSY: the request has yielded. */
-enum store_result message_last(struct stream *, struct stream_filter *, struct str subject, struct store_message *,
+enum result message_last(struct stream *, struct stream_filter *, struct str subject, struct store_message *,
     struct err *);
-enum store_result message_find(struct request *, const struct message_get *, struct store_message *, struct err *);
+enum result message_find(struct request *, const struct message_get *, struct store_message *, struct err *);
 
 /* direct_get - a request on $JS.API.DIRECT.GET.<stream>[.<subject>]. */
 void direct_get(struct request *, struct str subject);
 
-/* message_vouch - for a message that a get has found (message.c).  STORE_ERROR: it must not be shown, since a fault
+/* message_vouch - for a message that a get has found (message.c).  RESULT_ERROR: it must not be shown, since a fault
  *	of the disk holds up its commit or its removal. */
-enum store_result message_vouch(const struct js_stream *, const struct store_message *, struct err *);
+enum result message_vouch(const struct js_stream *, const struct store_message *, struct err *);
 
-/* message_vouch_gap - for the sequences in which a get has found nothing that matches.  STORE_ERROR: a removal there
+/* message_vouch_gap - for the sequences in which a get has found nothing that matches.  RESULT_ERROR: a removal there
  *	waits for a failing journal, and a restart would undo it. */
-enum store_result message_vouch_gap(const struct js_stream *, struct str filter, uint64_t first, uint64_t last,
+enum result message_vouch_gap(const struct js_stream *, struct str filter, uint64_t first, uint64_t last,
     struct err *);
 void message_note_removal(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
 

@@ -56,7 +56,7 @@ last_seq_of(struct publish *p, struct str subject, uint64_t *seq)
 	struct store_message last;
 	struct stream *stored = p->stream->stored;
 	struct stream_filter *f = NULL;
-	enum store_result r;
+	enum result r;
 
 	if (p->rq != NULL && subject_has_wildcard(subject)) {
 		r = message_last(stored, request_lookup(p->rq, &subject, 1)->filter, subject, &last, &err);
@@ -68,8 +68,8 @@ last_seq_of(struct publish *p, struct str subject, uint64_t *seq)
 		STEPS_UNIT(r = message_last(stored, f, subject, &last, &err));
 		stream_filter_free(f);
 	}
-	*seq = r == STORE_OK ? last.seq : 0;
-	return (r == STORE_OK || r == STORE_NONE ? 0 : store_refuses(p, err.text));
+	*seq = r == RESULT_OK ? last.seq : 0;
+	return (r == RESULT_OK || r == RESULT_NONE ? 0 : store_refuses(p, err.text));
 }
 
 /* ---- the message itself ---- */
@@ -205,7 +205,7 @@ static int
 check_duplicate(struct publish *p)
 {
 	struct store_message *m = &p->proposed.m;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	p->proposed.id = p->h->id;
@@ -218,13 +218,13 @@ check_duplicate(struct publish *p)
 		STEPS_UNIT(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err));
 	else if ((r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err)) == STORE_BUSY)
 		p->rq->deferred = true;
-	if (r != STORE_OK)
+	if (r != RESULT_OK)
 		p->duplicate = 0;
-	if (r == STORE_ERROR)
+	if (r == RESULT_ERROR)
 		note_unreadable_ids(p->stream);
-	if (p->before != NULL && (r == STORE_OK || name_list_find(&p->before->ids, m->id) != NULL))
+	if (p->before != NULL && (r == RESULT_OK || name_list_find(&p->before->ids, m->id) != NULL))
 		return (publish_refuse(p, API_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE));
-	return (r == STORE_OK || r == STORE_NONE ? 0 : store_refuses(p, err.text));
+	return (r == RESULT_OK || r == RESULT_NONE ? 0 : store_refuses(p, err.text));
 }
 
 static int
@@ -320,7 +320,7 @@ count_subject(struct publish *p)
 	const struct publish *earlier = in_flight_on(p, p->proposed.m.subject);
 	struct filter_state found = { .messages = 0 };
 	struct stream_filter *f;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	if (earlier != NULL) {
@@ -331,7 +331,7 @@ count_subject(struct publish *p)
 	r = stream_filtered(f, 0, &found, &err);
 	stream_filter_free(f);
 	p->on_subject = found.messages + 1;
-	return (r == STORE_OK ? 0 : -1);
+	return (r == RESULT_OK ? 0 : -1);
 }
 
 /* What stream_admits says, with the earlier messages of the batch counted. */
@@ -526,7 +526,7 @@ publish_end(struct publish *p)
 	arena_free(&p->memory);
 }
 
-enum store_result
+enum result
 publish_own(struct js_stream *s, struct str subject, struct str headers, struct str payload)
 {
 	struct store_message m = { .subject = subject, .headers = headers, .payload = payload };
@@ -538,5 +538,5 @@ publish_own(struct js_stream *s, struct str subject, struct str headers, struct 
 		log_warn("stream " STREAM_FMT " refuses a message of the server: %s", STREAM_ARG(s),
 		    p.why.text);
 	publish_end(&p);
-	return (rc == 0 ? STORE_OK : p.late ? STORE_BUSY : STORE_ERROR);
+	return (rc == 0 ? RESULT_OK : p.late ? STORE_BUSY : RESULT_ERROR);
 }

@@ -36,7 +36,7 @@ retention_takes(struct js_stream *s, struct str subject)
 	return (waits_for_consumers(s));
 }
 
-enum store_result
+enum result
 retention_remove(struct js_stream *s, uint64_t seq)
 {
 	struct api_failure why;
@@ -45,7 +45,7 @@ retention_remove(struct js_stream *s, uint64_t seq)
 	if (!stream_is_replicated(s))
 		return (STORE_TRY(stream_remove(s->stored, seq, &err)));
 	(void)propose(&(struct proposal){ .kind = PROPOSE_REMOVE, .stream = s, .removal.seq = seq }, &why);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static void
@@ -173,15 +173,15 @@ retention_resume(struct js_stream *s)
 
 /* The message is still there, so a task has to try again. */
 static bool
-is_left(enum store_result r)
+is_left(enum result r)
 {
-	return (r == STORE_BUSY || r == STORE_ERROR || r == STORE_FULL);
+	return (r == STORE_BUSY || r == RESULT_ERROR || r == RESULT_FULL);
 }
 
 void
 retention_release(struct js_stream *s, uint64_t seq)
 {
-	enum store_result r;
+	enum result r;
 	struct store_message m;
 	struct err err;
 
@@ -190,7 +190,7 @@ retention_release(struct js_stream *s, uint64_t seq)
 	if (s->consumers.count > 1 || s->log->assigned) {
 		if (is_left(r = STORE_TRY(stream_load(s->stored, seq, &m, &err))))
 			task_sweep(s, STR_NONE, seq, false);
-		if (r != STORE_OK || is_needed(s, &m))
+		if (r != RESULT_OK || is_needed(s, &m))
 			return;
 	}
 	if (!s->log->has_room(s))
@@ -318,7 +318,7 @@ demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const stru
 	return (DEMAND_NONE);
 }
 
-static enum store_result
+static enum result
 sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m, bool unwanted, struct err *err)
 {
 	enum demand demand = demand_in_slices(s, p, m);
@@ -326,14 +326,14 @@ sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m
 	if (demand == DEMAND_UNKNOWN)
 		return (STORE_BUSY);
 	if (demand == DEMAND_SOME || !(unwanted || was_consumed(s, m)))
-		return (STORE_OK);
+		return (RESULT_OK);
 	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : STORE_TRY(stream_remove(s->stored, m->seq, err)));
 }
 
-static enum store_result
+static enum result
 sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64_t end, bool unwanted, struct err *err)
 {
-	enum store_result r = STORE_OK;
+	enum result r = RESULT_OK;
 	uint64_t proposed = s->log->proposed(s);
 	struct store_message m;
 
@@ -341,37 +341,37 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 		postpone_sweep(s, *seq, unwanted);
 		end = 0;
 	}
-	for (unsigned n = 0; r == STORE_OK && *seq < end; n++) {
+	for (unsigned n = 0; r == RESULT_OK && *seq < end; n++) {
 		if (n == SWEEP_SLICE || (n > 0 && steps_spent()) || !lane_has_room(s->lane, 0))
 			r = STORE_BUSY;
 		else
 			r = STORE_TRY(stream_next_surviving(p->search, *seq, &m, err));
-		if (r == STORE_OK)
+		if (r == RESULT_OK)
 			r = sweep_one(s, p, &m, unwanted, err);
-		if (r == STORE_OK)
+		if (r == RESULT_OK)
 			*seq = m.seq + 1;
 	}
 	if (s->js->now < s->withdrawal_until && s->log->proposed(s) > proposed)
 		s->withdrawal = s->log->proposed(s);
 	if (r == STORE_BUSY && s->log->proposed(s) > proposed) {
 		postpone_sweep(s, *seq, unwanted);
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
-	return (r == STORE_NONE || r == STORE_DAMAGED ? STORE_OK : r); /* a whole copy takes over, and sweeps */
+	return (r == RESULT_NONE || r == RESULT_DAMAGED ? RESULT_OK : r); /* a whole copy takes over, and sweeps */
 }
 
-enum store_result
+enum result
 retention_sweep(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64_t below, bool unwanted,
     struct err *err)
 {
-	enum store_result r;
+	enum result r;
 
 	if (!may_remove(s))
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (unwanted || below != UINT64_MAX)
 		return (sweep_below(s, p, seq, below, unwanted, err));
 	if (!find_frontier(s, p))
 		return (STORE_BUSY);
 	r = sweep_below(s, p, seq, p->frontier, unwanted, err);
-	return (r == STORE_OK && p->outdated ? STORE_BUSY : r);
+	return (r == RESULT_OK && p->outdated ? STORE_BUSY : r);
 }

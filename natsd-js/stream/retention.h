@@ -27,7 +27,7 @@ void retention_delivered(struct js_stream *, const struct progress *, uint64_t f
  * retention_review - it may have missed removals.
  * retention_resume - the log has applied proposals, for which a sweep may have waited.
  */
-enum store_result retention_remove(struct js_stream *, uint64_t seq);
+enum result retention_remove(struct js_stream *, uint64_t seq);
 void retention_arrived(struct js_stream *, struct store_message *);
 void retention_review(struct js_stream *);
 void retention_resume(struct js_stream *);
@@ -48,7 +48,7 @@ struct sweep_progress { /* zeroed at first, but for the search */
 
 /* retention_sweep - one slice of a task: removes what the search finds from *seq up to `below` and is
  * not needed.  unwanted: also what no consumer's filter matches.  STORE_BUSY: go on at *seq. */
-enum store_result retention_sweep(struct js_stream *, struct sweep_progress *, uint64_t *seq, uint64_t below,
+enum result retention_sweep(struct js_stream *, struct sweep_progress *, uint64_t *seq, uint64_t below,
     bool unwanted, struct err *);
 
 #endif

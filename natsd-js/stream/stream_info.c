@@ -35,11 +35,11 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 	if (l->seq < stream_first_seq(stored))
 		l->seq = stream_first_seq(stored);
 	while (stream_messages(stored) > 0 && l->seq <= stream_last_seq(stored) && l->text.len <= most) {
-		enum store_result r = STORE_TRY(stream_next_run(stored, l->seq, &first, &last, &err));
+		enum result r = STORE_TRY(stream_next_run(stored, l->seq, &first, &last, &err));
 
 		if (r == STORE_BUSY)
 			return (false);
-		if (r != STORE_OK)
+		if (r != RESULT_OK)
 			first = (last = stream_last_seq(stored)) + 1;
 		for (; l->seq < first && l->text.len <= most; l->seq++) {
 			char *at = must_have(buf_room(&l->text, 1 + 20));
@@ -64,7 +64,7 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 static bool
 list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, uint64_t offset)
 {
-	enum store_result r;
+	enum result r;
 	struct err err;
 	size_t end;
 
@@ -75,10 +75,10 @@ list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, 
 		r = STORE_TRY(l->count == 0 ?
 		    stream_subjects_page(l->filter, offset, most, write_subject, l, &page->total, &err) :
 		    stream_subjects_behind(l->filter, buf_str(&l->key), most, write_subject, l, &page->total, &err));
-		if (r == STORE_OK && (l->count < end || end == SUBJECTS_PAGE))
+		if (r == RESULT_OK && (l->count < end || end == SUBJECTS_PAGE))
 			return (true);
-	} while (r == STORE_OK && !steps_spent());
-	if (r == STORE_OK || r == STORE_BUSY)
+	} while (r == RESULT_OK && !steps_spent());
+	if (r == RESULT_OK || r == STORE_BUSY)
 		return (false);
 	log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
 	return (true);
@@ -134,7 +134,7 @@ write_lost(struct json_out *j, const struct stream *stored)
 	json_object_end(j);
 }
 
-enum store_result
+enum result
 stream_info_begin_at_one(struct stream *stored, struct err *err)
 {
 	return (stream_put(stored, AT_ONE_KEY, STR("1"), err));
@@ -145,7 +145,7 @@ stream_info_begins_at_one(struct stream *stored)
 {
 	struct str value;
 
-	return (stream_get(stored, AT_ONE_KEY, &value) == STORE_OK);
+	return (stream_get(stored, AT_ONE_KEY, &value) == RESULT_OK);
 }
 
 static uint64_t
@@ -163,7 +163,7 @@ stream_info_write_counts(struct json_out *j, struct js_stream *s, const struct s
 	struct err err;
 
 	stream_state(s->stored, &st);
-	if (st.messages == 0 || STORE_TRY(stream_load(s->stored, st.first_seq, &first, &err)) != STORE_OK)
+	if (st.messages == 0 || STORE_TRY(stream_load(s->stored, st.first_seq, &first, &err)) != RESULT_OK)
 		first.time = 0;
 	/* A message without interest is not stored, but its time is the last. */
 	if (s->config->retention == RETENTION_INTEREST && !message_last_waits(s) && message_last_used(s)->time != 0)

@@ -32,7 +32,7 @@ void stream_info_write_state(struct json_out *, struct js_stream *, const struct
 
 /* stream_info_begin_at_one - a stream that has never had a message reports first_seq 1 instead of 0.
  * stream_info_begins_at_one - that has been asked for. */
-enum store_result stream_info_begin_at_one(struct stream *, struct err *);
+enum result stream_info_begin_at_one(struct stream *, struct err *);
 bool stream_info_begins_at_one(struct stream *);
 
 /* stream_info_write_counts - the members of "state", with this number of consumers. */

@@ -22,21 +22,21 @@
 /* ---- one slice ---- */
 
 /* The store reads each message that goes, unless all do. */
-static enum store_result
+static enum result
 purge_below(struct stream *stored, uint64_t seq, uint64_t *purged, struct err *err)
 {
 	uint64_t first = stream_first_seq(stored);
 	bool part = seq <= stream_last_seq(stored) && seq > first && seq - first > PURGE_SPAN &&
 	    stream_messages(stored) > PURGE_SPAN;
-	enum store_result r = stream_purge_below(stored, part ? first + PURGE_SPAN : seq, purged, err);
+	enum result r = stream_purge_below(stored, part ? first + PURGE_SPAN : seq, purged, err);
 
-	return (r == STORE_OK && part ? STORE_BUSY : r);
+	return (r == RESULT_OK && part ? STORE_BUSY : r);
 }
 
-static enum store_result
+static enum result
 purge_messages(struct js_stream *s, struct task *t, struct err *err)
 {
-	enum store_result r;
+	enum result r;
 	uint64_t purged = 0;
 
 	stream_tell_cost(s->stored, s->consumers.count);
@@ -49,19 +49,19 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	t->purged += purged;
-	if (r == STORE_OK && t->filter.n > 0 && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
+	if (r == RESULT_OK && t->filter.n > 0 && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
 		r = message_note_purge(s->stored, t->filter, err);
 	return (r);
 }
 
-static enum store_result
+static enum result
 purge_slice(struct js_stream *s, struct task *t, struct err *err)
 {
-	enum store_result r;
+	enum result r;
 
 	s->purging = true;
-	r = t->followers.listed ? STORE_OK : STORE_TRY(purge_messages(s, t, err));
-	if (r == STORE_OK && t->purged > 0 &&
+	r = t->followers.listed ? RESULT_OK : STORE_TRY(purge_messages(s, t, err));
+	if (r == RESULT_OK && t->purged > 0 &&
 	    !consumers_follow_purge(s, &t->followers, t->filter, t->seq == 0 && t->keep == 0))
 		r = STORE_BUSY;
 	s->purging = false;
@@ -79,33 +79,33 @@ drop_progress(struct task *t)
 }
 
 /* The bytes are overwritten by a checkpoint. */
-static enum store_result
+static enum result
 await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 {
 	const char *fenced = stream_fenced(s->stored);
 
 	if (stream_is_erased(s->stored, t->seq))
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (fenced == NULL && s->js->now - t->queued_at < ERASE_WAIT_NS)
 		return (STORE_BUSY);
 	(void)err_set(err, "the message is removed but not yet erased: %s",
 	    fenced != NULL ? fenced : "the disk is failing or too slow");
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
-static enum store_result
+static enum result
 limits_slice(struct js_stream *s, const struct str *subject, struct err *err)
 {
-	enum store_result r = STORE_TRY(stream_enforce(s->stored, &s->limits, subject, err));
+	enum result r = STORE_TRY(stream_enforce(s->stored, &s->limits, subject, err));
 
-	if (r != STORE_OK || s->limits.max_per_subject == 0 || !stream_misses_limit(s->stored))
+	if (r != RESULT_OK || s->limits.max_per_subject == 0 || !stream_misses_limit(s->stored))
 		return (r);
 	errno = EAGAIN;
 	(void)err_sys(err, "count the messages of a subject");
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
-static enum store_result
+static enum result
 sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	if (t->sweep.search == NULL)
@@ -114,35 +114,35 @@ sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 	    t->kind == TASK_SWEEP_UNWANTED, err));
 }
 
-static enum store_result
+static enum result
 start_slice(struct js_stream *s, const struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
-	return (c == NULL || c->offline != NULL || consumer_find_start(c) ? STORE_OK : STORE_BUSY);
+	return (c == NULL || c->offline != NULL || consumer_find_start(c) ? RESULT_OK : STORE_BUSY);
 }
 
 /* A consumer that has gained a log has its deliveries from there. */
-static enum store_result
+static enum result
 reset_slice(struct js_stream *s, const struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
-	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) || consumer_finish_reset(c) ? STORE_OK : STORE_BUSY);
+	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) || consumer_finish_reset(c) ? RESULT_OK : STORE_BUSY);
 }
 
 /* The queue is not replicated, so a consumer that has lost the lead has none. */
-static enum store_result
+static enum result
 requeue_slice(struct js_stream *s, struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
 	if (c == NULL || c->id != t->seq || c->offline != NULL || (c->standby && consumer_is_replicated(c)))
-		return (STORE_OK);
-	return (consumer_requeue(c, &t->keep) ? STORE_OK : STORE_BUSY);
+		return (RESULT_OK);
+	return (consumer_requeue(c, &t->keep) ? RESULT_OK : STORE_BUSY);
 }
 
-static enum store_result
+static enum result
 slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	switch (t->kind) {
@@ -163,7 +163,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 		return (requeue_slice(s, t));
 	}
 	(void)err_set(err, "a stored task of the unknown kind %d", (int)t->kind);
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
 /* ---- the stored list ---- */
@@ -260,7 +260,7 @@ flush_tasks(struct dirty *d)
 	    js_stream_flush_mark(s, STORED_CONSUMER_TASK & ~features, false));
 }
 
-enum store_result
+enum result
 tasks_store_cleanup(struct stream *stored, const struct stream_config *c, struct err *err)
 {
 	char bytes[2 * TASK_BYTES];
@@ -362,16 +362,16 @@ advance(struct js_stream *s)
 {
 	struct task *t = STAILQ_FIRST(&s->tasks);
 	struct err err = { .sys = 0 };
-	enum store_result r = slice(s, t, &err);
+	enum result r = slice(s, t, &err);
 
 	if (r != STORE_BUSY || (t->kind != TASK_ERASE && t->kind != TASK_START)) {
 		js_stream_changed(s);
 		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 	}
-	if (r != STORE_OK && r != STORE_BUSY && task_outlasts(s, t, &err)) {
+	if (r != RESULT_OK && r != STORE_BUSY && task_outlasts(s, t, &err)) {
 		block_first(s);
 	} else if (r != STORE_BUSY) {
-		report(s, t, r == STORE_OK ? NULL : err.text);
+		report(s, t, r == RESULT_OK ? NULL : err.text);
 		drop_first(s);
 	}
 	return (r != STORE_BUSY);
@@ -475,11 +475,11 @@ static void
 start(struct js_stream *s, struct task *t)
 {
 	struct err err;
-	enum store_result r = s->hold.active || waits_for_batch(s) || waits_for_earlier_task(s, t) ? STORE_BUSY :
+	enum result r = s->hold.active || waits_for_batch(s) || waits_for_earlier_task(s, t) ? STORE_BUSY :
 	    slice(s, t, &err);
 
 	drop_progress(t);
-	if (r != STORE_OK)
+	if (r != RESULT_OK)
 		enqueue(s, t);
 }
 
@@ -496,7 +496,7 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 	struct err err;
 
 	/* Nearly always the first call is enough. */
-	if (waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || limits_slice(s, subject, &err) != STORE_OK)
+	if (waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || limits_slice(s, subject, &err) != RESULT_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? *subject : STR_NONE });
 }
@@ -594,7 +594,7 @@ tasks_load(struct js_stream *s)
 	struct str value;
 	struct task t;
 
-	if (stream_get(s->stored, TASKS_KEY, &value) != STORE_OK)
+	if (stream_get(s->stored, TASKS_KEY, &value) != RESULT_OK)
 		return;
 	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->epoch);) {
 		/* Cuts count from the opening of the store. */
@@ -638,14 +638,14 @@ purge_record(struct proposal *p, struct api_failure *why)
 {
 	struct task t = purge_task(p);
 	struct err err;
-	enum store_result r;
+	enum result r;
 
 	p->stream->newest_task = NULL;
 	r = purge_slice(p->stream, &t, &err);
 	drop_progress(&t);
 	p->purge.purged = t.purged;
-	p->purge.unfinished = r != STORE_OK;
-	if (r != STORE_OK && r != STORE_BUSY && t.purged == 0 && !p->committed)
+	p->purge.unfinished = r != RESULT_OK;
+	if (r != RESULT_OK && r != STORE_BUSY && t.purged == 0 && !p->committed)
 		return (api_fail(why, API_STREAM_GENERAL, err.text, NULL));
 	return (0);
 }
@@ -664,18 +664,18 @@ removal_record(struct proposal *p, struct api_failure *why)
 {
 	struct stream *stored = p->stream->stored;
 	struct err err = { .sys = 0 };
-	enum store_result r;
+	enum result r;
 
 	if (!p->committed && tasks_block_limits(p->stream))
 		return (api_fail(why, API_STREAM_MSG_DELETE_FAILED, TASKS_BLOCKED_TEXT, NULL));
 	bounded_reads_begin();
 	r = p->removal.erase ? stream_erase(stored, p->removal.seq, &p->removal.cut, &err) :
 	    stream_remove(stored, p->removal.seq, &err);
-	p->late = bounded_reads_end() && r != STORE_OK;
-	if (r == STORE_NONE)
+	p->late = bounded_reads_end() && r != RESULT_OK;
+	if (r == RESULT_NONE)
 		return (api_failf(why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, p->removal.seq));
-	p->late |= p->committed && r != STORE_OK && removal_may_succeed_later(p->stream, &err);
-	return (r == STORE_OK ? 0 : api_fail(why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));
+	p->late |= p->committed && r != RESULT_OK && removal_may_succeed_later(p->stream, &err);
+	return (r == RESULT_OK ? 0 : api_fail(why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));
 }
 
 void

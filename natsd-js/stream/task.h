@@ -55,7 +55,7 @@ bool tasks_block_limits(const struct js_stream *);
 bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
 /* tasks_store_cleanup - a stream from elsewhere applies its limits and retention when it is loaded. */
-enum store_result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
+enum result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
 
 void tasks_load(struct js_stream *);
 void tasks_drop_filter(struct js_stream *);

@@ -170,11 +170,11 @@ load_idx(struct source *s, const char *folder, uint32_t number, const struct dec
 static int
 make_room(struct source *s, struct err *err)
 {
-	enum store_result result = restore_ready(s->loader.restore, err);
+	enum result result = restore_ready(s->loader.restore, err);
 
-	while (result == STORE_BUSY && (result = store_checkpoint(s->im->store, err)) == STORE_OK)
+	while (result == STORE_BUSY && (result = store_checkpoint(s->im->store, err)) == RESULT_OK)
 		result = restore_ready(s->loader.restore, err);
-	return (result == STORE_OK ? 0 : -1);
+	return (result == RESULT_OK ? 0 : -1);
 }
 
 static void
@@ -278,7 +278,7 @@ drop_removed_deliveries(struct saved_state *state, struct stream *stream)
 	size_t kept = 0;
 
 	for (size_t i = 0; i < state->count; i++) {
-		if (stream_load(stream, state->list[i].stream_seq, &m, &ignored) == STORE_NONE)
+		if (stream_load(stream, state->list[i].stream_seq, &m, &ignored) == RESULT_NONE)
 			dropped |= state->list[i].pending;
 		else
 			state->list[kept++] = state->list[i];
@@ -395,7 +395,7 @@ static int
 load(struct source *s, const char *folder, struct err *err)
 {
 	struct store *store = s->im->store;
-	enum store_result result;
+	enum result result;
 	struct stream *stream;
 	char path[PATH_MAX];
 
@@ -413,9 +413,9 @@ load(struct source *s, const char *folder, struct err *err)
 	    loader_complete(&s->loader, err) != 0)
 		return (-1);
 	while ((result = restore_end(&s->loader.restore, &stream, err)) == STORE_BUSY)
-		if (store_checkpoint(store, err) != STORE_OK)
+		if (store_checkpoint(store, err) != RESULT_OK)
 			return (-1);
-	if (result != STORE_OK || store_wait(store, err) != STORE_OK)
+	if (result != RESULT_OK || store_wait(store, err) != RESULT_OK)
 		return (-1);
 	report_size(s, stream, "");
 	return (0);

@@ -92,7 +92,7 @@ stat_one(void *arg, struct stream *s)
 	struct err err;
 
 	/* How many subjects there are is known when all blocks were read. */
-	if (all != NULL && stream_subjects(all, subject_seen, NULL, &err) != STORE_OK &&
+	if (all != NULL && stream_subjects(all, subject_seen, NULL, &err) != RESULT_OK &&
 	    stream_fenced(s) == NULL)
 		report(tool, true, err.text);
 	stream_filter_free(all);
@@ -111,12 +111,12 @@ each_message(struct tool *tool, struct stream *s, void (*fn)(const struct store_
 {
 	struct stream_filter *all = stream_filter_new(s, NULL, 0);
 	struct store_message m = { .seq = 0 };
-	enum store_result result;
+	enum result result;
 	uint64_t seq = 1, read = 0;
 	struct err err;
 
-	while (all != NULL && (result = stream_next(all, seq, &m, &err)) != STORE_NONE) {
-		if (result == STORE_OK) {
+	while (all != NULL && (result = stream_next(all, seq, &m, &err)) != RESULT_NONE) {
+		if (result == RESULT_OK) {
 			read++;
 			if (fn != NULL)
 				fn(&m);
