@@ -311,7 +311,7 @@ void block_hash_drop(struct block *);
 void block_hashes_load(struct block *); /* of one that is being filled, if there is room for them */
 struct contents_known *block_hashes_take(struct block *);
 /* block_hashes_seek - the first live number from `from` on with this subject_tag(); prev: the last one up to it. */
-enum store_result block_hashes_seek(struct block *, uint64_t tag, uint32_t from, bool prev, uint32_t *number,
+enum result block_hashes_seek(struct block *, uint64_t tag, uint32_t from, bool prev, uint32_t *number,
     struct err *);
 
 /* read.c: its bytes */
@@ -326,15 +326,15 @@ int block_file_read(struct block *, void *, size_t n, uint32_t at);
 const uint8_t *block_bytes(struct block *, uint32_t offset, size_t n, size_t want, size_t *have,
     struct err *);
 /* block_read - the record of a live message, checked; borrowed. */
-enum store_result block_read(struct block *, uint64_t seq, struct record *, struct err *);
-/* read_is_late - STORE_ERROR.  After a bounded read has timed out the call will be repeated, so it must neither
+enum result block_read(struct block *, uint64_t seq, struct record *, struct err *);
+/* read_is_late - RESULT_ERROR.  After a bounded read has timed out the call will be repeated, so it must neither
  * draw conclusions nor move on, even if another read has found the bytes. */
-enum store_result read_is_late(struct err *);
+enum result read_is_late(struct err *);
 /* block_scan - all that verifies in the file and in memory, in the order of places. */
 /* block_place - where the record of a live message is. */
-enum store_result block_place(struct block *, uint64_t seq, uint32_t *offset, struct record *,
+enum result block_place(struct block *, uint64_t seq, uint32_t *offset, struct record *,
     struct err *);
-enum store_result block_scan(struct block *,
+enum result block_scan(struct block *,
     int (*fn)(void *, const struct record *, uint32_t offset), void *arg, unsigned *gaps,
     struct err *);
 /* stream_has_readers - its files were read lately, so what is written now should stay in the page cache. */
@@ -352,7 +352,7 @@ void stream_check_ends(const struct stream *);
 void store_check(const struct store *);
 
 /* unreadable.c */
-/* block_read_failed - a read has ended with STORE_ERROR.  store_want_retry - another round is needed, also without
+/* block_read_failed - a read has ended with RESULT_ERROR.  store_want_retry - another round is needed, also without
  * such a block.  store_retry_reads - in each turn; true: a round has ended, which happens at most once a second. */
 void block_read_failed(struct block *, const struct err *);
 void store_want_retry(struct store *);
@@ -361,25 +361,25 @@ bool store_retry_reads(struct store *, struct mono now);
 /* load.c: what it holds */
 /* block_know - dead is known; block_steps - and where the messages are.
  * The caller may use it until the next call for another block. */
-enum store_result block_learn(struct block *, struct err *);
+enum result block_learn(struct block *, struct err *);
 
-static inline enum store_result
+static inline enum result
 block_know(struct block *b, struct err *err)
 {
 	disk_may_read(!b->stream->store->options.in_memory); /* even if the block is in memory this time */
 	b->used = true;
-	return (block_is_known(b) ? STORE_OK : block_learn(b, err));
+	return (block_is_known(b) ? RESULT_OK : block_learn(b, err));
 }
 
 /* block_know_in_time - for a caller that can do without.  STORE_BUSY: the disk has not answered in time. */
-enum store_result block_know_in_time(struct block *);
+enum result block_know_in_time(struct block *);
 
-enum store_result block_steps(struct block *, struct err *);
+enum result block_steps(struct block *, struct err *);
 /* block_contents - what it says of itself; NULL: nothing that can be used.  Asked again, when something of it
  * was bad, it is nothing from then on. */
 struct contents *block_contents(struct block *);
 /* block_verify - all that lives in it can be read; what cannot is lost. */
-enum store_result block_verify(struct block *, struct err *);
+enum result block_verify(struct block *, struct err *);
 
 /* messages.c */
 /* Bytes, as nats-server counts them: stream_counts, stream_counts_record - in streams of this store; record_counts - in
@@ -387,9 +387,9 @@ enum store_result block_verify(struct block *, struct err *);
 uint64_t stream_counts(const struct stream *, const struct store_message *);
 uint64_t stream_counts_record(const struct stream *, const struct record *);
 uint64_t record_counts(const struct record *);
-/* stream_live_next - the first message at or behind seq; *found 0: none.  STORE_ERROR: a block there cannot be
+/* stream_live_next - the first message at or behind seq; *found 0: none.  RESULT_ERROR: a block there cannot be
  * read. */
-enum store_result stream_live_next(struct stream *, uint64_t seq, uint64_t *found, struct err *);
+enum result stream_live_next(struct stream *, uint64_t seq, uint64_t *found, struct err *);
 /* stream_first_live - as stream_first_seq, without losses.  stream_first_held - with all of them. */
 uint64_t stream_first_live(const struct stream *);
 uint64_t stream_first_held(const struct stream *);

@@ -164,17 +164,17 @@ note_record(void *arg, const struct record *r, uint32_t offset)
 	return (0);
 }
 
-static enum store_result
+static enum result
 load(struct block *b, struct err *err)
 {
 	unsigned gaps = 0;
-	enum store_result result = grow(b, block_numbers(b)) != 0 ? store_no_memory(err) :
+	enum result result = grow(b, block_numbers(b)) != 0 ? store_no_memory(err) :
 	    block_scan(b, note_record, b, &gaps, err);
 
 	/* No search would find a damaged message by its tag, so it has to be known as lost. */
-	if (result == STORE_OK && gaps > 0)
+	if (result == RESULT_OK && gaps > 0)
 		result = block_verify(b, err);
-	if (result != STORE_OK) {
+	if (result != RESULT_OK) {
 		block_hash_drop(b);
 		b->hashed = HASHES_FAILED;
 	} else {
@@ -237,22 +237,22 @@ seek_prev(const struct block *b, uint64_t tag, uint32_t upto)
 	return (found);
 }
 
-enum store_result
+enum result
 block_hashes_seek(struct block *b, uint64_t tag, uint32_t from, bool prev, uint32_t *number, struct err *err)
 {
 	*number = INDEX_NONE;
 	cache_use(b);
-	if (b->hashed < HASHES_PARTIAL && load(b, err) != STORE_OK)
-		return (STORE_ERROR);
+	if (b->hashed < HASHES_PARTIAL && load(b, err) != RESULT_OK)
+		return (RESULT_ERROR);
 	if (b->hashes_room == 0)
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (b->chains == NULL) {
 		if (chains_make(b) != 0)
 			return (store_no_memory(err));
 		cache_trim(b->stream->store);
 	}
 	*number = prev ? seek_prev(b, tag, from) : seek_next(b, tag, from);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* ---- for the contents ---- */

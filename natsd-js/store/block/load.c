@@ -259,17 +259,17 @@ dead_are_said(const struct block *b)
 	return (live == b->live);
 }
 
-enum store_result
+enum result
 block_learn(struct block *b, struct err *err)
 {
 	struct knowing k = { .b = b };
-	enum store_result result;
+	enum result result;
 	unsigned gaps;
 
 	if (dead_are_said(b))
 		b->detail = BLOCK_DEAD_KNOWN;
 	if (block_is_known(b) || block_contents(b) != NULL)
-		return (STORE_OK);
+		return (RESULT_OK);
 	k.fresh = (struct block){ .stream = b->stream, .first = b->first, .last = b->last };
 	k.there = calloc(block_numbers(b) / 64 + 1, sizeof(*k.there));
 	if (k.there == NULL || block_kill_reserve(&k.fresh, block_numbers(b), 0) != 0 ||
@@ -281,7 +281,7 @@ block_learn(struct block *b, struct err *err)
 			k.fresh.dead[w] = b->dead[w];
 		result = block_scan(b, know_record, &k, &gaps, err);
 	}
-	if (result == STORE_OK) {
+	if (result == RESULT_OK) {
 		know_take(&k, gaps, true);
 	} else {
 		free(k.fresh.dead);
@@ -291,14 +291,14 @@ block_learn(struct block *b, struct err *err)
 	return (result);
 }
 
-enum store_result
+enum result
 block_know_in_time(struct block *b)
 {
 	const struct store *store = b->stream->store;
 
 	b->used = true;
 	if (block_is_known(b))
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (store->replaying || store->options.read_only)
 		return (block_know(b, NULL));
 	return (STORE_TRY(block_know(b, NULL)));
@@ -318,18 +318,18 @@ step_record(void *arg, const struct record *r, uint32_t offset)
 	return (0);
 }
 
-enum store_result
+enum result
 block_steps(struct block *b, struct err *err)
 {
 	struct block fresh = { .stream = b->stream, .first = b->first, .last = b->last };
-	enum store_result result;
+	enum result result;
 
 	if (block_is_placed(b) || (block_contents(b) != NULL && block_is_placed(b)))
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (block_reserve(&fresh, block_numbers(b)) != 0)
 		return (store_no_memory(err));
 	result = block_scan(b, step_record, &fresh, NULL, err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		places_take(b, &fresh);
 	else
 		free(fresh.steps);
@@ -350,19 +350,19 @@ verify_record(void *arg, const struct record *r, uint32_t offset)
 	return (0);
 }
 
-enum store_result
+enum result
 block_verify(struct block *b, struct err *err)
 {
 	struct knowing k = { .b = b };
-	enum store_result result = block_know(b, err);
+	enum result result = block_know(b, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	k.there = calloc(block_numbers(b) / 64 + 1, sizeof(*k.there));
 	if (k.there == NULL)
 		return (store_no_memory(err));
 	result = block_scan(b, verify_record, &k, NULL, err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		know_lost(&k);
 	free(k.there);
 	return (result);

@@ -45,7 +45,7 @@ record_counts(const struct record *r)
 	return (store_message_bytes(&m));
 }
 
-enum store_result
+enum result
 stream_live_next(struct stream *s, uint64_t seq, uint64_t *found, struct err *err)
 {
 	*found = 0;
@@ -55,12 +55,12 @@ stream_live_next(struct stream *s, uint64_t seq, uint64_t *found, struct err *er
 
 		if (b->live == 0)
 			continue;
-		if (block_know(b, err) != STORE_OK)
-			return (STORE_ERROR);
+		if (block_know(b, err) != RESULT_OK)
+			return (RESULT_ERROR);
 		number = block_live_next(b, number < b->head ? b->head : number);
 		if (number != INDEX_NONE) {
 			*found = b->first + number;
-			return (STORE_OK);
+			return (RESULT_OK);
 		}
 	}
 	return (stream_ready(s, err));
@@ -75,7 +75,7 @@ stream_first_live(const struct stream *s)
 
 		if (b->live == 0)
 			continue;
-		if (block_know_in_time(b) != STORE_OK)
+		if (block_know_in_time(b) != RESULT_OK)
 			return (b->first + b->head);
 		if (b->live == 0)
 			continue;
@@ -102,12 +102,12 @@ stream_first_seq(const struct stream *s)
 }
 
 /* What cannot be read any more counts as lost from then on. */
-static enum store_result
+static enum result
 read_live(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
-	enum store_result result = block_read(b, seq, r, err);
+	enum result result = block_read(b, seq, r, err);
 
-	if (result != STORE_DAMAGED)
+	if (result != RESULT_DAMAGED)
 		return (result);
 	store_report(b->stream->store, true, "stream %016" PRIx64 ": sequence %" PRIu64 " is lost",
 	    b->stream->uid, seq);
@@ -115,49 +115,49 @@ read_live(struct block *b, uint64_t seq, struct record *r, struct err *err)
 	return (result);
 }
 
-enum store_result
+enum result
 stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	struct record r;
 	struct block *b;
 
 	s->blocks->hint = block_find_index(s, seq);
 	b = block_find(s, seq);
 	result = b == NULL ? stream_ready(s, err) : block_know(b, err);
-	if (result == STORE_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
-		result = STORE_NONE;
-	else if (result == STORE_OK)
+	if (result == RESULT_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
+		result = RESULT_NONE;
+	else if (result == RESULT_OK)
 		result = read_live(b, seq, &r, err);
-	if (result == STORE_NONE && stream_lost_among(s, NULL, 0, seq, seq, err) != 0)
-		return (STORE_DAMAGED);
-	if (result == STORE_OK && s->blocks->losses.seqs.size > 0) /* an operator may have put the file back */
+	if (result == RESULT_NONE && stream_lost_among(s, NULL, 0, seq, seq, err) != 0)
+		return (RESULT_DAMAGED);
+	if (result == RESULT_OK && s->blocks->losses.seqs.size > 0) /* an operator may have put the file back */
 		losses_forget(s, seq, seq);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		*m = (struct store_message){ .seq = r.seq, .time = r.time,
 			.expires = r.expires, .subject = r.subject, .headers = r.headers, .payload = r.payload };
 	return (result);
 }
 
-enum store_result
+enum result
 stream_load_surviving(struct stream *s, uint64_t seq, struct store_message *m, struct err *err)
 {
-	enum store_result result = stream_load(s, seq, m, err);
+	enum result result = stream_load(s, seq, m, err);
 
-	return (result == STORE_DAMAGED && !stream_awaits_repair(s) ? STORE_NONE : result);
+	return (result == RESULT_DAMAGED && !stream_awaits_repair(s) ? RESULT_NONE : result);
 }
 
-static enum store_result
+static enum result
 next_live_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
 {
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 
-	for (uint32_t i = block_find_index(s, seq); result == STORE_OK && i < s->blocks->count; i++) {
+	for (uint32_t i = block_find_index(s, seq); result == RESULT_OK && i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
 		uint32_t number = seq > b->first ? (uint32_t)(seq - b->first) : 0;
 		bool whole = b->live == block_numbers(b);
 
-		if (b->live == 0 || (!whole && ((result = block_know(b, err)) != STORE_OK ||
+		if (b->live == 0 || (!whole && ((result = block_know(b, err)) != RESULT_OK ||
 		    (number = block_live_next(b, number)) == INDEX_NONE)))
 			continue;
 		*first = b->first + number;
@@ -165,20 +165,20 @@ next_live_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, s
 			number++;
 		steps_take(1 + (b->first + number - *first) / 64);
 		*last = whole ? b->last : b->first + number;
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
-	return (result == STORE_OK ? STORE_NONE : result);
+	return (result == RESULT_OK ? RESULT_NONE : result);
 }
 
-enum store_result
+enum result
 stream_next_run(struct stream *s, uint64_t seq, uint64_t *first, uint64_t *last, struct err *err)
 {
-	enum store_result result = next_live_run(s, seq, first, last, err);
+	enum result result = next_live_run(s, seq, first, last, err);
 	uint64_t lost = s->blocks->losses.outlook != LOSSES_FINAL ? seqset_next(&s->blocks->losses.seqs, seq) : 0;
 
-	if (lost == 0 || (result == STORE_OK ? *first <= lost : result != STORE_NONE))
+	if (lost == 0 || (result == RESULT_OK ? *first <= lost : result != RESULT_NONE))
 		return (result);
 	*first = lost;
 	*last = stream_lost_run_end(s, lost);
-	return (STORE_OK);
+	return (RESULT_OK);
 }

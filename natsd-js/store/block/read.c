@@ -189,7 +189,7 @@ scan_piece(struct scan *x, const struct record_bytes *p)
  * The part in the file from an offset on, as a whole.  What a damaged entry says of its length is
  * believed no further than the file goes.
  */
-static enum store_result
+static enum result
 scan_whole(struct block *b, int handle, uint32_t from, struct scan *x, int *bad, struct err *err)
 {
 	struct disk *disk = b->stream->store->disk;
@@ -200,7 +200,7 @@ scan_whole(struct block *b, int handle, uint32_t from, struct scan *x, int *bad,
 
 	if (disk_size(disk, handle, &there) != 0) {
 		err_sys(err, "size of block %08x", b->number);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	want = there < b->synced ? there : b->synced;
 	want = want > from ? want - from : 0;
@@ -215,7 +215,7 @@ scan_whole(struct block *b, int handle, uint32_t from, struct scan *x, int *bad,
 		err_sys(err, "read block %08x", b->number);
 	x->gaps += got >= 0 && (uint64_t)got + from < b->synced;
 	free(data);
-	return (got < 0 ? STORE_ERROR : STORE_OK);
+	return (got < 0 ? RESULT_ERROR : RESULT_OK);
 }
 
 /* Whole records that verify, one behind the other; how many bytes they take. */
@@ -238,12 +238,12 @@ scan_good(struct scan *x, const struct record_bytes *p, int *bad)
  * The part in the file, piece by piece, so that no more memory than one of them is touched; but from something on
  * that does not fit into a piece, or does not verify, as a whole.
  */
-static enum store_result
+static enum result
 scan_file(struct block *b, struct scan *x, int *bad, struct err *err)
 {
 	struct disk *disk = b->stream->store->disk;
 	int handle = handle_get(b->stream, b->number, err);
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	uint32_t from = 0, good = 1;
 	struct record_bytes p;
 	uint8_t *data;
@@ -252,7 +252,7 @@ scan_file(struct block *b, struct scan *x, int *bad, struct err *err)
 	if (handle < 0 && errno == ENOENT)
 		x->gaps++;
 	if (handle < 0)
-		return (errno == ENOENT ? STORE_OK : STORE_ERROR);
+		return (errno == ENOENT ? RESULT_OK : RESULT_ERROR);
 	data = malloc(SCAN_BYTES);
 	if (data == NULL)
 		return (store_no_memory(err));
@@ -279,7 +279,7 @@ memory_at(const struct block *b, uint32_t offset)
 	return (data + (offset - from - extent_bytes(b, from, offset)));
 }
 
-static enum store_result
+static enum result
 scan_extent(struct block *b, const struct extent *e, struct scan *x, int *bad, struct err *err)
 {
 	struct record_bytes p = piece(b, e->large == NULL ? NULL : e->large->data, e->bytes,
@@ -290,10 +290,10 @@ scan_extent(struct block *b, const struct extent *e, struct scan *x, int *bad, s
 
 	if (e->large != NULL) {
 		*bad = scan_piece(x, &p);
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
 	if (handle < 0)
-		return (errno == ENOENT ? STORE_OK : STORE_ERROR);
+		return (errno == ENOENT ? RESULT_OK : RESULT_ERROR);
 	data = malloc(e->bytes);
 	if (data == NULL)
 		return (store_no_memory(err));
@@ -305,19 +305,19 @@ scan_extent(struct block *b, const struct extent *e, struct scan *x, int *bad, s
 	else
 		*bad = scan_piece(x, &p);
 	free(data);
-	return (got < 0 ? STORE_ERROR : STORE_OK);
+	return (got < 0 ? RESULT_ERROR : RESULT_OK);
 }
 
 /* What is not known to be in the file: records in memory, and between them large ones. */
-static enum store_result
+static enum result
 scan_rest(struct block *b, struct scan *x, int *bad, struct err *err)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	const struct extent *e;
 	struct record_bytes p;
 	uint32_t at, end;
 
-	for (at = b->synced; at < b->len && *bad == 0 && result == STORE_OK; at = end) {
+	for (at = b->synced; at < b->len && *bad == 0 && result == RESULT_OK; at = end) {
 		e = extent_from(b, at);
 		if (e != NULL && e->at == at) {
 			end = at + e->bytes;
@@ -333,12 +333,12 @@ scan_rest(struct block *b, struct scan *x, int *bad, struct err *err)
 	return (result);
 }
 
-enum store_result
+enum result
 block_scan(struct block *b, int (*fn)(void *, const struct record *, uint32_t), void *arg,
     unsigned *gaps, struct err *err)
 {
 	struct scan x = { .fn = fn, .arg = arg };
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	struct steps_held held = steps_hold();
 	struct err why;
 	int bad = 0;
@@ -346,18 +346,18 @@ block_scan(struct block *b, int (*fn)(void *, const struct record *, uint32_t), 
 	steps_take(block_numbers(b) / 2 + b->len / STEPS_BYTES);
 	if (b->synced > 0)
 		result = scan_file(b, &x, &bad, &why);
-	if (result == STORE_OK && bad == 0)
+	if (result == RESULT_OK && bad == 0)
 		result = scan_rest(b, &x, &bad, &why);
 	steps_release(held);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		block_read_failed(b, &why);
-	if (result != STORE_OK && err != NULL)
+	if (result != RESULT_OK && err != NULL)
 		*err = why;
 	if (gaps != NULL)
 		*gaps = x.gaps;
 	if (bad != 0)
 		err_set(err, "out of memory");
-	return (bad != 0 ? STORE_ERROR : result);
+	return (bad != 0 ? RESULT_ERROR : result);
 }
 
 /* ---- one message ---- */
@@ -457,14 +457,14 @@ block_bytes(struct block *b, uint32_t offset, size_t n, size_t want, size_t *hav
 }
 
 /* Does not verify, or is not there: that is damage, if nothing else is wrong. */
-static enum store_result
+static enum result
 unreadable(const struct err *err)
 {
-	return (err->sys == ENODATA || err->sys == ENOENT ? STORE_DAMAGED : STORE_ERROR);
+	return (err->sys == ENODATA || err->sys == ENOENT ? RESULT_DAMAGED : RESULT_ERROR);
 }
 
 /* From offset on, by the lengths that the heads say, to the message; then it is checked. */
-static enum store_result
+static enum result
 walk(struct block *b, uint32_t offset, size_t want, uint64_t seq, struct record *r,
     struct err *err)
 {
@@ -473,29 +473,29 @@ walk(struct block *b, uint32_t offset, size_t want, uint64_t seq, struct record 
 
 	for (;;) {
 		if (offset >= b->len)
-			return (STORE_DAMAGED);
+			return (RESULT_DAMAGED);
 		p = block_bytes(b, offset, RECORD_HEAD, want, &have, err);
 		if (p == NULL)
 			return (unreadable(err));
 		record_peek(p, r);
 		if (r->bytes < RECORD_HEAD || r->bytes > b->len - offset)
-			return (STORE_DAMAGED);
+			return (RESULT_DAMAGED);
 		if (r->type == RECORD_MESSAGE && r->seq >= seq)
 			break;
 		offset += (uint32_t)record_padded(r->bytes);
 	}
 	if (r->seq != seq)
-		return (STORE_DAMAGED);
+		return (RESULT_DAMAGED);
 	if (have < r->bytes)
 		p = block_bytes(b, offset, r->bytes, want, &have, err);
 	if (p == NULL)
 		return (unreadable(err));
 	if (record_decode(p, have, record_place(b->stream->uid, RECORD_IN_BLOCK, b->number,
 		offset), r) != 0)
-		return (STORE_DAMAGED);
+		return (RESULT_DAMAGED);
 	b->stream->store->blocks->window.at = offset;
 	b->stream->store->blocks->window.next = offset + (uint32_t)record_padded(r->bytes);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 #define NEAR_LEAST 1024u /* bytes of a step: less is read as a whole */
@@ -552,7 +552,7 @@ head_find(struct block *b, uint32_t at, uint32_t low, uint32_t high, uint64_t se
  * read, not all before it; when the last one was where it should be, this one only.  Not found: it is
  * looked for from the beginning of the step.
  */
-static enum store_result
+static enum result
 read_near(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
 	struct window *w = &b->stream->store->blocks->window;
@@ -561,7 +561,7 @@ read_near(struct block *b, uint64_t seq, struct record *r, struct err *err)
 	uint32_t one, low, high, at, found = 0;
 
 	if (to <= from || to > b->synced || to - from < NEAR_LEAST)
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	one = (to - from) / BLOCK_STEP;
 	at = from + one * (number % BLOCK_STEP) / 8 * 8;
 	low = at - from > NEAR_SLACK ? at - NEAR_SLACK : from;
@@ -574,14 +574,14 @@ read_near(struct block *b, uint64_t seq, struct record *r, struct err *err)
 		found = head_find(b, at, low, high, seq, err);
 	}
 	w->near = found != 0 && found + NEAR_SLACK >= at && found <= at + NEAR_SLACK;
-	return (found == 0 ? STORE_NONE : walk(b, found, 0, seq, r, err));
+	return (found == 0 ? RESULT_NONE : walk(b, found, 0, seq, r, err));
 }
 
 /*
  * Nobody has asked yet where the messages of the block are.  As they are about as long as each other it is
  * looked where this one should be; what verifies there says how far off that was.
  */
-static enum store_result
+static enum result
 read_far(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
 	uint64_t low = b->first, high = b->last + 1; /* the messages at from and to */
@@ -601,7 +601,7 @@ read_far(struct block *b, uint64_t seq, struct record *r, struct err *err)
 		while (p.data != NULL && found < p.n && r->type != RECORD_MESSAGE)
 			found = record_find(&p, found + record_padded(r->bytes), r);
 		if (p.data == NULL || found >= p.n)
-			return (STORE_NONE);
+			return (RESULT_NONE);
 		if (r->seq <= seq && (seq - r->seq) * one <= want)
 			return (walk(b, at + (uint32_t)found, want, seq, r, err));
 		if (r->seq <= seq) {
@@ -612,96 +612,96 @@ read_far(struct block *b, uint64_t seq, struct record *r, struct err *err)
 			to = at + (uint32_t)found;
 		}
 	}
-	return (STORE_NONE);
+	return (RESULT_NONE);
 }
 
-static enum store_result
+static enum result
 read_by_steps(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
 	uint32_t step = (uint32_t)(seq - b->first) / BLOCK_STEP;
 
 	if (step >= b->steps_room || b->steps[step] == 0)
-		return (STORE_DAMAGED);
-	if (read_near(b, seq, r, err) == STORE_OK)
-		return (STORE_OK);
+		return (RESULT_DAMAGED);
+	if (read_near(b, seq, r, err) == RESULT_OK)
+		return (RESULT_OK);
 	return (walk(b, b->steps[step], WINDOW_FIRST, seq, r, err));
 }
 
-static enum store_result
+static enum result
 read_once(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
 	struct window *w = &b->stream->store->blocks->window;
 	bool same = w->uid == b->stream->uid && w->number == b->number;
-	enum store_result result;
+	enum result result;
 
 	if (same && w->next_seq == seq && w->next < b->len &&
-	    walk(b, w->next, WINDOW_BYTES, seq, r, err) == STORE_OK)
-		return (STORE_OK);
+	    walk(b, w->next, WINDOW_BYTES, seq, r, err) == RESULT_OK)
+		return (RESULT_OK);
 	/* Who looked whether it is the right one now reads it. */
-	if (same && w->next_seq == seq + 1 && walk(b, w->at, WINDOW_FIRST, seq, r, err) == STORE_OK)
-		return (STORE_OK);
+	if (same && w->next_seq == seq + 1 && walk(b, w->at, WINDOW_FIRST, seq, r, err) == RESULT_OK)
+		return (RESULT_OK);
 	result = read_by_steps(b, seq, r, err);
-	if (result == STORE_OK || block_is_placed(b))
+	if (result == RESULT_OK || block_is_placed(b))
 		return (result);
-	if (b->sought < SOUGHT_MOST && read_far(b, seq, r, err) == STORE_OK) {
+	if (b->sought < SOUGHT_MOST && read_far(b, seq, r, err) == RESULT_OK) {
 		b->sought++;
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
 	result = block_steps(b, err);
-	return (result != STORE_OK ? result : read_by_steps(b, seq, r, err));
+	return (result != RESULT_OK ? result : read_by_steps(b, seq, r, err));
 }
 
 /* The heads on the way may be damaged: the whole block is looked through. */
-static enum store_result
+static enum result
 read_slowly(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
 	struct seeking k = { .seq = seq };
-	enum store_result result = block_scan(b, seek_record, &k, NULL, err);
+	enum result result = block_scan(b, seek_record, &k, NULL, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
-	return (k.offset == 0 ? STORE_DAMAGED : walk(b, k.offset, WINDOW_FIRST, seq, r, err));
+	return (k.offset == 0 ? RESULT_DAMAGED : walk(b, k.offset, WINDOW_FIRST, seq, r, err));
 }
 
-enum store_result
+enum result
 block_place(struct block *b, uint64_t seq, uint32_t *offset, struct record *r, struct err *err)
 {
-	enum store_result result = block_read(b, seq, r, err);
+	enum result result = block_read(b, seq, r, err);
 
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		*offset = b->stream->store->blocks->window.at;
 	return (result);
 }
 
-enum store_result
+enum result
 read_is_late(struct err *err)
 {
 	errno = ETIMEDOUT;
 	err_sys(err, "the disk does not answer");
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
-enum store_result
+enum result
 block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
 	struct store *store = b->stream->store;
-	enum store_result result;
+	enum result result;
 	struct err why;
 
 	why.sys = 0;
 	result = read_once(b, seq, r, &why);
 
 	/* A second read decides: the first may have been unlucky on its way (S5). */
-	if (result == STORE_DAMAGED) {
+	if (result == RESULT_DAMAGED) {
 		store_handles_drop(store, b->stream->uid, b->number);
 		result = read_slowly(b, seq, r, &why);
 	}
 	if (bounded_reads_are_late())
 		result = read_is_late(&why);
-	steps_take_bytes(result == STORE_OK ? r->bytes : 0);
-	if (result == STORE_ERROR)
+	steps_take_bytes(result == RESULT_OK ? r->bytes : 0);
+	if (result == RESULT_ERROR)
 		block_read_failed(b, &why);
-	if (result == STORE_OK) {
+	if (result == RESULT_OK) {
 		if (store->blocks->window.uid == 0 || store->blocks->window.uid != b->stream->uid ||
 		    store->blocks->window.number != b->number) {
 			store->blocks->window.uid = b->stream->uid;
@@ -710,9 +710,9 @@ block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 		}
 		store->blocks->window.next_seq = seq + 1;
 	}
-	if (result == STORE_DAMAGED)
+	if (result == RESULT_DAMAGED)
 		err_set(err, "sequence %" PRIu64 " in block %08x is damaged", seq, b->number);
-	else if (result != STORE_OK && err != NULL)
+	else if (result != RESULT_OK && err != NULL)
 		*err = why;
 	return (result);
 }

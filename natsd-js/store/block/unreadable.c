@@ -89,7 +89,7 @@ ignore_record(void *arg, const struct record *r, uint32_t offset)
 
 /* A missing file stays a fault until a reader declares its messages lost.  The retry must not do that, since an
  * operator may be about to put the file back. */
-static enum store_result
+static enum result
 read_again(struct block *b)
 {
 	struct err why;
@@ -97,7 +97,7 @@ read_again(struct block *b)
 	if (block_open(b, &why) == 0 || (why.sys == ENOENT && b->live == 0))
 		return (block_scan(b, ignore_record, NULL, NULL, NULL));
 	block_read_failed(b, &why);
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
 /* Up to the first block that fails again.  false: the slice is over. */
@@ -110,7 +110,7 @@ retry_stream(struct stream *s, uint64_t began)
 
 		if (!b->unreadable)
 			continue;
-		if (STORE_TRY(read_again(b)) != STORE_OK) {
+		if (STORE_TRY(read_again(b)) != RESULT_OK) {
 			s->store->blocks->retry.wanted = true;
 			return (true);
 		}

@@ -37,14 +37,14 @@ store_report_fault(struct store *store, const char *what, const char *why)
 	store->options.fault(store->options.arg, text);
 }
 
-enum store_result
+enum result
 store_no_memory(struct err *err)
 {
 	err_set(err, "out of memory");
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
-enum store_result
+enum result
 store_unfinished(struct err *err)
 {
 	err_set(err, "more is left to do");

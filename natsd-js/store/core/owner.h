@@ -167,7 +167,7 @@ store_wall(struct store *store)
 /* store_report - a line for the log.  store_report_fault - `what` has begun to fail. */
 void store_report(struct store *, bool damage, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 void store_report_fault(struct store *, const char *what, const char *why);
-enum store_result store_no_memory(struct err *);
+enum result store_no_memory(struct err *);
 
 /* slice_is_over - for a call that began when steps_taken() was `began`; each gets a few dozen steps.
  * store_unfinished - STORE_BUSY, with that reason. */
@@ -178,7 +178,7 @@ slice_is_over(uint64_t began)
 	return (steps_spent() && steps_taken() - began >= SLICE_LEAST);
 }
 
-enum store_result store_unfinished(struct err *);
+enum result store_unfinished(struct err *);
 
 /* store_file_open - to be written; DISK_CREATE, DISK_CREATE_PACKED: empty, whatever it held.  A handle; -1. */
 int store_file_open(struct disk *, int folder, const char *name, enum disk_open, struct err *);

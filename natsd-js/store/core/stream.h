@@ -110,13 +110,13 @@ stream_packed(const struct stream *s)
 	return (s->packed || s->store->options.packed);
 }
 
-/* stream_ready - STORE_OK; STORE_ERROR: it is offline, and why.  What it holds is not known then. */
-static inline enum store_result
+/* stream_ready - RESULT_OK; RESULT_ERROR: it is offline, and why.  What it holds is not known then. */
+static inline enum result
 stream_ready(const struct stream *s, struct err *err)
 {
 	if (stream_is_offline(s))
 		err_set(err, "%s", s->fence);
-	return (stream_is_offline(s) ? STORE_ERROR : STORE_OK);
+	return (stream_is_offline(s) ? RESULT_ERROR : RESULT_OK);
 }
 
 void stream_touch(struct stream *);			/* it is dirty */

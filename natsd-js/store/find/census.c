@@ -77,14 +77,14 @@ census_begin(struct census *c, struct stream *s, const struct filter_tree *tree,
 	return (c->walk == NULL ? -1 : 0);
 }
 
-enum store_result
+enum result
 census_run(struct census *c, uint64_t until, struct err *err)
 {
-	enum store_result result = c->walk == NULL ? STORE_OK : walk_run(c->walk, until, err);
+	enum result result = c->walk == NULL ? RESULT_OK : walk_run(c->walk, until, err);
 
 	if (c->failed)
 		return (store_no_memory(err));
-	if (result == STORE_OK) {
+	if (result == RESULT_OK) {
 		walk_free(c->walk);
 		c->walk = NULL;
 	}

@@ -43,7 +43,7 @@ struct census {
 int census_begin(struct census *, struct stream *, const struct filter_tree *,
     const struct census_kind *, void *arg);
 void census_end(struct census *);
-enum store_result census_run(struct census *, uint64_t until, struct err *);
+enum result census_run(struct census *, uint64_t until, struct err *);
 void census_change(struct census *, const struct change *);
 struct str census_text(const void *row, size_t row_bytes);
 

@@ -49,14 +49,14 @@ digest_take(struct stream *s, uint64_t first, uint64_t last)
 			continue;
 		s->find->digests[i].used = 0;
 		if (d.epoch == s->epoch &&
-		    stream_count_range(s, first, d.next - 1, &messages, NULL) == STORE_OK &&
+		    stream_count_range(s, first, d.next - 1, &messages, NULL) == RESULT_OK &&
 		    messages == d.messages)
 			return (d);
 	}
 	return ((struct digest){ .first = first, .last = last, .next = first, .epoch = s->epoch });
 }
 
-static enum store_result
+static enum result
 digest_keep(struct stream *s, const struct digest *d, struct err *err)
 {
 	struct digest *oldest;
@@ -74,26 +74,26 @@ digest_keep(struct stream *s, const struct digest *d, struct err *err)
 	return (store_unfinished(err));
 }
 
-enum store_result
+enum result
 stream_digest(struct stream *s, uint64_t first, uint64_t last, uint64_t *digest, struct err *err)
 {
 	struct digest d = digest_take(s, first, last);
 	uint64_t began = steps_taken(), seq;
-	enum store_result result;
+	enum result result;
 	struct store_message m;
 
 	*digest = 0;
-	while ((result = stream_live_next(s, d.next, &seq, err)) == STORE_OK && seq != 0 &&
+	while ((result = stream_live_next(s, d.next, &seq, err)) == RESULT_OK && seq != 0 &&
 	    seq <= last) {
 		if (slice_is_over(began))
 			return (digest_keep(s, &d, err));
 		result = stream_load(s, seq, &m, err);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		digest_add(&d, &m);
 	}
 	if (stream_lost_among(s, NULL, 0, first, last, err) != 0)
-		return (STORE_DAMAGED);
+		return (RESULT_DAMAGED);
 	*digest = d.value;
 	return (result);
 }

@@ -156,8 +156,8 @@ filter_begin(struct stream_filter *f)
 	return (valid);
 }
 
-enum store_result
-filter_end(struct stream_filter *f, enum store_result result, struct err *err)
+enum result
+filter_end(struct stream_filter *f, enum result result, struct err *err)
 {
 	count_watchers(f);
 	if (!f->watches_appends && !f->watches_removals &&

@@ -123,7 +123,7 @@ number_upto(const struct block *b, uint64_t seq)
  * filter_rows - a zeroed allocation that begins with a census of this kind becomes f->rows; NULL.
  */
 bool filter_begin(struct stream_filter *);
-enum store_result filter_end(struct stream_filter *, enum store_result, struct err *);
+enum result filter_end(struct stream_filter *, enum result, struct err *);
 bool filter_is_all(struct stream_filter *);
 bool filter_matches(const struct stream_filter *, struct str subject);
 int filter_census(struct stream_filter *, struct census *, const struct census_kind *, void *arg);
@@ -134,41 +134,41 @@ void filter_rows_free(struct stream_filter *);
 /* subject_seek - in one block: the first number in from.. with the subject; or, `prev`, the last in ..from.
  * subject_prev - the last sequence in from..upto with it; 0: none.
  * sum_settle - makes first and last of a copy of a sum exact. */
-enum store_result subject_seek(struct block *, struct str subject, uint32_t from, bool prev,
+enum result subject_seek(struct block *, struct str subject, uint32_t from, bool prev,
     uint32_t *number, struct err *);
-enum store_result subject_prev(struct stream *, struct str subject, uint64_t from, uint64_t upto,
+enum result subject_prev(struct stream *, struct str subject, uint64_t from, uint64_t upto,
     uint64_t *seq, struct err *);
-enum store_result sum_settle(struct stream *, struct str subject, struct sum *, struct err *);
+enum result sum_settle(struct stream *, struct str subject, struct sum *, struct err *);
 
 /* find_list.c */
 /* list_add - a subject; without room or memory the list becomes broad.
- * list_try - makes the list if that seems worth while.  STORE_OK also when there is none. */
+ * list_try - makes the list if that seems worth while.  RESULT_OK also when there is none. */
 void list_add(struct list *, struct str subject);
 bool list_has(const struct list *, uint32_t hash);
 void list_clear(struct list *);
-enum store_result list_try(struct stream_filter *);
-/* survey_run - STORE_OK: it is complete; STORE_NONE: it failed, or is not worth going on; STORE_BUSY. */
+enum result list_try(struct stream_filter *);
+/* survey_run - RESULT_OK: it is complete; RESULT_NONE: it failed, or is not worth going on; STORE_BUSY. */
 void survey_begin(struct stream_filter *, uint64_t from, uint64_t allowance, bool for_tally);
-enum store_result survey_run(struct stream_filter *);
+enum result survey_run(struct stream_filter *);
 void survey_free(struct stream_filter *);
 
 /* find_next.c */
 /*
- * message_matches - STORE_OK, STORE_NONE: a live message does, does not match.
- * search_step - looks at the next message in *at..last that may match.  STORE_OK: it does, and is *at.
- *	STORE_NONE: *at has moved on.  search_step_back - the same downwards, to `first` (at least 1).
+ * message_matches - RESULT_OK, RESULT_NONE: a live message does, does not match.
+ * search_step - looks at the next message in *at..last that may match.  RESULT_OK: it does, and is *at.
+ *	RESULT_NONE: *at has moved on.  search_step_back - the same downwards, to `first` (at least 1).
  * search_next - the first sequence at or after `from` that matches; 0: none.
  * filter_next - the same, as a call of its own.
  */
-enum store_result message_matches(struct stream_filter *, struct block *, uint32_t number,
+enum result message_matches(struct stream_filter *, struct block *, uint32_t number,
     struct err *);
-enum store_result search_step(struct stream_filter *, struct candidates *, uint64_t *at,
+enum result search_step(struct stream_filter *, struct candidates *, uint64_t *at,
     uint64_t last, struct err *);
-enum store_result search_step_back(struct stream_filter *, struct candidates *, uint64_t *at,
+enum result search_step_back(struct stream_filter *, struct candidates *, uint64_t *at,
     uint64_t first, struct err *);
-enum store_result search_next(struct stream_filter *, struct search *, uint64_t from, uint64_t *seq,
+enum result search_next(struct stream_filter *, struct search *, uint64_t from, uint64_t *seq,
     struct err *);
-enum store_result filter_next(struct stream_filter *, uint64_t from, uint64_t *seq, struct err *);
+enum result filter_next(struct stream_filter *, uint64_t from, uint64_t *seq, struct err *);
 void search_change(struct search *, const struct change *);
 void search_clear(struct search *);
 

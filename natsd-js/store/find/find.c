@@ -12,10 +12,10 @@ static bool
 is_of(struct block *b, uint32_t number, struct str subject)
 {
 	struct record r;
-	enum store_result result = block_read(b, b->first + number, &r, NULL);
+	enum result result = block_read(b, b->first + number, &r, NULL);
 
 	/* One that cannot be read is for the caller to find out. */
-	return (result != STORE_OK || str_eq(r.subject, subject));
+	return (result != RESULT_OK || str_eq(r.subject, subject));
 }
 
 static uint32_t
@@ -44,16 +44,16 @@ said_prev(struct block *b, struct contents *c, struct str subject, uint32_t upto
 	return (INDEX_NONE);
 }
 
-enum store_result
+enum result
 subject_seek(struct block *b, struct str subject, uint32_t from, bool prev, uint32_t *number,
     struct err *err)
 {
-	enum store_result result = block_know(b, err);
+	enum result result = block_know(b, err);
 	struct contents *c;
 
 	*number = INDEX_NONE;
 	steps_take(1);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	c = !b->searched ? block_contents(b) : NULL;
 	if (c != NULL) {
@@ -61,21 +61,21 @@ subject_seek(struct block *b, struct str subject, uint32_t from, bool prev, uint
 		if (bounded_reads_are_late())
 			return (read_is_late(err));
 		if (!c->bad)
-			return (STORE_OK);
+			return (RESULT_OK);
 		(void)block_contents(b); /* it is given up */
 	}
 	return (block_hashes_seek(b, subject_tag(subject), from, prev, number, err));
 }
 
 /* The first sequence in from..upto with this subject in *seq; 0: none. */
-static enum store_result
+static enum result
 seek_next(struct stream *s, struct str subject, uint64_t from, uint64_t upto, uint64_t *seq,
     struct err *err)
 {
 	*seq = 0;
 	for (uint32_t i = block_find_index(s, from); i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
-		enum store_result result;
+		enum result result;
 		uint32_t n;
 
 		if (b->first > upto)
@@ -83,25 +83,25 @@ seek_next(struct stream *s, struct str subject, uint64_t from, uint64_t upto, ui
 		if (b->live == 0)
 			continue;
 		result = subject_seek(b, subject, number_from(b, from), false, &n, err);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		if (n == INDEX_NONE)
 			continue;
 		*seq = b->first + n <= upto ? b->first + n : 0;
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* The last sequence in from..upto with this subject in *seq; 0: none. */
-static enum store_result
+static enum result
 seek_prev(struct stream *s, struct str subject, uint64_t from, uint64_t upto, uint64_t *seq,
     struct err *err)
 {
 	*seq = 0;
 	for (uint32_t i = block_find_index(s, upto) + 1; i > 0; i--) {
 		struct block *b = i > s->blocks->count ? NULL : s->blocks->list[i - 1];
-		enum store_result result;
+		enum result result;
 		uint32_t n;
 
 		if (b == NULL || b->first > upto || b->live == 0)
@@ -110,31 +110,31 @@ seek_prev(struct stream *s, struct str subject, uint64_t from, uint64_t upto, ui
 			break;
 		result = subject_seek(b, subject, upto < b->last ? (uint32_t)(upto - b->first) :
 		    block_numbers(b) - 1, true, &n, err);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		if (n == INDEX_NONE)
 			continue;
 		*seq = b->first + n >= from ? b->first + n : 0;
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 subject_prev(struct stream *s, struct str subject, uint64_t from, uint64_t upto, uint64_t *seq,
     struct err *err)
 {
 	struct steps_held held = steps_hold();
-	enum store_result result = seek_prev(s, subject, from, upto, seq, err);
+	enum result result = seek_prev(s, subject, from, upto, seq, err);
 
 	steps_release(held);
 	return (result);
 }
 
-enum store_result
+enum result
 sum_settle(struct stream *s, struct str subject, struct sum *sum, struct err *err)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	uint64_t seq;
 
 	if (sum->first_old) {
@@ -142,31 +142,31 @@ sum_settle(struct stream *s, struct str subject, struct sum *sum, struct err *er
 
 		result = seek_next(s, subject, sum->first, UINT64_MAX, &seq, err);
 		steps_release(held);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		sum->first = seq != 0 ? seq : sum->first;
 		sum->first_old = false;
 	}
 	if (sum->last_old) {
 		result = subject_prev(s, subject, sum->first, sum->last, &seq, err);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		sum->last = seq != 0 ? seq : sum->first;
 		sum->last_old = false;
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 subject_settle(struct stream *s, struct subject_sum *at, struct err *err)
 {
 	struct sum sum = sum_of(at);
-	enum store_result result;
+	enum result result;
 
 	if (!at->first_old && !at->last_old)
-		return (STORE_OK);
+		return (RESULT_OK);
 	result = sum_settle(s, subject_text(at), &sum, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	at->first = sum.first;
 	at->last = sum.last;
@@ -174,26 +174,26 @@ subject_settle(struct stream *s, struct subject_sum *at, struct err *err)
 	/* The old bounds in the index stay valid, so readers need not pile up unwritten sums. */
 	if (!stream_sums_wait(s))
 		subjects_changed(&s->sums->subjects, at);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* ---- the API ---- */
 
 /* What the sum says, or the truth when the sum is found wrong. */
-static enum store_result
+static enum result
 last_of(struct stream *s, struct str subject, uint64_t upto, uint64_t *seq, struct err *err)
 {
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 	struct subject_sum *at;
 	struct sum sum;
 
 	*seq = 0;
-	if (result != STORE_OK || !stream_sum_look(s, subject, &sum))
+	if (result != RESULT_OK || !stream_sum_look(s, subject, &sum))
 		return (result);
 	if (sum.last_old) { /* what is found out is kept */
 		at = stream_sum(s, subject);
-		result = at == NULL ? STORE_OK : subject_settle(s, at, err);
-		if (at == NULL || result != STORE_OK)
+		result = at == NULL ? RESULT_OK : subject_settle(s, at, err);
+		if (at == NULL || result != RESULT_OK)
 			return (result);
 		sum.first = at->first;
 		sum.last = at->last;
@@ -205,19 +205,19 @@ last_of(struct stream *s, struct str subject, uint64_t upto, uint64_t *seq, stru
 	return (result);
 }
 
-static enum store_result
+static enum result
 load_last(struct stream *s, struct str subject, uint64_t upto, struct store_message *m, struct err *err)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
 	for (unsigned i = 0; i < 2; i++) {
 		result = last_of(s, subject, upto, &m->seq, err);
-		if (result != STORE_OK || (result = stream_sums_answered(s, err)) != STORE_OK)
+		if (result != RESULT_OK || (result = stream_sums_answered(s, err)) != RESULT_OK)
 			return (result);
 		if (m->seq == 0)
-			return (STORE_NONE);
+			return (RESULT_NONE);
 		result = stream_load(s, m->seq, m, err);
-		if (result == STORE_DAMAGED || result == STORE_ERROR || (result == STORE_OK && str_eq(m->subject, subject)))
+		if (result == RESULT_DAMAGED || result == RESULT_ERROR || (result == RESULT_OK && str_eq(m->subject, subject)))
 			return (result);
 		/* An index that leads elsewhere is made again, but once: the request is repeated after that. */
 		if (s->sums->misled_to == m->seq)
@@ -225,16 +225,16 @@ load_last(struct stream *s, struct str subject, uint64_t upto, struct store_mess
 		s->sums->misled_to = m->seq;
 		recount_request(s);
 	}
-	return (STORE_NONE);
+	return (RESULT_NONE);
 }
 
-enum store_result
+enum result
 stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_message *m,
     struct err *err)
 {
-	enum store_result result = load_last(s, subject, upto, m, err);
+	enum result result = load_last(s, subject, upto, m, err);
 
-	if (result != STORE_OK && result != STORE_NONE)
+	if (result != RESULT_OK && result != RESULT_NONE)
 		return (result);
-	return (stream_lost_among(s, &subject, 1, result == STORE_OK ? m->seq : 0, upto, err) != 0 ? STORE_DAMAGED : result);
+	return (stream_lost_among(s, &subject, 1, result == RESULT_OK ? m->seq : 0, upto, err) != 0 ? RESULT_DAMAGED : result);
 }

@@ -25,7 +25,7 @@ void filters_see_append(struct stream *, const struct subject_sum *, uint64_t se
 void filters_see_removal(struct stream *, const struct subject_sum *, uint64_t seq);
 
 /* find.c: first and last of a subject made exact again */
-enum store_result subject_settle(struct stream *, struct subject_sum *, struct err *);
+enum result subject_settle(struct stream *, struct subject_sum *, struct err *);
 
 /* find_page.c: drop the listings of a stream; those that nobody has asked for lately */
 void pages_forget(struct stream *);

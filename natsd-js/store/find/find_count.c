@@ -25,27 +25,27 @@ span_has(struct span span, uint64_t seq)
 
 /* ---- all messages ---- */
 
-static enum store_result
+static enum result
 count_block(struct block *b, uint64_t first, uint64_t last, uint64_t *n, struct err *err)
 {
-	if (b->live > 0 && (first > b->first || last < b->last) && block_know(b, err) != STORE_OK)
-		return (STORE_ERROR);
+	if (b->live > 0 && (first > b->first || last < b->last) && block_know(b, err) != RESULT_OK)
+		return (RESULT_ERROR);
 	if (b->live == 0)
-		return (STORE_OK);
+		return (RESULT_OK);
 	*n += block_live_count(b, number_from(b, first));
 	if (last < b->last)
 		*n -= block_live_count(b, number_from(b, last + 1));
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_count_range(struct stream *s, uint64_t first, uint64_t last, uint64_t *n, struct err *err)
 {
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 	uint32_t begin = block_find_index(s, first), i = begin;
 
 	*n = 0;
-	for (; result == STORE_OK && first <= last && i < s->blocks->count && s->blocks->list[i]->first <= last;
+	for (; result == RESULT_OK && first <= last && i < s->blocks->count && s->blocks->list[i]->first <= last;
 	     i++)
 		result = count_block(s->blocks->list[i], first, last, n, err);
 	steps_take(1 + (i - begin) / BLOCKS_PER_STEP);
@@ -69,19 +69,19 @@ span_cost(const struct stream *s, struct span span)
 	return (n);
 }
 
-static enum store_result
+static enum result
 count_all(struct stream *s, uint64_t from, struct filter_state *st, struct err *err)
 {
 	uint32_t i = s->blocks->count;
-	enum store_result result = stream_live_next(s, from, &st->first_seq, err);
+	enum result result = stream_live_next(s, from, &st->first_seq, err);
 
-	while (result == STORE_OK && st->first_seq != 0 && i > 0 && st->last_seq == 0) {
+	while (result == RESULT_OK && st->first_seq != 0 && i > 0 && st->last_seq == 0) {
 		struct block *b = s->blocks->list[--i];
 
-		if (b->live > 0 && (result = block_know(b, err)) == STORE_OK && b->live > 0)
+		if (b->live > 0 && (result = block_know(b, err)) == RESULT_OK && b->live > 0)
 			st->last_seq = b->first + block_live_prev(b, block_numbers(b) - 1);
 	}
-	return (result != STORE_OK ? STORE_ERROR :
+	return (result != RESULT_OK ? RESULT_ERROR :
 	    stream_count_range(s, from, UINT64_MAX, &st->messages, err));
 }
 
@@ -101,7 +101,7 @@ live_postings(const struct block *b, struct contents *c, uint32_t begin, uint32_
 }
 
 /* Where many messages have the hash they have one subject, so one of them is read for all. */
-static enum store_result
+static enum result
 count_hash(struct stream_filter *f, struct block *b, struct contents *c, uint32_t hash,
     struct err *err)
 {
@@ -110,21 +110,21 @@ count_hash(struct stream_filter *f, struct block *b, struct contents *c, uint32_
 
 	for (uint32_t end = contents_from(c, at, count, p->high + 1); end > begin; end--) {
 		uint32_t n = contents_number(c, end - 1);
-		enum store_result result;
+		enum result result;
 
 		if (n > p->high || block_dead(b, n))
 			continue;
 		result = message_matches(f, b, n, err);
-		if (result != STORE_OK && result != STORE_NONE)
+		if (result != RESULT_OK && result != RESULT_NONE)
 			return (result);
-		if (result == STORE_OK) {
+		if (result == RESULT_OK) {
 			p->messages += count > CONTENTS_FEW ? live_postings(b, c, begin, end) : 1;
 			p->last = b->first + n > p->last ? b->first + n : p->last;
 		}
 		if (count > CONTENTS_FEW)
 			break;
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* The contents by which the beginning of the span is counted; NULL: its messages are read instead. */
@@ -147,8 +147,8 @@ postings_begin(struct stream_filter *f, struct block *b, struct span span)
 	return (c);
 }
 
-/* STORE_NONE: the contents turned out to be damaged. */
-static enum store_result
+/* RESULT_NONE: the contents turned out to be damaged. */
+static enum result
 postings_run(struct stream_filter *f, struct block *b, struct contents *c, struct err *err)
 {
 	struct postings *p = &f->tally.postings;
@@ -158,15 +158,15 @@ postings_run(struct stream_filter *f, struct block *b, struct contents *c, struc
 
 		if (hash == 0)
 			continue;
-		if (count_hash(f, b, c, hash, err) != STORE_OK || c->bad) {
+		if (count_hash(f, b, c, hash, err) != RESULT_OK || c->bad) {
 			p->block = 0;
-			return (c->bad ? STORE_NONE : STORE_ERROR);
+			return (c->bad ? RESULT_NONE : RESULT_ERROR);
 		}
 		if (slice_is_over(f->began))
 			return (STORE_BUSY);
 	}
 	p->block = 0;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* ---- spans ---- */
@@ -182,7 +182,7 @@ tally_add(struct tally *t, bool subtract, uint64_t n, uint64_t last)
 }
 
 /* Counts some of the span's beginning, which is cut off. */
-static enum store_result
+static enum result
 span_step(struct stream_filter *f, struct span *span, bool subtract, struct err *err)
 {
 	struct stream *s = f->stream;
@@ -190,34 +190,34 @@ span_step(struct stream_filter *f, struct span *span, bool subtract, struct err 
 	uint32_t i = block_find_index(s, span->low);
 	struct block *b = i < s->blocks->count ? s->blocks->list[i] : NULL;
 	struct contents *c = NULL;
-	enum store_result result;
+	enum result result;
 
 	if (b != NULL && b->live > 0 && b->first <= span->high) {
-		if (block_know(b, err) != STORE_OK)
-			return (STORE_ERROR);
+		if (block_know(b, err) != RESULT_OK)
+			return (RESULT_ERROR);
 		c = postings_begin(f, b, *span);
 	}
 	result = c != NULL ? postings_run(f, b, c, err) :
 	    search_step(f, &t->search.candidates, &span->low, span->high, err);
-	if (result == STORE_OK && c != NULL) {
+	if (result == RESULT_OK && c != NULL) {
 		tally_add(t, subtract, t->postings.messages, t->postings.last);
 		span->low = b->first + t->postings.high + 1;
-	} else if (result == STORE_OK) {
+	} else if (result == RESULT_OK) {
 		tally_add(t, subtract, 1, span->low++);
 	}
-	return (result == STORE_NONE ? STORE_OK : result);
+	return (result == RESULT_NONE ? RESULT_OK : result);
 }
 
-static enum store_result
+static enum result
 count_span(struct stream_filter *f, struct span *span, bool subtract, struct err *err)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
-	while (result == STORE_OK && span->low <= span->high) {
+	while (result == RESULT_OK && span->low <= span->high) {
 		result = list_try(f);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = span_step(f, span, subtract, err);
-		if (result == STORE_OK && span->low <= span->high && slice_is_over(f->began))
+		if (result == RESULT_OK && span->low <= span->high && slice_is_over(f->began))
 			result = STORE_BUSY;
 	}
 	return (result);
@@ -324,63 +324,63 @@ take_survey(struct stream_filter *f)
 	t->last_exact = v->last_exact;
 }
 
-static enum store_result
+static enum result
 run_survey(struct stream_filter *f)
 {
-	enum store_result result;
+	enum result result;
 
 	if (f->survey == NULL || !f->survey->for_tally)
-		return (STORE_OK);
+		return (RESULT_OK);
 	result = survey_run(f);
 	if (result == STORE_BUSY)
 		return (result);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		take_survey(f);
 	survey_free(f);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 find_last(struct stream_filter *f, struct err *err)
 {
 	struct tally *t = &f->tally;
-	enum store_result result = STORE_NONE;
+	enum result result = RESULT_NONE;
 
 	while (!t->last_exact && t->last >= t->from) {
-		if (list_try(f) != STORE_OK)
+		if (list_try(f) != RESULT_OK)
 			return (STORE_BUSY);
 		result = search_step_back(f, &t->search.candidates, &t->last, t->from, err);
-		t->last_exact = result == STORE_OK;
-		if (result != STORE_NONE)
+		t->last_exact = result == RESULT_OK;
+		if (result != RESULT_NONE)
 			return (result);
 		if (slice_is_over(f->began))
 			return (STORE_BUSY);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 tally_run(struct stream_filter *f, uint64_t from, struct filter_state *st, struct err *err)
 {
 	struct tally *t = &f->tally;
-	enum store_result result;
+	enum result result;
 	uint64_t first = 0;
 
 	if (!t->running || t->from != from)
 		plan(f, from);
 	result = run_survey(f);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = count_span(f, &t->shift, t->subtract, err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = count_span(f, &t->tail, false, err);
-	if (result == STORE_OK && t->n > 0)
+	if (result == RESULT_OK && t->n > 0)
 		result = find_last(f, err);
-	if (result == STORE_OK && t->n > 0)
+	if (result == RESULT_OK && t->n > 0)
 		result = search_next(f, &t->search, from, &first, err);
 	if (result == STORE_BUSY)
 		return (result);
 	t->running = false;
-	t->valid = result == STORE_OK;
+	t->valid = result == RESULT_OK;
 	t->tail = (struct span){ f->stream->last_seq + 1, UINT64_MAX };
 	t->search.quiet_from = 0;
 	t->search.hit = first != 0;
@@ -389,14 +389,14 @@ tally_run(struct stream_filter *f, uint64_t from, struct filter_state *st, struc
 	return (result);
 }
 
-/* STORE_NONE: the subject has several messages from there on, and some before. */
-static enum store_result
+/* RESULT_NONE: the subject has several messages from there on, and some before. */
+static enum result
 count_literal(struct stream_filter *f, uint64_t from, struct filter_state *st, struct err *err)
 {
 	struct subject_sum *sum = stream_sum(f->stream, f->subjects[0]);
-	enum store_result result = sum == NULL ? STORE_OK : subject_settle(f->stream, sum, err);
+	enum result result = sum == NULL ? RESULT_OK : subject_settle(f->stream, sum, err);
 
-	if (result != STORE_OK || (result = stream_sums_answered(f->stream, err)) != STORE_OK)
+	if (result != RESULT_OK || (result = stream_sums_answered(f->stream, err)) != RESULT_OK)
 		return (result);
 	if (sum == NULL || from > sum->last)
 		return (result);
@@ -404,14 +404,14 @@ count_literal(struct stream_filter *f, uint64_t from, struct filter_state *st, s
 		*st = (struct filter_state){ sum->count, sum->first, sum->last };
 	else if (from == sum->last || sum->count == 2)
 		*st = (struct filter_state){ 1, sum->last, sum->last };
-	return (st->messages > 0 ? STORE_OK : STORE_NONE);
+	return (st->messages > 0 ? RESULT_OK : RESULT_NONE);
 }
 
-enum store_result
+enum result
 stream_filtered(struct stream_filter *f, uint64_t seq, struct filter_state *st, struct err *err)
 {
 	struct stream *s = f->stream;
-	enum store_result result;
+	enum result result;
 	unsigned restarts = 0;
 
 	*st = (struct filter_state){ .messages = 0 };
@@ -419,13 +419,13 @@ stream_filtered(struct stream_filter *f, uint64_t seq, struct filter_state *st, 
 		return (stream_ready(s, err));
 	if (filter_is_all(f))
 		return (count_all(s, seq, st, err));
-	if (f->literal && !f->tally.running && (result = count_literal(f, seq, st, err)) != STORE_NONE)
+	if (f->literal && !f->tally.running && (result = count_literal(f, seq, st, err)) != RESULT_NONE)
 		return (result);
 	do {
-		if (s->sums->doubtful && (result = stream_sums_ready(s, err)) != STORE_OK)
+		if (s->sums->doubtful && (result = stream_sums_ready(s, err)) != RESULT_OK)
 			return (result);
 		(void)filter_begin(f);
 		result = tally_run(f, seq == 0 ? 1 : seq, st, err);
-	} while (f->epoch != s->epoch && result == STORE_OK && ++restarts < RESTARTS_MAX);
+	} while (f->epoch != s->epoch && result == RESULT_OK && ++restarts < RESTARTS_MAX);
 	return (filter_end(f, result, err));
 }

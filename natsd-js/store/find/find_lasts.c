@@ -58,11 +58,11 @@ dequeue(struct listing *x)
 	return (row);
 }
 
-static enum store_result
+static enum result
 made_again(struct err *err)
 {
 	err_set(err, "the index of the stream has to be made again");
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
 /* ---- the set of answers ---- */
@@ -152,12 +152,12 @@ last_update(void *arg, void *item, const struct change *c)
 
 static const struct census_kind lasts_kind = { sizeof(struct row), last_add, last_update };
 
-static enum store_result
+static enum result
 lasts_run(struct stream_filter *f, struct listing *x, struct err *err)
 {
-	enum store_result result = census_run(&x->census, UINT64_MAX, err);
+	enum result result = census_run(&x->census, UINT64_MAX, err);
 
-	while (result == STORE_OK && x->queue != NULL && x->answers <= x->max) {
+	while (result == RESULT_OK && x->queue != NULL && x->answers <= x->max) {
 		struct row *row = dequeue(x);
 		uint64_t seq = 0;
 
@@ -165,22 +165,22 @@ lasts_run(struct stream_filter *f, struct listing *x, struct err *err)
 			result = subject_prev(f->stream, census_text(row, sizeof(*row)), row->sum.first,
 			    row->sum.last < x->upto ? row->sum.last : x->upto, &seq, err);
 		answer(x, row, seq);
-		if (result == STORE_OK && x->queue != NULL && slice_is_over(f->began))
+		if (result == RESULT_OK && x->queue != NULL && slice_is_over(f->began))
 			result = STORE_BUSY;
 	}
 	if (x->census.failed)
 		return (store_no_memory(err));
-	if (result != STORE_ERROR && f->epoch != f->stream->epoch)
-		return (STORE_NONE);
-	return (result == STORE_BUSY && x->answers > x->max ? STORE_OK : result);
+	if (result != RESULT_ERROR && f->epoch != f->stream->epoch)
+		return (RESULT_NONE);
+	return (result == STORE_BUSY && x->answers > x->max ? RESULT_OK : result);
 }
 
-/* STORE_NONE: it has to begin again. */
-static enum store_result
+/* RESULT_NONE: it has to begin again. */
+static enum result
 lasts_slice(struct stream_filter *f, uint64_t upto, size_t max, struct stream_lasts *out,
     struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	struct listing *x;
 
 	(void)filter_begin(f);
@@ -192,9 +192,9 @@ lasts_slice(struct stream_filter *f, uint64_t upto, size_t max, struct stream_la
 	x->upto = upto;
 	x->max = max;
 	result = lasts_run(f, x, err);
-	if (result == STORE_OK && x->answers > max) {
+	if (result == RESULT_OK && x->answers > max) {
 		out->count = max + 1;
-	} else if (result == STORE_OK && x->answers > 0) {
+	} else if (result == RESULT_OK && x->answers > 0) {
 		out->seqs = reallocarray(NULL, x->answers, sizeof(*out->seqs));
 		if (out->seqs == NULL)
 			return (store_no_memory(err));
@@ -213,20 +213,20 @@ may_lack_lasts(const struct stream_filter *f, uint64_t upto, const struct stream
 	return (stream_lost_among(f->stream, f->subjects, f->count, from, upto, err) != 0);
 }
 
-enum store_result
+enum result
 stream_lasts(struct stream_filter *f, uint64_t upto, size_t max, struct stream_lasts *out,
     struct err *err)
 {
-	enum store_result result = STORE_NONE;
+	enum result result = RESULT_NONE;
 
 	*out = (struct stream_lasts){ .count = 0 };
-	for (unsigned i = 0; i < RESTARTS_MAX && result == STORE_NONE; i++)
-		if ((result = stream_sums_ready(f->stream, err)) == STORE_OK)
+	for (unsigned i = 0; i < RESTARTS_MAX && result == RESULT_NONE; i++)
+		if ((result = stream_sums_ready(f->stream, err)) == RESULT_OK)
 			result = lasts_slice(f, upto, max, out, err);
 	if (result != STORE_BUSY)
 		filter_rows_free(f);
-	result = filter_end(f, result == STORE_NONE ? made_again(err) : result, err);
-	return (result == STORE_OK && may_lack_lasts(f, upto, out, err) ? STORE_DAMAGED : result);
+	result = filter_end(f, result == RESULT_NONE ? made_again(err) : result, err);
+	return (result == RESULT_OK && may_lack_lasts(f, upto, out, err) ? RESULT_DAMAGED : result);
 }
 
 /* ---- the sums ---- */
@@ -253,7 +253,7 @@ sum_update(void *arg, void *row, const struct change *c)
 
 static const struct census_kind sums_kind = { sizeof(struct row), sum_add, sum_update };
 
-static enum store_result
+static enum result
 sums_report(struct stream_filter *f, struct listing *x, stream_subject_fn *fn, void *arg,
     struct err *err)
 {
@@ -262,42 +262,42 @@ sums_report(struct stream_filter *f, struct listing *x, stream_subject_fn *fn, v
 		struct str subject = census_text(row, sizeof(*row));
 		struct sum *sum = &row->sum;
 
-		if (sum->count > 0 && sum_settle(f->stream, subject, sum, err) != STORE_OK)
-			return (STORE_ERROR);
+		if (sum->count > 0 && sum_settle(f->stream, subject, sum, err) != RESULT_OK)
+			return (RESULT_ERROR);
 		if (sum->count > 0)
 			fn(arg, subject, &(struct filter_state){ sum->count, sum->first, sum->last });
 		if (x->queue != NULL && slice_is_over(f->began))
 			return (STORE_BUSY);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 sums_slice(struct stream_filter *f, stream_subject_fn *fn, void *arg, struct err *err)
 {
 	bool reporting = f->rows != NULL && f->rows->kind == &sums_kind && f->rows->walk == NULL;
-	enum store_result result;
+	enum result result;
 
 	if (!filter_begin(f) && reporting) {
 		err_set(err, "the stream was purged, cut or repaired while its subjects were listed");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	if ((f->rows == NULL || f->rows->kind != &sums_kind) &&
 	    filter_rows(f, &sums_kind, sizeof(struct listing)) == NULL)
 		return (store_no_memory(err));
 	result = census_run(f->rows, UINT64_MAX, err);
-	return (result != STORE_OK ? result : sums_report(f, (struct listing *)f->rows, fn, arg, err));
+	return (result != RESULT_OK ? result : sums_report(f, (struct listing *)f->rows, fn, arg, err));
 }
 
-enum store_result
+enum result
 stream_subjects(struct stream_filter *f, stream_subject_fn *fn, void *arg, struct err *err)
 {
-	enum store_result result = STORE_NONE;
+	enum result result = RESULT_NONE;
 
-	for (unsigned i = 0; i < RESTARTS_MAX && result == STORE_NONE; i++)
-		if ((result = stream_sums_ready(f->stream, err)) == STORE_OK)
+	for (unsigned i = 0; i < RESTARTS_MAX && result == RESULT_NONE; i++)
+		if ((result = stream_sums_ready(f->stream, err)) == RESULT_OK)
 			result = sums_slice(f, fn, arg, err);
 	if (result != STORE_BUSY)
 		filter_rows_free(f);
-	return (filter_end(f, result == STORE_NONE ? made_again(err) : result, err));
+	return (filter_end(f, result == RESULT_NONE ? made_again(err) : result, err));
 }

@@ -197,21 +197,21 @@ is_crowded(const struct stream_filter *f)
 	return (own > LIST_MAX && f->stream->store->find->census_rows - own > ROWS_MAX);
 }
 
-enum store_result
+enum result
 survey_run(struct stream_filter *f)
 {
 	struct survey *v = f->survey;
 	uint64_t began = steps_taken();
-	enum store_result result = census_run(&v->census, began + (v->allowance - v->used), NULL);
+	enum result result = census_run(&v->census, began + (v->allowance - v->used), NULL);
 
 	v->used += steps_taken() - began;
 	if (result == STORE_BUSY && v->used < v->allowance && !is_crowded(f) &&
 	    (v->for_tally || f->list.state != LIST_BROAD))
 		return (STORE_BUSY);
-	f->survey_cost = result == STORE_OK || v->used > f->survey_cost ? v->used : f->survey_cost;
-	if (result == STORE_OK && f->list.state == LIST_NONE)
+	f->survey_cost = result == RESULT_OK || v->used > f->survey_cost ? v->used : f->survey_cost;
+	if (result == RESULT_OK && f->list.state == LIST_NONE)
 		f->list.state = LIST_MADE;
-	return (result == STORE_OK ? STORE_OK : STORE_NONE);
+	return (result == RESULT_OK ? RESULT_OK : RESULT_NONE);
 }
 
 void
@@ -235,7 +235,7 @@ list_literals(struct stream_filter *f)
 		list_add(&f->list, f->subjects[i]);
 }
 
-enum store_result
+enum result
 list_try(struct stream_filter *f)
 {
 	uint64_t allowance = f->scanned > ALLOWANCE_FIRST ? f->scanned : ALLOWANCE_FIRST;
@@ -248,9 +248,9 @@ list_try(struct stream_filter *f)
 			survey_begin(f, 1, allowance, false);
 	}
 	if (f->survey == NULL || f->survey->for_tally)
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (survey_run(f) == STORE_BUSY)
 		return (STORE_BUSY);
 	survey_free(f);
-	return (STORE_OK);
+	return (RESULT_OK);
 }

@@ -17,16 +17,16 @@
 #define HASHES_WORTH 1024u  /* messages, to spare whose reading the open block's hashes are loaded */
 #define HASHES_PER_STEP 16u
 
-enum store_result
+enum result
 message_matches(struct stream_filter *f, struct block *b, uint32_t number, struct err *err)
 {
 	struct record r;
-	enum store_result result = block_read(b, b->first + number, &r, err);
+	enum result result = block_read(b, b->first + number, &r, err);
 
 	/* The caller learns of the damage when it loads the message. */
-	if (result == STORE_DAMAGED)
-		return (STORE_OK);
-	return (result != STORE_OK || filter_matches(f, r.subject) ? result : STORE_NONE);
+	if (result == RESULT_DAMAGED)
+		return (RESULT_OK);
+	return (result != RESULT_OK || filter_matches(f, r.subject) ? result : RESULT_NONE);
 }
 
 /* ---- candidates in a full block ---- */
@@ -192,14 +192,14 @@ candidate_prev(const struct list *l, struct candidates *k, struct block *b, uint
 	return (collected_prev(k, b, to));
 }
 
-static enum store_result
+static enum result
 look_at(struct stream_filter *f, struct block *b, uint32_t number, struct err *err)
 {
 	uint64_t began = steps_taken();
-	enum store_result result = message_matches(f, b, number, err);
+	enum result result = message_matches(f, b, number, err);
 
 	/* A list would have spared only the reading of those that do not match. */
-	f->scanned += result == STORE_NONE ? steps_taken() - began : 0;
+	f->scanned += result == RESULT_NONE ? steps_taken() - began : 0;
 	return (result);
 }
 
@@ -210,64 +210,64 @@ is_sought(const struct stream_filter *f, const struct block *b)
 	return (f->literal && (b->searched || b->contents_at != 0));
 }
 
-enum store_result
+enum result
 search_step(struct stream_filter *f, struct candidates *k, uint64_t *at, uint64_t last,
     struct err *err)
 {
 	struct stream *s = f->stream;
 	uint32_t i = block_find_index(s, *at), from, to, n = INDEX_NONE;
 	struct block *b = i < s->blocks->count && s->blocks->list[i]->first <= last ? s->blocks->list[i] : NULL;
-	enum store_result result;
+	enum result result;
 	bool sought;
 
 	if (b == NULL || b->live == 0) {
 		*at = (b == NULL || b->last > last ? last : b->last) + 1;
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	}
 	from = number_from(b, *at);
 	to = number_upto(b, last);
 	sought = is_sought(f, b);
 	result = sought ? subject_seek(b, f->subjects[0], from, false, &n, err) : block_know(b, err);
-	if (result != STORE_OK)
-		return (STORE_ERROR);
+	if (result != RESULT_OK)
+		return (RESULT_ERROR);
 	if (!sought)
 		n = candidate_next(&f->list, k, b, from, &to);
 	if (n > to) {
 		steps_take(1);
 		*at = b->first + to + 1;
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	}
-	result = sought ? STORE_OK : look_at(f, b, n, err);
-	*at = b->first + n + (result == STORE_NONE);
+	result = sought ? RESULT_OK : look_at(f, b, n, err);
+	*at = b->first + n + (result == RESULT_NONE);
 	return (result);
 }
 
-enum store_result
+enum result
 search_step_back(struct stream_filter *f, struct candidates *k, uint64_t *at, uint64_t first,
     struct err *err)
 {
 	struct stream *s = f->stream;
 	uint32_t i = block_find_index(s, *at), from, n;
-	enum store_result result;
+	enum result result;
 	struct block *b;
 
 	i += i < s->blocks->count && s->blocks->list[i]->first <= *at;
 	b = i > 0 && s->blocks->list[i - 1]->last >= first ? s->blocks->list[i - 1] : NULL;
 	if (b == NULL || b->live == 0) {
 		*at = (b == NULL || b->first < first ? first : b->first) - 1;
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	}
-	if (block_know(b, err) != STORE_OK)
-		return (STORE_ERROR);
+	if (block_know(b, err) != RESULT_OK)
+		return (RESULT_ERROR);
 	from = number_from(b, first);
 	n = candidate_prev(&f->list, k, b, &from, number_upto(b, *at));
 	if (n == INDEX_NONE || n < from) {
 		steps_take(1);
 		*at = b->first + from - 1;
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	}
 	result = look_at(f, b, n, err);
-	*at = b->first + n - (result == STORE_NONE);
+	*at = b->first + n - (result == RESULT_NONE);
 	return (result);
 }
 
@@ -340,52 +340,52 @@ skip_quiet(struct search *x, uint64_t end)
 		x->quiet_from = 0;
 }
 
-static enum store_result
+static enum result
 search_run(struct stream_filter *f, struct search *x, struct err *err)
 {
 	uint64_t last = f->stream->last_seq;
-	enum store_result result;
+	enum result result;
 	bool summed = false;
 
 	if (x->hit || (f->literal && summed_next(f, &x->at)))
-		return (STORE_OK);
+		return (RESULT_OK);
 	for (skip_quiet(x, last + 1); x->at <= last; skip_quiet(x, last + 1)) {
-		if (list_try(f) != STORE_OK)
+		if (list_try(f) != RESULT_OK)
 			return (STORE_BUSY);
 		if (!summed && !f->literal && f->list.state == LIST_MADE &&
 		    f->list.subjects <= LIST_FEW) {
 			summed = true;
 			if (summed_next(f, &x->at))
-				return (STORE_OK);
+				return (RESULT_OK);
 			continue;
 		}
 		result = search_step(f, &x->candidates, &x->at, last, err);
-		if (result != STORE_NONE)
+		if (result != RESULT_NONE)
 			return (result);
 		if (x->at <= last && slice_is_over(f->began))
 			return (STORE_BUSY);
 	}
-	return (STORE_NONE);
+	return (RESULT_NONE);
 }
 
-enum store_result
+enum result
 search_next(struct stream_filter *f, struct search *x, uint64_t from, uint64_t *seq, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	if (from < x->low || from > x->at || x->at == 0) {
 		x->low = x->at = from == 0 ? 1 : from;
 		x->hit = false;
 	}
 	result = search_run(f, x, err);
-	*seq = result == STORE_OK ? x->at : 0;
+	*seq = result == RESULT_OK ? x->at : 0;
 	if (result != STORE_BUSY) {
 		x->quiet_from = 0;
 	} else if (x->quiet_from == 0) {
 		x->quiet_from = f->stream->last_seq + 1;
 		x->quiet_to = UINT64_MAX;
 	}
-	return (result == STORE_NONE ? STORE_OK : result);
+	return (result == RESULT_NONE ? RESULT_OK : result);
 }
 
 void
@@ -403,7 +403,7 @@ search_clear(struct search *x)
 	*x = (struct search){ .at = 0 };
 }
 
-enum store_result
+enum result
 filter_next(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *err)
 {
 	const struct search *counted = &f->tally.search;
@@ -421,32 +421,32 @@ filter_next(struct stream_filter *f, uint64_t from, uint64_t *seq, struct err *e
 	return (filter_end(f, search_next(f, &f->next, from, seq, err), err));
 }
 
-static enum store_result
+static enum result
 load_next(struct stream_filter *f, uint64_t seq, bool surviving, struct store_message *m, struct err *err)
 {
 	uint64_t found, lost = 0;
-	enum store_result result = filter_next(f, seq, &found, err);
+	enum result result = filter_next(f, seq, &found, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	if (f->stream->blocks->losses.seqs.size > 0 && (!surviving || stream_awaits_repair(f->stream)))
 		lost = stream_lost_among(f->stream, f->subjects, f->count, seq, found != 0 ? found - 1 : UINT64_MAX, err);
 	if (found == 0 && lost == 0)
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	m->seq = lost != 0 ? lost : found;
-	return (lost != 0 ? STORE_DAMAGED : stream_load(f->stream, found, m, err));
+	return (lost != 0 ? RESULT_DAMAGED : stream_load(f->stream, found, m, err));
 }
 
-enum store_result
+enum result
 stream_next(struct stream_filter *f, uint64_t seq, struct store_message *m, struct err *err)
 {
 	return (load_next(f, seq, false, m, err));
 }
 
-enum store_result
+enum result
 stream_next_surviving(struct stream_filter *f, uint64_t seq, struct store_message *m, struct err *err)
 {
-	enum store_result result = load_next(f, seq, true, m, err);
+	enum result result = load_next(f, seq, true, m, err);
 
-	return (result == STORE_DAMAGED && !stream_awaits_repair(f->stream) ? store_unfinished(err) : result);
+	return (result == RESULT_DAMAGED && !stream_awaits_repair(f->stream) ? store_unfinished(err) : result);
 }

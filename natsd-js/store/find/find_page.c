@@ -69,23 +69,23 @@ row_update(void *sorted, void *row, const struct change *c)
 
 static const struct census_kind sorted_kind = { sizeof(struct row), row_add, row_update };
 
-static enum store_result
+static enum result
 sort(struct stream_filter *f, struct err *err)
 {
 	for (unsigned i = 0; i < RESTARTS_MAX; i++) {
-		enum store_result result = stream_sums_ready(f->stream, err);
+		enum result result = stream_sums_ready(f->stream, err);
 
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		(void)filter_begin(f);
 		if (f->rows == NULL && filter_rows(f, &sorted_kind, sizeof(struct sorted)) == NULL)
 			return (store_no_memory(err));
 		result = census_run(f->rows, steps_taken() + CALL_STEPS, err);
-		if (result != STORE_NONE)
+		if (result != RESULT_NONE)
 			return (result);
 	}
 	err_set(err, "the index of the stream has to be made again");
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
 /* ---- those that are kept ---- */
@@ -163,13 +163,13 @@ put_row(void *arg, struct tree_node *node)
 	return (--out->left > 0);
 }
 
-static enum store_result
+static enum result
 put_page(struct stream_filter *f, uint64_t offset, struct str behind, struct output out, uint64_t *total,
     struct err *err)
 {
 	struct page **at = page_get(f);
 	uint64_t limit = out.left;
-	enum store_result result;
+	enum result result;
 	struct steps_held held;
 	const struct tree *rows;
 
@@ -179,7 +179,7 @@ put_page(struct stream_filter *f, uint64_t offset, struct str behind, struct out
 	f = (*at)->filter;
 	(*at)->asked_at = mono_now();
 	result = sort(f, err);
-	if (result == STORE_OK) {
+	if (result == RESULT_OK) {
 		rows = &((struct sorted *)f->rows)->rows;
 		*total = tree_count(rows);
 		if (behind.n > 0)
@@ -195,14 +195,14 @@ put_page(struct stream_filter *f, uint64_t offset, struct str behind, struct out
 	return (result);
 }
 
-enum store_result
+enum result
 stream_subjects_page(struct stream_filter *f, uint64_t offset, uint64_t limit,
     void (*fn)(void *, struct str, uint64_t), void *arg, uint64_t *total, struct err *err)
 {
 	return (put_page(f, offset, STR_NONE, (struct output){ fn, arg, limit }, total, err));
 }
 
-enum store_result
+enum result
 stream_subjects_behind(struct stream_filter *f, struct str subject, uint64_t limit,
     void (*fn)(void *, struct str, uint64_t), void *arg, uint64_t *total, struct err *err)
 {

@@ -207,7 +207,7 @@ see_key(void *arg, struct str subject, bool whole, const struct sum *stored)
 	struct sum sum;
 
 	/* Only its messages have the text of a long subject. */
-	if (!whole && stream_load(w->stream, stored->last, &m, NULL) != STORE_OK)
+	if (!whole && stream_load(w->stream, stored->last, &m, NULL) != RESULT_OK)
 		return (!must_stop(w));
 	if (!whole)
 		subject = m.subject;
@@ -219,11 +219,11 @@ see_key(void *arg, struct str subject, bool whole, const struct sum *stored)
 	return (!must_stop(w));
 }
 
-static enum store_result
+static enum result
 next_keys(struct walk *w, struct level *l, struct err *err)
 {
 	struct stream *s = w->stream;
-	enum store_result result;
+	enum result result;
 
 	w->misses = 0;
 	w->misses_max = MISSES_LEAST;
@@ -231,13 +231,13 @@ next_keys(struct walk *w, struct level *l, struct err *err)
 	    SUMS_ERROR) {
 		stream_sums_damaged(s);
 		result = stream_sums_ready(s, err);
-		return (result == STORE_OK ? STORE_NONE : result);
+		return (result == RESULT_OK ? RESULT_NONE : result);
 	}
 	if (w->misses == w->misses_max && !w->failed && !bounded_reads_are_late()) {
 		sums_skip(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor);
 		enter(w, NULL);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* ---- the walk ---- */
@@ -254,7 +254,7 @@ next_phase(struct walk *w)
 		enter_prefix(w);
 }
 
-static enum store_result
+static enum result
 step(struct walk *w, struct err *err)
 {
 	struct level *l = &w->levels[w->depth - 1];
@@ -270,20 +270,20 @@ step(struct walk *w, struct err *err)
 		look_up(w, l);
 	else
 		w->depth--;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 walk_run(struct walk *w, uint64_t until, struct err *err)
 {
-	enum store_result result = stream_sums_ready(w->stream, err);
+	enum result result = stream_sums_ready(w->stream, err);
 
 	if (w->phase == WALK_NEW)
 		w->epoch = w->stream->epoch;
 	w->began = steps_taken();
 	w->until = until;
 	w->stopped = false;
-	while (result == STORE_OK && w->phase != WALK_ENDED && !must_stop(w)) {
+	while (result == RESULT_OK && w->phase != WALK_ENDED && !must_stop(w)) {
 		if (w->depth == 0)
 			next_phase(w);
 		else
@@ -291,13 +291,13 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 	}
 	if (bounded_reads_are_late()) /* subjects may have been passed over */
 		return (read_is_late(err));
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	if (w->failed)
 		return (store_no_memory(err));
 	if (w->epoch != w->stream->epoch)
-		return (STORE_NONE);
-	return (w->phase == WALK_ENDED ? STORE_OK : STORE_BUSY);
+		return (RESULT_NONE);
+	return (w->phase == WALK_ENDED ? RESULT_OK : STORE_BUSY);
 }
 
 struct walk *

@@ -140,19 +140,19 @@ count_record(void *arg, const struct record *r, uint32_t offset)
 }
 
 /* The rest of the block at once, whatever its damage. */
-static enum store_result
+static enum result
 count_block(struct block *b, struct err *err)
 {
 	struct counting c = { .b = b };
 	struct stream *s = b->stream;
 	struct steps_held held = steps_hold();
-	enum store_result result = block_know(b, err);
+	enum result result = block_know(b, err);
 
 	s->sums->recount.block = 0;
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = block_scan(b, count_record, &c, NULL, err);
 	/* The others are reported as lost.  They were not counted, so the recount goes on. */
-	if (result == STORE_OK && c.found < b->live) {
+	if (result == RESULT_OK && c.found < b->live) {
 		struct recount progress = s->sums->recount;
 
 		result = block_verify(b, err);
@@ -160,15 +160,15 @@ count_block(struct block *b, struct err *err)
 	}
 	steps_take(c.found);
 	steps_release(held);
-	if (result != STORE_OK)
-		return (STORE_ERROR);
+	if (result != RESULT_OK)
+		return (RESULT_ERROR);
 	b->bytes = c.bytes;
 	s->sums->recount.next = b->last + 1;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* Within a turn: message by message, until the slice ends. */
-static enum store_result
+static enum result
 count_some(struct block *b, struct err *err)
 {
 	struct stream *s = b->stream;
@@ -177,7 +177,7 @@ count_some(struct block *b, struct err *err)
 	uint32_t n = rc->next > b->first ? (uint32_t)(rc->next - b->first) : 0;
 	struct record r;
 
-	if (steps_slice() == 0 || (n > 0 && rc->block != b->number) || block_know(b, NULL) != STORE_OK)
+	if (steps_slice() == 0 || (n > 0 && rc->block != b->number) || block_know(b, NULL) != RESULT_OK)
 		return (count_block(b, err));
 	if (n == 0) {
 		rc->block = b->number;
@@ -185,15 +185,15 @@ count_some(struct block *b, struct err *err)
 	}
 	for (; (n = block_live_next(b, n)) != INDEX_NONE; n++) {
 		if (slice_is_over(began))
-			return (STORE_OK);
-		if (block_read(b, b->first + n, &r, NULL) != STORE_OK || count_message(s, &r) != 0)
+			return (RESULT_OK);
+		if (block_read(b, b->first + n, &r, NULL) != RESULT_OK || count_message(s, &r) != 0)
 			return (count_block(b, err));
 		rc->block_bytes += stream_counts_record(s, &r);
 		steps_take(COUNT_STEPS);
 	}
 	b->bytes = rc->block_bytes;
 	rc->next = b->last + 1;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static void
@@ -230,17 +230,17 @@ next_block(const struct stream *s)
 	return (NULL);
 }
 
-static enum store_result
+static enum result
 fail_block(struct stream *s)
 {
 	if (bounded_reads_are_late()) /* it is repeated */
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	s->sums->recount.unreadable = true;
 	store_want_retry(s->store);
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
-static enum store_result
+static enum result
 count_on(struct stream *s, struct err *err)
 {
 	struct block *b;
@@ -256,13 +256,13 @@ count_on(struct stream *s, struct err *err)
 			begin(s);
 		if ((b = next_block(s)) == NULL)
 			end(s);
-		else if (count_some(b, err) != STORE_OK)
+		else if (count_some(b, err) != RESULT_OK)
 			return (fail_block(s));
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 recount_slice(struct stream *s, struct err *err)
 {
 	if (steps_slice() == 0)
@@ -270,13 +270,13 @@ recount_slice(struct stream *s, struct err *err)
 	return (waits_for_checkpoint(s) ? store_unfinished(err) : count_on(s, err));
 }
 
-enum store_result
+enum result
 recount_await(struct stream *s, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	if (!s->sums->doubtful)
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (!steps_in_turn() || !bounded_reads_apply()) {
 		disk_may_wait(s->sums->doubtful);
 		STEPS_UNIT(result = count_on(s, err));
@@ -288,11 +288,11 @@ recount_await(struct stream *s, struct err *err)
 	return (store_unfinished(err));
 }
 
-enum store_result
+enum result
 recount_failure(struct err *err)
 {
 	err_set(err, "the subjects cannot be counted, since a block cannot be read");
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
 /* ---- in each turn ---- */

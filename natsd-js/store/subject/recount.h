@@ -37,15 +37,15 @@ void recount_missed(struct stream *, uint64_t seq);
 bool recount_is_deferred(const struct stream *);
 
 /*
- * recount_slice - STORE_OK: the sums are right.  STORE_BUSY, STORE_ERROR.  Outside a turn it does all that is left.
+ * recount_slice - RESULT_OK: the sums are right.  STORE_BUSY, RESULT_ERROR.  Outside a turn it does all that is left.
  * recount_await - for a lookup.  Within a turn and bounded reads it counts nothing, and with STORE_BUSY those reads
  *	are late.  Elsewhere it does all that is left, which test builds forbid on a thread that has turns.
  * recount_retry - recounts that a failed read has stopped go on.
  * recount_tend - in each turn: a slice for the streams that need one, the smallest first.
  */
-enum store_result recount_slice(struct stream *, struct err *);
-enum store_result recount_await(struct stream *, struct err *);
-enum store_result recount_failure(struct err *); /* STORE_ERROR, for a lookup while a block is unreadable */
+enum result recount_slice(struct stream *, struct err *);
+enum result recount_await(struct stream *, struct err *);
+enum result recount_failure(struct err *); /* RESULT_ERROR, for a lookup while a block is unreadable */
 void recount_retry(struct store *);
 void recount_tend(struct store *);
 

@@ -58,7 +58,7 @@ stream_sums_open(struct stream *s, struct err *err)
 		recount_request(s);
 		if (s->messages > store->options.recount_at_open || steps_in_turn())
 			return (0);
-		return (recount_slice(s, err) == STORE_OK ? 0 : -1);
+		return (recount_slice(s, err) == RESULT_OK ? 0 : -1);
 	}
 	s->sums->commit = p.commit;
 	s->sums->subjects.count = p.subjects;
@@ -187,27 +187,27 @@ stream_sums_count(struct stream *s)
 	return (s->sums->subjects.count);
 }
 
-enum store_result
+enum result
 stream_sums_ready(struct stream *s, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	if (stream_is_offline(s))
 		return (stream_ready(s, err));
 	do {
-		if (s->sums->doubtful && (result = recount_slice(s, err)) != STORE_OK)
+		if (s->sums->doubtful && (result = recount_slice(s, err)) != RESULT_OK)
 			return (result);
 		catch_up_all(s);
 	} while (s->sums->doubtful);
 	return (stream_sums_answered(s, err));
 }
 
-enum store_result
+enum result
 stream_sums_answered(const struct stream *s, struct err *err)
 {
 	if (bounded_reads_are_late())
 		return (read_is_late(err));
-	return (s->sums->doubtful ? recount_failure(err) : STORE_OK);
+	return (s->sums->doubtful ? recount_failure(err) : RESULT_OK);
 }
 
 static struct subject_sum *
@@ -251,7 +251,7 @@ stream_sum(struct stream *s, struct str subject)
 
 	disk_may_read(true);
 	do {
-		if (s->sums->doubtful && (s->store->replaying || recount_await(s, NULL) != STORE_OK))
+		if (s->sums->doubtful && (s->store->replaying || recount_await(s, NULL) != RESULT_OK))
 			return (NULL);
 		sum = find(s, subject);
 	} while (s->sums->doubtful);
@@ -265,7 +265,7 @@ stream_sum_get(struct stream *s, struct str subject)
 	bool added, late;
 
 	do {
-		if (s->sums->doubtful && (recount_is_deferred(s) || recount_await(s, NULL) != STORE_OK))
+		if (s->sums->doubtful && (recount_is_deferred(s) || recount_await(s, NULL) != RESULT_OK))
 			return (NULL);
 		bounded_reads_begin();
 		sum = find(s, subject);
@@ -296,7 +296,7 @@ stream_sum_look(struct stream *s, struct str subject, struct sum *sum)
 
 	disk_may_read(true);
 	do {
-		if (s->sums->doubtful && recount_await(s, NULL) != STORE_OK)
+		if (s->sums->doubtful && recount_await(s, NULL) != RESULT_OK)
 			return (false);
 		found = look(s, subject, sum);
 	} while (s->sums->doubtful);

@@ -54,7 +54,7 @@ struct sums_job { /* the part of one stream in a checkpoint */
 
 /* stream_sum - of a subject that has messages; NULL.  stream_sum_get - also when it has none; NULL:
  * no memory.  Both until the next of these calls.
- * "No messages" says nothing unless stream_sums_answered() is STORE_OK.  stream_sum_get bounds its own wait, and then
+ * "No messages" says nothing unless stream_sums_answered() is RESULT_OK.  stream_sum_get bounds its own wait, and then
  * gives a sum that is behind; it also gives NULL when it has caused a recount that is deferred. */
 struct subject_sum *stream_sum(struct stream *, struct str subject);
 struct subject_sum *stream_sum_get(struct stream *, struct str subject);
@@ -68,10 +68,10 @@ uint64_t stream_sums_count(struct stream *);
 /* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
  * pushes out nothing that is written.  false: it has no messages. */
 bool stream_sum_look(struct stream *, struct str subject, struct sum *);
-/* stream_sums_answered - after lookups; STORE_ERROR: a read is late, or the sums are not right. */
-enum store_result stream_sums_answered(const struct stream *, struct err *);
+/* stream_sums_answered - after lookups; RESULT_ERROR: a read is late, or the sums are not right. */
+enum result stream_sums_answered(const struct stream *, struct err *);
 /* stream_sums_ready - they are right, and none is behind; STORE_BUSY: a recount is unfinished. */
-enum store_result stream_sums_ready(struct stream *, struct err *);
+enum result stream_sums_ready(struct stream *, struct err *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_cut(struct stream *, struct sums_job *);  /* -1: no memory */
 void stream_sums_landed(struct stream *, const struct sums_job *, bool failed);
