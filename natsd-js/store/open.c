@@ -372,21 +372,21 @@ int
 store_close(struct store *store, struct err *err)
 {
 	struct store_shared *shared = store->shared;
-	enum store_result result = STORE_OK, one;
+	enum result result = RESULT_OK, one;
 	struct err why = { .sys = 0 };
 
 	for (unsigned i = 0; i < shared->count; i++) {
 		/* Which ones were used last is of interest to the next life. */
 		shared->owners[i]->catalogue_dirty |= shared->owners[i]->options.later;
 		do {
-			one = store_checkpoint(shared->owners[i], result == STORE_OK ? &why : NULL);
-		} while (one == STORE_OK && index_waits(shared->owners[i]));
-		result = result == STORE_OK ? one : result;
+			one = store_checkpoint(shared->owners[i], result == RESULT_OK ? &why : NULL);
+		} while (one == RESULT_OK && index_waits(shared->owners[i]));
+		result = result == RESULT_OK ? one : result;
 	}
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		journal_settle(store->journal);
 	else if (err != NULL)
 		*err = why;
 	store_abandon(store);
-	return (result == STORE_OK ? 0 : -1);
+	return (result == RESULT_OK ? 0 : -1);
 }

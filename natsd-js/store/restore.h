@@ -25,20 +25,20 @@ struct restore;
 
 /*
  * restore_begin - account and name are those of the config, also when the snapshot has others; with
- *	created 0 that of the snapshot.  STORE_ERROR: there is a stream of that name; STORE_BUSY,
- *	STORE_FULL as for stream_create.
+ *	created 0 that of the snapshot.  RESULT_ERROR: there is a stream of that name; STORE_BUSY,
+ *	RESULT_FULL as for stream_create.
  * restore_write - *taken of the n bytes were used.  STORE_BUSY: all but those again, after turns of
- *	the store; STORE_ERROR: what they say is wrong, and *err where; nothing more is taken.
+ *	the store; RESULT_ERROR: what they say is wrong, and *err where; nothing more is taken.
  * restore_end - the stream is there: *restore is freed.  STORE_BUSY: again after turns of the
- *	store, which writes its files; STORE_FULL, STORE_ERROR: not all was written, or they cannot
+ *	store, which writes its files; RESULT_FULL, RESULT_ERROR: not all was written, or they cannot
  *	be, or the name is taken; it may be tried again, or given up.
  * restore_abandon - nothing of it is left; NULL is fine.  Before its store is closed.
  */
-enum store_result restore_begin(struct store *, const struct stream_identity *, struct restore **,
+enum result restore_begin(struct store *, const struct stream_identity *, struct restore **,
     struct err *);
-enum store_result restore_write(struct restore *, const void *, size_t n, size_t *taken,
+enum result restore_write(struct restore *, const void *, size_t n, size_t *taken,
     struct err *);
-enum store_result restore_end(struct restore **, struct stream **, struct err *);
+enum result restore_end(struct restore **, struct stream **, struct err *);
 void restore_abandon(struct restore *);
 
 /*
@@ -51,7 +51,7 @@ void restore_abandon(struct restore *);
  *	created: replaces that of restore_begin, unless 0.
  * restore_stream - the hidden stream: for reading, stream_put and stream_compress.
  */
-enum store_result restore_ready(struct restore *, struct err *);
+enum result restore_ready(struct restore *, struct err *);
 int restore_message(struct restore *, const struct store_message *, struct err *);
 int restore_remove(struct restore *, uint64_t first, uint64_t last, struct err *);
 int restore_complete(struct restore *, int64_t created, uint64_t last_seq, int64_t last_time,

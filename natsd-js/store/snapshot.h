@@ -3,7 +3,7 @@
  * section 7) while the stream goes on.
  *
  *	snapshot_begin(stream, &snap, &err);
- *	while (snapshot_read(snap, buf, sizeof(buf), &n, &err) == STORE_OK && n > 0)
+ *	while (snapshot_read(snap, buf, sizeof(buf), &n, &err) == RESULT_OK && n > 0)
  *		...
  *	snapshot_end(snap);
  *
@@ -34,23 +34,23 @@ struct snapshot_info {
 };
 
 /*
- * snapshot_begin - STORE_ERROR: the stream is offline, its ids cannot be read, or no memory.
+ * snapshot_begin - RESULT_ERROR: the stream is offline, its ids cannot be read, or no memory.
  *	It copies all ids and holds all keys at once.
  * snapshot_begin_messages - without ids and small state; costs by the blocks.
  * snapshot_read - up to `room` bytes (at least 1), fewer when the slice of steps is over;
- *	*n is 0 behind the end only.  STORE_NONE: the
- *	stream was deleted meanwhile, or its store closed; STORE_ERROR: a block could not be read,
+ *	*n is 0 behind the end only.  RESULT_NONE: the
+ *	stream was deleted meanwhile, or its store closed; RESULT_ERROR: a block could not be read,
  *	which can be tried again.  In both cases nothing was put into buf.
  * snapshot_end - also after its store was closed; NULL is fine.
  */
-enum store_result snapshot_begin(struct stream *, struct snapshot **, struct err *);
-enum store_result snapshot_begin_messages(struct stream *, struct snapshot **, struct err *);
+enum result snapshot_begin(struct stream *, struct snapshot **, struct err *);
+enum result snapshot_begin_messages(struct stream *, struct snapshot **, struct err *);
 void snapshot_info(const struct snapshot *, struct snapshot_info *);
-enum store_result snapshot_read(struct snapshot *, void *buf, size_t room, size_t *n, struct err *);
+enum result snapshot_read(struct snapshot *, void *buf, size_t room, size_t *n, struct err *);
 void snapshot_end(struct snapshot *);
 
 /* snapshot_next - instead of snapshot_read: the next message, borrowed.  Damaged ones are left out.
- * STORE_NONE: that was all; STORE_ERROR: the stream is gone, a block cannot be read, or a loss awaits repair. */
-enum store_result snapshot_next(struct snapshot *, struct store_message *, struct err *);
+ * RESULT_NONE: that was all; RESULT_ERROR: the stream is gone, a block cannot be read, or a loss awaits repair. */
+enum result snapshot_next(struct snapshot *, struct store_message *, struct err *);
 
 #endif

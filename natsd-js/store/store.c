@@ -28,12 +28,12 @@ store_options_default(void)
 	    .done = DOORBELL_NONE });
 }
 
-enum store_result
+enum result
 stream_create(struct store *store, const struct stream_identity *c, struct stream **stream,
     struct err *err)
 {
 	size_t n = 8 + 8 + 2 + c->account.n + 2 + c->name.n;
-	enum store_result result;
+	enum result result;
 	struct stream *s;
 	struct wr out;
 	uint8_t *p;
@@ -42,14 +42,14 @@ stream_create(struct store *store, const struct stream_identity *c, struct strea
 	if (c->account.n > UINT16_MAX || c->name.n > UINT16_MAX || c->name.n == 0 ||
 	    stream_find(store, c->account, c->name) != NULL) {
 		err_set(err, "a stream of this name is there, or cannot be");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	s = stream_new(store, store_uid_make(store), c->created, c->account, c->name);
 	if (s == NULL || (c->first_seq > 1 && stream_apply_advance(s, c->first_seq - 1) != 0)) {
 		if (s != NULL)
 			stream_free(s);
 		err_set(err, "out of memory");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	p = store_begin(s, n, true, &result, err);
 	if (p == NULL) {
@@ -65,25 +65,25 @@ stream_create(struct store *store, const struct stream_identity *c, struct strea
 	store->catalogue_dirty = true;
 	store->checkpoint->created++;
 	*stream = s;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_delete(struct stream *s, struct err *err)
 {
 	struct store *store = s->store;
-	enum store_result result = store_begin_delete(s, err);
+	enum result result = store_begin_delete(s, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	if (store_dead_add(store, s->uid, false) != 0) {
 		err_set(err, "out of memory");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	store_end(s, STORE_J_DELETE, 0);
 	store->catalogue_dirty = true;
 	stream_free(s);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 bool

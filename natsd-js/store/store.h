@@ -17,7 +17,7 @@
  * "sliced" returns STORE_BUSY once the slice is used up: call it again with the same arguments in a
  * later turn.  It keeps its progress, in the filter where it has one and else in the stream, and each
  * call makes some; work of a few dozen steps is always finished.  The answer is exact as of the call
- * that returns STORE_OK, whatever was appended or removed in between, and writes do not keep it from
+ * that returns RESULT_OK, whatever was appended or removed in between, and writes do not keep it from
  * coming.  Outside a turn nothing is sliced for want of steps.  No other call returns STORE_BUSY because
  * of steps: those for one sequence, time or literal subject cost at most by the blocks they pass.
  *
@@ -101,8 +101,8 @@ void store_options_fit_memory(struct store_options *, uint64_t overhead);
  */
 #define STORE_TRY(call) (bounded_reads_begin(), store_tried(call))
 
-static inline enum store_result
-store_tried(enum store_result result)
+static inline enum result
+store_tried(enum result result)
 {
 	return (bounded_reads_end() ? STORE_BUSY : result);
 }
@@ -155,8 +155,8 @@ void store_run_here(struct store *);
 bool store_is_light(struct store *);
 uint64_t store_done(struct store *);
 enum journal_ran store_run(struct store *);
-/* store_wait - until all that was submitted is done; STORE_ERROR when the journal fails. */
-enum store_result store_wait(struct store *, struct err *);
+/* store_wait - until all that was submitted is done; RESULT_ERROR when the journal fails. */
+enum result store_wait(struct store *, struct err *);
 
 /* store_replayed_refusal - its journal had a large message that an earlier release took back. */
 bool store_replayed_refusal(const struct store *);
@@ -249,14 +249,14 @@ bool store_admit_removal(struct store *);
  *	publishers run out of write cache meanwhile.
  * store_checkpoint - a whole one, waited for.  A stream whose files cannot be written is fenced,
  *	and keeps its records in memory and in the journal; the next checkpoint tries again.
- *	STORE_OK; STORE_FULL, STORE_ERROR: some are left.
+ *	RESULT_OK; RESULT_FULL, RESULT_ERROR: some are left.
  */
 void store_turn(struct store *, struct mono now);
 void store_tend(struct store *, struct mono now);
 bool store_creations_wait(const struct store *);
 bool store_wants_checkpoint(const struct store *);
 bool store_has_slices(const struct store *);
-enum store_result store_checkpoint(struct store *, struct err *);
+enum result store_checkpoint(struct store *, struct err *);
 
 /* ---- streams ---- */
 
@@ -267,12 +267,12 @@ struct stream_identity { /* what stays the same all its life */
 };
 #define STORE_SEQ_MAX (UINT64_MAX - 1) /* the last one there can be: one behind it must be a number, too */
 
-/* stream_create - STORE_ERROR when there is one of that name.  Durable with its ticket. */
-enum store_result stream_create(struct store *, const struct stream_identity *, struct stream **,
+/* stream_create - RESULT_ERROR when there is one of that name.  Durable with its ticket. */
+enum result stream_create(struct store *, const struct stream_identity *, struct stream **,
     struct err *);
 struct stream *stream_find(struct store *, struct str account, struct str name);
 /* stream_delete - the stream is gone at once, and for good with its ticket; frees it. */
-enum store_result stream_delete(struct stream *, struct err *);
+enum result stream_delete(struct stream *, struct err *);
 /* stream_each - all streams, in no order; return false to stop.  fn may not create or delete. */
 void stream_each(struct store *, bool (*fn)(void *, struct stream *), void *arg);
 
@@ -282,7 +282,7 @@ struct str stream_name(const struct stream *);
 int64_t stream_created(const struct stream *);
 /* stream_fenced - why it takes no messages; NULL: it does.  Its files could not be written, which
  * the next checkpoint tries again, or not be read when the store was opened: then it is offline, its
- * files are left alone, and whoever asks it for anything hears STORE_ERROR and this reason: what it holds
+ * files are left alone, and whoever asks it for anything hears RESULT_ERROR and this reason: what it holds
  * is not known, which is not the same as nothing. */
 const char *stream_fenced(const struct stream *);
 
@@ -316,7 +316,7 @@ void stream_compress(struct stream *, bool);
 
 /*
  * Losses.  A message that the medium has damaged is *lost*, also after a restart, until a removal or a truncation
- * covers its sequence.  A read or search whose answer might have been that message returns STORE_DAMAGED.  Counts
+ * covers its sequence.  A read or search whose answer might have been that message returns RESULT_DAMAGED.  Counts
  * are of the surviving messages.
  */
 enum loss_outlook {
@@ -414,38 +414,38 @@ uint64_t store_message_bytes(const struct store_message *);
 
 /*
  * stream_append - stores the message as the next sequence, which it fills in.  It keeps its time, even
- *	one before that of the last message.  STORE_BUSY, STORE_FULL, STORE_ERROR: nothing
- *	happened.  After STORE_OK the message shares the fate of its commit.
+ *	one before that of the last message.  STORE_BUSY, RESULT_FULL, RESULT_ERROR: nothing
+ *	happened.  After RESULT_OK the message shares the fate of its commit.
  * stream_advance - sequences up to `last`, at most STORE_SEQ_MAX, are used up without a message.
  */
-enum store_result stream_append(struct stream *, struct store_message *, struct err *);
-enum store_result stream_advance(struct stream *, uint64_t last, struct err *);
+enum result stream_append(struct stream *, struct store_message *, struct err *);
+enum result stream_advance(struct stream *, uint64_t last, struct err *);
 
 /* stream_can_take - before messages that count only together, of these bytes and with so many ids.
- * After STORE_OK and a first one that was stored, none of them is refused as STORE_FULL. */
-enum store_result stream_can_take(struct stream *, size_t bytes, size_t ids, struct err *);
+ * After RESULT_OK and a first one that was stored, none of them is refused as RESULT_FULL. */
+enum result stream_can_take(struct stream *, size_t bytes, size_t ids, struct err *);
 
-enum store_result stream_load(struct stream *, uint64_t seq, struct store_message *, struct err *);
+enum result stream_load(struct stream *, uint64_t seq, struct store_message *, struct err *);
 
 /* stream_next_run - the first sequences in a row, from seq on, that all hold a message.  The next run
  * may follow without a gap.  The loss of a replica counts as a message, so that no copy takes it for a removal. */
-enum store_result stream_next_run(struct stream *, uint64_t seq, uint64_t *first, uint64_t *last,
+enum result stream_next_run(struct stream *, uint64_t seq, uint64_t *first, uint64_t *last,
     struct err *);
 
 /* stream_count_range - how many messages there are in first..last; costs by its blocks. */
-enum store_result stream_count_range(struct stream *, uint64_t first, uint64_t last, uint64_t *n,
+enum result stream_count_range(struct stream *, uint64_t first, uint64_t last, uint64_t *n,
     struct err *);
 
 /* ---- removal: durable with its ticket; a sequence is never used again ---- */
 
-enum store_result stream_remove(struct stream *, uint64_t seq, struct err *);
+enum result stream_remove(struct stream *, uint64_t seq, struct err *);
 
 /*
  * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The
  *	removal is durable with its ticket, the erasure when stream_is_erased(*cut).
  * store_cuts - the last checkpoint that has succeeded, except for fenced streams.
  */
-enum store_result stream_erase(struct stream *, uint64_t seq, uint64_t *cut, struct err *);
+enum result stream_erase(struct stream *, uint64_t seq, uint64_t *cut, struct err *);
 bool stream_is_erased(const struct stream *, uint64_t cut);
 uint64_t store_cuts(const struct store *);
 /* store_cut_soon - asks for a checkpoint; returns the cut that covers every erasure so far. */
@@ -453,7 +453,7 @@ uint64_t store_cut_soon(struct store *);
 
 /* stream_truncate - everything above `last` goes, and those sequences will be used again: for a
  * replicated log.  Sliced, from the end. */
-enum store_result stream_truncate(struct stream *, uint64_t last, struct err *);
+enum result stream_truncate(struct stream *, uint64_t last, struct err *);
 
 /*
  * stream_purge_all - everything; first becomes last + 1.
@@ -463,12 +463,12 @@ enum store_result stream_truncate(struct stream *, uint64_t last, struct err *);
  * stream_purge_filter - what matches: below seq (0: any), and all but the newest `keep`.
  * *purged is how many went in this call.  STORE_BUSY: some of the work is done, ask again.
  */
-enum store_result stream_purge_all(struct stream *, uint64_t *purged, struct err *);
-enum store_result stream_purge_below(struct stream *, uint64_t seq, uint64_t *purged,
+enum result stream_purge_all(struct stream *, uint64_t *purged, struct err *);
+enum result stream_purge_below(struct stream *, uint64_t seq, uint64_t *purged,
     struct err *);
-enum store_result stream_purge_keep(struct stream *, uint64_t keep, uint64_t *purged,
+enum result stream_purge_keep(struct stream *, uint64_t keep, uint64_t *purged,
     struct err *);
-enum store_result stream_purge_filter(struct stream *, struct str filter, uint64_t seq,
+enum result stream_purge_filter(struct stream *, struct str filter, uint64_t seq,
     uint64_t keep, uint64_t *purged, struct err *);
 
 /* ---- limits: functions that the owner asks ---- */
@@ -490,7 +490,7 @@ const char *stream_admits(struct stream *, const struct stream_limits *,
  *	limit per subject.  `subject` limits that to this one (NULL: all).
  * STORE_BUSY: some is left, ask again after a submit.
  */
-enum store_result stream_enforce(struct stream *, const struct stream_limits *,
+enum result stream_enforce(struct stream *, const struct stream_limits *,
     const struct str *subject, struct err *);
 
 /* stream_misses_limit - stream_enforce has passed over a subject that it could not count. */
@@ -517,14 +517,14 @@ void stream_max_age(struct stream *, int64_t ns, int64_t now);
 void store_see_clock(struct store *, int64_t now);
 void store_due(struct store *, struct mono now, void (*fn)(void *, struct stream *), void *arg);
 bool store_due_next(const struct store *, struct mono *when);
-enum store_result stream_expire(struct stream *, int64_t now,
+enum result stream_expire(struct stream *, int64_t now,
     bool (*may)(void *, const struct store_message *, enum removal, bool last), void *arg,
     struct err *);
 
 /* The two halves of stream_expire, for copies that must remove the same messages.
  * stream_expiry_time - `now`, as far as the clock is believed. */
 int64_t stream_expiry_time(struct stream *, int64_t now);
-enum store_result stream_expire_at(struct stream *, int64_t time,
+enum result stream_expire_at(struct stream *, int64_t time,
     bool (*may)(void *, const struct store_message *, enum removal, bool last), void *arg,
     struct err *);
 
@@ -545,14 +545,14 @@ bool stream_expiry_is_due(struct stream *, int64_t now);
  * stream_ids - the window in ns; 0: none are kept, and those that were are forgotten.  For this life
  *	of the store: said again after it is opened; until then everything is known.  Said again
  *	now and then it gives memory back.
- * stream_id - STORE_OK: known, *seq is that of the message.  STORE_NONE: not.  STORE_ERROR: its
+ * stream_id - RESULT_OK: known, *seq is that of the message.  RESULT_NONE: not.  RESULT_ERROR: its
  *	files cannot be read.
  * stream_id_put - of a message that was not stored; results as for stream_append.
  */
 void stream_ids(struct stream *, int64_t window, int64_t now);
-enum store_result stream_id(struct stream *, struct str id, int64_t now, uint64_t *seq,
+enum result stream_id(struct stream *, struct str id, int64_t now, uint64_t *seq,
     struct err *);
-enum store_result stream_id_put(struct stream *, struct str id, uint64_t seq, int64_t time,
+enum result stream_id_put(struct stream *, struct str id, uint64_t seq, int64_t time,
     struct err *);
 
 /*
@@ -568,8 +568,8 @@ struct id_cursor {
 };
 struct rd;
 struct wr;
-enum store_result stream_ids_export(struct stream *, struct id_cursor *, struct wr *, struct err *);
-enum store_result stream_id_import(struct stream *, struct rd *, struct err *);
+enum result stream_ids_export(struct stream *, struct id_cursor *, struct wr *, struct err *);
+enum result stream_id_import(struct stream *, struct rd *, struct err *);
 
 /* ---- looking up ---- */
 
@@ -592,22 +592,22 @@ void stream_filter_rest(struct stream_filter *, uint64_t most);
 struct str stream_pattern(const struct stream *);
 
 /* stream_next - the first message at or after seq that matches.  Sliced, unless the filter is empty.
- *	With STORE_DAMAGED, the message has only the lost sequence.
+ *	With RESULT_DAMAGED, the message has only the lost sequence.
  * stream_last - the last message of a literal subject, at or below `upto` (UINT64_MAX: any). */
-enum store_result stream_next(struct stream_filter *, uint64_t seq, struct store_message *,
+enum result stream_next(struct stream_filter *, uint64_t seq, struct store_message *,
     struct err *);
-enum store_result stream_last(struct stream *, struct str subject, uint64_t upto,
+enum result stream_last(struct stream *, struct str subject, uint64_t upto,
     struct store_message *, struct err *);
 
 /* For a reader that must not wait for ever: as stream_next and stream_load, but a loss that awaits no repair counts as
  * a removal.  The search that finds such a loss returns STORE_BUSY. */
-enum store_result stream_next_surviving(struct stream_filter *, uint64_t seq, struct store_message *, struct err *);
-enum store_result stream_load_surviving(struct stream *, uint64_t seq, struct store_message *, struct err *);
+enum result stream_next_surviving(struct stream_filter *, uint64_t seq, struct store_message *, struct err *);
+enum result stream_load_surviving(struct stream *, uint64_t seq, struct store_message *, struct err *);
 
 /*
  * stream_lasts - the sequence of the last message at or below `upto` of each subject that matches, in
  *	rising order.  With more than `max` (SIZE_MAX: any number), count is max + 1 and seqs NULL.  Sliced.
- *	With STORE_DAMAGED the list is that of the surviving messages.
+ *	With RESULT_DAMAGED the list is that of the surviving messages.
  * stream_at_time - the first sequence of a message that is not older than `time`; last + 1: none.
  *	A message from the future counts as older if the clock was corrected before `time`.
  */
@@ -615,9 +615,9 @@ struct stream_lasts {
 	uint64_t *seqs; /* the caller's to free(); NULL: none */
 	size_t count;
 };
-enum store_result stream_lasts(struct stream_filter *, uint64_t upto, size_t max,
+enum result stream_lasts(struct stream_filter *, uint64_t upto, size_t max,
     struct stream_lasts *, struct err *);
-enum store_result stream_at_time(struct stream *, int64_t time, uint64_t *seq, struct err *);
+enum result stream_at_time(struct stream *, int64_t time, uint64_t *seq, struct err *);
 
 struct filter_state {
 	uint64_t messages, first_seq, last_seq; /* 0, 0, 0: none */
@@ -628,31 +628,31 @@ struct filter_state {
  *	nearest of: the first message, the last one, and the seq of the filter's previous count.  seq may
  *	also rise while the count is unfinished.
  */
-enum store_result stream_filtered(struct stream_filter *, uint64_t seq, struct filter_state *,
+enum result stream_filtered(struct stream_filter *, uint64_t seq, struct filter_state *,
     struct err *);
 
 /* stream_subjects - each subject that matches, once, with its sums at that moment; in no order.  Sliced;
  * fn is called in the last slices, and subjects that appear during those are left out. */
 typedef void stream_subject_fn(void *arg, struct str subject, const struct filter_state *);
-enum store_result stream_subjects(struct stream_filter *, stream_subject_fn *, void *arg,
+enum result stream_subjects(struct stream_filter *, stream_subject_fn *, void *arg,
     struct err *);
 
 /* stream_subjects_page - the subjects that match, sorted by their bytes: at most `limit`, after the first
  * `offset`.  *total, how many match, is set before fn is called.  Sliced, also outside a turn; fn is
- * called only by the call that returns STORE_OK.  The store keeps the listing for five seconds, for any
+ * called only by the call that returns RESULT_OK.  The store keeps the listing for five seconds, for any
  * filter of the same subjects, unless a page came back short. */
-enum store_result stream_subjects_page(struct stream_filter *, uint64_t offset, uint64_t limit,
+enum result stream_subjects_page(struct stream_filter *, uint64_t offset, uint64_t limit,
     void (*fn)(void *, struct str subject, uint64_t messages), void *arg, uint64_t *total,
     struct err *);
 
 /* stream_subjects_behind - the same, for the page that follows a subject, whatever has changed before it. */
-enum store_result stream_subjects_behind(struct stream_filter *, struct str subject, uint64_t limit,
+enum result stream_subjects_behind(struct stream_filter *, struct str subject, uint64_t limit,
     void (*fn)(void *, struct str subject, uint64_t messages), void *arg, uint64_t *total,
     struct err *);
 
 /* stream_digest - of the messages in first..last: the same on each store that has the same ones.
- * STORE_DAMAGED: some cannot be read.  Sliced; eight ranges of a stream may be unfinished at once. */
-enum store_result stream_digest(struct stream *, uint64_t first, uint64_t last, uint64_t *digest,
+ * RESULT_DAMAGED: some cannot be read.  Sliced; eight ranges of a stream may be unfinished at once. */
+enum result stream_digest(struct stream *, uint64_t first, uint64_t last, uint64_t *digest,
     struct err *);
 
 /* ---- small state: what stands beside the messages ---- */
@@ -661,10 +661,10 @@ enum store_result stream_digest(struct stream *, uint64_t first, uint64_t last, 
 #define SMALL_VALUE_MAX (4u << 20)
 
 /* stream_put - durable with its ticket, in one commit with the messages of the turn.  STORE_BUSY as
- * above.  stream_get - borrowed; STORE_ERROR: the stream is offline.  stream_unset - the key is gone. */
-enum store_result stream_put(struct stream *, struct str key, struct str value, struct err *);
-enum store_result stream_unset(struct stream *, struct str key, struct err *);
-enum store_result stream_get(struct stream *, struct str key, struct str *value);
+ * above.  stream_get - borrowed; RESULT_ERROR: the stream is offline.  stream_unset - the key is gone. */
+enum result stream_put(struct stream *, struct str key, struct str value, struct err *);
+enum result stream_unset(struct stream *, struct str key, struct err *);
+enum result stream_get(struct stream *, struct str key, struct str *value);
 
 /*
  * stream_keys_from - the keys that begin with the prefix, in byte order, until fn returns false; fn may
@@ -675,7 +675,7 @@ struct stream_keys_cursor { /* zeroed: at the beginning */
 	size_t n;
 	char key[SMALL_KEY_MAX];
 };
-enum store_result stream_keys_from(struct stream *, struct str prefix, struct stream_keys_cursor *,
+enum result stream_keys_from(struct stream *, struct str prefix, struct stream_keys_cursor *,
     bool (*fn)(void *, struct str key, struct str value), void *arg);
 void stream_keys(struct stream *, bool (*fn)(void *, struct str key, struct str value), void *arg);
 

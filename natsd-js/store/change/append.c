@@ -55,7 +55,7 @@ block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 
 	if (b != NULL && large && !takes_large(b))
 		return (block_new(s, seq));
-	if (b != NULL && !b->sealed && !b->broken && block_know_in_time(b) == STORE_OK &&
+	if (b != NULL && !b->sealed && !b->broken && block_know_in_time(b) == RESULT_OK &&
 	    (b->live == 0 || b->len + n <= s->store->options.block_bytes) && b->live < LIVE_MAX &&
 	    b->len + (uint64_t)n + 4096 <= UINT32_MAX && seq - b->last - 1 <= BLOCK_GAP_MAX &&
 	    seq - b->first < BLOCK_NUMBERS_MAX / 2)
@@ -108,7 +108,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	s->last_time = r->time;
 }
 
-static enum store_result
+static enum result
 prepare(struct stream *s, const struct record *r, size_t n, bool large, struct block **b,
     struct subject_sum **sum, struct err *err)
 {
@@ -122,18 +122,18 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 	    gap_kill(*b, r->seq) != 0)
 		return (store_no_memory(err));
 	if (s->sums->skip)
-		return (STORE_OK);
+		return (RESULT_OK);
 	/* No append waits for the index, unless a reader needs its sum or the sums are not right. */
 	if (!recount_is_deferred(s))
 		*sum = s->store->replaying || (!s->sums->doubtful && s->find->append_watchers == 0) ?
 		    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);
 	if (recount_is_deferred(s)) { /* perhaps since that lookup */
 		s->epoch++;
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
 	if (*sum != NULL && (*sum)->behind && s->find->append_watchers > 0)
 		s->epoch++; /* the index is late, so those readers begin again */
-	return (*sum == NULL ? store_no_memory(err) : STORE_OK);
+	return (*sum == NULL ? store_no_memory(err) : RESULT_OK);
 }
 
 /* The journal's part of it: the place, and the fixed part. */
@@ -147,11 +147,11 @@ large_head_put(uint8_t *p, const struct large *l)
 	wr_bytes(&out, l->data, RECORD_HEAD);
 }
 
-static enum store_result
+static enum result
 append_large(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
 {
 	struct subject_sum *sum;
-	enum store_result result;
+	enum result result;
 	struct block *b;
 	struct large *l;
 	uint8_t *p;
@@ -164,10 +164,10 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	if (p == NULL)
 		return (result);
 	if (!space_takes_large(s->store, n, promised, err))
-		return (STORE_FULL);
+		return (RESULT_FULL);
 	l = large_new(s->store, (uint32_t)n);
 	result = l == NULL ? store_no_memory(err) : prepare(s, r, n, true, &b, &sum, err);
-	if (result != STORE_OK) {
+	if (result != RESULT_OK) {
 		large_free(s->store, l);
 		return (result);
 	}
@@ -188,20 +188,20 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	large_send(s->store, l, s->uid);
 	s->point_moves = true;
 	stream_touch(s);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* A new stream has nowhere to put it yet. */
-static enum store_result
+static enum result
 wait_for_folder(struct stream *s, struct err *err)
 {
 	if (stream_has_folder(s)) {
 		err_set(err, "message too large for the journal");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	if (stream_fenced(s) != NULL) {
 		err_set(err, "%s", stream_fenced(s));
-		return (STORE_FULL);
+		return (RESULT_FULL);
 	}
 	s->store->cut_wanted = true;
 	stream_touch(s);
@@ -209,11 +209,11 @@ wait_for_folder(struct stream *s, struct err *err)
 	return (STORE_BUSY);
 }
 
-static enum store_result
+static enum result
 append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
 {
 	struct subject_sum *sum;
-	enum store_result result;
+	enum result result;
 	struct block *b;
 	uint32_t offset;
 	uint64_t place;
@@ -225,7 +225,7 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	if (p == NULL)
 		return (result);
 	result = prepare(s, r, n, false, &b, &sum, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	offset = b->len;
 	out = wr_of(p, PLACE_BYTES);
@@ -243,7 +243,7 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	    PLACE_BYTES + RECORD_HASHED, record_hash(r, place));
 	s->point_moves = true;
 	stream_touch(s);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static void
@@ -264,7 +264,7 @@ count_early(struct stream *s, size_t n)
 	s->store->cut_wanted |= !e->on;
 }
 
-enum store_result
+enum result
 stream_append(struct stream *s, struct store_message *m, struct err *err)
 {
 	bool promised = m->promised && stream_fenced(s) == NULL;
@@ -273,13 +273,13 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		.expires = m->expires, .headers = m->headers, .payload = m->payload };
 	size_t n = record_length(&r);
 	bool id = stream_ids_wanted(s, m->id), whole;
-	enum store_result result;
+	enum result result;
 
 	if (n == 0 || s->last_seq >= STORE_SEQ_MAX) {
 		err_set(err, n == 0 ? "message too large" : "no sequence is left");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
-	if (id && (result = stream_ids_prepare(s, m->time, err)) != STORE_OK)
+	if (id && (result = stream_ids_prepare(s, m->time, err)) != RESULT_OK)
 		return (result);
 	whole = n <= store_record_max(s->store) ||
 	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
@@ -289,7 +289,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		result = wait_for_folder(s, err);
 	else
 		result = append_whole(s, &r, n, id, promised, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	if (m->logged && whole && n >= EARLY_RECORD_MIN)
 		count_early(s, n);
@@ -297,7 +297,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	stream_check_ends(s);
 	m->seq = r.seq;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 int
@@ -310,7 +310,7 @@ stream_apply_message(struct stream *s, const struct record *found, struct err *e
 	uint32_t offset;
 	uint8_t *p;
 
-	if (prepare(s, &r, n, false, &b, &sum, err) != STORE_OK)
+	if (prepare(s, &r, n, false, &b, &sum, err) != RESULT_OK)
 		return (-1);
 	p = buf_room(&s->store->scratch, n);
 	if (p == NULL)
@@ -324,7 +324,7 @@ stream_apply_message(struct stream *s, const struct record *found, struct err *e
 	return (0);
 }
 
-enum store_result
+enum result
 stream_can_take(struct stream *s, size_t bytes, size_t ids, struct err *err)
 {
 	const struct store *store = s->store;
@@ -335,7 +335,7 @@ stream_can_take(struct stream *s, size_t bytes, size_t ids, struct err *err)
 	    disk_space(store->disk, store->top, &space) == 0 &&
 	    space < 2 * (uint64_t)(bytes + store->options.journal.segment_bytes)) {
 		err_set(err, "the disk is full");
-		return (STORE_FULL);
+		return (RESULT_FULL);
 	}
-	return (ids == 0 ? STORE_OK : stream_ids_admit(s, err));
+	return (ids == 0 ? RESULT_OK : stream_ids_admit(s, err));
 }

@@ -45,7 +45,7 @@ int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err 
 void stream_forget_empty(struct stream *); /* blocks in which nothing lives */
 int stream_drop_empty(struct stream *);    /* the same, outside a removal; -1: no memory */
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */
-enum store_result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
+enum result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
 /* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
 uint64_t removal_part(const struct stream *);
 uint64_t removal_part_at(struct stream *, uint64_t seq); /* fewer where the messages are large */

@@ -65,7 +65,7 @@ expires_again(struct stream *s, int64_t least)
 {
 	int64_t when = 0;
 	struct store_message m;
-	enum store_result result;
+	enum result result;
 	uint64_t seq = 0;
 
 	for (uint32_t i = 0; i < s->blocks->count && !s->removal->ttl_ignored; i++) {
@@ -82,14 +82,14 @@ expires_again(struct stream *s, int64_t least)
 	}
 	/* What cannot be read now is tried again. */
 	bounded_reads_begin();
-	if (s->removal->max_age > 0 && stream_live_next(s, s->removal->aging.from, &seq, NULL) != STORE_OK &&
+	if (s->removal->max_age > 0 && stream_live_next(s, s->removal->aging.from, &seq, NULL) != RESULT_OK &&
 	    !stream_is_offline(s))
 		when = least;
-	result = seq == 0 || seq > period_last(&s->timeline, 0) ? STORE_NONE : stream_load(s, seq, &m, NULL);
+	result = seq == 0 || seq > period_last(&s->timeline, 0) ? RESULT_NONE : stream_load(s, seq, &m, NULL);
 	(void)bounded_reads_end();
-	if (result == STORE_ERROR)
+	if (result == RESULT_ERROR)
 		when = least;
-	else if (result == STORE_OK && (when == 0 || stream_too_old(s, m.time) < when))
+	else if (result == RESULT_OK && (when == 0 || stream_too_old(s, m.time) < when))
 		when = stream_too_old(s, m.time);
 	s->removal->expires = 0;
 	if (s->store->expiry->wheel != NULL)
@@ -199,12 +199,12 @@ refused_forget(struct stream *s, int64_t now)
 }
 
 /* Asks, and removes. */
-static enum store_result
+static enum result
 expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 {
 	struct stream *s = x->stream;
 	struct subject_sum *sum = x->may == NULL ? NULL : stream_sum(s, m->subject);
-	enum store_result result;
+	enum result result;
 	uint64_t seq = m->seq;
 	bool last = sum != NULL && sum->count == 1;
 
@@ -215,16 +215,16 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 	/* A replica that has restarted knows no refusals, and must remove the same messages. */
 	if (last && was_refused(s, seq)) {
 		x->refused = true;
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
 	result = store_slice_step(s->store, &x->steps, x->err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	if (x->may != NULL && !x->may(x->arg, m, why, last)) {
 		/* Without memory for it, it is asked for again a little early. */
 		(void)seqset_add(&s->removal->refused[0], seq, seq);
 		x->refused = true;
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
 	s->why = why;
 	result = stream_remove_range(s, seq, seq, x->err);
@@ -233,28 +233,28 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 }
 
 /* From the oldest message on; those that never expire are passed over, and those at the beginning only once. */
-static enum store_result
+static enum result
 expire_period(struct expiring *x, struct aging *aging, uint64_t last)
 {
 	struct stream *s = x->stream;
 	struct expiry *e = x->progress;
 	uint64_t seq = aging->from > e->aged ? aging->from : e->aged;
-	enum store_result result;
+	enum result result;
 	struct store_message m;
 
-	while ((result = stream_live_next(s, seq, &seq, x->err)) == STORE_OK && seq != 0 && seq <= last) {
+	while ((result = stream_live_next(s, seq, &seq, x->err)) == RESULT_OK && seq != 0 && seq <= last) {
 		unsigned removals = x->steps; /* they end a slice by themselves */
 
 		x->refused = false;
 		result = stream_load(s, seq, &m, x->err);
 		/* One that cannot be read has no known age. */
-		if (result == STORE_DAMAGED)
-			result = STORE_OK;
-		else if (result == STORE_OK && m.time > x->now - s->removal->max_age)
+		if (result == RESULT_DAMAGED)
+			result = RESULT_OK;
+		else if (result == RESULT_OK && m.time > x->now - s->removal->max_age)
 			break;
-		else if (result == STORE_OK && (m.expires != STORE_NEVER || s->removal->ttl_ignored))
+		else if (result == RESULT_OK && (m.expires != STORE_NEVER || s->removal->ttl_ignored))
 			result = expire_one(x, &m, REMOVAL_MAX_AGE);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		e->aged = ++seq;
 		if (x->refused)
@@ -264,12 +264,12 @@ expire_period(struct expiring *x, struct aging *aging, uint64_t last)
 		if (slice_is_over(x->began) && x->steps == removals)
 			return (store_unfinished(x->err));
 	}
-	if (result == STORE_OK && e->refused <= aging->from)
+	if (result == RESULT_OK && e->refused <= aging->from)
 		aging->oldest = seq != 0 && seq <= last ? m.time : INT64_MAX;
 	return (result);
 }
 
-static enum store_result
+static enum result
 expire_by_age(struct expiring *x)
 {
 	struct stream *s = x->stream;
@@ -278,17 +278,17 @@ expire_by_age(struct expiring *x)
 	for (uint32_t i = 0; i <= t->count; i++) {
 		struct aging *aging = i == 0 ? &s->removal->aging : &t->falls[i - 1].aging;
 		uint64_t last = period_last(t, i);
-		enum store_result result;
+		enum result result;
 
 		if (last < x->progress->aged || (i > 0 && aging->oldest > x->now - s->removal->max_age))
 			continue;
-		if ((result = expire_period(x, aging, last)) != STORE_OK || i == t->count)
+		if ((result = expire_period(x, aging, last)) != RESULT_OK || i == t->count)
 			return (result);
 		x->progress->aged = last + 1;
 		if (slice_is_over(x->began))
 			return (store_unfinished(x->err));
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static void
@@ -317,24 +317,24 @@ deadline_record(void *arg, const struct record *r, uint32_t offset)
 }
 
 /* Afterwards the block has its heap, with a live message at the top, or no deadlines at all. */
-static enum store_result
+static enum result
 deadlines_prepare(struct block *b, struct err *err)
 {
 	struct heap *d = &b->deadlines;
-	enum store_result result = block_know(b, err);
+	enum result result = block_know(b, err);
 	uint32_t popped = 0;
 	unsigned gaps = 0;
 
-	if (result == STORE_OK && d->at == NULL)
+	if (result == RESULT_OK && d->at == NULL)
 		result = block_scan(b, deadline_record, b, &gaps, err);
 	/* A damaged message would never expire, and limits would remove a good one in its place. */
-	if (result == STORE_OK && gaps > 0)
+	if (result == RESULT_OK && gaps > 0)
 		result = block_verify(b, err);
-	for (; result == STORE_OK && d->count > 0 && !is_live(b, d->at[0].number); popped++)
+	for (; result == RESULT_OK && d->count > 0 && !is_live(b, d->at[0].number); popped++)
 		heap_remove(d, 0);
 	b->stream->store->blocks->deadlines -= popped;
 	steps_take(1 + popped);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		block_deadlines_drop(b);
 	return (result);
 }
@@ -379,17 +379,17 @@ by_sequence(const void *a, const void *b)
 	return ((*x > *y) - (*x < *y));
 }
 
-static enum store_result
+static enum result
 due_find(struct expiring *x, struct block *b)
 {
 	struct expiry *e = x->progress;
-	enum store_result result = deadlines_prepare(b, x->err);
+	enum result result = deadlines_prepare(b, x->err);
 
 	e->at = e->count = 0;
 	e->next = 0;
 	e->block = b->number;
 	e->block_last = b->last;
-	if (result == STORE_OK && due_collect(e, b, x->now) != 0)
+	if (result == RESULT_OK && due_collect(e, b, x->now) != 0)
 		result = store_no_memory(x->err);
 	if (e->count > 1)
 		qsort(e->list, e->count, sizeof(*e->list), by_sequence);
@@ -400,7 +400,7 @@ due_find(struct expiring *x, struct block *b)
 }
 
 /* The block stays due until all that was found is gone, and if more was appended meanwhile. */
-static enum store_result
+static enum result
 due_expire(struct expiring *x)
 {
 	struct expiry *e = x->progress;
@@ -409,12 +409,12 @@ due_expire(struct expiring *x)
 
 	while (e->at < e->count) {
 		unsigned removals = x->steps;
-		enum store_result result = stream_load(x->stream, e->list[e->at], &m, x->err);
+		enum result result = stream_load(x->stream, e->list[e->at], &m, x->err);
 
 		x->refused = false;
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = expire_one(x, &m, REMOVAL_TTL);
-		if (result != STORE_OK && result != STORE_NONE && result != STORE_DAMAGED)
+		if (result != RESULT_OK && result != RESULT_NONE && result != RESULT_DAMAGED)
 			return (result);
 		if (x->refused)
 			due_next(e, x->now);
@@ -427,19 +427,19 @@ due_expire(struct expiring *x)
 		b->changed = true;
 	}
 	e->block = 0;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 expire_by_ttl(struct expiring *x)
 {
 	struct stream *s = x->stream;
 	struct expiry *e = x->progress;
-	enum store_result result = due_expire(x);
+	enum result result = due_expire(x);
 	bool scanned = false;
 	uint32_t i;
 
-	while (result == STORE_OK && (i = block_find_index(s, e->ttl_from)) < s->blocks->count) {
+	while (result == RESULT_OK && (i = block_find_index(s, e->ttl_from)) < s->blocks->count) {
 		struct block *b = s->blocks->list[i];
 		bool due = b->expires != 0 && b->expires <= x->now;
 
@@ -447,7 +447,7 @@ expire_by_ttl(struct expiring *x)
 			return (store_unfinished(x->err));
 		scanned |= due;
 		e->ttl_from = i + 1 < s->blocks->count ? b->last + 1 : UINT64_MAX;
-		if (due && (result = due_find(x, b)) == STORE_OK)
+		if (due && (result = due_find(x, b)) == RESULT_OK)
 			result = due_expire(x);
 	}
 	return (result);
@@ -459,31 +459,31 @@ stream_expiry_time(struct stream *s, int64_t now)
 	return (clock_guard_for(&s->store->clock, now, s->removal->expires <= now ? s->removal->expires : 0));
 }
 
-enum store_result
+enum result
 stream_expire(struct stream *s, int64_t now,
     bool (*may)(void *, const struct store_message *, enum removal, bool), void *arg,
     struct err *err)
 {
-	return (s->removal->expires == 0 ? STORE_OK : stream_expire_at(s, stream_expiry_time(s, now), may, arg, err));
+	return (s->removal->expires == 0 ? RESULT_OK : stream_expire_at(s, stream_expiry_time(s, now), may, arg, err));
 }
 
-enum store_result
+enum result
 stream_expire_at(struct stream *s, int64_t now,
     bool (*may)(void *, const struct store_message *, enum removal, bool), void *arg,
     struct err *err)
 {
 	struct expiring x = { .stream = s, .may = may, .arg = arg, .err = err, .began = steps_taken() };
-	enum store_result result;
+	enum result result;
 
 	if (s->removal->expires == 0 || stream_is_offline(s))
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (s->removal->expiry == NULL && (s->removal->expiry = calloc(1, sizeof(*s->removal->expiry))) == NULL)
 		return (store_no_memory(err));
 	x.progress = s->removal->expiry;
 	x.now = now;
 	refused_forget(s, now);
-	result = s->removal->max_age > 0 ? expire_by_age(&x) : STORE_OK;
-	if (result == STORE_OK && !s->removal->ttl_ignored)
+	result = s->removal->max_age > 0 ? expire_by_age(&x) : RESULT_OK;
+	if (result == RESULT_OK && !s->removal->ttl_ignored)
 		result = expire_by_ttl(&x);
 	if (result != STORE_BUSY)
 		expiry_forget(s);

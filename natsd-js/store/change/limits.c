@@ -23,8 +23,8 @@ first_bytes(struct stream *s, struct subject_sum *sum)
 {
 	struct store_message m;
 
-	if (subject_settle(s, sum, NULL) != STORE_OK ||
-	    stream_load(s, sum->first, &m, NULL) != STORE_OK)
+	if (subject_settle(s, sum, NULL) != RESULT_OK ||
+	    stream_load(s, sum->first, &m, NULL) != RESULT_OK)
 		return (0);
 	return (stream_counts(s, &m));
 }
@@ -67,12 +67,12 @@ struct enforcing {
 	uint64_t began;
 };
 
-static enum store_result
+static enum result
 remove_one(struct enforcing *e, uint64_t seq, enum removal why)
 {
-	enum store_result result = store_slice_step(e->stream->store, &e->steps, e->err);
+	enum result result = store_slice_step(e->stream->store, &e->steps, e->err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	e->stream->why = why;
 	result = stream_remove_range(e->stream, seq, seq, e->err);
@@ -80,13 +80,13 @@ remove_one(struct enforcing *e, uint64_t seq, enum removal why)
 	return (result);
 }
 
-static enum store_result
+static enum result
 enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 {
 	struct subject_sum *sum;
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
-	while (result == STORE_OK) {
+	while (result == RESULT_OK) {
 		sum = stream_sum(e->stream, subject);
 		if (bounded_reads_are_late())
 			return (read_is_late(e->err));
@@ -94,7 +94,7 @@ enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 		if (sum == NULL || sum->count <= max)
 			break;
 		result = subject_settle(e->stream, sum, e->err);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = remove_one(e, sum->first, REMOVAL_MAX_PER_SUBJECT);
 	}
 	return (result);
@@ -155,15 +155,15 @@ over_begin(struct stream *s, uint64_t max)
 	return (s->removal->over);
 }
 
-static enum store_result
+static enum result
 enforce_collected(struct enforcing *e, struct over *o)
 {
 	while (o->at < o->texts.len) {
 		struct rd in = rd_of(o->texts.data + o->at, o->texts.len - o->at);
 		struct str subject = rd_str16(&in);
-		enum store_result result = enforce_subject(e, subject, o->max);
+		enum result result = enforce_subject(e, subject, o->max);
 
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		o->at += 2 + subject.n;
 		steps_take(1);
@@ -171,62 +171,62 @@ enforce_collected(struct enforcing *e, struct over *o)
 			return (store_unfinished(e->err));
 	}
 	o->at = o->texts.len = 0;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* A visitor may not remove, so the walk and the removals take turns. */
-static enum store_result
+static enum result
 enforce_all(struct enforcing *e, uint64_t max)
 {
 	struct stream *s = e->stream;
 	struct over *o = s->removal->over != NULL && s->removal->over->max == max ? s->removal->over : over_begin(s, max);
-	enum store_result result = o == NULL ? store_no_memory(e->err) : enforce_collected(e, o);
+	enum result result = o == NULL ? store_no_memory(e->err) : enforce_collected(e, o);
 
-	while (result == STORE_OK && !o->ended) {
+	while (result == RESULT_OK && !o->ended) {
 		result = walk_run(o->walk, UINT64_MAX, e->err);
-		o->ended = result == STORE_OK;
+		o->ended = result == RESULT_OK;
 		if (o->failed)
 			result = store_no_memory(e->err);
-		if (result == STORE_ERROR || result == STORE_NONE) {
+		if (result == RESULT_ERROR || result == RESULT_NONE) {
 			over_forget(s);
-			return (result == STORE_NONE ? store_unfinished(e->err) : result);
+			return (result == RESULT_NONE ? store_unfinished(e->err) : result);
 		}
 		result = enforce_collected(e, o);
-		if (result == STORE_OK && !o->ended && steps_spent())
+		if (result == RESULT_OK && !o->ended && steps_spent())
 			result = store_unfinished(e->err);
 	}
 	return (result);
 }
 
-static enum store_result
+static enum result
 enforce_subjects(struct enforcing *e, const struct str *subject, uint64_t max)
 {
 	if (max == 0)
-		return (STORE_OK);
+		return (RESULT_OK);
 	return (subject != NULL ? enforce_subject(e, *subject, max) : enforce_all(e, max));
 }
 
-static enum store_result
+static enum result
 remove_oldest(struct enforcing *e, enum removal why)
 {
 	uint64_t seq;
-	enum store_result result = stream_live_next(e->stream, 0, &seq, e->err);
+	enum result result = stream_live_next(e->stream, 0, &seq, e->err);
 
-	return (result != STORE_OK || seq == 0 ? result : remove_one(e, seq, why));
+	return (result != RESULT_OK || seq == 0 ? result : remove_one(e, seq, why));
 }
 
-static enum store_result
+static enum result
 enforce(struct stream *s, const struct stream_limits *l, const struct str *subject, struct err *err)
 {
 	struct enforcing e = { .stream = s, .err = err, .began = steps_taken() };
-	enum store_result result = enforce_subjects(&e, subject, l->max_per_subject);
+	enum result result = enforce_subjects(&e, subject, l->max_per_subject);
 
 	/* Who wants the new ones refused keeps what was there before the limit. */
 	if (l->discard_new)
 		return (result);
-	while (result == STORE_OK && l->max_msgs > 0 && s->messages > l->max_msgs)
+	while (result == RESULT_OK && l->max_msgs > 0 && s->messages > l->max_msgs)
 		result = remove_oldest(&e, REMOVAL_MAX_MSGS);
-	while (result == STORE_OK && l->max_bytes > 0 && s->bytes > l->max_bytes &&
+	while (result == RESULT_OK && l->max_bytes > 0 && s->bytes > l->max_bytes &&
 	    s->messages > 0)
 		result = remove_oldest(&e, REMOVAL_MAX_BYTES);
 	return (result);
@@ -238,16 +238,16 @@ stream_misses_limit(const struct stream *s)
 	return (s->removal->limit_missed);
 }
 
-enum store_result
+enum result
 stream_enforce(struct stream *s, const struct stream_limits *l, const struct str *subject,
     struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	if (s->removal->limit_missed && !s->sums->doubtful)
 		subject = NULL;
 	result = enforce(s, l, subject, err);
-	if (subject == NULL && result == STORE_OK && !s->sums->doubtful)
+	if (subject == NULL && result == RESULT_OK && !s->sums->doubtful)
 		s->removal->limit_missed = false;
 	/* Until now it remembered that the subjects were done. */
 	if (subject == NULL && result != STORE_BUSY)

@@ -40,49 +40,49 @@ purge_for(struct stream *s, struct str filter)
 }
 
 /* Removes at most `most` matches below a sequence.  Neighbours share one journal record. */
-static enum store_result
+static enum result
 purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, struct err *err)
 {
 	struct stream *s = p->filter->stream;
 	uint64_t next, run, had, longest;
-	enum store_result result = filter_next(p->filter, p->from, &next, err), found = STORE_OK;
+	enum result result = filter_next(p->filter, p->from, &next, err), found = RESULT_OK;
 	unsigned steps = 0;
 
-	while (result == STORE_OK && next != 0 && next < below && *purged < most) {
+	while (result == RESULT_OK && next != 0 && next < below && *purged < most) {
 		p->from = next;
 		longest = MIN(removal_part_at(s, next), SLICE_STEPS);
 		result = steps > 0 && longest < removal_part(s) && steps_spent() ? store_unfinished(err) :
 		    store_slice_step(s->store, &steps, err);
-		for (run = 0; result == STORE_OK && found == STORE_OK && next == p->from + run &&
+		for (run = 0; result == RESULT_OK && found == RESULT_OK && next == p->from + run &&
 		    next < below && *purged + run < most && run < longest; run++)
 			found = filter_next(p->filter, next + 1, &next, err);
 		had = s->messages;
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = stream_remove_range(s, p->from, p->from + run - 1, err);
-		*purged += result == STORE_OK ? run : had - s->messages;
-		if (result != STORE_OK)
+		*purged += result == RESULT_OK ? run : had - s->messages;
+		if (result != RESULT_OK)
 			break;
 		p->from += run;
 		steps += (unsigned)run - 1;
-		result = *purged < most ? found : STORE_OK;
+		result = *purged < most ? found : RESULT_OK;
 	}
 	return (result);
 }
 
-enum store_result
+enum result
 stream_purge_filter(struct stream *s, struct str filter, uint64_t seq, uint64_t keep,
     uint64_t *purged, struct err *err)
 {
 	struct purge *p = purge_for(s, filter);
 	struct filter_state matching = { .messages = UINT64_MAX };
-	enum store_result result;
+	enum result result;
 
 	*purged = 0;
 	if (p == NULL)
 		return (store_no_memory(err));
 	/* The filter keeps its count up to date, so only the first slice pays for it. */
-	result = keep == 0 ? STORE_OK : stream_filtered(p->filter, 0, &matching, err);
-	if (result == STORE_OK && matching.messages > keep)
+	result = keep == 0 ? RESULT_OK : stream_filtered(p->filter, 0, &matching, err);
+	if (result == RESULT_OK && matching.messages > keep)
 		result = purge_slice(p, seq == 0 ? UINT64_MAX : seq, matching.messages - keep, purged,
 		    err);
 	if (result != STORE_BUSY)

@@ -124,36 +124,36 @@ is_empty(const struct block *b)
 }
 
 /* Brings the sum into memory before a removal changes anything. */
-static enum store_result
+static enum result
 sum_prepare(struct stream *s, struct str subject, struct err *err)
 {
 	if (s->sums->subjects.partial && !s->sums->doubtful && bounded_reads_apply())
 		(void)stream_sum(s, subject);
-	return (bounded_reads_are_late() ? read_is_late(err) : STORE_OK);
+	return (bounded_reads_are_late() ? read_is_late(err) : RESULT_OK);
 }
 
 /* Live ones of from..to of one block.  -1: one of them cannot be read; those below *done are gone. */
 static int
 drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct err *err)
 {
-	enum store_result result = block_know(b, err);
+	enum result result = block_know(b, err);
 	struct record r;
 	uint32_t n;
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (-1);
 	if (block_kill_reserve(b, to, 1) != 0)
 		return (err_set(err, "out of memory"));
 	for (n = block_live_next(b, from); n <= to; n = block_live_next(b, n + 1)) {
 		result = block_read(b, b->first + n, &r, err);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = sum_prepare(b->stream, r.subject, err);
-		if (result != STORE_OK && result != STORE_DAMAGED)
+		if (result != RESULT_OK && result != RESULT_DAMAGED)
 			break;
-		drop_message(b, n, result == STORE_OK ? &r : NULL);
+		drop_message(b, n, result == RESULT_OK ? &r : NULL);
 		block_kill(b, n, false);
 		/* Each further damaged message would cost a scan of the block. */
-		if (result == STORE_DAMAGED && !b->stream->store->replaying && block_live_next(b, n + 1) <= to)
+		if (result == RESULT_DAMAGED && !b->stream->store->replaying && block_live_next(b, n + 1) <= to)
 			(void)block_verify(b, NULL);
 	}
 	*done = b->first + (n <= to ? n : to + 1);
@@ -225,7 +225,7 @@ int
 stream_apply_advance(struct stream *s, uint64_t last)
 {
 	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
-	enum store_result known = STORE_OK;
+	enum result known = RESULT_OK;
 
 	if (last <= s->last_seq)
 		return (0);
@@ -239,7 +239,7 @@ stream_apply_advance(struct stream *s, uint64_t last)
 		s->last_seq = last;
 		stream_forget_empty(s);
 	} else {
-		if (known != STORE_OK || block_kill_reserve(b, (uint32_t)(last - b->first), 1) != 0)
+		if (known != RESULT_OK || block_kill_reserve(b, (uint32_t)(last - b->first), 1) != 0)
 			return (-1);
 		for (uint64_t seq = b->last + 1; seq <= last; seq++)
 			block_kill(b, (uint32_t)(seq - b->first), false);
@@ -300,7 +300,7 @@ erasure_note(struct block *b, uint64_t seq, struct err *err)
 	uint32_t at;
 	struct record r;
 
-	if (block_place(b, seq, &at, &r, err) != STORE_OK)
+	if (block_place(b, seq, &at, &r, err) != RESULT_OK)
 		return (-1);
 	if (ARRAY_RESERVE(s->blocks->erasures, s->blocks->erasure_room, s->blocks->erasure_count + 1) != 0)
 		return (err_set(err, "out of memory"));
@@ -323,7 +323,7 @@ erase_ghosts(struct stream *s, uint64_t seq, struct err *err)
 
 		if (seq < b->first || seq > b->last)
 			continue;
-		if (block_know(b, err) != STORE_OK)
+		if (block_know(b, err) != RESULT_OK)
 			return (-1);
 		if (block_dead(b, number))
 			continue;
@@ -343,7 +343,7 @@ stream_apply_erase(struct stream *s, uint64_t seq, struct err *err)
 	struct block *b = block_find(s, seq);
 	uint64_t done;
 
-	if (b == NULL || block_know(b, err) != STORE_OK)
+	if (b == NULL || block_know(b, err) != RESULT_OK)
 		return (b == NULL ? 0 : -1);
 	if (block_dead(b, (uint32_t)(seq - b->first)))
 		return (0);
@@ -379,10 +379,10 @@ passes_losses(const struct stream *s, uint64_t first)
 	    first == stream_first_live(s));
 }
 
-enum store_result
+enum result
 stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	uint64_t done;
 	uint8_t *p;
 
@@ -394,27 +394,27 @@ stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err 
 		return (result);
 	if (stream_apply_remove(s, first, last, &done, err) != 0) {
 		put_range(s, p, first, done - 1);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	stream_check_ends(s);
 	put_range(s, p, first, last);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-/* STORE_NONE: no message has this sequence. */
-static enum store_result
+/* RESULT_NONE: no message has this sequence. */
+static enum result
 live_at(struct stream *s, uint64_t seq, struct err *err)
 {
 	struct block *b = block_find(s, seq);
-	enum store_result result = b == NULL ? stream_ready(s, err) : block_know(b, err);
+	enum result result = b == NULL ? stream_ready(s, err) : block_know(b, err);
 
-	if (result == STORE_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
-		result = STORE_NONE;
+	if (result == RESULT_OK && (b == NULL || block_dead(b, (uint32_t)(seq - b->first))))
+		result = RESULT_NONE;
 	return (result);
 }
 
 /* Limits did not count a lost message, so a replica may have kept too many before it. */
-static enum store_result
+static enum result
 remove_lost(struct stream *s, uint64_t seq, struct err *err)
 {
 	if (stream_awaits_repair(s) && seq != stream_first_held(s))
@@ -422,14 +422,14 @@ remove_lost(struct stream *s, uint64_t seq, struct err *err)
 	return (stream_remove_range(s, seq, seq, err));
 }
 
-enum store_result
+enum result
 stream_remove(struct stream *s, uint64_t seq, struct err *err)
 {
-	enum store_result result = live_at(s, seq, err);
+	enum result result = live_at(s, seq, err);
 
-	if (result == STORE_NONE && seqset_has(&s->blocks->losses.seqs, seq))
+	if (result == RESULT_NONE && seqset_has(&s->blocks->losses.seqs, seq))
 		return (remove_lost(s, seq, err));
-	return (result != STORE_OK ? result : stream_remove_range(s, seq, seq, err));
+	return (result != RESULT_OK ? result : stream_remove_range(s, seq, seq, err));
 }
 
 static int
@@ -443,10 +443,10 @@ apply_sequence(struct stream *s, enum store_journal type, uint64_t seq, uint64_t
 	return (stream_apply_advance(s, seq) == 0 ? 0 : err_set(err, "out of memory"));
 }
 
-static enum store_result
+static enum result
 put_sequence(struct stream *s, enum store_journal type, uint64_t seq, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	uint8_t *p = store_begin(s, RANGE_BYTES, false, &result, err);
 	uint64_t done = seq + 1;
 	struct wr out;
@@ -455,20 +455,20 @@ put_sequence(struct stream *s, enum store_journal type, uint64_t seq, struct err
 		return (result);
 	if (apply_sequence(s, type, seq, &done, err) != 0) {
 		put_range(s, p, seq + 1, done - 1);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	out = wr_of(p, 8);
 	wr_u64(&out, seq);
 	store_end(s, type, 8);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_advance(struct stream *s, uint64_t last, struct err *err)
 {
 	if (last > STORE_SEQ_MAX) {
 		err_set(err, "there is no sequence %" PRIu64, last);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	return (last <= s->last_seq ? stream_ready(s, err) :
 	    put_sequence(s, STORE_J_ADVANCE, last, err));
@@ -478,7 +478,7 @@ stream_advance(struct stream *s, uint64_t last, struct err *err)
 void
 stream_inherit_losses(struct stream *s, uint64_t first)
 {
-	enum store_result result;
+	enum result result;
 	struct err err;
 	uint8_t *p = store_begin(s, RANGE_BYTES, false, &result, &err);
 	struct wr out;
@@ -503,17 +503,17 @@ stream_replay_advance(struct stream *s, struct str record)
 	return (stream_apply_advance(s, last));
 }
 
-enum store_result
+enum result
 stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 {
 	struct store_message m;
-	enum store_result result = stream_load(s, seq, &m, err);
+	enum result result = stream_load(s, seq, &m, err);
 
-	if (result != STORE_OK && result != STORE_DAMAGED)
+	if (result != RESULT_OK && result != RESULT_DAMAGED)
 		return (result);
 	/* The place of a damaged record is not known, so it can only be removed. */
-	result = result == STORE_DAMAGED ? stream_remove(s, seq, err) : put_sequence(s, STORE_J_ERASE, seq, err);
-	if (result == STORE_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
+	result = result == RESULT_DAMAGED ? stream_remove(s, seq, err) : put_sequence(s, STORE_J_ERASE, seq, err);
+	if (result == RESULT_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
 		*cut = store_cut_soon(s->store);
 	return (result);
 }
@@ -548,7 +548,7 @@ removal_part_at(struct stream *s, uint64_t seq)
 	return ((removal_part(s) + weight - 1) / weight);
 }
 
-static enum store_result
+static enum result
 part_begin(struct stream *s, unsigned *parts, struct err *err)
 {
 	if (*parts > 0 && steps_spent())
@@ -575,28 +575,28 @@ cut_part(struct stream *s, uint64_t last)
 	return (last);
 }
 
-enum store_result
+enum result
 stream_truncate(struct stream *s, uint64_t last, struct err *err)
 {
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 	unsigned parts = 0;
 
 	/* From the end, so that what is left after a crash is a stream without a hole. */
-	while (result == STORE_OK && last < s->last_seq) {
+	while (result == RESULT_OK && last < s->last_seq) {
 		result = part_begin(s, &parts, err);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = put_sequence(s, STORE_J_CUT, cut_part(s, last), err);
 	}
 	return (result);
 }
 
-enum store_result
+enum result
 stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 {
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 	uint64_t first = stream_first_held(s), had = s->messages;
 
-	if (result == STORE_OK && first <= s->last_seq) /* it reads one block at most */
+	if (result == RESULT_OK && first <= s->last_seq) /* it reads one block at most */
 		STEPS_UNIT(result = stream_remove_range(s, first, s->last_seq, err));
 	*purged = had - s->messages;
 	return (result);
@@ -622,47 +622,47 @@ oldest_part(const struct stream *s, uint64_t first, uint64_t last)
 	return (last);
 }
 
-enum store_result
+enum result
 stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err *err)
 {
 	uint64_t first = stream_first_held(s), had = s->messages;
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 
 	*purged = 0;
-	if (seq <= 1 || result != STORE_OK)
+	if (seq <= 1 || result != RESULT_OK)
 		return (result);
 	if (seq > s->last_seq + 1) {
 		result = stream_purge_all(s, purged, err);
-		return (result != STORE_OK ? result : stream_advance(s, seq - 1, err));
+		return (result != RESULT_OK ? result : stream_advance(s, seq - 1, err));
 	}
-	for (unsigned parts = 0; result == STORE_OK && first < seq; first = stream_first_held(s)) {
+	for (unsigned parts = 0; result == RESULT_OK && first < seq; first = stream_first_held(s)) {
 		uint64_t last = is_all(s, first, seq - 1) ? seq - 1 : oldest_part(s, first, seq - 1);
 
 		result = part_begin(s, &parts, err);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = stream_remove_range(s, first, last, err);
 	}
 	*purged = had - s->messages;
 	return (result);
 }
 
-enum store_result
+enum result
 stream_purge_keep(struct stream *s, uint64_t keep, uint64_t *purged, struct err *err)
 {
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 	uint64_t last = 0, most = 8 * removal_part(s);
 
 	*purged = 0;
 	if (keep == 0)
 		return (stream_purge_all(s, purged, err));
 	most = most < SLICE_STEPS ? most : SLICE_STEPS;
-	for (unsigned n = 0; result == STORE_OK && n < most && s->messages - n > keep; n++)
+	for (unsigned n = 0; result == RESULT_OK && n < most && s->messages - n > keep; n++)
 		result = stream_live_next(s, last + 1, &last, err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = stream_purge_below(s, last + 1, purged, err);
-	if (result == STORE_OK && s->messages == keep && stream_first_held(s) < stream_first_live(s))
+	if (result == RESULT_OK && s->messages == keep && stream_first_held(s) < stream_first_live(s))
 		result = stream_remove_range(s, stream_first_held(s), stream_first_live(s) - 1, err);
-	if (result != STORE_OK || s->messages <= keep)
+	if (result != RESULT_OK || s->messages <= keep)
 		return (result);
 	err_set(err, "more is left to remove");
 	return (STORE_BUSY);

@@ -279,17 +279,17 @@ small_release(struct small_hold *h)
 
 /* ---- the API ---- */
 
-static enum store_result
+static enum result
 journal_small(struct stream *s, struct str key, struct str value, struct err *err)
 {
 	size_t n = 2 + key.n + value.n;
-	enum store_result result;
+	enum result result;
 	uint8_t *p;
 	struct wr out;
 
 	if (key.n == 0 || key.n > SMALL_KEY_MAX || value.n > SMALL_VALUE_MAX) {
 		err_set(err, "a key or value of this size is not kept");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	p = store_begin(s, n, false, &result, err);
 	if (p == NULL)
@@ -298,61 +298,61 @@ journal_small(struct stream *s, struct str key, struct str value, struct err *er
 	wr_str16(&out, key);
 	wr_bytes(&out, value.p, value.n);
 	s->store->catalogue_dirty |= small_is_listed(key);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_put(struct stream *s, struct str key, struct str value, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	if (value.n == 0) {
 		err_set(err, "an empty value is not kept");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	/* A stream that is being restored goes to its files without the journal. */
 	if (s->hidden && key.n > 0 && key.n <= SMALL_KEY_MAX && value.n <= SMALL_VALUE_MAX) {
 		stream_touch(s);
-		return (small_set(s, key, value) == 0 ? STORE_OK : store_no_memory(err));
+		return (small_set(s, key, value) == 0 ? RESULT_OK : store_no_memory(err));
 	}
 	result = journal_small(s, key, value, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	if (small_set(s, key, value) != 0)
 		return (store_no_memory(err));
 	store_end(s, STORE_J_SMALL, 2 + key.n + value.n);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_unset(struct stream *s, struct str key, struct err *err)
 {
-	enum store_result result = stream_ready(s, err);
+	enum result result = stream_ready(s, err);
 
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = stream_get(s, key, &(struct str){ .n = 0 });
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	result = journal_small(s, key, STR_NONE, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	store_end(s, STORE_J_SMALL, 2 + key.n);
 	small_unset(s, key);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_get(struct stream *s, struct str key, struct str *value)
 {
 	const struct small *m = find(&s->smalls->live, key);
 
 	steps_take(KEY_STEPS);
 	if (stream_is_offline(s)) /* what the journal has on top of it was not applied */
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	if (m == NULL)
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	*value = m->value;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 struct listing {
@@ -361,7 +361,7 @@ struct listing {
 	bool (*fn)(void *, struct str, struct str);
 	void *arg;
 	uint64_t began;
-	enum store_result result;
+	enum result result;
 };
 
 static bool
@@ -384,11 +384,11 @@ list_key(void *arg, struct tree_node *node)
 	return (x->fn(x->arg, m->key, m->value));
 }
 
-enum store_result
+enum result
 stream_keys_from(struct stream *s, struct str prefix, struct stream_keys_cursor *cursor,
     bool (*fn)(void *, struct str, struct str), void *arg)
 {
-	struct listing x = { prefix, cursor, fn, arg, steps_taken(), STORE_OK };
+	struct listing x = { prefix, cursor, fn, arg, steps_taken(), RESULT_OK };
 	bool resumed = cursor != NULL && cursor->n > 0;
 	struct str from = resumed ? (struct str){ cursor->key, cursor->n } : prefix;
 

@@ -698,22 +698,22 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 }
 
 /* Until the one on its way has ended. */
-static enum store_result
+static enum result
 cut_wait(struct store *store, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	while (checkpoint_runs(store)) {
 		if (!checkpoint_writes(store)) {
 			result = store_wait(store, err);
-			if (result != STORE_OK)
+			if (result != RESULT_OK)
 				return (result);
 		}
 		cut_go_on(store, mono_now());
 		if (checkpoint_runs(store))
 			store_sleep(store);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* Why one is left; NULL: none is. */
@@ -727,7 +727,7 @@ first_stuck(const struct store *store)
 	return (s);
 }
 
-static enum store_result
+static enum result
 is_left(const struct store *store, struct err *err)
 {
 	const struct stream *s = first_stuck(store);
@@ -739,42 +739,42 @@ is_left(const struct store *store, struct err *err)
 	}
 	if (err != NULL)
 		*err = why;
-	return (why.sys == ENOSPC || why.sys == EDQUOT ? STORE_FULL : STORE_ERROR);
+	return (why.sys == ENOSPC || why.sys == EDQUOT ? RESULT_FULL : RESULT_ERROR);
 }
 
-static enum store_result
+static enum result
 checkpoint(struct store *store, struct err *err)
 {
-	enum store_result result = cut_wait(store, err);
+	enum result result = cut_wait(store, err);
 	struct errand *spill;
 
-	while (result == STORE_OK && store_ids_overflow(store) && (spill = store_ids_errand(store)) != NULL) {
+	while (result == RESULT_OK && store_ids_overflow(store) && (spill = store_ids_errand(store)) != NULL) {
 		checkpoint_errand(store, spill);
 		result = cut_wait(store, err);
 	}
 	/* What failed was wanted before: the second and third try go to other files. */
-	for (unsigned i = 0; i < 3 && result == STORE_OK; i++) {
+	for (unsigned i = 0; i < 3 && result == RESULT_OK; i++) {
 		space_begin(store, mono_now());
 		result = cut_wait(store, err);
-		if (result == STORE_OK && first_stuck(store) != NULL) {
+		if (result == RESULT_OK && first_stuck(store) != NULL) {
 			probes_begin(store, mono_now(), true);
 			result = cut_wait(store, err);
 		}
-		if (result == STORE_OK) {
+		if (result == RESULT_OK) {
 			cut_begin(store, mono_now());
 			result = cut_wait(store, err);
 		}
 		if (!store->cut_failed && first_stuck(store) == NULL)
 			return (result);
 	}
-	return (result != STORE_OK ? result : is_left(store, err));
+	return (result != RESULT_OK ? result : is_left(store, err));
 }
 
-enum store_result
+enum result
 store_checkpoint(struct store *store, struct err *err)
 {
 	struct steps_held held = steps_hold();
-	enum store_result result = checkpoint(store, err);
+	enum result result = checkpoint(store, err);
 
 	steps_release(held);
 	return (result);

@@ -174,10 +174,10 @@ store_sleep(struct store *store)
 	doorbell_clear(bell);
 }
 
-enum store_result
+enum result
 store_wait(struct store *store, struct err *err)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
 	store_submit(store);
 	while (!settled(store)) {
@@ -188,7 +188,7 @@ store_wait(struct store *store, struct err *err)
 		else
 			store_sleep(store);
 		if (journal_error(store->journal, err)) {
-			result = err != NULL && err->sys == ENOSPC ? STORE_FULL : STORE_ERROR;
+			result = err != NULL && err->sys == ENOSPC ? RESULT_FULL : RESULT_ERROR;
 			break;
 		}
 	}

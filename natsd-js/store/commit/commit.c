@@ -12,30 +12,30 @@
 #define LOOSE_BYTES 64u /* a change that is no message, in memory, until it is in the files */
 
 /* Work that has begun is staged to its end, and committed when the journal works again. */
-static enum store_result
+static enum result
 journal_admits(struct store *store, struct err *err)
 {
 	struct err why;
 
 	if (store->commit->room_promised || !journal_error(store->journal, &why))
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (err != NULL)
 		*err = why;
-	return (why.sys == ENOSPC || why.sys == EDQUOT ? STORE_FULL : STORE_ERROR);
+	return (why.sys == ENOSPC || why.sys == EDQUOT ? RESULT_FULL : RESULT_ERROR);
 }
 
-static enum store_result
+static enum result
 stream_admits_change(struct stream *s, bool data, struct err *err)
 {
 	if (stream_is_offline(s) || (data && s->fence[0] != '\0')) {
 		err_set(err, "%s", s->fence);
-		return (stream_is_offline(s) ? STORE_ERROR : STORE_FULL);
+		return (stream_is_offline(s) ? RESULT_ERROR : RESULT_FULL);
 	}
-	return ((data && space_is_full(s->store, err)) || keep_is_full(s, err) ? STORE_FULL : STORE_OK);
+	return ((data && space_is_full(s->store, err)) || keep_is_full(s, err) ? RESULT_FULL : RESULT_OK);
 }
 
 static uint8_t *
-record_begin(struct stream *s, size_t n, enum store_result *result, struct err *err)
+record_begin(struct stream *s, size_t n, enum result *result, struct err *err)
 {
 	uint8_t *p;
 
@@ -49,26 +49,26 @@ record_begin(struct stream *s, size_t n, enum store_result *result, struct err *
 	p = journal_begin(s->store->writer, n + MARK_ROOM);
 	if (p == NULL && errno != EAGAIN) {
 		err_sys(err, "journal");
-		*result = STORE_ERROR;
+		*result = RESULT_ERROR;
 	}
 	return (p);
 }
 
 uint8_t *
-store_begin(struct stream *s, size_t n, bool data, enum store_result *result, struct err *err)
+store_begin(struct stream *s, size_t n, bool data, enum result *result, struct err *err)
 {
 	*result = journal_admits(s->store, err);
-	if (*result == STORE_OK)
+	if (*result == RESULT_OK)
 		*result = stream_admits_change(s, data, err);
-	return (*result == STORE_OK ? record_begin(s, n, result, err) : NULL);
+	return (*result == RESULT_OK ? record_begin(s, n, result, err) : NULL);
 }
 
-enum store_result
+enum result
 store_begin_delete(struct stream *s, struct err *err)
 {
-	enum store_result result = journal_admits(s->store, err);
+	enum result result = journal_admits(s->store, err);
 
-	return (result == STORE_OK && record_begin(s, 0, &result, err) != NULL ? STORE_OK : result);
+	return (result == RESULT_OK && record_begin(s, 0, &result, err) != NULL ? RESULT_OK : result);
 }
 
 void

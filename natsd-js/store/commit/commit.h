@@ -38,10 +38,10 @@ struct store_commit {
 /* commit.c */
 /* store_begin - room in the journal for n bytes; `data`: messages, which leave a reserve to
  * removals and state.  NULL: *result says why. */
-uint8_t *store_begin(struct stream *, size_t n, bool data, enum store_result *, struct err *);
+uint8_t *store_begin(struct stream *, size_t n, bool data, enum result *, struct err *);
 void store_end(struct stream *, enum store_journal, size_t n);
 /* store_begin_delete - the same for the deletion of the stream, which no state of it refuses. */
-enum store_result store_begin_delete(struct stream *, struct err *);
+enum result store_begin_delete(struct stream *, struct err *);
 void store_watch_journal(struct store *); /* reports when it fails, and when it recovers */
 
 /* store_is_dirty - something of this owner is in the journal alone. */
@@ -58,7 +58,7 @@ store_is_dirty(const struct store *store)
 #define SLICE_STEPS 4096u
 size_t store_record_max(const struct store *); /* a larger message cannot go through the journal */
 bool stream_must_wait(struct stream *);
-enum store_result store_slice_step(struct store *, unsigned *steps, struct err *);
+enum result store_slice_step(struct store *, unsigned *steps, struct err *);
 
 /* mark.c */
 /* mark_put - into the journal, if it has changed.  mark_write - the file, on the thread of the jobs.

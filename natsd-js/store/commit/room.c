@@ -159,14 +159,14 @@ store_admit_removal(struct store *store)
 	return (true);
 }
 
-enum store_result
+enum result
 store_slice_step(struct store *store, unsigned *steps, struct err *err)
 {
 	if (++*steps <= SLICE_REMOVALS_LEAST)
-		return (STORE_OK);
+		return (RESULT_OK);
 	if (!steps_spent() &&
 	    (*steps <= SLICE_REMOVALS_ROOM || (*steps <= SLICE_STEPS && has_room(store, 0))))
-		return (STORE_OK);
+		return (RESULT_OK);
 	err_set(err, "more is left to remove");
 	return (STORE_BUSY);
 }

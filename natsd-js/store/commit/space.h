@@ -2,7 +2,7 @@
  * space - a full disk takes no messages, but removals, acknowledgements and state.
  *
  * SPACE_MS apart it is looked how much may still be written.  When that is little more than what waits for
- * its files, the store is full: messages are refused (STORE_FULL), everything else goes on.  The file
+ * its files, the store is full: messages are refused (RESULT_FULL), everything else goes on.  The file
  * natsd/reserve holds zeros, and with them space that nobody else can take: when a write fails for want
  * of space it is given up, and what waits is written after all.  When there is space again the store is not
  * full any more, at the same look, and the reserve is made again.

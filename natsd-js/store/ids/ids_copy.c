@@ -98,7 +98,7 @@ copy_tables(struct stream *s)
 	struct id_list all;
 	int result = -1;
 
-	if (stream_ids_list(s, &all, NULL) == STORE_OK) {
+	if (stream_ids_list(s, &all, NULL) == RESULT_OK) {
 		c->bytes.len = c->to.bytes = c->to.link = 0;
 		result = stream_ids_encode(s, &all, &c->to, &c->bytes);
 	}

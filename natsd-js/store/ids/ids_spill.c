@@ -342,7 +342,7 @@ spill_open(struct stream *s, const struct id_part *p, struct err *err)
 	return (handle);
 }
 
-static enum store_result
+static enum result
 read_page(struct stream *s, int handle, const struct id_part *p, uint32_t page,
     struct id_entry *slots, struct err *err)
 {
@@ -351,30 +351,30 @@ read_page(struct stream *s, int handle, const struct id_part *p, uint32_t page,
 	steps_take_bytes(PAGE_BYTES);
 	if (got < 0) {
 		err_sys(err, "read %08x" SUFFIX, p->file);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	if ((size_t)got == PAGE_BYTES && (uint32_t)XXH3_64bits(slots, PAGE_BYTES) == p->checks[page])
-		return (STORE_OK);
+		return (RESULT_OK);
 	err_set(err, "%08x" SUFFIX " is damaged", p->file);
-	return (STORE_DAMAGED);
+	return (RESULT_DAMAGED);
 }
 
-static enum store_result
+static enum result
 not_opened(void)
 {
-	return (errno == ENOENT ? STORE_DAMAGED : STORE_ERROR);
+	return (errno == ENOENT ? RESULT_DAMAGED : RESULT_ERROR);
 }
 
-enum store_result
+enum result
 stream_ids_page(struct stream *s, const struct id_part *p, uint32_t page, struct id_entry slots[IDS_PAGE_SLOTS],
     struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	int handle;
 
 	if (p->slots != NULL) {
 		memcpy(slots, p->slots + (size_t)page * IDS_PAGE_SLOTS, PAGE_BYTES);
-		return (STORE_OK);
+		return (RESULT_OK);
 	}
 	if ((handle = spill_open(s, p, err)) < 0)
 		return (not_opened());
@@ -383,16 +383,16 @@ stream_ids_page(struct stream *s, const struct id_part *p, uint32_t page, struct
 	return (result);
 }
 
-static enum store_result
+static enum result
 find_in_file(struct stream *s, const struct id_part *p, uint32_t at, const struct id_entry *e,
     struct id_entry *found, struct err *err)
 {
 	int handle = spill_open(s, p, err);
-	enum store_result result = handle < 0 ? not_opened() : STORE_OK;
+	enum result result = handle < 0 ? not_opened() : RESULT_OK;
 	struct id_entry page[IDS_PAGE_SLOTS], *slot = NULL;
 
-	for (; result == STORE_OK && slot == NULL; at = ((at | (IDS_PAGE_SLOTS - 1)) + 1) & (p->size - 1))
-		if ((result = read_page(s, handle, p, at / IDS_PAGE_SLOTS, page, err)) == STORE_OK)
+	for (; result == RESULT_OK && slot == NULL; at = ((at | (IDS_PAGE_SLOTS - 1)) + 1) & (p->size - 1))
+		if ((result = read_page(s, handle, p, at / IDS_PAGE_SLOTS, page, err)) == RESULT_OK)
 			slot = ids_slot(page + at % IDS_PAGE_SLOTS, page + IDS_PAGE_SLOTS, e);
 	disk_close(s->store->disk, handle);
 	if (slot != NULL)
@@ -401,7 +401,7 @@ find_in_file(struct stream *s, const struct id_part *p, uint32_t at, const struc
 }
 
 /* *found is the id's slot, or a free one. */
-static enum store_result
+static enum result
 find_in_part(struct stream *s, const struct id_part *p, struct id_key key, const struct id_entry *e,
     struct id_entry *found, struct err *err)
 {
@@ -415,10 +415,10 @@ find_in_part(struct stream *s, const struct id_part *p, struct id_key key, const
 		slot = ids_slot(p->slots, p->slots + p->size, e);
 	if (slot != NULL)
 		*found = *slot;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_ids_find(struct stream *s, const struct id_entry *e, uint64_t *seq, struct err *err)
 {
 	const struct ids *ids = s->ids;
@@ -428,19 +428,19 @@ stream_ids_find(struct stream *s, const struct id_entry *e, uint64_t *seq, struc
 	for (uint32_t i = ids->part_count; i-- > 0;) {
 		const struct id_part *p = &ids->parts[i];
 		struct id_entry found = { .seq = 0 };
-		enum store_result result;
+		enum result result;
 
 		if ((*ids_filter_word(p, key) & key.bits) != key.bits)
 			continue;
 		result = find_in_part(s, p, key, e, &found, err);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		if (ids_is_free(&found))
 			continue;
 		*seq = found.seq;
-		return (ids_counts(ids, p, &found) ? STORE_OK : STORE_NONE);
+		return (ids_counts(ids, p, &found) ? RESULT_OK : RESULT_NONE);
 	}
-	return (STORE_NONE);
+	return (RESULT_NONE);
 }
 
 /* An entry that does not count may still have to hide an older one of its id. */
@@ -458,25 +458,25 @@ list_slots(const struct ids *ids, const struct id_part *p, const struct id_entry
 	}
 }
 
-static enum store_result
+static enum result
 list_file(struct stream *s, const struct id_part *p, struct id_list *l, struct err *err)
 {
 	int handle = spill_open(s, p, err);
-	enum store_result result = handle < 0 ? not_opened() : STORE_OK;
+	enum result result = handle < 0 ? not_opened() : RESULT_OK;
 	struct id_entry page[IDS_PAGE_SLOTS];
 
-	for (uint32_t i = 0; i < p->size / IDS_PAGE_SLOTS && result == STORE_OK; i++)
-		if ((result = read_page(s, handle, p, i, page, err)) == STORE_OK)
+	for (uint32_t i = 0; i < p->size / IDS_PAGE_SLOTS && result == RESULT_OK; i++)
+		if ((result = read_page(s, handle, p, i, page, err)) == RESULT_OK)
 			list_slots(s->ids, p, page, IDS_PAGE_SLOTS, l);
 	disk_close(s->store->disk, handle);
 	return (result);
 }
 
-enum store_result
+enum result
 stream_ids_copy(struct stream *s, struct id_list *l, struct err *err)
 {
 	const struct ids *ids = s->ids;
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
 	*l = (struct id_list){ .room = 1 };
 	for (uint32_t i = 0; i < ids->part_count; i++)
@@ -484,7 +484,7 @@ stream_ids_copy(struct stream *s, struct id_list *l, struct err *err)
 	l->list = calloc(l->room, sizeof(*l->list));
 	if (l->list == NULL)
 		return (store_no_memory(err));
-	for (uint32_t i = 0; i < ids->part_count && result == STORE_OK; i++) {
+	for (uint32_t i = 0; i < ids->part_count && result == RESULT_OK; i++) {
 		const struct id_part *p = &ids->parts[i];
 
 		if (p->slots != NULL)

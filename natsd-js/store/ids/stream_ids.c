@@ -122,7 +122,7 @@ goes_on(const struct reading *x, size_t at)
 	return (r.bytes >= RECORD_HEAD && r.bytes <= PIECE / 2 && r.bytes > p->n - at);
 }
 
-static enum store_result
+static enum result
 record_take(struct stream *s, const struct id_file *f, const struct record *r, struct err *err)
 {
 	struct rd in = rd_of(r->payload.p, r->payload.n);
@@ -138,11 +138,11 @@ record_take(struct stream *s, const struct id_file *f, const struct record *r, s
 	steps_take_bytes(r->bytes);
 	steps_release(held);
 	stream_ids_count(s);
-	return (result == 0 ? STORE_OK : store_no_memory(err));
+	return (result == 0 ? RESULT_OK : store_no_memory(err));
 }
 
 /* Reads one piece and takes its records; a small one only up to what does not verify. */
-static enum store_result
+static enum result
 piece_take(struct reading *x, size_t most, struct err *err)
 {
 	struct ids_reading *at = &x->stream->ids->reading;
@@ -150,17 +150,17 @@ piece_take(struct reading *x, size_t most, struct err *err)
 	uint64_t left = x->file->bytes - at->offset;
 	ssize_t got = disk_read(x->stream->store->disk, x->handle, x->data,
 	    left < most ? (size_t)left : most, at->offset);
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	size_t next = 0, found;
 	struct record r;
 
 	if (got < 0) {
 		err_sys(err, "read %08x.ids", x->file->number);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	p->base = at->offset;
 	p->n = (size_t)got;
-	while (result == STORE_OK && next < p->n && !goes_on(x, next) && (next == 0 || !steps_spent())) {
+	while (result == RESULT_OK && next < p->n && !goes_on(x, next) && (next == 0 || !steps_spent())) {
 		found = record_find(p, next, &r);
 		if (found != next && most < PIECE)
 			break;
@@ -177,31 +177,31 @@ piece_take(struct reading *x, size_t most, struct err *err)
 	return (result);
 }
 
-static enum store_result
+static enum result
 pieces_take(struct reading *x, struct err *err)
 {
 	const struct ids_reading *at = &x->stream->ids->reading;
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
-	while (result == STORE_OK && at->offset < x->file->bytes) {
+	while (result == RESULT_OK && at->offset < x->file->bytes) {
 		uint64_t before = at->offset;
 
 		result = piece_take(x, PIECE_SMALL, err);
-		if (result == STORE_OK && at->offset == before)
+		if (result == RESULT_OK && at->offset == before)
 			result = piece_take(x, PIECE, err);
-		if (result == STORE_OK && at->offset < x->file->bytes && steps_spent())
+		if (result == RESULT_OK && at->offset < x->file->bytes && steps_spent())
 			return (store_unfinished(err));
 	}
 	return (result);
 }
 
 /* From where the last slice has left it. */
-static enum store_result
+static enum result
 file_read(struct stream *s, int folder, const struct id_file *f, struct err *err)
 {
 	struct reading x = { .stream = s, .file = f, .data = malloc(PIECE) };
 	struct ids_reading *at = &s->ids->reading;
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	char name[IDS_NAME_BYTES];
 
 	if (x.data == NULL)
@@ -217,9 +217,9 @@ file_read(struct stream *s, int folder, const struct id_file *f, struct err *err
 		at->offset = f->bytes;
 	} else {
 		err_sys(err, "open %s", name);
-		result = STORE_ERROR;
+		result = RESULT_ERROR;
 	}
-	if (result == STORE_OK && at->lost > 0) {
+	if (result == RESULT_OK && at->lost > 0) {
 		store_report(s->store, true, "stream %016" PRIx64 ": %s has %zu bytes that do not "
 		    "verify: up to %zu messages may be stored again", s->uid, name, at->lost,
 		    at->lost / IDS_ENTRY_BYTES);
@@ -237,16 +237,16 @@ file_is_over(const struct ids *ids, const struct id_file *f)
 }
 
 /* Between two slices files may go, grow and be added. */
-static enum store_result
+static enum result
 files_read(struct stream *s, struct err *err)
 {
 	struct ids *ids = s->ids;
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	int folder = stream_folder(s, err);
 
 	if (folder < 0)
-		return (STORE_ERROR);
-	for (uint32_t i = 0; i < ids->file_count && result == STORE_OK; i++) {
+		return (RESULT_ERROR);
+	for (uint32_t i = 0; i < ids->file_count && result == RESULT_OK; i++) {
 		const struct id_file *f = &ids->files[i];
 
 		if (f->number < ids->reading.file || file_is_over(ids, f))
@@ -261,7 +261,7 @@ files_read(struct stream *s, struct err *err)
 }
 
 /* What is in no file yet; a slice takes more than a turn can add. */
-static enum store_result
+static enum result
 lists_take(struct stream *s, struct err *err)
 {
 	struct ids *ids = s->ids;
@@ -276,7 +276,7 @@ lists_take(struct stream *s, struct err *err)
 	steps_release(held);
 	if (result != 0)
 		return (store_no_memory(err));
-	return (*at < count ? store_unfinished(err) : STORE_OK);
+	return (*at < count ? store_unfinished(err) : RESULT_OK);
 }
 
 void
@@ -287,41 +287,41 @@ stream_ids_forget(struct stream *s)
 	s->ids->reading = (struct ids_reading){ .file = 0 };
 }
 
-enum store_result
+enum result
 stream_ids_load_log(struct stream *s, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	if (s->ids->known)
-		return (STORE_OK);
+		return (RESULT_OK);
 	result = files_read(s, err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = lists_take(s, err);
-	if (result == STORE_ERROR && !bounded_reads_are_late())
+	if (result == RESULT_ERROR && !bounded_reads_are_late())
 		stream_ids_forget(s);
-	s->ids->known = result == STORE_OK;
+	s->ids->known = result == RESULT_OK;
 	stream_ids_count(s);
 	return (result);
 }
 
-enum store_result
+enum result
 stream_ids_list(struct stream *s, struct id_list *l, struct err *err)
 {
 	struct steps_held held = steps_hold();
-	enum store_result result = STORE_DAMAGED;
+	enum result result = RESULT_DAMAGED;
 
 	*l = (struct id_list){ .count = 0 };
-	for (unsigned i = 0; i < 2 && result == STORE_DAMAGED; i++) {
+	for (unsigned i = 0; i < 2 && result == RESULT_DAMAGED; i++) {
 		free(l->list);
 		l->list = NULL;
 		result = stream_ids_load_log(s, err);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = stream_ids_copy(s, l, err);
-		if (result == STORE_DAMAGED)
+		if (result == RESULT_DAMAGED)
 			stream_ids_forget(s);
 	}
 	steps_release(held);
-	return (result == STORE_OK ? STORE_OK : STORE_ERROR);
+	return (result == RESULT_OK ? RESULT_OK : RESULT_ERROR);
 }
 
 /* ---- to the files ---- */
@@ -470,7 +470,7 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 	ids_copy_forget(ids);
 	/* One that cannot be read is left as it is. */
 	bounded_reads_begin();
-	whole = ids->renew && stream_ids_list(s, &all, NULL) == STORE_OK;
+	whole = ids->renew && stream_ids_list(s, &all, NULL) == RESULT_OK;
 	(void)bounded_reads_end();
 	j->is_new = ids->renew || wants_new_file(ids);
 	ids->rotate = false;
@@ -611,27 +611,27 @@ stream_ids(struct stream *s, int64_t window, int64_t now)
 		stream_touch(s);
 }
 
-enum store_result
+enum result
 stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct err *err)
 {
 	struct id_entry e = ids_entry(id, 0, 0);
-	enum store_result result;
+	enum result result;
 
 	disk_may_read(!s->store->options.in_memory);
 	if (stream_is_offline(s))
 		return (stream_ready(s, err));
 	if (s->ids == NULL || s->ids->window == 0)
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	ids_set_clock(s->ids, clock_guard_now(&s->store->clock, now));
 	for (unsigned i = 0; i < 2; i++) {
 		result = stream_ids_load_log(s, err);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			result = stream_ids_find(s, &e, seq, err);
-		if (result != STORE_DAMAGED)
+		if (result != RESULT_DAMAGED)
 			return (result);
 		stream_ids_forget(s);
 	}
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
 /* With room for it in the journal, and memory. */
@@ -648,7 +648,7 @@ put(struct stream *s, uint8_t *p, const struct id_entry *given)
 	store_end(s, STORE_J_ID, IDS_ENTRY_BYTES);
 }
 
-enum store_result
+enum result
 stream_ids_admit(struct stream *s, struct err *err)
 {
 	const struct ids *ids = ids_of(s);
@@ -656,10 +656,10 @@ stream_ids_admit(struct stream *s, struct err *err)
 	if (ids == NULL)
 		return (store_no_memory(err));
 	if (ids->file_count < IDS_FILES || ids->files[IDS_FILES - 1].bytes < LOG_BYTES_MAX)
-		return (STORE_OK);
+		return (RESULT_OK);
 	stream_touch(s); /* a checkpoint drops the files that are over */
 	err_set(err, "the stream's log of message ids is full");
-	return (STORE_FULL);
+	return (RESULT_FULL);
 }
 
 /* A follower looks nothing up, so its ids move its time on.  The clock is asked only where they jump. */
@@ -676,15 +676,15 @@ follow_time(struct stream *s, int64_t time)
 	ids->now = now;
 }
 
-enum store_result
+enum result
 stream_ids_prepare(struct stream *s, int64_t time, struct err *err)
 {
-	enum store_result result = stream_ids_admit(s, err);
+	enum result result = stream_ids_admit(s, err);
 
 	stream_before_change(s);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		follow_time(s, time);
-	return (result == STORE_OK && reserve(s) != 0 ? store_no_memory(err) : result);
+	return (result == RESULT_OK && reserve(s) != 0 ? store_no_memory(err) : result);
 }
 
 void
@@ -697,25 +697,25 @@ stream_ids_put(struct stream *s, struct str id, uint64_t seq, int64_t time)
 	put(s, p, &e);
 }
 
-enum store_result
+enum result
 stream_ids_record(struct stream *s, const struct id_entry *e, struct err *err)
 {
-	enum store_result result = stream_ids_prepare(s, e->time, err);
+	enum result result = stream_ids_prepare(s, e->time, err);
 	uint8_t *p;
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	p = store_begin(s, IDS_ENTRY_BYTES, true, &result, err);
 	if (p == NULL)
 		return (result);
 	put(s, p, e);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 stream_id_put(struct stream *s, struct str id, uint64_t seq, int64_t time, struct err *err)
 {
 	struct id_entry e = ids_entry(id, seq, time);
 
-	return (stream_ids_wanted(s, id) ? stream_ids_record(s, &e, err) : STORE_OK);
+	return (stream_ids_wanted(s, id) ? stream_ids_record(s, &e, err) : RESULT_OK);
 }

@@ -41,18 +41,18 @@ stream_ids_wanted(const struct stream *s, struct str id)
 #define STREAM_IDS_ROOM (JOURNAL_RECORD_HEAD + IDS_ENTRY_BYTES + 8u)
 int stream_ids_apply(struct stream *, const struct id_entry *);
 int stream_ids_truncate(struct stream *, uint64_t last);
-enum store_result stream_ids_admit(struct stream *, struct err *); /* its log has room */
-enum store_result stream_ids_prepare(struct stream *, int64_t time, struct err *);
+enum result stream_ids_admit(struct stream *, struct err *); /* its log has room */
+enum result stream_ids_prepare(struct stream *, int64_t time, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
-enum store_result stream_ids_list(struct stream *, struct id_list *, struct err *);
+enum result stream_ids_list(struct stream *, struct id_list *, struct err *);
 int stream_ids_cut(struct stream *, struct ids_job *);
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
 size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);
 void stream_ids_free(struct stream *);
-enum store_result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
+enum result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
 void stream_ids_forget(struct stream *);			      /* the log will be read again */
-enum store_result stream_ids_record(struct stream *, const struct id_entry *, struct err *); /* as stream_id_put */
+enum result stream_ids_record(struct stream *, const struct id_entry *, struct err *); /* as stream_id_put */
 /* stream_ids_encode - as records at the end of that file, behind what `to` holds.  -1: no memory. */
 int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *, struct buf *to);
 
@@ -68,7 +68,7 @@ void ids_copy_forget(struct ids *);
 /* ids_spill.c */
 /*
  * stream_ids_find - in the parts.  stream_ids_copy - all of them, to be freed in any case.  Both return
- *	STORE_DAMAGED when a part's file is of no use.
+ *	RESULT_DAMAGED when a part's file is of no use.
  * stream_ids_drop - so many of the oldest parts.  An errand removes their files.
  * stream_ids_count - the store learns how much memory they take.
  * store_ids_want_errand - files are to be removed, or parts beyond id_cache to be moved to files.
@@ -76,10 +76,10 @@ void ids_copy_forget(struct ids *);
  * store_ids_overflow - the parts take half as much again as id_cache, and errands can change that.
  * stream_ids_wait - and this stream has more than its share, so it should get no more ids.
  */
-enum store_result stream_ids_find(struct stream *, const struct id_entry *, uint64_t *seq,
+enum result stream_ids_find(struct stream *, const struct id_entry *, uint64_t *seq,
     struct err *);
-enum store_result stream_ids_copy(struct stream *, struct id_list *, struct err *);
-enum store_result stream_ids_page(struct stream *, const struct id_part *, uint32_t page,
+enum result stream_ids_copy(struct stream *, struct id_list *, struct err *);
+enum result stream_ids_page(struct stream *, const struct id_part *, uint32_t page,
     struct id_entry slots[IDS_PAGE_SLOTS], struct err *); /* a copy; results likewise */
 void stream_ids_drop(struct stream *, uint32_t parts);
 void stream_ids_count(struct stream *);

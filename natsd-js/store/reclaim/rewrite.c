@@ -72,15 +72,15 @@ move_record(void *arg, const struct record *found, uint32_t offset)
 static int
 move_block(struct moving *m, struct block *b, struct err *err)
 {
-	enum store_result result = block_know(b, err);
+	enum result result = block_know(b, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (-1);
 	if (extent_on_way(b))
 		return (err_set(err, "large records of block %08" PRIx32 " are on their way",
 		    b->number));
 	m->from = b;
-	if (block_scan(b, move_record, m, NULL, err) != STORE_OK)
+	if (block_scan(b, move_record, m, NULL, err) != RESULT_OK)
 		return (-1);
 	/* Those behind the last one that lives. */
 	if (b->last >= b->first && pass_over(m->to, b->last + 1) != 0)

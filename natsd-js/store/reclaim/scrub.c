@@ -54,21 +54,21 @@ static uint64_t
 scrub(struct block *b, uint64_t from)
 {
 	uint64_t until = steps_taken() + SCRUB_STEPS, bytes = 0;
-	enum store_result result = block_know(b, NULL);
+	enum result result = block_know(b, NULL);
 	uint32_t n = from > b->first ? (uint32_t)(from - b->first) : 0;
 	struct record r;
 
-	for (; result == STORE_OK && (n = block_live_next(b, n)) != INDEX_NONE; n++) {
+	for (; result == RESULT_OK && (n = block_live_next(b, n)) != INDEX_NONE; n++) {
 		if (steps_taken() >= until) {
 			b->stream->store->reclaim->scrub_seq = b->first + n;
 			return (bytes);
 		}
 		result = STORE_TRY(block_read(b, b->first + n, &r, NULL));
-		bytes += result == STORE_OK ? r.bytes : 0;
+		bytes += result == RESULT_OK ? r.bytes : 0;
 	}
 	if (result != STORE_BUSY)
 		b->scrubbed = wall_now().ns;
-	if (result == STORE_DAMAGED)
+	if (result == RESULT_DAMAGED)
 		(void)block_verify(b, NULL);
 	return (bytes);
 }

@@ -43,7 +43,7 @@ go_behind(struct stream *s)
 	s->state_whole = true;
 	recount_request(s);
 	stream_touch(s);
-	if (store_checkpoint(s->store, &err) != STORE_OK)
+	if (store_checkpoint(s->store, &err) != RESULT_OK)
 		stream_offline(s, &err);
 }
 

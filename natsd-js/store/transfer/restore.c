@@ -51,11 +51,11 @@ hidden_new(struct store *store, uint64_t uid, int64_t created, struct str accoun
 	return (s);
 }
 
-static enum store_result
+static enum result
 journal_begun(struct stream *s, struct err *err)
 {
 	size_t n = 8 + 8 + 2 + s->account.n + 2 + s->name.n;
-	enum store_result result;
+	enum result result;
 	uint8_t *p = store_begin(s, n, true, &result, err);
 	struct wr out = wr_of(p, p == NULL ? 0 : n);
 
@@ -66,21 +66,21 @@ journal_begun(struct stream *s, struct err *err)
 	wr_str16(&out, s->account);
 	wr_str16(&out, s->name);
 	store_end(s, STORE_J_RESTORE, n);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 restore_begin(struct store *store, const struct stream_identity *c, struct restore **restore,
     struct err *err)
 {
 	struct restore *r;
-	enum store_result result;
+	enum result result;
 
 	assert(store == store_owner(store, c->account, c->name));
 	if (c->account.n > UINT16_MAX || c->name.n > UINT16_MAX || c->name.n == 0 ||
 	    stream_find(store, c->account, c->name) != NULL) {
 		err_set(err, "a stream of this name is there, or cannot be");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	r = calloc(1, sizeof(*r));
 	if (r == NULL)
@@ -89,7 +89,7 @@ restore_begin(struct store *store, const struct stream_identity *c, struct resto
 	r->keep_created = c->created != 0;
 	r->stream = hidden_new(store, store_uid_make(store), c->created, c->account, c->name);
 	result = r->stream == NULL ? store_no_memory(err) : journal_begun(r->stream, err);
-	if (result != STORE_OK) {
+	if (result != RESULT_OK) {
 		if (r->stream != NULL)
 			stream_free(r->stream);
 		free(r);
@@ -97,7 +97,7 @@ restore_begin(struct store *store, const struct stream_identity *c, struct resto
 	}
 	store->catalogue_dirty = true;
 	*restore = r;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static void
@@ -125,17 +125,17 @@ restore_abandon(struct restore *r)
 
 /* ---- its records ---- */
 
-static enum store_result
+static enum result
 wrong(struct restore *r, struct err *err, const char *what)
 {
 	err_set(&r->why, "snapshot: %s at byte %" PRIu64, what, r->offset);
 	r->wrong = true;
 	if (err != NULL)
 		*err = r->why;
-	return (STORE_ERROR);
+	return (RESULT_ERROR);
 }
 
-static enum store_result
+static enum result
 take_head(struct restore *r, const struct record *rec, struct err *err)
 {
 	struct rd in = rd_of(rec->payload.p, rec->payload.n);
@@ -150,20 +150,20 @@ take_head(struct restore *r, const struct record *rec, struct err *err)
 		return (wrong(r, err, "a head that makes no sense"));
 	if (!r->keep_created)
 		r->stream->created = rec->time;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 take_small(struct restore *r, const struct record *rec, struct err *err)
 {
 	if (rec->subject.n == 0 || rec->subject.n > SMALL_KEY_MAX || rec->payload.n == 0 ||
 	    rec->payload.n > SMALL_VALUE_MAX)
 		return (wrong(r, err, "small state of no such size"));
-	return (small_set(r->stream, rec->subject, rec->payload) == 0 ? STORE_OK :
+	return (small_set(r->stream, rec->subject, rec->payload) == 0 ? RESULT_OK :
 	    store_no_memory(err));
 }
 
-static enum store_result
+static enum result
 take_ids(struct restore *r, const struct record *rec, struct err *err)
 {
 	struct rd in = rd_of(rec->payload.p, rec->payload.n);
@@ -176,10 +176,10 @@ take_ids(struct restore *r, const struct record *rec, struct err *err)
 		if (stream_ids_apply(r->stream, &e) != 0)
 			return (store_no_memory(err));
 	}
-	return (rd_end(&in) == 0 ? STORE_OK : wrong(r, err, "ids that make no sense"));
+	return (rd_end(&in) == 0 ? RESULT_OK : wrong(r, err, "ids that make no sense"));
 }
 
-static enum store_result
+static enum result
 take_range(struct restore *r, const struct record *rec, struct err *err)
 {
 	struct stream *s = r->stream;
@@ -189,10 +189,10 @@ take_range(struct restore *r, const struct record *rec, struct err *err)
 		return (wrong(r, err, "sequences that do not follow"));
 	if ((rec->flags & SNAPSHOT_LOST) != 0 && seqset_add(&s->blocks->losses.seqs, rec->seq, last) != 0)
 		return (store_no_memory(err));
-	return (stream_apply_advance(s, last) == 0 ? STORE_OK : store_no_memory(err));
+	return (stream_apply_advance(s, last) == 0 ? RESULT_OK : store_no_memory(err));
 }
 
-static enum store_result
+static enum result
 take_message(struct restore *r, const struct record *rec, struct err *err)
 {
 	struct stream *s = r->stream;
@@ -202,12 +202,12 @@ take_message(struct restore *r, const struct record *rec, struct err *err)
 		return (wrong(r, err, "a sequence that does not follow"));
 	copy.flags = 0;
 	if (stream_apply_message(s, &copy, err) != 0)
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	r->bytes += record_counts(&copy);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 take_end(struct restore *r, const struct record *rec, struct err *err)
 {
 	struct stream *s = r->stream;
@@ -222,10 +222,10 @@ take_end(struct restore *r, const struct record *rec, struct err *err)
 	if (rec->time > s->last_time)
 		s->last_time = rec->time;
 	r->whole = true;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 take_record(struct restore *r, const struct record *rec, struct err *err)
 {
 	if (r->records == 0)
@@ -249,25 +249,25 @@ take_record(struct restore *r, const struct record *rec, struct err *err)
 /* ---- its bytes ---- */
 
 /* Bytes of the record that begins here, with the zeros behind it; 0: that cannot be told yet. */
-static enum store_result
+static enum result
 next_bytes(struct restore *r, const uint8_t *p, size_t n, size_t *need, struct err *err)
 {
 	struct record rec;
 
 	*need = RECORD_HEAD;
 	if (n < RECORD_HEAD)
-		return (STORE_OK);
+		return (RESULT_OK);
 	record_peek(p, &rec);
 	if (rec.bytes < RECORD_HEAD || rec.bytes > RECORD_MAX)
 		return (wrong(r, err, "a record of no such length"));
 	*need = record_padded(rec.bytes);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 take_bytes(struct restore *r, const uint8_t *p, size_t n, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	struct record rec;
 
 	if (r->whole)
@@ -280,17 +280,17 @@ take_bytes(struct restore *r, const uint8_t *p, size_t n, struct err *err)
 	if (rec.link != r->link)
 		return (wrong(r, err, "a record that belongs elsewhere"));
 	result = take_record(r, &rec, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	r->link = (uint32_t)rec.check;
 	r->offset += n;
 	r->records++;
 	stream_touch(r->stream);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* Room for more, or not before a checkpoint. */
-enum store_result
+enum result
 restore_ready(struct restore *r, struct err *err)
 {
 	struct stream *s = r->stream;
@@ -298,31 +298,31 @@ restore_ready(struct restore *r, struct err *err)
 	if (r->wrong) {
 		if (err != NULL)
 			*err = r->why;
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	if (s->fence[0] != '\0') {
 		err_set(err, "%s", s->fence);
-		return (STORE_FULL);
+		return (RESULT_FULL);
 	}
 	if (space_is_full(s->store, err))
-		return (STORE_FULL);
+		return (RESULT_FULL);
 	if (keep_waits(s->store) <= s->store->options.write_cache && !stream_sums_wait(s))
-		return (STORE_OK);
+		return (RESULT_OK);
 	s->store->cut_wanted = true;
 	err_set(err, "the store waits for a checkpoint");
 	return (STORE_BUSY);
 }
 
 /* What of p belongs to the record of which a part is here; then it is taken, too. */
-static enum store_result
+static enum result
 gather(struct restore *r, const uint8_t *p, size_t n, size_t *taken, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	size_t need, more;
 
 	do {
 		result = next_bytes(r, r->part.data, r->part.len, &need, err);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 		more = need - r->part.len;
 		more = more < n - *taken ? more : n - *taken;
@@ -331,38 +331,38 @@ gather(struct restore *r, const uint8_t *p, size_t n, size_t *taken, struct err 
 		*taken += more;
 	} while (more > 0 && (r->part.len < RECORD_HEAD || r->part.len < need));
 	result = next_bytes(r, r->part.data, r->part.len, &need, err);
-	if (result != STORE_OK || r->part.len < need)
+	if (result != RESULT_OK || r->part.len < need)
 		return (result);
 	result = take_bytes(r, r->part.data, r->part.len, err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		r->part.len = 0;
 	return (result);
 }
 
-enum store_result
+enum result
 restore_write(struct restore *r, const void *bytes, size_t n, size_t *taken, struct err *err)
 {
 	const uint8_t *p = bytes;
-	enum store_result result;
+	enum result result;
 	size_t need;
 
 	*taken = 0;
-	while ((result = restore_ready(r, err)) == STORE_OK && *taken < n) {
+	while ((result = restore_ready(r, err)) == RESULT_OK && *taken < n) {
 		if (r->part.len > 0) {
 			result = gather(r, p, n, taken, err);
 		} else {
 			result = next_bytes(r, p + *taken, n - *taken, &need, err);
-			if (result == STORE_OK && need <= n - *taken && n - *taken >= RECORD_HEAD) {
+			if (result == RESULT_OK && need <= n - *taken && n - *taken >= RECORD_HEAD) {
 				result = take_bytes(r, p + *taken, need, err);
-				*taken += result == STORE_OK ? need : 0;
-			} else if (result == STORE_OK) {
+				*taken += result == RESULT_OK ? need : 0;
+			} else if (result == RESULT_OK) {
 				result = gather(r, p, n, taken, err);
 			}
 		}
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (result);
 	}
-	return (*taken == n && result == STORE_BUSY ? STORE_OK : result);
+	return (*taken == n && result == STORE_BUSY ? RESULT_OK : result);
 }
 
 /* ---- message by message ---- */
@@ -391,7 +391,7 @@ restore_message(struct restore *r, const struct store_message *m, struct err *er
 	if (m->id.n == 0)
 		return (0);
 	id = ids_entry(m->id, rec.seq, rec.time);
-	if (stream_ids_prepare(s, m->time, err) != STORE_OK)
+	if (stream_ids_prepare(s, m->time, err) != RESULT_OK)
 		return (-1);
 	return (stream_ids_apply(s, &id) == 0 ? 0 : err_set(err, "out of memory"));
 }
@@ -428,7 +428,7 @@ restore_complete(struct restore *r, int64_t created, uint64_t last_seq, int64_t 
 
 /* ---- its end ---- */
 
-static enum store_result
+static enum result
 is_complete(struct restore *r, struct err *err)
 {
 	struct stream *s = r->stream;
@@ -436,30 +436,30 @@ is_complete(struct restore *r, struct err *err)
 	if (r->wrong) {
 		if (err != NULL)
 			*err = r->why;
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	if (!r->whole) {
 		err_set(err, "snapshot: it has no end, after byte %" PRIu64,
 		    r->offset + r->part.len);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	if (stream_find(s->store, s->account, s->name) != NULL) {
 		err_set(err, "a stream of this name is there");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* All of it stands in its files, durable. */
-static enum store_result
+static enum result
 is_written(struct stream *s, struct err *err)
 {
 	if (s->fence[0] != '\0') {
 		err_set(err, "%s", s->fence);
-		return (STORE_FULL);
+		return (RESULT_FULL);
 	}
 	if (!s->dirty && s->job == NULL && stream_has_folder(s))
-		return (STORE_OK);
+		return (RESULT_OK);
 	s->store->cut_wanted = true;
 	err_set(err, "the stream waits for a checkpoint");
 	return (STORE_BUSY);
@@ -479,18 +479,18 @@ show(struct stream *s)
 		stream_expires(s, expires);
 }
 
-enum store_result
+enum result
 restore_end(struct restore **restore, struct stream **stream, struct err *err)
 {
 	struct restore *r = *restore;
 	struct stream *s = r->stream;
-	enum store_result result = is_complete(r, err);
+	enum result result = is_complete(r, err);
 	struct wr out;
 	uint8_t *p;
 
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = is_written(s, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	p = store_begin(s, SHOW_BYTES, true, &result, err);
 	if (p == NULL)
@@ -502,7 +502,7 @@ restore_end(struct restore **restore, struct stream **stream, struct err *err)
 	restore_free(r);
 	*restore = NULL;
 	*stream = s;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* ---- in the next life ---- */

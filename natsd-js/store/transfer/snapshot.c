@@ -60,15 +60,15 @@ hold_state(struct snapshot *x, struct stream *s)
 	return (0);
 }
 
-static enum store_result
+static enum result
 begin(struct stream *s, bool whole, struct snapshot **snapshot, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	struct snapshot *x;
 
 	if (stream_is_offline(s)) {
 		err_set(err, "%s", s->fence);
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	x = calloc(1, sizeof(*x));
 	if (x == NULL)
@@ -80,8 +80,8 @@ begin(struct stream *s, bool whole, struct snapshot **snapshot, struct err *err)
 	while (x->id == 0)
 		if (getrandom(&x->id, sizeof(x->id), 0) != sizeof(x->id))
 			x->id = 0;
-	result = s->ids == NULL || !whole ? STORE_OK : stream_ids_list(s, &x->ids, err);
-	if (result != STORE_OK) {
+	result = s->ids == NULL || !whole ? RESULT_OK : stream_ids_list(s, &x->ids, err);
+	if (result != RESULT_OK) {
 		snapshot_end(x);
 		return (result);
 	}
@@ -93,16 +93,16 @@ begin(struct stream *s, bool whole, struct snapshot **snapshot, struct err *err)
 	x->pins.next = s->blocks->pins;
 	s->blocks->pins = &x->pins;
 	*snapshot = x;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-enum store_result
+enum result
 snapshot_begin(struct stream *s, struct snapshot **snapshot, struct err *err)
 {
 	return (begin(s, true, snapshot, err));
 }
 
-enum store_result
+enum result
 snapshot_begin_messages(struct stream *s, struct snapshot **snapshot, struct err *err)
 {
 	return (begin(s, false, snapshot, err));
@@ -140,7 +140,7 @@ snapshot_end(struct snapshot *x)
 /* ---- its records ---- */
 
 /* To the caller's bytes when it fits there. */
-static enum store_result
+static enum result
 put(struct snapshot *x, struct record *r, struct err *err)
 {
 	size_t n = record_length(r);
@@ -159,7 +159,7 @@ put(struct snapshot *x, struct record *r, struct err *err)
 	} else {
 		x->part.len = n;
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static struct str
@@ -168,7 +168,7 @@ payload_of(const uint8_t *p, size_t n)
 	return ((struct str){ .p = (const char *)p, .n = n });
 }
 
-static enum store_result
+static enum result
 put_head(struct snapshot *x, struct err *err)
 {
 	struct stream *s = x->pins.stream;
@@ -185,53 +185,53 @@ put_head(struct snapshot *x, struct err *err)
 	return (put(x, &r, err));
 }
 
-static enum store_result
+static enum result
 put_small(struct snapshot *x, struct err *err)
 {
 	struct small *m = x->smalls[x->small_at];
 	struct record r = { .type = RECORD_SMALL, .subject = m->key, .payload = m->value };
-	enum store_result result = put(x, &r, err);
+	enum result result = put(x, &r, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	small_drop(m);
 	x->small_at++;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 put_ids(struct snapshot *x, struct err *err)
 {
 	uint8_t payload[SNAPSHOT_IDS * IDS_ENTRY_BYTES];
 	struct wr out = wr_of(payload, sizeof(payload));
 	struct record r = { .type = RECORD_IDS };
 	uint32_t at = x->id_at;
-	enum store_result result;
+	enum result result;
 
 	for (; at < x->ids.count && r.seq < SNAPSHOT_IDS; at++, r.seq++)
 		ids_entry_put(&out, &x->ids.list[at]);
 	r.payload = payload_of(payload, wr_len(&out));
 	result = put(x, &r, err);
-	x->id_at = result == STORE_OK ? at : x->id_at;
+	x->id_at = result == RESULT_OK ? at : x->id_at;
 	return (result);
 }
 
-static enum store_result
+static enum result
 put_range(struct snapshot *x, uint64_t last, bool lost, struct err *err)
 {
 	struct record r = { .type = RECORD_REMOVED, .flags = lost ? SNAPSHOT_LOST : 0,
 		.seq = x->seq, .time = (int64_t)last };
-	enum store_result result = put(x, &r, err);
+	enum result result = put(x, &r, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	x->lost += lost ? last - x->seq + 1 : 0;
 	x->seq = last + 1;
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* From the next sequence on nothing is there up to `last`: as far as it is all lost, or all removed. */
-static enum store_result
+static enum result
 put_gap(struct snapshot *x, uint64_t last, struct err *err)
 {
 	const struct seqset *lost = &x->pins.stream->blocks->losses.seqs;
@@ -250,24 +250,24 @@ put_gap(struct snapshot *x, uint64_t last, struct err *err)
 	return (put_range(x, last, false, err));
 }
 
-static enum store_result
+static enum result
 put_message(struct snapshot *x, struct block *b, struct err *err)
 {
 	struct record r;
-	enum store_result result = block_read(b, x->seq, &r, err);
+	enum result result = block_read(b, x->seq, &r, err);
 
-	if (result == STORE_DAMAGED)
+	if (result == RESULT_DAMAGED)
 		return (put_range(x, x->seq, true, err));
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	r.flags = 0; /* where it came from does not matter */
 	result = put(x, &r, err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	x->seq++;
 	x->messages++;
 	x->bytes += record_counts(&r);
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 /* The next sequence of the block that was there at the moment; 0: none. */
@@ -289,27 +289,27 @@ pinned_next(const struct snapshot *x, const struct pinned *p)
 }
 
 /* Moves to the block of the next message; *seq is 0 behind the last one. */
-static enum store_result
+static enum result
 seek(struct snapshot *x, uint64_t *seq, struct err *err)
 {
 	for (*seq = 0; x->pins.block_at < x->pins.block_count; x->pins.block_at++) {
 		struct pinned *p = &x->pins.blocks[x->pins.block_at];
-		enum store_result result = block_know(p->block, err);
+		enum result result = block_know(p->block, err);
 
-		if (result != STORE_OK || (*seq = pinned_next(x, p)) != 0)
+		if (result != RESULT_OK || (*seq = pinned_next(x, p)) != 0)
 			return (result);
 		unpin(&x->pins, p);
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 put_next(struct snapshot *x, struct err *err)
 {
 	uint64_t seq;
-	enum store_result result = seek(x, &seq, err);
+	enum result result = seek(x, &seq, err);
 
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (result);
 	if (seq == x->seq)
 		return (put_message(x, x->pins.blocks[x->pins.block_at].block, err));
@@ -331,35 +331,35 @@ is_spoilt(struct snapshot *x, uint64_t damaged, struct err *err)
 	return (true);
 }
 
-enum store_result
+enum result
 snapshot_next(struct snapshot *x, struct store_message *m, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 	struct record r;
 	uint64_t seq;
 
 	if (x->pins.stream == NULL) {
 		err_set(err, "the stream was deleted");
-		return (STORE_ERROR);
+		return (RESULT_ERROR);
 	}
 	do {
-		if (seek(x, &seq, err) != STORE_OK || is_spoilt(x, 0, err))
-			return (STORE_ERROR);
+		if (seek(x, &seq, err) != RESULT_OK || is_spoilt(x, 0, err))
+			return (RESULT_ERROR);
 		if (seq == 0)
-			return (STORE_NONE);
+			return (RESULT_NONE);
 		result = block_read(x->pins.blocks[x->pins.block_at].block, seq, &r, err);
-		if (result == STORE_DAMAGED && is_spoilt(x, seq, err))
-			result = STORE_ERROR;
-		x->seq = seq + (result != STORE_ERROR);
-	} while (result == STORE_DAMAGED);
-	if (result != STORE_OK)
-		return (STORE_ERROR);
+		if (result == RESULT_DAMAGED && is_spoilt(x, seq, err))
+			result = RESULT_ERROR;
+		x->seq = seq + (result != RESULT_ERROR);
+	} while (result == RESULT_DAMAGED);
+	if (result != RESULT_OK)
+		return (RESULT_ERROR);
 	*m = (struct store_message){ .seq = r.seq, .time = r.time, .expires = r.expires,
 		.subject = r.subject, .headers = r.headers, .payload = r.payload };
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
-static enum store_result
+static enum result
 put_end(struct snapshot *x, struct err *err)
 {
 	uint8_t payload[SNAPSHOT_END_PAYLOAD];
@@ -395,10 +395,10 @@ step_is_over(const struct snapshot *x)
 	return (false);
 }
 
-static enum store_result
+static enum result
 step_put(struct snapshot *x, struct err *err)
 {
-	enum store_result result;
+	enum result result;
 
 	switch (x->step) {
 	case STEP_SMALL:
@@ -410,12 +410,12 @@ step_put(struct snapshot *x, struct err *err)
 	case STEP_HEAD:
 	case STEP_END:
 		result = x->step == STEP_HEAD ? put_head(x, err) : put_end(x, err);
-		x->step += result == STORE_OK;
+		x->step += result == RESULT_OK;
 		return (result);
 	case STEP_DONE:
 		break;
 	}
-	return (STORE_OK);
+	return (RESULT_OK);
 }
 
 static void
@@ -432,10 +432,10 @@ part_take(struct snapshot *x)
 		x->part.len = x->part_at = 0;
 }
 
-enum store_result
+enum result
 snapshot_read(struct snapshot *x, void *buf, size_t room, size_t *n, struct err *err)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
 	assert(room > 0);
 	x->out = buf;
@@ -443,9 +443,9 @@ snapshot_read(struct snapshot *x, void *buf, size_t room, size_t *n, struct err 
 	*n = 0;
 	if (x->pins.stream == NULL) {
 		err_set(err, "the stream was deleted, or its store closed");
-		return (STORE_NONE);
+		return (RESULT_NONE);
 	}
-	while (x->room > 0 && result == STORE_OK) {
+	while (x->room > 0 && result == RESULT_OK) {
 		if (x->part.len > 0) {
 			part_take(x);
 			continue;
@@ -460,5 +460,5 @@ snapshot_read(struct snapshot *x, void *buf, size_t room, size_t *n, struct err 
 	}
 	*n = room - x->room;
 	/* What went wrong behind what is given out is said the next time. */
-	return (*n > 0 ? STORE_OK : result);
+	return (*n > 0 ? RESULT_OK : result);
 }
