@@ -13,11 +13,4 @@ enum result {
 	RESULT_ERROR,	/* the reason is in *err */
 };
 
-#define store_result result
-#define STORE_OK RESULT_OK
-#define STORE_NONE RESULT_NONE
-#define STORE_FULL RESULT_FULL
-#define STORE_DAMAGED RESULT_DAMAGED
-#define STORE_ERROR RESULT_ERROR
-
 #endif

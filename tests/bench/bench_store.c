@@ -130,11 +130,11 @@ bench_streams(struct bench *b, unsigned count)
 
 		snprintf(name, sizeof(name), "s%u", i);
 		c.name = str_of(name);
-		if (stream_create(b->store, &c, &b->streams[i], &err) != STORE_OK)
+		if (stream_create(b->store, &c, &b->streams[i], &err) != RESULT_OK)
 			errx(1, "%s", err.text);
 	}
 	b->count = count;
-	if (store_wait(b->store, &err) != STORE_OK)
+	if (store_wait(b->store, &err) != RESULT_OK)
 		errx(1, "%s", err.text);
 }
 
@@ -144,9 +144,9 @@ bench_close(struct bench *b)
 	struct err err;
 
 	for (unsigned i = 0; i < b->count;)
-		if (stream_delete(b->streams[i], &err) == STORE_OK)
+		if (stream_delete(b->streams[i], &err) == RESULT_OK)
 			i++;
-		else if (store_checkpoint(b->store, &err) != STORE_OK)
+		else if (store_checkpoint(b->store, &err) != RESULT_OK)
 			errx(1, "%s", err.text);
 	if (store_close(b->store, &err) != 0)
 		errx(1, "%s", err.text);

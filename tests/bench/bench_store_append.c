@@ -94,7 +94,7 @@ append_some(struct bench *b, const struct load *load, uint64_t sent, uint64_t ac
 {
 	unsigned n = 0;
 	struct store_message m;
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	for (; sent + n - acked < load->in_flight && n < A_TURN; n++) {
@@ -103,7 +103,7 @@ append_some(struct bench *b, const struct load *load, uint64_t sent, uint64_t ac
 		r = stream_append(b->streams[(sent + n) % b->count], &m, &err);
 		if (r == STORE_BUSY)
 			break;
-		if (r != STORE_OK)
+		if (r != RESULT_OK)
 			errx(1, "%s", err.text);
 	}
 	return (n);
@@ -334,7 +334,7 @@ bench_large_records(void)
 
 	bench_open(&b, JOURNAL_DURABLE, false);
 	bench_streams(&b, 1);
-	if (store_checkpoint(b.store, &err) != STORE_OK) /* it has a folder */
+	if (store_checkpoint(b.store, &err) != RESULT_OK) /* it has a folder */
 		errx(1, "%s", err.text);
 	(void)large_of(&b, 1, "durable append of 256 KiB, one in flight, MiB/s");
 	bench_row("the same, bytes written beside each record",
@@ -351,22 +351,22 @@ bench_large_records(void)
  * left for later counts: it ends with all of its bytes in their files.
  */
 static void
-checked(enum store_result r, const struct err *err)
+checked(enum result r, const struct err *err)
 {
-	if (r != STORE_OK)
+	if (r != RESULT_OK)
 		errx(1, "%s", err->text);
 }
 
 static void
 files_go(struct bench *b)
 {
-	enum store_result r;
+	enum result r;
 	uint64_t purged;
 	struct err err;
 
 	do
 		r = stream_purge_all(b->streams[0], &purged, &err);
-	while (r == STORE_BUSY && store_checkpoint(b->store, &err) == STORE_OK);
+	while (r == STORE_BUSY && store_checkpoint(b->store, &err) == RESULT_OK);
 	checked(r, &err);
 	checked(store_checkpoint(b->store, &err), &err);
 }

@@ -77,7 +77,7 @@ bench_build(uint64_t messages, uint64_t subjects, enum bench_stop stop)
 {
 	double most = 0, cpu = bench_cpu_us();
 	struct store_message m;
-	enum store_result r;
+	enum result r;
 	struct bench b;
 	struct err err;
 	struct mono start = mono_now();
@@ -90,10 +90,10 @@ bench_build(uint64_t messages, uint64_t subjects, enum bench_stop stop)
 			STR("rare") : subject_of(i * 7919 % subjects, text),
 			.payload = { .p = bench_payload, .n = 128 } };
 		r = stream_append(b.streams[0], &m, &err);
-		if (r != STORE_OK && r != STORE_BUSY)
+		if (r != RESULT_OK && r != STORE_BUSY)
 			errx(1, "%s", err.text);
-		i += r == STORE_OK;
-		if (r == STORE_OK && i % 1000 != 0)
+		i += r == RESULT_OK;
+		if (r == RESULT_OK && i % 1000 != 0)
 			continue;
 		store_submit(b.store);
 		store_turn(b.store, mono_now());
@@ -102,7 +102,7 @@ bench_build(uint64_t messages, uint64_t subjects, enum bench_stop stop)
 		if (i % LOOK_EACH == 0)
 			look(&most);
 	}
-	if (store_wait(b.store, &err) != STORE_OK)
+	if (store_wait(b.store, &err) != RESULT_OK)
 		errx(1, "%s", err.text);
 	bench_row("append with an index, messages/s",
 	    (double)messages * 1e9 / (double)mono_diff_ns(mono_now(), start), 0);
@@ -129,7 +129,7 @@ bench_open_it(void)
 
 	bench_open(&b, JOURNAL_DURABLE, true);
 	stream_state(only_stream(&b), &st);
-	if (stream_load(only_stream(&b), st.last_seq, &m, &err) != STORE_OK)
+	if (stream_load(only_stream(&b), st.last_seq, &m, &err) != RESULT_OK)
 		errx(1, "%s", err.text);
 	bench_row("opening, ms", (double)mono_diff_ns(mono_now(), start) / 1e6, 0);
 	look(&most);
@@ -148,7 +148,7 @@ sequential(struct stream *s, const char *name, const struct str *filter, unsigne
 	uint64_t count = 0, seq = 0;
 	struct err err;
 
-	while (stream_next(f, seq, &m, &err) == STORE_OK) {
+	while (stream_next(f, seq, &m, &err) == RESULT_OK) {
 		seq = m.seq + 1;
 		count++;
 	}
@@ -169,7 +169,7 @@ random_loads(struct stream *s, uint64_t *x)
 	stream_state(s, &st);
 	for (unsigned i = 0; i < LOOKUPS; i++)
 		if (stream_load(s, st.first_seq + next_random(x) % st.messages, &m, &err) !=
-		    STORE_OK)
+		    RESULT_OK)
 			errx(1, "%s", err.text);
 	bench_row("random load, warm, us",
 	    (double)mono_diff_ns(mono_now(), start) / 1e3 / (double)LOOKUPS, 0);
@@ -190,7 +190,7 @@ lasts(struct bench *b, struct stream *s, uint64_t subjects, uint64_t *x, double 
 		for (unsigned i = 0; i < LOOKUPS; i++) {
 			one = mono_now();
 			if (stream_last(s, subject_of(next_random(x) % subjects, text), UINT64_MAX,
-				&m, &err) > STORE_NONE)
+				&m, &err) > RESULT_NONE)
 				errx(1, "%s", err.text);
 			times[i] = (double)mono_diff_ns(mono_now(), one) / 1e3;
 			if (i % 1000 == 0)
@@ -271,7 +271,7 @@ bench_cold(void)
 		for (unsigned i = 0; i < COLD_LOADS; i++) {
 			one = mono_now();
 			if (stream_load(only_stream(&b), st.first_seq +
-				next_random(&x) % st.messages, &m, &err) != STORE_OK)
+				next_random(&x) % st.messages, &m, &err) != RESULT_OK)
 				errx(1, "%s", err.text);
 			times[i] = (double)mono_diff_ns(mono_now(), one) / 1e3;
 		}
@@ -303,12 +303,12 @@ static void
 remove_some(struct bench *b, double *most)
 {
 	struct stream *s = only_stream(b);
-	enum store_result r;
+	enum result r;
 	struct err err;
 
 	for (uint64_t seq = 1; seq <= REMOVED_OF;) {
-		r = seq % 3 == 0 ? STORE_NONE : stream_remove(s, seq, &err);
-		if (r != STORE_OK && r != STORE_BUSY && r != STORE_NONE)
+		r = seq % 3 == 0 ? RESULT_NONE : stream_remove(s, seq, &err);
+		if (r != RESULT_OK && r != STORE_BUSY && r != RESULT_NONE)
 			errx(1, "%s", err.text);
 		seq += r != STORE_BUSY;
 		if (r != STORE_BUSY && seq % 1000 != 0)
@@ -320,7 +320,7 @@ remove_some(struct bench *b, double *most)
 		if (seq % LOOK_EACH == 0)
 			look(most);
 	}
-	if (store_checkpoint(b->store, &err) != STORE_OK)
+	if (store_checkpoint(b->store, &err) != RESULT_OK)
 		errx(1, "%s", err.text);
 	look(most);
 }
@@ -356,7 +356,7 @@ bench_empty(unsigned count)
 	struct stream *s;
 	struct bench b;
 	struct err err;
-	enum store_result r;
+	enum result r;
 	char name[20];
 
 	bench_open(&b, JOURNAL_DURABLE, true);
@@ -364,9 +364,9 @@ bench_empty(unsigned count)
 		snprintf(name, sizeof(name), "s%u", i);
 		c.name = str_of(name);
 		r = stream_create(b.store, &c, &s, &err);
-		if (r != STORE_OK && r != STORE_BUSY)
+		if (r != RESULT_OK && r != STORE_BUSY)
 			errx(1, "%s", err.text);
-		i += r == STORE_OK;
+		i += r == RESULT_OK;
 		store_submit(b.store);
 		store_turn(b.store, mono_now());
 	}

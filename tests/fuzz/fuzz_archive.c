@@ -134,15 +134,15 @@ show_and_read(struct store *store, struct loader *l)
 {
 	struct store_message m = { .seq = 0 };
 	struct stream_filter *all;
-	enum store_result result;
+	enum result result;
 	uint64_t count = 0;
 	struct stream *s;
 
 	while ((result = restore_end(&l->restore, &s, NULL)) == STORE_BUSY)
-		require(store_checkpoint(store, NULL) == STORE_OK);
-	require(result == STORE_OK);
+		require(store_checkpoint(store, NULL) == RESULT_OK);
+	require(result == RESULT_OK);
 	all = stream_filter_new(s, NULL, 0);
-	while (stream_next(all, m.seq + 1, &m, NULL) == STORE_OK)
+	while (stream_next(all, m.seq + 1, &m, NULL) == RESULT_OK)
 		count++;
 	require(count == stream_messages(s));
 	stream_filter_free(all);

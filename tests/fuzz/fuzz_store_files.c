@@ -120,7 +120,7 @@ use(struct store *store)
 	for (uint64_t seq = st.first_seq; seq <= st.last_seq && seq - st.first_seq < 100; seq++)
 		(void)stream_load(s, seq, &m, NULL);
 	m = (struct store_message){ .subject = STR("x"), .payload = STR("y") };
-	if (stream_append(s, &m, NULL) == STORE_OK && st.last_seq < UINT64_MAX)
+	if (stream_append(s, &m, NULL) == RESULT_OK && st.last_seq < UINT64_MAX)
 		must(m.seq == st.last_seq + 1);
 }
 

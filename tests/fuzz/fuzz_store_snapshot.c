@@ -142,13 +142,13 @@ again(struct store *store, struct stream *s)
 	uint8_t piece[700];
 	size_t n, taken;
 
-	must(snapshot_begin(s, &x, NULL) == STORE_OK);
-	must(restore_begin(store, &c, &r, NULL) == STORE_OK);
-	while (snapshot_read(x, piece, sizeof(piece), &n, NULL) == STORE_OK && n > 0)
-		must(restore_write(r, piece, n, &taken, NULL) == STORE_OK && taken == n);
+	must(snapshot_begin(s, &x, NULL) == RESULT_OK);
+	must(restore_begin(store, &c, &r, NULL) == RESULT_OK);
+	while (snapshot_read(x, piece, sizeof(piece), &n, NULL) == RESULT_OK && n > 0)
+		must(restore_write(r, piece, n, &taken, NULL) == RESULT_OK && taken == n);
 	snapshot_end(x);
 	while (restore_end(&r, &copy, NULL) == STORE_BUSY)
-		must(store_checkpoint(store, NULL) == STORE_OK);
+		must(store_checkpoint(store, NULL) == RESULT_OK);
 	must(r == NULL);
 	stream_state(s, &st);
 	stream_state(copy, &copied);
@@ -179,17 +179,17 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct restore *r;
 	struct stream *s = NULL;
 	size_t taken;
-	enum store_result result;
+	enum result result;
 
 	o = (struct out){ .n = 0 };
 	if (size > 0)
 		lay_out(&o, data, size);
-	must(restore_begin(store, &c, &r, NULL) == STORE_OK);
+	must(restore_begin(store, &c, &r, NULL) == RESULT_OK);
 	result = restore_write(r, o.bytes, o.n, &taken, NULL);
 	must(taken <= o.n);
-	while (result == STORE_OK && (result = restore_end(&r, &s, NULL)) == STORE_BUSY)
+	while (result == RESULT_OK && (result = restore_end(&r, &s, NULL)) == STORE_BUSY)
 		result = store_checkpoint(store, NULL);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		again(store, s);
 	else
 		restore_abandon(r);

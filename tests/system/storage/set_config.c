@@ -32,7 +32,7 @@ main(int argc, char *argv[])
 	disk = disk_posix(open(argv[1], O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 	if ((store = store_open(disk, &o, &why)) == NULL ||
 	    (s = stream_find(store, str_of(argc > 4 ? argv[4] : "$G"), str_of(argv[2]))) == NULL ||
-	    stream_put(s, buf_str(&key), buf_str(&value), &why) != STORE_OK ||
+	    stream_put(s, buf_str(&key), buf_str(&value), &why) != RESULT_OK ||
 	    store_close(store, &why) != 0)
 		errx(1, "%s", why.text);
 	disk_free(disk);

@@ -65,18 +65,18 @@ base(bool clean)
 	struct err err;
 
 	store = open_store(d, &err);
-	ck_assert(stream_create(store, &c, &s, &err) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, &err) == RESULT_OK);
 	for (unsigned i = 1; i <= MESSAGES; i++) {
 		fill(i, &m, memory);
-		ck_assert(stream_append(s, &m, &err) == STORE_OK);
+		ck_assert(stream_append(s, &m, &err) == RESULT_OK);
 		if (i % 10 == 0)
-			ck_assert(stream_remove(s, i - 3, &err) == STORE_OK);
-		ck_assert(store_wait(store, &err) == STORE_OK);
+			ck_assert(stream_remove(s, i - 3, &err) == RESULT_OK);
+		ck_assert(store_wait(store, &err) == RESULT_OK);
 		if (i == 40)
-			ck_assert(store_checkpoint(store, &err) == STORE_OK);
+			ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 	}
-	ck_assert(stream_put(s, STR("key"), STR("value"), &err) == STORE_OK);
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	ck_assert(stream_put(s, STR("key"), STR("value"), &err) == RESULT_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 	if (clean)
 		ck_assert_int_eq(store_close(store, &err), 0);
 	else
@@ -100,7 +100,7 @@ look(struct store *store, struct seen *seen)
 	memset(seen, 0, sizeof(*seen));
 	for (unsigned i = 1; s != NULL && i <= MESSAGES; i++) {
 		switch (stream_load(s, i, &m, &err)) {
-		case STORE_OK:
+		case RESULT_OK:
 			fill(i, &expect, memory);
 			ck_assert(str_eq(m.subject, expect.subject));
 			ck_assert(str_eq(m.headers, expect.headers));
@@ -108,15 +108,15 @@ look(struct store *store, struct seen *seen)
 			ck_assert_int_eq(m.time, expect.time);
 			seen->right++;
 			break;
-		case STORE_NONE:
+		case RESULT_NONE:
 			seen->absent++;
 			break;
-		case STORE_DAMAGED:
+		case RESULT_DAMAGED:
 			seen->damaged++;
 			break;
 		case STORE_BUSY:
-		case STORE_FULL:
-		case STORE_ERROR:
+		case RESULT_FULL:
+		case RESULT_ERROR:
 			seen->error++;
 			break;
 		}

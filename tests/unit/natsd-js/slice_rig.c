@@ -37,7 +37,7 @@ slice_rig_begin(struct slice_rig *r, enum sums_place place, uint32_t block_bytes
 	}
 	r->disk = store_dir_open(r->dir);
 	open_store(r);
-	ck_assert(stream_create(r->store, &identity, &r->stream, NULL) == STORE_OK);
+	ck_assert(stream_create(r->store, &identity, &r->stream, NULL) == RESULT_OK);
 }
 
 void
@@ -59,18 +59,18 @@ void
 slice_rig_settle(struct slice_rig *r)
 {
 	for (unsigned i = 0; i < 2; i++)
-		ck_assert(store_checkpoint(r->store, NULL) == STORE_OK);
+		ck_assert(store_checkpoint(r->store, NULL) == RESULT_OK);
 }
 
 uint64_t
 slice_rig_append(struct slice_rig *r, struct store_message m)
 {
-	enum store_result result;
+	enum result result;
 	struct err err;
 
 	while ((result = stream_append(r->stream, &m, &err)) == STORE_BUSY)
 		slice_rig_settle(r);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		ck_abort_msg("%s", err.text);
 	return (m.seq);
 }

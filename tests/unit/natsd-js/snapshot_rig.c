@@ -62,9 +62,9 @@ snap_open_large(struct disk *d)
 }
 
 void
-snap_must(enum store_result result, const struct err *err)
+snap_must(enum result result, const struct err *err)
 {
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		ck_abort_msg("%d: %s", result, err->text);
 }
 
@@ -86,19 +86,19 @@ taken_begin(struct taken *t, struct stream *s)
 	snap_must(snapshot_begin(s, &t->snap, &err), &err);
 }
 
-enum store_result
+enum result
 taken_some(struct taken *t, size_t room)
 {
 	size_t n;
 	struct err err;
-	enum store_result result = snapshot_read(t->snap, t->bytes + t->n,
+	enum result result = snapshot_read(t->snap, t->bytes + t->n,
 	    room < TAKEN_MAX - t->n ? room : TAKEN_MAX - t->n, &n, &err);
 
-	if (result == STORE_NONE)
-		return (STORE_NONE);
+	if (result == RESULT_NONE)
+		return (RESULT_NONE);
 	snap_must(result, &err);
 	t->n += n;
-	return (n == 0 ? STORE_NONE : STORE_OK);
+	return (n == 0 ? RESULT_NONE : RESULT_OK);
 }
 
 void
@@ -113,23 +113,23 @@ void
 taken_all(struct taken *t, struct stream *s)
 {
 	taken_begin(t, s);
-	while (taken_some(t, 65536) == STORE_OK)
+	while (taken_some(t, 65536) == RESULT_OK)
 		;
 	snapshot_end(t->snap);
 	t->snap = NULL;
 }
 
-enum store_result
+enum result
 snap_restore(struct store *store, struct str name, const struct taken *t, size_t piece,
     struct restore **r, struct err *err)
 {
 	struct stream_identity c = { .account = STR("ACC"), .name = name };
-	enum store_result result;
+	enum result result;
 	size_t at = 0, n, taken;
 
 	while ((result = restore_begin(store, &c, r, err)) == STORE_BUSY)
 		snap_must(store_checkpoint(store, err), err);
-	while (result == STORE_OK && at < t->n) {
+	while (result == RESULT_OK && at < t->n) {
 		n = t->n - at < piece ? t->n - at : piece;
 		result = restore_write(*r, t->bytes + at, n, &taken, err);
 		at += taken;
@@ -139,13 +139,13 @@ snap_restore(struct store *store, struct str name, const struct taken *t, size_t
 	return (result);
 }
 
-enum store_result
+enum result
 snap_finish(struct store *store, struct restore **r, struct stream **s, struct err *err)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
 	do {
-		if (result == STORE_BUSY && (result = store_checkpoint(store, err)) != STORE_OK)
+		if (result == STORE_BUSY && (result = store_checkpoint(store, err)) != RESULT_OK)
 			return (result);
 		result = restore_end(r, s, err);
 	} while (result == STORE_BUSY);
@@ -184,7 +184,7 @@ snap_put(struct store *store, struct stream *s, const char *text)
 	struct store_message m = { .subject = STR("a.b"), .payload = str_of(text), .time = 5 };
 	struct err err;
 
-	while (stream_append(s, &m, NULL) != STORE_OK)
+	while (stream_append(s, &m, NULL) != RESULT_OK)
 		snap_must(store_checkpoint(store, &err), &err);
 }
 

@@ -23,7 +23,7 @@ struct store *snap_open(struct disk *);
 struct store *snap_open_with(struct disk *, bool thread, const char *index);
 struct store *snap_open_large(struct disk *);
 
-void snap_must(enum store_result, const struct err *); /* be STORE_OK */
+void snap_must(enum result, const struct err *); /* be RESULT_OK */
 bool snap_is_long(void);
 
 /* Streams of the account ACC.  snap_fill - n different messages.  snap_blocks - files of blocks on that disk. */
@@ -42,17 +42,17 @@ struct taken {
 	size_t n;
 };
 
-/* taken_some - up to `room` bytes more; STORE_NONE: that was all. */
+/* taken_some - up to `room` bytes more; RESULT_NONE: that was all. */
 void taken_begin(struct taken *, struct stream *);
-enum store_result taken_some(struct taken *, size_t room);
+enum result taken_some(struct taken *, size_t room);
 void taken_all(struct taken *, struct stream *);
 void taken_free(struct taken *);
 
 /* snap_restore - in pieces of up to `piece` bytes; the result of the first call that is neither OK nor BUSY.
  * snap_finish - makes it a stream.  snap_restored - both, which have to succeed. */
-enum store_result snap_restore(struct store *, struct str name, const struct taken *, size_t piece,
+enum result snap_restore(struct store *, struct str name, const struct taken *, size_t piece,
     struct restore **, struct err *);
-enum store_result snap_finish(struct store *, struct restore **, struct stream **, struct err *);
+enum result snap_finish(struct store *, struct restore **, struct stream **, struct err *);
 struct stream *snap_restored(struct store *, struct str name, const struct taken *, size_t piece);
 
 #endif

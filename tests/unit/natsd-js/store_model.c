@@ -110,7 +110,7 @@ create(struct model *m, struct store *store, unsigned i, struct seed *seed)
 	uint32_t life = ms->life;
 	struct stream *s;
 
-	if (stream_create(store_owner(store, c.account, c.name), &c, &s, NULL) != STORE_OK)
+	if (stream_create(store_owner(store, c.account, c.name), &c, &s, NULL) != RESULT_OK)
 		return (false);
 	memset(ms, 0, sizeof(*ms));
 	ms->here = true;
@@ -135,7 +135,7 @@ put_id(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 
 	if (ms->last == 0)
 		return (true);
-	if (stream_id_put(s, model_id(k, text), ms->last, now, NULL) != STORE_OK)
+	if (stream_id_put(s, model_id(k, text), ms->last, now, NULL) != RESULT_OK)
 		return (false);
 	ms->ids[k] = (struct model_id){ .seq = ms->last, .time = now };
 	return (true);
@@ -162,7 +162,7 @@ append(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	struct store_message full;
 	char text[16];
 	struct err err;
-	enum store_result result;
+	enum result result;
 
 	if (ms->last + 1 >= MODEL_SEQS)
 		return (true);
@@ -175,7 +175,7 @@ append(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	model_fill(&m, &full, memory);
 	full.id = k < MODEL_IDS ? model_id(k, text) : STR_NONE;
 	result = stream_append(s, &full, &err);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (false);
 	ck_assert_uint_eq(full.seq, ms->last + 1);
 	ck_assert_int_eq(full.time, m.time);
@@ -191,18 +191,18 @@ remove_one(struct model_stream *ms, struct stream *s, struct seed *seed)
 {
 	uint64_t seq = 1 + seed_below(seed, (unsigned)ms->last + 2), cut;
 	bool erase = seed_below(seed, 20) == 0;
-	enum store_result result = erase ? stream_erase(s, seq, &cut, NULL) :
+	enum result result = erase ? stream_erase(s, seq, &cut, NULL) :
 	    stream_remove(s, seq, NULL);
 	bool here = seq <= ms->last && ms->messages[seq].here;
 
 	if (!here)
-		ck_assert(result == STORE_NONE);
-	else if (result == STORE_OK)
+		ck_assert(result == RESULT_NONE);
+	else if (result == RESULT_OK)
 		ms->messages[seq].here = false;
 	/* Also when that could not be said in the journal. */
 	if (here && erase)
 		ms->erased[seq] = ++ms->erasures;
-	return (!here || result == STORE_OK);
+	return (!here || result == RESULT_OK);
 }
 
 static void
@@ -232,7 +232,7 @@ purge(struct model_stream *ms, struct stream *s, struct seed *seed)
 	uint64_t first = model_first(ms), span = ms->last + 1 - first;
 	uint64_t below = first + seed_below(seed, (unsigned)span + 3), keep = seed_below(seed, 8);
 	uint64_t purged, expect = 0, matching = 0;
-	enum store_result result;
+	enum result result;
 	unsigned what = seed_below(seed, 6);
 	bool gone[MODEL_SEQS] = { false };
 
@@ -262,7 +262,7 @@ purge(struct model_stream *ms, struct stream *s, struct seed *seed)
 			    subject_matches(model_subject(ms->messages[seq].subject), filter);
 		matching = keep > matching ? 0 : matching - keep;
 		stream_tell(s, told_asked, ms);
-		if (result != STORE_OK)
+		if (result != RESULT_OK)
 			return (purge_half(ms, gone));
 		for (uint64_t seq = 1; seq <= ms->last && matching > 0; seq++)
 			if (ms->messages[seq].here && (below == 0 || seq < below) &&
@@ -276,7 +276,7 @@ purge(struct model_stream *ms, struct stream *s, struct seed *seed)
 		return (true);
 	}
 	stream_tell(s, told_asked, ms);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (purge_half(ms, gone));
 	for (uint64_t seq = 1; seq < below && seq <= ms->last; seq++) {
 		ck_assert(!ms->messages[seq].here || gone[seq]);
@@ -309,12 +309,12 @@ enforce(struct model_stream *ms, struct stream *s, struct seed *seed)
 		.max_bytes = 4000 + seed_below(seed, 8000),
 		.max_per_subject = 4 + seed_below(seed, 10) };
 	uint64_t count[MODEL_SUBJECTS] = { 0 }, bytes = 0;
-	enum store_result result;
+	enum result result;
 
 	stream_tell(s, told, ms);
 	result = stream_enforce(s, &l, NULL, NULL);
 	stream_tell(s, told_asked, ms);
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (false);
 	ck_assert_uint_le(model_count(ms), l.max_msgs);
 	for (uint64_t seq = 1; seq <= ms->last; seq++) {
@@ -348,14 +348,14 @@ static bool
 expire(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now)
 {
 	int64_t age = 300 + seed_below(seed, 300);
-	enum store_result result;
+	enum result result;
 
 	age = seed_below(seed, 2) == 0 ? age : 0;
 	stream_max_age(s, age, now);
 	stream_tell(s, told, ms);
 	result = stream_expire(s, now, may, ms, NULL);
 	stream_tell(s, told_asked, ms);
-	for (uint64_t seq = 1; seq <= ms->last && result == STORE_OK; seq++) {
+	for (uint64_t seq = 1; seq <= ms->last && result == RESULT_OK; seq++) {
 		const struct model_message *m = &ms->messages[seq];
 		int64_t expires = model_expires(m);
 
@@ -364,7 +364,7 @@ expire(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 		ck_assert(age == 0 || expires == STORE_NEVER || m->time > now - age);
 		ck_assert(expires == 0 || expires == STORE_NEVER || expires > now);
 	}
-	return (result == STORE_OK);
+	return (result == RESULT_OK);
 }
 
 static bool
@@ -373,19 +373,19 @@ small(struct model_stream *ms, struct stream *s, struct seed *seed)
 	unsigned k = seed_below(seed, MODEL_KEYS);
 	uint32_t value = (uint32_t)seed_next(seed) | 1;
 	struct str key = str_of(keys[k]);
-	enum store_result result;
+	enum result result;
 
 	if (seed_below(seed, 4) == 0) {
 		result = stream_unset(s, key, NULL);
 		if (ms->small[k] == 0)
-			ck_assert(result == STORE_NONE);
-		else if (result != STORE_OK)
+			ck_assert(result == RESULT_NONE);
+		else if (result != RESULT_OK)
 			return (false);
 		ms->small[k] = 0;
 		return (true);
 	}
 	if (stream_put(s, key, (struct str){ .p = (const char *)&value, .n = sizeof(value) },
-		NULL) != STORE_OK)
+		NULL) != RESULT_OK)
 		return (false);
 	ms->small[k] = value;
 	return (true);
@@ -396,12 +396,12 @@ truncate_to(struct model_stream *ms, struct stream *s, struct seed *seed)
 {
 	uint64_t back = seed_below(seed, 12), to = ms->last > back ? ms->last - back : 0;
 	bool gone[MODEL_SEQS] = { false };
-	enum store_result result;
+	enum result result;
 
 	stream_tell(s, told_gone, gone);
 	result = stream_truncate(s, to, NULL);
 	stream_tell(s, told_asked, ms);
-	if (result != STORE_OK) /* what could be read of it may be gone */
+	if (result != RESULT_OK) /* what could be read of it may be gone */
 		return (purge_half(ms, gone));
 	for (uint64_t seq = to + 1; seq <= ms->last; seq++)
 		ms->messages[seq].here = false;
@@ -441,14 +441,14 @@ model_step(struct model *m, struct store *store, struct seed *seed, int64_t now)
 		return (truncate_to(ms, s, seed));
 	if (what < 99) {
 		to = ms->last + seed_below(seed, 5);
-		if (to >= MODEL_SEQS || stream_advance(s, to, NULL) != STORE_OK)
+		if (to >= MODEL_SEQS || stream_advance(s, to, NULL) != RESULT_OK)
 			return (to >= MODEL_SEQS);
 		ms->last = to;
 		return (true);
 	}
 	if (seed_below(seed, 3) != 0 && ms->last + 200 < MODEL_SEQS)
 		return (true);
-	if (stream_delete(s, NULL) != STORE_OK)
+	if (stream_delete(s, NULL) != RESULT_OK)
 		return (false);
 	ms->here = false;
 	return (true);
@@ -460,7 +460,7 @@ static const char *
 ids_differ(const struct model_stream *ms, struct stream *s)
 {
 	static char why[120];
-	enum store_result result;
+	enum result result;
 	uint64_t seq = 0;
 	char text[16];
 
@@ -470,7 +470,7 @@ ids_differ(const struct model_stream *ms, struct stream *s)
 		bool known = id->seq != 0 && id->time > ms->now - MODEL_WINDOW;
 
 		result = stream_id(s, model_id(k, text), ms->now, &seq, NULL);
-		if (result != (known ? STORE_OK : STORE_NONE) || (known && seq != id->seq)) {
+		if (result != (known ? RESULT_OK : RESULT_NONE) || (known && seq != id->seq)) {
 			snprintf(why, sizeof(why), "id %u: result %d, sequence %u, expected %d, %u, last %u", k,
 			    result, (unsigned)seq, known, (unsigned)id->seq, (unsigned)ms->last);
 			return (why);
@@ -505,7 +505,7 @@ look_more(const struct model_stream *ms, struct stream *s, struct seed *seed)
 	unsigned expect = 0;
 	bool seen[MODEL_SUBJECTS] = { false };
 
-	ck_assert(stream_lasts(f, upto, MODEL_SUBJECTS, &found, NULL) == STORE_OK);
+	ck_assert(stream_lasts(f, upto, MODEL_SUBJECTS, &found, NULL) == RESULT_OK);
 	for (uint64_t seq = upto < ms->last ? upto : ms->last; seq > 0; seq--) {
 		const struct model_message *m = &ms->messages[seq];
 
@@ -522,7 +522,7 @@ look_more(const struct model_stream *ms, struct stream *s, struct seed *seed)
 	for (uint64_t seq = ms->last; seq > 0; seq--)
 		if (ms->messages[seq].here && ms->messages[seq].time >= time)
 			first = seq;
-	ck_assert(stream_at_time(s, time, &at, NULL) == STORE_OK);
+	ck_assert(stream_at_time(s, time, &at, NULL) == RESULT_OK);
 	ck_assert_uint_eq(at, first);
 }
 
@@ -555,11 +555,11 @@ model_look(const struct model *m, struct store *store, struct seed *seed)
 		last = seq;
 		here++;
 	}
-	ck_assert(stream_filtered(f, from, &st, NULL) == STORE_OK);
+	ck_assert(stream_filtered(f, from, &st, NULL) == RESULT_OK);
 	ck_assert_uint_eq(st.messages, here);
 	ck_assert_uint_eq(st.first_seq, first);
 	ck_assert_uint_eq(st.last_seq, last);
-	for (uint64_t at = from; stream_next(f, at, &found, NULL) == STORE_OK; at = found.seq + 1) {
+	for (uint64_t at = from; stream_next(f, at, &found, NULL) == RESULT_OK; at = found.seq + 1) {
 		ck_assert(same(&ms->messages[found.seq], &found));
 		n++;
 	}
@@ -570,7 +570,7 @@ model_look(const struct model *m, struct store *store, struct seed *seed)
 		if (ms->messages[seq].here &&
 		    str_eq(model_subject(ms->messages[seq].subject), subject))
 			newest = seq;
-	if (stream_last(s, subject, upto, &found, NULL) == STORE_OK)
+	if (stream_last(s, subject, upto, &found, NULL) == RESULT_OK)
 		ck_assert_uint_eq(found.seq, newest);
 	else
 		ck_assert_uint_eq(newest, 0);
@@ -584,7 +584,7 @@ model_stream_differs(const struct model_stream *ms, struct stream *s)
 	struct stream_state st;
 	uint64_t bytes = 0;
 	struct str value;
-	enum store_result result;
+	enum result result;
 
 	stream_state(s, &st);
 	if (st.last_seq != ms->last || st.messages != model_count(ms) ||
@@ -592,7 +592,7 @@ model_stream_differs(const struct model_stream *ms, struct stream *s)
 		unsigned seq = 1;
 
 		while (seq <= ms->last && ms->messages[seq].here ==
-		    (stream_load(s, seq, &found, NULL) == STORE_OK))
+		    (stream_load(s, seq, &found, NULL) == RESULT_OK))
 			seq++;
 		snprintf(text, sizeof(text),
 		    "sequence %u: last %u %u, messages %u %u, first %u %u, lost %u", seq,
@@ -603,8 +603,8 @@ model_stream_differs(const struct model_stream *ms, struct stream *s)
 	}
 	for (uint64_t seq = 1; seq <= ms->last; seq++) {
 		result = stream_load(s, seq, &found, NULL);
-		if (ms->messages[seq].here != (result == STORE_OK) ||
-		    (result == STORE_OK && !same(&ms->messages[seq], &found))) {
+		if (ms->messages[seq].here != (result == RESULT_OK) ||
+		    (result == RESULT_OK && !same(&ms->messages[seq], &found))) {
 			snprintf(text, sizeof(text), "sequence %u: %d", (unsigned)seq, result);
 			return (text);
 		}
@@ -615,8 +615,8 @@ model_stream_differs(const struct model_stream *ms, struct stream *s)
 		return ("bytes");
 	for (unsigned k = 0; k < MODEL_KEYS; k++) {
 		result = stream_get(s, str_of(keys[k]), &value);
-		if ((ms->small[k] != 0) != (result == STORE_OK) ||
-		    (result == STORE_OK && memcmp(value.p, &ms->small[k], 4) != 0))
+		if ((ms->small[k] != 0) != (result == RESULT_OK) ||
+		    (result == RESULT_OK && memcmp(value.p, &ms->small[k], 4) != 0))
 			return ("small state");
 	}
 	return (ids_differ(ms, s));

@@ -62,7 +62,7 @@ rig_make(struct store *store, const char *name)
 	struct stream_identity c = { .account = STR("A"), .name = str_of(name), .created = 77 };
 	struct stream *s;
 
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	return (s);
 }
 
@@ -80,7 +80,7 @@ rig_checkpoint(struct store *store)
 {
 	struct err err;
 
-	if (store_checkpoint(store, &err) != STORE_OK)
+	if (store_checkpoint(store, &err) != RESULT_OK)
 		ck_abort_msg("%s", err.text);
 	store_run(store);
 }
@@ -103,7 +103,7 @@ rig_put(struct store *store, struct stream *s)
 	stream_state(s, &st);
 	m = (struct store_message){ .subject = STR("s"), .time = 1,
 		.payload = payload(st.last_seq + 1, text) };
-	if (stream_append(s, &m, NULL) != STORE_OK || store_wait(store, NULL) != STORE_OK)
+	if (stream_append(s, &m, NULL) != RESULT_OK || store_wait(store, NULL) != RESULT_OK)
 		return (0);
 	return (m.seq);
 }
@@ -114,7 +114,7 @@ rig_load(struct stream *s, uint64_t seq)
 	struct store_message m;
 	char text[80];
 
-	return (stream_load(s, seq, &m, NULL) == STORE_OK && m.seq == seq &&
+	return (stream_load(s, seq, &m, NULL) == RESULT_OK && m.seq == seq &&
 	    str_eq(m.payload, payload(seq, text)));
 }
 

@@ -25,7 +25,7 @@ copy_with_losses(struct store *store, const char *name, uint64_t extra)
 	for (uint64_t seq = 1; seq <= LAST; seq++) {
 		if (seq % 4 != 0 && seq != extra)
 			continue;
-		ck_assert_int_eq(stream_advance(s, seq, &err), STORE_OK);
+		ck_assert_int_eq(stream_advance(s, seq, &err), RESULT_OK);
 		stream_inherit_losses(s, seq);
 		if (seq % 200 == 0)
 			rig_checkpoint(store);

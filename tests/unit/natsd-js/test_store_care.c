@@ -49,7 +49,7 @@ make(struct store *store)
 	struct stream_identity c = { .account = STR("A"), .name = STR("S"), .created = 1 };
 	struct stream *s;
 
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	return (s);
 }
 
@@ -67,7 +67,7 @@ wait(struct store *store)
 {
 	struct err err;
 
-	if (store_wait(store, &err) != STORE_OK)
+	if (store_wait(store, &err) != RESULT_OK)
 		ck_abort_msg("%s", err.text);
 }
 
@@ -76,7 +76,7 @@ checkpoint(struct store *store)
 {
 	struct err err;
 
-	if (store_checkpoint(store, &err) != STORE_OK)
+	if (store_checkpoint(store, &err) != RESULT_OK)
 		ck_abort_msg("%s", err.text);
 	store_run(store);
 }
@@ -87,7 +87,7 @@ put(struct store *store, struct stream *s, const char *subject, const char *payl
 	struct store_message m = { .subject = str_of(subject), .payload = str_of(payload),
 		.time = 1000, .expires = expires };
 
-	while (stream_append(s, &m, NULL) != STORE_OK)
+	while (stream_append(s, &m, NULL) != RESULT_OK)
 		checkpoint(store);
 	wait(store);
 }
@@ -141,7 +141,7 @@ START_TEST(erased_is_in_no_file_faults_18)
 	if (_i == 1)
 		checkpoint(store);
 	ck_assert_uint_gt(secrets(d), 0);
-	ck_assert(stream_erase(s, 2, &cut, NULL) == STORE_OK);
+	ck_assert(stream_erase(s, 2, &cut, NULL) == RESULT_OK);
 	wait(store);
 	ck_assert_uint_lt(store_cuts(store), cut);
 	while (store_cuts(store) < cut)
@@ -152,11 +152,11 @@ START_TEST(erased_is_in_no_file_faults_18)
 	store_abandon(store);
 	store = open_store(d);
 	s = find(store);
-	ck_assert(stream_load(s, 1, &m, NULL) == STORE_OK);
-	ck_assert(stream_load(s, 2, &m, NULL) == STORE_NONE);
-	ck_assert(stream_load(s, 3, &m, NULL) == STORE_OK);
+	ck_assert(stream_load(s, 1, &m, NULL) == RESULT_OK);
+	ck_assert(stream_load(s, 2, &m, NULL) == RESULT_NONE);
+	ck_assert(stream_load(s, 3, &m, NULL) == RESULT_OK);
 	ck_assert(str_eq(m.payload, STR("behind")));
-	ck_assert(stream_load(s, 4, &m, NULL) == STORE_OK);
+	ck_assert(stream_load(s, 4, &m, NULL) == RESULT_OK);
 	ck_assert_uint_eq(reports, 0);
 	store_abandon(store);
 	disk_free(d);
@@ -198,19 +198,19 @@ START_TEST(sparse_blocks_are_written_anew)
 	fill(store, s, 2000);
 	for (uint64_t seq = 1; seq <= 2000; seq++) {
 		if (seq % 8 != 0)
-			while (stream_remove(s, seq, NULL) != STORE_OK)
+			while (stream_remove(s, seq, NULL) != RESULT_OK)
 				checkpoint(store);
 		wait(store);
 	}
 	checkpoint(store);
 	any_disk_each(d, sum_files, &before);
-	ck_assert(stream_digest(s, 1, 2000, &digest, NULL) == STORE_OK);
+	ck_assert(stream_digest(s, 1, 2000, &digest, NULL) == RESULT_OK);
 	care(store, 40);
 	checkpoint(store);
 	checkpoint(store);
 	any_disk_each(d, sum_files, &after);
 	ck_assert_uint_lt(after, before / 2);
-	ck_assert(stream_digest(s, 1, 2000, &again, NULL) == STORE_OK);
+	ck_assert(stream_digest(s, 1, 2000, &again, NULL) == RESULT_OK);
 	ck_assert(digest == again);
 	store_abandon(store);
 	store = open_store(d);
@@ -218,7 +218,7 @@ START_TEST(sparse_blocks_are_written_anew)
 	stream_state(s, &st);
 	ck_assert_uint_eq(st.messages, 250);
 	ck_assert_uint_eq(st.first_seq, 8);
-	ck_assert(stream_digest(s, 1, 2000, &again, NULL) == STORE_OK);
+	ck_assert(stream_digest(s, 1, 2000, &again, NULL) == RESULT_OK);
 	ck_assert(digest == again);
 	ck_assert_uint_eq(reports, 0);
 	store_abandon(store);
@@ -250,7 +250,7 @@ START_TEST(sparse_neighbours_become_one)
 	fill(store, s, 12000);
 	for (uint64_t seq = 1; seq <= 12000; seq++) {
 		if (seq % 100 != 0)
-			while (stream_remove(s, seq, NULL) != STORE_OK)
+			while (stream_remove(s, seq, NULL) != RESULT_OK)
 				checkpoint(store);
 		if (seq % 50 == 0)
 			wait(store);
@@ -260,7 +260,7 @@ START_TEST(sparse_neighbours_become_one)
 	any_disk_each(d, count_files, &files);
 	ck_assert_uint_gt(files, 20);
 	stream_state(s, &st);
-	ck_assert(stream_digest(s, 1, 12000, &digest, NULL) == STORE_OK);
+	ck_assert(stream_digest(s, 1, 12000, &digest, NULL) == RESULT_OK);
 	for (unsigned i = 0; i < 400; i++) { /* 128 KiB of it are read each 125 ms */
 		now = mono_add_ms(now, 100);
 		if (i < 10) /* the background scan alone: a checkpoint compacts at any rate */
@@ -284,7 +284,7 @@ START_TEST(sparse_neighbours_become_one)
 	any_disk_each(d, count_files, &files);
 	ck_assert_uint_le(files, 4);
 	for (unsigned life = 0; life < 2; life++) {
-		ck_assert(stream_digest(s, 1, 12000, &again, NULL) == STORE_OK);
+		ck_assert(stream_digest(s, 1, 12000, &again, NULL) == RESULT_OK);
 		ck_assert(digest == again);
 		store_abandon(store);
 		store = open_store(d);
@@ -393,7 +393,7 @@ START_TEST(a_flip_brings_nothing_back_faults_17)
 	fill(store, s, 400);
 	checkpoint(store);
 	for (uint64_t seq = 2; seq <= 400; seq += 2)
-		ck_assert(stream_remove(s, seq, NULL) == STORE_OK);
+		ck_assert(stream_remove(s, seq, NULL) == RESULT_OK);
 	wait(store);
 	checkpoint(store);
 	store_abandon(store);
@@ -462,15 +462,15 @@ START_TEST(clock_set_forward_expires_nothing_faults_81)
 	for (unsigned i = 0; i < 10; i++) {
 		m = (struct store_message){ .subject = STR("s"), .time = now,
 			.expires = i % 2 == 0 ? now + minute * 30 : 0 };
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	}
-	ck_assert(store_wait(store, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, now, NULL, NULL, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, now + years, NULL, NULL, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, now + years + minute, NULL, NULL, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, now + 1, NULL, NULL, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, now, NULL, NULL, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, now + years, NULL, NULL, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, now + years + minute, NULL, NULL, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, now + 1, NULL, NULL, NULL) == RESULT_OK);
 	for (uint64_t seq = 1; seq <= 10; seq++)
-		ck_assert(stream_load(s, seq, &m, NULL) == STORE_OK);
+		ck_assert(stream_load(s, seq, &m, NULL) == RESULT_OK);
 	store_abandon(store);
 	disk_free(d);
 	/* The same by the clocks. */
@@ -512,18 +512,18 @@ START_TEST(ages_survive_a_restart)
 	ck_assert_uint_eq(due_calls, 0);
 	store_due(store, mono_add_ms(at, 1500), due, NULL);
 	ck_assert_uint_eq(due_calls, 1);
-	ck_assert(stream_expire(s, now + 2 * NS_PER_S, NULL, NULL, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, now + 2 * NS_PER_S, NULL, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(told_ttl, 1);
-	ck_assert(stream_load(s, 1, &m, NULL) == STORE_NONE);
-	ck_assert(stream_load(s, 3, &m, NULL) == STORE_OK);
+	ck_assert(stream_load(s, 1, &m, NULL) == RESULT_NONE);
+	ck_assert(stream_load(s, 3, &m, NULL) == RESULT_OK);
 	/* Time 1000 is long ago: but the one that never goes, and the last of its subject. */
 	stream_max_age(s, NS_PER_S, now);
-	ck_assert(stream_expire(s, now + 2 * NS_PER_S, not_the_last, NULL, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, now + 2 * NS_PER_S, not_the_last, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(told_age, 1);
-	ck_assert(stream_load(s, 2, &m, NULL) == STORE_OK);
-	ck_assert(stream_load(s, 3, &m, NULL) == STORE_NONE);
-	ck_assert(stream_load(s, 4, &m, NULL) == STORE_OK);
-	ck_assert(stream_purge_all(s, &purged, NULL) == STORE_OK);
+	ck_assert(stream_load(s, 2, &m, NULL) == RESULT_OK);
+	ck_assert(stream_load(s, 3, &m, NULL) == RESULT_NONE);
+	ck_assert(stream_load(s, 4, &m, NULL) == RESULT_OK);
+	ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK);
 	ck_assert_uint_eq(told_asked, 2);
 	wait(store);
 	ck_assert_int_eq(store_close(store, NULL), 0);

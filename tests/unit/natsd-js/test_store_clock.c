@@ -51,7 +51,7 @@ put(int64_t time, const char *id)
 {
 	struct store_message m = { .subject = STR("s"), .time = time, .id = str_of(id) };
 
-	ck_assert(stream_append(stream, &m, NULL) == STORE_OK && store_wait(store, NULL) == STORE_OK);
+	ck_assert(stream_append(stream, &m, NULL) == RESULT_OK && store_wait(store, NULL) == RESULT_OK);
 	if (m.seq % 32 == 0)
 		rig_checkpoint(store);
 }
@@ -61,7 +61,7 @@ at_time(int64_t time)
 {
 	uint64_t seq;
 
-	ck_assert(stream_at_time(stream, time, &seq, NULL) == STORE_OK);
+	ck_assert(stream_at_time(stream, time, &seq, NULL) == RESULT_OK);
 	return (seq);
 }
 
@@ -69,7 +69,7 @@ static uint64_t
 left_at(int64_t time)
 {
 	while (stream_expiry_is_due(stream, time)) {
-		ck_assert(stream_expire(stream, time, NULL, NULL, NULL) != STORE_ERROR);
+		ck_assert(stream_expire(stream, time, NULL, NULL, NULL) != RESULT_ERROR);
 		rig_checkpoint(store);
 	}
 	return (stream_messages(stream));
@@ -80,7 +80,7 @@ knows(const char *id, int64_t time)
 {
 	uint64_t seq;
 
-	return (stream_id(stream, str_of(id), time, &seq, NULL) == STORE_OK);
+	return (stream_id(stream, str_of(id), time, &seq, NULL) == RESULT_OK);
 }
 
 START_TEST(searches_and_max_age_pass_wrong_times)

@@ -40,7 +40,7 @@ count_with(struct stream_filter *f, uint64_t from, uint64_t expected)
 	uint64_t before = steps_taken();
 	struct filter_state st;
 
-	ck_assert(stream_filtered(f, from, &st, NULL) == STORE_OK);
+	ck_assert(stream_filtered(f, from, &st, NULL) == RESULT_OK);
 	ck_assert_uint_eq(st.messages, expected);
 	return (steps_taken() - before);
 }
@@ -83,7 +83,7 @@ backlog_costs(int place, unsigned messages, uint64_t *steps)
 	steps[FOLLOWER] = count_with(f, half + 21, half / GROUPS - 1);
 	stream_filter_free(f);
 	steps[RANGE] = steps_taken();
-	ck_assert(stream_count_range(rig.stream, 7, messages - 4, &n, NULL) == STORE_OK);
+	ck_assert(stream_count_range(rig.stream, 7, messages - 4, &n, NULL) == RESULT_OK);
 	steps[RANGE] = steps_taken() - steps[RANGE];
 	ck_assert_uint_eq(n, messages - 10);
 	slice_rig_end(&rig);

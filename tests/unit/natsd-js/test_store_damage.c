@@ -146,7 +146,7 @@ cut_one(struct disk *d, const struct cutting *x)
 	    seen.right);
 	/* What was used is not used again. */
 	if (s != NULL && stream_fenced(s) == NULL && strstr(x->path, "journal") == NULL &&
-	    stream_append(s, &m, &err) == STORE_OK)
+	    stream_append(s, &m, &err) == RESULT_OK)
 		ck_assert_msg(m.seq > MESSAGES, "%s to %zu: sequence %u again", x->path, x->to,
 		    (unsigned)m.seq);
 	store_abandon(store);
@@ -245,7 +245,7 @@ START_TEST(missing_state_is_offline)
 	ck_assert_ptr_nonnull(s);
 	ck_assert_ptr_nonnull(stream_fenced(s));
 	fill(1, &m, memory);
-	ck_assert(stream_append(s, &m, &err) == STORE_ERROR);
+	ck_assert(stream_append(s, &m, &err) == RESULT_ERROR);
 	ck_assert_int_eq(store_close(store, &err), 0);
 	h = disk_open(d, folder, "00000001.blk", DISK_READ); /* its files are left alone */
 	ck_assert_int_ge(h, 0);
@@ -375,8 +375,8 @@ START_TEST(new_journal_goes_on_behind_the_states)
 		stream_state(s, &st);
 		ck_assert_uint_eq(st.last_seq, MESSAGES + life - 1);
 		fill(1, &m, memory);
-		ck_assert(stream_append(s, &m, &err) == STORE_OK);
-		ck_assert(store_wait(store, &err) == STORE_OK);
+		ck_assert(stream_append(s, &m, &err) == RESULT_OK);
+		ck_assert(store_wait(store, &err) == RESULT_OK);
 		store_abandon(store);
 	}
 	disk_free(d);
@@ -414,19 +414,19 @@ START_TEST(a_loss_outlives_a_restart_and_fails_the_reads_across_it)
 	uint64_t n;
 
 	ck_assert(stream_lost_after(s, 0) == 1 && stream_lost_recently(s) == 0);
-	ck_assert(stream_next(all, 0, &m, &err) == STORE_DAMAGED && m.seq == 1);
-	ck_assert(stream_last(s, STR("unknown"), UINT64_MAX, &m, &err) == STORE_DAMAGED);
-	ck_assert(stream_digest(s, 1, MESSAGES, &n, &err) == STORE_DAMAGED);
-	ck_assert(stream_at_time(s, 0, &n, &err) == STORE_OK && n == 1);
-	ck_assert(stream_lasts(all, MESSAGES, SIZE_MAX, &lasts, &err) == STORE_DAMAGED);
+	ck_assert(stream_next(all, 0, &m, &err) == RESULT_DAMAGED && m.seq == 1);
+	ck_assert(stream_last(s, STR("unknown"), UINT64_MAX, &m, &err) == RESULT_DAMAGED);
+	ck_assert(stream_digest(s, 1, MESSAGES, &n, &err) == RESULT_DAMAGED);
+	ck_assert(stream_at_time(s, 0, &n, &err) == RESULT_OK && n == 1);
+	ck_assert(stream_lasts(all, MESSAGES, SIZE_MAX, &lasts, &err) == RESULT_DAMAGED);
 	free(lasts.seqs);
-	ck_assert(stream_next_surviving(all, 0, &m, &err) == STORE_OK && m.seq == stream_first_seq(s));
+	ck_assert(stream_next_surviving(all, 0, &m, &err) == RESULT_OK && m.seq == stream_first_seq(s));
 	stream_set_outlook(s, LOSSES_AWAIT_REPAIR);
-	ck_assert(stream_next_surviving(all, 0, &m, &err) == STORE_DAMAGED && stream_first_seq(s) == 1);
-	ck_assert(stream_load_surviving(s, 2, &m, &err) == STORE_DAMAGED);
+	ck_assert(stream_next_surviving(all, 0, &m, &err) == RESULT_DAMAGED && stream_first_seq(s) == 1);
+	ck_assert(stream_load_surviving(s, 2, &m, &err) == RESULT_DAMAGED);
 	stream_trust_removals(s);
-	ck_assert(stream_remove(s, 2, &err) == STORE_OK && stream_load(s, 2, &m, &err) == STORE_NONE && stream_lost_removals(s));
-	ck_assert(snapshot_begin_messages(s, &backup, &err) == STORE_OK && snapshot_next(backup, &m, &err) == STORE_ERROR);
+	ck_assert(stream_remove(s, 2, &err) == RESULT_OK && stream_load(s, 2, &m, &err) == RESULT_NONE && stream_lost_removals(s));
+	ck_assert(snapshot_begin_messages(s, &backup, &err) == RESULT_OK && snapshot_next(backup, &m, &err) == RESULT_ERROR);
 	snapshot_end(backup);
 	stream_filter_free(all);
 	store_abandon(store);
@@ -446,8 +446,8 @@ START_TEST(a_removal_ends_a_loss_for_good)
 	struct err err;
 
 	ck_assert((_i == 0 ? stream_remove(s, 2, &err) : _i == 1 ? stream_enforce(s, &limits, NULL, &err) :
-	    _i == 2 ? stream_purge_all(s, &purged, &err) : stream_truncate(s, 0, &err)) == STORE_OK);
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	    _i == 2 ? stream_purge_all(s, &purged, &err) : stream_truncate(s, 0, &err)) == RESULT_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 	store_abandon(store);
 	for (unsigned life = 0; life < 2; life++) {
 		look(store = open_store(d, &err), &seen);

@@ -241,8 +241,8 @@ bypasses(struct store *store, struct stream *s, size_t bytes)
 
 	fs.cached = 0;
 	for (size_t sum = 0; sum < 2 * MIB; sum += bytes)
-		ck_assert_int_eq(stream_append(s, &m, NULL), STORE_OK);
-	ck_assert_int_eq(store_checkpoint(store, NULL), STORE_OK);
+		ck_assert_int_eq(stream_append(s, &m, NULL), RESULT_OK);
+	ck_assert_int_eq(store_checkpoint(store, NULL), RESULT_OK);
 	return (fs.cached < MIB);
 }
 
@@ -261,10 +261,10 @@ START_TEST(blocks_stay_cached_for_readers_and_small_messages)
 	o.reserve = 0;
 	o.journal.segment_bytes = 4 * MIB;
 	ck_assert_ptr_nonnull(store = store_open(d, &o, NULL));
-	ck_assert_int_eq(stream_create(store, &id, &s, NULL), STORE_OK);
-	ck_assert_int_eq(store_checkpoint(store, NULL), STORE_OK);
+	ck_assert_int_eq(stream_create(store, &id, &s, NULL), RESULT_OK);
+	ck_assert_int_eq(store_checkpoint(store, NULL), RESULT_OK);
 	ck_assert_int_eq(bypasses(store, s, sizes[_i]), supported && sizes[_i] > 200);
-	ck_assert_int_eq(stream_load(s, 2, &m, NULL), STORE_OK);
+	ck_assert_int_eq(stream_load(s, 2, &m, NULL), RESULT_OK);
 	ck_assert(m.payload.n == sizes[_i] && memcmp(m.payload.p, source, sizes[_i]) == 0);
 	ck_assert(!bypasses(store, s, sizes[_i]));
 	ck_assert_int_eq(store_close(store, NULL), 0);

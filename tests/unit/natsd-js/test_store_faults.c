@@ -26,15 +26,15 @@ put_at(struct store *store, struct stream *s, int64_t time)
 {
 	struct store_message m = { .subject = STR("s"), .payload = STR("a payload of some bytes"),
 		.time = time };
-	enum store_result result = stream_append(s, &m, NULL);
+	enum result result = stream_append(s, &m, NULL);
 
 	if (result == STORE_BUSY) {
 		rig_checkpoint(store);
 		result = stream_append(s, &m, NULL);
 	}
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		return (0);
-	if (store_wait(store, NULL) != STORE_OK)
+	if (store_wait(store, NULL) != RESULT_OK)
 		return (0);
 	ck_assert_int_ge(m.time, time);
 	return (m.seq);
@@ -134,17 +134,17 @@ START_TEST(messages_keep_their_times_faults_14)
 	for (unsigned i = 0; i < 40; i++) {
 		m = (struct store_message){ .subject = STR("s"), .time = i % 4 == 3 ? now - hour : now };
 		last = m.time;
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
-		ck_assert(stream_load(s, m.seq, &m, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
+		ck_assert(stream_load(s, m.seq, &m, NULL) == RESULT_OK);
 		ck_assert_int_eq(m.time, last);
 		now += i % 2 == 0 ? NS_PER_S : -hour;
 		if (i % 10 == 5) /* nothing is left that could say which was the last */
-			ck_assert(stream_purge_all(s, &purged, NULL) == STORE_OK);
+			ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK);
 		if (i % 3 == 0)
 			rig_checkpoint(store);
 		if (i % 5 == 0) {
-			ck_assert(store_wait(store, NULL) == STORE_OK);
+			ck_assert(store_wait(store, NULL) == RESULT_OK);
 			store_abandon(store);
 			store = rig_open(d);
 			s = rig_find(store, "S");
@@ -168,7 +168,7 @@ purge(struct stream *s, int kind)
 	ck_assert((kind == 0 ? stream_purge_all(s, &purged, NULL) :
 	    kind == 1 ? stream_purge_below(s, PURGED_FROM + 50, &purged, NULL) :
 	    kind == 2 ? stream_purge_keep(s, 7, &purged, NULL) :
-	    stream_purge_filter(s, STR("odd"), 0, 3, &purged, NULL)) == STORE_OK);
+	    stream_purge_filter(s, STR("odd"), 0, 3, &purged, NULL)) == RESULT_OK);
 	ck_assert_uint_gt(purged, 50);
 }
 
@@ -205,7 +205,7 @@ purge_cut(void *arg, struct disk *d)
 		x->news += state_is(&st, &x->new);
 		x->olds += state_is(&st, &x->old);
 		for (uint64_t seq = 1; seq <= st.last_seq; seq++)
-			n += stream_load(rig_find(store, "S"), seq, &m, NULL) == STORE_OK;
+			n += stream_load(rig_find(store, "S"), seq, &m, NULL) == RESULT_OK;
 		ck_assert_uint_eq(n, st.messages);
 		store_abandon(store);
 		disk_free(image);
@@ -223,8 +223,8 @@ START_TEST(a_purge_is_whole_faults_19)
 		struct store_message m = { .subject = i % 2 == 1 ? STR("odd") : STR("even"),
 			.payload = STR("a payload of some bytes, so that there are blocks"), .time = 1 };
 
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 		if (i == PURGED_FROM - 10) /* some of them are in the journal only */
 			rig_checkpoint(store);
 	}
@@ -239,7 +239,7 @@ START_TEST(a_purge_is_whole_faults_19)
 	disk_free(copy);
 	any_disk_on_change(d, purge_cut, &x);
 	purge(s, _i);
-	ck_assert(store_wait(store, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
 	x.acked = true;
 	rig_checkpoint(store);
 	rig_checkpoint(store);
@@ -271,7 +271,7 @@ version_of(struct stream *s)
 	struct str value;
 
 	for (unsigned i = 0; i < 3; i++) {
-		ck_assert(stream_get(s, str_of(names[i]), &value) == STORE_OK);
+		ck_assert(stream_get(s, str_of(names[i]), &value) == RESULT_OK);
 		ck_assert_uint_eq(value.n, sizeof(other));
 		memcpy(&other, value.p, sizeof(other));
 		ck_assert(i == 0 || other == version);
@@ -314,7 +314,7 @@ START_TEST(config_survives_kills_faults_22)
 		disk_faulty_plan(d, &plan);
 		for (unsigned turn = 0; turn < 12 && !disk_faulty_hit(d); turn++) {
 			update(s, acked + 1);
-			if (store_wait(store, NULL) == STORE_OK)
+			if (store_wait(store, NULL) == RESULT_OK)
 				acked++;
 			if (turn % 2 == 1)
 				(void)store_checkpoint(store, NULL);
@@ -368,9 +368,9 @@ START_TEST(consumer_state_has_a_second_copy_faults_29)
 	struct str value;
 
 	(void)put_at(store, s, 1000);
-	ck_assert(stream_put(s, STR("consumer.a"), STR("floor 1"), NULL) == STORE_OK);
+	ck_assert(stream_put(s, STR("consumer.a"), STR("floor 1"), NULL) == RESULT_OK);
 	rig_checkpoint(store);
-	ck_assert(stream_put(s, STR("consumer.a"), STR("floor 2"), NULL) == STORE_OK);
+	ck_assert(stream_put(s, STR("consumer.a"), STR("floor 2"), NULL) == RESULT_OK);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	for (x.bit = 0; x.done; x.bit++) {
 		copy = any_disk_copy(d);
@@ -379,7 +379,7 @@ START_TEST(consumer_state_has_a_second_copy_faults_29)
 		store = rig_open(copy);
 		s = rig_find(store, "S");
 		ck_assert_ptr_null(stream_fenced(s));
-		ck_assert(stream_get(s, STR("consumer.a"), &value) == STORE_OK);
+		ck_assert(stream_get(s, STR("consumer.a"), &value) == RESULT_OK);
 		ck_assert_msg(str_eq(value, STR("floor 2")), "bit %zu", x.bit);
 		told += rig_damage;
 		store_abandon(store);
@@ -435,9 +435,9 @@ START_TEST(lost_names_exactly_those_faults_35)
 			payload[k] = 0x0101010101010000 + i;
 		m = (struct store_message){ .subject = STR("s"), .time = 1,
 			.payload = { .p = (const char *)payload, .n = n } };
-		while (stream_append(s, &m, NULL) != STORE_OK)
+		while (stream_append(s, &m, NULL) != RESULT_OK)
 			rig_checkpoint(store);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	for (unsigned i = 0; i < 15; i++) {
@@ -454,7 +454,7 @@ START_TEST(lost_names_exactly_those_faults_35)
 	store = rig_open(d);
 	s = rig_find(store, "S");
 	for (uint64_t seq = 1; seq <= MESSAGES; seq++)
-		ck_assert(stream_load(s, seq, &m, NULL) == (hit[seq] ? STORE_DAMAGED : STORE_OK));
+		ck_assert(stream_load(s, seq, &m, NULL) == (hit[seq] ? RESULT_DAMAGED : RESULT_OK));
 	stream_state(s, &st);
 	ck_assert_uint_eq(st.lost, hits);
 	ck_assert_uint_eq(st.messages, MESSAGES - hits);
@@ -497,7 +497,7 @@ START_TEST(quarantine_stays_faults_45)
 		struct stream *s = stream_find(store, STR("A"), STR("S"));
 
 		if (life == 2)
-			ck_assert(stream_delete(s, NULL) == STORE_OK);
+			ck_assert(stream_delete(s, NULL) == RESULT_OK);
 		rig_checkpoint(store);
 		rig_checkpoint(store);
 		ck_assert_int_eq(store_close(store, NULL), 0);
@@ -532,9 +532,9 @@ START_TEST(eio_of_one_stream_stays_its_own_faults_48)
 	(void)put_at(store, bad, 1);
 	for (unsigned i = 1; i <= 60; i++) {
 		m = (struct store_message){ .subject = STR("s"), .time = 1 };
-		ck_assert(stream_append(good, &m, NULL) == STORE_OK);
+		ck_assert(stream_append(good, &m, NULL) == RESULT_OK);
 		ck_assert_uint_eq(m.seq, i);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 		now = mono_add_ms(now, 3600 * 1000); /* a checkpoint each time */
 		store_turn(store, now);
 		store_turn(store, now);
@@ -543,9 +543,9 @@ START_TEST(eio_of_one_stream_stays_its_own_faults_48)
 	ck_assert_ptr_null(stream_fenced(good));
 	ck_assert_ptr_nonnull(stream_fenced(bad));
 	ck_assert_ptr_nonnull(strstr(stream_fenced(bad), "input/output error"));
-	ck_assert(stream_load(bad, 1, &m, NULL) == STORE_OK);
-	ck_assert(stream_load(bad, 2, &m, NULL) == STORE_OK);
-	ck_assert(stream_append(bad, &m, NULL) == STORE_FULL);
+	ck_assert(stream_load(bad, 1, &m, NULL) == RESULT_OK);
+	ck_assert(stream_load(bad, 2, &m, NULL) == RESULT_OK);
+	ck_assert(stream_append(bad, &m, NULL) == RESULT_FULL);
 	rig_disk_spoil(x, folder, 0);
 	rig_checkpoint(store);
 	ck_assert_ptr_null(stream_fenced(bad));
@@ -656,9 +656,9 @@ put_long(struct store *store, struct stream *s)
 		.payload = { .p = payload, .n = sizeof(payload) } };
 
 	for (unsigned i = 0; i < LONG_MESSAGES; i++) {
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 		if (i % 100 == 99)
-			ck_assert(store_wait(store, NULL) == STORE_OK);
+			ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
 }
 
@@ -687,7 +687,7 @@ part_fails(uint64_t nth)
 	store = open_roomy(after);
 	s = rig_find(store, "S");
 	for (uint64_t seq = 1; seq <= LONG_MESSAGES; seq++)
-		ck_assert(stream_load(s, seq, &m, NULL) == STORE_OK);
+		ck_assert(stream_load(s, seq, &m, NULL) == RESULT_OK);
 	store_abandon(store);
 	disk_free(after);
 	disk_free(d);

@@ -129,9 +129,9 @@ static const struct disk_ops counting_ops = { .open = c_open, .close = c_close, 
 #define RARE 1000u /* each so manieth message */
 
 static void
-must(enum store_result result, const struct err *err)
+must(enum result result, const struct err *err)
 {
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		ck_abort_msg("%d: %s", result, err->text);
 }
 
@@ -176,7 +176,7 @@ fill(struct store *store)
 		struct store_message m = { .subject = str_of(subject_of(seq, text)), .time = seq,
 			.payload = { .p = payload, .n = sizeof(payload) } };
 
-		while (stream_append(s, &m, &err) != STORE_OK)
+		while (stream_append(s, &m, &err) != RESULT_OK)
 			must(store_checkpoint(store, &err), &err);
 	}
 	must(store_checkpoint(store, &err), &err);
@@ -225,7 +225,7 @@ walk(struct stream *s, const struct str *subjects, unsigned n, uint64_t from, un
 	struct store_message m = { .seq = 0 };
 	unsigned count = 0;
 
-	for (uint64_t at = from; stream_next(f, at, &m, NULL) == STORE_OK; at = m.seq + 1)
+	for (uint64_t at = from; stream_next(f, at, &m, NULL) == RESULT_OK; at = m.seq + 1)
 		count++;
 	ck_assert_uint_eq(count, expect);
 	stream_filter_free(f);
@@ -395,21 +395,21 @@ START_TEST(new_subjects_are_seen)
 
 		snprintf(text, sizeof(text), i % 50 == 0 ? "new.%u" : "old.%u", i / 100);
 		m.subject = str_of(text);
-		while (stream_append(s, &m, &err) != STORE_OK)
+		while (stream_append(s, &m, &err) != RESULT_OK)
 			must(store_checkpoint(store, &err), &err);
 		if (i % 100 == 50 && i % 300 == 50)
-			while (stream_remove(s, m.seq, &err) != STORE_OK)
+			while (stream_remove(s, m.seq, &err) != RESULT_OK)
 				must(store_checkpoint(store, &err), &err);
 		else
 			expect += i % 50 == 0;
 		if (i % 400 == 0) {
 			must(store_checkpoint(store, &err), &err);
 			must(store_checkpoint(store, &err), &err);
-			for (uint64_t at = 1; stream_next(f, at, &found, NULL) == STORE_OK;)
+			for (uint64_t at = 1; stream_next(f, at, &found, NULL) == RESULT_OK;)
 				at = found.seq + 1;
 		}
 	}
-	for (uint64_t at = 1; stream_next(f, at, &found, NULL) == STORE_OK; at = found.seq + 1)
+	for (uint64_t at = 1; stream_next(f, at, &found, NULL) == RESULT_OK; at = found.seq + 1)
 		count++;
 	ck_assert_uint_eq(count, expect);
 	stream_filter_free(f);
@@ -452,12 +452,12 @@ START_TEST(followers_miss_nothing)
 
 		snprintf(text, sizeof(text), "%c.%u", "fgxyz"[seed_below(&seed, 5)], seed_below(&seed, 40));
 		m.subject = str_of(text);
-		while (stream_append(s, &m, &err) != STORE_OK)
+		while (stream_append(s, &m, &err) != RESULT_OK)
 			must(store_checkpoint(store, &err), &err);
 		memcpy(subjects[m.seq], text, sizeof(text));
-		if (gone > 0 && chance < 50 && stream_remove(s, gone, &err) == STORE_OK)
+		if (gone > 0 && chance < 50 && stream_remove(s, gone, &err) == RESULT_OK)
 			subjects[gone][0] = '\0';
-		if (gone > 0 && chance == 50 && stream_truncate(s, gone, &err) == STORE_OK)
+		if (gone > 0 && chance == 50 && stream_truncate(s, gone, &err) == RESULT_OK)
 			for (unsigned i = 0; i < FOLLOWERS; i++)
 				at[i] = at[i] > gone ? gone : at[i];
 		if (chance > 990)
@@ -466,7 +466,7 @@ START_TEST(followers_miss_nothing)
 		for (want = at[who] + 1; want <= st.last_seq; want++)
 			if (subjects[want][0] != '\0' && subject_matches(str_of(subjects[want]), filters[who]))
 				break;
-		if (stream_next(f[who], at[who] + 1, &found, &err) != STORE_OK)
+		if (stream_next(f[who], at[who] + 1, &found, &err) != RESULT_OK)
 			found.seq = st.last_seq + 1;
 		ck_assert_uint_eq(found.seq, want);
 		at[who] = want > st.last_seq ? st.last_seq : want;
@@ -494,7 +494,7 @@ START_TEST(a_subject_is_found_in_the_open_block)
 	o.journal.segment_bytes = 1u << 20;
 	o.write_cache = _i == 0 ? o.write_cache : 0; /* then the hashes have to be read */
 	store = store_open(d, &o, NULL);
-	ck_assert_int_eq(stream_create(store, &(struct stream_identity){ .name = STR("S") }, &s, NULL), STORE_OK);
+	ck_assert_int_eq(stream_create(store, &(struct stream_identity){ .name = STR("S") }, &s, NULL), RESULT_OK);
 	for (unsigned last = 1; last <= COUNT; last++) {
 		unsigned from = 1 + seed_below(&seed, last), want = of[from] == 0 ? 1 : of[from], next, prev;
 		struct store_message m = { .subject = { text, 0 } };
@@ -503,8 +503,8 @@ START_TEST(a_subject_is_found_in_the_open_block)
 
 		of[last] = seed_below(&seed, 3) == 0 ? 1 : 1 + seed_below(&seed, SUBJECTS);
 		m.subject.n = (size_t)snprintf(text, sizeof(text), "s.%u", of[last]);
-		ck_assert_int_eq(stream_append(s, &m, NULL), STORE_OK);
-		if (seed_below(&seed, 3) == 0 && stream_remove(s, from, NULL) == STORE_OK)
+		ck_assert_int_eq(stream_append(s, &m, NULL), RESULT_OK);
+		if (seed_below(&seed, 3) == 0 && stream_remove(s, from, NULL) == RESULT_OK)
 			of[from] = 0;
 		from = 1 + seed_below(&seed, last);
 		for (next = from; next <= last && of[next] != want;)
@@ -513,8 +513,8 @@ START_TEST(a_subject_is_found_in_the_open_block)
 			prev--;
 		subject = (struct str){ text, (size_t)snprintf(text, sizeof(text), "s.%u", want) };
 		f = stream_filter_new(s, &subject, 1);
-		ck_assert_uint_eq(stream_next(f, from, &m, NULL) == STORE_OK ? m.seq : last + 1, next);
-		ck_assert_uint_eq(stream_last(s, subject, from, &m, NULL) == STORE_OK ? m.seq : 0, prev);
+		ck_assert_uint_eq(stream_next(f, from, &m, NULL) == RESULT_OK ? m.seq : last + 1, next);
+		ck_assert_uint_eq(stream_last(s, subject, from, &m, NULL) == RESULT_OK ? m.seq : 0, prev);
 		stream_filter_free(f);
 	}
 	store_abandon(store);

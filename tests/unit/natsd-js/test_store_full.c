@@ -41,15 +41,15 @@ turns(struct full *x, unsigned n)
 	}
 }
 
-static enum store_result
+static enum result
 append(struct full *x)
 {
 	static const char payload[500];
 	struct store_message m = { .subject = STR("s"), .time = 1,
 		.payload = { .p = payload, .n = sizeof(payload) } };
-	enum store_result result = stream_append(x->stream, &m, NULL);
+	enum result result = stream_append(x->stream, &m, NULL);
 
-	if (result == STORE_OK && store_wait(x->store, NULL) == STORE_OK)
+	if (result == RESULT_OK && store_wait(x->store, NULL) == RESULT_OK)
 		x->last = m.seq;
 	return (result);
 }
@@ -58,12 +58,12 @@ append(struct full *x)
 static void
 fill(struct full *x)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
-	for (unsigned i = 0; result != STORE_FULL; i++) {
+	for (unsigned i = 0; result != RESULT_FULL; i++) {
 		ck_assert_uint_lt(i, 1000000);
 		result = append(x);
-		ck_assert(result == STORE_OK || result == STORE_BUSY || result == STORE_FULL);
+		ck_assert(result == RESULT_OK || result == STORE_BUSY || result == RESULT_FULL);
 		if (i % 8 == 0 || result == STORE_BUSY)
 			turns(x, 1);
 	}
@@ -71,10 +71,10 @@ fill(struct full *x)
 
 /* The change is taken and durable, at once or after a few turns. */
 static void
-settled(struct full *x, enum store_result result)
+settled(struct full *x, enum result result)
 {
-	ck_assert(result == STORE_OK);
-	for (unsigned i = 0; store_wait(x->store, NULL) != STORE_OK; i++) {
+	ck_assert(result == RESULT_OK);
+	for (unsigned i = 0; store_wait(x->store, NULL) != RESULT_OK; i++) {
 		ck_assert_uint_lt(i, 4);
 		turns(x, 1);
 	}
@@ -92,16 +92,16 @@ go_on(struct full *x, unsigned rounds)
 		struct str v = { .p = value, .n = (size_t)snprintf(value, sizeof(value),
 		    "floor %u", i) };
 
-		for (unsigned k = 0; stream_put(x->stream, STR("consumer"), v, NULL) != STORE_OK; k++) {
+		for (unsigned k = 0; stream_put(x->stream, STR("consumer"), v, NULL) != RESULT_OK; k++) {
 			ck_assert_uint_lt(k, 4);
 			turns(x, 1);
 		}
-		settled(x, i % 50 == 0 ? stream_remove(x->stream, ++x->removed, NULL) : STORE_OK);
+		settled(x, i % 50 == 0 ? stream_remove(x->stream, ++x->removed, NULL) : RESULT_OK);
 		turns(x, 1);
-		ck_assert(stream_get(x->stream, STR("consumer"), &got) == STORE_OK);
+		ck_assert(stream_get(x->stream, STR("consumer"), &got) == RESULT_OK);
 		ck_assert(str_eq(got, v));
 	}
-	ck_assert(stream_load(x->stream, x->last, &m, NULL) == STORE_OK);
+	ck_assert(stream_load(x->stream, x->last, &m, NULL) == RESULT_OK);
 	ck_assert_ptr_null(stream_fenced(x->stream));
 }
 
@@ -138,14 +138,14 @@ purge_and_heal(struct full *x)
 	uint64_t purged;
 
 	again(x);
-	ck_assert(stream_load(x->stream, x->last, &m, NULL) == STORE_OK);
-	ck_assert(stream_purge_keep(x->stream, 10, &purged, NULL) == STORE_OK);
-	ck_assert(store_wait(x->store, NULL) == STORE_OK);
+	ck_assert(stream_load(x->stream, x->last, &m, NULL) == RESULT_OK);
+	ck_assert(stream_purge_keep(x->stream, 10, &purged, NULL) == RESULT_OK);
+	ck_assert(store_wait(x->store, NULL) == RESULT_OK);
 	rig_checkpoint(x->store);
 	turns(x, SECOND);
-	ck_assert(append(x) == STORE_OK);
+	ck_assert(append(x) == RESULT_OK);
 	again(x);
-	ck_assert(append(x) == STORE_OK);
+	ck_assert(append(x) == RESULT_OK);
 }
 
 START_TEST(removals_and_state_go_on_faults_49)
@@ -158,7 +158,7 @@ START_TEST(removals_and_state_go_on_faults_49)
 	/* Somebody else takes what is left. */
 	any_disk_set_capacity(d, CAPACITY - free_bytes(d));
 	go_on(&x, 3000);
-	ck_assert(append(&x) == STORE_FULL);
+	ck_assert(append(&x) == RESULT_FULL);
 	purge_and_heal(&x);
 	store_abandon(x.store);
 	disk_free(d);
@@ -172,15 +172,15 @@ START_TEST(space_comes_back_faults_50)
 
 	start(&x, d);
 	for (unsigned i = 0; i < 20; i++)
-		ck_assert(append(&x) == STORE_OK);
+		ck_assert(append(&x) == RESULT_OK);
 	for (unsigned round = 0; round < 5; round++) {
 		any_disk_set_capacity(d, CAPACITY - free_bytes(d));
 		turns(&x, SECOND / 10); /* 100 ms */
-		ck_assert(append(&x) == STORE_FULL);
+		ck_assert(append(&x) == RESULT_FULL);
 		go_on(&x, 100);
 		any_disk_set_capacity(d, CAPACITY);
 		turns(&x, SECOND);
-		ck_assert(append(&x) == STORE_OK);
+		ck_assert(append(&x) == RESULT_OK);
 	}
 	store_abandon(x.store);
 	disk_free(d);
@@ -228,7 +228,7 @@ START_TEST(a_real_one)
 	fill(&x);
 	stuff(dir);
 	go_on(&x, 3000);
-	ck_assert(append(&x) == STORE_FULL);
+	ck_assert(append(&x) == RESULT_FULL);
 	purge_and_heal(&x);
 	store_abandon(x.store);
 	disk_free(d);

@@ -52,9 +52,9 @@ open_store(struct disk *d)
 }
 
 static void
-must(enum store_result result, const struct err *err)
+must(enum result result, const struct err *err)
 {
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		ck_abort_msg("%d: %s", result, err->text);
 }
 
@@ -96,7 +96,7 @@ put(struct store *store, struct stream *s, uint64_t k, int64_t time)
 		.id = id_of(k) };
 	struct err err;
 
-	while (stream_append(s, &m, &err) != STORE_OK)
+	while (stream_append(s, &m, &err) != RESULT_OK)
 		must(store_checkpoint(store, &err), &err);
 }
 
@@ -105,9 +105,9 @@ known(struct stream *s, uint64_t k, int64_t now)
 {
 	uint64_t seq;
 	struct err err;
-	enum store_result result = stream_id(s, id_of(k), now, &seq, &err);
+	enum result result = stream_id(s, id_of(k), now, &seq, &err);
 
-	if (result == STORE_NONE)
+	if (result == RESULT_NONE)
 		return (0);
 	must(result, &err);
 	return (seq);
@@ -165,7 +165,7 @@ START_TEST(an_id_outlives_its_message)
 	for (uint64_t k = 1; k <= 100; k++)
 		ck_assert_uint_eq(known(s, k, 100), k);
 	ck_assert_uint_eq(known(s, 101, 100), 0);
-	ck_assert(stream_id(s, STR("skipped"), 100, &purged, &err) == STORE_OK);
+	ck_assert(stream_id(s, STR("skipped"), 100, &purged, &err) == RESULT_OK);
 	/* The window is from its time up to, and without, that and the window. */
 	ck_assert_uint_eq(known(s, 30, 30 + WINDOW - 1), 30);
 	ck_assert_uint_eq(known(s, 30, 30 + WINDOW), 0);
@@ -239,7 +239,7 @@ START_TEST(they_are_read_when_somebody_asks)
 		calls[i] = disk_faulty_calls(d);
 		fail.nth = 1;
 		disk_faulty_plan(d, &fail);
-		ck_assert(stream_id(s, id_of(5), 1, &seq, &err) == STORE_ERROR);
+		ck_assert(stream_id(s, id_of(5), 1, &seq, &err) == RESULT_ERROR);
 		ck_assert_int_eq(err.sys, EIO);
 		disk_faulty_plan(d, &reads);
 		ck_assert_uint_eq(known(s, 5, 1), 6);
@@ -404,7 +404,7 @@ expect_known(struct stream *s, uint64_t count, uint64_t upto)
 static void
 load_in_turns(struct store *store, struct stream *s)
 {
-	enum store_result result = STORE_BUSY;
+	enum result result = STORE_BUSY;
 	uint64_t seq;
 
 	for (uint64_t k = 0; k < 20000; k += result == STORE_BUSY ? 0 : 7) {
@@ -510,7 +510,7 @@ START_TEST(the_log_is_read_in_slices)
 	struct disk *d = any_disk(64u << 20);
 	struct store *store = open_store(d);
 	struct stream *s = make(store);
-	enum store_result result;
+	enum result result;
 	uint64_t count = 0, seq;
 	unsigned turns = 0;
 
@@ -523,14 +523,14 @@ START_TEST(the_log_is_read_in_slices)
 		for (unsigned i = 0; i < 1500; i++)
 			put(store, s, count++, 1);
 		if (turns % 8 == 7)
-			ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+			ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 		steps_begin_turn(STEPS_SLICE_MIN);
 		result = stream_id(s, id_of(count - 1), 1, &seq, NULL);
 		steps_end_turn();
 	} while (result == STORE_BUSY && ++turns < 100);
 	/* After a change of key the next checkpoint reads all of it, to write it again. */
 	ck_assert_uint_gt(turns, store_coding_changes() ? 0 : 5);
-	ck_assert(result == STORE_OK && seq == count);
+	ck_assert(result == RESULT_OK && seq == count);
 	expect_known(s, count + 100, count);
 	store_abandon(store);
 	disk_free(d);

@@ -65,15 +65,15 @@ make(void)
 	snprintf(index_dir, sizeof(index_dir), "%s/index", dir);
 	d = store_dir_open(dir);
 	store = open_store(d);
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	for (unsigned i = 1; i <= MESSAGES; i++) {
 		struct store_message m = { .subject = subject(i % SUBJECTS, text),
 			.payload = STR("payload"), .time = i };
 
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 		if (i % 50 == 0)
-			ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+			ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	}
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	disk_free(d);
@@ -96,11 +96,11 @@ look(void)
 	for (unsigned i = 0; i < SUBJECTS && bad == 0; i++) {
 		unsigned last = MESSAGES - (MESSAGES + SUBJECTS - i) % SUBJECTS;
 
-		bad = stream_last(s, subject(i, text), UINT64_MAX, &m, NULL) != STORE_OK ||
+		bad = stream_last(s, subject(i, text), UINT64_MAX, &m, NULL) != RESULT_OK ||
 		    m.seq != last;
 	}
 	if (bad == 0)
-		bad = stream_last(s, STR("none"), UINT64_MAX, &m, NULL) != STORE_NONE;
+		bad = stream_last(s, STR("none"), UINT64_MAX, &m, NULL) != RESULT_NONE;
 	if (bad == 0)
 		stream_state(s, &st);
 	if (bad == 0 && st.subjects != SUBJECTS)
@@ -224,10 +224,10 @@ append_without(bool ask)
 		_exit(1);
 	for (unsigned i = 0; i < SUBJECTS; i++) {
 		m = (struct store_message){ .subject = subject(i, text), .time = MESSAGES + 1 };
-		if (stream_append(s, &m, NULL) != STORE_OK)
+		if (stream_append(s, &m, NULL) != RESULT_OK)
 			_exit(1);
 	}
-	if (store_wait(store, NULL) != STORE_OK)
+	if (store_wait(store, NULL) != RESULT_OK)
 		_exit(1);
 	if (ask)
 		(void)stream_last(s, subject(1, text), UINT64_MAX, &m, NULL);
@@ -262,9 +262,9 @@ START_TEST(closing_ends_after_a_look_up)
 	d = store_dir_open(dir);
 	store = open_store(d);
 	s = stream_find(store, STR("A"), STR("S"));
-	ck_assert(stream_remove(s, MESSAGES, NULL) == STORE_OK);
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
-	ck_assert(stream_last(s, subject(MESSAGES % SUBJECTS, text), UINT64_MAX, &m, NULL) == STORE_OK);
+	ck_assert(stream_remove(s, MESSAGES, NULL) == RESULT_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
+	ck_assert(stream_last(s, subject(MESSAGES % SUBJECTS, text), UINT64_MAX, &m, NULL) == RESULT_OK);
 	ck_assert_uint_eq(m.seq, MESSAGES - SUBJECTS);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	disk_free(d);
@@ -382,14 +382,14 @@ START_TEST(index_is_whole_after_a_stop)
 	o.thread = false;
 	store = store_open(d, &o, &err);
 	ck_assert_ptr_nonnull(store);
-	ck_assert_int_eq(stream_create(store, &c, &s, &err), STORE_OK);
+	ck_assert_int_eq(stream_create(store, &c, &s, &err), RESULT_OK);
 	uid = stream_uid(s);
 	for (unsigned i = 0; i < AT_STOP; i++) {
 		struct store_message m = { .time = i, .subject = { .p = text,
 			.n = (size_t)snprintf(text, sizeof(text), "a.%u", i) } };
 
-		while (stream_append(s, &m, &err) != STORE_OK)
-			ck_assert_int_eq(store_wait(store, &err), STORE_OK);
+		while (stream_append(s, &m, &err) != RESULT_OK)
+			ck_assert_int_eq(store_wait(store, &err), RESULT_OK);
 	}
 	ck_assert_int_eq(store_close(store, &err), 0);
 	disk_free(d);

@@ -223,7 +223,7 @@ do_step(struct store *store, unsigned i)
 {
 	struct stream *s = rig_find(store, names[i % 2]);
 	struct store_message m = { .subject = STR("s"), .time = 1, .payload = payload_of(i) };
-	enum store_result result;
+	enum result result;
 	struct expected e;
 	uint64_t purged;
 	char text[20];
@@ -233,7 +233,7 @@ do_step(struct store *store, unsigned i)
 		store_turn(store, mono_now());
 		if (is_removal(i))
 			result = e.removed < e.last ? stream_purge_below(s, e.removed + 2, &purged, NULL) :
-			    STORE_OK;
+			    RESULT_OK;
 		else if (is_state(i))
 			result = stream_put(s, STR("state"), (struct str){ .p = text,
 			    .n = (size_t)snprintf(text, sizeof(text), "%u", i) }, NULL);
@@ -242,7 +242,7 @@ do_step(struct store *store, unsigned i)
 		if (result == STORE_BUSY)
 			(void)store_wait(store, NULL);
 	} while (result == STORE_BUSY);
-	if (result != STORE_OK || store_wait(store, NULL) != STORE_OK)
+	if (result != RESULT_OK || store_wait(store, NULL) != RESULT_OK)
 		_exit(3);
 }
 
@@ -262,7 +262,7 @@ victim(const char *dir, struct seen *seen)
 		_exit(2);
 	for (unsigned i = 0; i < 2; i++)
 		(void)rig_make(store, names[i]);
-	if (store_wait(store, NULL) != STORE_OK)
+	if (store_wait(store, NULL) != RESULT_OK)
 		_exit(3);
 	for (unsigned i = 0; i < STEPS; i++) {
 		do_step(store, i);
@@ -288,7 +288,7 @@ is_as(struct stream *s, const struct expected *e)
 	if (st.last_seq != e->last || st.lost != 0 || st.messages != e->last - e->removed)
 		return (false);
 	for (uint64_t seq = e->removed + 1; seq <= e->last; seq++)
-		if (stream_load(s, seq, &m, NULL) != STORE_OK ||
+		if (stream_load(s, seq, &m, NULL) != RESULT_OK ||
 		    !str_eq(m.payload, payload_of(e->steps[seq])))
 			return (false);
 	(void)stream_get(s, STR("state"), &value);

@@ -76,7 +76,7 @@ wait(struct store *store)
 {
 	struct err err;
 
-	if (store_wait(store, &err) != STORE_OK)
+	if (store_wait(store, &err) != RESULT_OK)
 		ck_abort_msg("%s", err.text);
 }
 
@@ -85,7 +85,7 @@ checkpoint(struct store *store)
 {
 	struct err err;
 
-	if (store_checkpoint(store, &err) != STORE_OK)
+	if (store_checkpoint(store, &err) != RESULT_OK)
 		ck_abort_msg("%s", err.text);
 }
 
@@ -95,7 +95,7 @@ make(struct store *store, const char *name)
 	struct stream_identity c = { .account = STR("A"), .name = str_of(name), .created = 1 };
 	struct stream *s;
 
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	checkpoint(store); /* it has a folder */
 	return (s);
 }
@@ -121,14 +121,14 @@ payload(uint64_t seq, size_t n)
 	return ((struct str){ .p = memory, .n = n });
 }
 
-static enum store_result
+static enum result
 put(struct stream *s, uint64_t seq, size_t n)
 {
 	struct store_message m = { .subject = STR("large.one"), .payload = payload(seq, n),
 		.time = 1000 };
-	enum store_result result = stream_append(s, &m, NULL);
+	enum result result = stream_append(s, &m, NULL);
 
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		ck_assert_uint_eq(m.seq, seq);
 	return (result);
 }
@@ -138,7 +138,7 @@ is_there(struct stream *s, uint64_t seq, size_t n)
 {
 	struct store_message m;
 
-	if (stream_load(s, seq, &m, NULL) != STORE_OK || m.payload.n != n)
+	if (stream_load(s, seq, &m, NULL) != RESULT_OK || m.payload.n != n)
 		return (false);
 	ck_assert(str_eq(m.payload, payload(seq, n)));
 	return (true);
@@ -184,9 +184,9 @@ START_TEST(only_the_head_is_journalled)
 	struct store *store = open_store(d);
 	struct stream *s = make(store, "S");
 
-	ck_assert(put(s, 1, SMALL) == STORE_OK);
-	ck_assert(put(s, 2, LARGE) == STORE_OK);
-	ck_assert(put(s, 3, SMALL) == STORE_OK);
+	ck_assert(put(s, 1, SMALL) == RESULT_OK);
+	ck_assert(put(s, 2, LARGE) == RESULT_OK);
+	ck_assert(put(s, 3, SMALL) == RESULT_OK);
 	ck_assert(is_there(s, 1, SMALL) && is_there(s, 2, LARGE) && is_there(s, 3, SMALL));
 	wait(store);
 	ck_assert(is_there(s, 1, SMALL) && is_there(s, 2, LARGE) && is_there(s, 3, SMALL));
@@ -203,7 +203,7 @@ START_TEST(only_the_head_is_journalled)
 		ck_assert(is_there(s, 1, SMALL) && is_there(s, 2, LARGE) && is_there(s, 3, SMALL));
 		ck_assert_uint_eq(reports, 0);
 	}
-	ck_assert(put(s, 4, LARGE) == STORE_OK);
+	ck_assert(put(s, 4, LARGE) == RESULT_OK);
 	wait(store);
 	checkpoint(store);
 	ck_assert(is_there(s, 2, LARGE) && is_there(s, 4, LARGE));
@@ -225,14 +225,14 @@ START_TEST(larger_than_the_journal)
 	struct stream_identity c = { .account = STR("A"), .name = STR("S"), .created = 1 };
 	struct stream *s;
 
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	ck_assert(put(s, 1, 3u << 20) == STORE_BUSY); /* there is no folder */
 	wait(store);
 	ck_assert(store_wants_checkpoint(store));
 	checkpoint(store);
-	ck_assert(put(s, 1, 3u << 20) == STORE_OK);
+	ck_assert(put(s, 1, 3u << 20) == RESULT_OK);
 	wait(store);
-	ck_assert(put(s, 2, SMALL) == STORE_OK);
+	ck_assert(put(s, 2, SMALL) == RESULT_OK);
 	wait(store);
 	store_abandon(store);
 	store = open_store(d);
@@ -255,20 +255,20 @@ START_TEST(memory_is_bounded)
 	o.write_cache = 4 * LARGE;
 	store = open_as(d, &o);
 	s = make(store, "S");
-	ck_assert(put(s, ++n, LARGE) == STORE_OK);
+	ck_assert(put(s, ++n, LARGE) == RESULT_OK);
 	ck_assert(store_has_room(store, 8 * LARGE)); /* a larger one has the same chance */
 	store_submit(store);
-	while (n < 100 && put(s, n + 1, LARGE) == STORE_OK)
+	while (n < 100 && put(s, n + 1, LARGE) == RESULT_OK)
 		n++;
 	ck_assert_uint_le(n, 2);
-	ck_assert(put(s, n + 1, SMALL) == STORE_OK);
+	ck_assert(put(s, n + 1, SMALL) == RESULT_OK);
 	wait(store);
-	ck_assert(put(s, n + 2, LARGE) == STORE_OK);
+	ck_assert(put(s, n + 2, LARGE) == RESULT_OK);
 	wait(store);
-	ck_assert(put(s, n + 3, LARGE) == STORE_OK);
+	ck_assert(put(s, n + 3, LARGE) == RESULT_OK);
 	wait(store);
 	/* What reading back would have to hold is bounded, too. */
-	ck_assert(put(s, n + 4, LARGE) == STORE_OK);
+	ck_assert(put(s, n + 4, LARGE) == RESULT_OK);
 	wait(store);
 	ck_assert(store_wants_checkpoint(store));
 	store_abandon(store);
@@ -289,19 +289,19 @@ START_TEST(one_that_fails_goes_to_the_journal_faults_48_49)
 	struct stream *s = make(store, "S"), *other = make(store, "other");
 	struct stream_state st;
 
-	ck_assert(put(s, 1, LARGE) == STORE_OK);
+	ck_assert(put(s, 1, LARGE) == RESULT_OK);
 	wait(store);
 	disk_faulty_plan(d, &plan); /* the first call of the commit is that of the record */
-	ck_assert(put(other, 1, SMALL) == STORE_OK);
-	ck_assert(put(s, 2, LARGE) == STORE_OK);
-	ck_assert(put(s, 3, SMALL) == STORE_OK);
+	ck_assert(put(other, 1, SMALL) == RESULT_OK);
+	ck_assert(put(s, 2, LARGE) == RESULT_OK);
+	ck_assert(put(s, 3, SMALL) == RESULT_OK);
 	wait(store);
 	ck_assert(disk_faulty_hit(d));
 	disk_faulty_plan(d, &none);
 	ck_assert_ptr_nonnull(stream_fenced(s));
 	ck_assert(stream_fenced(s) != NULL && stream_fenced(other) == NULL);
-	ck_assert(put(s, 4, SMALL) == STORE_FULL);
-	ck_assert(put(other, 2, LARGE) == STORE_OK);
+	ck_assert(put(s, 4, SMALL) == RESULT_FULL);
+	ck_assert(put(other, 2, LARGE) == RESULT_OK);
 	wait(store);
 	for (unsigned life = 0; life < 2; life++) {
 		stream_state(s, &st);
@@ -329,7 +329,7 @@ START_TEST(one_that_fails_goes_to_the_journal_faults_48_49)
 		s = find(store, "S");
 		other = find(store, "other");
 	}
-	ck_assert(put(s, 4, LARGE) == STORE_OK);
+	ck_assert(put(s, 4, LARGE) == RESULT_OK);
 	wait(store);
 	ck_assert(is_there(s, 4, LARGE));
 	store_abandon(store);
@@ -353,7 +353,7 @@ START_TEST(one_that_does_not_arrive_faults_47)
 	s->blocks->read_at = _i < 3 ? 1000 : 0;
 	disk_faulty_plan(d, &plan);
 	for (uint64_t seq = 1; seq <= 3; seq++)
-		ck_assert(put(s, seq, LARGE) == STORE_OK);
+		ck_assert(put(s, seq, LARGE) == RESULT_OK);
 	wait(store);
 	ck_assert(disk_faulty_hit(d));
 	ck_assert_ptr_nonnull(stream_fenced(s));
@@ -383,9 +383,9 @@ START_TEST(a_checkpoint_with_one_that_fails)
 	struct stream *s = make(store, "S");
 	struct mono later = mono_add_ms(mono_now(), 2 * 3600 * 1000);
 
-	ck_assert(put(s, 1, SMALL) == STORE_OK);
-	ck_assert(put(s, 2, LARGE) == STORE_OK);
-	ck_assert(put(s, 3, SMALL) == STORE_OK);
+	ck_assert(put(s, 1, SMALL) == RESULT_OK);
+	ck_assert(put(s, 2, LARGE) == RESULT_OK);
+	ck_assert(put(s, 3, SMALL) == RESULT_OK);
 	store_submit(store);
 	store_turn(store, later); /* the cut, which is not durable yet */
 	disk_faulty_plan(d, &plan);
@@ -418,11 +418,11 @@ START_TEST(two_that_fail_one_after_the_other)
 	struct stream *s = make(store, "S");
 	struct mono later = mono_add_ms(mono_now(), 2 * 3600 * 1000);
 
-	ck_assert(put(s, 1, SMALL) == STORE_OK);
-	ck_assert(put(s, 2, LARGE) == STORE_OK);
+	ck_assert(put(s, 1, SMALL) == RESULT_OK);
+	ck_assert(put(s, 2, LARGE) == RESULT_OK);
 	store_submit(store);
 	store_turn(store, later); /* what comes now is of another commit */
-	ck_assert(put(s, 3, LARGE) == STORE_OK);
+	ck_assert(put(s, 3, LARGE) == RESULT_OK);
 	store_submit(store);
 	disk_faulty_plan(d, &plan);
 	store_run(store);
@@ -452,9 +452,9 @@ START_TEST(one_without_space_is_refused_beforehand)
 	struct store *store = open_store(d);
 	struct stream *s = make(store, "S");
 
-	ck_assert(put(s, 1, 3u << 20) == STORE_FULL);
+	ck_assert(put(s, 1, 3u << 20) == RESULT_FULL);
 	ck_assert(!store_changed(store));
-	ck_assert(put(s, 1, LARGE) == STORE_OK);
+	ck_assert(put(s, 1, LARGE) == RESULT_OK);
 	wait(store);
 	store_abandon(store);
 	disk_free(d);
@@ -480,12 +480,12 @@ START_TEST(damage_is_named)
 	struct stream *s = make(store, "S");
 	struct stream_state st;
 
-	ck_assert(put(s, 1, LARGE) == STORE_OK);
-	ck_assert(put(s, 2, SMALL) == STORE_OK);
+	ck_assert(put(s, 1, LARGE) == RESULT_OK);
+	ck_assert(put(s, 2, SMALL) == RESULT_OK);
 	wait(store);
-	ck_assert(put(s, 3, LARGE) == STORE_OK);
+	ck_assert(put(s, 3, LARGE) == RESULT_OK);
 	wait(store);
-	ck_assert(put(s, 4, SMALL) == STORE_OK);
+	ck_assert(put(s, 4, SMALL) == RESULT_OK);
 	wait(store); /* says that the commit before it was durable */
 	store_abandon(store);
 	for (size_t at = 200; at < 2 * LARGE; at += 20011) {
@@ -516,7 +516,7 @@ START_TEST(the_torn_end_never_happened)
 	struct stream_state st;
 	size_t at = 1000;
 
-	ck_assert(put(s, 1, LARGE) == STORE_OK);
+	ck_assert(put(s, 1, LARGE) == RESULT_OK);
 	wait(store);
 	store_abandon(store);
 	any_disk_each(d, flip, &at);
@@ -526,9 +526,9 @@ START_TEST(the_torn_end_never_happened)
 	ck_assert_uint_eq(reports, 0);
 	ck_assert_uint_eq(st.lost, 0);
 	ck_assert_uint_eq(st.last_seq, 0);
-	ck_assert(put(s, 1, LARGE) == STORE_OK);
+	ck_assert(put(s, 1, LARGE) == RESULT_OK);
 	wait(store);
-	ck_assert(put(s, 2, SMALL) == STORE_OK);
+	ck_assert(put(s, 2, SMALL) == RESULT_OK);
 	wait(store);
 	store_abandon(store);
 	store = open_store(d);
@@ -592,7 +592,7 @@ START_TEST(cuts_with_interval_leave_a_prefix_faults_7)
 	x.o.journal.interval_ns = 3600 * NS_PER_S;
 	any_disk_on_change(d, prefix_cut, &x);
 	for (uint64_t seq = 1; seq <= 60; seq++) {
-		ck_assert(put(s, seq, size_of(seq)) == STORE_OK);
+		ck_assert(put(s, seq, size_of(seq)) == RESULT_OK);
 		store_submit(store);
 		store_run(store);
 		if (seq % 15 == 0)
@@ -626,7 +626,7 @@ START_TEST(large_ones_beside_checkpoints)
 	s = make(store, "S");
 	for (unsigned turn = 0; turn < 3000; turn++) {
 		for (unsigned n = seed_below(&seed, 3); n > 0; n--)
-			if (put(s, seq + 1, seed_below(&seed, 3) == 0 ? 3000 : SMALL) == STORE_OK)
+			if (put(s, seq + 1, seed_below(&seed, 3) == 0 ? 3000 : SMALL) == RESULT_OK)
 				seq++;
 		store_submit(store);
 		store_turn(store, mono_now());

@@ -62,7 +62,7 @@ put(struct store *store, unsigned i, int64_t time)
 	char text[8];
 
 	ck_assert(stream_append(stream_find(store, STR("A"), name_of(i, text)), &m, NULL) ==
-	    STORE_OK);
+	    RESULT_OK);
 }
 
 /* Stream i was used last at the time i * 7 % STREAMS. */
@@ -100,7 +100,7 @@ START_TEST(the_last_ones_first)
 	for (unsigned i = 0; i < STREAMS; i++)
 		uids[i * 7 % STREAMS] = uid_of(store, i);
 	put(store, 5, 1000);
-	ck_assert(store_wait(store, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
 	store_abandon(store);
 
 	store = open_later(d, &x);
@@ -156,14 +156,14 @@ START_TEST(a_new_journal_takes_nothing_away)
 	store = open_later(d, NULL);
 	for (unsigned i = 0; i < 50; i++) { /* many numbers */
 		put(store, 1, 1000);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
 	put(store, 2, 1000);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	journal_remove(d);
 	store = open_later(d, NULL);
 	put(store, 2, 1001);
-	ck_assert(store_wait(store, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
 	store_abandon(store);
 	store = open_later(d, NULL);
 	stream_each(store, count_messages, &sum);

@@ -37,7 +37,7 @@ put(struct store *store, struct stream *s, struct str subject, unsigned n)
 
 	while (n-- > 0) {
 		m = (struct store_message){ .subject = subject, .time = 1, .payload = STR("0123456789") };
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 		if (n % 32 == 0)
 			rig_checkpoint(store); /* the journal is small */
 	}
@@ -92,13 +92,13 @@ START_TEST(what_is_over_them_goes)
 
 	put(store, s, STR("a"), 20);
 	put(store, s, STR("b"), 20);
-	ck_assert(stream_enforce(s, &l, NULL, NULL) == STORE_OK);
+	ck_assert(stream_enforce(s, &l, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(messages(s), 40); /* new ones are refused, the old ones stay */
 	l.max_per_subject = 15;
-	ck_assert(stream_enforce(s, &l, NULL, NULL) == STORE_OK);
+	ck_assert(stream_enforce(s, &l, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(messages(s), 30);
 	l.discard_new = false;
-	ck_assert(stream_enforce(s, &l, NULL, NULL) == STORE_OK);
+	ck_assert(stream_enforce(s, &l, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(messages(s), 10);
 	ck_assert_uint_eq(first(s), 31);
 	store_abandon(store);
@@ -121,7 +121,7 @@ put_ageless(struct disk *d, const char *index, unsigned n)
 	while (n-- > 0) {
 		struct store_message m = { .subject = STR("s"), .time = 1, .expires = STORE_NEVER };
 
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	}
 	ck_assert_int_eq(store_close(store, NULL), 0);
 }
@@ -144,17 +144,17 @@ START_TEST(the_ageless_are_passed_over)
 	store = store_open(d, &o, NULL);
 	s = rig_find(store, "S");
 	stream_max_age(s, 10, 50);
-	ck_assert(stream_expire(s, 50, NULL, NULL, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, 50, NULL, NULL, NULL) == RESULT_OK);
 	disk_faulty_plan(d, &eio);
-	ck_assert(stream_expire(s, 60, NULL, NULL, NULL) == STORE_OK);
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, 109, NULL, NULL, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, 60, NULL, NULL, NULL) == RESULT_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, 109, NULL, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(messages(s), 101);
-	ck_assert(stream_expire(s, 110, NULL, NULL, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, 110, NULL, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(messages(s), 100);
 	stream_max_age(s, INT64_MAX, 110); /* older than anything gets */
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, INT64_MAX - 1, NULL, NULL, NULL) == STORE_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, INT64_MAX - 1, NULL, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(messages(s), 101);
 	store_abandon(store);
 	store_dir_remove(index);
@@ -183,19 +183,19 @@ START_TEST(a_refusal_is_of_one_message)
 	struct store_message m = { .subject = STR("a"), .time = start, .expires = start + 10 * ms };
 	uint64_t asked = 0;
 
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	m = (struct store_message){ .subject = STR("b"), .time = start, .expires = start + 500 * ms };
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, start + 20 * ms, refuse, &asked, NULL) == STORE_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, start + 20 * ms, refuse, &asked, NULL) == RESULT_OK);
 	ck_assert_uint_eq(asked, 1);
-	ck_assert(stream_expire(s, start + 600 * ms, refuse, &asked, NULL) == STORE_OK);
+	ck_assert(stream_expire(s, start + 600 * ms, refuse, &asked, NULL) == RESULT_OK);
 	ck_assert_uint_eq(asked, 12);
 	ck_assert_uint_eq(messages(s), 1);
 	for (int64_t at = 700; at < 2000; at += 100)
-		ck_assert(stream_expire(s, start + at * ms, refuse, &asked, NULL) == STORE_OK);
+		ck_assert(stream_expire(s, start + at * ms, refuse, &asked, NULL) == RESULT_OK);
 	ck_assert_uint_eq(asked, 12);
 	for (int64_t at = 2000; at < 4000; at += 100)
-		ck_assert(stream_expire(s, start + at * ms, refuse, &asked, NULL) == STORE_OK);
+		ck_assert(stream_expire(s, start + at * ms, refuse, &asked, NULL) == RESULT_OK);
 	ck_assert_uint_eq(asked, 121);
 	store_abandon(store);
 	disk_free(d);
@@ -220,12 +220,12 @@ START_TEST(a_refusal_ends_with_a_newer_message)
 	struct stream *s = rig_make(store, "S");
 	struct store_message m = { .subject = STR("a"), .time = start, .expires = start + 10 * ms };
 
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, start + 20 * ms, refuse_last, NULL, NULL) == STORE_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, start + 20 * ms, refuse_last, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(first(s), 1);
 	m = (struct store_message){ .subject = STR("a"), .time = start };
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
-	ck_assert(stream_expire(s, start + 300 * ms, refuse_last, NULL, NULL) == STORE_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
+	ck_assert(stream_expire(s, start + 300 * ms, refuse_last, NULL, NULL) == RESULT_OK);
 	ck_assert_uint_eq(first(s), 2);
 	store_abandon(store);
 	disk_free(d);
@@ -244,17 +244,17 @@ START_TEST(no_sequence_is_left)
 	uint64_t purged;
 	struct stream *s;
 
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	ck_assert_uint_eq(rig_put(store, s), STORE_SEQ_MAX - 1);
 	ck_assert_uint_eq(rig_put(store, s), STORE_SEQ_MAX);
-	ck_assert(stream_append(s, &m, NULL) == STORE_ERROR);
-	ck_assert(stream_advance(s, UINT64_MAX, NULL) == STORE_ERROR);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_ERROR);
+	ck_assert(stream_advance(s, UINT64_MAX, NULL) == RESULT_ERROR);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	store = rig_open(d);
 	s = rig_find(store, "S");
 	ck_assert_uint_eq(messages(s), 2);
 	ck_assert(rig_load(s, STORE_SEQ_MAX));
-	ck_assert(stream_purge_below(s, UINT64_MAX, &purged, NULL) == STORE_OK);
+	ck_assert(stream_purge_below(s, UINT64_MAX, &purged, NULL) == RESULT_OK);
 	ck_assert_uint_eq(purged, 2);
 	ck_assert_uint_eq(first(s), UINT64_MAX);
 	store_abandon(store);
@@ -276,16 +276,16 @@ nothing_is_said(struct stream *s)
 	uint64_t n;
 	struct err err;
 
-	ck_assert(stream_load(s, 2, &m, &err) == STORE_ERROR);
-	ck_assert(stream_next(all, 1, &m, &err) == STORE_ERROR);
-	ck_assert(stream_remove(s, 2, &err) == STORE_ERROR);
-	ck_assert(stream_purge_keep(s, 1, &n, &err) == STORE_ERROR);
-	ck_assert(stream_digest(s, 1, 10, &n, &err) == STORE_ERROR);
+	ck_assert(stream_load(s, 2, &m, &err) == RESULT_ERROR);
+	ck_assert(stream_next(all, 1, &m, &err) == RESULT_ERROR);
+	ck_assert(stream_remove(s, 2, &err) == RESULT_ERROR);
+	ck_assert(stream_purge_keep(s, 1, &n, &err) == RESULT_ERROR);
+	ck_assert(stream_digest(s, 1, 10, &n, &err) == RESULT_ERROR);
 	if (stream_fenced(s) == NULL) /* what was read last may still be at hand */
-		ck_assert(stream_enforce(s, &l, NULL, &err) == STORE_ERROR);
+		ck_assert(stream_enforce(s, &l, NULL, &err) == RESULT_ERROR);
 	else
-		ck_assert(stream_last(s, STR("s"), UINT64_MAX, &m, &err) == STORE_ERROR);
-	ck_assert(stream_filtered(all, 1, &st, &err) == STORE_ERROR);
+		ck_assert(stream_last(s, STR("s"), UINT64_MAX, &m, &err) == RESULT_ERROR);
+	ck_assert(stream_filtered(all, 1, &st, &err) == RESULT_ERROR);
 	ck_assert_ptr_nonnull(strstr(err.text, "input/output error"));
 	stream_filter_free(all);
 }
@@ -304,7 +304,7 @@ make_holes(struct disk *d, const char *index)
 	put(store, s, STR("s"), 2 * HOLES);
 	rig_checkpoint(store);
 	for (uint64_t seq = 1; seq <= 2 * HOLES; seq += 2)
-		ck_assert(stream_remove(s, seq, NULL) == STORE_OK);
+		ck_assert(stream_remove(s, seq, NULL) == RESULT_OK);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 }
 
@@ -348,18 +348,18 @@ START_TEST(the_reason_stays_faults_48)
 
 	ck_assert(rig_put(store, s) == 1);
 	disk_faulty_plan(d, &plan);
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	for (unsigned i = 0; i < 8; i++) {
-		ck_assert(store_wait(store, &err) == STORE_ERROR);
+		ck_assert(store_wait(store, &err) == RESULT_ERROR);
 		ck_assert_int_eq(err.sys, plan.error);
-		ck_assert(stream_append(s, &m, &err) == STORE_ERROR);
+		ck_assert(stream_append(s, &m, &err) == RESULT_ERROR);
 		ck_assert_int_eq(err.sys, plan.error);
 		store_turn(store, mono_now());
 	}
 	disk_faulty_plan(d, &(struct fault_plan){ .what = FAULT_NONE });
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 	ck_assert_uint_eq(messages(s), 2);
-	ck_assert(stream_append(s, &m, &err) == STORE_OK);
+	ck_assert(stream_append(s, &m, &err) == RESULT_OK);
 	store_abandon(store);
 	disk_free(d);
 	disk_free(below);
@@ -389,8 +389,8 @@ START_TEST(streams_that_are_offline_faults_53)
 		if (stream_fenced(s) != NULL) {
 			offline++;
 			nothing_is_said(s);
-			ck_assert(stream_get(s, STR("k"), &value) == STORE_ERROR);
-			ck_assert(stream_truncate(s, 1000, NULL) == STORE_ERROR);
+			ck_assert(stream_get(s, STR("k"), &value) == RESULT_ERROR);
+			ck_assert(stream_truncate(s, 1000, NULL) == RESULT_ERROR);
 		}
 		store_abandon(store);
 	} while (disk_faulty_hit(d));

@@ -88,13 +88,13 @@ clock_now(void)
 
 /* Ends a turn; what is done meanwhile is waited for when the store is busy. */
 static void
-turn(struct store *store, enum store_result r, const char *what)
+turn(struct store *store, enum result r, const char *what)
 {
-	ck_assert_msg(r == STORE_OK || r == STORE_BUSY || r == STORE_NONE, "%s: %d", what, r);
+	ck_assert_msg(r == RESULT_OK || r == STORE_BUSY || r == RESULT_NONE, "%s: %d", what, r);
 	store_submit(store);
 	store_turn(store, clock_now());
 	if (r == STORE_BUSY)
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	look(what);
 }
 
@@ -107,10 +107,10 @@ append(struct store *store, struct stream *s)
 	for (unsigned i = 0; i < MESSAGES;) {
 		struct store_message m = { .subject = subject(i, text), .time = 1 + i,
 			.payload = { .p = payload, .n = sizeof(payload) } };
-		enum store_result r = stream_append(s, &m, NULL);
+		enum result r = stream_append(s, &m, NULL);
 
-		i += r == STORE_OK;
-		if (r != STORE_OK || i % 500 == 0)
+		i += r == RESULT_OK;
+		if (r != RESULT_OK || i % 500 == 0)
 			turn(store, r, "append");
 	}
 }
@@ -119,13 +119,13 @@ static void
 thin_out(struct store *store, struct stream *s)
 {
 	for (unsigned seq = 1; seq <= MESSAGES / 2;) {
-		enum store_result r = seq % 4 == 0 ? STORE_OK : stream_remove(s, seq, NULL);
+		enum result r = seq % 4 == 0 ? RESULT_OK : stream_remove(s, seq, NULL);
 
 		seq += r != STORE_BUSY;
 		if (r == STORE_BUSY || seq % 500 == 0)
 			turn(store, r, "remove");
 	}
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 }
 
 static void
@@ -136,15 +136,15 @@ read_all(struct store *store, struct stream *s, uint64_t want)
 	uint64_t n = 0;
 	char text[40];
 
-	for (uint64_t seq = 0; stream_next(f, seq, &m, NULL) == STORE_OK; seq = m.seq + 1)
+	for (uint64_t seq = 0; stream_next(f, seq, &m, NULL) == RESULT_OK; seq = m.seq + 1)
 		if (n++ % 5000 == 0)
-			turn(store, STORE_OK, "read");
+			turn(store, RESULT_OK, "read");
 	ck_assert_uint_eq(n, want);
 	stream_filter_free(f);
 	for (unsigned i = 0; i < SUBJECTS; i++) {
-		ck_assert(stream_last(s, subject(i, text), UINT64_MAX, &m, NULL) <= STORE_NONE);
+		ck_assert(stream_last(s, subject(i, text), UINT64_MAX, &m, NULL) <= RESULT_NONE);
 		if (i % 1000 == 0)
-			turn(store, STORE_OK, "last");
+			turn(store, RESULT_OK, "last");
 	}
 }
 
@@ -171,7 +171,7 @@ subjects_left(struct stream *s)
 	uint64_t n = 0;
 
 	for (uint64_t seq = 1; seq <= MESSAGES; seq++)
-		if (stream_load(s, seq, &m, NULL) == STORE_OK) {
+		if (stream_load(s, seq, &m, NULL) == RESULT_OK) {
 			unsigned i = (unsigned)strtoul(m.subject.p + strlen("orders."), NULL, 10);
 
 			n += !seen[i];
@@ -194,7 +194,7 @@ START_TEST(takes_what_it_was_given)
 	d = store_dir_open(dir);
 	before = memory();
 	store = open_store(d);
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	append(store, s);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	store = open_store(d);
@@ -246,16 +246,16 @@ START_TEST(gives_back_what_nobody_uses)
 	d = store_dir_open(dir);
 	store_test_coding(&o);
 	store = store_open(d, &o, NULL);
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	before = memory();
 	for (uint64_t sent = 0; sent < MUCH;) {
-		enum store_result r = stream_append(s, &m, NULL);
+		enum result r = stream_append(s, &m, NULL);
 
-		sent += r == STORE_OK ? sizeof(payload) : 0;
-		if (r != STORE_OK || sent % MIB == 0)
-			ck_assert(store_wait(store, NULL) == STORE_OK);
+		sent += r == RESULT_OK ? sizeof(payload) : 0;
+		if (r != RESULT_OK || sent % MIB == 0)
+			ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	kept = memory() - before;
 	for (unsigned i = 0; i < 4; i++) {
 		ahead += 2 * o.write_age_ns + NS_PER_S;
@@ -292,16 +292,16 @@ START_TEST(waits_no_longer_than_it_may)
 	o.reserve = 0;
 	store_test_coding(&o);
 	store = store_open(d, &o, NULL);
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
-	while (stream_append(s, &m, NULL) == STORE_OK) {
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
+	while (stream_append(s, &m, NULL) == RESULT_OK) {
 		sent += sizeof(payload);
 		store_submit(store);
 		store_run(store);
 	}
 	ck_assert_uint_gt(sent, 2 * MIB);
 	ck_assert_uint_lt(sent, 5 * MIB);
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	store_abandon(store);
 	disk_free(d);
 	store_dir_remove(dir);

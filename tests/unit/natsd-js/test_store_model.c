@@ -101,7 +101,7 @@ wait_all(struct store *store)
 	bool good = true;
 
 	for (unsigned i = 0; (owner = store_owner_at(store, i)) != NULL; i++)
-		if (store_wait(owner, &err) != STORE_OK)
+		if (store_wait(owner, &err) != RESULT_OK)
 			good = false;
 	return (good);
 }
@@ -116,17 +116,17 @@ turn_all(struct store *store, struct mono now)
 }
 
 /* A checkpoint of those that want one, or of all; what they answer, if one fails. */
-static enum store_result
+static enum result
 checkpoint_all(struct store *store, bool all, struct err *err)
 {
-	enum store_result result = STORE_OK, one;
+	enum result result = RESULT_OK, one;
 	struct store *owner;
 
 	for (unsigned i = 0; (owner = store_owner_at(store, i)) != NULL; i++) {
 		if (!all && !store_wants_checkpoint(owner))
 			continue;
-		one = store_checkpoint(owner, result == STORE_OK ? err : NULL);
-		result = result == STORE_OK ? one : result;
+		one = store_checkpoint(owner, result == RESULT_OK ? err : NULL);
+		result = result == RESULT_OK ? one : result;
 	}
 	return (result);
 }
@@ -159,7 +159,7 @@ START_TEST(random_operations)
 		turn_all(store, now_mono);
 		ck_assert(wait_all(store));
 		all = store_wants_checkpoint(store) || seed_below(&seed, 300) == 0;
-		if (checkpoint_all(store, all, &err) != STORE_OK)
+		if (checkpoint_all(store, all, &err) != RESULT_OK)
 			ck_abort_msg("%s", err.text);
 		model_look(m, store, &seed);
 		switch (seed_below(&seed, 200)) {
@@ -226,7 +226,7 @@ failures_run(struct seed seed, uint64_t lives, unsigned count)
 		ck_assert_msg(damage_reports == 0, "%s", last_report);
 		must_equal(m, store, "after a failed checkpoint");
 		if (seed_below(&seed, 2) == 0)
-			ck_assert(checkpoint_all(store, true, NULL) == STORE_OK);
+			ck_assert(checkpoint_all(store, true, NULL) == RESULT_OK);
 		for (unsigned rounds = 1 + seed_below(&seed, 3); rounds > 0; rounds--) {
 			for (unsigned n = seed_below(&seed, 6); n > 0; n--)
 				(void)model_step(m, store, &seed, now += 3);
@@ -343,7 +343,7 @@ cuts_run(struct seed seed, uint64_t lives)
 		x->acked = x->now;
 		turn_all(store, now_mono = mono_add_ms(now_mono, 150)); /* care, too */
 		all = store_wants_checkpoint(store) || seed_below(&seed, 4) == 0;
-		if (checkpoint_all(store, all, &err) != STORE_OK)
+		if (checkpoint_all(store, all, &err) != RESULT_OK)
 			ck_abort_msg("%s", err.text);
 		if (x->next != NULL) { /* the next life starts from what a cut left */
 			any_disk_on_change(d, NULL, NULL);
@@ -420,15 +420,15 @@ START_TEST(unlinked_blocks_stay_away)
 	struct stream *s;
 	struct err err;
 
-	ck_assert(stream_create(store, &c, &s, &err) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, &err) == RESULT_OK);
 	for (unsigned i = 0; i < 10; i++)
-		ck_assert(stream_append(s, &m, &err) == STORE_OK);
-	ck_assert(store_checkpoint(store, &err) == STORE_OK);
+		ck_assert(stream_append(s, &m, &err) == RESULT_OK);
+	ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 	any_disk_on_change(d, away_cut, &x);
 	for (unsigned i = 0; i < 3; i++) { /* nothing else is written than a state */
-		ck_assert(stream_truncate(s, 0, &err) == STORE_OK);
-		ck_assert(store_checkpoint(store, &err) == STORE_OK);
-		ck_assert(stream_advance(s, 3, &err) == STORE_OK);
+		ck_assert(stream_truncate(s, 0, &err) == RESULT_OK);
+		ck_assert(store_checkpoint(store, &err) == RESULT_OK);
+		ck_assert(stream_advance(s, 3, &err) == RESULT_OK);
 	}
 	any_disk_on_change(d, NULL, NULL);
 	ck_assert_uint_gt(x.images, 200);
@@ -479,7 +479,7 @@ fault_run(enum fault what, int error, uint64_t nth, uint64_t lives)
 	if (what < FAULT_DIE) { /* one fault is survived, and heals */
 		disk_faulty_plan(d, &none);
 		ck_assert(known);
-		if (checkpoint_all(store, true, &err) != STORE_OK)
+		if (checkpoint_all(store, true, &err) != RESULT_OK)
 			ck_abort_msg("call %u: %s", (unsigned)nth, err.text);
 		must_equal(m, store, "after a fault");
 	}
@@ -547,7 +547,7 @@ kill_then_cut(enum fault what, uint64_t nth, uint64_t lives)
 	for (unsigned i = 0; i < 2; i++) { /* what is released in one is used again by the next */
 		while (!model_step(m, store, &seed, now += 3))
 			;
-		if (checkpoint_all(store, true, &err) != STORE_OK)
+		if (checkpoint_all(store, true, &err) != RESULT_OK)
 			ck_abort_msg("call %u: %s", (unsigned)nth, err.text);
 	}
 	store_run(store);

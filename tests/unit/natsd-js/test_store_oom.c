@@ -121,20 +121,20 @@ copy(struct store *store, struct stream *s)
 	struct stream_identity c = { .account = STR("A"), .name = STR("COPY") };
 	struct snapshot *x = NULL;
 	struct restore *r = NULL;
-	enum store_result result = snapshot_begin(s, &x, NULL);
+	enum result result = snapshot_begin(s, &x, NULL);
 	struct stream *there;
 	uint8_t piece[300];
 	size_t n, taken;
 
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = restore_begin(store, &c, &r, NULL);
 	(void)stream_remove(s, 1, NULL);
-	while (result == STORE_OK && (result = snapshot_read(x, piece, sizeof(piece), &n, NULL)) ==
-	    STORE_OK && n > 0)
+	while (result == RESULT_OK && (result = snapshot_read(x, piece, sizeof(piece), &n, NULL)) ==
+	    RESULT_OK && n > 0)
 		result = restore_write(r, piece, n, &taken, NULL);
-	if (result == STORE_OK && restore_end(&r, &there, NULL) == STORE_BUSY &&
-	    store_checkpoint(store, NULL) == STORE_OK &&
-	    store_checkpoint(store, NULL) == STORE_OK)
+	if (result == RESULT_OK && restore_end(&r, &there, NULL) == STORE_BUSY &&
+	    store_checkpoint(store, NULL) == RESULT_OK &&
+	    store_checkpoint(store, NULL) == RESULT_OK)
 		(void)restore_end(&r, &there, NULL);
 	restore_abandon(r);
 	snapshot_end(x);
@@ -151,7 +151,7 @@ use(struct store *store, struct acked *a)
 	struct store_message m;
 	struct acked now = *a;
 
-	if (s == NULL && stream_create(store, &c, &s, NULL) != STORE_OK)
+	if (s == NULL && stream_create(store, &c, &s, NULL) != RESULT_OK)
 		return;
 	now.created = true;
 	for (unsigned i = 0; i < 12; i++) {
@@ -159,18 +159,18 @@ use(struct store *store, struct acked *a)
 
 		m = (struct store_message){ .subject = str_of(subject),
 			.payload = STR("a payload of some bytes, so that blocks fill up") };
-		if (stream_append(s, &m, NULL) == STORE_OK)
+		if (stream_append(s, &m, NULL) == RESULT_OK)
 			now.last = m.seq;
 	}
 	m = (struct store_message){ .subject = STR("large"), .payload = { .p = large,
 		.n = sizeof(large) } };
-	if (stream_append(s, &m, NULL) == STORE_OK)
+	if (stream_append(s, &m, NULL) == RESULT_OK)
 		now.last = m.seq;
-	if (now.removed == 0 && now.last > 3 && stream_remove(s, 3, NULL) == STORE_OK)
+	if (now.removed == 0 && now.last > 3 && stream_remove(s, 3, NULL) == RESULT_OK)
 		now.removed = 3;
-	if (stream_put(s, STR("k"), STR("v"), NULL) == STORE_OK)
+	if (stream_put(s, STR("k"), STR("v"), NULL) == RESULT_OK)
 		now.put = true;
-	if (store_wait(store, NULL) == STORE_OK)
+	if (store_wait(store, NULL) == RESULT_OK)
 		*a = now;
 	f = stream_filter_new(s, &STR("a"), 1);
 	if (f != NULL) {
@@ -207,13 +207,13 @@ check(struct disk *d, const struct acked *a)
 	insist(!a->created || s != NULL, "no stream");
 	for (uint64_t seq = 2; seq <= a->last; seq++) /* the first goes by the way */
 		insist(stream_load(s, seq, &m, NULL) ==
-		    (seq == a->removed ? STORE_NONE : STORE_OK), "a message");
-	insist(!a->put || stream_get(s, STR("k"), &v) == STORE_OK, "small state");
+		    (seq == a->removed ? RESULT_NONE : RESULT_OK), "a message");
+	insist(!a->put || stream_get(s, STR("k"), &v) == RESULT_OK, "small state");
 	s = stream_find(store, STR("A"), STR("COPY"));
 	if (s != NULL) {
 		stream_state(s, &st);
 		for (uint64_t seq = 1; seq <= st.last_seq; seq++)
-			st.messages -= stream_load(s, seq, &m, NULL) == STORE_OK;
+			st.messages -= stream_load(s, seq, &m, NULL) == RESULT_OK;
 		insist(st.messages == 0 && st.lost == 0, "a message of the copy");
 	}
 	store_abandon(store);

@@ -44,7 +44,7 @@ open_store(struct disk *d, bool with_carry)
 static void
 commit(struct store *store)
 {
-	ck_assert(store_wait(store, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
 }
 
 /* ---- carried commits ---- */
@@ -52,7 +52,7 @@ commit(struct store *store)
 static void
 set(struct store *store, const char *value)
 {
-	ck_assert(stream_put(rig_find(store, "S"), STR("key"), str_of(value), NULL) == STORE_OK);
+	ck_assert(stream_put(rig_find(store, "S"), STR("key"), str_of(value), NULL) == RESULT_OK);
 }
 
 static struct store *
@@ -67,7 +67,7 @@ expect(struct store *store, const char *value, uint64_t messages, uint64_t mark)
 {
 	struct str found;
 
-	ck_assert(stream_get(rig_find(store, "S"), STR("key"), &found) == STORE_OK);
+	ck_assert(stream_get(rig_find(store, "S"), STR("key"), &found) == RESULT_OK);
 	ck_assert(str_eq(found, str_of(value)));
 	ck_assert_uint_eq(stream_messages(rig_find(store, "S")), messages);
 	ck_assert_uint_eq(store_marked(store, LIFE), mark);
@@ -88,7 +88,7 @@ with_carried_commit(struct disk *d)
 	store_mark(store, LIFE, 10);
 	commit(store);
 	disk_faulty_plan(d, &(struct fault_plan){ .kinds = FAULT_CHANGES });
-	ck_assert(stream_remove(s, 1, NULL) == STORE_OK);
+	ck_assert(stream_remove(s, 1, NULL) == RESULT_OK);
 	ck_assert(!store_carry(store, LIFE, 10));
 	ck_assert(store_carry(store, LIFE, 20));
 	set(store, "carried");
@@ -149,10 +149,10 @@ START_TEST(messages_and_large_state_are_not_carried)
 	set(store, "refused");
 	if (_i == 0)
 		ck_assert(stream_append(rig_find(store, "S"), &(struct store_message){ .subject = STR("s") }, NULL) ==
-		    STORE_OK);
+		    RESULT_OK);
 	else
 		ck_assert(stream_put(rig_find(store, "S"), STR("large"), (struct str){ large, sizeof(large) }, NULL) ==
-		    STORE_OK);
+		    RESULT_OK);
 	ck_assert(!store_carry(store, LIFE, 40));
 	store = restart(store, d, true);
 	expect(store, "carried", 1, 30);
@@ -193,10 +193,10 @@ holds(struct store *store, const struct expected *c)
 	struct store_message m;
 
 	for (uint64_t seq = 1; seq <= c->last; seq++) {
-		enum store_result found = stream_load(s, seq, &m, NULL);
+		enum result found = stream_load(s, seq, &m, NULL);
 
-		if (c->what[seq] == 0 ? found != STORE_NONE :
-		    found != STORE_OK || !str_eq(m.payload, payload(c->what[seq])))
+		if (c->what[seq] == 0 ? found != RESULT_NONE :
+		    found != RESULT_OK || !str_eq(m.payload, payload(c->what[seq])))
 			return (false);
 	}
 	return (stream_last_seq(s) == c->last && stream_lost(s) == 0);
@@ -207,7 +207,7 @@ append(struct world *w, uint32_t what)
 {
 	struct store_message m = { .subject = STR("s"), .payload = payload(what), .journalled = true, .logged = true };
 
-	if (stream_append(rig_find(w->store, "S"), &m, NULL) == STORE_OK)
+	if (stream_append(rig_find(w->store, "S"), &m, NULL) == RESULT_OK)
 		w->now.what[++w->now.last] = what;
 }
 
@@ -319,7 +319,7 @@ remove_one(struct world *w)
 	uint64_t seq = w->now.last - seed_below(&w->seed, w->now.last < 12 ? 1 : 12), cut;
 	struct stream *s = rig_find(w->store, "S");
 
-	if ((seed_below(&w->seed, 12) == 0 ? stream_erase(s, seq, &cut, NULL) : stream_remove(s, seq, NULL)) == STORE_OK)
+	if ((seed_below(&w->seed, 12) == 0 ? stream_erase(s, seq, &cut, NULL) : stream_remove(s, seq, NULL)) == RESULT_OK)
 		w->now.what[seq] = 0;
 }
 

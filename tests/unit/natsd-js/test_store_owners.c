@@ -98,7 +98,7 @@ append(struct stream *s, struct line *l)
 
 	text_of(l, l->last + 1, text);
 	m.payload = str_of(text);
-	if (stream_append(s, &m, NULL) != STORE_OK)
+	if (stream_append(s, &m, NULL) != RESULT_OK)
 		return (false);
 	ck_assert_uint_eq(m.seq, ++l->last);
 	return (true);
@@ -114,7 +114,7 @@ change(struct store *store, struct line *l, struct seed *seed)
 
 	ck_assert_int_eq(s != NULL, l->here);
 	if (!l->here) {
-		if (stream_create(owner_of(store, l), &c, &s, NULL) != STORE_OK)
+		if (stream_create(owner_of(store, l), &c, &s, NULL) != RESULT_OK)
 			return (false);
 		l->here = true;
 		l->life++;
@@ -124,13 +124,13 @@ change(struct store *store, struct line *l, struct seed *seed)
 	}
 	switch (seed_below(seed, 60)) {
 	case 0:
-		if (stream_delete(s, NULL) != STORE_OK)
+		if (stream_delete(s, NULL) != RESULT_OK)
 			return (false);
 		l->here = false;
 		return (true);
 	case 1:
 	case 2:
-		if (l->last == 0 || stream_purge_below(s, l->last, &purged, NULL) != STORE_OK)
+		if (l->last == 0 || stream_purge_below(s, l->last, &purged, NULL) != RESULT_OK)
 			return (false);
 		l->first = l->last;
 		return (true);
@@ -164,7 +164,7 @@ differs(struct store *store, const struct line *acked, const struct line *put)
 		return ("has holes");
 	for (uint64_t seq = st.first_seq; seq <= st.last_seq; seq++) {
 		text_of(put, seq, text);
-		if (stream_load(s, seq, &m, NULL) != STORE_OK ||
+		if (stream_load(s, seq, &m, NULL) != RESULT_OK ||
 		    !str_eq(m.payload, str_of(text)))
 			return ("has another message");
 	}
@@ -223,7 +223,7 @@ settle(struct play *p, struct store *store, unsigned owners, struct mono *now)
 	struct err err;
 
 	for (unsigned i = 0, tries = 0; i < owners; i++) {
-		if (store_wait(store_owner_at(store, i), &err) == STORE_OK)
+		if (store_wait(store_owner_at(store, i), &err) == RESULT_OK)
 			continue;
 		if (p->rig == NULL || err.sys != ENOSPC || ++tries == 100)
 			ck_abort_msg("%s", err.text);
@@ -376,7 +376,7 @@ append_to_all(struct store *store, struct line *lines)
 	for (unsigned i = 0; i < LINES; i++)
 		ck_assert(append(find(store, &lines[i]), &lines[i]));
 	for (unsigned i = 0; store_owner_at(store, i) != NULL; i++)
-		ck_assert(store_wait(store_owner_at(store, i), NULL) == STORE_OK);
+		ck_assert(store_wait(store_owner_at(store, i), NULL) == RESULT_OK);
 }
 
 /* What the files of streams know of is ahead of the next commits: the life that finds out ends at any call, and the one
@@ -449,7 +449,7 @@ START_TEST(erased_when_nobody_needs_it)
 	struct err err;
 
 	for (unsigned i = 0; i < 4; i++) /* what a new store has to write */
-		ck_assert(store_checkpoint(store_owner_at(store, i), &err) == STORE_OK);
+		ck_assert(store_checkpoint(store_owner_at(store, i), &err) == RESULT_OK);
 	lines_name(lines);
 	while (owner_of(store, l) == owner_of(store, &lines[0]))
 		l++;
@@ -458,13 +458,13 @@ START_TEST(erased_when_nobody_needs_it)
 		ck_assert(change(store, &lines[0], &seed));
 		ck_assert(change(store, l, &seed));
 	}
-	ck_assert(store_wait(other, &err) == STORE_OK);
-	ck_assert(store_wait(owner_of(store, &lines[0]), &err) == STORE_OK);
-	ck_assert(stream_erase(find(store, &lines[0]), 1, &cut, &err) == STORE_OK);
+	ck_assert(store_wait(other, &err) == RESULT_OK);
+	ck_assert(store_wait(owner_of(store, &lines[0]), &err) == RESULT_OK);
+	ck_assert(stream_erase(find(store, &lines[0]), 1, &cut, &err) == RESULT_OK);
 	for (unsigned i = 0; i < 3; i++)
-		ck_assert(store_checkpoint(owner_of(store, &lines[0]), &err) == STORE_OK);
+		ck_assert(store_checkpoint(owner_of(store, &lines[0]), &err) == RESULT_OK);
 	ck_assert_uint_lt(store_cuts(owner_of(store, &lines[0])), cut);
-	ck_assert(store_checkpoint(other, &err) == STORE_OK);
+	ck_assert(store_checkpoint(other, &err) == RESULT_OK);
 	ck_assert_uint_ge(store_cuts(owner_of(store, &lines[0])), cut);
 	any_disk_each(d, search, &found);
 	ck_assert_uint_eq(found, 0);
@@ -522,7 +522,7 @@ heal(struct play *p, struct disk *below)
 	rig_disk_spoil(p->rig, "", 0);
 	for (unsigned round = 0; round < 3; round++)
 		for (unsigned i = 0; i < 3; i++)
-			if (store_checkpoint(store_owner_at(store, i), &err) != STORE_OK)
+			if (store_checkpoint(store_owner_at(store, i), &err) != RESULT_OK)
 				ck_abort_msg("%s", err.text);
 	must_hold(store, p->put, p->put, LINES);
 	ck_assert_uint_eq(kept_files(below), 0);
@@ -596,7 +596,7 @@ owner_main(void *arg)
 			if (owner_of(t->store, &t->lines[i]) == mine)
 				(void)change(t->store, &t->lines[i], &t->seed);
 		store_turn(mine, mono_now());
-		if (store_wait(mine, NULL) != STORE_OK)
+		if (store_wait(mine, NULL) != RESULT_OK)
 			abort();
 	}
 	return (NULL);
@@ -653,7 +653,7 @@ START_TEST(left_while_all_write)
 			for (unsigned n = seed_below(&seed, 12); n > 0; n--)
 				(void)change(store, &lines[i], &seed);
 		for (unsigned i = 0; i < 4; i++)
-			ck_assert(store_wait(store_owner_at(store, i), NULL) == STORE_OK);
+			ck_assert(store_wait(store_owner_at(store, i), NULL) == RESULT_OK);
 		for (unsigned i = 0; i < 8; i++) /* its checkpoint begins, and is on its way */
 			store_turn(store_owner_at(store, i % 4), now = mono_add_ms(now, 3600 * 1000));
 		store_abandon(store);

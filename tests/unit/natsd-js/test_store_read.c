@@ -23,9 +23,9 @@
 static char text[LONGEST];
 
 static void
-must(enum store_result result, const struct err *err)
+must(enum result result, const struct err *err)
 {
-	if (result != STORE_OK)
+	if (result != RESULT_OK)
 		ck_abort_msg("%d: %s", result, err->text);
 }
 
@@ -106,7 +106,7 @@ fill(struct store *store, uint64_t messages, size_t (*length)(uint64_t))
 
 		snprintf(subject, sizeof(subject), "s.%u", (unsigned)(seq % 500));
 		m.subject = str_of(subject);
-		while (stream_append(s, &m, &err) != STORE_OK)
+		while (stream_append(s, &m, &err) != RESULT_OK)
 			must(store_checkpoint(store, &err), &err);
 	}
 	must(store_checkpoint(store, &err), &err);
@@ -127,9 +127,9 @@ check(struct stream *s, uint64_t seq, bool there)
 {
 	struct store_message m;
 	struct err err = { .text = "" };
-	enum store_result result = stream_load(s, seq, &m, &err);
+	enum result result = stream_load(s, seq, &m, &err);
 
-	if (result != (there ? STORE_OK : STORE_NONE))
+	if (result != (there ? RESULT_OK : RESULT_NONE))
 		ck_abort_msg("%u: %d: %s", (unsigned)seq, result, err.text);
 	ck_assert(!there || (m.seq == seq && m.time == (int64_t)seq &&
 	    m.payload.n == length_of(seq)));
@@ -216,7 +216,7 @@ count(struct stream *s, struct str filter)
 	struct store_message m = { .seq = 0 };
 	unsigned n = 0;
 
-	for (uint64_t at = 1; stream_next(f, at, &m, NULL) == STORE_OK; at = m.seq + 1)
+	for (uint64_t at = 1; stream_next(f, at, &m, NULL) == RESULT_OK; at = m.seq + 1)
 		n++;
 	stream_filter_free(f);
 	return (n);
@@ -287,7 +287,7 @@ START_TEST(removed_while_it_is_written)
 		struct store_message m;
 
 		ck_assert(stream_load(the_stream(store), seq, &m, &err) ==
-		    (seq % 100 == 50 ? STORE_NONE : STORE_OK));
+		    (seq % 100 == 50 ? RESULT_NONE : RESULT_OK));
 	}
 	store_abandon(store);
 	disk_free(d);
@@ -350,7 +350,7 @@ START_TEST(file_that_was_cut)
 	ck_assert_int_eq(glob(pattern, 0, NULL, &found), 0);
 	ck_assert_int_eq(truncate(found.gl_pathv[0], 1000000), 0);
 	globfree(&found);
-	ck_assert_int_eq(stream_load(the_stream(store), 19000, &m, &err), STORE_DAMAGED);
+	ck_assert_int_eq(stream_load(the_stream(store), 19000, &m, &err), RESULT_DAMAGED);
 	must(stream_load(the_stream(store), 100, &m, &err), &err);
 	store_abandon(store);
 	disk_free(d);

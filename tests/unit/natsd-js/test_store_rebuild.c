@@ -23,7 +23,7 @@ static struct mono now;
 static void
 turn(void)
 {
-	ck_assert(store_wait(rig.store, NULL) == STORE_OK);
+	ck_assert(store_wait(rig.store, NULL) == RESULT_OK);
 	steps_begin_turn(STEPS_SLICE_MIN);
 	store_turn(rig.store, now);
 	steps_end_turn();
@@ -54,10 +54,10 @@ append_next(void)
 static void
 remove_one(uint64_t seq)
 {
-	enum store_result result;
+	enum result result;
 
 	IN_TURN(result, stream_remove(rig.stream, seq, NULL));
-	counts[seq % SUBJECTS] -= result == STORE_OK;
+	counts[seq % SUBJECTS] -= result == RESULT_OK;
 }
 
 static void
@@ -128,7 +128,7 @@ START_TEST(a_count_waits_for_the_recount)
 {
 	struct stream_filter *f;
 	struct filter_state found;
-	enum store_result result;
+	enum result result;
 	unsigned calls = 0;
 
 	reopen_without_sums(SUMS_IN_MEMORY);
@@ -144,10 +144,10 @@ START_TEST(a_count_waits_for_the_recount)
 }
 END_TEST
 
-static enum store_result
+static enum result
 last_in_turn(struct str subject, struct store_message *m)
 {
-	enum store_result result;
+	enum result result;
 
 	IN_TURN(result, STORE_TRY(stream_last(rig.stream, subject, UINT64_MAX, m, NULL)));
 	return (result);
@@ -156,7 +156,7 @@ last_in_turn(struct str subject, struct store_message *m)
 START_TEST(a_lookup_counts_nothing_itself)
 {
 	struct store_message m;
-	enum store_result result;
+	enum result result;
 	uint64_t before;
 
 	reopen_without_sums((enum sums_place)_i);
@@ -167,7 +167,7 @@ START_TEST(a_lookup_counts_nothing_itself)
 		turn();
 		ck_assert_uint_lt(turns, 50000);
 	}
-	ck_assert(result == STORE_OK);
+	ck_assert(result == RESULT_OK);
 	ck_assert_uint_eq(m.seq, 3 * SUBJECTS + 17);
 	slice_rig_end(&rig);
 }
@@ -181,10 +181,10 @@ START_TEST(a_sum_that_leads_elsewhere_causes_one_recount)
 	reopen_without_sums(SUMS_IN_MEMORY);
 	stream_sum(rig.stream, STR("k.17"))->last++;
 	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_BUSY);
-	ck_assert(stream_last(rig.stream, STR("k.17"), UINT64_MAX, &m, NULL) == STORE_OK);
+	ck_assert(stream_last(rig.stream, STR("k.17"), UINT64_MAX, &m, NULL) == RESULT_OK);
 	ck_assert_uint_eq(m.seq, 3 * SUBJECTS + 17);
 	stream_sum(rig.stream, STR("k.17"))->last++;
-	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_NONE);
+	ck_assert(last_in_turn(STR("k.17"), &m) == RESULT_NONE);
 	ck_assert(!stream_is_recounting(rig.stream));
 	slice_rig_end(&rig);
 }
@@ -199,7 +199,7 @@ START_TEST(the_smallest_stream_is_recounted_first)
 	for (unsigned i = 0; i < 2; i++) {
 		struct stream_identity id = { .account = STR("A"), .name = i == 0 ? STR("R") : STR("T") };
 
-		ck_assert(stream_create(rig.store, &id, &small[i], NULL) == STORE_OK);
+		ck_assert(stream_create(rig.store, &id, &small[i], NULL) == RESULT_OK);
 		rig.stream = small[i];
 		for (unsigned n = 0; n < 2000; n++)
 			append_next();
@@ -244,7 +244,7 @@ mend_recount(void)
 	ck_assert(rmdir(block_path) == 0 && rename(block_aside, block_path) == 0);
 	store_handles_drop(rig.store, stream_uid(rig.stream), 3);
 	now = mono_add_ms(now, 1000);
-	for (unsigned turns = 0; last_in_turn(STR("k.17"), &m) != STORE_OK; turns++) {
+	for (unsigned turns = 0; last_in_turn(STR("k.17"), &m) != RESULT_OK; turns++) {
 		turn();
 		ck_assert_uint_lt(turns, 50000);
 	}
@@ -256,7 +256,7 @@ START_TEST(a_lookup_fails_while_the_recount_cannot_read_a_block)
 	struct store_message m;
 
 	fail_recount();
-	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_ERROR);
+	ck_assert(last_in_turn(STR("k.17"), &m) == RESULT_ERROR);
 	mend_recount();
 	expect_counts();
 	slice_rig_end(&rig);
@@ -275,13 +275,13 @@ may_expire(void *arg, const struct store_message *m, enum removal why, bool last
 /* The last message of a subject would go without its delete marker. */
 START_TEST(nothing_that_may_need_a_marker_expires_while_the_recount_fails)
 {
-	enum store_result result;
+	enum result result;
 
 	fail_recount();
 	stream_max_age(rig.stream, 1, 1);
 	IN_TURN(result, STORE_TRY(stream_expire_at(rig.stream, INT64_MAX / 2, may_expire, NULL, NULL)));
 	ck_assert_uint_eq(stream_messages(rig.stream), MESSAGES);
-	ck_assert(result == STORE_ERROR);
+	ck_assert(result == RESULT_ERROR);
 	slice_rig_end(&rig);
 }
 END_TEST
@@ -289,7 +289,7 @@ END_TEST
 static void
 append_within(const struct stream_limits *limits)
 {
-	enum store_result result;
+	enum result result;
 	char text[16];
 	struct str subject = name_of((unsigned)(stream_last_seq(rig.stream) + 1) % SUBJECTS, text);
 
@@ -300,7 +300,7 @@ append_within(const struct stream_limits *limits)
 		IN_TURN(result, STORE_TRY(stream_enforce(rig.stream, limits, &subject, NULL)));
 		turn();
 	} while (result == STORE_BUSY);
-	ck_assert(result == STORE_OK);
+	ck_assert(result == RESULT_OK);
 }
 
 START_TEST(a_limit_per_subject_is_made_up_for_after_a_failed_recount)
@@ -356,7 +356,7 @@ END_TEST
 START_TEST(a_recount_goes_on_after_a_lack_of_descriptors)
 {
 	struct rlimit limit;
-	enum store_result result;
+	enum result result;
 
 	reopen_without_sums(SUMS_IN_MEMORY);
 	store_handles_drop(rig.store, stream_uid(rig.stream), 0);
@@ -364,7 +364,7 @@ START_TEST(a_recount_goes_on_after_a_lack_of_descriptors)
 	(void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){ .rlim_cur = 3, .rlim_max = limit.rlim_max });
 	IN_TURN(result, stream_sums_ready(rig.stream, NULL));
 	ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
-	ck_assert(result == STORE_ERROR && stream_unreadable(rig.stream) == NULL);
+	ck_assert(result == RESULT_ERROR && stream_unreadable(rig.stream) == NULL);
 	for (unsigned turns = 0; rig.stream->sums->doubtful; turns++) {
 		turn();
 		ck_assert_uint_lt(turns, 50000);
@@ -406,7 +406,7 @@ expect_ids(unsigned count)
 	uint64_t seq;
 
 	for (unsigned i = 1; i <= count; i++) {
-		ck_assert(stream_id(rig.stream, name_of(i, text), 1, &seq, NULL) == STORE_OK);
+		ck_assert(stream_id(rig.stream, name_of(i, text), 1, &seq, NULL) == RESULT_OK);
 		ck_assert_uint_eq(seq, i);
 	}
 }
@@ -469,9 +469,9 @@ START_TEST(expiry_costs_by_what_expires)
 			    .expires = start + at * NS_PER_MS });
 			due_in[at]++;
 		}
-		ck_assert(store_wait(rig.store, NULL) == STORE_OK);
+		ck_assert(store_wait(rig.store, NULL) == RESULT_OK);
 		before = steps_taken();
-		ck_assert(stream_expire(rig.stream, start + ms * NS_PER_MS, NULL, NULL, NULL) == STORE_OK);
+		ck_assert(stream_expire(rig.stream, start + ms * NS_PER_MS, NULL, NULL, NULL) == RESULT_OK);
 		left -= due_in[ms];
 		ck_assert_uint_eq(stream_messages(rig.stream), left);
 		steps += ms < 10 ? 0 : steps_taken() - before;
@@ -488,7 +488,7 @@ END_TEST
 START_TEST(a_bulk_removal_is_sliced_by_bytes)
 {
 	static char payload[50000];
-	enum store_result result;
+	enum result result;
 	unsigned calls = 0;
 	uint64_t purged;
 

@@ -173,15 +173,15 @@ START_TEST(catalogue_says_the_subjects)
 	ck_assert_int_eq(store_catalogue(d, NULL, list_one, NULL, &err), -1);
 	ck_assert_int_eq(err.sys, ENOENT);
 	store = open_store(d, &err);
-	ck_assert(stream_create(store, &c, &s, &err) == STORE_OK);
-	ck_assert(stream_put(s, STORE_SUBJECTS, STR("a.*"), &err) == STORE_OK);
-	ck_assert(store_checkpoint(store, &err) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, &err) == RESULT_OK);
+	ck_assert(stream_put(s, STORE_SUBJECTS, STR("a.*"), &err) == RESULT_OK);
+	ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 	lists(d, "A S 7 a.*");
-	ck_assert(stream_put(s, STORE_SUBJECTS, STR("a.* b"), &err) == STORE_OK);
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	ck_assert(stream_put(s, STORE_SUBJECTS, STR("a.* b"), &err) == RESULT_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 	store_abandon(store); /* only the journal knows */
 	store = open_store(d, &err);
-	ck_assert(store_checkpoint(store, &err) == STORE_OK);
+	ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 	lists(d, "A S 7 a.* b");
 	store_abandon(store);
 	do {
@@ -193,9 +193,9 @@ START_TEST(catalogue_says_the_subjects)
 		if (store != NULL && stream_fenced(stream_find(store, c.account, c.name)) != NULL) {
 			offline++;
 			ck_assert(stream_create(store, &(struct stream_identity){
-			    .name = STR("other") }, &s, &err) == STORE_OK);
-			ck_assert(stream_delete(s, &err) == STORE_OK);
-			ck_assert(store_checkpoint(store, &err) == STORE_OK);
+			    .name = STR("other") }, &s, &err) == RESULT_OK);
+			ck_assert(stream_delete(s, &err) == RESULT_OK);
+			ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 		}
 		store_abandon(store);
 		lists(d, "A S 7 a.* b");
@@ -221,15 +221,15 @@ START_TEST(quota_is_a_full_disk_faults_52)
 	struct stream *s = stream_find(store, STR("A"), STR("S"));
 
 	fill(1, &m, memory);
-	ck_assert(stream_append(s, &m, &err) == STORE_OK);
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	ck_assert(stream_append(s, &m, &err) == RESULT_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 	disk_faulty_plan(d, &plan);
-	ck_assert(store_checkpoint(store, &err) == STORE_FULL);
+	ck_assert(store_checkpoint(store, &err) == RESULT_FULL);
 	ck_assert_int_eq(err.sys, plan.error);
-	ck_assert(stream_append(s, &m, &err) == STORE_FULL);
+	ck_assert(stream_append(s, &m, &err) == RESULT_FULL);
 	disk_faulty_plan(d, &none);
-	ck_assert(store_checkpoint(store, &err) == STORE_OK);
-	ck_assert(stream_append(s, &m, &err) == STORE_OK);
+	ck_assert(store_checkpoint(store, &err) == RESULT_OK);
+	ck_assert(stream_append(s, &m, &err) == RESULT_OK);
 	store_abandon(store);
 	disk_free(d);
 	disk_free(below);
@@ -267,7 +267,7 @@ START_TEST(offline_with_the_reason_faults_53)
 			ck_assert_msg(strstr(stream_fenced(s), strerror(errors[_i]) + 1) != NULL,
 			    "call %u: %s", (unsigned)plan.nth, stream_fenced(s));
 			ck_assert(stream_append(s, &(struct store_message){ .subject = STR("x") },
-			    &err) == STORE_ERROR);
+			    &err) == RESULT_ERROR);
 		}
 		store_abandon(store);
 		store = open_store(d, &err);
@@ -296,7 +296,7 @@ START_TEST(full_disk_heals_faults_50)
 	struct stream *s;
 	struct seen seen;
 	struct err err;
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 	struct mono heals;
 	unsigned i;
 
@@ -304,37 +304,37 @@ START_TEST(full_disk_heals_faults_50)
 	s = stream_find(store, STR("A"), STR("S"));
 	store_run(store);
 	fill(1, &m, memory);
-	ck_assert(stream_append(s, &m, &err) == STORE_OK);
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	ck_assert(stream_append(s, &m, &err) == RESULT_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 	any_disk_set_capacity(d, 0);
-	ck_assert(store_checkpoint(store, &err) == STORE_FULL);
+	ck_assert(store_checkpoint(store, &err) == RESULT_FULL);
 	ck_assert_int_eq(err.sys, ENOSPC);
 	ck_assert_ptr_nonnull(stream_fenced(s));
-	ck_assert(stream_append(s, &m, &err) == STORE_FULL);
+	ck_assert(stream_append(s, &m, &err) == RESULT_FULL);
 	look(store, &seen); /* reads, removals and small state go on */
 	ck_assert_uint_eq(seen.right, MESSAGES - MESSAGES / 10);
-	ck_assert(stream_remove(s, 1, &err) == STORE_OK);
-	ck_assert(stream_put(s, STR("key"), STR("other"), &err) == STORE_OK);
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	ck_assert(stream_remove(s, 1, &err) == RESULT_OK);
+	ck_assert(stream_put(s, STR("key"), STR("other"), &err) == RESULT_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 	copy = any_disk_copy(d); /* a crash now: what could not be written is in the journal */
 	any_disk_set_capacity(copy, 16u << 20);
 	other = open_store(copy, &err);
 	ck_assert(stream_load(stream_find(other, STR("A"), STR("S")), MESSAGES + 1, &m, &err) ==
-	    STORE_OK);
+	    RESULT_OK);
 	store_abandon(other);
 	disk_free(copy);
 	any_disk_set_capacity(d, 16u << 20);
-	ck_assert(store_checkpoint(store, &err) == STORE_OK);
+	ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 	ck_assert_ptr_null(stream_fenced(s));
 	heals = mono_add_ms(mono_now(), 1000);
-	for (i = 0; i < 300 && result == STORE_OK; i++) {
+	for (i = 0; i < 300 && result == RESULT_OK; i++) {
 		fill(i, &m, memory);
-		while ((result = stream_append(s, &m, &err)) == STORE_FULL &&
+		while ((result = stream_append(s, &m, &err)) == RESULT_FULL &&
 		    mono_before(mono_now(), heals))
 			store_turn(store, mono_now());
-		ck_assert(store_wait(store, &err) == STORE_OK);
+		ck_assert(store_wait(store, &err) == RESULT_OK);
 		if (store_wants_checkpoint(store))
-			ck_assert(store_checkpoint(store, &err) == STORE_OK);
+			ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 	}
 	ck_assert_uint_eq(i, 300);
 	store_abandon(store);

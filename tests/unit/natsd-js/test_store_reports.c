@@ -147,9 +147,9 @@ START_TEST(a_scan_reports_it_too_and_a_purge_clears_it)
 
 	begin(true);
 	fail_calls(READS, EIO);
-	ck_assert(block_verify(s->blocks->list[0], NULL) == STORE_ERROR);
+	ck_assert(block_verify(s->blocks->list[0], NULL) == RESULT_ERROR);
 	ck_assert(faults == 1 && stream_unreadable(s) != NULL);
-	ck_assert(stream_purge_all(s, &n, NULL) == STORE_OK);
+	ck_assert(stream_purge_all(s, &n, NULL) == RESULT_OK);
 	ck_assert_ptr_null(stream_unreadable(s));
 	let_seconds_pass(1);
 	ck_assert(!store_has_unreadable(store));
@@ -164,9 +164,9 @@ START_TEST(an_emptied_block_without_its_file_stays_removed)
 
 	begin(true);
 	ck_assert(s->blocks->list[0]->sealed);
-	ck_assert(stream_purge_below(s, s->blocks->list[0]->last + 1, &purged, NULL) == STORE_OK);
+	ck_assert(stream_purge_below(s, s->blocks->list[0]->last + 1, &purged, NULL) == RESULT_OK);
 	store_submit(store);
-	ck_assert(store_wait(store, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
 	store_abandon(store);
 	rename_file("00000001.blk", "away");
 	open_store(true);
@@ -184,7 +184,7 @@ START_TEST(a_search_for_expiry_times_finds_lost_messages)
 	char name[BLOCK_NAME_BYTES];
 
 	begin(true);
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	block_name(name, block_find(s, m.seq)->number);
 	close_store();
 	open_store(true);
@@ -235,7 +235,7 @@ START_TEST(the_retry_waits_for_a_file_that_was_taken_away)
 	if (_i == 0)
 		rename_file("away", "00000001.blk");
 	else
-		ck_assert(block_verify(s->blocks->list[0], NULL) == STORE_OK); /* as the scrub does */
+		ck_assert(block_verify(s->blocks->list[0], NULL) == RESULT_OK); /* as the scrub does */
 	let_seconds_pass(1);
 	ck_assert(stream_unreadable(s) == NULL && rig_load(s, 1) == (_i == 0));
 	end();
@@ -271,7 +271,7 @@ harm_state(uint64_t from, enum harm how)
 static void
 put_small(void)
 {
-	ck_assert(stream_put(s, STR("key"), STR("########"), NULL) == STORE_OK && store_wait(store, NULL) == STORE_OK);
+	ck_assert(stream_put(s, STR("key"), STR("########"), NULL) == RESULT_OK && store_wait(store, NULL) == RESULT_OK);
 }
 
 static bool
@@ -279,7 +279,7 @@ has_small(void)
 {
 	struct str value;
 
-	return (stream_get(s, STR("key"), &value) == STORE_OK);
+	return (stream_get(s, STR("key"), &value) == RESULT_OK);
 }
 
 static bool
@@ -349,7 +349,7 @@ START_TEST(a_lost_batch_keeps_its_sequences_and_its_blocks)
 	from = state_bytes();
 	blocks = s->blocks->count;
 	put_messages(MESSAGES);
-	ck_assert(stream_advance(s, 3 * MESSAGES, NULL) == STORE_OK);
+	ck_assert(stream_advance(s, 3 * MESSAGES, NULL) == RESULT_OK);
 	put_small();
 	blocks = s->blocks->count - blocks + 1;
 	rig_checkpoint(store);
@@ -390,9 +390,9 @@ restore_one(void)
 	struct stream *restored;
 	struct restore *r;
 
-	ck_assert(restore_begin(store, &c, &r, NULL) == STORE_OK && restore_complete(r, 0, 5, 1, NULL) == 0);
+	ck_assert(restore_begin(store, &c, &r, NULL) == RESULT_OK && restore_complete(r, 0, 5, 1, NULL) == 0);
 	rig_checkpoint(store);
-	ck_assert(restore_end(&r, &restored, NULL) == STORE_OK);
+	ck_assert(restore_end(&r, &restored, NULL) == RESULT_OK);
 }
 
 enum work { COMPACTION, CHANGE, CREATION, RESTORE, WORKS };
@@ -406,7 +406,7 @@ begin_work(enum work what)
 		(void)rig_make(store, "N");
 	else if (what == RESTORE)
 		restore_one();
-	ck_assert(store_wait(store, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
 	ck_assert_int_eq(block_rewrite(s->blocks->list[0], NULL), 0);
 	stream_touch(s);
 }
@@ -450,7 +450,7 @@ START_TEST(a_batch_behind_a_failed_one_is_no_damage)
 		hit = disk_faulty_hit(disk);
 		fail_calls(0, 0);
 		(void)rig_make(store, "T");
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 		fail_calls(1u << DISK_CALL_RENAME, EIO);
 		store_turn(store, mono_add_ms(now, 14400 * 1000));
 		store_abandon(store);

@@ -141,7 +141,7 @@ START_TEST(a_cut_leaves_all_or_nothing)
 		snap_must(store_wait(store, &err), &err);
 		x.acked = true;
 		for (unsigned k = 0; k < 2; k++) {
-			snap_must(stream_remove(s, 0, &err) == STORE_NONE ? STORE_OK : STORE_ERROR, &err);
+			snap_must(stream_remove(s, 0, &err) == RESULT_NONE ? RESULT_OK : RESULT_ERROR, &err);
 			snap_must(store_checkpoint(store, &err), &err);
 			cut(&x, d);
 		}
@@ -169,31 +169,31 @@ fault_run(const struct whole *w, enum fault what, int error, uint64_t nth)
 	struct store *store = snap_open(d);
 	struct choice c = choice_seed(nth * 5 + 1);
 	struct restore *r = NULL;
-	enum store_result result;
+	enum result result;
 	struct stream *s;
 	bool hit, there;
 	struct err err;
 
 	disk_faulty_plan(d, &plan);
 	result = snap_restore(store, STR("R"), &w->taken, 3000, &r, &err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = snap_finish(store, &r, &s, &err);
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = store_wait(store, &err);
 	hit = disk_faulty_hit(d);
 	if (what < FAULT_DIE) { /* one fault is survived, or said */
 		disk_faulty_plan(d, &none);
-		if (result == STORE_FULL || result == STORE_ERROR)
+		if (result == RESULT_FULL || result == RESULT_ERROR)
 			snap_must(store_checkpoint(store, &err), &err);
-		if (result == STORE_OK)
+		if (result == RESULT_OK)
 			must_be(w, s);
 	}
 	image = any_disk_image(below, &c);
 	restore_abandon(r);
 	store_abandon(store);
 	there = is_there(image, w);
-	ck_assert(there || result != STORE_OK);
-	if (result == STORE_OK && what >= FAULT_DIE)
+	ck_assert(there || result != RESULT_OK);
+	if (result == RESULT_OK && what >= FAULT_DIE)
 		ck_assert(!hit);
 	disk_free(image);
 	disk_free(d);
@@ -255,12 +255,12 @@ START_TEST(the_name_belongs_to_who_is_first)
 	snap_must(snap_restore(store, STR("R"), &w->taken, 3000, &r2, &err), &err);
 	other = snap_make(store, STR("R"));
 	snap_must(store_checkpoint(store, &err), &err);
-	ck_assert(restore_end(&r, &s, &err) == STORE_ERROR);
+	ck_assert(restore_end(&r, &s, &err) == RESULT_ERROR);
 	snap_must(stream_delete(other, &err), &err);
 	snap_must(snap_finish(store, &r, &s, &err), &err);
-	ck_assert(restore_end(&r2, &s, &err) == STORE_ERROR);
+	ck_assert(restore_end(&r2, &s, &err) == RESULT_ERROR);
 	ck_assert(restore_begin(store, &(struct stream_identity){ .account = STR("ACC"),
-		.name = STR("R") }, &r, &err) == STORE_ERROR);
+		.name = STR("R") }, &r, &err) == RESULT_ERROR);
 	restore_abandon(r2);
 	snap_must(store_wait(store, &err), &err);
 	store_abandon(store);
@@ -301,12 +301,12 @@ must_refuse(const struct taken *t, size_t upto, const char *say)
 	struct restore *r;
 	struct stream *s;
 	struct err err = { .sys = 0 };
-	enum store_result result = snap_restore(store, STR("R"), t, 3000, &r, &err);
+	enum result result = snap_restore(store, STR("R"), t, 3000, &r, &err);
 	unsigned at;
 
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		result = snap_finish(store, &r, &s, &err);
-	ck_assert(result == STORE_ERROR);
+	ck_assert(result == RESULT_ERROR);
 	ck_assert_ptr_nonnull(strstr(err.text, say));
 	ck_assert_int_eq(sscanf(strstr(err.text, "byte "), "byte %u", &at), 1);
 	ck_assert_uint_le(at, upto);

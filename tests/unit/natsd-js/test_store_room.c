@@ -42,7 +42,7 @@ append(struct stream *s, const char *subject, size_t bytes)
 		.payload = { .p = payload, .n = bytes } };
 	struct err err;
 
-	if (stream_append(s, &m, &err) != STORE_OK)
+	if (stream_append(s, &m, &err) != RESULT_OK)
 		ck_abort_msg("%s", err.text);
 	free(payload);
 }
@@ -98,7 +98,7 @@ START_TEST(the_mark_outlives_streams_and_journal)
 	struct disk *d = any_disk(64u << 20);
 	struct store *store = rig_open(d);
 
-	ck_assert(stream_delete(rig_make(store, "S"), NULL) == STORE_OK);
+	ck_assert(stream_delete(rig_make(store, "S"), NULL) == RESULT_OK);
 	store_mark(store, RUN, 42);
 	turn(store);
 	for (unsigned i = 0; i < 4; i++) {
@@ -125,7 +125,7 @@ START_TEST(crashes_in_a_row_do_not_use_up_the_journal)
 
 		ck_assert_uint_eq(stream_messages(s), i);
 		append(s, "a", 1);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 		store_abandon(store);
 	}
 	disk_free(d);
@@ -211,13 +211,13 @@ START_TEST(a_large_record_that_an_earlier_release_took_back_stays_away)
 	memset(failed, 0, 48);
 	failed[0] = 1; /* its sequence */
 	journal_end(store->writer, STORE_J_FAILED, stream_uid(s), 48);
-	ck_assert(stream_id_put(s, STR("id"), 1, 1, NULL) == STORE_OK);
-	ck_assert(store_wait(store, NULL) == STORE_OK && !store_replayed_refusal(store));
+	ck_assert(stream_id_put(s, STR("id"), 1, 1, NULL) == RESULT_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK && !store_replayed_refusal(store));
 	store_abandon(store);
 	store = rig_open(d);
 	s = rig_find(store, "S");
 	ck_assert(store_replayed_refusal(store) && rig_damage == 0 && stream_messages(s) == 0);
-	ck_assert(stream_id(s, STR("id"), 1, &seq, NULL) == STORE_NONE);
+	ck_assert(stream_id(s, STR("id"), 1, &seq, NULL) == RESULT_NONE);
 	ck_assert_uint_eq(rig_put(store, s), 2);
 	store_abandon(store);
 	disk_free(d);
@@ -249,7 +249,7 @@ END_TEST
 /* Five ways to remove much, and how many messages each leaves. */
 static const uint64_t left[] = { MANY / 2 + 3, 3, 100, 3, 0 };
 
-static enum store_result
+static enum result
 remove_slice(struct stream *s, int way)
 {
 	struct stream_limits limits = { .max_per_subject = way == 2, .max_msgs = way == 3 ? 3 : 0 };
@@ -269,7 +269,7 @@ START_TEST(bulk_removals_work_in_slices)
 {
 	struct disk *d = disk_memory(256u << 20);
 	struct store_options o = rig_options();
-	enum store_result result;
+	enum result result;
 	struct store *store;
 	struct stream *s;
 	char subject[20];
@@ -290,7 +290,7 @@ START_TEST(bulk_removals_work_in_slices)
 		ck_assert_uint_lt(stream_messages(s), before);
 		ck_assert_uint_le(before - stream_messages(s), MANY / 4);
 	} while (result == STORE_BUSY);
-	ck_assert(result == STORE_OK);
+	ck_assert(result == RESULT_OK);
 	ck_assert_uint_eq(stream_messages(s), left[_i]);
 	store_abandon(store);
 	disk_free(d);

@@ -75,7 +75,7 @@ fill(struct store *store, unsigned from, unsigned to)
 	struct err err;
 
 	if (s == NULL)
-		ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+		ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	stream_ids(s, INT64_MAX / 2, 1);
 	for (unsigned i = from; i < to; i++) {
 		struct store_message m = { .headers = STR("MARKheaders"),
@@ -87,14 +87,14 @@ fill(struct store *store, unsigned from, unsigned to)
 		m.id = str_of(id);
 		memset(payload, (int)('a' + i % 26), sizeof(payload));
 		memcpy(payload, "MARKpayload", 11);
-		if (stream_append(s, &m, &err) != STORE_OK)
+		if (stream_append(s, &m, &err) != RESULT_OK)
 			ck_abort_msg("%s", err.text);
-		ck_assert(store_wait(store, &err) == STORE_OK);
+		ck_assert(store_wait(store, &err) == RESULT_OK);
 		if (i % 15 == 14)
-			ck_assert(store_checkpoint(store, &err) == STORE_OK);
+			ck_assert(store_checkpoint(store, &err) == RESULT_OK);
 	}
-	ck_assert(stream_put(s, STR("MARKkey"), STR("MARKvalue"), NULL) == STORE_OK);
-	ck_assert(store_wait(store, &err) == STORE_OK);
+	ck_assert(stream_put(s, STR("MARKkey"), STR("MARKvalue"), NULL) == RESULT_OK);
+	ck_assert(store_wait(store, &err) == RESULT_OK);
 }
 
 static void
@@ -108,18 +108,18 @@ must_have(struct store *store, unsigned n)
 
 	ck_assert_ptr_nonnull(s);
 	for (unsigned i = 0; i < n; i++) {
-		ck_assert(stream_load(s, i + 1, &m, NULL) == STORE_OK);
+		ck_assert(stream_load(s, i + 1, &m, NULL) == RESULT_OK);
 		ck_assert_uint_eq(m.payload.n, i % 10 == 0 ? 5000 : 200);
 		ck_assert_int_eq(m.payload.p[100], 'a' + (int)(i % 26));
 	}
-	ck_assert(stream_last(s, STR("MARK.a3.MARKsubject"), UINT64_MAX, &m, NULL) == STORE_OK);
+	ck_assert(stream_last(s, STR("MARK.a3.MARKsubject"), UINT64_MAX, &m, NULL) == RESULT_OK);
 	ck_assert_uint_eq(m.seq, (n - 4) / 30 * 30 + 4);
-	ck_assert(stream_last(s, STR("MARK.a3"), UINT64_MAX, &m, NULL) == STORE_NONE);
+	ck_assert(stream_last(s, STR("MARK.a3"), UINT64_MAX, &m, NULL) == RESULT_NONE);
 	f = stream_filter_new(s, &filter, 1);
-	ck_assert(stream_filtered(f, 0, &st, NULL) == STORE_OK);
+	ck_assert(stream_filtered(f, 0, &st, NULL) == RESULT_OK);
 	ck_assert_uint_eq(st.messages, (n + 26) / 30);
 	stream_filter_free(f);
-	ck_assert(stream_get(s, STR("MARKkey"), &value) == STORE_OK && str_eq(value, STR("MARKvalue")));
+	ck_assert(stream_get(s, STR("MARKkey"), &value) == RESULT_OK && str_eq(value, STR("MARKvalue")));
 }
 
 static void
@@ -343,14 +343,14 @@ START_TEST(codings_follow_each_other)
 	store = must_open(d, CIPHER_AES, "two", "one");
 	must_have(store, 60);
 	s = stream_find(store, STR("MARKaccount"), STR("MARKname"));
-	ck_assert(stream_purge_all(s, &purged, NULL) == STORE_OK);
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	fill(store, 60, 90);
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	store = must_open(d, CIPHER_AES, "two", NULL);
 	ck_assert(stream_load(stream_find(store, STR("MARKaccount"), STR("MARKname")), 90, &m, NULL) ==
-	    STORE_OK);
+	    RESULT_OK);
 	store_abandon(store);
 	store = must_open(d, CIPHER_NONE, NULL, "two");
 	fill(store, 90, 95);
@@ -383,7 +383,7 @@ START_TEST(old_keys_are_needed_no_more)
 		for (unsigned i = 0; i < 60; i++) {
 			now = mono_add_ms(now, 1000);
 			store_turn(store, now);
-			ck_assert(store_wait(store, NULL) == STORE_OK);
+			ck_assert(store_wait(store, NULL) == RESULT_OK);
 		}
 		must_have(store, MESSAGES);
 		ck_assert_int_eq(store_close(store, NULL), 0);
@@ -404,7 +404,7 @@ finish_rotation(struct store *store)
 	for (unsigned i = 0; i < 60; i++) {
 		now = mono_add_ms(now, 1000);
 		store_turn(store, now);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
 	must_have(store, MESSAGES);
 	ck_assert_int_eq(store_close(store, NULL), 0);
@@ -478,9 +478,9 @@ START_TEST(a_flip_brings_nothing_back)
 	store = must_open(d, CIPHER_AES, "key", NULL);
 	fill(store, 0, MANY);
 	s = stream_find(store, STR("MARKaccount"), STR("MARKname"));
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	for (unsigned seq = 3; seq < MANY; seq += 3)
-		ck_assert(stream_remove(s, seq, NULL) == STORE_OK);
+		ck_assert(stream_remove(s, seq, NULL) == RESULT_OK);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	for (size_t at = 0; x.done; at += step) {
 		x = (struct flip){ .at = at };
@@ -490,13 +490,13 @@ START_TEST(a_flip_brings_nothing_back)
 		store = must_open(copy, CIPHER_AES, "key", NULL);
 		s = stream_find(store, STR("MARKaccount"), STR("MARKname"));
 		for (unsigned seq = 1; s != NULL && seq <= MANY; seq++) {
-			enum store_result result = stream_load(s, seq, &m, NULL);
+			enum result result = stream_load(s, seq, &m, NULL);
 
-			if (result == STORE_OK && seq % 3 == 0 && seq < MANY)
+			if (result == RESULT_OK && seq % 3 == 0 && seq < MANY)
 				ck_abort_msg("flip %zu brings %u back", at, seq);
-			if (result == STORE_OK)
+			if (result == RESULT_OK)
 				ck_assert_int_eq(m.payload.p[100], 'a' + (int)((seq - 1) % 26));
-			else if (seq % 3 != 0 && reports == 0 && result != STORE_DAMAGED)
+			else if (seq % 3 != 0 && reports == 0 && result != RESULT_DAMAGED)
 				ck_abort_msg("flip %zu: %u is gone, and nobody says so", at, seq);
 		}
 		store_abandon(store);
@@ -537,27 +537,27 @@ START_TEST(erased_is_gone)
 	o.journal.segments = 4;
 	o.thread = false;
 	store = store_open(d, &o, NULL);
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
 	stream_compress(s, true);
 	for (unsigned i = 0; i < 30; i++) {
 		m = (struct store_message){ .subject = STR("s"), .time = 1,
 			.payload = i == 7 ? (struct str){ (const char *)x.bytes, sizeof(x.bytes) } :
 			STR("some text that can be made shorter, some text") };
-		ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+		ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	}
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	any_disk_each(d, find_secret, &x);
 	ck_assert_uint_gt(x.found, 0);
-	ck_assert(stream_erase(s, 8, &cut, NULL) == STORE_OK);
+	ck_assert(stream_erase(s, 8, &cut, NULL) == RESULT_OK);
 	while (store_cuts(store) < cut)
-		ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+		ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	for (unsigned i = 0; i < 20; i++)
 		(void)store_run(store);
 	x.found = 0;
 	any_disk_each(d, find_secret, &x);
 	ck_assert_uint_eq(x.found, 0);
 	for (uint64_t seq = 1; seq <= 30; seq++)
-		ck_assert(stream_load(s, seq, &m, NULL) == (seq == 8 ? STORE_NONE : STORE_OK));
+		ck_assert(stream_load(s, seq, &m, NULL) == (seq == 8 ? RESULT_NONE : RESULT_OK));
 	store_abandon(store);
 	disk_free(d);
 }

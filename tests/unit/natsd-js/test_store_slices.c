@@ -111,13 +111,13 @@ disturb(bool rare)
 		    0, 0, &purged, NULL);
 	else if (chance < 830)
 		slice_rig_settle(&rig);
-	else if (chance == 830 && rare && stream_truncate(rig.stream, last - 5, NULL) == STORE_OK)
+	else if (chance == 830 && rare && stream_truncate(rig.stream, last - 5, NULL) == RESULT_OK)
 		last -= 5;
 }
 
 /* true: the call has to be repeated. */
 static bool
-again(enum store_result result, unsigned *turns)
+again(enum result result, unsigned *turns)
 {
 	if (result != STORE_BUSY)
 		return (false);
@@ -190,12 +190,12 @@ static bool
 next_slice(const struct question *q, uint64_t from)
 {
 	struct store_message m = { .seq = 0 };
-	enum store_result result;
+	enum result result;
 
 	IN_TURN(result, stream_next(q->filter, from, &m, NULL));
 	if (result == STORE_BUSY)
 		return (true);
-	ck_assert(result == STORE_OK || result == STORE_NONE);
+	ck_assert(result == RESULT_OK || result == RESULT_NONE);
 	ck_assert_uint_eq(m.seq, expected(q, from).first_seq);
 	return (false);
 }
@@ -206,7 +206,7 @@ check_count(const struct question *q, uint64_t from)
 {
 	uint64_t search = seed_below(&seed, (unsigned)last);
 	struct filter_state st, want;
-	enum store_result result;
+	enum result result;
 	unsigned turns = 0;
 
 	do {
@@ -217,7 +217,7 @@ check_count(const struct question *q, uint64_t from)
 		IN_TURN(result, stream_filtered(q->filter, from, &st, NULL));
 	} while (again(result, &turns));
 	want = expected(q, from);
-	ck_assert(result == STORE_OK);
+	ck_assert(result == RESULT_OK);
 	ck_assert_uint_eq(st.messages, want.messages);
 	ck_assert_uint_eq(st.first_seq, want.first_seq);
 	ck_assert_uint_eq(st.last_seq, want.last_seq);
@@ -236,7 +236,7 @@ START_TEST(counts_and_searches_are_exact)
 		ask(&q);
 		for (unsigned i = 0; i < 5; i++) {
 			from = check_count(&q, from);
-			while (again(next_slice(&q, from) ? STORE_BUSY : STORE_OK, &turns))
+			while (again(next_slice(&q, from) ? STORE_BUSY : RESULT_OK, &turns))
 				;
 			for (unsigned k = seed_below(&seed, 40); k > 0; k--)
 				disturb(true);
@@ -253,13 +253,13 @@ check_lasts(const struct question *q, uint64_t upto)
 {
 	bool seen[SUBJECTS] = { false };
 	struct stream_lasts found;
-	enum store_result result;
+	enum result result;
 	unsigned turns = 0;
 
 	do
 		IN_TURN(result, stream_lasts(q->filter, upto, SIZE_MAX, &found, NULL));
 	while (again(result, &turns));
-	ck_assert(result == STORE_OK);
+	ck_assert(result == RESULT_OK);
 	for (uint64_t seq = upto < last ? upto : last; seq > 0; seq--) {
 		if (!is_match(q, seq) || seen[model[seq]])
 			continue;
@@ -293,7 +293,7 @@ see_row(void *arg, struct str subject, uint64_t messages)
 static void
 check_page(const struct question *q, uint64_t offset)
 {
-	enum store_result result;
+	enum result result;
 	uint64_t total, subjects;
 	struct page_seen p;
 	unsigned turns = 0;
@@ -306,7 +306,7 @@ check_page(const struct question *q, uint64_t offset)
 				subjects += p.messages[model[seq]]++ == 0;
 		IN_TURN(result, stream_subjects_page(q->filter, offset, 50, see_row, &p, &total, NULL));
 	} while (again(result, &turns));
-	ck_assert(result == STORE_OK);
+	ck_assert(result == RESULT_OK);
 	ck_assert_uint_eq(total, subjects);
 	subjects = subjects > offset ? subjects - offset : 0;
 	ck_assert_uint_eq(p.count, subjects < 50 ? subjects : 50);
@@ -335,7 +335,7 @@ START_TEST(writers_do_not_keep_an_answer_away)
 	struct stream_filter *f;
 	struct filter_state st;
 	struct store_message m;
-	enum store_result result;
+	enum result result;
 	unsigned turns;
 
 	begin(SUMS_IN_MEMORY, 3000);
@@ -348,7 +348,7 @@ START_TEST(writers_do_not_keep_an_answer_away)
 			ck_assert_uint_lt(turns, 500);
 		}
 		ck_assert_uint_gt(turns, 1);
-		ck_assert(result == (count ? STORE_OK : STORE_NONE));
+		ck_assert(result == (count ? RESULT_OK : RESULT_NONE));
 	}
 	stream_filter_free(f);
 	slice_rig_end(&rig);
@@ -357,7 +357,7 @@ END_TEST
 
 START_TEST(a_digest_is_that_of_its_end)
 {
-	enum store_result result;
+	enum result result;
 	uint64_t sliced, whole;
 	unsigned turns = 0;
 
@@ -370,7 +370,7 @@ START_TEST(a_digest_is_that_of_its_end)
 			IN_TURN(whole, stream_digest(rig.stream, 7, 2000, &whole, NULL));
 	} while (result == STORE_BUSY && ++turns < TURNS_MAX);
 	ck_assert_uint_gt(turns, 3);
-	ck_assert(stream_digest(rig.stream, 5, 900, &whole, NULL) == STORE_OK);
+	ck_assert(stream_digest(rig.stream, 5, 900, &whole, NULL) == RESULT_OK);
 	ck_assert_uint_eq(sliced, whole);
 	slice_rig_end(&rig);
 }
@@ -380,7 +380,7 @@ END_TEST
 
 enum bulk { BY_FILTER, KEEP_OF_FILTER, BELOW, KEEP, TRUNCATE, PER_SUBJECT, BY_AGE, BULKS };
 
-static enum store_result
+static enum result
 bulk_slice(enum bulk what)
 {
 	uint64_t purged;
@@ -411,7 +411,7 @@ START_TEST(bulk_removals_take_turns)
 	enum bulk what = (enum bulk)_i;
 	struct stream_state before, after;
 	uint64_t of_filter = 0, left[BULKS];
-	enum store_result result;
+	enum result result;
 	unsigned turns = 0;
 
 	begin(SUMS_IN_INDEX, 8000);
@@ -430,7 +430,7 @@ START_TEST(bulk_removals_take_turns)
 		IN_TURN(result, bulk_slice(what));
 		(void)store_wait(rig.store, NULL);
 	} while (result == STORE_BUSY && ++turns < TURNS_MAX);
-	ck_assert(result == STORE_OK);
+	ck_assert(result == RESULT_OK);
 	ck_assert_uint_gt(turns, 20);
 	slice_rig_reopen(&rig);
 	stream_state(rig.stream, &after);
@@ -460,7 +460,7 @@ START_TEST(upkeep_takes_turns)
 			(void)store_wait(rig.store, NULL);
 			steps_begin_turn(STEPS_SLICE_MIN);
 			if (round == 0 && turn == 30)
-				ck_assert(stream_purge_all(rig.stream, &purged, NULL) == STORE_OK);
+				ck_assert(stream_purge_all(rig.stream, &purged, NULL) == RESULT_OK);
 			store_turn(rig.store, mono_now());
 			steps_end_turn();
 		}
@@ -470,7 +470,7 @@ START_TEST(upkeep_takes_turns)
 	stream_state(rig.stream, &st);
 	ck_assert_uint_eq(st.subjects, 12000);
 	ck_assert(stream_last(rig.stream, STR("k.11999.v"), UINT64_MAX, &(struct store_message){ 0 },
-	    NULL) == STORE_OK);
+	    NULL) == RESULT_OK);
 	slice_rig_end(&rig);
 }
 END_TEST
@@ -531,17 +531,17 @@ START_TEST(keys_are_listed_in_order)
 {
 	struct stream_keys_cursor cursor = { .n = 0 };
 	unsigned next = 0, turns = 0;
-	enum store_result result;
+	enum result result;
 	char key[32];
 
 	slice_rig_begin(&rig, SUMS_IN_MEMORY, 4096);
 	for (unsigned i = 0; i < 6000; i++) {
 		(void)snprintf(key, sizeof(key), "%c/%05u", "abc"[i % 3], i / 3 * 7 % 2000);
-		ck_assert(stream_put(rig.stream, str_of(key), STR("v"), NULL) == STORE_OK);
+		ck_assert(stream_put(rig.stream, str_of(key), STR("v"), NULL) == RESULT_OK);
 	}
 	for (unsigned i = 1; i < 2000; i += 2) {
 		(void)snprintf(key, sizeof(key), "b/%05u", i);
-		if (stream_unset(rig.stream, str_of(key), NULL) != STORE_OK)
+		if (stream_unset(rig.stream, str_of(key), NULL) != RESULT_OK)
 			ck_abort();
 	}
 	do
@@ -571,7 +571,7 @@ START_TEST(many_keys_are_written)
 		struct str text = { key, (size_t)snprintf(key, sizeof(key), "k%u", i % 10000) };
 
 		if ((i < 10000 ? stream_put(rig.stream, text, text, NULL) :
-		    stream_unset(rig.stream, text, NULL)) != STORE_OK)
+		    stream_unset(rig.stream, text, NULL)) != RESULT_OK)
 			ck_abort();
 		if (i == 9999)
 			slice_rig_reopen(&rig);
@@ -608,8 +608,8 @@ write_keys_in_turns(unsigned pieces)
 	char key[128];
 
 	for (unsigned i = 0; i < LONG_KEYS; i++)
-		if (stream_put(rig.stream, long_key(key, i), long_key(key, i), NULL) != STORE_OK ||
-		    (i % 500 == 0 && store_wait(rig.store, NULL) != STORE_OK))
+		if (stream_put(rig.stream, long_key(key, i), long_key(key, i), NULL) != RESULT_OK ||
+		    (i % 500 == 0 && store_wait(rig.store, NULL) != RESULT_OK))
 			_exit(2);
 	(void)store_wait(rig.store, NULL);
 	rig.store->cut_wanted = true;
@@ -671,7 +671,7 @@ START_TEST(held_keys_do_not_change)
 			ck_abort();
 	}
 	ck_assert_uint_eq(small_batch(rig.stream, true).count, 2000);
-	ck_assert(stream_delete(rig.stream, NULL) == STORE_OK);
+	ck_assert(stream_delete(rig.stream, NULL) == RESULT_OK);
 	ck_assert(batch.live == 2000 && batch.count == 3000);
 	for (uint32_t i = 0; i < batch.count; i++)
 		if (!str_eq(batch.list[i]->key, batch.list[i]->value))
@@ -694,7 +694,7 @@ START_TEST(subjects_between_two_looks_count_as_heap)
 		last = slice_rig_append(&rig, (struct store_message){ .subject = str_of(subject) });
 	}
 	slice_rig_settle(&rig);
-	ck_assert(stream_purge_below(rig.stream, last + 1, &purged, NULL) == STORE_OK);
+	ck_assert(stream_purge_below(rig.stream, last + 1, &purged, NULL) == RESULT_OK);
 	heap_tend(rig.store, now = mono_add_ms(now, 1000));
 	ck_assert_uint_gt(rig.store->commit->space.heap.held, 2000000);
 	for (unsigned i = 0; i < 2; i++)

@@ -53,7 +53,7 @@ compare(struct running *x, const struct model *m, struct stream *copy)
 		if (x->then->messages[seq].here &&
 		    m->streams[x->stream].erased[seq] > x->then->erasures)
 			x->then->messages[seq].here = stream_load(copy, seq, &found, NULL) ==
-			    STORE_OK;
+			    RESULT_OK;
 	why = model_stream_differs(x->then, copy);
 	if (why != NULL)
 		ck_abort_msg("%s", why);
@@ -85,11 +85,11 @@ running_end(struct running *x, const struct model *m, struct seed *seed, const c
 static void
 running_step(struct running *x, const struct model *m, struct seed *seed, const char *index)
 {
-	enum store_result result = STORE_OK;
+	enum result result = RESULT_OK;
 
-	for (unsigned i = seed_below(seed, 4); i > 0 && result == STORE_OK; i--)
+	for (unsigned i = seed_below(seed, 4); i > 0 && result == RESULT_OK; i--)
 		result = taken_some(&x->taken, 1 + seed_below(seed, 3000));
-	if (result == STORE_OK)
+	if (result == RESULT_OK)
 		return;
 	if (!m->streams[x->stream].here || m->streams[x->stream].life != x->life) {
 		taken_free(&x->taken);
@@ -134,7 +134,7 @@ START_TEST(it_shows_one_moment)
 			store_abandon(store);
 			for (unsigned i = 0; i < SNAPSHOTS; i++) {
 				if (x[i].active) {
-					ck_assert(taken_some(&x[i].taken, 10) == STORE_NONE);
+					ck_assert(taken_some(&x[i].taken, 10) == RESULT_NONE);
 					taken_free(&x[i].taken);
 				}
 				x[i].active = false;
@@ -175,21 +175,21 @@ START_TEST(what_is_purged_stays_for_it)
 	snap_fill(store, s, 200);
 	if (_i == 0)
 		snap_must(store_checkpoint(store, &err), &err);
-	ck_assert(stream_digest(s, 1, 200, &digest, NULL) == STORE_OK);
+	ck_assert(stream_digest(s, 1, 200, &digest, NULL) == RESULT_OK);
 	taken_begin(&t, s);
-	ck_assert(taken_some(&t, 3000) == STORE_OK);
-	ck_assert(stream_purge_all(s, &purged, NULL) == STORE_OK);
+	ck_assert(taken_some(&t, 3000) == RESULT_OK);
+	ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK);
 	snap_fill(store, s, 10);
 	snap_must(store_checkpoint(store, &err), &err);
 	snap_must(store_checkpoint(store, &err), &err);
 	if (_i == 0)
 		ck_assert_uint_gt(snap_blocks(d), 3);
-	while (taken_some(&t, 3000) == STORE_OK)
+	while (taken_some(&t, 3000) == RESULT_OK)
 		;
 	snap_must(store_checkpoint(store, &err), &err);
 	ck_assert_uint_eq(snap_blocks(d), 1);
 	copy = snap_restored(store, STR("COPY"), &t, 5000);
-	ck_assert(stream_digest(copy, 1, 200, &again, NULL) == STORE_OK);
+	ck_assert(stream_digest(copy, 1, 200, &again, NULL) == RESULT_OK);
 	ck_assert(digest == again);
 	ck_assert_int_eq(stream_created(copy), 77);
 	taken_free(&t);
@@ -211,7 +211,7 @@ START_TEST(a_kill_leaves_no_file_of_it)
 	snap_fill(store, s, 200);
 	snap_must(store_checkpoint(store, &err), &err);
 	taken_begin(&t, s);
-	ck_assert(stream_purge_all(s, &purged, NULL) == STORE_OK);
+	ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK);
 	snap_must(store_checkpoint(store, &err), &err);
 	ck_assert_uint_gt(snap_blocks(d), 3);
 	store_abandon(store);
@@ -257,9 +257,9 @@ START_TEST(what_is_erased_is_in_no_byte)
 	snap_fill(store, s, more);
 	snap_must(store_checkpoint(store, &err), &err);
 	taken_begin(&t, s);
-	ck_assert(taken_some(&t, 200) == STORE_OK);
+	ck_assert(taken_some(&t, 200) == RESULT_OK);
 	for (uint64_t seq = 23; _i == 1 && seq <= more; seq++)
-		while (stream_remove(s, seq, NULL) != STORE_OK)
+		while (stream_remove(s, seq, NULL) != RESULT_OK)
 			snap_must(store_checkpoint(store, &err), &err);
 	for (unsigned i = 0; _i == 1 && i < 30; i++) {
 		now = mono_add_ms(now, 1000);
@@ -267,19 +267,19 @@ START_TEST(what_is_erased_is_in_no_byte)
 		snap_must(store_wait(store, &err), &err);
 	}
 	snap_must(store_checkpoint(store, &err), &err);
-	ck_assert(stream_erase(s, 21, &cut, NULL) == STORE_OK);
+	ck_assert(stream_erase(s, 21, &cut, NULL) == RESULT_OK);
 	while (store_cuts(store) < cut)
 		snap_must(store_checkpoint(store, &err), &err);
 	any_disk_each(d, search, &found);
 	ck_assert_uint_eq(found, 0);
-	while (taken_some(&t, 3000) == STORE_OK)
+	while (taken_some(&t, 3000) == RESULT_OK)
 		;
 	search(&found, "", t.bytes, t.n);
 	ck_assert_uint_eq(found, 0);
 	copy = snap_restored(store, STR("COPY"), &t, 5000);
-	ck_assert(stream_load(copy, 20, &m, NULL) == STORE_OK);
-	ck_assert(stream_load(copy, 21, &m, NULL) == STORE_NONE);
-	ck_assert(stream_load(copy, 22, &m, NULL) == STORE_OK);
+	ck_assert(stream_load(copy, 20, &m, NULL) == RESULT_OK);
+	ck_assert(stream_load(copy, 21, &m, NULL) == RESULT_NONE);
+	ck_assert(stream_load(copy, 22, &m, NULL) == RESULT_OK);
 	taken_free(&t);
 	store_abandon(store);
 	disk_free(d);
@@ -296,10 +296,10 @@ START_TEST(it_ends_with_its_stream)
 
 	snap_fill(store, s, 100);
 	taken_begin(&t, s);
-	ck_assert(taken_some(&t, 3000) == STORE_OK);
+	ck_assert(taken_some(&t, 3000) == RESULT_OK);
 	snap_must(stream_delete(s, &err), &err);
 	snap_must(store_checkpoint(store, &err), &err);
-	ck_assert(taken_some(&t, 3000) == STORE_NONE);
+	ck_assert(taken_some(&t, 3000) == RESULT_NONE);
 	taken_free(&t);
 	store_abandon(store);
 	disk_free(d);
@@ -335,7 +335,7 @@ START_TEST(what_the_medium_lost_is_said)
 	ck_assert_uint_eq(st.messages, 99);
 	ck_assert_uint_eq(st.last_seq, 100);
 	for (uint64_t seq = 1; seq <= 100; seq++)
-		lost += stream_load(copy, seq, &m, NULL) == STORE_DAMAGED;
+		lost += stream_load(copy, seq, &m, NULL) == RESULT_DAMAGED;
 	ck_assert_uint_eq(lost, 1);
 	taken_free(&t);
 	store_abandon(store);
@@ -378,7 +378,7 @@ START_TEST(memory_is_bounded)
 	uint64_t total = 0, digest, again;
 	struct snapshot *snap;
 	struct restore *r;
-	enum store_result result;
+	enum result result;
 	struct err err;
 
 	for (unsigned i = 0; i < LARGE_MESSAGES; i++) {
@@ -386,14 +386,14 @@ START_TEST(memory_is_bounded)
 			.payload = { .p = (const char *)payload, .n = sizeof(payload) } };
 
 		memcpy(payload, &i, sizeof(i));
-		while (stream_append(s, &m, NULL) != STORE_OK)
+		while (stream_append(s, &m, NULL) != RESULT_OK)
 			snap_must(store_checkpoint(store, &err), &err);
 	}
 	snap_must(store_checkpoint(store, &err), &err);
 	before = anonymous_bytes();
 	snap_must(snapshot_begin(s, &snap, &err), &err);
 	snap_must(restore_begin(store, &c, &r, &err), &err);
-	while (snapshot_read(snap, piece, sizeof(piece), &n, &err) == STORE_OK && n > 0) {
+	while (snapshot_read(snap, piece, sizeof(piece), &n, &err) == RESULT_OK && n > 0) {
 		for (size_t at = 0; at < n; at += taken) {
 			result = restore_write(r, piece + at, n - at, &taken, &err);
 			if (result == STORE_BUSY)
@@ -409,8 +409,8 @@ START_TEST(memory_is_bounded)
 	printf("%zu KiB more, for %u KiB\n", (most - before) / 1024, (unsigned)(total / 1024));
 	if (getenv("NATSD_SANITIZED") == NULL || strcmp(getenv("NATSD_SANITIZED"), "yes") != 0)
 		ck_assert_uint_lt(most, before + LARGE_MEMORY);
-	ck_assert(stream_digest(s, 1, LARGE_MESSAGES, &digest, &err) == STORE_OK);
-	ck_assert(stream_digest(copy, 1, LARGE_MESSAGES, &again, &err) == STORE_OK);
+	ck_assert(stream_digest(s, 1, LARGE_MESSAGES, &digest, &err) == RESULT_OK);
+	ck_assert(stream_digest(copy, 1, LARGE_MESSAGES, &again, &err) == RESULT_OK);
 	ck_assert(digest == again);
 	store_abandon(store);
 	disk_free(d);
@@ -452,8 +452,8 @@ START_TEST(what_expires_is_due_when_it_is_there)
 	snap_must(snap_finish(store, &r, &s, &err), &err);
 	store_due(store, mono_add_ms(at, 3000), due, NULL);
 	ck_assert_uint_eq(due_calls, 1);
-	ck_assert(stream_expire(s, now + 2 * NS_PER_S, NULL, NULL, &err) == STORE_OK);
-	ck_assert(stream_load(s, 1, &m, NULL) == STORE_NONE);
+	ck_assert(stream_expire(s, now + 2 * NS_PER_S, NULL, NULL, &err) == RESULT_OK);
+	ck_assert(stream_load(s, 1, &m, NULL) == RESULT_NONE);
 	taken_free(&t);
 	store_abandon(store);
 	disk_free(d);

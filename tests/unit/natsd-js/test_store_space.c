@@ -56,7 +56,7 @@ begin_on(struct disk *on)
 
 	disk = on;
 	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
-	ck_assert(stream_create(store, &identity, &stream, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &identity, &stream, NULL) == RESULT_OK);
 	now = mono_now();
 }
 
@@ -128,8 +128,8 @@ overwrite(unsigned key, size_t bytes, uint64_t *seq)
 	m.subject = str_of(subject);
 	while (!store_has_room(store, bytes))
 		turn(1);
-	ck_assert(stream_append(stream, &m, NULL) == STORE_OK);
-	ck_assert(*seq == 0 || stream_remove(stream, *seq, NULL) == STORE_OK);
+	ck_assert(stream_append(stream, &m, NULL) == RESULT_OK);
+	ck_assert(*seq == 0 || stream_remove(stream, *seq, NULL) == RESULT_OK);
 	*seq = m.seq;
 	turn(0);
 }
@@ -165,7 +165,7 @@ START_TEST(block_files_stay_within_twice_the_live_bytes)
 	ck_assert_uint_le(usage(".blk").files, 40);
 	ck_assert(!store_is_dirty(store));
 	for (unsigned key = 0; key < KEYS; key++)
-		ck_assert(seqs[key] == 0 || stream_load(stream, seqs[key], &m, NULL) == STORE_OK);
+		ck_assert(seqs[key] == 0 || stream_load(stream, seqs[key], &m, NULL) == RESULT_OK);
 	end();
 }
 END_TEST
@@ -205,7 +205,7 @@ cut_power(void *arg, struct disk *d)
 	ck_assert_uint_eq(stream_messages(s), 8);
 	for (unsigned key = 0; key < 8; key++) {
 		snprintf(subject, sizeof(subject), "k.%u", key);
-		ck_assert(stream_last(s, str_of(subject), UINT64_MAX, &m, NULL) == STORE_OK);
+		ck_assert(stream_last(s, str_of(subject), UINT64_MAX, &m, NULL) == RESULT_OK);
 		ck_assert_uint_ge(m.seq, durable[key]);
 	}
 	store_abandon(recovered);
@@ -250,7 +250,7 @@ append_megabytes(unsigned megabytes)
 		while (!store_has_room(store, MIB / 4))
 			turn(1);
 		for (unsigned n = 0; n < 8; n++)
-			ck_assert(stream_append(stream, &m, NULL) == STORE_OK);
+			ck_assert(stream_append(stream, &m, NULL) == RESULT_OK);
 		turn(100);
 	}
 }
@@ -305,11 +305,11 @@ START_TEST(a_removal_frees_space_after_the_reserve_was_taken)
 	pass_seconds(3);
 	for (unsigned i = 0; i < 3; i++) {
 		fill_disk();
-		ck_assert(stream_put(stream, STR("cursor"), (struct str){ payload, 9000 }, NULL) == STORE_OK);
+		ck_assert(stream_put(stream, STR("cursor"), (struct str){ payload, 9000 }, NULL) == RESULT_OK);
 		pass_seconds(3);
 	}
 	fill_disk();
-	ck_assert((_i == 0 ? stream_purge_all(stream, &purged, NULL) : stream_delete(stream, NULL)) == STORE_OK);
+	ck_assert((_i == 0 ? stream_purge_all(stream, &purged, NULL) : stream_delete(stream, NULL)) == RESULT_OK);
 	pass_seconds(20);
 	ck_assert_uint_eq(usage(".blk").bytes, 0);
 	end();
@@ -318,7 +318,7 @@ END_TEST
 
 START_TEST(a_filtered_purge_of_large_messages_keeps_to_its_slices)
 {
-	enum store_result result = STORE_BUSY;
+	enum result result = STORE_BUSY;
 	uint64_t purged;
 
 	configure(4u << 20);
@@ -404,7 +404,7 @@ START_TEST(a_failed_sync_of_the_interval_heals)
 	pass_seconds(3);
 	ck_assert_ptr_nonnull(recovered = store_open(image = disk_memory_image(below, &nothing_unsynced), &options, NULL));
 	for (uint64_t seq = 1; seq <= 3; seq++)
-		ck_assert(stream_load(stream_find(recovered, STR("A"), STR("S")), seq, &m, NULL) == STORE_OK);
+		ck_assert(stream_load(stream_find(recovered, STR("A"), STR("S")), seq, &m, NULL) == RESULT_OK);
 	store_abandon(recovered);
 	disk_free(image);
 	end();
@@ -434,7 +434,7 @@ START_TEST(a_missing_hint_is_no_fault)
 	ck_assert_ptr_nonnull(store_dir_make(dir));
 	begin_on(store_dir_open(dir));
 	overwrite(0, 100, &(uint64_t){ 0 });
-	ck_assert(store_checkpoint(store, NULL) == STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
 	end();
 	store_dir_remove(dir);
 }

@@ -115,8 +115,8 @@ others_go_on(bool with_folder)
 	ck_assert_uint_gt(kept_files(below), 0);
 	ck_assert_uint_eq(rig_put(store, bad), 0);
 	/* Removals and state go on. */
-	ck_assert(stream_remove(bad, 2, NULL) == STORE_OK);
-	ck_assert(stream_put(bad, STR("key"), STR("value"), NULL) == STORE_OK);
+	ck_assert(stream_remove(bad, 2, NULL) == RESULT_OK);
+	ck_assert(stream_put(bad, STR("key"), STR("value"), NULL) == RESULT_OK);
 	last = fill(store, good, &now, JOURNAL_MESSAGES);
 	all_there(bad, 3, 2);
 	/* Another life, in which it is no better. */
@@ -127,7 +127,7 @@ others_go_on(bool with_folder)
 	good = rig_find(store, "good");
 	all_there(bad, 3, 2);
 	last = fill(store, good, &now, JOURNAL_MESSAGES);
-	ck_assert(stream_get(bad, STR("key"), &value) == STORE_OK);
+	ck_assert(stream_get(bad, STR("key"), &value) == RESULT_OK);
 	ck_assert(str_eq(value, STR("value")));
 	/* It heals by itself within a second. */
 	spoil(bad, 0);
@@ -171,7 +171,7 @@ START_TEST(an_empty_one_gets_its_files_later)
 	store = rig_open(rig_disk_of(spoilt));
 	(void)rig_make(store, "good");
 	spoil(rig_make(store, "empty"), EIO);
-	ck_assert(store_checkpoint(store, NULL) != STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) != RESULT_OK);
 	store_abandon(store);
 	rig_disk_spoil(spoilt, "", 0);
 	for (unsigned life = 0; life < 3; life++) {
@@ -242,7 +242,7 @@ START_TEST(deleted_stays_deleted)
 	(void)rig_put(store, worse);
 	(void)fill(store, good, &now, JOURNAL_MESSAGES);
 	ck_assert_uint_gt(kept_files(below), 0);
-	ck_assert(stream_delete(bad, NULL) == STORE_OK);
+	ck_assert(stream_delete(bad, NULL) == RESULT_OK);
 	spoil(worse, EIO);
 	(void)fill(store, good, &now, JOURNAL_MESSAGES);
 	for (unsigned life = 0; life < 3; life++) {
@@ -278,18 +278,18 @@ START_TEST(the_last_change_is_kept)
 	for (unsigned i = 0; i < 3; i++) {
 		char text[2] = { (char)('0' + i), 0 };
 
-		ck_assert(store_checkpoint(store, NULL) == STORE_ERROR);
-		ck_assert(stream_put(bad, STR("key"), str_of(text), NULL) == STORE_OK);
+		ck_assert(store_checkpoint(store, NULL) == RESULT_ERROR);
+		ck_assert(stream_put(bad, STR("key"), str_of(text), NULL) == RESULT_OK);
 		ck_assert(rig_put(store, good) > 0);
-		ck_assert(stream_erase(good, i + 1, &cut, NULL) == STORE_OK);
-		ck_assert(stream_put(bad, STR("last"), str_of(text), NULL) == STORE_OK);
-		ck_assert(store_checkpoint(store, NULL) == STORE_ERROR);
+		ck_assert(stream_erase(good, i + 1, &cut, NULL) == RESULT_OK);
+		ck_assert(stream_put(bad, STR("last"), str_of(text), NULL) == RESULT_OK);
+		ck_assert(store_checkpoint(store, NULL) == RESULT_ERROR);
 		ck_assert_uint_ge(store_cuts(store), cut);
 		store_abandon(store);
 		store = rig_open(rig_disk_of(spoilt));
 		bad = rig_find(store, "bad");
 		good = rig_find(store, "good");
-		ck_assert(stream_get(bad, STR("last"), &value) == STORE_OK);
+		ck_assert(stream_get(bad, STR("last"), &value) == RESULT_OK);
 		ck_assert(str_eq(value, str_of(text)));
 		all_there(bad, 1, 0);
 	}
@@ -311,10 +311,10 @@ START_TEST(a_stuck_erasure_holds_up_no_other)
 	rig_checkpoint(store);
 	snprintf(folder, sizeof(folder), "%016" PRIx64, stream_uid(bad));
 	rig_disk_spoil(d, folder, EIO);
-	ck_assert(stream_erase(bad, 1, &bad_cut, NULL) == STORE_OK);
-	ck_assert(store_checkpoint(store, NULL) == STORE_ERROR);
-	ck_assert(stream_erase(good, 1, &good_cut, NULL) == STORE_OK);
-	ck_assert(store_checkpoint(store, NULL) == STORE_ERROR);
+	ck_assert(stream_erase(bad, 1, &bad_cut, NULL) == RESULT_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_ERROR);
+	ck_assert(stream_erase(good, 1, &good_cut, NULL) == RESULT_OK);
+	ck_assert(store_checkpoint(store, NULL) == RESULT_ERROR);
 	ck_assert(stream_is_erased(good, good_cut) && !stream_is_erased(bad, bad_cut));
 	store_abandon(store);
 	rig_disk_free(d);
@@ -380,7 +380,7 @@ START_TEST(power_cuts_at_any_time)
 	good = rig_make(store, "good");
 	if (_i == 0)
 		rig_checkpoint(store);
-	ck_assert(store_wait(store, NULL) == STORE_OK);
+	ck_assert(store_wait(store, NULL) == RESULT_OK);
 	any_disk_on_change(below, on_change, &c);
 	for (unsigned round = 0; round < 4; round++) {
 		spoil(bad, round % 2 == 0 ? EIO : 0);
@@ -392,9 +392,9 @@ START_TEST(power_cuts_at_any_time)
 			if (i % 3 == 0)
 				turns(store, &now, 1);
 		}
-		if (round == 1 && stream_remove(bad, 2, NULL) == STORE_OK) {
+		if (round == 1 && stream_remove(bad, 2, NULL) == RESULT_OK) {
 			any_disk_on_change(below, NULL, NULL);
-			ck_assert(store_wait(store, NULL) == STORE_OK);
+			ck_assert(store_wait(store, NULL) == RESULT_OK);
 			c.removed = 2;
 			any_disk_on_change(below, on_change, &c);
 		}
@@ -430,12 +430,12 @@ START_TEST(a_copy_that_fails_leaves_no_files)
 	bad = rig_make(store, "bad");
 	spoil(bad, ENOSPC);
 	for (unsigned i = 0; i < 28; i++) {
-		ck_assert(stream_put(bad, STR("key"), (struct str){ value, sizeof(value) }, NULL) == STORE_OK);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(stream_put(bad, STR("key"), (struct str){ value, sizeof(value) }, NULL) == RESULT_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
 	any_disk_each(below, add_bytes, &used);
 	any_disk_set_capacity(below, used + 16384);
-	ck_assert(store_checkpoint(store, NULL) != STORE_OK);
+	ck_assert(store_checkpoint(store, NULL) != RESULT_OK);
 	turns(store, &now, 20);
 	ck_assert_uint_eq(kept_files(below), 0);
 	store_abandon(store);

@@ -74,15 +74,15 @@ make(void)
 	ck_assert_ptr_nonnull(store_dir_make(dir));
 	d = store_dir_open(dir);
 	store = open_store(d);
-	ck_assert(stream_create(store, &c, &s, &err) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, &err) == RESULT_OK);
 	uid = stream_uid(s);
 	for (unsigned i = 0; i < 5; i++) {
 		m = (struct store_message){ .subject = STR("a.b"), .payload = STR("payload"),
 			.time = 1000 + i };
-		ck_assert(stream_append(s, &m, &err) == STORE_OK);
+		ck_assert(stream_append(s, &m, &err) == RESULT_OK);
 	}
-	ck_assert(stream_remove(s, 2, &err) == STORE_OK);
-	ck_assert(stream_put(s, STORE_SUBJECTS, STR("a.> b"), &err) == STORE_OK);
+	ck_assert(stream_remove(s, 2, &err) == RESULT_OK);
+	ck_assert(stream_put(s, STORE_SUBJECTS, STR("a.> b"), &err) == RESULT_OK);
 	ck_assert_int_eq(store_close(store, &err), 0);
 	disk_free(d);
 }
@@ -184,8 +184,8 @@ START_TEST(opens_sealed_ones)
 	o.journal.segment_bytes = 64u << 10;
 	o.keys = &keys;
 	store = store_open(d, &o, NULL);
-	ck_assert(stream_create(store, &c, &s, NULL) == STORE_OK);
-	ck_assert(stream_append(s, &m, NULL) == STORE_OK);
+	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
+	ck_assert(stream_append(s, &m, NULL) == RESULT_OK);
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	disk_free(d);
 	snprintf(path, sizeof(path), "%s/key", dir);

@@ -43,7 +43,7 @@ add_keys(unsigned from, unsigned to)
 	for (unsigned i = from; i < to; i++) {
 		snprintf(subject, sizeof(subject), "k.%05u.v", i);
 		ck_assert(stream_append(rig_find(store, "S"),
-		    &(struct store_message){ .subject = str_of(subject) }, NULL) == STORE_OK);
+		    &(struct store_message){ .subject = str_of(subject) }, NULL) == RESULT_OK);
 	}
 }
 
@@ -90,7 +90,7 @@ expect_keys(unsigned count)
 
 	for (unsigned offset = 0; offset < count + 7; offset += 7) {
 		ck_assert(stream_subjects_page(f, offset, 7, is_next_key, &next, &total, NULL) ==
-		    STORE_OK);
+		    RESULT_OK);
 		ck_assert_uint_eq(total, count);
 	}
 	ck_assert_uint_eq(next, count);
@@ -114,9 +114,9 @@ walk_filter(struct str filter, unsigned *visits)
 	struct walk *w;
 
 	ck_assert_int_eq(filter_tree_add(&tree, filter, visits, &entries), 0);
-	ck_assert(stream_sums_ready(rig_find(store, "S"), NULL) == STORE_OK);
+	ck_assert(stream_sums_ready(rig_find(store, "S"), NULL) == RESULT_OK);
 	w = walk_new(rig_find(store, "S"), &tree, count_visit, visits);
-	ck_assert(walk_run(w, steps_taken() + 300, NULL) == STORE_OK);
+	ck_assert(walk_run(w, steps_taken() + 300, NULL) == RESULT_OK);
 	walk_free(w);
 	filter_tree_remove(&tree, &entries);
 }
@@ -166,7 +166,7 @@ START_TEST(a_checkpoint_of_many_streams_begins_in_slices)
 		if (!first || store->cuts_begun == 0)
 			continue;
 		ck_assert(store->uncut != NULL);
-		ck_assert(stream_delete(numbered(0, false), NULL) == STORE_OK);
+		ck_assert(stream_delete(numbered(0, false), NULL) == RESULT_OK);
 		for (unsigned i = 1; i < MANY_STREAMS; i += 3)
 			ck_assert_uint_eq(rig_put(store, numbered(i, false)), 2);
 	}
@@ -251,7 +251,7 @@ START_TEST(the_index_is_written_again_after_its_meta_page_failed)
 	rig_checkpoint(store);
 	ck_assert(store->subjects->failing);
 	/* A checkpoint before the sums are counted again must not call the new index complete. */
-	ck_assert(stream_put(rig_find(store, "S"), STR("k"), STR("v"), NULL) == STORE_OK);
+	ck_assert(stream_put(rig_find(store, "S"), STR("k"), STR("v"), NULL) == RESULT_OK);
 	rig_checkpoint(store);
 	ck_assert(!store->subjects->failing);
 	store_abandon(store);
@@ -347,7 +347,7 @@ START_TEST(commits_go_on_while_the_reserve_changes_before_the_first_checkpoint)
 		if (count > JOURNAL_STAGES)
 			store_tend(store, mono_add_ns(mono_now(), count * NS_PER_S));
 		add_keys(count, count + 1);
-		ck_assert(store_wait(store, NULL) == STORE_OK);
+		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
 	rig_checkpoint(store);
 	ck_assert_uint_eq(stream_messages(rig_find(store, "S")), count);
