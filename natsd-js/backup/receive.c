@@ -188,7 +188,7 @@ read_slice(struct receiver *x)
 
 	if (ready == RESULT_OK)
 		step = x->unpacked ? STEP_DONE : unpack_slice(x->unpack, x->end_reply.n > 0, &err);
-	else if (ready == STORE_BUSY)
+	else if (is_unfinished(ready))
 		step = STEP_AGAIN;
 	if (!fits_limits(x))
 		fail(x, memory ? API_MEMORY_RESOURCES_EXCEEDED : API_STORAGE_RESOURCES_EXCEEDED, NULL);
@@ -197,7 +197,7 @@ read_slice(struct receiver *x)
 	else if (more > 0)
 		step = STEP_AGAIN;
 	if (step == STEP_AGAIN)
-		transfer_wake(&x->t, ready == STORE_BUSY ? BUSY_RETRY_NS : 0);
+		transfer_wake(&x->t, is_unfinished(ready) ? BUSY_RETRY_NS : 0);
 	return (step == STEP_AGAIN);
 }
 
@@ -229,7 +229,7 @@ try_to_show(struct receiver *x)
 {
 	struct request rq = request_of(x, STR_NONE);
 	struct api_call call = { .js = rq.js, .account = rq.account, .rq = &rq, .restores = true };
-	enum result result = STORE_BUSY;
+	enum result result = WAIT_ROOM;
 	struct stream *stored = NULL;
 	struct err err;
 
@@ -248,7 +248,7 @@ try_to_show(struct receiver *x)
 		take_annex(x, s);
 		count_bytes(x, 0);
 		x->phase = SHOWN;
-	} else if (result != STORE_BUSY) {
+	} else if (!is_unfinished(result)) {
 		fail(x, API_STREAM_RESTORE, err.text);
 	}
 }

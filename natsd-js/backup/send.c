@@ -181,7 +181,7 @@ produce_slice(struct sender *x, struct err *err)
 
 		if (result == RESULT_ERROR)
 			return (-1);
-		if (result == STORE_BUSY)
+		if (is_unfinished(result))
 			break;
 		steps_take_bytes(4 * m.payload.n); /* it is compressed, too */
 		must(natsarc_write(&x->plain, &m));

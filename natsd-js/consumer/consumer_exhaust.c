@@ -100,19 +100,18 @@ consumer_retry_letter(struct js_consumer *c, struct delivery *d, size_t bytes, s
 	steps_take(LETTER_STEPS);
 }
 
-/* STORE_BUSY: the target will take it in a moment. */
 static enum result
 copy_to(struct js_stream *to, const struct store_message *m, struct err *err)
 {
-	enum result r = RESULT_OK;
+	enum result r = js_stream_ready(to, m->headers.n + m->payload.n);
 	struct publish p;
 
-	if (js_stream_is_busy(to) || !lane_has_room(to->lane, m->headers.n + m->payload.n))
-		return (STORE_BUSY);
+	if (r != RESULT_OK)
+		return (r);
 	publish_begin(&p, to, FROM_SERVER, m);
 	if (letter_publish(&p) != 0) {
 		(void)err_set(err, "%s", p.why.text);
-		r = p.late ? STORE_BUSY : RESULT_ERROR;
+		r = p.late ? WAIT_READ : RESULT_ERROR;
 	}
 	publish_end(&p);
 	return (r);
@@ -155,9 +154,9 @@ store_dead_letter(struct js_consumer *c, struct delivery *d)
 		return (consumer_end_delivery(c, d, true));
 	if (r == RESULT_NONE)
 		consumer_lose_delivery(c, d);
-	else if (r != STORE_BUSY)
+	else if (!is_unfinished(r))
 		consumer_retry_letter(c, d, bytes, str_of(err.text));
-	return (r != STORE_BUSY);
+	return (!is_unfinished(r));
 }
 
 /* In a cluster the delivery stays open until the target has confirmed the letter. */

@@ -106,7 +106,7 @@ count_slice(struct js_consumer *c)
 	struct err err;
 
 	if (!consumer_catch_up(c))
-		return (STORE_BUSY);
+		return (RESULT_AGAIN);
 	if (c->left_known)
 		return (RESULT_OK);
 	if (c->log->assigned && c->progress.lasts_until > stream_last_seq(c->stream->stored))
@@ -146,7 +146,7 @@ on_count(struct timer *t)
 	struct js_consumer *c = OWNER_OF(t, struct js_consumer, count_timer);
 
 	consumer_at_work(c, WORK_TIMER);
-	if (count_with_held(c) == STORE_BUSY) {
+	if (is_unfinished(count_with_held(c))) {
 		timer_set(&c->stream->lane->background, t, c->js->now + 1);
 		if (counts_only_held(c))
 			consumer_wake(c);
@@ -162,7 +162,7 @@ consumer_count(struct js_consumer *c)
 	if ((c->left_known && !consumer_is_behind(c) && (c->order == NULL || held_count_is_known(c))) ||
 	    c->offline != NULL)
 		return (true);
-	if (!steps_spent() && count_with_held(c) != STORE_BUSY)
+	if (!steps_spent() && !is_unfinished(count_with_held(c)))
 		return (true);
 	c->count_timer.fire = on_count;
 	timer_advance(&c->stream->lane->background, &c->count_timer, c->js->now);
@@ -191,7 +191,7 @@ is_filtered(const struct js_consumer *c)
 	return (n > 0);
 }
 
-/* These set *seq unless they return STORE_BUSY.  After an error the consumer starts at the first message. */
+/* These set *seq unless they are unfinished.  After an error the consumer starts at the first message. */
 static enum result
 find_start_time(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
@@ -255,7 +255,7 @@ consumer_find_start(struct js_consumer *c)
 		r = STORE_TRY(find_start_time(c, last, &seq));
 	else if (c->progress.lasts_until != 0)
 		r = find_first_listed(c, last, &seq);
-	if (r == STORE_BUSY)
+	if (is_unfinished(r))
 		return (false);
 	rest_filter(c);
 	if (c->progress.lasts_until == 0)
@@ -308,20 +308,20 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 
 		if (consumer_is_last_attempt(c, d)) {
 			if (!consumer_exhaust(c, d) || steps_spent())
-				return (STORE_BUSY);
+				return (RESULT_AGAIN);
 			continue;
 		}
 		if (c->log->assigned && d->seq > stream_last_seq(c->stream->stored))
-			return (STORE_BUSY); /* this copy of the stream is behind */
+			return (WAIT_PEER); /* this copy of the stream is behind */
 		next->attempt = d->again + (d->unseen ? 1 : 2);
 		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, seq, &next->m, err))) != RESULT_NONE)
 			return (r);
 		if ((d = deliveries_find(&c->progress.open, seq)) != NULL) /* a read that finds the loss ends it too */
 			consumer_lose_delivery(c, d);
 		if (steps_spent())
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
-	return (c->progress.open.queued > 0 && steps_spent() ? STORE_BUSY : RESULT_NONE);
+	return (c->progress.open.queued > 0 && steps_spent() ? RESULT_AGAIN : RESULT_NONE);
 }
 
 /* A listed message must not pass for the last of its subject while a later one may be lost. */
@@ -347,7 +347,7 @@ next_listed(struct js_consumer *c, struct store_message *m, struct err *err)
 			return (r == RESULT_OK ? vouch_for_last(c, m, err) : r);
 		if (steps_spent()) {
 			l->at++;
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 		}
 	}
 	progress_skip(&c->progress, c->progress.lasts_until + 1);
@@ -386,7 +386,8 @@ next_in_order(struct js_consumer *c, struct next_message *next, struct err *err)
 
 	while (r == RESULT_NONE && (r = next_new(c, &next->m, err)) == RESULT_OK && consumer_order_pass(c, next)) {
 		passed_to = c->progress.next_seq;
-		r = steps_spent() || !lane_has_room(c->stream->lane, 0) ? STORE_BUSY : RESULT_NONE;
+		if ((r = lane_may_go_on(c->stream->lane)) == RESULT_OK)
+			r = RESULT_NONE;
 	}
 	if (r != RESULT_OK && passed_to == c->progress.next_seq)
 		consumer_moved(c);
@@ -397,7 +398,7 @@ next_in_order(struct js_consumer *c, struct next_message *next, struct err *err)
 void
 consumer_retry(struct js_consumer *c, enum result r)
 {
-	consumer_due(c, c->js->now + (r != STORE_BUSY ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
+	consumer_due(c, c->js->now + (!is_unfinished(r) ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
 }
 
 enum next

@@ -195,7 +195,7 @@ finish_search(struct js_consumer *c, struct err *err)
 		if ((r = search_step(c, k, err)) != RESULT_OK)
 			return (r);
 		if (steps_spent())
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
 	end_search(o);
 	return (RESULT_OK);
@@ -210,7 +210,7 @@ load_marked(struct js_consumer *c, const struct order_key *k, struct store_messa
 	enum result r;
 
 	if (c->log->assigned && last_held(c, k) > stream_last_seq(c->stream->stored))
-		return (STORE_BUSY); /* this copy of the stream is behind */
+		return (WAIT_PEER); /* this copy of the stream is behind */
 	r = STORE_TRY(stream_load_surviving(c->stream->stored, k->held, m, err));
 	return (r == RESULT_OK && !is_of_key(c, m, k) ? RESULT_NONE : r);
 }
@@ -258,7 +258,7 @@ move_on(struct js_consumer *c, struct order_key *k, struct err *err)
 	uint64_t seq;
 
 	if (!lane_has_room(c->stream->lane, 0))
-		return (STORE_BUSY);
+		return (WAIT_ROOM);
 	if ((r = find_successor(c, k, &seq, err)) == RESULT_OK)
 		move_mark(c, k, seq);
 	return (r);
@@ -284,7 +284,7 @@ check_marks(struct js_consumer *c, struct err *err)
 			break;
 		o->doubted.first = seq + 1;
 		steps_take(1);
-		r = steps_spent() ? STORE_BUSY : RESULT_OK;
+		r = steps_spent() ? RESULT_AGAIN : RESULT_OK;
 	}
 	if (r == RESULT_OK)
 		o->doubted.last = 0;
@@ -361,7 +361,7 @@ consumer_order_next(struct js_consumer *c, struct next_message *next, struct err
 		    (r = load_marked(c, k, &next->m, err)) != RESULT_NONE)
 			return (r);
 		if ((r = move_on(c, k, err)) == RESULT_OK && steps_spent())
-			r = STORE_BUSY;
+			r = RESULT_AGAIN;
 		next->successor = 0;
 	}
 	return (r == RESULT_OK ? RESULT_NONE : r);

@@ -75,13 +75,13 @@ count_one(struct js_consumer *c)
 
 	r = STORE_TRY(stream_next_surviving(n->filter, n->at, &m, &err));
 	if (n->state != HELD_COUNTING)
-		return (STORE_BUSY); /* the read has found messages lost */
+		return (RESULT_AGAIN); /* the read has found messages lost */
 	if (r != RESULT_OK && r != RESULT_NONE)
 		return (r);
 	steps_take(1);
 	n->at = r == RESULT_OK ? m.seq + 1 : n->end;
 	n->found += r == RESULT_OK && m.seq < n->end && is_held(c, m.seq, m.subject);
-	return (n->at < n->end && steps_spent() ? STORE_BUSY : RESULT_OK);
+	return (n->at < n->end && steps_spent() ? RESULT_AGAIN : RESULT_OK);
 }
 
 enum result

@@ -109,8 +109,21 @@ struct lane *lane_open(struct hub *, unsigned index, struct disk *, struct store
 void lane_close(struct lane *, bool checkpoint);
 
 /* lane_has_room - whether a piece of work that stores `bytes` may begin.  It then meets no
- * STORE_BUSY, except from bulk calls.  After false a later turn has room. */
+ * WAIT_ROOM, except from bulk calls.  lane_room - the same as a result. */
 bool lane_has_room(struct lane *, size_t bytes);
+
+static inline enum result
+lane_room(struct lane *l, size_t bytes)
+{
+	return (lane_has_room(l, bytes) ? RESULT_OK : WAIT_ROOM);
+}
+
+/* lane_may_go_on - whether a loop may make its next small change: the slice has steps, and the commit has room. */
+static inline enum result
+lane_may_go_on(struct lane *l)
+{
+	return (steps_spent() ? RESULT_AGAIN : lane_room(l, 0));
+}
 
 /* lane_is_exhausted - a full disk has left the journal so little that the lane has no room until space is freed.
  * lane_admits_removal - lane_has_room for work that may free it.  Of the timers, only those in the background fire. */

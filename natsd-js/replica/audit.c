@@ -112,7 +112,7 @@ take_digest(struct request *rq, void *replica)
 		a->agreeing++;
 		return;
 	}
-	if (result == STORE_BUSY || stream_lost(r->stream->stored) > 0)
+	if (is_unfinished(result) || stream_lost(r->stream->stored) > 0)
 		return; /* a slow disk is no difference, and a loss is repaired in any case */
 	difference = pick_u64(body, "digest") ^ (result == RESULT_OK ? own : 0);
 	if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {

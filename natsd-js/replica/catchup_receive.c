@@ -31,7 +31,7 @@ struct catchup {
 static bool
 must_retry(const struct js_stream *s, enum result r, const struct err *err)
 {
-	return (r == STORE_BUSY || (r == RESULT_ERROR && removal_may_succeed_later(s, err)));
+	return (is_unfinished(r) || (r == RESULT_ERROR && removal_may_succeed_later(s, err)));
 }
 
 static bool
@@ -209,7 +209,7 @@ take_first_seq(struct js_stream *s, const struct stream_summary *goal)
 	struct err err;
 
 	return (goal->first_seq != 1 || goal->last_seq != 0 ||
-	    STORE_TRY(stream_info_begin_at_one(s->stored, &err)) != STORE_BUSY);
+	    !is_unfinished(STORE_TRY(stream_info_begin_at_one(s->stored, &err))));
 }
 
 static bool

@@ -127,7 +127,7 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	if (found == RESULT_DAMAGED)
 		return (send_loss(x));
 	if (found != RESULT_OK && found != RESULT_NONE)
-		return (found == STORE_BUSY ? SENDING : FAILED);
+		return (is_unfinished(found) ? SENDING : FAILED);
 	if (seq > x->next)
 		send_gap(x, seq);
 	if (seq == x->next && seq <= x->last) {

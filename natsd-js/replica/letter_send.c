@@ -268,7 +268,7 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 	if (seq > stream_last_seq(s->stored))
 		return (false); /* this copy of the stream is behind */
 	r = STORE_TRY(stream_load_surviving(s->stored, seq, &m, &err));
-	if (r == STORE_BUSY || (d = deliveries_find(&c->progress.open, seq)) == NULL)
+	if (is_unfinished(r) || (d = deliveries_find(&c->progress.open, seq)) == NULL)
 		return (false);
 	if (r == RESULT_OK) {
 		write_letter(c, d, &m, body);

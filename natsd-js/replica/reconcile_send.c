@@ -33,13 +33,13 @@ send_ids(struct request *rq, struct json_value body)
 	wr_u64(&head, at.part);
 	wr_u64(&head, at.end);
 	wr_u64(&head, at.slot);
-	wr_u8(&head, r == STORE_BUSY);
-	if (r == RESULT_OK || r == STORE_BUSY)
+	wr_u8(&head, is_unfinished(r));
+	if (r == RESULT_OK || is_unfinished(r))
 		request_reply(rq, STR_NONE, (struct str){ page, PAGE_HEAD + wr_len(&ids) });
 	free(page);
 }
 
-/* A slice of the sequences behind *listed.  STORE_BUSY: there are more. */
+/* A slice of the sequences behind *listed.  RESULT_AGAIN: there are more. */
 static enum result
 list_gaps(struct stream *stored, uint64_t *listed, struct buf *piece)
 {
@@ -58,7 +58,7 @@ list_gaps(struct stream *stored, uint64_t *listed, struct buf *piece)
 		*listed = last;
 		steps_take(1);
 		if (*listed < end && (steps_spent() || piece->len >= PAGE_BYTES))
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
 	return (RESULT_OK);
 }
@@ -74,10 +74,10 @@ send_gaps(struct request *rq)
 		return;
 	l = request_keep_lookup(rq);
 	r = list_gaps(stored, &l->seq, &l->text);
-	if (r != RESULT_OK && r != STORE_BUSY)
+	if (r != RESULT_OK && !is_unfinished(r))
 		return;
 	request_reply(rq, STR_NONE, buf_str(&l->text));
-	if (r == STORE_BUSY)
+	if (is_unfinished(r))
 		hold_stream(rq, 0);
 }
 

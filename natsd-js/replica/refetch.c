@@ -42,9 +42,9 @@ continue_cut(struct replica *r)
 	js_stream_drop_filters(s);
 	js_stream_changed(s);
 	if (result != RESULT_OK) {
-		if (result != STORE_BUSY)
+		if (!is_unfinished(result))
 			set_failure(r, err.text);
-		replica_due(r, s->js->now + (result == STORE_BUSY ? 1 : RETRY_NS));
+		replica_due(r, s->js->now + (is_unfinished(result) ? 1 : RETRY_NS));
 		return;
 	}
 	s->repair_from = 0;

@@ -417,7 +417,7 @@ list_gaps(struct replica *r)
 		if (found == RESULT_NONE || (found == RESULT_OK && first > s->last_seq))
 			first = (last = s->last_seq) + 1;
 		else if (found != RESULT_OK)
-			return (found == STORE_BUSY ? SNAPSHOT_UNFINISHED : SNAPSHOT_NOT_NOW);
+			return (is_unfinished(found) ? SNAPSHOT_UNFINISHED : SNAPSHOT_NOT_NOW);
 		if (first > seq)
 			must(buf_add(&s->deleted, &(struct seq_range){ seq, first - seq },
 			    sizeof(struct seq_range)));

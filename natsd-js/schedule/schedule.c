@@ -362,11 +362,11 @@ fire(struct schedule *e, struct store_message m, struct arena *memory)
 	m.headers = copy_headers(e, &h, m.headers,
 	    repeats ? time_text(next - next % NS_PER_S, text) : STR("purge"), memory);
 	if (!lane_has_room(s->lane, m.headers.n + m.payload.n))
-		return (STORE_BUSY);
+		return (WAIT_ROOM);
 	if ((r = publish_own(s, h.schedule_target, m.headers, m.payload)) != RESULT_OK)
 		return (r);
 	if (!repeats) /* a replicated one ends when its message is committed */
-		return (stream_is_replicated(s) ? STORE_BUSY : RESULT_NONE);
+		return (stream_is_replicated(s) ? WAIT_PEER : RESULT_NONE);
 	e->at = next;
 	store(e, true);
 	return (RESULT_OK);
@@ -440,13 +440,13 @@ on_timer(struct timer *t)
 	enum result r;
 
 	js_stream_at_work(s, WORK_TIMER);
-	r = js_stream_is_busy(s) ? STORE_BUSY : STORE_TRY(stream_load_surviving(s->stored, e->seq, &m, &err));
+	r = js_stream_is_busy(s) ? WAIT_STREAM : STORE_TRY(stream_load_surviving(s->stored, e->seq, &m, &err));
 	if (r == RESULT_OK && e->at <= s->schedules->fired_until)
 		skip_fired(e, &m, &memory);
 	if (r == RESULT_OK)
 		follow_correction(e, &m);
 	if (r == RESULT_OK && e->at <= s->js->wall && (s->standby || s->log->touches(s, e->subject)))
-		r = s->standby ? RESULT_ERROR : STORE_BUSY;
+		r = s->standby ? RESULT_ERROR : WAIT_PEER;
 	else if (r == RESULT_OK && e->at <= s->js->wall)
 		r = s->config->sealed ? RESULT_NONE : fire(e, m, &memory);
 	if (r == RESULT_OK)
@@ -454,7 +454,7 @@ on_timer(struct timer *t)
 	else if (r == RESULT_NONE)
 		cancel(e);
 	else
-		timer_set(&s->lane->timers, t, s->js->now + (r == STORE_BUSY ? BUSY_RETRY_NS : NS_PER_S));
+		timer_set(&s->lane->timers, t, s->js->now + (is_unfinished(r) ? BUSY_RETRY_NS : NS_PER_S));
 	arena_free(&memory);
 }
 
@@ -472,7 +472,7 @@ adopt_if_last(struct js_stream *s, struct store_message m)
 	if (r == RESULT_OK && m.seq == seq)
 		schedules_see(s, &m);
 	arena_free(&memory);
-	return (r != STORE_BUSY);
+	return (!is_unfinished(r));
 }
 
 static void
@@ -498,7 +498,7 @@ search(struct timer *t)
 	if (r == RESULT_NONE)
 		(void)js_stream_flush(s, SEARCHED_KEY, STR("1"));
 	else
-		timer_set(&s->lane->timers, t, s->js->now + (r == RESULT_OK || r == STORE_BUSY ? 1 : NS_PER_S));
+		timer_set(&s->lane->timers, t, s->js->now + (r == RESULT_OK || is_unfinished(r) ? 1 : NS_PER_S));
 }
 
 static bool

@@ -287,7 +287,7 @@ source_search(struct source *src)
 		empty = false;
 	}
 	stream_filter_free(all);
-	if (r == STORE_BUSY || r == RESULT_DAMAGED) { /* the span is read again */
+	if (is_unfinished(r) || r == RESULT_DAMAGED) { /* the span is read again */
 		src->committed_seq = before;
 		return;
 	}

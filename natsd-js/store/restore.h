@@ -4,7 +4,7 @@
  *
  *	restore_begin(store, &config, &restore, &err);
  *	restore_write(restore, bytes, n, &taken, &err);		in any pieces
- *	while ((r = restore_end(restore, &stream, &err)) == STORE_BUSY)
+ *	while (is_unfinished(r = restore_end(restore, &stream, &err)))
  *		turns of the store
  *	ticket = store_submit(store);		durable with it
  *
@@ -25,11 +25,11 @@ struct restore;
 
 /*
  * restore_begin - account and name are those of the config, also when the snapshot has others; with
- *	created 0 that of the snapshot.  RESULT_ERROR: there is a stream of that name; STORE_BUSY,
+ *	created 0 that of the snapshot.  RESULT_ERROR: there is a stream of that name; WAIT_ROOM,
  *	RESULT_FULL as for stream_create.
- * restore_write - *taken of the n bytes were used.  STORE_BUSY: all but those again, after turns of
+ * restore_write - *taken of the n bytes were used.  WAIT_ROOM: all but those again, after turns of
  *	the store; RESULT_ERROR: what they say is wrong, and *err where; nothing more is taken.
- * restore_end - the stream is there: *restore is freed.  STORE_BUSY: again after turns of the
+ * restore_end - the stream is there: *restore is freed.  WAIT_ROOM: again after turns of the
  *	store, which writes its files; RESULT_FULL, RESULT_ERROR: not all was written, or they cannot
  *	be, or the name is taken; it may be tried again, or given up.
  * restore_abandon - nothing of it is left; NULL is fine.  Before its store is closed.
@@ -44,7 +44,7 @@ void restore_abandon(struct restore *);
 /*
  * Instead of restore_write, for data in another format.  Those that return int: 0; -1 with a reason.
  *
- * restore_ready - ask before every megabyte or so.  STORE_BUSY: wait for turns of the store.
+ * restore_ready - ask before every megabyte or so.  WAIT_ROOM: wait for turns of the store.
  * restore_message - keeps its sequence, which must be above all before it, and its id.
  * restore_remove - whatever was restored in first..last.
  * restore_complete - all is there, and sequences up to last_seq are used; restore_end comes next.

@@ -14,12 +14,12 @@
  * its name is nowhere a path.
  *
  * Slices.  Every call counts its steps (common/base/steps.h).  Within a turn, a call that is marked
- * "sliced" returns STORE_BUSY once the slice is used up: call it again with the same arguments in a
+ * "sliced" returns RESULT_AGAIN once the slice is used up: call it again with the same arguments in a
  * later turn.  It keeps its progress, in the filter where it has one and else in the stream, and each
  * call makes some; work of a few dozen steps is always finished.  The answer is exact as of the call
  * that returns RESULT_OK, whatever was appended or removed in between, and writes do not keep it from
- * coming.  Outside a turn nothing is sliced for want of steps.  No other call returns STORE_BUSY because
- * of steps: those for one sequence, time or literal subject cost at most by the blocks they pass.
+ * coming.  Outside a turn nothing is sliced for want of steps.  No other call returns
+ * RESULT_AGAIN: those for one sequence, time or literal subject cost at most by the blocks they pass.
  *
  * Files: natsd-js/store/FORMAT.  Owner: one thread, for all streams of a store; or several, see below.  Strings that
  * go in are copied, those that come out are borrowed until the next call on the same store.
@@ -96,7 +96,7 @@ void store_options_fit(struct store_options *, uint64_t bytes);
 void store_options_fit_memory(struct store_options *, uint64_t overhead);
 
 /*
- * STORE_TRY - around a call that the caller repeats after STORE_BUSY.  That is also its result where it would
+ * STORE_TRY - around a call that the caller repeats while it is unfinished.  It gives WAIT_READ where it would
  *	wait long for a read of the disk.
  */
 #define STORE_TRY(call) (bounded_reads_begin(), store_tried(call))
@@ -104,7 +104,7 @@ void store_options_fit_memory(struct store_options *, uint64_t overhead);
 static inline enum result
 store_tried(enum result result)
 {
-	return (bounded_reads_end() ? STORE_BUSY : result);
+	return (bounded_reads_end() ? WAIT_READ : result);
 }
 
 /* ---- the store ---- */
@@ -213,7 +213,7 @@ bool store_carry(struct store *, uint64_t life, uint64_t position);
 bool store_finishes_early(struct store *);
 
 /*
- * store_has_room - true: until the next submit, no single change returns STORE_BUSY before `bytes`
+ * store_has_room - true: until the next submit, no single change returns WAIT_ROOM before `bytes`
  *	plus STORE_SLACK_BYTES more have been put.  A change counts as its strings plus at most
  *	STORE_CHANGE_BYTES.  More than store_commit_max() bytes are taken to be one message.
  *	false: store_submit, store_done and store_turn (without a thread also store_run) make room,
@@ -414,7 +414,7 @@ uint64_t store_message_bytes(const struct store_message *);
 
 /*
  * stream_append - stores the message as the next sequence, which it fills in.  It keeps its time, even
- *	one before that of the last message.  STORE_BUSY, RESULT_FULL, RESULT_ERROR: nothing
+ *	one before that of the last message.  WAIT_ROOM, RESULT_FULL, RESULT_ERROR: nothing
  *	happened.  After RESULT_OK the message shares the fate of its commit.
  * stream_advance - sequences up to `last`, at most STORE_SEQ_MAX, are used up without a message.
  */
@@ -461,7 +461,7 @@ enum result stream_truncate(struct stream *, uint64_t last, struct err *);
  *	= seq, last = seq - 1.
  * stream_purge_keep - the oldest, until `keep` are left.
  * stream_purge_filter - what matches: below seq (0: any), and all but the newest `keep`.
- * *purged is how many went in this call.  STORE_BUSY: some of the work is done, ask again.
+ * *purged is how many went in this call.  An unfinished call may have removed some.
  */
 enum result stream_purge_all(struct stream *, uint64_t *purged, struct err *);
 enum result stream_purge_below(struct stream *, uint64_t seq, uint64_t *purged,
@@ -488,7 +488,7 @@ const char *stream_admits(struct stream *, const struct stream_limits *,
 /*
  * stream_enforce - removes what is over the limits, oldest first; with discard_new only what is over the
  *	limit per subject.  `subject` limits that to this one (NULL: all).
- * STORE_BUSY: some is left, ask again after a submit.
+ * If it is unfinished, a submit comes before the next call.
  */
 enum result stream_enforce(struct stream *, const struct stream_limits *,
     const struct str *subject, struct err *);
@@ -508,7 +508,7 @@ bool stream_misses_limit(const struct stream *);
  *	yes.  To what it says no, because a marker takes its place or others have to agree first,
  *	it is not asked again for EXPIRE_AGAIN_NS as long as it is `last`: no other message has its subject.
  *	Others go when they are due.
- *	STORE_BUSY: some is left, ask again after a submit.
+ *	If it is unfinished, a submit comes before the next call.
  * A clock that was set forward expires nothing until that has stood for a while (common/base/clock_guard.h).
  * store_see_clock - with each turn, so that the store knows which times a jump has skipped.
  */
@@ -557,7 +557,7 @@ enum result stream_id_put(struct stream *, struct str id, uint64_t seq, int64_t 
 
 /*
  * stream_ids_export - the known ids of a range of sequences, STORE_ID_BYTES each, in no order and perhaps twice.
- *	STORE_BUSY: the slice or the writer, which needs 2 KiB, is used up; call again with the same cursor.
+ *	RESULT_AGAIN: the slice or the writer, which needs 2 KiB, is used up; call again with the same cursor.
  * stream_id_import - reads one of them, which becomes known unless it is so for a later message.  Results as for
  *	stream_append.
  */
@@ -600,7 +600,7 @@ enum result stream_last(struct stream *, struct str subject, uint64_t upto,
     struct store_message *, struct err *);
 
 /* For a reader that must not wait for ever: as stream_next and stream_load, but a loss that awaits no repair counts as
- * a removal.  The search that finds such a loss returns STORE_BUSY. */
+ * a removal.  The search that finds such a loss returns RESULT_AGAIN. */
 enum result stream_next_surviving(struct stream_filter *, uint64_t seq, struct store_message *, struct err *);
 enum result stream_load_surviving(struct stream *, uint64_t seq, struct store_message *, struct err *);
 
@@ -660,7 +660,7 @@ enum result stream_digest(struct stream *, uint64_t first, uint64_t last, uint64
 #define SMALL_KEY_MAX 512u
 #define SMALL_VALUE_MAX (4u << 20)
 
-/* stream_put - durable with its ticket, in one commit with the messages of the turn.  STORE_BUSY as
+/* stream_put - durable with its ticket, in one commit with the messages of the turn.  WAIT_ROOM as
  * above.  stream_get - borrowed; RESULT_ERROR: the stream is offline.  stream_unset - the key is gone. */
 enum result stream_put(struct stream *, struct str key, struct str value, struct err *);
 enum result stream_unset(struct stream *, struct str key, struct err *);

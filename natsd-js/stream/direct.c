@@ -96,8 +96,9 @@ count_batch(struct reading *r, struct err *err)
 
 	if (l->stage == STAGE_NEW) {
 		l->seq = r->get.seq;
-		if (start->said && STORE_TRY(stream_at_time(r->s->stored, json_when_ns(start), &l->seq, err)) == STORE_BUSY)
-			return (STORE_BUSY);
+		if (start->said &&
+		    is_unfinished(result = STORE_TRY(stream_at_time(r->s->stored, json_when_ns(start), &l->seq, err))))
+			return (result);
 		l->stage = STAGE_COUNTING;
 	}
 	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != RESULT_OK ||
@@ -134,7 +135,6 @@ differs_from_sent(const struct reading *r)
 	return ((uint64_t)r->l->sent <= r->rq->progress >> 32 && progress_of_batch(r->l) != r->rq->progress);
 }
 
-/* STORE_BUSY: there is more. */
 static enum result
 send_batch(struct reading *r, struct err *err)
 {
@@ -150,7 +150,7 @@ send_batch(struct reading *r, struct err *err)
 		    (!was_sent(r, m.seq) && differs_from_sent(r)))
 			break;
 		if (steps_spent())
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
 	return (result == RESULT_NONE ? RESULT_OK : result);
 }
@@ -168,9 +168,9 @@ read_batch(struct reading *r)
 		result = count_batch(r, &err);
 	if (result == RESULT_OK)
 		result = send_batch(r, &err);
-	if (result == STORE_BUSY && r->l->stage != STAGE_SENDING && r->rq->progress == 0)
+	if (is_unfinished(result) && r->l->stage != STAGE_SENDING && r->rq->progress == 0)
 		request_yield_search(r->rq);
-	else if (result == STORE_BUSY)
+	else if (is_unfinished(result))
 		hold_stream(r->rq, was_sent(r, r->l->seq) ? 0 : progress_of_batch(r->l));
 	else if (differs_from_sent(r))
 		status(r, CHANGED);
@@ -226,7 +226,7 @@ send_lasts(struct reading *r)
 		enum result result = seq < r->get.seq ? RESULT_NONE :
 		    STORE_TRY(stream_load(r->s->stored, seq, &m, &err));
 
-		if (result == STORE_BUSY) {
+		if (is_unfinished(result)) {
 			hold_stream(r->rq, progress_of_lasts(l));
 			return;
 		}
@@ -270,9 +270,9 @@ list_lasts(struct reading *r)
 	free(l->seqs);
 	l->seqs = found.seqs;
 	l->count = found.count;
-	if (result == STORE_BUSY && (has_future_bound(r) || hold_is_own(r->rq) || r->rq->progress != 0))
+	if (is_unfinished(result) && (has_future_bound(r) || hold_is_own(r->rq) || r->rq->progress != 0))
 		hold_stream(r->rq, 0);
-	else if (result == STORE_BUSY)
+	else if (is_unfinished(result))
 		request_yield_search(r->rq);
 	else if (result != RESULT_OK && result != RESULT_NONE)
 		status(r, "500 it cannot be read");
@@ -308,7 +308,7 @@ read_one(struct reading *r)
 
 	if (found == RESULT_OK)
 		reply_with(r, &m, false);
-	else if (found != STORE_BUSY)
+	else if (!is_unfinished(found))
 		status(r, found == RESULT_NONE ? "404 Message Not Found" : "500 it cannot be read");
 }
 

@@ -573,7 +573,7 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 
 	if (r == RESULT_OK || r == RESULT_NONE)
 		return (true);
-	if (r == STORE_BUSY || store_failure(s->lane->store) != NULL)
+	if (is_unfinished(r) || store_failure(s->lane->store) != NULL)
 		return (false);
 	/* Replies that depend on this state are in the outbox: the commit must not happen. */
 	if (stream_fenced(s->stored) == NULL)
@@ -637,7 +637,7 @@ js_stream_read_keys_from(struct js_stream *s, struct str prefix, struct stream_k
     void *arg)
 {
 	struct reading r = { .prefix = prefix, .read = read, .arg = arg, .stale = BUF_UNBOUNDED };
-	bool done = stream_keys_from(s->stored, prefix, cursor, read_key, &r) != STORE_BUSY;
+	bool done = !is_unfinished(stream_keys_from(s->stored, prefix, cursor, read_key, &r));
 	const struct str *stale = (const void *)r.stale.data;
 
 	for (size_t n = r.stale.len / sizeof(*stale); n > 0 && lane_has_room(s->lane, 0); n--)

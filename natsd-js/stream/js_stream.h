@@ -157,6 +157,13 @@ js_stream_is_busy(const struct js_stream *s)
 	return (js_stream_holds_consumers(s) || s->news_full || s->hold.active);
 }
 
+/* js_stream_ready - whether a change of that size may begin. */
+static inline enum result
+js_stream_ready(struct js_stream *s, size_t bytes)
+{
+	return (js_stream_is_busy(s) ? WAIT_STREAM : lane_room(s->lane, bytes));
+}
+
 /* js_stream_is_stalled - its publishes wait for a write that has taken LANE_STALLED_NS. */
 static inline bool
 js_stream_is_stalled(const struct js_stream *s)

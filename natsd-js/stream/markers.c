@@ -85,7 +85,7 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	}
 	js_stream_changed(s);
 	/* A stream that expires by its own clock tries again with its timer.  An entry of the log comes only once. */
-	return (r == RESULT_OK || (r != STORE_BUSY && (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err))));
+	return (r == RESULT_OK || (!is_unfinished(r) && (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err))));
 }
 
 static void

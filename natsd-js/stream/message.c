@@ -156,7 +156,7 @@ message_record(struct proposal *p, struct api_failure *why)
 
 	if (r == RESULT_OK)
 		return (0);
-	if (r == STORE_BUSY)
+	if (is_unfinished(r))
 		return (api_fail(why, API_STREAM_TOO_MANY_REQUESTS, NULL, NULL));
 	if (r != RESULT_FULL || stream_fenced(p->stream->stored) != NULL)
 		return (api_fail(why, API_STREAM_STORE_FAILED, err.text, NULL));

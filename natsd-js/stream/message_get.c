@@ -73,7 +73,7 @@ message_note_purge(struct stream *s, struct str filter, struct err *err)
 	}
 	r = stream_put(s, PURGES_KEY, buf_str(&list), err);
 	buf_free(&list);
-	return (r == STORE_BUSY ? STORE_BUSY : RESULT_OK); /* without the note, reads only go on failing */
+	return (is_unfinished(r) ? r : RESULT_OK); /* without the note, reads only go on failing */
 }
 
 /* ---- removals that are not committed ---- */
@@ -168,7 +168,7 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 {
 	enum result r = STORE_TRY(find(rq, g, m, err));
 
-	if (r == STORE_BUSY)
+	if (is_unfinished(r))
 		request_yield_search(rq);
 	if ((r == RESULT_OK || r == RESULT_NONE) && vouch_for_search(rq->stream, g, r == RESULT_OK ? m->seq : 0, err) != RESULT_OK)
 		return (RESULT_ERROR);

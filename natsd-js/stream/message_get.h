@@ -23,11 +23,11 @@ struct lookup *request_lookup(struct request *, const struct str *subjects, unsi
 uint64_t message_first_matching(struct stream *, struct str filter);
 
 /* message_note_purge - all messages of the filter are purged, so no earlier loss can hide its last one.
- * RESULT_OK, or STORE_BUSY. */
+ * RESULT_OK, or WAIT_ROOM. */
 enum result message_note_purge(struct stream *, struct str filter, struct err *);
 
 /* message_last - the last one that matches the filter, which is on that subject; it may be NULL for a literal one.
- * message_find - the one message of its stream that a request asks for.  STORE_BUSY: the request has yielded. */
+ * message_find - the one message of its stream that a request asks for.  If that is unfinished, the request has yielded. */
 enum result message_last(struct stream *, struct stream_filter *, struct str subject, struct store_message *,
     struct err *);
 enum result message_find(struct request *, const struct message_get *, struct store_message *, struct err *);

@@ -60,7 +60,7 @@ last_seq_of(struct publish *p, struct str subject, uint64_t *seq)
 
 	if (p->rq != NULL && subject_has_wildcard(subject)) {
 		r = message_last(stored, request_lookup(p->rq, &subject, 1)->filter, subject, &last, &err);
-		if ((p->rq->deferred = r == STORE_BUSY))
+		if ((p->rq->deferred = is_unfinished(r)))
 			return (-1);
 	} else {
 		if (subject_has_wildcard(subject))
@@ -216,7 +216,7 @@ check_duplicate(struct publish *p)
 		return (0);
 	if (p->rq == NULL)
 		STEPS_UNIT(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err));
-	else if ((r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err)) == STORE_BUSY)
+	else if (is_unfinished(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err)))
 		p->rq->deferred = true;
 	if (r != RESULT_OK)
 		p->duplicate = 0;
@@ -538,5 +538,5 @@ publish_own(struct js_stream *s, struct str subject, struct str headers, struct 
 		log_warn("stream " STREAM_FMT " refuses a message of the server: %s", STREAM_ARG(s),
 		    p.why.text);
 	publish_end(&p);
-	return (rc == 0 ? RESULT_OK : p.late ? STORE_BUSY : RESULT_ERROR);
+	return (rc == 0 ? RESULT_OK : p.late ? WAIT_READ : RESULT_ERROR);
 }

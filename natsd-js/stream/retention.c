@@ -175,7 +175,7 @@ retention_resume(struct js_stream *s)
 static bool
 is_left(enum result r)
 {
-	return (r == STORE_BUSY || r == RESULT_ERROR || r == RESULT_FULL);
+	return (is_unfinished(r) || r == RESULT_ERROR || r == RESULT_FULL);
 }
 
 void
@@ -324,7 +324,7 @@ sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m
 	enum demand demand = demand_in_slices(s, p, m);
 
 	if (demand == DEMAND_UNKNOWN)
-		return (STORE_BUSY);
+		return (RESULT_AGAIN);
 	if (demand == DEMAND_SOME || !(unwanted || was_consumed(s, m)))
 		return (RESULT_OK);
 	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : STORE_TRY(stream_remove(s->stored, m->seq, err)));
@@ -343,7 +343,7 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 	}
 	for (unsigned n = 0; r == RESULT_OK && *seq < end; n++) {
 		if (n == SWEEP_SLICE || (n > 0 && steps_spent()) || !lane_has_room(s->lane, 0))
-			r = STORE_BUSY;
+			r = RESULT_AGAIN;
 		else
 			r = STORE_TRY(stream_next_surviving(p->search, *seq, &m, err));
 		if (r == RESULT_OK)
@@ -353,7 +353,7 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 	}
 	if (s->js->now < s->withdrawal_until && s->log->proposed(s) > proposed)
 		s->withdrawal = s->log->proposed(s);
-	if (r == STORE_BUSY && s->log->proposed(s) > proposed) {
+	if (is_unfinished(r) && s->log->proposed(s) > proposed) {
 		postpone_sweep(s, *seq, unwanted);
 		return (RESULT_OK);
 	}
@@ -371,7 +371,7 @@ retention_sweep(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, ui
 	if (unwanted || below != UINT64_MAX)
 		return (sweep_below(s, p, seq, below, unwanted, err));
 	if (!find_frontier(s, p))
-		return (STORE_BUSY);
+		return (RESULT_AGAIN);
 	r = sweep_below(s, p, seq, p->frontier, unwanted, err);
-	return (r == RESULT_OK && p->outdated ? STORE_BUSY : r);
+	return (r == RESULT_OK && p->outdated ? RESULT_AGAIN : r);
 }

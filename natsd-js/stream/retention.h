@@ -47,7 +47,7 @@ struct sweep_progress { /* zeroed at first, but for the search */
 };
 
 /* retention_sweep - one slice of a task: removes what the search finds from *seq up to `below` and is
- * not needed.  unwanted: also what no consumer's filter matches.  STORE_BUSY: go on at *seq. */
+ * not needed.  unwanted: also what no consumer's filter matches.  Unfinished, it goes on at *seq. */
 enum result retention_sweep(struct js_stream *, struct sweep_progress *, uint64_t *seq, uint64_t below,
     bool unwanted, struct err *);
 

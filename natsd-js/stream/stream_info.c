@@ -37,7 +37,7 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 	while (stream_messages(stored) > 0 && l->seq <= stream_last_seq(stored) && l->text.len <= most) {
 		enum result r = STORE_TRY(stream_next_run(stored, l->seq, &first, &last, &err));
 
-		if (r == STORE_BUSY)
+		if (is_unfinished(r))
 			return (false);
 		if (r != RESULT_OK)
 			first = (last = stream_last_seq(stored)) + 1;
@@ -78,7 +78,7 @@ list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, 
 		if (r == RESULT_OK && (l->count < end || end == SUBJECTS_PAGE))
 			return (true);
 	} while (r == RESULT_OK && !steps_spent());
-	if (r == RESULT_OK || r == STORE_BUSY)
+	if (r == RESULT_OK || is_unfinished(r))
 		return (false);
 	log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
 	return (true);

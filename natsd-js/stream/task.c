@@ -30,7 +30,7 @@ purge_below(struct stream *stored, uint64_t seq, uint64_t *purged, struct err *e
 	    stream_messages(stored) > PURGE_SPAN;
 	enum result r = stream_purge_below(stored, part ? first + PURGE_SPAN : seq, purged, err);
 
-	return (r == RESULT_OK && part ? STORE_BUSY : r);
+	return (r == RESULT_OK && part ? RESULT_AGAIN : r);
 }
 
 static enum result
@@ -63,7 +63,7 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 	r = t->followers.listed ? RESULT_OK : STORE_TRY(purge_messages(s, t, err));
 	if (r == RESULT_OK && t->purged > 0 &&
 	    !consumers_follow_purge(s, &t->followers, t->filter, t->seq == 0 && t->keep == 0))
-		r = STORE_BUSY;
+		r = RESULT_AGAIN;
 	s->purging = false;
 	return (r);
 }
@@ -87,7 +87,7 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 	if (stream_is_erased(s->stored, t->seq))
 		return (RESULT_OK);
 	if (fenced == NULL && s->js->now - t->queued_at < ERASE_WAIT_NS)
-		return (STORE_BUSY);
+		return (WAIT_ROOM);
 	(void)err_set(err, "the message is removed but not yet erased: %s",
 	    fenced != NULL ? fenced : "the disk is failing or too slow");
 	return (RESULT_ERROR);
@@ -119,7 +119,7 @@ start_slice(struct js_stream *s, const struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
-	return (c == NULL || c->offline != NULL || consumer_find_start(c) ? RESULT_OK : STORE_BUSY);
+	return (c == NULL || c->offline != NULL || consumer_find_start(c) ? RESULT_OK : RESULT_AGAIN);
 }
 
 /* A consumer that has gained a log has its deliveries from there. */
@@ -128,7 +128,7 @@ reset_slice(struct js_stream *s, const struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
-	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) || consumer_finish_reset(c) ? RESULT_OK : STORE_BUSY);
+	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) || consumer_finish_reset(c) ? RESULT_OK : RESULT_AGAIN);
 }
 
 /* The queue is not replicated, so a consumer that has lost the lead has none. */
@@ -139,7 +139,7 @@ requeue_slice(struct js_stream *s, struct task *t)
 
 	if (c == NULL || c->id != t->seq || c->offline != NULL || (c->standby && consumer_is_replicated(c)))
 		return (RESULT_OK);
-	return (consumer_requeue(c, &t->keep) ? RESULT_OK : STORE_BUSY);
+	return (consumer_requeue(c, &t->keep) ? RESULT_OK : RESULT_AGAIN);
 }
 
 static enum result
@@ -364,17 +364,17 @@ advance(struct js_stream *s)
 	struct err err = { .sys = 0 };
 	enum result r = slice(s, t, &err);
 
-	if (r != STORE_BUSY || (t->kind != TASK_ERASE && t->kind != TASK_START)) {
+	if (!is_unfinished(r) || (t->kind != TASK_ERASE && t->kind != TASK_START)) {
 		js_stream_changed(s);
 		lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
 	}
-	if (r != RESULT_OK && r != STORE_BUSY && task_outlasts(s, t, &err)) {
+	if (r != RESULT_OK && !is_unfinished(r) && task_outlasts(s, t, &err)) {
 		block_first(s);
-	} else if (r != STORE_BUSY) {
+	} else if (!is_unfinished(r)) {
 		report(s, t, r == RESULT_OK ? NULL : err.text);
 		drop_first(s);
 	}
-	return (r != STORE_BUSY);
+	return (!is_unfinished(r));
 }
 
 /* Other tasks could use up the rest of the journal before they have freed a block. */
@@ -475,7 +475,7 @@ static void
 start(struct js_stream *s, struct task *t)
 {
 	struct err err;
-	enum result r = s->hold.active || waits_for_batch(s) || waits_for_earlier_task(s, t) ? STORE_BUSY :
+	enum result r = s->hold.active || waits_for_batch(s) || waits_for_earlier_task(s, t) ? WAIT_STREAM :
 	    slice(s, t, &err);
 
 	drop_progress(t);
@@ -645,7 +645,7 @@ purge_record(struct proposal *p, struct api_failure *why)
 	drop_progress(&t);
 	p->purge.purged = t.purged;
 	p->purge.unfinished = r != RESULT_OK;
-	if (r != RESULT_OK && r != STORE_BUSY && t.purged == 0 && !p->committed)
+	if (r != RESULT_OK && !is_unfinished(r) && t.purged == 0 && !p->committed)
 		return (api_fail(why, API_STREAM_GENERAL, err.text, NULL));
 	return (0);
 }

@@ -172,7 +172,7 @@ make_room(struct source *s, struct err *err)
 {
 	enum result result = restore_ready(s->loader.restore, err);
 
-	while (result == STORE_BUSY && (result = store_checkpoint(s->im->store, err)) == RESULT_OK)
+	while (is_unfinished(result) && (result = store_checkpoint(s->im->store, err)) == RESULT_OK)
 		result = restore_ready(s->loader.restore, err);
 	return (result == RESULT_OK ? 0 : -1);
 }
@@ -412,7 +412,7 @@ load(struct source *s, const char *folder, struct err *err)
 	    import_each(import_path(path, folder, "batches"), visit_batch, s, err) != 0 ||
 	    loader_complete(&s->loader, err) != 0)
 		return (-1);
-	while ((result = restore_end(&s->loader.restore, &stream, err)) == STORE_BUSY)
+	while (is_unfinished(result = restore_end(&s->loader.restore, &stream, err)))
 		if (store_checkpoint(store, err) != RESULT_OK)
 			return (-1);
 	if (result != RESULT_OK || store_wait(store, err) != RESULT_OK)

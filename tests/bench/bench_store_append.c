@@ -101,7 +101,7 @@ append_some(struct bench *b, const struct load *load, uint64_t sent, uint64_t ac
 		m = (struct store_message){ .subject = STR("bench.subject"), .time = 1,
 			.payload = { .p = bench_payload, .n = load->bytes } };
 		r = stream_append(b->streams[(sent + n) % b->count], &m, &err);
-		if (r == STORE_BUSY)
+		if (is_unfinished(r))
 			break;
 		if (r != RESULT_OK)
 			errx(1, "%s", err.text);
@@ -366,7 +366,7 @@ files_go(struct bench *b)
 
 	do
 		r = stream_purge_all(b->streams[0], &purged, &err);
-	while (r == STORE_BUSY && store_checkpoint(b->store, &err) == RESULT_OK);
+	while (is_unfinished(r) && store_checkpoint(b->store, &err) == RESULT_OK);
 	checked(r, &err);
 	checked(store_checkpoint(b->store, &err), &err);
 }

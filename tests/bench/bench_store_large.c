@@ -90,14 +90,14 @@ bench_build(uint64_t messages, uint64_t subjects, enum bench_stop stop)
 			STR("rare") : subject_of(i * 7919 % subjects, text),
 			.payload = { .p = bench_payload, .n = 128 } };
 		r = stream_append(b.streams[0], &m, &err);
-		if (r != RESULT_OK && r != STORE_BUSY)
+		if (r != RESULT_OK && !is_unfinished(r))
 			errx(1, "%s", err.text);
 		i += r == RESULT_OK;
 		if (r == RESULT_OK && i % 1000 != 0)
 			continue;
 		store_submit(b.store);
 		store_turn(b.store, mono_now());
-		if (r == STORE_BUSY)
+		if (is_unfinished(r))
 			usleep(200);
 		if (i % LOOK_EACH == 0)
 			look(&most);
@@ -308,14 +308,14 @@ remove_some(struct bench *b, double *most)
 
 	for (uint64_t seq = 1; seq <= REMOVED_OF;) {
 		r = seq % 3 == 0 ? RESULT_NONE : stream_remove(s, seq, &err);
-		if (r != RESULT_OK && r != STORE_BUSY && r != RESULT_NONE)
+		if (r != RESULT_OK && !is_unfinished(r) && r != RESULT_NONE)
 			errx(1, "%s", err.text);
-		seq += r != STORE_BUSY;
-		if (r != STORE_BUSY && seq % 1000 != 0)
+		seq += !is_unfinished(r);
+		if (!is_unfinished(r) && seq % 1000 != 0)
 			continue;
 		store_submit(b->store);
 		store_turn(b->store, mono_now());
-		if (r == STORE_BUSY)
+		if (is_unfinished(r))
 			usleep(200);
 		if (seq % LOOK_EACH == 0)
 			look(most);
@@ -364,7 +364,7 @@ bench_empty(unsigned count)
 		snprintf(name, sizeof(name), "s%u", i);
 		c.name = str_of(name);
 		r = stream_create(b.store, &c, &s, &err);
-		if (r != RESULT_OK && r != STORE_BUSY)
+		if (r != RESULT_OK && !is_unfinished(r))
 			errx(1, "%s", err.text);
 		i += r == RESULT_OK;
 		store_submit(b.store);

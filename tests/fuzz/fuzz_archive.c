@@ -138,7 +138,7 @@ show_and_read(struct store *store, struct loader *l)
 	uint64_t count = 0;
 	struct stream *s;
 
-	while ((result = restore_end(&l->restore, &s, NULL)) == STORE_BUSY)
+	while (is_unfinished(result = restore_end(&l->restore, &s, NULL)))
 		require(store_checkpoint(store, NULL) == RESULT_OK);
 	require(result == RESULT_OK);
 	all = stream_filter_new(s, NULL, 0);

@@ -147,7 +147,7 @@ again(struct store *store, struct stream *s)
 	while (snapshot_read(x, piece, sizeof(piece), &n, NULL) == RESULT_OK && n > 0)
 		must(restore_write(r, piece, n, &taken, NULL) == RESULT_OK && taken == n);
 	snapshot_end(x);
-	while (restore_end(&r, &copy, NULL) == STORE_BUSY)
+	while (is_unfinished(restore_end(&r, &copy, NULL)))
 		must(store_checkpoint(store, NULL) == RESULT_OK);
 	must(r == NULL);
 	stream_state(s, &st);
@@ -187,7 +187,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	must(restore_begin(store, &c, &r, NULL) == RESULT_OK);
 	result = restore_write(r, o.bytes, o.n, &taken, NULL);
 	must(taken <= o.n);
-	while (result == RESULT_OK && (result = restore_end(&r, &s, NULL)) == STORE_BUSY)
+	while (result == RESULT_OK && is_unfinished(result = restore_end(&r, &s, NULL)))
 		result = store_checkpoint(store, NULL);
 	if (result == RESULT_OK)
 		again(store, s);

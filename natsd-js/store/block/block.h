@@ -371,7 +371,7 @@ block_know(struct block *b, struct err *err)
 	return (block_is_known(b) ? RESULT_OK : block_learn(b, err));
 }
 
-/* block_know_in_time - for a caller that can do without.  STORE_BUSY: the disk has not answered in time. */
+/* block_know_in_time - for a caller that can do without.  WAIT_READ: the disk has not answered in time. */
 enum result block_know_in_time(struct block *);
 
 enum result block_steps(struct block *, struct err *);

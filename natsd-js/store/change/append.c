@@ -158,7 +158,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 
 	if (!s->store->commit->room_promised && large_waits(s->store)) {
 		err_set(err, "large records are on their way");
-		return (STORE_BUSY);
+		return (WAIT_ROOM);
 	}
 	p = store_begin(s, LARGE_PAYLOAD + (id ? STREAM_IDS_ROOM : 0), !promised, &result, err);
 	if (p == NULL)
@@ -206,7 +206,7 @@ wait_for_folder(struct stream *s, struct err *err)
 	s->store->cut_wanted = true;
 	stream_touch(s);
 	err_set(err, "the stream waits for its first checkpoint");
-	return (STORE_BUSY);
+	return (WAIT_ROOM);
 }
 
 static enum result

@@ -485,9 +485,9 @@ stream_expire_at(struct stream *s, int64_t now,
 	result = s->removal->max_age > 0 ? expire_by_age(&x) : RESULT_OK;
 	if (result == RESULT_OK && !s->removal->ttl_ignored)
 		result = expire_by_ttl(&x);
-	if (result != STORE_BUSY)
+	if (!is_unfinished(result))
 		expiry_forget(s);
-	expires_again(s, result == STORE_BUSY ? now : now + SPACING_NS);
+	expires_again(s, is_unfinished(result) ? now : now + SPACING_NS);
 	return (result);
 }
 

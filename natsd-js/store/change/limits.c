@@ -250,7 +250,7 @@ stream_enforce(struct stream *s, const struct stream_limits *l, const struct str
 	if (subject == NULL && result == RESULT_OK && !s->sums->doubtful)
 		s->removal->limit_missed = false;
 	/* Until now it remembered that the subjects were done. */
-	if (subject == NULL && result != STORE_BUSY)
+	if (subject == NULL && !is_unfinished(result))
 		over_forget(s);
 	return (result);
 }

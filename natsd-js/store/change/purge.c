@@ -85,7 +85,7 @@ stream_purge_filter(struct stream *s, struct str filter, uint64_t seq, uint64_t 
 	if (result == RESULT_OK && matching.messages > keep)
 		result = purge_slice(p, seq == 0 ? UINT64_MAX : seq, matching.messages - keep, purged,
 		    err);
-	if (result != STORE_BUSY)
+	if (!is_unfinished(result))
 		purge_forget(s);
 	return (result);
 }

@@ -232,7 +232,7 @@ stream_apply_advance(struct stream *s, uint64_t last)
 	if (reserve(s) != 0)
 		return (-1);
 	/* A small gap becomes part of the block that goes on behind it. */
-	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || (known = block_know_in_time(b)) == STORE_BUSY) {
+	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || is_unfinished(known = block_know_in_time(b))) {
 		if (b != NULL)
 			b->sealed = b->changed = true;
 		removed_add(s, s->last_seq + 1, last);
@@ -665,5 +665,5 @@ stream_purge_keep(struct stream *s, uint64_t keep, uint64_t *purged, struct err 
 	if (result != RESULT_OK || s->messages <= keep)
 		return (result);
 	err_set(err, "more is left to remove");
-	return (STORE_BUSY);
+	return (RESULT_AGAIN);
 }

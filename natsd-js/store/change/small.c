@@ -373,7 +373,7 @@ list_key(void *arg, struct tree_node *node)
 	if (m->key.n < x->prefix.n || !str_eq((struct str){ m->key.p, x->prefix.n }, x->prefix))
 		return (false);
 	if (x->cursor != NULL && slice_is_over(x->began)) {
-		x->result = STORE_BUSY;
+		x->result = RESULT_AGAIN;
 		return (false);
 	}
 	if (x->cursor != NULL && m->key.n <= SMALL_KEY_MAX) {

@@ -40,7 +40,7 @@ record_begin(struct stream *s, size_t n, enum result *result, struct err *err)
 	uint8_t *p;
 
 	stream_before_change(s);
-	*result = STORE_BUSY;
+	*result = WAIT_ROOM;
 	/* Also while checkpoints fail: one can only begin when the journal takes what was put before it. */
 	if (stream_must_wait(s)) {
 		err_set(err, "the journal waits for a checkpoint");

@@ -54,7 +54,7 @@ store_is_dirty(const struct store *store)
 
 /* room.c */
 /* stream_must_wait - a soft limit refuses the next change.
- * store_slice_step - counts one step of a bulk removal; STORE_BUSY: its slice is over. */
+ * store_slice_step - counts one step of a bulk removal; RESULT_AGAIN: its slice is over. */
 #define SLICE_STEPS 4096u
 size_t store_record_max(const struct store *); /* a larger message cannot go through the journal */
 bool stream_must_wait(struct stream *);

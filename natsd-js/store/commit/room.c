@@ -168,5 +168,5 @@ store_slice_step(struct store *store, unsigned *steps, struct err *err)
 	    (*steps <= SLICE_REMOVALS_ROOM || (*steps <= SLICE_STEPS && has_room(store, 0))))
 		return (RESULT_OK);
 	err_set(err, "more is left to remove");
-	return (STORE_BUSY);
+	return (RESULT_AGAIN);
 }

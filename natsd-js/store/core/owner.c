@@ -48,7 +48,7 @@ enum result
 store_unfinished(struct err *err)
 {
 	err_set(err, "more is left to do");
-	return (STORE_BUSY);
+	return (RESULT_AGAIN);
 }
 
 const struct doorbell *

@@ -170,7 +170,7 @@ void store_report_fault(struct store *, const char *what, const char *why);
 enum result store_no_memory(struct err *);
 
 /* slice_is_over - for a call that began when steps_taken() was `began`; each gets a few dozen steps.
- * store_unfinished - STORE_BUSY, with that reason. */
+ * store_unfinished - RESULT_AGAIN, with that reason. */
 #define SLICE_LEAST 64u
 static inline bool
 slice_is_over(uint64_t began)

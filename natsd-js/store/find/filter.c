@@ -165,9 +165,9 @@ filter_end(struct stream_filter *f, enum result result, struct err *err)
 		leave_listing(f);
 	} else if (enter_listing(f) != 0) {
 		forget(f);
-		return (result == STORE_BUSY ? store_no_memory(err) : result);
+		return (is_unfinished(result) ? store_no_memory(err) : result);
 	}
-	return (result == STORE_BUSY ? store_unfinished(err) : result);
+	return (result == RESULT_AGAIN ? store_unfinished(err) : result);
 }
 
 /* It keeps what the list has cost, so the next one is made only after as much reading. */

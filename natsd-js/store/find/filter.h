@@ -1,7 +1,7 @@
 /*
  * A filter, and what it remembers between calls.
  *
- * A call that ends with STORE_BUSY leaves its state here.  The filter is then entered in the stream's
+ * A call that ends with RESULT_AGAIN leaves its state here.  The filter is then entered in the stream's
  * `listing`, and every change of a matching subject updates that state, so the next call goes on with
  * facts that are still true.  Changes that are not reported one by one (purge of all, truncation, loss,
  * sums made again) increment the stream's epoch, and the filter forgets everything.
@@ -147,7 +147,7 @@ void list_add(struct list *, struct str subject);
 bool list_has(const struct list *, uint32_t hash);
 void list_clear(struct list *);
 enum result list_try(struct stream_filter *);
-/* survey_run - RESULT_OK: it is complete; RESULT_NONE: it failed, or is not worth going on; STORE_BUSY. */
+/* survey_run - RESULT_OK: it is complete; RESULT_NONE: it failed, or is not worth going on; RESULT_AGAIN. */
 void survey_begin(struct stream_filter *, uint64_t from, uint64_t allowance, bool for_tally);
 enum result survey_run(struct stream_filter *);
 void survey_free(struct stream_filter *);

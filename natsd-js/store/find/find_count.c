@@ -163,7 +163,7 @@ postings_run(struct stream_filter *f, struct block *b, struct contents *c, struc
 			return (c->bad ? RESULT_NONE : RESULT_ERROR);
 		}
 		if (slice_is_over(f->began))
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
 	p->block = 0;
 	return (RESULT_OK);
@@ -218,7 +218,7 @@ count_span(struct stream_filter *f, struct span *span, bool subtract, struct err
 		if (result == RESULT_OK)
 			result = span_step(f, span, subtract, err);
 		if (result == RESULT_OK && span->low <= span->high && slice_is_over(f->began))
-			result = STORE_BUSY;
+			result = RESULT_AGAIN;
 	}
 	return (result);
 }
@@ -332,7 +332,7 @@ run_survey(struct stream_filter *f)
 	if (f->survey == NULL || !f->survey->for_tally)
 		return (RESULT_OK);
 	result = survey_run(f);
-	if (result == STORE_BUSY)
+	if (is_unfinished(result))
 		return (result);
 	if (result == RESULT_OK)
 		take_survey(f);
@@ -348,13 +348,13 @@ find_last(struct stream_filter *f, struct err *err)
 
 	while (!t->last_exact && t->last >= t->from) {
 		if (list_try(f) != RESULT_OK)
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 		result = search_step_back(f, &t->search.candidates, &t->last, t->from, err);
 		t->last_exact = result == RESULT_OK;
 		if (result != RESULT_NONE)
 			return (result);
 		if (slice_is_over(f->began))
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
 	return (RESULT_OK);
 }
@@ -377,7 +377,7 @@ tally_run(struct stream_filter *f, uint64_t from, struct filter_state *st, struc
 		result = find_last(f, err);
 	if (result == RESULT_OK && t->n > 0)
 		result = search_next(f, &t->search, from, &first, err);
-	if (result == STORE_BUSY)
+	if (is_unfinished(result))
 		return (result);
 	t->running = false;
 	t->valid = result == RESULT_OK;

@@ -166,13 +166,13 @@ lasts_run(struct stream_filter *f, struct listing *x, struct err *err)
 			    row->sum.last < x->upto ? row->sum.last : x->upto, &seq, err);
 		answer(x, row, seq);
 		if (result == RESULT_OK && x->queue != NULL && slice_is_over(f->began))
-			result = STORE_BUSY;
+			result = RESULT_AGAIN;
 	}
 	if (x->census.failed)
 		return (store_no_memory(err));
 	if (result != RESULT_ERROR && f->epoch != f->stream->epoch)
 		return (RESULT_NONE);
-	return (result == STORE_BUSY && x->answers > x->max ? RESULT_OK : result);
+	return (is_unfinished(result) && x->answers > x->max ? RESULT_OK : result);
 }
 
 /* RESULT_NONE: it has to begin again. */
@@ -223,7 +223,7 @@ stream_lasts(struct stream_filter *f, uint64_t upto, size_t max, struct stream_l
 	for (unsigned i = 0; i < RESTARTS_MAX && result == RESULT_NONE; i++)
 		if ((result = stream_sums_ready(f->stream, err)) == RESULT_OK)
 			result = lasts_slice(f, upto, max, out, err);
-	if (result != STORE_BUSY)
+	if (!is_unfinished(result))
 		filter_rows_free(f);
 	result = filter_end(f, result == RESULT_NONE ? made_again(err) : result, err);
 	return (result == RESULT_OK && may_lack_lasts(f, upto, out, err) ? RESULT_DAMAGED : result);
@@ -267,7 +267,7 @@ sums_report(struct stream_filter *f, struct listing *x, stream_subject_fn *fn, v
 		if (sum->count > 0)
 			fn(arg, subject, &(struct filter_state){ sum->count, sum->first, sum->last });
 		if (x->queue != NULL && slice_is_over(f->began))
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
 	return (RESULT_OK);
 }
@@ -297,7 +297,7 @@ stream_subjects(struct stream_filter *f, stream_subject_fn *fn, void *arg, struc
 	for (unsigned i = 0; i < RESTARTS_MAX && result == RESULT_NONE; i++)
 		if ((result = stream_sums_ready(f->stream, err)) == RESULT_OK)
 			result = sums_slice(f, fn, arg, err);
-	if (result != STORE_BUSY)
+	if (!is_unfinished(result))
 		filter_rows_free(f);
 	return (filter_end(f, result == RESULT_NONE ? made_again(err) : result, err));
 }

@@ -205,9 +205,9 @@ survey_run(struct stream_filter *f)
 	enum result result = census_run(&v->census, began + (v->allowance - v->used), NULL);
 
 	v->used += steps_taken() - began;
-	if (result == STORE_BUSY && v->used < v->allowance && !is_crowded(f) &&
+	if (is_unfinished(result) && v->used < v->allowance && !is_crowded(f) &&
 	    (v->for_tally || f->list.state != LIST_BROAD))
-		return (STORE_BUSY);
+		return (RESULT_AGAIN);
 	f->survey_cost = result == RESULT_OK || v->used > f->survey_cost ? v->used : f->survey_cost;
 	if (result == RESULT_OK && f->list.state == LIST_NONE)
 		f->list.state = LIST_MADE;
@@ -249,8 +249,8 @@ list_try(struct stream_filter *f)
 	}
 	if (f->survey == NULL || f->survey->for_tally)
 		return (RESULT_OK);
-	if (survey_run(f) == STORE_BUSY)
-		return (STORE_BUSY);
+	if (is_unfinished(survey_run(f)))
+		return (RESULT_AGAIN);
 	survey_free(f);
 	return (RESULT_OK);
 }

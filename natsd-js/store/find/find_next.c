@@ -351,7 +351,7 @@ search_run(struct stream_filter *f, struct search *x, struct err *err)
 		return (RESULT_OK);
 	for (skip_quiet(x, last + 1); x->at <= last; skip_quiet(x, last + 1)) {
 		if (list_try(f) != RESULT_OK)
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 		if (!summed && !f->literal && f->list.state == LIST_MADE &&
 		    f->list.subjects <= LIST_FEW) {
 			summed = true;
@@ -363,7 +363,7 @@ search_run(struct stream_filter *f, struct search *x, struct err *err)
 		if (result != RESULT_NONE)
 			return (result);
 		if (x->at <= last && slice_is_over(f->began))
-			return (STORE_BUSY);
+			return (RESULT_AGAIN);
 	}
 	return (RESULT_NONE);
 }
@@ -379,7 +379,7 @@ search_next(struct stream_filter *f, struct search *x, uint64_t from, uint64_t *
 	}
 	result = search_run(f, x, err);
 	*seq = result == RESULT_OK ? x->at : 0;
-	if (result != STORE_BUSY) {
+	if (!is_unfinished(result)) {
 		x->quiet_from = 0;
 	} else if (x->quiet_from == 0) {
 		x->quiet_from = f->stream->last_seq + 1;

@@ -189,7 +189,7 @@ put_page(struct stream_filter *f, uint64_t offset, struct str behind, struct out
 			(void)tree_each(rows, (size_t)offset, put_row, &out);
 		steps_release(held);
 	}
-	if (result == STORE_BUSY || (offset < *total && limit <= *total - offset))
+	if (is_unfinished(result) || (offset < *total && limit <= *total - offset))
 		return (filter_end(f, result, err));
 	page_free(at);
 	return (result);

@@ -297,7 +297,7 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 		return (store_no_memory(err));
 	if (w->epoch != w->stream->epoch)
 		return (RESULT_NONE);
-	return (w->phase == WALK_ENDED ? RESULT_OK : STORE_BUSY);
+	return (w->phase == WALK_ENDED ? RESULT_OK : RESULT_AGAIN);
 }
 
 struct walk *

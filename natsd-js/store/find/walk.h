@@ -20,7 +20,7 @@ typedef bool walk_visit(void *arg, struct str subject, const struct sum *);
 /*
  * walk_new - the tree is borrowed and may not change; NULL for it: all subjects.  NULL: no memory.
  * walk_free - before its stream goes; NULL is fine.
- * walk_run - goes on.  RESULT_OK: it has ended.  STORE_BUSY: the slice is over, steps_taken() has reached
+ * walk_run - goes on.  RESULT_OK: it has ended.  RESULT_AGAIN: the slice is over, steps_taken() has reached
  *	`until`, or the visitor said false.  RESULT_NONE: the stream's epoch has changed, and the walk is void.
  */
 struct walk *walk_new(struct stream *, const struct filter_tree *, walk_visit *, void *arg);

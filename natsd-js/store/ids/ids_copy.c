@@ -115,7 +115,7 @@ copy_log(struct stream *s)
 	struct ids_copy *c = &ids->copy;
 
 	/* The checkpoint removes the old files, so no lookup may need them any more. */
-	if (stream_ids_load_log(s, NULL) == STORE_BUSY || bounded_reads_are_late())
+	if (is_unfinished(stream_ids_load_log(s, NULL)) || bounded_reads_are_late())
 		return (false);
 	if (c->state == COPY_NONE)
 		*c = (struct ids_copy){ .state = COPY_RUNNING, .bytes = BUF_INIT(COPY_BYTES_MAX),

@@ -59,7 +59,7 @@ stream_ids_export(struct stream *s, struct id_cursor *at, struct wr *out, struct
 		return (RESULT_OK);
 	if ((result = stream_ids_load_log(s, err)) == RESULT_OK && (result = export_parts(s, at, out, err)) == RESULT_DAMAGED)
 		stream_ids_forget(s);
-	return (result == RESULT_DAMAGED ? STORE_BUSY : result);
+	return (result == RESULT_DAMAGED ? RESULT_AGAIN : result);
 }
 
 enum result
@@ -77,5 +77,5 @@ stream_id_import(struct stream *s, struct rd *in, struct err *err)
 		stream_ids_forget(s);
 	if (result == RESULT_NONE || (result == RESULT_OK && known < e.seq))
 		return (stream_ids_record(s, &e, err));
-	return (result == RESULT_DAMAGED ? STORE_BUSY : result);
+	return (result == RESULT_DAMAGED ? RESULT_AGAIN : result);
 }

@@ -66,7 +66,7 @@ scrub(struct block *b, uint64_t from)
 		result = STORE_TRY(block_read(b, b->first + n, &r, NULL));
 		bytes += result == RESULT_OK ? r.bytes : 0;
 	}
-	if (result != STORE_BUSY)
+	if (!is_unfinished(result))
 		b->scrubbed = wall_now().ns;
 	if (result == RESULT_DAMAGED)
 		(void)block_verify(b, NULL);

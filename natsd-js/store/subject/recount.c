@@ -267,7 +267,10 @@ recount_slice(struct stream *s, struct err *err)
 {
 	if (steps_slice() == 0)
 		return (recount_await(s, err));
-	return (waits_for_checkpoint(s) ? store_unfinished(err) : count_on(s, err));
+	if (!waits_for_checkpoint(s))
+		return (count_on(s, err));
+	err_set(err, "the recount waits for a checkpoint");
+	return (WAIT_ROOM);
 }
 
 enum result

@@ -70,7 +70,7 @@ uint64_t stream_sums_count(struct stream *);
 bool stream_sum_look(struct stream *, struct str subject, struct sum *);
 /* stream_sums_answered - after lookups; RESULT_ERROR: a read is late, or the sums are not right. */
 enum result stream_sums_answered(const struct stream *, struct err *);
-/* stream_sums_ready - they are right, and none is behind; STORE_BUSY: a recount is unfinished. */
+/* stream_sums_ready - they are right, and none is behind; it is unfinished while a recount is. */
 enum result stream_sums_ready(struct stream *, struct err *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_cut(struct stream *, struct sums_job *);  /* -1: no memory */

@@ -310,7 +310,7 @@ restore_ready(struct restore *r, struct err *err)
 		return (RESULT_OK);
 	s->store->cut_wanted = true;
 	err_set(err, "the store waits for a checkpoint");
-	return (STORE_BUSY);
+	return (WAIT_ROOM);
 }
 
 /* What of p belongs to the record of which a part is here; then it is taken, too. */
@@ -362,7 +362,7 @@ restore_write(struct restore *r, const void *bytes, size_t n, size_t *taken, str
 		if (result != RESULT_OK)
 			return (result);
 	}
-	return (*taken == n && result == STORE_BUSY ? RESULT_OK : result);
+	return (*taken == n && is_unfinished(result) ? RESULT_OK : result);
 }
 
 /* ---- message by message ---- */
@@ -462,7 +462,7 @@ is_written(struct stream *s, struct err *err)
 		return (RESULT_OK);
 	s->store->cut_wanted = true;
 	err_set(err, "the stream waits for a checkpoint");
-	return (STORE_BUSY);
+	return (WAIT_ROOM);
 }
 
 /* From now on it is a stream as any other. */

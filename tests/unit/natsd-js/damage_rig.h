@@ -114,7 +114,11 @@ look(struct store *store, struct seen *seen)
 		case RESULT_DAMAGED:
 			seen->damaged++;
 			break;
-		case STORE_BUSY:
+		case RESULT_AGAIN:
+		case WAIT_ROOM:
+		case WAIT_READ:
+		case WAIT_STREAM:
+		case WAIT_PEER:
 		case RESULT_FULL:
 		case RESULT_ERROR:
 			seen->error++;

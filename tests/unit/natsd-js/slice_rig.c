@@ -68,7 +68,7 @@ slice_rig_append(struct slice_rig *r, struct store_message m)
 	enum result result;
 	struct err err;
 
-	while ((result = stream_append(r->stream, &m, &err)) == STORE_BUSY)
+	while (is_unfinished(result = stream_append(r->stream, &m, &err)))
 		slice_rig_settle(r);
 	if (result != RESULT_OK)
 		ck_abort_msg("%s", err.text);

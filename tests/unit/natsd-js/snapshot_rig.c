@@ -127,13 +127,13 @@ snap_restore(struct store *store, struct str name, const struct taken *t, size_t
 	enum result result;
 	size_t at = 0, n, taken;
 
-	while ((result = restore_begin(store, &c, r, err)) == STORE_BUSY)
+	while (is_unfinished(result = restore_begin(store, &c, r, err)))
 		snap_must(store_checkpoint(store, err), err);
 	while (result == RESULT_OK && at < t->n) {
 		n = t->n - at < piece ? t->n - at : piece;
 		result = restore_write(*r, t->bytes + at, n, &taken, err);
 		at += taken;
-		if (result == STORE_BUSY)
+		if (is_unfinished(result))
 			result = store_checkpoint(store, err);
 	}
 	return (result);
@@ -145,10 +145,10 @@ snap_finish(struct store *store, struct restore **r, struct stream **s, struct e
 	enum result result = RESULT_OK;
 
 	do {
-		if (result == STORE_BUSY && (result = store_checkpoint(store, err)) != RESULT_OK)
+		if (is_unfinished(result) && (result = store_checkpoint(store, err)) != RESULT_OK)
 			return (result);
 		result = restore_end(r, s, err);
-	} while (result == STORE_BUSY);
+	} while (is_unfinished(result));
 	return (result);
 }
 

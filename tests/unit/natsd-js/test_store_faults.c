@@ -28,7 +28,7 @@ put_at(struct store *store, struct stream *s, int64_t time)
 		.time = time };
 	enum result result = stream_append(s, &m, NULL);
 
-	if (result == STORE_BUSY) {
+	if (is_unfinished(result)) {
 		rig_checkpoint(store);
 		result = stream_append(s, &m, NULL);
 	}

@@ -63,8 +63,8 @@ fill(struct full *x)
 	for (unsigned i = 0; result != RESULT_FULL; i++) {
 		ck_assert_uint_lt(i, 1000000);
 		result = append(x);
-		ck_assert(result == RESULT_OK || result == STORE_BUSY || result == RESULT_FULL);
-		if (i % 8 == 0 || result == STORE_BUSY)
+		ck_assert(result == RESULT_OK || is_unfinished(result) || result == RESULT_FULL);
+		if (i % 8 == 0 || is_unfinished(result))
 			turns(x, 1);
 	}
 }

@@ -404,12 +404,12 @@ expect_known(struct stream *s, uint64_t count, uint64_t upto)
 static void
 load_in_turns(struct store *store, struct stream *s)
 {
-	enum result result = STORE_BUSY;
+	enum result result = RESULT_AGAIN;
 	uint64_t seq;
 
-	for (uint64_t k = 0; k < 20000; k += result == STORE_BUSY ? 0 : 7) {
+	for (uint64_t k = 0; k < 20000; k += is_unfinished(result) ? 0 : 7) {
 		steps_begin_turn(STEPS_SLICE_MIN);
-		result = stream_should_pause(s) ? STORE_BUSY : stream_id(s, id_of(k), 1, &seq, NULL);
+		result = stream_should_pause(s) ? RESULT_AGAIN : stream_id(s, id_of(k), 1, &seq, NULL);
 		steps_end_turn();
 		ck_assert_uint_le(store->ids->bytes, id_cache / 2 * 3 + 2 * sizeof(struct id_entry) * IDS_RECORD_MAX);
 		small_turn(store);
@@ -527,7 +527,7 @@ START_TEST(the_log_is_read_in_slices)
 		steps_begin_turn(STEPS_SLICE_MIN);
 		result = stream_id(s, id_of(count - 1), 1, &seq, NULL);
 		steps_end_turn();
-	} while (result == STORE_BUSY && ++turns < 100);
+	} while (is_unfinished(result) && ++turns < 100);
 	/* After a change of key the next checkpoint reads all of it, to write it again. */
 	ck_assert_uint_gt(turns, store_coding_changes() ? 0 : 5);
 	ck_assert(result == RESULT_OK && seq == count);

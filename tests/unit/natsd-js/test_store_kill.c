@@ -239,9 +239,9 @@ do_step(struct store *store, unsigned i)
 			    .n = (size_t)snprintf(text, sizeof(text), "%u", i) }, NULL);
 		else
 			result = stream_append(s, &m, NULL);
-		if (result == STORE_BUSY)
+		if (is_unfinished(result))
 			(void)store_wait(store, NULL);
-	} while (result == STORE_BUSY);
+	} while (is_unfinished(result));
 	if (result != RESULT_OK || store_wait(store, NULL) != RESULT_OK)
 		_exit(3);
 }

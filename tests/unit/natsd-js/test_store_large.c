@@ -226,7 +226,7 @@ START_TEST(larger_than_the_journal)
 	struct stream *s;
 
 	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);
-	ck_assert(put(s, 1, 3u << 20) == STORE_BUSY); /* there is no folder */
+	ck_assert(is_unfinished(put(s, 1, 3u << 20))); /* there is no folder */
 	wait(store);
 	ck_assert(store_wants_checkpoint(store));
 	checkpoint(store);

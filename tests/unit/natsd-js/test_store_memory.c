@@ -90,10 +90,10 @@ clock_now(void)
 static void
 turn(struct store *store, enum result r, const char *what)
 {
-	ck_assert_msg(r == RESULT_OK || r == STORE_BUSY || r == RESULT_NONE, "%s: %d", what, r);
+	ck_assert_msg(r == RESULT_OK || is_unfinished(r) || r == RESULT_NONE, "%s: %d", what, r);
 	store_submit(store);
 	store_turn(store, clock_now());
-	if (r == STORE_BUSY)
+	if (is_unfinished(r))
 		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	look(what);
 }
@@ -121,8 +121,8 @@ thin_out(struct store *store, struct stream *s)
 	for (unsigned seq = 1; seq <= MESSAGES / 2;) {
 		enum result r = seq % 4 == 0 ? RESULT_OK : stream_remove(s, seq, NULL);
 
-		seq += r != STORE_BUSY;
-		if (r == STORE_BUSY || seq % 500 == 0)
+		seq += !is_unfinished(r);
+		if (is_unfinished(r) || seq % 500 == 0)
 			turn(store, r, "remove");
 	}
 	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);

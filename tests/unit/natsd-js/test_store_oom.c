@@ -132,7 +132,7 @@ copy(struct store *store, struct stream *s)
 	while (result == RESULT_OK && (result = snapshot_read(x, piece, sizeof(piece), &n, NULL)) ==
 	    RESULT_OK && n > 0)
 		result = restore_write(r, piece, n, &taken, NULL);
-	if (result == RESULT_OK && restore_end(&r, &there, NULL) == STORE_BUSY &&
+	if (result == RESULT_OK && is_unfinished(restore_end(&r, &there, NULL)) &&
 	    store_checkpoint(store, NULL) == RESULT_OK &&
 	    store_checkpoint(store, NULL) == RESULT_OK)
 		(void)restore_end(&r, &there, NULL);

@@ -118,7 +118,7 @@ remove_one(struct store *store, uint64_t seq)
 {
 	struct err err;
 
-	while (stream_remove(the_stream(store), seq, &err) == STORE_BUSY)
+	while (is_unfinished(stream_remove(the_stream(store), seq, &err)))
 		must(store_checkpoint(store, &err), &err);
 }
 

@@ -136,7 +136,7 @@ START_TEST(a_count_waits_for_the_recount)
 	do {
 		IN_TURN(result, stream_filtered(f, 0, &found, NULL));
 		calls++;
-	} while (result == STORE_BUSY);
+	} while (is_unfinished(result));
 	ck_assert_uint_gt(calls, 50);
 	ck_assert_uint_eq(found.messages, counts[17]);
 	stream_filter_free(f);
@@ -161,9 +161,9 @@ START_TEST(a_lookup_counts_nothing_itself)
 
 	reopen_without_sums((enum sums_place)_i);
 	before = steps_taken();
-	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_BUSY);
+	ck_assert(is_unfinished(last_in_turn(STR("k.17"), &m)));
 	ck_assert_uint_lt(steps_taken() - before, STEPS_SLICE_MIN);
-	for (unsigned turns = 0; (result = last_in_turn(STR("k.17"), &m)) == STORE_BUSY; turns++) {
+	for (unsigned turns = 0; is_unfinished(result = last_in_turn(STR("k.17"), &m)); turns++) {
 		turn();
 		ck_assert_uint_lt(turns, 50000);
 	}
@@ -180,7 +180,7 @@ START_TEST(a_sum_that_leads_elsewhere_causes_one_recount)
 
 	reopen_without_sums(SUMS_IN_MEMORY);
 	stream_sum(rig.stream, STR("k.17"))->last++;
-	ck_assert(last_in_turn(STR("k.17"), &m) == STORE_BUSY);
+	ck_assert(is_unfinished(last_in_turn(STR("k.17"), &m)));
 	ck_assert(stream_last(rig.stream, STR("k.17"), UINT64_MAX, &m, NULL) == RESULT_OK);
 	ck_assert_uint_eq(m.seq, 3 * SUBJECTS + 17);
 	stream_sum(rig.stream, STR("k.17"))->last++;
@@ -299,7 +299,7 @@ append_within(const struct stream_limits *limits)
 	do {
 		IN_TURN(result, STORE_TRY(stream_enforce(rig.stream, limits, &subject, NULL)));
 		turn();
-	} while (result == STORE_BUSY);
+	} while (is_unfinished(result));
 	ck_assert(result == RESULT_OK);
 }
 
@@ -501,7 +501,7 @@ START_TEST(a_bulk_removal_is_sliced_by_bytes)
 		IN_TURN(result, _i == 0 ? stream_purge_keep(rig.stream, 10, &purged, NULL) :
 		    stream_truncate(rig.stream, 10, NULL));
 		ck_assert_uint_lt(++calls, 100);
-	} while (result == STORE_BUSY);
+	} while (is_unfinished(result));
 	ck_assert_uint_ge(calls, 10);
 	ck_assert_uint_eq(stream_messages(rig.stream), 10);
 	slice_rig_end(&rig);

@@ -289,7 +289,7 @@ START_TEST(bulk_removals_work_in_slices)
 		result = remove_slice(s, _i);
 		ck_assert_uint_lt(stream_messages(s), before);
 		ck_assert_uint_le(before - stream_messages(s), MANY / 4);
-	} while (result == STORE_BUSY);
+	} while (is_unfinished(result));
 	ck_assert(result == RESULT_OK);
 	ck_assert_uint_eq(stream_messages(s), left[_i]);
 	store_abandon(store);

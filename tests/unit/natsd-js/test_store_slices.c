@@ -87,7 +87,7 @@ begin(int place, unsigned messages)
 static void
 remove_near(uint64_t seq)
 {
-	while (seq > 0 && seq <= last && stream_remove(rig.stream, seq, NULL) == STORE_BUSY)
+	while (seq > 0 && seq <= last && is_unfinished(stream_remove(rig.stream, seq, NULL)))
 		slice_rig_settle(&rig);
 }
 
@@ -119,7 +119,7 @@ disturb(bool rare)
 static bool
 again(enum result result, unsigned *turns)
 {
-	if (result != STORE_BUSY)
+	if (!is_unfinished(result))
 		return (false);
 	if (++*turns == TURNS_MAX)
 		ck_abort_msg("it does not end");
@@ -193,7 +193,7 @@ next_slice(const struct question *q, uint64_t from)
 	enum result result;
 
 	IN_TURN(result, stream_next(q->filter, from, &m, NULL));
-	if (result == STORE_BUSY)
+	if (is_unfinished(result))
 		return (true);
 	ck_assert(result == RESULT_OK || result == RESULT_NONE);
 	ck_assert_uint_eq(m.seq, expected(q, from).first_seq);
@@ -236,7 +236,7 @@ START_TEST(counts_and_searches_are_exact)
 		ask(&q);
 		for (unsigned i = 0; i < 5; i++) {
 			from = check_count(&q, from);
-			while (again(next_slice(&q, from) ? STORE_BUSY : RESULT_OK, &turns))
+			while (again(next_slice(&q, from) ? RESULT_AGAIN : RESULT_OK, &turns))
 				;
 			for (unsigned k = seed_below(&seed, 40); k > 0; k--)
 				disturb(true);
@@ -341,7 +341,7 @@ START_TEST(writers_do_not_keep_an_answer_away)
 	begin(SUMS_IN_MEMORY, 3000);
 	f = stream_filter_new(rig.stream, &STR("*.*.*.none"), 1);
 	for (int count = 0; count < 2; count++) {
-		for (turns = 0, result = STORE_BUSY; result == STORE_BUSY; turns++) {
+		for (turns = 0, result = RESULT_AGAIN; is_unfinished(result); turns++) {
 			for (unsigned i = 0; i < 150; i++)
 				(void)slice_rig_append(&rig, (struct store_message){ .subject = STR("s.0.0") });
 			IN_TURN(result, count ? stream_filtered(f, 9, &st, NULL) : stream_next(f, 1, &m, NULL));
@@ -366,9 +366,9 @@ START_TEST(a_digest_is_that_of_its_end)
 		if (turns % 8 == 7 && turns < 40)
 			remove_near(100 + turns);
 		IN_TURN(result, stream_digest(rig.stream, 5, 900, &sliced, NULL));
-		if (result == STORE_BUSY)
+		if (is_unfinished(result))
 			IN_TURN(whole, stream_digest(rig.stream, 7, 2000, &whole, NULL));
-	} while (result == STORE_BUSY && ++turns < TURNS_MAX);
+	} while (is_unfinished(result) && ++turns < TURNS_MAX);
 	ck_assert_uint_gt(turns, 3);
 	ck_assert(stream_digest(rig.stream, 5, 900, &whole, NULL) == RESULT_OK);
 	ck_assert_uint_eq(sliced, whole);
@@ -429,7 +429,7 @@ START_TEST(bulk_removals_take_turns)
 			slice_rig_settle(&rig);
 		IN_TURN(result, bulk_slice(what));
 		(void)store_wait(rig.store, NULL);
-	} while (result == STORE_BUSY && ++turns < TURNS_MAX);
+	} while (is_unfinished(result) && ++turns < TURNS_MAX);
 	ck_assert(result == RESULT_OK);
 	ck_assert_uint_gt(turns, 20);
 	slice_rig_reopen(&rig);
@@ -546,7 +546,7 @@ START_TEST(keys_are_listed_in_order)
 	}
 	do
 		IN_TURN(result, stream_keys_from(rig.stream, STR("b/"), &cursor, see_key, &next));
-	while (result == STORE_BUSY && ++turns < TURNS_MAX);
+	while (is_unfinished(result) && ++turns < TURNS_MAX);
 	ck_assert_uint_gt(turns, 5);
 	ck_assert_uint_eq(next, 2000);
 	slice_rig_end(&rig);

@@ -396,7 +396,7 @@ START_TEST(memory_is_bounded)
 	while (snapshot_read(snap, piece, sizeof(piece), &n, &err) == RESULT_OK && n > 0) {
 		for (size_t at = 0; at < n; at += taken) {
 			result = restore_write(r, piece + at, n - at, &taken, &err);
-			if (result == STORE_BUSY)
+			if (is_unfinished(result))
 				result = store_checkpoint(store, &err);
 			snap_must(result, &err);
 		}

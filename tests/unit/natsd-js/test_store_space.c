@@ -318,7 +318,7 @@ END_TEST
 
 START_TEST(a_filtered_purge_of_large_messages_keeps_to_its_slices)
 {
-	enum result result = STORE_BUSY;
+	enum result result = RESULT_AGAIN;
 	uint64_t purged;
 
 	configure(4u << 20);
@@ -326,7 +326,7 @@ START_TEST(a_filtered_purge_of_large_messages_keeps_to_its_slices)
 	for (unsigned i = 0; i < 64; i++)
 		overwrite(i / 60, sizeof(payload), &(uint64_t){ 0 });
 	pass_seconds(3);
-	while (result == STORE_BUSY) {
+	while (is_unfinished(result)) {
 		steps_begin_turn(STEPS_SLICE_MIN);
 		result = stream_purge_filter(stream, STR("k.0"), 0, 0, &purged, NULL);
 		steps_end_turn();

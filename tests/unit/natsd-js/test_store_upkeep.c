@@ -197,7 +197,7 @@ START_TEST(a_long_listing_works_in_slices)
 	add_keys(11000, count);
 	f = stream_filter_new(rig_find(store, "S"), &STR("k.>"), 1);
 	steps_begin_turn(STEPS_SLICE);
-	while (stream_subjects_page(f, 5000, 10000, is_next_key, &next, &total, NULL) == STORE_BUSY) {
+	while (is_unfinished(stream_subjects_page(f, 5000, 10000, is_next_key, &next, &total, NULL))) {
 		steps_begin_turn(STEPS_SLICE);
 		if (++slices == 2)
 			rig_checkpoint(store);
