@@ -44,6 +44,7 @@ end_loading(struct js_account *a)
 	fifo_free(&a->loading->names);
 	free(a->loading);
 	a->loading = NULL;
+	js_signal(a->js, WAIT_STREAM);
 }
 
 static struct loading *

@@ -105,6 +105,15 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	return (rc);
 }
 
+static void
+on_slow_read(void *arg)
+{
+	struct jetstream *js = arg;
+
+	js_signal(js, WAIT_READ);
+	doorbell_ring(hub_bell(js->hub));
+}
+
 struct jetstream *
 jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct err *err)
 {
@@ -122,6 +131,7 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 	if (storage->files != NULL && open_files(js, storage, err) != 0) {
 		disk_free(storage->memory);
 	} else if (open_memory(js, storage, err) == 0) {
+		bounded_reads_notify(on_slow_read, js);
 		parallel_start(js);
 		repeats_load(js);
 		read_clocks(js);
@@ -144,6 +154,7 @@ jetstream_close(struct jetstream *js, bool shutdown)
 	struct js_stream *s;
 
 	read_clocks(js);
+	bounded_reads_notify(NULL, NULL);
 	parallel_stop(js);
 	js->announced = false; /* the front keeps the subscriptions for the next natsd-js */
 	if (shutdown)
@@ -180,6 +191,7 @@ void
 jetstream_configured(struct jetstream *js)
 {
 	read_clocks(js);
+	js_signal(js, WAIT_PEER);
 	js_accounts_configure(js);
 	if (js->cluster != NULL)
 		meta_configure(js->cluster);
@@ -215,6 +227,7 @@ void
 jetstream_account(struct jetstream *js, const struct frame_account *f)
 {
 	read_clocks(js);
+	js_signal(js, WAIT_PEER);
 	parallel_settle(js);
 	if (f->what == FRAME_ACCOUNT_CHANGED)
 		js_account_update(js, f->account);
@@ -235,6 +248,7 @@ jetstream_heard(struct jetstream *js, const struct frame_heard *f)
 {
 	if (js->clocks_stale)
 		read_clocks(js);
+	js_signal(js, WAIT_PEER);
 	parallel_settle(js);
 	STEPS_UNIT(watch_report(js, f));
 }
@@ -244,6 +258,7 @@ jetstream_group(struct jetstream *js, const struct frame_group *f)
 {
 	if (js->clocks_stale)
 		read_clocks(js);
+	js_signal(js, WAIT_PEER);
 	if (js->cluster != NULL)
 		cluster_take_frame(js->cluster, f);
 	blame_nobody();
@@ -297,6 +312,16 @@ find_expiries(struct lane *l, int64_t now)
 	store_due(l->store, (struct mono){ now }, on_expiry, NULL);
 }
 
+static void
+wake_waiters(struct jetstream *js, struct lane **lanes, unsigned events)
+{
+	if (js->events != 0)
+		events |= atomic_exchange(&js->events, 0);
+	steps_begin_slice();
+	for (; *lanes != NULL; lanes++)
+		lane_wake(*lanes, events, js->now);
+}
+
 /* Each phase has a slice of its own, so that none starves another. */
 int
 jetstream_turn(struct jetstream *js)
@@ -304,10 +329,13 @@ jetstream_turn(struct jetstream *js)
 	/* Memory first: a read that it answered must not run again behind a later write to a file. */
 	struct lane *lanes[] = { js->lanes[STORAGE_MEMORY], js->lanes[STORAGE_FILE], NULL }, **l;
 	int64_t due = TIMER_NEVER;
+	unsigned events = 0;
 
 	read_clocks(js);
 	js->turns++;
 	blame_alive(js->now);
+	if (js->events != 0)
+		wake_waiters(js, lanes, 0);
 	steps_begin_slice();
 	parallel_turn(js);
 	repeats_expire(js, js->now);
@@ -320,8 +348,11 @@ jetstream_turn(struct jetstream *js)
 	}
 	for (l = lanes; *l != NULL; l++) {
 		lane_commit(*l, js->now);
-		due = earlier_of(due, lane_due(*l, js->now));
+		events |= lane_events(*l);
 	}
+	wake_waiters(js, lanes, events);
+	for (l = lanes; *l != NULL; l++)
+		due = earlier_of(due, lane_due(*l, js->now));
 	due = earlier_of(due, requests_due(js));
 	js->clocks_stale = true;
 	if (bounded_reads_are_stuck()) /* the work that waits for it would spin */

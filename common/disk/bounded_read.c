@@ -33,6 +33,8 @@ struct reader {
 	enum { READER_IDLE, READER_ASKED, READER_READING, READER_DONE } state;
 	atomic_bool stuck; /* the caller has left, so the reader discards the call */
 	struct call call;
+	void (*notify)(void *);
+	void *notify_arg;
 };
 
 #define READER_INIT                                                                                \
@@ -61,7 +63,8 @@ run_asked(struct reader *r)
 		pthread_mutex_lock(&r->lock);
 	}
 	r->state = r->stuck ? READER_IDLE : READER_DONE;
-	r->stuck = false;
+	if (atomic_exchange(&r->stuck, false) && r->notify != NULL)
+		r->notify(r->notify_arg);
 	pthread_cond_signal(&r->answered);
 }
 
@@ -345,6 +348,15 @@ void
 bounded_reads_give_up(void)
 {
 	timed_out = true;
+}
+
+void
+bounded_reads_notify(void (*notify)(void *), void *arg)
+{
+	pthread_mutex_lock(&reader.lock);
+	reader.notify = notify;
+	reader.notify_arg = arg;
+	pthread_mutex_unlock(&reader.lock);
 }
 
 /* After `false`, closing a descriptor is ordered behind the abandoned call that used it. */

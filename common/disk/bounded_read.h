@@ -31,7 +31,9 @@ bool bounded_reads_are_late(void);
 /* bounded_reads_give_up - within a pair: as if a read had timed out, for data that is not available yet. */
 void bounded_reads_give_up(void);
 
+/* bounded_reads_notify - the reader's thread calls this function whenever it is no longer stuck.  NULL: none. */
 bool bounded_reads_are_stuck(void);
+void bounded_reads_notify(void (*)(void *), void *arg);
 
 /* As pread(2), openat(2) and pthread_mutex_lock(3), which they are outside a pair; -1 with errno.  An open that
  * creates is never bounded.  bounded_lock is for a mutex that another thread may hold while it waits for the disk. */

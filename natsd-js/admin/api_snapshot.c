@@ -215,7 +215,7 @@ static void
 thaw(struct collection *x, struct js_stream *s)
 {
 	if (x->check.frozen && s != NULL && s->id == x->check.stream_id && s->frozen > 0)
-		s->frozen--;
+		js_stream_thaw(s);
 	x->check.frozen = false;
 }
 

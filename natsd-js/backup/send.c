@@ -100,7 +100,7 @@ end_saving(struct sender *x)
 	struct js_stream *s = frozen_stream(x);
 
 	if (s != NULL)
-		s->frozen--;
+		js_stream_thaw(s);
 	x->frozen = false;
 	timer_stop(&js_memory_lane(x->t.account->js)->background, &x->saving_timer);
 	backup_saving_free(&x->saving);

@@ -34,6 +34,7 @@ visit_next(struct visits *all, struct visit *v)
 		return;
 	}
 	dequeue(all, v);
+	js_signal(stream->cluster->js, WAIT_PEER);
 	if (v->again)
 		enqueue(all, v, stream);
 }

@@ -497,6 +497,7 @@ finish(struct asset *a)
 		a->retry_at = 0;
 	a->marked = 0;
 	asset_set_removed(a, false);
+	js_signal(a->cluster->js, WAIT_PEER);
 	if (a->proposal != 0 && !asset_is_in_flight(a)) {
 		assignment_free(a->proposed);
 		a->proposed = NULL;

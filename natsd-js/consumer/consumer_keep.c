@@ -433,6 +433,7 @@ consumer_abandon_rewrite(struct js_consumer *c)
 	deliveries_free(&c->rewrite->replaced);
 	free(c->rewrite);
 	c->rewrite = NULL;
+	js_signal(c->js, WAIT_STREAM);
 }
 
 void

@@ -176,6 +176,7 @@ drop_oldest(struct news *n, size_t count)
 	}
 	buf_drop_front(&n->list, count * sizeof(struct stream_change *));
 	n->stream->news_full = count_of(n) >= NEWS_MAX;
+	js_signal(n->stream->js, WAIT_STREAM);
 }
 
 /* false: call again. */

@@ -200,6 +200,19 @@ lane_fire_background(struct lane *l, int64_t now)
 }
 
 void
+lane_wake(struct lane *first, unsigned events, int64_t now)
+{
+	struct lane *l;
+
+	LANE_FOREACH(l, first) {
+		if (l->timers.waiting > 0)
+			timers_wake(&l->timers, events, now);
+		if (l->background.waiting > 0)
+			timers_wake(&l->background, events, now);
+	}
+}
+
+void
 lane_fork(struct lane *first)
 {
 	struct lane *l;
@@ -258,6 +271,9 @@ submit(struct lane *l)
 	else
 		(void)store_submit(l->store);
 	l->in_flight.number = l->open++;
+	l->in_flight.awaited |= changed || l->outbox.end > l->outbox.committed;
+	if (changed)
+		l->events |= WAIT_ROOM;
 	/* State that overflowed this commit holds the output back until the next. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
 	l->carried = false;
@@ -280,6 +296,8 @@ note_durable(struct lane *l)
 	}
 	l->durable = l->in_flight.number;
 	l->in_flight.number = 0;
+	if (l->in_flight.awaited)
+		l->events |= WAIT_ROOM;
 }
 
 /* A checkpoint must not see changes that have no mark yet. */
@@ -293,6 +311,7 @@ tend_stores(struct lane *first, int64_t now)
 			store_tend(l->store, (struct mono){ now });
 		else
 			store_turn(l->store, (struct mono){ now });
+		first->events |= store_events(l->store, &l->seen);
 		l->failure = store_failure(l->store);
 		l->open = first->open;
 		l->durable = first->durable;
@@ -352,6 +371,7 @@ end_commit(struct lane *l, int64_t now)
 {
 	if (carry(l, now))
 		return;
+	l->in_flight.awaited = l->submit_at == 0;
 	l->submit_at = now + STORE_TURN_NS;
 	l->in_flight.since = now;
 	submit(l);

@@ -53,6 +53,8 @@ struct lane {
 	struct timers timers; /* fired only while the commit has room */
 	struct timers background; /* long work that must not delay those; it has a slice of its own */
 
+	struct store_seen seen;
+
 	TAILQ_HEAD(, dirty) dirty;
 	size_t dirty_bytes;
 
@@ -71,7 +73,9 @@ struct lane {
 		uint64_t number; /* 0: none */
 		uint64_t outbox_end;
 		int64_t since;
+		bool awaited; /* it is not empty, or was hurried */
 	} in_flight;
+	unsigned events; /* of store/result.h, since the last lane_events() */
 	int64_t fastest_ns; /* of its recent commits */
 
 	struct outbox outbox;
@@ -155,6 +159,19 @@ lane_is_stalled(const struct lane *l, int64_t now)
 /* lane_commit - ends a turn: submits the open commit if none is in flight, and sends the output of
  * those that are durable.  Never waits. */
 void lane_commit(struct lane *, int64_t now);
+
+/* lane_events - what has happened to its commits and stores since the last call.
+ * lane_wake - passes events to the timers of all its owners. */
+static inline unsigned
+lane_events(struct lane *l)
+{
+	unsigned events = l->events;
+
+	l->events = 0;
+	return (events);
+}
+
+void lane_wake(struct lane *, unsigned events, int64_t now);
 
 /* lane_hurry - a lazy lane submits with this turn. */
 static inline void

@@ -254,6 +254,7 @@ lane_send(struct lane *l)
 			return; /* a turn follows when the front has made room */
 		KILL_POINT("js: sent");
 		outbox_release(&l->outbox, l->send_at);
+		l->events |= WAIT_ROOM;
 	}
 	l->sent = l->durable;
 }

@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/base/steps.h"
 #include "natsd-js/core/must.h"
 #include "natsd-js/core/timer.h"
 
@@ -15,15 +16,11 @@ first(const struct timers *all)
 	return (all->heap.at[0].item);
 }
 
-void
-timer_set(struct timers *all, struct timer *t, int64_t at)
+static void
+place_at(struct timers *all, struct timer *t, int64_t at)
 {
 	struct heap_entry e = { .rank = at, .item = t };
 
-	if (at == TIMER_NEVER) {
-		timer_stop(all, t);
-		return;
-	}
 	t->at = at;
 	all->heap.placed = note_place;
 	if (t->place == 0)
@@ -32,9 +29,47 @@ timer_set(struct timers *all, struct timer *t, int64_t at)
 		heap_replace(&all->heap, t->place - 1, e);
 }
 
+static void
+end_wait(struct timers *all, struct timer *t)
+{
+	struct waiters *w = &all->waiters[t->events / WAIT_ROOM];
+
+	if (t->events == 0)
+		return;
+	TAILQ_REMOVE(&w->list, t, link);
+	if (w->woken > --w->count)
+		w->woken = w->count;
+	all->waiting--;
+	t->events = 0;
+}
+
+static void
+begin_wait(struct timers *all, struct timer *t, unsigned events)
+{
+	struct waiters *w = &all->waiters[events / WAIT_ROOM];
+
+	end_wait(all, t);
+	if (w->count++ == 0)
+		TAILQ_INIT(&w->list);
+	TAILQ_INSERT_TAIL(&w->list, t, link);
+	all->waiting++;
+	t->events = (uint8_t)events;
+}
+
+void
+timer_set(struct timers *all, struct timer *t, int64_t at)
+{
+	end_wait(all, t);
+	if (at == TIMER_NEVER)
+		timer_stop(all, t);
+	else
+		place_at(all, t, at);
+}
+
 void
 timer_stop(struct timers *all, struct timer *t)
 {
+	end_wait(all, t);
 	if (t->place != 0)
 		heap_remove(&all->heap, t->place - 1);
 	t->place = 0;
@@ -43,8 +78,45 @@ timer_stop(struct timers *all, struct timer *t)
 void
 timer_advance(struct timers *all, struct timer *t, int64_t at)
 {
-	if (t->place == 0 || at < t->at)
-		timer_set(all, t, at);
+	if (at < (t->place == 0 ? TIMER_NEVER : t->at))
+		place_at(all, t, at);
+}
+
+void
+timer_resume(struct timers *all, struct timer *t, enum result r, int64_t now)
+{
+	if (r == RESULT_OK)
+		return;
+	timer_advance(all, t, now + (r == RESULT_AGAIN ? 1 : WAIT_LIMIT_NS));
+	if (r >= WAIT_ROOM && (t->events & r) == 0)
+		begin_wait(all, t, t->events | r);
+}
+
+/* At least one timer of each list becomes due, so a turn follows for the rest. */
+static void
+wake_some(struct timers *all, struct waiters *w, int64_t now)
+{
+	while (w->woken > 0) {
+		struct timer *t = TAILQ_FIRST(&w->list);
+
+		w->woken--;
+		timer_set(all, t, earlier_of(t->at, now));
+		steps_take(1);
+		if (steps_spent())
+			break;
+	}
+}
+
+void
+timers_wake(struct timers *all, unsigned events, int64_t now)
+{
+	for (unsigned set = 1; set < EVENT_SETS && all->waiting > 0; set++) {
+		struct waiters *w = &all->waiters[set];
+
+		if (events & (set * WAIT_ROOM))
+			w->woken = w->count;
+		wake_some(all, w, now);
+	}
 }
 
 int64_t

@@ -1,25 +1,43 @@
 /*
- * timer - exact timers in a binary heap.  Times are nanoseconds of the monotonic clock.
+ * timer - the scheduler: work runs at a time, or when the event happens that it waits for.
+ *
+ * Times are nanoseconds of the monotonic clock.  A timer whose work is unfinished (store/result.h) calls timer_resume().
+ * Whoever ends a reason to wait calls js_signal(), and the turn passes those events to timers_wake().  An event does
+ * not say which stream it concerns, so woken work checks again, as with a condition variable.  No wait lasts longer
+ * than WAIT_LIMIT_NS, which lets the work look at its own deadlines.
  */
 #ifndef NATSD_JS_CORE_TIMER_H
 #define NATSD_JS_CORE_TIMER_H
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/queue.h>
 
 #include "common/base/heap.h"
+#include "common/base/mono.h"
+#include "natsd-js/store/result.h"
 
 #define TIMER_NEVER INT64_MAX
+#define WAIT_LIMIT_NS (100 * NS_PER_MS)
+#define EVENT_SETS (2u * WAIT_PEER / WAIT_ROOM)
 
 struct timer { /* a member of its owner, who sets `fire` */
 	void (*fire)(struct timer *);
 	int64_t at;
 	uint32_t place; /* in the heap, from 1; 0: not set */
 	bool local;	/* it may fire while its lane is forked */
+	uint8_t events; /* any of these makes it due before its time */
+	TAILQ_ENTRY(timer) link;
 };
 
 struct timers { /* zeroed: empty */
 	struct heap heap;
+	uint32_t waiting;
+	struct waiters {
+		TAILQ_HEAD(, timer) list; /* the oldest first */
+		uint32_t count;
+		uint32_t woken; /* an event has happened for so many, and they are not due yet */
+	} waiters[EVENT_SETS];
 };
 
 /* later - at + ns, or TIMER_NEVER if that is out of range: clients choose most durations. */
@@ -51,11 +69,19 @@ earlier_of(int64_t a, int64_t b)
 	return (a < b ? a : b);
 }
 
-void timer_set(struct timers *, struct timer *, int64_t at); /* TIMER_NEVER stops it */
+void timer_set(struct timers *, struct timer *, int64_t at); /* ends a wait; TIMER_NEVER stops it */
 void timer_stop(struct timers *, struct timer *);	     /* fine when it is not set */
 
 /* timer_advance - sets it, unless it is set to an earlier time. */
 void timer_advance(struct timers *, struct timer *, int64_t at);
+
+/*
+ * timer_resume - after work that has ended with this result.  The timer fires in the next turn, or after the event,
+ *	or WAIT_LIMIT_NS after a failure.  An earlier time and other events stay in force.  RESULT_OK sets nothing.
+ * timers_wake - makes the timers due that wait for one of the events.  Those beyond the slice follow in the next calls.
+ */
+void timer_resume(struct timers *, struct timer *, enum result, int64_t now);
+void timers_wake(struct timers *, unsigned events, int64_t now);
 
 /* timers_next - when the first timer is due.  timers_fire - stops that timer and calls it. */
 int64_t timers_next(const struct timers *);

@@ -222,6 +222,8 @@ run(struct request *rq)
 		return (false);
 	if (rq->kind & REQUEST_INGEST)
 		share_count(rq);
+	if (rq->kind & REQUEST_CLUSTER)
+		js_signal(rq->js, WAIT_PEER);
 	if (!rq->adopted)
 		lane_finish(rq->lane, &rq->place);
 	request_drop_lookup(rq);

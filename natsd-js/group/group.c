@@ -383,6 +383,7 @@ apply_entry(struct group *g, uint64_t index, uint64_t term, struct str items, un
 			group_confirm_own(g);
 		g->next_is_own = false;
 		g->applied.items++;
+		js_signal(g->js, WAIT_PEER);
 		g->item_offset = items.n - rd_left(&in);
 	}
 	g->applied = (struct log_position){ .index = index };
@@ -435,6 +436,7 @@ on_apply(struct timer *t)
 	}
 	if (!g->sending && g->known && group_is_elected(g) && g->applied.index >= g->ready) {
 		g->leading = true;
+		js_signal(g->js, WAIT_PEER);
 		group_resume_sending(g);
 	}
 	if (g->pieces_sent > 0)

@@ -117,6 +117,7 @@ take(struct request *rq, void *replica)
 			stream_inherit_losses(r->stream->stored, range.first);
 		request_reply(rq, STR_NONE, STR_NONE);
 		c->ask_at = rq->js->now + STALL_NS;
+		js_signal(rq->js, WAIT_PEER);
 	} else if (r->failure != NULL) {
 		request_reply(rq, STR_NONE, str_of(r->failure));
 		ask_again(r);

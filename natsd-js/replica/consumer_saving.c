@@ -85,7 +85,7 @@ saving_stop(struct replica *r)
 	if (x == NULL)
 		return;
 	r->saving = NULL;
-	r->stream->frozen--;
+	js_stream_thaw(r->stream);
 	r->consumer->being_saved = false;
 	timer_stop(&js_memory_lane(r->stream->js)->background, &x->timer);
 	buf_free(&x->text);

@@ -48,6 +48,7 @@ continue_cut(struct replica *r)
 		return;
 	}
 	s->repair_from = 0;
+	js_signal(s->js, WAIT_STREAM);
 	replica_changed(r);
 	set_failure(r, NULL);
 	fitness_review(r);

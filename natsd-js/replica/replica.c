@@ -62,6 +62,7 @@ replica_free(struct replica *r)
 	saving_stop(r);
 	receipts_free(r);
 	r->stream->waits -= r->parks;
+	js_signal(r->stream->js, WAIT_PEER);
 	replica_set_logged(r, false);
 	if (r->consumer != NULL) {
 		r->stream->replica->log.consumers--;
@@ -177,6 +178,8 @@ replica_update_parking(struct replica *r)
 	    note_config_is_in_flight(r)));
 
 	r->stream->waits += (uint32_t)parks - r->parks;
+	if (r->parks && !parks)
+		js_signal(r->stream->js, WAIT_PEER);
 	r->parks = parks;
 }
 
@@ -232,6 +235,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 	if (duty == before)
 		return;
 	r->duty = duty;
+	js_signal(r->stream->js, WAIT_PEER);
 	/* A copy that has served alone and founds a group has no predecessor. */
 	if (duty == DUTY_LEAD && !(before == DUTY_RESUME && r->unlogged))
 		replica_lead_from(r, r->group.took_over_at);

@@ -144,8 +144,10 @@ request_drop_lookup(struct request *rq)
 {
 	if (rq->lookup == NULL)
 		return;
-	if (rq->lookup->hold != NULL)
+	if (rq->lookup->hold != NULL) {
 		rq->lookup->hold->active = false;
+		js_signal(rq->js, WAIT_STREAM);
+	}
 	request_drop_filter(rq);
 	buf_free(&rq->lookup->text);
 	buf_free(&rq->lookup->page);

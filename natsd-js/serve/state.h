@@ -42,6 +42,7 @@ struct jetstream {
 	/* Read once for a round of requests and once for a turn: monotonic, and since the epoch. */
 	int64_t now, wall;
 	bool clocks_stale;
+	_Atomic unsigned events; /* see js_signal */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
 
 	struct name_list accounts;	/* struct js_account, with and without JetStream */
@@ -89,6 +90,21 @@ static inline struct lane *
 js_memory_lane(const struct jetstream *js)
 {
 	return (js->lanes[STORAGE_MEMORY]);
+}
+
+/* js_signal - the work that waits for one of these events (store/result.h) may be able to go on.  Any thread. */
+static inline void
+js_signal(struct jetstream *js, unsigned events)
+{
+	if ((js->events & events) != events)
+		js->events |= events;
+}
+
+/* js_resume - timer_resume() for a timer of the memory lane. */
+static inline void
+js_resume(struct jetstream *js, struct timer *t, enum result r)
+{
+	timer_resume(&js_memory_lane(js)->timers, t, r, js->now);
 }
 
 static inline struct clocks

@@ -231,6 +231,13 @@ bool store_finishes_early(struct store *);
 bool store_has_room(struct store *, size_t bytes);
 size_t store_commit_max(const struct store *);
 
+/* store_events - the events of result.h that have happened since `seen`, which it updates.  The caller sees to commits. */
+struct store_seen {
+	uint64_t cuts, large_bytes;
+	unsigned phase, segments, recounts;
+};
+unsigned store_events(const struct store *, struct store_seen *seen);
+
 /*
  * store_is_exhausted - the disk is full, the reserve is spent, and the journal waits for a checkpoint
  *	that fails or would not help: only a removal can bring room back.

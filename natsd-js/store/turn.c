@@ -18,6 +18,19 @@ store_has_slices(const struct store *store)
 	    (store->subjects->recounting && store->subjects->recount_advanced));
 }
 
+unsigned
+store_events(const struct store *store, struct store_seen *seen)
+{
+	struct store_seen was = *seen;
+	bool room;
+
+	*seen = (struct store_seen){ store->cuts_begun, store->shared->large_bytes, store->phase,
+		journal_free_segments(store->journal), store->subjects->recounts_ended };
+	room = seen->cuts != was.cuts || seen->phase != was.phase || seen->large_bytes < was.large_bytes ||
+	    seen->segments > was.segments;
+	return ((room ? WAIT_ROOM : 0u) | (seen->recounts != was.recounts ? WAIT_READ | WAIT_STREAM : 0u));
+}
+
 bool
 stream_should_pause(struct stream *s)
 {

@@ -230,6 +230,7 @@ end_loading(struct js_stream *s)
 	id_table_free(&s->loading->consumers.ids);
 	free(s->loading);
 	s->loading = NULL;
+	js_signal(s->js, WAIT_STREAM);
 	s->js->loading_streams--;
 	s->consumers_elsewhere = s->log->assigned; /* until its asset is settled, which waits for this */
 }

@@ -157,11 +157,25 @@ js_stream_is_busy(const struct js_stream *s)
 	return (js_stream_holds_consumers(s) || s->news_full || s->hold.active);
 }
 
+static inline void
+js_stream_thaw(struct js_stream *s)
+{
+	s->frozen--;
+	js_signal(s->js, WAIT_STREAM);
+}
+
 /* js_stream_ready - whether a change of that size may begin. */
 static inline enum result
 js_stream_ready(struct js_stream *s, size_t bytes)
 {
 	return (js_stream_is_busy(s) ? WAIT_STREAM : lane_room(s->lane, bytes));
+}
+
+/* js_stream_resume - timer_resume() for a timer of its lane. */
+static inline void
+js_stream_resume(struct js_stream *s, struct timer *t, enum result r)
+{
+	timer_resume(&s->lane->timers, t, r, s->js->now);
 }
 
 /* js_stream_is_stalled - its publishes wait for a write that has taken LANE_STALLED_NS. */

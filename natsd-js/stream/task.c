@@ -307,6 +307,7 @@ drop_first(struct js_stream *s)
 	if (s->newest_task == t)
 		s->newest_task = NULL;
 	drop_progress(t);
+	js_signal(s->js, WAIT_STREAM);
 	arena_free(&t->memory);
 	free(t);
 }
@@ -352,6 +353,7 @@ block_first(struct js_stream *s)
 	if (s->newest_task == t)
 		s->newest_task = NULL;
 	drop_progress(t);
+	js_signal(s->js, WAIT_STREAM);
 	s->unblock_timer.fire = on_unblock;
 	timer_advance(&s->lane->background, &s->unblock_timer, s->js->now + BLOCKED_NS);
 }

@@ -215,6 +215,7 @@ end(struct stream *s)
 		pattern_set(&s->sums->pattern, pattern_text(&s->sums->recount.pattern));
 	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
 	s->sums->doubtful = false;
+	s->store->subjects->recounts_ended++;
 	s->epoch++;
 	if (s->store->subjects->index != NULL)
 		stream_touch(s);
@@ -236,6 +237,7 @@ fail_block(struct stream *s)
 	if (bounded_reads_are_late()) /* it is repeated */
 		return (RESULT_ERROR);
 	s->sums->recount.unreadable = true;
+	s->store->subjects->recounts_ended++;
 	store_want_retry(s->store);
 	return (RESULT_ERROR);
 }

@@ -38,6 +38,7 @@ struct subject_cache { /* of one owner */
 
 	/* Some stream has such work left for the turns. */
 	bool trimming, behind, recounting;
+	unsigned recounts_ended; /* or held up by an unreadable block */
 	bool recount_advanced; /* in the last turn, without a late read */
 	bool tidying;	       /* the index is dropping its void keys */
 	struct mono tidy_at;
