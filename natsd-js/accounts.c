@@ -94,13 +94,15 @@ unload_slice(struct timer *t)
 	struct js_account *a = OWNER_OF(t, struct loading, timer)->account;
 	struct api_failure why;
 	struct js_stream *s;
+	enum result result;
 
 	while ((s = name_list_last(&a->streams)) != NULL) {
 		struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE, .stream = s };
 		bool ends = s->lane->index == STORAGE_MEMORY;
 
-		if (steps_spent() || !lane_has_room(js_memory_lane(a->js), 0) || !js_stream_prepare_unload(s, ends)) {
-			timer_set(&js_memory_lane(a->js)->background, t, a->js->now + 1);
+		if ((result = lane_may_go_on(js_memory_lane(a->js))) != RESULT_OK ||
+		    (result = js_stream_prepare_unload(s, ends)) != RESULT_OK) {
+			timer_resume(&js_memory_lane(a->js)->background, t, result, a->js->now);
 			return;
 		}
 		steps_take(UNLOAD_STEPS);
@@ -279,7 +281,8 @@ load_slice(struct timer *t)
 		fifo_drop_to(&l->names, &in);
 	}
 	if (fifo_size(&l->names) > 0) {
-		timer_set(&js_memory_lane(a->js)->background, t, a->js->now + 1);
+		timer_resume(&js_memory_lane(a->js)->background, t, l->awaits_first && !steps_spent() ? WAIT_STREAM : RESULT_AGAIN,
+		    a->js->now);
 		return;
 	}
 	end_loading(a);

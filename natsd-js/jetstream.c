@@ -211,7 +211,7 @@ jetstream_catalogue(struct jetstream *js)
 bool
 jetstream_announce(struct jetstream *js)
 {
-	if (!endpoints_announce(js))
+	if (endpoints_announce(js) != RESULT_OK)
 		return (false);
 	STEPS_UNIT(js_accounts_want(js));
 	return (true);

@@ -207,7 +207,7 @@ write_consumer(struct report *r, struct js_consumer *c)
 	if (c->offline != NULL || c->config->direct != (r->array == 1))
 		return (true);
 	consumer_at_work(c, WORK_REPORT);
-	if (!consumer_info_is_ready(c) && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
+	if (consumer_prepare_info(c) != RESULT_OK && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
 		return (false);
 	list_begin_object(&r->consumer_list);
 	STEPS_UNIT(consumer_info_write(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));

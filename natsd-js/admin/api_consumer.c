@@ -29,7 +29,7 @@ api_consumer_info(struct api_call *c)
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	if ((o = find_online(c)) == NULL)
 		return (-1);
-	if (!consumer_info_is_ready(o)) {
+	if (consumer_prepare_info(o) != RESULT_OK) {
 		request_yield(c->rq, 0);
 		return (0);
 	}

@@ -176,7 +176,7 @@ write_infos(struct api_call *c, const struct list_page *page)
 	void *item;
 
 	NAME_LIST_FOREACH(item, &page->items)
-		ready &= c->stream.n == 0 || consumer_info_is_ready(item);
+		ready &= c->stream.n == 0 || consumer_prepare_info(item) == RESULT_OK;
 	if (ready)
 		STEPS_UNIT(write_page(c, page));
 	else
@@ -254,7 +254,7 @@ delete_stream(struct api_call *c)
 {
 	struct proposal p = { .kind = PROPOSE_STREAM_DELETE, .stream = c->rq->stream };
 
-	c->rq->deferred = !consumers_shed(p.stream, true);
+	c->rq->deferred = consumers_shed(p.stream, true) != RESULT_OK;
 	if (c->rq->deferred || propose(&p, &c->why) != 0)
 		return (-1);
 	c->rq->stream = NULL;
@@ -267,7 +267,7 @@ delete_stream(struct api_call *c)
 bool
 loaded_awaits_count(struct api_call *c, struct js_consumer *o)
 {
-	if (!js_stream_is_busy(o->stream) && consumer_count_for_reply(o))
+	if (!js_stream_is_busy(o->stream) && consumer_count_for_reply(o) == RESULT_OK)
 		return (false);
 	o->held_until = c->js->now + REPLY_HOLD_NS;
 	request_yield(c->rq, consumer_tag(o));
@@ -383,7 +383,7 @@ delete_all(struct jetstream *js, struct str name, struct api_failure *why)
 		return (1);
 	while (a != NULL && (deletion.stream = name_list_last(&a->streams)) != NULL) {
 		if (steps_spent() || !lane_has_room(deletion.stream->lane, 0) ||
-		    !consumers_shed(deletion.stream, true))
+		    consumers_shed(deletion.stream, true) != RESULT_OK)
 			return (1);
 		if (propose(&deletion, why) != 0)
 			return (-1);

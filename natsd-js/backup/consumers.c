@@ -174,7 +174,7 @@ prepare(struct backup_saving *x, const struct backup_consumer *next, const struc
 
 	if (!next->remote && c == NULL)
 		return (-1);
-	if (!next->remote && (!consumer_catch_up(c) || !backup_write_entry(&x->entry, c, &x->text)))
+	if (!next->remote && (consumer_catch_up(c) != RESULT_OK || !backup_write_entry(&x->entry, c, &x->text)))
 		return (1);
 	x->rest = next->remote ? *next->first : (struct backup_piece){ .text = buf_str(&x->text) };
 	snprintf(name, sizeof(name), NATSARC_CONSUMERS STR_FMT, STR_ARG(next->name));

@@ -28,7 +28,7 @@ struct atomic_commit {
 static enum outcome
 gather(const struct batch *b, struct atomic_commit *x, const struct publish *last)
 {
-	if (!batch_gather(b, &x->pieces, &x->messages))
+	if (batch_gather(b, &x->pieces, &x->messages) != RESULT_OK)
 		return (AGAIN);
 	if (x->messages.len != b->staged_bytes) {
 		(void)api_fail(&x->why, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH, NULL, NULL);

@@ -12,7 +12,6 @@
 
 #define KEY_PREFIX STR("staged/")
 #define PIECE_MAX ((size_t)512 << 10)
-#define OVERDUE_POLL_NS (100 * NS_PER_MS)
 #define TIMEOUT_DEFAULT (10 * NS_PER_S)
 
 static const struct {
@@ -75,7 +74,7 @@ flush(struct dirty *d)
 	return (put_piece(b, 0, &head, sizeof(head)));
 }
 
-bool
+enum result
 batch_gather(const struct batch *b, uint32_t *piece, struct buf *to)
 {
 	char key[SMALL_KEY_MAX];
@@ -85,11 +84,11 @@ batch_gather(const struct batch *b, uint32_t *piece, struct buf *to)
 		must(buf_add_str(to, bytes));
 		steps_take_bytes(bytes.n);
 		if (steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	if (b->unstored.len > 0)
 		must(buf_add_str(to, buf_str(&b->unstored)));
-	return (true);
+	return (RESULT_OK);
 }
 
 /* Its next message may have arrived in time, and be waiting in the stream's queue. */
@@ -102,7 +101,7 @@ on_timeout(struct timer *t)
 	if (b->overdue_until == 0)
 		b->overdue_until = q->taken + q->count;
 	if (q->count > 0 && q->taken < b->overdue_until) {
-		timer_set(&b->stream->lane->timers, t, b->stream->js->now + OVERDUE_POLL_NS);
+		js_stream_resume(b->stream, t, WAIT_STREAM);
 		return;
 	}
 	if (b->kind == BATCH_ATOMIC)

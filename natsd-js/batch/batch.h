@@ -49,8 +49,8 @@ struct batch *batch_open(struct js_stream *, enum batch_kind, struct str id); /*
 void batch_changed(struct batch *, size_t staged_bytes); /* its timeout begins anew */
 void batch_close(struct batch *);
 
-/* batch_gather - appends a slice of its staged bytes; *piece is 0 at first.  false: call again. */
-bool batch_gather(const struct batch *, uint32_t *piece, struct buf *to);
+/* batch_gather - appends a slice of its staged bytes; *piece is 0 at first. */
+enum result batch_gather(const struct batch *, uint32_t *piece, struct buf *to);
 
 /* batch_strip_level - removes Nats-Required-Api-Level.  -1: the level is too high. */
 int batch_strip_level(struct publish *);

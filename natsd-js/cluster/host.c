@@ -391,7 +391,7 @@ settle_stream(struct asset *a)
 		if (s->lane->failure != NULL)
 			return (LATER);
 		check_deletion(a);
-		if (!consumers_shed(s, a->removed))
+		if (consumers_shed(s, a->removed) != RESULT_OK)
 			return (NEXT_TURN);
 		STEPS_UNIT(rc = delete_stream(s, a->removed, &why));
 		if (rc != 0)

@@ -200,16 +200,18 @@ consumers_free(struct js_stream *s)
 	consumers_stop_forgetting(s);
 }
 
-bool
+enum result
 consumers_shed(struct js_stream *s, bool announce)
 {
+	enum result result;
+
 	if (s->loading != NULL)
-		return (false);
+		return (WAIT_STREAM);
 	while (s->consumers.count > SHED_ABOVE) {
 		struct js_consumer *c = name_list_last(&s->consumers);
 
-		if (steps_spent() || !lane_admits_removal(s->lane) || !lane_has_room(js_memory_lane(s->js), 0))
-			return (false);
+		if ((result = lane_admits_removal(s->lane) ? lane_may_go_on(js_memory_lane(s->js)) : WAIT_ROOM) != RESULT_OK)
+			return (result);
 		steps_take(SHED_STEPS);
 		consumer_catch_up_at_once(c);
 		c->log->erase(c, announce);
@@ -219,17 +221,18 @@ consumers_shed(struct js_stream *s, bool announce)
 		consumer_free(c);
 		js_stream_touch(s);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 consumers_unload(struct js_stream *s, bool ends)
 {
 	struct js_consumer *c;
+	enum result result;
 
 	while ((c = name_list_last(&s->consumers)) != NULL) {
-		if (steps_spent() || !lane_has_room(js_memory_lane(s->js), 0))
-			return (false);
+		if ((result = lane_may_go_on(js_memory_lane(s->js))) != RESULT_OK)
+			return (result);
 		steps_take(UNLOAD_STEPS);
 		if (ends)
 			consumer_catch_up_at_once(c);
@@ -240,7 +243,7 @@ consumers_unload(struct js_stream *s, bool ends)
 		detach(c);
 		consumer_free(c);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 void
@@ -348,17 +351,18 @@ consumer_propose_reset(struct js_consumer *c, uint64_t seq, struct api_failure *
 	    .consumer = c, .progress.seq = seq != 0 ? seq : c->progress.floor.seq + 1 }, why));
 }
 
-bool
+enum result
 consumer_finish_reset(struct js_consumer *c)
 {
 	struct deliveries *open = &c->progress.open;
 	struct delivery *d;
+	enum result result;
 
 	for (unsigned n = 0; (d = deliveries_from(open, 0)) != NULL; n++) {
 		uint64_t last = d->seq | (CONSUMER_CHUNK - 1), steps = CHUNK_STEPS;
 
-		if (n > 0 && (steps_spent() || !lane_has_room(c->stream->lane, 0)))
-			return (false);
+		if (n > 0 && (result = lane_may_go_on(c->stream->lane)) != RESULT_OK)
+			return (result);
 		consumer_changed(c, d->seq);
 		for (; d != NULL; d = deliveries_within(open, 0, last), steps++)
 			deliveries_drop(open, d);
@@ -368,7 +372,7 @@ consumer_finish_reset(struct js_consumer *c)
 	deliveries_free(open);
 	c->progress.floor = c->progress.delivered; /* the loss of a message may have moved it */
 	consumer_changed(c, 0);
-	return (true);
+	return (RESULT_OK);
 }
 
 void

@@ -244,11 +244,11 @@ struct js_consumer *consumer_new(struct js_stream *, struct str name, uint64_t i
 void consumers_free(struct js_stream *); /* what is stored stays */
 
 /* consumers_shed - before their stream is deleted, deletes as many as one turn could not.  Without `announce`
- * they live on at other servers.  false: call again. */
-bool consumers_shed(struct js_stream *, bool announce);
+ * they live on at other servers. */
+enum result consumers_shed(struct js_stream *, bool announce);
 
-/* consumers_unload - stores and frees a slice of them.  With `ends` they are announced as deleted.  false: call again. */
-bool consumers_unload(struct js_stream *, bool ends);
+/* consumers_unload - stores and frees a slice of them.  With `ends` they are announced as deleted. */
+enum result consumers_unload(struct js_stream *, bool ends);
 
 /* consumer_tag - a number for a request's progress (request_yield), by which consumer_of_tag finds it. */
 uint64_t consumer_tag(const struct js_consumer *);
@@ -259,7 +259,7 @@ void consumer_set_standby(struct js_consumer *, bool);
 int consumer_propose_reset(struct js_consumer *, uint64_t seq, struct api_failure *);
 
 /* consumer_finish_reset - drops a slice of the deliveries from before a reset, for task.c.  true: the last. */
-bool consumer_finish_reset(struct js_consumer *);
+enum result consumer_finish_reset(struct js_consumer *);
 
 /* consumer_moved - its positions or bounds have changed without a delivery or an acknowledgement. */
 void consumer_moved(struct js_consumer *);
@@ -301,8 +301,8 @@ struct stream_change {
 /* consumer_follow_late - the same for one consumer, which the change need not concern. */
 void consumer_follow_late(struct js_consumer *, const struct stream_change *);
 
-/* consumer_drop_outdated - its deliveries below the stream's first message.  false: call again. */
-bool consumer_drop_outdated(struct js_consumer *);
+/* consumer_drop_outdated - its deliveries below the stream's first message. */
+enum result consumer_drop_outdated(struct js_consumer *);
 
 /* consumers_follow_purge - after a purge (filter empty: of all subjects), which has left no message that
  * matches if it was `complete`.  false: call again; no consumer may be deleted meanwhile. */
@@ -313,7 +313,7 @@ struct purge_followers { /* zeroed at first */
 	struct consumer_round round;
 	uint64_t first;	 /* the first sequence left that matches; 0: not looked up yet */
 };
-bool consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);
+enum result consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);
 
 /* consumer_note_refiltered - some of its open deliveries may not match its present filters. */
 void consumer_note_refiltered(struct js_consumer *);
@@ -322,16 +322,16 @@ void consumer_note_refiltered(struct js_consumer *);
 
 /* news_add - a copy of the change, which the consumers get later.
  * news_load - the removals that some had not got before a crash; all consumers are loaded.
- * news_load_waits - before that: reads what it needs.  true: the disk is late. */
+ * news_prefetch - before that: reads what it needs.  true: the disk is late. */
 void news_add(struct js_stream *, const struct stream_change *);
 void news_load(struct js_stream *);
-bool news_load_waits(struct js_stream *);
+enum result news_prefetch(struct js_stream *);
 bool news_is_outstanding(const struct js_stream *);
 void news_free(struct js_stream *); /* what is stored stays */
 
-/* consumer_catch_up - with its stream's news.  false: call again.
+/* consumer_catch_up - with its stream's news.
  * consumer_catch_up_at_once - before it gives up its deliveries, so that those that were lost are announced. */
-bool consumer_catch_up(struct js_consumer *);
+enum result consumer_catch_up(struct js_consumer *);
 void consumer_catch_up_at_once(struct js_consumer *);
 
 static inline bool
@@ -345,7 +345,7 @@ consumer_is_behind(const struct js_consumer *c)
 /* consumer_seek - it has delivered nothing, and goes on at that sequence; 0: by its deliver policy. */
 void consumer_seek(struct js_consumer *, uint64_t seq);
 void consumer_set_bounds(struct js_consumer *, const struct bounds *);
-bool consumer_find_start(struct js_consumer *); /* one slice of that, for task.c; true: the last */
+enum result consumer_find_start(struct js_consumer *); /* one slice of that, for task.c; true: the last */
 
 /* consumer_drop_filter - forgets what it knows of the messages ahead.  Also before the store's stream
  * is deleted. */
@@ -359,8 +359,9 @@ void consumers_drop_filters(struct js_stream *);
  * consumer_recount - after its position has moved, or a range of messages has gone.
  */
 #define REPLY_HOLD_NS (5 * NS_PER_S) /* at most, after the last such call */
-bool consumer_count(struct js_consumer *);
-bool consumer_count_for_reply(struct js_consumer *);
+enum result consumer_count(struct js_consumer *);
+enum result consumer_count_exactly(struct js_consumer *); /* with the messages that an order per key holds */
+enum result consumer_count_for_reply(struct js_consumer *);
 void consumer_recount(struct js_consumer *);
 
 static inline uint64_t
@@ -392,7 +393,7 @@ struct next_message {
 
 /* consumer_next - the message to deliver.  It stays the next one until it is delivered. */
 enum next consumer_next(struct js_consumer *, struct next_message *);
-void consumer_retry(struct js_consumer *, enum result); /* sets its timer after a read with that result */
+void consumer_resume(struct js_consumer *, enum result); /* sets its timer after a read with that result */
 
 /* ---- consumer_deliver.c ---- */
 
@@ -452,7 +453,7 @@ void consumer_push_begin(struct js_consumer *); /* also with another deliver sub
 void consumer_sort_redeliveries(struct js_consumer *); /* if it has got a subscriber */
 
 /* consumer_requeue - queues a slice of its open deliveries, from *from on, for task.c.  true: the last. */
-bool consumer_requeue(struct js_consumer *, uint64_t *from);
+enum result consumer_requeue(struct js_consumer *, uint64_t *from);
 
 bool consumer_push_ready(const struct js_consumer *);
 bool consumer_offer_push(struct js_consumer *, struct outgoing *); /* false: not now */
@@ -469,14 +470,14 @@ void consumer_take_ack(struct request *, void *consumer);
 int consumer_propose_ack(struct js_consumer *, enum ack_kind, struct position);
 int consumer_propose_overdue(struct js_consumer *, struct position); /* likewise: its ack_wait has passed */
 
-/* consumer_ack_older - before ACK_UP_TO that position, acknowledges all but a few deliveries.  false: call again. */
-bool consumer_ack_older(struct js_consumer *, struct position);
+/* consumer_ack_older - before ACK_UP_TO that position, acknowledges all but a few deliveries. */
+enum result consumer_ack_older(struct js_consumer *, struct position);
 
 void consumer_lose_delivery(struct js_consumer *, struct delivery *); /* its message is gone */
 int64_t consumer_deadline(const struct js_consumer *, const struct delivery *);
 void consumer_await(struct js_consumer *, struct delivery *, int64_t since_wall);
 void consumer_await_retry(struct js_consumer *, struct delivery *, int64_t at); /* as LETTER_REFUSED */
-void consumer_tend_deliveries(struct js_consumer *); /* queues those that are overdue */
+enum result consumer_tend_deliveries(struct js_consumer *); /* queues those that are overdue */
 
 /* consumer_undelivered - the front found no subscriber on `to` for that delivery. */
 void consumer_undelivered(struct js_consumer *, struct str to, const struct ack_subject *);
@@ -484,10 +485,10 @@ void consumer_undelivered(struct js_consumer *, struct str to, const struct ack_
 /* consumer_is_last_attempt - max_deliver allows no further one.
  * consumer_exhaust - ends its deliveries by the consumer's policy.  false: not now. */
 bool consumer_is_last_attempt(const struct js_consumer *, const struct delivery *);
-bool consumer_exhaust(struct js_consumer *, struct delivery *);
+enum result consumer_exhaust(struct js_consumer *, struct delivery *);
 
 /* consumer_end_delivery - announces it as exhausted; with `drop` it counts as acknowledged.  false: not now. */
-bool consumer_end_delivery(struct js_consumer *, struct delivery *, bool drop);
+enum result consumer_end_delivery(struct js_consumer *, struct delivery *, bool drop);
 struct str consumer_letter_headers(const struct js_consumer *, const struct store_message *, uint64_t deliveries,
     struct arena *);
 
@@ -552,13 +553,13 @@ struct consumers_loading { /* zeroed at first; the caller frees the table */
 	struct stream_keys_cursor state_cursor; /* ... and key */
 	struct sorting sorting;			/* of its redeliveries, after all kinds */
 };
-int consumers_load(struct js_stream *, struct consumers_loading *, struct err *);
+enum result consumers_load(struct js_stream *, struct consumers_loading *, struct err *);
 
 /* ---- consumer_info.c ---- */
 
-/* consumer_info_is_ready - as consumer_count; on a follower for the position in its log.
+/* consumer_prepare_info - as consumer_count; on a follower for the position in its log.
  * consumer_info_write - the members of consumer info, after that. */
-bool consumer_info_is_ready(struct js_consumer *);
+enum result consumer_prepare_info(struct js_consumer *);
 enum consumer_info_config { CONFIG_NONE, CONFIG_STORED, CONFIG_WITH_VERSIONS };
 void consumer_info_write(struct json_out *, struct js_consumer *, enum consumer_info_config);
 

@@ -233,7 +233,8 @@ reject(struct js_consumer *c, const struct ack_subject *a)
 
 	if (!ends_without_client(c, d))
 		return (consumer_propose_ack(c, ACK_REDELIVER, position_of(a)));
-	return (consumer_exhaust(c, d) || pending(c, a->seq) == NULL ? 0 : consumer_propose_overdue(c, position_of(a)));
+	return (consumer_exhaust(c, d) == RESULT_OK || pending(c, a->seq) == NULL ? 0 :
+	    consumer_propose_overdue(c, position_of(a)));
 }
 
 static int
@@ -272,25 +273,26 @@ cut_verb(struct str *text, struct str verb)
 	return (true);
 }
 
-static bool
-must_pause(const struct js_consumer *c)
+static enum result
+may_go_on(const struct js_consumer *c)
 {
-	return (steps_spent() || js_stream_holds_consumers(c->stream) || !lane_has_room(c->stream->lane, 0));
+	return (js_stream_holds_consumers(c->stream) ? WAIT_STREAM : lane_may_go_on(c->stream->lane));
 }
 
 /*
  * Those that have used up max_deliver go one by one, as far as the next part reaches: ACK_UP_TO would move
- * the floor beyond them all with the last open delivery.  false: call again.
+ * the floor beyond them all with the last open delivery.
  */
-static bool
+static enum result
 ack_given_up(struct js_consumer *c, struct position at)
 {
 	struct deliveries *open = &c->progress.open;
 	unsigned awaited = 0;
 	struct delivery *d;
+	enum result result;
 
 	if (open->end - open->first - open->open <= ACK_PART || progress_floor_has_reached(&c->progress, at))
-		return (true);
+		return (RESULT_OK);
 	for (uint64_t from = 0; awaited <= ACK_PART && (d = deliveries_within(open, from, at.seq - 1)) != NULL;) {
 		from = d->seq + 1;
 		if (!d->given_up) {
@@ -300,17 +302,18 @@ ack_given_up(struct js_consumer *c, struct position at)
 		if (consumer_propose_ack(c, ACK_ONE, (struct position){ d->number, d->seq }) != 0)
 			break;
 		steps_take(GIVEN_UP_STEPS);
-		if (must_pause(c))
-			return (false);
+		if ((result = may_go_on(c)) != RESULT_OK)
+			return (result);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
-/* The acknowledgement of a later message must not withdraw a dead letter that waits.  false: call again. */
-static bool
+/* The acknowledgement of a later message must not withdraw a dead letter that waits. */
+static enum result
 ack_around_letters(struct js_consumer *c, struct position at)
 {
 	struct deliveries *open = &c->progress.open;
+	enum result result;
 
 	for (struct delivery *d = deliveries_from(open, 0); d != NULL && d->seq < at.seq;) {
 		struct position older = { d->number, d->seq };
@@ -321,36 +324,40 @@ ack_around_letters(struct js_consumer *c, struct position at)
 		}
 		if (consumer_propose_ack(c, ACK_ONE, older) != 0)
 			break;
-		if (must_pause(c))
-			return (false);
+		if ((result = may_go_on(c)) != RESULT_OK)
+			return (result);
 		d = deliveries_from(open, older.seq + 1);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
-/* After a restart or a change of leader, they are only overdue deliveries.  false: call again. */
-static bool
+/* After a restart or a change of leader, they are only overdue deliveries. */
+static enum result
 find_letters(struct js_consumer *c)
 {
+	enum result result;
+
 	if ((c->overdue_at > c->js->now && c->overdue.from == 0) || consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER)
-		return (true);
-	consumer_tend_deliveries(c);
-	return (c->overdue.from == 0 || stream_fenced(c->stream->stored) != NULL);
+		return (RESULT_OK);
+	result = consumer_tend_deliveries(c);
+	return (stream_fenced(c->stream->stored) != NULL ? RESULT_OK : result);
 }
 
-bool
+enum result
 consumer_ack_older(struct js_consumer *c, struct position at)
 {
-	if (!find_letters(c))
-		return (false);
+	enum result result;
+
+	if ((result = find_letters(c)) != RESULT_OK)
+		return (result);
 	if (c->progress.open.letters > 0)
 		return (ack_around_letters(c, at));
 	while (at.number > c->progress.floor.number) {
 		struct delivery *d;
 		uint32_t before;
 
-		if (!ack_given_up(c, at))
-			return (false);
+		if ((result = ack_given_up(c, at)) != RESULT_OK)
+			return (result);
 		if ((before = c->progress.open.open) <= ACK_PART)
 			break;
 		d = deliveries_from(&c->progress.open, 0);
@@ -360,10 +367,10 @@ consumer_ack_older(struct js_consumer *c, struct position at)
 		    c->progress.open.open == before)
 			break;
 		steps_take(ACK_PART);
-		if (must_pause(c))
-			return (false);
+		if ((result = may_go_on(c)) != RESULT_OK)
+			return (result);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 static bool
@@ -386,8 +393,8 @@ consumer_take_ack(struct request *rq, void *consumer)
 		return;
 	}
 	consumer_at_work(c, WORK_REQUEST);
-	if (!consumer_catch_up(c) || (c->config->ack_policy == ACK_ALL && settles(body) && a.seq < c->progress.next_seq &&
-	    !consumer_ack_older(c, position_of(&a)))) {
+	if (consumer_catch_up(c) != RESULT_OK || (c->config->ack_policy == ACK_ALL && settles(body) && a.seq < c->progress.next_seq &&
+	    consumer_ack_older(c, position_of(&a)) != RESULT_OK)) {
 		rq->deferred = true;
 		return;
 	}
@@ -413,21 +420,22 @@ consumer_take_ack(struct request *rq, void *consumer)
 
 /* ---- without an acknowledgement ---- */
 
-static bool
+static enum result
 time_out(struct js_consumer *c, struct delivery *d)
 {
 	if (consumer_is_last_attempt(c, d))
 		return (consumer_exhaust(c, d));
 	return (lane_has_room(c->stream->lane, 0) &&
-	    consumer_propose_ack(c, ACK_REDELIVER, (struct position){ d->number, d->seq }) == 0);
+	    consumer_propose_ack(c, ACK_REDELIVER, (struct position){ d->number, d->seq }) == 0 ? RESULT_OK : WAIT_ROOM);
 }
 
-/* One slice of the search.  Returns when the next slice or search is due. */
-static int64_t
+/* One slice of the search.  The last one sets the time of the next search. */
+static enum result
 time_out_overdue(struct js_consumer *c)
 {
 	struct delivery *d = deliveries_from(&c->progress.open, c->overdue.from);
 	int64_t soonest = c->js->now + (int64_t)(c->progress.open.end - c->progress.open.first) * SEARCH_GAP_NS;
+	enum result result;
 
 	if (c->overdue.from == 0)
 		c->overdue.next = TIMER_NEVER;
@@ -438,24 +446,29 @@ time_out_overdue(struct js_consumer *c)
 		c->overdue.from = d->seq;
 		if (deadline > c->js->now)
 			c->overdue.next = earlier_of(c->overdue.next, deadline);
-		else if (!time_out(c, d))
-			return (c->js->now + BUSY_RETRY_NS);
+		else if ((result = time_out(c, d)) != RESULT_OK)
+			return (result);
 		steps_take(1);
 		if (steps_spent()) {
 			c->overdue.from++;
-			return (c->js->now + 1);
+			return (RESULT_AGAIN);
 		}
 	}
 	c->overdue.from = 0;
-	return (c->overdue.next > soonest ? c->overdue.next : soonest);
+	c->overdue_at = c->overdue.next > soonest ? c->overdue.next : soonest;
+	return (RESULT_OK);
 }
 
-void
+enum result
 consumer_tend_deliveries(struct js_consumer *c)
 {
-	if (c->overdue_at <= c->js->now)
-		c->overdue_at = time_out_overdue(c);
-	consumer_due(c, c->overdue_at);
+	enum result result = c->overdue_at <= c->js->now ? time_out_overdue(c) : RESULT_OK;
+
+	if (result == RESULT_OK)
+		consumer_due(c, c->overdue_at);
+	else
+		consumer_resume(c, result);
+	return (result);
 }
 
 void

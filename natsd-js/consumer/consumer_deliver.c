@@ -185,8 +185,10 @@ consumer_serve(struct js_consumer *c)
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
 		if (n == TURN_MESSAGES || (n > 0 && steps_spent()) || !lane_has_room(c->stream->lane, 0))
 			return (end_slice(c, from));
-		if (!c->log->has_room(c))
-			return (postpone(c, c->js->now + BUSY_RETRY_NS));
+		if (!c->log->has_room(c)) {
+			consumer_resume(c, WAIT_PEER);
+			return (NEXT_LATER);
+		}
 		if ((found = consumer_next(c, &out.next)) != NEXT_MESSAGE) {
 			c->limited = found == NEXT_LIMIT;
 			return (found);

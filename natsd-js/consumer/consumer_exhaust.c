@@ -140,7 +140,7 @@ copy_letter(struct js_consumer *c, struct delivery d, size_t *bytes, struct err 
 	return (r);
 }
 
-static bool
+static enum result
 store_dead_letter(struct js_consumer *c, struct delivery *d)
 {
 	struct err err = { .text = "the message cannot be read" };
@@ -149,18 +149,18 @@ store_dead_letter(struct js_consumer *c, struct delivery *d)
 	enum result r = copy_letter(c, *d, &bytes, &err);
 
 	if ((d = deliveries_find(&c->progress.open, seq)) == NULL)
-		return (true); /* reading it found it lost */
+		return (RESULT_OK); /* reading it found it lost */
 	if (r == RESULT_OK)
 		return (consumer_end_delivery(c, d, true));
 	if (r == RESULT_NONE)
 		consumer_lose_delivery(c, d);
 	else if (!is_unfinished(r))
 		consumer_retry_letter(c, d, bytes, str_of(err.text));
-	return (!is_unfinished(r));
+	return (is_unfinished(r) ? r : RESULT_OK);
 }
 
 /* In a cluster the delivery stays open until the target has confirmed the letter. */
-static bool
+static enum result
 send_dead_letter(struct js_consumer *c, struct delivery *d)
 {
 	struct position at = { d->number, d->seq };
@@ -169,38 +169,38 @@ send_dead_letter(struct js_consumer *c, struct delivery *d)
 	deliveries_mark_letter(&c->progress.open, d, LETTER_SENDING);
 	if (!is_logged && consumer_propose_overdue(c, at) != 0) {
 		deliveries_mark_letter(&c->progress.open, d, LETTER_NONE);
-		return (false);
+		return (WAIT_ROOM);
 	}
 	c->log->send_letter(c, at.seq);
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 consumer_end_delivery(struct js_consumer *c, struct delivery *d, bool drop)
 {
 	struct position at = { d->number, d->seq };
 	uint64_t deliveries = (uint64_t)d->again + 1;
 
 	if (consumer_propose_ack(c, drop ? ACK_ONE : ACK_EXHAUSTED, at) != 0)
-		return (false);
+		return (WAIT_ROOM);
 	advise_max_deliveries(c, at.seq, deliveries);
 	if (c->refusal != NULL && c->progress.open.letters == 0)
 		*c->refusal = (struct letter_refusal){ .logged_at = c->refusal->logged_at };
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 consumer_exhaust(struct js_consumer *c, struct delivery *d)
 {
 	enum exhaust_policy policy = consumer_exhaust_policy(c->config);
 
 	if (!lane_has_room(c->stream->lane, 0))
-		return (false);
+		return (WAIT_ROOM);
 	if (policy != EXHAUST_DEAD_LETTER)
 		return (consumer_end_delivery(c, d, policy == EXHAUST_DROP));
 	if (consumer_leaves_fork(c))
-		return (false);
+		return (RESULT_AGAIN);
 	if (c->log->send_letter != NULL)
 		return (send_dead_letter(c, d));
-	return (stream_fenced(c->stream->stored) == NULL && store_dead_letter(c, d));
+	return (stream_fenced(c->stream->stored) == NULL ? store_dead_letter(c, d) : WAIT_ROOM);
 }

@@ -137,21 +137,22 @@ lose_if_open(struct js_consumer *c, const struct stream_change *loss)
 	steps_take(CURSOR_STEPS);
 }
 
-bool
+enum result
 consumer_drop_outdated(struct js_consumer *c)
 {
 	uint64_t first = stream_first_seq(c->stream->stored);
 	struct delivery *d;
+	enum result result;
 
 	for (uint64_t from = 0; (d = deliveries_sent_from(&c->progress.open, from)) != NULL && d->seq < first;) {
 		from = d->seq;
-		if (steps_spent() || !lane_has_room(c->stream->lane, 0))
-			return (false);
+		if ((result = lane_may_go_on(c->stream->lane)) != RESULT_OK)
+			return (result);
 		steps_take(LOSS_STEPS);
 		lose_delivery(c, d, c->stream->purging);
 	}
 	c->outdated = false;
-	return (true);
+	return (RESULT_OK);
 }
 
 static int
@@ -332,21 +333,24 @@ next_follower(const struct js_stream *s, struct purge_followers *p)
 	return (c);
 }
 
-static bool
+static enum result
 follow_purge(struct js_consumer *c, struct purge_followers *p, struct str filter)
 {
+	enum result result;
+
 	if (p->many && filter.n > 0 && !consumer_overlaps(c, filter))
-		return (true);
-	if (!consumer_catch_up(c) || !consumer_drop_outdated(c))
-		return (false);
+		return (RESULT_OK);
+	if ((result = consumer_catch_up(c)) != RESULT_OK || (result = consumer_drop_outdated(c)) != RESULT_OK)
+		return (result);
 	STEPS_UNIT(skip_purged(c, p, filter));
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct str filter, bool complete)
 {
 	struct js_consumer *c;
+	enum result result;
 
 	if (!p->listed) {
 		*p = (struct purge_followers){ true, BUF_UNBOUNDED, .first = complete ? stream_last_seq(s->stored) + 1 : 0 };
@@ -355,12 +359,13 @@ consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct st
 		    &p->list));
 	}
 	for (unsigned n = 0; (c = next_follower(s, p)) != NULL; n++) {
-		if ((n > 0 && (steps_spent() || !lane_has_room(s->lane, 0))) || !follow_purge(c, p, filter))
-			return (false);
+		if ((n > 0 && (result = lane_may_go_on(s->lane)) != RESULT_OK) ||
+		    (result = follow_purge(c, p, filter)) != RESULT_OK)
+			return (result);
 		if (p->many)
 			p->round.left--;
 		else
 			p->list.len -= sizeof(void *);
 	}
-	return (true);
+	return (RESULT_OK);
 }

@@ -31,12 +31,12 @@ write_group(struct json_out *j, const struct js_consumer *c)
 }
 
 /* While a follower counts, its position stands still. */
-bool
-consumer_info_is_ready(struct js_consumer *c)
+enum result
+consumer_prepare_info(struct js_consumer *c)
 {
 	if (c->count_timer.place == 0)
 		(void)c->log->shown(c, true);
-	return (consumer_count(c) && (c->order == NULL || consumer_order_is_tended(c)));
+	return (consumer_count_exactly(c));
 }
 
 void

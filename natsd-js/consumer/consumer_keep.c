@@ -393,7 +393,7 @@ rewrite_some(struct js_consumer *c, uint64_t most)
 	    chunks_changed(c, &w->replaced, &w->replaced_done, &most))
 		consumer_abandon_rewrite(c);
 	else
-		timer_set(&c->stream->lane->timers, &w->timer, c->js->now + 1);
+		js_stream_resume(c->stream, &w->timer, RESULT_AGAIN);
 }
 
 static void
@@ -505,12 +505,13 @@ forget_chunks(struct timer *t)
 {
 	struct forgotten *f = OWNER_OF(t, struct forgotten, timer);
 	struct js_stream *s = f->stream;
+	enum result result =
+	    js_stream_read_keys_from(s, (struct str){ f->prefix, sizeof(f->prefix) }, &f->cursor, reject_chunk, NULL);
 
-	if (lane_has_room(s->lane, 0) &&
-	    js_stream_read_keys_from(s, (struct str){ f->prefix, sizeof(f->prefix) }, &f->cursor, reject_chunk, NULL))
+	if (result == RESULT_OK)
 		forgotten_free(f);
 	else
-		timer_set(&s->lane->timers, t, s->js->now + 1);
+		js_stream_resume(s, t, result);
 }
 
 /* Keys that a crash or a full commit leaves belong to no consumer, and go when the stream is loaded. */
@@ -605,7 +606,7 @@ load_states(struct consumers_loading *l)
 	struct str prefix = state_key(key, str_of(r.kind->prefix), c, 0);
 
 	prefix.n -= sizeof(uint64_t);
-	if (!js_stream_read_keys_from(c->stream, prefix, &l->state_cursor, load_state, &r))
+	if (js_stream_read_keys_from(c->stream, prefix, &l->state_cursor, load_state, &r) != RESULT_OK)
 		return;
 	l->state_cursor.n = 0;
 	l->kind++;
@@ -614,7 +615,7 @@ load_states(struct consumers_loading *l)
 static void
 complete_state(struct consumers_loading *l)
 {
-	if (!deliveries_restored(&l->partial->progress.open, &l->sorting))
+	if (deliveries_restored(&l->partial->progress.open, &l->sorting) != RESULT_OK)
 		return;
 	consumer_note_refiltered(l->partial);
 	if (l->partial->order != NULL)
@@ -673,17 +674,17 @@ take_one(void *found, struct str key, struct str value)
 	return (false);
 }
 
-/* 1: there may be further ones. */
-static int
+/* RESULT_AGAIN: there may be further consumers. */
+static enum result
 load_next(struct js_stream *s, struct consumers_loading *l, struct err *err)
 {
 	struct str value = STR_NONE;
 
 	(void)stream_keys_from(s->stored, CONFIG_PREFIX, &l->cursor, take_one, &value);
 	if (value.n == 0)
-		return (0);
+		return (RESULT_OK);
 	steps_take(LOAD_STEPS);
-	return (load_consumer(s, l, value, err) == 0 ? 1 : -1);
+	return (load_consumer(s, l, value, err) == 0 ? RESULT_AGAIN : RESULT_ERROR);
 }
 
 static bool
@@ -696,27 +697,27 @@ has_consumer(void *ids, struct str key, struct str value)
 }
 
 /* The first stage loads them.  Each further one removes a kind of state that belongs to no consumer. */
-int
+enum result
 consumers_load(struct js_stream *s, struct consumers_loading *l, struct err *err)
 {
 	while (l->stage <= STATE_KINDS) {
-		int more = 1;
+		enum result r = RESULT_AGAIN;
 
 		if (l->kind == STATE_KINDS)
 			complete_state(l);
 		else if (l->partial != NULL)
 			load_states(l);
 		else if (l->stage == 0)
-			STEPS_UNIT(more = load_next(s, l, err));
+			STEPS_UNIT(r = load_next(s, l, err));
 		else
-			more = !js_stream_read_keys_from(s, str_of(state_kinds[l->stage - 1].prefix), &l->cursor,
+			r = js_stream_read_keys_from(s, str_of(state_kinds[l->stage - 1].prefix), &l->cursor,
 			    has_consumer, &l->ids);
-		if (more < 0 || (more > 0 && steps_spent()))
-			return (more);
-		if (more == 0) {
+		if (r == RESULT_ERROR || (r == RESULT_AGAIN && steps_spent()))
+			return (r);
+		if (r == RESULT_OK) {
 			l->stage++;
 			l->cursor.n = 0;
 		}
 	}
-	return (0);
+	return (RESULT_OK);
 }

@@ -63,15 +63,17 @@ next_for(const struct js_consumer *c)
 	return (change_at(s->news, count_of(s->news) - (size_t)(s->news_end - c->news_next)));
 }
 
-bool
+enum result
 consumer_catch_up(struct js_consumer *c)
 {
 	for (unsigned done = 0; consumer_is_behind(c); done++, c->news_next++) {
-		if ((done > 0 && steps_spent()) || !has_room_for(c, next_for(c)))
-			return (false);
+		if (done > 0 && steps_spent())
+			return (RESULT_AGAIN);
+		if (!has_room_for(c, next_for(c)))
+			return (WAIT_ROOM);
 		consumer_follow_late(c, next_for(c));
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* NEWS_MAX and the size of an atomic batch bound it. */
@@ -135,18 +137,18 @@ next_loss(struct rd *in, struct stream_change *loss)
 	return (true);
 }
 
-bool
-news_load_waits(struct js_stream *s)
+enum result
+news_prefetch(struct js_stream *s)
 {
 	struct stream_change loss;
 	struct str value;
 
 	if (stream_get(s->stored, LOSSES_KEY, &value) != RESULT_OK)
-		return (false);
+		return (RESULT_OK);
 	bounded_reads_begin();
 	for (struct rd in = rd_of(value.p, value.n); next_loss(&in, &loss);)
 		(void)is_gone(s, &loss);
-	return (bounded_reads_end());
+	return (store_tried(RESULT_OK));
 }
 
 void
@@ -179,22 +181,22 @@ drop_oldest(struct news *n, size_t count)
 	js_signal(n->stream->js, WAIT_STREAM);
 }
 
-/* false: call again. */
-static bool
+static enum result
 go_round(struct news *n)
 {
 	struct js_consumer *c;
+	enum result result;
 
 	if (!n->round.begun)
 		n->in_round = count_of(n);
 	for (; (c = consumer_round_at(n->stream, &n->round)) != NULL; n->round.left--) {
-		if (steps_spent() || !consumer_catch_up(c))
-			return (false);
+		if ((result = steps_spent() ? RESULT_AGAIN : consumer_catch_up(c)) != RESULT_OK)
+			return (result);
 		STEPS_UNIT(consumer_write_changes(c));
 	}
 	drop_oldest(n, n->in_round);
 	n->round = (struct consumer_round){ .begun = false };
-	return (true);
+	return (count_of(n) > 0 ? RESULT_AGAIN : RESULT_OK);
 }
 
 static void
@@ -204,10 +206,7 @@ on_timer(struct timer *t)
 	struct js_stream *s = n->stream;
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (s->loading != NULL)
-		timer_set(&s->lane->background, t, s->js->now + BUSY_RETRY_NS);
-	else if (!go_round(n) || count_of(n) > 0)
-		timer_set(&s->lane->background, t, s->js->now + 1);
+	timer_resume(&s->lane->background, t, s->loading != NULL ? WAIT_STREAM : go_round(n), s->js->now);
 }
 
 void

@@ -7,7 +7,6 @@
 #include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/task.h"
 
-#define READ_RETRY_NS (250 * NS_PER_MS)
 
 static struct stream_filter *
 filter_of(struct js_consumer *c)
@@ -105,8 +104,8 @@ count_slice(struct js_consumer *c)
 	enum result r;
 	struct err err;
 
-	if (!consumer_catch_up(c))
-		return (RESULT_AGAIN);
+	if ((r = consumer_catch_up(c)) != RESULT_OK)
+		return (r);
 	if (c->left_known)
 		return (RESULT_OK);
 	if (c->log->assigned && c->progress.lasts_until > stream_last_seq(c->stream->stored))
@@ -144,10 +143,11 @@ static void
 on_count(struct timer *t)
 {
 	struct js_consumer *c = OWNER_OF(t, struct js_consumer, count_timer);
+	enum result result;
 
 	consumer_at_work(c, WORK_TIMER);
-	if (is_unfinished(count_with_held(c))) {
-		timer_set(&c->stream->lane->background, t, c->js->now + 1);
+	if (is_unfinished(result = count_with_held(c))) {
+		timer_resume(&c->stream->lane->background, t, result, c->js->now);
 		if (counts_only_held(c))
 			consumer_wake(c);
 		return;
@@ -156,28 +156,40 @@ on_count(struct timer *t)
 	consumer_wake(c);
 }
 
-bool
+enum result
 consumer_count(struct js_consumer *c)
 {
+	enum result result;
+
 	if ((c->left_known && !consumer_is_behind(c) && (c->order == NULL || held_count_is_known(c))) ||
 	    c->offline != NULL)
-		return (true);
-	if (!steps_spent() && !is_unfinished(count_with_held(c)))
-		return (true);
+		return (RESULT_OK);
+	if (!is_unfinished(result = steps_spent() ? RESULT_AGAIN : count_with_held(c)))
+		return (RESULT_OK);
 	c->count_timer.fire = on_count;
-	timer_advance(&c->stream->lane->background, &c->count_timer, c->js->now);
-	return (false);
+	if (result == RESULT_AGAIN) /* the background has a slice of its own in this turn */
+		timer_advance(&c->stream->lane->background, &c->count_timer, c->js->now);
+	timer_resume(&c->stream->lane->background, &c->count_timer, result, c->js->now);
+	return (result);
 }
 
-bool
+enum result
+consumer_count_exactly(struct js_consumer *c)
+{
+	enum result result = consumer_count(c);
+
+	return (result == RESULT_OK && c->order != NULL && !consumer_order_is_tended(c) ? RESULT_AGAIN : result);
+}
+
+enum result
 consumer_count_for_reply(struct js_consumer *c)
 {
-	bool known = consumer_count(c) && (c->order == NULL || consumer_order_is_tended(c));
+	enum result result = consumer_count_exactly(c);
 
-	if (known && c->held_until != 0)
+	if (result == RESULT_OK && c->held_until != 0)
 		consumer_wake(c);
-	c->held_until = known ? 0 : c->js->now + REPLY_HOLD_NS;
-	return (known);
+	c->held_until = result == RESULT_OK ? 0 : c->js->now + REPLY_HOLD_NS;
+	return (result);
 }
 
 /* ---- where it begins ---- */
@@ -240,7 +252,7 @@ start_at(struct js_consumer *c, uint64_t seq)
 	consumer_changed(c, 0);
 }
 
-bool
+enum result
 consumer_find_start(struct js_consumer *c)
 {
 	uint64_t seq = c->config->opt_start_seq, first = stream_first_seq(c->stream->stored);
@@ -256,12 +268,12 @@ consumer_find_start(struct js_consumer *c)
 	else if (c->progress.lasts_until != 0)
 		r = find_first_listed(c, last, &seq);
 	if (is_unfinished(r))
-		return (false);
+		return (r);
 	rest_filter(c);
 	if (c->progress.lasts_until == 0)
 		consumer_recount(c); /* a report may have counted from the first message */
 	start_at(c, seq > first ? seq : first > 0 ? first : 1);
-	return (true);
+	return (RESULT_OK);
 }
 
 void
@@ -307,8 +319,8 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 		uint64_t seq = d->seq;
 
 		if (consumer_is_last_attempt(c, d)) {
-			if (!consumer_exhaust(c, d) || steps_spent())
-				return (RESULT_AGAIN);
+			if ((r = consumer_exhaust(c, d)) != RESULT_OK || steps_spent())
+				return (r == RESULT_OK ? RESULT_AGAIN : r);
 			continue;
 		}
 		if (c->log->assigned && d->seq > stream_last_seq(c->stream->stored))
@@ -394,13 +406,6 @@ next_in_order(struct js_consumer *c, struct next_message *next, struct err *err)
 	return (r);
 }
 
-/* What cannot be read is not skipped: the store reports it as lost if it is. */
-void
-consumer_retry(struct js_consumer *c, enum result r)
-{
-	consumer_due(c, c->js->now + (!is_unfinished(r) ? READ_RETRY_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
-}
-
 enum next
 consumer_next(struct js_consumer *c, struct next_message *next)
 {
@@ -408,7 +413,7 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	enum result r;
 	struct err err;
 
-	if (!(counts_only_held(c) && c->count_timer.place != 0) && !consumer_count(c))
+	if (!(counts_only_held(c) && c->count_timer.place != 0) && consumer_count(c) != RESULT_OK)
 		return (NEXT_LATER);
 	if (c->held_until > c->js->now) {
 		consumer_due(c, c->held_until);
@@ -425,6 +430,6 @@ consumer_next(struct js_consumer *c, struct next_message *next)
 	}
 	if (r == RESULT_OK || r == RESULT_NONE)
 		return (r == RESULT_OK ? NEXT_MESSAGE : NEXT_NONE);
-	consumer_retry(c, r);
+	consumer_resume(c, r); /* what cannot be read is not skipped */
 	return (NEXT_LATER);
 }

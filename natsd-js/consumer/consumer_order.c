@@ -50,11 +50,14 @@ void
 consumer_order_restart(struct js_consumer *c)
 {
 	struct api_failure why;
+	enum result result;
 
 	if (consumer_leaves_fork(c))
 		return;
-	consumer_due(c, c->js->now + BUSY_RETRY_NS);
-	if (js_stream_is_busy(c->stream) || !lane_has_room(c->stream->lane, 0) || consumer_propose_reset(c, 0, &why) != 0)
+	if ((result = js_stream_ready(c->stream, 0)) == RESULT_OK)
+		result = result_of(consumer_propose_reset(c, 0, &why));
+	consumer_resume(c, result == RESULT_OK ? RESULT_AGAIN : result);
+	if (result != RESULT_OK)
 		return;
 	log_warn("JetStream consumer '%s > %s > %s' goes back to its ack floor: its " ORDER_KEY " has changed",
 	    STREAM_ARG(c->stream), c->name.p);
@@ -307,7 +310,7 @@ consumer_order_tend(struct js_consumer *c)
 	r = c->order->doubted.last == 0 ? RESULT_OK : check_marks(c, &err);
 	c->order->doubted.stalled = r != RESULT_OK && !steps_spent();
 	if (r != RESULT_OK)
-		consumer_retry(c, r);
+		consumer_resume(c, r);
 }
 
 bool

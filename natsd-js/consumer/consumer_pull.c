@@ -302,7 +302,7 @@ check_no_wait(struct js_consumer *c, const struct pull_body *q, struct err *stat
 	uint64_t available, promised = 0;
 	const struct pull *p;
 
-	if (!consumer_count(c))
+	if (consumer_count(c) != RESULT_OK)
 		return (0); /* it waits for the count, and ends then if nothing is left */
 	if ((available = consumer_left(c) + c->progress.open.queued) == 0)
 		return (q->expires == 0 ? err_set(status, "404 No Messages") : 0);

@@ -54,14 +54,15 @@ consumer_sort_redeliveries(struct js_consumer *c)
 	c->push.unsorted = false;
 }
 
-bool
+enum result
 consumer_requeue(struct js_consumer *c, uint64_t *from)
 {
 	struct deliveries *open = &c->progress.open;
 	struct delivery *d = deliveries_from(open, *from);
+	enum result result = RESULT_OK;
 
 	for (unsigned n = 0; d != NULL; d = deliveries_after(open, d), n++) {
-		if (n > 0 && (steps_spent() || !lane_has_room(c->stream->lane, 0)))
+		if (n > 0 && (result = lane_may_go_on(c->stream->lane)) != RESULT_OK)
 			break;
 		steps_take(REQUEUE_STEPS);
 		*from = d->seq + 1;
@@ -71,7 +72,7 @@ consumer_requeue(struct js_consumer *c, uint64_t *from)
 		consumer_changed(c, d->seq);
 	}
 	STEPS_UNIT(consumer_write_changes(c));
-	return (d == NULL);
+	return (result);
 }
 
 /* ---- flow control ---- */
@@ -127,7 +128,7 @@ consumer_take_flow(struct request *rq, void *consumer)
 	if (n == 0 || subject.n < n || memcmp(subject.p + subject.n - n, p->flow, n) != 0)
 		return;
 	if (c->config->ack_policy == ACK_FLOW_CONTROL &&
-	    (rq->deferred = !consumer_catch_up(c) || !consumer_ack_older(c, acked)))
+	    (rq->deferred = consumer_catch_up(c) != RESULT_OK || consumer_ack_older(c, acked) != RESULT_OK))
 		return;
 	p->window = p->window * 2 < WINDOW_MAX ? p->window * 2 : WINDOW_MAX;
 	p->bytes = p->bytes > p->asked ? p->bytes - p->asked : 0;

@@ -40,9 +40,8 @@ tend_pause(struct js_consumer *c)
 	c->paused = left > 0;
 }
 
-/* A client may still be working on what it has pulled, so the latest deadline counts as activity.
- * false: call again. */
-static bool
+/* A client may still be working on what it has pulled, so the latest deadline counts as activity. */
+static enum result
 count_deadlines(struct js_consumer *c)
 {
 	struct deliveries *open = &c->progress.open;
@@ -57,11 +56,11 @@ count_deadlines(struct js_consumer *c)
 		c->idle.from = d->seq + 1;
 		steps_take(1);
 		if (steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	c->idle.from = 0;
 	c->active_at = c->idle.latest;
-	return (true);
+	return (RESULT_OK);
 }
 
 static int64_t
@@ -77,7 +76,7 @@ inactive_at(struct js_consumer *c)
 		threshold = later(threshold, INACTIVE_SLACK);
 	if (push || later(c->active_at, threshold) > c->js->now)
 		return (later(c->active_at, threshold));
-	return (count_deadlines(c) ? later(c->active_at, threshold) : c->js->now + 1);
+	return (count_deadlines(c) == RESULT_OK ? later(c->active_at, threshold) : c->js->now + 1);
 }
 
 static void
@@ -91,23 +90,33 @@ tend_inactivity(struct js_consumer *c)
 		c->log->expired(c);
 }
 
+static enum result
+prepare_turn(struct js_consumer *c)
+{
+	enum result result;
+
+	if (js_stream_holds_consumers(c->stream))
+		return (WAIT_STREAM);
+	if (c->log->is_parked(c))
+		return (WAIT_PEER);
+	consumer_at_work(c, WORK_TIMER);
+	if (!c->timer.local)
+		c->timer.local = consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER;
+	result = consumer_catch_up(c);
+	return (result == RESULT_OK && c->outdated ? consumer_drop_outdated(c) : result);
+}
+
 static void
 on_timer(struct timer *t)
 {
 	struct js_consumer *c = OWNER_OF(t, struct js_consumer, timer);
 	enum next stopped;
+	enum result result;
 
 	if (c->standby)
 		return;
-	if (js_stream_holds_consumers(c->stream) || c->log->is_parked(c)) {
-		consumer_due(c, c->js->now + BUSY_RETRY_NS);
-		return;
-	}
-	consumer_at_work(c, WORK_TIMER);
-	if (!t->local)
-		t->local = consumer_exhaust_policy(c->config) != EXHAUST_DEAD_LETTER;
-	if (!consumer_catch_up(c) || (c->outdated && !consumer_drop_outdated(c))) {
-		consumer_due(c, c->js->now + 1);
+	if ((result = prepare_turn(c)) != RESULT_OK) {
+		consumer_resume(c, result);
 		return;
 	}
 	if (consumer_order_is_foreign(c)) {
@@ -116,7 +125,7 @@ on_timer(struct timer *t)
 	}
 	tend_pause(c);
 	consumer_sort_redeliveries(c);
-	consumer_tend_deliveries(c);
+	(void)consumer_tend_deliveries(c);
 	if (c->order != NULL)
 		consumer_order_tend(c);
 	consumer_tend_pin(c);
@@ -133,6 +142,13 @@ consumer_due(struct js_consumer *c, int64_t at)
 {
 	c->timer.fire = on_timer;
 	timer_advance(&c->stream->lane->timers, &c->timer, at);
+}
+
+void
+consumer_resume(struct js_consumer *c, enum result r)
+{
+	c->timer.fire = on_timer;
+	js_stream_resume(c->stream, &c->timer, r);
 }
 
 bool

@@ -86,7 +86,7 @@ place_of(const struct deliveries *d, uint64_t seq)
 	return (low);
 }
 
-int
+enum result
 deliveries_copy(struct deliveries *to, const struct deliveries *from)
 {
 	for (uint32_t i = place_of(from, to->end == 0 ? 0 : to->list[to->end - 1].seq + 1); i < from->end; i++) {
@@ -95,9 +95,9 @@ deliveries_copy(struct deliveries *to, const struct deliveries *from)
 		if (d->number == 0)
 			continue;
 		if (steps_spent())
-			return (1);
+			return (RESULT_AGAIN);
 		if (make_room(to) != 0)
-			return (-1);
+			return (RESULT_ERROR);
 		steps_take(1);
 		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = d->at,
 			.again = d->again, .given_up = d->given_up };
@@ -106,7 +106,7 @@ deliveries_copy(struct deliveries *to, const struct deliveries *from)
 	}
 	to->open = from->open;
 	to->repeated = from->repeated;
-	return (0);
+	return (RESULT_OK);
 }
 
 struct delivery *
@@ -452,13 +452,13 @@ by_ticket(const void *a, const void *b)
 	return ((x->ticket > y->ticket) - (x->ticket < y->ticket));
 }
 
-bool
+enum result
 deliveries_restored(struct deliveries *d, struct sorting *sorting)
 {
 	if (d->again_count == 0)
-		return (true);
+		return (RESULT_OK);
 	if (!sort_slice(sorting, d->again, d->again_count, sizeof(*d->again), by_ticket))
-		return (false);
+		return (RESULT_AGAIN);
 	d->last_ticket = d->again[d->again_count - 1].ticket;
-	return (true);
+	return (RESULT_OK);
 }

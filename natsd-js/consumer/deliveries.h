@@ -15,6 +15,7 @@
 
 #include "common/base/sort.h"
 #include "natsd-js/consumer/order_keys.h"
+#include "natsd-js/store/result.h"
 
 /* An exhausted delivery stays open until its dead letter is stored. */
 enum letter_state {
@@ -62,7 +63,7 @@ void deliveries_free(struct deliveries *); /* and empty again */
 
 /* deliveries_copy - a slice of those above the last one in `to`, without the queue.
  * 0: all are there; 1: call again; -1: no memory. */
-int deliveries_copy(struct deliveries *to, const struct deliveries *);
+enum result deliveries_copy(struct deliveries *to, const struct deliveries *);
 
 /* deliveries_add - seq is above all others.  NULL: no memory.  Pointers are good until the next one is added. */
 struct delivery *deliveries_add(struct deliveries *, uint64_t seq, uint64_t number, int64_t at);
@@ -113,6 +114,6 @@ void deliveries_sort_queue(struct deliveries *);
 /* While loading: deliveries_restore queues one with the ticket it had (-1: no memory), and
  * deliveries_restored then puts the queue into the order of the tickets (false: call again). */
 int deliveries_restore(struct deliveries *, struct delivery *, uint32_t ticket);
-bool deliveries_restored(struct deliveries *, struct sorting *);
+enum result deliveries_restored(struct deliveries *, struct sorting *);
 
 #endif

@@ -201,7 +201,7 @@ run(struct request *rq)
 		return (drop_stale(rq));
 	if (e == NULL && request_waits_if(rq, awaits_endpoint(rq)))
 		return (false);
-	if ((rq->stream != NULL && !rq->poisoned && !markers_catch_up(rq->stream)) ||
+	if ((rq->stream != NULL && !rq->poisoned && markers_catch_up(rq->stream) != RESULT_OK) ||
 	    !request_may_start(rq))
 		return (false);
 	if (rq->poisoned) {

@@ -225,7 +225,7 @@ consumer_take_positions(struct js_consumer *c, const struct ledger *l)
 static bool
 copy_ledger(struct replica *r)
 {
-	return (ledger_copy(&r->ledger) && (r->consumer->rewrite == NULL || lane_is_exhausted(r->stream->lane)));
+	return (ledger_copy(&r->ledger) == RESULT_OK && (r->consumer->rewrite == NULL || lane_is_exhausted(r->stream->lane)));
 }
 
 /* For all that the consumer did before it had this log. */

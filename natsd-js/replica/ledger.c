@@ -478,13 +478,13 @@ ledger_encode(struct ledger *l, struct clocks clocks, struct buf *to)
 	return (true);
 }
 
-bool
+enum result
 ledger_copy(struct ledger *l)
 {
-	int more = deliveries_copy(&l->copy, &l->progress.open);
+	enum result result = deliveries_copy(&l->copy, &l->progress.open);
 
-	must(more < 0);
-	return (more == 0);
+	must(result == RESULT_ERROR);
+	return (result);
 }
 
 void

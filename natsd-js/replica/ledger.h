@@ -69,8 +69,8 @@ void ledger_cancel_decoding(struct ledger *);
 /* ledger_encode - appends a slice.  false: call again, with the ledger unchanged. */
 bool ledger_encode(struct ledger *, struct clocks, struct buf *snapshot);
 
-/* ledger_copy - a slice of `copy`; each item begins it anew.  false: call again. */
-bool ledger_copy(struct ledger *);
+/* ledger_copy - a slice of `copy`; each item begins it anew. */
+enum result ledger_copy(struct ledger *);
 
 void ledger_forget_pulls(struct ledger *);
 void ledger_free(struct ledger *); /* and zeroes it */

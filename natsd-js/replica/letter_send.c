@@ -161,7 +161,7 @@ settle(struct letters *l, struct fifo *seqs, bool stored)
 		struct rd in = fifo_peek(seqs);
 		struct delivery *d = deliveries_find(&l->consumer->progress.open, rd_u64(&in));
 
-		if (!has_room(l) || (stored && d != NULL && !d->given_up && !consumer_end_delivery(l->consumer, d, true)))
+		if (!has_room(l) || (stored && d != NULL && !d->given_up && consumer_end_delivery(l->consumer, d, true) != RESULT_OK))
 			return (false);
 		if (!stored && d != NULL && d->letter == LETTER_SENDING)
 			consumer_retry_letter(l->consumer, d, l->letter_bytes, str_of(l->why));
@@ -362,7 +362,7 @@ on_timer(struct timer *t)
 	consumer_at_work(c, WORK_TIMER);
 	call_cancel(&l->call);
 	if (r->duty != DUTY_LEAD || r->parks || (r->logged && (!r->group.leading || !group_has_room(&r->group))) ||
-	    js_stream_holds_consumers(c->stream) || !consumer_catch_up(c) || !settle(l, &l->stored, true) ||
+	    js_stream_holds_consumers(c->stream) || consumer_catch_up(c) != RESULT_OK || !settle(l, &l->stored, true) ||
 	    !settle(l, &l->refused, false) || !has_room(l) || !lane_has_room(js_memory_lane(c->js), 0))
 		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
 	else

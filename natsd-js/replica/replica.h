@@ -201,9 +201,9 @@ bool replica_is_leaderless(const struct replica *);
 /* ---- replica_keep.c ---- */
 
 /* replicas_load - the stream's own, and those of its consumers unless these are still being loaded.
- * replicas_load_consumers - a slice of the latter.  false: call again. */
+ * replicas_load_consumers - a slice of the latter. */
 void replicas_load(struct js_stream *);
-bool replicas_load_consumers(struct js_stream *, struct stream_keys_cursor *);
+enum result replicas_load_consumers(struct js_stream *, struct stream_keys_cursor *);
 void replica_changed(struct replica *); /* it is written with the commit */
 void replica_forget(struct replica *);
 

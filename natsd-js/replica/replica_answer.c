@@ -88,7 +88,7 @@ answers_send(struct replica *r)
 		return; /* another leader would choose another start */
 	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))
 		return;
-	if (leads && r->consumer != NULL && !STAILQ_EMPTY(&a->answers) && !consumer_count_for_reply(r->consumer)) {
+	if (leads && r->consumer != NULL && !STAILQ_EMPTY(&a->answers) && consumer_count_for_reply(r->consumer) != RESULT_OK) {
 		replica_due(r, r->stream->js->now + NS_PER_MS);
 		return;
 	}

@@ -190,7 +190,7 @@ take_info_request(struct request *rq, void *replica)
 		saving_begin(r, rq->msg.reply, pick_bool(question, "pieces"));
 		return;
 	}
-	if (r->consumer != NULL && !consumer_info_is_ready(r->consumer)) {
+	if (r->consumer != NULL && consumer_prepare_info(r->consumer) != RESULT_OK) {
 		request_yield(rq, 0);
 		return;
 	}

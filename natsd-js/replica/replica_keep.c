@@ -139,7 +139,7 @@ load_of_consumer(void *stream, struct str name, struct str value)
 	return (name.n == 0 || load(stream, name, value));
 }
 
-bool
+enum result
 replicas_load_consumers(struct js_stream *s, struct stream_keys_cursor *cursor)
 {
 	return (js_stream_read_keys_from(s, KEY_PREFIX, cursor, load_of_consumer, s));

@@ -282,7 +282,7 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 			r->log.configured = pick_u64(note, "meta_index");
 		if (!own)
 			annex_apply(s, pick(note, "annex"));
-		if (time > 0 && time <= INT64_MAX && !markers_expire_at(s, (int64_t)time))
+		if (time > 0 && time <= INT64_MAX && markers_expire_at(s, (int64_t)time) != RESULT_OK)
 			return (false);
 	}
 	if (config.n > 0)

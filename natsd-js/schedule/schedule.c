@@ -157,7 +157,7 @@ follow_clock(struct timer *t)
 			arm_unchecked(e);
 		steps_take(1);
 		if (steps_spent()) {
-			timer_set(&s->lane->timers, t, s->js->now + 1);
+			js_stream_resume(s, t, RESULT_AGAIN);
 			return;
 		}
 	}
@@ -293,9 +293,10 @@ static void
 prune(struct timer *t)
 {
 	struct js_stream *s = OWNER_OF(t, struct schedules, prune)->stream;
+	enum result result;
 
 	js_stream_at_work(s, WORK_TIMER);
-	while (!steps_spent() && !js_stream_is_busy(s) && lane_has_room(s->lane, 0)) {
+	while ((result = steps_spent() ? RESULT_AGAIN : js_stream_ready(s, 0)) == RESULT_OK) {
 		struct str subject = STR_NONE;
 		struct schedule *e;
 
@@ -304,7 +305,7 @@ prune(struct timer *t)
 			return;
 		cancel(e);
 	}
-	timer_set(&s->lane->timers, t, s->js->now + (steps_spent() ? 1 : BUSY_RETRY_NS));
+	js_stream_resume(s, t, result);
 }
 
 /* ---- firing ---- */
@@ -453,15 +454,16 @@ on_timer(struct timer *t)
 		arm(e);
 	else if (r == RESULT_NONE)
 		cancel(e);
+	else if (is_unfinished(r))
+		js_stream_resume(s, t, r);
 	else
-		timer_set(&s->lane->timers, t, s->js->now + (is_unfinished(r) ? BUSY_RETRY_NS : NS_PER_S));
+		timer_set(&s->lane->timers, t, s->js->now + NS_PER_S);
 	arena_free(&memory);
 }
 
 /* ---- loading ---- */
 
-/* false: the disk does not answer. */
-static bool
+static enum result
 adopt_if_last(struct js_stream *s, struct store_message m)
 {
 	struct arena memory = ARENA_INIT;
@@ -472,7 +474,7 @@ adopt_if_last(struct js_stream *s, struct store_message m)
 	if (r == RESULT_OK && m.seq == seq)
 		schedules_see(s, &m);
 	arena_free(&memory);
-	return (!is_unfinished(r));
+	return (is_unfinished(r) ? r : RESULT_OK);
 }
 
 static void
@@ -481,16 +483,16 @@ search(struct timer *t)
 	struct schedules *all = OWNER_OF(t, struct schedules, search);
 	struct js_stream *s = all->stream;
 	struct stream_filter *f = must_have(stream_filter_new(s->stored, NULL, 0));
-	enum result r = RESULT_OK;
+	enum result r;
 	struct store_message m;
 	struct err err;
 
 	js_stream_at_work(s, WORK_TIMER);
-	while (!steps_spent() && lane_has_room(s->lane, 0)) {
+	while ((r = lane_may_go_on(s->lane)) == RESULT_OK) {
 		r = all->search_at > all->search_end ? RESULT_NONE :
 						       STORE_TRY(stream_next_surviving(f, all->search_at, &m, &err));
 		if (r != RESULT_OK || (header_get(m.headers, STR("Nats-Schedule")).n > 0 &&
-		    find(s, m.subject) == NULL && !adopt_if_last(s, m)))
+		    find(s, m.subject) == NULL && (r = adopt_if_last(s, m)) != RESULT_OK))
 			break;
 		all->search_at = m.seq + 1;
 	}
@@ -498,7 +500,7 @@ search(struct timer *t)
 	if (r == RESULT_NONE)
 		(void)js_stream_flush(s, SEARCHED_KEY, STR("1"));
 	else
-		timer_set(&s->lane->timers, t, s->js->now + (r == RESULT_OK || is_unfinished(r) ? 1 : NS_PER_S));
+		js_stream_resume(s, t, r);
 }
 
 static bool

@@ -167,7 +167,7 @@ endpoints_begin_announcing(struct jetstream *js)
 	js->next_watch = LIST_FIRST(&js->watch_list);
 }
 
-bool
+enum result
 endpoints_announce(struct jetstream *js)
 {
 	const struct endpoint *e;
@@ -181,5 +181,5 @@ endpoints_announce(struct jetstream *js)
 		steps_take(ENDPOINT_STEPS);
 		watch_send(js, js->next_watch);
 	}
-	return (js->next_endpoint == NULL && js->next_watch == NULL);
+	return (js->next_endpoint == NULL && js->next_watch == NULL ? RESULT_OK : RESULT_AGAIN);
 }

@@ -69,8 +69,8 @@ void watch_begin(struct js_account *, struct watch *, struct str subject, struct
 void watch_end(struct jetstream *, struct watch *);
 void watch_report(struct jetstream *, const struct frame_heard *);
 
-/* endpoints_announce - a slice of the subscriptions and watches, to a new front.  false: call again. */
+/* endpoints_announce - a slice of the subscriptions and watches, to a new front. */
 void endpoints_begin_announcing(struct jetstream *);
-bool endpoints_announce(struct jetstream *);
+enum result endpoints_announce(struct jetstream *);
 
 #endif

@@ -266,7 +266,7 @@ sources_follow_standby(struct js_stream *s)
 }
 
 /* The store reads forwards, so a slice is a span of sequences, widened across gaps. */
-void
+enum result
 source_search(struct source *src)
 {
 	struct stream *stored = src->stream->stored;
@@ -289,7 +289,7 @@ source_search(struct source *src)
 	stream_filter_free(all);
 	if (is_unfinished(r) || r == RESULT_DAMAGED) { /* the span is read again */
 		src->committed_seq = before;
-		return;
+		return (r);
 	}
 	src->seq = src->committed_seq;
 	src->search_below = from;
@@ -298,6 +298,7 @@ source_search(struct source *src)
 		src->state = SOURCE_WAITING;
 		source_changed(src);
 	}
+	return (RESULT_AGAIN);
 }
 
 /* ---- following the configuration ---- */

@@ -109,7 +109,7 @@ uint64_t source_taken(struct source *); /* `seq`, after a mirror's has followed 
 void source_changed(struct source *); /* it is written with the commit */
 void source_set_error(struct source *, struct str json);
 void source_fail(struct source *, enum api_error, const char *text);
-void source_search(struct source *); /* one slice */
+enum result source_search(struct source *); /* one slice */
 void source_write_diagnosis(struct json_out *, const struct source *); /* the member "natsd" */
 
 void source_on_timer(struct timer *);

@@ -95,13 +95,13 @@ consumer_name(const struct source *src, struct arena *memory)
 }
 
 /* Reads what set_start needs. */
-static bool
-start_waits(const struct source *src)
+static enum result
+prefetch_start(const struct source *src)
 {
 	bounded_reads_begin();
 	(void)message_last_used(src->stream);
 	(void)stream_first_seq(src->stream->stored);
-	return (bounded_reads_end());
+	return (store_tried(RESULT_OK));
 }
 
 /* A source that is new to a used stream begins at that stream's last message. */
@@ -314,19 +314,20 @@ source_on_timer(struct timer *t)
 	struct source *src = OWNER_OF(t, struct source, timer);
 	struct js_stream *s = src->stream;
 	int64_t silence = (src->heartbeat > SILENCE_NS / 3 ? 3 * src->heartbeat : SILENCE_NS) << src->silences;
+	enum result result;
 
 	js_stream_at_work(s, WORK_TIMER);
 	watch_origin(src);
 	switch (src->state) {
 	case SOURCE_SEARCHING:
-		STEPS_UNIT(source_search(src)); /* of one span */
-		timer_set(&s->lane->timers, t, s->js->now + 1);
+		STEPS_UNIT(result = source_search(src)); /* of one span */
+		js_stream_resume(s, t, result);
 		break;
 	case SOURCE_WAITING:
 		src->api_level = src->mirror ? LEVEL_SOURCING : LEVEL_IDENTITY;
 		/* Until the front has our subscriptions, a request to a local origin is lost. */
-		if (s->waits > 0 || !s->js->announced || start_waits(src))
-			timer_set(&s->lane->timers, t, s->js->now + BUSY_RETRY_NS);
+		if ((result = s->waits > 0 || !s->js->announced ? WAIT_PEER : prefetch_start(src)) != RESULT_OK)
+			js_stream_resume(s, t, result);
 		else if (!s->config->sealed && !s->standby)
 			ask(src);
 		break;

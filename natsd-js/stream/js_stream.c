@@ -330,30 +330,24 @@ fail_load(struct js_stream *s, const char *why)
 	set_offline(s, why);
 }
 
-static bool
-completion_waits(struct js_stream *s)
-{
-	bool waits;
-
-	STEPS_UNIT(waits = news_load_waits(s));
-	return (waits);
-}
-
 static void
 load_more(struct timer *t)
 {
 	struct js_stream *s = OWNER_OF(t, struct stream_loading, timer)->stream;
 	struct err err;
-	int more;
+	enum result result;
 
 	js_stream_at_work(s, WORK_LOAD);
-	if ((more = consumers_load(s, &s->loading->consumers, &err)) > 0 ||
-	    (more == 0 && (completion_waits(s) || !s->log->load_consumer_logs(s, &s->loading->logs)))) {
-		timer_set(&js_memory_lane(s->js)->background, t, s->js->now + 1);
+	if ((result = consumers_load(s, &s->loading->consumers, &err)) == RESULT_OK)
+		STEPS_UNIT(result = news_prefetch(s));
+	if (result == RESULT_OK)
+		result = s->log->load_consumer_logs(s, &s->loading->logs);
+	if (is_unfinished(result)) {
+		timer_resume(&js_memory_lane(s->js)->background, t, result, s->js->now);
 		return;
 	}
 	end_loading(s);
-	if (more == 0)
+	if (result == RESULT_OK)
 		STEPS_UNIT(complete_load(s));
 	else
 		STEPS_UNIT(fail_load(s, err.text));
@@ -378,16 +372,16 @@ load_rest_later(struct js_stream *s, const struct consumers_loading *so_far)
 	timer_set(&js_memory_lane(s->js)->background, &s->loading->timer, s->js->now + 1);
 }
 
-static int
+static enum result
 load_first_consumers(struct js_stream *s, struct consumers_loading *l, struct err *err)
 {
 	uint64_t phase = steps_begin_item();
-	int more = consumers_load(s, l, err);
+	enum result result = consumers_load(s, l, err);
 
 	steps_end_item(phase);
-	if (more <= 0)
+	if (!is_unfinished(result))
 		id_table_free(&l->ids);
-	return (more);
+	return (result);
 }
 
 static void
@@ -397,7 +391,7 @@ load(struct js_stream *s)
 	const char *blamed = blame_reason(s->blame);
 	struct stream_config *c = NULL;
 	struct err err;
-	int more;
+	enum result result;
 
 	if (blamed != NULL || (blamed = blame_reason(blame_key_of_file(s->lane->index, stream_uid(s->stored)))) != NULL) {
 		set_offline(s, blamed);
@@ -406,13 +400,15 @@ load(struct js_stream *s)
 	}
 	js_stream_at_work(s, WORK_LOAD);
 	STEPS_UNIT(c = read_config(s->stored, &err));
-	if (c == NULL || (more = load_first_consumers(s, &consumers, &err)) < 0) {
+	if (c == NULL || (result = load_first_consumers(s, &consumers, &err)) == RESULT_ERROR) {
 		stream_config_free(c);
 		set_offline(s, err.text);
 		return;
 	}
 	STEPS_UNIT(set_config(s, c));
-	if (more > 0 || completion_waits(s))
+	if (result == RESULT_OK)
+		STEPS_UNIT(result = news_prefetch(s));
+	if (result != RESULT_OK)
 		load_rest_later(s, &consumers);
 	else
 		STEPS_UNIT(complete_load(s));
@@ -441,7 +437,7 @@ js_stream_drop_filters(struct js_stream *s)
 }
 
 /* Its tasks need all consumers, so they stop here and go on at the next load. */
-bool
+enum result
 js_stream_prepare_unload(struct js_stream *s, bool ends)
 {
 	if (s->loading == NULL)
@@ -633,19 +629,19 @@ read_key(void *arg, struct str key, struct str value)
 	return (true);
 }
 
-bool
+enum result
 js_stream_read_keys_from(struct js_stream *s, struct str prefix, struct stream_keys_cursor *cursor, key_reader *read,
     void *arg)
 {
 	struct reading r = { .prefix = prefix, .read = read, .arg = arg, .stale = BUF_UNBOUNDED };
-	bool done = !is_unfinished(stream_keys_from(s->stored, prefix, cursor, read_key, &r));
+	enum result result = stream_keys_from(s->stored, prefix, cursor, read_key, &r);
 	const struct str *stale = (const void *)r.stale.data;
 
 	for (size_t n = r.stale.len / sizeof(*stale); n > 0 && lane_has_room(s->lane, 0); n--)
 		(void)js_stream_flush(s, stale[n - 1], STR_NONE);
 	arena_free(&r.memory);
 	buf_free(&r.stale);
-	return (done);
+	return (is_unfinished(result) ? result : RESULT_OK);
 }
 
 void

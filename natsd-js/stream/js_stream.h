@@ -222,11 +222,11 @@ void js_stream_drop_filters(struct js_stream *);
  *	in later turns.
  * js_stream_unload - takes it out of service; what is stored stays.
  * js_stream_prepare_unload - a slice of the consumers, before that or, with `ends`, before it is deleted.  It is
- *	busy from then on.  false: call again.
+ *	busy from then on.
  */
 struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *);
 void js_stream_unload(struct js_stream *);
-bool js_stream_prepare_unload(struct js_stream *, bool ends);
+enum result js_stream_prepare_unload(struct js_stream *, bool ends);
 void js_stream_set_standby(struct js_stream *, bool);
 
 /* js_stream_restored - it was loaded just now, and appears with the open commit. */
@@ -248,10 +248,10 @@ bool js_stream_flush_mark(struct js_stream *, unsigned feature, bool used);
 
 /* js_stream_read_keys - calls `read` for the small state under a prefix, in order and without the
  * prefix.  A key for which it returns false is stale, and is removed.
- * js_stream_read_keys_from - a slice of that.  false: call again. */
+ * js_stream_read_keys_from - a slice of that. */
 typedef bool key_reader(void *arg, struct str key, struct str value);
 void js_stream_read_keys(struct js_stream *, struct str prefix, key_reader *read, void *arg);
-bool js_stream_read_keys_from(struct js_stream *, struct str prefix, struct stream_keys_cursor *, key_reader *read,
+enum result js_stream_read_keys_from(struct js_stream *, struct str prefix, struct stream_keys_cursor *, key_reader *read,
     void *arg);
 
 /* js_stream_identity - differs between two streams of one name.  api_reply_identity - as a header of the reply. */

@@ -102,12 +102,12 @@ write_info(struct json_out *j, const struct js_stream *s)
 	json_object_end(j);
 }
 
-static bool
+static enum result
 load_consumer_logs(struct js_stream *s, struct stream_keys_cursor *cursor)
 {
 	(void)s;
 	(void)cursor;
-	return (true);
+	return (RESULT_OK);
 }
 
 const struct stream_log_ops journal_stream_log = {

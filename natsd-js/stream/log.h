@@ -58,8 +58,8 @@ struct stream_log_ops {
 	/* diagnose - why its sources or, with for_consumer, a consumer on this server get nothing.  May be NULL. */
 	bool (*diagnose)(const struct js_stream *, bool for_consumer, struct diagnosis *);
 
-	/* load_consumer_logs - a slice of them, after the last consumer of a sliced load.  false: call again. */
-	bool (*load_consumer_logs)(struct js_stream *, struct stream_keys_cursor *);
+	/* load_consumer_logs - a slice of them, after the last consumer of a sliced load. */
+	enum result (*load_consumer_logs)(struct js_stream *, struct stream_keys_cursor *);
 	void (*free)(struct js_stream *); /* what is stored stays */
 };
 

@@ -67,7 +67,7 @@ mark(struct js_stream *s, const char *subject)
 	buf_free(&headers);
 }
 
-bool
+enum result
 markers_expire_at(struct js_stream *s, int64_t time)
 {
 	bool marks = s->config->subject_delete_marker_ttl > 0 && !s->config->allow_msg_counter;
@@ -84,8 +84,20 @@ markers_expire_at(struct js_stream *s, int64_t time)
 		free(all.subjects[i]);
 	}
 	js_stream_changed(s);
+	if (r == RESULT_OK || is_unfinished(r))
+		return (r);
 	/* A stream that expires by its own clock tries again with its timer.  An entry of the log comes only once. */
-	return (r == RESULT_OK || (!is_unfinished(r) && (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err))));
+	return (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err) ? RESULT_OK : WAIT_READ);
+}
+
+static enum result
+expire_alone(struct js_stream *s)
+{
+	enum result result = js_stream_is_busy(s) || tasks_block_limits(s) ? WAIT_STREAM :
+	    markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall));
+
+	js_stream_resume(s, &s->expiry, result);
+	return (result);
 }
 
 static void
@@ -94,14 +106,10 @@ expire(struct timer *timer)
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, expiry);
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (!s->log->expires_alone(s)) {
-		if (!s->log->log_expiry(s))
-			timer_set(&s->lane->timers, timer, s->js->now + NOT_CURRENT_NS);
-	} else if (js_stream_is_busy(s) || tasks_block_limits(s)) {
-		timer_set(&s->lane->timers, timer, s->js->now + BUSY_RETRY_NS);
-	} else if (!markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall))) {
-		timer_set(&s->lane->timers, timer, s->js->now + 1);
-	}
+	if (s->log->expires_alone(s))
+		(void)expire_alone(s);
+	else if (!s->log->log_expiry(s))
+		timer_set(&s->lane->timers, timer, s->js->now + NOT_CURRENT_NS);
 }
 
 void
@@ -112,13 +120,18 @@ markers_expiry_due(struct js_stream *s)
 		timer_advance(&s->lane->timers, &s->expiry, s->js->now);
 }
 
-bool
+enum result
 markers_catch_up(struct js_stream *s)
 {
+	enum result result;
+
 	if (s->offline != NULL || !stream_expiry_is_due(s->stored, s->js->wall) ||
 	    s->hold.active || !lane_has_room(s->lane, 0) || !s->log->expires_alone(s) || tasks_block_limits(s))
-		return (true);
+		return (RESULT_OK);
 	s->expiry.fire = expire;
-	expire(&s->expiry);
-	return (!stream_expiry_is_due(s->stored, s->js->wall));
+	js_stream_at_work(s, WORK_TIMER);
+	result = expire_alone(s);
+	if (!stream_expiry_is_due(s->stored, s->js->wall))
+		return (RESULT_OK);
+	return (result == RESULT_OK ? RESULT_AGAIN : result);
 }

@@ -277,8 +277,7 @@ next_of(struct js_consumer *c)
 	return (committed == NULL ? 0 : committed->next_seq);
 }
 
-/* false: call again. */
-static bool
+static enum result
 find_frontier(const struct js_stream *s, struct sweep_progress *p)
 {
 	struct js_consumer *c;
@@ -289,11 +288,11 @@ find_frontier(const struct js_stream *s, struct sweep_progress *p)
 	}
 	for (uint64_t n = 0; (c = consumer_round_at(s, &p->searching)) != NULL; n++, p->searching.left--) {
 		if (n > consumers_at_once(s) && steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 		if (next_of(c) > p->frontier)
 			p->frontier = next_of(c);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* DEMAND_UNKNOWN: call again. */
@@ -370,7 +369,7 @@ retention_sweep(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, ui
 		return (RESULT_OK);
 	if (unwanted || below != UINT64_MAX)
 		return (sweep_below(s, p, seq, below, unwanted, err));
-	if (!find_frontier(s, p))
+	if (find_frontier(s, p) != RESULT_OK)
 		return (RESULT_AGAIN);
 	r = sweep_below(s, p, seq, p->frontier, unwanted, err);
 	return (r == RESULT_OK && p->outdated ? RESULT_AGAIN : r);

@@ -15,7 +15,6 @@
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
-#define EXHAUSTED_NS (100 * NS_PER_MS)
 #define BLOCKED_NS (500 * NS_PER_MS) /* between two attempts */
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
 
@@ -61,9 +60,8 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 
 	s->purging = true;
 	r = t->followers.listed ? RESULT_OK : STORE_TRY(purge_messages(s, t, err));
-	if (r == RESULT_OK && t->purged > 0 &&
-	    !consumers_follow_purge(s, &t->followers, t->filter, t->seq == 0 && t->keep == 0))
-		r = RESULT_AGAIN;
+	if (r == RESULT_OK && t->purged > 0)
+		r = consumers_follow_purge(s, &t->followers, t->filter, t->seq == 0 && t->keep == 0);
 	s->purging = false;
 	return (r);
 }
@@ -119,7 +117,7 @@ start_slice(struct js_stream *s, const struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
-	return (c == NULL || c->offline != NULL || consumer_find_start(c) ? RESULT_OK : RESULT_AGAIN);
+	return (c == NULL || c->offline != NULL ? RESULT_OK : consumer_find_start(c));
 }
 
 /* A consumer that has gained a log has its deliveries from there. */
@@ -128,7 +126,7 @@ reset_slice(struct js_stream *s, const struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
-	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) || consumer_finish_reset(c) ? RESULT_OK : RESULT_AGAIN);
+	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) ? RESULT_OK : consumer_finish_reset(c));
 }
 
 /* The queue is not replicated, so a consumer that has lost the lead has none. */
@@ -139,7 +137,7 @@ requeue_slice(struct js_stream *s, struct task *t)
 
 	if (c == NULL || c->id != t->seq || c->offline != NULL || (c->standby && consumer_is_replicated(c)))
 		return (RESULT_OK);
-	return (consumer_requeue(c, &t->keep) ? RESULT_OK : RESULT_AGAIN);
+	return (consumer_requeue(c, &t->keep));
 }
 
 static enum result
@@ -331,7 +329,7 @@ on_unblock(struct timer *timer)
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, unblock_timer);
 
 	if (!STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s)) { /* a task that has begun ends first */
-		timer_set(&s->lane->background, timer, s->js->now + BUSY_RETRY_NS);
+		timer_resume(&s->lane->background, timer, WAIT_STREAM, s->js->now);
 	} else {
 		STAILQ_CONCAT(&s->blocked_tasks, &s->tasks);
 		STAILQ_CONCAT(&s->tasks, &s->blocked_tasks);
@@ -358,8 +356,8 @@ block_first(struct js_stream *s)
 	timer_advance(&s->lane->background, &s->unblock_timer, s->js->now + BLOCKED_NS);
 }
 
-/* One slice of the first task.  true: it has left the queue. */
-static bool
+/* One slice of the first task.  RESULT_OK: it has left the queue. */
+static enum result
 advance(struct js_stream *s)
 {
 	struct task *t = STAILQ_FIRST(&s->tasks);
@@ -376,7 +374,7 @@ advance(struct js_stream *s)
 		report(s, t, r == RESULT_OK ? NULL : err.text);
 		drop_first(s);
 	}
-	return (!is_unfinished(r));
+	return (is_unfinished(r) ? r : RESULT_OK);
 }
 
 /* Other tasks could use up the rest of the journal before they have freed a block. */
@@ -402,30 +400,30 @@ tasks_admit_removal(const struct js_stream *s)
 }
 
 /* Each commit stores the whole list, so short tasks share one. */
+static enum result
+advance_all(struct js_stream *s)
+{
+	enum result result;
+
+	if (stream_is_recounting(s->stored) || s->news_full || s->loading != NULL || s->hold.active)
+		return (WAIT_STREAM);
+	if (js_stream_is_blocked(s) || STAILQ_EMPTY(&s->tasks))
+		return (RESULT_OK);
+	if (stream_should_pause(s->stored) || waits_for_space(s))
+		return (WAIT_ROOM);
+	while ((result = advance(s)) == RESULT_OK && !STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s) &&
+	    (result = lane_may_go_on(s->lane)) == RESULT_OK)
+		steps_take(TASK_STEPS);
+	return (result);
+}
+
 static void
 on_timer(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, task_timer);
-	const struct task *next;
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (stream_should_pause(s->stored) || stream_is_recounting(s->stored) || s->news_full || s->loading != NULL ||
-	    s->hold.active) {
-		timer_set(&s->lane->background, timer, s->js->now + NS_PER_MS);
-		return;
-	}
-	if (js_stream_is_blocked(s))
-		return;
-	if (waits_for_space(s)) {
-		timer_set(&s->lane->background, timer, s->js->now + EXHAUSTED_NS);
-		return;
-	}
-	while (advance(s) && !STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s) && !steps_spent() &&
-	    lane_has_room(s->lane, 0))
-		steps_take(TASK_STEPS);
-	if ((next = STAILQ_FIRST(&s->tasks)) != NULL)
-		timer_set(&s->lane->background, timer,
-		    s->js->now + (next->kind == TASK_ERASE ? NS_PER_MS : 1));
+	timer_resume(&s->lane->background, timer, advance_all(s), s->js->now);
 }
 
 static void

@@ -57,8 +57,8 @@ struct store *real_store_open(struct disk *, const struct store_options *, struc
     __attribute__((weak));
 struct store *small_store_open(struct disk *, const struct store_options *, struct err *) __asm__("__wrap_store_open");
 struct js_stream;
-bool real_news_load_waits(struct js_stream *) __asm__("__real_news_load_waits") __attribute__((weak));
-bool late_news_load_waits(struct js_stream *) __asm__("__wrap_news_load_waits");
+bool real_news_prefetch(struct js_stream *) __asm__("__real_news_prefetch") __attribute__((weak));
+bool late_news_prefetch(struct js_stream *) __asm__("__wrap_news_prefetch");
 
 /* natsd-raft has no LMDB. */
 #pragma weak mdb_cursor_txn
@@ -243,9 +243,9 @@ failing_txn_renew(MDB_txn *txn)
 
 /* As if the last read of a stream's load were late. */
 bool
-late_news_load_waits(struct js_stream *s)
+late_news_prefetch(struct js_stream *s)
 {
-	return ((undo->faults & LOADS_WAIT) != 0 || real_news_load_waits(s));
+	return ((undo->faults & LOADS_WAIT) != 0 || real_news_prefetch(s));
 }
 
 struct store *
