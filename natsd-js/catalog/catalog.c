@@ -116,8 +116,10 @@ asset_mark(struct asset *a)
 {
 	struct cluster *cl = a->cluster;
 
-	if (!a->unsettled)
+	if (!a->unsettled) {
 		TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
+		cl->first_waiting = NULL;
+	}
 	a->unsettled = true;
 	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->js->now);
 }

@@ -117,6 +117,8 @@ struct cluster {
 	uint32_t removals; /* among those */
 	SLIST_HEAD(, catalog) changed_catalogs;
 	struct timer settle_timer;
+	struct asset *first_waiting; /* it and all unsettled assets behind it were tried in vain; may be NULL */
+	unsigned settle_events;	     /* what those wait for */
 	struct visits visits[VISIT_KINDS];
 
 	struct id_table nodes;

@@ -96,7 +96,7 @@ host_adopt(struct asset *a, struct js_stream *s)
 		return (false);
 	replica_set_duty(replica_new(s, NULL), DUTY_LEAD);
 	s->replica->assigned = a->index;
-	if (!replica_assign(s->replica, as, true))
+	if (replica_assign(s->replica, as, true) != RESULT_OK)
 		asset_mark(a);
 	host_register_strays(a->cluster);
 	return (true);

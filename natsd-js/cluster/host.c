@@ -18,8 +18,6 @@
 #define RETRY_NS (2 * NEW_ASSET_NS) /* by then a refusal can no longer delete the stream */
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
-enum outcome { SETTLED, LATER, NEXT_TURN };
-
 static void
 settle_at(struct cluster *cl, int64_t at)
 {
@@ -50,20 +48,20 @@ host_count_consumers(struct asset *stream)
 /* ---- marking in slices: these return false if they have to be called again ---- */
 
 /* No consumer is freed while its stream is unsettled, so none slips below the count. */
-static bool
+static enum result
 mark_consumers(struct asset *stream)
 {
 	while (stream->marked < stream->consumers.count) {
 		steps_take(MARK_STEPS);
 		asset_mark(stream->consumers.at[stream->marked++].item);
 		if (stream->marked < stream->consumers.count && steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* Likewise nothing is settled, and so no stream is freed, until this has ended. */
-static bool
+static enum result
 mark_changed_catalogs(struct cluster *cl)
 {
 	struct catalog *c;
@@ -82,7 +80,7 @@ mark_changed_catalogs(struct cluster *cl)
 		if (steps_spent())
 			break;
 	}
-	return (SLIST_EMPTY(&cl->changed_catalogs));
+	return (SLIST_EMPTY(&cl->changed_catalogs) ? RESULT_OK : RESULT_AGAIN);
 }
 
 void
@@ -101,12 +99,12 @@ host_account_changed(struct js_account *account)
 
 /* ---- for both kinds ---- */
 
-static bool
-is_ready(struct js_stream *s, const struct assignment *as)
+static enum result
+may_change(struct js_stream *s, const struct assignment *as)
 {
-	if (as == NULL)
-		return (tasks_admit_removal(s) && lane_admits_removal(s->lane));
-	return (!js_stream_is_busy(s) && lane_has_room(s->lane, 2 * as->config.n));
+	if (as != NULL)
+		return (js_stream_ready(s, 2 * as->config.n));
+	return (!tasks_admit_removal(s) ? WAIT_STREAM : lane_admits_removal(s->lane) ? RESULT_OK : WAIT_ROOM);
 }
 
 /* It has followed entries that the replay has not reached yet. */
@@ -150,7 +148,7 @@ check_deletion(const struct asset *a)
 	    "only a committed entry deletes a copy");
 }
 
-static enum outcome
+static enum result
 fail(struct asset *a, const struct api_failure *why)
 {
 	const struct replica *r = asset_replica(a);
@@ -160,7 +158,7 @@ fail(struct asset *a, const struct api_failure *why)
 	a->retry_at = a->cluster->js->now + RETRY_NS;
 	a->cluster->control->has_retries = true;
 	answers_fail(a, why, r != NULL && r->duty == DUTY_LEAD);
-	return (SETTLED);
+	return (RESULT_OK);
 }
 
 static void
@@ -181,18 +179,18 @@ host_retry(struct cluster *cl)
 	pass_begin(cl, PASS_RETRY, (struct pass_ops){ .asset = retry_if_due });
 }
 
-static enum outcome
+static enum result
 follow(struct replica *r, struct asset *a)
 {
 	if (a->applied->unsupported != NULL || r->stream->offline != NULL ||
 	    (r->consumer != NULL && r->consumer->offline != NULL)) {
 		replica_retire(r);
-		return (SETTLED);
+		return (RESULT_OK);
 	}
 	replica_fail(r, NULL);
 	asset_require(a, asset_is_here(a), "a copy follows only an assignment to its server");
 	r->assigned = a->index;
-	return (replica_assign(r, a->applied, a->created) ? SETTLED : LATER);
+	return (replica_assign(r, a->applied, a->created));
 }
 
 /* ---- streams ---- */
@@ -269,7 +267,7 @@ was_being_restored(const struct asset *a)
 	    intact_end != UINT64_MAX && a->index <= intact_end);
 }
 
-static enum outcome
+static enum result
 create_stream(struct asset *a, struct js_account *account)
 {
 	const struct assignment *as = a->applied;
@@ -278,20 +276,20 @@ create_stream(struct asset *a, struct js_account *account)
 	struct api_failure why;
 
 	if (as->unsupported != NULL)
-		return (SETTLED);
+		return (RESULT_OK);
 	/* While its refusal counts, this server must not help to elect a leader. */
 	if (account->js->now < a->retry_at)
-		return (STAILQ_EMPTY(&a->answers) ? SETTLED : LATER);
+		return (STAILQ_EMPTY(&a->answers) ? RESULT_OK : WAIT_PEER);
 	/* An assignment that the meta log has overtaken must not take publishes meanwhile. */
 	if (!a->created && (a->cluster->meta.status.state & GROUP_CATCHING_UP))
-		return (LATER);
+		return (WAIT_PEER);
 	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self &&
 	    (a->created || as->created > a->cluster->started_wall))
-		return (host_restore(a, account) ? SETTLED : LATER);
-	if (!mark_consumers(a))
-		return (NEXT_TURN);
+		return (host_restore(a, account) ? RESULT_OK : WAIT_PEER);
+	if (mark_consumers(a) != RESULT_OK)
+		return (RESULT_AGAIN);
 	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))
-		return (LATER);
+		return (WAIT_ROOM);
 	if (configure_stream(&s, account, a, &why) != 0)
 		return (fail(a, &why));
 	replica_new(s, NULL)->unannounced = a->created && as->state.n == 0;
@@ -308,11 +306,11 @@ is_half_created(const struct js_stream *s, const struct assignment *as)
 	    stream_created(s->stored) == as->created && stream_messages(s->stored) == 0 && s->consumers.count == 0);
 }
 
-static enum outcome
+static enum result
 update_stream(struct asset *a, struct js_stream *s)
 {
 	struct api_failure why;
-	enum outcome outcome;
+	enum result result;
 	bool noted;
 
 	if (is_half_created(s, a->applied))
@@ -326,22 +324,22 @@ update_stream(struct asset *a, struct js_stream *s)
 	if (a->applied->unsupported == NULL && s->offline == NULL && !noted &&
 	    s->replica->log.configured <= a->cluster->meta_index && configure_stream(&s, s->account, a, &why) != 0)
 		(void)fail(a, &why);
-	outcome = follow(s->replica, a);
+	result = follow(s->replica, a);
 	if (a->restoring && a->cluster->control->strays_await_stream)
 		host_register_strays(a->cluster);
-	return (noted && !note_orders_config(s->replica) ? LATER : outcome);
+	return (noted && !note_orders_config(s->replica) ? RESULT_AGAIN : result);
 }
 
-static enum outcome
+static enum result
 await_account(struct asset *a)
 {
 	struct api_failure why;
 
 	if (js_account_want(a->cluster->js, a->catalog->name) && a->created &&
 	    a->cluster->js->now < a->changed_at + ACCOUNT_WAIT_NS)
-		return (LATER);
+		return (WAIT_PEER);
 	api_fail(&why, API_NO_ACCOUNT, NULL, NULL);
-	return (a->created ? fail(a, &why) : SETTLED);
+	return (a->created ? fail(a, &why) : RESULT_OK);
 }
 
 /* Such a stream is busy until its files can be read again, which may be never. */
@@ -352,7 +350,7 @@ ends_failed_repair(struct js_stream *s, const struct asset *a)
 }
 
 /* Its logs stay, with their votes.  The next round creates the stream again. */
-static enum outcome
+static enum result
 discard_offline(struct asset *a, struct js_stream *s)
 {
 	struct api_failure why;
@@ -361,45 +359,48 @@ discard_offline(struct asset *a, struct js_stream *s)
 	log_warn("JetStream stream " STREAM_FMT " is offline here, and is fetched again from its leader", STREAM_ARG(s));
 	s->replica->log.refetch.discards = false;
 	STEPS_UNIT(rc = propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, &why));
-	return (rc == 0 ? LATER : fail(a, &why));
+	return (rc == 0 ? RESULT_AGAIN : fail(a, &why));
 }
 
-static enum outcome
+static enum result
 settle_stream(struct asset *a)
 {
 	struct js_account *account = asset_account(a);
 	struct api_failure why;
 	struct js_stream *s;
 	int rc;
+	enum result result;
 
-	if (a->with_consumers && !mark_consumers(a))
-		return (NEXT_TURN);
+	if (a->with_consumers && mark_consumers(a) != RESULT_OK)
+		return (RESULT_AGAIN);
 	if (account != NULL && account->loading != NULL)
-		return (LATER);
+		return (WAIT_STREAM);
 	if (account == NULL || !account->loaded)
-		return (asset_is_here(a) ? await_account(a) : SETTLED);
+		return (asset_is_here(a) ? await_account(a) : RESULT_OK);
 	if ((s = js_stream_find(account, a->name)) != NULL)
 		js_stream_at_work(s, WORK_APPLY);
-	if (s != NULL && (is_ahead(s->replica, a) || !(is_ready(s, a->applied) || ends_failed_repair(s, a))))
-		return (LATER);
+	if (s != NULL && is_ahead(s->replica, a))
+		return (WAIT_PEER);
+	if (s != NULL && (result = may_change(s, a->applied)) != RESULT_OK && !ends_failed_repair(s, a))
+		return (result);
 	if (s != NULL && is_of_another_name(s->replica, a)) {
 		replica_fail(s->replica, "it belongs to another server_name, and its data is kept");
 		replica_retire(s->replica);
-		return (SETTLED);
+		return (RESULT_OK);
 	}
 	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
 		if (s->lane->failure != NULL)
-			return (LATER);
+			return (WAIT_ROOM);
 		check_deletion(a);
-		if (consumers_shed(s, a->removed) != RESULT_OK)
-			return (NEXT_TURN);
+		if ((result = consumers_shed(s, a->removed)) != RESULT_OK)
+			return (result);
 		STEPS_UNIT(rc = delete_stream(s, a->removed, &why));
 		if (rc != 0)
 			return (fail(a, &why));
 		s = NULL;
 	}
 	if (!asset_is_here(a))
-		return (SETTLED);
+		return (RESULT_OK);
 	if (s != NULL && s->replica != NULL && refetch_discards(s->replica, a))
 		return (discard_offline(a, s));
 	return (s == NULL ? create_stream(a, account) : update_stream(a, s));
@@ -438,14 +439,14 @@ configure_consumer(struct js_consumer **c, struct js_stream *s, const struct ass
 	return (0);
 }
 
-static enum outcome
+static enum result
 host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 {
 	bool is_new = c == NULL;
 	struct api_failure why;
 
 	if (a->applied->unsupported != NULL)
-		return (c == NULL || c->replica == NULL ? SETTLED : follow(c->replica, a));
+		return (c == NULL || c->replica == NULL ? RESULT_OK : follow(c->replica, a));
 	if ((c == NULL || c->offline == NULL) && configure_consumer(&c, s, a->applied, &why) != 0)
 		return (fail(a, &why));
 	if (c->replica == NULL) {
@@ -458,31 +459,34 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 	return (follow(c->replica, a));
 }
 
-static enum outcome
+static enum result
 settle_consumer(struct asset *a)
 {
 	struct replica *of_stream = asset_replica(a->parent);
 	struct api_failure why;
 	struct js_consumer *c;
+	enum result result;
 
 	if (a->parent->unsettled)
-		return (LATER);
+		return (WAIT_PEER);
 	if (of_stream == NULL || of_stream->stream->offline != NULL || is_of_another_name(of_stream, a->parent))
-		return (SETTLED);
+		return (RESULT_OK);
 	if ((c = js_consumer_find(of_stream->stream, a->name)) != NULL)
 		consumer_at_work(c, WORK_APPLY);
-	if (!is_ready(of_stream->stream, a->applied) || (c != NULL && is_ahead(c->replica, a)))
-		return (LATER);
+	if ((result = may_change(of_stream->stream, a->applied)) != RESULT_OK)
+		return (result);
+	if (c != NULL && is_ahead(c->replica, a))
+		return (WAIT_PEER);
 	if (c != NULL && (c->replica != NULL ? is_obsolete(c->replica, a) :
 	    a->applied != NULL && (!asset_is_here(a) || c->config->direct))) {
 		if (c->stream->lane->failure != NULL)
-			return (LATER);
+			return (WAIT_ROOM);
 		check_deletion(a);
 		if (delete_consumer(c, a, &why) != 0)
 			return (fail(a, &why));
 		c = NULL;
 	}
-	return (asset_is_here(a) ? host_consumer(a, of_stream->stream, c) : SETTLED);
+	return (asset_is_here(a) ? host_consumer(a, of_stream->stream, c) : RESULT_OK);
 }
 
 /* ---- the list ---- */
@@ -512,39 +516,45 @@ finish(struct asset *a)
 	asset_release(a);
 }
 
+static void
+requeue(struct cluster *cl, struct asset *a, enum result settled)
+{
+	steps_take(ASSET_STEPS);
+	host_count_consumers(a->parent == NULL ? a : a->parent);
+	TAILQ_REMOVE(&cl->unsettled, a, link);
+	if (settled == RESULT_OK) {
+		cl->first_waiting = NULL;
+		finish(a);
+		return;
+	}
+	TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
+	if (cl->first_waiting == NULL)
+		cl->first_waiting = a;
+	cl->settle_events |= settled;
+}
+
+/* The assets take turns until all that are left have to wait. */
 void
 host_settle(struct timer *t)
 {
 	struct cluster *cl = OWNER_OF(t, struct cluster, settle_timer);
-	struct asset *a, *first_later = NULL;
-	bool progress = false;
+	struct asset *a;
+	enum result result;
 
 	if (!cl->recovered || cl->removed || meta_is_applying(cl))
 		return;
-	if (!mark_changed_catalogs(cl)) {
-		settle_at(cl, cl->js->now + 1);
-		return;
-	}
-	for (unsigned n = 0; (n == 0 || !steps_spent()) && lane_has_room(js_memory_lane(cl->js), 0) &&
-	    (a = TAILQ_FIRST(&cl->unsettled)) != first_later; n++) {
-		enum outcome outcome = a->parent == NULL ? settle_stream(a) : settle_consumer(a);
-
-		if (outcome == NEXT_TURN) {
-			progress = true;
-			break;
-		}
-		steps_take(ASSET_STEPS);
-		host_count_consumers(a->parent == NULL ? a : a->parent);
-		TAILQ_REMOVE(&cl->unsettled, a, link);
-		if (outcome == SETTLED) {
-			finish(a);
-			progress = true;
-		} else {
-			TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
-			first_later = first_later == NULL ? a : first_later;
-		}
+	result = mark_changed_catalogs(cl);
+	while (result == RESULT_OK && (a = TAILQ_FIRST(&cl->unsettled)) != cl->first_waiting &&
+	    (result = a->parent == NULL ? settle_stream(a) : settle_consumer(a)) != RESULT_AGAIN) {
+		requeue(cl, a, result);
 		blame_nobody();
+		result = lane_may_go_on(js_memory_lane(cl->js));
 	}
-	if (!TAILQ_EMPTY(&cl->unsettled))
-		settle_at(cl, cl->js->now + (progress ? 1 : BUSY_RETRY_NS));
+	js_resume(cl->js, t, result);
+	if (result != RESULT_OK)
+		return;
+	if (cl->first_waiting != NULL)
+		timer_wait(&js_memory_lane(cl->js)->timers, t, cl->settle_events, cl->js->now);
+	cl->first_waiting = NULL;
+	cl->settle_events = 0;
 }

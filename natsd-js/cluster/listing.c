@@ -107,7 +107,7 @@ unpack(struct meta_listing *l, struct str snapshot)
 	return (more > 0 || (more == 0 && enter(l, '[', &(struct str){ .n = 0 })));
 }
 
-int
+enum result
 listing_check(struct meta_listing *l, struct str snapshot)
 {
 	if (l->stage == LISTING_NEW) {
@@ -117,11 +117,11 @@ listing_check(struct meta_listing *l, struct str snapshot)
 	while (l->stage != LISTING_CHECKED) {
 		if (!(l->stage == LISTING_PACKED ? unpack(l, snapshot) : l->stage == LISTING_STREAMS ? check_in_streams(l) :
 		    l->stage == LISTING_STREAM ? check_in_stream(l) : check_in_consumers(l)))
-			return (-1);
+			return (RESULT_ERROR);
 		if (l->stage != LISTING_CHECKED && steps_spent())
-			return (1);
+			return (RESULT_AGAIN);
 	}
-	return (0);
+	return (RESULT_OK);
 }
 
 /* ---- reading ---- */

@@ -7,6 +7,7 @@
 
 #include "common/s2/s2.h"
 #include "natsd-js/catalog/assignment.h"
+#include "natsd-js/store/result.h"
 
 struct listed_stream {
 	struct str object, consumers; /* the second is an array inside the first, or empty */
@@ -24,7 +25,7 @@ struct meta_listing { /* zeroed at first */
 };
 
 /* listing_check - a slice.  0: it is well formed; 1: call again with the same bytes; -1: it is not. */
-int listing_check(struct meta_listing *, struct str snapshot);
+enum result listing_check(struct meta_listing *, struct str snapshot);
 
 /* After that, these return false at the end.  *as is for the caller to free; NULL: it is malformed.
  * listing_next_consumer - of the stream that was returned last, whose names it gets. */

@@ -100,9 +100,8 @@ replace(struct asset *a, struct assignment *as)
 /*
  * Before their stream is removed.  From the last, since lists shrink cheaply at their end; they are settled
  * and freed in this order too.  One that a proposal has moved meanwhile is found by another round.
- * false: call again.
  */
-static bool
+static enum result
 remove_consumers(struct asset *a)
 {
 	uint32_t *at = &a->cluster->control->removal_at;
@@ -117,10 +116,10 @@ remove_consumers(struct asset *a)
 		if (consumer->applied != NULL)
 			replace(consumer, NULL);
 		if (a->applied_consumers > 0 && steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	*at = 0;
-	return (true);
+	return (RESULT_OK);
 }
 
 /* Its consumers are removed already. */
@@ -227,7 +226,7 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		return (0);
 	}
 	asset_mark(a = asset_get(cl, as));
-	cl->control->removing = (op == OP_REMOVE_STREAM || is_superseded(a, as)) && !remove_consumers(a);
+	cl->control->removing = (op == OP_REMOVE_STREAM || is_superseded(a, as)) && remove_consumers(a) != RESULT_OK;
 	if (cl->control->removing) {
 		assignment_free(as); /* the item comes again */
 		return (0);
@@ -270,7 +269,7 @@ end_asset(struct cluster *cl)
 	struct assignment *successor = cl->control->applying.successor;
 	struct asset *a = cl->control->applying.ending;
 
-	if (a == NULL || !remove_consumers(a))
+	if (a == NULL || remove_consumers(a) != RESULT_OK)
 		return (a != NULL);
 	cl->control->applying.ending = NULL;
 	cl->control->applying.successor = NULL;
@@ -321,17 +320,17 @@ remove_next_if_missing(struct cluster *cl)
 static int
 apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 {
-	int more;
+	enum result result;
 
 	if (cl->control->applying.index != cl->meta_index)
 		reset_snapshot(cl, cl->meta_index);
-	if ((more = listing_check(&cl->control->applying.listing, packed)) > 0)
+	if (is_unfinished(result = listing_check(&cl->control->applying.listing, packed)))
 		return (0);
-	while (more == 0 && (end_asset(cl) || apply_next_listed(cl) || remove_next_if_missing(cl)))
+	while (result == RESULT_OK && (end_asset(cl) || apply_next_listed(cl) || remove_next_if_missing(cl)))
 		if (steps_spent())
 			return (0);
 	reset_snapshot(cl, 0);
-	return (more == 0 ? 0 : err_set(err, "its snapshot cannot be decoded"));
+	return (result == RESULT_OK ? 0 : err_set(err, "its snapshot cannot be decoded"));
 }
 
 /* ---- the group ---- */
@@ -376,16 +375,16 @@ meta_is_applying(const struct cluster *cl)
 	return (cl->control->applying.index != 0 || cl->control->removing);
 }
 
-static bool
+static enum result
 apply(struct group *g, const struct log_item *item)
 {
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
 	struct err err;
 
 	if (cl->control->meta_failure != NULL)
-		return (false);
+		return (RESULT_ERROR);
 	if (cl->removed)
-		return (true);
+		return (RESULT_OK);
 	cl->meta_index = item->index;
 	cl->control->removing = false;
 	cl->recovered |= item->index > cl->control->replay_end;
@@ -400,7 +399,7 @@ apply(struct group *g, const struct log_item *item)
 		must(asprintf(&cl->control->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
 		group_observe(g, true);
 	}
-	return (cl->control->meta_failure == NULL && !meta_is_applying(cl));
+	return (cl->control->meta_failure != NULL ? RESULT_ERROR : meta_is_applying(cl) ? RESULT_AGAIN : RESULT_OK);
 }
 
 static void
@@ -480,8 +479,7 @@ write_asset(struct cluster *cl, const struct asset *a)
 	cl->control->writing.in_stream = true;
 }
 
-/* false: call again. */
-static bool
+static enum result
 write_assets(struct cluster *cl)
 {
 	struct name_walk *w = &cl->control->writing.walk;
@@ -490,16 +488,16 @@ write_assets(struct cluster *cl)
 		if (w->depth > 1)
 			write_asset(cl, w->item[w->depth - 1]);
 		if (steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	end_stream(cl);
 	json_array_end(&cl->control->writing.json);
 	must(json_end(&cl->control->writing.json));
-	return (true);
+	return (RESULT_OK);
 }
 
 /* A removal stays in the log until this server has carried it out. */
-static enum snapshot_result
+static enum result
 snapshot(struct group *g, struct buf *out)
 {
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
@@ -509,14 +507,14 @@ snapshot(struct group *g, struct buf *out)
 
 	if (!g->compaction.unfinished) {
 		if (cl->control->applying.index != 0 || cl->removals > 0)
-			return (SNAPSHOT_NOT_NOW);
+			return (RESULT_NONE);
 		memset(&cl->control->writing, 0, sizeof(cl->control->writing));
 		*text = BUF_UNBOUNDED;
 		json_begin(&cl->control->writing.json, text, 0);
 		json_array_begin(&cl->control->writing.json);
 	}
-	if (!cl->control->writing.complete && !(cl->control->writing.complete = write_assets(cl)))
-		return (SNAPSHOT_UNFINISHED);
+	if (!cl->control->writing.complete && !(cl->control->writing.complete = write_assets(cl) == RESULT_OK))
+		return (RESULT_AGAIN);
 	do {
 		size_t before = packed->read;
 
@@ -524,10 +522,10 @@ snapshot(struct group *g, struct buf *out)
 		steps_take_bytes(4 * (packed->read - before));
 	} while (more > 0 && !steps_spent());
 	if (more > 0)
-		return (SNAPSHOT_UNFINISHED);
+		return (RESULT_AGAIN);
 	buf_free(text);
 	g->compaction.cut = cl->control->tombstones_cut;
-	return (SNAPSHOT_TAKEN);
+	return (RESULT_OK);
 }
 
 void

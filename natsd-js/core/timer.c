@@ -83,13 +83,20 @@ timer_advance(struct timers *all, struct timer *t, int64_t at)
 }
 
 void
+timer_wait(struct timers *all, struct timer *t, unsigned events, int64_t now)
+{
+	timer_advance(all, t, now + WAIT_LIMIT_NS);
+	if ((t->events & events) != events)
+		begin_wait(all, t, t->events | events);
+}
+
+void
 timer_resume(struct timers *all, struct timer *t, enum result r, int64_t now)
 {
-	if (r == RESULT_OK)
-		return;
-	timer_advance(all, t, now + (r == RESULT_AGAIN ? 1 : WAIT_LIMIT_NS));
-	if (r >= WAIT_ROOM && (t->events & r) == 0)
-		begin_wait(all, t, t->events | r);
+	if (r == RESULT_AGAIN)
+		timer_advance(all, t, now + 1);
+	else if (r != RESULT_OK)
+		timer_wait(all, t, is_unfinished(r) ? r : 0u, now);
 }
 
 /* At least one timer of each list becomes due, so a turn follows for the rest. */

@@ -78,9 +78,11 @@ void timer_advance(struct timers *, struct timer *, int64_t at);
 /*
  * timer_resume - after work that has ended with this result.  The timer fires in the next turn, or after the event,
  *	or WAIT_LIMIT_NS after a failure.  An earlier time and other events stay in force.  RESULT_OK sets nothing.
+ * timer_wait - the same for any of a set of events.
  * timers_wake - makes the timers due that wait for one of the events.  Those beyond the slice follow in the next calls.
  */
 void timer_resume(struct timers *, struct timer *, enum result, int64_t now);
+void timer_wait(struct timers *, struct timer *, unsigned events, int64_t now);
 void timers_wake(struct timers *, unsigned events, int64_t now);
 
 /* timers_next - when the first timer is due.  timers_fire - stops that timer and calls it. */

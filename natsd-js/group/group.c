@@ -18,7 +18,6 @@
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
 #define LOG_IDLE_PART 16u
 #define TRIM_NS NS_PER_S
-#define COMPACT_POLL_NS (20 * NS_PER_MS)
 
 static void on_apply(struct timer *), on_compaction(struct timer *);
 
@@ -273,17 +272,17 @@ plan_compaction(struct group *g)
 static void
 take_snapshot(struct group *g)
 {
-	enum snapshot_result r = SNAPSHOT_NOT_NOW;
+	enum result r = RESULT_NONE;
 
 	if (!g->compaction.unfinished)
 		g->compaction.state.len = 0;
 	if (g->compaction.unfinished || (g->applied.index != 0 && g->applied.items == 0))
 		r = g->ops->snapshot(g, &g->compaction.state);
-	if ((g->compaction.unfinished = r == SNAPSHOT_UNFINISHED))
-		timer_set(&g->lane->timers, &g->compaction.timer, g->js->now + 1);
+	if ((g->compaction.unfinished = is_unfinished(r)))
+		timer_resume(&g->lane->timers, &g->compaction.timer, r, g->js->now);
 	else if (fifo_size(&g->committed) > 0)
 		group_wake(g);
-	if (r != SNAPSHOT_TAKEN || g->applied.index == 0)
+	if (r != RESULT_OK || g->applied.index == 0)
 		return;
 	g->compaction.entries = g->compaction.bytes = 0;
 	g->compaction.last_size = g->compaction.state.len;
@@ -296,42 +295,40 @@ take_snapshot(struct group *g)
 		(void)store_cut_soon(g->lane->store);
 }
 
-/* false: the rest goes in a later turn. */
-static bool
+/* The log is cut only when the store holds durably what the snapshot describes. */
+static enum result
 send_snapshot(struct group *g)
 {
 	size_t most = group_piece_bytes(g->js->options->ring_bytes), *sent = &g->compaction.sent;
 	struct str state = buf_str(&g->compaction.state);
 
+	if (g->lane->durable < g->compaction.commit || store_cuts(g->lane->store) < g->compaction.cut ||
+	    !lane_has_room(js_memory_lane(g->js), 0))
+		return (WAIT_ROOM);
 	if (state.n > most) {
 		struct str piece = { state.p + *sent, state.n - *sent < most ? state.n - *sent : most };
 
 		STEPS_UNIT(group_command(g, GROUP_STATE_PIECE, *sent, piece));
 		if ((*sent += piece.n) < state.n)
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	STEPS_UNIT(group_command(g, GROUP_COMPACT, g->compaction.index, state.n > most ? STR_NONE : state));
 	*sent = 0;
-	return (true);
+	return (RESULT_OK);
 }
 
-/* The log is cut only when the store holds durably what the snapshot describes. */
 static void
 on_compaction(struct timer *t)
 {
 	struct group *g = OWNER_OF(t, struct group, compaction.timer);
+	enum result result;
 
 	if (g->compaction.index == 0)
 		take_snapshot(g);
 	if (g->compaction.index == 0)
 		return; /* the next entry plans another */
-	if (g->lane->durable < g->compaction.commit || store_cuts(g->lane->store) < g->compaction.cut ||
-	    !lane_has_room(js_memory_lane(g->js), 0)) {
-		timer_set(&g->lane->timers, t, g->js->now + COMPACT_POLL_NS);
-		return;
-	}
-	if (!send_snapshot(g)) {
-		timer_set(&g->lane->timers, t, g->js->now + 1);
+	if ((result = send_snapshot(g)) != RESULT_OK) {
+		timer_resume(&g->lane->timers, t, result, g->js->now);
 		return;
 	}
 	buf_free(&g->compaction.state);
@@ -340,6 +337,12 @@ on_compaction(struct timer *t)
 }
 
 /* ---- applying ---- */
+
+void
+group_resume(struct group *g, enum result r)
+{
+	timer_resume(&g->lane->timers, &g->apply_timer, r, g->js->now);
+}
 
 void
 group_wake(struct group *g)
@@ -367,18 +370,19 @@ rest_of(struct group *g, uint64_t index, struct str items)
 	return (in);
 }
 
-static bool
+static enum result
 apply_entry(struct group *g, uint64_t index, uint64_t term, struct str items, unsigned *count)
 {
 	struct log_item item = { .index = index, .term = term };
 	struct rd in = rest_of(g, index, items);
+	enum result result;
 
 	g->entry_term = term;
 	for (; group_item_next(&in, &item.type, &item.bytes); (*count)++) {
 		item.own = group_is_next_own(g, &item);
 		steps_take(ITEM_STEPS);
-		if ((*count > 0 && steps_spent()) || !g->ops->apply(g, &item))
-			return (false);
+		if ((result = *count > 0 && steps_spent() ? RESULT_AGAIN : g->ops->apply(g, &item)) != RESULT_OK)
+			return (result);
 		if (item.own)
 			group_confirm_own(g);
 		g->next_is_own = false;
@@ -391,23 +395,24 @@ apply_entry(struct group *g, uint64_t index, uint64_t term, struct str items, un
 	g->credit += items.n;
 	g->compaction.entries++;
 	g->compaction.bytes += ENTRY_OVERHEAD + items.n;
-	return (true);
+	return (RESULT_OK);
 }
 
-/* Returns when to go on. */
-static int64_t
+static enum result
 apply_committed(struct group *g)
 {
+	enum result result;
+
 	for (unsigned count = 0; fifo_size(&g->committed) > 0 && !g->compaction.unfinished;) {
 		struct rd in = fifo_peek(&g->committed);
 		uint64_t index = rd_u64(&in), term = rd_u64(&in);
 
-		if (!lane_has_room(js_memory_lane(g->js), 0) ||
-		    !apply_entry(g, index, term, rd_str32(&in), &count))
-			return (g->js->now + (count > 0 || steps_spent() ? 1 : BUSY_RETRY_NS));
+		if ((result = lane_room(js_memory_lane(g->js), 0)) != RESULT_OK ||
+		    (result = apply_entry(g, index, term, rd_str32(&in), &count)) != RESULT_OK)
+			return (result);
 		fifo_drop_to(&g->committed, &in);
 	}
-	return (TIMER_NEVER);
+	return (RESULT_OK);
 }
 
 static void
@@ -426,10 +431,11 @@ static void
 on_apply(struct timer *t)
 {
 	struct group *g = OWNER_OF(t, struct group, apply_timer);
+	enum result applied = apply_committed(g);
 
-	timer_set(&g->lane->timers, t, apply_committed(g));
-	if (!group_release_output(g))
-		timer_advance(&g->lane->timers, t, g->js->now + (steps_spent() ? 1 : NS_PER_MS));
+	timer_stop(&g->lane->timers, t);
+	group_resume(g, applied);
+	group_resume(g, group_release_output(g));
 	if (g->credit >= CREDIT_BYTES) {
 		group_command(g, GROUP_CREDIT, g->credit, STR_NONE);
 		g->credit = 0;
@@ -544,7 +550,7 @@ open_anew(struct timer *t)
 		steps_take(OPEN_STEPS);
 		send_open(g);
 		if (steps_spent()) {
-			timer_set(&js_memory_lane(g->js)->timers, t, g->js->now + 1);
+			js_resume(g->js, t, RESULT_AGAIN);
 			return;
 		}
 	}

@@ -30,20 +30,15 @@ struct log_item {
 	bool own; /* this server proposed it in its present term */
 };
 
-enum snapshot_result {
-	SNAPSHOT_TAKEN,
-	SNAPSHOT_NOT_NOW,
-	SNAPSHOT_UNFINISHED, /* it is called again with the same buffer; nothing is applied meanwhile */
-};
-
 /* None of these may close the group. */
 struct group_ops {
-	/* apply - false: not now.  The item comes again soon, or after group_wake. */
-	bool (*apply)(struct group *, const struct log_item *);
+	/* apply - after any result but RESULT_OK, the item comes again. */
+	enum result (*apply)(struct group *, const struct log_item *);
 	/* changed - after a status, and after a round of items. */
 	void (*changed)(struct group *);
-	/* snapshot - appends the state at `applied`. */
-	enum snapshot_result (*snapshot)(struct group *, struct buf *);
+	/* snapshot - appends the state at `applied`.  RESULT_NONE: there is none at present.  While it is unfinished,
+	 * it gets the same buffer, and nothing is applied. */
+	enum result (*snapshot)(struct group *, struct buf *);
 	/* lost - natsd-raft no longer has what was applied; the log comes from its start.  May be NULL. */
 	void (*lost)(struct group *);
 };
@@ -131,6 +126,7 @@ void group_delete(struct jetstream *, struct str name);
 void group_prune(struct jetstream *, struct str kept); /* all others that this process never opened */
 bool groups_are_open(const struct groups *); /* the running natsd-raft was told of all */
 void group_wake(struct group *);
+void group_resume(struct group *, enum result); /* timer_resume() for the next round of items */
 void group_compact_soon(struct group *);
 void group_observe(struct group *, bool); /* by the state of its owner */
 void group_abstain(struct group *, bool); /* in favour of a better member */
@@ -178,7 +174,7 @@ void group_confirm_read(struct group *);
 void group_publish(struct gate *, struct frame_pub *);
 bool group_is_next_own(struct group *, const struct log_item *);
 void group_confirm_own(struct group *);
-bool group_release_output(struct group *); /* false: the outbox is full */
+enum result group_release_output(struct group *); /* false: the outbox is full */
 void group_send_unsent(struct group *);
 void group_resume_sending(struct group *);
 void group_drop_proposals(struct group *);

@@ -19,7 +19,7 @@ send_pieces(struct group *g, const char *end, size_t most)
 		struct str piece = { end - g->unsent, g->unsent < most ? g->unsent : most };
 
 		if (g->pieces_sent > 0 && g->unsent > FRAME_MESSAGE_MAX && !lane_has_room(js_memory_lane(g->js), 0)) {
-			timer_advance(&g->lane->timers, &g->apply_timer, g->js->now + NS_PER_MS);
+			group_resume(g, WAIT_ROOM);
 			return (false);
 		}
 		STEPS_UNIT(group_command(g, GROUP_ITEMS_PIECE, g->pieces_sent, piece));
@@ -164,10 +164,11 @@ group_publish(struct gate *gate, struct frame_pub *pub)
 	frame_pub_encode(&out, pub);
 }
 
-bool
+enum result
 group_release_output(struct group *g)
 {
 	struct lane *lane = js_memory_lane(g->js);
+	enum result result;
 
 	for (unsigned n = 0; fifo_size(&g->held) > 0; n++) {
 		struct rd in = fifo_peek(&g->held), frame;
@@ -176,13 +177,13 @@ group_release_output(struct group *g)
 
 		if (rd_u64(&in) > g->confirmed || rd_u64(&in) > g->reads_confirmed)
 			break;
-		if (!lane_has_room(lane, 0) || (n >= RELEASED_LEAST && steps_spent()))
-			return (false);
+		if ((result = n < RELEASED_LEAST ? lane_room(lane, 0) : lane_may_go_on(lane)) != RESULT_OK)
+			return (result);
 		bytes = rd_str32(&in);
 		frame = rd_of(bytes.p, bytes.n);
 		if (frame_pub_decode(&frame, &pub) == 0)
 			lane_publish(lane, &pub);
 		fifo_drop_to(&g->held, &in);
 	}
-	return (true);
+	return (RESULT_OK);
 }

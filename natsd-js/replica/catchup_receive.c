@@ -28,13 +28,15 @@ struct catchup {
 /* ---- removing ---- */
 
 /* Nothing would repeat a removal that an unreadable block has made fail. */
-static bool
-must_retry(const struct js_stream *s, enum result r, const struct err *err)
+static enum result
+as_removal(const struct js_stream *s, enum result r, const struct err *err)
 {
-	return (is_unfinished(r) || (r == RESULT_ERROR && removal_may_succeed_later(s, err)));
+	if (is_unfinished(r))
+		return (r);
+	return (r == RESULT_ERROR && removal_may_succeed_later(s, err) ? WAIT_READ : RESULT_OK);
 }
 
-static bool
+static enum result
 remove_range(struct js_stream *s, struct seq_range *range)
 {
 	uint64_t end = range->first + range->count, seq, last;
@@ -44,31 +46,33 @@ remove_range(struct js_stream *s, struct seq_range *range)
 	steps_take(1);
 	while ((r = STORE_TRY(stream_next_run(s->stored, range->first, &seq, &last, &err))) == RESULT_OK && seq < end)
 		for (; seq <= last && seq < end; seq++) {
-			if (!lane_has_room(s->lane, 0) || must_retry(s, STORE_TRY(stream_remove(s->stored, seq, &err)), &err))
-				return (false);
+			if ((r = lane_room(s->lane, 0)) != RESULT_OK ||
+			    (r = as_removal(s, STORE_TRY(stream_remove(s->stored, seq, &err)), &err)) != RESULT_OK)
+				return (r);
 			*range = (struct seq_range){ seq + 1, end - seq - 1 };
 			steps_take(1);
 			if (steps_spent())
-				return (false);
+				return (RESULT_AGAIN);
 		}
-	return (!must_retry(s, r, &err));
+	return (as_removal(s, r, &err));
 }
 
-bool
+enum result
 catchup_remove(struct js_stream *s, uint64_t below, struct buf *list, size_t *next)
 {
 	struct seq_range *ranges = (void *)list->data;
 	size_t count = list->len / sizeof(*ranges);
+	enum result result;
 
-	if (js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
-		return (false);
+	if ((result = js_stream_ready(s, 0)) != RESULT_OK)
+		return (result);
 	if (below > 1 && below > stream_first_seq(s->stored))
 		task_purge(s, &(struct proposed_purge){ .below = below });
-	while (!js_stream_is_busy(s) && *next < count && remove_range(s, &ranges[*next]))
-		if (++*next < count && steps_spent())
-			break;
+	while (result == RESULT_OK && !js_stream_is_busy(s) && *next < count)
+		if ((result = remove_range(s, &ranges[*next])) == RESULT_OK && ++*next < count && steps_spent())
+			result = RESULT_AGAIN;
 	js_stream_changed(s);
-	return (*next == count && !js_stream_is_busy(s));
+	return (js_stream_is_busy(s) ? WAIT_STREAM : result);
 }
 
 /* ---- fetching ---- */
@@ -104,6 +108,7 @@ take(struct request *rq, void *replica)
 	struct seq_range range;
 	struct op_message m;
 	uint64_t last;
+	enum result result;
 
 	if (decode(r, rq->msg.payload, &m, &range) != 0 ||
 	    range.first != stream_last_seq(r->stream->stored) + 1 || range.first > c->goal.last_seq) {
@@ -112,7 +117,7 @@ take(struct request *rq, void *replica)
 		return;
 	}
 	last = range.first + range.count - 1;
-	if (stream_store_copy(r, &m, last < c->goal.last_seq ? last : c->goal.last_seq, false)) {
+	if ((result = stream_store_copy(r, &m, last < c->goal.last_seq ? last : c->goal.last_seq, false)) == RESULT_OK) {
 		if (op_is_lost_range(rq->msg.payload))
 			stream_inherit_losses(r->stream->stored, range.first);
 		request_reply(rq, STR_NONE, STR_NONE);
@@ -147,7 +152,7 @@ ask(struct replica *r, const struct assignment *as, uint64_t index)
 }
 
 /* Without another member, the missing messages are lost for good. */
-static bool
+static enum result
 give_up(struct replica *r, uint64_t last)
 {
 	log_error("JetStream " REPLICA_FMT " has lost its messages %" PRIu64 " to %" PRIu64,
@@ -155,7 +160,7 @@ give_up(struct replica *r, uint64_t last)
 	return (stream_store_copy(r, &(struct op_message){ .time = 0 }, last, false));
 }
 
-static bool
+static enum result
 fetch(struct replica *r, uint64_t index)
 {
 	const struct assignment *as = replica_assignment(r);
@@ -163,9 +168,9 @@ fetch(struct replica *r, uint64_t index)
 	struct catchup *c = r->log.catchup;
 
 	if (stream_last_seq(r->stream->stored) >= c->goal.last_seq)
-		return (true);
+		return (RESULT_OK);
 	if (as == NULL)
-		return (false);
+		return (WAIT_PEER);
 	if (as->group.peers.n == 1 && st->size == 1)
 		return (give_up(r, c->goal.last_seq));
 	if (!c->announced) {
@@ -177,7 +182,7 @@ fetch(struct replica *r, uint64_t index)
 	if (st->leader != 0 && !group_is_elected(&r->group) &&
 	    (st->leader != c->leader || r->stream->js->now >= c->ask_at))
 		ask(r, as, index);
-	return (false);
+	return (WAIT_PEER);
 }
 
 /* ---- the whole ---- */
@@ -203,33 +208,38 @@ catchup_cancel(struct replica *r)
 	r->log.catchup = NULL;
 }
 
-/* An empty stream may have been restored with first_seq 1.  False: the store is busy. */
-static bool
+/* An empty stream may have been restored with first_seq 1. */
+static enum result
 take_first_seq(struct js_stream *s, const struct stream_summary *goal)
 {
 	struct err err;
+	enum result result;
 
-	return (goal->first_seq != 1 || goal->last_seq != 0 ||
-	    !is_unfinished(STORE_TRY(stream_info_begin_at_one(s->stored, &err))));
+	if (goal->first_seq != 1 || goal->last_seq != 0)
+		return (RESULT_OK);
+	result = STORE_TRY(stream_info_begin_at_one(s->stored, &err));
+	return (is_unfinished(result) ? result : RESULT_OK);
 }
 
-static bool
+static enum result
 proceed(struct replica *r, uint64_t index)
 {
 	struct catchup *c = r->log.catchup;
+	enum result result;
 
-	if (!catchup_remove(r->stream, c->goal.first_seq, &c->goal.deleted, &c->range) || !fetch(r, index) ||
-	    !lane_has_room(r->stream->lane, 0) ||
-	    !take_first_seq(r->stream, &c->goal) || (c->to_snapshot && !note_apply_summary(r, buf_str(&c->note))))
-		return (false);
+	if ((result = catchup_remove(r->stream, c->goal.first_seq, &c->goal.deleted, &c->range)) != RESULT_OK ||
+	    (result = fetch(r, index)) != RESULT_OK || (result = lane_room(r->stream->lane, 0)) != RESULT_OK ||
+	    (result = take_first_seq(r->stream, &c->goal)) != RESULT_OK ||
+	    (c->to_snapshot && (result = note_apply_summary(r, buf_str(&c->note))) != RESULT_OK))
+		return (result);
 	r->log.failed = r->log.catchup->goal.failed;
 	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
 	catchup_cancel(r);
 	fitness_review(r);
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 catchup_to_snapshot(struct replica *r, const struct log_item *item)
 {
 	if (r->log.catchup == NULL) {
@@ -240,7 +250,7 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 		if (stream_summary_decode(item->bytes, goal) != 0) {
 			catchup_cancel(r);
 			replica_fail(r, "corrupt stream snapshot detected");
-			return (false);
+			return (RESULT_ERROR);
 		}
 		if (r->log.missed_head != 0 && r->log.missed_head < goal->first_seq && r->log.unreconciled)
 			goal->first_seq = r->log.missed_head;
@@ -255,7 +265,7 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 	return (proceed(r, item->index));
 }
 
-bool
+enum result
 catchup_to_sequence(struct replica *r, uint64_t seq, uint64_t index)
 {
 	if (r->log.catchup == NULL) {

@@ -97,10 +97,8 @@ send_gap(struct catchup_sender *x, uint64_t end)
 	x->next = end;
 }
 
-enum sending { SENDING, AWAITING_REPAIR, FAILED };
-
 /* A nats-server or an earlier release takes a loss for a deletion, so it is sent only once no member can repair it. */
-static enum sending
+static enum result
 send_loss(struct catchup_sender *x)
 {
 	struct stream *stored = x->replica->stream->stored;
@@ -108,15 +106,15 @@ send_loss(struct catchup_sender *x)
 	struct err err;
 
 	if (STORE_TRY(stream_next_run(stored, x->next, &first, &last, &err)) != RESULT_OK || first != lost)
-		return (FAILED);
+		return (RESULT_ERROR);
 	if (lost == x->next && lost <= fitness_last_repairable(x->replica))
-		return (AWAITING_REPAIR);
+		return (WAIT_PEER);
 	send_gap(x, x->last + 1);
-	return (SENDING);
+	return (RESULT_OK);
 }
 
 /* The next message and the gap before it. */
-static enum sending
+static enum result
 send_next(struct catchup_sender *x, struct stream_filter *all)
 {
 	struct store_message m;
@@ -127,14 +125,14 @@ send_next(struct catchup_sender *x, struct stream_filter *all)
 	if (found == RESULT_DAMAGED)
 		return (send_loss(x));
 	if (found != RESULT_OK && found != RESULT_NONE)
-		return (is_unfinished(found) ? SENDING : FAILED);
+		return (is_unfinished(found) ? found : RESULT_ERROR);
 	if (seq > x->next)
 		send_gap(x, seq);
 	if (seq == x->next && seq <= x->last) {
 		send_message(x, &m);
 		x->next++;
 	}
-	return (SENDING);
+	return (RESULT_OK);
 }
 
 static bool
@@ -152,17 +150,19 @@ on_timer(struct timer *t)
 	struct catchup_sender *x = OWNER_OF(t, struct catchup_sender, timer);
 	struct js_stream *s = x->replica->stream;
 	struct stream_filter *all = must_have(stream_filter_new(s->stored, NULL, 0));
-	enum sending state = s->js->now - x->heard_at < SILENCE_NS ? SENDING : FAILED;
+	enum result state = s->js->now - x->heard_at < SILENCE_NS ? RESULT_OK : RESULT_ERROR;
 
 	js_stream_at_work(s, WORK_TIMER);
-	while (state == SENDING && !steps_spent() && x->next <= x->last && has_window(x))
+	while (state == RESULT_OK && !steps_spent() && x->next <= x->last && has_window(x))
 		state = send_next(x, all);
 	stream_filter_free(all);
-	if (state != FAILED && x->next <= x->last) {
-		wake(x, state == SENDING && has_window(x) ? 1 : 20 * NS_PER_MS);
+	if (state != RESULT_ERROR && x->next <= x->last) {
+		if (state == RESULT_OK)
+			state = has_window(x) || !lane_has_room(js_memory_lane(s->js), 0) ? RESULT_AGAIN : WAIT_PEER;
+		js_resume(s->js, t, state);
 		return;
 	}
-	if (state != FAILED)
+	if (state != RESULT_ERROR)
 		call_publish(x->replica->cluster->js, x->inbox, STR_NONE, STR_NONE);
 	sender_free(x);
 }

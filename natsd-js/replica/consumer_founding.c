@@ -21,8 +21,7 @@ begin(struct replica *r)
 	ledger_set(&r->founding->state, &positions, js_clocks(r->stream->js), r->consumer->filters_hash);
 }
 
-/* false: call again. */
-static bool
+static enum result
 copy_deliveries(struct founding *f, struct js_consumer *c, struct deliveries *open)
 {
 	struct deliveries *to = &f->state.progress.open;
@@ -38,12 +37,12 @@ copy_deliveries(struct founding *f, struct js_consumer *c, struct deliveries *op
 		f->from = d->seq + 1;
 		steps_take(1);
 		if (steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 founding_advance(struct replica *r)
 {
 	struct founding *f;
@@ -52,15 +51,15 @@ founding_advance(struct replica *r)
 		begin(r);
 	f = r->founding;
 	if (f->encoded)
-		return (true);
-	f->copied = f->copied ||
-	    copy_deliveries(f, r->consumer, r->ledger.started ? &r->ledger.progress.open : &r->consumer->progress.open);
-	if (!f->copied || !ledger_encode(&f->state, js_clocks(r->stream->js), &f->snapshot))
-		return (false);
+		return (RESULT_OK);
+	f->copied = f->copied || copy_deliveries(f, r->consumer,
+	    r->ledger.started ? &r->ledger.progress.open : &r->consumer->progress.open) == RESULT_OK;
+	if (!f->copied || ledger_encode(&f->state, js_clocks(r->stream->js), &f->snapshot) != RESULT_OK)
+		return (RESULT_AGAIN);
 	f->encoded = true;
 	steps_take_bytes(f->state.progress.open.room * sizeof(struct delivery));
 	ledger_free(&f->state);
-	return (!steps_spent());
+	return (steps_spent() ? RESULT_AGAIN : RESULT_OK);
 }
 
 void

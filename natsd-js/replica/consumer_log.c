@@ -221,11 +221,13 @@ consumer_take_positions(struct js_consumer *c, const struct ledger *l)
 	c->progress.floor = l->progress.floor;
 }
 
-/* Replacing the deliveries again would complete an earlier rewrite in one piece.  false: call again. */
-static bool
+/* Replacing the deliveries again would complete an earlier rewrite in one piece. */
+static enum result
 copy_ledger(struct replica *r)
 {
-	return (ledger_copy(&r->ledger) == RESULT_OK && (r->consumer->rewrite == NULL || lane_is_exhausted(r->stream->lane)));
+	enum result result = ledger_copy(&r->ledger);
+
+	return (result == RESULT_OK && r->consumer->rewrite != NULL && !lane_is_exhausted(r->stream->lane) ? WAIT_STREAM : result);
 }
 
 /* For all that the consumer did before it had this log. */
@@ -235,19 +237,20 @@ needs_snapshot(const struct replica *r)
 	return (r->unlogged || (!r->ledger.started && r->consumer->progress.delivered.number != 0));
 }
 
-bool
+enum result
 consumer_log_prepare_lead(struct replica *r)
 {
 	uint64_t phase;
-	bool done;
+	enum result result;
 
-	if (r->consumer == NULL || r->duty == DUTY_LEAD)
-		return (true);
+	if (r->duty == DUTY_LEAD)
+		return (RESULT_OK);
 	phase = steps_begin_item();
-	if (!(done = (!needs_snapshot(r) || founding_advance(r)) && (!r->ledger.started || copy_ledger(r))))
-		replica_due(r, r->stream->js->now + 1);
+	result = needs_snapshot(r) ? founding_advance(r) : RESULT_OK;
+	if (result == RESULT_OK && r->ledger.started)
+		result = copy_ledger(r);
 	steps_end_item(phase);
-	return (done);
+	return (result);
 }
 
 void
@@ -357,16 +360,18 @@ consumer_log_lead(struct replica *r)
 	STEPS_UNIT(end_inherited_pulls(c, &r->ledger));
 }
 
-bool
+enum result
 consumer_log_leave(struct replica *r)
 {
+	enum result result;
+
 	if (r->duty != DUTY_LEAD && !r->took_ledger) {
-		if (!copy_ledger(r))
-			return (false);
+		if ((result = copy_ledger(r)) != RESULT_OK)
+			return (result);
 		consumer_take_ledger(r->consumer, &r->ledger);
 		r->took_ledger = true;
 	}
-	return (r->consumer->rewrite == NULL);
+	return (r->consumer->rewrite == NULL ? RESULT_OK : WAIT_STREAM);
 }
 
 /* ---- out of the log ---- */
@@ -380,8 +385,7 @@ on_settled(void *replica, uint64_t seq)
 		retention_release(r->stream, seq);
 }
 
-/* false: the slice has ended first. */
-static bool
+static enum result
 apply_parts(struct replica *r, struct str item)
 {
 	bool more;
@@ -389,10 +393,10 @@ apply_parts(struct replica *r, struct str item)
 	do
 		STEPS_UNIT(more = ledger_apply_part(&r->ledger, r->consumer->config, item, on_settled, r));
 	while (more && !steps_spent());
-	return (!more);
+	return (more ? RESULT_AGAIN : RESULT_OK);
 }
 
-static bool
+static enum result
 apply(struct group *g, const struct log_item *item)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
@@ -402,31 +406,31 @@ apply(struct group *g, const struct log_item *item)
 	uint64_t from = r->ledger.progress.next_seq;
 	bool started = r->ledger.started;
 	struct err err;
-	int rc = 0;
+	enum result result = RESULT_OK;
 
 	if (r->consumer->standby && r->consumer->being_saved && r->stream->frozen > 0)
-		return (false);
+		return (WAIT_STREAM);
 	consumer_at_work(r->consumer, WORK_APPLY);
 	r->consumer->shown_changes += r->consumer->standby;
 	r->took_ledger = false;
-	if (item->type == ITEM_NORMAL && !apply_parts(r, item->bytes))
-		return (false);
+	if (item->type == ITEM_NORMAL && apply_parts(r, item->bytes) != RESULT_OK)
+		return (RESULT_AGAIN);
 	if (item->type == ITEM_NORMAL)
-		STEPS_UNIT(rc = ledger_apply(&r->ledger, r->consumer->config, logged, on_settled, r));
+		STEPS_UNIT(result = result_of(ledger_apply(&r->ledger, r->consumer->config, logged, on_settled, r)));
 	else if (item->type == ITEM_SNAPSHOT)
-		rc = ledger_decode(&r->ledger, logged.applied, item->bytes);
-	if (rc > 0)
-		return (false);
-	if (rc != 0) {
+		result = ledger_decode(&r->ledger, logged.applied, item->bytes);
+	if (is_unfinished(result))
+		return (result);
+	if (result != RESULT_OK) {
 		(void)err_set(&err, "unknown consumer entry op type: %u", op);
 		replica_fail(r, err.text);
-		return (false);
+		return (result);
 	}
 	replica_note_logged(r, item);
 	if (r->ledger.started && !started)
 		consumer_start_is_logged(r);
 	if (r->ledger.replaying)
-		return (true);
+		return (RESULT_OK);
 	if (item->type == ITEM_NORMAL && op == OP_DELIVERED)
 		retention_delivered(r->stream, &r->ledger.progress, from);
 	if (item->type == ITEM_SNAPSHOT || (item->type == ITEM_NORMAL &&
@@ -434,7 +438,7 @@ apply(struct group *g, const struct log_item *item)
 		retention_review(r->stream);
 	else if (!item->own && (op == OP_DELIVERED || op == OP_ACKED))
 		*(op == OP_ACKED ? &r->consumer->acked_wall : &r->consumer->delivered_wall) = g->js->wall;
-	return (true);
+	return (RESULT_OK);
 }
 
 static void
@@ -452,15 +456,15 @@ changed(struct group *g)
 	replica_group_changed(r);
 }
 
-static enum snapshot_result
+static enum result
 snapshot(struct group *g, struct buf *out)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
 	consumer_at_work(r->consumer, WORK_APPLY);
 	if (!r->ledger.started)
-		return (SNAPSHOT_NOT_NOW);
-	return (ledger_encode(&r->ledger, js_clocks(g->js), out) ? SNAPSHOT_TAKEN : SNAPSHOT_UNFINISHED);
+		return (RESULT_NONE);
+	return (ledger_encode(&r->ledger, js_clocks(g->js), out));
 }
 
 const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_lose_log };

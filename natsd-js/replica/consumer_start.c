@@ -7,27 +7,22 @@
 
 #include "natsd-js/replica/replica.h"
 
-#define BEHIND_NS (100 * NS_PER_MS) /* between two looks at a copy that catches up */
-
-/* Returns when to look again; 0: it is current. */
-static int64_t
-await_copy(struct replica *r)
+static bool
+copy_is_current(struct replica *r)
 {
 	const struct replica *copy = r->stream->replica;
-	int64_t now = r->stream->js->now;
 	struct peers present;
 
 	if (stream_awaits_repair(r->stream->stored))
-		return (now + BEHIND_NS);
+		return (false);
 	if (copy->duty == DUTY_LEAD)
-		return (0);
+		return (true);
 	if (!copy->logged || copy->log.catchup != NULL || replica_assignment(r) == NULL)
-		return (now + (copy->logged ? BEHIND_NS : BUSY_RETRY_NS));
+		return (false);
 	present = roll_call_poll(&r->roll_call, r);
-	if (copy->group.status.leader == 0 || group_is_elected(&copy->group) ||
-	    !peers_has(&present, copy->group.status.leader))
-		return (now + BEHIND_NS); /* an answer wakes it */
-	return (stream_last_seq(r->stream->stored) >= roll_call_last_seq(r->roll_call) ? 0 : now + NS_PER_MS);
+	return (copy->group.status.leader != 0 && !group_is_elected(&copy->group) &&
+	    peers_has(&present, copy->group.status.leader) &&
+	    stream_last_seq(r->stream->stored) >= roll_call_last_seq(r->roll_call));
 }
 
 static void
@@ -37,26 +32,27 @@ finish(struct replica *r)
 	replica_changed(r);
 }
 
-bool
+enum result
 consumer_start(struct replica *r)
 {
 	struct js_stream *s = r->stream;
-	int64_t at = s->js->now + BUSY_RETRY_NS;
+	enum result result;
 
 	if (!r->unstarted && !r->seeking)
-		return (true);
-	if (!r->seeking && !js_stream_is_busy(s) && lane_has_room(s->lane, 0) && (at = await_copy(r)) == 0) {
+		return (RESULT_OK);
+	if (!r->seeking) {
+		if ((result = js_stream_ready(s, 0)) != RESULT_OK)
+			return (result);
+		if (!copy_is_current(r))
+			return (WAIT_PEER);
 		consumer_seek(r->consumer, 0);
 		r->seeking = true;
-		at = s->js->now + NS_PER_MS;
 	}
-	if (!r->seeking || js_stream_is_busy(s)) {
-		replica_due(r, at);
-		return (false);
-	}
+	if (js_stream_is_busy(s))
+		return (WAIT_STREAM);
 	r->seeking = false;
 	finish(r);
-	return (true);
+	return (RESULT_OK);
 }
 
 void

@@ -335,7 +335,7 @@ last_sent(const struct saved_state *s)
 	return (n == 0 ? 0 : s->list[n - 1].stream_seq);
 }
 
-int
+enum result
 ledger_decode(struct ledger *l, struct clocks clocks, struct str snapshot)
 {
 	struct ledger_reading *r = l->reading != NULL ? l->reading : (l->reading = must_alloc(sizeof(*r)));
@@ -345,13 +345,13 @@ ledger_decode(struct ledger *l, struct clocks clocks, struct str snapshot)
 	int64_t written = r->decoding.base < INT64_MAX / NS_PER_S ? (int64_t)r->decoding.base * NS_PER_S : 0;
 
 	if (rc > 0 || (r->saved.has_state && !saved_state_unpack_part(s, clocks_shift(clocks, written), &r->unpacked)))
-		return (1);
+		return (RESULT_AGAIN);
 	if (r->saved.has_state) {
 		replace_progress(l, &r->unpacked, s, 0);
 		(void)take_trailer(l, snapshot, last_sent(s));
 	}
 	ledger_cancel_decoding(l);
-	return (rc);
+	return (result_of(rc));
 }
 
 void
@@ -418,8 +418,8 @@ encode_key(const struct ledger *l, const struct delivery *d, struct buf *to)
 	to->len += wr_len(&out);
 }
 
-/* Those of the present stage.  false: call again. */
-static bool
+/* Those of the present stage. */
+static enum result
 encode_deliveries(struct ledger *l, struct buf *to)
 {
 	struct deliveries *open = &l->progress.open;
@@ -427,7 +427,7 @@ encode_deliveries(struct ledger *l, struct buf *to)
 	for (struct delivery *d = deliveries_from(open, l->writing.from); d != NULL; d = deliveries_after(open, d)) {
 		if (d->seq > l->writing.from && steps_spent()) {
 			l->writing.from = d->seq;
-			return (false);
+			return (RESULT_AGAIN);
 		}
 		steps_take(1);
 		if (l->writing.stage == LEDGER_REPEATED ? d->again == 0 : d->given_up && !d->is_mark)
@@ -438,10 +438,10 @@ encode_deliveries(struct ledger *l, struct buf *to)
 			encode_delivery(l, d, to);
 	}
 	l->writing.from = 0;
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 ledger_encode(struct ledger *l, struct clocks clocks, struct buf *to)
 {
 	struct wr out;
@@ -452,15 +452,15 @@ ledger_encode(struct ledger *l, struct clocks clocks, struct buf *to)
 		encode_head(l, to);
 	}
 	if (l->writing.stage == LEDGER_PENDING) {
-		if (!encode_deliveries(l, to))
-			return (false);
+		if (encode_deliveries(l, to) != RESULT_OK)
+			return (RESULT_AGAIN);
 		l->writing.stage = LEDGER_REPEATED;
 		out = room_in(to);
 		wr_uvarint(&out, l->progress.open.repeated);
 		to->len += wr_len(&out);
 	}
-	if (l->writing.stage == LEDGER_REPEATED && l->progress.open.repeated > 0 && !encode_deliveries(l, to))
-		return (false);
+	if (l->writing.stage == LEDGER_REPEATED && l->progress.open.repeated > 0 && encode_deliveries(l, to) != RESULT_OK)
+		return (RESULT_AGAIN);
 	if (l->writing.stage == LEDGER_REPEATED && (l->progress.key_seed != 0 || l->progress.open.marks > 0)) {
 		l->writing.stage = LEDGER_KEYS;
 		out = room_in(to);
@@ -468,14 +468,14 @@ ledger_encode(struct ledger *l, struct clocks clocks, struct buf *to)
 		wr_u64(&out, l->progress.key_seed);
 		to->len += wr_len(&out);
 	}
-	if (l->writing.stage == LEDGER_KEYS && !encode_deliveries(l, to))
-		return (false);
+	if (l->writing.stage == LEDGER_KEYS && encode_deliveries(l, to) != RESULT_OK)
+		return (RESULT_AGAIN);
 	l->writing.stage = LEDGER_HEAD;
 	out = room_in(to);
 	if (l->bounded)
 		ledger_write_trailer(&out, &l->progress, l->filters_hash);
 	to->len += wr_len(&out);
-	return (true);
+	return (RESULT_OK);
 }
 
 enum result

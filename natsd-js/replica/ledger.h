@@ -63,11 +63,11 @@ void ledger_set(struct ledger *, const struct saved_state *, struct clocks, uint
 
 /* ledger_decode - a slice; the state changes with the last.  0; -1: malformed; 1: call again with the same bytes,
  * or else ledger_cancel_decoding. */
-int ledger_decode(struct ledger *, struct clocks, struct str snapshot);
+enum result ledger_decode(struct ledger *, struct clocks, struct str snapshot);
 void ledger_cancel_decoding(struct ledger *);
 
 /* ledger_encode - appends a slice.  false: call again, with the ledger unchanged. */
-bool ledger_encode(struct ledger *, struct clocks, struct buf *snapshot);
+enum result ledger_encode(struct ledger *, struct clocks, struct buf *snapshot);
 
 /* ledger_copy - a slice of `copy`; each item begins it anew. */
 enum result ledger_copy(struct ledger *);

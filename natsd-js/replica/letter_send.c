@@ -146,30 +146,34 @@ take_reply(struct request *rq, void *letters)
 	due_in(l, 0);
 }
 
-static bool
-has_room(const struct letters *l)
+static enum result
+may_go_on(const struct letters *l)
 {
-	return (!steps_spent() && !js_stream_holds_consumers(l->consumer->stream) && lane_has_room(l->consumer->stream->lane, 0));
+	struct js_stream *s = l->consumer->stream;
+
+	return (js_stream_holds_consumers(s) ? WAIT_STREAM : lane_may_go_on(s->lane));
 }
 
-/* A receipt also counts for a delivery without the mark, which this leader has not found overdue yet.
- * false: call again. */
-static bool
+/* A receipt also counts for a delivery without the mark, which this leader has not found overdue yet. */
+static enum result
 settle(struct letters *l, struct fifo *seqs, bool stored)
 {
+	enum result result;
+
 	while (fifo_size(seqs) > 0) {
 		struct rd in = fifo_peek(seqs);
 		struct delivery *d = deliveries_find(&l->consumer->progress.open, rd_u64(&in));
 
-		if (!has_room(l) || (stored && d != NULL && !d->given_up && consumer_end_delivery(l->consumer, d, true) != RESULT_OK))
-			return (false);
+		if ((result = may_go_on(l)) != RESULT_OK ||
+		    (stored && d != NULL && !d->given_up && (result = consumer_end_delivery(l->consumer, d, true)) != RESULT_OK))
+			return (result);
 		if (!stored && d != NULL && d->letter == LETTER_SENDING)
 			consumer_retry_letter(l->consumer, d, l->letter_bytes, str_of(l->why));
 		steps_take(LETTER_STEPS);
 		fifo_drop_to(seqs, &in);
 		KILL_POINT("js: letter settled");
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- the deliveries that wait ---- */
@@ -194,8 +198,9 @@ withdraw(struct letters *l)
 	struct js_consumer *c = l->consumer;
 	bool asked = consumer_exhaust_policy(c->config) == EXHAUST_DEAD_LETTER;
 	struct delivery *d;
+	enum result result;
 
-	while (has_room(l) && (d = marked_from(&c->progress.open, &l->from)) != NULL) {
+	while ((result = may_go_on(l)) == RESULT_OK && (d = marked_from(&c->progress.open, &l->from)) != NULL) {
 		steps_take(LETTER_STEPS);
 		if (!asked) {
 			deliveries_mark_letter(&c->progress.open, d, LETTER_NONE);
@@ -207,7 +212,7 @@ withdraw(struct letters *l)
 	if (c->progress.open.sending == 0)
 		finish(l);
 	else
-		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
+		js_stream_resume(c->stream, &l->timer, result == RESULT_OK ? RESULT_AGAIN : result);
 }
 
 /* ---- requests ---- */
@@ -254,8 +259,8 @@ write_letter(const struct js_consumer *c, const struct delivery *d, const struct
 	arena_free(&memory);
 }
 
-/* false: it is not in the round. */
-static bool
+/* RESULT_OK: the letter is in the round. */
+static enum result
 add_letter(struct letters *l, uint64_t seq, struct buf *body)
 {
 	struct js_consumer *c = l->consumer;
@@ -266,10 +271,12 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 	struct err err;
 
 	if (seq > stream_last_seq(s->stored))
-		return (false); /* this copy of the stream is behind */
+		return (WAIT_PEER); /* this copy of the stream is behind */
 	r = STORE_TRY(stream_load_surviving(s->stored, seq, &m, &err));
-	if (is_unfinished(r) || (d = deliveries_find(&c->progress.open, seq)) == NULL)
-		return (false);
+	if (is_unfinished(r))
+		return (r);
+	if ((d = deliveries_find(&c->progress.open, seq)) == NULL)
+		return (RESULT_AGAIN);
 	if (r == RESULT_OK) {
 		write_letter(c, d, &m, body);
 	} else if (r != RESULT_NONE) {
@@ -277,23 +284,24 @@ add_letter(struct letters *l, uint64_t seq, struct buf *body)
 	} else {
 		consumer_lose_delivery(c, d);
 	}
-	return (r == RESULT_OK);
+	return (r == RESULT_OK ? r : RESULT_AGAIN);
 }
 
-/* Returns how many. */
-static unsigned
+/* RESULT_OK: the round has at least one letter. */
+static enum result
 add_letters(struct letters *l, struct buf *body)
 {
 	struct deliveries *open = &l->consumer->progress.open;
 	const struct delivery *d = marked_from(open, &l->from);
 	uint64_t seq = l->from;
+	enum result result = RESULT_AGAIN;
 	unsigned n = 0;
 
-	while (d != NULL && add_letter(l, seq++, body) && ++n < ROUND_LETTERS && n < open->sending &&
-	    body->len < ROUND_BYTES && !steps_spent())
+	while (d != NULL && (result = add_letter(l, seq++, body)) == RESULT_OK && ++n < ROUND_LETTERS &&
+	    n < open->sending && body->len < ROUND_BYTES && !steps_spent())
 		d = marked_from(open, &seq);
 	l->letter_bytes = n == 0 ? 0 : body->len / n;
-	return (n);
+	return (n > 0 ? RESULT_OK : result);
 }
 
 static void
@@ -302,10 +310,11 @@ send_round(struct letters *l, const struct asset *target)
 	struct js_consumer *c = l->consumer;
 	struct buf body = BUF_UNBOUNDED;
 	char subject[CALL_SUBJECT_MAX];
+	enum result result;
 
 	write_head(l, &body);
-	if (l->ticket != 0 && c->progress.open.sending > 0 && add_letters(l, &body) == 0) {
-		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
+	if (l->ticket != 0 && c->progress.open.sending > 0 && (result = add_letters(l, &body)) != RESULT_OK) {
+		js_stream_resume(c->stream, &l->timer, result);
 	} else {
 		(void)snprintf(subject, sizeof(subject), LETTERS_SUBJECT, target->catalog->name.p, target->name.p);
 		if (consumer_is_replicated(c))
@@ -358,13 +367,16 @@ on_timer(struct timer *t)
 	struct letters *l = OWNER_OF(t, struct letters, timer);
 	struct js_consumer *c = l->consumer;
 	const struct replica *r = l->replica;
+	enum result result;
 
 	consumer_at_work(c, WORK_TIMER);
 	call_cancel(&l->call);
-	if (r->duty != DUTY_LEAD || r->parks || (r->logged && (!r->group.leading || !group_has_room(&r->group))) ||
-	    js_stream_holds_consumers(c->stream) || consumer_catch_up(c) != RESULT_OK || !settle(l, &l->stored, true) ||
-	    !settle(l, &l->refused, false) || !has_room(l) || !lane_has_room(js_memory_lane(c->js), 0))
-		due_in(l, steps_spent() ? 1 : BUSY_RETRY_NS);
+	if (r->duty != DUTY_LEAD || r->parks || (r->logged && (!r->group.leading || !group_has_room(&r->group))))
+		js_stream_resume(c->stream, t, WAIT_PEER);
+	else if ((result = may_go_on(l)) != RESULT_OK || (result = consumer_catch_up(c)) != RESULT_OK ||
+	    (result = settle(l, &l->stored, true)) != RESULT_OK || (result = settle(l, &l->refused, false)) != RESULT_OK ||
+	    (result = may_go_on(l)) != RESULT_OK || (result = lane_room(js_memory_lane(c->js), 0)) != RESULT_OK)
+		js_stream_resume(c->stream, t, result);
 	else
 		go_on(l);
 }

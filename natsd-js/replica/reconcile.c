@@ -9,7 +9,6 @@
 
 #define PATIENCE_FIRST_NS (500 * NS_PER_MS)
 #define PATIENCE_MOST_NS (16 * NS_PER_S)
-#define POLL_NS (100 * NS_PER_MS)
 #define LEADERLESS_NS (20 * NS_PER_S) /* after which no reconciled member is expected to be elected */
 
 enum stage { GETTING_IDS, GETTING_GAPS, REMOVING, APPLYING };
@@ -107,35 +106,37 @@ ask(struct replica *r, struct reconciliation *x)
 
 /* ---- changing the copy; these return false to be called again ---- */
 
-static bool
+static enum result
 store_ids(struct js_stream *s, struct fifo *ids)
 {
 	struct err err;
+	enum result result;
 
 	while (fifo_size(ids) > 0) {
 		struct rd in = fifo_peek(ids);
 
-		if (steps_spent() || !lane_has_room(s->lane, 0) || stream_should_pause(s->stored) ||
-		    STORE_TRY(stream_id_import(s->stored, &in, &err)) != RESULT_OK)
-			return (false);
+		if ((result = stream_should_pause(s->stored) ? WAIT_ROOM : lane_may_go_on(s->lane)) != RESULT_OK ||
+		    (result = STORE_TRY(stream_id_import(s->stored, &in, &err))) != RESULT_OK)
+			return (result);
 		fifo_drop_to(ids, &in);
 		js_stream_touch(s);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* The copy's last sequence stays, since the log has more for the later ones than their messages. */
-static bool
+static enum result
 remove_gaps(struct js_stream *s, struct reconciliation *x)
 {
 	const struct seq_range *head = (const void *)x->gaps.ranges.data;
 	uint64_t below = x->gaps.ranges.len > 0 && head->first == 1 ? MIN(head->count, stream_last_seq(s->stored)) + 1 : 0;
+	enum result result;
 
-	if (!catchup_remove(s, below, &x->gaps.ranges, &x->next_gap))
-		return (false);
+	if ((result = catchup_remove(s, below, &x->gaps.ranges, &x->next_gap)) != RESULT_OK)
+		return (result);
 	x->next_gap = 0;
 	x->stage = APPLYING;
-	return (true);
+	return (RESULT_OK);
 }
 
 bool
@@ -205,52 +206,51 @@ has_nobody_to_ask(const struct replica *r)
 }
 
 /* Nothing tells then which of the earlier messages the fetched ones have displaced. */
-static bool
+static enum result
 do_without(struct replica *r)
 {
-	if (js_stream_is_busy(r->stream) || !lane_has_room(r->stream->lane, 0))
-		return (false);
+	enum result result;
+
+	if ((result = js_stream_ready(r->stream, 0)) != RESULT_OK)
+		return (result);
 	task_enforce_limits(r->stream, NULL);
 	js_stream_changed(r->stream);
 	finish(r);
-	return (true);
+	return (RESULT_OK);
 }
 
-static bool
+static enum result
 advance(struct replica *r, struct reconciliation *x)
 {
 	const struct group *g = &r->group;
+	enum result result;
 
-	if (!store_ids(r->stream, &x->ids))
-		return (false);
+	if ((result = store_ids(r->stream, &x->ids)) != RESULT_OK)
+		return (result);
 	if (x->stage == REMOVING)
 		return (remove_gaps(r->stream, x));
 	if (has_nobody_to_ask(r))
 		return (do_without(r));
 	if (g->status.leader != 0 && (!call_is_open(&x->call) || x->term != g->status.term || g->js->now >= x->ask_at))
 		ask(r, x);
-	return (false);
+	return (WAIT_PEER);
 }
 
-bool
+enum result
 reconcile_advance(struct replica *r)
 {
 	struct reconciliation *x = r->log.reconciliation != NULL ? r->log.reconciliation : begin(r, 0);
-	struct group *g = &r->group;
 
 	if (x->stage != APPLYING) {
-		bool done = advance(r, x);
+		enum result result = advance(r, x);
 
 		fitness_review(r);
-		if (!done) {
-			timer_advance(&g->lane->timers, &g->apply_timer,
-			    g->js->now + (call_is_open(&x->call) ? POLL_NS : steps_spent() ? 1 : BUSY_RETRY_NS));
-			return (false);
-		}
+		if (result != RESULT_OK)
+			return (result);
 	}
 	if (r->log.reconciliation != NULL && stream_last_seq(r->stream->stored) >= r->log.reconciliation->gaps.last_seq)
 		finish(r);
-	return (true);
+	return (RESULT_OK);
 }
 
 bool

@@ -33,7 +33,7 @@ void reconcile_require(struct replica *, uint64_t after);
 
 /* reconcile_advance - of an unreconciled copy that fetches nothing.  false: it may not apply its log yet, and its group
  * is woken later. */
-bool reconcile_advance(struct replica *);
+enum result reconcile_advance(struct replica *);
 
 /* reconcile_omits - the leader has removed this message of the log.  Sequences must rise from call to call. */
 bool reconcile_omits(struct replica *, uint64_t seq);

@@ -35,16 +35,19 @@ continue_cut(struct replica *r)
 	struct err err;
 
 	if (s->loading != NULL) {
-		replica_due(r, s->js->now + BUSY_RETRY_NS);
+		replica_resume(r, WAIT_STREAM);
 		return;
 	}
 	result = STORE_TRY(stream_truncate(s->stored, s->repair_from - 1, &err));
 	js_stream_drop_filters(s);
 	js_stream_changed(s);
+	if (is_unfinished(result)) {
+		replica_resume(r, result);
+		return;
+	}
 	if (result != RESULT_OK) {
-		if (!is_unfinished(result))
-			set_failure(r, err.text);
-		replica_due(r, s->js->now + (is_unfinished(result) ? 1 : RETRY_NS));
+		set_failure(r, err.text);
+		replica_due(r, s->js->now + RETRY_NS);
 		return;
 	}
 	s->repair_from = 0;

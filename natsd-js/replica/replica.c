@@ -326,11 +326,22 @@ awaits_founder(struct replica *r)
 	return (true);
 }
 
+/* false: the replica's timer tries again. */
+static bool
+is_prepared(struct replica *r, enum result (*prepare)(struct replica *))
+{
+	enum result result = prepare(r);
+
+	replica_resume(r, result);
+	return (result == RESULT_OK);
+}
+
 /* A copy without peers might have been deleted or moved while its server was down. */
 static void
 lead_alone(struct replica *r)
 {
-	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || abandons_restore(r) || !consumer_start(r))
+	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || abandons_restore(r) ||
+	    !is_prepared(r, consumer_start))
 		return;
 	replica_set_duty(r, DUTY_LEAD);
 	if (r->consumer == NULL)
@@ -382,8 +393,9 @@ replica_group_changed(struct replica *r)
 
 	fitness_review(r);
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
-	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) && consumer_start(r) &&
-	    consumer_log_prepare_lead(r) && stream_log_prepare_lead(r))
+	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) &&
+	    is_prepared(r, consumer_start) &&
+	    is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);
@@ -395,6 +407,12 @@ replica_group_changed(struct replica *r)
 }
 
 /* ---- the timer ---- */
+
+void
+replica_resume(struct replica *r, enum result result)
+{
+	js_stream_resume(r->stream, &r->timer, result);
+}
 
 void
 replica_due(struct replica *r, int64_t at)
@@ -532,31 +550,32 @@ replica_open_offline(struct replica *r, const struct membership *m)
 }
 
 /* The last member's log may hold acknowledged changes: they must be durable in the store first. */
-static bool
-has_drained(struct replica *r)
+static enum result
+drain(struct replica *r)
 {
 	struct lane *lane = r->stream->lane;
+	enum result result;
 
 	if (r->group.id == 0)
 		open_group(r, &(struct peers){ 1, { r->cluster->self } }, 0);
 	if (!r->group.known)
-		return (false);
+		return (WAIT_PEER);
 	r->leaving = true;
 	replica_update_parking(r);
 	if (r->group.applied.index < r->group.status.commit && !r->group.observer)
-		return (false);
+		return (WAIT_PEER);
 	if (is_only_member(r) && !r->group.observer &&
 	    (!r->group.leading || !group_is_drained(&r->group) || fifo_size(&r->group.held) > 0)) {
 		r->left_commit = 0;
-		return (false);
+		return (WAIT_PEER);
 	}
 	if (r->left_commit == 0) {
-		if (r->consumer != NULL && !consumer_log_leave(r))
-			return (false);
+		if (r->consumer != NULL && (result = consumer_log_leave(r)) != RESULT_OK)
+			return (result);
 		r->left_commit = lane->open;
 		lane_hurry(lane);
 	}
-	return (lane->durable >= r->left_commit);
+	return (lane->durable >= r->left_commit ? RESULT_OK : WAIT_ROOM);
 }
 
 static bool
@@ -589,33 +608,36 @@ lacks_assignment(const struct js_consumer *c)
 
 /* Another leader of an interest stream would remove the messages of a restored consumer that it does not know.
  * So the others get no message before all are assigned, and learn how far they must have followed the meta log. */
-static bool
-may_share_messages(struct replica *r)
+static enum result
+await_consumer_assignments(struct replica *r)
 {
 	const struct js_consumer *c;
 
 	if (r->consumer != NULL || !r->unlogged || r->stream->config->retention != RETENTION_INTEREST)
-		return (true);
+		return (RESULT_OK);
 	if (r->stream->loading != NULL)
-		return (false);
+		return (WAIT_STREAM);
 	while ((c = consumer_round_at(r->stream, &r->log.assigned)) != NULL) {
-		if (lacks_assignment(c) || (--r->log.assigned.left > 0 && steps_spent()))
-			return (false);
+		if (lacks_assignment(c))
+			return (WAIT_PEER);
+		if (--r->log.assigned.left > 0 && steps_spent())
+			return (RESULT_AGAIN);
 	}
 	r->log.assigned.begun = false;
 	if (r->log.configured < r->cluster->meta_index)
 		r->log.configured = r->cluster->meta_index;
-	return (true);
+	return (RESULT_OK);
 }
 
 /* A copy that has served alone first stores that it has a group.  After a crash it would otherwise
- * serve alone again, and give out sequences that the log has used.  false: call again. */
-static bool
+ * serve alone again, and give out sequences that the log has used. */
+static enum result
 join(struct replica *r, const struct membership *m, bool created, bool has_served)
 {
 	bool preferred = membership_preferred(m) == r->cluster->self;
 	struct lane *lane = r->stream->lane;
 	uint32_t options = 0;
+	enum result result;
 
 	if (!r->logged) {
 		r->unlogged = has_served;
@@ -627,8 +649,8 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 			lane_hurry(lane);
 		}
 	}
-	if (lane->durable < r->joined_commit || !may_share_messages(r))
-		return (false);
+	if ((result = lane->durable < r->joined_commit ? WAIT_ROOM : await_consumer_assignments(r)) != RESULT_OK)
+		return (result);
 	if (is_joining(r, m, created))
 		options = GROUP_JOINING;
 	else if (created || r->unlogged)
@@ -636,19 +658,20 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 	else if (is_unseen(r, m))
 		options = GROUP_NEW;
 	open_group(r, &m->peers, options);
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 replica_assign(struct replica *r, const struct assignment *as, bool created)
 {
 	const struct membership *m = &as->group;
 	bool logged = m->peers.n > 1 || m->desired.set;
 	bool was_alone = !r->logged && r->name[0] != '\0' && !r->unstarted;
+	enum result result;
 
 	if (r->logged && (!logged || strcmp(m->name, r->name) != 0)) {
-		if (!has_drained(r))
-			return (false);
+		if ((result = drain(r)) != RESULT_OK)
+			return (result);
 		replica_lead_from(r, r->duty == DUTY_FOLLOW ? r->stream->js->now : r->group.took_over_at);
 		delete_group(r);
 		replica_set_logged(r, false);
@@ -668,8 +691,8 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 		lead_alone(r);
 		retention_resume(r->stream);
 	} else if (r->group.id == 0) {
-		if (!join(r, m, created, was_alone || r->duty != DUTY_FOLLOW))
-			return (false);
+		if ((result = join(r, m, created, was_alone || r->duty != DUTY_FOLLOW)) != RESULT_OK)
+			return (result);
 	} else {
 		group_move_traffic(&r->group, traffic_account(r));
 		group_reassign(&r->group, &m->peers, !is_joining(r, m, true));
@@ -681,5 +704,5 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 	fitness_review(r);
 	replica_changed(r);
 	replica_due(r, r->stream->js->now);
-	return (true);
+	return (RESULT_OK);
 }

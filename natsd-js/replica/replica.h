@@ -166,8 +166,8 @@ void replica_retire(struct replica *); /* it stops taking part; its messages sta
 struct asset *asset_of(const struct replica *);	     /* NULL: the catalogue has none */
 struct replica *asset_replica(const struct asset *); /* NULL: this server has none */
 
-/* replica_assign - follows its assignment.  created: the asset is new.  false: call again. */
-bool replica_assign(struct replica *, const struct assignment *, bool created);
+/* replica_assign - follows its assignment.  created: the asset is new. */
+enum result replica_assign(struct replica *, const struct assignment *, bool created);
 const struct assignment *replica_assignment(const struct replica *); /* NULL: none is applied */
 
 /* replica_assignment_since - with its index in the meta log.  NULL also if that is not applied up to `least`.
@@ -183,6 +183,7 @@ void replica_set_duty(struct replica *, enum duty);
 void replica_set_logged(struct replica *, bool);
 void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
 void replica_due(struct replica *, int64_t at);
+void replica_resume(struct replica *, enum result); /* timer_resume() for the same timer */
 void replica_fire_timers(struct replica *); /* those that an exhausted lane holds back */
 void replica_update_parking(struct replica *);
 void replica_group_changed(struct replica *);
@@ -232,7 +233,7 @@ void answers_send(struct replica *); /* if it leads; they are dropped once anoth
 extern const struct stream_log_ops replica_stream_log;
 
 /* stream_log_prepare_lead - reads what the first entries of a term need.  false: the disk is late. */
-bool stream_log_prepare_lead(struct replica *);
+enum result stream_log_prepare_lead(struct replica *);
 void stream_log_lead(struct replica *);
 void stream_log_forget_applied(struct replica *);
 
@@ -252,8 +253,8 @@ bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
 
 /* These are called again until they return true.  note_precedes - before each item that is no note. */
-bool note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
-bool note_apply_summary(struct replica *, struct str note); /* empty: the snapshot has none */
+enum result note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
+enum result note_apply_summary(struct replica *, struct str note); /* empty: the snapshot has none */
 bool note_precedes(struct replica *, const struct log_item *);
 void note_tend(struct replica *);
 
@@ -266,16 +267,16 @@ extern const struct group_ops stream_group_ops;
 void stream_log_free(struct replica *);
 
 /* stream_store_copy - a message or a gap that the leader has decided.  false: not now. */
-bool stream_store_copy(struct replica *, const struct op_message *, uint64_t seq, bool from_log);
+enum result stream_store_copy(struct replica *, const struct op_message *, uint64_t seq, bool from_log);
 
 /* ---- consumer_log.c ---- */
 
 extern const struct consumer_log_ops replica_consumer_log;
 extern const struct group_ops consumer_group_ops;
 
-bool consumer_log_prepare_lead(struct replica *); /* a slice of that; false: its timer is set for the next */
+enum result consumer_log_prepare_lead(struct replica *); /* a slice of that; false: its timer is set for the next */
 void consumer_log_lead(struct replica *);
-bool consumer_log_leave(struct replica *); /* false: the open commit does not have all of its state yet */
+enum result consumer_log_leave(struct replica *); /* false: the open commit does not have all of its state yet */
 void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
 void consumer_take_positions(struct js_consumer *, const struct ledger *); /* without the deliveries */
 
@@ -297,24 +298,24 @@ struct founding {
 	bool moved;
 };
 
-/* founding_advance - a slice of r->founding, which it begins if need be.  false: call again.
+/* founding_advance - a slice of r->founding, which it begins if need be.
  * founding_note - the consumer loses this delivery or, with NULL, its position has moved.  Fine without a founding. */
-bool founding_advance(struct replica *);
+enum result founding_advance(struct replica *);
 void founding_note(struct replica *, const struct delivery *);
 void founding_free(struct replica *);
 
 /* ---- consumer_start.c ---- */
 
-/* consumer_start - before the replica serves.  false: not yet; its timer is set. */
-bool consumer_start(struct replica *);
+/* consumer_start - before the replica serves. */
+enum result consumer_start(struct replica *);
 void consumer_start_is_logged(struct replica *);
 
 /* ---- catchup_receive.c, catchup_send.c ---- */
 
 /* These are called again until they return true. */
-bool catchup_to_snapshot(struct replica *, const struct log_item *);
-bool catchup_to_sequence(struct replica *, uint64_t seq, uint64_t index);
-bool catchup_remove(struct js_stream *, uint64_t below, struct buf *ranges, size_t *next_range);
+enum result catchup_to_snapshot(struct replica *, const struct log_item *);
+enum result catchup_to_sequence(struct replica *, uint64_t seq, uint64_t index);
+enum result catchup_remove(struct js_stream *, uint64_t below, struct buf *ranges, size_t *next_range);
 void catchup_cancel(struct replica *);
 
 void catchup_take_request(struct request *, void *replica);

@@ -78,6 +78,7 @@ answers_send(struct replica *r)
 	struct asset *a = asset_of(r);
 	bool leads = r->duty == DUTY_LEAD;
 	const struct answer *x;
+	enum result result;
 
 	if (a == NULL || !asset_is_settled(a) ||
 	    (!leads && (r->group.status.leader == 0 || group_is_elected(&r->group))))
@@ -88,8 +89,9 @@ answers_send(struct replica *r)
 		return; /* another leader would choose another start */
 	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))
 		return;
-	if (leads && r->consumer != NULL && !STAILQ_EMPTY(&a->answers) && consumer_count_for_reply(r->consumer) != RESULT_OK) {
-		replica_due(r, r->stream->js->now + NS_PER_MS);
+	if (leads && r->consumer != NULL && !STAILQ_EMPTY(&a->answers) &&
+	    (result = consumer_count_for_reply(r->consumer)) != RESULT_OK) {
+		replica_resume(r, result);
 		return;
 	}
 	if (r->consumer != NULL)

@@ -19,31 +19,25 @@
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 
-static bool
+static enum result
 malformed(struct replica *r, unsigned op)
 {
 	struct err err;
 
 	(void)err_set(&err, "unknown stream entry op type: %u", op);
 	replica_fail(r, err.text);
-	return (false);
+	return (RESULT_ERROR);
 }
 
-static bool
-is_ready(struct js_stream *s, size_t bytes)
+static enum result
+reconcile_if_due(struct replica *r)
 {
-	return (!js_stream_is_busy(s) && lane_has_room(s->lane, bytes));
-}
-
-static bool
-awaits_reconciling(struct replica *r)
-{
-	return (r->log.unreconciled && r->log.catchup == NULL && !reconcile_advance(r));
+	return (r->log.unreconciled && r->log.catchup == NULL ? reconcile_advance(r) : RESULT_OK);
 }
 
 /* ---- messages ---- */
 
-bool
+enum result
 stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, bool from_log)
 {
 	struct store_message copy = { .seq = seq, .time = m->time,
@@ -51,9 +45,10 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	struct js_stream *s = r->stream;
 	struct publish p;
 	bool stored;
+	enum result result;
 
-	if (!is_ready(s, m->subject.n + m->headers.n + m->payload.n))
-		return (false);
+	if ((result = js_stream_ready(s, m->subject.n + m->headers.n + m->payload.n)) != RESULT_OK)
+		return (result);
 	/* If all disks are full, the last leader has to store what it proposed, so that it can lead for the purge. */
 	copy.promised = r->group.leading || seq <= r->log.last_proposed;
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
@@ -61,7 +56,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM) && m->drawn.n == 0);
 	if (bounded_reads_end()) {
 		publish_end(&p);
-		return (false);
+		return (WAIT_READ);
 	}
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
 	    (r->log.unreconciled && reconcile_omits(r, seq)) ||
@@ -73,7 +68,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	if (stored && !p.proposed.skipped && r->group.leading)
 		retention_arrived(s, &p.proposed.m);
 	publish_end(&p);
-	return (stored);
+	return (stored ? RESULT_OK : r->failure == NULL ? WAIT_ROOM : RESULT_ERROR);
 }
 
 /* The log has made the message durable, so the reply does not wait for the stream's lane. */
@@ -93,25 +88,26 @@ acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 	arena_free(&memory);
 }
 
-static bool
+static enum result
 apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 {
 	const struct js_stream *s = r->stream;
 	uint64_t last = stream_last_seq(s->stored), seq = m->number + 1 - r->log.failed;
+	enum result result;
 
 	if (m->payload.n == 0 && m->reply.n > 0 && str_starts(m->headers, STR("NATS/1.0 100 ")))
-		return (true); /* flow control of a source, which ended with its leader */
+		return (RESULT_OK); /* flow control of a source, which ended with its leader */
 	r->log.replaying = m->number < r->log.failed || seq < last;
 	if (r->log.replaying || seq == last)
-		return (true);
+		return (RESULT_OK);
 	if ((r->log.catchup != NULL || (seq > last + 1 && s->config->mirror == NULL)) &&
-	    (!catchup_to_sequence(r, seq - 1, index) || awaits_reconciling(r)))
-		return (false);
-	if (!stream_store_copy(r, m, seq, true))
-		return (false);
+	    ((result = catchup_to_sequence(r, seq - 1, index)) != RESULT_OK || (result = reconcile_if_due(r)) != RESULT_OK))
+		return (result);
+	if ((result = stream_store_copy(r, m, seq, true)) != RESULT_OK)
+		return (result);
 	if (m->reply.n > 0 && group_owns_entry(&r->group))
 		acknowledge(r, m, seq);
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- atomic batches: kept back until their last message is committed ---- */
@@ -156,43 +152,43 @@ add_to_batch(struct replica *r, const struct op_message *m, struct str item)
 }
 
 /* If this takes several turns, requests are parked: readers see all of the batch or nothing. */
-static bool
+static enum result
 store_batch(struct replica *r, uint64_t index)
 {
 	struct fifo *items = &r->log.batch.items;
 	struct op_message m;
+	enum result result;
 
 	while (fifo_size(items) > 0) {
 		struct rd in = fifo_peek(items);
 
 		(void)op_message_decode(rd_str32(&in), &m, &r->cluster->unpacked);
-		if (!apply_message(r, &m, index))
-			return (false);
+		if ((result = apply_message(r, &m, index)) != RESULT_OK)
+			return (result);
 		fifo_drop_to(items, &in);
 		if (fifo_size(items) > 0 && steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	end_batch(r);
-	return (true);
+	return (RESULT_OK);
 }
 
-static bool
+static enum result
 take_message(struct replica *r, const struct log_item *item, unsigned op)
 {
 	struct op_message m;
+	enum result result;
 
 	if (op_message_decode(item->bytes, &m, &r->cluster->unpacked) != 0)
 		return (malformed(r, op));
 	if (m.batch.n == 0) {
-		if (!apply_message(r, &m, item->index))
-			return (false);
-		if (m.receipt.n > 0)
+		if ((result = apply_message(r, &m, item->index)) == RESULT_OK && m.receipt.n > 0)
 			receipts_add(r, m.receipt);
-		return (true);
+		return (result);
 	}
 	if (!r->log.batch.complete)
 		add_to_batch(r, &m, item->bytes);
-	return (!r->log.batch.complete || store_batch(r, item->index));
+	return (r->log.batch.complete ? store_batch(r, item->index) : RESULT_OK);
 }
 
 /* ---- removals ---- */
@@ -268,10 +264,10 @@ log_ends_of_purges(struct replica *r)
 		fifo_drop_to(&r->log.purges, &in);
 	}
 	if (fifo_size(&r->log.purges) > 0)
-		timer_advance(&s->lane->timers, &r->group.apply_timer, s->js->now + BUSY_RETRY_NS);
+		group_resume(&r->group, WAIT_STREAM);
 }
 
-static bool
+static enum result
 apply_removal(struct replica *r, unsigned op, struct json_value body, struct arena *memory)
 {
 	struct js_stream *s = r->stream;
@@ -286,7 +282,7 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);
 	if (done.p.late)
-		return (false);
+		return (WAIT_READ);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
 	if (op == OP_PURGE && done.result == 0 && r->group.leading)
 		note_end_of_purge(r, &done.p);
@@ -298,11 +294,11 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		else
 			repeats_note_served(s->js, asked.subject, asked.reply);
 	}
-	return (r->failure == NULL);
+	return (r->failure == NULL ? RESULT_OK : RESULT_ERROR);
 }
 
 /* Any other removal would have another result on a replica where it overtakes an unfinished one. */
-static bool
+static enum result
 may_remove_now(const struct js_stream *s, unsigned op, struct json_value body)
 {
 	struct json_value request = pick(body, "request");
@@ -311,26 +307,29 @@ may_remove_now(const struct js_stream *s, unsigned op, struct json_value body)
 	bool overtakes = op == OP_PURGE && pick_u64(request, "keep") == 0 && (filter.n == 0 || str_eq(filter, STR(">")));
 
 	arena_free(&memory);
-	if (consumers_are_delivering(s) && pick_object(body, "client").n > 0)
-		return (false);
-	return ((overtakes ? tasks_admit_removal(s) : !js_stream_is_busy(s)) && lane_admits_removal(s->lane));
+	if (overtakes ? !tasks_admit_removal(s) : js_stream_is_busy(s))
+		return (WAIT_STREAM);
+	if (!lane_admits_removal(s->lane))
+		return (WAIT_ROOM);
+	return (consumers_are_delivering(s) && pick_object(body, "client").n > 0 ? RESULT_AGAIN : RESULT_OK);
 }
 
-static bool
+static enum result
 take_removal(struct replica *r, unsigned op, struct str body)
 {
 	struct json_value object = pick_document(body);
 	struct arena memory = ARENA_INIT;
-	bool done;
+	enum result result;
 
 	if (object.kind != JSON_OBJECT)
 		return (malformed(r, op));
-	done = may_remove_now(r->stream, op, object) && apply_removal(r, op, object, &memory);
+	if ((result = may_remove_now(r->stream, op, object)) == RESULT_OK)
+		result = apply_removal(r, op, object, &memory);
 	arena_free(&memory);
-	return (done);
+	return (result);
 }
 
-static bool
+static enum result
 take_range(struct replica *r, struct str body)
 {
 	struct seq_range gap;
@@ -338,39 +337,43 @@ take_range(struct replica *r, struct str body)
 	if (op_range_decode(body, &gap) != 0)
 		return (malformed(r, OP_DELETE_RANGE));
 	r->log.replaying &= gap.first + gap.count <= stream_last_seq(r->stream->stored);
-	return (gap.count == 0 || gap.first + gap.count - 1 <= stream_last_seq(r->stream->stored) ||
+	return (gap.count == 0 || gap.first + gap.count - 1 <= stream_last_seq(r->stream->stored) ? RESULT_OK :
 	    stream_store_copy(r, &(struct op_message){ .time = 0 }, gap.first + gap.count - 1, false));
 }
 
 /* ---- the group ---- */
 
-static bool
+static enum result
 take_item(struct replica *r, const struct log_item *item, unsigned op, struct str body)
 {
 	struct json_value note;
+	enum result result;
 
 	if (item->type != ITEM_NORMAL)
-		return (item->type != ITEM_SNAPSHOT || item->own || catchup_to_snapshot(r, item));
-	if (awaits_reconciling(r))
-		return (false);
+		return (item->type != ITEM_SNAPSHOT || item->own ? RESULT_OK : catchup_to_snapshot(r, item));
+	if ((result = reconcile_if_due(r)) != RESULT_OK)
+		return (result);
 	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
 		return (note_apply(r, note, item->term, item->own));
 	if (!note_precedes(r, item))
-		return (false);
+		return (WAIT_PEER);
 	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
 		return (take_removal(r, op, body));
 	return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
 }
 
-static bool
+static enum result
 apply(struct group *g, const struct log_item *item)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 	struct str body = item->bytes;
 	unsigned op = item->type == ITEM_NORMAL ? op_cut(&body) : OP_NONE;
+	enum result result;
 
-	if (r->cluster->removed || r->stream->offline != NULL || r->stream->repair_from != 0)
-		return (false);
+	if (r->cluster->removed || r->stream->offline != NULL)
+		return (RESULT_ERROR);
+	if (r->stream->repair_from != 0)
+		return (WAIT_STREAM);
 	replica_at_work(r, WORK_APPLY);
 	replica_changed(r);
 	if (g->applied.index == 0 && g->applied.items == 0) { /* also after the log was lost */
@@ -381,10 +384,9 @@ apply(struct group *g, const struct log_item *item)
 	r->log.replaying &= !item->own || item->type != ITEM_SNAPSHOT;
 	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
 		reject_batch(r);
-	if (!take_item(r, item, op, body))
-		return (false);
-	replica_note_logged(r, item);
-	return (true);
+	if ((result = take_item(r, item, op, body)) == RESULT_OK)
+		replica_note_logged(r, item);
+	return (result);
 }
 
 static void
@@ -395,7 +397,7 @@ changed(struct group *g)
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
 	if (g->applied.index > 0 && r->stream->offline == NULL && r->stream->repair_from == 0)
-		(void)awaits_reconciling(r); /* the log may have no further item */
+		group_resume(g, reconcile_if_due(r)); /* the log may have no further item */
 	replica_group_changed(r);
 	if (!r->log.was_current && !r->log.unreconciled && r->log.catchup == NULL && group_is_current(g)) {
 		r->log.was_current = true;
@@ -403,7 +405,7 @@ changed(struct group *g)
 	}
 }
 
-static enum snapshot_result
+static enum result
 list_gaps(struct replica *r)
 {
 	struct stream_summary *s = &r->log.summary;
@@ -417,16 +419,16 @@ list_gaps(struct replica *r)
 		if (found == RESULT_NONE || (found == RESULT_OK && first > s->last_seq))
 			first = (last = s->last_seq) + 1;
 		else if (found != RESULT_OK)
-			return (is_unfinished(found) ? SNAPSHOT_UNFINISHED : SNAPSHOT_NOT_NOW);
+			return (is_unfinished(found) ? found : RESULT_NONE);
 		if (first > seq)
 			must(buf_add(&s->deleted, &(struct seq_range){ seq, first - seq },
 			    sizeof(struct seq_range)));
 		r->log.summarized = last;
 		steps_take(1);
 		if (last < s->last_seq && steps_spent())
-			return (SNAPSHOT_UNFINISHED);
+			return (RESULT_AGAIN);
 	}
-	return (SNAPSHOT_TAKEN);
+	return (RESULT_OK);
 }
 
 static void
@@ -445,12 +447,12 @@ begin_summary(struct replica *r)
 }
 
 /* Messages that the medium has lost must not reach other members as deleted ones. */
-static enum snapshot_result
+static enum result
 snapshot(struct group *g, struct buf *out)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 	struct stream_summary *s = &r->log.summary;
-	enum snapshot_result result = SNAPSHOT_NOT_NOW;
+	enum result result = RESULT_NONE;
 
 	replica_at_work(r, WORK_APPLY);
 	if (!r->log.summarizing)
@@ -459,18 +461,18 @@ snapshot(struct group *g, struct buf *out)
 	    !r->log.unreconciled && !js_stream_is_busy(r->stream)))
 		result = list_gaps(r);
 	if (stream_awaits_repair(r->stream->stored) && !(r->unlogged && g->leading))
-		result = SNAPSHOT_NOT_NOW;
-	if (result == SNAPSHOT_TAKEN && message_last_waits(r->stream))
-		result = SNAPSHOT_UNFINISHED;
-	if ((r->log.summarizing = result == SNAPSHOT_UNFINISHED))
+		result = RESULT_NONE;
+	if (result == RESULT_OK && message_last_waits(r->stream))
+		result = WAIT_READ;
+	if ((r->log.summarizing = is_unfinished(result)))
 		return (result);
-	if (result == SNAPSHOT_TAKEN &&
+	if (result == RESULT_OK &&
 	    (g->js->options->js_snapshot_sources || nodes_read_sources(r->cluster) || receipts_exist(r))) {
 		s->source_count = sources_summarize(r->stream, &r->cluster->text);
 		note_summarize(r, s, &r->cluster->text);
 	}
-	if (result == SNAPSHOT_TAKEN && stream_summary_encode(out, s) != 0)
-		result = SNAPSHOT_NOT_NOW;
+	if (result == RESULT_OK && stream_summary_encode(out, s) != 0)
+		result = RESULT_NONE;
 	buf_free(&s->deleted);
 	return (result);
 }

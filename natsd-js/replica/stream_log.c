@@ -265,27 +265,27 @@ read_for_term(const struct replica *r)
 		;
 }
 
-bool
+enum result
 stream_log_prepare_lead(struct replica *r)
 {
-	if (r->consumer != NULL || r->duty == DUTY_LEAD)
-		return (true);
+	if (r->duty == DUTY_LEAD)
+		return (RESULT_OK);
 	bounded_reads_begin();
 	STEPS_UNIT(read_for_term(r));
-	return (!bounded_reads_end());
+	return (store_tried(RESULT_OK));
 }
 
 /* What the stream held before it had a log reaches the other members by a snapshot in the log. */
 void
 stream_log_lead(struct replica *r)
 {
-	enum snapshot_result taken = SNAPSHOT_NOT_NOW;
+	enum result taken = RESULT_NONE;
 	struct buf state = BUF_UNBOUNDED;
 
 	r->log.last_proposed = stream_last_seq(r->stream->stored);
 	if (r->unlogged)
 		STEPS_UNIT(taken = stream_group_ops.snapshot(&r->group, &state));
-	if (taken == SNAPSHOT_TAKEN)
+	if (taken == RESULT_OK)
 		group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&state));
 	buf_free(&state);
 	note_config(r, true);

@@ -27,7 +27,6 @@
 
 #define SNAPSHOT_SOURCE STR(" natsd")
 #define FIRST_NOTE_NS	(3 * NS_PER_S) /* after which a leader without one is taken not to write notes */
-#define META_POLL_NS	(100 * NS_PER_MS)
 
 static bool
 is_in_flight(const struct replica *r, uint64_t proposal)
@@ -214,7 +213,7 @@ tend_count(struct replica *r)
 	if (r->cluster->meta.applied.index >= r->log.configured)
 		replica_unsettle(r);
 	else
-		replica_due(r, r->stream->js->now + META_POLL_NS);
+		replica_resume(r, WAIT_PEER);
 }
 
 void
@@ -266,29 +265,34 @@ apply_forget(struct replica *r, struct json_value note)
 	arena_free(&memory);
 }
 
-bool
+enum result
 note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 {
 	struct str config = pick_object(note, "config");
 	uint64_t time = pick_u64(note, "time");
 	struct js_stream *s = r->stream;
+	enum result result;
 
 	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
-		if (js_stream_is_busy(s) ||
-		    !(lane_is_exhausted(s->lane) ? lane_admits_removal(s->lane) : lane_has_room(s->lane, 2 * note.text.n)) ||
-		    (config.n > 0 && !apply_config(r, config)) || js_stream_is_busy(s))
-			return (false);
+		if (js_stream_is_busy(s))
+			return (WAIT_STREAM);
+		if (!(lane_is_exhausted(s->lane) ? lane_admits_removal(s->lane) : lane_has_room(s->lane, 2 * note.text.n)))
+			return (WAIT_ROOM);
+		if (config.n > 0 && !apply_config(r, config))
+			return (RESULT_ERROR);
+		if (js_stream_is_busy(s))
+			return (WAIT_STREAM);
 		if (config.n > 0)
 			r->log.configured = pick_u64(note, "meta_index");
 		if (!own)
 			annex_apply(s, pick(note, "annex"));
-		if (time > 0 && time <= INT64_MAX && markers_expire_at(s, (int64_t)time) != RESULT_OK)
-			return (false);
+		if (time > 0 && time <= INT64_MAX && (result = markers_expire_at(s, (int64_t)time)) != RESULT_OK)
+			return (result);
 	}
 	if (config.n > 0)
 		r->log.noted_term = term;
 	apply_forget(r, note);
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- snapshots ---- */
@@ -328,18 +332,19 @@ note_of_summary(const struct stream_summary *s)
 	return (STR_NONE);
 }
 
-bool
+enum result
 note_apply_summary(struct replica *r, struct str text)
 {
 	struct json_value note = pick_document(text);
 	uint64_t term = pick_u64(note, "term");
+	enum result result;
 
-	if (note.kind == JSON_OBJECT && !note_apply(r, note, term, false))
-		return (false);
+	if (note.kind == JSON_OBJECT && (result = note_apply(r, note, term, false)) != RESULT_OK)
+		return (result);
 	STEPS_UNIT(receipts_read(r, note));
 	if (term == 0 && r->log.noted_term != 0)
 		follow_meta_log(r);
 	else if (term != 0)
 		r->log.noted_term = term;
-	return (true);
+	return (RESULT_OK);
 }

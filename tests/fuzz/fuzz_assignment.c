@@ -72,15 +72,15 @@ check_listing(struct str packed, struct str text)
 	struct json_value streams = pick_document(text);
 	struct meta_listing l = { .stage = LISTING_NEW };
 	unsigned count;
-	int more;
+	enum result more;
 
 	do {
 		steps_begin_turn(STEPS_SLICE_MIN);
 		more = listing_check(&l, packed);
 		steps_end_turn();
-	} while (more > 0);
-	count = more == 0 ? read_listing(&l) : 0;
-	assert(streams.kind != JSON_ARRAY || (more == 0 && count == check_document(streams)));
+	} while (is_unfinished(more));
+	count = more == RESULT_OK ? read_listing(&l) : 0;
+	assert(streams.kind != JSON_ARRAY || (more == RESULT_OK && count == check_document(streams)));
 	listing_free(&l);
 }
 

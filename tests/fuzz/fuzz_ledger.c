@@ -28,8 +28,8 @@ replay(struct rd in, const struct consumer_config *config)
 			(void)ledger_decode(&l, clocks, item);
 		else
 			(void)ledger_apply(&l, config, (struct ledger_item){ item, clocks, false }, on_settled, &l);
-	ledger_encode(&l, clocks, &snapshot);
-	assert(ledger_decode(&again, clocks, buf_str(&snapshot)) == 0);
+	(void)ledger_encode(&l, clocks, &snapshot);
+	assert(ledger_decode(&again, clocks, buf_str(&snapshot)) == RESULT_OK);
 	assert(again.progress.delivered.seq == l.progress.delivered.seq);
 	buf_free(&snapshot);
 	ledger_free(&again);

@@ -238,7 +238,7 @@ START_TEST(marks_and_keys_follow_a_model)
 		same = agrees(&d, model);
 	}
 	ck_assert(same && d.room <= 8 * KEYS);
-	ck_assert(deliveries_copy(&copy, &d) == 0 && agrees(&copy, model));
+	ck_assert(deliveries_copy(&copy, &d) == RESULT_OK && agrees(&copy, model));
 	deliveries_free(&copy);
 	deliveries_free(&d);
 }

@@ -257,7 +257,7 @@ START_TEST(a_delay_does_not_depend_on_the_leaders_clock)
 	ck_assert_int_eq(waits_from(&l, clocks.wall + error, delay, true), delay);
 	ck_assert_int_eq(waits_from(&l, clocks.wall - NS_PER_S, delay, false), delay - NS_PER_S);
 	ck_assert_int_eq(waits_from(&l, clocks.wall + error, delay, false), delay);
-	ck_assert(ledger_encode(&l, (struct clocks){ clocks.wall + error, clocks.now }, &snapshot));
+	ck_assert(ledger_encode(&l, (struct clocks){ clocks.wall + error, clocks.now }, &snapshot) == RESULT_OK);
 	ck_assert_int_eq(ledger_decode(&l, clocks, buf_str(&snapshot)), 0);
 	ck_assert_int_eq(deliveries_find(&l.progress.open, 1)->at, clocks.now + delay);
 	buf_free(&snapshot);
@@ -275,7 +275,7 @@ START_TEST(a_consumer_log_leads_to_its_snapshot)
 	for (struct rd in = recorded("ledger/log"); rd_left(&in) > 0;)
 		ck_assert(ledger_apply(&l, &config, (struct ledger_item){ next_item(&in), clocks, false }, note_settled, &settled) == 0);
 	ck_assert_uint_eq(settled, 1u << 1 | 1u << 3);
-	ledger_encode(&l, clocks, &own);
+	ck_assert(ledger_encode(&l, clocks, &own) == RESULT_OK);
 	assert_ledger(&l);
 	ck_assert_int_eq(ledger_decode(&l, clocks, recorded_item("ledger/snapshot")), 0);
 	assert_ledger(&l);
@@ -314,16 +314,16 @@ START_TEST(a_snapshot_is_written_and_read_in_slices)
 	struct ledger from = { .started = false }, to = from;
 	struct buf snapshot = BUF_INIT(SIZE_MAX);
 	unsigned writing = 0, reading = 0;
-	int more;
+	enum result more;
 
 	deliver_many(&from);
 	do
 		next_turn(&writing);
-	while (!ledger_encode(&from, clocks, &snapshot));
+	while (ledger_encode(&from, clocks, &snapshot) != RESULT_OK);
 	do {
 		next_turn(&reading);
 		ck_assert(!to.started);
-	} while ((more = ledger_decode(&to, clocks, buf_str(&snapshot))) > 0);
+	} while (is_unfinished(more = ledger_decode(&to, clocks, buf_str(&snapshot))));
 	steps_end_turn();
 	ck_assert(more == 0 && writing > MANY / STEPS_SLICE_MIN && reading > MANY / STEPS_SLICE_MIN);
 	for (uint64_t seq = 1; seq <= MANY; seq++) {
