@@ -125,12 +125,12 @@ add_stream(struct report *r, const struct js_stream *s)
 	r->bytes += s->used_bytes;
 }
 
-static bool
+static enum result
 count_all(struct report *r)
 {
 	while (!steps_spent()) {
 		if (!walk_on(r))
-			return (true);
+			return (RESULT_OK);
 		if (r->walk.depth == 1)
 			add_account(&r->stats, r->walk.item[0]);
 		else
@@ -138,10 +138,10 @@ count_all(struct report *r)
 		if (r->walk.depth == 2 || !(r->query->parts & QUERY_TOTALS))
 			name_walk_skip(&r->walk);
 	}
-	return (false);
+	return (RESULT_AGAIN);
 }
 
-static bool
+static enum result
 write_server_stats(struct report *r)
 {
 	const struct jetstream *js = r->js;
@@ -156,10 +156,10 @@ write_server_stats(struct report *r)
 	json_object_end(r->j);
 	if (js->cluster != NULL)
 		report_meta(r->j, js->cluster);
-	return (true);
+	return (RESULT_OK);
 }
 
-static bool
+static enum result
 write_totals(struct report *r)
 {
 	const struct jetstream *js = r->js;
@@ -182,7 +182,7 @@ write_totals(struct report *r)
 		cached += store_cached_bytes(l->store);
 	if (js->lanes[STORAGE_FILE] != NULL)
 		json_ku64(j, "write_cache_bytes", cached);
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- details ---- */
@@ -230,18 +230,18 @@ write_group(struct report *r, const struct js_consumer *c)
 	json_object_end(r->j);
 }
 
-static bool
+static enum result
 write_array(struct report *r, const struct js_stream *s)
 {
 	for (struct name_walk next = r->consumer_walk; !steps_spent(); r->consumer_walk = next) {
 		if (r->j->failed || !name_walk_next(&next, &s->consumers, NULL))
-			return (true);
+			return (RESULT_OK);
 		if (r->array == 2)
 			write_group(r, next.item[0]);
 		else if (!write_consumer(r, next.item[0]))
 			break;
 	}
-	return (false);
+	return (RESULT_AGAIN);
 }
 
 static void
@@ -263,8 +263,8 @@ begin_stream(struct report *r, struct js_stream *s)
 	r->array = 0;
 }
 
-/* s: NULL if it has been deleted meanwhile.  false: call again. */
-static bool
+/* s: NULL if it has been deleted meanwhile. */
+static enum result
 finish_stream(struct report *r, struct js_stream *s)
 {
 	static const char *const keys[CONSUMER_ARRAYS] = { "consumer_detail", "direct_consumer_detail",
@@ -282,15 +282,15 @@ finish_stream(struct report *r, struct js_stream *s)
 		}
 		r->consumer_list.j = r->j;
 		r->consumer_list.key = keys[r->array];
-		if (wanted && !write_array(r, s))
-			return (false);
+		if (wanted && write_array(r, s) != RESULT_OK)
+			return (RESULT_AGAIN);
 		list_end(&r->consumer_list);
 		r->consumer_list = (struct list){ .key = NULL };
 		r->consumer_walk.depth = 0;
 	}
 	json_object_end(r->j);
 	r->pending = false;
-	return (true);
+	return (RESULT_OK);
 }
 
 /* As in nats-server, an account's "reserved" figures are its limits, and -1 wraps around. */
@@ -336,18 +336,18 @@ visit_account(struct report *r, const struct js_account *a)
 }
 
 /* Accounts are never freed, but streams are. */
-static bool
+static enum result
 write_accounts(struct report *r)
 {
 	struct js_stream *s;
 
 	while (!steps_spent()) {
-		if (r->pending && !finish_stream(r, js_stream_find(r->walk.item[0],
-		    (struct str){ r->walk.name[1], r->walk.len[1] })))
+		if (r->pending && finish_stream(r, js_stream_find(r->walk.item[0],
+		    (struct str){ r->walk.name[1], r->walk.len[1] })) != RESULT_OK)
 			break;
 		if (r->j->failed || !walk_on(r)) {
 			end_account(r);
-			return (true);
+			return (RESULT_OK);
 		}
 		if (r->walk.depth == 1) {
 			visit_account(r, r->walk.item[0]);
@@ -358,7 +358,7 @@ write_accounts(struct report *r)
 		if (s->offline == NULL && !((r->query->parts & QUERY_LED) && s->standby))
 			STEPS_UNIT(begin_stream(r, s));
 	}
-	return (false);
+	return (RESULT_AGAIN);
 }
 
 /* ---- health ---- */
@@ -447,7 +447,7 @@ is_asked_for(struct report *r)
 	return (asked[i].n == 0 || name_walk_keep_to(&r->walk, asked[i]));
 }
 
-static bool
+static enum result
 write_health(struct report *r)
 {
 	const struct js_account *account = named_account(r->js, r->query);
@@ -457,17 +457,17 @@ write_health(struct report *r)
 		json_kstr_oe(r->j, "meta_fault", str_of(report_meta_fault(r->js->cluster)));
 	json_kbool(r->j, "stream_found", s != NULL);
 	json_kbool(r->j, "consumer_found", s != NULL && js_consumer_find(s, r->query->consumer) != NULL);
-	return (true);
+	return (RESULT_OK);
 }
 
-static bool
+static enum result
 check_streams(struct report *r)
 {
 	const struct js_stream *s;
 
 	while (!steps_spent()) {
 		if (!walk_on(r))
-			return (true);
+			return (RESULT_OK);
 		if (!is_asked_for(r) || r->walk.depth == 1)
 			continue;
 		if (r->walk.depth == 3) {
@@ -478,22 +478,22 @@ check_streams(struct report *r)
 		if (s->consumers_offline == 0)
 			name_walk_skip(&r->walk);
 	}
-	return (false);
+	return (RESULT_AGAIN);
 }
 
-static bool
+static enum result
 check_assets(struct report *r)
 {
 	while (!steps_spent()) {
 		if (r->js->cluster == NULL || !catalog_walk(r->js->cluster, &r->walk))
-			return (true);
+			return (RESULT_OK);
 		if (is_asked_for(r) && r->walk.depth > 1)
 			check_asset(&r->list, r->walk.item[r->walk.depth - 1]);
 	}
-	return (false);
+	return (RESULT_AGAIN);
 }
 
-static bool
+static enum result
 write_immovable(struct report *r)
 {
 	const struct js_account *a;
@@ -501,7 +501,7 @@ write_immovable(struct report *r)
 
 	while (!steps_spent()) {
 		if (r->js->cluster == NULL || !walk_on(r))
-			return (true);
+			return (RESULT_OK);
 		if (!(a = r->walk.item[0])->isolated)
 			name_walk_skip(&r->walk);
 		if (!a->isolated || r->walk.depth == 1 ||
@@ -514,7 +514,7 @@ write_immovable(struct report *r)
 			json_kstr(r->j, "consumer", (struct str){ r->walk.name[2], r->walk.len[2] });
 		json_object_end(r->j);
 	}
-	return (false);
+	return (RESULT_AGAIN);
 }
 
 /* ---- the stages ---- */
@@ -522,7 +522,7 @@ write_immovable(struct report *r)
 /* The details come last, so that the front finds the rest without passing over them. */
 static const struct stage {
 	uint32_t parts;			/* any of which asks for it */
-	bool (*write)(struct report *); /* false: call again */
+	enum result (*write)(struct report *);
 	const char *list;		/* its array, which the next stage may continue */
 } stages[] = {
 	{ QUERY_STATS | QUERY_TOTALS, count_all, NULL },
@@ -557,7 +557,7 @@ jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_
 	if (first)
 		*r = (struct report){ .js = js, .query = q, .j = j, .begun_at = mono_now().ns };
 	while (stages[r->stage].write != NULL &&
-	    (!(q->parts & stages[r->stage].parts) || stages[r->stage].write(r))) {
+	    (!(q->parts & stages[r->stage].parts) || stages[r->stage].write(r) == RESULT_OK)) {
 		r->stage++;
 		begin_stage(r);
 	}

@@ -114,22 +114,13 @@ blocks_open(struct blocks *b, uint32_t number, struct str file, struct err *err)
 	return (b->damaged ? err_wrap(err, "block %" PRIu32, number) : 0);
 }
 
-/* 0; -1; 1: the disk is late, so the slice ends and the step is repeated. */
-static int
+static enum result
 remove_loaded(struct blocks *b, uint64_t first, uint64_t last, struct err *err)
 {
-	int result;
-
-	bounded_reads_begin();
-	result = restore_remove(b->loader->restore, first, last, err);
-	if (!bounded_reads_end())
-		return (result);
-	steps_take(steps_slice());
-	return (1);
+	return (STORE_TRY(result_of(restore_remove(b->loader->restore, first, last, err))));
 }
 
-/* Results as of remove_loaded. */
-static int
+static enum result
 record_load(struct blocks *b, const struct store_message *m, struct err *err)
 {
 	uint64_t seq = m->seq & ~(ERASED | TOMBSTONE);
@@ -138,47 +129,47 @@ record_load(struct blocks *b, const struct store_message *m, struct err *err)
 	if ((m->seq & TOMBSTONE) != 0)
 		return (remove_loaded(b, seq, seq, err));
 	if ((m->seq & ERASED) != 0 || seq <= b->loader->stored_seq || seqset_has(&b->deleted, seq))
-		return (0);
+		return (RESULT_OK);
 	if (b->idx_number == b->number && seqset_has(&b->idx_deleted, seq))
-		return (0);
-	return (loader_message(b->loader, m, err));
+		return (RESULT_OK);
+	return (result_of(loader_message(b->loader, m, err)));
 }
 
-enum step
+enum result
 blocks_step(struct blocks *b, struct err *err)
 {
 	struct store_message m;
 	size_t length;
-	int result;
+	enum result result;
 
 	if (b->rest.n == 0)
-		return (STEP_DONE);
+		return (RESULT_OK);
 	length = record_read(&b->key, b->rest, &m);
 	if (length == 0) {
 		b->damaged = true;
 		err_set(err, "block %" PRIu32 ": the %zu bytes after sequence %" PRIu64
 		    " begin with a damaged record", b->number, b->rest.n, b->loader->stored_seq);
-		return (STEP_FAILED);
+		return (RESULT_ERROR);
 	}
-	if ((result = record_load(b, &m, err)) != 1) {
+	if (!is_unfinished(result = record_load(b, &m, err))) {
 		b->rest.p += length;
 		b->rest.n -= length;
 	}
-	return (result < 0 ? STEP_FAILED : STEP_AGAIN);
+	return (result == RESULT_OK ? RESULT_AGAIN : result);
 }
 
-enum step
+enum result
 blocks_finish(struct blocks *b, struct err *err)
 {
 	const struct seqrange *range;
-	int result;
+	enum result result;
 
 	if (!b->index_late || b->deleted_done == b->deleted.count)
-		return (STEP_DONE);
+		return (RESULT_OK);
 	range = &b->deleted.ranges[b->deleted_done];
 	result = remove_loaded(b, range->first, range->last, err);
-	b->deleted_done += result != 1;
-	return (result < 0 ? STEP_FAILED : STEP_AGAIN);
+	b->deleted_done += !is_unfinished(result);
+	return (result == RESULT_OK ? RESULT_AGAIN : result);
 }
 
 /* ---- index.db ---- */

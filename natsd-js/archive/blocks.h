@@ -5,8 +5,8 @@
  *	blocks_read_index(&b, body, &err);		optional, at any time before blocks_finish
  *	blocks_read_idx(&b, number, body, &err);	optional, just before its block
  *	blocks_open(&b, number, file, &err);		each file, in the order of their numbers
- *	while (blocks_step(&b, &err) == STEP_AGAIN) ...
- *	while (blocks_finish(&b, &err) == STEP_AGAIN) ...
+ *	while (blocks_step(&b, &err) == RESULT_AGAIN) ...
+ *	while (blocks_finish(&b, &err) == RESULT_AGAIN) ...
  *
  * A message is gone if a later tombstone, the index or its block's .idx file (nats-server 2.9) says
  * so.  Removals by limits leave no tombstone, so without a current index the stream's limits have to
@@ -51,8 +51,8 @@ int blocks_read_idx(struct blocks *, uint32_t number, struct str body, struct er
 /* blocks_open - the decrypted bytes of a file, which must stay until its last step.  0, -1. */
 int blocks_open(struct blocks *, uint32_t number, struct str file, struct err *);
 
-enum step blocks_step(struct blocks *, struct err *); /* one record */
-enum step blocks_finish(struct blocks *, struct err *);
+enum result blocks_step(struct blocks *, struct err *); /* one record */
+enum result blocks_finish(struct blocks *, struct err *);
 void blocks_free(struct blocks *);
 
 #endif

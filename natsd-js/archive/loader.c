@@ -180,7 +180,7 @@ loader_store_consumer(struct loader *l, const struct saved_consumer *from, struc
 	return (result);
 }
 
-int
+enum result
 loader_store_consumers(struct loader *l, struct err *err)
 {
 	int rc;
@@ -199,11 +199,11 @@ loader_store_consumers(struct loader *l, struct err *err)
 			l->consumers_stored++;
 		}
 		if (rc != 0)
-			return (err_wrap(err, "failed to add consumer \"" STR_FMT "\"", STR_ARG(c->name)));
+			return (result_of(err_wrap(err, "failed to add consumer \"" STR_FMT "\"", STR_ARG(c->name))));
 		if (steps_spent())
-			return (l->consumers_stored < l->consumers.count);
+			return (l->consumers_stored < l->consumers.count ? RESULT_AGAIN : RESULT_OK);
 	}
-	return (0);
+	return (RESULT_OK);
 }
 
 int
@@ -211,7 +211,7 @@ loader_complete(struct loader *l, struct err *err)
 {
 	struct stream *stored = restore_stream(l->restore);
 
-	if (loader_store_consumers(l, err) != 0)
+	if (loader_store_consumers(l, err) != RESULT_OK)
 		return (-1);
 	if (l->progress != NULL && saved_progress_store(l->progress, stored, err) != 0)
 		return (-1);

@@ -18,7 +18,7 @@
 #include "natsd-js/archive/saved_progress.h"
 #include "natsd-js/store/restore.h"
 
-enum step { STEP_AGAIN, STEP_HUNGRY /* for more input */, STEP_DONE, STEP_FAILED };
+/* The steps of the readers give RESULT_AGAIN after each entry, and WAIT_PEER when they need more input. */
 
 struct loader {
 	struct restore *restore;
@@ -65,8 +65,8 @@ void loader_reach(struct loader *, uint64_t seq, int64_t time);
 struct saved_consumer *loader_consumer(struct loader *, struct str name, size_t bytes, struct err *);
 int loader_store_consumer(struct loader *, const struct saved_consumer *, struct err *);
 
-/* loader_store_consumers - one slice.  1: more are left; 0; -1.  loader_complete stores the rest. */
-int loader_store_consumers(struct loader *, struct err *);
+/* loader_store_consumers - one slice.  loader_complete stores the rest. */
+enum result loader_store_consumers(struct loader *, struct err *);
 int loader_complete(struct loader *, struct err *);
 
 #endif

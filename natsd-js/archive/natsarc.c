@@ -93,29 +93,28 @@ load_state(struct natsarc *a, const struct store_message *entry, struct err *err
 	return (0);
 }
 
-/* 1: call again. */
-static int
+static enum result
 load_consumer(struct natsarc *a, const struct store_message *entry, struct err *err)
 {
 	const struct str folder = STR(NATSARC_CONSUMERS);
 	struct str name = entry->subject;
-	int more;
+	enum result result;
 
 	if (!str_starts(name, folder))
-		return (err_set(err, "expected consumer, found \"%.*s\"", (int)name.n, name.p));
+		return (result_of(err_set(err, "expected consumer, found \"%.*s\"", (int)name.n, name.p)));
 	name = (struct str){ name.p + folder.n, name.n - folder.n };
 	if (a->consumer == NULL) {
 		a->reading = (struct saved_reading){ .in = SAVED_OUTSIDE };
 		if ((a->consumer = loader_consumer(a->loader, name, entry->payload.n, err)) == NULL)
-			return (-1);
+			return (RESULT_ERROR);
 	}
-	if ((more = saved_consumer_read_part(a->consumer, &a->reading, entry->payload, err)) > 0)
-		return (1);
+	if (is_unfinished(result = saved_consumer_read_part(a->consumer, &a->reading, entry->payload, err)))
+		return (RESULT_AGAIN);
 	a->consumer = NULL;
 	a->consumers_left--;
-	if (more == 0)
-		return (0);
-	return (err_wrap(err, "failed to decode consumer \"%.*s\" state", (int)name.n, name.p));
+	if (result == RESULT_OK)
+		return (RESULT_OK);
+	return (result_of(err_wrap(err, "failed to decode consumer \"%.*s\" state", (int)name.n, name.p)));
 }
 
 static bool
@@ -141,45 +140,45 @@ check_message(const struct natsarc *a, uint64_t seq, uint64_t headers, uint64_t 
 	return (fault == NULL ? 0 : err_set(err, "message sequence %" PRIu64 " %s", seq, fault));
 }
 
-static int
+static enum result
 load_entry(struct natsarc *a, const struct store_message *entry, struct err *err)
 {
 	if (in_messages(a))
-		return (loader_message(a->loader, entry, err));
-	return (a->has_state ? load_consumer(a, entry, err) : load_state(a, entry, err));
+		return (result_of(loader_message(a->loader, entry, err)));
+	return (a->has_state ? load_consumer(a, entry, err) : result_of(load_state(a, entry, err)));
 }
 
-enum step
+enum result
 natsarc_step(struct natsarc *a, struct str *bytes, struct err *err)
 {
 	struct rd in = rd_of(bytes->p, bytes->n);
 	uint64_t name = rd_uvarint(&in), headers, payload;
 	struct store_message entry = { .time = rd_varint(&in) };
 	bool valid;
-	int more;
+	enum result result;
 
 	entry.seq = rd_uvarint(&in);
 	headers = rd_uvarint(&in);
 	payload = rd_uvarint(&in);
 	if (in.short_ && bytes->n < HEAD_MAX)
-		return (STEP_HUNGRY);
+		return (WAIT_PEER);
 	valid = !in.short_ && name <= NAME_BYTES_MAX && (headers | payload) <= INT64_MAX;
 	if (valid && in_messages(a)) {
 		if ((name | entry.seq | headers | payload) == 0)
-			return (STEP_DONE);
+			return (RESULT_OK);
 		if (check_message(a, entry.seq, headers, payload, err) != 0)
-			return (STEP_FAILED);
+			return (RESULT_ERROR);
 	}
 	if (!valid || headers + payload > ENTRY_MAX) {
 		err_set(err, "archive: invalid archive stream");
-		return (STEP_FAILED);
+		return (RESULT_ERROR);
 	}
 	entry.subject = rd_bytes(&in, (size_t)name);
 	entry.headers = rd_bytes(&in, (size_t)headers);
 	entry.payload = rd_bytes(&in, (size_t)payload);
 	if (in.short_)
-		return (STEP_HUNGRY);
-	if ((more = load_entry(a, &entry, err)) <= 0)
+		return (WAIT_PEER);
+	if (!is_unfinished(result = load_entry(a, &entry, err)))
 		*bytes = rd_bytes(&in, rd_left(&in));
-	return (more < 0 ? STEP_FAILED : STEP_AGAIN);
+	return (result == RESULT_OK ? RESULT_AGAIN : result);
 }

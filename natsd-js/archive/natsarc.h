@@ -26,7 +26,7 @@ struct natsarc { /* a reader; zeroed, but for the first member */
 
 /* natsarc_step - loads the entry at the front of *in, behind the magic, and advances *in.  The entry of a
  * consumer may take several calls. */
-enum step natsarc_step(struct natsarc *, struct str *in, struct err *);
+enum result natsarc_step(struct natsarc *, struct str *in, struct err *);
 
 /* natsarc_write - appends an entry, whose name is the subject.  -1: no memory. */
 int natsarc_write(struct buf *, const struct store_message *);

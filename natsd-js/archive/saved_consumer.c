@@ -79,8 +79,8 @@ add_delivery(struct saved_state *s, const struct saved_delivery *d, bool *unorde
 	return (saved_state_add(s, d));
 }
 
-/* Pending and redelivered messages come as two unordered lists; this makes one of them.  1: call again. */
-static int
+/* Pending and redelivered messages come as two unordered lists; this makes one of them. */
+static enum result
 state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
 {
 	struct saved_state *s = &c->state;
@@ -88,14 +88,14 @@ state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
 	if (s->delivered.stream_seq == UINT64_MAX || s->delivered.consumer_seq > SEQ_MAX ||
 	    s->ack_floor.stream_seq > s->delivered.stream_seq ||
 	    s->ack_floor.consumer_seq > s->delivered.consumer_seq)
-		return (err_set(err, "bad ack floor or delivered sequence"));
+		return (result_of(err_set(err, "bad ack floor or delivered sequence")));
 	if (!sort_slice(&m->sorting, s->list, s->count, sizeof(*s->list), by_sequence))
-		return (1);
+		return (RESULT_AGAIN);
 	for (size_t from = m->at; m->at < s->count; m->at++) {
 		const struct saved_delivery *d = &s->list[m->at];
 
 		if (m->at > from && steps_spent())
-			return (1);
+			return (RESULT_AGAIN);
 		steps_take(1);
 		if (d->stream_seq == 0 ||
 		    (d->stream_seq > s->delivered.stream_seq && !(d->is_mark && d->stream_seq < s->bounds.next_seq)))
@@ -107,7 +107,7 @@ state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
 	}
 	s->count = m->kept;
 	c->has_state = true;
-	return (0);
+	return (RESULT_OK);
 }
 
 /* ---- JSON ---- */
@@ -303,7 +303,7 @@ refuse_entry(struct str json, struct err *err)
 	return (err_set(err, "%s", json_in_check(json, why) != 0 ? why : "missing config"));
 }
 
-int
+enum result
 saved_consumer_read_part(struct saved_consumer *c, struct saved_reading *r, struct str json, struct err *err)
 {
 	if (r->parsed)
@@ -312,21 +312,21 @@ saved_consumer_read_part(struct saved_consumer *c, struct saved_reading *r, stru
 		r->unordered = c->state.count > 0; /* of an earlier entry of its name */
 		c->state = (struct saved_state){ .list = c->state.list, .count = c->state.count, .room = c->state.room };
 		if (!enter(r, json, SAVED_ENTRY))
-			return (refuse_entry(json, err));
+			return (result_of(refuse_entry(json, err)));
 	}
 	while (r->in != SAVED_OUTSIDE) {
 		if (!read_member(&c->state, r, json))
-			return (refuse_entry(json, err));
+			return (result_of(refuse_entry(json, err)));
 		if (r->in != SAVED_OUTSIDE && steps_spent())
-			return (1);
+			return (RESULT_AGAIN);
 	}
 	skip_blanks(r, json);
 	if (r->at < json.n || r->config_bytes == 0)
-		return (refuse_entry(json, err));
+		return (result_of(refuse_entry(json, err)));
 	if (!r->has_state || r->bad_number)
-		return (err_set(err, "%s", r->has_state ? "invalid number" : "missing state"));
+		return (result_of(err_set(err, "%s", r->has_state ? "invalid number" : "missing state")));
 	if (read_config(c, (struct str){ json.p + r->config_at, r->config_bytes }, err) != 0)
-		return (-1);
+		return (RESULT_ERROR);
 	r->parsed = true;
 	return (state_finish(c, &r->merging, err));
 }
@@ -334,10 +334,10 @@ saved_consumer_read_part(struct saved_consumer *c, struct saved_reading *r, stru
 int
 saved_consumer_read_entry(struct saved_consumer *c, struct str json, struct err *err)
 {
-	int rc;
+	enum result r;
 
-	STEPS_UNIT(rc = saved_consumer_read_part(c, &(struct saved_reading){ .in = SAVED_OUTSIDE }, json, err));
-	return (rc);
+	STEPS_UNIT(r = saved_consumer_read_part(c, &(struct saved_reading){ .in = SAVED_OUTSIDE }, json, err));
+	return (r == RESULT_OK ? 0 : -1);
 }
 
 int64_t
@@ -527,20 +527,20 @@ decode_next(struct saved_state *s, struct saved_decoding *r, struct rd *in)
 	return (0);
 }
 
-int
+enum result
 saved_consumer_decode_part(struct saved_consumer *c, struct saved_decoding *r, struct str bytes, struct err *err)
 {
 	struct rd in;
 
 	if (bytes.n == 0)
-		return (0);
+		return (RESULT_OK);
 	in = rd_of(bytes.p + r->at, bytes.n - r->at);
 	while (r->stage != DECODING_MERGE) {
 		if (decode_next(&c->state, r, &in) != 0 || in.short_)
-			return (err_set(err, "corrupt state file"));
+			return (result_of(err_set(err, "corrupt state file")));
 		r->at = bytes.n - rd_left(&in);
 		if (steps_spent())
-			return (1);
+			return (RESULT_AGAIN);
 	}
 	return (state_finish(c, &r->merging, err));
 }
@@ -548,8 +548,8 @@ saved_consumer_decode_part(struct saved_consumer *c, struct saved_decoding *r, s
 int
 saved_consumer_read_state(struct saved_consumer *c, struct str bytes, struct err *err)
 {
-	int rc;
+	enum result r;
 
-	STEPS_UNIT(rc = saved_consumer_decode_part(c, &(struct saved_decoding){ .at = 0 }, bytes, err));
-	return (rc);
+	STEPS_UNIT(r = saved_consumer_decode_part(c, &(struct saved_decoding){ .at = 0 }, bytes, err));
+	return (r == RESULT_OK ? 0 : -1);
 }

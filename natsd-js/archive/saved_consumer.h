@@ -52,7 +52,7 @@ int saved_consumer_read_entry(struct saved_consumer *, struct str json, struct e
 int saved_consumer_read_meta(struct saved_consumer *, struct str json, struct err *);
 int saved_consumer_read_state(struct saved_consumer *, struct str bytes, struct err *);
 
-/* saved_consumer_read_part - a slice of saved_consumer_read_entry.  1: call again with the same text. */
+/* saved_consumer_read_part - a slice of saved_consumer_read_entry. */
 struct saved_merging {
 	struct sorting sorting;
 	size_t at, kept;
@@ -67,7 +67,7 @@ struct saved_reading { /* zeroed at first */
 	bool parsed;
 	struct saved_merging merging; /* after that */
 };
-int saved_consumer_read_part(struct saved_consumer *, struct saved_reading *, struct str json, struct err *);
+enum result saved_consumer_read_part(struct saved_consumer *, struct saved_reading *, struct str json, struct err *);
 
 /* saved_consumer_decode_part - likewise of saved_consumer_read_state.  replica/ledger.h has the bytes of the keys. */
 #define SAVED_KEYS_FOLLOW UINT64_MAX
@@ -81,7 +81,7 @@ struct saved_decoding { /* zeroed at first */
 	bool unordered;
 	struct saved_merging merging;
 };
-int saved_consumer_decode_part(struct saved_consumer *, struct saved_decoding *, struct str bytes, struct err *);
+enum result saved_consumer_decode_part(struct saved_consumer *, struct saved_decoding *, struct str bytes, struct err *);
 
 /* saved_consumer_write_members - the reverse of saved_consumer_read_entry, inside an object. */
 void saved_consumer_write_members(struct json_out *, const struct consumer_config *,
@@ -95,13 +95,13 @@ void saved_consumer_write_tail(struct json_out *, const struct saved_state *);
 
 /* saved_state_of - a running consumer's; the caller frees its list.
  * saved_state_unpack - into a progress without deliveries.  Their times are then since the epoch, plus `shift`.
- * saved_state_unpack_part - a slice of that.  false: call again. */
+ * saved_state_unpack_part - a slice of that. */
 struct js_consumer;
 void saved_state_of(struct js_consumer *, struct saved_state *);
 struct saved_state saved_positions_of(struct js_consumer *); /* without the list */
 struct saved_delivery saved_delivery_of(const struct js_consumer *, const struct deliveries *shown, const struct delivery *);
 void saved_state_unpack(const struct saved_state *, int64_t shift, struct progress *);
-bool saved_state_unpack_part(const struct saved_state *, int64_t shift, struct progress *);
+enum result saved_state_unpack_part(const struct saved_state *, int64_t shift, struct progress *);
 
 int saved_state_add(struct saved_state *, const struct saved_delivery *); /* -1: no memory */
 

@@ -57,7 +57,7 @@ count_unpacked(const struct saved_state *s, const struct deliveries *open)
 	return (low);
 }
 
-bool
+enum result
 saved_state_unpack_part(const struct saved_state *s, int64_t shift, struct progress *p)
 {
 	struct deliveries *open = &p->open;
@@ -83,7 +83,7 @@ saved_state_unpack_part(const struct saved_state *s, int64_t shift, struct progr
 		if (steps_spent())
 			break;
 	}
-	return (done == s->count);
+	return (done == s->count ? RESULT_OK : RESULT_AGAIN);
 }
 
 void

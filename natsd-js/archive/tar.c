@@ -91,99 +91,98 @@ load_meta(struct tar *t, struct str body, struct err *err)
 	return (t->has_meta ? 0 : err_set(err, "stream names do not match"));
 }
 
-/* Like the two functions below: 1 if it has to be called again with the same file. */
-static int
+static enum result
 load_consumer_file(struct tar *t, const char *path, struct str body, struct err *err)
 {
 	struct str name = { path, strcspn(path, "/") };
 	struct saved_consumer *c = t->consumer != NULL ? t->consumer : loader_consumer(t->blocks.loader, name, body.n, err);
-	int result = c == NULL ? -1 : 0;
+	enum result result = c == NULL ? RESULT_ERROR : RESULT_OK;
 
 	if (c != NULL && strcmp(path + name.n, "/meta.inf") == 0)
-		result = saved_consumer_read_meta(c, body, err);
+		result = result_of(saved_consumer_read_meta(c, body, err));
 	else if (c != NULL && strcmp(path + name.n, "/o.dat") == 0)
 		result = saved_consumer_decode_part(c, &t->decoding, body, err);
-	if ((t->consumer = result > 0 ? c : NULL) == NULL)
+	if ((t->consumer = is_unfinished(result) ? c : NULL) == NULL)
 		t->decoding = (struct saved_decoding){ .at = 0 };
-	if (result < 0)
+	if (result == RESULT_ERROR)
 		err_wrap(err, "error restoring consumer [\"%.*s\"]", (int)name.n, name.p);
 	return (result);
 }
 
-static int
+static enum result
 load_file(struct tar *t, const char *path, struct str body, struct err *err)
 {
 	struct loader *l = t->blocks.loader;
 	uint32_t number;
 
 	if (strcmp(path, "meta.inf") == 0)
-		return (load_meta(t, body, err));
+		return (result_of(load_meta(t, body, err)));
 	if (strcmp(path, "errors.txt") == 0)
-		return (err_set(err, "the backup is incomplete: %.*s", (int)body.n, body.p));
+		return (result_of(err_set(err, "the backup is incomplete: %.*s", (int)body.n, body.p)));
 	if (strncmp(path, "obs/", 4) == 0)
 		return (load_consumer_file(t, path + 4, body, err));
 	if (strncmp(path, "msgs/", 5) != 0)
-		return (0);
+		return (RESULT_OK);
 	/* nats-server does without an index that is damaged, too. */
 	if (strcmp(path + 5, "index.db") == 0)
 		(void)blocks_read_index(&t->blocks, blocks_index_body(l->config->name, body), NULL);
 	if ((number = blocks_number(str_of(path + 5), STR(".idx"))) != 0)
 		(void)blocks_read_idx(&t->blocks, number, body, NULL);
 	number = blocks_number(str_of(path + 5), STR(".blk"));
-	return (number == 0 ? 0 : blocks_open(&t->blocks, number, body, err));
+	return (number == 0 ? RESULT_OK : result_of(blocks_open(&t->blocks, number, body, err)));
 }
 
-static int
+static enum result
 load_member(struct tar *t, const struct header *h, struct str body, struct err *err)
 {
-	int result;
+	enum result result;
 
 	if (h->type == 'x')
-		return (read_extended(t, body, err));
+		return (result_of(read_extended(t, body, err)));
 	if (t->path[0] == '\0')
 		snprintf(t->path, sizeof(t->path), "%.155s%s%.100s", h->prefix,
 		    h->prefix[0] == '\0' ? "" : "/", h->name);
 	if ((h->type != '0' && h->type != '\0') || t->path[0] == '/' ||
 	    strstr(t->path, "..") != NULL)
-		return (err_set(err, "unexpected content"));
+		return (result_of(err_set(err, "unexpected content")));
 	result = load_file(t, t->path, body, err);
-	if (result <= 0)
+	if (!is_unfinished(result))
 		t->path[0] = '\0';
 	return (result);
 }
 
-static enum step
+static enum result
 finish(struct tar *t, struct err *err)
 {
 	if (t->has_meta)
 		return (blocks_finish(&t->blocks, err));
 	err_set(err, "the archive has no meta.inf");
-	return (STEP_FAILED);
+	return (RESULT_ERROR);
 }
 
-enum step
+enum result
 tar_step(struct tar *t, struct str *in, struct err *err)
 {
-	enum step step = blocks_step(&t->blocks, err);
+	enum result step = blocks_step(&t->blocks, err);
 	struct header h;
 	struct str body;
 	size_t length;
-	int more;
+	enum result result;
 
-	if (step != STEP_DONE)
+	if (step != RESULT_OK)
 		return (step);
 	if (in->n < SECTOR)
-		return (STEP_HUNGRY);
+		return (WAIT_PEER);
 	memcpy(&h, in->p, SECTOR);
 	if (sum_of(&h, SECTOR) == 0)
 		return (finish(t, err));
 	if (header_check(&h, err) != 0)
-		return (STEP_FAILED);
+		return (RESULT_ERROR);
 	body = (struct str){ in->p + SECTOR, (size_t)octal(h.size, sizeof(h.size)) };
 	length = SECTOR + (body.n + SECTOR - 1) / SECTOR * SECTOR;
 	if (in->n < length)
-		return (STEP_HUNGRY);
-	if ((more = load_member(t, &h, body, err)) == 0)
+		return (WAIT_PEER);
+	if ((result = load_member(t, &h, body, err)) == RESULT_OK)
 		*in = (struct str){ in->p + length, in->n - length };
-	return (more < 0 ? STEP_FAILED : STEP_AGAIN);
+	return (result == RESULT_OK ? RESULT_AGAIN : result);
 }

@@ -19,7 +19,7 @@ struct tar { /* a reader; zeroed, but for blocks.loader */
 };
 
 /* tar_step - loads a member at the front of *in, or one record of it, and advances *in.  The bytes
- * must stay where they are until it returns STEP_HUNGRY. */
-enum step tar_step(struct tar *, struct str *in, struct err *);
+ * must stay where they are until it returns WAIT_PEER. */
+enum result tar_step(struct tar *, struct str *in, struct err *);
 
 #endif

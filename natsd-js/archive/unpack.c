@@ -75,7 +75,7 @@ unpack_add(struct unpack *u, struct str bytes, struct err *err)
 	return (0);
 }
 
-static enum step
+static enum result
 decompress(struct unpack *u, struct err *err)
 {
 	struct str in = unread(&u->packed);
@@ -88,28 +88,28 @@ decompress(struct unpack *u, struct err *err)
 	if (u->format == FORMAT_UNKNOWN && (u->undetected += before - in.n) > S2_CHUNK_MAX)
 		result = err_set(err, "snapshot format not detected within size limit");
 	if (result < 0)
-		return (STEP_FAILED);
-	return (result > 0 ? STEP_AGAIN : STEP_HUNGRY);
+		return (RESULT_ERROR);
+	return (result > 0 ? RESULT_AGAIN : WAIT_PEER);
 }
 
-static enum step
+static enum result
 detect(struct unpack *u, struct str *in)
 {
 	const struct str magic = NATSARC_MAGIC;
 
 	if (in->n < magic.n)
-		return (STEP_HUNGRY);
+		return (WAIT_PEER);
 	u->format = str_starts(*in, magic) ? FORMAT_NATSARC : FORMAT_TAR;
 	if (u->format == FORMAT_NATSARC)
 		*in = (struct str){ in->p + magic.n, in->n - magic.n };
-	return (STEP_AGAIN);
+	return (RESULT_AGAIN);
 }
 
-static enum step
+static enum result
 parse(struct unpack *u, struct err *err)
 {
 	struct str in = unread(&u->plain);
-	enum step step;
+	enum result step;
 
 	if (u->format == FORMAT_UNKNOWN)
 		step = detect(u, &in);
@@ -121,7 +121,7 @@ parse(struct unpack *u, struct err *err)
 	return (step);
 }
 
-static enum step
+static enum result
 cut_off(const struct unpack *u, struct err *err)
 {
 	if (unread(&u->packed).n > 0)
@@ -132,25 +132,25 @@ cut_off(const struct unpack *u, struct err *err)
 		err_set(err, "archive: invalid archive stream");
 	else
 		err_set(err, "EOF");
-	return (STEP_FAILED);
+	return (RESULT_ERROR);
 }
 
-enum step
+enum result
 unpack_slice(struct unpack *u, bool ended, struct err *err)
 {
 	struct mono began = mono_now();
-	enum step step = STEP_AGAIN;
+	enum result step = RESULT_AGAIN;
 
-	for (unsigned n = 1; step == STEP_AGAIN; n++) {
+	for (unsigned n = 1; step == RESULT_AGAIN; n++) {
 		if (n > 1 && steps_spent())
 			break;
 		step = parse(u, err);
-		if (step == STEP_HUNGRY)
+		if (step == WAIT_PEER)
 			step = decompress(u, err);
 		else if (n % STEPS_PER_LOOK != 0)
 			continue;
 		if (mono_diff_ns(mono_now(), began) > SLICE_NS)
 			break;
 	}
-	return (step == STEP_HUNGRY && ended ? cut_off(u, err) : step);
+	return (step == WAIT_PEER && ended ? cut_off(u, err) : step);
 }

@@ -17,6 +17,6 @@ int unpack_add(struct unpack *, struct str, struct err *);
 
 /* unpack_slice - works for a millisecond or two.  With `ended`, no more input will come, and a
  * backup that needs more has failed. */
-enum step unpack_slice(struct unpack *, bool ended, struct err *);
+enum result unpack_slice(struct unpack *, bool ended, struct err *);
 
 #endif

@@ -92,8 +92,7 @@ begin_deliveries(struct json_out *j, struct backup_entry *e, const char *key)
 	e->from = 0;
 }
 
-/* false: the slice has ended first. */
-static bool
+static enum result
 write_deliveries(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
 {
 	struct deliveries *open = c->log->shown(c, false);
@@ -103,13 +102,13 @@ write_deliveries(struct json_out *j, struct backup_entry *e, struct js_consumer 
 
 		if (steps_spent()) {
 			e->from = d->seq;
-			return (false);
+			return (RESULT_AGAIN);
 		}
 		steps_take(e->stage == ENTRY_PENDING ? DELIVERY_STEPS : 1);
 		saved_delivery_write(j, &saved, e->stage == ENTRY_PENDING);
 	}
 	json_object_end(j);
-	return (true);
+	return (RESULT_OK);
 }
 
 static void
@@ -126,25 +125,24 @@ write_head(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
 		begin_deliveries(j, e, "pending");
 }
 
-/* false: call again. */
-static bool
+static enum result
 write_members(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
 {
 	if (e->stage == ENTRY_HEAD)
 		STEPS_UNIT(write_head(j, e, c));
-	if (e->stage == ENTRY_PENDING && write_deliveries(j, e, c)) {
+	if (e->stage == ENTRY_PENDING && write_deliveries(j, e, c) == RESULT_OK) {
 		e->stage = ENTRY_REDELIVERED;
 		begin_deliveries(j, e, "redelivered");
 	}
-	if (e->stage != ENTRY_TAIL && (e->stage == ENTRY_PENDING || !write_deliveries(j, e, c)))
-		return (false);
+	if (e->stage != ENTRY_TAIL && (e->stage == ENTRY_PENDING || write_deliveries(j, e, c) != RESULT_OK))
+		return (RESULT_AGAIN);
 	saved_consumer_write_tail(j, &e->positions);
 	e->stage = ENTRY_HEAD;
-	return (true);
+	return (RESULT_OK);
 }
 
 /* After a change of leader the deliveries are others than those that the head counts, so it begins anew. */
-bool
+enum result
 backup_write_entry(struct backup_entry *e, struct js_consumer *c, struct buf *text)
 {
 	if (e->shown_changes != c->shown_changes)
@@ -155,50 +153,52 @@ backup_write_entry(struct backup_entry *e, struct js_consumer *c, struct buf *te
 		json_begin(&e->json, text, 0);
 		json_object_begin(&e->json);
 	}
-	if ((c->being_saved = !write_members(&e->json, e, c)))
-		return (false);
+	if ((c->being_saved = write_members(&e->json, e, c) != RESULT_OK))
+		return (RESULT_AGAIN);
 	json_object_end(&e->json);
 	must(json_end(&e->json));
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- all entries ---- */
 
-/* 0: its entry is ready; 1: call again; -1: it has been deleted. */
-static int
+/* RESULT_ERROR: the consumer has been deleted. */
+static enum result
 prepare(struct backup_saving *x, const struct backup_consumer *next, const struct js_stream *s, int64_t time,
     struct buf *archive)
 {
 	char name[sizeof(NATSARC_CONSUMERS) + JS_NAME_MAX];
 	struct js_consumer *c = js_consumer_find(s, next->name);
+	enum result result;
 
 	if (!next->remote && c == NULL)
-		return (-1);
-	if (!next->remote && (consumer_catch_up(c) != RESULT_OK || !backup_write_entry(&x->entry, c, &x->text)))
-		return (1);
+		return (RESULT_ERROR);
+	if (!next->remote && ((result = consumer_catch_up(c)) != RESULT_OK ||
+	    (result = backup_write_entry(&x->entry, c, &x->text)) != RESULT_OK))
+		return (result);
 	x->rest = next->remote ? *next->first : (struct backup_piece){ .text = buf_str(&x->text) };
 	snprintf(name, sizeof(name), NATSARC_CONSUMERS STR_FMT, STR_ARG(next->name));
 	must(natsarc_write_head(archive, &(struct store_message){ .subject = str_of(name), .time = time,
 	    .payload.n = next->remote ? next->bytes : x->text.len }));
 	x->done++;
-	return (0);
+	return (RESULT_OK);
 }
 
-static int
+static enum result
 prepare_next(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
 {
 	struct backup_consumer next = { .remote = false };
-	int more;
+	enum result result;
 
 	if (x->consumers.list != NULL)
 		return (prepare(x, &x->consumers.list[x->done], s, time, archive));
 	if (s->listed_consumers.count != x->consumers.among || x->place == x->consumers.among)
-		return (-1);
+		return (RESULT_ERROR);
 	steps_take(1);
 	next.name = s->listed_consumers.at[x->place].name;
-	more = backup_includes(&x->consumers.choice, next.name) ? prepare(x, &next, s, time, archive) : 0;
-	x->place += more == 0;
-	return (more);
+	result = backup_includes(&x->consumers.choice, next.name) ? prepare(x, &next, s, time, archive) : RESULT_OK;
+	x->place += result == RESULT_OK;
+	return (result);
 }
 
 static void
@@ -214,20 +214,20 @@ append_piece(struct backup_saving *x, struct buf *archive)
 	steps_take_bytes(16 * n); /* it is compressed, too */
 }
 
-int
+enum result
 backup_save_consumers(struct backup_saving *x, const struct js_stream *s, int64_t time, struct buf *archive)
 {
 	while (x->rest.text.n > 0 || x->done < x->consumers.count) {
-		int more;
+		enum result result;
 
 		if (steps_spent())
-			return (1);
+			return (RESULT_AGAIN);
 		if (x->rest.text.n > 0)
 			append_piece(x, archive);
-		else if ((more = prepare_next(x, s, time, archive)) != 0)
-			return (more);
+		else if ((result = prepare_next(x, s, time, archive)) != RESULT_OK)
+			return (result);
 	}
-	return (0);
+	return (RESULT_OK);
 }
 
 void

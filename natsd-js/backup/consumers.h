@@ -60,8 +60,8 @@ struct backup_entry { /* of a consumer of this server, while it is written */
 };
 
 /* backup_write_entry - a slice.  The first one empties the text, from which the caller may take what has been
- * written.  The stream has to be frozen between the calls.  false: call again. */
-bool backup_write_entry(struct backup_entry *, struct js_consumer *, struct buf *text);
+ * written.  The stream has to be frozen between the calls. */
+enum result backup_write_entry(struct backup_entry *, struct js_consumer *, struct buf *text);
 
 struct backup_saving { /* zeroed at first, but for the consumers and an unbounded text */
 	struct backup_consumers consumers;
@@ -73,8 +73,8 @@ struct backup_saving { /* zeroed at first, but for the consumers and an unbounde
 };
 
 /* backup_save_consumers - appends a slice of their entries.  The stream has to be frozen from the first call to
- * the last.  0: all are there; 1: call again; -1: one has been deleted. */
-int backup_save_consumers(struct backup_saving *, const struct js_stream *, int64_t time, struct buf *archive);
+ * the last.  RESULT_ERROR: one has been deleted. */
+enum result backup_save_consumers(struct backup_saving *, const struct js_stream *, int64_t time, struct buf *archive);
 void backup_saving_free(struct backup_saving *);
 
 #endif

@@ -159,46 +159,41 @@ admit_consumer(struct loader *l, const struct consumer_config *config, struct ap
 	return (x->ops->admit(x->t.account, x->t.name, config, why));
 }
 
-/* 1: a slice is done, and more is left; 0; -1. */
-static int
+static enum result
 complete(struct receiver *x, struct err *err)
 {
 	int64_t most = js_account_limits(x->t.account, x->config->num_replicas)->max_consumers;
-	int more;
+	enum result result;
 
 	/* The stream's own limit may have been lowered below the consumers that it had. */
 	if (most > 0 && x->loader.consumers.count > most)
-		return (err_set(err, "maximum consumers limit reached"));
+		return (result_of(err_set(err, "maximum consumers limit reached")));
 	x->unpacked = true;
-	if ((more = loader_store_consumers(&x->loader, err)) != 0)
-		return (more);
+	if ((result = loader_store_consumers(&x->loader, err)) != RESULT_OK)
+		return (result);
 	x->phase = WRITING;
-	return (loader_complete(&x->loader, err));
+	return (result_of(loader_complete(&x->loader, err)));
 }
 
-/* true: there is more to do, and the timer is set for it. */
-static bool
+/* RESULT_OK: all input is read, or the restore has failed. */
+static enum result
 read_slice(struct receiver *x)
 {
 	bool memory = x->config->storage == STORAGE_MEMORY;
-	enum step step = STEP_FAILED;
 	struct err err;
-	enum result ready = restore_ready(x->loader.restore, &err);
-	int more = 0;
+	enum result result = restore_ready(x->loader.restore, &err);
 
-	if (ready == RESULT_OK)
-		step = x->unpacked ? STEP_DONE : unpack_slice(x->unpack, x->end_reply.n > 0, &err);
-	else if (is_unfinished(ready))
-		step = STEP_AGAIN;
-	if (!fits_limits(x))
+	if (result == RESULT_OK && !x->unpacked)
+		result = unpack_slice(x->unpack, x->end_reply.n > 0, &err);
+	if (!fits_limits(x)) {
 		fail(x, memory ? API_MEMORY_RESOURCES_EXCEEDED : API_STORAGE_RESOURCES_EXCEEDED, NULL);
-	else if (step == STEP_FAILED || (step == STEP_DONE && (more = complete(x, &err)) < 0))
+		return (RESULT_OK);
+	}
+	if (result == RESULT_OK)
+		result = complete(x, &err);
+	if (result != RESULT_OK && !is_unfinished(result))
 		fail(x, API_STREAM_RESTORE, err.text);
-	else if (more > 0)
-		step = STEP_AGAIN;
-	if (step == STEP_AGAIN)
-		transfer_wake(&x->t, is_unfinished(ready) ? BUSY_RETRY_NS : 0);
-	return (step == STEP_AGAIN);
+	return (is_unfinished(result) && result != WAIT_PEER ? result : RESULT_OK);
 }
 
 static void
@@ -253,9 +248,8 @@ try_to_show(struct receiver *x)
 	}
 }
 
-/* true: the timer is set. */
-static bool
-awaits_replicas(struct receiver *x, const struct js_stream *s)
+static enum result
+await_replicas(struct receiver *x, const struct js_stream *s)
 {
 	const struct js_consumer *c;
 	struct err err;
@@ -263,35 +257,30 @@ awaits_replicas(struct receiver *x, const struct js_stream *s)
 	while ((c = consumer_round_at(s, &x->spread)) != NULL && !x->ops->is_spreading(c)) {
 		x->spread.left--;
 		x->spread_until = 0;
-		if (steps_spent()) {
-			transfer_wake(&x->t, 0);
-			return (true);
-		}
+		if (steps_spent())
+			return (RESULT_AGAIN);
 	}
 	if (c == NULL)
-		return (false);
+		return (RESULT_OK);
 	if (x->spread_until == 0)
 		x->spread_until = s->js->now + SPREADING_NS;
-	if (s->js->now < x->spread_until) {
-		transfer_wake(&x->t, BUSY_RETRY_NS);
-		return (true);
-	}
+	if (s->js->now < x->spread_until)
+		return (WAIT_PEER);
 	err_set(&err, "the stream exists, but its consumer \"" STR_FMT "\" is not replicated yet", STR_ARG(c->name));
 	fail(x, API_STREAM_RESTORE, err.text);
-	return (false);
+	return (RESULT_OK);
 }
 
-/* The reply counts the stream's consumers.  true: the timer is set. */
-static bool
-awaits_consumers(struct receiver *x)
+/* The reply counts the stream's consumers. */
+static enum result
+await_consumers(struct receiver *x)
 {
 	const struct js_stream *s = js_stream_find(x->t.account, x->t.name);
 
-	if (s == NULL)
-		fail(x, API_STREAM_RESTORE, "the stream was deleted");
-	else if (s->loading != NULL)
-		transfer_wake(&x->t, 0);
-	return (s != NULL && (s->loading != NULL || awaits_replicas(x, s)));
+	if (s != NULL)
+		return (s->loading != NULL ? WAIT_STREAM : await_replicas(x, s));
+	fail(x, API_STREAM_RESTORE, "the stream was deleted");
+	return (RESULT_OK);
 }
 
 static void
@@ -313,17 +302,22 @@ static void
 on_timer(struct timer *timer)
 {
 	struct receiver *x = OWNER_OF(timer, struct receiver, t.timer);
+	enum result result;
 
-	if (x->phase == READING && read_slice(x))
+	if (x->phase == READING && (result = read_slice(x)) != RESULT_OK) {
+		transfer_resume(&x->t, result);
 		return;
+	}
 	answer_chunks(x);
 	if (x->end_reply.n > 0 && x->phase == WRITING)
 		try_to_show(x);
 	if (x->end_reply.n == 0)
 		await_client(x);
 	else if (x->phase == WRITING)
-		transfer_wake(&x->t, BUSY_RETRY_NS);
-	else if (x->phase != SHOWN || !awaits_consumers(x))
+		transfer_resume(&x->t, WAIT_ROOM);
+	else if (x->phase == SHOWN && (result = await_consumers(x)) != RESULT_OK)
+		transfer_resume(&x->t, result);
+	else
 		finish(x);
 }
 

@@ -112,17 +112,17 @@ save_consumers(struct sender *x)
 {
 	const struct js_stream *s = frozen_stream(x);
 	struct jetstream *js = x->t.account->js;
-	int more = s == NULL ? -1 : backup_save_consumers(&x->saving, s, x->t.start, &x->plain);
+	enum result result = s == NULL ? RESULT_ERROR : backup_save_consumers(&x->saving, s, x->t.start, &x->plain);
 
-	if (more > 0) {
+	if (is_unfinished(result)) {
 		must(snappy_frame(&x->packed, x->plain.data, x->plain.len));
 		x->plain.len = 0;
-		timer_set(&js_memory_lane(js)->background, &x->saving_timer, js->now + 1);
-	} else if (more == 0) {
+		timer_resume(&js_memory_lane(js)->background, &x->saving_timer, result, js->now);
+	} else if (result == RESULT_OK) {
 		end_saving(x);
 		transfer_wake(&x->t, 0);
 	}
-	return (more >= 0);
+	return (result != RESULT_ERROR);
 }
 
 /* ---- across a crash: the snapshot is lost, but the client learns of it ---- */
@@ -172,15 +172,16 @@ unsent(const struct sender *x)
 	return (x->packed.len - x->packed_sent);
 }
 
-static int
+static enum result
 produce_slice(struct sender *x, struct err *err)
 {
+	enum result result = RESULT_OK;
+
 	while (x->snapshot != NULL && x->plain.len < SLICE_BYTES && !steps_spent()) {
 		struct store_message m = { .seq = 0 }; /* as such, it ends the archive */
-		enum result result = STORE_TRY(snapshot_next(x->snapshot, &m, err));
 
-		if (result == RESULT_ERROR)
-			return (-1);
+		if ((result = STORE_TRY(snapshot_next(x->snapshot, &m, err))) == RESULT_ERROR)
+			return (RESULT_ERROR);
 		if (is_unfinished(result))
 			break;
 		steps_take_bytes(4 * m.payload.n); /* it is compressed, too */
@@ -194,7 +195,7 @@ produce_slice(struct sender *x, struct err *err)
 		buf_drop_front(&x->packed, x->packed_sent);
 	must(snappy_frame(&x->packed, x->plain.data, x->plain.len));
 	x->packed_sent = x->plain.len = 0;
-	return (0);
+	return (is_unfinished(result) ? result : RESULT_AGAIN);
 }
 
 /* Only a full chunk asks for an acknowledgement. */
@@ -247,11 +248,12 @@ static void
 work(struct sender *x)
 {
 	char status[ERR_TEXT_MAX + 4];
+	enum result result = RESULT_AGAIN;
 	struct err err;
 
 	if (x->frozen)
 		return;
-	if (x->snapshot != NULL && unsent(x) < x->chunk_bytes && produce_slice(x, &err) != 0) {
+	if (x->snapshot != NULL && unsent(x) < x->chunk_bytes && (result = produce_slice(x, &err)) == RESULT_ERROR) {
 		snprintf(status, sizeof(status), "500 %s", err.text);
 		finish(x, status, err.text);
 		return;
@@ -259,7 +261,7 @@ work(struct sender *x)
 	while (unsent(x) >= x->chunk_bytes && may_send(x) && lane_has_room(x->t.lane, 0))
 		send_chunk(x, x->chunk_bytes);
 	if (x->snapshot != NULL || unsent(x) >= x->chunk_bytes) {
-		transfer_wake(&x->t, 0);
+		transfer_resume(&x->t, result);
 		return;
 	}
 	if (unsent(x) > 0)

@@ -47,6 +47,12 @@ transfer_end(struct transfer *t)
 }
 
 void
+transfer_resume(struct transfer *t, enum result r)
+{
+	timer_resume(&t->lane->timers, &t->timer, r, t->account->js->now);
+}
+
+void
 transfer_wake(struct transfer *t, int64_t ns)
 {
 	timer_set(&t->lane->timers, &t->timer, later(t->account->js->now, ns > 0 ? ns : 1));

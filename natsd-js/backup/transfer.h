@@ -38,6 +38,7 @@ void transfer_end(struct transfer *);
 
 /* transfer_wake - its timer fires in that many nanoseconds, but not again in this turn. */
 void transfer_wake(struct transfer *, int64_t ns);
+void transfer_resume(struct transfer *, enum result); /* timer_resume() for the same timer */
 
 /* transfer_advisory_begin - up to "stream", and if it has ended, "start" and "end".
  * transfer_advisory_send - the rest; error may be NULL. */

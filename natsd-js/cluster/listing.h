@@ -24,7 +24,7 @@ struct meta_listing { /* zeroed at first */
 	size_t stream_at, consumer_at;
 };
 
-/* listing_check - a slice.  0: it is well formed; 1: call again with the same bytes; -1: it is not. */
+/* listing_check - a slice.  RESULT_ERROR: the snapshot is malformed. */
 enum result listing_check(struct meta_listing *, struct str snapshot);
 
 /* After that, these return false at the end.  *as is for the caller to free; NULL: it is malformed.

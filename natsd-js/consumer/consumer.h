@@ -305,7 +305,7 @@ void consumer_follow_late(struct js_consumer *, const struct stream_change *);
 enum result consumer_drop_outdated(struct js_consumer *);
 
 /* consumers_follow_purge - after a purge (filter empty: of all subjects), which has left no message that
- * matches if it was `complete`.  false: call again; no consumer may be deleted meanwhile. */
+ * matches if it was `complete`.  No consumer may be deleted meanwhile. */
 struct purge_followers { /* zeroed at first */
 	bool listed;
 	struct buf list; /* struct js_consumer *: those that have yet to follow */
@@ -542,8 +542,7 @@ void consumer_forget_config(const struct js_consumer *); /* if the store can; th
 int consumer_store_deliveries(struct stream *, struct js_consumer *, struct err *);
 int consumer_store_detached(struct stream *, struct js_consumer *, uint64_t epoch, struct err *);
 
-/* consumers_load - a slice of them and their state.  0: all are loaded; 1: call again;
- * -1: one cannot be read, and none stays loaded, since retention would ignore that one. */
+/* consumers_load - a slice of them and their state.  RESULT_ERROR: one cannot be read, and none stays loaded, since retention would ignore that one. */
 struct consumers_loading { /* zeroed at first; the caller frees the table */
 	unsigned stage;
 	struct stream_keys_cursor cursor;

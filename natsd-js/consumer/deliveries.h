@@ -62,7 +62,7 @@ struct deliveries {
 void deliveries_free(struct deliveries *); /* and empty again */
 
 /* deliveries_copy - a slice of those above the last one in `to`, without the queue.
- * 0: all are there; 1: call again; -1: no memory. */
+ * RESULT_ERROR: no memory. */
 enum result deliveries_copy(struct deliveries *to, const struct deliveries *);
 
 /* deliveries_add - seq is above all others.  NULL: no memory.  Pointers are good until the next one is added. */
@@ -112,7 +112,7 @@ struct delivery *deliveries_peek(struct deliveries *);
 void deliveries_sort_queue(struct deliveries *);
 
 /* While loading: deliveries_restore queues one with the ticket it had (-1: no memory), and
- * deliveries_restored then puts the queue into the order of the tickets (false: call again). */
+ * deliveries_restored then puts the queue into the order of the tickets. */
 int deliveries_restore(struct deliveries *, struct delivery *, uint32_t ticket);
 enum result deliveries_restored(struct deliveries *, struct sorting *);
 

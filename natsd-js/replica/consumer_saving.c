@@ -38,7 +38,7 @@ send_text(struct saving *x, bool last)
 static void
 write_slice(struct saving *x)
 {
-	bool last = backup_write_entry(&x->entry, x->replica->consumer, &x->text);
+	bool last = backup_write_entry(&x->entry, x->replica->consumer, &x->text) == RESULT_OK;
 
 	if (last || (x->in_pieces && x->text.len > 0))
 		send_text(x, last);
@@ -51,12 +51,10 @@ on_timer(struct timer *t)
 {
 	struct saving *x = OWNER_OF(t, struct saving, timer);
 	struct jetstream *js = x->replica->stream->js;
-	bool has_room = lane_has_room(js_memory_lane(js), 0);
 
 	consumer_at_work(x->replica->consumer, WORK_REQUEST);
-	timer_set(&js_memory_lane(js)->background, t, js->now + (has_room ? 1 : NS_PER_MS));
-	if (has_room)
-		write_slice(x);
+	timer_resume(&js_memory_lane(js)->background, t, RESULT_AGAIN, js->now);
+	write_slice(x);
 }
 
 void

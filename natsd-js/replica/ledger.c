@@ -341,17 +341,18 @@ ledger_decode(struct ledger *l, struct clocks clocks, struct str snapshot)
 	struct ledger_reading *r = l->reading != NULL ? l->reading : (l->reading = must_alloc(sizeof(*r)));
 	const struct saved_state *s = &r->saved.state;
 	struct err err;
-	int rc = r->saved.has_state ? 0 : saved_consumer_decode_part(&r->saved, &r->decoding, snapshot, &err);
+	enum result result = r->saved.has_state ? RESULT_OK : saved_consumer_decode_part(&r->saved, &r->decoding, snapshot, &err);
 	int64_t written = r->decoding.base < INT64_MAX / NS_PER_S ? (int64_t)r->decoding.base * NS_PER_S : 0;
 
-	if (rc > 0 || (r->saved.has_state && !saved_state_unpack_part(s, clocks_shift(clocks, written), &r->unpacked)))
+	if (is_unfinished(result) ||
+	    (r->saved.has_state && saved_state_unpack_part(s, clocks_shift(clocks, written), &r->unpacked) != RESULT_OK))
 		return (RESULT_AGAIN);
 	if (r->saved.has_state) {
 		replace_progress(l, &r->unpacked, s, 0);
 		(void)take_trailer(l, snapshot, last_sent(s));
 	}
 	ledger_cancel_decoding(l);
-	return (result_of(rc));
+	return (result);
 }
 
 void

@@ -61,12 +61,12 @@ void ledger_write_trailer(struct wr *, const struct progress *, uint64_t filters
 
 void ledger_set(struct ledger *, const struct saved_state *, struct clocks, uint64_t filters_hash);
 
-/* ledger_decode - a slice; the state changes with the last.  0; -1: malformed; 1: call again with the same bytes,
+/* ledger_decode - a slice; the state changes with the last.  RESULT_ERROR: malformed.  The next call has the same bytes,
  * or else ledger_cancel_decoding. */
 enum result ledger_decode(struct ledger *, struct clocks, struct str snapshot);
 void ledger_cancel_decoding(struct ledger *);
 
-/* ledger_encode - appends a slice.  false: call again, with the ledger unchanged. */
+/* ledger_encode - appends a slice.  The ledger must not change between the calls. */
 enum result ledger_encode(struct ledger *, struct clocks, struct buf *snapshot);
 
 /* ledger_copy - a slice of `copy`; each item begins it anew. */

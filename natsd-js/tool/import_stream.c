@@ -190,7 +190,7 @@ visit_block(void *arg, const char *folder, const char *name, struct err *err)
 {
 	uint32_t number = blocks_number(str_of(name), STR(".blk"));
 	char key_name[32], suffix[16];
-	enum step step = STEP_FAILED;
+	enum result step = RESULT_ERROR;
 	struct decrypt_key key;
 	struct source *s = arg;
 
@@ -206,11 +206,11 @@ visit_block(void *arg, const char *folder, const char *name, struct err *err)
 	if (decrypt_block(&key, &s->file) != 0)
 		return (err_set(err, "%s cannot be decrypted", name));
 	if (blocks_open(&s->blocks, number, buf_str(&s->file), err) == 0)
-		while ((step = blocks_step(&s->blocks, err)) == STEP_AGAIN)
+		while ((step = blocks_step(&s->blocks, err)) == RESULT_AGAIN)
 			;
 	if (s->blocks.damaged)
 		left_out(s, err);
-	return (step == STEP_DONE || s->blocks.damaged ? 0 : -1);
+	return (step == RESULT_OK || s->blocks.damaged ? 0 : -1);
 }
 
 static int

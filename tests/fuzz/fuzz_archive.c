@@ -32,10 +32,10 @@ read_backup(struct loader *l, struct buf *in)
 {
 	struct unpack *u = unpack_new(l);
 	struct str rest = buf_str(in);
-	enum step step = STEP_HUNGRY;
+	enum result step = WAIT_PEER;
 	struct err err;
 
-	while (step == STEP_HUNGRY || step == STEP_AGAIN) {
+	while (step == WAIT_PEER || step == RESULT_AGAIN) {
 		size_t n = rest.n < PIECE ? rest.n : PIECE;
 
 		require(unpack_add(u, (struct str){ rest.p, n }, &err) == 0);
@@ -43,7 +43,7 @@ read_backup(struct loader *l, struct buf *in)
 		step = unpack_slice(u, rest.n == 0, &err);
 	}
 	unpack_free(u);
-	return (step == STEP_DONE);
+	return (step == RESULT_OK);
 }
 
 static void
@@ -109,10 +109,10 @@ read_block(struct loader *l, struct buf *bytes)
 	(void)saved_progress_read_schedules(l->progress, index, &err);
 	(void)blocks_read_idx(&b, 1, index, &err);
 	if (blocks_open(&b, 1, block, &err) == 0)
-		while (blocks_step(&b, &err) == STEP_AGAIN)
+		while (blocks_step(&b, &err) == RESULT_AGAIN)
 			;
 	(void)blocks_read_index(&b, index, &err);
-	while (blocks_finish(&b, &err) == STEP_AGAIN)
+	while (blocks_finish(&b, &err) == RESULT_AGAIN)
 		;
 	blocks_free(&b);
 	return (true);
