@@ -317,6 +317,7 @@ wake_waiters(struct jetstream *js, struct lane **lanes, unsigned events)
 {
 	if (js->events != 0)
 		events |= atomic_exchange(&js->events, 0);
+	requests_wake(js, events);
 	steps_begin_slice();
 	for (; *lanes != NULL; lanes++)
 		lane_wake(*lanes, events, js->now);
@@ -353,9 +354,10 @@ jetstream_turn(struct jetstream *js)
 	wake_waiters(js, lanes, events);
 	for (l = lanes; *l != NULL; l++)
 		due = earlier_of(due, lane_due(*l, js->now));
-	due = earlier_of(due, requests_due(js));
+	if (js->queues_due > 0)
+		due = js->now;
 	js->clocks_stale = true;
-	if (bounded_reads_are_stuck()) /* the work that waits for it would spin */
+	if (bounded_reads_are_stuck()) /* the store's own slices would spin */
 		due = MAX(due, js->now + NS_PER_MS);
 	/* A timer at now + 1 only yields to the next turn, which must not sleep first. */
 	return (due <= js->now + 1 ? 0 : (int)((due - js->now - 1) / NS_PER_MS) + 1);

@@ -240,7 +240,7 @@ respond(struct request *rq, api_writer *write, void *arg)
 	if (is_forwarded(rq))
 		rq->msg.tail.client = cluster_client(rq);
 	result = write(&c, arg);
-	if (row->type != NULL && !rq->deferred) {
+	if (row->type != NULL && !request_is_deferred(rq)) {
 		if (c.silent)
 			repeats_await(rq);
 		else

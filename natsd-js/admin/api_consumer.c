@@ -29,10 +29,8 @@ api_consumer_info(struct api_call *c)
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	if ((o = find_online(c)) == NULL)
 		return (-1);
-	if (consumer_prepare_info(o) != RESULT_OK) {
-		request_yield(c->rq, 0);
+	if (request_yield(c->rq, consumer_prepare_info(o)))
 		return (0);
-	}
 	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	if (diagnosis_is_asked(c->rq))
 		consumer_write_diagnosis(c->j, o);
@@ -158,7 +156,7 @@ update(struct api_call *c, const struct stream_entry *s, void *consumer, struct 
 	if (!config->sourcing && !str_eq(old->deliver_subject, config->deliver_subject) &&
 	    c->directory->has_interest(c, consumer))
 		return (api_refuse(c, API_CONSUMER_NAME_EXIST));
-	return (c->rq->deferred ? -1 : c->directory->update_consumer(c, consumer, taken));
+	return (request_is_deferred(c->rq) ? -1 : c->directory->update_consumer(c, consumer, taken));
 }
 
 /* What a request cannot change. */
@@ -371,10 +369,8 @@ api_consumer_reset(struct api_call *c)
 		return (-1);
 	bounded_reads_begin();
 	refusal = c->rq->progress == 0 ? reset_refusal(o, reset.seq) : NULL;
-	if (bounded_reads_end()) {
-		c->rq->deferred = true;
+	if (request_defer(c->rq, store_tried(RESULT_OK)))
 		return (0);
-	}
 	if (refusal != NULL)
 		return (api_fail(&c->why, API_CONSUMER_INVALID_RESET, refusal, NULL));
 	if ((c->rq->progress == 0 && consumer_propose_reset(o, reset.seq, &c->why) != 0) || loaded_awaits_count(c, o))

@@ -92,9 +92,9 @@ awaits_proposals(struct request *rq, const struct message_get *g)
 		rq->awaited = s->log->proposed(s);
 	if (!s->log->is_in_flight(s, rq->awaited))
 		return (false);
-	s->replica->awaits_log = rq->deferred = true;
+	s->replica->awaits_log = true;
 	replica_update_parking(s->replica);
-	return (true);
+	return (request_defer(rq, WAIT_PEER));
 }
 
 int
@@ -157,7 +157,7 @@ api_message_delete(struct api_call *c)
 	p.removal.seq = d.seq;
 	p.removal.erase = !d.no_erase;
 	if (propose(&p, &c->why) != 0)
-		return ((c->rq->deferred = p.late) ? 0 : -1);
+		return (request_defer(c->rq, p.result) ? 0 : -1);
 	if (!removal_defers_reply(c))
 		json_kbool(c->j, "success", true);
 	return (0);

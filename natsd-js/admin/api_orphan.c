@@ -86,7 +86,8 @@ delete_named(struct api_call *c, const struct named *named)
 		return (api_refuse(c, API_STREAM_NOT_FOUND));
 	if (!is_orphan(s))
 		return (api_fail(&c->why, API_STREAM_DELETE, "the stream is assigned, and no orphan", NULL));
-	if (!request_claims(c->rq, s->lane) || (c->rq->deferred = js_stream_is_busy(s) || consumers_shed(s, false) != RESULT_OK) ||
+	if (!request_claims(c->rq, s->lane) ||
+	    request_defer(c->rq, js_stream_is_busy(s) ? WAIT_STREAM : consumers_shed(s, false)) ||
 	    host_delete_orphan(s, &c->why) != 0)
 		return (-1);
 	log_warn("JetStream deleted the orphaned stream '" STR_FMT " > " STR_FMT "' on request",

@@ -180,7 +180,7 @@ evacuate_server(struct api_call *c, const struct asked *asked)
 		    peers_has(membership_target(&as->group), gone.id[0]))
 			STEPS_UNIT((void)replace_peers(w->item[1], &gone, MAY_SHRINK));
 		if (steps_spent()) {
-			request_yield(c->rq, 0);
+			(void)request_yield(c->rq, RESULT_AGAIN);
 			return (-1);
 		}
 	}

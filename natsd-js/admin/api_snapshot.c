@@ -171,8 +171,7 @@ take_state(struct request *rq, void *collection)
 		awaited_answer(x->awaited);
 }
 
-/* false: the round goes on in a later turn. */
-static bool
+static enum result
 ask_missing(struct collection *x, const struct api_call *c)
 {
 	char subject[CALL_SUBJECT_MAX];
@@ -182,7 +181,7 @@ ask_missing(struct collection *x, const struct api_call *c)
 		struct backup_consumer *next = &x->consumers[x->asked];
 
 		if (steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 		steps_take(is_missing(next) ? ASK_STEPS : 1);
 		if (is_missing(next) && !next->arriving && (a = call_asset(c, next->name)) != NULL)
 			call_send(&x->awaited->call, asset_info_subject(a, subject), x->asked,
@@ -190,7 +189,7 @@ ask_missing(struct collection *x, const struct api_call *c)
 		next->arriving = false;
 	}
 	x->asked = 0;
-	return (true);
+	return (RESULT_OK);
 }
 
 static const char *
@@ -219,12 +218,12 @@ thaw(struct collection *x, struct js_stream *s)
 	x->check.frozen = false;
 }
 
-/* The stream is frozen between the slices, or steady deletions would keep this from ending.  false: call again. */
-static bool
+/* The stream is frozen between the slices, or steady deletions would keep this from ending. */
+static enum result
 drop_deleted(struct collection *x, struct js_stream *s)
 {
 	if (!x->check.running && x->check.stream_id == s->id && x->check.deletions == deletions_in(s))
-		return (true);
+		return (RESULT_OK);
 	if (!x->check.running) {
 		x->check.stream_id = s->id;
 		x->check.deletions = deletions_in(s);
@@ -240,10 +239,10 @@ drop_deleted(struct collection *x, struct js_stream *s)
 	if (!(x->check.running = x->check.at < x->count))
 		x->count = x->check.kept;
 	if (!x->check.running && x->check.stream_id == s->id && x->check.deletions == deletions_in(s))
-		return (true);
+		return (RESULT_OK);
 	x->check.frozen = x->check.stream_id == s->id;
 	s->frozen += x->check.frozen;
-	return (false);
+	return (RESULT_AGAIN);
 }
 
 static int
@@ -257,10 +256,10 @@ begin(struct api_call *c, const struct collection *x, struct arena *memory)
 }
 
 static int
-defer(struct api_call *c, struct collection *x, int64_t ns)
+defer(struct api_call *c, struct collection *x, enum result r)
 {
-	timer_set(&js_memory_lane(c->js)->timers, &x->awaited->timeout, c->js->now + ns);
-	c->rq->deferred = true;
+	js_resume(c->js, &x->awaited->timeout, r);
+	c->rq->result = r;
 	return (-1);
 }
 
@@ -270,24 +269,29 @@ proceed(struct api_call *c, void *collection)
 	struct collection *x = collection;
 	struct js_stream *s = api_stream(c);
 	bool late = c->js->now >= x->deadline;
+	enum result result;
 
 	thaw(x, c->rq->stream);
 	if (s == NULL)
 		return (-1);
 	if (!x->listed) {
 		list_consumers(x, &x->awaited->taken, c);
-		return (defer(c, x, 1));
+		return (defer(c, x, RESULT_AGAIN));
 	}
 	if (x->missing > 0 && late)
 		return (api_failf(&c->why, API_STREAM_SNAPSHOT, "consumer \"%s\" does not answer", first_missing(x)));
-	if (x->missing > 0)
-		return (defer(c, x, ask_missing(x, c) ? REPEAT_NS : 1));
+	if (x->missing > 0) {
+		result = ask_missing(x, c);
+		timer_set(&js_memory_lane(c->js)->timers, &x->awaited->timeout, c->js->now + REPEAT_NS);
+		c->rq->result = WAIT_PEER;
+		return (result == RESULT_OK ? -1 : defer(c, x, result));
+	}
 	if (s->standby)
 		return (api_refuse(c, API_CLUSTER_NOT_LEADER));
-	if (js_stream_is_busy(s) || s->waits > 0 || !lane_has_room(s->lane, 0) || message_last_waits(s))
-		return (!late ? defer(c, x, BUSY_RETRY_NS) : api_refuse(c, API_STREAM_TOO_MANY_REQUESTS));
-	if (!drop_deleted(x, s))
-		return (defer(c, x, 1));
+	if ((result = s->waits > 0 ? WAIT_PEER : message_last_waits(s) ? WAIT_READ : js_stream_ready(s, 0)) != RESULT_OK)
+		return (!late ? defer(c, x, result) : api_refuse(c, API_STREAM_TOO_MANY_REQUESTS));
+	if (drop_deleted(x, s) != RESULT_OK)
+		return (defer(c, x, RESULT_AGAIN));
 	c->rq->lane = s->lane;
 	return (begin(c, x, &x->awaited->taken));
 }
@@ -326,7 +330,7 @@ api_stream_snapshot(struct api_call *c)
 	struct arena memory = ARENA_INIT;
 	int result = 0;
 
-	if (c->rq->stream != NULL && (c->rq->deferred = message_last_waits(c->rq->stream)))
+	if (c->rq->stream != NULL && message_last_waits(c->rq->stream) && request_defer(c->rq, WAIT_READ))
 		return (0);
 	/* backup_begin refuses the others. */
 	if (c->rq->stream != NULL && request.kind == JSON_OBJECT && !api_is_empty(c->rq->msg.payload)) {

@@ -172,15 +172,14 @@ write_page(struct api_call *c, const struct list_page *page)
 static int
 write_infos(struct api_call *c, const struct list_page *page)
 {
-	bool ready = true;
+	enum result all = RESULT_OK, one;
 	void *item;
 
 	NAME_LIST_FOREACH(item, &page->items)
-		ready &= c->stream.n == 0 || consumer_prepare_info(item) == RESULT_OK;
-	if (ready)
+		if (c->stream.n > 0 && (one = consumer_prepare_info(item)) != RESULT_OK)
+			all = one;
+	if (!request_yield(c->rq, all))
 		STEPS_UNIT(write_page(c, page));
-	else
-		request_yield(c->rq, 0);
 	return (0);
 }
 
@@ -197,7 +196,7 @@ create_stream(struct api_call *c, struct stream_config **config)
 
 		if (lane->first->failure != NULL)
 			return (api_fail(&c->why, API_STREAM_CREATE, lane->first->failure, NULL));
-		if (request_waits_if(c->rq, store_creations_wait(lane->store)) || !request_claims(c->rq, lane) ||
+		if ((store_creations_wait(lane->store) && request_defer(c->rq, WAIT_ROOM)) || !request_claims(c->rq, lane) ||
 		    propose(&p, &c->why) != 0)
 			return (-1);
 		*config = NULL;
@@ -254,8 +253,7 @@ delete_stream(struct api_call *c)
 {
 	struct proposal p = { .kind = PROPOSE_STREAM_DELETE, .stream = c->rq->stream };
 
-	c->rq->deferred = consumers_shed(p.stream, true) != RESULT_OK;
-	if (c->rq->deferred || propose(&p, &c->why) != 0)
+	if (request_defer(c->rq, consumers_shed(p.stream, true)) || propose(&p, &c->why) != 0)
 		return (-1);
 	c->rq->stream = NULL;
 	return (api_succeed(c, NULL));
@@ -267,10 +265,10 @@ delete_stream(struct api_call *c)
 bool
 loaded_awaits_count(struct api_call *c, struct js_consumer *o)
 {
-	if (!js_stream_is_busy(o->stream) && consumer_count_for_reply(o) == RESULT_OK)
+	if (!request_yield(c->rq, js_stream_is_busy(o->stream) ? WAIT_STREAM : consumer_count_for_reply(o)))
 		return (false);
 	o->held_until = c->js->now + REPLY_HOLD_NS;
-	request_yield(c->rq, consumer_tag(o));
+	request_note_progress(c->rq, consumer_tag(o));
 	return (true);
 }
 
@@ -371,52 +369,51 @@ find_of_account(void *arg, struct stream *stored)
 	return (s->found == NULL);
 }
 
-/* 1: call again in a later turn. */
-static int
+static enum result
 delete_all(struct jetstream *js, struct str name, struct api_failure *why)
 {
 	struct js_account *a = name_list_find(&js->accounts, name);
 	struct proposal deletion = { .kind = PROPOSE_STREAM_DELETE };
 	struct err err;
+	enum result result;
 
 	if (a != NULL && a->loading != NULL)
-		return (1);
+		return (WAIT_STREAM);
 	while (a != NULL && (deletion.stream = name_list_last(&a->streams)) != NULL) {
-		if (steps_spent() || !lane_has_room(deletion.stream->lane, 0) ||
-		    consumers_shed(deletion.stream, true) != RESULT_OK)
-			return (1);
+		if ((result = lane_may_go_on(deletion.stream->lane)) != RESULT_OK ||
+		    (result = consumers_shed(deletion.stream, true)) != RESULT_OK)
+			return (result);
 		if (propose(&deletion, why) != 0)
-			return (-1);
+			return (RESULT_ERROR);
 	}
 	while (js->lanes[STORAGE_FILE] != NULL) {
 		struct search search = { .account = name };
 		struct lane *l;
 
 		LANE_FOREACH(l, js->lanes[STORAGE_FILE])
-			if (steps_spent() || !lane_has_room(l, 0))
-				return (1);
+			if ((result = lane_may_go_on(l)) != RESULT_OK)
+				return (result);
 		LANE_FOREACH(l, js->lanes[STORAGE_FILE])
 			STEPS_UNIT(stream_each(l->store, find_of_account, &search));
 		if (search.found == NULL)
 			break;
 		if (stream_delete(search.found, &err) != RESULT_OK)
-			return (api_fail(why, API_STREAM_DELETE, err.text, NULL));
+			return (result_of(api_fail(why, API_STREAM_DELETE, err.text, NULL)));
 	}
-	return (0);
+	return (RESULT_OK);
 }
 
 static int
 purge_account(struct api_call *c)
 {
 	struct lane *l;
-	int rc;
+	enum result result;
 
 	LANE_FOREACH(l, c->js->lanes[STORAGE_FILE])
 		if (!request_claims(c->rq, l))
 			return (-1);
-	rc = delete_all(c->js, c->stream, &c->why);
-	c->rq->deferred = rc > 0;
-	return (rc);
+	result = delete_all(c->js, c->stream, &c->why);
+	return (request_defer(c->rq, result) || result != RESULT_OK ? -1 : 0);
 }
 
 const struct directory loaded_directory = {

@@ -137,7 +137,7 @@ purge_account(struct api_call *c)
 			propose_removal_of(cl, asset_latest(w->item[0]));
 		if (steps_spent()) {
 			c->rq->waits_since = 0; /* each slice may wait for the meta log anew */
-			request_yield(c->rq, 0);
+			(void)request_yield(c->rq, RESULT_AGAIN);
 			return (-1);
 		}
 	}

@@ -63,7 +63,7 @@ meta_has_interest(struct api_call *c, void *asset)
 		watch_begin(c->account, &p->watch, must_copy(&p->memory, old->deliver_subject),
 		    must_copy(&p->memory, old->deliver_group));
 	}
-	if ((c->rq->deferred = p->watch.change == 0 && c->js->now - p->began_at < PROBE_NS))
+	if (p->watch.change == 0 && c->js->now - p->began_at < PROBE_NS && request_defer(c->rq, WAIT_PEER))
 		return (false);
 	bound = p->interest;
 	asset_end_probe(a);

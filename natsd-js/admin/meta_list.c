@@ -164,8 +164,8 @@ meta_await_list(struct api_call *c)
 		return (0);
 	if (rq->waits_since == 0)
 		rq->waits_since = c->js->now;
-	c->silent = rq->deferred = c->js->now - rq->waits_since < COMMIT_NS;
-	return (rq->deferred ? -1 : 0);
+	c->silent = c->js->now - rq->waits_since < COMMIT_NS && request_defer(rq, WAIT_PEER);
+	return (request_is_deferred(rq) ? -1 : 0);
 }
 
 int

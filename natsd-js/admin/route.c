@@ -59,7 +59,8 @@ cluster_take_unknown(struct request *rq)
 	if (rq->waits_since == 0 && cl->leading &&
 	    js_account_want(rq->js, requester_account(client_of(rq), &memory)))
 		rq->waits_since = rq->js->now;
-	rq->deferred = rq->waits_since != 0 && rq->js->now - rq->waits_since < ACCOUNT_NS;
+	if (rq->waits_since != 0 && rq->js->now - rq->waits_since < ACCOUNT_NS)
+		rq->result = WAIT_PEER;
 	arena_free(&memory);
 }
 
@@ -77,7 +78,8 @@ wait_a_moment(struct api_call *c)
 {
 	if (c->rq->waits_since == 0)
 		c->rq->waits_since = c->js->now;
-	c->rq->deferred = c->js->now - c->rq->waits_since < RECOVERY_NS;
+	if (c->js->now - c->rq->waits_since < RECOVERY_NS)
+		c->rq->result = WAIT_PEER;
 	return (stay_silent(c));
 }
 
@@ -163,7 +165,7 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 
 	if (r != NULL && (group_is_elected(&r->group) || (!r->logged && cl->current)) && r->failure == NULL) {
 		(void)wait_a_moment(c);
-		return (diagnoses && !c->rq->deferred ? diagnosis_stand_by(c, true) : -1);
+		return (diagnoses && !request_is_deferred(c->rq) ? diagnosis_stand_by(c, true) : -1);
 	}
 	if (r != NULL && replica_is_leaderless(r))
 		return (info && a->parent == NULL ? 0 : refuse_leaderless(c, &r->group));

@@ -9,8 +9,6 @@
 
 #define MESSAGE_STEPS 4u
 
-enum outcome { DONE, AGAIN, REFUSED, START_OVER };
-
 struct atomic_commit {
 	struct buf messages; /* as they were staged, and the last one */
 	uint32_t pieces;     /* of the batch, that are gathered */
@@ -25,19 +23,19 @@ struct atomic_commit {
 /* ---- deciding ---- */
 
 /* last: the message of the request itself, which counts unless it only ends the batch. */
-static enum outcome
+static enum result
 gather(const struct batch *b, struct atomic_commit *x, const struct publish *last)
 {
 	if (batch_gather(b, &x->pieces, &x->messages) != RESULT_OK)
-		return (AGAIN);
+		return (RESULT_AGAIN);
 	if (x->messages.len != b->staged_bytes) {
 		(void)api_fail(&x->why, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH, NULL, NULL);
-		return (REFUSED);
+		return (RESULT_ERROR);
 	}
 	if (x->count > b->progress.count)
 		atomic_encode(&x->messages, &last->proposed.m);
 	x->gathered = true;
-	return (DONE);
+	return (RESULT_OK);
 }
 
 static struct publish *
@@ -61,7 +59,7 @@ begin_next(const struct batch *b, struct atomic_commit *x, struct rd *in)
 }
 
 /* A message's search is kept in the request's lookup until it is decided. */
-static enum outcome
+static enum result
 decide_next(struct request *rq, const struct batch *b, struct atomic_commit *x)
 {
 	struct rd in = rd_of(x->messages.data + x->decided_bytes, x->messages.len - x->decided_bytes);
@@ -71,13 +69,13 @@ decide_next(struct request *rq, const struct batch *b, struct atomic_commit *x)
 	if (in.short_ ? publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH) != 0 : publish_decide(p) != 0) {
 		x->why = p->why;
 		publish_end(p);
-		return (p->late ? START_OVER : rq->deferred ? AGAIN : REFUSED);
+		return (is_unfinished(p->result) ? p->result : RESULT_ERROR);
 	}
 	p->rq = NULL;
 	request_drop_filter(rq);
 	x->decided++;
 	x->decided_bytes = x->messages.len - rd_left(&in);
-	return (x->decided < x->count && steps_spent() ? AGAIN : DONE);
+	return (x->decided < x->count && steps_spent() ? RESULT_AGAIN : RESULT_OK);
 }
 
 /* ---- storing ---- */
@@ -116,7 +114,8 @@ propose_all(struct js_stream *s, struct atomic_commit *x)
 	return (0);
 }
 
-static enum outcome
+/* RESULT_NONE: the decisions are outdated. */
+static enum result
 store(struct request *rq, const struct batch *b, struct atomic_commit *x)
 {
 	struct publish *last = &x->all[x->count - 1];
@@ -124,33 +123,33 @@ store(struct request *rq, const struct batch *b, struct atomic_commit *x)
 	bool stored;
 
 	if (x->all[0].proposed.m.seq != s->log->last_seq(s) + 1)
-		return (START_OVER);
-	if (!request_needs_room(rq, x->journal_bytes))
-		return (AGAIN);
+		return (RESULT_NONE);
+	if (!lane_has_room(rq->lane, x->journal_bytes))
+		return (WAIT_ROOM);
 	request_drop_lookup(rq);
 	last->proposed.reply = rq->msg.reply;
 	STEPS_UNIT(stored = reserve_all(s, x) == 0 && propose_all(s, x) == 0);
 	if (stored && !stream_is_replicated(s))
 		publish_ack(rq, &(struct pub_ack){ .seq = last->proposed.m.seq, .total = last->total, .batch = b->id,
 		    .count = x->count });
-	return (stored ? DONE : REFUSED);
+	return (stored ? RESULT_OK : RESULT_ERROR);
 }
 
 /* ---- the whole ---- */
 
 /* The checks count the batch's messages themselves, so its staged bytes are left out of the account meanwhile. */
-static enum outcome
+static enum result
 slice(struct request *rq, const struct batch *b, const struct publish *last)
 {
 	uint64_t *staged = &b->stream->account->staged_bytes[b->stream->lane->index];
 	struct atomic_commit *x = b->commit;
-	enum outcome outcome = x->gathered ? DONE : gather(b, x, last);
+	enum result result = x->gathered ? RESULT_OK : gather(b, x, last);
 
 	*staged -= b->staged_bytes;
-	while (outcome == DONE && x->decided < x->count)
-		outcome = decide_next(rq, b, x);
+	while (result == RESULT_OK && x->decided < x->count)
+		result = decide_next(rq, b, x);
 	*staged += b->staged_bytes;
-	return (outcome == DONE ? store(rq, b, x) : outcome);
+	return (result == RESULT_OK ? store(rq, b, x) : result);
 }
 
 /* A hold keeps the messages as they are, but not the leadership, a replica's configuration or the account. */
@@ -165,21 +164,17 @@ is_overtaken(const struct request *rq, const struct batch *b)
 void
 atomic_commit_continue(struct request *rq, struct batch *b, const struct publish *last)
 {
-	switch (is_overtaken(rq, b) ? START_OVER : slice(rq, b, last)) {
-	case AGAIN:
-		hold_stream(rq, 0);
-		break;
-	case START_OVER:
+	enum result result = is_overtaken(rq, b) ? RESULT_NONE : slice(rq, b, last);
+
+	if (result == RESULT_NONE || result == WAIT_READ) { /* it begins anew, and releases the stream meanwhile */
 		request_drop_lookup(rq);
-		rq->deferred = true;
-		break;
-	case REFUSED:
-		publish_nak(rq, &b->commit->why);
+		rq->result = result == RESULT_NONE ? RESULT_AGAIN : result;
+	} else if (is_unfinished(result)) {
+		hold_stream(rq, result, 0);
+	} else {
+		if (result != RESULT_OK)
+			publish_nak(rq, &b->commit->why);
 		batch_close(b);
-		break;
-	case DONE:
-		batch_close(b);
-		break;
 	}
 }
 

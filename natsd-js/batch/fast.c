@@ -200,7 +200,7 @@ store(const struct fast *f)
 	struct batch_progress *at = &f->b->progress;
 	int rc = publish_decide(f->p);
 
-	if ((f->rq->deferred = f->p->late))
+	if (request_defer(f->rq, f->p->result))
 		return;
 	if (f->operation == OP_START)
 		tell_flow(f);

@@ -258,7 +258,7 @@ void consumer_set_standby(struct js_consumer *, bool);
 /* consumer_propose_reset - to that sequence; 0: to its floor.  0; -1: why. */
 int consumer_propose_reset(struct js_consumer *, uint64_t seq, struct api_failure *);
 
-/* consumer_finish_reset - drops a slice of the deliveries from before a reset, for task.c.  true: the last. */
+/* consumer_finish_reset - drops a slice of the deliveries from before a reset, for task.c. */
 enum result consumer_finish_reset(struct js_consumer *);
 
 /* consumer_moved - its positions or bounds have changed without a delivery or an acknowledgement. */
@@ -322,7 +322,7 @@ void consumer_note_refiltered(struct js_consumer *);
 
 /* news_add - a copy of the change, which the consumers get later.
  * news_load - the removals that some had not got before a crash; all consumers are loaded.
- * news_prefetch - before that: reads what it needs.  true: the disk is late. */
+ * news_prefetch - before that: reads what it needs. */
 void news_add(struct js_stream *, const struct stream_change *);
 void news_load(struct js_stream *);
 enum result news_prefetch(struct js_stream *);
@@ -345,7 +345,7 @@ consumer_is_behind(const struct js_consumer *c)
 /* consumer_seek - it has delivered nothing, and goes on at that sequence; 0: by its deliver policy. */
 void consumer_seek(struct js_consumer *, uint64_t seq);
 void consumer_set_bounds(struct js_consumer *, const struct bounds *);
-enum result consumer_find_start(struct js_consumer *); /* one slice of that, for task.c; true: the last */
+enum result consumer_find_start(struct js_consumer *); /* one slice of that, for task.c */
 
 /* consumer_drop_filter - forgets what it knows of the messages ahead.  Also before the store's stream
  * is deleted. */
@@ -452,7 +452,7 @@ const char *consumer_group_refusal(struct js_consumer *, const struct pull_body 
 void consumer_push_begin(struct js_consumer *); /* also with another deliver subject */
 void consumer_sort_redeliveries(struct js_consumer *); /* if it has got a subscriber */
 
-/* consumer_requeue - queues a slice of its open deliveries, from *from on, for task.c.  true: the last. */
+/* consumer_requeue - queues a slice of its open deliveries, from *from on, for task.c. */
 enum result consumer_requeue(struct js_consumer *, uint64_t *from);
 
 bool consumer_push_ready(const struct js_consumer *);
@@ -483,11 +483,11 @@ enum result consumer_tend_deliveries(struct js_consumer *); /* queues those that
 void consumer_undelivered(struct js_consumer *, struct str to, const struct ack_subject *);
 
 /* consumer_is_last_attempt - max_deliver allows no further one.
- * consumer_exhaust - ends its deliveries by the consumer's policy.  false: not now. */
+ * consumer_exhaust - ends its deliveries by the consumer's policy. */
 bool consumer_is_last_attempt(const struct js_consumer *, const struct delivery *);
 enum result consumer_exhaust(struct js_consumer *, struct delivery *);
 
-/* consumer_end_delivery - announces it as exhausted; with `drop` it counts as acknowledged.  false: not now. */
+/* consumer_end_delivery - announces it as exhausted; with `drop` it counts as acknowledged. */
 enum result consumer_end_delivery(struct js_consumer *, struct delivery *, bool drop);
 struct str consumer_letter_headers(const struct js_consumer *, const struct store_message *, uint64_t deliveries,
     struct arena *);

@@ -393,11 +393,9 @@ consumer_take_ack(struct request *rq, void *consumer)
 		return;
 	}
 	consumer_at_work(c, WORK_REQUEST);
-	if (consumer_catch_up(c) != RESULT_OK || (c->config->ack_policy == ACK_ALL && settles(body) && a.seq < c->progress.next_seq &&
-	    consumer_ack_older(c, position_of(&a)) != RESULT_OK)) {
-		rq->deferred = true;
+	if (request_defer(rq, consumer_catch_up(c)) || (c->config->ack_policy == ACK_ALL && settles(body) &&
+	    a.seq < c->progress.next_seq && request_defer(rq, consumer_ack_older(c, position_of(&a)))))
 		return;
-	}
 	c->active_at = c->js->now;
 	if (c->config->inactive_threshold > 0)
 		consumer_due(c, later(c->active_at, c->config->inactive_threshold));

@@ -111,7 +111,7 @@ copy_to(struct js_stream *to, const struct store_message *m, struct err *err)
 	publish_begin(&p, to, FROM_SERVER, m);
 	if (letter_publish(&p) != 0) {
 		(void)err_set(err, "%s", p.why.text);
-		r = p.late ? WAIT_READ : RESULT_ERROR;
+		r = is_unfinished(p.result) ? p.result : RESULT_ERROR;
 	}
 	publish_end(&p);
 	return (r);

@@ -128,7 +128,7 @@ consumer_take_flow(struct request *rq, void *consumer)
 	if (n == 0 || subject.n < n || memcmp(subject.p + subject.n - n, p->flow, n) != 0)
 		return;
 	if (c->config->ack_policy == ACK_FLOW_CONTROL &&
-	    (rq->deferred = consumer_catch_up(c) != RESULT_OK || consumer_ack_older(c, acked) != RESULT_OK))
+	    (request_defer(rq, consumer_catch_up(c)) || request_defer(rq, consumer_ack_older(c, acked))))
 		return;
 	p->window = p->window * 2 < WINDOW_MAX ? p->window * 2 : WINDOW_MAX;
 	p->bytes = p->bytes > p->asked ? p->bytes - p->asked : 0;

@@ -119,17 +119,17 @@ is_stale(const struct request *rq)
 	    request_predates(rq, owner->consumer != NULL ? owner->consumer->leads_since : owner->stream->leads_since));
 }
 
-static bool
+static enum result
 drop_stale(struct request *rq)
 {
 	struct lane *memory = rq->js->lanes[STORAGE_MEMORY];
 
 	if (!lane_has_room(memory, 0))
-		return (false);
+		return (WAIT_ROOM);
 	request_count_stale(rq);
 	lane_finish(memory, &rq->place);
 	request_drop_lookup(rq);
-	return (true);
+	return (RESULT_OK);
 }
 
 void
@@ -138,7 +138,7 @@ request_refuse(struct request *rq, enum api_error error, const char *text)
 	struct api_failure why;
 
 	rq->lane = rq->js->lanes[STORAGE_MEMORY];
-	rq->deferred = false;
+	rq->result = RESULT_OK;
 	api_fail(&why, error, text, NULL);
 	if (rq->endpoint == NULL)
 		answer_without_endpoint(rq);
@@ -172,45 +172,55 @@ is_busy_for(const struct request *rq)
 	    !((rq->kind & (REQUEST_FREES | REQUEST_READS)) && tasks_admit_removal(rq->stream)));
 }
 
-bool
-request_may_start(struct request *rq)
+static enum result
+admit(struct request *rq)
 {
+	struct js_stream *s = rq->stream;
+
 	rq->lane = lane_for(rq);
 	rq->refusal = refusal_of(rq);
 	if (rq->poisoned || rq->refusal != NULL)
-		return (lane_has_room(rq->js->lanes[STORAGE_MEMORY], 0));
-	if (rq->stream != NULL && !hold_is_own(rq) && (is_busy_for(rq) || rq->stream->waits > 0 ||
-	    (rq->gate != NULL && !lane_admits_removal(rq->stream->lane))))
-		return (false);
-	if ((rq->kind & REQUEST_INGEST) && rq->stream != NULL &&
-	    (stream_should_pause(rq->stream->stored) || message_last_waits(rq->stream) || share_is_spent(rq)))
-		return (false);
-	if (rq->stream == NULL && rq->account != NULL && rq->account->loading)
-		return (false);
+		return (lane_room(js_memory_lane(rq->js), 0));
+	if (s != NULL && !hold_is_own(rq)) {
+		if (is_busy_for(rq))
+			return (WAIT_STREAM);
+		if (s->waits > 0)
+			return (WAIT_PEER);
+		if (rq->gate != NULL && !lane_admits_removal(s->lane))
+			return (WAIT_ROOM);
+	}
+	if (s != NULL && (rq->kind & REQUEST_INGEST)) {
+		if (message_last_waits(s))
+			return (WAIT_READ);
+		if (stream_should_pause(s->stored) || share_is_spent(rq))
+			return (WAIT_ROOM);
+	}
+	if (s == NULL && rq->account != NULL && rq->account->loading)
+		return (WAIT_STREAM);
 	if ((rq->kind & (REQUEST_FREES | REQUEST_READS)) && lane_is_exhausted(rq->lane))
-		return (!(rq->deferred = !lane_admits_removal(rq->lane)));
-	return (request_needs_room(rq, request_size(rq)));
+		return (lane_admits_removal(rq->lane) ? RESULT_OK : WAIT_ROOM);
+	return (lane_room(rq->lane, request_size(rq)));
 }
 
-static bool
+static enum result
 run(struct request *rq)
 {
 	const struct endpoint *e = rq->endpoint;
 
 	if (is_stale(rq))
 		return (drop_stale(rq));
-	if (e == NULL && request_waits_if(rq, awaits_endpoint(rq)))
-		return (false);
-	if ((rq->stream != NULL && !rq->poisoned && markers_catch_up(rq->stream) != RESULT_OK) ||
-	    !request_may_start(rq))
-		return (false);
+	if (e == NULL && awaits_endpoint(rq))
+		return (WAIT_PEER);
+	if ((rq->stream != NULL && !rq->poisoned && request_defer(rq, markers_catch_up(rq->stream))) ||
+	    request_defer(rq, admit(rq)))
+		return (rq->result);
 	if (rq->poisoned) {
 		request_refuse(rq, API_INSUFFICIENT_RESOURCES, NULL);
-		return (true);
+		return (RESULT_OK);
 	}
 	if (rq->refusal != NULL) {
 		request_refuse(rq, API_STREAM_STORE_FAILED, rq->refusal);
-		return (true);
+		return (RESULT_OK);
 	}
 	if (rq->stream != NULL && rq->lane == rq->stream->lane)
 		js_stream_touch(rq->stream);
@@ -218,8 +228,8 @@ run(struct request *rq)
 		answer_without_endpoint(rq);
 	else
 		e->owner.ops->take(rq, e->owner.arg);
-	if (rq->deferred)
-		return (false);
+	if (request_is_deferred(rq))
+		return (rq->result);
 	if (rq->kind & REQUEST_INGEST)
 		share_count(rq);
 	if (rq->kind & REQUEST_CLUSTER)
@@ -227,22 +237,22 @@ run(struct request *rq)
 	if (!rq->adopted)
 		lane_finish(rq->lane, &rq->place);
 	request_drop_lookup(rq);
-	return (true);
+	return (RESULT_OK);
 }
 
 bool
 request_run(struct request *rq)
 {
-	bool noted = rq->stream != NULL && !rq->poisoned && !rq->stream->lane->forked, done;
+	bool noted = rq->stream != NULL && !rq->poisoned && !rq->stream->lane->forked;
 	uint64_t phase = steps_begin_item();
 
 	if (noted)
 		js_stream_at_work(rq->stream, WORK_REQUEST);
-	done = run(rq);
+	rq->result = run(rq);
 	steps_end_item(phase);
 	if (noted)
 		blame_nobody();
-	return (done);
+	return (!request_is_deferred(rq));
 }
 
 bool

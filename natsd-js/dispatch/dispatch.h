@@ -20,9 +20,8 @@ void request_route(struct request *); /* by its subscription */
 bool request_try(struct request *);
 void request_run_or_park(struct request *);
 
-/* For parking.c.  request_may_start - its lane and stream are ready.  request_run - false: not now.
+/* For parking.c.  request_run - false: it is deferred.
  * request_refuse - finishes it with that error. */
-bool request_may_start(struct request *);
 bool request_run(struct request *);
 void request_refuse(struct request *, enum api_error, const char *text);
 
@@ -31,6 +30,9 @@ void request_refuse(struct request *, enum api_error, const char *text);
 bool request_is_next(const struct request *); /* no earlier one is parked in its queue */
 void request_park(struct request *);	      /* or refuses it, if that queue is full */
 void requests_resume(struct jetstream *);     /* parked ones, for one slice */
-int64_t requests_due(struct jetstream *);     /* when to try that again */
+
+/* requests_wake - passes events to the parked requests.  Every turn tries some of them, but only while js->queues_due
+ * is not 0 do they need a turn of their own. */
+void requests_wake(struct jetstream *, unsigned events);
 
 #endif

@@ -14,7 +14,6 @@
 
 #define BUFFERED_DEFAULT ((uint64_t)128 << 20) /* nats-server's max_buffered_size */
 #define RETRY_STEPS 4u
-#define HEADS_CHECKED 8u /* for whether the next turn may follow at once */
 
 /* ---- the queues ---- */
 
@@ -56,6 +55,10 @@ push(struct request_queue *q, struct parked *p, bool first)
 {
 	p->account = account_of(&p->rq);
 	p->kind = p->rq.kind;
+	if (p->rq.result >= WAIT_ROOM)
+		p->rq.js->awaited |= p->rq.result;
+	else if (first || q->count == 0)
+		js_signal(p->rq.js, RESULT_AGAIN);
 	request_queue_push(q, p, first);
 }
 
@@ -154,6 +157,8 @@ retry_first(struct request_queue *q)
 		hub_work(rq->js->hub, &rq->place, false);
 	}
 	if (done) {
+		if (rq->slow)
+			js_signal(rq->js, WAIT_STREAM); /* purges and publishes wait for slow reads */
 		free(p);
 		return (true);
 	}
@@ -172,24 +177,20 @@ requests_resume(struct jetstream *js)
 	for (uint64_t n = js->queue_count; n > 0 && !steps_spent() && (q = TAILQ_FIRST(&js->queues)) != NULL; n--) {
 		TAILQ_REMOVE(&js->queues, q, link);
 		TAILQ_INSERT_TAIL(&js->queues, q, link);
-		for (js->resuming = q; js->resuming != NULL && !steps_spent() && retry_first(q);)
-			;
+		js->queues_due -= js->queues_due > 0;
+		for (js->resuming = q; retry_first(q) && js->resuming != NULL;)
+			if (steps_spent()) {
+				js_signal(js, RESULT_AGAIN);
+				break;
+			}
 	}
 }
 
-int64_t
-requests_due(struct jetstream *js)
+void
+requests_wake(struct jetstream *js, unsigned events)
 {
-	struct request_queue *q = TAILQ_FIRST(&js->queues);
-
-	for (unsigned n = 0; q != NULL && n < HEADS_CHECKED; n++, q = TAILQ_NEXT(q, link)) {
-		struct request rq = STAILQ_FIRST(&q->list)->rq;
-
-		if (rq.waits_since != 0)
-			continue;
-		request_route(&rq);
-		if (request_may_start(&rq))
-			return (js->now);
-	}
-	return (js->queue_count > 0 ? js->now + NS_PER_MS : TIMER_NEVER);
+	if ((events & (js->awaited | RESULT_AGAIN)) != 0 || js->queues_due > js->queue_count)
+		js->queues_due = js->queue_count;
+	if (js->queue_count == 0)
+		js->awaited = 0;
 }

@@ -174,7 +174,7 @@ void group_confirm_read(struct group *);
 void group_publish(struct gate *, struct frame_pub *);
 bool group_is_next_own(struct group *, const struct log_item *);
 void group_confirm_own(struct group *);
-enum result group_release_output(struct group *); /* false: the outbox is full */
+enum result group_release_output(struct group *);
 void group_send_unsent(struct group *);
 void group_resume_sending(struct group *);
 void group_drop_proposals(struct group *);

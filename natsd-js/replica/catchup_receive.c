@@ -127,7 +127,7 @@ take(struct request *rq, void *replica)
 		request_reply(rq, STR_NONE, str_of(r->failure));
 		ask_again(r);
 	} else {
-		rq->deferred = true;
+		rq->result = result;
 	}
 }
 

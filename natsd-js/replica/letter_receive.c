@@ -15,7 +15,7 @@
 #define SWEEP_STEPS 8u
 
 struct outcome {
-	bool waits; /* the first letter does, for the disk */
+	enum result waits; /* the first letter does, for the disk */
 	struct wr stored, refused;
 	struct api_failure why; /* of the last refusal */
 	char stored_bytes[LIST_BYTES], refused_bytes[LIST_BYTES];
@@ -71,8 +71,10 @@ store_letter(struct replica *r, const struct letter_origin *o, uint64_t seq, con
 		if (!stream_is_replicated(r->stream))
 			receipts_add(r, p.proposed.receipt);
 		wr_u64(&done->stored, seq);
-	} else if (p.late || p.why.error == API_STREAM_TOO_MANY_REQUESTS || p.why.error == API_CLUSTER_NOT_LEADER) {
-		done->waits = p.late && wr_len(&done->stored) + wr_len(&done->refused) == 0;
+	} else if (is_unfinished(p.result) || p.why.error == API_STREAM_TOO_MANY_REQUESTS ||
+	    p.why.error == API_CLUSTER_NOT_LEADER) {
+		if (wr_len(&done->stored) + wr_len(&done->refused) == 0)
+			done->waits = p.result;
 		decided = false;
 	} else {
 		done->why = p.why;
@@ -125,7 +127,7 @@ answer(struct request *rq, struct replica *r, struct letter_origin *o, struct ro
 	done.refused = wr_of(done.refused_bytes, LIST_BYTES);
 	if (o->ticket != 0 && o->ticket == round->ticket) {
 		store_letters(r, o, round, &done);
-		if ((rq->deferred = done.waits))
+		if (request_defer(rq, done.waits))
 			return;
 		receipts = (struct str){ done.stored_bytes, wr_len(&done.stored) };
 	}
@@ -146,9 +148,12 @@ take(struct request *rq, void *replica)
 	if ((o = receipts_find(r, round.origin)) == NULL && r->receipts != NULL && r->receipts->origins.count >= ORIGINS_MAX)
 		return;
 	if (o != NULL && is_in_flight(r, o)) {
-		rq->deferred = r->awaits_log = true;
+		rq->result = WAIT_PEER;
+		r->awaits_log = true;
 		replica_update_parking(r);
-	} else if (!(rq->deferred = next_defers(r->stream, round))) {
+	} else if (next_defers(r->stream, round)) {
+		rq->result = WAIT_PEER;
+	} else {
 		answer(rq, r, receipts_get(r, round.origin, round.meta_index), &round);
 	}
 }

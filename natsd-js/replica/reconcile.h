@@ -31,8 +31,7 @@
 /* reconcile_require - the copy is about to get the sequences behind `after` in another way than by the log. */
 void reconcile_require(struct replica *, uint64_t after);
 
-/* reconcile_advance - of an unreconciled copy that fetches nothing.  false: it may not apply its log yet, and its group
- * is woken later. */
+/* reconcile_advance - of an unreconciled copy that fetches nothing.  It may apply its log after RESULT_OK. */
 enum result reconcile_advance(struct replica *);
 
 /* reconcile_omits - the leader has removed this message of the log.  Sequences must rise from call to call. */

@@ -78,7 +78,7 @@ send_gaps(struct request *rq)
 		return;
 	request_reply(rq, STR_NONE, buf_str(&l->text));
 	if (is_unfinished(r))
-		hold_stream(rq, 0);
+		hold_stream(rq, r, 0);
 }
 
 /* The replies show applied state, so they need not pass the gate, which a hold would keep closed. */

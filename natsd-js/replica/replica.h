@@ -232,7 +232,7 @@ void answers_send(struct replica *); /* if it leads; they are dropped once anoth
 
 extern const struct stream_log_ops replica_stream_log;
 
-/* stream_log_prepare_lead - reads what the first entries of a term need.  false: the disk is late. */
+/* stream_log_prepare_lead - reads what the first entries of a term need. */
 enum result stream_log_prepare_lead(struct replica *);
 void stream_log_lead(struct replica *);
 void stream_log_forget_applied(struct replica *);
@@ -266,7 +266,7 @@ struct str note_of_summary(const struct stream_summary *);
 extern const struct group_ops stream_group_ops;
 void stream_log_free(struct replica *);
 
-/* stream_store_copy - a message or a gap that the leader has decided.  false: not now. */
+/* stream_store_copy - a message or a gap that the leader has decided. */
 enum result stream_store_copy(struct replica *, const struct op_message *, uint64_t seq, bool from_log);
 
 /* ---- consumer_log.c ---- */
@@ -274,9 +274,9 @@ enum result stream_store_copy(struct replica *, const struct op_message *, uint6
 extern const struct consumer_log_ops replica_consumer_log;
 extern const struct group_ops consumer_group_ops;
 
-enum result consumer_log_prepare_lead(struct replica *); /* a slice of that; false: its timer is set for the next */
+enum result consumer_log_prepare_lead(struct replica *); /* a slice of that */
 void consumer_log_lead(struct replica *);
-enum result consumer_log_leave(struct replica *); /* false: the open commit does not have all of its state yet */
+enum result consumer_log_leave(struct replica *); /* until the open commit has all of its state */
 void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
 void consumer_take_positions(struct js_consumer *, const struct ledger *); /* without the deliveries */
 

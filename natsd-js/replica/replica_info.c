@@ -190,10 +190,8 @@ take_info_request(struct request *rq, void *replica)
 		saving_begin(r, rq->msg.reply, pick_bool(question, "pieces"));
 		return;
 	}
-	if (r->consumer != NULL && consumer_prepare_info(r->consumer) != RESULT_OK) {
-		request_yield(rq, 0);
+	if (r->consumer != NULL && request_yield(rq, consumer_prepare_info(r->consumer)))
 		return;
-	}
 	call_body_begin(r->cluster->js, &j);
 	if (r->consumer != NULL) {
 		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);

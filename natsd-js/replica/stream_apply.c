@@ -281,8 +281,8 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	}
 	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);
-	if (done.p.late)
-		return (WAIT_READ);
+	if (is_unfinished(done.p.result))
+		return (done.p.result);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
 	if (op == OP_PURGE && done.result == 0 && r->group.leading)
 		note_end_of_purge(r, &done.p);

@@ -19,7 +19,7 @@ answer_requester(struct js_account *account, struct lane *lane, const struct req
 		    .payload = asked->body, .tail.client = asked->client } };
 
 	rq.js->api->reply_later(&rq, write, arg);
-	return (!rq.deferred);
+	return (!request_is_deferred(&rq));
 }
 
 int

@@ -95,6 +95,7 @@ move_all(struct jetstream *js, struct request_queue *to, struct request_queue *f
 	to->bytes += from->bytes;
 	from->count = from->bytes = 0;
 	unlist(js, from);
+	js_signal(js, RESULT_AGAIN);
 }
 
 void

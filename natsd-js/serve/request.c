@@ -98,15 +98,7 @@ request_copy(struct request *to, const struct request *rq, char *text)
 bool
 request_needs_room(struct request *rq, size_t bytes)
 {
-	rq->deferred = !lane_has_room(rq->lane, bytes);
-	return (!rq->deferred);
-}
-
-bool
-request_waits_if(struct request *rq, bool must_wait)
-{
-	rq->waits_since = must_wait ? rq->js->now : 0;
-	return (rq->deferred = must_wait);
+	return (!request_defer(rq, lane_room(rq->lane, bytes)));
 }
 
 bool
@@ -114,8 +106,8 @@ request_claims(struct request *rq, struct lane *lane)
 {
 	rq->lane = lane;
 	/* Or a crash could leave two streams with the same name or subjects. */
-	return (!request_waits_if(rq, lane->index == STORAGE_MEMORY && js_account_is_unsettled(rq->account)) &&
-	    request_needs_room(rq, 2 * request_size(rq)));
+	return (!request_defer(rq, lane->index == STORAGE_MEMORY && js_account_is_unsettled(rq->account) ? WAIT_ROOM :
+	    lane_room(lane, 2 * request_size(rq))));
 }
 
 /* ---- slow reads ---- */
@@ -158,23 +150,21 @@ request_drop_lookup(struct request *rq)
 }
 
 void
-request_continue(struct request *rq, uint64_t progress)
+request_note_progress(struct request *rq, uint64_t progress)
 {
 	if (progress > rq->progress && progress == verdict_number(progress))
 		lane_progress(rq->lane, &rq->place, rq->progress = progress);
-	rq->deferred = true;
+}
+
+bool
+request_yield(struct request *rq, enum result r)
+{
+	rq->slow |= is_unfinished(r);
+	return (request_defer(rq, r));
 }
 
 void
-request_yield(struct request *rq, uint64_t progress)
+request_yield_search(struct request *rq, enum result r)
 {
-	request_continue(rq, progress);
-	rq->slow = true;
-}
-
-void
-request_yield_search(struct request *rq)
-{
-	request_yield(rq, 0);
-	rq->searches = true;
+	rq->searches |= request_yield(rq, r);
 }

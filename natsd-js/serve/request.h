@@ -46,12 +46,12 @@ struct request {
 	struct jetstream *js;
 	struct hub_place place;
 	struct frame_msg msg; /* borrowed */
-	int64_t waits_since;  /* for something that takes long or never comes; 0: it does not */
+	int64_t waits_since;  /* for a leader or an account, which may never come; 0: it does not */
 	uint64_t awaited;     /* the proposal that a list or a get waits for; 0: none yet */
 	bool poisoned;	      /* it has ended natsd-js before */
 	bool slow;	      /* it has yielded */
 	bool searches;	      /* it has yielded, and is a get of messages */
-	uint64_t progress;    /* see request_yield */
+	uint64_t progress;    /* see request_note_progress */
 	struct lookup *lookup; /* of a slow read */
 
 	/* Set anew for each attempt. */
@@ -61,10 +61,10 @@ struct request {
 	unsigned kind;
 	const void *route; /* from its endpoint's route() to its take() */
 	struct lane *lane;
-	const char *refusal; /* from request_may_start: why the lane does not take it; NULL */
+	const char *refusal; /* why the lane does not take it; NULL */
 	struct gate *gate;   /* of its replies; may be NULL */
 	bool crowds; /* a publish of a busy account beside a quiet one (dispatch/share.h) */
-	bool deferred;
+	enum result result; /* RESULT_OK, or unfinished: the request is *deferred* */
 	bool adopted; /* its take() has left the reply and lane_finish() to somebody else */
 };
 
@@ -83,7 +83,7 @@ struct hold { /* of a stream; see stream/hold.h */
 	bool active;
 	int64_t series_at; /* when the first one since the last pause began */
 	int64_t last_slice_at;
-	uint64_t last_turn;
+	unsigned last_turn;
 };
 
 /* What a slow read has worked out so far. */
@@ -110,6 +110,20 @@ void request_reply(const struct request *, struct str headers, struct str payloa
 void request_status(const struct request *, const char *status);
 void request_no_responders(const struct request *);
 
+static inline bool
+request_is_deferred(const struct request *rq)
+{
+	return (rq->result != RESULT_OK);
+}
+
+/* request_defer - true: the result is unfinished.  take() then returns, and is called again as the result says. */
+static inline bool
+request_defer(struct request *rq, enum result r)
+{
+	rq->result = is_unfinished(r) ? r : RESULT_OK;
+	return (request_is_deferred(rq));
+}
+
 /*
  * For a take() that has changed nothing yet.  After false it returns, and is called again later.
  * request_needs_room - it will store that many bytes, more than it brings.
@@ -118,20 +132,15 @@ void request_no_responders(const struct request *);
 bool request_needs_room(struct request *, size_t bytes);
 bool request_claims(struct request *, struct lane *);
 
-/* request_waits_if - likewise, after true: it waits for the disk, and natsd-js may sleep meanwhile. */
-bool request_waits_if(struct request *, bool);
-
 /*
- * For a take() that needs several slices, and may be overtaken by later requests.
- * Its state is a struct lookup (stream/message_get.h).
- * request_yield - it goes on in a later turn.  If it has sent a part of its reply, `progress` (not 0,
- *	56 bits) tells how far; that is never lost.
+ * For a take() that needs several slices.  Its state is a struct lookup (stream/message_get.h).
+ * request_yield - as request_defer, and later requests may overtake it from then on.
  * request_yield_search - the same for a get, which its connection's later publishes wait for.
- * request_continue - the same, but it keeps its place ahead of later requests.
+ * request_note_progress - it has sent a part of its reply.  `progress` (56 bits) tells how far, and outlives a crash.
  */
-void request_yield(struct request *, uint64_t progress);
-void request_yield_search(struct request *);
-void request_continue(struct request *, uint64_t progress);
+bool request_yield(struct request *, enum result);
+void request_yield_search(struct request *, enum result);
+void request_note_progress(struct request *, uint64_t progress);
 struct lookup *request_keep_lookup(struct request *); /* made if need be, without a filter */
 void request_drop_filter(struct request *);	      /* of its lookup, before another search */
 void request_drop_lookup(struct request *);

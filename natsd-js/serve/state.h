@@ -68,6 +68,8 @@ struct jetstream {
 
 	TAILQ_HEAD(, request_queue) queues; /* those that are not empty, in turn */
 	uint64_t queue_count;
+	uint64_t queues_due; /* so many have not been tried since an event that they may wait for */
+	unsigned awaited;    /* the events that parked requests have waited for */
 	struct request_queue *resuming; /* NULL once it is empty or gone */
 	struct request_queue homeless;	/* requests whose subscription has ended */
 	uint64_t parked, parked_api[2]; /* all of them; API requests, [1] those for information */

@@ -128,9 +128,10 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
 	p.rq = rq;
-	if ((rq->deferred = src->stream->log->defers(&p))) {
+	if (src->stream->log->defers(&p)) {
+		rq->result = WAIT_PEER;
 		rc = -1;
-	} else if ((rc = publish_now(&p)) != 0 && !rq->deferred) {
+	} else if ((rc = publish_now(&p)) != 0 && !request_is_deferred(rq)) {
 		note_refusal(src, of->seq, p.why.text);
 	}
 	publish_end(&p);
@@ -152,7 +153,7 @@ take_message(struct source *src, struct request *rq)
 	} else if (of.number == src->number + 1 && store_copy(src, rq, &of) == 0) {
 		src->number++;
 		src->seq = of.seq;
-	} else if (!rq->deferred) {
+	} else if (!request_is_deferred(rq)) {
 		src->failures = 2; /* a full stream is not asked for in a tight loop */
 		source_restart(src);
 		return;

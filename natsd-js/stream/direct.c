@@ -169,9 +169,9 @@ read_batch(struct reading *r)
 	if (result == RESULT_OK)
 		result = send_batch(r, &err);
 	if (is_unfinished(result) && r->l->stage != STAGE_SENDING && r->rq->progress == 0)
-		request_yield_search(r->rq);
+		request_yield_search(r->rq, result);
 	else if (is_unfinished(result))
-		hold_stream(r->rq, was_sent(r, r->l->seq) ? 0 : progress_of_batch(r->l));
+		hold_stream(r->rq, result, was_sent(r, r->l->seq) ? 0 : progress_of_batch(r->l));
 	else if (differs_from_sent(r))
 		status(r, CHANGED);
 	else if (result == RESULT_OK)
@@ -227,7 +227,7 @@ send_lasts(struct reading *r)
 		    STORE_TRY(stream_load(r->s->stored, seq, &m, &err));
 
 		if (is_unfinished(result)) {
-			hold_stream(r->rq, progress_of_lasts(l));
+			hold_stream(r->rq, result, progress_of_lasts(l));
 			return;
 		}
 		l->left = l->count - ++l->at;
@@ -238,7 +238,7 @@ send_lasts(struct reading *r)
 		if (result == RESULT_OK && (say(r, &m, l->at > r->rq->progress >> 32) != 0 || l->sent == r->get.batch))
 			break;
 		if (l->at < l->count && steps_spent()) {
-			hold_stream(r->rq, progress_of_lasts(l));
+			hold_stream(r->rq, RESULT_AGAIN, progress_of_lasts(l));
 			return;
 		}
 	}
@@ -271,9 +271,9 @@ list_lasts(struct reading *r)
 	l->seqs = found.seqs;
 	l->count = found.count;
 	if (is_unfinished(result) && (has_future_bound(r) || hold_is_own(r->rq) || r->rq->progress != 0))
-		hold_stream(r->rq, 0);
+		hold_stream(r->rq, result, 0);
 	else if (is_unfinished(result))
-		request_yield_search(r->rq);
+		request_yield_search(r->rq, result);
 	else if (result != RESULT_OK && result != RESULT_NONE)
 		status(r, "500 it cannot be read");
 	else if (l->count > SUBJECTS_MAX)

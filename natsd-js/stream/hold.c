@@ -5,14 +5,13 @@
 #include "natsd-js/stream/hold.h"
 
 #define SERIES_NS (40 * NS_PER_MS)	     /* of holds in a row, after which there is a ... */
-#define PAUSE_NS (BUSY_RETRY_NS + NS_PER_MS) /* ... in which each waiting timer tries again */
+#define PAUSE_TURNS 6u		     /* ... pause for the stream's other work */
 #define READS_CHECKED 64u /* a publish waits behind more slow reads than these, if any of them is a get */
 
 static bool
 has_paused(const struct js_stream *s)
 {
-	return (!s->hold.active && s->js->now - s->hold.last_slice_at > PAUSE_NS &&
-	    s->js->turns > s->hold.last_turn + 1);
+	return (!s->hold.active && s->js->turns - s->hold.last_turn > PAUSE_TURNS);
 }
 
 /* A slow read is among the work that the pause is for. */
@@ -37,13 +36,13 @@ hold_may_begin(struct request *rq)
 	struct js_stream *s = rq->stream;
 
 	if (!hold_is_own(rq))
-		return (!request_waits_if(rq, hub_restarting(s->js->hub) || awaits_pause(rq)));
+		return (!request_defer(rq, hub_restarting(s->js->hub) ? WAIT_PEER : awaits_pause(rq) ? RESULT_AGAIN : RESULT_OK));
 	note_slice(s);
 	return (true);
 }
 
 void
-hold_stream(struct request *rq, uint64_t progress)
+hold_stream(struct request *rq, enum result unfinished, uint64_t progress)
 {
 	struct js_stream *s = rq->stream;
 
@@ -52,7 +51,8 @@ hold_stream(struct request *rq, uint64_t progress)
 	note_slice(s);
 	s->hold.active = true;
 	request_keep_lookup(rq)->hold = &s->hold;
-	request_continue(rq, progress);
+	request_note_progress(rq, progress);
+	rq->result = unfinished;
 }
 
 bool
@@ -74,9 +74,9 @@ removal_awaits_readers(struct request *rq)
 {
 	const struct js_stream *s = rq->stream;
 
-	if (request_waits_if(rq, s->requests.slow.count > 0 && !lane_is_exhausted(s->lane)))
-		return (true);
-	return (rq->deferred = consumers_are_delivering(s));
+	if (s->requests.slow.count > 0 && !lane_is_exhausted(s->lane))
+		return (request_defer(rq, WAIT_STREAM));
+	return (consumers_are_delivering(s) && request_defer(rq, RESULT_AGAIN));
 }
 
 static bool
@@ -100,5 +100,5 @@ follows_search(const struct request *rq, bool rolls_up)
 bool
 publish_awaits_readers(struct request *rq, bool rolls_up)
 {
-	return (request_waits_if(rq, rq->stream->requests.slow.count > 0 && follows_search(rq, rolls_up)));
+	return (rq->stream->requests.slow.count > 0 && follows_search(rq, rolls_up) && request_defer(rq, WAIT_STREAM));
 }

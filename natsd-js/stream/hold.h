@@ -14,8 +14,8 @@
  * other work waiting for long enough, or natsd-js is about to restart. */
 bool hold_may_begin(struct request *);
 
-/* hold_stream - after a slice: the request goes on in a later turn.  `progress` is as for request_yield. */
-void hold_stream(struct request *, uint64_t progress);
+/* hold_stream - after a slice: the request is deferred.  `progress` is as for request_note_progress. */
+void hold_stream(struct request *, enum result unfinished, uint64_t progress);
 
 static inline bool
 hold_is_own(const struct request *rq)

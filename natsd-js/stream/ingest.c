@@ -75,7 +75,7 @@ take_single(struct request *rq, struct publish *p)
 	p->proposed.reply = rq->msg.reply;
 	p->rq = rq;
 	if (publish_now(p) != 0) {
-		if (rq->deferred)
+		if (request_is_deferred(rq))
 			return;
 		/* The message may also have reached a newer leader, which stores it. */
 		if (p->why.error == API_STREAM_WRONG_LAST_SEQUENCE || p->why.error == API_STREAM_WRONG_LAST_MSG_ID)
@@ -109,11 +109,11 @@ take(struct request *rq, void *arg)
 	(void)arg;
 	m.journalled = rq->crowds && m.payload.n <= STORE_SLACK_BYTES; /* its block would cost the commit a second sync */
 	publish_begin(&p, rq->stream, FROM_CLIENT, &m);
-	if (!hold_is_own(rq) && (publish_awaits_readers(rq, p.h->rollup.n > 0) || rq->stream->log->defers(&p)))
-		rq->deferred = true;
-	else if (batch_is_fast(rq, &p) || p.h->batch_id.n > 0)
+	if (!hold_is_own(rq) && !publish_awaits_readers(rq, p.h->rollup.n > 0) && rq->stream->log->defers(&p))
+		rq->result = WAIT_PEER;
+	if (!request_is_deferred(rq) && (batch_is_fast(rq, &p) || p.h->batch_id.n > 0))
 		take_batched(rq, &p, &m);
-	else
+	else if (!request_is_deferred(rq))
 		take_single(rq, &p);
 	publish_end(&p);
 }

@@ -140,9 +140,7 @@ js_stream_is_blocked(const struct js_stream *s)
 }
 
 /* js_stream_holds_consumers - by a long task, a repair, a recount, or loading, unloading or saving them.
- * js_stream_is_busy - with that or a hold, or its consumers are far behind: requests are parked, and timers try
- *	again later. */
-#define BUSY_RETRY_NS (5 * NS_PER_MS)
+ * js_stream_is_busy - with that or a hold, or its consumers are far behind: other work returns WAIT_STREAM. */
 static inline bool
 js_stream_holds_consumers(const struct js_stream *s)
 {

@@ -10,7 +10,7 @@ void markers_expiry_due(struct js_stream *);
 /* markers_expire_at - what was due at that time, as a replicated log orders. */
 enum result markers_expire_at(struct js_stream *, int64_t time);
 
-/* markers_catch_up - before a request, which must not see expired messages.  false: not done yet. */
+/* markers_catch_up - before a request, which must not see expired messages. */
 enum result markers_catch_up(struct js_stream *);
 
 #endif

@@ -169,7 +169,7 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 	enum result r = STORE_TRY(find(rq, g, m, err));
 
 	if (is_unfinished(r))
-		request_yield_search(rq);
+		request_yield_search(rq, r);
 	if ((r == RESULT_OK || r == RESULT_NONE) && vouch_for_search(rq->stream, g, r == RESULT_OK ? m->seq : 0, err) != RESULT_OK)
 		return (RESULT_ERROR);
 	return (r == RESULT_OK ? message_vouch(rq->stream, m, err) : r);

@@ -80,7 +80,7 @@ enum ack_kind {
 struct proposal {
 	enum proposal_kind kind;
 	bool committed;			 /* by a replicated log */
-	bool late;			 /* out: a removal has failed because a read timed out; repeat it */
+	enum result result;		 /* out; unfinished: a removal has failed, and is to be repeated */
 	const struct frame_msg *request; /* REMOVE, PURGE: such a log answers it; may be NULL */
 	int64_t time;		      /* ns since the epoch */
 	struct js_stream *stream;     /* set by STREAM_CREATE, freed by STREAM_DELETE */

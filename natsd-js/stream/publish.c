@@ -60,8 +60,8 @@ last_seq_of(struct publish *p, struct str subject, uint64_t *seq)
 
 	if (p->rq != NULL && subject_has_wildcard(subject)) {
 		r = message_last(stored, request_lookup(p->rq, &subject, 1)->filter, subject, &last, &err);
-		if ((p->rq->deferred = is_unfinished(r)))
-			return (-1);
+		if (is_unfinished(r))
+			p->result = r;
 	} else {
 		if (subject_has_wildcard(subject))
 			f = must_have(stream_filter_new(stored, &subject, 1));
@@ -217,7 +217,7 @@ check_duplicate(struct publish *p)
 	if (p->rq == NULL)
 		STEPS_UNIT(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err));
 	else if (is_unfinished(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err)))
-		p->rq->deferred = true;
+		p->result = r;
 	if (r != RESULT_OK)
 		p->duplicate = 0;
 	if (r == RESULT_ERROR)
@@ -433,10 +433,10 @@ publish_decide(struct publish *p)
 
 	bounded_reads_begin();
 	rc = decide(p);
-	if (!(p->late = bounded_reads_end()))
+	if ((p->result = store_tried(p->result)) == RESULT_OK)
 		return (rc);
 	if (p->rq != NULL)
-		p->rq->deferred = true;
+		p->rq->result = p->result;
 	return (store_refuses(p, "the disk does not answer"));
 }
 
@@ -485,7 +485,7 @@ publish_reads_wait(struct request *rq, const struct store_message *m)
 	p.rq = rq;
 	(void)publish_decide(&p);
 	publish_end(&p);
-	return (rq->deferred);
+	return (request_is_deferred(rq));
 }
 
 /* The struct is large, and most messages have no headers: only what is read is set. */
@@ -500,7 +500,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->origin = origin;
 	p->before = NULL;
 	p->rq = NULL;
-	p->late = false;
+	p->result = RESULT_OK;
 	p->memory = ARENA_INIT;
 	p->h = &none;
 	p->proposed = (struct proposed_message){ .m = *m };
@@ -534,9 +534,9 @@ publish_own(struct js_stream *s, struct str subject, struct str headers, struct 
 	int rc;
 
 	publish_begin(&p, s, FROM_SERVER, &m);
-	if ((rc = publish_now(&p)) != 0 && !p.late)
+	if ((rc = publish_now(&p)) != 0 && !is_unfinished(p.result))
 		log_warn("stream " STREAM_FMT " refuses a message of the server: %s", STREAM_ARG(s),
 		    p.why.text);
 	publish_end(&p);
-	return (rc == 0 ? RESULT_OK : p.late ? WAIT_READ : RESULT_ERROR);
+	return (rc == 0 ? RESULT_OK : is_unfinished(p.result) ? p.result : RESULT_ERROR);
 }

@@ -39,7 +39,7 @@ struct publish {
 	uint64_t duplicate;  /* sequence of the message that has its id; 0: none */
 	struct str total;    /* of a counter */
 	uint64_t on_subject; /* in an atomic batch: messages of its subject, with it */
-	bool late;	     /* nothing is decided, since a read has timed out: begin again later */
+	enum result result; /* unfinished: nothing is decided, and the publish begins again later */
 	struct api_failure why;
 	struct js_headers parsed;
 };
@@ -54,7 +54,7 @@ void publish_end(struct publish *);
  * publish_decide - fills in `proposed`, or `duplicate`.
  * publish_propose - stores what was decided.
  * publish_now - both.
- * 0; -1: p->why, or p->rq is deferred, or p->late, which also defers it.
+ * 0; -1: p->why, or p->result is unfinished, which also defers p->rq.
  */
 int publish_decide(struct publish *);
 int publish_propose(struct publish *);

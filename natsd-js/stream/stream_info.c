@@ -25,8 +25,8 @@ write_subject(void *arg, struct str subject, uint64_t messages)
 	l->count++;
 }
 
-/* One slice.  A list that no reply can hold is not continued.  true: it is finished. */
-static bool
+/* One slice.  A list that no reply can hold is not continued. */
+static enum result
 list_deleted(struct stream *stored, struct lookup *l, size_t most)
 {
 	uint64_t first, last;
@@ -38,7 +38,7 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 		enum result r = STORE_TRY(stream_next_run(stored, l->seq, &first, &last, &err));
 
 		if (is_unfinished(r))
-			return (false);
+			return (r);
 		if (r != RESULT_OK)
 			first = (last = stream_last_seq(stored)) + 1;
 		for (; l->seq < first && l->text.len <= most; l->seq++) {
@@ -49,19 +49,18 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 			l->text.len += 1 + num_put_u64(at + 1, l->seq);
 			if (steps_spent()) {
 				l->seq++;
-				return (false);
+				return (RESULT_AGAIN);
 			}
 		}
 		l->seq = last + 1;
 		steps_take(1);
 		if (steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
-/* One slice.  true: the page is finished. */
-static bool
+static enum result
 list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, uint64_t offset)
 {
 	enum result r;
@@ -76,12 +75,12 @@ list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, 
 		    stream_subjects_page(l->filter, offset, most, write_subject, l, &page->total, &err) :
 		    stream_subjects_behind(l->filter, buf_str(&l->key), most, write_subject, l, &page->total, &err));
 		if (r == RESULT_OK && (l->count < end || end == SUBJECTS_PAGE))
-			return (true);
+			return (RESULT_OK);
 	} while (r == RESULT_OK && !steps_spent());
 	if (r == RESULT_OK || is_unfinished(r))
-		return (false);
+		return (r == RESULT_OK ? RESULT_AGAIN : r);
 	log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
-	return (true);
+	return (RESULT_OK);
 }
 
 bool
@@ -93,16 +92,15 @@ subject_page_read(struct subject_page *page, struct request *rq, struct str filt
 	if (filter.n == 0 && !deleted)
 		return (true);
 	l = request_lookup(rq, &filter, filter.n > 0);
-	if (l->stage == STAGE_DELETED && (!deleted || list_deleted(rq->stream->stored, l, rq->js->reply.max))) {
+	if (l->stage == STAGE_DELETED) {
+		if (deleted && request_yield(rq, list_deleted(rq->stream->stored, l, rq->js->reply.max)))
+			return (false);
 		l->stage = STAGE_SUBJECTS;
 		json_begin(&l->json, &l->page, 0);
 		json_object_begin(&l->json);
 	}
-	if (l->stage == STAGE_DELETED ||
-	    (filter.n > 0 && !list_subjects(page, rq->stream, l, offset < 0 ? 0 : (uint64_t)offset))) {
-		request_yield(rq, 0);
+	if (filter.n > 0 && request_yield(rq, list_subjects(page, rq->stream, l, offset < 0 ? 0 : (uint64_t)offset)))
 		return (false);
-	}
 	json_object_end(&l->json);
 	must(json_end(&l->json));
 	page->counts = buf_str(&l->page);

@@ -671,10 +671,11 @@ removal_record(struct proposal *p, struct api_failure *why)
 	bounded_reads_begin();
 	r = p->removal.erase ? stream_erase(stored, p->removal.seq, &p->removal.cut, &err) :
 	    stream_remove(stored, p->removal.seq, &err);
-	p->late = bounded_reads_end() && r != RESULT_OK;
+	p->result = bounded_reads_end() && r != RESULT_OK ? WAIT_READ : RESULT_OK;
 	if (r == RESULT_NONE)
 		return (api_failf(why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, p->removal.seq));
-	p->late |= p->committed && r != RESULT_OK && removal_may_succeed_later(p->stream, &err);
+	if (p->committed && r != RESULT_OK && removal_may_succeed_later(p->stream, &err))
+		p->result = WAIT_READ;
 	return (r == RESULT_OK ? 0 : api_fail(why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));
 }
 
