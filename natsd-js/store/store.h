@@ -233,7 +233,7 @@ size_t store_commit_max(const struct store *);
 
 /* store_events - the events of result.h that have happened since `seen`, which it updates.  The caller sees to commits. */
 struct store_seen {
-	uint64_t cuts, large_bytes;
+	uint64_t cuts, wipes, large_bytes;
 	unsigned phase, segments, recounts;
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
