@@ -104,7 +104,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/must.h \
 	natsd-js/core/notes.c natsd-js/core/notes.h \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
-	natsd-js/core/timer.c natsd-js/core/timer.h \
+	natsd-js/core/timer.c natsd-js/core/timer.h natsd-js/core/walk.h \
 	natsd-js/dispatch/dispatch.c natsd-js/dispatch/dispatch.h \
 	natsd-js/dispatch/parallel.c natsd-js/dispatch/parallel.h \
 	natsd-js/dispatch/parking.c \

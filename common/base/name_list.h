@@ -54,6 +54,7 @@ typedef const struct name_list *name_walk_children(void *item, unsigned depth);
 
 /* name_walk_next - false: the end.  With NULL for the children it walks the top list alone.
  * name_walk_skip - the last item's children are not visited.
+ * name_walk_repeat - the last item comes again, if it still exists.
  * name_walk_keep_to - whether the last item has this name.  If not, the walk passes over it and over all its
  *	siblings with other names. */
 bool name_walk_next(struct name_walk *, const struct name_list *top, name_walk_children *);
@@ -63,6 +64,12 @@ static inline void
 name_walk_skip(struct name_walk *w)
 {
 	w->over = true;
+}
+
+static inline void
+name_walk_repeat(struct name_walk *w)
+{
+	w->stands = NAME_WALK_BEFORE;
 }
 
 #endif

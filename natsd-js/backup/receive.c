@@ -36,7 +36,7 @@ struct receiver {
 	struct str end_reply; /* empty until the end has come */
 	struct str resume;    /* the client's token; empty: none */
 	int64_t gives_up_at;  /* 0: it does not wait for the client */
-	struct consumer_round spread; /* over the consumers that the reply waits for */
+	struct name_walk spread; /* over the consumers that the reply waits for */
 	int64_t spread_until;	      /* for the current one; 0: the wait has not begun */
 };
 
@@ -254,14 +254,16 @@ await_replicas(struct receiver *x, const struct js_stream *s)
 	const struct js_consumer *c;
 	struct err err;
 
-	while ((c = consumer_round_at(s, &x->spread)) != NULL && !x->ops->is_spreading(c)) {
-		x->spread.left--;
+	for (;;) {
+		if (!name_walk_next(&x->spread, &s->consumers, NULL))
+			return (RESULT_OK);
+		if (x->ops->is_spreading(c = x->spread.item[0]))
+			break;
 		x->spread_until = 0;
 		if (steps_spent())
 			return (RESULT_AGAIN);
 	}
-	if (c == NULL)
-		return (RESULT_OK);
+	name_walk_repeat(&x->spread);
 	if (x->spread_until == 0)
 		x->spread_until = s->js->now + SPREADING_NS;
 	if (s->js->now < x->spread_until)

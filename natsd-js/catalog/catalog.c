@@ -156,6 +156,7 @@ asset_free(struct asset *a)
 	assignment_free(a->applied);
 	assignment_free(a->proposed);
 	free(a->reports);
+	walk_reset(&a->marking);
 	free(a);
 }
 
@@ -194,6 +195,7 @@ catalogs_free(struct cluster *cl)
 				asset_free(consumer);
 			asset_free(stream);
 		}
+		walk_reset(&c->marking);
 		free(c);
 	}
 	name_list_free(&cl->catalogs);

@@ -30,7 +30,7 @@ struct catalog { /* the assets of one account */
 	struct name_list listed; /* those that are applied */
 	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
 	bool changed;		 /* its account has: all its assets have to be marked ... */
-	uint32_t marked;	 /* ... and so many streams are */
+	struct name_walk *marking; /* ... as far as this walk has come */
 	SLIST_ENTRY(catalog) link;
 	/* Kept by tally.h. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
@@ -84,7 +84,7 @@ struct asset {
 
 	bool unsettled; /* this server has yet to follow the change ... */
 	bool with_consumers; /* ... and to mark the consumers first ... */
-	uint32_t marked;     /* ... of which so many are */
+	struct name_walk *marking; /* ... as far as this walk has come */
 	bool created;	/* by an entry that was committed while this process ran */
 	bool unseen;	/* by an entry beyond the intact meta log of its start, so it never was a member */
 	bool restoring; /* this process has begun to receive its backup */

@@ -47,34 +47,35 @@ host_count_consumers(struct asset *stream)
 
 /* ---- marking in slices: these return false if they have to be called again ---- */
 
-/* No consumer is freed while its stream is unsettled, so none slips below the count. */
 static enum result
 mark_consumers(struct asset *stream)
 {
-	while (stream->marked < stream->consumers.count) {
+	struct asset *consumer;
+
+	while ((consumer = walk_next(&stream->marking, &stream->consumers)) != NULL) {
 		steps_take(MARK_STEPS);
-		asset_mark(stream->consumers.at[stream->marked++].item);
-		if (stream->marked < stream->consumers.count && steps_spent())
+		asset_mark(consumer);
+		if (steps_spent())
 			return (RESULT_AGAIN);
 	}
 	return (RESULT_OK);
 }
 
-/* Likewise nothing is settled, and so no stream is freed, until this has ended. */
 static enum result
 mark_changed_catalogs(struct cluster *cl)
 {
 	struct catalog *c;
 
 	while ((c = SLIST_FIRST(&cl->changed_catalogs)) != NULL) {
-		steps_take(MARK_STEPS);
-		if (c->marked < c->streams.count) {
-			struct asset *stream = c->streams.at[c->marked++].item;
+		struct asset *stream = walk_next(&c->marking, &c->streams);
 
+		steps_take(MARK_STEPS);
+		if (stream != NULL) {
 			stream->with_consumers = true;
 			asset_mark(stream);
 		} else {
 			c->changed = false;
+			walk_reset(&c->marking);
 			SLIST_REMOVE_HEAD(&cl->changed_catalogs, link);
 		}
 		if (steps_spent())
@@ -92,7 +93,6 @@ host_account_changed(struct js_account *account)
 	if (c == NULL || c->changed)
 		return;
 	c->changed = true;
-	c->marked = 0;
 	SLIST_INSERT_HEAD(&cl->changed_catalogs, c, link);
 	settle_at(cl, cl->js->now);
 }
@@ -499,7 +499,7 @@ finish(struct asset *a)
 	a->unsettled = a->with_consumers = a->created = a->unseen = a->restoring = false;
 	if (a->retry_at <= a->cluster->js->now)
 		a->retry_at = 0;
-	a->marked = 0;
+	walk_reset(&a->marking);
 	asset_set_removed(a, false);
 	js_signal(a->cluster->js, WAIT_PEER);
 	if (a->proposal != 0 && !asset_is_in_flight(a)) {

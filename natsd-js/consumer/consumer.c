@@ -64,18 +64,6 @@ consumer_new(struct js_stream *s, struct str name, uint64_t id, int64_t created,
 	return (c);
 }
 
-/* It goes down the list, so only an addition can move a consumer out of the part that is left. */
-struct js_consumer *
-consumer_round_at(const struct js_stream *s, struct consumer_round *r)
-{
-	uint64_t left = r->begun ? r->left + (s->consumers_added - r->added) : UINT64_MAX;
-
-	*r = (struct consumer_round){ true, left < s->consumers.count ? (uint32_t)left : s->consumers.count,
-		s->consumers_added };
-	steps_take(1);
-	return (r->left == 0 ? NULL : s->consumers.at[r->left - 1].item);
-}
-
 static bool
 has_filter(const struct js_consumer *c, struct str subject, bool (*fits)(struct str subject, struct str filter))
 {

@@ -225,15 +225,6 @@ consumers_at_once(const struct js_stream *s)
 
 /* ---- consumer.c ---- */
 
-/* A round visits each consumer that exists all the while at least once, and may pause while others come and go.
- * consumer_round_at - the one whose turn it is, until the caller decrements `left`.  NULL: the end. */
-struct consumer_round { /* zeroed at first */
-	bool begun;
-	uint32_t left;
-	uint64_t added;
-};
-struct js_consumer *consumer_round_at(const struct js_stream *, struct consumer_round *);
-
 /* consumer_matches - it takes messages with this subject.  consumer_overlaps - with some that match this filter. */
 bool consumer_matches(const struct js_consumer *, struct str subject);
 bool consumer_overlaps(const struct js_consumer *, struct str filter);
@@ -310,7 +301,7 @@ struct purge_followers { /* zeroed at first */
 	bool listed;
 	struct buf list; /* struct js_consumer *: those that have yet to follow */
 	bool many;	 /* too many for the list: they are found by ... */
-	struct consumer_round round;
+	struct name_walk *walk;
 	uint64_t first;	 /* the first sequence left that matches; 0: not looked up yet */
 };
 enum result consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);

@@ -327,7 +327,7 @@ next_follower(const struct js_stream *s, struct purge_followers *p)
 	void *c = NULL;
 
 	if (p->many)
-		return (consumer_round_at(s, &p->round));
+		return (walk_next(&p->walk, &s->consumers));
 	if (p->list.len > 0)
 		memcpy(&c, p->list.data + p->list.len - sizeof(c), sizeof(c));
 	return (c);
@@ -360,11 +360,12 @@ consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct st
 	}
 	for (unsigned n = 0; (c = next_follower(s, p)) != NULL; n++) {
 		if ((n > 0 && (result = lane_may_go_on(s->lane)) != RESULT_OK) ||
-		    (result = follow_purge(c, p, filter)) != RESULT_OK)
+		    (result = follow_purge(c, p, filter)) != RESULT_OK) {
+			if (p->many)
+				name_walk_repeat(p->walk);
 			return (result);
-		if (p->many)
-			p->round.left--;
-		else
+		}
+		if (!p->many)
 			p->list.len -= sizeof(void *);
 	}
 	return (RESULT_OK);

@@ -19,7 +19,7 @@
 struct news {
 	struct js_stream *stream;
 	struct buf list; /* struct stream_change *; the newest has the number stream->news_end - 1 */
-	struct consumer_round round;
+	struct name_walk walk;
 	size_t in_round; /* the oldest so many are done with when it ends */
 	struct timer timer;
 	struct dirty dirty;
@@ -184,18 +184,21 @@ drop_oldest(struct news *n, size_t count)
 static enum result
 go_round(struct news *n)
 {
-	struct js_consumer *c;
 	enum result result;
 
-	if (!n->round.begun)
+	if (n->walk.depth == 0)
 		n->in_round = count_of(n);
-	for (; (c = consumer_round_at(n->stream, &n->round)) != NULL; n->round.left--) {
-		if ((result = steps_spent() ? RESULT_AGAIN : consumer_catch_up(c)) != RESULT_OK)
+	while (name_walk_next(&n->walk, &n->stream->consumers, NULL)) {
+		struct js_consumer *c = n->walk.item[0];
+
+		if ((result = steps_spent() ? RESULT_AGAIN : consumer_catch_up(c)) != RESULT_OK) {
+			name_walk_repeat(&n->walk);
 			return (result);
+		}
 		STEPS_UNIT(consumer_write_changes(c));
 	}
 	drop_oldest(n, n->in_round);
-	n->round = (struct consumer_round){ .begun = false };
+	n->walk.depth = 0;
 	return (count_of(n) > 0 ? RESULT_AGAIN : RESULT_OK);
 }
 

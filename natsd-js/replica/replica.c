@@ -617,13 +617,15 @@ await_consumer_assignments(struct replica *r)
 		return (RESULT_OK);
 	if (r->stream->loading != NULL)
 		return (WAIT_STREAM);
-	while ((c = consumer_round_at(r->stream, &r->log.assigned)) != NULL) {
-		if (lacks_assignment(c))
+	while ((c = walk_next(&r->log.assigned, &r->stream->consumers)) != NULL) {
+		if (lacks_assignment(c)) {
+			name_walk_repeat(r->log.assigned);
 			return (WAIT_PEER);
-		if (--r->log.assigned.left > 0 && steps_spent())
+		}
+		if (steps_spent())
 			return (RESULT_AGAIN);
 	}
-	r->log.assigned.begun = false;
+	walk_reset(&r->log.assigned);
 	if (r->log.configured < r->cluster->meta_index)
 		r->log.configured = r->cluster->meta_index;
 	return (RESULT_OK);

@@ -91,7 +91,7 @@ struct stream_log {
 	uint64_t counted_in; /* the cluster's `currency` when they were last compared with the assignments */
 	uint64_t counted_at; /* the entry of the meta log that was applied then */
 	uint64_t census_term; /* in which a majority of the members knew no others; 0: none */
-	struct consumer_round assigned; /* over the consumers whose assignments a first log waits for */
+	struct name_walk *assigned; /* over the consumers whose assignments a first log waits for */
 };
 
 struct replica {

@@ -490,6 +490,7 @@ stream_log_free(struct replica *r)
 	call_cancel(&r->log.refetch.call);
 	r->log.refetch.from = 0;
 	end_batch(r);
+	walk_reset(&r->log.assigned);
 	id_table_free(&r->log.touched);
 	fifo_free(&r->log.touches);
 	fifo_free(&r->log.purges);

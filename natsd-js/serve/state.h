@@ -13,6 +13,7 @@
 #include "natsd-js/core/crew.h"
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
+#include "natsd-js/core/walk.h"
 #include "natsd-js/serve/request.h"
 
 #define STORAGES 2u /* values of enum storage */

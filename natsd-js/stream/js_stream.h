@@ -104,7 +104,7 @@ struct js_stream {
 	struct filter_tree filters; /* of its consumers */
 	uint64_t searches;	    /* of that tree, to visit each consumer once */
 	uint64_t refiltered_below;  /* pending messages may no longer match their consumer */
-	uint64_t consumers_added;   /* ever, for a struct consumer_round */
+	uint64_t consumers_added;   /* ever */
 	uint32_t exempt_consumers;  /* of mirrors and sources: not counted against limits */
 	uint32_t consumers_led, consumers_offline;
 	int64_t delivers_at;	  /* the consumers that have waited for its newest messages are due by then */

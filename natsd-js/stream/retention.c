@@ -282,16 +282,20 @@ find_frontier(const struct js_stream *s, struct sweep_progress *p)
 {
 	struct js_consumer *c;
 
-	if (!p->searching.begun || (p->outdated && p->searching.left == 0)) {
-		p->searching.begun = p->outdated = false;
+	if (p->has_frontier && !p->outdated)
+		return (RESULT_OK);
+	if (p->searching == NULL) {
+		p->has_frontier = p->outdated = false;
 		p->frontier = 0;
 	}
-	for (uint64_t n = 0; (c = consumer_round_at(s, &p->searching)) != NULL; n++, p->searching.left--) {
-		if (n > consumers_at_once(s) && steps_spent())
-			return (RESULT_AGAIN);
+	for (uint64_t n = 0; (c = walk_next(&p->searching, &s->consumers)) != NULL; n++) {
 		if (next_of(c) > p->frontier)
 			p->frontier = next_of(c);
+		if (n > consumers_at_once(s) && steps_spent())
+			return (RESULT_AGAIN);
 	}
+	walk_reset(&p->searching);
+	p->has_frontier = true;
 	return (RESULT_OK);
 }
 
@@ -306,13 +310,15 @@ demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const stru
 		if ((demand = demand_for(s, m)) != DEMAND_UNKNOWN)
 			return (demand);
 		p->asked_for = m->seq;
-		p->asking.begun = false;
+		walk_reset(&p->asking);
 	}
-	for (unsigned n = 0; (c = consumer_round_at(s, &p->asking)) != NULL; n++, p->asking.left--) {
-		if (n > 0 && steps_spent())
-			return (DEMAND_UNKNOWN);
-		if (needs(c, m))
+	while ((c = walk_next(&p->asking, &s->consumers)) != NULL) {
+		if (needs(c, m)) {
+			name_walk_repeat(p->asking);
 			return (DEMAND_SOME);
+		}
+		if (steps_spent())
+			return (DEMAND_UNKNOWN);
 	}
 	return (DEMAND_NONE);
 }

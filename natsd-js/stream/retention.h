@@ -43,7 +43,8 @@ struct sweep_progress { /* zeroed at first, but for the search */
 	uint64_t frontier; /* no consumer has finished with this sequence or a later one ... */
 	bool outdated;	   /* ... unless the caller says so */
 	uint64_t asked_for;
-	struct consumer_round searching, asking; /* for the frontier; whether that sequence is needed */
+	bool has_frontier;
+	struct name_walk *searching, *asking; /* for the frontier; whether that sequence is needed */
 };
 
 /* retention_sweep - one slice of a task: removes what the search finds from *seq up to `below` and is

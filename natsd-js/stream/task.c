@@ -70,6 +70,9 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 static void
 drop_progress(struct task *t)
 {
+	walk_reset(&t->followers.walk);
+	walk_reset(&t->sweep.searching);
+	walk_reset(&t->sweep.asking);
 	stream_filter_free(t->sweep.search);
 	t->sweep = (struct sweep_progress){ .search = NULL };
 	buf_free(&t->followers.list);
