@@ -252,7 +252,7 @@ begin_stream(struct report *r, struct js_stream *s)
 	js_stream_at_work(s, WORK_REPORT);
 	list_begin_object(&r->stream_list);
 	json_kstr(j, "name", s->name);
-	json_ktime(j, "created", (struct wall){ .ns = s->log->created(s) }, false);
+	json_ktime(j, "created", (struct wall){ .ns = s->log->describe(s).created }, false);
 	s->log->write_info(j, s);
 	if (r->query->parts & QUERY_CONFIG) {
 		json_key(j, "config");

@@ -376,7 +376,7 @@ api_consumer_reset(struct api_call *c)
 	if ((c->rq->progress == 0 && consumer_propose_reset(o, reset.seq, &c->why) != 0) || loaded_awaits_count(c, o))
 		return (-1);
 	if (header_get(c->rq->msg.headers, STR(STREAM_IDENTITY)).p != NULL)
-		api_reply_identity(c, o->stream->log->created(o->stream));
+		api_reply_identity(c, o->stream->log->describe(o->stream).created);
 	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	json_ku64(c->j, "reset_seq", o->progress.next_seq);
 	return (0);

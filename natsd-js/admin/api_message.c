@@ -89,8 +89,8 @@ awaits_proposals(struct request *rq, const struct message_get *g)
 	if (!stream_is_replicated(s) || rq->slow || group_is_drained(&s->replica->group))
 		return (false);
 	if (rq->awaited == 0 && may_be_in_flight(s, g))
-		rq->awaited = s->log->proposed(s);
-	if (!s->log->is_in_flight(s, rq->awaited))
+		rq->awaited = s->log->status(s).proposed;
+	if (!log_is_in_flight(s->log->status(s), rq->awaited))
 		return (false);
 	s->replica->awaits_log = true;
 	replica_update_parking(s->replica);

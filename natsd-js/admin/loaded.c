@@ -46,7 +46,7 @@ find_stream(struct api_call *c, enum need need, struct stream_entry *entry)
 	(void)need; /* nothing is known of one that is offline */
 	if (s == NULL)
 		return (-1);
-	*entry = (struct stream_entry){ s, s->config, s->log->created(s), &s->consumers, &s->listed_consumers,
+	*entry = (struct stream_entry){ s, s->config, s->log->describe(s).created, &s->consumers, &s->listed_consumers,
 		s->consumers.count - s->exempt_consumers, &s->filters };
 	return (0);
 }

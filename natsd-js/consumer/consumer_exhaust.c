@@ -171,7 +171,7 @@ send_dead_letter(struct js_consumer *c, struct delivery *d)
 		deliveries_mark_letter(&c->progress.open, d, LETTER_NONE);
 		return (WAIT_ROOM);
 	}
-	c->log->send_letter(c, at.seq);
+	c->log->record_event(c, &(struct consumer_event){ EVENT_LETTER, .at = at });
 	return (RESULT_OK);
 }
 
@@ -200,7 +200,7 @@ consumer_exhaust(struct js_consumer *c, struct delivery *d)
 		return (consumer_end_delivery(c, d, policy == EXHAUST_DROP));
 	if (consumer_leaves_fork(c))
 		return (RESULT_AGAIN);
-	if (c->log->send_letter != NULL)
+	if (c->log->assigned)
 		return (send_dead_letter(c, d));
 	return (stream_fenced(c->stream->stored) == NULL ? store_dead_letter(c, d) : WAIT_ROOM);
 }

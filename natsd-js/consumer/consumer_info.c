@@ -71,6 +71,6 @@ void
 consumer_reply_created(struct api_call *call, struct js_consumer *c)
 {
 	if (consumer_is_internal(c->config))
-		api_reply_identity(call, c->stream->log->created(c->stream));
+		api_reply_identity(call, c->stream->log->describe(c->stream).created);
 	consumer_info_write(call->j, c, CONFIG_WITH_VERSIONS);
 }

@@ -101,7 +101,7 @@ move_mark(struct js_consumer *c, const struct order_key *k, uint64_t seq)
 	consumer_changed(c, k->held);
 	consumer_changed(c, seq);
 	progress_mark(&c->progress, hash, seq);
-	c->log->record_mark(c, hash, seq);
+	c->log->record_event(c, &(struct consumer_event){ EVENT_POSITION, .at.seq = seq, .key = hash });
 }
 
 /* ---- the search for held messages ---- */

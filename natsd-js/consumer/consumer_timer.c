@@ -97,7 +97,7 @@ prepare_turn(struct js_consumer *c)
 
 	if (js_stream_holds_consumers(c->stream))
 		return (WAIT_STREAM);
-	if (c->log->is_parked(c))
+	if (c->parked)
 		return (WAIT_PEER);
 	consumer_at_work(c, WORK_TIMER);
 	if (!c->timer.local)

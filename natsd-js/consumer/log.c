@@ -12,25 +12,10 @@ record(const struct proposal *p)
 }
 
 static void
-record_loss(struct js_consumer *c, const struct delivery *d)
+record_event(struct js_consumer *c, const struct consumer_event *e)
 {
 	(void)c;
-	(void)d;
-}
-
-static void
-record_mark(struct js_consumer *c, uint64_t key, uint64_t seq)
-{
-	(void)c;
-	(void)key;
-	(void)seq;
-}
-
-static void
-record_pull(const struct pull *p, bool waits)
-{
-	(void)p;
-	(void)waits;
+	(void)e;
 }
 
 static void
@@ -44,13 +29,6 @@ always(const struct js_consumer *c)
 {
 	(void)c;
 	return (true);
-}
-
-static bool
-never(const struct js_consumer *c)
-{
-	(void)c;
-	return (false);
 }
 
 static struct progress *
@@ -99,13 +77,8 @@ erase(struct js_consumer *c, bool announce)
 
 const struct consumer_log_ops journal_consumer_log = {
 	.record = record,
-	.record_loss = record_loss,
-	.record_position = do_nothing,
-	.record_mark = record_mark,
-	.record_pull = record_pull,
+	.record_event = record_event,
 	.has_room = always,
-	.is_parked = never,
-	.has_started = always,
 	.committed = committed,
 	.settled_from = settled_from,
 	.shown = shown,

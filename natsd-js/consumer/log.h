@@ -13,25 +13,31 @@
 struct diagnosis;
 struct js_consumer;
 struct proposal;
-struct pull;
+
+/* What a replicated log has to know beside the proposals. */
+struct consumer_event {
+	enum {
+		EVENT_POSITION, /* the position or bounds have changed; with a key, so has its mark, to at.seq */
+		EVENT_LOSS,	/* the message of the delivery `at` is gone */
+		EVENT_LETTER,	/* that delivery has become a dead letter, which is to be sent */
+		EVENT_PULL_BEGINS,
+		EVENT_PULL_ENDS,
+	} kind;
+	struct position at;
+	uint64_t key;
+	struct str reply; /* of the pull */
+};
 
 struct consumer_log_ops {
 	bool assigned; /* by a meta leader, which alone updates and deletes it */
 
 	/* ---- into the log ---- */
 	void (*record)(const struct proposal *); /* before it is applied */
-	void (*record_loss)(struct js_consumer *, const struct delivery *); /* its message is gone */
-	void (*record_position)(struct js_consumer *);			    /* and its bounds */
-	void (*record_mark)(struct js_consumer *, uint64_t key, uint64_t seq); /* after progress_mark */
-	void (*record_pull)(const struct pull *, bool waits);
-	/* send_letter - for the delivery that has got that mark.  NULL: a letter is stored with the acknowledgement. */
-	void (*send_letter)(struct js_consumer *, uint64_t seq);
+	void (*record_event)(struct js_consumer *, const struct consumer_event *);
 	bool (*has_room)(const struct js_consumer *);
-	bool (*is_parked)(const struct js_consumer *); /* its leadership changes: it has to wait */
 
 	/* ---- out of it ---- */
-	/* has_started - its first sequence is chosen.  committed - NULL: that is not known yet. */
-	bool (*has_started)(const struct js_consumer *);
+	/* committed - for the stream's retention.  NULL: that is not known yet. */
 	struct progress *(*committed)(struct js_consumer *);
 	uint64_t (*settled_from)(struct js_consumer *); /* as committed, for its present filters */
 	/* shown - the open deliveries for its info.  move: a follower takes the committed positions. */

@@ -63,7 +63,7 @@ founding_advance(struct replica *r)
 }
 
 void
-founding_note(struct replica *r, const struct delivery *lost)
+founding_note(struct replica *r, const struct position *lost)
 {
 	struct founding *f = r->founding;
 
@@ -71,7 +71,7 @@ founding_note(struct replica *r, const struct delivery *lost)
 		return;
 	f->moved = true;
 	if (lost != NULL && lost->seq < f->from)
-		must(buf_add(&f->lost, &(struct position){ lost->number, lost->seq }, sizeof(struct position)));
+		must(buf_add(&f->lost, lost, sizeof(*lost)));
 }
 
 void

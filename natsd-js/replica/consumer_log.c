@@ -147,15 +147,6 @@ record(const struct proposal *p)
 	}
 }
 
-static void
-record_loss(struct js_consumer *c, const struct delivery *d)
-{
-	if (is_leading(c))
-		log_acked(c, (struct position){ d->number, d->seq }, true);
-	else
-		founding_note(c->replica, d);
-}
-
 /* Without a key, only the position. */
 static void
 record_mark(struct js_consumer *c, uint64_t key, uint64_t seq)
@@ -190,10 +181,27 @@ log_pull(struct js_consumer *c, enum op op, struct str reply)
 }
 
 static void
-record_pull(const struct pull *p, bool waits)
+record_event(struct js_consumer *c, const struct consumer_event *e)
 {
-	if (is_leading(p->consumer))
-		log_pull(p->consumer, waits ? OP_ADD_PULL : OP_REMOVE_PULL, p->reply);
+	switch (e->kind) {
+	case EVENT_POSITION:
+		record_mark(c, e->key, e->at.seq);
+		break;
+	case EVENT_LOSS:
+		if (is_leading(c))
+			log_acked(c, e->at, true);
+		else
+			founding_note(c->replica, &e->at);
+		break;
+	case EVENT_LETTER:
+		letters_due(c, e->at.seq);
+		break;
+	case EVENT_PULL_BEGINS:
+	case EVENT_PULL_ENDS:
+		if (is_leading(c))
+			log_pull(c, e->kind == EVENT_PULL_BEGINS ? OP_ADD_PULL : OP_REMOVE_PULL, e->reply);
+		break;
+	}
 }
 
 /* ---- taking the lead ---- */
@@ -477,21 +485,11 @@ has_room(const struct js_consumer *c)
 	return (!consumer_is_replicated(c) || (group_has_room(&c->replica->group) && !replica_is_held_back(c->replica)));
 }
 
-static bool
-is_parked(const struct js_consumer *c)
-{
-	return (c->replica->parks);
-}
-
-static bool
-has_started(const struct js_consumer *c)
-{
-	return (consumer_is_replicated(c) ? c->replica->ledger.started : !c->replica->unstarted);
-}
-
 static struct progress *
 committed(struct js_consumer *c)
 {
+	if (consumer_is_replicated(c) ? !c->replica->ledger.started : c->replica->unstarted)
+		c->stream->retention_waited = true; /* until its first sequence is chosen */
 	if (!consumer_is_replicated(c))
 		return (&c->progress);
 	return (c->replica->ledger.replaying ? NULL : &c->replica->ledger.progress);
@@ -549,14 +547,8 @@ free_replica(struct js_consumer *c)
 const struct consumer_log_ops replica_consumer_log = {
 	.assigned = true,
 	.record = record,
-	.record_loss = record_loss,
-	.record_position = record_position,
-	.record_mark = record_mark,
-	.record_pull = record_pull,
-	.send_letter = letters_due,
+	.record_event = record_event,
 	.has_room = has_room,
-	.is_parked = is_parked,
-	.has_started = has_started,
 	.committed = committed,
 	.settled_from = settled_from,
 	.shown = shown,

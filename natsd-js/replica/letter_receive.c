@@ -24,7 +24,7 @@ struct outcome {
 static bool
 is_in_flight(const struct replica *r, const struct letter_origin *o)
 {
-	return (r->stream->log->is_in_flight(r->stream, o->proposal));
+	return (log_is_in_flight(r->stream->log->status(r->stream), o->proposal));
 }
 
 static void
@@ -143,7 +143,7 @@ take(struct request *rq, void *replica)
 	struct letter_origin *o;
 	struct round round;
 
-	if (r->duty != DUTY_LEAD || !r->stream->log->leads(r->stream) || !round_read(rq->msg.payload, &round))
+	if (r->duty != DUTY_LEAD || !r->stream->log->status(r->stream).leads || !round_read(rq->msg.payload, &round))
 		return;
 	if ((o = receipts_find(r, round.origin)) == NULL && r->receipts != NULL && r->receipts->origins.count >= ORIGINS_MAX)
 		return;
@@ -194,7 +194,7 @@ may_sweep(struct replica *r)
 {
 	struct js_stream *s = r->stream;
 
-	return (r->duty == DUTY_LEAD && !r->parks && s->log->leads(s) && s->log->has_room(s) && lane_has_room(s->lane, 0));
+	return (r->duty == DUTY_LEAD && !r->parks && s->log->status(s).leads && s->log->status(s).has_room && lane_has_room(s->lane, 0));
 }
 
 void

@@ -66,6 +66,7 @@ replica_free(struct replica *r)
 	replica_set_logged(r, false);
 	if (r->consumer != NULL) {
 		r->stream->replica->log.consumers--;
+		r->consumer->parked = false;
 		r->consumer->replica = NULL;
 		r->consumer->log = &journal_consumer_log;
 	} else {
@@ -181,6 +182,8 @@ replica_update_parking(struct replica *r)
 	if (r->parks && !parks)
 		js_signal(r->stream->js, WAIT_PEER);
 	r->parks = parks;
+	if (r->consumer != NULL)
+		r->consumer->parked = parks;
 }
 
 void

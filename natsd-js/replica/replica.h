@@ -244,8 +244,7 @@ bool note_orders_config(const struct replica *);
 
 /* For the stream's table of its log. */
 bool note_expires_alone(const struct js_stream *);
-bool note_expiry(struct js_stream *);
-void note_positions(struct js_stream *);
+bool note_propose(struct js_stream *, enum log_note);
 
 /* note_config - the leader proposes the assignment's configuration, if that is new or the term begins. */
 void note_config(struct replica *, bool begins_term);
@@ -301,7 +300,7 @@ struct founding {
 /* founding_advance - a slice of r->founding, which it begins if need be.
  * founding_note - the consumer loses this delivery or, with NULL, its position has moved.  Fine without a founding. */
 enum result founding_advance(struct replica *);
-void founding_note(struct replica *, const struct delivery *);
+void founding_note(struct replica *, const struct position *);
 void founding_free(struct replica *);
 
 /* ---- consumer_start.c ---- */

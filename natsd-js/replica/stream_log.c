@@ -294,31 +294,18 @@ stream_log_lead(struct replica *r)
 
 /* ---- the table; a copy without peers has a closed group ---- */
 
-static bool
-has_room(const struct js_stream *s)
-{
-	return (!stream_is_replicated(s) || group_has_room(&s->replica->group));
-}
-
-static bool
-owns_entry(const struct js_stream *s)
-{
-	return (!stream_is_replicated(s) || (group_owns_entry(&s->replica->group) && s->replica->log.catchup == NULL));
-}
-
-static bool
-is_behind_meta(const struct js_stream *s)
+static struct log_status
+status(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
+	const struct group *g = &r->group;
 
-	return (r->logged && (!census_knows_consumers(r) || r->log.counted_in != r->cluster->currency ||
-	    r->log.counted_at < r->log.configured));
-}
-
-static bool
-leads(const struct js_stream *s)
-{
-	return (!stream_is_replicated(s) || s->replica->group.leading);
+	if (!r->logged)
+		return (journal_stream_log.status(s));
+	return ((struct log_status){ g->proposed, g->confirmed, .has_room = group_has_room(g), .leads = g->leading,
+	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL,
+	    .is_behind_meta = !census_knows_consumers(r) || r->log.counted_in != r->cluster->currency ||
+		r->log.counted_at < r->log.configured });
 }
 
 static void
@@ -328,39 +315,14 @@ confirm_read(struct js_stream *s)
 		group_confirm_read(&s->replica->group);
 }
 
-static uint64_t
-proposed(const struct js_stream *s)
-{
-	return (s->replica->group.proposed);
-}
-
-/* A group that is opened again numbers its proposals anew. */
-static bool
-is_in_flight(const struct js_stream *s, uint64_t number)
-{
-	return (number > s->replica->group.confirmed && number <= s->replica->group.proposed);
-}
-
-static int64_t
-created(const struct js_stream *s)
-{
-	return (s->replica->created);
-}
-
-static uint64_t
-assigned_consumers(const struct js_stream *s)
+static struct stream_description
+describe(const struct js_stream *s)
 {
 	const struct asset *a = asset_of(s->replica);
+	const struct assignment *as = a == NULL ? NULL : a->applied;
 
-	return (a != NULL ? a->applied_consumers : s->listed_consumers.count);
-}
-
-static const struct stream_config *
-requested_config(const struct js_stream *s)
-{
-	const struct assignment *as = replica_assignment(s->replica);
-
-	return (as != NULL && as->group.desired.set && as->unsupported == NULL ? as->stream_config : s->config);
+	return ((struct stream_description){ s->replica->created, a != NULL ? a->applied_consumers : s->listed_consumers.count,
+	    as != NULL && as->group.desired.set && as->unsupported == NULL ? as->stream_config : s->config });
 }
 
 static void
@@ -378,22 +340,14 @@ free_replica(struct js_stream *s)
 const struct stream_log_ops replica_stream_log = {
 	.assigned = true,
 	.propose = propose_to_group,
-	.has_room = has_room,
-	.owns_entry = owns_entry,
-	.leads = leads,
-	.is_behind_meta = is_behind_meta,
+	.propose_note = note_propose,
+	.status = status,
 	.confirm_read = confirm_read,
 	.last_seq = last_seq,
-	.proposed = proposed,
-	.is_in_flight = is_in_flight,
 	.touches = touches,
 	.defers = defers,
 	.expires_alone = note_expires_alone,
-	.log_expiry = note_expiry,
-	.log_positions = note_positions,
-	.created = created,
-	.consumer_count = assigned_consumers,
-	.requested_config = requested_config,
+	.describe = describe,
 	.write_info = write_info,
 	.diagnose = replica_diagnose_stream,
 	.load_consumer_logs = replicas_load_consumers,

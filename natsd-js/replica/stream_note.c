@@ -149,24 +149,21 @@ note_config(struct replica *r, bool begins_term)
 	stream_config_free(config);
 }
 
-void
-note_positions(struct js_stream *s)
-{
-	struct replica *r = s->replica;
-
-	if (r->duty == DUTY_LEAD && r->group.leading)
-		propose_note(r, NULL, 0, true);
-}
-
 /* Each note that is applied sets the store's timer again, and so does the first one of a new leader. */
 bool
-note_expiry(struct js_stream *s)
+note_propose(struct js_stream *s, enum log_note note)
 {
 	struct replica *r = s->replica;
+	bool leads = r->duty == DUTY_LEAD && r->group.leading;
 
+	if (note == NOTE_POSITIONS) {
+		if (leads)
+			propose_note(r, NULL, 0, true);
+		return (leads);
+	}
 	if (!note_orders_config(r) || (r->duty == DUTY_LEAD && !group_has_room(&r->group)))
 		return (false);
-	if (r->duty == DUTY_LEAD && r->group.leading && !is_in_flight(r, r->log.expiry_note)) {
+	if (leads && !is_in_flight(r, r->log.expiry_note)) {
 		propose_note(r, NULL, 0, false);
 		r->log.expiry_note = r->group.proposed;
 	}

@@ -406,7 +406,7 @@ keep_start(struct source *src, const struct reply *r)
 {
 	if (src->config->consumer == NULL && r->consumer_seq == 0 && r->stream_seq < STORE_SEQ_MAX)
 		src->seq = src->committed_seq = r->stream_seq;
-	src->stream->log->log_positions(src->stream);
+	(void)src->stream->log->propose_note(src->stream, NOTE_POSITIONS);
 }
 
 static void

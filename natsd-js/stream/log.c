@@ -5,20 +5,6 @@
 
 #include "natsd-js/stream/js_stream.h"
 
-static bool
-never(const struct js_stream *s)
-{
-	(void)s;
-	return (false);
-}
-
-static bool
-always(const struct js_stream *s)
-{
-	(void)s;
-	return (true);
-}
-
 static void
 do_nothing(struct js_stream *s)
 {
@@ -31,19 +17,11 @@ last_seq(const struct js_stream *s)
 	return (stream_last_seq(s->stored));
 }
 
-static uint64_t
-proposed(const struct js_stream *s)
+static struct log_status
+status(const struct js_stream *s)
 {
 	(void)s;
-	return (0);
-}
-
-static bool
-is_in_flight(const struct js_stream *s, uint64_t number)
-{
-	(void)s;
-	(void)number;
-	return (false);
+	return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true });
 }
 
 static bool
@@ -69,28 +47,17 @@ expires_alone(const struct js_stream *s)
 }
 
 static bool
-log_expiry(struct js_stream *s)
+propose_note(struct js_stream *s, enum log_note note)
 {
 	(void)s;
+	(void)note;
 	return (false);
 }
 
-static int64_t
-created(const struct js_stream *s)
+static struct stream_description
+describe(const struct js_stream *s)
 {
-	return (stream_created(s->stored));
-}
-
-static uint64_t
-consumer_count(const struct js_stream *s)
-{
-	return (s->listed_consumers.count);
-}
-
-static const struct stream_config *
-requested_config(const struct js_stream *s)
-{
-	return (s->config);
+	return ((struct stream_description){ stream_created(s->stored), s->listed_consumers.count, s->config });
 }
 
 static void
@@ -111,22 +78,14 @@ load_consumer_logs(struct js_stream *s, struct stream_keys_cursor *cursor)
 }
 
 const struct stream_log_ops journal_stream_log = {
-	.has_room = always,
-	.owns_entry = always,
-	.leads = always,
-	.is_behind_meta = never,
+	.propose_note = propose_note,
+	.status = status,
 	.confirm_read = do_nothing,
 	.last_seq = last_seq,
-	.proposed = proposed,
-	.is_in_flight = is_in_flight,
 	.touches = touches,
 	.defers = defers,
 	.expires_alone = expires_alone,
-	.log_expiry = log_expiry,
-	.log_positions = do_nothing,
-	.created = created,
-	.consumer_count = consumer_count,
-	.requested_config = requested_config,
+	.describe = describe,
 	.write_info = write_info,
 	.load_consumer_logs = load_consumer_logs,
 	.free = do_nothing,

@@ -9,6 +9,7 @@
 
 #include "common/json/json_out.h"
 #include "natsd-js/api/stream_config.h"
+#include "natsd-js/store/result.h"
 
 struct diagnosis;
 struct js_stream;
@@ -16,44 +17,51 @@ struct proposal;
 struct publish;
 struct stream_keys_cursor;
 
+struct log_status {
+	uint64_t proposed, confirmed; /* the numbers of this server's last proposal, and of its last applied one */
+	bool has_room;		      /* for more proposals */
+	bool leads;		      /* this server is the leader, and has all that is committed */
+	bool owns_entry;	      /* this server has decided the change that is being applied, and so announces it */
+	bool is_behind_meta;	      /* other members may serve consumers that this server has not heard of */
+};
+
+/* log_is_in_flight - a group that is opened again numbers its proposals anew. */
+static inline bool
+log_is_in_flight(struct log_status st, uint64_t number)
+{
+	return (number > st.confirmed && number <= st.proposed);
+}
+
+/* The stream as its info shows it.  In a cluster that follows the assignment, which may be ahead of this copy. */
+struct stream_description {
+	int64_t created;
+	uint64_t consumers;
+	const struct stream_config *config; /* with a new retention policy that is still held back */
+};
+
+enum log_note { NOTE_EXPIRY, NOTE_POSITIONS /* of its sources */ };
+
 struct stream_log_ops {
 	bool assigned; /* by a meta leader, which alone updates and deletes it */
 
 	/* propose - a message, removal or purge of a replicated stream, which comes back when it is committed.
 	 * 0; -1: this server does not lead. */
 	int (*propose)(struct proposal *, struct api_failure *);
-	bool (*has_room)(const struct js_stream *); /* for more proposals */
-
-	/* owns_entry - this server has decided the change that is being applied, and so announces it.
-	 * leads - it is the leader, and has all that is committed. */
-	bool (*owns_entry)(const struct js_stream *);
-	bool (*leads)(const struct js_stream *);
-	/* is_behind_meta - other members may serve consumers that this server has not heard of. */
-	bool (*is_behind_meta)(const struct js_stream *);
+	bool (*propose_note)(struct js_stream *, enum log_note); /* false: the log takes none at present */
+	struct log_status (*status)(const struct js_stream *);
+	/* expires_alone - the stream may remove what its own clock finds expired.  Otherwise a note orders that. */
+	bool (*expires_alone)(const struct js_stream *);
 	/* confirm_read - later replies wait until a majority has confirmed the leadership. */
 	void (*confirm_read)(struct js_stream *);
 
-	/* ---- proposals in flight ---- */
-	uint64_t (*last_seq)(const struct js_stream *); /* with their messages */
-	uint64_t (*proposed)(const struct js_stream *); /* the number of the last one */
-	bool (*is_in_flight)(const struct js_stream *, uint64_t number);
-	/* touches - they may change what the stream holds of this subject. */
+	/* last_seq - with the messages of the proposals in flight.
+	 * touches - those proposals may change what the stream holds of this subject.
+	 * defers - the decision on this message depends on them, so its request has to wait with WAIT_PEER. */
+	uint64_t (*last_seq)(const struct js_stream *);
 	bool (*touches)(struct js_stream *, struct str subject);
-	/* defers - the decision on this message depends on them.  Its request must be deferred, and is parked
-	 * until more of them are applied. */
 	bool (*defers)(struct publish *);
 
-	/* expires_alone - it may remove what its own clock finds expired.
-	 * log_expiry - otherwise the log orders that.  false: call again later. */
-	bool (*expires_alone)(const struct js_stream *);
-	bool (*log_expiry)(struct js_stream *);
-	void (*log_positions)(struct js_stream *); /* of its sources */
-
-	/* ---- for its info ---- */
-	int64_t (*created)(const struct js_stream *);
-	uint64_t (*consumer_count)(const struct js_stream *);
-	/* requested_config - with a new retention policy that is still held back. */
-	const struct stream_config *(*requested_config)(const struct js_stream *);
+	struct stream_description (*describe)(const struct js_stream *);
 	void (*write_info)(struct json_out *, const struct js_stream *); /* the member "cluster" */
 	/* diagnose - why its sources or, with for_consumer, a consumer on this server get nothing.  May be NULL. */
 	bool (*diagnose)(const struct js_stream *, bool for_consumer, struct diagnosis *);

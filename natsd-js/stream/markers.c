@@ -39,7 +39,7 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 
 	(void)why;
 	if (!last || is_marker(m)) {
-		if (!all->stream->log->has_room(all->stream))
+		if (!all->stream->log->status(all->stream).has_room)
 			return (false);
 		/* With markers, a nats-server follower expires nothing by itself. */
 		if (stream_is_replicated(all->stream))
@@ -108,7 +108,7 @@ expire(struct timer *timer)
 	js_stream_at_work(s, WORK_TIMER);
 	if (s->log->expires_alone(s))
 		(void)expire_alone(s);
-	else if (!s->log->log_expiry(s))
+	else if (!s->log->propose_note(s, NOTE_EXPIRY))
 		timer_set(&s->lane->timers, timer, s->js->now + NOT_CURRENT_NS);
 }
 

@@ -206,7 +206,7 @@ message_apply(struct proposal *p)
 		passed = consumers_see(s, m->seq, m->subject);
 		if (s->schedules != NULL)
 			schedules_see(s, m);
-		if (s->republish != NULL && s->log->owns_entry(s))
+		if (s->republish != NULL && s->log->status(s).owns_entry)
 			republish(s, pm);
 		if (!pm->fetched)
 			task_enforce_limits(s, &m->subject);

@@ -454,7 +454,7 @@ publish_derive(struct publish *p, bool transform)
 	(void)check_rollup(p);
 	if (s->schedules != NULL && str_eq(p->h->schedule_next, STR("purge")) && p->h->source.n == 0)
 		p->proposed.ends_schedule = p->h->scheduler;
-	if (s->republish != NULL && s->log->owns_entry(s))
+	if (s->republish != NULL && s->log->status(s).owns_entry)
 		(void)find_previous(p);
 }
 

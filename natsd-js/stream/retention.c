@@ -10,7 +10,7 @@
 bool
 retention_lacks_consumers(const struct js_stream *s)
 {
-	return (s->consumers_elsewhere || (s->config->retention == RETENTION_INTEREST && s->log->is_behind_meta(s)));
+	return (s->consumers_elsewhere || (s->config->retention == RETENTION_INTEREST && s->log->status(s).is_behind_meta));
 }
 
 static bool
@@ -25,7 +25,7 @@ waits_for_consumers(struct js_stream *s)
 static bool
 may_remove(struct js_stream *s)
 {
-	return (s->config->retention != RETENTION_LIMITS && s->log->leads(s) && !waits_for_consumers(s));
+	return (s->config->retention != RETENTION_LIMITS && s->log->status(s).leads && !waits_for_consumers(s));
 }
 
 bool
@@ -65,8 +65,6 @@ has_finished(struct js_consumer *c, const struct store_message *m)
 {
 	struct progress *committed = c->log->committed(c);
 
-	if (!c->log->has_started(c))
-		c->stream->retention_waited = true;
 	return (committed != NULL && progress_has_finished(committed, m->seq) &&
 	    !consumer_order_holds(committed, m->seq, m->subject));
 }
@@ -157,7 +155,7 @@ postpone_sweep(struct js_stream *s, uint64_t from, bool unwanted)
 	if (!s->sweep.due || from < s->sweep.from)
 		s->sweep.from = from;
 	if (!s->sweep.due)
-		s->sweep.after_proposal = s->log->proposed(s);
+		s->sweep.after_proposal = s->log->status(s).proposed;
 	s->sweep.unwanted = unwanted || (s->sweep.due && s->sweep.unwanted);
 	s->sweep.due = true;
 }
@@ -165,7 +163,7 @@ postpone_sweep(struct js_stream *s, uint64_t from, bool unwanted)
 void
 retention_resume(struct js_stream *s)
 {
-	if (!s->sweep.due || !may_remove(s) || s->log->is_in_flight(s, s->sweep.after_proposal))
+	if (!s->sweep.due || !may_remove(s) || log_is_in_flight(s->log->status(s), s->sweep.after_proposal))
 		return;
 	s->sweep.due = false;
 	task_sweep(s, STR_NONE, s->sweep.from, s->sweep.unwanted);
@@ -193,7 +191,7 @@ retention_release(struct js_stream *s, uint64_t seq)
 		if (r != RESULT_OK || is_needed(s, &m))
 			return;
 	}
-	if (!s->log->has_room(s))
+	if (!s->log->status(s).has_room)
 		postpone_sweep(s, seq, false);
 	else if (!lane_has_room(s->lane, 0) || is_left(retention_remove(s, seq)))
 		task_sweep(s, STR_NONE, seq, false);
@@ -224,7 +222,7 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	else
 		for (unsigned i = 0; i < n; i++)
 			task_sweep(s, filters[i], from, true);
-	s->withdrawal = s->log->proposed(s);
+	s->withdrawal = s->log->status(s).proposed;
 	s->withdrawal_until = s->js->now + WITHDRAWAL_NS;
 }
 
@@ -233,7 +231,7 @@ retention_is_withdrawing(const struct js_stream *s)
 {
 	bool sweeps = s->sweep.due || !STAILQ_EMPTY(&s->tasks);
 
-	return ((sweeps && s->js->now < s->withdrawal_until) || s->log->is_in_flight(s, s->withdrawal));
+	return ((sweeps && s->js->now < s->withdrawal_until) || log_is_in_flight(s->log->status(s), s->withdrawal));
 }
 
 void
@@ -339,10 +337,10 @@ static enum result
 sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64_t end, bool unwanted, struct err *err)
 {
 	enum result r = RESULT_OK;
-	uint64_t proposed = s->log->proposed(s);
+	uint64_t proposed = s->log->status(s).proposed;
 	struct store_message m;
 
-	if (stream_is_replicated(s) && *seq < end && (s->sweep.due || !s->log->has_room(s))) {
+	if (stream_is_replicated(s) && *seq < end && (s->sweep.due || !s->log->status(s).has_room)) {
 		postpone_sweep(s, *seq, unwanted);
 		end = 0;
 	}
@@ -356,9 +354,9 @@ sweep_below(struct js_stream *s, struct sweep_progress *p, uint64_t *seq, uint64
 		if (r == RESULT_OK)
 			*seq = m.seq + 1;
 	}
-	if (s->js->now < s->withdrawal_until && s->log->proposed(s) > proposed)
-		s->withdrawal = s->log->proposed(s);
-	if (is_unfinished(r) && s->log->proposed(s) > proposed) {
+	if (s->js->now < s->withdrawal_until && s->log->status(s).proposed > proposed)
+		s->withdrawal = s->log->status(s).proposed;
+	if (is_unfinished(r) && s->log->status(s).proposed > proposed) {
 		postpone_sweep(s, *seq, unwanted);
 		return (RESULT_OK);
 	}

@@ -194,7 +194,7 @@ stream_info_write_state(struct json_out *j, struct js_stream *s, const struct su
 {
 	json_key(j, "state");
 	json_object_begin(j);
-	stream_info_write_counts(j, s, page, s->log->consumer_count(s));
+	stream_info_write_counts(j, s, page, s->log->describe(s).consumers);
 	json_object_end(j);
 }
 
@@ -203,8 +203,8 @@ stream_info_write(struct json_out *j, struct js_stream *s, unsigned parts,
     const struct subject_page *page)
 {
 	json_key(j, "config");
-	STEPS_UNIT(stream_config_write(j, s->log->requested_config(s), (parts & INFO_VERSIONS) != 0));
-	write_time(j, "created", s->log->created(s));
+	STEPS_UNIT(stream_config_write(j, s->log->describe(s).config, (parts & INFO_VERSIONS) != 0));
+	write_time(j, "created", s->log->describe(s).created);
 	stream_info_write_state(j, s, page);
 	if (parts & INFO_DOMAIN)
 		json_kstr_oe(j, "domain", str_of(s->js->options->js_domain));
