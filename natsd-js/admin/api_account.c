@@ -72,5 +72,5 @@ int
 api_account_purge(struct api_call *c)
 {
 	json_kbool(c->j, "initiated", true);
-	return (c->directory->purge_account(c));
+	return (DIRECTORY_COMMIT(c, PURGE_ACCOUNT));
 }

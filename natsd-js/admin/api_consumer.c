@@ -137,7 +137,7 @@ create(struct api_call *c, const struct stream_entry *s, struct consumer_config 
 		name_make(made);
 		name = str_of(made);
 	}
-	return (c->directory->create_consumer(c, name, config));
+	return (DIRECTORY_COMMIT(c, CREATE_CONSUMER, .name = name, .consumer_config = config));
 }
 
 static int
@@ -156,7 +156,8 @@ update(struct api_call *c, const struct stream_entry *s, void *consumer, struct 
 	if (!config->sourcing && !str_eq(old->deliver_subject, config->deliver_subject) &&
 	    c->directory->has_interest(c, consumer))
 		return (api_refuse(c, API_CONSUMER_NAME_EXIST));
-	return (request_is_deferred(c->rq) ? -1 : c->directory->update_consumer(c, consumer, taken));
+	return (request_is_deferred(c->rq) ? -1 :
+	    DIRECTORY_COMMIT(c, UPDATE_CONSUMER, .consumer = consumer, .consumer_config = taken));
 }
 
 /* What a request cannot change. */
@@ -234,7 +235,7 @@ api_consumer_delete(struct api_call *c)
 	if (!api_is_empty(c->rq->msg.payload))
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	consumer = c->directory->find_consumer(c, c->consumer, NEED_NAME);
-	return (consumer == NULL ? -1 : c->directory->delete_consumer(c, consumer));
+	return (consumer == NULL ? -1 : DIRECTORY_COMMIT(c, DELETE_CONSUMER, .consumer = consumer));
 }
 
 /* ---- paused ---- */
@@ -280,7 +281,7 @@ api_consumer_pause(struct api_call *c)
 	    (consumer = d->find_consumer(c, c->consumer, NEED_CONFIG)) == NULL ||
 	    (config = pause_until(c, d->consumer_config(consumer), &pause.pause_until)) == NULL)
 		return (-1);
-	rc = d->pause_consumer(c, consumer, &config);
+	rc = DIRECTORY_COMMIT(c, PAUSE_CONSUMER, .consumer = consumer, .consumer_config = &config);
 	consumer_config_free(config);
 	return (rc);
 }

@@ -62,7 +62,8 @@ decide(struct api_call *c, struct stream_config **config, struct str resume)
 	if (check_name(c, *config) != 0 || (api_stream_check(c, *config) != 0 &&
 	    (c->why.error != API_STREAM_SUBJECT_OVERLAP || (d->overlap_first && !taken))))
 		return (-1);
-	return (taken ? api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED) : d->restore_stream(c, config, resume));
+	return (taken ? api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED) :
+	    DIRECTORY_COMMIT(c, RESTORE_STREAM, .stream_config = config, .name = resume));
 }
 
 int

@@ -97,7 +97,7 @@ decide_create(struct api_call *c, struct stream_config **config)
 	if (stream_config_may_create(*config, c->stream, &c->why) != 0 ||
 	    (c->directory->exists(c, STR_NONE) ? check_same(c, *config) : api_stream_check(c, *config)) != 0)
 		return (-1);
-	return (c->directory->create_stream(c, config));
+	return (DIRECTORY_COMMIT(c, CREATE_STREAM, .stream_config = config));
 }
 
 int
@@ -150,7 +150,7 @@ decide_update(struct api_call *c, struct stream_config **taken)
 	    check_consumer_limits(c, &old, &config->consumer_limits) != 0 ||
 	    (!d->overlap_first && check_overlap(c, config, old.self) != 0))
 		return (-1);
-	return (d->update_stream(c, taken));
+	return (DIRECTORY_COMMIT(c, UPDATE_STREAM, .stream_config = taken));
 }
 
 int
@@ -166,7 +166,7 @@ api_stream_delete(struct api_call *c)
 {
 	if (!api_is_empty(c->rq->msg.payload))
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
-	return (c->directory->exists(c, STR_NONE) ? c->directory->delete_stream(c) : api_refuse(c, API_STREAM_NOT_FOUND));
+	return (c->directory->exists(c, STR_NONE) ? DIRECTORY_COMMIT(c, DELETE_STREAM) : api_refuse(c, API_STREAM_NOT_FOUND));
 }
 
 static int

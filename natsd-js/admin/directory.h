@@ -48,6 +48,26 @@ struct list_page {
 	struct name_list items; /* borrowed */
 };
 
+/* A decided change to the call's stream, or to a consumer of that. */
+struct directory_change {
+	enum {
+		CREATE_STREAM, /* also if the same exists */
+		RESTORE_STREAM,
+		UPDATE_STREAM,
+		DELETE_STREAM,
+		CREATE_CONSUMER,
+		UPDATE_CONSUMER,
+		PAUSE_CONSUMER, /* its reply is already written */
+		DELETE_CONSUMER,
+		PURGE_ACCOUNT, /* that the call names in place of a stream */
+	} verb;
+	struct str name; /* of a new consumer, or the token that resumes a restore */
+	void *consumer;
+	/* A configuration that the directory takes over becomes NULL. */
+	struct stream_config **stream_config;
+	struct consumer_config **consumer_config;
+};
+
 struct directory {
 	/* In a cluster, nats-server reports overlapping subjects before a limit of the account or of a consumer. */
 	bool overlap_first;
@@ -70,18 +90,11 @@ struct directory {
 	int (*await_list)(struct api_call *); /* until it shows all changes that were answered; may be NULL */
 	int (*write_infos)(struct api_call *, const struct list_page *);
 
-	/* ---- committing, with the reply; a configuration that is taken over becomes NULL ---- */
-	int (*create_stream)(struct api_call *, struct stream_config **); /* also if the same exists */
-	int (*restore_stream)(struct api_call *, struct stream_config **, struct str resume);
-	int (*update_stream)(struct api_call *, struct stream_config **);
-	int (*delete_stream)(struct api_call *);
-	int (*create_consumer)(struct api_call *, struct str name, struct consumer_config **);
-	int (*update_consumer)(struct api_call *, void *consumer, struct consumer_config **);
-	int (*pause_consumer)(struct api_call *, void *consumer, struct consumer_config **); /* the reply is written */
-	int (*delete_consumer)(struct api_call *, void *consumer);
-	int (*purge_account)(struct api_call *); /* that is named in place of a stream */
+	int (*commit)(struct api_call *, const struct directory_change *); /* and replies */
 };
 
 extern const struct directory loaded_directory, meta_directory;
+
+#define DIRECTORY_COMMIT(call, ...) (call)->directory->commit((call), &(struct directory_change){ .verb = __VA_ARGS__ })
 
 #endif

@@ -416,6 +416,32 @@ purge_account(struct api_call *c)
 	return (request_defer(c->rq, result) || result != RESULT_OK ? -1 : 0);
 }
 
+static int
+commit(struct api_call *c, const struct directory_change *x)
+{
+	switch (x->verb) {
+	case CREATE_STREAM:
+		return (create_stream(c, x->stream_config));
+	case RESTORE_STREAM:
+		return (restore_stream(c, x->stream_config, x->name));
+	case UPDATE_STREAM:
+		return (update_stream(c, x->stream_config));
+	case DELETE_STREAM:
+		return (delete_stream(c));
+	case CREATE_CONSUMER:
+		return (create_consumer(c, x->name, x->consumer_config));
+	case UPDATE_CONSUMER:
+		return (update_consumer(c, x->consumer, x->consumer_config));
+	case PAUSE_CONSUMER:
+		return (pause_consumer(c, x->consumer, x->consumer_config));
+	case DELETE_CONSUMER:
+		return (delete_consumer(c, x->consumer));
+	case PURGE_ACCOUNT:
+		return (purge_account(c));
+	}
+	bug("a change has no verb");
+}
+
 const struct directory loaded_directory = {
 	.account = account,
 	.figures = figures,
@@ -428,13 +454,5 @@ const struct directory loaded_directory = {
 	.may_reserve = may_reserve,
 	.has_interest = has_interest,
 	.write_infos = write_infos,
-	.create_stream = create_stream,
-	.restore_stream = restore_stream,
-	.update_stream = update_stream,
-	.delete_stream = delete_stream,
-	.create_consumer = create_consumer,
-	.update_consumer = update_consumer,
-	.pause_consumer = pause_consumer,
-	.delete_consumer = delete_consumer,
-	.purge_account = purge_account,
+	.commit = commit,
 };

@@ -144,6 +144,32 @@ purge_account(struct api_call *c)
 	return (0);
 }
 
+static int
+commit(struct api_call *c, const struct directory_change *x)
+{
+	switch (x->verb) {
+	case CREATE_STREAM:
+		return (meta_create_stream(c, x->stream_config));
+	case RESTORE_STREAM:
+		return (meta_restore_stream(c, x->stream_config, x->name));
+	case UPDATE_STREAM:
+		return (meta_update_stream(c, x->stream_config));
+	case DELETE_STREAM:
+		return (delete_stream(c));
+	case CREATE_CONSUMER:
+		return (meta_create_consumer(c, x->name, x->consumer_config));
+	case UPDATE_CONSUMER:
+		return (meta_update_consumer(c, x->consumer, x->consumer_config));
+	case PAUSE_CONSUMER:
+		return (meta_pause_consumer(c, x->consumer, x->consumer_config));
+	case DELETE_CONSUMER:
+		return (delete_asset(c, x->consumer));
+	case PURGE_ACCOUNT:
+		return (purge_account(c));
+	}
+	bug("a change has no verb");
+}
+
 const struct directory meta_directory = {
 	.overlap_first = true,
 	.lists_empty = true,
@@ -159,13 +185,5 @@ const struct directory meta_directory = {
 	.has_interest = meta_has_interest,
 	.await_list = meta_await_list,
 	.write_infos = meta_write_infos,
-	.create_stream = meta_create_stream,
-	.restore_stream = meta_restore_stream,
-	.update_stream = meta_update_stream,
-	.delete_stream = delete_stream,
-	.create_consumer = meta_create_consumer,
-	.update_consumer = meta_update_consumer,
-	.pause_consumer = meta_pause_consumer,
-	.delete_consumer = delete_asset,
-	.purge_account = purge_account,
+	.commit = commit,
 };
