@@ -5,6 +5,7 @@
 
 #include <sys/mman.h>
 
+#include "common/base/steps.h"
 #include "natsd-js/core/outbox.h"
 #include "natsd-js/core/timer.h"
 #include "tests/unit/seed.h"
@@ -133,7 +134,69 @@ START_TEST(the_earliest_timer_is_next)
 }
 END_TEST
 
+static void
+do_nothing(struct timer *t)
+{
+	(void)t;
+}
+
+START_TEST(a_wait_ends_with_its_own_event)
+{
+	struct timer t = { .fire = do_nothing };
+	struct timers all = { .waiting = 0 };
+
+	timer_resume(&all, &t, RESULT_OK, 0);
+	ck_assert_int_eq(timers_next(&all), TIMER_NEVER);
+	timer_resume(&all, &t, WAIT_ROOM, 0);
+	timers_wake(&all, WAIT_READ | WAIT_STREAM | WAIT_PEER, 5);
+	ck_assert_int_eq(timers_next(&all), WAIT_LIMIT_NS);
+	timer_resume(&all, &t, WAIT_PEER, 6);
+	timer_advance(&all, &t, 100);
+	timers_wake(&all, WAIT_ROOM, 7);
+	ck_assert_int_eq(timers_next(&all), 7);
+	timers_fire(&all);
+
+	timer_resume(&all, &t, WAIT_READ, 10);
+	timer_set(&all, &t, 500);
+	timers_wake(&all, WAIT_READ, 11);
+	ck_assert_int_eq(timers_next(&all), 500);
+	timer_resume(&all, &t, RESULT_AGAIN, 12);
+	ck_assert_int_eq(timers_next(&all), 13);
+	timers_free(&all);
+}
+END_TEST
+
+/* Each waits again when it has fired, so the list is never empty. */
+START_TEST(one_event_wakes_each_waiter_once_in_slices)
+{
+	static struct timer many[10 * STEPS_SLICE_MIN];
+	const size_t count = sizeof(many) / sizeof(*many);
+	struct timers all = { .waiting = 0 };
+	size_t woken = 0;
+
+	for (size_t i = 0; i < count; i++)
+		timer_resume(&all, &many[i], WAIT_STREAM, 0);
+	for (int64_t turn = 1; turn <= 20; turn++) {
+		size_t before = woken;
+
+		steps_begin_turn(STEPS_SLICE_MIN);
+		timers_wake(&all, turn == 1 ? WAIT_STREAM : 0, turn);
+		steps_end_turn();
+		for (; woken < count && many[woken].at == turn; woken++) {
+			timer_stop(&all, &many[woken]);
+			timer_resume(&all, &many[woken], WAIT_STREAM, turn);
+		}
+		ck_assert_uint_le(woken - before, STEPS_SLICE_MIN);
+		ck_assert_int_ge(timers_next(&all), WAIT_LIMIT_NS);
+	}
+	ck_assert_uint_eq(woken, count);
+	timers_free(&all);
+}
+END_TEST
+
 UNIT_MAIN("js_core",
     tcase_add_test(tc, committed_entries_survive_any_crash);
     tcase_add_test(tc, inconsistent_memory_is_refused);
-    tcase_add_test(tc, the_earliest_timer_is_next);)
+    tcase_add_test(tc, the_earliest_timer_is_next);
+    tcase_add_test(tc, a_wait_ends_with_its_own_event);
+    tcase_add_test(tc, one_event_wakes_each_waiter_once_in_slices);)
