@@ -170,7 +170,7 @@ jetstream_close(struct jetstream *js, bool shutdown)
 	if (js->cluster != NULL)
 		cluster_free(js->cluster);
 	jetstream_report_free(js);
-	/* The memory lane commits first, as in a turn, and closes last: the notes are on its disk. */
+	/* The memory lane commits first, as in a turn, and closes last: the memos are on its disk. */
 	if (js->lanes[STORAGE_MEMORY] != NULL)
 		lane_commit(js->lanes[STORAGE_MEMORY], js->now);
 	if (js->lanes[STORAGE_FILE] != NULL)

@@ -82,7 +82,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_group.c \
 	natsd-js/consumer/consumer_info.c \
 	natsd-js/consumer/consumer_keep.c natsd-js/consumer/chunk.h natsd-js/consumer/chunk.c \
-	natsd-js/consumer/consumer_marks.h natsd-js/consumer/consumer_marks.c \
+	natsd-js/consumer/consumer_labels.h natsd-js/consumer/consumer_labels.c \
 	natsd-js/consumer/consumer_news.c \
 	natsd-js/consumer/consumer_next.c \
 	natsd-js/consumer/consumer_order.c natsd-js/consumer/consumer_order.h \
@@ -102,7 +102,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
 	natsd-js/core/lane_output.c \
 	natsd-js/core/must.h \
-	natsd-js/core/notes.c natsd-js/core/notes.h \
+	natsd-js/core/memos.c natsd-js/core/memos.h \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
 	natsd-js/core/timer.c natsd-js/core/timer.h natsd-js/core/walk.h \
 	natsd-js/dispatch/dispatch.c natsd-js/dispatch/dispatch.h \

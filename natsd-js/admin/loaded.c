@@ -268,7 +268,7 @@ loaded_awaits_count(struct api_call *c, struct js_consumer *o)
 	if (!request_yield(c->rq, js_stream_is_busy(o->stream) ? WAIT_STREAM : consumer_count_for_reply(o)))
 		return (false);
 	o->held_until = c->js->now + REPLY_HOLD_NS;
-	request_note_progress(c->rq, consumer_tag(o));
+	request_save_progress(c->rq, consumer_tag(o));
 	return (true);
 }
 

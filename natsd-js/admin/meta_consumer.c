@@ -8,7 +8,7 @@
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 
-#define PROBE_NS NS_PER_S
+#define INQUIRY_NS NS_PER_S
 
 int
 meta_create_consumer(struct api_call *c, struct str name, struct consumer_config **config)
@@ -42,9 +42,9 @@ scale(struct api_call *c, const struct assignment *stream, struct assignment *as
 }
 
 static void
-on_probe(struct watch *w, bool interest)
+on_inquiry(struct watch *w, bool interest)
 {
-	OWNER_OF(w, struct probe, watch)->interest = interest;
+	OWNER_OF(w, struct inquiry, watch)->interest = interest;
 }
 
 /* The request waits until the front has looked. */
@@ -53,20 +53,20 @@ meta_has_interest(struct api_call *c, void *asset)
 {
 	struct asset *a = asset;
 	const struct consumer_config *old = asset_latest(a)->consumer_config;
-	struct probe *p = a->probe;
+	struct inquiry *p = a->inquiry;
 	bool bound;
 
 	if (p == NULL || !str_eq(p->watch.subject, old->deliver_subject) || !str_eq(p->watch.queue, old->deliver_group)) {
-		asset_end_probe(a);
-		p = a->probe = must_alloc(sizeof(*p));
-		*p = (struct probe){ .watch.changed = on_probe, .began_at = c->js->now };
+		asset_end_inquiry(a);
+		p = a->inquiry = must_alloc(sizeof(*p));
+		*p = (struct inquiry){ .watch.changed = on_inquiry, .began_at = c->js->now };
 		watch_begin(c->account, &p->watch, must_copy(&p->memory, old->deliver_subject),
 		    must_copy(&p->memory, old->deliver_group));
 	}
-	if (p->watch.change == 0 && c->js->now - p->began_at < PROBE_NS && request_defer(c->rq, WAIT_PEER))
+	if (p->watch.change == 0 && c->js->now - p->began_at < INQUIRY_NS && request_defer(c->rq, WAIT_PEER))
 		return (false);
 	bound = p->interest;
-	asset_end_probe(a);
+	asset_end_inquiry(a);
 	return (bound);
 }
 

@@ -98,7 +98,7 @@ state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
 			return (RESULT_AGAIN);
 		steps_take(1);
 		if (d->stream_seq == 0 ||
-		    (d->stream_seq > s->delivered.stream_seq && !(d->is_mark && d->stream_seq < s->bounds.next_seq)))
+		    (d->stream_seq > s->delivered.stream_seq && !(d->is_bookmark && d->stream_seq < s->bounds.next_seq)))
 			continue;
 		if (m->kept > 0 && s->list[m->kept - 1].stream_seq == d->stream_seq)
 			s->list[m->kept - 1].redeliveries = d->redeliveries;
@@ -177,7 +177,7 @@ read_delivery(struct saved_state *s, struct saved_reading *r, struct str key, st
 		d.consumer_seq = number(member(value, "sequence"), &r->bad_number);
 		d.time = (int64_t)number(member(value, "timestamp"), &r->bad_number);
 		d.key = sequence(value, "natsd_key", &r->bad_number);
-		d.is_mark = d.key != 0 && sequence(value, "natsd_held", &r->bad_number) != 0;
+		d.is_bookmark = d.key != 0 && sequence(value, "natsd_held", &r->bad_number) != 0;
 	} else {
 		d.redeliveries = number(value, &r->bad_number);
 	}
@@ -388,7 +388,7 @@ saved_delivery_write(struct json_out *out, const struct saved_delivery *d, bool 
 	json_ku64(out, "Sequence", d->consumer_seq);
 	json_ki64(out, "Timestamp", d->time);
 	json_ku64_oe(out, "natsd_key", d->key);
-	json_ku64_oe(out, "natsd_held", d->is_mark);
+	json_ku64_oe(out, "natsd_held", d->is_bookmark);
 	json_object_end(out);
 }
 
@@ -494,7 +494,7 @@ decode_key(struct saved_state *s, struct saved_decoding *r, struct rd *in)
 	struct saved_delivery *d = &s->list[r->pending - r->left--];
 
 	d->key = rd_u64(in);
-	d->is_mark = rd_u8(in) != 0 && d->key != 0;
+	d->is_bookmark = rd_u8(in) != 0 && d->key != 0;
 }
 
 static void

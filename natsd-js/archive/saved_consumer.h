@@ -21,7 +21,7 @@ struct saved_delivery {
 	int64_t time; /* ns since the epoch */
 	uint64_t redeliveries;
 	uint64_t key; /* of a pending one with an order per key; else 0 */
-	bool is_mark; /* as in struct delivery; it is saved as pending */
+	bool is_bookmark; /* as in struct delivery; it is saved as pending */
 };
 
 struct saved_state { /* zeroed: nothing was delivered */

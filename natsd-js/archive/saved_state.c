@@ -22,9 +22,9 @@ saved_delivery_of(const struct js_consumer *c, const struct deliveries *shown, c
 {
 	int64_t time = later(d->at, c->js->wall - c->js->now);
 
-	return ((struct saved_delivery){ .stream_seq = d->seq, .pending = !d->given_up || d->is_mark,
-	    .consumer_seq = d->number, .redeliveries = d->again, .time = d->queued != 0 || d->is_mark || time < 1 ? 1 : time,
-	    .key = deliveries_key_of(shown, d), .is_mark = d->is_mark });
+	return ((struct saved_delivery){ .stream_seq = d->seq, .pending = !d->given_up || d->is_bookmark,
+	    .consumer_seq = d->number, .redeliveries = d->again, .time = d->queued != 0 || d->is_bookmark || time < 1 ? 1 : time,
+	    .key = deliveries_key_of(shown, d), .is_bookmark = d->is_bookmark });
 }
 
 void
@@ -40,7 +40,7 @@ saved_state_of(struct js_consumer *c, struct saved_state *s)
 	}
 }
 
-/* The length of the list does not tell, because a key's second mark is dropped from it. */
+/* The length of the list does not tell, because a key's second bookmark is dropped from it. */
 static size_t
 count_unpacked(const struct saved_state *s, const struct deliveries *open)
 {
@@ -78,7 +78,7 @@ saved_state_unpack_part(const struct saved_state *s, int64_t shift, struct progr
 		    from->redeliveries < INT32_MAX ? (uint32_t)from->redeliveries : INT32_MAX);
 		if (!from->pending)
 			deliveries_give_up(open, d);
-		(void)deliveries_set_key(open, d, from->key, from->is_mark);
+		(void)deliveries_set_key(open, d, from->key, from->is_bookmark);
 		steps_take(1);
 		if (steps_spent())
 			break;

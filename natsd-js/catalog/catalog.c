@@ -107,12 +107,12 @@ asset_apply(struct asset *a, struct assignment *as)
 		a->parent->consumers_index = a->index;
 	a->changed_at = a->cluster->js->now;
 	tally_update(a);
-	asset_mark(a);
+	asset_unsettle(a);
 	asset_check(a);
 }
 
 void
-asset_mark(struct asset *a)
+asset_unsettle(struct asset *a)
 {
 	struct cluster *cl = a->cluster;
 
@@ -132,20 +132,20 @@ asset_set_removed(struct asset *a, bool removed)
 }
 
 void
-asset_end_probe(struct asset *a)
+asset_end_inquiry(struct asset *a)
 {
-	if (a->probe == NULL)
+	if (a->inquiry == NULL)
 		return;
-	watch_end(a->cluster->js, &a->probe->watch);
-	arena_free(&a->probe->memory);
-	free(a->probe);
-	a->probe = NULL;
+	watch_end(a->cluster->js, &a->inquiry->watch);
+	arena_free(&a->inquiry->memory);
+	free(a->inquiry);
+	a->inquiry = NULL;
 }
 
 static void
 asset_free(struct asset *a)
 {
-	asset_end_probe(a);
+	asset_end_inquiry(a);
 	name_list_remove(a->parent == NULL ? &a->catalog->streams : &a->parent->consumers, a->name);
 	name_list_remove(listing_of(a), a->name);
 	visits_cancel(a);
@@ -156,7 +156,7 @@ asset_free(struct asset *a)
 	assignment_free(a->applied);
 	assignment_free(a->proposed);
 	free(a->reports);
-	walk_reset(&a->marking);
+	walk_reset(&a->unsettling);
 	free(a);
 }
 
@@ -195,7 +195,7 @@ catalogs_free(struct cluster *cl)
 				asset_free(consumer);
 			asset_free(stream);
 		}
-		walk_reset(&c->marking);
+		walk_reset(&c->unsettling);
 		free(c);
 	}
 	name_list_free(&cl->catalogs);

@@ -29,8 +29,8 @@ struct catalog { /* the assets of one account */
 	struct name_list streams;
 	struct name_list listed; /* those that are applied */
 	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
-	bool changed;		 /* its account has: all its assets have to be marked ... */
-	struct name_walk *marking; /* ... as far as this walk has come */
+	bool changed;		 /* its account has: all its assets have to be unsettled ... */
+	struct name_walk *unsettling; /* ... as far as this walk has come */
 	SLIST_ENTRY(catalog) link;
 	/* Kept by tally.h. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
@@ -40,7 +40,7 @@ struct catalog { /* the assets of one account */
 	struct filter_tree dead_letters; /* consumers, by the subject of those */
 };
 
-struct probe { /* whether a deliver subject has a subscriber */
+struct inquiry { /* whether a deliver subject has a subscriber */
 	struct watch watch;
 	int64_t began_at;
 	bool interest;
@@ -80,11 +80,11 @@ struct asset {
 	/* Of the meta leader. */
 	struct peers refusers;	/* servers that cannot host it ... */
 	uint64_t refused_index; /* ... as that entry of the meta log asks */
-	struct probe *probe; /* for an update of a push consumer; NULL: none waits */
+	struct inquiry *inquiry; /* for an update of a push consumer; NULL: none waits */
 
 	bool unsettled; /* this server has yet to follow the change ... */
-	bool with_consumers; /* ... and to mark the consumers first ... */
-	struct name_walk *marking; /* ... as far as this walk has come */
+	bool with_consumers; /* ... and to unsettle the consumers first ... */
+	struct name_walk *unsettling; /* ... as far as this walk has come */
 	bool created;	/* by an entry that was committed while this process ran */
 	bool unseen;	/* by an entry beyond the intact meta log of its start, so it never was a member */
 	bool restoring; /* this process has begun to receive its backup */
@@ -136,11 +136,11 @@ struct cluster {
 struct asset *asset_find(const struct cluster *, struct str account, struct str stream,
     struct str consumer);
 struct asset *asset_get(struct cluster *, const struct assignment *);
-/* asset_apply - takes the assignment over; NULL: it is removed.  asset_mark - this server has to follow it again. */
+/* asset_apply - takes the assignment over; NULL: it is removed.  asset_unsettle - this server has to follow it again. */
 void asset_apply(struct asset *, struct assignment *);
-void asset_mark(struct asset *);
+void asset_unsettle(struct asset *);
 void asset_set_removed(struct asset *, bool);
-void asset_end_probe(struct asset *);
+void asset_end_inquiry(struct asset *);
 void asset_release(struct asset *); /* frees it if nothing is left of it */
 const struct catalog *catalog_of(const struct cluster *, struct str account); /* never NULL */
 const struct name_list *catalog_streams(const struct cluster *, struct str account);
@@ -150,7 +150,7 @@ void catalogs_free(struct cluster *);
 /* asset_latest - with the proposals in flight; NULL, also for a NULL asset: it does not exist. */
 const struct assignment *asset_latest(const struct asset *);
 bool asset_is_in_flight(const struct asset *);
-bool asset_is_settled(const struct asset *); /* it is neither marked nor about to be */
+bool asset_is_settled(const struct asset *); /* it is neither unsettled nor about to be */
 
 /* asset_replicas - how many the asset should have under that assignment of its own. */
 unsigned asset_replicas(const struct asset *, const struct assignment *);

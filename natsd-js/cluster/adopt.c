@@ -97,7 +97,7 @@ host_adopt(struct asset *a, struct js_stream *s)
 	replica_set_duty(replica_new(s, NULL), DUTY_LEAD);
 	s->replica->assigned = a->index;
 	if (replica_assign(s->replica, as, true) != RESULT_OK)
-		asset_mark(a);
+		asset_unsettle(a);
 	host_register_strays(a->cluster);
 	return (true);
 }
@@ -146,7 +146,7 @@ strip_extensions(struct saved_state *s)
 	s->bounds = (struct bounds){ .next_seq = 0 };
 	for (size_t i = 0; i < s->count; i++) {
 		s->list[i].key = 0;
-		s->list[i].is_mark = false;
+		s->list[i].is_bookmark = false;
 	}
 }
 
@@ -249,7 +249,7 @@ remove_consumer(const struct replica *r)
 	a = asset_get(r->cluster, &(struct assignment){ .account = stream->account,
 	    .stream = stream->stream, .consumer = r->consumer->name });
 	asset_set_removed(a, true);
-	asset_mark(a);
+	asset_unsettle(a);
 	return (true);
 }
 

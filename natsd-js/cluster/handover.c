@@ -102,7 +102,7 @@ handover_save(struct cluster *cl, bool stops)
 
 /* ---- reading ---- */
 
-/* The asset stays marked until the meta log is replayed. */
+/* The asset stays unsettled until the meta log is replayed. */
 static void
 read_answer(struct cluster *cl, struct json_value v, struct arena *memory)
 {
@@ -113,7 +113,7 @@ read_answer(struct cluster *cl, struct json_value v, struct arena *memory)
 	struct asset *a = asset_get(cl, &names);
 
 	answers_add(a, &asked, pick_bool(v, "deletion"));
-	asset_mark(a);
+	asset_unsettle(a);
 }
 
 void

@@ -14,7 +14,7 @@
 #include "natsd-js/stream/task.h"
 
 #define ASSET_STEPS 16u
-#define MARK_STEPS 2u
+#define UNSETTLE_STEPS 2u
 #define RETRY_NS (2 * NEW_ASSET_NS) /* by then a refusal can no longer delete the stream */
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
@@ -45,16 +45,16 @@ host_count_consumers(struct asset *stream)
 		retention_review(r->stream);
 }
 
-/* ---- marking in slices: these return false if they have to be called again ---- */
+/* ---- unsettling in slices ---- */
 
 static enum result
-mark_consumers(struct asset *stream)
+unsettle_consumers(struct asset *stream)
 {
 	struct asset *consumer;
 
-	while ((consumer = walk_next(&stream->marking, &stream->consumers)) != NULL) {
-		steps_take(MARK_STEPS);
-		asset_mark(consumer);
+	while ((consumer = walk_next(&stream->unsettling, &stream->consumers)) != NULL) {
+		steps_take(UNSETTLE_STEPS);
+		asset_unsettle(consumer);
 		if (steps_spent())
 			return (RESULT_AGAIN);
 	}
@@ -62,20 +62,20 @@ mark_consumers(struct asset *stream)
 }
 
 static enum result
-mark_changed_catalogs(struct cluster *cl)
+unsettle_changed_catalogs(struct cluster *cl)
 {
 	struct catalog *c;
 
 	while ((c = SLIST_FIRST(&cl->changed_catalogs)) != NULL) {
-		struct asset *stream = walk_next(&c->marking, &c->streams);
+		struct asset *stream = walk_next(&c->unsettling, &c->streams);
 
-		steps_take(MARK_STEPS);
+		steps_take(UNSETTLE_STEPS);
 		if (stream != NULL) {
 			stream->with_consumers = true;
-			asset_mark(stream);
+			asset_unsettle(stream);
 		} else {
 			c->changed = false;
-			walk_reset(&c->marking);
+			walk_reset(&c->unsettling);
 			SLIST_REMOVE_HEAD(&cl->changed_catalogs, link);
 		}
 		if (steps_spent())
@@ -167,7 +167,7 @@ retry_if_due(struct asset *a)
 	if (a->retry_at > a->cluster->js->now)
 		a->cluster->control->has_retries = true;
 	else if (a->retry_at != 0)
-		asset_mark(a);
+		asset_unsettle(a);
 }
 
 void
@@ -215,7 +215,7 @@ host_delete_orphan(struct js_stream *s, struct api_failure *why)
 	int rc;
 
 	if (a != NULL)
-		asset_mark(a); /* the orphan has kept this server from hosting it */
+		asset_unsettle(a); /* the orphan has kept this server from hosting it */
 	STEPS_UNIT(rc = delete_stream(s, false, why));
 	return (rc);
 }
@@ -286,7 +286,7 @@ create_stream(struct asset *a, struct js_account *account)
 	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self &&
 	    (a->created || as->created > a->cluster->started_wall))
 		return (host_restore(a, account) ? RESULT_OK : WAIT_PEER);
-	if (mark_consumers(a) != RESULT_OK)
+	if (unsettle_consumers(a) != RESULT_OK)
 		return (RESULT_AGAIN);
 	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))
 		return (WAIT_ROOM);
@@ -371,7 +371,7 @@ settle_stream(struct asset *a)
 	int rc;
 	enum result result;
 
-	if (a->with_consumers && mark_consumers(a) != RESULT_OK)
+	if (a->with_consumers && unsettle_consumers(a) != RESULT_OK)
 		return (RESULT_AGAIN);
 	if (account != NULL && account->loading != NULL)
 		return (WAIT_STREAM);
@@ -499,7 +499,7 @@ finish(struct asset *a)
 	a->unsettled = a->with_consumers = a->created = a->unseen = a->restoring = false;
 	if (a->retry_at <= a->cluster->js->now)
 		a->retry_at = 0;
-	walk_reset(&a->marking);
+	walk_reset(&a->unsettling);
 	asset_set_removed(a, false);
 	js_signal(a->cluster->js, WAIT_PEER);
 	if (a->proposal != 0 && !asset_is_in_flight(a)) {
@@ -543,7 +543,7 @@ host_settle(struct timer *t)
 
 	if (!cl->recovered || cl->removed || meta_is_applying(cl))
 		return;
-	result = mark_changed_catalogs(cl);
+	result = unsettle_changed_catalogs(cl);
 	while (result == RESULT_OK && (a = TAILQ_FIRST(&cl->unsettled)) != cl->first_waiting &&
 	    (result = a->parent == NULL ? settle_stream(a) : settle_consumer(a)) != RESULT_AGAIN) {
 		requeue(cl, a, result);

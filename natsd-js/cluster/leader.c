@@ -213,7 +213,7 @@ forget_proposal(struct asset *a)
 	if (a->proposed != NULL || !counted)
 		tally_update(a);
 	if (a->proposed != NULL || a->applied == NULL)
-		asset_mark(a);
+		asset_unsettle(a);
 }
 
 static void

@@ -225,14 +225,14 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		log_warn("JetStream cluster passes over a malformed assignment");
 		return (0);
 	}
-	asset_mark(a = asset_get(cl, as));
+	asset_unsettle(a = asset_get(cl, as));
 	cl->control->removing = (op == OP_REMOVE_STREAM || is_superseded(a, as)) && remove_consumers(a) != RESULT_OK;
 	if (cl->control->removing) {
 		assignment_free(as); /* the item comes again */
 		return (0);
 	}
 	if (!group_owns_entry(&cl->meta))
-		repeats_note_served(cl->js, as->requester.subject, as->requester.reply);
+		repeats_record_served(cl->js, as->requester.subject, as->requester.reply);
 	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
@@ -253,11 +253,11 @@ reset_snapshot(struct cluster *cl, uint64_t index)
 	cl->control->applying.index = index;
 }
 
-/* It is marked, and so settled, before its consumers. */
+/* A stream is queued, and so settled, before its consumers. */
 static void
 begin_ending(struct asset *a, struct assignment *successor)
 {
-	asset_mark(a);
+	asset_unsettle(a);
 	a->cluster->control->applying.ending = a;
 	a->cluster->control->applying.successor = successor;
 }

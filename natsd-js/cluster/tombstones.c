@@ -53,7 +53,7 @@ remove_orphan(const struct replica *r)
 	if (!a->removed)
 		log_info("JetStream " REPLICA_FMT " was deleted, and its orphaned copy is removed", REPLICA_ARG(r));
 	asset_set_removed(a, true);
-	asset_mark(a);
+	asset_unsettle(a);
 }
 
 static void

@@ -2,7 +2,7 @@
 
 #include "natsd-js/consumer/chunk.h"
 
-enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2, OPEN_KEYED = 4, OPEN_MARK = 8 };
+enum { OPEN_GIVEN_UP = 1, OPEN_UNSEEN = 2, OPEN_KEYED = 4, OPEN_BOOKMARK = 8 };
 
 struct str
 chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[CHUNK_BYTES])
@@ -20,7 +20,7 @@ chunk_encode(struct js_consumer *c, uint64_t chunk, int64_t to_wall, char bytes[
 		wr_u32(&out, d->again);
 		wr_u32(&out, d->queued);
 		wr_u8(&out, (uint8_t)((d->given_up ? OPEN_GIVEN_UP : 0) | (d->unseen ? OPEN_UNSEEN : 0) |
-		    (d->key != 0 ? OPEN_KEYED : 0) | (d->is_mark ? OPEN_MARK : 0)));
+		    (d->key != 0 ? OPEN_KEYED : 0) | (d->is_bookmark ? OPEN_BOOKMARK : 0)));
 		if (d->key != 0)
 			wr_u64(&out, deliveries_key_of(&c->progress.open, d));
 	}
@@ -77,7 +77,7 @@ chunk_decode(struct js_consumer *c, uint64_t chunk, struct rd *in)
 			deliveries_give_up(open, d);
 		else if (ticket != 0)
 			must(deliveries_restore(open, d, ticket));
-		if (!deliveries_set_key(open, d, key, (flags & OPEN_MARK) != 0))
+		if (!deliveries_set_key(open, d, key, (flags & OPEN_BOOKMARK) != 0))
 			consumer_changed(c, seq);
 	}
 	return (true);

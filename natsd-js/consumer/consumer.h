@@ -187,7 +187,7 @@ struct js_consumer {
 
 	struct dirty dirty;
 	bool pulls_changed;
-	bool marks_changed; /* its stored configuration has other marks than it needs */
+	bool labels_changed; /* its stored configuration has other labels than it needs */
 	struct buf chunks; /* uint64_t: the chunks of `open` that changed */
 	struct rewrite *rewrite; /* not NULL: the store has yet to get some chunks of replaced deliveries */
 };

@@ -20,7 +20,7 @@ static void
 note_released(struct js_consumer *c, uint64_t seq)
 {
 	consumer_changed(c, seq);
-	if (c->limited || c->progress.open.marks > 0)
+	if (c->limited || c->progress.open.bookmarks > 0)
 		consumer_wake(c);
 }
 
@@ -88,7 +88,7 @@ consumer_await_retry(struct js_consumer *c, struct delivery *d, int64_t at)
 	deliveries_unqueue(&c->progress.open, d);
 	if (d->letter == LETTER_NONE)
 		consumer_changed(c, d->seq);
-	deliveries_mark_letter(&c->progress.open, d, LETTER_REFUSED);
+	deliveries_set_letter(&c->progress.open, d, LETTER_REFUSED);
 	d->at = at;
 	expect_deadline(c, at);
 }
@@ -172,9 +172,9 @@ pending(struct js_consumer *c, uint64_t seq)
 static int
 settle(struct js_consumer *c, const struct ack_subject *a)
 {
-	const struct delivery *d = c->progress.open.marks > 0 ? deliveries_find(&c->progress.open, a->seq) : NULL;
+	const struct delivery *d = c->progress.open.bookmarks > 0 ? deliveries_find(&c->progress.open, a->seq) : NULL;
 
-	if (a->seq >= c->progress.next_seq || (d != NULL && d->is_mark))
+	if (a->seq >= c->progress.next_seq || (d != NULL && d->is_bookmark))
 		return (-1);
 	return (consumer_propose_ack(c, c->config->ack_policy == ACK_ALL && c->progress.open.letters == 0 ? ACK_UP_TO : ACK_ONE,
 	    position_of(a)));

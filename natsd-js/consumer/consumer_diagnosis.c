@@ -220,7 +220,7 @@ awaits_keys(const struct js_consumer *c, struct diagnosis *d)
 		return (false);
 	return (awaits_letters(c, d) || diagnose(d, CAUSE_KEYS_IN_USE, c->delivered_wall, ORDER_KEY " holds " COUNT_FMT
 	    " back, behind the unacknowledged deliveries of " COUNT_FMT ".", COUNT_ARG(consumer_left(c), "message"),
-	    COUNT_ARG(open->marks, "key")));
+	    COUNT_ARG(open->bookmarks, "key")));
 }
 
 static bool

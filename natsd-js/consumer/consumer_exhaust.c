@@ -166,9 +166,9 @@ send_dead_letter(struct js_consumer *c, struct delivery *d)
 	struct position at = { d->number, d->seq };
 	bool is_logged = d->letter != LETTER_NONE && d->queued == 0;
 
-	deliveries_mark_letter(&c->progress.open, d, LETTER_SENDING);
+	deliveries_set_letter(&c->progress.open, d, LETTER_SENDING);
 	if (!is_logged && consumer_propose_overdue(c, at) != 0) {
-		deliveries_mark_letter(&c->progress.open, d, LETTER_NONE);
+		deliveries_set_letter(&c->progress.open, d, LETTER_NONE);
 		return (WAIT_ROOM);
 	}
 	c->log->record_event(c, &(struct consumer_event){ EVENT_LETTER, .at = at });

@@ -131,7 +131,7 @@ lose_if_open(struct js_consumer *c, const struct stream_change *loss)
 {
 	struct delivery *d = deliveries_find(&c->progress.open, loss->first);
 
-	if (d == NULL || d->is_mark)
+	if (d == NULL || d->is_bookmark)
 		return;
 	lose_delivery(c, d, loss->purged);
 	steps_take(CURSOR_STEPS);

@@ -1,7 +1,7 @@
 /*
  * A consumer in the small state of its stream; natsd-js/store/FORMAT has the bytes.
  *
- *	consumer/<name>		id, creation time, configuration, marks (api/stored_feature.h)
+ *	consumer/<name>		id, creation time, configuration, labels (api/stored_feature.h)
  *	cursor/<id>		its position, its pin, and the count of a long backlog
  *	open/<id><chunk>	the open deliveries among CHUNK sequences
  *	pull/<id><ticket>	a waiting request
@@ -12,7 +12,7 @@
 #include "config.h"
 
 #include "natsd-js/consumer/chunk.h"
-#include "natsd-js/consumer/consumer_marks.h"
+#include "natsd-js/consumer/consumer_labels.h"
 #include "natsd-js/consumer/consumer_order.h"
 
 #define CURSOR_KEYS "cursor/"
@@ -319,7 +319,7 @@ flush(struct dirty *d)
 
 	if (rule != NULL)
 		bug("JetStream consumer '%s > %s > %s' breaks the rule that %s", STREAM_ARG(c->stream), c->name.p, rule);
-	if (c->marks_changed && !consumer_flush_marks(c, config_key(key, c->name)))
+	if (c->labels_changed && !consumer_flush_labels(c, config_key(key, c->name)))
 		return (false);
 	return (flush_chunks(c) && (!c->pulls_changed || flush_pulls(c)) &&
 	    put(c, CURSOR_PREFIX, 0, cursor_encode(c, bytes)));
@@ -645,9 +645,9 @@ load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value
 		consumers_free(s);
 		return (-1);
 	}
-	if (str_eq(key, STREAM_MARKS_KEY))
-		s->marks = features;
-	if (str_starts(key, STREAM_MARKS_KEY))
+	if (str_eq(key, STREAM_LABELS_KEY))
+		s->labels = features;
+	if (str_starts(key, STREAM_LABELS_KEY))
 		return (0);
 	config = consumer_config_read(text, true, &why);
 	if (config == NULL || name.n > JS_NAME_MAX) {
@@ -659,7 +659,7 @@ load_consumer(struct js_stream *s, struct consumers_loading *l, struct str value
 	must(id_table_put(&l->ids, id, l->partial));
 	load_states(l); /* the cursor, in the same turn: a monitoring page may count from it, and store the count */
 	if (features != consumer_features(l->partial)) {
-		l->partial->marks_changed = true;
+		l->partial->labels_changed = true;
 		consumer_changed(l->partial, 0);
 		lane_dirty(s->lane, &l->partial->dirty, value.n + STORE_CHANGE_BYTES);
 	}

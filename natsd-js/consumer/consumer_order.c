@@ -7,7 +7,7 @@
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/consumer/consumer_order.h"
 
-#define MARK_STEPS 8u
+#define BOOKMARK_STEPS 8u
 
 static uint32_t
 configured_tokens(const struct js_consumer *c)
@@ -82,7 +82,7 @@ consumer_order_key(const struct progress *p, struct str subject)
 bool
 consumer_order_holds(const struct progress *p, uint64_t seq, struct str subject)
 {
-	return (p->open.marks > 0 && deliveries_hold(&p->open, consumer_order_key(p, subject), seq));
+	return (p->open.bookmarks > 0 && deliveries_hold(&p->open, consumer_order_key(p, subject), seq));
 }
 
 static bool
@@ -93,14 +93,14 @@ is_of_key(const struct js_consumer *c, const struct store_message *m, const stru
 
 /* To that sequence; 0: the key holds nothing any more. */
 static void
-move_mark(struct js_consumer *c, const struct order_key *k, uint64_t seq)
+move_bookmark(struct js_consumer *c, const struct order_key *k, uint64_t seq)
 {
 	uint64_t hash = k->hash;
 
-	steps_take(MARK_STEPS);
+	steps_take(BOOKMARK_STEPS);
 	consumer_changed(c, k->held);
 	consumer_changed(c, seq);
-	progress_mark(&c->progress, hash, seq);
+	progress_bookmark(&c->progress, hash, seq);
 	c->log->record_event(c, &(struct consumer_event){ EVENT_POSITION, .at.seq = seq, .key = hash });
 }
 
@@ -204,11 +204,11 @@ finish_search(struct js_consumer *c, struct err *err)
 	return (RESULT_OK);
 }
 
-/* ---- marks ---- */
+/* ---- bookmarks ---- */
 
 /* RESULT_NONE: the message has gone, or matches no more. */
 static enum result
-load_marked(struct js_consumer *c, const struct order_key *k, struct store_message *m, struct err *err)
+load_bookmarked(struct js_consumer *c, const struct order_key *k, struct store_message *m, struct err *err)
 {
 	enum result r;
 
@@ -219,10 +219,10 @@ load_marked(struct js_consumer *c, const struct order_key *k, struct store_messa
 }
 
 static enum result
-search_behind_mark(struct js_consumer *c, const struct order_key *k, struct err *err)
+search_behind_bookmark(struct js_consumer *c, const struct order_key *k, struct err *err)
 {
 	struct store_message m;
-	enum result r = load_marked(c, k, &m, err);
+	enum result r = load_bookmarked(c, k, &m, err);
 
 	if (r != RESULT_OK && r != RESULT_NONE)
 		return (r);
@@ -230,7 +230,7 @@ search_behind_mark(struct js_consumer *c, const struct order_key *k, struct err 
 	return (finish_search(c, err));
 }
 
-/* The key's next held message behind its mark; 0: none. */
+/* The key's next held message behind its bookmark; 0: none. */
 static enum result
 find_successor(struct js_consumer *c, struct order_key *k, uint64_t *seq, struct err *err)
 {
@@ -239,7 +239,7 @@ find_successor(struct js_consumer *c, struct order_key *k, uint64_t *seq, struct
 	uint64_t live;
 
 	for (;;) {
-		if (h->count == 0 && h->listed_to < last_held(c, k) && (r = search_behind_mark(c, k, err)) != RESULT_OK)
+		if (h->count == 0 && h->listed_to < last_held(c, k) && (r = search_behind_bookmark(c, k, err)) != RESULT_OK)
 			return (r);
 		if ((*seq = h->count > 0 ? h->seqs[h->first] : 0) == 0 || *seq > c->order->lost_up_to)
 			return (RESULT_OK);
@@ -253,7 +253,7 @@ find_successor(struct js_consumer *c, struct order_key *k, uint64_t *seq, struct
 	}
 }
 
-/* Of a mark without its message. */
+/* Of a bookmark without its message. */
 static enum result
 move_on(struct js_consumer *c, struct order_key *k, struct err *err)
 {
@@ -263,12 +263,12 @@ move_on(struct js_consumer *c, struct order_key *k, struct err *err)
 	if (!lane_has_room(c->stream->lane, 0))
 		return (WAIT_ROOM);
 	if ((r = find_successor(c, k, &seq, err)) == RESULT_OK)
-		move_mark(c, k, seq);
+		move_bookmark(c, k, seq);
 	return (r);
 }
 
 static enum result
-check_marks(struct js_consumer *c, struct err *err)
+check_bookmarks(struct js_consumer *c, struct err *err)
 {
 	struct deliveries *open = &c->progress.open;
 	struct order *o = c->order;
@@ -276,12 +276,12 @@ check_marks(struct js_consumer *c, struct err *err)
 	const struct delivery *d;
 	struct store_message m;
 
-	while (r == RESULT_OK && open->marks > 0 && o->doubted.last != 0 &&
+	while (r == RESULT_OK && open->bookmarks > 0 && o->doubted.last != 0 &&
 	    (d = deliveries_within(open, o->doubted.first, o->doubted.last)) != NULL) {
-		struct order_key *k = d->is_mark ? &open->keys->at[d->key] : NULL;
+		struct order_key *k = d->is_bookmark ? &open->keys->at[d->key] : NULL;
 		uint64_t seq = d->seq;
 
-		if (k != NULL && (r = load_marked(c, k, &m, err)) == RESULT_NONE)
+		if (k != NULL && (r = load_bookmarked(c, k, &m, err)) == RESULT_NONE)
 			r = move_on(c, k, err);
 		if (r != RESULT_OK)
 			break;
@@ -295,7 +295,7 @@ check_marks(struct js_consumer *c, struct err *err)
 }
 
 static void
-doubt_marks(struct order *o, uint64_t first, uint64_t last)
+doubt_bookmarks(struct order *o, uint64_t first, uint64_t last)
 {
 	o->doubted.first = o->doubted.last == 0 ? first : MIN(o->doubted.first, first);
 	o->doubted.last = MAX(o->doubted.last, last);
@@ -307,7 +307,7 @@ consumer_order_tend(struct js_consumer *c)
 	enum result r;
 	struct err err;
 
-	r = c->order->doubted.last == 0 ? RESULT_OK : check_marks(c, &err);
+	r = c->order->doubted.last == 0 ? RESULT_OK : check_bookmarks(c, &err);
 	c->order->doubted.stalled = r != RESULT_OK && !steps_spent();
 	if (r != RESULT_OK)
 		consumer_resume(c, r);
@@ -318,7 +318,7 @@ consumer_order_is_tended(struct js_consumer *c)
 {
 	const struct order *o = c->order;
 
-	if (o->doubted.last == 0 || o->doubted.stalled || c->progress.open.marks == 0 || c->standby)
+	if (o->doubted.last == 0 || o->doubted.stalled || c->progress.open.bookmarks == 0 || c->standby)
 		return (true);
 	consumer_due(c, c->js->now);
 	return (false);
@@ -330,13 +330,13 @@ consumer_order_follow(struct js_consumer *c, const struct stream_change *change)
 	const struct delivery *d;
 
 	held_count_follow(c, change);
-	if (change->arrives || c->progress.open.marks == 0 || change->first >= c->progress.next_seq ||
+	if (change->arrives || c->progress.open.bookmarks == 0 || change->first >= c->progress.next_seq ||
 	    (change->subject.n > 0 && !consumer_order_holds(&c->progress, change->first, change->subject)))
 		return;
 	c->order->lost_up_to = MAX(c->order->lost_up_to, change->last);
 	if ((d = deliveries_within(&c->progress.open, change->first, change->last)) == NULL)
 		return;
-	doubt_marks(c->order, d->seq, change->last);
+	doubt_bookmarks(c->order, d->seq, change->last);
 	consumer_due(c, c->js->now);
 }
 
@@ -345,7 +345,7 @@ consumer_order_forget(struct js_consumer *c)
 {
 	end_search(c->order);
 	order_keys_forget_hints(c->progress.open.keys);
-	doubt_marks(c->order, 0, UINT64_MAX);
+	doubt_bookmarks(c->order, 0, UINT64_MAX);
 	held_count_forget(c);
 }
 
@@ -354,14 +354,14 @@ consumer_order_forget(struct js_consumer *c)
 enum result
 consumer_order_next(struct js_consumer *c, struct next_message *next, struct err *err)
 {
-	enum result r = check_marks(c, err);
+	enum result r = check_bookmarks(c, err);
 	struct order_key *k;
 
 	next->successor = 0;
 	while (r == RESULT_OK && (k = order_keys_first_ready(c->progress.open.keys)) != NULL) {
 		next->key = k->hash;
 		if ((r = find_successor(c, k, &next->successor, err)) != RESULT_OK ||
-		    (r = load_marked(c, k, &next->m, err)) != RESULT_NONE)
+		    (r = load_bookmarked(c, k, &next->m, err)) != RESULT_NONE)
 			return (r);
 		if ((r = move_on(c, k, err)) == RESULT_OK && steps_spent())
 			r = RESULT_AGAIN;
@@ -381,7 +381,7 @@ consumer_order_pass(struct js_consumer *c, struct next_message *next)
 		return (false);
 	steps_take(1);
 	if (k->held == 0)
-		move_mark(c, k, seq);
+		move_bookmark(c, k, seq);
 	else if (k->hints.listed_to >= last_held(c, k))
 		(void)order_hints_add(&k->hints, seq);
 	k->hints.last = seq;
@@ -398,7 +398,7 @@ consumer_order_apply_delivery(struct js_consumer *c, const struct proposal *p)
 
 	if (here.seq < c->progress.next_seq) {
 		held_count_add(c, here.seq, -1);
-		consumer_changed(c, here.seq); /* listed first, so that it is written after the new mark */
+		consumer_changed(c, here.seq); /* listed first, so that it is written after the new bookmark */
 		consumer_changed(c, p->progress.successor);
 	}
 	return (progress_deliver_first(&c->progress, here, p->progress.key, p->progress.successor));

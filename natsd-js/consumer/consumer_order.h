@@ -2,11 +2,11 @@
  * consumer_order - order per key: at most one message of a key is unacknowledged, and other keys flow on.
  *
  * The consumer passes over a message whose key is in use; that message is `held`.  The first held message of a key
- * has a `mark` among the deliveries, and all that match from the mark up to next_seq are held.  So only the marks are
+ * has a `bookmark` among the deliveries, and all that match from the bookmark up to next_seq are held.  So only the bookmarks are
  * stored and logged.  Keys whose delivery has ended are served before any new message, so max_ack_pending also bounds
- * the marks.  Before a marked message is delivered its successor is looked up, and the mark moves there with the delivery.
+ * the bookmarks.  Before a bookmarked message is delivered its successor is looked up, and the bookmark moves there with the delivery.
  *
- * A mark whose message has gone is still a lower bound.  The leader moves it on.
+ * A bookmark whose message has gone is still a lower bound.  The leader moves it on.
  *
  *	consumer_order.c	holds messages, and finds them again
  *	consumer_order_count.c	how many are held
@@ -21,7 +21,7 @@
 struct order { /* not stored */
 	uint32_t tokens; /* of the key: a bit for each position */
 	uint64_t lost_up_to; /* no held message above has been removed, so such hints need no check */
-	struct { /* the marks in this range may have lost their messages */
+	struct { /* the bookmarks in this range may have lost their messages */
 		uint64_t first, last; /* last 0: none */
 		bool stalled;	      /* the check waits for more than its next slice */
 	} doubted;
@@ -71,7 +71,7 @@ struct delivery *consumer_order_apply_delivery(struct js_consumer *, const struc
 void consumer_order_follow(struct js_consumer *, const struct stream_change *);
 
 /* consumer_order_forget - all that it has derived, its filters included.  The caller makes the consumer due.
- * consumer_order_tend - moves on the marks whose messages have gone.
+ * consumer_order_tend - moves on the bookmarks whose messages have gone.
  * consumer_order_is_tended - false: that is about to change its ack floor. */
 void consumer_order_forget(struct js_consumer *);
 void consumer_order_tend(struct js_consumer *);

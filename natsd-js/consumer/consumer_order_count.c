@@ -1,5 +1,5 @@
 /*
- * How many messages a consumer holds.  They are counted by reading from its first mark on, and the count then follows
+ * How many messages a consumer holds.  They are counted by reading from its first bookmark on, and the count then follows
  * each change.  A removal that names no subject makes it count anew.
  */
 #include "config.h"
@@ -46,7 +46,7 @@ begin(struct js_consumer *c)
 
 	end_reading(n);
 	*n = (struct held_count){ .state = HELD_COUNTING, .end = c->progress.next_seq, .began = c->js->now,
-		.at = open->marks > 0 ? order_keys_first_held(open->keys) : UINT64_MAX,
+		.at = open->bookmarks > 0 ? order_keys_first_held(open->keys) : UINT64_MAX,
 		.number = c->progress.delivered.number };
 	if (n->at >= n->end)
 		return;
@@ -126,7 +126,7 @@ held_count_follow(struct js_consumer *c, const struct stream_change *change)
 		c->order->count.stale = true;
 		return;
 	}
-	if (open->marks == 0 || change->first >= c->progress.next_seq || change->last < deliveries_from(open, 0)->seq)
+	if (open->bookmarks == 0 || change->first >= c->progress.next_seq || change->last < deliveries_from(open, 0)->seq)
 		return;
 	if (change->subject.n == 0 || change->arrives)
 		c->order->count.state = HELD_UNKNOWN;

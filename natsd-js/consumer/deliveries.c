@@ -102,7 +102,7 @@ deliveries_copy(struct deliveries *to, const struct deliveries *from)
 		to->list[to->end++] = (struct delivery){ .seq = d->seq, .number = d->number, .at = d->at,
 			.again = d->again, .given_up = d->given_up };
 		if (d->key != 0)
-			(void)deliveries_set_key(to, &to->list[to->end - 1], deliveries_key_of(from, d), d->is_mark);
+			(void)deliveries_set_key(to, &to->list[to->end - 1], deliveries_key_of(from, d), d->is_bookmark);
 	}
 	to->open = from->open;
 	to->repeated = from->repeated;
@@ -146,9 +146,9 @@ release_key(struct deliveries *d, struct delivery *e)
 {
 	const struct order_key *k = &d->keys->at[e->key];
 
-	order_keys_set(d->keys, e->key, e->is_mark ? k->number : 0, e->is_mark && k->held == e->seq ? 0 : k->held);
-	d->marks -= e->is_mark;
-	e->is_mark = false;
+	order_keys_set(d->keys, e->key, e->is_bookmark ? k->number : 0, e->is_bookmark && k->held == e->seq ? 0 : k->held);
+	d->bookmarks -= e->is_bookmark;
+	e->is_bookmark = false;
 	e->key = 0;
 }
 
@@ -160,7 +160,7 @@ deliveries_drop(struct deliveries *d, struct delivery *e)
 	deliveries_unqueue(d, e);
 	deliveries_count(d, e, 0);
 	if (e->letter != LETTER_NONE)
-		deliveries_mark_letter(d, e, LETTER_NONE);
+		deliveries_set_letter(d, e, LETTER_NONE);
 	d->open -= !e->given_up;
 	e->number = 0;
 	while (d->first < d->end && d->list[d->first].number == 0)
@@ -172,17 +172,17 @@ deliveries_drop(struct deliveries *d, struct delivery *e)
 void
 deliveries_give_up(struct deliveries *d, struct delivery *e)
 {
-	if (e->key != 0 && !e->is_mark)
+	if (e->key != 0 && !e->is_bookmark)
 		release_key(d, e);
 	deliveries_unqueue(d, e);
 	if (e->letter != LETTER_NONE)
-		deliveries_mark_letter(d, e, LETTER_NONE);
+		deliveries_set_letter(d, e, LETTER_NONE);
 	d->open -= !e->given_up;
 	e->given_up = true;
 }
 
 void
-deliveries_mark_letter(struct deliveries *d, struct delivery *e, enum letter_state state)
+deliveries_set_letter(struct deliveries *d, struct delivery *e, enum letter_state state)
 {
 	d->letters += (uint32_t)(state != LETTER_NONE) - (e->letter != LETTER_NONE);
 	d->sending += (uint32_t)(state == LETTER_SENDING) - (e->letter == LETTER_SENDING);
@@ -197,7 +197,7 @@ deliveries_count(struct deliveries *d, struct delivery *e, uint32_t n)
 	e->again = n;
 }
 
-/* ---- keys and marks ---- */
+/* ---- keys and bookmarks ---- */
 
 /* Moves the entries from `at` on by n places. */
 static void
@@ -252,44 +252,44 @@ open_place(struct deliveries *d, uint64_t seq)
 }
 
 static void
-add_mark(struct deliveries *d, uint32_t slot, uint64_t seq)
+add_bookmark(struct deliveries *d, uint32_t slot, uint64_t seq)
 {
 	struct delivery *e;
 
 	must(make_room(d));
 	while ((e = open_place(d, seq)) == NULL)
 		spread(d, place_of(d, seq));
-	*e = (struct delivery){ .seq = seq, .number = 1, .given_up = true, .is_mark = true, .key = slot };
-	d->marks++;
+	*e = (struct delivery){ .seq = seq, .number = 1, .given_up = true, .is_bookmark = true, .key = slot };
+	d->bookmarks++;
 }
 
 bool
-deliveries_set_key(struct deliveries *d, struct delivery *e, uint64_t key, bool is_mark)
+deliveries_set_key(struct deliveries *d, struct delivery *e, uint64_t key, bool is_bookmark)
 {
 	const struct order_key *k;
 	uint32_t slot;
 
-	if (key == 0 || (e->given_up && !is_mark))
+	if (key == 0 || (e->given_up && !is_bookmark))
 		return (true);
 	slot = order_keys_slot(&d->keys, key);
 	k = &d->keys->at[slot];
-	if (is_mark && k->held != 0) {
+	if (is_bookmark && k->held != 0) {
 		deliveries_drop(d, e);
 		return (false);
 	}
-	if (is_mark)
+	if (is_bookmark)
 		deliveries_give_up(d, e);
 	else if (k->number != 0)
 		return (true);
-	order_keys_set(d->keys, slot, is_mark ? k->number : e->number, is_mark ? e->seq : k->held);
+	order_keys_set(d->keys, slot, is_bookmark ? k->number : e->number, is_bookmark ? e->seq : k->held);
 	e->key = slot;
-	e->is_mark = is_mark;
-	d->marks += is_mark;
+	e->is_bookmark = is_bookmark;
+	d->bookmarks += is_bookmark;
 	return (true);
 }
 
 void
-deliveries_mark(struct deliveries *d, uint64_t key, uint64_t seq)
+deliveries_bookmark(struct deliveries *d, uint64_t key, uint64_t seq)
 {
 	const struct order_key *k = order_keys_find(d->keys, key);
 	uint64_t old = k != NULL ? k->held : 0;
@@ -298,14 +298,14 @@ deliveries_mark(struct deliveries *d, uint64_t key, uint64_t seq)
 	if (seq != 0) {
 		slot = order_keys_slot(&d->keys, key);
 		order_keys_set(d->keys, slot, d->keys->at[slot].number, seq);
-		add_mark(d, slot, seq);
+		add_bookmark(d, slot, seq);
 	}
 	if (old != 0)
 		deliveries_drop(d, deliveries_find(d, old));
 }
 
 struct delivery *
-deliveries_unmark(struct deliveries *d, struct delivery *e, uint64_t number, uint64_t successor)
+deliveries_drop_bookmark(struct deliveries *d, struct delivery *e, uint64_t number, uint64_t successor)
 {
 	uint64_t seq = e->seq, other = d->keys->at[e->key].number;
 	uint32_t slot = e->key;
@@ -313,11 +313,11 @@ deliveries_unmark(struct deliveries *d, struct delivery *e, uint64_t number, uin
 	deliveries_count(d, e, 0);
 	*e = (struct delivery){ .seq = seq, .number = number, .key = other == 0 ? slot : 0 };
 	d->open++;
-	d->marks--;
+	d->bookmarks--;
 	order_keys_set(d->keys, slot, other == 0 ? number : other, successor);
 	if (successor == 0)
 		return (e);
-	add_mark(d, slot, successor);
+	add_bookmark(d, slot, successor);
 	return (deliveries_find(d, seq));
 }
 
@@ -334,7 +334,7 @@ deliveries_sent_from(struct deliveries *d, uint64_t seq)
 {
 	struct delivery *e = deliveries_from(d, seq);
 
-	while (e != NULL && e->is_mark)
+	while (e != NULL && e->is_bookmark)
 		e = deliveries_after(d, e);
 	return (e);
 }

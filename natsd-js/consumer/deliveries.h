@@ -4,8 +4,8 @@
  *
  * In the order of the stream.  Adding behind the last one, and dropping, cost the same whatever there is; finding halves.
  *
- * With an order per key (consumer_order.h) each awaited delivery has a key, and the list also has a mark for the
- * first held message of each key.  A mark counts as given up, since it waits for nothing.
+ * With an order per key (consumer_order.h) each awaited delivery has a key, and the list also has a bookmark for the
+ * first held message of each key.  A bookmark counts as given up, since it waits for nothing.
  */
 #ifndef NATSD_JS_JETSTREAM_DELIVERIES_H
 #define NATSD_JS_JETSTREAM_DELIVERIES_H
@@ -33,7 +33,7 @@ struct delivery {
 	bool given_up;	 /* delivered as often as it may be: it waits for nothing */
 	bool unseen;	 /* its last delivery reached nobody, and does not count */
 	uint8_t letter;	 /* enum letter_state; such a delivery is stored as overdue */
-	bool is_mark;	 /* its message was never delivered; its number means nothing */
+	bool is_bookmark;	 /* its message was never delivered; its number means nothing */
 	uint32_t key;	 /* its slot among the keys; 0: it has none */
 };
 
@@ -55,7 +55,7 @@ struct deliveries {
 	uint32_t last_ticket;
 	uint32_t sorted_ticket; /* those with a ticket up to this one are not in the ring, but ahead of it, ... */
 	uint64_t sorted_from;	/* ... in the order of the list from this sequence on; 0: there are none */
-	uint32_t marks;
+	uint32_t bookmarks;
 	struct order_keys *keys; /* NULL: none so far */
 };
 
@@ -76,18 +76,18 @@ struct delivery *deliveries_within(struct deliveries *, uint64_t first, uint64_t
 struct delivery *deliveries_after(struct deliveries *, struct delivery *);
 void deliveries_drop(struct deliveries *, struct delivery *);
 void deliveries_give_up(struct deliveries *, struct delivery *);
-void deliveries_mark_letter(struct deliveries *, struct delivery *, enum letter_state);
+void deliveries_set_letter(struct deliveries *, struct delivery *, enum letter_state);
 
 /*
- * deliveries_set_key - of one that was just added, which may become a mark; 0: it has none.  A key takes one delivery
- *	and one mark.  false: this is its second mark, and is dropped.
- * deliveries_mark - the key's mark moves on to seq, which is not in the list; 0: it goes.  Ends pointers as adding does.
- * deliveries_unmark - it becomes the key's open delivery, and the mark moves on to `successor`.  Returns that delivery.
- * deliveries_hold - the message is at or behind its key's mark.
+ * deliveries_set_key - of one that was just added, which may become a bookmark; 0: it has none.  A key takes one delivery
+ *	and one bookmark.  false: this is its second bookmark, and is dropped.
+ * deliveries_bookmark - the key's bookmark moves on to seq, which is not in the list; 0: it goes.  Ends pointers as adding does.
+ * deliveries_drop_bookmark - it becomes the key's open delivery, and the bookmark moves on to `successor`.  Returns that delivery.
+ * deliveries_hold - the message is at or behind its key's bookmark.
  */
-bool deliveries_set_key(struct deliveries *, struct delivery *, uint64_t key, bool is_mark);
-void deliveries_mark(struct deliveries *, uint64_t key, uint64_t seq);
-struct delivery *deliveries_unmark(struct deliveries *, struct delivery *, uint64_t number, uint64_t successor);
+bool deliveries_set_key(struct deliveries *, struct delivery *, uint64_t key, bool is_bookmark);
+void deliveries_bookmark(struct deliveries *, uint64_t key, uint64_t seq);
+struct delivery *deliveries_drop_bookmark(struct deliveries *, struct delivery *, uint64_t number, uint64_t successor);
 bool deliveries_hold(const struct deliveries *, uint64_t key, uint64_t seq);
 
 static inline uint64_t
@@ -96,7 +96,7 @@ deliveries_key_of(const struct deliveries *d, const struct delivery *e)
 	return (e->key == 0 ? 0 : d->keys->at[e->key].hash);
 }
 
-/* deliveries_sent_from - as deliveries_from, but no mark. */
+/* deliveries_sent_from - as deliveries_from, but no bookmark. */
 struct delivery *deliveries_sent_from(struct deliveries *, uint64_t seq);
 
 /* deliveries_count - it was delivered n times after the first. */

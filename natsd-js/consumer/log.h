@@ -17,7 +17,7 @@ struct proposal;
 /* What a replicated log has to know beside the proposals. */
 struct consumer_event {
 	enum {
-		EVENT_POSITION, /* the position or bounds have changed; with a key, so has its mark, to at.seq */
+		EVENT_POSITION, /* the position or bounds have changed; with a key, so has its bookmark, to at.seq */
 		EVENT_LOSS,	/* the message of the delivery `at` is gone */
 		EVENT_LETTER,	/* that delivery has become a dead letter, which is to be sent */
 		EVENT_PULL_BEGINS,

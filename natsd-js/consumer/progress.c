@@ -49,7 +49,7 @@ raise_keyed_floor(struct progress *p)
 	struct delivery *d = deliveries_from(&p->open, p->floor.seq + 1);
 	uint64_t oldest = order_keys_first_number(p->open.keys);
 
-	while (d != NULL && d->given_up && !d->is_mark)
+	while (d != NULL && d->given_up && !d->is_bookmark)
 		d = deliveries_after(&p->open, d);
 	p->floor = p->delivered;
 	if (oldest != 0)
@@ -89,7 +89,7 @@ progress_deliver(struct progress *p, struct position at, uint64_t attempt, bool 
 }
 
 static bool
-may_mark(struct progress *p, uint64_t seq)
+may_bookmark(struct progress *p, uint64_t seq)
 {
 	return (seq == 0 || (seq < UINT64_MAX - 1 && deliveries_find(&p->open, seq) == NULL));
 }
@@ -104,9 +104,9 @@ progress_deliver_first(struct progress *p, struct position at, uint64_t key, uin
 		(void)deliveries_set_key(&p->open, d, key, false);
 		return (d);
 	}
-	if ((d = deliveries_find(&p->open, at.seq)) == NULL || !d->is_mark || at.number == 0 || !may_mark(p, successor))
+	if ((d = deliveries_find(&p->open, at.seq)) == NULL || !d->is_bookmark || at.number == 0 || !may_bookmark(p, successor))
 		return (NULL);
-	d = deliveries_unmark(&p->open, d, at.number, successor);
+	d = deliveries_drop_bookmark(&p->open, d, at.number, successor);
 	progress_skip(p, successor + 1);
 	p->delivered.number = at.number > p->delivered.number ? at.number : p->delivered.number;
 	p->delivered.seq = at.seq > p->delivered.seq ? at.seq : p->delivered.seq;
@@ -115,13 +115,13 @@ progress_deliver_first(struct progress *p, struct position at, uint64_t key, uin
 }
 
 void
-progress_mark(struct progress *p, uint64_t key, uint64_t seq)
+progress_bookmark(struct progress *p, uint64_t key, uint64_t seq)
 {
 	bool moves = deliveries_hold(&p->open, key, UINT64_MAX);
 
-	if (key == 0 || !may_mark(p, seq))
+	if (key == 0 || !may_bookmark(p, seq))
 		return;
-	deliveries_mark(&p->open, key, seq);
+	deliveries_bookmark(&p->open, key, seq);
 	progress_skip(p, seq + 1);
 	if (moves)
 		raise_keyed_floor(p);

@@ -41,17 +41,17 @@ void progress_reset(struct progress *, uint64_t seq);
  * awaits no acknowledgement. */
 struct delivery *progress_deliver(struct progress *, struct position, uint64_t attempt, bool awaits_ack);
 
-/* With an order per key.  progress_deliver_first - of a new message, or of a marked one, whose mark moves on to
- * `successor`.  progress_mark - the key's mark is set or moved.  In both 0 says that the key holds nothing. */
+/* With an order per key.  progress_deliver_first - of a new message, or of a bookmarked one, whose bookmark moves on to
+ * `successor`.  progress_bookmark - the key's bookmark is set or moved.  In both 0 says that the key holds nothing. */
 struct delivery *progress_deliver_first(struct progress *, struct position, uint64_t key, uint64_t successor);
-void progress_mark(struct progress *, uint64_t key, uint64_t seq);
+void progress_bookmark(struct progress *, uint64_t key, uint64_t seq);
 
 /* progress_give_up - that attempt is not made, nor any later one.  The message is still needed. */
 void progress_give_up(struct progress *, struct delivery *, uint64_t attempt);
 
 /* progress_ack - drops the delivery, which is acknowledged or has lost its message.  As in nats-server, the
  * floor moves only when the delivery right above it goes, or the last open one.  With an order per key
- * its number and its sequence move separately, and it stays below all marks.
+ * its number and its sequence move separately, and it stays below all bookmarks.
  * progress_ack_up_to - all up to that position, unless the floor has reached it. */
 void progress_ack(struct progress *, struct delivery *);
 void progress_ack_up_to(struct progress *, struct position, progress_settled *, void *arg);

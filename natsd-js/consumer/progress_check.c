@@ -16,9 +16,9 @@ check_delivery(const struct deliveries *all, const struct delivery *d)
 {
 	if (d->given_up && (d->queued != 0 || d->letter != LETTER_NONE))
 		return ("a delivery that was given up waits for nothing");
-	if (d->is_mark && (!d->given_up || d->key == 0 || all->keys->at[d->key].held != d->seq))
-		return ("a mark is the first held message of its key");
-	if (!d->is_mark && d->key != 0 && (d->given_up || all->keys->at[d->key].number != d->number))
+	if (d->is_bookmark && (!d->given_up || d->key == 0 || all->keys->at[d->key].held != d->seq))
+		return ("a bookmark is the first held message of its key");
+	if (!d->is_bookmark && d->key != 0 && (d->given_up || all->keys->at[d->key].number != d->number))
 		return ("a key is in use by its open delivery");
 	return (NULL);
 }
@@ -45,10 +45,10 @@ recount(const struct deliveries *all)
 		sum.sending += d->letter == LETTER_SENDING;
 		sum.repeated += d->again > 0;
 		sum.queued += d->queued != 0;
-		sum.marks += d->is_mark;
+		sum.bookmarks += d->is_bookmark;
 	}
 	return (sum.open == all->open && sum.letters == all->letters && sum.sending == all->sending &&
-	    sum.repeated == all->repeated && sum.queued == all->queued && sum.marks == all->marks ? NULL :
+	    sum.repeated == all->repeated && sum.queued == all->queued && sum.bookmarks == all->bookmarks ? NULL :
 	    "its counts of deliveries equal a recount");
 }
 
@@ -57,8 +57,8 @@ progress_broken_rule(const struct progress *p)
 {
 	const struct deliveries *all = &p->open;
 
-	if (all->first > all->end || all->end > all->room || (uint64_t)all->open + all->marks > all->end - all->first)
-		return ("its open deliveries and marks are in its list");
+	if (all->first > all->end || all->end > all->room || (uint64_t)all->open + all->bookmarks > all->end - all->first)
+		return ("its open deliveries and bookmarks are in its list");
 	if (all->sending > all->letters || all->letters > all->open)
 		return ("a delivery stays open while its dead letter waits");
 	return (KILLPOINT_BUILD && all->end - all->first <= RECOUNTED_MAX ? recount(all) : NULL);

@@ -2,7 +2,7 @@
  * lane - a store and an outbox that are committed together: why every request takes effect once.
  *
  * Work changes the store and appends its output to the outbox: replies, deliveries, advisories, and
- * a note that the request is finished.  A commit of the store records how far the outbox reached
+ * a record that the request is finished.  A commit of the store records how far the outbox reached
  * (the mark).  Output leaves only when its commit is durable.  Whenever natsd-js dies:
  *
  *	up to the mark	the changes are stored.  The next process writes a verdict into the inbox
@@ -29,7 +29,7 @@
 #include "common/base/steps.h"
 #include "common/hub/hub.h"
 #include "natsd-js/core/blame.h"
-#include "natsd-js/core/notes.h"
+#include "natsd-js/core/memos.h"
 #include "natsd-js/core/outbox.h"
 #include "natsd-js/core/timer.h"
 #include "natsd-js/store/store.h"
@@ -82,7 +82,7 @@ struct lane {
 	uint64_t backlog_max;
 	uint64_t send_at;	/* position of the next entry to send */
 	uint64_t recovered_end; /* entries below it are of an earlier process */
-	struct notes *notes;
+	struct memos *memos;
 	int64_t trim_at;
 	bool lazy;    /* changes without output are durable in a replicated log */
 	bool carried; /* the open commit was */
@@ -203,10 +203,10 @@ void lane_tell_raft(struct lane *, struct frame_group *); /* likewise */
 void lane_subscribe(struct lane *, const struct frame_sub *);
 void lane_unsubscribe(struct lane *, const struct frame_unsub *);
 
-/* lane_note - it is added to the notes if the open commit becomes durable.
- * lane_use_notes - says to which, and calls `read` for those that an earlier process left unsent. */
-void lane_note(struct lane *, struct str note);
-void lane_use_notes(struct lane *, struct notes *, note_reader *read, void *arg);
+/* lane_memo - it is added to the memos if the open commit becomes durable.
+ * lane_use_memos - says to which, and calls `read` for those that an earlier process left unsent. */
+void lane_memo(struct lane *, struct str memo);
+void lane_use_memos(struct lane *, struct memos *, memo_reader *read, void *arg);
 
 /* lane_finish - the request at that place has had its whole effect. */
 void lane_finish(struct lane *, const struct hub_place *);

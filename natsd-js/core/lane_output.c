@@ -10,7 +10,7 @@
 #include "natsd-js/core/lane.h"
 #include "natsd-js/core/must.h"
 
-enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_NOTE, ENTRY_PROGRESS };
+enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_MEMO, ENTRY_PROGRESS };
 
 /* After an upgrade: an earlier release has queued two replies to a large message, each behind its condition. */
 struct condition {
@@ -140,9 +140,9 @@ lane_progress(struct lane *l, const struct hub_place *place, uint64_t number)
 }
 
 void
-lane_note(struct lane *l, struct str note)
+lane_memo(struct lane *l, struct str memo)
 {
-	memcpy(reserve(l, ENTRY_NOTE, note.n), note.p, note.n);
+	memcpy(reserve(l, ENTRY_MEMO, memo.n), memo.p, memo.n);
 }
 
 void
@@ -191,14 +191,14 @@ lane_recover_output(struct lane *l)
 }
 
 void
-lane_use_notes(struct lane *l, struct notes *notes, note_reader *read, void *arg)
+lane_use_memos(struct lane *l, struct memos *memos, memo_reader *read, void *arg)
 {
 	struct outbox_entry entry;
 
-	l->notes = notes;
+	l->memos = memos;
 	for (uint64_t at = l->send_at; at < l->recovered_end;) {
 		at = outbox_read(&l->outbox, at, &entry);
-		if (entry.type == ENTRY_NOTE)
+		if (entry.type == ENTRY_MEMO)
 			read(arg, entry.body);
 	}
 }
@@ -229,9 +229,9 @@ send_entry(struct lane *l)
 	} else if (entry.type == ENTRY_PROGRESS) {
 		if (l->send_at >= l->recovered_end)
 			keep_progress(l, (const void *)entry.body.p);
-	} else if (entry.type == ENTRY_NOTE) {
-		if (l->notes != NULL)
-			notes_add(l->notes, entry.body);
+	} else if (entry.type == ENTRY_MEMO) {
+		if (l->memos != NULL)
+			memos_add(l->memos, entry.body);
 	} else if (entry.type != ENTRY_CONDITION && wanted &&
 	    (link = entry.type == FRAME_GROUP ? hub_sibling(l->hub) : hub_front(l->hub, 0)) != NULL) {
 		if (hub_is_held(link))

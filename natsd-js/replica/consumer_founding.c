@@ -33,7 +33,7 @@ copy_deliveries(struct founding *f, struct js_consumer *c, struct deliveries *op
 		deliveries_count(to, copy, d->again);
 		if (d->given_up)
 			deliveries_give_up(to, copy);
-		(void)deliveries_set_key(to, copy, deliveries_key_of(open, d), d->is_mark);
+		(void)deliveries_set_key(to, copy, deliveries_key_of(open, d), d->is_bookmark);
 		f->from = d->seq + 1;
 		steps_take(1);
 		if (steps_spent())

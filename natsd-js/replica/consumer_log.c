@@ -149,7 +149,7 @@ record(const struct proposal *p)
 
 /* Without a key, only the position. */
 static void
-record_mark(struct js_consumer *c, uint64_t key, uint64_t seq)
+record_bookmark(struct js_consumer *c, uint64_t key, uint64_t seq)
 {
 	const uint64_t numbers[] = { c->progress.key_seed, key, seq };
 	size_t count = key != 0 ? 3 : c->progress.key_seed != 0;
@@ -168,7 +168,7 @@ record_mark(struct js_consumer *c, uint64_t key, uint64_t seq)
 static void
 record_position(struct js_consumer *c)
 {
-	record_mark(c, 0, 0);
+	record_bookmark(c, 0, 0);
 }
 
 static void
@@ -185,7 +185,7 @@ record_event(struct js_consumer *c, const struct consumer_event *e)
 {
 	switch (e->kind) {
 	case EVENT_POSITION:
-		record_mark(c, e->key, e->at.seq);
+		record_bookmark(c, e->key, e->at.seq);
 		break;
 	case EVENT_LOSS:
 		if (is_leading(c))

@@ -9,7 +9,7 @@
 #define PULLS_MAX     65536u
 #define PART_BYTES    ((size_t)8 * VARINT_MAX)
 #define ACKED_PART    256u /* deliveries */
-#define TRAILER_MARK  UINT64_C(0x31622d647374616e) /* "natsd-b1" */
+#define TRAILER_MAGIC  UINT64_C(0x31622d647374616e) /* "natsd-b1" */
 
 struct change {
 	struct ledger *l;
@@ -25,7 +25,7 @@ void
 ledger_write_trailer(struct wr *out, const struct progress *p, uint64_t filters_hash)
 {
 	const uint64_t numbers[] = { p->delivered.seq, p->floor.number, p->floor.seq, p->lasts_until, p->settled_from,
-		filters_hash, TRAILER_MARK };
+		filters_hash, TRAILER_MAGIC };
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
 		wr_u64(out, numbers[i]);
@@ -44,7 +44,7 @@ take_trailer(struct ledger *l, struct str bytes, uint64_t least)
 	in = rd_of(bytes.p + bytes.n - LEDGER_TRAILER_BYTES, LEDGER_TRAILER_BYTES);
 	for (size_t i = 0; i < sizeof(n) / sizeof(*n); i++)
 		n[i] = rd_u64(&in);
-	if (n[6] != TRAILER_MARK)
+	if (n[6] != TRAILER_MAGIC)
 		return (false);
 	p->delivered.seq = n[0] < least ? least : n[0] < p->next_seq ? n[0] : p->next_seq - 1;
 	p->floor = (struct position){ n[1], n[2] };
@@ -151,7 +151,7 @@ apply_acked(const struct change *c, struct rd *in)
 		return;
 	if (!alone) {
 		progress_ack_up_to(p, at, c->settled, c->arg);
-	} else if ((d = deliveries_find(&p->open, at.seq)) != NULL && !d->is_mark) {
+	} else if ((d = deliveries_find(&p->open, at.seq)) != NULL && !d->is_bookmark) {
 		progress_ack(p, d);
 		c->settled(c->arg, at.seq);
 	}
@@ -164,7 +164,7 @@ apply_reset(struct ledger *l, uint64_t next)
 }
 
 static void
-apply_mark(struct progress *p, struct rd *in)
+apply_bookmark(struct progress *p, struct rd *in)
 {
 	uint64_t key;
 
@@ -172,7 +172,7 @@ apply_mark(struct progress *p, struct rd *in)
 	if (rd_left(in) < LEDGER_TRAILER_BYTES + 2 * sizeof(uint64_t))
 		return;
 	key = rd_u64(in);
-	progress_mark(p, key, rd_u64(in));
+	progress_bookmark(p, key, rd_u64(in));
 }
 
 /* nats-server counts what it has passed over as delivered. */
@@ -180,7 +180,7 @@ static void
 apply_skip(struct ledger *l, struct rd *in)
 {
 	progress_skip(&l->progress, rd_u64(in));
-	apply_mark(&l->progress, in);
+	apply_bookmark(&l->progress, in);
 	if (take_trailer(l, rd_bytes(in, rd_left(in)), l->progress.delivered.seq))
 		return;
 	l->progress.delivered.seq = l->progress.next_seq - 1;
@@ -243,7 +243,7 @@ drop_given_up(struct ledger *l, uint64_t seq, progress_settled *settled, void *a
 
 	for (; n < ACKED_PART && (d = deliveries_within(open, l->acked_from, seq - 1)) != NULL; n++) {
 		l->acked_from = d->seq + 1;
-		if (!d->given_up || d->is_mark)
+		if (!d->given_up || d->is_bookmark)
 			continue;
 		deliveries_free(&l->copy);
 		progress_ack(&l->progress, d);
@@ -330,7 +330,7 @@ last_sent(const struct saved_state *s)
 {
 	size_t n = s->count;
 
-	while (n > 0 && s->list[n - 1].is_mark)
+	while (n > 0 && s->list[n - 1].is_bookmark)
 		n--;
 	return (n == 0 ? 0 : s->list[n - 1].stream_seq);
 }
@@ -385,8 +385,8 @@ encode_head(const struct ledger *l, struct buf *to)
 	wr_uvarint(&out, p->floor.seq);
 	wr_uvarint(&out, p->delivered.number);
 	wr_uvarint(&out, l->bounded ? p->next_seq - 1 : p->delivered.seq);
-	wr_uvarint(&out, p->open.open + p->open.marks);
-	if (p->open.open + p->open.marks > 0)
+	wr_uvarint(&out, p->open.open + p->open.bookmarks);
+	if (p->open.open + p->open.bookmarks > 0)
 		wr_varint(&out, l->writing.began.wall / NS_PER_S);
 	to->len += wr_len(&out);
 }
@@ -415,7 +415,7 @@ encode_key(const struct ledger *l, const struct delivery *d, struct buf *to)
 	struct wr out = room_in(to);
 
 	wr_u64(&out, deliveries_key_of(&l->progress.open, d));
-	wr_u8(&out, d->is_mark);
+	wr_u8(&out, d->is_bookmark);
 	to->len += wr_len(&out);
 }
 
@@ -431,7 +431,7 @@ encode_deliveries(struct ledger *l, struct buf *to)
 			return (RESULT_AGAIN);
 		}
 		steps_take(1);
-		if (l->writing.stage == LEDGER_REPEATED ? d->again == 0 : d->given_up && !d->is_mark)
+		if (l->writing.stage == LEDGER_REPEATED ? d->again == 0 : d->given_up && !d->is_bookmark)
 			continue;
 		if (l->writing.stage == LEDGER_KEYS)
 			encode_key(l, d, to);
@@ -462,7 +462,7 @@ ledger_encode(struct ledger *l, struct clocks clocks, struct buf *to)
 	}
 	if (l->writing.stage == LEDGER_REPEATED && l->progress.open.repeated > 0 && encode_deliveries(l, to) != RESULT_OK)
 		return (RESULT_AGAIN);
-	if (l->writing.stage == LEDGER_REPEATED && (l->progress.key_seed != 0 || l->progress.open.marks > 0)) {
+	if (l->writing.stage == LEDGER_REPEATED && (l->progress.key_seed != 0 || l->progress.open.bookmarks > 0)) {
 		l->writing.stage = LEDGER_KEYS;
 		out = room_in(to);
 		wr_u64(&out, SAVED_KEYS_FOLLOW);

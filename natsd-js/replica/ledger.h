@@ -7,17 +7,17 @@
  *
  * natsd appends a trailer to OP_SKIP and to snapshots, which other servers ignore.  It has seven u64:
  * the last delivered sequence, the floor's number and sequence, lasts_until, settled_from, the hash of
- * the filters, and a mark.  A redelivery ends in a byte that is 1 if the message is given up.  A delayed NAK or
+ * the filters, and a magic number.  A redelivery ends in a byte that is 1 if the message is given up.  A delayed NAK or
  * a report of progress ends in a byte 0 and u64 the leader's wall time.
  *
  * Items hold wall times, and the ledger monotonic ones.  An item that is applied as it is committed counts as written
  * now, so that the clocks of the members need not agree.  Only the age of other items is taken from the wall clock.
  *
  * A consumer with an order per key adds:
- *	to a first delivery	a byte 0, u64 its key, uvarint where the key's mark moves (0: it has none)
- *	to OP_SKIP		before the trailer, u64 the seed; if a mark moves, u64 its key and u64 where to
- *	to a snapshot		its marks as pending deliveries; before the trailer, u64 SAVED_KEYS_FOLLOW, u64 the seed,
- *				and for each pending delivery u64 its key and a byte that is 1 for a mark
+ *	to a first delivery	a byte 0, u64 its key, uvarint where the key's bookmark moves (0: it has none)
+ *	to OP_SKIP		before the trailer, u64 the seed; if a bookmark moves, u64 its key and u64 where to
+ *	to a snapshot		its bookmarks as pending deliveries; before the trailer, u64 SAVED_KEYS_FOLLOW, u64 the seed,
+ *				and for each pending delivery u64 its key and a byte that is 1 for a bookmark
  */
 #ifndef NATSD_JS_REPLICA_LEDGER_H
 #define NATSD_JS_REPLICA_LEDGER_H

@@ -180,7 +180,7 @@ settle(struct letters *l, struct fifo *seqs, bool stored)
 
 /* NULL: none, or the slice has ended. */
 static struct delivery *
-marked_from(struct deliveries *open, uint64_t *from)
+next_to_send(struct deliveries *open, uint64_t *from)
 {
 	struct delivery *d = open->sending == 0 ? NULL : deliveries_from(open, *from);
 
@@ -200,10 +200,10 @@ withdraw(struct letters *l)
 	struct delivery *d;
 	enum result result;
 
-	while ((result = may_go_on(l)) == RESULT_OK && (d = marked_from(&c->progress.open, &l->from)) != NULL) {
+	while ((result = may_go_on(l)) == RESULT_OK && (d = next_to_send(&c->progress.open, &l->from)) != NULL) {
 		steps_take(LETTER_STEPS);
 		if (!asked) {
-			deliveries_mark_letter(&c->progress.open, d, LETTER_NONE);
+			deliveries_set_letter(&c->progress.open, d, LETTER_NONE);
 			consumer_await(c, d, OVERDUE_WALL);
 		} else {
 			consumer_retry_letter(c, d, 0, STR("no other stream takes its subject"));
@@ -292,14 +292,14 @@ static enum result
 add_letters(struct letters *l, struct buf *body)
 {
 	struct deliveries *open = &l->consumer->progress.open;
-	const struct delivery *d = marked_from(open, &l->from);
+	const struct delivery *d = next_to_send(open, &l->from);
 	uint64_t seq = l->from;
 	enum result result = RESULT_AGAIN;
 	unsigned n = 0;
 
 	while (d != NULL && (result = add_letter(l, seq++, body)) == RESULT_OK && ++n < ROUND_LETTERS &&
 	    n < open->sending && body->len < ROUND_BYTES && !steps_spent())
-		d = marked_from(open, &seq);
+		d = next_to_send(open, &seq);
 	l->letter_bytes = n == 0 ? 0 : body->len / n;
 	return (n > 0 ? RESULT_OK : result);
 }

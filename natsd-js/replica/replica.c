@@ -165,7 +165,7 @@ replica_unsettle(struct replica *r)
 	struct asset *a = asset_of(r);
 
 	if (a != NULL)
-		asset_mark(a);
+		asset_unsettle(a);
 }
 
 /* ---- leading and following ---- */

@@ -4,7 +4,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/consumer/consumer_marks.h"
+#include "natsd-js/consumer/consumer_labels.h"
 #include "natsd-js/replica/letters.h"
 
 #define KEY_PREFIX  STR("replica/")
@@ -66,12 +66,12 @@ flush(struct dirty *d)
 		wr_u64(&out, r->log.member);
 	}
 	if (r->consumer == NULL && r->stream->offline == NULL &&
-	    !js_stream_flush_mark(r->stream, STORED_REPAIR, r->stream->repair_from != 0))
+	    !js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0))
 		return (false);
-	if (r->consumer != NULL && r->unstarted && !consumer_flush_start_mark(r->consumer, true))
+	if (r->consumer != NULL && r->unstarted && !consumer_flush_start_label(r->consumer, true))
 		return (false);
 	return (put(r, (struct str){ bytes, wr_len(&out) }) &&
-	    (r->consumer == NULL || consumer_flush_start_mark(r->consumer, r->unstarted)));
+	    (r->consumer == NULL || consumer_flush_start_label(r->consumer, r->unstarted)));
 }
 
 void
@@ -89,7 +89,7 @@ replica_forget(struct replica *r)
 	lane_clean(r->stream->lane, &r->dirty);
 	(void)put(r, STR_NONE);
 	if (r->consumer != NULL)
-		(void)consumer_flush_start_mark(r->consumer, false);
+		(void)consumer_flush_start_label(r->consumer, false);
 }
 
 static bool

@@ -292,7 +292,7 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		if (group_owns_entry(&r->group))
 			(void)answer_requester(s->account, js_memory_lane(s->js), &asked, write_removed, &done);
 		else
-			repeats_note_served(s->js, asked.subject, asked.reply);
+			repeats_record_served(s->js, asked.subject, asked.reply);
 	}
 	return (r->failure == NULL ? RESULT_OK : RESULT_ERROR);
 }

@@ -32,7 +32,7 @@ struct repeats {
 	struct kept_list replies, awaited, served;
 };
 
-struct note_head { /* the texts follow */
+struct memo_head { /* the texts follow */
 	int64_t until;
 	uint64_t key, request;
 	uint32_t account, header_bytes;
@@ -102,9 +102,9 @@ remember(struct jetstream *js, const struct kept *k)
 static void
 keep(const struct request *rq, struct kept *k)
 {
-	struct note_head head = { k->until, k->key, k->request, k->account, (uint32_t)k->headers.n };
+	struct memo_head head = { k->until, k->key, k->request, k->account, (uint32_t)k->headers.n };
 	const struct repeats *r = rq->js->repeats;
-	struct buf note = BUF_UNBOUNDED;
+	struct buf memo = BUF_UNBOUNDED;
 
 	if (rq->account->repeat_bytes + bytes_of(k) + (r == NULL ? 0 : r->replies.bytes + r->awaited.bytes) >
 	    options_budget(rq->js->options, BYTES_MAX, 32))
@@ -113,25 +113,25 @@ keep(const struct request *rq, struct kept *k)
 	remember(rq->js, k);
 	if (rq->kind & REQUEST_READS)
 		return;
-	must(buf_add(&note, &head, sizeof(head)));
-	must(buf_add_str(&note, k->headers));
-	must(buf_add_str(&note, k->payload));
-	lane_note(rq->lane, buf_str(&note));
-	buf_free(&note);
+	must(buf_add(&memo, &head, sizeof(head)));
+	must(buf_add_str(&memo, k->headers));
+	must(buf_add_str(&memo, k->payload));
+	lane_memo(rq->lane, buf_str(&memo));
+	buf_free(&memo);
 }
 
 static void
-read_note(void *arg, struct str note)
+read_memo(void *arg, struct str memo)
 {
 	struct jetstream *js = arg;
-	struct note_head head;
+	struct memo_head head;
 	struct kept k;
 	struct rd in;
 
-	if (note.n < sizeof(head))
+	if (memo.n < sizeof(head))
 		return;
-	memcpy(&head, note.p, sizeof(head));
-	in = rd_of(note.p + sizeof(head), note.n - sizeof(head));
+	memcpy(&head, memo.p, sizeof(head));
+	in = rd_of(memo.p + sizeof(head), memo.n - sizeof(head));
 	k = (struct kept){ .key = head.key, .request = head.request, .account = head.account,
 		.until = head.until, .lane = js->lanes[STORAGE_MEMORY],
 		.headers = rd_bytes(&in, head.header_bytes) };
@@ -142,11 +142,11 @@ read_note(void *arg, struct str note)
 void
 repeats_load(struct jetstream *js)
 {
-	js->notes.disk = js->lanes[STORAGE_MEMORY]->disk;
-	notes_load(&js->notes, read_note, js);
+	js->memos.disk = js->lanes[STORAGE_MEMORY]->disk;
+	memos_load(&js->memos, read_memo, js);
 	for (unsigned i = 0; i < STORAGES; i++)
 		if (js->lanes[i] != NULL)
-			lane_use_notes(js->lanes[i], &js->notes, read_note, js);
+			lane_use_memos(js->lanes[i], &js->memos, read_memo, js);
 }
 
 static uint64_t
@@ -225,7 +225,7 @@ served_key(const struct jetstream *js, struct str subject, struct str reply)
 
 /* The import into the system account gives each request a reply subject of its own.  Any other may be used again. */
 void
-repeats_note_served(struct jetstream *js, struct str subject, struct str reply)
+repeats_record_served(struct jetstream *js, struct str subject, struct str reply)
 {
 	struct kept_list *served;
 

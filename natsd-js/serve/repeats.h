@@ -2,7 +2,7 @@
  * repeats - API requests with the header Nats-Request-Id: the same id, subject and body within five
  * seconds of the reply get that reply again, and do not run.
  *
- * The reply to a change is committed with it as a note (core/notes.h), so it outlives natsd-js.
+ * The reply to a change is committed with it as a memo (core/memos.h), so it outlives natsd-js.
  */
 #ifndef NATSD_JS_SERVE_REPEATS_H
 #define NATSD_JS_SERVE_REPEATS_H
@@ -22,10 +22,10 @@ void repeats_keep(const struct request *, struct str headers, struct str payload
 
 /*
  * A slow route can bring a request to a new leader after its predecessor has served it.
- * repeats_note_served - another server has logged the change that this request asked for.
+ * repeats_record_served - another server has logged the change that this request asked for.
  * repeats_was_served - that was noted for this request, within the last minute.
  */
-void repeats_note_served(struct jetstream *, struct str subject, struct str reply);
+void repeats_record_served(struct jetstream *, struct str subject, struct str reply);
 bool repeats_was_served(const struct request *);
 
 /* repeats_expire - frees the replies that are too old at that time; TIMER_NEVER: everything. */

@@ -150,7 +150,7 @@ request_drop_lookup(struct request *rq)
 }
 
 void
-request_note_progress(struct request *rq, uint64_t progress)
+request_save_progress(struct request *rq, uint64_t progress)
 {
 	if (progress > rq->progress && progress == verdict_number(progress))
 		lane_progress(rq->lane, &rq->place, rq->progress = progress);

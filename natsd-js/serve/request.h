@@ -51,7 +51,7 @@ struct request {
 	bool poisoned;	      /* it has ended natsd-js before */
 	bool slow;	      /* it has yielded */
 	bool searches;	      /* it has yielded, and is a get of messages */
-	uint64_t progress;    /* see request_note_progress */
+	uint64_t progress;    /* see request_save_progress */
 	struct lookup *lookup; /* of a slow read */
 
 	/* Set anew for each attempt. */
@@ -136,11 +136,11 @@ bool request_claims(struct request *, struct lane *);
  * For a take() that needs several slices.  Its state is a struct lookup (stream/message_get.h).
  * request_yield - as request_defer, and later requests may overtake it from then on.
  * request_yield_search - the same for a get, which its connection's later publishes wait for.
- * request_note_progress - it has sent a part of its reply.  `progress` (56 bits) tells how far, and outlives a crash.
+ * request_save_progress - it has sent a part of its reply.  `progress` (56 bits) tells how far, and outlives a crash.
  */
 bool request_yield(struct request *, enum result);
 void request_yield_search(struct request *, enum result);
-void request_note_progress(struct request *, uint64_t progress);
+void request_save_progress(struct request *, uint64_t progress);
 struct lookup *request_keep_lookup(struct request *); /* made if need be, without a filter */
 void request_drop_filter(struct request *);	      /* of its lookup, before another search */
 void request_drop_lookup(struct request *);

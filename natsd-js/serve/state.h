@@ -52,7 +52,7 @@ struct jetstream {
 	struct js_account *system;	/* NULL: there is no system account */
 	uint64_t api_total, api_errors; /* since natsd-js started */
 	struct repeats *repeats;	/* NULL: no reply is kept */
-	struct notes notes;		/* the same, for the next natsd-js */
+	struct memos memos;		/* the same, for the next natsd-js */
 	_Atomic int64_t full_advised_at; /* when a full store was last reported */
 
 	struct id_table endpoints, watches;

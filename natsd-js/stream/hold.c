@@ -51,7 +51,7 @@ hold_stream(struct request *rq, enum result unfinished, uint64_t progress)
 	note_slice(s);
 	s->hold.active = true;
 	request_keep_lookup(rq)->hold = &s->hold;
-	request_note_progress(rq, progress);
+	request_save_progress(rq, progress);
 	rq->result = unfinished;
 }
 

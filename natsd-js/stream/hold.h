@@ -14,7 +14,7 @@
  * other work waiting for long enough, or natsd-js is about to restart. */
 bool hold_may_begin(struct request *);
 
-/* hold_stream - after a slice: the request is deferred.  `progress` is as for request_note_progress. */
+/* hold_stream - after a slice: the request is deferred.  `progress` is as for request_save_progress. */
 void hold_stream(struct request *, enum result unfinished, uint64_t progress);
 
 static inline bool

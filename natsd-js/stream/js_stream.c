@@ -579,34 +579,34 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 }
 
 static void
-read_marks(struct js_stream *s)
+read_labels(struct js_stream *s)
 {
 	struct str value;
 
-	if (stream_get(s->stored, STREAM_MARKS_KEY, &value) == RESULT_OK)
-		(void)stored_features_cut(&value, &s->marks, NULL);
+	if (stream_get(s->stored, STREAM_LABELS_KEY, &value) == RESULT_OK)
+		(void)stored_features_cut(&value, &s->labels, NULL);
 }
 
 bool
-js_stream_flush_mark(struct js_stream *s, unsigned feature, bool used)
+js_stream_flush_label(struct js_stream *s, unsigned feature, bool used)
 {
 	static const char consumer_head[STORED_HEAD_BYTES];
 	struct buf value = BUF_UNBOUNDED;
-	unsigned marks;
+	unsigned labels;
 
 	if (s->loading != NULL) /* it may not have come to that key yet */
-		read_marks(s);
-	marks = used ? s->marks | feature : s->marks & ~feature;
-	if (marks == s->marks)
+		read_labels(s);
+	labels = used ? s->labels | feature : s->labels & ~feature;
+	if (labels == s->labels)
 		return (true);
-	if (marks != 0) {
+	if (labels != 0) {
 		must(buf_add(&value, consumer_head, sizeof(consumer_head)));
-		must(stored_features_add(&value, marks));
+		must(stored_features_add(&value, labels));
 	}
-	if (js_stream_flush(s, STREAM_MARKS_KEY, buf_str(&value)))
-		s->marks = marks;
+	if (js_stream_flush(s, STREAM_LABELS_KEY, buf_str(&value)))
+		s->labels = labels;
 	buf_free(&value);
-	return (s->marks == marks);
+	return (s->labels == labels);
 }
 
 struct reading {

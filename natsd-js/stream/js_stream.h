@@ -85,7 +85,7 @@ struct js_stream {
 	struct task *newest_task;  /* that the last removal has left; may be NULL */
 	struct timer task_timer, unblock_timer;
 	struct dirty tasks_dirty;
-	unsigned marks; /* the features that are stored under STREAM_MARKS_KEY */
+	unsigned labels; /* the features that are stored under STREAM_LABELS_KEY */
 	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
 	unsigned frozen;		/* backups that are saving its consumers */
 	bool suspect; /* a death counts against it */
@@ -238,11 +238,11 @@ enum result js_stream_store_config(struct stream *, const struct stream_config *
  * false: the commit is full. */
 bool js_stream_flush(struct js_stream *, struct str key, struct str value);
 
-/* js_stream_flush_mark - likewise, notes whether the stream's own state uses a feature of
+/* js_stream_flush_label - likewise, notes whether the stream's own state uses a feature of
  * api/stored_feature.h.  The key is that of a consumer with an impossible name, since every release
  * reads those. */
-#define STREAM_MARKS_KEY STR("consumer/natsd.features")
-bool js_stream_flush_mark(struct js_stream *, unsigned feature, bool used);
+#define STREAM_LABELS_KEY STR("consumer/natsd.features")
+bool js_stream_flush_label(struct js_stream *, unsigned feature, bool used);
 
 /* js_stream_read_keys - calls `read` for the small state under a prefix, in order and without the
  * prefix.  A key for which it returns false is stale, and is removed.

@@ -257,8 +257,8 @@ flush_tasks(struct dirty *d)
 	value->len = 0;
 	features = encode_list(value, &s->blocked_tasks, s->lane->epoch);
 	features |= encode_list(value, &s->tasks, s->lane->epoch);
-	return (js_stream_flush_mark(s, features, true) && js_stream_flush(s, TASKS_KEY, buf_str(value)) &&
-	    js_stream_flush_mark(s, STORED_CONSUMER_TASK & ~features, false));
+	return (js_stream_flush_label(s, features, true) && js_stream_flush(s, TASKS_KEY, buf_str(value)) &&
+	    js_stream_flush_label(s, STORED_CONSUMER_TASK & ~features, false));
 }
 
 enum result

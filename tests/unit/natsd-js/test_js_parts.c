@@ -194,10 +194,10 @@ change_key(struct deliveries *d, struct model_key *m, uint64_t key, uint64_t num
 		m->open = m->number = 0;
 	} else if (m->open == 0 && m->mark != 0 && chance % 4 != 0) {
 		*m = (struct model_key){ m->mark, number, chance % 3 == 0 ? 0 : later };
-		ck_assert_uint_eq(deliveries_unmark(d, deliveries_find(d, m->open), number, m->mark)->seq, m->open);
+		ck_assert_uint_eq(deliveries_drop_bookmark(d, deliveries_find(d, m->open), number, m->mark)->seq, m->open);
 	} else {
 		m->mark = m->mark != 0 && chance % 5 == 0 ? 0 : m->mark != 0 || m->open != 0 ? later : later + key;
-		deliveries_mark(d, key, m->mark);
+		deliveries_bookmark(d, key, m->mark);
 	}
 }
 
@@ -211,7 +211,7 @@ agrees(struct deliveries *d, const struct model_key *model)
 	for (const struct delivery *e = deliveries_from(d, 0); e != NULL; e = deliveries_from(d, last + 1), listed++) {
 		const struct model_key *m = &model[deliveries_key_of(d, e) - 1];
 
-		if ((last = e->seq) != (e->is_mark ? m->mark : m->open))
+		if ((last = e->seq) != (e->is_bookmark ? m->mark : m->open))
 			return (false);
 	}
 	for (const struct model_key *m = model; m < model + KEYS; m++) {
@@ -220,7 +220,7 @@ agrees(struct deliveries *d, const struct model_key *model)
 		oldest = m->open != 0 && m->number < oldest ? m->number : oldest;
 		first = m->open == 0 && m->mark != 0 && m->mark < first ? m->mark : first;
 	}
-	return (d->open == open && d->marks == marks && listed == open + marks &&
+	return (d->open == open && d->bookmarks == marks && listed == open + marks &&
 	    order_keys_first_number(d->keys) == (open == 0 ? 0 : oldest) && (ready == NULL ? UINT64_MAX : ready->held) == first);
 }
 
@@ -253,7 +253,7 @@ START_TEST(marks_enter_a_long_list_cheaply)
 	for (uint64_t i = 0; i < count; i++)
 		(void)deliveries_add(&d, 2 * i + 1, i + 1, 0);
 	for (uint64_t i = 0; i < count; i++)
-		deliveries_mark(&d, i + 1, 2 * (i * 7919 % count) + 2);
+		deliveries_bookmark(&d, i + 1, 2 * (i * 7919 % count) + 2);
 	ck_assert_uint_lt(steps_taken() - began, 10 * count);
 	for (struct delivery *e = deliveries_from(&d, 0); e != NULL && e == deliveries_find(&d, seq + 1); seq++)
 		e = deliveries_after(&d, e);
@@ -271,7 +271,7 @@ START_TEST(a_mark_spreads_only_a_part_of_a_very_long_list)
 	for (uint64_t i = 0; i < count; i++)
 		(void)deliveries_add(&d, 2 * i + 1, i + 1, 0);
 	for (uint64_t i = 0; i < count; i++) {
-		deliveries_mark(&d, i + 1, 2 * ((count / 2 + i * 7919) % count) + 2);
+		deliveries_bookmark(&d, i + 1, 2 * ((count / 2 + i * 7919) % count) + 2);
 		if (i == 0)
 			ck_assert_uint_lt(d.end - d.first, count + count / 4);
 	}

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/consumer/consumer_marks.h"
+#include "natsd-js/consumer/consumer_labels.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@ consumer_write_head(struct wr *out, const struct js_consumer *c, uint64_t epoch)
 	wr_u64(out, c->config->mem_storage || c->config->direct ? epoch : 0);
 }
 
-/* One that is being restored or imported has no server yet; loading it corrects its marks. */
+/* One that is being restored or imported has no server yet; loading it corrects its labels. */
 unsigned
 consumer_features(const struct js_consumer *c)
 {
@@ -23,26 +23,26 @@ consumer_features(const struct js_consumer *c)
 }
 
 bool
-consumer_flush_marks(struct js_consumer *c, struct str key)
+consumer_flush_labels(struct js_consumer *c, struct str key)
 {
 	struct buf value = BUF_UNBOUNDED;
 	struct str stored, text;
 
-	c->marks_changed = false;
+	c->labels_changed = false;
 	if (stream_get(c->stream->stored, key, &stored) != RESULT_OK || stored.n < STORED_HEAD_BYTES)
 		return (true);
 	text = (struct str){ stored.p + STORED_HEAD_BYTES, stored.n - STORED_HEAD_BYTES };
 	(void)stored_features_cut(&text, &(unsigned){ 0 }, NULL);
 	must(buf_add(&value, stored.p, STORED_HEAD_BYTES + text.n));
 	must(stored_features_add(&value, consumer_features(c)));
-	c->marks_changed = !js_stream_flush(c->stream, key, buf_str(&value));
+	c->labels_changed = !js_stream_flush(c->stream, key, buf_str(&value));
 	buf_free(&value);
-	return (!c->marks_changed);
+	return (!c->labels_changed);
 }
 
-/* The mark has the consumer's run, so that the next run drops both or neither. */
+/* The label has the consumer's run, so that the next run drops both or neither. */
 bool
-consumer_flush_start_mark(const struct js_consumer *c, bool unstarted)
+consumer_flush_start_label(const struct js_consumer *c, bool unstarted)
 {
 	char key[SMALL_KEY_MAX], head[STORED_HEAD_BYTES];
 	struct wr out = wr_of(head, sizeof(head));
@@ -50,7 +50,7 @@ consumer_flush_start_mark(const struct js_consumer *c, bool unstarted)
 	struct str stored;
 	bool done;
 
-	snprintf(key, sizeof(key), STR_FMT ".%" PRIx64, STR_ARG(STREAM_MARKS_KEY), c->id);
+	snprintf(key, sizeof(key), STR_FMT ".%" PRIx64, STR_ARG(STREAM_LABELS_KEY), c->id);
 	if (c->stream->offline != NULL ||
 	    unstarted == (stream_get(c->stream->stored, str_of(key), &stored) == RESULT_OK))
 		return (true);

@@ -3,45 +3,45 @@
 #include "common/base/cursor.h"
 #include "common/base/mono.h"
 #include "natsd-js/core/must.h"
-#include "natsd-js/core/notes.h"
+#include "natsd-js/core/memos.h"
 
-#define NOTES_FILE "notes" /* a row of str32; a crash may cut the last one short */
+#define MEMOS_FILE "notes" /* a row of str32; a crash may cut the last one short */
 #define FILE_MAX ((size_t)512 << 20)
 #define GROWTH_BYTES ((size_t)256 << 10)
 
 static void
-encode(struct buf *to, struct str note)
+encode(struct buf *to, struct str memo)
 {
-	size_t bytes = sizeof(uint32_t) + note.n;
+	size_t bytes = sizeof(uint32_t) + memo.n;
 	struct wr out = wr_of(must_have(buf_room(to, bytes)), bytes);
 
-	wr_str32(&out, note);
+	wr_str32(&out, memo);
 	to->len += bytes;
 }
 
-/* Also rewrites the file without the expired notes; `read` may be NULL. */
+/* Also rewrites the file without the expired memos; `read` may be NULL. */
 void
-notes_load(struct notes *all, note_reader *read, void *arg)
+memos_load(struct memos *all, memo_reader *read, void *arg)
 {
 	size_t bytes = 0;
-	uint8_t *file = disk_load(all->disk, DISK_ROOT, NOTES_FILE, FILE_MAX, &bytes);
+	uint8_t *file = disk_load(all->disk, DISK_ROOT, MEMOS_FILE, FILE_MAX, &bytes);
 	int64_t now = mono_now().ns, until;
 	struct buf kept = BUF_UNBOUNDED;
-	struct str note;
+	struct str memo;
 	struct err err;
 
 	if (file == NULL)
 		return;
-	for (struct rd in = rd_of(file, bytes); (note = rd_str32(&in)).n >= sizeof(until);) {
-		memcpy(&until, note.p, sizeof(until));
+	for (struct rd in = rd_of(file, bytes); (memo = rd_str32(&in)).n >= sizeof(until);) {
+		memcpy(&until, memo.p, sizeof(until));
 		if (until > now)
-			encode(&kept, note);
+			encode(&kept, memo);
 		if (until > now && read != NULL)
-			read(arg, note);
+			read(arg, memo);
 	}
 	if (kept.len == 0 ||
-	    disk_replace(all->disk, DISK_ROOT, NOTES_FILE, kept.data, kept.len, &err) != 0) {
-		(void)disk_unlink(all->disk, DISK_ROOT, NOTES_FILE);
+	    disk_replace(all->disk, DISK_ROOT, MEMOS_FILE, kept.data, kept.len, &err) != 0) {
+		(void)disk_unlink(all->disk, DISK_ROOT, MEMOS_FILE);
 		kept.len = 0;
 	}
 	all->bytes = all->compacted_bytes = kept.len;
@@ -50,15 +50,15 @@ notes_load(struct notes *all, note_reader *read, void *arg)
 }
 
 void
-notes_add(struct notes *all, struct str note)
+memos_add(struct memos *all, struct str memo)
 {
-	int file = disk_open(all->disk, DISK_ROOT, NOTES_FILE, DISK_WRITE);
+	int file = disk_open(all->disk, DISK_ROOT, MEMOS_FILE, DISK_WRITE);
 	struct buf record = BUF_UNBOUNDED;
 	struct err err;
 
 	if (file < 0)
-		file = disk_open(all->disk, DISK_ROOT, NOTES_FILE, DISK_CREATE);
-	encode(&record, note);
+		file = disk_open(all->disk, DISK_ROOT, MEMOS_FILE, DISK_CREATE);
+	encode(&record, memo);
 	if (file >= 0 && disk_write_all(all->disk, file, record.data, record.len, all->bytes) == 0) {
 		all->bytes += record.len;
 	} else {
@@ -70,5 +70,5 @@ notes_add(struct notes *all, struct str note)
 	disk_close(all->disk, file);
 	buf_free(&record);
 	if (all->bytes > 2 * all->compacted_bytes + GROWTH_BYTES)
-		notes_load(all, NULL, NULL);
+		memos_load(all, NULL, NULL);
 }

@@ -1,0 +1,23 @@
+/*
+ * memos - short-lived records in a file of the volatile store, which outlive natsd-js.
+ *
+ * A memo begins with the int64_t monotonic time at which it expires.  Memos are a cache: one that
+ * cannot be written is logged and lost.
+ */
+#ifndef NATSD_JS_CORE_MEMOS_H
+#define NATSD_JS_CORE_MEMOS_H
+
+#include "common/base/str.h"
+#include "common/disk/disk.h"
+
+struct memos { /* zeroed but for the disk */
+	struct disk *disk;
+	size_t bytes, compacted_bytes; /* of the file: now, and after it was last rewritten */
+};
+
+/* memos_load - calls `read` for each that has not expired.  Before the first memos_add. */
+typedef void memo_reader(void *arg, struct str memo);
+void memos_load(struct memos *, memo_reader *read, void *arg);
+void memos_add(struct memos *, struct str memo);
+
+#endif
