@@ -30,7 +30,8 @@ enum { FRONT = ROLE_FRONT, JS = ROLE_JS, RAFT = ROLE_RAFT, KEEPER = ROLE_KEEPER,
 #define ROW(FIELD, TYPE, KEYS, DEFAULT, MIN, MAX, ROLES, RELOAD, NAME, TEXT)			\
 	{ .field = #FIELD, .type = OPTION_##TYPE, .keys = (KEYS), DEFAULT_##TYPE(DEFAULT),	\
 	    .min = (MIN), .max = (MAX), .roles = (ROLES), .reload = OPTION_RELOAD_##RELOAD,	\
-	    .name = (NAME), .text = (TEXT), .offset = offsetof(struct options, FIELD) },
+	    .name = (NAME), .text = (TEXT), .offset = offsetof(struct options, FIELD),		\
+	    .index = OPTION_INDEX_##FIELD },
 
 static const struct option_row rows[] = { OPTION_LIST(ROW) };
 
@@ -101,12 +102,19 @@ option_number(const struct options *o, const struct option_row *r)
 	return (v);
 }
 
+bool
+option_is_set(const struct options *o, const struct option_row *r)
+{
+	return (o->is_set[r->index]);
+}
+
 void
 option_set_number(struct options *o, const struct option_row *r, int64_t v)
 {
 	bool b = v != 0;
 
 	assert(!option_is_string(r));
+	o->is_set[r->index] = true;
 	if (r->type == OPTION_BOOL)
 		memcpy(place_mut(o, r), &b, sizeof(b));
 	else
@@ -309,6 +317,7 @@ options_init(struct options *o, struct err *e)
 			option_set_number(o, &rows[i], rows[i].number);
 		else if (option_set_string(o, &rows[i], str_of(rows[i].string), e) != 0)
 			goto fail;
+		o->is_set[i] = false;
 	}
 	return (0);
 fail:

@@ -43,10 +43,15 @@ enum options_resolver { RESOLVER_NONE, RESOLVER_MEMORY, RESOLVER_URL, RESOLVER_F
 #define OPTIONS_API_LEVEL 5u		/* of the JetStream API */
 #define OPTIONS_STORE_NAME "natsd"	/* the directory of file streams, in store_dir */
 
+#define OPTION_INDEX(field, ...) OPTION_INDEX_##field,
+enum { OPTION_LIST(OPTION_INDEX) OPTION_COUNT };
+#undef OPTION_INDEX
+
 struct options {
 #define OPTION_FIELD(field, TYPE, ...) OPTION_C_##TYPE field;
 	OPTION_LIST(OPTION_FIELD)
 #undef OPTION_FIELD
+	bool is_set[OPTION_COUNT]; /* see option_is_set */
 
 	/* Not in the file: what the supervisor made at its start or resolved. */
 	uint32_t generation;	     /* 1, then one more with each reload tried */
@@ -135,7 +140,7 @@ struct option_row { /* the columns of option_list.h */
 	enum option_reload reload;
 	const char *name;
 	const char *text;
-	size_t offset;
+	size_t offset, index;
 };
 
 const struct option_row *options_rows(size_t *n);
@@ -144,6 +149,7 @@ bool option_is_string(const struct option_row *);
 
 /* The value of a row; each for its types only. */
 int64_t option_number(const struct options *, const struct option_row *); /* also of a bool */
+bool option_is_set(const struct options *, const struct option_row *); /* a number, since options_init */
 void option_set_number(struct options *, const struct option_row *, int64_t);
 const char *option_string(const struct options *, const struct option_row *);
 int option_set_string(struct options *, const struct option_row *, struct str, struct err *);

@@ -202,11 +202,11 @@ storage_close(struct storage *st)
 	*st = STORAGE_CLOSED;
 }
 
-/* Halves a size that is at its default until it is within its part of the memory. */
+/* Halves a size that the configuration does not set, until it is within its part of the memory. */
 static void
-fit(int64_t *bytes, const char *option, uint64_t part)
+fit(const struct options *o, int64_t *bytes, const char *option, uint64_t part)
 {
-	if (*bytes != options_row(option)->number)
+	if (option_is_set(o, options_row(option)))
 		return;
 	while ((uint64_t)*bytes > MAX(part, BUDGET_MIN))
 		*bytes /= 2;
@@ -231,11 +231,11 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		o->js_max_memory = st->default_max_memory;
 	if (o->js_max_store < 0 || (st->files == -1 && !st->postponed))
 		o->js_max_store = st->default_max_store;
-	fit(&o->subject_cache, "subject_cache", st->memory_limit / 16);
-	fit(&o->write_cache, "write_cache", st->memory_limit / 16);
-	fit(&o->ring_bytes, "ring_bytes", st->memory_limit / 16);
+	fit(o, &o->subject_cache, "subject_cache", st->memory_limit / 16);
+	fit(o, &o->write_cache, "write_cache", st->memory_limit / 16);
+	fit(o, &o->ring_bytes, "ring_bytes", st->memory_limit / 16);
 	if (st->contained) /* halving leaves more than max_payload */
-		fit(&o->max_pending, "max_pending", MAX(st->memory_limit / 8, 2 * (uint64_t)o->max_payload));
+		fit(o, &o->max_pending, "max_pending", MAX(st->memory_limit / 8, 2 * (uint64_t)o->max_payload));
 	o->memory_limit = st->contained ? (int64_t)st->memory_limit : 0;
 	o->js_replaces = st->replaces;
 	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));

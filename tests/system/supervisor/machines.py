@@ -182,6 +182,13 @@ def schedules_and_pending_output_follow_the_memory_limit(server):
 		wait_until(lambda: plan(600) is None, "room for a schedule")
 
 
+@test(config=JS + "\nmax_pending: 64MB", start=False, http=True, natsd_only=True)
+def a_size_that_is_set_to_its_default_ignores_the_memory_limit(server):
+	with_mounts(server, SMALL_MACHINE)
+	server.start()
+	equal(page(server, "/varz")["max_pending"], 64 << 20)
+
+
 @test(config=JS, start=False, natsd_only=True)
 def a_small_limit_on_file_sizes_is_reported(server):
 	under(server, "prlimit", f"--fsize={80 << 20}")
