@@ -73,6 +73,7 @@ common_libcommon_a_SOURCES = \
 	common/text/encoding.h common/text/encoding.c \
 	common/json/json_out.h common/json/json_out.c common/json/json_in.h common/json/json_in.c \
 	common/json/json_record.h common/json/json_record.c common/json/json_record_write.c common/json/json_when.h common/json/json_when.c \
+	common/json/pick.h common/json/pick.c \
 	common/message/account_table.h common/message/account_table.c \
 	common/message/capability.h \
 	common/disk/foreign_store.h common/disk/foreign_store.c \

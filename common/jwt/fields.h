@@ -3,7 +3,7 @@
  *
  * Keys match in any letter case and the last one counts.  A missing or null member reads as zero.
  * The first error is sticky, so a caller reads all it needs and tests `failed` once.  Strings point
- * into the document or the arena.
+ * into the document or the arena.  Unlike json/pick.h, it reads a token exactly as its signer did, and refuses a wrong type.
  */
 #ifndef COMMON_JWT_FIELDS_H
 #define COMMON_JWT_FIELDS_H

@@ -3,8 +3,8 @@
  */
 #include "config.h"
 
+#include "common/json/pick.h"
 #include "natsd-js/admin/admin.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/cluster.h"
 
 struct alternate {

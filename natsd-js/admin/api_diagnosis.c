@@ -4,8 +4,8 @@
  */
 #include "config.h"
 
+#include "common/json/pick.h"
 #include "natsd-js/admin/admin.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/diagnosis.h"

@@ -8,9 +8,9 @@
 #include <sys/param.h>
 
 #include "common/base/num.h"
+#include "common/json/pick.h"
 #include "common/text/header.h"
 #include "natsd-js/admin/admin.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/backup/consumers.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/awaited.h"

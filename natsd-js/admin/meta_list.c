@@ -6,10 +6,10 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
+#include "common/json/pick.h"
 #include "common/subject/subject.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 

@@ -3,10 +3,10 @@
  */
 #include "config.h"
 
+#include "common/json/pick.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/overlap.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 

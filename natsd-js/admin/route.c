@@ -4,9 +4,9 @@
  */
 #include "config.h"
 
+#include "common/json/pick.h"
 #include "common/text/header.h"
 #include "natsd-js/admin/admin.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"

@@ -6,9 +6,9 @@
 #include "common/base/steps.h"
 #include "common/json/json_out.h"
 #include "common/base/num.h"
+#include "common/json/pick.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/api/consumer_config.h"
-#include "natsd-js/api/pick.h"
 
 #define TEXT_MAX ((size_t)64 << 20)
 #define KEY_NEEDED STR("_nats.req.level")

@@ -1,7 +1,6 @@
 # JetStream's API: requests, configurations and errors, without anything that acts on them
 noinst_LIBRARIES += natsd-js/api/libapi.a
 natsd_js_api_libapi_a_SOURCES = natsd-js/api/overlap.h natsd-js/api/overlap.c \
-	natsd-js/api/pick.c natsd-js/api/pick.h \
 	natsd-js/api/error_list.h natsd-js/api/api_error.h natsd-js/api/api_error.c \
 	natsd-js/api/api_level.h natsd-js/api/api_level.c \
 	natsd-js/api/stream_config.h natsd-js/api/stream_config.c natsd-js/api/stream_check.c \

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/varint.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/archive/natsarc.h"
 
 #define HEAD_MAX (5 * VARINT_MAX)

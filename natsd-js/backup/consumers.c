@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/archive/natsarc.h"
 #include "natsd-js/backup/consumers.h"
 #include "natsd-js/consumer/consumer.h"

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 
 #include "common/json/json_in.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/archive/unpack.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/consumer/consumer.h"

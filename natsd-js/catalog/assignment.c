@@ -1,9 +1,9 @@
 #include "config.h"
 
 #include "common/base/steps.h"
+#include "common/json/pick.h"
 #include "common/message/account_table.h"
 #include "natsd-js/api/api_level.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/catalog/assignment.h"
 #include "natsd-js/core/blame.h"

@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
+#include "common/json/pick.h"
 #include "common/message/capability.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/nodes.h"
 
 #define SILENCE_NS (150 * NS_PER_S) /* after which a server is offline */

@@ -4,7 +4,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/cluster/leader.h"
 
 void

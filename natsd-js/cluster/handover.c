@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/catalog/answer.h"
 #include "natsd-js/catalog/nodes.h"
 #include "natsd-js/cluster/cluster.h"

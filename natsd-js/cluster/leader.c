@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/stream/advisory.h"
 

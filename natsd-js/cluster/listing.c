@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/base/steps.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/cluster/listing.h"
 #include "natsd-js/core/must.h"
 

@@ -5,8 +5,8 @@
 
 #include <stdio.h>
 
+#include "common/json/pick.h"
 #include "common/s2/s2.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/answer.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/host.h"

@@ -7,7 +7,7 @@
 
 #include <xxhash.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/cluster/host.h"
 #include "natsd-js/replica/replica.h"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "common/base/varint.h"
+#include "common/json/pick.h"
 #include "common/s2/s2.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/source/position.h"
 

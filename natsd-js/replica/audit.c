@@ -15,7 +15,7 @@
 
 #include <stdio.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/task.h"
 

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/replica.h"
 
 #define WINDOW_BYTES	  ((uint64_t)2 << 20)

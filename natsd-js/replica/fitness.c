@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/reconcile.h"
 
 #define REPORT_LIFE_NS (5 * LAG_REPORT_NS / 2)

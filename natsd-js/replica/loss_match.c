@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "common/base/num.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/loss_match.h"
 
 #define RUNS_MAX 1024u /* of lost sequences in a report */

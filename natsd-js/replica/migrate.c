@@ -7,7 +7,7 @@
 
 #include <xxhash.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/replica.h"
 
 #define CHECK_NS     (200 * NS_PER_MS)

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/letters.h"
 
 #define KEY_PREFIX "letters/"

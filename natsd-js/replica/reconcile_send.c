@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/hold.h"
 

@@ -5,8 +5,8 @@
 
 #include <stdio.h>
 
+#include "common/json/pick.h"
 #include "natsd-js/api/consumer_extension.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/replica/reconcile.h"

@@ -6,7 +6,7 @@
 
 #include <sys/param.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
 

@@ -8,7 +8,7 @@
 
 #include <xxhash.h>
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/replica/reconcile.h"

@@ -19,7 +19,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/source/position.h"
 #include "natsd-js/stream/annex.h"

@@ -8,9 +8,9 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
+#include "common/json/pick.h"
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/source/position.h"
 #include "natsd-js/source/source.h"

@@ -3,8 +3,8 @@
  */
 #include "config.h"
 
+#include "common/json/pick.h"
 #include "common/text/duration.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/diagnosis.h"
 

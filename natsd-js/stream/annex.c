@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/annex.h"

@@ -5,8 +5,8 @@
 #include <assert.h>
 
 #include "common/base/steps.h"
+#include "common/json/pick.h"
 #include "common/s2/s2.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/assignment.h"
 #include "natsd-js/cluster/listing.h"
 #include "natsd-js/group/op.h"

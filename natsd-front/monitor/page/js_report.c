@@ -20,35 +20,6 @@ js_report(const struct facts *f)
 	return (f->js_report == NULL ? none : json_in_value(str_of(f->js_report)));
 }
 
-static struct json_value
-member(struct json_value object, struct str name)
-{
-	struct json_value v;
-	struct str key;
-	size_t at = 0;
-
-	while (object.kind == JSON_OBJECT && json_in_next_member(&object, &at, &key, &v))
-		if (str_eq(name, (struct str){ key.p + 1, key.n - 2 }))
-			return (v);
-	return (none);
-}
-
-struct json_value
-js_get(struct json_value object, const char *path)
-{
-	for (size_t n; *path != '\0'; path += n + (path[n] == '.')) {
-		n = strcspn(path, ".");
-		object = member(object, (struct str){ path, n });
-	}
-	return (object);
-}
-
-bool
-js_next(struct json_value array, size_t *at, struct json_value *v)
-{
-	return (array.kind == JSON_ARRAY && json_in_next(&array, at, v));
-}
-
 char *
 js_text(struct json_value v)
 {
@@ -73,7 +44,7 @@ copy_value(struct json_out *j, struct json_value v)
 		json_object_end(j);
 	} else if (indents && v.kind == JSON_ARRAY) {
 		json_array_begin(j);
-		for (size_t at = 0; js_next(v, &at, &element);)
+		for (size_t at = 0; pick_next(v, &at, &element);)
 			copy_value(j, element);
 		json_array_end(j);
 	} else {
@@ -161,9 +132,9 @@ js_write_limits(struct json_out *j, const struct options *o)
 static void
 write_meta(struct json_out *j, struct json_value report, bool for_page)
 {
-	struct json_value meta = js_get(report, "meta");
+	struct json_value meta = pick_path(report, "meta");
 
-	if (for_page || meta.kind != JSON_OBJECT || js_get(report, "meta_leader").kind == JSON_BOOL) {
+	if (for_page || meta.kind != JSON_OBJECT || pick_path(report, "meta_leader").kind == JSON_BOOL) {
 		js_copy(j, "meta", meta);
 		return;
 	}
@@ -180,7 +151,7 @@ js_write_summary(struct json_out *j, const struct facts *f, bool for_page)
 	json_object_begin(j);
 	if (f->o->jetstream) {
 		js_write_config(j, f->o, for_page);
-		js_copy(j, "stats", js_get(js_report(f), "stats"));
+		js_copy(j, "stats", pick_path(js_report(f), "stats"));
 		write_meta(j, js_report(f), for_page);
 		js_write_limits(j, f->o);
 	}

@@ -5,18 +5,14 @@
 #ifndef FRONT_JS_REPORT_H
 #define FRONT_JS_REPORT_H
 
-#include "common/json/json_in.h"
 #include "common/json/json_out.h"
+#include "common/json/pick.h"
 #include "natsd-front/monitor/facts.h"
 
 #define JS_UNAVAILABLE "JetStream system temporarily unavailable"
 
-/* js_report - all of it.  js_get - the member at a path like "state.bytes".  JSON_NULL: none. */
+/* js_report - all of it.  JSON_NULL: none. */
 struct json_value js_report(const struct facts *);
-struct json_value js_get(struct json_value object, const char *path);
-
-/* js_next - json_in_next that takes any other kind for an empty array. */
-bool js_next(struct json_value array, size_t *at, struct json_value *);
 
 /* js_text - a string, decoded and terminated; yours to free.  NULL: another kind, or no memory. */
 char *js_text(struct json_value);

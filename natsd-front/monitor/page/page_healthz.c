@@ -102,7 +102,7 @@ check_operators(const struct trust *t, struct err *e)
 static bool
 reports(const struct facts *f, const char *key)
 {
-	return (str_eq(js_get(js_report(f), key).text, STR("true")));
+	return (str_eq(pick_path(js_report(f), key).text, STR("true")));
 }
 
 static struct verdict
@@ -137,22 +137,22 @@ judge_names(const struct page_healthz *h, const struct facts *f)
 static struct verdict
 judge_streams(const struct page_healthz *h, const struct facts *f)
 {
-	struct json_value faults = js_get(js_report(f), "faults"), first;
+	struct json_value faults = pick_path(js_report(f), "faults"), first;
 	struct verdict v;
 	size_t at = 0;
 	char *error;
 
-	if (js_get(js_report(f), "meta_fault").kind == JSON_STRING) {
-		error = js_text(js_get(js_report(f), "meta_fault"));
+	if (pick_path(js_report(f), "meta_fault").kind == JSON_STRING) {
+		error = js_text(pick_path(js_report(f), "meta_fault"));
 		v = verdict(503, "JETSTREAM", error != NULL ? error : JS_UNAVAILABLE);
 		free(error);
 		return (v);
 	}
 	if (h->js_meta_only && f->o->js_cluster_size > 0)
 		return (verdict(200, NULL, ""));
-	if (!js_next(faults, &at, &first))
+	if (!pick_next(faults, &at, &first))
 		return (judge_names(h, f));
-	error = js_text(js_get(first, "error"));
+	error = js_text(pick_path(first, "error"));
 	v = verdict(503, "STREAM", error != NULL ? error : JS_UNAVAILABLE);
 	v.faults = faults;
 	free(error);
@@ -226,7 +226,7 @@ tell(const struct verdict *v, bool details)
 	struct json_value fault;
 	size_t n = v->missing_remotes;
 
-	for (size_t at = 0; js_next(v->faults, &at, &fault);)
+	for (size_t at = 0; pick_next(v->faults, &at, &fault);)
 		n++;
 	quote_into(quoted, sizeof(quoted), str_of(v->error));
 	if (details)

@@ -130,7 +130,7 @@ build_disabled(struct page_call *call, const struct facts *f, struct buf *out)
 static void
 write_account(struct json_out *j, const struct facts *f, struct json_value detail)
 {
-	char *id = js_text(js_get(detail, "id"));
+	char *id = js_text(pick_path(detail, "id"));
 	const struct facts_account *a = facts_account_named(f, str_of(id));
 
 	json_object_begin(j);
@@ -152,7 +152,7 @@ write_accounts(struct json_out *j, const struct facts *f, struct json_value deta
 	}
 	json_key(j, "account_details");
 	json_array_begin(j);
-	for (size_t at = 0; js_next(details, &at, &detail);)
+	for (size_t at = 0; pick_next(details, &at, &detail);)
 		write_account(j, f, detail);
 	json_array_end(j);
 }
@@ -160,9 +160,9 @@ write_accounts(struct json_out *j, const struct facts *f, struct json_value deta
 static int
 build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 {
-	struct json_value report = js_report(f), stats = js_get(report, "stats");
-	struct json_value streams = js_get(report, "streams");
-	struct json_value consumers = js_get(report, "consumers");
+	struct json_value report = js_report(f), stats = pick_path(report, "stats");
+	struct json_value streams = pick_path(report, "streams");
+	struct json_value consumers = pick_path(report, "consumers");
 	struct json_out j;
 
 	json_begin(&j, out, page_indent(call, 2));
@@ -174,21 +174,21 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 	js_write_limits(&j, f->o);
 	js_copy(&j, "streams", streams);
 	if (call->jsz.raft)
-		js_copy(&j, "streams_leader", js_get(report, "streams_leader"));
+		js_copy(&j, "streams_leader", pick_path(report, "streams_leader"));
 	js_copy(&j, "consumers", consumers);
 	if (call->jsz.raft)
-		js_copy(&j, "consumers_leader", js_get(report, "consumers_leader"));
-	js_copy(&j, "messages", js_get(report, "messages"));
-	js_copy(&j, "bytes", js_get(report, "bytes"));
-	js_copy(&j, "meta_cluster", js_get(report, "meta"));
-	write_accounts(&j, f, js_get(report, "account_details"));
-	js_copy(&j, "total", js_get(stats, "accounts"));
-	js_copy(&j, "faults", js_get(report, "faults"));
+		js_copy(&j, "consumers_leader", pick_path(report, "consumers_leader"));
+	js_copy(&j, "messages", pick_path(report, "messages"));
+	js_copy(&j, "bytes", pick_path(report, "bytes"));
+	js_copy(&j, "meta_cluster", pick_path(report, "meta"));
+	write_accounts(&j, f, pick_path(report, "account_details"));
+	js_copy(&j, "total", pick_path(stats, "accounts"));
+	js_copy(&j, "faults", pick_path(report, "faults"));
 	if (call->natsd) {
-		js_copy(&j, "write_cache_bytes", js_get(report, "write_cache_bytes"));
-		js_copy(&j, "immovable", js_get(report, "immovable"));
-		js_copy(&j, "threads", js_get(report, "threads"));
-		js_copy(&j, "parallel_runs", js_get(report, "parallel_runs"));
+		js_copy(&j, "write_cache_bytes", pick_path(report, "write_cache_bytes"));
+		js_copy(&j, "immovable", pick_path(report, "immovable"));
+		js_copy(&j, "threads", pick_path(report, "threads"));
+		js_copy(&j, "parallel_runs", pick_path(report, "parallel_runs"));
 	}
 	page_natsd(&j, call, f);
 	json_object_end(&j);
@@ -200,9 +200,9 @@ jsz_build(struct page_call *call, const struct facts *f, struct buf *out)
 {
 	if (f->js_too_large)
 		return (refuse(call, out, 400, TOO_LARGE));
-	if (f->js_report != NULL && js_get(js_report(f), "removed").kind != JSON_BOOL &&
+	if (f->js_report != NULL && pick_path(js_report(f), "removed").kind != JSON_BOOL &&
 	    (!call->jsz.leader_only || f->o->js_cluster_size == 0 ||
-	    js_get(js_report(f), "meta_leader").kind == JSON_BOOL))
+	    pick_path(js_report(f), "meta_leader").kind == JSON_BOOL))
 		return (build_enabled(call, f, out));
 	if (f->o->jetstream && f->js_report == NULL)
 		return (refuse(call, out, 503, JS_UNAVAILABLE));
@@ -229,7 +229,7 @@ account_build(struct page_call *call, const struct facts *f, struct buf *out)
 	}
 	if (f->js_too_large)
 		return (refuse(call, out, 400, TOO_LARGE));
-	if (!js_next(js_get(js_report(f), "account_details"), &at, &detail))
+	if (!pick_next(pick_path(js_report(f), "account_details"), &at, &detail))
 		return (refuse(call, out, 503, JS_UNAVAILABLE));
 	return (buf_add_str(out, detail.text));
 }

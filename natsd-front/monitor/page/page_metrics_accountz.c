@@ -60,7 +60,7 @@ limit_of(const struct facts_account *a, const char *path)
 
 	if (a->claimed == NULL)
 		return (STR("0"));
-	v = js_get(a->claimed->claims.jwt.body, path);
+	v = pick_path(a->claimed->claims.jwt.body, path);
 	return (v.kind == JSON_NUMBER ? v.text : str_eq(v.text, STR("true")) ? STR("1") : STR("0"));
 }
 

@@ -164,8 +164,8 @@ sample(struct metrics *m, const struct walk *w, const struct family *family, str
 static void
 set_labels(struct walk *w, enum level level, struct json_value object)
 {
-	struct json_value group = js_get(object, level == SERVER ? "meta" : "cluster");
-	char *leader = js_text(js_get(group, "leader"));
+	struct json_value group = pick_path(object, level == SERVER ? "meta" : "cluster");
+	char *leader = js_text(pick_path(group, "leader"));
 
 	w->follower[level] = group.kind == JSON_OBJECT &&
 	    (leader == NULL || strcmp(leader, w->facts->o->server_name) != 0);
@@ -173,7 +173,7 @@ set_labels(struct walk *w, enum level level, struct json_value object)
 	for (size_t i = 0; i < LABELS; i++)
 		if (labels[i].level == level) {
 			free(w->values[i]);
-			w->values[i] = js_text(js_get(object, labels[i].path));
+			w->values[i] = js_text(pick_path(object, labels[i].path));
 		}
 }
 
@@ -185,14 +185,14 @@ visit(struct walk *w, enum level level, struct json_value object)
 	set_labels(w, level, object);
 	for (size_t i = 0; i < FAMILIES; i++)
 		if (families[i].level == level)
-			sample(&w->out[i], w, &families[i], js_get(object, families[i].path));
+			sample(&w->out[i], w, &families[i], pick_path(object, families[i].path));
 	for (enum level child = ACCOUNT; child < LEVELS; child++) {
 		if (levels[child].parent != level)
 			continue;
-		member = js_get(object, levels[child].key);
+		member = pick_path(object, levels[child].key);
 		if (member.kind == JSON_OBJECT)
 			visit(w, child, member);
-		for (size_t at = 0; js_next(member, &at, &element);)
+		for (size_t at = 0; pick_next(member, &at, &element);)
 			visit(w, child, element);
 	}
 	set_labels(w, level, (struct json_value){ .kind = JSON_NULL });

@@ -202,16 +202,16 @@ figure(struct json_value v)
 static void
 turns(struct metrics *m, struct json_value report)
 {
-	struct json_value counts = js_get(report, "turns.counts"), count;
+	struct json_value counts = pick_path(report, "turns.counts"), count;
 	uint64_t sum = 0;
 	char bound[32];
 	size_t at = 0;
 
 	family(m, "jetstream_turn_cpu_max_seconds", METRICS_GAUGE, "the longest turn of this natsd-js process");
 	metrics_sample(m);
-	metrics_num(m, (double)figure(js_get(report, "turns.max_ns")) / 1e9);
+	metrics_num(m, (double)figure(pick_path(report, "turns.max_ns")) / 1e9);
 	family(m, "jetstream_turn_cpu_seconds", METRICS_HISTOGRAM, "processor time of each turn of natsd-js");
-	for (unsigned i = 0; i <= TURN_BUCKETS && js_next(counts, &at, &count); i++) {
+	for (unsigned i = 0; i <= TURN_BUCKETS && pick_next(counts, &at, &count); i++) {
 		if (i < TURN_BUCKETS)
 			snprintf(bound, sizeof(bound), "%g", (double)turn_bucket_us[i] / 1e6);
 		metrics_part(m, "_bucket");
@@ -219,7 +219,7 @@ turns(struct metrics *m, struct json_value report)
 		metrics_u64(m, sum += figure(count));
 	}
 	metrics_part(m, "_sum");
-	metrics_num(m, (double)figure(js_get(report, "turns.cpu_ns")) / 1e9);
+	metrics_num(m, (double)figure(pick_path(report, "turns.cpu_ns")) / 1e9);
 	metrics_part(m, "_count");
 	metrics_u64(m, sum);
 }
@@ -239,16 +239,16 @@ jetstream(struct metrics *m, const struct facts *f)
 		return;
 	family(m, "jetstream_refused_requests_total", METRICS_COUNTER, "because their queue was full");
 	metrics_sample(m);
-	metrics_u64(m, figure(js_get(js_report(f), "refused")));
+	metrics_u64(m, figure(pick_path(js_report(f), "refused")));
 	family(m, "jetstream_stale_requests_total", METRICS_COUNTER, "kept for too long during a restart, and dropped");
 	metrics_sample(m);
-	metrics_u64(m, figure(js_get(js_report(f), "stale")));
+	metrics_u64(m, figure(pick_path(js_report(f), "stale")));
 	family(m, "jetstream_waiting_requests", METRICS_GAUGE, "in the queues of streams and accounts");
 	metrics_sample(m);
-	metrics_u64(m, figure(js_get(js_report(f), "waiting")));
+	metrics_u64(m, figure(pick_path(js_report(f), "waiting")));
 	family(m, "jetstream_spilled_bytes", METRICS_GAUGE, "of waiting requests that have left their ring");
 	metrics_sample(m);
-	metrics_u64(m, figure(js_get(js_report(f), "spilled_bytes")));
+	metrics_u64(m, figure(pick_path(js_report(f), "spilled_bytes")));
 	turns(m, js_report(f));
 }
 

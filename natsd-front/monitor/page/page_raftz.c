@@ -42,7 +42,7 @@ raftz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	json_begin(&j, out, page_indent(call, 3));
 	json_object_begin(&j);
 	if (clustered)
-		js_copy_members(&j, js_get(js_report(f), "raftz"));
+		js_copy_members(&j, pick_path(js_report(f), "raftz"));
 	json_object_end(&j);
 	return (json_end(&j));
 }

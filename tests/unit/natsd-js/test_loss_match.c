@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
 #include "natsd-js/replica/loss_match.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_rig.h"

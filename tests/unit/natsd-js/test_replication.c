@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "common/base/varint.h"
+#include "common/json/pick.h"
 #include "common/s2/s2.h"
-#include "natsd-js/api/pick.h"
 #include "natsd-js/catalog/location.h"
 #include "natsd-js/group/op.h"
 #include "natsd-js/replica/ledger.h"

@@ -1,17 +1,18 @@
 /*
- * pick - single members of the JSON objects that servers send each other.
+ * pick - single members of the JSON objects that servers and programs send each other.
  *
  * A member that is absent or of another type reads as zero or empty.  Names are lower case and match
  * in any case.  Results borrow from the document, or from the arena where one is given.
  */
-#ifndef NATSD_JS_API_PICK_H
-#define NATSD_JS_API_PICK_H
+#ifndef COMMON_JSON_PICK_H
+#define COMMON_JSON_PICK_H
 
 #include "common/base/arena.h"
 #include "common/json/json_in.h"
 
 struct json_value pick_document(struct str); /* JSON_NULL: it is malformed */
 struct json_value pick(struct json_value object, const char *name);
+struct json_value pick_path(struct json_value object, const char *path); /* such as "state.bytes" */
 struct str pick_object(struct json_value object, const char *name); /* its text */
 struct str pick_str(struct json_value object, const char *name, struct arena *);
 uint64_t pick_u64(struct json_value object, const char *name);

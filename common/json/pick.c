@@ -1,8 +1,13 @@
 #include "config.h"
 
+#include <assert.h>
+#include <string.h>
+
 #include "common/base/num.h"
 #include "common/json/json_when.h"
-#include "natsd-js/api/pick.h"
+#include "common/json/pick.h"
+
+#define NAME_BYTES 64u
 
 struct json_value
 pick_document(struct str text)
@@ -25,6 +30,22 @@ pick(struct json_value object, const char *name)
 		if (json_in_key_is(key, name))
 			return (value);
 	return ((struct json_value){ .kind = JSON_NULL });
+}
+
+struct json_value
+pick_path(struct json_value object, const char *path)
+{
+	char name[NAME_BYTES];
+
+	for (const char *dot; (dot = strchr(path, '.')) != NULL; path = dot + 1) {
+		size_t n = (size_t)(dot - path);
+
+		assert(n < sizeof(name));
+		memcpy(name, path, n);
+		name[n] = '\0';
+		object = pick(object, name);
+	}
+	return (pick(object, path));
 }
 
 struct str
