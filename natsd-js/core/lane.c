@@ -409,7 +409,7 @@ static int64_t
 work_due(struct lane *l, int64_t now)
 {
 	int64_t at = earlier_of(timers_next(&l->timers), timers_next(&l->background));
-	struct mono expiry;
+	struct mono expiry, wipe;
 
 	if (store_has_slices(l->store))
 		return (now + 1);
@@ -417,6 +417,8 @@ work_due(struct lane *l, int64_t now)
 		return (l->first->in_flight.number != 0 ? TIMER_NEVER : now + NS_PER_MS);
 	if (l->failure == NULL && l->first->in_flight.number == 0 && store_wants_checkpoint(l->store))
 		at = earlier_of(at, now + NS_PER_MS); /* preparing it takes several slices */
+	if (store_wipe_due(l->store, &wipe) && wipe.ns > now)
+		at = earlier_of(at, wipe.ns);
 	return (store_due_next(l->store, &expiry) ? earlier_of(at, expiry.ns) : at);
 }
 

@@ -238,6 +238,9 @@ struct store_seen {
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
 
+/* store_wipe_due - true: an erasure waits for a checkpoint, which no turn begins before *at. */
+bool store_wipe_due(const struct store *, struct mono *at);
+
 /*
  * store_is_exhausted - the disk is full, the reserve is spent, and the journal waits for a checkpoint
  *	that fails or would not help: only a removal can bring room back.

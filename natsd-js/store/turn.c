@@ -32,6 +32,13 @@ store_events(const struct store *store, struct store_seen *seen)
 }
 
 bool
+store_wipe_due(const struct store *store, struct mono *at)
+{
+	at->ns = store->checkpoint->begun_at.ns + WIPE_MS * NS_PER_MS;
+	return (journal_wiping(store->journal));
+}
+
+bool
 stream_should_pause(struct stream *s)
 {
 	bool sums = stream_sums_reach(s, 3) && (checkpoint_runs(s->store) || store_is_dirty(s->store));

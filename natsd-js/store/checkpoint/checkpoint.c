@@ -22,7 +22,6 @@
 #include "natsd-js/store/reclaim/reclaim.h"
 
 #define RETRY_MS 200 /* after a checkpoint that failed */
-#define WIPE_MS 20   /* between checkpoints while the journal waits to be wiped */
 #define FULL_MS 200  /* and while the disk is full */
 #define PROBES_SLOWER 16u /* what fails again and again after good probes is probed so much less often */
 #define CREATED_MAX 256u /* new streams for one checkpoint: each needs a folder and files */

@@ -6,6 +6,8 @@
 
 #include "natsd-js/store/checkpoint/job.h"
 
+#define WIPE_MS 20 /* between checkpoints while the journal waits to be wiped */
+
 enum stuck_records { /* what a checkpoint does with the journal's records of stuck streams */
 	STUCK_RECORDS_NONE,
 	STUCK_RECORDS_HELD,   /* the journal is not released */
