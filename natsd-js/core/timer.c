@@ -103,11 +103,12 @@ timer_resume(struct timers *all, struct timer *t, enum result r, int64_t now)
 static void
 wake_some(struct timers *all, struct waiters *w, int64_t now)
 {
-	while (w->woken > 0) {
+	for (unsigned n = 0; w->woken > 0; n++) {
 		struct timer *t = TAILQ_FIRST(&w->list);
+		bool delayed = n >= CROWD_SIZE && (t->events & (WAIT_READ | WAIT_STREAM)) == 0;
 
 		w->woken--;
-		timer_set(all, t, earlier_of(t->at, now));
+		timer_set(all, t, earlier_of(t->at, delayed ? now + CROWD_DELAY_NS : now));
 		steps_take(1);
 		if (steps_spent())
 			break;

@@ -19,6 +19,8 @@
 
 #define TIMER_NEVER INT64_MAX
 #define WAIT_LIMIT_NS (100 * NS_PER_MS)
+#define CROWD_SIZE 16u		      /* waiters that a frequent event wakes at once */
+#define CROWD_DELAY_NS (5 * NS_PER_MS) /* after which the others follow */
 #define EVENT_SETS (2u * WAIT_PEER / WAIT_ROOM)
 
 struct timer { /* a member of its owner, who sets `fire` */
@@ -80,6 +82,7 @@ void timer_advance(struct timers *, struct timer *, int64_t at);
  *	or WAIT_LIMIT_NS after a failure.  An earlier time and other events stay in force.  RESULT_OK sets nothing.
  * timer_wait - the same for any of a set of events.
  * timers_wake - makes the timers due that wait for one of the events.  Those beyond the slice follow in the next calls.
+ *	A busy server has WAIT_ROOM and WAIT_PEER in every turn, so a crowd that waits only for those is delayed.
  */
 void timer_resume(struct timers *, struct timer *, enum result, int64_t now);
 void timer_wait(struct timers *, struct timer *, unsigned events, int64_t now);

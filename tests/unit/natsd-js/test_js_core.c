@@ -194,9 +194,25 @@ START_TEST(one_event_wakes_each_waiter_once_in_slices)
 }
 END_TEST
 
+START_TEST(a_frequent_event_wakes_a_crowd_with_a_delay)
+{
+	static struct timer many[2 * CROWD_SIZE];
+	struct timers all = { .waiting = 0 };
+
+	for (unsigned i = 0; i < 2 * CROWD_SIZE; i++)
+		timer_resume(&all, &many[i], WAIT_PEER, 0);
+	timers_wake(&all, WAIT_PEER, 1);
+	timers_wake(&all, WAIT_PEER, 2);
+	for (unsigned i = 0; i < 2 * CROWD_SIZE; i++)
+		ck_assert_int_eq(many[i].at, i < CROWD_SIZE ? 1 : 1 + CROWD_DELAY_NS);
+	timers_free(&all);
+}
+END_TEST
+
 UNIT_MAIN("js_core",
     tcase_add_test(tc, committed_entries_survive_any_crash);
     tcase_add_test(tc, inconsistent_memory_is_refused);
     tcase_add_test(tc, the_earliest_timer_is_next);
     tcase_add_test(tc, a_wait_ends_with_its_own_event);
+    tcase_add_test(tc, a_frequent_event_wakes_a_crowd_with_a_delay);
     tcase_add_test(tc, one_event_wakes_each_waiter_once_in_slices);)
