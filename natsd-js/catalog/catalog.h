@@ -118,6 +118,7 @@ struct cluster {
 	SLIST_HEAD(, catalog) changed_catalogs;
 	struct timer settle_timer;
 	struct asset *first_waiting; /* it and all unsettled assets behind it were tried in vain; may be NULL */
+	uint32_t waiting_assets;     /* how many those are */
 	unsigned settle_events;	     /* what those wait for */
 	struct visits visits[VISIT_KINDS];
 

@@ -15,6 +15,7 @@
 
 #define ASSET_STEPS 16u
 #define UNSETTLE_STEPS 2u
+#define ASSET_PAUSE_NS INT64_C(8000) /* between two rounds, for each asset that waits */
 #define RETRY_NS (2 * NEW_ASSET_NS) /* by then a refusal can no longer delete the stream */
 #define ACCOUNT_WAIT_NS (2 * NS_PER_S)
 
@@ -528,9 +529,22 @@ requeue(struct cluster *cl, struct asset *a, enum result settled)
 		return;
 	}
 	TAILQ_INSERT_TAIL(&cl->unsettled, a, link);
-	if (cl->first_waiting == NULL)
+	if (cl->first_waiting == NULL) {
 		cl->first_waiting = a;
+		cl->waiting_assets = 0;
+	}
+	cl->waiting_assets++;
 	cl->settle_events |= settled;
+}
+
+/* These two events are frequent: a long round must not follow each, and may have missed one between its slices. */
+static void
+await_next_round(struct cluster *cl, bool took_turns)
+{
+	if ((cl->settle_events & (WAIT_ROOM | WAIT_PEER)) != 0 && (took_turns || cl->waiting_assets > CROWD_SIZE))
+		settle_at(cl, cl->js->now + earlier_of(CROWD_DELAY_NS + cl->waiting_assets * ASSET_PAUSE_NS, WAIT_LIMIT_NS));
+	else
+		timer_wait(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->settle_events, cl->js->now);
 }
 
 /* The assets take turns until all that are left have to wait. */
@@ -538,6 +552,7 @@ void
 host_settle(struct timer *t)
 {
 	struct cluster *cl = OWNER_OF(t, struct cluster, settle_timer);
+	bool continues = cl->first_waiting != NULL;
 	struct asset *a;
 	enum result result;
 
@@ -554,7 +569,7 @@ host_settle(struct timer *t)
 	if (result != RESULT_OK)
 		return;
 	if (cl->first_waiting != NULL)
-		timer_wait(&js_memory_lane(cl->js)->timers, t, cl->settle_events, cl->js->now);
+		await_next_round(cl, continues);
 	cl->first_waiting = NULL;
 	cl->settle_events = 0;
 }
