@@ -7,7 +7,6 @@
 #include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/task.h"
 
-
 static struct stream_filter *
 filter_of(struct js_consumer *c)
 {
@@ -178,7 +177,14 @@ consumer_count_exactly(struct js_consumer *c)
 {
 	enum result result = consumer_count(c);
 
-	return (result == RESULT_OK && c->order != NULL && !consumer_order_is_tended(c) ? RESULT_AGAIN : result);
+	if (result != RESULT_OK || c->order == NULL || consumer_order_is_tended(c))
+		return (result);
+	/* The consumer's timer tends the order, so the caller waits for whatever holds that timer up. */
+	if (js_stream_holds_consumers(c->stream))
+		return (WAIT_STREAM);
+	if (c->parked)
+		return (WAIT_PEER);
+	return (lane_has_room(c->stream->lane, 0) ? RESULT_AGAIN : WAIT_ROOM);
 }
 
 enum result
