@@ -242,7 +242,7 @@ enum result consumers_shed(struct js_stream *, bool announce);
 /* consumers_unload - stores and frees a slice of them.  With `ends` they are announced as deleted. */
 enum result consumers_unload(struct js_stream *, bool ends);
 
-/* consumer_tag - a number for a request's progress (request_yield), by which consumer_of_tag finds it. */
+/* consumer_tag - a number for a request's progress (request_save_progress), by which consumer_of_tag finds it. */
 uint64_t consumer_tag(const struct js_consumer *);
 struct js_consumer *consumer_of_tag(const struct js_stream *, uint64_t tag);
 
@@ -385,7 +385,7 @@ struct next_message {
 
 /* consumer_next - the message to deliver.  It stays the next one until it is delivered. */
 enum next consumer_next(struct js_consumer *, struct next_message *);
-void consumer_resume(struct js_consumer *, enum result); /* sets its timer after a read with that result */
+void consumer_resume(struct js_consumer *, enum result); /* timer_resume() for its timer */
 
 /* ---- consumer_deliver.c ---- */
 
@@ -534,7 +534,8 @@ void consumer_forget_config(const struct js_consumer *); /* if the store can; th
 int consumer_store_deliveries(struct stream *, struct js_consumer *, struct err *);
 int consumer_store_detached(struct stream *, struct js_consumer *, uint64_t epoch, struct err *);
 
-/* consumers_load - a slice of them and their state.  RESULT_ERROR: one cannot be read, and none stays loaded, since retention would ignore that one. */
+/* consumers_load - a slice of them and their state.
+ * RESULT_ERROR: one cannot be read, and none stays loaded, since retention would ignore that one. */
 struct consumers_loading { /* zeroed at first; the caller frees the table */
 	unsigned stage;
 	struct stream_keys_cursor cursor;

@@ -154,7 +154,7 @@ may_go_on(const struct letters *l)
 	return (js_stream_holds_consumers(s) ? WAIT_STREAM : lane_may_go_on(s->lane));
 }
 
-/* A receipt also counts for a delivery without the mark, which this leader has not found overdue yet. */
+/* A receipt also counts for a delivery that is no letter, because this leader has not found it overdue yet. */
 static enum result
 settle(struct letters *l, struct fifo *seqs, bool stored)
 {

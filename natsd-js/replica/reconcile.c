@@ -104,7 +104,7 @@ ask(struct replica *r, struct reconciliation *x)
 	call_send(&x->call, str_of(subject), 0, call_body_end(&j));
 }
 
-/* ---- changing the copy; these return false to be called again ---- */
+/* ---- changing the copy ---- */
 
 static enum result
 store_ids(struct js_stream *s, struct fifo *ids)

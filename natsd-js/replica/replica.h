@@ -251,7 +251,7 @@ void note_config(struct replica *, bool begins_term);
 bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
 
-/* These are called again until they return true.  note_precedes - before each item that is no note. */
+/* note_precedes - before each item that is no note.  false: the item waits until the meta log is followed. */
 enum result note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
 enum result note_apply_summary(struct replica *, struct str note); /* empty: the snapshot has none */
 bool note_precedes(struct replica *, const struct log_item *);
@@ -311,7 +311,6 @@ void consumer_start_is_logged(struct replica *);
 
 /* ---- catchup_receive.c, catchup_send.c ---- */
 
-/* These are called again until they return true. */
 enum result catchup_to_snapshot(struct replica *, const struct log_item *);
 enum result catchup_to_sequence(struct replica *, uint64_t seq, uint64_t index);
 enum result catchup_remove(struct js_stream *, uint64_t below, struct buf *ranges, size_t *next_range);

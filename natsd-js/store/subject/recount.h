@@ -37,7 +37,7 @@ void recount_missed(struct stream *, uint64_t seq);
 bool recount_is_deferred(const struct stream *);
 
 /*
- * recount_slice - RESULT_OK: the sums are right.  RESULT_AGAIN, RESULT_ERROR.  Outside a turn it does all that is left.
+ * recount_slice - RESULT_OK: the sums are right.  WAIT_ROOM: a checkpoint comes first.  Outside a turn it does all that is left.
  * recount_await - for a lookup.  Within a turn and bounded reads it counts nothing, and with RESULT_AGAIN those reads
  *	are late.  Elsewhere it does all that is left, which test builds forbid on a thread that has turns.
  * recount_retry - recounts that a failed read has stopped go on.
