@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 from harness import Server, Skip, add, build_dir, equal, main, seconds, true, volatile_disk, wait_until
@@ -123,6 +124,28 @@ def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 		stored, created, listed = (m.json for m in acks.take(3))
 		equal((stored["seq"], created["did_create"], listed["total"]), (1, True, 2))
 		becomes(lambda: health(a.server)["status"], "ok")
+
+
+@case
+def waiting_requests_take_few_turns():
+	"""An idle natsd-js takes 10 turns a second.  Polling would take at least 200."""
+	def turns():
+		return metric(a.server, "natsd_jetstream_turn_cpu_seconds_count")
+
+	with slow_disk() as (a, _, disk):
+		a.store("s.a")
+		replies = a.listen()
+		disk.set_stalled(True)
+		a.post("$JS.API.STREAM.MSG.DELETE.S", {"seq": 1}, reply=replies.subject)
+		a.post("s.a", reply=replies.subject)  # parked behind the erasure
+		a.flush()
+		began, before = time.monotonic(), turns()
+		equal(a.poll(replies, 1), None)
+		rate = (turns() - before) / (time.monotonic() - began)
+		true(rate < 80, f"{rate:.0f} turns a second")
+		disk.set_stalled(False)
+		erased, stored = (m.json for m in replies.take(2))
+		equal((erased["success"], stored["seq"]), (True, 2))
 
 
 @case
