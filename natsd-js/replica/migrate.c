@@ -75,6 +75,7 @@ report(const struct step *x, const char *key, const struct peers *peers, bool ma
 	return (wait_for(x, "meta", description));
 }
 
+/* A member with all messages may still need this leader for their ids and gaps, and cannot lead until then. */
 static void
 take_position(struct request *rq, void *replica)
 {
@@ -82,7 +83,7 @@ take_position(struct request *rq, void *replica)
 	uint64_t peer = pick_peer(body, "peer");
 	struct replica *r = replica;
 
-	if (pick_u64(pick(body, "state"), "last_seq") < r->migration->goal_seq ||
+	if (pick_u64(pick(body, "state"), "last_seq") < r->migration->goal_seq || pick_bool(body, "catching_up") ||
 	    peers_has(&r->migration->complete, peer))
 		return;
 	peers_add(&r->migration->complete, peer);

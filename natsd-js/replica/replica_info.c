@@ -208,6 +208,7 @@ take_info_request(struct request *rq, void *replica)
 	} else if (pick_bool(question, "state")) {
 		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
 		write_peer(&j, "peer", r->cluster->self);
+		json_kbool_oe(&j, "catching_up", fitness_of(r->stream, NULL) == FITNESS_CATCHING_UP);
 		stream_info_write_state(&j, r->stream, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
 		stream_info_write(&j, r->stream, INFO_CLUSTER, NULL);
