@@ -72,10 +72,11 @@ write_message(struct json_out *j, const struct store_message *m, bool headers)
 	json_object_end(j);
 }
 
+/* A message in flight can displace one of its subject or, under a limit of the stream, any other. */
 static bool
 may_be_in_flight(struct js_stream *s, const struct message_get *g)
 {
-	if (g->next_by_subj.n > 0 || g->start_time.said || g->seq > stream_last_seq(s->stored))
+	if (g->next_by_subj.n > 0 || g->start_time.said || g->seq > 0 || s->limits.max_msgs > 0 || s->limits.max_bytes > 0)
 		return (true);
 	return ((g->last_by_subj.n > 0 && subject_has_wildcard(g->last_by_subj)) || s->log->touches(s, g->last_by_subj));
 }
