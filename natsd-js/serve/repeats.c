@@ -14,7 +14,7 @@
 struct kept { /* the texts follow */
 	STAILQ_ENTRY(kept) link;
 	uint64_t key;
-	uint64_t request; /* of one that is awaited: the key that its reply will get */
+	uint64_t request; /* awaited: the key that its reply will get; served: that of the last attempt with this id */
 	uint32_t account;
 	struct js_account *counted; /* NULL: an earlier process kept it */
 	int64_t until;
@@ -187,14 +187,44 @@ repeats_answer(struct request *rq)
 	return (true);
 }
 
+static uint64_t
+served_key(const struct jetstream *js, struct str subject, struct str reply)
+{
+	return (hash_on(hash_on(js_memory_lane(js)->epoch, subject), reply));
+}
+
+static void
+add_served(struct jetstream *js, uint64_t key, uint64_t attempt)
+{
+	struct kept_list *served = &repeats_of(js)->served;
+
+	if (served->bytes > options_budget(js->options, SERVED_BYTES_MAX, 64))
+		list_expire(served, STAILQ_FIRST(&served->by_age)->until);
+	list_add(served, &(struct kept){ .key = key, .request = attempt, .until = js->now + SERVED_NS });
+}
+
+/* Every server gets each request, so it can link an id to the attempt that another server then logs. */
+static bool
+repeats_served_attempt(const struct request *rq)
+{
+	const struct repeats *r = rq->js->repeats;
+	uint64_t key = r == NULL ? 0 : request_key(rq);
+	const struct kept *link = key == 0 ? NULL : id_table_get(&r->served.by_key, key);
+	const struct kept *attempt = link == NULL ? NULL : id_table_get(&r->served.by_key, link->request);
+
+	return (attempt != NULL && rq->js->now < attempt->until - SERVED_NS + KEPT_NS);
+}
+
 void
 repeats_await(const struct request *rq)
 {
 	uint64_t key = request_key(rq);
 
-	if (key != 0)
-		keep(rq, &(struct kept){ .key = key_of(rq, rq->msg.reply),
-		    .request = key, .until = rq->js->now + AWAITED_NS });
+	if (key == 0 || repeats_served_attempt(rq))
+		return;
+	keep(rq, &(struct kept){ .key = key_of(rq, rq->msg.reply), .request = key, .until = rq->js->now + AWAITED_NS });
+	if (!rq->js->standalone)
+		add_served(rq->js, key, served_key(rq->js, rq->msg.subject, rq->msg.reply));
 }
 
 void
@@ -217,24 +247,12 @@ repeats_keep(const struct request *rq, struct str headers, struct str payload)
 		    .payload = payload });
 }
 
-static uint64_t
-served_key(const struct jetstream *js, struct str subject, struct str reply)
-{
-	return (hash_on(hash_on(js_memory_lane(js)->epoch, subject), reply));
-}
-
 /* The import into the system account gives each request a reply subject of its own.  Any other may be used again. */
 void
 repeats_record_served(struct jetstream *js, struct str subject, struct str reply)
 {
-	struct kept_list *served;
-
-	if (!str_starts(reply, STR("_R_.")))
-		return;
-	served = &repeats_of(js)->served;
-	if (served->bytes > options_budget(js->options, SERVED_BYTES_MAX, 64))
-		list_expire(served, STAILQ_FIRST(&served->by_age)->until);
-	list_add(served, &(struct kept){ .key = served_key(js, subject, reply), .until = js->now + SERVED_NS });
+	if (str_starts(reply, STR("_R_.")))
+		add_served(js, served_key(js, subject, reply), 0);
 }
 
 bool
@@ -242,7 +260,8 @@ repeats_was_served(const struct request *rq)
 {
 	const struct repeats *r = rq->js->repeats;
 
-	return (r != NULL && id_table_get(&r->served.by_key, served_key(rq->js, rq->msg.subject, rq->msg.reply)) != NULL);
+	return (r != NULL && (repeats_served_attempt(rq) ||
+	    id_table_get(&r->served.by_key, served_key(rq->js, rq->msg.subject, rq->msg.reply)) != NULL));
 }
 
 void

@@ -23,7 +23,8 @@ void repeats_keep(const struct request *, struct str headers, struct str payload
 /*
  * A slow route can bring a request to a new leader after its predecessor has served it.
  * repeats_record_served - another server has logged the change that this request asked for.
- * repeats_was_served - that was noted for this request, within the last minute.
+ * repeats_was_served - that was recorded for this request within the last minute, or for one with its id within five
+ *	seconds.  The other server has the reply.
  */
 void repeats_record_served(struct jetstream *, struct str subject, struct str reply);
 bool repeats_was_served(const struct request *);
