@@ -44,15 +44,16 @@ static enum result
 purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, struct err *err)
 {
 	struct stream *s = p->filter->stream;
-	uint64_t next, run, had, longest;
+	uint64_t next, run, had, longest, began = steps_taken();
 	enum result result = filter_next(p->filter, p->from, &next, err), found = RESULT_OK;
 	unsigned steps = 0;
+	bool costly;
 
 	while (result == RESULT_OK && next != 0 && next < below && *purged < most) {
 		p->from = next;
 		longest = MIN(removal_part_at(s, next), SLICE_STEPS);
-		result = steps > 0 && longest < removal_part(s) && steps_spent() ? store_unfinished(err) :
-		    store_slice_step(s->store, &steps, err);
+		costly = longest < removal_part(s) || steps_taken() - began > steps_slice();
+		result = steps > 0 && costly && steps_spent() ? store_unfinished(err) : store_slice_step(s->store, &steps, err);
 		for (run = 0; result == RESULT_OK && found == RESULT_OK && next == p->from + run &&
 		    next < below && *purged + run < most && run < longest; run++)
 			found = filter_next(p->filter, next + 1, &next, err);
