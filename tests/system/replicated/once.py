@@ -2,8 +2,9 @@
 """A request takes effect once in the cluster and gets its reply, and only a request deletes data."""
 
 import re
+import time
 
-from harness import LONG, equal, test, true
+from harness import LONG, Skip, equal, test, true
 from harness.cluster import META, Cluster, Shared, eventually, frozen
 from harness.jetstream import becomes, code, seqs
 from harness.operate import refuses_to_start, reload
@@ -46,6 +47,27 @@ def a_lagging_successor_repeats_no_purge_and_no_reply(c):
 	c.recover()
 	c.elect(laggard, "S")
 	equal((c.agreed_state()["messages"], acks.rest(), seen.rest()), (10, [], []))
+
+
+@case(natsd_only=True)
+def a_repeated_request_id_runs_once_across_a_change_of_leader(c):
+	js, (first, second, _) = c.js, c.servers
+	js.stream()
+	c.elect(first, "S")
+	c.hosts()
+	js.fill(3)
+	began = time.monotonic()
+	equal(js.request("$JS.API.STREAM.PURGE.S", headers={"Nats-Request-Id": "1"}).json["purged"], 3)
+	js.fill(1)
+	c.elect(second, "S")
+	replies = js.listen()
+	js.post("$JS.API.STREAM.PURGE.S", headers={"Nats-Request-Id": "1"}, reply=replies.subject)
+	js.state()
+	if time.monotonic() - began > 4.5:
+		raise Skip("the machine is too slow for the five seconds of an id")
+	equal(replies.take(1)[0].json["purged"], 3)
+	js.fill(1)
+	equal(c.agreed_state()["messages"], 2)
 
 
 @case(natsd_only=True)
