@@ -231,8 +231,8 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 		assignment_free(as); /* the item comes again */
 		return (0);
 	}
-	if (!group_owns_entry(&cl->meta))
-		repeats_record_served(cl->js, as->requester.subject, as->requester.reply);
+	/* The meta leader records its own entries too, since a host sends their replies. */
+	repeats_record_served(cl->js, as->requester.subject, as->requester.reply);
 	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)

@@ -22,9 +22,9 @@ void repeats_keep(const struct request *, struct str headers, struct str payload
 
 /*
  * A slow route can bring a request to a new leader after its predecessor has served it.
- * repeats_record_served - another server has logged the change that this request asked for.
+ * repeats_record_served - the change that this request asked for is in a log.
  * repeats_was_served - that was recorded for this request within the last minute, or for one with its id within five
- *	seconds.  The other server has the reply.
+ *	seconds.  The server that replied answers the repetition.
  */
 void repeats_record_served(struct jetstream *, struct str subject, struct str reply);
 bool repeats_was_served(const struct request *);

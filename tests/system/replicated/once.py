@@ -71,6 +71,22 @@ def a_repeated_request_id_runs_once_across_a_change_of_leader(c):
 
 
 @case(natsd_only=True)
+def a_repeated_request_id_runs_once_if_another_server_has_the_reply(c):
+	js, (leader, host, _) = c.js, c.servers
+	config = {"num_replicas": 1, "placement": {"tags": [host.name]}}
+	c.elect(leader, META)
+	js.stream(**config)
+	replies, began = js.listen(), time.monotonic()
+	js.request("$JS.API.STREAM.DELETE.S", headers={"Nats-Request-Id": "2"})
+	js.stream(**config)
+	js.post("$JS.API.STREAM.DELETE.S", headers={"Nats-Request-Id": "2"}, reply=replies.subject)
+	names = js.api("STREAM.NAMES")["streams"]
+	if time.monotonic() - began > 4.5:
+		raise Skip("the machine is too slow for the five seconds of an id")
+	equal((replies.take(1)[0].json["success"], names), (True, ["S"]))
+
+
+@case(natsd_only=True)
 def a_takeover_is_remembered_when_both_programs_restart(c):
 	js, (leader, laggard, _) = c.js, c.servers
 	js.stream()
