@@ -6,6 +6,7 @@ import os
 from harness import equal, true
 from harness.cluster import PATIENCE, Shared, eventually, frozen
 from harness.jetstream import becomes, code, seqs
+from harness.web import page
 from harness.workload import Workload
 
 shared = Shared()
@@ -25,6 +26,12 @@ def damage(node, seq):
 	true(node.damage("natsd/streams/*/*.blk", TEXTS[seq].encode()), "the message is in a block")
 
 
+def damage_while_running(node, seq):
+	"""Until its checkpoint has ended, the message is read from memory, and the text may be in the last case's files."""
+	becomes(lambda: page(node, "jsz?natsd=1")["write_cache_bytes"], 0)
+	damage(node, seq)
+
+
 def damage_all(c, *losses, start=3):
 	c.compact("S")  # or each would find the messages in its log
 	for node in c.servers:
@@ -42,8 +49,7 @@ def a_damaged_leader_grants_no_lock_and_ends_no_job(c):
 	js.consumer()
 	c.elect(victim, "S", "S.C")
 	jobs = js.fetch(len(TEXTS))
-	victim.disturb()
-	eventually(lambda: victim.damage("natsd/streams/*/*.blk", TEXTS[1].encode()), "a checkpoint")
+	damage_while_running(victim, 1)
 	for job in jobs:
 		js.request(job.reply, b"-NAK")
 
@@ -254,8 +260,7 @@ def a_repair_does_not_repeat_a_purge_of_the_empty_stream(c):
 	c.js.api("STREAM.PURGE.S", {"keep": 1})
 	fill(c)
 	c.elect(victim, "S")
-	victim.disturb()
-	eventually(lambda: victim.damage("natsd/streams/*/*.blk", TEXTS[5].encode()), "a checkpoint")
+	damage_while_running(victim, 5)
 	repairs = victim.log().count("is fetched again")
 	c.js.attempt("$JS.API.STREAM.MSG.GET.S", {"seq": 5})
 	victim.wait_log("is fetched again", PATIENCE, count=repairs + 1)
