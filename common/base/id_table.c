@@ -279,7 +279,7 @@ id_table_free_part(struct id_table *t, size_t *cursor, bool items)
 	*cursor += span_of(t, p);
 	t->count -= p->used;
 	free(p);
-	if (*cursor < (size_t)1 << t->depth)
+	if (t->depth > 0 && *cursor < (size_t)1 << t->depth)
 		return (false);
 	if (t->depth > 0)
 		free(t->parts);

@@ -10,7 +10,9 @@
 static struct str
 name_of(const void *account)
 {
-	return (str_of(((const struct account *)account)->name));
+	const struct account *a = account;
+
+	return ((struct str){ a->name, strlen(a->name) });
 }
 
 static int
