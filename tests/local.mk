@@ -27,7 +27,7 @@ SANITIZED_WORD = yes
 else
 SANITIZED_WORD = no
 endif
-HOUSE_TESTS = tests/check-configure tests/check-hardening \
+HOUSE_TESTS = tests/check-configure tests/check-docs tests/check-hardening \
 	tests/check-tidy tests/check-options tests/check-conformance tests/check-mutants
 if !SANITIZED
 TESTS += $(HOUSE_TESTS)
