@@ -1,5 +1,6 @@
 EXTRA_DIST += \
 	docs/accounts.md \
+	docs/consumers.md \
 	docs/differences.md \
 	docs/gateways.md \
 	docs/kubernetes.md \

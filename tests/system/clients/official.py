@@ -8,14 +8,16 @@ $NATSD_CLIENTS names it (a list by commas): .ci/run does.
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import threading
+from pathlib import Path
 
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.transcripts import streams
-from harness import LONG, Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
+from harness import LONG, SOURCE, Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
 from harness.cluster import Cluster
 from harness.jetstream import JetStream
 from harness.operate import JS
@@ -354,6 +356,20 @@ def cluster_restarts():
 
 
 add("cluster_restarts", cluster_restarts, server=False, natsd_only=True)
+
+
+def example_of_the_manual(server):
+	"""The program in docs/consumers.md prints what that page says."""
+	blocks = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```$", Path(SOURCE, "docs/consumers.md").read_text()))
+	program = Program(["env", "NATS_URL=" + server.url, command_of("python")[0], "-c", blocks["python"]])
+	try:
+		program.finish()
+		equal(program.output, blocks["text"])
+	finally:
+		program.stop()
+
+
+add("example_of_the_manual", example_of_the_manual, workers=(2,), config=JS, natsd_only=True)
 
 
 def go_unix_socket(server):
