@@ -5,6 +5,7 @@ EXTRA_DIST += \
 	docs/gateways.md \
 	docs/kubernetes.md \
 	docs/leafnodes.md \
+	docs/limits.md \
 	docs/manual.md \
 	docs/monitoring.md \
 	docs/mqtt.md \
@@ -15,6 +16,7 @@ EXTRA_DIST += \
 	docs/replication.md \
 	docs/routes.md \
 	docs/status.png \
+	docs/storage.md \
 	docs/troubleshooting.md \
 	docs/internals/architecture.md \
 	docs/internals/frames.md \
