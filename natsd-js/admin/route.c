@@ -163,7 +163,7 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 	bool diagnoses = info && diagnosis_is_asked(c->rq);
 	struct cluster *cl = c->js->cluster;
 
-	if (r != NULL && (group_is_elected(&r->group) || (!r->logged && cl->current)) && r->failure == NULL) {
+	if (r != NULL && (group_is_elected(&r->group) || (!replica_has_log(r) && cl->current)) && r->failure == NULL) {
 		(void)wait_a_moment(c);
 		return (diagnoses && !request_is_deferred(c->rq) ? diagnosis_stand_by(c, true) : -1);
 	}
@@ -200,7 +200,7 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (as_follower(c, a, r, responder == ASSET_INFO));
 	if (was_for_predecessor(c->rq, leads_since(r)))
 		return (drop_stale(c));
-	if (r->logged && responder == ASSET_READER) {
+	if (replica_has_log(r) && responder == ASSET_READER) {
 		group_confirm_read(&r->group);
 		c->rq->gate = &r->group.gate;
 	}

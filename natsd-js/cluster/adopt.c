@@ -80,7 +80,7 @@ host_restore_consumer(struct js_consumer *c, const struct assignment *as)
 {
 	if (as->state.n > 0)
 		take_assigned_state(c, as);
-	else if (c->offline == NULL && !c->replica->unstarted && as->group.peers.n == 1 && as->group.desired.set)
+	else if (c->offline == NULL && !replica_lacks_start(c->replica) && as->group.peers.n == 1 && as->group.desired.set)
 		replica_set_duty(c->replica, DUTY_LEAD); /* see offer_consumer: it joins as one that has served alone */
 }
 
@@ -290,7 +290,7 @@ keep_log(struct cluster *cl, const char *name)
 static void
 keep_log_of_replica(struct replica *r)
 {
-	if (r->logged && !r->group.known)
+	if (replica_has_log(r) && !r->group.known)
 		keep_log(r->cluster, r->name);
 }
 

@@ -40,7 +40,7 @@ host_count_consumers(struct asset *stream)
 		r->log.census_term = 0; /* the last census may have relied on the meta log */
 	r->log.counted_in = stream->cluster->currency;
 	r->log.counted_at = stream->cluster->meta.applied.index;
-	if (r->logged && r->duty == DUTY_LEAD && retention_lacks_consumers(r->stream))
+	if (replica_has_log(r) && r->duty == DUTY_LEAD && retention_lacks_consumers(r->stream))
 		replica_due(r, r->stream->js->now);
 	if (before && !retention_lacks_consumers(r->stream) && r->stream->retention_waited)
 		retention_review(r->stream);
@@ -454,7 +454,7 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 		consumer_set_standby(c, true);
 		replica_new(s, c)->unannounced = a->created;
 		replica_lead_from(c->replica, s->js->now);
-		c->replica->unstarted = is_new && a->applied->state.n == 0;
+		c->replica->start = is_new && a->applied->state.n == 0 ? START_OPEN : START_CHOSEN;
 		host_restore_consumer(c, a->applied);
 	}
 	return (follow(c->replica, a));

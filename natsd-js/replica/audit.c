@@ -76,7 +76,7 @@ audit_take_request(struct request *rq, void *replica)
 			request_reply(rq, STR_NONE, STR("{\"agrees\":true}"));
 		return;
 	}
-	if (pick_bool(body, "outvoted") && !r->stepping_down)
+	if (pick_bool(body, "outvoted") && r->step_down == STEP_DOWN_NONE)
 		replica_step_down(r, 0);
 	if (read_digest(r, first, last, &digest) != RESULT_OK ||
 	    (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */

@@ -73,6 +73,6 @@ census_tend(struct replica *r)
 void
 census_repeat(struct replica *r)
 {
-	if (r->logged && is_wanted(r))
+	if (replica_has_log(r) && is_wanted(r))
 		take(r);
 }

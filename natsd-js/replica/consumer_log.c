@@ -242,7 +242,7 @@ copy_ledger(struct replica *r)
 static bool
 needs_snapshot(const struct replica *r)
 {
-	return (r->unlogged || (!r->ledger.started && r->consumer->progress.delivered.number != 0));
+	return (r->logging == LOGGING_PARTIAL || (!r->ledger.started && r->consumer->progress.delivered.number != 0));
 }
 
 enum result
@@ -284,7 +284,7 @@ shown(struct js_consumer *c, bool move)
 {
 	/* One that leaves its group has taken the ledger over, and is about to lose it. */
 	if (!consumer_is_replicated(c) || !c->standby || !c->replica->ledger.started ||
-	    (c->replica->leaving && (c->replica->took_ledger || c->replica->left_commit != 0)))
+	    c->replica->departure == DEPARTURE_HAS_LEDGER || c->replica->left_commit != 0)
 		return (&c->progress.open);
 	if (move && c->progress.open.list != NULL && c->rewrite == NULL)
 		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
@@ -373,11 +373,11 @@ consumer_log_leave(struct replica *r)
 {
 	enum result result;
 
-	if (r->duty != DUTY_LEAD && !r->took_ledger) {
+	if (r->duty != DUTY_LEAD && r->departure != DEPARTURE_HAS_LEDGER) {
 		if ((result = copy_ledger(r)) != RESULT_OK)
 			return (result);
 		consumer_take_ledger(r->consumer, &r->ledger);
-		r->took_ledger = true;
+		r->departure = DEPARTURE_HAS_LEDGER;
 	}
 	return (r->consumer->rewrite == NULL ? RESULT_OK : WAIT_STREAM);
 }
@@ -420,7 +420,8 @@ apply(struct group *g, const struct log_item *item)
 		return (WAIT_STREAM);
 	consumer_at_work(r->consumer, WORK_APPLY);
 	r->consumer->shown_changes += r->consumer->standby;
-	r->took_ledger = false;
+	if (r->departure == DEPARTURE_HAS_LEDGER)
+		r->departure = DEPARTURE_DRAINING;
 	if (item->type == ITEM_NORMAL && apply_parts(r, item->bytes) != RESULT_OK)
 		return (RESULT_AGAIN);
 	if (item->type == ITEM_NORMAL)
@@ -488,7 +489,7 @@ has_room(const struct js_consumer *c)
 static struct progress *
 committed(struct js_consumer *c)
 {
-	if (consumer_is_replicated(c) ? !c->replica->ledger.started : c->replica->unstarted)
+	if (consumer_is_replicated(c) ? !c->replica->ledger.started : replica_lacks_start(c->replica))
 		c->stream->retention_waited = true; /* until its first sequence is chosen */
 	if (!consumer_is_replicated(c))
 		return (&c->progress);

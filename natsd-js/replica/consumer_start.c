@@ -17,19 +17,12 @@ copy_is_current(struct replica *r)
 		return (false);
 	if (copy->duty == DUTY_LEAD)
 		return (true);
-	if (!copy->logged || copy->log.catchup != NULL || replica_assignment(r) == NULL)
+	if (!replica_has_log(copy) || copy->log.catchup != NULL || replica_assignment(r) == NULL)
 		return (false);
 	present = roll_call_poll(&r->roll_call, r);
 	return (copy->group.status.leader != 0 && !group_is_elected(&copy->group) &&
 	    peers_has(&present, copy->group.status.leader) &&
 	    stream_last_seq(r->stream->stored) >= roll_call_last_seq(r->roll_call));
-}
-
-static void
-finish(struct replica *r)
-{
-	r->unstarted = false;
-	replica_changed(r);
 }
 
 enum result
@@ -38,29 +31,30 @@ consumer_start(struct replica *r)
 	struct js_stream *s = r->stream;
 	enum result result;
 
-	if (!r->unstarted && !r->seeking)
+	if (r->start == START_CHOSEN)
 		return (RESULT_OK);
-	if (!r->seeking) {
+	if (r->start == START_OPEN) {
 		if ((result = js_stream_ready(s, 0)) != RESULT_OK)
 			return (result);
 		if (!copy_is_current(r))
 			return (WAIT_PEER);
 		consumer_seek(r->consumer, 0);
-		r->seeking = true;
+		r->start = START_SEEKING;
 	}
 	if (js_stream_is_busy(s))
 		return (WAIT_STREAM);
-	r->seeking = false;
-	finish(r);
+	r->start = START_CHOSEN;
+	replica_changed(r);
 	return (RESULT_OK);
 }
 
 void
 consumer_start_is_logged(struct replica *r)
 {
-	if (r->unstarted) {
+	if (replica_lacks_start(r)) {
 		(void)r->consumer->log->shown(r->consumer, true);
-		finish(r);
+		r->start = r->start == START_SEEKING ? START_OVERTAKEN : START_CHOSEN;
+		replica_changed(r);
 	}
 	replica_due(r, r->stream->js->now); /* the reply to its creation has waited */
 }

@@ -353,7 +353,7 @@ set_candidacy(struct replica *r, bool unable, bool yields)
 static bool
 must_campaign(const struct replica *r)
 {
-	const struct assignment *as = r->unlogged ? replica_assignment(r) : NULL;
+	const struct assignment *as = r->logging == LOGGING_PARTIAL ? replica_assignment(r) : NULL;
 	enum fitness state = r->log.standing.state;
 
 	return (state == FITNESS_BEHIND || state == FITNESS_CUT_OFF ||
@@ -363,14 +363,14 @@ must_campaign(const struct replica *r)
 static void
 review_copy(struct replica *r)
 {
-	enum fitness state = r->logged ? fitness_of(r->stream, NULL) : FITNESS_FIT;
+	enum fitness state = replica_has_log(r) ? fitness_of(r->stream, NULL) : FITNESS_FIT;
 	struct standing *st = &r->log.standing;
 	unsigned gets_before = st->direct_gets;
 	bool yields;
 
 	r->cluster->fitness_due |= state != FITNESS_FIT || st->state != FITNESS_FIT;
 	update_standing(st, state, r->stream->js->now);
-	stream_set_outlook(r->stream->stored, !r->logged ? LOSSES_FINAL :
+	stream_set_outlook(r->stream->stored, !replica_has_log(r) ? LOSSES_FINAL :
 	    stream_lost(r->stream->stored) > 0 && fitness_last_repairable(r) == 0 ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
 	yields = gives_way(r);
 	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, yields && !must_campaign(r));

@@ -135,7 +135,7 @@ remove_member(const struct step *x, uint64_t id)
 	peers_remove(&successors, id);
 	if (successors.n == 0)
 		return (wait_for(x, "membership", "waiting for a desired peer to step down to"));
-	if (!x->r->stepping_down)
+	if (x->r->step_down == STEP_DOWN_NONE)
 		replica_step_down(x->r, successors.id[0]);
 	return (wait_for(x, "membership", "stepping down before removing ourselves"));
 }
@@ -281,7 +281,7 @@ drive(struct step *x)
 	x->ready = ready_members(x);
 	if (!x->desired->set || x->desired->term != g->status.term) {
 		(void)report(x, NULL, NULL, false, "recording leadership term with meta leader");
-	} else if (x->r->unlogged || (g->status.snapshot == 0 &&
+	} else if (x->r->logging == LOGGING_PARTIAL || (g->status.snapshot == 0 &&
 	    !peers_within(&x->desired->peers, &x->members))) {
 		/* A new member learns from the snapshot that it is a learner. */
 		group_compact_soon(&x->r->group);

@@ -131,7 +131,7 @@ refetch_adopt(const struct asset *a)
 		return;
 	if (s->replica == NULL && can_be_replaced(s, a->applied)) {
 		replica_new(s, NULL)->created = a->applied->created;
-		replica_set_logged(s->replica, true);
+		replica_set_logging(s->replica, LOGGING_WHOLE);
 	}
 	if (s->replica != NULL && s->replica->assigned == 0 && s->replica->created == a->applied->created)
 		memcpy(s->replica->name, a->applied->group.name, sizeof(s->replica->name));

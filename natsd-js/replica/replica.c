@@ -46,7 +46,9 @@ close_group(struct replica *r)
 	else
 		ledger_free(&r->ledger);
 	group_close(&r->group);
-	r->awaits_log = r->leaving = r->stepping_down = r->took_ledger = false;
+	r->awaits_log = false;
+	r->departure = DEPARTURE_NONE;
+	r->step_down = STEP_DOWN_NONE;
 	r->left_commit = 0;
 	free(r->failure);
 	r->failure = NULL;
@@ -63,7 +65,7 @@ replica_free(struct replica *r)
 	receipts_free(r);
 	r->stream->waits -= r->parks;
 	js_signal(r->stream->js, WAIT_PEER);
-	replica_set_logged(r, false);
+	replica_set_logging(r, LOGGING_NONE);
 	if (r->consumer != NULL) {
 		r->stream->replica->log.consumers--;
 		r->consumer->parked = false;
@@ -84,7 +86,7 @@ static void
 delete_group(struct replica *r)
 {
 	close_group(r);
-	if (r->logged)
+	if (replica_has_log(r))
 		group_delete(r->stream->js, str_of(r->name));
 	r->group.applied = (struct log_position){ .index = 0 };
 	if (r->consumer == NULL)
@@ -97,7 +99,7 @@ replica_delete(struct replica *r, bool announce)
 	if (!announce)
 		replica_set_duty(r, DUTY_FOLLOW);
 	delete_group(r);
-	replica_set_logged(r, false);
+	replica_set_logging(r, LOGGING_NONE);
 	if (r->consumer != NULL)
 		replica_forget(r);
 }
@@ -173,9 +175,9 @@ replica_unsettle(struct replica *r)
 void
 replica_update_parking(struct replica *r)
 {
-	bool parks = r->duty == DUTY_RESUME || 
+	bool parks = r->duty == DUTY_RESUME ||
 	    (r->consumer == NULL && r->log.batch.complete && r->log.catchup == NULL) ||
-	    (r->duty == DUTY_LEAD && (r->awaits_log || r->leaving || r->stepping_down ||
+	    (r->duty == DUTY_LEAD && (r->awaits_log || r->departure != DEPARTURE_NONE || r->step_down != STEP_DOWN_NONE ||
 	    note_config_is_in_flight(r)));
 
 	r->stream->waits += (uint32_t)parks - r->parks;
@@ -202,10 +204,10 @@ replica_fail(struct replica *r, const char *why)
 }
 
 void
-replica_set_logged(struct replica *r, bool logged)
+replica_set_logging(struct replica *r, enum logging logging)
 {
-	r->logged = logged;
-	*(r->consumer != NULL ? &r->consumer->gate : &r->stream->gate) = logged ? &r->group.gate : NULL;
+	r->logging = logging;
+	*(r->consumer != NULL ? &r->consumer->gate : &r->stream->gate) = replica_has_log(r) ? &r->group.gate : NULL;
 }
 
 static void
@@ -215,7 +217,7 @@ begin_term(struct replica *r, enum duty before)
 		stream_log_lead(r);
 	else
 		consumer_log_lead(r);
-	if (before != DUTY_FOLLOW && !r->unlogged)
+	if (before != DUTY_FOLLOW && r->logging != LOGGING_PARTIAL)
 		return;
 	log_info("JetStream cluster new leader for " REPLICA_FMT, REPLICA_ARG(r));
 	replica_advise(r, true);
@@ -240,9 +242,12 @@ replica_set_duty(struct replica *r, enum duty duty)
 	r->duty = duty;
 	js_signal(r->stream->js, WAIT_PEER);
 	/* A copy that has served alone and founds a group has no predecessor. */
-	if (duty == DUTY_LEAD && !(before == DUTY_RESUME && r->unlogged))
+	if (duty == DUTY_LEAD && !(before == DUTY_RESUME && r->logging == LOGGING_PARTIAL))
 		replica_lead_from(r, r->group.took_over_at);
-	r->awaits_log = r->stepping_down = r->took_ledger = false;
+	r->awaits_log = false;
+	r->step_down = STEP_DOWN_NONE;
+	if (r->departure == DEPARTURE_HAS_LEDGER)
+		r->departure = DEPARTURE_DRAINING;
 	r->resume_until = r->stream->js->now + RESUME_NS;
 	if (r->consumer != NULL) {
 		consumer_set_standby(r->consumer, duty == DUTY_FOLLOW);
@@ -259,7 +264,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 	replica_update_parking(r);
 	migration_free(r);
 	replica_changed(r);
-	if (!r->logged)
+	if (!replica_has_log(r))
 		return;
 	replica_due(r, r->stream->js->now);
 	if (duty == DUTY_LEAD)
@@ -269,7 +274,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 void
 replica_step_down(struct replica *r, uint64_t successor)
 {
-	r->stepping_down = true;
+	r->step_down = successor == r->cluster->self ? STEP_DOWN_OFFERED : STEP_DOWN_DRAINING;
 	r->successor = successor;
 	r->resume_until = r->stream->js->now + NS_PER_S;
 	replica_update_parking(r);
@@ -357,7 +362,7 @@ void
 replica_confirm(struct replica *r)
 {
 	r->confirmed = true;
-	if (!r->logged)
+	if (!replica_has_log(r))
 		lead_alone(r);
 }
 
@@ -367,7 +372,7 @@ replica_lose_log(struct group *g)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
-	r->unlogged = true;
+	r->logging = LOGGING_PARTIAL;
 	if (r->consumer == NULL)
 		r->log.noted_term = 0; /* terms may begin anew */
 	else
@@ -378,10 +383,10 @@ replica_lose_log(struct group *g)
 void
 replica_note_logged(struct replica *r, const struct log_item *item)
 {
-	if (item->type == ITEM_SNAPSHOT && (r->unlogged || r->consumer == NULL))
+	if (item->type == ITEM_SNAPSHOT && (r->logging == LOGGING_PARTIAL || r->consumer == NULL))
 		group_compact_soon(&r->group);
-	if (r->unlogged && (item->type == ITEM_SNAPSHOT || item->type == ITEM_NORMAL)) {
-		r->unlogged = false;
+	if (r->logging == LOGGING_PARTIAL && (item->type == ITEM_SNAPSHOT || item->type == ITEM_NORMAL)) {
+		r->logging = LOGGING_WHOLE;
 		replica_changed(r);
 	}
 }
@@ -392,7 +397,7 @@ replica_group_changed(struct replica *r)
 {
 	const struct group *g = &r->group;
 	bool expected = group_is_elected(g) ||
-	    (g->status.leader == 0 && (!g->known || r->unlogged || is_only_member(r)));
+	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || is_only_member(r)));
 
 	fitness_review(r);
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
@@ -406,7 +411,7 @@ replica_group_changed(struct replica *r)
 	replica_update_parking(r);
 	if (r->consumer == NULL)
 		retention_resume(r->stream);
-	replica_due(r, g->js->now + (r->stepping_down ? 0 : 50 * NS_PER_MS));
+	replica_due(r, g->js->now + (r->step_down != STEP_DOWN_NONE ? 0 : 50 * NS_PER_MS));
 }
 
 /* ---- the timer ---- */
@@ -427,12 +432,13 @@ replica_due(struct replica *r, int64_t at)
 static void
 tend_step_down(struct replica *r, int64_t now)
 {
-	if (r->successor != r->cluster->self && (group_is_drained(&r->group) || now >= r->resume_until)) {
+	if (r->step_down == STEP_DOWN_DRAINING && (group_is_drained(&r->group) || now >= r->resume_until)) {
 		group_command(&r->group, GROUP_STEP_DOWN, r->successor, STR_NONE);
-		r->successor = r->cluster->self;
+		r->step_down = STEP_DOWN_OFFERED;
 		r->resume_until = now + NS_PER_S;
 	}
-	r->stepping_down = now < r->resume_until;
+	if (now >= r->resume_until)
+		r->step_down = STEP_DOWN_NONE;
 	replica_update_parking(r);
 	replica_due(r, r->resume_until);
 }
@@ -466,14 +472,14 @@ on_timer(struct timer *t)
 		replica_set_duty(r, DUTY_FOLLOW);
 	else if (r->duty == DUTY_RESUME)
 		replica_due(r, r->resume_until);
-	if (!r->logged && !r->cluster->removed)
+	if (!replica_has_log(r) && !r->cluster->removed)
 		lead_alone(r);
 	else if (r->group.leading && r->duty != DUTY_LEAD)
 		replica_group_changed(r);
 	answers_send(r);
 	if (!r->group.known || r->cluster->removed)
 		return;
-	if (r->stepping_down)
+	if (r->step_down != STEP_DOWN_NONE)
 		tend_step_down(r, now);
 	if (r->group.status.leader == 0)
 		tend_quorum(r, now);
@@ -548,7 +554,7 @@ replica_replay(struct replica *r)
 void
 replica_open_offline(struct replica *r, const struct membership *m)
 {
-	if (r->group.id == 0 && r->logged && strcmp(m->name, r->name) == 0)
+	if (r->group.id == 0 && replica_has_log(r) && strcmp(m->name, r->name) == 0)
 		open_group(r, &m->peers, GROUP_OBSERVER | (m->desired.set ? GROUP_JOINING : 0));
 }
 
@@ -563,7 +569,8 @@ drain(struct replica *r)
 		open_group(r, &(struct peers){ 1, { r->cluster->self } }, 0);
 	if (!r->group.known)
 		return (WAIT_PEER);
-	r->leaving = true;
+	if (r->departure == DEPARTURE_NONE)
+		r->departure = DEPARTURE_DRAINING;
 	replica_update_parking(r);
 	if (r->group.applied.index < r->group.status.commit && !r->group.observer)
 		return (WAIT_PEER);
@@ -616,7 +623,7 @@ await_consumer_assignments(struct replica *r)
 {
 	const struct js_consumer *c;
 
-	if (r->consumer != NULL || !r->unlogged || r->stream->config->retention != RETENTION_INTEREST)
+	if (r->consumer != NULL || r->logging != LOGGING_PARTIAL || r->stream->config->retention != RETENTION_INTEREST)
 		return (RESULT_OK);
 	if (r->stream->loading != NULL)
 		return (WAIT_STREAM);
@@ -644,10 +651,9 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 	uint32_t options = 0;
 	enum result result;
 
-	if (!r->logged) {
-		r->unlogged = has_served;
-		replica_set_logged(r, true);
-		if (r->unlogged) {
+	if (!replica_has_log(r)) {
+		replica_set_logging(r, has_served ? LOGGING_PARTIAL : LOGGING_WHOLE);
+		if (has_served) {
 			replica_set_duty(r, DUTY_RESUME);
 			replica_changed(r);
 			r->joined_commit = lane->open;
@@ -658,7 +664,7 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 		return (result);
 	if (is_joining(r, m, created))
 		options = GROUP_JOINING;
-	else if (created || r->unlogged)
+	else if (created || r->logging == LOGGING_PARTIAL)
 		options = GROUP_NEW | (preferred ? GROUP_PREFERRED : 0);
 	else if (is_unseen(r, m))
 		options = GROUP_NEW;
@@ -671,17 +677,17 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 {
 	const struct membership *m = &as->group;
 	bool logged = m->peers.n > 1 || m->desired.set;
-	bool was_alone = !r->logged && r->name[0] != '\0' && !r->unstarted;
+	bool was_alone = !replica_has_log(r) && r->name[0] != '\0' && !replica_lacks_start(r);
 	enum result result;
 
-	if (r->logged && (!logged || strcmp(m->name, r->name) != 0)) {
+	if (replica_has_log(r) && (!logged || strcmp(m->name, r->name) != 0)) {
 		if ((result = drain(r)) != RESULT_OK)
 			return (result);
 		replica_lead_from(r, r->duty == DUTY_FOLLOW ? r->stream->js->now : r->group.took_over_at);
 		delete_group(r);
-		replica_set_logged(r, false);
+		replica_set_logging(r, LOGGING_NONE);
 	}
-	r->leaving = r->took_ledger = false;
+	r->departure = DEPARTURE_NONE;
 	r->left_commit = 0;
 	r->created = as->created;
 	if (r->consumer == NULL && r->log.member != r->cluster->self) {

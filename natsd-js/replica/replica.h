@@ -43,6 +43,31 @@ enum duty {
 	DUTY_LEAD,
 };
 
+enum logging {
+	LOGGING_NONE,	 /* the copy has no peers */
+	LOGGING_PARTIAL, /* it has a group, perhaps not open yet, and holds state that the log does not describe */
+	LOGGING_WHOLE,
+};
+
+enum start { /* of a consumer: its first sequence */
+	START_CHOSEN,
+	START_OPEN,
+	START_SEEKING,	 /* a task searches for it */
+	START_OVERTAKEN, /* the log has brought it, and that task may still run */
+};
+
+enum departure { /* from a group */
+	DEPARTURE_NONE,
+	DEPARTURE_DRAINING,
+	DEPARTURE_HAS_LEDGER, /* a consumer has also taken the committed state as its own */
+};
+
+enum step_down {
+	STEP_DOWN_NONE,
+	STEP_DOWN_DRAINING, /* the proposals in flight are answered first */
+	STEP_DOWN_OFFERED,  /* natsd-raft has been told the successor */
+};
+
 struct refetch { /* before a repair begins */
 	struct call call;
 	uint64_t term, from;	       /* that leader can replace all from this lost sequence on; 0: none has said so */
@@ -103,22 +128,19 @@ struct replica {
 	int64_t created;   /* of its assignment; with `name`, tells it from a namesake */
 	uint64_t assigned; /* index of the meta log that it has followed */
 	char name[GROUP_NAME_MAX + 1];
-	bool logged;   /* it has a group of that name, though perhaps not open yet */
-	bool unlogged; /* it holds state that the group's log does not describe yet */
-	bool unstarted; /* a consumer whose first sequence is not chosen yet */
+	enum logging logging;
+	enum start start;
 	struct dirty dirty;
 
 	struct group group;
 	enum duty duty;
+	enum departure departure;
+	enum step_down step_down;
 	int64_t resume_until;
 	struct stand_in stand_in;
 	bool parks;	    /* it is counted in its stream's `waits` */
 	bool confirmed;	    /* its assignment is known to have held after the server's start */
-	bool seeking;	    /* a task searches for the consumer's first sequence */
 	bool awaits_log;    /* a request depends on proposals in flight */
-	bool leaving;	    /* it leaves its group when that is drained */
-	bool stepping_down; /* likewise the leadership, to `successor` */
-	bool took_ledger;   /* a consumer that is leaving has the committed state as its own */
 	bool unrestored;    /* its restore may have ended with the server: only a peer could have the messages */
 	bool held_back;	    /* the log has said that a member would ignore a setting of the consumer */
 	bool unannounced;   /* its creation has had no advisory */
@@ -144,6 +166,18 @@ struct replica {
 #define REPLICA_ARG(r)                                                                             \
 	(r)->consumer == NULL ? "stream" : "consumer", STREAM_ARG((r)->stream),                    \
 	    (r)->consumer == NULL ? "" : " > ", (r)->consumer == NULL ? "" : (r)->consumer->name.p
+
+static inline bool
+replica_has_log(const struct replica *r)
+{
+	return (r->logging != LOGGING_NONE);
+}
+
+static inline bool
+replica_lacks_start(const struct replica *r)
+{
+	return (r->start == START_OPEN || r->start == START_SEEKING);
+}
 
 /* replica_at_work - a death from now on counts against its stream or consumer. */
 static inline void
@@ -180,7 +214,7 @@ void replica_unsettle(struct replica *);
 /* replica_lead_from - requests that arrived before that time were for another leader, or for a namesake. */
 void replica_lead_from(struct replica *, int64_t at);
 void replica_set_duty(struct replica *, enum duty);
-void replica_set_logged(struct replica *, bool);
+void replica_set_logging(struct replica *, enum logging);
 void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
 void replica_due(struct replica *, int64_t at);
 void replica_resume(struct replica *, enum result); /* timer_resume() for the same timer */

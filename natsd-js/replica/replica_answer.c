@@ -85,7 +85,7 @@ answers_send(struct replica *r)
 		return;
 	if (leads && note_config_is_in_flight(r))
 		return;
-	if (leads && r->consumer != NULL && r->logged && !r->ledger.started)
+	if (leads && r->consumer != NULL && replica_has_log(r) && !r->ledger.started)
 		return; /* another leader would choose another start */
 	if (leads && awaits_stream(r, STAILQ_FIRST(&a->answers)))
 		return;

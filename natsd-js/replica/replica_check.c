@@ -23,7 +23,7 @@ require(const struct replica *r, bool holds, const char *condition)
 static void
 check_group(const struct replica *r, const struct group *g)
 {
-	HOLDS((r->consumer != NULL ? r->consumer->gate : r->stream->gate) == (r->logged ? &g->gate : NULL));
+	HOLDS((r->consumer != NULL ? r->consumer->gate : r->stream->gate) == (replica_has_log(r) ? &g->gate : NULL));
 	HOLDS(!g->sending || g->leading);
 	HOLDS(!g->leading || group_is_elected(g));
 	HOLDS(group_is_drained(g) == (fifo_size(&g->pending) == 0));
@@ -60,9 +60,11 @@ replica_check(const struct replica *r)
 {
 	const struct group *g = &r->group;
 
-	HOLDS(g->id == 0 || r->logged);
+	HOLDS(g->id == 0 || replica_has_log(r));
 	HOLDS(g->id == 0 || g->applied.index <= g->received);
 	HOLDS(g->confirmed <= g->proposed);
+	HOLDS(r->departure == DEPARTURE_NONE ? r->left_commit == 0 : replica_has_log(r));
+	HOLDS(r->consumer != NULL || (r->start == START_CHOSEN && r->departure != DEPARTURE_HAS_LEDGER));
 	HOLDS(r->consumer != NULL || r->stream->repair_from == 0 || g->applied.index == 0);
 	if (!THOROUGH)
 		return;

@@ -22,7 +22,7 @@ lacks_quorum(const struct replica *r, enum cause cause, struct diagnosis *d)
 	const struct group *g = &r->group;
 	struct peers live = group_peers(g, PEER_MEMBER | PEER_LIVE);
 
-	if (!r->logged || !g->known)
+	if (!replica_has_log(r) || !g->known)
 		return (false);
 	if (g->status.leader == 0)
 		return (diagnose(d, cause, diagnosis_wall(g->js, g->leader_changed_at), "The %s has no leader, and needs %"
@@ -42,7 +42,7 @@ explain_standby(const struct replica *r, struct diagnosis *d)
 {
 	if (r->failure != NULL)
 		return (diagnose(d, CAUSE_OFFLINE, 0, "The replica on this server is offline: %s.", r->failure));
-	if (r->logged && r->group.status.leader != 0 && !group_is_elected(&r->group))
+	if (replica_has_log(r) && r->group.status.leader != 0 && !group_is_elected(&r->group))
 		return (diagnose(d, CAUSE_FOLLOWER, 0, "This server follows " STR_FMT ", which knows more.",
 		    STR_ARG(leader_name(r))));
 	return (diagnose(d, CAUSE_STARTING, 0, "This server is about to take the lead."));
@@ -86,11 +86,11 @@ replica_diagnose_consumer(const struct js_consumer *c, struct diagnosis *d)
 
 	if (lacks_quorum(r, CAUSE_NO_QUORUM, d))
 		return (true);
-	if (r->logged && setting != NULL && (plain = support_plain_host(asset_of(r))) != 0)
+	if (replica_has_log(r) && setting != NULL && (plain = support_plain_host(asset_of(r))) != 0)
 		return (diagnose(d, CAUSE_UNSUPPORTED, 0, "The consumer's server " STR_FMT " does not support %s.",
 		    STR_ARG(node_of(r->cluster, plain)->name), setting));
 	/* Its first leader chooses the start only from a current copy of the stream. */
-	if (r->unstarted && c->stream->replica != NULL && replica_diagnose_stream(c->stream, true, d))
+	if (replica_lacks_start(r) && c->stream->replica != NULL && replica_diagnose_stream(c->stream, true, d))
 		return (true);
 	return (r->duty != DUTY_LEAD && explain_standby(r, d));
 }

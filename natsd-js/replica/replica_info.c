@@ -83,7 +83,7 @@ replica_write_cluster(struct json_out *j, const struct replica *r)
 	json_key(j, "cluster");
 	json_object_begin(j);
 	json_kstr_oe(j, "name", cluster_name(r->cluster));
-	if (r->logged)
+	if (replica_has_log(r))
 		write_group(j, r, replica_assignment(r));
 	else
 		json_kstr(j, "leader", js_server_name(r->stream->js));
@@ -126,7 +126,7 @@ replica_advise(const struct replica *r, bool elected)
 static uint64_t
 ignoring_member(const struct replica *r)
 {
-	return (r->consumer == NULL || !r->logged || consumer_natsd_only(r->consumer->config) == NULL ? 0 :
+	return (r->consumer == NULL || !replica_has_log(r) || consumer_natsd_only(r->consumer->config) == NULL ? 0 :
 	    support_plain_host(asset_of(r)));
 }
 
@@ -158,7 +158,7 @@ replica_fault(const struct replica *r)
 
 	if (ignoring_member(r) != 0)
 		return ("one of its servers does not support its natsd.* settings");
-	if (!r->logged || (r->created > r->cluster->started_wall &&
+	if (!replica_has_log(r) || (r->created > r->cluster->started_wall &&
 	    g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL && !(g->status.state & GROUP_FAILED)))
 		return (NULL);
 	if (r->failure != NULL)
@@ -250,13 +250,13 @@ listen_as_stream(struct replica *r)
 		listen_for_gets(r, r->stream->name);
 	if (readable && c->mirror_direct && c->mirror != NULL)
 		listen_for_gets(r, c->mirror->name);
-	if (r->logged && r->duty == DUTY_LEAD && as != NULL)
+	if (replica_has_log(r) && r->duty == DUTY_LEAD && as != NULL)
 		call_listen(r->cluster->js, &r->endpoints, &catchups, r, "%s", as->sync.p);
 	if (r->duty != DUTY_FOLLOW && c->subjects.n > 0)
 		letters_listen(r);
-	if (r->logged && r->duty == DUTY_LEAD)
+	if (replica_has_log(r) && r->duty == DUTY_LEAD)
 		reconcile_listen(r);
-	if (r->logged)
+	if (replica_has_log(r))
 		call_listen(r->cluster->js, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
 }
 

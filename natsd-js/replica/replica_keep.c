@@ -37,7 +37,8 @@ restart_position(const struct replica *r)
 static bool
 restarts_unreconciled(const struct replica *r)
 {
-	return (r->consumer == NULL && (r->log.unreconciled || (r->logged && stream_lost_removals(r->stream->stored))));
+	return (r->consumer == NULL &&
+	    (r->log.unreconciled || (replica_has_log(r) && stream_lost_removals(r->stream->stored))));
 }
 
 static bool
@@ -55,8 +56,8 @@ flush(struct dirty *d)
 	wr_u64(&out, r->consumer == NULL ? r->log.failed : 0);
 	wr_u64(&out, position.index);
 	wr_u32(&out, position.items);
-	wr_u8(&out, (uint8_t)((r->logged ? STATE_LOGGED : 0) | (r->unlogged ? STATE_UNLOGGED : 0) |
-	    (r->unstarted ? STATE_UNSTARTED : 0) | (restarts_unreconciled(r) ? STATE_UNRECONCILED : 0) |
+	wr_u8(&out, (uint8_t)((replica_has_log(r) ? STATE_LOGGED : 0) | (r->logging == LOGGING_PARTIAL ? STATE_UNLOGGED : 0) |
+	    (replica_lacks_start(r) ? STATE_UNSTARTED : 0) | (restarts_unreconciled(r) ? STATE_UNRECONCILED : 0) |
 	    (r->consumer == NULL && r->log.replaying ? STATE_REPLAYING : 0)));
 	wr_str16(&out, str_of(r->name));
 	if (r->consumer == NULL) {
@@ -68,10 +69,10 @@ flush(struct dirty *d)
 	if (r->consumer == NULL && r->stream->offline == NULL &&
 	    !js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0))
 		return (false);
-	if (r->consumer != NULL && r->unstarted && !consumer_flush_start_label(r->consumer, true))
+	if (r->consumer != NULL && replica_lacks_start(r) && !consumer_flush_start_label(r->consumer, true))
 		return (false);
 	return (put(r, (struct str){ bytes, wr_len(&out) }) &&
-	    (r->consumer == NULL || consumer_flush_start_label(r->consumer, r->unstarted)));
+	    (r->consumer == NULL || consumer_flush_start_label(r->consumer, replica_lacks_start(r))));
 }
 
 void
@@ -124,11 +125,11 @@ load(void *stream, struct str consumer, struct str value)
 		refetch_resume(r, rd_u64(&in));
 		r->log.member = rd_u64(&in);
 	}
-	r->unlogged = (flags & STATE_UNLOGGED) != 0;
-	r->unstarted = (flags & STATE_UNSTARTED) != 0;
-	replica_set_logged(r, (flags & STATE_LOGGED) != 0 && r->name[0] != '\0');
+	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
+	if ((flags & STATE_LOGGED) && r->name[0] != '\0')
+		replica_set_logging(r, (flags & STATE_UNLOGGED) ? LOGGING_PARTIAL : LOGGING_WHOLE);
 	if (s->offline == NULL && (c == NULL || c->offline == NULL) && epoch == s->lane->epoch)
-		replica_set_duty(r, r->logged ? DUTY_RESUME : DUTY_LEAD);
+		replica_set_duty(r, replica_has_log(r) ? DUTY_RESUME : DUTY_LEAD);
 	lane_clean(s->lane, &r->dirty); /* the store has this already */
 	return (true);
 }

@@ -457,10 +457,11 @@ snapshot(struct group *g, struct buf *out)
 	replica_at_work(r, WORK_APPLY);
 	if (!r->log.summarizing)
 		begin_summary(r);
-	if ((r->unlogged && g->leading) || (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
+	if ((r->logging == LOGGING_PARTIAL && g->leading) ||
+	    (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
 	    !r->log.unreconciled && !js_stream_is_busy(r->stream)))
 		result = list_gaps(r);
-	if (stream_awaits_repair(r->stream->stored) && !(r->unlogged && g->leading))
+	if (stream_awaits_repair(r->stream->stored) && !(r->logging == LOGGING_PARTIAL && g->leading))
 		result = RESULT_NONE;
 	if (result == RESULT_OK && message_last_waits(r->stream))
 		result = WAIT_READ;

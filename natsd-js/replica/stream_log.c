@@ -261,7 +261,7 @@ read_for_term(const struct replica *r)
 	struct err err;
 
 	(void)message_last_used(s);
-	while (r->unlogged && stream_next_run(s->stored, last + 1, &first, &last, &err) == RESULT_OK)
+	while (r->logging == LOGGING_PARTIAL && stream_next_run(s->stored, last + 1, &first, &last, &err) == RESULT_OK)
 		;
 }
 
@@ -283,7 +283,7 @@ stream_log_lead(struct replica *r)
 	struct buf state = BUF_UNBOUNDED;
 
 	r->log.last_proposed = stream_last_seq(r->stream->stored);
-	if (r->unlogged)
+	if (r->logging == LOGGING_PARTIAL)
 		STEPS_UNIT(taken = stream_group_ops.snapshot(&r->group, &state));
 	if (taken == RESULT_OK)
 		group_propose_bytes(&r->group, ITEM_SNAPSHOT, buf_str(&state));
@@ -300,7 +300,7 @@ status(const struct js_stream *s)
 	const struct replica *r = s->replica;
 	const struct group *g = &r->group;
 
-	if (!r->logged)
+	if (!replica_has_log(r))
 		return (journal_stream_log.status(s));
 	return ((struct log_status){ g->proposed, g->confirmed, .has_room = group_has_room(g), .leads = g->leading,
 	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL,

@@ -37,7 +37,7 @@ is_in_flight(const struct replica *r, uint64_t proposal)
 bool
 note_orders_config(const struct replica *r)
 {
-	return (r->logged && (r->log.noted_term != 0 || r->duty == DUTY_LEAD));
+	return (replica_has_log(r) && (r->log.noted_term != 0 || r->duty == DUTY_LEAD));
 }
 
 bool
@@ -177,7 +177,7 @@ note_expires_alone(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
 
-	if (!r->logged)
+	if (!replica_has_log(r))
 		return (r->duty == DUTY_LEAD);
 	return (!note_orders_config(r) && group_is_current(&r->group) && r->log.catchup == NULL &&
 	    replica_is_settled(r));
