@@ -82,8 +82,7 @@ diagnose_absence(const struct api_call *c, struct diagnosis *d)
 		return (diagnose_from_outside(c->js->cluster, a, d));
 	if (r->duty == DUTY_LEAD) /* it was elected while the request waited */
 		return (diagnose(d, CAUSE_STARTING, 0, "The leader has just changed; ask again."));
-	return ((r->consumer != NULL ? replica_diagnose_consumer(r->consumer, d) :
-	    replica_diagnose_stream(r->stream, false, d)) && d->cause != CAUSE_FOLLOWER);
+	return (replica_diagnose(r->stream, r->consumer, false, d) && d->cause != CAUSE_FOLLOWER);
 }
 
 static int

@@ -11,7 +11,7 @@
 struct saved_state
 saved_positions_of(struct js_consumer *c)
 {
-	(void)c->log->shown(c, true);
+	consumer_follow_log(c);
 	return ((struct saved_state){ .delivered = { c->progress.delivered.number, c->progress.delivered.seq },
 	    .ack_floor = { c->progress.floor.number, c->progress.floor.seq }, .bounds = progress_bounds(&c->progress) });
 }
@@ -30,7 +30,7 @@ saved_delivery_of(const struct js_consumer *c, const struct deliveries *shown, c
 void
 saved_state_of(struct js_consumer *c, struct saved_state *s)
 {
-	struct deliveries *open = c->log->shown(c, false);
+	struct deliveries *open = consumer_shown_deliveries(c);
 
 	*s = saved_positions_of(c);
 	for (struct delivery *d = deliveries_from(open, 0); d != NULL; d = deliveries_after(open, d)) {

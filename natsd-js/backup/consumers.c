@@ -95,7 +95,7 @@ begin_deliveries(struct json_out *j, struct backup_entry *e, const char *key)
 static enum result
 write_deliveries(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
 {
-	struct deliveries *open = c->log->shown(c, false);
+	struct deliveries *open = consumer_shown_deliveries(c);
 
 	for (struct delivery *d = deliveries_from(open, e->from); d != NULL; d = deliveries_after(open, d)) {
 		struct saved_delivery saved = saved_delivery_of(c, open, d);
@@ -120,7 +120,7 @@ write_head(struct json_out *j, struct backup_entry *e, struct js_consumer *c)
 	e->positions = saved_positions_of(c);
 	saved_consumer_write_head(j, &named, &e->positions);
 	steps_take(CONFIG_STEPS);
-	e->stage = deliveries_from(c->log->shown(c, false), 0) == NULL ? ENTRY_TAIL : ENTRY_PENDING;
+	e->stage = deliveries_from(consumer_shown_deliveries(c), 0) == NULL ? ENTRY_TAIL : ENTRY_PENDING;
 	if (e->stage == ENTRY_PENDING)
 		begin_deliveries(j, e, "pending");
 }

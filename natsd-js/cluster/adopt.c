@@ -119,7 +119,7 @@ adopt_if_assigned(struct js_stream *s)
 struct js_stream *
 host_load_stream(struct js_account *a, struct lane *lane, struct stream *stored)
 {
-	struct js_stream *s = js_stream_load(a, lane, stored);
+	struct js_stream *s = js_stream_load(a, lane, stored, replicas_load_consumers);
 
 	if (s != NULL && s->offline == NULL)
 		backups_end_interrupted(s);

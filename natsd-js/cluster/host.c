@@ -203,7 +203,7 @@ delete_stream(struct js_stream *s, bool announce, struct api_failure *why)
 	struct js_consumer *c;
 
 	NAME_LIST_FOREACH(c, &s->consumers)
-		c->log->erase(c, announce);
+		consumer_erase_log(c, announce);
 	if (s->replica != NULL)
 		replica_delete(s->replica, announce);
 	return (propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
@@ -414,7 +414,7 @@ delete_consumer(struct js_consumer *c, const struct asset *a, struct api_failure
 {
 	c->stream->consumers_elsewhere |= !a->removed ||
 	    a->parent->applied_consumers >= c->stream->replica->log.consumers;
-	c->log->erase(c, a->removed);
+	consumer_erase_log(c, a->removed);
 	return (propose(&(struct proposal){ .kind = PROPOSE_CONSUMER_DELETE, .time = c->js->wall,
 	    .stream = c->stream, .consumer = c, .committed = true }, why));
 }

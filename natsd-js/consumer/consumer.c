@@ -202,7 +202,7 @@ consumers_shed(struct js_stream *s, bool announce)
 			return (result);
 		steps_take(SHED_STEPS);
 		consumer_catch_up_at_once(c);
-		c->log->erase(c, announce);
+		consumer_erase_log(c, announce);
 		consumer_announce_deletion(c);
 		consumer_forget_config(c);
 		detach(c);
@@ -314,7 +314,7 @@ consumer_apply_update(struct proposal *p)
 	if (consumer_is_push(old) && !c->standby)
 		follow_deliver_subject(c, old);
 	if (!same_filters(old, c->config)) {
-		(void)c->log->shown(c, true);
+		consumer_follow_log(c);
 		c->progress.settled_from = c->progress.next_seq;
 		consumer_note_refiltered(c);
 		STEPS_UNIT(index_filters(c));

@@ -89,7 +89,7 @@ is_out_of_service(struct js_consumer *c, struct diagnosis *d)
 	if (c->lasts.lost != 0)
 		return (diagnose(d, CAUSE_DISK_ERROR, 0, "Message %" PRIu64 " is lost, and may have been the last of its "
 		    "subject; deleting that sequence lets the consumer go on with the value before.", c->lasts.lost));
-	return ((c->log->diagnose != NULL && c->log->diagnose(c, d)) || stream_diagnose_store(c->stream, d));
+	return (c->stream->log->diagnose(c->stream, c, false, d) || stream_diagnose_store(c->stream, d));
 }
 
 static bool
@@ -121,9 +121,7 @@ is_busy(const struct js_consumer *c, struct diagnosis *d)
 static bool
 gets_no_input(const struct js_stream *s, struct diagnosis *d)
 {
-	if (s->log->diagnose != NULL && s->log->diagnose(s, true, d))
-		return (true);
-	return (stream_diagnose_intake(s, d));
+	return (s->log->diagnose(s, NULL, true, d) || stream_diagnose_intake(s, d));
 }
 
 static bool

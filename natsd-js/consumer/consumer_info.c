@@ -35,14 +35,14 @@ enum result
 consumer_prepare_info(struct js_consumer *c)
 {
 	if (c->count_timer.place == 0)
-		(void)c->log->shown(c, true);
+		consumer_follow_log(c);
 	return (consumer_count_exactly(c));
 }
 
 void
 consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_info_config config)
 {
-	const struct deliveries *open = c->log->shown(c, false);
+	const struct deliveries *open = consumer_shown_deliveries(c);
 	int64_t pause_left = consumer_pause_left(c);
 
 	json_kstr(j, "stream_name", c->stream->name);

@@ -107,8 +107,8 @@ count_slice(struct js_consumer *c)
 		return (r);
 	if (c->left_known)
 		return (RESULT_OK);
-	if (c->log->assigned && c->progress.lasts_until > stream_last_seq(c->stream->stored))
-		return (RESULT_ERROR); /* this copy of the stream is behind */
+	if (consumer_is_ahead(c, c->progress.lasts_until))
+		return (RESULT_ERROR);
 	if (c->counted.upto == 0 && c->progress.lasts_until != 0 && (r = list_lasts(c, &err)) != RESULT_OK)
 		return (r);
 	r = STORE_TRY(stream_filtered(filter_of(c),
@@ -329,8 +329,8 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 				return (r == RESULT_OK ? RESULT_AGAIN : r);
 			continue;
 		}
-		if (c->log->assigned && d->seq > stream_last_seq(c->stream->stored))
-			return (WAIT_PEER); /* this copy of the stream is behind */
+		if (consumer_is_ahead(c, d->seq))
+			return (WAIT_PEER);
 		next->attempt = d->again + (d->unseen ? 1 : 2);
 		if ((r = STORE_TRY(stream_load_surviving(c->stream->stored, seq, &next->m, err))) != RESULT_NONE)
 			return (r);

@@ -212,8 +212,8 @@ load_bookmarked(struct js_consumer *c, const struct order_key *k, struct store_m
 {
 	enum result r;
 
-	if (c->log->assigned && last_held(c, k) > stream_last_seq(c->stream->stored))
-		return (WAIT_PEER); /* this copy of the stream is behind */
+	if (consumer_is_ahead(c, last_held(c, k)))
+		return (WAIT_PEER);
 	r = STORE_TRY(stream_load_surviving(c->stream->stored, k->held, m, err));
 	return (r == RESULT_OK && !is_of_key(c, m, k) ? RESULT_NONE : r);
 }

@@ -17,7 +17,7 @@ is_follower(const struct js_consumer *c)
 static bool
 is_held(struct js_consumer *c, uint64_t seq, struct str subject)
 {
-	return (deliveries_hold(c->log->shown(c, false), consumer_order_key(&c->progress, subject), seq));
+	return (deliveries_hold(consumer_shown_deliveries(c), consumer_order_key(&c->progress, subject), seq));
 }
 
 static void
@@ -39,7 +39,7 @@ held_count_forget(struct js_consumer *c)
 static void
 begin(struct js_consumer *c)
 {
-	const struct deliveries *open = c->log->shown(c, false);
+	const struct deliveries *open = consumer_shown_deliveries(c);
 	struct held_count *n = &c->order->count;
 	const struct str *filters;
 	unsigned count;

@@ -1,9 +1,52 @@
-/*
- * The log of a consumer that is only in the store's journal, which consumer_keep.c writes.
- */
 #include "config.h"
 
 #include "natsd-js/consumer/consumer.h"
+
+struct deliveries *
+consumer_shown_deliveries(struct js_consumer *c)
+{
+	struct committed log = c->log->committed(c);
+
+	return (log.followed ? &log.progress->open : &c->progress.open);
+}
+
+void
+consumer_follow_log(struct js_consumer *c)
+{
+	struct committed log = c->log->committed(c);
+
+	if (!log.followed)
+		return;
+	if (c->progress.open.list != NULL && c->rewrite == NULL)
+		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
+	consumer_take_positions(c, log.progress);
+}
+
+void
+consumer_take_positions(struct js_consumer *c, const struct progress *from)
+{
+	struct bounds b = progress_bounds(from);
+
+	if (consumer_is_replicated(c))
+		b.settled_from = c->log->committed(c).settled_from;
+	consumer_set_bounds(c, &b);
+	c->progress.delivered = from->delivered;
+	c->progress.floor = from->floor;
+}
+
+bool
+consumer_is_ahead(const struct js_consumer *c, uint64_t seq)
+{
+	return (c->log->assigned && seq > stream_last_seq(c->stream->stored));
+}
+
+void
+consumer_erase_log(struct js_consumer *c, bool announce)
+{
+	c->log->record_event(c, &(struct consumer_event){ .kind = announce ? EVENT_DELETED : EVENT_MOVED });
+}
+
+/* ---- the log of a consumer that is only in the store's journal, which consumer_keep.c writes ---- */
 
 static void
 record(const struct proposal *p)
@@ -31,23 +74,10 @@ always(const struct js_consumer *c)
 	return (true);
 }
 
-static struct progress *
+static struct committed
 committed(struct js_consumer *c)
 {
-	return (&c->progress);
-}
-
-static uint64_t
-settled_from(struct js_consumer *c)
-{
-	return (c->progress.settled_from);
-}
-
-static struct deliveries *
-shown(struct js_consumer *c, bool move)
-{
-	(void)move;
-	return (&c->progress.open);
+	return ((struct committed){ &c->progress, .settled_from = c->progress.settled_from });
 }
 
 static void
@@ -68,22 +98,12 @@ expired(struct js_consumer *c)
 		consumer_due(c, c->js->now + NS_PER_S);
 }
 
-static void
-erase(struct js_consumer *c, bool announce)
-{
-	(void)c;
-	(void)announce;
-}
-
 const struct consumer_log_ops journal_consumer_log = {
 	.record = record,
 	.record_event = record_event,
 	.has_room = always,
 	.committed = committed,
-	.settled_from = settled_from,
-	.shown = shown,
 	.write_info = write_info,
 	.expired = expired,
-	.erase = erase,
 	.free = do_nothing,
 };

@@ -10,7 +10,6 @@
 #include "common/json/json_out.h"
 #include "natsd-js/consumer/progress.h"
 
-struct diagnosis;
 struct js_consumer;
 struct proposal;
 
@@ -22,10 +21,21 @@ struct consumer_event {
 		EVENT_LETTER,	/* that delivery has become a dead letter, which is to be sent */
 		EVENT_PULL_BEGINS,
 		EVENT_PULL_ENDS,
+		EVENT_DELETED, /* the consumer is about to be deleted, so its log goes */
+		EVENT_MOVED,   /* the same, but it lives on at other servers and announces nothing */
 	} kind;
 	struct position at;
 	uint64_t key;
 	struct str reply; /* of the pull */
+};
+
+/* The progress that the log has committed.  A leader runs ahead of it. */
+struct committed {
+	struct progress *progress;
+	uint64_t settled_from; /* for the consumer's present filters */
+	bool replaying;	       /* the log is read again, so the progress is an old one */
+	bool provisional;      /* the log lacks the consumer's first sequence, or a change of its filters */
+	bool followed;	       /* the consumer is a follower, whose own progress is outdated */
 };
 
 struct consumer_log_ops {
@@ -37,21 +47,25 @@ struct consumer_log_ops {
 	bool (*has_room)(const struct js_consumer *);
 
 	/* ---- out of it ---- */
-	/* committed - for the stream's retention.  NULL: that is not known yet. */
-	struct progress *(*committed)(struct js_consumer *);
-	uint64_t (*settled_from)(struct js_consumer *); /* as committed, for its present filters */
-	/* shown - the open deliveries for its info.  move: a follower takes the committed positions. */
-	struct deliveries *(*shown)(struct js_consumer *, bool move);
+	struct committed (*committed)(struct js_consumer *);
 	void (*write_info)(struct json_out *, const struct js_consumer *); /* the member "cluster", if it has one */
-	bool (*diagnose)(const struct js_consumer *, struct diagnosis *); /* stream/diagnosis.h; may be NULL */
 
 	/* ---- its end ---- */
 	void (*expired)(struct js_consumer *); /* it has been inactive, and is deleted now or soon */
-	/* erase - removes its log before the consumer is deleted.  Without `announce` it lives on at other servers. */
-	void (*erase)(struct js_consumer *, bool announce);
 	void (*free)(struct js_consumer *); /* what is stored stays */
 };
 
 extern const struct consumer_log_ops journal_consumer_log;
+
+/* consumer_shown_deliveries - the open ones for its info: a follower shows those of its log.
+ * consumer_follow_log - a follower takes the committed positions, and drops its own deliveries.
+ * consumer_take_positions - any consumer takes those of `from`. */
+struct deliveries *consumer_shown_deliveries(struct js_consumer *);
+void consumer_follow_log(struct js_consumer *);
+void consumer_take_positions(struct js_consumer *, const struct progress *from);
+
+/* consumer_is_ahead - another server has brought it to a sequence that this copy of the stream has yet to get. */
+bool consumer_is_ahead(const struct js_consumer *, uint64_t seq);
+void consumer_erase_log(struct js_consumer *, bool announce);
 
 #endif

@@ -14,7 +14,7 @@ begin(struct replica *r)
 	struct saved_state positions;
 
 	if (r->ledger.started)
-		consumer_take_positions(r->consumer, &r->ledger);
+		consumer_take_positions(r->consumer, &r->ledger.progress);
 	positions = saved_positions_of(r->consumer);
 	r->founding = must_alloc(sizeof(*r->founding));
 	r->founding->snapshot = r->founding->lost = BUF_UNBOUNDED;

@@ -201,6 +201,10 @@ record_event(struct js_consumer *c, const struct consumer_event *e)
 		if (is_leading(c))
 			log_pull(c, e->kind == EVENT_PULL_BEGINS ? OP_ADD_PULL : OP_REMOVE_PULL, e->reply);
 		break;
+	case EVENT_DELETED:
+	case EVENT_MOVED:
+		replica_delete(c->replica, e->kind == EVENT_DELETED);
+		break;
 	}
 }
 
@@ -215,18 +219,6 @@ committed_settled_from(const struct js_consumer *c)
 	if (!l->bounded)
 		return (MAX(l->progress.settled_from, c->progress.settled_from));
 	return (l->filters_hash == c->filters_hash ? l->progress.settled_from : l->progress.next_seq);
-}
-
-void
-consumer_take_positions(struct js_consumer *c, const struct ledger *l)
-{
-	struct bounds b = progress_bounds(&l->progress);
-
-	if (consumer_is_replicated(c))
-		b.settled_from = committed_settled_from(c);
-	consumer_set_bounds(c, &b);
-	c->progress.delivered = l->progress.delivered;
-	c->progress.floor = l->progress.floor;
 }
 
 /* Replacing the deliveries again would complete an earlier rewrite in one piece. */
@@ -268,7 +260,7 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 		return;
 	STEPS_UNIT((void)ledger_copy(l));
 	consumer_replace_deliveries(c, &l->copy);
-	consumer_take_positions(c, l);
+	consumer_take_positions(c, &l->progress);
 	consumer_note_refiltered(c);
 	if (c->order != NULL) {
 		consumer_order_forget(c);
@@ -277,20 +269,6 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 	c->overdue_at = 0;
 	c->overdue.from = 0;
 	consumer_changed(c, 0);
-}
-
-static struct deliveries *
-shown(struct js_consumer *c, bool move)
-{
-	/* One that leaves its group has taken the ledger over, and is about to lose it. */
-	if (!consumer_is_replicated(c) || !c->standby || !c->replica->ledger.started ||
-	    c->replica->departure == DEPARTURE_HAS_LEDGER || c->replica->left_commit != 0)
-		return (&c->progress.open);
-	if (move && c->progress.open.list != NULL && c->rewrite == NULL)
-		consumer_replace_deliveries(c, &(struct deliveries){ .list = NULL });
-	if (move)
-		consumer_take_positions(c, &c->replica->ledger);
-	return (&c->replica->ledger.progress.open);
 }
 
 /* consumer_log_prepare_lead has encoded it. */
@@ -486,26 +464,18 @@ has_room(const struct js_consumer *c)
 	return (!consumer_is_replicated(c) || (group_has_room(&c->replica->group) && !replica_is_held_back(c->replica)));
 }
 
-static struct progress *
+static struct committed
 committed(struct js_consumer *c)
 {
-	if (consumer_is_replicated(c) ? !c->replica->ledger.started : replica_lacks_start(c->replica))
-		c->stream->retention_waited = true; /* until its first sequence is chosen */
-	if (!consumer_is_replicated(c))
-		return (&c->progress);
-	return (c->replica->ledger.replaying ? NULL : &c->replica->ledger.progress);
-}
-
-static uint64_t
-settled_from(struct js_consumer *c)
-{
-	const struct ledger *l = &c->replica->ledger;
+	struct replica *r = c->replica;
+	struct ledger *l = &r->ledger;
 
 	if (!consumer_is_replicated(c))
-		return (c->progress.settled_from);
-	if (l->bounded && l->filters_hash != c->filters_hash)
-		c->stream->retention_waited = true; /* until its leader has logged the change */
-	return (committed_settled_from(c));
+		return ((struct committed){ &c->progress, c->progress.settled_from, .provisional = replica_lacks_start(r) });
+	/* A follower that leaves its group has taken the ledger over, and is about to lose it. */
+	return ((struct committed){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
+	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash),
+	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0 });
 }
 
 static void
@@ -534,12 +504,6 @@ expired(struct js_consumer *c)
 }
 
 static void
-erase(struct js_consumer *c, bool announce)
-{
-	replica_delete(c->replica, announce);
-}
-
-static void
 free_replica(struct js_consumer *c)
 {
 	replica_free(c->replica);
@@ -551,11 +515,7 @@ const struct consumer_log_ops replica_consumer_log = {
 	.record_event = record_event,
 	.has_room = has_room,
 	.committed = committed,
-	.settled_from = settled_from,
-	.shown = shown,
 	.write_info = write_info,
-	.diagnose = replica_diagnose_consumer,
 	.expired = expired,
-	.erase = erase,
 	.free = free_replica,
 };

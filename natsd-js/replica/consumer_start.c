@@ -52,7 +52,7 @@ void
 consumer_start_is_logged(struct replica *r)
 {
 	if (replica_lacks_start(r)) {
-		(void)r->consumer->log->shown(r->consumer, true);
+		consumer_follow_log(r->consumer);
 		r->start = r->start == START_SEEKING ? START_OVERTAKEN : START_CHOSEN;
 		replica_changed(r);
 	}

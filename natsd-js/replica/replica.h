@@ -253,10 +253,9 @@ const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
 /* replica_is_held_back - its consumer must not deliver, since a member would ignore a setting.  This is logged once. */
 bool replica_is_held_back(struct replica *);
 
-/* ---- replica_diagnosis.c, for the tables of the logs ---- */
+/* ---- replica_diagnosis.c, for the table of a stream's log ---- */
 
-bool replica_diagnose_stream(const struct js_stream *, bool for_consumer, struct diagnosis *);
-bool replica_diagnose_consumer(const struct js_consumer *, struct diagnosis *);
+bool replica_diagnose(const struct js_stream *, const struct js_consumer *, bool as_input, struct diagnosis *);
 
 /* ---- replica_answer.c ---- */
 
@@ -277,18 +276,17 @@ void stream_log_forget_applied(struct replica *);
 bool note_orders_config(const struct replica *);
 
 /* For the stream's table of its log. */
-bool note_expires_alone(const struct js_stream *);
-bool note_propose(struct js_stream *, enum log_note);
+enum result note_propose(struct js_stream *, enum log_note);
 
 /* note_config - the leader proposes the assignment's configuration, if that is new or the term begins. */
 void note_config(struct replica *, bool begins_term);
 bool note_config_is_in_flight(const struct replica *);
 void note_forget_receipts(struct replica *, struct str origin);
 
-/* note_precedes - before each item that is no note.  false: the item waits until the meta log is followed. */
+/* note_precedes - before each item that is no note, which may have to wait until the meta log is followed. */
 enum result note_apply(struct replica *, struct json_value note, uint64_t term, bool own);
 enum result note_apply_summary(struct replica *, struct str note); /* empty: the snapshot has none */
-bool note_precedes(struct replica *, const struct log_item *);
+enum result note_precedes(struct replica *, const struct log_item *);
 void note_tend(struct replica *);
 
 void note_summarize(struct replica *, struct stream_summary *, struct buf *sources); /* after those */
@@ -311,7 +309,6 @@ enum result consumer_log_prepare_lead(struct replica *); /* a slice of that */
 void consumer_log_lead(struct replica *);
 enum result consumer_log_leave(struct replica *); /* until the open commit has all of its state */
 void consumer_take_ledger(struct js_consumer *, struct ledger *); /* it continues from that state */
-void consumer_take_positions(struct js_consumer *, const struct ledger *); /* without the deliveries */
 
 /* ---- consumer_saving.c ---- */
 

@@ -65,20 +65,20 @@ explain_copy(const struct js_stream *s, struct diagnosis *d)
 	    diagnose(d, CAUSE_DISK_ERROR, 0, "The stream's replica on this server cannot serve: %s.", reason));
 }
 
-bool
-replica_diagnose_stream(const struct js_stream *s, bool for_consumer, struct diagnosis *d)
+static bool
+diagnose_stream(const struct js_stream *s, bool as_input, struct diagnosis *d)
 {
 	const struct replica *r = s->replica;
 
-	if (lacks_quorum(r, for_consumer ? CAUSE_STREAM_NO_QUORUM : CAUSE_NO_QUORUM, d))
+	if (lacks_quorum(r, as_input ? CAUSE_STREAM_NO_QUORUM : CAUSE_NO_QUORUM, d))
 		return (true);
-	if (!for_consumer)
+	if (!as_input)
 		return (r->duty != DUTY_LEAD && explain_standby(r, d));
 	return (explain_copy(s, d));
 }
 
-bool
-replica_diagnose_consumer(const struct js_consumer *c, struct diagnosis *d)
+static bool
+diagnose_consumer(const struct js_consumer *c, struct diagnosis *d)
 {
 	const struct replica *r = c->replica;
 	const char *setting = consumer_natsd_only(c->config);
@@ -90,7 +90,13 @@ replica_diagnose_consumer(const struct js_consumer *c, struct diagnosis *d)
 		return (diagnose(d, CAUSE_UNSUPPORTED, 0, "The consumer's server " STR_FMT " does not support %s.",
 		    STR_ARG(node_of(r->cluster, plain)->name), setting));
 	/* Its first leader chooses the start only from a current copy of the stream. */
-	if (replica_lacks_start(r) && c->stream->replica != NULL && replica_diagnose_stream(c->stream, true, d))
+	if (replica_lacks_start(r) && c->stream->replica != NULL && diagnose_stream(c->stream, true, d))
 		return (true);
 	return (r->duty != DUTY_LEAD && explain_standby(r, d));
+}
+
+bool
+replica_diagnose(const struct js_stream *s, const struct js_consumer *c, bool as_input, struct diagnosis *d)
+{
+	return (c == NULL ? diagnose_stream(s, as_input, d) : c->replica != NULL && diagnose_consumer(c, d));
 }

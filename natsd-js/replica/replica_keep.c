@@ -143,7 +143,7 @@ load_of_consumer(void *stream, struct str name, struct str value)
 enum result
 replicas_load_consumers(struct js_stream *s, struct stream_keys_cursor *cursor)
 {
-	return (js_stream_read_keys_from(s, KEY_PREFIX, cursor, load_of_consumer, s));
+	return (s->replica == NULL ? RESULT_OK : js_stream_read_keys_from(s, KEY_PREFIX, cursor, load_of_consumer, s));
 }
 
 void

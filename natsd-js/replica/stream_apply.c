@@ -355,8 +355,8 @@ take_item(struct replica *r, const struct log_item *item, unsigned op, struct st
 		return (result);
 	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
 		return (note_apply(r, note, item->term, item->own));
-	if (!note_precedes(r, item))
-		return (WAIT_PEER);
+	if ((result = note_precedes(r, item)) != RESULT_OK)
+		return (result);
 	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
 		return (take_removal(r, op, body));
 	return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));

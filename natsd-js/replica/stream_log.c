@@ -301,9 +301,11 @@ status(const struct js_stream *s)
 	const struct group *g = &r->group;
 
 	if (!replica_has_log(r))
-		return (journal_stream_log.status(s));
+		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
+		    .expires_alone = r->duty == DUTY_LEAD });
 	return ((struct log_status){ g->proposed, g->confirmed, .has_room = group_has_room(g), .leads = g->leading,
 	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL,
+	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),
 	    .is_behind_meta = !census_knows_consumers(r) || r->log.counted_in != r->cluster->currency ||
 		r->log.counted_at < r->log.configured });
 }
@@ -346,10 +348,8 @@ const struct stream_log_ops replica_stream_log = {
 	.last_seq = last_seq,
 	.touches = touches,
 	.defers = defers,
-	.expires_alone = note_expires_alone,
 	.describe = describe,
 	.write_info = write_info,
-	.diagnose = replica_diagnose_stream,
-	.load_consumer_logs = replicas_load_consumers,
+	.diagnose = replica_diagnose,
 	.free = free_replica,
 };

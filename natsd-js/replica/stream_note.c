@@ -150,7 +150,7 @@ note_config(struct replica *r, bool begins_term)
 }
 
 /* Each note that is applied sets the store's timer again, and so does the first one of a new leader. */
-bool
+enum result
 note_propose(struct js_stream *s, enum log_note note)
 {
 	struct replica *r = s->replica;
@@ -159,29 +159,20 @@ note_propose(struct js_stream *s, enum log_note note)
 	if (note == NOTE_POSITIONS) {
 		if (leads)
 			propose_note(r, NULL, 0, true);
-		return (leads);
+		return (leads ? RESULT_OK : RESULT_NONE);
 	}
-	if (!note_orders_config(r) || (r->duty == DUTY_LEAD && !group_has_room(&r->group)))
-		return (false);
+	if (!note_orders_config(r))
+		return (RESULT_NONE);
+	if (r->duty == DUTY_LEAD && !group_has_room(&r->group))
+		return (WAIT_PEER);
 	if (leads && !is_in_flight(r, r->log.expiry_note)) {
 		propose_note(r, NULL, 0, false);
 		r->log.expiry_note = r->group.proposed;
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- leaders that write no notes ---- */
-
-bool
-note_expires_alone(const struct js_stream *s)
-{
-	const struct replica *r = s->replica;
-
-	if (!replica_has_log(r))
-		return (r->duty == DUTY_LEAD);
-	return (!note_orders_config(r) && group_is_current(&r->group) && r->log.catchup == NULL &&
-	    replica_is_settled(r));
-}
 
 static void
 follow_meta_log(struct replica *r)
@@ -192,13 +183,13 @@ follow_meta_log(struct replica *r)
 	replica_unsettle(r);
 }
 
-bool
+enum result
 note_precedes(struct replica *r, const struct log_item *item)
 {
 	if (r->log.noted_term == 0 || item->term <= r->log.noted_term || r->duty == DUTY_LEAD)
-		return (true);
+		return (RESULT_OK);
 	follow_meta_log(r);
-	return (false);
+	return (WAIT_PEER);
 }
 
 /* An interest stream removes nothing until its consumers are counted at the noted place of the meta log. */

@@ -15,8 +15,7 @@
 static bool
 is_out_of_service(const struct js_stream *s, struct diagnosis *d)
 {
-	if ((s->log->diagnose != NULL && s->log->diagnose(s, false, d)) || stream_diagnose_store(s, d) ||
-	    stream_diagnose_intake(s, d))
+	if (s->log->diagnose(s, NULL, false, d) || stream_diagnose_store(s, d) || stream_diagnose_intake(s, d))
 		return (true);
 	return (s->config->sealed && diagnose(d, CAUSE_DESTINATION_REFUSES, 0, "This stream is sealed."));
 }

@@ -17,7 +17,8 @@
 struct stream_loading { /* or unloading, which has a stopped timer */
 	struct js_stream *stream;
 	struct consumers_loading consumers;
-	struct stream_keys_cursor logs;
+	load_sequel *sequel;
+	struct stream_keys_cursor cursor; /* of the sequel */
 	struct timer timer;
 };
 
@@ -341,7 +342,7 @@ load_more(struct timer *t)
 	if ((result = consumers_load(s, &s->loading->consumers, &err)) == RESULT_OK)
 		STEPS_UNIT(result = news_prefetch(s));
 	if (result == RESULT_OK)
-		result = s->log->load_consumer_logs(s, &s->loading->logs);
+		result = s->loading->sequel(s, &s->loading->cursor);
 	if (is_unfinished(result)) {
 		timer_resume(&js_memory_lane(s->js)->background, t, result, s->js->now);
 		return;
@@ -369,7 +370,7 @@ load_rest_later(struct js_stream *s, const struct consumers_loading *so_far)
 	begin_loading(s);
 	s->loading->consumers = *so_far;
 	recount(s);
-	timer_set(&js_memory_lane(s->js)->background, &s->loading->timer, s->js->now + 1);
+	timer_resume(&js_memory_lane(s->js)->background, &s->loading->timer, RESULT_AGAIN, s->js->now);
 }
 
 static enum result
@@ -415,7 +416,7 @@ load(struct js_stream *s)
 }
 
 struct js_stream *
-js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
+js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored, load_sequel *sequel)
 {
 	struct js_stream *s = js_stream_find(a, stream_name(stored));
 
@@ -425,6 +426,8 @@ js_stream_load(struct js_account *a, struct lane *lane, struct stream *stored)
 	}
 	s = js_stream_new(a, lane, stored);
 	load(s);
+	if (s->loading != NULL)
+		s->loading->sequel = sequel;
 	return (s);
 }
 

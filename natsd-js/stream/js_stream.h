@@ -217,12 +217,13 @@ void js_stream_drop_filters(struct js_stream *);
 /*
  * js_stream_load - puts a stored stream into service, with its consumers; offline if it cannot be
  *	read.  NULL: the account has another stream of that name.  Consumers that take more than a slice follow
- *	in later turns.
+ *	in later turns, and the sequel then runs in slices too, before the stream serves.
  * js_stream_unload - takes it out of service; what is stored stays.
  * js_stream_prepare_unload - a slice of the consumers, before that or, with `ends`, before it is deleted.  It is
  *	busy from then on.
  */
-struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *);
+typedef enum result load_sequel(struct js_stream *, struct stream_keys_cursor *);
+struct js_stream *js_stream_load(struct js_account *, struct lane *, struct stream *, load_sequel *);
 void js_stream_unload(struct js_stream *);
 enum result js_stream_prepare_unload(struct js_stream *, bool ends);
 void js_stream_set_standby(struct js_stream *, bool);

@@ -17,11 +17,11 @@ last_seq(const struct js_stream *s)
 	return (stream_last_seq(s->stored));
 }
 
+/* Among several servers, a stream without an assignment is out of service. */
 static struct log_status
 status(const struct js_stream *s)
 {
-	(void)s;
-	return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true });
+	return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true, .expires_alone = s->js->standalone });
 }
 
 static bool
@@ -39,19 +39,12 @@ defers(struct publish *p)
 	return (false);
 }
 
-/* Among several servers, a stream without an assignment is out of service. */
-static bool
-expires_alone(const struct js_stream *s)
-{
-	return (s->js->standalone);
-}
-
-static bool
+static enum result
 propose_note(struct js_stream *s, enum log_note note)
 {
 	(void)s;
 	(void)note;
-	return (false);
+	return (RESULT_NONE);
 }
 
 static struct stream_description
@@ -69,12 +62,14 @@ write_info(struct json_out *j, const struct js_stream *s)
 	json_object_end(j);
 }
 
-static enum result
-load_consumer_logs(struct js_stream *s, struct stream_keys_cursor *cursor)
+static bool
+no_cause(const struct js_stream *s, const struct js_consumer *c, bool as_input, struct diagnosis *d)
 {
 	(void)s;
-	(void)cursor;
-	return (RESULT_OK);
+	(void)c;
+	(void)as_input;
+	(void)d;
+	return (false);
 }
 
 const struct stream_log_ops journal_stream_log = {
@@ -84,9 +79,8 @@ const struct stream_log_ops journal_stream_log = {
 	.last_seq = last_seq,
 	.touches = touches,
 	.defers = defers,
-	.expires_alone = expires_alone,
 	.describe = describe,
 	.write_info = write_info,
-	.load_consumer_logs = load_consumer_logs,
+	.diagnose = no_cause,
 	.free = do_nothing,
 };

@@ -12,10 +12,10 @@
 #include "natsd-js/store/result.h"
 
 struct diagnosis;
+struct js_consumer;
 struct js_stream;
 struct proposal;
 struct publish;
-struct stream_keys_cursor;
 
 struct log_status {
 	uint64_t proposed, confirmed; /* the numbers of this server's last proposal, and of its last applied one */
@@ -23,6 +23,7 @@ struct log_status {
 	bool leads;		      /* this server is the leader, and has all that is committed */
 	bool owns_entry;	      /* this server has decided the change that is being applied, and so announces it */
 	bool is_behind_meta;	      /* other members may serve consumers that this server has not heard of */
+	bool expires_alone;	      /* the stream may remove what its own clock finds expired; else a note orders that */
 };
 
 /* log_is_in_flight - a group that is opened again numbers its proposals anew. */
@@ -47,10 +48,8 @@ struct stream_log_ops {
 	/* propose - a message, removal or purge of a replicated stream, which comes back when it is committed.
 	 * 0; -1: this server does not lead. */
 	int (*propose)(struct proposal *, struct api_failure *);
-	bool (*propose_note)(struct js_stream *, enum log_note); /* false: the log takes none at present */
+	enum result (*propose_note)(struct js_stream *, enum log_note); /* RESULT_NONE: this log has no notes */
 	struct log_status (*status)(const struct js_stream *);
-	/* expires_alone - the stream may remove what its own clock finds expired.  Otherwise a note orders that. */
-	bool (*expires_alone)(const struct js_stream *);
 	/* confirm_read - later replies wait until a majority has confirmed the leadership. */
 	void (*confirm_read)(struct js_stream *);
 
@@ -63,11 +62,9 @@ struct stream_log_ops {
 
 	struct stream_description (*describe)(const struct js_stream *);
 	void (*write_info)(struct json_out *, const struct js_stream *); /* the member "cluster" */
-	/* diagnose - why its sources or, with for_consumer, a consumer on this server get nothing.  May be NULL. */
-	bool (*diagnose)(const struct js_stream *, bool for_consumer, struct diagnosis *);
-
-	/* load_consumer_logs - a slice of them, after the last consumer of a sliced load. */
-	enum result (*load_consumer_logs)(struct js_stream *, struct stream_keys_cursor *);
+	/* diagnose - why the log holds up that consumer or, with NULL, the stream: as the destination of its sources,
+	 * or as the input of the consumers on this server. */
+	bool (*diagnose)(const struct js_stream *, const struct js_consumer *, bool as_input, struct diagnosis *);
 	void (*free)(struct js_stream *); /* what is stored stays */
 };
 

@@ -87,7 +87,7 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	if (r == RESULT_OK || is_unfinished(r))
 		return (r);
 	/* A stream that expires by its own clock tries again with its timer.  An entry of the log comes only once. */
-	return (s->log->expires_alone(s) || !removal_may_succeed_later(s, &err) ? RESULT_OK : WAIT_READ);
+	return (s->log->status(s).expires_alone || !removal_may_succeed_later(s, &err) ? RESULT_OK : WAIT_READ);
 }
 
 static enum result
@@ -104,11 +104,14 @@ static void
 expire(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, expiry);
+	enum result r;
 
 	js_stream_at_work(s, WORK_TIMER);
-	if (s->log->expires_alone(s))
+	if (s->log->status(s).expires_alone)
 		(void)expire_alone(s);
-	else if (!s->log->propose_note(s, NOTE_EXPIRY))
+	else if (is_unfinished(r = s->log->propose_note(s, NOTE_EXPIRY)))
+		js_stream_resume(s, timer, r);
+	else if (r == RESULT_NONE)
 		timer_set(&s->lane->timers, timer, s->js->now + NOT_CURRENT_NS);
 }
 
@@ -126,7 +129,7 @@ markers_catch_up(struct js_stream *s)
 	enum result result;
 
 	if (s->offline != NULL || !stream_expiry_is_due(s->stored, s->js->wall) ||
-	    s->hold.active || !lane_has_room(s->lane, 0) || !s->log->expires_alone(s) || tasks_block_limits(s))
+	    s->hold.active || !lane_has_room(s->lane, 0) || !s->log->status(s).expires_alone || tasks_block_limits(s))
 		return (RESULT_OK);
 	s->expiry.fire = expire;
 	js_stream_at_work(s, WORK_TIMER);

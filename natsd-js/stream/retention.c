@@ -59,14 +59,23 @@ remove_all(struct js_stream *s)
 		(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s }, &why);
 }
 
+static struct committed
+committed_by(struct js_consumer *c)
+{
+	struct committed log = c->log->committed(c);
+
+	c->stream->retention_waited |= log.provisional;
+	return (log);
+}
+
 /* A message that has used up its deliveries is still needed. */
 static bool
 has_finished(struct js_consumer *c, const struct store_message *m)
 {
-	struct progress *committed = c->log->committed(c);
+	struct committed log = committed_by(c);
 
-	return (committed != NULL && progress_has_finished(committed, m->seq) &&
-	    !consumer_order_holds(committed, m->seq, m->subject));
+	return (!log.replaying && progress_has_finished(log.progress, m->seq) &&
+	    !consumer_order_holds(log.progress, m->seq, m->subject));
 }
 
 static bool
@@ -134,9 +143,7 @@ is_needed(struct js_stream *s, const struct store_message *m)
 static bool
 may_have_passed_over(void *seq, void *consumer)
 {
-	struct js_consumer *c = consumer;
-
-	return (*(uint64_t *)seq < c->log->settled_from(c));
+	return (*(uint64_t *)seq < committed_by(consumer).settled_from);
 }
 
 /* Of a message that no consumer needs.  A work queue keeps one that its consumer has never had. */
@@ -270,9 +277,9 @@ retention_review(struct js_stream *s)
 static uint64_t
 next_of(struct js_consumer *c)
 {
-	const struct progress *committed = c->log->committed(c);
+	struct committed log = committed_by(c);
 
-	return (committed == NULL ? 0 : committed->next_seq);
+	return (log.replaying ? 0 : log.progress->next_seq);
 }
 
 static enum result
