@@ -133,7 +133,7 @@ create(struct api_call *c, const struct stream_entry *s, struct consumer_config 
 		return (api_failf(&c->why, API_CONSUMER_NAME_TOO_LONG, "%u", JS_NAME_MAX));
 	if (name.n > 0 && memchr(name.p, '\0', name.n) != NULL)
 		return (api_refuse(c, API_CONSUMER_BAD_DURABLE_NAME));
-	while (name.n == 0 || c->directory->exists(c, name)) {
+	while (name.n == 0 || c->directory->find_consumer(c, name, NEED_NAME) != NULL) {
 		name_make(made);
 		name = str_of(made);
 	}
@@ -197,12 +197,12 @@ create_or_update(struct api_call *c, struct consumer_config **taken)
 	struct stream_entry s;
 	void *old = NULL;
 
-	if (consumer_config_placed(config, c->rq->msg.subject, &c->why) != 0 || d->find_stream(c, NEED_CONFIG, &s) != 0 ||
+	if (consumer_config_placed(config, c->rq->msg.subject, &c->why) != 0 || directory_find_stream(c, NEED_CONFIG, &s) != 0 ||
 	    (consumer_is_internal(config) && check_identity(c, s.created) != 0))
 		return (-1);
 	if (config->direct && config->sourcing && config->name.n > 0)
 		adapt_sourcing(s.config, config);
-	if (config->name.n > 0 && d->exists(c, config->name) &&
+	if (config->name.n > 0 && d->find_consumer(c, config->name, NEED_NAME) != NULL &&
 	    (old = d->find_consumer(c, config->name, NEED_CONFIG)) == NULL)
 		return (-1);
 	if (check_config(c, config, s.config, old == NULL ? NULL : d->consumer_config(old)) != 0)

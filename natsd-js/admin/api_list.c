@@ -30,7 +30,7 @@ static bool
 collect(void *search, void *stream)
 {
 	struct search *s = search;
-	struct name_entry entry = { s->directory->stream_name(stream), stream };
+	struct name_entry entry = { s->directory->stream_entry(stream).name, stream };
 
 	if (name_list_find(s->listed, entry.name) != NULL)
 		must(buf_add(&s->found, &entry, sizeof(entry)));
@@ -80,8 +80,8 @@ static int
 list_streams(struct api_call *c, const struct asked *asked, unsigned limit, page_writer *write)
 {
 	struct account_entry account = c->directory->account(c);
-	struct search search = { c->directory, account.streams, BUF_UNBOUNDED };
-	struct list_page page = cut_page("streams", asked->subject.n == 0 ? *account.streams :
+	struct search search = { c->directory, account.listed, BUF_UNBOUNDED };
+	struct list_page page = cut_page("streams", asked->subject.n == 0 ? *account.listed :
 	    find_by_subject(&search, &account, asked->subject), asked->offset, limit);
 	int rc = write(c, &page);
 
@@ -96,7 +96,7 @@ list_consumers(struct api_call *c, const struct asked *asked, unsigned limit, pa
 	bool may_be_missing = c->directory->lists_empty && write == c->directory->write_infos;
 	struct list_page page;
 
-	if ((!may_be_missing || c->directory->exists(c, STR_NONE)) && c->directory->find_stream(c, NEED_CONSUMERS, &stream) != 0)
+	if ((!may_be_missing || directory_has_stream(c)) && directory_find_stream(c, NEED_CONSUMERS, &stream) != 0)
 		return (-1);
 	page = cut_page("consumers", *stream.listed, asked->offset, limit);
 	return (write(c, &page));

@@ -53,7 +53,7 @@ static int
 decide(struct api_call *c, struct stream_config **config, struct str resume)
 {
 	const struct directory *d = c->directory;
-	bool taken = d->exists(c, STR_NONE);
+	bool taken = directory_has_stream(c);
 
 	if (resume.n > 0 && !c->js->standalone)
 		return (api_refuse(c, API_CLUSTER_UN_SUPPORT_FEATURE));

@@ -36,6 +36,15 @@ static const struct json_record purge_body = JSON_RECORD("JSApiStreamPurgeReques
 
 /* ---- create and update ---- */
 
+static const struct stream_config *
+config_of(void *call, struct str name)
+{
+	const struct api_call *c = call;
+	void *stream = name_list_find(c->directory->account(c).streams, name);
+
+	return (stream == NULL ? NULL : c->directory->stream_entry(stream).config);
+}
+
 static int
 check_config(struct api_call *c, struct stream_config *config)
 {
@@ -45,7 +54,7 @@ check_config(struct api_call *c, struct stream_config *config)
 	const struct stream_around around = { .standalone = c->js->standalone, .existing = c->restores,
 		.duplicate_window = c->js->options->js_duplicate_window,
 		.max_bytes_required = limits->max_bytes_required,
-		.max_stream_bytes = most > 0 ? most : 0, .find = c->directory->stream_config, .arg = c->account };
+		.max_stream_bytes = most > 0 ? most : 0, .find = config_of, .arg = c };
 
 	return (stream_config_check(config, &around, &c->why));
 }
@@ -86,7 +95,7 @@ check_same(struct api_call *c, struct stream_config *config)
 {
 	struct stream_entry old;
 
-	if (c->directory->find_stream(c, NEED_CONFIG, &old) != 0 || check_config(c, config) != 0)
+	if (directory_find_stream(c, NEED_CONFIG, &old) != 0 || check_config(c, config) != 0)
 		return (-1);
 	return (stream_config_same(config, old.config) ? 0 : api_refuse(c, API_STREAM_NAME_EXIST));
 }
@@ -95,7 +104,7 @@ static int
 decide_create(struct api_call *c, struct stream_config **config)
 {
 	if (stream_config_may_create(*config, c->stream, &c->why) != 0 ||
-	    (c->directory->exists(c, STR_NONE) ? check_same(c, *config) : api_stream_check(c, *config)) != 0)
+	    (directory_has_stream(c) ? check_same(c, *config) : api_stream_check(c, *config)) != 0)
 		return (-1);
 	return (DIRECTORY_COMMIT(c, CREATE_STREAM, .stream_config = config));
 }
@@ -144,7 +153,7 @@ decide_update(struct api_call *c, struct stream_config **taken)
 		return (-1);
 	if (!str_eq(config->name, c->stream))
 		return (api_refuse(c, API_STREAM_MISMATCH));
-	if (d->find_stream(c, NEED_CONFIG, &old) != 0 || stream_config_may_replace(old.config, config, &c->why) != 0 ||
+	if (directory_find_stream(c, NEED_CONFIG, &old) != 0 || stream_config_may_replace(old.config, config, &c->why) != 0 ||
 	    d->may_reserve(c, config, old.config) != 0 ||
 	    (d->overlap_first && check_overlap(c, config, old.self) != 0) ||
 	    check_consumer_limits(c, &old, &config->consumer_limits) != 0 ||
@@ -166,7 +175,7 @@ api_stream_delete(struct api_call *c)
 {
 	if (!api_is_empty(c->rq->msg.payload))
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
-	return (c->directory->exists(c, STR_NONE) ? DIRECTORY_COMMIT(c, DELETE_STREAM) : api_refuse(c, API_STREAM_NOT_FOUND));
+	return (directory_has_stream(c) ? DIRECTORY_COMMIT(c, DELETE_STREAM) : api_refuse(c, API_STREAM_NOT_FOUND));
 }
 
 static int

@@ -26,7 +26,7 @@ enum need { /* of a stream or consumer that may be offline */
 };
 
 struct account_entry {
-	const struct name_list *streams; /* as the API lists them */
+	const struct name_list *streams, *listed; /* all; as the API lists them */
 	const struct filter_tree *subjects;
 	/* In a cluster, nats-server lists a stream without subjects as if its name were one.  NULL: it does not. */
 	const struct filter_tree *subjectless;
@@ -34,6 +34,7 @@ struct account_entry {
 
 struct stream_entry {
 	void *self;
+	struct str name;
 	const struct stream_config *config;
 	int64_t created;
 	const struct name_list *consumers, *listed; /* all; as the API lists them */
@@ -77,12 +78,10 @@ struct directory {
 	/* ---- reading: the call's account, its stream, and a consumer of that ---- */
 	struct account_entry (*account)(const struct api_call *);
 	struct account_figures (*figures)(struct js_account *, unsigned tier); /* 0: all */
-	bool (*exists)(const struct api_call *, struct str consumer);	       /* empty: the stream */
-	int (*find_stream)(struct api_call *, enum need, struct stream_entry *);
-	void *(*find_consumer)(struct api_call *, struct str name, enum need); /* NULL: call->why */
-	struct str (*stream_name)(const void *stream);
+	void *(*find_stream)(struct api_call *, enum need); /* NULL: call->why; likewise the next */
+	void *(*find_consumer)(struct api_call *, struct str name, enum need);
 	/* The configurations are NULL for one that does not exist, or that this release cannot read. */
-	const struct stream_config *(*stream_config)(void *account, struct str name);
+	struct stream_entry (*stream_entry)(void *stream);
 	const struct consumer_config *(*consumer_config)(const void *consumer);
 
 	int (*may_reserve)(struct api_call *, const struct stream_config *, const struct stream_config *old);
@@ -94,6 +93,23 @@ struct directory {
 };
 
 extern const struct directory loaded_directory, meta_directory;
+
+static inline bool
+directory_has_stream(struct api_call *c)
+{
+	return (c->directory->find_stream(c, NEED_NAME) != NULL);
+}
+
+static inline int
+directory_find_stream(struct api_call *c, enum need need, struct stream_entry *entry)
+{
+	void *stream = c->directory->find_stream(c, need);
+
+	if (stream == NULL)
+		return (-1);
+	*entry = c->directory->stream_entry(stream);
+	return (0);
+}
 
 #define DIRECTORY_COMMIT(call, ...) (call)->directory->commit((call), &(struct directory_change){ .verb = __VA_ARGS__ })
 

@@ -18,7 +18,7 @@
 static struct account_entry
 account(const struct api_call *c)
 {
-	return ((struct account_entry){ &c->account->streams, &c->account->subjects, NULL });
+	return ((struct account_entry){ &c->account->streams, &c->account->streams, &c->account->subjects, NULL });
 }
 
 static struct account_figures
@@ -30,25 +30,6 @@ figures(struct js_account *a, unsigned tier)
 	memcpy(f.used, a->used_bytes, sizeof(f.used));
 	memcpy(f.reserved, a->reserved_bytes, sizeof(f.reserved));
 	return (tier > 1 ? (struct account_figures){ .streams = 0 } : f);
-}
-
-static bool
-exists(const struct api_call *c, struct str consumer)
-{
-	return (c->rq->stream != NULL && (consumer.n == 0 || js_consumer_find(c->rq->stream, consumer) != NULL));
-}
-
-static int
-find_stream(struct api_call *c, enum need need, struct stream_entry *entry)
-{
-	struct js_stream *s = api_stream(c);
-
-	(void)need; /* nothing is known of one that is offline */
-	if (s == NULL)
-		return (-1);
-	*entry = (struct stream_entry){ s, s->config, s->log->describe(s).created, &s->consumers, &s->listed_consumers,
-		s->consumers.count - s->exempt_consumers, &s->filters };
-	return (0);
 }
 
 /* o: NULL if there is none. */
@@ -74,18 +55,19 @@ find_consumer(struct api_call *c, struct str name, enum need need)
 	return (s == NULL ? NULL : admit(c, js_consumer_find(s, name), need));
 }
 
-static struct str
-stream_name_of(const void *stream)
+static void *
+find_stream(struct api_call *c, enum need need)
 {
-	return (((const struct js_stream *)stream)->name);
+	return (need == NEED_NAME && c->rq->stream != NULL ? c->rq->stream : api_stream(c));
 }
 
-static const struct stream_config *
-stream_config_of(void *a, struct str name)
+static struct stream_entry
+stream_entry_of(void *stream)
 {
-	const struct js_stream *s = js_stream_find(a, name);
+	struct js_stream *s = stream;
 
-	return (s == NULL ? NULL : s->config);
+	return ((struct stream_entry){ s, s->name, s->config, s->log->describe(s).created, &s->consumers,
+	    &s->listed_consumers, s->consumers.count - s->exempt_consumers, &s->filters });
 }
 
 static const struct consumer_config *
@@ -445,11 +427,9 @@ commit(struct api_call *c, const struct directory_change *x)
 const struct directory loaded_directory = {
 	.account = account,
 	.figures = figures,
-	.exists = exists,
 	.find_stream = find_stream,
 	.find_consumer = find_consumer,
-	.stream_name = stream_name_of,
-	.stream_config = stream_config_of,
+	.stream_entry = stream_entry_of,
 	.consumer_config = consumer_config_of,
 	.may_reserve = may_reserve,
 	.has_interest = has_interest,

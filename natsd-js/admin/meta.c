@@ -47,26 +47,7 @@ account(const struct api_call *c)
 {
 	const struct catalog *catalog = catalog_of(c->js->cluster, c->account->name);
 
-	return ((struct account_entry){ &catalog->listed, &catalog->subjects, &catalog->subjectless });
-}
-
-static bool
-exists(const struct api_call *c, struct str consumer)
-{
-	return (asset_latest(call_asset(c, consumer)) != NULL);
-}
-
-static int
-find_stream(struct api_call *c, enum need need, struct stream_entry *entry)
-{
-	const struct assignment *as = call_assignment(c, STR_NONE, need == NEED_CONFIG);
-	struct asset *a = call_asset(c, STR_NONE);
-
-	if (as == NULL)
-		return (-1);
-	*entry = (struct stream_entry){ a, as->stream_config, as->created, &a->consumers, &a->listed,
-		a->public_consumers, &a->filters };
-	return (0);
+	return ((struct account_entry){ &catalog->streams, &catalog->listed, &catalog->subjects, &catalog->subjectless });
 }
 
 static void *
@@ -75,19 +56,20 @@ find_consumer(struct api_call *c, struct str name, enum need need)
 	return (call_assignment(c, name, need == NEED_CONFIG) == NULL ? NULL : call_asset(c, name));
 }
 
-static struct str
-stream_name_of(const void *asset)
+static void *
+find_stream(struct api_call *c, enum need need)
 {
-	return (((const struct asset *)asset)->name);
+	return (find_consumer(c, STR_NONE, need));
 }
 
-static const struct stream_config *
-stream_config_of(void *owner, struct str name)
+static struct stream_entry
+stream_entry_of(void *asset)
 {
-	const struct js_account *a = owner;
-	const struct assignment *as = asset_latest(asset_find(a->js->cluster, a->name, name, STR_NONE));
+	struct asset *a = asset;
+	const struct assignment *as = asset_latest(a);
 
-	return (as == NULL ? NULL : as->stream_config);
+	return ((struct stream_entry){ a, a->name, as == NULL ? NULL : as->stream_config, as == NULL ? 0 : as->created,
+	    &a->consumers, &a->listed, a->public_consumers, &a->filters });
 }
 
 static const struct consumer_config *
@@ -175,11 +157,9 @@ const struct directory meta_directory = {
 	.lists_empty = true,
 	.account = account,
 	.figures = usage_figures,
-	.exists = exists,
 	.find_stream = find_stream,
 	.find_consumer = find_consumer,
-	.stream_name = stream_name_of,
-	.stream_config = stream_config_of,
+	.stream_entry = stream_entry_of,
 	.consumer_config = consumer_config_of,
 	.may_reserve = may_reserve,
 	.has_interest = meta_has_interest,
