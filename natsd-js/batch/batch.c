@@ -35,7 +35,7 @@ key_of(const struct batch *b, uint32_t piece, char key[SMALL_KEY_MAX])
 	return ((struct str){ key, wr_len(&out) });
 }
 
-static bool
+static enum result
 put_piece(const struct batch *b, uint32_t piece, const void *bytes, size_t n)
 {
 	char key[SMALL_KEY_MAX];
@@ -54,7 +54,7 @@ count_staged(struct batch *b, uint64_t bytes)
 	b->stream->js->staged_bytes += bytes;
 }
 
-static bool
+static enum result
 flush(struct dirty *d)
 {
 	struct batch *b = OWNER_OF(d, struct batch, dirty);
@@ -64,10 +64,10 @@ flush(struct dirty *d)
 	b->pieces += b->pieces == 0;
 	for (size_t at = 0, n; at < rest->len; at += n, b->pieces++) {
 		n = rest->len - at < PIECE_MAX ? rest->len - at : PIECE_MAX;
-		if (!put_piece(b, b->pieces, rest->data + at, n)) {
+		if (put_piece(b, b->pieces, rest->data + at, n) != RESULT_OK) {
 			memmove(rest->data, rest->data + at, rest->len - at);
 			rest->len -= at;
-			return (false);
+			return (WAIT_ROOM);
 		}
 	}
 	buf_free(rest);

@@ -66,7 +66,7 @@ state_key(char key[SMALL_KEY_MAX], struct str prefix, const struct js_consumer *
 	return (written(key, &out));
 }
 
-static bool
+static enum result
 put(const struct js_consumer *c, struct str prefix, uint64_t number, struct str value)
 {
 	char key[SMALL_KEY_MAX];
@@ -279,7 +279,7 @@ pull_decode(struct js_consumer *c, uint64_t id, struct rd *in)
 
 /* ---- writing ---- */
 
-static bool
+static enum result
 flush_chunks(struct js_consumer *c)
 {
 	char bytes[CHUNK_BYTES];
@@ -287,30 +287,29 @@ flush_chunks(struct js_consumer *c)
 
 	for (; c->chunks.len > 0; c->chunks.len -= sizeof(chunk)) {
 		memcpy(&chunk, c->chunks.data + c->chunks.len - sizeof(chunk), sizeof(chunk));
-		if (!put(c, OPEN_PREFIX, chunk,
-			chunk_encode(c, chunk, c->js->wall - c->js->now, bytes)))
-			return (false);
+		if (put(c, OPEN_PREFIX, chunk, chunk_encode(c, chunk, c->js->wall - c->js->now, bytes)) != RESULT_OK)
+			return (WAIT_ROOM);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
-static bool
+static enum result
 flush_pulls(struct js_consumer *c)
 {
 	struct pull *p;
 
 	TAILQ_FOREACH(p, &c->pulls, link) {
-		if (p->changed && !put(c, PULL_PREFIX, p->id, pull_encode(p, &c->stream->lane->scratch)))
-			return (false);
+		if (p->changed && put(c, PULL_PREFIX, p->id, pull_encode(p, &c->stream->lane->scratch)) != RESULT_OK)
+			return (WAIT_ROOM);
 		p->stored = true;
 		p->changed = false;
 	}
 	c->pulls_changed = false;
-	return (true);
+	return (RESULT_OK);
 }
 
 /* The cursor last: should the commit overflow, a crash repeats deliveries rather than skips them. */
-static bool
+static enum result
 flush(struct dirty *d)
 {
 	struct js_consumer *c = OWNER_OF(d, struct js_consumer, dirty);
@@ -319,10 +318,10 @@ flush(struct dirty *d)
 
 	if (rule != NULL)
 		bug("JetStream consumer '%s > %s > %s' breaks the rule that %s", STREAM_ARG(c->stream), c->name.p, rule);
-	if (c->labels_changed && !consumer_flush_labels(c, config_key(key, c->name)))
-		return (false);
-	return (flush_chunks(c) && (!c->pulls_changed || flush_pulls(c)) &&
-	    put(c, CURSOR_PREFIX, 0, cursor_encode(c, bytes)));
+	if ((c->labels_changed && consumer_flush_labels(c, config_key(key, c->name)) != RESULT_OK) ||
+	    flush_chunks(c) != RESULT_OK || (c->pulls_changed && flush_pulls(c) != RESULT_OK))
+		return (WAIT_ROOM);
+	return (put(c, CURSOR_PREFIX, 0, cursor_encode(c, bytes)));
 }
 
 /* Only the newest are searched: a chunk that is listed twice is merely written twice. */

@@ -12,11 +12,11 @@ void consumer_write_head(struct wr *, const struct js_consumer *, uint64_t epoch
 unsigned consumer_features(const struct js_consumer *);
 
 /* consumer_flush_labels - corrects the labels under that key, unless the consumer has been deleted
- * there.  false: the commit is full. */
-bool consumer_flush_labels(struct js_consumer *, struct str key);
+ * there.  WAIT_ROOM: the commit is full. */
+enum result consumer_flush_labels(struct js_consumer *, struct str key);
 
 /* consumer_flush_start_label - notes whether a clustered consumer's start is still to be chosen.  The key
- * is STREAM_LABELS_KEY, a dot and its id.  false: the commit is full. */
-bool consumer_flush_start_label(const struct js_consumer *, bool unstarted);
+ * is STREAM_LABELS_KEY, a dot and its id.  WAIT_ROOM: the commit is full. */
+enum result consumer_flush_start_label(const struct js_consumer *, bool unstarted);
 
 #endif

@@ -89,7 +89,7 @@ consumer_catch_up_at_once(struct js_consumer *c)
 
 /* ---- the stored removals ---- */
 
-static bool
+static enum result
 flush_losses(struct dirty *d)
 {
 	const struct news *n = OWNER_OF(d, struct news, dirty);

@@ -164,7 +164,7 @@ lane_flush(struct lane *l)
 	struct dirty *d;
 
 	while ((d = TAILQ_FIRST(&l->dirty)) != NULL) {
-		if (!d->flush(d))
+		if (d->flush(d) != RESULT_OK)
 			return;
 		lane_clean(l, d);
 	}

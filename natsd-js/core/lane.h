@@ -37,7 +37,7 @@
 /* State that changes often and is written once, just before the commit.  A member of its owner. */
 struct dirty {
 	TAILQ_ENTRY(dirty) link;
-	bool (*flush)(struct dirty *); /* false: the commit is full, ask again for the next */
+	enum result (*flush)(struct dirty *); /* WAIT_ROOM: the rest goes into the next commit */
 	bool listed;
 };
 

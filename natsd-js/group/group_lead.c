@@ -48,11 +48,11 @@ group_send_unsent(struct group *g)
 	g->unsent = g->pieces_sent = 0;
 }
 
-static bool
+static enum result
 flush(struct dirty *d)
 {
 	group_send_unsent(OWNER_OF(d, struct group, dirty));
-	return (true);
+	return (RESULT_OK);
 }
 
 struct wr

@@ -94,7 +94,7 @@ receipts_free(struct replica *r)
 
 /* ---- in the store ---- */
 
-static bool
+static enum result
 put(struct js_stream *s, const struct letter_origin *o)
 {
 	char key[sizeof(KEY_PREFIX) + NAME_SHORT], hash[NAME_SHORT];
@@ -115,7 +115,7 @@ put(struct js_stream *s, const struct letter_origin *o)
 	return (js_stream_flush(s, str_of(key), buf_str(value)));
 }
 
-static bool
+static enum result
 flush(struct dirty *d)
 {
 	struct replica *r = OWNER_OF(d, struct receipts, dirty)->replica;
@@ -125,12 +125,12 @@ flush(struct dirty *d)
 
 		if (!o->changed)
 			continue;
-		if (!put(r->stream, o))
-			return (false);
+		if (put(r->stream, o) != RESULT_OK)
+			return (WAIT_ROOM);
 		o->changed = false;
 		receipts_release(r, o);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 static void

@@ -13,7 +13,7 @@
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_REPLAYING = 64, STATE_UNRECONCILED = 128 };
 
-static bool
+static enum result
 put(const struct replica *r, struct str value)
 {
 	char key[SMALL_KEY_MAX], *at = key;
@@ -41,7 +41,7 @@ restarts_unreconciled(const struct replica *r)
 	    (r->log.unreconciled || (replica_has_log(r) && stream_lost_removals(r->stream->stored))));
 }
 
-static bool
+static enum result
 flush(struct dirty *d)
 {
 	const struct replica *r = OWNER_OF(d, struct replica, dirty);
@@ -67,12 +67,12 @@ flush(struct dirty *d)
 		wr_u64(&out, r->log.member);
 	}
 	if (r->consumer == NULL && r->stream->offline == NULL &&
-	    !js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0))
-		return (false);
-	if (r->consumer != NULL && replica_lacks_start(r) && !consumer_flush_start_label(r->consumer, true))
-		return (false);
-	return (put(r, (struct str){ bytes, wr_len(&out) }) &&
-	    (r->consumer == NULL || consumer_flush_start_label(r->consumer, replica_lacks_start(r))));
+	    js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0) != RESULT_OK)
+		return (WAIT_ROOM);
+	if ((r->consumer != NULL && replica_lacks_start(r) && consumer_flush_start_label(r->consumer, true) != RESULT_OK) ||
+	    put(r, (struct str){ bytes, wr_len(&out) }) != RESULT_OK)
+		return (WAIT_ROOM);
+	return (r->consumer == NULL ? RESULT_OK : consumer_flush_start_label(r->consumer, replica_lacks_start(r)));
 }
 
 void

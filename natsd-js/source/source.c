@@ -50,7 +50,7 @@ encode(const struct source *src, uint64_t epoch, struct str subject, struct buf 
 	return (buf_str(value));
 }
 
-static bool
+static enum result
 flush(struct dirty *d)
 {
 	struct source *src = OWNER_OF(d, struct source, dirty);

@@ -564,7 +564,7 @@ js_stream_apply_delete(struct proposal *p)
 
 /* ---- for the other parts ---- */
 
-bool
+enum result
 js_stream_flush(struct js_stream *s, struct str key, struct str value)
 {
 	struct err err;
@@ -572,13 +572,13 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 					    stream_unset(s->stored, key, &err);
 
 	if (r == RESULT_OK || r == RESULT_NONE)
-		return (true);
+		return (RESULT_OK);
 	if (is_unfinished(r) || store_failure(s->lane->store) != NULL)
-		return (false);
+		return (WAIT_ROOM);
 	/* Replies that depend on this state are in the outbox: the commit must not happen. */
 	if (stream_fenced(s->stored) == NULL)
 		fatal("stream " STREAM_FMT ": state cannot be stored: %s", STREAM_ARG(s), err.text);
-	return (true); /* proposals were refused beforehand: consumer_record_progress */
+	return (RESULT_OK); /* proposals were refused beforehand: consumer_record_progress */
 }
 
 static void
@@ -590,7 +590,7 @@ read_labels(struct js_stream *s)
 		(void)stored_features_cut(&value, &s->labels, NULL);
 }
 
-bool
+enum result
 js_stream_flush_label(struct js_stream *s, unsigned feature, bool used)
 {
 	static const char consumer_head[STORED_HEAD_BYTES];
@@ -601,15 +601,15 @@ js_stream_flush_label(struct js_stream *s, unsigned feature, bool used)
 		read_labels(s);
 	labels = used ? s->labels | feature : s->labels & ~feature;
 	if (labels == s->labels)
-		return (true);
+		return (RESULT_OK);
 	if (labels != 0) {
 		must(buf_add(&value, consumer_head, sizeof(consumer_head)));
 		must(stored_features_add(&value, labels));
 	}
-	if (js_stream_flush(s, STREAM_LABELS_KEY, buf_str(&value)))
+	if (js_stream_flush(s, STREAM_LABELS_KEY, buf_str(&value)) == RESULT_OK)
 		s->labels = labels;
 	buf_free(&value);
-	return (s->labels == labels);
+	return (s->labels == labels ? RESULT_OK : WAIT_ROOM);
 }
 
 struct reading {

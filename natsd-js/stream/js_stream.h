@@ -236,14 +236,14 @@ void js_stream_restored(struct js_stream *);
 enum result js_stream_store_config(struct stream *, const struct stream_config *, struct err *);
 
 /* js_stream_flush - sets small state, or removes it if the value is empty, for a struct dirty.
- * false: the commit is full. */
-bool js_stream_flush(struct js_stream *, struct str key, struct str value);
+ * WAIT_ROOM: the commit is full. */
+enum result js_stream_flush(struct js_stream *, struct str key, struct str value);
 
 /* js_stream_flush_label - likewise, notes whether the stream's own state uses a feature of
  * api/stored_feature.h.  The key is that of a consumer with an impossible name, since every release
  * reads those. */
 #define STREAM_LABELS_KEY STR("consumer/natsd.features")
-bool js_stream_flush_label(struct js_stream *, unsigned feature, bool used);
+enum result js_stream_flush_label(struct js_stream *, unsigned feature, bool used);
 
 /* js_stream_read_keys - calls `read` for the small state under a prefix, in order and without the
  * prefix.  A key for which it returns false is stale, and is removed.

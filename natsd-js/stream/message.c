@@ -17,7 +17,7 @@
 
 /* ---- the last sequence ---- */
 
-static bool
+static enum result
 flush_last(struct dirty *d)
 {
 	struct js_stream *s = OWNER_OF(d, struct js_stream, last.dirty);

@@ -247,7 +247,7 @@ encode_list(struct buf *value, const struct task_list *list, uint64_t epoch)
 	return (features);
 }
 
-static bool
+static enum result
 flush_tasks(struct dirty *d)
 {
 	struct js_stream *s = OWNER_OF(d, struct js_stream, tasks_dirty);
@@ -257,8 +257,9 @@ flush_tasks(struct dirty *d)
 	value->len = 0;
 	features = encode_list(value, &s->blocked_tasks, s->lane->epoch);
 	features |= encode_list(value, &s->tasks, s->lane->epoch);
-	return (js_stream_flush_label(s, features, true) && js_stream_flush(s, TASKS_KEY, buf_str(value)) &&
-	    js_stream_flush_label(s, STORED_CONSUMER_TASK & ~features, false));
+	if (js_stream_flush_label(s, features, true) != RESULT_OK || js_stream_flush(s, TASKS_KEY, buf_str(value)) != RESULT_OK)
+		return (WAIT_ROOM);
+	return (js_stream_flush_label(s, STORED_CONSUMER_TASK & ~features, false));
 }
 
 enum result
