@@ -198,17 +198,16 @@ write_latency(struct json_out *j, const struct histogram *latency)
 	json_object_end(j);
 }
 
-/* false: its pending messages are still being counted. */
-static bool
+static enum result
 write_consumer(struct report *r, struct js_consumer *c)
 {
 	uint32_t parts = r->query->parts;
 
 	if (c->offline != NULL || c->config->direct != (r->array == 1))
-		return (true);
+		return (RESULT_OK);
 	consumer_at_work(c, WORK_REPORT);
 	if (consumer_prepare_info(c) != RESULT_OK && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
-		return (false);
+		return (RESULT_AGAIN);
 	list_begin_object(&r->consumer_list);
 	STEPS_UNIT(consumer_info_write(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));
 	if ((parts & QUERY_LATENCY) && c->latency != NULL)
@@ -216,7 +215,7 @@ write_consumer(struct report *r, struct js_consumer *c)
 	if (parts & QUERY_DIAGNOSIS)
 		STEPS_UNIT(consumer_write_diagnosis(r->j, c));
 	json_object_end(r->j);
-	return (true);
+	return (RESULT_OK);
 }
 
 static void
@@ -238,7 +237,7 @@ write_array(struct report *r, const struct js_stream *s)
 			return (RESULT_OK);
 		if (r->array == 2)
 			write_group(r, next.item[0]);
-		else if (!write_consumer(r, next.item[0]))
+		else if (write_consumer(r, next.item[0]) != RESULT_OK)
 			break;
 	}
 	return (RESULT_AGAIN);

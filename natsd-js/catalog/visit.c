@@ -48,8 +48,8 @@ go_on(struct timer *t)
 	while ((v = TAILQ_FIRST(&all->queue)) != NULL) {
 		struct jetstream *js = v->stream->cluster->js;
 
-		if (steps_spent() || !lane_has_room(js_memory_lane(js), 0)) {
-			timer_set(&js_memory_lane(js)->timers, t, js->now + 1);
+		if (lane_may_go_on(js_memory_lane(js)) != RESULT_OK) {
+			timer_resume(&js_memory_lane(js)->timers, t, RESULT_AGAIN, js->now);
 			return;
 		}
 		visit_next(all, v);

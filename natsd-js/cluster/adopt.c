@@ -32,14 +32,14 @@ begin_restore(struct asset *a, struct js_account *account)
 
 /* The asset stays unsettled meanwhile, so consumers that are created wait for the stream.  A restore that
  * an earlier process began has ended with it. */
-bool
+enum result
 host_restore(struct asset *a, struct js_account *account)
 {
 	if (a->restoring || !a->created)
-		return (!restore_is_running(account, a->name) && asset_abandon_restore(a));
+		return (!restore_is_running(account, a->name) && asset_abandon_restore(a) ? RESULT_OK : WAIT_PEER);
 	a->restoring = begin_restore(a, account);
 	a->expiries = 0;
-	return (false);
+	return (WAIT_PEER);
 }
 
 void

@@ -286,7 +286,7 @@ create_stream(struct asset *a, struct js_account *account)
 		return (WAIT_PEER);
 	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self &&
 	    (a->created || as->created > a->cluster->started_wall))
-		return (host_restore(a, account) ? RESULT_OK : WAIT_PEER);
+		return (host_restore(a, account));
 	if (unsettle_consumers(a) != RESULT_OK)
 		return (RESULT_AGAIN);
 	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))

@@ -27,9 +27,9 @@ void tombstones_ask(struct cluster *);		 /* about the orphans, if there are any 
 
 int host_delete_orphan(struct js_stream *, struct api_failure *); /* 0; -1 */
 
-/* host_restore - receives the stream's backup or, if that fails, has the assignment removed.  false: call
- * again, unless the stream has appeared.  host_cancel_restore - its assignment is removed. */
-bool host_restore(struct asset *, struct js_account *);
+/* host_restore - receives the stream's backup or, if that fails, has the assignment removed.  It is
+ * not called again once the stream has appeared.  host_cancel_restore - its assignment is removed. */
+enum result host_restore(struct asset *, struct js_account *);
 void host_cancel_restore(struct asset *);
 void host_restore_consumer(struct js_consumer *, const struct assignment *);
 

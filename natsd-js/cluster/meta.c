@@ -317,7 +317,7 @@ remove_next_if_missing(struct cluster *cl)
 	return (true);
 }
 
-static int
+static enum result
 apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 {
 	enum result result;
@@ -325,12 +325,12 @@ apply_snapshot(struct cluster *cl, struct str packed, struct err *err)
 	if (cl->control->applying.index != cl->meta_index)
 		reset_snapshot(cl, cl->meta_index);
 	if (is_unfinished(result = listing_check(&cl->control->applying.listing, packed)))
-		return (0);
+		return (result);
 	while (result == RESULT_OK && (end_asset(cl) || apply_next_listed(cl) || remove_next_if_missing(cl)))
 		if (steps_spent())
-			return (0);
+			return (RESULT_AGAIN);
 	reset_snapshot(cl, 0);
-	return (result == RESULT_OK ? 0 : err_set(err, "its snapshot cannot be decoded"));
+	return (result == RESULT_OK ? result : result_of(err_set(err, "its snapshot cannot be decoded")));
 }
 
 /* ---- the group ---- */
@@ -394,7 +394,7 @@ apply(struct group *g, const struct log_item *item)
 	if (item->type == ITEM_REMOVE_PEER)
 		apply_peer_removal(cl, peer_of_text(item->bytes));
 	if ((item->type == ITEM_NORMAL && apply_op(cl, item->bytes, &err) != 0) ||
-	    (item->type == ITEM_SNAPSHOT && apply_snapshot(cl, item->bytes, &err) != 0)) {
+	    (item->type == ITEM_SNAPSHOT && apply_snapshot(cl, item->bytes, &err) == RESULT_ERROR)) {
 		log_error("JetStream cluster meta group critical write error: %s", err.text);
 		must(asprintf(&cl->control->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
 		group_observe(g, true);

@@ -46,10 +46,10 @@ go_on(struct timer *t)
 	struct pass *p = OWNER_OF(t, struct pass, timer);
 	struct jetstream *js = p->cluster->js;
 
-	while (p->running && !steps_spent() && lane_has_room(js_memory_lane(js), 0))
+	while (p->running && lane_may_go_on(js_memory_lane(js)) == RESULT_OK)
 		p->running = visit_next(p);
 	if (p->running)
-		timer_set(&js_memory_lane(js)->timers, t, js->now + 1);
+		timer_resume(&js_memory_lane(js)->timers, t, RESULT_AGAIN, js->now);
 	else if (p->ops.end != NULL)
 		p->ops.end(p->cluster);
 }

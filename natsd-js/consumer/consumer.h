@@ -369,12 +369,6 @@ consumer_unacknowledged(const struct js_consumer *c)
 	return (c->progress.open.open - c->progress.open.letters);
 }
 
-enum next {
-	NEXT_MESSAGE,
-	NEXT_NONE,  /* the end of the stream */
-	NEXT_LIMIT, /* max_ack_pending */
-	NEXT_LATER, /* its timer is set to try again */
-};
 struct next_message {
 	struct store_message m; /* borrowed until the next call on the store */
 	uint32_t attempt;	/* from 1 */
@@ -383,8 +377,9 @@ struct next_message {
 	uint64_t successor;	/* with a key: its next held message; 0: none */
 };
 
-/* consumer_next - the message to deliver.  It stays the next one until it is delivered. */
-enum next consumer_next(struct js_consumer *, struct next_message *);
+/* consumer_next - the message to deliver.  It stays the next one until it is delivered.  RESULT_NONE: the
+ * stream has ended, or `limited` is set.  After any other result but RESULT_OK, a timer of the consumer goes on. */
+enum result consumer_next(struct js_consumer *, struct next_message *);
 void consumer_resume(struct js_consumer *, enum result); /* timer_resume() for its timer */
 
 /* ---- consumer_deliver.c ---- */
@@ -403,7 +398,7 @@ struct outgoing {
  * consumer_deliver - one message, to that subject.  false: its delivery cannot be recorded.
  * consumer_status - "NATS/1.0 " and this.
  */
-enum next consumer_serve(struct js_consumer *);
+enum result consumer_serve(struct js_consumer *);
 bool consumer_deliver(struct js_consumer *, struct str to, const struct outgoing *);
 void consumer_status(const struct js_consumer *, struct str to, struct str reply, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));

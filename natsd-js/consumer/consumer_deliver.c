@@ -152,15 +152,15 @@ replay_at(const struct replay *r, int64_t wall)
 	return (later(r->sent_at, wall - r->last_wall));
 }
 
-static enum next
+static enum result
 postpone(struct js_consumer *c, int64_t until)
 {
 	consumer_due(c, until);
-	return (NEXT_LATER);
+	return (RESULT_AGAIN);
 }
 
 /* `from` was its position when the slice began. */
-static enum next
+static enum result
 end_slice(struct js_consumer *c, uint64_t from)
 {
 	if (c->progress.next_seq > from && consumer_left(c) <= BURST_MAX)
@@ -168,18 +168,18 @@ end_slice(struct js_consumer *c, uint64_t from)
 	return (postpone(c, c->js->now + 1));
 }
 
-enum next
+enum result
 consumer_serve(struct js_consumer *c)
 {
 	bool push = consumer_is_push(c->config);
 	uint64_t from = c->progress.next_seq;
 	struct outgoing out;
-	enum next found;
+	enum result found;
 	int64_t at;
 
 	c->limited = false;
 	if (consumer_pause_left(c) > 0)
-		return (NEXT_NONE);
+		return (RESULT_NONE);
 	if (consumer_order_is_foreign(c))
 		return (postpone(c, c->js->now));
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
@@ -187,17 +187,15 @@ consumer_serve(struct js_consumer *c)
 			return (end_slice(c, from));
 		if (!c->log->has_room(c)) {
 			consumer_resume(c, WAIT_PEER);
-			return (NEXT_LATER);
+			return (WAIT_PEER);
 		}
-		if ((found = consumer_next(c, &out.next)) != NEXT_MESSAGE) {
-			c->limited = found == NEXT_LIMIT;
+		if ((found = consumer_next(c, &out.next)) != RESULT_OK)
 			return (found);
-		}
 		if ((at = replay_at(&c->replay, out.next.m.time)) > c->js->now)
 			return (postpone(c, c->replay.due_at = at));
 		prepare(c, &out);
 		if (!(push ? consumer_offer_push(c, &out) : consumer_offer_pulls(c, &out)))
 			break;
 	}
-	return (NEXT_NONE);
+	return (RESULT_NONE);
 }

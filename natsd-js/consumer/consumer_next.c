@@ -412,30 +412,30 @@ next_in_order(struct js_consumer *c, struct next_message *next, struct err *err)
 	return (r);
 }
 
-enum next
+enum result
 consumer_next(struct js_consumer *c, struct next_message *next)
 {
 	int64_t most = c->config->max_ack_pending;
 	enum result r;
 	struct err err;
 
-	if (!(counts_only_held(c) && c->count_timer.place != 0) && consumer_count(c) != RESULT_OK)
-		return (NEXT_LATER);
+	if (!(counts_only_held(c) && c->count_timer.place != 0) && (r = consumer_count(c)) != RESULT_OK)
+		return (r);
 	if (c->held_until > c->js->now) {
 		consumer_due(c, c->held_until);
-		return (NEXT_LATER);
+		return (RESULT_AGAIN);
 	}
 	next->left = consumer_left(c);
 	next->key = next->successor = 0;
 	if ((r = next_redelivery(c, next, &err)) == RESULT_NONE) {
-		if (most > 0 && consumer_unacknowledged(c) >= most)
-			return (NEXT_LIMIT);
+		c->limited = most > 0 && consumer_unacknowledged(c) >= most;
+		if (c->limited)
+			return (RESULT_NONE);
 		next->attempt = 1;
 		next->left -= next->left > 0;
 		r = c->order == NULL ? next_new(c, &next->m, &err) : next_in_order(c, next, &err);
 	}
-	if (r == RESULT_OK || r == RESULT_NONE)
-		return (r == RESULT_OK ? NEXT_MESSAGE : NEXT_NONE);
-	consumer_resume(c, r); /* what cannot be read is not skipped */
-	return (NEXT_LATER);
+	if (r != RESULT_OK && r != RESULT_NONE)
+		consumer_resume(c, r); /* what cannot be read is not skipped */
+	return (r);
 }

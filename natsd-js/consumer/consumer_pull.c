@@ -369,7 +369,7 @@ enqueue(struct js_consumer *c, const struct frame_msg *m, const struct pull_body
 	if (c->config->priority_policy == PRIORITY_PRIORITIZED)
 		consumer_wake(c); /* a more urgent request may follow in this turn */
 	else
-		consumer_tend_pulls(c, consumer_serve(c) == NEXT_NONE);
+		consumer_tend_pulls(c, consumer_serve(c) == RESULT_NONE && !c->limited);
 }
 
 void

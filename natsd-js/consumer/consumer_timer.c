@@ -110,7 +110,6 @@ static void
 on_timer(struct timer *t)
 {
 	struct js_consumer *c = OWNER_OF(t, struct js_consumer, timer);
-	enum next stopped;
 	enum result result;
 
 	if (c->standby)
@@ -129,11 +128,11 @@ on_timer(struct timer *t)
 	if (c->order != NULL)
 		consumer_order_tend(c);
 	consumer_tend_pin(c);
-	stopped = consumer_serve(c);
+	result = consumer_serve(c);
 	if (consumer_is_push(c->config))
 		consumer_tend_push(c);
 	else
-		STEPS_UNIT(consumer_tend_pulls(c, stopped == NEXT_NONE));
+		STEPS_UNIT(consumer_tend_pulls(c, result == RESULT_NONE && !c->limited));
 	tend_inactivity(c); /* last: it may free the consumer */
 }
 

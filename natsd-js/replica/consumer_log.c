@@ -374,12 +374,12 @@ on_settled(void *replica, uint64_t seq)
 static enum result
 apply_parts(struct replica *r, struct str item)
 {
-	bool more;
+	enum result result;
 
 	do
-		STEPS_UNIT(more = ledger_apply_part(&r->ledger, r->consumer->config, item, on_settled, r));
-	while (more && !steps_spent());
-	return (more ? RESULT_AGAIN : RESULT_OK);
+		STEPS_UNIT(result = ledger_apply_part(&r->ledger, r->consumer->config, item, on_settled, r));
+	while (result == RESULT_AGAIN && !steps_spent());
+	return (result);
 }
 
 static enum result

@@ -71,7 +71,7 @@ saving_begin(struct replica *r, struct str reply, bool in_pieces)
 	*x = (struct saving){ .replica = r, .timer.fire = on_timer, .text = BUF_UNBOUNDED,
 		.reply = str_place(&text, reply), .in_pieces = in_pieces, .id = random_u64() };
 	r->stream->frozen++;
-	timer_set(&js_memory_lane(js)->background, &x->timer, js->now + 1);
+	timer_resume(&js_memory_lane(js)->background, &x->timer, RESULT_AGAIN, js->now);
 	write_slice(x);
 }
 

@@ -274,7 +274,7 @@ ack_oldest(struct ledger *l, struct position at, progress_settled *settled, void
 	return (true);
 }
 
-bool
+enum result
 ledger_apply_part(struct ledger *l, const struct consumer_config *config, struct str item,
     progress_settled *settled, void *arg)
 {
@@ -284,12 +284,14 @@ ledger_apply_part(struct ledger *l, const struct consumer_config *config, struct
 	struct rd in;
 
 	if (open->end <= far || op_cut(&item) != OP_ACKED)
-		return (false);
+		return (RESULT_OK);
 	in = rd_of(item.p, item.n);
 	at = read_position(&in);
 	if (is_acked_alone(config, &in) || in.short_ || progress_floor_has_reached(&l->progress, at))
-		return (false);
-	return (ack_oldest(l, at, settled, arg) || (open->list[far].seq < at.seq && drop_given_up(l, at.seq, settled, arg)));
+		return (RESULT_OK);
+	if (ack_oldest(l, at, settled, arg) || (open->list[far].seq < at.seq && drop_given_up(l, at.seq, settled, arg)))
+		return (RESULT_AGAIN);
+	return (RESULT_OK);
 }
 
 /* ---- snapshots ---- */

@@ -52,8 +52,8 @@ struct ledger_item {
 int ledger_apply(struct ledger *, const struct consumer_config *, struct ledger_item, progress_settled *, void *arg);
 
 /* ledger_apply_part - before that, for an item that acknowledges very many deliveries: the oldest of them.
- * false: ledger_apply can do the rest. */
-bool ledger_apply_part(struct ledger *, const struct consumer_config *, struct str item, progress_settled *,
+ * RESULT_OK: ledger_apply can do the rest. */
+enum result ledger_apply_part(struct ledger *, const struct consumer_config *, struct str item, progress_settled *,
     void *arg);
 
 #define LEDGER_TRAILER_BYTES (7 * sizeof(uint64_t))

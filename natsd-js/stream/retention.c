@@ -304,8 +304,8 @@ find_frontier(const struct js_stream *s, struct sweep_progress *p)
 	return (RESULT_OK);
 }
 
-/* DEMAND_UNKNOWN: call again. */
-static enum demand
+/* RESULT_NONE: no consumer needs the message. */
+static enum result
 demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const struct store_message *m)
 {
 	struct js_consumer *c;
@@ -313,29 +313,29 @@ demand_in_slices(const struct js_stream *s, struct sweep_progress *p, const stru
 
 	if (p->asked_for != m->seq) {
 		if ((demand = demand_for(s, m)) != DEMAND_UNKNOWN)
-			return (demand);
+			return (demand == DEMAND_SOME ? RESULT_OK : RESULT_NONE);
 		p->asked_for = m->seq;
 		walk_reset(&p->asking);
 	}
 	while ((c = walk_next(&p->asking, &s->consumers)) != NULL) {
 		if (needs(c, m)) {
 			name_walk_repeat(p->asking);
-			return (DEMAND_SOME);
+			return (RESULT_OK);
 		}
 		if (steps_spent())
-			return (DEMAND_UNKNOWN);
+			return (RESULT_AGAIN);
 	}
-	return (DEMAND_NONE);
+	return (RESULT_NONE);
 }
 
 static enum result
 sweep_one(struct js_stream *s, struct sweep_progress *p, struct store_message *m, bool unwanted, struct err *err)
 {
-	enum demand demand = demand_in_slices(s, p, m);
+	enum result r = demand_in_slices(s, p, m);
 
-	if (demand == DEMAND_UNKNOWN)
-		return (RESULT_AGAIN);
-	if (demand == DEMAND_SOME || !(unwanted || was_consumed(s, m)))
+	if (r != RESULT_NONE)
+		return (r);
+	if (!unwanted && !was_consumed(s, m))
 		return (RESULT_OK);
 	return (stream_is_replicated(s) ? retention_remove(s, m->seq) : STORE_TRY(stream_remove(s->stored, m->seq, err)));
 }

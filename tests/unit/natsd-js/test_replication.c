@@ -357,7 +357,7 @@ START_TEST(one_acknowledgement_of_many_is_applied_in_parts)
 	wr_uvarint(&out, last);
 	item = (struct str){ bytes, wr_len(&out) };
 	deliver_many(&l);
-	while (ledger_apply_part(&l, &config, item, count_settled, &settled))
+	while (ledger_apply_part(&l, &config, item, count_settled, &settled) == RESULT_AGAIN)
 		continue;
 	ck_assert(settled > last - 400 && settled < last);
 	ck_assert_int_eq(ledger_apply(&l, &config, (struct ledger_item){ item, clocks, false }, count_settled, &settled), 0);
@@ -392,7 +392,7 @@ START_TEST(one_acknowledgement_of_many_exhausted_is_applied_in_parts)
 		if (seq % 1000 != 1 && seq < last)
 			deliveries_give_up(&l.progress.open, d);
 	}
-	for (uint64_t before = 0; ledger_apply_part(&l, &config, item, count_any, &settled); before = settled)
+	for (uint64_t before = 0; ledger_apply_part(&l, &config, item, count_any, &settled) == RESULT_AGAIN; before = settled)
 		ck_assert_uint_lt(settled - before, 400);
 	ck_assert(settled > last - 400 && settled < last);
 	ck_assert_int_eq(ledger_apply(&l, &config, (struct ledger_item){ item, clocks, false }, count_any, &settled), 0);
