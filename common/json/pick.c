@@ -33,6 +33,17 @@ pick(struct json_value object, const char *name)
 }
 
 struct json_value
+pick_last(struct json_value object, const char *name)
+{
+	struct json_value found = { .kind = JSON_NULL }, key, value;
+
+	for (size_t at = 0; pick_next_member(object, &at, &key, &value);)
+		if (value.kind != JSON_NULL && json_in_key_is(key.text, name))
+			found = value;
+	return (found);
+}
+
+struct json_value
 pick_path(struct json_value object, const char *path)
 {
 	char name[NAME_BYTES];
@@ -63,6 +74,14 @@ pick_text(struct json_value value, struct arena *memory)
 	    arena_get(memory, JSON_IN_TEXT_MAX(value.text.n));
 
 	return (text == NULL ? STR("") : (struct str){ text, json_in_text(text, value.text) });
+}
+
+struct str
+pick_view(struct json_value value, struct arena *memory)
+{
+	if (value.kind == JSON_STRING && memchr(value.text.p, '\\', value.text.n) == NULL)
+		return ((struct str){ value.text.p + 1, value.text.n - 2 });
+	return (pick_text(value, memory));
 }
 
 struct str
@@ -101,4 +120,54 @@ bool
 pick_next(struct json_value array, size_t *at, struct json_value *value)
 {
 	return (array.kind == JSON_ARRAY && json_in_next(&array, at, value));
+}
+
+bool
+pick_next_member(struct json_value object, size_t *at, struct json_value *name, struct json_value *value)
+{
+	name->kind = JSON_STRING;
+	return (object.kind == JSON_OBJECT && json_in_next_member(&object, at, &name->text, value));
+}
+
+/* ---- indexes ---- */
+
+int
+pick_index(struct name_list *index, struct json_value object, struct arena *memory)
+{
+	struct json_value name, value;
+
+	for (size_t at = 0; pick_next_member(object, &at, &name, &value);)
+		if (pick_index_set(index, pick_text(name, memory), value, memory) != 0 || memory->failed)
+			return (-1);
+	return (0);
+}
+
+int
+pick_index_set(struct name_list *index, struct str name, struct json_value value, struct arena *memory)
+{
+	struct json_value *item = name_list_find(index, name);
+
+	if (item == NULL && ((item = arena_get(memory, sizeof(*item))) == NULL || name_list_add(index, name, item) != 0))
+		return (-1);
+	*item = value;
+	return (0);
+}
+
+struct json_value
+pick_indexed(const struct name_list *index, struct str name)
+{
+	const struct json_value *item = name_list_find(index, name);
+
+	return (item != NULL ? *item : (struct json_value){ .kind = JSON_NULL });
+}
+
+void
+pick_index_write(struct json_out *j, const struct name_list *index)
+{
+	json_object_begin(j);
+	for (uint32_t i = 0; i < index->count; i++) {
+		json_key_str(j, index->at[i].name);
+		json_raw(j, ((const struct json_value *)index->at[i].item)->text);
+	}
+	json_object_end(j);
 }

@@ -52,7 +52,7 @@ read_response(struct fields *f, struct json_value v, struct access_export *x)
 static void
 read_latency(struct fields *f, struct json_value latency, struct access_export *x)
 {
-	struct json_value sampling = field(latency, "sampling");
+	struct json_value sampling = pick_last(latency, "sampling");
 	int64_t percent = 0;
 
 	if (latency.kind == JSON_NULL)

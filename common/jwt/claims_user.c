@@ -114,7 +114,7 @@ split_commas(struct fields *f, struct str rest)
 static void
 read_networks(struct fields *f, struct json_value v, struct user_rights *r)
 {
-	struct strs list = field(v, "src").kind == JSON_STRING ?
+	struct strs list = pick_last(v, "src").kind == JSON_STRING ?
 	    split_commas(f, field_str(f, v, "src")) : field_strs(f, v, "src");
 
 	if (list.n > 0 && (r->networks = arena_get(f->arena, list.n * sizeof(*r->networks))) == NULL)
@@ -214,10 +214,10 @@ connection_types(struct strs list)
 static bool
 has_lists(struct json_value v)
 {
-	struct json_value pub = field(v, "pub"), sub = field(v, "sub");
-	const struct json_value lists[] = { field(pub, "allow"), field(pub, "deny"),
-		field(sub, "allow"), field(sub, "deny"), field(v, "src"), field(v, "times"),
-		field(v, "allowed_connection_types") };
+	struct json_value pub = pick_last(v, "pub"), sub = pick_last(v, "sub");
+	const struct json_value lists[] = { pick_last(pub, "allow"), pick_last(pub, "deny"),
+		pick_last(sub, "allow"), pick_last(sub, "deny"), pick_last(v, "src"), pick_last(v, "times"),
+		pick_last(v, "allowed_connection_types") };
 
 	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
 		if (lists[i].kind != JSON_NULL)

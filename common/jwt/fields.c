@@ -47,14 +47,11 @@ fields_fail(struct fields *f, const char *fmt, ...)
 void *
 fields_alloc(struct fields *f, struct json_value container, size_t item_size)
 {
-	struct json_value v;
+	struct json_value key, v;
 	size_t at = 0, n = 0;
 	void *items = NULL;
-	struct str key;
 
-	while (fields_next(f, container, &at, &v))
-		n++;
-	while (container.kind == JSON_OBJECT && json_in_next_member(&container, &at, &key, &v))
+	while (fields_next(f, container, &at, &v) || pick_next_member(container, &at, &key, &v))
 		n++;
 	if (n > 0 && (items = arena_get(f->arena, n * item_size)) == NULL)
 		fields_fail(f, "out of memory");
@@ -64,16 +61,18 @@ fields_alloc(struct fields *f, struct json_value container, size_t item_size)
 bool
 fields_next(const struct fields *f, struct json_value array, size_t *at, struct json_value *v)
 {
-	return (!f->failed && array.kind == JSON_ARRAY && json_in_next(&array, at, v));
+	return (!f->failed && pick_next(array, at, v));
 }
 
 bool
 fields_next_member(struct fields *f, struct json_value object, size_t *at, struct str *key,
     struct json_value *v)
 {
-	if (f->failed || object.kind != JSON_OBJECT || !json_in_next_member(&object, at, key, v))
+	struct json_value name;
+
+	if (f->failed || !pick_next_member(object, at, &name, v))
 		return (false);
-	*key = value_str(f, (struct json_value){ JSON_STRING, *key }, "key");
+	*key = value_str(f, name, "key");
 	return (true);
 }
 
@@ -90,17 +89,11 @@ value_as(struct fields *f, struct json_value v, enum json_kind kind, const char 
 struct str
 value_str(struct fields *f, struct json_value v, const char *what)
 {
-	char *text;
+	struct str text = pick_view(value_as(f, v, JSON_STRING, what), f->arena);
 
-	if (value_as(f, v, JSON_STRING, what).kind == JSON_NULL)
-		return (STR(""));
-	if (memchr(v.text.p, '\\', v.text.n) == NULL)
-		return ((struct str){ v.text.p + 1, v.text.n - 2 });
-	if ((text = arena_get(f->arena, JSON_IN_TEXT_MAX(v.text.n))) == NULL) {
+	if (f->arena->failed)
 		fields_fail(f, "out of memory");
-		return (STR(""));
-	}
-	return ((struct str){ text, json_in_text(text, v.text) });
+	return (text);
 }
 
 int64_t
@@ -115,34 +108,21 @@ value_int(struct fields *f, struct json_value v, const char *what, int64_t absen
 }
 
 struct json_value
-field(struct json_value object, const char *name)
-{
-	struct json_value found = null, v;
-	struct str key;
-	size_t at = 0;
-
-	while (object.kind == JSON_OBJECT && json_in_next_member(&object, &at, &key, &v))
-		if (v.kind != JSON_NULL && json_in_key_is(key, name))
-			found = v;
-	return (found);
-}
-
-struct json_value
 field_object(struct fields *f, struct json_value object, const char *name)
 {
-	return (value_as(f, field(object, name), JSON_OBJECT, name));
+	return (value_as(f, pick_last(object, name), JSON_OBJECT, name));
 }
 
 struct json_value
 field_array(struct fields *f, struct json_value object, const char *name)
 {
-	return (value_as(f, field(object, name), JSON_ARRAY, name));
+	return (value_as(f, pick_last(object, name), JSON_ARRAY, name));
 }
 
 struct str
 field_str(struct fields *f, struct json_value object, const char *name)
 {
-	return (value_str(f, field(object, name), name));
+	return (value_str(f, pick_last(object, name), name));
 }
 
 struct strs
@@ -159,11 +139,11 @@ field_strs(struct fields *f, struct json_value object, const char *name)
 int64_t
 field_int(struct fields *f, struct json_value object, const char *name, int64_t absent)
 {
-	return (value_int(f, field(object, name), name, absent));
+	return (value_int(f, pick_last(object, name), name, absent));
 }
 
 bool
 field_bool(struct fields *f, struct json_value object, const char *name)
 {
-	return (str_eq(value_as(f, field(object, name), JSON_BOOL, name).text, STR("true")));
+	return (str_eq(value_as(f, pick_last(object, name), JSON_BOOL, name).text, STR("true")));
 }

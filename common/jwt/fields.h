@@ -1,19 +1,16 @@
 /*
- * fields - typed access to the members of a JSON object that json_in_check() has accepted.
+ * fields - the type checks of a token's claims, around json/pick.h: a member of the wrong type refuses the token.
  *
- * Keys match in any letter case and the last one counts.  A missing or null member reads as zero.
- * The first error is sticky, so a caller reads all it needs and tests `failed` once.  Strings point
- * into the document or the arena.  Unlike json/pick.h, it reads a token exactly as its signer did, and refuses a wrong type.
+ * The last of duplicate members counts, as for the signer.  A missing or null member reads as zero.
+ * The first error is sticky, so a caller reads all it needs and tests `failed` once.
  */
 #ifndef COMMON_JWT_FIELDS_H
 #define COMMON_JWT_FIELDS_H
 
 #include <stdint.h>
 
-#include "common/base/arena.h"
 #include "common/base/err.h"
-#include "common/json/json_in.h"
-#include "common/json/json_out.h"
+#include "common/json/pick.h"
 
 struct fields {
 	struct arena *arena;
@@ -34,7 +31,7 @@ void fields_fail(struct fields *, const char *fmt, ...) __attribute__((format(pr
 /* fields_alloc - zeroed room for one item per element or member; NULL when empty or failed. */
 void *fields_alloc(struct fields *, struct json_value container, size_t item_size);
 
-/* fields_next, fields_next_member - like json_in_next*(), but end at an error and accept null. */
+/* fields_next, fields_next_member - like pick_next*(), but end at an error. */
 bool fields_next(const struct fields *, struct json_value array, size_t *at, struct json_value *);
 bool fields_next_member(struct fields *, struct json_value object, size_t *at, struct str *key,
     struct json_value *);
@@ -45,7 +42,6 @@ struct str value_str(struct fields *, struct json_value, const char *what);
 int64_t value_int(struct fields *, struct json_value, const char *what, int64_t absent);
 
 /* Members; `name` is in lower case. */
-struct json_value field(struct json_value object, const char *name);
 struct json_value field_object(struct fields *, struct json_value object, const char *name);
 struct json_value field_array(struct fields *, struct json_value object, const char *name);
 struct str field_str(struct fields *, struct json_value object, const char *name);

@@ -125,7 +125,7 @@ trust_deletion(const struct trust *t, struct str token, bool fresh, struct jwt *
 	*accounts = field_strs(&f, jwt->body, "accounts");
 	for (size_t i = 0; i < accounts->n; i++)
 		f.failed |= !nkey_is(accounts->at[i], NKEY_ACCOUNT);
-	if (f.failed || field(jwt->body, "accounts").kind == JSON_NULL)
+	if (f.failed || pick_last(jwt->body, "accounts").kind == JSON_NULL)
 		return (err_set(e, "malformed request"));
 	if (strs_has(*accounts, str_of(o->system_account)))
 		return (err_set(e, "not allowed to delete system account"));

@@ -7,7 +7,7 @@
 static void
 copy_member(struct json_out *j, const char *object, const char *key)
 {
-	struct json_value v = field(json_in_value(str_of(object == NULL ? "{}" : object)), key);
+	struct json_value v = pick_last(json_in_value(str_of(object == NULL ? "{}" : object)), key);
 
 	if (v.kind == JSON_NULL)
 		return;
