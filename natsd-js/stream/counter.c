@@ -1,8 +1,10 @@
 #include "config.h"
 
-#include <jansson.h>
+#include <stdio.h>
 
+#include "common/json/pick.h"
 #include "common/text/header.h"
+#include "common/text/utf8.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/counter.h"
 #include "natsd-js/stream/message_get.h"
@@ -138,41 +140,67 @@ word(struct str text, unsigned n)
 	return (str_cut(&text, ' '));
 }
 
-/* Sets all[stream][subject] and returns what it was; empty: `all` has another shape. */
-static struct str
-swap_share(struct arena *memory, json_t *all, struct str stream, struct str subject, struct str value)
+static bool
+is_utf8(struct str s)
 {
-	json_t *shares = json_object_getn(all, stream.p, stream.n), *share;
-	struct str before;
+	for (size_t at = 0, n; at < s.n; at += n)
+		if ((n = utf8_rune((const uint8_t *)s.p + at, s.n - at)) == 0)
+			return (false);
+	return (true);
+}
 
-	if (shares == NULL && json_object_setn_new(all, stream.p, stream.n, shares = json_object()) != 0)
+/* Frees the index, and returns its object with this member set. */
+static struct json_value
+with_member(struct arena *memory, struct name_list *index, struct str name, struct json_value value)
+{
+	struct buf text = BUF_UNBOUNDED;
+	struct json_out j;
+
+	must(pick_index_set(index, name, value, memory));
+	json_begin(&j, &text, 0);
+	pick_index_write(&j, index);
+	must(json_end(&j));
+	value = (struct json_value){ JSON_OBJECT, must_copy(memory, buf_str(&text)) };
+	buf_free(&text);
+	name_list_free(index);
+	return (value);
+}
+
+/* Sets sources[stream][subject] to a number, and returns what it was; empty: the header has another shape. */
+static struct str
+swap_share(struct arena *memory, struct str *sources, struct str stream, struct str subject, struct str number)
+{
+	struct json_value all = pick_document(sources->n > 0 ? *sources : STR("{}")), shares, share;
+	struct name_list streams = { .count = 0 }, subjects = { .count = 0 };
+	char *quoted = must_have(arena_get(memory, number.n + 3));
+
+	must(pick_index(&streams, all, memory));
+	shares = pick_indexed(&streams, stream);
+	must(pick_index(&subjects, shares, memory));
+	share = pick_indexed(&subjects, subject);
+	(void)snprintf(quoted, number.n + 3, "\"" STR_FMT "\"", STR_ARG(number));
+	*sources = with_member(memory, &streams, stream,
+	    with_member(memory, &subjects, subject, (struct json_value){ JSON_STRING, str_of(quoted) })).text;
+	if (all.kind != JSON_OBJECT || (shares.kind != JSON_OBJECT && shares.text.n > 0))
 		return (STR_NONE);
-	share = json_object_getn(shares, subject.p, subject.n);
-	before = share == NULL ? STR("0") : must_copy(memory, str_of(json_string_value(share)));
-	if (json_object_setn_new(shares, subject.p, subject.n, json_stringn(value.p, value.n)) != 0)
-		return (STR_NONE);
-	return (before);
+	return (share.text.n == 0 ? STR("0") : pick_text(share, memory));
 }
 
 /* A sourced message carries its origin's total: the increment is the change since the last one. */
 static struct str
 sourced_increment(struct publish *p, struct str *sources)
 {
-	json_t *all = sources->n == 0 ? json_object() : json_loadb(sources->p, sources->n, 0, NULL);
 	struct store_message *m = &p->proposed.m;
-	struct str value = total_of(&p->memory, m->payload), subject = word(p->h->source, 4), change;
-	char *text;
+	struct str value = total_of(&p->memory, m->payload), stream = word(p->h->source, 0), subject = word(p->h->source, 4);
 
-	change = compute(&p->memory, SUBTRACT, value, swap_share(&p->memory, all, word(p->h->source, 0),
-	    subject.n > 0 ? subject : m->subject, value));
-	if (change.n > 0) {
-		text = must_have(json_dumps(all, JSON_COMPACT | JSON_SORT_KEYS));
-		*sources = must_copy(&p->memory, str_of(text));
-		m->headers = headers_with(&p->memory, m->headers, "Nats-Incr", change);
-		free(text);
-	}
-	json_decref(all);
-	return (change);
+	if (subject.n == 0)
+		subject = m->subject;
+	if (!is_number(value) || !is_utf8(stream) || !is_utf8(subject)) /* JSON would change such a name */
+		return (STR_NONE);
+	value = compute(&p->memory, SUBTRACT, value, swap_share(&p->memory, sources, stream, subject, value));
+	if (value.n > 0)
+		m->headers = headers_with(&p->memory, m->headers, "Nats-Incr", value);
+	return (value);
 }
 
 int

@@ -7,10 +7,11 @@
  */
 #include "config.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/num.h"
+#include "common/json/pick.h"
 #include "natsd-front/monitor/page/metrics.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/monitor/page/page_gatewayz.h"
@@ -93,10 +94,11 @@ struct flat {
 	struct metrics *m;
 	const char *prefix;
 	struct str server_id;
+	struct arena memory;
 	char path[METRICS_NAME_MAX];
 };
 
-static void flatten(struct flat *, const json_t *, size_t at, unsigned depth);
+static void flatten(struct flat *, struct json_value, size_t at, unsigned depth);
 
 static bool
 is_shown(const char *key)
@@ -111,54 +113,54 @@ is_shown(const char *key)
 }
 
 static void
-number(const struct flat *f, const json_t *v)
+number(const struct flat *f, struct json_value v)
 {
+	int64_t n;
+
 	metrics_family(f->m, f->prefix, str_of(f->path), METRICS_GAUGE, NULL);
 	metrics_sample(f->m);
 	metrics_label(f->m, "server_id", f->server_id);
-	if (json_is_integer(v))
-		metrics_i64(f->m, json_integer_value(v));
+	if (num_parse_i64(v.text, INT64_MIN, INT64_MAX, &n) == 0)
+		metrics_i64(f->m, n);
 	else
-		metrics_num(f->m, json_real_value(v));
+		metrics_num(f->m, strtod(v.text.p, NULL)); /* the object goes on behind it */
 }
 
 static void
-text(const struct flat *f, const json_t *v)
+text(struct flat *f, struct json_value v)
 {
 	metrics_family(f->m, f->prefix, str_of(f->path), METRICS_GAUGE, NULL);
 	metrics_sample(f->m);
 	metrics_label(f->m, "server_id", f->server_id);
-	metrics_label(f->m, "value",
-	    (struct str){ .p = json_string_value(v), .n = json_string_length(v) });
+	metrics_label(f->m, "value", pick_view(v, &f->memory));
 	metrics_u64(f->m, 1);
 }
 
 static void
-member(struct flat *f, const char *key, const json_t *v, size_t at, unsigned depth)
+member(struct flat *f, const char *key, struct json_value v, size_t at, unsigned depth)
 {
 	size_t n = strlen(key);
 
 	if (at + n + 2 > sizeof(f->path))
 		return;
 	memcpy(f->path + at, key, n + 1);
-	if (json_is_number(v)) {
+	if (v.kind == JSON_NUMBER) {
 		number(f, v);
-	} else if (json_is_string(v) && is_shown(key)) {
+	} else if (v.kind == JSON_STRING && is_shown(key)) {
 		text(f, v);
-	} else if (json_is_object(v) && depth < DEPTH_MAX && strcmp(f->path, "natsd") != 0) {
+	} else if (v.kind == JSON_OBJECT && depth < DEPTH_MAX && strcmp(f->path, "natsd") != 0) {
 		f->path[at + n] = '_';
 		flatten(f, v, at + n + 1, depth + 1);
 	}
 }
 
 static void
-flatten(struct flat *f, const json_t *object, size_t at, unsigned depth)
+flatten(struct flat *f, struct json_value object, size_t at, unsigned depth)
 {
-	const char *key;
-	json_t *v, *o = (json_t *)(uintptr_t)object; /* the macro only reads */
+	struct json_value key, v;
 
-	json_object_foreach (o, key, v)
-		member(f, key, v, at, depth);
+	for (size_t i = 0; pick_next_member(object, &i, &key, &v);)
+		member(f, pick_text(key, &f->memory).p, v, at, depth);
 }
 
 static int
@@ -167,15 +169,13 @@ flatten_page(struct metrics *m, const char *prefix, const struct page *page, con
 	struct page_call call;
 	struct flat flat = { .m = m, .prefix = prefix, .server_id = str_of(f->o->server_id) };
 	struct buf json = BUF_INIT(PAGE_BYTES_MAX);
-	json_t *j = NULL;
+	struct json_value all = { .kind = JSON_NULL };
 
 	if (page_begin(&call, page, STR_NONE) == 0 && page->build(&call, f, &json) == 0)
-		j = json_loadb((const char *)json.data, json.len, 0, NULL);
-	if (j != NULL)
-		flatten(&flat, j, 0, 0);
-	else
-		m->failed = true;
-	json_decref(j);
+		all = pick_document(buf_str(&json));
+	flatten(&flat, all, 0, 0);
+	m->failed |= all.kind != JSON_OBJECT || flat.memory.failed;
+	arena_free(&flat.memory);
 	buf_free(&json);
 	page_end(&call);
 	return (m->failed ? -1 : 0);
