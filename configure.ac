@@ -147,7 +147,7 @@ AC_CHECK_HEADER([lmdb.h], [], [AC_MSG_ERROR([lmdb.h is needed: liblmdb-dev])])
 AC_CHECK_LIB([lmdb], [mdb_env_create], [LMDB_LIBS=-llmdb],
   [AC_MSG_ERROR([liblmdb is needed])])
 AC_SUBST([LMDB_LIBS])
-PKG_CHECK_MODULES([JANSSON], [jansson])
+PKG_CHECK_MODULES([JANSSON], [jansson]) # for the tests, like check
 PKG_CHECK_MODULES([ZLIB], [zlib])
 PKG_CHECK_MODULES([CHECK], [check])
 AC_CHECK_LIB([pthread], [pthread_create], [PTHREAD_LIBS=-lpthread])

@@ -125,6 +125,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/core.c natsd-front/mqtt/core/core.h \
 	natsd-front/mqtt/core/delivery.c natsd-front/mqtt/core/delivery.h \
 	natsd-front/mqtt/core/device.c natsd-front/mqtt/core/device.h \
+	natsd-front/mqtt/core/document.c natsd-front/mqtt/core/document.h \
 	natsd-front/mqtt/core/domain.c natsd-front/mqtt/core/domain.h \
 	natsd-front/mqtt/core/env.c natsd-front/mqtt/core/env.h \
 	natsd-front/mqtt/core/fetch.c natsd-front/mqtt/core/fetch.h \
@@ -286,7 +287,7 @@ endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
 	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_none.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
 natsd_front_natsd_front_SOURCES = natsd-front/main.c natsd-front/process/tsan.c
-natsd_front_natsd_front_LDADD = natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS) $(CRYPT_LIBS) \
+natsd_front_natsd_front_LDADD = natsd-front/libfront.a $(COMMON_LIBS) $(CRYPT_LIBS) \
 	$(LIBSSL_LIBS)
 EXTRA_DIST += natsd-front/process/alloc_plan.c
 if KILLPOINTS

@@ -4,9 +4,7 @@
  */
 #include "config.h"
 
-#include <sys/random.h>
 
-#include <jansson.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <time.h>
@@ -27,14 +25,10 @@ static void
 preload(void)
 {
 	struct err e;
-	size_t seed;
 
 	if (tls_library_begin(&e) != 0)
 		fatal("natsd-front: %s", e.text);
 	tzset();
-	if (getrandom(&seed, sizeof(seed), 0) != sizeof(seed))
-		fatal("getrandom");
-	json_object_seed(seed);
 	if (nkey_preload(&e) != 0)
 		fatal("natsd-front: %s", e.text);
 }

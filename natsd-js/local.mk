@@ -4,7 +4,7 @@ natsd_js_natsd_js_SOURCES = natsd-js/main.c natsd-js/echo/echo.h natsd-js/echo/e
 natsd_js_natsd_js_LDFLAGS = $(OPTIMISED_LINK)
 natsd_js_natsd_js_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
 JETSTREAM_LIBS = natsd-js/libjetstream.a natsd-js/api/libapi.a natsd-js/store/libstore.a \
-	$(STORE_LIBS) $(JANSSON_LIBS)
+	$(STORE_LIBS)
 
 noinst_LIBRARIES += natsd-js/libjetstream.a
 natsd_js_libjetstream_a_SOURCES = \

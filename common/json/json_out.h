@@ -2,7 +2,7 @@
  * json_out - JSON as Go's encoder writes it: keys in the order given, <, >, & and U+2028/9 escaped,
  * invalid UTF-8 as \ufffd, optional indentation (monitoring-events.md 1).
  *
- * No name here is one of jansson's, which some programs use beside it.
+ * No name here is one of jansson's, with which tests read the result.
  *
  * Appends to a buf; the first shortage of memory is sticky (json_end tells).  Nesting is kept in a
  * 64-bit mask: at most 60 levels, asserted.

@@ -1,7 +1,7 @@
 /*
  * Test builds (--enable-killpoints): allocations that fail by order of a test (tests/system/programs/memory.py).
  *
- * The linker sends the allocations of this program through here (-Wl,--wrap), libevent and jansson are told to
+ * The linker sends the allocations of this program through here (-Wl,--wrap), libevent is told to
  * come too.  $NATSD_ALLOC_PLAN, which only a wrapper of the supervisor's can set, names a file of one struct
  * plan; it is mapped before the sandbox closes, and outlives lives: the count goes on.
  */
@@ -12,7 +12,6 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -117,7 +116,6 @@ read_plan(void)
 	if (at == MAP_FAILED)
 		return;
 	event_set_mem_functions(__wrap_malloc, __wrap_realloc, free);
-	json_set_alloc_funcs(__wrap_malloc, free);
 	plan = at;
 }
 

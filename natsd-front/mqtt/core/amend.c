@@ -3,7 +3,6 @@
 #include "natsd-front/mqtt/core/amend.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/streams.h"
@@ -20,11 +19,11 @@ subject_of(const struct mqtt_session *s, const char *last, char out[SUBJECT_MAX]
 	return (out);
 }
 
-int
-mqtt_amend_prepare(struct mqtt_session *s, json_t *record)
+void
+mqtt_amend_prepare(struct mqtt_session *s, struct json_out *record)
 {
 	s->amendable = s->device != NULL && !mqtt_has_peers(s->tenant) && s->filters.count >= FILTERS_MIN;
-	return (s->amendable ? json_object_set_new(record, "amendable", json_true()) : 0);
+	json_kbool_oe(record, "amendable", s->amendable);
 }
 
 bool
@@ -41,20 +40,19 @@ on_amended(const struct mqtt_call *call, const struct mqtt_reply *r)
 }
 
 void
-mqtt_amend(struct mqtt_session *s, json_t *amendment)
+mqtt_amend(struct mqtt_session *s, struct json_out *amendment)
 {
-	char subject[SUBJECT_MAX], number[16], *text = NULL;
+	char subject[SUBJECT_MAX], number[16];
+	struct str text;
 
 	(void)snprintf(number, sizeof(number), "%u", ++s->amendments);
-	if (json_object_set_new(amendment, "base", json_integer((json_int_t)s->seq)) != 0 ||
-	    (text = json_dumps(amendment, JSON_COMPACT)) == NULL)
+	json_ku64(amendment, "base", s->seq);
+	if ((text = mqtt_object_end(s->tenant)).n == 0)
 		mqtt_session_fail(s, "unable to persist session", "out of memory");
 	else
 		mqtt_send(s->tenant, &(struct mqtt_request){
-		    .subject = str_of(subject_of(s, number, subject)), .payload = str_of(text) },
+		    .subject = str_of(subject_of(s, number, subject)), .payload = text },
 		    &(struct mqtt_call){ .done = on_amended, .session = s, .unparsed = true });
-	free(text);
-	json_decref(amendment);
 }
 
 void
@@ -63,57 +61,50 @@ mqtt_amend_purge(struct mqtt_session *s)
 	char subject[SUBJECT_MAX];
 
 	if (s->amendments > 0)
-		mqtt_purge(s->tenant, MQTT_SESSIONS, json_string(subject_of(s, "*", subject)),
+		mqtt_purge(s->tenant, MQTT_SESSIONS, str_of(subject_of(s, "*", subject)),
 		    &(struct mqtt_call){ .session = s });
 	s->amendments = 0;
 }
 
 /* ---- loading; the context is the record ---- */
 
-/* 0; -1: no memory, or one of them is malformed. */
+/* The index borrows from the text.  0; -1: no memory. */
 static int
-merge(json_t *record, json_t *amendment)
+merge(struct mqtt_context *record, struct str text)
 {
-	const char *key;
-	json_t *value;
-	int rc = 0;
+	static const char *const groups[] = { [RECORD_SUBS] = "subs", [RECORD_CONS] = "cons", [RECORD_OPTIONS] = "options" };
+	struct json_value members = pick_document(text);
+	int rc;
 
-	(void)json_object_del(record, "retained");
-	json_object_foreach(amendment, key, value) {
-		bool merges = strcmp(key, "subs") == 0 || strcmp(key, "cons") == 0 ||
-		    strcmp(key, "options") == 0;
-
-		if (merges && json_object_get(record, key) != NULL)
-			rc |= json_object_update(json_object_get(record, key), value);
-		else
-			rc |= json_object_set(record, key, value);
-	}
-	return (rc);
+	name_list_remove(&record->indexes[RECORD_MEMBERS], STR("retained"));
+	rc = pick_index(&record->indexes[RECORD_MEMBERS], members, &record->memory);
+	for (unsigned i = RECORD_SUBS; i <= RECORD_OPTIONS; i++)
+		rc |= pick_index(&record->indexes[i], pick(members, groups[i]), &record->memory);
+	return (record->memory.failed ? -1 : rc);
 }
 
-static void load_from(struct mqtt_session *, json_t *record, uint64_t seq);
+static void load_from(struct mqtt_session *, struct mqtt_context *record, uint64_t seq);
 
 static void
 on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	struct mqtt_session *s = call->session;
 	uint64_t seq = 0;
-	json_t *amendment = mqtt_stored_json(r, &seq);
+	struct json_value amendment = mqtt_stored_json(call->tenant, r->json, &seq);
 
 	s->amendments += seq != 0;
 	if (r->code == MQTT_JS_NO_MESSAGE)
 		s->amended(s, call->context);
-	else if (seq < call->tag ||
-	    (mqtt_json_number(amendment, "base") == s->seq && merge(call->context, amendment) != 0))
+	else if (seq < call->tag || (mqtt_json_number(amendment, "base") == s->seq &&
+	    merge(call->context, arena_str(&call->context->memory, amendment.text)) != 0))
 		mqtt_session_fail(s, "loading session record",
 		    r->error != NULL ? r->error : "invalid amendment");
 	else
 		load_from(s, call->context, seq + 1);
-	json_decref(amendment);
 }
 
 static void
-load_from(struct mqtt_session *s, json_t *record, uint64_t seq)
+load_from(struct mqtt_session *s, struct mqtt_context *record, uint64_t seq)
 {
 	char subject[SUBJECT_MAX];
 
@@ -122,12 +113,17 @@ load_from(struct mqtt_session *s, json_t *record, uint64_t seq)
 }
 
 void
-mqtt_amend_load(struct mqtt_session *s, json_t *record,
-    void (*loaded)(struct mqtt_session *, json_t *))
+mqtt_amend_load(struct mqtt_session *s, struct json_value record,
+    void (*loaded)(struct mqtt_session *, const struct mqtt_context *))
 {
+	struct mqtt_context *c = mqtt_context_new(record.text);
+
 	s->amended = loaded;
-	if (json_is_true(json_object_get(record, "amendable")))
-		load_from(s, record, s->seq + 1);
+	if (c == NULL || merge(c, c->json.text) != 0)
+		mqtt_session_fail(s, "loading session record", "out of memory");
+	else if (pick_bool(record, "amendable"))
+		load_from(s, c, s->seq + 1);
 	else
-		loaded(s, record);
+		loaded(s, c);
+	mqtt_context_release(c);
 }

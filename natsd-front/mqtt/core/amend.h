@@ -3,7 +3,7 @@
  *
  * An amendment is a message on "$MQTT.sess.[<domain>.]<hash>.amend.<number>".  It has `base`, the
  * sequence of its record, and members of a record: `subs`, `cons` and `options` are merged into the
- * record's, and the others replace them.  The next save makes the amendments obsolete.
+ * record's, and `retained`, `ledger` and `pubrel` replace them.  The next save makes the amendments obsolete.
  *
  * nats-server would not read them, so a server with peers writes none.
  */
@@ -12,18 +12,20 @@
 
 #include "natsd-front/mqtt/core/request.h"
 
+/* The indexes of a record that is being loaded.  The first has its own members. */
+enum { RECORD_MEMBERS, RECORD_SUBS, RECORD_CONS, RECORD_OPTIONS };
+
 /* mqtt_amend_prepare - decides whether a record that is being saved may be amended, and notes it.
- * 0; -1: no memory.
  * mqtt_may_amend - the stored record allows it, and has fewer amendments than filters. */
-int mqtt_amend_prepare(struct mqtt_session *, json_t *record);
+void mqtt_amend_prepare(struct mqtt_session *, struct json_out *record);
 bool mqtt_may_amend(const struct mqtt_session *);
 
 /* The session waits for these, and fails with them.
- * mqtt_amend - takes over the amendment, which is NULL if making it failed.
+ * mqtt_amend - ends the object of mqtt_object_begin(), and stores it.
  * mqtt_amend_load - merges the stored ones into the record of s->seq, then calls `loaded`. */
-void mqtt_amend(struct mqtt_session *, json_t *amendment);
-void mqtt_amend_load(struct mqtt_session *, json_t *record,
-    void (*loaded)(struct mqtt_session *, json_t *record));
+void mqtt_amend(struct mqtt_session *, struct json_out *amendment);
+void mqtt_amend_load(struct mqtt_session *, struct json_value record,
+    void (*loaded)(struct mqtt_session *, const struct mqtt_context *record));
 
 /* mqtt_amend_purge - deletes them, if there are any. */
 void mqtt_amend_purge(struct mqtt_session *);

@@ -104,6 +104,7 @@ mqtt_broker_free(struct mqtt_broker *b)
 	}
 	for (size_t i = 0; i < sizeof(bufs) / sizeof(bufs[0]); i++)
 		buf_free(bufs[i]);
+	arena_free(&b->scratch);
 	id_table_free(&b->devices);
 	wheel_free(b->timers);
 }

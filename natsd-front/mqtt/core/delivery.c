@@ -202,12 +202,10 @@ on_refetched(const struct mqtt_call *call, const struct mqtt_reply *r)
 
 	if (f == NULL)
 		return;
-	if (mqtt_stored_of(r, &stored) == 0) {
+	if (mqtt_stored_of(call->tenant, r->json, &stored) == 0)
 		mqtt_retained_read(f->retained_for, &stored, mqtt_take_retained);
-		free(stored.memory);
-	} else if (r->code != MQTT_JS_NO_MESSAGE) {
+	else if (r->code != MQTT_JS_NO_MESSAGE)
 		mqtt_refuse(d, MQTT_FAILED, "failed to load retained message");
-	}
 	if (awaiting(d->session, call->seq) == f && !mqtt_is_closing(d))
 		abandon(d->session, f);
 }
@@ -215,7 +213,7 @@ on_refetched(const struct mqtt_call *call, const struct mqtt_reply *r)
 static void
 refetch_retained(struct mqtt_session *s, uint64_t seq)
 {
-	mqtt_api(s->tenant, "STREAM.MSG.GET.", MQTT_RETAINED, json_pack("{s:I}", "seq", (json_int_t)seq),
+	mqtt_api(s->tenant, "STREAM.MSG.GET.", MQTT_RETAINED, mqtt_object_of(s->tenant, "seq", seq),
 	    &(struct mqtt_call){ .done = on_refetched, .device = s->device->number, .seq = seq });
 }
 

@@ -50,7 +50,7 @@ on_fetched(const struct mqtt_call *call, const struct mqtt_reply *r)
 	if (r->code == MQTT_JS_NO_MESSAGE) {
 		p->backlog.last = is_end ? 1 : p->backlog.last;
 		p->backlog.next = s->device != NULL || is_end ? p->backlog.last + 1 : p->backlog.next;
-	} else if (mqtt_stored_of(r, &stored) != 0) {
+	} else if (mqtt_stored_of(call->tenant, r->json, &stored) != 0) {
 		mqtt_session_fail(s, "failed to load retained message",
 		    r->error != NULL ? r->error : "invalid JetStream response");
 	} else {
@@ -58,16 +58,13 @@ on_fetched(const struct mqtt_call *call, const struct mqtt_reply *r)
 			p->backlog.last = stored.seq;
 		if (s->device != NULL && (!is_end || !subject_has_wildcard(p->subject)))
 			take(p, &stored);
-		free(stored.memory);
 	}
 }
 
 static void
 fetch_next(struct mqtt_session *s, const struct mqtt_part *p)
 {
-	mqtt_api(s->tenant, "STREAM.MSG.GET.", MQTT_RETAINED, json_pack("{s:I, s:s+%}",
-	    "seq", (json_int_t)p->backlog.next,
-	    "next_by_subj", MQTT_RETAINED_PREFIX, p->subject.p, p->subject.n),
+	mqtt_get_next(s->tenant, MQTT_RETAINED, mqtt_join(s->tenant, STR(MQTT_RETAINED_PREFIX), p->subject).p, p->backlog.next,
 	    &(struct mqtt_call){ .done = on_fetched, .session = s });
 }
 
@@ -93,19 +90,21 @@ static void
 create_consumer(struct mqtt_session *s, const struct mqtt_part *p)
 {
 	struct mqtt_fetch *fetch = s->fetch;
+	struct json_out *j = mqtt_object_begin(s->tenant);
 
 	(void)mqtt_unique(s->tenant->broker, stpcpy(fetch->consumer, "$MQTT_RETAINED_"));
 	fetch->number = 0;
 	fetch->broken = false;
-	mqtt_consumer_create(s->tenant, MQTT_RETAINED, json_pack("{s:s, s:s, s:I, s:s, s:s+%, s:I, s:i, s:b}",
-	    "durable_name", fetch->consumer,
-	    "deliver_policy", "by_start_sequence",
-	    "opt_start_seq", (json_int_t)p->backlog.next,
-	    "ack_policy", "none",
-	    "filter_subject", MQTT_RETAINED_PREFIX, p->subject.p, p->subject.n,
-	    "inactive_threshold", (json_int_t)CONSUMER_IDLE_NS,
-	    "num_replicas", 1,
-	    "mem_storage", true), &(struct mqtt_call){ .done = on_created, .session = s });
+	json_kstr(j, "durable_name", str_of(fetch->consumer));
+	json_kstr(j, "deliver_policy", STR("by_start_sequence"));
+	json_ku64(j, "opt_start_seq", p->backlog.next);
+	json_kstr(j, "ack_policy", STR("none"));
+	json_kstr(j, "filter_subject", mqtt_join(s->tenant, STR(MQTT_RETAINED_PREFIX), p->subject));
+	json_ki64(j, "inactive_threshold", CONSUMER_IDLE_NS);
+	json_ku64(j, "num_replicas", 1);
+	json_kbool(j, "mem_storage", true);
+	mqtt_consumer_create(s->tenant, MQTT_RETAINED, mqtt_object_end(s->tenant),
+	    &(struct mqtt_call){ .done = on_created, .session = s });
 }
 
 /* Anything but the consumer's next delivery ends the pull. */
@@ -148,14 +147,16 @@ pull(struct mqtt_session *s)
 {
 	uint64_t bytes = s->tenant->broker->max_pending / 4;
 	struct mqtt_fetch *fetch = s->fetch;
+	struct json_out *j = mqtt_object_begin(s->tenant);
 
 	if (bytes > BATCH_BYTES)
 		bytes = BATCH_BYTES;
 	fetch->wanted = BATCH;
 	fetch->number_at_pull = fetch->number;
-	mqtt_api(s->tenant, "CONSUMER.MSG.NEXT." MQTT_RETAINED ".", fetch->consumer,
-	    json_pack("{s:i, s:I, s:b}", "batch", (int)BATCH,
-	    "max_bytes", (json_int_t)bytes + mqtt_options(s->tenant)->max_payload, "no_wait", true),
+	json_ku64(j, "batch", BATCH);
+	json_ki64(j, "max_bytes", (int64_t)bytes + mqtt_options(s->tenant)->max_payload);
+	json_kbool(j, "no_wait", true);
+	mqtt_api(s->tenant, "CONSUMER.MSG.NEXT." MQTT_RETAINED ".", fetch->consumer, mqtt_object_end(s->tenant),
 	    &(struct mqtt_call){ .done = on_pulled, .take = take_pulled, .session = s, .confirms = true });
 }
 

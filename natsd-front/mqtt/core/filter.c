@@ -116,12 +116,12 @@ mqtt_filter_create(struct mqtt_filter *f, const struct mqtt_call *call)
 	struct mqtt_part *p;
 
 	if (MQTT_MAX_QOS(f->options) == 2)
-		mqtt_consumer_create(s->tenant, MQTT_RELEASES, mqtt_releases_config(s), call);
+		mqtt_consumer_create(s->tenant, MQTT_RELEASES, mqtt_config(s, NULL), call);
 	FOREACH_PART(p, f) {
 		if (is_shared(p))
 			mqtt_share_announce(p, call);
 		if (exists(&p->consumer))
-			mqtt_consumer_create(s->tenant, MQTT_MESSAGES, mqtt_part_config(p), call);
+			mqtt_consumer_create(s->tenant, MQTT_MESSAGES, mqtt_config(s, p), call);
 	}
 }
 
@@ -273,24 +273,24 @@ stream_of(const struct mqtt_session *s, struct str consumer)
 	return (str_eq(consumer, str_of(s->releases.name)) ? MQTT_RELEASES : MQTT_MESSAGES);
 }
 
-static void inspect(struct mqtt_session *, json_t *config, uint64_t attempt);
+static void inspect(struct mqtt_session *, struct str config, uint64_t attempt);
 
 static void
 on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	(void)r;
-	inspect(call->session, json_incref(call->context), call->tag + 1);
+	inspect(call->session, call->context->json.text, call->tag + 1);
 }
 
 /* The server that had the session takes deliveries until it learns of the move.  They have to be
  * recalled too, or newer ones would overtake them. */
 static bool
-waits_for_peer(const struct mqtt_call *call, const json_t *info)
+waits_for_peer(const struct mqtt_call *call, struct json_value info)
 {
 	const struct mqtt_session *s = call->session;
 
-	if (!json_is_true(json_object_get(info, "push_bound")) || !mqtt_has_peers(s->tenant) ||
-	    json_object_get(call->context, "deliver_group") != NULL || call->tag == HANDOVER_WAITS ||
+	if (!pick_bool(info, "push_bound") || !mqtt_has_peers(s->tenant) ||
+	    pick(call->context->json, "deliver_group").kind != JSON_NULL || call->tag == HANDOVER_WAITS ||
 	    s->device == NULL || s->forestalled || s->failed)
 		return (false);
 	mqtt_wait(s->tenant, &(struct mqtt_call){ .done = on_waited, .session = call->session,
@@ -317,39 +317,40 @@ needs_recall(const struct mqtt_session *s, struct str consumer, uint64_t pending
 static void
 on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	struct str name = mqtt_json_text(call->context, "durable_name");
+	struct str name = mqtt_json_text(call->tenant, call->context->json, "durable_name");
 	struct mqtt_session *s = call->session;
 	uint64_t done = UINT64_MAX;
 
 	if (waits_for_peer(call, r->json))
 		return;
 	if (r->code == MQTT_JS_NO_CONSUMER)
-		mqtt_consumer_create(s->tenant, stream_of(s, name), json_incref(call->context),
+		mqtt_consumer_create(s->tenant, stream_of(s, name), call->context->json.text,
 		    &(struct mqtt_call){ .done = on_repaired, .session = s });
 	else
 		on_repaired(call, r);
 	if (mqtt_json_number(r->json, "num_ack_pending") > 0)
-		done = mqtt_json_number(json_object_get(r->json, "ack_floor"), "stream_seq");
+		done = mqtt_json_number(pick(r->json, "ack_floor"), "stream_seq");
 	if (s->failed)
 		return;
 	mqtt_flights_forget(s, name, done);
-	if (done != UINT64_MAX && str_eq(mqtt_json_text(r->json, "name"), name) &&
+	if (done != UINT64_MAX && str_eq(mqtt_json_text(call->tenant, r->json, "name"), name) &&
 	    needs_recall(s, name, mqtt_json_number(r->json, "num_ack_pending")))
 		mqtt_recall(s, r->json);
 }
 
-/* Takes over config, which is NULL if making it failed. */
+/* The configuration is empty if making it failed. */
 static void
-inspect(struct mqtt_session *s, json_t *config, uint64_t attempt)
+inspect(struct mqtt_session *s, struct str config, uint64_t attempt)
 {
-	struct str name = mqtt_json_text(config, "durable_name");
+	struct str name = mqtt_json_text(s->tenant, pick_document(config), "durable_name");
+	struct mqtt_context *context = mqtt_context_new(config);
 
-	if (config == NULL)
+	if (context == NULL)
 		mqtt_session_fail(s, "restoring a consumer", "out of memory");
 	else
 		mqtt_consumer_info(s->tenant, stream_of(s, name), name.p, &(struct mqtt_call){
-		    .done = on_inspected, .session = s, .context = config, .tag = attempt });
-	json_decref(config);
+		    .done = on_inspected, .session = s, .context = context, .tag = attempt });
+	mqtt_context_release(context);
 }
 
 static void
@@ -358,7 +359,7 @@ repair(struct mqtt_session *s, const struct mqtt_part *p)
 	if (is_shared(p))
 		mqtt_share_announce(p, &(struct mqtt_call){ .done = on_repaired, .session = s });
 	if (exists(&p->consumer))
-		inspect(s, mqtt_part_config(p), 0);
+		inspect(s, mqtt_config(s, p), 0);
 }
 
 void
@@ -368,7 +369,7 @@ mqtt_filters_repair(struct mqtt_session *s)
 	struct mqtt_part *p;
 
 	if (exists(&s->releases))
-		inspect(s, mqtt_releases_config(s), 0);
+		inspect(s, mqtt_config(s, NULL), 0);
 	NAME_LIST_FOREACH(f, &s->filters)
 		FOREACH_PART(p, f)
 			repair(s, p);

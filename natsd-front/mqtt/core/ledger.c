@@ -26,8 +26,7 @@ mqtt_ledger_clear(struct mqtt_session *s, bool erase)
 	char subject[LEDGER_SUBJECT_MAX];
 
 	if (erase && s->ledger.exists)
-		mqtt_purge(s->tenant, MQTT_SESSIONS, json_string(subject_of(s, subject).p),
-		    &(struct mqtt_call){ .session = s });
+		mqtt_purge(s->tenant, MQTT_SESSIONS, subject_of(s, subject), &(struct mqtt_call){ .session = s });
 	s->ledger.token = 0;
 	s->ledger.exists = s->ledger.dirty = s->ledger.writing = false;
 }
@@ -123,12 +122,11 @@ on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	struct mqtt_session *s = call->session;
 	struct mqtt_stored m;
-	int rc = mqtt_stored_of(r, &m);
+	int rc = mqtt_stored_of(call->tenant, r->json, &m);
 
 	if (rc == 0) {
 		s->ledger.exists = true;
 		rc = restore(s, m.payload);
-		free(m.memory);
 	}
 	if (rc != 0 && r->code != MQTT_JS_NO_MESSAGE)
 		mqtt_session_fail(s, "loading packet identifiers",

@@ -26,19 +26,24 @@ succeeded(const struct mqtt_call *call, const struct mqtt_reply *r)
 	return (r->error == NULL);
 }
 
+static void
+lacks_memory(struct mqtt_session *s)
+{
+	mqtt_session_fail(s, "converting legacy streams", "out of memory");
+}
+
 /* Stores the reply's message under another subject. */
 static void
 copy(const struct mqtt_reply *r, struct mqtt_request to, const struct mqtt_call *call)
 {
 	struct mqtt_stored m;
 
-	if (mqtt_stored_of(r, &m) != 0) {
-		mqtt_session_fail(call->session, "converting legacy streams", "out of memory");
+	if (mqtt_stored_of(call->session->tenant, r->json, &m) != 0) {
+		lacks_memory(call->session);
 		return;
 	}
 	to.payload = m.payload;
 	mqtt_send(call->session->tenant, &to, call);
-	free(m.memory);
 }
 
 /* ---- sessions: the context lists their streams, and the tag is an index ---- */
@@ -46,7 +51,7 @@ copy(const struct mqtt_reply *r, struct mqtt_request to, const struct mqtt_call 
 static const char *
 stream_at(const struct mqtt_call *call, uint64_t index)
 {
-	return (json_string_value(json_array_get(call->context, (size_t)index)));
+	return (index < call->context->indexes->count ? call->context->indexes->at[index].name.p : NULL);
 }
 
 static void
@@ -54,7 +59,7 @@ on_session_copied(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	if (r->code != MQTT_JS_WRONG_SEQUENCE && !succeeded(call, r))
 		return;
-	mqtt_api(call->tenant, "STREAM.DELETE.", stream_at(call, call->tag), json_object(),
+	mqtt_api(call->tenant, "STREAM.DELETE.", stream_at(call, call->tag), MQTT_NO_BODY,
 	    THEN(call, NULL, 0));
 	move_session(call, call->tag + 1);
 }
@@ -65,16 +70,17 @@ on_session_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	char prefix[MQTT_SESSIONS_PREFIX_MAX], hash[NAME_HASH_CHARS + 1];
 	uint64_t seq;
-	json_t *record = mqtt_stored_json(r, &seq);
-	struct str id = mqtt_json_text(record, "id");
+	struct json_value record = mqtt_stored_json(call->tenant, r->json, &seq);
+	struct str id = mqtt_json_text(call->tenant, record, "id");
 
 	if (id.n > 0)
 		copy(r, (struct mqtt_request){ .prefix = mqtt_sessions_prefix(call->tenant, prefix),
 		    .subject = name_hash(id, hash), .headers = IF_ABSENT },
 		    THEN(call, on_session_copied, call->tag));
+	else if (call->tenant->broker->scratch.failed)
+		lacks_memory(call->session);
 	else if (r->code == MQTT_JS_NO_MESSAGE || r->code == MQTT_JS_NO_STREAM || succeeded(call, r))
 		move_session(call, call->tag + 1);
-	json_decref(record);
 }
 
 static void
@@ -92,16 +98,19 @@ move_session(const struct mqtt_call *call, uint64_t index)
 static void
 on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	const json_t *names = json_object_get(r->json, "streams");
-	size_t count = json_array_size(names);
+	struct json_value names = pick(r->json, "streams"), value;
+	struct mqtt_context *c = call->context;
+	size_t count = 0;
 
-	for (size_t i = 0; i < count; i++) {
-		struct str name = str_of(json_string_value(json_array_get(names, i)));
+	for (size_t at = 0; pick_next(names, &at, &value); count++) {
+		struct str name = pick_text(value, &c->memory);
 
 		if (str_starts(name, STR(MQTT_SESSIONS "_")) && subject_is_plain(name))
-			(void)json_array_append(call->context, json_array_get(names, i));
+			c->memory.failed |= pick_index_set(c->indexes, name, c->json, &c->memory) != 0;
 	}
-	if (count > 0 && call->tag + count < mqtt_json_number(r->json, "total"))
+	if (c->memory.failed)
+		lacks_memory(call->session);
+	else if (count > 0 && call->tag + count < mqtt_json_number(r->json, "total"))
 		list_streams(call, call->tag + count);
 	else if (succeeded(call, r))
 		move_session(call, 0);
@@ -110,38 +119,50 @@ on_streams_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 static void
 list_streams(const struct mqtt_call *call, uint64_t offset)
 {
-	mqtt_api(call->tenant, "STREAM.NAMES", "", json_pack("{s:I}", "offset", (json_int_t)offset),
+	mqtt_api(call->tenant, "STREAM.NAMES", "", mqtt_object_of(call->tenant, "offset", offset),
 	    THEN(call, on_streams_listed, offset));
 }
 
 void
 mqtt_legacy_move_sessions(struct mqtt_session *s)
 {
-	const struct mqtt_call first = { .tenant = s->tenant, .session = s, .context = json_array() };
+	const struct mqtt_call first = { .tenant = s->tenant, .session = s, .context = mqtt_context_new(MQTT_NO_BODY) };
 
-	list_streams(&first, 0);
-	json_decref(first.context);
+	if (first.context == NULL)
+		lacks_memory(s);
+	else
+		list_streams(&first, 0);
+	mqtt_context_release(first.context);
 }
 
 /* ---- retained messages: the context is the stream's configuration, the tag a sequence ---- */
 
 static void
-update_stream(const char *key, json_t *value, const struct mqtt_call *call)
+update_stream(struct str changes, const struct mqtt_call *call)
 {
-	mqtt_api(call->session->tenant, "STREAM.UPDATE.", MQTT_RETAINED,
-	    json_object_set_new(call->context, key, value) == 0 ? json_incref(call->context) : NULL,
-	    call);
+	struct mqtt_context *c = call->context;
+	struct buf body = MQTT_BUF;
+	struct json_out j;
+	int rc = pick_index(c->indexes, json_in_value(changes), &c->memory);
+
+	json_begin(&j, &body, 0);
+	pick_index_write(&j, c->indexes);
+	if (rc != 0 || json_end(&j) != 0)
+		lacks_memory(call->session);
+	else
+		mqtt_api(call->session->tenant, "STREAM.UPDATE.", MQTT_RETAINED, buf_str(&body), call);
+	buf_free(&body);
 }
 
 static void
 on_retained_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	uint64_t seq = 0;
-	json_t *record = mqtt_stored_json(r, &seq);
-	struct str subject = mqtt_json_text(record, "subject");
+	struct json_value record = mqtt_stored_json(call->tenant, r->json, &seq);
+	struct str subject = mqtt_json_text(call->tenant, record, "subject");
 
 	if (r->code == MQTT_JS_NO_MESSAGE)
-		update_stream("max_msgs_per_subject", json_integer(1), THEN(call, NULL, 0));
+		update_stream(STR("{\"max_msgs_per_subject\":1}"), THEN(call, NULL, 0));
 	else if (seq <= call->tag)
 		(void)succeeded(call, r);
 	else if (mqtt_topic_fault(subject, true) == NULL && subject_valid(subject))
@@ -149,7 +170,6 @@ on_retained_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 		    THEN(call, move_retained, seq));
 	else
 		move_retained(THEN(call, NULL, seq), r);
-	json_decref(record);
 }
 
 /* Deletes the message that was just dealt with, and loads the next. */
@@ -167,8 +187,14 @@ move_retained(const struct mqtt_call *call, const struct mqtt_reply *r)
 }
 
 void
-mqtt_legacy_move_retained(struct mqtt_session *s, json_t *config)
+mqtt_legacy_move_retained(struct mqtt_session *s, struct json_value config)
 {
-	update_stream("subjects", json_pack("[s]", MQTT_RETAINED_PREFIX ">"),
-	    &(struct mqtt_call){ .done = move_retained, .session = s, .context = config });
+	struct mqtt_context *c = mqtt_context_new(config.text);
+
+	if (c == NULL || pick_index(c->indexes, c->json, &c->memory) != 0)
+		lacks_memory(s);
+	else
+		update_stream(STR("{\"subjects\":[\"" MQTT_RETAINED_PREFIX ">\"]}"),
+		    &(struct mqtt_call){ .done = move_retained, .session = s, .context = c });
+	mqtt_context_release(c);
 }

@@ -13,7 +13,7 @@
 void mqtt_legacy_move_sessions(struct mqtt_session *);
 
 /* mqtt_legacy_move_retained - from the one subject "$MQTT.rmsgs" to a subject for each topic.
- * config: of the stream; it is changed. */
-void mqtt_legacy_move_retained(struct mqtt_session *, json_t *config);
+ * config: of the stream. */
+void mqtt_legacy_move_retained(struct mqtt_session *, struct json_value config);
 
 #endif

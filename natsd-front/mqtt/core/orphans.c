@@ -1,4 +1,4 @@
-/* The context of each call is an object: name of a suspected consumer -> name of its stream. */
+/* The context of each call has an index of struct suspect, by the names of the consumers. */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/orphans.h"
@@ -16,7 +16,11 @@
 
 static const char *const streams[] = { MQTT_MESSAGES, MQTT_RELEASES }; /* by the call's seq */
 
-static void delete_next(const struct mqtt_call *);
+struct suspect {
+	const char *stream; /* NULL: a session names the consumer */
+};
+
+static void delete_from(const struct mqtt_call *, uint64_t index);
 static void list_from(const struct mqtt_call *, uint64_t offset);
 
 static void
@@ -31,60 +35,65 @@ give_up(const struct mqtt_call *call)
 static void
 on_inspected(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	void *first = json_object_iter(call->context);
-	const char *name = json_object_iter_key(first);
-	struct str to = mqtt_json_text(json_object_get(r->json, "config"), "deliver_subject");
+	const struct name_entry *e = &call->context->indexes->at[call->tag];
+	const struct suspect *suspect = e->item;
+	struct str to = mqtt_json_text(call->tenant, pick(r->json, "config"), "deliver_subject");
 
 	if ((str_starts(to, STR("$MQTT.sub.")) || str_starts(to, STR("$MQTT.deliver."))) &&
-	    !json_is_true(json_object_get(r->json, "push_bound"))) {
+	    !pick_bool(r->json, "push_bound")) {
 		mqtt_log(call->tenant, NULL, LOG_LVL_INFO,
-		    "Deleting MQTT consumer %s of account \"%s\", which no session names", name,
+		    "Deleting MQTT consumer %s of account \"%s\", which no session names", e->name.p,
 		    call->tenant->name);
-		mqtt_consumer_delete(call->tenant, json_string_value(json_object_iter_value(first)),
-		    name, &(struct mqtt_call){ .background = true });
+		mqtt_consumer_delete(call->tenant, suspect->stream, e->name.p, &(struct mqtt_call){ .background = true });
 	}
-	(void)json_object_del(call->context, name);
-	delete_next(call);
+	delete_from(call, call->tag + 1);
 }
 
 static void
-delete_next(const struct mqtt_call *call)
+delete_from(const struct mqtt_call *call, uint64_t index)
 {
-	void *first = json_object_iter(call->context);
+	const struct name_list *all = call->context->indexes;
 
-	if (first != NULL && !call->tenant->broker->stopping)
-		mqtt_consumer_info(call->tenant, json_string_value(json_object_iter_value(first)),
-		    json_object_iter_key(first), THEN(call, on_inspected, 0));
+	for (; index < all->count && !call->tenant->broker->stopping; index++) {
+		const struct suspect *suspect = all->at[index].item;
+
+		if (suspect->stream != NULL) {
+			mqtt_consumer_info(call->tenant, suspect->stream, all->at[index].name.p,
+			    THEN(call, on_inspected, index));
+			return;
+		}
+	}
 }
 
-/* ---- striking out ---- */
+/* ---- striking out; the call's seq counts the suspects that are left ---- */
 
 static void
-strike_out(json_t *suspects, const json_t *config)
+strike_out(struct mqtt_call *call, struct json_value config)
 {
-	struct str name = mqtt_json_text(config, "durable_name");
+	struct suspect *suspect = name_list_find(call->context->indexes, mqtt_json_text(call->tenant, config, "durable_name"));
 
-	if (name.n > 0)
-		(void)json_object_del(suspects, name.p);
+	if (suspect != NULL && suspect->stream != NULL) {
+		suspect->stream = NULL;
+		call->seq--;
+	}
 }
 
 static void
 on_record(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	uint64_t seq = 0;
-	json_t *record = mqtt_stored_json(r, &seq), *consumers = json_object_get(record, "cons"), *config;
-	const char *key;
+	struct json_value record = mqtt_stored_json(call->tenant, r->json, &seq), consumers = pick(record, "cons"), key, config;
+	struct mqtt_call next = *call;
 
-	json_object_foreach(consumers, key, config)
-		strike_out(call->context, config);
-	strike_out(call->context, json_object_get(record, "pubrel"));
-	json_decref(record);
-	if (json_object_size(call->context) == 0 || call->tenant->broker->stopping)
+	for (size_t at = 0; pick_next_member(consumers, &at, &key, &config);)
+		strike_out(&next, config);
+	strike_out(&next, pick(record, "pubrel"));
+	if (next.seq == 0 || call->tenant->broker->stopping)
 		return;
-	if (seq >= call->tag)
-		mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", seq + 1, THEN(call, on_record, seq + 1));
+	if (seq >= call->tag && !call->tenant->broker->scratch.failed)
+		mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", seq + 1, THEN(&next, on_record, seq + 1));
 	else if (r->code == MQTT_JS_NO_MESSAGE && !call->tenant->has_legacy_sessions)
-		delete_next(call);
+		delete_from(call, 0);
 	else
 		give_up(call);
 }
@@ -101,15 +110,18 @@ on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
 static void
 on_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	const json_t *names = json_object_get(r->json, "consumers");
-	size_t count = json_array_size(names);
+	struct json_value names = pick(r->json, "consumers"), value;
+	struct mqtt_context *c = call->context;
 	struct mqtt_call next = *call;
+	size_t count = 0;
 
-	for (size_t i = 0; i < count; i++) {
-		struct str name = str_of(json_string_value(json_array_get(names, i)));
+	for (size_t at = 0; pick_next(names, &at, &value); count++) {
+		struct suspect *suspect = arena_get(&c->memory, sizeof(*suspect));
+		struct str name = pick_text(value, &c->memory);
 
-		if (name.n > 0 && name.n < MQTT_NAME_MAX && subject_is_plain(name))
-			(void)json_object_set_new(call->context, name.p, json_string(streams[call->seq]));
+		if (suspect != NULL && name.n > 0 && name.n < MQTT_NAME_MAX && subject_is_plain(name) &&
+		    name_list_find(c->indexes, name) == NULL && name_list_add(c->indexes, name, suspect) == 0)
+			suspect->stream = streams[call->seq];
 	}
 	if (r->error != NULL)
 		give_up(call);
@@ -117,15 +129,15 @@ on_listed(const struct mqtt_call *call, const struct mqtt_reply *r)
 		list_from(call, call->tag + count);
 	else if (++next.seq < sizeof(streams) / sizeof(streams[0]))
 		list_from(&next, 0);
-	else if (json_object_size(call->context) > 0)
-		mqtt_wait(call->tenant, THEN(call, on_waited, 0));
+	else if ((next.seq = c->indexes->count) > 0)
+		mqtt_wait(call->tenant, THEN(&next, on_waited, 0));
 }
 
 static void
 list_from(const struct mqtt_call *call, uint64_t offset)
 {
 	mqtt_api(call->tenant, "CONSUMER.NAMES.", streams[call->seq],
-	    json_pack("{s:I}", "offset", (json_int_t)offset), THEN(call, on_listed, offset));
+	    mqtt_object_of(call->tenant, "offset", offset), THEN(call, on_listed, offset));
 }
 
 void
@@ -137,7 +149,7 @@ mqtt_orphans_sweep(struct mqtt_tenant *t)
 	if (mono_before(now, t->orphans_at) || !mqtt_streams_are_local(t))
 		return;
 	t->orphans_at = mono_add_ns(now, SWEEP_NS);
-	first.context = json_object();
-	list_from(&first, 0);
-	json_decref(first.context);
+	if ((first.context = mqtt_context_new(MQTT_NO_BODY)) != NULL)
+		list_from(&first, 0);
+	mqtt_context_release(first.context);
 }

@@ -24,7 +24,7 @@
 
 struct mqtt_ack {
 	uint64_t staged_seq; /* to delete once the message is stored; 0: none */
-	json_t *loaded;	     /* the reply with the staged message, until earlier ones are released */
+	struct mqtt_context *loaded; /* the reply with the staged message, until earlier ones are released */
 	uint16_t id;
 	uint8_t type; /* 0: none is sent, for a retained message of QoS 0 */
 	uint8_t code;
@@ -213,7 +213,7 @@ static void
 on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	if (r->error == NULL &&
-	    str_eq(mqtt_json_text(r->json, "domain"), mqtt_sessions_domain(call->tenant)))
+	    str_eq(mqtt_json_text(call->tenant, r->json, "domain"), mqtt_sessions_domain(call->tenant)))
 		mqtt_retained_delete(call->tenant, mqtt_json_number(r->json, "seq"));
 	settle(call, r->error);
 }
@@ -427,7 +427,7 @@ restore(struct passage *r, const struct mqtt_stored *staged)
 
 /* Returns NULL, or the reason why the device has to go. */
 static const char *
-release(struct passage *r, json_t *reply)
+release(struct passage *r, const struct mqtt_context *reply)
 {
 	struct mqtt_ack *a = ack_at(r->device, r->ack);
 	const char *error = NULL;
@@ -435,7 +435,7 @@ release(struct passage *r, json_t *reply)
 
 	if (a->code == MQTT_UNKNOWN_ID)
 		return (NULL);
-	if (mqtt_stored_of(&(struct mqtt_reply){ .json = reply }, &staged) != 0)
+	if (mqtt_stored_of(r->tenant, reply->json, &staged) != 0)
 		return ("invalid JetStream response");
 	a->staged_seq = staged.seq;
 	if (MQTT_QOS(mqtt_headers_flags(staged.headers)) != 2 ||
@@ -445,7 +445,6 @@ release(struct passage *r, json_t *reply)
 	} else if (restore(r, &staged) != 0 || (is_permitted(r, r->device) && route(r) != 0)) {
 		error = "out of memory";
 	}
-	free(staged.memory);
 	return (error);
 }
 
@@ -456,7 +455,7 @@ release_loaded(struct mqtt_device *d, struct mqtt_call call)
 	for (uint32_t i = d->first_ack;
 	    i != d->end_ack && d->acks != NULL && !mqtt_is_closing(d); i++) {
 		struct passage r = { .tenant = call.tenant, .device = d, .ack = i };
-		json_t *reply = ack_at(d, i)->loaded;
+		struct mqtt_context *reply = ack_at(d, i)->loaded;
 
 		if (ack_at(d, i)->loading)
 			return;
@@ -465,7 +464,7 @@ release_loaded(struct mqtt_device *d, struct mqtt_call call)
 		ack_at(d, i)->loaded = NULL;
 		call.tag = i;
 		settle(&call, release(&r, reply));
-		json_decref(reply);
+		mqtt_context_release(reply);
 	}
 }
 
@@ -483,9 +482,12 @@ on_loaded(const struct mqtt_call *call, const struct mqtt_reply *r)
 	}
 	a = ack_at(d, call->tag);
 	a->code = r->error != NULL ? MQTT_UNKNOWN_ID : MQTT_OK;
-	a->loading = false;
-	a->loaded = json_incref(r->json);
-	release_loaded(d, *call);
+	a->loaded = mqtt_context_new(r->json.text);
+	a->loading = a->loaded == NULL;
+	if (a->loading)
+		settle(call, "out of memory");
+	else
+		release_loaded(d, *call);
 }
 
 void
@@ -590,7 +592,7 @@ mqtt_publisher_end(struct mqtt_device *d)
 	for (size_t i = 0; d->aliases != NULL && i < MQTT_ALIASES; i++)
 		free(d->aliases[i]);
 	for (uint32_t i = d->first_ack; i != d->end_ack; i++)
-		json_decref(ack_at(d, i)->loaded);
+		mqtt_context_release(ack_at(d, i)->loaded);
 	id_table_free(&d->staged);
 	free(d->aliases);
 	free(d->acks);

@@ -11,6 +11,6 @@
 
 /* mqtt_recall - by the reply to CONSUMER.INFO.  The session waits until JetStream has the
  * NAKs, since a consumer starts as soon as it has a subscriber. */
-void mqtt_recall(struct mqtt_session *, json_t *info);
+void mqtt_recall(struct mqtt_session *, struct json_value info);
 
 #endif

@@ -34,7 +34,7 @@ void mqtt_record_clear(struct mqtt_session *, bool erase);
 void mqtt_record_unload(struct mqtt_session *);
 
 /* mqtt_record_is_foreign - another server saved it.  mqtt_record_owner - 0: it has none. */
-bool mqtt_record_is_foreign(const struct mqtt_tenant *, const json_t *record);
-uint64_t mqtt_record_owner(const json_t *record);
+bool mqtt_record_is_foreign(const struct mqtt_tenant *, struct json_value record);
+uint64_t mqtt_record_owner(const struct mqtt_tenant *, struct json_value record);
 
 #endif

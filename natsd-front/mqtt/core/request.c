@@ -71,7 +71,7 @@ call_free(struct mqtt_call *call)
 {
 	drop_kept(call);
 	call->tenant->broker->brief_waits -= call->brief;
-	json_decref(call->context);
+	mqtt_context_release(call->context);
 	free(call);
 }
 
@@ -96,56 +96,41 @@ mqtt_call_device(const struct mqtt_call *call)
 
 /* ---- replies ---- */
 
-struct str
-mqtt_json_text(const json_t *object, const char *key)
-{
-	return (str_of(json_string_value(json_object_get(object, key))));
-}
-
-uint64_t
-mqtt_json_number(const json_t *object, const char *key)
-{
-	json_int_t n = json_integer_value(json_object_get(object, key));
-
-	return (n < 0 ? 0 : (uint64_t)n);
-}
-
+/* Its length is SIZE_MAX if it is no base64, or without memory. */
 static struct str
-decode(struct str text, char *to)
+decode(struct json_value value, struct arena *memory)
 {
+	struct str text = pick_view(value, memory);
+	char *to = arena_get(memory, text.n);
+
+	if (memory->failed)
+		return ((struct str){ .n = SIZE_MAX });
 	return ((struct str){ to, text.n == 0 ? 0 : base64_decode_std(text, (uint8_t *)to, text.n) });
 }
 
 int
-mqtt_stored_of(const struct mqtt_reply *r, struct mqtt_stored *m)
+mqtt_stored_of(const struct mqtt_tenant *t, struct json_value reply, struct mqtt_stored *m)
 {
-	const json_t *message = json_object_get(r->json, "message");
-	struct str headers = mqtt_json_text(message, "hdrs"), data = mqtt_json_text(message, "data");
+	struct json_value message = pick(reply, "message");
 
 	m->seq = mqtt_json_number(message, "seq");
-	m->subject = mqtt_json_text(message, "subject");
-	if (m->seq == 0 || (m->memory = malloc(headers.n + data.n + 1)) == NULL)
-		return (-1);
-	m->headers = decode(headers, m->memory);
-	m->payload = decode(data, m->memory + headers.n);
-	if (m->headers.n != SIZE_MAX && m->payload.n != SIZE_MAX)
-		return (0);
-	free(m->memory);
-	return (-1);
+	m->subject = mqtt_json_text(t, message, "subject");
+	m->headers = decode(pick(message, "hdrs"), &t->broker->scratch);
+	m->payload = decode(pick(message, "data"), &t->broker->scratch);
+	return (m->seq != 0 && m->headers.n != SIZE_MAX && m->payload.n != SIZE_MAX ? 0 : -1);
 }
 
-json_t *
-mqtt_stored_json(const struct mqtt_reply *r, uint64_t *seq)
+struct json_value
+mqtt_stored_json(const struct mqtt_tenant *t, struct json_value reply, uint64_t *seq)
 {
+	struct json_value none = { .kind = JSON_NULL }, json;
 	struct mqtt_stored m;
-	json_t *json;
 
-	if (mqtt_stored_of(r, &m) != 0)
-		return (NULL);
+	if (mqtt_stored_of(t, reply, &m) != 0)
+		return (none);
 	*seq = m.seq;
-	json = json_loadb(m.payload.p, m.payload.n, 0, NULL);
-	free(m.memory);
-	return (json);
+	json = pick_document(m.payload);
+	return (json.kind == JSON_OBJECT ? json : none);
 }
 
 /* The longer form has a domain and an account before the stream. */
@@ -208,18 +193,20 @@ static struct mqtt_reply
 parse_reply(const struct mqtt_call *call, struct str text, struct err *why)
 {
 	struct mqtt_reply r = { .error = NULL };
-	const json_t *error;
+	struct json_value error, name, value;
 
 	if ((call->unparsed && str_starts(text, STR("{\"stream\":"))) ||
 	    (call->confirms && text.n == 0))
 		return (r);
-	r.json = json_loadb(text.p, text.n, 0, NULL);
-	error = json_object_get(r.json, "error");
-	r.code = json_integer_value(json_object_get(error, "err_code"));
-	r.error = mqtt_json_text(error, "description").p;
-	if (r.error == NULL && (error != NULL || json_object_size(r.json) == 0))
+	r.json = pick_document(text);
+	error = pick(r.json, "error");
+	if (error.text.n == 0 && pick_next_member(r.json, &(size_t){ 0 }, &name, &value))
+		return (r);
+	r.code = (int64_t)mqtt_json_number(error, "err_code");
+	r.error = mqtt_json_text(call->tenant, error, "description").p;
+	if (r.error[0] == '\0')
 		r.error = "invalid JetStream response";
-	if (r.error != NULL && r.code != 0) {
+	if (r.code != 0) {
 		(void)err_set(why, "(%lld) %s", (long long)r.code, r.error);
 		r.error = why->text;
 	}
@@ -254,15 +241,14 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(con
 	if (call == NULL || is_foreign_ack(call->tenant, text))
 		return;
 	r = parse_reply(call, text, &why);
-	if (r.code == MQTT_JS_NO_LEADER && call->kept != NULL) {
-		json_decref(r.json);
+	if (r.code == MQTT_JS_NO_LEADER && call->kept != NULL)
 		return;
-	}
 	id_table_remove(&b->calls, id);
 	TAILQ_REMOVE(&b->calls_by_age, call, link);
 	if (call->done != NULL)
 		call->done(call, &r);
-	json_decref(r.json);
+	if (call->session != NULL && b->scratch.failed)
+		mqtt_session_fail(call->session, "reply", "out of memory");
 	if (call->session != NULL)
 		call->session->calls--;
 	finished(call);
@@ -286,6 +272,7 @@ mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_c
 		for (struct rd in = rd_of(b->inbox.data, b->inbox.len); rd_left(&in) > 0;) {
 			uint64_t id = rd_u64(&in);
 
+			arena_free(&b->scratch);
 			finish(b, id, rd_str32(&in), finished);
 		}
 		consume(&b->inbox, b->inbox.len);
@@ -311,7 +298,8 @@ begin_call(struct mqtt_tenant *t, const struct mqtt_call *wanted)
 		return (0);
 	}
 	*call = *wanted;
-	call->context = json_incref(wanted->context);
+	if (call->context != NULL)
+		call->context->references++;
 	call->tenant = t;
 	call->id = b->last_call;
 	call->deadline = deadline(b);
@@ -391,53 +379,58 @@ mqtt_post(struct mqtt_broker *b, struct account *account, const struct mqtt_requ
 }
 
 void
-mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, json_t *body,
+mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, struct str body,
     const struct mqtt_call *wanted)
 {
 	struct mqtt_call call = wanted != NULL ? *wanted : (struct mqtt_call){ .done = NULL };
 	struct str domain = mqtt_api_domain(t);
-	char prefix[512], *text = json_dumps(body, JSON_COMPACT);
+	char prefix[512];
 
 	call.repeatable = strcmp(operation, PURGE) != 0 && call.take == NULL;
 	(void)snprintf(prefix, sizeof(prefix), "$JS." STR_FMT "%sAPI.%s", STR_ARG(domain),
 	    domain.n > 0 ? "." : "", operation);
 	/* An empty body must not stand in: a purge without its filter removes everything. */
-	if (text != NULL)
+	if (body.n > 0 && !t->broker->scratch.failed)
 		mqtt_send(t, &(struct mqtt_request){ .prefix = str_of(prefix), .subject = str_of(name),
-		    .payload = str_of(text) }, &call);
+		    .payload = body }, &call);
 	else
 		(void)begin_call(t, &call);
-	free(text);
-	json_decref(body);
 }
 
 void
 mqtt_get_last(struct mqtt_tenant *t, const char *stream, struct str prefix, struct str subject,
     const struct mqtt_call *call)
 {
-	mqtt_api(t, "STREAM.MSG.GET.", stream,
-	    json_pack("{s:s%+%}", "last_by_subj", prefix.p, prefix.n, subject.p, subject.n), call);
+	json_kstr(mqtt_object_begin(t), "last_by_subj", mqtt_join(t, prefix, subject));
+	mqtt_api(t, "STREAM.MSG.GET.", stream, mqtt_object_end(t), call);
 }
 
 void
 mqtt_get_next(struct mqtt_tenant *t, const char *stream, const char *filter, uint64_t from_seq,
     const struct mqtt_call *call)
 {
-	mqtt_api(t, "STREAM.MSG.GET.", stream,
-	    json_pack("{s:I, s:s}", "seq", (json_int_t)from_seq, "next_by_subj", filter), call);
+	struct json_out *j = mqtt_object_begin(t);
+
+	json_ku64(j, "seq", from_seq);
+	json_kstr(j, "next_by_subj", str_of(filter));
+	mqtt_api(t, "STREAM.MSG.GET.", stream, mqtt_object_end(t), call);
 }
 
 void
-mqtt_purge(struct mqtt_tenant *t, const char *stream, json_t *filter, const struct mqtt_call *call)
+mqtt_purge(struct mqtt_tenant *t, const char *stream, struct str filter, const struct mqtt_call *call)
 {
-	mqtt_api(t, PURGE, stream, json_pack("{s:o}", "filter", filter), call);
+	json_kstr(mqtt_object_begin(t), "filter", filter);
+	mqtt_api(t, PURGE, stream, mqtt_object_end(t), call);
 }
 
 void
 mqtt_delete(struct mqtt_tenant *t, const char *stream, uint64_t seq, const struct mqtt_call *call)
 {
-	mqtt_api(t, "STREAM.MSG.DELETE.", stream,
-	    json_pack("{s:I,s:b}", "seq", (json_int_t)seq, "no_erase", 1), call);
+	struct json_out *j = mqtt_object_begin(t);
+
+	json_ku64(j, "seq", seq);
+	json_kbool(j, "no_erase", true);
+	mqtt_api(t, "STREAM.MSG.DELETE.", stream, mqtt_object_end(t), call);
 }
 
 /* ---- sending ---- */
@@ -574,6 +567,7 @@ mqtt_requests_flush(struct mqtt_broker *b)
 		retry(b);
 	if (b->outbox.len > 0)
 		send_outbox(b);
+	arena_free(&b->scratch);
 }
 
 struct mono

@@ -10,9 +10,7 @@
 #ifndef FRONT_MQTT_CORE_REQUEST_H
 #define FRONT_MQTT_CORE_REQUEST_H
 
-#include <jansson.h>
-
-#include "natsd-front/mqtt/core/state.h"
+#include "natsd-front/mqtt/core/document.h"
 
 #define MQTT_REPLIES "$MQTT.JSA."
 
@@ -32,7 +30,7 @@ enum mqtt_js_error {
 struct mqtt_reply {
 	const char *error; /* NULL: success */
 	int64_t code;	   /* JetStream's number of the error; 0: it has none */
-	json_t *json;	   /* borrowed; may be NULL */
+	struct json_value json;
 };
 
 /* What happens with the reply.  The caller fills in the first part; the struct is copied. */
@@ -43,7 +41,7 @@ struct mqtt_call {
 	struct mqtt_session *session; /* its next step waits for this call; may be NULL */
 	uint64_t device;	      /* its number, or 0; closed if the call cannot be made */
 	uint64_t tag, seq;	      /* for `done` */
-	json_t *context;	      /* likewise; the call holds a reference.  May be NULL */
+	struct mqtt_context *context; /* likewise; the call holds a reference.  May be NULL */
 	bool unparsed;	 /* `done` does not look into a successful reply */
 	bool confirms;	 /* an empty reply means success */
 	bool saves;	 /* it saves `session`, which other servers learn from the reply */
@@ -80,29 +78,27 @@ void mqtt_wait(struct mqtt_tenant *, const struct mqtt_call *);
 /* mqtt_call_device - of call->device.  NULL: it is gone or closing. */
 struct mqtt_device *mqtt_call_device(const struct mqtt_call *);
 
-/* mqtt_api - to "$JS.API.<operation><name>".  Takes over body, which is NULL if making it failed. */
-void mqtt_api(struct mqtt_tenant *, const char *operation, const char *name, json_t *body,
+/* mqtt_api - to "$JS.API.<operation><name>". */
+void mqtt_api(struct mqtt_tenant *, const char *operation, const char *name, struct str body,
     const struct mqtt_call *);
 
 void mqtt_get_last(struct mqtt_tenant *, const char *stream, struct str prefix, struct str subject,
     const struct mqtt_call *);
 void mqtt_get_next(struct mqtt_tenant *, const char *stream, const char *filter, uint64_t from_seq,
     const struct mqtt_call *);
-void mqtt_purge(struct mqtt_tenant *, const char *stream, json_t *filter /* taken over */,
-    const struct mqtt_call *);
+void mqtt_purge(struct mqtt_tenant *, const char *stream, struct str filter, const struct mqtt_call *);
 void mqtt_delete(struct mqtt_tenant *, const char *stream, uint64_t seq, const struct mqtt_call *);
 
 struct mqtt_stored { /* the message in a reply to STREAM.MSG.GET */
 	uint64_t seq;
 	struct str subject, headers, payload;
-	char *memory;
 };
 
-/* mqtt_stored_of - 0, and the caller frees ->memory; -1: the reply holds no message. */
-int mqtt_stored_of(const struct mqtt_reply *, struct mqtt_stored *);
+/* mqtt_stored_of - in the scratch arena.  0; -1: the reply holds no message, or no memory. */
+int mqtt_stored_of(const struct mqtt_tenant *, struct json_value reply, struct mqtt_stored *);
 
-/* mqtt_stored_json - its payload, parsed; NULL: there is none.  *seq is set if there is a message. */
-json_t *mqtt_stored_json(const struct mqtt_reply *, uint64_t *seq);
+/* mqtt_stored_json - its payload, if that is an object; else JSON_NULL.  *seq is set if there is a message. */
+struct json_value mqtt_stored_json(const struct mqtt_tenant *, struct json_value reply, uint64_t *seq);
 
 struct mqtt_delivery { /* what the reply subject of a consumer's message says */
 	struct str consumer;
@@ -111,10 +107,6 @@ struct mqtt_delivery { /* what the reply subject of a consumer's message says */
 
 /* mqtt_delivery_of - false: it is no acknowledgement subject. */
 bool mqtt_delivery_of(struct str reply, struct mqtt_delivery *);
-
-/* Members of a JSON object; empty or 0 when missing, negative or of another type. */
-struct str mqtt_json_text(const json_t *, const char *key);
-uint64_t mqtt_json_number(const json_t *, const char *key);
 
 /* mqtt_reply_arrived - for the tenant's inbox `replies`. */
 void mqtt_reply_arrived(void *tenant, const struct msg *);

@@ -65,18 +65,17 @@ deliver_or_delete(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_re
 static void
 deliver_json(struct mqtt_part *p, const struct mqtt_stored *stored, mqtt_retained_fn *take)
 {
-	json_t *record = json_loadb(stored->payload.p, stored->payload.n, 0, NULL);
-	struct str text = mqtt_json_text(record, "msg");
+	const struct mqtt_tenant *t = p->filter->session->tenant;
+	struct json_value record = pick_document(stored->payload);
+	struct str text = pick_view(pick(record, "msg"), &t->broker->scratch), user = mqtt_json_text(t, record, "source");
 	uint64_t flags = mqtt_json_number(record, "flags");
-	char *payload = text.n == 0 ? NULL : malloc(text.n);
+	char *payload = text.n == 0 || t->broker->scratch.failed ? NULL : malloc(text.n);
 	size_t n = payload == NULL ? SIZE_MAX : base64_decode_std(text, (uint8_t *)payload, text.n);
 
 	if (n != SIZE_MAX && flags <= UINT8_MAX)
 		deliver_or_delete(p, stored, take, (struct mqtt_message){ .flags = (unsigned)flags,
-		    .headers = STR(""), .payload = { payload, n },
-		    .user = mqtt_json_text(record, "source") });
+		    .headers = STR(""), .payload = { payload, n }, .user = user.n > 0 ? user : STR_NONE });
 	free(payload);
-	json_decref(record);
 }
 
 void

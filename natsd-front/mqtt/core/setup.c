@@ -31,11 +31,11 @@ on_created(const struct mqtt_call *call, const struct mqtt_reply *r)
 }
 
 /* By default the size of the cluster: its route URLs, or its servers if it has only one URL. */
-static json_int_t
+static int64_t
 replicas_for(const struct mqtt_tenant *t)
 {
 	const struct options *o = mqtt_options(t);
-	json_int_t urls = 0, servers = t->broker->env->servers(t->broker);
+	int64_t urls = 0, servers = t->broker->env->servers(t->broker);
 
 	if (o->mqtt_stream_replicas > 0)
 		return (o->mqtt_stream_replicas);
@@ -53,23 +53,27 @@ create(const struct mqtt_call *call)
 {
 	const struct stream *s = &streams[call->tag];
 	char prefix[MQTT_SESSIONS_PREFIX_MAX];
-	json_t *config;
+	struct json_out *j = mqtt_object_begin(call->tenant);
 
 	call->tenant->has_legacy_sessions |= s->prefix == NULL;
-	config = json_pack("{s:s, s:[s+], s:s, s:s, s:i, s:s, s:b, s:I}", "name", s->name,
-	    "subjects", s->prefix != NULL ? s->prefix : mqtt_sessions_prefix(call->tenant, prefix).p, ">",
-	    "storage", "file",
-	    "retention", s->interest ? "interest" : "limits",
-	    "max_msgs_per_subject", s->interest ? 0 : 1,
-	    "discard", s->keeps_first ? "new" : "old",
-	    "discard_new_per_subject", s->keeps_first,
-	    "num_replicas", replicas_for(call->tenant));
-	mqtt_api(call->tenant, "STREAM.CREATE.", s->name, config,
+	json_kstr(j, "name", str_of(s->name));
+	json_key(j, "subjects");
+	json_array_begin(j);
+	json_str(j, mqtt_join(call->tenant, s->prefix != NULL ? str_of(s->prefix) : mqtt_sessions_prefix(call->tenant, prefix),
+	    STR(">")));
+	json_array_end(j);
+	json_kstr(j, "storage", STR("file"));
+	json_kstr(j, "retention", str_of(s->interest ? "interest" : "limits"));
+	json_ku64(j, "max_msgs_per_subject", s->interest ? 0 : 1);
+	json_kstr(j, "discard", str_of(s->keeps_first ? "new" : "old"));
+	json_kbool(j, "discard_new_per_subject", s->keeps_first);
+	json_ki64(j, "num_replicas", replicas_for(call->tenant));
+	mqtt_api(call->tenant, "STREAM.CREATE.", s->name, mqtt_object_end(call->tenant),
 	    &(struct mqtt_call){ .done = on_created, .session = call->session, .tag = call->tag });
 }
 
 static void
-review(const struct mqtt_call *call, json_t *config)
+review(const struct mqtt_call *call, struct json_value config)
 {
 	const struct stream *s = &streams[call->tag];
 	long long wanted = mqtt_options(call->tenant)->mqtt_stream_replicas;
@@ -92,13 +96,13 @@ on_info(const struct mqtt_call *call, const struct mqtt_reply *r)
 	else if (r->error != NULL)
 		mqtt_session_fail(call->session, streams[call->tag].name, r->error);
 	else
-		review(call, json_object_get(r->json, "config"));
+		review(call, pick(r->json, "config"));
 }
 
 void
 mqtt_streams_ensure(struct mqtt_session *s)
 {
 	for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++)
-		mqtt_api(s->tenant, "STREAM.INFO.", streams[i].name, json_object(),
+		mqtt_api(s->tenant, "STREAM.INFO.", streams[i].name, MQTT_NO_BODY,
 		    &(struct mqtt_call){ .done = on_info, .session = s, .tag = i });
 }

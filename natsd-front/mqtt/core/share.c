@@ -71,7 +71,7 @@ mqtt_share_announce(const struct mqtt_part *p, const struct mqtt_call *call)
 static const char *
 consumer_of(const struct mqtt_call *call)
 {
-	return (mqtt_json_text(call->context, "durable_name").p);
+	return (mqtt_json_text(call->tenant, call->context->json, "durable_name").p);
 }
 
 static void
@@ -90,7 +90,7 @@ static void
 on_second_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	if (r->error == NULL)
-		mqtt_consumer_create(call->tenant, MQTT_MESSAGES, json_incref(call->context), NULL);
+		mqtt_consumer_create(call->tenant, MQTT_MESSAGES, call->context->json.text, NULL);
 }
 
 static void
@@ -120,13 +120,12 @@ static void
 withdraw(const struct mqtt_part *p)
 {
 	struct mqtt_session *s = p->filter->session;
-	json_t *config = mqtt_part_config(p);
+	struct mqtt_context *config = mqtt_context_new(mqtt_config(s, p));
 	char subject[MEMBER_MAX];
 
-	mqtt_purge(s->tenant, MQTT_SESSIONS,
-	    json_string(member_subject(s->tenant, p->consumer.name, s->hash, subject)),
+	mqtt_purge(s->tenant, MQTT_SESSIONS, str_of(member_subject(s->tenant, p->consumer.name, s->hash, subject)),
 	    &(struct mqtt_call){ .done = on_withdrawn, .session = s, .context = config });
-	json_decref(config);
+	mqtt_context_release(config);
 }
 
 bool

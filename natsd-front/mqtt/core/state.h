@@ -10,11 +10,13 @@
 
 #include <sys/queue.h>
 
+#include "common/base/arena.h"
 #include "common/base/buf.h"
 #include "common/base/id_table.h"
 #include "common/base/name_list.h"
 #include "common/base/wheel.h"
 #include "common/crypto/name_hash.h"
+#include "common/json/json_out.h"
 #include "common/options/options.h"
 #include "natsd-front/base/msg.h"
 #include "natsd-front/mqtt/codec/packet.h"
@@ -28,7 +30,7 @@
 #define MQTT_BAN_NS NS_PER_S  /* a CONNECT this soon after a takeover is held as long, then refused */
 
 struct account;
-struct json_t;
+struct mqtt_context;
 
 struct mqtt_broker { /* one server */
 	const struct mqtt_env *env;
@@ -49,6 +51,9 @@ struct mqtt_broker { /* one server */
 
 	/* request.c */
 	struct buf outbox, inbox;
+	struct arena scratch; /* document.h, like the next two */
+	struct buf object;
+	struct json_out writer;
 	struct id_table calls;
 	TAILQ_HEAD(, mqtt_call) calls_by_age;
 	uint64_t last_call;
@@ -263,7 +268,7 @@ struct mqtt_session {
 	bool no_local;		/* some filter asked for it */
 
 	/* amend.c */
-	void (*amended)(struct mqtt_session *, struct json_t *record);
+	void (*amended)(struct mqtt_session *, const struct mqtt_context *record);
 	uint32_t amendments;
 	bool amendable;
 

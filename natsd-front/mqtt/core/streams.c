@@ -56,29 +56,37 @@ mqtt_consumer_init(const struct mqtt_tenant *t, struct mqtt_consumer *c)
 	c->max_ack_pending = (uint16_t)mqtt_max_ack_pending(t);
 }
 
-json_t *
-mqtt_consumer_config(const struct mqtt_tenant *t, const struct mqtt_consumer *c, const char *prefix,
-    struct str subject, bool shared)
+void
+mqtt_config_write(struct json_out *j, const struct mqtt_session *s, const struct mqtt_part *p)
 {
-	const struct options *o = mqtt_options(t);
+	const struct mqtt_consumer *c = p != NULL ? &p->consumer : &s->releases;
+	const struct options *o = mqtt_options(s->tenant);
 
-	return (json_pack("{s:s, s:s, s:s, s:I, s:s+%, s:s, s:I, s:s, s:s*, s:I, s:b}",
-	    "durable_name", c->name,
-	    "deliver_policy", "new",
-	    "ack_policy", "explicit",
-	    "ack_wait", (json_int_t)c->ack_wait_ns,
-	    "filter_subject", prefix, subject.p, subject.n,
-	    "replay_policy", "instant",
-	    "max_ack_pending", (json_int_t)c->max_ack_pending,
-	    "deliver_subject", c->deliver_subject,
-	    "deliver_group", shared ? c->name : NULL,
-	    "inactive_threshold", (json_int_t)o->mqtt_consumer_inactive_threshold,
-	    "mem_storage", o->mqtt_consumer_memory_storage));
+	json_kstr(j, "durable_name", str_of(c->name));
+	json_kstr(j, "deliver_policy", STR("new"));
+	json_kstr(j, "ack_policy", STR("explicit"));
+	json_ki64(j, "ack_wait", c->ack_wait_ns);
+	json_kstr(j, "filter_subject", p != NULL ? mqtt_join(s->tenant, STR(MQTT_MESSAGES_PREFIX), p->subject) :
+	    mqtt_join(s->tenant, STR(MQTT_RELEASES_PREFIX), str_of(s->hash)));
+	json_kstr(j, "replay_policy", STR("instant"));
+	json_ku64(j, "max_ack_pending", c->max_ack_pending);
+	json_kstr(j, "deliver_subject", str_of(c->deliver_subject));
+	if (p != NULL && p->filter->shared)
+		json_kstr(j, "deliver_group", str_of(c->name));
+	json_ki64(j, "inactive_threshold", o->mqtt_consumer_inactive_threshold);
+	json_kbool(j, "mem_storage", o->mqtt_consumer_memory_storage);
+}
+
+struct str
+mqtt_config(const struct mqtt_session *s, const struct mqtt_part *p)
+{
+	mqtt_config_write(mqtt_object_begin(s->tenant), s, p);
+	return (mqtt_object_end(s->tenant));
 }
 
 static void
 consumer_api(struct mqtt_tenant *t, const char *verb, const char *stream, const char *name,
-    json_t *body, const struct mqtt_call *call)
+    struct str body, const struct mqtt_call *call)
 {
 	char operation[64];
 
@@ -87,41 +95,31 @@ consumer_api(struct mqtt_tenant *t, const char *verb, const char *stream, const 
 }
 
 void
-mqtt_consumer_create(struct mqtt_tenant *t, const char *stream, json_t *config,
+mqtt_consumer_create(struct mqtt_tenant *t, const char *stream, struct str config,
     const struct mqtt_call *call)
 {
-	consumer_api(t, "DURABLE.CREATE", stream, mqtt_json_text(config, "durable_name").p,
-	    json_pack("{s:s, s:O, s:s}", "stream_name", stream, "config", config, "action", "create"),
-	    call);
-	json_decref(config);
+	struct str name = mqtt_json_text(t, pick_document(config), "durable_name");
+	struct json_out *j = mqtt_object_begin(t);
+
+	json_kstr(j, "stream_name", str_of(stream));
+	json_key(j, "config");
+	json_raw(j, config);
+	json_kstr(j, "action", STR("create"));
+	consumer_api(t, "DURABLE.CREATE", stream, name.p, mqtt_object_end(t), call);
 }
 
 void
 mqtt_consumer_info(struct mqtt_tenant *t, const char *stream, const char *name,
     const struct mqtt_call *call)
 {
-	consumer_api(t, "INFO", stream, name, json_object(), call);
+	consumer_api(t, "INFO", stream, name, MQTT_NO_BODY, call);
 }
 
 void
 mqtt_consumer_delete(struct mqtt_tenant *t, const char *stream, const char *name,
     const struct mqtt_call *call)
 {
-	consumer_api(t, "DELETE", stream, name, json_object(), call);
-}
-
-json_t *
-mqtt_part_config(const struct mqtt_part *p)
-{
-	return (mqtt_consumer_config(p->filter->session->tenant, &p->consumer, MQTT_MESSAGES_PREFIX,
-	    p->subject, p->filter->shared));
-}
-
-json_t *
-mqtt_releases_config(const struct mqtt_session *s)
-{
-	return (mqtt_consumer_config(s->tenant, &s->releases, MQTT_RELEASES_PREFIX, str_of(s->hash),
-	    false));
+	consumer_api(t, "DELETE", stream, name, MQTT_NO_BODY, call);
 }
 
 struct mqtt_part *

@@ -37,10 +37,8 @@ size_t mqtt_max_ack_pending(const struct mqtt_tenant *);
 /* mqtt_consumer_init - gives it the configured limits. */
 void mqtt_consumer_init(const struct mqtt_tenant *, struct mqtt_consumer *);
 
-/* mqtt_consumer_config - NULL: no memory.  mqtt_consumer_create takes it over. */
-json_t *mqtt_consumer_config(const struct mqtt_tenant *, const struct mqtt_consumer *,
-    const char *prefix, struct str subject, bool shared);
-void mqtt_consumer_create(struct mqtt_tenant *, const char *stream, json_t *config,
+/* mqtt_consumer_create - the configuration is empty if making it failed. */
+void mqtt_consumer_create(struct mqtt_tenant *, const char *stream, struct str config,
     const struct mqtt_call *);
 void mqtt_consumer_info(struct mqtt_tenant *, const char *stream, const char *name,
     const struct mqtt_call *);
@@ -50,8 +48,9 @@ void mqtt_consumer_delete(struct mqtt_tenant *, const char *stream, const char *
 /* mqtt_part_of - by the name of its consumer; NULL: there is none. */
 struct mqtt_part *mqtt_part_of(const struct mqtt_session *, struct str consumer);
 
-/* The configuration of a part's consumer, and of the one for a session's PUBRELs. */
-json_t *mqtt_part_config(const struct mqtt_part *);
-json_t *mqtt_releases_config(const struct mqtt_session *);
+/* The configuration of a part's consumer or, without a part, of the one for the session's PUBRELs.
+ * mqtt_config_write - its members.  mqtt_config - as an object of document.h. */
+void mqtt_config_write(struct json_out *, const struct mqtt_session *, const struct mqtt_part *);
+struct str mqtt_config(const struct mqtt_session *, const struct mqtt_part *);
 
 #endif

@@ -74,7 +74,7 @@ on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	struct mqtt_filter *f = filter_of(call->session, call->tag / PARTS_MAX);
 	struct mqtt_part *p = &f->parts[call->tag % PARTS_MAX];
-	uint64_t last = mqtt_json_number(json_object_get(r->json, "message"), "seq");
+	uint64_t last = mqtt_json_number(pick(r->json, "message"), "seq");
 
 	if (r->error != NULL && r->code != MQTT_JS_NO_MESSAGE)
 		return;

@@ -11,30 +11,29 @@
 static void sweep_from(struct mqtt_tenant *, uint64_t seq);
 
 static bool
-needs_review(struct mqtt_tenant *t, const json_t *record)
+needs_review(struct mqtt_tenant *t, struct json_value record)
 {
 	if (mqtt_record_is_foreign(t, record))
 		return (false);
-	return (json_object_get(record, "clean") != NULL || json_object_get(record, "expiry") != NULL ||
-	    json_object_get(record, "will") != NULL || json_object_get(record, "options") != NULL ||
-	    mqtt_owner_is_gone(t, mqtt_record_owner(record), (int64_t)mqtt_json_number(record, "issued")));
+	return (pick(record, "clean").kind != JSON_NULL || pick(record, "expiry").kind != JSON_NULL ||
+	    pick(record, "will").kind != JSON_NULL || pick(record, "options").kind != JSON_NULL ||
+	    mqtt_owner_is_gone(t, mqtt_record_owner(t, record), (int64_t)mqtt_json_number(record, "issued")));
 }
 
 static void
 on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	uint64_t seq = 0;
-	json_t *record;
+	struct json_value record;
 	struct str id;
 
 	if (call->seq != call->tenant->sweeps)
 		return;
-	record = mqtt_stored_json(r, &seq);
-	id = mqtt_json_text(record, "id");
+	record = mqtt_stored_json(call->tenant, r->json, &seq);
+	id = mqtt_json_text(call->tenant, record, "id");
 	if (id.n > 0 && mqtt_is_client_id(id, true) && needs_review(call->tenant, record))
 		mqtt_session_review(call->tenant, id.p);
-	json_decref(record);
-	if (seq >= call->tag)
+	if (seq >= call->tag && !call->tenant->broker->scratch.failed)
 		sweep_from(call->tenant, seq + 1);
 	else if (r->code != MQTT_JS_NO_MESSAGE)
 		call->tenant->swept = false; /* the next CONNECT starts over */

@@ -104,15 +104,12 @@ mqtt_will_end(struct mqtt_session *s, bool publishes)
 
 /* ---- in the record ---- */
 
-/* NULL: no memory. */
-static json_t *
-to_base64(struct str bytes)
+static struct str
+to_base64(const struct mqtt_tenant *t, struct str bytes)
 {
-	char *text = malloc(BASE64_STD_TEXT(bytes.n) + 1);
-	json_t *json = text == NULL ? NULL : json_stringn(text, base64_encode_std(text, bytes));
+	char *text = arena_get(&t->broker->scratch, BASE64_STD_TEXT(bytes.n) + 1);
 
-	free(text);
-	return (json);
+	return ((struct str){ text, text == NULL ? 0 : base64_encode_std(text, bytes) });
 }
 
 /* Sets out->full if the text is invalid. */
@@ -129,8 +126,8 @@ from_base64(struct str text, struct wr *out)
 	return ((struct str){ (const char *)out->at - n, n });
 }
 
-int
-mqtt_will_save(struct mqtt_session *s, json_t *record)
+void
+mqtt_will_save(struct mqtt_session *s, struct json_out *j)
 {
 	const struct mqtt_will *will = s->device != NULL ? s->device->will : s->will;
 
@@ -139,13 +136,15 @@ mqtt_will_save(struct mqtt_session *s, json_t *record)
 	    ((mqtt_will_delay(will) > 0 && s->expiry_s > 0) ||
 		(s->device != NULL && s->device->v5 && mqtt_has_peers(s->tenant)));
 	if (!s->will_stored)
-		return (0);
-	return (json_object_set_new(record, "will", json_pack("{s:s, s:s*, s:i, s:o, s:o}",
-	    "subject", will->subject,
-	    "user", will->user,
-	    "flags", (int)will->publish.flags,
-	    "properties", to_base64(will->publish.properties),
-	    "payload", to_base64(will->publish.payload))));
+		return;
+	json_key(j, "will");
+	json_object_begin(j);
+	json_kstr(j, "subject", str_of(will->subject));
+	json_kstr_oe(j, "user", str_of(will->user));
+	json_ku64(j, "flags", will->publish.flags);
+	json_kstr(j, "properties", to_base64(s->tenant, will->publish.properties));
+	json_kstr(j, "payload", to_base64(s->tenant, will->publish.payload));
+	json_object_end(j);
 }
 
 static bool
@@ -166,15 +165,15 @@ is_valid(const struct mqtt_publish *p, struct str subject)
 }
 
 int
-mqtt_will_load(struct mqtt_session *s, const json_t *record)
+mqtt_will_load(struct mqtt_session *s, struct json_value record)
 {
-	const json_t *from = json_object_get(record, "will");
-	struct str properties = mqtt_json_text(from, "properties");
-	struct str payload = mqtt_json_text(from, "payload");
+	struct json_value from = pick(record, "will");
+	struct str properties = mqtt_json_text(s->tenant, from, "properties");
+	struct str payload = mqtt_json_text(s->tenant, from, "payload");
 	struct wr text;
 
-	s->will_stored = from != NULL;
-	if (from == NULL)
+	s->will_stored = from.kind != JSON_NULL;
+	if (!s->will_stored)
 		return (0);
 	if ((s->will = calloc(1, sizeof(*s->will) + properties.n + payload.n)) == NULL)
 		return (-1);
@@ -182,8 +181,8 @@ mqtt_will_load(struct mqtt_session *s, const json_t *record)
 	s->will->publish.flags = (unsigned)mqtt_json_number(from, "flags") & (MQTT_DUP - 1);
 	s->will->publish.properties = from_base64(properties, &text);
 	s->will->publish.payload = from_base64(payload, &text);
-	s->will->subject = copy_of(mqtt_json_text(from, "subject"));
-	s->will->user = copy_of(mqtt_json_text(from, "user"));
+	s->will->subject = copy_of(mqtt_json_text(s->tenant, from, "subject"));
+	s->will->user = copy_of(mqtt_json_text(s->tenant, from, "user"));
 	if (text.full || !is_valid(&s->will->publish, str_of(s->will->subject)))
 		mqtt_will_end(s, false);
 	return (0);

@@ -26,7 +26,7 @@ uint32_t mqtt_will_delay(const struct mqtt_will *); /* seconds */
 
 /* The member `will` of a record; both set s->will_stored.  An invalid Will is ignored.
  * 0; -1: no memory. */
-int mqtt_will_save(struct mqtt_session *, json_t *record);
-int mqtt_will_load(struct mqtt_session *, const json_t *record);
+void mqtt_will_save(struct mqtt_session *, struct json_out *);
+int mqtt_will_load(struct mqtt_session *, struct json_value record);
 
 #endif

@@ -7,8 +7,18 @@
 #include "common/subject/subject.h"
 #include "common/text/base64.h"
 #include "common/text/header.h"
-#include "natsd-front/mqtt/core/streams.h"
 #include "tests/sim/mqtt/sim.h"
+
+/* This side parses with jansson, to check the broker's JSON independently.  Four names clash. */
+#define JSON_NULL PICKED_NULL
+#define JSON_STRING PICKED_STRING
+#define JSON_ARRAY PICKED_ARRAY
+#define JSON_OBJECT PICKED_OBJECT
+#include "natsd-front/mqtt/core/streams.h"
+#undef JSON_NULL
+#undef JSON_STRING
+#undef JSON_ARRAY
+#undef JSON_OBJECT
 
 #define STREAMS 5u
 #define SEQUENCES 8192u
@@ -42,6 +52,18 @@ struct sim_jetstream {
 	struct stream streams[STREAMS];
 	json_t *ids; /* Nats-Msg-Id -> sequence */
 };
+
+static struct str
+text_of(const json_t *object, const char *key)
+{
+	return (str_of(json_string_value(json_object_get(object, key))));
+}
+
+static uint64_t
+number_of(const json_t *object, const char *key)
+{
+	return ((uint64_t)json_integer_value(json_object_get(object, key)));
+}
 
 static json_t *
 error_of(int code, const char *text)
@@ -117,12 +139,12 @@ base64_of(struct str bytes)
 static json_t *
 get(const struct stream *st, const json_t *request)
 {
-	struct str filter = mqtt_json_text(request, "next_by_subj");
-	uint64_t seq = mqtt_json_number(request, "seq");
+	struct str filter = text_of(request, "next_by_subj");
+	uint64_t seq = number_of(request, "seq");
 	const struct sim_message *m;
 
 	if (seq == 0 || filter.n > 0)
-		seq = find(st, seq == 0 ? mqtt_json_text(request, "last_by_subj") : filter, seq);
+		seq = find(st, seq == 0 ? text_of(request, "last_by_subj") : filter, seq);
 	if (seq > st->last || st->messages[seq] == NULL)
 		return (error_of(MQTT_JS_NO_MESSAGE, "no message found"));
 	m = &st->messages[seq]->m;
@@ -149,9 +171,9 @@ consumer_create(struct stream *st, json_t *config)
 	struct consumer *c = sim_alloc(sizeof(*c));
 
 	c->config = json_incref(config);
-	c->name = mqtt_json_text(config, "durable_name");
-	c->filter = mqtt_json_text(config, "filter_subject");
-	c->to = mqtt_json_text(config, "deliver_subject");
+	c->name = text_of(config, "durable_name");
+	c->filter = text_of(config, "filter_subject");
+	c->to = text_of(config, "deliver_subject");
 	c->delivered = c->floor = st->last;
 	LIST_INSERT_HEAD(&st->consumers, c, link);
 }
@@ -200,7 +222,7 @@ consumer_turn(struct sim_jetstream *js, const struct stream *st, struct consumer
 	for (seq = c->floor + 1; seq <= c->delivered; seq++)
 		if (c->states[seq].due != 0 && c->states[seq].due <= js->sim->now)
 			push(js, st, c, seq);
-	while (c->pending < mqtt_json_number(c->config, "max_ack_pending") &&
+	while (c->pending < number_of(c->config, "max_ack_pending") &&
 	    (seq = find(st, c->filter, c->delivered + 1)) != 0) {
 		c->pending++;
 		push(js, st, c, c->delivered = seq);
@@ -278,7 +300,7 @@ consumer_request(struct sim_jetstream *js, struct stream *st, struct str verb, s
 static json_t *
 stream_request(struct stream *st, struct str verb, const json_t *request)
 {
-	uint64_t seq = mqtt_json_number(request, "seq");
+	uint64_t seq = number_of(request, "seq");
 
 	if (begins(&verb, "MSG.GET"))
 		return (get(st, request));
@@ -287,7 +309,7 @@ stream_request(struct stream *st, struct str verb, const json_t *request)
 			return (error_of(MQTT_JS_NO_SEQUENCE, "sequence not found"));
 		erase(st, seq);
 	} else if (begins(&verb, "PURGE")) {
-		while ((seq = find(st, mqtt_json_text(request, "filter"), 0)) != 0)
+		while ((seq = find(st, text_of(request, "filter"), 0)) != 0)
 			erase(st, seq);
 	}
 	return (json_pack("{s:{s:i}}", "config", "max_msgs_per_subject", 1));
