@@ -1,8 +1,8 @@
 #include "config.h"
 
+#include "common/base/id_table.h"
 #include "natsd-front/auth/grants.h"
 
-#include <assert.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,24 +13,18 @@
 
 #define PRUNE_EVERY_NS (1000 * NS_PER_MS)
 #define PRUNE_EVERY 4096u /* replies kept since */
-#define REPLIES_FIRST 8u
-#define INLINE_MAX 80u	  /* bytes of a reply that need no memory of their own */
 
 struct reply {
-	uint32_t n; /* bytes; 0: a free place */
-	uint32_t hash;
-	uint32_t answers;
+	uint64_t hash;
 	int64_t at_ns;
-	union {
-		char near[INLINE_MAX];
-		char *far;
-	};
+	uint32_t answers, n;
+	char text[];
 };
 
 struct grants {
 	bool filters;
-	struct reply *replies; /* [size], a power of two or 0; open addressing, at most half full */
-	uint32_t size, used;
+	struct id_table replies;
+	size_t peak; /* of their number, at a pruning */
 	uint32_t since_prune;
 	int64_t pruned_ns;
 };
@@ -45,139 +39,64 @@ grants_get(struct grants **g)
 
 /* ---- the table of replies ---- */
 
-static const char *
-reply_text(const struct reply *r)
+static struct str
+reply_text(const void *item)
 {
-	return (r->n <= INLINE_MAX ? r->near : r->far);
-}
+	const struct reply *r = item;
 
-static uint32_t
-reply_hash(struct str s)
-{
-	uint64_t h = keyed_hash(s);
-
-	return ((uint32_t)(h ^ (h >> 32)));
-}
-
-/* Where it stands, or the free place where it would. */
-static uint32_t
-reply_place(const struct grants *g, struct str s, uint32_t hash)
-{
-	uint32_t i = hash & (g->size - 1);
-	const struct reply *r;
-
-	for (r = &g->replies[i]; r->n != 0; r = &g->replies[i]) {
-		if (r->hash == hash && str_eq((struct str){ reply_text(r), r->n }, s))
-			break;
-		i = (i + 1) & (g->size - 1);
-	}
-	return (i);
+	return ((struct str){ r->text, r->n });
 }
 
 static struct reply *
 reply_find(struct grants *g, struct str s)
 {
-	struct reply *r;
-
-	if (g == NULL || g->used == 0 || s.n == 0)
-		return (NULL);
-	r = &g->replies[reply_place(g, s, reply_hash(s))];
-	return (r->n == 0 ? NULL : r);
+	return (g == NULL || g->replies.count == 0 ? NULL : id_table_find(&g->replies, keyed_hash(s), s, reply_text));
 }
 
-static void
-reply_clear(struct reply *r)
-{
-	if (r->n > INLINE_MAX)
-		free(r->far);
-	r->n = 0;
-}
-
-/* Closes the gap, so that a free place always ends a search. */
 static void
 reply_remove(struct grants *g, struct reply *r)
 {
-	uint32_t gap = (uint32_t)(r - g->replies), i = gap, home, mask = g->size - 1;
-
-	reply_clear(r);
-	g->used--;
-	for (i = (i + 1) & mask; g->replies[i].n != 0; i = (i + 1) & mask) {
-		home = g->replies[i].hash & mask;
-		if (((i - home) & mask) < ((i - gap) & mask))
-			continue;
-		g->replies[gap] = g->replies[i];
-		g->replies[i].n = 0;
-		gap = i;
-	}
-}
-
-static int
-replies_resize(struct grants *g, uint32_t size)
-{
-	struct reply *old = g->replies, *fresh;
-	uint32_t i, old_size = g->size;
-
-	if ((fresh = calloc(size, sizeof(*fresh))) == NULL)
-		return (-1);
-	g->replies = fresh;
-	g->size = size;
-	for (i = 0; i < old_size; i++)
-		if (old[i].n != 0)
-			fresh[reply_place(g, (struct str){ reply_text(&old[i]), old[i].n },
-			    old[i].hash)] = old[i];
-	free(old);
-	return (0);
-}
-
-static int
-replies_grow(struct grants *g)
-{
-	if ((g->used + 1) * 2 <= g->size)
-		return (0);
-	return (replies_resize(g, g->size == 0 ? REPLIES_FIRST : g->size * 2));
-}
-
-/* After a flood; without memory it stays as large as it is. */
-static void
-replies_shrink(struct grants *g)
-{
-	uint32_t size = g->size;
-
-	while (size > REPLIES_FIRST && g->used * 8 <= size)
-		size /= 2;
-	if (size != g->size)
-		replies_resize(g, size);
+	id_table_remove_item(&g->replies, r->hash, r);
+	free(r);
 }
 
 static int
 reply_add(struct grants *g, struct str s, int64_t now_ns)
 {
-	uint32_t hash = reply_hash(s);
-	char *far = NULL;
 	struct reply *r;
 
-	if (g->used >= GRANTS_REPLIES_MAX || s.n > UINT32_MAX || replies_grow(g) != 0)
+	if (g->replies.count >= GRANTS_REPLIES_MAX || s.n > UINT32_MAX || (r = malloc(sizeof(*r) + s.n)) == NULL)
 		return (-1);
-	if (s.n > INLINE_MAX && (far = malloc(s.n)) == NULL)
-		return (-1);
-	r = &g->replies[reply_place(g, s, hash)];
-	assert(r->n == 0);
-	*r = (struct reply){ .n = (uint32_t)s.n, .hash = hash, .at_ns = now_ns };
-	if (far != NULL)
-		r->far = far;
-	memcpy(far != NULL ? far : r->near, s.p, s.n);
-	g->used++;
-	return (0);
+	*r = (struct reply){ keyed_hash(s), now_ns, .n = (uint32_t)s.n };
+	memcpy(r->text, s.p, s.n);
+	if (id_table_add(&g->replies, r->hash, r) == 0)
+		return (0);
+	free(r);
+	return (-1);
+}
+
+/* After a flood; without memory the table stays as large as it is. */
+static void
+replies_shrink(struct grants *g)
+{
+	struct id_table small = { .count = 0 };
+	struct reply *r;
+
+	for (size_t at = 0; (r = id_table_next(&g->replies, &at)) != NULL;)
+		if (id_table_add(&small, r->hash, r) != 0) {
+			id_table_free(&small);
+			return;
+		}
+	id_table_free(&g->replies);
+	g->replies = small;
+	g->peak = 0;
 }
 
 static void
 replies_forget(struct grants *g)
 {
-	for (uint32_t i = 0; i < g->size; i++)
-		reply_clear(&g->replies[i]);
-	free(g->replies);
-	g->replies = NULL;
-	g->size = g->used = 0;
+	for (size_t at = 0; !id_table_free_part(&g->replies, &at, true);)
+		;
 }
 
 /* ---- answers ---- */
@@ -193,16 +112,22 @@ is_over(const struct reply *r, const struct terms *t, int64_t now_ns)
 	    (t->ttl_ns > 0 && now_ns - r->at_ns > t->ttl_ns));
 }
 
-/* What closes a gap may come from before the place that is looked at: the walk goes backwards. */
 static void
 prune(struct grants *g, const struct terms *t, int64_t now_ns)
 {
+	struct reply *r;
+
 	if (g->since_prune <= PRUNE_EVERY && now_ns - g->pruned_ns <= PRUNE_EVERY_NS)
 		return;
-	for (uint32_t i = g->size; i-- > 0;)
-		while (g->replies[i].n != 0 && is_over(&g->replies[i], t, now_ns))
-			reply_remove(g, &g->replies[i]);
-	replies_shrink(g);
+	if (g->replies.count > g->peak)
+		g->peak = g->replies.count;
+	for (size_t at = 0; (r = id_table_next(&g->replies, &at)) != NULL;)
+		if (is_over(r, t, now_ns)) {
+			reply_remove(g, r);
+			at--;
+		}
+	if (g->replies.count * 8 <= g->peak)
+		replies_shrink(g);
 	g->since_prune = 0;
 	g->pruned_ns = now_ns;
 }

@@ -3,7 +3,6 @@
  * (allow_responses, client.md 11.5), and whether its deliveries must be asked for (11.4).
  *
  * Made when first needed; NULL is a connection that never did.  Only its worker touches it.
- * The replies stand in a hash table of their own, since an id_table would cost an allocation for each delivery.
  */
 #ifndef FRONT_GRANTS_H
 #define FRONT_GRANTS_H
