@@ -169,6 +169,7 @@ def copies_of_rollups_and_counters(js):
 	js.store("x.n", "y.n", "x.n", headers={"Nats-Incr": "+5"})
 	js.reaches("A", 3)
 	equal(js.contents("A")[-1].json, {"val": "15"})
+	equal(js.contents("A")[-1].headers["Nats-Counter-Sources"], '{"X":{"x.n":"10"},"Y":{"y.n":"5"}}')
 
 
 @scenario()

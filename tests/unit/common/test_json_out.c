@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "common/json/json_out.h"
+#include "common/json/pick.h"
 #include "tests/unit/unit.h"
 
 static void
@@ -160,6 +161,25 @@ START_TEST(test_compact)
 }
 END_TEST
 
+START_TEST(test_index_is_sorted_exact_and_replaced)
+{
+	struct name_list index = { .count = 0 };
+	struct arena memory = ARENA_INIT;
+	struct buf text = BUF_INIT(100);
+	struct json_out j;
+
+	ck_assert_int_eq(pick_index(&index, pick_document(STR("{\"b\":1, \"a\":[2], \"A\":3}")), &memory), 0);
+	ck_assert_int_eq(pick_index(&index, pick_document(STR("{\"\\u0062\":{\"c\":4}}")), &memory), 0);
+	ck_assert_int_eq(pick_indexed(&index, STR("B")).kind, JSON_NULL);
+	json_begin(&j, &text, 0);
+	pick_index_write(&j, &index);
+	want(&j, "{\"A\":3,\"a\":[2],\"b\":{\"c\":4}}");
+	buf_free(&text);
+	name_list_free(&index);
+	arena_free(&memory);
+}
+END_TEST
+
 START_TEST(test_indented)
 {
 	struct buf out = BUF_INIT(1024);
@@ -223,6 +243,7 @@ main(void)
 	tcase_add_loop_test(tc, test_string, 0, ROWS(strings));
 	tcase_add_loop_test(tc, test_time, 0, ROWS(times));
 	tcase_add_test(tc, test_compact);
+	tcase_add_test(tc, test_index_is_sorted_exact_and_replaced);
 	tcase_add_test(tc, test_indented);
 	tcase_add_test(tc, test_left_out_when_empty);
 	tcase_add_test(tc, test_no_room_is_told_at_the_end);
