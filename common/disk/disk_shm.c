@@ -41,7 +41,7 @@ struct node { /* a handle is its slot */
 	struct entry e;
 	uint32_t slot;
 	unsigned handles; /* a removed file keeps its slot and bytes until the last one is closed */
-	LIST_ENTRY(node) link; /* among the children of its parent, or the free slots */
+	LIST_ENTRY(node) link; /* among the children of its parent */
 	LIST_HEAD(, node) children;
 	struct buf chunks;
 };
@@ -50,10 +50,11 @@ struct shm_disk {
 	struct disk disk;
 	int fd;
 	pthread_mutex_t lock; /* of all below */
-	struct node **nodes;  /* by slot; 0 is the root */
+	struct node **nodes;  /* by slot; 0 is the root; NULL: the slot is free */
 	uint32_t count, room;
 	struct id_table by_name;
-	LIST_HEAD(, node) free_slots;
+	uint32_t *free_slots; /* a stack, with room for all slots */
+	uint32_t free_count, free_room;
 	uint64_t used, serial;
 	uint32_t slots;
 	struct shm_chunks chunks;
@@ -215,13 +216,14 @@ detach(struct shm_disk *d, struct node *n)
 static void
 free_if_unused(struct shm_disk *d, struct node *n)
 {
-	if (n->e.kind != KIND_FREE || n->handles > 0)
+	if (n->e.kind != KIND_FREE || n->handles > 0 || !LIST_EMPTY(&n->children))
 		return;
 	(void)trim(d, n, 0);
 	buf_free(&n->chunks);
 	d->used -= space_of(d, n->e.size);
-	n->e.size = 0;
-	LIST_INSERT_HEAD(&d->free_slots, n, link);
+	d->free_slots[d->free_count++] = n->slot;
+	d->nodes[n->slot] = NULL;
+	free(n);
 }
 
 /* The page of the entry exists, so writing it cannot fail. */
@@ -235,34 +237,36 @@ node_remove(struct shm_disk *d, struct node *n)
 }
 
 static struct node *
-slot_add(struct shm_disk *d, const struct entry *e)
+node_new(struct shm_disk *d, uint32_t slot, const struct entry *e)
 {
-	struct node *n;
+	struct node *n = malloc(sizeof(*n));
 
-	if (ARRAY_RESERVE(d->nodes, d->room, d->count + 1) != 0)
-		return (NULL);
-	if ((n = calloc(1, sizeof(*n))) == NULL)
-		return (NULL);
-	n->e = *e;
-	n->slot = d->count;
-	n->chunks = CHUNK_LIST_INIT;
-	d->nodes[d->count++] = n;
+	if (n != NULL)
+		*n = (struct node){ .e = *e, .slot = slot, .chunks = CHUNK_LIST_INIT };
+	d->nodes[slot] = n;
 	return (n);
+}
+
+static int
+slot_add(struct shm_disk *d)
+{
+	if (ARRAY_RESERVE(d->nodes, d->room, d->count + 1) != 0 ||
+	    ARRAY_RESERVE(d->free_slots, d->free_room, d->count + 1) != 0)
+		return (-1);
+	d->nodes[d->count++] = NULL;
+	return (0);
 }
 
 static int
 have_free_slot(struct shm_disk *d)
 {
-	const struct entry e = { .kind = KIND_FREE };
-	struct node *n;
-
-	if (!LIST_EMPTY(&d->free_slots))
+	if (d->free_count > 0)
 		return (0);
 	if (d->count == d->slots)
 		return (fail(ENOSPC));
-	if (entry_write(d->fd, d->count, &e) != 0 || (n = slot_add(d, &e)) == NULL)
+	if (entry_write(d->fd, d->count, &(struct entry){ .kind = KIND_FREE }) != 0 || slot_add(d) != 0)
 		return (-1);
-	LIST_INSERT_HEAD(&d->free_slots, n, link);
+	d->free_slots[d->free_count++] = d->count - 1;
 	return (0);
 }
 
@@ -278,9 +282,10 @@ node_make(struct shm_disk *d, int dir, const char *name, enum kind kind)
 		return (fail(EEXIST));
 	if (have_free_slot(d) != 0)
 		return (-1);
-	n = LIST_FIRST(&d->free_slots);
-	LIST_REMOVE(n, link);
-	n->e = (struct entry){ .parent = (uint32_t)dir, .kind = kind };
+	n = node_new(d, d->free_slots[d->free_count - 1], &(struct entry){ .parent = (uint32_t)dir, .kind = kind });
+	if (n == NULL)
+		return (-1);
+	d->free_count--;
 	snprintf(n->e.name, sizeof(n->e.name), "%s", name);
 	if (attach(d, n) != 0) {
 		n->e.kind = KIND_FREE;
@@ -399,6 +404,8 @@ shm_rename(struct disk *disk, int from_dir, const char *from, int to_dir, const 
 
 	if (n == NULL || n == old)
 		return (leave(d, n == NULL ? fail(ENOENT) : 0));
+	if (d->nodes[to_dir]->e.kind != KIND_DIR)
+		return (leave(d, fail(ENOENT)));
 	if (old != NULL && (old->e.kind != n->e.kind || !LIST_EMPTY(&old->children)))
 		return (leave(d, fail(old->e.kind == n->e.kind ? ENOTEMPTY : EISDIR)));
 	detach(d, n);
@@ -482,10 +489,12 @@ shm_free(struct disk *disk)
 	struct shm_disk *d = (struct shm_disk *)disk;
 
 	for (uint32_t i = 0; i < d->count; i++) {
-		buf_free(&d->nodes[i]->chunks);
+		if (d->nodes[i] != NULL)
+			buf_free(&d->nodes[i]->chunks);
 		free(d->nodes[i]);
 	}
 	buf_free(&d->chunks.free);
+	free(d->free_slots);
 	free(d->nodes);
 	id_table_free(&d->by_name);
 	pthread_mutex_destroy(&d->lock);
@@ -566,7 +575,7 @@ table_read(struct shm_disk *d)
 		if (e.kind == KIND_UNUSED)
 			break;
 		e.name[DISK_NAME_MAX] = '\0';
-		if (slot_add(d, &e) == NULL)
+		if (slot_add(d) != 0 || node_new(d, d->count - 1, &e) == NULL)
 			return (-1);
 	}
 	return (d->count == 0 ? fail(EINVAL) : 0);
@@ -605,7 +614,8 @@ node_recover(struct shm_disk *d, struct node *n)
 {
 	struct node *twin;
 
-	if (n->e.kind > KIND_DIR || n->e.parent >= d->count || n->e.size >= SLOT_BYTES)
+	if (n->e.kind > KIND_DIR || n->e.parent >= d->count || n->e.size >= SLOT_BYTES ||
+	    (n->e.kind != KIND_FREE && d->nodes[n->e.parent] == NULL))
 		return (fail(EINVAL));
 	d->used += space_of(d, n->e.size);
 	d->serial = MAX(d->serial, n->e.serial);
