@@ -178,6 +178,13 @@ replica_fault(const struct replica *r)
 
 /* ---- subscriptions ---- */
 
+/* A copy under repair still shows the last sequence of the messages that it is about to fetch again. */
+static bool
+lacks_messages(const struct replica *r)
+{
+	return (r->stream->repair_from != 0 || fitness_of(r->stream, NULL) == FITNESS_CATCHING_UP);
+}
+
 static void
 take_info_request(struct request *rq, void *replica)
 {
@@ -208,7 +215,7 @@ take_info_request(struct request *rq, void *replica)
 	} else if (pick_bool(question, "state")) {
 		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
 		write_peer(&j, "peer", r->cluster->self);
-		json_kbool_oe(&j, "catching_up", fitness_of(r->stream, NULL) == FITNESS_CATCHING_UP);
+		json_kbool_oe(&j, "catching_up", lacks_messages(r));
 		stream_info_write_state(&j, r->stream, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
 		stream_info_write(&j, r->stream, INFO_CLUSTER, NULL);
