@@ -5,6 +5,7 @@
 #include "common/message/ctl.h"
 #include "natsd-js/accounts.h"
 #include "natsd-js/admin/admin.h"
+#include "natsd-js/check.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/dispatch.h"
@@ -357,6 +358,8 @@ jetstream_turn(struct jetstream *js)
 	if (js->queues_due > 0)
 		due = js->now;
 	js->clocks_stale = true;
+	if (KILLPOINT_BUILD)
+		jetstream_check(js);
 	if (bounded_reads_are_stuck()) /* the store's own slices would spin */
 		due = MAX(due, js->now + NS_PER_MS);
 	/* A timer at now + 1 only yields to the next turn, which must not sleep first. */

@@ -115,6 +115,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/group/op.c natsd-js/group/op.h \
 	natsd-js/group/peers.c natsd-js/group/peers.h \
 	natsd-js/identity.c natsd-js/identity.h \
+	natsd-js/check.c natsd-js/check.h \
 	natsd-js/jetstream.c natsd-js/jetstream.h \
 	natsd-js/monitor.c natsd-js/monitor.h \
 	natsd-js/replica/audit.c \

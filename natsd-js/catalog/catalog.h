@@ -166,8 +166,8 @@ void write_asset_names(struct json_out *, const struct asset *);
 /* asset_abandon_restore - asks the meta leader to remove it, at most once a second.  true: it has tried often enough. */
 bool asset_abandon_restore(struct asset *);
 
-/* asset_check - after each change, in builds with kill points: ends natsd-js if the asset or its stream breaks a rule
- * of check.c.  asset_require - the same for one cheap rule, in all builds. */
+/* asset_check - after each change: ends natsd-js if the asset or its stream breaks a rule of check.c.  Builds with kill
+ * points check more.  asset_require - the same for one cheap rule. */
 void asset_check(const struct asset *);
 void asset_require(const struct asset *, bool holds, const char *rule);
 

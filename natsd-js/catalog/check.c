@@ -91,9 +91,12 @@ asset_require(const struct asset *a, bool holds, const char *rule)
 void
 asset_check(const struct asset *a)
 {
+	const char *rule = check_progress(a);
+
+	asset_require(a, rule == NULL, rule);
 	for (; KILLPOINT_BUILD && a != NULL; a = a->parent) {
 		const char *const broken[] = { check_assignment(a, a->applied), check_assignment(a, a->proposed),
-			check_progress(a), a->parent == NULL ? check_stream(a) : check_consumer(a) };
+			a->parent == NULL ? check_stream(a) : check_consumer(a) };
 
 		for (size_t i = 0; i < sizeof(broken) / sizeof(*broken); i++)
 			asset_require(a, broken[i] == NULL, broken[i]);

@@ -500,6 +500,8 @@ struct js_stream *consumer_subject_stream(const struct js_account *, struct str 
 
 /* ---- consumer_keep.c ---- */
 
+void consumer_check(const struct js_consumer *); /* ends natsd-js if its progress breaks a rule */
+
 /* consumer_changed - it is written with the commit, and the delivery of `seq` too unless that is 0. */
 void consumer_changed(struct js_consumer *, uint64_t seq);
 void consumer_write_changes(struct js_consumer *);	 /* in this slice, or the commit would write those of many */

@@ -308,16 +308,23 @@ flush_pulls(struct js_consumer *c)
 	return (RESULT_OK);
 }
 
+void
+consumer_check(const struct js_consumer *c)
+{
+	const char *rule = progress_broken_rule(&c->progress);
+
+	if (rule != NULL)
+		bug("JetStream consumer '%s > %s > %s' breaks the rule that %s", STREAM_ARG(c->stream), c->name.p, rule);
+}
+
 /* The cursor last: should the commit overflow, a crash repeats deliveries rather than skips them. */
 static enum result
 flush(struct dirty *d)
 {
 	struct js_consumer *c = OWNER_OF(d, struct js_consumer, dirty);
 	char bytes[CURSOR_BYTES], key[SMALL_KEY_MAX];
-	const char *rule = progress_broken_rule(&c->progress);
 
-	if (rule != NULL)
-		bug("JetStream consumer '%s > %s > %s' breaks the rule that %s", STREAM_ARG(c->stream), c->name.p, rule);
+	consumer_check(c);
 	if ((c->labels_changed && consumer_flush_labels(c, config_key(key, c->name)) != RESULT_OK) ||
 	    flush_chunks(c) != RESULT_OK || (c->pulls_changed && flush_pulls(c) != RESULT_OK))
 		return (WAIT_ROOM);

@@ -709,4 +709,7 @@ struct store_entry {
 int store_catalogue(struct disk *, const struct coding_keys *keys,
     void (*fn)(void *, const struct store_entry *), void *arg, struct err *);
 
+/* stream_check - ends the process if the stream or one of its blocks violates an invariant (block/check.c). */
+void stream_check(const struct stream *);
+
 #endif

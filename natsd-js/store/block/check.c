@@ -32,11 +32,14 @@ stream_check_ends(const struct stream *s)
 	block_check(blocks->list[blocks->count - 1]);
 }
 
-static void
+void
 stream_check(const struct stream *s)
 {
 	uint64_t live = 0, last = 0;
 
+	stream_check_ends(s);
+	if (s->blocks->count > BLOCKS_CHECKED)
+		return;
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		const struct block *b = s->blocks->list[i];
 
@@ -58,6 +61,5 @@ store_check(const struct store *store)
 	const struct stream *s = store->dirty;
 
 	for (unsigned n = 0; s != NULL && n < STREAMS_CHECKED; s = s->next_dirty, n++)
-		if (s->blocks->count <= BLOCKS_CHECKED)
-			stream_check(s);
+		stream_check(s);
 }
