@@ -110,6 +110,22 @@ build_world(const char *programs, const char *folder)
 /* ---- the course of a run ---- */
 
 static void
+serve_beside_fault(void)
+{
+	int64_t began = now();
+	const struct server *faulty = faults_begin_lasting();
+
+	if (faulty == NULL)
+		return;
+	trace(NULL, "---- progress beside a fault that stays");
+	audit_progress(true);
+	if (planned(FEATURE_SETTLED))
+		audit_answers(faulty, began);
+	faults_await_end();
+	audit_await_recovery();
+}
+
+static void
 course(void *unused)
 {
 	int64_t end;
@@ -128,12 +144,7 @@ course(void *unused)
 
 	trace(NULL, "---- recovery");
 	audit_await_recovery();
-	if (faults_begin_lasting()) {
-		trace(NULL, "---- progress beside a fault that stays");
-		audit_progress(true);
-		faults_await_end();
-		audit_await_recovery();
-	}
+	serve_beside_fault();
 
 	trace(NULL, "---- audit");
 	audit_progress(false);

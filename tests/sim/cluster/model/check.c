@@ -49,6 +49,20 @@ follows(const struct message *later, const struct message *m)
 	return (m->seq != 0 && later->seq > m->seq);
 }
 
+/* ---- when a message was there ---- */
+
+static void
+derive_presence(struct history *h)
+{
+	EACH_MESSAGE(m, h)
+		EACH_MESSAGE(later, h)
+			if (follows(later, m))
+				m->stored_by = MIN(m->stored_by, later->stored_by);
+	for (const struct reading *r = h->readings; r != NULL; r = r->next)
+		if (r->found != NULL && !r->may_be_stale)
+			r->found->present_at = MAX(r->found->present_at, r->sent_at);
+}
+
 /* ---- when a message may first have been removed ---- */
 
 /* When n messages of that key had been sent that may follow m. */
@@ -77,7 +91,7 @@ removable_by(const struct removal *r, const struct message *m)
 		return (NEVER);
 	if (r->keep > 0)
 		time = MAX(time, followed_at(m, r->key, r->keep));
-	return (r->is_deferred || time < r->answered_at ? time : NEVER);
+	return (r->is_deferred || MAX(time, m->present_at) < r->answered_at ? time : NEVER);
 }
 
 static void
@@ -90,6 +104,7 @@ derive_removable(struct message *m, const struct model_clocks *clocks)
 		m->removable_at = m->sent_at + (clocks->were_wrong ? 0 : m->ttl_ns);
 	if (h->max_messages > 0)
 		m->removable_at = MIN(m->removable_at, followed_at(m, ANY_KEY, h->max_messages));
+	m->expirable_at = m->removable_at;
 	for (const struct removal *r = h->removals; r != NULL; r = r->next)
 		m->removable_at = MIN(m->removable_at, removable_by(r, m));
 	if (h->max_per_key > 0)
@@ -200,6 +215,35 @@ may_have_lost_its_end(const struct reading *r, const struct message *m)
 	return (false);
 }
 
+/* The removal that alone can have taken the message by then; NULL. */
+static const struct removal *
+only_remover(const struct message *m, int64_t time)
+{
+	const struct removal *only = NULL;
+	unsigned count = 0;
+
+	for (const struct removal *r = m->history->removals; r != NULL; r = r->next)
+		if (removable_by(r, m) <= time) {
+			only = r;
+			count++;
+		}
+	return (count == 1 && MIN(m->expirable_at, m->replaceable_at) > time ? only : NULL);
+}
+
+static void
+learn_absence(struct message *m, const struct reading *r, const char *who)
+{
+	const struct removal *remover;
+
+	if (r->may_be_stale || r->answered_at >= m->gone_by)
+		return;
+	gone_by(m, r->answered_at, text_of("being missed by %s", who), r->request);
+	if ((remover = only_remover(m, r->answered_at)) != NULL)
+		EACH_MESSAGE(x, m->history)
+			if (follows(m, x) && covers(remover, x))
+				gone_by(x, r->answered_at, "the visible effect of request #", remover->request);
+}
+
 static void
 check_missing(struct history *h, const struct reading *r, const char *who)
 {
@@ -212,8 +256,7 @@ check_missing(struct history *h, const struct reading *r, const char *who)
 			    "%s%u, from %.6f to %.6f, misses %s, which nothing may have removed",
 			    who, r->request, seconds_of(r->sent_at), seconds_of(r->answered_at),
 			    describe(m));
-		if (!r->may_be_stale)
-			gone_by(m, r->answered_at, text_of("being missed by %s", who), r->request);
+		learn_absence(m, r, who);
 	}
 }
 
@@ -277,6 +320,7 @@ check_fast_batch(const struct message *m, bool is_complete)
 void
 history_check(struct history *h, const struct model_clocks *clocks, bool is_complete)
 {
+	derive_presence(h);
 	EACH_MESSAGE(m, h)
 		derive_removable(m, clocks);
 	EACH_MESSAGE(m, h)

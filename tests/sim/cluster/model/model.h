@@ -7,8 +7,13 @@
  *
  * From that the check derives for each message when it was stored at the latest, when it may first
  * have been removed, and when it must have been.  Every reading has to agree with those bounds.  So
- * a violation is certain.  The reverse does not hold: the check judges each reading by itself, and
- * does not search for one order that explains all of them.
+ * a violation is certain.  Readings also narrow the bounds, so that a later one can show no older state:
+ *
+ *	a reading that		proves that
+ *	shows a message		all lower sequences are stored, and no removal that was answered before has taken it
+ *	misses a message	it is gone, and so are the lower sequences of the only removal that can have taken it
+ *
+ * The check does not search for one order of all requests, so it can miss a violation among concurrent removals.
  *
  *	rule		violated when
  *	twice		a message has two sequences, or two requests have removed it
@@ -53,6 +58,8 @@ struct message {
 	uint64_t copy_seq;	  /* of its dead letter, or its copy by a source; 0: none was seen */
 
 	/* Derived by the check: */
+	int64_t present_at;   /* when the last linearizable reading that shows it was sent */
+	int64_t expirable_at; /* by its TTL, or the limit of the stream */
 	int64_t removable_at; /* otherwise than by a later message of its key */
 	int64_t replaceable_at;
 	int64_t gone_by;

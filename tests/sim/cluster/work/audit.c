@@ -15,6 +15,7 @@
 
 #define RETRY_NS (500 * MS)
 #define LISTING_BYTES (1u << 20)
+#define SETTLED_OPERATIONS 6u
 #define MIRROR_TRIES 8u /* after which a server is taken to have only the mirror */
 
 struct job {
@@ -25,6 +26,7 @@ struct job {
 static unsigned running;
 static bool only_replicated;
 static int64_t calm_since;
+static const struct server *faulty;
 
 /* Before the end, it is not known which jobs have left as dead letters, or for a source. */
 static void
@@ -214,6 +216,61 @@ audit_progress(bool replicated_only)
 	if (!replicated_only)
 		for_each_stream(await_letters);
 	for_each_stream(await_service);
+}
+
+/* ---- each single request, beside a fault that has settled ---- */
+
+static bool
+faulty_leads(struct client *c, struct stream *s, const char *operation)
+{
+	const struct reply *info = api_ask(c, s, operation, "");
+
+	return (succeeded(info) && strcmp(reply_text(info, "cluster.leader"), faulty->name) == 0);
+}
+
+static unsigned
+groups_led_by_faulty(struct client *c, struct stream *s)
+{
+	unsigned count = faulty_leads(c, s, "STREAM.INFO");
+
+	return (count + (s->has_consumer && faulty_leads(c, s, "CONSUMER.INFO")));
+}
+
+/*
+ * A leader may meet the fault of its disk only now.  Its hand-over excuses the requests in flight, and nothing else does.
+ * Direct gets stay on the client's server, since the simulated front never closes the route to a silent one.
+ */
+static void
+require_answers(struct client *c, struct stream *s)
+{
+	bool may_be_latent = faulty->had_disk_fault || faults_include(DESTROYS_COPY);
+	const struct request *late;
+	const char *wrong;
+	unsigned led;
+
+	if ((s->kind & PUBLISHED) == 0 || s->replicas < 3)
+		return;
+	c->stays_local = true;
+	led = groups_led_by_faulty(c, s);
+	client_operate(c, s, s->is_private ? 0 : SETTLED_OPERATIONS);
+	if ((wrong = serves(c, s)) == NULL && !may_be_latent)
+		wrong = can_be_managed(c, s);
+	if ((late = client_late_request(c, PATIENCE_NS)) != NULL)
+		wrong = text_of("#%u, sent at %.6f, has no reply in time", late->number, seconds_of(late->sent_at));
+	if (wrong == NULL)
+		return;
+	fiber_sleep(FAILOVER_NS);
+	if (!may_be_latent || groups_led_by_faulty(c, s) >= led)
+		violation("unanswered", s->name, "the fault of %s has settled, but %s", faulty->label, wrong);
+}
+
+void
+audit_answers(const struct server *server, int64_t began)
+{
+	faulty = server;
+	fiber_sleep(began + FAILOVER_NS - now());
+	trace(NULL, "---- the fault has settled");
+	for_each_stream(require_answers);
 }
 
 /* ---- contents ---- */

@@ -70,6 +70,17 @@ run_one(struct client *c, struct stream *s, const unsigned *weights)
 	picked->run(c, s);
 }
 
+void
+client_operate(struct client *c, struct stream *s, unsigned count)
+{
+	unsigned weights[OPERATIONS];
+
+	for (unsigned i = 0; i < OPERATIONS; i++)
+		weights[i] = operations[i].run != op_backup && operations[i].run != op_inspect;
+	for (; count > 0; count--)
+		run_one(c, s, weights);
+}
+
 /*
  * A stream is created again only after a confirmed deletion, when no request to delete it is left.
  * Otherwise the next one gets another name.

@@ -33,6 +33,7 @@ void start_again(const struct fault *);
 void step_down(struct fault *);
 void step_down_meta(struct fault *);
 void hand_over_to_laggard(struct fault *);
+void read_from_laggard(struct fault *);
 void scale_stream(struct fault *);
 void move_stream(struct fault *);
 void cancel_move(struct fault *);

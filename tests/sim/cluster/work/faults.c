@@ -274,6 +274,17 @@ slow_routes(struct fault *f)
 	    (struct route){ .delay_ns = dice_scale(&f->dice, 10 * MS, SECONDS) });
 }
 
+/* natsd-js and natsd-raft live on, and read the old rings to their end.  The new front takes a while to dial. */
+static void
+kill_front(struct fault *f)
+{
+	if (!f->server->up)
+		return;
+	server_kill_front(f->server);
+	f->duration_ns /= 8;
+	disturb_routes(f, true, true, (struct route){ .cuts = 1 });
+}
+
 /* ---- disks ---- */
 
 /* It concerns one program or both.  A later fault of the same disk takes its place. */
@@ -432,6 +443,7 @@ step_clock(struct fault *f)
 static const struct fault_kind kinds[] = {
 	{ "kill-js", kill_js, 0 },
 	{ "kill-raft", kill_raft, NEEDS_CLUSTER | LOSES_MEMORY },
+	{ "kill-front", kill_front, 0 },
 	{ "restart-js", restart_js, INVISIBLE },
 	{ "restart-raft", restart_raft, NEEDS_CLUSTER },
 	{ "pause", pause_program, LOSES_MEMORY },
@@ -461,6 +473,7 @@ static const struct fault_kind kinds[] = {
 	{ "step-down", step_down, NEEDS_CLUSTER },
 	{ "meta-step-down", step_down_meta, NEEDS_CLUSTER },
 	{ "laggard-leads", hand_over_to_laggard, NEEDS_CLUSTER },
+	{ "laggard-reads", read_from_laggard, NEEDS_CLUSTER },
 	{ "scale", scale_stream, NEEDS_CLUSTER },
 	{ "move", move_stream, NEEDS_CLUSTER },
 	{ "cancel-move", cancel_move, NEEDS_CLUSTER },
@@ -570,19 +583,19 @@ faults_begin(int64_t end)
 	}
 }
 
-bool
+const struct server *
 faults_begin_lasting(void)
 {
 	const struct fault_kind *kind = choose_kind(plan.lasting, CAN_LAST, FAULTS_MAX);
 	const struct fault *f;
 
 	if (kind == NULL || cluster.servers < 3)
-		return (false);
+		return (NULL);
 	keep_lasting = true;
 	f = start_fault(kind, FAULTS_MAX, now(), true);
 	clients_avoid(1u << f->server->index | 1u << f->other->index);
 	fiber_sleep(LASTING_SETTLES_NS);
-	return (true);
+	return (f->server);
 }
 
 void

@@ -33,8 +33,8 @@ bool faults_have_begun(unsigned except);
 /* faults_begin - schedules those of the run, between now and the end. */
 void faults_begin(int64_t end);
 
-/* faults_begin_lasting - one that stays, and which clients avoid.  false: the plan has none. */
-bool faults_begin_lasting(void);
+/* faults_begin_lasting - one that stays, on the returned server, which clients avoid.  NULL: the plan has none. */
+const struct server *faults_begin_lasting(void);
 
 /* faults_await_end - ends a lasting one, and waits until all are over. */
 void faults_await_end(void);

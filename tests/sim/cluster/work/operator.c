@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/message/account_table.h"
 #include "tests/sim/cluster/work/fault.h"
 #include "tests/sim/cluster/work/faults.h"
@@ -63,6 +65,38 @@ hand_over_to_laggard(struct fault *f)
 	pace_of(f->program->process)->paused_until = now() + f->duration_ns;
 	fiber_sleep(f->duration_ns * 3 / 4);
 	(dice_percent(&f->dice, 60) ? step_down : step_down_meta)(f);
+}
+
+/* Pauses each natsd-js right after a publish, so that followers show the message before their leader applies it. */
+void
+read_from_laggard(struct fault *f)
+{
+	struct stream *s = stream_pick(&f->dice, LOG | BUCKET, 0);
+	uint32_t key = s == NULL ? 0 : dice_below(&f->dice, s->keys);
+
+	announce(f, "and all others");
+	for (struct server *x = servers; s != NULL && x < servers + cluster.servers; x++) {
+		struct pace *pace = pace_of(x->programs[JS].process);
+		struct client *c = operator_of(f, s->account);
+		struct message *oldest;
+
+		if (x->up)
+			client_connect(c, x);
+		if (!read_next(c, s, 1, &oldest))
+			return;
+		key = oldest != NULL && oldest->key < s->keys ? oldest->key : key;
+		publish_begin(c, s, key);
+		fiber_sleep(dice_scale(&f->dice, 200 * NS_PER_US, MS));
+		pace->paused_until = MAX(pace->paused_until, now() + 80 * MS);
+		fiber_sleep(40 * MS);
+		read_copies(c, s, key);
+		fiber_sleep(20 * MS);
+		if (oldest != NULL && dice_percent(&f->dice, 70))
+			read_seq(c, s, oldest->seq);
+		else
+			(void)read_last(c, s, key, &oldest);
+		client_disconnect(c);
+	}
 }
 
 /* ---- members ---- */

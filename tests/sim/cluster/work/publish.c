@@ -203,6 +203,12 @@ publish(struct client *c, struct stream *s, struct message *m)
 }
 
 void
+publish_begin(struct client *c, struct stream *s, uint32_t key)
+{
+	(void)send_message(c, s, message_new(s, message_plain(c, key)), "");
+}
+
+void
 op_publish(struct client *c, struct stream *s)
 {
 	(void)publish(c, s, message_new(s, choose_message(c, s)));

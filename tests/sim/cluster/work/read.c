@@ -151,6 +151,17 @@ read_next(struct client *c, struct stream *s, uint64_t from_seq, struct message 
 	return (true);
 }
 
+void
+read_seq(struct client *c, struct stream *s, uint64_t seq)
+{
+	struct reading r = { .key = ANY_KEY, .first_seq = seq, .last_seq = seq };
+
+	if (!get(c, s, text_of("{\"seq\":%" PRIu64 "}", seq), &r))
+		return;
+	r.last_seq = r.found == NULL ? seq : 0;
+	history_add_reading(&s->history, &r);
+}
+
 static uint64_t
 choose_seq(struct client *c, const struct stream *s)
 {
@@ -163,15 +174,12 @@ void
 op_get(struct client *c, struct stream *s)
 {
 	uint64_t seq = choose_seq(c, s);
-	struct reading r = { .key = ANY_KEY, .first_seq = seq, .last_seq = seq };
 	struct message *found;
 
-	if (dice_percent(&c->dice, 50)) {
+	if (dice_percent(&c->dice, 50))
 		(void)read_next(c, s, seq, &found);
-	} else if (get(c, s, text_of("{\"seq\":%" PRIu64 "}", seq), &r)) {
-		r.last_seq = r.found == NULL ? seq : 0;
-		history_add_reading(&s->history, &r);
-	}
+	else
+		read_seq(c, s, seq);
 }
 
 void
@@ -191,6 +199,24 @@ op_flood(struct client *c, struct stream *s)
 }
 
 /* ---- direct gets ---- */
+
+static void
+take_sighting(struct request *rq, const struct reply *r)
+{
+	if (succeeded(r))
+		(void)direct_message(rq->arg, rq, r);
+}
+
+void
+read_copies(struct client *c, struct stream *s, uint32_t key)
+{
+	for (unsigned i = 0; i < s->replicas; i++) {
+		struct request *rq = api_send(c, s, "DIRECT.GET", json_of("{'last_by_subj':'%s'}", stream_subject(s, key)));
+
+		rq->on_reply = take_sighting;
+		rq->arg = s;
+	}
+}
 
 /* A single server has no copy that could be behind. */
 void

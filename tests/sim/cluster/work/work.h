@@ -21,7 +21,7 @@
  *	rule		violated when
  *	corrupt		a reply shows a message that nobody has published so, or that was not asked for
  *	answered	a change is confirmed twice, although no natsd-js has crashed
- *	unanswered	a request has no reply, although nothing but restart-js has happened
+ *	unanswered	a request has no reply, although nothing but restart-js has happened, or a lasting fault has settled
  *	declined	a valid request gets an error, likewise
  *	overtaken	a purge takes effect before an earlier read of its connection
  *	snapshot	a multi_last get shows no single state
@@ -186,6 +186,9 @@ char *message_payload(const struct message *);
 /* publish - sends it, again if it has an id, and waits.  true: it was acknowledged. */
 bool publish(struct client *, struct stream *, struct message *);
 
+/* publish_begin - sends a plain message once, and does not wait. */
+void publish_begin(struct client *, struct stream *, uint32_t key);
+
 void op_publish(struct client *, struct stream *);
 void op_burst(struct client *, struct stream *);
 void op_repeat(struct client *, struct stream *);
@@ -211,6 +214,10 @@ struct message *direct_message(struct stream *, const struct request *, const st
 /* The linearizable gets.  false: no answer, or an error; *found is NULL if there is no message. */
 bool read_last(struct client *, struct stream *, uint32_t key, struct message **found);
 bool read_next(struct client *, struct stream *, uint64_t from_seq, struct message **found);
+void read_seq(struct client *, struct stream *, uint64_t seq);
+
+/* read_copies - sends some direct gets for the last message of a key, and does not wait. */
+void read_copies(struct client *, struct stream *, uint32_t key);
 
 /* A message as STREAM.MSG.GET shows it.  Its texts are terminated. */
 struct stored {
@@ -287,12 +294,18 @@ condition stream_is_listed, stream_is_healthy;
 /* clients_work_until - returns when they have all finished. */
 void clients_work_until(int64_t end);
 
+/* client_operate - so many operations of the usual mix, of those that concern only this stream. */
+void client_operate(struct client *, struct stream *, unsigned count);
+
 /* ---- audit.c ---- */
 
 void audit_await_recovery(void);
 
 /* audit_progress - each stream takes a message, shows it and delivers, within PROGRESS_NS. */
 void audit_progress(bool replicated_only);
+
+/* audit_answers - from FAILOVER_NS after a lasting fault has begun, each request is answered within PATIENCE_NS. */
+void audit_answers(const struct server *faulty, int64_t began);
 
 void audit_contents(void);
 

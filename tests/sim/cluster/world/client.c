@@ -107,7 +107,8 @@ add_reply(struct request *rq, const struct packet *packet)
 	    STR_ARG(shown(packet->reply)));
 	*(rq->last == NULL ? &rq->first : &rq->last->next) = r;
 	rq->last = r;
-	rq->replies++;
+	if (rq->replies++ == 0)
+		rq->waited_ns = now() - rq->sent_at;
 	if (rq->on_reply != NULL)
 		rq->on_reply(rq, r);
 	if (rq->client->waiting != NULL)
@@ -139,6 +140,7 @@ request_next(struct request *rq, int64_t patience_ns)
 	rq->client->waiting = NULL;
 	if (rq->read == rq->last) {
 		trace(rq->topic, "%s #%u  times out", rq->client->name, rq->number);
+		rq->waited_ns = now() - rq->sent_at;
 		if (rq->client->on_time_out != NULL && rq != rq->client->deliveries)
 			rq->client->on_time_out(rq);
 		return (NULL);
@@ -147,12 +149,26 @@ request_next(struct request *rq, int64_t patience_ns)
 	return (rq->read);
 }
 
+const struct request *
+client_late_request(const struct client *c, int64_t patience_ns)
+{
+	for (unsigned i = 1; i <= request_count; i++) {
+		struct request *rq = requests[i];
+
+		if (rq->client == c && rq->waited_ns == NEVER)
+			(void)request_next(rq, patience_ns);
+		if (rq->client == c && rq->waited_ns >= patience_ns)
+			return (rq);
+	}
+	return (NULL);
+}
+
 /* ---- the connection ---- */
 
 static bool
 is_connected(const struct client *c)
 {
-	return (c->server != NULL && c->server->up && c->server->starts == c->server_starts);
+	return (c->server != NULL && c->server->up && c->server->front_life == c->front_life);
 }
 
 void
@@ -170,7 +186,7 @@ client_connect(struct client *c, struct server *s)
 {
 	client_disconnect(c);
 	c->server = s;
-	c->server_starts = s->starts;
+	c->front_life = s->front_life;
 	c->inbox = router_subscribe(s->index, &(struct subscription){ .account = c->account,
 	    .subject = str_of(text_of("_INBOX.%s.>", c->name)), .take = take_reply, .owner = c });
 	if (c->deliveries != NULL)
@@ -248,9 +264,10 @@ client_send(struct client *c, const char *topic, const char *subject, const char
 		lockstep_fail("too many requests");
 	trace_verdict()->requests++;
 	*rq = (struct request){ .client = c, .number = request_count, .topic = topic,
-	    .sent_at = now() };
+	    .sent_at = now(), .waited_ns = NEVER };
 	rq->packet = packet_copy(&(struct packet){ .account = c->account, .source = FROM_CLIENT,
-	    .stays_local = c->stays_local, .subject = str_of(subject), .payload = payload,
+	    .stays_local = c->stays_local && str_starts(str_of(subject), STR("$JS.API.DIRECT.")),
+	    .subject = str_of(subject), .payload = payload,
 	    .reply = str_of(text_of("_INBOX.%s.%u", c->name, rq->number)),
 	    .headers = headers[0] == '\0' ?
 	    STR_NONE : str_of(text_of("NATS/1.0\r\n%s\r\n", headers)) });
@@ -264,13 +281,17 @@ client_send(struct client *c, const char *topic, const char *subject, const char
 void
 client_tell(struct client *c, const char *topic, const char *subject, const char *payload)
 {
-	client_send(c, topic, subject, "", str_of(payload))->packet->reply = STR("");
+	struct request *rq = client_send(c, topic, subject, "", str_of(payload));
+
+	rq->packet->reply = STR("");
+	rq->waited_ns = 0;
 }
 
 void
 request_extend_inbox(struct request *rq, const char *tokens)
 {
 	rq->packet->reply = str_of(text_of("%s.%s", rq->packet->reply.p, tokens));
+	rq->waited_ns = 0; /* a fast batch answers only some of its messages */
 }
 
 /* ---- a subscription ---- */

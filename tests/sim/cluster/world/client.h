@@ -32,6 +32,7 @@ struct request {
 	int64_t sent_at;
 	struct reply *first, *last, *read;
 	unsigned replies;
+	int64_t waited_ns; /* for its first reply, or in vain for a later one; NEVER: one is due and has not come */
 	/* Called for each reply, also for one that nobody waits for any more.  May be NULL. */
 	void (*on_reply)(struct request *, const struct reply *);
 	void *arg;
@@ -42,11 +43,11 @@ struct client {
 	uint32_t account;
 	struct dice dice;
 	struct server *server; /* NULL: not connected */
-	unsigned server_starts;
+	unsigned front_life;
 	struct subscription *inbox;
 	struct request *deliveries; /* see client_listen */
 	struct subscription listening, *listens;
-	bool stays_local; /* its requests take no route */
+	bool stays_local; /* its direct gets take no route */
 	void (*on_time_out)(const struct request *); /* may be NULL */
 	struct fiber *waiting;
 	STAILQ_HEAD(, request) unsent;
@@ -82,6 +83,9 @@ void client_disconnect(struct client *);
 
 /* request_next - waits for its next reply, until so long after it was sent.  NULL: none came. */
 const struct reply *request_next(struct request *, int64_t patience_ns);
+
+/* client_late_request - one that has not had its reply so long after it was sent; NULL.  It waits for that. */
+const struct request *client_late_request(const struct client *, int64_t patience_ns);
 
 /* reply_header - the last of that key, since a server appends its own; "": none. */
 const char *reply_header(const struct reply *, const char *key);

@@ -493,7 +493,7 @@ attach_ring(struct front *f, struct ctl_msg *m)
 		return;
 	}
 	p->to = ring_out_new(ring, BACKLOG_BYTES);
-	(void)frame_send_hello(p->to, &(struct frame_hello){ .life = 1 }, NULL);
+	(void)frame_send_hello(p->to, &(struct frame_hello){ .life = f->server->front_life }, NULL);
 	(void)ring_out_flush(p->to);
 }
 
@@ -510,7 +510,7 @@ attach_rings(struct front *f)
 	supervisor = ctl_new(pair[0], ROLE_SUPERVISOR, ROLE_FRONT, 1);
 	front = ctl_new(pair[1], ROLE_FRONT, ROLE_SUPERVISOR, 0);
 	need(ctl_send_hello(supervisor, &(struct ctl_hello){ .role = ROLE_FRONT }, &err) == 0 &&
-	    rings_hand(f->server->rings, supervisor, ROLE_FRONT, 0, 0, 1, &err) == 0,
+	    rings_hand(f->server->rings, supervisor, ROLE_FRONT, ROLE_JS | ROLE_RAFT, 0, f->server->front_life, &err) == 0,
 	    "get its rings");
 	while (ctl_recv(front, &m, &err) == 1) {
 		if (m.type == CTL_RING)
@@ -534,7 +534,7 @@ front_start(struct server *s)
 		frame_join_init(&f->peers[i].join);
 	}
 	attach_rings(f);
-	f->reply_prefix = text_of("_R_.%s-%u.", s->label, s->starts);
+	f->reply_prefix = text_of("_R_.%s-%u.", s->label, s->front_life);
 	(void)router_subscribe(s->index, &(struct subscription){ .account = ACCOUNT_SYSTEM,
 	    .subject = str_of(text_of("%s>", f->reply_prefix)), .take = return_reply });
 	(void)router_subscribe(s->index, &(struct subscription){ .account = ACCOUNT_SYSTEM,

@@ -145,7 +145,7 @@ program_start(struct program *p)
 	p->silent_ticks = 0;
 	sent(p, ctl_send_hello(p->ctl, &hello, &err));
 	hand_config(p);
-	sent(p, rings_hand(s->rings, p->ctl, p->role, 0, 1, 1, &err));
+	sent(p, rings_hand(s->rings, p->ctl, p->role, 0, 1, s->front_life, &err));
 	sent(p, ctl_send_accounts(p->ctl, &(struct ctl_accounts){ 0 }, s->accounts, &err));
 	hand_store(p, CTL_STORE_FILE, files);
 	close(files);
@@ -277,6 +277,20 @@ program_reload(struct program *p)
 	sent(p, ctl_send_config_use(p->ctl, &use, &err));
 }
 
+void
+program_meet_front(struct program *p)
+{
+	struct server *s = p->server;
+	struct ctl_peer front = { .role = ROLE_FRONT, .life = s->front_life, .state = CTL_PEER_STARTING };
+
+	if (rings_retire(s->rings, p->role, s->front_life - 1, &err) != 0)
+		lockstep_fail(err.text);
+	if (p->pid == 0)
+		return;
+	sent(p, rings_hand(s->rings, p->ctl, p->role, ROLE_FRONT, 0, s->front_life, &err));
+	sent(p, ctl_send_peer(p->ctl, &front, &err));
+}
+
 static bool
 is_hindered(const struct program *p)
 {
@@ -325,6 +339,7 @@ static void
 read_control(struct program *p)
 {
 	struct ctl_config_valid valid;
+	struct ctl_drained drained;
 	struct ctl_msg m;
 
 	while (ctl_recv(p->ctl, &m, &err) == 1) {
@@ -335,6 +350,8 @@ read_control(struct program *p)
 		if (m.type == CTL_CONFIG_VALID && ctl_get_config_valid(&m, &valid) == 0 && valid.why.n > 0)
 			violation("reload", NULL, "natsd-%s of %s refuses: " STR_FMT, name_of(p),
 			    p->server->label, STR_ARG(valid.why));
+		if (m.type == CTL_DRAINED && ctl_get_drained(&m, &drained) == 0)
+			rings_forget(p->server->rings, p->role, drained.peer_life, drained.thread);
 		if (m.type == CTL_READY) {
 			trace(NULL, "%s %s is ready", p->server->label, name_of(p));
 			p->state = PROGRAM_UP;

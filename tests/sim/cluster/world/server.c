@@ -98,6 +98,7 @@ server_start(struct server *s)
 {
 	trace(NULL, "%s starts", s->label);
 	s->starts++;
+	s->front_life++;
 	make_options(s);
 	make_accounts(s);
 	make_shared_memory(s);
@@ -178,6 +179,18 @@ void
 server_kill(struct server *s)
 {
 	end(s, false);
+}
+
+void
+server_kill_front(struct server *s)
+{
+	front_stop(s);
+	router_server_down(s->index, false);
+	s->front_life++;
+	program_meet_front(&s->programs[JS]);
+	program_meet_front(&s->programs[RAFT]);
+	router_server_up(s->index);
+	front_start(s);
 }
 
 void

@@ -48,6 +48,7 @@ struct server {
 	bool had_disk_fault; /* so its programs may exit with an error, until the recovery */
 	bool had_failed_reads;
 	unsigned index, starts;
+	unsigned front_life; /* counts on through the starts of the server */
 	int accounts, memory_store, outbox;
 	struct options options;
 	struct program programs[PROGRAMS_EACH];
@@ -88,7 +89,8 @@ const char *account_name(uint32_t account);
 
 void server_start(struct server *);
 void server_stop(struct server *); /* in order; from a fiber, which waits for the end */
-void server_kill(struct server *);
+void server_kill(struct server *); /* also what the death of natsd-supervisor does */
+void server_kill_front(struct server *); /* the next one starts at once, without clients and routes */
 void server_cut_power(struct server *, struct dice *);
 
 /* server_limits - those of an account, in the options of a server that is up.
@@ -106,6 +108,7 @@ void program_start(struct program *);
 void program_kill(struct program *); /* it is restarted if its server is up */
 void program_stop(struct program *, bool restart);
 void program_reload(struct program *);
+void program_meet_front(struct program *); /* gives it new rings, for the successor of a dead front */
 
 /* ---- front.c ---- */
 
