@@ -210,7 +210,7 @@ plan_run(const struct plan *p, const char *programs)
 		(void)alarm(STANDSTILL_SECONDS);
 		build_world(programs, folder);
 		fiber_start(course, NULL);
-		schedule_run();
+		schedule_run(program_stepped);
 	}
 	if (waitpid(pid, &status, 0) != pid || status != 0)
 		*shared = (struct verdict){ .rule = "simulator",

@@ -1,10 +1,11 @@
 /*
- * What both sides of the lockstep link: the baton, and doorbells that are flags in shared memory.
+ * What both sides of the lockstep link: the baton, the order of threads, and doorbells that are flags in shared memory.
  */
 #include "config.h"
 
 #include <linux/futex.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 
 #include <errno.h>
@@ -14,6 +15,8 @@
 
 #include "common/ring/doorbell.h"
 #include "tests/sim/cluster/shim/lockstep.h"
+
+#define LAG_MIN_NS 5000
 
 struct lockstep *lockstep;
 
@@ -52,6 +55,51 @@ task_new(unsigned process)
 	lockstep->tasks[i] = (struct task){ .used = true, .process = process,
 		.deadline = lockstep->now, .woken_at = NEVER };
 	return (&lockstep->tasks[i]);
+}
+
+static bool
+is_woken(const struct task *t)
+{
+	for (unsigned i = 0; i < TASK_BELLS; i++)
+		if (lockstep->rung[t->bells[i]])
+			return (true);
+	return (t->signalled || (t->wants_mail && lockstep->processes[t->process].has_mail));
+}
+
+static int64_t
+due_time(struct task *t)
+{
+	int64_t time;
+
+	if (t->woken_at == NEVER && is_woken(t))
+		t->woken_at = lockstep->now;
+	time = MAX(MIN(t->deadline, t->woken_at), t->busy_until);
+	return (time == NEVER ? NEVER : MAX(time, lockstep->processes[t->process].pace.paused_until) + t->lag);
+}
+
+struct task *
+task_next(void)
+{
+	int64_t first = lockstep->next_event;
+	struct task *next = NULL;
+
+	for (struct task *t = lockstep->tasks; t < lockstep->tasks + lockstep->task_count; t++) {
+		int64_t time = t->used ? due_time(t) : NEVER;
+
+		if (time < first) {
+			first = time;
+			next = t;
+		}
+	}
+	if (next == NULL)
+		return (NULL);
+	lockstep->steps++;
+	lockstep->running = next->process;
+	lockstep->now = MAX(lockstep->now, first);
+	next->woken_at = NEVER;
+	next->lag = dice_between(&lockstep->lags, LAG_MIN_NS,
+	    lockstep->usual_lag_ns + lockstep->processes[next->process].pace.lag_ns);
+	return (next);
 }
 
 /* A bell is an empty file whose size is its number, which thus travels with the descriptor. */

@@ -1,9 +1,9 @@
 /*
  * lockstep - the memory that the simulator shares with every simulated program.
  *
- * There is one baton.  The simulator hands it to one thread, which runs until it would wait, notes
- * in its `struct task` what for, and hands it back.  So all of this is used by one thread at a
- * time, and nothing but the two futex words needs to be atomic.
+ * There is one baton.  Its thread runs until it would wait, notes in its `struct task` what for, and hands
+ * it to the next thread, or to the simulator if that has work.  So all of this is used by one thread at a
+ * time, and nothing but the futex words needs to be atomic.
  */
 #ifndef SIM_CLUSTER_LOCKSTEP_H
 #define SIM_CLUSTER_LOCKSTEP_H
@@ -39,7 +39,7 @@ struct task {
 	uintptr_t key; /* the address of a mutex, condition, semaphore or thread; 0: none */
 	bool signalled; /* on that key */
 
-	int64_t woken_at; /* the simulator's: when a condition came true, or NEVER */
+	int64_t woken_at; /* the scheduler's: when a condition came true, or NEVER */
 	int64_t lag;	  /* and how long after that the thread gets a processor */
 };
 
@@ -62,11 +62,19 @@ struct heap {
 	int64_t blocks, bytes;
 };
 
+/* How the scheduler treats the threads of one program. */
+struct pace {
+	int64_t paused_until;
+	int64_t lag_ns; /* beyond the usual, at most, each time that one of them is due */
+};
+
 /* The place of natsd-js or natsd-raft on one server.  It outlives the processes that fill it. */
 struct process {
 	struct dice dice;
 	bool has_mail; /* the simulator has written to the control socket */
 	bool has_said; /* the program has written to that, or to the log */
+	uint32_t front_bell; /* it rings when the front has work with its rings */
+	struct pace pace;
 	struct disk_faults faults;
 	struct heap heap;
 	int kill_signal; /* in place of SIGKILL; 0 */
@@ -104,6 +112,11 @@ struct lockstep {
 	_Atomic uint32_t simulator_has_baton;
 	int64_t now;	   /* virtual time in ns, which is every program's monotonic clock */
 	unsigned starting; /* the task of a program that has just been spawned */
+	unsigned running;  /* the process that had the baton last */
+	int64_t next_event; /* of the simulator */
+	int64_t usual_lag_ns;
+	uint64_t steps; /* how often a thread has got the baton */
+	struct dice lags;
 	struct tuning tuning;
 	uint32_t bell_count;
 	bool rung[BELLS_MAX];
@@ -121,6 +134,9 @@ void baton_await(_Atomic uint32_t *);
 
 /* task_new - a thread of that process, which is due at once. */
 struct task *task_new(unsigned process);
+
+/* task_next - the thread to run, with the time moved on to its turn.  NULL: the next event comes first. */
+struct task *task_next(void);
 
 /* bell_number - the index in `rung` of a descriptor that doorbell_make has returned. */
 uint32_t bell_number(int fd);

@@ -36,6 +36,18 @@ static _Thread_local uint64_t steps_paid;
 
 /* ---- the baton ---- */
 
+/* Switches between processes are a third of the cost of a run, so the simulator is left out where it has no work. */
+static void
+pass_baton(void)
+{
+	struct task *next = own_process->has_said || lockstep->rung[own_process->front_bell] ? NULL : task_next();
+
+	if (next == own_task)
+		return;
+	baton_give(next != NULL ? &next->has_baton : &lockstep->simulator_has_baton);
+	baton_await(&own_task->has_baton);
+}
+
 /* Waits for the deadline, or for what the caller has noted in its task. */
 static void
 yield(int64_t deadline)
@@ -46,8 +58,7 @@ yield(int64_t deadline)
 	t->deadline = deadline;
 	t->busy_until = lockstep->now + (int64_t)(steps_taken() - steps_paid) * lockstep->tuning.step_ns;
 	steps_paid = steps_taken();
-	baton_give(&lockstep->simulator_has_baton);
-	baton_await(&t->has_baton);
+	pass_baton();
 	memset(t->bells, 0, sizeof(t->bells));
 	t->wants_mail = t->signalled = false;
 	t->key = 0;
@@ -89,6 +100,7 @@ join_lockstep(void)
 	own_process = &lockstep->processes[own_task->process];
 	own_machine = &lockstep->machines[own_task->process / PROGRAMS_EACH];
 	heap_begin();
+	own_process->has_said = true; /* the simulator waits for the start */
 	yield(lockstep->now);
 }
 

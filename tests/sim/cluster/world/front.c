@@ -460,6 +460,7 @@ front_serve(struct program *program)
 		ring_release(p->from, record.end);
 	}
 	need(!ring_dead(p->from), "read a ring");
+	lockstep->rung[lockstep->processes[program->process].front_bell] = !ring_sleep(p->from);
 	if (ring_out_pending(p->to))
 		(void)ring_out_flush(p->to);
 }
@@ -490,6 +491,7 @@ attach_ring(struct front *f, struct ctl_msg *m)
 	need(ring != NULL, "attach a ring");
 	if (c.from != ROLE_FRONT) {
 		p->from = ring;
+		(void)ring_sleep(ring);
 		return;
 	}
 	p->to = ring_out_new(ring, BACKLOG_BYTES);
@@ -510,11 +512,13 @@ attach_rings(struct front *f)
 	supervisor = ctl_new(pair[0], ROLE_SUPERVISOR, ROLE_FRONT, 1);
 	front = ctl_new(pair[1], ROLE_FRONT, ROLE_SUPERVISOR, 0);
 	need(ctl_send_hello(supervisor, &(struct ctl_hello){ .role = ROLE_FRONT }, &err) == 0 &&
-	    rings_hand(f->server->rings, supervisor, ROLE_FRONT, ROLE_JS | ROLE_RAFT, 0, f->server->front_life, &err) == 0,
+	    rings_hand(f->server->rings, supervisor, ROLE_FRONT, ROLE_JS | ROLE_RAFT, 1, f->server->front_life, &err) == 0,
 	    "get its rings");
 	while (ctl_recv(front, &m, &err) == 1) {
 		if (m.type == CTL_RING)
 			attach_ring(f, &m);
+		for (unsigned i = 0; m.type == CTL_BELL && i < PROGRAMS_EACH; i++)
+			lockstep->processes[f->server->programs[i].process].front_bell = bell_number(m.fds[0]);
 		ctl_msg_close(&m);
 	}
 	ctl_free(supervisor);

@@ -362,10 +362,10 @@ read_control(struct program *p)
 	}
 }
 
-static void
-stepped(void *program)
+void
+program_stepped(unsigned process)
 {
-	struct program *p = program;
+	struct program *p = &servers[process / PROGRAMS_EACH].programs[process % PROGRAMS_EACH];
 	struct process *shared = &lockstep->processes[p->process];
 
 	front_serve(p);
@@ -383,7 +383,6 @@ program_init(struct program *p, struct server *s, unsigned which)
 {
 	*p = (struct program){ .server = s, .role = which == JS ? ROLE_JS : ROLE_RAFT,
 		.process = s->index * PROGRAMS_EACH + which };
-	*pace_of(p->process) = (struct pace){ .stepped = stepped, .arg = p };
 	(void)sigaction(SIGCHLD,
 	    &(struct sigaction){ .sa_handler = on_death, .sa_flags = SA_RESTART | SA_NOCLDSTOP },
 	    NULL);

@@ -12,7 +12,6 @@
 
 #define EVENTS_MAX (1u << 20)
 #define STACK_BYTES ((size_t)256 << 10)
-#define LAG_MIN_NS (5 * NS_PER_US)
 #define STEPS_MAX 20000000u
 
 struct event {
@@ -32,9 +31,6 @@ struct fiber {
 static struct event events[EVENTS_MAX]; /* a heap */
 static unsigned event_count;
 static uint64_t events_set;
-static struct pace paces[SERVERS_MAX * PROGRAMS_EACH];
-static struct dice dice;
-static int64_t usual_lag_ns;
 static ucontext_t main_context;
 static struct fiber *running;
 
@@ -146,67 +142,27 @@ fiber_sleep(int64_t ns)
 struct pace *
 pace_of(unsigned process)
 {
-	return (&paces[process]);
-}
-
-static bool
-is_woken(const struct task *t)
-{
-	for (unsigned i = 0; i < TASK_BELLS; i++)
-		if (lockstep->rung[t->bells[i]])
-			return (true);
-	return (t->signalled || (t->wants_mail && lockstep->processes[t->process].has_mail));
-}
-
-static int64_t
-due_time(struct task *t)
-{
-	int64_t time;
-
-	if (t->woken_at == NEVER && is_woken(t))
-		t->woken_at = now();
-	time = MAX(MIN(t->deadline, t->woken_at), t->busy_until);
-	return (time == NEVER ? NEVER : MAX(time, paces[t->process].paused_until) + t->lag);
-}
-
-static void
-step(struct task *t, int64_t time)
-{
-	struct pace *pace = &paces[t->process];
-
-	if (++trace_verdict()->steps == STEPS_MAX)
-		violation("spins", NULL, "the programs have taken %u steps", STEPS_MAX);
-	lockstep->now = MAX(now(), time);
-	t->woken_at = NEVER;
-	t->lag = dice_between(&dice, LAG_MIN_NS, usual_lag_ns + pace->lag_ns);
-	baton_give(&t->has_baton);
-	baton_await(&lockstep->simulator_has_baton);
-	pace->stepped(pace->arg);
+	return (&lockstep->processes[process].pace);
 }
 
 void
-schedule_run(void)
+schedule_run(void (*stepped)(unsigned process))
 {
-	for (;;) {
-		struct task *next = NULL;
-		int64_t first = event_count > 0 ? events[0].time : NEVER;
+	while (event_count > 0) {
+		struct task *next;
 
-		for (struct task *t = lockstep->tasks; t < lockstep->tasks + lockstep->task_count;
-		    t++) {
-			int64_t time = t->used ? due_time(t) : NEVER;
-
-			if (time < first) {
-				first = time;
-				next = t;
-			}
-		}
-		if (first == NEVER)
-			lockstep_fail("nothing is left to run");
-		if (next != NULL)
-			step(next, first);
-		else
+		lockstep->next_event = events[0].time;
+		if ((next = task_next()) == NULL) {
 			run_first_event();
+			continue;
+		}
+		baton_give(&next->has_baton);
+		baton_await(&lockstep->simulator_has_baton);
+		if ((trace_verdict()->steps = lockstep->steps) >= STEPS_MAX)
+			violation("spins", NULL, "the programs have taken %u steps", STEPS_MAX);
+		stepped(lockstep->running);
 	}
+	lockstep_fail("nothing is left to run");
 }
 
 int
@@ -220,8 +176,8 @@ schedule_begin(uint64_t seed, int64_t lag_ns)
 	if (lockstep == MAP_FAILED)
 		lockstep_fail("no shared memory");
 	lockstep->now = TIME_ORIGIN;
-	dice = dice_for(seed, "threads", 0);
-	usual_lag_ns = lag_ns;
+	lockstep->lags = dice_for(seed, "threads", 0);
+	lockstep->usual_lag_ns = lag_ns;
 	for (unsigned i = 0; i < SERVERS_MAX * PROGRAMS_EACH; i++)
 		lockstep->processes[i].dice = dice_for(seed, "process", i);
 	return (fd);

@@ -15,14 +15,6 @@
 
 struct fiber;
 
-/* How the simulator treats the threads of one program. */
-struct pace {
-	int64_t paused_until;
-	int64_t lag_ns; /* beyond the usual, at most, each time that one of them is due */
-	void (*stepped)(void *); /* called when one of them has run */
-	void *arg;
-};
-
 static inline int64_t
 now(void)
 {
@@ -31,7 +23,9 @@ now(void)
 
 /* schedule_begin - makes the shared memory; its descriptor.  lag_ns: the usual one, at most. */
 int schedule_begin(uint64_t seed, int64_t lag_ns);
-void schedule_run(void) __attribute__((noreturn));
+
+/* schedule_run - calls `stepped` for each process that hands the baton back. */
+void schedule_run(void (*stepped)(unsigned process)) __attribute__((noreturn));
 
 struct pace *pace_of(unsigned process);
 

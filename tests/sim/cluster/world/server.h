@@ -107,6 +107,7 @@ void program_init(struct program *, struct server *, unsigned which);
 void program_start(struct program *);
 void program_kill(struct program *); /* it is restarted if its server is up */
 void program_stop(struct program *, bool restart);
+void program_stepped(unsigned process);
 void program_reload(struct program *);
 void program_meet_front(struct program *); /* gives it new rings, for the successor of a dead front */
 
