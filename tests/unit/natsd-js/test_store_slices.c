@@ -704,7 +704,29 @@ START_TEST(subjects_between_two_looks_count_as_heap)
 }
 END_TEST
 
+/* Each match is the last message of a stretch that has to be read from its start. */
+START_TEST(a_purge_of_scattered_messages_ends_with_its_slice)
+{
+	static const char payload[400];
+	enum result result;
+	uint64_t purged;
+
+	slice_rig_begin(&rig, SUMS_IN_MEMORY, 1u << 20);
+	for (unsigned i = 1; i <= 1024; i++)
+		(void)slice_rig_append(&rig, (struct store_message){ .subject = i % 64 == 0 ? STR("a") : STR("b"),
+		    .payload = { payload, sizeof(payload) } });
+	slice_rig_settle(&rig);
+	do {
+		IN_TURN(result, stream_purge_filter(rig.stream, STR("a"), 0, 0, &purged, NULL));
+		ck_assert_uint_lt(purged, 8);
+	} while (is_unfinished(result));
+	ck_assert_uint_eq(stream_messages(rig.stream), 1024 - 16);
+	slice_rig_end(&rig);
+}
+END_TEST
+
 UNIT_MAIN("store_slices",
+    tcase_add_test(tc, a_purge_of_scattered_messages_ends_with_its_slice);
     tcase_add_test(tc, subjects_between_two_looks_count_as_heap);
     tcase_add_loop_test(tc, counts_and_searches_are_exact, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, lasts_and_pages_are_exact, 0, SUMS_PLACES);
