@@ -55,6 +55,7 @@
 	F(CROWD, "crowd", 20)			/* on one server, more consumers than a turn visits */ \
 	F(REKEY, "rekey", 30)			/* a server that starts again has a new key */ \
 	F(LAZY_SYNC, "lazy-sync", 10)		/* sync_interval, where no fault cuts the power */ \
+	F(ZONES, "zones", 10)			/* unique_tag, and a max_ha_assets that is not reached */ \
 	F(SETTLED, "settled", 25)		/* each request is answered beside a lasting fault */ \
 	F(HEAP, "heap", 6)			/* memory returns to its start */
 /* clang-format on */

@@ -78,6 +78,8 @@ configure(struct options *o, unsigned start)
 		o->js_sync_interval = speed_of("syncs", 100 * MS, 10 * SECONDS);
 	if (planned(FEATURE_SEALED) && plan.seed % 2 == 0)
 		set_keys(o, start);
+	if (planned(FEATURE_ZONES) && option_set_string(o, options_row("js_unique_tag"), STR("zone:"), NULL) == 0)
+		o->js_max_ha_assets = 1000;
 }
 
 static void

@@ -400,6 +400,7 @@ info_agrees(struct client *c, struct stream *s, struct str list)
 
 	if (!succeeded(info))
 		return ("the stream's info fails");
+	s->replicas = (unsigned)reply_number(info, "config.num_replicas"); /* the info in the recovery may have been behind */
 	for (size_t i = 0; i < list.n; i++)
 		count += list.p[i] == ' ';
 	if (reply_number(info, "state.messages") == count && reply_number(info, "state.last_seq") >= s->highest_seq &&

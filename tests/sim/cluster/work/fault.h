@@ -37,6 +37,7 @@ void read_from_laggard(struct fault *);
 void scale_stream(struct fault *);
 void move_stream(struct fault *);
 void cancel_move(struct fault *);
+void break_move(struct fault *);
 void evacuate(struct fault *);
 void remove_peer(struct fault *);
 void replace_server(struct fault *);

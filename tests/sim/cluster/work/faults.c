@@ -477,6 +477,7 @@ static const struct fault_kind kinds[] = {
 	{ "scale", scale_stream, NEEDS_CLUSTER },
 	{ "move", move_stream, NEEDS_CLUSTER },
 	{ "cancel-move", cancel_move, NEEDS_CLUSTER },
+	{ "broken-move", break_move, NEEDS_CLUSTER | LOSES_MEMORY },
 	{ "evacuate", evacuate, NEEDS_CLUSTER },
 	{ "remove-peer", remove_peer, NEEDS_CLUSTER | DESTROYS_COPY },
 	{ "replace-server", replace_server, DAMAGES_FILES },

@@ -164,6 +164,30 @@ replace_peer(struct fault *f, const char *verb)
 		    s->has_consumer && dice_percent(&f->dice, 30) ? "CONSUMER" : "STREAM", verb), peer_of(f));
 }
 
+/* Kills the leader of a stream when its successor has the messages, but not yet their ids and gaps. */
+void
+break_move(struct fault *f)
+{
+	const struct stream *s = stream_pick(&f->dice, ~0u, 0);
+	const struct reply *info = s == NULL ? NULL : api_ask(operator_of(f, s->account), s, "STREAM.INFO", "");
+	unsigned before = fronts_reconciliations();
+
+	if (!succeeded(info))
+		return;
+	for (struct server *x = servers; x < servers + cluster.servers; x++)
+		if (strcmp(x->name, reply_text(info, "cluster.leader")) == 0)
+			f->server = x;
+	if (!succeeded(api_ask(operator_of(f, s->account), s, "STREAM.PEER.EVACUATE", peer_of(f))))
+		return;
+	for (int64_t deadline = now() + SECONDS; fronts_reconciliations() == before && now() < deadline;)
+		fiber_sleep(200 * NS_PER_US);
+	fiber_sleep(dice_scale(&f->dice, 10 * NS_PER_US, 10 * MS));
+	if (!claim(f))
+		return;
+	server_kill(f->server);
+	start_again(f);
+}
+
 /* Without a spare server, the evacuation of one leaves its streams short of a copy on purpose. */
 static bool
 has_spare_server(void)

@@ -56,6 +56,20 @@ is_as_stated(const struct dialogue *d, const struct step *step, const struct rep
 }
 
 static const struct reply *
+ask(const struct dialogue *d, const struct step *step)
+{
+	struct request *rq = NULL;
+
+	for (unsigned n = step->kind == STEP_BURST ? SCRIPT_MANY : 1; n > 0; n--)
+		rq = client_send(d->client, d->stream->name, expand(d, step->subject), expand(d, step->headers),
+		    str_of(expand(d, step->body)));
+	for (unsigned n = step->kind == STEP_BATCH ? SCRIPT_MANY : 1; n > 1; n--)
+		if (!succeeded(request_next(rq, 2 * PATIENCE_NS)))
+			return (rq->read);
+	return (request_next(rq, 2 * PATIENCE_NS));
+}
+
+static const struct reply *
 perform(struct dialogue *d, const struct step *step)
 {
 	const struct reply *r;
@@ -67,8 +81,7 @@ perform(struct dialogue *d, const struct step *step)
 	} else if (step->kind == STEP_HEAR) {
 		r = client_receive(d->client, 2 * PATIENCE_NS);
 	} else {
-		r = request_next(client_send(d->client, d->stream->name, expand(d, step->subject),
-		    expand(d, step->headers), str_of(expand(d, step->body))), 2 * PATIENCE_NS);
+		r = ask(d, step);
 	}
 	if (succeeded(r) && r->packet->reply.n > 0) {
 		d->ack_subject = r->packet->reply.p;
@@ -78,17 +91,23 @@ perform(struct dialogue *d, const struct step *step)
 }
 
 static bool
+needs_calm(const struct step *step)
+{
+	return (step->kind == STEP_CALM || step->kind == STEP_HEAR || step->kind == STEP_BURST || step->kind == STEP_BATCH);
+}
+
+static bool
 is_repeated(const struct step *step, const struct reply *r)
 {
 	if (step->kind == STEP_READ)
 		return (r == NULL || (r->error != 0 && r->error != ERROR_NO_MESSAGE));
-	return (step->kind == STEP_SOON || (r != NULL && r->status == STATUS_NO_RESPONDERS && step->kind != STEP_CALM));
+	return (step->kind == STEP_SOON || (r != NULL && r->status == STATUS_NO_RESPONDERS && !needs_calm(step)));
 }
 
 static bool
 is_excused(const struct step *step, const struct reply *r)
 {
-	if (step->kind == STEP_CALM || step->kind == STEP_HEAR)
+	if (needs_calm(step))
 		return (faults_have_begun(0));
 	return (step->kind != STEP_READ && step->kind != STEP_SOON && !succeeded(r) && faults_have_begun(INVISIBLE));
 }
@@ -100,6 +119,8 @@ take_step(struct dialogue *d, const struct step *step, unsigned number)
 	int64_t deadline = now() + RECOVERY_NS;
 	const struct reply *r;
 
+	if (step->kind == STEP_CLUSTER)
+		return (cluster.servers > 1);
 	while (!is_as_stated(d, step, r = perform(d, step))) {
 		if (faults_clocks().were_wrong)
 			return (false);

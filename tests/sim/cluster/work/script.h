@@ -10,6 +10,8 @@
 #ifndef SIM_CLUSTER_SCRIPT_H
 #define SIM_CLUSTER_SCRIPT_H
 
+#define SCRIPT_MANY 150u
+
 enum step_kind {
 	STEP_END,
 	STEP_CHANGE, /* sent once; a fault excuses an error, but no wrong success */
@@ -17,6 +19,9 @@ enum step_kind {
 	STEP_SOON,   /* repeated until it gets the stated reply */
 	STEP_CALM,   /* sent once; a fault excuses any reply, since it may lose or repeat deliveries */
 	STEP_HEAR,   /* the same for the next message on "heard.@" */
+	STEP_BURST,  /* the same for a request that is sent SCRIPT_MANY times; the last reply counts */
+	STEP_BATCH,  /* the same for the last of SCRIPT_MANY replies */
+	STEP_CLUSTER, /* a single server ends the script here */
 	STEP_CONFIG, /* a change: creates or updates the stream, with the settings in the body */
 };
 

@@ -127,6 +127,46 @@ static const struct step counters[] = {
 	{ STEP_CHANGE, 0, "~.b", "Nats-Incr: 993\r\n", "", "'1000'" }, END
 };
 
+#define COMMIT "Nats-Batch-Commit: 1\r\n"
+
+static const struct step batch_limits[] = {
+	CONFIG("'allow_atomic':true,'allow_rollup_hdrs':true,'discard':'new','max_bytes':900,'max_msgs_per_subject':1,"
+	    "'discard_new_per_subject':true"),
+	STAGE("a", BATCH("s", 1)), REFUSED("a", BATCH("s", 2) COMMIT, 10077),
+	STAGE("a", BATCH("t", 1)), REFUSED("a", BATCH("t", 2) "Nats-Rollup: sub\r\n" COMMIT, 10111),
+	STAGE("a", BATCH("u", 1)), REFUSED("b", BATCH("u", 2) "Nats-Rollup: all\r\n" COMMIT, 10111),
+	STAGE("a", BATCH("v", 1) "Nats-Msg-Id: one\r\n"), REFUSED("b", BATCH("v", 2) "Nats-Msg-Id: one\r\n" COMMIT, 10201),
+	STAGE("a", BATCH("w", 1)), REFUSED("a", BATCH("w", 2) "Nats-Expected-Last-Subject-Sequence: 0\r\n" COMMIT, 10164),
+	STAGE("a", BATCH("x", 1) "Nats-Rollup: all\r\n"), PUT_WITH("b", BATCH("x", 2) COMMIT, 2),
+	CONFIG("'allow_atomic':true,'allow_rollup_hdrs':true,'discard':'new','max_bytes':400"),
+	STAGE("c", BATCH("y", 1)), REFUSED("d", BATCH("y", 2) COMMIT, 10077), HAS(1), LACKS(3), END
+};
+
+#define PAST "'2001-01-01T00:00:00Z'"
+
+static const struct step bad_reads[] = {
+	CONFIG("'max_msgs':9"), DIRECT("{'multi_last':['~.*']}", 404, ""), DIRECT("{'seq':1,'batch':2}", 404, ""),
+	DIRECT("{'start_time':" PAST "}", 404, ""), PUT("a", 1), PUT("b", 2), DIRECT("", 408, ""),
+	DIRECT("{'seq':1,'start_time':" PAST "}", 408, ""), DIRECT("{'last_by_subj':'~.a','start_time':" PAST "}", 408, ""),
+	DIRECT("{'last_by_subj':'~.a','next_by_subj':'~.a'}", 408, ""), DIRECT("{'last_by_subj':'~.a','batch':1}", 408, ""),
+	DIRECT("{'last_by_subj':'~.a','multi_last':['~.a']}", 408, ""), DIRECT("{'next_by_subj':'~.a','multi_last':['~.a']}", 408, ""),
+	DIRECT("{'multi_last':['~.a'],'up_to_seq':1,'up_to_time':" PAST "}", 408, ""), DIRECT("{'seq':'one'}", 408, ""),
+	API(SOON, "DIRECT.GET.@.~.a", "{'seq':1}", 408, ""), API(SOON, "DIRECT.GET.@.~.a", "{'batch':1}", 408, ""),
+	API(SOON, "DIRECT.GET.@.~.a", "{'up_to_seq':1}", 408, ""),
+	{ STEP_SOON, 412, "$JS.API.DIRECT.GET.@", "Nats-Required-Api-Level: 99\r\n", "{'seq':1}", "" },
+	DIRECT("{'multi_last':['~.*'],'up_to_time':" PAST "}", 404, ""), DIRECT("{'multi_last':['~.*'],'max_bytes':1}", 0, "p1"),
+	DIRECT("{'multi_last':['~.*'],'seq':2}", 0, "p2"), DIRECT("{'last_by_subj':'>'}", 0, "p2"), END
+};
+
+#define UNPLACED(settings) { STEP_CONFIG, 10005, "", "", settings, "" }
+
+static const struct step placement[] = {
+	{ STEP_CLUSTER, 0, "", "", "", "" },
+	UNPLACED("'placement':{'tags':['none','zone:n1']}"), UNPLACED("'placement':{'tags':['!any']}"),
+	UNPLACED("'placement':{'cluster':'elsewhere'}"),
+	CONFIG("'placement':{'cluster':'sim','tags':['any','!none']},'max_bytes':1000"), PUT("a", 1), HAS(1), END
+};
+
 /* ---- consumers ---- */
 
 static const struct step interest[] = {
@@ -215,10 +255,49 @@ static const struct step held_keys[] = {
 	API(CHANGE, "STREAM.PURGE.@", "", 0, "'purged':5"), INFO("A", "'num_pending':0 'num_ack_pending':0"), END
 };
 
+static const struct step diagnoses[] = {
+	CONFIG("'max_msgs':9"), CONSUMER("A", "'filter_subject':'~.b','max_batch':2,'max_deliver':1"),
+	INFO("A", "stream_empty"), PUT("a", 1), INFO("A", "filter_matches_nothing"), PUT("b", 2), INFO("A", "no_pull"),
+	PULL("A", "3", 409, ""), INFO("A", "pull_refused"), PULL("A", "{'max_bytes':5}", 409, ""), INFO("A", "max_bytes_too_small"),
+	NEXT("A", 2), INFO("A", "awaiting_ack"), ANSWER("-NAK"), NOTHING("A"), INFO("A", "deliveries_used_up"),
+	CONSUMER("B", "'deliver_policy':'by_start_sequence','opt_start_seq':9"), INFO("B", "start_in_future"), END
+};
+
+static const struct step push_diagnoses[] = {
+	CONFIG("'max_msgs':9"), PUT("a", 1), PUT("denied", 2), PUT("denied", 3),
+	CONSUMER("A", "'deliver_subject':'nobody.@','deliver_group':'g'"), INFO("A", "no_subscriber"),
+	CONSUMER("B", "'deliver_subject':'heard.@','max_ack_pending':1"), HEAR(0, "p1"), INFO("B", "'code':'max_ack_pending'"),
+	ANSWER("+OK"), HAS(1), INFO("B", "permission_denied"), CONSUMER("B", "'deliver_subject':'heard.@','max_ack_pending':9"),
+	PUT("a", 4), HEAR(0, "p4"), INFO("B", "'num_ack_pending':3"), END
+};
+
+#define MANY(key, last) { STEP_BURST, 0, "~." key, "", "many", "'seq':" #last }
+#define PULL_MANY(name) API(BATCH, "CONSUMER.MSG.NEXT.@." name, "{'batch':150,'expires':3" S "}", 0, "many")
+
+/* One acknowledgement settles more deliveries than a proposal or a slice takes. */
+static const struct step ack_all[] = {
+	CONFIG("'retention':'interest'"), CONSUMER("A", "'ack_policy':'all'"),
+	CONSUMER("B", "'ack_policy':'all','max_deliver':1,'ack_wait':200000000"), MANY("a", 150), PULL_MANY("B"),
+	PULL_MANY("A"), ANSWER(""), INFO("A", "'num_ack_pending':0"), NOTHING("B"), PUT("b", 151), NEXT("B", 151), ANSWER("+ACK"),
+	API(CHANGE, "CONSUMER.DELETE.@.B", "", 0, ""), API(CHANGE, "CONSUMER.DELETE.@.A", "", 0, ""), LOSES(151), END
+};
+
+/* Searches and limits that have to pass a long run of another subject. */
+static const struct step long_runs[] = {
+	CONFIG("'max_msgs':999"), PUT("a", 1), MANY("b", 151), PUT("a", 152), PUT("c", 153),
+	DIRECT("{'multi_last':['~.a','*.*.c'],'up_to_seq':151}", 0, "p1"), DIRECT("{'seq':2,'next_by_subj':'*.*.a','batch':2}", 0, "p152"),
+	API(CHANGE, "STREAM.MSG.DELETE.@", "{'seq':152}", 0, ""), API(READ, "STREAM.MSG.GET.@", "{'last_by_subj':'*.*.a'}", 0, "'seq':1,"),
+	CONSUMER("A", "'deliver_policy':'last','filter_subjects':['~.a','~.d']"), NEXT("A", 1),
+	CONSUMER("B", "'deliver_policy':'last_per_subject','filter_subject':'~.*'"), INFO("B", "'num_pending':3"),
+	CONFIG("'max_msgs_per_subject':70"), LOSES(81), HAS(82), CONFIG("'max_age':1" S), LOSES(153), END
+};
+
 const struct script scripts[] = {
 	{ "DISCARD", discard_new }, { "LOWERED", lowered_limits }, { "MARKERS", markers }, { "GUARDS", guards },
 	{ "REPUBLISH", republish }, { "GETS", reads }, { "BATCHES", batches }, { "SUMS", counters },
 	{ "INTEREST", interest }, { "WORK", work_queue }, { "PINS", pins }, { "PRIORITIES", priorities },
-	{ "PULLS", pull_limits }, { "PUSHES", pushes }, { "HELD", held_keys },
+	{ "PULLS", pull_limits }, { "PUSHES", pushes }, { "HELD", held_keys }, { "BOUNDS", batch_limits },
+	{ "BADGETS", bad_reads }, { "PLACES", placement }, { "CAUSES", diagnoses }, { "DENIED", push_diagnoses },
+	{ "ACKALL", ack_all }, { "RUNS", long_runs },
 };
 const unsigned script_count = sizeof(scripts) / sizeof(scripts[0]);

@@ -63,6 +63,7 @@ struct front {
 	int64_t report_ns;
 };
 
+static unsigned reconciliations;
 static struct err err;
 
 static void
@@ -183,8 +184,8 @@ report(struct server *s, struct str subject, bool with_stats)
 	const struct options *o = &s->options;
 	char *server = text_of("{\"name\":\"%s\",\"id\":\"%s\",\"cluster\":\"sim\","
 	    "\"jetstream\":true,\"feature_flags\":{\"js_snapshot_sources\":true},"
-	    "\"flags\":%" PRIu64 "}", o->server_name, o->server_id,
-	    CAPABLE_OF_ALL);
+	    "\"tags\":[\"any\",\"zone:%s\"],\"flags\":%" PRIu64 "}", o->server_name, o->server_id,
+	    s->label, CAPABLE_OF_ALL);
 	char *stats = text_of("{\"server\":%s,\"statsz\":{\"jetstream\":{\"stats\":{},"
 	    "\"config\":{\"max_memory\":%" PRId64 ",\"max_storage\":%" PRId64 "}}}}", server,
 	    o->js_max_memory, o->js_max_store);
@@ -422,7 +423,11 @@ on_pub(struct front *f, struct peer *p, struct rd *in)
 		trace(NULL, "%s %s publishes " STR_FMT " (%zu bytes) " STR_FMT, f->server->label,
 		    role_name(p->program->role), STR_ARG(m.subject), m.payload.n,
 		    STR_ARG(m.source == FROM_JS ? m.payload : STR("")));
-	if (!front_publish(f->server, &m) && (pub.flags & FRAME_PUB_TELL) != 0)
+	reconciliations += str_starts(m.subject, STR("$JSC.RECONCILE."));
+	if (str_ends(m.subject, STR(".denied"))) /* the permissions of every subscriber exclude it */
+		(void)frame_send_nobody(p->to, &(struct frame_nobody){ .account = m.account, .to = m.to,
+		    .reply = m.reply, .denied = true }, NULL);
+	else if (!front_publish(f->server, &m) && (pub.flags & FRAME_PUB_TELL) != 0)
 		(void)frame_send_nobody(p->to, &(struct frame_nobody){ .account = m.account,
 		    .to = m.to.n > 0 ? m.to : m.subject, .reply = m.reply }, NULL);
 }
@@ -469,6 +474,12 @@ unsigned
 front_subscriptions(const struct program *program)
 {
 	return (program->server->front->peers[program->role == ROLE_JS ? JS : RAFT].count);
+}
+
+unsigned
+fronts_reconciliations(void)
+{
+	return (reconciliations);
 }
 
 /* ---- start and end ---- */

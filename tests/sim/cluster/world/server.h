@@ -132,6 +132,9 @@ const char *front_report(struct server *, uint32_t parts, int64_t patience_ns);
 
 unsigned front_subscriptions(const struct program *);
 
+/* fronts_reconciliations - how often a member has asked its leader for ids or gaps, behind a catch-up. */
+unsigned fronts_reconciliations(void);
+
 /* ---- volume.c ---- */
 
 enum damage { DAMAGE_BIT, DAMAGE_ZEROED_END, DAMAGE_TRUNCATED, DAMAGE_MISSING, DAMAGES };
