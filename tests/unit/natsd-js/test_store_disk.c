@@ -428,6 +428,36 @@ START_TEST(shared_memory_tells_similar_names_apart)
 }
 END_TEST
 
+#if defined(__GLIBC__) && __GLIBC_MINOR__ >= 33
+#include <malloc.h>
+#define HEAP_BYTES() (mallinfo2().uordblks)
+#else
+#define HEAP_BYTES() 0u
+#endif
+
+/* Only the tables of slots and names keep their size. */
+START_TEST(shared_memory_frees_the_nodes_of_removed_files)
+{
+	enum { FILES = 2000 };
+	int fd = shm_formatted(false);
+	struct disk *d = fd == -1 ? NULL : disk_shm(fd);
+	size_t before = HEAP_BYTES();
+	char name[16];
+
+	if (d == NULL)
+		return;
+	for (unsigned i = 0; i < 2 * FILES; i++) {
+		(void)snprintf(name, sizeof(name), "%u", i % FILES);
+		if (i < FILES)
+			disk_close(d, make(d, DISK_ROOT, name, ""));
+		else
+			ck_assert_int_eq(disk_unlink(d, DISK_ROOT, name), 0);
+	}
+	ck_assert_uint_lt(HEAP_BYTES(), before + (size_t)FILES * 100);
+	disk_free(d);
+}
+END_TEST
+
 /* One random change of one of four files.  Returns the result of its call. */
 static int
 change_at_random(struct disk *d, unsigned seed, const uint8_t *bytes)
@@ -482,6 +512,7 @@ END_TEST
 UNIT_MAIN("store_disk",
     tcase_add_test(tc, shared_memory_tells_similar_names_apart);
     tcase_add_loop_test(tc, shared_memory_outlives_its_process, 0, 2);
+    tcase_add_test(tc, shared_memory_frees_the_nodes_of_removed_files);
     tcase_add_test(tc, chunks_act_like_a_sparse_object);
     unit_rows(tc, files_and_directories, bodies);
     unit_rows(tc, vectors, bodies);
