@@ -1,4 +1,6 @@
 EXTRA_DIST += \
+	CONTRIBUTING.md \
+	SECURITY.md \
 	docs/accounts.md \
 	docs/consumers.md \
 	docs/differences.md \
@@ -22,6 +24,9 @@ EXTRA_DIST += \
 	docs/internals/frames.md \
 	docs/internals/front.md \
 	docs/internals/js.md \
+	docs/internals/links.md \
+	docs/internals/mqtt.md \
 	docs/internals/raft.md \
+	docs/internals/replication.md \
 	docs/internals/store.md \
 	docs/internals/supervisor.md
