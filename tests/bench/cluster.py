@@ -10,23 +10,25 @@ from leaves import join_once
 from server import START_S, BenchError, Load, Server
 
 SUBSCRIPTIONS = 1000000
+POOL = 3  # the default; the system account has one more route
 
 
 def address(server, listener):
 	return json.loads(next(pathlib.Path(server.folder).glob("*.ports")).read_text())[listener][0]
 
 
-def member(kind, *seeds):
+def member(kind, *seeds, pool=POOL, more=""):
 	routes = json.dumps([address(seed, "cluster") for seed in seeds])
-	return Server(kind, more=f'http: "127.0.0.1:-1"\ncluster {{ name: c, listen: "127.0.0.1:-1", routes: {routes} }}\n')
+	return Server(kind, more=f"""{more}http: "127.0.0.1:-1"
+		cluster {{ name: c, listen: "127.0.0.1:-1", pool_size: {pool}, routes: {routes} }}\n""")
 
 
-def await_routes(server, subscriptions=0):
+def await_routes(server, subscriptions=0, pool=POOL):
 	end = time.monotonic() + 3 * START_S
 	while time.monotonic() < end:
 		with urllib.request.urlopen(address(server, "monitoring") + "/routez", timeout=START_S) as reply:
 			routes = json.load(reply)["routes"]
-		if len(routes) == 4 and max(r["subscriptions"] for r in routes) >= subscriptions:
+		if len(routes) == pool + 1 and max(r["subscriptions"] for r in routes) >= subscriptions:
 			return
 		time.sleep(0.02)
 	raise BenchError(f"{server.kind.name}: incomplete routes\n{server.log_text()}")

@@ -22,6 +22,6 @@ dist_check_SCRIPTS += tests/bench/run tests/bench/callgrind tests/bench/server.p
 	tests/bench/store.py tests/bench/jetstream.py tests/bench/js_client.py \
 	tests/bench/js_growth.py tests/bench/js_server.py tests/bench/accounts.py tests/bench/cluster.py tests/bench/leaves.py tests/bench/jwt_rows.py tests/bench/chart.py
 EXTRA_DIST += tests/bench/callgrind.tsv tests/bench/replicated.py tests/bench/mqtt.py tests/bench/space.py
-EXTRA_DIST += tests/bench/workloads.py tests/bench/rate_rows.py tests/bench/failover.py
+EXTRA_DIST += tests/bench/workloads.py tests/bench/rate_rows.py tests/bench/failover.py tests/bench/cores.py
 EXTRA_DIST += tests/bench/large.py tests/bench/large_data.py tests/bench/large_growth.py \
 	tests/bench/large_probe.py tests/bench/large_site.py

@@ -14,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.abspath(os.path.join(HERE, "..", ".."))
@@ -109,16 +110,17 @@ def make_certificate(folder):
 class Kind:
 	"""natsd or its peer: how it is started, with as many threads as the other."""
 
-	def __init__(self, name, program, workers=WORKERS, env=None):
+	def __init__(self, name, program, workers=WORKERS, env=None, tuning=""):
 		self.name = name
 		self.program = program
 		self.natsd = not is_peer(program)
 		self.workers = workers
+		self.tuning = tuning  # more of the natsd block
 		self.env = dict(os.environ, GOMAXPROCS=str(workers), **(env or {}))
 
 	def command(self, folder, port, tls=False, more=""):
 		words = [self.program, "-a", "127.0.0.1", "-p", port]
-		config = "natsd { front_threads: %d }\n" % self.workers if self.natsd else ""
+		config = "natsd { front_threads: %d\n%s }\n" % (self.workers, self.tuning) if self.natsd else ""
 		config += more
 		if tls:
 			config += "tls { cert_file: '%s', key_file: '%s' }\n" % make_certificate(folder)
@@ -189,6 +191,15 @@ class Server:
 		threads that have ended, and need no cgroup.
 		"""
 		return sum(time.clock_gettime_ns((~pid << 3) | 2) for pid in self.pids)
+
+	def thread_cpu_ns(self):
+		"""{"program/n": CPU time of the n-th thread of that process}."""
+		found = {}
+		for pid in self.pids:
+			program = Path(f"/proc/{pid}/comm").read_text().strip()
+			for n, task in enumerate(Path(f"/proc/{pid}/task").iterdir()):
+				found[f"{program}/{n}"] = int((task / "schedstat").read_text().split()[0])
+		return found
 
 	def memory_stream_bytes(self):
 		"""Of the memfd that natsd's supervisor holds, which no process maps."""
