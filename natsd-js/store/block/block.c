@@ -71,17 +71,14 @@ block_alone(struct stream *s, uint64_t first_seq)
 struct block *
 block_new(struct stream *s, uint64_t first_seq)
 {
-	struct block *b, *last;
+	struct block *b;
 
 	if (ARRAY_RESERVE(s->blocks->list, s->blocks->room, s->blocks->count + 1) != 0)
 		return (NULL);
 	b = block_alone(s, first_seq);
 	if (b == NULL)
 		return (NULL);
-	if (s->blocks->count > 0) {
-		last = s->blocks->list[s->blocks->count - 1];
-		last->sealed = last->changed = true;
-	}
+	block_seal(block_last(s));
 	s->blocks->list[s->blocks->count++] = b;
 	return (b);
 }
@@ -225,19 +222,32 @@ block_reserve(struct block *b, uint32_t number)
 	return (0);
 }
 
-void
-block_put(struct block *b, uint32_t number, uint32_t offset, uint64_t hash)
+int
+block_prepare(struct block *b, uint64_t seq)
 {
+	if (block_reserve(b, (uint32_t)(seq - b->first)) != 0)
+		return (-1);
+	return (seq == b->last + 1 ? 0 : block_pass_over(b, seq));
+}
+
+void
+block_put(struct block *b, const struct record *r, uint32_t offset, uint64_t hash, uint64_t bytes)
+{
+	uint32_t number = (uint32_t)(r->seq - b->first);
 	uint32_t *step = &b->steps[number / BLOCK_STEP];
 
 	assert(number == block_numbers(b));
 	if (*step == 0)
 		*step = offset;
-	b->last = b->first + number;
+	b->last = r->seq;
+	b->last_time = r->time;
+	b->bytes += bytes;
 	b->live++;
 	b->changed = true;
 	if (b->hashed >= HASHES_PARTIAL)
 		block_hash_put(b, number, hash);
+	if (r->expires != 0)
+		block_expires(b, r->expires);
 }
 
 void
@@ -258,17 +268,21 @@ block_kill_reserve(struct block *b, uint32_t number, size_t ranges)
 }
 
 void
-block_kill(struct block *b, uint32_t number, bool fresh)
+block_kill(struct block *b, uint32_t number)
 {
 	b->dead[number / 64] |= UINT64_C(1) << number % 64;
-	if (fresh)
-		seqset_add(&b->fresh, number, number);
 	b->changed = true;
 }
 
-void
-block_kill_range(struct block *b, uint32_t from, uint32_t to)
+int
+block_pass_over(struct block *b, uint64_t seq)
 {
+	uint32_t from = block_numbers(b), to = (uint32_t)(seq - 1 - b->first);
+
+	if (seq == b->last + 1)
+		return (0);
+	if (block_kill_reserve(b, to + 1, 1) != 0)
+		return (-1);
 	for (uint32_t w = from / 64; w <= to / 64; w++) {
 		uint64_t bits = UINT64_MAX;
 
@@ -278,8 +292,36 @@ block_kill_range(struct block *b, uint32_t from, uint32_t to)
 			bits &= UINT64_MAX >> (63 - to % 64);
 		b->dead[w] |= bits;
 	}
-	seqset_add(&b->fresh, from, to);
+	block_add_tombstone(b, from, to);
+	b->last = seq - 1;
 	b->changed = true;
+	return (0);
+}
+
+void
+block_seal(struct block *b)
+{
+	if (b != NULL)
+		b->sealed = b->changed = true;
+}
+
+void
+block_break(struct block *b)
+{
+	if (b != NULL)
+		b->broken = b->changed = true;
+}
+
+void
+block_recounted(struct block *b, uint64_t bytes)
+{
+	b->bytes = bytes;
+}
+
+void
+block_scrubbed(struct block *b)
+{
+	b->scrubbed = wall_now().ns;
 }
 
 int
@@ -297,7 +339,7 @@ block_kill_pairs(struct block *b, struct rd *in)
 		if (block_kill_reserve(b, first + count - 1, 0) != 0)
 			return (-1);
 		for (uint32_t i = first; i < first + count; i++)
-			block_kill(b, i, false);
+			block_kill(b, i);
 	}
 	return (0);
 }
@@ -359,13 +401,6 @@ store_known_trim(struct store *store)
 				}
 				b->used = false;
 			}
-}
-
-void
-block_deadlines_drop(struct block *b)
-{
-	b->stream->store->blocks->deadlines -= b->deadlines.count;
-	heap_free(&b->deadlines);
 }
 
 struct block *

@@ -251,21 +251,29 @@ struct block *block_find(const struct stream *, uint64_t seq);	/* whose span has
 bool block_has_file(const struct block *); /* or will have one, with the job on its way */
 /* block_reserve - number and all below may be put or killed without memory.  -1: none. */
 int block_reserve(struct block *, uint32_t number);
-/* block_put - a message at offset, the last one, with this hash of its subject; block_reserve was asked. */
-void block_put(struct block *, uint32_t number, uint32_t offset, uint64_t hash);
+/* block_pass_over - the sequences between the block's last one and `seq` are dead.  -1: no memory.
+ * block_prepare - does that, and makes room for block_put.
+ * block_put - counts the message at this offset, with the hash of its subject, as the block's last one. */
+int block_pass_over(struct block *, uint64_t seq);
+int block_prepare(struct block *, uint64_t seq);
+void block_put(struct block *, const struct record *, uint32_t offset, uint64_t hash, uint64_t bytes);
+/* block_seal - the block takes no more messages.  block_break - its file is never written again.  NULL is fine.
+ * block_recounted - a recount has found so many live bytes.  block_scrubbed - the scrub has read all of it. */
+void block_seal(struct block *);
+void block_break(struct block *);
+void block_recounted(struct block *, uint64_t bytes);
+void block_scrubbed(struct block *);
 /* block_clip - forgets the dead behind its end: what damaged files say of a longer block. */
 void block_clip(struct block *);
-/* block_kill - number is dead; `fresh`: the file has to be told.  block_kill_reserve was asked, for
+/* block_kill - number is dead.  block_kill_reserve was asked, for
  * the highest number and so many ranges. */
 int block_kill_reserve(struct block *, uint32_t number, size_t ranges);
-void block_kill(struct block *, uint32_t number, bool fresh);
-void block_kill_range(struct block *, uint32_t from, uint32_t to); /* fresh ones */
+void block_kill(struct block *, uint32_t number);
 /* block_kill_pairs - dead as the pairs of FORMAT say, as far as its span goes.  -1: no memory. */
 int block_kill_pairs(struct block *, struct rd *);
 /* store_known_trim - blocks that say themselves what they hold are known only while there is memory for
  * it.  Between two operations. */
 void store_known_trim(struct store *);
-void block_deadlines_drop(struct block *);
 struct block *block_numbered(struct stream *, uint32_t number); /* ghosts too; NULL */
 /* stream_gone_add - the file of that block goes with the next checkpoint; keep: it is set aside.  -1: no memory. */
 int stream_gone_add(struct stream *, uint32_t number, bool keep);
@@ -282,26 +290,63 @@ block_dead(const struct block *b, uint32_t number)
 	return (number / 64 < b->dead_words && (b->dead[number / 64] >> number % 64 & 1) != 0);
 }
 
+static inline bool
+block_is_live(const struct block *b, uint32_t number)
+{
+	return (number < block_numbers(b) && !block_dead(b, number));
+}
+
+static inline struct block *
+block_last(const struct stream *s)
+{
+	return (s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1]);
+}
+
+/* block_count_out - a message of so many bytes is removed. */
+static inline void
+block_count_out(struct block *b, uint64_t bytes)
+{
+	b->live--;
+	b->bytes -= bytes < b->bytes ? bytes : b->bytes;
+}
+
+/* block_add_tombstone - the next checkpoint tells the file that these numbers are dead. */
+static inline void
+block_add_tombstone(struct block *b, uint32_t from, uint32_t to)
+{
+	seqset_add(&b->fresh, from, to);
+}
+
 /* block_live_next - the first live number >= it; block_live_prev - the last <= it.  INDEX_NONE. */
 uint32_t block_live_next(const struct block *, uint32_t number);
 uint32_t block_live_prev(const struct block *, uint32_t number);
 uint64_t block_live_count(const struct block *, uint32_t from); /* live ones at or behind it */
 
 /* tail.c: what waits for its file */
-/* block_tail_room - as buf_room.
- * store_spare_take - a large buffer that somebody gave back, of that size; an empty one: there is none.
+/* store_spare_take - a large buffer that somebody gave back, of that size; an empty one: there is none.
  * store_spare_put - whoever has no use for a buffer any more gives it back, and has an empty one.
  * store_spares_trim - in each turn: what is not used for a while is given up. */
-uint8_t *block_tail_room(struct block *, size_t n);
 struct buf store_spare_take(struct store *, size_t least, size_t most);
 void store_spare_put(struct store *, struct buf *);
 void store_spare_put_record(struct store *, struct buf *); /* of a large record, whatever its size */
 void store_spares_trim(struct store *, struct mono now);
 void store_spares_free(struct store *);
 int block_room_write(struct block *, size_t n); /* n bytes more in its tail; -1 */
-void block_write(struct block *, const uint8_t *, size_t n, uint32_t link);
+/* block_write_message - encodes the record at p, and copies its n bytes into that room.  Returns its record_place().
+ * block_write_record - encodes the record into the tail.  -1: no memory. */
+uint64_t block_write_message(struct block *, struct record *, uint8_t *p, size_t n);
+int block_write_record(struct block *, struct record *);
 int block_write_dead(struct block *); /* its fresh ones; -1: no memory */
 int block_write_held(struct block *); /* that what it holds is durable; -1: no memory */
+
+/* deadlines.c */
+/* block_expires - the block's last message has this expiry time.
+ * block_expired - all due messages are gone, and the others are due from `next` on; 0: never.
+ * block_deadlines_load - afterwards the block's heap has a live message at the top, or is empty. */
+void block_expires(struct block *, int64_t expires);
+void block_expired(struct block *, int64_t next);
+enum result block_deadlines_load(struct block *, struct err *);
+void block_deadlines_drop(struct block *);
 
 /* hashes.c */
 /* block_hash_put - of the message that is its last one.  block_hash_drop - there are none any more.
@@ -339,6 +384,8 @@ enum result block_scan(struct block *,
     struct err *);
 /* stream_has_readers - its files were read lately, so what is written now should stay in the page cache. */
 bool stream_has_readers(const struct stream *);
+/* stream_ignore_reads - the reads since `read_at` had this value do not count for that. */
+void stream_ignore_reads(struct stream *, int64_t read_at);
 void store_handles_drop(struct store *, uint64_t uid, uint32_t number); /* number 0: all of it */
 void open_block_close(struct store *, struct open_block *); /* also when it is none */
 

@@ -26,13 +26,28 @@ extent_reserve(struct block *b)
 }
 
 void
-extent_add(struct block *b, struct large *l)
+large_place(struct block *b, struct large *l, struct record *r, uint8_t *head)
 {
-	assert(l->at == b->len);
-	b->extents[b->extent_count++] = (struct extent){ .at = l->at, .bytes = l->bytes,
-		.large = l };
-	l->block = b;
+	struct wr out = wr_of(head, LARGE_PAYLOAD);
+	const struct stream *s = b->stream;
+
+	l->uid = s->uid;
+	l->number = b->number;
+	l->at = b->len;
+	l->is_new = block_is_new(b);
+	l->packed = stream_packed(s);
+	l->direct = !stream_has_readers(s);
+	r->link = b->link;
+	r->flags = RECORD_EARLY;
+	record_encode(l->data, record_place(s->uid, RECORD_IN_BLOCK, b->number, b->len), r);
+	wr_u32(&out, l->number);
+	wr_u32(&out, l->at);
+	wr_bytes(&out, l->data, RECORD_HEAD);
+	b->file = BLOCK_FILE_MADE; /* the job that comes finds it */
+	b->link = (uint32_t)r->check;
+	b->extents[b->extent_count++] = (struct extent){ .at = l->at, .bytes = l->bytes, .large = l };
 	b->len += l->bytes;
+	l->block = b;
 }
 
 const struct extent *

@@ -34,12 +34,13 @@ struct large_head { /* what the journal has of one */
 	const uint8_t *fixed; /* RECORD_HEAD bytes; borrowed */
 };
 
-/* extent_reserve - room for one more; -1: no memory.  extent_add - at the end of its block.
+/* extent_reserve - room for one more; -1: no memory.
+ * large_place - encodes the record for the end of the block, and its `head` for the journal.
  * extent_from - the first that reaches behind offset; NULL.  extent_bytes - of those that begin in
  * from..to.  extent_on_way - is one of them not done yet?  extent_landed - those in the part that
  * is known to be in the file are forgotten. */
 int extent_reserve(struct block *);
-void extent_add(struct block *, struct large *);
+void large_place(struct block *, struct large *, struct record *, uint8_t *head);
 const struct extent *extent_from(const struct block *, uint32_t offset);
 uint32_t extent_bytes(const struct block *, uint32_t from, uint32_t to);
 bool extent_on_way(const struct block *);

@@ -80,7 +80,7 @@ block_lost(struct block *b, uint64_t seq)
 		return;
 	if (l->seqs.size < HASHED_MAX && !seqset_has(&l->seqs, seq))
 		note_subject(b, number);
-	block_kill(b, number, false);
+	block_kill(b, number);
 	if (s->told != NULL && !s->store->replaying && l->outlook == LOSSES_FINAL)
 		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
 	s->store->blocks->on_loss(s, seq);

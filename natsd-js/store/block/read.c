@@ -46,6 +46,12 @@ stream_has_readers(const struct stream *s)
 }
 
 void
+stream_ignore_reads(struct stream *s, int64_t read_at)
+{
+	s->blocks->read_at = read_at;
+}
+
+void
 open_block_close(struct store *store, struct open_block *o)
 {
 	disk_close(store->disk, o->handle);

@@ -120,7 +120,7 @@ tail_move(struct buf *tail, struct store *store)
 	*tail = to;
 }
 
-uint8_t *
+static uint8_t *
 block_tail_room(struct block *b, size_t n)
 {
 	struct buf *tail = &b->tail;
@@ -139,19 +139,25 @@ block_room_write(struct block *b, size_t n)
 	return (block_tail_room(b, n) == NULL ? -1 : 0);
 }
 
-void
-block_write(struct block *b, const uint8_t *p, size_t n, uint32_t link)
+uint64_t
+block_write_message(struct block *b, struct record *r, uint8_t *p, size_t n)
 {
+	uint64_t place = record_place(b->stream->uid, RECORD_IN_BLOCK, b->number, b->len);
+
+	r->link = b->link;
+	b->ends_early = b->stream->blocks->early.on;
+	r->flags = b->ends_early ? RECORD_EARLY : 0;
+	record_encode(p, place, r);
 	memcpy(b->tail.data + b->tail.len, p, n);
 	b->tail.len += n;
 	b->len += (uint32_t)n;
-	b->link = link;
+	b->link = (uint32_t)r->check;
 	b->stream->store->blocks->tail_bytes += n;
+	return (place);
 }
 
-/* A record that is no message, to the tail. */
-static int
-write_own(struct block *b, struct record *r)
+int
+block_write_record(struct block *b, struct record *r)
 {
 	size_t n = record_length(r);
 	uint8_t *p = block_tail_room(b, n);
@@ -170,7 +176,7 @@ write_own(struct block *b, struct record *r)
 int
 block_write_held(struct block *b)
 {
-	return (write_own(b, &(struct record){ .type = RECORD_HELD, .seq = b->last }));
+	return (block_write_record(b, &(struct record){ .type = RECORD_HELD, .seq = b->last }));
 }
 
 /* One record of some of the pairs. */
@@ -188,7 +194,7 @@ write_pairs(struct block *b, size_t from, size_t count)
 		wr_u32(&out, (uint32_t)(range->last - range->first + 1));
 	}
 	r.payload = (struct str){ .p = (const char *)payload, .n = count * DEAD_PAIR };
-	return (write_own(b, &r));
+	return (block_write_record(b, &r));
 }
 
 int

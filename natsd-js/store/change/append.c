@@ -19,23 +19,6 @@
 #define APPEND_STEPS 2u
 #define LIVE_MAX 65536u /* messages of a block: indexing or rewriting one is not sliced */
 
-/* The sequences that are dead between the last one of the block and seq; -1: no memory. */
-static int
-gap_kill(struct block *b, uint64_t seq)
-{
-	uint32_t from = block_numbers(b), to = (uint32_t)(seq - b->first);
-
-	if (from == to)
-		return (0);
-	if (block_kill_reserve(b, to, 1) != 0)
-		return (-1);
-	for (uint32_t i = from; i < to; i++)
-		block_kill(b, i, false);
-	seqset_add(&b->fresh, from, to - 1);
-	b->last = seq - 1;
-	return (0);
-}
-
 /* A large record goes to the file of the block at once: not to one that a job is about to make.  (A
  * block whose file is coded takes none either: there it is a file of its own.) */
 static bool
@@ -51,7 +34,7 @@ takes_large(const struct block *b)
 static struct block *
 block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 {
-	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+	struct block *b = block_last(s);
 
 	if (b != NULL && large && !takes_large(b))
 		return (block_new(s, seq));
@@ -81,16 +64,13 @@ static void
 take(struct stream *s, struct block *b, struct subject_sum *sum, const struct record *r,
     uint32_t offset)
 {
-	uint32_t number = (uint32_t)(r->seq - b->first);
 	uint64_t bytes = stream_counts_record(s, r);
 
-	block_put(b, number, offset, sum != NULL ? sum->tag : subject_tag(r->subject));
-	b->bytes += bytes;
-	b->last_time = r->time;
+	block_put(b, r, offset, sum != NULL ? sum->tag : subject_tag(r->subject), bytes);
 	if (clock_guard_is_surprised(&s->store->clock, r->time))
 		store_witness(s->store, r->time);
-	if (r->expires != 0)
-		block_expires(b, r->expires);
+	if (r->expires != 0 && r->expires != STORE_NEVER)
+		stream_expires(s, r->expires);
 	if (s->removal->max_age > 0 && r->expires != STORE_NEVER &&
 	    (s->removal->expires == 0 || stream_too_old(s, r->time) < s->removal->expires))
 		stream_expires(s, stream_too_old(s, r->time));
@@ -117,9 +97,8 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 	    timeline_reserve(&s->timeline, s->messages == 0 ? r->seq : s->blocks->list[0]->first) != 0)
 		return (store_no_memory(err));
 	*b = block_for(s, r->seq, n, large);
-	if (*b == NULL || block_reserve(*b, (uint32_t)(r->seq - (*b)->first)) != 0 ||
-	    (large ? extent_reserve(*b) : block_room_write(*b, n)) != 0 ||
-	    gap_kill(*b, r->seq) != 0)
+	if (*b == NULL || (large ? extent_reserve(*b) : block_room_write(*b, n)) != 0 ||
+	    block_prepare(*b, r->seq) != 0)
 		return (store_no_memory(err));
 	if (s->sums->skip)
 		return (RESULT_OK);
@@ -134,17 +113,6 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 	if (*sum != NULL && (*sum)->behind && s->find->append_watchers > 0)
 		s->epoch++; /* the index is late, so those readers begin again */
 	return (*sum == NULL ? store_no_memory(err) : RESULT_OK);
-}
-
-/* The journal's part of it: the place, and the fixed part. */
-static void
-large_head_put(uint8_t *p, const struct large *l)
-{
-	struct wr out = wr_of(p, LARGE_PAYLOAD);
-
-	wr_u32(&out, l->number);
-	wr_u32(&out, l->at);
-	wr_bytes(&out, l->data, RECORD_HEAD);
 }
 
 static enum result
@@ -171,19 +139,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 		large_free(s->store, l);
 		return (result);
 	}
-	l->uid = s->uid;
-	l->number = b->number;
-	l->at = b->len;
-	l->is_new = block_is_new(b);
-	l->packed = stream_packed(s);
-	l->direct = !stream_has_readers(s);
-	r->link = b->link;
-	r->flags = RECORD_EARLY;
-	record_encode(l->data, record_place(s->uid, RECORD_IN_BLOCK, b->number, b->len), r);
-	large_head_put(p, l);
-	b->file = BLOCK_FILE_MADE; /* the job that comes finds it */
-	b->link = (uint32_t)r->check;
-	extent_add(b, l);
+	large_place(b, l, r, p);
 	take(s, b, sum, r, l->at);
 	large_send(s->store, l, s->uid);
 	s->point_moves = true;
@@ -231,12 +187,7 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	out = wr_of(p, PLACE_BYTES);
 	wr_u32(&out, b->number);
 	wr_u32(&out, offset);
-	r->link = b->link;
-	b->ends_early = s->blocks->early.on;
-	r->flags = b->ends_early ? RECORD_EARLY : 0;
-	place = record_place(s->uid, RECORD_IN_BLOCK, b->number, offset);
-	record_encode(p + PLACE_BYTES, place, r);
-	block_write(b, p + PLACE_BYTES, n, (uint32_t)r->check);
+	place = block_write_message(b, r, p + PLACE_BYTES, n);
 	take(s, b, sum, r, offset);
 	/* It is hashed once, for both. */
 	journal_end_hashed(s->store->writer, STORE_J_MESSAGE, s->uid, PLACE_BYTES + r->bytes,
@@ -308,18 +259,13 @@ stream_apply_message(struct stream *s, const struct record *found, struct err *e
 	struct subject_sum *sum;
 	struct block *b;
 	uint32_t offset;
-	uint8_t *p;
 
 	if (prepare(s, &r, n, false, &b, &sum, err) != RESULT_OK)
 		return (-1);
-	p = buf_room(&s->store->scratch, n);
-	if (p == NULL)
-		return (err_set(err, "out of memory"));
 	offset = b->len;
-	r.link = b->link;
 	r.flags = 0;
-	record_encode(p, record_place(s->uid, RECORD_IN_BLOCK, b->number, offset), &r);
-	block_write(b, p, n, (uint32_t)r.check);
+	if (block_write_record(b, &r) != 0)
+		return (err_set(err, "out of memory"));
 	take(s, b, sum, &r, offset);
 	return (0);
 }

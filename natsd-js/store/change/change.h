@@ -6,6 +6,7 @@
 
 #include "common/base/wheel.h"
 #include "natsd-js/store/block/block.h"
+#include "natsd-js/store/block/list.h"
 
 #define EXPIRE_WHILES 3u /* each half of EXPIRE_AGAIN_NS */
 
@@ -39,11 +40,8 @@ int stream_apply_message(struct stream *, const struct record *, struct err *);
  * those below *done have gone nevertheless. */
 int stream_apply_remove(struct stream *, uint64_t first, uint64_t last, uint64_t *done,
     struct err *);
-int stream_apply_advance(struct stream *, uint64_t last);
 int stream_replay_advance(struct stream *, struct str record); /* with the losses that it names */
 int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err *);
-void stream_forget_empty(struct stream *); /* blocks in which nothing lives */
-int stream_drop_empty(struct stream *);    /* the same, outside a removal; -1: no memory */
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */
 enum result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
 /* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
@@ -66,7 +64,6 @@ stream_too_old(const struct stream *s, int64_t time)
 
 void stream_expires(struct stream *, int64_t when);
 void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
-void block_expires(struct block *, int64_t expires); /* of the message that is its last one */
 
 void store_witness(struct store *, int64_t seen); /* see clock_guard_witness */
 

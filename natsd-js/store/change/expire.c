@@ -34,31 +34,6 @@ stream_expires(struct stream *s, int64_t when)
 	wheel_set(s->store->expiry->wheel, &s->removal->timer, mono_add_ns(mono_now(), in));
 }
 
-static int
-deadline_add(struct block *b, uint32_t number, int64_t at)
-{
-	if (heap_add(&b->deadlines, (struct heap_entry){ .rank = at, .number = number }) != 0) {
-		block_deadlines_drop(b);
-		return (-1);
-	}
-	b->stream->store->blocks->deadlines++;
-	return (0);
-}
-
-void
-block_expires(struct block *b, int64_t expires)
-{
-	if (expires == STORE_NEVER) {
-		b->never = true;
-		return;
-	}
-	if (b->deadlines.at != NULL)
-		(void)deadline_add(b, block_numbers(b) - 1, expires);
-	if (b->expires == 0 || expires < b->expires)
-		b->expires = expires;
-	stream_expires(b->stream, expires);
-}
-
 /* When something may be due next, and not before `least`. */
 static void
 expires_again(struct stream *s, int64_t least)
@@ -298,47 +273,6 @@ due_next(struct expiry *e, int64_t when)
 		e->next = when;
 }
 
-static bool
-is_live(const struct block *b, uint32_t number)
-{
-	return (number < block_numbers(b) && !block_dead(b, number));
-}
-
-static int
-deadline_record(void *arg, const struct record *r, uint32_t offset)
-{
-	struct block *b = arg;
-
-	(void)offset;
-	if (r->type != RECORD_MESSAGE || r->expires == 0 || r->expires == STORE_NEVER ||
-	    r->seq < b->first || r->seq > b->last || !is_live(b, (uint32_t)(r->seq - b->first)))
-		return (0);
-	return (deadline_add(b, (uint32_t)(r->seq - b->first), r->expires));
-}
-
-/* Afterwards the block has its heap, with a live message at the top, or no deadlines at all. */
-static enum result
-deadlines_prepare(struct block *b, struct err *err)
-{
-	struct heap *d = &b->deadlines;
-	enum result result = block_know(b, err);
-	uint32_t popped = 0;
-	unsigned gaps = 0;
-
-	if (result == RESULT_OK && d->at == NULL)
-		result = block_scan(b, deadline_record, b, &gaps, err);
-	/* A damaged message would never expire, and limits would remove a good one in its place. */
-	if (result == RESULT_OK && gaps > 0)
-		result = block_verify(b, err);
-	for (; result == RESULT_OK && d->count > 0 && !is_live(b, d->at[0].number); popped++)
-		heap_remove(d, 0);
-	b->stream->store->blocks->deadlines -= popped;
-	steps_take(1 + popped);
-	if (result != RESULT_OK)
-		block_deadlines_drop(b);
-	return (result);
-}
-
 static int
 due_add(struct expiry *e, uint64_t seq)
 {
@@ -357,7 +291,7 @@ due_collect(struct expiry *e, const struct block *b, int64_t now)
 
 	for (;;) {
 		if (i < d->count && d->at[i].rank <= now) {
-			if (is_live(b, d->at[i].number) && due_add(e, b->first + d->at[i].number) != 0)
+			if (block_is_live(b, d->at[i].number) && due_add(e, b->first + d->at[i].number) != 0)
 				return (-1);
 			i = 2 * i + 1;
 			continue;
@@ -383,7 +317,7 @@ static enum result
 due_find(struct expiring *x, struct block *b)
 {
 	struct expiry *e = x->progress;
-	enum result result = deadlines_prepare(b, x->err);
+	enum result result = block_deadlines_load(b, x->err);
 
 	e->at = e->count = 0;
 	e->next = 0;
@@ -422,10 +356,8 @@ due_expire(struct expiring *x)
 			return (store_unfinished(x->err));
 	}
 	b = e->block == 0 ? NULL : block_find(x->stream, e->block_last);
-	if (b != NULL && b->number == e->block && b->last == e->block_last) {
-		b->expires = e->next;
-		b->changed = true;
-	}
+	if (b != NULL && b->number == e->block && b->last == e->block_last)
+		block_expired(b, e->next);
 	e->block = 0;
 	return (RESULT_OK);
 }

@@ -26,62 +26,6 @@
 
 /* ---- the effect ---- */
 
-/* Room for the file of each block that may go, and for the spans of them. */
-static int
-reserve(struct stream *s)
-{
-	uint32_t need = s->blocks->gone_count + s->blocks->count;
-
-	if (ARRAY_RESERVE(s->blocks->gone, s->blocks->gone_room, need) != 0 ||
-	    seqset_reserve(&s->blocks->removed, (size_t)s->blocks->count + 1) != 0 ||
-	    seqset_reserve(&s->blocks->removed_fresh, (size_t)s->blocks->count + 1) != 0)
-		return (-1);
-	return (0);
-}
-
-static void
-removed_add(struct stream *s, uint64_t first, uint64_t last)
-{
-	seqset_add(&s->blocks->removed, first, last);
-	seqset_add(&s->blocks->removed_fresh, first, last);
-}
-
-static void
-block_gone(struct stream *s, struct block *b)
-{
-	if (b->last >= b->first)
-		removed_add(s, b->first, b->last);
-	if (block_has_file(b) && stream_gone_add(s, b->number, b->has_strays) == 0)
-		s->blocks->gone[s->blocks->gone_count - 1].emptied = !b->has_strays;
-	block_free(s->store, b);
-}
-
-void
-stream_forget_empty(struct stream *s)
-{
-	uint32_t kept = 0;
-
-	for (uint32_t i = 0; i < s->blocks->count; i++) {
-		struct block *b = s->blocks->list[i];
-
-		/* One that is being filled takes the next message. */
-		if (b->live > 0 || !b->sealed)
-			s->blocks->list[kept++] = b;
-		else
-			block_gone(s, b);
-	}
-	s->blocks->count = kept;
-}
-
-int
-stream_drop_empty(struct stream *s)
-{
-	if (reserve(s) != 0)
-		return (-1);
-	stream_forget_empty(s);
-	return (0);
-}
-
 static void
 stream_sum_out(struct stream *s, struct subject_sum *sum, uint64_t seq)
 {
@@ -113,8 +57,7 @@ drop_message(struct block *b, uint32_t number, const struct record *r)
 	s->epoch += sum == NULL;
 	s->messages--;
 	s->bytes -= bytes < s->bytes ? bytes : s->bytes;
-	b->live--;
-	b->bytes -= bytes < b->bytes ? bytes : b->bytes;
+	block_count_out(b, bytes);
 }
 
 static bool
@@ -151,14 +94,14 @@ drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct 
 		if (result != RESULT_OK && result != RESULT_DAMAGED)
 			break;
 		drop_message(b, n, result == RESULT_OK ? &r : NULL);
-		block_kill(b, n, false);
+		block_kill(b, n);
 		/* Each further damaged message would cost a scan of the block. */
 		if (result == RESULT_DAMAGED && !b->stream->store->replaying && block_live_next(b, n + 1) <= to)
 			(void)block_verify(b, NULL);
 	}
 	*done = b->first + (n <= to ? n : to + 1);
 	if (*done > b->first + from)
-		seqset_add(&b->fresh, from, *done - 1 - b->first);
+		block_add_tombstone(b, from, (uint32_t)(*done - 1 - b->first));
 	return (n <= to ? -1 : 0);
 }
 
@@ -172,11 +115,7 @@ drop_all(struct stream *s)
 		s->sums->doubtful = false;
 		s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
 	}
-	s->messages = s->bytes = 0;
-	steps_take(s->blocks->count);
-	for (uint32_t i = 0; i < s->blocks->count; i++)
-		block_gone(s, s->blocks->list[i]);
-	s->blocks->count = 0;
+	blocks_drop_all(s);
 }
 
 /* All of it, at once; a single block that is being filled goes on being filled. */
@@ -196,7 +135,7 @@ stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *d
 	int result = 0;
 
 	*done = first;
-	if (reserve(s) != 0)
+	if (blocks_reserve(s) != 0)
 		return (err_set(err, "out of memory"));
 	if (is_all(s, first, last)) {
 		drop_all(s);
@@ -221,41 +160,10 @@ stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *d
 	return (result);
 }
 
-int
-stream_apply_advance(struct stream *s, uint64_t last)
-{
-	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
-	enum result known = RESULT_OK;
-
-	if (last <= s->last_seq)
-		return (0);
-	if (reserve(s) != 0)
-		return (-1);
-	/* A small gap becomes part of the block that goes on behind it. */
-	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || is_unfinished(known = block_know_in_time(b))) {
-		if (b != NULL)
-			b->sealed = b->changed = true;
-		removed_add(s, s->last_seq + 1, last);
-		s->last_seq = last;
-		stream_forget_empty(s);
-	} else {
-		if (known != RESULT_OK || block_kill_reserve(b, (uint32_t)(last - b->first), 1) != 0)
-			return (-1);
-		for (uint64_t seq = b->last + 1; seq <= last; seq++)
-			block_kill(b, (uint32_t)(seq - b->first), false);
-		seqset_add(&b->fresh, b->last + 1 - b->first, last - b->first);
-		b->last = s->last_seq = last;
-	}
-	stream_touch(s);
-	return (0);
-}
-
 /* Everything above `last` goes, and its sequences will be used again. */
 int
 stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *err)
 {
-	struct block *b;
-
 	*done = last + 1;
 	if (last >= s->last_seq)
 		return (0);
@@ -264,24 +172,10 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	purge_forget(s);
 	expiry_forget(s);
 	s->epoch++;
-	if (s->last_seq > s->blocks->cut_seq)
-		s->blocks->cut_seq = s->last_seq;
 	if (stream_apply_remove(s, last + 1, s->last_seq, done, err) != 0 ||
 	    stream_ids_truncate(s, last) != 0)
 		return (-1);
-	s->last_time = timeline_cut(&s->timeline, last, s->last_time);
-	for (uint32_t i = 0; i < s->blocks->count; i++) {
-		b = s->blocks->list[i];
-		if (b->last <= last)
-			continue;
-		b->sealed = b->changed = true;
-		b->last_time = s->last_time;
-		b->last = b->first > last ? b->first - 1 : last;
-	}
-	stream_forget_empty(s);
-	seqset_cut(&s->blocks->removed, last);
-	seqset_cut(&s->blocks->removed_fresh, last);
-	s->last_seq = last;
+	blocks_truncate(s, last);
 	if (s->sums->doubtful)
 		recount_request(s);
 	if (s->removal->aging.from > last)
@@ -289,50 +183,6 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_cut(&s->removal->refused[i], last);
 	s->state_whole = true; /* ranges that it knows are void */
-	return (0);
-}
-
-/* Notes where the message stands, behind those that count; no snapshot shows it any more. */
-static int
-erasure_note(struct block *b, uint64_t seq, struct err *err)
-{
-	struct stream *s = b->stream;
-	uint32_t at;
-	struct record r;
-
-	if (block_place(b, seq, &at, &r, err) != RESULT_OK)
-		return (-1);
-	if (ARRAY_RESERVE(s->blocks->erasures, s->blocks->erasure_room, s->blocks->erasure_count + 1) != 0)
-		return (err_set(err, "out of memory"));
-	s->blocks->erasures[s->blocks->erasure_count] = (struct erasure){ .number = b->number, .at = at,
-		.bytes = (uint32_t)record_padded(r.bytes), .link = r.link };
-	if (b->pins == 0)
-		return (0);
-	if (block_kill_reserve(b, (uint32_t)(seq - b->first), 1) != 0)
-		return (err_set(err, "out of memory"));
-	snapshot_erased(b, seq);
-	return (0);
-}
-
-/* Blocks that went, but for a snapshot, have it too. */
-static int
-erase_ghosts(struct stream *s, uint64_t seq, struct err *err)
-{
-	for (struct block *b = s->blocks->ghosts; b != NULL; b = b->next_ghost) {
-		uint32_t number = (uint32_t)(seq - b->first);
-
-		if (seq < b->first || seq > b->last)
-			continue;
-		if (block_know(b, err) != RESULT_OK)
-			return (-1);
-		if (block_dead(b, number))
-			continue;
-		if (erasure_note(b, seq, err) != 0)
-			return (-1);
-		block_kill(b, number, false);
-		/* What waits for a file in memory will have none. */
-		s->blocks->erasure_count += s->blocks->erasures[s->blocks->erasure_count].at < b->cut;
-	}
 	return (0);
 }
 
@@ -347,11 +197,9 @@ stream_apply_erase(struct stream *s, uint64_t seq, struct err *err)
 		return (b == NULL ? 0 : -1);
 	if (block_dead(b, (uint32_t)(seq - b->first)))
 		return (0);
-	if (erase_ghosts(s, seq, err) != 0 || erasure_note(b, seq, err) != 0 ||
-	    stream_apply_remove(s, seq, seq, &done, err) != 0)
+	if (erasure_prepare(b, seq, err) != 0 || stream_apply_remove(s, seq, seq, &done, err) != 0)
 		return (-1);
-	s->blocks->erasure_count++;
-	s->store->blocks->window.uid = 0;
+	erasure_confirm(s);
 	return (0);
 }
 

@@ -91,7 +91,7 @@ larges_check_syncs(struct store *store)
 			struct block *b = s->blocks->list[i];
 
 			if (b->extent_count > 0) {
-				b->broken = b->changed = true;
+				block_break(b);
 				large_fence(s, &err);
 			}
 		}
@@ -107,8 +107,7 @@ large_failed(struct store *store, const struct large *l)
 		return;
 	stream_before_change(s);
 	large_fence(s, &l->err);
-	if (l->block != NULL)
-		l->block->broken = l->block->changed = true;
+	block_break(l->block);
 	store_handles_drop(store, l->uid, l->number);
 }
 

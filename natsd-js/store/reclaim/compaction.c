@@ -148,7 +148,7 @@ rewrite_sparsest(struct stream *s)
 	if (!afford(s->store, needed_bytes(b)))
 		return (STEP_DEFERRED);
 	s->compaction->merging = true;
-	b->sealed = b->changed = true;
+	block_seal(b);
 	if ((b->live == 0 ? stream_drop_empty(s) : block_rewrite(b, NULL)) == 0)
 		return (STEP_MADE);
 	s->compaction->unreadable = true; /* a reader or the scrub reports why */

@@ -67,7 +67,7 @@ scrub(struct block *b, uint64_t from)
 		bytes += result == RESULT_OK ? r.bytes : 0;
 	}
 	if (!is_unfinished(result))
-		b->scrubbed = wall_now().ns;
+		block_scrubbed(b);
 	if (result == RESULT_DAMAGED)
 		(void)block_verify(b, NULL);
 	return (bytes);
@@ -93,7 +93,7 @@ care_for(struct stream *s, uint32_t at, uint64_t from, bool in_turn)
 		return (0);
 	if (in_turn)
 		return (scrub(b, from));
-	b->scrubbed = wall_now().ns;
+	block_scrubbed(b);
 	(void)block_verify(b, NULL);
 	return (len);
 }
@@ -121,7 +121,7 @@ store_scrub(struct store *store, struct mono now)
 	bounded_reads_begin();
 	bytes = care_for(s, i, from, in_turn);
 	(void)bounded_reads_end();
-	s->blocks->read_at = read_at; /* the scrub is no reader of new messages */
+	stream_ignore_reads(s, read_at); /* the scrub is no reader of new messages */
 	steps_release(held);
 	store->reclaim->scrub_at.ns += (int64_t)((double)bytes / (double)store->options.care_rate * 1e9);
 }

@@ -287,13 +287,13 @@ store_coding_settle(struct store *store)
 	if (!store->shared->coding.changed || store->options.read_only)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
-		struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+		struct block *b = block_last(s);
 
 		if (stream_is_offline(s) || s->hidden || stream_is_unread(s))
 			continue;
 		s->state_whole = true;
 		if (b != NULL && !block_is_new(b))
-			b->sealed = b->changed = true;
+			block_seal(b);
 		if (s->ids != NULL)
 			s->ids->renew = true;
 		stream_touch(s);

@@ -34,23 +34,12 @@ number_parse(const char *name, uint32_t *number)
 	return (strcmp(name + 8, ".blk") == 0 && *number != 0);
 }
 
-static void
-forget_what_was_read(struct stream *s)
-{
-	for (uint32_t i = 0; i < s->blocks->count; i++)
-		block_free(s->store, s->blocks->list[i]);
-	s->blocks->count = s->blocks->gone_count = 0;
-	subjects_clear(&s->sums->subjects, &s->store->discarded);
-	s->epoch++;
-	seqset_clear(&s->blocks->removed);
-	losses_free(s);
-	s->messages = s->bytes = 0;
-}
-
 void
 stream_offline(struct stream *s, const struct err *err)
 {
-	forget_what_was_read(s);
+	blocks_forget(s);
+	subjects_clear(&s->sums->subjects, &s->store->discarded);
+	s->epoch++;
 	s->state = STREAM_OFFLINE;
 	s->fence_sys = err->sys;
 	s->store->recovery->revival.wanted = true;
@@ -99,10 +88,7 @@ stream_recover(struct stream *s, struct err *err)
 	} else {
 		settle_folder(s);
 	}
-	for (uint32_t i = 0; i < s->blocks->count; i++) {
-		s->messages += s->blocks->list[i]->live;
-		s->bytes += s->blocks->list[i]->bytes;
-	}
+	blocks_add_up(s);
 	/* A recount that an unreadable block has stopped is tried again in the turns. */
 	if (result == 0 && stream_sums_open(s, err) != 0 && stream_unreadable(s) == NULL) {
 		err->sys = err->sys == 0 ? EIO : err->sys; /* see stream_state_is_lost */
@@ -257,11 +243,10 @@ extra_span(struct stream *s, int folder, struct extra *e, uint64_t from)
 static void
 lose_up_to(struct stream *s, uint64_t last)
 {
-	struct block *b = s->blocks->count == 0 ? NULL : s->blocks->list[s->blocks->count - 1];
+	struct block *b = block_last(s);
 	uint64_t before = s->last_seq;
 
-	if (b != NULL)
-		b->sealed = b->changed = true;
+	block_seal(b);
 	if (stream_apply_advance(s, last) == 0)
 		losses_add(s, before + 1, last);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-js/store/block/list.h"
 #include "natsd-js/store/block/pin.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/change/small.h"
@@ -99,15 +100,8 @@ stream_free(struct stream *s)
 	store_handles_drop(s->store, s->uid, 0);
 	if (s->store->expiry->wheel != NULL)
 		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
-	for (uint32_t i = 0; i < s->blocks->count; i++)
-		block_free(s->store, s->blocks->list[i]);
 	free(s->timeline.falls);
-	free(s->blocks->list);
-	free(s->blocks->gone);
-	free(s->blocks->erasures);
-	seqset_free(&s->blocks->removed);
-	seqset_free(&s->blocks->removed_fresh);
-	losses_free(s);
+	block_list_free(s);
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_free(&s->removal->refused[i]);
 	stream_sums_clear(s);

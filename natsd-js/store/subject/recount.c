@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/block/list.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
 #define ROOM_LEAST 4096u /* sums that are worth the syncs of writing the index */
@@ -162,7 +162,7 @@ count_block(struct block *b, struct err *err)
 	steps_release(held);
 	if (result != RESULT_OK)
 		return (RESULT_ERROR);
-	b->bytes = c.bytes;
+	block_recounted(b, c.bytes);
 	s->sums->recount.next = b->last + 1;
 	return (RESULT_OK);
 }
@@ -191,7 +191,7 @@ count_some(struct block *b, struct err *err)
 		rc->block_bytes += stream_counts_record(s, &r);
 		steps_take(COUNT_STEPS);
 	}
-	b->bytes = rc->block_bytes;
+	block_recounted(b, rc->block_bytes);
 	rc->next = b->last + 1;
 	return (RESULT_OK);
 }
@@ -208,9 +208,7 @@ begin(struct stream *s)
 static void
 end(struct stream *s)
 {
-	s->bytes = 0;
-	for (uint32_t i = 0; i < s->blocks->count; i++)
-		s->bytes += s->blocks->list[i]->bytes;
+	blocks_add_up(s);
 	if (s->sums->recount.pattern.len > 0)
 		pattern_set(&s->sums->pattern, pattern_text(&s->sums->recount.pattern));
 	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };

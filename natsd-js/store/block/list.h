@@ -1,0 +1,37 @@
+/*
+ * list - changes to the list of a stream's blocks.  Unless it gives a reason, a result of -1 means no memory.
+ */
+#ifndef NATSD_JS_STORE_BLOCK_LIST_H
+#define NATSD_JS_STORE_BLOCK_LIST_H
+
+#include "natsd-js/store/block/block.h"
+
+/*
+ * blocks_reserve - makes room for the removal of any blocks, so that the next three calls cannot fail.
+ * stream_forget_empty - removes the sealed blocks without live messages.
+ * blocks_drop_all - removes all blocks.
+ * blocks_truncate - ends the stream at `last`.  The messages above it must be dead.
+ * stream_drop_empty - is blocks_reserve and stream_forget_empty.
+ * stream_apply_advance - uses up the sequences up to `last`, without messages.
+ * blocks_replace - puts a copy in the place of `count` blocks.  Messages that the copy lacks are lost.
+ */
+int blocks_reserve(struct stream *);
+void stream_forget_empty(struct stream *);
+void blocks_drop_all(struct stream *);
+void blocks_truncate(struct stream *, uint64_t last);
+int stream_drop_empty(struct stream *);
+int stream_apply_advance(struct stream *, uint64_t last);
+int blocks_replace(struct stream *, uint32_t at, uint32_t count, struct block *to);
+
+/* erasure_prepare - finds the places of a live message.
+ * erasure_confirm - that message was removed, so the next checkpoint overwrites it. */
+int erasure_prepare(struct block *, uint64_t seq, struct err *);
+void erasure_confirm(struct stream *);
+
+/* blocks_add_up - takes the stream's counts from its blocks.
+ * blocks_forget - empties the list, and leaves the files alone. */
+void blocks_add_up(struct stream *);
+void blocks_forget(struct stream *);
+void block_list_free(struct stream *);
+
+#endif
