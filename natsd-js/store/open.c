@@ -166,10 +166,8 @@ owner_writes(struct store *store, const struct journal_options *journal, struct 
 	    doorbell_make(&store->bell, err) != 0)
 		return (-1);
 	store->writer = journal_writer_new(store->journal, store_bell(store));
-	store->blocks->larges = larges_new(store);
-	if (store->writer == NULL || store->blocks->larges == NULL)
+	if (store->writer == NULL || larges_open(store) != 0)
 		return (err_set(err, "out of memory"));
-	journal_writer_ahead(store->writer, larges_write, store->blocks->larges);
 	store->checkpoint->jobs = jobs_new(&(struct job_place){ .store = store, .disk = store->disk, .below = store->below,
 	    .top = store->top, .streams = store->streams_dir,
 	    .journal_dir = store->shared->owners[0]->journal_dir, .sums = store->subjects->index,

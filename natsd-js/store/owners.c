@@ -73,8 +73,7 @@ owner_alloc(void)
 	w->store.reclaim = &w->reclaim;
 	w->store.checkpoint = &w->checkpoint;
 	w->store.recovery = &w->recovery;
-	TAILQ_INIT(&w->blocks.searched);
-	w->blocks.on_loss = recount_missed;
+	block_cache_init(&w->blocks, recount_missed);
 	return (&w->store);
 }
 
@@ -95,8 +94,6 @@ owner_new(struct store_shared *shared, struct disk *below, const struct store_op
 	store->commit->keep_ticket = KEEP_NONE;
 	store->top = store->streams_dir = store->journal_dir = store->lock = -1;
 	store->scratch = BUF_INIT(2 * (size_t)RECORD_MAX);
-	for (unsigned i = 0; i < STORE_HANDLES; i++)
-		store->blocks->open[i].handle = -1;
 	return (store);
 }
 
@@ -145,7 +142,6 @@ owner_free(struct store *store)
 	if (store == NULL)
 		return;
 	large_forget(store);
-	store_spares_free(store);
 	larges_free(store->blocks->larges);
 	sums_close(store->subjects->index);
 	while (store->all != NULL)
@@ -155,14 +151,12 @@ owner_free(struct store *store)
 	list_free(store->dead);
 	list_free(store->recovery->twins);
 	free(store->recovery->later);
-	for (unsigned i = 0; i < STORE_HANDLES; i++)
-		open_block_close(store, &store->blocks->open[i]);
+	block_cache_free(store);
 	doorbell_close(&store->bell);
 	wheel_free(store->expiry->wheel);
 	id_table_free(&store->by_uid);
 	id_table_free(&store->by_name);
 	buf_free(&store->scratch);
-	free(store->blocks->window.data);
 	free(store->index_path);
 	free(store);
 }

@@ -322,6 +322,13 @@ uint32_t block_live_next(const struct block *, uint32_t number);
 uint32_t block_live_prev(const struct block *, uint32_t number);
 uint64_t block_live_count(const struct block *, uint32_t from); /* live ones at or behind it */
 
+/* write_cache_count - a higher layer has so many more bytes waiting for a checkpoint, or fewer. */
+static inline void
+write_cache_count(struct store *store, int64_t bytes)
+{
+	store->blocks->tail_bytes += (uint64_t)bytes;
+}
+
 /* tail.c: what waits for its file */
 /* store_spare_take - a large buffer that somebody gave back, of that size; an empty one: there is none.
  * store_spare_put - whoever has no use for a buffer any more gives it back, and has an empty one.
@@ -387,7 +394,8 @@ bool stream_has_readers(const struct stream *);
 /* stream_ignore_reads - the reads since `read_at` had this value do not count for that. */
 void stream_ignore_reads(struct stream *, int64_t read_at);
 void store_handles_drop(struct store *, uint64_t uid, uint32_t number); /* number 0: all of it */
-void open_block_close(struct store *, struct open_block *); /* also when it is none */
+void block_cache_init(struct block_cache *, void (*on_loss)(struct stream *, uint64_t seq));
+void block_cache_free(struct store *);
 
 /* block_open - 0: its file can be opened; -1, also if it is missing. */
 int block_open(struct block *, struct err *);
@@ -445,6 +453,8 @@ uint64_t stream_first_held(const struct stream *);
 /* block_lost - a live message cannot be read any more, and is dead from now on.  The caller reports it. */
 void block_lost(struct block *, uint64_t seq);
 void losses_add(struct stream *, uint64_t first, uint64_t last); /* sequences that no block holds */
+/* losses_restore - a snapshot names these losses, which are no new fault.  -1: no memory. */
+int losses_restore(struct stream *, uint64_t first, uint64_t last);
 void losses_forget(struct stream *, uint64_t first, uint64_t last);
 void losses_remove(struct stream *, uint64_t first, uint64_t last); /* and tells of those that were not told */
 void losses_add_removals(struct stream *); /* see stream_lost_removals */

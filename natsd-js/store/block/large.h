@@ -68,11 +68,9 @@ bool large_is_absent(const struct err *);
 
 /* The side of the sync thread. */
 struct larges;
-struct larges *larges_new(struct store *);
+int larges_open(struct store *); /* The owner must have its writer.  -1: no memory. */
 void larges_free(struct larges *); /* NULL is fine */
 /* larges_sync_error - for the owner: the errno of a failed sync of the interval, once; 0: none. */
 int larges_sync_error(struct larges *);
-/* larges_write - a journal_ahead_fn over struct larges, whose list are struct large. */
-void larges_write(void *, struct journal_ahead *, bool sync);
 
 #endif

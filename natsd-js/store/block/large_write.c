@@ -35,19 +35,6 @@ struct larges {
 	_Atomic int sync_error; /* of one of those, until the owner has seen it */
 };
 
-struct larges *
-larges_new(struct store *store)
-{
-	struct larges *w = calloc(1, sizeof(*w));
-
-	if (w == NULL)
-		return (NULL);
-	w->store = store;
-	w->disk = store->disk;
-	w->streams = store->streams_dir;
-	return (w);
-}
-
 void
 larges_free(struct larges *w)
 {
@@ -257,7 +244,7 @@ larges_sync_error(struct larges *w)
 	return (atomic_load(&w->sync_error) == 0 ? 0 : atomic_exchange(&w->sync_error, 0));
 }
 
-void
+static void
 larges_write(void *arg, struct journal_ahead *list, bool sync)
 {
 	struct larges *w = arg;
@@ -267,4 +254,19 @@ larges_write(void *arg, struct journal_ahead *list, bool sync)
 	for (struct large *l = (struct large *)list; l != NULL; l = (struct large *)l->ahead.next)
 		if (!l->seen)
 			file_do(w, l, sync);
+}
+
+int
+larges_open(struct store *store)
+{
+	struct larges *w = calloc(1, sizeof(*w));
+
+	if (w == NULL)
+		return (-1);
+	w->store = store;
+	w->disk = store->disk;
+	w->streams = store->streams_dir;
+	store->blocks->larges = w;
+	journal_writer_ahead(store->writer, larges_write, w);
+	return (0);
 }

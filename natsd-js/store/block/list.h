@@ -34,4 +34,29 @@ void blocks_add_up(struct stream *);
 void blocks_forget(struct stream *);
 void block_list_free(struct stream *);
 
+/* list_load.c */
+/*
+ * blocks_load - adds or updates the block that an entry of the state file describes, with its pairs of dead numbers.
+ * blocks_load_gone - the state file says that this block is gone.  Its file may still be there.
+ * blocks_load_removed - the state file says that these sequences are in no block.
+ * blocks_order - sorts the loaded blocks by sequence, and ends each before the next.
+ */
+int blocks_load(struct stream *, const struct block *read, struct rd *dead);
+int blocks_load_gone(struct stream *, uint32_t number, bool keep);
+int blocks_load_removed(struct stream *, uint64_t first, uint64_t last);
+void blocks_order(struct stream *);
+
+/*
+ * blocks_use_number - new blocks get higher numbers.
+ * block_found_strays - the block's file has messages that no state names.  NULL is fine.
+ * block_found_file - a file has the block's number.  A new block will replace it.
+ * gone_found_file - returns whether that file is of a block that is gone.
+ * gone_keep_found - forgets the gone blocks that need nothing more.
+ */
+void blocks_use_number(struct stream *, uint32_t number);
+void block_found_strays(struct block *);
+void block_found_file(struct block *);
+bool gone_found_file(struct stream *, uint32_t number);
+void gone_keep_found(struct stream *);
+
 #endif

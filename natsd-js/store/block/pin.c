@@ -47,7 +47,7 @@ snapshot_ghost(const struct stream *s, uint32_t number)
 	return (b);
 }
 
-void
+static void
 unpin(struct pins *x, struct pinned *p)
 {
 	struct stream *s = x->stream;
@@ -160,5 +160,30 @@ pin_blocks(struct pins *x, struct stream *s)
 		x->blocks[x->block_count++] = (struct pinned){ .block = b, .first = b->first,
 			.last = b->last };
 	}
+	x->stream = s;
+	x->next = s->blocks->pins;
+	s->blocks->pins = x;
 	return (0);
+}
+
+void
+pins_pass(struct pins *x)
+{
+	unpin(x, &x->blocks[x->block_at]);
+	x->block_at++;
+}
+
+void
+pins_free(struct pins *x)
+{
+	struct pins **at;
+
+	if (x->stream != NULL) {
+		for (uint32_t i = 0; i < x->block_count; i++)
+			unpin(x, &x->blocks[i]);
+		for (at = &x->stream->blocks->pins; *at != x; at = &(*at)->next)
+			;
+		*at = x->next;
+	}
+	free(x->blocks);
 }

@@ -25,9 +25,10 @@ pinned_words(const struct pinned *p)
 	return ((uint32_t)((p->last - p->first) / 64 + 1));
 }
 
-/* pin_blocks - all that hold messages; -1: no memory.  unpin - the snapshot has passed one. */
+/* pin_blocks - all that hold messages; -1: no memory.  pins_pass - releases the block at block_at. */
 int pin_blocks(struct pins *, struct stream *);
-void unpin(struct pins *, struct pinned *);
+void pins_pass(struct pins *);
+void pins_free(struct pins *);
 
 /* snapshot_keeps - the block goes, but a snapshot needs it: it stays, as a ghost.
  * snapshot_ghost - one of that number; NULL.

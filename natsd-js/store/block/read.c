@@ -51,12 +51,30 @@ stream_ignore_reads(struct stream *s, int64_t read_at)
 	s->blocks->read_at = read_at;
 }
 
-void
+static void
 open_block_close(struct store *store, struct open_block *o)
 {
 	disk_close(store->disk, o->handle);
 	file_map_close(&o->map);
 	o->handle = -1;
+}
+
+void
+block_cache_init(struct block_cache *c, void (*on_loss)(struct stream *, uint64_t))
+{
+	TAILQ_INIT(&c->searched);
+	c->on_loss = on_loss;
+	for (unsigned i = 0; i < STORE_HANDLES; i++)
+		c->open[i].handle = -1;
+}
+
+void
+block_cache_free(struct store *store)
+{
+	for (unsigned i = 0; i < STORE_HANDLES; i++)
+		open_block_close(store, &store->blocks->open[i]);
+	store_spares_free(store);
+	free(store->blocks->window.data);
 }
 
 void

@@ -12,6 +12,7 @@
 #include "common/base/cursor.h"
 #include "common/base/log.h"
 #include "natsd-js/store/block/block.h"
+#include "natsd-js/store/block/list.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 
@@ -306,56 +307,13 @@ struct entries { /* blocks that were read, by number */
 	bool point; /* there is one */
 };
 
-static struct block *
-entry_find(struct stream *s, uint32_t number)
-{
-	for (uint32_t i = s->blocks->count; i > 0; i--)
-		if (s->blocks->list[i - 1]->number == number)
-			return (s->blocks->list[i - 1]);
-	return (NULL);
-}
-
-static void
-entry_gone(struct stream *s, uint32_t number)
-{
-	struct block *b = entry_find(s, number);
-	uint32_t at = 0;
-
-	if (b == NULL)
-		return;
-	while (s->blocks->list[at] != b)
-		at++;
-	for (; at + 1 < s->blocks->count; at++)
-		s->blocks->list[at] = s->blocks->list[at + 1];
-	s->blocks->count--;
-	block_free(s->store, b);
-}
-
-static struct block *
-entry_make(struct stream *s, uint32_t number)
-{
-	struct block *b;
-
-	if (ARRAY_RESERVE(s->blocks->list, s->blocks->room, s->blocks->count + 1) != 0)
-		return (NULL);
-	b = calloc(1, sizeof(*b));
-	if (b == NULL)
-		return (NULL);
-	b->number = number;
-	b->stream = s;
-	b->tail = BUF_INIT(s->store->options.block_bytes + 2 * (size_t)RECORD_MAX);
-	s->blocks->list[s->blocks->count++] = b;
-	return (b);
-}
-
 static int
 apply_entry(struct stream *s, const struct record *r)
 {
 	struct rd in = rd_of(r->payload.p, r->payload.n);
 	uint32_t number = rd_u32(&in);
 	uint64_t last = (uint64_t)r->time;
-	struct block read = { .number = number };
-	struct block *b;
+	struct block read = { .number = number, .first = r->seq, .last = last };
 	uint8_t gone;
 
 	read.len = rd_u32(&in);
@@ -370,32 +328,13 @@ apply_entry(struct stream *s, const struct record *r)
 	read.contents_at = rd_u32(&in);
 	if (in.short_ || number == 0)
 		return (0);
-	if (gone != ENTRY_THERE) {
-		entry_gone(s, number);
-		/* Its file may still be there. */
-		return (stream_gone_add(s, number, gone == ENTRY_SET_ASIDE));
-	}
+	if (gone != ENTRY_THERE)
+		return (blocks_load_gone(s, number, gone == ENTRY_SET_ASIDE));
 	/* Lengths and spans that no block has are as good as none. */
 	if (r->seq == 0 || last + 1 < r->seq || last - r->seq + 1 >= BLOCK_NUMBERS_MAX ||
 	    last == UINT64_MAX || read.live > last + 1 - r->seq)
 		return (0);
-	b = entry_find(s, number);
-	if (b == NULL)
-		b = entry_make(s, number);
-	if (b == NULL)
-		return (-1);
-	b->first = r->seq;
-	b->last = last;
-	b->synced = b->cut = b->len = read.len;
-	b->link = read.link;
-	b->live = read.live;
-	b->bytes = read.bytes;
-	b->last_time = read.last_time;
-	b->expires = read.expires;
-	b->never = read.never;
-	b->sealed = read.sealed;
-	b->contents_at = read.contents_at < read.len ? read.contents_at : 0;
-	return (block_kill_pairs(b, &in));
+	return (blocks_load(s, &read, &in));
 }
 
 static void
@@ -406,7 +345,7 @@ apply_point(struct entries *e, const struct record *r)
 
 	s->last_seq = r->seq;
 	s->last_time = r->time;
-	s->blocks->last_number = rd_u32(&in);
+	blocks_use_number(s, rd_u32(&in));
 	(void)rd_u32(&in);
 	s->point_commit = rd_u64(&in);
 	if (rd_u64(&in) == 0)
@@ -429,8 +368,7 @@ apply(struct entries *e, const struct record *r, struct err *err)
 	}
 	switch (r->type) {
 	case RECORD_REMOVED:
-		if (r->seq <= last)
-			result = seqset_add(&s->blocks->removed, r->seq, last);
+		result = blocks_load_removed(s, r->seq, last);
 		break;
 	case RECORD_SMALL:
 		if (r->subject.n > 0 && r->payload.n > 0)
@@ -514,37 +452,6 @@ points_find(const struct record_bytes *p)
 	else if (x.copies > 0 && x.whole == 0)
 		x.damaged = COPIES;
 	return (x);
-}
-
-static int
-by_first(const void *a, const void *b)
-{
-	const struct block *const *x = a, *const *y = b;
-
-	if ((*x)->first != (*y)->first)
-		return ((*x)->first < (*y)->first ? -1 : 1);
-	return (((*x)->number > (*y)->number) - ((*x)->number < (*y)->number));
-}
-
-/* In order of sequence, none reaching into the next. */
-static void
-blocks_order(struct stream *s)
-{
-	if (s->blocks->count > 1)
-		qsort(s->blocks->list, s->blocks->count, sizeof(struct block *), by_first);
-	for (uint32_t i = 0; i < s->blocks->count; i++) {
-		struct block *b = s->blocks->list[i];
-		uint64_t bound = i + 1 < s->blocks->count ? s->blocks->list[i + 1]->first - 1 :
-		    s->last_seq;
-
-		if (b->last > bound || i + 1 < s->blocks->count)
-			b->sealed = true;
-		if (b->last > bound)
-			b->last = bound + 1 >= b->first ? bound : b->first - 1;
-		if (b->live > block_numbers(b))
-			b->live = block_numbers(b);
-		block_clip(b);
-	}
 }
 
 /*

@@ -60,7 +60,7 @@ add(struct stream *s, const struct id_entry *e)
 {
 	ids_add(s->ids, e);
 	s->store->cut_wanted |= s->ids->fresh.count == FRESH_MAX;
-	s->store->blocks->tail_bytes += IDS_ENTRY_BYTES;
+	write_cache_count(s->store, IDS_ENTRY_BYTES);
 }
 
 int
@@ -88,8 +88,7 @@ stream_ids_free(struct stream *s)
 {
 	if (s->ids == NULL)
 		return;
-	s->store->blocks->tail_bytes -= IDS_ENTRY_BYTES * ((uint64_t)s->ids->fresh.count +
-	    s->ids->flight.count);
+	write_cache_count(s->store, -((int64_t)s->ids->fresh.count + s->ids->flight.count) * IDS_ENTRY_BYTES);
 	ids_copy_forget(s->ids);
 	ids_free(s->ids, &s->store->discarded);
 	stream_ids_count(s);
@@ -517,7 +516,7 @@ stream_ids_landed(struct stream *s, const struct ids_job *j, bool failed)
 		ids->file_count++;
 	ids->files[ids->file_count - 1] = ids->writing;
 	ids->is_writing = ids->alone = false;
-	s->store->blocks->tail_bytes -= IDS_ENTRY_BYTES * (uint64_t)ids->flight.count;
+	write_cache_count(s->store, -(int64_t)ids->flight.count * IDS_ENTRY_BYTES);
 	free(ids->flight.list);
 	ids->flight = (struct id_list){ .count = 0 };
 	ids->reading.listed = 0; /* they are read from the file instead */
@@ -603,7 +602,7 @@ stream_ids(struct stream *s, int64_t window, int64_t now)
 	stream_ids_drop(s, window > 0 ? ids_over(ids) : ids->part_count);
 	if (window > 0)
 		return;
-	s->store->blocks->tail_bytes -= IDS_ENTRY_BYTES * (uint64_t)ids->fresh.count;
+	write_cache_count(s->store, -(int64_t)ids->fresh.count * IDS_ENTRY_BYTES);
 	ids->fresh.count = 0;
 	ids->known = true;
 	ids->changed |= ids->file_count > 0;

@@ -129,25 +129,7 @@ is_known(struct extras *x, uint32_t number)
 			x->needed += s->blocks->list[i]->live > 0;
 			return (true); /* its end is looked at by itself */
 		}
-	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
-		if (s->blocks->gone[i].number == number)
-			return (s->blocks->gone[i].there = true);
-	return (false);
-}
-
-/* A block that went earlier matters only if its file remains.  One that the replay has emptied is still in the state
- * file, even if a full disk has made its file go first. */
-static void
-gone_keep_found(struct stream *s)
-{
-	uint32_t kept = 0;
-
-	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
-		if (s->blocks->gone[i].there || s->blocks->gone[i].emptied)
-			s->blocks->gone[kept++] = s->blocks->gone[i];
-	s->blocks->gone_count = kept;
-	if (kept > 0)
-		stream_touch(s);
+	return (gone_found_file(s, number));
 }
 
 static bool
@@ -261,24 +243,18 @@ static void
 extra_settle(struct stream *s, const struct extra *e, bool is_file)
 {
 	bool lost = e->last > s->last_seq && e->last > s->blocks->cut_seq;
+	struct block *b;
 
-	if (e->number > s->blocks->last_number)
-		s->blocks->last_number = e->number;
+	blocks_use_number(s, e->number);
 	if (lost) {
 		store_report(s->store, true, "stream %016" PRIx64 ": block %08x holds sequences up to %"
 		    PRIu64 " that belong to nothing", s->uid, e->number, e->last);
-		for (uint32_t i = 0; i < s->blocks->count; i++)
-			if (s->blocks->list[i]->number == e->number)
-				s->blocks->list[i]->broken = s->blocks->list[i]->has_strays = true;
+		block_found_strays(block_numbered(s, e->number));
 		lose_up_to(s, e->last);
 	}
-	for (uint32_t i = 0; i < s->blocks->count; i++) {
-		if (!is_file || s->blocks->list[i]->number != e->number)
-			continue;
-		/* That of a block which is to be written: it takes the place of this one. */
-		if (s->blocks->list[i]->file == BLOCK_FILE_NONE)
-			s->blocks->list[i]->file = BLOCK_FILE_STALE;
-		is_file = s->blocks->list[i]->broken;
+	if (is_file && (b = block_numbered(s, e->number)) != NULL) {
+		block_found_file(b);
+		is_file = b->broken;
 	}
 	if (is_file && e->foreign && !lost)
 		store_report(s->store, true, "stream %016" PRIx64 ": file %08x.blk is no block of it",
@@ -508,20 +484,6 @@ replay_message(struct stream *s, const struct journal_entry *e, struct err *err)
 	return (stream_apply_message(s, &r, err));
 }
 
-/*
- * Its bytes are in a file, perhaps in one that goes on with this life: nothing may be written to
- * that any more, before they stand elsewhere.
- */
-static void
-large_keep(struct stream *s, const struct large_head *h)
-{
-	if (h->number > s->blocks->last_number)
-		s->blocks->last_number = h->number;
-	for (uint32_t i = 0; i < s->blocks->count; i++)
-		if (s->blocks->list[i]->number == h->number)
-			s->blocks->list[i]->broken = s->blocks->list[i]->changed = true;
-}
-
 bool
 large_holds(struct store *store, const struct journal_entry *e)
 {
@@ -556,7 +518,9 @@ replay_large(struct stream *s, const struct journal_entry *e, struct err *err)
 		    s->uid);
 		return (0);
 	}
-	large_keep(s, &h);
+	/* The block file has the only copy, so nothing is written there until the message has moved. */
+	blocks_use_number(s, h.number);
+	block_break(block_numbered(s, h.number));
 	if (h.seq <= s->last_seq)
 		return (0);
 	data = large_load(s->store, s->uid, &h, &r, err);

@@ -187,7 +187,7 @@ take_range(struct restore *r, const struct record *rec, struct err *err)
 
 	if (rec->seq != s->last_seq + 1 || last < rec->seq || last > r->last_seq)
 		return (wrong(r, err, "sequences that do not follow"));
-	if ((rec->flags & SNAPSHOT_LOST) != 0 && seqset_add(&s->blocks->losses.seqs, rec->seq, last) != 0)
+	if ((rec->flags & SNAPSHOT_LOST) != 0 && losses_restore(s, rec->seq, last) != 0)
 		return (store_no_memory(err));
 	return (stream_apply_advance(s, last) == 0 ? RESULT_OK : store_no_memory(err));
 }

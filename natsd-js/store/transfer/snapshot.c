@@ -89,9 +89,6 @@ begin(struct stream *s, bool whole, struct snapshot **snapshot, struct err *err)
 		snapshot_end(x);
 		return (store_no_memory(err));
 	}
-	x->pins.stream = s;
-	x->pins.next = s->blocks->pins;
-	s->blocks->pins = &x->pins;
 	*snapshot = x;
 	return (RESULT_OK);
 }
@@ -117,20 +114,11 @@ snapshot_info(const struct snapshot *x, struct snapshot_info *info)
 void
 snapshot_end(struct snapshot *x)
 {
-	struct pins **at;
-
 	if (x == NULL)
 		return;
-	if (x->pins.stream != NULL) {
-		for (uint32_t i = 0; i < x->pins.block_count; i++)
-			unpin(&x->pins, &x->pins.blocks[i]);
-		for (at = &x->pins.stream->blocks->pins; *at != &x->pins; at = &(*at)->next)
-			;
-		*at = x->pins.next;
-	}
+	pins_free(&x->pins);
 	for (; x->small_at < x->small_count; x->small_at++)
 		small_drop(x->smalls[x->small_at]);
-	free(x->pins.blocks);
 	free(x->smalls);
 	free(x->ids.list);
 	buf_free(&x->part);
@@ -292,13 +280,12 @@ pinned_next(const struct snapshot *x, const struct pinned *p)
 static enum result
 seek(struct snapshot *x, uint64_t *seq, struct err *err)
 {
-	for (*seq = 0; x->pins.block_at < x->pins.block_count; x->pins.block_at++) {
+	for (*seq = 0; x->pins.block_at < x->pins.block_count; pins_pass(&x->pins)) {
 		struct pinned *p = &x->pins.blocks[x->pins.block_at];
 		enum result result = block_know(p->block, err);
 
 		if (result != RESULT_OK || (*seq = pinned_next(x, p)) != 0)
 			return (result);
-		unpin(&x->pins, p);
 	}
 	return (RESULT_OK);
 }
@@ -367,8 +354,8 @@ put_end(struct snapshot *x, struct err *err)
 	struct record r = { .type = RECORD_POINT, .seq = x->info.last_seq,
 		.time = x->info.last_time, .payload = payload_of(payload, sizeof(payload)) };
 
-	for (; x->pins.block_at < x->pins.block_count; x->pins.block_at++)
-		unpin(&x->pins, &x->pins.blocks[x->pins.block_at]);
+	while (x->pins.block_at < x->pins.block_count)
+		pins_pass(&x->pins);
 	wr_u64(&out, x->messages);
 	wr_u64(&out, x->bytes);
 	wr_u64(&out, x->lost);
