@@ -12,6 +12,9 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/core/owner.c natsd-js/store/core/owner.h natsd-js/store/core/stream.c \
 	natsd-js/store/core/timeline.c natsd-js/store/core/timeline.h natsd-js/store/find/find_time.c \
 	natsd-js/store/core/stream.h natsd-js/store/core/keys_file.c natsd-js/store/core/keys_file.h \
+	natsd-js/store/block/blocks_write.c \
+	natsd-js/store/block/blocks_job.c \
+	natsd-js/store/block/blocks_job.h \
 	natsd-js/store/block/list_load.c \
 	natsd-js/store/block/deadlines.c \
 	natsd-js/store/block/list.h \

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
+#include "natsd-js/store/block/blocks_job.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/commit/commit.h"
@@ -197,24 +198,6 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	return (RESULT_OK);
 }
 
-static void
-count_early(struct stream *s, size_t n)
-{
-	uint64_t ticket = journal_ticket(s->store->writer);
-	struct early *e = &s->blocks->early;
-
-	/* Replaying single records from a coded file would be slow. */
-	if (stream_packed(s) || s->store->shared->keys.cipher != CIPHER_NONE)
-		return;
-	e->bytes += n;
-	e->staged = n + (e->ticket == ticket ? e->staged : 0);
-	e->ticket = ticket;
-	if (e->staged < early_bytes(s->store))
-		return;
-	s->store->blocks->early_wanted |= e->on;
-	s->store->cut_wanted |= !e->on;
-}
-
 enum result
 stream_append(struct stream *s, struct store_message *m, struct err *err)
 {
@@ -243,7 +226,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	if (result != RESULT_OK)
 		return (result);
 	if (m->logged && whole && n >= EARLY_RECORD_MIN)
-		count_early(s, n);
+		early_count(s, n);
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	stream_check_ends(s);

@@ -177,7 +177,7 @@ cut_begin(struct store *store, struct mono now)
 	store->cuts_begun++;
 	store->subjects->full = store->subjects->over = store->cut_wanted = false;
 	store->commit->loose_bytes = store->commit->expiry_bytes = 0;
-	store->blocks->large_heads = 0;
+	block_cache_cut(store);
 	store->checkpoint->created = 0;
 	store->cut_failed = false;
 	store->checkpoint->begun_at = now;
@@ -198,72 +198,12 @@ cut_begin(struct store *store, struct mono now)
 
 /* ---- its end ---- */
 
-/* The next batch of the state says where it is; until then it is not there. */
-static void
-contents_landed(struct block *b, const struct job_block *jb)
-{
-	b->contents_at = b->len;
-	b->len += jb->contents_bytes;
-	b->cut = b->synced = b->len;
-	b->link = jb->link;
-	if (!b->searched)
-		block_hash_drop(b);
-	b->changed = true;
-	stream_touch(b->stream);
-}
-
-static void
-block_landed(struct stream *s, struct job_block *jb)
-{
-	struct block *b = block_numbered(s, jb->number);
-
-	if (b == NULL || jb->done) {
-		s->store->blocks->tail_bytes -= jb->bytes.len;
-		if (b == NULL)
-			return;
-		b->flight = NULL;
-		b->synced = b->cut;
-		b->file = BLOCK_FILE_MADE;
-		extent_landed(b);
-		if (jb->contents_bytes > 0 && b->tail.len == 0 && b->sealed)
-			contents_landed(b, jb);
-		return;
-	}
-	/* A file that failed is never written again: what is in it and in memory moves. */
-	if (b->ghost)
-		s->store->blocks->tail_bytes -= jb->bytes.len;
-	b->broken = b->changed = true;
-	b->kept = jb->bytes;
-	jb->bytes = BUF_INIT(0);
-	store_handles_drop(s->store, s->uid, b->number);
-}
-
-static void
-blocks_landed(struct store *store, struct job *j)
-{
-	for (uint32_t i = 0; i < j->block_count; i++)
-		if (j->stream != NULL)
-			block_landed(j->stream, &j->blocks[i]);
-		else
-			store->blocks->tail_bytes -= j->blocks[i].bytes.len;
-}
-
-/* The room for them is still there. */
-static void
-erasures_again(struct stream *s, const struct job *j)
-{
-	for (uint32_t i = 0; i < j->erasure_count && s->blocks->erasure_count < s->blocks->erasure_room; i++)
-		s->blocks->erasures[s->blocks->erasure_count++] = (struct erasure){
-			.number = j->erasures[i].number, .at = j->erasures[i].at,
-			.bytes = j->erasures[i].bytes, .link = j->erasures[i].link };
-}
-
 static void
 stream_landed(struct store *store, struct job *j)
 {
 	struct stream *s = j->stream;
 
-	blocks_landed(store, j);
+	blocks_landed(store, &j->blocks);
 	if (s == NULL)
 		return;
 	s->job = NULL;
@@ -283,9 +223,7 @@ stream_landed(struct store *store, struct job *j)
 	/* What the state file holds is not known: it is written anew. */
 	s->state_whole = s->files->resync = true;
 	s->point_moves |= j->commit != s->point_commit;
-	erasures_again(s, j);
-	for (uint32_t i = 0; i < j->gone_count; i++)
-		(void)stream_gone_add(s, j->gone[i].number, j->gone[i].keep);
+	blocks_retry(s, &j->blocks);
 	stream_failed(s, &j->err, mono_now());
 	cut_error(store, &j->err);
 }
@@ -310,11 +248,11 @@ probe_landed(struct store *store, const struct job *j)
 
 /* The journal gets what was not written, and the next checkpoint moves it to other files. */
 static void
-early_landed(struct store *store, struct job *j)
+early_job_landed(struct store *store, struct job *j)
 {
 	struct stream *s = j->stream;
 
-	blocks_landed(store, j);
+	early_landed(store, &j->blocks);
 	if (s == NULL)
 		return;
 	s->job = NULL;
@@ -388,11 +326,10 @@ cut_take(struct store *store)
 		else if (j->probe)
 			probe_landed(store, j);
 		else if (j->early)
-			early_landed(store, j);
+			early_job_landed(store, j);
 		else
 			stream_landed(store, j);
-		for (uint32_t i = 0; i < j->block_count; i++)
-			store_spare_put(store, &j->blocks[i].bytes);
+		blocks_job_free(store, &j->blocks);
 		job_free(j);
 	}
 }
@@ -520,7 +457,7 @@ probe_make(struct stream *s)
 		return (NULL);
 	j->probe = true;
 	if (store_is_durable(s->store))
-		(void)cut_gone(s, j);
+		(void)blocks_cut_gone(s, &j->blocks);
 	j->probe_bytes = s->keep->bytes;
 	j->make_folder = !stream_has_folder(s);
 	j->stream = s;
@@ -565,7 +502,7 @@ space_begin(struct store *store, struct mono now)
 }
 
 static void
-early_begin(struct store *store)
+early_jobs_begin(struct store *store)
 {
 	uint32_t count;
 	struct job *first = early_jobs(store, &count);
@@ -689,7 +626,7 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 	spill_begin(store, now);
 	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now) &&
 	    store->checkpoint->early_closed != journal_ticket(store->writer))
-		early_begin(store);
+		early_jobs_begin(store);
 	if (!checkpoint_runs(store) && !wants(store, now))
 		checkpoint_errand(store, store_sums_tidying(store, now));
 	if (checkpoint_runs(store))

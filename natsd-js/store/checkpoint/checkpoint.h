@@ -92,7 +92,6 @@ void store_sleep(struct store *); /* until something is done, or for a while */
 /* store_mend_stage - before a checkpoint: rewrites broken blocks.  false: the disk has not answered in time. */
 bool store_mend_stage(struct store *);
 struct job *cut_stream(struct stream *, struct err *);
-int cut_gone(struct stream *, struct job *); /* only the files that go; -1: no memory */
 struct job *cut_early(struct stream *);      /* only its tails; NULL: none can be written now */
 
 /* early.c */

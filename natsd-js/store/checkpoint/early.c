@@ -28,13 +28,12 @@ early_jobs(struct store *store, uint32_t *count)
 	struct job *first = NULL, **end = &first;
 
 	*count = 0;
-	store->blocks->early_wanted = false;
+	early_begin(store);
 	if (store->cut_failed || store_is_full(store))
 		return (NULL);
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty) {
 		if (!is_ready(s) || (*end = cut_early(s)) == NULL)
 			continue;
-		s->blocks->early.staged = 0;
 		end = &(*end)->next;
 		++*count;
 	}
@@ -62,8 +61,8 @@ shorten(void *jobs, struct journal_entry *e)
 	at = rd_u32(&in);
 	record = rd_bytes(&in, rd_left(&in));
 	for (const struct job *j = jobs; j != NULL; j = j->next)
-		for (uint32_t i = 0; j->uid == e->owner && i < j->block_count; i++)
-			if (block_holds(&j->blocks[i], number, at, record)) {
+		for (uint32_t i = 0; j->uid == e->owner && i < j->blocks.tail_count; i++)
+			if (block_holds(&j->blocks.tails[i], number, at, record)) {
 				e->type = STORE_J_LARGE;
 				e->payload.n = LARGE_PAYLOAD;
 				return (true);
@@ -74,10 +73,6 @@ shorten(void *jobs, struct journal_entry *e)
 void
 early_shorten(struct store *store, struct job *list)
 {
-	/* A restart reads them into the write cache, so they count towards the next checkpoint. */
-	for (const struct job *j = list; j != NULL; j = j->next)
-		for (uint32_t i = 0; i < j->block_count; i++)
-			store->blocks->large_heads += j->blocks[i].done ? j->blocks[i].bytes.len : 0;
 	journal_shorten(store->writer, shorten, list);
 }
 

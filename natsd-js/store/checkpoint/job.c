@@ -44,17 +44,10 @@ job_free(struct job *j)
 {
 	if (j == NULL)
 		return;
-	for (uint32_t i = 0; i < j->block_count; i++) {
-		buf_free(&j->blocks[i].bytes);
-		free(j->blocks[i].holes);
-		contents_known_free(j->blocks[i].known);
-	}
+	blocks_job_free(NULL, &j->blocks);
 	if (j->errand != NULL)
 		j->errand->end(j->errand, NULL);
 	small_release(j->hold);
-	free(j->blocks);
-	free(j->gone);
-	free(j->erasures);
 	free(j->remove);
 	free(j->keep);
 	buf_free(&j->state);
@@ -62,15 +55,6 @@ job_free(struct job *j)
 	buf_free(&j->ids.bytes);
 	buf_free(&j->catalogue.entries);
 	free(j);
-}
-
-struct job_block *
-job_block(struct job *j)
-{
-	if (ARRAY_RESERVE(j->blocks, j->block_room, j->block_count + 1) != 0)
-		return (NULL);
-	j->blocks[j->block_count] = (struct job_block){ .handle = -1 };
-	return (&j->blocks[j->block_count++]);
 }
 
 /* ---- the store itself ---- */

@@ -8,42 +8,12 @@
 #ifndef NATSD_JS_STORE_CHECKPOINT_JOB_H
 #define NATSD_JS_STORE_CHECKPOINT_JOB_H
 
+#include "natsd-js/store/block/blocks_job.h"
 #include "natsd-js/store/block/contents.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/subject/stream_sums.h"
-
-struct job_hole {
-	uint32_t at, bytes;
-};
-
-struct job_block {
-	uint32_t number;
-	bool is_new;
-	bool direct; /* its bytes bypass the page cache */
-	bool done; /* out: its bytes are durable; else nothing may be written to this file any more */
-	uint32_t at;
-	struct buf bytes;
-	uint32_t end; /* behind its bytes */
-	struct job_hole *holes; /* places that they leave out, rising: large records, which are there */
-	uint32_t hole_count;
-	bool with_contents;   /* behind its bytes it says what it holds, if that can be told */
-	struct contents_known *known; /* what it will say; NULL: its file has to be read */
-	uint64_t first, last; /* its sequences */
-	uint32_t contents_bytes; /* out: so many more; 0: none */
-	uint32_t link;		 /* in, out: of the last record */
-	int handle;		 /* while it is in work */
-};
-
-struct job_erasure {
-	uint32_t number, at, bytes, link;
-};
-
-struct job_gone {
-	uint32_t number;
-	bool keep, emptied;
-};
 
 #define JOB_POINTS 2u
 
@@ -52,13 +22,7 @@ struct job {
 	uint64_t uid;
 	void *stream; /* NULL: deleted meanwhile */
 	bool make_folder, sync_folder;
-	bool packed; /* its new blocks are compressed */
-	struct job_block *blocks;
-	uint32_t block_count, block_room;
-	struct job_erasure *erasures;
-	uint32_t erasure_count;
-	struct job_gone *gone;
-	uint32_t gone_count;
+	struct blocks_job blocks;
 	uint64_t commit; /* that its points name; until it is sent, the most that they may */
 	struct buf state;
 	uint64_t state_at; /* where it is appended */
@@ -103,8 +67,6 @@ struct job {
 
 struct job *job_new(uint64_t uid); /* NULL: no memory */
 void job_free(struct job *);
-/* job_block - one more; NULL: no memory. */
-struct job_block *job_block(struct job *);
 
 static inline bool
 job_lacks_space(const struct job *j)

@@ -1,0 +1,318 @@
+/*
+ * The owner's side of blocks_job.h.
+ */
+#include "config.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/array.h"
+#include "natsd-js/store/block/blocks_job.h"
+#include "natsd-js/store/block/large.h"
+
+#define DIRECT_BYTES (256u << 10) /* less is not worth waiting for the device */
+#define DIRECT_MESSAGE_BYTES 1024u
+
+#define SHRINK_LEAST (64u << 10)
+#define SHRINK_MOST (256u << 10)
+
+/* ---- cutting ---- */
+
+/* The tail leaves out the large records.  An empty hole gives the second copy of the tombstones its own write. */
+static int
+cut_holes(const struct block *b, struct job_block *jb)
+{
+	uint32_t n = b->again > b->cut;
+
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		n += b->extents[i].at >= b->cut;
+	if (n == 0)
+		return (0);
+	jb->holes = calloc(n, sizeof(*jb->holes));
+	if (jb->holes == NULL)
+		return (-1);
+	for (uint32_t i = 0; i < b->extent_count; i++)
+		if (b->extents[i].at >= b->cut)
+			jb->holes[jb->hole_count++] = (struct job_hole){
+				.at = b->extents[i].at, .bytes = b->extents[i].bytes };
+	if (b->again > b->cut) /* behind all of them */
+		jb->holes[jb->hole_count++] = (struct job_hole){ .at = b->again };
+	return (0);
+}
+
+/* A large record does not show that its commit is durable, so another record has to follow it. */
+static bool
+ends_large(const struct block *b)
+{
+	const struct extent *last = b->extent_count == 0 ? NULL : &b->extents[b->extent_count - 1];
+
+	return (last != NULL && last->at >= b->cut && last->at + last->bytes == b->len);
+}
+
+/* A buffer that grows has up to twice the room: this one does not grow any more.  One that is larger than
+ * SHRINK_MOST will be used again. */
+static void
+shrink(struct buf *b)
+{
+	uint8_t *data = b->len == 0 || b->size - b->len < SHRINK_LEAST || b->size > SHRINK_MOST ?
+	    NULL : realloc(b->data, b->len);
+
+	if (data == NULL)
+		return;
+	b->data = data;
+	b->size = b->len;
+}
+
+/* Small messages stay in the page cache: it costs little for each, and they are often read at random. */
+static bool
+bypasses_cache(const struct block *b)
+{
+	return (b->tail.len >= DIRECT_BYTES && b->bytes >= (uint64_t)b->live * DIRECT_MESSAGE_BYTES &&
+	    !stream_has_readers(b->stream));
+}
+
+static int
+cut_tail(struct block *b, struct blocks_job *j, bool contents)
+{
+	struct job_block *jb;
+
+	if (ARRAY_RESERVE(j->tails, j->tail_room, j->tail_count + 1) != 0)
+		return (-1);
+	jb = &j->tails[j->tail_count];
+	*jb = (struct job_block){ .handle = -1 };
+	if (cut_holes(b, jb) != 0)
+		return (-1);
+	j->tail_count++;
+	shrink(&b->tail);
+	jb->number = b->number;
+	jb->is_new = block_is_new(b);
+	jb->at = b->cut;
+	jb->bytes = b->tail;
+	jb->end = b->len;
+	jb->with_contents = contents;
+	jb->known = contents ? block_hashes_take(b) : NULL;
+	jb->direct = bypasses_cache(b) && (!contents || jb->known != NULL);
+	jb->first = b->first;
+	jb->last = b->last;
+	jb->link = b->link;
+	b->flight = b->tail.data;
+	b->cut = b->len;
+	b->tail = BUF_INIT(b->tail.max);
+	return (0);
+}
+
+static int
+cut_block(struct block *b, struct blocks_job *j)
+{
+	bool contents = b->sealed && b->contents_at == 0 && b->live > 0 && !b->broken &&
+	    b->len >= BLOCK_CONTENTS_LEAST;
+
+	if ((ends_large(b) || b->ends_early) && block_write_held(b) != 0)
+		return (-1);
+	b->ends_early = false;
+	if (b->fresh.count > 0 && block_write_dead(b) != 0)
+		return (-1);
+	return (b->tail.len == 0 && !contents ? 0 : cut_tail(b, j, contents));
+}
+
+int
+blocks_cut_gone(struct stream *s, struct blocks_job *j)
+{
+	if (s->blocks->gone_count == 0)
+		return (0);
+	j->gone = calloc(s->blocks->gone_count, sizeof(*j->gone));
+	if (j->gone == NULL)
+		return (-1);
+	for (uint32_t i = 0; i < s->blocks->gone_count; i++) {
+		if (s->blocks->gone[i].held)
+			continue; /* the state says it, the file stays as long as a snapshot needs it */
+		j->gone[j->gone_count++] = s->blocks->gone[i];
+		store_handles_drop(s->store, s->uid, s->blocks->gone[i].number);
+	}
+	return (0);
+}
+
+int
+blocks_cut(struct stream *s, struct blocks_job *j)
+{
+	size_t bytes = s->blocks->erasure_count * sizeof(*j->erasures);
+
+	*j = (struct blocks_job){ .uid = s->uid, .packed = stream_packed(s) };
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		if (cut_block(s->blocks->list[i], j) != 0)
+			return (-1);
+	if (bytes > 0) {
+		j->erasures = malloc(bytes);
+		if (j->erasures == NULL)
+			return (-1);
+		memcpy(j->erasures, s->blocks->erasures, bytes);
+		j->erasure_count = s->blocks->erasure_count;
+	}
+	return (blocks_cut_gone(s, j));
+}
+
+void
+blocks_cut_done(struct stream *s)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		s->blocks->list[i]->changed = false;
+	s->blocks->early = (struct early){ .on = s->blocks->early.bytes >= early_bytes(s->store) };
+	seqset_clear(&s->blocks->removed_fresh);
+	s->blocks->erasure_count = 0;
+	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
+		if (s->blocks->gone[i].held) {
+			s->blocks->gone[kept] = s->blocks->gone[i];
+			s->blocks->gone[kept++].said = true;
+		}
+	s->blocks->gone_count = kept;
+}
+
+void
+blocks_cut_undo(struct stream *s, struct blocks_job *j)
+{
+	for (uint32_t i = 0; i < j->tail_count; i++) {
+		struct block *b = block_numbered(s, j->tails[i].number);
+
+		b->flight = NULL;
+		b->cut = b->synced;
+		b->tail = j->tails[i].bytes;
+		j->tails[i].bytes = BUF_INIT(0);
+	}
+}
+
+void
+block_cache_cut(struct store *store)
+{
+	store->blocks->large_heads = 0;
+}
+
+/* ---- landing ---- */
+
+/* The next batch of the state file says where the contents are. */
+static void
+contents_landed(struct block *b, const struct job_block *jb)
+{
+	b->contents_at = b->len;
+	b->len += jb->contents_bytes;
+	b->cut = b->synced = b->len;
+	b->link = jb->link;
+	if (!b->searched)
+		block_hash_drop(b);
+	b->changed = true;
+	stream_touch(b->stream);
+}
+
+static void
+block_landed(struct stream *s, struct job_block *jb)
+{
+	struct block *b = block_numbered(s, jb->number);
+
+	if (b == NULL || jb->done) {
+		s->store->blocks->tail_bytes -= jb->bytes.len;
+		if (b == NULL)
+			return;
+		b->flight = NULL;
+		b->synced = b->cut;
+		b->file = BLOCK_FILE_MADE;
+		extent_landed(b);
+		if (jb->contents_bytes > 0 && b->tail.len == 0 && b->sealed)
+			contents_landed(b, jb);
+		return;
+	}
+	/* A file that failed is never written again: what is in it and in memory moves. */
+	if (b->ghost)
+		s->store->blocks->tail_bytes -= jb->bytes.len;
+	block_break(b);
+	b->kept = jb->bytes;
+	jb->bytes = BUF_INIT(0);
+	store_handles_drop(s->store, s->uid, b->number);
+}
+
+void
+blocks_landed(struct store *store, struct blocks_job *j)
+{
+	struct stream *s = store_by_uid(store, j->uid);
+
+	for (uint32_t i = 0; i < j->tail_count; i++)
+		if (s != NULL)
+			block_landed(s, &j->tails[i]);
+		else
+			store->blocks->tail_bytes -= j->tails[i].bytes.len;
+}
+
+void
+blocks_retry(struct stream *s, const struct blocks_job *j)
+{
+	for (uint32_t i = 0; i < j->erasure_count && s->blocks->erasure_count < s->blocks->erasure_room; i++)
+		s->blocks->erasures[s->blocks->erasure_count++] = j->erasures[i];
+	for (uint32_t i = 0; i < j->gone_count; i++)
+		(void)stream_gone_add(s, j->gone[i].number, j->gone[i].keep);
+}
+
+void
+blocks_job_free(struct store *store, struct blocks_job *j)
+{
+	for (uint32_t i = 0; i < j->tail_count; i++) {
+		if (store != NULL)
+			store_spare_put(store, &j->tails[i].bytes);
+		buf_free(&j->tails[i].bytes);
+		free(j->tails[i].holes);
+		contents_known_free(j->tails[i].known);
+	}
+	free(j->tails);
+	free(j->gone);
+	free(j->erasures);
+	*j = (struct blocks_job){ .uid = 0 };
+}
+
+/* ---- early writes ---- */
+
+void
+early_count(struct stream *s, size_t n)
+{
+	uint64_t ticket = journal_ticket(s->store->writer);
+	struct early *e = &s->blocks->early;
+
+	/* Replaying single records from a coded file would be slow. */
+	if (stream_packed(s) || s->store->shared->keys.cipher != CIPHER_NONE)
+		return;
+	e->bytes += n;
+	e->staged = n + (e->ticket == ticket ? e->staged : 0);
+	e->ticket = ticket;
+	if (e->staged < early_bytes(s->store))
+		return;
+	s->store->blocks->early_wanted |= e->on;
+	s->store->cut_wanted |= !e->on;
+}
+
+void
+early_begin(struct store *store)
+{
+	store->blocks->early_wanted = false;
+}
+
+bool
+early_cut(struct stream *s, struct blocks_job *j)
+{
+	*j = (struct blocks_job){ .uid = s->uid, .packed = stream_packed(s) };
+	for (uint32_t i = s->blocks->count; i > 0 && s->blocks->list[i - 1]->tail.len > 0; i--) {
+		struct block *b = s->blocks->list[i - 1];
+
+		if (b->broken || b->extent_count > 0 || cut_tail(b, j, false) != 0)
+			break;
+	}
+	if (j->tail_count > 0)
+		s->blocks->early.staged = 0;
+	return (j->tail_count > 0);
+}
+
+/* A restart reads these tails into the write cache, so they count towards the next checkpoint. */
+void
+early_landed(struct store *store, struct blocks_job *j)
+{
+	for (uint32_t i = 0; i < j->tail_count; i++)
+		store->blocks->large_heads += j->tails[i].done ? j->tails[i].bytes.len : 0;
+	blocks_landed(store, j);
+}
