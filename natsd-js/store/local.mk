@@ -9,6 +9,8 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/base/discard.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \
 	natsd-js/store/base/record.c natsd-js/store/base/record.h natsd-js/store/base/seqset.c \
 	natsd-js/store/base/seqset.h \
+	natsd-js/store/core/errands.h \
+	natsd-js/store/core/errands.c \
 	natsd-js/store/core/owner.c natsd-js/store/core/owner.h natsd-js/store/core/stream.c \
 	natsd-js/store/core/timeline.c natsd-js/store/core/timeline.h natsd-js/store/find/find_time.c \
 	natsd-js/store/core/stream.h natsd-js/store/core/keys_file.c natsd-js/store/core/keys_file.h \
@@ -52,6 +54,8 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/change/small.c natsd-js/store/change/small.h \
 	natsd-js/store/reclaim/compaction.c natsd-js/store/reclaim/reclaim.h natsd-js/store/reclaim/rekey.c natsd-js/store/reclaim/rewrite.c \
 	natsd-js/store/reclaim/scrub.c natsd-js/store/reclaim/heap.c \
+	natsd-js/store/checkpoint/cut_store.c \
+	natsd-js/store/checkpoint/probe.c \
 	natsd-js/store/checkpoint/catalogue.c natsd-js/store/checkpoint/checkpoint.c natsd-js/store/checkpoint/checkpoint.h \
 	natsd-js/store/checkpoint/cut.c natsd-js/store/checkpoint/early.c \
 	natsd-js/store/checkpoint/job.c natsd-js/store/checkpoint/job.h \

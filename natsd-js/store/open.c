@@ -168,13 +168,7 @@ owner_writes(struct store *store, const struct journal_options *journal, struct 
 	store->writer = journal_writer_new(store->journal, store_bell(store));
 	if (store->writer == NULL || larges_open(store) != 0)
 		return (err_set(err, "out of memory"));
-	store->checkpoint->jobs = jobs_new(&(struct job_place){ .store = store, .disk = store->disk, .below = store->below,
-	    .top = store->top, .streams = store->streams_dir,
-	    .journal_dir = store->shared->owners[0]->journal_dir, .sums = store->subjects->index,
-	    .journal = *journal });
-	if (store->checkpoint->jobs == NULL)
-		return (err_set(err, "out of memory"));
-	return (store->options.thread ? jobs_start(store->checkpoint->jobs, store_bell(store), err) : 0);
+	return (checkpoint_open(store, journal, err));
 }
 
 /* The highest commit that files speak of: a journal that was lost does not begin below it. */

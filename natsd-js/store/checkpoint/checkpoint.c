@@ -23,9 +23,7 @@
 
 #define RETRY_MS 200 /* after a checkpoint that failed */
 #define FULL_MS 200  /* and while the disk is full */
-#define PROBES_SLOWER 16u /* what fails again and again after good probes is probed so much less often */
 #define CREATED_MAX 256u /* new streams for one checkpoint: each needs a folder and files */
-#define CUT_STEPS 40u /* of one stream, beside those that are counted */
 #define BURST_BYTES (1u << 20)
 #define BURST_STREAMS 16u
 #define EXPIRY_AGES 15
@@ -33,45 +31,7 @@
 
 /* ---- the cut ---- */
 
-static int
-cut_catalogue(struct store *store, struct job *j)
-{
-	uint32_t count = 0;
-
-	for (struct dead_stream *d = store->dead; d != NULL; d = d->next)
-		count++;
-	if (count > 0 && (j->remove = calloc(count, sizeof(*j->remove))) == NULL)
-		return (-1);
-	for (struct dead_stream *d = store->dead; d != NULL; d = d->next)
-		j->remove[j->remove_count++] = d->uid;
-	j->with_catalogue = true;
-	return (catalogue_encode(store, &j->catalogue) != 0 ? -1 : keep_cut(store, j));
-}
-
-static struct job *
-cut_store(struct store *store)
-{
-	bool catalogue = store->catalogue_dirty || store->dead != NULL ||
-	    store->checkpoint->stuck_records == STUCK_RECORDS_COPIED || keep_ends(store);
-	struct job *j;
-
-	if (!catalogue && !store->commit->mark_dirty)
-		return (NULL);
-	j = job_new(0);
-	if (j == NULL || (catalogue && cut_catalogue(store, j) != 0)) {
-		job_free(j);
-		store->cut_failed = true;
-		store->commit->keep_ticket = KEEP_NONE;
-		return (NULL);
-	}
-	j->store = store;
-	j->with_mark = store->commit->mark_dirty;
-	j->mark = store->commit->mark;
-	store->catalogue_dirty = store->commit->mark_dirty = false;
-	return (j);
-}
-
-static void
+void
 cut_error(struct store *store, const struct err *err)
 {
 	space_failed(store, err);
@@ -97,49 +57,6 @@ journal_is_half_full(const struct store *store)
 	return (journal_free_segments(store->journal) < store->options.journal.segments / 2 + 1);
 }
 
-/* One failure is hidden by a second try, with other files. */
-static void
-stream_failed(struct stream *s, const struct err *err, struct mono now)
-{
-	stream_touch(s);
-	if (s->files->failures++ == 0) {
-		s->writes = WRITES_RETRIED;
-		if (stream_fenced(s) == NULL)
-			store_report(s->store, false, "stream %016" PRIx64 " is written to new files: %s", s->uid,
-			    err->text);
-		return;
-	}
-	stream_fence(s, err);
-	s->files->probe_at = mono_add_ms(now, PROBE_MS * (s->files->failures - 1 < PROBES_SLOWER ?
-	    s->files->failures - 1 : PROBES_SLOWER));
-	stream_stick(s);
-}
-
-static void
-cut_one(struct stream *s)
-{
-	struct checkpoint *c = s->store->checkpoint;
-	struct err err = { .sys = 0 };
-	struct job *j;
-
-	*s->prev_dirty = s->next_dirty;
-	if (s->next_dirty != NULL)
-		s->next_dirty->prev_dirty = s->prev_dirty;
-	s->dirty = false;
-	if (stream_is_stuck(s)) {
-		stream_stick(s);
-		return;
-	}
-	STEPS_UNIT(j = cut_stream(s, &err); steps_take(CUT_STEPS));
-	if (j == NULL) {
-		cut_error(s->store, &err);
-		stream_failed(s, &err, c->begun_at);
-		return;
-	}
-	j->next = c->waiting;
-	c->waiting = j;
-}
-
 static void
 cut_streams(struct store *store)
 {
@@ -152,7 +69,6 @@ static void
 cut_rest(struct store *store)
 {
 	struct checkpoint *c = store->checkpoint;
-	struct job **end = &c->waiting;
 	/* The journal has something of stuck streams that is not kept. */
 	bool owes = store->commit->stuck_count > 0 && store->commit->keep_ticket != c->ticket;
 
@@ -161,9 +77,7 @@ cut_rest(struct store *store)
 		c->stuck_records = STUCK_RECORDS_COPIED;
 		store->commit->keep_ticket = c->ticket;
 	}
-	while (*end != NULL)
-		end = &(*end)->next;
-	*end = cut_store(store);
+	cut_store(store);
 }
 
 static void
@@ -198,142 +112,6 @@ cut_begin(struct store *store, struct mono now)
 
 /* ---- its end ---- */
 
-static void
-stream_landed(struct store *store, struct job *j)
-{
-	struct stream *s = j->stream;
-
-	blocks_landed(store, &j->blocks);
-	if (s == NULL)
-		return;
-	s->job = NULL;
-	if (j->sums.wanted)
-		stream_sums_landed(s, &j->sums, j->failed || j->sums.failed);
-	stream_ids_landed(s, &j->ids, j->failed);
-	if (!j->failed) {
-		s->folder = FOLDER_MADE;
-		s->writes = WRITES_GOOD;
-		s->files->failures = 0;
-		keep_done(s);
-		s->point_commit = j->commit;
-		stream_unfence(s);
-		compaction_landed(s);
-		return;
-	}
-	/* What the state file holds is not known: it is written anew. */
-	s->state_whole = s->files->resync = true;
-	s->point_moves |= j->commit != s->point_commit;
-	blocks_retry(s, &j->blocks);
-	stream_failed(s, &j->err, mono_now());
-	cut_error(store, &j->err);
-}
-
-/* The next checkpoint tries all of it. */
-static void
-probe_landed(struct store *store, const struct job *j)
-{
-	struct stream *s = j->stream;
-
-	if (s == NULL)
-		return;
-	s->job = NULL;
-	if (j->failed) {
-		stream_fence(s, &j->err);
-		s->files->probe_at = mono_add_ms(mono_now(), PROBE_MS);
-		return;
-	}
-	stream_unstick(s);
-	store->cut_wanted = true;
-}
-
-/* The journal gets what was not written, and the next checkpoint moves it to other files. */
-static void
-early_job_landed(struct store *store, struct job *j)
-{
-	struct stream *s = j->stream;
-
-	early_landed(store, &j->blocks);
-	if (s == NULL)
-		return;
-	s->job = NULL;
-	if (!j->failed)
-		return;
-	space_failed(store, &j->err);
-	stream_failed(s, &j->err, mono_now());
-	store->cut_wanted = true;
-}
-
-static void
-store_landed(struct store *store, struct job *j)
-{
-	struct dead_stream **at = &store->dead, *d;
-
-	if (j->failed && !store->checkpoint->catalogue_failing)
-		store_report_fault(store, "the catalogue", j->err.text);
-	else if (!j->failed && store->checkpoint->catalogue_failing)
-		store_report(store, false, "the catalogue is written again");
-	store->checkpoint->catalogue_failing = j->failed;
-	if (j->failed) {
-		store->commit->keep_ticket = KEEP_NONE;
-		store->catalogue_dirty = true;
-		store->commit->mark_dirty |= j->with_mark;
-		cut_error(store, &j->err);
-		return;
-	}
-	keep_landed(store, j);
-	if (j->remove_failed)
-		return; /* later again */
-	while ((d = *at) != NULL) {
-		uint32_t i = 0;
-
-		while (i < j->remove_count && j->remove[i] != d->uid)
-			i++;
-		if (i == j->remove_count) {
-			at = &d->next;
-			continue;
-		}
-		*at = d->next;
-		if (d->kept)
-			keep_buried(store);
-		free(d);
-		store->catalogue_dirty = true; /* the next one does without it */
-	}
-}
-
-static void
-errand_landed(struct store *store, struct job *j)
-{
-	j->errand->end(j->errand, store);
-	j->errand = NULL;
-}
-
-static void
-cut_take(struct store *store)
-{
-	struct job *j = jobs_take(store->checkpoint->jobs), *next;
-
-	if (j != NULL && j->early)
-		early_shorten(store, j);
-	for (; j != NULL; j = next) {
-		next = j->next;
-		store->checkpoint->running--;
-		if (j->errand != NULL)
-			errand_landed(store, j);
-		else if (j->space != SPACE_NOTHING)
-			space_landed(store, j->space, j->space_bytes, j->failed);
-		else if (j->uid == 0)
-			store_landed(store, j);
-		else if (j->probe)
-			probe_landed(store, j);
-		else if (j->early)
-			early_job_landed(store, j);
-		else
-			stream_landed(store, j);
-		blocks_job_free(store, &j->blocks);
-		job_free(j);
-	}
-}
-
 /* Everything of the cut's ticket is synced: with an interval that is more than done. */
 static bool
 cut_is_durable(struct store *store)
@@ -351,22 +129,9 @@ cut_is_durable(struct store *store)
 static void
 cut_send(struct store *store)
 {
-	struct job *j;
-
 	larges_check_syncs(store);
-	for (j = store->checkpoint->waiting; j != NULL; j = j->next) {
-		store->checkpoint->running++;
-		j->keep_upto = store->checkpoint->commit;
-		if (j->commit > store->checkpoint->commit)
-			j->commit = store->checkpoint->commit;
-		if (j->uid != 0)
-			state_seal(j, j->commit);
-		if (j->sums.whole)
-			j->sums.point.commit = j->commit;
-	}
-	if (store->checkpoint->waiting != NULL)
-		jobs_put(store->checkpoint->jobs, store->checkpoint->waiting);
-	store->checkpoint->waiting = NULL;
+	cut_seal(store);
+	errands_send(store->checkpoint->errands);
 	store->checkpoint->sent_at = mono_now();
 	store->phase = CHECKPOINT_WRITING;
 }
@@ -377,9 +142,6 @@ cut_end(struct store *store, struct mono now)
 	bool aside = store->phase == CHECKPOINT_ASIDE;
 
 	store->phase = CHECKPOINT_IDLE;
-	if (store->checkpoint->writes_early)
-		store->checkpoint->early_closed = store->checkpoint->early_closing;
-	store->checkpoint->writes_early = false;
 	if (aside)
 		return;
 	checkpoint_errand(store, store_sums_renewal(store));
@@ -413,103 +175,28 @@ cut_go_on(struct store *store, struct mono now)
 	cut_streams(store);
 	if (!checkpoint_writes(store) && store->uncut == NULL && cut_is_durable(store))
 		cut_send(store);
-	if (checkpoint_writes(store) && !store->options.thread)
-		jobs_run(store->checkpoint->jobs);
-	if (checkpoint_writes(store))
-		cut_take(store);
-	if (checkpoint_writes(store) && store->checkpoint->running == 0)
+	if (!checkpoint_writes(store))
+		return;
+	errands_run(store->checkpoint->errands);
+	if (errands_land(store->checkpoint->errands, store))
 		cut_end(store, now);
 }
 
 /* ---- what is no checkpoint, but done by the same thread ---- */
 
-static void
-aside_begin(struct store *store, struct job *first, uint32_t count)
-{
-	store->phase = CHECKPOINT_ASIDE;
-	store->checkpoint->running = count;
-	store->checkpoint->sent_at = mono_now();
-	jobs_put(store->checkpoint->jobs, first);
-	if (!store->options.thread)
-		jobs_run(store->checkpoint->jobs);
-}
-
 void
 checkpoint_errand(struct store *store, struct errand *errand)
 {
-	struct job *j = errand == NULL ? NULL : job_new(0);
+	struct checkpoint *c = store->checkpoint;
 
-	assert(!checkpoint_runs(store));
-	if (j != NULL) {
-		j->errand = errand;
-		aside_begin(store, j, 1);
-	} else if (errand != NULL) {
-		errand->end(errand, store);
-	}
-}
-
-static struct job *
-probe_make(struct stream *s)
-{
-	struct job *j = job_new(s->uid);
-
-	if (j == NULL)
-		return (NULL);
-	j->probe = true;
-	if (store_is_durable(s->store))
-		(void)blocks_cut_gone(s, &j->blocks);
-	j->probe_bytes = s->keep->bytes;
-	j->make_folder = !stream_has_folder(s);
-	j->stream = s;
-	s->job = j;
-	return (j);
-}
-
-/* Some of those whose time has come; `all`: it has. */
-static void
-probes_begin(struct store *store, struct mono now, bool all)
-{
-	struct job *first = NULL, **end = &first;
-	uint32_t count = 0;
-
-	store->checkpoint->probe_at = mono_add_ms(now, PROBE_MS / 4);
-	for (struct stream *s = store->dirty; s != NULL && count < JOB_STREAMS;
-	     s = s->next_dirty) {
-		if (!stream_is_stuck(s) || stream_is_offline(s) || (!all && mono_diff_ns(now, s->files->probe_at) < 0))
-			continue;
-		*end = probe_make(s);
-		if (*end == NULL)
-			break;
-		end = &(*end)->next;
-		count++;
-	}
-	if (first != NULL)
-		aside_begin(store, first, count);
-}
-
-/* Space is given up, or taken back; not beside a checkpoint. */
-static void
-space_begin(struct store *store, struct mono now)
-{
-	enum space_job what = space_turn(store, now);
-	struct job *j = what == SPACE_NOTHING || checkpoint_runs(store) ? NULL : job_new(0);
-
-	if (j == NULL)
+	if (errand == NULL)
 		return;
-	j->space = what;
-	j->space_bytes = space_job_bytes(store, what);
-	aside_begin(store, j, 1);
-}
-
-static void
-early_jobs_begin(struct store *store)
-{
-	uint32_t count;
-	struct job *first = early_jobs(store, &count);
-
-	store->checkpoint->writes_early = first != NULL;
-	if (first != NULL)
-		aside_begin(store, first, count);
+	assert(!checkpoint_runs(store));
+	store->phase = CHECKPOINT_ASIDE;
+	c->sent_at = mono_now();
+	errands_hold(c->errands, errand, true);
+	errands_send(c->errands);
+	errands_run(c->errands);
 }
 
 /* ---- the API ---- */
@@ -619,14 +306,14 @@ spill_begin(struct store *store, struct mono now)
 void
 checkpoint_tend_aside(struct store *store, struct mono now)
 {
-	space_begin(store, now);
+	checkpoint_errand(store, reserve_errand(store, now));
 	if (!checkpoint_runs(store) && store->commit->stuck_count > 0 &&
 	    mono_diff_ns(now, store->checkpoint->probe_at) >= 0)
-		probes_begin(store, now, false);
+		checkpoint_errand(store, probes_errand(store, now, false));
 	spill_begin(store, now);
 	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now) &&
 	    store->checkpoint->early_closed != journal_ticket(store->writer))
-		early_jobs_begin(store);
+		checkpoint_errand(store, early_errand(store));
 	if (!checkpoint_runs(store) && !wants(store, now))
 		checkpoint_errand(store, store_sums_tidying(store, now));
 	if (checkpoint_runs(store))
@@ -690,10 +377,10 @@ checkpoint(struct store *store, struct err *err)
 	}
 	/* What failed was wanted before: the second and third try go to other files. */
 	for (unsigned i = 0; i < 3 && result == RESULT_OK; i++) {
-		space_begin(store, mono_now());
+		checkpoint_errand(store, reserve_errand(store, mono_now()));
 		result = cut_wait(store, err);
 		if (result == RESULT_OK && first_stuck(store) != NULL) {
-			probes_begin(store, mono_now(), true);
+			checkpoint_errand(store, probes_errand(store, mono_now(), true));
 			result = cut_wait(store, err);
 		}
 		if (result == RESULT_OK) {
@@ -716,18 +403,24 @@ store_checkpoint(struct store *store, struct err *err)
 	return (result);
 }
 
+int
+checkpoint_open(struct store *store, const struct journal_options *journal, struct err *err)
+{
+	struct checkpoint *c = store->checkpoint;
+
+	c->place = (struct job_place){ .store = store, .disk = store->disk, .below = store->below, .top = store->top,
+		.streams = store->streams_dir, .journal_dir = store->shared->owners[0]->journal_dir,
+		.sums = store->subjects->index, .journal = *journal };
+	c->errands = errands_new();
+	if (c->errands == NULL)
+		return (err_set(err, "out of memory"));
+	return (store->options.thread ? errands_start(c->errands, store_bell(store), err) : 0);
+}
+
 void
 checkpoint_free(struct store *store)
 {
-	struct job *j, *next;
-
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		s->job = NULL;
-	jobs_free(store->checkpoint->jobs);
-	for (j = store->checkpoint->waiting; j != NULL; j = next) {
-		next = j->next;
-		job_free(j);
-	}
-	store->checkpoint->jobs = NULL;
-	store->checkpoint->waiting = NULL;
+	errands_free(store->checkpoint->errands);
 }

@@ -5,6 +5,7 @@
 #define NATSD_JS_STORE_CHECKPOINT_CHECKPOINT_H
 
 #include "natsd-js/store/checkpoint/job.h"
+#include "natsd-js/store/core/errands.h"
 
 #define WIPE_MS 20 /* between checkpoints while the journal waits to be wiped */
 
@@ -15,14 +16,13 @@ enum stuck_records { /* what a checkpoint does with the journal's records of stu
 };
 
 struct checkpoint {
-	struct jobs *jobs;
+	struct errands *errands;
+	struct job_place place;
 
 	/* The running one; its phase is in struct store. */
 	struct mono begun_at;
 	uint64_t ticket, commit; /* the last ones that it includes */
-	struct job *waiting;	 /* until that commit is durable */
-	uint32_t running;	 /* jobs */
-	struct mono sent_at;	 /* when the thread got them */
+	struct mono sent_at;	 /* when the thread got its errands */
 	enum stuck_records stuck_records;
 	bool erasing;	   /* it has erasures, so the journal is wiped behind it */
 	struct err err;	   /* of its first failure */
@@ -71,7 +71,8 @@ struct stream_files {
  * checkpoint_tend - in each turn: takes the running one a step further.
  * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve, spills ids and writes early,
  *	between checkpoints.
- * checkpoint_errand - while none runs: the thread takes the errand, if there is one.  Without memory it ends at once.
+ * checkpoint_errand - while none runs: the thread takes the errand, if there is one.
+ * cut_error - the running checkpoint has failed.
  * checkpoint_note - before each submit.
  * checkpoint_free - what is on its way is waited for, and forgotten.
  */
@@ -81,6 +82,8 @@ void checkpoint_tend(struct store *, struct mono now);
 void checkpoint_tend_aside(struct store *, struct mono now);
 void checkpoint_errand(struct store *, struct errand *);
 void checkpoint_note(struct store *);
+void cut_error(struct store *, const struct err *);
+int checkpoint_open(struct store *, const struct journal_options *, struct err *);
 void checkpoint_free(struct store *);
 
 /* submit.c */
@@ -91,20 +94,25 @@ void store_sleep(struct store *); /* until something is done, or for a while */
 /* cut.c */
 /* store_mend_stage - before a checkpoint: rewrites broken blocks.  false: the disk has not answered in time. */
 bool store_mend_stage(struct store *);
-struct job *cut_stream(struct stream *, struct err *);
-struct job *cut_early(struct stream *);      /* only its tails; NULL: none can be written now */
+/* cut_one - makes the job of a dirty stream.  cut_seal - all those jobs learn the checkpoint's commit. */
+void cut_one(struct stream *);
+void cut_seal(struct store *);
 
-/* early.c */
-/* early_jobs - for the streams that are worth it.  early_shorten - the open commit, when such jobs are back. */
-struct job *early_jobs(struct store *, uint32_t *count);
-void early_shorten(struct store *, struct job *list);
+/* cut_store.c */
+void cut_store(struct store *); /* adds the checkpoint's last errand, if one is needed */
+
+/* early.c, reserve.c, probe.c: each returns NULL if there is nothing to do. */
+struct errand *early_errand(struct store *);
+struct errand *reserve_errand(struct store *, struct mono now);
+struct errand *probes_errand(struct store *, struct mono now, bool all); /* all: also those that are not due */
+void stream_failed(struct stream *, const struct err *, struct mono now);
 
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
  * state_seal - its points say the commit.  state_fill - its gaps, as part of the job; false: call again. */
-int state_encode(struct stream *, struct job *);
-void state_seal(struct job *, uint64_t commit);
-bool state_fill(struct job *);
+int state_encode(struct stream *, struct stream_job *);
+void state_seal(struct stream_job *, uint64_t commit);
+bool state_fill(struct stream_job *);
 /* state_identity - what the state file says that it belongs to; 0, -1.  Its strings lie in *data,
  * to be freed. */
 int state_identity(struct store *, int folder, uint64_t uid, struct record *, uint8_t **data);

@@ -1,5 +1,5 @@
 /*
- * The part of one stream in a checkpoint: what its files lack is set apart in a job.
+ * The part of one stream in a checkpoint: what its files lack is set apart in a job, which later lands.
  */
 #include "config.h"
 
@@ -7,30 +7,16 @@
 
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 
-struct job *
-cut_early(struct stream *s)
-{
-	struct job *j = job_new(s->uid);
-
-	if (j == NULL)
-		return (NULL);
-	if (!early_cut(s, &j->blocks)) {
-		job_free(j);
-		return (NULL);
-	}
-	j->early = true;
-	j->stream = s;
-	s->job = j;
-	return (j);
-}
+#define CUT_STEPS 40u /* of one stream, beside those that are counted */
 
 bool
 stream_is_erased(const struct stream *s, uint64_t cut)
 {
 	return (store_cuts(s->store) >= cut && s->blocks->erasure_count == 0 &&
-	    (s->job == NULL || s->job->blocks.erasure_count == 0));
+	    (s->job == NULL || s->job->job.blocks.erasure_count == 0));
 }
 
 /* Blocks that could not be written stand in others now, or this stream has to wait. */
@@ -69,41 +55,44 @@ cut_commit(const struct stream *s)
 	return (s->point_moves || s->hidden || s->point_commit == 0 ? UINT64_MAX : s->point_commit);
 }
 
-/* The job of the stream; NULL: why.  Bytes of blocks that were set apart go back. */
-struct job *
+static void
+release(struct stream_job *j)
+{
+	small_release(j->hold);
+	buf_free(&j->state);
+	sums_job_free(&j->sums);
+	ids_job_free(&j->ids);
+}
+
+/* Returns the stream's job, or NULL with a reason. */
+static struct job *
 cut_stream(struct stream *s, struct err *err)
 {
-	struct job *j = job_new(s->uid);
-	int bad = j == NULL ? -1 : 0;
+	struct stream_job *j;
 
-	if (bad == 0 && cut_mend(s, err) != 0) {
-		job_free(j);
+	if (cut_mend(s, err) != 0)
 		return (NULL);
-	}
-	if (bad == 0)
-		bad = blocks_cut(s, &j->blocks);
-	if (bad == 0)
-		bad = stream_ids_cut(s, &j->ids);
-	if (bad == 0)
-		bad = state_encode(s, j);
-	if (bad == 0)
-		bad = stream_sums_cut(s, &j->sums);
-	if (bad != 0) {
-		if (j != NULL)
-			blocks_cut_undo(s, &j->blocks);
-		s->state_whole = true;
-		recount_request(s);
-		job_free(j);
+	j = job_new(s, sizeof(*j));
+	if (j == NULL) {
 		err_set(err, "out of memory");
 		return (NULL);
 	}
-	s->store->checkpoint->erasing |= j->blocks.erasure_count > 0;
+	j->state_handle = -1;
+	if (blocks_cut(s, &j->job.blocks) != 0 || stream_ids_cut(s, &j->ids) != 0 || state_encode(s, j) != 0 ||
+	    stream_sums_cut(s, &j->sums) != 0) {
+		blocks_cut_undo(s, &j->job.blocks);
+		s->state_whole = true;
+		recount_request(s);
+		release(j);
+		job_free(NULL, &j->job);
+		err_set(err, "out of memory");
+		return (NULL);
+	}
+	s->store->checkpoint->erasing |= j->job.blocks.erasure_count > 0;
 	j->commit = cut_commit(s);
-	j->make_folder = !stream_has_folder(s);
 	/* What was unlinked stays away from now on: a state that is written anew does not know it. */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||
 	    (j->state_whole && s->files->state_bytes > 0);
-	j->stream = s;
 	if (j->state_whole)
 		s->files->state_live = j->state.len;
 	s->files->state_bytes = j->state_at + j->state.len;
@@ -114,5 +103,110 @@ cut_stream(struct stream *s, struct err *err)
 	s->state_whole = s->point_moves = s->timeline.changed = false;
 	if (s->ids != NULL)
 		s->ids->changed = false;
-	return (j);
+	return (&j->job);
+}
+
+static void
+stream_landed(struct store *store, struct stream_job *j, bool index_failed)
+{
+	struct stream *s = store_by_uid(store, j->job.uid);
+
+	blocks_landed(store, &j->job.blocks);
+	if (s == NULL)
+		return;
+	s->job = NULL;
+	if (j->sums.wanted)
+		stream_sums_landed(s, &j->sums, index_failed, j->job.failed);
+	stream_ids_landed(s, &j->ids, j->job.failed);
+	if (!j->job.failed) {
+		s->folder = FOLDER_MADE;
+		s->writes = WRITES_GOOD;
+		s->files->failures = 0;
+		keep_done(s);
+		s->point_commit = j->commit;
+		stream_unfence(s);
+		compaction_landed(s);
+		return;
+	}
+	/* What the state file holds is not known: it is written anew. */
+	s->state_whole = s->files->resync = true;
+	s->point_moves |= j->commit != s->point_commit;
+	blocks_retry(s, &j->job.blocks);
+	stream_failed(s, &j->job.err, mono_now());
+	cut_error(store, &j->job.err);
+}
+
+static void
+stream_jobs_end(struct errand *errand, struct store *store)
+{
+	struct job_group *g = (struct job_group *)errand;
+
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next)) {
+		if (store != NULL)
+			stream_landed(store, j, g->index_failed);
+		release(j);
+	}
+	job_group_free(store, g);
+}
+
+static struct job_group *
+group_with_room(struct store *store, struct err *err)
+{
+	struct errand *first = errands_held(store->checkpoint->errands);
+	struct job_group *g = (struct job_group *)first;
+
+	if (first != NULL && first->run == stream_jobs_run && g->count < JOB_STREAMS)
+		return (g);
+	g = job_group_new(store, (struct errand){ .run = stream_jobs_run, .end = stream_jobs_end });
+	if (g == NULL)
+		err_set(err, "out of memory");
+	else
+		errands_hold(store->checkpoint->errands, &g->errand, false);
+	return (g);
+}
+
+void
+cut_one(struct stream *s)
+{
+	struct checkpoint *c = s->store->checkpoint;
+	struct err err = { .sys = 0 };
+	struct job_group *g;
+	struct job *j = NULL;
+
+	*s->prev_dirty = s->next_dirty;
+	if (s->next_dirty != NULL)
+		s->next_dirty->prev_dirty = s->prev_dirty;
+	s->dirty = false;
+	if (stream_is_stuck(s)) {
+		stream_stick(s);
+		return;
+	}
+	g = group_with_room(s->store, &err);
+	if (g != NULL)
+		STEPS_UNIT(j = cut_stream(s, &err); steps_take(CUT_STEPS));
+	if (j == NULL) {
+		cut_error(s->store, &err);
+		stream_failed(s, &err, c->begun_at);
+		return;
+	}
+	j->next = g->jobs;
+	g->jobs = j;
+	g->count++;
+}
+
+void
+cut_seal(struct store *store)
+{
+	const struct checkpoint *c = store->checkpoint;
+
+	for (struct errand *e = errands_held(c->errands); e != NULL && e->run == stream_jobs_run; e = e->next) {
+		struct job_group *g = (struct job_group *)e;
+
+		for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next)) {
+			if (j->commit > c->commit)
+				j->commit = c->commit;
+			state_seal(j, j->commit);
+			sums_job_seal(&j->sums, j->commit);
+		}
+	}
 }

@@ -22,24 +22,6 @@ is_ready(const struct stream *s)
 	    s->writes == WRITES_GOOD && stream_has_folder(s) && stream_fenced(s) == NULL);
 }
 
-struct job *
-early_jobs(struct store *store, uint32_t *count)
-{
-	struct job *first = NULL, **end = &first;
-
-	*count = 0;
-	early_begin(store);
-	if (store->cut_failed || store_is_full(store))
-		return (NULL);
-	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty) {
-		if (!is_ready(s) || (*end = cut_early(s)) == NULL)
-			continue;
-		end = &(*end)->next;
-		++*count;
-	}
-	return (first);
-}
-
 /* The bytes are compared, since a message may have been erased before its block was written. */
 static bool
 block_holds(const struct job_block *b, uint32_t number, uint32_t at, struct str record)
@@ -70,10 +52,70 @@ shorten(void *jobs, struct journal_entry *e)
 	return (false);
 }
 
-void
-early_shorten(struct store *store, struct job *list)
+static bool
+early_run(struct errand *errand)
 {
-	journal_shorten(store->writer, shorten, list);
+	struct job_group *g = (struct job_group *)errand;
+	unsigned open = 0;
+	struct err err;
+
+	job_group_open(g);
+	for (struct job *j = g->jobs; j != NULL; j = j->next)
+		if (!j->failed && job_blocks_write(g->at->store, j->folder, &j->blocks, &open, &err) != 0)
+			job_fail(j, &err);
+	for (struct job *j = g->jobs; j != NULL; j = j->next)
+		if (job_blocks_sync(g->at->disk, &j->blocks, &err) != 0)
+			job_fail(j, &err);
+	for (struct job *j = g->jobs; j != NULL; j = j->next)
+		if (j->folder >= 0 && job_blocks_name(g->at->disk, j->folder, &j->blocks, false, &err) != 0)
+			job_fail(j, &err);
+	job_group_close(g);
+	return (true);
+}
+
+/* The journal gets what was not written, and the next checkpoint moves it to other files. */
+static void
+early_end(struct errand *errand, struct store *store)
+{
+	struct job_group *g = (struct job_group *)errand;
+
+	if (store != NULL) {
+		journal_shorten(store->writer, shorten, g->jobs);
+		store->checkpoint->early_closed = store->checkpoint->early_closing;
+		store->checkpoint->writes_early = false;
+	}
+	for (struct job *j = g->jobs; j != NULL && store != NULL; j = j->next) {
+		struct stream *s = store_by_uid(store, j->uid);
+
+		early_landed(store, &j->blocks);
+		if (s == NULL || !j->failed)
+			continue;
+		space_failed(store, &j->err);
+		stream_failed(s, &j->err, mono_now());
+		store->cut_wanted = true;
+	}
+	job_group_free(store, g);
+}
+
+struct errand *
+early_errand(struct store *store)
+{
+	struct job_group *g;
+
+	early_begin(store);
+	if (store->cut_failed || store_is_full(store) ||
+	    (g = job_group_new(store, (struct errand){ .run = early_run, .end = early_end })) == NULL)
+		return (NULL);
+	for (struct stream *s = store->dirty; s != NULL && g->count < JOB_STREAMS; s = s->next_dirty) {
+		struct job *j = is_ready(s) ? job_new(s, sizeof(*j)) : NULL;
+
+		if (j != NULL && early_cut(s, &j->blocks))
+			job_group_append(g, j);
+		else if (j != NULL)
+			job_free(NULL, j);
+	}
+	store->checkpoint->writes_early = g->count > 0;
+	return (job_group_errand(g));
 }
 
 bool

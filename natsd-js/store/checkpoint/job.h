@@ -1,9 +1,8 @@
 /*
- * job - what a checkpoint writes for one stream, and the thread that does it.
+ * job - the work of the checkpoint's thread in the folder of one stream.
  *
- * The owner makes a job of bytes that nobody changes any more, and hands it over; the thread does
- * all of its calls of the disk, in the order of faults.md rule 5: blocks, state, and only then what
- * they replace.  The owner takes it back.  A job belongs to one of the two at a time.
+ * There are three kinds: the stream's part of a checkpoint (struct stream_job), an early write (early.c) and a probe
+ * (probe.c).  Jobs of one kind form a group, which is an errand.  The stream may be deleted before its job lands.
  */
 #ifndef NATSD_JS_STORE_CHECKPOINT_JOB_H
 #define NATSD_JS_STORE_CHECKPOINT_JOB_H
@@ -15,14 +14,40 @@
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
+#define JOB_STREAMS 64u /* of one group, which keeps their folders open */
 #define JOB_POINTS 2u
 
-struct job {
+/* These are the handles that the thread works with; sums may be NULL. */
+struct job_place {
+	struct store *store; /* only for what its owners share */
+	struct disk *disk;
+	struct disk *below; /* for bytes as they are: the journal, zeros; the same handles */
+	int top, streams, journal_dir; /* handles of the store */
+	struct sums *sums;
+	struct journal_options journal; /* with its id */
+};
+
+struct job { /* This is the first member of each kind. */
 	struct job *next;
 	uint64_t uid;
-	void *stream; /* NULL: deleted meanwhile */
-	bool make_folder, sync_folder;
+	bool make_folder;
+	int folder; /* while it is in work */
 	struct blocks_job blocks;
+	bool failed; /* A job that has failed before it is sent is not run. */
+	struct err err;
+};
+
+struct job_group {
+	struct errand errand;
+	const struct job_place *at;
+	struct job *jobs;
+	unsigned count;
+	bool begun, index_failed;
+};
+
+struct stream_job {
+	struct job job;
+	bool sync_folder;
 	uint64_t commit; /* that its points name; until it is sent, the most that they may */
 	struct buf state;
 	uint64_t state_at; /* where it is appended */
@@ -35,105 +60,58 @@ struct job {
 	uint32_t smalls_link[JOB_POINTS]; /* of the record before the gap */
 	struct sums_job sums;
 	struct ids_job ids;
-	bool early;	      /* nothing but its blocks (early.c) */
-	bool probe;	      /* nothing but: could it be written? */
-	uint64_t probe_bytes; /* that it would take */
-	/* for the store itself, with uid 0 */
-	struct store *store;
-	struct errand *errand; /* nothing but this */
-	enum space_job space;  /* or this */
-	uint64_t space_bytes;
-	bool with_mark, with_catalogue;
-	struct store_mark mark;
-	struct catalogue_part catalogue; /* written anew, with that of the other owners */
-	uint64_t *remove;     /* folders of deleted streams */
-	uint32_t remove_count;
-	bool remove_failed; /* out: some folders are still there; the catalogue knows them */
-	uint64_t *keep;	    /* streams of which the journal's records go to other files (keep.h) */
-	uint32_t keep_count;
-	uint64_t keep_upto;  /* commit */
-	uint64_t keep_bytes; /* out: what that took */
-	bool keep_drop;	     /* nobody needs those files any more */
-	int folder, state_handle; /* while it is in work */
+	int state_handle; /* while it is in work */
 	struct {		  /* without a thread, a state with gaps is written in slices */
-		bool begun;	  /* of the list that this job heads, the blocks are done */
 		unsigned copy;	  /* of the gaps: this one is being filled, ... */
 		uint32_t smalls;  /* ... and has so many; smalls_at and smalls_link move along */
 		size_t written;
 	} progress;
-	bool failed; /* out; or before: it must not be done */
-	struct err err;
 };
 
-struct job *job_new(uint64_t uid); /* NULL: no memory */
-void job_free(struct job *);
-
-static inline bool
-job_lacks_space(const struct job *j)
+static inline struct stream_job *
+as_stream_job(struct job *j)
 {
-	return (j->err.sys == ENOSPC || j->err.sys == EDQUOT);
+	return ((struct stream_job *)j);
 }
-
-/* job_state_parts - the state in two: damage of one costs nothing. */
-static inline int
-job_state_parts(const struct job *j, struct iovec parts[2])
-{
-	parts[0] = (struct iovec){ .iov_base = j->state.data, .iov_len = j->state_again };
-	parts[1] = (struct iovec){ .iov_base = j->state.data + j->state_again,
-		.iov_len = j->state.len - j->state_again };
-	return (2);
-}
-
-/* Where the thread does them; sums may be NULL. */
-struct job_place {
-	struct store *store; /* only for what its owners share */
-	struct disk *disk;
-	struct disk *below; /* for bytes as they are: the journal, zeros; the same handles */
-	int top, streams, journal_dir; /* handles of the store */
-	struct sums *sums;
-	struct journal_options journal; /* with its id */
-};
-
-/* job_streams_do - up to JOB_STREAMS jobs of streams, together (job_stream.c).  false: the slice is spent,
- * call again. */
-#define JOB_STREAMS 64u
-bool job_streams_do(const struct job_place *, struct job *);
-
-/* reserve.c */
-int space_do(const struct job_place *, struct job *, struct err *);
-
-/* keep_file.c */
-/* keep_write - all that the journal has of the streams of the job, up to its commit, is in a file,
- * durable.  keep_drop - all of these files are overwritten and removed. */
-int keep_write(const struct job_place *, struct job *, struct err *);
-int keep_drop(const struct job_place *, struct err *);
-/* keep_probe - could the files of the stream be written now? */
-int keep_probe(struct disk *, struct job *, struct err *);
-
-/* keep_read - hands out what the files hold, oldest first: records, and of each stream, with type 0,
- * up to which commit it is all.  The store as the first argument of fn. */
-int keep_read(struct store *, int (*fn)(void *, const struct journal_entry *, struct err *),
-    struct err *);
 
 /*
- * keep_cut - what a cut has to do besides, in the job of the store; -1: no memory.
- * keep_did - that is done: for all owners, under the lock that they share.  keep_landed - for this one.
+ * job_new - returns a zeroed job of so many bytes, with its head filled in.  NULL: no memory.
+ * job_fail - keeps the first error.
+ * job_group_errand - frees a group without jobs, and returns NULL for it.  NULL is fine.
+ * job_group_free - frees the jobs too.  The store, unless NULL, keeps their buffers.
+ * job_group_open, job_group_close - the thread makes and opens the folders first, and closes them last.
  */
-int keep_cut(struct store *, struct job *);
-void keep_did(const struct job *);
-void keep_landed(struct store *, const struct job *);
+void *job_new(const struct stream *, size_t bytes);
+void job_free(struct store *, struct job *);
+void job_fail(struct job *, const struct err *);
+struct job_group *job_group_new(struct store *, struct errand);
+void job_group_append(struct job_group *, struct job *);
+struct errand *job_group_errand(struct job_group *);
+void job_group_free(struct store *, struct job_group *);
+void job_group_open(struct job_group *);
+void job_group_close(struct job_group *);
 
-struct jobs;
+/* job_stream.c */
+bool stream_jobs_run(struct errand *group);
 
-/* jobs_new - NULL: no memory.  jobs_free - waits for the one in work. */
-struct jobs *jobs_new(const struct job_place *);
-int jobs_start(struct jobs *, const struct doorbell *, struct err *);
-void jobs_free(struct jobs *);
+/* keep_file.c */
+struct keep_job {
+	uint64_t *uids; /* The journal's records of these streams are copied ... */
+	uint32_t count;
+	uint64_t upto;	/* ... up to this commit. */
+	uint64_t bytes; /* The copy took so many. */
+	bool drop;	/* Nobody needs the files any more. */
+};
 
-/* jobs_put - a list of jobs, done in its order.  jobs_take - those that are done; NULL: none yet.
- * jobs_run - without a thread: does them now, within a turn only a slice of them. */
-void jobs_put(struct jobs *, struct job *);
-struct job *jobs_take(struct jobs *);
-void jobs_run(struct jobs *);
+/*
+ * keep_cut - plans what the checkpoint does in kept/.  -1: no memory.
+ * keep_do - does that on the thread.  keep_landed - it has succeeded.
+ * keep_read - hands out the kept records, oldest first.  An entry of type 0 says up to which commit those of a
+ *	stream are complete.  The first argument of fn is the store.
+ */
+int keep_cut(struct store *, struct keep_job *);
+int keep_do(const struct job_place *, struct keep_job *, struct err *);
+void keep_landed(struct store *, const struct keep_job *);
+int keep_read(struct store *, int (*fn)(void *, const struct journal_entry *, struct err *), struct err *);
 
 #endif

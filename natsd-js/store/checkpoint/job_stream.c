@@ -20,110 +20,32 @@
 #define STATE "state"
 #define STATE_FRESH "state.new"
 
-static void
-fail(struct job *j, const struct err *err)
-{
-	if (!j->failed)
-		j->err = *err;
-	j->failed = true;
-}
-
-static void
-close_it(struct disk *disk, int *handle)
-{
-	disk_close(disk, *handle);
-	*handle = -1;
-}
-
-/* ---- folders ---- */
-
-static void
-folder_name(char name[20], const struct job *j)
-{
-	snprintf(name, 20, "%016" PRIx64, j->uid);
-}
-
-/* The state file of an earlier try names files that this job replaces, so no opening may find it.  The journal has it all. */
-static int
-stale_state_remove(const struct job_place *at, const char *name, struct err *err)
-{
-	int folder = disk_open(at->disk, at->streams, name, DISK_DIR), result = 0;
-
-	if (folder < 0)
-		return (err_sys(err, "open folder %s", name));
-	if ((disk_unlink(at->disk, folder, STATE) != 0 && errno != ENOENT) || disk_sync(at->disk, folder) != 0)
-		result = err_sys(err, "remove the old state of %s", name);
-	disk_close(at->disk, folder);
-	return (result);
-}
-
-static int
-folder_make(const struct job_place *at, const struct job *j, struct err *err)
-{
-	char name[20];
-
-	folder_name(name, j);
-	if (disk_mkdir(at->disk, at->streams, name) == 0)
-		return (0);
-	return (errno == EEXIST ? stale_state_remove(at, name, err) : err_sys(err, "make folder %s", name));
-}
-
-static void
-folder_open(const struct job_place *at, struct job *j)
-{
-	struct err err;
-	char name[20];
-
-	folder_name(name, j);
-	j->folder = disk_open(at->disk, at->streams, name, DISK_DIR);
-	if (j->folder >= 0)
-		return;
-	err_sys(&err, "open folder %s", name);
-	fail(j, &err);
-}
-
-static void
-folders_do(const struct job_place *at, struct job *list)
-{
-	bool made = false, bad = false;
-	struct err err;
-
-	for (struct job *j = list; j != NULL; j = j->next) {
-		j->folder = j->ids.handle = j->state_handle = -1;
-		if (j->failed || !j->make_folder)
-			continue;
-		made = true;
-		if (folder_make(at, j, &err) != 0)
-			fail(j, &err);
-	}
-	if (made && disk_sync(at->disk, at->streams) != 0) {
-		err_sys(&err, "sync the folder of streams");
-		bad = true;
-	}
-	for (struct job *j = list; j != NULL; j = j->next) {
-		if (bad && j->make_folder)
-			fail(j, &err);
-		if (!j->failed)
-			folder_open(at, j);
-	}
-}
-
 /* ---- the state ---- */
 
 static int
-state_open(struct disk *disk, struct job *j, const char *name, struct err *err)
+state_open(struct disk *disk, struct stream_job *j, const char *name, struct err *err)
 {
 	/* Its sync may have failed: then it is not to be written again. */
-	if (j->state_whole && disk_unlink(disk, j->folder, name) != 0 && errno != ENOENT)
+	if (j->state_whole && disk_unlink(disk, j->job.folder, name) != 0 && errno != ENOENT)
 		return (err_sys(err, "remove %s", name));
-	j->state_handle = store_file_open(disk, j->folder, name,
+	j->state_handle = store_file_open(disk, j->job.folder, name,
 	    j->state_whole ? DISK_CREATE : DISK_WRITE, err);
 	return (j->state_handle < 0 ? -1 : 0);
 }
 
+/* Each copy of the state is a part of its own, so that no damaged frame takes both. */
+static int
+job_state_parts(const struct stream_job *j, struct iovec parts[2])
+{
+	parts[0] = (struct iovec){ .iov_base = j->state.data, .iov_len = j->state_again };
+	parts[1] = (struct iovec){ .iov_base = j->state.data + j->state_again,
+		.iov_len = j->state.len - j->state_again };
+	return (2);
+}
+
 /* All of it, or within a turn the next piece of a state with gaps. */
 static int
-state_put(struct disk *disk, struct job *j)
+state_put(struct disk *disk, struct stream_job *j)
 {
 	size_t from = j->progress.written, n = j->state.len - from;
 	struct iovec parts[2];
@@ -141,7 +63,7 @@ state_put(struct disk *disk, struct job *j)
 
 /* 0; 1: call again; -1: why. */
 static int
-state_write(struct disk *disk, struct job *j, struct err *err)
+state_write(struct disk *disk, struct stream_job *j, struct err *err)
 {
 	const char *name = j->state_whole ? STATE_FRESH : STATE;
 
@@ -161,142 +83,122 @@ state_write(struct disk *disk, struct job *j, struct err *err)
 }
 
 static int
-state_sync(struct disk *disk, struct job *j, struct err *err)
+state_sync(struct disk *disk, struct stream_job *j, struct err *err)
 {
 	if (j->state_handle < 0)
 		return (0);
 	if (disk_sync(disk, j->state_handle) != 0)
 		return (err_sys(err, "sync " STATE));
-	if (j->state_whole && disk_rename(disk, j->folder, STATE_FRESH, j->folder, STATE) != 0)
+	if (j->state_whole && disk_rename(disk, j->job.folder, STATE_FRESH, j->job.folder, STATE) != 0)
 		return (err_sys(err, "rename " STATE_FRESH));
 	return (0);
 }
 
 static int
-state_name_sync(struct disk *disk, struct job *j, struct err *err)
+state_name_sync(struct disk *disk, struct stream_job *j, struct err *err)
 {
-	if (!j->state_whole || disk_sync(disk, j->folder) == 0)
+	if (!j->state_whole || disk_sync(disk, j->job.folder) == 0)
 		return (0);
 	return (err_sys(err, "sync the folder of " STATE));
-}
-
-/* On a full disk emptied blocks go before the state file says so.  The journal has their removal. */
-static void
-make_room(struct disk *disk, struct job *list)
-{
-	for (struct job *j = list; j != NULL; j = j->next)
-		if (j->failed && j->folder >= 0 && job_lacks_space(j))
-			job_blocks_make_room(disk, j->folder, &j->blocks);
 }
 
 /* ---- all of them ---- */
 
 /* The blocks are durable. */
 static void
-blocks_do(const struct job_place *at, struct job *list)
+blocks_do(const struct job_place *at, struct job_group *g)
 {
 	struct disk *disk = at->disk;
 	unsigned open = 0;
 	struct err err;
 
-	for (struct job *j = list; j != NULL; j = j->next)
-		if (!j->failed && job_blocks_write(at->store, j->folder, &j->blocks, &open, &err) != 0)
-			fail(j, &err);
-	for (struct job *j = list; j != NULL; j = j->next)
-		if (!j->failed && job_ids_write(disk, j->folder, &j->ids, &err) != 0)
-			fail(j, &err);
-	for (struct job *j = list; j != NULL; j = j->next) {
-		if (job_blocks_sync(disk, &j->blocks, &err) != 0)
-			fail(j, &err);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
+		if (!j->job.failed && job_blocks_write(at->store, j->job.folder, &j->job.blocks, &open, &err) != 0)
+			job_fail(&j->job, &err);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
+		if (!j->job.failed && job_ids_write(disk, j->job.folder, &j->ids, &err) != 0)
+			job_fail(&j->job, &err);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next)) {
+		if (job_blocks_sync(disk, &j->job.blocks, &err) != 0)
+			job_fail(&j->job, &err);
 		if (job_ids_sync(disk, &j->ids, &err) != 0)
-			fail(j, &err);
+			job_fail(&j->job, &err);
 	}
-	for (struct job *j = list; j != NULL; j = j->next)
-		if (j->folder >= 0 && job_blocks_name(disk, j->folder, &j->blocks, j->sync_folder, &err) != 0)
-			fail(j, &err);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
+		if (j->job.folder >= 0 && job_blocks_name(disk, j->job.folder, &j->job.blocks, j->sync_folder, &err) != 0)
+			job_fail(&j->job, &err);
 }
 
 /* The index may know more than the state, never less. */
 static void
-sums_do(const struct job_place *at, struct job *list)
+sums_do(const struct job_place *at, struct job_group *g)
 {
 	struct sums_batch batches[JOB_STREAMS];
 	unsigned n = 0;
-	bool failed;
 
-	for (struct job *j = list; j != NULL; j = j->next)
-		if (j->sums.wanted && !j->failed)
-			batches[n++] = (struct sums_batch){ .uid = j->uid, .sums = &j->sums.batch,
-				.clear = j->sums.clear, .point = j->sums.point };
-	failed = n > 0 && sums_write(at->sums, batches, n, NULL) != 0;
-	for (struct job *j = list; j != NULL; j = j->next)
-		j->sums.failed = failed;
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
+		if (j->sums.wanted && !j->job.failed)
+			batches[n++] = sums_job_batch(&j->sums, j->job.uid);
+	g->index_failed = n > 0 && sums_write(at->sums, batches, n, NULL) != 0;
 	if (n > 0)
 		sums_good(at->sums);
 }
 
-typedef int step(struct disk *, struct job *, struct err *);
+typedef int step(struct disk *, struct stream_job *, struct err *);
 
 static void
-each(struct disk *disk, struct job *list, step *do_it)
+each(struct disk *disk, struct job_group *g, step *do_it)
 {
 	struct err err;
 
-	for (struct job *j = list; j != NULL; j = j->next)
-		if (!j->failed && do_it(disk, j, &err) != 0)
-			fail(j, &err);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
+		if (!j->job.failed && do_it(disk, j, &err) != 0)
+			job_fail(&j->job, &err);
 }
 
 /* The state says so: what it replaces goes. */
 static int
-replaced_do(struct disk *disk, struct job *j, struct err *err)
+replaced_do(struct disk *disk, struct stream_job *j, struct err *err)
 {
-	return (job_blocks_remove(disk, j->folder, &j->blocks, err) != 0 ||
-	    job_ids_unlink(disk, j->folder, &j->ids, err) != 0 ? -1 : 0);
+	return (job_blocks_remove(disk, j->job.folder, &j->job.blocks, err) != 0 ||
+	    job_ids_unlink(disk, j->job.folder, &j->ids, err) != 0 ? -1 : 0);
 }
 
 /* false: call again. */
 static bool
-states_do(struct disk *disk, struct job *list)
+states_do(struct disk *disk, struct job_group *g)
 {
 	struct err err;
 
-	for (struct job *j = list; j != NULL; j = j->next) {
-		int rc = j->failed ? 0 : state_write(disk, j, &err);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next)) {
+		int rc = j->job.failed ? 0 : state_write(disk, j, &err);
 
 		if (rc > 0)
 			return (false);
 		if (rc < 0)
-			fail(j, &err);
+			job_fail(&j->job, &err);
 	}
-	each(disk, list, state_sync);
-	for (struct job *j = list; j != NULL; j = j->next)
-		close_it(disk, &j->state_handle);
-	each(disk, list, state_name_sync);
-	each(disk, list, replaced_do);
+	each(disk, g, state_sync);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
+		disk_close(disk, j->state_handle);
+	each(disk, g, state_name_sync);
+	each(disk, g, replaced_do);
 	return (true);
 }
 
 bool
-job_streams_do(const struct job_place *at, struct job *list)
+stream_jobs_run(struct errand *errand)
 {
-	bool with_states = !list->probe && !list->early;
-	struct disk *disk = at->disk;
+	struct job_group *g = (struct job_group *)errand;
 
-	if (!list->progress.begun) {
-		list->progress.begun = true;
-		folders_do(at, list);
-		if (list->probe)
-			each(disk, list, keep_probe);
-		else
-			blocks_do(at, list);
-		if (with_states)
-			sums_do(at, list);
+	if (!g->begun) {
+		g->begun = true;
+		job_group_open(g);
+		blocks_do(g->at, g);
+		sums_do(g->at, g);
 	}
-	if (with_states && !states_do(disk, list))
+	if (!states_do(g->at->disk, g))
 		return (false);
-	make_room(disk, list);
-	for (struct job *j = list; j != NULL; j = j->next)
-		close_it(disk, &j->folder);
+	job_group_close(g);
 	return (true);
 }

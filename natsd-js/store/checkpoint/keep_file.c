@@ -20,7 +20,6 @@
 #define COPIES_MAX 256u /* up to one commit */
 #define ALL_NUMBER UINT32_MAX
 #define ALL_HEAD 24u /* of its payload, before the uids */
-#define PROBE_BYTES 4096u
 #define NAME_BYTES 32
 
 struct copy_id { /* of what one checkpoint of one owner has copied */
@@ -46,7 +45,7 @@ static int drop_one(struct disk *, int folder, const char *name, struct err *);
 
 struct copying {
 	const struct job_place *at;
-	struct job *job;
+	struct keep_job *job;
 	struct copy_id id;
 	int folder;
 	struct buf part;
@@ -83,7 +82,7 @@ part_write(struct copying *c, struct err *err)
 	part_name(name, &c->id, c->parts);
 	if (disk_replace(c->at->disk, c->folder, name, c->part.data, c->part.len, err) != 0)
 		return (-1);
-	c->job->keep_bytes += c->part.len;
+	c->job->bytes += c->part.len;
 	c->parts++;
 	c->part.len = c->link = 0;
 	return (0);
@@ -101,10 +100,10 @@ static int
 copy_one(void *arg, const struct journal_entry *e, struct err *err)
 {
 	struct copying *c = arg;
-	struct job *j = c->job;
+	struct keep_job *j = c->job;
 
-	if (e->commit > j->keep_upto ||
-	    bsearch(&e->owner, j->keep, j->keep_count, sizeof(*j->keep), by_uid) == NULL)
+	if (e->commit > j->upto ||
+	    bsearch(&e->owner, j->uids, j->count, sizeof(*j->uids), by_uid) == NULL)
 		return (0);
 	if (c->part.len >= PART_BYTES && part_write(c, err) != 0)
 		return (-1);
@@ -136,7 +135,7 @@ copy_journal(struct copying *c, struct err *err)
 	journal = journal_open(c->at->below, c->at->journal_dir, &options, &replay, err);
 	if (journal == NULL)
 		return (-1);
-	whole = !c->damaged && journal_synced(journal) >= c->job->keep_upto;
+	whole = !c->damaged && journal_synced(journal) >= c->job->upto;
 	journal_free(journal);
 	return (whole ? 0 : err_set(err, "the journal could not be read whole"));
 }
@@ -144,10 +143,10 @@ copy_journal(struct copying *c, struct err *err)
 static int
 all_write(struct copying *c, struct err *err)
 {
-	size_t n = ALL_HEAD + c->job->keep_count * sizeof(uint64_t);
+	size_t n = ALL_HEAD + c->job->count * sizeof(uint64_t);
 	struct buf payload = BUF_INIT(RECORD_MAX), all = BUF_INIT(2 * (size_t)RECORD_MAX);
 	struct wr out = wr_of(buf_room(&payload, n), n);
-	struct record r = { .type = RECORD_POINT, .seq = c->job->keep_upto };
+	struct record r = { .type = RECORD_POINT, .seq = c->job->upto };
 	char name[NAME_BYTES];
 	uint32_t link = 0;
 	int result = -1;
@@ -157,8 +156,8 @@ all_write(struct copying *c, struct err *err)
 		wr_u32(&out, c->parts);
 		wr_u32(&out, 0);
 		wr_u64(&out, c->records);
-		for (uint32_t i = 0; i < c->job->keep_count; i++)
-			wr_u64(&out, c->job->keep[i]);
+		for (uint32_t i = 0; i < c->job->count; i++)
+			wr_u64(&out, c->job->uids[i]);
 		payload.len = n;
 		r.payload = buf_str(&payload);
 		if (put(&all, ALL_NUMBER, &link, &r) == 0 && put(&all, ALL_NUMBER, &link, &r) == 0)
@@ -228,14 +227,14 @@ copy_write(struct copying *c, struct err *err)
 	return (-1);
 }
 
-int
-keep_write(const struct job_place *at, struct job *j, struct err *err)
+static int
+keep_write(const struct job_place *at, struct keep_job *j, struct err *err)
 {
 	struct copying c = { .at = at, .job = j, .part = BUF_INIT((size_t)1 << 30),
-		.id = { .commit = j->keep_upto } };
+		.id = { .commit = j->upto } };
 	int result;
 
-	qsort(j->keep, j->keep_count, sizeof(*j->keep), by_uid);
+	qsort(j->uids, j->count, sizeof(*j->uids), by_uid);
 	c.folder = disk_open_dir(at->disk, at->top, "kept", err);
 	if (c.folder < 0)
 		return (-1);
@@ -245,45 +244,6 @@ keep_write(const struct job_place *at, struct job *j, struct err *err)
 	buf_free(&c.part);
 	disk_close(at->disk, c.folder);
 	return (result);
-}
-
-/* ---- could it be written ---- */
-
-static int
-probe_file(struct disk *disk, int folder, struct err *err)
-{
-	static const uint8_t bytes[PROBE_BYTES];
-	int handle, result = -1;
-
-	if (disk_unlink(disk, folder, "probe") != 0 && errno != ENOENT)
-		return (err_sys(err, "remove the probe"));
-	handle = disk_open(disk, folder, "probe", DISK_CREATE);
-	if (handle < 0)
-		return (err_sys(err, "create the probe"));
-	if (disk_write_all(disk, handle, bytes, sizeof(bytes), 0) != 0 ||
-	    disk_sync(disk, handle) != 0)
-		err_sys(err, "write the probe");
-	else
-		result = 0;
-	disk_close(disk, handle);
-	if (disk_unlink(disk, folder, "probe") != 0 && result == 0)
-		result = err_sys(err, "remove the probe");
-	if (result == 0 && disk_sync(disk, folder) != 0)
-		result = err_sys(err, "sync the folder");
-	return (result);
-}
-
-int
-keep_probe(struct disk *disk, struct job *j, struct err *err)
-{
-	uint64_t space;
-
-	/* What the system does not tell is found out by the checkpoint. */
-	if (disk_space(disk, j->folder, &space) == 0 && space < j->probe_bytes) {
-		errno = ENOSPC;
-		return (err_sys(err, "write %" PRIu64 " bytes", j->probe_bytes));
-	}
-	return (probe_file(disk, j->folder, err));
 }
 
 /* ---- what is there ---- */
@@ -497,7 +457,7 @@ drop_found(void *arg, const char *name, bool is_dir)
 	return (d->result == 0);
 }
 
-int
+static int
 keep_drop(const struct job_place *at, struct err *err)
 {
 	struct dropping d = { .disk = at->below, .all = true, .err = err };
@@ -517,39 +477,59 @@ keep_drop(const struct job_place *at, struct err *err)
 /* ---- the job that writes or drops them ---- */
 
 int
-keep_cut(struct store *store, struct job *j)
+keep_cut(struct store *store, struct keep_job *j)
 {
-	j->keep_drop = keep_ends(store);
+	j->drop = keep_ends(store);
 	if (store->checkpoint->stuck_records != STUCK_RECORDS_COPIED)
 		return (0);
-	j->keep = calloc(store->commit->stuck_count, sizeof(*j->keep));
-	if (j->keep == NULL)
+	j->uids = calloc(store->commit->stuck_count, sizeof(*j->uids));
+	if (j->uids == NULL)
 		return (-1);
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		if (stream_is_stuck(s))
-			j->keep[j->keep_count++] = s->uid;
+			j->uids[j->count++] = s->uid;
 	return (0);
 }
 
-void
-keep_did(const struct job *j)
+static void
+keep_did(struct store_shared *shared, const struct keep_job *j)
 {
-	struct store_shared *shared = j->store->shared;
-
-	if (j->keep_count == 0) {
+	if (j->count == 0) {
 		atomic_store(&shared->kept, false);
 		atomic_store(&shared->kept_bytes, 0);
 		return;
 	}
 	atomic_store(&shared->kept, true);
-	atomic_fetch_add(&shared->kept_bytes, j->keep_bytes);
+	atomic_fetch_add(&shared->kept_bytes, j->bytes);
+}
+
+/* The folder of what is kept is of all owners. */
+int
+keep_do(const struct job_place *at, struct keep_job *j, struct err *err)
+{
+	struct store_shared *shared = at->store->shared;
+	int result = 0;
+
+	if (j->count == 0 && !j->drop)
+		return (0);
+	pthread_mutex_lock(&shared->lock);
+	if (j->count > 0)
+		result = keep_write(at, j, err);
+	else if (keep_ends(at->store)) /* still */
+		result = keep_drop(at, err);
+	else
+		result = 1;
+	if (result == 0)
+		keep_did(shared, j);
+	pthread_mutex_unlock(&shared->lock);
+	return (result < 0 ? -1 : 0);
 }
 
 /* Of those that were written meanwhile nothing is needed. */
 void
-keep_landed(struct store *store, const struct job *j)
+keep_landed(struct store *store, const struct keep_job *j)
 {
-	for (struct stream *s = store->all; s != NULL && j->keep_count > 0; s = s->next_all)
+	for (struct stream *s = store->all; s != NULL && j->count > 0; s = s->next_all)
 		if (stream_is_stuck(s))
 			keep_mark(s);
 }

@@ -4,11 +4,20 @@
 #include "config.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
-#include "natsd-js/store/checkpoint/job.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
 
 #define RESERVE_FRESH "reserve.new"
 #define FILL_WORDS 8192u
+
+struct resizing {
+	struct errand errand;
+	const struct job_place *at;
+	enum space_job what;
+	uint64_t bytes;
+	bool failed;
+};
 
 /* Pseudo-random bytes: zeros take no space on a file system that compresses or deduplicates. */
 static int
@@ -32,18 +41,16 @@ reserve_fill(struct disk *disk, int handle, uint64_t size)
 
 /* It gets its name when it is whole. */
 static int
-reserve_make(const struct job_place *at, uint64_t size, struct err *err)
+reserve_make(const struct job_place *at, uint64_t size)
 {
-	int handle = store_file_open(at->below, at->top, RESERVE_FRESH, DISK_CREATE, err);
-	int result = 0;
+	int handle = store_file_open(at->below, at->top, RESERVE_FRESH, DISK_CREATE, NULL), result;
 
 	if (handle < 0)
 		return (-1);
-	if (reserve_fill(at->below, handle, size) != 0)
-		result = err_sys(err, "write " RESERVE_FRESH);
+	result = reserve_fill(at->below, handle, size);
 	disk_close(at->below, handle);
-	if (result == 0 && disk_rename(at->below, at->top, RESERVE_FRESH, at->top, SPACE_RESERVE_FILE) != 0)
-		result = err_sys(err, "rename " RESERVE_FRESH);
+	if (result == 0)
+		result = disk_rename(at->below, at->top, RESERVE_FRESH, at->top, SPACE_RESERVE_FILE);
 	if (result != 0)
 		(void)disk_unlink(at->below, at->top, RESERVE_FRESH);
 	return (result);
@@ -59,15 +66,39 @@ reserve_cut(const struct job_place *at, uint64_t size)
 	return (result);
 }
 
-int
-space_do(const struct job_place *at, struct job *j, struct err *err)
+static bool
+resizing_run(struct errand *errand)
 {
-	if (j->space == SPACE_RESERVE)
-		return (reserve_make(at, j->space_bytes, err));
-	if (j->space_bytes > 0 && reserve_cut(at, j->space_bytes) == 0)
-		return (0);
-	j->space_bytes = 0;
-	if (disk_unlink(at->below, at->top, SPACE_RESERVE_FILE) != 0 && errno != ENOENT)
-		return (err_sys(err, "remove " SPACE_RESERVE_FILE));
-	return (0);
+	struct resizing *x = (struct resizing *)errand;
+
+	if (x->what == SPACE_RESERVE) {
+		x->failed = reserve_make(x->at, x->bytes) != 0;
+	} else if (x->bytes == 0 || reserve_cut(x->at, x->bytes) != 0) {
+		x->bytes = 0;
+		x->failed = disk_unlink(x->at->below, x->at->top, SPACE_RESERVE_FILE) != 0 && errno != ENOENT;
+	}
+	return (true);
+}
+
+static void
+resizing_end(struct errand *errand, struct store *store)
+{
+	struct resizing *x = (struct resizing *)errand;
+
+	if (store != NULL)
+		space_landed(store, x->what, x->bytes, x->failed);
+	free(x);
+}
+
+struct errand *
+reserve_errand(struct store *store, struct mono now)
+{
+	enum space_job what = space_turn(store, now);
+	struct resizing *x = what == SPACE_NOTHING || checkpoint_runs(store) ? NULL : malloc(sizeof(*x));
+
+	if (x == NULL)
+		return (NULL);
+	*x = (struct resizing){ .errand = { .run = resizing_run, .end = resizing_end }, .at = &store->checkpoint->place,
+		.what = what, .bytes = space_job_bytes(store, what) };
+	return (&x->errand);
 }

@@ -33,7 +33,7 @@ _Static_assert(COPIES == JOB_POINTS, "each copy ends with a point");
 
 struct state_out {
 	struct stream *stream;
-	struct job *job;
+	struct stream_job *job;
 	struct buf *buf;
 	uint64_t base; /* where buf goes in the file */
 	uint32_t records, link;
@@ -72,7 +72,7 @@ put_ranges(struct state_out *o, const struct seqset *set)
 static void
 put_smalls(struct state_out *o)
 {
-	struct job *j = o->job;
+	struct stream_job *j = o->job;
 
 	if (j->hold == NULL) {
 		for (uint32_t i = 0; i < j->smalls.count; i++) {
@@ -91,14 +91,14 @@ put_smalls(struct state_out *o)
 }
 
 static void
-fill_next(struct job *j)
+fill_next(struct stream_job *j)
 {
 	uint32_t i = j->progress.smalls++, *link = &j->smalls_link[j->progress.copy];
 	struct record r = small_record(j->smalls.list[i], i >= j->smalls.live);
 	size_t *at = &j->smalls_at[j->progress.copy];
 
 	r.link = *link;
-	record_encode(j->state.data + *at, record_place(j->uid, RECORD_IN_STATE, 0, j->state_at + *at), &r);
+	record_encode(j->state.data + *at, record_place(j->job.uid, RECORD_IN_STATE, 0, j->state_at + *at), &r);
 	*link = (uint32_t)r.check;
 	*at += record_padded(r.bytes);
 	steps_take(FILL_STEPS + r.bytes / STEPS_BYTES);
@@ -106,7 +106,7 @@ fill_next(struct job *j)
 
 /* The record behind a gap gets its link here; no check covers that. */
 bool
-state_fill(struct job *j)
+state_fill(struct stream_job *j)
 {
 	for (; j->progress.copy < COPIES && j->hold != NULL; j->progress.copy++, j->progress.smalls = 0) {
 		struct wr out;
@@ -249,7 +249,7 @@ put_copy(struct state_out *o)
 }
 
 int
-state_encode(struct stream *s, struct job *j)
+state_encode(struct stream *s, struct stream_job *j)
 {
 	uint64_t slack = s->store->options.in_memory || store_is_full(s->store) ? STATE_SLACK_FULL : STATE_SLACK;
 	bool whole = s->state_whole || s->files->state_bytes == 0 ||
@@ -261,6 +261,7 @@ state_encode(struct stream *s, struct job *j)
 	s->files->state_serial++; /* another one than that of the batch before */
 	if (whole || s->smalls->live_bytes > s->files->smalls_peak)
 		s->files->smalls_peak = s->smalls->live_bytes;
+	j->state = BUF_INIT(STATE_MAX);
 	j->state_whole = whole;
 	j->state_at = o.base;
 	j->smalls = small_batch(s, whole);
@@ -278,7 +279,7 @@ state_encode(struct stream *s, struct job *j)
 
 /* The commit is known when the batch is durable in the journal. */
 void
-state_seal(struct job *j, uint64_t commit)
+state_seal(struct stream_job *j, uint64_t commit)
 {
 	struct record r;
 	struct wr out;
@@ -286,7 +287,7 @@ state_seal(struct job *j, uint64_t commit)
 	for (unsigned i = 0; i < JOB_POINTS; i++) {
 		uint8_t payload[POINT_BYTES], *p = j->state.data + j->points[i];
 		char pattern[PATTERN_MAX];
-		uint64_t place = record_place(j->uid, RECORD_IN_STATE, 0,
+		uint64_t place = record_place(j->job.uid, RECORD_IN_STATE, 0,
 		    j->state_at + j->points[i]);
 
 		if (record_decode(p, j->state.len - j->points[i], place, &r) != 0)

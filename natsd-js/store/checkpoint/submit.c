@@ -69,10 +69,8 @@ static void
 large_fence(struct stream *s, const struct err *err)
 {
 	stream_fence(s, err);
-	if (s->job != NULL && !checkpoint_writes(s->store)) {
-		s->job->failed = true;
-		s->job->err = *err;
-	}
+	if (s->job != NULL && !checkpoint_writes(s->store))
+		job_fail(&s->job->job, err);
 	s->store->cut_wanted = true;
 	stream_touch(s);
 }

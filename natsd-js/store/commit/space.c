@@ -180,12 +180,6 @@ review(struct store *store, struct mono now)
 	x->peak = 0;
 }
 
-static bool
-is_no_space(const struct err *err)
-{
-	return (err->sys == ENOSPC || err->sys == EDQUOT);
-}
-
 /* A removal waits to be committed, or for the checkpoint that deletes its files. */
 static bool
 needs_all_of_reserve(const struct store *store)

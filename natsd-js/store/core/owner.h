@@ -7,6 +7,7 @@
 #ifndef NATSD_JS_STORE_CORE_OWNER_H
 #define NATSD_JS_STORE_CORE_OWNER_H
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -86,12 +87,13 @@ enum checkpoint_phase {
 	CHECKPOINT_COMMITTING, /* the cut is made; its last commit is in flight */
 	CHECKPOINT_SYNCING,    /* that commit is done; with a sync interval it is not durable yet */
 	CHECKPOINT_WRITING,    /* the jobs run */
-	CHECKPOINT_ASIDE,      /* no checkpoint, but its thread probes streams, changes the reserve, writes early or runs an errand */
+	CHECKPOINT_ASIDE,      /* The thread runs an errand that is no part of a checkpoint. */
 };
 
-/* Work on files that a layer hands to the thread of the jobs, between two checkpoints.  It is the first member of a
- * struct with all that run() uses, and says "failed" until run() has found otherwise. */
+/* A piece of work for the checkpoint's thread.  It is the first member of a struct with all that run() uses, and
+ * belongs to that thread from when it is sent until it is taken back. */
 struct errand {
+	struct errand *next;
 	bool (*run)(struct errand *); /* false: the slice of steps is used up, call again */
 	void (*end)(struct errand *, struct store *); /* takes the result and frees it; NULL: the store is closing */
 };
@@ -162,6 +164,12 @@ static inline int64_t
 store_wall(struct store *store)
 {
 	return (clock_guard_now(&store->wall, wall_now().ns));
+}
+
+static inline bool
+is_no_space(const struct err *err)
+{
+	return (err->sys == ENOSPC || err->sys == EDQUOT);
 }
 
 /* store_report - a line for the log.  store_report_fault - `what` has begun to fail. */

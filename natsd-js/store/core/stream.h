@@ -55,7 +55,7 @@ struct stream {
 	bool state_whole;      /* the next checkpoint writes its state file anew */
 	uint64_t point_commit; /* its files hold all changes up to this commit */
 	bool point_moves;      /* since its last cut it has put journal records, or lost messages */
-	struct job *job;       /* of the running checkpoint; NULL: none */
+	struct stream_job *job; /* of the running checkpoint; NULL: none */
 
 	store_told *told; /* is told of removals; NULL: nobody */
 	void *told_arg;

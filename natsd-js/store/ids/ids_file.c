@@ -26,6 +26,7 @@ job_ids_write(struct disk *disk, int folder, struct ids_job *j, struct err *err)
 	    j->is_new ? DISK_CREATE : DISK_WRITE, err);
 	if (j->handle < 0)
 		return (-1);
+	j->is_open = true;
 	if (j->bytes.len > 0 && disk_write_all(disk, j->handle, j->bytes.data, j->bytes.len,
 		j->at) != 0)
 		return (err_sys(err, "write %s", name));
@@ -37,10 +38,12 @@ job_ids_sync(struct disk *disk, struct ids_job *j, struct err *err)
 {
 	int result = 0;
 
-	if (j->handle >= 0 && disk_sync(disk, j->handle) != 0)
+	if (!j->is_open)
+		return (0);
+	if (disk_sync(disk, j->handle) != 0)
 		result = err_sys(err, "sync %08x.ids", j->number);
 	disk_close(disk, j->handle);
-	j->handle = -1;
+	j->is_open = false;
 	return (result);
 }
 
@@ -55,4 +58,10 @@ job_ids_unlink(struct disk *disk, int folder, struct ids_job *j, struct err *err
 			return (err_sys(err, "remove %s", name));
 	}
 	return (0);
+}
+
+void
+ids_job_free(struct ids_job *j)
+{
+	buf_free(&j->bytes);
 }

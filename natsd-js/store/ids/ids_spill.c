@@ -291,7 +291,7 @@ store_ids_errand(struct store *store)
 
 	if (all == NULL)
 		return (NULL);
-	*all = (struct spills){ .errand = { spills_run, spills_end }, .disk = store->disk,
+	*all = (struct spills){ .errand = { .run = spills_run, .end = spills_end }, .disk = store->disk,
 		.streams_dir = store->streams_dir };
 	err_set(&all->err, "out of memory"); /* if it is never run */
 	if (store->ids->dropped)

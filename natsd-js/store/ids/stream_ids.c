@@ -457,6 +457,7 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 
 	if (ids == NULL)
 		return (0);
+	j->bytes = BUF_INIT((size_t)1 << 30);
 	files_drop(ids);
 	cut_unlink(ids, j);
 	ids->is_writing = ids->alone = false;

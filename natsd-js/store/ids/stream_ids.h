@@ -20,7 +20,8 @@ struct ids_job { /* the part of one stream in a checkpoint */
 	uint32_t number;
 	uint64_t at;
 	uint32_t unlink_from, unlink_to; /* files that go, but for the last */
-	int handle;			 /* while it is in work */
+	int handle;
+	bool is_open; /* The handle waits for job_ids_sync. */
 };
 
 static inline bool
@@ -94,5 +95,6 @@ void ids_file_name(char name[IDS_NAME_BYTES], uint32_t number);
 int job_ids_write(struct disk *, int folder, struct ids_job *, struct err *);
 int job_ids_sync(struct disk *, struct ids_job *, struct err *);
 int job_ids_unlink(struct disk *, int folder, struct ids_job *, struct err *);
+void ids_job_free(struct ids_job *);
 
 #endif

@@ -371,6 +371,6 @@ store_rotation_tend(struct store *store, struct mono now)
 	if (atomic_load(&store->shared->rekeying) > 0 || journal_wiping(store->journal) || checkpoint_runs(store) ||
 	    (x = malloc(sizeof(*x))) == NULL)
 		return;
-	*x = (struct forgetting){ .errand = { old_keys_forget, rotation_end }, .store = store };
+	*x = (struct forgetting){ .errand = { .run = old_keys_forget, .end = rotation_end }, .store = store };
 	checkpoint_errand(store, &x->errand);
 }

@@ -128,7 +128,7 @@ revival_tend(struct store *store, struct mono now)
 	x->wanted = s != NULL;
 	if (s == NULL || (t = calloc(1, sizeof(*t))) == NULL)
 		return;
-	t->errand = (struct errand){ run_trial, end_trial };
+	t->errand = (struct errand){ .run = run_trial, .end = end_trial };
 	t->disk = store->below;
 	t->streams_dir = store->streams_dir;
 	t->uid = s->uid;

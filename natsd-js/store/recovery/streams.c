@@ -95,8 +95,6 @@ stream_free(struct stream *s)
 	keep_done(s);
 	stream_unstick(s);
 	store_unlink(s->store, s);
-	if (s->job != NULL)
-		s->job->stream = NULL;
 	store_handles_drop(s->store, s->uid, 0);
 	if (s->store->expiry->wheel != NULL)
 		wheel_stop(s->store->expiry->wheel, &s->removal->timer);

@@ -63,11 +63,10 @@ make_room(struct stream *s)
 		failed = stream_sums_cut(s, &j) != 0;
 		if (!failed) {
 			/* Its point names no commit: not all sums are there. */
-			struct sums_batch batch = { .uid = s->uid, .sums = &j.batch, .clear = j.clear,
-				.point = j.point };
+			struct sums_batch batch = sums_job_batch(&j, s->uid);
 
-			failed = j.failed = sums_write(store->subjects->index, &batch, 1, NULL) != 0;
-			stream_sums_landed(s, &j, failed);
+			failed = sums_write(store->subjects->index, &batch, 1, NULL) != 0;
+			stream_sums_landed(s, &j, failed, false);
 		}
 		buf_free(&j.batch);
 	} while (t->dirty > t->behind && !failed);

@@ -412,6 +412,25 @@ stream_sums_cut(struct stream *s, struct sums_job *j)
 	return (0);
 }
 
+void
+sums_job_seal(struct sums_job *j, uint64_t commit)
+{
+	if (j->whole)
+		j->point.commit = commit;
+}
+
+struct sums_batch
+sums_job_batch(struct sums_job *j, uint64_t uid)
+{
+	return ((struct sums_batch){ .uid = uid, .sums = &j->batch, .clear = j->clear, .point = j->point });
+}
+
+void
+sums_job_free(struct sums_job *j)
+{
+	buf_free(&j->batch);
+}
+
 /* All that were set apart in this cut or a later one. */
 static void
 dirty_again(struct subjects *t, uint32_t cut)
@@ -425,15 +444,16 @@ dirty_again(struct subjects *t, uint32_t cut)
 }
 
 void
-stream_sums_landed(struct stream *s, const struct sums_job *j, bool failed)
+stream_sums_landed(struct stream *s, const struct sums_job *j, bool index_failed, bool job_failed)
 {
+	bool failed = index_failed || job_failed;
 	struct subjects *t = &s->sums->subjects;
 
-	if (j->failed && !s->store->subjects->failing)
+	if (index_failed && !s->store->subjects->failing)
 		store_report(s->store, false, "the index cannot be written: it waits in memory");
 	else if (!failed && s->store->subjects->failing)
 		store_report(s->store, false, "the index is written again");
-	s->store->subjects->failing = j->failed;
+	s->store->subjects->failing = index_failed;
 	if (!failed) {
 		s->sums->landed = j->cut;
 		s->store->subjects->trimming |= !s->sums->doubtful && subjects_sweep_begin(t);
@@ -497,7 +517,7 @@ store_sums_renewal(struct store *store)
 
 	if (c->index == NULL || !sums_worn(c->index) || (x = malloc(sizeof(*x))) == NULL)
 		return (NULL);
-	*x = (struct renewal){ .errand = { renewal_run, renewal_end }, .index = c->index, .keys = &store->shared->keys };
+	*x = (struct renewal){ .errand = { .run = renewal_run, .end = renewal_end }, .index = c->index, .keys = &store->shared->keys };
 	c->renewing = true;
 	c->verify_uid = 0;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
@@ -541,7 +561,7 @@ store_sums_tidying(struct store *store, struct mono now)
 	c->tidy_at = mono_add_ms(now, TIDY_MS);
 	if ((!c->tidying && !sums_is_untidy(c->index)) || (x = malloc(sizeof(*x))) == NULL)
 		return (NULL);
-	*x = (struct tidying){ .errand = { tidying_run, tidying_end }, .index = c->index };
+	*x = (struct tidying){ .errand = { .run = tidying_run, .end = tidying_end }, .index = c->index };
 	return (&x->errand);
 }
 

@@ -47,7 +47,6 @@ struct subject_cache { /* of one owner */
 struct sums_job { /* the part of one stream in a checkpoint */
 	bool wanted, clear;
 	bool whole;  /* with it the index has all of the stream */
-	bool failed; /* out; the index can be made again, so nothing else fails with it */
 	uint32_t cut;
 	struct buf batch; /* of sums_put */
 	struct sums_point point;
@@ -75,7 +74,12 @@ enum result stream_sums_answered(const struct stream *, struct err *);
 enum result stream_sums_ready(struct stream *, struct err *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_cut(struct stream *, struct sums_job *);  /* -1: no memory */
-void stream_sums_landed(struct stream *, const struct sums_job *, bool failed);
+/* sums_job_seal - the checkpoint's commit is known.  sums_job_batch - returns what sums_write takes.
+ * stream_sums_landed - the index can be rebuilt, so its failure does not fail the stream's job. */
+void sums_job_seal(struct sums_job *, uint64_t commit);
+struct sums_batch sums_job_batch(struct sums_job *, uint64_t uid);
+void stream_sums_landed(struct stream *, const struct sums_job *, bool index_failed, bool job_failed);
+void sums_job_free(struct sums_job *);
 void store_sums_trim(struct store *); /* begins to give up what exceeds the cache */
 void store_sums_tend(struct store *); /* in each turn: a slice of that */
 /* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
