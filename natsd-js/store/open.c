@@ -216,24 +216,11 @@ journal_begin_life(struct store_shared *shared, struct err *err)
 /* ---- all of it ---- */
 
 static void
-index_open(struct store *store)
-{
-	struct err why;
-
-	if (store->options.index == NULL || store->options.read_only)
-		return;
-	store->subjects->index = sums_open(store->options.index, &store->shared->keys,
-	    store->options.subject_cache, &why);
-	if (store->subjects->index == NULL)
-		store_report(store, false, "without an index: %s", why.text);
-}
-
-static void
 files_read(struct store *store)
 {
 	struct err why;
 
-	index_open(store);
+	store_sums_open(store);
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
 		/* With another coding all of them go to new files. */
 		if (store->options.later && !s->hidden && store->id != 0 && !store->shared->coding.changed)

@@ -93,7 +93,6 @@ owner_new(struct store_shared *shared, struct disk *below, const struct store_op
 	store->bell = DOORBELL_NONE;
 	store->commit->keep_ticket = KEEP_NONE;
 	store->top = store->streams_dir = store->journal_dir = store->lock = -1;
-	store->scratch = BUF_INIT(2 * (size_t)RECORD_MAX);
 	return (store);
 }
 
@@ -156,7 +155,7 @@ owner_free(struct store *store)
 	wheel_free(store->expiry->wheel);
 	id_table_free(&store->by_uid);
 	id_table_free(&store->by_name);
-	buf_free(&store->scratch);
+	store_ids_free(store);
 	free(store->index_path);
 	free(store);
 }

@@ -69,9 +69,8 @@ store_tend(struct store *store, struct mono now)
 	if (store_retry_reads(store, now))
 		recount_retry(store);
 	/* A checkpoint that is due needs the slice first: other streams wait for it. */
-	store->subjects->recount_advanced = false;
-	if (store->subjects->recounting && !checkpoint_is_due(store, now))
-		recount_tend(store);
+	if (store->subjects->recounting)
+		recount_tend(store, checkpoint_is_due(store, now));
 	later_turn(store);
 	store_sums_verify(store);
 	compaction_tend(store, now);

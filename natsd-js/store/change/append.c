@@ -47,19 +47,6 @@ block_for(struct stream *s, uint64_t seq, size_t n, bool large)
 	return (block_new(s, seq));
 }
 
-/* The pattern of a stream that is empty begins anew. */
-static void
-see_subject(struct stream *s, struct str subject, const struct subject_sum *sum)
-{
-	const struct subject_sum *sibling = sum == NULL ? NULL : (const void *)sum->link.next;
-
-	if (s->messages == 0)
-		s->sums->pattern.len = 0;
-	else if (s->sums->pattern.open && sibling != NULL && sibling->count > 0 && !s->sums->doubtful)
-		return;
-	pattern_add(&s->sums->pattern, subject);
-}
-
 /* Everything but the journal and the bytes, which are at that offset of the block. */
 static void
 take(struct stream *s, struct block *b, struct subject_sum *sum, const struct record *r,
@@ -78,7 +65,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	if (sum != NULL)
 		subjects_count_in(&s->sums->subjects, sum, r->seq);
 	if (sum == NULL || sum->count == 1)
-		see_subject(s, r->subject, sum);
+		stream_sums_see(s, r->subject, sum);
 	if (sum != NULL && s->find->listing.root != NULL && (sum->count == 1 || s->find->append_watchers > 0))
 		filters_see_append(s, sum, r->seq);
 	steps_take(APPEND_STEPS + bytes / STEPS_BYTES);

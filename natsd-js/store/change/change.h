@@ -16,6 +16,8 @@ struct stream_removal {
 	struct over *over;     /* subjects that are still above their limit */
 	struct expiry *expiry; /* an unfinished stream_expire */
 
+	uint32_t told_steps; /* that one call of the stream's `told` may take */
+	enum removal why; /* of the removal that is under way */
 	bool limit_missed; /* a subject could not be counted, so it may be above its limit */
 	bool ttl_ignored;
 	int64_t max_age;  /* ns; 0: none */
@@ -63,6 +65,8 @@ stream_too_old(const struct stream *s, int64_t time)
 }
 
 void stream_expires(struct stream *, int64_t when);
+void expiry_resume(struct stream *); /* sets the timer of a stream that is no longer hidden */
+void stream_removal_free(struct stream *);
 void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
 
 void store_witness(struct store *, int64_t seen); /* see clock_guard_witness */

@@ -31,6 +31,7 @@ stream_expires(struct stream *s, int64_t when)
 		return;
 	now = clock_guard_for(&s->store->wall, wall_now().ns, when);
 	in = when <= now ? 0 : when - now;
+	s->removal->stream = s;
 	wheel_set(s->store->expiry->wheel, &s->removal->timer, mono_add_ns(mono_now(), in));
 }
 
@@ -201,9 +202,9 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 		x->refused = true;
 		return (RESULT_OK);
 	}
-	s->why = why;
+	s->removal->why = why;
 	result = stream_remove_range(s, seq, seq, x->err);
-	s->why = REMOVAL_ASKED;
+	s->removal->why = REMOVAL_ASKED;
 	return (result);
 }
 
@@ -469,4 +470,26 @@ bool
 store_due_next(const struct store *store, struct mono *when)
 {
 	return (store->expiry->wheel != NULL && wheel_next(store->expiry->wheel, when));
+}
+
+void
+expiry_resume(struct stream *s)
+{
+	int64_t expires = s->removal->expires;
+
+	s->removal->expires = 0;
+	if (expires != 0)
+		stream_expires(s, expires);
+}
+
+void
+stream_removal_free(struct stream *s)
+{
+	purge_forget(s);
+	over_forget(s);
+	expiry_forget(s);
+	if (s->store->expiry->wheel != NULL)
+		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
+	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
+		seqset_free(&s->removal->refused[i]);
 }

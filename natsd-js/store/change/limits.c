@@ -74,9 +74,9 @@ remove_one(struct enforcing *e, uint64_t seq, enum removal why)
 
 	if (result != RESULT_OK)
 		return (result);
-	e->stream->why = why;
+	e->stream->removal->why = why;
 	result = stream_remove_range(e->stream, seq, seq, e->err);
-	e->stream->why = REMOVAL_ASKED;
+	e->stream->removal->why = REMOVAL_ASKED;
 	return (result);
 }
 

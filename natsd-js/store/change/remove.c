@@ -49,7 +49,7 @@ drop_message(struct block *b, uint32_t number, const struct record *r)
 	missed |= sum == NULL && bounded_reads_are_late();
 	if (s->told != NULL && !s->store->replaying)
 		s->told(s->told_arg, b->first + number, b->first + number,
-		    r == NULL ? STR_NONE : r->subject, r == NULL ? REMOVAL_LOST : s->why);
+		    r == NULL ? STR_NONE : r->subject, r == NULL ? REMOVAL_LOST : s->removal->why);
 	if (sum != NULL)
 		stream_sum_out(s, sum, b->first + number);
 	if (missed || s->sums->doubtful)
@@ -109,12 +109,8 @@ static void
 drop_all(struct stream *s)
 {
 	if (s->told != NULL && !s->store->replaying)
-		s->told(s->told_arg, stream_first_seq(s), s->last_seq, STR_NONE, s->why);
-	if (!s->sums->skip) {
-		stream_sums_clear(s);
-		s->sums->doubtful = false;
-		s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
-	}
+		s->told(s->told_arg, stream_first_seq(s), s->last_seq, STR_NONE, s->removal->why);
+	stream_sums_emptied(s);
 	blocks_drop_all(s);
 }
 
@@ -216,6 +212,8 @@ put_range(struct stream *s, uint8_t *p, uint64_t first, uint64_t last)
 	wr_u64(&out, first);
 	wr_u64(&out, last);
 	store_end(s, STORE_J_REMOVE, RANGE_BYTES);
+	if (s->removal->why == REMOVAL_TTL)
+		store_count_expiry(s->store, RANGE_BYTES);
 }
 
 /* A limit that takes the oldest message would have taken the lost ones before it. */
@@ -223,7 +221,7 @@ static bool
 passes_losses(const struct stream *s, uint64_t first)
 {
 	return (stream_lost(s) > 0 &&
-	    (s->why == REMOVAL_MAX_MSGS || s->why == REMOVAL_MAX_BYTES || s->why == REMOVAL_MAX_AGE) &&
+	    (s->removal->why == REMOVAL_MAX_MSGS || s->removal->why == REMOVAL_MAX_BYTES || s->removal->why == REMOVAL_MAX_AGE) &&
 	    first == stream_first_live(s));
 }
 
@@ -369,13 +367,13 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 void
 stream_tell_cost(struct stream *s, uint32_t steps)
 {
-	s->told_steps = steps;
+	s->removal->told_steps = steps;
 }
 
 uint64_t
 removal_part(const struct stream *s)
 {
-	uint64_t slice = steps_slice(), weight = 1 + s->told_steps / MESSAGE_STEPS;
+	uint64_t slice = steps_slice(), weight = 1 + s->removal->told_steps / MESSAGE_STEPS;
 
 	return (slice == 0 ? UINT32_MAX : (PART_MESSAGES + slice / MESSAGE_STEPS + weight - 1) / weight);
 }

@@ -41,6 +41,13 @@ find(const struct tree *t, struct str key)
 	return ((struct small *)tree_find(t, &key, by_key));
 }
 
+struct small *
+small_share(struct small *m)
+{
+	m->holders++;
+	return (m);
+}
+
 void
 small_drop(struct small *m)
 {

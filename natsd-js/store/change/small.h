@@ -39,7 +39,8 @@ bool small_is_listed(struct str key);
 int small_set(struct stream *, struct str key, struct str value);
 void small_unset(struct stream *, struct str key);
 void small_free(struct stream *);
-/* small_drop - one holder less.  small_written - the state file has all changes. */
+/* small_share, small_drop - add and remove a holder.  small_written - the state file has all changes. */
+struct small *small_share(struct small *);
 void small_drop(struct small *);
 void small_written(struct stream *);
 

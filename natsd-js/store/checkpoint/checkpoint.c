@@ -89,7 +89,7 @@ cut_begin(struct store *store, struct mono now)
 	store_submit(store);
 	journal_barrier(store->writer);
 	store->cuts_begun++;
-	store->subjects->full = store->subjects->over = store->cut_wanted = false;
+	store->commit->sums_over = store->cut_wanted = false;
 	store->commit->loose_bytes = store->commit->expiry_bytes = 0;
 	block_cache_cut(store);
 	store->checkpoint->created = 0;
@@ -237,7 +237,7 @@ wants(const struct store *store, struct mono now)
 	if (store->reclaim->pass.cut > store->cuts_begun)
 		return (true);
 	if (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads >
-	    store->options.write_cache || store->subjects->full || store->cut_wanted)
+	    store->options.write_cache || store->cut_wanted)
 		return (true);
 	if (journal_is_half_full(store) || store->checkpoint->created >= CREATED_MAX || burst_has_ended(store, now))
 		return (true);

@@ -101,8 +101,7 @@ cut_stream(struct stream *s, struct err *err)
 	blocks_cut_done(s);
 	small_written(s);
 	s->state_whole = s->point_moves = s->timeline.changed = false;
-	if (s->ids != NULL)
-		s->ids->changed = false;
+	stream_ids_cut_done(s);
 	return (&j->job);
 }
 

@@ -78,9 +78,13 @@ store_end(struct stream *s, enum store_journal type, size_t n)
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
 	s->point_moves = true;
 	s->store->commit->loose_bytes += LOOSE_BYTES + n;
-	if (s->why == REMOVAL_TTL)
-		s->store->commit->expiry_bytes += LOOSE_BYTES + n;
 	stream_touch(s);
+}
+
+void
+store_count_expiry(struct store *store, size_t n)
+{
+	store->commit->expiry_bytes += LOOSE_BYTES + n;
 }
 
 bool

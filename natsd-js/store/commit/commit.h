@@ -23,6 +23,7 @@ struct store_commit {
 	size_t carried_bytes;		       /* ... which has so many of this owner's staged bytes */
 	bool mark_dirty;		       /* only the journal has it */
 	bool room_promised;		       /* store_has_room said yes since the last submit */
+	bool sums_over;			       /* So many sums are dirty that changes wait for a checkpoint. */
 	uint64_t loose_bytes; /* roughly, the memory of removals and small state since the last cut */
 	uint64_t expiry_bytes; /* the part of them that is of expired messages */
 	struct err failure;   /* what store_failure returns */
@@ -40,6 +41,7 @@ struct store_commit {
  * removals and state.  NULL: *result says why. */
 uint8_t *store_begin(struct stream *, size_t n, bool data, enum result *, struct err *);
 void store_end(struct stream *, enum store_journal, size_t n);
+void store_count_expiry(struct store *, size_t n); /* The record just ended removes messages by their TTL. */
 /* store_begin_delete - the same for the deletion of the stream, which no state of it refuses. */
 enum result store_begin_delete(struct stream *, struct err *);
 void store_watch_journal(struct store *); /* reports when it fails, and when it recovers */

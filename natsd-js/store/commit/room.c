@@ -35,7 +35,7 @@ stream_must_wait(struct stream *s)
 	bool sums = stream_sums_wait(s);
 
 	if (store->commit->room_promised) {
-		store->subjects->over |= sums;
+		store->commit->sums_over |= sums;
 		return (false);
 	}
 	return (sums || is_behind(store) ||
@@ -118,7 +118,7 @@ has_room(struct store *store, size_t bytes)
 	size_t staged = bytes > store_commit_max(store) ? 0 : bytes;
 
 	if (journal_room(store->writer) < staged + slack(store) || fills_segment(store, bytes) ||
-	    is_behind(store) || (store->subjects->over && store_is_dirty(store)))
+	    is_behind(store) || (store->commit->sums_over && store_is_dirty(store)))
 		return (false);
 	if (journal_free_segments(store->journal) <
 	    RESERVE_SEGMENTS + segments_needed(store, staged))

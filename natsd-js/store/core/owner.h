@@ -130,7 +130,6 @@ struct store {
 	struct stream *uncut;
 	void (*cut_now)(struct stream *);
 
-	struct buf scratch;
 	struct discarded *discarded; /* memory that is still to be freed */
 	struct clock_guard clock;    /* of the times that the caller passes */
 	struct clock_guard wall;     /* of the machine's clock */

@@ -59,8 +59,6 @@ struct stream {
 
 	store_told *told; /* is told of removals; NULL: nobody */
 	void *told_arg;
-	uint32_t told_steps; /* that one call may take */
-	enum removal why; /* of the removal that is under way */
 
 	struct block_list *blocks;
 	struct stream_sums *sums;

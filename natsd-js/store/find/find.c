@@ -168,9 +168,7 @@ subject_settle(struct stream *s, struct subject_sum *at, struct err *err)
 	result = sum_settle(s, subject_text(at), &sum, err);
 	if (result != RESULT_OK)
 		return (result);
-	at->first = sum.first;
-	at->last = sum.last;
-	at->first_old = at->last_old = false;
+	subject_set_bounds(at, sum.first, sum.last);
 	/* The old bounds in the index stay valid, so readers need not pile up unwritten sums. */
 	if (!stream_sums_wait(s))
 		subjects_changed(&s->sums->subjects, at);
@@ -220,9 +218,9 @@ load_last(struct stream *s, struct str subject, uint64_t upto, struct store_mess
 		if (result == RESULT_DAMAGED || result == RESULT_ERROR || (result == RESULT_OK && str_eq(m->subject, subject)))
 			return (result);
 		/* An index that leads elsewhere is made again, but once: the request is repeated after that. */
-		if (s->sums->misled_to == m->seq)
+		if (s->find->misled_to == m->seq)
 			break;
-		s->sums->misled_to = m->seq;
+		s->find->misled_to = m->seq;
 		recount_request(s);
 	}
 	return (RESULT_NONE);

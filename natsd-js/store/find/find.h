@@ -12,6 +12,7 @@ struct stream_find {
 	uint32_t listed;	    /* how many they are */
 	uint64_t changes;	    /* that they were told of */
 	uint32_t append_watchers, removal_watchers; /* those that need every such change */
+	uint64_t misled_to; /* the sequence at which a wrong sum last caused a recount */
 	struct digest *digests;			    /* unfinished ones; NULL: there never were any */
 };
 
@@ -27,8 +28,8 @@ void filters_see_removal(struct stream *, const struct subject_sum *, uint64_t s
 /* find.c: first and last of a subject made exact again */
 enum result subject_settle(struct stream *, struct subject_sum *, struct err *);
 
-/* find_page.c: drop the listings of a stream; those that nobody has asked for lately */
-void pages_forget(struct stream *);
+/* find_page.c: frees the listings and digests of a stream; drops the listings that nobody has asked for lately */
+void stream_find_free(struct stream *);
 void pages_tend(struct store *, struct mono now);
 
 #endif

@@ -101,7 +101,7 @@ page_free(struct page **at)
 }
 
 void
-pages_forget(struct stream *s)
+stream_find_free(struct stream *s)
 {
 	for (struct page **at = &s->store->find->listings; *at != NULL;) {
 		if ((*at)->filter->stream == s)
@@ -109,6 +109,7 @@ pages_forget(struct stream *s)
 		else
 			at = &(*at)->next;
 	}
+	free(s->find->digests);
 }
 
 void

@@ -313,7 +313,7 @@ walk_new(struct stream *s, const struct filter_tree *tree, walk_visit *visit, vo
 	w->visit = visit;
 	w->arg = arg;
 	w->prefix = BUF_INIT(PREFIX_MAX);
-	LIST_INSERT_HEAD(&s->sums->subjects.prefixes.cursors, &w->cursor, link);
+	prefixes_add_cursor(&s->sums->subjects.prefixes, &w->cursor);
 	return (w);
 }
 

@@ -223,6 +223,13 @@ list_reserve(struct id_list *l)
 	return (ARRAY_RESERVE(l->list, l->room, l->count + 1));
 }
 
+void
+id_list_free(struct id_list *l)
+{
+	free(l->list);
+	*l = (struct id_list){ .count = 0 };
+}
+
 int
 ids_reserve(struct ids *ids)
 {
@@ -324,9 +331,8 @@ ids_free(struct ids *ids, struct discarded **list)
 	ids->parts = NULL;
 	ids->part_count = ids->part_room = 0;
 	ids->bytes = 0;
-	free(ids->fresh.list);
-	free(ids->flight.list);
-	ids->fresh = ids->flight = (struct id_list){ .count = 0 };
+	id_list_free(&ids->fresh);
+	id_list_free(&ids->flight);
 }
 
 void

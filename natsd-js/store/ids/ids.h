@@ -147,6 +147,7 @@ uint32_t ids_over(const struct ids *);
 void ids_drop(struct ids *, uint32_t parts);
 void ids_free(struct ids *, struct discarded **);
 
+void id_list_free(struct id_list *);
 void ids_entry_put(struct wr *, const struct id_entry *);
 struct id_entry ids_entry_get(struct rd *);
 

@@ -35,7 +35,8 @@ read_record(struct stream *s, int handle, const struct id_file *from, struct rec
 	if (r->bytes < RECORD_HEAD || r->bytes > ID_RECORD_BYTES_MAX || r->bytes > from->bytes - at)
 		return (-1);
 	n = r->bytes;
-	p = buf_room(&store->scratch, n);
+	store->ids->scratch.max = 2 * (size_t)RECORD_MAX;
+	p = buf_room(&store->ids->scratch, n);
 	if (p == NULL || disk_read_all(store->disk, handle, p, n, at) != 0)
 		return (-1);
 	return (record_decode(p, n, record_place(s->uid, RECORD_IN_IDS, from->number, at), r));
@@ -151,4 +152,10 @@ store_ids_stage(struct store *store)
 			done = copy_log(s);
 	(void)bounded_reads_end();
 	return (done);
+}
+
+void
+store_ids_free(struct store *store)
+{
+	buf_free(&store->ids->scratch);
 }

@@ -494,6 +494,20 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 }
 
 void
+stream_ids_cut_done(struct stream *s)
+{
+	if (s->ids != NULL)
+		s->ids->changed = false;
+}
+
+void
+stream_ids_renew(struct stream *s)
+{
+	if (s->ids != NULL)
+		s->ids->renew = true;
+}
+
+void
 stream_ids_landed(struct stream *s, const struct ids_job *j, bool failed)
 {
 	struct ids *ids = s->ids;
@@ -518,8 +532,7 @@ stream_ids_landed(struct stream *s, const struct ids_job *j, bool failed)
 	ids->files[ids->file_count - 1] = ids->writing;
 	ids->is_writing = ids->alone = false;
 	write_cache_count(s->store, -(int64_t)ids->flight.count * IDS_ENTRY_BYTES);
-	free(ids->flight.list);
-	ids->flight = (struct id_list){ .count = 0 };
+	id_list_free(&ids->flight);
 	ids->reading.listed = 0; /* they are read from the file instead */
 	stream_ids_drop(s, ids_over(ids));
 	if (ids->window == 0)

@@ -10,6 +10,7 @@
 struct store_ids {
 	uint64_t bytes;	      /* that the tables of all streams take */
 	struct mono spill_at; /* after a failure none is moved to a file before */
+	struct buf scratch;   /* holds the record that a copy has read last */
 	bool spill_failing;
 	bool dropped; /* some stream may have files of parts that are gone */
 };
@@ -47,6 +48,8 @@ enum result stream_ids_prepare(struct stream *, int64_t time, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
 enum result stream_ids_list(struct stream *, struct id_list *, struct err *);
 int stream_ids_cut(struct stream *, struct ids_job *);
+void stream_ids_cut_done(struct stream *); /* The state file's batch is encoded. */
+void stream_ids_renew(struct stream *);	   /* The next checkpoint moves the log to a new file. */
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
 size_t stream_ids_state(const struct stream *, uint8_t *to, uint32_t *first);
 int stream_ids_load(struct stream *, struct str payload);
@@ -64,6 +67,7 @@ int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *,
  * ids_copy_forget - the copy was taken, or is outdated.
  */
 bool store_ids_stage(struct store *);
+void store_ids_free(struct store *);
 void ids_copy_forget(struct ids *);
 
 /* ids_spill.c */

@@ -294,8 +294,7 @@ store_coding_settle(struct store *store)
 		s->state_whole = true;
 		if (b != NULL && !block_is_new(b))
 			block_seal(b);
-		if (s->ids != NULL)
-			s->ids->renew = true;
+		stream_ids_renew(s);
 		stream_touch(s);
 	}
 	store->catalogue_dirty = true;

@@ -38,8 +38,7 @@ void
 stream_offline(struct stream *s, const struct err *err)
 {
 	blocks_forget(s);
-	subjects_clear(&s->sums->subjects, &s->store->discarded);
-	s->epoch++;
+	stream_sums_clear(s);
 	s->state = STREAM_OFFLINE;
 	s->fence_sys = err->sys;
 	s->store->recovery->revival.wanted = true;
@@ -363,7 +362,7 @@ stream_settle(struct stream *s)
 	bool batch_is_lost, doubt;
 	int folder;
 
-	s->sums->skip = false;
+	stream_sums_replay(s, UINT64_MAX);
 	if (stream_is_young(s))
 		files_are_gone(s);
 	if (stream_is_offline(s))
@@ -664,7 +663,7 @@ store_replay(struct store *store, const struct journal_entry *e, struct err *err
 	stream_replays(s, e->commit);
 	if (e->commit <= s->point_commit)
 		return (0);
-	s->sums->skip = e->commit <= s->sums->commit;
+	stream_sums_replay(s, e->commit);
 	if (replay_change(s, e, &why) == 0)
 		return (0);
 	if (why.sys != 0 && why.sys != ENOMEM) { /* its files cannot be read: it is one stream */

@@ -38,7 +38,6 @@ stream_alloc(void)
 	w->stream = (struct stream){ .blocks = &w->blocks, .sums = &w->sums, .find = &w->find,
 		.keep = &w->keep, .removal = &w->removal, .smalls = &w->smalls,
 		.compaction = &w->compaction, .files = &w->files };
-	w->removal.stream = &w->stream;
 	return (&w->stream);
 }
 
@@ -87,24 +86,17 @@ stream_free(struct stream *s)
 	char *text;
 
 	snapshots_end(s);
-	purge_forget(s);
-	over_forget(s);
-	pages_forget(s);
+	stream_removal_free(s);
+	stream_find_free(s);
 	if (dead != NULL && dead->uid == s->uid)
 		dead->kept = keep_bury(s);
 	keep_done(s);
 	stream_unstick(s);
 	store_unlink(s->store, s);
 	store_handles_drop(s->store, s->uid, 0);
-	if (s->store->expiry->wheel != NULL)
-		wheel_stop(s->store->expiry->wheel, &s->removal->timer);
 	free(s->timeline.falls);
 	block_list_free(s);
-	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
-		seqset_free(&s->removal->refused[i]);
 	stream_sums_clear(s);
-	free(s->find->digests);
-	expiry_forget(s);
 	stream_ids_free(s);
 	small_free(s);
 	memcpy(&text, &s->account.p, sizeof(text));

@@ -61,4 +61,10 @@ prefix_text(const void *group)
 	return ((struct str){ .p = g->text, .n = g->len });
 }
 
+static inline void
+prefixes_add_cursor(struct prefixes *p, struct prefix_cursor *cursor)
+{
+	LIST_INSERT_HEAD(&p->cursors, cursor, link);
+}
+
 #endif

@@ -320,13 +320,14 @@ least_messages(const struct store *store)
 }
 
 void
-recount_tend(struct store *store)
+recount_tend(struct store *store, bool yields)
 {
 	struct subject_cache *c = store->subjects;
 	bool tried = false;
 	uint64_t least;
 
-	if (store->options.read_only)
+	c->recount_advanced = false;
+	if (yields || store->options.read_only)
 		return;
 	least = least_messages(store);
 	c->recounting = least != UINT64_MAX;

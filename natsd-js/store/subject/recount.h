@@ -41,12 +41,12 @@ bool recount_is_deferred(const struct stream *);
  * recount_await - for a lookup.  Within a turn and bounded reads it counts nothing, and with RESULT_AGAIN those reads
  *	are late.  Elsewhere it does all that is left, which test builds forbid on a thread that has turns.
  * recount_retry - recounts that a failed read has stopped go on.
- * recount_tend - in each turn: a slice for the streams that need one, the smallest first.
+ * recount_tend - in each turn: a slice for the streams that need one, the smallest first, unless it `yields`.
  */
 enum result recount_slice(struct stream *, struct err *);
 enum result recount_await(struct stream *, struct err *);
 enum result recount_failure(struct err *); /* RESULT_ERROR, for a lookup while a block is unreadable */
 void recount_retry(struct store *);
-void recount_tend(struct store *);
+void recount_tend(struct store *, bool yields);
 
 #endif

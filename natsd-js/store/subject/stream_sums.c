@@ -41,6 +41,48 @@ stream_sums_damaged(struct stream *s)
 	recount_request(s);
 }
 
+/* The pattern of a stream that is empty begins anew. */
+void
+stream_sums_see(struct stream *s, struct str subject, const struct subject_sum *sum)
+{
+	const struct subject_sum *sibling = sum == NULL ? NULL : (const void *)sum->link.next;
+
+	if (s->messages == 0)
+		s->sums->pattern.len = 0;
+	else if (s->sums->pattern.open && sibling != NULL && sibling->count > 0 && !s->sums->doubtful)
+		return;
+	pattern_add(&s->sums->pattern, subject);
+}
+
+void
+stream_sums_emptied(struct stream *s)
+{
+	if (s->sums->skip)
+		return;
+	stream_sums_clear(s);
+	s->sums->doubtful = false;
+	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
+}
+
+void
+stream_sums_replay(struct stream *s, uint64_t commit)
+{
+	s->sums->skip = commit <= s->sums->commit;
+}
+
+void
+store_sums_open(struct store *store)
+{
+	struct err why;
+
+	if (store->options.index == NULL || store->options.read_only)
+		return;
+	store->subjects->index = sums_open(store->options.index, &store->shared->keys,
+	    store->options.subject_cache, &why);
+	if (store->subjects->index == NULL)
+		store_report(store, false, "without an index: %s", why.text);
+}
+
 /* What the index says of it counts from here on, or it is made again. */
 int
 stream_sums_open(struct stream *s, struct err *err)
@@ -318,7 +360,7 @@ stream_sums_reach(struct stream *s, unsigned quarters)
 		most = SUMS_BEHIND_MOST;
 	if (s->store->subjects->index == NULL || unwritten < most / 2)
 		return (false);
-	s->store->subjects->full = true;
+	s->store->cut_wanted = true;
 	return (!s->store->cut_failed && !s->store->subjects->failing && unwritten >= most / 4 * quarters);
 }
 
@@ -517,7 +559,7 @@ store_sums_renewal(struct store *store)
 
 	if (c->index == NULL || !sums_worn(c->index) || (x = malloc(sizeof(*x))) == NULL)
 		return (NULL);
-	*x = (struct renewal){ .errand = { .run = renewal_run, .end = renewal_end }, .index = c->index, .keys = &store->shared->keys };
+	*x = (struct renewal){ .errand = { .run = renewal_run, .end = renewal_end }, .index = c->index, .keys = store->options.keys };
 	c->renewing = true;
 	c->verify_uid = 0;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)

@@ -14,7 +14,6 @@ struct stream_sums {
 	struct pattern pattern;	  /* covers them all */
 	bool doubtful;		  /* they are wrong until the recount ends */
 	struct recount recount;
-	uint64_t misled_to; /* the sequence at which a wrong sum last caused a recount */
 	bool skip; /* replay: the index has this change already */
 
 	/* The stream's part of the index. */
@@ -32,9 +31,7 @@ struct subject_cache { /* of one owner */
 	bool renewing; /* the thread of the jobs has it to itself */
 	uint64_t verify_uid; /* the stream whose part is being verified; 0: none is left */
 	unsigned fetched;    /* sums read from it since the last trim */
-	uint64_t dropped_bytes; /* of subjects without messages, since heap_tend has last looked */
-	bool full;	     /* so many sums are dirty that it is time for a checkpoint */
-	bool over;	     /* so many that changes have to wait for it */
+	uint64_t dropped_bytes; /* of subjects without messages, since opening */
 
 	/* Some stream has such work left for the turns. */
 	bool trimming, behind, recounting;
@@ -72,6 +69,13 @@ bool stream_sum_look(struct stream *, struct str subject, struct sum *);
 enum result stream_sums_answered(const struct stream *, struct err *);
 /* stream_sums_ready - they are right, and none is behind; it is unfinished while a recount is. */
 enum result stream_sums_ready(struct stream *, struct err *);
+/* stream_sums_see - the stream's pattern has to cover this new subject.  Its sum may be NULL.
+ * stream_sums_emptied - all messages are removed at once.
+ * stream_sums_replay - the next changes are of this commit, which the index may have.  UINT64_MAX ends the replay. */
+void stream_sums_see(struct stream *, struct str subject, const struct subject_sum *);
+void stream_sums_emptied(struct stream *);
+void stream_sums_replay(struct stream *, uint64_t commit);
+void store_sums_open(struct store *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_cut(struct stream *, struct sums_job *);  /* -1: no memory */
 /* sums_job_seal - the checkpoint's commit is known.  sums_job_batch - returns what sums_write takes.

@@ -51,6 +51,15 @@ subject_text(const struct subject_sum *s)
 	return ((struct str){ .p = s->text, .n = s->len });
 }
 
+/* subject_set_bounds - a search has found the exact first and last sequence. */
+static inline void
+subject_set_bounds(struct subject_sum *s, uint64_t first, uint64_t last)
+{
+	s->first = first;
+	s->last = last;
+	s->first_old = s->last_old = false;
+}
+
 /* subjects_find - one that is in memory, gone or not. */
 struct subject_sum *subjects_find(const struct subjects *, struct str subject);
 

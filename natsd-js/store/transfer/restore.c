@@ -469,14 +469,10 @@ is_written(struct stream *s, struct err *err)
 static void
 show(struct stream *s)
 {
-	int64_t expires = s->removal->expires;
-
 	s->hidden = false;
 	s->state_whole = true; /* which says that it is hidden */
 	s->store->catalogue_dirty = true;
-	s->removal->expires = 0;
-	if (expires != 0)
-		stream_expires(s, expires);
+	expiry_resume(s);
 }
 
 enum result

@@ -44,8 +44,7 @@ hold_small(void *arg, struct tree_node *node)
 	struct small *m = (struct small *)node;
 	struct snapshot *x = arg;
 
-	m->holders++;
-	x->smalls[x->small_count++] = m;
+	x->smalls[x->small_count++] = small_share(m);
 	return (true);
 }
 
@@ -120,7 +119,7 @@ snapshot_end(struct snapshot *x)
 	for (; x->small_at < x->small_count; x->small_at++)
 		small_drop(x->smalls[x->small_at]);
 	free(x->smalls);
-	free(x->ids.list);
+	id_list_free(&x->ids);
 	buf_free(&x->part);
 	free(x);
 }
