@@ -136,16 +136,6 @@ catalogue_find(struct store *store, struct err *err)
 
 /* ---- the journal ---- */
 
-static void
-journal_reports(void *arg, bool damage, const char *text)
-{
-	struct store_shared *shared = arg;
-
-	for (unsigned i = 0; i < shared->count; i++)
-		shared->owners[i]->recovery->journal_damaged |= damage;
-	store_report(shared->owners[0], damage, "%s", text);
-}
-
 static int
 replay(void *arg, const struct journal_entry *e, struct err *err)
 {
@@ -186,7 +176,7 @@ journal_begin_life(struct store_shared *shared, struct err *err)
 {
 	struct store *first = shared->owners[0];
 	struct journal_replay from = { .apply = replay, .holds = replay_holds,
-		.report = journal_reports, .arg = shared };
+		.report = replay_report, .arg = shared };
 	struct journal_options options = first->options.journal;
 
 	options.id = first->id;
@@ -241,7 +231,7 @@ owner_settle(struct store *store)
 		if (!stream_is_unread(s))
 			stream_settle(s);
 	store_coding_settle(store);
-	store->checkpoint->begun_at = store->checkpoint->retry_at = mono_now();
+	checkpoint_start_clock(store, mono_now());
 	/* Of one with nothing to write nobody would hear what it needs of the journal. */
 	if (!store->options.read_only && !store_is_dirty(store))
 		journal_release(store->writer, journal_synced(store->journal));

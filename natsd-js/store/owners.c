@@ -91,7 +91,6 @@ owner_new(struct store_shared *shared, struct disk *below, const struct store_op
 	store->options.keys = store->options.journal.keys = &shared->keys;
 	store->options.journal.packed |= options->packed;
 	store->bell = DOORBELL_NONE;
-	store->commit->keep_ticket = KEEP_NONE;
 	store->top = store->streams_dir = store->journal_dir = store->lock = -1;
 	return (store);
 }
@@ -148,8 +147,8 @@ owner_free(struct store *store)
 	while (store->discarded != NULL)
 		discard_more(&store->discarded);
 	list_free(store->dead);
-	list_free(store->recovery->twins);
-	free(store->recovery->later);
+	recovery_free(store);
+	checkpoint_free(store);
 	block_cache_free(store);
 	doorbell_close(&store->bell);
 	wheel_free(store->expiry->wheel);
@@ -169,14 +168,13 @@ owners_free(struct store_shared *shared)
 	/* Each writes what the others said in the catalogue, too: all of them end before the first goes. */
 	for (unsigned i = 0; i < STORE_OWNERS_MAX; i++)
 		if (shared->owners[i] != NULL)
-			checkpoint_free(shared->owners[i]);
+			checkpoint_stop(shared->owners[i]);
 	if (first != NULL)
 		memcpy(handles, (int[]){ first->journal_dir, first->streams_dir, first->lock,
 			first->top }, sizeof(handles));
-	for (unsigned i = 0; i < STORE_OWNERS_MAX; i++) {
-		owner_free(shared->owners[i]);
-		buf_free(&shared->catalogue[i].entries);
-	}
+	/* The first owner goes last, since it has the totals of all. */
+	for (unsigned i = STORE_OWNERS_MAX; i > 0; i--)
+		owner_free(shared->owners[i - 1]);
 	for (unsigned i = 0; i < 4 && shared->disk != NULL; i++)
 		disk_close(shared->disk, handles[i]);
 	disk_free(shared->disk);

@@ -14,7 +14,6 @@
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/recovery/recovery.h"
 
-
 struct store_options
 store_options_default(void)
 {
@@ -63,7 +62,7 @@ stream_create(struct store *store, const struct stream_identity *c, struct strea
 	wr_str16(&out, c->name);
 	store_end(s, STORE_J_CREATE, n);
 	store->catalogue_dirty = true;
-	store->checkpoint->created++;
+	checkpoint_count_creation(store);
 	*stream = s;
 	return (RESULT_OK);
 }

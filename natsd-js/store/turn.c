@@ -24,8 +24,9 @@ store_events(const struct store *store, struct store_seen *seen)
 	struct store_seen was = *seen;
 	bool room;
 
-	*seen = (struct store_seen){ store->cuts_begun, journal_wiped(store->journal), store->shared->large_bytes,
-		store->phase, journal_free_segments(store->journal), store->subjects->recounts_ended };
+	*seen = (struct store_seen){ store->cuts_begun, journal_wiped(store->journal),
+		store->shared->owners[0]->blocks->all_large_bytes, store->phase,
+		journal_free_segments(store->journal), store->subjects->recounts_ended };
 	room = seen->cuts != was.cuts || seen->phase != was.phase || seen->wipes != was.wipes ||
 	    seen->large_bytes < was.large_bytes || seen->segments > was.segments;
 	return ((room ? WAIT_ROOM : 0u) | (seen->recounts != was.recounts ? WAIT_READ | WAIT_STREAM : 0u));

@@ -164,7 +164,8 @@ large_free(struct store *store, struct large *l)
 bool
 large_waits(const struct store *store)
 {
-	return (store->blocks->large_bytes > store->options.write_cache / 2 || store->shared->large_bytes > ON_WAY_MAX);
+	return (store->blocks->large_bytes > store->options.write_cache / 2 ||
+	    store->shared->owners[0]->blocks->all_large_bytes > ON_WAY_MAX);
 }
 
 void
@@ -172,7 +173,7 @@ large_send(struct store *store, struct large *l, uint64_t uid)
 {
 	l->ticket = journal_ticket(store->writer);
 	store->blocks->large_bytes += l->bytes;
-	store->shared->large_bytes += l->bytes;
+	store->shared->owners[0]->blocks->all_large_bytes += l->bytes;
 	store->blocks->large_heads += l->bytes;
 	l->next = NULL;
 	if (store->blocks->large_last != NULL)
@@ -194,7 +195,7 @@ large_take(struct store *store, uint64_t ticket)
 	if (l->next == NULL)
 		store->blocks->large_last = NULL;
 	store->blocks->large_bytes -= l->bytes;
-	store->shared->large_bytes -= l->bytes;
+	store->shared->owners[0]->blocks->all_large_bytes -= l->bytes;
 	return (l);
 }
 

@@ -57,6 +57,28 @@ kind_of(const struct stream *s)
 	return (stream_has_folder(s) ? ENTRY_STREAM : ENTRY_YOUNG);
 }
 
+int
+catalogue_remember(struct stream *s, const struct catalogue_entry *x)
+{
+	struct str subjects = x->e.subjects;
+
+	s->files->used = x->used;
+	if (subjects.n == 0)
+		return (0);
+	s->files->said = malloc(subjects.n);
+	if (s->files->said == NULL)
+		return (-1);
+	memcpy(s->files->said, subjects.p, subjects.n);
+	s->files->said_len = (uint32_t)subjects.n;
+	return (0);
+}
+
+void
+catalogue_forget(struct stream *s)
+{
+	free(s->files->said);
+}
+
 /* Of one whose files cannot be read, or were not yet, it goes on saying what it said. */
 static struct catalogue_entry
 entry_of(struct stream *s)
@@ -124,7 +146,7 @@ int
 catalogue_begin(struct store_shared *shared)
 {
 	for (unsigned i = 0; i < shared->count; i++)
-		if (encode(shared->owners[i], false, &shared->catalogue[i]) != 0)
+		if (encode(shared->owners[i], false, &shared->owners[i]->checkpoint->catalogue) != 0)
 			return (-1);
 	return (0);
 }
@@ -140,7 +162,7 @@ assemble(const struct store_shared *shared, struct buf *b)
 	if (buf_add(b, head, sizeof(head)) != 0)
 		return (-1);
 	for (unsigned i = 0; i < shared->count; i++) {
-		const struct catalogue_part *part = &shared->catalogue[i];
+		const struct catalogue_part *part = &shared->owners[i]->checkpoint->catalogue;
 
 		entries += part->count;
 		if (part->entries.len > 0 &&
@@ -166,8 +188,8 @@ catalogue_write(struct store *store, struct catalogue_part *part, struct err *er
 	int result;
 
 	pthread_mutex_lock(&shared->lock);
-	old = shared->catalogue[store->number];
-	shared->catalogue[store->number] = *part;
+	old = store->checkpoint->catalogue;
+	store->checkpoint->catalogue = *part;
 	*part = old;
 	result = assemble(shared, &b);
 	if (result == 0)

@@ -75,7 +75,7 @@ cut_rest(struct store *store)
 	c->stuck_records = owes ? STUCK_RECORDS_HELD : STUCK_RECORDS_NONE;
 	if (owes && (c->erasing || journal_is_half_full(store))) {
 		c->stuck_records = STUCK_RECORDS_COPIED;
-		store->commit->keep_ticket = c->ticket;
+		keep_covers(store, c->ticket);
 	}
 	cut_store(store);
 }
@@ -89,8 +89,8 @@ cut_begin(struct store *store, struct mono now)
 	store_submit(store);
 	journal_barrier(store->writer);
 	store->cuts_begun++;
-	store->commit->sums_over = store->cut_wanted = false;
-	store->commit->loose_bytes = store->commit->expiry_bytes = 0;
+	store->cut_wanted = false;
+	commit_cut(store);
 	block_cache_cut(store);
 	store->checkpoint->created = 0;
 	store->cut_failed = false;
@@ -239,7 +239,7 @@ wants(const struct store *store, struct mono now)
 	if (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads >
 	    store->options.write_cache || store->cut_wanted)
 		return (true);
-	if (journal_is_half_full(store) || store->checkpoint->created >= CREATED_MAX || burst_has_ended(store, now))
+	if (journal_is_half_full(store) || burst_has_ended(store, now))
 		return (true);
 	/* Only a checkpoint frees the space of what was removed; any other one takes space. */
 	if (store_is_full(store) && mono_diff_ns(now, store->checkpoint->begun_at) >= FULL_MS * NS_PER_MS &&
@@ -253,6 +253,19 @@ uint64_t
 store_cuts(const struct store *store)
 {
 	return (journal_wiped(store->journal) >= store->checkpoint->wipe ? store->checkpoint->cuts : store->checkpoint->cuts_wiped);
+}
+
+void
+checkpoint_start_clock(struct store *store, struct mono now)
+{
+	store->checkpoint->begun_at = store->checkpoint->retry_at = now;
+}
+
+void
+checkpoint_count_creation(struct store *store)
+{
+	if (++store->checkpoint->created >= CREATED_MAX)
+		store->cut_wanted = true;
 }
 
 bool
@@ -418,9 +431,15 @@ checkpoint_open(struct store *store, const struct journal_options *journal, stru
 }
 
 void
-checkpoint_free(struct store *store)
+checkpoint_stop(struct store *store)
 {
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		s->job = NULL;
 	errands_free(store->checkpoint->errands);
+}
+
+void
+checkpoint_free(struct store *store)
+{
+	buf_free(&store->checkpoint->catalogue.entries);
 }

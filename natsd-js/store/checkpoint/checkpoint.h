@@ -15,7 +15,13 @@ enum stuck_records { /* what a checkpoint does with the journal's records of stu
 	STUCK_RECORDS_COPIED, /* to natsd/kept/ */
 };
 
+struct catalogue_part { /* the entries of one owner, encoded */
+	struct buf entries;
+	uint32_t count;
+};
+
 struct checkpoint {
+	struct catalogue_part catalogue; /* The file has these entries of the owner; the shared lock guards them. */
 	struct errands *errands;
 	struct job_place place;
 
@@ -57,10 +63,8 @@ struct stream_files {
 	uint8_t state_serial;		  /* of the state file's last batch */
 	uint64_t state_bytes, state_live; /* its size, and that when it was last written anew */
 	uint64_t smalls_peak;		  /* the most bytes of small state since then */
-	struct dropped_batch dropped;
 
 	/* As the catalogue had them at opening. */
-	char *read_up_to; /* while it is offline: its files up to this name can be read again; may be NULL */
 	char *said; /* the subjects; NULL: none */
 	uint32_t said_len;
 	int64_t used; /* the time of the last message */
@@ -74,7 +78,7 @@ struct stream_files {
  * checkpoint_errand - while none runs: the thread takes the errand, if there is one.
  * cut_error - the running checkpoint has failed.
  * checkpoint_note - before each submit.
- * checkpoint_free - what is on its way is waited for, and forgotten.
+ * checkpoint_stop - what is on its way is waited for, and forgotten.
  */
 bool checkpoint_is_due(const struct store *, struct mono now);
 void checkpoint_begin(struct store *, struct mono now);
@@ -84,7 +88,11 @@ void checkpoint_errand(struct store *, struct errand *);
 void checkpoint_note(struct store *);
 void cut_error(struct store *, const struct err *);
 int checkpoint_open(struct store *, const struct journal_options *, struct err *);
+void checkpoint_stop(struct store *);
 void checkpoint_free(struct store *);
+void checkpoint_start_clock(struct store *, struct mono now); /* The store is open: changes age from now on. */
+void checkpoint_count_creation(struct store *);
+void stream_resync(struct stream *); /* Its files may be in the page cache only, so its next job syncs the folder. */
 
 /* submit.c */
 void larges_check_syncs(struct store *); /* in each turn, and before the jobs of a checkpoint run */
@@ -117,7 +125,7 @@ bool state_fill(struct stream_job *);
  * to be freed. */
 int state_identity(struct store *, int folder, uint64_t uid, struct record *, uint8_t **data);
 /* state_load - 0; -1: it cannot be read; ENOENT in err->sys: there is none. */
-int state_load(struct stream *, int folder, struct err *);
+int state_load(struct stream *, int folder, struct dropped_batch *, struct err *);
 
 /* catalogue.c */
 enum entry_kind { ENTRY_STREAM, ENTRY_DELETED, ENTRY_HIDDEN, ENTRY_YOUNG };
@@ -138,5 +146,9 @@ int catalogue_read(struct disk *, int top, uint64_t *id,
 int catalogue_encode(const struct store *, struct catalogue_part *);
 int catalogue_begin(struct store_shared *);
 int catalogue_write(struct store *, struct catalogue_part *, struct err *);
+
+/* catalogue_remember - the stream keeps its entry, for as long as its files are not read.  -1: no memory. */
+int catalogue_remember(struct stream *, const struct catalogue_entry *);
+void catalogue_forget(struct stream *);
 
 #endif

@@ -12,6 +12,13 @@
 
 #define CUT_STEPS 40u /* of one stream, beside those that are counted */
 
+void
+stream_resync(struct stream *s)
+{
+	s->files->resync = true;
+	stream_touch(s);
+}
+
 bool
 stream_is_erased(const struct stream *s, uint64_t cut)
 {

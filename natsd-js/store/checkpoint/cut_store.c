@@ -156,9 +156,10 @@ store_landed(struct store *store, struct store_errand *j)
 		store_report(store, false, "the catalogue is written again");
 	store->checkpoint->catalogue_failing = j->failed;
 	if (j->failed) {
-		store->commit->keep_ticket = KEEP_NONE;
+		keep_covers(store, KEEP_NONE);
 		store->catalogue_dirty = true;
-		store->commit->mark_dirty |= j->with_mark;
+		if (j->with_mark)
+			mark_saved(store, false);
 		cut_error(store, &j->err);
 		return;
 	}
@@ -225,13 +226,14 @@ cut_store(struct store *store)
 		if (j != NULL)
 			store_errand_end(&j->errand, NULL);
 		store->cut_failed = true;
-		store->commit->keep_ticket = KEEP_NONE;
+		keep_covers(store, KEEP_NONE);
 		return;
 	}
 	j->errand = (struct errand){ .run = store_errand_run, .end = store_errand_end };
 	j->store = store;
 	j->with_mark = store->commit->mark_dirty;
 	j->mark = store->commit->mark;
-	store->catalogue_dirty = store->commit->mark_dirty = false;
+	store->catalogue_dirty = false;
+	mark_saved(store, true);
 	errands_hold(store->checkpoint->errands, &j->errand, true);
 }

@@ -404,7 +404,8 @@ keep_read(struct store *store, int (*fn)(void *, const struct journal_entry *, s
 	result = copies_find(store->disk, x.folder, &c, err);
 	for (size_t i = 0; i < c.count && result == 0; i++)
 		result = copy_read(&x, &c.list[i]);
-	atomic_store(&store->shared->kept, c.any);
+	if (c.any)
+		keep_files_added(store, 0);
 	free(c.list);
 	disk_close(store->disk, x.folder);
 	return (result);
@@ -491,18 +492,6 @@ keep_cut(struct store *store, struct keep_job *j)
 	return (0);
 }
 
-static void
-keep_did(struct store_shared *shared, const struct keep_job *j)
-{
-	if (j->count == 0) {
-		atomic_store(&shared->kept, false);
-		atomic_store(&shared->kept_bytes, 0);
-		return;
-	}
-	atomic_store(&shared->kept, true);
-	atomic_fetch_add(&shared->kept_bytes, j->bytes);
-}
-
 /* The folder of what is kept is of all owners. */
 int
 keep_do(const struct job_place *at, struct keep_job *j, struct err *err)
@@ -519,8 +508,10 @@ keep_do(const struct job_place *at, struct keep_job *j, struct err *err)
 		result = keep_drop(at, err);
 	else
 		result = 1;
-	if (result == 0)
-		keep_did(shared, j);
+	if (result == 0 && j->count > 0)
+		keep_files_added(at->store, j->bytes);
+	else if (result == 0)
+		keep_files_dropped(at->store);
 	pthread_mutex_unlock(&shared->lock);
 	return (result < 0 ? -1 : 0);
 }

@@ -460,7 +460,7 @@ points_find(const struct record_bytes *p)
  * that verifies counts.
  */
 int
-state_load(struct stream *s, int folder, struct err *err)
+state_load(struct stream *s, int folder, struct dropped_batch *dropped, struct err *err)
 {
 	struct record_bytes p = { .uid = s->uid, .file = RECORD_IN_STATE };
 	struct entries e = { .stream = s };
@@ -484,7 +484,7 @@ state_load(struct stream *s, int folder, struct err *err)
 		return (err_set(err, "state: no point of it stands"));
 	s->files->state_bytes = s->files->state_live = points.end;
 	s->files->smalls_peak = s->smalls->live_bytes;
-	s->files->dropped = points.last;
+	*dropped = points.last;
 	small_written(s);
 	blocks_order(s);
 	if (points.damaged >= COPIES)

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <poll.h>
 
-#include "common/base/killpoint.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 
@@ -15,17 +14,8 @@
 static void
 owner_prepare(struct store *store)
 {
-	struct submit submit = { .mark_before = store->commit->mark };
-
 	checkpoint_note(store);
-	mark_put(store);
-	submit.bytes = journal_staged(store->writer);
-	if (KILLPOINT_BUILD && submit.bytes > 0)
-		store_check(store);
-	if (submit.bytes > 0)
-		store->commit->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
-	store->commit->room_promised = false;
-	store->commit->carried_bytes = 0;
+	commit_close(store);
 }
 
 static void

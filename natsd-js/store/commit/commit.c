@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "common/base/killpoint.h"
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/commit/keep.h"
@@ -85,6 +86,28 @@ void
 store_count_expiry(struct store *store, size_t n)
 {
 	store->commit->expiry_bytes += LOOSE_BYTES + n;
+}
+
+void
+commit_close(struct store *store)
+{
+	struct submit submit = { .mark_before = store->commit->mark };
+
+	mark_put(store);
+	submit.bytes = journal_staged(store->writer);
+	if (KILLPOINT_BUILD && submit.bytes > 0)
+		store_check(store);
+	if (submit.bytes > 0)
+		store->commit->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
+	store->commit->room_promised = false;
+	store->commit->carried_bytes = 0;
+}
+
+void
+commit_cut(struct store *store)
+{
+	store->commit->loose_bytes = store->commit->expiry_bytes = 0;
+	store->commit->sums_over = false;
 }
 
 bool

@@ -4,6 +4,7 @@
 #ifndef NATSD_JS_STORE_COMMIT_COMMIT_H
 #define NATSD_JS_STORE_COMMIT_COMMIT_H
 
+#include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/core/stream.h"
 
@@ -34,6 +35,7 @@ struct store_commit {
 	uint32_t stuck_count; /* its streams that are stuck (keep.h) */
 	uint64_t stuck_bytes; /* that wait for their files */
 	uint64_t keep_ticket; /* all their records up to this one are copied; KEEP_NONE */
+	struct keep_totals totals; /* Only those of the first owner are used. */
 };
 
 /* commit.c */
@@ -44,6 +46,8 @@ void store_end(struct stream *, enum store_journal, size_t n);
 void store_count_expiry(struct store *, size_t n); /* The record just ended removes messages by their TTL. */
 /* store_begin_delete - the same for the deletion of the stream, which no state of it refuses. */
 enum result store_begin_delete(struct stream *, struct err *);
+void commit_close(struct store *); /* The open commit is about to be submitted. */
+void commit_cut(struct store *);   /* A checkpoint takes all changes so far. */
 void store_watch_journal(struct store *); /* reports when it fails, and when it recovers */
 
 /* store_is_dirty - something of this owner is in the journal alone. */
@@ -68,6 +72,7 @@ enum result store_slice_step(struct store *, unsigned *steps, struct err *);
 #define MARK_BYTES 16u
 #define MARK_ROOM (JOURNAL_RECORD_HEAD + MARK_BYTES + 8u)
 void mark_put(struct store *);
+void mark_saved(struct store *, bool saved); /* A checkpoint has taken the mark, or has failed to write it. */
 void mark_replay(struct store *, const struct journal_entry *);
 int mark_write(const struct store *, struct store_mark, uint64_t commit, struct err *);
 int mark_load(struct store *, uint64_t *commit, struct err *);

@@ -10,6 +10,12 @@
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/commit/keep.h"
 
+static struct keep_totals *
+totals(const struct store *store)
+{
+	return (&store->shared->owners[0]->commit->totals);
+}
+
 /* What waits for the files of the stream. */
 static uint64_t
 stream_waits(const struct stream *s)
@@ -28,7 +34,7 @@ stream_stick(struct stream *s)
 	if (!stream_is_stuck(s)) {
 		s->store->commit->stuck_count++;
 		s->store->commit->keep_ticket = KEEP_NONE;
-		atomic_fetch_add(&s->store->shared->stuck, 1);
+		atomic_fetch_add(&totals(s->store)->stuck, 1);
 	}
 	s->writes = WRITES_STUCK;
 	s->store->commit->stuck_bytes -= s->keep->bytes;
@@ -44,7 +50,7 @@ stream_unstick(struct stream *s)
 		return;
 	s->writes = WRITES_RETRIED;
 	s->store->commit->stuck_count--;
-	atomic_fetch_sub(&s->store->shared->stuck, 1);
+	atomic_fetch_sub(&totals(s->store)->stuck, 1);
 	s->store->commit->stuck_bytes -= s->keep->bytes;
 	s->keep->bytes = 0;
 }
@@ -63,7 +69,7 @@ keep_is_full(const struct stream *s, struct err *err)
 {
 	const struct journal_options *o = &s->store->options.journal;
 
-	if (!stream_is_stuck(s) || atomic_load(&s->store->shared->kept_bytes) <
+	if (!stream_is_stuck(s) || atomic_load(&totals(s->store)->kept_bytes) <
 	    (uint64_t)o->segments * o->segment_bytes)
 		return (false);
 	err_set(err, "what is kept beside the journal is full: %.100s", s->fence);
@@ -74,7 +80,7 @@ void
 keep_mark(struct stream *s)
 {
 	if (!s->keep->kept)
-		atomic_fetch_add(&s->store->shared->kept_streams, 1);
+		atomic_fetch_add(&totals(s->store)->kept_streams, 1);
 	s->keep->kept = true;
 }
 
@@ -82,14 +88,14 @@ void
 keep_done(struct stream *s)
 {
 	if (s->keep->kept)
-		atomic_fetch_sub(&s->store->shared->kept_streams, 1);
+		atomic_fetch_sub(&totals(s->store)->kept_streams, 1);
 	s->keep->kept = false;
 }
 
 bool
 keep_ends(const struct store *store)
 {
-	const struct store_shared *x = store->shared;
+	const struct keep_totals *x = totals(store);
 
 	return (atomic_load(&x->kept) && atomic_load(&x->kept_streams) == 0 &&
 	    atomic_load(&x->stuck) == 0);
@@ -111,5 +117,25 @@ keep_bury(struct stream *s)
 void
 keep_buried(struct store *store)
 {
-	atomic_fetch_sub(&store->shared->kept_streams, 1);
+	atomic_fetch_sub(&totals(store)->kept_streams, 1);
+}
+
+void
+keep_covers(struct store *store, uint64_t ticket)
+{
+	store->commit->keep_ticket = ticket;
+}
+
+void
+keep_files_added(struct store *store, uint64_t bytes)
+{
+	atomic_store(&totals(store)->kept, true);
+	atomic_fetch_add(&totals(store)->kept_bytes, bytes);
+}
+
+void
+keep_files_dropped(struct store *store)
+{
+	atomic_store(&totals(store)->kept, false);
+	atomic_store(&totals(store)->kept_bytes, 0);
 }

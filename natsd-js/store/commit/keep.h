@@ -40,6 +40,12 @@ struct stream_keep {
 	uint64_t bytes; /* that waited for its files when it got stuck */
 };
 
+struct keep_totals { /* All owners count here. */
+	_Atomic uint32_t stuck, kept_streams;
+	_Atomic bool kept; /* The folder has files. */
+	_Atomic uint64_t kept_bytes;
+};
+
 /* stream_stick - its files cannot be written; again: what it has in memory may be less.
  * stream_unstick - they can, or it goes.  keep_done - its files hold all of it.
  * keep_waits - bytes that wait for files and are not those of stuck streams.
@@ -56,5 +62,11 @@ bool keep_ends(const struct store *);
 bool keep_bury(struct stream *);
 void keep_buried(struct store *);
 void keep_mark(struct stream *);
+
+/* keep_covers - the files have, or will get, all records of stuck streams up to this ticket; KEEP_NONE: they do not.
+ * keep_files_added, keep_files_dropped - the folder has so many more bytes, or is empty. */
+void keep_covers(struct store *, uint64_t ticket);
+void keep_files_added(struct store *, uint64_t bytes);
+void keep_files_dropped(struct store *);
 
 #endif

@@ -57,6 +57,12 @@ mark_put(struct store *store)
 	store->commit->mark_dirty = true;
 }
 
+void
+mark_saved(struct store *store, bool saved)
+{
+	store->commit->mark_dirty = !saved;
+}
+
 static void
 mark_read(struct store *store, struct rd *in)
 {

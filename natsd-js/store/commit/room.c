@@ -147,7 +147,7 @@ store_is_exhausted(const struct store *store)
 	    store->shared->owners[0]->commit->space.held > 0)
 		return (false);
 	return (journal_is_starved(store->journal) ||
-	    (store_is_full(store) && (store->cut_failed || atomic_load(&store->shared->stuck) > 0)));
+	    (store_is_full(store) && (store->cut_failed || store->shared->owners[0]->commit->totals.stuck > 0)));
 }
 
 bool

@@ -108,7 +108,7 @@ all_waits(const struct store *store)
 	uint64_t waits = 0;
 
 	for (unsigned i = 0; i < store->shared->count; i++)
-		waits += atomic_load(&store->shared->waits[i]);
+		waits += atomic_load(&store->shared->owners[i]->commit->space.waits);
 	return (waits);
 }
 
@@ -136,7 +136,7 @@ space_allows(const struct store *store, uint64_t bytes)
 bool
 space_takes_large(const struct store *store, uint64_t bytes, bool promised, struct err *err)
 {
-	uint64_t space, need = store->shared->large_bytes + bytes;
+	uint64_t space, need = store->shared->owners[0]->blocks->all_large_bytes + bytes;
 
 	if (!promised)
 		need += store->blocks->tail_bytes + journal_margin(store->shared->owners[0]);
@@ -212,6 +212,12 @@ report_fullness(struct store *store, struct mono now)
 	x->full_reported = mono_diff_ns(now, x->calm_at) < 0;
 }
 
+void
+space_count_heap(struct store *store, uint64_t bytes)
+{
+	store->commit->space.heap = bytes;
+}
+
 bool
 space_is_tight(const struct store *store)
 {
@@ -225,8 +231,7 @@ space_turn(struct store *store, struct mono now)
 	uint64_t space, need;
 	struct err err;
 
-	atomic_store(&store->shared->waits[store->number],
-	    store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
+	atomic_store(&x->waits, store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
 	if (mono_diff_ns(now, x->review_at) >= 0)
 		review(store, now);
 	if (x->most == 0 || mono_diff_ns(now, x->look_at) < 0)
@@ -238,7 +243,7 @@ space_turn(struct store *store, struct mono now)
 	reserve_limit(store, space);
 	/* The subjects of memory streams compete for the same memory as their files. */
 	for (unsigned i = 0; store->options.in_memory && i < store->shared->count; i++)
-		space -= least(space, store->shared->owners[i]->commit->space.heap.held);
+		space -= least(space, store->shared->owners[i]->commit->space.heap);
 	need = margin(store);
 	/* Once it was full there has to be room for the reserve, too. */
 	x->full = space < need + (x->full && x->held < least(x->size, SPACE_RESERVE_SMALL) ? x->size : 0);

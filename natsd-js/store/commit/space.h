@@ -30,12 +30,6 @@ struct store;
 
 enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
 
-struct heap_use { /* by the subjects and small state of one owner; reclaim/heap.c keeps it */
-	_Atomic uint64_t held; /* the most bytes since pages were last returned */
-	uint64_t recent;       /* the most since the last review */
-	struct mono look_at, review_at;
-};
-
 struct space {
 	struct mono look_at;
 	struct mono reserve_at; /* with ample space, the reserve is not made before */
@@ -51,7 +45,8 @@ struct space {
 	uint64_t peak;	     /* of the bytes that waited for their files, since the last review */
 	_Atomic uint64_t live; /* bytes of this owner's messages, at its last review */
 	struct mono review_at;
-	struct heap_use heap;
+	_Atomic uint64_t waits; /* So many bytes of this owner wait for their files. */
+	_Atomic uint64_t heap;	/* Its subjects and small state hold so much memory. */
 };
 
 /* space_open - after the folders.  space_turn - what the thread of the jobs is to do about it.
@@ -69,6 +64,7 @@ void space_lend_reserve(struct store *, uint64_t bytes);
 void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
 void space_failed(struct store *, const struct err *);
 bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */
+void space_count_heap(struct store *, uint64_t bytes);
 bool space_is_tight(const struct store *);
 bool space_is_full(const struct store *, struct err *);
 

@@ -50,13 +50,7 @@ struct store_coding { /* what `keys` says */
 	enum cipher last; /* of the life before */
 	atomic_bool packs; /* files may be coded */
 	bool changed; /* what is written from now on is coded in another way than some files */
-	bool rotating; /* and the end of that was not reported yet */
-	struct mono report_at;
-};
-
-struct catalogue_part { /* the entries of one owner, encoded */
-	struct buf entries;
-	uint32_t count;
+	bool rotating; /* Opening has found a change of key that is not complete. */
 };
 
 /*
@@ -71,15 +65,6 @@ struct store_shared {
 	struct coding_keys keys;
 	pthread_mutex_t lock; /* of coding, and of files that the threads of the jobs share */
 	struct store_coding coding;
-	struct catalogue_part catalogue[STORE_OWNERS_MAX]; /* as each of them has said it last */
-	_Atomic uint64_t waits[STORE_OWNERS_MAX]; /* bytes of each that go to files (space.h) */
-	_Atomic uint64_t large_bytes; /* of large records on their way */
-	_Atomic unsigned rekeying; /* owners that may still have blocks of another key */
-	_Atomic uint64_t rekeyed_bytes;
-	/* keep.h */
-	_Atomic uint32_t stuck, kept_streams; /* streams that are; of which something is kept */
-	_Atomic bool kept;		      /* there are files of it */
-	_Atomic uint64_t kept_bytes;
 };
 
 enum checkpoint_phase {

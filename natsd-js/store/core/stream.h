@@ -69,6 +69,7 @@ struct stream {
 	struct smalls *smalls;
 	struct compaction *compaction;
 	struct stream_files *files;
+	struct stream_recovery *recovery;
 };
 
 static inline bool

@@ -26,7 +26,7 @@
 static uint64_t
 bytes_in_use(const struct heap_use *h, const struct store *store)
 {
-	uint64_t bytes = store->subjects->dropped_bytes;
+	uint64_t bytes = store->subjects->dropped_bytes - h->dropped;
 
 	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
 		bytes += s->sums->subjects.bytes + s->smalls->live_bytes;
@@ -36,15 +36,16 @@ bytes_in_use(const struct heap_use *h, const struct store *store)
 void
 heap_tend(struct store *store, struct mono now)
 {
-	struct heap_use *h = &store->commit->space.heap;
+	struct heap_use *h = &store->reclaim->heap;
 	uint64_t bytes;
 
 	if (mono_before(now, h->look_at))
 		return;
 	h->look_at = mono_add_ms(now, store->options.in_memory ? SPACE_MS : REVIEW_MS);
 	bytes = bytes_in_use(h, store);
-	store->subjects->dropped_bytes = 0;
+	h->dropped = store->subjects->dropped_bytes;
 	h->held = MAX(h->held, bytes);
+	space_count_heap(store, h->held);
 	h->recent = MAX(h->recent, bytes);
 	if (store->options.in_memory && store_is_full(store)) /* publishers wait for it */
 		h->recent = bytes;
@@ -53,6 +54,7 @@ heap_tend(struct store *store, struct mono now)
 	if (h->held - h->recent >= MAX(RETURNED_LEAST, h->held / RETURNED_PARTS)) {
 		(void)malloc_trim(0);
 		h->held = h->recent;
+		space_count_heap(store, h->held);
 	}
 	h->recent = bytes;
 	h->review_at = mono_add_ms(now, REVIEW_MS);

@@ -31,7 +31,17 @@ struct rekey {
 	uint64_t cut; /* that writes the last of its blocks */
 };
 
+struct heap_use { /* by the subjects and small state of one owner */
+	uint64_t held;	  /* the most bytes since pages were last returned */
+	uint64_t recent;  /* the most since the last review */
+	uint64_t dropped; /* the subject cache's dropped_bytes at the last look */
+	struct mono look_at, review_at;
+};
+
 struct store_reclaim {
+	struct heap_use heap;
+	_Atomic unsigned rekeying; /* The first owner counts the unfinished passes of all, and their bytes. */
+	_Atomic uint64_t rekeyed_bytes;
 	struct rekey rekey;
 	struct mono tight_at; /* when streams are next held to the bound of a nearly full disk */
 	struct compaction_pass pass;
@@ -54,6 +64,10 @@ uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
  * in count neighbours, the first one blocks[at], in one.  -1: nothing changed. */
 int block_rewrite(struct block *, struct err *);
 int blocks_rewrite(struct stream *, uint32_t at, uint32_t count, struct err *);
+
+/* rekey_begin - a pass starts at that time.  rekey_finish - ends it, if so many `cuts` include its last block. */
+void rekey_begin(struct store *, struct mono at);
+void rekey_finish(struct store *, uint64_t cuts);
 
 /* In each turn. */
 void compaction_tend(struct store *, struct mono now);

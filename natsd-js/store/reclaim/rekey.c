@@ -73,7 +73,7 @@ step(struct store *store, struct rekey *r)
 		r->seq = b->last + 1;
 		if (block_rewrite(b, NULL) == 0)
 			stream_touch(s);
-		atomic_fetch_add(&store->shared->rekeyed_bytes, bytes);
+		atomic_fetch_add(&store->shared->owners[0]->reclaim->rekeyed_bytes, bytes);
 		return (bytes);
 	}
 	return (0);
@@ -94,4 +94,22 @@ store_rekey(struct store *store, struct mono now)
 	if (bounded_reads_end())
 		*r = before;
 	r->next_at = mono_add_ns(now, STEP_NS + (int64_t)(bytes * NS_PER_S / SPEED / store->options.care_rate));
+}
+
+void
+rekey_begin(struct store *store, struct mono at)
+{
+	store->reclaim->rekey = (struct rekey){ .state = REKEY_REWRITING, .next_at = at };
+	atomic_fetch_add(&store->shared->owners[0]->reclaim->rekeying, 1);
+}
+
+void
+rekey_finish(struct store *store, uint64_t cuts)
+{
+	struct rekey *r = &store->reclaim->rekey;
+
+	if (cuts >= r->cut && !checkpoint_runs(store)) {
+		r->state = REKEY_DONE;
+		atomic_fetch_sub(&store->shared->owners[0]->reclaim->rekeying, 1);
+	}
 }

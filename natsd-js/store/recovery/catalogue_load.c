@@ -14,19 +14,6 @@
 #include "natsd-js/store/recovery/recovery.h"
 
 static int
-said_keep(struct stream *s, struct str subjects)
-{
-	if (subjects.n == 0)
-		return (0);
-	s->files->said = malloc(subjects.n);
-	if (s->files->said == NULL)
-		return (-1);
-	memcpy(s->files->said, subjects.p, subjects.n);
-	s->files->said_len = (uint32_t)subjects.n;
-	return (0);
-}
-
-static int
 entry_load(void *arg, const struct catalogue_entry *x, struct err *err)
 {
 	const struct store_entry *e = &x->e;
@@ -47,10 +34,9 @@ entry_load(void *arg, const struct catalogue_entry *x, struct err *err)
 	if (x->what != ENTRY_HIDDEN && stream_find(store, e->account, e->name) != NULL)
 		return (err_set(err, "catalogue: a name stands twice"));
 	s = stream_new(store, e->uid, e->created, e->account, e->name);
-	if (s == NULL || said_keep(s, e->subjects) != 0)
+	if (s == NULL || catalogue_remember(s, x) != 0)
 		return (err_set(err, "catalogue: out of memory"));
 	s->hidden = x->what == ENTRY_HIDDEN;
-	s->files->used = x->used;
 	s->folder = x->what == ENTRY_YOUNG ? FOLDER_UNCHECKED : FOLDER_MADE;
 	return (0);
 }
@@ -87,56 +73,33 @@ twin_report(struct store *store, uint64_t uid)
 	store_report(store, true, "folder %016" PRIx64 ": another stream has its name", uid);
 }
 
-/* One of the two was deleted, if all is well: the journal says which. */
-static void
-twin_add(struct store *store, uint64_t uid)
-{
-	struct dead_stream *d = malloc(sizeof(*d));
-
-	if (d == NULL) {
-		twin_report(store, uid);
-		return;
-	}
-	*d = (struct dead_stream){ .uid = uid, .next = store->recovery->twins };
-	store->recovery->twins = d;
-}
-
-static bool
-is_in(const struct dead_stream *list, uint64_t uid)
-{
-	while (list != NULL && list->uid != uid)
-		list = list->next;
-	return (list != NULL);
-}
-
 bool
 catalogue_is_dead(const struct store *store, uint64_t uid)
 {
 	const struct store_shared *shared = store->shared;
 
 	for (unsigned i = 0; i < shared->count; i++)
-		if (is_in(shared->owners[i]->dead, uid))
-			return (true);
+		for (const struct dead_stream *d = shared->owners[i]->dead; d != NULL; d = d->next)
+			if (d->uid == uid)
+				return (true);
 	return (false);
 }
 
 bool
 catalogue_is_twin(const struct store *store, uint64_t uid)
 {
-	return (is_in(store->recovery->twins, uid));
+	return (seqset_has(&store->recovery->twins, uid));
 }
 
 void
 catalogue_settle(struct store *store)
 {
-	struct dead_stream *d;
+	struct seqset *twins = &store->recovery->twins;
 
-	while ((d = store->recovery->twins) != NULL) {
-		store->recovery->twins = d->next;
-		if (store_by_uid(store, d->uid) == NULL && !catalogue_is_dead(store, d->uid))
-			twin_report(store, d->uid);
-		free(d);
-	}
+	for (uint64_t uid = 0; uid < UINT64_MAX && (uid = seqset_next(twins, uid + 1)) != 0;)
+		if (store_by_uid(store, uid) == NULL && !catalogue_is_dead(store, uid))
+			twin_report(store, uid);
+	seqset_free(twins);
 }
 
 /* ---- folders that are nobody's ---- */
@@ -235,8 +198,8 @@ folder_found(void *arg, const char *name, bool is_dir)
 	owner = store_owner(store, r.subject, r.headers);
 	if (r.payload.n > 0 || stream_find(owner, r.subject, r.headers) == NULL)
 		s = stream_new(owner, uid, r.time, r.subject, r.headers);
-	else
-		twin_add(owner, uid);
+	else if (seqset_add(&owner->recovery->twins, uid, uid) != 0) /* The journal says which one was deleted. */
+		twin_report(owner, uid);
 	if (s != NULL) {
 		s->folder = FOLDER_MADE;
 		s->hidden = r.payload.n > 0;

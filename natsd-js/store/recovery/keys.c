@@ -267,22 +267,16 @@ store_coding_open(struct store *store, struct err *err)
 	return (save ? previous_save(store, err) : 0);
 }
 
-static void
-rekey_begin(struct store *store)
-{
-	store->reclaim->rekey = (struct rekey){ .state = REKEY_REWRITING };
-	atomic_fetch_add(&store->shared->rekeying, 1);
-}
-
 void
 store_coding_settle(struct store *store)
 {
 	/* The file `keys` does not tell whether blocks from before the first key are left. */
 	if (!store->options.read_only && (store->shared->coding.rotating || current_id(store) != 0))
-		rekey_begin(store);
+		rekey_begin(store, (struct mono){ .ns = 0 });
 	if (store->number == 0 && store->shared->coding.rotating) {
 		store_report(store, false, "key rotation has begun: stored data is rewritten in the background");
-		store->shared->coding.report_at = mono_add_ms(mono_now(), REPORT_MS);
+		store->recovery->rotating = true;
+		store->recovery->report_at = mono_add_ms(mono_now(), REPORT_MS);
 	}
 	if (!store->shared->coding.changed || store->options.read_only)
 		return;
@@ -339,12 +333,11 @@ rotation_end(struct errand *errand, struct store *store)
 	struct forgetting *x = (struct forgetting *)errand;
 
 	if (store != NULL && x->done) {
-		store->shared->coding.rotating = false;
+		store->recovery->rotating = false;
 		store_report(store, false, "key rotation is complete after %" PRIu64 " MiB: "
-		    "no file needs the previous key", atomic_load(&store->shared->rekeyed_bytes) >> 20);
+		    "no file needs the previous key", atomic_load(&store->reclaim->rekeyed_bytes) >> 20);
 	} else if (store != NULL) {
-		rekey_begin(store);
-		store->reclaim->rekey.next_at = mono_add_ms(mono_now(), 6 * REPORT_MS);
+		rekey_begin(store, mono_add_ms(mono_now(), 6 * REPORT_MS));
 	}
 	free(x);
 }
@@ -352,22 +345,19 @@ rotation_end(struct errand *errand, struct store *store)
 void
 store_rotation_tend(struct store *store, struct mono now)
 {
-	struct store_coding *c = &store->shared->coding;
-	struct rekey *r = &store->reclaim->rekey;
-	uint64_t mib = atomic_load(&store->shared->rekeyed_bytes) >> 20;
+	struct recovery *c = store->recovery;
+	uint64_t mib = atomic_load(&store->reclaim->rekeyed_bytes) >> 20;
 	struct forgetting *x;
 
-	if (r->state == REKEY_WRITING && store_cuts(store) >= r->cut && !checkpoint_runs(store)) {
-		r->state = REKEY_DONE;
-		atomic_fetch_sub(&store->shared->rekeying, 1);
-	}
-	if (store->number != 0 || !c->rotating)
+	if (store->reclaim->rekey.state == REKEY_WRITING)
+		rekey_finish(store, store_cuts(store));
+	if (!c->rotating)
 		return;
 	if (mono_diff_ns(now, c->report_at) >= 0) {
 		store_report(store, false, "key rotation has rewritten %" PRIu64 " MiB so far", mib);
 		c->report_at = mono_add_ms(now, 6 * REPORT_MS);
 	}
-	if (atomic_load(&store->shared->rekeying) > 0 || journal_wiping(store->journal) || checkpoint_runs(store) ||
+	if (atomic_load(&store->reclaim->rekeying) > 0 || journal_wiping(store->journal) || checkpoint_runs(store) ||
 	    (x = malloc(sizeof(*x))) == NULL)
 		return;
 	*x = (struct forgetting){ .errand = { .run = old_keys_forget, .end = rotation_end }, .store = store };

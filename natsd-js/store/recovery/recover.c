@@ -71,6 +71,7 @@ settle_folder(struct stream *s)
 int
 stream_recover(struct stream *s, struct err *err)
 {
+	struct dropped_batch dropped = { .commit = 0 };
 	int folder, result;
 
 	if (in_work(s, err)) {
@@ -80,7 +81,7 @@ stream_recover(struct stream *s, struct err *err)
 	folder = stream_folder(s, err);
 	result = folder < 0 ? -1 : 0;
 	if (result == 0)
-		result = state_load(s, folder, err);
+		result = state_load(s, folder, &dropped, err);
 	if (result != 0 && stream_is_young(s) && err->sys == ENOENT) {
 		s->folder = FOLDER_AWAITS_REPLAY; /* all of it is in the journal, or kept beside it */
 		result = 0;
@@ -93,8 +94,8 @@ stream_recover(struct stream *s, struct err *err)
 		err->sys = err->sys == 0 ? EIO : err->sys; /* see stream_state_is_lost */
 		result = -1;
 	}
-	if (s->sums->commit > s->files->dropped.commit)
-		s->files->dropped.commit = s->sums->commit;
+	s->recovery->dropped_commit = s->sums->commit > dropped.commit ? s->sums->commit : dropped.commit;
+	s->recovery->dropped_seq = dropped.last_seq;
 	disk_close(s->store->disk, folder);
 	if (result != 0)
 		stream_offline(s, err);
@@ -316,9 +317,7 @@ files_are_gone(struct stream *s)
 static bool
 batch_settle(struct stream *s)
 {
-	const struct dropped_batch *d = &s->files->dropped;
-
-	if (d->commit <= s->point_commit)
+	if (s->recovery->dropped_commit <= s->point_commit)
 		return (false);
 	store_report(s->store, true, "stream %016" PRIx64 " (" STR_FMT " > " STR_FMT "): the end of its state file is "
 	    "damaged, and its last changes to consumers, configuration and messages are lost", s->uid,
@@ -334,7 +333,7 @@ batch_settle(struct stream *s)
 static void
 sequences_settle(struct stream *s)
 {
-	uint64_t last = s->files->dropped.last_seq;
+	uint64_t last = s->recovery->dropped_seq;
 
 	if (last <= s->last_seq || last <= s->blocks->cut_seq || last > STORE_SEQ_MAX)
 		return;
@@ -403,11 +402,9 @@ stream_settle(struct stream *s)
 void
 stream_replays(struct stream *s, uint64_t commit)
 {
-	struct dropped_batch *d = &s->files->dropped;
-
-	s->point_moves |= commit > s->point_commit || d->commit > s->point_commit;
-	if (commit <= d->commit)
-		d->commit = 0;
+	s->point_moves |= commit > s->point_commit || s->recovery->dropped_commit > s->point_commit;
+	if (commit <= s->recovery->dropped_commit)
+		s->recovery->dropped_commit = 0;
 	if (s->point_moves && !stream_is_offline(s))
 		stream_touch(s);
 }
@@ -657,9 +654,7 @@ store_replay(struct store *store, const struct journal_entry *e, struct err *err
 	}
 	if (!s->dirty)
 		(void)in_work(s, NULL);
-	/* What its files hold may be in the page cache only: they are synced again. */
-	s->files->resync = true;
-	stream_touch(s);
+	stream_resync(s);
 	stream_replays(s, e->commit);
 	if (e->commit <= s->point_commit)
 		return (0);
@@ -739,4 +734,21 @@ carry_replay(struct store *first, struct err *err)
 	}
 	carry_restore_mark(first);
 	return (0);
+}
+
+void
+replay_report(void *arg, bool damage, const char *text)
+{
+	struct store_shared *shared = arg;
+
+	for (unsigned i = 0; i < shared->count; i++)
+		shared->owners[i]->recovery->journal_damaged |= damage;
+	store_report(shared->owners[0], damage, "%s", text);
+}
+
+void
+recovery_free(struct store *store)
+{
+	seqset_free(&store->recovery->twins);
+	free(store->recovery->later);
 }

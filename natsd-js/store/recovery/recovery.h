@@ -4,8 +4,9 @@
 #ifndef NATSD_JS_STORE_RECOVERY_RECOVERY_H
 #define NATSD_JS_STORE_RECOVERY_RECOVERY_H
 
-#include "natsd-js/store/core/stream.h"
 #include "natsd-js/store/base/record.h"
+#include "natsd-js/store/base/seqset.h"
+#include "natsd-js/store/core/stream.h"
 
 struct later_stream { /* one that is still to be read */
 	uint64_t uid;
@@ -22,9 +23,16 @@ struct recovery {
 	struct revival revival;
 	struct later_stream *later; /* the next one is the last */
 	uint32_t later_count;
-	struct dead_stream *twins; /* folders whose streams have the name of another */
+	struct seqset twins; /* the uids of folders whose streams have the name of another */
+	bool rotating; /* The first owner has yet to report the end of a key rotation. */
+	struct mono report_at;
 	bool catalogue_damaged, journal_damaged;
 	uint64_t failed_uid, failed_seq; /* the previous record of the journal was this failed message */
+};
+
+struct stream_recovery {
+	uint64_t dropped_commit, dropped_seq; /* These begin as state_load's struct dropped_batch. */
+	char *read_up_to; /* The files of an offline stream can be read again up to this name; may be NULL. */
 };
 
 /* streams.c */
@@ -76,6 +84,8 @@ void stream_offline(struct stream *, const struct err *);
 int stream_recover(struct stream *, struct err *); /* from its files */
 void stream_settle(struct stream *);		   /* after the journal */
 void stream_replays(struct stream *, uint64_t commit); /* the journal has a record of it */
+void replay_report(void *shared, bool damage, const char *text);
+void recovery_free(struct store *);
 int store_replay(struct store *, const struct journal_entry *, struct err *);
 /* owner_of_entry - whose stream the record is about.  large_holds - as journal_replay wants it.
  * keep_replay - the files of natsd/kept/, before the journal.  carry_replay - options.carry, after it. */

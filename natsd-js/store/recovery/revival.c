@@ -83,8 +83,8 @@ end_trial(struct errand *errand, struct store *store)
 		store->recovery->revival.failed_uid = s->uid;
 		store->recovery->revival.at = mono_add_ms(mono_now(), RETRY_MS);
 	} else if (s != NULL && t->name[0] != '\0') {
-		free(s->files->read_up_to);
-		s->files->read_up_to = strdup(t->name);
+		free(s->recovery->read_up_to);
+		s->recovery->read_up_to = strdup(t->name);
 	} else if (s != NULL) {
 		store->recovery->revival.readable_uid = s->uid;
 		store_report(store, false, "stream %016" PRIx64 " can be read again", s->uid);
@@ -132,7 +132,7 @@ revival_tend(struct store *store, struct mono now)
 	t->disk = store->below;
 	t->streams_dir = store->streams_dir;
 	t->uid = s->uid;
-	if (s->files->read_up_to != NULL)
-		(void)snprintf(t->after, sizeof(t->after), "%s", s->files->read_up_to);
+	if (s->recovery->read_up_to != NULL)
+		(void)snprintf(t->after, sizeof(t->after), "%s", s->recovery->read_up_to);
 	checkpoint_errand(store, &t->errand);
 }

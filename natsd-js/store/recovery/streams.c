@@ -26,6 +26,7 @@ struct whole_stream {
 	struct smalls smalls;
 	struct compaction compaction;
 	struct stream_files files;
+	struct stream_recovery recovery;
 };
 
 static struct stream *
@@ -37,7 +38,7 @@ stream_alloc(void)
 		return (NULL);
 	w->stream = (struct stream){ .blocks = &w->blocks, .sums = &w->sums, .find = &w->find,
 		.keep = &w->keep, .removal = &w->removal, .smalls = &w->smalls,
-		.compaction = &w->compaction, .files = &w->files };
+		.compaction = &w->compaction, .files = &w->files, .recovery = &w->recovery };
 	return (&w->stream);
 }
 
@@ -101,7 +102,7 @@ stream_free(struct stream *s)
 	small_free(s);
 	memcpy(&text, &s->account.p, sizeof(text));
 	free(text);
-	free(s->files->said);
-	free(s->files->read_up_to);
+	catalogue_forget(s);
+	free(s->recovery->read_up_to);
 	free(s);
 }

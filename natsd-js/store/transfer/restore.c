@@ -546,9 +546,8 @@ restore_replay(struct store *store, struct stream *s, const struct journal_entry
 		store_report(store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
 	show(s);
 	stream_replays(s, e->commit);
-	s->files->resync = !stream_is_offline(s);
 	if (!stream_is_offline(s))
-		stream_touch(s);
+		stream_resync(s);
 	return (0);
 }
 

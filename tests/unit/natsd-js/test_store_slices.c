@@ -696,10 +696,10 @@ START_TEST(subjects_between_two_looks_count_as_heap)
 	slice_rig_settle(&rig);
 	ck_assert(stream_purge_below(rig.stream, last + 1, &purged, NULL) == RESULT_OK);
 	heap_tend(rig.store, now = mono_add_ms(now, 1000));
-	ck_assert_uint_gt(rig.store->commit->space.heap.held, 2000000);
+	ck_assert_uint_gt(rig.store->commit->space.heap, 2000000);
 	for (unsigned i = 0; i < 2; i++)
 		heap_tend(rig.store, now = mono_add_ms(now, 1000));
-	ck_assert_uint_eq(rig.store->commit->space.heap.held, 0);
+	ck_assert_uint_eq(rig.store->commit->space.heap, 0);
 	slice_rig_end(&rig);
 }
 END_TEST
