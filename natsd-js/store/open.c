@@ -214,7 +214,7 @@ files_read(struct store *store)
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
 		/* With another coding all of them go to new files. */
 		if (store->options.later && !s->hidden && store->id != 0 && !store->shared->coding.changed)
-			s->state = STREAM_UNREAD;
+			stream_defer(s, true);
 		if (!s->hidden && !stream_is_unread(s) && stream_recover(s, &why) != 0)
 			store_report(store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
 	}
@@ -346,7 +346,8 @@ store_close(struct store *store, struct err *err)
 
 	for (unsigned i = 0; i < shared->count; i++) {
 		/* Which ones were used last is of interest to the next life. */
-		shared->owners[i]->catalogue_dirty |= shared->owners[i]->options.later;
+		if (shared->owners[i]->options.later)
+			shared->owners[i]->catalogue_dirty = true;
 		do {
 			one = store_checkpoint(shared->owners[i], result == RESULT_OK ? &why : NULL);
 		} while (one == RESULT_OK && index_waits(shared->owners[i]));

@@ -284,7 +284,8 @@ early_count(struct stream *s, size_t n)
 	if (e->staged < early_bytes(s->store))
 		return;
 	s->store->blocks->early_wanted |= e->on;
-	s->store->cut_wanted |= !e->on;
+	if (!e->on)
+		s->store->cut_wanted = true;
 }
 
 void

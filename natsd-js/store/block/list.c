@@ -91,12 +91,12 @@ stream_apply_advance(struct stream *s, uint64_t last)
 	if (b == NULL || b->sealed || last - b->last > BLOCK_GAP_MAX / 2 || is_unfinished(known = block_know_in_time(b))) {
 		block_seal(b);
 		removed_add(s, s->last_seq + 1, last);
-		s->last_seq = last;
+		stream_ends_at(s, last, s->last_time);
 		stream_forget_empty(s);
 	} else {
 		if (known != RESULT_OK || block_pass_over(b, last + 1) != 0)
 			return (-1);
-		s->last_seq = last;
+		stream_ends_at(s, last, s->last_time);
 	}
 	stream_touch(s);
 	return (0);
@@ -107,7 +107,7 @@ blocks_truncate(struct stream *s, uint64_t last)
 {
 	if (s->last_seq > s->blocks->cut_seq)
 		s->blocks->cut_seq = s->last_seq;
-	s->last_time = timeline_cut(&s->timeline, last, s->last_time);
+	stream_ends_at(s, last, timeline_cut(&s->timeline, last, s->last_time));
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
 
@@ -120,7 +120,6 @@ blocks_truncate(struct stream *s, uint64_t last)
 	stream_forget_empty(s);
 	seqset_cut(&s->blocks->removed, last);
 	seqset_cut(&s->blocks->removed_fresh, last);
-	s->last_seq = last;
 }
 
 /* ---- rewriting ---- */
@@ -242,8 +241,7 @@ blocks_add_up(struct stream *s)
 		messages += s->blocks->list[i]->live;
 		bytes += s->blocks->list[i]->bytes;
 	}
-	s->messages = messages;
-	s->bytes = bytes;
+	stream_recounted(s, messages, bytes);
 }
 
 void

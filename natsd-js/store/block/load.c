@@ -91,14 +91,14 @@ know_take(struct knowing *k, unsigned gaps, bool all)
 		live -= (uint64_t)__builtin_popcountll(b->dead[w]);
 	/* The summary counts what its point knew: removals are in the file before it says so. */
 	if (!b->ghost)
-		b->stream->messages += live - b->live;
+		stream_recounted(b->stream, b->stream->messages + live - b->live, b->stream->bytes);
 	b->live = (uint32_t)live;
 	if (all) /* of it was looked at */
 		know_lost(k);
 	if (gaps > 0 && b->live > said && !b->ghost) {
 		losses_add_removals(b->stream);
 		b->stream->store->blocks->on_loss(b->stream, b->first);
-		b->stream->epoch++;
+		stream_void_filters(b->stream);
 	}
 }
 

@@ -40,7 +40,7 @@ losses_add(struct stream *s, uint64_t first, uint64_t last)
 	l->is_recent = true;
 	if (l->outlook == LOSSES_GIVEN_UP)
 		l->outlook = LOSSES_AWAIT_REPAIR;
-	s->store->faults++;
+	stream_count_fault(s);
 	if (!stream_is_unread(s))
 		stream_touch(s);
 }
@@ -90,9 +90,9 @@ block_lost(struct block *b, uint64_t seq)
 	if (s->told != NULL && !s->store->replaying && l->outlook == LOSSES_FINAL)
 		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);
 	s->store->blocks->on_loss(s, seq);
-	s->point_moves = true; /* so that an index without the loss is seen to be outdated */
-	s->epoch++;
-	s->messages--;
+	stream_move_point(s); /* so that an index without the loss is seen to be outdated */
+	stream_void_filters(s);
+	stream_count_out(s, 0);
 	b->live--;
 	losses_add(s, seq, seq);
 }
@@ -130,7 +130,7 @@ void
 losses_add_removals(struct stream *s)
 {
 	s->blocks->lost_removals = true;
-	s->store->faults++;
+	stream_count_fault(s);
 }
 
 void

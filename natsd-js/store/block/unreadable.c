@@ -71,7 +71,7 @@ block_read_failed(struct block *b, const struct err *why)
 	if (!is_reported(s))
 		report_fault(s, why->text);
 	snprintf(s->blocks->read_error, sizeof(s->blocks->read_error), "%.119s", why->text);
-	s->store->faults++;
+	stream_count_fault(s);
 	b->unreadable = s->store->blocks->retry.wanted = true;
 	store_handles_drop(s->store, s->uid, b->number); /* another file may take its place */
 }

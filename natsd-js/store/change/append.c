@@ -69,11 +69,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	if (sum != NULL && s->find->listing.root != NULL && (sum->count == 1 || s->find->append_watchers > 0))
 		filters_see_append(s, sum, r->seq);
 	steps_take(APPEND_STEPS + bytes / STEPS_BYTES);
-	s->messages++;
-	s->bytes += bytes;
-	s->last_seq = r->seq;
-	timeline_add(&s->timeline, r->seq, s->last_time, r->time);
-	s->last_time = r->time;
+	stream_count_in(s, r->seq, r->time, bytes);
 }
 
 static enum result
@@ -95,11 +91,11 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 		*sum = s->store->replaying || (!s->sums->doubtful && s->find->append_watchers == 0) ?
 		    stream_sum_later(s, r->subject) : stream_sum_get(s, r->subject);
 	if (recount_is_deferred(s)) { /* perhaps since that lookup */
-		s->epoch++;
+		stream_void_filters(s);
 		return (RESULT_OK);
 	}
 	if (*sum != NULL && (*sum)->behind && s->find->append_watchers > 0)
-		s->epoch++; /* the index is late, so those readers begin again */
+		stream_void_filters(s); /* the index is late, so those readers begin again */
 	return (*sum == NULL ? store_no_memory(err) : RESULT_OK);
 }
 
@@ -130,7 +126,7 @@ append_large(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	large_place(b, l, r, p);
 	take(s, b, sum, r, l->at);
 	large_send(s->store, l, s->uid);
-	s->point_moves = true;
+	stream_move_point(s);
 	stream_touch(s);
 	return (RESULT_OK);
 }
@@ -180,7 +176,7 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	/* It is hashed once, for both. */
 	journal_end_hashed(s->store->writer, STORE_J_MESSAGE, s->uid, PLACE_BYTES + r->bytes,
 	    PLACE_BYTES + RECORD_HASHED, record_hash(r, place));
-	s->point_moves = true;
+	stream_move_point(s);
 	stream_touch(s);
 	return (RESULT_OK);
 }

@@ -236,12 +236,12 @@ expire_period(struct expiring *x, struct aging *aging, uint64_t last)
 		if (x->refused)
 			e->refused = seq;
 		if (e->refused <= aging->from)
-			aging->from = seq;
+			aging_move(aging, seq, aging->oldest);
 		if (slice_is_over(x->began) && x->steps == removals)
 			return (store_unfinished(x->err));
 	}
 	if (result == RESULT_OK && e->refused <= aging->from)
-		aging->oldest = seq != 0 && seq <= last ? m.time : INT64_MAX;
+		aging_move(aging, aging->from, seq != 0 && seq <= last ? m.time : INT64_MAX);
 	return (result);
 }
 

@@ -54,9 +54,9 @@ drop_message(struct block *b, uint32_t number, const struct record *r)
 		stream_sum_out(s, sum, b->first + number);
 	if (missed || s->sums->doubtful)
 		recount_missed(s, b->first + number);
-	s->epoch += sum == NULL;
-	s->messages--;
-	s->bytes -= bytes < s->bytes ? bytes : s->bytes;
+	if (sum == NULL)
+		stream_void_filters(s);
+	stream_count_out(s, bytes);
 	block_count_out(b, bytes);
 }
 
@@ -167,7 +167,7 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 		return (err_set(err, "out of memory"));
 	purge_forget(s);
 	expiry_forget(s);
-	s->epoch++;
+	stream_void_filters(s);
 	if (stream_apply_remove(s, last + 1, s->last_seq, done, err) != 0 ||
 	    stream_ids_truncate(s, last) != 0)
 		return (-1);
@@ -175,10 +175,10 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 	if (s->sums->doubtful)
 		recount_request(s);
 	if (s->removal->aging.from > last)
-		s->removal->aging.from = last + 1;
+		aging_move(&s->removal->aging, last + 1, s->removal->aging.oldest);
 	for (unsigned i = 0; i < EXPIRE_WHILES; i++)
 		seqset_cut(&s->removal->refused[i], last);
-	s->state_whole = true; /* ranges that it knows are void */
+	stream_renew_state(s); /* ranges that it knows are void */
 	return (0);
 }
 

@@ -304,7 +304,8 @@ journal_small(struct stream *s, struct str key, struct str value, struct err *er
 	out = wr_of(p, n);
 	wr_str16(&out, key);
 	wr_bytes(&out, value.p, value.n);
-	s->store->catalogue_dirty |= small_is_listed(key);
+	if (small_is_listed(key))
+		s->store->catalogue_dirty = true;
 	return (RESULT_OK);
 }
 

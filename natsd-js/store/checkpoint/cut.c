@@ -88,7 +88,7 @@ cut_stream(struct stream *s, struct err *err)
 	if (blocks_cut(s, &j->job.blocks) != 0 || stream_ids_cut(s, &j->ids) != 0 || state_encode(s, j) != 0 ||
 	    stream_sums_cut(s, &j->sums) != 0) {
 		blocks_cut_undo(s, &j->job.blocks);
-		s->state_whole = true;
+		stream_renew_state(s);
 		recount_request(s);
 		release(j);
 		job_free(NULL, &j->job);
@@ -107,7 +107,7 @@ cut_stream(struct stream *s, struct err *err)
 	s->job = j;
 	blocks_cut_done(s);
 	small_written(s);
-	s->state_whole = s->point_moves = s->timeline.changed = false;
+	stream_cut_done(s);
 	stream_ids_cut_done(s);
 	return (&j->job);
 }
@@ -125,18 +125,17 @@ stream_landed(struct store *store, struct stream_job *j, bool index_failed)
 		stream_sums_landed(s, &j->sums, index_failed, j->job.failed);
 	stream_ids_landed(s, &j->ids, j->job.failed);
 	if (!j->job.failed) {
-		s->folder = FOLDER_MADE;
-		s->writes = WRITES_GOOD;
 		s->files->failures = 0;
 		keep_done(s);
-		s->point_commit = j->commit;
-		stream_unfence(s);
+		stream_written(s, j->commit);
 		compaction_landed(s);
 		return;
 	}
 	/* What the state file holds is not known: it is written anew. */
-	s->state_whole = s->files->resync = true;
-	s->point_moves |= j->commit != s->point_commit;
+	stream_renew_state(s);
+	s->files->resync = true;
+	if (j->commit != s->point_commit)
+		stream_move_point(s);
 	blocks_retry(s, &j->job.blocks);
 	stream_failed(s, &j->job.err, mono_now());
 	cut_error(store, &j->job.err);
@@ -179,10 +178,7 @@ cut_one(struct stream *s)
 	struct job_group *g;
 	struct job *j = NULL;
 
-	*s->prev_dirty = s->next_dirty;
-	if (s->next_dirty != NULL)
-		s->next_dirty->prev_dirty = s->prev_dirty;
-	s->dirty = false;
+	stream_untouch(s);
 	if (stream_is_stuck(s)) {
 		stream_stick(s);
 		return;

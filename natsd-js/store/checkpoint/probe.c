@@ -23,7 +23,7 @@ stream_failed(struct stream *s, const struct err *err, struct mono now)
 {
 	stream_touch(s);
 	if (s->files->failures++ == 0) {
-		s->writes = WRITES_RETRIED;
+		stream_writes_fail(s, WRITES_RETRIED);
 		if (stream_fenced(s) == NULL)
 			store_report(s->store, false, "stream %016" PRIx64 " is written to new files: %s", s->uid,
 			    err->text);

@@ -344,11 +344,10 @@ apply_point(struct entries *e, const struct record *r)
 	struct stream *s = e->stream;
 	struct rd in = rd_of(r->payload.p, r->payload.n);
 
-	s->last_seq = r->seq;
-	s->last_time = r->time;
+	stream_ends_at(s, r->seq, r->time);
 	blocks_use_number(s, rd_u32(&in));
 	(void)rd_u32(&in);
-	s->point_commit = rd_u64(&in);
+	stream_found_point(s, rd_u64(&in));
 	if (rd_u64(&in) == 0)
 		losses_free(s);
 	s->files->state_serial = r->flags;
@@ -491,7 +490,7 @@ state_load(struct stream *s, int folder, struct dropped_batch *dropped, struct e
 		losses_add_removals(s);
 	if (points.damaged > 0 || points.whole != COPIES) {
 		stream_touch(s); /* the next checkpoint makes it whole again */
-		s->state_whole = true;
+		stream_renew_state(s);
 		store_report(s->store, points.damaged > 0, "stream %016" PRIx64 ": %u batches of its "
 		    "state file are damaged, %u copies of the last one are whole", s->uid,
 		    points.damaged, points.whole);

@@ -77,7 +77,7 @@ store_end(struct stream *s, enum store_journal type, size_t n)
 {
 	steps_take_bytes(n);
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
-	s->point_moves = true;
+	stream_move_point(s);
 	s->store->commit->loose_bytes += LOOSE_BYTES + n;
 	stream_touch(s);
 }

@@ -36,7 +36,7 @@ stream_stick(struct stream *s)
 		s->store->commit->keep_ticket = KEEP_NONE;
 		atomic_fetch_add(&totals(s->store)->stuck, 1);
 	}
-	s->writes = WRITES_STUCK;
+	stream_writes_fail(s, WRITES_STUCK);
 	s->store->commit->stuck_bytes -= s->keep->bytes;
 	s->keep->bytes = stream_waits(s);
 	s->store->commit->stuck_bytes += s->keep->bytes;
@@ -48,7 +48,7 @@ stream_unstick(struct stream *s)
 {
 	if (!stream_is_stuck(s))
 		return;
-	s->writes = WRITES_RETRIED;
+	stream_writes_fail(s, WRITES_RETRIED);
 	s->store->commit->stuck_count--;
 	atomic_fetch_sub(&totals(s->store)->stuck, 1);
 	s->store->commit->stuck_bytes -= s->keep->bytes;

@@ -145,11 +145,8 @@ store_unlink(struct store *store, struct stream *s)
 	if (s->next_all != NULL)
 		s->next_all->prev_all = s->prev_all;
 	store->stream_count--;
-	if (!s->dirty)
-		return;
-	*s->prev_dirty = s->next_dirty;
-	if (s->next_dirty != NULL)
-		s->next_dirty->prev_dirty = s->prev_dirty;
+	if (s->dirty)
+		stream_untouch(s);
 }
 
 int

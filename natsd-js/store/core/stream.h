@@ -118,9 +118,14 @@ stream_ready(const struct stream *s, struct err *err)
 	return (stream_is_offline(s) ? RESULT_ERROR : RESULT_OK);
 }
 
+/* stream_enter - gives a zeroed stream its identity, and makes it known to the store.  -1: no memory.
+ * stream_leave - undoes that. */
+int stream_enter(struct stream *, struct store *, uint64_t uid, int64_t created, struct str account, struct str name);
+void stream_leave(struct stream *);
+
 void stream_touch(struct stream *);			/* it is dirty */
+void stream_untouch(struct stream *);
 void stream_fence(struct stream *, const struct err *); /* unless it is offline */
-void stream_unfence(struct stream *);
 int stream_folder(struct stream *, struct err *); /* a handle, to be closed; -1 */
 
 /* stream_before_change - the running checkpoint gets the stream as it was at the cut. */
@@ -130,5 +135,63 @@ stream_before_change(struct stream *s)
 	if (s->store->uncut != NULL && s->dirty && s->dirty_since != s->store->cuts_begun)
 		s->store->cut_now(s);
 }
+
+/* stream_count_in - a message is appended. */
+static inline void
+stream_count_in(struct stream *s, uint64_t seq, int64_t time, uint64_t bytes)
+{
+	s->messages++;
+	s->bytes += bytes;
+	s->last_seq = seq;
+	timeline_add(&s->timeline, seq, s->last_time, time);
+	s->last_time = time;
+}
+
+/* stream_count_out - a message is removed or lost. */
+static inline void
+stream_count_out(struct stream *s, uint64_t bytes)
+{
+	s->messages--;
+	s->bytes -= bytes < s->bytes ? bytes : s->bytes;
+}
+
+/* stream_move_point - the next point has to name a new commit. */
+static inline void
+stream_move_point(struct stream *s)
+{
+	s->point_moves = true;
+}
+
+/* stream_recounted - the blocks have turned out to hold this much.
+ * stream_ends_at - the stream's end moves without an append.
+ * stream_void_filters - all that filters remember of the stream is outdated. */
+void stream_recounted(struct stream *, uint64_t messages, uint64_t bytes);
+void stream_ends_at(struct stream *, uint64_t seq, int64_t time);
+void stream_void_filters(struct stream *);
+
+/* stream_renew_state - the next checkpoint writes the state file anew.
+ * stream_cut_done - a job has all changes so far.
+ * stream_written - that job has succeeded, so a fence falls.
+ * stream_writes_fail - the stream is retried or stuck until then. */
+void stream_renew_state(struct stream *);
+void stream_cut_done(struct stream *);
+void stream_written(struct stream *, uint64_t commit);
+void stream_writes_fail(struct stream *, enum stream_writes next);
+
+/* stream_defer - opening leaves the files for later, or now reads them.
+ * stream_found_folder - opening has learnt this about the folder.
+ * stream_found_point - opening has read all changes up to this commit from files.
+ * stream_go_offline - opening has failed for this reason. */
+void stream_defer(struct stream *, bool unread);
+void stream_found_folder(struct stream *, enum stream_folder folder);
+void stream_found_point(struct stream *, uint64_t commit);
+void stream_go_offline(struct stream *, const struct err *err);
+
+/* stream_hide - the stream is being restored.
+ * stream_backdate - its backup says when it was created.
+ * stream_show - the restore is complete. */
+void stream_hide(struct stream *);
+void stream_backdate(struct stream *, int64_t created);
+void stream_show(struct stream *);
 
 #endif

@@ -35,6 +35,12 @@ struct timeline { /* zeroed: one period */
 	bool changed; /* since the state file was written */
 };
 
+static inline void
+aging_move(struct aging *a, uint64_t from, int64_t oldest)
+{
+	*a = (struct aging){ .from = from, .oldest = oldest };
+}
+
 /* period_first, period_last - its sequences; the last period has no end. */
 static inline uint64_t
 period_first(const struct timeline *t, uint32_t period)

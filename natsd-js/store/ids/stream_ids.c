@@ -59,7 +59,8 @@ static void
 add(struct stream *s, const struct id_entry *e)
 {
 	ids_add(s->ids, e);
-	s->store->cut_wanted |= s->ids->fresh.count == FRESH_MAX;
+	if (s->ids->fresh.count == FRESH_MAX)
+		s->store->cut_wanted = true;
 	write_cache_count(s->store, IDS_ENTRY_BYTES);
 }
 

@@ -36,8 +36,9 @@ entry_load(void *arg, const struct catalogue_entry *x, struct err *err)
 	s = stream_new(store, e->uid, e->created, e->account, e->name);
 	if (s == NULL || catalogue_remember(s, x) != 0)
 		return (err_set(err, "catalogue: out of memory"));
-	s->hidden = x->what == ENTRY_HIDDEN;
-	s->folder = x->what == ENTRY_YOUNG ? FOLDER_UNCHECKED : FOLDER_MADE;
+	if (x->what == ENTRY_HIDDEN)
+		stream_hide(s);
+	stream_found_folder(s, x->what == ENTRY_YOUNG ? FOLDER_UNCHECKED : FOLDER_MADE);
 	return (0);
 }
 
@@ -201,8 +202,9 @@ folder_found(void *arg, const char *name, bool is_dir)
 	else if (seqset_add(&owner->recovery->twins, uid, uid) != 0) /* The journal says which one was deleted. */
 		twin_report(owner, uid);
 	if (s != NULL) {
-		s->folder = FOLDER_MADE;
-		s->hidden = r.payload.n > 0;
+		stream_found_folder(s, FOLDER_MADE);
+		if (r.payload.n > 0)
+			stream_hide(s);
 	}
 	free(data);
 	return (true);

@@ -40,7 +40,7 @@ go_behind(struct stream *s)
 		return;
 	store_report(s->store, true, "stream %016" PRIx64 ": its files know of commit %" PRIu64
 	    ", which the journal does not have", s->uid, s->point_commit);
-	s->state_whole = true;
+	stream_renew_state(s);
 	recount_request(s);
 	stream_touch(s);
 	if (store_checkpoint(s->store, &err) != RESULT_OK)
@@ -77,7 +77,7 @@ read_files(struct stream *s)
 	bool replaying = s->store->replaying;
 	struct err err;
 
-	s->state = STREAM_ONLINE;
+	stream_defer(s, false);
 	s->store->replaying = false;
 	if (stream_recover(s, &err) != 0)
 		store_report(s->store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);

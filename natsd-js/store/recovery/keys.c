@@ -285,7 +285,7 @@ store_coding_settle(struct store *store)
 
 		if (stream_is_offline(s) || s->hidden || stream_is_unread(s))
 			continue;
-		s->state_whole = true;
+		stream_renew_state(s);
 		if (b != NULL && !block_is_new(b))
 			block_seal(b);
 		stream_ids_renew(s);

@@ -39,10 +39,8 @@ stream_offline(struct stream *s, const struct err *err)
 {
 	blocks_forget(s);
 	stream_sums_clear(s);
-	s->state = STREAM_OFFLINE;
-	s->fence_sys = err->sys;
+	stream_go_offline(s, err);
 	s->store->recovery->revival.wanted = true;
-	snprintf(s->fence, sizeof(s->fence), "offline: %.140s", err->text);
 }
 
 /* Tells who counts deaths; true: it is to stay closed. */
@@ -65,7 +63,7 @@ in_work(struct stream *s, struct err *err)
 static void
 settle_folder(struct stream *s)
 {
-	s->folder = stream_has_folder(s) ? FOLDER_MADE : FOLDER_NONE;
+	stream_found_folder(s, stream_has_folder(s) ? FOLDER_MADE : FOLDER_NONE);
 }
 
 int
@@ -83,7 +81,7 @@ stream_recover(struct stream *s, struct err *err)
 	if (result == 0)
 		result = state_load(s, folder, &dropped, err);
 	if (result != 0 && stream_is_young(s) && err->sys == ENOENT) {
-		s->folder = FOLDER_AWAITS_REPLAY; /* all of it is in the journal, or kept beside it */
+		stream_found_folder(s, FOLDER_AWAITS_REPLAY); /* all of it is in the journal, or kept beside it */
 		result = 0;
 	} else {
 		settle_folder(s);
@@ -322,7 +320,8 @@ batch_settle(struct stream *s)
 	store_report(s->store, true, "stream %016" PRIx64 " (" STR_FMT " > " STR_FMT "): the end of its state file is "
 	    "damaged, and its last changes to consumers, configuration and messages are lost", s->uid,
 	    STR_ARG(s->account), STR_ARG(s->name));
-	s->state_whole = s->point_moves = true;
+	stream_renew_state(s);
+	stream_move_point(s);
 	losses_add_removals(s);
 	recount_request(s);
 	stream_touch(s);
@@ -402,7 +401,8 @@ stream_settle(struct stream *s)
 void
 stream_replays(struct stream *s, uint64_t commit)
 {
-	s->point_moves |= commit > s->point_commit || s->recovery->dropped_commit > s->point_commit;
+	if (commit > s->point_commit || s->recovery->dropped_commit > s->point_commit)
+		stream_move_point(s);
 	if (commit <= s->recovery->dropped_commit)
 		s->recovery->dropped_commit = 0;
 	if (s->point_moves && !stream_is_offline(s))
@@ -549,7 +549,8 @@ replay_small(struct stream *s, struct rd *in)
 
 	if (key.n == 0)
 		return (0);
-	s->store->catalogue_dirty |= small_is_listed(key);
+	if (small_is_listed(key))
+		s->store->catalogue_dirty = true;
 	if (value.n > 0)
 		return (small_set(s, key, value));
 	small_unset(s, key);
@@ -707,7 +708,7 @@ replay_kept(void *arg, const struct journal_entry *e, struct err *err)
 		return (store_replay(store, e, err));
 	if (s == NULL || stream_is_offline(s) || e->commit <= s->point_commit)
 		return (0);
-	s->point_commit = e->commit;
+	stream_found_point(s, e->commit);
 	keep_mark(s);
 	stream_touch(s);
 	return (0);

@@ -57,26 +57,10 @@ stream_new(struct store *store, uint64_t uid, int64_t created, struct str accoun
     struct str name)
 {
 	struct stream *s = stream_alloc();
-	char *text = malloc(account.n + name.n + 1);
 
-	if (s == NULL || text == NULL) {
-		free(s);
-		free(text);
-		return (NULL);
-	}
-	if (account.n > 0)
-		memcpy(text, account.p, account.n);
-	if (name.n > 0)
-		memcpy(text + account.n, name.p, name.n);
-	s->store = store;
-	s->uid = uid;
-	s->created = created;
-	s->account = (struct str){ .p = text, .n = account.n };
-	s->name = (struct str){ .p = text + account.n, .n = name.n };
-	if (store_link(store, s) == 0)
+	if (s != NULL && stream_enter(s, store, uid, created, account, name) == 0)
 		return (s);
 	free(s);
-	free(text);
 	return (NULL);
 }
 
@@ -84,7 +68,6 @@ void
 stream_free(struct stream *s)
 {
 	struct dead_stream *dead = s->store->dead;
-	char *text;
 
 	snapshots_end(s);
 	stream_removal_free(s);
@@ -93,16 +76,13 @@ stream_free(struct stream *s)
 		dead->kept = keep_bury(s);
 	keep_done(s);
 	stream_unstick(s);
-	store_unlink(s->store, s);
 	store_handles_drop(s->store, s->uid, 0);
-	free(s->timeline.falls);
 	block_list_free(s);
 	stream_sums_clear(s);
 	stream_ids_free(s);
 	small_free(s);
-	memcpy(&text, &s->account.p, sizeof(text));
-	free(text);
 	catalogue_forget(s);
 	free(s->recovery->read_up_to);
+	stream_leave(s);
 	free(s);
 }

@@ -213,7 +213,7 @@ end(struct stream *s)
 	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
 	s->sums->doubtful = false;
 	s->store->subjects->recounts_ended++;
-	s->epoch++;
+	stream_void_filters(s);
 	if (s->store->subjects->index != NULL)
 		stream_touch(s);
 }

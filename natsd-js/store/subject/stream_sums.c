@@ -31,7 +31,7 @@ stream_sums_clear(struct stream *s)
 	subjects_clear(&s->sums->subjects, &s->store->discarded);
 	staged_drop(s);
 	s->sums->clear = true;
-	s->epoch++;
+	stream_void_filters(s);
 }
 
 void

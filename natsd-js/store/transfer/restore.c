@@ -47,7 +47,7 @@ hidden_new(struct store *store, uint64_t uid, int64_t created, struct str accoun
 	struct stream *s = stream_new(store, uid, created, account, name);
 
 	if (s != NULL)
-		s->hidden = true;
+		stream_hide(s);
 	return (s);
 }
 
@@ -149,7 +149,7 @@ take_head(struct restore *r, const struct record *rec, struct err *err)
 	if (in.short_ || r->last_seq == UINT64_MAX)
 		return (wrong(r, err, "a head that makes no sense"));
 	if (!r->keep_created)
-		r->stream->created = rec->time;
+		stream_backdate(r->stream, rec->time);
 	return (RESULT_OK);
 }
 
@@ -220,7 +220,7 @@ take_end(struct restore *r, const struct record *rec, struct err *err)
 	    records != r->records)
 		return (wrong(r, err, "an end that does not fit"));
 	if (rec->time > s->last_time)
-		s->last_time = rec->time;
+		stream_ends_at(s, s->last_seq, rec->time);
 	r->whole = true;
 	return (RESULT_OK);
 }
@@ -418,9 +418,9 @@ restore_complete(struct restore *r, int64_t created, uint64_t last_seq, int64_t 
 	if (stream_apply_advance(s, last_seq) != 0)
 		return (err_set(err, "out of memory"));
 	if (created != 0)
-		s->created = created;
+		stream_backdate(s, created);
 	if (last_time > s->last_time)
-		s->last_time = last_time;
+		stream_ends_at(s, s->last_seq, last_time);
 	stream_touch(s);
 	r->whole = true;
 	return (0);
@@ -469,9 +469,7 @@ is_written(struct stream *s, struct err *err)
 static void
 show(struct stream *s)
 {
-	s->hidden = false;
-	s->state_whole = true; /* which says that it is hidden */
-	s->store->catalogue_dirty = true;
+	stream_show(s);
 	expiry_resume(s);
 }
 
@@ -538,8 +536,8 @@ restore_replay(struct store *store, struct stream *s, const struct journal_entry
 		store_report(store, true, "stream %016" PRIx64 ": another has its name", s->uid);
 		return (0);
 	}
-	s->created = created;
-	s->folder = FOLDER_MADE;
+	stream_backdate(s, created);
+	stream_found_folder(s, FOLDER_MADE);
 	if (stream_recover(s, &why) != 0 && why.sys == ENOENT)
 		return (0); /* it was deleted later, which the journal then says, too */
 	if (stream_is_offline(s))
