@@ -9,6 +9,8 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/base/discard.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \
 	natsd-js/store/base/record.c natsd-js/store/base/record.h natsd-js/store/base/seqset.c \
 	natsd-js/store/base/seqset.h \
+	natsd-js/store/core/directory.h \
+	natsd-js/store/core/directory.c \
 	natsd-js/store/core/errands.h \
 	natsd-js/store/core/errands.c \
 	natsd-js/store/core/owner.c natsd-js/store/core/owner.h natsd-js/store/core/stream.c \

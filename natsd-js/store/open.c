@@ -1,5 +1,5 @@
 /*
- * Opening a store, and its end: the directory, its lock, the catalogue, the journal, and the owners who
+ * Opening a store, and its end: the catalogue, the journal, and the owners who
  * share them.
  */
 #include "config.h"
@@ -13,98 +13,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/mono.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/core/directory.h"
 #include "natsd-js/store/owners.h"
 #include "natsd-js/store/recovery/recovery.h"
 
-/* ---- the directory ---- */
-
-static bool
-is_theirs(void *arg, const char *name, bool is_dir)
-{
-	bool *theirs = arg;
-
-	(void)is_dir; /* a link to another disk is theirs as well */
-	*theirs |= strcmp(name, "jetstream") == 0;
-	return (!*theirs);
-}
-
-static int
-refuse_theirs(struct store *store, struct err *err)
-{
-	bool theirs = false;
-
-	if (disk_list(store->disk, DISK_ROOT, is_theirs, &theirs) != 0)
-		return (err_sys(err, "list the store directory"));
-	if (theirs)
-		return (err_set(err, "the store directory holds jetstream/, the store of a "
-		    "nats-server: name another directory, or restore its streams from a backup "
-		    "(`nats stream backup`, `nats stream restore`)"));
-	return (0);
-}
-
-static int
-lock_take(struct store *store, struct err *err)
-{
-	struct disk *disk = store->below;
-	char holder[64] = "";
-
-	store->lock = disk_open(disk, store->top, "lock",
-	    store->options.read_only ? DISK_READ : DISK_WRITE);
-	if (store->lock < 0 && errno == ENOENT && !store->options.read_only)
-		store->lock = disk_open(disk, store->top, "lock", DISK_CREATE);
-	if (store->lock < 0 && (errno != ENOENT || !store->options.read_only))
-		return (err_sys(err, "open the lock"));
-	/* The folder, too: who removes the file does not remove the lock. */
-	if ((store->lock >= 0 && disk_lock(disk, store->lock) != 0) ||
-	    disk_lock(disk, store->top) != 0) {
-		if (errno != EWOULDBLOCK)
-			return (err_sys(err, "lock the store"));
-		if (store->lock >= 0)
-			(void)disk_read(disk, store->lock, holder, sizeof(holder) - 1, 0);
-		return (err_set(err, "the store is in use by %.60s",
-		    holder[0] == '\0' ? "another process" : holder));
-	}
-	if (store_coding_open(store, err) != 0)
-		return (-1);
-	if (store->options.read_only)
-		return (0);
-	snprintf(holder, sizeof(holder), "pid %ld", (long)getpid());
-	(void)disk_truncate(disk, store->lock, 0);
-	(void)disk_write_all(disk, store->lock, holder, strlen(holder), 0);
-	return (0);
-}
-
-static int
-directory_open(struct store *store, int dir, const char *name, struct err *err)
-{
-	int handle;
-
-	if (!store->options.read_only)
-		return (disk_open_dir(store->disk, dir, name, err));
-	handle = disk_open(store->disk, dir, name, DISK_DIR);
-	return (handle >= 0 ? handle : err_sys(err, "open directory %s", name));
-}
-
-static int
-directories_open(struct store *store, struct err *err)
-{
-	store->top = store->options.in_place ? DISK_ROOT :
-	    directory_open(store, DISK_ROOT, "natsd", err);
-	if (store->top < 0 || lock_take(store, err) != 0)
-		return (-1);
-	store->journal_dir = directory_open(store, store->top, "journal", err);
-	if (store->journal_dir < 0)
-		return (-1);
-	store->streams_dir = directory_open(store, store->top, "streams", err);
-	space_open(store);
-	return (store->streams_dir < 0 ? -1 : 0);
-}
+/* ---- the catalogue ---- */
 
 /* A catalogue that is damaged is set aside, and made again from the folders. */
 static int
@@ -123,7 +41,6 @@ catalogue_find(struct store *store, struct err *err)
 	for (unsigned i = 0; i < store->shared->count; i++)
 		while (store->shared->owners[i]->all != NULL)
 			stream_free(store->shared->owners[i]->all);
-	store->id = 0;
 	if (why.sys == 0)
 		store_report(store, true, "%s", why.text);
 	if (why.sys == 0 && !store->options.read_only) {
@@ -152,11 +69,9 @@ replay_holds(void *arg, const struct journal_entry *e)
 static int
 owner_writes(struct store *store, const struct journal_options *journal, struct err *err)
 {
-	if (store->options.thread && store->options.done.ring < 0 &&
-	    doorbell_make(&store->bell, err) != 0)
+	if (directory_open_writer(store, err) != 0)
 		return (-1);
-	store->writer = journal_writer_new(store->journal, store_bell(store));
-	if (store->writer == NULL || larges_open(store) != 0)
+	if (larges_open(store) != 0)
 		return (err_set(err, "out of memory"));
 	return (checkpoint_open(store, journal, err));
 }
@@ -184,21 +99,13 @@ journal_begin_life(struct store_shared *shared, struct err *err)
 		return (-1);
 	options.known = commit_known(shared, options.known);
 	options.read_only = first->options.read_only;
-	first->journal = journal_open(first->below, first->journal_dir, &options, &from, err);
-	if (first->journal == NULL)
+	if (directory_open_journal(shared, &options, &from, err) != 0)
 		return (-1);
-	if (first->id == 0)
-		first->catalogue_dirty = true;
-	options.id = journal_id(first->journal);
+	options.id = first->id;
 	options.known = 0;
-	for (unsigned i = 0; i < shared->count; i++) {
-		struct store *store = shared->owners[i];
-
-		store->journal = first->journal;
-		store->id = options.id;
-		if (!store->options.read_only && owner_writes(store, &options, err) != 0)
+	for (unsigned i = 0; i < shared->count && !options.read_only; i++)
+		if (owner_writes(shared->owners[i], &options, err) != 0)
 			return (-1);
-	}
 	return (options.read_only || !first->options.thread ? 0 :
 	    journal_start(first->journal, err));
 }
@@ -218,13 +125,13 @@ files_read(struct store *store)
 		if (!s->hidden && !stream_is_unread(s) && stream_recover(s, &why) != 0)
 			store_report(store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
 	}
-	store->replaying = true;
+	store_replays(store, true);
 }
 
 static void
 owner_settle(struct store *store)
 {
-	store->replaying = false;
+	store_replays(store, false);
 	store_forget_hidden(store);
 	catalogue_settle(store);
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
@@ -255,18 +162,13 @@ store_start(struct store_shared *shared, struct err *err)
 {
 	struct store *first = shared->owners[0];
 
-	if (refuse_theirs(first, err) != 0 || directories_open(first, err) != 0)
+	if (directory_open(first, err) != 0)
 		return (-1);
-	for (unsigned i = 1; i < shared->count; i++) {
-		shared->owners[i]->top = first->top;
-		shared->owners[i]->streams_dir = first->streams_dir;
-	}
+	space_open(first);
 	if (catalogue_find(first, err) != 0)
 		return (-1);
-	for (unsigned i = 0; i < shared->count; i++) {
-		shared->owners[i]->id = first->id;
+	for (unsigned i = 0; i < shared->count; i++)
 		files_read(shared->owners[i]);
-	}
 	if (keep_replay(first, err) != 0 || journal_begin_life(shared, err) != 0 || carry_replay(first, err) != 0)
 		return (-1);
 	for (unsigned i = 0; i < shared->count; i++)
@@ -347,7 +249,7 @@ store_close(struct store *store, struct err *err)
 	for (unsigned i = 0; i < shared->count; i++) {
 		/* Which ones were used last is of interest to the next life. */
 		if (shared->owners[i]->options.later)
-			shared->owners[i]->catalogue_dirty = true;
+			store_touch_catalogue(shared->owners[i]);
 		do {
 			one = store_checkpoint(shared->owners[i], result == RESULT_OK ? &why : NULL);
 		} while (one == RESULT_OK && index_waits(shared->owners[i]));

@@ -61,7 +61,7 @@ stream_create(struct store *store, const struct stream_identity *c, struct strea
 	wr_str16(&out, c->account);
 	wr_str16(&out, c->name);
 	store_end(s, STORE_J_CREATE, n);
-	store->catalogue_dirty = true;
+	store_touch_catalogue(store);
 	checkpoint_count_creation(store);
 	*stream = s;
 	return (RESULT_OK);
@@ -75,12 +75,11 @@ stream_delete(struct stream *s, struct err *err)
 
 	if (result != RESULT_OK)
 		return (result);
-	if (store_dead_add(store, s->uid, false) != 0) {
+	if (store_dead_add(store, s->uid, keep_is_needed(s)) != 0) {
 		err_set(err, "out of memory");
 		return (RESULT_ERROR);
 	}
 	store_end(s, STORE_J_DELETE, 0);
-	store->catalogue_dirty = true;
 	stream_free(s);
 	return (RESULT_OK);
 }

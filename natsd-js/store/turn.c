@@ -61,7 +61,7 @@ store_tend(struct store *store, struct mono now)
 	if (store->subjects->fetched > SUMS_FETCHED_MAX)
 		store_sums_trim(store);
 	store_sums_tend(store);
-	discard_more(&store->discarded);
+	discard_more(store_discards(store));
 	heap_tend(store, now);
 	pages_tend(store, now);
 	store_known_trim(store);

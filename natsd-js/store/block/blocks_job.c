@@ -285,7 +285,7 @@ early_count(struct stream *s, size_t n)
 		return;
 	s->store->blocks->early_wanted |= e->on;
 	if (!e->on)
-		s->store->cut_wanted = true;
+		(void)store_cut_soon(s->store);
 }
 
 void

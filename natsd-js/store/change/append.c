@@ -143,7 +143,7 @@ wait_for_folder(struct stream *s, struct err *err)
 		err_set(err, "%s", stream_fenced(s));
 		return (RESULT_FULL);
 	}
-	s->store->cut_wanted = true;
+	(void)store_cut_soon(s->store);
 	stream_touch(s);
 	err_set(err, "the stream waits for its first checkpoint");
 	return (WAIT_ROOM);

@@ -69,6 +69,4 @@ void expiry_resume(struct stream *); /* sets the timer of a stream that is no lo
 void stream_removal_free(struct stream *);
 void expiry_forget(struct stream *); /* an unfinished stream_expire begins anew */
 
-void store_witness(struct store *, int64_t seen); /* see clock_guard_witness */
-
 #endif

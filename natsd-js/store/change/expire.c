@@ -29,7 +29,7 @@ stream_expires(struct stream *s, int64_t when)
 	s->removal->expires = when;
 	if (s->store->expiry->wheel == NULL || s->hidden)
 		return;
-	now = clock_guard_for(&s->store->wall, wall_now().ns, when);
+	now = store_wall_for(s->store, when);
 	in = when <= now ? 0 : when - now;
 	s->removal->stream = s;
 	wheel_set(s->store->expiry->wheel, &s->removal->timer, mono_add_ns(mono_now(), in));
@@ -75,20 +75,6 @@ expires_again(struct stream *s, int64_t least)
 }
 
 void
-store_see_clock(struct store *store, int64_t now)
-{
-	(void)clock_guard_now(&store->clock, now);
-}
-
-void
-store_witness(struct store *store, int64_t seen)
-{
-	(void)store_wall(store);
-	if (clock_guard_witness(&store->wall, seen))
-		(void)clock_guard_witness(&store->clock, seen);
-}
-
-void
 stream_max_age(struct stream *s, int64_t ns, int64_t now)
 {
 	const struct timeline *t = &s->timeline;
@@ -98,7 +84,7 @@ stream_max_age(struct stream *s, int64_t ns, int64_t now)
 	store_witness(s->store, s->last_time);
 	for (uint32_t i = 0; i < t->count; i++)
 		store_witness(s->store, t->falls[i].before);
-	expires_again(s, clock_guard_now(&s->store->clock, now));
+	expires_again(s, store_clock(s->store, now));
 }
 
 void
@@ -389,7 +375,7 @@ expire_by_ttl(struct expiring *x)
 int64_t
 stream_expiry_time(struct stream *s, int64_t now)
 {
-	return (clock_guard_for(&s->store->clock, now, s->removal->expires <= now ? s->removal->expires : 0));
+	return (store_clock_for(s->store, now, s->removal->expires <= now ? s->removal->expires : 0));
 }
 
 enum result

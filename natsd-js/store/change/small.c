@@ -215,7 +215,7 @@ drop_tree(struct stream *s, struct tree *t)
 	struct remains *later = s->smalls->hold == NULL ? NULL : &s->smalls->hold->remains;
 
 	if (later == NULL)
-		discard(&s->store->discarded, drop_one, &now, sizeof(now));
+		discard(store_discards(s->store), drop_one, &now, sizeof(now));
 	else if (later->tree_count < sizeof(later->trees) / sizeof(*later->trees))
 		later->trees[later->tree_count++] = *t;
 	else
@@ -280,7 +280,7 @@ small_release(struct small_hold *h)
 		return;
 	if (h->of != NULL)
 		h->of->hold = NULL;
-	discard(&h->store->discarded, drop_one, &h->remains, sizeof(h->remains));
+	discard(store_discards(h->store), drop_one, &h->remains, sizeof(h->remains));
 	free(h);
 }
 
@@ -305,7 +305,7 @@ journal_small(struct stream *s, struct str key, struct str value, struct err *er
 	wr_str16(&out, key);
 	wr_bytes(&out, value.p, value.n);
 	if (small_is_listed(key))
-		s->store->catalogue_dirty = true;
+		store_touch_catalogue(s->store);
 	return (RESULT_OK);
 }
 

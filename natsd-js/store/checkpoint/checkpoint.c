@@ -37,7 +37,7 @@ cut_error(struct store *store, const struct err *err)
 	space_failed(store, err);
 	if (!store->cut_failed)
 		store->checkpoint->err = *err;
-	store->cut_failed = true;
+	store_cut_fails(store);
 }
 
 /* Which commit the cut is; asked before each submit, so that the writer still knows. */
@@ -47,7 +47,7 @@ checkpoint_note(struct store *store)
 	if (store->phase != CHECKPOINT_COMMITTING || store_done(store) < store->checkpoint->ticket)
 		return;
 	store->checkpoint->commit = journal_done_commit(store->writer, store->checkpoint->ticket);
-	store->phase = CHECKPOINT_SYNCING;
+	store_enter_phase(store, CHECKPOINT_SYNCING);
 }
 
 /* Half of the segments hold something that is needed. */
@@ -88,22 +88,16 @@ cut_begin(struct store *store, struct mono now)
 
 	store_submit(store);
 	journal_barrier(store->writer);
-	store->cuts_begun++;
-	store->cut_wanted = false;
+	store_cut_begin(store, cut_one);
 	commit_cut(store);
 	block_cache_cut(store);
 	store->checkpoint->created = 0;
-	store->cut_failed = false;
 	store->checkpoint->begun_at = now;
 	store->checkpoint->ticket = journal_ticket(store->writer) - 1;
 	/* Without a ticket nothing was written since the store was opened. */
-	store->phase = store->checkpoint->ticket == 0 ? CHECKPOINT_SYNCING : CHECKPOINT_COMMITTING;
+	store_enter_phase(store, store->checkpoint->ticket == 0 ? CHECKPOINT_SYNCING : CHECKPOINT_COMMITTING);
 	store->checkpoint->commit = journal_synced(store->journal);
 	checkpoint_note(store);
-	store->cut_now = cut_one;
-	if ((store->uncut = store->dirty) != NULL)
-		store->uncut->prev_dirty = &store->uncut;
-	store->dirty = NULL;
 	if (failing)
 		cut_streams(store);
 	cut_rest(store);
@@ -133,7 +127,7 @@ cut_send(struct store *store)
 	cut_seal(store);
 	errands_send(store->checkpoint->errands);
 	store->checkpoint->sent_at = mono_now();
-	store->phase = CHECKPOINT_WRITING;
+	store_enter_phase(store, CHECKPOINT_WRITING);
 }
 
 static void
@@ -141,14 +135,14 @@ cut_end(struct store *store, struct mono now)
 {
 	bool aside = store->phase == CHECKPOINT_ASIDE;
 
-	store->phase = CHECKPOINT_IDLE;
+	store_enter_phase(store, CHECKPOINT_IDLE);
 	if (aside)
 		return;
 	checkpoint_errand(store, store_sums_renewal(store));
 	store_sums_trim(store);
 	if (store->cut_failed) {
 		store->checkpoint->retry_at = mono_add_ms(now, RETRY_MS);
-		store->cut_wanted = true;
+		(void)store_cut_soon(store);
 		return;
 	}
 	store->checkpoint->retry_at = now;
@@ -192,7 +186,7 @@ checkpoint_errand(struct store *store, struct errand *errand)
 	if (errand == NULL)
 		return;
 	assert(!checkpoint_runs(store));
-	store->phase = CHECKPOINT_ASIDE;
+	store_enter_phase(store, CHECKPOINT_ASIDE);
 	c->sent_at = mono_now();
 	errands_hold(c->errands, errand, true);
 	errands_send(c->errands);
@@ -265,7 +259,7 @@ void
 checkpoint_count_creation(struct store *store)
 {
 	if (++store->checkpoint->created >= CREATED_MAX)
-		store->cut_wanted = true;
+		(void)store_cut_soon(store);
 }
 
 bool

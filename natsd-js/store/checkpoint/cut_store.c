@@ -148,8 +148,6 @@ store_errand_run(struct errand *errand)
 static void
 store_landed(struct store *store, struct store_errand *j)
 {
-	struct dead_stream **at = &store->dead, *d;
-
 	if (j->failed && !store->checkpoint->catalogue_failing)
 		store_report_fault(store, "the catalogue", j->err.text);
 	else if (!j->failed && store->checkpoint->catalogue_failing)
@@ -157,30 +155,16 @@ store_landed(struct store *store, struct store_errand *j)
 	store->checkpoint->catalogue_failing = j->failed;
 	if (j->failed) {
 		keep_covers(store, KEEP_NONE);
-		store->catalogue_dirty = true;
+		store_touch_catalogue(store);
 		if (j->with_mark)
 			mark_saved(store, false);
 		cut_error(store, &j->err);
 		return;
 	}
 	keep_landed(store, &j->keep);
-	if (j->remove_failed)
-		return; /* later again */
-	while ((d = *at) != NULL) {
-		uint32_t i = 0;
-
-		while (i < j->remove_count && j->remove[i] != d->uid)
-			i++;
-		if (i == j->remove_count) {
-			at = &d->next;
-			continue;
-		}
-		*at = d->next;
-		if (d->kept)
+	for (uint32_t i = 0; i < j->remove_count && !j->remove_failed; i++)
+		if (store_dead_remove(store, j->remove[i]))
 			keep_buried(store);
-		free(d);
-		store->catalogue_dirty = true; /* the next one does without it */
-	}
 }
 
 static void
@@ -225,7 +209,7 @@ cut_store(struct store *store)
 	if (j == NULL || (catalogue && cut_catalogue(store, j) != 0)) {
 		if (j != NULL)
 			store_errand_end(&j->errand, NULL);
-		store->cut_failed = true;
+		store_cut_fails(store);
 		keep_covers(store, KEEP_NONE);
 		return;
 	}
@@ -233,7 +217,7 @@ cut_store(struct store *store)
 	j->store = store;
 	j->with_mark = store->commit->mark_dirty;
 	j->mark = store->commit->mark;
-	store->catalogue_dirty = false;
+	store_catalogue_cut(store);
 	mark_saved(store, true);
 	errands_hold(store->checkpoint->errands, &j->errand, true);
 }

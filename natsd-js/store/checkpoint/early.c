@@ -92,7 +92,7 @@ early_end(struct errand *errand, struct store *store)
 			continue;
 		space_failed(store, &j->err);
 		stream_failed(s, &j->err, mono_now());
-		store->cut_wanted = true;
+		(void)store_cut_soon(store);
 	}
 	job_group_free(store, g);
 }

@@ -97,7 +97,7 @@ probes_end(struct errand *errand, struct store *store)
 			s->files->probe_at = mono_add_ms(mono_now(), PROBE_MS);
 		} else if (s != NULL) {
 			stream_unstick(s);
-			store->cut_wanted = true;
+			(void)store_cut_soon(store);
 		}
 	}
 	job_group_free(store, g);

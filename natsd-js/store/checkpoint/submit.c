@@ -61,7 +61,7 @@ large_fence(struct stream *s, const struct err *err)
 	stream_fence(s, err);
 	if (s->job != NULL && !checkpoint_writes(s->store))
 		job_fail(&s->job->job, err);
-	s->store->cut_wanted = true;
+	(void)store_cut_soon(s->store);
 	stream_touch(s);
 }
 

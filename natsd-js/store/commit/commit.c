@@ -142,7 +142,7 @@ store_watch_journal(struct store *store)
 
 	c->journal_faults = faults;
 	if (faulted && store->options.journal.policy == JOURNAL_INTERVAL)
-		store->cut_wanted = true;
+		(void)store_cut_soon(store);
 	if (store->number != 0)
 		return;
 	if (failing && !c->journal_failing)

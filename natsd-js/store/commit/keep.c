@@ -101,17 +101,19 @@ keep_ends(const struct store *store)
 	    atomic_load(&x->stuck) == 0);
 }
 
+bool
+keep_is_needed(const struct stream *s)
+{
+	return (s->keep->kept || stream_is_stuck(s));
+}
+
 /* Whoever drops the files must not be ahead of the deletion: without them, and with the stream, a power cut
  * would leave a hole. */
-bool
+void
 keep_bury(struct stream *s)
 {
-	bool kept = s->keep->kept || stream_is_stuck(s);
-
-	if (kept)
-		keep_mark(s);
+	keep_mark(s);
 	s->keep->kept = false;
-	return (kept);
 }
 
 void

@@ -51,7 +51,8 @@ struct keep_totals { /* All owners count here. */
  * keep_waits - bytes that wait for files and are not those of stuck streams.
  * keep_is_full - the stream accepts no changes.
  * keep_ends - there are such files, and nobody needs them.
- * keep_bury - it is deleted: does it need its files until the catalogue says so?  keep_buried - it does.
+ * keep_is_needed - the stream may have records in those files.
+ * keep_bury - such a stream is deleted, and the files stay until the catalogue says so.  keep_buried - it does.
  * keep_mark - some of its records are in those files. */
 void stream_stick(struct stream *);
 void stream_unstick(struct stream *);
@@ -59,7 +60,8 @@ void keep_done(struct stream *);
 uint64_t keep_waits(const struct store *);
 bool keep_is_full(const struct stream *, struct err *);
 bool keep_ends(const struct store *);
-bool keep_bury(struct stream *);
+bool keep_is_needed(const struct stream *);
+void keep_bury(struct stream *);
 void keep_buried(struct store *);
 void keep_mark(struct stream *);
 

@@ -96,7 +96,7 @@ folders_are_made(struct store *store)
 {
 	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
 		if (!stream_has_folder(s) && !s->hidden && stream_fenced(s) == NULL) {
-			store->cut_wanted = true;
+			(void)store_cut_soon(store);
 			return (false);
 		}
 	return (true);

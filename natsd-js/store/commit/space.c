@@ -307,7 +307,7 @@ space_landed(struct store *store, enum space_job what, uint64_t bytes, bool fail
 	x->size = least(x->size, SPACE_RESERVE_SMALL);
 	x->wanted = false;
 	x->full |= !failed;
-	store->cut_wanted = true;
+	(void)store_cut_soon(store);
 }
 
 bool

@@ -9,11 +9,10 @@
 
 #include "natsd-js/store/core/owner.h"
 
-/* keys_load - -1 with ENOENT: there is none; EINVAL: it is damaged; ENOTSUP: it is of a later format.
- * keys_name - the id is the first in the file from now on. */
-int keys_load(struct store *);
-int keys_save(struct store *, struct err *);
-int keys_name(struct store *, uint64_t id, struct err *);
+/* store_coding_open - checks that all keys are there, once the store is locked and before anything changes.
+ * keys_forget_old - ends a rotation.  false: some file still has an old key, or cannot be read.  Takes the lock. */
+int store_coding_open(struct store *, struct err *);
+bool keys_forget_old(struct store *);
 
 /* keys_allow_packing - before a compressed file is made, on the thread that makes it.  Takes the lock. */
 int keys_allow_packing(struct store *, struct err *);

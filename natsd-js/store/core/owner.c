@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -62,6 +63,62 @@ store_cut_soon(struct store *store)
 {
 	store->cut_wanted = true;
 	return (store->cuts_begun + 1); /* one on its way does not have it */
+}
+
+void
+store_cut_begin(struct store *store, void (*cut_now)(struct stream *))
+{
+	store->cuts_begun++;
+	store->cut_wanted = store->cut_failed = false;
+	store->cut_now = cut_now;
+	if ((store->uncut = store->dirty) != NULL)
+		store->uncut->prev_dirty = &store->uncut;
+	store->dirty = NULL;
+}
+
+void
+store_enter_phase(struct store *store, enum checkpoint_phase next)
+{
+	assert(next == CHECKPOINT_IDLE ? checkpoint_writes(store) : next > store->phase);
+	store->phase = next;
+}
+
+void
+store_cut_fails(struct store *store)
+{
+	store->cut_failed = true;
+}
+
+void
+store_touch_catalogue(struct store *store)
+{
+	store->catalogue_dirty = true;
+}
+
+void
+store_catalogue_cut(struct store *store)
+{
+	store->catalogue_dirty = false;
+}
+
+void
+store_replays(struct store *store, bool replaying)
+{
+	store->replaying = replaying;
+}
+
+void
+store_see_clock(struct store *store, int64_t now)
+{
+	(void)clock_guard_now(&store->clock, now);
+}
+
+void
+store_witness(struct store *store, int64_t seen)
+{
+	(void)store_wall(store);
+	if (clock_guard_witness(&store->wall, seen))
+		(void)clock_guard_witness(&store->clock, seen);
 }
 
 /* A file of that name that is new to us was left by a checkpoint that was not finished. */
@@ -150,15 +207,32 @@ store_unlink(struct store *store, struct stream *s)
 }
 
 int
-store_dead_add(struct store *store, uint64_t uid, bool named)
+store_dead_add(struct store *store, uint64_t uid, bool kept)
 {
 	struct dead_stream *d = malloc(sizeof(*d));
 
 	if (d == NULL)
 		return (-1);
-	*d = (struct dead_stream){ .uid = uid, .next = store->dead, .named = named };
+	*d = (struct dead_stream){ .uid = uid, .next = store->dead, .kept = kept };
 	store->dead = d;
+	store->catalogue_dirty = true;
 	return (0);
+}
+
+bool
+store_dead_remove(struct store *store, uint64_t uid)
+{
+	struct dead_stream **at = &store->dead, *d;
+	bool kept;
+
+	while ((*at)->uid != uid)
+		at = &(*at)->next;
+	d = *at;
+	kept = d->kept;
+	*at = d->next;
+	free(d);
+	store->catalogue_dirty = true;
+	return (kept);
 }
 
 bool

@@ -39,7 +39,6 @@ enum store_journal { /* types of the journal's records */
 struct dead_stream { /* a deleted stream whose folder is still there */
 	uint64_t uid;
 	struct dead_stream *next;
-	bool named; /* the catalogue on the disk says so */
 	bool kept;  /* it counts among kept_streams until that catalogue is durable */
 };
 
@@ -143,12 +142,53 @@ checkpoint_writes(const struct store *store)
 	return (store->phase == CHECKPOINT_WRITING || store->phase == CHECKPOINT_ASIDE);
 }
 
+/*
+ * store_cut_begin - the dirty streams become the uncut ones, and each gets cut_now before it changes again.
+ * store_cut_fails - the running checkpoint will not release the journal.
+ * store_touch_catalogue - the next checkpoint writes the catalogue.  store_catalogue_cut - it has taken it.
+ * store_replays - says whether the next changes come from the journal.
+ */
+void store_cut_begin(struct store *, void (*cut_now)(struct stream *));
+void store_enter_phase(struct store *, enum checkpoint_phase);
+void store_cut_fails(struct store *);
+void store_touch_catalogue(struct store *);
+void store_catalogue_cut(struct store *);
+void store_replays(struct store *, bool);
+
+/* store_discards - returns the list for discard(), whose entries only base/ can see. */
+static inline struct discarded **
+store_discards(struct store *store)
+{
+	return (&store->discarded);
+}
+
+/* store_clock - returns the caller's time, as far as it is believed.  For a deadline, see clock_guard_for. */
+static inline int64_t
+store_clock(struct store *store, int64_t now)
+{
+	return (clock_guard_now(&store->clock, now));
+}
+
+static inline int64_t
+store_clock_for(struct store *store, int64_t now, int64_t deadline)
+{
+	return (clock_guard_for(&store->clock, now, deadline));
+}
+
 /* store_wall - the machine's wall clock, as far as it is believed. */
 static inline int64_t
 store_wall(struct store *store)
 {
 	return (clock_guard_now(&store->wall, wall_now().ns));
 }
+
+static inline int64_t
+store_wall_for(struct store *store, int64_t deadline)
+{
+	return (clock_guard_for(&store->wall, wall_now().ns, deadline));
+}
+
+void store_witness(struct store *, int64_t seen); /* see clock_guard_witness */
 
 static inline bool
 is_no_space(const struct err *err)
@@ -179,12 +219,14 @@ int store_file_open(struct disk *, int folder, const char *name, enum disk_open,
  * store_by_uid, store_by_name - NULL: none.  The latter skips hidden streams.  Neither reads an unread one.
  * store_link, store_unlink - the stream is known from now on, or no longer.  0; -1: no memory.
  * store_dead_add - the folder of a deleted stream is to be removed; -1: no memory.
+ * store_dead_remove - that folder is gone.  Returns `kept`.
  */
 struct stream *store_by_uid(struct store *, uint64_t uid);
 struct stream *store_by_name(struct store *, struct str account, struct str name);
 int store_link(struct store *, struct stream *);
 void store_unlink(struct store *, struct stream *);
-int store_dead_add(struct store *, uint64_t uid, bool named);
+int store_dead_add(struct store *, uint64_t uid, bool kept);
+bool store_dead_remove(struct store *, uint64_t uid);
 uint64_t store_uid_make(struct store *); /* one that was never used */
 
 struct store *owner_of_name(const struct store_shared *, struct str account, struct str name);

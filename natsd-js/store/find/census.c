@@ -105,6 +105,6 @@ census_end(struct census *c)
 		return;
 	c->stream->store->find->census_rows -= c->rows.count;
 	walk_free(c->walk);
-	discard_table(&c->stream->store->discarded, &c->rows, false);
-	discard(&c->stream->store->discarded, free_rows, &c->memory, sizeof(c->memory));
+	discard_table(store_discards(c->stream->store), &c->rows, false);
+	discard(store_discards(c->stream->store), free_rows, &c->memory, sizeof(c->memory));
 }

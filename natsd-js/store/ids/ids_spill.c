@@ -278,7 +278,7 @@ add_parts(struct store *store, struct spills *all)
 	while (all->count < SPILLS_MAX && (lent == 0 || !steps_spent()) &&
 	    must_spill(store, store->options.id_cache + lent) && (s = largest(store)) != NULL) {
 		if (!stream_has_folder(s))
-			store->cut_wanted = true;
+			(void)store_cut_soon(store);
 		if (!stream_has_folder(s) || (bytes = add_part(s, all)) == 0)
 			return;
 		lent += bytes;

@@ -60,7 +60,7 @@ add(struct stream *s, const struct id_entry *e)
 {
 	ids_add(s->ids, e);
 	if (s->ids->fresh.count == FRESH_MAX)
-		s->store->cut_wanted = true;
+		(void)store_cut_soon(s->store);
 	write_cache_count(s->store, IDS_ENTRY_BYTES);
 }
 
@@ -91,7 +91,7 @@ stream_ids_free(struct stream *s)
 		return;
 	write_cache_count(s->store, -((int64_t)s->ids->fresh.count + s->ids->flight.count) * IDS_ENTRY_BYTES);
 	ids_copy_forget(s->ids);
-	ids_free(s->ids, &s->store->discarded);
+	ids_free(s->ids, store_discards(s->store));
 	stream_ids_count(s);
 	free(s->ids);
 	s->ids = NULL;
@@ -611,7 +611,7 @@ stream_ids(struct stream *s, int64_t window, int64_t now)
 
 	if (ids == NULL)
 		return;
-	now = clock_guard_now(&s->store->clock, now);
+	now = store_clock(s->store, now);
 	ids->window = window > 0 ? window : 0;
 	ids_set_clock(ids, now);
 	stream_ids_drop(s, window > 0 ? ids_over(ids) : ids->part_count);
@@ -636,7 +636,7 @@ stream_id(struct stream *s, struct str id, int64_t now, uint64_t *seq, struct er
 		return (stream_ready(s, err));
 	if (s->ids == NULL || s->ids->window == 0)
 		return (RESULT_NONE);
-	ids_set_clock(s->ids, clock_guard_now(&s->store->clock, now));
+	ids_set_clock(s->ids, store_clock(s->store, now));
 	for (unsigned i = 0; i < 2; i++) {
 		result = stream_ids_load_log(s, err);
 		if (result == RESULT_OK)

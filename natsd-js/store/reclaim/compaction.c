@@ -256,7 +256,7 @@ touch_sparse_streams(struct store *store, bool has_room)
 			return;
 		}
 		stream_touch(s);
-		store->cut_wanted = true;
+		(void)store_cut_soon(store);
 	}
 }
 
@@ -279,7 +279,7 @@ compaction_landed(struct stream *s)
 	if (s->store->options.care_rate == 0)
 		return;
 	if (c->deferred && s->store->reclaim->pass.budget == 0)
-		s->store->cut_wanted = true;
+		(void)store_cut_soon(s->store);
 	if (!c->unreadable && may_compact(s) && exceeds_bound(s) && sparsest(s, UINT32_MAX) != NULL)
 		stream_touch(s);
 	c->deferred = c->unreadable = false;

@@ -11,6 +11,7 @@
 
 #include "common/base/array.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/core/directory.h"
 #include "natsd-js/store/recovery/recovery.h"
 
 static int
@@ -26,11 +27,8 @@ entry_load(void *arg, const struct catalogue_entry *x, struct err *err)
 		(void)store_add_tombstone(store->shared->owners[0], e->uid);
 		return (0);
 	}
-	if (x->what == ENTRY_DELETED) {
-		store->catalogue_dirty = true;
-		return (store_dead_add(store, e->uid, true) == 0 ? 0 :
-		    err_set(err, "catalogue: out of memory"));
-	}
+	if (x->what == ENTRY_DELETED)
+		return (store_dead_add(store, e->uid, false) == 0 ? 0 : err_set(err, "catalogue: out of memory"));
 	if (x->what != ENTRY_HIDDEN && stream_find(store, e->account, e->name) != NULL)
 		return (err_set(err, "catalogue: a name stands twice"));
 	s = stream_new(store, e->uid, e->created, e->account, e->name);
@@ -45,7 +43,12 @@ entry_load(void *arg, const struct catalogue_entry *x, struct err *err)
 int
 catalogue_load(struct store *store, struct err *err)
 {
-	return (catalogue_read(store->disk, store->top, &store->id, entry_load, store, err));
+	uint64_t id;
+
+	if (catalogue_read(store->disk, store->top, &id, entry_load, store, err) != 0)
+		return (-1);
+	directory_identify(store->shared, id);
+	return (0);
 }
 
 /* ---- without the file ---- */
@@ -214,7 +217,7 @@ int
 catalogue_rebuild(struct store *store, bool damaged, struct err *err)
 {
 	store->recovery->catalogue_damaged = damaged;
-	store->catalogue_dirty = true;
+	store_touch_catalogue(store);
 	if (disk_list(store->disk, store->streams_dir, folder_found, store) != 0)
 		return (err_sys(err, "list the streams"));
 	return (0);

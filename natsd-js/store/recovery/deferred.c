@@ -78,10 +78,10 @@ read_files(struct stream *s)
 	struct err err;
 
 	stream_defer(s, false);
-	s->store->replaying = false;
+	store_replays(s->store, false);
 	if (stream_recover(s, &err) != 0)
 		store_report(s->store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
-	s->store->replaying = replaying;
+	store_replays(s->store, replaying);
 	if (replaying) /* the rest is done for all, when the journal was read */
 		return;
 	stream_settle(s);

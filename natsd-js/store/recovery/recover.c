@@ -419,7 +419,7 @@ replay_create(struct store *store, const struct journal_entry *e, struct err *er
 	struct stream *s;
 
 	/* The catalogue that knows it already may be in the page cache only: it is written again. */
-	store->catalogue_dirty = true;
+	store_touch_catalogue(store);
 	s = store_by_uid(store, e->owner);
 	if (s != NULL)
 		stream_replays(s, e->commit);
@@ -443,10 +443,9 @@ replay_create(struct store *store, const struct journal_entry *e, struct err *er
 static int
 replay_delete(struct store *store, struct stream *s, struct err *err)
 {
-	if (store_dead_add(store, s->uid, true) != 0)
+	if (store_dead_add(store, s->uid, keep_is_needed(s)) != 0)
 		return (err_set(err, "out of memory"));
 	stream_free(s);
-	store->catalogue_dirty = true;
 	return (0);
 }
 
@@ -550,7 +549,7 @@ replay_small(struct stream *s, struct rd *in)
 	if (key.n == 0)
 		return (0);
 	if (small_is_listed(key))
-		s->store->catalogue_dirty = true;
+		store_touch_catalogue(s->store);
 	if (value.n > 0)
 		return (small_set(s, key, value));
 	small_unset(s, key);
@@ -639,9 +638,9 @@ store_replay(struct store *store, const struct journal_entry *e, struct err *err
 	    (s != NULL && s->hidden && e->type != STORE_J_DELETE))
 		return (restore_replay(store, s, e, err));
 	if (s == NULL) { /* deleted, which the catalogue knows already, if there is one */
-		store->catalogue_dirty = true;
+		store_touch_catalogue(store);
 		if (e->type == STORE_J_DELETE && catalogue_is_twin(store, e->owner) &&
-		    store_dead_add(store, e->owner, true) != 0)
+		    store_dead_add(store, e->owner, false) != 0)
 			return (err_set(err, "out of memory"));
 		return (0);
 	}

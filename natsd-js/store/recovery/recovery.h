@@ -56,9 +56,7 @@ void catalogue_settle(struct store *);
 int catalogue_rebuild(struct store *, bool damaged, struct err *);
 
 /* keys.c */
-/* store_coding_open - the store is locked, and nothing was changed yet: are all keys there?
- * store_coding_settle - when the coding is another one what comes goes to new files. */
-int store_coding_open(struct store *, struct err *);
+/* store_coding_settle - when the coding is another one what comes goes to new files. */
 void store_coding_settle(struct store *);
 /* store_rotation_tend - in each turn: reports how far a change of key is, and forgets the old keys at its end. */
 void store_rotation_tend(struct store *, struct mono now);

@@ -72,8 +72,8 @@ stream_free(struct stream *s)
 	snapshots_end(s);
 	stream_removal_free(s);
 	stream_find_free(s);
-	if (dead != NULL && dead->uid == s->uid)
-		dead->kept = keep_bury(s);
+	if (dead != NULL && dead->uid == s->uid && dead->kept)
+		keep_bury(s);
 	keep_done(s);
 	stream_unstick(s);
 	store_handles_drop(s->store, s->uid, 0);

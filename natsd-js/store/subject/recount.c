@@ -85,7 +85,7 @@ waits_for_checkpoint(struct stream *s)
 	if (!exceeds_cache(s) || stream_is_stuck(s) || s->store->cut_failed || journal_error(s->store->journal, NULL))
 		return (false);
 	stream_touch(s);
-	s->store->cut_wanted = true;
+	(void)store_cut_soon(s->store);
 	return (true);
 }
 

@@ -28,7 +28,7 @@ void
 stream_sums_clear(struct stream *s)
 {
 	s->store->subjects->dropped_bytes += s->sums->subjects.bytes;
-	subjects_clear(&s->sums->subjects, &s->store->discarded);
+	subjects_clear(&s->sums->subjects, store_discards(s->store));
 	staged_drop(s);
 	s->sums->clear = true;
 	stream_void_filters(s);
@@ -360,7 +360,7 @@ stream_sums_reach(struct stream *s, unsigned quarters)
 		most = SUMS_BEHIND_MOST;
 	if (s->store->subjects->index == NULL || unwritten < most / 2)
 		return (false);
-	s->store->cut_wanted = true;
+	(void)store_cut_soon(s->store);
 	return (!s->store->cut_failed && !s->store->subjects->failing && unwritten >= most / 4 * quarters);
 }
 

@@ -95,7 +95,7 @@ restore_begin(struct store *store, const struct stream_identity *c, struct resto
 		free(r);
 		return (result);
 	}
-	store->catalogue_dirty = true;
+	store_touch_catalogue(store);
 	*restore = r;
 	return (RESULT_OK);
 }
@@ -116,9 +116,9 @@ restore_abandon(struct restore *r)
 		return;
 	store = r->stream->store;
 	/* Without memory for it the next life finds it. */
-	if (store_dead_add(store, r->stream->uid, false) == 0) {
+	if (store_dead_add(store, r->stream->uid, keep_is_needed(r->stream)) == 0) {
 		stream_free(r->stream);
-		store->catalogue_dirty = store->cut_wanted = true;
+		(void)store_cut_soon(store);
 	}
 	restore_free(r);
 }
@@ -308,7 +308,7 @@ restore_ready(struct restore *r, struct err *err)
 		return (RESULT_FULL);
 	if (keep_waits(s->store) <= s->store->options.write_cache && !stream_sums_wait(s))
 		return (RESULT_OK);
-	s->store->cut_wanted = true;
+	(void)store_cut_soon(s->store);
 	err_set(err, "the store waits for a checkpoint");
 	return (WAIT_ROOM);
 }
@@ -460,7 +460,7 @@ is_written(struct stream *s, struct err *err)
 	}
 	if (!s->dirty && s->job == NULL && stream_has_folder(s))
 		return (RESULT_OK);
-	s->store->cut_wanted = true;
+	(void)store_cut_soon(s->store);
 	err_set(err, "the stream waits for a checkpoint");
 	return (WAIT_ROOM);
 }
@@ -511,7 +511,7 @@ replay_begun(struct store *store, const struct journal_entry *e, struct err *err
 	(void)rd_u64(&in);
 	account = rd_str16(&in);
 	name = rd_str16(&in);
-	store->catalogue_dirty = true;
+	store_touch_catalogue(store);
 	if (rd_end(&in) != 0)
 		return (0);
 	if (catalogue_is_dead(store, e->owner))
@@ -574,11 +574,11 @@ store_forget_hidden(struct store *store)
 		if (stream_is_offline(s))
 			store_report(store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
 		if (!store->options.read_only) {
-			store->catalogue_dirty = true;
+			store_touch_catalogue(store);
 			if (store->recovery->journal_damaged)
 				hidden_set_aside(s);
 			else
-				(void)store_dead_add(store, s->uid, true);
+				(void)store_dead_add(store, s->uid, keep_is_needed(s));
 		}
 		stream_free(s);
 	}
