@@ -36,12 +36,13 @@ owner_alloc(void)
 {
 	struct whole_store *w = calloc(1, sizeof(*w));
 
-	if (w == NULL)
+	if (w == NULL || block_cache_init(&w->blocks, recount_missed) != 0) {
+		free(w);
 		return (NULL);
+	}
 	w->store = (struct store){ .blocks = &w->blocks, .subjects = &w->subjects, .find = &w->find, .commit = &w->commit,
 		.ids = &w->ids, .expiry = &w->expiry, .reclaim = &w->reclaim, .checkpoint = &w->checkpoint,
 		.recovery = &w->recovery };
-	block_cache_init(&w->blocks, recount_missed);
 	return (&w->store);
 }
 

@@ -11,7 +11,6 @@
 #include "natsd-js/store/block/contents.h"
 #include "natsd-js/store/core/stream.h"
 
-#define STORE_HANDLES 512u   /* block files open for reading */
 #define BLOCK_GAP_MAX 1024u  /* sequences without message that a block may hold in a row */
 #define BLOCK_STEP CONTENTS_STEP /* messages between two known offsets */
 #define BLOCK_CONTENTS_LEAST 2048u /* bytes; a smaller one is looked through as fast */
@@ -164,29 +163,6 @@ struct block_list { /* of one stream */
 	char read_error[120]; /* of one of its unreadable blocks; empty: it has none */
 };
 
-struct open_block {
-	uint64_t uid;
-	uint32_t number;
-	int handle;	      /* -1: none */
-	uint32_t reads;	      /* small ones, since it was mapped or could not be */
-	struct file_map map;  /* of who reads many of them */
-};
-
-/* A run of bytes of a block file: who reads one message after the other. */
-#define WINDOW_BYTES (64u << 10)
-#define WINDOW_FIRST 4096u
-#define WINDOW_LARGE (1u << 20) /* more than that is not kept */
-struct window {
-	uint64_t uid; /* 0: holds nothing */
-	uint32_t number, from, len;
-	bool near;	   /* the last one of a block at random was where it should be */
-	uint32_t at;	   /* where the message stands that was read last */
-	uint32_t next;	   /* where the reader would go on, and for which message */
-	uint64_t next_seq;
-	uint8_t *data;
-	size_t room;
-};
-
 /* Large buffers that nobody uses at the moment (tail.c). */
 #define STORE_SPARES 64u
 struct spares {
@@ -210,8 +186,7 @@ struct block_cache { /* of one owner */
 	TAILQ_HEAD(, block) searched; /* the most recent first */
 	unsigned knowings;	      /* blocks whose detail was loaded since store_known_trim() last looked */
 	uint64_t deadlines;	      /* in the heaps of all blocks */
-	struct open_block open[STORE_HANDLES]; /* at the hash of uid and number, or not at all */
-	struct window window;
+	struct block_reads *reads; /* Only read.c knows the open files and the bytes read last. */
 	struct contents_page pages[4];
 	struct read_retry retry;
 
@@ -368,6 +343,7 @@ enum result block_hashes_seek(struct block *, uint64_t tag, uint32_t from, bool 
     struct err *);
 
 /* read.c: its bytes */
+#define WINDOW_BYTES (64u << 10) /* A sequential reader takes so many at once. */
 #define BLOCK_NAME_BYTES 16
 #define BLOCK_HEAD 80u	       /* bytes of the first record of its file */
 #define BLOCK_HEAD_NUMBER 48u /* where that says which block it is */
@@ -395,7 +371,8 @@ bool stream_has_readers(const struct stream *);
 /* stream_ignore_reads - the reads since `read_at` had this value do not count for that. */
 void stream_ignore_reads(struct stream *, int64_t read_at);
 void store_handles_drop(struct store *, uint64_t uid, uint32_t number); /* number 0: all of it */
-void block_cache_init(struct block_cache *, void (*on_loss)(struct stream *, uint64_t seq));
+void store_window_drop(struct store *); /* The bytes that were read last are outdated. */
+int block_cache_init(struct block_cache *, void (*on_loss)(struct stream *, uint64_t seq));
 void block_cache_free(struct store *);
 
 /* block_open - 0: its file can be opened; -1, also if it is missing. */

@@ -227,7 +227,7 @@ void
 erasure_confirm(struct stream *s)
 {
 	s->blocks->erasure_count++;
-	s->store->blocks->window.uid = 0;
+	store_window_drop(s->store);
 }
 
 /* ---- the whole list ---- */

@@ -13,6 +13,35 @@
 #include "common/base/cursor.h"
 #include "natsd-js/store/block/large.h"
 
+#define STORE_HANDLES 512u   /* block files open for reading */
+
+struct open_block {
+	uint64_t uid;
+	uint32_t number;
+	int handle;	      /* -1: none */
+	uint32_t reads;	      /* small ones, since it was mapped or could not be */
+	struct file_map map;  /* of who reads many of them */
+};
+
+/* A run of bytes of a block file: who reads one message after the other. */
+#define WINDOW_FIRST 4096u
+#define WINDOW_LARGE (1u << 20) /* more than that is not kept */
+struct window {
+	uint64_t uid; /* 0: holds nothing */
+	uint32_t number, from, len;
+	bool near;	   /* the last one of a block at random was where it should be */
+	uint32_t at;	   /* where the message stands that was read last */
+	uint32_t next;	   /* where the reader would go on, and for which message */
+	uint64_t next_seq;
+	uint8_t *data;
+	size_t room;
+};
+
+struct block_reads {
+	struct open_block open[STORE_HANDLES]; /* at the hash of uid and number, or not at all */
+	struct window window;
+};
+
 void
 block_name(char name[BLOCK_NAME_BYTES], uint32_t number)
 {
@@ -59,35 +88,46 @@ open_block_close(struct store *store, struct open_block *o)
 	o->handle = -1;
 }
 
-void
+int
 block_cache_init(struct block_cache *c, void (*on_loss)(struct stream *, uint64_t))
 {
+	c->reads = calloc(1, sizeof(*c->reads));
+	if (c->reads == NULL)
+		return (-1);
 	TAILQ_INIT(&c->searched);
 	c->on_loss = on_loss;
 	for (unsigned i = 0; i < STORE_HANDLES; i++)
-		c->open[i].handle = -1;
+		c->reads->open[i].handle = -1;
+	return (0);
 }
 
 void
 block_cache_free(struct store *store)
 {
 	for (unsigned i = 0; i < STORE_HANDLES; i++)
-		open_block_close(store, &store->blocks->open[i]);
+		open_block_close(store, &store->blocks->reads->open[i]);
 	store_spares_free(store);
-	free(store->blocks->window.data);
+	free(store->blocks->reads->window.data);
+	free(store->blocks->reads);
+}
+
+void
+store_window_drop(struct store *store)
+{
+	store->blocks->reads->window.uid = 0;
 }
 
 void
 store_handles_drop(struct store *store, uint64_t uid, uint32_t number)
 {
 	for (unsigned i = 0; i < STORE_HANDLES; i++) {
-		struct open_block *o = &store->blocks->open[i];
+		struct open_block *o = &store->blocks->reads->open[i];
 
 		if (o->handle >= 0 && o->uid == uid && (number == 0 || o->number == number))
 			open_block_close(store, o);
 	}
-	if (store->blocks->window.uid == uid && (number == 0 || store->blocks->window.number == number))
-		store->blocks->window.uid = 0;
+	if (store->blocks->reads->window.uid == uid && (number == 0 || store->blocks->reads->window.number == number))
+		store->blocks->reads->window.uid = 0;
 }
 
 static int
@@ -108,7 +148,7 @@ handle_open(struct stream *s, const char *name, struct err *err)
 static struct open_block *
 open_of(struct stream *s, uint32_t number)
 {
-	return (&s->store->blocks->open[(s->uid + number) % STORE_HANDLES]);
+	return (&s->store->blocks->reads->open[(s->uid + number) % STORE_HANDLES]);
 }
 
 static int
@@ -126,7 +166,7 @@ handle_get(struct stream *s, uint32_t number, struct err *err)
 	/* These here are the first that can be done without. */
 	if (handle < 0 && (errno == EMFILE || errno == ENFILE)) {
 		for (unsigned i = 0; i < STORE_HANDLES; i++)
-			open_block_close(store, &store->blocks->open[i]);
+			open_block_close(store, &store->blocks->reads->open[i]);
 		handle = handle_open(s, name, err);
 	}
 	if (handle < 0)
@@ -433,7 +473,7 @@ window_room(struct window *w, size_t want, struct err *err)
 const uint8_t *
 block_bytes(struct block *b, uint32_t offset, size_t n, size_t want, size_t *have, struct err *err)
 {
-	struct window *w = &b->stream->store->blocks->window;
+	struct window *w = &b->stream->store->blocks->reads->window;
 	uint32_t end = b->synced; /* of what is in the file */
 	const uint8_t *memory;
 	ssize_t got;
@@ -517,8 +557,8 @@ walk(struct block *b, uint32_t offset, size_t want, uint64_t seq, struct record 
 	if (record_decode(p, have, record_place(b->stream->uid, RECORD_IN_BLOCK, b->number,
 		offset), r) != 0)
 		return (RESULT_DAMAGED);
-	b->stream->store->blocks->window.at = offset;
-	b->stream->store->blocks->window.next = offset + (uint32_t)record_padded(r->bytes);
+	b->stream->store->blocks->reads->window.at = offset;
+	b->stream->store->blocks->reads->window.next = offset + (uint32_t)record_padded(r->bytes);
 	return (RESULT_OK);
 }
 
@@ -579,7 +619,7 @@ head_find(struct block *b, uint32_t at, uint32_t low, uint32_t high, uint64_t se
 static enum result
 read_near(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
-	struct window *w = &b->stream->store->blocks->window;
+	struct window *w = &b->stream->store->blocks->reads->window;
 	uint32_t number = (uint32_t)(seq - b->first), step = number / BLOCK_STEP;
 	uint32_t from = b->steps[step], to = step + 1 < b->steps_room ? b->steps[step + 1] : 0;
 	uint32_t one, low, high, at, found = 0;
@@ -654,7 +694,7 @@ read_by_steps(struct block *b, uint64_t seq, struct record *r, struct err *err)
 static enum result
 read_once(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
-	struct window *w = &b->stream->store->blocks->window;
+	struct window *w = &b->stream->store->blocks->reads->window;
 	bool same = w->uid == b->stream->uid && w->number == b->number;
 	enum result result;
 
@@ -693,7 +733,7 @@ block_place(struct block *b, uint64_t seq, uint32_t *offset, struct record *r, s
 	enum result result = block_read(b, seq, r, err);
 
 	if (result == RESULT_OK)
-		*offset = b->stream->store->blocks->window.at;
+		*offset = b->stream->store->blocks->reads->window.at;
 	return (result);
 }
 
@@ -726,13 +766,14 @@ block_read(struct block *b, uint64_t seq, struct record *r, struct err *err)
 	if (result == RESULT_ERROR)
 		block_read_failed(b, &why);
 	if (result == RESULT_OK) {
-		if (store->blocks->window.uid == 0 || store->blocks->window.uid != b->stream->uid ||
-		    store->blocks->window.number != b->number) {
-			store->blocks->window.uid = b->stream->uid;
-			store->blocks->window.number = b->number;
-			store->blocks->window.len = 0;
+		struct window *w = &store->blocks->reads->window;
+
+		if (w->uid != b->stream->uid || w->number != b->number) {
+			w->uid = b->stream->uid;
+			w->number = b->number;
+			w->len = 0;
 		}
-		store->blocks->window.next_seq = seq + 1;
+		w->next_seq = seq + 1;
 	}
 	if (result == RESULT_DAMAGED)
 		err_set(err, "sequence %" PRIu64 " in block %08x is damaged", seq, b->number);
