@@ -7,7 +7,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -229,17 +228,17 @@ static uint8_t *
 bytes_load(struct store *store, uint64_t uid, uint32_t number, uint32_t at, uint32_t bytes,
     struct err *err)
 {
-	char folder_name[20], name[BLOCK_NAME_BYTES];
+	char name[BLOCK_NAME_BYTES];
 	struct disk *disk = store->disk;
 	int folder, handle = -1;
 	uint8_t *data = NULL;
 	uint64_t size = 0;
 
-	snprintf(folder_name, sizeof(folder_name), "%016" PRIx64, uid);
 	block_name(name, number);
-	folder = disk_open(disk, store->streams_dir, folder_name, DISK_DIR);
-	if (folder >= 0)
-		handle = disk_open(disk, folder, name, DISK_READ);
+	folder = store_folder_open(store, uid, err);
+	if (folder < 0)
+		return (NULL);
+	handle = disk_open(disk, folder, name, DISK_READ);
 	/* No more than there is, whatever the head says. */
 	if (handle >= 0 && disk_size(disk, handle, &size) == 0) {
 		errno = ENODATA;

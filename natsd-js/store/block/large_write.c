@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,7 +26,6 @@ struct large_file {
 struct larges {
 	struct store *store; /* only for what its owners share */
 	struct disk *disk;
-	int streams;
 	struct large_file failed[FAILED_KEPT]; /* the last ones: never written again */
 	unsigned failed_next;
 	struct large_file *unsynced; /* with an interval */
@@ -52,41 +50,15 @@ same_file(const struct large_file *f, const struct large *l)
 
 /* ---- one file ---- */
 
-static int
-folder_of(struct larges *w, uint64_t uid, struct err *err)
-{
-	char name[20];
-	int folder;
-
-	snprintf(name, sizeof(name), "%016" PRIx64, uid);
-	folder = disk_open(w->disk, w->streams, name, DISK_DIR);
-	return (folder >= 0 ? folder : err_sys(err, "open folder %s", name));
-}
-
 /* A file of that number that is there already belongs to nothing: nobody has named it yet. */
 static int
 file_open(struct larges *w, int folder, const struct large_file *f, struct err *err)
 {
 	char name[BLOCK_NAME_BYTES];
-	bool there = !f->is_new;
-	int handle = -1;
+	enum disk_open create = f->packed ? DISK_CREATE_PACKED : DISK_CREATE;
 
 	block_name(name, f->number);
-	if (!there) {
-		handle = disk_open(w->disk, folder, name,
-		    f->packed ? DISK_CREATE_PACKED : DISK_CREATE);
-		there = handle < 0 && errno == EEXIST;
-	}
-	if (there)
-		handle = disk_open(w->disk, folder, name, DISK_WRITE);
-	if (handle < 0)
-		return (err_sys(err, "open block %s", name));
-	if (f->is_new && there && disk_truncate(w->disk, handle, 0) != 0) {
-		err_sys(err, "empty block %s", name);
-		disk_close(w->disk, handle);
-		return (-1);
-	}
-	return (handle);
+	return (store_file_open(w->disk, folder, name, f->is_new ? create : DISK_WRITE, err));
 }
 
 static int
@@ -187,7 +159,7 @@ file_do(struct larges *w, struct large *first, bool sync)
 	if (has_failed(w, first))
 		err_set(&err, "block %08" PRIx32 " could not be written before", f.number);
 	else if (!f.packed || keys_allow_packing(w->store, &err) == 0)
-		folder = folder_of(w, f.uid, &err);
+		folder = store_folder_open(w->store, f.uid, &err);
 	if (folder >= 0)
 		handle = file_open(w, folder, &f, &err);
 	if (handle >= 0)
@@ -211,7 +183,7 @@ static int
 interval_sync_one(struct larges *w, const struct large_file *f, struct err *err)
 {
 	struct large_file there = { .uid = f->uid, .number = f->number };
-	int folder = folder_of(w, f->uid, err), handle, result = -1;
+	int folder = store_folder_open(w->store, f->uid, err), handle, result = -1;
 
 	if (folder < 0)
 		return (-1);
@@ -265,7 +237,6 @@ larges_open(struct store *store)
 		return (-1);
 	w->store = store;
 	w->disk = store->disk;
-	w->streams = store->streams_dir;
 	store->blocks->larges = w;
 	journal_writer_ahead(store->writer, larges_write, w);
 	return (0);

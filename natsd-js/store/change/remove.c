@@ -10,9 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/array.h"
 #include "common/base/cursor.h"
-#include "natsd-js/store/block/pin.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/find.h"

@@ -11,8 +11,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -369,7 +367,7 @@ is_left(const struct store *store, struct err *err)
 	}
 	if (err != NULL)
 		*err = why;
-	return (why.sys == ENOSPC || why.sys == EDQUOT ? RESULT_FULL : RESULT_ERROR);
+	return (is_no_space(&why) ? RESULT_FULL : RESULT_ERROR);
 }
 
 static enum result

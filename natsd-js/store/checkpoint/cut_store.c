@@ -97,11 +97,8 @@ static void
 blocks_remove(const struct job_place *at, uint64_t uid)
 {
 	struct names names = { .count = 0 };
-	char name[20];
-	int folder;
+	int folder = store_folder_open(at->store, uid, NULL);
 
-	snprintf(name, sizeof(name), "%016" PRIx64, uid);
-	folder = disk_open(at->disk, at->streams, name, DISK_DIR);
 	if (folder >= 0)
 		(void)disk_list(at->disk, folder, name_found, &names);
 	for (size_t i = 0; i < names.count; i++)

@@ -74,12 +74,6 @@ job_fail(struct job *j, const struct err *err)
 
 /* ---- on the thread ---- */
 
-static void
-folder_name(char name[20], const struct job *j)
-{
-	snprintf(name, 20, "%016" PRIx64, j->uid);
-}
-
 /* The state file of an earlier try names files that this job replaces, so no opening may find it.  The journal has it all. */
 static int
 stale_state_remove(const struct job_place *at, const char *name, struct err *err)
@@ -99,24 +93,10 @@ folder_make(const struct job_place *at, const struct job *j, struct err *err)
 {
 	char name[20];
 
-	folder_name(name, j);
+	snprintf(name, sizeof(name), "%016" PRIx64, j->uid);
 	if (disk_mkdir(at->disk, at->streams, name) == 0)
 		return (0);
 	return (errno == EEXIST ? stale_state_remove(at, name, err) : err_sys(err, "make folder %s", name));
-}
-
-static void
-folder_open(const struct job_place *at, struct job *j)
-{
-	struct err err;
-	char name[20];
-
-	folder_name(name, j);
-	j->folder = disk_open(at->disk, at->streams, name, DISK_DIR);
-	if (j->folder >= 0)
-		return;
-	err_sys(&err, "open folder %s", name);
-	job_fail(j, &err);
 }
 
 void
@@ -141,7 +121,8 @@ job_group_open(struct job_group *g)
 		if (bad && j->make_folder)
 			job_fail(j, &err);
 		if (!j->failed)
-			folder_open(at, j);
+			j->folder = store_folder_open(at->store, j->uid, &j->err);
+		j->failed = j->folder < 0;
 	}
 }
 

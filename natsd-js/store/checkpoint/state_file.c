@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/base/array.h"
 #include "common/base/cursor.h"
 #include "common/base/log.h"
 #include "natsd-js/store/block/block.h"

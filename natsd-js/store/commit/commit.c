@@ -22,7 +22,7 @@ journal_admits(struct store *store, struct err *err)
 		return (RESULT_OK);
 	if (err != NULL)
 		*err = why;
-	return (why.sys == ENOSPC || why.sys == EDQUOT ? RESULT_FULL : RESULT_ERROR);
+	return (is_no_space(&why) ? RESULT_FULL : RESULT_ERROR);
 }
 
 static enum result

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -119,6 +120,17 @@ store_witness(struct store *store, int64_t seen)
 	(void)store_wall(store);
 	if (clock_guard_witness(&store->wall, seen))
 		(void)clock_guard_witness(&store->clock, seen);
+}
+
+int
+store_folder_open(const struct store *store, uint64_t uid, struct err *err)
+{
+	char name[20];
+	int folder;
+
+	snprintf(name, sizeof(name), "%016" PRIx64, uid);
+	folder = disk_open(store->disk, store->streams_dir, name, DISK_DIR);
+	return (folder >= 0 ? folder : err_sys(err, "open folder %s", name));
 }
 
 /* A file of that name that is new to us was left by a checkpoint that was not finished. */

@@ -212,6 +212,9 @@ slice_is_over(uint64_t began)
 
 enum result store_unfinished(struct err *);
 
+/* store_folder_open - any thread opens the folder of a stream.  Returns a handle, or -1. */
+int store_folder_open(const struct store *, uint64_t uid, struct err *);
+
 /* store_file_open - to be written; DISK_CREATE, DISK_CREATE_PACKED: empty, whatever it held.  A handle; -1. */
 int store_file_open(struct disk *, int folder, const char *name, enum disk_open, struct err *);
 
