@@ -729,5 +729,5 @@ journal_release(struct journal_writer *w, uint64_t commit)
 	release_unneeded(j);
 	/* Segments are free when a commit says so. */
 	if (journal_wiping(j))
-		journal_want_mark(j);
+		journal_want_commit(j);
 }

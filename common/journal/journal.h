@@ -227,7 +227,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  *	something in them must not be read any more.  The number of this wish.
  * journal_wiped - all wishes up to this number are done.
  * journal_wiping - a wish is not done yet.
- * journal_want_mark - the next run writes an empty commit, so that the last one before it is known
+ * journal_want_commit - the next run writes an empty commit, so that the last one before it is known
  *	to be durable; at a clean stop.  After 100 ms of quiet the sync thread does so by itself.
  * journal_trim - if less than the smallest segment was written since the last call, the journal goes
  *	back to that size, and removes larger segments as they become free.
@@ -242,7 +242,7 @@ unsigned journal_faults(const struct journal *);
 uint64_t journal_wipe(struct journal *);
 uint64_t journal_wiped(const struct journal *);
 bool journal_wiping(const struct journal *);
-void journal_want_mark(struct journal *);
+void journal_want_commit(struct journal *);
 void journal_trim(struct journal *);
 bool journal_error(struct journal *, struct err *);
 

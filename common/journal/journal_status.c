@@ -46,7 +46,7 @@ journal_wipe(struct journal *j)
 {
 	uint64_t wish = atomic_fetch_add(&j->wipe, 1) + 1;
 
-	journal_want_mark(j);
+	journal_want_commit(j);
 	return (wish);
 }
 
@@ -63,7 +63,7 @@ journal_wiping(const struct journal *j)
 }
 
 void
-journal_want_mark(struct journal *j)
+journal_want_commit(struct journal *j)
 {
 	atomic_store(&j->mark, true);
 	journal_wake(j);

@@ -13,7 +13,7 @@
  * the journal's segments are used again.  A stream is known by its uid, which is never used twice;
  * its name is nowhere a path.
  *
- * Slices.  Every call counts its steps (common/base/steps.h).  Within a turn, a call that is marked
+ * Slices.  Every call counts its steps (common/base/steps.h).  Within a turn, a call that is called
  * "sliced" returns RESULT_AGAIN once the slice is used up: call it again with the same arguments in a
  * later turn.  It keeps its progress, in the filter where it has one and else in the stream, and each
  * call makes some; work of a few dozen steps is always finished.  The answer is exact as of the call

@@ -87,7 +87,7 @@ move_to(struct smalls *all, struct small *m, uint32_t place)
 }
 
 static void
-mark_changed(struct smalls *all, struct small *m)
+list_as_changed(struct smalls *all, struct small *m)
 {
 	if (m->place >= all->changed_from)
 		return;
@@ -96,9 +96,9 @@ mark_changed(struct smalls *all, struct small *m)
 }
 
 static void
-mark_gone(struct smalls *all, struct small *m)
+list_as_gone(struct smalls *all, struct small *m)
 {
-	mark_changed(all, m);
+	list_as_changed(all, m);
 	move_to(all, m, --all->gone_from);
 	all->live_bytes -= record_bytes(m, false);
 	all->changed_bytes -= record_bytes(m, false) - record_bytes(m, true);
@@ -117,7 +117,7 @@ static void
 list_remove(struct smalls *all, struct small *m)
 {
 	if (m->place < all->gone_from)
-		mark_gone(all, m);
+		list_as_gone(all, m);
 	move_to(all, m, --all->count);
 	all->changed_bytes -= record_bytes(m, true);
 }
@@ -162,7 +162,7 @@ small_set(struct stream *s, struct str key, struct str value)
 	if (value.n > 0)
 		memmove(m->text + key.n, value.p, value.n);
 	if (m == old) {
-		mark_changed(all, m);
+		list_as_changed(all, m);
 		return (0);
 	}
 	if (old != NULL || (old = find(&all->gone, m->key)) != NULL)
@@ -182,7 +182,7 @@ small_unset(struct stream *s, struct str key)
 		return;
 	tree_remove(&s->smalls->live, &key, by_key);
 	tree_add(&s->smalls->gone, &m->node, &key, by_key);
-	mark_gone(s->smalls, m);
+	list_as_gone(s->smalls, m);
 }
 
 /* ---- freeing ---- */

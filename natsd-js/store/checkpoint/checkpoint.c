@@ -114,7 +114,7 @@ cut_is_durable(struct store *store)
 	if (journal_synced(store->journal) >= store->checkpoint->commit)
 		return (true);
 	if (store->options.journal.policy == JOURNAL_INTERVAL)
-		journal_want_mark(store->journal);
+		journal_want_commit(store->journal);
 	return (false);
 }
 
@@ -156,7 +156,7 @@ cut_end(struct store *store, struct mono now)
 	store->checkpoint->erasing = false;
 	/* Whoever waits for room writes nothing that could say what is released. */
 	if (journal_free_segments(store->journal) < store->options.journal.segments / 2)
-		journal_want_mark(store->journal);
+		journal_want_commit(store->journal);
 	if (!store->options.thread)
 		(void)store_run(store);
 }

@@ -522,5 +522,5 @@ keep_landed(struct store *store, const struct keep_job *j)
 {
 	for (struct stream *s = store->all; s != NULL && j->count > 0; s = s->next_all)
 		if (stream_is_stuck(s))
-			keep_mark(s);
+			keep_count_in(s);
 }

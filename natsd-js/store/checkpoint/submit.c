@@ -147,7 +147,7 @@ bool
 store_is_durable(struct store *store)
 {
 	if (store->options.journal.policy == JOURNAL_INTERVAL)
-		journal_want_mark(store->journal);
+		journal_want_commit(store->journal);
 	return (!store_changed(store) && settled(store));
 }
 
@@ -169,7 +169,7 @@ store_wait(struct store *store, struct err *err)
 	store_submit(store);
 	while (!settled(store)) {
 		if (store->options.journal.policy == JOURNAL_INTERVAL)
-			journal_want_mark(store->journal);
+			journal_want_commit(store->journal);
 		if (!store->options.thread)
 			(void)store_run(store);
 		else

@@ -76,7 +76,7 @@ keep_is_full(const struct stream *s, struct err *err)
 }
 
 void
-keep_mark(struct stream *s)
+keep_count_in(struct stream *s)
 {
 	if (!s->keep->kept)
 		atomic_fetch_add(&totals(s->store)->kept_streams, 1);
@@ -111,7 +111,7 @@ keep_is_needed(const struct stream *s)
 void
 keep_bury(struct stream *s)
 {
-	keep_mark(s);
+	keep_count_in(s);
 	s->keep->kept = false;
 }
 

@@ -53,7 +53,7 @@ struct keep_totals { /* All owners count here. */
  * keep_ends - there are such files, and nobody needs them.
  * keep_is_needed - the stream may have records in those files.
  * keep_bury - such a stream is deleted, and the files stay until the catalogue says so.  keep_buried - it does.
- * keep_mark - some of its records are in those files. */
+ * keep_count_in - some of its records are in those files. */
 void stream_stick(struct stream *);
 void stream_unstick(struct stream *);
 void keep_done(struct stream *);
@@ -63,7 +63,7 @@ bool keep_ends(const struct store *);
 bool keep_is_needed(const struct stream *);
 void keep_bury(struct stream *);
 void keep_buried(struct store *);
-void keep_mark(struct stream *);
+void keep_count_in(struct stream *);
 
 /* keep_covers - the files have, or will get, all records of stuck streams up to this ticket; KEEP_NONE: they do not.
  * keep_files_added, keep_files_dropped - the folder has so many more bytes, or is empty. */

@@ -252,7 +252,7 @@ space_turn(struct store *store, struct mono now)
 	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
 		x->wanted |= x->full || journal_is_starved(store->journal);
-		journal_want_mark(store->journal); /* it tries to make one */
+		journal_want_commit(store->journal); /* it tries to make one */
 		/* After a restart, the removal that makes room has no open segment to go to. */
 		if (x->full)
 			journal_use_last(store->journal, true);

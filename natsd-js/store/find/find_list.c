@@ -13,7 +13,7 @@
 
 #define LIST_MAX 16384u	 /* hashes; one block is searched for all of them at once */
 #define SLOTS_FIRST 16u
-#define PROBES_MAX 128u	 /* clients can choose subjects whose stored hashes are neighbours */
+#define DISTANCE_MAX 128u	 /* clients can choose subjects whose stored hashes are neighbours */
 #define FEW_BYTES 65536u
 #define ROWS_MAX (1u << 20) /* of the other censuses of the store */
 #define ALLOWANCE_FIRST 256u
@@ -27,7 +27,7 @@ slot_of(const struct list *l, uint32_t hash)
 {
 	uint32_t at = (uint32_t)((uint64_t)hash * l->size >> 32);
 
-	for (unsigned n = 0; n < PROBES_MAX; n++, at = (at + 1) & (l->size - 1))
+	for (unsigned n = 0; n < DISTANCE_MAX; n++, at = (at + 1) & (l->size - 1))
 		if (l->slots[at] == 0 || l->slots[at] == hash)
 			return (&l->slots[at]);
 	return (NULL);

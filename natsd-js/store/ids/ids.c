@@ -236,7 +236,7 @@ ids_reserve(struct ids *ids)
 	return ((ids->known && table_reserve(ids) != 0) || list_reserve(&ids->fresh) != 0 ? -1 : 0);
 }
 
-/* Only a part that stays open has to mark them, since it will hold higher sequences again. */
+/* Only a part that stays open has to void them, since it will hold higher sequences again. */
 static void
 forget_above(struct ids *ids, uint64_t last)
 {

@@ -122,7 +122,7 @@ void ids_add(struct ids *, const struct id_entry *);
 /* ids_apply - the effect alone: of what is read back.  -1: no memory. */
 int ids_apply(struct ids *, const struct id_entry *);
 
-/* ids_slot - where the id is among the slots, or would go, probing from `at` up to `end`; NULL: beyond.
+/* ids_slot - where the id is among the slots, or would go, searching from `at` up to `end`; NULL: beyond.
  * ids_counts - an entry of the part is neither void nor over. */
 struct id_key ids_key(const struct id_entry *);
 struct id_entry *ids_slot(struct id_entry *at, const struct id_entry *end, const struct id_entry *);

@@ -707,7 +707,7 @@ replay_kept(void *arg, const struct journal_entry *e, struct err *err)
 	if (s == NULL || stream_is_offline(s) || e->commit <= s->point_commit)
 		return (0);
 	stream_found_point(s, e->commit);
-	keep_mark(s);
+	keep_count_in(s);
 	stream_touch(s);
 	return (0);
 }

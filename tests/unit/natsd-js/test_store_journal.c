@@ -188,11 +188,11 @@ START_TEST(keeps_what_one_writer_needs)
 	put_and_run(j, busy, n);
 	before = journal_free_segments(j);
 	journal_release(busy, journal_synced(j));
-	journal_want_mark(j);
+	journal_want_commit(j);
 	run_all(j);
 	ck_assert_uint_eq(journal_free_segments(j), before); /* slow has not said what it needs */
 	journal_release(slow, journal_synced(j));
-	journal_want_mark(j);
+	journal_want_commit(j);
 	run_all(j);
 	ck_assert_uint_gt(journal_free_segments(j), before);
 	journal_free(j);
@@ -316,7 +316,7 @@ START_TEST(threads)
 		pthread_create(&thread[i], NULL, push, &p[i]);
 	for (unsigned i = 0; i < 3; i++)
 		pthread_join(thread[i], NULL);
-	journal_want_mark(j);
+	journal_want_commit(j);
 	journal_free(j);
 	for (unsigned i = 0; i < 3; i++)
 		doorbell_close(&p[i].bell);

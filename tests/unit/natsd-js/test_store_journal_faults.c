@@ -85,7 +85,7 @@ explore(struct explorer *x, unsigned commits, unsigned records)
 		x->acked = x->sent;
 		if (journal_free_segments(j) < 2) {
 			if (x->options->policy == JOURNAL_INTERVAL) {
-				journal_want_mark(j);
+				journal_want_commit(j);
 				run_all(j);
 			}
 			journal_release(w, journal_synced(j));
@@ -206,7 +206,7 @@ START_TEST(a_failed_sync_with_interval_heals)
 		ck_assert_int_eq(put(w, x.sent++), 0);
 		(void)journal_submit(w);
 		if (k % 4 == 3) {
-			journal_want_mark(j);
+			journal_want_commit(j);
 			for (unsigned tries = 0; tries < 3; tries++)
 				ck_assert((journal_run(j) == JOURNAL_FAILED) == (_i == 1));
 			ck_assert(disk_faulty_hit(faulty) && !disk_faulty_wrote_on(faulty));
@@ -390,7 +390,7 @@ damage_base(void)
 			journal_submit(w);
 		run_all(j);
 	}
-	journal_want_mark(j);
+	journal_want_commit(j);
 	run_all(j);
 	journal_free(j);
 	return (d);

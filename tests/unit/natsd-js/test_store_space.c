@@ -393,7 +393,7 @@ START_TEST(a_failed_sync_of_the_interval_heals)
 	overwrite(1, _i == 0 ? 20000 : 100, &(uint64_t){ 0 });
 	disk_faulty_plan(disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
 	    .kinds = 1u << DISK_CALL_SYNC | 1u << DISK_CALL_READ, .nth = 1, .for_good = _i == 1 });
-	journal_want_mark(store->journal);
+	journal_want_commit(store->journal);
 	(void)store_run(store);
 	store_tend(store, now);
 	disk_faulty_plan(disk, &(struct fault_plan){ .nth = 0 });
