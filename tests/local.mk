@@ -28,7 +28,7 @@ else
 SANITIZED_WORD = no
 endif
 HOUSE_TESTS = tests/check-configure tests/check-docs tests/check-hardening \
-	tests/check-tidy tests/check-options tests/check-conformance tests/check-mutants
+	tests/check-tidy tests/check-state tests/check-options tests/check-conformance tests/check-mutants
 if !SANITIZED
 TESTS += $(HOUSE_TESTS)
 endif
