@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
@@ -202,42 +203,56 @@ burst_has_ended(const struct store *store, struct mono now)
 	    mono_diff_ns(now, store->checkpoint->quiet_since) >= store->options.write_age_ns / QUIET_SHARE);
 }
 
-/* A few expiries in each of many blocks would cost a sync of every one, so more of them are gathered. */
-static int64_t
-write_age(const struct store *store)
+static bool
+only_expiries(const struct store *store)
 {
 	const struct store_commit *c = store->commit;
-	bool only_expiries = c->expiry_bytes > 0 && c->expiry_bytes == c->loose_bytes &&
-	    store->blocks->tail_bytes + store->blocks->large_heads == 0 && !store->catalogue_dirty &&
-	    !store_has_files_to_delete(store);
 
-	return (store->options.write_age_ns * (only_expiries ? EXPIRY_AGES : 1));
+	return (c->expiry_bytes > 0 && c->expiry_bytes == c->loose_bytes &&
+	    store->blocks->tail_bytes + store->blocks->large_heads == 0 && !store->catalogue_dirty &&
+	    !store_has_files_to_delete(store));
+}
+
+/* An erasure waits for the commits that share its segment, even empty ones or another owner's. */
+static bool
+awaits_wipe(const struct store *store)
+{
+	return (journal_wiping(store->journal) && store->commit->stuck_count == 0);
+}
+
+/* Returns the nanoseconds from the beginning of one checkpoint to that of the next. */
+static int64_t
+interval(const struct store *store, struct mono now)
+{
+	int64_t usual = store->options.write_age_ns;
+
+	if (burst_has_ended(store, now))
+		return (0);
+	if (awaits_wipe(store))
+		return (WIPE_MS * NS_PER_MS);
+	/* Only a checkpoint frees the space of what was removed; any other one takes space. */
+	if (store_is_full(store) && store_has_files_to_delete(store))
+		return (MIN(usual, FULL_MS * NS_PER_MS));
+	/* A few expiries in each of many blocks would cost a sync of every one, so more of them are gathered. */
+	return (only_expiries(store) ? EXPIRY_AGES * usual : usual);
+}
+
+static bool
+is_half_full(const struct store *store)
+{
+	return (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads > store->options.write_cache ||
+	    journal_is_half_full(store));
 }
 
 static bool
 wants(const struct store *store, struct mono now)
 {
-	if (mono_diff_ns(now, store->checkpoint->retry_at) < 0)
+	bool dirty = store_is_dirty(store);
+
+	if (mono_before(now, store->checkpoint->retry_at) || (!dirty && !awaits_wipe(store)))
 		return (false);
-	/* An erasure waits for the commits that share its segment, even empty or another owner's. */
-	if (journal_wiping(store->journal) && store->commit->stuck_count == 0 &&
-	    mono_diff_ns(now, store->checkpoint->begun_at) >= WIPE_MS * NS_PER_MS)
-		return (true);
-	if (!store_is_dirty(store))
-		return (false);
-	/* Its pass of compaction has begun, and may have emptied the write cache. */
-	if (store->reclaim->pass.cut > store->cuts_begun)
-		return (true);
-	if (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads >
-	    store->options.write_cache || store->cut_wanted)
-		return (true);
-	if (journal_is_half_full(store) || burst_has_ended(store, now))
-		return (true);
-	/* Only a checkpoint frees the space of what was removed; any other one takes space. */
-	if (store_is_full(store) && mono_diff_ns(now, store->checkpoint->begun_at) >= FULL_MS * NS_PER_MS &&
-	    store_has_files_to_delete(store))
-		return (true);
-	return (mono_diff_ns(now, store->checkpoint->begun_at) >= write_age(store));
+	return ((dirty && (store->cut_wanted || is_half_full(store))) ||
+	    mono_diff_ns(now, store->checkpoint->begun_at) >= interval(store, now));
 }
 
 /* One with an erasure counts when the journal is wiped, too, which waits for what other owners need of it. */

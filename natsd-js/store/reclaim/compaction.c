@@ -234,6 +234,7 @@ compaction_stage(struct store *store)
 
 	if (store->options.care_rate == 0)
 		return (true);
+	(void)store_cut_soon(store); /* The pass may empty the write cache, and its checkpoint must still follow. */
 	/* A rewrite frees at least what it moves, so moving as much as was written keeps pace. */
 	if (pass->cut != store->cuts_begun + 1)
 		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,
