@@ -3,6 +3,9 @@
  *
  * The tags are noted while the block is filled, and become its contents when it is full.  Until then they are
  * also how one subject is found in it.  A block without tags or usable contents is read for them.
+ *
+ * The chains are no id_table, since a search needs the messages of one tag in rising order.  They also take 8 bytes
+ * for each of a full block's 65,536 messages, where an id_table was measured at 32.
  */
 #include "config.h"
 

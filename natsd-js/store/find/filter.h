@@ -13,7 +13,12 @@
 #include "natsd-js/store/find/census.h"
 #include "natsd-js/store/find/find.h"
 
-/* The stored hashes of the subjects that match, or did: blocks are searched by them. */
+/*
+ * A list has the stored hashes of the subjects that match, or did.  Blocks are searched by them.
+ *
+ * It is no id_table, since its slots have nearly the order of a block's contents, which are read page by page.  In the
+ * order of an id_table, 16,384 hashes needed 16,122 reads of 128 pages, and took 32 bytes each instead of 8.
+ */
 struct list {
 	enum { LIST_NONE, LIST_MADE, LIST_BROAD /* too many */ } state;
 	uint32_t *slots; /* by the high bits, so nearly sorted; 0: free */

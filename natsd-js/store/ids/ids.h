@@ -10,6 +10,9 @@
  * whole, so that nothing is ever rehashed.  A Bloom filter of each part answers most lookups, also
  * when its table has been moved to a file (ids_spill.c).
  *
+ * A part is no id_table, since its slots hold the entries themselves, and are written to that file and searched there as
+ * they are.  A full part takes 43 bytes an id, where an id_table of allocated entries was measured at 80.
+ *
  * Owner: that of the stream.
  */
 #ifndef NATSD_JS_STORE_IDS_IDS_H
