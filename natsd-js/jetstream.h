@@ -1,7 +1,7 @@
 /*
  * jetstream - streams and consumers as clients know them, between the hub and the stores.
  *
- * The functions are those of struct hub_role, on the hub's thread.  docs/js.md follows a request
+ * The functions are those of struct hub_role, on the hub's thread.  docs/internals/js.md follows a request
  * through the files.
  */
 #ifndef NATSD_JS_JETSTREAM_H

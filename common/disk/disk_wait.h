@@ -31,7 +31,7 @@ disk_waits_ban(bool banned)
 #endif
 #define disk_may_read(condition) disk_may_wait((condition) && !bounded_reads_apply())
 
-/* DISK_WAIT - exempts statements that do not jump out of it.  docs/js.md lists each of them under "Threads". */
+/* DISK_WAIT - exempts statements that do not jump out of it.  docs/internals/js.md lists each of them under "Threads". */
 #define DISK_WAIT(why, statements)                                                                 \
 	do {                                                                                       \
 		bool were_banned = disk_waits_ban(false);                                          \

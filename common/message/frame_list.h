@@ -2,7 +2,7 @@
  * frame_list - every frame that two programs of natsd say to each other through a ring.
  *
  * A row is all there is to declare: the enum, the names, the size checks, who may say it to whom,
- * the round-trip test, the fuzz target and the table in docs/frames.md come from it.  A row without
+ * the round-trip test, the fuzz target and the table in docs/internals/frames.md come from it.  A row without
  * frame_<name>_encode and frame_<name>_decode does not link.  Later features add rows at the end
  * with the next free code; a code is never used again.
  *

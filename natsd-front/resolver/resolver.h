@@ -2,7 +2,7 @@
  * resolver - in operator mode: finds account JWTs, keeps them, and puts them into effect.
  *
  * It runs on the main thread and never blocks.  All stored JWTs are in memory; with a directory,
- * the keeper writes each change before it counts.  docs/accounts.md has the overview.
+ * the keeper writes each change before it counts.  docs/internals/front.md has the overview.
  */
 #ifndef FRONT_RESOLVER_RESOLVER_H
 #define FRONT_RESOLVER_RESOLVER_H

@@ -1,5 +1,5 @@
 /*
- * worker - a thread with its own event loop, connections, buffers and caches (docs/front.md).
+ * worker - a thread with its own event loop, connections, buffers and caches (docs/internals/front.md).
  *
  * This is its state; loop/turn.h runs it.
  */

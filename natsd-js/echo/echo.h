@@ -1,6 +1,6 @@
 /*
  * echo - the development role of natsd-js: answers requests on $SYS.REQ.DEV.ECHO.JS and writes every
- * payload exactly once to a file of the volatile store (docs/js.md).
+ * payload exactly once to a file of the volatile store (docs/internals/js.md).
  *
  * It is the smallest thing that needs all of the shape: inbox, mark, verdict, answer, release.
  */

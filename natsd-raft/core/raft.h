@@ -9,7 +9,7 @@
  *
  * A message that depends on a record is held back until raft_synced() covers the record.  Logs are
  * kept in memory from the last snapshot on.  The structures may be read but not written by callers.
- * Running out of memory is fatal.  One thread.  docs/raft.md explains the protocol.
+ * Running out of memory is fatal.  One thread.  docs/internals/raft.md explains the protocol.
  */
 #ifndef RAFT_CORE_RAFT_H
 #define RAFT_CORE_RAFT_H

@@ -1,6 +1,6 @@
 /*
  * wire - the messages between the members of a group: nats-server's, and the signals that only
- * natsd servers exchange.  docs/raft.md lists the subjects.
+ * natsd servers exchange.  docs/internals/raft.md lists the subjects.
  *
  * Integers are little endian.  A server id is the 8 characters of name_hash(), held as the integer
  * of those bytes; 0 is no server.  Decoders return 0 or -1, borrow from their input and accept only

@@ -1,6 +1,6 @@
 /*
  * rings - all rings and bells of one natsd: who has which, made once, made anew when their two ends
- * need it (docs/architecture.md, "Who has which ring").
+ * need it (docs/internals/architecture.md, "Who has which ring").
  *
  * The supervisor holds the descriptors for its whole life, so that a ring outlives both of its ends.
  */

@@ -1,6 +1,6 @@
 /*
  * supervise - the other programs as one: started, handed what they need, watched, replaced, reloaded,
- * stopped (docs/supervisor.md).
+ * stopped (docs/internals/supervisor.md).
  *
  * One thread, in the supervisor's event loop.  Nothing here waits once that loop runs.
  */

@@ -1,6 +1,6 @@
 /*
  * list_frames - the frames that programs say to each other, as the rows of the table in
- * docs/frames.md; check-frames compares the two.
+ * docs/internals/frames.md; check-frames compares the two.
  */
 #include "config.h"
 

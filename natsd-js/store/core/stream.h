@@ -1,5 +1,5 @@
 /*
- * stream - `struct stream`: identity, counters and states.  docs/store.md draws the states.
+ * stream - `struct stream`: identity, counters and states.  docs/internals/store.md draws the states.
  *
  * Each layer above keeps its own state behind one pointer here, and defines that state in its own header.
  */

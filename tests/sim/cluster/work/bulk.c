@@ -46,7 +46,7 @@ expect(const struct bulk *b, const struct reply *r, const char *path, uint64_t v
 		    path, reply_number(r, path), value);
 }
 
-/* Replaced messages are counted while an unreadable block holds up their removal (docs/store.md). */
+/* Replaced messages are counted while an unreadable block holds up their removal (docs/storage.md). */
 static void
 await_removals(const struct bulk *b)
 {

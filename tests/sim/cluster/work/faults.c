@@ -131,7 +131,7 @@ kill_server(struct fault *f)
 	start_again(f);
 }
 
-/* A consumer without peers delivers before its commit is synced (docs/js.md), which a failing disk delays. */
+/* A consumer without peers delivers before its commit is synced (docs/storage.md), which a failing disk delays. */
 static void
 doubt_deliveries(const struct server *server)
 {
@@ -142,7 +142,7 @@ doubt_deliveries(const struct server *server)
 
 /*
  * A log that loses its synced end, while a power cut takes back the record of that end, equals one that a power cut
- * alone can leave (docs/raft.md).  So the one server whose log is damaged keeps that record.
+ * alone can leave (docs/internals/raft.md).  So the one server whose log is damaged keeps that record.
  */
 static void
 lose_power(struct server *s, struct dice *dice)

@@ -1,5 +1,5 @@
 /*
- * What natsd-front does for natsd-js and natsd-raft (docs/frames.md), with one worker.  The real
+ * What natsd-front does for natsd-js and natsd-raft (docs/internals/frames.md), with one worker.  The real
  * counterparts are role/peer.c, role/watch.c, import/crossing.c and request/request.c.
  */
 #include "config.h"
