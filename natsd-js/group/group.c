@@ -269,9 +269,11 @@ plan_compaction(struct group *g)
 		    g->js->now + (int64_t)threshold(longest_age(g, state), o->raft_compact_age));
 }
 
+/* Applying is woken only if this has held it up: it plans the next attempt, so the two would wake each other for good. */
 static void
 take_snapshot(struct group *g)
 {
+	bool has_held_up = g->compaction.unfinished;
 	enum result r = RESULT_NONE;
 
 	if (!g->compaction.unfinished)
@@ -280,7 +282,7 @@ take_snapshot(struct group *g)
 		r = g->ops->snapshot(g, &g->compaction.state);
 	if ((g->compaction.unfinished = is_unfinished(r)))
 		timer_resume(&g->lane->timers, &g->compaction.timer, r, g->js->now);
-	else if (fifo_size(&g->committed) > 0)
+	else if (has_held_up && fifo_size(&g->committed) > 0)
 		group_wake(g);
 	if (r != RESULT_OK || g->applied.index == 0)
 		return;

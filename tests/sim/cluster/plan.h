@@ -57,6 +57,7 @@
 	F(LAZY_SYNC, "lazy-sync", 10)		/* sync_interval, where no fault cuts the power */ \
 	F(ZONES, "zones", 10)			/* unique_tag, and a max_ha_assets that is not reached */ \
 	F(SETTLED, "settled", 25)		/* each request is answered beside a lasting fault */ \
+	F(REST, "rest", 0)			/* no program takes thousands of turns without waiting */ \
 	F(HEAP, "heap", 6)			/* memory returns to its start */
 /* clang-format on */
 

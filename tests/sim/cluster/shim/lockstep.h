@@ -74,6 +74,7 @@ struct process {
 	bool has_mail; /* the simulator has written to the control socket */
 	bool has_said; /* the program has written to that, or to the log */
 	uint32_t front_bell; /* it rings when the front has work with its rings */
+	unsigned restless_polls; /* in a row, each without a time to wait */
 	struct pace pace;
 	struct disk_faults faults;
 	struct heap heap;

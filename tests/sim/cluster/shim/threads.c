@@ -302,6 +302,8 @@ REPLACE(int, poll, (struct pollfd *fds, nfds_t n, int ms))
 	int64_t deadline = ms < 0 ? NEVER : lockstep->now + ms * NS_PER_MS;
 	int ready;
 
+	if (n > 1) /* the event loop */
+		own_process->restless_polls = ms == 0 ? own_process->restless_polls + 1 : 0;
 	do
 		await_descriptors(fds, n, deadline);
 	while ((ready = count_ready(fds, n)) == 0 && lockstep->now < deadline);

@@ -22,6 +22,7 @@
 #define SILENT_TICKS 5u
 #define STARTING_SILENT_TICKS 30u
 #define SHORT_LIFE_NS (10 * SECONDS)
+#define RESTLESS_MAX 4000u
 #define CPU_SECONDS 60 /* a program that loops without a call to the shim ends then */
 
 static volatile sig_atomic_t has_died; /* the program that ran last */
@@ -306,6 +307,8 @@ watch(void *program)
 	schedule_at(now() + SECONDS, watch, p);
 	if (p->pid == 0)
 		return;
+	if (cluster.must_rest && lockstep->processes[p->process].restless_polls > RESTLESS_MAX)
+		violation("spins", NULL, "natsd-%s of %s never waits", name_of(p), p->server->label);
 	if (is_hindered(p))
 		p->hindered_at = now();
 	if (++p->silent_ticks > (p->state == PROGRAM_UP ? SILENT_TICKS : STARTING_SILENT_TICKS)) {

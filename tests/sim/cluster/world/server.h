@@ -63,6 +63,7 @@ struct cluster_setup {
 	const char *programs; /* the folder of the two executables */
 	const char *folder;   /* for the stores */
 	int lockstep_fd;
+	bool must_rest; /* a program that never waits violates "spins" */
 	int64_t volume_bytes, sync_ns;
 	void (*configure)(struct options *, unsigned start); /* at each start of a server, from 1 */
 };
