@@ -76,12 +76,12 @@ file_map_close(struct file_map *m)
 }
 
 int
-file_map_copy(struct file_map *m, void *to, size_t n, uint64_t at)
+file_map_copy(struct file_map *m, void *to, size_t n, uint64_t at, struct mono now)
 {
 	sigjmp_buf out;
 
 	assert(at <= m->bytes && n <= m->bytes - at);
-	if (!residency_has(&m->pages, (size_t)at, n, mono_now())) {
+	if (!residency_has(&m->pages, (size_t)at, n, now)) {
 		errno = EAGAIN;
 		return (-1);
 	}

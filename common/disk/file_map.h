@@ -27,6 +27,6 @@ int file_map_open(struct file_map *, int fd, size_t n);
 void file_map_close(struct file_map *);
 
 /* file_map_copy - exactly these bytes, which lie within the map; -1: they cannot be had in this way. */
-int file_map_copy(struct file_map *, void *to, size_t n, uint64_t at);
+int file_map_copy(struct file_map *, void *to, size_t n, uint64_t at, struct mono now);
 
 #endif

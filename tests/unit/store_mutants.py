@@ -178,7 +178,7 @@ MUTANTS += [
     ("removed since the contents, and forgotten", "natsd-js/store/block/load.c", "(say_pairs(x) != 0 || say_since(x, next) != 0)", "(say_pairs(x) != 0 || next == 0)", [READ, MODEL]),
     ("the state file says all of the dead", "natsd-js/store/block/load.c", "\treturn (live == b->live);", "\treturn (live >= b->live);", [READ, MODEL]),
     ("a mapped file is not cut by anybody", "common/disk/file_map.c", "\tcopying = &out;\n", "", [READ]),
-    ("a map that ended is used", "natsd-js/store/block/read.c", "if (file_map_copy(&o->map, to, n, at) == 0)", "if (file_map_copy(&o->map, to, n, at) <= 0)", [READ]),
+    ("a map that ended is used", "natsd-js/store/block/read.c", "if (file_map_copy(&o->map, to, n, at, mono_now()) == 0)", "if (file_map_copy(&o->map, to, n, at, mono_now()) <= 0)", [READ]),
     ("a map stays when its file is dropped", "natsd-js/store/block/read.c", "\tfile_map_close(&o->map);\n\to->handle = -1;", "\to->handle = -1;", [READ, "test_store_care"]),
     ("spare buffers stay", "natsd-js/store/block/tail.c", "\tif (!s->used)\n\t\tstore_spares_free(store);\n", "", [MEMORY]),
     ("spare buffers beside what waits", "natsd-js/store/block/tail.c", "while (s->count > 0 && too_much(store))", "while (false)", [MEMORY]),

@@ -194,7 +194,7 @@ file_read(struct block *b, int handle, void *to, size_t n, uint32_t at)
 		o->reads = 0;
 	}
 	if (o->map.bytes >= at + n) {
-		if (file_map_copy(&o->map, to, n, at) == 0)
+		if (file_map_copy(&o->map, to, n, at, mono_now()) == 0)
 			return ((ssize_t)n);
 		file_map_close(&o->map);
 	}

@@ -310,15 +310,15 @@ START_TEST(map_of_a_file)
 	ck_assert_int_eq(errno, ENODATA);
 	ck_assert_int_eq(disk_write_all(d, h, "end", 3, 20000), 0);
 	ck_assert_int_eq(disk_map(d, h, 20003, &map), 0);
-	ck_assert_int_eq(file_map_copy(&map, buf, 5, 0), 0);
-	ck_assert_int_eq(file_map_copy(&map, buf + 5, 3, 20000), 0);
+	ck_assert_int_eq(file_map_copy(&map, buf, 5, 0, mono_now()), 0);
+	ck_assert_int_eq(file_map_copy(&map, buf + 5, 3, 20000, mono_now()), 0);
 	ck_assert_str_eq(buf, "beginend");
 	/* A page that is gone is an error, each time; the others are as they were. */
 	ck_assert_int_eq(disk_truncate(d, h, 100), 0);
 	for (unsigned i = 0; i < 3; i++) {
-		ck_assert_int_eq(file_map_copy(&map, buf, 3, 20000), -1);
+		ck_assert_int_eq(file_map_copy(&map, buf, 3, 20000, mono_now()), -1);
 		ck_assert(errno == EIO || (errno == EAGAIN && !mono_before(mono_now(), forgets)));
-		ck_assert_int_eq(file_map_copy(&map, buf, 5, 0), 0);
+		ck_assert_int_eq(file_map_copy(&map, buf, 5, 0, mono_now()), 0);
 	}
 	file_map_close(&map);
 	file_map_close(&map);
