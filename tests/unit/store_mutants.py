@@ -186,9 +186,9 @@ MUTANTS += [
 STUCK, FULL = "test_store_stuck", "test_store_full"
 MUTANTS += [
     ("an append asks the index", "natsd-js/store/change/append.c", "s->store->replaying || (!s->sums->doubtful && s->find->append_watchers == 0) ?", "s->store->replaying ?", ["test_store_index"]),
-    ("runs of the index are not listed", "natsd-js/store/subject/sums_write.c", "error = runs_list(s, txn, &next);", "error = 0;", ["test_store_index", "test_store_sums"]),
-    ("what is gone comes back from an older run", "natsd-js/store/subject/sums_write.c", "(p->value.mv_size > 0 || !g->oldest)", "p->value.mv_size > 0", ["test_store_sums"]),
-    ("what is void in a run counts again", "natsd-js/store/subject/sums_write.c", "return (p->serial >= g->since &&", "return (", ["test_store_sums"]),
+    ("runs of the index are not listed", "natsd-js/store/subject/sums_write_old.c", "error = runs_list(s, txn, &next);", "error = 0;", ["test_store_index", "test_store_sums"]),
+    ("what is gone comes back from an older run", "natsd-js/store/subject/sums_write_old.c", "(p->value.mv_size > 0 || !g->oldest)", "p->value.mv_size > 0", ["test_store_sums"]),
+    ("what is void in a run counts again", "natsd-js/store/subject/sums_write_old.c", "return (p->serial >= g->since &&", "return (", ["test_store_sums"]),
     ("a key in a crowded place is not found", "natsd-js/store/subject/sums_places.c", "if (b[COUNT_AT] < GOES_ON)", "if (true)", ["test_store_sums"]),
     ("the journal's messages are not added to the index", "natsd-js/store/subject/stream_sums.c", "\t\tsum->count += found.count;\n", "", [MODEL]),
     ("what is stuck is not kept", "natsd-js/store/checkpoint/keep_file.c", "if (store->checkpoint->stuck_records != STUCK_RECORDS_COPIED)", "if (true)", [STUCK]),

@@ -5,7 +5,7 @@
 
 #include "common/base/str.h"
 #include "common/disk/disk_wait.h"
-#include "natsd-js/store/subject/sums_run.h"
+#include "natsd-js/store/subject/sums_run_old.h"
 
 #define SEEK_KEYS 128u /* of a probe; about two pages */
 #define STEP_KEYS 1024u

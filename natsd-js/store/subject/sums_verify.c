@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-js/store/subject/sums_priv.h"
+#include "natsd-js/store/subject/sums_priv_old.h"
 
 #define LATE (-2) /* beside -1 for damage: a bounded read has timed out */
 

@@ -7,7 +7,7 @@
 #include <xxhash.h>
 #include <zstd.h>
 
-#include "natsd-js/store/subject/sums_priv.h"
+#include "natsd-js/store/subject/sums_priv_old.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/filter.h"
 #include "natsd-js/store/find/walk.h"

@@ -14,7 +14,7 @@
 #include "common/base/mono.h"
 #include "common/base/steps.h"
 #include "common/disk/disk_wait.h"
-#include "natsd-js/store/subject/sums_priv.h"
+#include "natsd-js/store/subject/sums_priv_old.h"
 
 #define MAP_BYTES ((size_t)64 << 30) /* of address space; nothing is written through it */
 #define VALUE_BYTES 32u

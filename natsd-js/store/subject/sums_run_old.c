@@ -13,7 +13,7 @@
 
 #include "common/base/cursor.h"
 #include "common/base/num.h"
-#include "natsd-js/store/subject/sums_run.h"
+#include "natsd-js/store/subject/sums_run_old.h"
 
 #define MAP_BYTES ((size_t)64 << 30) /* of address space, while one is made */
 #define COMMIT_BYTES (256u << 10)    /* LMDB keeps them in memory until then */

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "natsd-js/store/subject/sums_merge.h"
+#include "natsd-js/store/subject/sums_merge_old.h"
 
 void
 merge_begin(struct sums_merge *m, const uint8_t *prefix, size_t n)

@@ -11,8 +11,8 @@
 #include <pthread.h>
 
 #include "natsd-js/store/subject/sums.h"
-#include "natsd-js/store/subject/sums_merge.h"
-#include "natsd-js/store/subject/sums_run.h"
+#include "natsd-js/store/subject/sums_merge_old.h"
+#include "natsd-js/store/subject/sums_run_old.h"
 #include "natsd-js/store/subject/sums_seal.h"
 
 #define KEY_TEXT_MAX 400u /* LMDB takes 511 bytes, of which 17 are ours */

@@ -11,7 +11,7 @@
 
 #include "common/base/cursor.h"
 #include "common/disk/disk_wait.h"
-#include "natsd-js/store/subject/sums_priv.h"
+#include "natsd-js/store/subject/sums_priv_old.h"
 
 #define FRESH_BYTES (1u << 20) /* of pages: a transaction may keep all of them in memory */
 #define PAIR_BYTES 64u	       /* in a page, beside key and value: about */

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "natsd-js/store/subject/sums_pairs.h"
-#include "natsd-js/store/subject/sums_run.h"
+#include "natsd-js/store/subject/sums_run_old.h"
 
 #define SUMS_RUNS_MAX 64u
 
