@@ -1,0 +1,625 @@
+/*
+ * FORMAT, section 6, has the records.  Static functions that return an int return an error of LMDB.
+ */
+#include "config.h"
+
+#include <lmdb.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "common/disk/bounded_read.h"
+#include "natsd-js/store/subject/sums_base.h"
+
+#define DATA "data.mdb"
+#define LIVES "lives" /* has a byte for each life that has not reached base_good */
+#define MAP_BYTES ((size_t)64 << 30)
+#define KEY_HEAD 9u    /* The uid and the tag take these bytes. */
+#define PAIR_BYTES 96u /* A pair takes about so much more in a page than in a batch. */
+#define WORDS_MAX 4u
+#define FILTER_WORDS 2048u
+
+/* LMDB reads through a mapping, so it must also write there if the mapping misses write(2). */
+#define FLAGS (MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD | (COHERENT_MMAP ? 0 : MDB_WRITEMAP))
+
+enum tag { TAG_POINT, TAG_SUM, TAG_HEAD };
+enum { HEAD_DIGEST = 2, HEAD_RUN }; /* The words before these are kept for earlier releases. */
+
+struct base_view {
+	struct sums_base *base;
+	MDB_txn *txn; /* LMDB refuses calls with NULL. */
+	MDB_dbi points, sums;
+};
+
+struct sums_base {
+	struct disk *disk;
+	MDB_env *env;
+	int fd;
+	size_t page_bytes, bytes;
+	uint64_t head[WORDS_MAX];
+	struct base_view views[BASE_USERS];
+	struct residency resident;
+	_Atomic bool is_worn;
+	bool is_good, was_emptied;
+	/* Each key sets a bit before it is published, which spares most lookups the search. */
+	_Atomic uint64_t filter[FILTER_WORDS];
+	char folder[];
+};
+
+static int
+report(int error, const char *what, struct err *err)
+{
+	return (error == 0 ? 0 : err_set(err, "index: %s: %s", what, mdb_strerror(error)));
+}
+
+static enum result
+result_for(int error)
+{
+	return (error == MDB_NOTFOUND ? RESULT_NONE : result_of(error));
+}
+
+/* ---- records: a value is some words and a check ---- */
+
+struct key_room {
+	uint8_t bytes[KEY_HEAD + SUMS_KEY_MAX + 1];
+};
+
+static MDB_val
+key_make(struct key_room *room, uint64_t uid, enum tag tag, struct str text)
+{
+	uid = htobe64(uid);
+	memcpy(room->bytes, &uid, sizeof(uid));
+	room->bytes[sizeof(uid)] = (uint8_t)tag;
+	if (text.n > 0)
+		memcpy(room->bytes + KEY_HEAD, text.p, text.n);
+	return ((MDB_val){ .mv_size = KEY_HEAD + text.n, .mv_data = room->bytes });
+}
+
+/* Returns 0 for the head, and for LMDB's own record of the table of sums. */
+static uint64_t
+uid_of(const MDB_val *key)
+{
+	uint64_t uid = 0;
+
+	if (key->mv_size >= KEY_HEAD)
+		memcpy(&uid, key->mv_data, sizeof(uid));
+	return (be64toh(uid));
+}
+
+static uint64_t
+check_of(const MDB_val *key, const void *value, size_t n)
+{
+	return (XXH3_64bits_withSeed(value, n, XXH3_64bits(key->mv_data, key->mv_size)));
+}
+
+/* Encodes the words in their place, and adds the check behind them. */
+static MDB_val
+value_make(const MDB_val *key, uint64_t *words, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		words[i] = htole64(words[i]);
+	words[count] = htole64(check_of(key, words, 8 * count));
+	return ((MDB_val){ .mv_size = 8 * (count + 1), .mv_data = words });
+}
+
+static int
+value_read(const MDB_val *key, const MDB_val *value, uint64_t *words, size_t count)
+{
+	struct rd in = rd_of(value->mv_data, value->mv_size);
+
+	for (size_t i = 0; i < count; i++)
+		words[i] = rd_u64(&in);
+	if (value->mv_size != 8 * (count + 1) || rd_u64(&in) != check_of(key, value->mv_data, 8 * count))
+		return (MDB_CORRUPTED);
+	return (0);
+}
+
+static int
+sum_read(const MDB_val *key, const MDB_val *value, struct sum *sum)
+{
+	uint64_t words[3] = { 0 };
+	int error = value->mv_size == 0 ? 0 : value_read(key, value, words, 3);
+
+	*sum = (struct sum){ .first = words[0], .last = words[1], .count = words[2] << 2 >> 2,
+		.first_old = words[2] >> 63 != 0, .last_old = (words[2] >> 62 & 1) != 0 };
+	return (key->mv_size > KEY_HEAD + SUMS_KEY_MAX ? MDB_CORRUPTED : error);
+}
+
+static void
+filter_add(struct sums_base *b, const MDB_val *key)
+{
+	uint64_t hash = XXH3_64bits(key->mv_data, key->mv_size);
+
+	b->filter[hash % FILTER_WORDS] |= UINT64_C(1) << (hash >> 58);
+}
+
+static bool
+filter_has(struct sums_base *b, const MDB_val *key)
+{
+	uint64_t hash = XXH3_64bits(key->mv_data, key->mv_size);
+
+	return ((b->filter[hash % FILTER_WORDS] >> (hash >> 58) & 1) != 0);
+}
+
+/* ---- reading ---- */
+
+struct base_view *
+base_view(struct sums_base *b, enum base_user user)
+{
+	return (&b->views[user]);
+}
+
+enum result
+base_fetch(struct sums_base *b, struct mono now)
+{
+	if (b == NULL || !bounded_reads_apply() || residency_is_whole(&b->resident, now))
+		return (RESULT_OK);
+	return (residency_fetch(&b->resident, b->fd, 0, b->bytes, now) == 0 ? RESULT_OK : WAIT_READ);
+}
+
+enum result
+base_point_from(struct base_view *v, uint64_t *uid, struct sums_point *p)
+{
+	struct key_room room;
+	MDB_val key = key_make(&room, *uid, TAG_POINT, STR_NONE), value;
+	uint64_t words[WORDS_MAX];
+	MDB_cursor *at;
+	int error = v == NULL ? MDB_NOTFOUND : mdb_cursor_open(v->txn, v->points, &at);
+
+	if (error != 0)
+		return (result_for(error));
+	error = mdb_cursor_get(at, &key, &value, MDB_SET_RANGE);
+	while (error == 0 && uid_of(&key) == 0)
+		error = mdb_cursor_get(at, &key, &value, MDB_NEXT);
+	mdb_cursor_close(at);
+	if (error != 0)
+		return (result_for(error));
+	if (uid_of(&key) < *uid || value_read(&key, &value, words, WORDS_MAX) != 0) {
+		v->base->is_worn = true; /* The damage may be in the uid, so it concerns every stream. */
+		return (RESULT_ERROR);
+	}
+	*uid = uid_of(&key);
+	*p = (struct sums_point){ .commit = words[0], .subjects = words[1], .life = words[2] };
+	return (RESULT_OK);
+}
+
+enum result
+base_point(struct base_view *v, uint64_t uid, struct sums_point *p)
+{
+	struct sums_point found;
+	uint64_t next = uid;
+	enum result result = base_point_from(v, &next, &found);
+
+	if (result == RESULT_OK && next == uid)
+		*p = found;
+	return (next == uid ? result : RESULT_NONE);
+}
+
+enum result
+base_find(struct base_view *v, uint64_t uid, struct str text, struct sum *sum)
+{
+	struct key_room room;
+	MDB_val key = key_make(&room, uid, TAG_SUM, text), value;
+	int error = v == NULL || !filter_has(v->base, &key) ? MDB_NOTFOUND :
+	    mdb_get(v->txn, v->sums, &key, &value);
+
+	return (result_for(error != 0 ? error : sum_read(&key, &value, sum)));
+}
+
+enum result
+base_seek(struct base_view *v, struct base_cursor *c, uint64_t uid, struct str from)
+{
+	*c = (struct base_cursor){ .uid = uid, .from = from };
+	return (v == NULL ? RESULT_OK : result_of(mdb_cursor_open(v->txn, v->sums, &c->at)));
+}
+
+static int
+cursor_move(struct base_cursor *c, MDB_val *key, MDB_val *value)
+{
+	struct key_room room;
+	MDB_val found = key_make(&room, c->uid, TAG_SUM, c->from);
+	int error = c->at == NULL ? MDB_NOTFOUND :
+	    mdb_cursor_get(c->at, &found, value, c->from.p != NULL ? MDB_SET_RANGE : MDB_NEXT);
+
+	c->from = STR_NONE;
+	if (error != 0)
+		return (error);
+	*key = found;
+	return (uid_of(key) == c->uid ? 0 : MDB_NOTFOUND);
+}
+
+enum result
+base_next(struct base_cursor *c, struct sums_pair *pair)
+{
+	MDB_val key, value;
+	struct sum sum;
+	int error = cursor_move(c, &key, &value);
+
+	if (error == 0 && (error = sum_read(&key, &value, &sum)) == 0)
+		*pair = (struct sums_pair){ { (char *)key.mv_data + KEY_HEAD, key.mv_size - KEY_HEAD },
+			sum_encode(&sum, c->value) };
+	return (result_for(error));
+}
+
+void
+base_end(struct base_cursor *c)
+{
+	mdb_cursor_close(c->at);
+	c->at = NULL;
+}
+
+/* ---- writing ---- */
+
+struct change {
+	struct base_view view;
+	uint64_t head[WORDS_MAX];
+};
+
+static int
+change_begin(struct sums_base *b, struct change *c)
+{
+	c->view = b->views[BASE_WRITER];
+	c->view.txn = NULL;
+	memcpy(c->head, b->head, sizeof(c->head));
+	return (b->is_worn ? MDB_PANIC : mdb_txn_begin(b->env, NULL, 0, &c->view.txn));
+}
+
+static size_t
+used_bytes(const struct sums_base *b)
+{
+	MDB_envinfo info;
+
+	return (mdb_env_info(b->env, &info) == 0 ? (info.me_last_pgno + 1) * b->page_bytes : 0);
+}
+
+static bool
+is_cut(const struct sums_base *b)
+{
+	struct stat st;
+
+	return (fstat(b->fd, &st) == 0 && st.st_size < (off_t)used_bytes(b));
+}
+
+static int
+change_end(struct sums_base *b, struct change *c, int error)
+{
+	struct key_room room;
+	uint64_t words[WORDS_MAX + 1];
+	MDB_val key = key_make(&room, 0, TAG_HEAD, STR_NONE), value;
+
+	memcpy(words, c->head, sizeof(c->head));
+	value = value_make(&key, words, HEAD_RUN + (c->head[HEAD_RUN] != 0));
+	if (error != 0 || (error = mdb_put(c->view.txn, c->view.points, &key, &value, 0)) != 0) {
+		mdb_txn_abort(c->view.txn);
+		if (error == MDB_CORRUPTED)
+			b->is_worn = true;
+		return (error);
+	}
+	if ((error = mdb_txn_commit(c->view.txn)) != 0)
+		return (error);
+	b->was_emptied = c->head[HEAD_RUN] != b->head[HEAD_RUN];
+	memcpy(b->head, c->head, sizeof(b->head));
+	/* LMDB counts pages at the end that it never wrote.  A failure here only costs a recount. */
+	if (is_cut(b))
+		(void)!ftruncate(b->fd, (off_t)used_bytes(b));
+	return (0);
+}
+
+static int
+remove_stream(struct change *c, uint64_t uid)
+{
+	struct key_room room;
+	struct base_cursor cursor;
+	MDB_val key, value, point = key_make(&room, uid, TAG_POINT, STR_NONE);
+	int error = base_seek(&c->view, &cursor, uid, STR("")) == RESULT_OK ? 0 : ENOMEM;
+
+	while (error == 0 && (error = cursor_move(&cursor, &key, &value)) == 0) {
+		c->head[HEAD_DIGEST] ^= check_of(&key, value.mv_data, value.mv_size);
+		error = mdb_cursor_del(cursor.at, 0);
+	}
+	base_end(&cursor);
+	if (error == MDB_NOTFOUND)
+		error = mdb_del(c->view.txn, c->view.points, &point, NULL);
+	return (error == MDB_NOTFOUND ? 0 : error);
+}
+
+static int
+put_sum(struct change *c, uint64_t uid, struct sums_pair pair)
+{
+	struct key_room room;
+	uint64_t words[WORDS_MAX] = { 0 };
+	MDB_val key = key_make(&room, uid, TAG_SUM, pair.key), value = { .mv_data = words }, old;
+	bool exists = mdb_get(c->view.txn, c->view.sums, &key, &old) == 0;
+	struct sum sum = { .count = 0 };
+
+	if (exists)
+		c->head[HEAD_DIGEST] ^= check_of(&key, old.mv_data, old.mv_size);
+	if (sum_decode(pair.value, &sum) != RESULT_NONE) {
+		words[0] = sum.first;
+		words[1] = sum.last;
+		words[2] = sum.count | (uint64_t)sum.first_old << 63 | (uint64_t)sum.last_old << 62;
+		value = value_make(&key, words, 3);
+	} else if (c->head[HEAD_RUN] == 0) {
+		return (exists ? mdb_del(c->view.txn, c->view.sums, &key, NULL) : 0);
+	}
+	c->head[HEAD_DIGEST] ^= check_of(&key, value.mv_data, value.mv_size);
+	filter_add(c->view.base, &key);
+	return (mdb_put(c->view.txn, c->view.sums, &key, &value, 0));
+}
+
+static int
+put_batch(struct change *c, const struct sums_batch *batch)
+{
+	struct key_room room;
+	uint64_t words[WORDS_MAX + 1] = { batch->point.commit, batch->point.subjects, batch->point.life };
+	MDB_val key = key_make(&room, batch->uid, TAG_POINT, STR_NONE);
+	MDB_val value = value_make(&key, words, WORDS_MAX);
+	int error = batch->clear ? remove_stream(c, batch->uid) : 0;
+
+	if (batch->sums == NULL)
+		return (error);
+	for (struct rd in = rd_of(batch->sums->data, batch->sums->len); error == 0 && rd_left(&in) > 0;)
+		error = put_sum(c, batch->uid, pair_read(&in));
+	return (error != 0 ? error : mdb_put(c->view.txn, c->view.points, &key, &value, 0));
+}
+
+bool
+base_fits(struct sums_base *b, const struct sums_batch *batches, unsigned n, size_t bytes)
+{
+	size_t added = 0;
+	MDB_stat st;
+
+	for (unsigned i = 0; i < n; i++)
+		if (batches[i].sums != NULL)
+			added += batches[i].sums->len + PAIR_BYTES * pair_count(batches[i].sums);
+	if (added == 0 || mdb_stat(b->views[BASE_WRITER].txn, b->views[BASE_WRITER].sums, &st) != 0)
+		return (true);
+	return (added + (st.ms_branch_pages + st.ms_leaf_pages) * b->page_bytes <= bytes);
+}
+
+int
+base_write(struct sums_base *b, const struct sums_batch *batches, unsigned n, struct err *err)
+{
+	struct change c;
+	int error = change_begin(b, &c);
+
+	for (unsigned i = 0; i < n && error == 0; i++)
+		error = put_batch(&c, &batches[i]);
+	return (report(change_end(b, &c, error), "write", err));
+}
+
+static int
+remove_points(struct base_view *v)
+{
+	MDB_cursor *at = NULL;
+	MDB_val key, value;
+	int error = mdb_cursor_open(v->txn, v->points, &at);
+
+	while (error == 0 && (error = mdb_cursor_get(at, &key, &value, MDB_NEXT)) == 0)
+		if (uid_of(&key) != 0)
+			error = mdb_cursor_del(at, 0);
+	mdb_cursor_close(at);
+	return (error == MDB_NOTFOUND ? 0 : error);
+}
+
+int
+base_empty(struct sums_base *b, uint64_t run, struct err *err)
+{
+	struct change c;
+	int error = change_begin(b, &c);
+
+	if (error == 0)
+		error = mdb_drop(c.view.txn, c.view.sums, 0);
+	c.head[HEAD_DIGEST] = 0;
+	c.head[HEAD_RUN] = run;
+	if (error == 0)
+		error = remove_points(&c.view);
+	return (report(change_end(b, &c, error), "write", err));
+}
+
+/* Without memory for this, the owner's reads may wait for the disk. */
+static void
+watch_pages(struct sums_base *b, uintptr_t map)
+{
+	b->bytes = used_bytes(b);
+	residency_close(&b->resident);
+	(void)residency_open(&b->resident, map, b->bytes);
+}
+
+void
+base_publish(struct sums_base *b)
+{
+	for (unsigned i = 0; i < BASE_USERS; i++) {
+		mdb_txn_reset(b->views[i].txn);
+		if (mdb_txn_renew(b->views[i].txn) != 0)
+			b->is_worn = true;
+	}
+	for (unsigned i = 0; b->was_emptied && i < FILTER_WORDS; i++)
+		b->filter[i] = 0;
+	b->was_emptied = false;
+	if (used_bytes(b) > b->bytes)
+		watch_pages(b, b->resident.map);
+}
+
+/* ---- opening ---- */
+
+/* A search must find every sum and its point.  The digest finds outdated pages that are intact. */
+static bool
+load_sums(struct base_view *v, uint64_t digest)
+{
+	struct sums_point point;
+	enum result result = RESULT_OK;
+
+	for (uint64_t uid = 1; uid != 0 && (result = base_point_from(v, &uid, &point)) == RESULT_OK; uid++) {
+		struct base_cursor c;
+		MDB_val key, value;
+
+		(void)base_seek(v, &c, uid, STR(""));
+		while (cursor_move(&c, &key, &value) == 0 && mdb_get(v->txn, v->sums, &key, &value) == 0) {
+			digest ^= check_of(&key, value.mv_data, value.mv_size);
+			filter_add(v->base, &key);
+		}
+		base_end(&c);
+	}
+	return (result != RESULT_ERROR && digest == 0);
+}
+
+static int
+read_contents(struct sums_base *b, struct base_view *v)
+{
+	struct key_room room;
+	MDB_val key = key_make(&room, 0, TAG_HEAD, STR_NONE), value;
+	int error = mdb_get(v->txn, v->points, &key, &value);
+	char name[] = "fresh";
+	const uint8_t *page;
+	size_t number;
+	MDB_stat st;
+
+	if (error == 0 && value.mv_size > sizeof(b->head) + 8)
+		return (MDB_VERSION_MISMATCH); /* An earlier release has listed all its runs. */
+	if (error == 0)
+		error = value_read(&key, &value, b->head, HEAD_RUN + (value.mv_size > sizeof(b->head)));
+	else if (mdb_stat(v->txn, v->points, &st) == 0 && st.ms_entries == 1)
+		error = 0; /* Only a new base has no head. */
+	key = key_make(&room, 0, TAG_POINT, STR_NONE); /* An earlier release has sealed a base with this. */
+	if (error != 0 || mdb_get(v->txn, v->points, &key, &value) == 0 || !load_sums(v, b->head[HEAD_DIGEST]))
+		return (MDB_CORRUPTED);
+	/* LMDB does not say where it has mapped the file, but each page begins with its number. */
+	if ((error = mdb_get(v->txn, v->points, &(MDB_val){ strlen(name), name }, &value)) != 0)
+		return (error);
+	page = (const uint8_t *)value.mv_data - (uintptr_t)value.mv_data % b->page_bytes;
+	memcpy(&number, page, sizeof(number));
+	watch_pages(b, (uintptr_t)page - number * b->page_bytes);
+	return (0);
+}
+
+static int
+open_tables(struct sums_base *b)
+{
+	struct base_view v = { .base = b };
+	int error = mdb_txn_begin(b->env, NULL, 0, &v.txn);
+
+	if (error == 0 && (error = mdb_dbi_open(v.txn, NULL, 0, &v.points)) == 0 &&
+	    (error = mdb_dbi_open(v.txn, "fresh", MDB_CREATE, &v.sums)) == 0)
+		error = mdb_txn_commit(v.txn);
+	else
+		mdb_txn_abort(v.txn);
+	for (unsigned i = 0; i < BASE_USERS && error == 0; i++)
+		if ((error = mdb_txn_begin(b->env, NULL, MDB_RDONLY, &v.txn)) == 0)
+			b->views[i] = v;
+	return (error != 0 ? error : read_contents(b, &v));
+}
+
+static void
+close_file(struct sums_base *b)
+{
+	for (unsigned i = 0; i < BASE_USERS; i++)
+		mdb_txn_abort(b->views[i].txn);
+	mdb_env_close(b->env);
+	residency_close(&b->resident);
+	memset(b->views, 0, sizeof(b->views));
+	memset(b->head, 0, sizeof(b->head));
+	b->env = NULL;
+	b->is_worn = true;
+}
+
+static int
+open_file(struct sums_base *b)
+{
+	MDB_stat st;
+	int error = mdb_env_create(&b->env);
+
+	if (error == 0 && (error = mdb_env_set_mapsize(b->env, MAP_BYTES)) == 0 &&
+	    (error = mdb_env_set_maxdbs(b->env, 1)) == 0 &&
+	    (error = mdb_env_open(b->env, b->folder, FLAGS, 0600)) == 0 &&
+	    (error = mdb_env_get_fd(b->env, &b->fd)) == 0 && (error = mdb_env_stat(b->env, &st)) == 0) {
+		b->page_bytes = st.ms_psize;
+		error = is_cut(b) ? MDB_CORRUPTED : open_tables(b);
+	}
+	b->is_worn = false;
+	if (error != 0)
+		close_file(b);
+	return (error);
+}
+
+/* Counts this life, and returns the number before it. */
+static uint64_t
+count_life(struct disk *disk)
+{
+	int file = disk_open(disk, DISK_ROOT, LIVES, DISK_WRITE);
+	uint64_t lives = 0;
+
+	if (file < 0)
+		file = disk_open(disk, DISK_ROOT, LIVES, DISK_CREATE);
+	if (file >= 0 && disk_size(disk, file, &lives) == 0)
+		(void)disk_truncate(disk, file, lives + 1);
+	disk_close(disk, file);
+	return (lives);
+}
+
+struct sums_base *
+base_open(struct disk *disk, const char *folder, struct err *err)
+{
+	struct sums_base *b = calloc(1, sizeof(*b) + strlen(folder) + 1);
+	int error;
+
+	if (b == NULL) {
+		err_set(err, "index: out of memory");
+		return (NULL);
+	}
+	b->disk = disk;
+	memcpy(b->folder, folder, strlen(folder) + 1);
+	error = count_life(disk) < SUMS_DEATHS ? open_file(b) : MDB_CORRUPTED;
+	if (error != 0 && error != MDB_VERSION_MISMATCH)
+		(void)disk_rename(disk, DISK_ROOT, DATA, DISK_ROOT, DATA ".damaged");
+	if (error == 0 || base_reset(b, err) == 0)
+		return (b);
+	free(b);
+	return (NULL);
+}
+
+int
+base_reset(struct sums_base *b, struct err *err)
+{
+	close_file(b);
+	if (disk_unlink(b->disk, DISK_ROOT, DATA) != 0 && errno != ENOENT)
+		return (err_sys(err, "index: remove " DATA));
+	return (report(open_file(b), "open", err));
+}
+
+void
+base_good(struct sums_base *b)
+{
+	if (!b->is_good)
+		(void)disk_unlink(b->disk, DISK_ROOT, LIVES);
+	b->is_good = true;
+}
+
+void
+base_close(struct sums_base *b)
+{
+	if (b == NULL)
+		return;
+	close_file(b);
+	base_good(b);
+	free(b);
+}
+
+bool
+base_is_worn(const struct sums_base *b)
+{
+	return (b->is_worn);
+}
+
+bool
+base_owns_file(const char *name)
+{
+	return (str_starts(str_of(name), STR(DATA)) || strcmp(name, LIVES) == 0);
+}
+
+uint64_t
+base_newest_run(const struct sums_base *b)
+{
+	return (b->head[HEAD_RUN]);
+}
