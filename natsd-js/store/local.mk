@@ -32,13 +32,14 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/block/unreadable.c \
 	natsd-js/store/subject/prefixes.c natsd-js/store/subject/prefixes.h natsd-js/store/subject/recount.c \
 	natsd-js/store/subject/recount.h natsd-js/store/subject/stream_sums.c natsd-js/store/subject/stream_sums.h \
-	natsd-js/store/subject/subjects.c natsd-js/store/subject/subjects.h natsd-js/store/subject/sums_old.c \
-	natsd-js/store/subject/sums.h natsd-js/store/subject/sums_merge_old.c natsd-js/store/subject/sums_merge_old.h \
-	natsd-js/store/subject/sums_pairs.c natsd-js/store/subject/sums_pairs.h natsd-js/store/subject/sums_places.c \
-	natsd-js/store/subject/sums_places.h natsd-js/store/subject/sums_priv_old.h natsd-js/store/subject/sums_run_old.c \
-	natsd-js/store/subject/sums_run_old.h natsd-js/store/subject/sums_seal.c natsd-js/store/subject/sums_seal.h \
-	natsd-js/store/subject/sums_pages.c natsd-js/store/subject/sums_pages.h \
-	natsd-js/store/subject/sums_verify.c natsd-js/store/subject/sums_write_old.c \
+	natsd-js/store/subject/subjects.c natsd-js/store/subject/subjects.h natsd-js/store/subject/sums.c \
+	natsd-js/store/subject/sums.h natsd-js/store/subject/sums_merge.c natsd-js/store/subject/sums_merge.h \
+	natsd-js/store/subject/sums_base.c natsd-js/store/subject/sums_base.h \
+	natsd-js/store/subject/sums_build.c natsd-js/store/subject/sums_build.h \
+	natsd-js/store/subject/sums_page.c natsd-js/store/subject/sums_page.h \
+	natsd-js/store/subject/sums_run.c natsd-js/store/subject/sums_run.h \
+	natsd-js/store/subject/sums_scan.c natsd-js/store/subject/sums_scan.h \
+	natsd-js/store/subject/sums_priv.h natsd-js/store/subject/sums_write.c \
 	natsd-js/store/find/census.c natsd-js/store/find/census.h natsd-js/store/find/digest.c \
 	natsd-js/store/find/filter.c natsd-js/store/find/filter.h natsd-js/store/find/find.c \
 	natsd-js/store/find/find.h natsd-js/store/find/find_count.c natsd-js/store/find/find_lasts.c \

@@ -37,7 +37,7 @@ class VolatileDisk:
 	def set_stalled(self, stalled):
 		"""True: syncs hang.  One of the constants: such calls do, too, and find nothing cached.
 
-		READS includes FAULTS, which are those of the subject index.  With ONLY_LARGE_READS, syncs go on.
+		READS includes FAULTS, with which no mapped page counts as resident.  With ONLY_LARGE_READS, syncs go on.
 		"""
 		with self.log.open("r+b") as log:
 			os.pwrite(log.fileno(), bytes([stalled]), 4)

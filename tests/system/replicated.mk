@@ -32,8 +32,8 @@ EXTRA_DIST += tests/system/replicated/data
 
 # A natsd-js and a natsd-raft whose disk a test can fill, or whose power it can cut.
 VOLATILE_DISK_FLAGS = $(AM_LDFLAGS) -Wl,--wrap=pwritev,--wrap=fdatasync,--wrap=pread,--wrap=preadv2 \
-	-Wl,--wrap=openat,--wrap=syscall,--wrap=mincore,--wrap=mdb_cursor_get \
-	-Wl,--wrap=unlinkat,--wrap=remove,--wrap=mdb_txn_renew,--wrap=store_open,--wrap=news_load_waits
+	-Wl,--wrap=openat,--wrap=syscall,--wrap=mincore \
+	-Wl,--wrap=unlinkat,--wrap=mdb_txn_renew,--wrap=store_open,--wrap=news_load_waits
 check_PROGRAMS += tests/system/replicated/natsd-js tests/system/replicated/natsd-raft
 tests_system_replicated_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) \
 	tests/system/replicated/volatile_disk.c

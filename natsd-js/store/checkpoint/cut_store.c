@@ -81,8 +81,8 @@ static int
 folders_remove(const struct job_place *at, struct store_errand *j, struct err *err)
 {
 	for (uint32_t i = 0; i < j->remove_count; i++) {
-		while (at->sums != NULL && sums_remove(at->sums, j->remove[i]) == SUMS_OK)
-			;
+		if (at->sums != NULL)
+			sums_remove(at->sums, j->remove[i]);
 		if (folder_remove(at, j->remove[i], err) != 0)
 			return (-1);
 	}

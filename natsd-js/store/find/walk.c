@@ -105,8 +105,7 @@ enter(struct walk *w, const struct prefix_group *g)
 	l->all_groups = all || next.any_inner;
 	l->looks_up = next.literals > 0 && !(l->all_subjects && l->all_groups);
 	l->token = STR_NONE;
-	l->cursor.n = 0;
-	l->cursor.ended = g != NULL || !all;
+	sums_rewind(&l->cursor, g != NULL || !all);
 	w->cursor.subject = g != NULL && l->all_subjects ? g->subjects : NULL;
 	w->cursor.groups[w->depth++] = g != NULL && l->all_groups ? g->groups : NULL;
 }
@@ -228,13 +227,13 @@ next_keys(struct walk *w, struct level *l, struct err *err)
 	w->misses = 0;
 	w->misses_max = MISSES_LEAST;
 	if (sums_each_from(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor, see_key, w) ==
-	    SUMS_ERROR) {
+	    RESULT_ERROR) {
 		stream_sums_damaged(s);
 		result = stream_sums_ready(s, err);
 		return (result == RESULT_OK ? RESULT_NONE : result);
 	}
 	if (w->misses == w->misses_max && !w->failed && !bounded_reads_are_late()) {
-		sums_skip(s->store->subjects->index, s->uid, buf_str(&w->prefix), &l->cursor);
+		sums_skip(buf_str(&w->prefix), &l->cursor);
 		enter(w, NULL);
 	}
 	return (RESULT_OK);

@@ -73,12 +73,13 @@ stream_sums_replay(struct stream *s, uint64_t commit)
 void
 store_sums_open(struct store *store)
 {
+	struct sums_options o = { .folder = store->options.index, .keys = store->options.keys,
+		.memory = store->options.subject_cache, .base_bytes = store->options.index_base };
 	struct err why;
 
 	if (store->options.index == NULL || store->options.read_only)
 		return;
-	store->subjects->index = sums_open(store->options.index, &store->shared->keys,
-	    store->options.subject_cache, &why);
+	store->subjects->index = sums_open(&o, &why);
 	if (store->subjects->index == NULL)
 		store_report(store, false, "without an index: %s", why.text);
 }
@@ -96,7 +97,7 @@ stream_sums_open(struct stream *s, struct err *err)
 		return (0);
 	}
 	if (store->subjects->index == NULL || store->subjects->renewing ||
-	    sums_point(store->subjects->index, s->uid, &p) != SUMS_OK || p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
+	    sums_point(store->subjects->index, s->uid, &p) != RESULT_OK || p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
 		recount_request(s);
 		if (s->messages > store->options.recount_at_open || steps_in_turn())
 			return (0);
@@ -112,23 +113,23 @@ stream_sums_open(struct stream *s, struct err *err)
 
 /* ---- looking up ---- */
 
-/* Never SUMS_ERROR: a damaged index makes the sums doubtful, and has no answers until the recount begins. */
-static enum sums_result
+/* Never RESULT_ERROR: a damaged index makes the sums doubtful, and has no answers until the recount begins. */
+static enum result
 ask(struct stream *s, struct str subject, struct sum *found)
 {
-	enum sums_result result;
+	enum result result;
 
 	assert(!s->store->subjects->renewing);
 	if (s->sums->doubtful && s->sums->recount.state == RECOUNT_NOT_BEGUN)
-		return (SUMS_NONE);
-	result = bounded_reads_are_late() ? SUMS_LATE : sums_find(s->store->subjects->index, s->uid, subject, found);
-	if (result != SUMS_ERROR)
+		return (RESULT_NONE);
+	result = bounded_reads_are_late() ? WAIT_READ : sums_find(s->store->subjects->index, s->uid, subject, found);
+	if (result != RESULT_ERROR)
 		return (result);
 	if (s->sums->doubtful)
 		s->sums->recount.state = RECOUNT_INDEX_FAILED;
 	else
 		stream_sums_damaged(s);
-	return (SUMS_NONE);
+	return (RESULT_NONE);
 }
 
 static struct subject_sum *
@@ -137,7 +138,7 @@ fetch(struct stream *s, struct str subject)
 	struct subject_sum *sum;
 	struct sum found;
 
-	if (ask(s, subject, &found) != SUMS_OK)
+	if (ask(s, subject, &found) != RESULT_OK)
 		return (NULL);
 	sum = subjects_add(&s->sums->subjects, subject);
 	if (sum == NULL)
@@ -157,11 +158,11 @@ catch_up(struct stream *s, struct subject_sum *sum)
 {
 	struct subjects *t = &s->sums->subjects;
 	struct sum found;
-	enum sums_result result = ask(s, subject_text(sum), &found);
+	enum result result = ask(s, subject_text(sum), &found);
 
-	if (result == SUMS_LATE)
+	if (result == WAIT_READ)
 		return (false);
-	if (result == SUMS_OK) {
+	if (result == RESULT_OK) {
 		t->count -= sum->count > 0; /* it was there, and is counted there */
 		sum->first = found.first;
 		sum->first_old = found.first_old;
@@ -324,7 +325,7 @@ look(struct stream *s, struct str subject, struct sum *sum)
 	struct subject_sum *at = subjects_find(&s->sums->subjects, subject);
 
 	if (at == NULL)
-		return (s->sums->subjects.partial && ask(s, subject, sum) == SUMS_OK);
+		return (s->sums->subjects.partial && ask(s, subject, sum) == RESULT_OK);
 	if (at->behind && !catch_up(s, at))
 		return (false);
 	*sum = sum_of(at);
@@ -397,7 +398,7 @@ stage(struct stream *s)
 		struct sum sum = sum_of(at);
 
 		s->sums->staged.max = STAGED_BYTES_MAX;
-		if (sums_put(s->store->subjects->index, &s->sums->staged, s->uid, subject_text(at), &sum) != 0)
+		if (sums_put(&s->sums->staged, subject_text(at), &sum) != 0)
 			return (-1);
 		subjects_clean(t, at);
 		at->cut = s->sums->cut + 1;
@@ -528,15 +529,12 @@ index_lost(struct stream *s)
 struct renewal {
 	struct errand errand;
 	struct sums *index;
-	const struct coding_keys *keys;
 };
 
 static bool
 renewal_run(struct errand *errand)
 {
-	struct renewal *x = (struct renewal *)errand;
-
-	sums_renew(x->index, x->keys);
+	sums_renew(((struct renewal *)errand)->index);
 	return (true);
 }
 
@@ -559,7 +557,7 @@ store_sums_renewal(struct store *store)
 
 	if (c->index == NULL || !sums_worn(c->index) || (x = malloc(sizeof(*x))) == NULL)
 		return (NULL);
-	*x = (struct renewal){ .errand = { .run = renewal_run, .end = renewal_end }, .index = c->index, .keys = store->options.keys };
+	*x = (struct renewal){ .errand = { .run = renewal_run, .end = renewal_end }, .index = c->index };
 	c->renewing = true;
 	c->verify_uid = 0;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
@@ -580,7 +578,7 @@ tidying_run(struct errand *errand)
 {
 	struct tidying *x = (struct tidying *)errand;
 
-	x->more = sums_tidy(x->index);
+	x->more = sums_tidy(x->index) == RESULT_AGAIN;
 	return (true);
 }
 
@@ -660,7 +658,7 @@ static void
 verify_some(struct store *store)
 {
 	struct stream *s = store_by_uid(store, store->subjects->verify_uid);
-	enum sums_result result;
+	enum result result;
 
 	while (s != NULL && !s->sums->unseen)
 		s = s->next_all;
@@ -672,10 +670,10 @@ verify_some(struct store *store)
 		return;
 	steps_take(4 * VERIFY_AT_ONCE);
 	bounded_reads_begin();
-	result = sums_verify(store->subjects->index, s->uid, VERIFY_AT_ONCE);
+	STEPS_UNIT(result = sums_verify(store->subjects->index, s->uid, VERIFY_AT_ONCE));
 	(void)bounded_reads_end();
-	s->sums->unseen = result == SUMS_OK || result == SUMS_LATE;
-	if (result == SUMS_ERROR)
+	s->sums->unseen = is_unfinished(result);
+	if (result == RESULT_ERROR)
 		stream_sums_damaged(s);
 }
 
@@ -684,6 +682,4 @@ store_sums_verify(struct store *store)
 {
 	if (store->subjects->verify_uid != 0)
 		verify_some(store);
-	else if (store->subjects->index != NULL && !store->subjects->renewing)
-		sums_settled(store->subjects->index);
 }

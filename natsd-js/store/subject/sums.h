@@ -1,15 +1,14 @@
 /*
- * sums - the sums by subject of all streams that are not in memory: tables in LMDB (sums_priv.h).
+ * sums - the subject index: the sums by subject of one owner's streams, on the disk.
  *
- * An index, never the only record (faults.md rule 9): each value has a check over key and value,
- * what it leads to is verified, and all of it can be made again from the blocks.  Of each stream it
- * says up to which commit of the journal it counts.
+ * The index holds nothing that the blocks lack.  It verifies all that it reads, and knows
+ * for each stream up to which commit of the journal its sums count.
  *
- * sums_find, sums_each and sums_put are the owner's; sums_write and sums_remove are of any thread, mostly that of
- * the jobs, which also calls sums_good and sums_renew.
- *
- * Within bounded reads (common/disk/bounded_read.h), sums_find, sums_each and sums_verify touch no page before it is
- * in memory.  SUMS_LATE: the disk has not answered in time.  That says nothing about the index; a cursor is void.
+ * sums_write, sums_remove, sums_tidy, sums_good and sums_renew wait for the disk, on any thread.
+ * The other calls are the owner's.
+ * Within bounded reads (common/disk/bounded_read.h) they return WAIT_READ if the disk has not
+ * answered in time.  That says nothing about the index, and voids a cursor.
+ * RESULT_ERROR means that the stream's sums are damaged, until a batch with `clear` replaces them.
  */
 #ifndef NATSD_JS_STORE_SUBJECT_SUMS_H
 #define NATSD_JS_STORE_SUBJECT_SUMS_H
@@ -18,10 +17,10 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/crypto/coding.h"
-#include "common/disk/disk.h"
 #include "common/base/err.h"
 #include "common/base/str.h"
+#include "common/crypto/coding.h"
+#include "common/disk/disk.h"
 #include "natsd-js/store/result.h"
 
 /* The key of a longer subject is its beginning and its hash. */
@@ -43,87 +42,84 @@ struct sums_point { /* of one stream */
 
 struct sums_batch {
 	uint64_t uid;
-	const struct buf *sums; /* of sums_put */
+	const struct buf *sums; /* is made by sums_put; NULL with `clear` removes the stream */
 	bool clear;		/* everything else of the stream goes */
 	struct sums_point point;
 };
 
-enum sums_result { SUMS_OK, SUMS_NONE, SUMS_ERROR, SUMS_LATE };
+#define SUMS_BASE_BYTES (1u << 20) /* A transaction may keep all of them in memory. */
+
+struct sums_options {
+	const char *folder; /* is made if it is absent; without a path there is no base */
+	struct disk *disk;  /* may be NULL; a test's disk, with the folder as its root */
+	const struct coding_keys *keys; /* With a cipher there is no base. */
+	size_t memory;	   /* limits the Bloom filter that is being written, and sizes the cache */
+	size_t base_bytes; /* More sums than these become a run; 0 is SUMS_BASE_BYTES. */
+};
 
 /*
- * sums_open - the folder is made when it is absent; a table that is damaged is set aside (renamed),
- *	and begins anew.  Damage of it can kill us: after SUMS_DEATHS lives that did not get as
- *	far as sums_good it is taken for damaged, too.  With a cipher subjects and sums are sealed
- *	(sums_seal.h); a table that is coded in another way is removed, and begins anew.  memory: what it may
- *	take, beside what is written.  NULL.
- * sums_close - NULL is fine.
+ * sums_open - an index that is incomplete, or has another format, key or cipher, begins anew, and
+ *	all files that it does not need are removed.  Damage of the base can kill the process, so it
+ *	also begins anew after SUMS_DEATHS lives that did not reach sums_good.  NULL with a reason.
+ * sums_close - accepts NULL.
  */
 #define SUMS_DEATHS 2u
-struct sums *sums_open(const char *folder, const struct coding_keys *, size_t memory, struct err *);
+struct sums *sums_open(const struct sums_options *, struct err *);
 void sums_good(struct sums *);
 void sums_close(struct sums *);
 
 /*
- * sums_worn - the index has to be replaced: LMDB refuses all work after a failed write of its meta
- *	page, or its key has sealed as many values as random nonces allow.
- * sums_renew - replaces it by an empty one with a new key, while no other thread uses it.  If that
- *	fails it stays worn, and every call fails.
+ * sums_worn - the index takes no more writes, as after LMDB has failed to write its meta page.
+ * sums_renew - empties a worn index, while no other thread uses it.  If that fails it stays worn.
  */
 bool sums_worn(struct sums *);
-void sums_renew(struct sums *, const struct coding_keys *);
+void sums_renew(struct sums *);
 
-enum sums_result sums_point(struct sums *, uint64_t uid, struct sums_point *);
-enum sums_result sums_find(struct sums *, uint64_t uid, struct str subject, struct sum *);
-
-/*
- * sums_each - all of the stream whose subject begins with `prefix`, in the order of their bytes,
- *	until fn returns false; when they are sealed in no order, and all that have its whole tokens.  whole:
- *	the text is all of the subject; else it was too long for a key, and only the message `last` says it.
- */
-enum sums_result sums_each(struct sums *, uint64_t uid, struct str prefix,
-    bool (*fn)(void *, struct str text, bool whole, const struct sum *), void *arg);
+enum result sums_point(struct sums *, uint64_t uid, struct sums_point *);
+enum result sums_find(struct sums *, uint64_t uid, struct str subject, struct sum *);
 
 /*
- * sums_each_from - the same, behind the subject at which fn last returned false.  It also stops in a long
- *	run of removed subjects when the slice of steps is used up.
+ * sums_each_from - visits the stream's subjects that begin with `prefix`, in the order of their
+ *	bytes, until fn returns false.  It also stops among removed subjects when the slice of steps
+ *	is used up.  The cursor is then behind that subject.  Without `whole`, the text is only a
+ *	key, and the message `last` has the subject.  fn may read the index, but not write it.
+ * sums_rewind - moves the cursor to the beginning, or ends it.
  * sums_skip - moves the cursor behind all subjects with this prefix, which ends with a dot and is no
- *	longer than a key holds.
+ *	longer than SUMS_TEXT_MAX.
  */
 struct sums_cursor { /* zeroed: at the beginning */
-	uint8_t key[511];
+	char key[SUMS_KEY_MAX + 1];
 	size_t n;
 	bool ended; /* out: there are no more */
 };
-void sums_skip(struct sums *, uint64_t uid, struct str prefix, struct sums_cursor *);
-enum sums_result sums_each_from(struct sums *, uint64_t uid, struct str prefix, struct sums_cursor *,
-    bool (*fn)(void *, struct str text, bool whole, const struct sum *), void *arg);
+enum result sums_each_from(struct sums *, uint64_t uid, struct str prefix,
+    struct sums_cursor *, bool (*fn)(void *, struct str text, bool whole, const struct sum *),
+    void *arg);
+void sums_rewind(struct sums_cursor *, bool ended);
+void sums_skip(struct str prefix, struct sums_cursor *);
 
 /*
- * sums_verify - some more of the stream, `n` keys, all of one moment: are they what the point says,
- *	and are they found?  What is not found could not be told from what is not there.  Another
- *	stream than at the last call: from its beginning.  SUMS_OK: there is more; SUMS_NONE: it is
- *	all right; SUMS_ERROR: it is damaged.
+ * sums_verify - reads `n` more keys of the stream, and returns RESULT_AGAIN if more are left.  In the
+ *	end it compares their number with the point, unless that has changed.  Another uid begins again.
  */
-enum sums_result sums_verify(struct sums *, uint64_t uid, unsigned n);
-
-/* sums_settled - what the life before left was looked at: the parts of the table may become one. */
-void sums_settled(struct sums *);
+enum result sums_verify(struct sums *, uint64_t uid, unsigned n);
 
 /*
- * sums_put - adds one to the bytes of a batch, count 0: it is gone.  -1: no memory.
- * sums_write - all batches with their points, as one.
- * sums_remove - all of a stream, some at a time; SUMS_NONE when nothing is left.
+ * sums_put - adds a sum to the bytes of a batch; a count of 0 removes the subject.  -1: no memory.
+ * sums_write - writes batches of different streams with their points, all or none.
+ * sums_remove - removes a stream.  If the disk fails, the next write does it.
  */
-int sums_put(struct sums *, struct buf *, uint64_t uid, struct str subject, const struct sum *);
+int sums_put(struct buf *, struct str subject, const struct sum *);
 int sums_write(struct sums *, const struct sums_batch *, unsigned n, struct err *);
-enum sums_result sums_remove(struct sums *, uint64_t uid);
+void sums_remove(struct sums *, uint64_t uid);
 
 /*
  * Runs are merged as batches come, so those of a store that only loses subjects would stay.
- * sums_is_untidy - the owner asks now and then whether to have sums_tidy called.
- * sums_tidy - if most keys are void, merges some of them away.  true: more is left.
+ * sums_is_untidy - the owner asks now and then whether to have sums_tidy called.  That also
+ *	releases an idle cache.
+ * sums_tidy - if most keys are void, merges some of them away.  RESULT_AGAIN: more is left.
  */
 bool sums_is_untidy(struct sums *);
-bool sums_tidy(struct sums *);
+enum result sums_tidy(struct sums *);
 
 #endif

@@ -124,12 +124,16 @@ def pass_verification(js):
 
 def damage(server, key, first=1):
 	"""Changes the last sequence in the key's entry, beneath the running server."""
-	entry = re.compile(re.escape(key.encode()) + b"\0?" + re.escape(struct.pack("<QQ", first, 2)))
+	in_base = re.escape(key.encode()) + b"\0?" + re.escape(struct.pack("<Q", first)) + b"\2(?=\0{7})"
+	# In a run the key comes first in its leaf, behind the prefix of all keys there and the length of its value.
+	name, token = key.split(".")
+	in_run = f"{name}[.](\3{token}|{token}\3)".encode() + bytes([first, 2 - first])
+	entry = re.compile(in_base + b"|" + in_run)
 	found = 0
 	for path in Path(server.dir).glob("**/index*/**/*"):
 		with contextlib.suppress(FileNotFoundError, IsADirectoryError), path.open("r+b") as file:
 			for match in entry.finditer(file.read()):
-				file.seek(match.end() - 8)
+				file.seek(match.end() - 1)
 				found += file.write(b"\x07")
 	true(found, f"the index has {key}")
 

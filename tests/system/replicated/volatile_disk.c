@@ -44,13 +44,8 @@ long real_syscall(long, ...) __asm__("__real_syscall");
 long uncached_syscall(long, ...) __asm__("__wrap_syscall");
 int real_mincore(void *, size_t, unsigned char *) __asm__("__real_mincore");
 int uncached_mincore(void *, size_t, unsigned char *) __asm__("__wrap_mincore");
-int real_cursor_get(MDB_cursor *, MDB_val *, MDB_val *, MDB_cursor_op) __asm__("__real_mdb_cursor_get")
-    __attribute__((weak));
-int stalling_cursor_get(MDB_cursor *, MDB_val *, MDB_val *, MDB_cursor_op) __asm__("__wrap_mdb_cursor_get");
 int real_unlinkat(int, const char *, int) __asm__("__real_unlinkat");
 int hanging_unlinkat(int, const char *, int) __asm__("__wrap_unlinkat");
-int real_remove(const char *) __asm__("__real_remove");
-int hanging_remove(const char *) __asm__("__wrap_remove");
 int real_txn_renew(MDB_txn *) __asm__("__real_mdb_txn_renew") __attribute__((weak));
 int failing_txn_renew(MDB_txn *) __asm__("__wrap_mdb_txn_renew");
 struct store *real_store_open(struct disk *, const struct store_options *, struct err *) __asm__("__real_store_open")
@@ -59,11 +54,6 @@ struct store *small_store_open(struct disk *, const struct store_options *, stru
 struct js_stream;
 bool real_news_prefetch(struct js_stream *) __asm__("__real_news_prefetch") __attribute__((weak));
 bool late_news_prefetch(struct js_stream *) __asm__("__wrap_news_prefetch");
-
-/* natsd-raft has no LMDB. */
-#pragma weak mdb_cursor_txn
-#pragma weak mdb_env_get_flags
-#pragma weak mdb_txn_env
 
 enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS, STALLED_FAULTS, STALLED_OPENS, STALLED_WITHOUT_NOWAIT,
 	STALLED_ONLY_LARGE_READS };
@@ -227,13 +217,6 @@ hanging_unlinkat(int dir, const char *name, int flags)
 	return (real_unlinkat(dir, name, flags));
 }
 
-int
-hanging_remove(const char *path)
-{
-	hang(path, REMOVAL_HANGS);
-	return (real_remove(path));
-}
-
 /* As after a failed write of LMDB's meta page. */
 int
 failing_txn_renew(MDB_txn *txn)
@@ -306,6 +289,7 @@ uncached_syscall(long number, ...)
 }
 #endif
 
+#if COHERENT_MMAP
 static bool
 stalls_faults(void)
 {
@@ -314,7 +298,6 @@ stalls_faults(void)
 	return (how == STALLED_READS || how == STALLED_FAULTS);
 }
 
-#if COHERENT_MMAP
 int
 uncached_mincore(void *at, size_t n, unsigned char *cached)
 {
@@ -326,15 +309,3 @@ uncached_mincore(void *at, size_t n, unsigned char *cached)
 	return (0);
 }
 #endif
-
-/* A search in a run of the subject index stands for its page faults. */
-int
-stalling_cursor_get(MDB_cursor *at, MDB_val *key, MDB_val *value, MDB_cursor_op how)
-{
-	unsigned flags = 0;
-
-	(void)mdb_env_get_flags(mdb_txn_env(mdb_cursor_txn(at)), &flags);
-	while (how == MDB_SET_RANGE && (flags & MDB_RDONLY) != 0 && stalls_faults())
-		(void)poll(NULL, 0, 5);
-	return (real_cursor_get(at, key, value, how));
-}

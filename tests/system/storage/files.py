@@ -229,7 +229,7 @@ def purged_subjects_leave_the_index_and_the_heap(server):
 		return real_bytes(store_of(server) / "index")
 	with JetStream(server) as js:
 		js.stream("S", subjects=["s.>"])
-		js.fill(80000, "s.{:0200}")
+		js.fill(80000, "s.{:x<200}")
 		js.stream("T", subjects=["t.>"])
 		js.store("t.a")
 		wait_until(lambda: index() > 16 << 20, "the index", timeout=30, every=0.05)

@@ -5,6 +5,7 @@
 #include "config.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@
 #define SUBJECTS 120u
 #define MEMORY (1u << 20)
 
-static char dir[64], index_dir[80];
+static char dir[64], index_dir[80], index_file[120];
 
 static struct store *
 open_store(struct disk *d)
@@ -51,6 +52,19 @@ subject(unsigned i, char *text)
 	    i % 10 == 0 ? 250 : 3, i) });
 }
 
+/* The index is small, so it is only a base, or one run if it is encrypted. */
+static void
+find_index_file(void)
+{
+	glob_t found;
+
+	snprintf(index_file, sizeof(index_file), "%s/*", index_dir);
+	ck_assert_int_eq(glob(index_file, 0, NULL, &found), 0);
+	ck_assert_uint_eq(found.gl_pathc, 1);
+	snprintf(index_file, sizeof(index_file), "%s", found.gl_pathv[0]);
+	globfree(&found);
+}
+
 static void
 make(void)
 {
@@ -77,6 +91,7 @@ make(void)
 	}
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	disk_free(d);
+	find_index_file();
 }
 
 /* 0: everything is as it has to be. */
@@ -128,12 +143,10 @@ look_apart(void)
 static uint8_t *
 index_load(size_t *n)
 {
-	char path[100];
 	uint8_t *p = malloc(4u << 20);
 	FILE *f;
 
-	snprintf(path, sizeof(path), "%s/data.mdb", index_dir);
-	f = fopen(path, "re");
+	f = fopen(index_file, "re");
 	ck_assert_ptr_nonnull(f);
 	*n = fread(p, 1, 4u << 20, f);
 	fclose(f);
@@ -143,16 +156,14 @@ index_load(size_t *n)
 static void
 index_save(const uint8_t *p, size_t n)
 {
-	char path[100];
 	FILE *f;
 
-	snprintf(path, sizeof(path), "%s/data.mdb", index_dir);
-	f = fopen(path, "we");
+	store_dir_remove(index_dir);
+	ck_assert_int_eq(mkdir(index_dir, 0700), 0);
+	f = fopen(index_file, "we");
 	ck_assert_ptr_nonnull(f);
 	ck_assert_uint_eq(fwrite(p, 1, n, f), n);
 	fclose(f);
-	snprintf(path, sizeof(path), "%s/lives", index_dir);
-	(void)remove(path);
 }
 
 /* Third time lucky, at the latest. */
@@ -216,11 +227,10 @@ append_without(bool ask)
 	struct disk *d = store_dir_open(dir);
 	struct store *store = open_store(d);
 	struct stream *s = stream_find(store, STR("A"), STR("S"));
-	char path[100], text[300];
+	char text[300];
 	struct store_message m;
 
-	snprintf(path, sizeof(path), "%s/data.mdb", index_dir);
-	if (truncate(path, 0) != 0)
+	if (truncate(index_file, 0) != 0 && !store_is_coded())
 		_exit(1);
 	for (unsigned i = 0; i < SUBJECTS; i++) {
 		m = (struct store_message){ .subject = subject(i, text), .time = MESSAGES + 1 };
@@ -276,12 +286,19 @@ END_TEST
 
 #define MANY 6000u
 
+static struct sums *
+open_index(const char *folder)
+{
+	static const struct coding_keys none;
+
+	return (sums_open(&(struct sums_options){ .folder = folder, .keys = &none, .memory = MEMORY }, NULL));
+}
+
 /* Of each round all sums say the round, and so does the point. */
 static _Noreturn void
 write_rounds(const char *folder, unsigned from)
 {
-	static const struct coding_keys none;
-	struct sums *t = sums_open(folder, &none, MEMORY, NULL);
+	struct sums *t = open_index(folder);
 
 	if (t == NULL)
 		_exit(1);
@@ -293,7 +310,7 @@ write_rounds(const char *folder, unsigned from)
 		char text[300];
 
 		for (unsigned i = 0; i < MANY; i++)
-			if (sums_put(t, &b, 7, subject(i, text), &sum) != 0)
+			if (sums_put(&b, subject(i, text), &sum) != 0)
 				_exit(1);
 		if (sums_write(t, &batch, 1, NULL) != 0)
 			_exit(1);
@@ -316,7 +333,6 @@ is_round(void *arg, struct str text, bool whole, const struct sum *sum)
 /* Killed at any time: the next life finds all of a round, without making anything again. */
 START_TEST(a_large_batch_is_whole)
 {
-	static const struct coding_keys none;
 	char folder[] = STORE_DIR_INIT;
 	struct sums_point p = { .commit = 1 };
 	unsigned between = 0;
@@ -324,7 +340,7 @@ START_TEST(a_large_batch_is_whole)
 	ck_assert_ptr_nonnull(store_dir_make(folder));
 	for (unsigned life = 0; life < 25; life++) {
 		uint64_t seen[2] = { 0, 0 }, before = p.commit;
-		enum sums_result found;
+		enum result found;
 		struct sums *t;
 		int status;
 		pid_t pid = fork();
@@ -335,13 +351,13 @@ START_TEST(a_large_batch_is_whole)
 		ck_assert_int_eq(kill(pid, SIGKILL), 0);
 		ck_assert_int_eq(waitpid(pid, &status, 0), pid);
 		ck_assert(WIFSIGNALED(status));
-		t = sums_open(folder, &none, MEMORY, NULL);
+		t = open_index(folder);
 		ck_assert_ptr_nonnull(t);
 		found = sums_point(t, 7, &p);
-		if (found == SUMS_OK) {
+		if (found == RESULT_OK) {
 			ck_assert_uint_gt(p.commit, 0);
 			seen[0] = p.commit;
-			ck_assert(sums_each(t, 7, STR_NONE, is_round, seen) == SUMS_OK);
+			ck_assert(sums_each_from(t, 7, STR_NONE, &(struct sums_cursor){ .n = 0 }, is_round, seen) == RESULT_OK);
 			ck_assert_uint_eq(seen[1], MANY);
 		} else {
 			p.commit = before;
@@ -393,9 +409,9 @@ START_TEST(index_is_whole_after_a_stop)
 	}
 	ck_assert_int_eq(store_close(store, &err), 0);
 	disk_free(d);
-	t = sums_open(index_dir, &(struct coding_keys){ .cipher = CIPHER_NONE }, MEMORY, &err);
+	t = open_index(index_dir);
 	ck_assert_ptr_nonnull(t);
-	ck_assert(sums_point(t, uid, &p) == SUMS_OK);
+	ck_assert(sums_point(t, uid, &p) == RESULT_OK);
 	ck_assert_uint_gt(p.commit, 0);
 	ck_assert_uint_eq(p.subjects, AT_STOP);
 	sums_close(t);

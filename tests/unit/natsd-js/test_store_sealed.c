@@ -5,6 +5,7 @@
 #include "config.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -139,21 +140,26 @@ index_begin(char *dir)
 	snprintf(index_dir, sizeof(index_dir), "%s/index", dir);
 }
 
-/* The table of the index, which is a file of the machine's. */
+/* The files of the index are the machine's. */
 static bool
 index_has_mark(void)
 {
 	static uint8_t data[4u << 20];
 	char path[100];
-	size_t n;
-	FILE *f;
+	glob_t found;
+	size_t n = 0;
 
-	snprintf(path, sizeof(path), "%s/data.mdb", index_dir);
-	f = fopen(path, "re");
-	ck_assert_ptr_nonnull(f);
-	n = fread(data, 1, sizeof(data), f);
-	fclose(f);
-	ck_assert_uint_gt(n, 10000);
+	snprintf(path, sizeof(path), "%s/*", index_dir);
+	ck_assert_int_eq(glob(path, 0, NULL, &found), 0);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		FILE *f = fopen(found.gl_pathv[i], "re");
+
+		ck_assert_ptr_nonnull(f);
+		n += fread(data + n, 1, sizeof(data) - n, f);
+		fclose(f);
+	}
+	globfree(&found);
+	ck_assert_uint_gt(n, 4096); /* A run without subjects is smaller. */
 	return (memmem(data, n, "MARK", 4) != NULL);
 }
 

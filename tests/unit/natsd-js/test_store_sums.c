@@ -3,15 +3,14 @@
  */
 #include "config.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "natsd-js/store/subject/sums.h"
-#include "natsd-js/store/subject/sums_places.h"
+#include "natsd-js/store/subject/sums_run.h"
+#include "tests/support/disk_faulty.h"
+#include "tests/support/disk_memory.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/natsd-js/store_coding.h"
 #include "tests/unit/natsd-js/store_dir.h"
@@ -27,7 +26,8 @@ struct list { /* what has to be in the index */
 };
 
 static struct coding_keys keys;
-static size_t memory;
+static size_t memory, base_bytes;
+static const char *base_folder; /* NULL: the index has only runs */
 
 static uint64_t
 uid_of(unsigned stream)
@@ -43,25 +43,25 @@ subject(unsigned i, char *text)
 }
 
 static struct sums *
-must_open(const char *folder)
+must_open(struct disk *d)
 {
+	struct sums_options o = { base_folder, d, &keys, memory, base_bytes };
 	struct err err;
-	struct sums *t = sums_open(folder, &keys, memory, &err);
+	struct sums *t = sums_open(&o, &err);
 
 	ck_assert_msg(t != NULL, "%s", err.text);
-	sums_settled(t);
 	return (t);
 }
 
 static void
-put(struct sums *t, struct list *l, struct buf *b, unsigned stream, unsigned i, uint64_t last)
+put(struct list *l, struct buf *b, unsigned stream, unsigned i, uint64_t last)
 {
 	struct sum sum = { .first = 1, .last = last, .count = last != 0 };
 	char text[500];
 
 	l->count[stream] += (last != 0) - (uint64_t)(l->last[stream][i] != 0);
 	l->last[stream][i] = last;
-	ck_assert_int_eq(sums_put(t, b, uid_of(stream), subject(i, text), &sum), 0);
+	ck_assert_int_eq(sums_put(b, subject(i, text), &sum), 0);
 }
 
 /* Some streams, of each some neighbours, or all kinds; now and then without what was there. */
@@ -83,7 +83,7 @@ write_some(struct sums *t, struct list *l, struct seed *seed, uint64_t round)
 			l->count[s] = 0;
 		}
 		for (unsigned i = 0; i < n; i++)
-			put(t, l, &sums[s], s, (from + i * step) % SUBJECTS,
+			put(l, &sums[s], s, (from + i * step) % SUBJECTS,
 			    seed_below(seed, 4) == 0 ? 0 : round);
 		batches[s] = (struct sums_batch){ .uid = uid_of(s), .sums = &sums[s], .clear = clear,
 			.point = { .commit = round, .subjects = l->count[s], .life = 1 } };
@@ -96,7 +96,7 @@ write_some(struct sums *t, struct list *l, struct seed *seed, uint64_t round)
 static void
 must_find(struct sums *t, const struct list *l, unsigned stream, unsigned i)
 {
-	enum sums_result want = l->last[stream][i] == 0 ? SUMS_NONE : SUMS_OK;
+	enum result want = l->last[stream][i] == 0 ? RESULT_NONE : RESULT_OK;
 	struct sum sum = { .last = 0 };
 	char text[500];
 
@@ -131,235 +131,456 @@ must_match(struct sums *t, const struct list *l, struct seed *seed)
 
 	for (unsigned s = 0; s < STREAMS; s++) {
 		struct counting all = { .prefix = STR_NONE }, some = { .prefix = STR("s.42.") };
-		enum sums_result more = SUMS_OK;
+		enum result more = RESULT_AGAIN;
 
 		for (unsigned i = 0; i < 300; i++)
 			must_find(t, l, s, seed_below(seed, SUBJECTS));
-		ck_assert(sums_each(t, uid_of(s), all.prefix, count_one, &all) == SUMS_OK);
+		ck_assert(sums_each_from(t, uid_of(s), all.prefix, &(struct sums_cursor){ .n = 0 }, count_one, &all) == RESULT_OK);
 		ck_assert_uint_eq(all.seen, l->count[s]);
 		below = 0;
 		for (unsigned i = 42; i < SUBJECTS; i += 100)
 			below += l->last[s][i] != 0;
-		ck_assert(sums_each(t, uid_of(s), some.prefix, count_one, &some) == SUMS_OK);
+		ck_assert(sums_each_from(t, uid_of(s), some.prefix, &(struct sums_cursor){ .n = 0 }, count_one, &some) == RESULT_OK);
 		ck_assert_uint_eq(some.seen, below);
-		ck_assert(sums_point(t, uid_of(s), &p) == SUMS_OK);
+		ck_assert(sums_point(t, uid_of(s), &p) == RESULT_OK);
 		ck_assert_uint_eq(p.subjects, l->count[s]);
-		while (more == SUMS_OK)
+		while (more == RESULT_AGAIN)
 			more = sums_verify(t, uid_of(s), 1000);
-		ck_assert_int_eq(more, SUMS_NONE);
+		ck_assert_int_eq(more, RESULT_OK);
 	}
 }
 
-/* With tables in one part, in several, and without any; sealed. */
+/* The Bloom filters have enough memory, too little, or nearly none.  The last index is sealed. */
 START_TEST(parts_are_one_index)
 {
-	static const size_t memories[] = { 8u << 20, 100u << 10, 1, 8u << 20 };
+	static const size_t memories[] = { 8u << 20, 10u << 10, 1, 8u << 20 };
 	struct seed seed = seed_start("sums");
 	char folder[] = STORE_DIR_INIT, text[500];
 	struct list *l = calloc(1, sizeof(*l));
 	struct sum sum;
 	struct sums *t;
+	struct disk *d;
 
 	ck_assert_ptr_nonnull(store_dir_make(folder));
+	d = store_dir_open(folder);
 	ck_assert_ptr_nonnull(l);
 	memory = memories[_i];
+	base_folder = folder;
+	base_bytes = _i == 1 ? 6u << 20 : 0;
 	keys = (struct coding_keys){ .cipher = CIPHER_NONE };
 	if (_i == 3) {
 		keys.cipher = CIPHER_AES;
 		store_coding_key(&keys, "key");
 	}
-	t = must_open(folder);
+	t = must_open(d);
 	for (unsigned round = 1; round <= ROUNDS; round++) {
 		write_some(t, l, &seed, round);
 		if (seed_below(&seed, 4) == 0) {
 			sums_close(t);
-			t = must_open(folder);
+			t = must_open(d);
 		}
 		if (round % 4 == 0)
 			must_match(t, l, &seed);
 	}
-	while (sums_remove(t, uid_of(1)) == SUMS_OK)
-		;
+	sums_remove(t, uid_of(1));
 	for (unsigned i = 0; i < SUBJECTS; i += 10)
-		ck_assert_int_eq(sums_find(t, uid_of(1), subject(i, text), &sum), SUMS_NONE);
+		ck_assert_int_eq(sums_find(t, uid_of(1), subject(i, text), &sum), RESULT_NONE);
 	must_find(t, l, 0, 7);
 	sums_close(t);
 	free(l);
+	disk_free(d);
 	store_dir_remove(folder);
 }
 END_TEST
 
 /* ---- damage ---- */
 
-static char *
-largest_run(const char *folder)
+static struct sums *
+begin(struct disk *d, enum cipher cipher)
 {
-	char command[200];
-	static char path[200];
-	FILE *f;
-
-	snprintf(command, sizeof(command), "ls -S %s/*.run", folder);
-	f = popen(command, "re");
-	ck_assert_ptr_nonnull(f);
-	ck_assert_ptr_nonnull(fgets(path, sizeof(path), f));
-	pclose(f);
-	path[strcspn(path, "\n")] = '\0';
-	return (path);
+	memory = 8u << 20;
+	base_folder = NULL;
+	base_bytes = 0;
+	keys = (struct coding_keys){ .cipher = cipher };
+	if (cipher != CIPHER_NONE)
+		store_coding_key(&keys, "key");
+	return (must_open(d));
 }
 
-/* 0: it is said to be damaged, or all of it is right. */
-static int
-look(const char *folder, const struct list *l)
-{
-	struct sums *t = sums_open(folder, &keys, memory, NULL);
-	enum sums_result found = SUMS_OK;
-	struct sums_point p;
-	struct sum sum;
-	char text[500];
+struct files {
+	unsigned count;
+	size_t largest, flip; /* `flip` is the number of a bit in the largest file. */
+	uint8_t start[2 * SUMS_PAGE];
+};
 
-	if (t == NULL)
-		return (1);
-	if (sums_point(t, uid_of(0), &p) != SUMS_OK)
-		return (0); /* all of it was set aside */
-	while (found == SUMS_OK)
-		found = sums_verify(t, uid_of(0), 1000);
-	for (unsigned i = 0; i < SUBJECTS && found == SUMS_NONE; i += 3) {
-		sum.last = 0;
-		if (sums_find(t, uid_of(0), subject(i, text), &sum) == SUMS_ERROR)
-			return (0);
-		if (sum.last != l->last[0][i])
-			return (1);
+static void
+list_file(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	struct files *f = arg;
+
+	(void)path;
+	f->count++;
+	if (n > f->largest && n >= sizeof(f->start)) {
+		f->largest = n;
+		memcpy(f->start, data, sizeof(f->start));
 	}
-	return (0);
 }
 
+static struct files
+files_of(struct disk *d)
+{
+	struct files f = { .count = 0 };
+
+	disk_memory_each(d, list_file, &f);
+	return (f);
+}
+
+static void
+flip_bit(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	const struct files *f = arg;
+
+	(void)path;
+	if (n == f->largest)
+		data[f->flip / 8 % n] ^= (uint8_t)(1u << f->flip % 8);
+}
+
+/* No answer is wrong, even before the index is verified. */
 START_TEST(damage_of_a_part_faults_38)
 {
 	struct seed seed = seed_start("sums damage");
-	char folder[] = STORE_DIR_INIT;
 	struct list *l = calloc(1, sizeof(*l));
-	unsigned flips = getenv("NATSD_LONG") != NULL ? 3000 : 150 / unit_step(3);
-	struct sums *t;
-	char *path;
-	FILE *f;
+	unsigned flips = getenv("NATSD_LONG") != NULL ? 3000 : (_i == CIPHER_NONE ? 150 : 30) / unit_step(3);
+	struct disk *d = disk_memory(64u << 20);
+	struct sums *t = begin(d, (enum cipher)_i);
+	struct sums_point p;
+	struct files files;
+	char text[500];
 
-	ck_assert_ptr_nonnull(store_dir_make(folder));
-	memory = 8u << 20;
-	keys = (struct coding_keys){ .cipher = CIPHER_NONE };
-	t = must_open(folder);
 	for (unsigned round = 1; round <= 8; round++)
 		write_some(t, l, &seed, round);
 	sums_close(t);
-	path = largest_run(folder);
-	for (unsigned i = 0; i < flips; i++) {
-		long at;
-		int status, byte;
-		pid_t pid;
+	for (files = files_of(d); flips > 0; flips--) {
+		struct disk *copy = disk_memory_copy(d);
 
-		f = fopen(path, "r+e");
-		ck_assert_ptr_nonnull(f);
-		fseek(f, 0, SEEK_END);
-		at = (long)(seed_next(&seed) % (uint64_t)ftell(f));
-		fseek(f, at, SEEK_SET);
-		byte = fgetc(f);
-		fseek(f, at, SEEK_SET);
-		fputc(byte ^ 1 << seed_below(&seed, 8), f);
-		fflush(f);
-		pid = fork();
-		if (pid == 0) {
-			char own[100];
+		files.flip = (size_t)seed_next(&seed);
+		disk_memory_each(copy, flip_bit, &files);
+		t = must_open(copy);
+		for (unsigned i = 0; i < SUBJECTS && sums_point(t, uid_of(0), &p) == RESULT_OK; i += 3) {
+			struct sum sum = { .last = 0 };
 
-			unit_may_die();
-			/* Another life is not to find out that this one died, and the files are not to go. */
-			snprintf(own, sizeof(own), "rm -rf %s.x; cp -r %s %s.x", folder, folder, folder);
-			if (system(own) != 0)
-				_exit(1);
-			snprintf(own, sizeof(own), "%s.x", folder);
-			_exit(look(own, l));
+			if (sums_find(t, uid_of(0), subject(i, text), &sum) != RESULT_ERROR && sum.last != l->last[0][i])
+				ck_abort_msg("bit %zu: subject %u is wrong", files.flip, i);
 		}
-		ck_assert_int_eq(waitpid(pid, &status, 0), pid);
-		/* Whoever dies of it is asked twice at most (test_store_index.c). */
-		ck_assert_msg(WIFSIGNALED(status) || WEXITSTATUS(status) == 0, "at %ld: wrong", at);
-		fseek(f, at, SEEK_SET);
-		fputc(byte, f);
-		fclose(f);
+		sums_close(t);
+		disk_free(copy);
 	}
 	free(l);
-	store_dir_remove(folder);
-	strcat(strcpy(path, folder), ".x");
-	store_dir_remove(path);
+	disk_free(d);
 }
 END_TEST
 
-/* ---- where keys are ---- */
-
-static bool
-is_place(void *arg, int32_t place)
+/* The first `count` subjects and the point say the round. */
+static int
+write_round(struct sums *t, uint64_t uid, unsigned count, uint64_t round, bool clear)
 {
-	return (*(int32_t *)arg == place);
+	struct buf b = BUF_INIT(1u << 30);
+	struct sums_batch batch = { .uid = uid, .sums = &b, .clear = clear, .point = { round, count, 1 } };
+	char text[500];
+	int result = 0;
+
+	for (unsigned i = 0; i < count; i++)
+		result |= sums_put(&b, subject(i, text), &(struct sum){ .first = 1, .last = round, .count = 1 });
+	ck_assert_int_eq(result, 0);
+	result = sums_write(t, &batch, 1, NULL);
+	buf_free(&b);
+	return (result);
 }
 
-/* A part that is nearly full, in which most go on in other buckets than their own. */
-START_TEST(places_when_it_is_crowded)
+/* Returns the round of which the stream has all, or 0 for an unknown stream. */
+static uint64_t
+round_of(struct sums *t, uint64_t uid)
 {
-	enum { BUCKETS = 50, COUNT = BUCKETS * PLACES_SLOTS };
-	uint8_t *part = calloc(BUCKETS, PLACES_BUCKET);
-	struct places p = { .parts = 1, .buckets = BUCKETS, .at = { part } };
-	struct seed seed = seed_start("places");
-	uint64_t hashes[COUNT];
-	unsigned damaged = 0;
+	struct sums_point p = { .commit = 0 };
+	struct sum sum;
+	char text[500];
 
-	for (int32_t i = 0; i < COUNT; i++) {
-		hashes[i] = seed_next(&seed);
-		ck_assert(places_add(part, BUCKETS, hashes[i], i - 100));
-	}
-	ck_assert(!places_add(part, BUCKETS, 1, 1));
-	places_seal(part, BUCKETS);
-	for (int32_t i = 0; i < COUNT; i++) {
-		int32_t want = i - 100;
+	if (sums_point(t, uid, &p) == RESULT_NONE)
+		return (0);
+	ck_assert_int_eq(sums_verify(t, uid, UINT32_MAX), RESULT_OK);
+	for (unsigned i = 0; i < p.subjects; i += 97)
+		if (sums_find(t, uid, subject(i, text), &sum) != RESULT_OK || sum.last != p.commit)
+			ck_abort_msg("subject %u is wrong", i);
+	return (p.commit);
+}
 
-		ck_assert_int_eq(places_find(&p, hashes[i], is_place, &want), 1);
-		want = COUNT;
-		ck_assert_int_eq(places_find(&p, hashes[i], is_place, &want), 0);
-	}
-	part[7 * PLACES_BUCKET + 3] ^= 1;
-	for (int32_t i = 0; i < COUNT; i++) {
-		int32_t want = i - 100;
-		int found = places_find(&p, hashes[i], is_place, &want);
+START_TEST(damage_that_a_merge_meets_stays_with_its_stream)
+{
+	struct disk *d = disk_memory(64u << 20);
+	struct sums *t = begin(d, CIPHER_NONE);
+	struct sums_point p;
+	struct files files;
+	struct sum sum;
 
-		ck_assert_int_ne(found, 0);
-		damaged += found < 0;
+	ck_assert(write_round(t, 1, 300, 1, false) == 0 && write_round(t, 2, 300, 1, false) == 0);
+	files = files_of(d);
+	files.flip = 8 * (2 * SUMS_PAGE + 100);
+	disk_memory_each(d, flip_bit, &files);
+	for (unsigned round = 2; round < 6; round++) {
+		ck_assert(write_round(t, 3, 3000, round, false) == 0 && write_round(t, 1, 1, round, false) == 0);
+		ck_assert_int_eq(sums_find(t, 1, STR("s.1.1"), &sum), RESULT_ERROR);
+		sums_close(t);
+		t = must_open(d);
+		ck_assert(sums_point(t, 1, &p) == RESULT_ERROR && round_of(t, 2) == 1);
 	}
-	ck_assert_uint_gt(damaged, 0);
-	free(part);
+	ck_assert(write_round(t, 1, 300, 6, true) == 0 && round_of(t, 1) == 6);
+	sums_close(t);
+	disk_free(d);
+}
+END_TEST
+
+/* ---- failures of the disk ---- */
+
+#define FAULT_ROUNDS 4u
+
+static uint64_t last_written;
+
+static void
+cut_power(void *arg, struct disk *d)
+{
+	struct choice choice = choice_seed(seed_next(arg));
+	struct disk *image = disk_memory_image(d, &choice);
+	struct sums *t = must_open(image);
+
+	ck_assert_uint_ge(round_of(t, 1), last_written);
+	ck_assert_uint_eq(round_of(t, 2), 1);
+	sums_close(t);
+	disk_free(image);
+}
+
+/* The first pass has no failure, and a power cut before every change of the disk. */
+START_TEST(each_change_may_fail_or_be_cut_off)
+{
+	struct seed seed = seed_start("sums faults");
+	bool hit = true;
+
+	for (uint64_t nth = 0; hit; nth++) {
+		struct disk *below = disk_memory(64u << 20), *d = disk_faulty(below);
+		struct sums *t = begin(d, CIPHER_NONE);
+
+		ck_assert_int_eq(write_round(t, 2, 10, 1, false), 0);
+		last_written = 0;
+		disk_memory_on_change(below, nth == 0 ? cut_power : NULL, &seed);
+		disk_faulty_plan(d, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO, .nth = nth,
+		    .kinds = FAULT_CHANGES | 1u << DISK_CALL_OPEN, .for_good = _i == 1 });
+		for (unsigned round = 1; round <= FAULT_ROUNDS; round++) {
+			if (write_round(t, 1, 3000, round, false) == 0)
+				last_written = round;
+			ck_assert_uint_eq(round_of(t, 1), last_written);
+			cut_power(&seed, below);
+		}
+		ck_assert(_i == 1 || last_written >= FAULT_ROUNDS - 1);
+		hit = nth == 0 || disk_faulty_hit(d);
+		sums_close(t);
+		disk_free(d);
+		disk_free(below);
+	}
+}
+END_TEST
+
+START_TEST(a_removal_on_a_full_disk_is_made_up_for)
+{
+	struct disk *d = disk_memory(64u << 20);
+	struct sums *t = begin(d, CIPHER_NONE);
+
+	ck_assert_int_eq(write_round(t, 1, 40000, 1, false), 0);
+	disk_memory_set_capacity(d, 0);
+	sums_remove(t, 1);
+	disk_memory_set_capacity(d, 64u << 20);
+	(void)sums_is_untidy(t);
+	ck_assert(sums_is_untidy(t));
+	while (sums_tidy(t) == RESULT_AGAIN)
+		;
+	ck_assert_uint_eq(round_of(t, 1), 0);
+	ck_assert(files_of(d).count == 1 && files_of(d).largest == 2 * SUMS_PAGE);
+	sums_close(t);
+	disk_free(d);
+}
+END_TEST
+
+/* ---- the base ---- */
+
+static struct disk *
+disk_with_base(void)
+{
+	static char folder[sizeof(STORE_DIR_INIT)];
+
+	memcpy(folder, STORE_DIR_INIT, sizeof(folder));
+	ck_assert_ptr_nonnull(base_folder = store_dir_make(folder));
+	keys = (struct coding_keys){ .cipher = CIPHER_NONE };
+	memory = 1u << 20;
+	base_bytes = 64u << 10;
+	return (store_dir_open(folder));
+}
+
+static struct sums *
+reopen(struct sums *t, struct disk *d)
+{
+	sums_close(t);
+	return (must_open(d));
+}
+
+static void
+end_with_base(struct sums *t, struct disk *d)
+{
+	sums_close(t);
+	disk_free(d);
+	store_dir_remove(base_folder);
+}
+
+/* Stream 1 is only in the base when the writes of stream 2 make runs. */
+START_TEST(the_base_keeps_its_sums_if_a_run_fails)
+{
+	bool hit = true;
+
+	for (uint64_t nth = 1; hit; nth++) {
+		struct disk *below = disk_with_base(), *d = disk_faulty(below);
+		struct sums *t = must_open(d);
+		uint64_t written = 0;
+
+		disk_faulty_plan(d, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO, .nth = nth,
+		    .kinds = FAULT_CHANGES, .for_good = true });
+		for (unsigned round = 1; round <= 2; round++) {
+			ck_assert_int_eq(write_round(t, 1, 10, round, false), 0);
+			written = write_round(t, 2, 1000, round, false) == 0 ? round : written;
+			ck_assert(round_of(t, 1) == round && round_of(t, 2) == written);
+		}
+		hit = disk_faulty_hit(d);
+		t = reopen(t, below);
+		ck_assert(round_of(t, 1) == 2 && round_of(t, 2) == written);
+		disk_free(d);
+		end_with_base(t, below);
+	}
+}
+END_TEST
+
+START_TEST(a_small_write_clears_and_removes_in_runs_too)
+{
+	struct disk *d = disk_with_base();
+	struct sums *t = must_open(d);
+
+	for (unsigned uid = 1; uid <= 4; uid++)
+		ck_assert_int_eq(write_round(t, uid, uid <= 2 ? 1000 : 20, 1, false), 0);
+	for (unsigned uid = 4; uid > 0; uid -= 2) {
+		sums_remove(t, uid);
+		ck_assert_int_eq(write_round(t, uid - 1, 5, 2, true), 0);
+		t = reopen(t, d);
+		ck_assert(round_of(t, uid) == 0 && round_of(t, uid - 1) == 2);
+	}
+	end_with_base(t, d);
+}
+END_TEST
+
+START_TEST(the_base_and_the_runs_do_not_count_alone)
+{
+	struct disk *d = disk_with_base();
+	struct sums *t = must_open(d);
+
+	ck_assert(write_round(t, 1, 1000, 1, false) == 0 && write_round(t, 2, 5, 1, false) == 0);
+	ck_assert_int_eq(disk_unlink(d, DISK_ROOT, _i == 0 ? "data.mdb" : run_name(1).text), 0);
+	t = reopen(t, d);
+	ck_assert(round_of(t, 1) == 0 && round_of(t, 2) == 0);
+	ck_assert_int_eq(disk_open(d, DISK_ROOT, run_name(1).text, DISK_READ), -1);
+	end_with_base(t, d);
+}
+END_TEST
+
+/* ---- bytes ---- */
+
+/* FORMAT shows these bytes, which earlier releases also read and write. */
+START_TEST(worked_bytes_of_the_base)
+{
+	static const uint8_t pair[44] = { 0x11, 0x22, 0x33, 0x44, 0x55, 0x66, 0x77, 0x88, 1, 'a', '.', 'b',
+		7, [20] = 9, [28] = 2, [36] = 0xb6, 0x23, 0x5e, 0xd2, 0xab, 0x92, 0xb0, 0xee };
+	struct disk *d = disk_with_base();
+	struct sums *t = must_open(d);
+	struct buf b = BUF_INIT(1000);
+	uint8_t *file = malloc(1u << 20);
+	int handle = disk_open(d, DISK_ROOT, "data.mdb", DISK_READ);
+	ssize_t n;
+
+	ck_assert_int_eq(sums_put(&b, STR("a.b"), &(struct sum){ .first = 7, .last = 9, .count = 2 }), 0);
+	ck_assert_int_eq(sums_write(t, &(struct sums_batch){ .uid = 0x1122334455667788, .sums = &b }, 1, NULL), 0);
+	n = disk_read(d, handle, file, 1u << 20, 0);
+	ck_assert(n > 0 && memmem(file, (size_t)n, pair, sizeof(pair)) != NULL);
+	disk_close(d, handle);
+	free(file);
+	buf_free(&b);
+	end_with_base(t, d);
+}
+END_TEST
+
+/* So no key can run out of nonces. */
+START_TEST(each_run_has_its_own_key)
+{
+	struct disk *d = disk_memory(1u << 20);
+	struct sums *t = begin(d, CIPHER_AES);
+	struct page_coding coding[2];
+
+	for (unsigned i = 0; i < 2; i++) {
+		ck_assert_int_eq(write_round(t, 1, 1, 1, false), 0);
+		ck_assert_int_eq(page_coding_init(&coding[i], &keys, files_of(d).start + sizeof(RUN_MAGIC)), 0);
+	}
+	ck_assert(memcmp(coding[0].key.bytes, coding[1].key.bytes, CODING_SECRET) != 0);
+	sums_close(t);
+	disk_free(d);
+}
+END_TEST
+
+START_TEST(a_damaged_bloom_filter_hides_no_key)
+{
+	uint8_t line[BLOOM_LINE] = { 0 };
+	const uint64_t hash = 0x123456789abcdef;
+
+	bloom_add(line, hash);
+	bloom_finish(line, 1);
+	ck_assert(bloom_excludes(line, 1, ~hash) && !bloom_excludes(line, 2, ~hash));
+	for (unsigned bit = 0; bit < 8 * BLOOM_LINE; bit++) {
+		ck_assert(!bloom_excludes(line, 1, hash));
+		line[bit / 8] &= (uint8_t)~(1u << bit % 8);
+	}
 }
 END_TEST
 
 /* Those that natsd-js/store/FORMAT shows. */
 START_TEST(worked_bytes)
 {
-	static const uint8_t key[] = { 0x11, 0x22, 0x33, 0x44, 0x55, 0x66, 0x77, 0x88, 1, 'a', '.', 'b' };
-	static const uint8_t value[32] = { [0] = 7, [8] = 9, [16] = 2, [24] = 0xb6, 0x23, 0x5e, 0xd2, 0xab,
-		0x92, 0xb0, 0xee };
-	const struct sum sum = { .first = 7, .last = 9, .count = 2 };
+	static const uint8_t leaf[] = { 1, 2, 10, 0, 15, 0, 20, 0, 'a', '.', 3, 'b', 7, 2, 8, 3, 'c', 8, 0, 4, 0 };
+	struct disk *d = disk_memory(1u << 20);
+	struct sums *t = begin(d, CIPHER_NONE);
 	struct buf b = BUF_INIT(1000);
-	char folder[] = STORE_DIR_INIT;
-	struct sums *t;
 
-	ck_assert_ptr_nonnull(store_dir_make(folder));
-	memory = 1u << 20;
-	t = must_open(folder);
-	ck_assert_int_eq(sums_put(t, &b, 0x1122334455667788, STR("a.b"), &sum), 0);
-	ck_assert_ptr_nonnull(memmem(b.data, b.len, key, sizeof(key)));
-	ck_assert_ptr_nonnull(memmem(b.data, b.len, value, sizeof(value)));
+	ck_assert_int_eq(sums_put(&b, STR("a.b"), &(struct sum){ .first = 7, .last = 7, .count = 1 }), 0);
+	ck_assert_int_eq(sums_put(&b, STR("a.c"), &(struct sum){ .first = 8, .last = 8, .count = 1 }), 0);
+	ck_assert_int_eq(sums_put(&b, STR("a.b"), &(struct sum){ .first = 7, .last = 9, .count = 2 }), 0);
+	ck_assert_int_eq(sums_write(t, &(struct sums_batch){ .uid = 1, .sums = &b }, 1, NULL), 0);
+	ck_assert(memcmp(files_of(d).start + SUMS_PAGE, leaf, sizeof(leaf)) == 0);
 	buf_free(&b);
 	sums_close(t);
-	store_dir_remove(folder);
+	disk_free(d);
 }
 END_TEST
 
 UNIT_MAIN("store_sums",
     tcase_add_test(tc, worked_bytes);
+    tcase_add_test(tc, worked_bytes_of_the_base);
+    tcase_add_test(tc, the_base_keeps_its_sums_if_a_run_fails);
+    tcase_add_test(tc, a_small_write_clears_and_removes_in_runs_too);
+    tcase_add_loop_test(tc, the_base_and_the_runs_do_not_count_alone, 0, 2);
     tcase_add_loop_test(tc, parts_are_one_index, 0, 4);
-    tcase_add_test(tc, damage_of_a_part_faults_38);
-    tcase_add_test(tc, places_when_it_is_crowded);)
+    tcase_add_loop_test(tc, damage_of_a_part_faults_38, 0, CIPHERS);
+    tcase_add_test(tc, damage_that_a_merge_meets_stays_with_its_stream);
+    tcase_add_loop_test(tc, each_change_may_fail_or_be_cut_off, 0, 2);
+    tcase_add_test(tc, a_removal_on_a_full_disk_is_made_up_for);
+    tcase_add_test(tc, each_run_has_its_own_key);
+    tcase_add_test(tc, a_damaged_bloom_filter_hides_no_key);)

@@ -7,7 +7,6 @@
 #include <xxhash.h>
 #include <zstd.h>
 
-#include "natsd-js/store/subject/sums_priv_old.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/filter.h"
 #include "natsd-js/store/find/walk.h"
@@ -18,6 +17,7 @@
 static char dir[] = STORE_DIR_INIT, index_dir[64];
 static struct disk *disk;
 static struct store *store;
+static bool is_plain;
 
 /* Encrypted, and with all sums in the index after each checkpoint. */
 static void
@@ -28,7 +28,7 @@ store_start(void)
 
 	ck_assert_int_eq(coding_keys_add(&keys, STR("secret"), NULL), 0);
 	o.journal.segment_bytes = o.block_bytes = 2u << 20;
-	o.keys = &keys;
+	o.keys = is_plain ? NULL : &keys;
 	o.index = index_dir;
 	o.subject_cache = 1;
 	store = store_open(disk, &o, NULL);
@@ -215,22 +215,6 @@ START_TEST(a_long_listing_works_in_slices)
 }
 END_TEST
 
-START_TEST(the_index_gets_a_new_key_before_its_nonces_run_out)
-{
-	begin();
-	store->subjects->index->seals = SEALS_MAX - 15;
-	add_keys(50, 60);
-	ck_assert_int_eq(store_close(store, NULL), 0);
-	store_start();
-	ck_assert_uint_eq(store->subjects->index->seals, SEALS_MAX - 5);
-	add_keys(60, 70);
-	rig_checkpoint(store);
-	ck_assert_uint_eq(store->subjects->index->seals, 0);
-	expect_keys(70);
-	end();
-}
-END_TEST
-
 /* LMDB writes its meta page through a descriptor of its own, the only one with O_DSYNC. */
 static void
 spoil_meta_descriptor(void)
@@ -245,6 +229,7 @@ spoil_meta_descriptor(void)
 
 START_TEST(the_index_is_written_again_after_its_meta_page_failed)
 {
+	is_plain = true; /* An encrypted index does not use LMDB. */
 	begin();
 	spoil_meta_descriptor();
 	add_keys(50, 60);
@@ -258,6 +243,7 @@ START_TEST(the_index_is_written_again_after_its_meta_page_failed)
 	store_start();
 	expect_keys(60);
 	end();
+	is_plain = false;
 }
 END_TEST
 
@@ -386,7 +372,6 @@ UNIT_MAIN("store_upkeep",
     tcase_add_test(tc, a_prefix_visits_only_its_subjects);
     tcase_add_loop_test(tc, a_checkpoint_of_many_streams_begins_in_slices, 1, 41);
     tcase_add_loop_test(tc, a_long_listing_works_in_slices, 0, 2);
-    tcase_add_test(tc, the_index_gets_a_new_key_before_its_nonces_run_out);
     tcase_add_test(tc, the_index_is_written_again_after_its_meta_page_failed);
     tcase_add_test(tc, quarantine_needs_no_rename_between_folders);
     tcase_add_test(tc, the_reserve_cannot_be_compressed);
