@@ -99,6 +99,7 @@ build_world(const char *programs, const char *folder)
 		.scrub_ns = upkeep_size_of("scrubs", SECONDS, 8 * SECONDS),
 		.recount_at_open = (uint64_t)upkeep_size_of("recounts", 1, 64),
 		.read_cache = (uint64_t)size_of("read cache", 1, 64 * KIB, 0),
+		.index_base = (uint64_t)size_of("index base", 256, 16 * KIB, 0),
 		.id_cache = (uint64_t)size_of("id cache", 4 * KIB, 256 * KIB, 0),
 	};
 	router_begin(plan.seed, speed_of("network", 50 * NS_PER_US, 5 * MS),

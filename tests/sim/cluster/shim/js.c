@@ -21,6 +21,8 @@ WRAP(struct store *, store_open,
 		o.id_cache = t->id_cache;
 	if (t->subject_cache != 0)
 		o.subject_cache = t->subject_cache;
+	if (t->index_base != 0)
+		o.index_base = t->index_base;
 	if (t->large_bytes != 0)
 		o.large_bytes = t->large_bytes;
 	if (t->scrub_ns != 0)

@@ -105,7 +105,7 @@ struct tuning {
 	int64_t step_ns;	   /* the cost of work, by common/base/steps.h */
 	bool tracks_unsynced;
 	uint32_t block_bytes, large_bytes;
-	uint64_t read_cache, id_cache, subject_cache, recount_at_open;
+	uint64_t read_cache, id_cache, subject_cache, index_base, recount_at_open;
 	int64_t scrub_ns;
 };
 
