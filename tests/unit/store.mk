@@ -137,7 +137,16 @@ tests_fuzz_replay_coded_SOURCES = tests/fuzz/fuzz_coded.c tests/fuzz/fuzz.h test
 tests_fuzz_replay_coded_LDADD = tests/libdisktest.a $(COMMON_LIBS)
 TESTS += tests/fuzz/replay_coded
 
+check_PROGRAMS += tests/fuzz/replay_sums_run
+tests_fuzz_replay_sums_run_SOURCES = tests/fuzz/fuzz_sums_run.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_sums_run_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_sums_run
+
 if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_sums_run
+tests_fuzz_fuzz_sums_run_SOURCES = tests/fuzz/fuzz_sums_run.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_sums_run_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_sums_run_LDADD = $(tests_fuzz_replay_sums_run_LDADD)
 noinst_PROGRAMS += tests/fuzz/fuzz_coded
 tests_fuzz_fuzz_coded_SOURCES = tests/fuzz/fuzz_coded.c tests/fuzz/fuzz.h
 tests_fuzz_fuzz_coded_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
