@@ -112,9 +112,8 @@ void
 peers_look(struct worker *w)
 {
 	bool unready = false;
-	unsigned i;
 
-	for (i = 0; i < PEER_COUNT; i++) {
+	for (unsigned i = 0; i < PEER_COUNT; i++) {
 		if (w->peers[i] == NULL)
 			continue;
 		peer_look(w->peers[i]);
@@ -459,6 +458,7 @@ peers_check(struct worker *w)
 	for (unsigned i = 0; i < PEER_COUNT; i++)
 		if (w->peers[i] != NULL && !w->peers[i]->ready)
 			ring_want_room(ring_out_ring(w->peers[i]->to));
+	peers_look(w); /* a release just before the request rang no bell */
 }
 
 /* ---- from it ---- */
