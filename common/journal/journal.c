@@ -225,29 +225,6 @@ journal_staged_next(struct journal_writer *w, size_t *at, struct journal_entry *
 	return (true);
 }
 
-void
-journal_shorten(struct journal_writer *w, bool (*fn)(void *, struct journal_entry *), void *arg)
-{
-	struct stage *s = stage_filling(w);
-	size_t from = 0, to = 0;
-	struct journal_entry e;
-
-	if (s == NULL || s->ahead != NULL)
-		return;
-	for (size_t next = 0; journal_staged_next(w, &next, &e); from = next) {
-		bool changed = fn(arg, &e);
-		size_t bytes = JOURNAL_RECORD_HEAD + e.payload.n, padded = (size_t)journal_pad(bytes, 8);
-
-		if (to < from)
-			memmove(s->data + to, s->data + from, padded);
-		if (changed)
-			journal_record_encode(s->data + to, &(struct journal_record_head){
-				.bytes = (uint32_t)bytes, .type = e.type, .owner = e.owner });
-		to += padded;
-	}
-	s->len = (uint32_t)to;
-}
-
 uint64_t
 journal_ticket(const struct journal_writer *w)
 {

@@ -159,11 +159,8 @@ uint64_t journal_ticket(const struct journal_writer *);
 /*
  * journal_staged_next - the records put since the last submit, without their commit.  *at begins at 0, or
  *	at an earlier result of journal_staged.  false: the end.
- * journal_shorten - `fn` may give each of them another type and cut the end off its payload; true: it has.
- *	Nothing happens while one of them has a journal_ahead.
  */
 bool journal_staged_next(struct journal_writer *, size_t *at, struct journal_entry *);
-void journal_shorten(struct journal_writer *, bool (*fn)(void *, struct journal_entry *), void *arg);
 
 /*
  * What has to be durable in another file ahead of a record.  The sync thread has the writer's

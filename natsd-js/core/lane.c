@@ -6,7 +6,6 @@
 
 #define BACKLOG_MAX ((uint64_t)8 << 20) /* bytes in the outbox at which new work waits */
 #define CARRY_BYTES ((size_t)1 << 20)
-#define EARLY_WAIT_NS (250 * NS_PER_MS) /* after the last submit, for the store's early writes */
 #define TIMER_STEPS 8u
 #define STORE_TURN_NS (100 * NS_PER_MS) /* the store needs a turn this often */
 
@@ -320,21 +319,15 @@ tend_stores(struct lane *first, int64_t now)
 }
 
 static bool
-is_overdue(struct lane *l, int64_t now)
-{
-	return (now >= l->submit_at &&
-	    (l->carried || !l->lazy || now - l->in_flight.since >= EARLY_WAIT_NS || !store_finishes_early(l->store)));
-}
-
-static bool
 may_stay_open(struct lane *first, int64_t now)
 {
 	struct lane *l;
 
-	if (is_overdue(first, now))
+	if (now >= first->submit_at)
 		return (false);
 	LANE_FOREACH(l, first)
-		if (l->promises || !lane_has_room(l, STORE_SLACK_BYTES) || store_wants_checkpoint(l->store))
+		if (l->promises || !lane_has_room(l, STORE_SLACK_BYTES) || store_wants_checkpoint(l->store) ||
+		    store_wants_submit(l->store))
 			return (false);
 	return (true);
 }
@@ -351,7 +344,7 @@ carry(struct lane *l, int64_t now)
 {
 	struct lane *each;
 
-	if (!l->threaded || now >= l->submit_at || l->outbox.end == l->outbox.committed || !may_stay_open(l, now))
+	if (!l->threaded || l->outbox.end == l->outbox.committed || !may_stay_open(l, now))
 		return (false);
 	LANE_FOREACH(each, l)
 		lane_flush(each);

@@ -60,7 +60,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/checkpoint/cut_store.c \
 	natsd-js/store/checkpoint/probe.c \
 	natsd-js/store/checkpoint/catalogue.c natsd-js/store/checkpoint/checkpoint.c natsd-js/store/checkpoint/checkpoint.h \
-	natsd-js/store/checkpoint/cut.c natsd-js/store/checkpoint/early.c \
+	natsd-js/store/checkpoint/cut.c \
 	natsd-js/store/checkpoint/job.c natsd-js/store/checkpoint/job.h \
 	natsd-js/store/checkpoint/job_stream.c natsd-js/store/checkpoint/keep_file.c natsd-js/store/checkpoint/reserve.c \
 	natsd-js/store/checkpoint/state_file.c natsd-js/store/checkpoint/submit.c \

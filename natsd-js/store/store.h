@@ -207,11 +207,8 @@ uint64_t store_marked(const struct store *, uint64_t life);
  */
 bool store_carry(struct store *, uint64_t life, uint64_t position);
 
-/*
- * store_finishes_early - before a submit that could wait.  true: much of the open commit is about to be written to
- *	its blocks instead; the bell rings when that is done, and no further such write begins until the submit.
- */
-bool store_finishes_early(struct store *);
+/* store_wants_submit - the open commit has so much to write to a block that waiting would only delay later output. */
+bool store_wants_submit(const struct store *);
 
 /*
  * store_has_room - true: until the next submit, no single change returns WAIT_ROOM before `bytes`
@@ -415,7 +412,7 @@ struct store_message {
 	struct str subject, headers, payload;
 	struct str id; /* of one that is stored: by which a second one is found out; not given out */
 	bool journalled; /* of one that is stored: it goes through the journal even if it is large, if it fits */
-	bool logged;	 /* likewise: another log has it, so its commit is expected to stay open for a while */
+	bool logged;	 /* likewise: another log has it, so nobody waits if its commit also syncs its block */
 	bool promised;	 /* likewise: it was accepted before the disk was full, and may use the margin */
 };
 #define STORE_NEVER INT64_MAX

@@ -59,7 +59,6 @@ struct block {
 	bool sealed;	     /* nothing is appended any more */
 	bool broken;	     /* a write or sync of its file failed: it is never written again */
 	bool changed;	     /* since the state file was written */
-	bool ends_early;     /* its last message was appended since then, with RECORD_EARLY */
 	bool unreadable;     /* a read of its file has failed, and no retry has succeeded since */
 	bool has_strays;     /* its file has messages that no state names, so it is set aside in the end */
 
@@ -116,20 +115,10 @@ struct gone_block { /* its file goes with the next job */
 	bool said;  /* while it is held: the state file knows */
 };
 
-/* Messages of a replicated stream may reach their block before their commit (checkpoint/early.c). */
-#define EARLY_RECORD_MIN 1024u /* a smaller one stays whole in the journal, from where it is replayed faster */
-struct early {
-	bool on;		 /* all messages in its tails have RECORD_EARLY, and so get the next ones */
-	uint64_t bytes;		 /* of such records since the last cut, which decides on that */
-	uint64_t ticket, staged; /* those in that commit that no job has */
+struct inflow { /* of a stream's messages that another log has, into one commit (large.h) */
+	uint64_t ticket, bytes, messages;
+	enum { INFLOW_QUIET, INFLOW_BUSY, INFLOW_SMALL } pace; /* only a busy one is written in bundles */
 };
-
-/* early_bytes - so many are worth a sync of their own. */
-static inline uint64_t
-early_bytes(const struct store *store)
-{
-	return (store->options.write_cache / 64 + 2 * EARLY_RECORD_MIN);
-}
 
 struct losses { /* of one stream */
 	struct seqset seqs;
@@ -158,7 +147,7 @@ struct block_list { /* of one stream */
 	int64_t read_at;	     /* time of the last message when a file was last read; 0: none was */
 	struct pins *pins;	     /* of running snapshots */
 	struct block *ghosts;
-	struct early early;
+	struct inflow inflow;
 	bool lost_removals, passes_losses; /* see store.h */
 	char read_error[120]; /* of one of its unreadable blocks; empty: it has none */
 };
@@ -195,7 +184,6 @@ struct block_cache { /* of one owner */
 	uint64_t large_bytes;			/* of them */
 	_Atomic uint64_t all_large_bytes;	/* The first owner has the sum of all owners. */
 	uint64_t large_heads;			/* bytes of all large records since the last cut */
-	bool early_wanted; /* some stream has early_bytes() in the open commit */
 
 	void (*on_loss)(struct stream *, uint64_t seq); /* the subject index has to count again */
 };

@@ -107,9 +107,8 @@ cut_block(struct block *b, struct blocks_job *j)
 	bool contents = b->sealed && b->contents_at == 0 && b->live > 0 && !b->broken &&
 	    b->len >= BLOCK_CONTENTS_LEAST;
 
-	if ((ends_large(b) || b->ends_early) && block_write_held(b) != 0)
+	if (ends_large(b) && block_write_held(b) != 0)
 		return (-1);
-	b->ends_early = false;
 	if (b->fresh.count > 0 && block_write_dead(b) != 0)
 		return (-1);
 	return (b->tail.len == 0 && !contents ? 0 : cut_tail(b, j, contents));
@@ -158,7 +157,6 @@ blocks_cut_done(struct stream *s)
 
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		s->blocks->list[i]->changed = false;
-	s->blocks->early = (struct early){ .on = s->blocks->early.bytes >= early_bytes(s->store) };
 	seqset_clear(&s->blocks->removed_fresh);
 	s->blocks->erasure_count = 0;
 	for (uint32_t i = 0; i < s->blocks->gone_count; i++)
@@ -265,55 +263,4 @@ blocks_job_free(struct store *store, struct blocks_job *j)
 	free(j->gone);
 	free(j->erasures);
 	*j = (struct blocks_job){ .uid = 0 };
-}
-
-/* ---- early writes ---- */
-
-void
-early_count(struct stream *s, size_t n)
-{
-	uint64_t ticket = journal_ticket(s->store->writer);
-	struct early *e = &s->blocks->early;
-
-	/* Replaying single records from a coded file would be slow. */
-	if (stream_packed(s) || s->store->shared->keys.cipher != CIPHER_NONE)
-		return;
-	e->bytes += n;
-	e->staged = n + (e->ticket == ticket ? e->staged : 0);
-	e->ticket = ticket;
-	if (e->staged < early_bytes(s->store))
-		return;
-	s->store->blocks->early_wanted |= e->on;
-	if (!e->on)
-		(void)store_cut_soon(s->store);
-}
-
-void
-early_begin(struct store *store)
-{
-	store->blocks->early_wanted = false;
-}
-
-bool
-early_cut(struct stream *s, struct blocks_job *j)
-{
-	*j = (struct blocks_job){ .uid = s->uid, .packed = stream_packed(s) };
-	for (uint32_t i = s->blocks->count; i > 0 && s->blocks->list[i - 1]->tail.len > 0; i--) {
-		struct block *b = s->blocks->list[i - 1];
-
-		if (b->broken || b->extent_count > 0 || cut_tail(b, j, false) != 0)
-			break;
-	}
-	if (j->tail_count > 0)
-		s->blocks->early.staged = 0;
-	return (j->tail_count > 0);
-}
-
-/* A restart reads these tails into the write cache, so they count towards the next checkpoint. */
-void
-early_landed(struct store *store, struct blocks_job *j)
-{
-	for (uint32_t i = 0; i < j->tail_count; i++)
-		store->blocks->large_heads += j->tails[i].done ? j->tails[i].bytes.len : 0;
-	blocks_landed(store, j);
 }

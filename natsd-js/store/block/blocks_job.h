@@ -59,17 +59,6 @@ void blocks_retry(struct stream *, const struct blocks_job *);
 void blocks_job_free(struct store *, struct blocks_job *);
 void block_cache_cut(struct store *);
 
-/*
- * early_count - the open commit has a record of n bytes that an early write could shorten.
- * early_begin - the checkpoint's thread takes up the wish for early writes.
- * early_cut - takes only the last tails.  false: none can be written now.
- * early_landed - is blocks_landed for such a job.
- */
-void early_count(struct stream *, size_t n);
-void early_begin(struct store *);
-bool early_cut(struct stream *, struct blocks_job *);
-void early_landed(struct store *, struct blocks_job *);
-
 /* blocks_write.c: the thread calls these in this order. */
 /*
  * job_blocks_write - writes all tails, even if one fails.  *open counts the files that wait for job_blocks_sync.

@@ -16,6 +16,45 @@
 
 #define ON_WAY_MAX (64u << 20) /* bytes of all owners; one commit may have to take them in */
 
+/* ---- bundles ---- */
+
+size_t
+bundle_bytes(const struct store *store)
+{
+	return (store->options.write_cache / 64 + 2 * (size_t)BUNDLE_RECORD_MIN);
+}
+
+/* A stream stays busy while each commit has half a bundle of it. */
+bool
+bundle_count(struct stream *s, size_t bytes)
+{
+	uint64_t ticket = journal_ticket(s->store->writer), least = bundle_bytes(s->store) / 2;
+	struct inflow *in = &s->blocks->inflow;
+
+	if (in->ticket != ticket) {
+		bool was_busy = in->ticket + 1 == ticket && in->pace == INFLOW_BUSY && in->bytes >= least;
+
+		*in = (struct inflow){ ticket, .pace = was_busy ? INFLOW_BUSY : INFLOW_QUIET };
+	}
+	in->bytes += bytes;
+	in->messages++;
+	/* Small messages end the bundles of a commit for good, so that no block is written in many short pieces. */
+	if (in->bytes + least / 8 < in->messages * BUNDLE_RECORD_MIN)
+		in->pace = INFLOW_SMALL;
+	else if (in->pace == INFLOW_QUIET && in->bytes >= least)
+		in->pace = INFLOW_BUSY;
+	return (in->pace == INFLOW_BUSY);
+}
+
+struct large *
+bundle_open(const struct block *b, size_t bytes)
+{
+	struct large *l = b == NULL || b->extent_count == 0 ? NULL : b->extents[b->extent_count - 1].large;
+
+	return (l != NULL && l->ticket == journal_ticket(b->stream->store->writer) && l->at + l->bytes == b->len &&
+	    l->count < l->most && bytes <= l->room - l->bytes ? l : NULL);
+}
+
 /* ---- where they lie ---- */
 
 int
@@ -24,29 +63,52 @@ extent_reserve(struct block *b)
 	return (ARRAY_RESERVE(b->extents, b->extent_room, b->extent_count + 1));
 }
 
-void
-large_place(struct block *b, struct large *l, struct record *r, uint8_t *head)
+static void
+large_begin(struct block *b, struct large *l)
 {
-	struct wr out = wr_of(head, LARGE_PAYLOAD);
 	const struct stream *s = b->stream;
+	struct store *store = s->store;
 
+	l->ticket = journal_ticket(store->writer);
 	l->uid = s->uid;
 	l->number = b->number;
 	l->at = b->len;
 	l->is_new = block_is_new(b);
 	l->packed = stream_packed(s);
 	l->direct = !stream_has_readers(s);
+	l->block = b;
+	b->file = BLOCK_FILE_MADE; /* the job that comes finds it */
+	b->extents[b->extent_count++] = (struct extent){ .at = l->at, .large = l };
+	if (store->blocks->large_last != NULL)
+		store->blocks->large_last->next = l;
+	else
+		store->blocks->large_first = l;
+	store->blocks->large_last = l;
+}
+
+void
+large_place(struct block *b, struct large *l, struct record *r, uint8_t *head)
+{
+	struct wr out = wr_of(head, LARGE_PAYLOAD);
+	struct store *store = b->stream->store;
+	uint32_t n = (uint32_t)record_length(r);
+
+	if (l->count == 0)
+		large_begin(b, l);
 	r->link = b->link;
 	r->flags = RECORD_EARLY;
-	record_encode(l->data, record_place(s->uid, RECORD_IN_BLOCK, b->number, b->len), r);
-	wr_u32(&out, l->number);
-	wr_u32(&out, l->at);
-	wr_bytes(&out, l->data, RECORD_HEAD);
-	b->file = BLOCK_FILE_MADE; /* the job that comes finds it */
+	record_encode(l->data + l->bytes, record_place(l->uid, RECORD_IN_BLOCK, b->number, b->len), r);
+	wr_u32(&out, b->number);
+	wr_u32(&out, b->len);
+	wr_bytes(&out, l->data + l->bytes, RECORD_HEAD);
+	l->records[l->count] = (struct large_record){ .large = l, .offset = l->bytes };
+	journal_end_ahead(store->writer, STORE_J_LARGE, l->uid, LARGE_PAYLOAD, &l->records[l->count++].ahead);
 	b->link = (uint32_t)r->check;
-	b->extents[b->extent_count++] = (struct extent){ .at = l->at, .bytes = l->bytes, .large = l };
-	b->len += l->bytes;
-	l->block = b;
+	b->len += n;
+	b->extents[b->extent_count - 1].bytes = l->bytes += n;
+	store->blocks->large_bytes += n;
+	store->shared->owners[0]->blocks->all_large_bytes += n;
+	store->blocks->large_heads += n;
 }
 
 const struct extent *
@@ -133,10 +195,10 @@ extent_of(const struct large *l)
 /* ---- their way ---- */
 
 struct large *
-large_new(struct store *store, uint32_t bytes)
+large_new(struct store *store, size_t bytes, uint32_t records)
 {
-	struct large *l = calloc(1, sizeof(*l));
-	struct buf b = l == NULL ? BUF_INIT(0) : store_spare_take(store, bytes, bytes * (size_t)4);
+	struct large *l = calloc(1, sizeof(*l) + records * sizeof(l->records[0]));
+	struct buf b = l == NULL ? BUF_INIT(0) : store_spare_take(store, bytes, bytes * 4);
 
 	if (b.data == NULL && l != NULL)
 		b = (struct buf){ .data = malloc(bytes), .size = bytes };
@@ -144,7 +206,7 @@ large_new(struct store *store, uint32_t bytes)
 		free(l);
 		return (NULL);
 	}
-	l->bytes = bytes;
+	l->most = records;
 	l->data = b.data;
 	l->room = b.size;
 	return (l);
@@ -165,22 +227,6 @@ large_waits(const struct store *store)
 {
 	return (store->blocks->large_bytes > store->options.write_cache / 2 ||
 	    store->shared->owners[0]->blocks->all_large_bytes > ON_WAY_MAX);
-}
-
-void
-large_send(struct store *store, struct large *l, uint64_t uid)
-{
-	l->ticket = journal_ticket(store->writer);
-	store->blocks->large_bytes += l->bytes;
-	store->shared->owners[0]->blocks->all_large_bytes += l->bytes;
-	store->blocks->large_heads += l->bytes;
-	l->next = NULL;
-	if (store->blocks->large_last != NULL)
-		store->blocks->large_last->next = l;
-	else
-		store->blocks->large_first = l;
-	store->blocks->large_last = l;
-	journal_end_ahead(store->writer, STORE_J_LARGE, uid, LARGE_PAYLOAD, &l->ahead);
 }
 
 struct large *

@@ -1,9 +1,9 @@
 /*
- * large - a record that goes to its place in a block file at once, while the journal holds only its
- * head (FORMAT, sections 2 and 3).
+ * large - records that go to their place in a block file at once, while the journal holds only their
+ * heads (FORMAT, sections 2 and 3): a large message, or a bundle of adjacent messages of a busy replicated stream.
  *
- * The owner gives it its place and hangs its bytes on the head in the journal; the sync thread
- * writes and syncs them ahead of the commit.  If that fails, the commit takes the whole record, and its bytes
+ * The owner gives them their place and hangs their bytes on the heads in the journal; the sync thread
+ * writes and syncs them ahead of the commit.  If that fails, the commit takes the whole records, and their bytes
  * stay in memory until a checkpoint has moved the block to another file.
  */
 #ifndef NATSD_JS_STORE_BLOCK_LARGE_H
@@ -13,19 +13,28 @@
 
 #define LARGE_PAYLOAD 48u /* of the journal's record: block, offset, the fixed part of the record */
 
-struct large {
+#define BUNDLE_RECORD_MIN 1024u /* on average; smaller ones are replayed faster from the journal */
+
+struct large_record {
 	struct journal_ahead ahead; /* first */
+	struct large *large;
+	uint32_t offset; /* in its data */
+};
+
+struct large {
 	struct large *next;	    /* in the order of tickets */
 	uint64_t ticket, uid;
 	uint32_t number, at, bytes; /* its place, and with the zeros behind it */
 	bool is_new, packed;	    /* the file is to be made, and compressed */
 	bool direct;		    /* its bytes bypass the page cache */
-	bool seen;		    /* the thread's */
 	bool failed;		    /* out, with its reason */
 	struct err err;
 	uint8_t *data;
 	size_t room; /* there */
 	struct block *block; /* the owner's; NULL: it has gone */
+	struct large *listed; /* the thread's: the next one that it has yet to write */
+	uint32_t count, most;
+	struct large_record records[];
 };
 
 struct large_head { /* what the journal has of one */
@@ -34,8 +43,15 @@ struct large_head { /* what the journal has of one */
 	const uint8_t *fixed; /* RECORD_HEAD bytes; borrowed */
 };
 
+/* bundle_bytes - so many are worth a sync of their own.
+ * bundle_count - the open commit gets a message that another log has.  true: its stream is busy enough for bundles.
+ * bundle_open - the block's bundle in the open commit, if it has room for so many bytes; NULL. */
+size_t bundle_bytes(const struct store *);
+bool bundle_count(struct stream *, size_t bytes);
+struct large *bundle_open(const struct block *, size_t bytes);
+
 /* extent_reserve - room for one more; -1: no memory.
- * large_place - encodes the record for the end of the block, and its `head` for the journal.
+ * large_place - adds the record at the end of the block, and its head to the journal, where store_begin has room.
  * extent_from - the first that reaches behind offset; NULL.  extent_bytes - of those that begin in
  * from..to.  extent_on_way - is one of them not done yet?  extent_landed - those in the part that
  * is known to be in the file are forgotten. */
@@ -47,15 +63,13 @@ bool extent_on_way(const struct block *);
 void extent_landed(struct block *);
 void extent_free(struct block *);
 uint64_t extent_unwritten_bytes(const struct block *);
-/* large_new - with room for so many bytes; NULL: no memory.  large_free - NULL is fine. */
-struct large *large_new(struct store *, uint32_t bytes);
+/* large_new - with room for so many bytes and records; NULL: no memory.  large_free - NULL is fine. */
+struct large *large_new(struct store *, size_t bytes, uint32_t records);
 void large_free(struct store *, struct large *);
-/* large_waits - so much is on its way that the next one has to wait.  large_send - its head
- * is at the place that store_begin gave.
+/* large_waits - so much is on its way that the next one has to wait.
  * large_take - the next one that is done with this ticket, for large_release; NULL: none.
  * large_release - frees it, or leaves it to its block if it was not written. */
 bool large_waits(const struct store *);
-void large_send(struct store *, struct large *, uint64_t uid);
 struct large *large_take(struct store *, uint64_t ticket);
 void large_release(struct store *, struct large *);
 void large_forget(struct store *); /* what is on its way; the sync thread has ended */

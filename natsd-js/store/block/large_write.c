@@ -14,7 +14,7 @@
 #include "natsd-js/store/core/keys_file.h"
 
 #define FAILED_KEPT 16u
-#define RUN_MAX 64 /* records in one write */
+#define PARTS_MAX 64 /* of one write */
 
 struct large_file {
 	uint64_t uid;
@@ -96,36 +96,38 @@ has_failed(const struct larges *w, const struct large *l)
 	return (false);
 }
 
-/* The head in the journal becomes the whole message. */
+/* The heads in the journal become the whole messages. */
 static void
 fail(struct large *l, const struct err *err)
 {
-	struct record r;
-
-	record_peek(l->data, &r);
 	l->failed = true;
 	l->err = *err;
-	l->ahead.type = STORE_J_MESSAGE;
-	l->ahead.rest = (struct str){ (const char *)l->data + RECORD_HEAD, r.bytes - RECORD_HEAD };
+	for (struct large_record *x = l->records; x < l->records + l->count; x++) {
+		struct record r;
+
+		record_peek(l->data + x->offset, &r);
+		x->ahead.type = STORE_J_MESSAGE;
+		x->ahead.rest = (struct str){ (const char *)l->data + x->offset + RECORD_HEAD, r.bytes - RECORD_HEAD };
+	}
 }
 
 /* The next one of the list that goes to the same file; NULL. */
 static struct large *
 next_in_file(const struct large *l)
 {
-	struct large *next = (struct large *)l->ahead.next;
+	struct large *next = l->listed;
 
 	while (next != NULL && (next->uid != l->uid || next->number != l->number))
-		next = (struct large *)next->ahead.next;
+		next = next->listed;
 	return (next);
 }
 
 /* Writes *l, and with a direct write also those that adjoin it.  *l becomes the next one to write. */
 static int
-run_write(struct larges *w, int handle, struct large **l)
+adjacent_write(struct larges *w, int handle, struct large **l)
 {
 	const struct large *first = *l;
-	struct iovec parts[RUN_MAX];
+	struct iovec parts[PARTS_MAX];
 	uint64_t end = first->at;
 	int n = 0;
 
@@ -133,7 +135,7 @@ run_write(struct larges *w, int handle, struct large **l)
 		parts[n++] = disk_part((*l)->data, (*l)->bytes);
 		end += (*l)->bytes;
 		*l = next_in_file(*l);
-	} while (first->direct && n < RUN_MAX && *l != NULL && (*l)->at == end);
+	} while (first->direct && n < PARTS_MAX && *l != NULL && (*l)->at == end);
 	return ((first->direct ? disk_writev_direct : disk_writev_all)(w->disk, handle, parts, n, first->at));
 }
 
@@ -143,14 +145,16 @@ static int
 file_write(struct larges *w, int handle, struct large *first, bool sync, struct err *err)
 {
 	for (struct large *l = first; l != NULL;)
-		if (run_write(w, handle, &l) != 0 || (sync && l != NULL && disk_push(w->disk, handle) != 0))
+		if (adjacent_write(w, handle, &l) != 0 || (sync && l != NULL && disk_push(w->disk, handle) != 0))
 			return (err_sys(err, "write block %08" PRIx32, first->number));
 	return (0);
 }
 
+/* Takes all those off the list that go to the same file as the first. */
 static void
-file_do(struct larges *w, struct large *first, bool sync)
+file_do(struct larges *w, struct large **list, bool sync)
 {
+	struct large *first = *list;
 	struct large_file f = { .uid = first->uid, .number = first->number,
 		.is_new = first->is_new, .packed = first->packed };
 	struct err err = { .sys = 0 };
@@ -168,10 +172,12 @@ file_do(struct larges *w, struct large *first, bool sync)
 		result = file_sync(w, folder, handle, &f, &err);
 	disk_close(w->disk, handle);
 	disk_close(w->disk, folder);
-	for (struct large *l = first; l != NULL; l = (struct large *)l->ahead.next) {
-		if (!same_file(&f, l))
+	for (struct large *l = first; l != NULL; l = *list) {
+		if (!same_file(&f, l)) {
+			list = &l->listed;
 			continue;
-		l->seen = true;
+		}
+		*list = l->listed;
 		if (result != 0)
 			fail(l, &err);
 	}
@@ -219,13 +225,22 @@ larges_sync_error(struct larges *w)
 static void
 larges_write(void *arg, struct journal_ahead *list, bool sync)
 {
+	struct large *all = NULL, **end = &all;
 	struct larges *w = arg;
 
 	if (list == NULL)
 		interval_sync(w);
-	for (struct large *l = (struct large *)list; l != NULL; l = (struct large *)l->ahead.next)
-		if (!l->seen)
-			file_do(w, l, sync);
+	for (; list != NULL; list = list->next) {
+		const struct large_record *x = (struct large_record *)list;
+
+		if (x->offset == 0) {
+			*end = x->large;
+			end = &x->large->listed;
+		}
+	}
+	*end = NULL;
+	while (all != NULL)
+		file_do(w, &all, sync);
 }
 
 int

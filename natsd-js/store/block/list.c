@@ -167,7 +167,6 @@ blocks_replace(struct stream *s, uint32_t at, uint32_t count, struct block *to)
 	for (uint32_t i = at + count; i < all->count; i++)
 		all->list[i - count + 1] = all->list[i];
 	all->count -= count - 1;
-	all->early.on = false; /* The copies must not reach a file before their commit. */
 	return (0);
 }
 

@@ -145,8 +145,6 @@ block_write_message(struct block *b, struct record *r, uint8_t *p, size_t n)
 	uint64_t place = record_place(b->stream->uid, RECORD_IN_BLOCK, b->number, b->len);
 
 	r->link = b->link;
-	b->ends_early = b->stream->blocks->early.on;
-	r->flags = b->ends_early ? RECORD_EARLY : 0;
 	record_encode(p, place, r);
 	memcpy(b->tail.data + b->tail.len, p, n);
 	b->tail.len += n;

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
-#include "natsd-js/store/block/blocks_job.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/commit/commit.h"
@@ -98,33 +97,29 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 	return (*sum == NULL ? store_no_memory(err) : RESULT_OK);
 }
 
+/* The record joins the open bundle of its block, or begins one of `room` bytes. */
 static enum result
-append_large(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
+append_large(struct stream *s, struct record *r, size_t room, bool id, bool promised, struct err *err)
 {
+	size_t n = record_length(r);
 	struct subject_sum *sum;
 	enum result result;
 	struct block *b;
 	struct large *l;
 	uint8_t *p;
 
-	if (!s->store->commit->room_promised && large_waits(s->store)) {
-		err_set(err, "large records are on their way");
-		return (WAIT_ROOM);
-	}
 	p = store_begin(s, LARGE_PAYLOAD + (id ? STREAM_IDS_ROOM : 0), !promised, &result, err);
 	if (p == NULL)
 		return (result);
-	if (!space_takes_large(s->store, n, promised, err))
+	if (bundle_open(block_last(s), n) == NULL && !space_takes_large(s->store, room, promised, err))
 		return (RESULT_FULL);
-	l = large_new(s->store, (uint32_t)n);
-	result = l == NULL ? store_no_memory(err) : prepare(s, r, n, true, &b, &sum, err);
-	if (result != RESULT_OK) {
-		large_free(s->store, l);
+	if ((result = prepare(s, r, n, true, &b, &sum, err)) != RESULT_OK)
 		return (result);
-	}
+	if ((l = bundle_open(b, n)) == NULL &&
+	    (l = large_new(s->store, room, 1 + (uint32_t)((room - n) / BUNDLE_RECORD_MIN))) == NULL)
+		return (store_no_memory(err));
 	large_place(b, l, r, p);
-	take(s, b, sum, r, l->at);
-	large_send(s->store, l, s->uid);
+	take(s, b, sum, r, b->len - (uint32_t)n);
 	stream_move_point(s);
 	stream_touch(s);
 	return (RESULT_OK);
@@ -180,6 +175,33 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	return (RESULT_OK);
 }
 
+/* Replaying single records from a coded file would be slow, and a disk that fails is left to the checkpoints. */
+static bool
+takes_bundles(const struct stream *s)
+{
+	return (!stream_packed(s) && s->store->shared->keys.cipher == CIPHER_NONE && stream_has_folder(s) &&
+	    s->writes == WRITES_GOOD && !s->store->cut_failed && !store_is_full(s->store));
+}
+
+static enum result
+append_logged(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
+{
+	size_t room = bundle_bytes(s->store);
+	enum result result = bundle_count(s, n) && takes_bundles(s) ?
+	    append_large(s, r, n > room ? n : room, id, false, err) : RESULT_FULL;
+
+	if (result == RESULT_OK)
+		commit_count_bundle(s, n);
+	return (result == RESULT_FULL ? append_whole(s, r, n, id, promised, err) : result);
+}
+
+static enum result
+wait_for_larges(struct err *err)
+{
+	err_set(err, "large records are on their way");
+	return (WAIT_ROOM);
+}
+
 enum result
 stream_append(struct stream *s, struct store_message *m, struct err *err)
 {
@@ -200,15 +222,16 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	whole = n <= store_record_max(s->store) ||
 	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
 	if (n > s->store->options.large_bytes && stream_has_folder(s) && (!m->journalled || !whole))
-		result = append_large(s, &r, n, id, promised, err);
+		result = !s->store->commit->room_promised && large_waits(s->store) ? wait_for_larges(err) :
+		    append_large(s, &r, n, id, promised, err);
 	else if (!whole)
 		result = wait_for_folder(s, err);
+	else if (m->logged)
+		result = append_logged(s, &r, n, id, promised, err);
 	else
 		result = append_whole(s, &r, n, id, promised, err);
 	if (result != RESULT_OK)
 		return (result);
-	if (m->logged && whole && n >= EARLY_RECORD_MIN)
-		early_count(s, n);
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	stream_check_ends(s);

@@ -331,9 +331,6 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 	    mono_diff_ns(now, store->checkpoint->probe_at) >= 0)
 		checkpoint_errand(store, probes_errand(store, now, false));
 	spill_begin(store, now);
-	if (store->blocks->early_wanted && !checkpoint_runs(store) && !wants(store, now) &&
-	    store->checkpoint->early_closed != journal_ticket(store->writer))
-		checkpoint_errand(store, early_errand(store));
 	if (!checkpoint_runs(store) && !wants(store, now))
 		checkpoint_errand(store, store_sums_tidying(store, now));
 	if (checkpoint_runs(store))

@@ -33,10 +33,6 @@ struct checkpoint {
 	bool erasing;	   /* it has erasures, so the journal is wiped behind it */
 	struct err err;	   /* of its first failure */
 
-	bool writes_early;	 /* its jobs are early writes */
-	uint64_t early_closing;	 /* the ticket that waits for one last early write ... */
-	uint64_t early_closed;	 /* ... and has had it */
-
 	bool catalogue_failing; /* as it was last reported */
 	uint64_t cuts;		   /* the number of the last one that succeeded */
 	uint64_t wipe, cuts_wiped; /* of the journal: the last one asked for, and the cuts before */
@@ -73,8 +69,7 @@ struct stream_files {
 /*
  * checkpoint_is_due - none runs, one is wanted, and the journal works.
  * checkpoint_tend - in each turn: takes the running one a step further.
- * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve, spills ids and writes early,
- *	between checkpoints.
+ * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve and spills ids, between checkpoints.
  * checkpoint_errand - while none runs: the thread takes the errand, if there is one.
  * cut_error - the running checkpoint has failed.
  * checkpoint_note - before each submit.
@@ -109,8 +104,7 @@ void cut_seal(struct store *);
 /* cut_store.c */
 void cut_store(struct store *); /* adds the checkpoint's last errand, if one is needed */
 
-/* early.c, reserve.c, probe.c: each returns NULL if there is nothing to do. */
-struct errand *early_errand(struct store *);
+/* reserve.c, probe.c: each returns NULL if there is nothing to do. */
 struct errand *reserve_errand(struct store *, struct mono now);
 struct errand *probes_errand(struct store *, struct mono now, bool all); /* all: also those that are not due */
 void stream_failed(struct stream *, const struct err *, struct mono now);

@@ -1,7 +1,7 @@
 /*
  * job - the work of the checkpoint's thread in the folder of one stream.
  *
- * There are three kinds: the stream's part of a checkpoint (struct stream_job), an early write (early.c) and a probe
+ * There are two kinds: the stream's part of a checkpoint (struct stream_job) and a probe
  * (probe.c).  Jobs of one kind form a group, which is an errand.  The stream may be deleted before its job lands.
  */
 #ifndef NATSD_JS_STORE_CHECKPOINT_JOB_H

@@ -7,6 +7,7 @@
 
 #include "common/base/killpoint.h"
 #include "natsd-js/store/block/block.h"
+#include "natsd-js/store/block/large.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/commit/keep.h"
 
@@ -100,7 +101,21 @@ commit_close(struct store *store)
 	if (submit.bytes > 0)
 		store->commit->submits[journal_ticket(store->writer) % JOURNAL_STAGES] = submit;
 	store->commit->room_promised = false;
-	store->commit->carried_bytes = 0;
+	store->commit->carried_bytes = store->commit->bundle_bytes = 0;
+	store->commit->bundle_is_full = false;
+}
+
+void
+commit_count_bundle(struct stream *s, size_t bytes)
+{
+	s->store->commit->bundle_bytes += bytes;
+	s->store->commit->bundle_is_full |= s->blocks->inflow.bytes >= bundle_bytes(s->store);
+}
+
+bool
+store_wants_submit(const struct store *store)
+{
+	return (store->commit->bundle_is_full);
 }
 
 void

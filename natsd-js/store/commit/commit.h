@@ -22,6 +22,8 @@ struct store_commit {
 	struct store_mark mark, mark_next;     /* submitted last; for the next submit */
 	struct store_mark mark_carried;	       /* of the open commit's copy (carry.h) ... */
 	size_t carried_bytes;		       /* ... which has so many of this owner's staged bytes */
+	size_t bundle_bytes;		       /* that the open commit writes to blocks in bundles (block/large.h) */
+	bool bundle_is_full;		       /* one stream has enough there for a sync */
 	bool mark_dirty;		       /* only the journal has it */
 	bool room_promised;		       /* store_has_room said yes since the last submit */
 	bool sums_over;			       /* So many sums are dirty that changes wait for a checkpoint. */
@@ -76,5 +78,6 @@ void mark_saved(struct store *, bool saved); /* A checkpoint has taken the mark,
 void mark_replay(struct store *, const struct journal_entry *);
 int mark_write(const struct store *, struct store_mark, uint64_t commit, struct err *);
 int mark_load(struct store *, uint64_t *commit, struct err *);
+void commit_count_bundle(struct stream *, size_t bytes);
 
 #endif

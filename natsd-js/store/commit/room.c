@@ -102,14 +102,14 @@ folders_are_made(struct store *store)
 	return (true);
 }
 
-/* Only one large piece of work makes a commit outgrow an ordinary segment. */
+/* Only one large piece of work makes a commit outgrow an ordinary segment.  Bundles count, since a failed one joins it. */
 static bool
 fills_segment(struct store *store, size_t bytes)
 {
 	size_t segment = store->options.journal.segment_bytes;
 
-	return (journal_staged(store->writer) + (bytes > segment / 2 ? 0 : bytes) + segment_slack(store) >
-	    segment);
+	return (journal_staged(store->writer) + store->commit->bundle_bytes + (bytes > segment / 2 ? 0 : bytes) +
+	    segment_slack(store) > segment);
 }
 
 static bool

@@ -7,7 +7,7 @@ import itertools
 from harness import equal, true
 from harness.cluster import Shared, chance, eventually
 
-# With this cache, 18 KiB in one commit are written early.
+# With this cache, payloads go to their block first from 9 KiB in a commit.
 shared = Shared(volatile=True, jetstream="}\nnatsd { write_cache: 2MB")
 case = shared.case(natsd_only=True)
 BURST = 40

@@ -32,7 +32,7 @@ open_store(struct disk *d, bool with_carry)
 	o.journal.segment_bytes = 256u << 10;
 	o.block_bytes = 20000;
 	o.large_bytes = 64u << 10;
-	o.write_cache = 128u << 10; /* 4 KiB are written early */
+	o.write_cache = 128u << 10; /* a bundle has 4 KiB */
 	o.carry = with_carry ? carry : NULL;
 	o.carry_bytes = sizeof(carry);
 	rig_damage = 0;
@@ -162,7 +162,7 @@ START_TEST(messages_and_large_state_are_not_carried)
 }
 END_TEST
 
-/* ---- early writes ---- */
+/* ---- bundles ---- */
 
 struct expected {
 	uint64_t last;
@@ -218,7 +218,7 @@ world_commit(struct world *w)
 	w->durable = w->now;
 }
 
-/* The stream is busy enough for early writes. */
+/* The stream is busy enough for bundles. */
 static void
 world_begin(struct world *w)
 {
@@ -280,13 +280,12 @@ START_TEST(a_payload_skips_the_journal_unless_its_block_fails)
 	unsigned copies[2] = { 0, 0 };
 
 	world_begin(&w);
-	for (unsigned i = 0; i < 3; i++)
-		append(&w, 2500);
+	for (unsigned i = 0; i < 6; i++)
+		append(&w, i % 2 == 0 ? 2500 : 1100);
 	disk_faulty_plan(w.disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO, .nth = _i > 0,
 	    .kinds = 1u << (_i == 1 ? DISK_CALL_WRITE : DISK_CALL_SYNC) });
-	store_tend(w.store, mono_now());
-	ck_assert(disk_faulty_hit(w.disk) == (_i > 0));
 	world_commit(&w);
+	ck_assert(disk_faulty_hit(w.disk) == (_i > 0));
 	ck_assert(holds(w.store, &w.now));
 	disk_memory_each(w.below, count_copies, copies);
 	ck_assert_uint_eq(copies[1], _i > 0);
@@ -337,7 +336,7 @@ random_step(struct world *w)
 	} else if (what < 91) {
 		disk_faulty_plan(w->disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO,
 		    .kinds = FAULT_CHANGES, .nth = 1 + seed_below(&w->seed, 3) });
-		store_tend(w->store, mono_now());
+		world_commit(w);
 		disk_faulty_plan(w->disk, &(struct fault_plan){ .nth = 0 });
 	} else if (what < 99) {
 		world_commit(w);
@@ -349,6 +348,25 @@ random_step(struct world *w)
 		cut_power(w);
 	}
 }
+
+START_TEST(a_submitted_bundle_takes_no_more)
+{
+	static struct world w;
+
+	world_begin(&w);
+	append(&w, 2500);
+	ck_assert(!store_wants_submit(w.store));
+	(void)store_submit(w.store);
+	(void)store_run(w.store);
+	append(&w, 1100);
+	append(&w, 2900);
+	append(&w, 1100);
+	ck_assert(store_wants_submit(w.store));
+	world_commit(&w);
+	cut_power(&w);
+	world_end(&w);
+}
+END_TEST
 
 START_TEST(power_cuts_leave_whole_commits)
 {
@@ -372,4 +390,5 @@ UNIT_MAIN("store_open_commit",
     tcase_add_loop_test(tc, an_outdated_copy_is_not_replayed, 0, 2);
     tcase_add_loop_test(tc, messages_and_large_state_are_not_carried, 0, 2);
     tcase_add_loop_test(tc, a_payload_skips_the_journal_unless_its_block_fails, 0, 3);
+    tcase_add_test(tc, a_submitted_bundle_takes_no_more);
     tcase_add_test(tc, power_cuts_leave_whole_commits);)
