@@ -122,10 +122,6 @@ tests_unit_natsd_js_test_store_oom_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_oom_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc \
 	-Wl,--wrap=reallocarray,--wrap=posix_memalign,--wrap=free
 
-check_PROGRAMS += tests/fuzz/replay_store_snapshot
-tests_fuzz_replay_store_snapshot_SOURCES = tests/fuzz/fuzz_store_snapshot.c tests/fuzz/fuzz.h tests/fuzz/replay.c
-tests_fuzz_replay_store_snapshot_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(COMMON_LIBS)
-TESTS += tests/fuzz/replay_store_snapshot
 
 check_PROGRAMS += tests/fuzz/replay_store_files
 tests_fuzz_replay_store_files_SOURCES = tests/fuzz/fuzz_store_files.c tests/fuzz/fuzz.h tests/fuzz/replay.c
@@ -151,10 +147,6 @@ noinst_PROGRAMS += tests/fuzz/fuzz_coded
 tests_fuzz_fuzz_coded_SOURCES = tests/fuzz/fuzz_coded.c tests/fuzz/fuzz.h
 tests_fuzz_fuzz_coded_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_coded_LDADD = tests/libdisktest.a $(COMMON_LIBS)
-noinst_PROGRAMS += tests/fuzz/fuzz_store_snapshot
-tests_fuzz_fuzz_store_snapshot_SOURCES = tests/fuzz/fuzz_store_snapshot.c tests/fuzz/fuzz.h
-tests_fuzz_fuzz_store_snapshot_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
-tests_fuzz_fuzz_store_snapshot_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(COMMON_LIBS)
 noinst_PROGRAMS += tests/fuzz/fuzz_store_files
 tests_fuzz_fuzz_store_files_SOURCES = tests/fuzz/fuzz_store_files.c tests/fuzz/fuzz.h
 tests_fuzz_fuzz_store_files_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)

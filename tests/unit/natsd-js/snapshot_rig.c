@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/cursor.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/snapshot_rig.h"
 #include "tests/unit/natsd-js/store_coding.h"
@@ -76,29 +77,68 @@ snap_is_long(void)
 
 /* ---- taking and restoring ---- */
 
+static void
+keep(struct taken *t, const struct store_message *m)
+{
+	struct wr out = wr_of(t->bytes + t->n, TAKEN_MAX - t->n);
+
+	wr_u64(&out, m->seq);
+	wr_u64(&out, (uint64_t)m->time);
+	wr_u64(&out, (uint64_t)m->expires);
+	wr_str32(&out, m->subject);
+	wr_str32(&out, m->headers);
+	wr_str32(&out, m->payload);
+	if (out.full)
+		ck_abort_msg("the snapshot is too large");
+	t->n += wr_len(&out);
+}
+
+/* Small state is kept as a message without a sequence. */
+static bool
+keep_small(void *taken, struct str key, struct str value)
+{
+	keep(taken, &(struct store_message){ .subject = key, .payload = value });
+	return (true);
+}
+
+static enum result
+restore_next(struct restore *r, struct rd *in, struct err *err)
+{
+	struct store_message m = { .seq = rd_u64(in) };
+
+	m.time = (int64_t)rd_u64(in);
+	m.expires = (int64_t)rd_u64(in);
+	m.subject = rd_str32(in);
+	m.headers = rd_str32(in);
+	m.payload = rd_str32(in);
+	if (in->short_)
+		return (RESULT_OK);
+	return (m.seq == 0 ? stream_put(restore_stream(r), m.subject, m.payload, err) : result_of(restore_message(r, &m, err)));
+}
+
 void
 taken_begin(struct taken *t, struct stream *s)
 {
 	struct err err;
 
-	*t = (struct taken){ .bytes = malloc(TAKEN_MAX) };
+	*t = (struct taken){ .bytes = malloc(TAKEN_MAX), .created = stream_created(s), .last_seq = stream_last_seq(s) };
 	ck_assert_ptr_nonnull(t->bytes);
-	snap_must(snapshot_begin(s, &t->snap, &err), &err);
+	stream_keys(s, keep_small, t);
+	snap_must(snapshot_begin_messages(s, &t->snap, &err), &err);
 }
 
 enum result
 taken_some(struct taken *t, size_t room)
 {
-	size_t n;
+	enum result result = RESULT_OK;
+	struct store_message m;
 	struct err err;
-	enum result result = snapshot_read(t->snap, t->bytes + t->n,
-	    room < TAKEN_MAX - t->n ? room : TAKEN_MAX - t->n, &n, &err);
 
-	if (result == RESULT_NONE)
-		return (RESULT_NONE);
-	snap_must(result, &err);
-	t->n += n;
-	return (n == 0 ? RESULT_NONE : RESULT_OK);
+	for (size_t end = t->n + room; t->n < end && (result = snapshot_next(t->snap, &m, &err)) == RESULT_OK;)
+		keep(t, &m);
+	if (result == RESULT_ERROR)
+		ck_assert_str_eq(err.text, "the stream was deleted");
+	return (result == RESULT_OK ? RESULT_OK : RESULT_NONE);
 }
 
 void
@@ -125,18 +165,19 @@ snap_restore(struct store *store, struct str name, const struct taken *t, size_t
 {
 	struct stream_identity c = { .account = STR("ACC"), .name = name };
 	enum result result;
-	size_t at = 0, n, taken;
+	struct rd in = rd_of(t->bytes, t->n);
 
 	while (is_unfinished(result = restore_begin(store, &c, r, err)))
 		snap_must(store_checkpoint(store, err), err);
-	while (result == RESULT_OK && at < t->n) {
-		n = t->n - at < piece ? t->n - at : piece;
-		result = restore_write(*r, t->bytes + at, n, &taken, err);
-		at += taken;
-		if (is_unfinished(result))
-			result = store_checkpoint(store, err);
+	while (result == RESULT_OK && rd_left(&in) > 0 && !in.short_) {
+		size_t left = rd_left(&in);
+
+		while (is_unfinished(result = restore_ready(*r, err)) && (result = store_checkpoint(store, err)) == RESULT_OK)
+			;
+		while (result == RESULT_OK && rd_left(&in) > 0 && !in.short_ && left - rd_left(&in) < piece)
+			result = restore_next(*r, &in, err);
 	}
-	return (result);
+	return (result != RESULT_OK || t->created == 0 ? result : result_of(restore_complete(*r, t->created, t->last_seq, 0, err)));
 }
 
 enum result

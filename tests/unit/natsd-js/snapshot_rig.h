@@ -40,9 +40,11 @@ struct taken {
 	struct snapshot *snap;
 	uint8_t *bytes;
 	size_t n;
+	int64_t created; /* 0: it is only a part, so a restore stays incomplete */
+	uint64_t last_seq;
 };
 
-/* taken_some - up to `room` bytes more; RESULT_NONE: that was all. */
+/* taken_some - about `room` bytes more; RESULT_NONE: that was all. */
 void taken_begin(struct taken *, struct stream *);
 enum result taken_some(struct taken *, size_t room);
 void taken_all(struct taken *, struct stream *);

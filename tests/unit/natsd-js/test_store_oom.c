@@ -121,17 +121,17 @@ copy(struct store *store, struct stream *s)
 	struct stream_identity c = { .account = STR("A"), .name = STR("COPY") };
 	struct snapshot *x = NULL;
 	struct restore *r = NULL;
-	enum result result = snapshot_begin(s, &x, NULL);
+	enum result result = snapshot_begin_messages(s, &x, NULL);
 	struct stream *there;
-	uint8_t piece[300];
-	size_t n, taken;
+	struct store_message m;
 
 	if (result == RESULT_OK)
 		result = restore_begin(store, &c, &r, NULL);
 	(void)stream_remove(s, 1, NULL);
-	while (result == RESULT_OK && (result = snapshot_read(x, piece, sizeof(piece), &n, NULL)) ==
-	    RESULT_OK && n > 0)
-		result = restore_write(r, piece, n, &taken, NULL);
+	while (result == RESULT_OK && (result = snapshot_next(x, &m, NULL)) == RESULT_OK)
+		result = result_of(restore_message(r, &m, NULL));
+	if (result == RESULT_NONE)
+		result = result_of(restore_complete(r, 0, stream_last_seq(s), 0, NULL));
 	if (result == RESULT_OK && is_unfinished(restore_end(&r, &there, NULL)) &&
 	    store_checkpoint(store, NULL) == RESULT_OK &&
 	    store_checkpoint(store, NULL) == RESULT_OK)

@@ -1,5 +1,5 @@
 /*
- * What is restored from a snapshot is that stream, all of it or nothing; bytes that are none are refused.
+ * What is restored from a snapshot is that stream, all of it or nothing.
  */
 #include "config.h"
 
@@ -8,9 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/cursor.h"
 #include "tests/support/disk_faulty.h"
-#include "natsd-js/store/base/record.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/snapshot_rig.h"
 #include "tests/unit/natsd-js/store_coding.h"
@@ -45,6 +43,7 @@ whole_make(unsigned steps)
 	s = stream_find(store, STR("ACC"), model_name(0));
 	taken_all(&w->taken, s);
 	w->is = m->streams[0];
+	memset(w->is.ids, 0, sizeof(w->is.ids)); /* a snapshot has none */
 	store_abandon(store);
 	disk_free(d);
 	free(m);
@@ -226,6 +225,7 @@ START_TEST(one_that_is_given_up_leaves_nothing)
 		struct err err;
 
 		snap_must(snap_restore(store, STR("R"), &half, 3000, &r, &err), &err);
+		ck_assert(restore_end(&r, &(struct stream *){ NULL }, &err) == RESULT_ERROR);
 		if (i % 2 == 0)
 			snap_must(store_checkpoint(store, &err), &err);
 		restore_abandon(r);
@@ -290,214 +290,9 @@ START_TEST(deleted_again_it_is_not_missed)
 }
 END_TEST
 
-/* ---- bytes that are not right ---- */
-
-/* The bytes are refused, and why; nothing of them is left. */
-static void
-must_refuse(const struct taken *t, size_t upto, const char *say)
-{
-	struct disk *d = any_disk(64u << 20);
-	struct store *store = snap_open(d);
-	struct restore *r;
-	struct stream *s;
-	struct err err = { .sys = 0 };
-	enum result result = snap_restore(store, STR("R"), t, 3000, &r, &err);
-	unsigned at;
-
-	if (result == RESULT_OK)
-		result = snap_finish(store, &r, &s, &err);
-	ck_assert(result == RESULT_ERROR);
-	ck_assert_ptr_nonnull(strstr(err.text, say));
-	ck_assert_int_eq(sscanf(strstr(err.text, "byte "), "byte %u", &at), 1);
-	ck_assert_uint_le(at, upto);
-	restore_abandon(r);
-	ck_assert_ptr_null(stream_find(store, STR("ACC"), STR("R")));
-	store_abandon(store);
-	disk_free(d);
-}
-
-START_TEST(a_flipped_bit_is_found)
-{
-	struct whole *w = whole_make(60);
-	unsigned step = snap_is_long() ? 1 : 37;
-
-	for (size_t bit = 0; bit < w->taken.n * 8; bit += step) {
-		w->taken.bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
-		must_refuse(&w->taken, w->taken.n, "snapshot: ");
-		w->taken.bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
-	}
-	whole_free(w);
-}
-END_TEST
-
-START_TEST(an_end_that_is_missing_is_found)
-{
-	struct whole *w = whole_make(60);
-	struct taken t = w->taken;
-
-	for (t.n = 0; t.n < w->taken.n; t.n += 13)
-		must_refuse(&t, t.n, "it has no end");
-	whole_free(w);
-}
-END_TEST
-
-/* Records swapped, left out, said twice, of another snapshot, and more behind the end. */
-START_TEST(records_that_do_not_belong_are_found)
-{
-	struct whole *w = whole_make(100), *other = whole_make(100);
-	size_t at[2] = { 0, 0 };
-	struct record r;
-	struct taken t = { .bytes = malloc(TAKEN_MAX) };
-
-	/* The same bytes, but for the id: each place of one is of the other. */
-	ck_assert_uint_eq(w->taken.n, other->taken.n);
-	record_peek(w->taken.bytes, &r);
-	at[0] = record_padded(r.bytes);
-	record_peek(w->taken.bytes + at[0], &r);
-	at[1] = at[0] + record_padded(r.bytes);
-	memcpy(t.bytes, w->taken.bytes, w->taken.n);
-	memcpy(t.bytes + at[0], other->taken.bytes + at[0], at[1] - at[0]);
-	t.n = w->taken.n;
-	must_refuse(&t, at[0], "does not verify");
-	memcpy(t.bytes, w->taken.bytes, at[0]);
-	memcpy(t.bytes + at[0], w->taken.bytes + at[1], w->taken.n - at[1]);
-	t.n = w->taken.n - (at[1] - at[0]);
-	must_refuse(&t, at[0], "does not verify");
-	memcpy(t.bytes, w->taken.bytes, at[1]);
-	memcpy(t.bytes + at[1], w->taken.bytes + at[0], w->taken.n - at[0]);
-	t.n = w->taken.n + at[1] - at[0];
-	must_refuse(&t, at[1], "does not verify");
-	memcpy(t.bytes, w->taken.bytes, w->taken.n);
-	memset(t.bytes + w->taken.n, 0, 64);
-	t.n = w->taken.n + 64;
-	must_refuse(&t, t.n, "snapshot: ");
-	free(t.bytes);
-	whole_free(w);
-	whole_free(other);
-}
-END_TEST
-
-/* ---- bytes that verify, and make no sense ---- */
-
-struct sealed {
-	uint8_t bytes[4096];
-	size_t n;
-	uint32_t link;
-};
-
-#define SEALED_ID 99u
-
-static void
-seal(struct sealed *x, struct record r)
-{
-	r.link = x->link;
-	record_encode(x->bytes + x->n,
-	    record_place(x->n == 0 ? 0 : SEALED_ID, RECORD_IN_SNAPSHOT, 0, x->n), &r);
-	x->link = (uint32_t)r.check;
-	x->n += record_length(&r);
-}
-
-static void
-seal_numbers(struct sealed *x, struct record r, const uint64_t *numbers, size_t count)
-{
-	uint8_t payload[64];
-	struct wr out = wr_of(payload, sizeof(payload));
-
-	for (size_t i = 0; i < count; i++)
-		wr_u64(&out, numbers[i]);
-	r.payload = (struct str){ .p = (const char *)payload, .n = 8 * count };
-	seal(x, r);
-}
-
-static const struct senseless {
-	const char *say;
-	uint8_t version, types[3];
-	uint64_t seqs[3], lasts[3]; /* as they come; of ranges and of the end */
-	uint64_t messages, lost, records;
-} senseless[] = {
-	{ NULL, 1, { 2, 2, 6 }, { 1, 2, 2 }, { 0 }, 2, 0, 3 }, /* this one is right */
-	{ "of no such type", 1, { 2, 8, 6 }, { 1, 2, 2 }, { 0 }, 2, 0, 3 },
-	{ "does not follow", 1, { 2, 2, 6 }, { 1, 1, 2 }, { 0 }, 2, 0, 3 },
-	{ "does not follow", 1, { 2, 2, 6 }, { 2, 3, 3 }, { 0 }, 2, 0, 3 },
-	{ "does not follow", 1, { 2, 2, 6 }, { 1, 3, 3 }, { 0 }, 2, 0, 3 },
-	{ "do not follow", 1, { 2, 3, 6 }, { 1, 2, 5 }, { 0, 9 }, 1, 0, 3 },
-	{ "do not follow", 1, { 2, 3, 6 }, { 1, 2, 5 }, { 0, 1 }, 1, 0, 3 },
-	{ "do not follow", 1, { 2, 3, 6 }, { 1, 3, 5 }, { 0, 5 }, 1, 0, 3 },
-	{ "an end that", 1, { 2, 2, 6 }, { 1, 2, 3 }, { 0 }, 2, 0, 3 },
-	{ "an end that", 1, { 2, 2, 6 }, { 1, 2, 2 }, { 0 }, 3, 0, 3 },
-	{ "an end that", 1, { 2, 2, 6 }, { 1, 2, 2 }, { 0 }, 2, 1, 3 },
-	{ "an end that", 1, { 2, 2, 6 }, { 1, 2, 2 }, { 0 }, 2, 0, 4 },
-	{ "not known", 2, { 2, 2, 6 }, { 1, 2, 2 }, { 0 }, 2, 0, 3 },
-	{ "no such size", 1, { 4, 2, 6 }, { 1, 1, 1 }, { 0 }, 1, 0, 3 },
-	{ "no such type", 1, { 5, 2, 6 }, { 1, 1, 1 }, { 0 }, 1, 0, 3 },
-};
-
-START_TEST(what_makes_no_sense_is_refused)
-{
-	const struct senseless *row = &senseless[_i];
-	struct record head = { .type = RECORD_IDENTITY, .flags = row->version, .seq = SEALED_ID };
-	struct sealed x = { .n = 0 };
-	struct taken t = { .bytes = x.bytes };
-	struct store *store;
-	struct disk *d;
-
-	seal_numbers(&x, head, (const uint64_t[]){ row->seqs[2], 0, 0, 0 }, 4);
-	for (unsigned i = 0; i < 3; i++) {
-		struct record r = { .type = row->types[i], .seq = row->seqs[i],
-			.time = (int64_t)row->lasts[i] };
-
-		if (r.type == RECORD_POINT)
-			seal_numbers(&x, r, (const uint64_t[]){ row->messages,
-				30 * row->messages, row->lost, row->records }, 4);
-		else
-			seal(&x, r);
-	}
-	t.n = x.n;
-	if (row->say != NULL) {
-		must_refuse(&t, t.n, row->say);
-		return;
-	}
-	d = any_disk(64u << 20);
-	store = snap_open(d);
-	(void)snap_restored(store, STR("R"), &t, 1000);
-	store_abandon(store);
-	disk_free(d);
-}
-END_TEST
-
-/* The example of FORMAT, section 7. */
-START_TEST(the_bytes_are_those_of_the_format)
-{
-	static const char expect[] = "a691186184950cd6000000004a00000007010100010000008877665544332211"
-	    "0500000000000000415307000000000000000900000000000000010000000000"
-	    "00002500000000000000000000000000"
-	    "1d53f8d76dc29cbfa69118612800000003000000000000000100000000000000"
-	    "0600000000000000";
-	uint8_t payload[32] = { 7, [8] = 9, [16] = 1, [24] = 37 }, bytes[120];
-	struct record head = { .type = RECORD_IDENTITY, .flags = 1, .time = 5, .subject = STR("A"),
-		.seq = UINT64_C(0x1122334455667788), .headers = STR("S"),
-		.payload = { .p = (const char *)payload, .n = sizeof(payload) } };
-	struct record gap = { .type = RECORD_REMOVED, .seq = 1, .time = 6 };
-	char text[2 * sizeof(bytes) + 1];
-
-	record_encode(bytes, record_place(0, RECORD_IN_SNAPSHOT, 0, 0), &head);
-	ck_assert_uint_eq(record_length(&head), 80);
-	gap.link = (uint32_t)head.check;
-	record_encode(bytes + 80, record_place(head.seq, RECORD_IN_SNAPSHOT, 0, 80), &gap);
-	for (unsigned i = 0; i < sizeof(bytes); i++)
-		snprintf(text + 2 * (size_t)i, 3, "%02x", bytes[i]);
-	ck_assert_str_eq(text, expect);
-}
-END_TEST
-
 UNIT_MAIN("store_restore",
     tcase_add_test(tc, a_cut_leaves_all_or_nothing);
     unit_rows(tc, every_call_fails_once, faults);
     tcase_add_test(tc, one_that_is_given_up_leaves_nothing);
     tcase_add_test(tc, the_name_belongs_to_who_is_first);
-    tcase_add_test(tc, deleted_again_it_is_not_missed);
-    tcase_add_test(tc, a_flipped_bit_is_found);
-    tcase_add_test(tc, an_end_that_is_missing_is_found);
-    tcase_add_test(tc, records_that_do_not_belong_are_found);
-    unit_rows(tc, what_makes_no_sense_is_refused, senseless);
-    tcase_add_test(tc, the_bytes_are_those_of_the_format);)
+    tcase_add_test(tc, deleted_again_it_is_not_missed);)

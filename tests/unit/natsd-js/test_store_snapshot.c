@@ -37,6 +37,7 @@ running_begin(struct running *x, struct model *m, struct store *store, struct se
 	if (s == NULL)
 		return;
 	*x->then = m->streams[x->stream];
+	memset(x->then->ids, 0, sizeof(x->then->ids)); /* a snapshot has none */
 	x->life = m->streams[x->stream].life;
 	taken_begin(&x->taken, s);
 	x->active = true;
@@ -314,7 +315,7 @@ flip(void *arg, const char *path, uint8_t *data, size_t n)
 		data[2000] ^= 4;
 }
 
-START_TEST(what_the_medium_lost_is_said)
+START_TEST(what_the_medium_lost_is_left_out)
 {
 	struct disk *d = any_disk(64u << 20);
 	struct store *store = snap_open(d);
@@ -331,11 +332,10 @@ START_TEST(what_the_medium_lost_is_said)
 	taken_all(&t, s);
 	copy = snap_restored(store, STR("COPY"), &t, 5000);
 	stream_state(copy, &st);
-	ck_assert_uint_eq(st.lost, 1);
 	ck_assert_uint_eq(st.messages, 99);
 	ck_assert_uint_eq(st.last_seq, 100);
 	for (uint64_t seq = 1; seq <= 100; seq++)
-		lost += stream_load(copy, seq, &m, NULL) == RESULT_DAMAGED;
+		lost += stream_load(copy, seq, &m, NULL) != RESULT_OK;
 	ck_assert_uint_eq(lost, 1);
 	taken_free(&t);
 	store_abandon(store);
@@ -373,8 +373,9 @@ START_TEST(memory_is_bounded)
 	struct store *store = snap_open_large(d);
 	struct stream_identity c = { .account = STR("A"), .name = STR("COPY") };
 	struct stream *s = snap_make(store, STR("S")), *copy;
-	static uint8_t payload[LARGE_BYTES], piece[65536];
-	size_t n, taken, before, most = 0;
+	static uint8_t payload[LARGE_BYTES];
+	struct store_message next;
+	size_t before, most = 0;
 	uint64_t total = 0, digest, again;
 	struct snapshot *snap;
 	struct restore *r;
@@ -391,18 +392,18 @@ START_TEST(memory_is_bounded)
 	}
 	snap_must(store_checkpoint(store, &err), &err);
 	before = anonymous_bytes();
-	snap_must(snapshot_begin(s, &snap, &err), &err);
+	snap_must(snapshot_begin_messages(s, &snap, &err), &err);
 	snap_must(restore_begin(store, &c, &r, &err), &err);
-	while (snapshot_read(snap, piece, sizeof(piece), &n, &err) == RESULT_OK && n > 0) {
-		for (size_t at = 0; at < n; at += taken) {
-			result = restore_write(r, piece + at, n - at, &taken, &err);
-			if (is_unfinished(result))
-				result = store_checkpoint(store, &err);
-			snap_must(result, &err);
-		}
-		total += n;
+	while (snapshot_next(snap, &next, &err) == RESULT_OK) {
+		ck_assert(restore_message(r, &next, &err) == 0);
+		total += next.subject.n + next.payload.n;
+		if (next.seq % 64 != 0)
+			continue;
+		result = restore_ready(r, &err);
+		snap_must(is_unfinished(result) ? store_checkpoint(store, &err) : result, &err);
 		most = most > anonymous_bytes() ? most : anonymous_bytes();
 	}
+	ck_assert(restore_complete(r, 0, LARGE_MESSAGES, 0, &err) == 0);
 	snap_must(snap_finish(store, &r, &copy, &err), &err);
 	snapshot_end(snap);
 	ck_assert_uint_gt(total, (uint64_t)LARGE_MESSAGES * LARGE_BYTES);
@@ -471,7 +472,7 @@ add_tests(TCase *tc)
 	tcase_add_loop_test(tc, what_is_erased_is_in_no_byte, 0, 2);
 	tcase_add_test(tc, it_ends_with_its_stream);
 	if (!store_is_coded())
-		tcase_add_test(tc, what_the_medium_lost_is_said);
+		tcase_add_test(tc, what_the_medium_lost_is_left_out);
 	tcase_add_test(tc, memory_is_bounded);
 	tcase_add_test(tc, what_expires_is_due_when_it_is_there);
 }
