@@ -401,7 +401,7 @@ take_request(struct api_call *c, struct backup_consumers *consumers, struct aren
 	if (asked.deliver_subject.n > FRAME_SUBJECT_MAX / 2 ||
 	    !subject_valid_publish(asked.deliver_subject) || js_is_reserved(asked.deliver_subject))
 		return (api_refuse(c, API_SNAPSHOT_DELIVER_SUBJECT_INVALID));
-	if (snapshot_begin_messages(s->stored, &snapshot, &err) != RESULT_OK)
+	if (snapshot_begin(s->stored, &snapshot, &err) != RESULT_OK)
 		return (api_fail(&c->why, API_STREAM_SNAPSHOT, err.text, NULL));
 	STEPS_UNIT(x = start(c, &asked, snapshot));
 	begin_archive(x, s, consumers);

@@ -1,9 +1,8 @@
 /*
- * restore - a stream is made of the bytes of a snapshot (snapshot.h), hidden until all of them are
- * there.
+ * restore - a stream is made from a backup, and hidden until all of it is there.
  *
  *	restore_begin(store, &config, &restore, &err);
- *	restore_write(restore, bytes, n, &taken, &err);		in any pieces
+ *	restore_message(restore, &message, &err);	for each, and then restore_complete
  *	while (is_unfinished(r = restore_end(restore, &stream, &err)))
  *		turns of the store
  *	ticket = store_submit(store);		durable with it
@@ -11,7 +10,7 @@
  * Its files are written as those of any stream are, but nothing finds it, and the next life of the
  * store removes what was not ended.  It appears by one record in the journal, which restore_end
  * puts there when all of its files are durable: a crash leaves all of it or nothing.  Memory: the
- * write cache of the store, one record, and the small state.  Owner: that of the store.
+ * write cache of the store and the small state.  Owner: that of the store.
  */
 #ifndef NATSD_JS_STORE_RESTORE_H
 #define NATSD_JS_STORE_RESTORE_H
@@ -24,11 +23,7 @@
 struct restore;
 
 /*
- * restore_begin - account and name are those of the config, also when the snapshot has others; with
- *	created 0 that of the snapshot.  RESULT_ERROR: there is a stream of that name; WAIT_ROOM,
- *	RESULT_FULL as for stream_create.
- * restore_write - *taken of the n bytes were used.  WAIT_ROOM: all but those again, after turns of
- *	the store; RESULT_ERROR: what they say is wrong, and *err where; nothing more is taken.
+ * restore_begin - RESULT_ERROR: there is a stream of that name; WAIT_ROOM, RESULT_FULL as for stream_create.
  * restore_end - the stream is there: *restore is freed.  WAIT_ROOM: again after turns of the
  *	store, which writes its files; RESULT_FULL, RESULT_ERROR: not all was written, or they cannot
  *	be, or the name is taken; it may be tried again, or given up.
@@ -36,13 +31,11 @@ struct restore;
  */
 enum result restore_begin(struct store *, const struct stream_identity *, struct restore **,
     struct err *);
-enum result restore_write(struct restore *, const void *, size_t n, size_t *taken,
-    struct err *);
 enum result restore_end(struct restore **, struct stream **, struct err *);
 void restore_abandon(struct restore *);
 
 /*
- * Instead of restore_write, for data in another format.  Those that return int: 0; -1 with a reason.
+ * Those that return int: 0; -1 with a reason.
  *
  * restore_ready - ask before every megabyte or so.  WAIT_ROOM: wait for turns of the store.
  * restore_message - keeps its sequence, which must be above all before it, and its id.

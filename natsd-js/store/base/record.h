@@ -34,7 +34,7 @@ enum record_type {
 };
 #define RECORD_TYPE_MAX RECORD_KEPT
 
-enum record_file { RECORD_IN_BLOCK = 1, RECORD_IN_STATE, RECORD_IN_SNAPSHOT, RECORD_IN_IDS,
+enum record_file { RECORD_IN_BLOCK = 1, RECORD_IN_STATE, RECORD_IN_IDS = 4,
 	RECORD_IN_KEPT };
 
 struct record {

@@ -419,8 +419,6 @@ uint64_t stream_first_held(const struct stream *);
 /* block_lost - a live message cannot be read any more, and is dead from now on.  The caller reports it. */
 void block_lost(struct block *, uint64_t seq);
 void losses_add(struct stream *, uint64_t first, uint64_t last); /* sequences that no block holds */
-/* losses_restore - a snapshot names these losses, which are no new fault.  -1: no memory. */
-int losses_restore(struct stream *, uint64_t first, uint64_t last);
 void losses_forget(struct stream *, uint64_t first, uint64_t last);
 void losses_remove(struct stream *, uint64_t first, uint64_t last); /* and tells of those that were not told */
 void losses_add_removals(struct stream *); /* see stream_lost_removals */

@@ -45,12 +45,6 @@ losses_add(struct stream *s, uint64_t first, uint64_t last)
 		stream_touch(s);
 }
 
-int
-losses_restore(struct stream *s, uint64_t first, uint64_t last)
-{
-	return (seqset_add(&s->blocks->losses.seqs, first, last));
-}
-
 static void
 add_hash(struct losses *l, uint64_t seq, uint32_t hash)
 {

@@ -41,20 +41,6 @@ find(const struct tree *t, struct str key)
 	return ((struct small *)tree_find(t, &key, by_key));
 }
 
-struct small *
-small_share(struct small *m)
-{
-	m->holders++;
-	return (m);
-}
-
-void
-small_drop(struct small *m)
-{
-	if (--m->holders == 0)
-		free(m);
-}
-
 bool
 small_is_listed(struct str key)
 {
@@ -139,7 +125,7 @@ take_out(struct smalls *all, struct small *m)
 		m->next = all->hold->remains.replaced;
 		all->hold->remains.replaced = m;
 	} else {
-		small_drop(m);
+		free(m);
 	}
 }
 
@@ -151,12 +137,12 @@ small_set(struct stream *s, struct str key, struct str value)
 	struct small *old = find(&all->live, key), *m = old;
 
 	steps_take(KEY_STEPS);
-	if (old == NULL || old->value.n != value.n || old->holders > 1 || is_held(all, old)) {
+	if (old == NULL || old->value.n != value.n || is_held(all, old)) {
 		if (ARRAY_RESERVE(all->list, all->room, all->count + 1) != 0 ||
 		    (m = malloc(sizeof(*m) + key.n + value.n)) == NULL)
 			return (-1);
 		*m = (struct small){ .key = { m->text, key.n }, .value = { m->text + key.n, value.n },
-			.born = all->holds, .holders = 1 };
+			.born = all->holds };
 		memcpy(m->text, key.p, key.n);
 	}
 	if (value.n > 0)
@@ -203,7 +189,7 @@ drop_one(void *state)
 	} else {
 		return (true);
 	}
-	small_drop(m);
+	free(m);
 	steps_take(KEY_STEPS);
 	return (false);
 }

@@ -14,7 +14,6 @@ struct small {
 	struct small *next;    /* among those that only a hold keeps */
 	uint32_t place;	       /* in the list */
 	uint32_t born;	       /* after so many holds */
-	uint32_t holders;      /* the stream, and snapshots */
 	char text[];
 };
 
@@ -39,9 +38,7 @@ bool small_is_listed(struct str key);
 int small_set(struct stream *, struct str key, struct str value);
 void small_unset(struct stream *, struct str key);
 void small_free(struct stream *);
-/* small_share, small_drop - add and remove a holder.  small_written - the state file has all changes. */
-struct small *small_share(struct small *);
-void small_drop(struct small *);
+/* small_written - the state file has all changes. */
 void small_written(struct stream *);
 
 /* small_batch - all that are live, or the changes; good until the next one. */

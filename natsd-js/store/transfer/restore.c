@@ -1,5 +1,5 @@
 /*
- * A stream is made of the bytes of a snapshot: hidden, until it is whole.
+ * A stream is made from a backup: hidden, until it is whole.
  *
  * What comes goes to the tail of its blocks, without the journal, and to its files with the next
  * checkpoints.  The journal knows that it began (a stream whose folder is not to be kept), and, when
@@ -16,27 +16,16 @@
 
 #include "common/base/cursor.h"
 #include "natsd-js/store/change/change.h"
-#include "natsd-js/store/change/small.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/recovery/recovery.h"
 #include "natsd-js/store/restore.h"
-#include "natsd-js/store/transfer/format.h"
 
 #define SHOW_BYTES 8u
 
 struct restore {
 	struct stream *stream;
-	bool keep_created; /* the config said it */
-	uint64_t id;	   /* of the snapshot */
-	uint64_t offset, records;
-	uint32_t link;
-	uint64_t last_seq; /* as its head says */
-	uint64_t bytes;	   /* of messages, so far */
-	bool whole;	   /* its end was read */
-	struct buf part;   /* of a record that is not all there */
-	struct err why;	   /* what is wrong, when it is */
-	bool wrong;
+	bool whole; /* restore_complete has been called */
 };
 
 /* ---- its beginning ---- */
@@ -85,8 +74,6 @@ restore_begin(struct store *store, const struct stream_identity *c, struct resto
 	r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return (store_no_memory(err));
-	r->part = BUF_INIT(2 * (size_t)RECORD_MAX);
-	r->keep_created = c->created != 0;
 	r->stream = hidden_new(store, store_uid_make(store), c->created, c->account, c->name);
 	result = r->stream == NULL ? store_no_memory(err) : journal_begun(r->stream, err);
 	if (result != RESULT_OK) {
@@ -98,13 +85,6 @@ restore_begin(struct store *store, const struct stream_identity *c, struct resto
 	store_touch_catalogue(store);
 	*restore = r;
 	return (RESULT_OK);
-}
-
-static void
-restore_free(struct restore *r)
-{
-	buf_free(&r->part);
-	free(r);
 }
 
 void
@@ -120,174 +100,10 @@ restore_abandon(struct restore *r)
 		stream_free(r->stream);
 		(void)store_cut_soon(store);
 	}
-	restore_free(r);
+	free(r);
 }
 
-/* ---- its records ---- */
-
-static enum result
-wrong(struct restore *r, struct err *err, const char *what)
-{
-	err_set(&r->why, "snapshot: %s at byte %" PRIu64, what, r->offset);
-	r->wrong = true;
-	if (err != NULL)
-		*err = r->why;
-	return (RESULT_ERROR);
-}
-
-static enum result
-take_head(struct restore *r, const struct record *rec, struct err *err)
-{
-	struct rd in = rd_of(rec->payload.p, rec->payload.n);
-
-	if (rec->type != RECORD_IDENTITY || rec->seq == 0)
-		return (wrong(r, err, "no snapshot begins"));
-	if (rec->flags != SNAPSHOT_VERSION)
-		return (wrong(r, err, "a version that is not known"));
-	r->id = rec->seq;
-	r->last_seq = rd_u64(&in);
-	if (in.short_ || r->last_seq == UINT64_MAX)
-		return (wrong(r, err, "a head that makes no sense"));
-	if (!r->keep_created)
-		stream_backdate(r->stream, rec->time);
-	return (RESULT_OK);
-}
-
-static enum result
-take_small(struct restore *r, const struct record *rec, struct err *err)
-{
-	if (rec->subject.n == 0 || rec->subject.n > SMALL_KEY_MAX || rec->payload.n == 0 ||
-	    rec->payload.n > SMALL_VALUE_MAX)
-		return (wrong(r, err, "small state of no such size"));
-	return (small_set(r->stream, rec->subject, rec->payload) == 0 ? RESULT_OK :
-	    store_no_memory(err));
-}
-
-static enum result
-take_ids(struct restore *r, const struct record *rec, struct err *err)
-{
-	struct rd in = rd_of(rec->payload.p, rec->payload.n);
-
-	while (rd_left(&in) >= IDS_ENTRY_BYTES) {
-		struct id_entry e = ids_entry_get(&in);
-
-		if ((e.hash[0] | e.hash[1]) == 0 || e.seq > r->last_seq)
-			return (wrong(r, err, "an id that makes no sense"));
-		if (stream_ids_apply(r->stream, &e) != 0)
-			return (store_no_memory(err));
-	}
-	return (rd_end(&in) == 0 ? RESULT_OK : wrong(r, err, "ids that make no sense"));
-}
-
-static enum result
-take_range(struct restore *r, const struct record *rec, struct err *err)
-{
-	struct stream *s = r->stream;
-	uint64_t last = (uint64_t)rec->time;
-
-	if (rec->seq != s->last_seq + 1 || last < rec->seq || last > r->last_seq)
-		return (wrong(r, err, "sequences that do not follow"));
-	if ((rec->flags & SNAPSHOT_LOST) != 0 && losses_restore(s, rec->seq, last) != 0)
-		return (store_no_memory(err));
-	return (stream_apply_advance(s, last) == 0 ? RESULT_OK : store_no_memory(err));
-}
-
-static enum result
-take_message(struct restore *r, const struct record *rec, struct err *err)
-{
-	struct stream *s = r->stream;
-	struct record copy = *rec;
-
-	if (rec->seq != s->last_seq + 1 || rec->seq > r->last_seq)
-		return (wrong(r, err, "a sequence that does not follow"));
-	copy.flags = 0;
-	if (stream_apply_message(s, &copy, err) != 0)
-		return (RESULT_ERROR);
-	r->bytes += record_counts(&copy);
-	return (RESULT_OK);
-}
-
-static enum result
-take_end(struct restore *r, const struct record *rec, struct err *err)
-{
-	struct stream *s = r->stream;
-	struct rd in = rd_of(rec->payload.p, rec->payload.n);
-	uint64_t messages = rd_u64(&in), bytes = rd_u64(&in), lost = rd_u64(&in),
-	    records = rd_u64(&in);
-
-	if (rd_end(&in) != 0 || rec->seq != s->last_seq || rec->seq != r->last_seq ||
-	    messages != s->messages || bytes != r->bytes || lost != s->blocks->losses.seqs.size ||
-	    records != r->records)
-		return (wrong(r, err, "an end that does not fit"));
-	if (rec->time > s->last_time)
-		stream_ends_at(s, s->last_seq, rec->time);
-	r->whole = true;
-	return (RESULT_OK);
-}
-
-static enum result
-take_record(struct restore *r, const struct record *rec, struct err *err)
-{
-	if (r->records == 0)
-		return (take_head(r, rec, err));
-	switch (rec->type) {
-	case RECORD_SMALL:
-		return (take_small(r, rec, err));
-	case RECORD_IDS:
-		return (take_ids(r, rec, err));
-	case RECORD_REMOVED:
-		return (take_range(r, rec, err));
-	case RECORD_MESSAGE:
-		return (take_message(r, rec, err));
-	case RECORD_POINT:
-		return (take_end(r, rec, err));
-	default:
-		return (wrong(r, err, "a record of no such type"));
-	}
-}
-
-/* ---- its bytes ---- */
-
-/* Bytes of the record that begins here, with the zeros behind it; 0: that cannot be told yet. */
-static enum result
-next_bytes(struct restore *r, const uint8_t *p, size_t n, size_t *need, struct err *err)
-{
-	struct record rec;
-
-	*need = RECORD_HEAD;
-	if (n < RECORD_HEAD)
-		return (RESULT_OK);
-	record_peek(p, &rec);
-	if (rec.bytes < RECORD_HEAD || rec.bytes > RECORD_MAX)
-		return (wrong(r, err, "a record of no such length"));
-	*need = record_padded(rec.bytes);
-	return (RESULT_OK);
-}
-
-static enum result
-take_bytes(struct restore *r, const uint8_t *p, size_t n, struct err *err)
-{
-	enum result result;
-	struct record rec;
-
-	if (r->whole)
-		return (wrong(r, err, "bytes behind the end"));
-	if (record_decode(p, n, snapshot_place(r->id, r->offset), &rec) != 0)
-		return (wrong(r, err, "a record that does not verify"));
-	for (size_t i = rec.bytes; i < n; i++)
-		if (p[i] != 0)
-			return (wrong(r, err, "no zeros behind a record"));
-	if (rec.link != r->link)
-		return (wrong(r, err, "a record that belongs elsewhere"));
-	result = take_record(r, &rec, err);
-	if (result != RESULT_OK)
-		return (result);
-	r->link = (uint32_t)rec.check;
-	r->offset += n;
-	r->records++;
-	stream_touch(r->stream);
-	return (RESULT_OK);
-}
+/* ---- its messages ---- */
 
 /* Room for more, or not before a checkpoint. */
 enum result
@@ -295,11 +111,6 @@ restore_ready(struct restore *r, struct err *err)
 {
 	struct stream *s = r->stream;
 
-	if (r->wrong) {
-		if (err != NULL)
-			*err = r->why;
-		return (RESULT_ERROR);
-	}
 	if (s->fence[0] != '\0') {
 		err_set(err, "%s", s->fence);
 		return (RESULT_FULL);
@@ -312,60 +123,6 @@ restore_ready(struct restore *r, struct err *err)
 	err_set(err, "the store waits for a checkpoint");
 	return (WAIT_ROOM);
 }
-
-/* What of p belongs to the record of which a part is here; then it is taken, too. */
-static enum result
-gather(struct restore *r, const uint8_t *p, size_t n, size_t *taken, struct err *err)
-{
-	enum result result;
-	size_t need, more;
-
-	do {
-		result = next_bytes(r, r->part.data, r->part.len, &need, err);
-		if (result != RESULT_OK)
-			return (result);
-		more = need - r->part.len;
-		more = more < n - *taken ? more : n - *taken;
-		if (buf_add(&r->part, p + *taken, more) != 0)
-			return (store_no_memory(err));
-		*taken += more;
-	} while (more > 0 && (r->part.len < RECORD_HEAD || r->part.len < need));
-	result = next_bytes(r, r->part.data, r->part.len, &need, err);
-	if (result != RESULT_OK || r->part.len < need)
-		return (result);
-	result = take_bytes(r, r->part.data, r->part.len, err);
-	if (result == RESULT_OK)
-		r->part.len = 0;
-	return (result);
-}
-
-enum result
-restore_write(struct restore *r, const void *bytes, size_t n, size_t *taken, struct err *err)
-{
-	const uint8_t *p = bytes;
-	enum result result;
-	size_t need;
-
-	*taken = 0;
-	while ((result = restore_ready(r, err)) == RESULT_OK && *taken < n) {
-		if (r->part.len > 0) {
-			result = gather(r, p, n, taken, err);
-		} else {
-			result = next_bytes(r, p + *taken, n - *taken, &need, err);
-			if (result == RESULT_OK && need <= n - *taken && n - *taken >= RECORD_HEAD) {
-				result = take_bytes(r, p + *taken, need, err);
-				*taken += result == RESULT_OK ? need : 0;
-			} else if (result == RESULT_OK) {
-				result = gather(r, p, n, taken, err);
-			}
-		}
-		if (result != RESULT_OK)
-			return (result);
-	}
-	return (*taken == n && is_unfinished(result) ? RESULT_OK : result);
-}
-
-/* ---- message by message ---- */
 
 struct stream *
 restore_stream(const struct restore *r)
@@ -433,14 +190,8 @@ is_complete(struct restore *r, struct err *err)
 {
 	struct stream *s = r->stream;
 
-	if (r->wrong) {
-		if (err != NULL)
-			*err = r->why;
-		return (RESULT_ERROR);
-	}
 	if (!r->whole) {
-		err_set(err, "snapshot: it has no end, after byte %" PRIu64,
-		    r->offset + r->part.len);
+		err_set(err, "the restore is not complete");
 		return (RESULT_ERROR);
 	}
 	if (stream_find(s->store, s->account, s->name) != NULL) {
@@ -493,7 +244,7 @@ restore_end(struct restore **restore, struct stream **stream, struct err *err)
 	wr_u64(&out, (uint64_t)s->created);
 	show(s);
 	store_end(s, STORE_J_SHOW, SHOW_BYTES);
-	restore_free(r);
+	free(r);
 	*restore = NULL;
 	*stream = s;
 	return (RESULT_OK);

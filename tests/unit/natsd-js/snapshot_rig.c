@@ -124,7 +124,7 @@ taken_begin(struct taken *t, struct stream *s)
 	*t = (struct taken){ .bytes = malloc(TAKEN_MAX), .created = stream_created(s), .last_seq = stream_last_seq(s) };
 	ck_assert_ptr_nonnull(t->bytes);
 	stream_keys(s, keep_small, t);
-	snap_must(snapshot_begin_messages(s, &t->snap, &err), &err);
+	snap_must(snapshot_begin(s, &t->snap, &err), &err);
 }
 
 enum result

@@ -426,7 +426,7 @@ START_TEST(a_loss_outlives_a_restart_and_fails_the_reads_across_it)
 	ck_assert(stream_load_surviving(s, 2, &m, &err) == RESULT_DAMAGED);
 	stream_trust_removals(s);
 	ck_assert(stream_remove(s, 2, &err) == RESULT_OK && stream_load(s, 2, &m, &err) == RESULT_NONE && stream_lost_removals(s));
-	ck_assert(snapshot_begin_messages(s, &backup, &err) == RESULT_OK && snapshot_next(backup, &m, &err) == RESULT_ERROR);
+	ck_assert(snapshot_begin(s, &backup, &err) == RESULT_OK && snapshot_next(backup, &m, &err) == RESULT_ERROR);
 	snapshot_end(backup);
 	stream_filter_free(all);
 	store_abandon(store);

@@ -121,7 +121,7 @@ copy(struct store *store, struct stream *s)
 	struct stream_identity c = { .account = STR("A"), .name = STR("COPY") };
 	struct snapshot *x = NULL;
 	struct restore *r = NULL;
-	enum result result = snapshot_begin_messages(s, &x, NULL);
+	enum result result = snapshot_begin(s, &x, NULL);
 	struct stream *there;
 	struct store_message m;
 

@@ -392,7 +392,7 @@ START_TEST(memory_is_bounded)
 	}
 	snap_must(store_checkpoint(store, &err), &err);
 	before = anonymous_bytes();
-	snap_must(snapshot_begin_messages(s, &snap, &err), &err);
+	snap_must(snapshot_begin(s, &snap, &err), &err);
 	snap_must(restore_begin(store, &c, &r, &err), &err);
 	while (snapshot_next(snap, &next, &err) == RESULT_OK) {
 		ck_assert(restore_message(r, &next, &err) == 0);
