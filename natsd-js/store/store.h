@@ -690,12 +690,6 @@ void stream_keys(struct stream *, bool (*fn)(void *, struct str key, struct str 
 /*
  * The value of this key stands in the catalogue, too: the subjects that the stream takes, in the owner's own
  * words (with spaces between them, say).
- *
- * store_catalogue - calls fn for each stream of the directory, without opening any, nor the store; its
- *	entry is borrowed.  As the last checkpoint left it: what has changed since is in the journal, and
- *	known when the store is open.  For who has to say what there is before all of it can be used; another
- *	process may have the store open.  keys as in the options; NULL: none.  0; -1: it cannot be read,
- *	ENOENT in err->sys: there is none.
  */
 #define STORE_SUBJECTS STR("subjects")
 struct store_entry {
@@ -704,8 +698,6 @@ struct store_entry {
 	struct str account, name;
 	struct str subjects; /* empty: the owner has said none */
 };
-int store_catalogue(struct disk *, const struct coding_keys *keys,
-    void (*fn)(void *, const struct store_entry *), void *arg, struct err *);
 
 /* stream_check - ends the process if the stream or one of its blocks violates an invariant (block/check.c). */
 void stream_check(const struct stream *);

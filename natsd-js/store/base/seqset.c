@@ -94,16 +94,6 @@ seqset_next_absent(const struct seqset *s, uint64_t seq)
 }
 
 uint64_t
-seqset_prev_absent(const struct seqset *s, uint64_t seq)
-{
-	size_t i = find(s, seq);
-
-	if (i == s->count || s->ranges[i].first > seq)
-		return (seq);
-	return (s->ranges[i].first == 0 ? 0 : s->ranges[i].first - 1);
-}
-
-uint64_t
 seqset_count(const struct seqset *s, uint64_t first, uint64_t last)
 {
 	uint64_t sum = 0, low, high;

@@ -31,10 +31,8 @@ int seqset_remove(struct seqset *, uint64_t first, uint64_t last); /* likewise *
 bool seqset_has(const struct seqset *, uint64_t seq);
 uint64_t seqset_next(const struct seqset *, uint64_t seq); /* the lowest >= seq in it; 0: none */
 
-/* seqset_next_absent - the lowest sequence >= seq that is not in it (UINT64_MAX + 1 wraps to 0).
- * seqset_prev_absent - the highest <= seq that is not; 0: none. */
+/* seqset_next_absent - the lowest sequence >= seq that is not in it (UINT64_MAX + 1 wraps to 0). */
 uint64_t seqset_next_absent(const struct seqset *, uint64_t seq);
-uint64_t seqset_prev_absent(const struct seqset *, uint64_t seq);
 
 /* seqset_count - how many of first..last are in it. */
 uint64_t seqset_count(const struct seqset *, uint64_t first, uint64_t last);

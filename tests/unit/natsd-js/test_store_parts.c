@@ -21,7 +21,7 @@
 static void
 set_matches(const struct seqset *s, const bool *bits)
 {
-	uint64_t size = 0, next, prev, count = 0;
+	uint64_t size = 0, next, count = 0;
 
 	for (size_t i = 0; i < s->count; i++) {
 		ck_assert_uint_le(s->ranges[i].first, s->ranges[i].last);
@@ -33,11 +33,8 @@ set_matches(const struct seqset *s, const bool *bits)
 		size += bits[i];
 		for (next = i; next < BITS && bits[next]; next++)
 			;
-		for (prev = i; prev > 0 && bits[prev]; prev--)
-			;
 		if (next < BITS)
 			ck_assert_uint_eq(seqset_next_absent(s, i), next);
-		ck_assert_uint_eq(seqset_prev_absent(s, i), bits[prev] ? 0 : prev);
 		if (i >= 10 && i < 200)
 			count += bits[i];
 	}

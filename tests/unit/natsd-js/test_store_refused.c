@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/disk/disk_coded.h"
+#include "natsd-js/store/checkpoint/checkpoint.h"
 #include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/damage_rig.h"
 
@@ -131,6 +133,43 @@ START_TEST(what_cannot_be_read_is_not_removed)
 END_TEST
 
 /* ---- the catalogue, for who opens nothing ---- */
+
+struct listing {
+	void (*fn)(void *, const struct store_entry *);
+	void *arg;
+};
+
+static int
+entry_list(void *arg, const struct catalogue_entry *x, struct err *err)
+{
+	struct listing *l = arg;
+
+	(void)err;
+	if (x->what == ENTRY_STREAM || x->what == ENTRY_YOUNG)
+		l->fn(l->arg, &x->e);
+	return (0);
+}
+
+static int
+store_catalogue(struct disk *below, const struct coding_keys *keys,
+    void (*fn)(void *, const struct store_entry *), void *arg, struct err *err)
+{
+	const struct coding_keys none = { .cipher = CIPHER_NONE };
+	struct disk *disk = disk_coded(below, keys == NULL ? &none : keys);
+	struct listing l = { .fn = fn, .arg = arg };
+	int top, result;
+	uint64_t id;
+
+	if (disk == NULL)
+		return (err_set(err, "out of memory"));
+	disk_coded_look(disk);
+	top = disk_open(disk, DISK_ROOT, "natsd", DISK_DIR);
+	result = top < 0 ? err_sys(err, "open directory natsd") :
+	    catalogue_read(disk, top, &id, entry_list, &l, err);
+	disk_close(disk, top);
+	disk_free(disk);
+	return (result);
+}
 
 struct listed {
 	unsigned count;
