@@ -47,7 +47,7 @@ common_libcommon_a_SOURCES = \
 	common/options/positional.h common/options/positional.c \
 	common/disk/shm_chunks.h common/disk/shm_chunks.c \
 	common/conf/conf_map.h common/conf/conf_map.c \
-	common/conf/conf.c common/conf/conf_file.c common/conf/conf_print.c \
+	common/conf/conf.c common/conf/conf_file.c common/conf/conf_digest.c \
 	common/text/duration.h common/text/duration.c common/text/quote.h common/text/quote.c common/text/quote_runes.c \
 	common/crypto/name_hash.h common/crypto/name_hash.c \
 	common/options/access.h common/options/access.c common/options/access_codec.c \

@@ -107,13 +107,8 @@ const struct conf_item *conf_find(const struct conf_value *map, const char *key)
 /* conf_type_name - Go's %T of the value, which stands in error texts: "string", "int64", ... */
 const char *conf_type_name(const struct conf_value *);
 
-/*
- * conf_digest - "sha256:<hex>" over the JSON text of the tree (config.md 1.11).  0; -1.
- * conf_print - the tree as text that parses again to the same tree; malloc'ed, yours.  NULL: no
- * memory, or a key that only nats-server's quirks can make and no text at its place can say.
- */
+/* conf_digest - "sha256:<hex>" over the JSON text of the tree (config.md 1.11).  0; -1. */
 #define CONF_DIGEST_BYTES sizeof("sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef")
 int conf_digest(const struct conf *, char out[CONF_DIGEST_BYTES], struct err *);
-char *conf_print(const struct conf *);
 
 #endif

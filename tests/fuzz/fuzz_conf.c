@@ -12,6 +12,7 @@
 
 #include "common/conf/conf.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/support/conf_print.h"
 
 static int
 read_input(void *ctx, const char *path, char **data, size_t *n, struct err *e)

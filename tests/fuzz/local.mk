@@ -3,14 +3,16 @@
 FUZZ_FLAGS = -fsanitize=fuzzer
 
 check_PROGRAMS += tests/fuzz/replay_conf
-tests_fuzz_replay_conf_SOURCES = tests/fuzz/fuzz_conf.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_conf_SOURCES = tests/fuzz/fuzz_conf.c tests/fuzz/fuzz.h tests/fuzz/replay.c \
+	tests/support/conf_print.c tests/support/conf_print.h
 tests_fuzz_replay_conf_LDADD = $(COMMON_LIBS)
 TESTS += tests/fuzz/replay_conf
 EXTRA_DIST += tests/fuzz/corpus
 
 if FUZZING
 noinst_PROGRAMS += tests/fuzz/fuzz_conf
-tests_fuzz_fuzz_conf_SOURCES = tests/fuzz/fuzz_conf.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_conf_SOURCES = tests/fuzz/fuzz_conf.c tests/fuzz/fuzz.h \
+	tests/support/conf_print.c tests/support/conf_print.h
 tests_fuzz_fuzz_conf_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_conf_LDADD = $(COMMON_LIBS)
 endif

@@ -17,6 +17,7 @@
 
 #include "common/conf/conf.h"
 #include "common/base/path.h"
+#include "tests/support/conf_print.h"
 #include "tests/unit/unit.h"
 
 static const char *const environment[][2] = {

@@ -26,6 +26,7 @@
 #include "common/subject/trie.h"
 #include "common/subject/trie_cache.h"
 #include "common/base/wheel.h"
+#include "tests/support/conf_print.h"
 #include "tests/unit/unit.h"
 
 #define RUNS_MAX 20000u /* a scenario that asks for more never ends */
