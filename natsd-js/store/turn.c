@@ -86,7 +86,6 @@ void
 store_turn(struct store *store, struct mono now)
 {
 	store_tend(store, now);
-	if (checkpoint_is_due(store, now) && compaction_stage(store) && store_ids_stage(store) &&
-	    store_sums_stage(store) && store_mend_stage(store))
+	if (checkpoint_is_due(store, now))
 		checkpoint_begin(store, now);
 }

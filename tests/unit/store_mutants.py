@@ -278,7 +278,7 @@ class Tree:
         self.flags = ["-std=gnu17", "-O1", "-w", "-I" + build, "-I."]
         self.libs = [*flags("check", "libxxhash", "libzstd", "libcrypto", "libsodium"), "-llmdb", "-lpthread"]
         self.good = set()
-        for folder in ("common", "natsd-js", "tests/unit"):
+        for folder in ("common", "natsd-js", "tests/support", "tests/unit"):
             shutil.copytree(os.path.join(TOP, folder), os.path.join(top, folder))
 
     def command(self, command, files=()):

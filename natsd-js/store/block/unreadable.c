@@ -100,8 +100,8 @@ read_again(struct block *b)
 	return (RESULT_ERROR);
 }
 
-/* Up to the first block that fails again.  false: the slice is over. */
-static bool
+/* Up to the first block that fails again. */
+static enum result
 retry_stream(struct stream *s, uint64_t began)
 {
 	steps_take(s->blocks->count / BLOCKS_A_STEP);
@@ -112,15 +112,15 @@ retry_stream(struct stream *s, uint64_t began)
 			continue;
 		if (STORE_TRY(read_again(b)) != RESULT_OK) {
 			s->store->blocks->retry.wanted = true;
-			return (true);
+			return (RESULT_OK);
 		}
 		b->unreadable = false;
 		if (slice_is_over(began))
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	s->blocks->read_error[0] = '\0';
 	store_report(s->store, false, "stream %016" PRIx64 " can be read again", s->uid);
-	return (true);
+	return (RESULT_OK);
 }
 
 void
@@ -144,7 +144,7 @@ store_retry_reads(struct store *store, struct mono now)
 	}
 	for (; s != NULL; s = s->next_all) {
 		x->uid = s->uid;
-		if (slice_is_over(began) || (is_reported(s) && !retry_stream(s, began)))
+		if (slice_is_over(began) || (is_reported(s) && is_unfinished(retry_stream(s, began))))
 			return (false);
 		steps_take(1);
 	}

@@ -296,6 +296,12 @@ checkpoint_is_due(const struct store *store, struct mono now)
 void
 checkpoint_begin(struct store *store, struct mono now)
 {
+	static enum result (*const stages[])(struct store *) = { compaction_stage, store_ids_stage, store_sums_stage,
+		store_mend_stage };
+
+	for (size_t i = 0; i < sizeof(stages) / sizeof(stages[0]); i++)
+		if ((store->checkpoint->prepared = stages[i](store)) != RESULT_OK)
+			return;
 	cut_begin(store, now);
 	cut_go_on(store, now);
 }

@@ -42,6 +42,7 @@ struct checkpoint {
 	struct mono retry_at;	 /* not before, after a failure */
 	uint64_t quiet_ticket;	 /* has been the open one ... */
 	struct mono quiet_since; /* ... since then */
+	enum result prepared;	 /* how the last slice of its preparation has ended */
 	struct mono probe_at;
 	uint64_t spilled_after; /* the cut behind which message ids last had the thread */
 };
@@ -68,6 +69,7 @@ struct stream_files {
 
 /*
  * checkpoint_is_due - none runs, one is wanted, and the journal works.
+ * checkpoint_begin - a slice of the preparation of one that is due, and at last its cut.
  * checkpoint_tend - in each turn: takes the running one a step further.
  * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve and spills ids, between checkpoints.
  * checkpoint_errand - while none runs: the thread takes the errand, if there is one.
@@ -95,8 +97,8 @@ bool store_is_durable(struct store *); /* all its changes are synced in the jour
 void store_sleep(struct store *); /* until something is done, or for a while */
 
 /* cut.c */
-/* store_mend_stage - before a checkpoint: rewrites broken blocks.  false: the disk has not answered in time. */
-bool store_mend_stage(struct store *);
+/* store_mend_stage - before a checkpoint: rewrites broken blocks. */
+enum result store_mend_stage(struct store *);
 /* cut_one - makes the job of a dirty stream.  cut_seal - all those jobs learn the checkpoint's commit. */
 void cut_one(struct stream *);
 void cut_seal(struct store *);
@@ -111,10 +113,10 @@ void stream_failed(struct stream *, const struct err *, struct mono now);
 
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
- * state_seal - its points say the commit.  state_fill - its gaps, as part of the job; false: call again. */
+ * state_seal - its points say the commit.  state_fill - its gaps, as part of the job. */
 int state_encode(struct stream *, struct stream_job *);
 void state_seal(struct stream_job *, uint64_t commit);
-bool state_fill(struct stream_job *);
+enum result state_fill(struct stream_job *);
 /* state_identity - what the state file says that it belongs to; 0, -1.  Its strings lie in *data,
  * to be freed. */
 int state_identity(struct store *, int folder, uint64_t uid, struct record *, uint8_t **data);

@@ -41,7 +41,7 @@ cut_mend(struct stream *s, struct err *err)
 }
 
 /* A cut cannot wait: there a late read would count as a failure of the stream.  Other errors are left to it. */
-bool
+enum result
 store_mend_stage(struct store *store)
 {
 	struct steps_held held = steps_hold();
@@ -51,7 +51,7 @@ store_mend_stage(struct store *store)
 		if (!stream_is_stuck(s))
 			(void)cut_mend(s, NULL);
 	steps_release(held);
-	return (!bounded_reads_end());
+	return (bounded_reads_end() ? WAIT_READ : RESULT_OK);
 }
 
 /* A point names a new commit only if the journal has records of the stream up to it, so opening can tell a batch that

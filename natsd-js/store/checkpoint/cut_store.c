@@ -127,7 +127,7 @@ store_do(const struct job_place *at, struct store_errand *j)
 	return (0);
 }
 
-static bool
+static enum result
 store_errand_run(struct errand *errand)
 {
 	struct store_errand *j = (struct store_errand *)errand;
@@ -137,7 +137,7 @@ store_errand_run(struct errand *errand)
 	j->failed = store_do(&c->place, j) != 0;
 	for (uint32_t i = 0; j->failed && is_no_space(&j->err) && i < j->remove_count; i++)
 		blocks_remove(&c->place, j->remove[i]);
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- in the owner's turns ---- */

@@ -92,7 +92,7 @@ void job_group_open(struct job_group *);
 void job_group_close(struct job_group *);
 
 /* job_stream.c */
-bool stream_jobs_run(struct errand *group);
+enum result stream_jobs_run(struct errand *group);
 
 /* keep_file.c */
 struct keep_job {

@@ -59,25 +59,24 @@ state_put(struct disk *disk, struct stream_job *j)
 	return (disk_writev_all(disk, j->state_handle, parts, count, (j->state_whole ? 0 : j->state_at) + from));
 }
 
-/* 0; 1: call again; -1: why. */
-static int
+static enum result
 state_write(struct disk *disk, struct stream_job *j, struct err *err)
 {
 	const char *name = j->state_whole ? STATE_FRESH : STATE;
 
 	if (j->progress.written == j->state.len)
-		return (0);
-	if (!state_fill(j))
-		return (1);
+		return (RESULT_OK);
+	if (is_unfinished(state_fill(j)))
+		return (RESULT_AGAIN);
 	if (j->state_handle < 0 && state_open(disk, j, name, err) != 0)
-		return (-1);
+		return (RESULT_ERROR);
 	do {
 		if (state_put(disk, j) != 0)
-			return (err_sys(err, "write %s", name));
+			return (result_of(err_sys(err, "write %s", name)));
 	} while (j->progress.written < j->state.len && !steps_spent());
 	if (j->progress.written < j->state.len)
-		return (1);
-	return (disk_push(disk, j->state_handle) == 0 ? 0 : err_sys(err, "write %s", name));
+		return (RESULT_AGAIN);
+	return (disk_push(disk, j->state_handle) == 0 ? RESULT_OK : result_of(err_sys(err, "write %s", name)));
 }
 
 static int
@@ -162,18 +161,17 @@ replaced_do(struct disk *disk, struct stream_job *j, struct err *err)
 	    job_ids_unlink(disk, j->job.folder, &j->ids, err) != 0 ? -1 : 0);
 }
 
-/* false: call again. */
-static bool
+static enum result
 states_do(struct disk *disk, struct job_group *g)
 {
 	struct err err;
 
 	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next)) {
-		int rc = j->job.failed ? 0 : state_write(disk, j, &err);
+		enum result r = j->job.failed ? RESULT_OK : state_write(disk, j, &err);
 
-		if (rc > 0)
-			return (false);
-		if (rc < 0)
+		if (is_unfinished(r))
+			return (RESULT_AGAIN);
+		if (r != RESULT_OK)
 			job_fail(&j->job, &err);
 	}
 	each(disk, g, state_sync);
@@ -181,10 +179,10 @@ states_do(struct disk *disk, struct job_group *g)
 		disk_close(disk, j->state_handle);
 	each(disk, g, state_name_sync);
 	each(disk, g, replaced_do);
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 stream_jobs_run(struct errand *errand)
 {
 	struct job_group *g = (struct job_group *)errand;
@@ -195,8 +193,8 @@ stream_jobs_run(struct errand *errand)
 		blocks_do(g->at, g);
 		sums_do(g->at, g);
 	}
-	if (!states_do(g->at->disk, g))
-		return (false);
+	if (is_unfinished(states_do(g->at->disk, g)))
+		return (RESULT_AGAIN);
 	job_group_close(g);
-	return (true);
+	return (RESULT_OK);
 }

@@ -72,7 +72,7 @@ probe_run(struct disk *disk, const struct probe *p, struct err *err)
 	return (probe_file(disk, p->job.folder, err));
 }
 
-static bool
+static enum result
 probes_run(struct errand *errand)
 {
 	struct job_group *g = (struct job_group *)errand;
@@ -81,7 +81,7 @@ probes_run(struct errand *errand)
 	for (struct job *j = g->jobs; j != NULL; j = j->next)
 		j->failed = j->failed || probe_run(g->at->disk, (struct probe *)j, &j->err) != 0;
 	job_group_close(g);
-	return (true);
+	return (RESULT_OK);
 }
 
 static void

@@ -66,7 +66,7 @@ reserve_cut(const struct job_place *at, uint64_t size)
 	return (result);
 }
 
-static bool
+static enum result
 resizing_run(struct errand *errand)
 {
 	struct resizing *x = (struct resizing *)errand;
@@ -77,7 +77,7 @@ resizing_run(struct errand *errand)
 		x->bytes = 0;
 		x->failed = disk_unlink(x->at->below, x->at->top, SPACE_RESERVE_FILE) != 0 && errno != ENOENT;
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 static void

@@ -104,7 +104,7 @@ fill_next(struct stream_job *j)
 }
 
 /* The record behind a gap gets its link here; no check covers that. */
-bool
+enum result
 state_fill(struct stream_job *j)
 {
 	for (; j->progress.copy < COPIES && j->hold != NULL; j->progress.copy++, j->progress.smalls = 0) {
@@ -113,12 +113,12 @@ state_fill(struct stream_job *j)
 		while (j->progress.smalls < j->smalls.count) {
 			fill_next(j);
 			if (steps_spent())
-				return (false);
+				return (RESULT_AGAIN);
 		}
 		out = wr_of(j->state.data + j->smalls_at[j->progress.copy] + LINK_AT, sizeof(uint32_t));
 		wr_u32(&out, j->smalls_link[j->progress.copy]);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* What is dead in the block, if that is not much: for the case that its file is gone. */

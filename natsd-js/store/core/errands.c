@@ -184,7 +184,7 @@ errands_run(struct errands *q)
 	while (q->unfinished != NULL || (q->unfinished = next_take(q)) != NULL) {
 		struct errand *e = q->unfinished;
 
-		if (!e->run(e))
+		if (is_unfinished(e->run(e)))
 			return;
 		done_put(q, e);
 		q->unfinished = NULL;

@@ -78,7 +78,7 @@ enum checkpoint_phase {
  * belongs to that thread from when it is sent until it is taken back. */
 struct errand {
 	struct errand *next;
-	bool (*run)(struct errand *); /* false: the slice of steps is used up, call again */
+	enum result (*run)(struct errand *); /* RESULT_OK, also after a failure, or RESULT_AGAIN */
 	void (*end)(struct errand *, struct store *); /* takes the result and frees it; NULL: the store is closing */
 };
 

@@ -108,8 +108,7 @@ copy_tables(struct stream *s)
 	return (result);
 }
 
-/* false: the slice of steps is used up, or a read is late. */
-static bool
+static enum result
 copy_log(struct stream *s)
 {
 	struct ids *ids = s->ids;
@@ -117,7 +116,7 @@ copy_log(struct stream *s)
 
 	/* The checkpoint removes the old files, so no lookup may need them any more. */
 	if (is_unfinished(stream_ids_load_log(s, NULL)) || bounded_reads_are_late())
-		return (false);
+		return (RESULT_AGAIN);
 	if (c->state == COPY_NONE)
 		*c = (struct ids_copy){ .state = COPY_RUNNING, .bytes = BUF_INIT(COPY_BYTES_MAX),
 			.to = { .number = ++ids->last_file, .first_time = ids->now, .last_time = INT64_MIN } };
@@ -131,27 +130,26 @@ copy_log(struct stream *s)
 			bool listed = !bounded_reads_are_late() && copy_tables(s) == 0;
 
 			if (!listed && bounded_reads_are_late())
-				return (false);
+				return (RESULT_AGAIN);
 			c->state = listed ? COPY_COMPLETE : COPY_FAILED;
 		} else if (steps_spent()) {
-			return (false);
+			return (RESULT_AGAIN);
 		}
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 store_ids_stage(struct store *store)
 {
-	bool done = true;
+	enum result result = RESULT_OK;
 
 	bounded_reads_begin();
-	for (struct stream *s = store->dirty; s != NULL && done; s = s->next_dirty)
+	for (struct stream *s = store->dirty; s != NULL && result == RESULT_OK; s = s->next_dirty)
 		if (s->ids != NULL && s->ids->renew && s->ids->window != 0 && !stream_is_stuck(s) &&
 		    s->ids->copy.state < COPY_COMPLETE)
-			done = copy_log(s);
-	(void)bounded_reads_end();
-	return (done);
+			result = copy_log(s);
+	return (bounded_reads_end() && result != RESULT_OK ? WAIT_READ : result);
 }
 
 void

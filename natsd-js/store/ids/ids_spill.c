@@ -131,7 +131,7 @@ spill_do(struct spills *all, struct spill *x)
 	return (result);
 }
 
-static bool
+static enum result
 spills_run(struct errand *errand)
 {
 	struct spills *all = (struct spills *)errand;
@@ -139,9 +139,9 @@ spills_run(struct errand *errand)
 	while (all->done < all->count && spill_do(all, &all->list[all->done]) == 0) {
 		all->done += all->list[all->done].written == all->list[all->done].size;
 		if (all->done < all->count && steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- its end ---- */

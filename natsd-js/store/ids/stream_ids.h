@@ -62,11 +62,10 @@ int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *,
 
 /* ids_copy.c */
 /*
- * store_ids_stage - before a checkpoint: copies the logs that get a new file.  false: the slice of steps
- *	is used up, or the disk has not answered in time.
+ * store_ids_stage - before a checkpoint: copies the logs that get a new file.
  * ids_copy_forget - the copy was taken, or is outdated.
  */
-bool store_ids_stage(struct store *);
+enum result store_ids_stage(struct store *);
 void store_ids_free(struct store *);
 void ids_copy_forget(struct ids *);
 

@@ -206,8 +206,7 @@ may_compact(const struct stream *s)
 	return (s->writes == WRITES_GOOD && !stream_is_offline(s) && !s->hidden && !s->sums->doubtful);
 }
 
-/* false: the slice of steps is used up. */
-static bool
+static enum result
 compact(struct stream *s)
 {
 	struct compaction *c = s->compaction;
@@ -218,31 +217,31 @@ compact(struct stream *s)
 	while (result == STEP_MADE) {
 		result = step_in_time(s);
 		if (result == STEP_MADE && steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	c->deferred = result == STEP_DEFERRED;
 	c->last_block = 0;
 	c->cut = s->store->reclaim->pass.cut;
-	return (true);
+	return (RESULT_OK);
 }
 
-bool
+enum result
 compaction_stage(struct store *store)
 {
 	struct compaction_pass *pass = &store->reclaim->pass;
 	uint64_t cache = store->options.write_cache, began = steps_taken();
 
 	if (store->options.care_rate == 0)
-		return (true);
+		return (RESULT_OK);
 	(void)store_cut_soon(store); /* The pass may empty the write cache, and its checkpoint must still follow. */
 	/* A rewrite frees at least what it moves, so moving as much as was written keeps pace. */
 	if (pass->cut != store->cuts_begun + 1)
 		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,
 			.budget = store->blocks->tail_bytes > cache ? store->blocks->tail_bytes : cache };
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
-		if (s->compaction->cut != pass->cut && (!compact(s) || slice_is_over(began)))
-			return (false);
-	return (true);
+		if (s->compaction->cut != pass->cut && (is_unfinished(compact(s)) || slice_is_over(began)))
+			return (RESULT_AGAIN);
+	return (RESULT_OK);
 }
 
 /* Without room for the copy of a block, the garbage would stay for good. */

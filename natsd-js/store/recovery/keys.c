@@ -52,13 +52,13 @@ struct forgetting {
 	bool done; /* false: some file still has an old key, or cannot be looked at */
 };
 
-static bool
+static enum result
 old_keys_forget(struct errand *errand)
 {
 	struct forgetting *x = (struct forgetting *)errand;
 
 	x->done = keys_forget_old(x->store);
-	return (true);
+	return (RESULT_OK);
 }
 
 static void

@@ -54,7 +54,7 @@ can_read_file(struct trial *t, int folder)
 	return (n == 0);
 }
 
-static bool
+static enum result
 run_trial(struct errand *errand)
 {
 	struct trial *t = (struct trial *)errand;
@@ -68,7 +68,7 @@ run_trial(struct errand *errand)
 	else if (disk_list(t->disk, folder, consider_file, t) == 0)
 		t->passed = t->name[0] == '\0' || can_read_file(t, folder);
 	disk_close(t->disk, folder);
-	return (true);
+	return (RESULT_OK);
 }
 
 /* ---- in the owner's turns ---- */

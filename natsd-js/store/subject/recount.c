@@ -249,7 +249,7 @@ count_on(struct stream *s, struct err *err)
 	for (bool first = true; s->sums->doubtful; first = false) {
 		if (!first && steps_spent())
 			return (store_unfinished(err));
-		if (steps_slice() != 0 && s->sums->recount.state == RECOUNT_RUNNING && !stream_sums_catch_up(s))
+		if (steps_slice() != 0 && s->sums->recount.state == RECOUNT_RUNNING && is_unfinished(stream_sums_catch_up(s)))
 			return (store_unfinished(err));
 		if (s->sums->recount.state == RECOUNT_NOT_BEGUN || s->sums->recount.state == RECOUNT_INDEX_FAILED)
 			begin(s);

@@ -176,27 +176,27 @@ catch_up(struct stream *s, struct subject_sum *sum)
 	return (true);
 }
 
-bool
+enum result
 stream_sums_catch_up(struct stream *s)
 {
 	while (s->sums->subjects.behind > 0) {
 		(void)catch_up(s, LIST_FIRST(&s->sums->subjects.behind_list));
 		if (steps_spent() || bounded_reads_are_late())
-			return (false);
+			return (bounded_reads_are_late() ? WAIT_READ : RESULT_AGAIN);
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 /* For work that can leave some behind. */
-static bool
+static enum result
 catch_up_in_time(struct stream *s)
 {
-	bool done;
+	enum result result;
 
 	bounded_reads_begin();
-	done = stream_sums_catch_up(s);
+	result = stream_sums_catch_up(s);
 	(void)bounded_reads_end();
-	return (done);
+	return (result);
 }
 
 /* There are at most BEHIND_MAX, but while the sums are replayed or made again, or after the disk has hung. */
@@ -217,7 +217,7 @@ store_sums_catch_up(struct store *store)
 	store->subjects->behind = false;
 	/* Who has some waits for a checkpoint, too. */
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
-		if (s->sums->subjects.behind > 0 && !catch_up_in_time(s)) {
+		if (s->sums->subjects.behind > 0 && is_unfinished(catch_up_in_time(s))) {
 			store->subjects->behind = true;
 			return;
 		}
@@ -384,47 +384,46 @@ sums_at_once(const struct store *store)
 	return (share > SUMS_AT_ONCE ? share : SUMS_AT_ONCE);
 }
 
-/* Dirty sums are encoded for the next cut, except those that a late index leaves behind.
- * 1: the slice of steps is used up; -1: no memory. */
-static int
+/* Dirty sums are encoded for the next cut, except those that a late index leaves behind.  RESULT_ERROR: no memory. */
+static enum result
 stage(struct stream *s)
 {
 	struct subjects *t = &s->sums->subjects;
 
-	if (!catch_up_in_time(s) && steps_spent())
-		return (1);
+	if (is_unfinished(catch_up_in_time(s)) && steps_spent())
+		return (RESULT_AGAIN);
 	while (t->dirty > t->behind && s->sums->staged_count < sums_at_once(s->store)) {
 		struct subject_sum *at = LIST_FIRST(&t->dirty_list);
 		struct sum sum = sum_of(at);
 
 		s->sums->staged.max = STAGED_BYTES_MAX;
 		if (sums_put(&s->sums->staged, subject_text(at), &sum) != 0)
-			return (-1);
+			return (RESULT_ERROR);
 		subjects_clean(t, at);
 		at->cut = s->sums->cut + 1;
 		s->sums->staged_count++;
 		if (steps_spent())
-			return (1);
+			return (RESULT_AGAIN);
 	}
-	return (0);
+	return (RESULT_OK);
 }
 
 /* Under continuous writes it ends when a stream has staged all that one cut takes. */
-bool
+enum result
 store_sums_stage(struct store *store)
 {
 	size_t left = 0;
 
 	if (store->subjects->index == NULL)
-		return (true);
+		return (RESULT_OK);
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty) {
 		if (stream_is_stuck(s) || s->sums->staged_count >= sums_at_once(store))
 			continue;
-		if (left + s->sums->subjects.dirty > UNSTAGED_MAX && stage(s) > 0)
-			return (false);
+		if (left + s->sums->subjects.dirty > UNSTAGED_MAX && is_unfinished(stage(s)))
+			return (RESULT_AGAIN);
 		left += s->sums->subjects.dirty;
 	}
-	return (true);
+	return (RESULT_OK);
 }
 
 int
@@ -432,14 +431,14 @@ stream_sums_cut(struct stream *s, struct sums_job *j)
 {
 	struct subjects *t = &s->sums->subjects;
 	struct steps_held held;
-	int result;
+	enum result result;
 
 	if (s->store->subjects->index == NULL)
 		return (0);
 	held = steps_hold();
 	result = stage(s);
 	steps_release(held);
-	if (result != 0)
+	if (result != RESULT_OK)
 		return (-1);
 	j->batch = s->sums->staged;
 	s->sums->staged = BUF_INIT(STAGED_BYTES_MAX);
@@ -531,11 +530,11 @@ struct renewal {
 	struct sums *index;
 };
 
-static bool
+static enum result
 renewal_run(struct errand *errand)
 {
 	sums_renew(((struct renewal *)errand)->index);
-	return (true);
+	return (RESULT_OK);
 }
 
 static void
@@ -573,13 +572,13 @@ struct tidying {
 	bool more;
 };
 
-static bool
+static enum result
 tidying_run(struct errand *errand)
 {
 	struct tidying *x = (struct tidying *)errand;
 
 	x->more = sums_tidy(x->index) == RESULT_AGAIN;
-	return (true);
+	return (RESULT_OK);
 }
 
 static void
@@ -630,16 +629,17 @@ store_sums_trim(struct store *store)
 	store_sums_tend(store);
 }
 
-static bool
+static enum result
 trim_slice(struct stream *s)
 {
 	struct subjects *t = &s->sums->subjects;
 	size_t before = t->bytes;
-	bool sweeps = t->sweeping, done = subjects_trim(t, s->sums->landed);
+	bool sweeps = t->sweeping;
+	enum result result = subjects_trim(t, s->sums->landed);
 
 	if (sweeps)
 		s->store->subjects->dropped_bytes += before - t->bytes;
-	return (done);
+	return (result);
 }
 
 void
@@ -648,7 +648,7 @@ store_sums_tend(struct store *store)
 	if (!store->subjects->trimming)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (s->sums->subjects.trim_left > 0 && s->sums->recount.state != RECOUNT_IN_MEMORY && !trim_slice(s))
+		if (s->sums->subjects.trim_left > 0 && s->sums->recount.state != RECOUNT_IN_MEMORY && is_unfinished(trim_slice(s)))
 			return;
 	store->subjects->trimming = false;
 }

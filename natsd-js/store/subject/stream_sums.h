@@ -60,7 +60,7 @@ struct subject_sum *stream_sum_get(struct stream *, struct str subject);
  * stream_sums_count - how many subjects there are; while the disk does not answer, perhaps too many. */
 struct subject_sum *stream_sum_later(struct stream *, struct str subject);
 void store_sums_catch_up(struct store *);
-bool stream_sums_catch_up(struct stream *); /* false: the slice of steps is used up, or a read is late */
+enum result stream_sums_catch_up(struct stream *);
 uint64_t stream_sums_count(struct stream *);
 /* stream_sum_look - a copy of what is known of it, which brings nothing into memory: who only reads
  * pushes out nothing that is written.  false: it has no messages. */
@@ -89,9 +89,8 @@ void store_sums_tend(struct store *); /* in each turn: a slice of that */
 /* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
 struct errand *store_sums_renewal(struct store *);
 struct errand *store_sums_tidying(struct store *, struct mono now); /* likewise, that drops its void keys */
-/* store_sums_stage - before a checkpoint: encodes dirty sums for it.  false: the slice of steps is used
- * up, and too many are left. */
-bool store_sums_stage(struct store *);
+/* store_sums_stage - before a checkpoint: encodes dirty sums for it, until few are left. */
+enum result store_sums_stage(struct store *);
 void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */
 void stream_sums_damaged(struct stream *); /* logs the damage of its index, and requests a recount */
 void store_sums_verify(struct store *);  /* in each turn: a slice of what the index held at opening */

@@ -194,7 +194,7 @@ subjects_sweep_begin(struct subjects *t)
 	return (true);
 }
 
-bool
+enum result
 subjects_trim(struct subjects *t, uint32_t landed)
 {
 	while (t->trim_left > 0 && (t->sweeping || t->bytes > t->trim_to)) {
@@ -212,11 +212,11 @@ subjects_trim(struct subjects *t, uint32_t landed)
 			t->hand = 0;
 		}
 		if (steps_spent())
-			return (false);
+			return (RESULT_AGAIN);
 	}
 	t->trim_left = 0;
 	t->sweeping = false;
-	return (true);
+	return (RESULT_OK);
 }
 
 void

@@ -15,6 +15,7 @@
 
 #include "common/base/str.h"
 #include "natsd-js/store/block/contents.h"
+#include "natsd-js/store/result.h"
 #include "natsd-js/store/subject/prefixes.h"
 
 struct subject_sum {
@@ -85,12 +86,11 @@ void subjects_behind(struct subjects *, struct subject_sum *, bool behind);
 /*
  * subjects_trim_begin - sums are to be given up until they take at most `bytes`.
  * subjects_sweep_begin - likewise all those without messages; false: too few are.
- * subjects_trim - gives up those of which the disk knows everything up to cut `landed`.  false: the
- *	slice of steps is used up, call again.
+ * subjects_trim - gives up those of which the disk knows everything up to cut `landed`.
  */
 void subjects_trim_begin(struct subjects *, size_t bytes);
 bool subjects_sweep_begin(struct subjects *);
-bool subjects_trim(struct subjects *, uint32_t landed);
+enum result subjects_trim(struct subjects *, uint32_t landed);
 
 void subjects_clear(struct subjects *, struct discarded **); /* leaves it empty */
 

@@ -240,7 +240,7 @@ START_TEST(subjects_without_messages_leave_the_memory)
 		if (i != 11) /* the index lacks this removal */
 			subjects_clean(&t, sum);
 	}
-	ck_assert(subjects_sweep_begin(&t) && subjects_trim(&t, 0));
+	ck_assert(subjects_sweep_begin(&t) && subjects_trim(&t, 0) == RESULT_OK);
 	ck_assert(t.sums.count < 30 && !t.partial && subjects_find(&t, STR("s.11")) != NULL);
 	subjects_clear(&t, NULL);
 }
