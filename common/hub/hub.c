@@ -157,6 +157,7 @@ role_turn(struct hub *h)
 
 	steps_begin_slice();
 	hub_link_announce(h);
+	h->flush_awaited = false;
 	if (h->role->turn != NULL)
 		ms = h->role->turn(h->ctx, h);
 	steps_begin_slice();
@@ -165,6 +166,8 @@ role_turn(struct hub *h)
 	TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
 		if (l->in != NULL && l->out != NULL)
 			hub_link_settle(l);
+	if (h->flush_awaited && hub_flush(h)) /* then no reader will ring for it */
+		ms = 0;
 	steps_begin_slice();
 	if ((ms = sooner_of(ms, hub_spill_turn(h))) < 0)
 		return;

@@ -165,7 +165,7 @@ void hub_done(struct hub_link *, uint64_t at, uint64_t end);
 /*
  * hub_send - a frame that is already encoded.  -1: it is larger than the ring, or the list is full.
  * hub_flush - makes what was sent visible to its readers.  false: some of it still waits for room, or the
- *	interest is being announced.
+ *	interest is being announced.  A turn follows when that ends.
  */
 int hub_send(struct hub_link *, uint16_t type, struct str frame);
 bool hub_flush(struct hub *);

@@ -356,6 +356,7 @@ hub_flush(struct hub *h)
 	TAILQ_FOREACH(l, &h->links, entry)
 		if (!l->peer_gone && link_is_whole(l))
 			all &= ring_out_flush(l->out) && !ring_dead(ring_out_ring(l->out));
+	h->flush_awaited |= !all;
 	return (all);
 }
 

@@ -93,6 +93,7 @@ struct hub {
 	uint64_t natsd_life;
 	bool dev;
 	bool has_options, running, stopping;
+	bool flush_awaited; /* a hub_flush of this turn has left output waiting */
 	bool announcing; /* the newest front has yet to get the rest of the interest, and SYNCED */
 	bool behind; /* see hub_is_behind */
 	bool owes_sweep; /* the last SYNCED has left the interest of earlier lives in place */

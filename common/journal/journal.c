@@ -667,8 +667,12 @@ journal_run(struct journal *j)
 		ahead_write(j);
 	}
 	if (j->batch_parts == 0 && !mark) {
+		uint64_t synced = journal_synced(j);
+
 		if (interval_is_over(j) && interval_sync(j, &err) != 0)
 			return (failed(j, &err));
+		if (journal_synced(j) != synced)
+			ring_all(j);
 		return (segment_prepare(j) ? JOURNAL_RAN : JOURNAL_IDLE);
 	}
 	if (ahead_absorb(j, &err) != 0)

@@ -275,6 +275,7 @@ submit(struct lane *l)
 		l->events |= WAIT_ROOM;
 	/* State that overflowed this commit holds the output back until the next. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
+	l->flush_waits = !changed && !all_flushed(l);
 	l->carried = false;
 	LANE_FOREACH(each, l)
 		each->promises &= l->in_flight.outbox_end < l->outbox.end;
@@ -303,6 +304,7 @@ note_durable(struct lane *l)
 static void
 tend_stores(struct lane *first, int64_t now)
 {
+	unsigned events;
 	struct lane *l;
 
 	LANE_FOREACH(l, first) {
@@ -310,7 +312,8 @@ tend_stores(struct lane *first, int64_t now)
 			store_tend(l->store, (struct mono){ now });
 		else
 			store_turn(l->store, (struct mono){ now });
-		first->events |= store_events(l->store, &l->seen);
+		first->events |= events = store_events(l->store, &l->seen);
+		first->flush_waits &= events == 0;
 		l->failure = store_failure(l->store);
 		l->open = first->open;
 		l->durable = first->durable;
@@ -404,15 +407,23 @@ work_due(struct lane *l, int64_t now)
 	int64_t at = earlier_of(timers_next(&l->timers), timers_next(&l->background));
 	struct mono expiry, wipe;
 
-	if (store_has_slices(l->store))
+	if (store_has_slices(l->store) ||
+	    (l->first->in_flight.number == 0 && store_prepares_checkpoint(l->store, (struct mono){ now })))
 		return (now + 1);
 	if (!lane_has_room(l, 0))
-		return (l->first->in_flight.number != 0 ? TIMER_NEVER : now + NS_PER_MS);
-	if (l->failure == NULL && l->first->in_flight.number == 0 && store_wants_checkpoint(l->store))
-		at = earlier_of(at, now + NS_PER_MS); /* preparing it takes several slices */
+		return (TIMER_NEVER); /* the store's threads and the front ring when they make room */
 	if (store_wipe_due(l->store, &wipe) && wipe.ns > now)
 		at = earlier_of(at, wipe.ns);
 	return (store_due_next(l->store, &expiry) ? earlier_of(at, expiry.ns) : at);
+}
+
+/* Something has come up behind this turn's submit. */
+static bool
+wants_submit(struct lane *first, int64_t now)
+{
+	return (first->in_flight.number == 0 && ((!all_flushed(first) && !first->flush_waits) ||
+	    (first->lazy && now >= first->submit_at) || (store_changed(first->store) && !lane_has_room(first, 0))) &&
+	    !may_wait(first, now));
 }
 
 int64_t
@@ -421,10 +432,8 @@ lane_due(struct lane *first, int64_t now)
 	int64_t at = first->carried ? first->submit_at : now + STORE_TURN_NS;
 	struct lane *l;
 
-	if (first->outbox.released < first->outbox.committed ||
-	    (first->in_flight.number == 0 && (!all_flushed(first) || (first->lazy && now >= first->submit_at)) &&
-	    !may_wait(first, now)))
-		at = now + NS_PER_MS;
+	if (wants_submit(first, now))
+		return (now + 1);
 	LANE_FOREACH(l, first)
 		at = earlier_of(at, work_due(l, now));
 	return (at);

@@ -236,6 +236,9 @@ struct store_seen {
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
 
+/* store_prepares_checkpoint - one is due, and the next store_turn brings it nearer. */
+bool store_prepares_checkpoint(const struct store *, struct mono now);
+
 /* store_wipe_due - true: an erasure waits for a checkpoint, which no turn begins before *at. */
 bool store_wipe_due(const struct store *, struct mono *at);
 

@@ -293,6 +293,12 @@ checkpoint_is_due(const struct store *store, struct mono now)
 	return (!checkpoint_runs(store) && wants(store, now) && !journal_error(store->journal, NULL));
 }
 
+bool
+store_prepares_checkpoint(const struct store *store, struct mono now)
+{
+	return (checkpoint_is_due(store, now) && store->checkpoint->prepared != WAIT_READ);
+}
+
 void
 checkpoint_begin(struct store *store, struct mono now)
 {
