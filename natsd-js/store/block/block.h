@@ -181,7 +181,7 @@ struct block_cache { /* of one owner */
 
 	struct larges *larges;			/* the sync thread's */
 	struct large *large_first, *large_last; /* on their way */
-	uint64_t large_bytes;			/* of them */
+	uint64_t large_bytes, bundled_bytes;	/* of them; of the bundles among them */
 	_Atomic uint64_t all_large_bytes;	/* The first owner has the sum of all owners. */
 	uint64_t large_heads;			/* bytes of all large records since the last cut */
 

@@ -107,6 +107,7 @@ large_place(struct block *b, struct large *l, struct record *r, uint8_t *head)
 	b->len += n;
 	b->extents[b->extent_count - 1].bytes = l->bytes += n;
 	store->blocks->large_bytes += n;
+	store->blocks->bundled_bytes += l->is_bundle ? n : 0;
 	store->shared->owners[0]->blocks->all_large_bytes += n;
 	store->blocks->large_heads += n;
 }
@@ -195,8 +196,9 @@ extent_of(const struct large *l)
 /* ---- their way ---- */
 
 struct large *
-large_new(struct store *store, size_t bytes, uint32_t records)
+large_new(struct store *store, size_t bytes, bool is_bundle)
 {
+	uint32_t records = 1 + (is_bundle ? (uint32_t)(bytes / BUNDLE_RECORD_MIN) : 0);
 	struct large *l = calloc(1, sizeof(*l) + records * sizeof(l->records[0]));
 	struct buf b = l == NULL ? BUF_INIT(0) : store_spare_take(store, bytes, bytes * 4);
 
@@ -207,6 +209,7 @@ large_new(struct store *store, size_t bytes, uint32_t records)
 		return (NULL);
 	}
 	l->most = records;
+	l->is_bundle = is_bundle;
 	l->data = b.data;
 	l->room = b.size;
 	return (l);
@@ -221,11 +224,12 @@ large_free(struct store *store, struct large *l)
 	free(l);
 }
 
-/* The size of the next record does not count, or a run of smaller ones would keep it out for good. */
+/* The size of the next record does not count, or a run of smaller ones would keep it out for good.  Nor do
+ * bundles, which the size of a commit bounds. */
 bool
 large_waits(const struct store *store)
 {
-	return (store->blocks->large_bytes > store->options.write_cache / 2 ||
+	return (store->blocks->large_bytes - store->blocks->bundled_bytes > store->options.write_cache / 2 ||
 	    store->shared->owners[0]->blocks->all_large_bytes > ON_WAY_MAX);
 }
 
@@ -240,6 +244,7 @@ large_take(struct store *store, uint64_t ticket)
 	if (l->next == NULL)
 		store->blocks->large_last = NULL;
 	store->blocks->large_bytes -= l->bytes;
+	store->blocks->bundled_bytes -= l->is_bundle ? l->bytes : 0;
 	store->shared->owners[0]->blocks->all_large_bytes -= l->bytes;
 	return (l);
 }

@@ -26,6 +26,7 @@ struct large {
 	uint64_t ticket, uid;
 	uint32_t number, at, bytes; /* its place, and with the zeros behind it */
 	bool is_new, packed;	    /* the file is to be made, and compressed */
+	bool is_bundle;
 	bool direct;		    /* its bytes bypass the page cache */
 	bool failed;		    /* out, with its reason */
 	struct err err;
@@ -63,8 +64,8 @@ bool extent_on_way(const struct block *);
 void extent_landed(struct block *);
 void extent_free(struct block *);
 uint64_t extent_unwritten_bytes(const struct block *);
-/* large_new - with room for so many bytes and records; NULL: no memory.  large_free - NULL is fine. */
-struct large *large_new(struct store *, size_t bytes, uint32_t records);
+/* large_new - with room for so many bytes; NULL: no memory.  large_free - NULL is fine. */
+struct large *large_new(struct store *, size_t bytes, bool is_bundle);
 void large_free(struct store *, struct large *);
 /* large_waits - so much is on its way that the next one has to wait.
  * large_take - the next one that is done with this ticket, for large_release; NULL: none.

@@ -97,11 +97,11 @@ prepare(struct stream *s, const struct record *r, size_t n, bool large, struct b
 	return (*sum == NULL ? store_no_memory(err) : RESULT_OK);
 }
 
-/* The record joins the open bundle of its block, or begins one of `room` bytes. */
+/* The record joins the open bundle of its block, if it fits. */
 static enum result
-append_large(struct stream *s, struct record *r, size_t room, bool id, bool promised, struct err *err)
+append_large(struct stream *s, struct record *r, bool bundled, bool id, bool promised, struct err *err)
 {
-	size_t n = record_length(r);
+	size_t n = record_length(r), room = bundled && n < bundle_bytes(s->store) ? bundle_bytes(s->store) : n;
 	struct subject_sum *sum;
 	enum result result;
 	struct block *b;
@@ -115,8 +115,7 @@ append_large(struct stream *s, struct record *r, size_t room, bool id, bool prom
 		return (RESULT_FULL);
 	if ((result = prepare(s, r, n, true, &b, &sum, err)) != RESULT_OK)
 		return (result);
-	if ((l = bundle_open(b, n)) == NULL &&
-	    (l = large_new(s->store, room, 1 + (uint32_t)((room - n) / BUNDLE_RECORD_MIN))) == NULL)
+	if ((l = bundle_open(b, n)) == NULL && (l = large_new(s->store, room, bundled)) == NULL)
 		return (store_no_memory(err));
 	large_place(b, l, r, p);
 	take(s, b, sum, r, b->len - (uint32_t)n);
@@ -186,9 +185,7 @@ takes_bundles(const struct stream *s)
 static enum result
 append_logged(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
 {
-	size_t room = bundle_bytes(s->store);
-	enum result result = bundle_count(s, n) && takes_bundles(s) ?
-	    append_large(s, r, n > room ? n : room, id, false, err) : RESULT_FULL;
+	enum result result = bundle_count(s, n) && takes_bundles(s) ? append_large(s, r, true, id, false, err) : RESULT_FULL;
 
 	if (result == RESULT_OK)
 		commit_count_bundle(s, n);
@@ -223,7 +220,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
 	if (n > s->store->options.large_bytes && stream_has_folder(s) && (!m->journalled || !whole))
 		result = !s->store->commit->room_promised && large_waits(s->store) ? wait_for_larges(err) :
-		    append_large(s, &r, n, id, promised, err);
+		    append_large(s, &r, false, id, promised, err);
 	else if (!whole)
 		result = wait_for_folder(s, err);
 	else if (m->logged)

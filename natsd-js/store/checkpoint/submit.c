@@ -56,9 +56,8 @@ store_is_light(struct store *store)
 
 /* The checkpoint that counts on the stream's large records must not be written. */
 static void
-large_fence(struct stream *s, const struct err *err)
+large_void_job(struct stream *s, const struct err *err)
 {
-	stream_fence(s, err);
 	if (s->job != NULL && !checkpoint_writes(s->store))
 		job_fail(&s->job->job, err);
 	(void)store_cut_soon(s->store);
@@ -80,7 +79,8 @@ larges_check_syncs(struct store *store)
 
 			if (b->extent_count > 0) {
 				block_break(b);
-				large_fence(s, &err);
+				stream_fence(s, &err);
+				large_void_job(s, &err);
 			}
 		}
 }
@@ -94,7 +94,11 @@ large_failed(struct store *store, const struct large *l)
 	if (s == NULL)
 		return;
 	stream_before_change(s);
-	large_fence(s, &l->err);
+	if (l->is_bundle) /* the journal has had room for it, so a single failure stops no replica */
+		space_failed(store, &l->err);
+	else
+		stream_fence(s, &l->err);
+	large_void_job(s, &l->err);
 	block_break(l->block);
 	store_handles_drop(store, l->uid, l->number);
 }

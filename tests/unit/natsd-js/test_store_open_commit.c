@@ -285,7 +285,7 @@ START_TEST(a_payload_skips_the_journal_unless_its_block_fails)
 	disk_faulty_plan(w.disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO, .nth = _i > 0,
 	    .kinds = 1u << (_i == 1 ? DISK_CALL_WRITE : DISK_CALL_SYNC) });
 	world_commit(&w);
-	ck_assert(disk_faulty_hit(w.disk) == (_i > 0));
+	ck_assert(disk_faulty_hit(w.disk) == (_i > 0) && stream_fenced(rig_find(w.store, "S")) == NULL);
 	ck_assert(holds(w.store, &w.now));
 	disk_memory_each(w.below, count_copies, copies);
 	ck_assert_uint_eq(copies[1], _i > 0);
