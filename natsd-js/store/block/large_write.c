@@ -168,7 +168,7 @@ file_do(struct larges *w, struct large **list, bool sync)
 		handle = file_open(w, folder, &f, &err);
 	if (handle >= 0)
 		result = file_write(w, handle, first, sync, &err);
-	if (result == 0 && (sync || unsynced_add(w, &f) != 0))
+	if (result == 0 && (sync || (w->store->options.journal.policy == JOURNAL_INTERVAL && unsynced_add(w, &f) != 0)))
 		result = file_sync(w, folder, handle, &f, &err);
 	disk_close(w->disk, handle);
 	disk_close(w->disk, folder);
