@@ -124,7 +124,7 @@ MUTANTS = [
     ("large record that failed is read from its file", "natsd-js/store/block/large.c", "e != NULL && l->failed", "false", [LARGE]),
     ("failed large record's file is written again", "natsd-js/store/checkpoint/submit.c",
      "block_break(l->block);", "", [LARGE, MODEL]),
-    ("failed large record is not in the journal", "natsd-js/store/block/large_write.c", "l->ahead.type = STORE_J_MESSAGE;", "", [LARGE]),
+    ("failed large record is not in the journal", "natsd-js/store/block/large_write.c", "x->ahead.type = STORE_J_MESSAGE;", "", [LARGE]),
     ("checkpoint sent with a large record that failed", "natsd-js/store/checkpoint/submit.c",
      "job_fail(&s->job->job, err);", "(void)0;", [LARGE, MODEL]),
     ("job empties the file of a large record", "natsd-js/store/change/append.c", "return (!block_is_new(b) || b->flight == NULL);", "return (true);", [LARGE, MODEL]),

@@ -124,11 +124,12 @@ blocks_truncate(struct stream *s, uint64_t last)
 
 /* ---- rewriting ---- */
 
-/* A message that lives in the block, and not in its copy, is lost. */
-static void
+/* A message that lives in the block, and not in its copy, is lost.  true: there is one. */
+static bool
 report_lost(struct block *b, const struct block *to)
 {
 	struct stream *s = b->stream;
+	bool found = false;
 
 	for (uint32_t n = block_live_next(b, 0); n != INDEX_NONE; n = block_live_next(b, n + 1)) {
 		if (!block_dead(to, (uint32_t)(b->first + n - to->first)))
@@ -136,7 +137,9 @@ report_lost(struct block *b, const struct block *to)
 		store_report(s->store, true, "stream %016" PRIx64 ": sequence %" PRIu64 " is lost",
 		    s->uid, b->first + n);
 		block_lost(b, b->first + n);
+		found = true;
 	}
+	return (found);
 }
 
 int
@@ -151,12 +154,10 @@ blocks_replace(struct stream *s, uint32_t at, uint32_t count, struct block *to)
 		live += all->list[i]->live;
 	for (uint32_t i = at; i < at + count; i++) {
 		struct block *b = all->list[i];
-		uint32_t had = b->live;
+		bool damaged = to->live < live && report_lost(b, to);
 
-		if (to->live < live)
-			report_lost(b, to);
 		if (block_has_file(b))
-			(void)stream_gone_add(s, b->number, b->live < had || b->has_strays);
+			(void)stream_gone_add(s, b->number, damaged || b->has_strays);
 	}
 	to->sealed = all->list[at + count - 1]->sealed;
 	for (uint32_t i = at; i < at + count; i++) {
