@@ -15,7 +15,6 @@ struct portsfile {
 	char *path; /* NULL: not written */
 };
 
-#define PORTSFILE_NONE ((struct portsfile){ .path = NULL })
 
 /* portsfile_text - the contents, in a buffer to be freed; empty without memory.  monitor may have no
  * socket. */

@@ -4,12 +4,10 @@
 #include <xxhash.h>
 
 #include "common/subject/subject.h"
-#include "common/text/utf8.h"
 
 static bool token_is(struct str token, char c);
 static bool token_is_wildcard(struct str token);
 static bool has_space(struct str token);
-static bool utf8_clean(struct str);
 static bool any_wildcard(struct str, bool *tail);
 
 typedef uint8_t bytes16 __attribute__((vector_size(16)));
@@ -67,12 +65,6 @@ subject_valid(struct str s)
 		ended = token_is(token, '>');
 	}
 	return (true);
-}
-
-bool
-subject_valid_runes(struct str s)
-{
-	return (subject_valid(s) && utf8_clean(s));
 }
 
 bool
@@ -297,24 +289,4 @@ has_space(struct str token)
 		}
 	}
 	return (false);
-}
-
-/* No NUL, nothing that is not UTF-8, and no U+FFFD, which is what broken text was turned into. */
-static bool
-utf8_clean(struct str s)
-{
-	const uint8_t *p = (const uint8_t *)s.p;
-	size_t at = 0, n;
-
-	while (at < s.n) {
-		if (p[at] == 0)
-			return (false);
-		n = utf8_rune(p + at, s.n - at);
-		if (n == 0)
-			return (false);
-		if (n == 3 && p[at] == 0xef && p[at + 1] == 0xbf && p[at + 2] == 0xbd)
-			return (false);
-		at += n;
-	}
-	return (true);
 }

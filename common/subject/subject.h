@@ -13,7 +13,6 @@
 #include "common/base/str.h"
 
 bool subject_valid(struct str);		/* IsValidSubject */
-bool subject_valid_runes(struct str);	/* and no NUL, no invalid UTF-8: JetStream */
 bool subject_valid_sub(struct str);	/* what SUB takes: no empty token, nothing after > */
 bool subject_valid_literal(struct str); /* IsValidLiteralSubject: pedantic PUB */
 bool subject_valid_publish(struct str); /* valid and no wildcard token */

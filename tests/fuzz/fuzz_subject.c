@@ -27,7 +27,6 @@ one(struct str s)
 	while (subject_next(&it, &token))
 		n++;
 	must(n == subject_tokens(s));
-	must(!subject_valid_runes(s) || subject_valid(s));
 	must(!subject_valid(s) || subject_valid_sub(s));
 	must(!subject_valid_publish(s) || (subject_valid(s) && !subject_has_wildcard(s)));
 	must(!subject_valid_literal(s) || !subject_has_wildcard(s));

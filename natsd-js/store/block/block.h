@@ -403,11 +403,9 @@ struct contents *block_contents(struct block *);
 enum result block_verify(struct block *, struct err *);
 
 /* messages.c */
-/* Bytes, as nats-server counts them: stream_counts, stream_counts_record - in streams of this store; record_counts - in
- * files, and in snapshots. */
+/* Bytes, as nats-server counts them in the streams of this store. */
 uint64_t stream_counts(const struct stream *, const struct store_message *);
 uint64_t stream_counts_record(const struct stream *, const struct record *);
-uint64_t record_counts(const struct record *);
 /* stream_live_next - the first message at or behind seq; *found 0: none.  RESULT_ERROR: a block there cannot be
  * read. */
 enum result stream_live_next(struct stream *, uint64_t seq, uint64_t *found, struct err *);

@@ -23,26 +23,12 @@ stream_counts(const struct stream *s, const struct store_message *m)
 	return (store_message_bytes(m));
 }
 
-static struct store_message
-message_of(const struct record *r)
-{
-	return ((struct store_message){ .subject = r->subject, .headers = r->headers, .payload = r->payload });
-}
-
 uint64_t
 stream_counts_record(const struct stream *s, const struct record *r)
 {
-	struct store_message m = message_of(r);
+	struct store_message m = { .subject = r->subject, .headers = r->headers, .payload = r->payload };
 
 	return (stream_counts(s, &m));
-}
-
-uint64_t
-record_counts(const struct record *r)
-{
-	struct store_message m = message_of(r);
-
-	return (store_message_bytes(&m));
 }
 
 enum result

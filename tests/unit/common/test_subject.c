@@ -9,48 +9,48 @@
 /* One row a subject, one column a function of client.md 10.2. */
 static const struct {
 	struct str subject;
-	bool valid, runes, sub, literal, publish, wildcard;
+	bool valid, sub, literal, publish, wildcard;
 } validity[] = {
-	/* subject		valid  runes  sub    literal publish wildcard */
-	{ STR(""),		false, false, false, false,  false,  false },
-	{ STR("."),		false, false, false, false,  false,  false },
-	{ STR("a"),		true,  true,  true,  true,   true,   false },
-	{ STR("a.b"),		true,  true,  true,  true,   true,   false },
-	{ STR("a..b"),		false, false, false, false,  false,  false },
-	{ STR(".a"),		false, false, false, false,  false,  false },
-	{ STR("a."),		false, false, false, false,  false,  false },
-	{ STR("*"),		true,  true,  true,  false,  false,  true },
-	{ STR(">"),		true,  true,  true,  false,  false,  true },
-	{ STR("a.*"),		true,  true,  true,  false,  false,  true },
-	{ STR("a.>"),		true,  true,  true,  false,  false,  true },
-	{ STR("a.>.b"),		false, false, false, false,  false,  true },
-	{ STR(">.>"),		false, false, false, false,  false,  true },
-	{ STR("*.*.>"),		true,  true,  true,  false,  false,  true },
-	{ STR("foo*"),		true,  true,  true,  true,   true,   false },
-	{ STR("*foo"),		true,  true,  true,  true,   true,   false },
-	{ STR(">x.b"),		true,  true,  true,  true,   true,   false },
-	{ STR("**"),		true,  true,  true,  true,   true,   false },
-	{ STR("a.>>.b"),	true,  true,  true,  true,   true,   false },
-	{ STR("a b"),		false, false, true,  true,   false,  false },
-	{ STR("a. "),		false, false, true,  true,   false,  false },
-	{ STR("a.\t.b"),	false, false, true,  true,   false,  false },
-	{ STR("a\r"),		false, false, true,  true,   false,  false },
-	{ STR("a\n.b"),		false, false, true,  true,   false,  false },
-	{ STR("x\f"),		false, false, true,  true,   false,  false },
-	{ STR("x\v"),		true,  true,  true,  true,   true,   false },
-	{ STR("a.\0b"),		true,  false, true,  true,   true,   false },
-	{ STR("\xc3\xa9.b"),	true,  true,  true,  true,   true,   false },
-	{ STR("\xe2\x82\xac"),	true,  true,  true,  true,   true,   false },
-	{ STR("\xf0\x9f\x98\x80"), true, true, true, true,   true,   false },
-	{ STR("\xef\xbf\xbd"),	true,  false, true,  true,   true,   false },
-	{ STR("\xff"),		true,  false, true,  true,   true,   false },
-	{ STR("a\x80"),		true,  false, true,  true,   true,   false },
-	{ STR("\xc0\xaf"),	true,  false, true,  true,   true,   false },
-	{ STR("\xe0\x80\xaf"),	true,  false, true,  true,   true,   false },
-	{ STR("\xed\xa0\x80"),	true,  false, true,  true,   true,   false },
-	{ STR("\xf4\x90\x80\x80"), true, false, true, true,  true,   false },
-	{ STR("\xe2\x82"),	true,  false, true,  true,   true,   false },
-	{ STR("\xe2\x82.b"),	true,  false, true,  true,   true,   false },
+	/* subject		valid  sub    literal publish wildcard */
+	{ STR(""),		false, false, false,  false,  false },
+	{ STR("."),		false, false, false,  false,  false },
+	{ STR("a"),		true,  true,  true,   true,   false },
+	{ STR("a.b"),		true,  true,  true,   true,   false },
+	{ STR("a..b"),		false, false, false,  false,  false },
+	{ STR(".a"),		false, false, false,  false,  false },
+	{ STR("a."),		false, false, false,  false,  false },
+	{ STR("*"),		true,  true,  false,  false,  true },
+	{ STR(">"),		true,  true,  false,  false,  true },
+	{ STR("a.*"),		true,  true,  false,  false,  true },
+	{ STR("a.>"),		true,  true,  false,  false,  true },
+	{ STR("a.>.b"),		false, false, false,  false,  true },
+	{ STR(">.>"),		false, false, false,  false,  true },
+	{ STR("*.*.>"),		true,  true,  false,  false,  true },
+	{ STR("foo*"),		true,  true,  true,   true,   false },
+	{ STR("*foo"),		true,  true,  true,   true,   false },
+	{ STR(">x.b"),		true,  true,  true,   true,   false },
+	{ STR("**"),		true,  true,  true,   true,   false },
+	{ STR("a.>>.b"),	true,  true,  true,   true,   false },
+	{ STR("a b"),		false, true,  true,   false,  false },
+	{ STR("a. "),		false, true,  true,   false,  false },
+	{ STR("a.\t.b"),	false, true,  true,   false,  false },
+	{ STR("a\r"),		false, true,  true,   false,  false },
+	{ STR("a\n.b"),		false, true,  true,   false,  false },
+	{ STR("x\f"),		false, true,  true,   false,  false },
+	{ STR("x\v"),		true,  true,  true,   true,   false },
+	{ STR("a.\0b"),		true,  true,  true,   true,   false },
+	{ STR("\xc3\xa9.b"),	true,  true,  true,   true,   false },
+	{ STR("\xe2\x82\xac"),	true,  true,  true,   true,   false },
+	{ STR("\xf0\x9f\x98\x80"), true, true, true,   true,   false },
+	{ STR("\xef\xbf\xbd"),	true,  true,  true,   true,   false },
+	{ STR("\xff"),		true,  true,  true,   true,   false },
+	{ STR("a\x80"),		true,  true,  true,   true,   false },
+	{ STR("\xc0\xaf"),	true,  true,  true,   true,   false },
+	{ STR("\xe0\x80\xaf"),	true,  true,  true,   true,   false },
+	{ STR("\xed\xa0\x80"),	true,  true,  true,   true,   false },
+	{ STR("\xf4\x90\x80\x80"), true, true, true,  true,   false },
+	{ STR("\xe2\x82"),	true,  true,  true,   true,   false },
+	{ STR("\xe2\x82.b"),	true,  true,  true,   true,   false },
 };
 
 START_TEST(test_validity)
@@ -58,7 +58,6 @@ START_TEST(test_validity)
 	struct str s = validity[_i].subject;
 
 	ck_assert_int_eq(subject_valid(s), validity[_i].valid);
-	ck_assert_int_eq(subject_valid_runes(s), validity[_i].runes);
 	ck_assert_int_eq(subject_valid_sub(s), validity[_i].sub);
 	ck_assert_int_eq(subject_valid_literal(s), validity[_i].literal);
 	ck_assert_int_eq(subject_valid_publish(s), validity[_i].publish);
