@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "common/conf/conf_char.h"
+#include "common/text/utf8.h"
 
 /* The zeros of Unicode 15: each is followed by its nine other digits. */
 static const uint32_t zeros[] = { 0x30, 0x660, 0x6f0, 0x7c0, 0x966, 0x9e6, 0xa66, 0xae6, 0xb66,
@@ -11,65 +12,13 @@ static const uint32_t zeros[] = { 0x30, 0x660, 0x6f0, 0x7c0, 0x966, 0x9e6, 0xa66
 	0x16a60, 0x16ac0, 0x16b50, 0x1d7ce, 0x1d7d8, 0x1d7e2, 0x1d7ec, 0x1d7f6, 0x1e140, 0x1e2f0,
 	0x1e4f0, 0x1e950, 0x1fbf0 };
 
-static bool
-is_continuation(uint8_t b)
-{
-	return ((b & 0xc0) == 0x80);
-}
-
 uint32_t
 conf_char_decode(const char *p, size_t n, size_t *width)
 {
-	const uint8_t *b = (const uint8_t *)p;
-	uint32_t c;
-	size_t want;
+	size_t valid = utf8_rune((const uint8_t *)p, n);
 
-	*width = 1;
-	if (b[0] < 0x80)
-		return (b[0]);
-	if (b[0] < 0xc2 || b[0] > 0xf4)
-		return (CONF_CHAR_INVALID);
-	want = b[0] < 0xe0 ? 2 : b[0] < 0xf0 ? 3 : 4;
-	if (n < want)
-		return (CONF_CHAR_INVALID);
-	c = b[0] & (0xffu >> (want + 1));
-	for (size_t i = 1; i < want; i++) {
-		if (!is_continuation(b[i]))
-			return (CONF_CHAR_INVALID);
-		c = c << 6 | (b[i] & 0x3fu);
-	}
-	/* too long for its value, half of a surrogate pair, or beyond Unicode */
-	if ((want == 3 && c < 0x800) || (want == 4 && c < 0x10000) || (c >= 0xd800 && c < 0xe000) ||
-	    c > 0x10ffff)
-		return (CONF_CHAR_INVALID);
-	*width = want;
-	return (c);
-}
-
-size_t
-conf_char_encode(uint32_t c, char *to)
-{
-	uint8_t b[4];
-	size_t n;
-
-	if (c < 0x80) {
-		b[0] = (uint8_t)c;
-		n = 1;
-	} else if (c < 0x800) {
-		b[0] = (uint8_t)(0xc0 | c >> 6);
-		n = 2;
-	} else if (c < 0x10000) {
-		b[0] = (uint8_t)(0xe0 | c >> 12);
-		n = 3;
-	} else {
-		b[0] = (uint8_t)(0xf0 | c >> 18);
-		n = 4;
-	}
-	for (size_t i = 1; i < n; i++)
-		b[i] = (uint8_t)(0x80 | ((c >> (6 * (n - 1 - i))) & 0x3f));
-	for (size_t i = 0; i < n; i++)
-		to[i] = (char)b[i];
-	return (n);
+	*width = valid == 0 ? 1 : valid;
+	return (valid == 0 ? CONF_CHAR_INVALID : utf8_decode((const uint8_t *)p, valid));
 }
 
 bool

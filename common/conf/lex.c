@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/conf/conf_char.h"
+#include "common/text/utf8.h"
 
 /* ---- characters ---- */
 
@@ -91,7 +92,7 @@ lex_error_char(struct conf_lex *lx, struct conf_token *tok, const char *before, 
     const char *after)
 {
 	char encoded[4];
-	struct str shown = { .p = encoded, .n = conf_char_encode(c, encoded) };
+	struct str shown = { .p = encoded, .n = utf8_encode(encoded, c) };
 
 	if (c == '\n')
 		shown = STR("\\n");

@@ -469,31 +469,6 @@ hex4(const char *p)
 	return (v);
 }
 
-static size_t
-put_rune(char *out, uint32_t r)
-{
-	if (r < 0x80) {
-		out[0] = (char)r;
-		return (1);
-	}
-	if (r < 0x800) {
-		out[0] = (char)(0xc0 | r >> 6);
-		out[1] = (char)(0x80 | (r & 0x3f));
-		return (2);
-	}
-	if (r < 0x10000) {
-		out[0] = (char)(0xe0 | r >> 12);
-		out[1] = (char)(0x80 | (r >> 6 & 0x3f));
-		out[2] = (char)(0x80 | (r & 0x3f));
-		return (3);
-	}
-	out[0] = (char)(0xf0 | r >> 18);
-	out[1] = (char)(0x80 | (r >> 12 & 0x3f));
-	out[2] = (char)(0x80 | (r >> 6 & 0x3f));
-	out[3] = (char)(0x80 | (r & 0x3f));
-	return (4);
-}
-
 #define RUNE_BAD 0xfffdu
 
 /* \uXXXX at p, or two of them for one rune. */
@@ -539,12 +514,12 @@ json_in_text(char *out, struct str quoted)
 	while (p < end) {
 		if (*p == '\\') {
 			p += escape(p, end, &rune);
-			n += put_rune(out + n, rune);
+			n += utf8_encode(out + n, rune);
 			continue;
 		}
 		len = utf8_rune((const uint8_t *)p, (size_t)(end - p));
 		if (len == 0) {
-			n += put_rune(out + n, RUNE_BAD);
+			n += utf8_encode(out + n, RUNE_BAD);
 			p++;
 			continue;
 		}

@@ -7,17 +7,6 @@
 
 #include "common/text/utf8.h"
 
-static uint32_t
-rune_of(const uint8_t *p, unsigned len)
-{
-	uint32_t rune = len == 1 ? p[0] : p[0] & (0x7fu >> len);
-	unsigned i;
-
-	for (i = 1; i < len; i++)
-		rune = rune << 6 | (p[i] & 0x3fu);
-	return (rune);
-}
-
 #define PIECE_MAX 16
 
 /* How the rune at p stands in a quoted string; *used: input bytes. */
@@ -42,7 +31,7 @@ quote_one(char out[PIECE_MAX], const uint8_t *p, size_t n, unsigned *used)
 	if (*p < 0x20 || *p == 0x7f || len == 0)
 		return ((unsigned)snprintf(out, PIECE_MAX, "\\x%02x", *p));
 	*used = len;
-	rune = rune_of(p, len);
+	rune = utf8_decode(p, len);
 	if (len > 1 && quote_escapes_rune(rune))
 		return ((unsigned)snprintf(out, PIECE_MAX, rune < 0x10000 ? "\\u%04x" : "\\U%08x",
 		    rune));

@@ -37,3 +37,38 @@ utf8_rune(const uint8_t *p, size_t left)
 	}
 	return (n);
 }
+
+uint32_t
+utf8_decode(const uint8_t *p, size_t n)
+{
+	uint32_t rune = n == 1 ? p[0] : p[0] & (0xffu >> (n + 1));
+
+	for (size_t i = 1; i < n; i++)
+		rune = rune << 6 | (p[i] & 0x3fu);
+	return (rune);
+}
+
+size_t
+utf8_encode(char *out, uint32_t r)
+{
+	if (r < 0x80) {
+		out[0] = (char)r;
+		return (1);
+	}
+	if (r < 0x800) {
+		out[0] = (char)(0xc0 | r >> 6);
+		out[1] = (char)(0x80 | (r & 0x3f));
+		return (2);
+	}
+	if (r < 0x10000) {
+		out[0] = (char)(0xe0 | r >> 12);
+		out[1] = (char)(0x80 | (r >> 6 & 0x3f));
+		out[2] = (char)(0x80 | (r & 0x3f));
+		return (3);
+	}
+	out[0] = (char)(0xf0 | r >> 18);
+	out[1] = (char)(0x80 | (r >> 12 & 0x3f));
+	out[2] = (char)(0x80 | (r >> 6 & 0x3f));
+	out[3] = (char)(0x80 | (r & 0x3f));
+	return (4);
+}
