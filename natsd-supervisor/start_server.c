@@ -58,10 +58,11 @@ open_standard_fds(void)
 }
 
 static void
-raise_descriptors(void)
+set_limits(void)
 {
 	struct rlimit limit;
 
+	(void)setrlimit(RLIMIT_CORE, &(struct rlimit){ 0, 0 }); /* a core file would have every secret */
 	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
 		return;
 	limit.rlim_cur = limit.rlim_max;
@@ -105,7 +106,7 @@ start_process(struct server *s)
 
 	hold_signals(SIG_BLOCK);
 	open_standard_fds();
-	raise_descriptors();
+	set_limits();
 	sigaction(SIGPIPE, &ignore, NULL);
 	sigaction(SIGXFSZ, &ignore, NULL); /* the call fails instead, and its error is logged */
 	notify_init();

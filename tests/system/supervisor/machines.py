@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import os
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -85,6 +86,11 @@ def with_mounts(server, script, *wrapper):
 	if os.geteuid() != 0 or subprocess.run("unshare -m setpriv true", shell=True, check=False).returncode != 0:
 		raise Skip("needs root, mount namespaces and setpriv")
 	under(server, "unshare", "-m", "sh", "-ec", script + '; exec "$@"', "sh", *wrapper)
+
+
+@test(natsd_only=True)
+def no_core_file(server):
+	equal(resource.prlimit(server.pid, resource.RLIMIT_CORE), (0, 0))
 
 
 @test(config=JS, start=False, natsd_only=True)
