@@ -52,7 +52,7 @@ const int sandbox_calls_files[] = {
 	CALL(getdents64), CALL(fstatfs), CALL(pwrite64), CALL(preadv),
 	CALL(pwritev), CALL(preadv2), CALL(pwritev2), CALL(fsync), CALL(fdatasync),
 	CALL(fallocate), CALL(fadvise64), CALL(sync_file_range), CALL(copy_file_range),
-	CALL(flock), CALL(fchmod), CALL(utimensat), CALL(msync), CALL(mincore),
+	CALL(flock), CALL(fchmod), CALL(msync), CALL(mincore),
 	/* the index is opened by path, relative to the working directory */
 	CALL(mkdir), CALL(rmdir), CALL(rename), CALL(unlink),
 	-1

@@ -486,7 +486,7 @@ sandbox_missing(void)
 	if (landlock_version() >= 1)
 		return (NULL);
 	if (sandbox_separates_users())
-		return ("this kernel offers no Landlock; chroot and separate users still confine files");
+		return ("this kernel offers no Landlock; chroot and separate users still confine files, except for natsd-lookup");
 	return ("this kernel offers no Landlock, so a program that uses files can reach all files "
 	    "of its user");
 }
