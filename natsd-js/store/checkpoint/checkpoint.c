@@ -22,6 +22,7 @@
 
 #define RETRY_MS 200 /* after a checkpoint that failed */
 #define FULL_MS 200  /* and while the disk is full */
+#define FUTILE_MS 20 /* what stuck streams hold would ask for one checkpoint after the other */
 #define CREATED_MAX 256u /* new streams for one checkpoint: each needs a folder and files */
 #define BURST_BYTES (1u << 20)
 #define BURST_STREAMS 16u
@@ -92,6 +93,8 @@ cut_begin(struct store *store, struct mono now)
 	block_cache_cut(store);
 	store->checkpoint->created = 0;
 	store->checkpoint->begun_at = now;
+	store->checkpoint->futile = store->commit->stuck_count > 0 &&
+	    store->checkpoint->ticket == journal_ticket(store->writer) - 1;
 	store->checkpoint->ticket = journal_ticket(store->writer) - 1;
 	/* Without a ticket nothing was written since the store was opened. */
 	store_enter_phase(store, store->checkpoint->ticket == 0 ? CHECKPOINT_SYNCING : CHECKPOINT_COMMITTING);
@@ -144,7 +147,7 @@ cut_end(struct store *store, struct mono now)
 		(void)store_cut_soon(store);
 		return;
 	}
-	store->checkpoint->retry_at = now;
+	store->checkpoint->retry_at = mono_add_ms(now, store->checkpoint->futile ? FUTILE_MS : 0);
 	store->checkpoint->cuts = store->cuts_begun;
 	if (store->checkpoint->stuck_records == STUCK_RECORDS_HELD)
 		return;

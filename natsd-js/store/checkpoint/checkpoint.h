@@ -30,6 +30,7 @@ struct checkpoint {
 	uint64_t ticket, commit; /* the last ones that it includes */
 	struct mono sent_at;	 /* when the thread got its errands */
 	enum stuck_records stuck_records;
+	bool futile;	   /* streams are stuck, and nothing was committed since the one before */
 	bool erasing;	   /* it has erasures, so the journal is wiped behind it */
 	struct err err;	   /* of its first failure */
 
