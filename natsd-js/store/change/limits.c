@@ -87,6 +87,8 @@ enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 	enum result result = RESULT_OK;
 
 	while (result == RESULT_OK) {
+		uint64_t before = e->stream->messages;
+
 		sum = stream_sum(e->stream, subject);
 		if (bounded_reads_are_late())
 			return (read_is_late(e->err));
@@ -96,6 +98,8 @@ enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 		result = subject_settle(e->stream, sum, e->err);
 		if (result == RESULT_OK)
 			result = remove_one(e, sum->first, REMOVAL_MAX_PER_SUBJECT);
+		if (result == RESULT_OK && e->stream->messages == before) /* the sum counts a message that is not there */
+			recount_request(e->stream);
 	}
 	return (result);
 }

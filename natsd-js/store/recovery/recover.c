@@ -218,6 +218,14 @@ extra_span(struct stream *s, int folder, struct extra *e, uint64_t from)
 	free(data);
 }
 
+/* Whatever has swallowed messages may have swallowed removals too, and the index may have counted both. */
+static void
+changes_are_lost(struct stream *s)
+{
+	losses_add_removals(s);
+	recount_request(s);
+}
+
 /* The sequences up to `last` were given out, and their messages are gone. */
 static void
 lose_up_to(struct stream *s, uint64_t last)
@@ -228,6 +236,7 @@ lose_up_to(struct stream *s, uint64_t last)
 	block_seal(b);
 	if (stream_apply_advance(s, last) == 0)
 		losses_add(s, before + 1, last);
+	changes_are_lost(s);
 }
 
 /*
@@ -321,8 +330,7 @@ batch_settle(struct stream *s)
 	    STR_ARG(s->account), STR_ARG(s->name));
 	stream_renew_state(s);
 	stream_move_point(s);
-	losses_add_removals(s);
-	recount_request(s);
+	changes_are_lost(s);
 	stream_touch(s);
 	return (true);
 }
@@ -456,6 +464,8 @@ replay_gap(struct stream *s, uint64_t seq)
 	    " are lost", s->uid, s->last_seq + 1, seq - 1);
 	losses_add(s, s->last_seq + 1, seq - 1);
 	(void)stream_apply_advance(s, seq - 1);
+	if (s->sums->skip)
+		changes_are_lost(s);
 }
 
 static int

@@ -325,6 +325,32 @@ START_TEST(a_lost_last_batch_is_reported_once)
 }
 END_TEST
 
+/* The journal still has the last of the lost batches, so that one looks unfinished. */
+START_TEST(the_index_counts_no_message_of_an_earlier_lost_batch)
+{
+	struct stream_state before, after;
+	uint64_t from;
+
+	begin(true);
+	rig_checkpoint(store);
+	stream_state(s, &before);
+	from = state_bytes();
+	ck_assert(stream_append(s, &(struct store_message){ .subject = STR("late") }, NULL) == RESULT_OK);
+	rig_checkpoint(store);
+	put_small();
+	rig_checkpoint(store);
+	store_abandon(store);
+	harm_state(from, CUT_OFF);
+	open_store(true);
+	store_turn(store, now);
+	stream_state(s, &after);
+	ck_assert(has_small() && after.lost == 1);
+	ck_assert_uint_eq(after.subjects, before.subjects);
+	ck_assert(stream_lost_removals(s));
+	end();
+}
+END_TEST
+
 START_TEST(a_first_batch_without_a_whole_copy_is_damage)
 {
 	begin(false);
@@ -476,6 +502,7 @@ UNIT_MAIN("store_reports",
     tcase_add_loop_test(tc, a_lack_of_resources_is_no_fault, 0, 5);
     tcase_add_loop_test(tc, the_retry_waits_for_a_file_that_was_taken_away, 0, 2);
     tcase_add_loop_test(tc, a_lost_last_batch_is_reported_once, 0, 3);
+    tcase_add_test(tc, the_index_counts_no_message_of_an_earlier_lost_batch);
     tcase_add_test(tc, a_first_batch_without_a_whole_copy_is_damage);
     tcase_add_test(tc, a_lost_batch_keeps_its_sequences_and_its_blocks);
     tcase_add_test(tc, the_block_of_a_lost_compaction_is_kept);
