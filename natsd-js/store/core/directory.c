@@ -171,6 +171,39 @@ folder_open(struct store *store, int dir, const char *name, struct err *err)
 	return (handle >= 0 ? handle : err_sys(err, "open directory %s", name));
 }
 
+struct old_index {
+	struct disk *disk;
+	int folder;
+};
+
+static bool
+remove_index_file(void *arg, const char *name, bool is_dir)
+{
+	const struct old_index *old = arg;
+
+	if (!is_dir && strlen(name) <= DISK_NAME_MAX)
+		(void)disk_unlink(old->disk, old->folder, name);
+	return (true);
+}
+
+/* The index of an owner that no longer exists would keep its subjects readable after the store is encrypted. */
+static void
+remove_unused_indexes(struct store *store)
+{
+	for (unsigned i = store->shared->count; i < STORE_OWNERS_MAX; i++) {
+		struct old_index old = { .disk = store->below };
+		char name[20];
+
+		snprintf(name, sizeof(name), "index.%u", i);
+		if ((old.folder = disk_open(old.disk, store->top, name, DISK_DIR)) < 0)
+			continue;
+		(void)disk_list(old.disk, old.folder, remove_index_file, &old);
+		disk_close(old.disk, old.folder);
+		if (disk_rmdir(old.disk, store->top, name) != 0)
+			store_report(store, false, "the unused folder %s cannot be removed: %s", name, strerror(errno));
+	}
+}
+
 int
 directory_open(struct store *store, struct err *err)
 {
@@ -180,6 +213,8 @@ directory_open(struct store *store, struct err *err)
 	    folder_open(store, DISK_ROOT, "natsd", err);
 	if (store->top < 0 || lock_take(store, err) != 0)
 		return (-1);
+	if (store->options.index != NULL && !store->options.read_only)
+		remove_unused_indexes(store);
 	store->journal_dir = folder_open(store, store->top, "journal", err);
 	if (store->journal_dir < 0)
 		return (-1);

@@ -240,6 +240,24 @@ def purged_subjects_leave_the_index_and_the_heap(server):
 			wait_until(lambda: heap() < 20 << 20, "a smaller heap", timeout=30, every=0.05)
 
 
+@test(config=settings() + "\nnatsd { js_threads: 3 }", natsd_only=True)
+def encryption_leaves_no_subject_in_the_index_of_a_former_thread(server):
+	def has_subjects(pattern):
+		return any(b"secret" in data for folder in store_of(server).glob(pattern) for data in contents(folder).values())
+	with JetStream(server) as js:
+		for name in "ABCDEFGHIJKLMNOP":
+			create(js, name)
+			js.store(f"{name}.secret")
+	server.stop()
+	true(has_subjects("index.*"), "further threads have indexes")
+	server.configure(settings("key: new") + "\nnatsd { js_threads: 1 }")
+	server.start()
+	with JetStream(server) as js:
+		for name in "ABCDEFGHIJKLMNOP":
+			js.api(f"STREAM.MSG.GET.{name}", {"last_by_subj": f"{name}.secret"})
+	true(not has_subjects("index*"), "no index has a plain subject")
+
+
 @on_files
 def purged_schedules_leave_the_state_file(server):
 	with JetStream(server) as js:
