@@ -2,7 +2,8 @@
 """Deliberate faults in the journal and the store: each must be found by the tests.
 
 Run by hand: tests/unit/store_mutants.py <build tree> [name...].  Each mutant is one replacement in a copy of the sources,
-compiled without make; the tests named run until one fails.  Exit 1: a mutant survived, or no longer applies.
+linked ahead of the libraries of the build tree.  The tests named run until one fails.
+Exit 1: a mutant survived, or no longer applies.
 """
 import glob
 import os
@@ -248,10 +249,7 @@ MUTANTS += [
      "\t\tjob_free(NULL, &j->job);\n", "", [OOM]),
     ("81: any clock is believed", "natsd-js/store/change/expire.c", "stream_expire_at(s, stream_expiry_time(s, now),", "stream_expire_at(s, now,", [CARE]),
 ]
-COMMON = ["coding", "disk_coded", "coded_format", "coded_view", "coded_write", "coded_erase",
-          "disk", "disk_posix", "bounded_read", "residency", "disk_memory", "disk_memory_image", "disk_faulty",
-          "err", "buf", "mono", "doorbell", "clock_guard", "subject", "utf8", "log", "wheel", "file_map", "filter_tree",
-          "tree", "keyed_hash", "steps", "arena"]
+LIBRARIES = "natsd-js/store/libstore.a", "tests/libdisktest.a", "common/libcommon.a"
 
 
 def flags(*packages):
@@ -259,11 +257,9 @@ def flags(*packages):
 
 
 def sources():
-    yield "tests/unit/natsd-js/any_disk.c"
-    for name in COMMON:
-        yield from glob.glob(f"common/*/{name}.c", root_dir=TOP)
-    yield from sorted(glob.glob("common/journal/*.c", root_dir=TOP))
-    yield from sorted(glob.glob("natsd-js/store/**/*.c", root_dir=TOP, recursive=True))
+    """These are compiled for a mutant in a header."""
+    for folder in ("common/disk", "common/journal", "natsd-js/store"):
+        yield from sorted(glob.glob(folder + "/**/*.c", root_dir=TOP, recursive=True))
 
 
 class Broken(Exception):
@@ -271,12 +267,14 @@ class Broken(Exception):
 
 
 class Tree:
-    """A copy of the sources whose objects are compiled once; of a mutant only what differs is compiled again."""
+    """A copy of the sources in which only the tests and the mutated files are compiled."""
 
     def __init__(self, build, top):
         self.top = top
         self.flags = ["-std=gnu17", "-O1", "-w", "-I" + build, "-I."]
-        self.libs = [*flags("check", "libxxhash", "libzstd", "libcrypto", "libsodium"), "-llmdb", "-lpthread"]
+        self.mutated = []
+        self.libs = [*(os.path.join(build, name) for name in LIBRARIES),
+                     *flags("check", "libxxhash", "libzstd", "libcrypto", "libsodium"), "-llmdb", "-lpthread"]
         self.good = set()
         for folder in ("common", "natsd-js", "tests/support", "tests/unit"):
             shutil.copytree(os.path.join(TOP, folder), os.path.join(top, folder))
@@ -300,7 +298,7 @@ class Tree:
         files = self.program(test)
         self.compile(f for f in files if not os.path.exists(os.path.join(self.top, f + ".o")))
         wrap = ["-Wl,--wrap=" + name for name in ("malloc", "calloc", "realloc", "reallocarray", "free")] if test == OOM else []
-        self.command(["cc", *(f + ".o" for f in (*sources(), *files)), "-o", test, *self.libs, *wrap])
+        self.command(["cc", *(f + ".o" for f in (*self.mutated, *files)), "-o", test, *self.libs, *wrap])
         try:
             run = subprocess.run([os.path.join(self.top, test)], capture_output=True, timeout=900, text=True, errors="replace", cwd=self.top,
                                  env={**os.environ, "CK_TIMEOUT_MULTIPLIER": "4"})
@@ -312,7 +310,8 @@ class Tree:
     def change(self, path, text, tests):
         with open(os.path.join(self.top, path), "w", encoding="utf-8") as f:
             f.write(text)
-        self.compile([path] if path.endswith(".c") else [*sources(), *{f for t in tests for f in self.program(t)}])
+        self.mutated = [path] if path.endswith(".c") else list(sources())
+        self.compile(self.mutated if path.endswith(".c") else [*self.mutated, *{f for t in tests for f in self.program(t)}])
 
     def find(self, path, old, new, tests):
         """What the first test that fails says; None: the mutant survives."""
@@ -350,9 +349,9 @@ def main():
     build, only = os.path.abspath(sys.argv[1]), sys.argv[2:]
     todo = [m for m in MUTANTS if not only or m[0] in only]
     bad = 0 if todo else 1
+    subprocess.run(["make", "-s", "-C", build, *LIBRARIES], check=True)
     with tempfile.TemporaryDirectory() as top:
         tree = Tree(build, os.path.join(top, "work"))
-        tree.compile(sources())
         for name, *mutant in todo:
             try:
                 why = tree.find(*mutant)
