@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 
 #include "natsd-js/store/block/large.h"
@@ -94,6 +95,8 @@ large_failed(struct store *store, const struct large *l)
 	if (s == NULL)
 		return;
 	stream_before_change(s);
+	if (l->is_bundle && l->block != NULL && !l->block->broken)
+		store_report(store, false, "stream %016" PRIx64 ": a block is replaced: %s", s->uid, l->err.text);
 	if (l->is_bundle) /* the journal has had room for it, so a single failure stops no replica */
 		space_failed(store, &l->err);
 	else
