@@ -184,6 +184,7 @@ struct block_cache { /* of one owner */
 	uint64_t large_bytes, bundled_bytes;	/* of them; of the bundles among them */
 	_Atomic uint64_t all_large_bytes;	/* The first owner has the sum of all owners. */
 	uint64_t large_heads;			/* bytes of all large records since the last cut */
+	uint64_t bundles_from;			/* the first ticket that may have bundles again */
 
 	void (*on_loss)(struct stream *, uint64_t seq); /* the subject index has to count again */
 };

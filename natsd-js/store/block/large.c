@@ -15,6 +15,7 @@
 #include "natsd-js/store/block/large.h"
 
 #define ON_WAY_MAX (64u << 20) /* bytes of all owners; one commit may have to take them in */
+#define PAUSE_COMMITS 8u
 
 /* ---- bundles ---- */
 
@@ -43,7 +44,13 @@ bundle_count(struct stream *s, size_t bytes)
 		in->pace = INFLOW_SMALL;
 	else if (in->pace == INFLOW_QUIET && in->bytes >= least)
 		in->pace = INFLOW_BUSY;
-	return (in->pace == INFLOW_BUSY);
+	return (in->pace == INFLOW_BUSY && ticket >= s->store->blocks->bundles_from);
+}
+
+void
+bundles_pause(struct store *store)
+{
+	store->blocks->bundles_from = journal_ticket(store->writer) + PAUSE_COMMITS;
 }
 
 struct large *

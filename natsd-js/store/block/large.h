@@ -46,9 +46,11 @@ struct large_head { /* what the journal has of one */
 
 /* bundle_bytes - so many are worth a sync of their own.
  * bundle_count - the open commit gets a message that another log has.  true: its stream is busy enough for bundles.
+ * bundles_pause - a publisher waits for the open commit.  The next few have no bundles, whose syncs would delay it.
  * bundle_open - the block's bundle in the open commit, if it has room for so many bytes; NULL. */
 size_t bundle_bytes(const struct store *);
 bool bundle_count(struct stream *, size_t bytes);
+void bundles_pause(struct store *);
 struct large *bundle_open(const struct block *, size_t bytes);
 
 /* extent_reserve - room for one more; -1: no memory.

@@ -229,6 +229,8 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		result = append_whole(s, &r, n, id, promised, err);
 	if (result != RESULT_OK)
 		return (result);
+	if (!m->logged)
+		bundles_pause(s->store);
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	stream_check_ends(s);

@@ -368,6 +368,28 @@ START_TEST(a_submitted_bundle_takes_no_more)
 }
 END_TEST
 
+START_TEST(bundles_pause_while_a_publisher_waits)
+{
+	static struct world w;
+	struct store_message awaited = { .subject = STR("r") };
+	struct stream *unreplicated;
+
+	world_begin(&w);
+	unreplicated = rig_make(w.store, "R");
+	for (unsigned round = 0; round < 16; round++) {
+		if (round < 2)
+			ck_assert(stream_append(unreplicated, &awaited, NULL) == RESULT_OK);
+		for (unsigned i = 0; i < 4; i++)
+			append(&w, 2000);
+		if (round < 4 || round == 15)
+			ck_assert(store_wants_submit(w.store) == (round == 15));
+		world_commit(&w);
+	}
+	cut_power(&w);
+	world_end(&w);
+}
+END_TEST
+
 START_TEST(power_cuts_leave_whole_commits)
 {
 	static struct world w;
@@ -391,4 +413,5 @@ UNIT_MAIN("store_open_commit",
     tcase_add_loop_test(tc, messages_and_large_state_are_not_carried, 0, 2);
     tcase_add_loop_test(tc, a_payload_skips_the_journal_unless_its_block_fails, 0, 3);
     tcase_add_test(tc, a_submitted_bundle_takes_no_more);
+    tcase_add_test(tc, bundles_pause_while_a_publisher_waits);
     tcase_add_test(tc, power_cuts_leave_whole_commits);)
