@@ -9,12 +9,6 @@
 
 #define CHECKED_MAX 32u /* objects of each tree in one turn */
 
-static const struct name_list *
-children_of(void *item, unsigned depth)
-{
-	return (depth == 1 ? &((struct js_account *)item)->streams : &((struct js_stream *)item)->consumers);
-}
-
 static void
 check_stream(const struct js_stream *s)
 {
@@ -38,7 +32,7 @@ check_consumer(const struct js_consumer *c)
 static bool
 check_next_loaded(const struct jetstream *js, struct name_walk *w)
 {
-	if (!name_walk_next(w, &js->accounts, children_of))
+	if (!name_walk_next(w, &js->accounts, js_walk_children))
 		return (false);
 	if (w->depth == 2)
 		check_stream(w->item[1]);

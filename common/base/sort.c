@@ -7,6 +7,7 @@
 
 #include "common/base/sort.h"
 #include "common/base/steps.h"
+#include "common/base/str.h"
 
 #define ELEMENT_STEPS 2u /* in qsort() */
 
@@ -93,4 +94,18 @@ sort_slice(struct sorting *s, void *base, size_t count, size_t size, int (*compa
 			break;
 	}
 	return (s->stage == SORT_DONE);
+}
+
+int
+sort_by_u64(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return ((x > y) - (x < y));
+}
+
+int
+sort_by_str(const void *a, const void *b)
+{
+	return (str_cmp(*(const struct str *)a, *(const struct str *)b));
 }

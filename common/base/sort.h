@@ -15,4 +15,8 @@ struct sorting { /* private; zeroed at first */
 /* sort_slice - arguments as for qsort().  false: call again, with the array unchanged. */
 bool sort_slice(struct sorting *, void *base, size_t count, size_t size, int (*compare)(const void *, const void *));
 
+/* For qsort() and bsearch(): items that are, or begin with, a uint64_t or a struct str. */
+int sort_by_u64(const void *, const void *);
+int sort_by_str(const void *, const void *);
+
 #endif

@@ -2,15 +2,9 @@
 
 #include <stdlib.h>
 
+#include "common/base/sort.h"
 #include "common/jwt/claims_priv.h"
 #include "common/subject/subject.h"
-
-/* For structs whose first member is their key. */
-static int
-by_key(const void *a, const void *b)
-{
-	return (str_cmp(*(const struct str *)a, *(const struct str *)b));
-}
 
 /* ---- revocations ---- */
 
@@ -24,13 +18,13 @@ claims_read_revocations(struct fields *f, struct json_value owner, struct revoca
 	for (size_t at = 0; fields_next_member(f, map, &at, &key, &v);)
 		r->at[r->n++] = (struct revocation){ key, value_int(f, v, "revocations", 0) };
 	if (r->n > 0)
-		qsort(r->at, r->n, sizeof(*r->at), by_key);
+		qsort(r->at, r->n, sizeof(*r->at), sort_by_str);
 }
 
 static bool
 is_revoked(const struct revocations *r, struct str key, int64_t issued_at)
 {
-	const struct revocation *found = bsearch(&key, r->at, r->n, sizeof(*r->at), by_key);
+	const struct revocation *found = bsearch(&key, r->at, r->n, sizeof(*r->at), sort_by_str);
 
 	return (found != NULL && found->until >= issued_at);
 }
@@ -73,7 +67,7 @@ read_signers(struct fields *f, struct account_claims *a)
 	for (size_t at = 0; fields_next(f, list, &at, &v);)
 		read_signer(f, v, &a->signers[a->nsigners++]);
 	if (a->nsigners > 0)
-		qsort(a->signers, a->nsigners, sizeof(*a->signers), by_key);
+		qsort(a->signers, a->nsigners, sizeof(*a->signers), sort_by_str);
 	else if (a->strict)
 		fields_fail(f, "strict signing key usage requires at least one signing key");
 	for (size_t i = 1; i < a->nsigners; i++)
@@ -90,7 +84,7 @@ account_claims_signer(const struct account_claims *a, struct str key, bool stric
 		return (strict || a->strict ? NULL : &own);
 	if (a->nsigners == 0)
 		return (NULL);
-	return (bsearch(&key, a->signers, a->nsigners, sizeof(*a->signers), by_key));
+	return (bsearch(&key, a->signers, a->nsigners, sizeof(*a->signers), sort_by_str));
 }
 
 /* ---- limits ---- */

@@ -65,9 +65,3 @@ msg_compose(struct msg *m, struct blob_store *blobs, struct str reply, struct st
 	memcpy(p + size, "\r\n", 2);
 	return (0);
 }
-
-int
-msg_compare_queues(const void *a, const void *b)
-{
-	return (str_cmp(*(const struct str *)a, *(const struct str *)b));
-}

@@ -41,7 +41,7 @@ enum msg_source {
 struct msg_origin {
 	const struct server_link *link;
 	struct str cluster; /* of the leaf node it came from, "_" if unnamed; empty: from no leaf */
-	const struct str *queues; /* the groups to be served, sorted by msg_compare_queues() */
+	const struct str *queues; /* the groups to be served, sorted by sort_by_str() */
 	size_t nqueues;
 	bool all_queues;    /* or else all of them */
 	bool imported;	    /* it has passed a service import */
@@ -93,7 +93,6 @@ msg_set_to(struct msg *m, struct str subject)
 	*(m->to.n > 0 ? &m->to : &m->subject) = subject;
 }
 
-int msg_compare_queues(const void *, const void *); /* two struct str, for qsort and bsearch */
 
 /* msg_compose - sets reply, line and body to copies in a new m->blob, which the caller drops.
  * 0; -1: no memory. */

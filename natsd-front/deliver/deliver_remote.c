@@ -15,6 +15,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/sort.h"
 #include "natsd-front/auth/link_filter.h"
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/fan.h"
@@ -289,7 +290,7 @@ deliver_serves_queue(const struct msg *m, struct str name)
 	if (from == NULL || from->all_queues)
 		return (true);
 	return (from->nqueues != 0 &&
-	    bsearch(&name, from->queues, from->nqueues, sizeof(name), msg_compare_queues) != NULL);
+	    bsearch(&name, from->queues, from->nqueues, sizeof(name), sort_by_str) != NULL);
 }
 
 bool

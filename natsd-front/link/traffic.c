@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/num.h"
+#include "common/base/sort.h"
 #include "common/subject/subject.h"
 #include "natsd-front/auth/link_filter.h"
 #include "natsd-front/base/shown.h"
@@ -244,7 +245,7 @@ read_queues(struct conn *c, struct str words, struct msg_origin *to)
 	to->queues = (const void *)list->data;
 	to->nqueues = list->len / sizeof(*to->queues);
 	if (to->nqueues > 1)
-		qsort(list->data, to->nqueues, sizeof(*to->queues), msg_compare_queues);
+		qsort(list->data, to->nqueues, sizeof(*to->queues), sort_by_str);
 	return (c->state != CONN_CLOSING);
 }
 

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/sort.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/resolver/resolver_priv.h"
 
@@ -187,14 +188,6 @@ install_stored(struct entry *e)
 		log_warn("Account [%s]: the stored JWT is not used: %s", e->name, why.text);
 }
 
-static int
-by_cid(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return ((x > y) - (x < y));
-}
-
 /* The oldest connections stay.  Overlapping reviews report a connection more than once. */
 static void
 trim_connections(struct entry *e)
@@ -207,7 +200,7 @@ trim_connections(struct entry *e)
 
 	if (room >= 0)
 		room = room > elsewhere ? room - elsewhere : 0;
-	qsort(cids, n, sizeof(*cids), by_cid);
+	qsort(cids, n, sizeof(*cids), sort_by_u64);
 	for (size_t i = 0; i < n && room >= 0; i++)
 		if ((i == 0 || cids[i] != cids[i - 1]) && room-- == 0)
 			entry_tell_workers(e, LOCAL_TRIM, (struct local_account){ .cid = cids[i] });

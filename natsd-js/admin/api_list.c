@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/sort.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
 
@@ -37,12 +38,6 @@ collect(void *search, void *stream)
 	return (true);
 }
 
-static int
-by_name(const void *a, const void *b)
-{
-	return (str_cmp(((const struct name_entry *)a)->name, ((const struct name_entry *)b)->name));
-}
-
 /* The result borrows from s->found. */
 static struct name_list
 find_by_subject(struct search *s, const struct account_entry *account, struct str subject)
@@ -56,7 +51,7 @@ find_by_subject(struct search *s, const struct account_entry *account, struct st
 	if ((n = s->found.len / sizeof(*all.at)) == 0)
 		return (all);
 	all.at = (void *)s->found.data;
-	qsort(all.at, n, sizeof(*all.at), by_name);
+	qsort(all.at, n, sizeof(*all.at), sort_by_str);
 	for (size_t i = 0; i < n; i++)
 		if (all.count == 0 || all.at[all.count - 1].item != all.at[i].item)
 			all.at[all.count++] = all.at[i];

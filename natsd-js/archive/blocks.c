@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/num.h"
+#include "common/base/sort.h"
 #include "common/base/varint.h"
 #include "common/s2/s2.h"
 #include "natsd-js/archive/blocks.h"
@@ -312,14 +313,6 @@ blocks_index_is_newer(struct str body)
 
 /* ---- <number>.idx ---- */
 
-static int
-by_value(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return ((x > y) - (x < y));
-}
-
 /* Distances from the block's first sequence, in no order. */
 static int
 read_distances(struct seqset *set, struct rd *in, uint64_t first, uint64_t count)
@@ -331,7 +324,7 @@ read_distances(struct seqset *set, struct rd *in, uint64_t first, uint64_t count
 		return (-1);
 	for (size_t i = 0; i < count; i++)
 		seqs[i] = first + rd_uvarint(in);
-	qsort(seqs, count, sizeof(*seqs), by_value);
+	qsort(seqs, count, sizeof(*seqs), sort_by_u64);
 	for (size_t i = 0; i < count && result == 0; i++)
 		result = in->short_ ? -1 : deleted_add(set, seqs[i], seqs[i]);
 	free(seqs);

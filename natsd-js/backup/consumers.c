@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/base/sort.h"
 #include "common/json/pick.h"
 #include "natsd-js/archive/natsarc.h"
 #include "natsd-js/backup/consumers.h"
@@ -12,12 +13,6 @@
 #define PIECE_BYTES ((size_t)32 << 10)
 
 /* ---- the choice ---- */
-
-static int
-by_name(const void *a, const void *b)
-{
-	return (str_cmp(*(const struct str *)a, *(const struct str *)b));
-}
 
 static struct json_strs
 sorted_names(struct json_value array, struct arena *memory)
@@ -31,7 +26,7 @@ sorted_names(struct json_value array, struct arena *memory)
 	list = must_have(arena_get(memory, ((size_t)n + 1) * sizeof(*list)));
 	for (size_t at = 0, i = 0; pick_next(array, &at, &v); i++)
 		list[i] = pick_text(v, memory);
-	qsort(list, n, sizeof(*list), by_name);
+	qsort(list, n, sizeof(*list), sort_by_str);
 	return ((struct json_strs){ .list = list, .n = n });
 }
 
@@ -46,7 +41,7 @@ backup_choice_of(struct json_value request, struct arena *memory)
 static bool
 is_named(const struct json_strs *names, struct str name)
 {
-	return (bsearch(&name, names->list, names->n, sizeof(name), by_name) != NULL);
+	return (bsearch(&name, names->list, names->n, sizeof(name), sort_by_str) != NULL);
 }
 
 bool

@@ -85,22 +85,13 @@ requester_copy(const struct requester *r, struct arena *memory)
 
 /* ---- configurations ---- */
 
-static const struct stream_config *
-find_none(void *arg, struct str name)
-{
-	(void)arg;
-	(void)name;
-	return (NULL);
-}
-
 struct stream_config *
 assignment_stream_config(const struct assignment *as, struct api_failure *why)
 {
 	struct stream_config *c = stream_config_read(as->config, true, why);
 
 	steps_take(as->config.n / CONFIG_BYTES_PER_STEP);
-	if (c == NULL || stream_config_check(c, &(struct stream_around){ .accepted = true, .existing = true,
-	    .find = find_none }, why) == 0)
+	if (c == NULL || stream_config_check(c, &(struct stream_around){ .accepted = true, .existing = true }, why) == 0)
 		return (c);
 	stream_config_free(c);
 	return (NULL);

@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include "common/base/sort.h"
 #include "common/subject/subject.h"
 #include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/advisory.h"
@@ -155,14 +156,6 @@ consumer_drop_outdated(struct js_consumer *c)
 	return (RESULT_OK);
 }
 
-static int
-compare_seqs(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return ((x > y) - (x < y));
-}
-
 static void
 lose_pending(struct js_consumer *c, uint64_t seq)
 {
@@ -184,7 +177,7 @@ lose_matching(struct js_consumer *c, const struct stream_change *loss)
 	else if (seq <= c->progress.lasts_until && loss->uncovers)
 		consumer_recount(c);
 	else if (seq > c->progress.lasts_until ||
-	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), compare_seqs) != NULL))
+	    (l->count > 0 && bsearch(&seq, l->seqs, l->count, sizeof(seq), sort_by_u64) != NULL))
 		lose_pending(c, seq);
 }
 

@@ -357,18 +357,10 @@ visit_batch(void *arg, const char *folder, const char *name, struct err *err)
 
 /* ---- the stream ---- */
 
-static const struct stream_config *
-no_other_stream(void *arg, struct str name)
-{
-	(void)arg;
-	(void)name;
-	return (NULL);
-}
-
 static int
 load_config(struct source *s, const char *folder, struct err *err)
 {
-	const struct stream_around around = { .standalone = true, .existing = true, .find = no_other_stream };
+	const struct stream_around around = { .standalone = true, .existing = true };
 	struct api_failure why;
 
 	if (read_meta(s, folder, "", &s->key, err) != 0 ||

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/base/array.h"
+#include "common/base/sort.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/subject/stream_sums.h"
@@ -292,14 +293,6 @@ due_collect(struct expiry *e, const struct block *b, int64_t now)
 	}
 }
 
-static int
-by_sequence(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return ((*x > *y) - (*x < *y));
-}
-
 static enum result
 due_find(struct expiring *x, struct block *b)
 {
@@ -313,7 +306,7 @@ due_find(struct expiring *x, struct block *b)
 	if (result == RESULT_OK && due_collect(e, b, x->now) != 0)
 		result = store_no_memory(x->err);
 	if (e->count > 1)
-		qsort(e->list, e->count, sizeof(*e->list), by_sequence);
+		qsort(e->list, e->count, sizeof(*e->list), sort_by_u64);
 	steps_take(e->count);
 	if (e->next == 0 || x->stream->store->blocks->deadlines > DEADLINES_MAX)
 		block_deadlines_drop(b);

@@ -11,6 +11,7 @@
 
 #include "common/base/array.h"
 #include "common/base/cursor.h"
+#include "common/base/sort.h"
 #include "common/journal/journal.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
@@ -89,21 +90,13 @@ part_write(struct copying *c, struct err *err)
 }
 
 static int
-by_uid(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return ((*x > *y) - (*x < *y));
-}
-
-static int
 copy_one(void *arg, const struct journal_entry *e, struct err *err)
 {
 	struct copying *c = arg;
 	struct keep_job *j = c->job;
 
 	if (e->commit > j->upto ||
-	    bsearch(&e->owner, j->uids, j->count, sizeof(*j->uids), by_uid) == NULL)
+	    bsearch(&e->owner, j->uids, j->count, sizeof(*j->uids), sort_by_u64) == NULL)
 		return (0);
 	if (c->part.len >= PART_BYTES && part_write(c, err) != 0)
 		return (-1);
@@ -234,7 +227,7 @@ keep_write(const struct job_place *at, struct keep_job *j, struct err *err)
 		.id = { .commit = j->upto } };
 	int result;
 
-	qsort(j->uids, j->count, sizeof(*j->uids), by_uid);
+	qsort(j->uids, j->count, sizeof(*j->uids), sort_by_u64);
 	c.folder = disk_open_dir(at->disk, at->top, "kept", err);
 	if (c.folder < 0)
 		return (-1);
@@ -279,7 +272,7 @@ by_commit(const void *a, const void *b)
 {
 	const struct copy_id *x = a, *y = b;
 
-	return (x->commit != y->commit ? by_uid(&x->commit, &y->commit) :
+	return (x->commit != y->commit ? sort_by_u64(&x->commit, &y->commit) :
 	    (x->number > y->number) - (x->number < y->number));
 }
 
