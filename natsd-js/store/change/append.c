@@ -174,12 +174,14 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	return (RESULT_OK);
 }
 
-/* Replaying single records from a coded file would be slow, and a disk that fails is left to the checkpoints. */
+/* Replaying single records from a coded file would be slow, and a disk that fails is left to the checkpoints.
+ * A restart reads all bundles since the last checkpoint into memory, so they end when that is overdue. */
 static bool
 takes_bundles(const struct stream *s)
 {
 	return (!stream_packed(s) && s->store->shared->keys.cipher == CIPHER_NONE && stream_has_folder(s) &&
-	    s->writes == WRITES_GOOD && !s->store->cut_failed && !store_is_full(s->store));
+	    s->writes == WRITES_GOOD && !s->store->cut_failed && !store_is_full(s->store) &&
+	    s->store->blocks->large_heads / 2 <= s->store->options.write_cache);
 }
 
 static enum result

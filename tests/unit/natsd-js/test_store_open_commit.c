@@ -390,6 +390,23 @@ START_TEST(bundles_pause_while_a_publisher_waits)
 }
 END_TEST
 
+START_TEST(bundles_end_when_no_checkpoint_follows)
+{
+	static struct world w;
+
+	world_begin(&w);
+	for (unsigned round = 0; round < 40; round++) {
+		world_commit(&w);
+		for (unsigned i = 0; i < 4; i++)
+			append(&w, 2000);
+	}
+	ck_assert(!store_wants_submit(w.store));
+	world_commit(&w);
+	cut_power(&w);
+	world_end(&w);
+}
+END_TEST
+
 START_TEST(power_cuts_leave_whole_commits)
 {
 	static struct world w;
@@ -414,4 +431,5 @@ UNIT_MAIN("store_open_commit",
     tcase_add_loop_test(tc, a_payload_skips_the_journal_unless_its_block_fails, 0, 3);
     tcase_add_test(tc, a_submitted_bundle_takes_no_more);
     tcase_add_test(tc, bundles_pause_while_a_publisher_waits);
+    tcase_add_test(tc, bundles_end_when_no_checkpoint_follows);
     tcase_add_test(tc, power_cuts_leave_whole_commits);)
