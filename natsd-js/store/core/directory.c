@@ -200,7 +200,7 @@ remove_unused_indexes(struct store *store)
 		(void)disk_list(old.disk, old.folder, remove_index_file, &old);
 		disk_close(old.disk, old.folder);
 		if (disk_rmdir(old.disk, store->top, name) != 0)
-			store_report(store, false, "the unused folder %s cannot be removed: %s", name, strerror(errno));
+			store_report(store, false, "the unused folder %s cannot be removed", name);
 	}
 }
 
