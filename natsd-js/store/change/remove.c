@@ -372,8 +372,9 @@ uint64_t
 removal_part(const struct stream *s)
 {
 	uint64_t slice = steps_slice(), weight = 1 + s->removal->told_steps / MESSAGE_STEPS;
+	uint64_t least = slice < 16 * (uint64_t)PART_MESSAGES ? slice / 16 : PART_MESSAGES; /* one read can fill a short slice */
 
-	return (slice == 0 ? UINT32_MAX : (PART_MESSAGES + slice / MESSAGE_STEPS + weight - 1) / weight);
+	return (slice == 0 ? UINT32_MAX : (least + slice / MESSAGE_STEPS + weight - 1) / weight);
 }
 
 /* Each removed message is read, so a large one counts as several of a part. */
