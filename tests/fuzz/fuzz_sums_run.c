@@ -34,7 +34,7 @@ subjects_of(unsigned uid)
 static struct str
 subject(unsigned uid, unsigned i)
 {
-	static char text[500];
+	static char text[600];
 
 	snprintf(text, sizeof(text), "s.%u.%0*u", i % 7, uid >= 3 ? 380 + (int)i : 3, i);
 	return (str_of(text));
