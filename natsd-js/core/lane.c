@@ -270,11 +270,11 @@ submit(struct lane *l)
 	else
 		(void)store_submit(l->store);
 	l->in_flight.number = l->open++;
-	l->in_flight.awaited |= changed || l->outbox.end > l->outbox.committed;
 	if (changed)
 		l->events |= WAIT_ROOM;
 	/* State that overflowed this commit holds the output back until the next. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
+	l->in_flight.awaited |= changed || l->in_flight.outbox_end > l->outbox.committed;
 	l->flush_waits = !changed && !all_flushed(l);
 	l->carried = false;
 	LANE_FOREACH(each, l)
