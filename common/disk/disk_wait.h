@@ -27,7 +27,7 @@ disk_waits_ban(bool banned)
 	return (false);
 }
 
-#define disk_may_wait(condition) ((void)sizeof(condition))
+#define disk_may_wait(condition) ((void)(0 && (condition)))
 #endif
 #define disk_may_read(condition) disk_may_wait((condition) && !bounded_reads_apply())
 

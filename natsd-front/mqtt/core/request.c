@@ -329,7 +329,7 @@ reply_subject(const struct mqtt_broker *b, const struct mqtt_call *call, uint64_
 {
 	char *end = stpcpy(stpcpy(out, MQTT_REPLIES), b->node);
 
-	end = call->saves ? stpcpy(stpcpy(end, ".SP."), call->session->hash) : stpcpy(end, ".R");
+	end = call->saves && call->session != NULL ? stpcpy(stpcpy(end, ".SP."), call->session->hash) : stpcpy(end, ".R");
 	*end++ = '.';
 	return ((struct str){ out, (size_t)(end - out) + num_put_u64(end, id) });
 }
