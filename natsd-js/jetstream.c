@@ -281,7 +281,7 @@ jetstream_nobody(struct jetstream *js, const struct frame_nobody *f)
 	if (!f->denied && c != NULL)
 		consumer_undelivered(c, f->to, &delivery);
 	else if (f->denied && c != NULL && !c->standby)
-		consumer_note_denial(c, &delivery);
+		consumer_track_denial(c, &delivery);
 	else if (f->denied && js->cluster != NULL)
 		denials_forward(js->cluster, a, f->reply);
 }

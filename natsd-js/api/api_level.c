@@ -25,7 +25,7 @@ set_number(struct json_pairs *p, struct arena *a, struct str key, unsigned n)
 }
 
 int
-api_level_note(struct json_pairs *p, struct arena *a, unsigned level)
+api_level_track(struct json_pairs *p, struct arena *a, unsigned level)
 {
 	json_pairs_drop(p, KEY_VERSION);
 	json_pairs_drop(p, KEY_LEVEL);

@@ -12,10 +12,10 @@
 
 #define API_LEVEL 5u
 
-/* api_level_note - of a request: what it says itself of these three does not count.
+/* api_level_track - of a request: what it says itself of these three does not count.
  * api_level_tell - for an answer.
  *	From an arena of its own, when what it began with lives longer.  Both -1: no memory. */
-int api_level_note(struct json_pairs *, struct arena *, unsigned level);
+int api_level_track(struct json_pairs *, struct arena *, unsigned level);
 int api_level_tell(struct json_pairs *, struct arena *);
 
 /* api_level_same - two objects of a record, whose metadata stands at that place in them, say the same but for these

@@ -90,7 +90,7 @@ consumer_config_read(struct str body, bool strict, struct api_failure *why)
 	}
 	if (json_record_take(body, &request_record, c, &c->memory, strict, text) != 0)
 		api_fail(why, API_INVALID_JSON, text, NULL);
-	else if (api_level_note(&c->metadata, &c->memory, level_needed(c)) != 0)
+	else if (api_level_track(&c->metadata, &c->memory, level_needed(c)) != 0)
 		api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL);
 	else
 		return (c);

@@ -275,7 +275,7 @@ on_timer(struct timer *timer)
 	struct sender *x = OWNER_OF(timer, struct sender, t.timer);
 	int64_t now = x->t.account->js->now;
 
-	blame_note(blame_key(x->t.account->blame, x->t.name), WORK_REQUEST);
+	blame_track(blame_key(x->t.account->blame, x->t.name), WORK_REQUEST);
 	if (now >= x->deadline)
 		finish(x, "408 Deadline Exceeded", "deadline exceeded");
 	else if (x->deserted)
@@ -295,7 +295,7 @@ on_saving_timer(struct timer *timer)
 {
 	struct sender *x = OWNER_OF(timer, struct sender, saving_timer);
 
-	blame_note(blame_key(x->t.account->blame, x->t.name), WORK_REQUEST);
+	blame_track(blame_key(x->t.account->blame, x->t.name), WORK_REQUEST);
 	if (!save_consumers(x))
 		finish(x, "500 the stream or a consumer was deleted", "the stream or a consumer was deleted");
 }

@@ -226,7 +226,7 @@ assignment_read(struct json_value v, const struct str *stream)
 	}
 	key = blame_key(0, as->config);
 	if ((as->unsupported = blame_reason(key)) == NULL) {
-		blame_note(key, WORK_ASSIGNMENT);
+		blame_track(key, WORK_ASSIGNMENT);
 		blame_stage(as->consumer.n > 0 ? as->consumer : as->stream, WORK_ASSIGNMENT);
 		read_config(as);
 		blame_nobody();

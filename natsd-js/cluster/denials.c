@@ -62,7 +62,7 @@ take_denial(struct request *rq, void *arg)
 
 	(void)arg;
 	if (a != NULL && (c = consumer_of_delivery(a, pick_str(body, "reply", &memory), &delivery)) != NULL)
-		consumer_note_denial(c, &delivery);
+		consumer_track_denial(c, &delivery);
 	arena_free(&memory);
 }
 

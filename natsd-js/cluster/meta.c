@@ -43,7 +43,7 @@ read_op(unsigned op, struct str json)
 /* ---- proposing ---- */
 
 static void
-note_proposal(struct asset *a, struct assignment *as)
+track_proposal(struct asset *a, struct assignment *as)
 {
 	assignment_free(a->proposed);
 	a->proposed = as;
@@ -67,7 +67,7 @@ meta_propose(struct cluster *cl, enum op op, const struct assignment *as)
 	wr_u8(&out, (uint8_t)op);
 	wr_bytes(&out, json.p, json.n);
 	wr_u8(&out, '\n');
-	note_proposal(a, is_removal(op) ? NULL : read_op(op, json));
+	track_proposal(a, is_removal(op) ? NULL : read_op(op, json));
 	if (op == OP_REMOVE_STREAM) {
 		a->removal = a->listed_after = a->proposal;
 		tally_update_consumers(a);

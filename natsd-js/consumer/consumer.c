@@ -316,7 +316,7 @@ consumer_apply_update(struct proposal *p)
 	if (!same_filters(old, c->config)) {
 		consumer_follow_log(c);
 		c->progress.settled_from = c->progress.next_seq;
-		consumer_note_refiltered(c);
+		consumer_track_refiltered(c);
 		STEPS_UNIT(index_filters(c));
 		consumer_drop_filter(c);
 		consumer_moved(c);

@@ -210,7 +210,7 @@ consumer_at_work(const struct js_consumer *c, enum work work)
 {
 	if (c->stream->lane->forked)
 		return;
-	blame_note(c->blame, work);
+	blame_track(c->blame, work);
 	if (c->offline == NULL)
 		blame_stage(c->name, work);
 }
@@ -307,8 +307,8 @@ struct purge_followers { /* zeroed at first */
 };
 enum result consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);
 
-/* consumer_note_refiltered - some of its open deliveries may not match its present filters. */
-void consumer_note_refiltered(struct js_consumer *);
+/* consumer_track_refiltered - some of its open deliveries may not match its present filters. */
+void consumer_track_refiltered(struct js_consumer *);
 
 /* ---- consumer_news.c ---- */
 
@@ -557,6 +557,6 @@ void consumer_reply_created(struct api_call *, struct js_consumer *); /* or upda
 /* ---- consumer_diagnosis.c ---- */
 
 void consumer_write_diagnosis(struct json_out *, struct js_consumer *); /* the member "natsd", after its info */
-void consumer_note_denial(struct js_consumer *, const struct ack_subject *); /* permissions have dropped that delivery */
+void consumer_track_denial(struct js_consumer *, const struct ack_subject *); /* permissions have dropped that delivery */
 
 #endif

@@ -17,7 +17,7 @@
 /* ---- applying ---- */
 
 static void
-note_released(struct js_consumer *c, uint64_t seq)
+track_released(struct js_consumer *c, uint64_t seq)
 {
 	consumer_changed(c, seq);
 	if (c->limited || c->progress.open.bookmarks > 0)
@@ -31,7 +31,7 @@ consumer_lose_delivery(struct js_consumer *c, struct delivery *d)
 
 	c->log->record_event(c, &(struct consumer_event){ EVENT_LOSS, .at = { d->number, d->seq } });
 	progress_ack(&c->progress, d);
-	note_released(c, seq);
+	track_released(c, seq);
 }
 
 /* A replicated consumer releases the message when the acknowledgement is committed. */
@@ -40,7 +40,7 @@ on_settled(void *consumer, uint64_t seq)
 {
 	struct js_consumer *c = consumer;
 
-	note_released(c, seq);
+	track_released(c, seq);
 	if (!consumer_is_replicated(c))
 		retention_release(c->stream, seq);
 }

@@ -79,7 +79,7 @@ consumer_apply_delivery(struct proposal *p)
 }
 
 static void
-note_sent(struct js_consumer *c, const struct next_message *next)
+track_sent(struct js_consumer *c, const struct next_message *next)
 {
 	c->active_at = c->replay.sent_at = c->js->now;
 	c->hitches.pull.kind = PULL_FINE;
@@ -115,7 +115,7 @@ consumer_deliver(struct js_consumer *c, struct str to, const struct outgoing *ou
 		return (false);
 	}
 	send_out(c, &pub);
-	note_sent(c, next);
+	track_sent(c, next);
 	if (consumer_is_replicated(c))
 		return (true);
 	if (c->config->ack_policy == ACK_NONE)

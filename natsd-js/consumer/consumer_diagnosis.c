@@ -52,7 +52,7 @@ is_denial_recent(const struct js_consumer *c)
 }
 
 void
-consumer_note_denial(struct js_consumer *c, const struct ack_subject *a)
+consumer_track_denial(struct js_consumer *c, const struct ack_subject *a)
 {
 	struct denial *last = &c->hitches.denied;
 

@@ -77,7 +77,7 @@ letter_publish(struct publish *p)
 /* ---- the consumer ---- */
 
 static struct letter_refusal *
-note_refusal(struct js_consumer *c, struct str why)
+track_refusal(struct js_consumer *c, struct str why)
 {
 	struct letter_refusal *last = c->refusal != NULL ? c->refusal : (c->refusal = must_alloc(sizeof(*last)));
 
@@ -93,7 +93,7 @@ note_refusal(struct js_consumer *c, struct str why)
 void
 consumer_retry_letter(struct js_consumer *c, struct delivery *d, size_t bytes, struct str why)
 {
-	struct letter_refusal *last = note_refusal(c, why);
+	struct letter_refusal *last = track_refusal(c, why);
 
 	last->retry_at = MAX(c->js->now + RETRY_NS, last->retry_at + LETTER_GAP_NS + (int64_t)bytes * BYTE_GAP_NS);
 	consumer_await_retry(c, d, last->retry_at);

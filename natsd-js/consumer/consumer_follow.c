@@ -207,7 +207,7 @@ lose_unknown(struct js_consumer *c, const struct stream_change *loss, bool maybe
 }
 
 void
-consumer_note_refiltered(struct js_consumer *c)
+consumer_track_refiltered(struct js_consumer *c)
 {
 	const struct delivery *oldest = deliveries_from(&c->progress.open, 0);
 

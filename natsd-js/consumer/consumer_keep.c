@@ -623,7 +623,7 @@ complete_state(struct consumers_loading *l)
 {
 	if (deliveries_restored(&l->partial->progress.open, &l->sorting) != RESULT_OK)
 		return;
-	consumer_note_refiltered(l->partial);
+	consumer_track_refiltered(l->partial);
 	if (l->partial->order != NULL)
 		consumer_order_forget(l->partial);
 	l->partial = NULL;

@@ -71,7 +71,7 @@ pull_free(struct pull *p)
 }
 
 static void
-note_activity(struct js_consumer *c)
+track_activity(struct js_consumer *c)
 {
 	c->active_at = c->js->now;
 	if (c->waiting == c->abandoned && c->config->inactive_threshold > 0)
@@ -89,7 +89,7 @@ drop(struct pull *p)
 	pull_forget(p);
 	pull_free(p);
 	if (!abandoned)
-		note_activity(c);
+		track_activity(c);
 }
 
 static void
@@ -146,7 +146,7 @@ on_interest(struct watch *w, bool interest)
 	if (interest && c->hitches.pull.kind == PULL_UNHEARD)
 		c->hitches.pull.kind = PULL_FINE;
 	c->abandoned = interest ? c->abandoned - 1 : c->abandoned + 1;
-	note_activity(c);
+	track_activity(c);
 }
 
 /* Returns when it next needs attention. */
@@ -329,7 +329,7 @@ check_request(struct js_consumer *c, const struct request *rq, struct str body, 
 }
 
 static void
-note_refusal(struct js_consumer *c, const char *status)
+track_refusal(struct js_consumer *c, const char *status)
 {
 	struct failed_pull *last = &c->hitches.pull;
 
@@ -384,7 +384,7 @@ consumer_pull(struct js_consumer *c, const struct request *rq, struct str body)
 	c->active_at = c->js->now;
 	drop_abandoned(c);
 	if (check_request(c, rq, body, &q, &memory, &status) != 0)
-		note_refusal(c, status.text);
+		track_refusal(c, status.text);
 	else if (admit(c, &q, &status) == 0)
 		enqueue(c, &rq->msg, &q);
 	if (status.text[0] != '\0')

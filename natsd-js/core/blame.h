@@ -48,9 +48,9 @@ bool blame_allows_reopening(int64_t now);
 
 extern _Atomic uint64_t *blame_slot; /* private */
 
-/* blame_note - until the next note, or blame_nobody. */
+/* blame_track - until the next note, or blame_nobody. */
 static inline void
-blame_note(uint64_t key, enum work work)
+blame_track(uint64_t key, enum work work)
 {
 	atomic_store_explicit(blame_slot, key | work, memory_order_relaxed);
 	atomic_signal_fence(memory_order_seq_cst);
@@ -59,7 +59,7 @@ blame_note(uint64_t key, enum work work)
 static inline void
 blame_nobody(void)
 {
-	blame_note(0, 0);
+	blame_track(0, 0);
 }
 
 /* blame_reason - why the asset must be offline, a constant; NULL: it need not.

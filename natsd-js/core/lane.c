@@ -35,7 +35,7 @@ on_opening(void *arg, uint64_t uid)
 	if (uid == 0)
 		blame_nobody();
 	else
-		blame_note(blame_key_of_file(l->index, uid), WORK_LOAD);
+		blame_track(blame_key_of_file(l->index, uid), WORK_LOAD);
 	hub_progress(l->hub);
 }
 
@@ -286,7 +286,7 @@ submit(struct lane *l)
 }
 
 static void
-note_durable(struct lane *l)
+track_durable(struct lane *l)
 {
 	if (l->in_flight.number == 0 || !store_all_done(l->store))
 		return;
@@ -375,7 +375,7 @@ end_commit(struct lane *l, int64_t now)
 
 /* It follows a disk that gets slower by a sixty-fourth with each commit. */
 static void
-note_duration(struct lane *l, int64_t ns)
+track_duration(struct lane *l, int64_t ns)
 {
 	l->fastest_ns = l->fastest_ns == 0 ? ns : earlier_of(ns, l->fastest_ns + l->fastest_ns / 64 + 1);
 }
@@ -386,11 +386,11 @@ lane_commit(struct lane *l, int64_t now)
 	if (l->in_flight.number != 0 && !l->threaded)
 		(void)store_run(l->store); /* it failed before */
 	else if (l->in_flight.number != 0 && store_all_done(l->store))
-		note_duration(l, now - l->in_flight.since);
-	note_durable(l);
+		track_duration(l, now - l->in_flight.since);
+	track_durable(l);
 	if (l->in_flight.number == 0 && !may_wait(l, now)) {
 		STEPS_UNIT(end_commit(l, now)); /* it writes what earlier slices have changed */
-		note_durable(l);
+		track_durable(l);
 	}
 	lane_send(l);
 	steps_begin_slice();
@@ -459,7 +459,7 @@ lane_close(struct lane *l, bool checkpoint)
 	do {
 		submit(l);
 		good = store_wait(l->store, &err) == RESULT_OK;
-		note_durable(l);
+		track_durable(l);
 	} while (good && !all_flushed(l) && checkpoint_all(l, &err));
 	lane_send(l);
 	if (good && checkpoint) {

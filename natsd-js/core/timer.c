@@ -5,7 +5,7 @@
 #include "natsd-js/core/timer.h"
 
 static void
-note_place(struct heap *h, uint32_t index)
+track_place(struct heap *h, uint32_t index)
 {
 	((struct timer *)h->at[index].item)->place = index + 1;
 }
@@ -22,7 +22,7 @@ place_at(struct timers *all, struct timer *t, int64_t at)
 	struct heap_entry e = { .rank = at, .item = t };
 
 	t->at = at;
-	all->heap.placed = note_place;
+	all->heap.placed = track_place;
 	if (t->place == 0)
 		must(heap_add(&all->heap, e));
 	else

@@ -483,7 +483,7 @@ end_term(struct group *g, uint64_t next_leader)
 }
 
 static void
-note_leader(struct group *g, const struct frame_group *f)
+track_leader(struct group *g, const struct frame_group *f)
 {
 	if (group_is_elected(g)) {
 		if (g->led_term != g->status.term)
@@ -518,7 +518,7 @@ take_status(struct group *g, const struct frame_group *f)
 	g->status = st;
 	g->status.peers = STR_NONE;
 	g->known = true;
-	note_leader(g, f);
+	track_leader(g, f);
 	g->ops->changed(g);
 }
 

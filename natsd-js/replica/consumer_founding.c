@@ -63,7 +63,7 @@ founding_advance(struct replica *r)
 }
 
 void
-founding_note(struct replica *r, const struct position *lost)
+founding_track(struct replica *r, const struct position *lost)
 {
 	struct founding *f = r->founding;
 

@@ -156,7 +156,7 @@ record_bookmark(struct js_consumer *c, uint64_t key, uint64_t seq)
 	struct wr out;
 
 	if (!is_leading(c)) {
-		founding_note(c->replica, NULL);
+		founding_track(c->replica, NULL);
 		return;
 	}
 	out = log_start(c, OP_SKIP, c->progress.next_seq, count * sizeof(*numbers) + LEDGER_TRAILER_BYTES);
@@ -191,7 +191,7 @@ record_event(struct js_consumer *c, const struct consumer_event *e)
 		if (is_leading(c))
 			log_acked(c, e->at, true);
 		else
-			founding_note(c->replica, &e->at);
+			founding_track(c->replica, &e->at);
 		break;
 	case EVENT_LETTER:
 		letters_due(c, e->at.seq);
@@ -261,7 +261,7 @@ consumer_take_ledger(struct js_consumer *c, struct ledger *l)
 	STEPS_UNIT((void)ledger_copy(l));
 	consumer_replace_deliveries(c, &l->copy);
 	consumer_take_positions(c, &l->progress);
-	consumer_note_refiltered(c);
+	consumer_track_refiltered(c);
 	if (c->order != NULL) {
 		consumer_order_forget(c);
 		consumer_due(c, c->js->now);
@@ -413,7 +413,7 @@ apply(struct group *g, const struct log_item *item)
 		replica_fail(r, err.text);
 		return (result);
 	}
-	replica_note_logged(r, item);
+	replica_track_logged(r, item);
 	if (r->ledger.started && !started)
 		consumer_start_is_logged(r);
 	if (r->ledger.replaying)

@@ -134,7 +134,7 @@ flush(struct dirty *d)
 }
 
 static void
-note_change(struct replica *r, struct letter_origin *o)
+track_change(struct replica *r, struct letter_origin *o)
 {
 	if (o->changed)
 		return;
@@ -191,7 +191,7 @@ add(struct replica *r, struct str origin, uint64_t meta_index, uint64_t seq)
 	out = wr_of(must_have(buf_room(&o->seqs, sizeof(seq))), sizeof(seq));
 	wr_u64(&out, seq);
 	o->seqs.len += sizeof(seq);
-	note_change(r, o);
+	track_change(r, o);
 }
 
 void
@@ -211,7 +211,7 @@ receipts_forget(struct replica *r, struct str origin)
 	if (o == NULL || o->seqs.len == 0)
 		return;
 	o->seqs.len = 0;
-	note_change(r, o);
+	track_change(r, o);
 }
 
 /* ---- in snapshots ---- */

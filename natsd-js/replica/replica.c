@@ -381,7 +381,7 @@ replica_lose_log(struct group *g)
 }
 
 void
-replica_note_logged(struct replica *r, const struct log_item *item)
+replica_track_logged(struct replica *r, const struct log_item *item)
 {
 	if (item->type == ITEM_SNAPSHOT && (r->logging == LOGGING_PARTIAL || r->consumer == NULL))
 		group_compact_soon(&r->group);

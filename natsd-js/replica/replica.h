@@ -223,7 +223,7 @@ void replica_update_parking(struct replica *);
 void replica_group_changed(struct replica *);
 void replica_confirm(struct replica *); /* the meta log is current, and has its assignment */
 void replica_lose_log(struct group *);
-void replica_note_logged(struct replica *, const struct log_item *); /* after it is applied */
+void replica_track_logged(struct replica *, const struct log_item *); /* after it is applied */
 void replica_replay(struct replica *); /* applies snapshot and log again */
 void replica_open_offline(struct replica *, const struct membership *); /* its log votes, and nothing is applied */
 
@@ -329,9 +329,9 @@ struct founding {
 };
 
 /* founding_advance - a slice of r->founding, which it begins if need be.
- * founding_note - the consumer loses this delivery or, with NULL, its position has moved.  Fine without a founding. */
+ * founding_track - the consumer loses this delivery or, with NULL, its position has moved.  Fine without a founding. */
 enum result founding_advance(struct replica *);
-void founding_note(struct replica *, const struct position *);
+void founding_track(struct replica *, const struct position *);
 void founding_free(struct replica *);
 
 /* ---- consumer_start.c ---- */

@@ -236,7 +236,7 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 
 /* A member that caught up meanwhile lacks what later entries remove, and so keeps older messages than the leader. */
 static void
-note_end_of_purge(struct replica *r, const struct proposal *done)
+track_end_of_purge(struct replica *r, const struct proposal *done)
 {
 	struct str filter = done->purge.what.filter;
 	struct wr out;
@@ -285,7 +285,7 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		return (done.p.result);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
 	if (op == OP_PURGE && done.result == 0 && r->group.leading)
-		note_end_of_purge(r, &done.p);
+		track_end_of_purge(r, &done.p);
 	if (r->failure == NULL && asked.client.n > 0) {
 		asked.subject = pick_str(body, "subject", memory);
 		asked.reply = pick_str(body, "reply", memory);
@@ -385,7 +385,7 @@ apply(struct group *g, const struct log_item *item)
 	if (r->log.batch.count > 0 && op != OP_BATCH_MESSAGE && op != OP_BATCH_COMMIT)
 		reject_batch(r);
 	if ((result = take_item(r, item, op, body)) == RESULT_OK)
-		replica_note_logged(r, item);
+		replica_track_logged(r, item);
 	return (result);
 }
 

@@ -120,7 +120,7 @@ load(struct source *src)
 /* "<origin> <sequence> <filters> <destinations> <subject> <identity>"; older servers wrote the first
  * two words or an acknowledgement subject. */
 static void
-note_position(struct source *src, struct str rest)
+track_position(struct source *src, struct str rest)
 {
 	struct str origin = str_cut(&rest, ' '), seq = str_cut(&rest, ' '), mapping = src->mapping;
 	struct ack_subject old;
@@ -144,7 +144,7 @@ source_read_position(const struct stream_source *c, struct str name, struct str 
 	struct source src = { .config = c, .mapping = name };
 
 	src.origin = str_cut(&src.mapping, ' ');
-	note_position(&src, header);
+	track_position(&src, header);
 	if (src.committed_seq == 0)
 		return;
 	*seq = src.committed_seq;
@@ -173,7 +173,7 @@ sources_see(struct js_stream *s, struct str header)
 
 		memcpy(identity, src->identity, sizeof(identity));
 		if (!src->mirror)
-			note_position(src, header);
+			track_position(src, header);
 		if (src->committed_seq > before || strcmp(identity, src->identity) != 0)
 			follow_committed(src);
 		else
@@ -283,7 +283,7 @@ source_search(struct source *src)
 		struct str header = header_get(m.headers, STR("Nats-Stream-Source"));
 
 		if (header.n > 0)
-			note_position(src, header);
+			track_position(src, header);
 		empty = false;
 	}
 	stream_filter_free(all);

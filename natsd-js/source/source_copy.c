@@ -40,7 +40,7 @@ answer_flow(const struct source *src, struct str subject)
 
 /* subject empty: the consumer is not stalled. */
 static void
-note_stall(struct source *src, struct str subject)
+track_stall(struct source *src, struct str subject)
 {
 	uint64_t hash = subject.n == 0 ? 0 : subject_hash(subject);
 
@@ -71,7 +71,7 @@ take_heartbeat(struct source *src, struct str headers)
 	(void)num_parse_u64(header_get(headers, STR("Nats-Last-Stream")), 0, STORE_SEQ_MAX, &src->passed_seq);
 	if (stalled.n == 0 && src->lag == 0)
 		src->silences = 0;
-	note_stall(src, stalled);
+	track_stall(src, stalled);
 	answer_flow(src, stalled);
 }
 
@@ -97,7 +97,7 @@ copied_headers(const struct source *src, const struct frame_msg *from, uint64_t 
 }
 
 static void
-note_refusal(struct source *src, uint64_t seq, const char *why)
+track_refusal(struct source *src, uint64_t seq, const char *why)
 {
 	free(src->refusal);
 	src->refusal = must_have(strdup(why));
@@ -132,7 +132,7 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 		rq->result = WAIT_PEER;
 		rc = -1;
 	} else if ((rc = publish_now(&p)) != 0 && !request_is_deferred(rq)) {
-		note_refusal(src, of->seq, p.why.text);
+		track_refusal(src, of->seq, p.why.text);
 	}
 	publish_end(&p);
 	arena_free(&memory);
@@ -161,7 +161,7 @@ take_message(struct source *src, struct request *rq)
 	(void)num_parse_u64(of.pending, 0, UINT64_MAX, &src->lag);
 	if (src->lag == 0)
 		src->silences = 0;
-	note_stall(src, STR_NONE);
+	track_stall(src, STR_NONE);
 	source_changed(src);
 }
 

@@ -24,7 +24,7 @@ awaits_pause(const struct request *rq)
 }
 
 static void
-note_slice(struct js_stream *s)
+track_slice(struct js_stream *s)
 {
 	s->hold.last_slice_at = s->js->now;
 	s->hold.last_turn = s->js->turns;
@@ -37,7 +37,7 @@ hold_may_begin(struct request *rq)
 
 	if (!hold_is_own(rq))
 		return (!request_defer(rq, hub_restarting(s->js->hub) ? WAIT_PEER : awaits_pause(rq) ? RESULT_AGAIN : RESULT_OK));
-	note_slice(s);
+	track_slice(s);
 	return (true);
 }
 
@@ -48,7 +48,7 @@ hold_stream(struct request *rq, enum result unfinished, uint64_t progress)
 
 	if (has_paused(s))
 		s->hold.series_at = s->js->now;
-	note_slice(s);
+	track_slice(s);
 	s->hold.active = true;
 	request_keep_lookup(rq)->hold = &s->hold;
 	request_save_progress(rq, progress);

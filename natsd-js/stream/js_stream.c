@@ -177,7 +177,7 @@ on_removal(void *arg, uint64_t first, uint64_t last, struct str subject, enum re
 	if (s->repair_from != 0)
 		return;
 	if (why != REMOVAL_MAX_AGE && why != REMOVAL_TTL && why != REMOVAL_LOST) /* these would go again */
-		message_note_removal(s, first, last, subject);
+		message_track_removal(s, first, last, subject);
 	if (s->consumers.count > 0)
 		consumers_lose(s, first, last, subject, why);
 	if (s->schedules != NULL)
@@ -300,7 +300,7 @@ claim_subjects(struct js_stream *s)
 
 	if (blame_reason(key) != NULL)
 		return;
-	blame_note(key, WORK_LOAD);
+	blame_track(key, WORK_LOAD);
 	s->claimed = read_config(s->stored, &err);
 	for (unsigned i = 0; s->claimed != NULL && i < s->claimed->subjects.n; i++)
 		must(filter_tree_add(&s->account->subjects, s->claimed->subjects.list[i], s, &s->subjects));
@@ -461,7 +461,7 @@ js_stream_unload(struct js_stream *s)
 /* ---- proposals ---- */
 
 static void
-note_catalogue(const struct js_stream *s)
+track_catalogue(const struct js_stream *s)
 {
 	if (s->lane->index == STORAGE_FILE)
 		s->account->commit = s->account->catalogue_commit = s->lane->open;
@@ -470,7 +470,7 @@ note_catalogue(const struct js_stream *s)
 void
 js_stream_restored(struct js_stream *s)
 {
-	note_catalogue(s);
+	track_catalogue(s);
 	advise_stream(s, ACTION_CREATE);
 }
 
@@ -504,7 +504,7 @@ js_stream_apply_create(struct proposal *p)
 	p->stream = js_stream_new(a, js_account_lane(a, p->setup.config), p->setup.stored);
 	set_config(p->stream, p->setup.config);
 	configure_store(p->stream);
-	note_catalogue(p->stream);
+	track_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_CREATE);
 }
 
@@ -526,7 +526,7 @@ js_stream_apply_update(struct proposal *p)
 
 	set_config(s, p->setup.config);
 	configure_store(s);
-	note_catalogue(s);
+	track_catalogue(s);
 	task_enforce_limits(s, NULL);
 	if (new_retention)
 		retention_changed(s);
@@ -556,7 +556,7 @@ js_stream_apply_delete(struct proposal *p)
 
 	p->stream->stored = NULL;
 	STEPS_UNIT(NAME_LIST_FOREACH(c, &p->stream->consumers) consumer_announce_deletion(c)); /* see consumers_shed */
-	note_catalogue(p->stream);
+	track_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_DELETE);
 	STEPS_UNIT(js_stream_free(p->stream));
 	p->stream = NULL;

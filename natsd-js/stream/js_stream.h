@@ -204,7 +204,7 @@ js_stream_at_work(const struct js_stream *s, enum work work)
 {
 	if (s->lane->forked)
 		return;
-	blame_note(s->blame, work);
+	blame_track(s->blame, work);
 #ifdef NATSD_KILLPOINTS
 	if (s->offline == NULL && (work != WORK_APPLY || stream_last_seq(s->stored) > 0))
 		blame_stage(s->name, work);

@@ -56,7 +56,7 @@ add_purge(struct buf *list, uint64_t last, struct str filter)
 }
 
 enum result
-message_note_purge(struct stream *s, struct str filter, struct err *err)
+message_track_purge(struct stream *s, struct str filter, struct err *err)
 {
 	struct buf list = BUF_INIT(PURGES_BYTES);
 	enum result r;
@@ -85,7 +85,7 @@ subject_bits(struct str subject)
 }
 
 void
-message_note_removal(struct js_stream *s, uint64_t first, uint64_t last, struct str subject)
+message_track_removal(struct js_stream *s, uint64_t first, uint64_t last, struct str subject)
 {
 	struct fresh_gap *gap = &s->fresh_gaps[s->lane->open % 2];
 

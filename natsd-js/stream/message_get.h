@@ -22,9 +22,9 @@ struct lookup *request_lookup(struct request *, const struct str *subjects, unsi
 /* message_first_matching - no message below this sequence matches the filter, which may be empty. */
 uint64_t message_first_matching(struct stream *, struct str filter);
 
-/* message_note_purge - all messages of the filter are purged, so no earlier loss can hide its last one.
+/* message_track_purge - all messages of the filter are purged, so no earlier loss can hide its last one.
  * RESULT_OK, or WAIT_ROOM. */
-enum result message_note_purge(struct stream *, struct str filter, struct err *);
+enum result message_track_purge(struct stream *, struct str filter, struct err *);
 
 /* message_last - the last one that matches the filter, which is on that subject; it may be NULL for a literal one.
  * message_find - the one message of its stream that a request asks for.  If that is unfinished, the request has yielded. */
@@ -43,6 +43,6 @@ enum result message_vouch(const struct js_stream *, const struct store_message *
  *	waits for a failing journal, and a restart would undo it. */
 enum result message_vouch_gap(const struct js_stream *, struct str filter, uint64_t first, uint64_t last,
     struct err *);
-void message_note_removal(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
+void message_track_removal(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
 
 #endif

@@ -16,7 +16,7 @@ static const struct {
 
 /* A consumer that changes between two deaths is not what keeps natsd-js from working. */
 static void
-note_change(const struct proposal *p)
+track_change(const struct proposal *p)
 {
 	struct js_consumer *c = p->consumer;
 
@@ -41,7 +41,7 @@ propose(struct proposal *p, struct api_failure *why)
 		p->consumer->log->record(p);
 	steps[p->kind].apply(p);
 	if (p->stream != NULL)
-		note_change(p);
+		track_change(p);
 	KILL_POINT("js: applied");
 	return (0);
 }

@@ -193,7 +193,7 @@ check_expectations(struct publish *p)
 
 /* Only a leader searches its ids, so nothing would show that they can be read again. */
 static void
-note_unreadable_ids(struct js_stream *s)
+track_unreadable_ids(struct js_stream *s)
 {
 	if (!stream_is_replicated(s) || bounded_reads_are_late())
 		return;
@@ -221,7 +221,7 @@ check_duplicate(struct publish *p)
 	if (r != RESULT_OK)
 		p->duplicate = 0;
 	if (r == RESULT_ERROR)
-		note_unreadable_ids(p->stream);
+		track_unreadable_ids(p->stream);
 	if (p->before != NULL && (r == RESULT_OK || name_list_find(&p->before->ids, m->id) != NULL))
 		return (publish_refuse(p, API_ATOMIC_PUBLISH_CONTAINS_DUPLICATE_MESSAGE));
 	return (r == RESULT_OK || r == RESULT_NONE ? 0 : store_refuses(p, err.text));

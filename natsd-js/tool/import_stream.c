@@ -214,7 +214,7 @@ visit_block(void *arg, const char *folder, const char *name, struct err *err)
 }
 
 static int
-note_block(void *arg, const char *folder, const char *name, struct err *err)
+track_block(void *arg, const char *folder, const char *name, struct err *err)
 {
 	(void)folder;
 	(void)err;
@@ -241,7 +241,7 @@ load_messages(struct source *s, const char *folder, struct err *err)
 	bool purged = false;
 
 	/* A purge that was interrupted counts once its new directory has a block. */
-	if (import_each(import_path(path, folder, "__new_msgs__"), note_block, &purged, err) != 0)
+	if (import_each(import_path(path, folder, "__new_msgs__"), track_block, &purged, err) != 0)
 		return (-1);
 	if (!purged)
 		import_path(path, folder, "msgs");

@@ -157,7 +157,7 @@ block_hash_put(struct block *b, uint32_t number, uint64_t hash)
 }
 
 static int
-note_record(void *arg, const struct record *r, uint32_t offset)
+track_record(void *arg, const struct record *r, uint32_t offset)
 {
 	struct block *b = arg;
 
@@ -172,7 +172,7 @@ load(struct block *b, struct err *err)
 {
 	unsigned gaps = 0;
 	enum result result = grow(b, block_numbers(b)) != 0 ? store_no_memory(err) :
-	    block_scan(b, note_record, b, &gaps, err);
+	    block_scan(b, track_record, b, &gaps, err);
 
 	/* No search would find a damaged message by its tag, so it has to be known as lost. */
 	if (result == RESULT_OK && gaps > 0)

@@ -175,7 +175,7 @@ blocks_replace(struct stream *s, uint32_t at, uint32_t count, struct block *to)
 
 /* Writes the message's place behind the last erasure, and hides the message from snapshots. */
 static int
-erasure_note(struct block *b, uint64_t seq, struct err *err)
+erasure_track(struct block *b, uint64_t seq, struct err *err)
 {
 	struct stream *s = b->stream;
 	uint32_t at;
@@ -208,7 +208,7 @@ erase_ghosts(struct stream *s, uint64_t seq, struct err *err)
 			return (-1);
 		if (block_dead(b, number))
 			continue;
-		if (erasure_note(b, seq, err) != 0)
+		if (erasure_track(b, seq, err) != 0)
 			return (-1);
 		block_kill(b, number);
 		/* What waits for a file in memory will have none. */
@@ -220,7 +220,7 @@ erase_ghosts(struct stream *s, uint64_t seq, struct err *err)
 int
 erasure_prepare(struct block *b, uint64_t seq, struct err *err)
 {
-	return (erase_ghosts(b->stream, seq, err) != 0 ? -1 : erasure_note(b, seq, err));
+	return (erase_ghosts(b->stream, seq, err) != 0 ? -1 : erasure_track(b, seq, err));
 }
 
 void

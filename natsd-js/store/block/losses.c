@@ -55,7 +55,7 @@ add_hash(struct losses *l, uint64_t seq, uint32_t hash)
 }
 
 static void
-note_subject(struct block *b, uint32_t number)
+track_subject(struct block *b, uint32_t number)
 {
 	struct losses *l = &b->stream->blocks->losses;
 	struct steps_held held = steps_hold();
@@ -79,7 +79,7 @@ block_lost(struct block *b, uint64_t seq)
 	if (b->ghost || block_kill_reserve(b, number, 0) != 0)
 		return;
 	if (l->seqs.size < HASHED_MAX && !seqset_has(&l->seqs, seq))
-		note_subject(b, number);
+		track_subject(b, number);
 	block_kill(b, number);
 	if (s->told != NULL && !s->store->replaying && l->outlook == LOSSES_FINAL)
 		s->told(s->told_arg, seq, seq, STR_NONE, REMOVAL_LOST);

@@ -42,7 +42,7 @@ cut_error(struct store *store, const struct err *err)
 
 /* Which commit the cut is; asked before each submit, so that the writer still knows. */
 void
-checkpoint_note(struct store *store)
+checkpoint_track(struct store *store)
 {
 	if (store->phase != CHECKPOINT_COMMITTING || store_done(store) < store->checkpoint->ticket)
 		return;
@@ -99,7 +99,7 @@ cut_begin(struct store *store, struct mono now)
 	/* Without a ticket nothing was written since the store was opened. */
 	store_enter_phase(store, store->checkpoint->ticket == 0 ? CHECKPOINT_SYNCING : CHECKPOINT_COMMITTING);
 	store->checkpoint->commit = journal_synced(store->journal);
-	checkpoint_note(store);
+	checkpoint_track(store);
 	if (failing)
 		cut_streams(store);
 	cut_rest(store);
@@ -114,7 +114,7 @@ cut_is_durable(struct store *store)
 {
 	if (store_done(store) < store->checkpoint->ticket)
 		return (false);
-	checkpoint_note(store);
+	checkpoint_track(store);
 	if (journal_synced(store->journal) >= store->checkpoint->commit)
 		return (true);
 	if (store->options.journal.policy == JOURNAL_INTERVAL)

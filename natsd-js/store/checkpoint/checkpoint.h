@@ -75,7 +75,7 @@ struct stream_files {
  * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve and spills ids, between checkpoints.
  * checkpoint_errand - while none runs: the thread takes the errand, if there is one.
  * cut_error - the running checkpoint has failed.
- * checkpoint_note - before each submit.
+ * checkpoint_track - before each submit.
  * checkpoint_stop - what is on its way is waited for, and forgotten.
  */
 bool checkpoint_is_due(const struct store *, struct mono now);
@@ -83,7 +83,7 @@ void checkpoint_begin(struct store *, struct mono now);
 void checkpoint_tend(struct store *, struct mono now);
 void checkpoint_tend_aside(struct store *, struct mono now);
 void checkpoint_errand(struct store *, struct errand *);
-void checkpoint_note(struct store *);
+void checkpoint_track(struct store *);
 void cut_error(struct store *, const struct err *);
 int checkpoint_open(struct store *, const struct journal_options *, struct err *);
 void checkpoint_stop(struct store *);

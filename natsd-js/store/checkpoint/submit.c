@@ -15,7 +15,7 @@
 static void
 owner_prepare(struct store *store)
 {
-	checkpoint_note(store);
+	checkpoint_track(store);
 	commit_close(store);
 }
 
