@@ -26,10 +26,14 @@ def damage(node, seq):
 	true(node.damage("natsd/streams/*/*.blk", TEXTS[seq].encode()), "the message is in a block")
 
 
-def damage_while_running(node, seq):
-	"""Until its checkpoint has ended, the message is read from memory, and the text may be in the last case's files."""
+def damage_while_running(c, node, seq):
+	"""Until its checkpoint has ended, the message is read from memory, and the text may be in the last case's files.
+	An audit may leave it in the store's read buffer, which a get from another stream replaces."""
+	c.js.stream("OTHER", num_replicas=1, placement={"tags": [node.name]})
+	c.js.store("other.a")
 	becomes(lambda: page(node, "jsz?natsd=1")["write_cache_bytes"], 0)
 	damage(node, seq)
+	c.js.api("STREAM.MSG.GET.OTHER", {"seq": 1})
 
 
 def damage_all(c, *losses, start=3):
@@ -49,7 +53,7 @@ def a_damaged_leader_grants_no_lock_and_ends_no_job(c):
 	js.consumer()
 	c.elect(victim, "S", "S.C")
 	jobs = js.fetch(len(TEXTS))
-	damage_while_running(victim, 1)
+	damage_while_running(c, victim, 1)
 	for job in jobs:
 		js.request(job.reply, b"-NAK")
 
@@ -260,8 +264,8 @@ def a_repair_does_not_repeat_a_purge_of_the_empty_stream(c):
 	c.js.api("STREAM.PURGE.S", {"keep": 1})
 	fill(c)
 	c.elect(victim, "S")
-	damage_while_running(victim, 5)
 	repairs = victim.log().count("is fetched again")
+	damage_while_running(c, victim, 5)
 	c.js.attempt("$JS.API.STREAM.MSG.GET.S", {"seq": 5})
 	victim.wait_log("is fetched again", PATIENCE, count=repairs + 1)
 	c.recover()
