@@ -77,6 +77,9 @@ is_touched(struct replica *r, unsigned kind, struct str text)
 	if (!is_tracking(r))
 		r->log.barrier = r->group.proposed;
 	r->log.tracking = true;
+	/* The first items of a batch count as confirmed, but reach the store only with its last one. */
+	if (r->log.batch.count > 0 && !group_is_drained(&r->group))
+		return (true);
 	return (r->log.barrier > r->group.confirmed ||
 	    id_table_get(&r->log.touched, key_of(kind, text)) != NULL);
 }
