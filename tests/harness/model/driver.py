@@ -13,12 +13,14 @@ import time
 from collections import Counter, deque
 
 from harness import Failure, seconds, wait_until
+from harness.build import KILL_POINTS
 from harness.model import requests as model_requests
 from harness.model.state import ADVISORY, Message
 from harness.wire import HEADERS, Client
 
 # The model expects a pull to be served before the next request, which the small slices of a test build may interrupt.
-os.environ.setdefault("NATSD_SLICE_STEPS", "10000")
+# Other builds also charge a slice for its waits: 10,000 steps end with one disk read of a millisecond.
+os.environ.setdefault("NATSD_SLICE_STEPS", "10000" if KILL_POINTS else "1000000")
 
 CONNECTIONS = 3
 STREAMS_PER_CONNECTION = 3
