@@ -29,6 +29,7 @@ common_libcommon_a_SOURCES = \
 	common/base/zone.h common/base/zone.c common/base/zone_files.c \
 	common/base/log.h common/base/log.c \
 	common/base/killpoint.h common/base/killpoint.c \
+	common/base/result.h \
 	common/base/sort.h common/base/sort.c \
 	common/base/steps.h common/base/steps.c \
 	common/ring/shm.h common/ring/shm_object.h common/ring/shm.c \

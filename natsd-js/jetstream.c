@@ -209,13 +209,14 @@ jetstream_catalogue(struct jetstream *js)
 	js->announced = true;
 }
 
-bool
+enum result
 jetstream_announce(struct jetstream *js)
 {
-	if (endpoints_announce(js) != RESULT_OK)
-		return (false);
-	STEPS_UNIT(js_accounts_want(js));
-	return (true);
+	enum result result = endpoints_announce(js);
+
+	if (result == RESULT_OK)
+		STEPS_UNIT(js_accounts_want(js));
+	return (result);
 }
 
 bool

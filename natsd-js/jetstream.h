@@ -29,7 +29,7 @@ void jetstream_close(struct jetstream *, bool shutdown);
 
 void jetstream_configured(struct jetstream *);
 void jetstream_catalogue(struct jetstream *);
-bool jetstream_announce(struct jetstream *);
+enum result jetstream_announce(struct jetstream *);
 bool jetstream_is_loading(const struct jetstream *);
 void jetstream_message(struct jetstream *, const struct hub_request *);
 void jetstream_nobody(struct jetstream *, const struct frame_nobody *);

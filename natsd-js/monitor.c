@@ -547,7 +547,7 @@ begin_stage(struct report *r)
 	r->list = (struct list){ .j = r->j, .key = key };
 }
 
-bool
+enum result
 jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_out *j, bool first)
 {
 	struct report *r = js->report != NULL ? js->report : (js->report = must_alloc(sizeof(*r)));
@@ -561,7 +561,7 @@ jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_
 		begin_stage(r);
 	}
 	blame_nobody();
-	return (stages[r->stage].write == NULL);
+	return (stages[r->stage].write == NULL ? RESULT_OK : RESULT_AGAIN);
 }
 
 void

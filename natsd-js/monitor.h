@@ -7,7 +7,7 @@
 #include "natsd-js/jetstream.h"
 
 /* jetstream_report - one slice of the members that the query asks for, as hub_role.report. */
-bool jetstream_report(struct jetstream *, const struct frame_query *, struct json_out *, bool first);
+enum result jetstream_report(struct jetstream *, const struct frame_query *, struct json_out *, bool first);
 void jetstream_report_free(struct jetstream *);
 
 #endif

@@ -114,12 +114,12 @@ service_catalogue(void *ctx, struct hub *h)
 		jetstream_catalogue(s->jetstream);
 }
 
-static bool
+static enum result
 service_announce(void *ctx)
 {
 	struct service *s = ctx;
 
-	return (s->jetstream == NULL || jetstream_announce(s->jetstream));
+	return (s->jetstream == NULL ? RESULT_OK : jetstream_announce(s->jetstream));
 }
 
 static bool
@@ -222,12 +222,12 @@ service_status(void *ctx, struct json_out *j)
 		echo_role.status(s->echo, j);
 }
 
-static bool
+static enum result
 service_report(void *ctx, const struct frame_query *query, struct json_out *j, bool first)
 {
 	struct service *s = ctx;
 
-	return (s->jetstream == NULL || jetstream_report(s->jetstream, query, j, first));
+	return (s->jetstream == NULL ? RESULT_OK : jetstream_report(s->jetstream, query, j, first));
 }
 
 static void

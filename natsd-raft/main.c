@@ -85,7 +85,7 @@ service_status(void *ctx, struct json_out *j)
 	echo_role.status(&s->echo, j);
 }
 
-static bool
+static enum result
 service_report(void *ctx, const struct frame_query *query, struct json_out *j, bool first)
 {
 	struct service *s = ctx;
@@ -93,7 +93,7 @@ service_report(void *ctx, const struct frame_query *query, struct json_out *j, b
 	(void)first;
 	if (s->groups != NULL && query->parts == QUERY_RAFTZ)
 		groups_raftz(s->groups, query, j);
-	return (true);
+	return (RESULT_OK);
 }
 
 static void

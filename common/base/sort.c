@@ -82,7 +82,7 @@ advance(struct sorting *s, const struct array *a)
 	}
 }
 
-bool
+enum result
 sort_slice(struct sorting *s, void *base, size_t count, size_t size, int (*compare)(const void *, const void *))
 {
 	const struct array a = { base, count, size, compare };
@@ -93,7 +93,7 @@ sort_slice(struct sorting *s, void *base, size_t count, size_t size, int (*compa
 		if (steps_spent())
 			break;
 	}
-	return (s->stage == SORT_DONE);
+	return (s->stage == SORT_DONE ? RESULT_OK : RESULT_AGAIN);
 }
 
 int

@@ -7,13 +7,15 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/base/result.h"
+
 struct sorting { /* private; zeroed at first */
 	enum { SORT_CHECKING, SORT_BUILDING, SORT_TAKING, SORT_DONE } stage;
 	size_t at;
 };
 
-/* sort_slice - arguments as for qsort().  false: call again, with the array unchanged. */
-bool sort_slice(struct sorting *, void *base, size_t count, size_t size, int (*compare)(const void *, const void *));
+/* sort_slice - arguments as for qsort().  After RESULT_AGAIN the caller leaves the array as it is. */
+enum result sort_slice(struct sorting *, void *base, size_t count, size_t size, int (*compare)(const void *, const void *));
 
 /* For qsort() and bsearch(): items that are, or begin with, a uint64_t or a struct str. */
 int sort_by_u64(const void *, const void *);

@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/result.h"
 #include "common/message/account_table.h"
 #include "common/message/frame_io.h"
 #include "common/json/json_out.h"
@@ -54,9 +55,9 @@ struct hub_role {
 	int (*recover)(void *ctx, struct err *);
 	/* catalogue - say all interest with hub_subscribe(). */
 	void (*catalogue)(void *ctx, struct hub *);
-	/* announce - a slice of the interest that catalogue() has left.  false: it is called again in the next turn,
+	/* announce - a slice of the interest that catalogue() has left.  If unfinished, it goes on in the next turn,
 	 * and the links with the front are held meanwhile.  May be NULL. */
-	bool (*announce)(void *ctx);
+	enum result (*announce)(void *ctx);
 	/* is_loading - it serves, but has yet to say some interest, so the front keeps that of earlier lives.  May be
 	 * NULL. */
 	bool (*is_loading)(void *ctx);
@@ -75,9 +76,9 @@ struct hub_role {
 	void (*group)(void *ctx, const struct frame_group *);
 	/* status - add keys to the role's share of a monitoring page. */
 	void (*status)(void *ctx, struct json_out *);
-	/* report - add the keys that the query of a monitoring page asks for.  false: it is called again
+	/* report - add the keys that the query of a monitoring page asks for.  If unfinished, it goes on
 	 * in the next turn, unless the query is dropped or a new one begins (`first`).  May be NULL. */
-	bool (*report)(void *ctx, const struct frame_query *, struct json_out *, bool first);
+	enum result (*report)(void *ctx, const struct frame_query *, struct json_out *, bool first);
 	/* awaits_sibling - work is in flight that a restart would lose.  May be NULL. */
 	bool (*awaits_sibling)(void *ctx);
 	/* stop - after the last turn.  May be NULL. */

@@ -182,7 +182,7 @@ hub_link_announce(struct hub *h)
 {
 	struct hub_link *l = h->announcing || (h->owes_sweep && !role_is_loading(h)) ? hub_link_main(h) : NULL;
 
-	h->announcing = h->announcing && l != NULL && h->role->announce != NULL && !h->role->announce(h->ctx);
+	h->announcing = h->announcing && l != NULL && h->role->announce != NULL && is_unfinished(h->role->announce(h->ctx));
 	if (l == NULL)
 		return;
 	ring_out_flush(l->out); /* interest counts from when it is said, not from SYNCED */

@@ -139,7 +139,7 @@ send_text(struct hub_query *q, bool last)
 static int
 advance(struct hub *h, struct hub_query *q, struct mono now)
 {
-	if (h->role->report == NULL || h->role->report(h->ctx, &q->query, &q->json, !q->begun)) {
+	if (h->role->report == NULL || !is_unfinished(h->role->report(h->ctx, &q->query, &q->json, !q->begun))) {
 		json_object_end(&q->json);
 		return (json_end(&q->json) != 0 ? -1 : send_text(q, true));
 	}

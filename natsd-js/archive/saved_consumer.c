@@ -89,7 +89,7 @@ state_finish(struct saved_consumer *c, struct saved_merging *m, struct err *err)
 	    s->ack_floor.stream_seq > s->delivered.stream_seq ||
 	    s->ack_floor.consumer_seq > s->delivered.consumer_seq)
 		return (result_of(err_set(err, "bad ack floor or delivered sequence")));
-	if (!sort_slice(&m->sorting, s->list, s->count, sizeof(*s->list), by_sequence))
+	if (sort_slice(&m->sorting, s->list, s->count, sizeof(*s->list), by_sequence) != RESULT_OK)
 		return (RESULT_AGAIN);
 	for (size_t from = m->at; m->at < s->count; m->at++) {
 		const struct saved_delivery *d = &s->list[m->at];

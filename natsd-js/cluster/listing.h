@@ -5,9 +5,9 @@
 #ifndef NATSD_JS_CLUSTER_LISTING_H
 #define NATSD_JS_CLUSTER_LISTING_H
 
+#include "common/base/result.h"
 #include "common/s2/s2.h"
 #include "natsd-js/catalog/assignment.h"
-#include "natsd-js/store/result.h"
 
 struct listed_stream {
 	struct str object, consumers; /* the second is an array inside the first, or empty */

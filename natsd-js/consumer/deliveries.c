@@ -457,7 +457,7 @@ deliveries_restored(struct deliveries *d, struct sorting *sorting)
 {
 	if (d->again_count == 0)
 		return (RESULT_OK);
-	if (!sort_slice(sorting, d->again, d->again_count, sizeof(*d->again), by_ticket))
+	if (sort_slice(sorting, d->again, d->again_count, sizeof(*d->again), by_ticket) != RESULT_OK)
 		return (RESULT_AGAIN);
 	d->last_ticket = d->again[d->again_count - 1].ticket;
 	return (RESULT_OK);

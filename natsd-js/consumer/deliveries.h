@@ -13,9 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/result.h"
 #include "common/base/sort.h"
 #include "natsd-js/consumer/order_keys.h"
-#include "natsd-js/store/result.h"
 
 /* An exhausted delivery stays open until its dead letter is stored. */
 enum letter_state {

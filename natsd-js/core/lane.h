@@ -76,7 +76,7 @@ struct lane {
 		bool awaited; /* it is not empty, or was hurried */
 	} in_flight;
 	bool flush_waits; /* even an empty commit had no room for the dirty state, and the store has had no event since */
-	unsigned events; /* of store/result.h, since the last lane_events() */
+	unsigned events; /* of base/result.h, since the last lane_events() */
 	int64_t fastest_ns; /* of its recent commits */
 
 	struct outbox outbox;

@@ -1,7 +1,7 @@
 /*
  * timer - the scheduler: work runs at a time, or when the event happens that it waits for.
  *
- * Times are nanoseconds of the monotonic clock.  A timer whose work is unfinished (store/result.h) calls timer_resume().
+ * Times are nanoseconds of the monotonic clock.  A timer whose work is unfinished (base/result.h) calls timer_resume().
  * Whoever ends a reason to wait calls js_signal(), and the turn passes those events to timers_wake().  An event does
  * not say which stream it concerns, so woken work checks again, as with a condition variable.  No wait lasts longer
  * than WAIT_LIMIT_NS, which lets the work look at its own deadlines.
@@ -15,7 +15,7 @@
 
 #include "common/base/heap.h"
 #include "common/base/mono.h"
-#include "natsd-js/store/result.h"
+#include "common/base/result.h"
 
 #define TIMER_NEVER INT64_MAX
 #define WAIT_LIMIT_NS (100 * NS_PER_MS)

@@ -95,7 +95,7 @@ js_memory_lane(const struct jetstream *js)
 	return (js->lanes[STORAGE_MEMORY]);
 }
 
-/* js_signal - the work that waits for one of these events (store/result.h) may be able to go on.  RESULT_AGAIN
+/* js_signal - the work that waits for one of these events (base/result.h) may be able to go on.  RESULT_AGAIN
  * stands for the parked requests.  Any thread may call it; one that runs beside the turns has to ring the hub's bell too. */
 static inline void
 js_signal(struct jetstream *js, unsigned events)

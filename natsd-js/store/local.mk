@@ -3,7 +3,7 @@ STORE_LIBS = $(LMDB_LIBS)
 noinst_LIBRARIES += natsd-js/store/libstore.a
 natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/open.c natsd-js/store/owners.c natsd-js/store/owners.h \
-	natsd-js/store/restore.h natsd-js/store/result.h natsd-js/store/snapshot.h natsd-js/store/store.c \
+	natsd-js/store/restore.h natsd-js/store/snapshot.h natsd-js/store/store.c \
 	natsd-js/store/store.h natsd-js/store/turn.c \
 	natsd-js/store/base/discard.c \
 	natsd-js/store/base/discard.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \

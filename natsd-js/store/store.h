@@ -30,6 +30,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/result.h"
 #include "common/disk/disk.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
@@ -37,7 +38,6 @@
 #include "common/journal/journal.h"
 #include "common/base/mono.h"
 #include "common/base/str.h"
-#include "natsd-js/store/result.h"
 
 struct store;
 struct stream;

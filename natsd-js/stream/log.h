@@ -7,9 +7,9 @@
 #ifndef NATSD_JS_STREAM_LOG_H
 #define NATSD_JS_STREAM_LOG_H
 
+#include "common/base/result.h"
 #include "common/json/json_out.h"
 #include "natsd-js/api/stream_config.h"
-#include "natsd-js/store/result.h"
 
 struct diagnosis;
 struct js_consumer;

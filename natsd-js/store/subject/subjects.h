@@ -13,9 +13,9 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "common/base/result.h"
 #include "common/base/str.h"
 #include "natsd-js/store/block/contents.h"
-#include "natsd-js/store/result.h"
 #include "natsd-js/store/subject/prefixes.h"
 
 struct subject_sum {

@@ -18,10 +18,10 @@
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
+#include "common/base/result.h"
 #include "common/base/str.h"
 #include "common/crypto/coding.h"
 #include "common/disk/disk.h"
-#include "natsd-js/store/result.h"
 
 /* The key of a longer subject is its beginning and its hash. */
 #define SUMS_TEXT_MAX 400u

@@ -1,12 +1,12 @@
 /*
- * result - how a piece of work has ended, in the store and everywhere above it.
+ * result - how a piece of work has ended.
  *
  * Work is done, has failed, or is *unfinished*.  Unfinished work has kept its progress, and is called again with the
  * same arguments.  A caller that cannot go on either returns that result unchanged, up to the timer or request, which
- * hands it to the scheduler (core/timer.h, serve/request.h).
+ * hands it to the scheduler (in natsd-js: core/timer.h, serve/request.h).
  */
-#ifndef NATSD_JS_STORE_RESULT_H
-#define NATSD_JS_STORE_RESULT_H
+#ifndef NATSD_COMMON_BASE_RESULT_H
+#define NATSD_COMMON_BASE_RESULT_H
 
 #include <stdbool.h>
 
