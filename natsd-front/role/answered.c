@@ -1,72 +1,38 @@
 #include "config.h"
 
-#include <stdlib.h>
-
 #include "natsd-front/role/answered.h"
 
-#define ANSWERED_FIRST 64u
-#define ANSWERED_SIZE_MAX (1u << 24)
+#define ANSWERED_MAX (1u << 23)
 #define ANSWERED_FORGET 32u /* not worth a sweep below this many */
-
-static uint32_t
-home(const struct answered *a, uint64_t at)
-{
-	return ((uint32_t)((at >> 3) * 0x9e3779b1u) & (a->size - 1));
-}
-
-static void
-put(struct answered *a, uint64_t at)
-{
-	uint32_t i = home(a, at);
-
-	while (a->at[i] != 0)
-		i = (i + 1) & (a->size - 1);
-	a->at[i] = at + 1;
-	a->used++;
-}
-
-/* Makes a table of that size with everything at or above `from`. */
-static int
-rebuild(struct answered *a, uint32_t size, uint64_t from)
-{
-	struct answered b = *a;
-	uint32_t i;
-
-	b.at = calloc(size, sizeof(*b.at));
-	if (b.at == NULL)
-		return (-1);
-	b.size = size;
-	b.used = 0;
-	for (i = 0; i < a->size; i++)
-		if (a->at[i] != 0 && a->at[i] - 1 >= from)
-			put(&b, a->at[i] - 1);
-	free(a->at);
-	*a = b;
-	return (0);
-}
 
 int
 answered_add(struct answered *a, uint64_t at)
 {
-	uint32_t i;
-
-	if (a->size != 0)
-		for (i = home(a, at); a->at[i] != 0; i = (i + 1) & (a->size - 1))
-			if (a->at[i] == at + 1)
-				return (0);
-	if (a->used * 2 >= a->size) {
-		if (a->size >= ANSWERED_SIZE_MAX ||
-		    rebuild(a, a->size == 0 ? ANSWERED_FIRST : a->size * 2, 0) != 0)
-			return (-1);
-	}
-	put(a, at);
+	if (id_table_get(&a->positions, at) != NULL)
+		return (0);
+	if (a->positions.count >= ANSWERED_MAX || id_table_put(&a->positions, at, (void *)(uintptr_t)(at + 1)) != 0)
+		return (-1);
 	return (1);
+}
+
+static void
+forget_below(struct id_table *positions, uint64_t end)
+{
+	size_t cursor = 0;
+	uintptr_t item;
+
+	while ((item = (uintptr_t)id_table_next(positions, &cursor)) != 0) {
+		if (item - 1 < end) {
+			id_table_remove(positions, item - 1);
+			cursor--;
+		}
+	}
 }
 
 void
 answered_forget(struct answered *a, uint64_t released, uint64_t written, uint64_t read)
 {
-	if (a->used < ANSWERED_FORGET)
+	if (a->positions.count < ANSWERED_FORGET)
 		return;
 	if (!a->sampled) {
 		a->sampled = true;
@@ -76,13 +42,12 @@ answered_forget(struct answered *a, uint64_t released, uint64_t written, uint64_
 	if (read < a->read_until)
 		return;
 	a->sampled = false;
-	/* In place would need deletions from a probed table; a fresh one is as cheap. */
-	rebuild(a, a->size, a->released);
+	forget_below(&a->positions, a->released);
 }
 
 void
 answered_free(struct answered *a)
 {
-	free(a->at);
-	*a = (struct answered){ .at = NULL };
+	id_table_free(&a->positions);
+	a->sampled = false;
 }

@@ -12,9 +12,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/id_table.h"
+
 struct answered {
-	uint64_t *at; /* open addressing; position + 1, 0: free */
-	uint32_t size, used;
+	struct id_table positions; /* The item is the position plus one. */
 	uint64_t released;  /* sampled: to be forgotten below it ... */
 	uint64_t read_until; /* ... when the ring back was read up to here */
 	bool sampled;

@@ -135,7 +135,7 @@ END_TEST
 
 START_TEST(test_answered_once)
 {
-	struct answered a = { .at = NULL };
+	struct answered a = { .sampled = false };
 	uint64_t at;
 
 	for (at = 0; at < 8000; at += 8)
@@ -149,7 +149,7 @@ END_TEST
 /* Released alone is not enough: a second answer may still stand in the ring back. */
 START_TEST(test_answered_is_kept_until_the_ring_back_was_read)
 {
-	struct answered a = { .at = NULL };
+	struct answered a = { .sampled = false };
 	uint64_t at;
 
 	for (at = 0; at < 800; at += 8)
