@@ -106,6 +106,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
 	natsd-js/core/timer.c natsd-js/core/timer.h natsd-js/core/walk.h \
 	natsd-js/dispatch/dispatch.c natsd-js/dispatch/dispatch.h \
+	natsd-js/dispatch/failover.c natsd-js/dispatch/failover.h \
 	natsd-js/dispatch/parallel.c natsd-js/dispatch/parallel.h \
 	natsd-js/dispatch/parking.c \
 	natsd-js/dispatch/share.h natsd-js/dispatch/share.c \

@@ -252,7 +252,7 @@ begin_stream(struct report *r, struct js_stream *s)
 	list_begin_object(&r->stream_list);
 	json_kstr(j, "name", s->name);
 	json_ktime(j, "created", (struct wall){ .ns = s->log->describe(s).created }, false);
-	s->log->write_info(j, s);
+	s->log->write_info(j, s, NULL);
 	if (r->query->parts & QUERY_CONFIG) {
 		json_key(j, "config");
 		stream_config_write(j, s->config, false);

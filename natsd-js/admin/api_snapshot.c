@@ -288,7 +288,8 @@ proceed(struct api_call *c, void *collection)
 	}
 	if (s->standby)
 		return (api_refuse(c, API_CLUSTER_NOT_LEADER));
-	if ((result = s->waits > 0 ? WAIT_PEER : message_last_waits(s) ? WAIT_READ : js_stream_ready(s, 0)) != RESULT_OK)
+	if ((result = s->log->status(s).pauses ? WAIT_PEER :
+	    message_last_waits(s) ? WAIT_READ : js_stream_ready(s, 0)) != RESULT_OK)
 		return (!late ? defer(c, x, result) : api_refuse(c, API_STREAM_TOO_MANY_REQUESTS));
 	if (drop_deleted(x, s) != RESULT_OK)
 		return (defer(c, x, RESULT_AGAIN));

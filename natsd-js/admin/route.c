@@ -91,12 +91,6 @@ was_for_predecessor(const struct request *rq, int64_t since)
 	    (request_predates(rq, since) || repeats_was_served(rq)));
 }
 
-static int64_t
-leads_since(const struct replica *r)
-{
-	return (r->consumer != NULL ? r->consumer->leads_since : r->stream->leads_since);
-}
-
 static int
 drop_stale(struct api_call *c)
 {
@@ -198,7 +192,7 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (refuse_later(c, API_CONSUMER_OFFLINE_REASON, r->consumer->offline));
 	if (r == NULL || r->duty != DUTY_LEAD)
 		return (as_follower(c, a, r, responder == ASSET_INFO));
-	if (was_for_predecessor(c->rq, leads_since(r)))
+	if (was_for_predecessor(c->rq, r->leads_since))
 		return (drop_stale(c));
 	if (replica_has_log(r) && responder == ASSET_READER) {
 		group_confirm_read(&r->group);
@@ -251,5 +245,5 @@ cluster_is_responder(const struct api_call *c, enum responder responder)
 	if (a == NULL || a->applied == NULL)
 		return (cl->leading && !was_for_predecessor(c->rq, cl->meta.took_over_at));
 	r = asset_replica(a);
-	return (r != NULL && r->duty == DUTY_LEAD && !was_for_predecessor(c->rq, leads_since(r)));
+	return (r != NULL && r->duty == DUTY_LEAD && !was_for_predecessor(c->rq, r->leads_since));
 }

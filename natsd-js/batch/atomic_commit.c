@@ -158,7 +158,7 @@ is_overtaken(const struct request *rq, const struct batch *b)
 {
 	const struct js_stream *s = rq->stream;
 
-	return (b == NULL || b->commit == NULL || s->waits > 0 || s->loading != NULL || s->frozen > 0);
+	return (b == NULL || b->commit == NULL || s->log->status(s).pauses || s->loading != NULL || s->frozen > 0);
 }
 
 void

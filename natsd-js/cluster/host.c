@@ -35,7 +35,7 @@ host_count_consumers(struct asset *stream)
 	if (r == NULL || r->consumer != NULL || r->stream->offline != NULL)
 		return;
 	before = retention_lacks_consumers(r->stream);
-	r->stream->consumers_elsewhere = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
+	r->log.lacks_consumers = r->stream->loading != NULL || stream->applied_consumers > r->log.consumers;
 	if (r->log.counted_in != stream->cluster->currency && !stream->cluster->current)
 		r->log.census_term = 0; /* the last census may have relied on the meta log */
 	r->log.counted_in = stream->cluster->currency;
@@ -347,7 +347,8 @@ await_account(struct asset *a)
 static bool
 ends_failed_repair(struct js_stream *s, const struct asset *a)
 {
-	return (s->repair_fails && is_obsolete(s->replica, a) && lane_admits_removal(s->lane));
+	return (s->replica != NULL && s->replica->log.repair_fails && is_obsolete(s->replica, a) &&
+	    lane_admits_removal(s->lane));
 }
 
 /* Its logs stay, with their votes.  The next round creates the stream again. */
@@ -412,7 +413,7 @@ settle_stream(struct asset *a)
 static int
 delete_consumer(struct js_consumer *c, const struct asset *a, struct api_failure *why)
 {
-	c->stream->consumers_elsewhere |= !a->removed ||
+	c->stream->replica->log.lacks_consumers |= !a->removed ||
 	    a->parent->applied_consumers >= c->stream->replica->log.consumers;
 	consumer_erase_log(c, a->removed);
 	return (propose(&(struct proposal){ .kind = PROPOSE_CONSUMER_DELETE, .time = c->js->wall,

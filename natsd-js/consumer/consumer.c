@@ -132,7 +132,7 @@ consumer_set_standby(struct js_consumer *c, bool standby)
 void
 consumer_moved(struct js_consumer *c)
 {
-	c->log->record_event(c, &(struct consumer_event){ .kind = EVENT_POSITION });
+	c->log->record(c, &(struct consumer_event){ .kind = EVENT_POSITION });
 	consumer_changed(c, 0);
 }
 

@@ -181,8 +181,6 @@ struct js_consumer {
 	} idle;
 	bool paused;  /* when its timer last looked */
 	bool standby; /* it does not lead: no subscriptions, no timer */
-	bool parked; /* its leadership changes, so it has to wait */
-	int64_t leads_since; /* as that of a stream */
 	bool limited; /* delivery stopped at max_ack_pending */
 
 	struct dirty dirty;

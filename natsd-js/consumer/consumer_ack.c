@@ -29,7 +29,7 @@ consumer_lose_delivery(struct js_consumer *c, struct delivery *d)
 {
 	uint64_t seq = d->seq;
 
-	c->log->record_event(c, &(struct consumer_event){ EVENT_LOSS, .at = { d->number, d->seq } });
+	c->log->record(c, &(struct consumer_event){ EVENT_LOSS, .at = { d->number, d->seq } });
 	progress_ack(&c->progress, d);
 	track_released(c, seq);
 }

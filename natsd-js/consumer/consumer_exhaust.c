@@ -171,7 +171,7 @@ send_dead_letter(struct js_consumer *c, struct delivery *d)
 		deliveries_set_letter(&c->progress.open, d, LETTER_NONE);
 		return (WAIT_ROOM);
 	}
-	c->log->record_event(c, &(struct consumer_event){ EVENT_LETTER, .at = at });
+	c->log->record(c, &(struct consumer_event){ EVENT_LETTER, .at = at });
 	return (RESULT_OK);
 }
 

@@ -58,7 +58,7 @@ consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_inf
 	json_ku64(j, "num_redelivered", c->config->max_deliver == 1 ? 0 : open->repeated);
 	json_ku64(j, "num_waiting", c->waiting - c->abandoned);
 	json_ku64(j, "num_pending", consumer_left(c));
-	c->log->write_info(j, c);
+	c->stream->log->write_info(j, c->stream, c);
 	json_kbool_oe(j, "push_bound", c->push.bound);
 	json_kbool_oe(j, "paused", pause_left > 0);
 	json_ki64_oe(j, "pause_remaining", pause_left);

@@ -182,7 +182,7 @@ consumer_count_exactly(struct js_consumer *c)
 	/* The consumer's timer tends the order, so the caller waits for whatever holds that timer up. */
 	if (js_stream_holds_consumers(c->stream))
 		return (WAIT_STREAM);
-	if (c->parked)
+	if (c->log->status(c).pauses)
 		return (WAIT_PEER);
 	return (lane_has_room(c->stream->lane, 0) ? RESULT_AGAIN : WAIT_ROOM);
 }

@@ -101,7 +101,7 @@ move_bookmark(struct js_consumer *c, const struct order_key *k, uint64_t seq)
 	consumer_changed(c, k->held);
 	consumer_changed(c, seq);
 	progress_bookmark(&c->progress, hash, seq);
-	c->log->record_event(c, &(struct consumer_event){ EVENT_POSITION, .at.seq = seq, .key = hash });
+	c->log->record(c, &(struct consumer_event){ EVENT_POSITION, .at.seq = seq, .key = hash });
 }
 
 /* ---- the search for held messages ---- */

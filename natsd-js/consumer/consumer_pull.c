@@ -85,7 +85,7 @@ drop(struct pull *p)
 	bool abandoned = p->abandoned;
 
 	if (p->watch.id != 0)
-		c->log->record_event(c, &(struct consumer_event){ EVENT_PULL_ENDS, .reply = p->reply });
+		c->log->record(c, &(struct consumer_event){ EVENT_PULL_ENDS, .reply = p->reply });
 	pull_forget(p);
 	pull_free(p);
 	if (!abandoned)
@@ -156,7 +156,7 @@ keep_waiting(struct js_consumer *c, struct pull *p)
 	if (p->watch.id == 0) {
 		p->watch = (struct watch){ .changed = on_interest, .matching = true, .doubts = p->abandoned };
 		watch_begin(c->stream->account, &p->watch, p->reply, STR_NONE);
-		c->log->record_event(c, &(struct consumer_event){ EVENT_PULL_BEGINS, .reply = p->reply });
+		c->log->record(c, &(struct consumer_event){ EVENT_PULL_BEGINS, .reply = p->reply });
 	}
 	consumer_heartbeat(c, p->reply, p->heartbeat, &p->heartbeat_at);
 	return (earlier_of(p->expires, p->heartbeat_at));

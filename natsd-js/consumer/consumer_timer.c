@@ -87,7 +87,7 @@ tend_inactivity(struct js_consumer *c)
 	if (at > c->js->now)
 		consumer_due(c, at);
 	else
-		c->log->expired(c);
+		c->log->record(c, &(struct consumer_event){ .kind = EVENT_EXPIRED });
 }
 
 static enum result
@@ -97,7 +97,7 @@ prepare_turn(struct js_consumer *c)
 
 	if (js_stream_holds_consumers(c->stream))
 		return (WAIT_STREAM);
-	if (c->parked)
+	if (c->log->status(c).pauses)
 		return (WAIT_PEER);
 	consumer_at_work(c, WORK_TIMER);
 	if (!c->timer.local)

@@ -7,51 +7,45 @@
 #ifndef NATSD_JS_CONSUMER_LOG_H
 #define NATSD_JS_CONSUMER_LOG_H
 
-#include "common/json/json_out.h"
 #include "natsd-js/consumer/progress.h"
 
 struct js_consumer;
 struct proposal;
 
-/* What a replicated log has to know beside the proposals. */
+/* What a replicated log has to know. */
 struct consumer_event {
 	enum {
+		EVENT_PROPOSAL, /* it is about to be applied */
 		EVENT_POSITION, /* the position or bounds have changed; with a key, so has its bookmark, to at.seq */
 		EVENT_LOSS,	/* the message of the delivery `at` is gone */
 		EVENT_LETTER,	/* that delivery has become a dead letter, which is to be sent */
 		EVENT_PULL_BEGINS,
 		EVENT_PULL_ENDS,
+		EVENT_EXPIRED, /* it has been inactive, and the log deletes it now or soon */
 		EVENT_DELETED, /* the consumer is about to be deleted, so its log goes */
 		EVENT_MOVED,   /* the same, but it lives on at other servers and announces nothing */
 	} kind;
 	struct position at;
 	uint64_t key;
 	struct str reply; /* of the pull */
+	const struct proposal *proposal;
 };
 
-/* The progress that the log has committed.  A leader runs ahead of it. */
-struct committed {
-	struct progress *progress;
+struct consumer_log_status {
+	struct progress *progress; /* The log has committed it; a leader runs ahead. */
 	uint64_t settled_from; /* for the consumer's present filters */
 	bool replaying;	       /* the log is read again, so the progress is an old one */
 	bool provisional;      /* the log lacks the consumer's first sequence, or a change of its filters */
 	bool followed;	       /* the consumer is a follower, whose own progress is outdated */
+	bool pauses;	       /* the leadership changes, so the consumer waits with WAIT_PEER */
 };
 
 struct consumer_log_ops {
 	bool assigned; /* by a meta leader, which alone updates and deletes it */
 
-	/* ---- into the log ---- */
-	void (*record)(const struct proposal *); /* before it is applied */
-	void (*record_event)(struct js_consumer *, const struct consumer_event *);
-	bool (*has_room)(const struct js_consumer *);
-
-	/* ---- out of it ---- */
-	struct committed (*committed)(struct js_consumer *);
-	void (*write_info)(struct json_out *, const struct js_consumer *); /* the member "cluster", if it has one */
-
-	/* ---- its end ---- */
-	void (*expired)(struct js_consumer *); /* it has been inactive, and is deleted now or soon */
+	void (*record)(struct js_consumer *, const struct consumer_event *);
+	struct consumer_log_status (*status)(struct js_consumer *);
+	bool (*has_room)(const struct js_consumer *); /* for a further delivery */
 	void (*free)(struct js_consumer *); /* what is stored stays */
 };
 

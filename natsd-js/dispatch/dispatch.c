@@ -2,15 +2,14 @@
 
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/dispatch.h"
+#include "natsd-js/dispatch/failover.h"
 #include "natsd-js/dispatch/parallel.h"
 #include "natsd-js/dispatch/share.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
-
-#define API_ABSENCE_NS (3 * NS_PER_S) /* clients give up after 5 s */
-#define RESUBSCRIBE_NS (3 * NS_PER_S) /* after a restart, for a follower to find that it is current */
 
 /* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
 static struct lane *
@@ -67,56 +66,11 @@ request_route(struct request *rq)
 		e->owner.ops->route(rq);
 }
 
-/* Direct gets go to a queue group, so no other server has a copy. */
-static bool
-is_direct_get(const struct request *rq)
-{
-	return (str_starts(rq->msg.subject, STR("$JS.API.DIRECT.GET.")));
-}
-
-/* The front has taken the get for a subscription of the previous process, which this one is about to repeat. */
-static bool
-awaits_endpoint(const struct request *rq)
-{
-	const struct jetstream *js = rq->js;
-
-	return (!js->standalone && hub_life(js->hub) > 1 && is_direct_get(rq) &&
-	    (js->loading_streams > 0 || js->now - js->serves_since < RESUBSCRIBE_NS));
-}
-
-/* In a cluster any other request may have reached a new leader as well. */
 static void
 answer_without_endpoint(const struct request *rq)
 {
-	if (rq->js->standalone || is_direct_get(rq))
+	if (rq->js->standalone || !failover_has_copies(rq))
 		request_no_responders(rq);
-}
-
-/* The front of an earlier release, which outlives an upgrade, does not say when a request arrived. */
-static int64_t
-estimate_arrival(const struct request *rq)
-{
-	return ((rq->msg.flags & FRAME_MSG_KEPT) ? rq->js->serves_since - blame_absence() : rq->js->now);
-}
-
-/*
- * While natsd-js is away or behind, the front keeps its subscriptions, and so a copy of all that a new leader serves.
- * Those must not run when this server leads again.  admin/route.c applies that rule to the API.
- */
-static bool
-is_stale(const struct request *rq)
-{
-	const struct endpoint_owner *owner;
-
-	if (rq->js->standalone || rq->progress != 0)
-		return (false);
-	if (rq->endpoint == NULL)
-		return (rq->stream == NULL && (rq->msg.flags & FRAME_MSG_KEPT) && !is_direct_get(rq));
-	if (rq->kind & REQUEST_API)
-		return (request_predates(rq, rq->js->serves_since - API_ABSENCE_NS));
-	owner = &rq->endpoint->owner;
-	return (owner->stream != NULL &&
-	    request_predates(rq, owner->consumer != NULL ? owner->consumer->leads_since : owner->stream->leads_since));
 }
 
 static enum result
@@ -154,13 +108,19 @@ is_exhausted(const struct request *rq)
 	return (lane_is_exhausted(rq->gate != NULL && rq->stream != NULL ? rq->stream->lane : rq->lane));
 }
 
+static bool
+repair_fails(const struct js_stream *s)
+{
+	return (s->replica != NULL && s->replica->log.repair_fails);
+}
+
 /* Why its lane takes no such request; NULL.  Parked, it would hold up the removal that makes room. */
 static const char *
 refusal_of(const struct request *rq)
 {
 	if (rq->lane->failure != NULL)
 		return (rq->lane->failure);
-	if (rq->stream != NULL && rq->stream->repair_fails && !(rq->kind & REQUEST_FREES))
+	if (rq->stream != NULL && repair_fails(rq->stream) && !(rq->kind & REQUEST_FREES))
 		return ("this replica cannot be repaired");
 	return (is_exhausted(rq) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
 }
@@ -168,7 +128,7 @@ refusal_of(const struct request *rq)
 static bool
 is_busy_for(const struct request *rq)
 {
-	return (js_stream_is_busy(rq->stream) && !rq->stream->repair_fails &&
+	return (js_stream_is_busy(rq->stream) && !repair_fails(rq->stream) &&
 	    !((rq->kind & (REQUEST_FREES | REQUEST_READS)) && tasks_admit_removal(rq->stream)));
 }
 
@@ -184,7 +144,7 @@ admit(struct request *rq)
 	if (s != NULL && !hold_is_own(rq)) {
 		if (is_busy_for(rq))
 			return (WAIT_STREAM);
-		if (s->waits > 0)
+		if (s->replica != NULL && s->replica->log.parking > 0)
 			return (WAIT_PEER);
 		if (rq->gate != NULL && !lane_admits_removal(s->lane))
 			return (WAIT_ROOM);
@@ -206,11 +166,10 @@ static enum result
 run(struct request *rq)
 {
 	const struct endpoint *e = rq->endpoint;
+	enum result screened = rq->js->standalone ? RESULT_OK : failover_screen(rq);
 
-	if (is_stale(rq))
-		return (drop_stale(rq));
-	if (e == NULL && awaits_endpoint(rq))
-		return (WAIT_PEER);
+	if (screened != RESULT_OK)
+		return (screened == RESULT_NONE ? drop_stale(rq) : screened);
 	if ((rq->stream != NULL && !rq->poisoned && request_defer(rq, markers_catch_up(rq->stream))) ||
 	    request_defer(rq, admit(rq)))
 		return (rq->result);
@@ -282,7 +241,7 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		return;
 	}
 	if (!js->standalone && rq.msg.tail.arrived == 0)
-		rq.msg.tail.arrived = estimate_arrival(&rq);
+		rq.msg.tail.arrived = failover_arrival(&rq);
 	request_route(&rq);
 	e = rq.endpoint;
 	if (parallel_queue(&rq))

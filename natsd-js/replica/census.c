@@ -58,7 +58,7 @@ take(struct replica *r)
 		return;
 	}
 	r->log.census_term = r->group.status.term;
-	r->stream->consumers_elsewhere |= a->applied_consumers > r->log.consumers; /* not all are settled yet */
+	r->log.lacks_consumers |= a->applied_consumers > r->log.consumers; /* not all are settled yet */
 	if (r->stream->retention_waited && !retention_lacks_consumers(r->stream))
 		retention_review(r->stream);
 }

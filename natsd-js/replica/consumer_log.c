@@ -124,7 +124,7 @@ log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 }
 
 static void
-record(const struct proposal *p)
+record_proposal(const struct proposal *p)
 {
 	struct position at = { p->progress.number, p->progress.seq };
 	struct js_consumer *c = p->consumer;
@@ -180,10 +180,32 @@ log_pull(struct js_consumer *c, enum op op, struct str reply)
 	wr_bytes(&out, reply.p, reply.n);
 }
 
+/* It asks the meta leader to delete it. */
 static void
-record_event(struct js_consumer *c, const struct consumer_event *e)
+expire(struct js_consumer *c)
+{
+	struct asset *a = asset_of(c->replica);
+	struct json_out j;
+
+	consumer_due(c, c->js->now + NS_PER_S);
+	if (a == NULL)
+		return;
+	/* A meta leader of nats-server 2.14 ignores the request, and takes only a proposal. */
+	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && asset_is_settled(a))
+		meta_forward(a->cluster, OP_REMOVE_CONSUMER, a->applied);
+	call_body_begin(a->cluster->js, &j);
+	write_asset_names(&j, a);
+	json_ktime(&j, "created", (struct wall){ c->replica->created }, false);
+	call_publish(a->cluster->js, STR(CONSUMER_ASSIGNMENT "DELETE"), STR_NONE, call_body_end(&j));
+}
+
+static void
+record(struct js_consumer *c, const struct consumer_event *e)
 {
 	switch (e->kind) {
+	case EVENT_PROPOSAL:
+		record_proposal(e->proposal);
+		break;
 	case EVENT_POSITION:
 		record_bookmark(c, e->key, e->at.seq);
 		break;
@@ -200,6 +222,9 @@ record_event(struct js_consumer *c, const struct consumer_event *e)
 	case EVENT_PULL_ENDS:
 		if (is_leading(c))
 			log_pull(c, e->kind == EVENT_PULL_BEGINS ? OP_ADD_PULL : OP_REMOVE_PULL, e->reply);
+		break;
+	case EVENT_EXPIRED:
+		expire(c);
 		break;
 	case EVENT_DELETED:
 	case EVENT_MOVED:
@@ -458,49 +483,25 @@ const struct group_ops consumer_group_ops = { apply, changed, snapshot, replica_
 
 /* ---- the table ---- */
 
-static bool
-has_room(const struct js_consumer *c)
-{
-	return (!consumer_is_replicated(c) || (group_has_room(&c->replica->group) && !replica_is_held_back(c->replica)));
-}
-
-static struct committed
-committed(struct js_consumer *c)
+static struct consumer_log_status
+status(struct js_consumer *c)
 {
 	struct replica *r = c->replica;
 	struct ledger *l = &r->ledger;
 
 	if (!consumer_is_replicated(c))
-		return ((struct committed){ &c->progress, c->progress.settled_from, .provisional = replica_lacks_start(r) });
+		return ((struct consumer_log_status){ &c->progress, c->progress.settled_from,
+		    .provisional = replica_lacks_start(r), .pauses = r->parks });
 	/* A follower that leaves its group has taken the ledger over, and is about to lose it. */
-	return ((struct committed){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
-	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash),
+	return ((struct consumer_log_status){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
+	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash), .pauses = r->parks,
 	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0 });
 }
 
-static void
-write_info(struct json_out *j, const struct js_consumer *c)
+static bool
+has_room(const struct js_consumer *c)
 {
-	replica_write_cluster(j, c->replica);
-}
-
-/* It asks the meta leader to delete it. */
-static void
-expired(struct js_consumer *c)
-{
-	struct asset *a = asset_of(c->replica);
-	struct json_out j;
-
-	consumer_due(c, c->js->now + NS_PER_S);
-	if (a == NULL)
-		return;
-	/* A meta leader of nats-server 2.14 ignores the request, and takes only a proposal. */
-	if (++a->expiries % EXPIRY_ATTEMPTS == 0 && a->applied != NULL && asset_is_settled(a))
-		meta_forward(a->cluster, OP_REMOVE_CONSUMER, a->applied);
-	call_body_begin(a->cluster->js, &j);
-	write_asset_names(&j, a);
-	json_ktime(&j, "created", (struct wall){ c->replica->created }, false);
-	call_publish(a->cluster->js, STR(CONSUMER_ASSIGNMENT "DELETE"), STR_NONE, call_body_end(&j));
+	return (!consumer_is_replicated(c) || (group_has_room(&c->replica->group) && !replica_is_held_back(c->replica)));
 }
 
 static void
@@ -512,10 +513,7 @@ free_replica(struct js_consumer *c)
 const struct consumer_log_ops replica_consumer_log = {
 	.assigned = true,
 	.record = record,
-	.record_event = record_event,
+	.status = status,
 	.has_room = has_room,
-	.committed = committed,
-	.write_info = write_info,
-	.expired = expired,
 	.free = free_replica,
 };

@@ -396,7 +396,7 @@ resign_meta_if_stuck(const struct replica *r)
 	struct group *meta = &r->cluster->meta;
 	const struct js_stream *s = r->stream;
 
-	if (gives_way(r) && (s->requests.parked.count > 0 || s->repair_fails) && group_is_elected(meta) &&
+	if (gives_way(r) && (s->requests.parked.count > 0 || s->replica->log.repair_fails) && group_is_elected(meta) &&
 	    s->js->now - MAX(meta->leader_changed_at, r->log.standing.fit_at) > LANE_STALLED_NS)
 		group_command(meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }

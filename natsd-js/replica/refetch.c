@@ -22,7 +22,7 @@
 static void
 set_failure(struct replica *r, const char *why)
 {
-	r->stream->repair_fails = why != NULL;
+	r->log.repair_fails = why != NULL;
 	replica_fail(r, why);
 }
 

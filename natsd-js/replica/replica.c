@@ -28,6 +28,7 @@ replica_new(struct js_stream *s, struct js_consumer *c)
 	if (c == NULL) {
 		s->replica = r;
 		s->log = &replica_stream_log;
+		r->log.lacks_consumers = s->loading != NULL;
 	} else {
 		c->replica = r;
 		c->log = &replica_consumer_log;
@@ -63,12 +64,11 @@ replica_free(struct replica *r)
 	letters_stop(r);
 	saving_stop(r);
 	receipts_free(r);
-	r->stream->waits -= r->parks;
+	r->stream->replica->log.parking -= r->parks;
 	js_signal(r->stream->js, WAIT_PEER);
 	replica_set_logging(r, LOGGING_NONE);
 	if (r->consumer != NULL) {
 		r->stream->replica->log.consumers--;
-		r->consumer->parked = false;
 		r->consumer->replica = NULL;
 		r->consumer->log = &journal_consumer_log;
 	} else {
@@ -180,12 +180,10 @@ replica_update_parking(struct replica *r)
 	    (r->duty == DUTY_LEAD && (r->awaits_log || r->departure != DEPARTURE_NONE || r->step_down != STEP_DOWN_NONE ||
 	    note_config_is_in_flight(r)));
 
-	r->stream->waits += (uint32_t)parks - r->parks;
+	r->stream->replica->log.parking += (uint32_t)parks - r->parks;
 	if (r->parks && !parks)
 		js_signal(r->stream->js, WAIT_PEER);
 	r->parks = parks;
-	if (r->consumer != NULL)
-		r->consumer->parked = parks;
 }
 
 void
@@ -226,10 +224,8 @@ begin_term(struct replica *r, enum duty before)
 void
 replica_lead_from(struct replica *r, int64_t at)
 {
-	int64_t *since = r->consumer != NULL ? &r->consumer->leads_since : &r->stream->leads_since;
-
-	if (at > *since)
-		*since = at;
+	if (at > r->leads_since)
+		r->leads_since = at;
 }
 
 void

@@ -112,7 +112,10 @@ struct stream_log {
 	struct stream_summary summary; /* of a snapshot that is being taken ... */
 	uint64_t summarized;	       /* ... up to this sequence */
 	bool summarizing, was_current;
+	bool repair_fails;  /* The last attempt met an error, so only requests that free space are served. */
+	uint32_t parking;   /* Requests are parked for so many replicas, of the stream and its consumers. */
 	uint32_t consumers; /* that have a replica here */
+	bool lacks_consumers; /* Others were assigned, or not loaded, when those were last counted. */
 	uint64_t counted_in; /* the cluster's `currency` when they were last compared with the assignments */
 	uint64_t counted_at; /* the entry of the meta log that was applied then */
 	uint64_t census_term; /* in which a majority of the members knew no others; 0: none */
@@ -137,8 +140,9 @@ struct replica {
 	enum departure departure;
 	enum step_down step_down;
 	int64_t resume_until;
+	int64_t leads_since; /* monotonic; see replica_lead_from */
 	struct stand_in stand_in;
-	bool parks;	    /* it is counted in its stream's `waits` */
+	bool parks;	    /* it is counted in its stream's `parking` */
 	bool confirmed;	    /* its assignment is known to have held after the server's start */
 	bool awaits_log;    /* a request depends on proposals in flight */
 	bool unrestored;    /* its restore may have ended with the server: only a peer could have the messages */

@@ -30,7 +30,7 @@ check_group(const struct replica *r, const struct group *g)
 	HOLDS(g->unsent <= fifo_size(&g->pending));
 	HOLDS(g->id == 0 || r->failure == NULL || g->observer);
 	HOLDS(g->id == 0 || r->duty != DUTY_LEAD || g->leading);
-	HOLDS(!r->parks || r->stream->waits > 0);
+	HOLDS(!r->parks || r->stream->replica->log.parking > 0);
 }
 
 static void
@@ -38,7 +38,7 @@ check_copy(const struct replica *r, const struct js_stream *s)
 {
 	HOLDS(s->replica == r);
 	HOLDS(s->standby == (r->duty == DUTY_FOLLOW));
-	HOLDS(s->repair_from != 0 || !s->repair_fails);
+	HOLDS(s->repair_from != 0 || !r->log.repair_fails);
 	HOLDS(s->repair_from == 0 || r->group.id == 0 || r->group.observer);
 	HOLDS(r->duty == DUTY_LEAD || LIST_EMPTY(&r->log.senders));
 	HOLDS(!r->log.batch.complete || r->log.batch.count > 0);

@@ -297,6 +297,13 @@ stream_log_lead(struct replica *r)
 
 /* ---- the table; a copy without peers has a closed group ---- */
 
+/* Other members may serve consumers that this server has not heard of. */
+static bool
+is_behind_meta(const struct replica *r)
+{
+	return (!census_knows_consumers(r) || r->log.counted_in != r->cluster->currency || r->log.counted_at < r->log.configured);
+}
+
 static struct log_status
 status(const struct js_stream *s)
 {
@@ -305,12 +312,11 @@ status(const struct js_stream *s)
 
 	if (!replica_has_log(r))
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
-		    .expires_alone = r->duty == DUTY_LEAD });
+		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
 	return ((struct log_status){ g->proposed, g->confirmed, .has_room = group_has_room(g), .leads = g->leading,
-	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL,
+	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),
-	    .is_behind_meta = !census_knows_consumers(r) || r->log.counted_in != r->cluster->currency ||
-		r->log.counted_at < r->log.configured });
+	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });
 }
 
 static void
@@ -331,9 +337,10 @@ describe(const struct js_stream *s)
 }
 
 static void
-write_info(struct json_out *j, const struct js_stream *s)
+write_info(struct json_out *j, const struct js_stream *s, const struct js_consumer *c)
 {
-	replica_write_cluster(j, s->replica);
+	if (c == NULL || c->replica != NULL)
+		replica_write_cluster(j, c == NULL ? s->replica : c->replica);
 }
 
 static void

@@ -326,7 +326,7 @@ source_on_timer(struct timer *t)
 	case SOURCE_WAITING:
 		src->api_level = src->mirror ? LEVEL_SOURCING : LEVEL_IDENTITY;
 		/* Until the front has our subscriptions, a request to a local origin is lost. */
-		if ((result = s->waits > 0 || !s->js->announced ? WAIT_PEER : prefetch_start(src)) != RESULT_OK)
+		if ((result = s->log->status(s).pauses || !s->js->announced ? WAIT_PEER : prefetch_start(src)) != RESULT_OK)
 			js_stream_resume(s, t, result);
 		else if (!s->config->sealed && !s->standby)
 			ask(src);

@@ -233,7 +233,6 @@ end_loading(struct js_stream *s)
 	s->loading = NULL;
 	js_signal(s->js, WAIT_STREAM);
 	s->js->loading_streams--;
-	s->consumers_elsewhere = s->log->assigned; /* until its asset is settled, which waits for this */
 }
 
 static void
@@ -361,7 +360,6 @@ begin_loading(struct js_stream *s)
 	s->loading = must_alloc(sizeof(*s->loading));
 	*s->loading = (struct stream_loading){ .stream = s, .timer.fire = load_more };
 	s->js->loading_streams++;
-	s->consumers_elsewhere = true;
 }
 
 static void

@@ -64,12 +64,8 @@ struct js_stream {
 	struct replica *replica;  /* the state behind that table, if it is assigned */
 	struct gate *gate;	  /* NULL: it is not replicated */
 	uint64_t repair_from;	  /* not 0: the messages from there on are being removed, and will come back */
-	uint32_t waits;		  /* replicas, its own or its consumers', that park requests */
-	bool repair_fails;	  /* the last attempt at a repair met an error: requests are refused, except for its deletion */
 	bool standby;		  /* it does not lead: no publishers, no sources */
-	int64_t leads_since;	  /* monotonic; requests that arrived earlier were for another leader */
-	bool consumers_elsewhere; /* it cannot tell which messages are needed ... */
-	bool retention_waited;	  /* ... and has therefore kept some */
+	bool retention_waited;	  /* it has kept messages because it lacked consumers */
 	struct {		  /* the rest of a sweep, which waits for the log */
 		bool due, unwanted;
 		uint64_t from, after_proposal;

@@ -54,8 +54,10 @@ describe(const struct js_stream *s)
 }
 
 static void
-write_info(struct json_out *j, const struct js_stream *s)
+write_info(struct json_out *j, const struct js_stream *s, const struct js_consumer *c)
 {
+	if (c != NULL)
+		return;
 	json_key(j, "cluster");
 	json_object_begin(j);
 	json_kstr(j, "leader", js_server_name(s->js));

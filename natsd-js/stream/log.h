@@ -22,7 +22,8 @@ struct log_status {
 	bool has_room;		      /* for more proposals */
 	bool leads;		      /* this server is the leader, and has all that is committed */
 	bool owns_entry;	      /* this server has decided the change that is being applied, and so announces it */
-	bool is_behind_meta;	      /* other members may serve consumers that this server has not heard of */
+	bool pauses;		      /* requests wait with WAIT_PEER, for example while a leadership changes */
+	bool lacks_consumers;	      /* other servers may serve consumers that this one does not have */
 	bool expires_alone;	      /* the stream may remove what its own clock finds expired; else a note orders that */
 };
 
@@ -61,7 +62,8 @@ struct stream_log_ops {
 	bool (*defers)(struct publish *);
 
 	struct stream_description (*describe)(const struct js_stream *);
-	void (*write_info)(struct json_out *, const struct js_stream *); /* the member "cluster" */
+	/* write_info - the member "cluster" of that consumer, if it has one, or with NULL of the stream. */
+	void (*write_info)(struct json_out *, const struct js_stream *, const struct js_consumer *);
 	/* diagnose - why the log holds up that consumer or, with NULL, the stream: as the destination of its sources,
 	 * or as the input of the consumers on this server. */
 	bool (*diagnose)(const struct js_stream *, const struct js_consumer *, bool as_input, struct diagnosis *);

@@ -38,7 +38,7 @@ propose(struct proposal *p, struct api_failure *why)
 	if (steps[p->kind].record(p, why) != 0)
 		return (-1);
 	if (p->consumer != NULL)
-		p->consumer->log->record(p);
+		p->consumer->log->record(p->consumer, &(struct consumer_event){ EVENT_PROPOSAL, .proposal = p });
 	steps[p->kind].apply(p);
 	if (p->stream != NULL)
 		track_change(p);

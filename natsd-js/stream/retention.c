@@ -10,7 +10,7 @@
 bool
 retention_lacks_consumers(const struct js_stream *s)
 {
-	return (s->consumers_elsewhere || (s->config->retention == RETENTION_INTEREST && s->log->status(s).is_behind_meta));
+	return (s->loading != NULL || s->log->status(s).lacks_consumers);
 }
 
 static bool
@@ -59,10 +59,10 @@ remove_all(struct js_stream *s)
 		(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s }, &why);
 }
 
-static struct committed
+static struct consumer_log_status
 committed_by(struct js_consumer *c)
 {
-	struct committed log = c->log->committed(c);
+	struct consumer_log_status log = c->log->status(c);
 
 	c->stream->retention_waited |= log.provisional;
 	return (log);
@@ -72,7 +72,7 @@ committed_by(struct js_consumer *c)
 static bool
 has_finished(struct js_consumer *c, const struct store_message *m)
 {
-	struct committed log = committed_by(c);
+	struct consumer_log_status log = committed_by(c);
 
 	return (!log.replaying && progress_has_finished(log.progress, m->seq) &&
 	    !consumer_order_holds(log.progress, m->seq, m->subject));
@@ -277,7 +277,7 @@ retention_review(struct js_stream *s)
 static uint64_t
 next_of(struct js_consumer *c)
 {
-	struct committed log = committed_by(c);
+	struct consumer_log_status log = committed_by(c);
 
 	return (log.replaying ? 0 : log.progress->next_seq);
 }

@@ -209,7 +209,7 @@ stream_info_write(struct json_out *j, struct js_stream *s, unsigned parts,
 	if (parts & INFO_DOMAIN)
 		json_kstr_oe(j, "domain", str_of(s->js->options->js_domain));
 	if (parts & INFO_CLUSTER)
-		s->log->write_info(j, s);
+		s->log->write_info(j, s, NULL);
 	STEPS_UNIT(sources_write(j, s, (parts & INFO_DIAGNOSIS) != 0));
 	json_ktime(j, "ts", wall_now(), false);
 }

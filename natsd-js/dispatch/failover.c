@@ -1,0 +1,54 @@
+#include "config.h"
+
+#include "natsd-js/dispatch/failover.h"
+#include "natsd-js/replica/replica.h"
+
+#define API_ABSENCE_NS (3 * NS_PER_S) /* clients give up after 5 s */
+#define RESUBSCRIBE_NS (3 * NS_PER_S) /* after a restart, for a follower to find that it is current */
+
+int64_t
+failover_arrival(const struct request *rq)
+{
+	return ((rq->msg.flags & FRAME_MSG_KEPT) ? rq->js->serves_since - blame_absence() : rq->js->now);
+}
+
+/* Direct gets go to a queue group. */
+bool
+failover_has_copies(const struct request *rq)
+{
+	return (!str_starts(rq->msg.subject, STR("$JS.API.DIRECT.GET.")));
+}
+
+static bool
+is_stale(const struct request *rq)
+{
+	const struct endpoint *e = rq->endpoint;
+	const struct replica *r;
+
+	if (e == NULL)
+		return (rq->stream == NULL && (rq->msg.flags & FRAME_MSG_KEPT) && failover_has_copies(rq));
+	if (rq->kind & REQUEST_API)
+		return (request_predates(rq, rq->js->serves_since - API_ABSENCE_NS));
+	if (e->owner.stream == NULL)
+		return (false);
+	r = e->owner.consumer != NULL ? e->owner.consumer->replica : e->owner.stream->replica;
+	return (r != NULL && request_predates(rq, r->leads_since));
+}
+
+/* The front has taken a get for a subscription of the previous process, which this one is about to repeat. */
+static bool
+awaits_endpoint(const struct request *rq)
+{
+	const struct jetstream *js = rq->js;
+
+	return (rq->endpoint == NULL && hub_life(js->hub) > 1 && !failover_has_copies(rq) &&
+	    (js->loading_streams > 0 || js->now - js->serves_since < RESUBSCRIBE_NS));
+}
+
+enum result
+failover_screen(const struct request *rq)
+{
+	if (rq->progress == 0 && is_stale(rq))
+		return (RESULT_NONE);
+	return (awaits_endpoint(rq) ? WAIT_PEER : RESULT_OK);
+}
