@@ -17,7 +17,7 @@
 static struct js_consumer *
 find_online(struct api_call *c)
 {
-	return (loaded_directory.find_consumer(c, c->consumer, NEED_CONFIG));
+	return (loaded_directory.find(c, c->consumer, NEED_CONFIG));
 }
 
 int
@@ -133,7 +133,7 @@ create(struct api_call *c, const struct stream_entry *s, struct consumer_config 
 		return (api_failf(&c->why, API_CONSUMER_NAME_TOO_LONG, "%u", JS_NAME_MAX));
 	if (name.n > 0 && memchr(name.p, '\0', name.n) != NULL)
 		return (api_refuse(c, API_CONSUMER_BAD_DURABLE_NAME));
-	while (name.n == 0 || c->directory->find_consumer(c, name, NEED_NAME) != NULL) {
+	while (name.n == 0 || c->directory->find(c, name, NEED_NAME) != NULL) {
 		name_make(made);
 		name = str_of(made);
 	}
@@ -202,8 +202,8 @@ create_or_update(struct api_call *c, struct consumer_config **taken)
 		return (-1);
 	if (config->direct && config->sourcing && config->name.n > 0)
 		adapt_sourcing(s.config, config);
-	if (config->name.n > 0 && d->find_consumer(c, config->name, NEED_NAME) != NULL &&
-	    (old = d->find_consumer(c, config->name, NEED_CONFIG)) == NULL)
+	if (config->name.n > 0 && d->find(c, config->name, NEED_NAME) != NULL &&
+	    (old = d->find(c, config->name, NEED_CONFIG)) == NULL)
 		return (-1);
 	if (check_config(c, config, s.config, old == NULL ? NULL : d->consumer_config(old)) != 0)
 		return (-1);
@@ -234,7 +234,7 @@ api_consumer_delete(struct api_call *c)
 
 	if (!api_is_empty(c->rq->msg.payload))
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
-	consumer = c->directory->find_consumer(c, c->consumer, NEED_NAME);
+	consumer = c->directory->find(c, c->consumer, NEED_NAME);
 	return (consumer == NULL ? -1 : DIRECTORY_COMMIT(c, DELETE_CONSUMER, .consumer = consumer));
 }
 
@@ -278,7 +278,7 @@ api_consumer_pause(struct api_call *c)
 	int rc;
 
 	if ((c->rq->msg.payload.n > 0 && api_read(c, &pause_record, &pause, NULL) != 0) ||
-	    (consumer = d->find_consumer(c, c->consumer, NEED_CONFIG)) == NULL ||
+	    (consumer = d->find(c, c->consumer, NEED_CONFIG)) == NULL ||
 	    (config = pause_until(c, d->consumer_config(consumer), &pause.pause_until)) == NULL)
 		return (-1);
 	rc = DIRECTORY_COMMIT(c, PAUSE_CONSUMER, .consumer = consumer, .consumer_config = &config);
@@ -362,7 +362,7 @@ api_consumer_reset(struct api_call *c)
 
 	if (c->rq->msg.payload.n > 0 && json_record_take(c->rq->msg.payload, &reset_record, &reset, NULL, false, why) != 0)
 		return (api_fail(&c->why, API_INVALID_JSON, why, NULL));
-	if (c->rq->msg.reply.n == 0 || loaded_directory.find_consumer(c, c->consumer, NEED_NAME) == NULL) {
+	if (c->rq->msg.reply.n == 0 || loaded_directory.find(c, c->consumer, NEED_NAME) == NULL) {
 		c->silent = c->rq->progress == 0; /* each consumer listens for this itself */
 		return (-1);
 	}

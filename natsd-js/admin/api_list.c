@@ -104,8 +104,6 @@ list(struct api_call *c, unsigned limit, page_writer *write)
 	struct asked asked = { .offset = 0 };
 	int rc = api_read_optional(c, c->stream.n == 0 ? &stream_record : &consumer_record, &asked, &memory);
 
-	if (rc == 0 && c->directory->await_list != NULL)
-		rc = c->directory->await_list(c);
 	if (rc == 0 && c->stream.n == 0)
 		STEPS_UNIT(rc = list_streams(c, &asked, limit, write));
 	else if (rc == 0)

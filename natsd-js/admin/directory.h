@@ -78,15 +78,13 @@ struct directory {
 	/* ---- reading: the call's account, its stream, and a consumer of that ---- */
 	struct account_entry (*account)(const struct api_call *);
 	struct account_figures (*figures)(struct js_account *, unsigned tier); /* 0: all */
-	void *(*find_stream)(struct api_call *, enum need); /* NULL: call->why; likewise the next */
-	void *(*find_consumer)(struct api_call *, struct str name, enum need);
+	void *(*find)(struct api_call *, struct str consumer, enum need); /* the stream, without a name; NULL: call->why */
 	/* The configurations are NULL for one that does not exist, or that this release cannot read. */
 	struct stream_entry (*stream_entry)(void *stream);
 	const struct consumer_config *(*consumer_config)(const void *consumer);
 
 	int (*may_reserve)(struct api_call *, const struct stream_config *, const struct stream_config *old);
 	bool (*has_interest)(struct api_call *, void *consumer); /* in its deliver subject; it may defer */
-	int (*await_list)(struct api_call *); /* until it shows all changes that were answered; may be NULL */
 	int (*write_infos)(struct api_call *, const struct list_page *);
 
 	int (*commit)(struct api_call *, const struct directory_change *); /* and replies */
@@ -97,13 +95,13 @@ extern const struct directory loaded_directory, meta_directory;
 static inline bool
 directory_has_stream(struct api_call *c)
 {
-	return (c->directory->find_stream(c, NEED_NAME) != NULL);
+	return (c->directory->find(c, STR_NONE, NEED_NAME) != NULL);
 }
 
 static inline int
 directory_find_stream(struct api_call *c, enum need need, struct stream_entry *entry)
 {
-	void *stream = c->directory->find_stream(c, need);
+	void *stream = c->directory->find(c, STR_NONE, need);
 
 	if (stream == NULL)
 		return (-1);

@@ -48,17 +48,13 @@ admit(struct api_call *c, struct js_consumer *o, enum need need)
 }
 
 static void *
-find_consumer(struct api_call *c, struct str name, enum need need)
+find(struct api_call *c, struct str name, enum need need)
 {
-	const struct js_stream *s = api_stream(c);
+	struct js_stream *s = name.n == 0 && need == NEED_NAME && c->rq->stream != NULL ? c->rq->stream : api_stream(c);
 
-	return (s == NULL ? NULL : admit(c, js_consumer_find(s, name), need));
-}
-
-static void *
-find_stream(struct api_call *c, enum need need)
-{
-	return (need == NEED_NAME && c->rq->stream != NULL ? c->rq->stream : api_stream(c));
+	if (s == NULL || name.n == 0)
+		return (s);
+	return (admit(c, js_consumer_find(s, name), need));
 }
 
 static struct stream_entry
@@ -427,8 +423,7 @@ commit(struct api_call *c, const struct directory_change *x)
 const struct directory loaded_directory = {
 	.account = account,
 	.figures = figures,
-	.find_stream = find_stream,
-	.find_consumer = find_consumer,
+	.find = find,
 	.stream_entry = stream_entry_of,
 	.consumer_config = consumer_config_of,
 	.may_reserve = may_reserve,

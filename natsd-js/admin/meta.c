@@ -51,15 +51,9 @@ account(const struct api_call *c)
 }
 
 static void *
-find_consumer(struct api_call *c, struct str name, enum need need)
+find(struct api_call *c, struct str name, enum need need)
 {
 	return (call_assignment(c, name, need == NEED_CONFIG) == NULL ? NULL : call_asset(c, name));
-}
-
-static void *
-find_stream(struct api_call *c, enum need need)
-{
-	return (find_consumer(c, STR_NONE, need));
 }
 
 static struct stream_entry
@@ -157,13 +151,11 @@ const struct directory meta_directory = {
 	.lists_empty = true,
 	.account = account,
 	.figures = usage_figures,
-	.find_stream = find_stream,
-	.find_consumer = find_consumer,
+	.find = find,
 	.stream_entry = stream_entry_of,
 	.consumer_config = consumer_config_of,
 	.may_reserve = may_reserve,
 	.has_interest = meta_has_interest,
-	.await_list = meta_await_list,
 	.write_infos = meta_write_infos,
 	.commit = commit,
 };

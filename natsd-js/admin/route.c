@@ -130,7 +130,7 @@ as_meta_leader(struct api_call *c, bool placing)
 		return (wait_a_moment(c));
 	c->rq->lane = js_memory_lane(c->js);
 	c->directory = &meta_directory;
-	return (0);
+	return ((c->rq->kind & REQUEST_LISTS) ? meta_await_list(c) : 0);
 }
 
 /* An asset whose creation is in flight may already exist on its hosts. */

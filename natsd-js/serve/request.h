@@ -25,6 +25,7 @@ enum request_kind {	  /* bits */
 	REQUEST_FREES = 128,  /* gives disk space back, so it runs when the store is exhausted */
 	REQUEST_URGENT = 0x10000, /* it overtakes parked requests, and its reply waits for no disk */
 	REQUEST_MOVES = 0x20000,  /* beside REQUEST_READS: it changes no store, but a leader or the members */
+	REQUEST_LISTS = 0x40000,  /* it lists streams or consumers, and has to show each change that was answered */
 };
 
 /* Output that waits for a replicated log, and is dropped if this server stops leading it. */
