@@ -342,6 +342,7 @@ handle_here(struct api_call *c, void *arg)
 static void
 reply_later(struct request *rq, api_writer *write, void *arg)
 {
+	rq->msg.account = rq->js->standalone ? rq->account->id : ACCOUNT_SYSTEM;
 	route(rq);
 	if (rq->route != NULL)
 		respond(rq, write != NULL ? write : handle_here, arg);

@@ -9,6 +9,7 @@
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/api/consumer_extension.h"
+#include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
 
 #define CONSUMERS_DEFAULT 1000 /* of a stream, if neither it, its account nor the server has a limit */
@@ -176,11 +177,7 @@ static int
 check_config(struct api_call *c, struct consumer_config *config,
     const struct stream_config *stream, const struct consumer_config *old)
 {
-	const struct access_limits *limits = js_account_limits(c->account, stream->num_replicas);
-	const struct consumer_around around = { .stream = stream, .standalone = c->js->standalone,
-		.max_ack_pending = c->js->options->js_max_ack_pending,
-		.account_max_ack_pending = limits->max_ack_pending,
-		.max_request_batch = c->js->options->js_max_request_batch };
+	const struct consumer_around around = js_account_consumer_limits(c->account, stream);
 
 	if (old != NULL)
 		inherit(config, old);

@@ -431,11 +431,8 @@ restore_receive(struct api_call *c, struct stream_config *config, struct str res
 	x->loader.max_payload = (uint64_t)o->max_payload;
 	x->loader.admit = admit_consumer;
 	x->loader.epoch = x->t.lane->epoch;
-	x->loader.around.max_ack_pending = o->js_max_ack_pending;
-	x->loader.around.account_max_ack_pending =
-	    js_account_limits(c->account, config->num_replicas)->max_ack_pending;
-	x->loader.around.standalone = c->js->standalone;
-	x->loader.around.max_request_batch = o->js_max_request_batch;
+	x->loader.around = js_account_consumer_limits(c->account, config);
+	x->loader.around.existing = true;
 	transfer_advisory_begin(&a, &x->t, "advisory.v1.restore_create", false);
 	transfer_advisory_send(&a, &x->t, "RESTORE_CREATE", NULL);
 	invite(c, x);

@@ -236,11 +236,18 @@ end_all(struct js_stream *s, enum batch_kind kind, void (*end)(struct batch *))
 }
 
 void
+batches_close(struct js_stream *s)
+{
+	end_all(s, BATCH_ATOMIC, batch_close);
+	end_all(s, BATCH_FAST, batch_close);
+}
+
+void
 batches_configure(struct js_stream *s)
 {
-	if (!s->config->allow_atomic || s->standby)
+	if (!s->config->allow_atomic)
 		end_all(s, BATCH_ATOMIC, batch_close);
-	if (!s->config->allow_batched || s->standby)
+	if (!s->config->allow_batched)
 		end_all(s, BATCH_FAST, batch_close);
 }
 

@@ -57,6 +57,7 @@ int batch_strip_level(struct publish *);
 
 void batches_load(struct js_stream *);
 void batches_configure(struct js_stream *); /* closes those that are no longer allowed */
+void batches_close(struct js_stream *);	    /* all, when it stops serving */
 void batches_free(struct js_stream *);
 
 #endif

@@ -202,6 +202,12 @@ consumer_is_replicated(const struct js_consumer *c)
 	return (c->gate != NULL);
 }
 
+static inline bool
+consumer_is_follower(const struct js_consumer *c)
+{
+	return (c->standby && consumer_is_replicated(c));
+}
+
 /* consumer_at_work - a death from now on counts against it. */
 static inline void
 consumer_at_work(const struct js_consumer *c, enum work work)

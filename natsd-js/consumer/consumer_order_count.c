@@ -9,12 +9,6 @@
 #define SHOWN_NS (100 * NS_PER_MS) /* so that a request that has waited for a follower's count gets it */
 
 static bool
-is_follower(const struct js_consumer *c)
-{
-	return (c->standby && consumer_is_replicated(c));
-}
-
-static bool
 is_held(struct js_consumer *c, uint64_t seq, struct str subject)
 {
 	return (deliveries_hold(consumer_shown_deliveries(c), consumer_order_key(&c->progress, subject), seq));
@@ -59,7 +53,7 @@ held_count_is_known(struct js_consumer *c)
 {
 	struct held_count *n = &c->order->count;
 
-	if (n->state == HELD_KNOWN && is_follower(c) && c->js->now >= n->shown_until &&
+	if (n->state == HELD_KNOWN && consumer_is_follower(c) && c->js->now >= n->shown_until &&
 	    (n->stale || n->end != c->progress.next_seq || n->number != c->progress.delivered.number))
 		n->state = HELD_UNKNOWN;
 	return (n->state == HELD_KNOWN);
@@ -122,7 +116,7 @@ held_count_follow(struct js_consumer *c, const struct stream_change *change)
 {
 	struct deliveries *open = &c->progress.open;
 
-	if (is_follower(c)) {
+	if (consumer_is_follower(c)) {
 		c->order->count.stale = true;
 		return;
 	}

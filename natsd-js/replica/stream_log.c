@@ -87,8 +87,8 @@ is_touched(struct replica *r, unsigned kind, struct str text)
 static bool
 touches(struct js_stream *s, struct str subject)
 {
-	return (stream_is_replicated(s) && (!s->replica->group.leading || s->replica->parks ||
-	    is_touched(s->replica, KEY_SUBJECT, subject)));
+	return (s->standby || (stream_is_replicated(s) && (!s->replica->group.leading || s->replica->parks ||
+	    is_touched(s->replica, KEY_SUBJECT, subject))));
 }
 
 /* Near a limit that refuses messages, only the applied state tells whether one more fits. */

@@ -15,7 +15,7 @@ answer_requester(struct js_account *account, struct lane *lane, const struct req
     api_writer *write, void *arg)
 {
 	struct request rq = { .js = account->js, .account = account, .lane = lane,
-		.msg = { .account = ACCOUNT_SYSTEM, .subject = asked->subject, .reply = asked->reply,
+		.msg = { .subject = asked->subject, .reply = asked->reply,
 		    .payload = asked->body, .tail.client = asked->client } };
 
 	rq.js->api->reply_later(&rq, write, arg);

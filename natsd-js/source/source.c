@@ -54,8 +54,7 @@ static enum result
 flush(struct dirty *d)
 {
 	struct source *src = OWNER_OF(d, struct source, dirty);
-	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL &&
-	    src->stream->js->standalone;
+	bool running = src->state == SOURCE_COPYING && src->endpoints != NULL && !src->stream->log->assigned;
 	struct lane *lane = src->stream->lane;
 	char key[KEY_BYTES];
 

@@ -122,3 +122,13 @@ js_account_has_space(const struct js_account *a, enum storage storage, uint64_t 
 	return (fits(a->js->lanes[storage]->used_bytes, bytes, server_limit(a->js, storage)) &&
 	    fits(a->used_bytes[storage] + a->staged_bytes[storage], bytes, account_limit(js_account_limits(a, 1), storage)));
 }
+
+struct consumer_around
+js_account_consumer_limits(const struct js_account *a, const struct stream_config *c)
+{
+	const struct options *o = a->js->options;
+
+	return ((struct consumer_around){ .stream = c, .standalone = a->js->standalone, .max_ack_pending = o->js_max_ack_pending,
+	    .account_max_ack_pending = js_account_limits(a, c->num_replicas)->max_ack_pending,
+	    .max_request_batch = o->js_max_request_batch });
+}

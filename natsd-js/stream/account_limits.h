@@ -1,11 +1,12 @@
 /*
- * account_limits - the storage limits of an account and of the server.
+ * account_limits - the limits of an account and of the server.
  *
  * The functions that return int give 0, or -1 with the reason.
  */
 #ifndef NATSD_JS_STREAM_ACCOUNT_LIMITS_H
 #define NATSD_JS_STREAM_ACCOUNT_LIMITS_H
 
+#include "natsd-js/api/consumer_config.h"
 #include "natsd-js/serve/account.h"
 
 /* js_account_may_reserve - a stream of this configuration beside the account's `others` of its tier.
@@ -26,5 +27,8 @@ int js_account_may_store(const struct js_account *, const struct stream_config *
 
 /* js_account_has_space - storing `bytes` more reaches neither limit. */
 bool js_account_has_space(const struct js_account *, enum storage, uint64_t bytes);
+
+/* js_account_consumer_limits - what the consumers of such a stream are checked against. */
+struct consumer_around js_account_consumer_limits(const struct js_account *, const struct stream_config *);
 
 #endif

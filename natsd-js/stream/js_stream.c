@@ -55,7 +55,8 @@ js_stream_set_standby(struct js_stream *s, bool standby)
 	s->standby = standby;
 	STEPS_UNIT(subscribe(s, &s->config->subjects));
 	STEPS_UNIT(sources_follow_standby(s));
-	batches_configure(s);
+	if (standby)
+		batches_close(s);
 }
 
 static void

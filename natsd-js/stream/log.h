@@ -55,7 +55,7 @@ struct stream_log_ops {
 	void (*confirm_read)(struct js_stream *);
 
 	/* last_seq - with the messages of the proposals in flight.
-	 * touches - those proposals may change what the stream holds of this subject.
+	 * touches - those proposals, or another leader, may change what the stream holds of this subject.
 	 * defers - the decision on this message depends on them, so its request has to wait with WAIT_PEER. */
 	uint64_t (*last_seq)(const struct js_stream *);
 	bool (*touches)(struct js_stream *, struct str subject);

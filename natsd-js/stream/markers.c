@@ -46,7 +46,7 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 			(void)retention_remove(all->stream, m->seq);
 		return (true);
 	}
-	if (all->stream->standby || all->stream->log->touches(all->stream, m->subject))
+	if (all->stream->log->touches(all->stream, m->subject))
 		return (false);
 	steps_take(MARKER_STEPS); /* in advance, so that the store stops in time */
 	if (all->n < MARKERS_TURN && (all->subjects[all->n] = strndup(m->subject.p, m->subject.n)) != NULL)

@@ -138,7 +138,7 @@ requeue_slice(struct js_stream *s, struct task *t)
 {
 	struct js_consumer *c = js_consumer_find(s, t->filter);
 
-	if (c == NULL || c->id != t->seq || c->offline != NULL || (c->standby && consumer_is_replicated(c)))
+	if (c == NULL || c->id != t->seq || c->offline != NULL || consumer_is_follower(c))
 		return (RESULT_OK);
 	return (consumer_requeue(c, &t->keep));
 }
@@ -321,7 +321,6 @@ report(struct js_stream *s, const struct task *t, const char *failure)
 
 	if (failure != NULL)
 		log_error("stream " STREAM_FMT ": removing messages: %s", STREAM_ARG(s), failure);
-	rq.msg.account = s->js->standalone ? s->account->id : ACCOUNT_SYSTEM;
 	if (rq.msg.subject.n > 0)
 		s->js->api->reply_later(&rq, write_outcome, &(struct outcome){ t, failure });
 }
