@@ -4,6 +4,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/base/keyed_hash.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/account_limits.h"
@@ -24,6 +26,15 @@ last_seq(const struct js_stream *s)
 }
 
 /* ---- what is in flight ---- */
+
+/* The last proposal that the store shows.  The items of a batch are confirmed one by one, but stored with its last. */
+static uint64_t
+last_stored(const struct replica *r)
+{
+	const struct group *g = &r->group;
+
+	return (group_is_drained(g) ? g->confirmed : g->confirmed - MIN(g->confirmed, r->log.batch.count));
+}
 
 static uint64_t
 key_of(unsigned kind, struct str text)
@@ -62,7 +73,7 @@ stream_log_forget_applied(struct replica *r)
 		struct rd in = fifo_peek(&r->log.touches);
 		uint64_t number = rd_u64(&in), key = rd_u64(&in);
 
-		if (number > r->group.confirmed)
+		if (number > last_stored(r))
 			break;
 		if ((uintptr_t)id_table_get(&r->log.touched, key) == (uintptr_t)(number * 2 + 1))
 			id_table_remove(&r->log.touched, key);
@@ -77,10 +88,7 @@ is_touched(struct replica *r, unsigned kind, struct str text)
 	if (!is_tracking(r))
 		r->log.barrier = r->group.proposed;
 	r->log.tracking = true;
-	/* The first items of a batch count as confirmed, but reach the store only with its last one. */
-	if (r->log.batch.count > 0 && !group_is_drained(&r->group))
-		return (true);
-	return (r->log.barrier > r->group.confirmed ||
+	return (r->log.barrier > last_stored(r) ||
 	    id_table_get(&r->log.touched, key_of(kind, text)) != NULL);
 }
 
@@ -96,8 +104,9 @@ static bool
 is_near_limit(const struct js_stream *s, const struct store_message *m)
 {
 	const struct stream_limits *l = &s->limits;
-	uint64_t count = s->replica->group.proposed - s->replica->group.confirmed + 1;
-	uint64_t bytes = fifo_size(&s->replica->group.pending) + count * STORED_OVERHEAD;
+	uint64_t count = s->replica->group.proposed - last_stored(s->replica) + 1;
+	uint64_t bytes = fifo_size(&s->replica->group.pending) + fifo_size(&s->replica->log.batch.items) +
+	    count * STORED_OVERHEAD;
 	struct api_failure why;
 
 	if (js_account_may_store(s->account, s->config, bytes + store_message_bytes(m), &why) != 0)
@@ -313,7 +322,7 @@ status(const struct js_stream *s)
 	if (!replica_has_log(r))
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
 		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
-	return ((struct log_status){ g->proposed, g->confirmed, .has_room = group_has_room(g), .leads = g->leading,
+	return ((struct log_status){ g->proposed, last_stored(r), .has_room = group_has_room(g), .leads = g->leading,
 	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });

@@ -261,6 +261,31 @@ def batches_and_counters(c):
 	equal([json.loads(text)["val"] for text in c.agreed_messages().values()], list("25678"))
 
 
+def behind_long_batch(js, subject, headers=None):
+	"""The reply to a publish that follows a batch of 500 messages at once.  Only the first of them has its subject."""
+	acks = js.listen()
+	for seq in range(1, 500):
+		js.post(subject if seq == 1 else "s.rest", "x" * 4000, in_batch("b", seq))
+	js.post("s.rest", "", in_batch("b", 500, "1"), acks.subject)
+	reply = js.publish(subject, "", headers)
+	has(acks.next().json, count=500)
+	return reply
+
+
+@case()
+def an_expectation_sees_a_batch_in_flight(c):
+	c.js.stream(allow_atomic=True)
+	for subject in "s.a", "s.b":  # The leader tracks subjects in flight only after a request has needed that.
+		equal(code(behind_long_batch(c.js, subject, {"Nats-Expected-Last-Subject-Sequence": 0})), 10071)
+
+
+@case()
+def a_limit_sees_a_batch_in_flight(c):
+	c.js.stream(allow_atomic=True, max_msgs=500, discard="new")
+	equal(code(behind_long_batch(c.js, "s.other")), 10077)
+	has(c.js.state(), first_seq=1, last_seq=500)
+
+
 @case()
 def a_batch_without_its_end_uses_no_sequence(c):
 	c.js.stream(allow_atomic=True)
