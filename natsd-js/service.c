@@ -50,13 +50,11 @@ disk_of(int dir, struct disk *(*of_directory)(int))
 static unsigned
 owner_count(const struct options *o)
 {
-	int64_t quarter = o->processors / 4;
-
 	if (o->js_cluster_size > 0)
 		return (1);
 	if (o->js_threads > 0)
 		return ((unsigned)o->js_threads);
-	return (quarter < 1 ? 1 : quarter > 4 ? 4 : (unsigned)quarter);
+	return (o->processors < 8 ? 1 : 4); /* Two threads gain too little for their hand-overs. */
 }
 
 static int
