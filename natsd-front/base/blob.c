@@ -154,6 +154,7 @@ blob_new(struct blob_store *st, size_t size)
 	while (class_ < BLOB_CLASSES && size > blob_sizes[class_])
 		class_++;
 	if (class_ == BLOB_CLASSES) {
+		blob_take_foreign(st);
 		b = blob_make(st, class_, size);
 	} else {
 		if (st->free_[class_] == NULL)
