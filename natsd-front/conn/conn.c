@@ -28,6 +28,23 @@
 
 #define CONN_DRAIN_READS 16 /* of what a peer still sends when we close */
 
+int
+conn_io_init(struct io_room *io, struct out_mem *mem)
+{
+	*io = (struct io_room){ .mem = mem, .read_buf = malloc(WORKER_JOIN_BYTES + WORKER_READ_BYTES) };
+	io->s2_plain = io->s2_packed = BUF_INIT(INT32_MAX);
+	return (io->read_buf == NULL ? -1 : 0);
+}
+
+void
+conn_io_free(struct io_room *io)
+{
+	free(io->read_buf);
+	conn_tls_room_free(io->tls);
+	buf_free(&io->s2_plain);
+	buf_free(&io->s2_packed);
+}
+
 /* ---- lists ---- */
 
 void
@@ -221,6 +238,7 @@ conn_alloc(struct worker *w, const struct local_adopt *a)
 	c->kind = a->kind;
 	c->listener = a->listener;
 	c->worker = w;
+	c->io = &w->io;
 	c->cid = a->cid;
 	c->fd = a->fd;
 	c->flags = CONN_VERBOSE | CONN_PEDANTIC | CONN_ECHO;
@@ -363,7 +381,7 @@ conn_hang_up(struct conn *c)
 		conn_tls_hang_up(c);
 		shutdown(c->fd, SHUT_WR);
 		for (i = 0; i < CONN_DRAIN_READS; i++)
-			if (recv(c->fd, c->worker->read_buf, WORKER_READ_BYTES, MSG_DONTWAIT) <= 0)
+			if (recv(c->fd, c->io->read_buf, WORKER_READ_BYTES, MSG_DONTWAIT) <= 0)
 				break;
 	} else if ((c->flags & CONN_TLS_OVER) != 0) {
 		conn_tls_hang_up(c);

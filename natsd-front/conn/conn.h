@@ -97,6 +97,7 @@ struct conn {
 	struct event ev;
 	const struct conn_kind *kind;
 	struct worker *worker;
+	struct io_room *io; /* its worker's */
 	struct account *account;
 	const struct permit *permit; /* what its user may; NULL: everything */
 	const struct account_settings *limits; /* of its account; these two, and user, belong to */
@@ -209,6 +210,10 @@ conn_awaits_upgrade(const struct conn *c)
 	return (c->listener == LISTENER_WEBSOCKET && c->ws == NULL);
 }
 
+/* conn_io_init - 0; -1: no memory.  conn_io_free - also after that failure, and of a zeroed room. */
+int conn_io_init(struct io_room *, struct out_mem *);
+void conn_io_free(struct io_room *);
+
 /* conn_adopt - a fresh socket from the main thread; takes it over.  */
 void conn_adopt(struct worker *, const struct local_adopt *);
 
@@ -299,6 +304,11 @@ ssize_t conn_write_socket(struct conn *, size_t max);
 /* conn_flush - one write of what waits.  conn_flush_dirty - of all that were written to. */
 void conn_flush(struct conn *);
 void conn_flush_dirty(struct worker *);
+
+/* The halves of conn_flush.  conn_write - returns 0 or an errno.  Without WebSocket it changes only the
+ * connection and its io_room.  conn_after_write - updates events, timers and lists. */
+int conn_write(struct conn *);
+void conn_after_write(struct conn *, int error);
 
 /* conn_write_late - its write deadline passed. */
 void conn_write_late(struct conn *);

@@ -39,7 +39,7 @@ static void
 held_drop(struct conn *c)
 {
 	if (c->held != NULL)
-		blob_drop(c->worker->mem.blobs, c->held);
+		blob_drop(c->io->mem->blobs, c->held);
 	c->held = NULL;
 	c->held_at = c->held_end = 0;
 }
@@ -51,7 +51,7 @@ held_keep(struct conn *c, const uint8_t *p, size_t n)
 	size_t want = wants(c);
 
 	assert(c->held == NULL);
-	c->held = blob_new(c->worker->mem.blobs, want > n ? want : n);
+	c->held = blob_new(c->io->mem->blobs, want > n ? want : n);
 	if (c->held == NULL)
 		return (-1);
 	memcpy(c->held->data, p, n);
@@ -69,11 +69,11 @@ held_grow(struct conn *c, size_t want)
 
 	if (c->held->size - c->held_end >= want)
 		return (0);
-	b = blob_new(c->worker->mem.blobs, n + want);
+	b = blob_new(c->io->mem->blobs, n + want);
 	if (b == NULL)
 		return (-1);
 	memcpy(b->data, c->held->data + c->held_at, n);
-	blob_drop(c->worker->mem.blobs, c->held);
+	blob_drop(c->io->mem->blobs, c->held);
 	c->held = b;
 	c->held_at = 0;
 	c->held_end = n;
@@ -91,7 +91,7 @@ uint8_t *
 conn_held_room(struct conn *c, size_t n)
 {
 	if (c->held == NULL) {
-		c->held = blob_new(c->worker->mem.blobs, n);
+		c->held = blob_new(c->io->mem->blobs, n);
 		c->held_at = c->held_end = 0;
 	} else if (held_grow(c, n) != 0) {
 		return (NULL);
@@ -230,20 +230,20 @@ input_read_shared(struct conn *c)
 	size_t have = held_bytes(c);
 	ssize_t n;
 
-	n = read(c->fd, w->read_buf + have, WORKER_READ_BYTES);
+	n = read(c->fd, w->io.read_buf + have, WORKER_READ_BYTES);
 	if (n <= 0) {
 		input_over(c, n);
 		return;
 	}
-	if (!input_check_first(c, w->read_buf[have]))
+	if (!input_check_first(c, w->io.read_buf[have]))
 		return;
 	if (have != 0)
-		memcpy(w->read_buf, c->held->data + c->held_at, have);
+		memcpy(w->io.read_buf, c->held->data + c->held_at, have);
 	held_drop(c);
 	w->feed_old = have;
 	if (conn_input_in_order(c))
-		input_parse_shared(c, w->read_buf, have + (size_t)n);
-	else if (held_keep(c, w->read_buf, have + (size_t)n) != 0)
+		input_parse_shared(c, w->io.read_buf, have + (size_t)n);
+	else if (held_keep(c, w->io.read_buf, have + (size_t)n) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 }
 
@@ -303,13 +303,13 @@ open_shared(struct conn *c)
 	struct worker *w = c->worker;
 	size_t have = held_bytes(c), n;
 
-	n = decode(c, w->read_buf + have, WORKER_READ_BYTES);
-	if (n == 0 || c->state != CONN_OPEN || !input_check_first(c, w->read_buf[have]))
+	n = decode(c, w->io.read_buf + have, WORKER_READ_BYTES);
+	if (n == 0 || c->state != CONN_OPEN || !input_check_first(c, w->io.read_buf[have]))
 		return;
 	if (have != 0)
-		memcpy(w->read_buf, c->held->data + c->held_at, have);
+		memcpy(w->io.read_buf, c->held->data + c->held_at, have);
 	held_drop(c);
-	input_parse_shared(c, w->read_buf, have + n);
+	input_parse_shared(c, w->io.read_buf, have + n);
 }
 
 static void

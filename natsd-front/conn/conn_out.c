@@ -233,19 +233,19 @@ conn_forget_output(struct conn *c)
 }
 
 static void
-conn_write_failed(struct conn *c)
+conn_write_failed(struct conn *c, int error)
 {
 	if (c->state == CONN_CLOSING) {
 		conn_forget_output(c);
 		return;
 	}
-	if ((errno == EPIPE || errno == ECONNRESET) && throttle_write_failed(c)) {
+	if ((error == EPIPE || error == ECONNRESET) && throttle_write_failed(c)) {
 		conn_forget_output(c);
 		if ((c->flags & CONN_GATED) != 0)
 			conn_gate_opens(c);
 		return;
 	}
-	conn_log(c, LOG_LVL_DEBUG, "Error flushing: %s", strerror(errno));
+	conn_log(c, LOG_LVL_DEBUG, "Error flushing: %s", strerror(error));
 	conn_close(c, REASON_WRITE_ERROR);
 }
 
@@ -266,13 +266,12 @@ ssize_t
 conn_write_socket(struct conn *c, size_t max)
 {
 	return (c->tls != NULL ? conn_tls_write(c, max)
-			       : out_write(&c->out, &c->worker->mem, c->fd, max));
+			       : out_write(&c->out, c->io->mem, c->fd, max));
 }
 
-void
-conn_flush(struct conn *c)
+int
+conn_write(struct conn *c)
 {
-	struct worker *w = c->worker;
 	size_t before;
 	ssize_t n = 0;
 	unsigned i;
@@ -282,15 +281,23 @@ conn_flush(struct conn *c)
 			conn_new_batch(c);
 		before = c->out.pending;
 		n = c->ws != NULL ? conn_ws_write(c) : conn_write_raw(c, SIZE_MAX);
-		if (n < 0) {
-			conn_write_failed(c);
-			return;
-		}
+		if (n < 0)
+			return (errno);
 		c->batch_left -= (size_t)n < c->batch_left ? (size_t)n : c->batch_left;
 		if (n == 0 || ((size_t)n < before && (size_t)n < OUT_SOON))
 			break;
 	}
-	if ((c->flags & CONN_GATED) != 0 && c->out.pending <= w->settings->stall_gate)
+	return (0);
+}
+
+void
+conn_after_write(struct conn *c, int error)
+{
+	if (error != 0) {
+		conn_write_failed(c, error);
+		return;
+	}
+	if ((c->flags & CONN_GATED) != 0 && c->out.pending <= c->worker->settings->stall_gate)
 		conn_gate_opens(c);
 	if (!conn_unwritten(c)) {
 		conn_all_written(c);
@@ -299,6 +306,12 @@ conn_flush(struct conn *c)
 		conn_arm(c);
 		conn_set_timer(c);
 	}
+}
+
+void
+conn_flush(struct conn *c)
+{
+	conn_after_write(c, conn_write(c));
 }
 
 static void

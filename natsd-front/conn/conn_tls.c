@@ -22,16 +22,16 @@ struct conn_tls_room {
 
 /* NULL: no memory. */
 static struct conn_tls_room *
-room_of(struct worker *w)
+room_of(struct io_room *io)
 {
-	if (w->tls_room == NULL) {
-		w->tls_room = malloc(sizeof(*w->tls_room));
-		if (w->tls_room == NULL)
+	if (io->tls == NULL) {
+		io->tls = malloc(sizeof(*io->tls));
+		if (io->tls == NULL)
 			return (NULL);
-		w->tls_room->sealed = w->tls_room->tunnelled = BUF_INIT(SEALED_MAX);
+		io->tls->sealed = io->tls->tunnelled = BUF_INIT(SEALED_MAX);
 	}
-	w->tls_room->sealed.len = 0;
-	return (w->tls_room);
+	io->tls->sealed.len = 0;
+	return (io->tls);
 }
 
 void
@@ -74,7 +74,7 @@ conn_tls_read_below(struct conn *c, uint8_t *to, size_t n)
 
 	if (c->tunnel == NULL)
 		return (read(c->fd, to, n));
-	if ((room = room_of(c->worker)) == NULL)
+	if ((room = room_of(c->io)) == NULL)
 		return (-1);
 	sealed = read(c->fd, room->record, most < sizeof(room->record) ? most : sizeof(room->record));
 	if (sealed <= 0)
@@ -88,11 +88,11 @@ conn_tls_read_below(struct conn *c, uint8_t *to, size_t n)
 	return (result == TLS_FAILED || (got == 0 && result != TLS_OVER) ? -1 : (ssize_t)got);
 }
 
-/* The bytes as the socket gets them, in the worker's room; NULL: no memory. */
+/* The bytes as the socket gets them, in the thread's room; NULL: no memory. */
 static const struct buf *
 seal_for_tunnel(struct conn *c, const uint8_t *p, size_t n)
 {
-	struct buf *out = &c->worker->tls_room->tunnelled;
+	struct buf *out = &c->io->tls->tunnelled;
 
 	out->len = 0;
 	for (size_t at = 0; at < n; at += TLS_RECORD_BYTES)
@@ -107,7 +107,7 @@ seal_for_tunnel(struct conn *c, const uint8_t *p, size_t n)
 ssize_t
 conn_tls_read(struct conn *c)
 {
-	struct conn_tls_room *room = room_of(c->worker);
+	struct conn_tls_room *room = room_of(c->io);
 	ssize_t n;
 
 	if (room == NULL) {
@@ -125,7 +125,7 @@ conn_tls_read(struct conn *c)
 size_t
 conn_tls_open(struct conn *c, uint8_t *to, size_t n)
 {
-	struct conn_tls_room *room = room_of(c->worker);
+	struct conn_tls_room *room = room_of(c->io);
 	enum tls_result result;
 	size_t got = 0;
 
@@ -186,7 +186,7 @@ conn_tls_forget(struct conn *c)
 
 	if (t == NULL || t->unsent == NULL)
 		return;
-	blob_drop(c->worker->mem.blobs, t->unsent);
+	blob_drop(c->io->mem->blobs, t->unsent);
 	t->unsent = NULL;
 	t->sealed = 0;
 }
@@ -201,11 +201,11 @@ keep_unsent(struct conn *c, const uint8_t *p, size_t n)
 
 	if (n == 0)
 		return (0);
-	if ((b = blob_new(c->worker->mem.blobs, have + n)) == NULL)
+	if ((b = blob_new(c->io->mem->blobs, have + n)) == NULL)
 		return (-1);
 	if (have != 0) {
 		memcpy(b->data, t->unsent->data + t->unsent_at, have);
-		blob_drop(c->worker->mem.blobs, t->unsent);
+		blob_drop(c->io->mem->blobs, t->unsent);
 	}
 	memcpy(b->data + have, p, n);
 	t->unsent = b;
@@ -238,7 +238,7 @@ write_unsent(struct conn *c)
 	n = n == 0 ? 0 : n;
 	t->unsent_at += (size_t)n;
 	if ((size_t)n == m) {
-		blob_drop(c->worker->mem.blobs, t->unsent);
+		blob_drop(c->io->mem->blobs, t->unsent);
 		t->unsent = NULL;
 	}
 	return ((ssize_t)account(c, (size_t)n, m));
@@ -281,7 +281,7 @@ seal_batch(struct conn *c, struct conn_tls_room *room, size_t max)
 			errno = EPROTO;
 			return (-1);
 		}
-		out_taken(&c->out, &c->worker->mem, n);
+		out_taken(&c->out, c->io->mem, n);
 		sum += n;
 	}
 	return ((ssize_t)sum);
@@ -290,7 +290,7 @@ seal_batch(struct conn *c, struct conn_tls_room *room, size_t max)
 static ssize_t
 write_batch(struct conn *c, size_t max)
 {
-	struct conn_tls_room *room = room_of(c->worker);
+	struct conn_tls_room *room = room_of(c->io);
 	const struct buf *wire;
 	ssize_t sealed, n;
 
@@ -302,7 +302,11 @@ write_batch(struct conn *c, size_t max)
 		return (-1);
 	wire = c->tunnel == NULL ? &room->sealed
 				 : seal_for_tunnel(c, room->sealed.data, room->sealed.len);
-	if (wire == NULL || (n = write_some(c->fd, wire->data, wire->len)) < 0)
+	if (wire == NULL) {
+		errno = ENOMEM;
+		return (-1);
+	}
+	if ((n = write_some(c->fd, wire->data, wire->len)) < 0)
 		return (-1);
 	c->tls->sealed = (size_t)sealed;
 	if (keep_unsent(c, wire->data + n, wire->len - (size_t)n) != 0) {
@@ -371,7 +375,7 @@ conn_tls_hang_up(struct conn *c)
 	struct conn_tls_room *room;
 
 	if (c->tls == NULL || (c->flags & CONN_TLS_READY) == 0 || c->tls->unsent != NULL ||
-	    (room = room_of(c->worker)) == NULL)
+	    (room = room_of(c->io)) == NULL)
 		return;
 	tls_say_end(c->tunnel != NULL ? c->tunnel : c->tls, &room->sealed);
 	/* It may not get out: the end of the connection says the same. */

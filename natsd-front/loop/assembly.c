@@ -7,7 +7,6 @@
 
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/conn/conn.h"
-#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/msg_trace.h"
@@ -123,9 +122,9 @@ worker_memory(struct worker *w)
 	w->wheel = wheel_new(mono_now());
 	w->fan = fan_new(w->shared->nworkers);
 	w->permits = permit_cache_new();
-	w->read_buf = malloc(WORKER_JOIN_BYTES + WORKER_READ_BYTES);
 	if (w->links == NULL || w->conn_pool == NULL || w->cache == NULL || w->wheel == NULL ||
-	    w->fan == NULL || w->permits == NULL || w->read_buf == NULL || w->inbound == NULL)
+	    w->fan == NULL || w->permits == NULL || w->inbound == NULL ||
+	    conn_io_init(&w->io, &w->mem) != 0)
 		return (-1);
 	if (options_operator_mode(&s->o) &&
 	    (w->claimed_imports = calloc(ACCOUNTS_MAX, sizeof(struct imports *))) == NULL)
@@ -151,7 +150,6 @@ assembly_worker_new(struct shared *sh, unsigned index, const struct settings *s,
 	w->second = w->now = mono_now();
 	w->wall_offset_ns = wall_now().ns - w->now.ns;
 	w->crossings = w->request_info = w->headers = BUF_INIT(INT32_MAX);
-	w->s2_plain = w->s2_packed = BUF_INIT(INT32_MAX);
 	w->role_epoch = 1;
 	while (w->random == 0)
 		if (getrandom(&w->random, sizeof(w->random), 0) != sizeof(w->random))
@@ -223,8 +221,6 @@ assembly_worker_free(struct worker *w)
 	slots_free(&w->conns);
 	slots_free(&w->server_conns);
 	slots_free(&w->subs);
-	buf_free(&w->s2_plain);
-	buf_free(&w->s2_packed);
 	free(w->tallies.at);
 	free(w->links);
 	free(w->claimed_imports);
@@ -234,8 +230,7 @@ assembly_worker_free(struct worker *w)
 	buf_free(&w->headers);
 	free(w->scratch);
 	free(w->mapped);
-	free(w->read_buf);
-	conn_tls_room_free(w->tls_room);
+	conn_io_free(&w->io);
 	conn_ws_room_free(w->ws_room);
 	free(w);
 }

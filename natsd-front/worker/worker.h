@@ -65,6 +65,14 @@ struct conn_list {
 	struct conn *head;
 };
 
+/* The memory with which one thread reads and writes sockets, through TLS and compression. */
+struct io_room {
+	struct out_mem *mem;
+	uint8_t *read_buf;	   /* JOIN + READ bytes, shared by all connections */
+	struct conn_tls_room *tls; /* conn/conn_tls.c; NULL: no connection needed it yet */
+	struct buf s2_plain, s2_packed; /* scratch of conn/conn_s2.c */
+};
+
 struct tallies { /* traffic of connections that are gone (conn/tally.h) */
 	struct tally *at; /* [size], by number of the account */
 	uint32_t size;
@@ -126,16 +134,14 @@ struct worker {
 	struct permit_cache *permits;	/* verdicts asked for lately */
 	struct own_msg *own_last;
 	struct buf crossings, request_info, headers; /* scratch of import/crossing.c */
-	struct buf s2_plain, s2_packed;	/* scratch of conn/conn_s2.c */
 	struct latency_table *latencies; /* import/latency_remote.c; NULL until needed */
 	struct mono replies_due;	/* import/replies.c has timers to run; 0: none */
 	char *scratch;
 	size_t scratch_size;
 	char *mapped;
 	size_t mapped_size;
-	uint8_t *read_buf;		/* JOIN + READ bytes, shared by all connections */
-	struct conn_tls_room *tls_room;	/* conn_tls.c; NULL: no connection needed it yet */
-	struct conn_ws_room *ws_room;	/* conn_ws.c; likewise */
+	struct io_room io;
+	struct conn_ws_room *ws_room;	/* conn_ws.c; NULL: no connection needed it yet */
 
 	struct conn_list dirty;		/* written to in this turn */
 	struct conn_list closing;	/* to be closed at the end of the turn */
