@@ -97,7 +97,6 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/progress.c natsd-js/consumer/progress.h \
 	natsd-js/consumer/progress_check.c \
 	natsd-js/core/blame.c natsd-js/core/blame.h \
-	natsd-js/core/crew.c natsd-js/core/crew.h \
 	natsd-js/core/fifo.h \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
 	natsd-js/core/lane_output.c \

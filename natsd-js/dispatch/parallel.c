@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/core/crew.h"
+#include "common/base/crew.h"
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/parallel.h"
 #include "natsd-js/stream/account_limits.h"
@@ -126,7 +126,7 @@ fork_and_join(struct jetstream *js, bool with_timers)
 	for (unsigned i = 0; i < STORAGES; i++)
 		if (js->lanes[i] != NULL)
 			lane_fork(js->lanes[i]);
-	crew_run(p->crew, owners);
+	crew_run(p->crew, owners, work, js);
 	for (unsigned i = 0; i < STORAGES; i++)
 		if (js->lanes[i] != NULL)
 			lane_join(js->lanes[i]);
@@ -212,6 +212,7 @@ parallel_turn(struct jetstream *js)
 void
 parallel_start(struct jetstream *js)
 {
+	struct err err;
 	unsigned count = js->lanes[STORAGE_MEMORY]->owners;
 
 	if (count == 1)
@@ -220,7 +221,9 @@ parallel_start(struct jetstream *js)
 	js->parallel->count = count;
 	if (hub_after_fault(js->hub))
 		js->parallel->serial_until = mono_now().ns + BLAME_WINDOW_NS;
-	js->parallel->crew = crew_new(count, work, js);
+	js->parallel->crew = crew_new(&(struct crew_setup){ .parts = count, .late = CREW_WAIT }, &err);
+	if (js->parallel->crew == NULL)
+		fatal("JetStream: %s", err.text);
 }
 
 void
