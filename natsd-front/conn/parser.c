@@ -136,16 +136,6 @@ verb_state(unsigned verb, unsigned letters)
 	return (letters == 1 ? v->state1 : v->state2 + letters - 2);
 }
 
-static unsigned
-first_of(uint32_t verbs)
-{
-	unsigned v = 0;
-
-	while (v < VERB_COUNT - 1u && (verbs & 1u << v) == 0)
-		v++;
-	return (v);
-}
-
 static bool
 is_blank(uint8_t b)
 {
@@ -185,9 +175,9 @@ verb_letter(struct feed *f, uint8_t b)
 			return (feed_fault(f, PARSER_FAULT_AUTH));
 	}
 	b = lower(b);
-	for (v = 0; v < VERB_COUNT; v++) {
-		if ((p->candidates & 1u << v) == 0 ||
-		    (uint8_t)parser_verbs[v].letters[p->verb_at] != b)
+	for (uint32_t rest = p->candidates; rest != 0; rest &= rest - 1) {
+		v = (unsigned)__builtin_ctz(rest);
+		if ((uint8_t)parser_verbs[v].letters[p->verb_at] != b)
 			continue;
 		if (p->verb_at + 1u == parser_verbs[v].n) {
 			f->at++;
@@ -197,7 +187,7 @@ verb_letter(struct feed *f, uint8_t b)
 		left |= 1u << v;
 	}
 	if (left == 0)
-		return (feed_unknown(f, f->at, verb_state(first_of(p->candidates), p->verb_at)));
+		return (feed_unknown(f, f->at, verb_state((unsigned)__builtin_ctz(p->candidates), p->verb_at)));
 	p->candidates = left;
 	p->verb_at++;
 	f->at++;
@@ -696,6 +686,13 @@ phase_start(struct feed *f)
 
 	if (pub_quick(f, &next))
 		return (next);
+	/* A link mostly repeats the verb of its last message. */
+	if (f->p->verb >= VERB_RMSG && f->p->verb_at == 0 && !f->p->connect_only && feed_left(f) >= 4 &&
+	    parser_verbs[f->p->verb].n == 4 && lower(*f->at) == (uint8_t)parser_letter(f->p) &&
+	    memcmp(f->at + 1, "MSG", 3) == 0) {
+		f->at += 4;
+		verb_found(f->p, f->p->verb);
+	}
 	while (next == PARSER_GO && f->p->phase == PHASE_START && f->at < f->end)
 		next = verb_letter(f, *f->at);
 	return (next);
