@@ -6,9 +6,9 @@
 #include "natsd-front/base/blob.h"
 #include "natsd-front/base/heap.h"
 
-static const size_t blob_sizes[BLOB_CLASSES] = { BLOB_SMALL, BLOB_MEDIUM, BLOB_LARGE };
-/* unused blobs that a trim leaves in each list: 32 KiB, 128 KiB, 256 KiB */
-static const uint32_t blob_keeps[BLOB_CLASSES] = { 64, 32, 4 };
+static const size_t blob_sizes[BLOB_CLASSES] = { BLOB_SMALL, BLOB_MEDIUM, BLOB_LARGE, BLOB_HUGE };
+/* unused blobs that a trim leaves in each list: 32 KiB, 128 KiB, 256 KiB, none */
+static const uint32_t blob_keeps[BLOB_CLASSES] = { 64, 32, 4, 0 };
 
 #define GIVE_BACK_BYTES ((size_t)4 << 20)
 

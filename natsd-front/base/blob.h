@@ -2,7 +2,7 @@
  * blob - a run of memory with a count of users: what a connection has read only half, what waits to
  * be written, and payloads that several connections, also of other workers, share.
  *
- * A worker has one store; blobs come from its lists of three sizes, larger ones from malloc.  Only
+ * A worker has one store; blobs come from its lists of four sizes, larger ones from malloc.  Only
  * the owner takes blobs out.  Anybody drops them: a foreign thread pushes the blob on a
  * lock-free list of the owner, who takes it back at its next shortage or blob_store_trim.
  */
@@ -16,7 +16,8 @@
 #define BLOB_SMALL 512u
 #define BLOB_MEDIUM 4096u
 #define BLOB_LARGE 65536u
-#define BLOB_CLASSES 3u
+#define BLOB_HUGE 262144u
+#define BLOB_CLASSES 4u
 
 struct blob_store;
 

@@ -22,6 +22,7 @@
 struct msg_trace;
 
 #define MSG_SHARE_MIN 8192u /* bytes of a body that is shared rather than copied per receiver */
+#define MSG_PASS_MIN 2048u  /* bytes of a body that goes to another worker by reference, if it has a blob */
 
 /*
  * Where a message entered the server; the numbers are those of message traces.  Authentication,

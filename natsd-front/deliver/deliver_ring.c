@@ -73,7 +73,7 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 	struct worker *w = d->w;
 	struct link *l = &w->links[to];
 	const struct msg *m = d->msg;
-	bool inline_body = m->body.n < MSG_SHARE_MIN;
+	bool inline_body = m->body.n < MSG_PASS_MIN || (m->blob == NULL && m->body.n < MSG_SHARE_MIN);
 	struct local_msg head = {
 		.cid = d->cid,
 		.subs_made = d->subs_made,
@@ -97,7 +97,10 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 	uint64_t at;
 	uint8_t *p;
 
-	if (!inline_body) {
+	if (!inline_body && m->blob != NULL) {
+		head.blob = m->blob;
+		head.blob_at = (size_t)((const uint8_t *)m->body.p - m->blob->data);
+	} else if (!inline_body) {
 		if (!delivery_share(d)) {
 			delivery_lost(w, d->publisher);
 			return;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "natsd-front/base/out.h"
+#include "natsd-front/deliver/fan.h"
 #include "tests/unit/unit.h"
 
 struct rig {
@@ -221,10 +222,32 @@ START_TEST(test_blob_outlives_its_store)
 }
 END_TEST
 
+START_TEST(test_a_body_keeps_no_much_larger_blob)
+{
+	struct worker w = { .mem.blobs = blob_store_new() };
+	struct blob *input = blob_new(w.mem.blobs, BLOB_HUGE);
+
+	ck_assert_ptr_nonnull(input);
+	memset(input->data, 'x', BLOB_HUGE);
+	for (size_t n = MSG_SHARE_MIN; n < BLOB_HUGE; n *= 2) {
+		struct msg m = { .body = { (const char *)input->data, n }, .blob = input };
+		struct delivery d = { .w = &w, .msg = &m };
+
+		ck_assert(delivery_share(&d));
+		ck_assert_uint_le(d.blob->size, 8 * n);
+		ck_assert(d.blob == input || n < BLOB_HUGE / 8);
+		blob_drop(w.mem.blobs, d.blob);
+	}
+	blob_drop(w.mem.blobs, input);
+	blob_store_free(w.mem.blobs);
+}
+END_TEST
+
 UNIT_MAIN("out",
     signal(SIGPIPE, SIG_IGN);
     tcase_add_test(tc, test_empty_owns_nothing);
     tcase_add_test(tc, test_order_of_copied_and_shared);
     tcase_add_test(tc, test_full_socket_and_dead_peer);
+    tcase_add_test(tc, test_a_body_keeps_no_much_larger_blob);
     tcase_add_test(tc, test_blobs_across_threads);
     tcase_add_test(tc, test_blob_outlives_its_store);)
