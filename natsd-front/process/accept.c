@@ -19,6 +19,7 @@
 #include "natsd-front/mqtt/mqtt.h"
 
 #define ACCEPT_BATCH 64
+#define MANY_WORKERS 8
 #define ACCEPT_RETRY_FIRST_MS 10
 #define ACCEPT_RETRY_MOST_MS 1000
 #define CID_BLOCK 4096u /* connection ids that the supervisor is told ahead of their use */
@@ -38,6 +39,16 @@ next_cid(struct front *f)
 	return (cid);
 }
 
+/* Most messages in a cluster pass the worker of the routes.  Where it is one of many, it gets no clients. */
+static bool
+is_kept_for_links(const struct front *f, unsigned worker)
+{
+	const struct options *o = &f->settings->o;
+
+	return (worker == ROUTE_WORKER && f->shared->nworkers >= MANY_WORKERS &&
+	    (o->cluster_port != 0 || o->gateway_port != 0));
+}
+
 static unsigned
 least_loaded(const struct front *f)
 {
@@ -46,7 +57,7 @@ least_loaded(const struct front *f)
 
 	for (i = 0; i < f->shared->nworkers; i++) {
 		n = atomic_load_explicit(&f->shared->pub[i].conns, memory_order_relaxed);
-		if (n < least) {
+		if (n < least && !is_kept_for_links(f, i)) {
 			least = n;
 			best = i;
 		}
