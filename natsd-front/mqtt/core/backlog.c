@@ -50,7 +50,7 @@ mqtt_backlog_note_live(const struct mqtt_part *p, const struct mqtt_message *m)
 {
 	struct mqtt_session *s = p->filter->session;
 
-	if (s->fetch != NULL && (m->flags & MQTT_RETAIN) != 0)
+	if ((m->flags & MQTT_RETAIN) != 0 && s->fetch != NULL)
 		(void)id_table_put(&s->live, fingerprint(p, m), s);
 }
 
