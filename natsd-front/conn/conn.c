@@ -15,6 +15,7 @@
 
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/pending_links.h"
+#include "natsd-front/conn/spread.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
@@ -43,6 +44,18 @@ conn_io_free(struct io_room *io)
 	conn_tls_room_free(io->tls);
 	buf_free(&io->s2_plain);
 	buf_free(&io->s2_packed);
+}
+
+void
+conn_returned(struct conn *c)
+{
+	c->io = &c->worker->io;
+	if (c->state == CONN_CLOSING) {
+		conn_list_remove(c);
+		conn_list_add(&c->worker->closing, c);
+	} else if (c->waits_write) {
+		conn_arm(c);
+	}
 }
 
 /* ---- lists ---- */
@@ -175,14 +188,9 @@ conn_log_seldom(const struct conn *c, enum log_level level, const char *fmt, ...
 
 /* ---- begin ---- */
 
-static void
-conn_on_event(evutil_socket_t fd, short what, void *arg)
+void
+conn_serve(struct conn *c, int what)
 {
-	struct conn *c = arg;
-
-	(void)fd;
-	c->worker->hooks->enter(c->worker);
-	c->worker->worked = true;
 	if (what & EV_WRITE) {
 		worker_publish(c->worker);
 		conn_flush(c);
@@ -191,6 +199,18 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 		conn_input(c);
 	else if ((what & EV_READ) && c->state == CONN_OPENING)
 		opening_input(c);
+}
+
+static void
+conn_on_event(evutil_socket_t fd, short what, void *arg)
+{
+	struct conn *c = arg;
+
+	(void)fd;
+	c->worker->hooks->enter(c->worker);
+	c->worker->worked = true;
+	if (c->worker->spread == NULL || !spread_defers_event(c->worker->spread, c, what))
+		conn_serve(c, what);
 }
 
 static void
@@ -217,6 +237,8 @@ conn_arm(struct conn *c)
 	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0) |
 	    (watches ? EV_READ | EV_ET : 0));
 
+	if (conn_is_lent(c))
+		return;
 	if (event_initialized(&c->ev)) {
 		if (event_get_events(&c->ev) == want && event_pending(&c->ev, want, NULL) != 0)
 			return;
@@ -342,6 +364,8 @@ conn_close(struct conn *c, enum reason reason)
 	c->state = CONN_CLOSING;
 	c->reason = (uint8_t)reason;
 	conn_log(c, LOG_LVL_DEBUG, "%s connection closed: %s", c->kind->name, reason_text(reason));
+	if (conn_is_lent(c))
+		return;
 	conn_list_remove(c);
 	conn_list_add(&c->worker->closing, c);
 }

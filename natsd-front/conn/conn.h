@@ -77,6 +77,7 @@ enum conn_flag {
 	CONN_TLS_OVER = 1u << 21,  /* the client said that it ends */
 	CONN_TRACED = 1u << 22,	   /* though others may not be (trace_this) */
 	CONN_LEFTOVER = 1u << 23,  /* its peer has closed, and its input waits (throttle.h) */
+	CONN_READY = 1u << 24,	   /* its event waits for spread_run_events */
 	CONN_FLUSH_LAST = 1u << 28, /* in a turn, after the others */
 	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
 };
@@ -97,7 +98,7 @@ struct conn {
 	struct event ev;
 	const struct conn_kind *kind;
 	struct worker *worker;
-	struct io_room *io; /* its worker's */
+	struct io_room *io; /* its worker's, except while it is lent (spread.h) */
 	struct account *account;
 	const struct permit *permit; /* what its user may; NULL: everything */
 	const struct account_settings *limits; /* of its account; these two, and user, belong to */
@@ -130,6 +131,7 @@ struct conn {
 
 	struct parser parser;
 	uint32_t wants;	   /* like parser_wants(), for a kind with its own parser */
+	uint32_t last_read; /* bytes, as an estimate of the next read */
 	struct blob *held; /* input read but not consumed */
 	size_t held_at, held_end;
 
@@ -226,6 +228,18 @@ struct conn *conn_adopt_dialled(struct worker *, const struct local_adopt *);
 
 /* conn_close - this is the end, for that reason; the first one wins.  Nothing more is parsed. */
 void conn_close(struct conn *, enum reason);
+
+/* conn_is_lent - another thread may be doing its I/O (spread.h).  conn_returned - ends that. */
+static inline bool
+conn_is_lent(const struct conn *c)
+{
+	return (c->io != &c->worker->io);
+}
+
+void conn_returned(struct conn *);
+
+/* conn_serve - its socket is ready for EV_READ, EV_WRITE or both. */
+void conn_serve(struct conn *, int what);
 
 /* conn_free - at the end of the worker: whatever still lingers. */
 void conn_free(struct conn *);

@@ -14,6 +14,7 @@
 #include "natsd-front/conn/conn_s2.h"
 
 #define DECODES_PER_TURN 16 /* bounds what one read of compressed frames costs a turn */
+#define STREAMING_READ_BYTES BLOB_HUGE
 
 static size_t
 feed(struct conn *c, const uint8_t *p, size_t n, enum parser_end *end)
@@ -115,6 +116,25 @@ conn_held_skip(struct conn *c, size_t n)
 		held_drop(c);
 }
 
+/* A new blob has room for the whole operation in work, or else doubles, so that no byte is moved often. */
+static void
+held_append(struct conn *c, struct str more)
+{
+	size_t have = held_bytes(c), room = more.n;
+	uint8_t *to;
+
+	if (more.n == 0)
+		return;
+	if (c->held != NULL && c->held->size - c->held_end < more.n)
+		room += wants(c) > have ? wants(c) - have : have;
+	if ((to = conn_held_room(c, room)) == NULL) {
+		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
+		return;
+	}
+	memcpy(to, more.p, more.n);
+	conn_held_add(c, more.n);
+}
+
 bool
 conn_input_in_order(struct conn *c)
 {
@@ -127,10 +147,22 @@ conn_input_in_order(struct conn *c)
 	return (false);
 }
 
+/* Input was just read, behind `old` bytes.  False: it has to be held. */
+static bool
+input_may_parse(struct conn *c, size_t old)
+{
+	if (conn_is_lent(c))
+		return (false);
+	c->worker->feed_old = old;
+	return (conn_input_in_order(c));
+}
+
 /* Closes a connection whose peer has ended TLS or its WebSocket, once its input is used up. */
 static void
 input_check_end(struct conn *c)
 {
+	if (conn_is_lent(c))
+		return;
 	if (c->ws != NULL && c->at == NULL)
 		conn_ws_check_end(c);
 	if ((c->flags & CONN_TLS_OVER) != 0 && c->at == NULL)
@@ -147,13 +179,17 @@ input_check_first(struct conn *c, uint8_t first)
 	return (c->state != CONN_CLOSING);
 }
 
-static void
-input_over(struct conn *c, ssize_t n)
+/* n: the result of a read. */
+static bool
+input_arrived(struct conn *c, ssize_t n)
 {
-	if (n == 0)
+	if (n > 0)
+		c->last_read = (uint32_t)n;
+	else if (n == 0)
 		conn_close(c, REASON_CLIENT_CLOSED);
 	else if (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)
 		conn_close(c, REASON_READ_ERROR);
+	return (n > 0);
 }
 
 static void
@@ -200,50 +236,55 @@ input_parse_held(struct conn *c)
 	input_after(c, end);
 }
 
-/* A large operation: read straight to where it will be used. */
+static bool
+is_large(const struct conn *c)
+{
+	return (held_bytes(c) > WORKER_JOIN_BYTES || wants(c) > WORKER_JOIN_BYTES);
+}
+
+/* A busy route or gateway carries the messages of many clients, so it gets larger reads. */
+static bool
+is_streaming(const struct conn *c)
+{
+	return ((c->flags & CONN_SERVER) != 0 && c->last_read >= WORKER_READ_BYTES && c->in_msgs != 0);
+}
+
+/* Reads straight into a blob, which the receivers of its messages can share. */
 static void
 input_read_held(struct conn *c)
 {
 	size_t want = wants(c), have = held_bytes(c);
 	ssize_t n;
 
-	want = want > have ? want - have : have;
-	if (held_grow(c, want) != 0) {
+	if (is_large(c))
+		want = want > have ? want - have : have;
+	else
+		want = STREAMING_READ_BYTES - have;
+	if (conn_held_room(c, want) == NULL) {
 		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 		return;
 	}
 	n = read(c->fd, c->held->data + c->held_end, want);
-	if (n <= 0) {
-		input_over(c, n);
-		return;
-	}
-	c->held_end += (size_t)n;
-	c->worker->feed_old = have;
-	if (conn_input_in_order(c))
+	conn_held_add(c, input_arrived(c, n) ? (size_t)n : 0);
+	if (n > 0 && input_may_parse(c, have))
 		input_parse_held(c);
 }
 
 static void
 input_read_shared(struct conn *c)
 {
-	struct worker *w = c->worker;
+	uint8_t *buf = c->io->read_buf;
 	size_t have = held_bytes(c);
-	ssize_t n;
+	ssize_t n = read(c->fd, buf + have, WORKER_READ_BYTES);
 
-	n = read(c->fd, w->io.read_buf + have, WORKER_READ_BYTES);
-	if (n <= 0) {
-		input_over(c, n);
-		return;
-	}
-	if (!input_check_first(c, w->io.read_buf[have]))
+	if (!input_arrived(c, n) || !input_check_first(c, buf[have]))
 		return;
 	if (have != 0)
-		memcpy(w->io.read_buf, c->held->data + c->held_at, have);
+		memcpy(buf, c->held->data + c->held_at, have);
 	held_drop(c);
-	w->feed_old = have;
-	if (conn_input_in_order(c))
-		input_parse_shared(c, w->io.read_buf, have + (size_t)n);
-	else if (held_keep(c, w->io.read_buf, have + (size_t)n) != 0)
+	if (input_may_parse(c, have))
+		input_parse_shared(c, buf, have + (size_t)n);
+	else if (held_keep(c, buf, have + (size_t)n) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 }
 
@@ -263,12 +304,6 @@ decode(struct conn *c, uint8_t *to, size_t n)
 	return (part.n);
 }
 
-static bool
-is_large(const struct conn *c)
-{
-	return (held_bytes(c) > WORKER_JOIN_BYTES || wants(c) > WORKER_JOIN_BYTES);
-}
-
 /* The rest of a large operation, and nothing behind it. */
 static void
 open_large(struct conn *c)
@@ -285,16 +320,13 @@ open_large(struct conn *c)
 		input_parse_held(c);
 }
 
-/* It was paused in the midst of this read. */
+/* Decodes without parsing: the connection is lent, or was paused in the midst of this read. */
 static void
 open_for_later(struct conn *c)
 {
-	uint8_t *to = conn_held_room(c, TLS_READ_BYTES + TLS_RECORD_BYTES);
+	uint8_t *buf = c->io->read_buf;
 
-	if (to == NULL)
-		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
-	else
-		conn_held_add(c, conn_tls_open(c, to, TLS_READ_BYTES + TLS_RECORD_BYTES));
+	held_append(c, (struct str){ (const char *)buf, conn_tls_open(c, buf, WORKER_READ_BYTES) });
 }
 
 static void
@@ -317,16 +349,14 @@ input_read_tls(struct conn *c)
 {
 	ssize_t n = conn_tls_read(c);
 
-	if (n <= 0) {
-		input_over(c, n);
+	if (!input_arrived(c, n))
 		return;
-	}
-	conn_input_in_order(c);
+	input_may_parse(c, held_bytes(c));
 	while (c->state != CONN_CLOSING && c->state != CONN_OPENING && tls_holds(c->tls) &&
 	    (c->flags & CONN_TLS_OVER) == 0) {
 		if (c->s2 != NULL) /* plain bytes behind the INFO that began compression */
 			conn_close(c, REASON_PROTOCOL);
-		else if (c->paused != 0 || c->at != NULL)
+		else if (c->paused != 0 || c->at != NULL || conn_is_lent(c))
 			open_for_later(c);
 		else if (is_large(c))
 			open_large(c);
@@ -362,13 +392,25 @@ open_frames(struct conn *c)
 		conn_ws_keep(c);
 }
 
+/* Of a lent connection.  Input that expands further stays for open_frames. */
+static void
+unpack_for_later(struct conn *c)
+{
+	size_t most = held_bytes(c) + STREAMING_READ_BYTES;
+
+	while (c->state == CONN_OPEN && held_bytes(c) < most && conn_s2_holds(c))
+		held_append(c, conn_s2_take(c, STREAMING_READ_BYTES));
+}
+
 static void
 input_read_frames(struct conn *c)
 {
 	ssize_t n = c->s2 != NULL ? conn_s2_read(c) : conn_ws_read(c);
 
-	if (n <= 0) {
-		input_over(c, n);
+	if (!input_arrived(c, n))
+		return;
+	if (conn_is_lent(c)) {
+		unpack_for_later(c);
 		return;
 	}
 	conn_input_in_order(c);
@@ -385,29 +427,42 @@ conn_input_resume(struct conn *c)
 	input_check_end(c);
 }
 
+/* False: the connection waits in a list, and what it holds goes first when its turn comes. */
+static bool
+input_may_go_on(struct conn *c)
+{
+	if (c->at != NULL)
+		return (false);
+	if (c->worker->congested)
+		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
+	else if (c->worker->awaited != NULL)
+		conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
+	else
+		return (true);
+	return (false);
+}
+
 void
 conn_input(struct conn *c)
 {
-	struct worker *w = c->worker;
-
-	/* What is held goes first, when its turn comes. */
-	if (c->at != NULL)
+	if (!input_may_go_on(c))
 		return;
-	if (w->congested) {
-		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
-		return;
-	}
-	if (w->awaited != NULL) {
-		conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
-		return;
-	}
 	c->stalled_us = 0;
 	if (c->ws != NULL || c->s2 != NULL)
 		input_read_frames(c);
 	else if (c->tls != NULL)
 		input_read_tls(c);
-	else if (is_large(c))
+	else if (is_large(c) || is_streaming(c))
 		input_read_held(c);
 	else
 		input_read_shared(c);
+}
+
+void
+conn_input_returned(struct conn *c)
+{
+	if (c->worker->awaited != NULL) /* also if it is paused already: that pause may end first */
+		conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
+	else if (input_may_go_on(c))
+		conn_input_resume(c);
 }

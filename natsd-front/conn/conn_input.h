@@ -3,8 +3,8 @@
  *
  * A worker reads into one buffer for all its connections.  What the parser did not consume is kept
  * in a blob: the begin of a line or of a message, or all that came behind the place where the
- * connection was paused.  Little of it is put in front of the next read; a large message is read
- * straight into its blob, which then can be shared with its receivers.
+ * connection was paused.  Little of it is put in front of the next read; a large message, and the
+ * input of a busy route or gateway, is read straight into a blob, which then can be shared with its receivers.
  */
 #ifndef FRONT_CONN_INPUT_H
 #define FRONT_CONN_INPUT_H
@@ -16,8 +16,11 @@
 
 struct conn;
 
-/* conn_input - the socket is readable: one read, parsed. */
+/* conn_input - the socket is readable: one read, parsed.  A lent connection (spread.h) holds its input instead. */
 void conn_input(struct conn *);
+
+/* conn_input_returned - after that loan and worker_hooks.drain: parses the input, or pauses the connection. */
+void conn_input_returned(struct conn *);
 
 /* conn_input_resume - goes on with what is held; the connection is not paused (any more). */
 void conn_input_resume(struct conn *);

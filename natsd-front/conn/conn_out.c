@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "natsd-front/conn/spread.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/conn/throttle.h"
 #include "natsd-front/conn/trace.h"
@@ -82,13 +83,13 @@ conn_much_waits(struct conn *c)
 }
 
 static void
-conn_more_waits(struct conn *c)
+conn_more_waits(struct conn *c, size_t copied)
 {
 	const struct settings *s = c->worker->settings;
 	size_t soon = OUT_SOON < s->stall_gate ? OUT_SOON : s->stall_gate;
 
 	conn_mark_dirty(c);
-	if (c->out.pending > soon)
+	if (c->out.pending > soon && !spread_defers_output(c, copied))
 		conn_much_waits(c);
 }
 
@@ -106,7 +107,7 @@ void
 conn_wrote(struct conn *c, size_t n)
 {
 	out_commit(&c->out, n);
-	conn_more_waits(c);
+	conn_more_waits(c, n);
 }
 
 void
@@ -115,7 +116,7 @@ conn_refer(struct conn *c, struct blob *b, size_t at, size_t n)
 	if (out_refer(&c->out, &c->worker->mem, b, at, n) != 0)
 		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
 	else
-		conn_more_waits(c);
+		conn_more_waits(c, 0);
 }
 
 void
@@ -325,8 +326,11 @@ flush_dirty(struct conn *c)
 void
 conn_flush_dirty(struct worker *w)
 {
-	struct conn *c, *next = w->dirty.head, *last = NULL;
+	struct conn *c, *next, *last = NULL;
 
+	if (w->spread != NULL)
+		spread_write(w->spread);
+	next = w->dirty.head;
 	w->dirty.head = NULL;
 	while ((c = next) != NULL) {
 		next = c->dirty_next;

@@ -8,6 +8,7 @@
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
@@ -193,6 +194,7 @@ assembly_worker_free(struct worker *w)
 	if (w == NULL)
 		return;
 	free_conns(w);
+	spread_free(w->spread);
 	early_free(w->early);
 	for (i = 0; w->links != NULL && i < w->shared->nworkers; i++) {
 		discard_unread(w->links[i].from);

@@ -141,6 +141,7 @@ struct worker {
 	char *mapped;
 	size_t mapped_size;
 	struct io_room io;
+	struct spread *spread;		/* conn/spread.h; NULL: it does all its I/O alone */
 	struct conn_ws_room *ws_room;	/* conn_ws.c; NULL: no connection needed it yet */
 
 	struct conn_list dirty;		/* written to in this turn */
