@@ -92,6 +92,9 @@ out_next_size(const struct out *o, size_t n)
 	    : expect <= BLOB_MEDIUM	   ? BLOB_MEDIUM
 					   : BLOB_LARGE;
 
+	/* A tail that ends short of its blob is a shared body.  Mostly only the line of the next body follows. */
+	if (o->tail != NULL && o->tail->limit != o->tail->blob->size)
+		return (n);
 	return (size < n ? n : size);
 }
 

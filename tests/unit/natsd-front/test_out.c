@@ -243,11 +243,33 @@ START_TEST(test_a_body_keeps_no_much_larger_blob)
 }
 END_TEST
 
+START_TEST(test_lines_between_shared_bodies_take_small_blobs)
+{
+	const size_t count = 100;
+	struct out_mem memory = { .segs = NULL };
+	struct out queue = { .head = NULL };
+	struct blob *body;
+
+	ck_assert_int_eq(out_mem_init(&memory), 0);
+	body = blob_new(memory.blobs, BLOB_LARGE);
+	ck_assert_ptr_nonnull(body);
+	for (size_t i = 0; i < count; i++) {
+		ck_assert_int_eq(out_copy(&queue, &memory, "MSG", 3), 0);
+		ck_assert_int_eq(out_refer(&queue, &memory, body, 0, MSG_SHARE_MIN), 0);
+	}
+	ck_assert_uint_eq(blob_store_bytes(memory.blobs), BLOB_LARGE + count * BLOB_SMALL);
+	out_drop(&queue, &memory);
+	blob_drop(memory.blobs, body);
+	out_mem_free(&memory);
+}
+END_TEST
+
 UNIT_MAIN("out",
     signal(SIGPIPE, SIG_IGN);
     tcase_add_test(tc, test_empty_owns_nothing);
     tcase_add_test(tc, test_order_of_copied_and_shared);
     tcase_add_test(tc, test_full_socket_and_dead_peer);
     tcase_add_test(tc, test_a_body_keeps_no_much_larger_blob);
+    tcase_add_test(tc, test_lines_between_shared_bodies_take_small_blobs);
     tcase_add_test(tc, test_blobs_across_threads);
     tcase_add_test(tc, test_blob_outlives_its_store);)
