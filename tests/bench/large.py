@@ -7,6 +7,8 @@ operate  Loads the data of large_data.py, then runs each step of OPERATIONS once
          The longest turn is read from /metrics after each step.  nats-server keeps its default of not syncing,
          and has no process to restart, so that step only scrapes its pages.
 growth   The CPU of single requests (large_growth.py), at a tenth of the size and at the size; natsd only.
+broad    The CPU of those requests whose wildcard has to visit nearly all subjects, beside nats-server.
+limits   The CPU of lowering max_msgs on a million messages, with the upkeep of the next seconds.
 busy     Like operate, at no more than a tenth of the full size, beside eight busy loops; natsd only.
 
 With three servers every stream has three replicas, and CPU is the sum of all three.  A step that fails is
@@ -14,6 +16,7 @@ reported, and the run goes on.
 """
 
 import contextlib
+import itertools
 import json
 import math
 import subprocess
@@ -21,16 +24,18 @@ import time
 from collections import Counter, namedtuple
 
 import large_growth
-from js_client import API
-from large_data import Data
+from js_client import API, stream
+from large_data import PAYLOAD, STRIDE, Data, Publisher
 from large_probe import PROBES, Bystander
 from large_site import FAILURES, Site, until
+from replicated import insist
 from server import BenchError
 
 DIVISORS = {"full": 1, "tenth": 10, "hundredth": 100}
 TURN_MAX_MS = 20
 GROWTH_MAX = 2.5
 BUSY_LOOPS = 8
+LIMITED_MESSAGES = 1_000_000
 FULL_JSZ = "/jsz?consumers=1"
 PAGES = (FULL_JSZ, "/jsz", "/jsz?consumers=1&config=1&raft=1", "/healthz", "/healthz?details=1", "/", "/varz",
          "/connz?subs=1", "/subsz?subs=1", "/accountz?acc=A", "/accstatz", "/routez?subs=1", "/gatewayz", "/leafz",
@@ -171,6 +176,23 @@ class Run:
 			table.note(f"{name}, second account: {count} times {error}")
 
 
+def lowering_ms(kind, servers, messages, subjects, limit):
+	with Site(kind, servers) as site:
+		create, config = stream("S", "file", num_replicas=servers)
+		with site.client() as client:
+			insist(client, create, config)
+		with site.client() as client:
+			heads = [f"PUB S.{n * STRIDE % subjects} {client.inbox} {len(PAYLOAD)}\r\n".encode() for n in range(messages)]
+			Publisher(client).send(heads, PAYLOAD + b"\r\n")
+		time.sleep(large_growth.SETTLE_S)
+		with site.client() as client:
+			before = site.cpu_ns()
+			client.ask(f"{API}.STREAM.UPDATE.S", config | {"max_msgs": limit})
+			until("the limit", lambda: json.loads(client.ask(f"{API}.STREAM.INFO.S"))["state"]["messages"] == limit)
+			time.sleep(large_growth.SETTLE_S)
+			return (site.cpu_ns() - before) / 1e6
+
+
 @contextlib.contextmanager
 def busy_loops():
 	"""Each has its own session, like a server, since Linux may share the CPU by session.  They end with this process."""
@@ -191,7 +213,8 @@ class Large:
 
 	def rows(self):
 		return {name: lambda row=row: [row(n) for n in self.servers]
-		        for name, row in (("operate", self.operate), ("growth", self.growth), ("busy", self.busy))}
+		        for name, row in (("operate", self.operate), ("growth", self.growth), ("broad", self.broad),
+		                          ("limits", self.limits), ("busy", self.busy))}
 
 	def begin(self, what, servers, divisor):
 		"""Announces a run, and returns the start of its rows' names."""
@@ -231,6 +254,21 @@ class Large:
 			figures = f" ({costs[0]:.0f} to {costs[1]:.0f} us)" if costs else ""
 			self.row(f"{label}: {name}{figures}", "%.2f", costs and costs[1] / costs[0], None,
 			         f"<={GROWTH_MAX}", lambda factor, _: factor <= GROWTH_MAX)
+
+	def cpu_row(self, name, natsd, peer=None):
+		self.table.row(f"{name}, CPU ms", "%.1f", natsd, peer, "ratio<=1", peer and natsd <= peer)
+
+	def broad(self, servers):
+		label = self.begin("broad", servers, self.divisor)
+		costs = [large_growth.measure_broad(kind, servers, self.divisor) for kind in self.kinds]
+		for name in costs[0]:
+			self.cpu_row(f"{label}: {name}", *(us[name] / 1e3 for us in costs))
+
+	def limits(self, servers):
+		messages = LIMITED_MESSAGES // self.divisor
+		for subjects, limit in itertools.product((1, messages), (1000, messages // 2)):
+			self.cpu_row(f"R{servers}, lowering max_msgs from {messages:,} to {limit:,} on {subjects:,} subjects",
+			             *(lowering_ms(kind, servers, messages, subjects, limit) for kind in self.kinds))
 
 	def busy(self, servers):
 		divisor = max(self.divisor, DIVISORS["tenth"])

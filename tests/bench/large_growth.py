@@ -30,6 +30,9 @@ NEEDLE_FILTERS = {
 	"ten wildcard filters": lambda _: [f"S.*.{n}.cmd" for n in range(NEEDLES)],
 }
 BROAD_FILTERS = {"no filter": lambda _: [], "a wildcard filter for most messages": lambda _: ["S.*.*.v"]}
+BROAD_KINDS = {"direct batch of 5, most messages", "multi-last by wildcard"} | {
+	f"consumer create, {policy}, a wildcard filter for most messages"
+	for policy in ("all", "last", "by_start_sequence", "by_start_time")}
 
 
 class Kinds:
@@ -170,6 +173,17 @@ def load(site, divisor):
 	data.create_consumers()
 	data.create_streams()
 	return data
+
+
+def measure_broad(kind, servers, divisor):
+	"""The CPU of each of BROAD_KINDS."""
+	with Site(kind, servers) as site:
+		data = load(site, divisor)
+		time.sleep(SETTLE_S)
+		with site.client() as client:
+			kinds = Kinds(data, client)
+			return {name: costs_us([site], [request])[0]
+			        for group in (kinds.reads(), kinds.creations()) for name, request in group if name in BROAD_KINDS}
 
 
 def measure(kind, servers, divisors, table):
