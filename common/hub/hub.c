@@ -18,6 +18,7 @@
 
 #define FINISH_MS 500 /* at a shutdown, for requests that have arrived */
 #define PROGRESS_MS 500 /* between two reports to the watchdog */
+#define BELL_CLEAR_EVERY 16u
 #define SIBLING_MS 2000 /* at a restart, for work in flight */
 
 static const struct timeval one_second = { .tv_sec = 1 };
@@ -47,7 +48,8 @@ on_bell(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	doorbell_clear(&h->bell);
+	if (++h->rung % h->clear_every == 0)
+		doorbell_clear(&h->bell);
 }
 
 static void
@@ -81,9 +83,10 @@ make_events(struct hub *h)
 	if (c == NULL || (h->base = event_base_new_with_config(c)) == NULL)
 		fatal("event loop: no memory");
 	event_config_free(c);
+	h->clear_every = (event_base_get_features(h->base) & EV_FEATURE_ET) != 0 ? BELL_CLEAR_EVERY : 1;
 	h->ctl_read = event_new(h->base, ctl_fd(h->ctl), EV_READ | EV_PERSIST, on_ctl, h);
 	h->ctl_write = event_new(h->base, ctl_fd(h->ctl), EV_WRITE, on_ctl_writable, h);
-	h->bell_read = event_new(h->base, h->bell.wait, EV_READ | EV_PERSIST, on_bell, h);
+	h->bell_read = event_new(h->base, h->bell.wait, EV_READ | EV_PERSIST | EV_ET, on_bell, h);
 	h->tick = event_new(h->base, -1, EV_PERSIST, on_tick, h);
 	h->soon = event_new(h->base, -1, 0, on_soon, h);
 	if (h->ctl_read == NULL || h->ctl_write == NULL || h->bell_read == NULL || h->tick == NULL ||
@@ -179,13 +182,11 @@ role_turn(struct hub *h)
 static bool
 work(struct hub *h)
 {
-	uint64_t taken = h->taken;
 	bool more;
 
 	if (h->role->slice_steps != NULL)
 		steps_begin_turn(h->role->slice_steps(hub_options(h)));
 	more = h->behind = hub_drain(h);
-	h->deputy.batches += h->taken != taken;
 	role_turn(h);
 	steps_end_turn();
 	return (more);
@@ -212,20 +213,32 @@ measure_turn(struct hub_turns *t)
 		t->longest_ns = ns;
 }
 
+/* true: it has waited for the disk, and the role has yet to see the result. */
+static bool
+work_and_commit(struct hub *h)
+{
+	bool waited;
+
+	(void)work(h);
+	hub_ctl_flush(h);
+	DISK_WAIT("the deputy covers it", waited = hub_run_adopted(h));
+	return (waited);
+}
+
 void
 hub_turn(struct hub *h)
 {
 	struct hub_link *l;
+	bool waited;
 
 	if (h->role->slice_steps != NULL)
 		measure_turn(&h->turns);
 	(void)disk_waits_ban(h->role->slice_steps != NULL);
-	(void)work(h);
-	hub_ctl_flush(h);
-	DISK_WAIT("the deputy covers it", hub_run_adopted(h));
+	if ((waited = work_and_commit(h)) && !h->stopping)
+		waited = work_and_commit(h); /* the reply leaves before the event loop is asked */
 	if (h->stopping) /* the deputy has taken the order */
 		return;
-	event_base_loop(h->base, hub_may_sleep(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
+	event_base_loop(h->base, !waited && hub_may_sleep(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
 	TAILQ_FOREACH(l, &h->links, entry)
 		hub_link_wake(l);
 }

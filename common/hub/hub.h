@@ -129,10 +129,12 @@ const struct doorbell *hub_bell(const struct hub *);
 /*
  * hub_adopt - from turn(): offers a short wait for the disk that the role would otherwise hand to another
  *	thread.  true: the hub's thread calls fn after this turn, which saves two wake-ups.  It accepts while
- *	one client sends a request after each reply and nothing else arrives.  If fn takes long, a second
+ *	no input arrives during such waits, so that nobody is held up.  If fn takes long, a second
  *	thread runs the turns meanwhile; so fn may touch only what the role's other thread could.
+ * hub_wait_ended - from turn(), unless the role is disk_bound: a wait for the disk is over, on whichever thread.
  */
 bool hub_adopt(struct hub *, void (*fn)(void *), void *arg);
+void hub_wait_ended(struct hub *);
 
 /*
  * hub_front - the link with that thread of the running front, good until the next turn; NULL: there is none.

@@ -13,9 +13,8 @@
 #include "common/hub/hub_priv.h"
 
 #define STREAK_MIN 16u		   /* lone requests before the first is adopted */
-#define GAP_MAX_NS (2 * NS_PER_MS) /* between two of them; slower ones gain little */
-#define BOUND_GAP_MAX_NS (10 * NS_PER_MS) /* a disk-bound role's requests take several hops */
-#define BOUND_CALL_MAX_NS NS_PER_MS	  /* with a slower disk it has more to gain from overlapping */
+#define GAP_MAX_NS (10 * NS_PER_MS) /* between two of them; with slower ones the deputy wakes as often as is saved */
+#define BOUND_CALL_MAX_NS NS_PER_MS	  /* with a slower disk, a disk-bound role has more to gain from overlapping */
 #define WATCH_MS 5		   /* other work waits at most twice as long */
 #define STACK_BYTES ((size_t)8 << 20) /* as much as a main thread has */
 
@@ -35,7 +34,6 @@ stand_in(struct hub *h)
 	if (pthread_mutex_trylock(&d->turns) != 0)
 		return;
 	d->may_adopt = false;
-	d->streak = 0;
 	h->turns.clock_ns = 0; /* each thread has its own */
 	while (is_in_call(atomic_load(&d->calls)) && !h->stopping)
 		hub_turn(h);
@@ -129,11 +127,11 @@ hub_adopt(struct hub *h, void (*fn)(void *), void *arg)
 	struct hub_deputy *d = &h->deputy;
 	struct mono now = mono_now();
 	int64_t gap = mono_diff_ns(now, d->offered_at);
-	bool lone = d->may_adopt && d->fn == NULL &&
-	    (h->role->disk_bound ? gap < BOUND_GAP_MAX_NS : d->batches == 1 && gap < GAP_MAX_NS && !input_waits(h));
+	bool lone = d->may_adopt && d->fn == NULL && gap < GAP_MAX_NS &&
+	    (h->role->disk_bound || (h->taken != d->taken && !input_waits(h)));
 
 	d->offered_at = now;
-	d->batches = 0;
+	d->taken = h->taken;
 	d->streak = lone ? d->streak + (d->streak < STREAK_MIN) : 0;
 	if (d->streak < STREAK_MIN || (!d->started && !start(h)))
 		return (false);
@@ -143,6 +141,13 @@ hub_adopt(struct hub *h, void (*fn)(void *), void *arg)
 }
 
 void
+hub_wait_ended(struct hub *h)
+{
+	if (h->taken != h->deputy.taken)
+		h->deputy.streak = 0;
+}
+
+bool
 hub_run_adopted(struct hub *h)
 {
 	struct hub_deputy *d = &h->deputy;
@@ -150,7 +155,7 @@ hub_run_adopted(struct hub *h)
 	void *arg = d->arg;
 
 	if (fn == NULL)
-		return;
+		return (false);
 	d->fn = NULL;
 	atomic_fetch_add(&d->calls, 1);
 	pthread_mutex_unlock(&d->turns);
@@ -163,6 +168,8 @@ hub_run_adopted(struct hub *h)
 		pthread_mutex_lock(&d->turns);
 	}
 	/* Somebody else had to wait. */
-	if (h->role->disk_bound ? mono_diff_ns(mono_now(), d->offered_at) > BOUND_CALL_MAX_NS : input_waits(h))
+	if (h->role->disk_bound && (h->taken != d->taken || input_waits(h)) &&
+	    mono_diff_ns(mono_now(), d->offered_at) > BOUND_CALL_MAX_NS)
 		d->streak = 0;
+	return (true);
 }

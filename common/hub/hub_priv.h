@@ -66,8 +66,8 @@ struct hub_deputy {
 	void (*fn)(void *); /* adopted in this turn; NULL: nothing */
 	void *arg;
 	bool may_adopt;	       /* in an ordinary turn of the main thread */
-	unsigned streak;       /* offers in a row that followed a single batch of input */
-	unsigned batches;      /* turns with input since the last offer */
+	unsigned streak;       /* offers in a row during whose waits no input came */
+	uint64_t taken;	       /* records, at the last offer */
 	struct mono offered_at;
 
 	bool started;
@@ -84,6 +84,7 @@ struct hub {
 	struct event_base *base;
 	struct event *ctl_read, *ctl_write, *bell_read, *tick, *soon;
 	struct doorbell bell;
+	unsigned rung, clear_every; /* an edge-triggered bell has to be emptied only before it is full */
 	struct hub_links links;
 	struct options options, next_options;
 	bool next_valid;
@@ -118,7 +119,7 @@ struct hub {
 void hub_turn(struct hub *); /* the work that is due, then waits for more */
 
 /* hub_deputy.c */
-void hub_run_adopted(struct hub *);
+bool hub_run_adopted(struct hub *); /* true: it has made a call, and a turn has to follow */
 
 /* hub_link.c */
 void hub_link_add(struct hub *, const struct ctl_ring *, int memory, int bell);

@@ -582,7 +582,7 @@ batch_complete(struct journal *j)
 			*part->stage = (struct stage){ .commit = j->number };
 		}
 		atomic_store_explicit(&part->writer->done, part->ticket, memory_order_release);
-		if (i + 1 == j->batch_parts || j->batch[i + 1].writer != part->writer)
+		if (!j->runs_here && (i + 1 == j->batch_parts || j->batch[i + 1].writer != part->writer))
 			doorbell_ring(&part->writer->bell);
 	}
 	j->batch_parts = 0;

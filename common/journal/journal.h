@@ -140,6 +140,7 @@ struct journal_writer *journal_writer_new(struct journal *, const struct doorbel
  * journal_submit_quietly - the same without waking the sync thread; journal_run_here has to follow.
  * journal_run_here - any thread: makes the commit and waits for the disk, if the sync thread sleeps; else
  *	leaves it to that.  For a caller that has nothing else to do, this saves two wake-ups.
+ *	The caller then asks journal_done: its own bell may not ring for that commit.
  * journal_is_light - what the writers have staged is written in about the time of an empty commit.
  * journal_ticket - the ticket that records put now will have.
  */

@@ -154,6 +154,7 @@ struct journal {
 	_Atomic bool failed;
 	/* interval policy, after a failed sync */
 	uint8_t *repair;    /* the active segment up to `at`, until it is in a new file; NULL */
+	bool runs_here; /* in journal_run_here, whose caller acts for all writers and needs no bell */
 	bool batch_written; /* the batch is among its commits */
 	/* the thread */
 	bool running;

@@ -107,7 +107,9 @@ journal_run_here(struct journal *j)
 	enum journal_ran ran = JOURNAL_IDLE;
 
 	if (j->running && atomic_load(&j->asleep) && !atomic_exchange(&j->at_work, true)) {
+		j->runs_here = j->options.joint || j->writers->next == NULL;
 		ran = journal_run(j);
+		j->runs_here = false;
 		atomic_store(&j->at_work, false);
 	}
 	if (ran != JOURNAL_RAN || work_waits(j) || !atomic_load(&j->timed))

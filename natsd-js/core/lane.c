@@ -265,7 +265,8 @@ submit(struct lane *l)
 		store_mark(l->store, l->outbox.epoch, l->outbox.end);
 		KILL_POINT("js: before commit");
 	}
-	if (changed && l->threaded && store_is_light(l->store) && hub_adopt(l->hub, commit_here, l->store))
+	l->in_flight.waits_for_disk = changed && l->threaded;
+	if (l->in_flight.waits_for_disk && store_is_light(l->store) && hub_adopt(l->hub, commit_here, l->store))
 		(void)store_submit_quietly(l->store);
 	else
 		(void)store_submit(l->store);
@@ -294,6 +295,8 @@ track_durable(struct lane *l)
 		KILL_POINT("js: committed");
 		outbox_commit(&l->outbox, l->in_flight.outbox_end);
 	}
+	if (l->in_flight.waits_for_disk)
+		hub_wait_ended(l->hub);
 	l->durable = l->in_flight.number;
 	l->in_flight.number = 0;
 	if (l->in_flight.awaited)

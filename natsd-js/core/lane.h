@@ -74,6 +74,7 @@ struct lane {
 		uint64_t outbox_end;
 		int64_t since;
 		bool awaited; /* it is not empty, or was hurried */
+		bool waits_for_disk;
 	} in_flight;
 	bool flush_waits; /* even an empty commit had no room for the dirty state, and the store has had no event since */
 	unsigned events; /* of base/result.h, since the last lane_events() */

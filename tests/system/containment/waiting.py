@@ -582,6 +582,24 @@ def a_disk_that_stalls_under_a_lone_publisher_stops_nothing_else():
 			equal(acks.next().json["seq"], stored)
 
 
+@case
+def reads_between_the_publishes_of_a_lone_client_wake_no_sync_thread():
+	"""The hub's first own commit starts its deputy."""
+	def starts_deputy():
+		for _ in range(40):
+			a.store("s.a")
+			a.state()
+		return len(list(threads.iterdir())) > before
+
+	with Server(settings('sync_interval: "2m"'), workers=1) as server, JetStream(server) as a:
+		a.stream()
+		a.store("s.a")
+		a.state()
+		threads = Path(f"/proc/{a.server.role('js')}/task")
+		before = len(list(threads.iterdir()))
+		wait_until(starts_deputy, "the deputy", 30)
+
+
 def others_go_on(b, disk):
 	wait_until(disk.hangs, "the call that hangs", 30)
 	for _ in range(20):
