@@ -149,23 +149,28 @@ subject_next(struct subject_iter *it, struct str *token)
 bool
 subject_matches(struct str literal, struct str pattern)
 {
-	struct subject_iter li = subject_iter(literal), pi = subject_iter(pattern);
-	struct str lt, pt;
-	bool tail = false;
+	size_t l = 0, p = 0;
 
-	while (subject_next(&li, &lt)) {
-		if (lt.n == 0)
+	/* Each round takes one token.  Tokens are short, so a call of memchr or memcmp would cost more than the loops. */
+	for (;; l++) {
+		bool is_short = p + 1 == pattern.n || (p + 1 < pattern.n && pattern.p[p + 1] == '.');
+		bool is_tail = p + 1 == pattern.n && pattern.p[p] == '>';
+		bool is_any = is_tail || (is_short && pattern.p[p] == '*');
+		size_t begin = l;
+
+		for (; l < literal.n && literal.p[l] != '.'; l++)
+			if (!is_any && (p == pattern.n || pattern.p[p++] != literal.p[l]))
+				return (false);
+		if (l == begin)
 			return (false);
-		if (tail)
+		if (l == literal.n)
+			return (p + is_any == pattern.n);
+		if (is_tail)
 			continue;
-		if (!subject_next(&pi, &pt))
-			return (false);
-		if (token_is(pt, '>') && !pi.more)
-			tail = true;
-		else if (!token_is(pt, '*') && !str_eq(lt, pt))
+		p += is_any;
+		if (p == pattern.n || pattern.p[p++] != '.')
 			return (false);
 	}
-	return (!pi.more);
 }
 
 bool
