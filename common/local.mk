@@ -9,7 +9,8 @@ common_libcommon_a_SOURCES = \
 	common/base/mono.h common/base/mono.c common/base/clock_guard.h common/base/clock_guard.c \
 	common/base/checksum.h \
 	common/base/crew.h common/base/crew.c \
-	common/base/id_table.h common/base/id_table.c common/base/name_list.h common/base/name_list.c \
+	common/base/id_table.h common/base/id_table_sweep.h \
+	common/base/id_table.c common/base/name_list.h common/base/name_list.c \
 	common/base/histogram.h common/base/histogram.c \
 	common/subject/filter_tree.h common/subject/filter_tree.c \
 	common/base/cursor.h \

@@ -2,13 +2,15 @@
 
 #include <stdlib.h>
 
-#include "common/base/id_table.h"
+#include "common/base/id_table_sweep.h"
 #include "common/base/steps.h"
 
 #define SLOTS_FIRST 4u
 #define SLOTS_SPLIT 4096u    /* a part of this size is split rather than enlarged */
 #define ITEMS_PER_ENTRY 256u /* the directory doubles only while it has so many for each entry */
 #define PREFETCH 16u	     /* slots ahead: items lie all over the heap */
+#define SWEEP_SLOTS 256u     /* whose items are collected at once */
+#define CACHE_LINE 64u
 
 /* Linear probing; at most three quarters of the slots are used. */
 struct id_table_part {
@@ -120,6 +122,52 @@ id_table_next(const struct id_table *t, size_t *cursor)
 		*cursor = ((entry | (span_of(t, p) - 1)) + 1) << 32;
 	}
 	return (NULL);
+}
+
+uint64_t
+id_table_position(uint64_t id)
+{
+	return (mixed(id));
+}
+
+static void
+visit_prefetched(void **items, size_t n, void (*fn)(void *, void *), void *arg)
+{
+	for (size_t i = 0; i < n + PREFETCH / 2; i++) {
+		if (i < n) {
+			__builtin_prefetch(items[i]);
+			__builtin_prefetch((const char *)items[i] + CACHE_LINE);
+			__builtin_prefetch((const char *)items[i] + CACHE_LINE + CACHE_LINE / 2);
+		}
+		if (i >= PREFETCH / 2)
+			fn(arg, items[i - PREFETCH / 2]);
+	}
+}
+
+uint64_t
+id_table_sweep(const struct id_table *t, uint64_t from, size_t most, void (*fn)(void *, void *), void *arg)
+{
+	const struct id_table_part *p = t->count == 0 ? NULL : part_at(t, from >> (32 - t->depth));
+	void *items[SWEEP_SLOTS];
+	uint64_t width;
+	size_t n = 0;
+
+	if (p == NULL)
+		return (ID_TABLE_END);
+	width = ID_TABLE_END >> p->depth;
+	for (size_t expected = p->used; expected > most && width > 1; expected /= 2)
+		width /= 2;
+	width -= from % width;
+	for (uint32_t i = 0; p->used > 0 && i <= p->mask; i++) {
+		items[n] = p->slots[i].item;
+		n += (size_t)(items[n] != NULL) & (size_t)(mixed(p->slots[i].id) - from < width); /* a branch would be a toss-up */
+		if (n == SWEEP_SLOTS || i == p->mask) {
+			visit_prefetched(items, n, fn, arg);
+			n = 0;
+		}
+	}
+	steps_take(1 + p->mask / SWEEP_SLOTS);
+	return (from + width);
 }
 
 /* ---- adding ---- */

@@ -97,13 +97,32 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 static enum result
 limits_slice(struct js_stream *s, const struct str *subject, struct err *err)
 {
-	enum result r = STORE_TRY(stream_enforce(s->stored, &s->limits, subject, err));
+	enum result r;
 
+	if (subject == NULL)
+		stream_tell_cost(s->stored, s->consumers.count);
+	r = STORE_TRY(stream_enforce(s->stored, &s->limits, subject, err));
 	if (r != RESULT_OK || s->limits.max_per_subject == 0 || !stream_misses_limit(s->stored))
 		return (r);
 	errno = EAGAIN;
 	(void)err_sys(err, "count the messages of a subject");
 	return (RESULT_ERROR);
+}
+
+/* Blocks that go at once name no messages, so each consumer then drops its deliveries of them. */
+static enum result
+all_limits_slice(struct js_stream *s, struct task *t, struct err *err)
+{
+	enum result r = t->followers.walk != NULL ? RESULT_OK : limits_slice(s, NULL, err);
+	struct js_consumer *c;
+
+	while (r == RESULT_OK && (c = walk_next(&t->followers.walk, &s->consumers)) != NULL) {
+		steps_take(1);
+		if ((r = lane_may_go_on(s->lane)) != RESULT_OK || (r = consumer_catch_up(c)) != RESULT_OK ||
+		    (r = consumer_drop_outdated(c)) != RESULT_OK)
+			name_walk_repeat(t->followers.walk);
+	}
+	return (r);
 }
 
 static enum result
@@ -152,7 +171,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 	case TASK_ERASE:
 		return (await_erasure(s, t, err));
 	case TASK_LIMITS:
-		return (limits_slice(s, t->filter.n > 0 ? &t->filter : NULL, err));
+		return (t->filter.n > 0 ? limits_slice(s, &t->filter, err) : all_limits_slice(s, t, err));
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
 		return (sweep_slice(s, t, err));

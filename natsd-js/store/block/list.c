@@ -68,12 +68,14 @@ stream_drop_empty(struct stream *s)
 }
 
 void
-blocks_drop_all(struct stream *s)
+blocks_drop_oldest(struct stream *s, uint32_t n)
 {
 	steps_take(s->blocks->count);
-	for (uint32_t i = 0; i < s->blocks->count; i++)
+	for (uint32_t i = 0; i < n; i++)
 		block_gone(s, s->blocks->list[i]);
-	s->blocks->count = 0;
+	s->blocks->count -= n;
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		s->blocks->list[i] = s->blocks->list[i + n];
 	blocks_add_up(s);
 }
 

@@ -9,7 +9,7 @@
 /*
  * blocks_reserve - makes room for the removal of any blocks, so that the next three calls cannot fail.
  * stream_forget_empty - removes the sealed blocks without live messages.
- * blocks_drop_all - removes all blocks.
+ * blocks_drop_oldest - removes the first n blocks.
  * blocks_truncate - ends the stream at `last`.  The messages above it must be dead.
  * stream_drop_empty - is blocks_reserve and stream_forget_empty.
  * stream_apply_advance - uses up the sequences up to `last`, without messages.
@@ -17,7 +17,7 @@
  */
 int blocks_reserve(struct stream *);
 void stream_forget_empty(struct stream *);
-void blocks_drop_all(struct stream *);
+void blocks_drop_oldest(struct stream *, uint32_t n);
 void blocks_truncate(struct stream *, uint64_t last);
 int stream_drop_empty(struct stream *);
 int stream_apply_advance(struct stream *, uint64_t last);

@@ -49,6 +49,10 @@ enum result stream_remove_range(struct stream *, uint64_t first, uint64_t last, 
 /* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
 uint64_t removal_part(const struct stream *);
 uint64_t removal_part_at(struct stream *, uint64_t seq); /* fewer where the messages are large */
+/* removal_part_end - where the next part of a removal of first..last ends; first is the oldest message.
+ * removal_is_unread - the range is whole blocks with most of the messages.  They go at once, and a recount follows. */
+uint64_t removal_part_end(const struct stream *, uint64_t first, uint64_t last);
+bool removal_is_unread(const struct stream *, uint64_t first, uint64_t last);
 int stream_apply_erase(struct stream *, uint64_t seq, struct err *);
 
 /* purge.c, limits.c: drop what an unfinished bulk removal remembers */

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +12,8 @@
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/find.h"
 #include "natsd-js/store/find/walk.h"
+
+#define RANGE_MOST 32u /* sequences that are removed between two looks at the commit's room */
 
 static bool
 subject_is_full(const struct subject_sum *sum, const struct stream_limits *l)
@@ -68,14 +72,14 @@ struct enforcing {
 };
 
 static enum result
-remove_one(struct enforcing *e, uint64_t seq, enum removal why)
+remove_range(struct enforcing *e, uint64_t first, uint64_t last, enum removal why)
 {
 	enum result result = store_slice_step(e->stream->store, &e->steps, e->err);
 
 	if (result != RESULT_OK)
 		return (result);
 	e->stream->removal->why = why;
-	result = stream_remove_range(e->stream, seq, seq, e->err);
+	result = stream_remove_range(e->stream, first, last, e->err);
 	e->stream->removal->why = REMOVAL_ASKED;
 	return (result);
 }
@@ -97,7 +101,7 @@ enforce_subject(struct enforcing *e, struct str subject, uint64_t max)
 			break;
 		result = subject_settle(e->stream, sum, e->err);
 		if (result == RESULT_OK)
-			result = remove_one(e, sum->first, REMOVAL_MAX_PER_SUBJECT);
+			result = remove_range(e, sum->first, sum->first, REMOVAL_MAX_PER_SUBJECT);
 		if (result == RESULT_OK && e->stream->messages == before) /* the sum counts a message that is not there */
 			recount_request(e->stream);
 	}
@@ -153,7 +157,7 @@ over_begin(struct stream *s, uint64_t max)
 	if (s->removal->over == NULL)
 		return (NULL);
 	*s->removal->over = (struct over){ .max = max, .texts = BUF_INIT(4 * (size_t)OVER_BYTES),
-		.walk = walk_new(s, NULL, over_collect, s->removal->over) };
+		.walk = walk_new(s, NULL, STR_NONE, over_collect, s->removal->over) };
 	if (s->removal->over->walk == NULL)
 		over_forget(s);
 	return (s->removal->over);
@@ -210,13 +214,59 @@ enforce_subjects(struct enforcing *e, const struct str *subject, uint64_t max)
 	return (subject != NULL ? enforce_subject(e, *subject, max) : enforce_all(e, max));
 }
 
+/* Removes at least one message. */
 static enum result
-remove_oldest(struct enforcing *e, enum removal why)
+remove_oldest(struct enforcing *e, uint64_t most, enum removal why)
 {
-	uint64_t seq;
-	enum result result = stream_live_next(e->stream, 0, &seq, e->err);
+	uint64_t first, last, had = e->stream->messages;
+	enum result result = stream_live_next(e->stream, 0, &first, e->err);
 
-	return (result != RESULT_OK || seq == 0 ? result : remove_one(e, seq, why));
+	if (result != RESULT_OK || first == 0)
+		return (result);
+	if (most == 1)
+		return (remove_range(e, first, first, why));
+	if (e->steps > 0 && steps_spent())
+		return (store_unfinished(e->err));
+	last = removal_part_end(e->stream, first, first + MIN(most, RANGE_MOST) - 1);
+	result = remove_range(e, first, last, why);
+	e->steps += (unsigned)(had - e->stream->messages);
+	return (result);
+}
+
+/* The end of the last block of which the limits leave nothing; 0: there is none. */
+static uint64_t
+excess_blocks_end(const struct stream *s, const struct stream_limits *l, enum removal *why)
+{
+	uint64_t messages = s->messages, bytes = s->bytes, end = 0;
+
+	for (uint32_t i = 0; i + 1 < s->blocks->count; i++) {
+		const struct block *b = s->blocks->list[i];
+
+		messages -= b->live;
+		bytes -= MIN(b->bytes, bytes);
+		if (l->max_msgs > 0 && messages >= l->max_msgs)
+			*why = REMOVAL_MAX_MSGS;
+		else if (l->max_bytes > 0 && bytes >= l->max_bytes)
+			*why = REMOVAL_MAX_BYTES;
+		else
+			break;
+		end = b->last;
+	}
+	return (end);
+}
+
+static enum result
+remove_excess_blocks(struct enforcing *e, const struct stream_limits *l)
+{
+	struct stream *s = e->stream;
+	enum removal why = REMOVAL_MAX_MSGS;
+	uint64_t last = excess_blocks_end(s, l, &why);
+	enum result result;
+
+	if (last == 0 || stream_lost(s) > 0 || s->sums->doubtful || !removal_is_unread(s, s->blocks->list[0]->first, last))
+		return (RESULT_OK);
+	result = remove_range(e, s->blocks->list[0]->first, last, why);
+	return (result == RESULT_OK ? store_unfinished(e->err) : result); /* the recount comes next */
 }
 
 static enum result
@@ -228,11 +278,13 @@ enforce(struct stream *s, const struct stream_limits *l, const struct str *subje
 	/* Who wants the new ones refused keeps what was there before the limit. */
 	if (l->discard_new)
 		return (result);
+	if (result == RESULT_OK && subject == NULL)
+		result = remove_excess_blocks(&e, l);
 	while (result == RESULT_OK && l->max_msgs > 0 && s->messages > l->max_msgs)
-		result = remove_oldest(&e, REMOVAL_MAX_MSGS);
+		result = remove_oldest(&e, subject == NULL ? s->messages - l->max_msgs : 1, REMOVAL_MAX_MSGS);
 	while (result == RESULT_OK && l->max_bytes > 0 && s->bytes > l->max_bytes &&
 	    s->messages > 0)
-		result = remove_oldest(&e, REMOVAL_MAX_BYTES);
+		result = remove_oldest(&e, 1, REMOVAL_MAX_BYTES);
 	return (result);
 }
 

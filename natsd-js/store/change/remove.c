@@ -18,6 +18,7 @@
 
 #define RANGE_BYTES 16u
 #define ALL_AT_ONCE 1000u
+#define UNREAD_LEAST 4096u /* messages, to spare whose reading the subjects are counted again */
 #define PART_MESSAGES 32u /* of a bulk removal, between two looks at the steps */
 #define MESSAGE_STEPS 128u /* allowed for the removal of one */
 #define PART_MESSAGE_BYTES (UINT64_C(32) * STEPS_BYTES)
@@ -109,7 +110,7 @@ drop_all(struct stream *s)
 	if (s->told != NULL && !s->store->replaying)
 		s->told(s->told_arg, stream_first_seq(s), s->last_seq, STR_NONE, s->removal->why);
 	stream_sums_emptied(s);
-	blocks_drop_all(s);
+	blocks_drop_oldest(s, s->blocks->count);
 }
 
 /* All of it, at once; a single block that is being filled goes on being filled. */
@@ -121,10 +122,44 @@ is_all(struct stream *s, uint64_t first, uint64_t last)
 	return (last >= s->last_seq && first <= stream_first_seq(s));
 }
 
+/* How many of the oldest blocks hold exactly that range, if they have most of the messages; otherwise 0. */
+static uint32_t
+most_blocks(const struct stream *s, uint64_t first, uint64_t last)
+{
+	const struct block_list *all = s->blocks;
+	uint64_t live = 0;
+	uint32_t n = 0;
+
+	if (last - first < UNREAD_LEAST || all->count == 0 || first > all->list[0]->first)
+		return (0);
+	while (n + 1 < all->count && all->list[n]->last <= last)
+		live += all->list[n++]->live;
+	return (live >= UNREAD_LEAST && live >= s->messages / 2 && all->list[n - 1]->last == last ? n : 0);
+}
+
+bool
+removal_is_unread(const struct stream *s, uint64_t first, uint64_t last)
+{
+	return (most_blocks(s, first, last) > 0);
+}
+
+/* Counting the subjects of the messages that stay is cheaper than reading those that go. */
+static void
+drop_blocks(struct stream *s, uint32_t n)
+{
+	if (s->told != NULL && !s->store->replaying)
+		s->told(s->told_arg, s->blocks->list[0]->first, s->blocks->list[n - 1]->last, STR_NONE, s->removal->why);
+	if (!s->sums->skip || s->sums->doubtful)
+		recount_request(s);
+	stream_void_filters(s);
+	blocks_drop_oldest(s, n);
+}
+
 int
 stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *done,
     struct err *err)
 {
+	uint32_t unread = most_blocks(s, first, last);
 	bool emptied = false;
 	int result = 0;
 
@@ -137,6 +172,8 @@ stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *d
 		stream_touch(s);
 		return (0);
 	}
+	if (unread > 0)
+		drop_blocks(s, unread);
 	for (uint32_t i = block_find_index(s, first); i < s->blocks->count && result == 0; i++) {
 		struct block *b = s->blocks->list[i];
 
@@ -447,9 +484,8 @@ stream_purge_all(struct stream *s, uint64_t *purged, struct err *err)
 	return (result);
 }
 
-/* Where the next part of a removal of first..last ends; first is the oldest message. */
-static uint64_t
-oldest_part(const struct stream *s, uint64_t first, uint64_t last)
+uint64_t
+removal_part_end(const struct stream *s, uint64_t first, uint64_t last)
 {
 	uint64_t left = removal_part(s);
 
@@ -481,7 +517,7 @@ stream_purge_below(struct stream *s, uint64_t seq, uint64_t *purged, struct err 
 		return (result != RESULT_OK ? result : stream_advance(s, seq - 1, err));
 	}
 	for (unsigned parts = 0; result == RESULT_OK && first < seq; first = stream_first_held(s)) {
-		uint64_t last = is_all(s, first, seq - 1) ? seq - 1 : oldest_part(s, first, seq - 1);
+		uint64_t last = is_all(s, first, seq - 1) ? seq - 1 : removal_part_end(s, first, seq - 1);
 
 		result = part_begin(s, &parts, err);
 		if (result == RESULT_OK)

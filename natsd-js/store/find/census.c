@@ -49,9 +49,12 @@ static bool
 visit(void *arg, struct str subject, const struct sum *sum)
 {
 	struct census *c = arg;
-	uint32_t hash = (uint32_t)keyed_hash(subject);
 
-	return (id_table_find(&c->rows, hash, subject, name_text) != NULL || add(c, hash, subject, sum));
+	if (c->rows.count > 0 && id_table_find(&c->rows, (uint32_t)keyed_hash(subject), subject, name_text) != NULL)
+		return (true);
+	if (c->kind->row_bytes == 0 && walk_will_pass(c->walk, subject))
+		return (c->kind->add(c->arg, NULL, subject, sum));
+	return (add(c, (uint32_t)keyed_hash(subject), subject, sum));
 }
 
 void
@@ -61,26 +64,52 @@ census_change(struct census *c, const struct change *change)
 	uint32_t hash = (uint32_t)keyed_hash(subject);
 	char *name = id_table_find(&c->rows, hash, subject, name_text);
 	struct sum sum = sum_of(change->sum);
+	bool is_new = change->appended && sum.count == 1;
 
 	if (name != NULL)
 		c->kind->update(c->arg, name - c->kind->row_bytes, change);
+	else if (c->kind->row_bytes == 0 && !is_new && (c->walk == NULL || walk_has_passed(c->walk, subject)))
+		c->kind->update(c->arg, NULL, change);
 	else if (sum.count > 0)
 		(void)add(c, hash, subject, &sum);
 }
 
 int
-census_begin(struct census *c, struct stream *s, const struct filter_tree *tree,
+census_begin(struct census *c, struct stream *s, const struct filter_tree *tree, struct str only,
     const struct census_kind *kind, void *arg)
 {
 	*c = (struct census){ .kind = kind, .arg = arg, .stream = s,
-		.walk = walk_new(s, tree, visit, c) };
+		.walk = walk_new(s, tree, only, visit, c) };
 	return (c->walk == NULL ? -1 : 0);
+}
+
+static void
+drop_rows(struct census *c)
+{
+	c->stream->store->find->census_rows -= c->rows.count;
+	discard_table(store_discards(c->stream->store), &c->rows, false);
+}
+
+/* A sweep would look every subject up among the rows of the descent, which costs more than counting those again. */
+static enum result
+walk_on(struct census *c, uint64_t until, struct err *err)
+{
+	bool swept = walk_sweeps(c->walk);
+	enum result result = walk_run(c->walk, until, err);
+
+	if (result != RESULT_AGAIN || swept || !walk_sweeps(c->walk))
+		return (result);
+	if (c->kind->row_bytes == 0) {
+		drop_rows(c);
+		c->kind->reset(c->arg);
+	}
+	return (walk_run(c->walk, until, err));
 }
 
 enum result
 census_run(struct census *c, uint64_t until, struct err *err)
 {
-	enum result result = c->walk == NULL ? RESULT_OK : walk_run(c->walk, until, err);
+	enum result result = c->walk == NULL ? RESULT_OK : walk_on(c, until, err);
 
 	if (c->failed)
 		return (store_no_memory(err));
@@ -103,8 +132,7 @@ census_end(struct census *c)
 {
 	if (c->stream == NULL)
 		return;
-	c->stream->store->find->census_rows -= c->rows.count;
 	walk_free(c->walk);
-	discard_table(store_discards(c->stream->store), &c->rows, false);
+	drop_rows(c);
 	discard(store_discards(c->stream->store), free_rows, &c->memory, sizeof(c->memory));
 }

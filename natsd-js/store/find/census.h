@@ -4,6 +4,8 @@
  * A walk finds the subjects, and the owner passes on every change of a matching one.  Whichever comes
  * first adds the row, with the subject's sum of that moment; later changes update it.  So once the
  * walk has ended, the rows describe the stream as it is, however it changed meanwhile.
+ *
+ * Rows of no bytes only say that a subject is counted.  They are left out where the walk can tell that, and the callbacks get NULL.
  */
 #ifndef NATSD_JS_STORE_FIND_CENSUS_H
 #define NATSD_JS_STORE_FIND_CENSUS_H
@@ -23,6 +25,7 @@ struct census_kind {
 	/* false: the call of census_run ends. */
 	bool (*add)(void *arg, void *row, struct str subject, const struct sum *);
 	void (*update)(void *arg, void *row, const struct change *);
+	void (*reset)(void *arg); /* with rows of no bytes: all subjects will be added again */
 };
 
 struct census {
@@ -36,11 +39,11 @@ struct census {
 };
 
 /*
- * census_begin - 0; -1: no memory.  census_end follows in both cases.
+ * census_begin - with the filters as for walk_new.  0; -1: no memory.  census_end follows in both cases.
  * census_run - as walk_run.
  * census_text - the subject of a row of that size.
  */
-int census_begin(struct census *, struct stream *, const struct filter_tree *,
+int census_begin(struct census *, struct stream *, const struct filter_tree *, struct str only,
     const struct census_kind *, void *arg);
 void census_end(struct census *);
 enum result census_run(struct census *, uint64_t until, struct err *);

@@ -56,7 +56,8 @@ stream_pattern(const struct stream *s)
 int
 filter_census(struct stream_filter *f, struct census *c, const struct census_kind *kind, void *arg)
 {
-	return (tree_make(f) != 0 ? -1 : census_begin(c, f->stream, &f->tree, kind, arg));
+	return (tree_make(f) != 0 ? -1 :
+	    census_begin(c, f->stream, &f->tree, f->count == 1 ? f->subjects[0] : STR_NONE, kind, arg));
 }
 
 void *

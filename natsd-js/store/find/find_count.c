@@ -181,6 +181,26 @@ tally_add(struct tally *t, bool subtract, uint64_t n, uint64_t last)
 	}
 }
 
+/* Without a list, each message of the block has to be read. */
+static enum result
+count_by_reading(struct stream_filter *f, struct block *b, struct span *span, bool subtract, struct err *err)
+{
+	uint32_t to = number_upto(b, span->high);
+
+	for (uint32_t n = number_from(b, span->low); (n = block_live_next(b, n)) <= to; n++) {
+		enum result result = message_matches(f, b, n, err);
+
+		if (result != RESULT_OK && result != RESULT_NONE)
+			return (result);
+		tally_add(&f->tally, subtract, result == RESULT_OK, b->first + n);
+		span->low = b->first + n + 1;
+		if (slice_is_over(f->began))
+			return (RESULT_OK);
+	}
+	span->low = b->first + to + 1;
+	return (RESULT_OK);
+}
+
 /* Counts some of the span's beginning, which is cut off. */
 static enum result
 span_step(struct stream_filter *f, struct span *span, bool subtract, struct err *err)
@@ -195,6 +215,8 @@ span_step(struct stream_filter *f, struct span *span, bool subtract, struct err 
 	if (b != NULL && b->live > 0 && b->first <= span->high) {
 		if (block_know(b, err) != RESULT_OK)
 			return (RESULT_ERROR);
+		if (f->list.state == LIST_BROAD)
+			return (count_by_reading(f, b, span, subtract, err));
 		c = postings_begin(f, b, *span);
 	}
 	result = c != NULL ? postings_run(f, b, c, err) :

@@ -150,7 +150,7 @@ last_update(void *arg, void *item, const struct change *c)
 		last_by_sum(x, row);
 }
 
-static const struct census_kind lasts_kind = { sizeof(struct row), last_add, last_update };
+static const struct census_kind lasts_kind = { sizeof(struct row), last_add, last_update, NULL };
 
 static enum result
 lasts_run(struct stream_filter *f, struct listing *x, struct err *err)
@@ -251,7 +251,7 @@ sum_update(void *arg, void *row, const struct change *c)
 	((struct row *)row)->sum = sum_of(c->sum);
 }
 
-static const struct census_kind sums_kind = { sizeof(struct row), sum_add, sum_update };
+static const struct census_kind sums_kind = { sizeof(struct row), sum_add, sum_update, NULL };
 
 static enum result
 sums_report(struct stream_filter *f, struct listing *x, stream_subject_fn *fn, void *arg,

@@ -173,7 +173,15 @@ survey_update(void *arg, void *row, const struct change *c)
 	v->last_exact &= c->seq != v->last;
 }
 
-static const struct census_kind survey_kind = { .add = survey_add, .update = survey_update };
+static void
+survey_reset(void *arg)
+{
+	struct survey *v = ((struct stream_filter *)arg)->survey;
+
+	v->total = v->after = 0; /* the bounds and the list stay true */
+}
+
+static const struct census_kind survey_kind = { .add = survey_add, .update = survey_update, .reset = survey_reset };
 
 void
 survey_begin(struct stream_filter *f, uint64_t from, uint64_t allowance, bool for_tally)

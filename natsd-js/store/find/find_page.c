@@ -67,7 +67,7 @@ row_update(void *sorted, void *row, const struct change *c)
 	row_set(sorted, row, c->sum->count);
 }
 
-static const struct census_kind sorted_kind = { sizeof(struct row), row_add, row_update };
+static const struct census_kind sorted_kind = { sizeof(struct row), row_add, row_update, NULL };
 
 static enum result
 sort(struct stream_filter *f, struct err *err)

@@ -1,14 +1,19 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/id_table_sweep.h"
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/find/walk.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
 #define PREFIX_MAX (3u * UINT16_MAX) /* of a subject, and a token of a filter behind it */
 #define MISSES_LEAST 8u /* keys of the index that cost as much as seeking past them */
+#define DESCENT_SHARE 16u /* one in so many subjects may be met before a sweep is cheaper */
+#define SWEPT_STEPS 8u /* allowed for the visit of one subject */
 
 struct level { /* the subjects below one prefix */
 	size_t prefix_n;
@@ -21,6 +26,7 @@ struct level { /* the subjects below one prefix */
 struct walk {
 	struct stream *stream;
 	const struct filter_tree *tree;
+	struct str only;
 	walk_visit *visit;
 	void *arg;
 	uint64_t epoch;
@@ -28,6 +34,10 @@ struct walk {
 	struct prefix_cursor cursor;
 	struct buf prefix; /* of the deepest level; during a step perhaps with one more token */
 	size_t misses, misses_max; /* keys of the index in a row below that longer prefix */
+	uint64_t met;		   /* subjects and groups, while descending */
+	bool sweeps;
+	uint64_t swept;	 /* the position in the hash table */
+	uint64_t passed; /* the same, while that table had all subjects */
 	/* during a call: */
 	uint64_t began, until;
 	bool stopped, failed;
@@ -45,7 +55,10 @@ must_stop(const struct walk *w)
 static bool
 matches(const struct walk *w, struct str subject)
 {
-	return (w->tree == NULL || filter_tree_first(w->tree, subject) != NULL);
+	if (w->only.n == 0)
+		return (w->tree == NULL || filter_tree_first(w->tree, subject) != NULL);
+	steps_take(1);
+	return (subject_matches(subject, w->only));
 }
 
 static struct filter_follow
@@ -74,7 +87,7 @@ prefix_extend(struct walk *w, size_t keep, struct str more)
 
 /* ---- levels ---- */
 
-/* The group's lists are shorter than the tokens that would be looked up in them. */
+/* The group's lists have fewer entries than that, so reading them is cheaper than looking tokens up. */
 static bool
 has_fewer(const struct prefix_group *g, size_t tokens)
 {
@@ -99,7 +112,7 @@ enter(struct walk *w, const struct prefix_group *g)
 	if (!any && next.literals == 0)
 		return;
 	all = w->depth == PREFIX_TOKENS_MAX ||
-	    (g == NULL ? any : next.literals > 1 && has_fewer(g, next.literals));
+	    (g == NULL ? any : next.literals > 0 && has_fewer(g, next.literals + 1));
 	l->prefix_n = w->prefix.len;
 	l->all_subjects = all || next.any_last;
 	l->all_groups = all || next.any_inner;
@@ -157,6 +170,7 @@ next_subject(struct walk *w)
 	const struct subject_sum *known = (const struct subject_sum *)w->cursor.subject;
 	struct sum sum = sum_of(known);
 
+	w->met++;
 	w->cursor.subject = known->link.next;
 	__builtin_prefetch(known->link.next);
 	if (matches(w, subject_text(known)))
@@ -169,9 +183,98 @@ next_group(struct walk *w)
 	const struct prefix_group *g = (const struct prefix_group *)w->cursor.groups[w->depth - 1];
 
 	w->cursor.groups[w->depth - 1] = g->link.next;
+	w->met++;
 	steps_take(1);
 	if (prefix_extend(w, 0, prefix_text(g)))
 		enter(w, g);
+}
+
+/* ---- sweeping ---- */
+
+static bool
+is_own_key(struct str subject)
+{
+	return (subject.n > 0 && subject.n <= SUMS_TEXT_MAX);
+}
+
+static bool
+passed_in_memory(const struct walk *w, struct str subject)
+{
+	return (w->passed > 0 && id_table_position((uint32_t)keyed_hash(subject)) < w->passed);
+}
+
+bool
+walk_sweeps(const struct walk *w)
+{
+	return (w->sweeps);
+}
+
+bool
+walk_will_pass(const struct walk *w, struct str subject)
+{
+	return (w->sweeps && (w->phase == WALK_MEMORY ? !w->stream->sums->subjects.partial : is_own_key(subject)));
+}
+
+bool
+walk_has_passed(const struct walk *w, struct str subject)
+{
+	const struct sums_cursor *c = &w->levels[0].cursor;
+
+	return (passed_in_memory(w, subject) || (w->sweeps && w->phase == WALK_INDEX && is_own_key(subject) &&
+	    (c->ended || str_cmp(subject, (struct str){ c->key, c->n }) < 0)));
+}
+
+static void
+sweep_subject(void *arg, void *item)
+{
+	struct walk *w = arg;
+	const struct stream_sums *sums = w->stream->sums;
+	struct str subject = subject_text(item);
+	struct sum sum = sum_of(item);
+
+	if (sums->subjects.partial && subject_is_indexed(item, sums->landed) && is_own_key(subject))
+		steps_take(1); /* the sweep of the index will visit it */
+	else if (matches(w, subject))
+		report(w, subject, &sum);
+}
+
+/* Subjects that are swept at once. */
+static size_t
+sweep_width(void)
+{
+	return ((steps_slice() != 0 ? steps_slice() : STEPS_SLICE) / SWEPT_STEPS);
+}
+
+static void
+sweep_memory(struct walk *w)
+{
+	const struct subjects *t = &w->stream->sums->subjects;
+
+	w->swept = id_table_sweep(&t->sums, w->swept, sweep_width(), sweep_subject, w);
+	if (!t->partial)
+		w->passed = w->swept;
+	if (w->swept < ID_TABLE_END)
+		return;
+	w->phase = t->partial ? WALK_INDEX : WALK_ENDED;
+	w->depth = 1;
+	w->levels[0] = (struct level){ .prefix_n = 0 };
+	sums_rewind(&w->levels[0].cursor, false);
+}
+
+static bool
+should_sweep(const struct walk *w)
+{
+	const struct subjects *t = &w->stream->sums->subjects;
+
+	return (!w->sweeps && w->tree != NULL && w->met > sweep_width() + MAX(t->count, t->sums.count) / DESCENT_SHARE);
+}
+
+static void
+sweep_begin(struct walk *w)
+{
+	w->sweeps = w->stopped = true;
+	w->phase = WALK_MEMORY;
+	w->cursor.subject = w->cursor.groups[0] = NULL;
 }
 
 /* ---- in the index ---- */
@@ -210,12 +313,13 @@ see_key(void *arg, struct str subject, bool whole, const struct sum *stored)
 		return (!must_stop(w));
 	if (!whole)
 		subject = m.subject;
-	if (!matches(w, subject))
-		return (!(whole && miss(w, subject)) && !must_stop(w));
+	if (!matches(w, subject) || passed_in_memory(w, subject))
+		return (!(whole && !w->sweeps && miss(w, subject)) && !must_stop(w));
+	w->met++; /* a key that does not match costs a sweep as much */
 	known = subjects_find(&w->stream->sums->subjects, subject);
 	sum = known != NULL ? sum_of(known) : *stored;
 	report(w, subject, &sum);
-	return (!must_stop(w));
+	return (!must_stop(w) && !should_sweep(w));
 }
 
 static enum result
@@ -285,6 +389,10 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 	while (result == RESULT_OK && w->phase != WALK_ENDED && !must_stop(w)) {
 		if (w->depth == 0)
 			next_phase(w);
+		else if (should_sweep(w))
+			sweep_begin(w);
+		else if (w->sweeps && w->phase == WALK_MEMORY)
+			sweep_memory(w);
 		else
 			result = step(w, err);
 	}
@@ -300,7 +408,7 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 }
 
 struct walk *
-walk_new(struct stream *s, const struct filter_tree *tree, walk_visit *visit, void *arg)
+walk_new(struct stream *s, const struct filter_tree *tree, struct str only, walk_visit *visit, void *arg)
 {
 	struct walk *w = malloc(sizeof(*w));
 
@@ -309,6 +417,7 @@ walk_new(struct stream *s, const struct filter_tree *tree, walk_visit *visit, vo
 	memset(w, 0, offsetof(struct walk, levels));
 	w->stream = s;
 	w->tree = tree;
+	w->only = only;
 	w->visit = visit;
 	w->arg = arg;
 	w->prefix = BUF_INIT(PREFIX_MAX);

@@ -201,7 +201,7 @@ subjects_trim(struct subjects *t, uint32_t landed)
 		struct subject_sum *s = id_table_next(&t->sums, &t->hand);
 
 		t->trim_left--;
-		if (s != NULL && !s->dirty && s->cut <= landed && (s->count == 0 || t->bytes > t->trim_to)) {
+		if (s != NULL && subject_is_indexed(s, landed) && (s->count == 0 || t->bytes > t->trim_to)) {
 			t->partial |= s->count > 0;
 			subjects_forget(t, s);
 			t->hand--;

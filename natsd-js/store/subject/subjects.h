@@ -52,6 +52,13 @@ subject_text(const struct subject_sum *s)
 	return ((struct str){ .p = s->text, .n = s->len });
 }
 
+/* subject_is_indexed - the index has this sum as it is, if it has all up to cut `landed`. */
+static inline bool
+subject_is_indexed(const struct subject_sum *s, uint32_t landed)
+{
+	return (!s->dirty && s->cut <= landed);
+}
+
 /* subject_set_bounds - a search has found the exact first and last sequence. */
 static inline void
 subject_set_bounds(struct subject_sum *s, uint64_t first, uint64_t last)

@@ -8,7 +8,7 @@ import signal
 import time
 
 from harness import equal, main, seconds, test, true, wait_until
-from harness.jetstream import JetStream
+from harness.jetstream import JetStream, has
 from harness.storage import create, settings
 
 on_files = test(config=settings(), natsd_only=True)
@@ -72,6 +72,22 @@ def a_pause_outlasts_natsd_js(server):
 		equal(js.fetch()[0].payload, b"held")
 		true(time.time() >= until - 0.001, "delivered during the pause")
 		equal([json.loads(m.payload)["paused"] for m in events.msgs(2)], [True, False])
+
+
+@on_files
+def consumers_follow_a_limit_that_removes_whole_blocks(server):
+	count = 70000
+	with JetStream(server) as js:
+		js.stream()
+		for start in range(0, count, 5000):
+			js.send(b"".join(b"PUB s.%d.%d 0\r\n\r\n" % (i % 2, i // 1000) for i in range(start, start + 5000)))
+			js.reaches("S", start + 5000)
+		js.consumer(filter_subject="s.0.*")
+		js.fetch(5)
+		ended = js.listen("$JS.EVENT.ADVISORY.CONSUMER.MSG_TERMINATED.>")
+		has(js.stream(verb="UPDATE", max_msgs=3000)["state"], messages=3000, first_seq=count - 2999, num_subjects=6)
+		has(js.api("CONSUMER.INFO.S.C"), num_ack_pending=0, num_pending=1500)
+		equal([m.json["stream_seq"] for m in ended.take(5)], [1, 3, 5, 7, 9])
 
 
 main()

@@ -16,6 +16,7 @@
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/filter.h"
 #include "natsd-js/store/reclaim/reclaim.h"
+#include "natsd-js/store/subject/stream_sums.h"
 #include "tests/unit/natsd-js/slice_rig.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
@@ -248,6 +249,39 @@ START_TEST(counts_and_searches_are_exact)
 }
 END_TEST
 
+/* Every second round begins with all sums in memory, and a checkpoint gives most of them up in mid-count. */
+START_TEST(broad_counts_are_exact_without_rows)
+{
+	struct question q;
+
+	begin(_i, 8000);
+	for (unsigned k = 0; k < SUBJECTS; k++)
+		q.matches[k] = names[k][0] == 's';
+	for (unsigned round = 0; round < 40; round++) {
+		struct filter_state st;
+		enum result result;
+		unsigned turns = 0;
+
+		rig.store->options.subject_cache = 8u << 20;
+		if (round % 2 == 0)
+			recount_request(rig.stream);
+		ck_assert(stream_sums_ready(rig.stream, NULL) == RESULT_OK);
+		slice_rig_settle(&rig);
+		rig.store->options.subject_cache = 8u << 10;
+		q.filter = stream_filter_new(rig.stream, &STR("s.>"), 1);
+		do {
+			for (unsigned k = 0; k < 10; k++)
+				disturb(false);
+			IN_TURN(result, stream_filtered(q.filter, 0, &st, NULL));
+			ck_assert_uint_lt(rig.store->find->census_rows, SUBJECTS / 2);
+		} while (is_unfinished(result) && ++turns < TURNS_MAX);
+		ck_assert_uint_eq(st.messages, expected(&q, 0).messages);
+		stream_filter_free(q.filter);
+	}
+	slice_rig_end(&rig);
+}
+END_TEST
+
 static void
 check_lasts(const struct question *q, uint64_t upto)
 {
@@ -435,6 +469,46 @@ START_TEST(bulk_removals_take_turns)
 	slice_rig_reopen(&rig);
 	stream_state(rig.stream, &after);
 	ck_assert_uint_eq(after.messages, left[what]);
+	slice_rig_end(&rig);
+}
+END_TEST
+
+static void
+check_against_model(void)
+{
+	struct question q;
+
+	for (unsigned round = 0; round < 10; round++) {
+		ask(&q);
+		check_page(&q, 0);
+		(void)check_count(&q, 0);
+		stream_filter_free(q.filter);
+	}
+}
+
+START_TEST(a_much_lower_limit_costs_by_what_stays)
+{
+	const struct stream_limits limits = { .max_msgs = 500 };
+	bool crashes = _i >= SUMS_PLACES;
+	enum result result;
+	uint64_t before;
+
+	begin(_i % SUMS_PLACES, 50000);
+	before = steps_taken();
+	do
+		IN_TURN(result, stream_enforce(rig.stream, &limits, NULL, NULL));
+	while (is_unfinished(result) && store_wait(rig.store, NULL) == RESULT_OK);
+	ck_assert_uint_lt(steps_taken() - before, 25000);
+	ck_assert(store_wait(rig.store, NULL) == RESULT_OK);
+	if (crashes) {
+		store_abandon(rig.store);
+		ck_assert_ptr_nonnull(rig.store = store_open(rig.disk, &rig.options, NULL));
+	}
+	slice_rig_reopen(&rig);
+	stream_tell(rig.stream, note_removal, NULL);
+	ck_assert_uint_eq(stream_messages(rig.stream), 500);
+	ck_assert_uint_eq(stream_first_seq(rig.stream), 49501);
+	check_against_model();
 	slice_rig_end(&rig);
 }
 END_TEST
@@ -730,6 +804,8 @@ UNIT_MAIN("store_slices",
     tcase_add_test(tc, subjects_between_two_looks_count_as_heap);
     tcase_add_loop_test(tc, counts_and_searches_are_exact, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, lasts_and_pages_are_exact, 0, SUMS_PLACES);
+    tcase_add_loop_test(tc, broad_counts_are_exact_without_rows, 0, SUMS_PLACES);
+    tcase_add_loop_test(tc, a_much_lower_limit_costs_by_what_stays, 0, 2 * SUMS_PLACES);
     tcase_add_test(tc, writers_do_not_keep_an_answer_away);
     tcase_add_test(tc, a_digest_is_that_of_its_end);
     tcase_add_loop_test(tc, bulk_removals_take_turns, 0, BULKS);
