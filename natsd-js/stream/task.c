@@ -116,6 +116,8 @@ all_limits_slice(struct js_stream *s, struct task *t, struct err *err)
 	enum result r = t->followers.walk != NULL ? RESULT_OK : limits_slice(s, NULL, err);
 	struct js_consumer *c;
 
+	if (r == RESULT_OK && stream_is_recounting(s->stored)) /* the reply has the number of subjects */
+		return (WAIT_STREAM);
 	while (r == RESULT_OK && (c = walk_next(&t->followers.walk, &s->consumers)) != NULL) {
 		steps_take(1);
 		if ((r = lane_may_go_on(s->lane)) != RESULT_OK || (r = consumer_catch_up(c)) != RESULT_OK ||
