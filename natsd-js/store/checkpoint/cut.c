@@ -86,7 +86,7 @@ cut_stream(struct stream *s, struct err *err)
 	}
 	j->state_handle = -1;
 	if (blocks_cut(s, &j->job.blocks) != 0 || stream_ids_cut(s, &j->ids) != 0 || state_encode(s, j) != 0 ||
-	    stream_sums_cut(s, &j->sums) != 0) {
+	    stream_sums_cut(s, &j->sums, s->files->resync ? 0 : s->point_commit) != 0) {
 		blocks_cut_undo(s, &j->job.blocks);
 		stream_renew_state(s);
 		recount_request(s);

@@ -413,6 +413,8 @@ point_add(struct points *x, const struct record *r, size_t end, int64_t before)
 	x->last = (struct dropped_batch){ .commit = rd_u64(&in), .last_seq = r->seq };
 	if (x->copies == 0 || r->flags != x->serial) {
 		x->damaged += x->copies == 0 || x->whole >= COPIES ? 0 : COPIES - x->whole;
+		if (x->copies > 0 && r->flags != (uint8_t)(x->serial + 1))
+			x->damaged += COPIES; /* batches in between have lost both their points */
 		x->last_end = x->end;
 		x->serial = r->flags;
 		x->copies = x->whole = 0;

@@ -318,12 +318,16 @@ files_are_gone(struct stream *s)
 
 /*
  * The journal keeps the records of a batch until that is synced.  If it had none of them, the batch was finished and
- * is damaged.  The index is then ahead of the stream.
+ * is damaged.  The index is then ahead of the stream.  The index also names the batch before its own, which was
+ * finished whatever the journal has.
  */
 static bool
 batch_settle(struct stream *s)
 {
-	if (s->recovery->dropped_commit <= s->point_commit)
+	/* A stream without a point has been replayed from its creation. */
+	bool lacks_earlier = s->point_commit != 0 && s->sums->state_commit > s->point_commit;
+
+	if (s->recovery->dropped_commit <= s->point_commit && !lacks_earlier)
 		return (false);
 	store_report(s->store, true, "stream %016" PRIx64 " (" STR_FMT " > " STR_FMT "): the end of its state file is "
 	    "damaged, and its last changes to consumers, configuration and messages are lost", s->uid,

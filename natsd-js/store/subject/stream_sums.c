@@ -97,13 +97,15 @@ stream_sums_open(struct stream *s, struct err *err)
 		return (0);
 	}
 	if (store->subjects->index == NULL || store->subjects->renewing ||
-	    sums_point(store->subjects->index, s->uid, &p) != RESULT_OK || p.life != store->id || p.commit < s->point_commit || p.commit == 0) {
+	    sums_point(store->subjects->index, s->uid, &p) != RESULT_OK || p.life - store->id > p.commit ||
+	    p.commit < s->point_commit || p.commit == 0) {
 		recount_request(s);
 		if (s->messages > store->options.recount_at_open || steps_in_turn())
 			return (0);
 		return (recount_slice(s, err) == RESULT_OK ? 0 : -1);
 	}
 	s->sums->commit = p.commit;
+	s->sums->state_commit = p.life - store->id;
 	s->sums->subjects.count = p.subjects;
 	s->sums->subjects.partial = p.subjects > 0;
 	s->sums->unseen = true;
@@ -427,7 +429,7 @@ store_sums_stage(struct store *store)
 }
 
 int
-stream_sums_cut(struct stream *s, struct sums_job *j)
+stream_sums_cut(struct stream *s, struct sums_job *j, uint64_t state_commit)
 {
 	struct subjects *t = &s->sums->subjects;
 	struct steps_held held;
@@ -449,7 +451,7 @@ stream_sums_cut(struct stream *s, struct sums_job *j)
 	j->cut = s->sums->cut;
 	/* One of several parts says commit 0: not to be trusted. */
 	j->whole = t->dirty == 0 && !s->sums->doubtful;
-	j->point = (struct sums_point){ .subjects = t->count, .life = s->store->id };
+	j->point = (struct sums_point){ .subjects = t->count, .life = s->store->id + state_commit };
 	s->sums->clear = false;
 	return (0);
 }

@@ -20,6 +20,7 @@ struct stream_sums {
 	bool unseen;	 /* not verified since opening */
 	bool clear;	 /* void: the next batch replaces it */
 	uint64_t commit; /* it counts up to this one; 0: not to be trusted */
+	uint64_t state_commit; /* the state file had synced a point with this one, as the index said at the opening */
 	uint32_t cut, landed; /* batches that were set apart, and written */
 	struct buf staged;    /* sums that are encoded for the next batch */
 	size_t staged_count;
@@ -77,7 +78,7 @@ void stream_sums_emptied(struct stream *);
 void stream_sums_replay(struct stream *, uint64_t commit);
 void store_sums_open(struct store *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
-int stream_sums_cut(struct stream *, struct sums_job *);  /* -1: no memory */
+int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit);  /* -1: no memory */
 /* sums_job_seal - the checkpoint's commit is known.  sums_job_batch - returns what sums_write takes.
  * stream_sums_landed - the index can be rebuilt, so its failure does not fail the stream's job. */
 void sums_job_seal(struct sums_job *, uint64_t commit);

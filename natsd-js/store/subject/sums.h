@@ -37,7 +37,7 @@ struct sum {
 struct sums_point { /* of one stream */
 	uint64_t commit;   /* it counts what the journal says up to here */
 	uint64_t subjects; /* how many there are */
-	uint64_t life;	   /* id of the journal that it was counted with */
+	uint64_t life;	   /* id of the journal that it was counted with, plus the commit that the state file had synced */
 };
 
 struct sums_batch {

@@ -351,6 +351,45 @@ START_TEST(the_index_counts_no_message_of_an_earlier_lost_batch)
 }
 END_TEST
 
+static void
+zero_state(uint64_t from, uint64_t to)
+{
+	int folder = open_folder();
+	size_t n;
+	uint8_t *data = disk_load(below, folder, "state", 1u << 20, &n);
+
+	ck_assert(data != NULL && from < to && to <= n);
+	memset(data + from, 0, to - from);
+	ck_assert_int_eq(disk_replace(below, folder, "state", data, n, NULL), 0);
+	free(data);
+	disk_close(below, folder);
+}
+
+/* The batch behind it is 0: intact; 1: lost too, but still in the journal. */
+START_TEST(an_earlier_lost_batch_without_messages_is_reported_once)
+{
+	uint64_t from, ends[2];
+
+	begin(true);
+	rig_checkpoint(store);
+	from = state_bytes();
+	put_small();
+	rig_checkpoint(store);
+	ends[0] = state_bytes();
+	ck_assert(stream_put(s, STR("other"), STR("value"), NULL) == RESULT_OK);
+	rig_checkpoint(store);
+	ends[1] = state_bytes();
+	store_abandon(store);
+	zero_state(from, ends[_i]);
+	open_store(true);
+	ck_assert(!has_small() && rig_damage == 1 && stream_lost_removals(s));
+	close_store();
+	open_store(true);
+	ck_assert_uint_eq(rig_damage, 0);
+	end();
+}
+END_TEST
+
 START_TEST(a_first_batch_without_a_whole_copy_is_damage)
 {
 	begin(false);
@@ -503,6 +542,7 @@ UNIT_MAIN("store_reports",
     tcase_add_loop_test(tc, the_retry_waits_for_a_file_that_was_taken_away, 0, 2);
     tcase_add_loop_test(tc, a_lost_last_batch_is_reported_once, 0, 3);
     tcase_add_test(tc, the_index_counts_no_message_of_an_earlier_lost_batch);
+    tcase_add_loop_test(tc, an_earlier_lost_batch_without_messages_is_reported_once, 0, 2);
     tcase_add_test(tc, a_first_batch_without_a_whole_copy_is_damage);
     tcase_add_test(tc, a_lost_batch_keeps_its_sequences_and_its_blocks);
     tcase_add_test(tc, the_block_of_a_lost_compaction_is_kept);
