@@ -115,8 +115,10 @@ struct gone_block { /* its file goes with the next job */
 	bool said;  /* while it is held: the state file knows */
 };
 
-struct inflow { /* of a stream's messages that another log has, into one commit (large.h) */
+struct inflow { /* of a stream's messages into one commit (large.h) */
 	uint64_t ticket, bytes, messages;
+	uint64_t surplus; /* bytes of earlier commits beyond those that kept it busy */
+	bool admitted;	  /* it counts in awaited_streams */
 	enum { INFLOW_QUIET, INFLOW_BUSY, INFLOW_SMALL } pace; /* only a busy one is written in bundles */
 };
 
@@ -184,6 +186,8 @@ struct block_cache { /* of one owner */
 	uint64_t large_bytes, bundled_bytes;	/* of them; of the bundles among them */
 	_Atomic uint64_t all_large_bytes;	/* The first owner has the sum of all owners. */
 	uint64_t large_heads;			/* bytes of all large records since the last cut */
+	uint64_t awaited_ticket;		/* of the last commit in which a publisher waits for a busy stream */
+	unsigned awaited_streams;		/* so many have bundles in it */
 	uint64_t bundles_from;			/* the first ticket that may have bundles again */
 
 	void (*on_loss)(struct stream *, uint64_t seq); /* the subject index has to count again */

@@ -4,6 +4,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -16,6 +18,8 @@
 
 #define ON_WAY_MAX (64u << 20) /* bytes of all owners; one commit may have to take them in */
 #define PAUSE_COMMITS 8u
+#define AWAITED_STREAMS 2u /* of one owner, with bundles in one commit: each adds a sync */
+#define SURPLUS_COMMITS 4u /* so many small commits may follow large ones in a stream that stays busy */
 
 /* ---- bundles ---- */
 
@@ -25,32 +29,55 @@ bundle_bytes(const struct store *store)
 	return (store->options.write_cache / 64 + 2 * (size_t)BUNDLE_RECORD_MIN);
 }
 
-/* A stream stays busy while each commit has half a bundle of it. */
-bool
-bundle_count(struct stream *s, size_t bytes)
+/* A stream stays busy while its commits average `least` bytes. */
+static void
+inflow_begin_commit(struct inflow *in, uint64_t ticket, uint64_t least)
 {
-	uint64_t ticket = journal_ticket(s->store->writer), least = bundle_bytes(s->store) / 2;
+	uint64_t bytes = in->bytes + in->surplus, needed = (ticket - in->ticket) * least;
+
+	if (in->pace == INFLOW_BUSY && bytes >= needed)
+		*in = (struct inflow){ ticket, .pace = INFLOW_BUSY, .surplus = MIN(bytes - needed, SURPLUS_COMMITS * least) };
+	else
+		*in = (struct inflow){ ticket, .pace = INFLOW_QUIET };
+}
+
+static bool
+admit_awaited(struct store *store, struct inflow *in)
+{
+	if (store->blocks->awaited_ticket != in->ticket) {
+		store->blocks->awaited_ticket = in->ticket;
+		store->blocks->awaited_streams = 0;
+	}
+	if (!in->admitted && store->blocks->awaited_streams < AWAITED_STREAMS) {
+		in->admitted = true;
+		store->blocks->awaited_streams++;
+	}
+	return (in->admitted);
+}
+
+/* A publisher that waits also waits for the block's sync, so its thresholds do not shrink with the write cache. */
+bool
+bundle_count(struct stream *s, size_t bytes, bool awaited)
+{
+	struct store *store = s->store;
+	uint64_t ticket = journal_ticket(store->writer), large = store->options.large_bytes;
+	uint64_t least = awaited ? 4 * large : bundle_bytes(store) / 2;
+	uint64_t average = awaited ? MAX(large / 16, BUNDLE_RECORD_MIN) : BUNDLE_RECORD_MIN;
 	struct inflow *in = &s->blocks->inflow;
 
-	if (in->ticket != ticket) {
-		bool was_busy = in->ticket + 1 == ticket && in->pace == INFLOW_BUSY && in->bytes >= least;
-
-		*in = (struct inflow){ ticket, .pace = was_busy ? INFLOW_BUSY : INFLOW_QUIET };
-	}
+	if (in->ticket != ticket)
+		inflow_begin_commit(in, ticket, least);
 	in->bytes += bytes;
 	in->messages++;
 	/* Small messages end the bundles of a commit for good, so that no block is written in many short pieces. */
-	if (in->bytes + least / 8 < in->messages * BUNDLE_RECORD_MIN)
+	if (in->bytes + least / 8 < in->messages * average)
 		in->pace = INFLOW_SMALL;
 	else if (in->pace == INFLOW_QUIET && in->bytes >= least)
 		in->pace = INFLOW_BUSY;
-	return (in->pace == INFLOW_BUSY && ticket >= s->store->blocks->bundles_from);
-}
-
-void
-bundles_pause(struct store *store)
-{
-	store->blocks->bundles_from = journal_ticket(store->writer) + PAUSE_COMMITS;
+	if (awaited && in->pace != INFLOW_BUSY)
+		store->blocks->bundles_from = ticket + PAUSE_COMMITS;
+	return (in->pace == INFLOW_BUSY && ticket >= store->blocks->bundles_from &&
+	    store->shared->owners[0]->blocks->all_large_bytes <= ON_WAY_MAX && (!awaited || admit_awaited(store, in)));
 }
 
 struct large *

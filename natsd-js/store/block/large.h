@@ -1,6 +1,6 @@
 /*
  * large - records that go to their place in a block file at once, while the journal holds only their
- * heads (FORMAT, sections 2 and 3): a large message, or a bundle of adjacent messages of a busy replicated stream.
+ * heads (FORMAT, sections 2 and 3): a large message, or a bundle of adjacent messages of a busy stream.
  *
  * The owner gives them their place and hangs their bytes on the heads in the journal; the sync thread
  * writes and syncs them ahead of the commit.  If that fails, the commit takes the whole records, and their bytes
@@ -45,12 +45,11 @@ struct large_head { /* what the journal has of one */
 };
 
 /* bundle_bytes - so many are worth a sync of their own.
- * bundle_count - the open commit gets a message that another log has.  true: its stream is busy enough for bundles.
- * bundles_pause - a publisher waits for the open commit.  The next few have no bundles, whose syncs would delay it.
+ * bundle_count - the open commit gets a message.  awaited: its publisher waits for that commit.  true: it is worth
+ *	a bundle.  Beside a waiting publisher that gains nothing from them, the next few commits have no bundles.
  * bundle_open - the block's bundle in the open commit, if it has room for so many bytes; NULL. */
 size_t bundle_bytes(const struct store *);
-bool bundle_count(struct stream *, size_t bytes);
-void bundles_pause(struct store *);
+bool bundle_count(struct stream *, size_t bytes, bool awaited);
 struct large *bundle_open(const struct block *, size_t bytes);
 
 /* extent_reserve - room for one more; -1: no memory.

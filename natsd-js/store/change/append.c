@@ -174,21 +174,25 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	return (RESULT_OK);
 }
 
-/* Replaying single records from a coded file would be slow, and a disk that fails is left to the checkpoints.
- * A restart reads all bundles since the last checkpoint into memory, so they end when that is overdue. */
+/* Replaying single records from a coded file would be slow, and a disk that fails is left to the checkpoints. */
 static bool
-takes_bundles(const struct stream *s)
+takes_bundles(const struct stream *s, const struct store_message *m)
 {
-	return (!stream_packed(s) && s->store->shared->keys.cipher == CIPHER_NONE && stream_has_folder(s) &&
-	    s->writes == WRITES_GOOD && !s->store->cut_failed && !store_is_full(s->store) &&
-	    s->store->blocks->large_heads / 2 <= s->store->options.write_cache);
+	return ((m->logged || (!m->journalled && !s->store->options.in_memory)) && !stream_packed(s) &&
+	    s->store->shared->keys.cipher == CIPHER_NONE && s->writes == WRITES_GOOD && !s->store->cut_failed &&
+	    !store_is_full(s->store));
 }
 
+/* The journal takes the message until a checkpoint has made the stream's folder, and when space is short. */
 static enum result
-append_logged(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
+append_bundled(struct stream *s, struct record *r, size_t n, bool id, bool promised, struct err *err)
 {
-	enum result result = bundle_count(s, n) && takes_bundles(s) ? append_large(s, r, true, id, false, err) : RESULT_FULL;
+	enum result result = RESULT_FULL;
 
+	if (stream_has_folder(s))
+		result = append_large(s, r, true, id, false, err);
+	else if (s->store->phase == CHECKPOINT_IDLE)
+		(void)store_cut_soon(s->store);
 	if (result == RESULT_OK)
 		commit_count_bundle(s, n);
 	return (result == RESULT_FULL ? append_whole(s, r, n, id, promised, err) : result);
@@ -209,7 +213,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		.time = m->time, .subject = m->subject,
 		.expires = m->expires, .headers = m->headers, .payload = m->payload };
 	size_t n = record_length(&r);
-	bool id = stream_ids_wanted(s, m->id), whole;
+	bool id = stream_ids_wanted(s, m->id), whole, busy;
 	enum result result;
 
 	if (n == 0 || s->last_seq >= STORE_SEQ_MAX) {
@@ -220,19 +224,18 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		return (result);
 	whole = n <= store_record_max(s->store) ||
 	    (m->journalled && n + STORE_SLACK_BYTES <= journal_room(s->store->writer));
+	busy = bundle_count(s, n, !m->logged);
 	if (n > s->store->options.large_bytes && stream_has_folder(s) && (!m->journalled || !whole))
 		result = !s->store->commit->room_promised && large_waits(s->store) ? wait_for_larges(err) :
 		    append_large(s, &r, false, id, promised, err);
 	else if (!whole)
 		result = wait_for_folder(s, err);
-	else if (m->logged)
-		result = append_logged(s, &r, n, id, promised, err);
+	else if (busy && takes_bundles(s, m))
+		result = append_bundled(s, &r, n, id, promised, err);
 	else
 		result = append_whole(s, &r, n, id, promised, err);
 	if (result != RESULT_OK)
 		return (result);
-	if (!m->logged)
-		bundles_pause(s->store);
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	stream_check_ends(s);

@@ -18,11 +18,14 @@
 #define SLICE_REMOVALS_ROOM 64u /* for which the slack has room */
 #define SLICE_REMOVALS_LEAST 8u /* however few steps are left */
 
-/* Twice the write cache is unwritten, and a checkpoint can be expected to succeed. */
+/*
+ * Twice the write cache waits for a checkpoint, which can be expected to succeed.  Payloads that were written
+ * first count too, since a restart reads them into memory.
+ */
 static bool
 is_behind(const struct store *store)
 {
-	uint64_t waits = keep_waits(store) + store->commit->loose_bytes;
+	uint64_t waits = keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads;
 
 	return (!store->cut_failed && waits > BEHIND_LEAST &&
 	    waits / 2 > store->options.write_cache);

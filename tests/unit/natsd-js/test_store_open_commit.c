@@ -390,20 +390,53 @@ START_TEST(bundles_pause_while_a_publisher_waits)
 }
 END_TEST
 
-START_TEST(bundles_end_when_no_checkpoint_follows)
+/* A restart would read them all into memory.  0: bundles; 1: large messages. */
+START_TEST(payloads_wait_when_no_checkpoint_follows)
 {
+	static char bytes[100 << 10];
 	static struct world w;
+	struct store_message m = { .subject = STR("s"), .payload = { bytes, _i == 0 ? 8192 : sizeof(bytes) }, .logged = _i == 0 };
 
 	world_begin(&w);
-	for (unsigned round = 0; round < 40; round++) {
-		world_commit(&w);
-		for (unsigned i = 0; i < 4; i++)
-			append(&w, 2000);
+	for (size_t written = 0; store_has_room(w.store, m.payload.n); written += m.payload.n) {
+		ck_assert_uint_le(written, 1u << 20);
+		ck_assert(stream_append(rig_find(w.store, "S"), &m, NULL) == RESULT_OK);
+		commit(w.store);
 	}
-	ck_assert(!store_wants_submit(w.store));
-	world_commit(&w);
-	cut_power(&w);
+	rig_checkpoint(w.store);
+	ck_assert(store_has_room(w.store, m.payload.n));
 	world_end(&w);
+}
+END_TEST
+
+/* Only two streams add a sync to a commit.  One small commit does not end their bundles, but a run of them does. */
+START_TEST(busy_streams_without_replicas_are_written_once)
+{
+	static char bytes[4096];
+	struct store_message m = { .subject = STR("s"), .payload = { bytes, sizeof(bytes) } };
+	struct store_options o = store_options_default();
+	struct disk *d = disk_memory(DISK_BYTES);
+	struct stream *streams[3];
+	struct store *store;
+
+	o.thread = false;
+	o.reserve = 0;
+	o.large_bytes = 16u << 10; /* a stream is busy from 64 KiB */
+	o.journal.segment_bytes = 1u << 20;
+	ck_assert_ptr_nonnull(store = store_open(d, &o, NULL));
+	for (unsigned i = 0; i < 3; i++)
+		streams[i] = rig_make(store, &"RST"[i]);
+	for (unsigned round = 0; round < 20; round++) {
+		unsigned each = round < 12 ? 25 : 1;
+
+		for (unsigned i = 0; i < 3 * each; i++)
+			ck_assert(stream_append(streams[i % 3], &m, NULL) == RESULT_OK);
+		if (round == 11 || round == 13 || round == 19)
+			ck_assert_uint_eq(store_cached_bytes(store) / sizeof(bytes), round < 19 ? each : 3 * each);
+		rig_checkpoint(store);
+	}
+	store_abandon(store);
+	disk_free(d);
 }
 END_TEST
 
@@ -431,5 +464,6 @@ UNIT_MAIN("store_open_commit",
     tcase_add_loop_test(tc, a_payload_skips_the_journal_unless_its_block_fails, 0, 3);
     tcase_add_test(tc, a_submitted_bundle_takes_no_more);
     tcase_add_test(tc, bundles_pause_while_a_publisher_waits);
-    tcase_add_test(tc, bundles_end_when_no_checkpoint_follows);
+    tcase_add_loop_test(tc, payloads_wait_when_no_checkpoint_follows, 0, 2);
+    tcase_add_test(tc, busy_streams_without_replicas_are_written_once);
     tcase_add_test(tc, power_cuts_leave_whole_commits);)
