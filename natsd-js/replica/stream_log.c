@@ -280,8 +280,10 @@ read_for_term(const struct replica *r)
 enum result
 stream_log_prepare_lead(struct replica *r)
 {
-	if (r->duty == DUTY_LEAD)
-		return (RESULT_OK);
+	enum result result = furthest_prepare_lead(r);
+
+	if (r->duty == DUTY_LEAD || result != RESULT_OK)
+		return (result);
 	bounded_reads_begin();
 	STEPS_UNIT(read_for_term(r));
 	return (store_tried(RESULT_OK));

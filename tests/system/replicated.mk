@@ -21,6 +21,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/moves.py \
 	tests/system/replicated/bursts.py \
 	tests/system/replicated/early_writes.py \
+	tests/system/replicated/interval.py \
 	tests/system/replicated/features.py \
 	tests/system/replicated/switching.py \
 	tests/system/replicated/tiers.py \

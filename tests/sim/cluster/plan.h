@@ -54,7 +54,7 @@
 	F(WIDE, "wide", 20)			/* on one server, thousands of subjects and ids */ \
 	F(CROWD, "crowd", 20)			/* on one server, more consumers than a turn visits */ \
 	F(REKEY, "rekey", 30)			/* a server that starts again has a new key */ \
-	F(LAZY_SYNC, "lazy-sync", 10)		/* sync_interval, where no fault cuts the power */ \
+	F(LAZY_SYNC, "lazy-sync", 10)		/* sync_interval, unless all copies may lose messages */ \
 	F(ZONES, "zones", 10)			/* unique_tag, and a max_ha_assets that is not reached */ \
 	F(SETTLED, "settled", 25)		/* each request is answered beside a lasting fault */ \
 	F(REST, "rest", 0)			/* no program takes thousands of turns without waiting */ \

@@ -74,7 +74,7 @@ configure(struct options *o, unsigned start)
 	o->js_parallel_work = size_of("forks", 1, 16, o->js_parallel_work);
 	if (planned(FEATURE_NEIGHBOUR) || (planned(FEATURE_CROWD) && plan.servers == 1))
 		o->js_slice_steps = SHORT_SLICE_STEPS;
-	if (planned(FEATURE_LAZY_SYNC) && !faults_include(CUTS_POWER))
+	if ((planned(FEATURE_LAZY_SYNC) || faults_include(LOSES_UNSYNCED)) && !faults_include(CUTS_POWER))
 		o->js_sync_interval = speed_of("syncs", 100 * MS, 10 * SECONDS);
 	if (planned(FEATURE_SEALED) && plan.seed % 2 == 0)
 		set_keys(o, start);
@@ -92,7 +92,7 @@ build_world(const char *programs, const char *folder)
 		.preempt_permille = (unsigned)speed_of("preemption", 1, 64) - 1,
 		.step_ns = 100,
 		.miss_percent = (unsigned)size_of("page cache", 1, 100, 0),
-		.tracks_unsynced = faults_include(CUTS_POWER),
+		.tracks_unsynced = faults_include(CUTS_POWER) || faults_include(LOSES_UNSYNCED),
 		.block_bytes = (uint32_t)size_of("blocks", KIB, 256 * KIB, 0),
 		.subject_cache = (uint64_t)upkeep_size_of("subject cache", 4 * KIB, 64 * KIB),
 		.large_bytes = (uint32_t)upkeep_size_of("large messages", KIB, 4 * KIB),

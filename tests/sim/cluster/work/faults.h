@@ -19,6 +19,7 @@ enum fault_trait {
 	INVISIBLE = 32, /* every request gets its reply all the same */
 	LOSES_NO_REPLY = 64, /* but it may cause errors */
 	DAMAGES_LOG = 128,
+	LOSES_UNSYNCED = 256, /* it cuts the power in a way that loses no acknowledged message even with sync_interval */
 };
 
 /* fault_name - of each kind; NULL behind the last. */
