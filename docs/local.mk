@@ -29,4 +29,5 @@ EXTRA_DIST += \
 	docs/internals/raft.md \
 	docs/internals/replication.md \
 	docs/internals/store.md \
+	docs/internals/write-once.md \
 	docs/internals/supervisor.md
