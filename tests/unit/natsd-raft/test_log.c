@@ -419,7 +419,7 @@ START_TEST(lazy_entries_wait_for_no_sync)
 END_TEST
 
 static void
-check_lazy_image(struct seed *seed)
+check_lazy_image(struct seed *seed, bool had_faults)
 {
 	struct choice choice = choice_seed(seed_next(seed));
 	struct disk *image = disk_memory_image(disk, &choice);
@@ -430,6 +430,7 @@ check_lazy_image(struct seed *seed)
 	after = open_on(image);
 	is = found(after, "lazy");
 	ck_assert(is->doubt && is->term == was->term && is->vote == was->vote);
+	ck_assert(had_faults || (!is->term_unsure && !found(after, "strict")->doubt));
 	for (uint64_t i = 1; i <= is->log.last.index; i++)
 		expect_entry(is, i, raft_entry_items(raft_entry(was, i)));
 	ck_assert_uint_ge(found(after, "strict")->log.last.index, raft_applicable(found(server, "strict")));
@@ -437,7 +438,7 @@ check_lazy_image(struct seed *seed)
 	disk_free(image);
 }
 
-/* In the second run, writes and syncs fail now and then. */
+/* In the second run, writes and syncs fail now and then, which a power cut may turn into damage. */
 START_TEST(power_cuts_take_only_the_end_of_a_lazy_log)
 {
 	struct seed seed = seed_start("lazy_power_cuts");
@@ -451,7 +452,7 @@ START_TEST(power_cuts_take_only_the_end_of_a_lazy_log)
 			disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO, .nth = 1,
 			    .kinds = 1u << (i % 20 == 5 ? DISK_CALL_SYNC : DISK_CALL_WRITE) });
 		append(g, (struct str){ filler, seed_below(&seed, 1000) });
-		check_lazy_image(&seed);
+		check_lazy_image(&seed, _i == 1);
 	}
 	settle();
 	ck_assert_uint_eq(raft_applicable(lazy), lazy->log.last.index);
