@@ -125,7 +125,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/replica_check.c \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
-	natsd-js/replica/census.c natsd-js/replica/furthest.c \
+	natsd-js/replica/census.c \
 	natsd-js/replica/consumer_founding.c \
 	natsd-js/replica/consumer_log.c \
 	natsd-js/replica/consumer_saving.c \

@@ -190,12 +190,6 @@ journal_end_ahead(struct journal_writer *w, uint16_t type, uint64_t owner, size_
 	journal_end(w, type, owner, n);
 }
 
-void
-journal_want_sync(struct journal_writer *w)
-{
-	w->stages[journal_ticket(w) % JOURNAL_STAGES].wants_sync = true;
-}
-
 size_t
 journal_room(struct journal_writer *w)
 {
@@ -419,15 +413,6 @@ batch_records(const struct journal *j)
 	return (n);
 }
 
-static bool
-batch_wants_sync(const struct journal *j)
-{
-	for (unsigned i = 0; i < j->batch_parts; i++)
-		if (j->batch[i].stage->wants_sync)
-			return (true);
-	return (false);
-}
-
 /* The records of the batch, for their place, to the vector; the link of the last one to *link. */
 static int
 batch_plain(struct journal *j, struct iovec *iov, uint64_t *link)
@@ -530,8 +515,6 @@ interval_sync(struct journal *j, struct err *err)
 		return (-1);
 	atomic_store(&j->synced, j->number);
 	j->synced_ns = mono_now().ns;
-	if (j->options.witnessed)
-		witness_write(j);
 	segment_recycle(j, j->released_said);
 	return (0);
 }
@@ -576,9 +559,9 @@ batch_commit(struct journal *j, struct err *err)
 	j->commit_link = head.check;
 	j->released_said = head.released;
 	j->plain_end = head.records > 0;
+	if (j->options.witnessed && head.records > 0)
+		witness_write(j);
 	if (j->options.policy != JOURNAL_INTERVAL) {
-		if (j->options.witnessed && head.records > 0)
-			witness_write(j);
 		atomic_store(&j->synced, j->number);
 		segment_recycle(j, head.released);
 	}
@@ -593,7 +576,7 @@ batch_complete(struct journal *j)
 
 		part->stage->commit = j->number;
 		part->stage->len = part->stage->records = 0;
-		part->stage->sealed = part->stage->wants_sync = false;
+		part->stage->sealed = false;
 		if (part->stage->room > j->options.segment_bytes) {
 			free(part->stage->data);
 			*part->stage = (struct stage){ .commit = j->number };
@@ -698,7 +681,7 @@ journal_run(struct journal *j)
 	if (batch_commit(j, &err) != 0 && batch_commit(j, &err) != 0)
 		return (failed(j, &err));
 	j->batch_written = true;
-	if (j->options.policy == JOURNAL_INTERVAL && (mark || batch_wants_sync(j) || interval_is_over(j)) &&
+	if ((mark || interval_is_over(j)) && j->options.policy == JOURNAL_INTERVAL &&
 	    interval_sync(j, &err) != 0)
 		return (failed(j, &err));
 	batch_complete(j);

@@ -66,7 +66,7 @@ struct journal_options {
 	uint64_t id;	     /* 0: that of the segments found, or a random one */
 	uint64_t known;	     /* a commit that the owners know of: new ones have higher numbers, also
 			      * when the files that had it are gone */
-	bool witnessed;	     /* a file beside the segments gives `known` */
+	bool witnessed;	     /* with JOURNAL_DURABLE: a file beside the segments gives `known` */
 	bool read_only;	     /* nothing is changed, and nothing can be written: for tools */
 	bool joint;	     /* the writers commit together: see journal_divide */
 	bool packed;	     /* commits are compressed */
@@ -142,7 +142,6 @@ struct journal_writer *journal_writer_new(struct journal *, const struct doorbel
  *	leaves it to that.  For a caller that has nothing else to do, this saves two wake-ups.
  *	The caller then asks journal_done: its own bell may not ring for that commit.
  * journal_is_light - what the writers have staged is written in about the time of an empty commit.
- * journal_want_sync - with JOURNAL_INTERVAL, the stage of the last record is done only when it is synced.
  * journal_ticket - the ticket that records put now will have.
  */
 uint8_t *journal_begin(struct journal_writer *, size_t n);
@@ -156,7 +155,6 @@ uint64_t journal_submit(struct journal_writer *);
 uint64_t journal_submit_quietly(struct journal_writer *);
 void journal_run_here(struct journal *);
 bool journal_is_light(struct journal_writer *);
-void journal_want_sync(struct journal_writer *);
 uint64_t journal_ticket(const struct journal_writer *);
 
 /*

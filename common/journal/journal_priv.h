@@ -77,7 +77,6 @@ struct journal_record_head {
 struct stage {
 	uint8_t *data;
 	uint32_t len, room, records;
-	bool wants_sync;	/* also with JOURNAL_INTERVAL */
 	bool sealed;		/* checks and links are those of a place */
 	uint64_t serial, at; /* which */
 	uint64_t commit;

@@ -131,7 +131,6 @@ enum group_option {
 	GROUP_JOINING = 16,  /* not a member yet: a learner until the leader adds it */
 	GROUP_OBSERVER = 32,
 	GROUP_SUCCESSOR = 64, /* it replaces a member: the group has a log, and is not founded anew */
-	GROUP_UNSYNCED = 128, /* with sync_interval, its entries count once they are written */
 };
 
 struct group_open {

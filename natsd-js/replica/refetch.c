@@ -99,8 +99,6 @@ refetch_tend(struct replica *r)
 
 	if (r->stream->repair_from != 0)
 		continue_cut(r);
-	else if (r->log.furthest.cut_from != 0 && !js_stream_is_busy(r->stream))
-		refetch_begin(r, r->log.furthest.cut_from);
 	else if (x->from != 0 && x->verified >= x->end && x->term == r->group.status.term && may_cut(r) &&
 	    stream_lost_after(r->stream->stored, x->from - 1) == x->from)
 		refetch_begin(r, x->from);

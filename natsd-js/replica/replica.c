@@ -529,7 +529,7 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 	g->compact_bytes = r->consumer == NULL ? 8u << 20 : 1u << 20;
 	group_open(g, &(struct group_open){ .name = str_of(r->name), .size = peers->n,
 	    .account = r->stream->account->name, .traffic_account = traffic_account(r),
-	    .options = options | GROUP_MANAGED | (memory ? GROUP_VOLATILE : 0) | (g->unsynced ? GROUP_UNSYNCED : 0),
+	    .options = options | GROUP_MANAGED | (memory ? GROUP_VOLATILE : 0),
 	    .peers = { ids, wr_len(&out) } });
 	fitness_review(r);
 }

@@ -26,7 +26,6 @@
  *	letters.h		dead letters, from a consumer's leader to that of their target
  *	roll_call.c		which members answer now
  *	census.c		whether they know consumers that this server does not
- *	furthest.c		with sync_interval, which copy has kept the most through a power cut
  *	migrate.c		walks the group to the members that the meta leader wants
  */
 #ifndef NATSD_JS_REPLICA_REPLICA_H
@@ -78,15 +77,6 @@ struct refetch { /* before a repair begins */
 	bool discards;		       /* it has no loss at all, so this offline copy is to be made anew */
 };
 
-struct furthest {
-	struct roll_call *call;
-	uint64_t opened_term;  /* of the group when it was opened: the store had no message of a later term */
-	uint64_t offered_term; /* in which this member last offered the lead to a further copy */
-	uint64_t cut_from;     /* the leader has given out this sequence again; 0: none */
-	unsigned offers;
-	bool unsure; /* its log has been in doubt, and no leader has served since */
-};
-
 struct stream_log {
 	/* Stored. */
 	uint64_t failed;     /* message entries that got no sequence: those of broken batches */
@@ -119,7 +109,6 @@ struct stream_log {
 	struct audit *audit;
 	struct standing standing;
 	struct refetch refetch;
-	struct furthest furthest;
 	struct stream_summary summary; /* of a snapshot that is being taken ... */
 	uint64_t summarized;	       /* ... up to this sequence */
 	bool summarizing, was_current;
@@ -397,14 +386,6 @@ bool census_knows_consumers(const struct replica *); /* no other member has conf
 void census_tend(struct replica *);
 void census_repeat(struct replica *);
 
-/* ---- furthest.c ---- */
-
-void furthest_track(struct replica *stream); /* after each change of its group */
-enum result furthest_prepare_lead(struct replica *stream);
-/* furthest_meet_note - the copy gets to the last sequence that the leader had at a note with a configuration. */
-enum result furthest_meet_note(struct replica *stream, const struct log_item *, uint64_t last_seq);
-void furthest_free(struct replica *stream);
-
 /* ---- roll_call.c ---- */
 
 /* roll_call_poll - the servers of the stream that have confirmed the replica's present assignment, which
@@ -417,9 +398,6 @@ bool roll_call_is_ahead(const struct roll_call *); /* one had applied more of it
 enum census { CENSUS_OPEN, CENSUS_AGREES, CENSUS_FAILED };
 enum census roll_call_census(struct roll_call **, struct replica *stream);
 void roll_call_write_census(struct json_out *, const struct replica *stream); /* into an answer */
-/* roll_call_furthest - polls for the peer with the highest last sequence.  true: all members have answered, or a
- * majority whose logs have lost nothing, or the time is up. */
-bool roll_call_furthest(struct roll_call **, struct replica *stream, uint64_t *peer);
 void roll_call_end(struct roll_call **); /* also of none */
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 

@@ -207,7 +207,6 @@ take_info_request(struct request *rq, void *replica)
 			return;
 		write_peer(&j, "peer", r->cluster->self);
 		json_ku64(&j, "applied", r->group.applied.index);
-		json_kbool_oe(&j, "unsure", r->group.unsynced && (r->log.furthest.unsure || !r->group.known));
 		roll_call_write_census(&j, r);
 		json_key(&j, "state");
 		json_object_begin(&j);

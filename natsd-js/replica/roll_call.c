@@ -12,16 +12,13 @@
 
 #define REPEAT_MIN_NS (2 * NS_PER_MS)
 #define REPEAT_MAX_NS (200 * NS_PER_MS)
-#define FURTHEST_NS (3 * NS_PER_S)
 
 struct roll_call {
 	struct replica *replica;
 	uint64_t meta_index;
-	int64_t begun_at, ask_at, interval;
+	int64_t ask_at, interval;
 	struct peers present;
 	struct peers counted;	 /* those that have said `assigned` */
-	struct peers unsure;	 /* those whose logs may have lost entries */
-	uint64_t furthest;	 /* the peer that has said last_seq */
 	uint64_t term;		 /* of the stream's group, when it began */
 	uint64_t last_seq, applied, assigned; /* the highest among the answers */
 	struct call question;
@@ -38,12 +35,8 @@ take_answer(struct request *rq, void *roll_call)
 
 	if (body.kind != JSON_OBJECT)
 		return;
-	if (last_seq > call->last_seq && !peers_has(&call->present, peer)) {
+	if (last_seq > call->last_seq && !peers_has(&call->present, peer))
 		call->last_seq = last_seq;
-		call->furthest = peer;
-	}
-	if (pick_bool(body, "unsure"))
-		peers_add(&call->unsure, peer);
 	if (pick_u64(body, "applied") > call->applied && !peers_has(&call->present, peer))
 		call->applied = pick_u64(body, "applied");
 	if (pick_u64(body, "assigned") != 0)
@@ -58,7 +51,7 @@ begin(struct replica *r, uint64_t meta_index)
 {
 	struct roll_call *call = must_alloc(sizeof(*call));
 
-	*call = (struct roll_call){ .replica = r, .meta_index = meta_index, .begun_at = r->stream->js->now,
+	*call = (struct roll_call){ .replica = r, .meta_index = meta_index,
 		.term = r->stream->replica->group.status.term,
 		.interval = REPEAT_MIN_NS, .present = { 1, { r->cluster->self } } };
 	call_begin(&call->question, r->stream->js, take_answer, call);
@@ -75,7 +68,6 @@ ask(struct roll_call *call)
 	call_body_begin(r->cluster->js, &j);
 	json_kbool(&j, "state", true);
 	json_ku64(&j, "meta_index", call->meta_index);
-	json_kbool_oe(&j, "at_once", call == r->stream->replica->log.furthest.call);
 	json_kstr_oe(&j, "consumer", r->consumer == NULL ? STR_NONE : r->consumer->name);
 	call_send(&call->question, asset_info_subject(asset_of(r->stream->replica), subject), 0, call_body_end(&j));
 	call->ask_at = r->stream->js->now + call->interval;
@@ -147,27 +139,6 @@ roll_call_census(struct roll_call **call, struct replica *r)
 	return (peers_common(&counted, &members).n >= majority_of(members.n) ? CENSUS_AGREES : CENSUS_OPEN);
 }
 
-/* A follower that is a nats-server before 2.15 never answers. */
-bool
-roll_call_furthest(struct roll_call **call, struct replica *r, uint64_t *peer)
-{
-	struct peers members = group_peers(&r->group, PEER_MEMBER);
-	unsigned answers = 0, sure = 0;
-
-	if (*call != NULL && (*call)->term != r->group.status.term)
-		roll_call_end(call);
-	keep_asking(call, r, 1);
-	if (r->log.furthest.unsure)
-		peers_add(&(*call)->unsure, r->cluster->self);
-	PEERS_FOREACH(id, &members)
-		if (peers_has(&(*call)->present, id) || node_of(r->cluster, id)->dated) {
-			answers++;
-			sure += !peers_has(&(*call)->unsure, id);
-		}
-	*peer = (*call)->furthest;
-	return (answers == members.n || sure >= majority_of(members.n) || r->stream->js->now >= (*call)->begun_at + FURTHEST_NS);
-}
-
 void
 roll_call_end(struct roll_call **call)
 {
@@ -185,8 +156,6 @@ roll_call_may_answer(const struct replica *r, struct json_value question)
 	    pick_str(question, "consumer", &memory));
 
 	arena_free(&memory);
-	if (pick_bool(question, "at_once"))
-		return (true);
 	return (r->cluster->meta_index >= pick_u64(question, "meta_index") &&
 	    (r->duty == DUTY_LEAD || !group_is_elected(&r->group)) &&
 	    (a == NULL || asset_is_settled(a)) && !retention_is_withdrawing(r->stream));

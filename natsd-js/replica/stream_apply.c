@@ -344,18 +344,6 @@ take_range(struct replica *r, struct str body)
 /* ---- the group ---- */
 
 static enum result
-take_note(struct replica *r, const struct log_item *item, struct json_value note)
-{
-	enum result result;
-
-	if (r->group.unsynced && pick_object(note, "config").n > 0 &&
-	    ((result = furthest_meet_note(r, item, pick_u64(note, "last_seq"))) != RESULT_OK ||
-	    (result = reconcile_if_due(r)) != RESULT_OK))
-		return (result);
-	return (note_apply(r, note, item->term, item->own));
-}
-
-static enum result
 take_item(struct replica *r, const struct log_item *item, unsigned op, struct str body)
 {
 	struct json_value note;
@@ -366,7 +354,7 @@ take_item(struct replica *r, const struct log_item *item, unsigned op, struct st
 	if ((result = reconcile_if_due(r)) != RESULT_OK)
 		return (result);
 	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
-		return (take_note(r, item, note));
+		return (note_apply(r, note, item->term, item->own));
 	if ((result = note_precedes(r, item)) != RESULT_OK)
 		return (result);
 	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
@@ -406,7 +394,6 @@ changed(struct group *g)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
-	furthest_track(r);
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
 	if (g->applied.index > 0 && r->stream->offline == NULL && r->stream->repair_from == 0)
@@ -500,7 +487,6 @@ stream_log_free(struct replica *r)
 	catchup_stop_sending(r);
 	reconcile_free(r);
 	audit_free(r);
-	furthest_free(r);
 	call_cancel(&r->log.standing.poll);
 	call_cancel(&r->log.refetch.call);
 	r->log.refetch.from = 0;

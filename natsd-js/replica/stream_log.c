@@ -280,10 +280,8 @@ read_for_term(const struct replica *r)
 enum result
 stream_log_prepare_lead(struct replica *r)
 {
-	enum result result = furthest_prepare_lead(r);
-
-	if (r->duty == DUTY_LEAD || result != RESULT_OK)
-		return (result);
+	if (r->duty == DUTY_LEAD)
+		return (RESULT_OK);
 	bounded_reads_begin();
 	STEPS_UNIT(read_for_term(r));
 	return (store_tried(RESULT_OK));

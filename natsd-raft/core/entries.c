@@ -82,20 +82,11 @@ entries_append(struct raft *g, struct raft_entry *e)
 		members_appended(g, e);
 }
 
-/*
- * A state record is always synced, with all before it.  One announces that unsynced entries follow, and one
- * follows each control entry, so that no power cut takes back a change of members or the start of a term.
- */
 void
 entries_store(struct raft *g, struct raft_entry *e)
 {
 	e->position = host_write(g, RAFT_RECORD_ENTRY, bytes_of(e->bytes, e->size));
 	entries_append(g, e);
-	if (g->lazy_run != 0 ? e->control : g->mode.lazy && g->host->run != 0) {
-		g->lazy_run = g->host->run;
-		state_write(g);
-		e->position = g->written;
-	}
 }
 
 static void

@@ -65,8 +65,6 @@ feed_begin(struct raft *g, struct raft_peer *p, struct wire_point theirs, struct
 	uint64_t after = last_shared(g, theirs);
 	bool compacted = after < g->log.base.index;
 
-	if (g->lazy_run != 0 && p->doubt)
-		state_write(g); /* syncs our log up to the peer's floor */
 	feed_end(p);
 	p->feed = host_alloc(sizeof(*p->feed));
 	str_terminate(p->feed->inbox, sizeof(p->feed->inbox), inbox);

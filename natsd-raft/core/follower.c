@@ -117,9 +117,8 @@ ask_catchup(struct raft *g, const struct wire_append *a, struct str to)
 	uint8_t bytes[WIRE_ACK_BYTES];
 	char inbox[WIRE_SUBJECT_MAX];
 
-	/* An old part of the log may name so few members that we could elect ourselves.  A lazy log
-	 * loses no change of members, and a second power cut could leave its floor above all logs. */
-	if (g->doubt && (g->term_unsure || !g->mode.lazy || g->log.last.index == 0) && a->commit > g->floor) {
+	/* An old part of the log may name so few members that we could elect ourselves. */
+	if (g->doubt && a->commit > g->floor) {
 		g->floor = a->commit;
 		state_write(g);
 	}

@@ -6,8 +6,6 @@
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define FUTILE_ATTEMPTS 3u /* of an election */
-
 #define RESCUE_MS 300000
 
 /* ---- peers ---- */
@@ -349,17 +347,6 @@ raft_rescue(struct raft *g, uint32_t quorum)
 	return (NULL);
 }
 
-/* After a power cut, the members of a lazy group may all be needed for an election. */
-static bool
-is_held_by_doubt(const struct raft *g)
-{
-	bool doubt = g->doubt;
-
-	FOR_PEERS(p, g)
-		doubt |= p->member && p->pre_vote == SUPPORT_DOUBTFUL;
-	return (g->mode.lazy && doubt && g->election.attempts > FUTILE_ATTEMPTS);
-}
-
 /* Nothing is written: the first entry of the next leader lists the remaining members. */
 const char *
 raft_evict(struct raft *g, const struct wire_members *gone)
@@ -372,7 +359,7 @@ raft_evict(struct raft *g, const struct wire_members *gone)
 	wire_members_remove(&m, g->host->id);
 	for (uint32_t i = 0; i < gone->count; i++)
 		wire_members_remove(&m, gone->ids[i]);
-	if (m.count >= majority(g) && !is_held_by_doubt(g))
+	if (m.count >= majority(g))
 		return ("raft: remaining peers could still reach quorum");
 	if (g->self->member)
 		wire_members_add(&m, g->host->id);

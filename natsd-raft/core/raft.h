@@ -51,7 +51,6 @@ struct raft_host {
 	struct str name;
 	uint32_t account; /* of signals: that of the open group */
 	bool mixed;	  /* some server is down or not natsd */
-	uint64_t run;	  /* of the server, if its log is synced by an interval; else 0 */
 	uint64_t random;
 	int64_t now; /* all times are milliseconds above 0 */
 	int64_t pulse_at;
@@ -123,7 +122,6 @@ struct raft_mode {
 	bool open;	/* any server that answers is made a member: the meta group */
 	bool observer;	/* votes and stores, but does not campaign */
 	bool successor; /* the group has a log somewhere: an empty one gets no vote, not even our own */
-	bool lazy;	/* ordinary entries need no sync, if the host has a `run` */
 	uint32_t account; /* of its messages */
 };
 
@@ -141,7 +139,6 @@ struct raft {
 	bool doubt;	 /* we may have lost something that we acknowledged */
 	bool term_unsure; /* in doubt: even a term or a vote */
 	uint64_t floor;	 /* in doubt: an index known to be committed */
-	uint64_t lazy_run; /* in this run of the server, entry records count as durable once written; 0: they do not */
 	bool suspended;	 /* we were leading at an orderly stop */
 	struct raft_snapshot *snapshot; /* a new group's has index 0 and the first members */
 	struct raft_log log;

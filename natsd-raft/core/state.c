@@ -5,7 +5,7 @@
 #include "common/base/log.h"
 #include "natsd-raft/core/raft_priv.h"
 
-#define STATE_BYTES 41u
+#define STATE_BYTES 33u
 #define READS_MAX ((size_t)4 << 20)
 #define FIRST_ELECTION_MS 1500 /* leaves a new group to its preferred leader */
 
@@ -83,9 +83,7 @@ encode_state(struct raft *g, uint8_t to[STATE_BYTES])
 	wr_u64(&out, g->floor);
 	wr_u8(&out, (uint8_t)((g->doubt ? STATE_DOUBT : 0) | (g->suspended ? STATE_SUSPENDED : 0) |
 	    (g->doubt && !g->term_unsure ? STATE_TERM_SURE : 0)));
-	if (g->lazy_run != 0)
-		wr_u64(&out, g->lazy_run);
-	return (bytes_of(to, wr_len(&out)));
+	return (bytes_of(to, STATE_BYTES));
 }
 
 static void
@@ -102,15 +100,12 @@ state_write(struct raft *g)
 	(void)host_write(g, RAFT_RECORD_STATE, encode_state(g, bytes));
 }
 
-/* The group comes to rest.  If this record survives a power cut, so have all entries before it. */
 void
 state_write_commit(struct raft *g)
 {
 	uint8_t bytes[STATE_BYTES];
-	bool is_due = g->commit > g->saved_commit || g->lazy_run != 0;
 
-	g->lazy_run = 0;
-	if (is_due)
+	if (g->commit > g->saved_commit)
 		write_unawaited(g, RAFT_RECORD_STATE, encode_state(g, bytes));
 }
 
@@ -153,11 +148,6 @@ restore_state(struct raft *g, struct str record)
 	g->doubt = (flags & STATE_DOUBT) != 0;
 	g->term_unsure = is_term_unsure(flags);
 	g->suspended = (flags & STATE_SUSPENDED) != 0;
-	g->lazy_run = rd_u64(&in);
-	if (g->lazy_run != 0 && g->lazy_run != g->host->run) { /* the power may have failed since */
-		g->lazy_run = 0;
-		g->doubt = true;
-	}
 	return (0);
 }
 

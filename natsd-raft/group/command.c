@@ -64,7 +64,6 @@ run(struct groups *gs, struct group *g, const struct group_open *o)
 {
 	struct raft_mode mode = { .open = (o->options & GROUP_MANAGED) == 0,
 		.observer = g->observer || gs->standing_by,
-		.lazy = (o->options & GROUP_UNSYNCED) != 0,
 		.successor = (o->options & GROUP_SUCCESSOR) != 0, .account = o->traffic_account };
 
 	if (g->raft->started && g->raft->mode.account != mode.account)
@@ -87,12 +86,12 @@ run(struct groups *gs, struct group *g, const struct group_open *o)
  * journal seemed to end in order.  All groups share the journal.
  */
 static void
-doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_t applied, bool lazy)
+doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_t applied)
 {
 	const struct raft *r = opened->raft;
 
-	/* A group without any log is in doubt by itself, and may just have been deleted.  So is a lazy one after a power cut. */
-	if (applied <= r->log.last.index || opened->in_memory || r->started || (r->doubt && (r->term_unsure || lazy)))
+	/* A group without any log is in doubt by itself, and may just have been deleted. */
+	if (applied <= r->log.last.index || opened->in_memory || r->started || (r->doubt && r->term_unsure))
 		return;
 	log_error("Raft log has lost its end, groups will catch up from their peers: %s ends at %" PRIu64 ", and %" PRIu64
 	    " was applied", r->name, r->log.last.index, applied);
@@ -125,7 +124,7 @@ open_group(struct groups *gs, const struct frame_group *f)
 	g->unconsumed = g->read_term = g->pieces.index = 0;
 	g->failed = false;
 	memset(&g->reported, 0, sizeof(g->reported));
-	doubt_if_shortened(gs, stored, f->index, (o.options & GROUP_UNSYNCED) != 0);
+	doubt_if_shortened(gs, stored, f->index);
 	run(gs, g, &o);
 	g->delivered = f->index <= g->raft->log.last.index ? f->index : 0;
 	report_group(gs, g); /* before the log grows: natsd-js makes the same comparison */

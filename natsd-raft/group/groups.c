@@ -247,7 +247,7 @@ open_store(struct groups *gs, struct err *e)
 	const struct options *o = hub_options(gs->hub);
 	struct coding_keys keys = { .cipher = CIPHER_NONE };
 	struct raft_store_options options = { .keys = &keys, .bell = hub_bell(gs->hub),
-		.adopt = adopt_sync, .ctx = gs->hub, .sync_interval_ns = o->js_sync_interval,
+		.adopt = adopt_sync, .ctx = gs->hub,
 		.server_run = hub_server_life(gs->hub), .segment_bytes = SEGMENT_BYTES,
 		.generation_bytes = GENERATION_BYTES };
 	uint64_t space;

@@ -147,8 +147,7 @@ store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 	struct journal_options options = { .segment_bytes = s->options.segment_bytes,
 		.first_bytes = MIN(FIRST_SEGMENT_BYTES, s->options.segment_bytes),
 		.segments = JOURNAL_SEGMENTS_MAX,
-		.policy = s->options.sync_interval_ns > 0 ? JOURNAL_INTERVAL : JOURNAL_DURABLE,
-		.interval_ns = s->options.sync_interval_ns,
+		.policy = JOURNAL_DURABLE,
 		.witnessed = true,
 		.keys = s->options.keys };
 	struct replay r = { .store = s, .record = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };

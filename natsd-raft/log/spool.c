@@ -15,7 +15,6 @@ struct piece {
 	uint64_t owner;
 	size_t size;
 	uint16_t type;
-	bool lazy;
 	uint8_t bytes[];
 };
 
@@ -78,28 +77,26 @@ stage_begin(struct spool *s, size_t size)
 }
 
 static void
-stage_end(struct spool *s, uint16_t type, uint64_t owner, size_t size, bool lazy)
+stage_end(struct spool *s, uint16_t type, uint64_t owner, size_t size)
 {
 	journal_end(s->writer, type, owner, size);
-	if (!lazy)
-		journal_want_sync(s->writer);
 	s->staged += size;
 }
 
 static uint8_t *
-enqueue(struct spool *s, uint16_t type, uint64_t owner, size_t size, bool lazy)
+enqueue(struct spool *s, uint16_t type, uint64_t owner, size_t size)
 {
 	struct piece *p = malloc(sizeof(*p) + size);
 
 	if (p == NULL)
 		fatal("raft log: out of memory");
-	*p = (struct piece){ .owner = owner, .size = size, .type = type, .lazy = lazy };
+	*p = (struct piece){ .owner = owner, .size = size, .type = type };
 	STAILQ_INSERT_TAIL(&s->waiting, p, link);
 	return (p->bytes);
 }
 
 uint64_t
-spool_write(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, struct str record, bool lazy)
+spool_write(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, struct str record)
 {
 	size_t most = MIN(STAGE_BYTES, journal_room_max(s->journal)) / 3, at = 0;
 
@@ -107,14 +104,14 @@ spool_write(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, st
 		size_t n = MIN(most, record.n - at), size = PIECE_HEAD + n;
 		uint8_t *staged = STAILQ_EMPTY(&s->waiting) ? stage_begin(s, size) : NULL;
 		struct wr out =
-		    wr_of(staged != NULL ? staged : enqueue(s, type, owner, size, lazy), size);
+		    wr_of(staged != NULL ? staged : enqueue(s, type, owner, size), size);
 
 		wr_u32(&out, ++*serial);
 		wr_u8(&out, (uint8_t)((at == 0 ? PIECE_FIRST : 0) |
 		    (at + n == record.n ? PIECE_LAST : 0)));
 		wr_bytes(&out, record.p + at, n);
 		if (staged != NULL)
-			stage_end(s, type, owner, size, lazy);
+			stage_end(s, type, owner, size);
 		s->written += size;
 		at += n;
 	} while (at < record.n);
@@ -129,7 +126,7 @@ spool_submit(struct spool *s)
 
 	while ((p = STAILQ_FIRST(&s->waiting)) != NULL && (to = stage_begin(s, p->size)) != NULL) {
 		memcpy(to, p->bytes, p->size);
-		stage_end(s, p->type, p->owner, p->size, p->lazy);
+		stage_end(s, p->type, p->owner, p->size);
 		drop_first(s);
 	}
 	submit_stage(s);

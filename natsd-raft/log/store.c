@@ -68,8 +68,7 @@ raft_store_find(const struct raft_store *s, struct str name)
 static uint64_t
 write_record(struct stored_group *g, uint16_t type, struct str record)
 {
-	return (spool_write(&g->store->spool, type, g->key, &g->serial, record,
-	    type == RAFT_RECORD_ENTRY && g->raft->lazy_run != 0));
+	return (spool_write(&g->store->spool, type, g->key, &g->serial, record));
 }
 
 static void
@@ -77,7 +76,7 @@ write_mark(struct raft_store *s, uint16_t type, const uint64_t *words, size_t co
 {
 	uint32_t serial = 0;
 
-	(void)spool_write(&s->spool, type, 0, &serial, (struct str){ (const char *)words, count * sizeof(*words) }, false);
+	(void)spool_write(&s->spool, type, 0, &serial, (struct str){ (const char *)words, count * sizeof(*words) });
 }
 
 uint64_t
@@ -197,35 +196,16 @@ is_oversized(struct raft_store *s)
 	return (quiet && journal_bytes(s->spool.journal) > 8 * QUIET_BYTES + 10 * held_bytes(s));
 }
 
-/*
- * Returns the journal's position.  With an interval, a failed write or sync may lose earlier commits, so
- * all groups are then written anew, once the journal goes on.  A fault is counted before any later commit is done.
- */
-static uint64_t
-track_journal(struct raft_store *s)
-{
-	uint64_t before = s->spool.synced, synced = spool_synced(&s->spool);
-	unsigned faults = journal_faults(s->spool.journal);
-
-	if (s->options.sync_interval_ns > 0 && faults != s->faults && synced > before) {
-		s->faults = faults;
-		begin_generation(s);
-		s->generation.repairs = true;
-	}
-	return (synced);
-}
-
 static void
 continue_generation(struct raft_store *s)
 {
-	uint64_t synced = track_journal(s);
+	uint64_t synced = spool_synced(&s->spool);
 
 	while (lacks_images(s) && s->generation.end < synced + IMAGES_AHEAD)
 		write_image(TAILQ_FIRST(&s->groups));
 	if (!lacks_images(s) && s->generation.end <= synced) {
 		journal_release(s->spool.writer, s->generation.releases);
 		s->generation.complete = true;
-		s->generation.repairs = false;
 	}
 }
 
@@ -268,13 +248,7 @@ raft_store_submit(struct raft_store *s)
 uint64_t
 raft_store_synced(struct raft_store *s)
 {
-	uint64_t synced = track_journal(s);
-
-	if (s->generation.repairs)
-		continue_generation(s);
-	if (!s->generation.repairs)
-		s->synced = synced;
-	return (s->synced);
+	return (spool_synced(&s->spool));
 }
 
 bool
@@ -287,11 +261,8 @@ static bool
 wait_for_disk(struct raft_store *s)
 {
 	for (int waited = 0; waited < WAIT_MS && !raft_store_error(s, NULL); waited++) {
-		uint64_t synced;
-
 		submit(s);
-		synced = raft_store_synced(s);
-		if (synced == s->spool.written)
+		if (spool_synced(&s->spool) == s->spool.written)
 			return (true);
 		(void)poll(NULL, 0, 1);
 	}
@@ -349,7 +320,6 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 	}
 	*s = (struct raft_store){ .host = host, .options = *options };
 	TAILQ_INIT(&s->groups);
-	host->run = options->sync_interval_ns > 0 ? options->server_run : 0;
 	if (open_journal(s, disk, &suspended, e) != 0) {
 		err_wrap(e, "raft log");
 		raft_store_free(s);

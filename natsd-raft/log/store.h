@@ -33,7 +33,6 @@ struct raft_store_options {
 	bool (*adopt)(void *ctx, void (*fn)(void *), void *arg);
 	void *ctx;
 	uint64_t server_run;		/* differs after each start of the server */
-	int64_t sync_interval_ns;	/* for the entries of lazy groups; 0: every record is synced */
 	uint32_t segment_bytes;
 	uint64_t generation_bytes; /* see FORMAT, section 3 */
 };

@@ -22,8 +22,7 @@ struct spool {
 
 void spool_init(struct spool *, struct journal *, struct journal_writer *);
 void spool_free(struct spool *);
-/* spool_write - lazy: with an interval, the record counts as synced once it is written. */
-uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str, bool lazy);
+uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str);
 void spool_submit(struct spool *);
 bool spool_is_light(struct spool *);	   /* one small commit is all that there is to sync */
 void spool_submit_quietly(struct spool *); /* that one; journal_run_here has to follow */
@@ -36,8 +35,6 @@ struct raft_store {
 	struct id_table by_key;
 	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
 	bool suspending;
-	uint64_t synced; /* the position that the groups know */
-	unsigned faults; /* of the journal, as far as they were seen */
 	int64_t review_at; /* of the journal's size */
 	uint64_t reviewed; /* the position then */
 
@@ -47,7 +44,6 @@ struct raft_store {
 		uint64_t image_bytes;
 		uint64_t releases; /* the last commit before it */
 		bool complete;
-		bool repairs; /* no record counts before it is complete */
 	} generation;
 };
 

@@ -22,7 +22,6 @@ static struct disk *disk;
 static struct coding_keys keys;
 static struct server server;
 static uint64_t server_run = 1;
-static int64_t interval_ns;
 static char filler[40000];
 
 static void
@@ -50,7 +49,7 @@ static struct server
 open_on(struct disk *d)
 {
 	static const struct raft_env env = { on_send, on_write, on_changed, NULL };
-	struct raft_store_options options = { .keys = &keys, .server_run = server_run, .sync_interval_ns = interval_ns,
+	struct raft_store_options options = { .keys = &keys, .server_run = server_run,
 		.segment_bytes = JOURNAL_SEGMENT_MIN, .generation_bytes = 32768 };
 	struct server s = { .host = raft_host_new(&env, NULL, STR("n1"), 1, 1) };
 
@@ -101,7 +100,7 @@ start(const char *name, bool in_memory)
 	struct raft *g =
 	    raft_store_create(server.store, str_of(name), &members, false, in_memory)->raft;
 
-	raft_start(g, (struct raft_mode){ .lazy = strcmp(name, "lazy") == 0 });
+	raft_start(g, (struct raft_mode){ .open = false });
 	settle();
 	return (g);
 }
@@ -128,7 +127,6 @@ setup(void)
 	for (size_t i = 0; i < sizeof(filler); i++)
 		filler[i] = (char)(i % 251);
 	log_set_levels(LOG_LVL_ERROR, false, false);
-	interval_ns = 0;
 	disk = disk_memory(DISK_BYTES);
 	server = open_on(disk);
 }
@@ -380,87 +378,6 @@ START_TEST(version_1_opens)
 }
 END_TEST
 
-/* ---- sync_interval ---- */
-
-static struct disk *
-reopen_with_interval(void)
-{
-	struct disk *faulty = disk_faulty(disk);
-
-	interval_ns = INT64_MAX;
-	close_server(server);
-	server = open_on(faulty);
-	return (faulty);
-}
-
-/* The next start follows 0: a crash of natsd-raft; 1: one of the server; 2: an orderly stop. */
-START_TEST(lazy_entries_wait_for_no_sync)
-{
-	struct disk *faulty = reopen_with_interval();
-	struct raft *lazy = start("lazy", false), *strict = start("strict", false);
-
-	disk_faulty_plan(faulty, &(struct fault_plan){ .kinds = 1u << DISK_CALL_SYNC });
-	append(strict, STR("synced"));
-	append(lazy, STR("written"));
-	ck_assert(raft_applicable(lazy) == 2 && disk_faulty_calls(faulty) == 1);
-	if (_i == 2) {
-		raft_stop(lazy);
-		raft_store_stop(server.store, false);
-	}
-	server_run += _i > 0;
-	for (unsigned life = 0; life < 2; life++) {
-		reopen();
-		lazy = found(server, "lazy");
-		expect_entry(lazy, 2, STR("written"));
-		ck_assert(lazy->doubt == (_i == 1) && !lazy->term_unsure && !found(server, "strict")->doubt);
-	}
-	disk_free(faulty);
-}
-END_TEST
-
-static void
-check_lazy_image(struct seed *seed, bool had_faults)
-{
-	struct choice choice = choice_seed(seed_next(seed));
-	struct disk *image = disk_memory_image(disk, &choice);
-	const struct raft *was = found(server, "lazy"), *is;
-	struct server after;
-
-	server_run++;
-	after = open_on(image);
-	is = found(after, "lazy");
-	ck_assert(is->doubt && is->term == was->term && is->vote == was->vote);
-	ck_assert(had_faults || (!is->term_unsure && !found(after, "strict")->doubt));
-	for (uint64_t i = 1; i <= is->log.last.index; i++)
-		expect_entry(is, i, raft_entry_items(raft_entry(was, i)));
-	ck_assert_uint_ge(found(after, "strict")->log.last.index, raft_applicable(found(server, "strict")));
-	close_server(after);
-	disk_free(image);
-}
-
-/* In the second run, writes and syncs fail now and then, which a power cut may turn into damage. */
-START_TEST(power_cuts_take_only_the_end_of_a_lazy_log)
-{
-	struct seed seed = seed_start("lazy_power_cuts");
-	struct disk *faulty = reopen_with_interval();
-	struct raft *lazy = start("lazy", false), *strict = start("strict", false);
-
-	for (unsigned i = 0; i < 100; i++) {
-		struct raft *g = seed_below(&seed, 4) == 0 ? strict : lazy;
-
-		if (_i == 1 && i % 10 == 5)
-			disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO, .nth = 1,
-			    .kinds = 1u << (i % 20 == 5 ? DISK_CALL_SYNC : DISK_CALL_WRITE) });
-		append(g, (struct str){ filler, seed_below(&seed, 1000) });
-		check_lazy_image(&seed, _i == 1);
-	}
-	settle();
-	ck_assert_uint_eq(raft_applicable(lazy), lazy->log.last.index);
-	reopen();
-	disk_free(faulty);
-}
-END_TEST
-
 UNIT_MAIN("log",
 	tcase_add_checked_fixture(tc, setup, teardown);
 	tcase_add_test(tc, an_idle_group_pins_no_space);
@@ -470,7 +387,5 @@ UNIT_MAIN("log",
 	tcase_add_test(tc, damage_of_the_last_commit_is_no_torn_write);
 	tcase_add_test(tc, the_log_is_encrypted);
 	tcase_add_loop_test(tc, a_suspension_counts_once_and_in_one_run, 0, 2);
-	tcase_add_loop_test(tc, lazy_entries_wait_for_no_sync, 0, 3);
-	tcase_add_loop_test(tc, power_cuts_take_only_the_end_of_a_lazy_log, 0, 2);
 	tcase_add_loop_test(tc, version_1_opens, 0, 2);
 )

@@ -192,36 +192,6 @@ black_out(struct fault *f)
 }
 
 /*
- * Every store is synced, and then all Raft logs lose what they have not synced.  The stores stop one after
- * another, so they end at different messages.  It strikes only as the plan's one kind of fault, since another
- * could keep the only store with a message from answering.
- */
-static void
-black_out_logs(struct fault *f)
-{
-	if ((plan.faults & (plan.faults - 1)) != 0 || memchr(is_claimed, true, cluster.servers) != NULL)
-		return;
-	announce(f, "and all others");
-	memset(is_claimed, true, cluster.servers);
-	for (unsigned n = 0; n < cluster.servers; n++) {
-		struct program *js = &servers[(f->server->index + n) % cluster.servers].programs[JS];
-
-		program_stop(js, false);
-		do
-			fiber_sleep(dice_scale(&f->dice, MS, 100 * MS));
-		while (js->pid != 0);
-	}
-	for (unsigned i = 0; i < cluster.servers; i++)
-		lose_power(&servers[i], &f->dice);
-	for (unsigned i = 0; i < cluster.servers; i++) {
-		fiber_sleep(dice_between(&f->dice, 0, f->duration_ns / 4));
-		server_start(&servers[i]);
-	}
-	fiber_sleep(2 * SECONDS);
-	memset(is_claimed, false, cluster.servers);
-}
-
-/*
  * Starts it once under another name, as after a slip in a template.  No request deletes anything.
  */
 static void
@@ -515,7 +485,6 @@ static const struct fault_kind kinds[] = {
 	{ "reload-limits", reload_limits, LOSES_NO_REPLY },
 	{ "reload-account", reload_account, LOSES_MEMORY },
 	{ "unsynced-cut", cut_power, DAMAGES_FILES | LOSES_UNSYNCED },
-	{ "unsynced-logs", black_out_logs, NEEDS_CLUSTER | LOSES_MEMORY | LOSES_UNSYNCED },
 	{ NULL, NULL, 0 },
 };
 
