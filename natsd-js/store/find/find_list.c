@@ -178,7 +178,10 @@ survey_reset(void *arg)
 {
 	struct survey *v = ((struct stream_filter *)arg)->survey;
 
-	v->total = v->after = 0; /* the bounds and the list stay true */
+	/* The bounds go too: a removal updates them only once its subject is added again. */
+	v->total = v->after = v->last = 0;
+	v->first = UINT64_MAX;
+	v->split = v->first_exact = v->last_exact = false;
 }
 
 static const struct census_kind survey_kind = { .add = survey_add, .update = survey_update, .reset = survey_reset };

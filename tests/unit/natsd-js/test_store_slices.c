@@ -282,6 +282,40 @@ START_TEST(broad_counts_are_exact_without_rows)
 }
 END_TEST
 
+static bool
+is_sweeping(const struct stream_filter *f)
+{
+	return (f->survey != NULL && f->survey->census.walk != NULL && walk_sweeps(f->survey->census.walk));
+}
+
+/* In some rounds the descent has met the removed message, and the sweep has not reached its subject. */
+START_TEST(a_sweep_forgets_the_bounds_of_the_descent)
+{
+	struct question q;
+
+	begin(_i, 8000);
+	for (unsigned k = 0; k < SUBJECTS; k++)
+		q.matches[k] = names[k][0] == 's';
+	for (unsigned round = 0; round < 100; round++) {
+		struct filter_state st, want;
+		enum result result;
+
+		append(round * (SUBJECTS / 100));
+		q.filter = stream_filter_new(rig.stream, &STR("s.>"), 1);
+		do {
+			if (is_sweeping(q.filter))
+				remove_near(last);
+			IN_TURN(result, stream_filtered(q.filter, 0, &st, NULL));
+		} while (is_unfinished(result));
+		want = expected(&q, 0);
+		ck_assert_uint_eq(st.first_seq, want.first_seq);
+		ck_assert_uint_eq(st.last_seq, want.last_seq);
+		stream_filter_free(q.filter);
+	}
+	slice_rig_end(&rig);
+}
+END_TEST
+
 static void
 check_lasts(const struct question *q, uint64_t upto)
 {
@@ -805,6 +839,7 @@ UNIT_MAIN("store_slices",
     tcase_add_loop_test(tc, counts_and_searches_are_exact, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, lasts_and_pages_are_exact, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, broad_counts_are_exact_without_rows, 0, SUMS_PLACES);
+    tcase_add_loop_test(tc, a_sweep_forgets_the_bounds_of_the_descent, 0, SUMS_PLACES);
     tcase_add_loop_test(tc, a_much_lower_limit_costs_by_what_stays, 0, 2 * SUMS_PLACES);
     tcase_add_test(tc, writers_do_not_keep_an_answer_away);
     tcase_add_test(tc, a_digest_is_that_of_its_end);
