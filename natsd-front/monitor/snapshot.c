@@ -405,7 +405,7 @@ ask_wait(struct snapshot_ask *ask, int timeout_ms)
 	int64_t left;
 
 	while (atomic_load(&ask->left) != 0 || atomic_load(&ask->roles_left) != 0) {
-		left = mono_diff_ns(until, mono_now()) / NS_PER_MS;
+		left = (mono_diff_ns(until, mono_now()) + NS_PER_MS - 1) / NS_PER_MS; /* not before the role's deadline */
 		if (left <= 0 || (poll(&p, 1, (int)left) == -1 && errno != EINTR))
 			return;
 		doorbell_clear(&ask->done);
