@@ -18,8 +18,13 @@
 
 #define FINISH_MS 500 /* at a shutdown, for requests that have arrived */
 #define PROGRESS_MS 500 /* between two reports to the watchdog */
-#define BELL_CLEAR_EVERY 16u
 #define SIBLING_MS 2000 /* at a restart, for work in flight */
+
+#ifdef HAVE_SYS_EVENTFD_H
+#define BELL_CLEAR_EVERY 16u
+#else
+#define BELL_CLEAR_EVERY 1u /* a pipe that has filled up would never ring again */
+#endif
 
 static const struct timeval one_second = { .tv_sec = 1 };
 
