@@ -23,7 +23,7 @@ store_options_default(void)
 	    .block_bytes = 8u << 20, .large_bytes = 64u << 10, .write_cache = 64u << 20, .write_age_ns = 2 * NS_PER_S,
 	    .reserve = 64u << 20,
 	    .read_cache = 16u << 20, .subject_cache = 16u << 20, .id_cache = 256u << 20, .care_rate = 8u << 20,
-	    .recount_at_open = UINT64_MAX, .thread = true,
+	    .unread_least = 4096, .recount_at_open = UINT64_MAX, .thread = true,
 	    .done = DOORBELL_NONE });
 }
 

@@ -58,6 +58,7 @@ struct store_options {
 	uint64_t subject_cache;	 /* bytes for sums by subject; the others are in the index */
 	uint64_t index_base;	 /* More bytes of recent sums become a run of the index; 0 is 1 MiB. */
 	uint64_t id_cache;	 /* bytes for ids of messages, of all streams; the others are in files */
+	uint64_t unread_least;	 /* messages that a limit removes, to spare whose reading the rest is recounted */
 	uint64_t recount_at_open; /* messages; the sums of a larger stream are rebuilt in turns, if need be */
 	const char *index;	 /* path of its folder; NULL: none, all of them are in memory */
 	unsigned owners;	 /* threads that have streams; 0 as 1, at most STORE_OWNERS_MAX */

@@ -18,7 +18,6 @@
 
 #define RANGE_BYTES 16u
 #define ALL_AT_ONCE 1000u
-#define UNREAD_LEAST 4096u /* messages, to spare whose reading the subjects are counted again */
 #define PART_MESSAGES 32u /* of a bulk removal, between two looks at the steps */
 #define MESSAGE_STEPS 128u /* allowed for the removal of one */
 #define PART_MESSAGE_BYTES (UINT64_C(32) * STEPS_BYTES)
@@ -127,20 +126,27 @@ static uint32_t
 most_blocks(const struct stream *s, uint64_t first, uint64_t last)
 {
 	const struct block_list *all = s->blocks;
-	uint64_t live = 0;
+	uint64_t live = 0, least = s->store->options.unread_least;
 	uint32_t n = 0;
 
-	if (last - first < UNREAD_LEAST || all->count == 0 || first > all->list[0]->first)
+	if (last - first < least || all->count == 0 || first > all->list[0]->first)
 		return (0);
 	while (n + 1 < all->count && all->list[n]->last <= last)
 		live += all->list[n++]->live;
-	return (live >= UNREAD_LEAST && live >= s->messages / 2 && all->list[n - 1]->last == last ? n : 0);
+	return (n > 0 && live >= least && live >= s->messages / 2 && all->list[n - 1]->last == last ? n : 0);
 }
 
 bool
 removal_is_unread(const struct stream *s, uint64_t first, uint64_t last)
 {
 	return (most_blocks(s, first, last) > 0);
+}
+
+/* Only the callers of limits expect a recount.  The journal does not say why a range went. */
+static bool
+may_go_unread(const struct stream *s)
+{
+	return (s->removal->why == REMOVAL_MAX_MSGS || s->removal->why == REMOVAL_MAX_BYTES || s->store->replaying);
 }
 
 /* Counting the subjects of the messages that stay is cheaper than reading those that go. */
@@ -159,7 +165,7 @@ int
 stream_apply_remove(struct stream *s, uint64_t first, uint64_t last, uint64_t *done,
     struct err *err)
 {
-	uint32_t unread = most_blocks(s, first, last);
+	uint32_t unread = may_go_unread(s) ? most_blocks(s, first, last) : 0;
 	bool emptied = false;
 	int result = 0;
 

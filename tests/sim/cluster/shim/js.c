@@ -13,8 +13,10 @@ WRAP(struct store *, store_open,
 	const struct tuning *t = &lockstep->tuning;
 	struct store_options o = *given;
 
-	if (t->block_bytes != 0)
+	if (t->block_bytes != 0) {
 		o.block_bytes = t->block_bytes;
+		o.unread_least = 2;
+	}
 	if (t->read_cache != 0)
 		o.read_cache = t->read_cache;
 	if (t->id_cache != 0)

@@ -292,12 +292,23 @@ static const struct step long_runs[] = {
 	CONFIG("'max_msgs_per_subject':70"), LOSES(81), HAS(82), CONFIG("'max_age':1" S), LOSES(153), END
 };
 
+/* With tiny blocks, these limits remove most of them unread. */
+static const struct step much_lower_limits[] = {
+	CONFIG("'max_msgs':999"), PUT("a", 1), MANY("b", 151), PUT("a", 152), PUT("c", 153),
+	CONSUMER("A", "'filter_subject':'~.a'"), NEXT("A", 1), CONSUMER("B", "'deliver_policy':'last_per_subject','filter_subject':'~.*'"),
+	CONFIG("'max_msgs':5"), LOSES(148), HAS(149), STATE("'messages':5, 'num_subjects':3,"),
+	INFO("A", "'num_ack_pending':0, 'num_pending':1,"), NEXT("A", 152),
+	CONFIG("'max_msgs':999"), MANY("e", 303), PUT("a", 304),
+	CONFIG("'max_bytes':60"), LOSES(303), STATE("'messages':1, 'num_subjects':1,"),
+	INFO("B", "'num_pending':1,"), NEXT("B", 304), NEXT("A", 304), END
+};
+
 const struct script scripts[] = {
 	{ "DISCARD", discard_new }, { "LOWERED", lowered_limits }, { "MARKERS", markers }, { "GUARDS", guards },
 	{ "REPUBLISH", republish }, { "GETS", reads }, { "BATCHES", batches }, { "SUMS", counters },
 	{ "INTEREST", interest }, { "WORK", work_queue }, { "PINS", pins }, { "PRIORITIES", priorities },
 	{ "PULLS", pull_limits }, { "PUSHES", pushes }, { "HELD", held_keys }, { "BOUNDS", batch_limits },
 	{ "BADGETS", bad_reads }, { "PLACES", placement }, { "CAUSES", diagnoses }, { "DENIED", push_diagnoses },
-	{ "ACKALL", ack_all }, { "RUNS", long_runs },
+	{ "ACKALL", ack_all }, { "RUNS", long_runs }, { "UNREAD", much_lower_limits },
 };
 const unsigned script_count = sizeof(scripts) / sizeof(scripts[0]);
