@@ -202,12 +202,13 @@ static enum result
 write_consumer(struct report *r, struct js_consumer *c)
 {
 	uint32_t parts = r->query->parts;
+	enum result result;
 
 	if (c->offline != NULL || c->config->direct != (r->array == 1))
 		return (RESULT_OK);
 	consumer_at_work(c, WORK_REPORT);
-	if (consumer_prepare_info(c) != RESULT_OK && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
-		return (RESULT_AGAIN);
+	if (is_unfinished(result = consumer_prepare_info(c)) && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
+		return (result);
 	list_begin_object(&r->consumer_list);
 	STEPS_UNIT(consumer_info_write(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));
 	if ((parts & QUERY_LATENCY) && c->latency != NULL)
@@ -232,13 +233,15 @@ write_group(struct report *r, const struct js_consumer *c)
 static enum result
 write_array(struct report *r, const struct js_stream *s)
 {
+	enum result result;
+
 	for (struct name_walk next = r->consumer_walk; !steps_spent(); r->consumer_walk = next) {
 		if (r->j->failed || !name_walk_next(&next, &s->consumers, NULL))
 			return (RESULT_OK);
 		if (r->array == 2)
 			write_group(r, next.item[0]);
-		else if (write_consumer(r, next.item[0]) != RESULT_OK)
-			break;
+		else if ((result = write_consumer(r, next.item[0])) != RESULT_OK)
+			return (result);
 	}
 	return (RESULT_AGAIN);
 }
@@ -270,6 +273,7 @@ finish_stream(struct report *r, struct js_stream *s)
 		"consumer_raft_groups" };
 	static const uint32_t needs[CONSUMER_ARRAYS] = { QUERY_CONSUMERS, QUERY_CONSUMERS | QUERY_DIRECT,
 		QUERY_GROUPS };
+	enum result result;
 
 	for (; r->array < CONSUMER_ARRAYS; r->array++) {
 		bool wanted = s != NULL && (r->query->parts & needs[r->array]) == needs[r->array];
@@ -281,8 +285,8 @@ finish_stream(struct report *r, struct js_stream *s)
 		}
 		r->consumer_list.j = r->j;
 		r->consumer_list.key = keys[r->array];
-		if (wanted && write_array(r, s) != RESULT_OK)
-			return (RESULT_AGAIN);
+		if (wanted && (result = write_array(r, s)) != RESULT_OK)
+			return (result);
 		list_end(&r->consumer_list);
 		r->consumer_list = (struct list){ .key = NULL };
 		r->consumer_walk.depth = 0;
@@ -339,11 +343,12 @@ static enum result
 write_accounts(struct report *r)
 {
 	struct js_stream *s;
+	enum result result;
 
 	while (!steps_spent()) {
-		if (r->pending && finish_stream(r, js_stream_find(r->walk.item[0],
-		    (struct str){ r->walk.name[1], r->walk.len[1] })) != RESULT_OK)
-			break;
+		if (r->pending && (result = finish_stream(r, js_stream_find(r->walk.item[0],
+		    (struct str){ r->walk.name[1], r->walk.len[1] }))) != RESULT_OK)
+			return (result);
 		if (r->j->failed || !walk_on(r)) {
 			end_account(r);
 			return (RESULT_OK);
@@ -551,17 +556,18 @@ enum result
 jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_out *j, bool first)
 {
 	struct report *r = js->report != NULL ? js->report : (js->report = must_alloc(sizeof(*r)));
+	enum result result = RESULT_OK;
 
 	parallel_settle(js);
 	if (first)
 		*r = (struct report){ .js = js, .query = q, .j = j, .begun_at = mono_now().ns };
 	while (stages[r->stage].write != NULL &&
-	    (!(q->parts & stages[r->stage].parts) || stages[r->stage].write(r) == RESULT_OK)) {
+	    (!(q->parts & stages[r->stage].parts) || (result = stages[r->stage].write(r)) == RESULT_OK)) {
 		r->stage++;
 		begin_stage(r);
 	}
 	blame_nobody();
-	return (stages[r->stage].write == NULL ? RESULT_OK : RESULT_AGAIN);
+	return (result);
 }
 
 void

@@ -169,7 +169,8 @@ role_turn(struct hub *h)
 	if (h->role->turn != NULL)
 		ms = h->role->turn(h->ctx, h);
 	steps_begin_slice();
-	if (hub_query_turn(h) || h->announcing)
+	ms = sooner_of(ms, hub_query_turn(h));
+	if (h->announcing)
 		ms = 0;
 	TAILQ_FOREACH_SAFE(l, &h->links, entry, next)
 		if (l->in != NULL && l->out != NULL)

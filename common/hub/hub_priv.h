@@ -139,7 +139,7 @@ void hub_link_message(struct hub *, struct hub_link *, const struct ring_rec *);
 
 /* hub_query.c */
 void hub_query_begin(struct hub *, struct hub_link *, const struct frame_status_ask *);
-bool hub_query_turn(struct hub *);			    /* true: it needs another */
+int hub_query_turn(struct hub *);			    /* ms until it needs another; -1: none */
 void hub_query_end(struct hub *, const struct hub_link *of); /* NULL: of any link */
 
 /* hub_spill.c */

@@ -135,36 +135,39 @@ send_text(struct hub_query *q, bool last)
 	return (0);
 }
 
-/* One slice of the report.  0: it is complete; 1: call again; -1: it is too large. */
-static int
+/* One slice of the report.  RESULT_ERROR: it is too large. */
+static enum result
 advance(struct hub *h, struct hub_query *q, struct mono now)
 {
-	if (h->role->report == NULL || !is_unfinished(h->role->report(h->ctx, &q->query, &q->json, !q->begun))) {
+	enum result result = h->role->report == NULL ? RESULT_OK : h->role->report(h->ctx, &q->query, &q->json, !q->begun);
+
+	if (!is_unfinished(result)) {
 		json_object_end(&q->json);
-		return (json_end(&q->json) != 0 ? -1 : send_text(q, true));
+		return (json_end(&q->json) != 0 ? RESULT_ERROR : result_of(send_text(q, true)));
 	}
 	q->begun = true;
 	if (q->text.len < PIECE_BYTES && mono_before(now, q->notice_at))
-		return (1);
+		return (result);
 	q->notice_at = mono_add_ms(now, NOTICE_MS);
-	return (send_text(q, false) != 0 ? -1 : 1);
+	return (send_text(q, false) != 0 ? RESULT_ERROR : result);
 }
 
-bool
+int
 hub_query_turn(struct hub *h)
 {
 	struct hub_query *q = h->query;
 	struct mono now;
-	int rc;
+	enum result result;
 
 	if (q == NULL)
-		return (false);
+		return (-1);
 	now = mono_now();
-	rc = q->link->peer_gone || !mono_before(now, q->until) ? 0 : advance(h, q, now);
-	if (rc < 0)
+	result = q->link->peer_gone || !mono_before(now, q->until) ? RESULT_OK : advance(h, q, now);
+	if (result == RESULT_ERROR)
 		(void)frame_send_status(q->link->out,
 		    &(struct frame_status){ .token = q->token, .json = STR(FRAME_STATUS_TOO_LARGE) }, NULL);
-	if (rc <= 0)
-		hub_query_end(h, NULL);
-	return (rc > 0);
+	if (is_unfinished(result)) /* The event that ends a wait causes a turn. */
+		return (result == RESULT_AGAIN ? 0 : NOTICE_MS);
+	hub_query_end(h, NULL);
+	return (-1);
 }
