@@ -492,6 +492,28 @@ replay_message(struct stream *s, const struct journal_entry *e, struct err *err)
 	return (stream_apply_message(s, &r, err));
 }
 
+/*
+ * With an interval, a crash may have left payloads only in the page cache, and the next commit calls theirs durable.
+ * A failure needs no handling here: the next checkpoint moves all replayed payloads to new files.
+ */
+static void
+payloads_sync(struct stream *s, uint32_t block)
+{
+	struct disk *disk = s->store->disk;
+	char name[BLOCK_NAME_BYTES];
+	int folder, handle;
+
+	if (s->store->options.read_only || s->recovery->synced_block == block || (folder = stream_folder(s, NULL)) < 0)
+		return;
+	s->recovery->synced_block = block;
+	block_name(name, block);
+	handle = disk_open(disk, folder, name, DISK_READ);
+	if (handle >= 0 && disk_sync(disk, handle) == 0)
+		(void)disk_sync(disk, folder);
+	disk_close(disk, handle);
+	disk_close(disk, folder);
+}
+
 bool
 large_holds(struct store *store, const struct journal_entry *e)
 {
@@ -509,8 +531,11 @@ large_holds(struct store *store, const struct journal_entry *e)
 	    !large_parse(e, &h))
 		return (true);
 	data = large_load(store, e->owner, &h, &r, &err);
+	if (data == NULL)
+		return (!large_is_absent(&err));
 	free(data);
-	return (data != NULL || !large_is_absent(&err));
+	payloads_sync(s, h.number);
+	return (true);
 }
 
 static int

@@ -32,6 +32,7 @@ struct recovery {
 
 struct stream_recovery {
 	uint64_t dropped_commit, dropped_seq; /* These begin as state_load's struct dropped_batch. */
+	uint32_t synced_block; /* the last one whose payloads the replay has synced */
 	char *read_up_to; /* The files of an offline stream can be read again up to this name; may be NULL. */
 };
 

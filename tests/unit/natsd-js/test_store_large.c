@@ -606,6 +606,35 @@ START_TEST(cuts_with_interval_leave_a_prefix_faults_7)
 }
 END_TEST
 
+/* The next process finds the payloads in the page cache, and its commits call theirs durable. */
+START_TEST(a_cut_after_a_crash_with_interval_leaves_a_prefix)
+{
+	struct disk *d = any_disk(64u << 20);
+	struct prefix x = { .o = options(), .seed = seed_start("crash").state };
+	struct store *store;
+
+	x.o.journal.policy = JOURNAL_INTERVAL;
+	x.o.journal.interval_ns = 3600 * NS_PER_S;
+	x.o.large_bytes = 2000;
+	x.o.block_bytes = 16u << 10;
+	store = open_as(d, &x.o);
+	(void)make(store, "S");
+	any_disk_on_change(d, prefix_cut, &x);
+	for (uint64_t seq = 1; seq <= 30; seq++) {
+		ck_assert(put(find(store, "S"), seq, size_of(seq)) == RESULT_OK);
+		store_submit(store);
+		store_run(store);
+		if (seq == 20) {
+			store_abandon(store);
+			store = open_as(d, &x.o);
+		}
+	}
+	any_disk_on_change(d, NULL, NULL);
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 /* ---- beside checkpoints ---- */
 
 /* Blocks whose files the checkpoint's thread makes take none meanwhile. */
@@ -657,4 +686,5 @@ UNIT_MAIN("store_large",
     if (!store_is_coded()) tcase_add_test(tc, damage_is_named);
     if (!store_is_coded()) tcase_add_test(tc, the_torn_end_never_happened);
     tcase_add_test(tc, cuts_with_interval_leave_a_prefix_faults_7);
+    tcase_add_test(tc, a_cut_after_a_crash_with_interval_leaves_a_prefix);
     tcase_add_test(tc, large_ones_beside_checkpoints);)
