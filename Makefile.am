@@ -26,6 +26,18 @@ AM_DISTCHECK_CONFIGURE_FLAGS = --enable-werror
 COMMON_LIBS = common/libcommon.a $(LIBEVENT_LIBS) $(LIBCRYPTO_LIBS) $(XXHASH_LIBS) $(ZSTD_LIBS) \
 	$(SODIUM_LIBS) $(ZLIB_LIBS) $(SECCOMP_LIBS) $(PTHREAD_LIBS)
 
+# A clone knows its commit, and an archive has it in the file COMMIT.
+FIND_COMMIT = { git --git-dir='$(top_srcdir)/.git' rev-parse HEAD || cat '$(top_srcdir)/COMMIT'; } 2>/dev/null | cut -c1-7
+
+commit.c: always
+	@text="const char version_commit[] = \"$$($(FIND_COMMIT))\";"; \
+	[ "$$text" = "$$(cat $@ 2>/dev/null)" ] || echo "$$text" >$@
+always:
+CLEANFILES += commit.c
+
+dist-hook:
+	$(FIND_COMMIT) >'$(distdir)/COMMIT'
+
 include common/local.mk
 include natsd-supervisor/local.mk
 include natsd-front/local.mk

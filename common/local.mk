@@ -3,6 +3,7 @@ common_libcommon_a_SOURCES = \
 	common/base/role.h common/base/role.c \
 	common/base/err.h common/base/err.c \
 	common/base/str.h \
+	common/base/version.h common/base/version.c \
 	common/base/num.h common/base/num.c \
 	common/text/address.h common/text/address.c \
 	common/base/resident.h common/base/resident.c \

@@ -288,6 +288,7 @@ endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
 	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_none.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c
 natsd_front_natsd_front_SOURCES = natsd-front/main.c natsd-front/process/tsan.c
+nodist_natsd_front_natsd_front_SOURCES = commit.c
 natsd_front_natsd_front_LDADD = natsd-front/libfront.a $(COMMON_LIBS) $(CRYPT_LIBS) \
 	$(LIBSSL_LIBS)
 EXTRA_DIST += natsd-front/process/alloc_plan.c

@@ -102,6 +102,7 @@ endif
 # Only here, so that a build with another prefix has all other objects in common with this one.
 natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(libexecdir)/natsd"' \
 	-DSBINDIR='"$(sbindir)"'
+nodist_natsd_supervisor_natsd_supervisor_SOURCES = commit.c
 natsd_supervisor_natsd_supervisor_LDADD = natsd-supervisor/libconfig.a $(COMMON_LIBS)
 dist_man_MANS += natsd-supervisor/natsd-supervisor.8 natsd-supervisor/natsd.conf.5 \
 	natsd-supervisor/nats-server.8 natsd-supervisor/natsd-keeper.8

@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/base/version.h"
 #include "common/text/quote.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-supervisor/config/cautions.h"
@@ -33,6 +34,8 @@ static void __attribute__((noreturn))
 print_version(void)
 {
 	printf("%s: v%s\nnatsd: v%s\n", CLI_NAME, NATS_VERSION, PACKAGE_VERSION);
+	if (version_commit[0] != '\0')
+		printf("commit: %s\n", version_commit);
 	exit(0);
 }
 

@@ -13,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/version.h"
 #include "common/options/access.h"
 #include "common/ring/shm.h"
 #include "common/text/address.h"
@@ -182,7 +183,7 @@ log_banner(const struct server *s)
 
 	log_info("Starting nats-server");
 	log_info("  Version:  %s", NATS_VERSION);
-	log_info("  Git:      [not set]");
+	log_info("  Git:      [%s]", version_commit[0] != '\0' ? version_commit : "not set");
 	log_debug("  Go build: c17 %s", __VERSION__);
 	log_info("  natsd:    %s", PACKAGE_VERSION);
 	log_info("  Name:     %s", o->server_name[0] != '\0' ? o->server_name : s->identity.server_id);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/num.h"
+#include "common/base/version.h"
 #include "common/options/tls_expiry.h"
 #include "natsd-front/monitor/page/js_report.h"
 #include "natsd-front/monitor/page/page_metrics.h"
@@ -258,6 +259,7 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	family(m, "build_info", METRICS_GAUGE, "always 1");
 	metrics_sample(m);
 	metrics_label(m, "version", STR(PACKAGE_VERSION));
+	metrics_label(m, "commit", str_of(version_commit));
 	metrics_u64(m, 1);
 	roles(m, f);
 	disk(m, f);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "common/base/version.h"
 #include "common/options/access.h"
 #include "common/options/tls_options.h"
 #include "common/options/tls_expiry.h"
@@ -40,6 +41,7 @@ identity(struct json_out *j, const struct facts *f)
 	json_kstr(j, "server_name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
 	json_kstr(j, "version", STR(NATS_VERSION));
 	json_ku64(j, "proto", 1);
+	json_kstr_oe(j, "git_commit", str_of(version_commit));
 	json_kstr(j, "go", STR(PACKAGE_STRING));
 	json_kstr(j, "host", str_of(f->settings->listeners[LISTENER_CLIENT].info_host));
 	json_ki64(j, "port", f->settings->listeners[LISTENER_CLIENT].info_port);

@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -24,6 +25,7 @@ from harness import (
 	true,
 	wait_until,
 )
+from harness.web import get, page
 from harness.wire import QUIET, Client
 
 
@@ -39,6 +41,19 @@ def version_49():
 		equal(out.returncode, 0, flag)
 		equal(out.stdout.splitlines()[0].split(" (")[0], "nats-server: v2.15.4", flag)
 		equal(out.stderr, "", flag)
+
+
+@test(http=True, natsd_only=True)
+def release_and_commit_agree_everywhere(server):
+	shown = dict(line.split(": ") for line in run("-v").stdout.splitlines())
+	release, commit = shown["natsd"].removeprefix("v"), shown.get("commit", "")
+	if os.path.exists(os.path.join(os.path.dirname(__file__), "../../../.git")) and shutil.which("git"):
+		equal(len(commit), 7)
+	varz = page(server, "varz")
+	equal((varz["version"], varz["go"], varz.get("git_commit", "")), ("2.15.4", f"natsd {release}", commit))
+	true(f'version="{release}",commit="{commit}"' in str(get(server, "metrics").body), "natsd_build_info")
+	server.wait_log(f"natsd:    {release}")
+	server.wait_log(f"Git:      [{commit or 'not set'}]")
 
 
 @test(server=False)

@@ -1,0 +1,5 @@
+#include "config.h"
+
+#include "common/base/version.h"
+
+const char version_commit[] = "";
