@@ -79,8 +79,11 @@ check-long:
 	NATSD_LONG=1 $(srcdir)/contrib/debian lint
 	$(srcdir)/tests/mutants/run
 	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/suites/run || test $$? = 77
+check-release: all
+	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/release/run
+.PHONY: check-release
 # That the deliberate faults still fit the tree is looked at each time.
-EXTRA_DIST += tests/litmus tests/mutants tests/suites tests/vm
+EXTRA_DIST += tests/litmus tests/mutants tests/release tests/suites tests/vm
 EXTRA_DIST += tests/check-openbsd tests/check-package
 EXTRA_DIST += tests/README.md tests/check-lint tests/lint .clang-tidy ruff.toml
 .PHONY: kill-programs check-kills thread-programs check-threads check-programs check-quick check-optimised check-long
