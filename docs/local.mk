@@ -1,5 +1,6 @@
 EXTRA_DIST += \
 	CONTRIBUTING.md \
+	NEWS.md \
 	SECURITY.md \
 	docs/accounts.md \
 	docs/consumers.md \
