@@ -115,7 +115,7 @@ walk_filter(struct str filter, unsigned *visits)
 
 	ck_assert_int_eq(filter_tree_add(&tree, filter, visits, &entries), 0);
 	ck_assert(stream_sums_ready(rig_find(store, "S"), NULL) == RESULT_OK);
-	w = walk_new(rig_find(store, "S"), &tree, count_visit, visits);
+	w = walk_new(rig_find(store, "S"), &tree, STR_NONE, count_visit, visits);
 	ck_assert(walk_run(w, steps_taken() + 300, NULL) == RESULT_OK);
 	walk_free(w);
 	filter_tree_remove(&tree, &entries);
