@@ -556,6 +556,13 @@ class Cluster(topology.Cluster):
 		for node in nodes:
 			node.wait_ready()
 
+	def await_online(self, node):
+		"""A restarted server can serve before the meta leader has its first report, and counts it as online."""
+		def is_online():
+			meta = self.group(META)
+			return node.name in (meta.get("leader"), *(r["name"] for r in meta.get("replicas", []) if not r.get("offline")))
+		eventually(is_online, f"the meta leader to see {node}")
+
 	def is_linked(self, node):
 		return page(node, "routez")["num_routes"] == 2 * (len(self.servers) - 1)
 

@@ -184,6 +184,7 @@ def new_members_inherit_a_loss(c):
 		damage(host, seq)
 	c.start(host)
 	eventually(lambda: "lost" in c.js.ask("STREAM.INFO.S").get("state", {}), "the loss")
+	c.await_online(host)
 	c.js.stream(verb="UPDATE", num_replicas=3)
 	for node in c.servers:
 		eventually(lambda node=node: "is damaged" in node.health(), "the loss on each member")

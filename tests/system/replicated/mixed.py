@@ -70,6 +70,7 @@ def a_loss_is_passed_on(c):
 	c.start(host)
 	c.js.ask("STREAM.MSG.GET.S", {"seq": 2})
 	becomes(lambda: "lost" in c.js.ask("STREAM.INFO.S").get("state", {}), True)
+	c.await_online(host)
 	c.js.stream(verb="UPDATE", num_replicas=3)
 	eventually(lambda: any("can only take them for deleted" in node.log() for node in c.servers), "the warning")
 	c.recover()
