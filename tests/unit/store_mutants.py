@@ -129,7 +129,7 @@ MUTANTS = [
     ("checkpoint sent with a large record that failed", "natsd-js/store/checkpoint/submit.c",
      "job_fail(&s->job->job, err);", "(void)0;", [LARGE, MODEL]),
     ("job empties the file of a large record", "natsd-js/store/change/append.c", "return (!block_is_new(b) || b->flight == NULL);", "return (true);", [LARGE, MODEL]),
-    ("large record without its bytes counts", "natsd-js/store/recovery/recover.c", "return (data != NULL || !large_is_absent(&err));", "return (true);", [LARGE]),
+    ("large record without its bytes counts", "natsd-js/store/recovery/recover.c", "return (!large_is_absent(&err));", "return (true);", [LARGE]),
     ("rewritten while a large record is on its way", "natsd-js/store/reclaim/rewrite.c", "if (extent_on_way(b))", "if (false)", [LARGE, MODEL]),
     ("unlinked block comes back behind a new state", "natsd-js/store/checkpoint/cut.c", "(j->state_whole && s->files->state_bytes > 0)", "false", [MODEL]),
     ("what an unfinished checkpoint left is forgotten", "natsd-js/store/block/list_load.c", "->file = BLOCK_FILE_STALE;", "->file = BLOCK_FILE_NONE;", [MODEL]),
