@@ -157,6 +157,9 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 def an_offline_stream_returns_when_its_files_can_be_read(server):
 	with JetStream(server) as js:
 		state = two_streams(server, js).parent / "state"
+		# Until the catalogue names the stream, the journal has all of it, and a restart needs no state file.
+		catalogue = store_of(server) / "catalogue"
+		wait_until(lambda: catalogue.exists() and b"BAD" in catalogue.read_bytes(), "the catalogue")
 		js.publish("BAD.x", b"in the journal")
 	crash(server)
 	away = state.rename(store_of(server).parent / "away")
