@@ -501,7 +501,9 @@ memory_list(struct disk *disk, int dir, disk_list_fn *fn, void *arg)
 	memory_names_copy(&copy, &node_of(m, dir)->names);
 	pthread_mutex_unlock(&m->lock);
 	for (size_t i = 0; i < copy.count; i++) {
+		pthread_mutex_lock(&m->lock);
 		is_dir = m->nodes[copy.list[i].node]->is_dir;
+		pthread_mutex_unlock(&m->lock);
 		if (!fn(arg, copy.list[i].name, is_dir))
 			break;
 	}
