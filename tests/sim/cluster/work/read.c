@@ -240,10 +240,12 @@ op_direct_get(struct client *c, struct stream *s)
 	history_add_reading(&s->history, &gap);
 }
 
-/* A state that has one message of a batch has had all of them. */
+/* A state that has one message of a batch has had all of them.  A mirror copies them one by one. */
 static uint64_t
-end_of_batch(const struct message *m)
+end_of_batch(const struct message *m, const struct reply *r)
 {
+	if (strcmp(reply_header(r, "Nats-Stream"), "MIRROR") == 0)
+		return (m->seq);
 	while (m->batch != NULL && m->next != NULL && m->next->batch == m->batch)
 		m = m->next;
 	return (m->seq);
@@ -271,7 +273,7 @@ op_multi_get(struct client *c, struct stream *s)
 		/* A route that closes and opens again may lose some of the replies. */
 		complete &= strcmp(before, text_of("%" PRIu64, reading.first_seq)) == 0;
 		reading.first_seq = lasts[m->key] = m->seq;
-		reading.stored_up_to = MAX(reading.stored_up_to, end_of_batch(m));
+		reading.stored_up_to = MAX(reading.stored_up_to, end_of_batch(m, r));
 	}
 	complete &= r != NULL && r->status == STATUS_END_OF_BATCH &&
 	    strcmp(reply_header(r, "Nats-Last-Sequence"),
