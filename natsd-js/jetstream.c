@@ -9,6 +9,7 @@
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/dispatch.h"
+#include "natsd-js/dispatch/failover.h"
 #include "natsd-js/dispatch/parallel.h"
 #include "natsd-js/identity.h"
 #include "natsd-js/jetstream.h"
@@ -222,7 +223,7 @@ jetstream_announce(struct jetstream *js)
 bool
 jetstream_is_loading(const struct jetstream *js)
 {
-	return (js->loading_streams > 0);
+	return (js->loading_streams > 0 || (js->cluster != NULL && failover_keeps_interest(js)));
 }
 
 void

@@ -109,6 +109,7 @@ struct cluster {
 	bool recovered;	     /* the log is applied up to its commit index at the start */
 	bool current, was_current, leading;
 	uint64_t currency; /* counts the changes of `current` */
+	bool loaded_direct_follower; /* It answers direct gets, but subscribes only once it knows that it is current. */
 	bool removed; /* from the meta group, by an operator */
 
 	struct name_list catalogs;

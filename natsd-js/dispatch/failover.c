@@ -5,6 +5,7 @@
 
 #define API_ABSENCE_NS (3 * NS_PER_S) /* clients give up after 5 s */
 #define RESUBSCRIBE_NS (3 * NS_PER_S) /* after a restart, for a follower to find that it is current */
+#define KEPT_INTEREST_NS (250 * NS_PER_MS) /* after that, new gets go to the other replicas */
 
 int64_t
 failover_arrival(const struct request *rq)
@@ -51,4 +52,10 @@ failover_screen(const struct request *rq)
 	if (rq->progress == 0 && is_stale(rq))
 		return (RESULT_NONE);
 	return (awaits_endpoint(rq) ? WAIT_PEER : RESULT_OK);
+}
+
+bool
+failover_keeps_interest(const struct jetstream *js)
+{
+	return (js->cluster->loaded_direct_follower && hub_life(js->hub) > 1 && js->now - js->serves_since < KEPT_INTEREST_NS);
 }

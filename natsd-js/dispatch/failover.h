@@ -19,4 +19,8 @@ enum result failover_screen(const struct request *);
 /* failover_has_copies - the request may have reached another server as well. */
 bool failover_has_copies(const struct request *);
 
+/* failover_keeps_interest - the front is to keep the subscriptions of the previous process a little longer.  Followers
+ * are about to repeat theirs, and a direct get that came over a route in between would be lost. */
+bool failover_keeps_interest(const struct jetstream *);
+
 #endif

@@ -130,6 +130,8 @@ load(void *stream, struct str consumer, struct str value)
 		replica_set_logging(r, (flags & STATE_UNLOGGED) ? LOGGING_PARTIAL : LOGGING_WHOLE);
 	if (s->offline == NULL && (c == NULL || c->offline == NULL) && epoch == s->lane->epoch)
 		replica_set_duty(r, replica_has_log(r) ? DUTY_RESUME : DUTY_LEAD);
+	if (c == NULL && r->duty == DUTY_FOLLOW && (s->config->allow_direct || s->config->mirror_direct))
+		r->cluster->loaded_direct_follower = true;
 	lane_clean(s->lane, &r->dirty); /* the store has this already */
 	return (true);
 }

@@ -7,6 +7,7 @@ import subprocess
 from harness import equal
 from harness.cluster import LOAD_STORAGES, META, Shared
 from harness.jetstream import has, seqs
+from harness.web import page
 from harness.workload import Workload
 
 shared = Shared(jetstream="meta_compact: 4")
@@ -31,6 +32,20 @@ def restart_under_load(c, role):
 @case(natsd_only=True)
 def restart_js_loses_no_request_and_causes_no_election(c):
 	restart_under_load(c, "js")
+
+
+@case(natsd_only=True, long=True)
+def a_follower_stays_subscribed_to_direct_gets_through_restart_js(c):
+	"""A get that crossed the route while the subscription was withdrawn would have no reply."""
+	c.js.stream(allow_direct=True)
+	c.js.store("s.a")
+	c.agreed_state()
+	follower = c.hosts()[1]
+	removals = page(follower, "subsz?acc=A")["num_removes"]
+	follower.restart_role("js")
+	c.js.store("s.a")
+	c.agreed_state()
+	equal(page(follower, "subsz?acc=A")["num_removes"], removals)
 
 
 @case(natsd_only=True)
