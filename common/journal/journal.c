@@ -12,6 +12,7 @@
 #include "common/base/mono.h"
 
 #define LIGHT_BYTES (64u << 10)
+#define STAGE_KEPT_BYTES (256u << 10)
 
 static const uint8_t zeros[JOURNAL_SECTOR];
 
@@ -568,6 +569,13 @@ batch_commit(struct journal *j, struct err *err)
 	return (0);
 }
 
+/* A burst, such as the commit after a hung write, must not set the size of a buffer for good. */
+static bool
+stage_is_oversized(const struct journal *j, const struct stage *s)
+{
+	return (s->room > j->options.segment_bytes || (s->room > STAGE_KEPT_BYTES && s->room / 64 > j->usual_bytes));
+}
+
 static void
 batch_complete(struct journal *j)
 {
@@ -577,7 +585,7 @@ batch_complete(struct journal *j)
 		part->stage->commit = j->number;
 		part->stage->len = part->stage->records = 0;
 		part->stage->sealed = false;
-		if (part->stage->room > j->options.segment_bytes) {
+		if (stage_is_oversized(j, part->stage)) {
 			free(part->stage->data);
 			*part->stage = (struct stage){ .commit = j->number };
 		}
@@ -636,6 +644,8 @@ trim(struct journal *j)
 	bool quiet = j->written < j->options.first_bytes;
 
 	j->written = 0;
+	if (quiet)
+		journal_coding_trim(&j->coding);
 	if (!quiet || j->writers == NULL || atomic_load(&j->failed) || !segment_shrink(j))
 		return (false);
 	release_unneeded(j);

@@ -22,7 +22,7 @@ room(uint8_t **p, size_t *have, size_t n)
 {
 	uint8_t *fresh;
 
-	if (n <= *have && (*have <= KEEP_BYTES || n > KEEP_BYTES))
+	if (*p != NULL && n <= *have && (*have <= KEEP_BYTES || n > KEEP_BYTES))
 		return (*p);
 	n = n < 4096 ? 4096 : n;
 	fresh = realloc(*p, n);
@@ -37,6 +37,15 @@ uint8_t *
 journal_plain_room(struct journal_coding *c, size_t n)
 {
 	return (room(&c->plain, &c->plain_room, n));
+}
+
+void
+journal_coding_trim(struct journal_coding *c)
+{
+	free(c->plain);
+	free(c->coded);
+	c->plain = c->coded = NULL;
+	c->plain_room = c->coded_room = 0;
 }
 
 /* Its salt is what no other use of a segment has: the journal's id and the serial. */

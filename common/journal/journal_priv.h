@@ -215,6 +215,7 @@ journal_codes(const struct journal *j)
  *	damaged; or errno EKEYREJECTED, ENOMEM.
  */
 uint8_t *journal_plain_room(struct journal_coding *, size_t n);
+void journal_coding_trim(struct journal_coding *); /* between commits: frees its buffers */
 const uint8_t *journal_code(struct journal *, uint64_t serial, uint64_t place,
     struct commit_head *, size_t n);
 const uint8_t *journal_decode(struct journal *, uint64_t serial, uint64_t place,
