@@ -39,13 +39,32 @@ purge_for(struct stream *s, struct str filter)
 	return (s->removal->purge);
 }
 
+/* RESULT_DAMAGED: this search, or the count before it, has met a record that may have any subject. */
+static enum result
+next_match(struct purge *p, uint64_t from, uint64_t *seq, struct err *err)
+{
+	enum result result = filter_next(p->filter, from, seq, err);
+
+	return (p->filter->damaged != 0 ? RESULT_DAMAGED : result);
+}
+
+/* Loading the record makes it a known loss, which a replica can repair.  The purge then begins anew without it. */
+static enum result
+restart_after_damage(struct stream *s, uint64_t seq, struct err *err)
+{
+	struct store_message m;
+
+	purge_forget(s);
+	return (stream_load(s, seq, &m, err) == RESULT_ERROR ? RESULT_ERROR : store_unfinished(err));
+}
+
 /* Removes at most `most` matches below a sequence.  Neighbours share one journal record. */
 static enum result
 purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, struct err *err)
 {
 	struct stream *s = p->filter->stream;
 	uint64_t next, run, had, longest, began = steps_taken();
-	enum result result = filter_next(p->filter, p->from, &next, err), found = RESULT_OK;
+	enum result result = next_match(p, p->from, &next, err), found = RESULT_OK;
 	unsigned steps = 0;
 	bool costly;
 
@@ -56,7 +75,7 @@ purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, st
 		result = steps > 0 && costly && steps_spent() ? store_unfinished(err) : store_slice_step(s->store, &steps, err);
 		for (run = 0; result == RESULT_OK && found == RESULT_OK && next == p->from + run &&
 		    next < below && *purged + run < most && run < longest; run++)
-			found = filter_next(p->filter, next + 1, &next, err);
+			found = next_match(p, next + 1, &next, err);
 		had = s->messages;
 		if (result == RESULT_OK)
 			result = stream_remove_range(s, p->from, p->from + run - 1, err);
@@ -86,6 +105,8 @@ stream_purge_filter(struct stream *s, struct str filter, uint64_t seq, uint64_t 
 	if (result == RESULT_OK && matching.messages > keep)
 		result = purge_slice(p, seq == 0 ? UINT64_MAX : seq, matching.messages - keep, purged,
 		    err);
+	if (p->filter->damaged != 0)
+		return (restart_after_damage(s, p->filter->damaged, err));
 	if (!is_unfinished(result))
 		purge_forget(s);
 	return (result);

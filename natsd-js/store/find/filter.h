@@ -99,6 +99,7 @@ struct stream_filter {
 	uint64_t began; /* steps_taken() when this call began */
 	struct list list;
 	uint64_t scanned;     /* steps spent on messages for want of a list */
+	uint64_t damaged; /* the last record that passed for a match because its subject cannot be read; 0: none */
 	uint64_t list_at;     /* so many, and it is tried again to make one */
 	uint64_t survey_cost; /* steps that the last one took, or more than which it would have */
 	struct survey *survey;

@@ -23,9 +23,11 @@ message_matches(struct stream_filter *f, struct block *b, uint32_t number, struc
 	struct record r;
 	enum result result = block_read(b, b->first + number, &r, err);
 
-	/* The caller learns of the damage when it loads the message. */
-	if (result == RESULT_DAMAGED)
+	/* The caller learns of the damage when it loads the message.  One that does not load it reads f->damaged. */
+	if (result == RESULT_DAMAGED) {
+		f->damaged = b->first + number;
 		return (RESULT_OK);
+	}
 	return (result != RESULT_OK || filter_matches(f, r.subject) ? result : RESULT_NONE);
 }
 

@@ -176,6 +176,29 @@ def an_offline_stream_returns_when_its_files_can_be_read(server):
 
 
 @on_files
+def a_purge_takes_no_damaged_message_for_a_match(server):
+	keeps = {"ALL": 0, "KEEP": 1}
+	with JetStream(server) as js:
+		for name in *keeps, "OTHER":
+			create(js, name)
+			for seq, kind in enumerate(("old", "old", "other", "old", "other"), 1):
+				js.store(f"{name}.{kind}.{seq}", body=f"<{name} {seq}>")
+	server.stop()
+	server.start()  # Now the subjects of a block are known only from its records.
+	with JetStream(server) as js:
+		for name, keep in keeps.items():
+			js.get(name, 1)
+			text = f"<{name} 3>".encode()
+			with files_with(server, text, "streams")[0].open("r+b") as block:
+				os.pwrite(block.fileno(), b"?", block.read().index(text))
+			js.get("OTHER", 1)  # replaces the read buffer
+			equal(js.api(f"STREAM.PURGE.{name}", {"filter": f"{name}.old.*", "keep": keep})["purged"], 3 - keep)
+			equal(js.get(name, 3), None)
+			state = js.state(name)
+			equal((state["messages"], state["lost"]["msgs"]), (1 + keep, [3]))
+
+
+@on_files
 def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 	with JetStream(server) as js:
 		block = two_streams(server, js)
