@@ -389,14 +389,15 @@ fitness_review(struct replica *r)
 		set_candidacy(r, r->failure != NULL, gives_way(r));
 }
 
-/* Updates and new consumers pass through the queue of the meta leader's own copy, so a stuck copy holds them up. */
+/* Updates and new consumers pass through the queue of the meta leader's own copy, which may hold them up or refuse them. */
 static void
 resign_meta_if_stuck(const struct replica *r)
 {
 	struct group *meta = &r->cluster->meta;
 	const struct js_stream *s = r->stream;
+	bool refuses = s->replica->log.repair_fails || s->lane->failure != NULL || lane_is_exhausted(s->lane);
 
-	if (gives_way(r) && (s->requests.parked.count > 0 || s->replica->log.repair_fails) && group_is_elected(meta) &&
+	if (gives_way(r) && (s->requests.parked.count > 0 || refuses) && group_is_elected(meta) &&
 	    s->js->now - MAX(meta->leader_changed_at, r->log.standing.fit_at) > LANE_STALLED_NS)
 		group_command(meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
