@@ -149,7 +149,9 @@ def attack_role(role, side, how):
 				c.expect("+OK\r\n")
 
 				def replaced():
-					if side == "in":  # the producer looks at that cursor when it needs room
+					# The producer looks at that cursor when it needs room.  Requests after its death would
+					# overrun the fresh ring, which is a further violation.
+					if side == "in" and server.roles().get(role) == victim:
 						for _ in range(100):  # more often than processes are looked for, which takes long
 							c.send("%s out status-ask\r\n" % role)
 							c.expect("+OK\r\n")
