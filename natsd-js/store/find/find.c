@@ -7,41 +7,48 @@
 
 /* ---- by subject ---- */
 
-/* Only a hash was compared: does the message have the subject? */
-static bool
-is_of(struct block *b, uint32_t number, struct str subject)
+/*
+ * Only a hash was compared.  Sets *found if the message has the subject, or is damaged: its subject is then
+ * lost, and loading it reports that.
+ */
+static enum result
+confirm(struct block *b, uint32_t number, struct str subject, uint32_t *found, struct err *err)
 {
+	enum result result;
 	struct record r;
-	enum result result = block_read(b, b->first + number, &r, NULL);
 
-	/* One that cannot be read is for the caller to find out. */
-	return (result != RESULT_OK || str_eq(r.subject, subject));
+	if (number >= block_numbers(b) || block_dead(b, number))
+		return (RESULT_OK);
+	result = block_read(b, b->first + number, &r, err);
+	if (result == RESULT_ERROR)
+		return (result);
+	if (result != RESULT_OK || str_eq(r.subject, subject))
+		*found = number;
+	return (RESULT_OK);
 }
 
-static uint32_t
-said_next(struct block *b, struct contents *c, struct str subject, uint32_t from)
+static enum result
+said_next(struct block *b, struct contents *c, struct str subject, uint32_t from, uint32_t *found, struct err *err)
+{
+	uint32_t count, at = contents_find(c, (uint32_t)subject_hash(subject), &count);
+
+	for (uint32_t i = contents_from(c, at, count, from); i < at + count && *found == INDEX_NONE; i++)
+		if (confirm(b, contents_number(c, i), subject, found, err) != RESULT_OK)
+			return (RESULT_ERROR);
+	return (RESULT_OK);
+}
+
+static enum result
+said_prev(struct block *b, struct contents *c, struct str subject, uint32_t upto, uint32_t *found, struct err *err)
 {
 	uint32_t count, at = contents_find(c, (uint32_t)subject_hash(subject), &count), n;
 
-	for (uint32_t i = contents_from(c, at, count, from); i < at + count; i++) {
-		n = contents_number(c, i);
-		if (n < block_numbers(b) && !block_dead(b, n) && is_of(b, n, subject))
-			return (n);
-	}
-	return (INDEX_NONE);
-}
-
-static uint32_t
-said_prev(struct block *b, struct contents *c, struct str subject, uint32_t upto)
-{
-	uint32_t count, at = contents_find(c, (uint32_t)subject_hash(subject), &count), n;
-
-	for (uint32_t i = contents_from(c, at, count, upto + 1); i > at; i--) {
+	for (uint32_t i = contents_from(c, at, count, upto + 1); i > at && *found == INDEX_NONE; i--) {
 		n = contents_number(c, i - 1);
-		if (n <= upto && !block_dead(b, n) && is_of(b, n, subject))
-			return (n);
+		if (n <= upto && confirm(b, n, subject, found, err) != RESULT_OK)
+			return (RESULT_ERROR);
 	}
-	return (INDEX_NONE);
+	return (RESULT_OK);
 }
 
 enum result
@@ -57,11 +64,11 @@ subject_seek(struct block *b, struct str subject, uint32_t from, bool prev, uint
 		return (result);
 	c = !b->searched ? block_contents(b) : NULL;
 	if (c != NULL) {
-		*number = prev ? said_prev(b, c, subject, from) : said_next(b, c, subject, from);
+		result = prev ? said_prev(b, c, subject, from, number, err) : said_next(b, c, subject, from, number, err);
 		if (bounded_reads_are_late())
 			return (read_is_late(err));
-		if (!c->bad)
-			return (RESULT_OK);
+		if (result != RESULT_OK || !c->bad)
+			return (result);
 		(void)block_contents(b); /* it is given up */
 	}
 	return (block_hashes_seek(b, subject_tag(subject), from, prev, number, err));
