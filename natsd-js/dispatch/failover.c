@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/dispatch/failover.h"
 #include "natsd-js/replica/replica.h"
 
@@ -57,5 +59,6 @@ failover_screen(const struct request *rq)
 bool
 failover_keeps_interest(const struct jetstream *js)
 {
-	return (js->cluster->loaded_direct_follower && hub_life(js->hub) > 1 && js->now - js->serves_since < KEPT_INTEREST_NS);
+	return (js->cluster->loaded_direct_follower && hub_life(js->hub) > 1 &&
+	    js->now - MAX(js->serves_since, js->loaded_at) < KEPT_INTEREST_NS);
 }

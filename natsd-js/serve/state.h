@@ -45,6 +45,7 @@ struct jetstream {
 	bool clocks_stale;
 	_Atomic unsigned events; /* see js_signal */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
+	int64_t loaded_at;    /* monotonic: when a stream last finished loading */
 
 	struct name_list accounts;	/* struct js_account, with and without JetStream */
 	struct id_table account_by_id;

@@ -234,6 +234,7 @@ end_loading(struct js_stream *s)
 	s->loading = NULL;
 	js_signal(s->js, WAIT_STREAM);
 	s->js->loading_streams--;
+	s->js->loaded_at = s->js->now;
 }
 
 static void
