@@ -67,6 +67,7 @@ take(struct stream *s, struct block *b, struct subject_sum *sum, const struct re
 	if (sum != NULL && s->find->listing.root != NULL && (sum->count == 1 || s->find->append_watchers > 0))
 		filters_see_append(s, sum, r->seq);
 	steps_take(APPEND_STEPS + bytes / STEPS_BYTES);
+	space_count_message(s->store, bytes);
 	stream_count_in(s, r->seq, r->time, bytes);
 }
 

@@ -100,5 +100,6 @@ reserve_errand(struct store *store, struct mono now)
 		return (NULL);
 	*x = (struct resizing){ .errand = { .run = resizing_run, .end = resizing_end }, .at = &store->checkpoint->place,
 		.what = what, .bytes = space_job_bytes(store, what) };
+	space_job_begins(store);
 	return (&x->errand);
 }

@@ -16,6 +16,8 @@
 #define CALM_MS 2000 /* for which the disk has had room before that is reported */
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
+#define COPY_SLACK (1u << 20) /* for the other files of its checkpoint */
+#define INTAKE_SHARE 4u /* A message may be in the journal, its block and a copy of that at once. */
 #define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
 
 static uint64_t
@@ -118,11 +120,30 @@ journal_margin(const struct store *first)
 	return (least((uint64_t)MARGIN_SEGMENTS * first->options.journal.segment_bytes, first->commit->space.most));
 }
 
-/* Below this no message is taken. */
+/* Below this no message is taken.  Without room for the copy of a block, garbage would stay for good. */
 static uint64_t
-margin(const struct store *store)
+margin(const struct store *first)
 {
-	return (all_waits(store) + journal_margin(store));
+	return (all_waits(first) + least(journal_margin(first) + first->options.block_bytes, first->commit->space.most));
+}
+
+/* Messages must not take the place of a reserve that was given up.  A full store waits until a whole new one fits. */
+static uint64_t
+reserve_owed(const struct space *x)
+{
+	uint64_t small = least(x->size, SPACE_RESERVE_SMALL);
+
+	if (x->held >= small)
+		return (0);
+	if (x->full)
+		return (x->size);
+	return (x->resizing ? 0 : small - x->held);
+}
+
+static uint64_t
+room_for_copy(const struct store *store, uint64_t bytes)
+{
+	return (store->blocks->tail_bytes + bytes + least(bytes, COPY_SLACK));
 }
 
 bool
@@ -130,7 +151,7 @@ space_allows(const struct store *store, uint64_t bytes)
 {
 	uint64_t space;
 
-	return (disk_space(store->disk, store->top, &space) != 0 || space >= store->blocks->tail_bytes + 2 * bytes);
+	return (disk_space(store->disk, store->top, &space) != 0 || space >= room_for_copy(store, bytes));
 }
 
 bool
@@ -154,7 +175,7 @@ space_lend_reserve(struct store *store, uint64_t bytes)
 	uint64_t space, lent = x->held - least(x->held, space_job_bytes(first, SPACE_GIVE_UP));
 
 	if (x->full && lent > 0 && disk_space(store->disk, store->top, &space) == 0 &&
-	    space + lent >= store->blocks->tail_bytes + 2 * bytes)
+	    space + lent >= room_for_copy(store, bytes))
 		x->wanted = true;
 }
 
@@ -224,20 +245,38 @@ space_is_tight(const struct store *store)
 	return (store->shared->owners[0]->commit->space.tight);
 }
 
+void
+space_count_message(struct store *store, uint64_t bytes)
+{
+	store->commit->space.appended += bytes;
+}
+
+static uint64_t
+all_intake(const struct store *store)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < store->shared->count; i++)
+		bytes += store->shared->owners[i]->commit->space.intake;
+	return (bytes);
+}
+
 enum space_job
 space_turn(struct store *store, struct mono now)
 {
 	struct space *x = &store->commit->space;
-	uint64_t space, need;
+	uint64_t space, need, ample;
 	struct err err;
 
 	atomic_store(&x->waits, store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
+	atomic_store_explicit(&x->intake, x->appended, memory_order_relaxed);
 	if (mono_diff_ns(now, x->review_at) >= 0)
 		review(store, now);
-	if (x->most == 0 || mono_diff_ns(now, x->look_at) < 0)
+	if (x->most == 0 || (mono_before(now, x->look_at) && all_intake(store) <= x->look_beyond))
 		return (SPACE_NOTHING);
 	x->peak = clamp(all_waits(store), x->peak, UINT64_MAX);
 	x->look_at = mono_add_ms(now, SPACE_MS);
+	x->look_beyond = UINT64_MAX;
 	if (disk_space(store->disk, store->top, &space) != 0)
 		return (SPACE_NOTHING);
 	reserve_limit(store, space);
@@ -245,9 +284,10 @@ space_turn(struct store *store, struct mono now)
 	for (unsigned i = 0; store->options.in_memory && i < store->shared->count; i++)
 		space -= least(space, store->shared->owners[i]->commit->space.heap);
 	need = margin(store);
-	/* Once it was full there has to be room for the reserve, too. */
-	x->full = space < need + (x->full && x->held < least(x->size, SPACE_RESERVE_SMALL) ? x->size : 0);
-	x->tight = space < 2 * need + x->size + TIGHT_BLOCKS * (uint64_t)store->options.block_bytes;
+	ample = 2 * need + x->size + TIGHT_BLOCKS * (uint64_t)store->options.block_bytes;
+	x->full = space < need + reserve_owed(x);
+	x->tight = space < ample;
+	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
 	report_fullness(store, now);
 	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
@@ -294,10 +334,17 @@ space_failed(struct store *store, const struct err *err)
 }
 
 void
+space_job_begins(struct store *store)
+{
+	store->commit->space.resizing = true;
+}
+
+void
 space_landed(struct store *store, enum space_job what, uint64_t bytes, bool failed)
 {
 	struct space *x = &store->commit->space;
 
+	x->resizing = false;
 	if (!failed)
 		x->held = bytes;
 	else if (what == SPACE_SHRINK)

@@ -1,8 +1,9 @@
 /*
  * space - a full disk takes no messages, but removals, acknowledgements and state.
  *
- * SPACE_MS apart it is looked how much may still be written.  When that is little more than what waits for
- * its files, the store is full: messages are refused (RESULT_FULL), everything else goes on.  The file
+ * The free space is checked every SPACE_MS, and sooner when new messages may have used it up: near the end of the
+ * disk, in each turn that has appended any.  When it is little more than what waits for its files and the copy of
+ * one block, the store is full: messages are refused (RESULT_FULL), everything else goes on.  The file
  * natsd/reserve holds zeros, and with them space that nobody else can take: when a write fails for want
  * of space it is given up, and what waits is written after all.  When there is space again the store is not
  * full any more, at the same look, and the reserve is made again.
@@ -32,10 +33,14 @@ enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
 
 struct space {
 	struct mono look_at;
+	uint64_t look_beyond;	 /* the intake of all owners that causes an earlier check */
+	uint64_t appended;	 /* bytes of all the messages that this owner has taken */
+	_Atomic uint64_t intake; /* the same, as of its last turn */
 	struct mono reserve_at; /* with ample space, the reserve is not made before */
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
 	bool full_reported;
+	bool resizing;	     /* a job changes the reserve, so `held` is out of date */
 	struct mono calm_at;
 	_Atomic bool wanted; /* a write of one of them failed for want of space */
 	_Atomic bool wanted_all; /* and that owner has files to delete */
@@ -61,9 +66,11 @@ uint64_t space_job_bytes(const struct store *, enum space_job);
 bool space_allows(const struct store *, uint64_t bytes);
 bool space_takes_large(const struct store *, uint64_t bytes, bool promised, struct err *);
 void space_lend_reserve(struct store *, uint64_t bytes);
+void space_job_begins(struct store *);
 void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
 void space_failed(struct store *, const struct err *);
 bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */
+void space_count_message(struct store *, uint64_t bytes);
 void space_count_heap(struct store *, uint64_t bytes);
 bool space_is_tight(const struct store *);
 bool space_is_full(const struct store *, struct err *);

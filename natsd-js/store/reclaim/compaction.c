@@ -246,14 +246,18 @@ compaction_stage(struct store *store)
 
 /* Without room for the copy of a block, the garbage would stay for good. */
 static void
-touch_sparse_streams(struct store *store, bool has_room)
+touch_sparse_streams(struct store *store)
 {
+	bool has_room = space_allows(store, store->options.block_bytes);
+
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
-		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || sparsest(s, UINT32_MAX) == NULL)
+		const struct block *b;
+
+		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || (b = sparsest(s, UINT32_MAX)) == NULL)
 			continue;
-		if (!has_room) {
-			space_lend_reserve(store, store->options.block_bytes);
-			return;
+		if (!has_room && !space_allows(store, needed_bytes(b))) {
+			space_lend_reserve(store, needed_bytes(b));
+			continue;
 		}
 		stream_touch(s);
 		(void)store_cut_soon(store);
@@ -268,7 +272,7 @@ compaction_tend(struct store *store, struct mono now)
 	    mono_diff_ns(now, store->reclaim->tight_at) < 0)
 		return;
 	store->reclaim->tight_at = mono_add_ms(now, TIGHT_MS);
-	STEPS_UNIT(touch_sparse_streams(store, space_allows(store, store->options.block_bytes)));
+	STEPS_UNIT(touch_sparse_streams(store));
 }
 
 void

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "natsd-js/store/find/filter.h"
 #include "tests/support/disk_faulty.h"
 #include "tests/support/disk_memory.h"
 #include "natsd-js/store/block/block.h"
@@ -166,6 +167,38 @@ START_TEST(block_files_stay_within_twice_the_live_bytes)
 	ck_assert(!store_is_dirty(store));
 	for (unsigned key = 0; key < KEYS; key++)
 		ck_assert(seqs[key] == 0 || stream_load(stream, seqs[key], &m, NULL) == RESULT_OK);
+	end();
+}
+END_TEST
+
+/*
+ * Two thirds of a small volume are live.  _i: the milliseconds of a turn, so with 0 the disk fills
+ * before the clock moves.  Time also passes while a message is refused.
+ */
+START_TEST(overwrites_leave_room_for_compaction)
+{
+	static uint64_t seqs[44 * MIB / sizeof(payload)];
+	const unsigned keys = sizeof(seqs) / sizeof(seqs[0]);
+
+	dice = seed_start("store_space");
+	memset(seqs, 0, sizeof(seqs));
+	configure(8 * MIB);
+	options.reserve = store_options_default().reserve;
+	store_options_fit(&options, 64 * MIB);
+	begin_on(disk_memory(64 * MIB));
+	for (unsigned i = 0; i < 3 * keys; i++) {
+		struct store_message m = { .subject = STR("k"), .payload = { .p = payload, .n = sizeof(payload) } };
+		uint64_t *seq = &seqs[i < keys ? i : seed_below(&dice, keys)];
+		unsigned refusals = 0;
+
+		while (!store_has_room(store, sizeof(payload)) || stream_append(stream, &m, NULL) != RESULT_OK) {
+			ck_assert_msg(++refusals < 1000, "no room for message %u", i);
+			turn(refusals < 100 ? _i : 10);
+		}
+		ck_assert(*seq == 0 || stream_remove(stream, *seq, NULL) == RESULT_OK);
+		*seq = m.seq;
+		ck_assert_ptr_null(stream_fenced(stream));
+	}
 	end();
 }
 END_TEST
@@ -412,6 +445,28 @@ START_TEST(a_failed_sync_of_the_interval_heals)
 }
 END_TEST
 
+/* The contents of a block have only a hash of each subject, so a search has to read the record. */
+START_TEST(a_failed_read_is_no_match)
+{
+	struct disk *below = disk_memory(256 * MIB);
+	uint32_t number;
+
+	configure(256u << 10);
+	begin_on(disk_faulty(below));
+	for (unsigned key = 0; key < 20; key++)
+		overwrite(key, sizeof(payload), &(uint64_t){ 0 });
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
+	store_abandon(store);
+	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
+	stream = stream_find(store, STR("A"), STR("S"));
+	ck_assert(subject_seek(stream->blocks->list[0], STR("k.6"), 0, _i == 1, &number, NULL) == RESULT_OK);
+	disk_faulty_plan(disk, &(struct fault_plan){ FAULT_ERROR, EIO, 1u << DISK_CALL_READ, 1, true });
+	ck_assert(subject_seek(stream->blocks->list[0], STR("k.1"), 1, _i == 1, &number, NULL) == RESULT_ERROR);
+	end();
+	disk_free(below);
+}
+END_TEST
+
 #ifdef __linux__
 /* Takes the place of the C library's, and answers as gVisor does. */
 int
@@ -445,8 +500,10 @@ UNIT_MAIN("store_space",
     tcase_add_loop_test(tc, block_files_stay_within_twice_the_live_bytes, 0, 3);
     tcase_add_loop_test(tc, a_fault_and_its_recovery_are_reported_once, 0, 2);
     tcase_add_loop_test(tc, a_failed_sync_of_the_interval_heals, 0, 2);
+    tcase_add_loop_test(tc, a_failed_read_is_no_match, 0, 2);
     tcase_add_test(tc, a_missing_hint_is_no_fault);
     tcase_add_test(tc, an_open_block_is_reclaimed);
+    tcase_add_loop_test(tc, overwrites_leave_room_for_compaction, 0, 4);
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
     tcase_add_loop_test(tc, journal_and_reserve_follow_the_traffic, 0, 2);
     tcase_add_test(tc, a_filtered_purge_of_large_messages_keeps_to_its_slices);
