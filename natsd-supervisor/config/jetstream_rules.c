@@ -317,4 +317,6 @@ jetstream_log_banner(const struct options *o)
 		log_info("  Encryption:      %s", cipher_name(o));
 	log_info("  API Level:       %u", OPTIONS_API_LEVEL);
 	log_info("-------------------------------------------");
+	if (o->js_sync_interval > 0 && o->js_cluster_size > 0)
+		log_info("sync_interval applies to streams with one replica; replicated streams sync before they acknowledge");
 }

@@ -1,11 +1,16 @@
 #!/usr/bin/env python3
 """The Raft logs are synced whatever sync_interval says, so it weakens no promise for replicated streams."""
 
-from harness import equal
+from harness import equal, true
 from harness.cluster import Shared
 
 shared = Shared(volatile=True, jetstream='sync_interval: "2m"')
 case = shared.case(natsd_only=True)
+
+
+@case
+def the_log_says_so(c):
+	true("replicated streams sync before they acknowledge" in c.servers[0].log(), "the notice at the start")
 
 
 @case
