@@ -21,7 +21,7 @@
 
 #define SLOT_BYTES (UINT64_C(1) << 32)
 #define SLOTS (1u << 24)
-#define PAGE_BYTES 4096u
+#define PAGE_LEAST 4096u
 #define SPARE_SLOTS 64u /* beside two for each chunk: for directories and empty files */
 
 enum kind { KIND_UNUSED, KIND_FREE, KIND_FILE, KIND_DIR }; /* the first unused entry ends the table */
@@ -35,7 +35,7 @@ struct entry {
 	char name[DISK_NAME_MAX + 1];
 	uint8_t unused[40];
 };
-_Static_assert(PAGE_BYTES % sizeof(struct entry) == 0, "entries do not span pages");
+_Static_assert(PAGE_LEAST % sizeof(struct entry) == 0, "entries do not span pages");
 
 struct node { /* a handle is its slot */
 	struct entry e;
@@ -49,6 +49,7 @@ struct node { /* a handle is its slot */
 struct shm_disk {
 	struct disk disk;
 	int fd;
+	uint32_t page_bytes;
 	pthread_mutex_t lock; /* of all below */
 	struct node **nodes;  /* by slot; 0 is the root; NULL: the slot is free */
 	uint32_t count, room;
@@ -125,7 +126,7 @@ slots_for(uint64_t chunks)
 static uint64_t
 space_of(const struct shm_disk *d, uint64_t bytes)
 {
-	uint64_t unit = is_sparse(d) ? PAGE_BYTES : CHUNK_BYTES;
+	uint64_t unit = is_sparse(d) ? d->page_bytes : CHUNK_BYTES;
 
 	return ((bytes + unit - 1) / unit * unit);
 }
@@ -642,6 +643,7 @@ disk_shm(int fd)
 		return (NULL);
 	d->disk.ops = &shm_ops;
 	d->fd = fd;
+	d->page_bytes = (uint32_t)sysconf(_SC_PAGESIZE);
 	pthread_mutex_init(&d->lock, NULL);
 	result = table_read(d) != 0 ? -1 : chunks_read(d);
 	for (uint32_t slot = 1; slot < d->count && result == 0; slot++)

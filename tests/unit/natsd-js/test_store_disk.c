@@ -308,15 +308,17 @@ START_TEST(map_of_a_file)
 	disk_free(memory);
 	ck_assert_int_eq(disk_map(d, h, 6, &map), -1); /* it has only five */
 	ck_assert_int_eq(errno, ENODATA);
-	ck_assert_int_eq(disk_write_all(d, h, "end", 3, 20000), 0);
-	ck_assert_int_eq(disk_map(d, h, 20003, &map), 0);
+	ck_assert_int_eq(disk_write_all(d, h, "end", 3, 70000), 0);
+	/* A page of several blocks is not resident until the unwritten ones have been read. */
+	free(disk_load(d, DISK_ROOT, "f", 70003, &(size_t){ 0 }));
+	ck_assert_int_eq(disk_map(d, h, 70003, &map), 0);
 	ck_assert_int_eq(file_map_copy(&map, buf, 5, 0, mono_now()), 0);
-	ck_assert_int_eq(file_map_copy(&map, buf + 5, 3, 20000, mono_now()), 0);
+	ck_assert_int_eq(file_map_copy(&map, buf + 5, 3, 70000, mono_now()), 0);
 	ck_assert_str_eq(buf, "beginend");
 	/* A page that is gone is an error, each time; the others are as they were. */
 	ck_assert_int_eq(disk_truncate(d, h, 100), 0);
 	for (unsigned i = 0; i < 3; i++) {
-		ck_assert_int_eq(file_map_copy(&map, buf, 3, 20000, mono_now()), -1);
+		ck_assert_int_eq(file_map_copy(&map, buf, 3, 70000, mono_now()), -1);
 		ck_assert(errno == EIO || (errno == EAGAIN && !mono_before(mono_now(), forgets)));
 		ck_assert_int_eq(file_map_copy(&map, buf, 5, 0, mono_now()), 0);
 	}
@@ -458,6 +460,24 @@ START_TEST(shared_memory_frees_the_nodes_of_removed_files)
 }
 END_TEST
 
+/* Each file takes a whole page, also where pages exceed 4 KiB.  The table of files is not counted. */
+START_TEST(small_files_keep_to_the_capacity)
+{
+	int fd = shm_formatted(_i == 1), result = 0;
+	struct disk *d = disk_shm(fd);
+	struct stat st;
+	char name[16];
+
+	for (unsigned i = 0; result == 0; i++) {
+		(void)snprintf(name, sizeof(name), "%u", i);
+		result = disk_replace(d, DISK_ROOT, name, "x", 1, NULL);
+	}
+	ck_assert_int_eq(fstat(fd, &st), 0);
+	ck_assert_int_le(st.st_blocks * 512, (1 << 20) + (128 << 10));
+	disk_free(d);
+}
+END_TEST
+
 /* One random change of one of four files.  Returns the result of its call. */
 static int
 change_at_random(struct disk *d, unsigned seed, const uint8_t *bytes)
@@ -513,6 +533,7 @@ UNIT_MAIN("store_disk",
     tcase_add_test(tc, shared_memory_tells_similar_names_apart);
     tcase_add_loop_test(tc, shared_memory_outlives_its_process, 0, 2);
     tcase_add_test(tc, shared_memory_frees_the_nodes_of_removed_files);
+    tcase_add_loop_test(tc, small_files_keep_to_the_capacity, 0, 2);
     tcase_add_test(tc, chunks_act_like_a_sparse_object);
     unit_rows(tc, files_and_directories, bodies);
     unit_rows(tc, vectors, bodies);
