@@ -18,8 +18,10 @@
 #include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/children/store_dir.h"
 #include "natsd-supervisor/children/switching.h"
+#include "natsd-supervisor/platform/process.h"
 
 #define OTHER_MEMORY_MAX ((uint64_t)1 << 30) /* for caches, rings and connections */
+#define SMALL_LIMIT ((uint64_t)256 << 20)
 #define BUDGET_MIN ((uint64_t)2 << 20)
 #define STORE_OVERHEAD ((uint64_t)16 << 20) /* of any store: journal and reserve */
 #define DEFAULT_DIRS_MAX 1000u
@@ -144,6 +146,8 @@ open_memory(struct storage *st, const struct options *o, struct err *e)
 	uint64_t wanted = st->contained && o->js_max_memory < 0 ? limit - MIN(limit / 2, OTHER_MEMORY_MAX) :
 	    limit + STORE_OVERHEAD;
 
+	if (limit < SMALL_LIMIT)
+		process_avoid_huge_pages();
 	if (volatile_make(&st->memory, wanted, e) != 0)
 		return (-1);
 	room = st->memory.room;
@@ -212,6 +216,13 @@ fit(const struct options *o, int64_t *bytes, const char *option, uint64_t part)
 		*bytes /= 2;
 }
 
+/* The programs, socket buffers and large messages do not shrink with the limit, so the caches make room for them. */
+static uint64_t
+cache_part(uint64_t limit)
+{
+	return (limit / (limit < SMALL_LIMIT ? 32 : 16));
+}
+
 bool
 storage_fills_memory(const struct storage *st)
 {
@@ -231,8 +242,8 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		o->js_max_memory = st->default_max_memory;
 	if (o->js_max_store < 0 || (st->files == -1 && !st->postponed))
 		o->js_max_store = st->default_max_store;
-	fit(o, &o->subject_cache, "subject_cache", st->memory_limit / 16);
-	fit(o, &o->write_cache, "write_cache", st->memory_limit / 16);
+	fit(o, &o->subject_cache, "subject_cache", cache_part(st->memory_limit));
+	fit(o, &o->write_cache, "write_cache", cache_part(st->memory_limit));
 	fit(o, &o->ring_bytes, "ring_bytes", st->memory_limit / 16);
 	if (st->contained) /* halving leaves more than max_payload */
 		fit(o, &o->max_pending, "max_pending", MAX(st->memory_limit / 8, 2 * (uint64_t)o->max_payload));

@@ -23,4 +23,7 @@ int process_end_with_parent(void);
 /* process_each - visits every visible process.  Its name may be cut to 15 bytes.  0; -1. */
 int process_each(void (*visit)(void *ctx, pid_t, const char *name), void *ctx);
 
+/* process_avoid_huge_pages - for this process and its later children, so that memory which is never touched costs nothing. */
+void process_avoid_huge_pages(void);
+
 #endif

@@ -70,3 +70,9 @@ process_each(void (*visit)(void *, pid_t, const char *), void *ctx)
 	closedir(dir);
 	return (0);
 }
+
+void
+process_avoid_huge_pages(void)
+{
+	(void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+}

@@ -45,3 +45,9 @@ process_each(void (*visit)(void *, pid_t, const char *), void *ctx)
 	free(list);
 	return (0);
 }
+
+/* OpenBSD has no transparent huge pages. */
+void
+process_avoid_huge_pages(void)
+{
+}

@@ -196,6 +196,14 @@ def a_size_that_is_set_to_its_default_ignores_the_memory_limit(server):
 
 
 @test(config=JS, start=False, natsd_only=True)
+def a_small_memory_limit_rules_out_huge_pages(server):
+	with_mounts(server, SMALL_MACHINE)
+	server.start()
+	for role in "front", "js":
+		true("THP_enabled:\t1" not in Path(f"/proc/{server.role(role)}/status").read_text(), f"natsd-{role} may get huge pages")
+
+
+@test(config=JS, start=False, natsd_only=True)
 def a_small_limit_on_file_sizes_is_reported(server):
 	under(server, "prlimit", f"--fsize={80 << 20}")
 	refuses_to_start(server, "too large")
