@@ -226,6 +226,7 @@ bool store_wants_submit(const struct store *);
  * used up), and goes beyond those only while the slack stays free.
  */
 #define STORE_SLACK_BYTES (1u << 20)
+#define STORE_TIGHT_PART 16u /* On a nearly full disk, garbage may add this part to the live bytes of a block. */
 #define STORE_CHANGE_BYTES 176u
 bool store_has_room(struct store *, size_t bytes);
 size_t store_commit_max(const struct store *);

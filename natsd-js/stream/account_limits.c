@@ -52,6 +52,7 @@ volume_limit(const struct jetstream *js)
 	const struct lane *files = js->lanes[STORAGE_FILE];
 	uint64_t bytes = store_room(files->store) + files->used_bytes;
 
+	bytes -= bytes / (STORE_TIGHT_PART + 1);
 	return ((int64_t)(bytes - (js->standalone ? 0 : MIN(bytes / RAFT_LOG_SHARE, RAFT_LOG_BYTES))));
 }
 

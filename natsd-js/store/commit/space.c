@@ -124,7 +124,24 @@ journal_margin(const struct store *first)
 static uint64_t
 margin(const struct store *first)
 {
-	return (all_waits(first) + least(journal_margin(first) + first->options.block_bytes, first->commit->space.most));
+	const struct space *x = &first->commit->space;
+
+	return (all_waits(first) + least(journal_margin(first) + first->options.block_bytes, x->most) + x->block_excess);
+}
+
+/* A block with one message is never copied. */
+void
+space_count_blocks(const struct stream *s)
+{
+	struct space *x = &s->store->shared->owners[0]->commit->space;
+	uint64_t usual = s->store->options.block_bytes;
+
+	for (uint32_t i = 0; i < s->blocks->count && !s->store->options.in_memory; i++) {
+		const struct block *b = s->blocks->list[i];
+
+		if (b->live > 1 && b->len > usual + COPY_SLACK / 2 && b->len > usual + x->block_excess)
+			x->block_excess = b->len - usual;
+	}
 }
 
 /* Messages must not take the place of a reserve that was given up.  A full store waits until a whole new one fits. */

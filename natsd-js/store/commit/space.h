@@ -24,6 +24,7 @@
 #include "common/base/mono.h"
 
 struct store;
+struct stream;
 
 #define SPACE_RESERVE_FILE "reserve"
 #define SPACE_MS 50
@@ -47,6 +48,7 @@ struct space {
 	uint64_t held;	     /* bytes of the reserve */
 	uint64_t size;	     /* that it should have */
 	_Atomic uint64_t most; /* that it may have */
+	_Atomic uint64_t block_excess; /* by which the largest block of an earlier start exceeds today's size */
 	uint64_t peak;	     /* of the bytes that waited for their files, since the last review */
 	_Atomic uint64_t live; /* bytes of this owner's messages, at its last review */
 	struct mono review_at;
@@ -71,6 +73,7 @@ void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
 void space_failed(struct store *, const struct err *);
 bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */
 void space_count_message(struct store *, uint64_t bytes);
+void space_count_blocks(const struct stream *); /* once they are loaded; a start with more free space made larger ones */
 void space_count_heap(struct store *, uint64_t bytes);
 bool space_is_tight(const struct store *);
 bool space_is_full(const struct store *, struct err *);

@@ -12,7 +12,6 @@
 #define SLACK_MOST (256u << 10)	      /* bytes of one stream beyond the bound */
 #define SLACK_LEAST 4096u
 #define TIGHT_MS 250
-#define TIGHT_PART 16u /* of a block may be garbage on a nearly full disk */
 
 /* ---- measuring ---- */
 
@@ -82,7 +81,7 @@ allowed_bytes(const struct block *b, bool tight)
 {
 	uint64_t needed = needed_bytes(b);
 
-	return (tight ? needed + needed / TIGHT_PART + (uint64_t)b->live * RECORD_HEAD : 2 * needed);
+	return (tight ? needed + needed / STORE_TIGHT_PART + (uint64_t)b->live * RECORD_HEAD : 2 * needed);
 }
 
 static bool
@@ -255,7 +254,7 @@ touch_sparse_streams(struct store *store)
 
 		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || (b = sparsest(s, UINT32_MAX)) == NULL)
 			continue;
-		if (!has_room && !space_allows(store, needed_bytes(b))) {
+		if ((!has_room || needed_bytes(b) > store->options.block_bytes) && !space_allows(store, needed_bytes(b))) {
 			space_lend_reserve(store, needed_bytes(b));
 			continue;
 		}

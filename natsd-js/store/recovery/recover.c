@@ -16,6 +16,7 @@
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/carry.h"
 #include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/recovery/recovery.h"
 
 static bool
@@ -401,6 +402,7 @@ stream_settle(struct stream *s)
 	spills_remove(&x, folder);
 	disk_close(s->store->disk, folder);
 	free(x.list);
+	space_count_blocks(s);
 }
 
 /* ---- the journal ---- */

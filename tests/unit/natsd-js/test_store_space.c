@@ -171,6 +171,45 @@ START_TEST(block_files_stay_within_twice_the_live_bytes)
 }
 END_TEST
 
+/* false: it was refused for ten seconds. */
+static bool
+append_patiently(void)
+{
+	struct store_message m = { .subject = STR("k"), .payload = { .p = payload, .n = sizeof(payload) } };
+
+	for (unsigned i = 0; i < 1000; i++) {
+		if (store_has_room(store, sizeof(payload)) && stream_append(stream, &m, NULL) == RESULT_OK)
+			return (true);
+		turn(10);
+	}
+	return (false);
+}
+
+/* A start with little free space chooses small blocks, while those on the disk stay large. */
+START_TEST(large_blocks_of_an_earlier_start_are_compacted)
+{
+	configure(8 * MIB);
+	options.journal.segment_bytes = MIB / 2;
+	options.journal.segments = 8;
+	begin_on(disk_memory(64 * MIB));
+	for (unsigned i = 0; i < 1100; i++)
+		ck_assert(append_patiently());
+	ck_assert(store_checkpoint(store, NULL) == RESULT_OK);
+	store_abandon(store);
+	options.reserve = store_options_default().reserve;
+	store_options_fit(&options, 32 * MIB);
+	ck_assert_ptr_nonnull(store = store_open(disk, &options, NULL));
+	stream = stream_find(store, STR("A"), STR("S"));
+	while (append_patiently())
+		;
+	for (uint64_t seq = 1; seq < 1000; seq += 3)
+		ck_assert(stream_remove(stream, seq, NULL) == RESULT_OK);
+	for (unsigned i = 0; i < 100; i++)
+		ck_assert(append_patiently());
+	end();
+}
+END_TEST
+
 /*
  * Two thirds of a small volume are live.  _i: the milliseconds of a turn, so with 0 the disk fills
  * before the clock moves.  Time also passes while a message is refused.
@@ -503,6 +542,7 @@ UNIT_MAIN("store_space",
     tcase_add_loop_test(tc, a_failed_read_is_no_match, 0, 2);
     tcase_add_test(tc, a_missing_hint_is_no_fault);
     tcase_add_test(tc, an_open_block_is_reclaimed);
+    tcase_add_test(tc, large_blocks_of_an_earlier_start_are_compacted);
     tcase_add_loop_test(tc, overwrites_leave_room_for_compaction, 0, 4);
     tcase_add_test(tc, a_power_cut_during_compaction_loses_nothing);
     tcase_add_loop_test(tc, journal_and_reserve_follow_the_traffic, 0, 2);
