@@ -341,6 +341,8 @@ spill_begin(struct store *store, struct mono now)
 void
 checkpoint_tend_aside(struct store *store, struct mono now)
 {
+	if (store_is_full(store) && checkpoint_is_due(store, now))
+		space_precede_checkpoint(store);
 	checkpoint_errand(store, reserve_errand(store, now));
 	if (!checkpoint_runs(store) && store->commit->stuck_count > 0 &&
 	    mono_diff_ns(now, store->checkpoint->probe_at) >= 0)

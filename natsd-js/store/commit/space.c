@@ -304,6 +304,7 @@ space_turn(struct store *store, struct mono now)
 	ample = 2 * need + x->size + TIGHT_BLOCKS * (uint64_t)store->options.block_bytes;
 	x->full = space < need + reserve_owed(x);
 	x->tight = space < ample;
+	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
 	report_fullness(store, now);
 	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
@@ -350,6 +351,21 @@ space_failed(struct store *store, const struct err *err)
 	store->commit->space.look_at = (struct mono){ .ns = 0 };
 }
 
+/*
+ * A checkpoint that fails needs more space the second time, since it moves its blocks and rewrites the state.
+ * Any earlier, the reserve would go to whatever program is filling the disk.
+ */
+void
+space_precede_checkpoint(struct store *store)
+{
+	struct space *x = &store->commit->space;
+
+	if (x->overdrawn && x->held > space_job_bytes(store, SPACE_GIVE_UP)) {
+		x->wanted = true;
+		x->look_at = (struct mono){ .ns = 0 };
+	}
+}
+
 void
 space_job_begins(struct store *store)
 {
@@ -361,7 +377,7 @@ space_landed(struct store *store, enum space_job what, uint64_t bytes, bool fail
 {
 	struct space *x = &store->commit->space;
 
-	x->resizing = false;
+	x->resizing = x->overdrawn = false;
 	if (!failed)
 		x->held = bytes;
 	else if (what == SPACE_SHRINK)

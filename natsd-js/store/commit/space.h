@@ -4,8 +4,8 @@
  * The free space is checked every SPACE_MS, and sooner when new messages may have used it up: near the end of the
  * disk, in each turn that has appended any.  When it is little more than what waits for its files and the copy of
  * one block, the store is full: messages are refused (RESULT_FULL), everything else goes on.  The file
- * natsd/reserve holds zeros, and with them space that nobody else can take: when a write fails for want
- * of space it is given up, and what waits is written after all.  When there is space again the store is not
+ * natsd/reserve holds zeros, and with them space that nobody else can take: when a checkpoint would not fit,
+ * or a write fails for want of space, it is given up.  When there is space again the store is not
  * full any more, at the same look, and the reserve is made again.
  *
  * The first owner looks, and has the reserve; the others say what waits for their files.
@@ -41,6 +41,7 @@ struct space {
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
 	bool full_reported;
+	bool overdrawn;	     /* less is free than what waits for its files */
 	bool resizing;	     /* a job changes the reserve, so `held` is out of date */
 	struct mono calm_at;
 	_Atomic bool wanted; /* a write of one of them failed for want of space */
@@ -68,6 +69,7 @@ uint64_t space_job_bytes(const struct store *, enum space_job);
 bool space_allows(const struct store *, uint64_t bytes);
 bool space_takes_large(const struct store *, uint64_t bytes, bool promised, struct err *);
 void space_lend_reserve(struct store *, uint64_t bytes);
+void space_precede_checkpoint(struct store *); /* One is due; space_turn follows. */
 void space_job_begins(struct store *);
 void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
 void space_failed(struct store *, const struct err *);
