@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What an earlier release has stored opens whole.  NATSD_OLD names its natsd-supervisor."""
+"""What an earlier release has stored opens whole, and an operator can go back to it.  NATSD_OLD names its natsd-supervisor."""
 
 import functools
 import itertools
@@ -23,15 +23,15 @@ def check_keys(js):
 		equal(js.api("STREAM.MSG.GET.KEYS", {"last_by_subj": f"keys.{key}"})["message"]["seq"], key + 1)
 
 
-def store_opens(settings, compression, end):
-	with file_server(settings, binary=OLD) as server:
+def store_opens(settings, compression, end, back=False):
+	with file_server(settings, binary=server_binary() if back else OLD) as server:
 		with JetStream(server) as js:
 			fill_sample(js, compression=compression)
 			js.stream("KEYS", max_msgs_per_subject=1, compression=compression)
 			js.fill(KEYS, "keys.{}")
 			expected = describe(js)
 		end(server)
-		server.binary = server_binary()
+		server.binary = OLD if back else server_binary()
 		server.start()
 		with JetStream(server) as js:
 			check_sample(js, expected)
@@ -41,6 +41,8 @@ def store_opens(settings, compression, end):
 
 for kind, ending in itertools.product(STORES, (Server.stop, crash)):
 	add(f"{kind}_store_opens_after_{ending.__name__}", functools.partial(store_opens, *STORES[kind], ending), server=False)
+for kind, store in STORES.items():
+	add(f"{kind}_store_opens_after_going_back", functools.partial(store_opens, *store, Server.stop, back=True), server=False)
 
 
 @test(server=False)
