@@ -345,7 +345,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		return (false);
 	if (s->role == PEER_RAFT && m->source == MSG_FROM_SYSTEM) /* its own broadcast */
 		return (false);
-	if (d->streamed && reserved_js_request(msg_to(m)).n != 0)
+	if (peer_rules_withhold(m->subject) || (d->streamed && reserved_js_request(msg_to(m)).n != 0))
 		return (false);
 	if (m->trace != NULL && !send_trace(w, p, &f, m->trace))
 		return (true);

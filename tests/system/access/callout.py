@@ -107,6 +107,15 @@ def service_places_the_client(server):
 	c.expect_eof()
 
 
+@test(natsd_only=True, config=configured().replace("AUTH {", "AUTH { jetstream: enabled,") + "jetstream { store_dir: store }")
+def no_stream_stores_the_credentials(server):
+	service, c = Service(server), login(server, **password("auth"))
+	ask(c, "$JS.API.STREAM.CREATE.S", json.dumps({"name": "S", "subjects": ["*.REQ.USER.AUTH"], "no_ack": True}))
+	service.admit({"aud": "APP"})
+	c.pub("other.REQ.USER.AUTH", "x")
+	equal(ask(c, "$JS.API.STREAM.MSG.GET.S", '{"seq":1}')["message"]["subject"], "other.REQ.USER.AUTH")
+
+
 @test(natsd_only=True, http=True, config=configured() + "natsd { rate_limits: [{ user: known, bytes: 1 }] }")
 def rate_limit_follows_the_name(server):
 	service = Service(server)
