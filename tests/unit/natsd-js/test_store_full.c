@@ -228,6 +228,11 @@ START_TEST(a_real_one)
 	fill(&x);
 	stuff(dir);
 	go_on(&x, 3000);
+	/* Each block that those removals emptied gave back a whole page.  Large pages add up to room for messages. */
+	if (sysconf(_SC_PAGESIZE) > 4096) {
+		stuff(dir);
+		turns(&x, SECOND / 10);
+	}
 	ck_assert(append(&x) == RESULT_FULL);
 	purge_and_heal(&x);
 	store_abandon(x.store);

@@ -338,7 +338,8 @@ START_TEST(a_large_batch_is_whole)
 	unsigned between = 0;
 
 	ck_assert_ptr_nonnull(store_dir_make(folder));
-	for (unsigned life = 0; life < 25; life++) {
+	/* A slow machine gets further lives, each twice as long, until one has written a round. */
+	for (unsigned life = 0; life < 25 || (between == 0 && life < 32); life++) {
 		uint64_t seen[2] = { 0, 0 }, before = p.commit;
 		enum result found;
 		struct sums *t;
@@ -347,7 +348,7 @@ START_TEST(a_large_batch_is_whole)
 
 		if (pid == 0)
 			write_rounds(folder, (unsigned)p.commit + 1);
-		usleep(20000 + life * 3000);
+		usleep(life < 25 ? 20000 + life * 3000 : 200000u << (life - 25));
 		ck_assert_int_eq(kill(pid, SIGKILL), 0);
 		ck_assert_int_eq(waitpid(pid, &status, 0), pid);
 		ck_assert(WIFSIGNALED(status));
