@@ -21,6 +21,8 @@
 #define FIRST_SEGMENT_BYTES (256u << 10)
 #define MEMORY_OVERHEAD_MAX (UINT64_C(32) << 20)
 #define MEMORY_OVERHEAD_MIN (UINT64_C(1) << 20)
+#define LOG_HEADROOM_PART 16u /* of the free space, for the Raft entries that are in flight when the store is full */
+#define LOG_HEADROOM_MAX (UINT64_C(32) << 20)
 #define VOLUME_MIN (UINT64_C(32) << 20) /* a fuller disk gets no smaller sizes */
 
 /* ---- opening and closing ---- */
@@ -93,8 +95,10 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	o.owners = storage->owners;
 	o.index = storage->index;
 	o.done = *hub_bell(js->hub);
-	if (disk_space(storage->files, DISK_ROOT, &space) == 0)
+	if (disk_space(storage->files, DISK_ROOT, &space) == 0) {
 		store_options_fit(&o, MAX(space, VOLUME_MIN));
+		o.headroom = js->standalone ? 0 : MIN(MAX(space, VOLUME_MIN) / LOG_HEADROOM_PART, LOG_HEADROOM_MAX);
+	}
 	if (rc == 0)
 		rc = identity_check(storage->files, js->options, &has_new_user, err);
 	if (rc == 0)

@@ -261,7 +261,7 @@ plan_compaction(struct group *g)
 
 	if (g->compaction.entries == 0)
 		return;
-	if (g->compaction.entries >= threshold(g->compact_entries, o->raft_compact_count) ||
+	if ((g->status.state & GROUP_OVERFULL) || g->compaction.entries >= threshold(g->compact_entries, o->raft_compact_count) ||
 	    g->compaction.bytes >= threshold(bytes, o->raft_compact_size))
 		group_compact_soon(g);
 	else
@@ -519,6 +519,8 @@ take_status(struct group *g, const struct frame_group *f)
 	g->status.peers = STR_NONE;
 	g->known = true;
 	track_leader(g, f);
+	if (st.state & GROUP_OVERFULL)
+		plan_compaction(g);
 	g->ops->changed(g);
 }
 

@@ -84,7 +84,7 @@ bool
 group_has_room(const struct group *g)
 {
 	return (fifo_size(&g->pending) + fifo_size(&g->held) < IN_FLIGHT_MAX &&
-	    !hub_restarting(g->js->hub));
+	    fifo_size(&g->pending) < 2 * g->js->groups->log_budget && !hub_restarting(g->js->hub));
 }
 
 /* Other members may put items between the leader's own.  A snapshot takes many slices, and is compared once. */

@@ -141,7 +141,8 @@ defers(struct publish *p)
 {
 	const struct group *g = &p->stream->replica->group;
 
-	if (!stream_is_replicated(p->stream) || (group_has_room(g) && (group_is_drained(g) || !depends_on_flight(p))))
+	if (!stream_is_replicated(p->stream) || (group_has_room(g) && !(g->status.state & GROUP_CONGESTED) &&
+	    (group_is_drained(g) || !depends_on_flight(p))))
 		return (false);
 	p->stream->replica->awaits_log = true;
 	replica_update_parking(p->stream->replica);
@@ -323,6 +324,7 @@ status(const struct js_stream *s)
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
 		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
 	return ((struct log_status){ g->proposed, last_stored(r), .has_room = group_has_room(g), .leads = g->leading,
+	    .lacks_space = (g->status.state & GROUP_NO_SPACE) != 0,
 	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });

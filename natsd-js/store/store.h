@@ -50,6 +50,7 @@ struct store_options {
 	uint64_t write_cache;	 /* bytes not yet in block files, before a checkpoint begins; with
 				  * twice as many, changes are refused as busy until it has ended */
 	int64_t write_age_ns;	 /* between two checkpoints, while anything changes */
+	uint64_t headroom;	 /* free bytes that messages leave to another writer on the same disk */
 	uint64_t reserve;	 /* bytes of the disk that are held for removals and state, for when
 				  * it is full; 0: none, and nobody looks whether it is */
 	uint64_t read_cache;	 /* bytes for what is remembered of blocks that were searched */

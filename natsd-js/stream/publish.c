@@ -111,7 +111,8 @@ check_storage(struct publish *p)
 	uint64_t bytes = p->proposed.skipped ? 0 : stored_bytes(p);
 
 	/* A committed message that no replica can store would stop the stream, its purge included. */
-	if (stream_is_replicated(p->stream) && store_is_full(p->stream->lane->store)) {
+	if (stream_is_replicated(p->stream) &&
+	    (store_is_full(p->stream->lane->store) || p->stream->log->status(p->stream).lacks_space)) {
 		advise_out_of_storage(p->stream);
 		return (publish_refuse(p, API_INSUFFICIENT_RESOURCES));
 	}

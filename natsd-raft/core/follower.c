@@ -24,6 +24,10 @@ acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 	struct wire_ack ack = { .at = at, .flags = flags };
 	uint8_t bytes[WIRE_ACK_BYTES];
 
+	if (raft_is_overfull(g) && wire_reply_is(to, CHANNEL_ACK)) {
+		ack.flags |= ACK_OVERFULL;
+		g->said_overfull = true;
+	}
 	host_send_synced(g, to, STR_NONE, encode_ack(g, to, ack, bytes));
 }
 
@@ -226,6 +230,8 @@ follower_append(struct raft *g, const struct raft_message *m)
 	follow(g, &a);
 	if (g->host->written > g->host->synced + UNSYNCED_MAX)
 		return; /* the majority is faster than our disk; a catch-up has flow control */
+	if (space_skips(g, &a))
+		return;
 	if (g->log.bytes > LOG_BYTES_HIGH)
 		ask_snapshot(g, m->reply);
 	if (!store(g, &a)) {

@@ -44,8 +44,9 @@ leader_end(struct raft *g)
 	FOR_PEERS(p, g) {
 		feed_end(p);
 		p->match = p->round = p->vouch_round = 0;
-		p->doubt = false;
+		p->doubt = p->overfull = false;
 	}
+	g->lead.congested_at = 0;
 	free(g->lead.batch);
 	g->lead.batch = NULL;
 	g->lead.successor = 0;
@@ -236,6 +237,7 @@ leader_flush(struct raft *g)
 {
 	advance_commit(g);
 	confirm_flush(g);
+	space_review(g);
 	/* A new entry would wait for the sync in progress, so it may as well grow until then. */
 	if (g->log.durable == g->log.last.index || g->lead.successor != 0)
 		leader_seal(g);
@@ -271,6 +273,8 @@ peer_replied(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, st
 {
 	bool stored = (ack->flags & ACK_STORED) != 0;
 
+	if (stored)
+		p->overfull = (ack->flags & ACK_OVERFULL) != 0;
 	if ((ack->flags & ACK_DOUBT) == 0)
 		p->doubt = false;
 	else if (!p->doubt || !stored)
@@ -326,7 +330,7 @@ may_sleep(const struct raft *g)
 	if (g->lead.busy || g->commit != g->log.last.index || g->lead.successor != 0)
 		return (false);
 	FOR_PEERS(p, g)
-		if (p != g->self && (!p->member || p->match != g->commit ||
+		if (p != g->self && (!p->member || p->overfull || p->match != g->commit ||
 		    p->round != g->lead.round || !raft_is_current(g, p)))
 			return (false);
 	return (!g->unsynced && is_all_native(g));

@@ -62,6 +62,8 @@ struct raft_host {
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes; /* of all groups */
+	uint64_t free_bytes;   /* on the disk; the caller keeps it up to date */
+	uint64_t spared_bytes; /* of those, a follower takes these only when its leader needs it */
 };
 
 struct raft_remote { /* another server, shared by all groups that know it */
@@ -84,7 +86,7 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	bool member;
 
 	/* Kept by the leader, for its term. */
-	bool doubt;
+	bool doubt, overfull;
 	uint64_t match; /* its log durably equals ours up to here */
 	uint64_t goal;	/* it has caught up once match is here */
 	uint64_t round; /* the latest that it answered */
@@ -122,6 +124,7 @@ struct raft_mode {
 	bool open;	/* any server that answers is made a member: the meta group */
 	bool observer;	/* votes and stores, but does not campaign */
 	bool successor; /* the group has a log somewhere: an empty one gets no vote, not even our own */
+	bool in_memory; /* its entries take no space on the disk */
 	uint32_t account; /* of its messages */
 };
 
@@ -155,6 +158,7 @@ struct raft {
 	uint64_t leader;
 	bool had_leader;
 	bool asleep;
+	bool said_overfull; /* to the leader, which may be waiting for that to end */
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
 	bool log_elsewhere; /* an open group: some server has shown that it has a log */
 	int64_t leader_since;
@@ -188,6 +192,7 @@ struct raft {
 		uint64_t first_round, round; /* appends carry the round in their reply subject */
 		uint64_t told_commit;
 		int64_t synced_at;
+		int64_t congested_at; /* since when every majority has had an overfull follower; 0: not now */
 		uint64_t successor;
 		int64_t transfer_until;
 		struct buf reads;
@@ -286,6 +291,7 @@ const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NUL
 struct str raft_entry_items(const struct raft_entry *);
 uint32_t raft_quorum(const struct raft *);
 int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
+bool raft_is_overfull(const struct raft *); /* its log exceeds its share of the free disk space */
 bool raft_is_live(const struct raft *, const struct raft_peer *);
 bool raft_is_current(const struct raft *, const struct raft_peer *);
 

@@ -156,4 +156,9 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 	return (then != 0 && g->host->now - then < ms);
 }
 
+/* space.c */
+bool space_skips(const struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
+void space_freed(struct raft *);  /* after a compaction */
+void space_review(struct raft *); /* the leader sets congested_at */
+
 #endif

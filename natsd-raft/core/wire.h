@@ -62,6 +62,7 @@ enum {
 	ACK_STORED = 1,
 	ACK_DOUBT = 2,	  /* only sent to natsd: the sender may have lost earlier entries */
 	ACK_SNAPSHOT = 4, /* a request for a newer snapshot, encoded by omitting the flags */
+	ACK_OVERFULL = 8, /* only sent to natsd: see raft_is_overfull */
 };
 
 struct wire_ack {

@@ -63,7 +63,7 @@ static void
 run(struct groups *gs, struct group *g, const struct group_open *o)
 {
 	struct raft_mode mode = { .open = (o->options & GROUP_MANAGED) == 0,
-		.observer = g->observer || gs->standing_by,
+		.observer = g->observer || gs->standing_by, .in_memory = stored_of(g)->in_memory,
 		.successor = (o->options & GROUP_SUCCESSOR) != 0, .account = o->traffic_account };
 
 	if (g->raft->started && g->raft->mode.account != mode.account)

@@ -10,6 +10,9 @@
 
 #define SEGMENT_BYTES (4u << 20)
 #define GENERATION_BYTES ((uint64_t)32 << 20)
+#define SPARED_SEGMENTS 6u /* natsd-js needs about so much to rewrite a block */
+#define SPACE_MS 100
+#define SPACE_PART 64u /* of the free space may be written until it is measured again */
 #define VOLUME_MIN ((uint64_t)32 << 20) /* a fuller disk gets no smaller sizes */
 #define JS_AWAY_MS 5000
 #define DISK_HUNG_MS 5000
@@ -212,6 +215,19 @@ check_fitness(struct groups *gs)
 		groups_apply_mode(gs, g);
 }
 
+static void
+measure_space(struct groups *gs)
+{
+	struct raft_host *h = gs->host;
+
+	if (h->now - gs->space_at < SPACE_MS && h->synced - gs->space_written <= h->free_bytes / SPACE_PART)
+		return;
+	gs->space_at = h->now;
+	gs->space_written = h->synced;
+	if (disk_space(gs->disk, DISK_ROOT, &h->free_bytes) != 0)
+		h->free_bytes = UINT64_MAX;
+}
+
 int
 groups_turn(struct groups *gs)
 {
@@ -221,6 +237,7 @@ groups_turn(struct groups *gs)
 	if (!gs->announced)
 		report_ready(gs);
 	raft_synced(gs->host, raft_store_synced(gs->store));
+	measure_space(gs);
 	check_fitness(gs);
 	check_reopening(gs);
 	core_due = raft_flush(gs->host);
@@ -256,6 +273,7 @@ open_store(struct groups *gs, struct err *e)
 		options.segment_bytes = journal_segment_for(MAX(space, VOLUME_MIN) / 128, SEGMENT_BYTES);
 		options.generation_bytes = MIN(MAX(space, VOLUME_MIN) / 16, GENERATION_BYTES);
 	}
+	gs->host->spared_bytes = (uint64_t)SPARED_SEGMENTS * options.segment_bytes;
 	if (coding_keys_configure(&keys, o->js_cipher, o->js_key, o->js_prev_key, e) == 0)
 		gs->store = raft_store_open(gs->disk, gs->host, &options, e);
 	coding_keys_wipe(&keys);

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "natsd-raft/group/groups_priv.h"
 
+#define CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */
 #define STATUS_MS 100
 #define CONTACTS_MS 1000
 #define CONTACT_BYTES 16u
@@ -80,6 +81,10 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_DIVERGED;
 	if (r->doubt)
 		state |= GROUP_IN_DOUBT;
+	if (raft_is_overfull(r))
+		state |= GROUP_OVERFULL;
+	if (r->lead.congested_at != 0)
+		state |= r->host->now - r->lead.congested_at < CONGESTION_MS ? GROUP_CONGESTED : GROUP_NO_SPACE;
 	return (state);
 }
 

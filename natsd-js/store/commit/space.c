@@ -126,7 +126,8 @@ margin(const struct store *first)
 {
 	const struct space *x = &first->commit->space;
 
-	return (all_waits(first) + least(journal_margin(first) + first->options.block_bytes, x->most) + x->block_excess);
+	return (all_waits(first) + least(journal_margin(first) + first->options.block_bytes, x->most) +
+	    x->block_excess + first->options.headroom);
 }
 
 /* A block with one message is never copied. */

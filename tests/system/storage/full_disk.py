@@ -304,6 +304,28 @@ def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
 		cluster.agreed_messages()
 
 
+def burst(js, subjects):
+	"""The error codes among the replies."""
+	inbox = js.listen()
+	for subject in subjects:
+		js.post(subject, "x" * 50000, reply=inbox.subject)
+	return {reply.json["error"]["err_code"] for _ in subjects for reply in inbox.take(1) if "error" in reply.json}
+
+
+@test(server=False, natsd_only=True)
+def full_followers_keep_room_for_the_purge():
+	with SmallCluster() as cluster:
+		js = cluster.js
+		js.stream()
+		for node in cluster.others(cluster.leader()):
+			node.disturb()
+			(node.data / "filler").write_bytes(bytes(60 << 20))
+		equal(wait_until(lambda: burst(js, ["s.a"] * 100), "a refusal", 30), {10023})
+		js.api("STREAM.PURGE.S")
+		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again", 20)
+		equal(len(cluster.agreed_messages()), 1)
+
+
 def use_up_journals(cluster, consumers):
 	"""Another program takes each byte that becomes free, until every consumer is refused."""
 	js, refusals = cluster.js, dict.fromkeys(consumers, 0)

@@ -1,0 +1,63 @@
+/*
+ * Flow control by disk space.  A log shrinks only when its owner has applied entries, which an owner with a full
+ * disk cannot do.  The log must not take the space that this owner needs to recover, nor that for a purge's entry.
+ */
+#include "config.h"
+
+#include "natsd-raft/core/raft_priv.h"
+
+#define FREE_PART 8u /* for all logs; the journal may hold each entry several times */
+#define ALLOWED_LEAST ((uint64_t)1 << 20)
+#define SHARE_LEAST ((uint64_t)64 << 10)
+
+bool
+raft_is_overfull(const struct raft *g)
+{
+	const struct raft_host *h = g->host;
+	uint64_t allowed = MAX(h->free_bytes / FREE_PART, ALLOWED_LEAST);
+
+	return (h->log_bytes > allowed && !g->mode.in_memory &&
+	    g->log.bytes > MAX(allowed / MAX(h->groups.count, 1), SHARE_LEAST));
+}
+
+/* A heartbeat shows whether the leader has committed without us.  If not, we catch up after all. */
+bool
+space_skips(const struct raft *g, const struct wire_append *a)
+{
+	return (g->host->free_bytes < g->host->spared_bytes + g->host->log_bytes && g->log.bytes > ALLOWED_LEAST &&
+	    raft_is_overfull(g) && (a->count > 0 || a->commit > g->log.last.index));
+}
+
+/* The leader answers with a heartbeat, whose acknowledgement lets it go on. */
+void
+space_freed(struct raft *g)
+{
+	struct raft_peer *leader = members_find(g, g->leader);
+
+	if (!g->said_overfull || raft_is_overfull(g))
+		return;
+	g->said_overfull = false;
+	if (g->role == RAFT_FOLLOWER && leader != NULL)
+		remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_WAKE });
+}
+
+/* The leader's owner limits its own proposals. */
+static enum raft_support
+has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
+{
+	(void)unused;
+	return (p == g->self || (!p->overfull && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
+}
+
+void
+space_review(struct raft *g)
+{
+	bool any = false;
+
+	FOR_PEERS(p, g)
+		any |= p->overfull && p->member;
+	if (!any || members_agree(g, has_space, 0))
+		g->lead.congested_at = 0;
+	else if (g->lead.congested_at == 0)
+		g->lead.congested_at = g->host->now;
+}
