@@ -210,6 +210,16 @@ follow(struct raft *g, const struct wire_append *a)
 	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
 }
 
+/* The owner can compact only what is committed, and nothing if its store is full or the log ends inside a batch. */
+static void
+shorten_log(struct raft *g, const struct wire_append *skipped, struct str leader)
+{
+	if (g->log.last.term == g->term)
+		g->commit = MAX(g->commit, MIN(skipped->commit, g->log.last.index));
+	if (skipped->commit > g->log.last.index)
+		ask_snapshot(g, leader);
+}
+
 void
 follower_append(struct raft *g, const struct raft_message *m)
 {
@@ -230,8 +240,10 @@ follower_append(struct raft *g, const struct raft_message *m)
 	follow(g, &a);
 	if (g->host->written > g->host->synced + UNSYNCED_MAX)
 		return; /* the majority is faster than our disk; a catch-up has flow control */
-	if (space_skips(g, &a))
+	if (space_skips(g, &a)) {
+		shorten_log(g, &a, m->reply);
 		return;
+	}
 	if (g->log.bytes > LOG_BYTES_HIGH)
 		ask_snapshot(g, m->reply);
 	if (!store(g, &a)) {

@@ -184,6 +184,11 @@ struct raft {
 		struct raft_download *download;
 	} catchup;
 
+	struct { /* of a follower that is short of disk space */
+		uint64_t commit;   /* the leader's ... */
+		int64_t commit_at; /* ... and when it last changed */
+	} pause;
+
 	struct {
 		struct raft_entry *batch; /* being filled */
 		size_t batch_room;

@@ -157,7 +157,7 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 }
 
 /* space.c */
-bool space_skips(const struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
+bool space_skips(struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
 void space_freed(struct raft *);  /* after a compaction */
 void space_review(struct raft *); /* the leader sets congested_at */
 

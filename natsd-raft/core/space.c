@@ -20,12 +20,18 @@ raft_is_overfull(const struct raft *g)
 	    g->log.bytes > MAX(allowed / MAX(h->groups.count, 1), SHARE_LEAST));
 }
 
-/* A heartbeat shows whether the leader has committed without us.  If not, we catch up after all. */
+/* A follower pauses while the leader commits without it.  When commits cease, a heartbeat makes it catch up. */
 bool
-space_skips(const struct raft *g, const struct wire_append *a)
+space_skips(struct raft *g, const struct wire_append *a)
 {
-	return (g->host->free_bytes < g->host->spared_bytes + g->host->log_bytes && g->log.bytes > ALLOWED_LEAST &&
-	    raft_is_overfull(g) && (a->count > 0 || a->commit > g->log.last.index));
+	if (g->host->free_bytes >= g->host->spared_bytes + g->host->log_bytes || g->log.bytes <= ALLOWED_LEAST ||
+	    !raft_is_overfull(g))
+		return (false);
+	if (a->commit != g->pause.commit) {
+		g->pause.commit = a->commit;
+		g->pause.commit_at = g->host->now;
+	}
+	return (a->count > 0 || (a->commit > g->log.last.index && is_within(g, g->pause.commit_at, STALL_MS)));
 }
 
 /* The leader answers with a heartbeat, whose acknowledgement lets it go on. */

@@ -326,6 +326,20 @@ def full_followers_keep_room_for_the_purge():
 		equal(len(cluster.agreed_messages()), 1)
 
 
+@test(server=False, natsd_only=True)
+def a_full_follower_that_fell_behind_returns_when_it_is_needed():
+	with SmallCluster() as cluster:
+		cluster.js.stream()
+		leader, full, other = cluster.hosts()
+		js = cluster.connect(leader)
+		full.disturb()
+		(full.data / "filler").write_bytes(bytes(65 << 20))
+		for _ in range(100):
+			js.store("s.a", body="x" * 400000)
+		other.stop()
+		js.api("STREAM.PURGE.S")
+
+
 def use_up_journals(cluster, consumers):
 	"""Another program takes each byte that becomes free, until every consumer is refused."""
 	js, refusals = cluster.js, dict.fromkeys(consumers, 0)
