@@ -24,8 +24,7 @@ raft_is_overfull(const struct raft *g)
 bool
 space_skips(struct raft *g, const struct wire_append *a)
 {
-	if (g->host->free_bytes >= g->host->spared_bytes + g->host->log_bytes || g->log.bytes <= ALLOWED_LEAST ||
-	    !raft_is_overfull(g))
+	if (g->host->free_bytes >= g->host->spared_bytes + g->host->log_bytes || !raft_is_overfull(g))
 		return (false);
 	if (a->commit != g->pause.commit) {
 		g->pause.commit = a->commit;
