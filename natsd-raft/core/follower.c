@@ -24,7 +24,7 @@ acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 	struct wire_ack ack = { .at = at, .flags = flags };
 	uint8_t bytes[WIRE_ACK_BYTES];
 
-	if (raft_is_overfull(g) && wire_reply_is(to, CHANNEL_ACK)) {
+	if (space_is_lacking(g) && wire_reply_is(to, CHANNEL_ACK)) {
 		ack.flags |= ACK_OVERFULL;
 		g->said_overfull = true;
 	}

@@ -185,6 +185,7 @@ struct raft {
 	} catchup;
 
 	struct { /* of a follower that is short of disk space */
+		bool skipped;	   /* entries, since its owner last made a snapshot */
 		uint64_t commit;   /* the leader's ... */
 		int64_t commit_at; /* ... and when it last changed */
 	} pause;

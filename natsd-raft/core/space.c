@@ -26,11 +26,22 @@ space_skips(struct raft *g, const struct wire_append *a)
 {
 	if (g->host->free_bytes >= g->host->spared_bytes + g->host->log_bytes || !raft_is_overfull(g))
 		return (false);
+	g->pause.skipped = true;
 	if (a->commit != g->pause.commit) {
 		g->pause.commit = a->commit;
 		g->pause.commit_at = g->host->now;
 	}
 	return (a->count > 0 || (a->commit > g->log.last.index && is_within(g, g->pause.commit_at, STALL_MS)));
+}
+
+/*
+ * The leader's snapshot shortens the log, but brings no messages.  The owner stays an observer until it has stored them.
+ * Two full followers would otherwise take turns to acknowledge messages that only the leader keeps.
+ */
+bool
+space_is_lacking(const struct raft *g)
+{
+	return (raft_is_overfull(g) || (g->pause.skipped && g->mode.observer));
 }
 
 /* The leader answers with a heartbeat, whose acknowledgement lets it go on. */
@@ -39,6 +50,7 @@ space_freed(struct raft *g)
 {
 	struct raft_peer *leader = members_find(g, g->leader);
 
+	g->pause.skipped = false;
 	if (!g->said_overfull || raft_is_overfull(g))
 		return;
 	g->said_overfull = false;
