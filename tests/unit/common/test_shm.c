@@ -13,8 +13,9 @@
 #include "common/ring/shm.h"
 #include "tests/unit/unit.h"
 
-#define HEAD 4096u
-#define SIZE 65536u
+#define PAGE 65536u /* a multiple of every page size */
+#define HEAD PAGE
+#define SIZE 262144u
 
 START_TEST(sealed_against_resizing)
 {
@@ -57,7 +58,7 @@ START_TEST(map_refuses_wrong_memory)
 	int fd = shm_make("test", HEAD + SIZE, &err), open_fd = memfd_create("open", 0);
 
 	ck_assert_ptr_null(shm_map_ring(fd, HEAD, 2 * SIZE, &err));
-	ck_assert_str_eq(err.text, "69632 bytes where 135168 are expected");
+	ck_assert_str_eq(err.text, "327680 bytes where 589824 are expected");
 	ck_assert_ptr_null(shm_map_ring(fd, HEAD, SIZE / 2, &err));
 	ck_assert_int_eq(ftruncate(open_fd, HEAD + SIZE), 0);
 	ck_assert_ptr_null(shm_map_ring(open_fd, HEAD, SIZE, &err));
@@ -78,11 +79,11 @@ START_TEST(punch_gives_pages_back)
 	memset(head + HEAD, 0xaa, SIZE);
 	ck_assert_int_eq(fstat(fd, &st), 0);
 	ck_assert_int_ge(st.st_blocks, SIZE / 512);
-	ck_assert_int_eq(shm_punch(head + HEAD + 8192, SIZE - 8192), 0);
+	ck_assert_int_eq(shm_punch(head + HEAD + PAGE, SIZE - PAGE), 0);
 	ck_assert_int_eq(fstat(fd, &st), 0);
-	ck_assert_int_le(st.st_blocks, (HEAD + 8192) / 512);
-	ck_assert_uint_eq(head[HEAD + 8191], 0xaa);
-	ck_assert_uint_eq(head[HEAD + 8192], 0);
+	ck_assert_int_le(st.st_blocks, (HEAD + PAGE) / 512);
+	ck_assert_uint_eq(head[HEAD + PAGE - 1], 0xaa);
+	ck_assert_uint_eq(head[HEAD + PAGE], 0);
 	shm_unmap_ring(head, HEAD, SIZE);
 	close(fd);
 }
