@@ -119,7 +119,8 @@ class TlsSite(contextlib.ExitStack):
 		super().__init__()
 		self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 		self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE
-		self.context.set_ecdh_curve("X25519")  # the machine's default may cost several times as much
+		with contextlib.suppress(ssl.SSLError):  # Debian 12's Python cannot name this group
+			self.context.set_ecdh_curve("X25519")  # the machine's default may cost several times as much
 		cert, key = make_certificate(self.enter_context(tempfile.TemporaryDirectory()))
 		listener = f'listen: "127.0.0.1:-1", tls {{ cert_file: "{cert}", key_file: "{key}", timeout: 60 }}'
 		self.server = self.enter_context(Server(kind, more=config % listener))
