@@ -215,6 +215,7 @@ on_files_settled(struct server *s)
 		s->ready = true;
 		log_info("Server is ready");
 		notify_send("READY=1");
+		reload_release(s);
 	}
 	reload_files_settled(s);
 }
@@ -646,6 +647,7 @@ start_signals(struct server *s)
 {
 	struct err e;
 
+	(void)reload_hold(s); /* until the server is ready */
 	if ((s->signals = signals_new(s->base, &actions, s, &e)) == NULL)
 		fatal("%s", e.text);
 	s->child_event = evsignal_new(s->base, SIGCHLD, on_child, s);
