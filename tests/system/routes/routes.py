@@ -66,8 +66,10 @@ def interest_is_counted(server):
 	r.expect("RS+ $G job q 2\r\n")
 	a.close()
 	r.expect("RS+ $G job q 1\r\n")
-	b.send("UNSUB 1\r\nUNSUB 2\r\n")
-	r.expect("RS- $G foo\r\nRS- $G job q\r\n")
+	b.send("UNSUB 2\r\n")
+	r.expect("RS- $G job q\r\n")
+	b.send("UNSUB 1\r\n")
+	r.expect("RS- $G foo\r\n")
 
 
 @on_the_wire(workers=(1,))
