@@ -296,6 +296,12 @@ child_kill(struct child *c, const char *why)
 	if (c->pid == 0)
 		return;
 	if (c->killed_for[0] == '\0') /* what follows of it is no reason of its own */
-		snprintf(c->killed_for, sizeof(c->killed_for), "%s", why);
+		snprintf(c->killed_for, sizeof(c->killed_for), "%.*s", (int)sizeof(c->killed_for) - 1, why);
 	kill(c->pid, SIGKILL);
+}
+
+void
+child_kill_after(struct child *c, const struct err *e)
+{
+	child_kill(c, e->sys == EPIPE || e->sys == ECONNRESET ? "" : e->text);
 }

@@ -72,6 +72,8 @@ int child_spawn(struct child *, const struct program *, int log_fd, int err_fd, 
 void child_buried(struct child *, int status, bool asked);
 
 void child_kill(struct child *, const char *why); /* SIGKILL; "": its own death will tell */
+/* child_kill_after - a failed send.  If the child had died before, its death stays the logged reason. */
+void child_kill_after(struct child *, const struct err *);
 
 /* child_not_started - there was no process to begin with: waits as after a useless life. */
 void child_not_started(struct child *, const char *why);

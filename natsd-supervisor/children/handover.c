@@ -160,7 +160,7 @@ handover_rings(struct supervise *s, struct supervised *to, enum role peer)
 	if (to->child.ctl == NULL)
 		return;
 	if (rings_hand(s->rings, to->child.ctl, to->child.role, (unsigned)peer, 0, front_life, &e) != 0)
-		child_kill(&to->child, e.text);
+		child_kill_after(&to->child, &e);
 	supervise_flush(to);
 }
 

@@ -234,7 +234,7 @@ start_child(struct supervise *s, struct supervised *sd)
 		return;
 	}
 	if (sd->child.pid != 0) {
-		child_kill(&sd->child, e.text);
+		child_kill_after(&sd->child, &e);
 		return; /* buried, told and tried again like any other death */
 	}
 	not_started(s, sd, e.text);

@@ -126,7 +126,7 @@ on_creds_read(void *ctx)
 
 	if (front->child.ctl != NULL && front->child.life == c->file_life &&
 	    (c->fd == -1 || ctl_send_creds(front->child.ctl, &m, c->fd, &c->why) != 0))
-		child_kill(&front->child, c->why.text);
+		child_kill_after(&front->child, &c->why);
 	if (c->fd != -1)
 		close(c->fd);
 	supervise_flush(front);

@@ -35,7 +35,7 @@ offer(struct supervise *s, struct supervised *sd)
 		return;
 	sd->offered = sd->awaited = true;
 	if (handover_config(&sd->child, &s->next, &e) != 0)
-		child_kill(&sd->child, e.text);
+		child_kill_after(&sd->child, &e);
 	supervise_flush(sd);
 }
 
@@ -54,7 +54,7 @@ tell_verdict(struct supervised *sd, uint32_t generation, bool use)
 	rc = use ? ctl_send_config_use(sd->child.ctl, &u, &e) :
 		   ctl_send_config_drop(sd->child.ctl, &d, &e);
 	if (rc != 0)
-		child_kill(&sd->child, e.text);
+		child_kill_after(&sd->child, &e);
 	supervise_flush(sd);
 }
 
@@ -336,6 +336,6 @@ supervise_reloaded(struct supervise *s, uint64_t token, const char *why)
 	if (front->child.ctl == NULL)
 		return; /* who asked is gone with it */
 	if (ctl_send_reloaded(front->child.ctl, &m, &e) != 0)
-		child_kill(&front->child, e.text);
+		child_kill_after(&front->child, &e);
 	supervise_flush(front);
 }

@@ -119,7 +119,7 @@ begin_trial(struct supervise *s)
 	if (supervise_spawn(s, &r->trial, &r->target->spare, &e) != 0)
 		finish(s, e.text);
 	else if (question_trial(s, &e) != 0)
-		child_kill(&r->trial, e.text);
+		child_kill_after(&r->trial, &e);
 }
 
 void

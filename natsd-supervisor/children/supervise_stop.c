@@ -66,7 +66,7 @@ stop_ask(struct supervised *sd, bool restart)
 		log_info("Initiating JetStream Shutdown...");
 	sd->child.state = CHILD_STOPPING;
 	if (ctl_send_stop(sd->child.ctl, &m, &e) != 0)
-		child_kill(&sd->child, e.text);
+		child_kill_after(&sd->child, &e);
 	supervise_flush(sd);
 }
 
