@@ -105,7 +105,7 @@
 	O(js_default_max_consumers, INT,    "jetstream.limits.default_max_consumers", 1000,              INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "consumers of a stream without a limit") \
 	O(js_duplicate_window,    DUR,    "jetstream.limits.duplicate_window",      0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "longest duplicate window") \
 	O(js_max_batch_inflight_per_stream, INT,    "jetstream.limits.batch.max_inflight_per_stream", 0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "open batches of a stream") \
-	O(js_max_batch_inflight_total, INT,    "jetstream.limits.batch.max_inflight_total", 0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "open batches of the server") \
+	O(js_max_batch_inflight_total, INT,    "jetstream.limits.batch.max_inflight_total", 0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "open batches of an account") \
 	O(js_max_batch_size,      INT,    "jetstream.limits.batch.max_msgs",        0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "messages of an atomic batch") \
 	O(js_max_batch_timeout,   DUR,    "jetstream.limits.batch.timeout",         0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "idle time of an open batch") \
 	O(js_request_queue_limit, INT,    "jetstream.request_queue_limit",          10000,             INT64_MIN,        INT64_MAX,  JS,                NO,   "JetStreamRequestQueueLimit", "waiting API requests") \
