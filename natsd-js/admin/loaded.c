@@ -174,8 +174,8 @@ create_stream(struct api_call *c, struct stream_config **config)
 
 		if (lane->first->failure != NULL)
 			return (api_fail(&c->why, API_STREAM_CREATE, lane->first->failure, NULL));
-		if ((store_creations_wait(lane->store) && request_defer(c->rq, WAIT_ROOM)) || !request_claims(c->rq, lane) ||
-		    propose(&p, &c->why) != 0)
+		if ((store_creations_wait(lane->store) && request_defer(c->rq, WAIT_ROOM)) ||
+		    !request_claims_space(c->rq, lane) || propose(&p, &c->why) != 0)
 			return (-1);
 		*config = NULL;
 	}
@@ -205,7 +205,7 @@ restore_stream(struct api_call *c, struct stream_config **config, struct str res
 {
 	static const struct restore_ops ops = { check_restored, admit_restored, host_load_stream, host_is_spreading };
 
-	if (transfer_may_begin(c) != 0 || !request_claims(c->rq, js_account_lane(c->account, *config)))
+	if (transfer_may_begin(c) != 0 || !request_claims_space(c->rq, js_account_lane(c->account, *config)))
 		return (-1);
 	restore_receive(c, *config, resume, &ops);
 	*config = NULL;

@@ -289,7 +289,7 @@ create_stream(struct asset *a, struct js_account *account)
 		return (host_restore(a, account));
 	if (unsettle_consumers(a) != RESULT_OK)
 		return (RESULT_AGAIN);
-	if (!request_claims(&claim, js_account_lane(account, as->stream_config)))
+	if (!request_claims_space(&claim, js_account_lane(account, as->stream_config)))
 		return (WAIT_ROOM);
 	if (configure_stream(&s, account, a, &why) != 0)
 		return (fail(a, &why));

@@ -152,7 +152,7 @@ admit(struct request *rq)
 	if (s != NULL && (rq->kind & REQUEST_INGEST)) {
 		if (message_last_waits(s))
 			return (WAIT_READ);
-		if (stream_should_pause(s->stored) || share_is_spent(rq))
+		if (stream_should_pause(s->stored) || store_awaits_space(s->lane->store) || share_is_spent(rq))
 			return (WAIT_ROOM);
 	}
 	if (s == NULL && rq->account != NULL && rq->account->loading)

@@ -110,6 +110,12 @@ request_claims(struct request *rq, struct lane *lane)
 	    lane_room(lane, 2 * request_size(rq))));
 }
 
+bool
+request_claims_space(struct request *rq, struct lane *lane)
+{
+	return (request_claims(rq, lane) && !request_defer(rq, store_awaits_space(lane->store) ? WAIT_ROOM : RESULT_OK));
+}
+
 /* ---- slow reads ---- */
 
 struct lookup *

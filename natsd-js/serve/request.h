@@ -129,9 +129,11 @@ request_defer(struct request *rq, enum result r)
  * For a take() that has changed nothing yet.  After false it returns, and is called again later.
  * request_needs_room - it will store that many bytes, more than it brings.
  * request_claims - it is about to claim a stream name or subjects in that lane, its own from now on.
+ * request_claims_space - the same for a new stream, which a full store would refuse.
  */
 bool request_needs_room(struct request *, size_t bytes);
 bool request_claims(struct request *, struct lane *);
+bool request_claims_space(struct request *, struct lane *);
 
 /*
  * For a take() that needs several slices.  Its state is a struct lookup (stream/message_get.h).

@@ -176,6 +176,15 @@ bool stream_ids_are_stalled(const struct stream *, struct mono since);
 /* store_is_full - it refuses messages until the disk has more free space. */
 bool store_is_full(const struct store *);
 
+/*
+ * The space of a deleted or purged stream comes back only with a later checkpoint.
+ * store_expect_space - the caller has purged messages.  stream_delete calls it by itself.
+ * store_awaits_space - the store is full, but may not be for long.  New messages and streams should wait for WAIT_ROOM,
+ *	which comes within two seconds.
+ */
+void store_expect_space(struct store *);
+bool store_awaits_space(const struct store *);
+
 /* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
 uint64_t store_room(const struct store *);
 
@@ -236,6 +245,7 @@ size_t store_commit_max(const struct store *);
 struct store_seen {
 	uint64_t cuts, wipes, large_bytes;
 	unsigned phase, segments, recounts;
+	bool awaits_space;
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
 

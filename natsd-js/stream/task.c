@@ -48,6 +48,8 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	t->purged += purged;
+	if (purged > 0)
+		store_expect_space(s->lane->store);
 	if (r == RESULT_OK && t->filter.n > 0 && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
 		r = message_track_purge(s->stored, t->filter, err);
 	return (r);

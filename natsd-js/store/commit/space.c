@@ -14,6 +14,7 @@
 #define SMALL_SEGMENTS 8u
 #define TIGHT_BLOCKS 4u
 #define CALM_MS 2000 /* for which the disk has had room before that is reported */
+#define EXPECT_MS 2000 /* for which new data waits for the space of a deletion */
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define COPY_SLACK (1u << 20) /* for the other files of its checkpoint */
@@ -279,6 +280,15 @@ all_intake(const struct store *store)
 	return (bytes);
 }
 
+/* A wait is not prolonged, or a trickle of small purges would keep publishers from getting their refusal. */
+static void
+track_expectation(struct space *x, struct mono now)
+{
+	if (x->freed && atomic_exchange(&x->freed, false) && !(x->full && x->expects))
+		x->expects_until = mono_add_ms(now, EXPECT_MS);
+	x->expects = mono_before(now, x->expects_until);
+}
+
 enum space_job
 space_turn(struct store *store, struct mono now)
 {
@@ -288,6 +298,7 @@ space_turn(struct store *store, struct mono now)
 
 	atomic_store(&x->waits, store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
 	atomic_store_explicit(&x->intake, x->appended, memory_order_relaxed);
+	track_expectation(x, now);
 	if (mono_diff_ns(now, x->review_at) >= 0)
 		review(store, now);
 	if (x->most == 0 || (mono_before(now, x->look_at) && all_intake(store) <= x->look_beyond))
@@ -405,4 +416,18 @@ bool
 store_is_full(const struct store *store)
 {
 	return (space_is_full(store, NULL));
+}
+
+void
+store_expect_space(struct store *store)
+{
+	store->shared->owners[0]->commit->space.freed = true;
+}
+
+bool
+store_awaits_space(const struct store *store)
+{
+	const struct space *x = &store->shared->owners[0]->commit->space;
+
+	return (x->full && (x->expects || x->freed));
 }

@@ -41,6 +41,9 @@ struct space {
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
 	bool full_reported;
+	_Atomic bool freed; /* an owner has deleted or purged a stream since the last turn */
+	bool expects;	    /* that space may still come back, until: */
+	struct mono expects_until;
 	bool overdrawn;	     /* less is free than what waits for its files */
 	bool resizing;	     /* a job changes the reserve, so `held` is out of date */
 	struct mono calm_at;

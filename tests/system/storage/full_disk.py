@@ -70,6 +70,7 @@ def filled_by_another_program():
 		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
 		js.api("STREAM.DELETE.U")
 		equal(js.publish("M.x")["seq"], 1)
+		true("error" in js.publish("S.x"), "a refusal, since those removals have freed too little")
 		filler.unlink()
 		within(1, lambda: "error" not in js.publish("S.x", b"after"), "publishing again")
 		equal(server.complaints(), [])
@@ -91,7 +92,10 @@ def filled_by_a_stream():
 			print(f"# {last * size >> 20} MiB stored in messages of {size} bytes")
 			equal(js.get("S", last), b"x" * size)
 			equal(js.api("STREAM.PURGE.S")["purged"], last)
-			within(1, lambda: "error" not in js.publish("S.x"), "publishing after a purge")
+			within(1, lambda: js.checked(js.publish("S.x")), "publishing after a purge")
+			publish_until_refused(js, "S.x", b"x" * size)
+			js.api("STREAM.DELETE.S")
+			create(js, "T")
 
 
 def removals_cure_it(kind, reserve):
