@@ -173,8 +173,9 @@ held_bytes(const struct raft_store *s)
 }
 
 /*
- * Images are at most a third of what is written.  Just after a compaction they may be nearly free,
- * and an early generation keeps the journal short.  Each commit is padded to whole sectors.
+ * Images are at most a third of what is written, and are put off while they would only copy a log that has grown.
+ * Just after a compaction they may be nearly free, and an early generation keeps the journal short.
+ * Each commit is padded to whole sectors.
  */
 static bool
 generation_is_due(const struct raft_store *s)
@@ -182,7 +183,7 @@ generation_is_due(const struct raft_store *s)
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
 
-	return (bytes >= MAX(s->options.generation_bytes, 3 * s->generation.image_bytes) ||
+	return (bytes >= MAX(s->options.generation_bytes, 3 * MAX(s->generation.image_bytes, held_bytes(s) / 2)) ||
 	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held_bytes(s)));
 }
 

@@ -155,6 +155,16 @@ START_TEST(an_idle_group_pins_no_space)
 }
 END_TEST
 
+START_TEST(a_growing_log_is_not_copied)
+{
+	struct raft *g = start("growing", false);
+
+	for (int i = 0; i < 8; i++)
+		append(g, STR(filler));
+	ck_assert_uint_lt(server.host->written, 9 * sizeof(filler));
+}
+END_TEST
+
 static void
 cut_power(void *seed, struct disk *d)
 {
@@ -381,6 +391,7 @@ END_TEST
 UNIT_MAIN("log",
 	tcase_add_checked_fixture(tc, setup, teardown);
 	tcase_add_test(tc, an_idle_group_pins_no_space);
+	tcase_add_test(tc, a_growing_log_is_not_copied);
 	tcase_add_test(tc, power_cuts_keep_what_was_committed);
 	tcase_add_test(tc, groups_share_a_sync_and_wait_for_a_full_disk);
 	tcase_add_test(tc, damage_leaves_a_prefix_in_doubt);
