@@ -63,7 +63,8 @@ struct raft_host {
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes; /* of all groups */
 	uint64_t free_bytes;   /* on the disk; the caller keeps it up to date */
-	uint64_t spared_bytes; /* of those, a follower takes these only when its leader needs it */
+	uint64_t free_as_of;   /* `synced` when that was measured */
+	uint64_t spared_bytes; /* of the free ones, a follower takes these only when its leader needs it */
 };
 
 struct raft_remote { /* another server, shared by all groups that know it */

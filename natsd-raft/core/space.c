@@ -20,18 +20,33 @@ raft_is_overfull(const struct raft *g)
 	    g->log.bytes > MAX(allowed / MAX(h->groups.count, 1), SHARE_LEAST));
 }
 
+/* A burst can arrive faster than the disk takes it, and the free space does not show what is still to be written. */
+static bool
+has_free(const struct raft_host *h, uint64_t bytes)
+{
+	return (h->free_bytes >= bytes + (h->written - MIN(h->free_as_of, h->written)));
+}
+
+/* The last of the space is kept for entries that the leader cannot commit without this follower. */
+bool
+space_needs_snapshot(const struct raft *g)
+{
+	return (!has_free(g->host, g->host->spared_bytes / 2) && g->pause.commit > g->log.last.index && raft_is_overfull(g));
+}
+
 /* A follower pauses while the leader commits without it.  When commits cease, a heartbeat makes it catch up. */
 bool
 space_skips(struct raft *g, const struct wire_append *a)
 {
-	if (g->host->free_bytes >= g->host->spared_bytes + g->host->log_bytes || !raft_is_overfull(g))
-		return (false);
-	g->pause.skipped = true;
 	if (a->commit != g->pause.commit) {
 		g->pause.commit = a->commit;
 		g->pause.commit_at = g->host->now;
 	}
-	return (a->count > 0 || (a->commit > g->log.last.index && is_within(g, g->pause.commit_at, STALL_MS)));
+	if (has_free(g->host, g->host->spared_bytes + g->host->log_bytes) || !raft_is_overfull(g))
+		return (false);
+	g->pause.skipped = true;
+	return (a->count > 0 || space_needs_snapshot(g) ||
+	    (a->commit > g->log.last.index && is_within(g, g->pause.commit_at, STALL_MS)));
 }
 
 /*

@@ -220,10 +220,10 @@ measure_space(struct groups *gs)
 {
 	struct raft_host *h = gs->host;
 
-	if (h->now - gs->space_at < SPACE_MS && h->synced - gs->space_written <= h->free_bytes / SPACE_PART)
+	if (h->now - gs->space_at < SPACE_MS && h->synced - h->free_as_of <= h->free_bytes / SPACE_PART)
 		return;
 	gs->space_at = h->now;
-	gs->space_written = h->synced;
+	h->free_as_of = h->synced;
 	if (disk_space(gs->disk, DISK_ROOT, &h->free_bytes) != 0)
 		h->free_bytes = UINT64_MAX;
 }

@@ -49,8 +49,7 @@ struct groups {
 	int64_t js_seen, statuses_at, contacts_at;
 	int64_t disk_seen;    /* when the disk last was idle, or had got further ... */
 	uint64_t disk_synced; /* ... than this position */
-	int64_t space_at;	/* when the free space was last measured ... */
-	uint64_t space_written; /* ... and the position then */
+	int64_t space_at;	/* when the free space was last measured */
 	uint64_t js_life;   /* of the newest natsd-js that has opened a group */
 	int64_t reopen_end; /* by then it has opened those that it serves; 0: that is over */
 	bool clock_read; /* in this turn */

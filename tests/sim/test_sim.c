@@ -212,6 +212,30 @@ START_TEST(a_snapshot_travels_in_checked_chunks)
 }
 END_TEST
 
+/* The free space is measured only once here, so all later writes count against it. */
+START_TEST(a_follower_without_space_catches_up_by_a_snapshot)
+{
+	static const char payload[100000];
+
+	start_three(_i);
+	third->host->free_bytes = 3 << 20;
+	third->host->spared_bytes = 2 << 20;
+	if (_i % 2 == 1)
+		network_isolate(third);
+	for (int i = 0; i < 40; i++) {
+		ck_assert_uint_gt(raft_propose(sim_enter(leader), &(struct wire_item){ ITEM_NORMAL, STR(payload) }), 0);
+		sim_run(sim, 10);
+	}
+	network_heal(sim);
+	sim_run(sim, 10000);
+	ck_assert_uint_lt(third->host->written, third->host->free_bytes);
+	sim_compact(leader);
+	sim_run(sim, 5000);
+	sim_crash(second);
+	commit_one();
+}
+END_TEST
+
 START_TEST(a_wiped_member_elects_no_stale_one)
 {
 	start_three(_i);
@@ -432,6 +456,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_leader_without_quorum_neither_reads_nor_proposes);
 	SCRIPT(transfers_reach_the_preferred_member);
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
+	SCRIPT(a_follower_without_space_catches_up_by_a_snapshot);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
 	SCRIPT(a_member_restored_from_an_older_copy_is_doubted);
