@@ -152,7 +152,7 @@ enum group_state { /* bits */
 	GROUP_FAILED = 16,   /* its log cannot be written or read ... */
 	GROUP_DIVERGED = 32, /* ... or contradicts the leader's */
 	GROUP_IN_DOUBT = 64, /* it may have lost entries that it acknowledged */
-	GROUP_OVERFULL = 128,  /* its log takes too much of this disk, and should be compacted */
+	GROUP_OVERFULL = 128,  /* its log takes too much space here or on a follower, and should be compacted */
 	GROUP_CONGESTED = 256, /* the leader needs a follower that is overfull, so new messages should wait ... */
 	GROUP_NO_SPACE = 512,  /* ... or, when that has lasted, be refused */
 };

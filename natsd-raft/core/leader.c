@@ -47,6 +47,7 @@ leader_end(struct raft *g)
 		p->doubt = p->overfull = false;
 	}
 	g->lead.congested_at = 0;
+	g->lead.snapshot_wanted = false;
 	free(g->lead.batch);
 	g->lead.batch = NULL;
 	g->lead.successor = 0;
@@ -304,8 +305,10 @@ leader_ack(struct raft *g, uint64_t round, const struct raft_message *m)
 	if (ack.flags != ACK_SNAPSHOT) {
 		p->round = MAX(p->round, round);
 		peer_replied(g, p, &ack, m->reply);
-	} else if (ack.at.term == g->term && ack.at.index < g->snapshot->at.index) {
-		snapshot_send(g, m->reply);
+	} else if (ack.at.term == g->term) {
+		g->lead.snapshot_wanted = g->snapshot->at.index < g->commit;
+		if (ack.at.index < g->snapshot->at.index)
+			snapshot_send(g, m->reply);
 	}
 }
 

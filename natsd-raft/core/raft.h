@@ -200,6 +200,7 @@ struct raft {
 		uint64_t told_commit;
 		int64_t synced_at;
 		int64_t congested_at; /* since when every majority has had an overfull follower; 0: not now */
+		bool snapshot_wanted; /* by a follower, and newer than the last one */
 		uint64_t successor;
 		int64_t transfer_until;
 		struct buf reads;

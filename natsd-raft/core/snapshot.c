@@ -119,6 +119,7 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 	at = (struct wire_point){ entries_term(g, index), index };
 	(void)members_at(g, index, &members);
 	install(g, snapshot_new(at, wire_members_encode(bytes, &members), data));
+	g->lead.snapshot_wanted = false;
 	space_freed(g);
 	raft_touch(g);
 }

@@ -9,6 +9,7 @@
 #define FREE_PART 8u /* for all logs; the journal may hold each entry several times */
 #define ALLOWED_LEAST ((uint64_t)1 << 20)
 #define SHARE_LEAST ((uint64_t)64 << 10)
+#define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS) /* after the last commit; a nats-server takes no snapshot on request */
 
 bool
 raft_is_overfull(const struct raft *g)
@@ -31,7 +32,8 @@ has_free(const struct raft_host *h, uint64_t bytes)
 bool
 space_needs_snapshot(const struct raft *g)
 {
-	return (!has_free(g->host, g->host->spared_bytes / 2) && g->pause.commit > g->log.last.index && raft_is_overfull(g));
+	return (!has_free(g->host, g->host->spared_bytes / 2) && g->pause.commit > g->log.last.index &&
+	    is_within(g, g->pause.commit_at, SNAPSHOT_WAIT_MS) && raft_is_overfull(g));
 }
 
 /* A follower pauses while the leader commits without it.  When commits cease, a heartbeat makes it catch up. */

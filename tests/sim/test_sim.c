@@ -227,10 +227,14 @@ START_TEST(a_follower_without_space_catches_up_by_a_snapshot)
 		sim_run(sim, 10);
 	}
 	network_heal(sim);
-	sim_run(sim, 10000);
-	ck_assert_uint_lt(third->host->written, third->host->free_bytes);
-	sim_compact(leader);
 	sim_run(sim, 5000);
+	ck_assert_uint_lt(third->host->written, third->host->free_bytes);
+	ck_assert(leader->raft->lead.snapshot_wanted);
+	if (_i % 4 < 2) /* Otherwise the follower has to try the entries after all. */
+		sim_compact(leader);
+	sim_run(sim, 5000);
+	third->host->free_bytes = UINT64_MAX;
+	ck_assert_uint_eq(third->raft->log.last.index, leader->raft->log.last.index);
 	sim_crash(second);
 	commit_one();
 }
