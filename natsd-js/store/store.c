@@ -80,8 +80,7 @@ stream_delete(struct stream *s, struct err *err)
 		return (RESULT_ERROR);
 	}
 	store_end(s, STORE_J_DELETE, 0);
-	if (s->messages > 0)
-		store_expect_space(store);
+	store_expect_space(store, s->bytes);
 	stream_free(s);
 	return (RESULT_OK);
 }

@@ -182,7 +182,7 @@ bool store_is_full(const struct store *);
  * store_awaits_space - the store is full, but may not be for long.  New messages and streams should wait for WAIT_ROOM,
  *	which comes within two seconds.
  */
-void store_expect_space(struct store *);
+void store_expect_space(struct store *, uint64_t bytes);
 bool store_awaits_space(const struct store *);
 
 /* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */

@@ -36,7 +36,7 @@ static enum result
 purge_messages(struct js_stream *s, struct task *t, struct err *err)
 {
 	enum result r;
-	uint64_t purged = 0;
+	uint64_t purged = 0, bytes = stream_bytes(s->stored);
 
 	stream_tell_cost(s->stored, s->consumers.count);
 	if (t->filter.n > 0)
@@ -48,8 +48,7 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	t->purged += purged;
-	if (purged > 0)
-		store_expect_space(s->lane->store);
+	store_expect_space(s->lane->store, bytes - stream_bytes(s->stored));
 	if (r == RESULT_OK && t->filter.n > 0 && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
 		r = message_track_purge(s->stored, t->filter, err);
 	return (r);

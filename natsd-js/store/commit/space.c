@@ -15,6 +15,7 @@
 #define TIGHT_BLOCKS 4u
 #define CALM_MS 2000 /* for which the disk has had room before that is reported */
 #define EXPECT_MS 2000 /* for which new data waits for the space of a deletion */
+#define EXPECT_LEAST (1u << 20) /* bytes that are worth that wait */
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define COPY_SLACK (1u << 20) /* for the other files of its checkpoint */
@@ -280,13 +281,22 @@ all_intake(const struct store *store)
 	return (bytes);
 }
 
-/* A wait is not prolonged, or a trickle of small purges would keep publishers from getting their refusal. */
+/* A wait is neither prolonged nor repeated, since the other requests to a stream queue behind its publishes. */
 static void
-track_expectation(struct space *x, struct mono now)
+track_outlook(struct space *x, struct mono now)
 {
-	if (x->freed && atomic_exchange(&x->freed, false) && !(x->full && x->expects))
+	bool freed = x->freed >= EXPECT_LEAST;
+
+	if (freed)
+		x->freed = 0;
+	if (freed && (!x->full || x->outlook == OUTLOOK_NONE)) {
+		x->outlook = OUTLOOK_EXPECTED;
 		x->expects_until = mono_add_ms(now, EXPECT_MS);
-	x->expects = mono_before(now, x->expects_until);
+	} else if (x->outlook != OUTLOOK_NONE && !mono_before(now, x->expects_until)) {
+		x->outlook = x->full && x->outlook != OUTLOOK_RETURNING ? OUTLOOK_FUTILE : OUTLOOK_NONE;
+	} else if (x->outlook == OUTLOOK_EXPECTED && !x->full) {
+		x->outlook = OUTLOOK_RETURNING;
+	}
 }
 
 enum space_job
@@ -298,7 +308,7 @@ space_turn(struct store *store, struct mono now)
 
 	atomic_store(&x->waits, store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
 	atomic_store_explicit(&x->intake, x->appended, memory_order_relaxed);
-	track_expectation(x, now);
+	track_outlook(x, now);
 	if (mono_diff_ns(now, x->review_at) >= 0)
 		review(store, now);
 	if (x->most == 0 || (mono_before(now, x->look_at) && all_intake(store) <= x->look_beyond))
@@ -419,9 +429,9 @@ store_is_full(const struct store *store)
 }
 
 void
-store_expect_space(struct store *store)
+store_expect_space(struct store *store, uint64_t bytes)
 {
-	store->shared->owners[0]->commit->space.freed = true;
+	store->shared->owners[0]->commit->space.freed += bytes;
 }
 
 bool
@@ -429,5 +439,5 @@ store_awaits_space(const struct store *store)
 {
 	const struct space *x = &store->shared->owners[0]->commit->space;
 
-	return (x->full && (x->expects || x->freed));
+	return (x->full && (x->outlook == OUTLOOK_NONE ? x->freed >= EXPECT_LEAST : x->outlook != OUTLOOK_FUTILE));
 }

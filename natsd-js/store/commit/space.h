@@ -32,6 +32,13 @@ struct stream;
 
 enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
 
+enum space_outlook {
+	OUTLOOK_NONE,
+	OUTLOOK_EXPECTED, /* freed space may come back, until expects_until */
+	OUTLOOK_RETURNING, /* the same, and the store has had room meanwhile */
+	OUTLOOK_FUTILE,	  /* it has not sufficed, so nothing waits again until the store has had room */
+};
+
 struct space {
 	struct mono look_at;
 	uint64_t look_beyond;	 /* the intake of all owners that causes an earlier check */
@@ -41,8 +48,8 @@ struct space {
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
 	bool full_reported;
-	_Atomic bool freed; /* an owner has deleted or purged a stream since the last turn */
-	bool expects;	    /* that space may still come back, until: */
+	_Atomic uint64_t freed; /* bytes that all owners have deleted or purged, and that are not expected yet */
+	enum space_outlook outlook;
 	struct mono expects_until;
 	bool overdrawn;	     /* less is free than what waits for its files */
 	bool resizing;	     /* a job changes the reserve, so `held` is out of date */

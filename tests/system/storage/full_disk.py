@@ -70,7 +70,6 @@ def filled_by_another_program():
 		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
 		js.api("STREAM.DELETE.U")
 		equal(js.publish("M.x")["seq"], 1)
-		true("error" in js.publish("S.x"), "a refusal, since those removals have freed too little")
 		filler.unlink()
 		within(1, lambda: "error" not in js.publish("S.x", b"after"), "publishing again")
 		equal(server.complaints(), [])
@@ -92,10 +91,28 @@ def filled_by_a_stream():
 			print(f"# {last * size >> 20} MiB stored in messages of {size} bytes")
 			equal(js.get("S", last), b"x" * size)
 			equal(js.api("STREAM.PURGE.S")["purged"], last)
-			within(1, lambda: js.checked(js.publish("S.x")), "publishing after a purge")
-			publish_until_refused(js, "S.x", b"x" * size)
-			js.api("STREAM.DELETE.S")
-			create(js, "T")
+			within(1, lambda: "error" not in js.publish("S.x"), "publishing after a purge")
+
+
+@test(server=False, natsd_only=True)
+def new_data_waits_for_the_space_of_a_removal():
+	for verb, request in ("PURGE", lambda js: js.publish("S.x")), ("DELETE", lambda js: js.try_stream("T")):
+		with small_server() as server, JetStream(server) as js:
+			create(js, "S")
+			publish_until_refused(js, "S.x", bytes(500000))
+			begin = time.monotonic()
+			js.api(f"STREAM.{verb}.S")
+			reply = request(js)
+			true("error" not in reply or time.monotonic() - begin > 1.5, f"refused without a wait: {reply}")
+
+
+@test(server=False, natsd_only=True)
+def small_purges_delay_no_refusal():
+	with small_server() as server, JetStream(server) as js:
+		create(js, "S")
+		js.pipeline([("S.x", b"small")] * 20)
+		publish_until_refused(js, "S.x", bytes(500000))
+		within(10, lambda: [(js.api("STREAM.PURGE.S", {"seq": seq}), js.publish("S.x")) for seq in range(2, 20)], "refusals")
 
 
 def removals_cure_it(kind, reserve):
