@@ -31,6 +31,16 @@ confine(void)
 	leaks_search(NULL); /* links the hook that spares a confined process the search at its exit */
 }
 
+/*
+ * check would go on to report the case's duration.  Where timer_create(2) is forbidden, it takes the end from the
+ * wall clock, and fails if the overflowing difference is negative.  That depends on the machine's boot time.
+ */
+static void
+end_case(void)
+{
+	_exit(EXIT_SUCCESS);
+}
+
 static void
 refused(int result)
 {
@@ -97,6 +107,7 @@ main(void)
 	    close(creat("listed", 0666)) != 0 || close(creat("other", 0666)) != 0)
 		return (EXIT_FAILURE);
 	suite_add_tcase(suite, tc);
+	tcase_add_checked_fixture(tc, NULL, end_case);
 	tcase_add_test(tc, reads_only_the_listed_files);
 	tcase_add_test(tc, connects_but_does_not_listen);
 	tcase_add_test(tc, leaves_root);
