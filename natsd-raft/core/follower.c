@@ -151,7 +151,7 @@ follower_catchup(struct raft *g, uint64_t token, const struct raft_message *m)
 		return;
 	if (snapshot_receive(g, &a)) {
 		reached = a.previous.index;
-	} else if (!space_needs_snapshot(g) && store(g, &a)) {
+	} else if (!space_refuses(g, &a) && store(g, &a)) {
 		reached = end_of(&a).index;
 		if (str_starts(m->reply, STR("$NRG.CP.")))
 			acknowledge(g, m->reply, end_of(&a), ACK_STORED);

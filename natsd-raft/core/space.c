@@ -9,6 +9,7 @@
 #define FREE_PART 8u /* for all logs; the journal may hold each entry several times */
 #define ALLOWED_LEAST ((uint64_t)1 << 20)
 #define SHARE_LEAST ((uint64_t)64 << 10)
+#define REMOVAL_BYTES 4096u /* an entry with purges or deletions is no larger */
 #define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS) /* after the last commit; a nats-server takes no snapshot on request */
 
 bool
@@ -21,19 +22,38 @@ raft_is_overfull(const struct raft *g)
 	    g->log.bytes > MAX(allowed / MAX(h->groups.count, 1), SHARE_LEAST));
 }
 
-/* A burst can arrive faster than the disk takes it, and the free space does not show what is still to be written. */
+/* The free space does not show what is still to be written, and commits may leave half of a segment unused. */
 static bool
 has_free(const struct raft_host *h, uint64_t bytes)
 {
-	return (h->free_bytes >= bytes + (h->written - MIN(h->free_as_of, h->written)));
+	return (h->free_bytes >= bytes + 2 * (h->written - MIN(h->free_as_of, h->written)));
 }
 
-/* The last of the space is kept for entries that the leader cannot commit without this follower. */
-bool
-space_needs_snapshot(const struct raft *g)
+/* A new generation of the journal, as at each start, copies all logs. */
+static bool
+is_short_of_space(const struct raft *g)
 {
-	return (!has_free(g->host, g->host->spared_bytes / 2) && g->pause.commit > g->log.last.index &&
-	    is_within(g, g->pause.commit_at, SNAPSHOT_WAIT_MS) && raft_is_overfull(g));
+	return (!has_free(g->host, g->host->spared_bytes + g->host->log_bytes) && raft_is_overfull(g));
+}
+
+static bool
+awaits_snapshot(const struct raft *g)
+{
+	return (g->pause.commit > g->log.last.index && is_within(g, g->pause.commit_at, SNAPSHOT_WAIT_MS));
+}
+
+/* The journal writes in order, so an entry that does not fit would block the snapshot that frees this log's space. */
+static bool
+would_block_journal(const struct raft *g, const struct wire_append *a)
+{
+	return (a->items.n > REMOVAL_BYTES && g->log.bytes > g->host->spared_bytes &&
+	    !has_free(g->host, g->host->spared_bytes / 3 + a->items.n));
+}
+
+bool
+space_refuses(const struct raft *g, const struct wire_append *a)
+{
+	return (is_short_of_space(g) && (awaits_snapshot(g) || would_block_journal(g, a)));
 }
 
 /* A follower pauses while the leader commits without it.  When commits cease, a heartbeat makes it catch up. */
@@ -44,11 +64,10 @@ space_skips(struct raft *g, const struct wire_append *a)
 		g->pause.commit = a->commit;
 		g->pause.commit_at = g->host->now;
 	}
-	if (has_free(g->host, g->host->spared_bytes + g->host->log_bytes) || !raft_is_overfull(g))
+	if (!is_short_of_space(g))
 		return (false);
 	g->pause.skipped = true;
-	return (a->count > 0 || space_needs_snapshot(g) ||
-	    (a->commit > g->log.last.index && is_within(g, g->pause.commit_at, STALL_MS)));
+	return (a->count > 0 || awaits_snapshot(g));
 }
 
 /*

@@ -212,23 +212,29 @@ START_TEST(a_snapshot_travels_in_checked_chunks)
 }
 END_TEST
 
-/* The free space is measured only once here, so all later writes count against it. */
-START_TEST(a_follower_without_space_catches_up_by_a_snapshot)
+static void
+propose_four_megabytes(void)
 {
 	static const char payload[100000];
 
-	start_three(_i);
-	third->host->free_bytes = 3 << 20;
-	third->host->spared_bytes = 2 << 20;
-	if (_i % 2 == 1)
-		network_isolate(third);
 	for (int i = 0; i < 40; i++) {
 		ck_assert_uint_gt(raft_propose(sim_enter(leader), &(struct wire_item){ ITEM_NORMAL, STR(payload) }), 0);
 		sim_run(sim, 10);
 	}
+}
+
+/* The free space is measured only once here, so all later writes count against it, twice. */
+START_TEST(a_follower_without_space_catches_up_by_a_snapshot)
+{
+	start_three(_i);
+	third->host->free_bytes = 9 << 20;
+	third->host->spared_bytes = 2 << 20;
+	if (_i % 2 == 1)
+		network_isolate(third);
+	propose_four_megabytes();
 	network_heal(sim);
 	sim_run(sim, 5000);
-	ck_assert_uint_lt(third->host->written, third->host->free_bytes);
+	ck_assert_uint_lt(third->host->written, 3 << 20);
 	ck_assert(leader->raft->lead.snapshot_wanted);
 	if (_i % 4 < 2) /* Otherwise the follower has to try the entries after all. */
 		sim_compact(leader);
@@ -236,6 +242,21 @@ START_TEST(a_follower_without_space_catches_up_by_a_snapshot)
 	third->host->free_bytes = UINT64_MAX;
 	ck_assert_uint_eq(third->raft->log.last.index, leader->raft->log.last.index);
 	sim_crash(second);
+	commit_one();
+}
+END_TEST
+
+START_TEST(a_needed_follower_keeps_room_for_a_snapshot)
+{
+	start_three(_i);
+	third->host->free_bytes = 3 << 20;
+	third->host->spared_bytes = 1 << 20;
+	sim_crash(second);
+	propose_four_megabytes();
+	sim_run(sim, 10000);
+	ck_assert_uint_lt(third->host->written, third->host->free_bytes);
+	third->host->free_bytes = UINT64_MAX;
+	sim_run(sim, 5000);
 	commit_one();
 }
 END_TEST
@@ -461,6 +482,7 @@ UNIT_MAIN("sim",
 	SCRIPT(transfers_reach_the_preferred_member);
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_follower_without_space_catches_up_by_a_snapshot);
+	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
 	SCRIPT(a_member_restored_from_an_older_copy_is_doubted);
