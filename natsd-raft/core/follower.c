@@ -28,6 +28,8 @@ acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 		ack.flags |= ACK_OVERFULL;
 		g->said_overfull = true;
 	}
+	if (g->mode.observer && wire_reply_is(to, CHANNEL_ACK))
+		ack.flags |= ACK_OBSERVER;
 	host_send_synced(g, to, STR_NONE, encode_ack(g, to, ack, bytes));
 }
 

@@ -87,7 +87,7 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	bool member;
 
 	/* Kept by the leader, for its term. */
-	bool doubt, overfull;
+	bool doubt, overfull, observer;
 	uint64_t match; /* its log durably equals ours up to here */
 	uint64_t goal;	/* it has caught up once match is here */
 	uint64_t round; /* the latest that it answered */

@@ -160,6 +160,7 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 bool space_skips(struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
 bool space_refuses(const struct raft *, const struct wire_append *); /* the same for an entry of a catch-up */
 bool space_is_lacking(const struct raft *); /* a follower asks its leader not to rely on it for new messages */
+bool space_relies_on_log(const struct raft *, const struct raft_peer *); /* no snapshot should replace it */
 void space_freed(struct raft *);  /* after a compaction */
 void space_review(struct raft *); /* the leader sets congested_at */
 

@@ -94,6 +94,20 @@ space_freed(struct raft *g)
 		remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_WAKE });
 }
 
+static enum raft_support
+keeps_messages(const struct raft *g, const struct raft_peer *p, uint64_t index)
+{
+	return (p == g->self || (!p->overfull && !p->observer && p->match >= index) ? SUPPORT_FULL : SUPPORT_NONE);
+}
+
+/* A follower that cannot apply its entries has their messages only in its log, and a snapshot has none of them. */
+bool
+space_relies_on_log(const struct raft *g, const struct raft_peer *p)
+{
+	return (p->member && (p->overfull || p->observer) &&
+	    !members_agree(g, keeps_messages, MAX(MIN(p->match, g->snapshot->at.index), 1)));
+}
+
 /* The leader's owner limits its own proposals. */
 static enum raft_support
 has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)

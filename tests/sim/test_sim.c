@@ -261,6 +261,29 @@ START_TEST(a_needed_follower_keeps_room_for_a_snapshot)
 }
 END_TEST
 
+START_TEST(no_snapshot_replaces_the_logs_of_two_full_followers)
+{
+	uint64_t base;
+
+	start_three(_i);
+	propose_four_megabytes();
+	base = third->raft->snapshot->at.index;
+	second->host->free_bytes = third->host->free_bytes = 0;
+	sim_run(sim, 10);
+	(void)sim_propose(leader);
+	sim_run(sim, 3000);
+	network_isolate(third);
+	(void)sim_propose(leader);
+	sim_run(sim, 3000);
+	sim_compact(leader);
+	ck_assert_uint_gt(leader->raft->snapshot->at.index, third->raft->log.last.index);
+	network_heal(sim);
+	sim_run(sim, 12000);
+	ck_assert_uint_eq(third->raft->snapshot->at.index, base);
+	ck_assert_uint_eq(third->raft->log.last.index, leader->raft->log.last.index);
+}
+END_TEST
+
 START_TEST(a_wiped_member_elects_no_stale_one)
 {
 	start_three(_i);
@@ -483,6 +506,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_follower_without_space_catches_up_by_a_snapshot);
 	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
+	SCRIPT(no_snapshot_replaces_the_logs_of_two_full_followers);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
 	SCRIPT(a_member_restored_from_an_older_copy_is_doubted);
