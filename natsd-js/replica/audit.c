@@ -16,7 +16,7 @@
 #include <stdio.h>
 
 #include "common/json/pick.h"
-#include "natsd-js/replica/replica.h"
+#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
@@ -25,6 +25,7 @@
 #define FIRST_PASS_NS	(2 * NS_PER_S)
 #define PASS_NS		(3600 * NS_PER_S) /* between two passes */
 #define ASK_AGAIN_NS	(5 * NS_PER_S) /* a new leader does not answer at once */
+#define GAPS_NS		10000 /* more for each message, since listing its gaps holds the leader's stream */
 #define CONFIRMATIONS	3u
 
 struct audit {
@@ -37,7 +38,15 @@ struct audit {
 	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
 	struct call call;
 	int64_t room_at;      /* when a full follower asks again */
+	int64_t gaps_at;      /* and when it may ask for the gaps too */
+	uint64_t removed;     /* by the leader, when it last did */
 };
+
+static uint64_t
+count_removed(const struct stream *stored)
+{
+	return (stream_last_seq(stored) - stream_messages(stored));
+}
 
 /* A slice is small enough for one turn. */
 static enum result
@@ -84,6 +93,8 @@ audit_take_request(struct request *rq, void *replica)
 	call_body_begin(r->cluster->js, &j);
 	json_ku64(&j, "digest", digest);
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
+	json_ku64(&j, "removed", count_removed(r->stream->stored));
+	json_ku64(&j, "messages", stream_messages(r->stream->stored));
 	json_ku64(&j, "applied", r->group.applied.index);
 	request_reply(rq, STR_NONE, call_body_end(&j));
 }
@@ -175,13 +186,31 @@ ask(struct replica *r, struct audit *a)
 }
 
 static void
-take_first_seq(struct request *rq, void *replica)
+follow_gaps(struct replica *r, struct json_value leader)
 {
-	uint64_t first = pick_u64(pick_document(rq->msg.payload), "first_seq");
-	struct js_stream *s = ((struct replica *)replica)->stream;
-	uint64_t below = MIN(first, stream_last_seq(s->stored) + 1);
+	uint64_t removed = pick_u64(leader, "removed");
+	const struct js_stream *s = r->stream;
+	struct audit *a = r->log.audit;
 
-	if (below <= stream_first_seq(s->stored) || js_stream_is_busy(s) || !lane_admits_removal(s->lane))
+	if (removed < pick_u64(leader, "first_seq") || removed <= MAX(a->removed, count_removed(s->stored)) ||
+	    r->failure == NULL || r->duty == DUTY_LEAD || !store_is_full(s->lane->store) || s->js->now < a->gaps_at)
+		return;
+	a->removed = removed;
+	a->gaps_at = s->js->now + ASK_AGAIN_NS + GAPS_NS * (int64_t)MIN(pick_u64(leader, "messages"), UINT32_MAX);
+	reconcile_make_room(r);
+}
+
+static void
+take_removals(struct request *rq, void *replica)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	struct js_stream *s = ((struct replica *)replica)->stream;
+	uint64_t below = MIN(pick_u64(body, "first_seq"), stream_last_seq(s->stored) + 1);
+
+	if (js_stream_is_busy(s) || !lane_admits_removal(s->lane))
+		return;
+	follow_gaps(replica, body);
+	if (below <= stream_first_seq(s->stored))
 		return;
 	task_purge(s, &(struct proposed_purge){ .below = below });
 	js_stream_changed(s);
@@ -189,7 +218,7 @@ take_first_seq(struct request *rq, void *replica)
 
 /*
  * A follower with a full disk waits at a message, and never reaches the purge behind it that would make room.
- * What lies below the leader's first sequence is gone for good, so it removes that ahead of its log.
+ * What the leader has removed is gone for good, so it removes that ahead of its log.
  */
 static void
 ask_for_room(struct replica *r, struct audit *a, int64_t now)
@@ -198,7 +227,7 @@ ask_for_room(struct replica *r, struct audit *a, int64_t now)
 
 	if (now >= a->room_at) {
 		a->room_at = now + STEP_NS;
-		call_begin(&a->call, r->stream->js, take_first_seq, r);
+		call_begin(&a->call, r->stream->js, take_removals, r);
 		(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
 		call_send(&a->call, str_of(subject), 0, STR("{\"first\":1,\"last\":1}"));
 	}

@@ -25,6 +25,7 @@ struct reconciliation {
 
 	struct seq_gaps gaps;
 	size_t next_gap; /* to remove, or to look at */
+	bool early;	 /* these gaps only make room: the ids are still due, and the gaps again after them */
 };
 
 /* ---- asking the leader ---- */
@@ -124,6 +125,15 @@ store_ids(struct js_stream *s, struct fifo *ids)
 	return (RESULT_OK);
 }
 
+static enum result
+return_to_ids(struct reconciliation *x)
+{
+	call_cancel(&x->call);
+	x->early = false;
+	x->stage = GETTING_IDS;
+	return (RESULT_AGAIN);
+}
+
 /* The copy's last sequence stays, since the log has more for the later ones than their messages. */
 static enum result
 remove_gaps(struct js_stream *s, struct reconciliation *x)
@@ -136,7 +146,7 @@ remove_gaps(struct js_stream *s, struct reconciliation *x)
 		return (result);
 	x->next_gap = 0;
 	x->stage = APPLYING;
-	return (RESULT_OK);
+	return (x->early ? return_to_ids(x) : RESULT_OK);
 }
 
 bool
@@ -191,6 +201,30 @@ reconcile_require(struct replica *r, uint64_t after)
 	replica_listen(r);
 }
 
+void
+reconcile_make_room(struct replica *r)
+{
+	bool has_ids = !r->log.unreconciled;
+	struct reconciliation *x;
+
+	if (r->log.reconciliation == NULL)
+		reconcile_require(r, stream_last_seq(r->stream->stored));
+	x = r->log.reconciliation;
+	x->early |= r->log.catchup != NULL || fifo_size(&x->ids) > 0 || (x->stage == GETTING_IDS && !has_ids);
+	call_cancel(&x->call);
+	x->stage = GETTING_GAPS;
+	x->next_gap = 0;
+	group_wake(&r->group);
+}
+
+bool
+reconcile_is_due(const struct replica *r)
+{
+	const struct reconciliation *x = r->log.reconciliation;
+
+	return (r->log.unreconciled && (r->log.catchup == NULL || (x != NULL && x->early)));
+}
+
 static void
 finish(struct replica *r)
 {
@@ -225,12 +259,12 @@ advance(struct replica *r, struct reconciliation *x)
 	const struct group *g = &r->group;
 	enum result result;
 
-	if ((result = store_ids(r->stream, &x->ids)) != RESULT_OK)
+	if (!x->early && (result = store_ids(r->stream, &x->ids)) != RESULT_OK)
 		return (result);
 	if (x->stage == REMOVING)
 		return (remove_gaps(r->stream, x));
 	if (has_nobody_to_ask(r))
-		return (do_without(r));
+		return (x->early ? return_to_ids(x) : do_without(r));
 	if (g->status.leader != 0 && (!call_is_open(&x->call) || x->term != g->status.term || g->js->now >= x->ask_at))
 		ask(r, x);
 	return (WAIT_PEER);

@@ -31,7 +31,11 @@
 /* reconcile_require - the copy is about to get the sequences behind `after` in another way than by the log. */
 void reconcile_require(struct replica *, uint64_t after);
 
-/* reconcile_advance - of an unreconciled copy that fetches nothing.  It may apply its log after RESULT_OK. */
+/* reconcile_make_room - a copy that waits for disk space removes, ahead of its log, all that the leader has removed. */
+void reconcile_make_room(struct replica *);
+
+/* reconcile_advance - call it while reconcile_is_due.  The copy may apply its log after RESULT_OK. */
+bool reconcile_is_due(const struct replica *);
 enum result reconcile_advance(struct replica *);
 
 /* reconcile_omits - the leader has removed this message of the log.  Sequences must rise from call to call. */

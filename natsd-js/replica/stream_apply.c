@@ -32,7 +32,7 @@ malformed(struct replica *r, unsigned op)
 static enum result
 reconcile_if_due(struct replica *r)
 {
-	return (r->log.unreconciled && r->log.catchup == NULL ? reconcile_advance(r) : RESULT_OK);
+	return (reconcile_is_due(r) ? reconcile_advance(r) : RESULT_OK);
 }
 
 /* ---- messages ---- */

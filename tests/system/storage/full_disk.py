@@ -361,6 +361,40 @@ def a_full_follower_that_fell_behind_returns_when_it_is_needed():
 		js.api("STREAM.PURGE.S")
 
 
+@test(server=False, natsd_only=True)
+def a_filtered_purge_cures_full_followers():
+	with SmallCluster() as cluster:
+		js = cluster.js
+		js.stream()
+		js.store("s.kept")
+		for node in cluster.others(cluster.leader()):
+			node.disturb()
+			(node.data / "filler").write_bytes(bytes(60 << 20))
+		wait_until(lambda: burst(js, ["s.a"] * 100), "a refusal", 30)
+		js.api("STREAM.PURGE.S", {"filter": "s.a"})
+		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again", 20)
+		equal(len(cluster.agreed_messages()), 2)
+
+
+@test(server=False, natsd_only=True)
+def a_filtered_purge_cures_a_follower_that_filled_up_in_a_catch_up():
+	with SmallCluster() as cluster:
+		cluster.js.stream()
+		leader, full, _ = cluster.hosts()
+		js = cluster.connect(leader)
+		js.store("s.kept")
+		full.stop()
+		for _ in range(100):
+			js.store("s.a", body="x" * 400000)
+		js.store("s.kept")
+		(full.data / "filler").write_bytes(bytes(70 << 20))
+		full.start()
+		full.wait_log("insufficient resources")
+		js.api("STREAM.PURGE.S", {"filter": "s.a"})
+		wait_until(lambda: health(full) == {"status": "ok"}, "the follower", 20)
+		equal(len(cluster.agreed_messages()), 2)
+
+
 def use_up_journals(cluster, consumers):
 	"""Another program takes each byte that becomes free, until every consumer is refused."""
 	js, refusals = cluster.js, dict.fromkeys(consumers, 0)
