@@ -12,10 +12,13 @@
 #include "natsd-raft/echo.h"
 #include "natsd-raft/group/groups.h"
 
+#define TRIM_MS 10000
+
 struct service {
 	struct hub *hub;
 	struct echo echo;
 	struct groups *groups; /* NULL: JetStream is not clustered */
+	struct mono trim_at;
 };
 
 static int
@@ -68,13 +71,30 @@ service_group(void *ctx, const struct frame_group *f)
 		groups_command(s->groups, f);
 }
 
+/* The heap would otherwise keep the size of the largest burst. */
+static void
+return_freed_pages(struct service *s)
+{
+	struct mono now = mono_now();
+
+	if (mono_before(now, s->trim_at))
+		return;
+	s->trim_at = mono_add_ms(now, TRIM_MS);
+#ifdef __GLIBC__
+	(void)malloc_trim(0);
+#endif
+}
+
 static int
 service_turn(void *ctx, struct hub *h)
 {
 	struct service *s = ctx;
 
 	(void)h;
-	return (s->groups == NULL ? -1 : groups_turn(s->groups));
+	if (s->groups == NULL)
+		return (-1);
+	return_freed_pages(s);
+	return (groups_turn(s->groups));
 }
 
 static void
