@@ -3,6 +3,7 @@
 
 It lasts NATSD_SOAK_MINUTES, by default 60.  The first server is never restarted, since a restart would hide a leak.
 Each round makes streams of its own, and also passes messages through bounded ones that stay.
+Restarts and leaderships rotate, since both affect what a server uses, and all quarters must have the same mix.
 """
 
 import contextlib
@@ -24,6 +25,7 @@ MIB = 1 << 20
 KEYS, JOBS, EVENTS, BLOBS = 2000, 500, 2000, 20  # in each round
 # The last quarter of the rounds may exceed the second by this much.  The first one fills caches and limits.
 SLACK = {"memory": 8 * MIB, "descriptors": 4, "disk": 32 * MIB}
+ASSETS = META, "KEYS", "JOBS", "JOBS.WORKER", "EVENTS", "COPY", "BLOBS"
 RESTARTS = (
 	Node.finish,
 	Node.crash,
@@ -63,14 +65,14 @@ def play_round(c, number):
 	with Workload(c, keys=2, pause=0.1) as load:
 		for _ in range(10):
 			load.advance(10)
-		RESTARTS[number % len(RESTARTS)](chance.choice(c.servers[1:]))
+		RESTARTS[number % len(RESTARTS)](c.servers[1 + number // len(RESTARTS) % 2])
 		for _ in range(10):
 			load.advance(10)
 		c.recover()
 	load.check()
 	for name in "S", "KV":
 		c.js.api("STREAM.DELETE." + name)
-	c.elect(chance.choice(c.servers), chance.choice((META, "KEYS", "JOBS", "JOBS.WORKER", "EVENTS", "COPY", "BLOBS")))
+	c.elect(c.servers[number % 3], ASSETS[number % len(ASSETS)])
 	with Session(chance.choice(c.servers), "A") as js:
 		use_lasting(js, number)
 	for node, name in itertools.product(c.servers, ("metrics", "connz?subs=1", "jsz?consumers=1")):
