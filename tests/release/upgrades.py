@@ -46,11 +46,11 @@ for kind, store in STORES.items():
 
 
 @test(server=False)
-def a_cluster_is_upgraded_server_by_server():
+def a_cluster_is_upgraded_server_by_server_and_goes_back():
 	with Cluster(binaries=[OLD] * 3) as c:
 		with Workload(c, keys=2) as load:
-			for node in c.servers:
-				node.replace(server_binary(), wipe=False)
+			for binary, node in itertools.product((server_binary(), OLD), c.servers):
+				node.replace(binary, wipe=False)
 				c.recover()
 				for leader in node, c.servers[2]:
 					c.elect(leader, META, "S", "S.C", "KV")

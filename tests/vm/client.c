@@ -117,7 +117,8 @@ pull(const char *consumer, const char *batch, size_t count)
 	while (count-- > 0) {
 		(void)fprintf(out, "PUB $JS.API.CONSUMER.MSG.NEXT.%s r %zu\r\n%s\r\n", consumer, strlen(batch), batch);
 		for (size_t left = number(batch); left > 0; left--)
-			(void)next_reply();
+			if (strncmp(next_reply(), "NATS/1.0 ", 9) == 0)
+				errx(1, "a status in place of a message");
 	}
 }
 

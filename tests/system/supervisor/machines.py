@@ -158,7 +158,7 @@ def subjects_count_as_memory_and_repeated_kills_end_the_server():
 			true(s.state("M")["bytes"] < 11 << 20, "a subject is in its block and on the heap")
 			s.api("STREAM.PURGE.M")
 			while s.state("M")["bytes"] < 10 << 20:
-				s.publish("m.a", "x" * 100000)
+				s.store("m.a", body="x" * 100000)
 			server.tolerant = True
 			server.restart_role("js")
 			for _ in range(5):
