@@ -100,6 +100,9 @@ stream_sums_open(struct stream *s, struct err *err)
 	    sums_point(store->subjects->index, s->uid, &p) != RESULT_OK || p.life - store->id > p.commit ||
 	    p.commit < s->point_commit || p.commit == 0) {
 		recount_request(s);
+		if (s->messages > store->options.recount_at_open && store->subjects->index != NULL)
+			store_report(store, false, "stream %016" PRIx64 " waits while the subjects of its %" PRIu64
+			    " messages are indexed", s->uid, s->messages);
 		if (s->messages > store->options.recount_at_open || steps_in_turn())
 			return (0);
 		return (recount_slice(s, err) == RESULT_OK ? 0 : -1);
