@@ -25,6 +25,7 @@ struct reconciliation {
 
 	struct seq_gaps gaps;
 	size_t next_gap; /* to remove, or to look at */
+	bool for_room;	 /* the copy had stopped at a message that its disk could not take */
 	bool early;	 /* these gaps only make room: the ids are still due, and the gaps again after them */
 };
 
@@ -210,6 +211,7 @@ reconcile_make_room(struct replica *r)
 	if (r->log.reconciliation == NULL)
 		reconcile_require(r, stream_last_seq(r->stream->stored));
 	x = r->log.reconciliation;
+	x->for_room = true;
 	x->early |= r->log.catchup != NULL || fifo_size(&x->ids) > 0 || (x->stage == GETTING_IDS && !has_ids);
 	call_cancel(&x->call);
 	x->stage = GETTING_GAPS;
@@ -267,6 +269,9 @@ advance(struct replica *r, struct reconciliation *x)
 		return (x->early ? return_to_ids(x) : do_without(r));
 	if (g->status.leader != 0 && (!call_is_open(&x->call) || x->term != g->status.term || g->js->now >= x->ask_at))
 		ask(r, x);
+	/* That message is tried again only after an election, in which a stopped copy would not stand. */
+	if (x->for_room && g->status.leader == 0 && !store_is_full(r->stream->lane->store))
+		replica_fail(r, NULL);
 	return (WAIT_PEER);
 }
 
