@@ -51,8 +51,8 @@ struct ring {
 	uint64_t restart_at; /* below it nobody looks for a chance to start over */
 	bool reserved;
 	bool skip_told; /* skip_from and skip_to stand in shared memory */
-	uint32_t touched; /* highest offset used since pages were last given back */
-	uint64_t rest_tail;
+	uint32_t touched; /* highest offset used since the last ring_rest */
+	bool grown;	  /* pages beyond RING_KEEP_BYTES may be resident */
 
 	/* The consumer's end. */
 	uint64_t read;
@@ -297,16 +297,17 @@ ring_want_room(struct ring *r)
 void
 ring_rest(struct ring *r)
 {
-	bool quiet = r->tail == r->rest_tail;
+	bool needed = r->touched > RING_KEEP_BYTES;
 
-	r->rest_tail = r->tail;
-	if (!quiet || r->dead || r->reserved || r->touched <= RING_KEEP_BYTES)
+	r->touched = 0;
+	r->grown |= needed;
+	if (needed || !r->grown || r->dead || r->reserved)
 		return;
 	if (!refresh_released(r) || r->released_seen != r->tail)
 		return;
 	/* A failure costs memory and nothing else; it is tried again after the next use. */
 	shm_punch(r->data + RING_KEEP_BYTES, r->size - RING_KEEP_BYTES);
-	r->touched = 0;
+	r->grown = false;
 }
 
 /* ---- the consumer's end ---- */
@@ -635,7 +636,6 @@ adopt_producer(struct ring *r)
 	uint64_t released = atomic_load_explicit(&r->shared->released, memory_order_acquire);
 
 	r->tail = r->published = atomic_load_explicit(&r->shared->write, memory_order_acquire);
-	r->rest_tail = r->tail;
 	r->touched = r->tail > r->size ? r->size : (uint32_t)r->tail;
 	adopt_jump(r);
 	r->base = base_of(r, released);

@@ -161,8 +161,8 @@ uint64_t ring_released(struct ring *);
 void ring_want_room(struct ring *);
 
 /*
- * ring_rest - called about once a second by the producer's loop: when the ring has been empty
- * since the last call, pages beyond RING_KEEP_BYTES go back to the system.
+ * ring_rest - called about once a second by the producer's loop: when the ring is empty, and no record
+ * since the last call reached beyond RING_KEEP_BYTES, the pages there go back to the system.
  */
 void ring_rest(struct ring *);
 

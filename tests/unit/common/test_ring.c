@@ -361,6 +361,9 @@ START_TEST(rest_waits_for_quiet)
 		take_one(pair.consumer, i, 100 * KB);
 	ring_rest(pair.producer);
 	ck_assert_int_gt(blocks(pair.fd), 7 * KB * KB); /* used since the last call */
+	ck_assert(put(pair.producer, n, 100)); /* light traffic needs only the first pages */
+	ring_publish(pair.producer);
+	take_one(pair.consumer, n, 100);
 	ring_rest(pair.producer);
 	ck_assert_int_le(blocks(pair.fd), KB * KB + RING_HEAD_BYTES);
 	pair_close(&pair);
