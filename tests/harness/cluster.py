@@ -620,8 +620,15 @@ class Cluster(topology.Cluster):
 			raise Timeout(f"{failure}: {group}") from None
 
 	def elect(self, node, *assets):
+		asked = set()
+
+		def must_catch_up(asset):
+			"""For that the node needs a leader that is not deposed at once."""
+			return asset in asked and f"> {asset}' is not current: stream catching up" in node.health()
+
 		def leads(asset):
-			if self.leader(asset) is not node:
+			if self.leader(asset) is not node and not must_catch_up(asset):
+				asked.add(asset)
 				(self.system if asset == META else self.js).attempt(
 					"$JS.API." + verb_for(asset, "LEADER.STEPDOWN"), {"placement": {"preferred": node.name}}, timeout=2)
 			return self.leader(asset) is node
