@@ -4,9 +4,10 @@
 import contextlib
 import itertools
 import os
+import shutil
 import time
 
-from harness import add, equal, main, proc_stat, seconds, test, true, wait_until
+from harness import LONG, Skip, add, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
 from harness.jetstream import JetStream
 from harness.storage import crash, create, file_server, store_of
@@ -333,18 +334,48 @@ def burst(js, subjects):
 	return {reply.json["error"]["err_code"] for _ in subjects for reply in inbox.take(1) if "error" in reply.json}
 
 
-@test(server=False, natsd_only=True)
-def full_followers_keep_room_for_the_purge():
+def take_space(node, size):
+	with open(node.data / "filler", "ab", buffering=0) as filler, contextlib.suppress(OSError):
+		filler.write(bytes(max(size, 0)))
+
+
+def keep_full(nodes, free):
+	"""Idle journals shrink, which alone can cure a follower.  Each call of the returned function takes that space
+	from the nodes that still have their blocks, and tells whether all have deleted some."""
+	def has_deleted(node):
+		excess = shutil.disk_usage(node.data).free - free  # read first, so that it includes no deleted blocks
+		if real_bytes(node.data, ".blk") < blocks[node] - 2e6:
+			return True
+		take_space(node, excess)
+		return False
+
+	def step():
+		return sum(map(has_deleted, nodes)) == len(nodes)
+	blocks = {node: real_bytes(node.data, ".blk") for node in nodes}
+	step()
+	return step
+
+
+def a_purge_cures_full_followers(body, kept):
 	with SmallCluster() as cluster:
 		js = cluster.js
 		js.stream()
-		for node in cluster.others(cluster.leader()):
+		js.store("s.kept")
+		followers = cluster.others(cluster.leader())
+		for node in followers:
 			node.disturb()
-			(node.data / "filler").write_bytes(bytes(60 << 20))
+			take_space(node, 60 << 20)
 		equal(wait_until(lambda: burst(js, ["s.a"] * 100), "a refusal", 30), {10023})
-		js.api("STREAM.PURGE.S")
+		have_deleted = keep_full(followers, 4 << 20)
+		js.api("STREAM.PURGE.S", body)
+		wait_until(have_deleted, "the removal of blocks", 20)
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again", 20)
-		equal(len(cluster.agreed_messages()), 1)
+		equal(len(cluster.agreed_messages()), kept + 1)
+
+
+add("full_followers_keep_room_for_the_purge", lambda: a_purge_cures_full_followers("", 0), server=False, natsd_only=True)
+add("a_filtered_purge_cures_full_followers", lambda: a_purge_cures_full_followers({"filter": "s.a"}, 1),
+    server=False, natsd_only=True)
 
 
 @test(server=False, natsd_only=True)
@@ -362,21 +393,6 @@ def a_full_follower_that_fell_behind_returns_when_it_is_needed():
 
 
 @test(server=False, natsd_only=True)
-def a_filtered_purge_cures_full_followers():
-	with SmallCluster() as cluster:
-		js = cluster.js
-		js.stream()
-		js.store("s.kept")
-		for node in cluster.others(cluster.leader()):
-			node.disturb()
-			(node.data / "filler").write_bytes(bytes(60 << 20))
-		wait_until(lambda: burst(js, ["s.a"] * 100), "a refusal", 30)
-		js.api("STREAM.PURGE.S", {"filter": "s.a"})
-		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again", 20)
-		equal(len(cluster.agreed_messages()), 2)
-
-
-@test(server=False, natsd_only=True)
 def a_filtered_purge_cures_a_follower_that_filled_up_in_a_catch_up():
 	with SmallCluster() as cluster:
 		cluster.js.stream()
@@ -384,15 +400,58 @@ def a_filtered_purge_cures_a_follower_that_filled_up_in_a_catch_up():
 		js = cluster.connect(leader)
 		js.store("s.kept")
 		full.stop()
-		for _ in range(100):
-			js.store("s.a", body="x" * 400000)
-		js.store("s.kept")
-		(full.data / "filler").write_bytes(bytes(70 << 20))
+		# The snapshot must cover a message that stays and does not fit: a full follower can skip purged ones.
+		for subject in ["s.a"] * 80 + ["s.kept"] + ["s.a"] * 20:
+			js.store(subject, body="x" * 400000)
+		take_space(full, 70 << 20)
 		full.start()
 		full.wait_log("insufficient resources")
+		has_deleted = keep_full([full], 2 << 20)
 		js.api("STREAM.PURGE.S", {"filter": "s.a"})
+		wait_until(has_deleted, "the removal of blocks", 20)
 		wait_until(lambda: health(full) == {"status": "ok"}, "the follower", 20)
 		equal(len(cluster.agreed_messages()), 2)
+
+
+@test(server=False, natsd_only=True)
+def followers_with_room_again_replace_a_leader_that_died_before_sending_its_gaps():
+	if not LONG:
+		raise Skip("only with NATSD_LONG")
+
+	def misdirect_requests_for_gaps(sink, data):
+		if b"$JSC.RECONCILE." in data and b'"gaps":true' in data:
+			routes.add(sink)
+			data = data.replace(b"$JSC.RECONCILE.", b"$JSC.ELSEWHERE.")
+		sink.sendall(data)
+	routes = set()
+	with SmallCluster(relayed=True) as cluster:
+		cluster.js.stream()
+		leader, *followers = cluster.hosts()
+		js = cluster.connect(leader)
+		js.store("s.kept", body="first")
+		for _ in range(10):
+			js.store("s.a")
+		cluster.agreed_state()
+		cluster.disturb()
+		for node in followers:
+			take_space(node, shutil.disk_usage(node.data).free - (2 << 20))
+			node.wait_log("the disk is full")
+		js.store("s.kept", body="last")
+		for node in followers:
+			node.wait_log("insufficient resources")
+		for node in cluster.servers:
+			node.relay.forward = misdirect_requests_for_gaps
+		js.api("STREAM.PURGE.S", {"filter": "s.a"})
+		wait_until(lambda: len(routes) == 2, "both followers to ask for the gaps")
+		leader.crash()
+		for node in cluster.servers:
+			del node.relay.forward
+		for node in followers:
+			(node.data / "filler").unlink()
+		wait_until(lambda: cluster.named(cluster.peek("S").get("leader")) in followers, "an election", 40, 0.1)
+		cluster.js.store("s.a", body="after")
+		cluster.recover()
+		equal(list(cluster.agreed_messages().values()), ["first", "last", "after"])
 
 
 def use_up_journals(cluster, consumers):
