@@ -251,6 +251,18 @@ begin_download(struct raft *g, const struct wire_signal *chunk)
 		.bytes = BUF_INIT((size_t)size) };
 }
 
+/* In a new term a follower names only its commit index.  Its log may reach further, with messages that no snapshot has. */
+static void
+catch_up_to(struct raft *g, struct raft_snapshot *s)
+{
+	if (!entries_have(g, s->at)) {
+		install(g, s);
+		return;
+	}
+	g->commit = MAX(g->commit, s->at.index);
+	snapshot_release(s);
+}
+
 /* After a wrong checksum the catch-up stalls and is requested anew. */
 static void
 finish_download(struct raft *g, const struct raft_peer *leader)
@@ -260,7 +272,7 @@ finish_download(struct raft *g, const struct raft_peer *leader)
 
 	if (XXH3_64bits(d->bytes.data, d->bytes.len) == d->checksum &&
 	    (s = snapshot_decode(buf_str(&d->bytes))) != NULL) {
-		install(g, s);
+		catch_up_to(g, s);
 		ask_chunks(g, leader);
 	}
 	snapshot_end_download(g);

@@ -284,6 +284,32 @@ START_TEST(no_snapshot_replaces_the_logs_of_two_full_followers)
 }
 END_TEST
 
+START_TEST(a_follower_with_a_stale_commit_index_keeps_its_entries)
+{
+	uint64_t base, index;
+
+	start_three(_i);
+	base = third->raft->snapshot->at.index;
+	index = sim_propose(leader);
+	sim->cut[second->number][leader->number] = sim->cut[third->number][leader->number] = true;
+	sim_run(sim, 50);
+	network_heal(sim);
+	network_isolate(third);
+	sim_run(sim, 3000);
+	sim_compact(leader);
+	sim_compact(second);
+	ck_assert_uint_eq(second->raft->log.base.index, index);
+	ck_assert_uint_eq(third->raft->log.last.index, index);
+	ck_assert_uint_lt(third->raft->commit, index);
+	raft_transfer(sim_enter(leader), second->id);
+	sim_run(sim, 3000);
+	network_heal(sim);
+	sim_run(sim, 12000);
+	ck_assert_uint_gt(third->raft->commit, index);
+	ck_assert_uint_eq(third->raft->snapshot->at.index, base);
+}
+END_TEST
+
 START_TEST(a_wiped_member_elects_no_stale_one)
 {
 	start_three(_i);
@@ -507,6 +533,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_follower_without_space_catches_up_by_a_snapshot);
 	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
 	SCRIPT(no_snapshot_replaces_the_logs_of_two_full_followers);
+	SCRIPT(a_follower_with_a_stale_commit_index_keeps_its_entries);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
 	SCRIPT(a_member_restored_from_an_older_copy_is_doubted);
