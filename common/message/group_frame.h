@@ -51,7 +51,8 @@ enum group_verb {
 	 * COMMITTED is sent while less than GROUP_WINDOW_BYTES is unconsumed. */
 	GROUP_CREDIT,
 	/* data: the state at the committed `index`.  Once it is durable the log may be cut there.
-	 * Ignored unless newer than the last one.  Members that catch up are given it. */
+	 * Members that catch up are given it.  It also tells natsd-raft that this server has all
+	 * that the last snapshot describes. */
 	GROUP_COMPACT,
 	/* index: 1 or 0.  An observer votes and replicates, and never campaigns; a leader hands over. */
 	GROUP_OBSERVE,
@@ -152,8 +153,8 @@ enum group_state { /* bits */
 	GROUP_FAILED = 16,   /* its log cannot be written or read ... */
 	GROUP_DIVERGED = 32, /* ... or contradicts the leader's */
 	GROUP_IN_DOUBT = 64, /* it may have lost entries that it acknowledged */
-	GROUP_OVERFULL = 128,  /* its log takes too much space here or on a follower, and should be compacted */
-	GROUP_CONGESTED = 256, /* the leader needs a follower that is overfull, so new messages should wait ... */
+	GROUP_OVERFULL = 128,  /* the log should be compacted: it takes too much space, or begins with a leader's snapshot */
+	GROUP_CONGESTED = 256, /* a log that the leader needs has no room, so new messages should wait ... */
 	GROUP_NO_SPACE = 512,  /* ... or, when that has lasted, be refused */
 };
 

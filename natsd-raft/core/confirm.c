@@ -54,7 +54,7 @@ void
 confirm_doubt(struct raft *g, struct raft_peer *p)
 {
 	p->doubt = true;
-	p->match = 0;
+	p->match = p->complete = 0;
 	p->goal = g->log.last.index;
 	p->vouch_round = new_round(g);
 }

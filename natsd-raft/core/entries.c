@@ -125,8 +125,6 @@ entries_trim(struct raft *g)
 			feed_end(p);
 		if (p->feed != NULL)
 			base = MIN(base, p->feed->acked);
-		if (p->match >= log->base.index && log->bytes <= LOG_BYTES_HIGH && space_relies_on_log(g, p))
-			base = MIN(base, p->match);
 	}
 	if (base <= log->base.index)
 		return;

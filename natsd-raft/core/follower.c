@@ -30,6 +30,8 @@ acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 	}
 	if (g->mode.observer && wire_reply_is(to, CHANNEL_ACK))
 		ack.flags |= ACK_OBSERVER;
+	if (g->incomplete && wire_reply_is(to, CHANNEL_ACK))
+		ack.flags |= ACK_INCOMPLETE;
 	host_send_synced(g, to, STR_NONE, encode_ack(g, to, ack, bytes));
 }
 
@@ -146,12 +148,15 @@ decode_from_leader(const struct raft *g, const struct raft_message *m, struct wi
 void
 follower_catchup(struct raft *g, uint64_t token, const struct raft_message *m)
 {
+	struct raft_snapshot *s;
 	struct wire_append a;
 	uint64_t reached;
 
 	if (!decode_from_leader(g, m, &a))
 		return;
-	if (snapshot_receive(g, &a)) {
+	if (snapshot_receive(&a, &s)) {
+		if (s != NULL)
+			snapshot_catch_up(g, s);
 		reached = a.previous.index;
 	} else if (!space_refuses(g, &a) && store(g, &a)) {
 		reached = end_of(&a).index;
@@ -184,10 +189,11 @@ ask_snapshot(struct raft *g, struct str to)
 void
 follower_snapshot(struct raft *g, const struct raft_message *m)
 {
+	struct raft_snapshot *s;
 	struct wire_append a;
 
-	if (decode_from_leader(g, m, &a))
-		(void)snapshot_receive(g, &a);
+	if (decode_from_leader(g, m, &a) && snapshot_receive(&a, &s) && s != NULL)
+		compaction_take_foreign(g, s);
 }
 
 /* ---- broadcasts ---- */
@@ -225,7 +231,9 @@ shorten_log(struct raft *g, const struct wire_append *skipped, struct str leader
 void
 follower_append(struct raft *g, const struct raft_message *m)
 {
-	bool native = m->reply.n == 0 || wire_reply_is(m->reply, CHANNEL_ACK);
+	struct wire_subject reply = { .token = 0 };
+	bool native = m->reply.n == 0 || (wire_subject_decode(m->reply, &reply) == 0 && reply.channel == CHANNEL_ACK);
+	uint64_t lag = native ? reply.token >> ROUND_BITS : 0;
 	struct raft_peer *leader;
 	struct wire_append a;
 
@@ -240,6 +248,8 @@ follower_append(struct raft *g, const struct raft_message *m)
 	if (native)
 		remote_heard(g->host, leader->remote);
 	follow(g, &a);
+	if (lag < MIN(LAG_UNKNOWN, a.commit))
+		compaction_secure(g, a.commit - lag);
 	if (g->host->written > g->host->synced + UNSYNCED_MAX)
 		return; /* the majority is faster than our disk; a catch-up has flow control */
 	if (space_skips(g, &a)) {
@@ -282,6 +292,7 @@ fall_asleep(struct raft *g, uint64_t last)
 	if (g->log.last.term != g->term || g->log.last.index != last || g->doubt)
 		return;
 	g->commit = last;
+	compaction_secure(g, last); /* all members have it */
 	state_write_commit(g);
 	wheel_stop(g->host->timers, &g->timer);
 	g->asleep = true;

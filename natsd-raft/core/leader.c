@@ -43,7 +43,7 @@ leader_end(struct raft *g)
 {
 	FOR_PEERS(p, g) {
 		feed_end(p);
-		p->match = p->round = p->vouch_round = 0;
+		p->match = p->complete = p->round = p->vouch_round = 0;
 		p->doubt = p->overfull = p->observer = false;
 	}
 	g->lead.congested_at = 0;
@@ -86,10 +86,11 @@ write_head(const struct raft *g, uint8_t *to, uint16_t count)
 static void
 broadcast(struct raft *g, struct str append, bool want_acks)
 {
+	uint64_t lag = MIN(g->commit - MIN(g->secured, g->commit), LAG_UNKNOWN);
 	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX];
 
 	host_send(g, host_subject(g, CHANNEL_APPEND, 0, subject),
-	    want_acks ? host_subject(g, CHANNEL_ACK, g->lead.round, reply) : STR_NONE, append);
+	    want_acks || lag > 0 ? host_subject(g, CHANNEL_ACK, lag << ROUND_BITS | g->lead.round, reply) : STR_NONE, append);
 	g->lead.told_commit = g->commit;
 	g->lead.heartbeat_due = false;
 }
@@ -222,6 +223,7 @@ advance_commit(struct raft *g)
 		if (p->match > g->commit && entries_term(g, p->match) == g->term &&
 		    members_agree(g, holds, p->match))
 			g->commit = p->match;
+	compaction_review(g);
 }
 
 static void
@@ -262,7 +264,7 @@ catchup_asked(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, s
 	if (ack->at.index < p->match) {
 		remote_signal(g, p,
 		    (struct wire_signal){ .type = SIGNAL_DOUBT, .index = p->match });
-		p->match = 0;
+		p->match = p->complete = 0;
 	}
 	p->goal = g->log.last.index;
 	end_sleep(g);
@@ -282,15 +284,18 @@ peer_replied(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, st
 		p->doubt = false;
 	else if (!p->doubt || !stored)
 		confirm_doubt(g, p);
-	if (!stored)
+	if (!stored) {
 		catchup_asked(g, p, ack, inbox);
-	else if (ack->at.term == g->term)
+	} else if (ack->at.term == g->term) {
 		p->match = MAX(p->match, ack->at.index);
+		p->complete = (ack->flags & ACK_INCOMPLETE) != 0 ? 0 : MAX(p->complete, ack->at.index);
+	}
 }
 
 void
-leader_ack(struct raft *g, uint64_t round, const struct raft_message *m)
+leader_ack(struct raft *g, uint64_t token, const struct raft_message *m)
 {
+	uint64_t round = token & ~(LAG_UNKNOWN << ROUND_BITS);
 	struct wire_ack ack;
 	struct raft_peer *p;
 

@@ -89,6 +89,7 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	/* Kept by the leader, for its term. */
 	bool doubt, overfull, observer;
 	uint64_t match; /* its log durably equals ours up to here */
+	uint64_t complete; /* up to here it also has all that its snapshot describes */
 	uint64_t goal;	/* it has caught up once match is here */
 	uint64_t round; /* the latest that it answered */
 	uint64_t vouch_round;
@@ -144,9 +145,13 @@ struct raft {
 	bool term_unsure; /* in doubt: even a term or a vote */
 	uint64_t floor;	 /* in doubt: an index known to be committed */
 	bool suspended;	 /* we were leading at an orderly stop */
+	bool incomplete; /* the snapshot is a leader's, and the owner has made none since */
 	struct raft_snapshot *snapshot; /* a new group's has index 0 and the first members */
 	struct raft_log log;
 	uint64_t written, saved_commit;
+
+	uint64_t secured; /* no member compacts beyond it; at most the leader's commit index */
+	struct raft_snapshot *postponed[2]; /* the oldest and the newest of the owner's that are beyond it */
 
 	/* Membership as of the last entry. */
 	struct raft_peer *peers, *self;
@@ -199,7 +204,7 @@ struct raft {
 		uint64_t first_round, round; /* appends carry the round in their reply subject */
 		uint64_t told_commit;
 		int64_t synced_at;
-		int64_t congested_at; /* since when every majority has had an overfull follower; 0: not now */
+		int64_t congested_at; /* since when the logs have had no room for new messages; 0: they have */
 		bool snapshot_wanted; /* by a follower, and newer than the last one */
 		uint64_t successor;
 		int64_t transfer_until;
@@ -282,7 +287,8 @@ void raft_join(struct raft *); /* a learner whose log is still empty becomes a m
 void raft_campaign(struct raft *);
 void raft_transfer(struct raft *, uint64_t preferred); /* 0: to any member */
 
-/* raft_compact - data is the durable state at a committed index; the log up to it is dropped. */
+/* raft_compact - data is the durable state at a committed index.  The log up to it is dropped as soon as no member
+ * can lose a needed copy of a message by that snapshot; compaction.c has the rule. */
 void raft_compact(struct raft *, uint64_t index, struct str data);
 
 /* raft_resize - corrects the guessed size of an open group. */
@@ -300,6 +306,7 @@ struct str raft_entry_items(const struct raft_entry *);
 uint32_t raft_quorum(const struct raft *);
 int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
 bool raft_is_overfull(const struct raft *); /* its log exceeds its share of the free disk space */
+bool raft_wants_snapshot(const struct raft *); /* the owner should compact at its first opportunity */
 bool raft_is_live(const struct raft *, const struct raft_peer *);
 bool raft_is_current(const struct raft *, const struct raft_peer *);
 

@@ -17,9 +17,13 @@
 #define QUARANTINE_MS 300000 /* before a removed server may join an open group again */
 
 /* Bytes of one log.  Normally its owner compacts it long before. */
-#define LOG_BYTES_HIGH ((size_t)128 << 20) /* a follower asks for the leader's snapshot */
+#define LOG_BYTES_HIGH ((size_t)128 << 20) /* a follower asks for the leader's snapshot; a leader that may not compact is congested */
 #define LOG_BYTES_LEAD ((size_t)512 << 20) /* a leader steps down */
 #define LOG_BYTES_MAX ((size_t)1 << 30)	   /* a follower stops storing */
+
+/* The token in an append's reply subject: the round, and above it by how much the secured index lags the commit index. */
+#define ROUND_BITS 50
+#define LAG_UNKNOWN (UINT64_MAX >> ROUND_BITS)
 
 #define FOR_PEERS(p, g) for (struct raft_peer *(p) = (g)->peers; (p) != NULL; (p) = (p)->next)
 
@@ -111,7 +115,7 @@ void leader_wake(struct raft *);			     /* a heartbeat follows */
 void leader_timeout(struct raft *);
 void leader_seal(struct raft *); /* the waiting proposals become an entry */
 void leader_flush(struct raft *);
-void leader_ack(struct raft *, uint64_t round, const struct raft_message *);
+void leader_ack(struct raft *, uint64_t token, const struct raft_message *);
 void leader_forwarded(struct raft *, enum wire_channel, const struct raft_message *);
 enum raft_support leader_weight(const struct raft *, const struct raft_peer *);
 
@@ -136,13 +140,21 @@ struct raft_snapshot *snapshot_decode(struct str); /* NULL: malformed */
 void snapshot_release(struct raft_snapshot *);	   /* NULL is fine */
 void snapshot_drop(struct raft *);
 void snapshot_adopt(struct raft *, struct raft_snapshot *); /* takes it over; writes nothing */
+void snapshot_install(struct raft *, struct raft_snapshot *); /* the same, and writes it, unless it is outdated */
+void snapshot_catch_up(struct raft *, struct raft_snapshot *); /* takes it over; a log that reaches it stays */
 void snapshot_send(struct raft *, struct str inbox);
-bool snapshot_receive(struct raft *, const struct wire_append *); /* false: it holds none */
+bool snapshot_receive(const struct wire_append *, struct raft_snapshot **); /* false: it holds none; NULL: malformed */
 void snapshot_upload(struct raft *, struct raft_peer *);
 void snapshot_chunks_asked(struct raft *, struct raft_peer *, const struct wire_signal *);
 void snapshot_chunk(struct raft *, struct raft_peer *leader, const struct wire_signal *);
 bool snapshot_ask_again(struct raft *, struct raft_peer *leader); /* false: already tried */
 void snapshot_end_download(struct raft *);
+
+/* compaction.c */
+void compaction_secure(struct raft *, uint64_t index); /* installs the postponed snapshots up to there */
+void compaction_take_foreign(struct raft *, struct raft_snapshot *); /* installs the leader's, and takes it over */
+void compaction_forget(struct raft *);
+void compaction_review(struct raft *); /* the leader advances the secured index */
 
 static inline struct str
 bytes_of(const uint8_t *p, size_t n)
@@ -160,7 +172,7 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 bool space_skips(struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
 bool space_refuses(const struct raft *, const struct wire_append *); /* the same for an entry of a catch-up */
 bool space_is_lacking(const struct raft *); /* a follower asks its leader not to rely on it for new messages */
-bool space_relies_on_log(const struct raft *, const struct raft_peer *); /* no snapshot should replace it */
+bool space_relies_on_log(const struct raft *, const struct raft_peer *); /* its request for a snapshot is ignored */
 void space_freed(struct raft *);  /* after a compaction */
 void space_review(struct raft *); /* the leader sets congested_at */
 

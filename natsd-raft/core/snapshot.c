@@ -95,8 +95,8 @@ snapshot_adopt(struct raft *g, struct raft_snapshot *s)
 	g->commit = MAX(g->commit, s->at.index);
 }
 
-static void
-install(struct raft *g, struct raft_snapshot *s)
+void
+snapshot_install(struct raft *g, struct raft_snapshot *s)
 {
 	if (s->at.index <= g->snapshot->at.index ||
 	    (s->at.index <= g->commit && !entries_have(g, s->at))) {
@@ -107,21 +107,16 @@ install(struct raft *g, struct raft_snapshot *s)
 	snapshot_adopt(g, s);
 }
 
+/* In a new term a follower names only its commit index.  Its log may reach further, with messages that no snapshot has. */
 void
-raft_compact(struct raft *g, uint64_t index, struct str data)
+snapshot_catch_up(struct raft *g, struct raft_snapshot *s)
 {
-	uint8_t bytes[WIRE_MEMBERS_BYTES];
-	struct wire_members members;
-	struct wire_point at;
-
-	if (index <= g->snapshot->at.index || index > g->commit)
+	if (!entries_have(g, s->at)) {
+		compaction_take_foreign(g, s);
 		return;
-	at = (struct wire_point){ entries_term(g, index), index };
-	(void)members_at(g, index, &members);
-	install(g, snapshot_new(at, wire_members_encode(bytes, &members), data));
-	g->lead.snapshot_wanted = false;
-	space_freed(g);
-	raft_touch(g);
+	}
+	g->commit = MAX(g->commit, s->at.index);
+	snapshot_release(s);
 }
 
 /* ---- in one message ---- */
@@ -141,16 +136,17 @@ snapshot_send(struct raft *g, struct str inbox)
 }
 
 bool
-snapshot_receive(struct raft *g, const struct wire_append *a)
+snapshot_receive(const struct wire_append *a, struct raft_snapshot **s)
 {
 	struct rd in = rd_of(a->items.p, a->items.n);
 	struct wire_item data, members;
 
+	*s = NULL;
 	if (a->count != 2 || !wire_item_next(&in, &data) || data.type != ITEM_SNAPSHOT ||
 	    !wire_item_next(&in, &members) || members.type != ITEM_MEMBERS)
 		return (false);
 	if (is_valid(a->previous, members.data))
-		install(g, snapshot_new(a->previous, members.data, data.data));
+		*s = snapshot_new(a->previous, members.data, data.data);
 	return (true);
 }
 
@@ -251,18 +247,6 @@ begin_download(struct raft *g, const struct wire_signal *chunk)
 		.bytes = BUF_INIT((size_t)size) };
 }
 
-/* In a new term a follower names only its commit index.  Its log may reach further, with messages that no snapshot has. */
-static void
-catch_up_to(struct raft *g, struct raft_snapshot *s)
-{
-	if (!entries_have(g, s->at)) {
-		install(g, s);
-		return;
-	}
-	g->commit = MAX(g->commit, s->at.index);
-	snapshot_release(s);
-}
-
 /* After a wrong checksum the catch-up stalls and is requested anew. */
 static void
 finish_download(struct raft *g, const struct raft_peer *leader)
@@ -272,7 +256,7 @@ finish_download(struct raft *g, const struct raft_peer *leader)
 
 	if (XXH3_64bits(d->bytes.data, d->bytes.len) == d->checksum &&
 	    (s = snapshot_decode(buf_str(&d->bytes))) != NULL) {
-		catch_up_to(g, s);
+		snapshot_catch_up(g, s);
 		ask_chunks(g, leader);
 	}
 	snapshot_end_download(g);

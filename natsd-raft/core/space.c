@@ -86,7 +86,6 @@ space_freed(struct raft *g)
 {
 	struct raft_peer *leader = members_find(g, g->leader);
 
-	g->pause.skipped = false;
 	if (!g->said_overfull || raft_is_overfull(g))
 		return;
 	g->said_overfull = false;
@@ -97,7 +96,7 @@ space_freed(struct raft *g)
 static enum raft_support
 keeps_messages(const struct raft *g, const struct raft_peer *p, uint64_t index)
 {
-	return (p == g->self || (!p->overfull && !p->observer && p->match >= index) ? SUPPORT_FULL : SUPPORT_NONE);
+	return (p == g->self || (!p->overfull && !p->observer && p->complete >= index) ? SUPPORT_FULL : SUPPORT_NONE);
 }
 
 /* A follower that cannot apply its entries has their messages only in its log, and a snapshot has none of them. */
@@ -116,6 +115,12 @@ has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 	return (p == g->self || (!p->overfull && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
 }
 
+static bool
+may_not_grow(const struct raft *g)
+{
+	return (g->postponed[0] != NULL && (g->log.bytes > LOG_BYTES_HIGH || raft_is_overfull(g)));
+}
+
 void
 space_review(struct raft *g)
 {
@@ -123,7 +128,7 @@ space_review(struct raft *g)
 
 	FOR_PEERS(p, g)
 		any |= p->overfull && p->member;
-	if (!any || members_agree(g, has_space, 0))
+	if (!may_not_grow(g) && (!any || members_agree(g, has_space, 0)))
 		g->lead.congested_at = 0;
 	else if (g->lead.congested_at == 0)
 		g->lead.congested_at = g->host->now;

@@ -9,7 +9,7 @@
 #define READS_MAX ((size_t)4 << 20)
 #define FIRST_ELECTION_MS 1500 /* leaves a new group to its preferred leader */
 
-enum { STATE_DOUBT = 1, STATE_SUSPENDED = 2, STATE_TERM_SURE = 4 };
+enum { STATE_DOUBT = 1, STATE_SUSPENDED = 2, STATE_TERM_SURE = 4, STATE_INCOMPLETE = 8 };
 
 uint64_t
 raft_key(struct str name)
@@ -82,7 +82,7 @@ encode_state(struct raft *g, uint8_t to[STATE_BYTES])
 	wr_u64(&out, g->commit);
 	wr_u64(&out, g->floor);
 	wr_u8(&out, (uint8_t)((g->doubt ? STATE_DOUBT : 0) | (g->suspended ? STATE_SUSPENDED : 0) |
-	    (g->doubt && !g->term_unsure ? STATE_TERM_SURE : 0)));
+	    (g->doubt && !g->term_unsure ? STATE_TERM_SURE : 0) | (g->incomplete ? STATE_INCOMPLETE : 0)));
 	return (bytes_of(to, STATE_BYTES));
 }
 
@@ -148,6 +148,7 @@ restore_state(struct raft *g, struct str record)
 	g->doubt = (flags & STATE_DOUBT) != 0;
 	g->term_unsure = is_term_unsure(flags);
 	g->suspended = (flags & STATE_SUSPENDED) != 0;
+	g->incomplete = (flags & STATE_INCOMPLETE) != 0;
 	return (0);
 }
 
@@ -213,6 +214,7 @@ raft_forget(struct raft *g)
 	g->commit = g->saved_commit = 0;
 	entries_reset(g, (struct wire_point){ 0, 0 });
 	snapshot_drop(g);
+	compaction_forget(g);
 	g->doubt = true;
 	g->suspended = false;
 }

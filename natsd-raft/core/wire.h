@@ -64,6 +64,7 @@ enum {
 	ACK_SNAPSHOT = 4, /* a request for a newer snapshot, encoded by omitting the flags */
 	ACK_OVERFULL = 8, /* only sent to natsd: see raft_is_overfull */
 	ACK_OBSERVER = 16, /* only sent to natsd: the owner may be unable to store what it applies */
+	ACK_INCOMPLETE = 32, /* only sent to natsd: the owner may lack what the sender's snapshot describes */
 };
 
 struct wire_ack {

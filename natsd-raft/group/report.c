@@ -81,7 +81,7 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_DIVERGED;
 	if (r->doubt)
 		state |= GROUP_IN_DOUBT;
-	if (raft_is_overfull(r) || r->lead.snapshot_wanted)
+	if (raft_wants_snapshot(r))
 		state |= GROUP_OVERFULL;
 	if (r->lead.congested_at != 0)
 		state |= r->host->now - r->lead.congested_at < CONGESTION_MS ? GROUP_CONGESTED : GROUP_NO_SPACE;
