@@ -108,6 +108,23 @@ check_leader(struct sim *sim, const struct raft *g)
 		sim_fail(sim, "a leader lacks a committed entry");
 }
 
+/* nats-server compacts without regard for the other members. */
+static void
+check_copies(struct sim *sim)
+{
+	for (uint64_t index = 1; index <= sim->commit && !sim->quorum_varies; index++) {
+		unsigned holders = 0;
+
+		FOR_SERVERS(s, sim) {
+			if (s->foreign || s->wiped || s->forgot)
+				return;
+			holders += index <= s->stored || (index > s->cut && index <= s->last);
+		}
+		if (holders <= sim->founders / 2)
+			sim_fail(sim, "a snapshot has left a committed entry on no majority");
+	}
+}
+
 void
 oracle_changed(void *server, struct raft *g)
 {
@@ -118,6 +135,11 @@ oracle_changed(void *server, struct raft *g)
 	for (uint64_t i = MAX(s->checked, g->snapshot->at.index) + 1; i <= g->commit; i++)
 		check_commit(s->sim, g, i);
 	s->checked = g->commit;
+	s->last = g->log.last.index;
+	if (s->cut != g->snapshot->at.index) {
+		s->cut = g->snapshot->at.index;
+		check_copies(s->sim);
+	}
 	if (g->role == RAFT_LEADER)
 		check_leader(s->sim, g);
 }

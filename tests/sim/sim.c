@@ -193,6 +193,7 @@ sim_compact(struct sim_server *s)
 	uint64_t index = MIN(raft_applicable(s->raft), s->checked);
 	uint8_t *state = malloc(s->sim->snapshot_bytes);
 
+	s->stored = MAX(s->stored, index);
 	oracle_state(s->sim, index, state);
 	raft_compact(sim_enter(s), index, (struct str){ (char *)state, s->sim->snapshot_bytes });
 	free(state);

@@ -30,7 +30,9 @@ struct sim_server {
 	int64_t sync_at, full_until;
 	bool suspended;
 
-	uint64_t checked; /* its commit index when the oracle last looked */
+	uint64_t checked; /* its commit index when the oracle last looked ... */
+	uint64_t cut, last; /* ... and the indexes of its snapshot and its last entry */
+	uint64_t stored;    /* its owner has the entries up to here, which a snapshot only describes */
 };
 
 struct sim_weather {
@@ -86,7 +88,7 @@ void sim_wipe(struct sim_server *);
 struct raft *sim_enter(struct sim_server *); /* for a request; its outputs follow in sim_run() */
 uint64_t sim_propose(struct sim_server *);
 void sim_read(struct sim_server *);
-void sim_compact(struct sim_server *);
+void sim_compact(struct sim_server *); /* its owner has applied or fetched all that is committed */
 
 /* network.c */
 void network_send(void *server, const struct raft_message *);

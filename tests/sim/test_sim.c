@@ -261,26 +261,88 @@ START_TEST(a_needed_follower_keeps_room_for_a_snapshot)
 }
 END_TEST
 
-START_TEST(no_snapshot_replaces_the_logs_of_two_full_followers)
+/* The second has installed a snapshot, and is needed.  The third is cut off, and alone has that snapshot's entries. */
+static void
+depend_on_an_incomplete_member(int seed)
+{
+	start_three(seed);
+	network_isolate(second);
+	commit_one();
+	sim_compact(leader);
+	network_heal(sim);
+	sim_run(sim, 3000);
+	ck_assert(second->raft->incomplete);
+	network_isolate(third);
+	commit_one();
+}
+
+static void
+restart_as_observer(struct sim_server *s)
+{
+	sim_crash(s);
+	sim_start(s);
+	raft_set_mode(sim_enter(s), (struct raft_mode){ .observer = true });
+}
+
+START_TEST(no_snapshot_replaces_the_only_other_copy)
 {
 	uint64_t base;
 
+	depend_on_an_incomplete_member(_i);
+	base = leader->raft->snapshot->at.index;
+	sim_compact(leader);
+	restart_as_observer(second);
+	restart_as_observer(third);
+	sim_crash(leader);
+	sim_start(leader);
+	sim_compact(leader);
+	sim_run(sim, 5000);
+	commit_one();
+	sim_compact(leader);
+	ck_assert_uint_eq(leader->raft->snapshot->at.index, base);
+	network_heal(sim);
+	sim_run(sim, 5000);
+	ck_assert_uint_eq(third->raft->snapshot->at.index, 0);
+	ck_assert_uint_eq(third->raft->log.last.index, leader->raft->log.last.index);
+	ck_assert_uint_eq(leader->raft->snapshot->at.index, leader->raft->log.last.index);
+}
+END_TEST
+
+START_TEST(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete)
+{
+	depend_on_an_incomplete_member(_i);
+	propose_four_megabytes();
+	sim_compact(leader);
+	sim_run(sim, 1000);
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+	leader->host->free_bytes = 16 << 20;
+	sim_run(sim, 1100);
+	ck_assert_int_ne(leader->raft->lead.congested_at, 0);
+	ck_assert(raft_wants_snapshot(second->raft));
+	sim_compact(second);
+	sim_run(sim, 2200);
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+	ck_assert_uint_eq(leader->raft->log.bytes, 0);
+	ck_assert_uint_eq(second->raft->log.bytes, 0);
+}
+END_TEST
+
+START_TEST(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for)
+{
 	start_three(_i);
 	propose_four_megabytes();
-	base = third->raft->snapshot->at.index;
-	second->host->free_bytes = third->host->free_bytes = 0;
-	sim_run(sim, 10);
-	(void)sim_propose(leader);
-	sim_run(sim, 3000);
-	network_isolate(third);
-	(void)sim_propose(leader);
-	sim_run(sim, 3000);
 	sim_compact(leader);
-	ck_assert_uint_gt(leader->raft->snapshot->at.index, third->raft->log.last.index);
-	network_heal(sim);
-	sim_run(sim, 12000);
-	ck_assert_uint_eq(third->raft->snapshot->at.index, base);
-	ck_assert_uint_eq(third->raft->log.last.index, leader->raft->log.last.index);
+	second->host->free_bytes = third->host->free_bytes = 0;
+	for (int i = 0; i < 10; i++) {
+		network_isolate(i % 2 == 0 ? second : third);
+		(void)sim_propose(leader);
+		sim_run(sim, 1500);
+		network_heal(sim);
+		(void)sim_propose(leader);
+		sim_run(sim, 7000);
+	}
+	ck_assert_uint_eq(second->raft->snapshot->at.index, 0);
+	ck_assert_uint_eq(third->raft->snapshot->at.index, 0);
 }
 END_TEST
 
@@ -532,7 +594,9 @@ UNIT_MAIN("sim",
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_follower_without_space_catches_up_by_a_snapshot);
 	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
-	SCRIPT(no_snapshot_replaces_the_logs_of_two_full_followers);
+	SCRIPT(no_snapshot_replaces_the_only_other_copy);
+	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
+	SCRIPT(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for);
 	SCRIPT(a_follower_with_a_stale_commit_index_keeps_its_entries);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);

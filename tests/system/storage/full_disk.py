@@ -10,9 +10,10 @@ import time
 from harness import LONG, Skip, add, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
 from harness.jetstream import JetStream
+from harness.operate import reload
 from harness.storage import crash, create, file_server, store_of
 from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
-from harness.web import health
+from harness.web import health, raftz
 from harness.wire import HEADERS, Client
 
 
@@ -452,6 +453,55 @@ def followers_with_room_again_replace_a_leader_that_died_before_sending_its_gaps
 		cluster.js.store("s.a", body="after")
 		cluster.recover()
 		equal(list(cluster.agreed_messages().values()), ["first", "last", "after"])
+
+
+@test(server=False, natsd_only=True)
+def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
+	def log_of(node, stream="S"):
+		return raftz(node, "acc=A")["A"][groups[stream]]["wal"]
+
+	def await_compactions():
+		"""The log of another stream shows that the leader has compacted what it may."""
+		for _ in range(2):
+			js.store("t.a")
+			wait_until(lambda: (log := log_of(leader, "T"))["first_seq"] > log["last_seq"], "a snapshot")
+
+	def misdirect_catch_ups(sink, data):
+		sink.sendall(data.replace(b"MSG $JSC.SYNC.", b"MSG $JSC.VOID."))
+	with SmallCluster(relayed=True) as cluster:
+		cluster.js.stream()
+		leader, holder, late = cluster.hosts()
+		cluster.js.stream("T", storage="memory")
+		js, groups = cluster.connect(leader), {name: cluster.group(name)["raft_group"] for name in "ST"}
+		reload(leader, leader.text + "natsd { raft_compact { count: 2 } }\n")
+		js.store("s.a", body="first")
+		cluster.agreed_state()
+		late.finish()
+		take_space(holder, shutil.disk_usage(holder.data).free - (2 << 20))
+		holder.wait_log("the disk is full")
+		js.store("s.a", body="only in a log")
+		js.store("s.a", body="too")
+		wait_until(lambda: log_of(leader)["first_seq"] > log_of(holder)["last_seq"], "the leader's snapshot")
+		for node in cluster.servers:
+			node.relay.forward = misdirect_catch_ups
+		cluster.start(late)
+		late.wait_log("Catchup for stream 'A > S'")
+		cluster.split([holder])
+		js.store("s.a", body="last")
+		await_compactions()
+		leader.finish()
+		cluster.start(leader)
+		cluster.connect(leader).store("s.a", body="after the restart")
+		cluster.heal()
+		wait_until(lambda: log_of(holder)["last_seq"] >= log_of(leader)["last_seq"], "the follower's log")
+		leader.crash()
+		for path in leader.data.iterdir():
+			shutil.rmtree(path)
+		for node in cluster.servers:
+			del node.relay.forward
+		(holder.data / "filler").unlink()
+		cluster.recover()
+		equal(list(cluster.agreed_messages().values()), ["first", "only in a log", "too", "last", "after the restart"])
 
 
 def use_up_journals(cluster, consumers):
