@@ -327,18 +327,18 @@ silence_of(const struct cluster *cl, const struct group_peer *p)
 }
 
 void
-node_write_replica(struct json_out *j, const struct group *g, uint64_t id, uint64_t catchup_lag)
+node_write_replica(struct json_out *j, const struct group *g, uint64_t id, uint64_t copy_lag)
 {
 	const struct cluster *cl = g->js->cluster;
 	const struct group_peer *p = group_peer(g, id);
 	bool leads = group_is_elected(g), online = node_is_online(cl, id);
 	uint64_t lag = leads && g->status.commit > p->match ? g->status.commit - p->match : 0;
 
-	lag = catchup_lag > 0 ? catchup_lag : lag;
+	lag = copy_lag > 0 ? copy_lag : lag;
 	json_object_begin(j);
 	write_name(j, cl, id);
-	json_kbool(j, "current", id == cl->self ||
-	    (online && lag == 0 && (p->state & (leads ? PEER_CURRENT : PEER_LIVE))));
+	json_kbool(j, "current", lag == 0 &&
+	    (id == cl->self || (online && (p->state & (leads ? PEER_CURRENT : PEER_LIVE)))));
 	json_kbool_oe(j, "offline", !online);
 	json_ki64(j, "active", silence_of(cl, p));
 	json_ku64_oe(j, "lag", lag);

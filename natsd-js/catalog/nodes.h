@@ -43,6 +43,6 @@ bool nodes_are_known(struct cluster *);
 
 void nodes_sort(const struct cluster *, uint64_t *ids, unsigned n); /* by name */
 void nodes_write_names(struct json_out *, const struct cluster *, struct peers); /* "replicas" */
-void node_write_replica(struct json_out *, const struct group *, uint64_t id, uint64_t catchup_lag);
+void node_write_replica(struct json_out *, const struct group *, uint64_t id, uint64_t copy_lag);
 
 #endif

@@ -234,7 +234,7 @@ catchup_stop_sending(struct replica *r)
 uint64_t
 catchup_lag(const struct replica *r, uint64_t peer)
 {
-	const struct catchup_sender *x = r->consumer != NULL ? NULL : sender_of(r, peer);
+	const struct catchup_sender *x = sender_of(r, peer);
 
 	return (x == NULL ? 0 : x->last + 1 - x->next);
 }

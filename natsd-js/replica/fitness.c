@@ -81,6 +81,12 @@ fitness_of(const struct js_stream *s, const char **reason)
 
 /* ---- reports ---- */
 
+static bool
+lacks_entries(enum fitness state)
+{
+	return (state == FITNESS_BEHIND || state >= FITNESS_CATCHING_UP);
+}
+
 /* Earlier releases know this subject for a copy that catches up, and also place no consumer on its sender. */
 static void
 send_report(struct replica *r)
@@ -89,6 +95,7 @@ send_report(struct replica *r)
 	struct json_out j;
 
 	r->log.standing.report_at = js->now + LAG_REPORT_NS;
+	r->log.standing.reported_lag = lacks_entries(r->log.standing.state);
 	call_body_begin(js, &j);
 	json_kstr(&j, "account", r->stream->account->name);
 	json_kstr(&j, "stream", r->stream->name);
@@ -142,6 +149,7 @@ fitness_take_report(struct request *rq, void *cluster)
 
 	report.until = rq->js->now + REPORT_LIFE_NS;
 	report.state = state_named(pick_str(body, "state", &memory));
+	report.last_seq = pick_u64(body, "last_seq");
 	report.lost_removals = pick_bool(body, "lost_removals");
 	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER)
 		report.losses = loss_match_report(r->stream->stored, report.losses, body, end_of_copy(report.state, body));
@@ -165,19 +173,19 @@ take_polled_state(struct request *rq, void *replica)
 {
 	struct json_value body = pick_document(rq->msg.payload), state = pick(body, "state");
 	struct fitness_report report = { .peer = pick_peer(body, "peer"), .until = rq->js->now + REPORT_LIFE_NS };
-	uint64_t last_seq = pick_u64(state, "last_seq");
 	const struct replica *r = replica;
 	struct asset *a = asset_of(r);
 	bool fetches;
 
 	if (a == NULL || !node_of(r->cluster, report.peer)->cannot_reconcile)
 		return;
+	report.last_seq = pick_u64(state, "last_seq");
 	fetches = catchup_lag(r, report.peer) > 0;
-	if (fetches || last_seq < stream_lost_after(r->stream->stored, 0))
+	if (fetches || report.last_seq < stream_lost_after(r->stream->stored, 0))
 		report.state = FITNESS_CATCHING_UP;
 	else if (pick(state, "lost").kind == JSON_OBJECT)
 		report.state = FITNESS_DAMAGED;
-	report.losses = loss_match_state(r->stream->stored, state, fetches ? last_seq : UINT64_MAX);
+	report.losses = loss_match_state(r->stream->stored, state, fetches ? report.last_seq : UINT64_MAX);
 	keep_report(a, &report);
 }
 
@@ -206,6 +214,19 @@ fitness_of_peer(const struct asset *stream, uint64_t peer)
 		if (stream->reports[i].peer == peer && stream->cluster->js->now < stream->reports[i].until)
 			return (stream->reports[i]);
 	return ((struct fitness_report){ .peer = peer, .state = FITNESS_FIT });
+}
+
+uint64_t
+fitness_lag(const struct replica *r, uint64_t peer)
+{
+	struct fitness_report report = fitness_of_peer(asset_of(r), peer);
+	uint64_t last = stream_last_seq(r->stream->stored);
+
+	if (peer == r->cluster->self)
+		return (lacks_entries(r->log.standing.state));
+	if (!lacks_entries(report.state))
+		return (0);
+	return (last > report.last_seq ? last - report.last_seq : 1);
 }
 
 /* ---- comparing copies ---- */
@@ -402,13 +423,19 @@ resign_meta_if_stuck(const struct replica *r)
 		group_command(meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
 
+/* A report of lag is taken back, since infos show it.  Others expire, so that copies which recover together hand nothing over. */
 void
 fitness_tend(struct replica *r)
 {
+	const struct standing *st = &r->log.standing;
+
 	fitness_review(r);
-	if (r->consumer != NULL || r->log.standing.state == FITNESS_FIT || r->stream->js->now < r->log.standing.report_at)
+	if (r->consumer != NULL || r->stream->js->now < st->report_at)
 		return;
-	send_report(r);
+	if (st->state != FITNESS_FIT || st->reported_lag)
+		send_report(r);
+	if (st->state == FITNESS_FIT)
+		return;
 	if (stream_lost(r->stream->stored) > 0)
 		poll_silent_members(r);
 	resign_meta_if_stuck(r);

@@ -22,6 +22,7 @@ enum fitness fitness_of(const struct js_stream *, const char **reason);
 struct fitness_report {
 	uint64_t peer;
 	int64_t until;
+	uint64_t last_seq;
 	enum fitness state;
 	bool lost_removals;
 	struct loss_match losses;
@@ -33,6 +34,7 @@ struct standing { /* of a stream's replica */
 	int64_t fit_at;	       /* when it last was */
 	int64_t gives_way_at, report_at;
 	uint64_t unlisted; /* see loss_match_write */
+	bool reported_lag; /* its last report has said that it lacks entries */
 	enum { GETS_ANSWERED, GETS_AS_LEADER, GETS_NONE } direct_gets;
 	struct call poll; /* of the members that do not report their losses */
 };
@@ -48,6 +50,9 @@ void fitness_tend(struct replica *);
 
 void fitness_take_report(struct request *, void *cluster);
 struct fitness_report fitness_of_peer(const struct asset *stream, uint64_t peer); /* the asset may be NULL */
+
+/* fitness_lag - the messages that a member's copy is behind by its own report.  At least 1 while it lacks any entry. */
+uint64_t fitness_lag(const struct replica *stream, uint64_t peer);
 
 /* fitness_last_repairable - the highest lost sequence that another member may hold; 0: none. */
 uint64_t fitness_last_repairable(const struct replica *);

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdio.h>
 
 #include "common/json/pick.h"
@@ -20,6 +22,13 @@
 
 /* ---- the member "cluster" ---- */
 
+/* Raft knows only how far a member's log reaches, and not whether its copy has followed. */
+static uint64_t
+lag_of_copy(const struct replica *r, uint64_t peer)
+{
+	return (r->consumer != NULL ? 0 : MAX(catchup_lag(r, peer), fitness_lag(r, peer)));
+}
+
 static void
 write_replicas(struct json_out *j, const struct replica *r, const struct assignment *as)
 {
@@ -33,7 +42,7 @@ write_replicas(struct json_out *j, const struct replica *r, const struct assignm
 	json_key(j, "replicas");
 	json_array_begin(j);
 	PEERS_FOREACH(id, &shown)
-		node_write_replica(j, &r->group, id, catchup_lag(r, id));
+		node_write_replica(j, &r->group, id, lag_of_copy(r, id));
 	json_array_end(j);
 }
 

@@ -11,6 +11,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/jepsen.py \
 	tests/system/replicated/kinds.py \
 	tests/system/replicated/logs.py \
+	tests/system/replicated/readiness.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/scenarios.py \
 	tests/system/replicated/once.py \

@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+"""/healthz and "current" tell operators that the next server may be restarted, so a copy that is behind shows neither."""
+
+import json
+import shutil
+
+from harness import main, test
+from harness.cluster import META, PATIENCE, Cluster, eventually
+from harness.jetstream import becomes
+from harness.operate import reload
+from harness.volumes import SmallCluster
+from harness.web import raftz
+
+case = test(server=False, natsd_only=True)
+
+
+def withholding(node, *subjects):
+	"""A configuration in which these messages do not leave the server."""
+	return node.text.replace("pool_size: 1", f"pool_size: 1, permissions {{ export {{ deny: {json.dumps(subjects)} }} }}")
+
+
+def log_of(node):
+	log, = raftz(node, "acc=A")["A"].values()
+	return log
+
+
+def leave_free(node, size):
+	node.disturb()
+	with open(node.data / "filler", "ab") as filler:
+		filler.write(bytes(shutil.disk_usage(node.data).free - size))
+
+
+def shown(c, node):
+	"""(current, lag) in the stream's info."""
+	return next(((r["current"], r.get("lag", 0)) for r in c.peek("S").get("replicas", []) if r["name"] == node.name), None)
+
+
+def await_whole_log(leader, follower):
+	def has_all():
+		log = log_of(leader)
+		return all(peer.get("last_replicated_index") == log["pindex"] for peer in log["peers"].values()
+		           if peer["name"] == follower.name)
+	eventually(has_all, "the log")
+
+
+def begin(c):
+	"""The leader of everything, and two followers."""
+	c.js.stream()
+	c.elect(c.servers[0], META, "S")
+	c.js.store("s.kept", body="first")
+	c.agreed_state()
+	return c.servers
+
+
+@case
+def a_member_is_not_current_until_it_has_fetched_and_is_reconciled():
+	with Cluster() as c:
+		leader, _, late = begin(c)
+		late.finish()
+		c.js.fill(3)
+		c.compact("S")
+		missing = c.js.state()["last_seq"] - 1
+		late.configure(withholding(late, "$JSC.SYNC.*"))
+		c.start(late)
+		late.wait_log("Catchup for", PATIENCE)
+		await_whole_log(leader, late)
+		becomes(lambda: shown(c, late), (False, missing))
+		late.finish()
+		late.configure(withholding(late, "$JSC.RECONCILE.*"))
+		c.start(late)
+		eventually(lambda: (late.copy_of() or {}).get("messages", 0) >= 4, "the fetched messages")
+		await_whole_log(leader, late)
+		becomes(lambda: shown(c, late), (False, max(missing + 1 - late.copy_of()["last_seq"], 1)))
+		reload(late, late.text)
+		becomes(lambda: shown(c, late), (True, 0), PATIENCE)
+
+
+@case
+def a_member_that_a_full_disk_has_stopped_is_not_current():
+	with SmallCluster() as c:
+		leader, _, full = begin(c)
+		leave_free(full, 2 << 20)
+		full.wait_log("the disk is full")
+		c.js.store("s.a", "s.a")
+		full.wait_log("insufficient resources")
+		await_whole_log(leader, full)
+		becomes(lambda: shown(c, full), (False, 2))
+		(full.data / "filler").unlink()
+		becomes(lambda: shown(c, full), (True, 0), PATIENCE)
+
+
+main()
