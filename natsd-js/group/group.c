@@ -474,6 +474,8 @@ end_term(struct group *g, uint64_t next_leader)
 		STEPS_UNIT((void)apply_committed(g); (void)group_release_output(g)); /* its own proposals in flight */
 	}
 	group_drop_proposals(g);
+	if (g->status.leader != 0)
+		g->was_current = group_is_current(g);
 	if (next_leader != g->status.leader)
 		g->leader_changed_at = g->js->now;
 	if (next_leader != 0) {

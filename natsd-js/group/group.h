@@ -86,6 +86,7 @@ struct group {
 	int64_t took_over_at; /* monotonic: from then on, no other server has led; see GROUP_STATUS */
 	uint64_t led_term;    /* the last term that this server has led; 0: none */
 	uint64_t entry_term;  /* of the entry that is being applied */
+	bool was_current;     /* when it lost its last leader */
 	bool leading;
 	bool sending; /* proposals go to natsd-raft */
 	bool next_is_own; /* the first pending item is the one that is being applied */

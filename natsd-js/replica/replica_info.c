@@ -179,7 +179,7 @@ replica_fault(const struct replica *r)
 	if (r->consumer == NULL && fitness_of(r->stream, &reason) >= FITNESS_CATCHING_UP)
 		return (reason);
 	if (g->status.leader == 0 ?
-	    (g->leader_since != 0 && since < CHANGE_GRACE_NS) || since > LEADERLESS_NS :
+	    (g->was_current && since < CHANGE_GRACE_NS) || since > LEADERLESS_NS :
 	    group_is_current(g) || (g->status.state & GROUP_LEARNER))
 		return (NULL);
 	return ("group node unhealthy");

@@ -4,7 +4,7 @@
 import json
 import shutil
 
-from harness import main, test
+from harness import main, test, true
 from harness.cluster import META, PATIENCE, Cluster, eventually
 from harness.jetstream import becomes
 from harness.operate import reload
@@ -12,6 +12,7 @@ from harness.volumes import SmallCluster
 from harness.web import raftz
 
 case = test(server=False, natsd_only=True)
+BEHIND = "JetStream stream 'A > S' is not current: group node unhealthy"
 
 
 def withholding(node, *subjects):
@@ -87,6 +88,27 @@ def a_member_that_a_full_disk_has_stopped_is_not_current():
 		becomes(lambda: shown(c, full), (False, 2))
 		(full.data / "filler").unlink()
 		becomes(lambda: shown(c, full), (True, 0), PATIENCE)
+
+
+@case
+def a_follower_that_is_behind_does_not_become_healthy_by_losing_its_leader():
+	with Cluster() as c:
+		leader, other, late = begin(c)
+		c.elect(other, META)
+		late.finish()
+		c.js.fill(3)
+		late.configure(withholding(late, "$NRG.R.>", "$NRG.PV.>", "$NRG.VR.>"))  # so it neither catches up nor votes
+		c.start(late)
+		eventually(lambda: log_of(late).get("catching_up"), "a catch-up")
+		becomes(late.health, BEHIND)
+		leader.crash()
+
+		def has_no_leader():
+			lost = not log_of(late).get("leader")
+			true(late.health() != "ok", "/healthz passes")
+			return lost
+		eventually(has_no_leader, "the loss of the leader")
+		true(late.health() != "ok", "/healthz passes")
 
 
 main()
