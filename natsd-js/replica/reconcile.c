@@ -135,6 +135,17 @@ return_to_ids(struct reconciliation *x)
 	return (RESULT_AGAIN);
 }
 
+static void
+mark_unreconciled(struct replica *r)
+{
+	if (r->log.unreconciled)
+		return;
+	r->log.unreconciled = true;
+	r->log.was_current = false;
+	replica_changed(r);
+	replica_listen(r);
+}
+
 /* The copy's last sequence stays, since the log has more for the later ones than their messages. */
 static enum result
 remove_gaps(struct js_stream *s, struct reconciliation *x)
@@ -196,12 +207,10 @@ reconcile_require(struct replica *r, uint64_t after)
 {
 	reconcile_free(r);
 	(void)begin(r, r->log.unreconciled ? 0 : after);
-	r->log.unreconciled = true;
-	r->log.was_current = false;
-	replica_changed(r);
-	replica_listen(r);
+	mark_unreconciled(r);
 }
 
+/* Until the gaps arrive, a reconciled copy stays what its log has made it, and so may lead. */
 void
 reconcile_make_room(struct replica *r)
 {
@@ -209,7 +218,7 @@ reconcile_make_room(struct replica *r)
 	struct reconciliation *x;
 
 	if (r->log.reconciliation == NULL)
-		reconcile_require(r, stream_last_seq(r->stream->stored));
+		(void)begin(r, has_ids ? stream_last_seq(r->stream->stored) : 0);
 	x = r->log.reconciliation;
 	x->for_room = true;
 	x->early |= r->log.catchup != NULL || fifo_size(&x->ids) > 0 || (x->stage == GETTING_IDS && !has_ids);
@@ -224,7 +233,7 @@ reconcile_is_due(const struct replica *r)
 {
 	const struct reconciliation *x = r->log.reconciliation;
 
-	return (r->log.unreconciled && (r->log.catchup == NULL || (x != NULL && x->early)));
+	return (x == NULL ? r->log.unreconciled && r->log.catchup == NULL : r->log.catchup == NULL || x->early);
 }
 
 static void
@@ -263,8 +272,10 @@ advance(struct replica *r, struct reconciliation *x)
 
 	if (!x->early && (result = store_ids(r->stream, &x->ids)) != RESULT_OK)
 		return (result);
-	if (x->stage == REMOVING)
+	if (x->stage == REMOVING) {
+		mark_unreconciled(r);
 		return (remove_gaps(r->stream, x));
+	}
 	if (has_nobody_to_ask(r))
 		return (x->early ? return_to_ids(x) : do_without(r));
 	if (g->status.leader != 0 && (!call_is_open(&x->call) || x->term != g->status.term || g->js->now >= x->ask_at))

@@ -31,7 +31,8 @@
 /* reconcile_require - the copy is about to get the sequences behind `after` in another way than by the log. */
 void reconcile_require(struct replica *, uint64_t after);
 
-/* reconcile_make_room - a copy that waits for disk space removes, ahead of its log, all that the leader has removed. */
+/* reconcile_make_room - a copy that waits for disk space removes, ahead of its log, all that the leader has removed.
+ * It becomes unreconciled with the first of these removals. */
 void reconcile_make_room(struct replica *);
 
 /* reconcile_advance - call it while reconcile_is_due.  The copy may apply its log after RESULT_OK. */

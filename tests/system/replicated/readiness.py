@@ -4,7 +4,7 @@
 import json
 import shutil
 
-from harness import main, test, true
+from harness import equal, main, test, true, wait_until
 from harness.cluster import META, PATIENCE, Cluster, eventually
 from harness.jetstream import becomes
 from harness.operate import reload
@@ -109,6 +109,39 @@ def a_follower_that_is_behind_does_not_become_healthy_by_losing_its_leader():
 			return lost
 		eventually(has_no_leader, "the loss of the leader")
 		true(late.health() != "ok", "/healthz passes")
+
+
+@case
+def followers_that_only_asked_for_room_elect_a_leader_at_once():
+	def misdirect_requests_for_gaps(sink, data):
+		if b"$JSC.RECONCILE." in data and b'"gaps":true' in data:
+			routes.add(sink)
+			data = data.replace(b"$JSC.RECONCILE.", b"$JSC.ELSEWHERE.")
+		sink.sendall(data)
+	routes = set()
+	with SmallCluster(relayed=True) as c:
+		leader, *followers = begin(c)
+		c.js.fill(10)
+		c.agreed_state()
+		for node in followers:
+			leave_free(node, 2 << 20)
+			node.wait_log("the disk is full")
+		c.js.store("s.kept", body="last")
+		for node in followers:
+			node.wait_log("insufficient resources")
+		for node in c.servers:
+			node.relay.forward = misdirect_requests_for_gaps
+		c.js.api("STREAM.PURGE.S", {"filter": "s.a"})
+		wait_until(lambda: len(routes) == 2, "both followers to ask for the gaps")
+		leader.crash()
+		for node in c.servers:
+			del node.relay.forward
+		for node in followers:
+			(node.data / "filler").unlink()
+		wait_until(lambda: c.named(c.peek("S").get("leader")) in followers, "an election", 10, 0.1)
+		c.js.store("s.a", body="after")
+		c.recover()
+		equal(list(c.agreed_messages().values()), ["first", "last", "after"])
 
 
 main()
