@@ -57,7 +57,7 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 	}
 	if (index > newest_index(g))
 		postpone(g, index, data);
-	g->pause.skipped = g->lead.snapshot_wanted = false;
+	g->skipped = g->lead.snapshot_wanted = false;
 	compaction_secure(g, g->secured);
 	raft_touch(g);
 }

@@ -213,6 +213,10 @@ follow(struct raft *g, const struct wire_append *a)
 		g->vote = g->leader;
 		state_write(g);
 	}
+	if (a->commit != g->leader_commit) {
+		g->leader_commit = a->commit;
+		g->leader_commit_at = g->host->now;
+	}
 	members_prune(g);
 	g->election.foreign_from = g->host->now + ELECTION_MS;
 	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);

@@ -101,8 +101,9 @@ raft_is_live(const struct raft *g, const struct raft_peer *p)
 bool
 raft_is_current(const struct raft *g, const struct raft_peer *p)
 {
-	if (p == g->self)
-		return (g->catchup.token == 0 && !g->doubt && !g->diverged);
+	if (p == g->self) /* a follower that ignores entries asks for no catch-up */
+		return (g->catchup.token == 0 && !g->doubt && !g->diverged &&
+		    (g->role != RAFT_FOLLOWER || g->commit >= g->leader_commit));
 	if (!raft_is_live(g, p))
 		return (false);
 	if (g->role != RAFT_LEADER)

@@ -165,10 +165,13 @@ struct raft {
 	bool had_leader;
 	bool asleep;
 	bool said_overfull; /* to the leader, which may be waiting for that to end */
+	bool skipped;	    /* entries, for lack of disk space, since the owner last made a snapshot */
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
 	bool log_elsewhere; /* an open group: some server has shown that it has a log */
 	int64_t leader_since;
 	uint64_t term_start; /* the leader's first index, or its last when we first heard it */
+	uint64_t leader_commit;	  /* of the leader's last broadcast, even an ignored one ... */
+	int64_t leader_commit_at; /* ... and when that index last changed */
 
 	struct {
 		uint64_t token; /* of the running pre-vote; 0: none */
@@ -189,12 +192,6 @@ struct raft {
 		int64_t progress_at, snapshot_asked;
 		struct raft_download *download;
 	} catchup;
-
-	struct { /* of a follower that is short of disk space */
-		bool skipped;	   /* entries, since its owner last made a snapshot */
-		uint64_t commit;   /* the leader's ... */
-		int64_t commit_at; /* ... and when it last changed */
-	} pause;
 
 	struct {
 		struct raft_entry *batch; /* being filled */

@@ -39,7 +39,7 @@ is_short_of_space(const struct raft *g)
 static bool
 awaits_snapshot(const struct raft *g)
 {
-	return (g->pause.commit > g->log.last.index && is_within(g, g->pause.commit_at, SNAPSHOT_WAIT_MS));
+	return (g->leader_commit > g->log.last.index && is_within(g, g->leader_commit_at, SNAPSHOT_WAIT_MS));
 }
 
 /* The journal writes in order, so an entry that does not fit would block the snapshot that frees this log's space. */
@@ -60,13 +60,9 @@ space_refuses(const struct raft *g, const struct wire_append *a)
 bool
 space_skips(struct raft *g, const struct wire_append *a)
 {
-	if (a->commit != g->pause.commit) {
-		g->pause.commit = a->commit;
-		g->pause.commit_at = g->host->now;
-	}
 	if (!is_short_of_space(g))
 		return (false);
-	g->pause.skipped = true;
+	g->skipped = true;
 	return (a->count > 0 || awaits_snapshot(g));
 }
 
@@ -77,7 +73,7 @@ space_skips(struct raft *g, const struct wire_append *a)
 bool
 space_is_lacking(const struct raft *g)
 {
-	return (raft_is_overfull(g) || (g->pause.skipped && g->mode.observer));
+	return (raft_is_overfull(g) || (g->skipped && g->mode.observer));
 }
 
 /* The leader answers with a heartbeat, whose acknowledgement lets it go on. */
