@@ -5,11 +5,11 @@ import json
 import shutil
 
 from harness import equal, main, test, true, wait_until
-from harness.cluster import META, PATIENCE, Cluster, eventually
+from harness.cluster import META, PATIENCE, Cluster, eventually, frozen
 from harness.jetstream import becomes
 from harness.operate import reload
 from harness.volumes import SmallCluster
-from harness.web import raftz
+from harness.web import health, raftz
 
 case = test(server=False, natsd_only=True)
 BEHIND = "JetStream stream 'A > S' is not current: group node unhealthy"
@@ -109,6 +109,34 @@ def a_follower_that_is_behind_does_not_become_healthy_by_losing_its_leader():
 			return lost
 		eventually(has_no_leader, "the loss of the leader")
 		true(late.health() != "ok", "/healthz passes")
+
+
+@case
+def a_restarted_follower_that_skips_entries_is_not_healthy():
+	"""Its log is too large for its disk, and cannot be compacted, since the entries are not known to be committed."""
+	with SmallCluster() as c:
+		leader, other, short = begin(c)
+		group, size = c.group("S")["raft_group"], 2000000
+		with frozen(other, "raft"), frozen(short, "raft") as thaw_short:
+			for _ in range(5):
+				c.js.post("s.a", "x" * (size // 5))
+			eventually(lambda: log_of(leader)["wal"]["bytes"] > size, "the leader's entries")
+			with frozen(leader, "raft"):
+				thaw_short()
+				eventually(lambda: log_of(short)["wal"]["bytes"] > size, "the follower's entries")
+				short.finish()
+		c.elect(other)
+		c.js.store("s.a")
+		leave_free(short, 4 << 20)
+		short.configure(withholding(short, f"$NRG.R.*.{group}.>"))  # so it gets no snapshot
+		c.start(short)
+		eventually(lambda: "meta" not in short.health() and log_of(short).get("leader"), "both leaders")
+		faults = [fault["error"] for fault in health(short, "details=1").get("errors", [])]
+		true(BEHIND in faults, faults)  # the store may not have noticed yet that its disk is full
+		(short.data / "filler").unlink()
+		reload(short, short.text)
+		becomes(short.health, "ok", PATIENCE)
+		equal(short.copy_of(), other.copy_of())
 
 
 @case
