@@ -98,6 +98,8 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 	if (m->payload.n == 0 && m->reply.n > 0 && str_starts(m->headers, STR("NATS/1.0 100 ")))
 		return (RESULT_OK); /* flow control of a source, which ended with its leader */
 	r->log.replaying = m->number < r->log.failed || seq < last;
+	if (seq == last)
+		replica_fail(r, NULL); /* an attempt that failed may have taken the sequence of an omitted message */
 	if (r->log.replaying || seq == last)
 		return (RESULT_OK);
 	if ((r->log.catchup != NULL || (seq > last + 1 && s->config->mirror == NULL)) &&

@@ -44,9 +44,9 @@ def await_whole_log(leader, follower):
 	eventually(has_all, "the log")
 
 
-def begin(c):
+def begin(c, **config):
 	"""The leader of everything, and two followers."""
-	c.js.stream()
+	c.js.stream(**config)
 	c.elect(c.servers[0], META, "S")
 	c.js.store("s.kept", body="first")
 	c.agreed_state()
@@ -88,6 +88,21 @@ def a_member_that_a_full_disk_has_stopped_is_not_current():
 		becomes(lambda: shown(c, full), (False, 2))
 		(full.data / "filler").unlink()
 		becomes(lambda: shown(c, full), (True, 0), PATIENCE)
+
+
+@case
+def a_member_is_current_again_after_passing_over_the_message_that_stopped_it():
+	"""The message expires meanwhile, so the member takes its sequence, but still has no room for its id."""
+	with SmallCluster() as c:
+		full = begin(c, allow_msg_ttl=True)[2]
+		leave_free(full, 2 << 20)
+		full.wait_log("the disk is full")
+		c.js.store("s.a", headers={"Nats-Msg-Id": "1", "Nats-TTL": "1s"})
+		full.wait_log("insufficient resources")
+		becomes(lambda: full.copy_of()["last_seq"], 2, PATIENCE)
+		(full.data / "filler").unlink()
+		becomes(full.health, "ok", 10)
+		becomes(lambda: shown(c, full), (True, 0))
 
 
 @case
