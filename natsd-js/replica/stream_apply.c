@@ -61,6 +61,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
 	    (r->log.unreconciled && reconcile_omits(r, seq)) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
+	p.proposed.m.promised |= p.proposed.skipped; /* passing over it frees more of the log than its id takes */
 	stored = publish_propose(&p) == 0;
 	replica_fail(r, stored || p.why.error == API_STREAM_TOO_MANY_REQUESTS ? NULL : p.why.text);
 	if (stored && p.h->source.n > 0)
@@ -98,8 +99,6 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 	if (m->payload.n == 0 && m->reply.n > 0 && str_starts(m->headers, STR("NATS/1.0 100 ")))
 		return (RESULT_OK); /* flow control of a source, which ended with its leader */
 	r->log.replaying = m->number < r->log.failed || seq < last;
-	if (seq == last)
-		replica_fail(r, NULL); /* an attempt that failed may have taken the sequence of an omitted message */
 	if (r->log.replaying || seq == last)
 		return (RESULT_OK);
 	if ((r->log.catchup != NULL || (seq > last + 1 && s->config->mirror == NULL)) &&

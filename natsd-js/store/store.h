@@ -571,13 +571,12 @@ bool stream_expiry_is_due(struct stream *, int64_t now);
  *	now and then it gives memory back.
  * stream_id - RESULT_OK: known, *seq is that of the message.  RESULT_NONE: not.  RESULT_ERROR: its
  *	files cannot be read.
- * stream_id_put - of a message that was not stored; results as for stream_append.
+ * stream_id_put - records only the id of a message that is not stored; results as for stream_append.
  */
 void stream_ids(struct stream *, int64_t window, int64_t now);
 enum result stream_id(struct stream *, struct str id, int64_t now, uint64_t *seq,
     struct err *);
-enum result stream_id_put(struct stream *, struct str id, uint64_t seq, int64_t time,
-    struct err *);
+enum result stream_id_put(struct stream *, const struct store_message *, struct err *);
 
 /*
  * stream_ids_export - the known ids of a range of sequences, STORE_ID_BYTES each, in no order and perhaps twice.

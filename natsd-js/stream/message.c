@@ -141,11 +141,12 @@ store(struct stream *stored, struct proposed_message *pm, struct err *err)
 		(void)err_set(err, "its sequence is already used");
 		return (RESULT_ERROR);
 	}
+	/* The id comes first, since a replica takes a message whose sequence is used for applied. */
+	if (pm->skipped && pm->m.id.n > 0 && (r = stream_id_put(stored, &pm->m, err)) != RESULT_OK)
+		return (r);
 	if (unused > stream_last_seq(stored) && (r = stream_advance(stored, unused, err)) != RESULT_OK)
 		return (r);
-	if (!pm->skipped)
-		return (stream_append(stored, &pm->m, err));
-	return (pm->m.id.n == 0 ? r : stream_id_put(stored, pm->m.id, pm->m.seq, pm->m.time, err));
+	return (pm->skipped ? RESULT_OK : stream_append(stored, &pm->m, err));
 }
 
 int

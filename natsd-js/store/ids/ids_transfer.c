@@ -76,6 +76,6 @@ stream_id_import(struct stream *s, struct rd *in, struct err *err)
 	if ((result = stream_ids_load_log(s, err)) == RESULT_OK && (result = stream_ids_find(s, &e, &known, err)) == RESULT_DAMAGED)
 		stream_ids_forget(s);
 	if (result == RESULT_NONE || (result == RESULT_OK && known < e.seq))
-		return (stream_ids_record(s, &e, err));
+		return (stream_ids_record(s, &e, false, err));
 	return (result == RESULT_DAMAGED ? RESULT_AGAIN : result);
 }

@@ -711,14 +711,14 @@ stream_ids_put(struct stream *s, struct str id, uint64_t seq, int64_t time)
 }
 
 enum result
-stream_ids_record(struct stream *s, const struct id_entry *e, struct err *err)
+stream_ids_record(struct stream *s, const struct id_entry *e, bool promised, struct err *err)
 {
 	enum result result = stream_ids_prepare(s, e->time, err);
 	uint8_t *p;
 
 	if (result != RESULT_OK)
 		return (result);
-	p = store_begin(s, IDS_ENTRY_BYTES, true, &result, err);
+	p = store_begin(s, IDS_ENTRY_BYTES, !promised, &result, err);
 	if (p == NULL)
 		return (result);
 	put(s, p, e);
@@ -726,9 +726,9 @@ stream_ids_record(struct stream *s, const struct id_entry *e, struct err *err)
 }
 
 enum result
-stream_id_put(struct stream *s, struct str id, uint64_t seq, int64_t time, struct err *err)
+stream_id_put(struct stream *s, const struct store_message *m, struct err *err)
 {
-	struct id_entry e = ids_entry(id, seq, time);
+	struct id_entry e = ids_entry(m->id, m->seq, m->time);
 
-	return (stream_ids_wanted(s, id) ? stream_ids_record(s, &e, err) : RESULT_OK);
+	return (stream_ids_wanted(s, m->id) ? stream_ids_record(s, &e, m->promised, err) : RESULT_OK);
 }

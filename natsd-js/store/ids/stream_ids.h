@@ -56,7 +56,7 @@ int stream_ids_load(struct stream *, struct str payload);
 void stream_ids_free(struct stream *);
 enum result stream_ids_load_log(struct stream *, struct err *); /* into the parts; sliced */
 void stream_ids_forget(struct stream *);			      /* the log will be read again */
-enum result stream_ids_record(struct stream *, const struct id_entry *, struct err *); /* as stream_id_put */
+enum result stream_ids_record(struct stream *, const struct id_entry *, bool promised, struct err *); /* as stream_id_put */
 /* stream_ids_encode - as records at the end of that file, behind what `to` holds.  -1: no memory. */
 int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *, struct buf *to);
 

@@ -92,7 +92,7 @@ def a_member_that_a_full_disk_has_stopped_is_not_current():
 
 @case
 def a_member_is_current_again_after_passing_over_the_message_that_stopped_it():
-	"""The message expires meanwhile, so the member takes its sequence, but still has no room for its id."""
+	"""The message expires meanwhile, so the member needs room only for its sequence and its id."""
 	with SmallCluster() as c:
 		full = begin(c, allow_msg_ttl=True)[2]
 		leave_free(full, 2 << 20)
@@ -103,6 +103,8 @@ def a_member_is_current_again_after_passing_over_the_message_that_stopped_it():
 		(full.data / "filler").unlink()
 		becomes(full.health, "ok", 10)
 		becomes(lambda: shown(c, full), (True, 0))
+		c.elect(full)
+		equal(c.js.publish("s.a", headers={"Nats-Msg-Id": "1"}), {"stream": "S", "seq": 2, "duplicate": True})
 
 
 @case

@@ -135,7 +135,7 @@ put_id(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 
 	if (ms->last == 0)
 		return (true);
-	if (stream_id_put(s, model_id(k, text), ms->last, now, NULL) != RESULT_OK)
+	if (stream_id_put(s, &(struct store_message){ .id = model_id(k, text), .seq = ms->last, .time = now }, NULL) != RESULT_OK)
 		return (false);
 	ms->ids[k] = (struct model_id){ .seq = ms->last, .time = now };
 	return (true);

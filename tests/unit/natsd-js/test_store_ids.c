@@ -150,7 +150,7 @@ START_TEST(an_id_outlives_its_message)
 
 	for (uint64_t k = 1; k <= 100; k++)
 		put(store, s, k, (int64_t)k);
-	must(stream_id_put(s, STR("skipped"), 100, 100, &err), &err);
+	must(stream_id_put(s, &(struct store_message){ .id = STR("skipped"), .seq = 100, .time = 100 }, &err), &err);
 	must(stream_remove(s, 7, &err), &err);
 	must(stream_purge_below(s, 50, &purged, &err), &err);
 	must(store_wait(store, &err), &err);

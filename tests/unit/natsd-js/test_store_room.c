@@ -211,7 +211,7 @@ START_TEST(a_large_record_that_an_earlier_release_took_back_stays_away)
 	memset(failed, 0, 48);
 	failed[0] = 1; /* its sequence */
 	journal_end(store->writer, STORE_J_FAILED, stream_uid(s), 48);
-	ck_assert(stream_id_put(s, STR("id"), 1, 1, NULL) == RESULT_OK);
+	ck_assert(stream_id_put(s, &(struct store_message){ .id = STR("id"), .seq = 1, .time = 1 }, NULL) == RESULT_OK);
 	ck_assert(store_wait(store, NULL) == RESULT_OK && !store_replayed_refusal(store));
 	store_abandon(store);
 	store = rig_open(d);
