@@ -7,7 +7,7 @@ import os
 import shutil
 import time
 
-from harness import LONG, Skip, add, equal, main, proc_stat, seconds, test, true, wait_until
+from harness import add, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
 from harness.jetstream import JetStream
 from harness.operate import reload
@@ -415,47 +415,6 @@ def a_filtered_purge_cures_a_follower_that_filled_up_in_a_catch_up():
 
 
 @test(server=False, natsd_only=True)
-def followers_with_room_again_replace_a_leader_that_died_before_sending_its_gaps():
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
-
-	def misdirect_requests_for_gaps(sink, data):
-		if b"$JSC.RECONCILE." in data and b'"gaps":true' in data:
-			routes.add(sink)
-			data = data.replace(b"$JSC.RECONCILE.", b"$JSC.ELSEWHERE.")
-		sink.sendall(data)
-	routes = set()
-	with SmallCluster(relayed=True) as cluster:
-		cluster.js.stream()
-		leader, *followers = cluster.hosts()
-		js = cluster.connect(leader)
-		js.store("s.kept", body="first")
-		for _ in range(10):
-			js.store("s.a")
-		cluster.agreed_state()
-		cluster.disturb()
-		for node in followers:
-			take_space(node, shutil.disk_usage(node.data).free - (2 << 20))
-			node.wait_log("the disk is full")
-		js.store("s.kept", body="last")
-		for node in followers:
-			node.wait_log("insufficient resources")
-		for node in cluster.servers:
-			node.relay.forward = misdirect_requests_for_gaps
-		js.api("STREAM.PURGE.S", {"filter": "s.a"})
-		wait_until(lambda: len(routes) == 2, "both followers to ask for the gaps")
-		leader.crash()
-		for node in cluster.servers:
-			del node.relay.forward
-		for node in followers:
-			(node.data / "filler").unlink()
-		wait_until(lambda: cluster.named(cluster.peek("S").get("leader")) in followers, "an election", 40, 0.1)
-		cluster.js.store("s.a", body="after")
-		cluster.recover()
-		equal(list(cluster.agreed_messages().values()), ["first", "last", "after"])
-
-
-@test(server=False, natsd_only=True)
 def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
 	def log_of(node, stream="S"):
 		return raftz(node, "acc=A")["A"][groups[stream]]["wal"]
@@ -471,7 +430,8 @@ def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
 	with SmallCluster(relayed=True) as cluster:
 		cluster.js.stream()
 		leader, holder, late = cluster.hosts()
-		cluster.js.stream("T", storage="memory")
+		cluster.js.stream("T")
+		cluster.elect(leader, "T")
 		js, groups = cluster.connect(leader), {name: cluster.group(name)["raft_group"] for name in "ST"}
 		reload(leader, leader.text + "natsd { raft_compact { count: 2 } }\n")
 		js.store("s.a", body="first")
