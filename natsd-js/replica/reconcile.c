@@ -244,10 +244,17 @@ finish(struct replica *r)
 	replica_changed(r);
 }
 
+/* An observer is elected only to pass its log on. */
+static bool
+has_to_lead(const struct group *g)
+{
+	return (group_is_elected(g) && !g->observer);
+}
+
 static bool
 has_nobody_to_ask(const struct replica *r)
 {
-	return (group_is_elected(&r->group) || node_of(r->cluster, r->group.status.leader)->cannot_reconcile);
+	return (has_to_lead(&r->group) || node_of(r->cluster, r->group.status.leader)->cannot_reconcile);
 }
 
 /* Nothing tells then which of the earlier messages the fetched ones have displaced. */
@@ -309,6 +316,6 @@ reconcile_needs_leader(const struct replica *r)
 	const struct reconciliation *x = r->log.reconciliation;
 	const struct group *g = &r->group;
 
-	return (r->log.unreconciled && (x == NULL || x->stage < REMOVING) && g->status.size != 1 && !group_is_elected(g) &&
+	return (r->log.unreconciled && (x == NULL || x->stage < REMOVING) && g->status.size != 1 && !has_to_lead(g) &&
 	    (g->status.leader != 0 || g->js->now - g->leader_changed_at < LEADERLESS_NS));
 }

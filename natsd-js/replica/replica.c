@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "natsd-js/replica/letters.h"
+#include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/retention.h"
 
@@ -398,7 +399,7 @@ replica_group_changed(struct replica *r)
 	fitness_review(r);
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
 	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) &&
-	    is_prepared(r, consumer_start) &&
+	    (r->consumer != NULL || !reconcile_needs_leader(r)) && is_prepared(r, consumer_start) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)

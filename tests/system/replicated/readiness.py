@@ -189,4 +189,29 @@ def followers_that_only_asked_for_room_elect_a_leader_at_once():
 		equal(list(c.agreed_messages().values()), ["first", "last", "after"])
 
 
+@case
+def an_unreconciled_follower_with_the_longest_log_passes_it_on():
+	with Cluster() as c:
+		leader, other, late = begin(c)
+		late.finish()
+		c.js.store("s.gone", headers={"Nats-Msg-Id": "1"})
+		c.js.api("STREAM.PURGE.S", {"filter": "s.gone"})
+		c.js.store("s.kept", body="fetched")
+		c.compact("S")
+		late.configure(withholding(late, "$JSC.RECONCILE.*"))
+		c.start(late)
+		eventually(lambda: (late.copy_of() or {}).get("messages", 0) >= 2, "the fetched message")
+		await_whole_log(leader, late)
+		other.finish()
+		c.connect(leader).store("s.kept", body="last")
+		leader.crash()
+		c.start(other)
+		js = c.connect(other)
+		wait_until(lambda: log_of(other).get("state") == "LEADER", "the election of the fit copy", 15, 0.1)
+		equal(js.publish("s.gone", headers={"Nats-Msg-Id": "1"}).get("duplicate"), True)
+		reload(late, late.text)
+		c.recover()
+		equal(list(c.agreed_messages().values()), ["first", "fetched", "last"])
+
+
 main()
