@@ -4,7 +4,8 @@
  * A stream's snapshot has no messages.  A member that installs one discards the entries that its owner has not applied,
  * and is *incomplete* until the owner has fetched the messages.  It still counts for commits.  But no member compacts
  * beyond the *secured* index, which a majority of complete members has acknowledged, or else all members.  So a
- * snapshot reaches past a member's log only if a majority without that member keeps every message, whoever sends it.
+ * snapshot reaches past a member's log only if a majority without that member keeps every message, whoever sends it,
+ * and a complete member installs no other.  The clause of all members serves a group that grows from fewer copies.
  */
 #include "config.h"
 

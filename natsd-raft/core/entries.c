@@ -121,7 +121,7 @@ entries_trim(struct raft *g)
 	size_t n;
 
 	FOR_PEERS(p, g) {
-		if (p->feed != NULL && p->feed->acked < base && (log->bytes > LOG_BYTES_HIGH || raft_is_overfull(g)))
+		if (p->feed != NULL && p->feed->acked < base && raft_is_overfull(g))
 			feed_end(p);
 		if (p->feed != NULL)
 			base = MIN(base, p->feed->acked);

@@ -28,8 +28,6 @@ acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 		ack.flags |= ACK_OVERFULL;
 		g->said_overfull = true;
 	}
-	if (g->mode.observer && wire_reply_is(to, CHANNEL_ACK))
-		ack.flags |= ACK_OBSERVER;
 	if (g->incomplete && wire_reply_is(to, CHANNEL_ACK))
 		ack.flags |= ACK_INCOMPLETE;
 	host_send_synced(g, to, STR_NONE, encode_ack(g, to, ack, bytes));
@@ -175,7 +173,8 @@ follower_catchup(struct raft *g, uint64_t token, const struct raft_message *m)
 static void
 ask_snapshot(struct raft *g, struct str to)
 {
-	struct wire_ack request = { { g->term, g->snapshot->at.index }, g->host->id, ACK_SNAPSHOT };
+	uint64_t beyond = g->incomplete ? g->snapshot->at.index : g->log.last.index;
+	struct wire_ack request = { { g->term, beyond }, g->host->id, ACK_SNAPSHOT };
 	uint8_t bytes[WIRE_ACK_BYTES];
 	char inbox[WIRE_SUBJECT_MAX];
 
@@ -186,14 +185,19 @@ ask_snapshot(struct raft *g, struct str to)
 	    wire_ack_encode(bytes, &request));
 }
 
+/* The entries of an incomplete member have secured no index, so it may discard them. */
 void
 follower_snapshot(struct raft *g, const struct raft_message *m)
 {
 	struct raft_snapshot *s;
 	struct wire_append a;
 
-	if (decode_from_leader(g, m, &a) && snapshot_receive(&a, &s) && s != NULL)
+	if (!decode_from_leader(g, m, &a) || !snapshot_receive(&a, &s) || s == NULL)
+		return;
+	if (g->incomplete)
 		compaction_take_foreign(g, s);
+	else
+		snapshot_catch_up(g, s);
 }
 
 /* ---- broadcasts ---- */

@@ -44,7 +44,7 @@ leader_end(struct raft *g)
 	FOR_PEERS(p, g) {
 		feed_end(p);
 		p->match = p->complete = p->round = p->vouch_round = 0;
-		p->doubt = p->overfull = p->observer = false;
+		p->doubt = p->overfull = false;
 	}
 	g->lead.congested_at = 0;
 	g->lead.snapshot_wanted = false;
@@ -276,10 +276,8 @@ peer_replied(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, st
 {
 	bool stored = (ack->flags & ACK_STORED) != 0;
 
-	if (stored) {
+	if (stored)
 		p->overfull = (ack->flags & ACK_OVERFULL) != 0;
-		p->observer = (ack->flags & ACK_OBSERVER) != 0;
-	}
 	if ((ack->flags & ACK_DOUBT) == 0)
 		p->doubt = false;
 	else if (!p->doubt || !stored)
@@ -313,9 +311,6 @@ leader_ack(struct raft *g, uint64_t token, const struct raft_message *m)
 		p->round = MAX(p->round, round);
 		peer_replied(g, p, &ack, m->reply);
 	} else if (ack.at.term == g->term) {
-		p->observer |= wire_reply_is(m->reply, CHANNEL_SNAPSHOT); /* a natsd may have paused before it could say so */
-		if (space_relies_on_log(g, p))
-			return;
 		g->lead.snapshot_wanted = g->snapshot->at.index < g->commit;
 		if (ack.at.index < g->snapshot->at.index)
 			snapshot_send(g, m->reply);

@@ -87,7 +87,7 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	bool member;
 
 	/* Kept by the leader, for its term. */
-	bool doubt, overfull, observer;
+	bool doubt, overfull;
 	uint64_t match; /* its log durably equals ours up to here */
 	uint64_t complete; /* up to here it also has all that its snapshot describes */
 	uint64_t goal;	/* it has caught up once match is here */
@@ -302,7 +302,7 @@ const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NUL
 struct str raft_entry_items(const struct raft_entry *);
 uint32_t raft_quorum(const struct raft *);
 int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
-bool raft_is_overfull(const struct raft *); /* its log exceeds its share of the free disk space */
+bool raft_is_overfull(const struct raft *); /* its log exceeds its share of the free disk space, or of memory */
 bool raft_wants_snapshot(const struct raft *); /* the owner should compact at its first opportunity */
 bool raft_is_live(const struct raft *, const struct raft_peer *);
 bool raft_is_current(const struct raft *, const struct raft_peer *);

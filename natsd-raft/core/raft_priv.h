@@ -17,7 +17,7 @@
 #define QUARANTINE_MS 300000 /* before a removed server may join an open group again */
 
 /* Bytes of one log.  Normally its owner compacts it long before. */
-#define LOG_BYTES_HIGH ((size_t)128 << 20) /* a follower asks for the leader's snapshot; a leader that may not compact is congested */
+#define LOG_BYTES_HIGH ((size_t)128 << 20) /* it is overfull, or else asks for the leader's snapshot */
 #define LOG_BYTES_LEAD ((size_t)512 << 20) /* a leader steps down */
 #define LOG_BYTES_MAX ((size_t)1 << 30)	   /* a follower stops storing */
 
@@ -172,7 +172,6 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 bool space_skips(struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
 bool space_refuses(const struct raft *, const struct wire_append *); /* the same for an entry of a catch-up */
 bool space_is_lacking(const struct raft *); /* a follower asks its leader not to rely on it for new messages */
-bool space_relies_on_log(const struct raft *, const struct raft_peer *); /* its request for a snapshot is ignored */
 void space_freed(struct raft *);  /* after a compaction */
 void space_review(struct raft *); /* the leader sets congested_at */
 

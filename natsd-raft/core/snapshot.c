@@ -107,7 +107,7 @@ snapshot_install(struct raft *g, struct raft_snapshot *s)
 	snapshot_adopt(g, s);
 }
 
-/* In a new term a follower names only its commit index.  Its log may reach further, with messages that no snapshot has. */
+/* A log that reaches the snapshot may hold a needed copy of its messages.  In a new term a follower names only its commit index. */
 void
 snapshot_catch_up(struct raft *g, struct raft_snapshot *s)
 {

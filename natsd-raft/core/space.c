@@ -1,5 +1,5 @@
 /*
- * Flow control by disk space.  A log shrinks only when its owner has applied entries, which an owner with a full
+ * Flow control by disk space and memory.  A log shrinks only when its owner has applied entries, which an owner with a full
  * disk cannot do.  The log must not take the space that this owner needs to recover, nor that for a purge's entry.
  */
 #include "config.h"
@@ -12,14 +12,21 @@
 #define REMOVAL_BYTES 4096u /* an entry with purges or deletions is no larger */
 #define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS) /* after the last commit; a nats-server takes no snapshot on request */
 
+/* An incomplete member takes the leader's snapshot instead of pausing. */
+static bool
+exceeds_memory(const struct raft *g)
+{
+	return (g->log.bytes > LOG_BYTES_HIGH && !g->incomplete);
+}
+
 bool
 raft_is_overfull(const struct raft *g)
 {
 	const struct raft_host *h = g->host;
 	uint64_t allowed = MAX(h->free_bytes / FREE_PART, ALLOWED_LEAST);
 
-	return (h->log_bytes > allowed && !g->mode.in_memory &&
-	    g->log.bytes > MAX(allowed / MAX(h->groups.count, 1), SHARE_LEAST));
+	return (exceeds_memory(g) || (h->log_bytes > allowed && !g->mode.in_memory &&
+	    g->log.bytes > MAX(allowed / MAX(h->groups.count, 1), SHARE_LEAST)));
 }
 
 /* The free space does not show what is still to be written, and commits may leave half of a segment unused. */
@@ -33,7 +40,8 @@ has_free(const struct raft_host *h, uint64_t bytes)
 static bool
 is_short_of_space(const struct raft *g)
 {
-	return (!has_free(g->host, g->host->spared_bytes + g->host->log_bytes) && raft_is_overfull(g));
+	return (raft_is_overfull(g) &&
+	    (exceeds_memory(g) || !has_free(g->host, g->host->spared_bytes + g->host->log_bytes)));
 }
 
 static bool
@@ -68,7 +76,7 @@ space_skips(struct raft *g, const struct wire_append *a)
 
 /*
  * The leader's snapshot shortens the log, but brings no messages.  The owner stays an observer until it has stored them.
- * Two full followers would otherwise take turns to acknowledge messages that only the leader keeps.
+ * Two new members with full disks would otherwise take turns to acknowledge messages that only the leader keeps.
  */
 bool
 space_is_lacking(const struct raft *g)
@@ -89,20 +97,6 @@ space_freed(struct raft *g)
 		remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_WAKE });
 }
 
-static enum raft_support
-keeps_messages(const struct raft *g, const struct raft_peer *p, uint64_t index)
-{
-	return (p == g->self || (!p->overfull && !p->observer && p->complete >= index) ? SUPPORT_FULL : SUPPORT_NONE);
-}
-
-/* A follower that cannot apply its entries has their messages only in its log, and a snapshot has none of them. */
-bool
-space_relies_on_log(const struct raft *g, const struct raft_peer *p)
-{
-	return (p->member && (p->overfull || p->observer) &&
-	    !members_agree(g, keeps_messages, MAX(MIN(p->match, g->snapshot->at.index), 1)));
-}
-
 /* The leader's owner limits its own proposals. */
 static enum raft_support
 has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
@@ -111,20 +105,14 @@ has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 	return (p == g->self || (!p->overfull && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
 }
 
-static bool
-may_not_grow(const struct raft *g)
-{
-	return (g->postponed[0] != NULL && (g->log.bytes > LOG_BYTES_HIGH || raft_is_overfull(g)));
-}
-
 void
 space_review(struct raft *g)
 {
-	bool any = false;
+	bool any = false, blocked = g->postponed[0] != NULL && raft_is_overfull(g);
 
 	FOR_PEERS(p, g)
 		any |= p->overfull && p->member;
-	if (!may_not_grow(g) && (!any || members_agree(g, has_space, 0)))
+	if (!blocked && (!any || members_agree(g, has_space, 0)))
 		g->lead.congested_at = 0;
 	else if (g->lead.congested_at == 0)
 		g->lead.congested_at = g->host->now;

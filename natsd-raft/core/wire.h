@@ -63,7 +63,6 @@ enum {
 	ACK_DOUBT = 2,	  /* only sent to natsd: the sender may have lost earlier entries */
 	ACK_SNAPSHOT = 4, /* a request for a newer snapshot, encoded by omitting the flags */
 	ACK_OVERFULL = 8, /* only sent to natsd: see raft_is_overfull */
-	ACK_OBSERVER = 16, /* only sent to natsd: the owner may be unable to store what it applies */
 	ACK_INCOMPLETE = 32, /* only sent to natsd: the owner may lack what the sender's snapshot describes */
 };
 

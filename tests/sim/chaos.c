@@ -117,6 +117,15 @@ wipe(struct sim *sim)
 	sim_start(target);
 }
 
+/* A few large entries then make a log overfull. */
+static void
+vary_free_space(struct sim *sim)
+{
+	FOR_SERVERS(s, sim)
+		if (s->host != NULL && sim_below(sim, 10) == 0)
+			s->host->free_bytes = sim_below(sim, 3) == 0 ? UINT64_MAX : 0;
+}
+
 /* Deposed leaders that do not know it yet get requests too. */
 static void
 request(struct sim *sim, struct sim_server *s)
@@ -158,6 +167,8 @@ step(struct sim *sim, enum profile profile)
 		wipe(sim);
 	else if (kind == 26)
 		sim_run(sim, 4000); /* long enough to fall asleep */
+	if (sim->proposal_bytes == SIM_PROPOSAL_MAX)
+		vary_free_space(sim);
 	FOR_SERVERS(s, sim)
 		if (s->host != NULL)
 			request(sim, s);
@@ -180,8 +191,10 @@ static void
 expect_progress(struct sim *sim)
 {
 	network_heal(sim);
-	FOR_SERVERS(s, sim)
+	FOR_SERVERS(s, sim) {
 		sim_start(s);
+		s->host->free_bytes = UINT64_MAX;
+	}
 	for (int64_t end = sim->now + HEALING_MS; sim->now < end;) {
 		struct sim_server *leader = sim_leader(sim);
 		uint64_t index = leader == NULL ? 0 : sim_propose(leader), before = sim->commit;
@@ -209,6 +222,8 @@ chaos_run(uint64_t seed)
 		sim->open = sim_below(sim, 4) == 0;
 	if (sim_below(sim, 40) == 0)
 		sim->snapshot_bytes = 150000;
+	if (sim_below(sim, 20) == 0)
+		sim->proposal_bytes = SIM_PROPOSAL_MAX;
 	FOR_SERVERS(s, sim) {
 		s->foreign = profile >= MIXED && sim_below(sim, 3) == 0;
 		if (sim_below(sim, 8) > 0) /* else it first starts when the others have a log */

@@ -174,9 +174,10 @@ sim_enter(struct sim_server *s)
 uint64_t
 sim_propose(struct sim_server *s)
 {
-	uint64_t value = ++s->sim->proposals;
-	struct wire_item item = { ITEM_NORMAL, { (char *)&value, sizeof(value) } };
+	static uint64_t words[SIM_PROPOSAL_MAX / sizeof(uint64_t)];
+	struct wire_item item = { ITEM_NORMAL, { (char *)words, s->sim->proposal_bytes } };
 
+	words[0] = ++s->sim->proposals;
 	return (raft_propose(sim_enter(s), &item));
 }
 
@@ -251,7 +252,7 @@ sim_new(uint64_t seed, unsigned count)
 
 	sim->seed = sim->random.state = seed;
 	sim->count = sim->founders = count;
-	sim->snapshot_bytes = sizeof(uint64_t);
+	sim->snapshot_bytes = sim->proposal_bytes = sizeof(uint64_t);
 	sim->trace = getenv("NATSD_SIM_TRACE") != NULL;
 	TAILQ_INIT(&sim->packets);
 	network_heal(sim);

@@ -12,6 +12,7 @@
 #define SIM_SERVERS 7u
 #define SIM_INDEXES 4096u
 #define SIM_TERMS 4096u
+#define SIM_PROPOSAL_MAX 400000u
 #define SIM_DELAY_MAX 3000u /* ms, of a message */
 
 struct sim_server {
@@ -51,7 +52,7 @@ struct sim {
 	bool open;
 	bool quorum_varies;
 	bool in_memory; /* only term and vote outlast a crash */
-	size_t snapshot_bytes;
+	size_t snapshot_bytes, proposal_bytes;
 	struct sim_server servers[SIM_SERVERS];
 
 	struct sim_weather weather;

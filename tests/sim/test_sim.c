@@ -346,6 +346,51 @@ START_TEST(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for)
 }
 END_TEST
 
+/* Only the leader's owner applies the entries.  Returns whether it had to refuse one. */
+static bool
+propose_beyond_128_mib(void)
+{
+	sim->proposal_bytes = SIM_PROPOSAL_MAX;
+	for (int i = 0; i < 350; i++) {
+		if (leader->raft->lead.congested_at != 0)
+			return (true);
+		ck_assert_uint_gt(sim_propose(leader), 0);
+		sim_run(sim, 1100);
+		sim_compact(leader);
+	}
+	return (false);
+}
+
+START_TEST(complete_followers_keep_their_long_logs_and_hold_the_leader_back)
+{
+	start_three(0);
+	ck_assert(propose_beyond_128_mib());
+	sim_run(sim, 10000);
+	ck_assert_int_ne(leader->raft->lead.congested_at, 0);
+	sim_compact(second);
+	sim_run(sim, 2000);
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+}
+END_TEST
+
+START_TEST(new_members_that_still_fetch_do_not_hold_the_leader_back)
+{
+	sim = sim_new(0, 3);
+	sim->founders = 1;
+	start_all();
+	sim_compact(leader);
+	sim_wipe(second);
+	sim_wipe(third);
+	start_all();
+	ck_assert_ptr_null(raft_add(sim_enter(leader), second->id));
+	sim_run(sim, 1000);
+	ck_assert_ptr_null(raft_add(sim_enter(leader), third->id));
+	ck_assert(!propose_beyond_128_mib());
+	ck_assert(second->raft->incomplete && third->raft->incomplete);
+	ck_assert_uint_lt(second->raft->log.bytes + third->raft->log.bytes, 32 << 20);
+}
+END_TEST
+
 START_TEST(a_follower_with_a_stale_commit_index_keeps_its_entries)
 {
 	uint64_t base, index;
@@ -597,6 +642,8 @@ UNIT_MAIN("sim",
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
 	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
 	SCRIPT(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for);
+	tcase_add_test(tc, complete_followers_keep_their_long_logs_and_hold_the_leader_back);
+	tcase_add_test(tc, new_members_that_still_fetch_do_not_hold_the_leader_back);
 	SCRIPT(a_follower_with_a_stale_commit_index_keeps_its_entries);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);
