@@ -18,6 +18,7 @@
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
 #define LOG_IDLE_PART 16u
 #define TRIM_NS NS_PER_S
+#define RETRY_NS NS_PER_S
 
 static void on_apply(struct timer *), on_compaction(struct timer *);
 
@@ -98,6 +99,7 @@ send_open(struct group *g)
 	g->raft_life = all->raft_life;
 	g->known = g->sending = false;
 	g->credit = g->compaction.sent = 0;
+	g->compaction.taken = false;
 	group_command(g, GROUP_OPEN, g->received, buf_str(&g->opening));
 	/* A log that is empty at a later opening has lost something. */
 	again.options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
@@ -259,7 +261,7 @@ plan_compaction(struct group *g)
 	const struct options *o = g->js->options;
 	uint64_t state = 2 * g->compaction.last_size, bytes = MIN(g->compact_bytes, g->js->groups->log_budget) + state;
 
-	if (g->compaction.entries == 0)
+	if (g->compaction.entries == 0 && (g->compaction.taken || !(g->status.state & GROUP_OVERFULL)))
 		return;
 	if ((g->status.state & GROUP_OVERFULL) || g->compaction.entries >= threshold(g->compact_entries, o->raft_compact_count) ||
 	    g->compaction.bytes >= threshold(bytes, o->raft_compact_size))
@@ -287,6 +289,7 @@ take_snapshot(struct group *g)
 	if (r != RESULT_OK || g->applied.index == 0)
 		return;
 	g->compaction.entries = g->compaction.bytes = 0;
+	g->compaction.taken = true;
 	g->compaction.last_size = g->compaction.state.len;
 	g->compaction.index = g->applied.index;
 	g->compaction.commit = g->lane->open;
@@ -327,8 +330,11 @@ on_compaction(struct timer *t)
 
 	if (g->compaction.index == 0)
 		take_snapshot(g);
-	if (g->compaction.index == 0)
-		return; /* the next entry plans another */
+	if (g->compaction.index == 0) { /* The next entry plans another, but an overfull log may get none. */
+		if ((g->status.state & GROUP_OVERFULL) && !g->compaction.unfinished)
+			timer_advance(&g->lane->timers, t, g->js->now + RETRY_NS);
+		return;
+	}
 	if ((result = send_snapshot(g)) != RESULT_OK) {
 		timer_resume(&g->lane->timers, t, result, g->js->now);
 		return;

@@ -110,6 +110,7 @@ struct group {
 		uint64_t entries, bytes; /* applied since the last snapshot */
 		size_t last_size;
 		bool unfinished;  /* ops->snapshot has to go on */
+		bool taken;	  /* since the opening; natsd-raft forgets postponed snapshots when it ends */
 		struct buf state; /* taken at `index`, and waiting for `commit` of the lane */
 		uint64_t index, commit;
 		size_t sent; /* of the state, in pieces */

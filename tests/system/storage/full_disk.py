@@ -414,6 +414,14 @@ def a_filtered_purge_cures_a_follower_that_filled_up_in_a_catch_up():
 		equal(len(cluster.agreed_messages()), 2)
 
 
+def start_without_catching_up(cluster, late):
+	"""Its requests for messages get lost, until the relays' `forward` is deleted."""
+	for node in cluster.servers:
+		node.relay.forward = lambda sink, data: sink.sendall(data.replace(b"MSG $JSC.SYNC.", b"MSG $JSC.VOID."))
+	cluster.start(late)
+	late.wait_log("Catchup for stream 'A > S'")
+
+
 @test(server=False, natsd_only=True)
 def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
 	def log_of(node, stream="S"):
@@ -424,9 +432,6 @@ def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
 		for _ in range(2):
 			js.store("t.a")
 			wait_until(lambda: (log := log_of(leader, "T"))["first_seq"] > log["last_seq"], "a snapshot")
-
-	def misdirect_catch_ups(sink, data):
-		sink.sendall(data.replace(b"MSG $JSC.SYNC.", b"MSG $JSC.VOID."))
 	with SmallCluster(relayed=True) as cluster:
 		cluster.js.stream()
 		leader, holder, late = cluster.hosts()
@@ -442,10 +447,7 @@ def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
 		js.store("s.a", body="only in a log")
 		js.store("s.a", body="too")
 		wait_until(lambda: log_of(leader)["first_seq"] > log_of(holder)["last_seq"], "the leader's snapshot")
-		for node in cluster.servers:
-			node.relay.forward = misdirect_catch_ups
-		cluster.start(late)
-		late.wait_log("Catchup for stream 'A > S'")
+		start_without_catching_up(cluster, late)
 		cluster.split([holder])
 		js.store("s.a", body="last")
 		await_compactions()
@@ -462,6 +464,27 @@ def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
 		(holder.data / "filler").unlink()
 		cluster.recover()
 		equal(list(cluster.agreed_messages().values()), ["first", "only in a log", "too", "last", "after the restart"])
+
+
+@test(server=False, natsd_only=True)
+def refusals_end_with_the_catch_up_although_a_postponed_snapshot_was_lost():
+	with SmallCluster(size=5, relayed=True) as cluster:
+		cluster.js.stream(num_replicas=5)
+		leader, short, late, *absent = cluster.hosts("S", 5)
+		late.finish()
+		cluster.js.store("s.kept")
+		cluster.compact("S")
+		start_without_catching_up(cluster, late)
+		for node in absent:
+			node.finish()
+		take_space(short, shutil.disk_usage(short.data).free - (50 << 20))
+		js = cluster.connect(leader)
+		equal(wait_until(lambda: burst(js, ["s.a"] * 20), "a refusal", 30), {10023})
+		short.finish()
+		cluster.start(short)
+		for node in cluster.servers:
+			del node.relay.forward
+		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again", 30, 0.1)
 
 
 def use_up_journals(cluster, consumers):
