@@ -85,11 +85,11 @@ subs_drop(struct closed_ring *r, struct snapshot_conn *c)
 
 /* The oldest forget what they had subscribed to: clients that come and go must not fill the memory. */
 static void
-subs_bound(struct closed_ring *r)
+subs_bound(struct closed_ring *r, uint64_t most)
 {
 	if (r->with_subs + r->size < r->total)
 		r->with_subs = r->total - r->size;
-	for (; r->subs_bytes > CLOSED_SUBS_MAX; r->with_subs++)
+	for (; r->subs_bytes > most; r->with_subs++)
 		subs_drop(r, r->at[r->with_subs % r->size]);
 }
 
@@ -115,7 +115,7 @@ closed_ring_add(struct closed_ring *r, const struct conn *c, int64_t stop_wall_n
 		r->subs_bytes += copy->subs_bytes;
 		copy = NULL;
 		r->total++;
-		subs_bound(r);
+		subs_bound(r, options_budget(&c->worker->settings->o, CLOSED_SUBS_MAX, CLOSED_SUBS_PARTS));
 	} else {
 		r->total += r->max == 0;
 	}

@@ -12,6 +12,7 @@
 
 /* Bytes of subscriptions that all of them remember; beyond it the oldest forget theirs, not their number. */
 #define CLOSED_SUBS_MAX (32u << 20)
+#define CLOSED_SUBS_PARTS 32u /* and no more than one of so many parts of the memory limit */
 
 struct closed_ring;
 struct conn;

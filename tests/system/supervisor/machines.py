@@ -13,12 +13,12 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import Server, Skip, equal, main, seconds, test, true, wait_until
+from harness import Server, Skip, becomes, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.jetstream import JetStream, code, schedule
 from harness.operate import JS, contains, refuses_to_start, reload, run, under
 from harness.web import Web, page
-from harness.wire import Client
+from harness.wire import QUIET, Client
 
 UNIT = Path(__file__).resolve().parents[3] / "contrib/separate-users.conf"
 SMALL_MACHINE = "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory; " \
@@ -186,6 +186,21 @@ def schedules_and_pending_output_follow_the_memory_limit(server):
 		s.store("s.plain")
 		s.api("STREAM.PURGE.S")
 		wait_until(lambda: plan(600) is None, "room for a schedule")
+
+
+@test(config=JS, start=False, http=True, natsd_only=True)
+def subscriptions_of_closed_connections_follow_the_memory_limit(server):
+	"""Each connection has 400 kB of them, and 1 MiB is kept."""
+	with_mounts(server, SMALL_MACHINE)
+	server.start()
+	for count in range(1, 5):
+		with Client(server, QUIET) as c:
+			for n in range(200):
+				c.sub(f"s.{n:02000}")
+			c.silent()
+		becomes(lambda: page(server, "/connz?state=closed")["total"], count)
+	closed = page(server, "/connz?state=closed&subs=1")["connections"]
+	equal([(c["subscriptions"], "subscriptions_list" in c) for c in closed], 2 * [(200, False)] + 2 * [(200, True)])
 
 
 @test(config=JS + "\nmax_pending: 64MB", start=False, http=True, natsd_only=True)
