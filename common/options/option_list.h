@@ -117,7 +117,7 @@
 	O(js_cluster_size,        INT,    "",                                       0,                 0,                1024,        FRONT | JS | RAFT, LIVE, "Routes", "servers expected in a new meta group; 0: JetStream is not clustered") \
 	O(js_extends,             BOOL,   "",                                       0,                 0,                1,           FRONT | JS, LIVE, "Routes", "it joins the meta group behind a leaf node link") \
 	O(js_replaces,            BOOL,   "",                                       0,                 0,                1,          JS,                LIVE, "Routes", "it replaces a member of an existing meta group, and must not found a new one") \
-	O(memory_limit,           SIZE,   "",                                       0,                 0,                INT64_MAX,  FRONT | JS,        LIVE, "JetStreamMaxMemory", "bytes that the container may use; 0: it has no limit") \
+	O(memory_limit,           SIZE,   "",                                       0,                 0,                INT64_MAX,  FRONT | JS | RAFT, LIVE, "JetStreamMaxMemory", "bytes that the container may use; 0: it has no limit") \
 	O(js_elsewhere,           BOOL,   "",                                       0,                 0,                1,           FRONT, LIVE, "Routes", "other servers may have JetStream for its accounts") \
 	O(js_extension_hint,      STR,    "jetstream.extension_hint",               "",                0,                255,         FRONT, NO, "JetStreamExtHint", "will_extend or no_extend") \
 	O(js_unique_tag,          STR,    "jetstream.unique_tag",                   "",                0,                255,         FRONT | JS, NO, "JetStreamUniqueTag", "prefix of a tag in which replicas must differ") \

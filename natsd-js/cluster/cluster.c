@@ -13,7 +13,7 @@
 #define TICKS_PER_SECOND 4u
 
 #define META_ELECTION_NS (4 * NS_PER_S)
-#define LOG_BUDGET_PART 64u /* of the room; images and the previous generation multiply it */
+#define LOG_BUDGET_PART 64u /* of the room and of the memory limit; images and the previous generation multiply it */
 #define LOG_BUDGET_MIN ((uint64_t)1 << 20)
 #define LOG_BUDGET_MAX ((uint64_t)64 << 20)
 
@@ -103,7 +103,8 @@ measure_log_budget(struct cluster *cl)
 {
 	uint64_t bytes = store_room(cl->js->lanes[STORAGE_FILE]->store) / LOG_BUDGET_PART;
 
-	cl->groups.log_budget = bytes < LOG_BUDGET_MIN ? LOG_BUDGET_MIN : bytes < LOG_BUDGET_MAX ? bytes : LOG_BUDGET_MAX;
+	bytes = options_budget(cl->js->options, bytes < LOG_BUDGET_MAX ? bytes : LOG_BUDGET_MAX, LOG_BUDGET_PART);
+	cl->groups.log_budget = bytes < LOG_BUDGET_MIN ? LOG_BUDGET_MIN : bytes;
 }
 
 static void

@@ -264,7 +264,7 @@ follower_append(struct raft *g, const struct raft_message *m)
 		shorten_log(g, &a, m->reply);
 		return;
 	}
-	if (g->log.bytes > LOG_BYTES_HIGH)
+	if (g->log.bytes > g->host->log_limit)
 		ask_snapshot(g, m->reply);
 	if (!store(g, &a)) {
 		if (!g->diverged && m->reply.n > 0 && !catchup_is_running(g, leader, native))

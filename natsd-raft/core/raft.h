@@ -22,6 +22,7 @@
 #include "natsd-raft/core/wire.h"
 
 #define RAFT_SNAPSHOT_MAX ((size_t)1 << 30)
+#define RAFT_LOG_LIMIT ((size_t)128 << 20)
 
 struct raft;
 
@@ -62,6 +63,7 @@ struct raft_host {
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes; /* of all groups */
+	uint64_t log_limit;    /* bytes of one log, from which flow control begins; the caller may lower it */
 	uint64_t free_bytes;   /* on the disk; the caller keeps it up to date */
 	uint64_t free_as_of;   /* `synced` when that was measured */
 	uint64_t spared_bytes; /* of the free ones, a follower takes these only when its leader needs it */

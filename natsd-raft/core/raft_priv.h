@@ -17,7 +17,6 @@
 #define QUARANTINE_MS 300000 /* before a removed server may join an open group again */
 
 /* Bytes of one log.  Normally its owner compacts it long before. */
-#define LOG_BYTES_HIGH ((size_t)128 << 20) /* it is overfull, or else asks for the leader's snapshot */
 #define LOG_BYTES_LEAD ((size_t)512 << 20) /* a leader steps down */
 #define LOG_BYTES_MAX ((size_t)1 << 30)	   /* a follower stops storing */
 

@@ -16,7 +16,7 @@
 static bool
 exceeds_memory(const struct raft *g)
 {
-	return (g->log.bytes > LOG_BYTES_HIGH && !g->incomplete);
+	return (g->log.bytes > g->host->log_limit && !g->incomplete);
 }
 
 bool

@@ -122,8 +122,10 @@ static void
 vary_free_space(struct sim *sim)
 {
 	FOR_SERVERS(s, sim)
-		if (s->host != NULL && sim_below(sim, 10) == 0)
-			s->host->free_bytes = sim_below(sim, 3) == 0 ? UINT64_MAX : 0;
+		if (s->host != NULL && sim_below(sim, 10) == 0) {
+			s->host->free_bytes = sim_below(sim, 2) == 0 ? UINT64_MAX : 0;
+			s->host->log_limit = sim_below(sim, 2) == 0 ? RAFT_LOG_LIMIT : SIM_PROPOSAL_MAX;
+		}
 }
 
 /* Deposed leaders that do not know it yet get requests too. */
@@ -194,6 +196,7 @@ expect_progress(struct sim *sim)
 	FOR_SERVERS(s, sim) {
 		sim_start(s);
 		s->host->free_bytes = UINT64_MAX;
+		s->host->log_limit = RAFT_LOG_LIMIT;
 	}
 	for (int64_t end = sim->now + HEALING_MS; sim->now < end;) {
 		struct sim_server *leader = sim_leader(sim);

@@ -348,10 +348,12 @@ END_TEST
 
 /* Only the leader's owner applies the entries.  Returns whether it had to refuse one. */
 static bool
-propose_beyond_128_mib(void)
+propose_beyond_the_log_limit(void)
 {
-	sim->proposal_bytes = SIM_PROPOSAL_MAX;
-	for (int i = 0; i < 350; i++) {
+	FOR_SERVERS(s, sim)
+		s->host->log_limit = 2 << 20;
+	sim->proposal_bytes = 100000;
+	for (int i = 0; i < 60; i++) {
 		if (leader->raft->lead.congested_at != 0)
 			return (true);
 		ck_assert_uint_gt(sim_propose(leader), 0);
@@ -363,8 +365,8 @@ propose_beyond_128_mib(void)
 
 START_TEST(complete_followers_keep_their_long_logs_and_hold_the_leader_back)
 {
-	start_three(0);
-	ck_assert(propose_beyond_128_mib());
+	start_three(_i);
+	ck_assert(propose_beyond_the_log_limit());
 	sim_run(sim, 10000);
 	ck_assert_int_ne(leader->raft->lead.congested_at, 0);
 	sim_compact(second);
@@ -375,7 +377,7 @@ END_TEST
 
 START_TEST(new_members_that_still_fetch_do_not_hold_the_leader_back)
 {
-	sim = sim_new(0, 3);
+	sim = sim_new((uint64_t)_i, 3);
 	sim->founders = 1;
 	start_all();
 	sim_compact(leader);
@@ -385,9 +387,10 @@ START_TEST(new_members_that_still_fetch_do_not_hold_the_leader_back)
 	ck_assert_ptr_null(raft_add(sim_enter(leader), second->id));
 	sim_run(sim, 1000);
 	ck_assert_ptr_null(raft_add(sim_enter(leader), third->id));
-	ck_assert(!propose_beyond_128_mib());
+	ck_assert(!propose_beyond_the_log_limit());
 	ck_assert(second->raft->incomplete && third->raft->incomplete);
-	ck_assert_uint_lt(second->raft->log.bytes + third->raft->log.bytes, 32 << 20);
+	ck_assert_uint_lt(second->raft->log.bytes, 3 << 20);
+	ck_assert_uint_lt(third->raft->log.bytes, 3 << 20);
 }
 END_TEST
 
@@ -642,8 +645,8 @@ UNIT_MAIN("sim",
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
 	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
 	SCRIPT(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for);
-	tcase_add_test(tc, complete_followers_keep_their_long_logs_and_hold_the_leader_back);
-	tcase_add_test(tc, new_members_that_still_fetch_do_not_hold_the_leader_back);
+	SCRIPT(complete_followers_keep_their_long_logs_and_hold_the_leader_back);
+	SCRIPT(new_members_that_still_fetch_do_not_hold_the_leader_back);
 	SCRIPT(a_follower_with_a_stale_commit_index_keeps_its_entries);
 	SCRIPT(a_wiped_member_elects_no_stale_one);
 	SCRIPT(a_wiped_member_does_not_help_a_deposed_leader);

@@ -15,9 +15,10 @@ from pathlib import Path
 
 from harness import Server, Skip, becomes, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
+from harness.cluster import Cluster
 from harness.jetstream import JetStream, code, schedule
 from harness.operate import JS, contains, refuses_to_start, reload, run, under
-from harness.web import Web, page
+from harness.web import Web, page, raftz
 from harness.wire import QUIET, Client
 
 UNIT = Path(__file__).resolve().parents[3] / "contrib/separate-users.conf"
@@ -201,6 +202,34 @@ def subscriptions_of_closed_connections_follow_the_memory_limit(server):
 		becomes(lambda: page(server, "/connz?state=closed")["total"], count)
 	closed = page(server, "/connz?state=closed&subs=1")["connections"]
 	equal([(c["subscriptions"], "subscriptions_list" in c) for c in closed], 2 * [(200, False)] + 2 * [(200, True)])
+
+
+@test(server=False, natsd_only=True)
+def raft_logs_follow_the_memory_limit():
+	"""A log that must be kept for a member's catch-up ends at 8 MiB."""
+	def log_bytes():
+		return next(iter(raftz(leader, "acc=A")["A"].values()))["wal"]["bytes"]
+	with Cluster() as c:
+		leader, late, absent = c.servers
+		leader.finish()
+		with_mounts(leader, SMALL_MACHINE)
+		c.recover()
+		c.js.stream()
+		c.elect(leader)
+		late.finish()
+		c.js.store("s.kept")
+		c.compact("S")
+		late.configure(late.text.replace("pool_size: 1", 'pool_size: 1, permissions { export { deny: "$JSC.SYNC.*" } }'))
+		c.start(late)
+		late.wait_log("Catchup for")
+		absent.finish()
+		js = c.connect(leader)
+		replies = (js.publish("s.a", "x" * 200000) for _ in range(60))
+		equal(next((r["error"]["err_code"] for r in replies if "error" in r), None), 10023)
+		true(log_bytes() > 8 << 20, "refused too early")
+		reload(late, late.text)
+		wait_until(lambda: "error" not in js.publish("s.a"), "publishing again", 30, 0.1)
+		wait_until(lambda: log_bytes() < 1 << 20, "a compaction")
 
 
 @test(config=JS + "\nmax_pending: 64MB", start=False, http=True, natsd_only=True)
