@@ -6,7 +6,8 @@
 #include "natsd-js/group/group.h"
 
 #define FRAME_BYTES   ((size_t)256 << 10) /* of proposals that are sent before the end of the turn */
-#define RELEASED_LEAST 64u /* messages, even if applying has spent the slice */
+#define RELEASED_LEAST 64u /* messages, even if applying has spent the slice ... */
+#define RELEASED_BYTES ((size_t)256 << 10) /* ... unless they are larger than this together */
 #define IN_FLIGHT_MAX ((size_t)8 << 20)	  /* proposals and held output together */
 
 /* ---- proposals ---- */
@@ -168,6 +169,7 @@ enum result
 group_release_output(struct group *g)
 {
 	struct lane *lane = js_memory_lane(g->js);
+	size_t released = 0;
 	enum result result;
 
 	for (unsigned n = 0; fifo_size(&g->held) > 0; n++) {
@@ -177,9 +179,11 @@ group_release_output(struct group *g)
 
 		if (rd_u64(&in) > g->confirmed || rd_u64(&in) > g->reads_confirmed)
 			break;
-		if ((result = n < RELEASED_LEAST ? lane_room(lane, 0) : lane_may_go_on(lane)) != RESULT_OK)
+		result = n < RELEASED_LEAST && released < RELEASED_BYTES ? lane_room(lane, 0) : lane_may_go_on(lane);
+		if (result != RESULT_OK)
 			return (result);
 		bytes = rd_str32(&in);
+		released += bytes.n;
 		frame = rd_of(bytes.p, bytes.n);
 		if (frame_pub_decode(&frame, &pub) == 0)
 			lane_publish(lane, &pub);

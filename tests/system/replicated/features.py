@@ -4,8 +4,8 @@
 import json
 import struct
 
-from harness import equal, true
-from harness.cluster import META, Shared, eventually, next_item
+from harness import equal, true, wait_until
+from harness.cluster import META, Shared, eventually, frozen, next_item
 from harness.jetstream import MS, SECOND, STORAGES, becomes, code, from_now, has, in_batch, schedule, seqs
 from harness.web import page
 
@@ -311,6 +311,22 @@ def removals_reach_all_replicas(c):
 	equal(list(c.agreed_messages()), [3, 5, 9, 11])
 	js.stream(verb="UPDATE", allow_msg_ttl=True, max_age=100 * MS)
 	holds(c, 0)
+
+
+@case()
+def large_deliveries_that_waited_for_a_commit_leave_in_slices(c):
+	"""A build with kill points aborts otherwise."""
+	c.js.stream()
+	c.js.fill(100, size=110000)
+	c.js.consumer(ack_policy="none")
+	c.agreed_state()
+	leader, *followers = c.hosts("S.C")
+	js = c.connect(leader)
+	with frozen(followers[0], "raft"), frozen(followers[1], "raft"):
+		inbox = js.pull(100)
+		wait_until(lambda: leader.copy_of("S.C")["delivered"] >= 64, "the deliveries")
+	equal(len(inbox.take(100)), 100)
+	c.recover()
 
 
 @case()
