@@ -336,7 +336,7 @@ must_relay_log(const struct replica *r)
 	struct peers others;
 
 	if (!is_vacant(&r->group) || r->stream->account->isolated ||
-	    (r->log.catchup == NULL && r->failure == NULL && r->stream->repair_from == 0 && !reconcile_needs_leader(r)))
+	    (r->log.catchup == NULL && r->failure == NULL && r->stream->repair_from == 0 && !reconcile_may_relay(r)))
 		return (false);
 	others = other_members(r);
 	PEERS_FOREACH(id, &others)

@@ -4,7 +4,7 @@
 import json
 import shutil
 
-from harness import equal, main, test, true, wait_until
+from harness import LONG, Skip, equal, main, test, true, wait_until
 from harness.cluster import META, PATIENCE, Cluster, eventually, frozen
 from harness.jetstream import becomes
 from harness.operate import reload
@@ -212,6 +212,29 @@ def an_unreconciled_follower_with_the_longest_log_passes_it_on():
 		reload(late, late.text)
 		c.recover()
 		equal(list(c.agreed_messages().values()), ["first", "fetched", "last"])
+
+
+@case
+def two_unreconciled_followers_wait_for_a_better_leader_only_once():
+	if not LONG:
+		raise Skip("only with NATSD_LONG")
+	with Cluster() as c:
+		leader, shorter, longer = c.servers
+		for node in shorter, longer:
+			reload(node, withholding(node, "$JSC.RECONCILE.*"))
+		c.js.stream(num_replicas=1, placement={"tags": [leader.name]})
+		js = c.connect(leader)
+		js.fill(20)
+		c.disturb()
+		js.stream(verb="UPDATE", num_replicas=3)
+		for node in shorter, longer:
+			eventually(lambda node=node: (node.copy_of() or {}).get("messages") == 20, "the fetched messages")
+		eventually(lambda: "desired" not in c.peek("S"), "the end of the scaling")
+		shorter.finish()
+		js.store("s.a")
+		leader.crash()
+		c.start(shorter)
+		wait_until(lambda: (longer.copy_of() or {}).get("messages") == 21, "a leader that applies its log", 30, 0.1)
 
 
 main()
