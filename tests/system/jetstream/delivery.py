@@ -216,6 +216,20 @@ def rate_limit_burst_and_update(js):
 
 
 @scenario()
+def a_new_push_consumer_is_bound_in_its_first_info(js):
+	"""Otherwise a client that subscribes at the same moment binds to it too."""
+	js.stream(storage="memory")
+	js.listen("d.bound")
+	infos = js.listen()
+	for name, expected in ("bound", True), ("free", None):
+		body = json.dumps({"stream_name": "S", "config": {"durable_name": name, "deliver_subject": "d." + name}})
+		js.send(f"PUB $JS.API.CONSUMER.CREATE.S.{name} unused {len(body)}\r\n{body}\r\n"
+		        f"PUB $JS.API.CONSUMER.INFO.S.{name} {infos.subject} 0\r\n\r\n")
+		info = infos.next().json
+		equal((info.get("name"), info.get("push_bound")), (name, expected))
+
+
+@scenario()
 def inactive_ephemeral(js):
 	js.stream(storage="memory")
 	deleted, inbox = js.advisories("CONSUMER.DELETED"), js.listen("d.a")
