@@ -17,6 +17,7 @@ FILES = ("acks", "api", "batches", "delivery", "extremes", "order", "reads", "sc
 SINGLE = {
 	"exhausted_stays_if_its_letter_is_refused": "in a cluster the target may have another storage",
 	"a_purge_follows_earlier_reads": "any replica answers a direct get",
+	"a_new_push_consumer_is_bound_in_its_first_info": "an info does not wait for the meta leader's decision",
 	"audit_events": "the log does not carry the body of a purge",
 	"advisories": "elections are announced too",
 	"refused_configurations": "it expects replicas to be refused",
