@@ -15,10 +15,10 @@ client_ping_first(struct conn *c)
 {
 	int64_t interval = conn_listener(c)->o.ping_interval_ns;
 	int64_t ns = interval < FIRST_PING_NS ? interval : FIRST_PING_NS;
-	uint32_t fifth = (uint32_t)(ns / 5 / NS_PER_US);
+	int64_t jitter_us = (ns / 5 - WHEEL_TICK_MS * NS_PER_MS) / NS_PER_US; /* the timer adds up to a tick */
 
-	if (fifth != 0)
-		ns += worker_random(c->worker, fifth) * NS_PER_US;
+	if (jitter_us > 0)
+		ns += worker_random(c->worker, (uint32_t)jitter_us) * NS_PER_US;
 	c->ping_at = mono_add_ns(c->worker->now, ns);
 	conn_set_timer(c);
 }
