@@ -1,5 +1,6 @@
-EXTRA_DIST += \
-	CONTRIBUTING.md \
+EXTRA_DIST += CONTRIBUTING.md
+
+dist_doc_DATA = \
 	NEWS.md \
 	SECURITY.md \
 	docs/accounts.md \
@@ -20,7 +21,10 @@ EXTRA_DIST += \
 	docs/routes.md \
 	docs/status.png \
 	docs/storage.md \
-	docs/troubleshooting.md \
+	docs/troubleshooting.md
+
+internalsdir = $(docdir)/internals
+dist_internals_DATA = \
 	docs/internals/architecture.md \
 	docs/internals/frames.md \
 	docs/internals/front.md \
