@@ -383,7 +383,7 @@ turn_may_sleep(struct worker *w)
 	return (false);
 }
 
-/* The same of all who sit on this thread. */
+/* turn_may_sleep for this worker and all others that its thread runs. */
 static bool
 may_sleep(struct worker *w)
 {

@@ -68,7 +68,7 @@ read_position(struct rd *in)
 	return (at);
 }
 
-/* Only without the leader's verdict does today's max_deliver decide, which may not be that of the entry. */
+/* max_deliver may have changed since the entry was logged, so it decides only if the entry lacks the leader's verdict. */
 static bool
 is_given_up(const struct change *c, uint64_t attempt, struct rd *verdict)
 {

@@ -18,7 +18,7 @@
 
 struct remains { /* that the stream no longer needs */
 	struct small *replaced;
-	struct tree trees[3]; /* those gone at the cut; at the stream's end those gone since, and the live ones */
+	struct tree trees[3]; /* the keys deleted before a checkpoint; for a freed stream also later deletions and live keys */
 	unsigned tree_count;
 };
 

@@ -17,7 +17,7 @@
 
 #define STATE_MAX ((size_t)1 << 30)
 #define STATE_VERSION 1u
-#define STATE_SLACK (64u << 10) /* what may be dead in a small one */
+#define STATE_SLACK (64u << 10) /* a state file is rewritten when it exceeds twice its live bytes by this much */
 #define STATE_SLACK_FULL 4096u /* the same in memory, and on a full disk */
 #define COPIES 2u /* nothing else knows what is removed, and which sequence was the last */
 #define ENTRY_BYTES 47u
