@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "natsd-front/client/client.h"
 #include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/unit.h"
 
@@ -225,6 +226,28 @@ START_TEST(test_snapshot_takes_turns)
 }
 END_TEST
 
+/* ---- pings ---- */
+
+START_TEST(test_first_ping_is_at_most_a_fifth_late)
+{
+	static struct settings settings;
+	static struct worker w = { .settings = &settings, .random = 1 };
+	static struct conn c = { .worker = &w, .state = CONN_OPEN };
+	int64_t interval = _i * (100 * NS_PER_MS);
+
+	settings.listeners[c.listener].o.ping_interval_ns = interval;
+	w.now = mono_now();
+	w.wheel = wheel_new(w.now);
+	for (int i = 0; i < 1000; i++) {
+		client_ping_first(&c);
+		ck_assert_int_ge(c.ping_at.ns - w.now.ns, interval);
+		ck_assert_int_le(c.ping_at.ns - w.now.ns + WHEEL_TICK_MS * NS_PER_MS, interval + interval / 5);
+	}
+	wheel_stop(w.wheel, &c.timer);
+	wheel_free(w.wheel);
+}
+END_TEST
+
 static void
 both_counts(TCase *tc, const TTest *t)
 {
@@ -236,5 +259,6 @@ UNIT_MAIN("worker",
     both_counts(tc, test_queue_choice_is_uniform);
     both_counts(tc, test_queue_member_at_its_limit_passes_on);
     both_counts(tc, test_large_payloads_are_shared);
+    tcase_add_loop_test(tc, test_first_ping_is_at_most_a_fifth_late, 1, 4);
     tcase_add_test(tc, test_snapshot);
     tcase_add_test(tc, test_snapshot_takes_turns);)
