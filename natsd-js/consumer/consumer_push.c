@@ -42,6 +42,7 @@ consumer_push_begin(struct js_consumer *c)
 {
 	watch_end(c->js, &c->push.watch);
 	c->push = (struct push){ .watch.changed = on_interest, .window = WINDOW_FIRST };
+	c->active_at = c->js->now;
 	watch_begin(c->stream->account, &c->push.watch, c->config->deliver_subject,
 	    c->config->deliver_group);
 }

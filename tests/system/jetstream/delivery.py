@@ -221,8 +221,9 @@ def a_new_push_consumer_is_bound_in_its_first_info(js):
 	js.stream(storage="memory")
 	js.listen("d.bound")
 	infos = js.listen()
-	for name, expected in ("bound", True), ("free", None):
-		body = json.dumps({"stream_name": "S", "config": {"durable_name": name, "deliver_subject": "d." + name}})
+	for name, subject, age, expected in ("A", "d.bound", 0, True), ("B", "d.free", 0, None), ("B", "d.bound", 1.1, True):
+		time.sleep(age)  # the last request updates a consumer that is no longer new
+		body = json.dumps({"stream_name": "S", "config": {"durable_name": name, "deliver_subject": subject}})
 		js.send(f"PUB $JS.API.CONSUMER.CREATE.S.{name} unused {len(body)}\r\n{body}\r\n"
 		        f"PUB $JS.API.CONSUMER.INFO.S.{name} {infos.subject} 0\r\n\r\n")
 		info = infos.next().json
