@@ -24,7 +24,7 @@
 #define GROUP_NAME_MAX	   64u
 #define GROUP_PEERS_MAX	   1024u
 #define GROUP_ID_LIFE_SHIFT 44 /* above it, a group's id has the number of the natsd-js process */
-#define GROUP_WINDOW_BYTES ((uint64_t)8 << 20)
+#define GROUP_CREDIT_BYTES ((uint64_t)1 << 20)
 
 /* A peer id is the hash of a server's name: its eight characters, read as a little-endian number.
  * 0 is nobody. */
@@ -48,7 +48,7 @@ enum group_verb {
 	 */
 	GROUP_PROPOSE,
 	/* index: bytes of `data` in COMMITTED that were consumed since the last CREDIT or OPEN.
-	 * COMMITTED is sent while less than GROUP_WINDOW_BYTES is unconsumed. */
+	 * Due after GROUP_CREDIT_BYTES: COMMITTED may stop when twice as much is unconsumed. */
 	GROUP_CREDIT,
 	/* data: the state at the committed `index`.  Once it is durable the log may be cut there.
 	 * Members that catch up are given it.  It also tells natsd-raft that this server has all

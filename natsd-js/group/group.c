@@ -9,7 +9,6 @@
 
 #define ITEM_STEPS     2u
 #define OPEN_STEPS     32u
-#define CREDIT_BYTES   (GROUP_WINDOW_BYTES / 8)
 #define ENTRY_OVERHEAD 43u /* bytes of a log entry beside its items */
 #define COMPACT_AGE_NS (120 * NS_PER_S)
 #define LARGE_AGE_NS (500 * NS_PER_MS) /* of a log that exceeds its share */
@@ -444,7 +443,7 @@ on_apply(struct timer *t)
 	timer_stop(&g->lane->timers, t);
 	group_resume(g, applied);
 	group_resume(g, group_release_output(g));
-	if (g->credit >= CREDIT_BYTES) {
+	if (g->credit >= GROUP_CREDIT_BYTES) {
 		group_command(g, GROUP_CREDIT, g->credit, STR_NONE);
 		g->credit = 0;
 	}

@@ -8,7 +8,36 @@
 #define FRAME_BYTES   ((size_t)256 << 10) /* of proposals that are sent before the end of the turn */
 #define RELEASED_LEAST 64u /* messages, even if applying has spent the slice ... */
 #define RELEASED_BYTES ((size_t)256 << 10) /* ... unless they are larger than this together */
-#define IN_FLIGHT_MAX ((size_t)8 << 20)	  /* proposals and held output together */
+
+/*
+ * Proposals and held output are in flight.  With their copies in rings, queues and the log they take about ten times
+ * their size, so all groups share a small part of a container's memory.
+ */
+#define IN_FLIGHT_MAX	((size_t)8 << 20)  /* for one group */
+#define IN_FLIGHT_LEAST ((size_t)64 << 10) /* for one group, once the shared part is taken */
+#define IN_FLIGHT_PARTS 128u
+
+/* ---- bytes in flight ---- */
+
+static size_t
+in_flight(const struct group *g)
+{
+	return (fifo_size(&g->pending) + fifo_size(&g->held));
+}
+
+static struct wr
+push_counted(struct group *g, struct fifo *f, size_t bytes)
+{
+	g->js->groups->in_flight += bytes;
+	return (fifo_push(f, bytes));
+}
+
+static void
+drop_counted(struct group *g, struct fifo *f, const struct rd *in)
+{
+	g->js->groups->in_flight -= fifo_size(f) - rd_left(in);
+	fifo_drop_to(f, in);
+}
 
 /* ---- proposals ---- */
 
@@ -63,7 +92,7 @@ group_propose(struct group *g, enum group_item_type type, size_t bytes)
 
 	if (g->unsent >= FRAME_BYTES)
 		group_send_unsent(g);
-	out = fifo_push(&g->pending, GROUP_ITEM_HEAD + bytes);
+	out = push_counted(g, &g->pending, GROUP_ITEM_HEAD + bytes);
 	wr_u32(&out, (uint32_t)bytes + 1);
 	wr_u8(&out, (uint8_t)type);
 	g->proposed++;
@@ -81,11 +110,15 @@ group_propose_bytes(struct group *g, enum group_item_type type, struct str bytes
 	wr_bytes(&out, bytes.p, bytes.n);
 }
 
+/* A group without room has bytes of its own in flight, so it never waits for another group. */
 bool
 group_has_room(const struct group *g)
 {
-	return (fifo_size(&g->pending) + fifo_size(&g->held) < IN_FLIGHT_MAX &&
-	    fifo_size(&g->pending) < 2 * g->js->groups->log_budget && !hub_restarting(g->js->hub));
+	const struct groups *all = g->js->groups;
+	bool crowded = all->in_flight >= options_budget(g->js->options, UINT64_MAX, IN_FLIGHT_PARTS);
+
+	return (in_flight(g) < (crowded ? IN_FLIGHT_LEAST : IN_FLIGHT_MAX) &&
+	    fifo_size(&g->pending) < 2 * all->log_budget && !hub_restarting(g->js->hub));
 }
 
 /* Other members may put items between the leader's own.  A snapshot takes many slices, and is compared once. */
@@ -110,7 +143,7 @@ group_confirm_own(struct group *g)
 	struct rd in = fifo_peek(&g->pending);
 
 	(void)rd_str32(&in);
-	fifo_drop_to(&g->pending, &in);
+	drop_counted(g, &g->pending, &in);
 	g->confirmed++;
 }
 
@@ -130,6 +163,7 @@ void
 group_drop_proposals(struct group *g)
 {
 	lane_clean(js_memory_lane(g->js), &g->dirty);
+	g->js->groups->in_flight -= in_flight(g);
 	fifo_free(&g->pending);
 	fifo_free(&g->held);
 	g->leading = g->sending = g->next_is_own = false;
@@ -158,7 +192,7 @@ group_publish(struct gate *gate, struct frame_pub *pub)
 		lane_publish(js_memory_lane(g->js), pub);
 		return;
 	}
-	out = fifo_push(&g->held, 8 + 8 + 4 + bytes);
+	out = push_counted(g, &g->held, 8 + 8 + 4 + bytes);
 	wr_u64(&out, g->proposed);
 	wr_u64(&out, g->reads_asked);
 	wr_u32(&out, (uint32_t)bytes);
@@ -187,7 +221,7 @@ group_release_output(struct group *g)
 		frame = rd_of(bytes.p, bytes.n);
 		if (frame_pub_decode(&frame, &pub) == 0)
 			lane_publish(lane, &pub);
-		fifo_drop_to(&g->held, &in);
+		drop_counted(g, &g->held, &in);
 	}
 	return (RESULT_OK);
 }

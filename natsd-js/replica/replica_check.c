@@ -28,6 +28,7 @@ check_group(const struct replica *r, const struct group *g)
 	HOLDS(!g->leading || group_is_elected(g));
 	HOLDS(group_is_drained(g) == (fifo_size(&g->pending) == 0));
 	HOLDS(g->unsent <= fifo_size(&g->pending));
+	HOLDS(fifo_size(&g->pending) + fifo_size(&g->held) <= (g->id == 0 ? 0 : g->js->groups->in_flight));
 	HOLDS(g->id == 0 || r->failure == NULL || g->observer);
 	HOLDS(g->id == 0 || r->duty != DUTY_LEAD || g->leading);
 	HOLDS(!r->parks || r->stream->replica->log.parking > 0);

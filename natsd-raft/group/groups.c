@@ -11,6 +11,8 @@
 #define SEGMENT_BYTES (4u << 20)
 #define GENERATION_BYTES ((uint64_t)32 << 20)
 #define LOG_MEMORY_PARTS 4u
+#define WINDOW_BYTES ((uint64_t)8 << 20)
+#define WINDOW_MEMORY_PARTS 128u
 #define SPARED_SEGMENTS 6u /* natsd-js needs about so much to rewrite a block */
 #define SPACE_MS 100
 #define SPACE_PART 64u /* of the free space may be written until it is measured again */
@@ -274,6 +276,7 @@ open_store(struct groups *gs, struct err *e)
 		options.segment_bytes = journal_segment_for(MAX(space, VOLUME_MIN) / 128, SEGMENT_BYTES);
 		options.generation_bytes = MIN(MAX(space, VOLUME_MIN) / 16, GENERATION_BYTES);
 	}
+	gs->window = MAX(options_budget(o, WINDOW_BYTES, WINDOW_MEMORY_PARTS), 2 * GROUP_CREDIT_BYTES);
 	gs->host->log_limit = options_budget(o, RAFT_LOG_LIMIT, LOG_MEMORY_PARTS);
 	gs->host->spared_bytes = (uint64_t)SPARED_SEGMENTS * options.segment_bytes;
 	if (coding_keys_configure(&keys, o->js_cipher, o->js_key, o->js_prev_key, e) == 0)

@@ -46,6 +46,7 @@ struct groups {
 	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* bits: accounts with our reply subscription */
 	const struct hub_request *request; /* being handled */
 	uint64_t serial;		   /* the highest of natsd-js */
+	uint64_t window;		   /* committed bytes of a group that natsd-js may have unconsumed */
 	int64_t js_seen, statuses_at, contacts_at;
 	int64_t disk_seen;    /* when the disk last was idle, or had got further ... */
 	uint64_t disk_synced; /* ... than this position */

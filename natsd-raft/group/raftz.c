@@ -79,7 +79,7 @@ put_group(struct json_out *j, struct groups *gs, const struct group *g)
 	json_ku64(j, "size", r->size);
 	json_ku64(j, "quorum_needed", raft_quorum(r));
 	json_kbool_oe(j, "observer", r->mode.observer || raft_awaits_log(r));
-	json_kbool_oe(j, "paused", g->unconsumed >= GROUP_WINDOW_BYTES);
+	json_kbool_oe(j, "paused", g->unconsumed >= gs->window);
 	json_ku64(j, "committed", raft_applicable(r));
 	json_ku64(j, "applied", g->delivered);
 	json_kbool_oe(j, "catching_up", r->leader != 0 && !raft_is_current(r, r->self));

@@ -210,7 +210,7 @@ deliver(struct groups *gs, struct group *g)
 {
 	uint64_t last = raft_applicable(g->raft);
 
-	while (g->delivered < last && g->unconsumed < GROUP_WINDOW_BYTES && !g->failed &&
+	while (g->delivered < last && g->unconsumed < gs->window && !g->failed &&
 	    has_room(gs)) {
 		const struct raft_entry *e = raft_entry(g->raft, g->delivered + 1);
 

@@ -138,12 +138,21 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 	return (0);
 }
 
+/* The part of a container's limit for memory streams.  A small cluster member needs a quarter for its Raft logs. */
+static uint64_t
+streams_part(uint64_t limit, bool clustered)
+{
+	if (clustered && limit < SMALL_LIMIT)
+		return (limit / 4);
+	return (limit - MIN(limit / 2, OTHER_MEMORY_MAX));
+}
+
 /* In a container the capacity leaves room for everything else.  An operator who sets a limit may use all memory. */
 static int
 open_memory(struct storage *st, const struct options *o, struct err *e)
 {
 	uint64_t limit = st->memory_limit = memory_limit(&st->contained), room;
-	uint64_t wanted = st->contained && o->js_max_memory < 0 ? limit - MIN(limit / 2, OTHER_MEMORY_MAX) :
+	uint64_t wanted = st->contained && o->js_max_memory < 0 ? streams_part(limit, st->clustered) :
 	    limit + STORE_OVERHEAD;
 
 	if (limit < SMALL_LIMIT)

@@ -1,10 +1,11 @@
 """What an operator does to a server with JetStream, for the tests of that side."""
 
+import os
 import re
 import signal
 import subprocess
 
-from harness import equal, read_text, seconds, true, wait_until
+from harness import Skip, equal, read_text, seconds, true, wait_until
 
 JS = "jetstream { store_dir: data }\n"
 
@@ -44,3 +45,16 @@ def under(server, *wrapper):
 	"""From now on the server is started through that command."""
 	command = server.command()
 	server.command = lambda: [*wrapper, *command]
+
+
+def with_mounts(server, script, *wrapper):
+	"""The server starts in a mount namespace of its own, after the script."""
+	if os.geteuid() != 0 or subprocess.run("unshare -m setpriv true", shell=True, check=False).returncode != 0:
+		raise Skip("needs root, mount namespaces and setpriv")
+	under(server, "unshare", "-m", "sh", "-ec", script + '; exec "$@"', "sh", *wrapper)
+
+
+def memory_limit(size):
+	"""A script for with_mounts: the server finds that limit in its control group, but nothing enforces it."""
+	return "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory; " \
+		f"echo {size} | tee memory.max >memory/memory.limit_in_bytes; cd - >/dev/null"

@@ -12,6 +12,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/kinds.py \
 	tests/system/replicated/logs.py \
 	tests/system/replicated/readiness.py \
+	tests/system/replicated/small_members.py \
 	tests/system/replicated/recovery.py \
 	tests/system/replicated/scenarios.py \
 	tests/system/replicated/once.py \

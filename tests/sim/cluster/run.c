@@ -70,6 +70,7 @@ configure(struct options *o, unsigned start)
 	o->js_max_catchup = size_of("catch-up", KIB, MIB, o->js_max_catchup);
 	o->write_cache = size_of("write cache", 16 * KIB, 2 * MIB, o->write_cache);
 	o->write_cache_age = size_of("checkpoints", 20 * MS, SECONDS, o->write_cache_age);
+	o->memory_limit = upkeep_size_of("memory", 32 * MIB, 128 * MIB);
 	o->js_threads = size_of("threads", 2, 4, 1);
 	o->js_parallel_work = size_of("forks", 1, 16, o->js_parallel_work);
 	if (planned(FEATURE_NEIGHBOUR) || (planned(FEATURE_CROWD) && plan.servers == 1))

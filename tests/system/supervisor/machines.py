@@ -17,13 +17,12 @@ from harness import Server, Skip, becomes, equal, main, seconds, test, true, wai
 from harness.certs import Authority
 from harness.cluster import Cluster
 from harness.jetstream import JetStream, code, schedule
-from harness.operate import JS, contains, refuses_to_start, reload, run, under
+from harness.operate import JS, contains, memory_limit, refuses_to_start, reload, run, under, with_mounts
 from harness.web import Web, page, raftz
 from harness.wire import QUIET, Client
 
 UNIT = Path(__file__).resolve().parents[3] / "contrib/separate-users.conf"
-SMALL_MACHINE = "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory; " \
-	f"echo {32 << 20} | tee memory.max >memory/memory.limit_in_bytes; cd - >/dev/null"
+SMALL_MACHINE = memory_limit(32 << 20)
 
 
 def receive_until(receiver, mark):
@@ -80,13 +79,6 @@ def root_with_few_capabilities():
 					equal(s.publish("S")["seq"], count)
 				server.finish()
 			equal("All programs stay root" in server.log(), names is not of_unit)
-
-
-def with_mounts(server, script, *wrapper):
-	"""The server starts in a mount namespace of its own, after the script."""
-	if os.geteuid() != 0 or subprocess.run("unshare -m setpriv true", shell=True, check=False).returncode != 0:
-		raise Skip("needs root, mount namespaces and setpriv")
-	under(server, "unshare", "-m", "sh", "-ec", script + '; exec "$@"', "sh", *wrapper)
 
 
 @test(natsd_only=True)

@@ -1,0 +1,124 @@
+#!/usr/bin/env python3
+"""Cluster members with default settings in small containers."""
+
+import contextlib
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import LONG, Skip, equal, main, test, tree, true, wait_until
+from harness.build import need_no_sanitizer
+from harness.cluster import Cluster, frozen
+from harness.jetstream import code
+from harness.operate import memory_limit, with_mounts
+from harness.web import page, raftz
+
+KIB, MIB = 1 << 10, 1 << 20
+
+
+class SmallCluster(Cluster):
+	def __init__(self, limit):
+		super().__init__()
+		self.limit = limit
+
+	def create(self):
+		super().create()
+		for node in self.servers:
+			node.configure(node.text.replace(", max_memory_store: 256MB", ""))
+			with_mounts(node, memory_limit(self.limit))
+
+	def lead_streams(self, names, **config):
+		for name in names:
+			self.js.stream(name, **config)
+			self.elect(self.servers[0], name)
+
+
+def burst(js, streams, count, size):
+	"""Publishes to the streams in turn without waiting, and returns the inbox of the replies."""
+	replies = js.listen()
+	for n in range(count):
+		js.pub(streams[n % len(streams)].lower() + ".a", "x" * size, replies.subject)
+	return replies
+
+
+def errors_of_burst(js, streams, count, size):
+	return {code(m.json) for m in burst(js, streams, count, size).take(count)} - {None}
+
+
+def memory_of(node):
+	"""The private pages of all its processes, and their shared memory."""
+	private = (re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[1] for pid in tree(node.pid))
+	shared = []
+	for fd in Path(f"/proc/{node.pid}/fd").iterdir():
+		with contextlib.suppress(FileNotFoundError):
+			if "memfd:" in str(fd.readlink()):
+				shared.append(fd.stat())
+	return KIB * sum(map(int, private)) + 512 * sum({s.st_ino: s.st_blocks for s in shared}.values())
+
+
+def peak_memory(nodes, done):
+	peak = 0
+	while not done.wait(0.02):
+		peak = max(peak, *map(memory_of, nodes))
+	return peak
+
+
+@test(server=False, natsd_only=True)
+def memory_streams_leave_room_for_the_logs():
+	with SmallCluster(128 * MIB) as c:
+		equal(page(c.servers[0], "jsz")["config"]["max_memory"], 24 * MIB)
+
+
+@test(server=False, natsd_only=True)
+def streams_share_the_bytes_in_flight():
+	"""They have 512 KiB together.  Beyond that each may still have 64 KiB, so that none waits for another."""
+	def log_sizes():
+		return [group["wal"]["bytes"] for name, group in raftz(leader, "acc=A")["A"].items() if name in groups]
+	with SmallCluster(64 * MIB) as c:
+		leader, second, third = c.servers
+		c.lead_streams("ABCDE")
+		js, groups = c.connect(leader), [c.group(name)["raft_group"] for name in "ABC"]
+		equal(errors_of_burst(js, "DE", 200, 16 * KIB), set())
+		with frozen(second, "raft"), frozen(third, "raft"):
+			for name in "ABC":
+				burst(js, name, 48, 16 * KIB)
+			wait_until(lambda: min(log_sizes()) >= 64 * KIB and max(log_sizes()) >= 512 * KIB, "proposals of all streams")
+			true(sum(sizes := log_sizes()) < 700 * KIB, f"logs of {sizes} bytes")
+
+
+@test(server=False, natsd_only=True)
+def the_backlog_of_a_slow_follower_stays_in_its_log():
+	with SmallCluster(128 * MIB) as c:
+		leader, slow, _ = c.servers
+		c.lead_streams("S")
+		js, group = c.connect(leader), c.group("S")["raft_group"]
+		c.agreed_state()
+		with frozen(slow, "js"):
+			equal(errors_of_burst(js, "S", 256, 16 * KIB), set())
+			wait_until(lambda: raftz(slow, "acc=A")["A"][group].get("paused"), "a pause before 4 MiB")
+		wait_until(lambda: slow.copy_of()["messages"] == 256, "the follower's messages")
+
+
+@test(server=False, natsd_only=True)
+def bursts_fit_beside_full_memory_streams():
+	need_no_sanitizer()
+	if not LONG:
+		raise Skip("needs NATSD_LONG")
+	for limit in 128 * MIB, 256 * MIB:
+		with SmallCluster(limit) as c, ThreadPoolExecutor() as pool:
+			c.lead_streams("ABCDEFGHIJ", max_bytes=50 * MIB)
+			c.lead_streams("M", storage="memory")
+			js, done = c.connect(c.servers[0]), threading.Event()
+			peak = pool.submit(peak_memory, c.servers, done)
+			try:
+				equal(wait_until(lambda js=js: errors_of_burst(js, "M", 500, 4000), "a full stream", 120), {10023})
+				for streams in 12 * ["A"] + 12 * ["ABCDEFGHIJ"]:
+					equal(errors_of_burst(js, streams, 1000, 16000), set())
+			finally:
+				done.set()
+			print(f"# {peak.result() // MIB} of {limit // MIB} MiB")
+			true(peak.result() < limit, "a server exceeds its limit")
+
+
+main()
