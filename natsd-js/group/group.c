@@ -526,6 +526,9 @@ take_status(struct group *g, const struct frame_group *f)
 	g->status.peers = STR_NONE;
 	g->known = true;
 	track_leader(g, f);
+	if (g->compaction.premature && st.commit >= g->received)
+		g->compaction.taken = false;
+	g->compaction.premature = st.commit < g->received;
 	if (st.state & GROUP_OVERFULL)
 		plan_compaction(g);
 	g->ops->changed(g);

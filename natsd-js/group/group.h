@@ -112,6 +112,7 @@ struct group {
 		size_t last_size;
 		bool unfinished;  /* ops->snapshot has to go on */
 		bool taken;	  /* since the opening; natsd-raft forgets postponed snapshots when it ends */
+		bool premature;	  /* natsd-raft has forgotten a commit, and ignores snapshots beyond those it knows */
 		struct buf state; /* taken at `index`, and waiting for `commit` of the lane */
 		uint64_t index, commit;
 		size_t sent; /* of the state, in pieces */

@@ -466,8 +466,9 @@ def messages_in_the_log_of_a_full_follower_outlast_the_leaders_disk():
 		equal(list(cluster.agreed_messages().values()), ["first", "only in a log", "too", "last", "after the restart"])
 
 
-@test(server=False, natsd_only=True)
-def refusals_end_with_the_catch_up_although_a_postponed_snapshot_was_lost():
+@contextlib.contextmanager
+def refusals_until_a_catch_up():
+	"""Yields the cluster, and the follower whose log is overfull because its snapshot is postponed."""
 	with SmallCluster(size=5, relayed=True) as cluster:
 		cluster.js.stream(num_replicas=5)
 		leader, short, late, *absent = cluster.hosts("S", 5)
@@ -480,11 +481,26 @@ def refusals_end_with_the_catch_up_although_a_postponed_snapshot_was_lost():
 		take_space(short, shutil.disk_usage(short.data).free - (50 << 20))
 		js = cluster.connect(leader)
 		equal(wait_until(lambda: burst(js, ["s.a"] * 20), "a refusal", 30), {10023})
-		short.finish()
-		cluster.start(short)
+		yield cluster, short
 		for node in cluster.servers:
 			del node.relay.forward
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again", 30, 0.1)
+
+
+@test(server=False, natsd_only=True)
+def refusals_end_with_the_catch_up_although_a_postponed_snapshot_was_lost():
+	with refusals_until_a_catch_up() as (cluster, short):
+		short.finish()
+		cluster.start(short)
+
+
+@test(server=False, natsd_only=True)
+def refusals_end_although_raft_had_forgotten_the_commit_of_a_snapshot():
+	with refusals_until_a_catch_up() as (cluster, short):
+		cluster.split([short])
+		short.kill_role("raft")
+		time.sleep(1)  # nothing shows that natsd-raft has ignored a snapshot
+		cluster.heal()
 
 
 def use_up_journals(cluster, consumers):
