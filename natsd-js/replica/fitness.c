@@ -103,6 +103,7 @@ send_report(struct replica *r)
 	json_kstr(&j, "state", str_of(states[r->log.standing.state].name));
 	json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));
 	json_kbool_oe(&j, "lost_removals", stream_lost_removals(r->stream->stored));
+	json_kbool_oe(&j, "unreconciled", r->log.unreconciled);
 	loss_match_write(&j, r->stream->stored, &r->log.standing.unlisted);
 	call_publish(js, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, call_body_end(&j));
 }
@@ -151,6 +152,7 @@ fitness_take_report(struct request *rq, void *cluster)
 	report.state = state_named(pick_str(body, "state", &memory));
 	report.last_seq = pick_u64(body, "last_seq");
 	report.lost_removals = pick_bool(body, "lost_removals");
+	report.unreconciled = pick_bool(body, "unreconciled");
 	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER)
 		report.losses = loss_match_report(r->stream->stored, report.losses, body, end_of_copy(report.state, body));
 	arena_free(&memory);
@@ -329,19 +331,23 @@ is_vacant(const struct group *g)
 	return (g->known && g->status.leader == 0 && g->js->now - g->leader_changed_at > VACANCY_NS);
 }
 
-/* A copy that applies nothing may have the only log that can win.  It is then elected only to pass that log on. */
+/* A copy that applies nothing may have the only log that can win.  It is then elected only to pass that log on.
+ * Between two copies that are only unreconciled, that would just restart their wait for a better leader. */
 static bool
 must_relay_log(const struct replica *r)
 {
+	bool cannot_lead = r->log.catchup != NULL || r->failure != NULL || r->stream->repair_from != 0;
 	struct peers others;
 
-	if (!is_vacant(&r->group) || r->stream->account->isolated ||
-	    (r->log.catchup == NULL && r->failure == NULL && r->stream->repair_from == 0 && !reconcile_may_relay(r)))
+	if (!is_vacant(&r->group) || r->stream->account->isolated || (!cannot_lead && !reconcile_needs_leader(r)))
 		return (false);
 	others = other_members(r);
-	PEERS_FOREACH(id, &others)
-		if (is_in_contact(r, id) && fitness_of_peer(asset_of(r), id).state < FITNESS_LOG_FAILS)
+	PEERS_FOREACH(id, &others) {
+		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+
+		if (is_in_contact(r, id) && report.state < FITNESS_LOG_FAILS && (cannot_lead || !report.unreconciled))
 			return (true);
+	}
 	return (false);
 }
 

@@ -24,7 +24,7 @@ struct fitness_report {
 	int64_t until;
 	uint64_t last_seq;
 	enum fitness state;
-	bool lost_removals;
+	bool lost_removals, unreconciled;
 	struct loss_match losses;
 };
 

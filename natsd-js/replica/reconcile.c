@@ -319,10 +319,3 @@ reconcile_needs_leader(const struct replica *r)
 	return (r->log.unreconciled && (x == NULL || x->stage < REMOVING) && g->status.size != 1 && !has_to_lead(g) &&
 	    (g->status.leader != 0 || g->js->now - g->leader_changed_at < LEADERLESS_NS));
 }
-
-/* Towards the end of the wait, a copy that looks fit may only have ended its own.  An election would restart both. */
-bool
-reconcile_may_relay(const struct replica *r)
-{
-	return (reconcile_needs_leader(r) && r->group.js->now - r->group.leader_changed_at < LEADERLESS_NS / 2);
-}

@@ -44,7 +44,6 @@ bool reconcile_omits(struct replica *, uint64_t seq);
 
 /* reconcile_needs_leader - another member should lead.  That ends when none has been elected for a while. */
 bool reconcile_needs_leader(const struct replica *);
-bool reconcile_may_relay(const struct replica *); /* meanwhile it may be elected to pass its log on */
 
 void reconcile_free(struct replica *); /* it stays unreconciled */
 

@@ -3,6 +3,7 @@
 
 import json
 import shutil
+import time
 
 from harness import LONG, Skip, equal, main, test, true, wait_until
 from harness.cluster import META, PATIENCE, Cluster, eventually, frozen
@@ -205,6 +206,7 @@ def an_unreconciled_follower_with_the_longest_log_passes_it_on():
 		other.finish()
 		c.connect(leader).store("s.kept", body="last")
 		leader.crash()
+		time.sleep(12 if LONG else 0)  # also late in its wait for a better leader
 		c.start(other)
 		js = c.connect(other)
 		wait_until(lambda: log_of(other).get("state") == "LEADER", "the election of the fit copy", 15, 0.1)
