@@ -521,6 +521,7 @@ take_status(struct group *g, const struct frame_group *f)
 	}
 	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
 		g->ready = st.leader == g->js->groups->self ? st.last : st.commit;
+	g->ready = MAX(g->ready, st.snapshot); /* an incomplete member takes the leader's without a catch-up of the log */
 	keep_peers(g, st.peers);
 	g->status = st;
 	g->status.peers = STR_NONE;

@@ -224,6 +224,32 @@ def raft_logs_follow_the_memory_limit():
 		wait_until(lambda: log_bytes() < 1 << 20, "a compaction")
 
 
+@test(server=False, natsd_only=True)
+def a_member_is_not_healthy_between_two_catch_ups():
+	"""Its log outgrows 8 MiB during the first, and a snapshot replaces it.  Small messages prolong the time between."""
+	def has_discarded_entries():
+		js.store("s.a", body="x" * 500000)
+		log, = raftz(late, "acc=A")["A"].values()
+		return log["wal"]["first_seq"] > log["applied"] + 1
+	with Cluster() as c:
+		leader, _, late = c.servers
+		c.js.stream()
+		c.elect(leader)
+		late.finish()
+		with_mounts(late, SMALL_MACHINE)
+		c.js.store("s.kept")
+		c.compact("S")
+		late.configure(late.text.replace("pool_size: 1", 'pool_size: 1, permissions { export { deny: "$JSC.SYNC.*" } }'))
+		c.start(late)
+		late.wait_log("Catchup for")
+		js = c.connect(leader)
+		JetStream.fill(js, 200000, "s.{}")
+		wait_until(has_discarded_entries, "a second snapshot", 30, 0.1)
+		reload(late, late.text)
+		wait_until(lambda: late.health() == "ok", "health", 60, 0.001)
+		true((held := late.copy_of()["messages"]) > 200000, f"healthy with {held} messages")
+
+
 @test(config=JS + "\nmax_pending: 64MB", start=False, http=True, natsd_only=True)
 def a_size_that_is_set_to_its_default_ignores_the_memory_limit(server):
 	with_mounts(server, SMALL_MACHINE)
