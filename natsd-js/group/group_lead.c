@@ -110,15 +110,25 @@ group_propose_bytes(struct group *g, enum group_item_type type, struct str bytes
 	wr_bytes(&out, bytes.p, bytes.n);
 }
 
+static bool
+is_below(const struct group *g, size_t bytes)
+{
+	return (in_flight(g) < bytes && fifo_size(&g->pending) < 2 * g->js->groups->log_budget && !hub_restarting(g->js->hub));
+}
+
 /* A group without room has bytes of its own in flight, so it never waits for another group. */
 bool
 group_has_room(const struct group *g)
 {
-	const struct groups *all = g->js->groups;
-	bool crowded = all->in_flight >= options_budget(g->js->options, UINT64_MAX, IN_FLIGHT_PARTS);
+	bool crowded = g->js->groups->in_flight >= options_budget(g->js->options, UINT64_MAX, IN_FLIGHT_PARTS);
 
-	return (in_flight(g) < (crowded ? IN_FLIGHT_LEAST : IN_FLIGHT_MAX) &&
-	    fifo_size(&g->pending) < 2 * all->log_budget && !hub_restarting(g->js->hub));
+	return (is_below(g, crowded ? IN_FLIGHT_LEAST : IN_FLIGHT_MAX));
+}
+
+bool
+group_has_reserve(const struct group *g)
+{
+	return (is_below(g, (size_t)options_budget(g->js->options, IN_FLIGHT_MAX, IN_FLIGHT_PARTS) + IN_FLIGHT_MAX));
 }
 
 /* Other members may put items between the leader's own.  A snapshot takes many slices, and is compared once. */

@@ -323,7 +323,7 @@ status(const struct js_stream *s)
 	if (!replica_has_log(r))
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
 		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
-	return ((struct log_status){ g->proposed, last_stored(r), .has_room = group_has_room(g), .leads = g->leading,
+	return ((struct log_status){ g->proposed, last_stored(r), .has_room = group_has_reserve(g), .leads = g->leading,
 	    .lacks_space = (g->status.state & GROUP_NO_SPACE) != 0,
 	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),

@@ -10,7 +10,7 @@ from pathlib import Path
 from harness import LONG, Skip, equal, main, test, tree, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.cluster import Cluster, frozen
-from harness.jetstream import code
+from harness.jetstream import SECOND, code
 from harness.operate import memory_limit, with_mounts
 from harness.web import page, raftz
 
@@ -85,6 +85,27 @@ def streams_share_the_bytes_in_flight():
 				burst(js, name, 48, 16 * KIB)
 			wait_until(lambda: min(log_sizes()) >= 64 * KIB and max(log_sizes()) >= 512 * KIB, "proposals of all streams")
 			true(sum(sizes := log_sizes()) < 700 * KIB, f"logs of {sizes} bytes")
+
+
+@test(server=False, natsd_only=True)
+def a_leader_without_room_for_publishes_expires_like_its_followers():
+	"""If it kept the expired message, its limit would take the first one instead."""
+	def log():
+		return raftz(leader, "acc=A")["A"][group]["wal"]
+	with SmallCluster(64 * MIB) as c:
+		leader, second, third = c.servers
+		c.lead_streams("S", max_msgs=3, allow_msg_ttl=True, subject_delete_marker_ttl=SECOND)
+		js, group = c.connect(leader), c.group("S")["raft_group"]
+		js.store("s.a", body="kept")
+		js.store("s.a", headers={"Nats-TTL": "1s"})
+		js.store("s.a")
+		with frozen(second, "raft"), frozen(third, "raft"):
+			end = log()["last_seq"]
+			wait_until(lambda: log()["last_seq"] > end or leader.copy_of()["messages"] < 3, "the note of the expiry")
+			burst(js, "S", 1, 600 * KIB)
+			wait_until(lambda: log()["bytes"] > 600 * KIB, "the proposal")
+		wait_until(lambda: all(node.copy_of()["last_seq"] == 4 for node in c.servers), "the commit")
+		equal([node.copy_of()["first_seq"] for node in c.servers], [1, 1, 1])
 
 
 @test(server=False, natsd_only=True)
