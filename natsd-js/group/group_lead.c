@@ -37,6 +37,7 @@ drop_counted(struct group *g, struct fifo *f, const struct rd *in)
 {
 	g->js->groups->in_flight -= fifo_size(f) - rd_left(in);
 	fifo_drop_to(f, in);
+	js_signal(g->js, WAIT_PEER);
 }
 
 /* ---- proposals ---- */

@@ -109,6 +109,25 @@ def a_leader_without_room_for_publishes_expires_like_its_followers():
 
 
 @test(server=False, natsd_only=True)
+def a_marker_is_placed_while_publishes_wait_for_room():
+	def log():
+		return raftz(leader, "acc=A")["A"][group]["wal"]
+	with SmallCluster(64 * MIB) as c:
+		leader, second, third = c.servers
+		c.lead_streams("S", allow_msg_ttl=True, subject_delete_marker_ttl=SECOND)
+		js, group = c.connect(leader), c.group("S")["raft_group"]
+		js.store("s.key", headers={"Nats-TTL": "1s"})
+		with frozen(second, "raft"), frozen(third, "raft"):
+			end = log()["last_seq"]
+			wait_until(lambda: log()["last_seq"] > end, "the note of the expiry")
+			replies = burst(js, "S", 1, 600 * KIB)
+			js.pub("s.a", "waits", replies.subject)
+			js.flush()
+			wait_until(lambda: log()["bytes"] > 600 * KIB, "the proposal")
+		equal([m.json["seq"] for m in replies.take(2)], [2, 4])
+
+
+@test(server=False, natsd_only=True)
 def the_backlog_of_a_slow_follower_stays_in_its_log():
 	with SmallCluster(128 * MIB) as c:
 		leader, slow, _ = c.servers
