@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "common/base/keyed_hash.h"
+#include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/publish.h"
@@ -326,6 +327,7 @@ status(const struct js_stream *s)
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
 		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
 	return ((struct log_status){ g->proposed, last_stored(r), .has_room = group_has_reserve(g), .leads = g->leading,
+	    .delays_expiry = g->leading && !group_has_reserve(g) && support_plain_host(asset_of(r)) != 0,
 	    .lacks_space = (g->status.state & GROUP_NO_SPACE) != 0,
 	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),

@@ -20,6 +20,7 @@ struct publish;
 struct log_status {
 	uint64_t proposed, confirmed; /* the numbers of this server's last proposal, and of its last applied one */
 	bool has_room;		      /* for more proposals of removals */
+	bool delays_expiry;	      /* there is no such room, and a follower may be a nats-server, which needs them */
 	bool lacks_space;	      /* too many followers are short of disk space to take more messages */
 	bool leads;		      /* this server is the leader, and has all that is committed */
 	bool owns_entry;	      /* this server has decided the change that is being applied, and so announces it */

@@ -31,6 +31,20 @@ is_marker(const struct store_message *m)
 	    str_eq(header_get(m->headers, STR("KV-Operation")), STR("PURGE")));
 }
 
+/*
+ * With markers, a nats-server follower expires nothing by itself, so the leader logs each removal.  Every natsd applies
+ * the same note, and has to remove the message even if its log has no room.  false: the message stays for now.
+ */
+static bool
+log_removal(struct js_stream *s, uint64_t seq)
+{
+	struct log_status log = s->log->status(s);
+
+	if (log.has_room && stream_is_replicated(s))
+		(void)retention_remove(s, seq);
+	return (!log.delays_expiry);
+}
+
 /* What it says no to goes when the marker is there. */
 static bool
 may_go(void *arg, const struct store_message *m, enum removal why, bool last)
@@ -38,14 +52,8 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 	struct markers *all = arg;
 
 	(void)why;
-	if (!last || is_marker(m)) {
-		if (!all->stream->log->status(all->stream).has_room)
-			return (false);
-		/* With markers, a nats-server follower expires nothing by itself. */
-		if (stream_is_replicated(all->stream))
-			(void)retention_remove(all->stream, m->seq);
-		return (true);
-	}
+	if (!last || is_marker(m))
+		return (log_removal(all->stream, m->seq));
 	if (all->stream->log->touches(all->stream, m->subject))
 		return (false);
 	steps_take(MARKER_STEPS); /* in advance, so that the store stops in time */

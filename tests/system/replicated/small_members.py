@@ -4,6 +4,7 @@
 import contextlib
 import re
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -106,6 +107,19 @@ def a_leader_without_room_for_publishes_expires_like_its_followers():
 			wait_until(lambda: log()["bytes"] > 600 * KIB, "the proposal")
 		wait_until(lambda: all(node.copy_of()["last_seq"] == 4 for node in c.servers), "the commit")
 		equal([node.copy_of()["first_seq"] for node in c.servers], [1, 1, 1])
+
+
+@test(server=False, natsd_only=True)
+def an_expiry_that_fills_the_log_is_complete_on_the_leader():
+	"""The proposals of its removals would take 3 MB, and there is room for 2 MiB."""
+	name, config = "S" * 200, {"subjects": ["s.>"], "storage": "memory", "allow_msg_ttl": True, "subject_delete_marker_ttl": 60 * SECOND}
+	with SmallCluster(64 * MIB) as c:
+		c.lead_streams([name], **config)
+		js = c.connect(c.servers[0])
+		js.fill(12000)
+		time.sleep(0.2)  # all messages must be older than the new max_age
+		js.stream(name, "UPDATE", max_age=SECOND // 10, **config)
+		equal(js.state(name)["messages"], 1, "the last message, or its marker")
 
 
 @test(server=False, natsd_only=True)
