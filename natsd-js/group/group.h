@@ -164,7 +164,7 @@ void group_propose_bytes(struct group *, enum group_item_type, struct str);
 
 /* group_has_room - more may be proposed; it has again when ops->changed is called. */
 bool group_has_room(const struct group *);
-bool group_has_reserve(const struct group *); /* for removals, since publishes may keep all the room taken */
+bool group_has_reserve(const struct group *); /* for removals and dead letters, since publishes may keep all the room taken */
 
 static inline bool
 group_is_drained(const struct group *g)

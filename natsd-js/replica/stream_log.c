@@ -146,7 +146,7 @@ defers(struct publish *p)
 		return (false);
 	/* A busy stream may lack room all the time, and parking would stop its markers and backups. */
 	if (group_has_reserve(g) && !(g->status.state & GROUP_CONGESTED) && (group_is_drained(g) || !depends_on_flight(p)))
-		return (!group_has_room(g));
+		return (p->origin != FROM_SERVER && !group_has_room(g));
 	p->stream->replica->awaits_log = true;
 	replica_update_parking(p->stream->replica);
 	return (true);
