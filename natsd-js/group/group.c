@@ -625,6 +625,12 @@ group_is_current(const struct group *g)
 	    g->applied.index >= g->ready && g->applied.index > 0);
 }
 
+void
+group_await_backlog(struct group *g)
+{
+	g->ready = MAX(g->ready, MAX(g->status.commit, g->received));
+}
+
 const struct group_peer *
 group_peer(const struct group *g, uint64_t id)
 {

@@ -148,6 +148,9 @@ void group_take_frame(struct jetstream *, const struct frame_group *);
  * group_is_current - it has a leader, and has caught up with it. */
 bool group_is_elected(const struct group *);
 bool group_is_current(const struct group *);
+
+/* group_await_backlog - applying was held up: the group is not current until it has applied what is committed now. */
+void group_await_backlog(struct group *);
 bool group_hears_leader(const struct group *); /* it is elected, or has a leader that is not silent */
 
 /* group_owns_entry - this server led the term of the entry that is being applied.  It alone replies and republishes

@@ -206,6 +206,7 @@ catchup_cancel(struct replica *r)
 	buf_free(&c->note);
 	free(c);
 	r->log.catchup = NULL;
+	group_await_backlog(&r->group);
 }
 
 /* An empty stream may have been restored with first_seq 1. */

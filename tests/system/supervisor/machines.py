@@ -9,7 +9,6 @@ import resource
 import shutil
 import signal
 import socket
-import subprocess
 import time
 from pathlib import Path
 
@@ -224,19 +223,16 @@ def raft_logs_follow_the_memory_limit():
 		wait_until(lambda: log_bytes() < 1 << 20, "a compaction")
 
 
-@test(server=False, natsd_only=True)
-def a_member_is_not_healthy_between_two_catch_ups():
-	"""Its log outgrows 8 MiB during the first, and a snapshot replaces it.  Small messages prolong the time between."""
-	def has_discarded_entries():
-		js.store("s.a", body="x" * 500000)
-		log, = raftz(late, "acc=A")["A"].values()
-		return log["wal"]["first_seq"] > log["applied"] + 1
+@contextlib.contextmanager
+def health_awaits_the_backlog(small):
+	"""Yields a client, and a member whose catch-up has been blocked during many publishes."""
 	with Cluster() as c:
 		leader, _, late = c.servers
 		c.js.stream()
 		c.elect(leader)
 		late.finish()
-		with_mounts(late, SMALL_MACHINE)
+		if small:
+			with_mounts(late, SMALL_MACHINE)
 		c.js.store("s.kept")
 		c.compact("S")
 		late.configure(late.text.replace("pool_size: 1", 'pool_size: 1, permissions { export { deny: "$JSC.SYNC.*" } }'))
@@ -244,10 +240,30 @@ def a_member_is_not_healthy_between_two_catch_ups():
 		late.wait_log("Catchup for")
 		js = c.connect(leader)
 		JetStream.fill(js, 200000, "s.{}")
-		wait_until(has_discarded_entries, "a second snapshot", 30, 0.1)
+		yield js, late
+		goal, = raftz(leader, "acc=A")["A"].values()
+		wait_until(lambda: any(log["committed"] >= goal["committed"] for log in raftz(late, "acc=A")["A"].values()), "the log", 30)
+		time.sleep(seconds(0.3))  # natsd-js learns the commit index every 100 ms, and does not show it
 		reload(late, late.text)
 		wait_until(lambda: late.health() == "ok", "health", 60, 0.001)
 		true((held := late.copy_of()["messages"]) > 200000, f"healthy with {held} messages")
+
+
+@test(server=False, natsd_only=True)
+def a_member_is_not_healthy_between_its_catch_up_and_its_log():
+	with health_awaits_the_backlog(small=False) as (_, late):
+		true(late.health() != "ok", "healthy during its catch-up")
+
+
+@test(server=False, natsd_only=True)
+def a_member_is_not_healthy_between_two_catch_ups():
+	"""Its log outgrows 8 MiB during the first, and a snapshot replaces it.  Small messages prolong the time between."""
+	def has_discarded_entries():
+		js.store("s.a", body="x" * 500000)
+		log, = raftz(late, "acc=A")["A"].values()
+		return log["wal"]["first_seq"] > log["applied"] + 1
+	with health_awaits_the_backlog(small=True) as (js, late):
+		wait_until(has_discarded_entries, "a second snapshot", 30, 0.1)
 
 
 @test(config=JS + "\nmax_pending: 64MB", start=False, http=True, natsd_only=True)
