@@ -227,7 +227,7 @@ class Player:
 			for c in conns.values():
 				c.half()
 				c.to_end()
-		except (engine.Trouble, harness.Timeout, OSError) as e:
+		except (engine.Trouble, harness.Timeout, harness.Unmet, OSError) as e:
 			return {"trouble": [str(e)]}
 		finally:
 			for c in conns.values():

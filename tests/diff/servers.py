@@ -60,7 +60,7 @@ class Host:
 		"""Until nothing of the last scenario is left.  (natsd closes a socket after it has forgotten the
 		connection, so whoever has seen the end of it knows; nats-server closes it before.)"""
 		if self.server.peer and self.base is not None:
-			harness.wait_until(lambda: self._load() == self.base, "the server to be empty", every=0.0005)
+			harness.becomes(self._load, self.base, 10, every=0.0005, what="the server to be empty")
 
 	def alive(self):
 		return self.server.process is not None and self.server.process.poll() is None

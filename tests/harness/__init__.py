@@ -21,20 +21,20 @@ from harness.checks import (
 	Failure,
 	Skip,
 	Timeout,
+	Unmet,
 	about,
-	becomes,
 	before,
 	equal,
 	factor,
 	refused,
 	seconds,
 	true,
-	wait_until,
 )
 from harness.machine import Bystander, contention, in_time
 from harness.processes import children, gone, kill_quietly, proc_stat, read_text, tree
 from harness.runner import LONG, WORKERS, add, main, test
 from harness.server import SOURCE, Server, build_dir, is_peer, server_binary
+from harness.waiting import becomes, wait_until
 
 __all__ = [
 	"LONG",
@@ -48,6 +48,7 @@ __all__ = [
 	"Server",
 	"Skip",
 	"Timeout",
+	"Unmet",
 	"about",
 	"add",
 	"becomes",

@@ -1,4 +1,4 @@
-"""The outcomes of a case, comparisons, and waiting for a condition.
+"""The outcomes of a case, comparisons and deadlines.
 
 $NATSD_TIME_FACTOR stretches all deadlines, for sanitizers and valgrind.
 """
@@ -18,6 +18,10 @@ class Failure(Exception):
 
 class Timeout(Failure):
 	"""Nothing arrived before a deadline.  The runner may repeat the case if the machine stood still meanwhile."""
+
+
+class Unmet(Failure):
+	"""A condition was still false when it was read after its deadline.  That is a wrong result."""
 
 
 class Closed(Failure):
@@ -42,32 +46,6 @@ def factor():
 def seconds(n):
 	"""n seconds of an unloaded machine and a plain build."""
 	return n * factor()
-
-
-def wait_until(predicate, what, timeout=10, every=0.002, slowing_to=0):
-	"""The predicate's first true value; Timeout when there is none in time.
-
-	slowing_to: the pauses grow with the wait, up to so many seconds.  That suits a condition that lasts.
-	"""
-	begin = time.monotonic()
-	end = begin + seconds(timeout)
-	while True:
-		value = predicate()
-		if value:
-			return value
-		if time.monotonic() > end:
-			raise Timeout(f"waited {seconds(timeout):g} s in vain: {what}")
-		time.sleep(max(every, min(slowing_to, (time.monotonic() - begin) / 10)))
-
-
-def becomes(read, want, timeout=30, every=0.03):
-	"""Waits for a value.  One that is still wrong when it is read after the deadline is a wrong result."""
-	end = time.monotonic() + seconds(timeout)
-	while time.monotonic() < end:
-		if read() == want:
-			return
-		time.sleep(every)
-	equal(read(), want, "after waiting")
 
 
 def before(end, what):

@@ -31,6 +31,7 @@ from harness import (
 	Server,
 	Skip,
 	Timeout,
+	Unmet,
 	add,
 	becomes,
 	before,
@@ -62,7 +63,7 @@ ACCOUNTS = """accounts {
 system_account: SYS
 """
 # How a client notices that its server is stopped or killed.
-LOST_SERVER = (OSError, Closed, Timeout)
+LOST_SERVER = (OSError, Closed, Timeout, Unmet)
 # Requests that change subscriptions, those that may configure other replicas, and those that move a leader.
 SUBSCRIBING = re.compile(r"\$JS\.API\.(STREAM\.(CREATE|UPDATE|RESTORE|DELETE)|CONSUMER\.(DURABLE\.)?CREATE)\.")
 CONFIGURING = re.compile(r"\$JS\.API\.(?:STREAM\.(?:CREATE|UPDATE)|CONSUMER\.(?:DURABLE\.)?CREATE)\.(.+)")
@@ -616,8 +617,8 @@ class Cluster(topology.Cluster):
 			        all(r["current"] or not self.named(r["name"]).up for r in followers) and nodes)
 		try:
 			return eventually(rests, f"{count} replicas of {asset}")
-		except Timeout as failure:
-			raise Timeout(f"{failure}: {group}") from None
+		except Unmet as failure:
+			raise Unmet(f"{failure}: {group}") from None
 
 	def elect(self, node, *assets):
 		asked = set()

@@ -6,7 +6,7 @@ import json
 import time
 import zlib
 
-from harness import wait_until
+from harness import becomes
 from harness.storage import CENTURY, create
 
 SECOND = 10**9
@@ -29,7 +29,7 @@ def work(js, stream, consumer, count, acknowledged):
 
 
 def wait_for(js, name, messages):
-	wait_until(lambda: js.state(name)["messages"] == messages, f"{messages} messages in {name}", 30, every=0.02)
+	becomes(lambda: js.state(name)["messages"], messages, every=0.02, what=f"{messages} messages in {name}")
 
 
 def fill_deletions(js, size):
@@ -91,7 +91,7 @@ def fill_timers(js, version):
 		soon = datetime.datetime.fromtimestamp(time.time() + 4, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 		for key, when in (("past", "2020-01-01T00:00:00Z"), ("soon", soon), ("far", "2200-01-01T00:00:00Z")):
 			js.publish(f"PLANS.{key}", b"run", {"Nats-Schedule": f"@at {when}", "Nats-Schedule-Target": f"PLANS.run.{key}"})
-		wait_until(lambda: js.state("PLANS")["last_seq"] == 4, "the overdue schedule")
+		becomes(lambda: js.state("PLANS")["last_seq"], 4, 10, what="the overdue schedule")
 
 
 def fill(js, version, encrypted):

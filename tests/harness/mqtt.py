@@ -4,7 +4,7 @@ import base64
 import collections
 import re
 
-from harness import equal, wait_until
+from harness import becomes, equal
 from harness.jetstream import JetStream
 from harness.wire import HEADERS, Client
 
@@ -264,7 +264,7 @@ def state(server, stream):
 
 
 def wait_empty(server, stream, what="messages"):
-	wait_until(lambda: state(server, stream)[what] == 0, f"no {what} in {stream}", every=0.02)
+	becomes(lambda: state(server, stream)[what], 0, 10, every=0.02, what=f"no {what} in {stream}")
 
 
 def consumers(server):

@@ -12,8 +12,9 @@ import signal
 import subprocess
 import tempfile
 
-from harness.checks import Failure, Skip, Timeout, equal, seconds, true, wait_until
+from harness.checks import Failure, Skip, Timeout, equal, seconds, true
 from harness.processes import children, gone, kill_quietly, read_text, tree
+from harness.waiting import wait_until
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 LEAK = re.compile(r"LeakSanitizer|leaked in")

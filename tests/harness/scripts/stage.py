@@ -209,7 +209,7 @@ class Requests:
 		self.js.api("STREAM.DELETE." + name)
 		eventually(lambda: not any(name in copies_on(node) for node in self.nodes()), "the deletion")
 		self.js.checked(self.js.restore(request, archive))
-		eventually(lambda: self.js.api("CONSUMER.NAMES." + name)["consumers"] == consumers, "the restored consumers")
+		becomes(lambda: self.js.api("CONSUMER.NAMES." + name)["consumers"], consumers, what="the restored consumers")
 		self.rest()
 
 

@@ -8,7 +8,7 @@ import json
 import statistics
 import time
 
-from harness import equal, main, seconds, test, true, wait_until
+from harness import becomes, equal, main, seconds, test, true, wait_until
 from harness.nkeys import Key
 from harness.operate import reload
 from harness.web import page
@@ -517,7 +517,7 @@ def monitoring_shows_issuers(server):
 	alice.close()
 	def gone():
 		return connz(server, "state=closed&sort=cid")["connections"]
-	wait_until(lambda: len(gone()) == 2, "closed connections")
+	becomes(lambda: len(gone()), 2, 10, what="closed connections")
 	equal([o.get("issuer_key") for o in gone()], ["A", None])
 
 
@@ -538,7 +538,7 @@ def monitoring_shows_users(server):
 	def reasons():
 		page = connz(server, "state=closed&auth=1&sort=cid")
 		return {c["authorized_user"]: c["reason"] for c in page["connections"]}
-	wait_until(lambda: len(reasons()) == 2, "closed connections")
+	becomes(lambda: len(reasons()), 2, 10, what="closed connections")
 	equal(reasons(), {"alice": "Client Closed", "bob": "Authentication Failure"})
 	bob = [c for c in connz(server, "state=closed&auth=1")["connections"]
 	       if c["authorized_user"] == "bob"][0]
@@ -556,7 +556,7 @@ def closed_reasons_of_authentication(server):
 	Client(server).expect_err("Authentication Timeout")
 	def reasons():
 		return sorted(c["reason"] for c in connz(server, "state=closed")["connections"])
-	wait_until(lambda: len(reasons()) == 2, "closed connections")
+	becomes(lambda: len(reasons()), 2, 10, what="closed connections")
 	equal(reasons(), ["Authentication Timeout", "Maximum Account Connections Exceeded"])
 	true(len(as_a) == 2, "they stay")
 

@@ -7,7 +7,7 @@ import ctypes.util
 import json
 import socket
 
-from harness import equal, main, nkeys, seconds, test, true, wait_until
+from harness import becomes, equal, main, nkeys, seconds, test, true
 from harness.claims import (
 	ISSUED,
 	OTHER_USER,
@@ -123,8 +123,8 @@ def rate_limit_follows_the_name(server):
 	for c in (known, known, other, other):
 		c.pub("x", bytes(1000))
 	other.silent()
-	wait_until(lambda: [(c["cid"], c["held"]) for c in page(server, "connz?natsd=1")["natsd"]["rate_limited"]] ==
-	           [(known.info["client_id"], True)], "one client to be held")
+	becomes(lambda: [(c["cid"], c["held"]) for c in page(server, "connz?natsd=1")["natsd"]["rate_limited"]],
+	        [(known.info["client_id"], True)], 10, what="one client to be held")
 
 
 @test(config=configured())

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 from collections import Counter
 
-from harness import Server, equal, main, seconds, server_binary, test, true, wait_until
+from harness import Server, becomes, equal, main, seconds, server_binary, test, true, wait_until
 from harness.operate import reload
 from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
@@ -223,7 +223,7 @@ def chain_there_and_back(server):
 @test(workers=WORKERS, config=one_service(), http=True, natsd_only=True)
 def mappings_end(server):
 	def pending(n):
-		wait_until(lambda: detail(server, "A")["pending_responses"] == n, f"{n} mappings")
+		becomes(lambda: detail(server, "A")["pending_responses"], n, 10, what=f"{n} mappings")
 
 	a, b = login(server, "A", "svc.*"), login(server, "B", "gone.*", "kept")
 	b.send("".join(f"PUB ask.1 kept 0\r\n\r\nPUB ask.1 gone.{n % 50} 0\r\n\r\n" for n in range(2000)))
@@ -357,11 +357,11 @@ def pull_from_another_account(server, b):
 	msg = puller.msg()
 	equal((msg.subject, msg.header), ("in", b""))
 	puller.pub(msg.reply)
-	wait_until(lambda: ask(b, "A.API.CONSUMER.INFO.S.C")["ack_floor"]["stream_seq"] == 1, "the acknowledgement")
+	becomes(lambda: ask(b, "A.API.CONSUMER.INFO.S.C")["ack_floor"]["stream_seq"], 1, 10, what="the acknowledgement")
 	equal(puller.msg().payload, b'{"n": 2}')
 	equal(ask(b, "A.API.CONSUMER.INFO.S.C")["num_waiting"], 1)
 	puller.close()
-	wait_until(lambda: ask(b, "A.API.CONSUMER.INFO.S.C")["num_waiting"] == 0, "the end of the pull")
+	becomes(lambda: ask(b, "A.API.CONSUMER.INFO.S.C")["num_waiting"], 0, 10, what="the end of the pull")
 
 
 @with_jetstream
@@ -378,7 +378,7 @@ def push_to_another_account(server, b):
 def mirror_of_another_account(_, b):
 	ask(b, "$JS.API.STREAM.CREATE.M", name="M", storage="memory",
 	    mirror={"name": "S", "external": {"api": "A.API", "deliver": "push"}})
-	wait_until(lambda: ask(b, "$JS.API.STREAM.INFO.M")["state"]["messages"] == 1, "the copy")
+	becomes(lambda: ask(b, "$JS.API.STREAM.INFO.M")["state"]["messages"], 1, 10, what="the copy")
 
 
 @with_jetstream
@@ -400,7 +400,7 @@ def stream_import_makes_no_request():
 		a.pub("$JS.API.STREAM.DELETE.S")
 		a.pub("S", "data")
 		a.flush()
-		wait_until(lambda: ask(b, "$JS.API.STREAM.INFO.S")["state"]["messages"] == 1, "the imported message")
+		becomes(lambda: ask(b, "$JS.API.STREAM.INFO.S")["state"]["messages"], 1, 10, what="the imported message")
 
 
 # ---- random borders ----

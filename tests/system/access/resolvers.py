@@ -11,7 +11,7 @@ import ssl
 import tempfile
 import threading
 
-from harness import Server, certs, equal, main, seconds, test, true, wait_until
+from harness import Server, becomes, certs, equal, main, seconds, test, true, wait_until
 from harness.claims import (
 	ISSUED,
 	JETSTREAM,
@@ -211,7 +211,8 @@ def jetstream_limits_follow_claims(workers):
 			equal(create(c, "two"), None)
 			equal(ask(c, "$JS.API.INFO")["tiers"]["R1"]["limits"]["max_streams"], 2)
 		with Server(text, workers, http=True) as server:
-			wait_until(lambda: page(server, "jsz")["streams"] == 2, "streams in service without a login", every=0.02)
+			becomes(lambda: page(server, "jsz")["streams"], 2, 10, every=0.02,
+			        what="streams in service without a login")
 			equal(ask(login(server, user(A)), "one")["seq"], 1)
 
 
@@ -227,7 +228,7 @@ def stored_streams_are_served_beyond_the_limits_of_the_server():
 			for c in (login(server, user(key)) for key in jwts):
 				equal((create(c, "S"), ask(c, "S")["seq"]), (None, 1))
 		with Server(text("100MB", A), http=True) as server:
-			wait_until(lambda: page(server, "jsz")["streams"] == 1, "the stream of A", every=0.02)
+			becomes(lambda: page(server, "jsz")["streams"], 1, 10, every=0.02, what="the stream of A")
 			reload(server, text("100MB", A, B))
 			for key in jwts:
 				equal(ask(login(server, user(key)), "S")["seq"], 2)

@@ -153,9 +153,9 @@ def a_log_entry_that_crashes_all_replicas_stops_only_its_stream(c):
 		return sum("applying its log" in node.health() for node in c.servers) >= 2
 
 	eventually(is_offline, "offline")
-	eventually(lambda: code(c.js.ask(f"STREAM.INFO.{name}")) == STREAM_OFFLINE, "its reason")
+	becomes(lambda: code(c.js.ask(f"STREAM.INFO.{name}")), STREAM_OFFLINE, what="its reason")
 	c.js.api(f"STREAM.DELETE.{name}")
-	eventually(lambda: [node.health() for node in c.servers] == ["ok"] * 3, "health")
+	becomes(lambda: [node.health() for node in c.servers], ["ok"] * 3, what="health")
 
 
 @in_a_cluster

@@ -901,7 +901,7 @@ def a_route_is_never_paused_for_jetstream():
 			while chat.next().text == "":
 				pass
 			equal(metric(far, "natsd_link_dropped_messages_total"), 0)
-		eventually(lambda: c.js.state()["messages"] == count + 1, "all of the flood")
+		becomes(lambda: c.js.state()["messages"], count + 1, what="all of the flood")
 
 
 @case

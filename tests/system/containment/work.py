@@ -9,7 +9,7 @@ import os
 import re
 import signal
 
-from harness import equal, main, true, wait_until
+from harness import becomes, equal, main, true, wait_until
 from harness.jetstream import code, has, in_batch, seqs, settings
 from harness.operate import reload
 from harness.scenario import scenario
@@ -281,11 +281,11 @@ def a_reload_takes_many_streams_out_of_service_and_back(js):
 	equal([m.text for m in js.replies.take(400) if "error" in m.json], [])
 	js.store("S396")
 	switch("off")
-	wait_until(lambda: page(js.server, "jsz")["streams"] == 0, "the streams to go")
+	becomes(lambda: page(js.server, "jsz")["streams"], 0, 10, what="the streams to go")
 	for values in ["on"], ["off", "on", "off", "on"]:
 		switch(*values)
-		wait_until(lambda: js.ask("INFO").get("streams") == 100, "the file streams")
-	wait_until(lambda: js.ask("STREAM.INFO.S396").get("state", {}).get("messages") == 1, "the message")
+		becomes(lambda: js.ask("INFO").get("streams"), 100, 10, what="the file streams")
+	becomes(lambda: js.ask("STREAM.INFO.S396").get("state", {}).get("messages"), 1, 10, what="the message")
 
 
 def make_consumers(js, count, **config):
@@ -364,7 +364,7 @@ def a_memory_stream_with_many_consumers_ends_with_its_account(js):
 		js.server.configure(two_accounts(value))
 		js.server.signal(signal.SIGHUP)
 		js.server.wait_log("Reloaded server configuration", count=count)
-	wait_until(lambda: [js.ask("INFO").get(key) for key in ("streams", "consumers")] == [0, 0], "an empty account")
+	becomes(lambda: [js.ask("INFO").get(key) for key in ("streams", "consumers")], [0, 0], 10, what="an empty account")
 
 
 @scenario(settings(), natsd_only=True)

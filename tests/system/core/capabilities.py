@@ -8,7 +8,7 @@ import struct
 import threading
 
 from harness.certs import Authority, make
-from harness import LONG, Failure, equal, main, read_text, test, true, wait_until
+from harness import LONG, Failure, becomes, equal, main, read_text, test, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.operate import reload
 from harness.web import page
@@ -243,7 +243,7 @@ def taken(server, config, mark):
 	with open(server.conf_path, "w") as f:
 		f.write(config + "server_tags: t%d\n" % mark)
 	server.signal(signal.SIGHUP)
-	wait_until(lambda: page(server, "/varz").get("tags") == ["t%d" % mark], "the reload to be done")
+	becomes(lambda: page(server, "/varz").get("tags"), ["t%d" % mark], 10, what="the reload to be done")
 
 
 def provoke(server, n):

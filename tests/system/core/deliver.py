@@ -10,7 +10,7 @@ import signal
 import threading
 import time
 
-from harness import LONG, WORKERS, Failure, Timeout, equal, main, proc_stat, seconds, test, true, wait_until
+from harness import LONG, WORKERS, Failure, Timeout, becomes, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
 
 
@@ -114,7 +114,7 @@ def flush_at_a_busy_worker(server):
 	batch = sized(b"PUB fan 0\r\n\r\n", 32768)
 	for _ in range(TURNS):
 		os.kill(front, signal.SIGSTOP)
-		wait_until(lambda: proc_stat(front)[0] == "T", "natsd-front to stop")
+		becomes(lambda: proc_stat(front)[0], "T", 10, what="natsd-front to stop")
 		for c in busy:
 			c.send(batch)
 		b.send("PI")

@@ -9,7 +9,7 @@ import signal
 import subprocess
 import tempfile
 
-from harness import Server, claims, equal, main, seconds, server_binary, test, true, wait_until
+from harness import Server, becomes, claims, equal, main, seconds, server_binary, test, true
 from harness.jetstream import JetStream
 from harness.operate import reload
 from harness.web import page
@@ -127,7 +127,7 @@ def internal_sources_need_no_permission():
 		ask(c, "STREAM.CREATE.S", name="S", storage="memory")
 		c.pub("S", "data")
 		ask(c, "STREAM.CREATE.M", name="M", storage="memory", mirror={"name": "S"})
-		wait_until(lambda: ask(c, "STREAM.INFO.M")["state"]["messages"] == 1, "the copy")
+		becomes(lambda: ask(c, "STREAM.INFO.M")["state"]["messages"], 1, 10, what="the copy")
 		c.sub("$JS.EVENT.ADVISORY.STREAM.DELETED.M")
 		c.pub("$JS.API.STREAM.DELETE.M", reply="nobody")
 		equal(json.loads(c.msg().payload)["action"], "delete")

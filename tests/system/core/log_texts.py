@@ -15,7 +15,7 @@ import socket
 import struct
 import time
 
-from harness import Failure, Timeout, add, equal, is_peer, main, wait_until
+from harness import Failure, Unmet, add, becomes, equal, is_peer, main, wait_until
 from harness.wire import HEADERS, QUIET, Client
 
 EXPECTED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "log_texts.expected")
@@ -119,14 +119,14 @@ class Session:
 		for c in self.clients:
 			c.close()
 		closed = len(self.clients)
-		wait_until(lambda: sum(CLOSED in line for line in told(self.server)) == closed,
-		           "the end of %d connections" % closed)
+		becomes(lambda: sum(CLOSED in line for line in told(self.server)), closed, 10,
+		        what="the end of %d connections" % closed)
 		if RECORD:
 			time.sleep(0.2)
 			return told(self.server, self.only)
 		try:
 			wait_until(lambda: len(told(self.server, self.only)) >= len(want), "lines", 2)
-		except Timeout:
+		except Unmet:
 			pass
 		return told(self.server, self.only)
 

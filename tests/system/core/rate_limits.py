@@ -8,7 +8,7 @@ import socket
 import struct
 import time
 
-from harness import Server, claims, equal, main, seconds, test, true, wait_until
+from harness import Server, becomes, claims, equal, main, seconds, test, true, wait_until
 from harness import mqtt as device
 from harness.certs import Authority
 from harness.claims import OTHER_USER, USER, A, B, ask
@@ -115,7 +115,7 @@ def every_protocol_is_limited(server):
 		for i in range(300):
 			thing.offer("n", str(i), qos=i % 2, id=i + 1)
 		receives(bob, 300)
-	wait_until(lambda: metric(server, "held_connections", "user", "alice") == 0, "nobody to be held")
+	becomes(lambda: metric(server, "held_connections", "user", "alice"), 0, 10, what="nobody to be held")
 
 
 @test(natsd_only=True, server=False)
@@ -152,7 +152,7 @@ def reload_reaches_open_connections(server):
 	wait_until(lambda: is_held(server, second) and is_held(server, alice), "the old debt to hold both")
 	goes_freely(bob)
 	bob.silent()
-	wait_until(lambda: metric(server, "held_connections", "user", "alice") == 2, "both to be counted")
+	becomes(lambda: metric(server, "held_connections", "user", "alice"), 2, 10, what="both to be counted")
 	true(metric(server, "held_seconds_total", "user", "alice") > 0, "the time until the reload is counted")
 	reload(server, limits("user: alice, bytes: 1MB"))
 	equal(sorted(m.payload.decode() for m in bob.msgs(2)), ["second", LONG])
@@ -175,8 +175,8 @@ def nobody_is_disconnected(server):
 	gets_held(server, alice)
 	fill_buffers(alice)
 	alice.auto_pong = False
-	wait_until(lambda: [c["held_ns"] > 1.7e9 for c in limited(server).values()] == [True, True],
-	           "both to outlast their deadlines", every=0.05)
+	becomes(lambda: [c["held_ns"] > 1.7e9 for c in limited(server).values()], [True, True], 10, every=0.05,
+	        what="both to outlast their deadlines")
 	thing.take(device.PINGRESP)
 	client(server, "bob").pub("news", "still here")
 	alice.until(b"MSG news 1 10\r\nstill here\r\n")
@@ -210,13 +210,13 @@ def closed_client_leaves_its_queue_group(server):
 		gets_held(server, alice).sub("jobs", "workers")
 		alice.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", resets, 0))
 		alice.close()
-		wait_until(lambda: members(server, "jobs") == 1, "the member to leave")
+		becomes(lambda: members(server, "jobs"), 1, 10, what="the member to leave")
 		bob.send(numbered(20, b"jobs"))
 		receives(bob, 20)
 	rest = listener(server)
 	reload(server, ACCOUNTS)
 	rest.msgs(3)
-	wait_until(lambda: page(server, "connz")["total"] == 2, "their input to end")
+	becomes(lambda: page(server, "connz")["total"], 2, 10, what="their input to end")
 
 
 @test(natsd_only=True, server=False)
@@ -269,7 +269,7 @@ def closed_clients_use_up_no_connection_limit(server):
 	bob = listener(server)
 	for _ in range(5):
 		gets_held(server, client(server, "alice")).close()
-		wait_until(lambda: counted() == 1, "it to count no more")
+		becomes(counted, 1, 10, what="it to count no more")
 	others = [client(server, "bob"), client(server, "sys")]
 	reload(server, limits("user: alice, bytes: 1", rest=FEW.replace("sys, password: p", "sys, password: p }, { user: x")))
 	equal([counted(), len(limited(server))], [2, 5])
@@ -297,7 +297,7 @@ def limited_user_does_not_stall_its_account(server):
 	gets_held(server, importers[0])
 	for c in importers[1:]:
 		c.pub("n", LONG * 60)
-	wait_until(lambda: metric(server, "held_connections", "user", "alice") == 12, "all to be held")
+	becomes(lambda: metric(server, "held_connections", "user", "alice"), 12, 10, what="all to be held")
 	goes_freely(client(server, "bob"))
 
 
@@ -306,7 +306,7 @@ def held_client_can_be_ended(server):
 	kicked, stopped = (gets_held(server, client(server, "alice")) for _ in range(2))
 	ask(client(server, "sys"), f"$SYS.REQ.SERVER.{kicked.info['server_id']}.KICK", {"cid": kicked.info["client_id"]})
 	kicked.until_eof()
-	wait_until(lambda: metric(server, "held_connections", "user", "alice") == 1, "one to be left")
+	becomes(lambda: metric(server, "held_connections", "user", "alice"), 1, 10, what="one to be left")
 	server.finish()
 	stopped.until_eof()
 

@@ -12,7 +12,7 @@ import signal
 import ssl
 import time
 
-from harness import REFUSALS, Failure, Server, equal, main, read_text, seconds, test, true, wait_until
+from harness import REFUSALS, Failure, Server, becomes, equal, main, read_text, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.operate import contains, refuses_to_start, reload
@@ -334,7 +334,7 @@ def full_socket():
 def close_follows_pending_output(server):
 	c = subscribed(WsClient(server, QUIET, rcvbuf=65536))
 	c.raw.send(frame(pub(bytes(1000000))) * 8 + frame(close_payload(1000), FIN | CLOSE))
-	wait_until(lambda: page(server, "connz")["num_connections"] == 0, "the close")
+	becomes(lambda: page(server, "connz")["num_connections"], 0, 10, what="the close")
 	c.auto_pong = False
 	equal(c.until_eof().count(0), 8000000)
 	equal(c.controls, [(FIN | CLOSE, close_payload(1000))])

@@ -6,7 +6,7 @@ import json
 import select
 import time
 
-from harness import LONG, Server, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, becomes, equal, main, seconds, test, true, wait_until
 from harness.gateways import (
 	COMPLETE,
 	GOSSIP,
@@ -371,7 +371,7 @@ def reply_mappings_are_bounded(server):
 	sent = out.until(b" r.0 0\r\n")
 	equal((sent.count(b"RMSG"), sent.count(b"_GR_.")), (10000, 4096))
 	equal(reply_tables(server), (4096, 1))
-	wait_until(lambda: reply_tables(server) == (0, 1), "the timer to remove the mappings", every=0.1)
+	becomes(lambda: reply_tables(server), (0, 1), 10, every=0.1, what="the timer to remove the mappings")
 	if LONG:
 		wait_until(lambda: into.flush() + out.flush() is not None and reply_tables(server) == (0, 0),
 		           "the timer to remove the prefix", 310, every=5)
@@ -444,13 +444,13 @@ def backoff_and_states():
 			true(0.75 * wanted <= pause <= 1.25 * wanted, pauses)
 		true(pauses[-1] != pauses[-2], "jitter")
 		link.send(info(gateway="B"))
-		wait_until(lambda: state()["state"] == "connected", "the connection")
+		becomes(lambda: state()["state"], "connected", 10, what="the connection")
 		link.close()
 		link = remote.accept()
 		true(state()["last_delay"] <= 50e6, "success resets the delay")
 		remote.socket.close()
 		link.close()
-		wait_until(lambda: state()["state"] == "disconnected", "the loss")
+		becomes(lambda: state()["state"], "disconnected", 10, what="the loss")
 
 
 @alone('write_deadline: "100ms", write_timeout: close')

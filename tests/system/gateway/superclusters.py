@@ -8,7 +8,7 @@ import re
 import signal
 import subprocess
 
-from harness import Server, add, claims, equal, main, seconds, test, true, wait_until
+from harness import Server, add, becomes, claims, equal, main, seconds, test, true, wait_until
 from harness.gateways import SuperCluster, dial, gateway_port, inbound, login, outbound, reply_prefix
 from harness.topology import nats_server
 from harness.web import metrics, page
@@ -244,7 +244,7 @@ def operators_share_accounts_and_limits():
 		return os.path.exists(f"{server.dir}/jwt/{claims.A.public}.jwt")
 	with SuperCluster() as net:
 		b, mate = net.add("B", routed=True, rest=directory()), net.add("B", rest=directory())
-		wait_until(lambda: page(b, "routez")["num_routes"] == 4, "the routes")
+		becomes(lambda: page(b, "routez")["num_routes"], 4, 10, what="the routes")
 		a = net.add("A", rest=directory(claims.account(claims.A)))
 		wait_until(lambda: stored(b) and stored(mate), "the account in the other cluster")
 		counts, near = claims.login(b, claims.user(claims.SYS)), claims.login(b, claims.user(claims.A))

@@ -2,12 +2,13 @@
 
 import collections
 import contextlib
+import itertools
 import os
 import threading
 import time
 import types
 
-from harness import Bystander, Timeout, add, becomes, equal, machine, main, wait_until
+from harness import Bystander, Timeout, add, becomes, equal, machine, main, seconds, wait_until
 from harness.scenario import Scenario, Troupe
 
 Bystander.LONG = 1000  # no real pause counts
@@ -29,7 +30,22 @@ def wrong():
 
 
 def late():
-	wait_until(lambda: False, "nothing", 0)
+	raise Timeout("no reply")
+
+
+def stays_false():
+	wait_until(lambda: 1 > len("ab"), "nothing", 0)
+
+
+def right_after_a_pause():
+	"""The pause outlasts the deadline, and the value needs some more readings."""
+	def read():
+		if (count := next(counts)) == 1:
+			pause()
+			time.sleep(seconds(1))
+		return count
+	counts = itertools.count()
+	becomes(read, 3, 1)
 
 
 def stays_wrong():
@@ -54,7 +70,8 @@ def wrong_then_late():
 		late()
 
 
-STEPS = {step.__name__: step for step in (pause, wrong, late, stays_wrong, wrong_while_waiting, wrong_in_a_thread, wrong_then_late)}
+STEPS = {step.__name__: step for step in (pause, wrong, late, stays_false, stays_wrong, right_after_a_pause,
+                                          wrong_while_waiting, wrong_in_a_thread, wrong_then_late)}
 
 
 def behave(name, words):

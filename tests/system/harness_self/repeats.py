@@ -27,7 +27,13 @@ def expect(cases, **env):
 
 @case
 def a_wrong_value_is_final():
-	expect([(f"case:pause,{step}", FAILS_AT_ONCE) for step in ("wrong", "stays_wrong", "wrong_while_waiting", "wrong_then_late")])
+	expect([(f"case:pause,{step}", FAILS_AT_ONCE)
+	        for step in ("wrong", "stays_wrong", "stays_false", "wrong_while_waiting", "wrong_then_late")])
+
+
+@case
+def a_pause_extends_the_wait_for_a_value():
+	expect([("case:right_after_a_pause", PASSES)])
 
 
 @case

@@ -7,7 +7,7 @@ import signal
 import time
 
 from harness.transcripts import TIME, difference, streams
-from harness import SOURCE, Timeout, equal, main, test, true, wait_until
+from harness import SOURCE, Timeout, becomes, equal, main, test, true, wait_until
 from harness.wire import HEADERS, Client
 
 ACK = re.compile(r"(\$JS\.ACK\.[^ ]*?\.\d+\.\d+\.\d+\.)\d{19}(\.\d+)")
@@ -196,7 +196,7 @@ def who_left_takes_none():
 		for _ in range(2):
 			talk.say("> s\tx")
 			talk.hear(5)
-		wait_until(lambda: info(talk)["num_waiting"] == 0, "the request is gone")
+		becomes(lambda: info(talk)["num_waiting"], 0, 10, what="the request is gone")
 		c.send("PUB $JS.API.CONSUMER.MSG.NEXT.S.c _I.x 1\r\n2\r\n")
 		equal([c.msg().reply.split(".")[4:6] for _ in range(2)], [["1", "4"], ["1", "5"]])
 

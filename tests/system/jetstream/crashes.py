@@ -7,7 +7,7 @@ import random
 import signal
 import time
 
-from harness import LONG, Skip, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
+from harness import LONG, Skip, becomes, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
 from harness.jetstream import MS, STORAGES, JetStream, code, dead_letters, from_now, has, in_batch, schedule, settings
 from harness.scenario import scenario
 from harness.web import page
@@ -99,7 +99,7 @@ def schedules(js):
 			for storage in STORAGES:
 				js.post(f"{storage}.{i}", str(i), schedule("@at " + from_now(i % 200 / 2000), storage + ".out"))
 	for storage in STORAGES:
-		wait_until(lambda name=storage: js.state(name)["num_subjects"] == 1, "all to fire", every=0.03)
+		becomes(lambda name=storage: js.state(name)["num_subjects"], 1, 10, every=0.03, what="all to fire")
 		holds_numbers(js, storage, 200 * KILLS, sorted)
 
 
@@ -160,7 +160,7 @@ def behind_a_purge(js, inbox):
 	"""What is sent in the block reaches natsd-js together with a long purge of S, and behind it."""
 	pid = js.server.role("js")
 	os.kill(pid, signal.SIGSTOP)
-	wait_until(lambda: proc_stat(pid)[0] == "T", "natsd-js to halt")
+	becomes(lambda: proc_stat(pid)[0], "T", 10, what="natsd-js to halt")
 	js.post("$JS.API.STREAM.PURGE.S", {"filter": "s.a"}, reply=inbox.subject)
 	yield
 	js.silent()

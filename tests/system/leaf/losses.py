@@ -9,7 +9,7 @@ import signal
 import tempfile
 import time
 
-from harness import LONG, Skip, claims, equal, main, proc_stat, read_text, test, true, wait_until
+from harness import LONG, Skip, becomes, claims, equal, main, proc_stat, read_text, test, true, wait_until
 from harness.claims import ask
 from harness.jetstream import JetStream
 from harness.leaves import (
@@ -68,7 +68,7 @@ def source_with_a_named_consumer():
 		                                "consumer": {"name": "sync", "deliver_subject": "site.sync"}}])
 		for _ in range(10):
 			ask(site, "EVENTS", "x")
-		wait_until(lambda: info(centre, "ALL")["state"].get("subjects") == {"EVENTS": 10}, "the copies", every=0.02)
+		becomes(lambda: info(centre, "ALL")["state"].get("subjects"), {"EVENTS": 10}, 10, every=0.02, what="the copies")
 
 
 @test(server=False, natsd_only=True)
@@ -80,14 +80,14 @@ def mirror_resumes_with_its_link():
 		create(client(hub), "S")
 		create(site, "M", mirror={"name": "S", "external": {"api": "$JS.hub.API"}})
 		ask(client(hub), "S", "first")
-		wait_until(lambda: info(site, "M")["state"]["messages"] == 1, "the first copy", every=0.02)
+		becomes(lambda: info(site, "M")["state"]["messages"], 1, 10, every=0.02, what="the first copy")
 		hub.finish()
 		leafs(leaf, 0)
 		hub.configure(read_text(hub.conf_path).replace(listener(), listener().replace("-1", str(number))))
 		hub.start()
 		ask(client(hub), "S", "second")
 		leafs(leaf, 1)
-		wait_until(lambda: info(site, "M")["state"]["messages"] == 2, "the second copy", 2, every=0.02)
+		becomes(lambda: info(site, "M")["state"]["messages"], 2, 2, every=0.02, what="the second copy")
 
 
 @test(server=False, natsd_only=True)
@@ -97,7 +97,7 @@ def a_domain_is_announced_when_its_jetstream_serves():
 		hub.tolerant = True
 		js = hub.role("js")
 		os.kill(js, signal.SIGSTOP)
-		wait_until(lambda: proc_stat(js)[0] == "T", "natsd-js to halt")
+		becomes(lambda: proc_stat(js)[0], "T", 10, what="natsd-js to halt")
 		os.kill(hub.role("front"), signal.SIGKILL)  # its successor has no word from natsd-js, as at a slow start
 		leaf.wait_log("JetStream using domains", count=2)
 		with JetStream(leaf) as site, JetStream(hub) as centre:
@@ -140,7 +140,7 @@ def discards_are_counted_and_logged_once(hub):
 	c.flush()
 	leaf.tell("LMSG site.a $JS.API.INFO 0", "")
 	expected = {"subscriber_denied": 50, "link_denied": 50, "mapping_loss": 50, "reserved_reply": 1}
-	wait_until(lambda: discarded(hub) == expected, f"the counts {expected}", every=0.02)
+	becomes(lambda: discarded(hub), expected, 10, every=0.02, what=f"the counts {expected}")
 	hub.wait_log("Discarded a message", count=len(expected))
 	equal(hub.log().count("Discarded a message"), len(expected))
 
@@ -225,7 +225,7 @@ def a_large_delivery_keeps_the_connection_to_nats_server():
 		link, owner, guest = leafs(hub, 1)[0]["id"], client(leaf), client(hub)
 		deliver_large_and_small(owner, guest)
 		owner.pub("push", "x" * 2001)
-		wait_until(lambda: discarded(leaf) == {"unfit_for_link": 4}, "three deliveries and a message", every=0.02)
+		becomes(lambda: discarded(leaf), {"unfit_for_link": 4}, 10, every=0.02, what="three deliveries and a message")
 		leaf.wait_log('Discarded a message on "s"')
 		equal((leaf.log().count("Discarded a message"), leafs(hub, 1)[0]["id"]), (1, link))
 
@@ -283,7 +283,7 @@ def a_mirror_outlasts_a_slow_link():
 			c = client(leaf)
 			leafs(leaf, 1)
 			ask(c, "$JS.API.STREAM.CREATE.M", {"name": "M", "mirror": {"name": "S", "external": {"api": "$JS.hub.API"}}})
-			wait_until(lambda: ask(c, "$JS.API.STREAM.INFO.M")["state"]["messages"] == 2, "the copies", 150, every=1)
+			becomes(lambda: ask(c, "$JS.API.STREAM.INFO.M")["state"]["messages"], 2, 150, every=1, what="the copies")
 
 
 main()

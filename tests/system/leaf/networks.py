@@ -11,7 +11,7 @@ import random
 import signal
 from collections import Counter
 
-from harness import add, equal, main, test, true, wait_until
+from harness import add, becomes, equal, main, test, true, wait_until
 from harness.claims import ask
 from harness.leaves import (
 	RawHub,
@@ -110,10 +110,11 @@ def domains(hub_binary=None, spoke_binary=None):
 		msg = e.msg()
 		equal((msg.subject, msg.payload, "@" in msg.reply), ("s.a@b", b"one", False))
 		e.pub(msg.reply)
-		wait_until(lambda: ask(h, "$JS.API.CONSUMER.INFO.S.C")["ack_floor"]["stream_seq"] == 1, "the acknowledgement")
+		becomes(lambda: ask(h, "$JS.API.CONSUMER.INFO.S.C")["ack_floor"]["stream_seq"], 1, 10,
+		        what="the acknowledgement")
 		ask(e, "$JS.API.STREAM.CREATE.M", {"name": "M", "storage": "memory",
 		                                   "mirror": {"name": "S", "external": {"api": "$JS.hub.API", "deliver": "d"}}})
-		wait_until(lambda: ask(e, "$JS.API.STREAM.INFO.M")["state"]["messages"] == 1, "the mirror", every=0.02)
+		becomes(lambda: ask(e, "$JS.API.STREAM.INFO.M")["state"]["messages"], 1, 10, every=0.02, what="the mirror")
 		true(any(s.startswith("d.") for s in leafs(hub, 1)[0]["subscriptions_list"]), "the deliver prefix")
 		with start("default_js_domain { A: hub }\n" + accounts("A") + block(remote(hub, "account: A", "A:p@")),
 		           spoke_binary) as bare:

@@ -7,7 +7,7 @@ import os
 import signal
 import socket
 
-from harness import Timeout, add, equal, main, test, wait_until
+from harness import Timeout, Unmet, add, equal, main, test, wait_until
 from harness.jetstream import STARTING, JetStream, code
 from harness.leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
 from harness.operate import reload
@@ -119,7 +119,7 @@ def a_new_front_ends_the_migration_that_the_last_one_began():
 	def migrates_anew():
 		os.kill(front := b.role("front"), signal.SIGKILL)
 		b.role("front", other_than=front)
-		with contextlib.suppress(Timeout):  # on a slow machine the delay may pass before the front reaches natsd-js
+		with contextlib.suppress(Unmet):  # on a slow machine the delay may pass before the front reaches natsd-js
 			return wait_until(lambda: b.log().count(line) > 1, "a second migration", 3)
 
 	hub, line = RawHub(), "Moving the leaders of account A away"

@@ -6,7 +6,7 @@ import signal
 
 from harness.web import get, page
 
-from harness import equal, main, test, true, wait_until
+from harness import becomes, equal, main, test, true, wait_until
 from harness.nkeys import Key
 from harness.wire import Client
 
@@ -73,7 +73,7 @@ def accountz(server):
 		                      "x": [{"subject": "y", "weight": 100}]})
 		true("is_system" not in d, d)
 	true(page(server, "/accountz?acc=SYS")["account_detail"]["is_system"], "is_system")
-	wait_until(lambda: page(server, "/accountz?acc=A")["account_detail"]["client_connections"] == 0, "gone")
+	becomes(lambda: page(server, "/accountz?acc=A")["account_detail"]["client_connections"], 0, 10, what="gone")
 
 
 @test(http=True, config=CONFIG, workers=(1, 2))
@@ -92,7 +92,7 @@ def connz_of_accounts_21(server):
 		equal(conns(server, "?acc=B&cid=%d" % cid), [])
 		equal(conns(server, "?user=b&cid=%d" % cid), [])
 		equal(len(conns(server, "?acc=A&cid=%d" % cid)), 1)
-	wait_until(lambda: page(server, "/connz?state=closed")["total"] == 2, "both closed")
+	becomes(lambda: page(server, "/connz?state=closed")["total"], 2, 10, what="both closed")
 	equal([c["name"] for c in conns(server, "?state=closed&acc=A")], ["of a"])
 	equal(page(server, "/connz?state=any&acc=A")["total"], 1)
 
@@ -134,9 +134,9 @@ def accstatz_29(server):
 			a = found[0]
 			return (len(found), a["acc"], a["conns"], a["num_subscriptions"] - before, a["received"]["msgs"],
 			        a["received"]["bytes"], a["sent"]["msgs"], a["sent"]["bytes"])
-		wait_until(lambda: figures() == (1, "A", 2, 2, 1, 5, 2, 10), "both heard it")
+		becomes(figures, (1, "A", 2, 2, 1, 5, 2, 10), 10, what="both heard it")
 
-	wait_until(lambda: of_account(server, "A")["conns"] == 0, "they are gone")
+	becomes(lambda: of_account(server, "A")["conns"], 0, 10, what="they are gone")
 	a = of_account(server, "A")
 	equal((a["received"]["bytes"], a["sent"]["msgs"]), (5, 2))
 	equal(a["sent"]["leafs"], {"msgs": 0, "bytes": 0})
@@ -154,7 +154,7 @@ def traffic_stays_with_the_account(server):
 		def received():
 			return {a["acc"]: (a["received"]["msgs"], a["received"]["bytes"])
 			        for a in page(server, "/accstatz?unused=1")["account_statz"]}
-		wait_until(lambda: received()["B"] == (1, 4), "B has its own")
+		becomes(lambda: received()["B"], (1, 4), 10, what="B has its own")
 		equal(received(), {"$G": (0, 0), "A": (1, 3), "B": (1, 4), "SYS": (0, 0)})
 
 

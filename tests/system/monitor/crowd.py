@@ -8,7 +8,7 @@ import resource
 
 from harness.web import Web, page
 
-from harness import LONG, Skip, equal, main, read_text, test, true, wait_until
+from harness import LONG, Skip, becomes, equal, main, read_text, test, true
 from harness.build import SANITIZED
 from harness.wire import QUIET, Client
 
@@ -97,7 +97,7 @@ def memory_and_work_in_proportion(server):
 			for _ in range(2 * CROWD // n):
 				sizes(server)
 			costs.append((worked(server) - before) / (2 * CROWD // n))
-		wait_until(lambda: page(server, "/varz")["connections"] == 0, "they are gone", 30)
+		becomes(lambda: page(server, "/varz")["connections"], 0, what="they are gone")
 	print("# microseconds: %r" % [int(c / 1000) for c in costs])
 	true(costs[1] < 30 * costs[0], "%d ns with %d, %d with %d" % (costs[0], FEW, costs[1], CROWD))
 

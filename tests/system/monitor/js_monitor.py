@@ -7,7 +7,7 @@ import signal
 import time
 from pathlib import Path
 
-from harness import equal, main, proc_stat, test, true, wait_until
+from harness import becomes, equal, main, proc_stat, test, true
 from harness.jetstream import JetStream
 from harness.operate import JS, contains
 from harness.web import get, page
@@ -119,11 +119,11 @@ def healthz_while_js_hangs(server):
 	server.tolerant = True
 	js = server.role("js")
 	os.kill(js, signal.SIGSTOP)
-	wait_until(lambda: proc_stat(js)[0] == "T", "natsd-js to halt")
+	becomes(lambda: proc_stat(js)[0], "T", 10, what="natsd-js to halt")
 	equal([get(server, target).status for target in ("/healthz", "/jsz", "/varz", "/healthz?js-server-only=1")],
 	      [503, 503, 200, 200])
 	os.kill(js, signal.SIGCONT)
-	wait_until(lambda: get(server, "/healthz").status == 200, "health", every=0.1)
+	becomes(lambda: get(server, "/healthz").status, 200, 10, every=0.1, what="health")
 
 
 @test(config=JS, http=True, natsd_only=True)
@@ -140,7 +140,7 @@ def damaged_stream_is_named(server):
 	server.start()
 	with JetStream(server) as s:
 		contains(s.ask("STREAM.MSG.GET.BAD", {"seq": 2}), "error")
-	wait_until(lambda: get(server, "/healthz").status == 503, "the fault")
+	becomes(lambda: get(server, "/healthz").status, 503, 10, what="the fault")
 	contains(get(server, "/healthz").json()["error"], "'$G > BAD'")
 	equal([fault["stream"] for fault in page(server, "/jsz")["faults"]], ["BAD"])
 	equal(page(server, "/healthz?account=$G&stream=GOOD"), {"status": "ok"})

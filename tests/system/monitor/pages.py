@@ -10,7 +10,7 @@ import threading
 
 from harness.web import Web, get, page
 
-from harness import equal, main, test, true, wait_until
+from harness import becomes, equal, main, test, true, wait_until
 from harness.wire import QUIET, Client
 
 RFC3339 = re.compile(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$")
@@ -196,7 +196,7 @@ def connz_sorted_when_closed(server):
 		else:
 			clients[i].send(said[i])
 			clients[i].until_eof()
-		wait_until(lambda n=n: page(server, "/connz?state=closed")["total"] == n, "it closed")
+		becomes(lambda n=n: page(server, "/connz?state=closed")["total"], n, 10, what="it closed")
 	told = conns(server, "?state=closed&sort=reason")
 	equal([(c["name"], c["reason"]) for c in told],
 	      [("1", "Client Closed"), ("3", "Maximum Control Line Exceeded"), ("2", "Parse Error"),
@@ -208,7 +208,7 @@ def connz_sorted_when_closed(server):
 def connz_closed(server):
 	with used(server):
 		cid = conns(server)[0]["cid"]
-	wait_until(lambda: page(server, "/connz?state=closed")["total"] == 1, "it closed")
+	becomes(lambda: page(server, "/connz?state=closed")["total"], 1, 10, what="it closed")
 	c = conns(server, "?state=closed&subs=detail&cid=%d" % cid)[0]
 	equal(c["reason"], "Client Closed")
 	true(RFC3339.match(c["stop"]), c["stop"])
@@ -344,7 +344,7 @@ def healthz(server):
 def healthz_while_leaving(server):
 	with used(server):
 		server.signal(signal.SIGUSR2)
-		wait_until(lambda: get(server, "/healthz").status == 500, "unhealthy")
+		becomes(lambda: get(server, "/healthz").status, 500, 10, what="unhealthy")
 		answer = get(server, "/healthz")
 		equal(answer.json(), {"status": "error",
 		      "error": "failed to be ready for connections after 1ms: server"})

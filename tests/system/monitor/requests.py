@@ -7,7 +7,7 @@ import json
 import re
 import signal
 
-from harness import equal, main, test, true, wait_until
+from harness import becomes, equal, main, test, true
 from harness.wire import HEADERS, Client
 
 CONFIG = """
@@ -363,7 +363,7 @@ def trace_ends_with_its_client_5_7(server):
 	traced.flush()
 	server.wait_log("cid:%d - \"A/user:a\" - <<- [PING]" % traced.cid)
 	traced.close()
-	wait_until(lambda: c.json("$SYS.REQ.ACCOUNT.A.CONNZ")["data"]["total"] == 0, "its end")
+	becomes(lambda: c.json("$SYS.REQ.ACCOUNT.A.CONNZ")["data"]["total"], 0, 10, what="its end")
 	before = server.settled_log().count("[TRC]")
 	c.flush()
 	Asker(server, "a").flush()

@@ -8,7 +8,7 @@ import signal
 import ssl
 import time
 
-from harness import LONG, Server, claims, equal, main, test, true, wait_until
+from harness import LONG, Server, becomes, claims, equal, main, test, true, wait_until
 from harness.certs import Authority
 from harness.mqtt import (
 	CONNACK,
@@ -147,7 +147,7 @@ def reload_denies_waiting_deliveries(server):
 	for topic in ("t/first", "t/secret", "t/open"):
 		Device(server).publish(topic, "x", 1)
 	first = d.message()
-	wait_until(lambda: consumers(server)[0]["num_ack_pending"] == 3, "deliveries", every=0.02)
+	becomes(lambda: consumers(server)[0]["num_ack_pending"], 3, 10, every=0.02, what="deliveries")
 	reload(server, limited("subscribe: {deny: t.secret}"))
 	d.finish(first)
 	d.expect("t/open")
@@ -325,8 +325,8 @@ def retained_from_a_source_stream(server):
 	api(server, "STREAM.UPDATE.$MQTT_rmsgs", api(server, "STREAM.INFO.$MQTT_rmsgs")["config"] | {"sources": [source]})
 	for payloads in (["x"], []) * 5:
 		publisher.publish("t", "".join(payloads), 1, True)
-		wait_until(lambda wanted=payloads: [m.payload for m in d.subscribe("t").drain()] == wanted,
-		           f"retained {payloads}", every=0.02)
+		becomes(lambda: [m.payload for m in d.subscribe("t").drain()], payloads, 10, every=0.02,
+		        what=f"retained {payloads}")
 	wait_empty(server, "rmsgs")
 
 

@@ -8,7 +8,7 @@ import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Server, Skip, equal, main, read_text, test, true, wait_until
+from harness import Server, Skip, becomes, equal, main, read_text, test, true, wait_until
 from harness.mqtt import (
 	CONNACK,
 	PUBACK,
@@ -56,7 +56,7 @@ def check_retained(a, b):
 
 	for payloads in (["x"], ["y"], []):
 		Device(a).publish("kept/t", "".join(payloads), 1, True)
-		wait_until(lambda wanted=payloads: retained() == wanted, f"retained {payloads}", every=0.02)
+		becomes(retained, payloads, 10, every=0.02, what=f"retained {payloads}")
 
 
 def leave(d, server):
@@ -111,7 +111,7 @@ def check_will_at_shutdown(stays, stops):
 	d = Device(stops, will=Message("will", "down", 1, True))
 	wait_until(lambda: d.publish("will", "probe") or watcher.drain(), "interest", every=0.02)
 	stops.finish()
-	wait_until(lambda: watcher.message().payload == "down", "the Will")
+	becomes(lambda: watcher.message().payload, "down", 10, what="the Will")
 	if not stays.peer:  # nats-server does not wait for new leaders
 		watcher.subscribe("will").expect("will", "down", 0, True)
 
@@ -148,7 +148,7 @@ def check_unfinished_deliveries(a, b, name):
 	publisher.publish(name, "0", 2)
 	released = old.message().id
 	old.ack(PUBREC, released)
-	wait_until(lambda: old.read()[0] == PUBREL, "PUBREL")
+	becomes(lambda: old.read()[0], PUBREL, 10, what="PUBREL")
 	wait_empty(a, "msgs")
 	for qos in (1, 2):
 		publisher.publish(name, str(qos), qos)
@@ -310,7 +310,7 @@ def leaf_without_permission():
 		wait_until(lambda: c.pub("open", "probe") or d.drain(), "interest", every=0.02)
 		c.pub("$MQTT.rmsgs.t", "forged")
 		c.pub("open", "last")
-		wait_until(lambda: d.message().payload == "last", "the last message")
+		becomes(lambda: d.message().payload, "last", 10, what="the last message")
 		d.publish("secret", "x", 1, True)
 		equal(state(hub, "rmsgs")["last_seq"], 1)
 		c.silent()

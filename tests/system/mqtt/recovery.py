@@ -9,7 +9,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import equal, main, test, wait_until
+from harness import becomes, equal, main, test, wait_until
 from harness.mqtt import (
 	PUBACK,
 	PUBCOMP,
@@ -50,7 +50,7 @@ def a_lost_retained_message_hides_no_other(server):
 	d = Device(server)
 	for topic, text in ("t/a", "the damaged one"), ("t/b", "whole"):
 		d.publish(topic, text, 1, retain=True)
-	wait_until(lambda: state(server, "rmsgs")["messages"] == 2, "both messages")
+	becomes(lambda: state(server, "rmsgs")["messages"], 2, 10, what="both messages")
 	server.finish()
 	for path in Path(server.dir).rglob("*.blk"):
 		path.write_bytes(path.read_bytes().replace(b"the damaged one", b"THE DAMAGED ONE"))

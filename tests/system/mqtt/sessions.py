@@ -6,7 +6,7 @@ import json
 import os
 import signal
 
-from harness import Server, claims, equal, main, read_text, seconds, test, true, wait_until
+from harness import Server, becomes, claims, equal, main, read_text, seconds, test, true, wait_until
 from harness.claims import ask
 from harness.leaves import raw_leaf
 from harness.mqtt import (
@@ -213,7 +213,7 @@ def a_shared_subscription_spans_domains():
 				Device(server).publish("jobs", str(n), 1)
 				worker.expect("jobs", str(n))
 		for server, worker in zip((hub, leaf), workers):
-			wait_until(lambda s=server: state(s, "msgs")["last_seq"] == 20, "both copies", every=0.02)
+			becomes(lambda s=server: state(s, "msgs")["last_seq"], 20, 10, every=0.02, what="both copies")
 			wait_empty(server, "msgs")
 			worker.silent()
 		workers[0].leave()
@@ -255,7 +255,7 @@ def a_waiting_shared_job_moves_on_when_its_member_is_denied(server):
 	guest = Device(server, v5=True, user="guest", properties=[(RECEIVE_MAXIMUM, 1)]).subscribe(JOBS, 1)
 	for topic in ("jobs/open", "jobs/secret"):
 		Device(server).publish(topic, "x", 1)
-	wait_until(lambda: consumers(server)[0]["num_ack_pending"] == 2, "deliveries", every=0.02)
+	becomes(lambda: consumers(server)[0]["num_ack_pending"], 2, 10, every=0.02, what="deliveries")
 	staff = worker(server, "staff")
 	reload(server, config(rest=MEMBERS))
 	staff.expect("jobs/secret")
@@ -392,7 +392,8 @@ def orphaned_consumers_are_deleted(server):
 	api(server, "CONSUMER.CREATE.$MQTT_msgs.own", {"stream_name": "$MQTT_msgs", "config": {"durable_name": "own"}})
 	api(server, "STREAM.MSG.DELETE.$MQTT_sess", {"seq": state(server, "sess")["last_seq"]})
 	restart(server)
-	wait_until(lambda: [state(server, s)["consumer_count"] for s in ("msgs", "out")] == [2, 1], "the sweep", every=0.05)
+	becomes(lambda: [state(server, s)["consumer_count"] for s in ("msgs", "out")], [2, 1], 10, every=0.05,
+	        what="the sweep")
 	equal({c["config"].get("filter_subject") for c in consumers(server)}, {None, "$MQTT.msgs.kept"})
 
 
@@ -439,7 +440,8 @@ def holdings(server, **login):
 @test(config=users("old", "older", "new"), natsd_only=True)
 def sessions_end_with_their_user(server):
 	def wait_for(*wanted):
-		wait_until(lambda: holdings(server, **{"user": "new", "pass": "p"}) == wanted, f"holdings {wanted}", every=0.02)
+		becomes(lambda: holdings(server, **{"user": "new", "pass": "p"}), wanted, 10, every=0.02,
+		        what=f"holdings {wanted}")
 
 	for name, user in (("away", "old"), ("during_the_stop", "older")):
 		Device(server, name, clean=False, user=user).subscribe("t", 1).leave()
@@ -475,7 +477,7 @@ def the_session_of_a_revoked_user_is_free(server):
 	login_by_key(server, claims.OTHER_USER, 5)
 	revoke(server, claims.USER.public, claims.ISSUED, claims.ISSUED + 2)
 	other = claims.user(claims.A, key=claims.OTHER_USER, bearer_token=True)
-	wait_until(lambda: holdings(server, jwt=other) == (0, 0, 0), "the end of the session", every=0.02)
+	becomes(lambda: holdings(server, jwt=other), (0, 0, 0), 10, every=0.02, what="the end of the session")
 	equal(login_by_key(server, claims.OTHER_USER).present, 0)
 
 

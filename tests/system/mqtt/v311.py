@@ -6,7 +6,7 @@ import json
 import re
 import time
 
-from harness import equal, main, test, true, wait_until
+from harness import becomes, equal, main, test, true, wait_until
 from harness.claims import ask
 from harness.mqtt import (
 	CONNECT,
@@ -145,7 +145,7 @@ def staged_format(server):
 	m = api(server, "STREAM.MSG.GET.$MQTT_qos2in", {"seq": 1})["message"]
 	equal((m["subject"], base64.b64decode(m["hdrs"])), ("$MQTT.qos2.in.d.1", headers))
 	c.send(b"HPUB $MQTT.qos2.in.d.2 %d %d\r\n%stheirs\r\n" % (len(headers), len(headers) + 6, headers))
-	wait_until(lambda: state(server, "qos2in")["messages"] == 2, "the staged message", every=0.02)
+	becomes(lambda: state(server, "qos2in")["messages"], 2, 10, every=0.02, what="the staged message")
 	for number in (2, 2, 1):
 		d.release(number)
 	equal([m.payload for m in c.msgs(2)], [b"theirs", b"ours"])
@@ -194,7 +194,7 @@ def redelivery(server):
 	equal((first.dup, d.message()), (False, first._replace(dup=True)))
 	d.ack(PUBREC, first.id)
 	for _ in range(2):
-		wait_until(lambda: d.read()[0] == PUBREL, "PUBREL")
+		becomes(lambda: d.read()[0], PUBREL, 10, what="PUBREL")
 	d.ack(PUBCOMP, first.id)
 	wait_empty(server, "out")
 

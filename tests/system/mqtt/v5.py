@@ -4,7 +4,7 @@
 import functools
 import time
 
-from harness import equal, main, test, true, wait_until
+from harness import becomes, equal, main, test, true, wait_until
 from harness import mqtt as device
 from harness.mqtt import (
 	ALIAS,
@@ -241,7 +241,7 @@ def session_and_message_expiry(server):
 		d.publish(topic, "x", 1, topic != "t/first", [(MESSAGE_EXPIRY, expiry)])
 	begin = time.monotonic()
 	lasting(server, "short").subscribe("u", 1).leave(properties=[(SESSION_EXPIRY, 1)])
-	wait_until(lambda: len(consumers(server)) == 2, "expiry of the session", every=0.05)
+	becomes(lambda: len(consumers(server)), 2, 10, every=0.05, what="expiry of the session")
 	true(time.monotonic() - begin > 0.9, "the session lasted a second")
 	equal(lasting(server, "short").present, 0)
 	slow.expect("t/first")
@@ -278,7 +278,7 @@ def unsubscribe_keeps_the_receive_maximum(server):
 	first = d.message()
 	d.unsubscribe("a")
 	publisher.publish("b", "y", 1)
-	wait_until(lambda: consumers(server)[0]["num_ack_pending"] == 1, "the delivery", every=0.02)
+	becomes(lambda: consumers(server)[0]["num_ack_pending"], 1, 10, every=0.02, what="the delivery")
 	d.silent()
 	d.finish(first)
 	d.expect("b", "y")

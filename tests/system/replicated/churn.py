@@ -14,7 +14,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Failure, Timeout, equal, main, test, true
+from harness import Failure, Unmet, equal, main, test, true
 from harness.cluster import LOST_SERVER, META, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of, verb_for
 from harness.jetstream import SECOND, becomes, code
 from harness.web import page, raftz
@@ -198,7 +198,7 @@ def settle(c, streams):
 		return disorder(c, streams)
 	try:
 		eventually(lambda: not unsettled(), "the end of all changes")
-	except Timeout as failure:
+	except Unmet as failure:
 		for node in c.servers:
 			print(f"# {node}: {raftz(node, 'acc=A')}")
 		raise Failure(f"{failure}: {unsettled()}") from None
@@ -232,7 +232,7 @@ def check_contents(c, s):
 		equal(list(found.values()), list(range(1, len(found) + 1)), "gaps or doubles in " + s.name)
 		equal(stored.items() - found.items(), set(), "lost by " + s.name)
 	else:
-		eventually(lambda: c.js.state(s.name)["messages"] == 0, f"{s.name} to become empty")
+		becomes(lambda: c.js.state(s.name)["messages"], 0, what=f"{s.name} to become empty")
 	c.agreed_state(s.name, s.config["num_replicas"])
 
 

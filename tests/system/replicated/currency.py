@@ -102,7 +102,7 @@ def a_leader_with_an_unreadable_block_hands_over(c):
 	equal(js.fetch()[0].subject, "s.unreadable")
 	true("read error" in node.health(), node.health())
 	away.replace(block)
-	eventually(lambda: node.health() == "ok", "health")
+	becomes(lambda: node.health(), "ok", what="health")
 
 
 @case(natsd_only=True)
@@ -436,7 +436,7 @@ def many_open_deliveries_outlast_leaders_and_the_log(c):
 	c.js.consumer(**config, num_replicas=1)
 	host, = c.hosts("S.C", 1)
 	host.restart_role("js")
-	eventually(lambda: c.js.ask("CONSUMER.INFO.S.C").get("num_ack_pending") == count - 6000, "the stored deliveries")
+	becomes(lambda: c.js.ask("CONSUMER.INFO.S.C").get("num_ack_pending"), count - 6000, what="the stored deliveries")
 
 
 @case(natsd_only=True)
@@ -449,7 +449,7 @@ def many_consumers_are_backed_up_deleted_and_restored(c):
 	c.js.api("STREAM.DELETE.S")
 	await_no_stream(c)
 	c.js.checked(c.js.restore(*backup))
-	eventually(lambda: c.js.ask("CONSUMER.NAMES.S").get("consumers") == names, "the consumers")
+	becomes(lambda: c.js.ask("CONSUMER.NAMES.S").get("consumers"), names, what="the consumers")
 
 
 @test(server=False, natsd_only=True)
@@ -465,13 +465,13 @@ def a_reload_unloads_and_loads_many_consumers():
 		host = c.leader()
 		for _ in range(2):
 			reload(host, host.text.replace("jetstream: on", "jetstream: off"))
-			eventually(lambda: page(host, "jsz")["streams"] == 0, "the stream to go")
+			becomes(lambda: page(host, "jsz")["streams"], 0, what="the stream to go")
 			reload(host, host.text)
-			eventually(lambda: c.js.ask("CONSUMER.INFO.S.Z").get("num_ack_pending") == 1, "the consumer")
+			becomes(lambda: c.js.ask("CONSUMER.INFO.S.Z").get("num_ack_pending"), 1, what="the consumer")
 		has(c.js.state(), consumer_count=301, messages=2)
 		second, = c.js.fetch(1, "Z")
 		c.js.ack(second)
-		eventually(lambda: c.js.state()["messages"] == 1, "the removal")
+		becomes(lambda: c.js.state()["messages"], 1, what="the removal")
 
 
 class Narrow(Cluster):

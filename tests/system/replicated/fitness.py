@@ -145,7 +145,7 @@ def a_loss_can_be_deleted_while_its_repair_awaits_a_dead_member(c):
 	becomes(lambda: c.js.ask("STREAM.MSG.GET.S", {"seq": 3}) and
 	        all("is damaged" in node.health() for node in c.others()), True, PATIENCE)
 	c.js.ask("STREAM.MSG.DELETE.S", {"seq": 3})
-	eventually(lambda: code(c.js.ask("STREAM.MSG.GET.S", {"seq": 3})) == 10037, "the deletion")
+	becomes(lambda: code(c.js.ask("STREAM.MSG.GET.S", {"seq": 3})), 10037, what="the deletion")
 	eventually(lambda: "message" in c.js.ask("STREAM.MSG.GET.S", {"seq": 4}), "a get")
 	eventually(lambda: c.js.pull(6, no_wait=True) and c.js.ask("CONSUMER.INFO.S.C").get("num_ack_pending") == 3, "deliveries")
 	c.recover()

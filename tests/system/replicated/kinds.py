@@ -134,7 +134,7 @@ def numbers_in(c, name):
 
 def check(c, traffic):
 	for name in *QUEUES, "AGED", "MARKED":
-		eventually(lambda name=name: c.js.state(name)["messages"] == 0, f"{name} to become empty")
+		becomes(lambda name=name: c.js.state(name)["messages"], 0, what=f"{name} to become empty")
 	for name in QUEUES:
 		equal(traffic.stored[name] - traffic.consumed[name], set(), f"lost by {name}")
 	plain = numbers_in(c, "PLAIN")

@@ -5,7 +5,7 @@ import json
 import shutil
 import struct
 
-from harness import equal, test, true
+from harness import becomes, equal, test, true
 from harness.cluster import META, PATIENCE, Cluster, Shared, entry_items, eventually
 from harness.operate import reload
 from harness.web import raftz
@@ -59,13 +59,13 @@ def logged_for_a_gap(c):
 	c.js.stream()
 	c.js.stream("M", mirror={"name": "S", "filter_subject": "s.a"})
 	c.js.store("s.a", body="first")
-	eventually(lambda: c.js.state("M")["messages"] == 1, "the first message")
+	becomes(lambda: c.js.state("M")["messages"], 1, what="the first message")
 	log, logged = c.watch("$NRG.AE." + c.group("M")["raft_group"], "SYS"), []
 	c.js.fill(3, "s.b")
 	c.js.store("s.a", body="fifth")
 	while not (logged and b"fifth" in logged[-1]):
 		logged += operations(next_append(log))
-	eventually(lambda: c.js.state("M")["messages"] == 2, "the fifth message")
+	becomes(lambda: c.js.state("M")["messages"], 2, what="the fifth message")
 	equal(c.agreed_messages("M"), {1: "first", 5: "fifth"})
 	return logged[:-1]
 

@@ -246,7 +246,7 @@ def the_data_path_needs_no_meta_leader():
 		becomes(lambda: [node.meta().get("leader") for node in c.others()], [None, None])
 		js = c.connect(host)
 		js.request(js.fetch()[0].reply, "+ACK")
-		eventually(lambda: js.state()["first_seq"] == 2, "the removal")
+		becomes(lambda: js.state()["first_seq"], 2, what="the removal")
 		equal((js.state()["messages"], seqs(js.fetch(stream="T"))), (1, [1]))
 
 

@@ -8,7 +8,7 @@ import shutil
 import signal
 import socket
 
-from harness import LONG, Server, Skip, equal, main, test, true, wait_until
+from harness import LONG, Server, Skip, becomes, equal, main, test, true, wait_until
 from harness.jetstream import STARTING, JetStream, code
 from harness.operate import JS, contains, run
 from harness.web import get
@@ -58,7 +58,7 @@ def cluster(binaries=(None, None, None)):
 			f'{JS}{ACCOUNTS}server_name: n{i + 1}\ncluster {{ name: c, listen: "127.0.0.1:{port}", routes: {routes} }}\n',
 			binary=binary, http=True)) for i, (port, binary) in enumerate(zip(ports, binaries))]
 		leader = leader_of(servers, "S")
-		wait_until(lambda: get(leader, "/healthz").status == 200, "natsd-js to learn of the election", 30, every=0.02)
+		becomes(lambda: get(leader, "/healthz").status, 200, every=0.02, what="natsd-js to learn of the election")
 		with JetStream(leader, "A") as session:
 			reply = wait_until(lambda: code(r := session.try_stream("R", subjects=["R"], num_replicas=3)) not in STARTING and r,
 			                   "a meta leader that knows all servers", every=0.1)

@@ -178,7 +178,7 @@ def followers_that_only_asked_for_room_elect_a_leader_at_once():
 		for node in c.servers:
 			node.relay.forward = misdirect_requests_for_gaps
 		c.js.api("STREAM.PURGE.S", {"filter": "s.a"})
-		wait_until(lambda: len(routes) == 2, "both followers to ask for the gaps")
+		becomes(lambda: len(routes), 2, 10, what="both followers to ask for the gaps")
 		leader.crash()
 		for node in c.servers:
 			del node.relay.forward
@@ -209,7 +209,7 @@ def an_unreconciled_follower_with_the_longest_log_passes_it_on():
 		time.sleep(12 if LONG else 0)  # also late in its wait for a better leader
 		c.start(other)
 		js = c.connect(other)
-		wait_until(lambda: log_of(other).get("state") == "LEADER", "the election of the fit copy", 15, 0.1)
+		becomes(lambda: log_of(other).get("state"), "LEADER", 15, every=0.1, what="the election of the fit copy")
 		equal(js.publish("s.gone", headers={"Nats-Msg-Id": "1"}).get("duplicate"), True)
 		reload(late, late.text)
 		c.recover()
@@ -230,13 +230,13 @@ def two_unreconciled_followers_wait_for_a_better_leader_only_once():
 		c.disturb()
 		js.stream(verb="UPDATE", num_replicas=3)
 		for node in shorter, longer:
-			eventually(lambda node=node: (node.copy_of() or {}).get("messages") == 20, "the fetched messages")
+			becomes(lambda node=node: (node.copy_of() or {}).get("messages"), 20, what="the fetched messages")
 		eventually(lambda: "desired" not in c.peek("S"), "the end of the scaling")
 		shorter.finish()
 		js.store("s.a")
 		leader.crash()
 		c.start(shorter)
-		wait_until(lambda: (longer.copy_of() or {}).get("messages") == 21, "a leader that applies its log", 30, 0.1)
+		becomes(lambda: (longer.copy_of() or {}).get("messages"), 21, every=0.1, what="a leader that applies its log")
 
 
 main()

@@ -8,7 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Skip, equal, main, test, tree, true, wait_until
+from harness import LONG, Skip, becomes, equal, main, test, tree, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.cluster import Cluster, frozen
 from harness.jetstream import SECOND, code
@@ -151,7 +151,7 @@ def the_backlog_of_a_slow_follower_stays_in_its_log():
 		with frozen(slow, "js"):
 			equal(errors_of_burst(js, "S", 256, 16 * KIB), set())
 			wait_until(lambda: raftz(slow, "acc=A")["A"][group].get("paused"), "a pause before 4 MiB")
-		wait_until(lambda: slow.copy_of()["messages"] == 256, "the follower's messages")
+		becomes(lambda: slow.copy_of()["messages"], 256, 10, what="the follower's messages")
 
 
 @test(server=False, natsd_only=True)

@@ -51,7 +51,7 @@ def a_snapshot_removes_and_replaces_streams_with_many_consumers(c):
 	absent.finish()
 	for name in "RS":
 		c.js.attempt("$JS.API.STREAM.DELETE." + name, timeout=0)
-	eventually(lambda: c.js.api("STREAM.NAMES")["streams"] == ["T"], "the removals")
+	becomes(lambda: c.js.api("STREAM.NAMES")["streams"], ["T"], what="the removals")
 	c.js.stream("S", num_replicas=1, placement={"tags": ["n0"]})
 	c.js.consumer("C1")
 	for node in c.others():
@@ -61,7 +61,8 @@ def a_snapshot_removes_and_replaces_streams_with_many_consumers(c):
 	has(c.js.api("INFO"), streams=2, consumers=301)
 	has(c.js.api("CONSUMER.NAMES.S"), consumers=["C1"])
 	absent.restart_role("js")
-	eventually(lambda: len(c.js.ask("CONSUMER.NAMES.T").get("consumers", [])) == 300, "the assignments of its own snapshot")
+	becomes(lambda: len(c.js.ask("CONSUMER.NAMES.T").get("consumers", [])), 300,
+	        what="the assignments of its own snapshot")
 
 
 @case(natsd_only=True)
@@ -85,7 +86,7 @@ def many_consumers_follow_their_stream_and_a_restart_of_natsd_raft(c):
 	make_consumers(c.js, count)
 	c.js.stream(verb="UPDATE")
 	host, *_ = c.hosts()
-	eventually(lambda: [consumers_on(node) for node in c.servers] == [count] * 3, "all replicas")
+	becomes(lambda: [consumers_on(node) for node in c.servers], [count] * 3, what="all replicas")
 	host.restart_role("raft")
 	c.recover()
 	c.elect(host, "S.C99")
@@ -237,7 +238,7 @@ def a_backup_lists_many_consumers_while_one_is_deleted(c):
 	backup = js.backup()
 	js.api("STREAM.DELETE.S")
 	js.checked(js.restore(*backup))
-	eventually(lambda: (js.api("CONSUMER.NAMES.S")["consumers"] or [])[-599:] == names[1:], "the others")
+	becomes(lambda: (js.api("CONSUMER.NAMES.S")["consumers"] or [])[-599:], names[1:], what="the others")
 
 
 @case(natsd_only=True)

@@ -11,7 +11,7 @@ import signal
 import tempfile
 import time
 
-from harness import LONG, Skip, add, certs, claims, equal, main, ocsp_responder, test, true, wait_until
+from harness import LONG, Skip, add, becomes, certs, claims, equal, main, ocsp_responder, test, true, wait_until
 from harness.operate import reload
 from harness.topology import ACCOUNTS, ALONE, Cluster, check_traffic, config, login, nats_server, peer, remotes
 from harness.web import page
@@ -90,7 +90,7 @@ def compression_follows_reloads(cluster, binaries):
 	for mode, level in [("best", "s2_best"), ('{ mode: auto, rtts: ["1h", "2h"] }', "s2_uncompressed"),
 	                    ('{ mode: auto, rtts: ["1ns", "1h"] }', "s2_fast")]:
 		reload(b, config([a], inside=f"pool_size: -1, compression: {mode}"))
-		wait_until(lambda level=level: routes(b, "compression") == [level], level, every=0.02)
+		becomes(lambda level=level: routes(b, "compression"), [level], 10, every=0.02, what=level)
 		cluster.settle()
 		equal(routes(b, "rid"), before)
 
@@ -232,7 +232,7 @@ def connection_limits(cluster, binaries):
 	counts, ends = listen(b, "S", "$SYS.ACCOUNT.B.SERVER.CONNS"), listen(b, "S", "$SYS.SERVER.*.SHUTDOWN")
 	cluster.settle("S")
 	with listen(a, "B", "x"):
-		wait_until(lambda: json.loads(counts.msg().payload)["conns"] == 1, "the event")
+		becomes(lambda: json.loads(counts.msg().payload)["conns"], 1, 10, what="the event")
 		cluster.settle("S")
 		true(not admitted(), "the other server's connection counts")
 		a.stop()
@@ -244,8 +244,8 @@ def connection_limits(cluster, binaries):
 def requests_reach_all_servers(cluster, binaries):
 	a, b = join(cluster, binaries)
 	system = login(a, "S")
-	wait_until(lambda: claims.ask(system, f"$SYS.REQ.SERVER.{a.id}.STATSZ")["statsz"]["active_servers"] == 2,
-	           "both servers", every=0.02)
+	becomes(lambda: claims.ask(system, f"$SYS.REQ.SERVER.{a.id}.STATSZ")["statsz"]["active_servers"], 2, 10, every=0.02,
+	        what="both servers")
 	with listen(b, "A", "x"), listen(a, "A", "inbox") as c:
 		cluster.settle("S")
 		c.pub("$SYS.REQ.ACCOUNT.PING.CONNZ", reply="inbox")
@@ -265,7 +265,7 @@ def subscribers_are_counted_everywhere(cluster, binaries):
 	def count(question):
 		c.pub("$SYS.DEBUG.SUBSCRIBERS", question, "count")
 		return int(c.msg().payload)
-	wait_until(lambda: count("x") == 3, "the count of both servers", every=0.02)
+	becomes(lambda: count("x"), 3, 10, every=0.02, what="the count of both servers")
 	equal((count("x q"), count("y")), (1, 0))
 
 
@@ -319,7 +319,7 @@ def resolvers_share_accounts(cluster, binaries):
 	full = start(binaries[1], 'type: full, interval: "100ms"')
 	wait_until(lambda: any((top / "1").glob(claims.A.public + ".jwt")), "the synchronized account")
 	cache = start(binaries[1], "type: cache")
-	wait_until(lambda: len(routes(cache, "rid")) == 8, "all routes", every=0.02)
+	becomes(lambda: len(routes(cache, "rid")), 8, 10, every=0.02, what="all routes")
 	cluster.exchange_marks([claims.login(s, claims.user(claims.SYS)) for s in cluster.servers])
 	for server in (full, cache):
 		with claims.login(server, claims.user(claims.A)) as c:
@@ -398,10 +398,10 @@ def a_killed_server_is_forgotten(cluster, binaries):
 	if not LONG:
 		raise Skip("takes minutes; set NATSD_LONG")
 	a, b = join(cluster, binaries)
-	wait_until(lambda: active() == 2, "both servers", every=0.1)
+	becomes(active, 2, 10, every=0.1, what="both servers")
 	a.cleanup()
 	killed = time.monotonic()
-	wait_until(lambda: active() == 1, "one server", 245, every=1)
+	becomes(active, 1, 245, every=1, what="one server")
 	true(time.monotonic() - killed > 145, "not before its reports are overdue")
 
 

@@ -14,7 +14,7 @@ import tempfile
 import threading
 import time
 
-from harness import Skip, add, equal, main, seconds, test, true, wait_until
+from harness import Skip, add, becomes, equal, main, seconds, test, true, wait_until
 from harness.claims import ask
 from harness.leaves import RawLink, listener, port, raw_leaf, start
 from harness.topology import ALONE, Cluster, Relay, check_traffic, hang_up, login, nats_server, peer, remotes
@@ -152,9 +152,9 @@ def stopped_jetstream_never_holds_a_link():
 		server.wait_log("JetStream is not keeping up: dropped ")
 		lost = dropped(server)
 		true(6 < lost < 14, f"{lost} are dropped")
-		wait_until(lambda: stored(c) == 4150 - lost, "all others")
+		becomes(lambda: stored(c), 4150 - lost, 10, what="all others")
 		link.tell(burst(6000) + "LS+ x")
-		wait_until(lambda: stored(c) == 10150 - lost, "later ones")
+		becomes(lambda: stored(c), 10150 - lost, 10, what="later ones")
 
 
 class RoughRelay(Relay):

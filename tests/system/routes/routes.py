@@ -13,7 +13,7 @@ import subprocess
 import threading
 import time
 
-from harness import Server, equal, main, seconds, test, true, wait_until
+from harness import Server, becomes, equal, main, seconds, test, true, wait_until
 from harness.operate import reload
 from harness.topology import (
 	ACCOUNTS,
@@ -105,7 +105,7 @@ def accounts_have_their_slots(server):
 	(account,) = page(server, "accstatz")["account_statz"]
 	equal((account["received"]["msgs"], account["received"]["routes"]), (2, {"msgs": 2, "bytes": 1}))
 	pool[2].close()
-	wait_until(lambda: page(server, "routez")["num_routes"] == 3, "a free slot")
+	becomes(lambda: page(server, "routez")["num_routes"], 3, 10, what="a free slot")
 	equal(peer(server, route_pool_size=3, route_pool_idx=2).first, b"RS+ $G foo\r\n")
 
 
@@ -378,7 +378,7 @@ def compression_modes(server):
 				if level != "off":
 					r.expect(S2_STREAM)
 					r.send(s2_literal(line))
-				wait_until(lambda name=own + theirs: remotes(server) == {name}, "the route")
+				becomes(lambda: remotes(server), {own + theirs}, 10, what="the route")
 				equal(page(server, "routez")["routes"][0]["compression"], level)
 
 

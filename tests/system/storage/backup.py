@@ -8,7 +8,7 @@ import random
 import tarfile
 from pathlib import Path
 
-from harness import Skip, equal, main, test, true, wait_until
+from harness import Skip, becomes, equal, main, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.storage import (
 	archive,
@@ -323,7 +323,7 @@ def bad_backups_leave_nothing(server):
 			true(cause in reply.get("error", {}).get("description", ""), f"{cause}: {reply}")
 		equal(js.api("STREAM.NAMES")["streams"], ["E", "S"])
 		equal(js.api("INFO")["storage"], js.state("S")["bytes"] + js.state("E")["bytes"])
-		wait_until(lambda: len(os.listdir(store_of(server) / "streams")) == 2, "the folders to go")
+		becomes(lambda: len(os.listdir(store_of(server) / "streams")), 2, 10, what="the folders to go")
 
 
 main()

@@ -10,7 +10,7 @@ import shutil
 import signal
 import subprocess
 
-from harness import add, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from harness import add, becomes, build_dir, equal, main, read_text, seconds, test, true, wait_until
 from harness.build import SANITIZED
 from harness.jetstream import JetStream
 from harness.storage import (
@@ -51,7 +51,7 @@ def two_streams(server, js):
 	for name in ("BAD", "GOOD"):
 		create(js, name, allow_direct=True)
 		js.pipeline((f"{name}.{i}", f"<{name} {i}>".encode()) for i in range(1, 21))
-	wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
+	becomes(lambda: cached_bytes(server), 0, 10, what="a checkpoint")
 	return files_with(server, b"<BAD 20>", "streams")[0]
 
 
@@ -89,7 +89,7 @@ def a_lost_value_hides_the_older_ones_until_its_key_is_cured(server):
 		js.stream("K", subjects=["k.*"])
 		for key, value in ("other", "1"), ("a", "old"), ("b", "old"), ("a", "<new>"), ("b", "<new>"), ("c", "<new>"):
 			js.publish("k." + key, value)
-		wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
+		becomes(lambda: cached_bytes(server), 0, 10, what="a checkpoint")
 		block, = store_of(server).glob("streams/*/*.blk")
 		with open(block, "r+b") as file:
 			file.write(block.read_bytes().replace(b"<new>", b"<NEW>"))
@@ -144,7 +144,7 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 	with JetStream(server) as js:
 		true("offline" in js.ask("STREAM.INFO.BAD")["error"]["description"], "not offline")
 		only_bad_is_named(server, js)
-		wait_until(lambda: cached_bytes(server) == 0, "a checkpoint")
+		becomes(lambda: cached_bytes(server), 0, 10, what="a checkpoint")
 		true(contents(folder) == before, "its files were changed")
 	server.stop()
 	(folder / "state").write_bytes(state)
@@ -212,7 +212,7 @@ def an_unreadable_block_returns_and_an_overwritten_one_is_lost(server):
 		equal(js.request("$JS.API.CONSUMER.MSG.NEXT.BAD.C", b'{"batch":1,"expires":50000000}').payload, b"")
 		only_bad_is_named(server, js)
 		away.replace(block)
-		wait_until(lambda: health(server)["status"] == "ok", "health", every=0.05)
+		becomes(lambda: health(server)["status"], "ok", 10, every=0.05, what="health")
 		equal([js.fetch(1, "C", "BAD")[0].payload, js.get("BAD", 20)], [b"<BAD 1>", b"<BAD 20>"])
 	server.wait_log("can be read again")
 	equal(len(re.findall(r"\[ERR\].*\(\$G > BAD\) cannot be read: open block", server.settled_log())), 1)
@@ -242,7 +242,7 @@ def a_removal_waits_for_an_unreadable_block(server):
 		server.restart_role("js")
 		equal(js.state("KV")["messages"], 3)
 		away.replace(block)
-		wait_until(lambda: js.state("KV")["messages"] == 2, "the removal", every=0.05)
+		becomes(lambda: js.state("KV")["messages"], 2, 10, every=0.05, what="the removal")
 		js.store("KV.a")
 
 
@@ -313,7 +313,7 @@ def a_recount_waits_for_an_unreadable_block(server):
 	with JetStream(server) as js:
 		only_bad_is_named(server, js)
 		away.replace(block)
-		wait_until(lambda: health(server)["status"] == "ok", "health", every=0.05)
+		becomes(lambda: health(server)["status"], "ok", 10, every=0.05, what="health")
 		wait_until(lambda: "message" in js.ask("STREAM.MSG.GET.BAD", {"last_by_subj": "BAD.7"}), "the recount", every=0.05)
 
 
@@ -466,7 +466,7 @@ def the_write_cache_is_bounded_and_empties(server):
 			js.pipeline((f"S{i}.x", bytes(50000)) for i in range(20))
 			seen.append(cached_bytes(server))
 		true(0 < max(seen) <= (2 << 20) + 100000, seen)
-		wait_until(lambda: cached_bytes(server) == 0, "the cache to empty", 3)
+		becomes(lambda: cached_bytes(server), 0, 3, what="the cache to empty")
 
 
 @on_files

@@ -7,7 +7,7 @@ import os
 import shutil
 import time
 
-from harness import add, equal, main, proc_stat, seconds, test, true, wait_until
+from harness import add, becomes, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
 from harness.jetstream import JetStream
 from harness.operate import reload
@@ -49,7 +49,7 @@ def fill(server):
 def fill_beside_the_reserve(server):
 	"""natsd-js is halted meanwhile, since it would give up its reserve to the filler at the first failed write."""
 	with frozen(server, "js"):
-		wait_until(lambda: proc_stat(server.role("js"))[0] == "T", "natsd-js to halt")
+		becomes(lambda: proc_stat(server.role("js"))[0], "T", 10, what="natsd-js to halt")
 		return (store_of(server) / "reserve").exists() and fill(server)
 
 
@@ -223,7 +223,7 @@ def core_runs_without_jetstream(kind):
 		true(health(server)["status"] != "ok", "/healthz is silent")
 		time.sleep(0.5)  # several retries, none of which may be logged
 		filler.unlink()
-		wait_until(lambda: health(server)["status"] == "ok", "JetStream", 20, 0.05)
+		becomes(lambda: health(server)["status"], "ok", 20, every=0.05, what="JetStream")
 		server.wait_log("natsd-js is back")
 		equal((server.log().count("natsd-js, life"), server.log().count("[FTL]")), (1, int(kind == "tmpfs")))
 		with JetStream(server) as js:
@@ -256,7 +256,7 @@ def a_purge_cures_a_follower_that_alone_is_full():
 			js.store("s.a", body="y" * 400000)
 		equal(js.api("STREAM.PURGE.S", {"keep": 7})["purged"], 58)
 		js.store("s.a", body="after")
-		wait_until(lambda: health(follower) == {"status": "ok"}, "the follower", 20)
+		becomes(lambda: health(follower), {"status": "ok"}, 20, what="the follower")
 		equal(len(cluster.agreed_messages()), 8)
 
 
@@ -410,7 +410,7 @@ def a_filtered_purge_cures_a_follower_that_filled_up_in_a_catch_up():
 		has_deleted = keep_full([full], 2 << 20)
 		js.api("STREAM.PURGE.S", {"filter": "s.a"})
 		wait_until(has_deleted, "the removal of blocks", 20)
-		wait_until(lambda: health(full) == {"status": "ok"}, "the follower", 20)
+		becomes(lambda: health(full), {"status": "ok"}, 20, what="the follower")
 		equal(len(cluster.agreed_messages()), 2)
 
 

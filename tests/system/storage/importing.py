@@ -9,7 +9,7 @@ import tarfile
 import time
 from pathlib import Path
 
-from harness import Timeout, add, equal, history, main, test, true, wait_until
+from harness import Unmet, add, becomes, equal, history, main, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import contains, refuses_to_start
 from harness.storage import DATA, check_sample, check_sample_goes_on, contents, file_server, store_of, tool, unpack
@@ -97,8 +97,8 @@ def serves_as_nats_server(server, expected):
 		wait_until(lambda: js.api("STREAM.INFO.BEHIND")["sources"][0]["active"] >= 0, "the source", 30)
 		history.go_on(js)
 		try:
-			wait_until(lambda: served() == expected["served"], "the same streams", 30, every=0.05)
-		except Timeout:
+			becomes(served, expected["served"], every=0.05, what="the same streams")
+		except Unmet:
 			for name, found in served().items():
 				equal(found, expected["served"][name], name)
 			raise

@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from harness import equal, main, seconds, test, true, wait_until
+from harness import becomes, equal, main, seconds, test, true
 from harness.jetstream import JetStream, has
 from harness.storage import create, settings
 
@@ -52,7 +52,7 @@ def a_repeated_request_id_gets_the_first_reply(server):
 		equal([ask("PURGE", request_id=i)["purged"] for i in ("one", "one", "two")], [2, 2, 0])
 		js.state("S")
 		equal([json.loads(m.payload)["subject"].split(".")[-2] for m in audit.msgs(4)], ["DELETE", "PURGE", "PURGE", "INFO"])
-		wait_until(lambda: ask("PURGE")["purged"] == 0, "the id to be forgotten", every=0.1)
+		becomes(lambda: ask("PURGE")["purged"], 0, 10, every=0.1, what="the id to be forgotten")
 		true(time.monotonic() - begin > 4.9, "it was forgotten early")
 
 

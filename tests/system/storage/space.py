@@ -7,7 +7,7 @@ import random
 import signal
 from pathlib import Path
 
-from harness import LONG, add, equal, kill_quietly, main, test, true, wait_until
+from harness import LONG, add, becomes, equal, kill_quietly, main, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.storage import create, file_server, store_of
 from harness.volumes import SmallCluster, real_bytes, volume
@@ -79,7 +79,7 @@ def hold_bound(server, storage, measure, overhead):
 			if number % 30 == 0:
 				kill_quietly(pid := server.role("js"))
 				server.role("js", other_than=pid)
-				wait_until(lambda: health(server) == {"status": "ok"}, "natsd-js")
+				becomes(lambda: health(server), {"status": "ok"}, 10, what="natsd-js")
 		work.check_values()
 		print(f"# at most {worst >> 10} KiB beyond twice the live bytes")
 	equal([line for line in server.complaints() if signal.strsignal(signal.SIGKILL) not in line], [])
@@ -158,7 +158,7 @@ def compaction_gets_the_reserve_when_garbage_has_filled_the_volume():
 			create(js, "KV", max_msgs_per_subject=1)
 			for key in [*range(keys), *range(0, keys, 3)]:
 				wait_until(lambda key=key: "error" not in js.publish(f"KV.{key}", bytes(50000)), "room")
-			wait_until(lambda: page(server, "/jsz?natsd=1")["write_cache_bytes"] == 0, "a checkpoint")
+			becomes(lambda: page(server, "/jsz?natsd=1")["write_cache_bytes"], 0, 10, what="a checkpoint")
 			before = server.log().count("the disk is full")
 			with contextlib.suppress(OSError), (top / "filler").open("wb", buffering=0) as filler:
 				free = os.statvfs(top)

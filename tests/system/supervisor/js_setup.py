@@ -9,7 +9,7 @@ import signal
 import tempfile
 from pathlib import Path
 
-from harness import Server, Skip, equal, main, proc_stat, test, true, wait_until
+from harness import Server, Skip, becomes, equal, main, proc_stat, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, refuses_to_start, reload, run, under
 from harness.web import page
@@ -271,7 +271,7 @@ def clients_before_jetstream(server):
 	server.tolerant = True
 	js = server.role("js")
 	os.kill(js, signal.SIGSTOP)
-	wait_until(lambda: proc_stat(js)[0] == "T", "natsd-js to halt")
+	becomes(lambda: proc_stat(js)[0], "T", 10, what="natsd-js to halt")
 	os.kill(server.role("front"), signal.SIGKILL)
 	server.wait_log("natsd-front is back")
 	with JetStream(server) as s, JetStream(server) as api:

@@ -22,7 +22,7 @@ import subprocess
 import tempfile
 import threading
 
-from harness import REFUSALS, Server, Skip, build_dir, certs, equal, main, seconds, test, true, wait_until
+from harness import REFUSALS, Server, Skip, becomes, build_dir, certs, equal, main, seconds, test, true, wait_until
 from harness.claims import SYS, A, account, config, login, user
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient
@@ -140,7 +140,7 @@ def leaf(*hosts, reconnect="1h", scheme="nats", **options):
 
 
 def connects(server, count=1):
-	wait_until(lambda: page(server, "leafz")["leafnodes"] == count, f"{count} leaf nodes")
+	becomes(lambda: page(server, "leafz")["leafnodes"], count, 10, what=f"{count} leaf nodes")
 
 
 def kill(server, role):
@@ -155,7 +155,7 @@ def runs_only_for_names():
 	with hub() as server, leaf("127.0.0.1") as by_address, leaf("hub", http=True) as by_name:
 		connects(server, 2)
 		equal([sorted(s.roles()) for s in (server, by_address, by_name)], [["front"], ["front"], ["front", "lookup"]])
-		wait_until(lambda: page(by_name, "varz?natsd=1")["natsd"]["roles"]["lookup"]["state"] == "up", "its state")
+		becomes(lambda: page(by_name, "varz?natsd=1")["natsd"]["roles"]["lookup"]["state"], "up", 10, what="its state")
 
 
 @test(server=False, natsd_only=True)
@@ -265,7 +265,8 @@ def link_local_routes_without_a_scheme():
 	etc()
 	seed = f'"//[{link_local()}%25lo]:6222"'
 	with member(0, ""), member(1, seed) as second, member(2, seed):
-		wait_until(lambda: {r["remote_name"] for r in page(second, "routez")["routes"] or ()} == {"n0", "n2"}, "a full mesh")
+		becomes(lambda: {r["remote_name"] for r in page(second, "routez")["routes"] or ()}, {"n0", "n2"}, 10,
+		        what="a full mesh")
 		equal(page(second, "varz")["cluster"]["urls"], ["[fe80::53%lo]:6222"])
 
 
@@ -295,7 +296,7 @@ def a_slow_lookup_delays_no_other_and_survives_a_kill():
 		wait_until(lambda: page(server, "leafz")["leafnodes"], "the quick remote")
 		answering.set()
 		kill(dialler, "lookup")
-		wait_until(lambda: dialler.log().count("Leafnode connection created") == 2, "the slow remote")
+		becomes(lambda: dialler.log().count("Leafnode connection created"), 2, 10, what="the slow remote")
 		true("Error trying to connect" not in dialler.log(), "an attempt failed")
 
 

@@ -245,7 +245,7 @@ def health_awaits_the_backlog(small):
 		wait_until(lambda: any(log["committed"] >= goal["committed"] for log in raftz(late, "acc=A")["A"].values()), "the log", 30)
 		time.sleep(seconds(0.3))  # natsd-js learns the commit index every 100 ms, and does not show it
 		reload(late, late.text)
-		wait_until(lambda: late.health() == "ok", "health", 60, 0.001)
+		becomes(lambda: late.health(), "ok", 60, every=0.001, what="health")
 		true((held := late.copy_of()["messages"]) > 200000, f"healthy with {held} messages")
 
 
@@ -347,9 +347,9 @@ def restarts_of_the_keeper_are_shown():
 	cert = Authority().issue("server")
 	with Server(f"tls {{ cert_file: '{cert.cert}', key_file: '{cert.key}' }}", http=True) as server:
 		server.tolerant = True
-		wait_until(lambda: keeper() == ("up", 0), "the first keeper")
+		becomes(keeper, ("up", 0), 10, what="the first keeper")
 		os.kill(server.role("keeper"), signal.SIGKILL)
-		wait_until(lambda: keeper() == ("up", 1), "the second keeper")
+		becomes(keeper, ("up", 1), 10, what="the second keeper")
 
 
 @test(config='lame_duck_duration: "10m"', start=False, natsd_only=True)

@@ -15,6 +15,7 @@ import urllib.request
 from harness import (
 	REFUSALS,
 	Server,
+	becomes,
 	equal,
 	is_peer,
 	main,
@@ -221,7 +222,7 @@ def reload_all_or_nothing(server):
 	equal(Client(server).info["max_payload"], 1000)
 	server.configure("max_payload: 2000\n")
 	server.signal(signal.SIGHUP)
-	wait_until(lambda: Client(server).info["max_payload"] == 2000, "the new max_payload")
+	becomes(lambda: Client(server).info["max_payload"], 2000, 10, what="the new max_payload")
 	c.pub("a", b"x" * 2000)
 	c.silent()
 
@@ -285,7 +286,7 @@ def log_rotation_52(server):
 			c.silent()
 		return "Purged log file" in "".join(read_text(p) for p in backups() + [server.log_path])
 	wait_until(busy, "a purged log file", 20)
-	wait_until(lambda: len(backups()) == 2, "three files with the active one")
+	becomes(lambda: len(backups()), 2, 10, what="three files with the active one")
 	true('[INF] Rotated log, backup saved as "' in server.log(), "first line of a new file")
 
 

@@ -8,7 +8,7 @@ import signal
 import socket
 from pathlib import Path
 
-from harness import LONG, Server, Skip, equal, gone, main, seconds, test, true, wait_until
+from harness import LONG, Server, Skip, becomes, equal, gone, main, seconds, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import JS, contains
 from harness.volumes import volume
@@ -104,7 +104,7 @@ def a_pid_file_that_does_not_open():
 		still_supervises(server, manager)
 		equal(reloads(server), 0)
 		equal(path.read_text(), str(server.pid))
-		wait_until(lambda: reloads(server) == 1, "the end of the reload")
+		becomes(lambda: reloads(server), 1, 10, what="the end of the reload")
 
 
 @test(server=False, natsd_only=True)

@@ -13,7 +13,7 @@ import tempfile
 import threading
 from pathlib import Path
 
-from harness import Server, Skip, build_dir, certs, equal, main, seconds, test, true, wait_until
+from harness import Server, Skip, becomes, build_dir, certs, equal, main, seconds, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, reload
 from harness.wire import QUIET
@@ -104,7 +104,7 @@ def a_waiting_command_is_not_taken_for_a_server(server):
 	os.kill(server.pid, signal.SIGSTOP)
 	with subprocess.Popen([server.binary, "--signal", f"upgrade={server.pid}"], stdout=subprocess.DEVNULL) as command:
 		try:
-			wait_until(lambda: Path(f"/proc/{command.pid}/comm").read_text() == "natsd-signal\n", "another name")
+			becomes(lambda: Path(f"/proc/{command.pid}/comm").read_text(), "natsd-signal\n", 10, what="another name")
 		finally:
 			os.kill(server.pid, signal.SIGCONT)
 	equal(command.returncode, 0)

@@ -11,7 +11,7 @@ import ssl
 import tempfile
 import time
 
-from harness import REFUSALS, Server, certs, equal, main, seconds, test, true, wait_until
+from harness import REFUSALS, Server, becomes, certs, equal, main, seconds, test, true, wait_until
 from harness.claims import rejection
 from harness.ocsp_responder import CA, Checked, openssl
 from harness.operate import reload
@@ -105,7 +105,7 @@ def later_revocation():
 		equal(staple(auto), "good")
 		cert.status = "revoked"
 		equal(must.process.wait(seconds(20)), 0)
-		wait_until(lambda: staple(auto) == "revoked", "the renewed staple", every=0.2)
+		becomes(lambda: staple(auto), "revoked", 10, every=0.2, what="the renewed staple")
 
 
 @test(server=False, natsd_only=True)
