@@ -13,6 +13,7 @@ from harness.storage import contents, marks, settings, store_of
 ORDERED = {"metadata": {"natsd.order_key": "2"}}
 MARK = b"}\norder_key"
 on_files = test(config=settings(), natsd_only=True)
+in_short_slices = test(config=settings() + "\nnatsd { js_slice_steps: 500 }", natsd_only=True)
 
 
 def is_marked(server, mark=MARK):
@@ -59,8 +60,13 @@ def a_store_without_marks_gets_them(server):
 	wait_until(lambda: is_marked(server), "the mark")
 
 
-@test(config=settings() + "\nnatsd { js_slice_steps: 500 }", natsd_only=True)
-def a_long_reset_is_marked(server):
+def earlier_release():
+	if not (old := os.environ.get("NATSD_OLD")):
+		raise Skip("NATSD_OLD is not set")
+	return old
+
+
+def reset_and_reopen(server, binary):
 	with JetStream(server) as s:
 		s.stream()
 		s.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
@@ -72,9 +78,19 @@ def a_long_reset_is_marked(server):
 	server.stop()
 	equal(marks(store_of(server).parent), [])
 	server.configure(settings())
-	server.binary = os.environ.get("NATSD_OLD", server.binary)
+	server.binary = binary
 	server.start()
 	equal(refusal(server), "")
+
+
+@in_short_slices
+def a_long_reset_is_marked(server):
+	reset_and_reopen(server, server.binary)
+
+
+@in_short_slices
+def an_earlier_release_opens_the_store_after_a_long_reset(server):
+	reset_and_reopen(server, earlier_release())
 
 
 @on_files
@@ -94,9 +110,7 @@ def an_unknown_feature_takes_the_stream_offline(server):
 
 @on_files
 def an_earlier_release_refuses_only_while_the_feature_is_used(server):
-	if not (old := os.environ.get("NATSD_OLD")):
-		raise Skip("NATSD_OLD is not set")
-	ours = server.binary
+	old, ours = earlier_release(), server.binary
 
 	def run(binary):
 		server.stop()

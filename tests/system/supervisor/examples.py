@@ -167,7 +167,7 @@ def a_user_for_the_socket_gets_in_by_uid_only():
 	users = """authorization { users: [{ user: app, allowed_connection_types: IN_PROCESS }
 		{ user: embedded, password: p, allowed_connection_types: IN_PROCESS }] }\n"""
 	with Server(users) as server:
-		true(not admits(server, user="app") and OPEN not in server.log(), "a login by name")
+		true(not admits(server, user="app") and OPEN not in server.settled_log(), "a login by name")
 	with Server(users + f"natsd {{ unix_socket {{ path: s, users: [{{ uid: {os.geteuid()}, user: app }}] }} }}") as server:
 		path = os.path.join(server.dir, "s")
 		equal([admits(path), admits(path, user="app"), admits(path, user="embedded", **{"pass": "p"})], [True, False, False])

@@ -292,6 +292,7 @@ is_sweeping(const struct stream_filter *f)
 START_TEST(a_sweep_forgets_the_bounds_of_the_descent)
 {
 	struct question q;
+	unsigned removals = 0;
 
 	begin(_i, 8000);
 	for (unsigned k = 0; k < SUBJECTS; k++)
@@ -303,8 +304,10 @@ START_TEST(a_sweep_forgets_the_bounds_of_the_descent)
 		append(round * (SUBJECTS / 100));
 		q.filter = stream_filter_new(rig.stream, &STR("s.>"), 1);
 		do {
-			if (is_sweeping(q.filter))
+			if (is_sweeping(q.filter)) {
 				remove_near(last);
+				removals++;
+			}
 			IN_TURN(result, stream_filtered(q.filter, 0, &st, NULL));
 		} while (is_unfinished(result));
 		want = expected(&q, 0);
@@ -312,6 +315,7 @@ START_TEST(a_sweep_forgets_the_bounds_of_the_descent)
 		ck_assert_uint_eq(st.last_seq, want.last_seq);
 		stream_filter_free(q.filter);
 	}
+	ck_assert_uint_gt(removals, 0);
 	slice_rig_end(&rig);
 }
 END_TEST
