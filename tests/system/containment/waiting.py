@@ -107,6 +107,26 @@ def no_get_shows_a_removal_that_a_failing_journal_holds_up():
 
 
 @case
+def a_publish_is_not_acknowledged_before_its_sync():
+	def is_synced():
+		"""A stalled earlier commit would hold back even a premature reply."""
+		journal = {path.stat().st_ino for path in Path(a.server.dir).glob("data/natsd/journal/*")}
+		return not any(inode in journal for _, inode, _, _ in disk.unsynced())
+
+	with slow_disk() as (a, b, disk):
+		acks = a.listen()
+		for seq in range(1, 5):
+			wait_until(is_synced, "the sync of the journal", every=0.03)
+			disk.set_stalled(True)
+			a.post("s.a", reply=acks.subject)
+			a.flush()
+			b.store("m.a")  # natsd-js has seen the publish
+			true(not a.poll(acks, 0.1), "a reply before the sync")
+			disk.set_stalled(False)
+			has(acks.next().json, seq=seq)
+
+
+@case
 def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 	with slow_disk() as (a, b, disk):
 		disk.set_stalled(True)
@@ -746,7 +766,6 @@ def requests_that_have_left_the_ring_survive_a_crash_in_order():
 			a.flush()
 			turn_the_ring(b)
 			true(metric(a.server, "natsd_jetstream_spilled_bytes") > RING, "they have left the ring")
-			a.server.tolerant = True
 			pid = a.server.role("js")
 			os.kill(pid, signal.SIGSTOP)
 			disk.set_stalled(False)
@@ -798,7 +817,6 @@ def waiting_api_requests_count_against_their_own_account():
 @contextlib.contextmanager
 def js_away(server):
 	"""Its next process is stopped before it is ready."""
-	server.tolerant = True
 	server.disturb()
 	while True:
 		backs, old = server.log().count("natsd-js is back"), server.role("js")
@@ -847,7 +865,6 @@ def an_account_that_fills_the_buffer_leaves_room_for_the_others():
 def requests_wait_for_their_consumer_to_be_loaded():
 	with Cluster(size=2, volatile=True) as c:
 		node = c.servers[0]
-		node.kills = 99
 		js = c.connect(node)
 		js.stream(num_replicas=1, placement={"tags": [node.name]})
 		js.consumer(ack_wait=3600 * SECOND, max_ack_pending=2)
@@ -909,7 +926,6 @@ def what_a_new_leader_has_served_does_not_run_again():
 	with Cluster() as c:
 		c.js.stream()
 		old = c.leader()
-		old.kills = 99
 		js = c.connect(c.others(old)[0])
 		acks = js.listen()
 		with js_away(old):

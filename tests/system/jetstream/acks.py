@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Acknowledgements, exhausted deliveries, resets, and consumers whose stream changes under them."""
 
-from harness import equal, main, true
+import time
+
+from harness import becomes, equal, main, true
 from harness.jetstream import MS, SECOND, STORAGES, code, dead_letters, has, seqs, settings
 from harness.operate import reload
 from harness.scenario import scenario
@@ -18,6 +20,50 @@ def redeliveries_come_first(js):
 	prepare(js, 3)
 	js.ack(js.fetch(2)[1], "-NAK")
 	equal([(m.seq, m.attempt, m.number) for m in js.fetch(2)], [(2, 2, 3), (3, 1, 4)])
+
+
+@scenario()
+def an_acknowledgement_wakes_a_consumer_at_its_limit(js):
+	"""Nothing else could wake it: no publish, pull or timer follows."""
+	prepare(js, 3, max_ack_pending=1, ack_wait=3600 * SECOND)
+	inbox = js.pull(3)
+	for seq, verb in (2, "+ACK"), (3, "+TERM"):
+		pending = inbox.next()
+		equal(inbox.rest(), [])
+		js.ack(pending, verb)
+		becomes(lambda: js.round_trip() or seqs(inbox.queue), [seq])
+
+
+def is_redelivered_after(js, delay, ack_wait, reject):
+	"""A slow machine only makes the wait longer.  The margin is for the server's other clock."""
+	js.stream()
+	js.consumer(ack_wait=ack_wait)
+	began = time.monotonic_ns()
+	js.fill(1)
+	reject(js.fetch()[0])
+	equal(js.fetch()[0].attempt, 2)
+	waited = time.monotonic_ns() - began
+	true(waited >= 0.9 * delay, f"redelivered after {waited // MS} ms")
+
+
+@scenario()
+def no_redelivery_before_ack_wait(js):
+	is_redelivered_after(js, SECOND, SECOND, lambda _: None)
+
+
+@scenario()
+def no_redelivery_before_the_delay_of_a_nak(js):
+	is_redelivered_after(js, SECOND, 3600 * SECOND, lambda m: js.ack(m, f'-NAK {{"delay": {SECOND}}}'))
+
+
+@scenario()
+def deliveries_and_redeliveries_keep_their_headers(js):
+	prepare(js, 0)
+	js.store("s.a", body="text", headers={"Own": "1"})
+	for _ in range(2):
+		m, = js.fetch()
+		equal((m.headers, m.text), ({"Own": "1"}, "text"))
+		js.ack(m, "-NAK")
 
 
 @scenario()

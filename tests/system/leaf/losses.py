@@ -90,11 +90,46 @@ def mirror_resumes_with_its_link():
 		becomes(lambda: info(site, "M")["state"]["messages"], 2, 2, every=0.02, what="the second copy")
 
 
+class LosingRelay(Relay):
+	"""Drops the first message with the payload "second"."""
+
+	lost = 0
+
+	def forward(self, sink, data):
+		if not self.lost:
+			data, self.lost = re.subn(rb"LMSG [^\r]*\r\nsecond\r\n", b"", data, count=1)
+		sink.sendall(data)
+
+
+def copies_a_lost_delivery(**copy):
+	"""The next delivery follows at once, so it shows the gap before a heartbeat can."""
+	with start(domain("hub") + listener("compression: off")) as hub, contextlib.closing(LosingRelay()) as relay:
+		relay.target = port(hub)
+		link = f'{{ url: "nats://127.0.0.1:{relay.port}", compression: off }}'
+		with start(domain("leaf") + block(link)) as leaf, JetStream(hub) as centre, JetStream(leaf) as site:
+			centre.stream()
+			centre.store("s.a", body="first")
+			site.stream("COPY", **copy)
+			site.reaches("COPY", 1)
+			centre.pipeline([("s.a", b"second"), ("s.a", b"third")])
+			becomes(lambda: site.texts("COPY")[-1], "third")
+			equal((site.texts("COPY"), relay.lost), (["first", "second", "third"], 1))
+
+
+@test(server=False, natsd_only=True)
+def a_mirror_asks_again_for_a_lost_delivery():
+	copies_a_lost_delivery(mirror={"name": "S", "external": {"api": "$JS.hub.API"}})
+
+
+@test(server=False, natsd_only=True)
+def a_source_asks_again_for_a_lost_delivery():
+	copies_a_lost_delivery(sources=[{"name": "S", "external": {"api": "$JS.hub.API"}}])
+
+
 @test(server=False, natsd_only=True)
 def a_domain_is_announced_when_its_jetstream_serves():
 	"""A request that crossed the link earlier would be dropped, and a mirror would repeat its own only after 5 s."""
 	with start(domain("hub") + listener()) as hub, start(domain("leaf") + block(remote(hub))) as leaf:
-		hub.tolerant = True
 		js = hub.role("js")
 		os.kill(js, signal.SIGSTOP)
 		becomes(lambda: proc_stat(js)[0], "T", 10, what="natsd-js to halt")

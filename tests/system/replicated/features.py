@@ -226,6 +226,33 @@ def conditional_publishes_and_duplicates(c):
 		js.api("STREAM.DELETE.S")
 
 
+def publish_at_once(js, headers):
+	"""The replies to ten equal publishes in one write, of which the first is still in flight when the others are checked."""
+	acks, header = js.listen(), "NATS/1.0\r\n" + "".join(f"{name}: {value}\r\n" for name, value in headers.items()) + "\r\n"
+	js.send(f"HPUB s.a {acks.subject} {len(header)} {len(header)}\r\n{header}\r\n" * 10)
+	return [m.json for m in acks.take(10)]
+
+
+@case(natsd_only=True)
+def a_duplicate_of_a_message_in_flight_is_not_stored(c):
+	c.js.stream()
+	js = c.connect(c.leader())
+	for seq in range(1, 4):
+		replies = publish_at_once(js, {"Nats-Msg-Id": seq})
+		equal(sorted((r["seq"], r.get("duplicate", False)) for r in replies), [(seq, False)] + [(seq, True)] * 9)
+	has(c.agreed_state(), messages=3, last_seq=3)
+
+
+@case(natsd_only=True)
+def an_expectation_sees_a_message_in_flight(c):
+	c.js.stream()
+	js = c.connect(c.leader())
+	for last in range(3):
+		replies = publish_at_once(js, {"Nats-Expected-Last-Subject-Sequence": last})
+		equal(sorted(r["seq"] for r in replies), [0] * 9 + [last + 1])
+	has(c.agreed_state(), messages=3, last_seq=3)
+
+
 @case(natsd_only=True)
 def a_wrong_expected_id_proposes_nothing(c):
 	c.js.stream()
@@ -453,6 +480,18 @@ def a_new_leader_continues_the_deliveries(c):
 	c.change_leader("S.C")
 	js.consumer(ack_wait=100 * MS, max_deliver=2)
 	equal([(m.seq, m.attempt) for m in js.fetch()], [(4, 2)])
+
+
+@case()
+def a_new_leader_redelivers_what_the_old_one_delivered(c):
+	"""No delivery or update on the new leader may start its timer, so the pull is its only request."""
+	c.js.stream()
+	c.js.consumer(ack_wait=2 * SECOND)
+	c.js.fill(1)
+	successor = c.hosts("S.C")[1]
+	c.js.fetch()
+	c.elect(successor, "S.C")
+	equal([(m.seq, m.attempt) for m in c.js.fetch()], [(1, 2)])
 
 
 @case()

@@ -160,20 +160,40 @@ def a_hung_sync_neither_stops_natsd_raft_nor_is_acknowledged(c):
 
 @case
 def an_isolated_leader_neither_reads_nor_refuses(c):
-	c.js.stream()
-	c.js.store("s.a", body="old")
-	leader, follower, _ = c.hosts()
-	js = c.connect(leader)
-	replies = js.listen()
+	"""Nor does it acknowledge or deliver.  Each request has a Raft group of its own, or an earlier one would hold it back."""
+	def answers():
+		js.flush()
+		while js.has_message(0):
+			js.receive()
+		return [(m.subject, m.text) for m in replies.queue if not m.status and '"err_code":10008' not in m.text]
+
+	streams, leader, follower = ("GET", "REFUSE", "STORE"), *c.servers[:2]
+	assets = (*streams, "GET.C")
+	for name in streams:
+		c.js.stream(name, num_replicas=5)
+		c.js.store(name.lower() + ".a", body="old")
+	c.js.consumer(stream="GET")
+	for asset in assets:
+		c.hosts(asset, 5)
+	c.elect(leader, *assets)
+	js, other = c.connect(leader), c.connect(follower)
+	replies = js.listen("reply.*")
 	c.split([leader])
-	js.post("s.a", "", {"Nats-Expected-Last-Subject-Sequence": 2}, replies.subject)
-	js.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.a"}, reply=replies.subject)
-	js.post("s.a", "lost", reply=replies.subject)
-	becomes(lambda: c.connect(follower).group().get("leader") in (None, leader.name), False)
-	c.connect(follower).store("s.a", body="new")
+	js.post("$JS.API.STREAM.MSG.GET.GET", {"last_by_subj": "get.a"}, reply="reply.get")
+	js.post("refuse.a", "", {"Nats-Expected-Last-Subject-Sequence": 2}, "reply.refusal")
+	js.post("store.a", "lost", reply="reply.ack")
+	js.post("$JS.API.CONSUMER.MSG.NEXT.GET.C", {"batch": 1}, reply="reply.delivery")
+	for asset in assets:
+		becomes(lambda asset=asset: other.group(asset).get("leader") in (None, leader.name), False)
+	for name in streams:
+		other.store(name.lower() + ".a", body="new")
+	equal(answers(), [])
 	c.recover()
-	equal(c.agreed_messages(), {1: "old", 2: "new"})
-	equal([m.text for m in replies.rest() if not m.status and code(m.json) != 10008], [])
+	for name in streams:
+		equal(c.agreed_state(name, 5)["last_seq"], 2, name)
+	equal(c.agreed_messages("STORE", 5), {1: "old", 2: "new"})
+	js.round_trip()
+	equal(answers(), [])
 
 
 shared.main()

@@ -187,6 +187,7 @@ sum_files(void *arg, const char *path, uint8_t *data, size_t n)
 		*sum += n;
 }
 
+/* The first message of the first block is removed in one round, and stays in the other. */
 START_TEST(sparse_blocks_are_written_anew)
 {
 	struct disk *d = any_disk(64u << 20);
@@ -197,7 +198,7 @@ START_TEST(sparse_blocks_are_written_anew)
 
 	fill(store, s, 2000);
 	for (uint64_t seq = 1; seq <= 2000; seq++) {
-		if (seq % 8 != 0)
+		if (seq % 8 != (uint64_t)_i)
 			while (stream_remove(s, seq, NULL) != RESULT_OK)
 				checkpoint(store);
 		wait(store);
@@ -217,7 +218,7 @@ START_TEST(sparse_blocks_are_written_anew)
 	s = find(store);
 	stream_state(s, &st);
 	ck_assert_uint_eq(st.messages, 250);
-	ck_assert_uint_eq(st.first_seq, 8);
+	ck_assert_uint_eq(st.first_seq, _i == 0 ? 8 : 1);
 	ck_assert(stream_digest(s, 1, 2000, &again, NULL) == RESULT_OK);
 	ck_assert(digest == again);
 	ck_assert_uint_eq(reports, 0);
@@ -533,7 +534,7 @@ END_TEST
 
 UNIT_MAIN("store_care",
     if (!store_is_coded()) tcase_add_loop_test(tc, erased_is_in_no_file_faults_18, 0, 2);
-    tcase_add_test(tc, sparse_blocks_are_written_anew);
+    tcase_add_loop_test(tc, sparse_blocks_are_written_anew, 0, 2);
     tcase_add_test(tc, sparse_neighbours_become_one);
     if (!store_is_coded()) tcase_add_test(tc, scrub_finds_a_flip_faults_44);
     tcase_add_test(tc, scrub_keeps_its_rate_faults_44);
