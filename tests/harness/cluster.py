@@ -256,7 +256,6 @@ class Node(Server):
 		self.name, self.text, self.relay, self.id, self.disk = name, config, relay, None, None
 		super().__init__(config, workers=1, port=port, http=True, binary=binary, start=False)
 		self.data, self.kills = Path(self.dir, "data"), 0
-		self.tolerant = True
 
 	def __repr__(self):
 		return self.name
@@ -268,10 +267,6 @@ class Node(Server):
 	def wait_ready(self):
 		super().wait_ready()
 		self.id = page(self, "varz")["server_id"]
-
-	def complaints(self):
-		deaths = re.findall(r"natsd-\w+, life \d+: .*", self.log())
-		return super().complaints() + (deaths if len(deaths) > self.kills else [])
 
 	def report(self):
 		return f"==== {self.name}\n{super().report()}"

@@ -324,7 +324,6 @@ class JetStream(Client):
 		self.open()
 
 	def kill_js(self):
-		self.server.tolerant = True
 		self.server.disturb()
 		restarts = self.server.log().count("natsd-js is back")
 		os.kill(self.server.role("js"), signal.SIGKILL)

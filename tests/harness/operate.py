@@ -5,7 +5,7 @@ import re
 import signal
 import subprocess
 
-from harness import Skip, equal, read_text, seconds, true, wait_until
+from harness import Skip, read_text, seconds, true, wait_until
 
 JS = "jetstream { store_dir: data }\n"
 
@@ -37,7 +37,7 @@ def run(server, *args):
 
 def refuses_to_start(server, reason):
 	server.start(wait=False)
-	equal(server.process.wait(seconds(30)), 1, "exit status")
+	server.gives_up(30)
 	contains(server.log() + read_text(server.err_path), reason)
 
 

@@ -21,6 +21,15 @@ def proc_stat(pid):
 		return None
 
 
+def program_name(pid):
+	"""None when it is gone."""
+	try:
+		with open(f"/proc/{pid}/cmdline", "rb") as f:
+			return os.path.basename(f.read().split(b"\0")[0]).decode(errors="replace")
+	except (FileNotFoundError, ProcessLookupError):
+		return None
+
+
 def _listed_children(pid):
 	try:
 		return {child for task in os.listdir(f"/proc/{pid}/task")
@@ -45,12 +54,8 @@ def children(pid):
 		stat = proc_stat(int(entry))
 		if stat is None or int(stat[1]) != pid or stat[0] in "ZX":
 			continue
-		try:
-			with open(f"/proc/{entry}/cmdline", "rb") as f:
-				name = f.read().split(b"\0")[0]
-		except (FileNotFoundError, ProcessLookupError):
-			continue
-		found[int(entry)] = os.path.basename(name).decode(errors="replace")
+		if (name := program_name(entry)) is not None:
+			found[int(entry)] = name
 	return found
 
 

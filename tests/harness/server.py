@@ -3,23 +3,21 @@
 Its program is $NATSD_SERVER, which may be a nats-server, else natsd-supervisor of the build tree $NATSD_BUILD.
 """
 
+import glob
 import json
 import os
 import pathlib
-import re
 import shutil
 import signal
 import subprocess
 import tempfile
 
-from harness.checks import Failure, Skip, Timeout, equal, seconds, true
+from harness.checks import Failure, Skip, Timeout, equal, seconds
+from harness.deaths import Deaths, Excuse, watched
 from harness.processes import children, gone, kill_quietly, read_text, tree
 from harness.waiting import wait_until
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-LEAK = re.compile(r"LeakSanitizer|leaked in")
-SANITIZER = re.compile(r"(AddressSanitizer|ThreadSanitizer|LeakSanitizer|runtime error:|"
-                       r"SUMMARY: \w*Sanitizer|Assertion .* failed)")
 
 
 def build_dir():
@@ -68,7 +66,7 @@ class Server:
 		self.port = None
 		self.http = None
 		self.process = None
-		self.tolerant = False  # set by a test that kills or provokes on purpose
+		self.deaths = Deaths()
 		self.leaks_at_exit = False  # a role outside its sandbox: it ends without freeing all
 		self._http = http
 		self._args = list(args)
@@ -76,11 +74,12 @@ class Server:
 		if dev_roles and not self.peer:
 			self._args.append("--dev-roles")
 		self.configure(config)
+		watched.add(self)
 		if start:
 			try:
 				self.start()
 			except BaseException:
-				self.cleanup()
+				self._remove()
 				raise
 
 	def configure(self, config):
@@ -107,6 +106,8 @@ class Server:
 		return command + self._args
 
 	def start(self, wait=True):
+		if self.process is not None:
+			self.deaths.end_run(*self._evidence())
 		with open(self.err_path, "ab") as err:
 			self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=err,
 			                                stderr=err, cwd=self.dir, env=self._env)
@@ -206,16 +207,23 @@ class Server:
 			self.process.kill()
 			self.process.wait()
 
+	def may_die(self, role, cause, times=1):
+		"""Declares deaths that no SIGKILL of the case explains; harness.deaths lists the causes."""
+		self.deaths.declared.append(Excuse(role, cause, times))
+
+	def gives_up(self, timeout=20):
+		"""Waits until the server ends by itself, which it must do with status 1."""
+		equal(self.process.wait(seconds(timeout)), 1, "exit status")
+		self.deaths.gave_up()
+
+	def _evidence(self):
+		paths = [*sorted(glob.glob(self.log_path + "*")), self.err_path]  # with rotated logs
+		lines = [line for path in paths if os.path.isfile(path) for line in read_text(path).splitlines()]  # no named pipe
+		return lines, self.process and self.process.poll(), self.leaks_at_exit
+
 	def complaints(self):
-		"""What no run may leave behind: sanitizer reports, children that died unasked."""
-		text = (self.log() if os.path.isfile(self.log_path) else "") + read_text(self.err_path)  # not a named pipe
-		found = [line for line in text.splitlines() if SANITIZER.search(line)]
-		if self.leaks_at_exit:
-			found = [line for line in found if not LEAK.search(line)]
-		if not self.tolerant:
-			found += [line for line in text.splitlines()
-			          if re.search(r"natsd-\w+, life \d+: ", line)]
-		return found
+		"""What no run may leave behind: sanitizer reports, and deaths without an excuse."""
+		return self.deaths.complaints(*self._evidence())
 
 	def report(self):
 		out = []
@@ -224,44 +232,47 @@ class Server:
 			out += ["---- %s" % name] + lines
 		return "\n".join(out)
 
-	def cleanup(self):
+	def _remove(self):
+		"""Kills what is left, and removes the folder.  Returns the complaints."""
 		if self.process is not None:
 			pids = tree(self.pid) if self.process.poll() is None else []
 			self.kill()
 			for pid in pids[1:]:
 				kill_quietly(pid)
+		watched.discard(self)
+		found = self.complaints()
 		if os.environ.get("NATSD_KEEP"):
 			print("# kept: %s" % self.dir)
 		else:
 			shutil.rmtree(self.dir, ignore_errors=True)
+		return found
+
+	def cleanup(self):
+		"""An abrupt end, for a server outside a `with`.  It is judged all the same."""
+		_complain(self._remove())
 
 	def finish(self):
-		"""A clean end: SIGTERM gives 0, nothing is left, nothing was reported."""
-		if self.process is None:
-			return
-		if self.process.poll() is not None:  # the case has ended it, perhaps by an error that frees nothing
-			found = [line for line in self.complaints() if SANITIZER.search(line) and not LEAK.search(line)]
-			true(not found, "the server complained:\n" + "\n".join(found))
-			return
-		pids = list(children(self.pid))
-		code = self.stop()
-		if code != 0:
-			raise Failure("SIGTERM ended the server with %d" % code)
-		wait_until(lambda: all(gone(p) for p in pids), "children to end with the supervisor", 5)
-		found = self.complaints()
-		if found:
-			raise Failure("the server complained:\n" + "\n".join(found))
+		"""A clean end: no process is left, and there are no complaints, also if the server was down already."""
+		if self.process is not None and self.process.poll() is None:
+			pids = list(children(self.pid))
+			self.stop()
+			wait_until(lambda: all(gone(p) for p in pids), "children to end with the supervisor", 5)
+		_complain(self.complaints())
 
 	def __enter__(self):
 		return self
 
 	def __exit__(self, kind, value, tb):
+		"""A complaint outranks a skip, and a time-out, which might be repeated."""
 		try:
-			if kind is None:
+			if kind is None or issubclass(kind, Skip):
 				self.finish()
-			elif not issubclass(kind, Skip):
+			else:
 				print(self.report(), flush=True)
-				if found := self.complaints():  # a time-out behind a crash must not be repeated
-					raise Failure("%s\nand the server complained:\n%s" % (value, "\n".join(found))) from value
 		finally:
-			self.cleanup()
+			_complain(self._remove(), "" if kind is None else "%s\nand " % value)
+
+
+def _complain(found, prefix=""):
+	if found:
+		raise Failure(prefix + "the server complained:\n" + "\n".join(found))

@@ -11,7 +11,7 @@ import ssl
 import tempfile
 import threading
 
-from harness import Server, becomes, certs, equal, main, seconds, test, true, wait_until
+from harness import Server, becomes, certs, equal, main, test, true, wait_until
 from harness.claims import (
 	ISSUED,
 	JETSTREAM,
@@ -57,7 +57,6 @@ def delete(server, key, by=OPERATOR, subject=None):
 
 
 def kill(server, role):
-	server.tolerant = True
 	os.kill(server.role(role), signal.SIGKILL)
 	server.wait_log(f"natsd-{role} is back")
 
@@ -284,7 +283,7 @@ def url_resolver_verifies_tls():
 		server = Server(text + trust, start=False)
 		try:
 			server.start(wait=False)
-			equal(server.process.wait(seconds(20)), 1)
+			server.gives_up()
 		finally:
 			server.cleanup()
 

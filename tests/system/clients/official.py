@@ -89,7 +89,6 @@ class Program:
 
 def restart_front(server):
 	"""natsd-front is killed; nats-server as a whole, on the same port."""
-	server.tolerant = True
 	if server.peer:
 		server.kill()
 		server.asked_port = server.port

@@ -11,6 +11,7 @@ import time
 from harness import Server, add, equal, main, seconds, true, wait_until
 from harness.build import need_kill_points
 from harness.cluster import Cluster, eventually
+from harness.deaths import ABORTED, ANY_NUMBER, KILLED
 from harness.jetstream import JetStream, becomes, code, has, seqs, settings
 from harness.web import get
 
@@ -21,7 +22,7 @@ def on_one_server(function):
 	def run():
 		need_kill_points()
 		with Server(settings(), workers=1, http=True) as server, JetStream(server) as js:
-			server.tolerant = True
+			server.may_die("js", f"{ABORTED}|{KILLED}", ANY_NUMBER)  # the cases count them
 			js.stream("OTHER")
 			function(js)
 			js.store("other.a")
@@ -135,7 +136,7 @@ def in_a_cluster(function):
 		need_kill_points()
 		with Cluster() as c:
 			for node in c.servers:
-				node.kills = 99
+				node.may_die("js", ABORTED, ANY_NUMBER)
 			c.js.stream("OTHER")
 			c.disturb()  # by the faults that the names of streams ask for
 			function(c)

@@ -626,7 +626,7 @@ def a_new_front_gets_the_subscriptions_of_many_consumers(js):
 	names = make_consumers(js, 900, **PATIENT)
 	js.consumer("P", deliver_subject="pushed", **PATIENT)
 	js.store("s.a")
-	front, js.server.tolerant = js.server.role("front"), True
+	front = js.server.role("front")
 	os.kill(front, signal.SIGKILL)
 	js.close()
 	js.server.role("front", other_than=front)

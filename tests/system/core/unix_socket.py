@@ -59,7 +59,7 @@ def does_not_start(text, why):
 	server = Server(text, start=False)
 	try:
 		server.start(wait=False)
-		equal(server.process.wait(seconds(20)), 1, "exit code")
+		server.gives_up()
 		true(why in server.log() + read_text(server.err_path), server.report())
 	finally:
 		server.cleanup()
@@ -152,7 +152,6 @@ def life_of_the_file():
 	with socket.socket(socket.AF_UNIX) as stale:
 		stale.bind(path_of(server))
 	with server:
-		server.tolerant = True
 		server.start()
 		equal(os.lstat(path_of(server)).st_mode, stat.S_IFSOCK | 0o660)
 		does_not_start(config(path=path_of(server)), "another server is listening on it")

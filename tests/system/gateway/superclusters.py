@@ -226,7 +226,6 @@ def jetstream_metrics_and_a_killed_front():
 		true(len(samples) == 2 and 'remote_gateway_name="A"' in samples[0] and int(samples[0].split()[-1]) > 5, samples)
 
 		for server in (b, a):
-			server.tolerant = True
 			front = server.role("front")
 			os.kill(front, signal.SIGKILL)
 			server.role("front", other_than=front)

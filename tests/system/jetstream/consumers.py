@@ -264,7 +264,6 @@ def killed_while_it_delivers(workers):
 	"""One request gets all messages, whatever becomes of natsd-js; what was acknowledged does not come again."""
 	count, kills = 4000, 3
 	with streams(workers) as server, Client(server, HEADERS, timeout=60) as c:
-		server.tolerant = True
 		c.sub("_I.*")
 		talk = Talk(c)
 		for line in ('> $JS.API.STREAM.CREATE.S\t{"name":"S","subjects":["s"],"storage":"memory"}',

@@ -73,7 +73,7 @@ def a_long_search_holds_up_only_roll_ups_and_its_own_connection(js):
 def a_batch_mixes_no_states_through_a_crash(js):
 	"""The reply is stuck before the front while its first and last message expire."""
 	js.stream(allow_direct=True, allow_msg_ttl=True, storage="memory")
-	js.server.tolerant, inbox = True, js.listen()
+	inbox = js.listen()
 	js.store("s.first", headers={"Nats-TTL": "1s"})
 	js.pipeline([("s.a", bytes(50000))] * KEYS)
 	js.store("s.last", headers={"Nats-TTL": "1s"})

@@ -57,7 +57,6 @@ def killed_while_it_stores(workers):
 	"""Each publish is acknowledged once, whatever becomes of natsd-js, and each message is stored once."""
 	count, kills = 12000, 4
 	with streams(workers) as server, Client(server, HEADERS, timeout=60) as c:
-		server.tolerant = True
 		c.sub("_I.*")
 		made = json.loads(ask(c, "$JS.API.STREAM.CREATE.S", '{"name":"S","subjects":["s"],"storage":"memory"}'))
 		true("error" not in made, made)

@@ -11,6 +11,7 @@ import time
 
 from harness import LONG, Closed, Failure, Server, equal, gone, in_time, main, seconds, test, true, wait_until
 from harness.build import need_kill_points
+from harness.deaths import KILLED
 from harness.wire import HEADERS, QUIET, Client
 
 KILLS = 50 if LONG else 8
@@ -72,7 +73,6 @@ def kill_front(server):
 
 @test(workers=(1, 2, 8), natsd_only=True)
 def connects_succeed_faults_56(server):
-	server.tolerant = True
 	knockers = [Knocker(server.port) for _ in range(4)]
 	for k in knockers:
 		k.start()
@@ -105,7 +105,6 @@ def connects_succeed_faults_56(server):
 @test(workers=(2,), natsd_only=True, dev_roles=True)
 def roles_go_on(server):
 	"""js keeps its state over deaths of the front: effects stay dense and unique."""
-	server.tolerant = True
 	seen = {}
 
 	def ask(n):
@@ -170,7 +169,6 @@ def all_of_them(server, life):
 @test(workers=(1, 2), natsd_only=True, dev_roles=True)
 def rings_of_a_dead_front_outlive_js(server):
 	"""natsd-js dies before it has read what a dead front left: its next life reads it."""
-	server.tolerant = True
 	js = server.role("js")
 	leave_requests(server, js)
 	os.kill(js, signal.SIGKILL)
@@ -180,7 +178,6 @@ def rings_of_a_dead_front_outlive_js(server):
 
 @test(workers=(2,), natsd_only=True, dev_roles=True)
 def rings_of_two_dead_fronts_outlive_two_lives_of_js(server):
-	server.tolerant = True
 	js = server.role("js")
 	leave_requests(server, js)
 	pid, _ = kill_front(server)
@@ -197,7 +194,7 @@ def js_dies_within_the_rings_of_a_dead_front():
 	need_kill_points()
 	for point in ("js: before effect@7", "js: effect, verdict@20", "js: answer, release@1"):
 		with Server(workers=2, dev_roles=True, env={"NATSD_KILL": point}) as server:
-			server.tolerant = True
+			server.may_die("js", KILLED)
 			js = server.role("js")
 			leave_requests(server, js)
 			os.kill(js, signal.SIGCONT)

@@ -31,6 +31,7 @@ from harness import (
 	wait_until,
 )
 from harness.build import need_kill_points
+from harness.deaths import KILLED
 from harness.model.copies import Copies
 from harness.model.driver import Driver
 from harness.model.requests import KINDS
@@ -77,7 +78,7 @@ def checked_server(label, env=None):
 		Server(workers=2, args=("-js", "-sd", "store"), env=env) as server,
 		contextlib.closing(Driver(server, f"{SEED} {label}", kinds)) as driver,
 	):
-		server.tolerant = True
+		server.may_die("js", KILLED, 1 if env else 0)
 		yield driver
 		driver.compare_state()
 		crash_and_start(server)
@@ -85,8 +86,6 @@ def checked_server(label, env=None):
 		for _ in range(3):
 			driver.round()
 		driver.compare_state()
-		crashes = [line for line in deaths(server) if signal.strsignal(signal.SIGKILL) not in line]
-		true(not crashes, f"natsd-js died by itself: {crashes}")
 		damage = re.findall(r".*\[ERR\].*stream [0-9a-f]{16}.*", server.settled_log())
 		true(not damage, f"the store reported damage: {damage}")
 		true(not any(Path(server.dir).rglob("*.set-aside")), "a block was set aside")

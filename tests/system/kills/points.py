@@ -11,6 +11,7 @@ from harness.load import OUTSTANDING, Load, report_times
 
 from harness import LONG, Server, about, add, main, seconds, true
 from harness.build import need_kill_points
+from harness.deaths import KILLED
 
 POINTS = {
 	"js": ("js: before effect", "js: effect, verdict", "js: verdict, answer",
@@ -32,7 +33,7 @@ def once(role, point, turn):
 	spec = "%s@%d" % (point, visit(point, turn))
 	workers = WORKERS[turn % len(WORKERS)]
 	with Server(workers=workers, dev_roles=True, env={"NATSD_KILL": spec}) as server:
-		server.tolerant = True
+		server.may_die(role, KILLED)
 		# Some places are visited once for a batch, which can hold all outstanding requests.
 		load = Load(server, role, total=max(100, OUTSTANDING * (visit(point, turn) + 1)))
 		with about("%s, %d workers" % (spec, workers)):

@@ -19,7 +19,6 @@ HELD_BACK_S = 0.25  # a tenth useless life in a row would wait for 0.9 s, the me
 
 def run_kills(role):
 	def run(server):
-		server.tolerant = True
 		rng = random.Random(11)
 		back = []
 
@@ -42,7 +41,6 @@ def run_kills(role):
 
 def both_killed(server):
 	"""js and raft together, many clients idle meanwhile."""
-	server.tolerant = True
 	load = Load(server, "js", total=50)
 
 	async def trouble(load):
@@ -55,7 +53,6 @@ def both_killed(server):
 def killed_after_each_answer(server):
 	"""However short, a life that did its work is replaced at once: only idle ones are held back.  The
 	supervisor stands still while the work is done, so that it hears of it from nobody."""
-	server.tolerant = True
 	for role in ("js", "raft"):
 		back = []
 		with Client(server, HEADERS) as c:

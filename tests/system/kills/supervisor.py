@@ -58,7 +58,6 @@ def children_end_with_it_faults_60(server):
 
 
 def stopped(server, role):
-	server.tolerant = True
 	pid = server.role(role)
 	os.kill(pid, signal.SIGSTOP)
 	newer = server.role(role, other_than=pid, timeout=45)  # a program that is still starting is given 30 s
@@ -147,7 +146,6 @@ def starving_is_not_hanging(server):
 
 @test(workers=(2,), natsd_only=True, dev_roles=True, http=True)
 def healthz_tells_faults_64(server):
-	server.tolerant = True
 	for role in ("js", "raft", "front"):
 		for times in (1, 2):
 			pid = server.role(role)

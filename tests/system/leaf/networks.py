@@ -80,7 +80,6 @@ def tree(other=None):
 		random_traffic(servers, rng)
 		equal(set(RawLink(port(h1)).info["leafnode_urls"]), {f"127.0.0.1:{port(h)}" for h in (h1, h2)})
 		if not e2.peer:
-			e2.tolerant = True
 			front = e2.role("front")
 			os.kill(front, signal.SIGKILL)
 			e2.role("front", front)

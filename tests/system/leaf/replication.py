@@ -125,7 +125,6 @@ def a_new_front_ends_the_migration_that_the_last_one_began():
 	hub, line = RawHub(), "Moving the leaders of account A away"
 	links = block(remote(hub, 'account: A, jetstream_cluster_migrate: {leader_migrate_delay: "1s"}'))
 	with start(member("a")) as a, start(member("b", a) + links) as b:
-		b.tolerant = True
 		create(b, "S", num_replicas=2)
 		hub.socket.close()
 		b.wait_log(line)

@@ -116,7 +116,6 @@ def healthz(server):
 
 @test(config=JS, http=True, natsd_only=True)
 def healthz_while_js_hangs(server):
-	server.tolerant = True
 	js = server.role("js")
 	os.kill(js, signal.SIGSTOP)
 	becomes(lambda: proc_stat(js)[0], "T", 10, what="natsd-js to halt")

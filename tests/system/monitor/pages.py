@@ -348,7 +348,6 @@ def healthz_while_leaving(server):
 		answer = get(server, "/healthz")
 		equal(answer.json(), {"status": "error",
 		      "error": "failed to be ready for connections after 1ms: server"})
-		server.tolerant = True
 
 
 @test(http=True, workers=(2,), natsd_only=True, dev_roles=True)
@@ -369,7 +368,6 @@ def roles_when_asked(server):
 
 @test(http=True, natsd_only=True, dev_roles=True)
 def a_role_that_died(server):
-	server.tolerant = True
 	old = server.role("js")
 
 	os.kill(old, signal.SIGKILL)

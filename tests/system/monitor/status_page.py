@@ -54,7 +54,6 @@ def shows(server, *texts):
 
 @test(config=JS, http=True, natsd_only=True)
 def figures_and_hostile_names(server):
-	server.tolerant = True
 	with JetStream(server) as s, Client(server, {"verbose": False, "name": MARKUP}):
 		s.stream("<img", subjects=["s"])
 		s.consumer("&lt;", "<img")

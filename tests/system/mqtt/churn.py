@@ -141,7 +141,7 @@ def subscribe(server, d, rng, qos):
 def guarantees_hold_under_churn(server):
 	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 	print(f"# NATSD_SEED={seed}", flush=True)
-	server.tolerant, rng, done, killed = True, random.Random(seed), threading.Event(), None
+	rng, done, killed = random.Random(seed), threading.Event(), None
 	publishers = {qos: resume(server, f"pub{qos}", rng) for qos in (1, 2)}
 	with ThreadPoolExecutor(3) as pool, contextlib.ExitStack() as stack:
 		stack.callback(done.set)

@@ -180,7 +180,6 @@ def js_is_killed_in_a_cluster():
 		jobs += [pool.submit(send_all, Device(servers[0]), count, qos) for qos in got]
 		for mark, server in zip((0, 150, 300), servers):
 			wait_until(lambda mark=mark: len(got[2]) > mark, "traffic", 30)
-			server.tolerant = True
 			os.kill(server.role("js"), signal.SIGKILL)
 		for job in jobs:
 			job.result()

@@ -61,7 +61,7 @@ def a_lost_retained_message_hides_no_other(server):
 
 @test(config=config('js_api_timeout: "60s"'), workers=(1, 2), natsd_only=True)
 def js_is_killed_under_traffic(server):
-	server.tolerant, count = True, 1500
+	count = 1500
 	c, got = nats(server, "t2"), {1: [], 2: []}
 	subscribers = {qos: Device(server).subscribe(f"t{qos}", qos) for qos in got}
 	with ThreadPoolExecutor(4) as pool:
@@ -97,7 +97,7 @@ def js_is_killed_while_sessions_change(server):
 			publisher.publish(name, "", 1, True)
 			cycles.append(name)
 
-	server.tolerant, cycles, done = True, [], threading.Event()
+	cycles, done = [], threading.Event()
 	with ThreadPoolExecutor(8) as pool, contextlib.ExitStack() as stack:
 		stack.callback(done.set)
 		jobs = [pool.submit(cycle, name) for name in "abcdefgh"]
@@ -180,7 +180,6 @@ def restart(server):
 
 @test(config=PLAIN, natsd_only=True)
 def sessions_expire_after_a_front_crash(server):
-	server.tolerant = True
 	devices = [Device(server, v5=True, properties=[(SESSION_EXPIRY, s)]).subscribe("t", 1) for s in (0, 1, 1000)]
 	os.kill(server.role("front"), signal.SIGKILL)
 	devices[0].closed()
@@ -215,7 +214,6 @@ def devices_vanish_at_any_step(server):
 
 @test(config=PLAIN, natsd_only=True)
 def packet_identifiers_survive_the_front(server):
-	server.tolerant = True
 	d, publisher = Device(server, "d", clean=False).subscribe("t", 2), Device(server)
 	for payload in "abc":
 		publisher.publish("t", payload, 2)
@@ -233,7 +231,7 @@ def packet_identifiers_survive_the_front(server):
 
 @test(config=config('ack_wait: "1s"'), natsd_only=True)
 def front_is_killed_under_traffic(server):
-	server.tolerant, got, unreleased = True, [], set()
+	got, unreleased = [], set()
 	Device(server, "d", clean=False).subscribe("t2", 2).leave()
 	send_all(Device(server), 200, 2)
 	for count in (50, 120, 200):
@@ -279,7 +277,6 @@ def delayed_wills_survive_a_restart(server):
 		will = Message(name, "\0\xff", 0, True, [(WILL_DELAY, 1)])
 		return Device(server, name, True, properties=[(SESSION_EXPIRY, 0xffffffff)], will=will)
 
-	server.tolerant = True
 	connect("left").leave()
 	d = connect("crash")
 	os.kill(server.role("front"), signal.SIGKILL)

@@ -55,7 +55,6 @@ def restart(server):
 
 
 def crash(server):
-	server.tolerant = True
 	os.kill(server.role("front"), signal.SIGKILL)
 	server.wait_log("natsd-front is back")
 
@@ -406,7 +405,6 @@ def a_crash_during_subscribe_leaves_no_consumer(server):
 		d.send(packet(SUBSCRIBE, u16(1) + string("t") + b"\1"))
 		with nats(server) as c:
 			c.flush()
-		server.tolerant = True
 		os.kill(server.role("front"), signal.SIGKILL)
 	finally:
 		os.kill(js, signal.SIGCONT)

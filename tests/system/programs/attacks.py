@@ -15,6 +15,7 @@ import tempfile
 
 from harness import Failure, Server, Skip, Timeout, add, build_dir, equal, main, true, wait_until
 from harness.build import KILL_POINTS, SANITIZED, need_kill_points
+from harness.deaths import ABORTED, FATAL, KILLED, WATCHDOG
 from harness.wire import HEADERS, QUIET, Client
 
 ECHO = {"js": "$SYS.REQ.DEV.ECHO.JS", "raft": "$SYS.REQ.DEV.ECHO.RAFT"}
@@ -108,7 +109,8 @@ def attack_front(role, side, how):
 		with Tree(role) as tree, \
 		     Server(binary=tree.supervisor, config=small_rings(workers), dev_roles=True,
 		            env={"NATSD_KILL": "nosandbox"}) as server:
-			server.tolerant = server.leaks_at_exit = True
+			server.leaks_at_exit = True
+			server.may_die(role, "broken rings")
 			core = Client(server, QUIET)
 			core.sub("core")
 			answers_again(server, role)
@@ -139,7 +141,7 @@ def attack_role(role, side, how):
 		with Tree("front") as tree, \
 		     Server(binary=tree.supervisor, config=small_rings(workers),
 		            dev_roles=True) as server:
-			server.tolerant = True
+			server.may_die(role, "broken rings|" + FATAL, 2)  # its own exit races with the supervisor's kill
 			front, victim, before = server.role("front"), server.role(role), len(server.log())
 			c = Client(server)
 			for turn in range(2):
@@ -167,7 +169,7 @@ def attack_role(role, side, how):
 def died_twice_faults_61(workers):
 	"""A record that kills natsd-js twice is answered with an error; all else goes on."""
 	with Tree("js") as tree, Server(binary=tree.supervisor, workers=workers, dev_roles=True) as server:
-		server.tolerant = True
+		server.may_die("js", ABORTED, 2)
 		core = Client(server, QUIET)
 		core.sub("core")
 		with asker(server) as c:
@@ -198,7 +200,7 @@ def quarantined_faults_61(workers):
 	need_kill_points()
 	with Server(workers=workers, dev_roles=True,
 	            env={"NATSD_KILL": "js: before effect@1*"}) as server:
-		server.tolerant = True
+		server.may_die("js", KILLED, 3)
 		with asker(server) as c:
 			data = ask(c, "js", "the poison", 30)
 			equal((data["payload"], data["verdict"]), ("the poison", "error"))
@@ -209,7 +211,7 @@ def quarantined_faults_61(workers):
 def hangs_faults_63(workers):
 	"""natsd-js never comes back from a record: the watchdog ends it, the second time for good."""
 	with Tree("js") as tree, Server(binary=tree.supervisor, workers=workers, dev_roles=True) as server:
-		server.tolerant = True
+		server.may_die("js", WATCHDOG, 2)
 		core = Client(server, QUIET)
 		core.sub("core")
 		with asker(server) as c:
@@ -226,7 +228,7 @@ def breaks_the_sandbox_faults_89(workers):
 		raise Skip("there fatal calls are only refused, so that they can be probed")
 	call = {"x86_64": 59, "aarch64": 221}[os.uname().machine]
 	with Tree("js") as tree, Server(binary=tree.supervisor, workers=workers, dev_roles=True) as server:
-		server.tolerant = True
+		server.may_die("js", "stopped by its sandbox|exit status", 2)
 		with asker(server) as c:
 			data = ask(c, "js", "system", 30)
 			equal(data["verdict"], "error")
@@ -238,7 +240,6 @@ def breaks_the_sandbox_faults_89(workers):
 def forges_no_log_line_faults_93(workers):
 	"""What natsd-js says, by the log socket or to stderr, is escaped, and its clock is not believed."""
 	with Tree("js") as tree, Server(binary=tree.supervisor, workers=workers, dev_roles=True) as server:
-		server.tolerant = True
 		with asker(server) as c:
 			equal(ask(c, "js", "forge")["verdict"], "stored")
 		wait_until(lambda: server.log().count("forged") >= (1 if SANITIZED else 2), "the lines")

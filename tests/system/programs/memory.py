@@ -14,6 +14,7 @@ import tempfile
 
 from harness import LONG, TIMEOUTS, Failure, Server, Timeout, equal, main, test, true, wait_until
 from harness.build import need_kill_points
+from harness.deaths import FATAL
 from harness.steps import STEPS, Answered, Lost
 from harness.wire import QUIET, Client, parse_msgs
 
@@ -33,7 +34,6 @@ class Starved(Server):
 		os.chmod(self.file.name, 0o666)
 		self.plan = mmap.mmap(self.file.fileno(), mmap.PAGESIZE)
 		super().__init__(env={"NATSD_FRONT_WRAPPER": "/usr/bin/env NATSD_ALLOC_PLAN=" + self.file.name}, **options)
-		self.tolerant = True
 
 	def words(self):
 		return struct.unpack("4Q", self.plan[:32])
@@ -182,6 +182,7 @@ def start_faults_77():
 	nth, ended = 1, 0
 	while True:
 		with Starved(workers=2, dev_roles=True, http=True, start=False) as server:
+			server.may_die("front", FATAL)
 			server.fail(nth)
 			server.start()
 			before_ready = server.failed

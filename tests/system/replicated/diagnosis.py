@@ -10,6 +10,7 @@ from datetime import datetime
 
 from harness import LONG, Server, Skip, build_dir, equal, main, seconds, test, true, volatile_disk
 from harness.cluster import ACCOUNTS, META, Cluster
+from harness.deaths import ABORTED
 from harness.jetstream import SECOND, JetStream, becomes, code, dead_letters, from_now, has, settings
 from harness.operate import reload
 from harness.scenario import scenario
@@ -383,7 +384,7 @@ def disks():
 def offline(server):
 	"""With kill points, a request to a consumer of this name ends the first four processes."""
 	name = "fault-request-4"
-	server.tolerant = True
+	server.may_die("js", ABORTED, 4)
 	with JetStream(server) as js:
 		js.stream()
 		js.consumer(name)

@@ -63,7 +63,6 @@ def kill(role):
 
 def pause_child(_, node):
 	node.signal_role(chance.choice(("front", "js", "raft")), signal.SIGSTOP)
-	node.kills += 1  # the supervisor's watchdog may end it
 	yield
 	node.signal_all(signal.SIGCONT)
 

@@ -5,6 +5,7 @@
 from harness import LONG, equal, seconds, true
 from harness.build import need_kill_points
 from harness.cluster import META, PATIENCE, Node, Shared, eventually, frozen
+from harness.deaths import KILLED
 from harness.jetstream import MS, SECOND, becomes, dead_letters, has, seqs
 from harness.letter_rounds import send_round, store_letter
 
@@ -105,7 +106,8 @@ def through_kill_points(c):
 	points = {"S.C": (c.servers[1], "js: letter settled@5"), "D": (c.servers[2], "js: letters stored@2")}
 	for node, point in points.values():
 		node.finish()
-		node._env["NATSD_KILL"], node.kills = point, node.kills + 1
+		node._env["NATSD_KILL"] = point
+		node.may_die("js", KILLED)
 		c.recover()
 		del node._env["NATSD_KILL"]
 	lives = {node: node.role("js") for node, _ in points.values()}

@@ -162,7 +162,6 @@ def a_member_under_another_name_keeps_its_streams(c):
 	c.js.fill(3)
 	node.finish()
 	node.configure(node.text.replace("server_name: n2", "server_name: other"))
-	node.kills += 1
 	refuses_to_start(node, 'the store belongs to the cluster member "n2"')
 	node.configure(node.text)
 	c.recover()

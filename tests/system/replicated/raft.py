@@ -84,7 +84,6 @@ def restarts_and_handovers():
 		equal(publish(leader_of(servers)), 2)
 		equal(group(leader)["term"], term, "the term after restart-raft")
 
-		leader.tolerant = True
 		os.kill(process, signal.SIGKILL)
 		wait_until(lambda: group(leader).get("term", 0) > term, "a new term", every=0.02)
 		leader = leader_of(servers)

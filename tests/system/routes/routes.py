@@ -483,7 +483,6 @@ def routes_return_after_a_kill():
 			cluster.add(cluster.servers[:1])
 			cluster.settle()
 		for server in cluster.servers:
-			server.tolerant = True
 			front = server.role("front")
 			os.kill(front, signal.SIGKILL)
 			server.role("front", other_than=front)

@@ -10,7 +10,7 @@ import shutil
 import signal
 import subprocess
 
-from harness import add, becomes, build_dir, equal, main, read_text, seconds, test, true, wait_until
+from harness import add, becomes, build_dir, equal, main, read_text, test, true, wait_until
 from harness.build import SANITIZED
 from harness.jetstream import JetStream
 from harness.storage import (
@@ -487,7 +487,7 @@ def start_is_refused(server, more):
 	before, logged = contents(store_of(server)), len(server.log())
 	server.configure(settings(more))
 	server.start(wait=False)
-	equal(server.process.wait(seconds(20)), 1)
+	server.gives_up()
 	true("key" in server.log()[logged:] + read_text(server.err_path), "the cause is not named")
 	true(contents(store_of(server)) == before, "the store was changed")
 
@@ -499,7 +499,6 @@ def key_id(data):
 def encrypted(cipher, next_cipher):
 	def case():
 		with file_server(f"key: first, cipher: {cipher}") as server:
-			server.tolerant = True
 			with JetStream(server) as js:
 				fill_sample(js)
 				expected = describe(js)

@@ -9,6 +9,7 @@ import time
 
 from harness import add, becomes, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
+from harness.deaths import ANY_NUMBER, DISK_FAULT
 from harness.jetstream import JetStream
 from harness.operate import reload
 from harness.storage import crash, create, file_server, store_of
@@ -119,7 +120,7 @@ def small_purges_delay_no_refusal():
 
 def removals_cure_it(kind, reserve):
 	with small_server(kind) as server:
-		server.tolerant = True
+		server.may_die("js", DISK_FAULT, ANY_NUMBER)
 		with JetStream(server) as js:
 			for name in ("S", "T", "U"):
 				create(js, name)
@@ -145,7 +146,7 @@ def removals_cure_it(kind, reserve):
 				wait_until(lambda left=left: real_bytes(store_of(server), ".blk") < left, f"the space of {verb}")
 			wait_until(lambda: "error" not in js.publish("S.x", b"after"), "publishing again", 10, 0.05)
 			true(js.get("S", 1) == first, "a read")
-		equal([line for line in server.complaints() if "cannot be written" not in line], [])
+		equal(server.complaints(), [])
 
 
 for name in ("tmpfs", "ext4", "xfs", "btrfs"):
@@ -212,7 +213,7 @@ def a_whole_purge_overtakes_a_filtered_one_that_used_up_the_journal():
 def core_runs_without_jetstream(kind):
 	"""On tmpfs natsd-js cannot make its files; on ext4 the supervisor cannot even make the directory."""
 	with file_server(start=False, http=True) as server, volume(store_of(server).parent, 32, kind):
-		server.tolerant = True
+		server.may_die("js", DISK_FAULT, ANY_NUMBER)
 		filler = fill(server)
 		server.start()
 		server.wait_log("no space left on device")
@@ -248,7 +249,6 @@ def a_purge_cures_a_follower_that_alone_is_full():
 		for _ in range(60):
 			js.store("s.a", body="x" * 400000)
 		follower = cluster.others(cluster.leader())[0]
-		follower.tolerant = True
 		wait_until(lambda: real_bytes(follower.data, ".blk") > 23e6, "the blocks")
 		fill_node(follower)
 		wait_until(lambda: "write error" in str(health(follower)), "a full follower")

@@ -58,7 +58,6 @@ def a_repeated_request_id_gets_the_first_reply(server):
 
 @on_files
 def a_pause_outlasts_natsd_js(server):
-	server.tolerant = True
 	with JetStream(server) as js, JetStream(server) as events:
 		create(js, "S")
 		js.publish("S.x", b"held")

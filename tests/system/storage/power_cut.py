@@ -16,6 +16,7 @@ import types
 from pathlib import Path
 
 from harness import build_dir, equal, gone, main, test, true, wait_until
+from harness.deaths import KILLED
 from harness.jetstream import JetStream
 from harness.model.driver import Driver
 from harness.model.requests import KINDS
@@ -42,6 +43,7 @@ def order_cut(driver, changes):
 	draft.write_text(f"{changes} {driver.rng.getrandbits(60)}")
 	draft.chmod(0o644)
 	draft.rename(store_of(driver.server) / "cut")
+	driver.server.may_die("js", KILLED)
 	driver.note("a power cut is ordered")
 
 
@@ -76,7 +78,6 @@ def cut_everything(driver):
 def nothing_acknowledged_is_lost():
 	print(f"# NATSD_SEED={SEED}", flush=True)
 	with programs() as binary, file_server(binary=binary) as server, contextlib.closing(Driver(server, SEED, KINDS)) as driver:
-		server.tolerant = True
 		with JetStream(server) as js:
 			create(js, "TRIGGER")
 		for cut in range(1, CUTS + 1):
@@ -95,7 +96,6 @@ def overwritten_keys_survive_cuts_during_compaction():
 	print(f"# NATSD_SEED={SEED}", flush=True)
 	rng, values = random.Random(SEED), {}
 	with programs() as binary, file_server("}\nnatsd { write_cache: 2MB", binary=binary) as server, JetStream(server) as js:
-		server.tolerant = True
 		create(js, "KV", max_msgs_per_subject=1)
 		for _ in range(CUTS // 3):
 			pid = server.role("js")
@@ -143,7 +143,6 @@ PROMISES = {
 def only_deliveries_leave_before_their_sync():
 	print(f"# NATSD_SEED={SEED}", flush=True)
 	with programs() as binary, file_server(binary=binary) as server:
-		server.tolerant = True
 		driver = types.SimpleNamespace(server=server, rng=random.Random(SEED), note=lambda _: None)
 		for name, (request, holds) in PROMISES.items():
 			with JetStream(server) as js:

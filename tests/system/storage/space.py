@@ -4,7 +4,6 @@
 import contextlib
 import os
 import random
-import signal
 from pathlib import Path
 
 from harness import LONG, add, becomes, equal, kill_quietly, main, test, true, wait_until
@@ -68,7 +67,6 @@ class Workload:
 
 def hold_bound(server, storage, measure, overhead):
 	"""natsd-js is killed now and then, wherever its reclaiming is."""
-	server.tolerant = True
 	with JetStream(server) as js:
 		work, live, worst = Workload(js, storage), 0, 0
 		for number in range(1, ROUNDS + 1):
@@ -82,7 +80,6 @@ def hold_bound(server, storage, measure, overhead):
 				becomes(lambda: health(server), {"status": "ok"}, 10, what="natsd-js")
 		work.check_values()
 		print(f"# at most {worst >> 10} KiB beyond twice the live bytes")
-	equal([line for line in server.complaints() if signal.strsignal(signal.SIGKILL) not in line], [])
 
 
 def files_stay_within_the_bound(kind):

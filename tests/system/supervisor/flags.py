@@ -9,6 +9,7 @@ import socket
 import subprocess
 
 from harness import Server, equal, main, seconds, server_binary, test, true, wait_until
+from harness.deaths import KILLED, SUPERVISOR
 
 # arguments, exit code, standard error
 WRONG = (
@@ -144,6 +145,7 @@ def signal_by_the_beginning_of_a_pid(server):
 
 @test(start=False)
 def stop_by_signal_command(server):
+	server.may_die(SUPERVISOR, KILLED)
 	for command, code in (("term", 0), ("quit", 0), ("ldm", 0), ("stop", -signal.SIGKILL)):
 		server.start()
 		equal(run(["--signal", "%s=%d" % (command, server.pid)]).returncode, 0)

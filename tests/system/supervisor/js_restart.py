@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import Server, Skip, build_dir, equal, main, test, true
+from harness.deaths import FATAL
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, run
 
@@ -90,7 +91,8 @@ def keeps_the_process_if_versions_differ():
 @test(server=False, natsd_only=True)
 def falls_back_if_the_new_one_does_not_start():
 	with installed() as (server, path):
-		server.tolerant = server.leaks_at_exit = True
+		server.leaks_at_exit = True
+		server.may_die("js", FATAL)
 		replace(path, (BUILD / "tests/tools/failing_js").read_bytes())
 		fails(server, "back to the previous executable")
 		os.kill(server.role("js"), signal.SIGKILL)

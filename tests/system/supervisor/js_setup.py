@@ -10,6 +10,7 @@ import tempfile
 from pathlib import Path
 
 from harness import Server, Skip, becomes, equal, main, proc_stat, test, true, wait_until
+from harness.deaths import FATAL
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, refuses_to_start, reload, run, under
 from harness.web import page
@@ -175,7 +176,7 @@ def store_one(server):
 def wrong_key(server):
 	equal((store_one(server), server.stop()), (1, 0))
 	before = contents(Path(server.dir, "data"))
-	server.tolerant = True
+	server.may_die("js", FATAL)  # in the reload
 	server.configure("jetstream { store_dir: data, key: wrong }")
 	refuses_to_start(server, "natsd-js cannot be started")
 	server.configure("jetstream { store_dir: data, key: wrong, enabled: false }")
@@ -268,7 +269,6 @@ def feature_flags(server):
 def clients_before_jetstream(server):
 	"""A new front beside a halted natsd-js is in the same state as at a slow start."""
 	store_one(server)
-	server.tolerant = True
 	js = server.role("js")
 	os.kill(js, signal.SIGSTOP)
 	becomes(lambda: proc_stat(js)[0], "T", 10, what="natsd-js to halt")

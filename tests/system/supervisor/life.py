@@ -91,7 +91,6 @@ def descriptors_are_raised(server):
 
 @test(natsd_only=True)
 def a_strange_death_is_told(server):
-	server.tolerant = True
 	old = server.role("front")
 	os.kill(old, signal.SIGKILL)
 	server.role("front", other_than=old)
@@ -119,7 +118,6 @@ def signals_to_everybody(server):
 @test(natsd_only=True)
 def the_port_stays_open_meanwhile(server):
 	"""A connect while there is no front waits and is not refused (faults 56)."""
-	server.tolerant = True
 	for _ in range(5):
 		old = server.role("front")
 		os.kill(old, signal.SIGKILL)
@@ -432,7 +430,7 @@ def broken_copy(server, role, breaks):
 	copy_programs(server)
 	breaks(os.path.join(server.dir, "natsd-" + role, "natsd-" + role))
 	server.start(wait=False)
-	equal(server.process.wait(seconds(20)), 1, "exit status")
+	server.gives_up()
 	return [line for line in server.log().splitlines() if "[FTL]" in line][-1]
 
 
@@ -447,7 +445,6 @@ def copy_programs(server):
 @test(start=False, natsd_only=True, dev_roles=True)
 def an_upgrade_waits_for_the_next_start(server):
 	"""Who dies after other programs were installed comes back as the one that fits those that still run."""
-	server.tolerant = True
 	copy_programs(server)
 	server.start()
 	for role, pid in server.roles().items():
@@ -507,7 +504,7 @@ def tells_that_memory_is_missing(server):
 	command = server.command()
 	server.command = lambda: ["sh", "-c", 'ulimit -v 100000; exec "$0" "$@"'] + command
 	server.start(wait=False)
-	equal(server.process.wait(seconds(20)), 1, "exit status")
+	server.gives_up()
 	true("cannot allocate memory" in server.log() + read_text(server.err_path), server.log())
 
 

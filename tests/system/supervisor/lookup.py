@@ -144,7 +144,7 @@ def connects(server, count=1):
 
 
 def kill(server, role):
-	server.tolerant, pid = True, server.role(role)
+	pid = server.role(role)
 	os.kill(pid, signal.SIGKILL)
 	return server.role(role, other_than=pid)
 
@@ -378,7 +378,8 @@ def resolver_verifies_like_other_clients():
 		with web(Accounts, cert) as httpd, Server(by_url(f"https://accounts.test:{httpd.server_port}/jwt", CA), start=False) as server:
 			server.start(wait=False)
 			server.wait_log("Server is ready" if valid else ">: SSL certificate ")
-			true(valid or server.process.wait(seconds(20)) == 1, "it started")
+			if not valid:
+				server.gives_up()
 
 
 def checks_peers(ocsp="ocsp_peer { verify: true, allow_when_ca_unreachable: true, ca_timeout: 60 }"):

@@ -151,13 +151,12 @@ def subjects_count_as_memory_and_repeated_kills_end_the_server():
 			s.api("STREAM.PURGE.M")
 			while s.state("M")["bytes"] < 10 << 20:
 				s.store("m.a", body="x" * 100000)
-			server.tolerant = True
 			server.restart_role("js")
 			for _ in range(5):
 				wait_until(lambda: s.state("M"), "natsd-js")
 				os.kill(server.role("js"), signal.SIGKILL)
 		server.wait_log("probably for lack of memory")
-		equal(server.process.wait(seconds(10)), 1)
+		server.gives_up(10)
 
 
 @test(config=JS, start=False, http=True, natsd_only=True)
@@ -346,7 +345,6 @@ def restarts_of_the_keeper_are_shown():
 
 	cert = Authority().issue("server")
 	with Server(f"tls {{ cert_file: '{cert.cert}', key_file: '{cert.key}' }}", http=True) as server:
-		server.tolerant = True
 		becomes(keeper, ("up", 0), 10, what="the first keeper")
 		os.kill(server.role("keeper"), signal.SIGKILL)
 		becomes(keeper, ("up", 1), 10, what="the second keeper")

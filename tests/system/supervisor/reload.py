@@ -198,7 +198,6 @@ def all_programs_agree(server):
 @test(natsd_only=True, dev_roles=True)
 def one_that_dies_meanwhile(server):
 	"""Its next life starts with what the others agreed on."""
-	server.tolerant = True
 	server.configure("ping_max: 7")
 	js = server.role("js")
 	os.kill(js, signal.SIGSTOP)

@@ -24,7 +24,6 @@ def watched(config):
 		manager.bind("")
 		env = {"NOTIFY_SOCKET": "@" + manager.getsockname()[1:].decode(), "WATCHDOG_USEC": "50000"}
 		with Server(config, env=env, start=False) as server:
-			server.tolerant = True
 			yield server, manager
 
 

@@ -14,6 +14,7 @@ import threading
 from pathlib import Path
 
 from harness import Server, Skip, becomes, build_dir, certs, equal, main, seconds, test, true, wait_until
+from harness.deaths import FATAL
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, reload
 from harness.wire import QUIET
@@ -146,7 +147,8 @@ def changes_nothing_if_one_program_has_other_frames():
 @test(server=False, natsd_only=True)
 def stops_at_a_program_that_does_not_start():
 	with installed(JS + "\n" + TLS) as (server, files):
-		server.tolerant = server.leaks_at_exit = True
+		server.leaks_at_exit = True
+		server.may_die("js", FATAL)
 		before = server.roles()
 		files.install(js=(BUILD / "tests/tools/failing_js").read_bytes())
 		status, output = upgrade(server)

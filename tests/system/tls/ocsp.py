@@ -80,7 +80,7 @@ def no_start_without_a_good_staple():
 		server = Server(text, start=False)
 		try:
 			server.start(wait=False)
-			equal(server.process.wait(seconds(20)), 1)
+			server.gives_up()
 		finally:
 			server.cleanup()
 
@@ -230,7 +230,6 @@ def cache_moves_and_outlives_the_front(server):
 	true(admitted(server, cert), "it is good")
 	reload(server, peers() + "ocsp_cache { local_store: moved, save_interval: 1 }")
 	wait_until(lambda: saved(f"{server.dir}/moved"), "the periodic save", every=0.05)
-	server.tolerant = True
 	os.kill(server.role("front"), signal.SIGKILL)
 	server.wait_log("natsd-front is back")
 	equal((admitted(server, cert), cert.asked), (True, 1))

@@ -594,7 +594,6 @@ def auth_timer_starts_behind_the_handshake(server):
 def front_is_killed(server):
 	with TlsClient(server, QUIET) as c:
 		ping(c)
-		server.tolerant = True
 		pid = server.role("front")
 		os.kill(pid, signal.SIGKILL)
 		server.role("front", other_than=pid)

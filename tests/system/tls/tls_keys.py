@@ -59,7 +59,6 @@ def handshake_outlives_its_key(server):
 
 @test(config=tls("ec"), natsd_only=True)
 def killed_keeper_only_delays(server):
-	server.tolerant = True
 	keeper, established = server.role("keeper"), TlsClient(server, QUIET)
 	established.flush()
 	os.kill(keeper, signal.SIGSTOP)
