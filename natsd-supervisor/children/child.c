@@ -270,11 +270,12 @@ child_buried(struct child *c, int status, bool asked)
 	ctl_free(c->ctl);
 	c->ctl = NULL;
 	c->pid = 0;
+	if (!asked || c->after_fault)
+		describe_death(c, status);
 	if (asked) {
 		c->state = CHILD_GONE;
 		return;
 	}
-	describe_death(c, status);
 	c->restarts++;
 	c->useless = useful ? 0 : c->useless + 1;
 	c->wait_until = mono_add_ms(now, backoff_ms(c));

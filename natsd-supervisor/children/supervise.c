@@ -421,6 +421,8 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	if (restarts_itself && sd->wanted && !s->stopping)
 		supervise_start_soon(s, sd);
 	if (asked || !sd->wanted) {
+		if (sd->child.after_fault && sd->child.killed_for[0] == '\0') /* it has crashed while it stopped */
+			report_death(sd, sd->child.life);
 		stop_next(s);
 		return;
 	}

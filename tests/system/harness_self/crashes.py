@@ -48,6 +48,16 @@ def kill_js_unlogged(server):
 	server.kill()
 
 
+def crash_js_while_it_stops(server):
+	"""The signal is pending when the program runs again, behind the request to stop."""
+	pid = server.signal_role("js", signal.SIGSTOP)
+	server.signal(signal.SIGTERM)
+	server.wait_log("Initiating Shutdown")
+	os.kill(pid, signal.SIGABRT)
+	os.kill(pid, signal.SIGCONT)
+	server.process.wait(seconds(20))
+
+
 def crash_supervisor(server):
 	server.signal(signal.SIGABRT)
 	server.process.wait(seconds(20))
@@ -118,6 +128,7 @@ expect(JS_CRASH, crash_js)
 expect(JS_CRASH, crash_js, Server.stop)
 expect(JS_CRASH, crash_js, Server.kill)
 expect(JS_CRASH, crash_js, Server.kill, Server.start)
+expect(JS_CRASH, crash_js_while_it_stops)
 expect(JS_CRASH, crash_js, skip)
 expect(JS_CRASH, crash_js, time_out)
 expect(JS_CRASH, crash_js, Server.kill, stage=a_node)
