@@ -16,6 +16,7 @@
 #include "natsd-js/monitor.h"
 #include "natsd-js/serve/queue.h"
 #include "natsd-js/serve/repeats.h"
+#include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/markers.h"
 
 #define FIRST_SEGMENT_BYTES (256u << 10)
@@ -37,9 +38,9 @@ read_clocks(struct jetstream *js)
 
 static int
 open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct store_options o,
-    void *outbox, struct err *err)
+    const struct jetstream_storage *kept, struct err *err)
 {
-	size_t bytes = HUB_OUTBOX_BYTES / STORAGES;
+	size_t bytes = kept->outbox_bytes / STORAGES;
 
 	/* The caches without an option shrink with the others, which follow the memory limit. */
 	o.id_cache = MIN(o.id_cache, (uint64_t)MAX(js->options->subject_cache, js->options->write_cache));
@@ -49,7 +50,7 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 	o.journal.commit_bytes = 96u << 20; /* an ordinary commit and the largest atomic batch */
 	o.journal.first_bytes = MIN(FIRST_SEGMENT_BYTES, o.journal.segment_bytes);
 	js->lanes[storage] =
-	    lane_open(js->hub, storage, disk, o, (char *)outbox + storage * bytes, bytes, err);
+	    lane_open(js->hub, storage, disk, o, (char *)kept->outbox + storage * bytes, bytes, err);
 	return (js->lanes[storage] == NULL ? -1 : 0);
 }
 
@@ -65,8 +66,9 @@ open_memory(struct jetstream *js, const struct jetstream_storage *storage, struc
 	o.thread = false;
 	o.in_memory = true;
 	o.owners = storage->owners;
-	if (open_lane(js, STORAGE_MEMORY, storage->memory, o, storage->outbox, err) != 0)
+	if (open_lane(js, STORAGE_MEMORY, storage->memory, o, storage, err) != 0)
 		return (err_wrap(err, "the store of memory streams"));
+	js_memory_limit_open(js);
 	return (0);
 }
 
@@ -102,7 +104,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	if (rc == 0)
 		rc = identity_check(storage->files, js->options, &has_new_user, err);
 	if (rc == 0)
-		rc = open_lane(js, STORAGE_FILE, storage->files, o, storage->outbox, err);
+		rc = open_lane(js, STORAGE_FILE, storage->files, o, storage, err);
 	else
 		disk_free(storage->files);
 	if (rc == 0 && has_new_user)

@@ -11,13 +11,14 @@
 
 struct jetstream;
 
-/* The disks of the two stores, which jetstream_open takes over, and HUB_OUTBOX_BYTES of memory that
+/* The disks of the two stores, which jetstream_open takes over, and memory for the outbox that
  * lives exactly as long as the volatile store. */
 struct jetstream_storage {
 	struct disk *files; /* NULL: only memory streams can be created */
 	struct disk *memory;
 	const char *index; /* folder of the file store's index; NULL: it stays in memory */
 	void *outbox;
+	size_t outbox_bytes;
 	unsigned owners; /* threads over which the streams are spread */
 };
 

@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -17,6 +19,8 @@
 #include "natsd-js/serve/state.h"
 #include "natsd-js/service.h"
 #include "natsd-js/stream/hold.h"
+
+#define OUTBOX_UNIT ((size_t)1 << 20) /* keeps all parts aligned to pages */
 
 struct service {
 	struct echo *echo;	     /* NULL without --dev-roles */
@@ -57,6 +61,23 @@ owner_count(const struct options *o)
 	return (o->processors < 8 ? 1 : 4); /* Two threads gain too little for their hand-overs. */
 }
 
+/* Under a limit on file sizes the memory is smaller than HUB_KEPT_BYTES; the outbox then gets up to three quarters. */
+static int
+attach_kept(struct service *s, struct hub *h, struct err *e)
+{
+	size_t bytes = HUB_KEPT_BYTES, outbox;
+	char *kept = shm_map_up_to(hub_outbox_memory(h), &bytes, e);
+
+	if (kept == NULL)
+		return (err_wrap(e, "the outbox"));
+	outbox = MIN(HUB_OUTBOX_BYTES, bytes / 4 * 3 / OUTBOX_UNIT * OUTBOX_UNIT);
+	s->storage.outbox = kept;
+	s->storage.outbox_bytes = outbox;
+	blame_attach(kept + outbox, hub_after_fault(h), hub_life(h));
+	hub_use_spill(h, kept + outbox + HUB_BLAME_BYTES, bytes - outbox - HUB_BLAME_BYTES);
+	return (0);
+}
+
 static int
 service_open(void *ctx, struct hub *h, int store, struct err *e)
 {
@@ -66,13 +87,8 @@ service_open(void *ctx, struct hub *h, int store, struct err *e)
 	if (store == -1)
 		return (err_set(e, "no volatile store"));
 	if (hub_outbox_memory(h) != -1) {
-		char *kept = shm_map(hub_outbox_memory(h), HUB_KEPT_BYTES, true, e);
-
-		if (kept == NULL)
-			return (err_wrap(e, "the outbox"));
-		s->storage.outbox = kept;
-		blame_attach(kept + HUB_OUTBOX_BYTES, hub_after_fault(h), hub_life(h));
-		hub_use_spill(h, kept + HUB_OUTBOX_BYTES + HUB_BLAME_BYTES, HUB_SPILL_BYTES);
+		if (attach_kept(s, h, e) != 0)
+			return (-1);
 		s->storage.memory = disk_of(store, disk_posix_unbounded);
 		s->storage.owners = owner_count(hub_options(h));
 		must(zones_load());

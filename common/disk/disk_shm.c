@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 #include <sys/queue.h>
-#include <sys/resource.h>
 #include <sys/statvfs.h>
 
 #include <errno.h>
@@ -18,6 +17,7 @@
 #include "common/base/id_table.h"
 #include "common/disk/disk_shm.h"
 #include "common/disk/shm_chunks.h"
+#include "common/ring/shm.h"
 
 #define SLOT_BYTES (UINT64_C(1) << 32)
 #define SLOTS (1u << 24)
@@ -33,7 +33,8 @@ struct entry {
 	uint32_t parent;
 	uint32_t kind;
 	char name[DISK_NAME_MAX + 1];
-	uint8_t unused[40];
+	uint64_t full_size; /* only of entry 0: the capacity before disk_shm_withhold, or 0 */
+	uint8_t unused[32];
 };
 _Static_assert(PAGE_LEAST % sizeof(struct entry) == 0, "entries do not span pages");
 
@@ -524,23 +525,12 @@ static const struct disk_ops shm_ops = {
 
 /* ---- opening ---- */
 
-/* The longest that the object can be.  Exceeding the limit on file sizes would raise SIGXFSZ. */
-static uint64_t
-length_allowed(void)
-{
-	struct rlimit limit;
-
-	if (getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
-		return (UINT64_MAX);
-	return ((uint64_t)limit.rlim_cur);
-}
-
 static int
 format_chunks(int fd, uint64_t *capacity)
 {
 	const uint64_t each = CHUNK_BYTES + CHUNK_OWNER_BYTES + 2 * sizeof(struct entry);
 	const uint64_t fixed = SPARE_SLOTS * sizeof(struct entry) + CHUNK_BYTES;
-	uint64_t room = length_allowed(), count;
+	uint64_t room = shm_size_max(), count;
 	struct shm_chunks chunks;
 	struct statvfs fs;
 
@@ -559,10 +549,47 @@ format_chunks(int fd, uint64_t *capacity)
 int
 disk_shm_format(int fd, uint64_t *capacity)
 {
-	if (length_allowed() != UINT64_MAX || punch(fd, 1, 0) != 0 ||
+	if (shm_size_max() != UINT64_MAX || punch(fd, 1, 0) != 0 ||
 	    ftruncate(fd, offset_of(SLOTS, 0)) != 0)
 		return (format_chunks(fd, capacity));
 	return (entry_write(fd, 0, &(struct entry){ .kind = KIND_DIR, .size = *capacity }));
+}
+
+int
+disk_shm_withhold(int fd, uint64_t capacity)
+{
+	struct entry root;
+
+	if (pread(fd, &root, sizeof(root), 0) != (ssize_t)sizeof(root))
+		return (fail(EIO));
+	root.full_size = root.size;
+	root.size = MIN(root.size, capacity);
+	return (entry_write(fd, 0, &root));
+}
+
+enum shm_extent
+disk_shm_extent(struct disk *disk, uint64_t *full_bytes)
+{
+	struct shm_disk *d;
+	enum shm_extent extent;
+
+	*full_bytes = 0;
+	if (disk->ops != &shm_ops)
+		return (SHM_FIXED);
+	d = enter(disk);
+	*full_bytes = d->nodes[0]->e.full_size;
+	extent = *full_bytes == 0 ? SHM_FIXED : d->nodes[0]->e.size < *full_bytes ? SHM_WITHHELD : SHM_EXTENDED;
+	(void)leave(d, 0);
+	return (extent);
+}
+
+void
+disk_shm_extend(struct disk *disk)
+{
+	struct shm_disk *d = enter(disk);
+
+	d->nodes[0]->e.size = d->nodes[0]->e.full_size;
+	(void)leave(d, entry_write(d->fd, 0, &d->nodes[0]->e)); /* after a failure the next process extends it again */
 }
 
 static int

@@ -24,4 +24,14 @@
 int disk_shm_format(int fd, uint64_t *capacity);
 struct disk *disk_shm(int fd);
 
+/*
+ * disk_shm_withhold - lowers the capacity of a disk that was just formatted.  0; -1 with errno.
+ * disk_shm_extent - whether that was done, and the capacity before it (else 0).  It accepts any disk.
+ * disk_shm_extend - gives a disk that is SHM_WITHHELD its full capacity, also for later processes.
+ */
+enum shm_extent { SHM_FIXED, SHM_WITHHELD, SHM_EXTENDED };
+int disk_shm_withhold(int fd, uint64_t capacity);
+enum shm_extent disk_shm_extent(struct disk *, uint64_t *full_bytes);
+void disk_shm_extend(struct disk *);
+
 #endif

@@ -6,10 +6,21 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/ring/shm_object.h"
+
+uint64_t
+shm_size_max(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
+		return (UINT64_MAX);
+	return ((uint64_t)limit.rlim_cur);
+}
 
 static int
 make(const char *name, size_t bytes, struct err *err)
@@ -141,6 +152,16 @@ shm_map(int fd, size_t bytes, bool writable, struct err *err)
 		return (NULL);
 	}
 	return (p);
+}
+
+void *
+shm_map_up_to(int fd, size_t *bytes, struct err *err)
+{
+	struct stat st;
+
+	if (fstat(fd, &st) == 0 && (uintmax_t)st.st_size < *bytes)
+		*bytes = (size_t)st.st_size;
+	return (shm_map(fd, *bytes, true, err));
 }
 
 void

@@ -14,6 +14,9 @@
 
 #include "common/base/err.h"
 
+/* shm_size_max - the limit on file sizes, which also applies to these objects; UINT64_MAX: there is none. */
+uint64_t shm_size_max(void);
+
 /* shm_make - `bytes` of zeros, close-on-exec, sealed.  The descriptor, yours; -1. */
 int shm_make(const char *name, size_t bytes, struct err *);
 
@@ -36,9 +39,11 @@ void shm_unmap_ring(void *, size_t head, size_t size);
 
 /*
  * shm_map - maps an object of exactly `bytes` bytes, sealed against resizing.  The address; NULL.
+ * shm_map_up_to - the same, writable, for an object of at most *bytes, which becomes its size.
  * shm_unmap undoes it; NULL is fine.
  */
 void *shm_map(int fd, size_t bytes, bool writable, struct err *);
+void *shm_map_up_to(int fd, size_t *bytes, struct err *);
 void shm_unmap(void *, size_t bytes);
 
 /* shm_punch - gives the pages of [from, from + n) of the mapping back, where the system can.  Their

@@ -185,7 +185,7 @@ front_attach_store(struct front *f, struct ctl_msg *m, struct err *e)
 	if (store.kind == CTL_STORE_KEY_CHANNEL)
 		return (key_channel_add(take_fd(m, 0)));
 	if (store.kind == CTL_STORE_UPDATES && f->updates == NULL) {
-		f->updates = shm_map(m->fds[0], CTL_UPDATES_BYTES, true, e);
+		f->updates = resolver_map_updates(m->fds[0], e);
 		return (f->updates == NULL ? -1 : 0);
 	}
 	if (store.kind == CTL_STORE_KEEPER && f->resolver != NULL)

@@ -27,6 +27,9 @@ struct resolver_setup {
 	void *ctx;
 };
 
+/* resolver_map_updates - the memory of CTL_STORE_UPDATES, for the life of the process.  NULL: the reason. */
+struct update_log *resolver_map_updates(int fd, struct err *);
+
 /* resolver_new - it begins to work with the event loop.  NULL: the reason. */
 struct resolver *resolver_new(const struct resolver_setup *, const struct settings *, struct err *);
 void resolver_free(struct resolver *); /* after the workers have ended; NULL is fine */

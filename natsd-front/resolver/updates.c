@@ -11,14 +11,31 @@
 
 #include "common/base/cursor.h"
 #include "common/message/ctl.h"
+#include "common/ring/shm.h"
 #include "natsd-front/resolver/resolver_priv.h"
-
-#define HALF_BYTES ((CTL_UPDATES_BYTES - sizeof(uint64_t)) / 2)
 
 struct update_log {
 	_Atomic uint64_t state; /* length * 2 + half */
-	char halves[2][HALF_BYTES];
+	uint64_t half_bytes;
+	char halves[];
 };
+
+struct update_log *
+resolver_map_updates(int fd, struct err *err)
+{
+	size_t bytes = CTL_UPDATES_BYTES;
+	struct update_log *log = shm_map_up_to(fd, &bytes, err);
+
+	if (log != NULL)
+		log->half_bytes = (bytes - sizeof(*log)) / 2;
+	return (log);
+}
+
+static char *
+half_at(struct update_log *log, size_t half)
+{
+	return (log->halves + half * log->half_bytes);
+}
 
 static void
 write_line(struct wr *out, const struct entry *e)
@@ -36,7 +53,7 @@ rewrite(struct resolver *r)
 {
 	struct update_log *log = r->setup.updates;
 	size_t half = 1 - log->state % 2;
-	struct wr out = wr_of(log->halves[half], HALF_BYTES);
+	struct wr out = wr_of(half_at(log, half), log->half_bytes);
 	const struct entry *e;
 
 	NAME_LIST_FOREACH(e, &r->entries)
@@ -45,7 +62,7 @@ rewrite(struct resolver *r)
 	if (wr_end(&out) != 0)
 		return (-1);
 	log->state = wr_len(&out) * 2 + half;
-	r->updates_limit = wr_len(&out) < HALF_BYTES / 2 ? wr_len(&out) * 2 : HALF_BYTES;
+	r->updates_limit = wr_len(&out) < log->half_bytes / 2 ? wr_len(&out) * 2 : log->half_bytes;
 	return (0);
 }
 
@@ -58,7 +75,7 @@ append(struct resolver *r, const struct entry *e)
 
 	if (length >= r->updates_limit)
 		return (-1);
-	out = wr_of(log->halves[log->state % 2] + length, r->updates_limit - length);
+	out = wr_of(half_at(log, log->state % 2) + length, r->updates_limit - length);
 	write_line(&out, e);
 	if (wr_end(&out) != 0)
 		return (-1);
@@ -91,9 +108,9 @@ updates_restore(struct resolver *r, struct err *err)
 
 	if (log == NULL)
 		return (0);
-	if (log->state / 2 > HALF_BYTES)
+	if (log->state / 2 > log->half_bytes)
 		return (err_set(err, "the log of updated JWTs is damaged"));
-	for (struct str rest = { log->halves[log->state % 2], log->state / 2 }; rest.n > 0;) {
+	for (struct str rest = { half_at(log, log->state % 2), log->state / 2 }; rest.n > 0;) {
 		struct str token = str_cut(&rest, '\n');
 		struct entry *e = entry_get(r, str_cut(&token, '\t'));
 

@@ -4,6 +4,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/message/group_frame.h"
@@ -66,7 +68,7 @@ static bool
 message_fits(struct lane *l, size_t bytes)
 {
 	if (bytes <= frame_max(FRAME_PUB) &&
-	    (l->forked || bytes + RESERVE_BYTES <= outbox_room(&l->first->outbox)))
+	    (l->forked || bytes + MIN(RESERVE_BYTES, l->first->outbox.half_bytes / 4) <= outbox_room(&l->first->outbox)))
 		return (true);
 	log_warn("JetStream dropped an outgoing message of %zu bytes: too large", bytes);
 	return (false);

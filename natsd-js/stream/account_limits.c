@@ -5,9 +5,12 @@
 
 #include <sys/param.h>
 
+#include "common/base/log.h"
 #include "common/base/num.h"
+#include "common/disk/disk_shm.h"
 #include "natsd-js/stream/account_limits.h"
 
+#define OVERSHOOT_PART 8u /* of its limit, by which the publishes in flight may take a server beyond it */
 #define RAFT_LOG_SHARE 8u /* of the volume, up to ... */
 #define RAFT_LOG_BYTES (UINT64_C(256) << 20)
 
@@ -20,7 +23,35 @@ account_limit(const struct access_limits *limits, enum storage storage)
 static int64_t
 server_limit(const struct jetstream *js, enum storage storage)
 {
-	return (storage == STORAGE_MEMORY ? js->options->js_max_memory : js->options->js_max_store);
+	if (storage != STORAGE_MEMORY)
+		return (js->options->js_max_store);
+	return (js->memory_is_raised ? js->memory_ceiling : js->options->js_max_memory);
+}
+
+void
+js_memory_limit_open(struct jetstream *js)
+{
+	uint64_t bytes;
+
+	js->memory_is_raised = disk_shm_extent(js->lanes[STORAGE_MEMORY]->disk, &bytes) == SHM_EXTENDED;
+	if (bytes != 0)
+		js->memory_ceiling = MAX(js->options->js_max_memory, (int64_t)(MIN(bytes, (uint64_t)js->options->memory_limit) / 4 * 3));
+}
+
+void
+js_memory_limit_follow(struct jetstream *js)
+{
+	const struct lane *l = js->lanes[STORAGE_MEMORY];
+	uint64_t usual = (uint64_t)js->options->js_max_memory;
+
+	if (js->memory_ceiling == 0 || js->memory_is_raised ||
+	    (l->reserved_bytes <= usual && (js->standalone || l->used_bytes <= usual + usual / OVERSHOOT_PART)))
+		return;
+	js->memory_is_raised = true;
+	disk_shm_extend(l->disk);
+	log_warn("Memory streams need more than the default max_memory_store of %llu MB, and now get up to %lld MB; the "
+	    "container may run out of memory, so raise its limit, shrink the streams or set max_memory_store",
+	    (unsigned long long)(usual >> 20), (long long)(js->memory_ceiling >> 20));
 }
 
 static bool
@@ -73,6 +104,8 @@ js_server_may_reserve_beside(const struct jetstream *js, const struct stream_con
 
 	if (c->storage == STORAGE_FILE && bytes > 0 && reserve(others, bytes, volume_limit(js), c->storage, why) != 0)
 		return (-1);
+	if (c->storage == STORAGE_MEMORY && js->memory_ceiling != 0)
+		return (reserve(others, bytes, js->memory_ceiling, c->storage, why));
 	return (reserve(others, bytes, server_limit(js, c->storage), c->storage, why));
 }
 

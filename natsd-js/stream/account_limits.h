@@ -9,6 +9,16 @@
 #include "natsd-js/api/consumer_config.h"
 #include "natsd-js/serve/account.h"
 
+/*
+ * In a container, earlier releases had a higher default for max_memory_store.  That *ceiling* replaces the present
+ * default, until the server stops, once the memory streams reserve more than the default or a leader has sent more.
+ *
+ * js_memory_limit_open - when the lane of memory streams has been opened.
+ * js_memory_limit_follow - after its reserved or used bytes have changed.
+ */
+void js_memory_limit_open(struct jetstream *);
+void js_memory_limit_follow(struct jetstream *);
+
 /* js_account_may_reserve - a stream of this configuration beside the account's `others` of its tier.
  * joins: it is new to that tier. */
 int js_account_may_reserve(const struct js_account *, const struct stream_config *,

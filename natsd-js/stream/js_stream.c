@@ -9,6 +9,7 @@
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/serve/queue.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
@@ -69,6 +70,8 @@ count_bytes(struct js_stream *s, uint64_t bytes)
 	s->account->used_bytes[s->lane->index] += bytes - s->used_bytes;
 	s->lane->first->used_bytes += bytes - s->used_bytes;
 	s->used_bytes = bytes;
+	if (s->lane->index == STORAGE_MEMORY)
+		js_memory_limit_follow(s->js);
 }
 
 /* Replaces the configuration, and all that is derived from it; NULL: by nothing. */

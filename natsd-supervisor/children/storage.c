@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/disk/disk.h"
+#include "common/disk/disk_shm.h"
 #include "common/disk/store_user.h"
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
@@ -22,6 +23,8 @@
 
 #define OTHER_MEMORY_MAX ((uint64_t)1 << 30) /* for caches, rings and connections */
 #define SMALL_LIMIT ((uint64_t)256 << 20)
+#define FILE_LIMIT_MIN ((uint64_t)64 << 20)
+#define FILE_LIMIT_MESSAGES 16u /* of max_payload */
 #define BUDGET_MIN ((uint64_t)2 << 20)
 #define STORE_OVERHEAD ((uint64_t)16 << 20) /* of any store: journal and reserve */
 #define DEFAULT_DIRS_MAX 1000u
@@ -147,23 +150,47 @@ streams_part(uint64_t limit, bool clustered)
 	return (limit - MIN(limit / 2, OTHER_MEMORY_MAX));
 }
 
-/* In a container the capacity leaves room for everything else.  An operator who sets a limit may use all memory. */
+/*
+ * In a container the default capacity leaves room for everything else.  Earlier releases left none, so natsd-js can
+ * extend the store for streams that need it.  An operator who sets a limit may use all memory.
+ */
 static int
 open_memory(struct storage *st, const struct options *o, struct err *e)
 {
 	uint64_t limit = st->memory_limit = memory_limit(&st->contained), room;
-	uint64_t wanted = st->contained && o->js_max_memory < 0 ? streams_part(limit, st->clustered) :
-	    limit + STORE_OVERHEAD;
+	uint64_t part = streams_part(limit, st->clustered);
 
 	if (limit < SMALL_LIMIT)
 		process_avoid_huge_pages();
-	if (volatile_make(&st->memory, wanted, e) != 0)
+	if (volatile_make(&st->memory, limit + STORE_OVERHEAD, e) != 0)
 		return (-1);
-	room = st->memory.room;
-	if (room < wanted)
-		room -= MIN(room, STORE_OVERHEAD);
+	room = st->memory.room - MIN(st->memory.room, STORE_OVERHEAD);
+	if (st->contained && o->js_max_memory < 0 && part < room) {
+		if (disk_shm_withhold(st->memory.fd, part) != 0)
+			return (err_sys(e, "shared memory for memory streams"));
+		room = part;
+	}
 	st->default_max_memory = share(MIN(limit, room));
-	st->outbox = shm_make("natsd-outbox", HUB_KEPT_BYTES, e);
+	return (0);
+}
+
+/* An outbox that the limit on file sizes makes smaller needs the smaller budgets of a container of that size. */
+static int
+open_outbox(struct storage *st, const struct options *o, struct err *e)
+{
+	uint64_t bytes = MIN(shm_size_max(), HUB_KEPT_BYTES);
+	uint64_t least = MAX(FILE_LIMIT_MIN, FILE_LIMIT_MESSAGES * MIN((uint64_t)o->max_payload, FILE_LIMIT_MIN));
+
+	if (bytes < least)
+		return (err_set(e, "the limit on file sizes (ulimit -f, LimitFSIZE) is %llu MB, and must be at least %llu MB",
+		    (unsigned long long)(bytes >> 20), (unsigned long long)(least >> 20)));
+	if (bytes < HUB_KEPT_BYTES) {
+		st->budget = MIN(st->memory_limit, bytes);
+		log_info("The limit on file sizes is %llu MB; JetStream sizes itself by it", (unsigned long long)(bytes >> 20));
+	} else if (st->contained) {
+		st->budget = st->memory_limit;
+	}
+	st->outbox = shm_make("natsd-outbox", (size_t)bytes, e);
 	return (st->outbox == -1 ? -1 : 0);
 }
 
@@ -174,7 +201,8 @@ storage_open(struct storage *st, const struct options *o, struct err *e)
 	st->clustered = o->js_cluster_size > 0;
 	if (o->jetstream)
 		log_info("Starting JetStream");
-	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, o, e) != 0) {
+	if ((o->jetstream && open_files(st, o, e) != 0) || open_memory(st, o, e) != 0 ||
+	    open_outbox(st, o, e) != 0) {
 		storage_close(st);
 		return (err_wrap(e, "Can't start JetStream"));
 	}
@@ -253,10 +281,10 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		o->js_max_store = st->default_max_store;
 	fit(o, &o->subject_cache, "subject_cache", cache_part(st->memory_limit));
 	fit(o, &o->write_cache, "write_cache", cache_part(st->memory_limit));
-	fit(o, &o->ring_bytes, "ring_bytes", st->memory_limit / 16);
+	fit(o, &o->ring_bytes, "ring_bytes", (st->budget != 0 ? st->budget : st->memory_limit) / 16);
 	if (st->contained) /* halving leaves more than max_payload */
 		fit(o, &o->max_pending, "max_pending", MAX(st->memory_limit / 8, 2 * (uint64_t)o->max_payload));
-	o->memory_limit = st->contained ? (int64_t)st->memory_limit : 0;
+	o->memory_limit = (int64_t)st->budget;
 	o->js_replaces = st->replaces;
 	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));
 }

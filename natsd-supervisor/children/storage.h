@@ -22,6 +22,7 @@ struct storage {
 	char store_dir[PATH_MAX];
 	uint64_t memory_limit;
 	bool contained; /* that is the limit of a cgroup */
+	uint64_t budget; /* bytes by which the programs size their buffers; 0: they need not */
 	int64_t default_max_memory, default_max_store; /* measured when it was opened */
 };
 

@@ -6,6 +6,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -112,7 +114,7 @@ keeper_parts_make(struct supervise *s, struct err *e)
 		if ((k->jwt_dir = keeper_dir_open(o->resolver_dir, "resolver", -1, e)) == -1)
 			return (-1);
 	} else if (options_operator_mode(o)) {
-		if ((k->updates = shm_make("natsd-jwt-updates", CTL_UPDATES_BYTES, e)) == -1)
+		if ((k->updates = shm_make("natsd-jwt-updates", MIN(CTL_UPDATES_BYTES, shm_size_max()), e)) == -1)
 			return (-1);
 	}
 	keeper_open_ocsp(k, o, &k->ocsp);

@@ -72,6 +72,23 @@ def memory_streams_leave_room_for_the_logs():
 
 
 @test(server=False, natsd_only=True)
+def a_rolling_restart_to_a_lower_default_keeps_the_capacity_of_streams():
+	"""The default is 12 MiB, and was 48 MiB.  The streams hold 20 MB, with or without a reservation."""
+	for limits in {"max_bytes": 20_000_000}, {"max_msgs": 200}:
+		with Cluster() as c:
+			c.js.stream(storage="memory", **limits)
+			c.js.store(*["s.a"] * 210, body="x" * 100000)
+			for node in c.servers:
+				node.finish()
+				node.configure(node.text.replace(", max_memory_store: 256MB", ""))
+				with_mounts(node, memory_limit(64 * MIB))
+				c.start(node)
+				becomes(lambda node=node: (node.health(), node.copy_of()["last_seq"]), ("ok", 210), 60)
+				node.wait_log("now get up to 48 MB")
+			c.connect(c.servers[0]).store(*["s.a"] * 50, body="x" * 100000)
+
+
+@test(server=False, natsd_only=True)
 def streams_share_the_bytes_in_flight():
 	"""They have 512 KiB together.  Beyond that each may still have 64 KiB, so that none waits for another."""
 	def log_sizes():

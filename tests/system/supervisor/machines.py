@@ -282,8 +282,47 @@ def a_small_memory_limit_rules_out_huge_pages(server):
 
 @test(config=JS, start=False, natsd_only=True)
 def a_small_limit_on_file_sizes_is_reported(server):
-	under(server, "prlimit", f"--fsize={80 << 20}")
-	refuses_to_start(server, "too large")
+	under(server, "prlimit", f"--fsize={40 << 20}")
+	refuses_to_start(server, "the limit on file sizes (ulimit -f, LimitFSIZE) is 40 MB, and must be at least 64 MB")
+
+
+@test(server=False, natsd_only=True)
+def a_limit_on_file_sizes_shrinks_all_shared_memory():
+	body = "x" * 1000000
+	for limit in 64 << 20, (200 << 20) + 512, 1 << 30:
+		with Server(JS, start=False) as server:
+			under(server, "prlimit", f"--fsize={limit}")
+			server.start()
+			with JetStream(server) as s:
+				for name, storage in ("F", "file"), ("M", "memory"):
+					s.stream(name, storage=storage)
+					s.store(*[name.lower() + ".a"] * 20, body=body)
+					s.consumer("C", name)
+				server.restart_role("js")
+				for name in "FM":
+					equal([len(m.payload) for m in s.fetch(20, "C", name)], [len(body)] * 20)
+
+
+@test(config=JS, start=False, natsd_only=True)
+def a_reservation_gets_the_default_of_earlier_releases(server):
+	"""Of 32 MiB, the default is 12 MiB and was 24 MiB."""
+	with_mounts(server, SMALL_MACHINE)
+	server.start()
+	with JetStream(server) as s:
+		equal(code(s.ask("STREAM.CREATE.X", {"name": "X", "storage": "memory", "max_bytes": 25 << 20})), 10028)
+		s.stream("M", storage="memory", max_bytes=20 << 20)
+		server.wait_log("default max_memory_store of 12 MB, and now get up to 24 MB")
+		s.store(*["m.a"] * 300, body="x" * 100000)
+		server.restart_role("js")
+		s.store(*["m.a"] * 300, body="x" * 100000)
+
+
+@test(config="jetstream { store_dir: data, max_memory_store: 12MB }", start=False, natsd_only=True)
+def a_reservation_does_not_raise_a_limit_that_is_set(server):
+	with_mounts(server, SMALL_MACHINE)
+	server.start()
+	with JetStream(server) as s:
+		equal(code(s.ask("STREAM.CREATE.X", {"name": "X", "storage": "memory", "max_bytes": 13 << 20})), 10028)
 
 
 @test(workers=(2,), start=False, http=True, natsd_only=True)
