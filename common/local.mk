@@ -81,6 +81,7 @@ common_libcommon_a_SOURCES = \
 	common/message/account_table.h common/message/account_table.c \
 	common/message/capability.h \
 	common/disk/foreign_store.h common/disk/foreign_store.c \
+	common/disk/store_home.h common/disk/store_home.c \
 	common/disk/store_user.h common/disk/store_user.c \
 	common/base/wheel.h common/base/wheel.c \
 	common/hub/echo_answer.h common/hub/echo_answer.c \

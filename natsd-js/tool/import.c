@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/disk/foreign_store.h"
+#include "common/disk/store_home.h"
 #include "common/sandbox/sandbox.h"
 #include "natsd-js/tool/import.h"
 
@@ -114,7 +114,7 @@ visit_account(void *arg, const char *folder, const char *name, struct err *err)
 	char account[PATH_MAX], path[PATH_MAX];
 	struct import *im = arg;
 
-	if (strcmp(name, "lost+found") == 0)
+	if (strcmp(name, "lost+found") == 0 || strcmp(name, STORE_HOME_NAME) == 0)
 		return (0);
 	im->account = name;
 	if (import_check_account(import_path(account, folder, name), err) != 0 ||
@@ -225,16 +225,16 @@ check_unchanged(const char *source, const struct foreign_store *before, struct e
 
 /* In place the name is relative, so that the volume can be mounted elsewhere. */
 static void
-name_source(struct foreign_origin *origin, const char *source)
+name_source(struct foreign_origin *origin, const char *source, const char *into)
 {
-	char beside[PATH_MAX];
-	bool in_place = realpath(FOREIGN_STORE_NAME, beside) != NULL && strcmp(beside, source) == 0;
+	char path[PATH_MAX], beside[PATH_MAX];
+	bool in_place = realpath(import_path(path, into, FOREIGN_STORE_NAME), beside) != NULL && strcmp(beside, source) == 0;
 
 	snprintf(origin->path, sizeof(origin->path), "%s", in_place ? FOREIGN_STORE_NAME : source);
 }
 
 static int
-import_all(struct import *im, const struct import_request *rq, struct err *err)
+import_all(struct import *im, const struct import_request *rq, const char *home, struct err *err)
 {
 	char path[PATH_MAX], source[PATH_MAX];
 	struct foreign_origin origin;
@@ -242,19 +242,18 @@ import_all(struct import *im, const struct import_request *rq, struct err *err)
 
 	if (realpath(import_path(path, rq->from, FOREIGN_STORE_NAME), source) == NULL)
 		return (err_sys(err, "%s is not the store_dir of a nats-server: %s", rq->from, path));
-	if (import_check_unused(source, err) != 0 || foreign_store_survey(source, &old, err) != 0 ||
-	    prepare(rq->into, err) != 0)
+	if (import_check_unused(source, err) != 0 || foreign_store_survey(source, &old, err) != 0)
 		return (-1);
 	im->has_peers = old.clustered && !rq->replicated;
 	origin = (struct foreign_origin){ .fingerprint = old.fingerprint, .from_peers = im->has_peers };
-	name_source(&origin, source);
-	if (begin_or_continue(rq->into, &origin, err) != 0 || fill_store(im, source, err) != 0 ||
+	name_source(&origin, source, rq->into);
+	if (prepare(home, err) != 0 || begin_or_continue(home, &origin, err) != 0 || fill_store(im, source, err) != 0 ||
 	    check_unchanged(source, &old, err) != 0)
 		return (-1);
 	if (im->failed > 0)
 		return (err_set(err, "%u of %u streams were not imported; remove the cause and run "
 		    "the command again, or do without them by renaming %s/" UNFINISHED " to "
-		    FINISHED, im->failed, im->streams, rq->into));
+		    FINISHED, im->failed, im->streams, home));
 	origin.from_peers = im->left_to_peers > 0;
 	return (publish(&origin, err));
 }
@@ -263,14 +262,15 @@ int
 import_run(const struct import_request *rq)
 {
 	struct import im = { .keys = rq->keys };
+	struct store_home home;
 	struct err err;
 
-	if (import_all(&im, rq, &err) != 0) {
+	if (store_home_find(&home, rq->into, &err) != 0 || import_all(&im, rq, home.path, &err) != 0) {
 		err_wrap(&err, "natsd-store");
 		print_line(err.text);
 		return (EXIT_FAILURE);
 	}
-	printf("%u streams imported into %s/" FINISHED "%s\n", im.streams - im.left_to_peers, rq->into,
+	printf("%u streams imported into %s/" FINISHED "%s\n", im.streams - im.left_to_peers, home.path,
 	    im.losses > 0 ? ", without the parts marked LEFT OUT" : "");
 	if (im.left_to_peers > 0)
 		printf("%u replicated streams will come from the other servers of the cluster\n",

@@ -23,6 +23,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/disk/store_home.h"
 #include "natsd-js/tool/import.h"
 
 struct tool {
@@ -270,12 +271,17 @@ inspect(char *argv[], const struct coding_keys *keys)
 {
 	struct store_options options = store_options_default();
 	struct tool tool = { .store = NULL };
+	struct store_home home;
 	struct disk *disk;
 	struct err err;
 	char path[PATH_MAX];
 	int fd, status;
 
-	fd = open(import_path(path, argv[2], "natsd"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (store_home_find(&home, argv[2], &err) != 0) {
+		fprintf(stderr, "natsd-store: %s\n", err.text);
+		return (EXIT_FAILURE);
+	}
+	fd = open(import_path(path, home.path, "natsd"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	disk = fd < 0 ? NULL : disk_posix(fd);
 	if (disk == NULL) {
 		fprintf(stderr, "natsd-store: %s: %s\n", path, strerror(errno));

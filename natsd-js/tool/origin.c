@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/disk/foreign_store.h"
+#include "common/disk/store_home.h"
 #include "natsd-js/tool/import.h"
 
 /* The service's user may have written the path, so it is read with the rights of its owner. */
@@ -33,7 +33,9 @@ import_check_origin(const char *store_dir)
 	struct foreign_store old;
 	const char *source;
 	struct err err;
-	int found = foreign_origin_read(import_path(file, store_dir, FOREIGN_ORIGIN_NAME), &origin, &err);
+	struct store_home home;
+	int found = store_home_find(&home, store_dir, &err) != 0 ? -1 :
+	    foreign_origin_read(import_path(file, home.path, FOREIGN_ORIGIN_NAME), &origin, &err);
 
 	if (found == 0)
 		return (EXIT_SUCCESS);

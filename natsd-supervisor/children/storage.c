@@ -51,10 +51,10 @@ close_dirs(struct storage *st)
 static int
 open_dirs(struct storage *st, struct err *e)
 {
-	if (switching_check(st->store_dir, st->clustered, &st->replaces, e) != 0 ||
-	    (st->files = store_dir_open(st->store_dir, ROLE_JS, e)) == -1)
+	if (switching_check(st->store_dir, st->home.path, st->clustered, &st->replaces, e) != 0 ||
+	    (st->files = store_dir_open(st->home.path, ROLE_JS, e)) == -1)
 		return (-1);
-	if (st->clustered && (st->logs = store_dir_open(st->store_dir, ROLE_RAFT, e)) == -1)
+	if (st->clustered && (st->logs = store_dir_open(st->home.path, ROLE_RAFT, e)) == -1)
 		return (-1);
 	return (0);
 }
@@ -65,26 +65,26 @@ open_named(struct storage *st, const struct options *o, struct err *e)
 	snprintf(st->store_dir, sizeof(st->store_dir), "%s", o->store_dir);
 	for (size_t n = strlen(st->store_dir); n > 1 && st->store_dir[n - 1] == '/'; n--)
 		st->store_dir[n - 1] = '\0';
-	return (open_dirs(st, e));
+	return (store_home_find(&st->home, st->store_dir, e) != 0 ? -1 : open_dirs(st, e));
 }
 
 enum default_dir { DIR_OWN, DIR_SPARE /* absent, or a single server's */, DIR_OF_MEMBER };
 
 static enum default_dir
-classify(const char *store_dir, struct str name)
+classify(const struct storage *st, struct str name)
 {
 	char path[PATH_MAX + sizeof("/natsd/" STORE_USER_FILE)], text[STORE_USER_BYTES_MAX];
 	struct store_user last;
 	ssize_t bytes = 0;
 	int fd;
 
-	snprintf(path, sizeof(path), "%s/natsd/" STORE_USER_FILE, store_dir);
+	snprintf(path, sizeof(path), "%s/natsd/" STORE_USER_FILE, st->home.path);
 	if ((fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)) != -1) {
 		bytes = read(fd, text, sizeof(text));
 		close(fd);
 	}
 	last = store_user_read((struct str){ text, bytes > 0 ? (size_t)bytes : 0 });
-	if (str_eq(last.name, name) && access(store_dir, F_OK) == 0)
+	if (str_eq(last.name, name) && access(st->store_dir, F_OK) == 0)
 		return (DIR_OWN);
 	return (last.clustered ? DIR_OF_MEMBER : DIR_SPARE);
 }
@@ -100,7 +100,9 @@ open_first(struct storage *st, const char *tmp, struct str name, enum default_di
 			snprintf(st->store_dir, sizeof(st->store_dir), "%s/nats-%u", tmp, number);
 		if (name.n == 0 && kind == DIR_OWN && access(st->store_dir, F_OK) != 0)
 			break; /* removing nats gives a server without a name an empty store */
-		if (classify(st->store_dir, name) != kind)
+		if (store_home_find(&st->home, st->store_dir, e) != 0)
+			return (-1);
+		if (classify(st, name) != kind)
 			continue;
 		if ((st->claim = store_dir_claim(st->store_dir, e)) != -1 && open_dirs(st, e) == 0)
 			return ((int)number);
@@ -127,6 +129,19 @@ open_default(struct storage *st, struct str name, struct err *e)
 	return (number > 0 ? 0 : -1);
 }
 
+static void
+warn_of_home(const struct storage *st)
+{
+	const char *dir = st->store_dir;
+
+	if (st->home.remark == HOME_BESIDE_VOLUME)
+		log_warn("The store \"%s/natsd\" lies beside the volume \"%s/" FOREIGN_STORE_NAME "\", and is lost if only that is kept. "
+		    "To move it, stop the server and run: cd \"%s\" && mkdir -p " STORE_HOME_INSIDE " && mv natsd* " STORE_HOME_INSIDE,
+		    dir, dir, dir);
+	if (st->home.remark == HOME_HIDES_STORE)
+		log_warn("The store in \"%s\" is used, and \"%s/natsd\" is not; remove the one that is outdated", st->home.path, dir);
+}
+
 static int
 open_files(struct storage *st, const struct options *o, struct err *e)
 {
@@ -136,6 +151,7 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 		st->postponed = true;
 		close_dirs(st);
 	}
+	warn_of_home(st);
 	if (o->js_max_store < 0)
 		st->default_max_store = share(store_dir_capacity(st->files));
 	return (0);
@@ -286,5 +302,5 @@ storage_resolve(const struct storage *st, struct options *o, struct err *e)
 		fit(o, &o->max_pending, "max_pending", MAX(st->memory_limit / 8, 2 * (uint64_t)o->max_payload));
 	o->memory_limit = (int64_t)st->budget;
 	o->js_replaces = st->replaces;
-	return (option_set_string(o, options_row("store_dir"), str_of(st->store_dir), e));
+	return (option_set_string(o, options_row("store_dir"), str_of(st->home.path), e));
 }

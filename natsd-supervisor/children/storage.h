@@ -7,19 +7,21 @@
 
 #include <limits.h>
 
+#include "common/disk/store_home.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/children/volatile.h"
 
 struct storage {
 	struct volatile_store memory; /* memory streams */
 	int outbox;		      /* shared memory; -1: the storage is closed */
-	int files;		      /* <store_dir>/natsd; -1: --dev-roles without JetStream */
-	int logs;		      /* <store_dir>/natsd-raft; -1: not clustered */
+	int files;		      /* <home>/natsd; -1: --dev-roles without JetStream */
+	int logs;		      /* <home>/natsd-raft; -1: not clustered */
 	int claim;		      /* the lock on a default store_dir; -1: it was named */
 	bool postponed;		      /* files and logs, until the disk allows them */
 	bool clustered;
 	bool replaces;		      /* as of switching_check */
 	char store_dir[PATH_MAX];
+	struct store_home home;
 	uint64_t memory_limit;
 	bool contained; /* that is the limit of a cgroup */
 	uint64_t budget; /* bytes by which the programs size their buffers; 0: they need not */
@@ -45,7 +47,7 @@ void storage_close(struct storage *);
 /* storage_fills_memory - memory streams take so much that they may be why the kernel kills natsd-js. */
 bool storage_fills_memory(const struct storage *);
 
-/* storage_resolve - fills in store_dir and the limits that the options leave open.  0; -1. */
+/* storage_resolve - replaces store_dir by the home, and fills in the limits that the options leave open.  0; -1. */
 int storage_resolve(const struct storage *, struct options *, struct err *);
 
 #endif

@@ -64,15 +64,6 @@ has_entries(int at, const char *name)
 	return (any);
 }
 
-bool
-store_dir_is_used(const char *store_dir)
-{
-	char path[PATH_MAX];
-
-	return (snprintf(path, sizeof(path), "%s/" OPTIONS_STORE_NAME, store_dir) < (int)sizeof(path) &&
-	    (has_entries(AT_FDCWD, path) || (access(path, R_OK) != 0 && errno == EACCES)));
-}
-
 static uint64_t
 bytes_below(int at, const char *name, unsigned depth)
 {

@@ -21,9 +21,6 @@ int store_dir_open(const char *store_dir, enum role owner, struct err *);
  */
 int store_dir_claim(const char *store_dir, struct err *);
 
-/* store_dir_is_used - whether natsd has a store there.  One that cannot be read counts. */
-bool store_dir_is_used(const char *store_dir);
-
 /* store_dir_space - of its file system, without what is kept for root.  Both 0: not known. */
 void store_dir_space(int dir, uint64_t *bytes, uint64_t *free_bytes);
 

@@ -2,17 +2,20 @@
 
 #include "natsd-supervisor/children/switching.h"
 
+#include <sys/stat.h>
+
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/disk/foreign_store.h"
-#include "natsd-supervisor/children/store_dir.h"
+#include "common/disk/store_home.h"
 
 struct start {
 	bool clustered, replaces;
+	const char *home;
 	char beside[PATH_MAX];	    /* <store_dir>/jetstream */
-	char origin_file[PATH_MAX]; /* <store_dir>/natsd.origin */
+	char origin_file[PATH_MAX]; /* <home>/natsd.origin */
 };
 
 static void
@@ -52,6 +55,8 @@ check_first_start(struct start *s, struct err *e)
 		    old.single_consumers.names);
 	replace_member(s, s->beside);
 	origin.fingerprint = old.fingerprint;
+	if (mkdir(s->home, 0700) != 0 && errno != EEXIST)
+		return (err_sys(e, "create \"%s\"", s->home));
 	return (foreign_origin_write(s->origin_file, &origin, e));
 }
 
@@ -97,15 +102,15 @@ check_later_start(struct start *s, struct err *e)
 }
 
 int
-switching_check(const char *store_dir, bool clustered, bool *replaces, struct err *e)
+switching_check(const char *store_dir, const char *home, bool clustered, bool *replaces, struct err *e)
 {
-	struct start s = { .clustered = clustered };
+	struct start s = { .clustered = clustered, .home = home };
 	int rc;
 
 	if (snprintf(s.beside, PATH_MAX, "%s/" FOREIGN_STORE_NAME, store_dir) >= PATH_MAX ||
-	    snprintf(s.origin_file, PATH_MAX, "%s/" FOREIGN_ORIGIN_NAME, store_dir) >= PATH_MAX)
+	    snprintf(s.origin_file, PATH_MAX, "%s/" FOREIGN_ORIGIN_NAME, home) >= PATH_MAX)
 		return (err_set(e, "the path of the storage directory is too long"));
-	rc = store_dir_is_used(store_dir) ? check_later_start(&s, e) : check_first_start(&s, e);
+	rc = store_home_is_used(home) ? check_later_start(&s, e) : check_first_start(&s, e);
 	*replaces = s.replaces;
 	return (rc);
 }

@@ -51,6 +51,24 @@ for version in ("2.14", "2.15"):
 
 
 @test(server=False, natsd_only=True)
+def an_import_stays_inside_a_linked_volume():
+	with file_server(start=False) as server:
+		expected, top, volume = unpack("nats-2.15-plain", server.dir), store_of(server).parent, Path(server.dir, "volume")
+		(top / "jetstream").rename(volume)
+		(top / "jetstream").symlink_to(volume)
+		refuses_to_start(server, "natsd-store import")
+		run_import(0, top)
+		equal([tool(verb, top).returncode for verb in ("verify", "origin")], [0, 0])
+		server.start()
+		with JetStream(server) as js:
+			check_sample(js, expected)
+		equal(os.listdir(top), ["jetstream"])
+		server.stop()
+		(volume / "$G/streams/S/msgs/99.blk").write_text("nats-server has run")
+		refuses_to_start(server, "has changed since natsd took over")
+
+
+@test(server=False, natsd_only=True)
 def an_unfinished_import_is_continued():
 	with file_server("key: new", start=False) as server:
 		old, other = Path(server.dir) / "old", Path(server.dir) / "other"

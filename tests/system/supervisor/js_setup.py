@@ -6,13 +6,14 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import tempfile
 from pathlib import Path
 
 from harness import Server, Skip, becomes, equal, main, proc_stat, test, true, wait_until
 from harness.deaths import FATAL
 from harness.jetstream import JetStream
-from harness.operate import JS, contains, refuses_to_start, reload, run, under
+from harness.operate import JS, contains, refuses_to_start, reload, run, under, with_mounts
 from harness.web import page
 
 ERRORS = (
@@ -170,6 +171,49 @@ def store_one(server):
 	with JetStream(server) as s:
 		s.stream("S", subjects=["S"])
 		return s.publish("S", "x")["seq"]
+
+
+def survives_with_its_volume(server, store_dir, attach):
+	"""Only the folder `volume` outlasts a run.  attach(path) makes the jetstream folder lead there."""
+	top = Path(server.dir, store_dir)
+	Path(server.dir, "volume").mkdir()
+	for seq in 1, 2:
+		top.mkdir(parents=True)
+		attach(top / "jetstream")
+		server.start()
+		equal(store_one(server), seq)
+		true("beside the volume" not in server.settled_log(), server.log())
+		server.stop()
+		equal([entry.name for entry in top.iterdir()], ["jetstream"])
+		shutil.rmtree(top)
+
+
+@test(config=JS, start=False, natsd_only=True)
+def a_link_named_jetstream_gets_the_store(server):
+	survives_with_its_volume(server, "data", lambda path: path.symlink_to("../volume"))
+
+
+@test(args=("-js",), env={"TMPDIR": "."}, start=False, natsd_only=True)
+def a_mount_in_the_default_directory_gets_the_store(server):
+	with_mounts(server, "mount --bind volume nats/jetstream")
+	survives_with_its_volume(server, "nats", Path.mkdir)
+
+
+@test(config=JS, natsd_only=True)
+def a_store_beside_its_volume_opens_and_can_be_moved(server):
+	store_one(server)
+	server.stop()
+	Path(server.dir, "volume").mkdir()
+	Path(server.dir, "data/jetstream").symlink_to("../volume")
+	server.start()
+	equal(store_one(server), 2)
+	server.wait_log("lies beside the volume")
+	command = re.search("stop the server and run: (.*)", server.log())[1]
+	server.stop()
+	subprocess.run(command, shell=True, check=True, cwd=server.dir)
+	server.start()
+	equal(store_one(server), 3)
+	equal(os.listdir(Path(server.dir, "data")), ["jetstream"])
 
 
 @test(config="jetstream { store_dir: data, key: right }", natsd_only=True)
