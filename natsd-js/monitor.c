@@ -210,9 +210,11 @@ write_consumer(struct report *r, struct js_consumer *c)
 	if (is_unfinished(result = consumer_prepare_info(c)) && r->js->now - r->begun_at < COUNT_PATIENCE_NS)
 		return (result);
 	list_begin_object(&r->consumer_list);
-	STEPS_UNIT(consumer_info_write(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));
+	STEPS_UNIT(consumer_info_write_report(r->j, c, (parts & QUERY_CONFIG) ? CONFIG_STORED : CONFIG_NONE));
 	if ((parts & QUERY_LATENCY) && c->latency != NULL)
 		write_latency(r->j, c->latency);
+	if ((parts & QUERY_DIAGNOSIS) && c->standby)
+		json_ku64(r->j, "follower_pending", consumer_left(c));
 	if (parts & QUERY_DIAGNOSIS)
 		STEPS_UNIT(consumer_write_diagnosis(r->j, c));
 	json_object_end(r->j);

@@ -551,10 +551,11 @@ enum result consumers_load(struct js_stream *, struct consumers_loading *, struc
 /* ---- consumer_info.c ---- */
 
 /* consumer_prepare_info - as consumer_count; on a follower for the position in its log.
- * consumer_info_write - the members of consumer info, after that. */
+ * consumer_info_write - the members of consumer info, after that.  The _report variant is for /jsz. */
 enum result consumer_prepare_info(struct js_consumer *);
 enum consumer_info_config { CONFIG_NONE, CONFIG_STORED, CONFIG_WITH_VERSIONS };
 void consumer_info_write(struct json_out *, struct js_consumer *, enum consumer_info_config);
+void consumer_info_write_report(struct json_out *, struct js_consumer *, enum consumer_info_config);
 
 void consumer_reply_created(struct api_call *, struct js_consumer *); /* or updated */
 

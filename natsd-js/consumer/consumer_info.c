@@ -39,8 +39,8 @@ consumer_prepare_info(struct js_consumer *c)
 	return (consumer_count_exactly(c));
 }
 
-void
-consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_info_config config)
+static void
+write_info(struct json_out *j, struct js_consumer *c, enum consumer_info_config config, uint64_t pending)
 {
 	const struct deliveries *open = consumer_shown_deliveries(c);
 	int64_t pause_left = consumer_pause_left(c);
@@ -57,7 +57,7 @@ consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_inf
 	json_ku64(j, "num_ack_pending", open->open);
 	json_ku64(j, "num_redelivered", c->config->max_deliver == 1 ? 0 : open->repeated);
 	json_ku64(j, "num_waiting", c->waiting - c->abandoned);
-	json_ku64(j, "num_pending", consumer_left(c));
+	json_ku64(j, "num_pending", pending);
 	c->stream->log->write_info(j, c->stream, c);
 	json_kbool_oe(j, "push_bound", c->push.bound);
 	json_kbool_oe(j, "paused", pause_left > 0);
@@ -65,6 +65,19 @@ consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_inf
 	json_ktime(j, "ts", wall_now(), false);
 	if (c->config->priority_groups.n > 0)
 		write_group(j, c);
+}
+
+void
+consumer_info_write(struct json_out *j, struct js_consumer *c, enum consumer_info_config config)
+{
+	write_info(j, c, config, consumer_left(c));
+}
+
+/* Dashboards add up num_pending over all servers, since the followers of nats-server report 0. */
+void
+consumer_info_write_report(struct json_out *j, struct js_consumer *c, enum consumer_info_config config)
+{
+	write_info(j, c, config, c->standby ? 0 : consumer_left(c));
 }
 
 void

@@ -55,6 +55,7 @@ static const struct {
 	{ "source_api", "external.api", SOURCE },
 	{ "source_deliver", "external.deliver", SOURCE },
 	{ "source_filter", "filter_subject", SOURCE }, /* natsd only: a name may occur twice */
+	{ "source_transforms", "subject_transforms", SOURCE }, /* likewise */
 	{ "mirror_name", "name", MIRROR },
 	{ "mirror_api", "external.api", MIRROR },
 	{ "mirror_deliver", "external.deliver", MIRROR },
@@ -161,6 +162,13 @@ sample(struct metrics *m, const struct walk *w, const struct family *family, str
 	}
 }
 
+/* A list is shown as its JSON text. */
+static char *
+label_text(struct json_value v)
+{
+	return (v.kind == JSON_ARRAY ? strndup(v.text.p, v.text.n) : js_text(v));
+}
+
 static void
 set_labels(struct walk *w, enum level level, struct json_value object)
 {
@@ -173,7 +181,7 @@ set_labels(struct walk *w, enum level level, struct json_value object)
 	for (size_t i = 0; i < LABELS; i++)
 		if (labels[i].level == level) {
 			free(w->values[i]);
-			w->values[i] = js_text(pick_path(object, labels[i].path));
+			w->values[i] = label_text(pick_path(object, labels[i].path));
 		}
 }
 

@@ -5,9 +5,11 @@ import os
 import re
 import signal
 import time
+from collections import Counter
 from pathlib import Path
 
 from harness import becomes, equal, main, proc_stat, test, true
+from harness.cluster import Cluster
 from harness.jetstream import JetStream
 from harness.operate import JS, contains
 from harness.web import get, page
@@ -227,6 +229,38 @@ def mirrors_and_sources(server):
 	text = get(server, "/metrics").body
 	for kind, name in (("mirror", "B"), ("source", "C")):
 		true(re.search(f'(?m)^jetstream_stream_{kind}_lag{{.*stream_name="{name}".*{kind}_name="A".*}} 0$', text), text)
+
+
+@test(server=False, natsd_only=True)
+def the_backlogs_of_all_servers_add_up_to_that_of_the_consumer():
+	def consumers(query=""):
+		return [consumer for node in c.servers for account in page(node, "/jsz?consumers=1" + query)["account_details"]
+		        for stream in account.get("stream_detail", []) for consumer in stream.get("consumer_detail", [])]
+	with Cluster() as c:
+		c.js.stream()
+		c.js.consumer()
+		c.js.store(*["s.a"] * 50)
+		c.js.fetch(10)
+		c.agreed_state()
+		becomes(lambda: sorted((x["delivered"]["stream_seq"], x["num_pending"]) for x in consumers()), [(10, 0), (10, 0), (10, 40)])
+		becomes(lambda: [x.get("follower_pending", x["num_pending"]) for x in consumers("&natsd=1")], [40] * 3)
+
+
+@test(config=JS, http=True, natsd_only=True)
+def no_two_series_have_the_same_labels(server):
+	"""One stream has the same origin in every way in which two sources can differ."""
+	ways = [{}, {"filter_subject": "a.1"}, {"filter_subject": "a.2"}, {"external": {"api": "$JS.x.API"}}]
+	ways += [{"subject_transforms": [{"src": src, "dest": dest} for src, dest in pairs]} for pairs in (
+		[("a.3", "x")], [("a.3", "y")], [("a.4", "x")], [("a.3", "x"), ("a.4", "x")])]
+	with JetStream(server) as s:
+		s.stream("A")
+		s.stream("C", sources=[{"name": "A", **way} for way in ways])
+		s.consumer("one", "C")
+		s.consumer("two", "C")
+		lines = get(server, "/metrics?connz=detailed").body.splitlines()
+	series = Counter(line.rsplit(" ", 1)[0] for line in lines if not line.startswith("#"))
+	equal([name for name, count in series.items() if count > 1], [])
+	equal(sum(name.startswith("jetstream_stream_source_lag{") for name in series), len(ways))
 
 
 main()
