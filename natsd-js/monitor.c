@@ -165,6 +165,7 @@ write_totals(struct report *r)
 	const struct jetstream *js = r->js;
 	struct json_out *j = r->j;
 	const struct lane *l;
+	struct str index_error = STR_NONE;
 	uint64_t cached = 0;
 
 	json_ku64(j, "streams", r->streams);
@@ -178,8 +179,12 @@ write_totals(struct report *r)
 	json_ku64(j, "waiting", js->parked);
 	json_ku64(j, "refused", js->refused);
 	json_ku64(j, "stale", js->stale);
-	LANE_FOREACH(l, js->lanes[STORAGE_FILE])
+	LANE_FOREACH(l, js->lanes[STORAGE_FILE]) {
 		cached += store_cached_bytes(l->store);
+		if (index_error.n == 0)
+			index_error = str_of(store_index_error(l->store));
+	}
+	json_kstr_oe(j, "index_error", index_error);
 	if (js->lanes[STORAGE_FILE] != NULL)
 		json_ku64(j, "write_cache_bytes", cached);
 	return (RESULT_OK);

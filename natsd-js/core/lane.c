@@ -95,6 +95,8 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 	for (unsigned i = 0; i < owners; i++) {
 		l[i].store = store_owner_at(l->store, i);
 		l[i].epoch = l->outbox.epoch;
+		if (store_index_error(l[i].store)[0] != '\0')
+			log_warn("JetStream runs without its subject index, so all subjects stay in memory: %s", store_index_error(l[i].store));
 	}
 	lane_recover_output(l);
 	return (l);

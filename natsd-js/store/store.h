@@ -188,6 +188,9 @@ bool store_awaits_space(const struct store *);
 /* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
 uint64_t store_room(const struct store *);
 
+/* store_index_error - why its subject index did not open, so that all subjects stay in memory; otherwise empty. */
+const char *store_index_error(const struct store *);
+
 /* store_cached_bytes - of messages that are not in their block files yet. */
 uint64_t store_cached_bytes(const struct store *);
 

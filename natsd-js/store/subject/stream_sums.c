@@ -79,9 +79,14 @@ store_sums_open(struct store *store)
 
 	if (store->options.index == NULL || store->options.read_only)
 		return;
-	store->subjects->index = sums_open(&o, &why);
-	if (store->subjects->index == NULL)
-		store_report(store, false, "without an index: %s", why.text);
+	if ((store->subjects->index = sums_open(&o, &why)) == NULL)
+		store->subjects->why_none = why;
+}
+
+const char *
+store_index_error(const struct store *store)
+{
+	return (store->subjects->why_none.text);
 }
 
 /* What the index says of it counts from here on, or it is made again. */

@@ -28,6 +28,7 @@ struct stream_sums {
 
 struct subject_cache { /* of one owner */
 	struct sums *index; /* NULL: all sums are in memory */
+	struct err why_none; /* its text is empty unless the index could not be opened */
 	bool failing;	    /* the last batch could not be written */
 	bool renewing; /* the thread of the jobs has it to itself */
 	uint64_t verify_uid; /* the stream whose part is being verified; 0: none is left */

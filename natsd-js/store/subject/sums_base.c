@@ -5,6 +5,7 @@
 
 #include <lmdb.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -14,7 +15,6 @@
 
 #define DATA "data.mdb"
 #define LIVES "lives" /* has a byte for each life that has not reached base_good */
-#define MAP_BYTES ((size_t)64 << 30)
 #define KEY_HEAD 9u    /* The uid and the tag take these bytes. */
 #define PAIR_BYTES 96u /* A pair takes about so much more in a page than in a batch. */
 #define WORDS_MAX 4u
@@ -22,6 +22,9 @@
 
 /* LMDB reads through a mapping, so it must also write there if the mapping misses write(2). */
 #define FLAGS (MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD | (COHERENT_MMAP ? 0 : MDB_WRITEMAP))
+/* With MDB_WRITEMAP, LMDB 0.9 syncs the whole map at each commit, and OpenBSD then visits each of its pages. */
+#define MAP_BYTES (COHERENT_MMAP ? (size_t)64 << 30 : (size_t)128 << 20)
+#define POINTS_BYTES_MAX (MAP_BYTES / 8) /* A commit copies pages, and LMDB reuses them two commits later. */
 
 enum tag { TAG_POINT, TAG_SUM, TAG_HEAD };
 enum { HEAD_DIGEST = 2, HEAD_RUN }; /* The words before these are kept for earlier releases. */
@@ -39,6 +42,7 @@ struct sums_base {
 	size_t page_bytes, bytes;
 	uint64_t head[WORDS_MAX];
 	struct base_view views[BASE_USERS];
+	void *watched; /* A mapping of the file that is never touched; it shows which pages are in memory. */
 	struct residency resident;
 	_Atomic bool is_worn;
 	bool is_good, was_emptied;
@@ -370,6 +374,9 @@ base_fits(struct sums_base *b, const struct sums_batch *batches, unsigned n, siz
 	size_t added = 0;
 	MDB_stat st;
 
+	if (mdb_stat(b->views[BASE_WRITER].txn, b->views[BASE_WRITER].points, &st) == 0 &&
+	    (size_t)n * PAIR_BYTES + (st.ms_branch_pages + st.ms_leaf_pages) * b->page_bytes > POINTS_BYTES_MAX)
+		return (false);
 	for (unsigned i = 0; i < n; i++)
 		if (batches[i].sums != NULL)
 			added += batches[i].sums->len + PAIR_BYTES * pair_count(batches[i].sums);
@@ -418,13 +425,27 @@ base_empty(struct sums_base *b, uint64_t run, struct err *err)
 	return (report(change_end(b, &c, error), "write", err));
 }
 
-/* Without memory for this, the owner's reads may wait for the disk. */
 static void
-watch_pages(struct sums_base *b, uintptr_t map)
+unwatch_pages(struct sums_base *b)
 {
-	b->bytes = used_bytes(b);
 	residency_close(&b->resident);
-	(void)residency_open(&b->resident, map, b->bytes);
+	if (b->watched != NULL)
+		munmap(b->watched, b->bytes);
+	b->watched = NULL;
+}
+
+/* LMDB does not say where it has mapped the file.  Without memory for this, the owner's reads may wait for the disk. */
+static void
+watch_pages(struct sums_base *b)
+{
+	void *map;
+
+	unwatch_pages(b);
+	b->bytes = used_bytes(b);
+	if ((map = mmap(NULL, b->bytes, PROT_READ, MAP_SHARED, b->fd, 0)) == MAP_FAILED)
+		return;
+	b->watched = map;
+	(void)residency_open(&b->resident, (uintptr_t)map, b->bytes);
 }
 
 void
@@ -439,7 +460,7 @@ base_publish(struct sums_base *b)
 		b->filter[i] = 0;
 	b->was_emptied = false;
 	if (used_bytes(b) > b->bytes)
-		watch_pages(b, b->resident.map);
+		watch_pages(b);
 }
 
 /* ---- opening ---- */
@@ -471,9 +492,6 @@ read_contents(struct sums_base *b, struct base_view *v)
 	struct key_room room;
 	MDB_val key = key_make(&room, 0, TAG_HEAD, STR_NONE), value;
 	int error = mdb_get(v->txn, v->points, &key, &value);
-	char name[] = "fresh";
-	const uint8_t *page;
-	size_t number;
 	MDB_stat st;
 
 	if (error == 0 && value.mv_size > sizeof(b->head) + 8)
@@ -485,12 +503,7 @@ read_contents(struct sums_base *b, struct base_view *v)
 	key = key_make(&room, 0, TAG_POINT, STR_NONE); /* An earlier release has sealed a base with this. */
 	if (error != 0 || mdb_get(v->txn, v->points, &key, &value) == 0 || !load_sums(v, b->head[HEAD_DIGEST]))
 		return (MDB_CORRUPTED);
-	/* LMDB does not say where it has mapped the file, but each page begins with its number. */
-	if ((error = mdb_get(v->txn, v->points, &(MDB_val){ strlen(name), name }, &value)) != 0)
-		return (error);
-	page = (const uint8_t *)value.mv_data - (uintptr_t)value.mv_data % b->page_bytes;
-	memcpy(&number, page, sizeof(number));
-	watch_pages(b, (uintptr_t)page - number * b->page_bytes);
+	watch_pages(b);
 	return (0);
 }
 
@@ -517,7 +530,7 @@ close_file(struct sums_base *b)
 	for (unsigned i = 0; i < BASE_USERS; i++)
 		mdb_txn_abort(b->views[i].txn);
 	mdb_env_close(b->env);
-	residency_close(&b->resident);
+	unwatch_pages(b);
 	memset(b->views, 0, sizeof(b->views));
 	memset(b->head, 0, sizeof(b->head));
 	b->env = NULL;

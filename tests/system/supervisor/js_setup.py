@@ -188,6 +188,19 @@ def survives_with_its_volume(server, store_dir, attach):
 		shutil.rmtree(top)
 
 
+@test(config=JS, http=True, natsd_only=True)
+def a_missing_subject_index_is_shown(server):
+	store_one(server)
+	true("index_error" not in page(server, "/jsz?natsd=1"), "an index that works has an error")
+	server.stop()
+	shutil.rmtree(index := Path(server.dir, "data/natsd/index"))
+	index.touch()
+	server.start()
+	server.wait_log("[WRN] JetStream runs without its subject index")
+	contains(page(server, "/jsz?natsd=1")["index_error"], "not a directory")
+	equal(store_one(server), 2)
+
+
 @test(config=JS, start=False, natsd_only=True)
 def a_link_named_jetstream_gets_the_store(server):
 	survives_with_its_volume(server, "data", lambda path: path.symlink_to("../volume"))
