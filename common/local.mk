@@ -22,6 +22,7 @@ common_libcommon_a_SOURCES = \
 	common/disk/disk_wait.h common/disk/disk_wait.c \
 	common/disk/file_map.h common/disk/file_map.c common/disk/residency.h common/disk/residency.c \
 	common/crypto/coding.h common/crypto/coding.c \
+	common/crypto/library.h common/crypto/library.c \
 	common/disk/disk_coded.h common/disk/disk_coded_priv.h common/disk/disk_coded.c common/disk/coded_format.c \
 	common/disk/coded_view.c common/disk/coded_write.c common/disk/coded_erase.c \
 	common/journal/journal.h common/journal/journal_priv.h common/journal/journal.c common/journal/journal_format.c \

@@ -11,6 +11,7 @@
 
 #include "common/base/leaks.h"
 #include "common/base/log.h"
+#include "common/crypto/library.h"
 #include "common/message/ctl.h"
 #include "natsd-lookup/control.h"
 #include "natsd-lookup/http.h"
@@ -26,8 +27,8 @@ main(void)
 	log_to_supervisor(CTL_LOG_FD);
 	pthread_setname_np(pthread_self(), role_program(ROLE_LOOKUP));
 	signal(SIGPIPE, SIG_IGN);
-	if (OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL) != 1 ||
-	    (base = event_base_new()) == NULL)
+	crypto_begin();
+	if ((base = event_base_new()) == NULL)
 		fatal("natsd-lookup: out of memory");
 	if (http_begin(&e) != 0 || service_init(&service, base, &e) != 0 ||
 	    control_init(&control, &service, &e) != 0)

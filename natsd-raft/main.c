@@ -9,6 +9,7 @@
 #include <malloc.h>
 #endif
 
+#include "common/crypto/library.h"
 #include "natsd-raft/echo.h"
 #include "natsd-raft/group/groups.h"
 
@@ -157,6 +158,7 @@ main(void)
 	struct service service = { 0 };
 	struct hub *hub = hub_new(&service_role, &service);
 
+	crypto_begin();
 	keep_freed_pages();
 	hub_confine(hub);
 	return (hub_run(hub));

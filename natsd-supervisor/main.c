@@ -7,6 +7,7 @@
 #include <event2/event.h>
 
 #include "common/base/resident.h"
+#include "common/crypto/library.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/start.h"
 #include "natsd-supervisor/keeper/keeper.h"
@@ -16,6 +17,7 @@ main(int argc, char *argv[])
 {
 	static struct server s; /* zeros; reached only through pointers */
 
+	crypto_begin();
 	if (argc == 1 && strcmp(argv[0], role_program(ROLE_KEEPER)) == 0)
 		return (keeper_main());
 	start_command_line(&s, argc, argv); /* -v, -h, --signal, a wrong flag: answered, and done */

@@ -23,6 +23,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/crypto/library.h"
 #include "common/disk/store_home.h"
 #include "natsd-js/tool/import.h"
 
@@ -333,6 +334,7 @@ main(int argc, char *argv[])
 	const char *cipher = NULL;
 	int flag;
 
+	crypto_begin();
 	while ((flag = getopt_long(argc, argv, "hk:", flags, NULL)) != -1)
 		if (flag == 'h')
 			return (help());

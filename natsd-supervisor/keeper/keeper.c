@@ -298,8 +298,7 @@ keeper_main(void)
 	log_to_supervisor(CTL_LOG_FD);
 	pthread_setname_np(pthread_self(), role_program(ROLE_KEEPER));
 	signal(SIGPIPE, SIG_IGN);
-	if (OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL) != 1 ||
-	    nkey_preload(NULL) != 0 || (k.base = event_base_new()) == NULL ||
+	if (nkey_preload(NULL) != 0 || (k.base = event_base_new()) == NULL ||
 	    (k.save_timer = event_new(k.base, -1, EV_PERSIST, on_save, &k.ocsp)) == NULL ||
 	    (k.ctl = ctl_new(CTL_FD, ROLE_KEEPER, ROLE_SUPERVISOR, 0)) == NULL ||
 	    (control = event_new(k.base, CTL_FD, EV_READ | EV_PERSIST, on_control, &k)) == NULL ||

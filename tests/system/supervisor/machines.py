@@ -9,10 +9,11 @@ import resource
 import shutil
 import signal
 import socket
+import subprocess
 import time
 from pathlib import Path
 
-from harness import Server, Skip, becomes, equal, main, seconds, test, true, wait_until
+from harness import Server, Skip, becomes, build_dir, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.cluster import Cluster
 from harness.jetstream import JetStream, code, schedule
@@ -278,6 +279,25 @@ def a_small_memory_limit_rules_out_huge_pages(server):
 	server.start()
 	for role in "front", "js":
 		true("THP_enabled:\t1" not in Path(f"/proc/{server.role(role)}/status").read_text(), f"natsd-{role} may get huge pages")
+
+
+@test(start=False, natsd_only=True)
+def no_program_reads_the_configuration_of_openssl(server):
+	"""This one demands FIPS algorithms, and no provider has them."""
+	cnf = Path(server.dir, "openssl.cnf")
+	cnf.write_text("openssl_conf = init\n[init]\nalg_section = algorithms\n[algorithms]\ndefault_properties = fips=yes\n")
+	Path(server.dir, "key").write_text("secret")
+	cert = Authority().issue("server")
+	server.configure(f'jetstream {{ store_dir: data, key: secret }}\ntls {{ cert_file: "{cert.cert}", key_file: "{cert.key}" }}\n'
+	                 "allow_non_tls: true")
+	under(server, "env", f"OPENSSL_CONF={cnf}")
+	server.start()
+	with JetStream(server) as s:
+		s.stream(compression="s2")
+		s.store("s.a")
+	server.stop()
+	verify = [Path(build_dir(), "natsd-js/store/natsd-store"), "-k", "key", "verify", "data"]
+	equal(subprocess.run(["env", f"OPENSSL_CONF={cnf}", *verify], cwd=server.dir, capture_output=True, check=False).returncode, 0)
 
 
 @test(config=JS, start=False, natsd_only=True)
