@@ -213,29 +213,14 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 		conn_serve(c, what);
 }
 
-static void
-conn_on_arrival(evutil_socket_t fd, short what, void *arg)
-{
-	struct conn *c = arg;
-
-	(void)fd;
-	(void)what;
-	c->worker->hooks->enter(c->worker);
-	c->worker->worked = true;
-	if (throttle_watches(c))
-		throttle_check_peer(c);
-}
-
-/* A connection that waits to write needs no watching, since the peer's close makes the write fail. */
+/* Sockets are never edge-triggered: kqueue keeps the mode of a filter that is deleted and added in one turn. */
 void
 conn_arm(struct conn *c)
 {
 	bool reads = (c->state == CONN_OPEN && c->paused == 0) ||
 	    (c->state == CONN_OPENING && opening_reads(c));
 	bool writes = c->waits_write && conn_unwritten(c);
-	bool watches = !writes && throttle_watches(c);
-	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0) |
-	    (watches ? EV_READ | EV_ET : 0));
+	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0));
 
 	if (conn_is_lent(c))
 		return;
@@ -244,7 +229,7 @@ conn_arm(struct conn *c)
 			return;
 		event_del(&c->ev);
 	}
-	event_assign(&c->ev, c->worker->base, c->fd, want, watches ? conn_on_arrival : conn_on_event, c);
+	event_assign(&c->ev, c->worker->base, c->fd, want, conn_on_event, c);
 	if (want != EV_PERSIST && event_add(&c->ev, NULL) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "its events");
 }

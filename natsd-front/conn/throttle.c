@@ -14,6 +14,8 @@
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/auth_jwt.h"
 
+#define PEER_CHECK_MS 100 /* how often the socket of a held connection is asked whether its peer has closed */
+
 struct throttle {
 	struct rate_publisher publisher;
 	uint32_t bytes; /* of the message that is held */
@@ -22,6 +24,7 @@ struct throttle {
 	struct mono wake;     /* the next attempt, or the end of contending; 0: neither */
 	struct mono held_at;  /* start of the wait for that attempt; 0: it is not held */
 	struct mono released; /* end of the last wait; 0: there was none */
+	struct mono peer_checked;
 	int64_t held_ns;
 };
 
@@ -158,9 +161,23 @@ peer_has_closed(int fd)
 }
 #endif
 
-void
-throttle_check_peer(struct conn *c)
+/* A held socket is not read, so its end would go unnoticed.  0: no check is needed. */
+static struct mono
+next_peer_check(const struct conn *c)
 {
+	if ((c->paused & CONN_PAUSE_RATE) == 0 || c->state != CONN_OPEN || (c->flags & CONN_LEFTOVER) != 0)
+		return ((struct mono){ 0 });
+	return (mono_add_ms(c->throttle->peer_checked, PEER_CHECK_MS));
+}
+
+static void
+check_peer(struct conn *c)
+{
+	struct mono due = next_peer_check(c);
+
+	if (due.ns == 0 || mono_before(c->worker->now, due))
+		return;
+	c->throttle->peer_checked = c->worker->now;
 	if (peer_has_closed(c->fd))
 		become_leftover(c);
 }
@@ -182,10 +199,14 @@ struct mono
 throttle_wake(const struct conn *c)
 {
 	const struct throttle *t = c->throttle;
+	struct mono check;
 
 	if (t == NULL)
 		return ((struct mono){ 0 });
-	return (t->write_failed && (c->flags & CONN_LEFTOVER) == 0 ? c->worker->now : t->wake);
+	if (t->write_failed && (c->flags & CONN_LEFTOVER) == 0)
+		return (c->worker->now);
+	check = next_peer_check(c);
+	return (check.ns != 0 && mono_before(check, t->wake) ? check : t->wake);
 }
 
 void
@@ -195,6 +216,8 @@ throttle_on_timer(struct conn *c)
 
 	if (t != NULL && t->write_failed)
 		become_leftover(c);
+	else if (t != NULL)
+		check_peer(c);
 	if (c->state == CONN_CLOSING || !throttle_is_behind(c) || mono_before(c->worker->now, t->wake))
 		return;
 	if (t->held_at.ns != 0) {

@@ -45,17 +45,6 @@ void throttle_on_timer(struct conn *);
 bool throttle_is_behind(const struct conn *);
 bool throttle_held_within(const struct conn *, int64_t ns);
 
-/* throttle_watches - instead of being read, its socket is watched for the peer's close.
- * throttle_check_peer - something has arrived on that socket. */
-static inline bool
-throttle_watches(const struct conn *c)
-{
-	return ((c->paused & CONN_PAUSE_RATE) != 0 && c->state == CONN_OPEN &&
-	    (c->flags & CONN_LEFTOVER) == 0);
-}
-
-void throttle_check_peer(struct conn *);
-
 /* throttle_leave_account - before it moves to another one, where it is no leftover until it is held. */
 void throttle_leave_account(struct conn *);
 
