@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/log.h"
 
@@ -52,6 +53,7 @@ struct signals *
 signals_new(struct event_base *base, const struct signal_actions *actions, void *ctx, struct err *e)
 {
 	struct signals *s = calloc(1, sizeof(*s));
+	sigset_t pending;
 
 	if (s == NULL) {
 		err_set(e, "signals: out of memory");
@@ -60,11 +62,15 @@ signals_new(struct event_base *base, const struct signal_actions *actions, void 
 	*s = (struct signals){ .actions = actions, .ctx = ctx };
 	for (size_t i = 0; i < NROWS; i++) {
 		s->events[i] = evsignal_new(base, rows[i].number, on_signal, s);
+		sigpending(&pending);
 		if (s->events[i] == NULL || event_add(s->events[i], NULL) != 0) {
 			err_set(e, "signals: no event for \"%s\"", rows[i].name);
 			signals_free(s);
 			return (NULL);
 		}
+		/* With kqueue, libevent sets the signal to SIG_IGN, which discards one that was blocked. */
+		if (sigismember(&pending, rows[i].number))
+			kill(getpid(), rows[i].number);
 	}
 	return (s);
 }

@@ -102,4 +102,10 @@ str_trim(struct str s)
 	return (s);
 }
 
+/* OpenBSD's printf reports a null pointer to syslog, even with a precision of 0. */
+#ifdef __OpenBSD__
+#undef STR_ARG
+#define STR_ARG(s) (int)(s).n, ((s).p != NULL ? (s).p : "")
+#endif
+
 #endif

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define SLEEPS_TAKE_A_TICK 1
 #define ENODATA ENOMSG
 #define ElfW(type) Elf_##type
 #define program_invocation_short_name getprogname()

@@ -119,7 +119,11 @@ journal_run_here(struct journal *j)
 /* Where nobody waits for a sync much comes in pieces that are written sooner than somebody is woken for the
  * next one: some of them are let come.  One message after the other does not wait. */
 #define MUCH 64u /* records */
+#ifdef SLEEPS_TAKE_A_TICK
+#define LET_COME_NS 0 /* the shortest sleep would take 10 to 20 ms */
+#else
 #define LET_COME_NS 50000
+#endif
 
 static bool
 much_comes(const struct journal *j)
@@ -144,7 +148,7 @@ run(void *arg)
 		atomic_store(&j->at_work, false);
 		if (ran != JOURNAL_RAN)
 			sleep_until_rung(j, ran);
-		else if (much)
+		else if (much && LET_COME_NS > 0)
 			(void)nanosleep(&(struct timespec){ .tv_nsec = LET_COME_NS }, NULL);
 	}
 	return (NULL);

@@ -188,6 +188,11 @@ lookup_address_connect(const uint8_t address[LOOKUP_ADDRESS_BYTES], uint16_t por
 	socklen_t n = lookup_address_decode(&to, address, port);
 	int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
+	/* Linux and Go take the wildcard address for loopback; OpenBSD refuses it. */
+	if (to.any.sa_family == AF_INET && to.v4.sin_addr.s_addr == htonl(INADDR_ANY))
+		to.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+	if (to.any.sa_family == AF_INET6 && IN6_IS_ADDR_UNSPECIFIED(&to.v6.sin6_addr))
+		to.v6.sin6_addr = in6addr_loopback;
 	*error = fd < 0 || (connect(fd, &to.any, n) != 0 && errno != EINPROGRESS) ? errno : 0;
 	return (fd);
 }

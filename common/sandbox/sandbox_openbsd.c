@@ -46,13 +46,13 @@ drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struc
 
 /*
  * recvfd: rings arrive on the control socket.  error: a library that looks for a file gets an error,
- * as on Linux, instead of ending the process.
+ * as on Linux, instead of ending the process.  unix: allows accept(2) on any listener, but no new IP socket.
  */
 static const char *
-promises(const struct sandbox_row *row)
+promises(const struct sandbox_row *row, const struct sandbox_request *rq)
 {
 	if (row->net == SANDBOX_NET_ACCEPTED)
-		return ("stdio inet recvfd error");
+		return (rq->connects ? "stdio inet recvfd error" : "stdio unix recvfd error");
 	if (row->net == SANDBOX_NET_CLIENT)
 		return ("stdio rpath inet dns recvfd error");
 	return ("stdio rpath wpath cpath fattr flock recvfd error");
@@ -89,7 +89,7 @@ sandbox_enter(const struct sandbox_request *rq, struct err *e)
 		return (err_wrap(e, "sandbox"));
 	if (unveil_directories(rq, e) != 0)
 		return (err_wrap(e, "sandbox"));
-	if (pledge(promises(row), NULL) != 0)
+	if (pledge(promises(row, rq), NULL) != 0)
 		return (err_sys(e, "sandbox: pledge"));
 	return (0);
 }

@@ -160,6 +160,8 @@ import_check_unused(const char *source, struct err *err)
 
 	if (stat(source, &s.identity) != 0)
 		return (err_sys(err, "%s", source));
+	if (access("/proc/self", F_OK) != 0)
+		fprintf(stderr, "natsd-store: cannot see processes here; make sure that no nats-server uses %s\n", source);
 	(void)import_each("/proc", visit_process, &s, err);
 	return (s.found ? -1 : 0);
 }

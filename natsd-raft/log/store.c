@@ -261,7 +261,9 @@ raft_store_error(struct raft_store *s, struct err *e)
 static bool
 wait_for_disk(struct raft_store *s)
 {
-	for (int waited = 0; waited < WAIT_MS && !raft_store_error(s, NULL); waited++) {
+	struct mono until = mono_add_ms(mono_now(), WAIT_MS);
+
+	while (mono_before(mono_now(), until) && !raft_store_error(s, NULL)) {
 		submit(s);
 		if (spool_synced(&s->spool) == s->spool.written)
 			return (true);

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/mono.h"
 #include "common/options/options.h"
 #include "common/disk/disk.h"
 #include "common/sandbox/sandbox.h"
@@ -154,10 +155,12 @@ in_use(const char *path, struct err *e)
 static int
 lock(int dir, const char *path, struct err *e)
 {
-	for (int waited = 0; flock(dir, LOCK_EX | LOCK_NB) != 0; waited += LOCK_STEP_MS) {
+	struct mono until = mono_add_ms(mono_now(), LOCK_WAIT_MS);
+
+	while (flock(dir, LOCK_EX | LOCK_NB) != 0) {
 		if (errno != EWOULDBLOCK)
 			return (err_sys(e, "lock storage directory \"%s\"", path));
-		if (waited >= LOCK_WAIT_MS)
+		if (!mono_before(mono_now(), until))
 			return (in_use(path, e));
 		poll(NULL, 0, LOCK_STEP_MS);
 	}
