@@ -25,6 +25,7 @@ AC_DEFUN([NATSD_REQUIRE], [
   AC_MSG_CHECKING([for $1])
   AC_PREPROC_IFELSE([AC_LANG_SOURCE([[
 #include <stdint.h>
+$3
 #if !($2)
 #error
 #endif]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no]); AC_MSG_ERROR([natsd needs $1])])
@@ -134,34 +135,41 @@ AS_IF([test $san = no && test "x$enable_lto" != xno], [
 AS_IF([test -n "$LTO_CFLAGS"], [NO_LTO_LDFLAGS=-fno-lto LTO_LDFLAGS=-w])
 
 PKG_CHECK_MODULES([LIBEVENT], [libevent_core >= 2.1])
+# On OpenBSD, libcrypto and libssl are LibreSSL's; contrib/openbsd gives the flags of the OpenSSL port.
 PKG_CHECK_MODULES([LIBCRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([LIBSSL], [libssl >= 3.0])
+save_CPPFLAGS=$CPPFLAGS
+CPPFLAGS="$CPPFLAGS $LIBCRYPTO_CFLAGS"
+NATSD_REQUIRE([OpenSSL 3.0 or later, which LibreSSL cannot replace],
+  [!defined(LIBRESSL_VERSION_NUMBER) && OPENSSL_VERSION_MAJOR >= 3], [#include <openssl/opensslv.h>])
+CPPFLAGS=$save_CPPFLAGS
 PKG_CHECK_MODULES([LIBCURL], [libcurl >= 7.62])
-PKG_CHECK_MODULES([SODIUM], [libsodium])
-PKG_CHECK_MODULES([XXHASH], [libxxhash])
+PKG_CHECK_MODULES([SODIUM], [libsodium >= 1.0.18])
+PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8])
 AC_CHECK_HEADER([xxh_x86dispatch.h],
   [AC_CHECK_LIB([xxhash], [XXH3_64bits_dispatch],
     [AC_DEFINE([HAVE_XXH3_DISPATCH], [1], [libxxhash chooses the widest registers there are])])])
 PKG_CHECK_MODULES([ZSTD], [libzstd >= 1.4])
 AC_CHECK_HEADER([lmdb.h], [], [AC_MSG_ERROR([lmdb.h is needed: liblmdb-dev])])
+NATSD_REQUIRE([LMDB 0.9.24 or later], [MDB_VERSION_FULL >= MDB_VERINT(0, 9, 24)], [#include <lmdb.h>])
 AC_CHECK_LIB([lmdb], [mdb_env_create], [LMDB_LIBS=-llmdb],
   [AC_MSG_ERROR([liblmdb is needed])])
 AC_SUBST([LMDB_LIBS])
-PKG_CHECK_MODULES([JANSSON], [jansson]) # for the tests, like check
-PKG_CHECK_MODULES([ZLIB], [zlib])
-PKG_CHECK_MODULES([CHECK], [check])
+PKG_CHECK_MODULES([JANSSON], [jansson >= 2.14]) # for the tests, like check
+PKG_CHECK_MODULES([ZLIB], [zlib >= 1.2.11])
+PKG_CHECK_MODULES([CHECK], [check >= 0.15])
 AC_CHECK_LIB([pthread], [pthread_create], [PTHREAD_LIBS=-lpthread])
 AC_SUBST([PTHREAD_LIBS])
 AS_CASE([$host_os], [openbsd*], [],
   [AC_CHECK_LIB([crypt], [crypt_r], [CRYPT_LIBS=-lcrypt],
-    [AC_MSG_ERROR([no crypt_r: libxcrypt is needed for bcrypt passwords])])])
+    [AC_MSG_ERROR([no crypt_r: libxcrypt is needed for bcrypt passwords: libcrypt-dev])])])
 AC_SUBST([CRYPT_LIBS])
 
 case $host_os in
 linux*)
 	platform=linux
 	coherent_mmap=1
-	PKG_CHECK_MODULES([SECCOMP], [libseccomp])
+	PKG_CHECK_MODULES([SECCOMP], [libseccomp >= 2.5.2])
 	;;
 openbsd*)
 	platform=openbsd

@@ -1,9 +1,12 @@
 #include "config.h"
 
+#include <sys/syscall.h>
+
 #include <seccomp.h>
 
 #include "common/sandbox/sandbox_calls.h"
 
+/* libseccomp 2.5.2 has no names for newer calls, but takes their numbers. */
 #define CALL(name) SCMP_SYS(name)
 
 /* clang-format off */
@@ -17,11 +20,11 @@ const int sandbox_calls_all[] = {
 	CALL(munmap), CALL(mremap), CALL(madvise), CALL(brk), CALL(memfd_create), CALL(ftruncate),
 	/* waiting */
 	CALL(epoll_create1), CALL(epoll_ctl), CALL(epoll_wait), CALL(epoll_pwait),
-	CALL(epoll_pwait2), CALL(eventfd2), CALL(pipe2), CALL(poll), CALL(ppoll), CALL(select),
+	SYS_epoll_pwait2, CALL(eventfd2), CALL(pipe2), CALL(poll), CALL(ppoll), CALL(select),
 	CALL(pselect6), CALL(timerfd_create), CALL(timerfd_settime), CALL(nanosleep),
 	CALL(clock_nanosleep), CALL(restart_syscall),
 	/* threads of its own (clone is narrowed to threads in sandbox_linux.c) */
-	CALL(futex), CALL(futex_waitv), CALL(set_robust_list), CALL(rseq), CALL(set_tid_address),
+	CALL(futex), CALL(set_robust_list), CALL(rseq), CALL(set_tid_address),
 	CALL(sched_yield), CALL(sched_getaffinity), CALL(membarrier), CALL(getcpu),
 	/* signals */
 	CALL(rt_sigaction), CALL(rt_sigprocmask), CALL(rt_sigreturn), CALL(rt_sigtimedwait),
@@ -47,7 +50,7 @@ const int sandbox_calls_client[] = {
 };
 
 const int sandbox_calls_files[] = {
-	CALL(openat), CALL(openat2), CALL(unlinkat), CALL(renameat), CALL(renameat2),
+	CALL(openat), SYS_openat2, CALL(unlinkat), CALL(renameat), CALL(renameat2),
 	CALL(mkdirat), CALL(linkat), CALL(readlinkat), CALL(faccessat), CALL(faccessat2),
 	CALL(getdents64), CALL(fstatfs), CALL(pwrite64), CALL(preadv),
 	CALL(pwritev), CALL(preadv2), CALL(pwritev2), CALL(fsync), CALL(fdatasync),
