@@ -46,6 +46,10 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/deliver/deliver.c natsd-front/deliver/deliver.h natsd-front/deliver/deliver_here.c \
 	natsd-front/deliver/deliver_ring.c natsd-front/deliver/fan.h \
 	natsd-front/deliver/deliver_remote.c \
+	natsd-front/deliver/queue.c \
+	natsd-front/deliver/queue.h \
+	natsd-front/deliver/trail.c \
+	natsd-front/deliver/trail.h \
 	natsd-front/conn/server_link.h \
 	natsd-front/account/sub_log.c \
 	natsd-front/account/sub_log.h \

@@ -46,16 +46,40 @@ sub_new_remote(struct str sid, struct str subject, struct str queue, struct str 
 	return (s);
 }
 
+static void
+denials_reclaim(struct qsbr_head *head)
+{
+	permit_free(((struct sub_denials *)head)->permit);
+	free(head);
+}
+
+void
+sub_show_permit(struct qsbr *q, struct sub *s, const struct permit *permit)
+{
+	struct sub_denials *now = NULL, *former;
+
+	if (s->queue_n == 0)
+		return;
+	if (permit != NULL && permit_overlaps(permit, sub_subject(s), sub_queue(s)) && (now = malloc(sizeof(*now))) != NULL)
+		*now = (struct sub_denials){ .permit = permit_hold(permit) };
+	if ((former = atomic_exchange(&s->denials, now)) != NULL)
+		qsbr_retire(q, &former->retire, denials_reclaim);
+}
+
 void
 sub_free(struct sub *s)
 {
+	struct sub_denials *denials = s != NULL && s->kind == SUB_CONN ? s->denials : NULL;
+
+	if (denials != NULL)
+		denials_reclaim(&denials->retire);
 	free(s);
 }
 
 static void
 sub_reclaim(struct qsbr_head *head)
 {
-	free((char *)head - offsetof(struct sub, retire));
+	sub_free((struct sub *)(void *)((char *)head - offsetof(struct sub, retire)));
 }
 
 void

@@ -16,6 +16,7 @@
 #include "common/base/qsbr.h"
 #include "common/base/str.h"
 #include "common/subject/trie.h"
+#include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/base/slots.h"
 
 struct account;
@@ -42,6 +43,12 @@ enum interest_source {
 	INTEREST_SOURCES
 };
 
+/* A queue member's permissions, where they deny some of its subjects: publishers of any worker try that member last. */
+struct sub_denials {
+	struct qsbr_head retire; /* first */
+	struct permit *permit;
+};
+
 struct sub {
 	struct trie_sub node; /* first: the trie's */
 	struct qsbr_head retire;
@@ -55,6 +62,10 @@ struct sub {
 		size_t origin_n;   /* INTEREST_ROUTED_LEAF: bytes of the leaf's cluster name */
 		const _Atomic int64_t *rank; /* INTEREST_GATEWAY: that of its link */
 		const struct link_filter *filter; /* INTEREST_LEAF and _HUB: likewise */
+	};
+	union {
+		struct sub_denials *_Atomic denials; /* SUB_CONN; written by the owner; may be NULL */
+		const struct sub *outlet;	     /* SUB_REMOTE */
 	};
 	uint64_t delivered;   /* owner only */
 	_Atomic uint64_t max; /* written by the owner; 0: none */
@@ -117,6 +128,13 @@ sub_is_held(const struct sub *s)
 	return (atomic_load_explicit(&s->held, memory_order_relaxed));
 }
 
+/* sub_weight - the members of a queue group that it stands for. */
+static inline uint64_t
+sub_weight(const struct sub *s)
+{
+	return (s->kind == SUB_REMOTE ? atomic_load_explicit(&s->weight, memory_order_relaxed) : 1);
+}
+
 /* sub_new - memory and texts; the caller fills the rest.  NULL: no memory. */
 struct sub *sub_new(enum sub_kind, struct str sid, struct str subject, struct str queue);
 struct sub *sub_new_remote(struct str sid, struct str subject, struct str queue, struct str origin);
@@ -155,6 +173,18 @@ sub_is_of_leaf(const struct sub *s)
 {
 	return (s->source == INTEREST_LEAF || s->source == INTEREST_HUB);
 }
+
+/* sub_denies - of a queue member on this server, as far as is known without asking its worker. */
+static inline bool
+sub_denies(const struct sub *s, struct permit_cache *cache, struct str subject)
+{
+	const struct sub_denials *known = atomic_load_explicit(&s->denials, memory_order_acquire);
+
+	return (known != NULL && !permit_cache_deliver(cache, known->permit, subject, sub_queue(s)));
+}
+
+/* sub_show_permit - to sub_denies(); NULL: everything is allowed.  Without memory nothing is shown.  Owner only. */
+void sub_show_permit(struct qsbr *, struct sub *, const struct permit *);
 
 /* sub_map - a table of subscriptions by their sid.  It holds no memory while it is empty. */
 struct sub *sub_map_find(const struct id_table *, struct str sid);

@@ -10,6 +10,7 @@
 #include "common/subject/subject_set.h"
 
 struct permit {
+	_Atomic size_t holders;
 	uint64_t serial;
 	struct subject_set *pub_allow, *pub_deny, *sub_allow, *sub_deny; /* NULL: no such list */
 	bool responses;
@@ -68,6 +69,7 @@ permit_new(const struct access_permissions *a, struct err *e)
 		err_set(e, "no memory");
 		return (NULL);
 	}
+	atomic_init(&p->holders, 1);
 	p->serial = next_serial();
 	p->responses = a->responses;
 	p->max = a->responses_max;
@@ -83,10 +85,19 @@ permit_new(const struct access_permissions *a, struct err *e)
 	return (p);
 }
 
+struct permit *
+permit_hold(const struct permit *p)
+{
+	struct permit *held = (struct permit *)(uintptr_t)p; /* NOLINT(performance-no-int-to-ptr): only the count changes */
+
+	atomic_fetch_add_explicit(&held->holders, 1, memory_order_relaxed);
+	return (held);
+}
+
 void
 permit_free(struct permit *p)
 {
-	if (p == NULL)
+	if (p == NULL || atomic_fetch_sub_explicit(&p->holders, 1, memory_order_acq_rel) != 1)
 		return;
 	subject_set_free(p->pub_allow);
 	subject_set_free(p->pub_deny);

@@ -22,6 +22,9 @@ struct permit;
 struct permit *permit_new(const struct access_permissions *, struct err *);
 void permit_free(struct permit *);
 
+/* permit_hold - it lives until one more permit_free(), by any thread. */
+struct permit *permit_hold(const struct permit *);
+
 /* permit_serial - of this permit in this process; never used again.  Verdicts are kept by it. */
 uint64_t permit_serial(const struct permit *);
 

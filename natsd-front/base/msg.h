@@ -38,12 +38,14 @@ enum msg_source {
 	MSG_FROM_ACCOUNT = 6, /* the server, on behalf of an ordinary account */
 };
 
-/* Of a message from another server.  Only the worker that read it has this. */
+/* Of a message from another server.  Only the worker that read it has this, and those that choose a queue member for it. */
 struct msg_origin {
-	const struct server_link *link;
+	const struct server_link *link; /* on another worker, or if it has ended: one that has only its `source` */
 	struct str cluster; /* of the leaf node it came from, "_" if unnamed; empty: from no leaf */
 	const struct str *queues; /* the groups to be served, sorted by sort_by_str() */
 	size_t nqueues;
+	struct str trail;   /* not empty: it is for its one group alone (deliver/trail.h) */
+	uint64_t no_echo;   /* trail_no_echo() of its publisher; 0: none */
 	bool all_queues;    /* or else all of them */
 	bool imported;	    /* it has passed a service import */
 	bool relayed;	    /* it may go on to any route and gateway */

@@ -119,6 +119,7 @@ client_subscribe(struct conn *c, struct str subject, struct str queue, struct st
 	s->number = ++c->subs_made;
 	s->may_refuse = c->permit != NULL && grants_filters(c->grants);
 	atomic_init(&s->held, queue.n != 0 && throttle_is_behind(c));
+	sub_show_permit(w->shared->qsbr, s, c->permit);
 	s->handle = slots_add(&w->subs, s);
 	if (s->handle.life == 0)
 		goto drop;

@@ -45,11 +45,15 @@ static void
 point_at_user(struct conn *c, const struct auth_user *u)
 {
 	const struct permit *from = c->permit;
+	struct sub *s;
 
 	c->user = u;
 	c->permit = u == NULL ? single_permit(c) : u->permit;
-	if (c->state != CONN_CLOSING && c->permit != from)
-		c->kind->permit_moved(c, from);
+	if (c->state == CONN_CLOSING || c->permit == from)
+		return;
+	c->kind->permit_moved(c, from);
+	for (size_t at = 0; c->link == NULL && (s = id_table_next(&c->subs, &at)) != NULL;)
+		sub_show_permit(c->worker->shared->qsbr, s, c->permit);
 }
 
 static void

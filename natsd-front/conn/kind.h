@@ -19,6 +19,8 @@ struct delivery;
 struct permit;
 struct sub;
 
+#define WRITE_LATER (-2) /* the subscription takes the message, and gets it from a stream */
+
 struct conn_kind {
 	const char *name;	/* in the log and in events: "Client" */
 	enum msg_source source; /* of the messages it publishes */
@@ -38,10 +40,8 @@ struct conn_kind {
 	void (*authenticated)(struct conn *); /* also after a reload */
 	void (*connected)(struct conn *);     /* a login that waited for a helper may go on */
 
-	/* Delivery.  write_msg returns the size of the body as written, or -1. */
+	/* Delivery.  write_msg returns the size of the body as written, WRITE_LATER, or -1. */
 	ssize_t (*write_msg)(struct delivery *, struct sub *);
-	/* Optional: it may not receive the message.  True: another member of its queue group will. */
-	bool (*pass_on)(struct delivery *, struct sub *);
 	void (*write_no_responders)(struct sub *, struct str subject, struct str reply);
 	void (*drop_sub)(struct conn *, struct sub *); /* it reached its limit */
 	void (*confirmed)(struct conn *);	       /* see deliver/confirm.h */

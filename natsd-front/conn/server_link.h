@@ -8,6 +8,7 @@
 #ifndef FRONT_CONN_SERVER_LINK_H
 #define FRONT_CONN_SERVER_LINK_H
 
+#include "common/crypto/name_hash.h"
 #include "natsd-front/account/sub.h"
 
 #define LINK_NAME_MAX 256
@@ -34,6 +35,13 @@ struct server_link {
 	struct link_filter *filter;   /* leaf: what may be sent */
 	char name[LINK_NAME_MAX];     /* of the other server */
 	char cluster[LINK_NAME_MAX];  /* leaf: of the other server; may be empty */
+	char stop[NAME_HASH_CHARS + 1]; /* its name in a trail (deliver/trail.h); empty: the other server knows none */
 };
+
+static inline bool
+link_knows_trails(const struct server_link *l)
+{
+	return (l->stop[0] != '\0');
+}
 
 #endif

@@ -6,7 +6,7 @@
 #include "common/base/array.h"
 #include "common/message/frame.h"
 #include "natsd-front/base/reserved.h"
-#include "natsd-front/deliver/fan.h"
+#include "natsd-front/deliver/queue.h"
 #include "natsd-front/deliver/reply_paths.h"
 
 static bool
@@ -106,9 +106,8 @@ is_forged_raft(const struct delivery *d)
 	    d->msg->source != MSG_FROM_SYSTEM && !msg_is_routed(d->msg));
 }
 
-/* To a subscription without a connection. */
-static bool
-send_inside(struct delivery *d, struct sub *s)
+bool
+deliver_inside(struct delivery *d, struct sub *s)
 {
 	if (s->source == INTEREST_SERVICE && msg_is_routed(d->msg))
 		return (false);
@@ -139,45 +138,11 @@ deliver_plain(struct delivery *d, const struct trie_result *r)
 		if (is_here(w, s))
 			taken |= deliver_here(d, s);
 		else if (s->kind != SUB_CONN)
-			taken |= send_inside(d, s);
+			taken |= deliver_inside(d, s);
 		else
 			fan_add(w->fan, s);
 	}
 	return (taken);
-}
-
-enum offer
-deliver_to_member(struct delivery *d, struct sub *s)
-{
-	if (is_here(d->w, s))
-		return (deliver_here(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
-	if (s->kind != SUB_CONN)
-		return (send_inside(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
-	return (fan_add_queue(d->w->fan, s, sub_queue(s)) ? OFFER_AWAY : OFFER_REFUSED);
-}
-
-/* One member: from a random one on, the first that takes it.  Held ones wait for a second round. */
-static bool
-deliver_queue(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
-{
-	enum offer result = OFFER_REFUSED;
-	bool passed_over = false;
-	uint32_t start;
-
-	if (d->w->shared->links != NULL)
-		return (deliver_queue_by_tier(d, r, q));
-	start = worker_random(d->w, q->n);
-	for (uint32_t i = 0; i < q->n && result == OFFER_REFUSED; i++) {
-		struct sub *s = result_sub(r, q->first + (start + i) % q->n);
-
-		if (sub_is_held(s))
-			passed_over = true;
-		else
-			result = deliver_to_member(d, s);
-	}
-	for (uint32_t i = 0; passed_over && i < q->n && result == OFFER_REFUSED; i++)
-		result = deliver_to_member(d, result_sub(r, q->first + (start + i) % q->n));
-	return (result == OFFER_TAKEN);
 }
 
 static bool
@@ -202,7 +167,7 @@ delivery_begin(struct delivery *d, struct worker *w, struct account *a, const st
     struct conn *publisher)
 {
 	*d = (struct delivery){ .w = w, .account = a, .msg = m, .publisher = publisher,
-		.chosen_from = w->fan->chosen.len };
+		.chosen_from = (uint32_t)w->fan->chosen.len };
 	if (publisher != NULL) {
 		d->source = (struct local_source){ publisher->handle, (uint16_t)w->index };
 		d->cid = publisher->cid;
@@ -245,7 +210,7 @@ deliver_to_plain(struct delivery *d, const struct trie_result *r)
 bool
 deliver_to_queue(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
 {
-	bool taken = deliver_queue(d, r, q);
+	bool taken = queue_offer(d, r, q) == OFFER_TAKEN;
 
 	return (send_away(d, false) || taken);
 }
@@ -268,7 +233,7 @@ deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *p
 	delivery_begin(&d, w, a, m, publisher);
 	taken = deliver_plain(&d, r);
 	for (uint32_t i = 0; i < r->nqueues && !d.meets_import; i++)
-		taken |= deliver_queue(&d, r, &r->queues[i]);
+		taken |= queue_choose_in(&d, r, &r->queues[i]) == OFFER_TAKEN;
 	taken |= send_away(&d, !taken && !d.meets_import);
 	if (d.meets_import)
 		taken |= w->hooks->cross(&d, r);
@@ -311,7 +276,7 @@ fan_new(unsigned nworkers)
 
 	if (f == NULL)
 		return (NULL);
-	f->chosen = f->chosen_queues = BUF_INIT(INT32_MAX);
+	f->chosen = f->chosen_queues = f->search_words = BUF_INIT(INT32_MAX);
 	f->to = calloc(nworkers, sizeof(*f->to));
 	if (f->to == NULL) {
 		free(f);
@@ -333,6 +298,8 @@ fan_free(struct fan *f, unsigned nworkers)
 	free(f->queues);
 	buf_free(&f->chosen);
 	buf_free(&f->chosen_queues);
+	buf_free(&f->search_words);
+	free(f->ranks);
 	free(f->line);
 	free(f);
 }
@@ -355,7 +322,7 @@ fan_add(struct fan *f, struct sub *s)
 }
 
 bool
-fan_add_queue(struct fan *f, struct sub *s, struct str name)
+fan_add_queue(struct fan *f, struct sub *s)
 {
 	if (!sub_claim(s))
 		return (false);
@@ -364,6 +331,6 @@ fan_add_queue(struct fan *f, struct sub *s, struct str name)
 		return (false);
 	}
 	f->sure |= !s->may_refuse;
-	f->queues[f->nqueues++] = (struct fan_queue){ s->handle, s->worker, name };
+	f->queues[f->nqueues++] = (struct fan_queue){ s->handle, s->worker, sub_queue(s) };
 	return (true);
 }

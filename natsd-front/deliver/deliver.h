@@ -3,9 +3,8 @@
  *
  * The publisher's worker matches (through its cache), writes to its own connections, and puts one
  * record per other worker into the ring there, with the handles of all its receivers.  Roles get a
- * frame through this worker's own ring.  Of each queue group one member is chosen uniformly; one of
- * another worker is taken on trust and confirmed there: a worker that finds it gone or at its limit
- * chooses again, and tells the publisher's worker when nobody is left (client.md 9.4, 9.5).
+ * frame through this worker's own ring.  Of each queue group one member is chosen (queue.h).  The
+ * worker that finds nobody left tells the publisher's worker (client.md 9.4, 9.5).
  *
  * All of a publisher's messages for one worker take one ring, so they arrive in order.
  */

@@ -8,6 +8,7 @@
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/reply_paths.h"
+#include "natsd-front/deliver/trail.h"
 
 #define STALL_US 2000	   /* a publisher waits for a receiver above its gate */
 #define STALL_FULL_US 5000 /* at max_pending */
@@ -140,11 +141,20 @@ delivery_untaken(const struct delivery *d)
 		d->w->hooks->delivery_denied(d->w, d->account, d->msg->reply);
 }
 
+/* A job may have returned from another server. */
+static bool
+is_publisher(const struct delivery *d, const struct conn *c)
+{
+	const struct msg_origin *from = d->msg->origin;
+
+	return (c == d->publisher || (from != NULL && from->no_echo != 0 && from->no_echo == trail_no_echo(c)));
+}
+
 /* Why it does not take the message, in the words of a trace; NULL: it may. */
 static const char *
 refusal(struct delivery *d, const struct conn *c, const struct sub *sub)
 {
-	if (c == d->publisher && (c->flags & CONN_ECHO) == 0)
+	if ((c->flags & CONN_ECHO) == 0 && is_publisher(d, c))
 		return ("Not delivered because of no echo");
 	if (is_forbidden(d, c, sub))
 		return ("Not delivered because subscription denies this subject");
@@ -173,8 +183,7 @@ refuse(struct delivery *d, struct conn *c, struct sub *sub, const char *why)
 	/* What its publisher's worker claimed, and it does not take, is given back. */
 	if (d->claimed)
 		sub_unclaim(sub);
-	return (c->kind->pass_on != NULL && is_denied(d, c, sub) &&
-	    (d->msg->trace == NULL || !msg_trace_only(d->msg->trace)) && c->kind->pass_on(d, sub));
+	return (false);
 }
 
 bool
@@ -202,7 +211,7 @@ deliver_here(struct delivery *d, struct sub *sub)
 		return (false);
 	}
 	if ((bytes = c->kind->write_msg(d, sub)) < 0)
-		return (false);
+		return (bytes == WRITE_LATER);
 	if (gated)
 		stall_publisher(d, c);
 	note_trace(d, c, sub, NULL);

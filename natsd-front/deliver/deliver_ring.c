@@ -5,18 +5,97 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/confirm.h"
-#include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/deliver/queue.h"
+#include "natsd-front/deliver/trail.h"
 
-#define HOPS_MAX 16u /* workers asked for a queue member, at least, before nobody is left */
+#define PUT(from, len) (memcpy(p, from, len), p += (len))
+
+/* ---- jobs ---- */
+
+static size_t
+job_len(const struct delivery *d, struct str queues)
+{
+	const struct msg_origin *from = d->msg->origin;
+
+	return (sizeof(struct local_job) + queues.n + (d->exported != NULL ? msg_to(d->exported->msg).n : 0) +
+	    (from != NULL ? sizeof(*from) + from->cluster.n + from->trail.n : 0));
+}
+
+static uint8_t *
+put_text(uint8_t *p, struct str text)
+{
+	return (text.n == 0 ? p : mempcpy(p, text.p, text.n));
+}
+
+static uint8_t *
+job_fill(uint8_t *p, const struct delivery *d, struct str queues)
+{
+	const struct msg_origin *from = d->msg->origin;
+	struct str subject = d->exported != NULL ? msg_to(d->exported->msg) : STR_NONE;
+	struct local_job job = { .exporter = d->exported != NULL ? d->exported->account->id : 0,
+		.subject_n = (uint32_t)subject.n, .queues_n = (uint32_t)queues.n, .requested = d->requested,
+		.denied = d->denied, .link_source = (uint8_t)(from != NULL ? from->link->source : INTEREST_LOCAL) };
+
+	if (d->search != NULL)
+		job.search = d->search->so_far;
+	job.search.no_echo = trail_no_echo_of(d);
+	if (from != NULL && from->link->outlet != NULL)
+		job.search.link = from->link->outlet->handle;
+	PUT(&job, sizeof(job));
+	p = put_text(put_text(p, queues), subject);
+	if (from == NULL)
+		return (p);
+	PUT(from, sizeof(*from));
+	return (put_text(put_text(p, from->cluster), from->trail));
+}
+
+/* Only ROUTE_WORKER may look at a link. */
+static const struct server_link *
+link_of_job(const struct worker *w, const struct local_job *job)
+{
+	static const struct server_link stand_ins[INTEREST_SOURCES] = { [INTEREST_LEAF].source = INTEREST_LEAF,
+		[INTEREST_HUB].source = INTEREST_HUB, [INTEREST_ROUTE].source = INTEREST_ROUTE,
+		[INTEREST_GATEWAY].source = INTEREST_GATEWAY };
+	const struct sub *outlet = w->index == ROUTE_WORKER ? slots_find(&w->subs, job->search.link) : NULL;
+
+	return (outlet != NULL ? outlet->conn->link : &stand_ins[job->link_source]);
+}
+
+struct job {
+	struct local_job head;
+	struct str queues, exported_subject;
+	struct msg_origin origin; /* unless head.link_source is INTEREST_LOCAL */
+};
+
+static void
+job_read(const struct worker *w, struct str text, struct job *job)
+{
+	struct rd in = rd_of(text.p, text.n);
+
+	memcpy(&job->head, rd_bytes(&in, sizeof(job->head)).p, sizeof(job->head));
+	job->queues = rd_bytes(&in, job->head.queues_n);
+	job->exported_subject = rd_bytes(&in, job->head.subject_n);
+	if (job->head.link_source == INTEREST_LOCAL)
+		return;
+	memcpy(&job->origin, rd_bytes(&in, sizeof(job->origin)).p, sizeof(job->origin));
+	job->origin.link = link_of_job(w, &job->head);
+	job->origin.cluster = rd_bytes(&in, job->origin.cluster.n);
+	job->origin.trail = rd_bytes(&in, job->origin.trail.n);
+	job->origin.queues = NULL;
+	job->origin.nqueues = 0;
+}
+
+/* ---- what goes out ---- */
 
 static uint32_t
 record_len(const struct local_msg *head, bool inline_body)
 {
 	size_t n = sizeof(*head) + (size_t)head->nhandles * sizeof(struct handle);
 
-	n += (size_t)head->subject_n + head->to_n + head->queue_n + head->line_n;
+	n += (size_t)head->subject_n + head->to_n + head->job_n + head->line_n;
 	if ((head->flags & LOCAL_REPLY_PATH) != 0)
 		n += sizeof(struct reply_path);
 	if (inline_body)
@@ -31,7 +110,6 @@ record_fill(uint8_t *p, const struct delivery *d, const struct local_msg *head,
 {
 	const struct msg *m = d->msg;
 
-#define PUT(from, len) (memcpy(p, from, len), p += (len))
 	PUT(head, sizeof(*head));
 	PUT(handles, head->nhandles * sizeof(*handles));
 	if (m->reply_path != NULL)
@@ -40,7 +118,7 @@ record_fill(uint8_t *p, const struct delivery *d, const struct local_msg *head,
 	if (m->to.n != 0)
 		PUT(m->to.p, m->to.n);
 	if (queue.n != 0)
-		PUT(queue.p, queue.n);
+		p = job_fill(p, d, queue);
 	if (head->blob == NULL && m->joined) {
 		PUT(m->line.p, m->line.n + m->body.n + 2);
 	} else {
@@ -50,14 +128,13 @@ record_fill(uint8_t *p, const struct delivery *d, const struct local_msg *head,
 			PUT("\r\n", 2);
 		}
 	}
-#undef PUT
 }
 
 /* Who gets it may be gone when it arrives: a PONG of its publisher has to wait (confirm.h). */
 static void
 note_trust(const struct delivery *d, struct link *l, uint64_t at)
 {
-	if (d->publisher != NULL && d->source.worker == d->w->index && !d->passes_on) {
+	if (d->publisher != NULL && d->source.worker == d->w->index && d->search == NULL) {
 		d->publisher->flags |= CONN_TRUSTED;
 		l->trusts = true;
 	} else {
@@ -68,7 +145,7 @@ note_trust(const struct delivery *d, struct link *l, uint64_t at)
 
 static void
 send_record(struct delivery *d, unsigned to, enum local_type type, const struct handle *handles,
-    uint32_t nhandles, struct str queue, uint16_t flags, uint16_t hops)
+    uint32_t nhandles, struct str queue, uint16_t flags)
 {
 	struct worker *w = d->w;
 	struct link *l = &w->links[to];
@@ -80,12 +157,11 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 		.source = d->source,
 		.flags = (uint8_t)(flags | (m->reply_path != NULL ? LOCAL_REPLY_PATH : 0)),
 		.source_kind = (uint8_t)m->source,
-		.hops = hops,
 		.account = d->account->id,
 		.nhandles = nhandles,
 		.subject_n = (uint32_t)m->subject.n,
 		.to_n = (uint32_t)m->to.n,
-		.queue_n = (uint32_t)queue.n,
+		.job_n = queue.n == 0 ? 0 : (uint32_t)job_len(d, queue),
 		.reply_n = (uint32_t)m->reply.n,
 		.line_n = (uint32_t)m->line.n,
 		.body_n = (uint32_t)m->body.n,
@@ -129,15 +205,16 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 }
 
 void
-deliver_one_away(struct delivery *d, const struct fan_queue *q, uint16_t flags, uint16_t hops)
+deliver_search_away(struct delivery *d, unsigned worker, struct handle member)
 {
-	send_record(d, q->worker, LOCAL_QUEUE, &q->member, 1, q->name, flags, hops);
+	d->search->passed_on = true;
+	send_record(d, worker, LOCAL_QUEUE, &member, 1, d->search->queue, d->search->flags);
 }
 
 void
 deliver_remote_away(struct delivery *d, struct handle outlet)
 {
-	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, 0, 0);
+	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, 0);
 }
 
 void
@@ -153,13 +230,13 @@ deliver_fan_out(struct delivery *d, bool sole)
 		l = &f->to[i];
 		for (at = 0; at < l->n; at += n) {
 			n = l->n - at < LOCAL_HANDLES_MAX ? l->n - at : LOCAL_HANDLES_MAX;
-			send_record(d, i, LOCAL_DELIVER, l->at + at, n, STR_NONE, flags, 0);
+			send_record(d, i, LOCAL_DELIVER, l->at + at, n, STR_NONE, flags);
 		}
 		f->remote -= l->n;
 		l->n = 0;
 	}
 	for (i = 0; i < f->nqueues; i++)
-		deliver_one_away(d, &f->queues[i], flags, 0);
+		send_record(d, f->queues[i].worker, LOCAL_QUEUE, &f->queues[i].member, 1, f->queues[i].name, flags);
 	f->nqueues = 0;
 }
 
@@ -167,7 +244,7 @@ deliver_fan_out(struct delivery *d, bool sole)
 
 /* The record's message; its strings lie in the record or its blob.  Returns the handles. */
 static const struct handle *
-record_msg(const struct ring_rec *rec, struct local_msg *head, struct msg *m, struct str *queue)
+record_msg(const struct ring_rec *rec, struct local_msg *head, struct msg *m, struct str *job)
 {
 	const char *p = (const char *)rec->data;
 	const struct handle *handles;
@@ -183,8 +260,8 @@ record_msg(const struct ring_rec *rec, struct local_msg *head, struct msg *m, st
 	p += head->subject_n;
 	m->to = (struct str){ p, head->to_n };
 	p += head->to_n;
-	*queue = (struct str){ p, head->queue_n };
-	p += head->queue_n;
+	*job = (struct str){ p, head->job_n };
+	p += head->job_n;
 	m->line = (struct str){ p, head->line_n };
 	m->reply = (struct str){ p + 1, head->reply_n };
 	m->source = (enum msg_source)head->source_kind;
@@ -248,75 +325,54 @@ joint_drop(struct delivery *d, struct joint *j, bool taken)
 	free(j);
 }
 
-static const struct trie_queue *
-find_queue(const struct trie_result *r, struct str name)
-{
-	uint32_t i;
-
-	for (i = 0; r != NULL && i < r->nqueues; i++)
-		if (str_eq(r->queues[i].name, name))
-			return (&r->queues[i]);
-	return (NULL);
-}
-
-/* Behind the one that refused, so that the workers who look one after the other walk the group once;
- * anywhere when that one is gone. */
-static uint32_t
-next_place(struct worker *w, const struct trie_result *r, const struct trie_queue *q,
-    const struct sub *refused)
-{
-	uint32_t i;
-
-	for (i = 0; refused != NULL && i < q->n; i++)
-		if ((struct sub *)r->subs[q->first + i] == refused)
-			return (i + 1);
-	return (worker_random(w, q->n));
-}
-
-/* Whether the walk has been round the whole group, or that long, while members came and went. */
+/* The chosen member or link has not taken the job.  The search begins in the account that it was published in. */
 static bool
-walked_enough(const struct trie_queue *q, uint16_t hops)
+choose_again(struct delivery *d, const struct job *job, struct search *search)
 {
-	return (hops >= HOPS_MAX && (hops >= q->n || hops == UINT16_MAX));
-}
+	struct msg m = *d->msg;
+	struct delivery again = *d;
+	bool taken;
 
-/* The chosen member is gone or refuses: choose again among the others. */
-static bool
-choose_again(struct delivery *d, struct str queue, const struct sub *refused,
-    const struct local_msg *head)
-{
-	struct worker *w = d->w;
-	const struct trie_result *r;
-	const struct trie_queue *q;
-	struct fan_queue away;
-	uint32_t start, i;
-	struct sub *s;
-
-	d->claimed = false;
-	d->passes_on = true;
-	r = trie_cache_match(w->cache, d->account->id, d->account->trie, msg_to(d->msg));
-	if (r == NULL)
-		delivery_lost(w, d->publisher);
-	if ((q = find_queue(r, queue)) == NULL || walked_enough(q, head->hops))
-		return (false);
-	start = next_place(w, r, q, refused);
-	for (i = 0; i < q->n; i++) {
-		s = (struct sub *)r->subs[q->first + (start + i) % q->n];
-		if (s->kind != SUB_CONN)
-			continue;
-		if (s->worker == w->index) {
-			if (deliver_here(d, s))
-				return (true);
-			continue;
-		}
-		if (!sub_claim(s))
-			continue;
-		away = (struct fan_queue){ s->handle, s->worker, queue };
-		d->passed_on = true;
-		deliver_one_away(d, &away, head->flags & LOCAL_SOLE, (uint16_t)(head->hops + 1));
-		return (true);
+	again.msg = &m;
+	again.blob = NULL;
+	again.plain_line = STR_NONE;
+	again.requested = job->head.requested;
+	if (job->exported_subject.n != 0) {
+		again.account = accounts_get(&d->w->shared->accounts, job->head.exporter);
+		msg_set_to(&m, job->exported_subject);
 	}
-	return (deliver_reroute(d, r, q));
+	taken = queue_search(&again, job->queues, search);
+	d->denied = again.denied;
+	delivery_end(&again);
+	return (taken);
+}
+
+/* For one member or link.  *passed_on: another worker has it now. */
+static bool
+take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct str text, bool *passed_on)
+{
+	struct local_msg head;
+	struct search search;
+	struct handle chosen;
+	struct job job;
+	struct sub *s;
+	bool taken;
+
+	memcpy(&head, rec->data, sizeof(head));
+	memcpy(&chosen, (const uint8_t *)rec->data + sizeof(head), sizeof(chosen));
+	job_read(d->w, text, &job);
+	m->origin = job.head.link_source != INTEREST_LOCAL ? &job.origin : NULL;
+	d->queues = job.queues;
+	d->denied = job.head.denied;
+	s = slots_find(&d->w->subs, chosen);
+	if (!(taken = s != NULL && deliver_here(d, s))) {
+		search = (struct search){ .so_far = job.head.search, .refuser = s, .flags = head.flags & LOCAL_SOLE };
+		search.so_far.members_stay |= rec->type == LOCAL_DELIVER;
+		taken = choose_again(d, &job, &search);
+		*passed_on = search.passed_on;
+	}
+	m->origin = NULL;
+	return (taken);
 }
 
 static void
@@ -324,33 +380,31 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 {
 	struct local_msg head;
 	struct msg m;
-	struct str queue;
-	const struct handle *handles = record_msg(rec, &head, &m, &queue);
+	struct str job;
+	const struct handle *handles = record_msg(rec, &head, &m, &job);
 	struct delivery d = { .w = w, .msg = &m, .source = head.source, .cid = head.cid,
 		.subs_made = head.subs_made,
 		.account = accounts_get(&w->shared->accounts, head.account),
-		.queues = queue, .claimed = true, .joint = head.joint };
-	bool taken = false;
+		.claimed = true, .joint = head.joint };
+	bool taken = false, passed_on = false;
 	struct handle h;
-	struct sub *s = NULL;
-	uint32_t i;
+	struct sub *s;
 
 	/* Its publisher may by now be one of ours: a queue member was chosen again. */
 	if (head.source.worker == w->index && head.source.conn.life != 0)
 		d.publisher = slots_find(&w->conns, head.source.conn);
-	for (i = 0; i < head.nhandles; i++) {
+	if (job.n != 0)
+		taken = take_job(&d, &m, rec, job, &passed_on);
+	for (uint32_t i = 0; job.n == 0 && i < head.nhandles; i++) {
 		memcpy(&h, handles + i, sizeof(h));
-		s = slots_find(&w->subs, h);
-		if (s != NULL)
+		if ((s = slots_find(&w->subs, h)) != NULL)
 			taken |= deliver_here(&d, s);
 	}
-	if (!taken && rec->type == LOCAL_QUEUE)
-		taken = choose_again(&d, queue, s, &head);
 	if (!taken && (head.flags & LOCAL_SOLE) != 0) {
 		say_nobody(&d);
 		delivery_untaken(&d);
 	}
-	joint_drop(&d, head.joint, taken && !d.passed_on);
+	joint_drop(&d, head.joint, taken && !passed_on);
 	delivery_end(&d);
 	if (head.blob != NULL)
 		blob_drop(w->mem.blobs, head.blob);

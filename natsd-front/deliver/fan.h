@@ -1,5 +1,5 @@
 /*
- * fan - one delivery in work: what its parts (deliver.c, deliver_here.c, deliver_ring.c) share.
+ * fan - one delivery in work: what its parts (deliver*.c, queue.c, trail.c) share.
  */
 #ifndef FRONT_FAN_H
 #define FRONT_FAN_H
@@ -35,6 +35,9 @@ struct fan {
 	struct fan_queue *queues;
 	uint32_t nqueues, queues_size;
 	struct buf chosen, chosen_queues; /* deliver_remote.c */
+	uint64_t *ranks; /* queue.c */
+	size_t ranks_size;
+	struct buf search_words; /* trail.c */
 	bool sure;    /* some of them cannot refuse it */
 	bool starved; /* no memory for a receiver of another worker */
 	char *line; /* of receivers without headers */
@@ -47,17 +50,18 @@ struct delivery {
 	const struct msg *msg;
 	struct conn *publisher; /* of this worker, or NULL */
 	struct local_source source;
+	uint32_t chosen_from; /* its part of fan->chosen */
 	uint64_t cid, subs_made; /* of the publisher, when it published */
 	bool meets_import; /* set by a SUB_IMPORT among its receivers */
 	bool denied; /* permissions have kept it from a receiver */
 	bool several; /* more than one subscription matched */
+	bool claimed; /* by the publisher's worker, see sub_claim() */
+	bool requested; /* came through a service import, so it follows no stream import */
 	bool streamed; /* came through a stream import: the server takes no request from it */
 	const struct import *via; /* that import */
-	size_t chosen_from; /* its part of fan->chosen */
-	bool passes_on; /* came from another worker and goes on to a third */
-	bool passed_on; /* to a third worker: what becomes of it is not known here */
+	const struct delivery *exported; /* and the delivery in the account that it has left */
+	struct search *search; /* queue.h; NULL: this is the first choice */
 	struct joint *joint; /* NULL: none */
-	bool claimed; /* by the publisher's worker, see sub_claim() */
 	struct blob *blob;	/* the body, when it is shared: one share is ours */
 	size_t blob_at;
 	struct str queues;	/* for a link: the groups chosen for it, with blanks between */
@@ -72,11 +76,11 @@ struct delivery {
 void delivery_begin(struct delivery *, struct worker *, struct account *, const struct msg *,
     struct conn *publisher);
 bool deliver_to_plain(struct delivery *, const struct trie_result *);
-bool deliver_to_queue(struct delivery *, const struct trie_result *, const struct trie_queue *);
+bool deliver_to_queue(struct delivery *, const struct trie_result *, const struct trie_queue *); /* queue_offer() */
 
 /* fan_add, fan_add_queue - false: at its limit, or no memory (starved); nobody is added. */
 bool fan_add(struct fan *, struct sub *);
-bool fan_add_queue(struct fan *, struct sub *, struct str name);
+bool fan_add_queue(struct fan *, struct sub *);
 
 /* delivery_lost - no memory for somebody who should have got a message: its publisher, one of this worker's or
  * NULL, has to know, and is closed. */
@@ -105,11 +109,11 @@ void deliver_fan_out(struct delivery *, bool sole);
 /* joint_drop - of a record that is over: taken by somebody or not; the last one tells the publisher when nobody took it. */
 void joint_drop(struct delivery *, struct joint *, bool taken); /* NULL is fine */
 
-/* deliver_one_away - a QUEUE record for one member of another worker. */
-void deliver_one_away(struct delivery *, const struct fan_queue *, uint16_t flags, uint16_t hops);
+/* deliver_search_away - the search goes on at another worker, with that member if it is not HANDLE_NONE. */
+void deliver_search_away(struct delivery *, unsigned worker, struct handle member);
 
-enum offer { OFFER_REFUSED, OFFER_TAKEN, OFFER_AWAY /* another worker decides */ };
-enum offer deliver_to_member(struct delivery *, struct sub *);
+/* deliver_inside - to a subscription without a connection.  False: it did not take it. */
+bool deliver_inside(struct delivery *, struct sub *);
 
 /*
  * Subscriptions of other servers that take a message are stacked in fan->chosen until delivery_end().
@@ -119,15 +123,6 @@ enum offer deliver_to_member(struct delivery *, struct sub *);
  */
 void deliver_to_links(struct delivery *, size_t from);
 void deliver_remote_away(struct delivery *, struct handle outlet);
-
-/*
- * deliver_serves_queue - false if the server it came from did not choose us for that group.
- * deliver_queue_by_tier - the choice of a member on a server with links.
- * deliver_reroute - the local member is gone: to one on another server.  False: there is none.
- */
-bool deliver_serves_queue(const struct msg *, struct str name);
-bool deliver_queue_by_tier(struct delivery *, const struct trie_result *, const struct trie_queue *);
-bool deliver_reroute(struct delivery *, const struct trie_result *, const struct trie_queue *);
 
 /* delivery_sender - the publisher, or else the leaf connection that it came in on; NULL: neither. */
 const struct conn *delivery_sender(const struct delivery *);

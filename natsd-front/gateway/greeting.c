@@ -108,6 +108,8 @@ register_gateway(struct gateway *g, const struct link_info *info)
 	str_terminate(g->id, sizeof(g->id), info->server_id);
 	str_terminate(g->link.name, sizeof(g->link.name), info->server_name);
 	g->link.traces = info->proto >= LINK_PROTOCOL_LEVEL;
+	if (info->natsd_trails)
+		(void)name_hash(str_of(g->name), g->link.stop);
 	g->optimistic = !info->gateway_iom;
 	g->registered = true;
 	if (info->headers && c->worker->settings->headers)

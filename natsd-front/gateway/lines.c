@@ -74,6 +74,7 @@ gateway_send_info(struct gateway *g)
 	write_own_urls(g->all, j);
 	json_kbool(j, "gateway_nrp", true);
 	json_kbool(j, "gateway_iom", true);
+	json_kbool(j, "natsd_trails", true);
 	link_line_send(&line, &g->link, "INFO");
 }
 

@@ -7,6 +7,7 @@
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/deliver/queue.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/import/crossing.h"
 #include "natsd-front/import/import.h"
@@ -66,7 +67,7 @@ static void
 push_groups(struct delivery *d, const struct trie_result *r, const struct import *via)
 {
 	for (uint32_t i = 0; i < r->nqueues; i++)
-		if (deliver_serves_queue(d->msg, r->queues[i].name))
+		if (queue_is_served(d, r->queues[i].name))
 			push(d, (struct step){ via, r->queues[i].name, r->queues[i].n, i });
 }
 
@@ -107,7 +108,16 @@ leg_through(struct leg *l, const struct delivery *from, const struct import *im)
 	leg_begin(l, from, im->to->account, import_subject(from->w, im, msg_to(from->msg), &memory));
 	l->subject = memory;
 	l->d.streamed = im->kind == IMPORT_STREAM;
-	l->d.via = l->d.streamed ? im : NULL;
+	if (!l->d.streamed)
+		return;
+	l->d.via = im;
+	l->d.exported = from;
+	if ((l->d.search = from->search) != NULL) { /* its publisher may be on another worker */
+		l->d.source = from->source;
+		l->d.cid = from->cid;
+		l->d.subs_made = from->subs_made;
+		l->d.joint = from->joint;
+	}
 }
 
 static void
@@ -170,6 +180,16 @@ stream_to_plain(struct delivery *from, const struct import *im)
 	return (taken);
 }
 
+static void
+stream_to_search(struct delivery *from, const struct import *im)
+{
+	struct leg l;
+
+	leg_through(&l, from, im);
+	push_groups(from, match(&l.d), im);
+	leg_end(&l);
+}
+
 /* Leaf nodes of the importer get one copy for their plain subscriptions and groups together. */
 static void
 stream_to_links(struct delivery *from, const struct import *im)
@@ -205,28 +225,35 @@ offer(struct delivery *from, const struct step *group)
 	if (group->import == NULL)
 		return (to_group(from, group));
 	leg_through(&l, from, group->import);
-	msg_trace_stream(l.msg.trace, l.d.account->name, msg_to(&l.msg));
+	if (from->search == NULL)
+		msg_trace_stream(l.msg.trace, l.d.account->name, msg_to(&l.msg));
 	taken = !leg_pass_trace(&l, group->import->config->allow_trace) || to_group(&l.d, group);
 	leg_end(&l);
 	return (taken);
 }
 
-/* To one of n groups of the same name; all their members have the same chance. */
-static bool
-to_one_of(struct delivery *d, const struct step *groups, size_t n)
+struct namesakes {
+	const struct step *groups;
+	size_t n;
+};
+
+/* To one of the groups of one name; all their members have the same chance. */
+static enum offer
+to_one_of(struct delivery *d, const void *ctx)
 {
+	const struct namesakes *all = ctx;
 	uint32_t members = 0;
 	size_t chosen = 0;
 
-	for (size_t i = 0; i < n; i++) {
-		members += groups[i].members;
-		if (worker_random(d->w, members) < groups[i].members)
+	for (size_t i = 0; i < all->n; i++) {
+		members += all->groups[i].members;
+		if (worker_random(d->w, members) < all->groups[i].members)
 			chosen = i;
 	}
-	for (size_t i = 0; i < n; i++)
-		if (offer(d, &groups[(chosen + i) % n]))
-			return (true);
-	return (false);
+	for (size_t i = 0; i < all->n; i++)
+		if (offer(d, &all->groups[(chosen + i) % all->n]))
+			return (OFFER_TAKEN);
+	return (OFFER_REFUSED);
 }
 
 static int
@@ -244,7 +271,8 @@ to_groups(struct delivery *d, struct step *groups, size_t n)
 	for (size_t first = 0, end = 0; first < n; first = end) {
 		while (end < n && str_eq(groups[end].queue, groups[first].queue))
 			end++;
-		taken |= to_one_of(d, groups + first, end - first);
+		taken |= queue_choose(d, groups[first].queue, to_one_of,
+		    &(struct namesakes){ groups + first, end - first }) == OFFER_TAKEN;
 	}
 	return (taken);
 }
@@ -275,9 +303,10 @@ arrive(struct leg *l, const struct hop *hop)
 	if (l->msg.origin != NULL) { /* no other server has seen it in this account */
 		l->origin = (struct msg_origin){ .link = l->msg.origin->link, .all_queues = true,
 			.imported = true, .relayed = msg_is_routed(&l->msg),
-			.shows_denied = l->msg.origin->shows_denied };
+			.shows_denied = l->msg.origin->shows_denied, .no_echo = l->msg.origin->no_echo };
 		l->msg.origin = &l->origin;
 	}
+	l->d.requested = true;
 	taken = deliver_to_plain(&l->d, r);
 	if (l->d.meets_import)
 		return (follow(&l->d, r, hop) || taken);
@@ -523,7 +552,11 @@ follow(struct delivery *d, const struct trie_result *r, const struct hop *before
 	push_groups(d, r, NULL);
 	for (size_t i = first; i < groups; i++) {
 		im = step_at(w, i)->import;
-		if (im->kind == IMPORT_SERVICE)
+		if (d->search != NULL && im->kind == IMPORT_STREAM)
+			stream_to_search(d, im);
+		else if (d->search != NULL)
+			continue;
+		else if (im->kind == IMPORT_SERVICE)
 			taken |= request(d, im, before);
 		else if (im->kind == IMPORT_RESPONSES)
 			taken |= respond(d, before);

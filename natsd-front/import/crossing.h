@@ -16,7 +16,8 @@
 #include "natsd-front/deliver/fan.h"
 
 /* crossing_begin - the imports and the queue groups of a match whose plain subscriptions have been
- * served.  The result is invalid afterwards.  True: somebody took the message. */
+ * served.  The result is invalid afterwards.  True: somebody took the message.
+ * In a search (deliver/queue.h), only its group is served. */
 bool crossing_begin(struct delivery *, const struct trie_result *);
 
 #endif

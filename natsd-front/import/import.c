@@ -221,9 +221,12 @@ imports_in_use(const struct worker *w, uint32_t importer)
 const struct import *
 import_of(const struct worker *w, const struct sub *s)
 {
-	const struct imports *all = imports_in_use(w, (uint32_t)(s->role_sid >> 48));
+	const struct imports *all;
 
-	if (s->kind != SUB_IMPORT || all == NULL || s->role_sid >> 32 != all->serial)
+	if (s->kind != SUB_IMPORT) /* another kind may be writing to the union that holds role_sid */
+		return (NULL);
+	all = imports_in_use(w, (uint32_t)(s->role_sid >> 48));
+	if (all == NULL || s->role_sid >> 32 != all->serial)
 		return (NULL);
 	return (&all->at[(uint32_t)s->role_sid]);
 }

@@ -39,6 +39,7 @@ begin_info(struct leaf *l, struct link_line *line)
 	json_kstr_oe(j, "domain", str_of(o->js_domain));
 	json_ku64(j, "api_lvl", OPTIONS_API_LEVEL);
 	json_kbool(j, "info_on_connect", true);
+	json_kbool(j, "natsd_trails", true);
 	leaves_write_urls(l->all, j);
 	return (j);
 }
@@ -210,6 +211,8 @@ leaf_logged_in(struct conn *c)
 	l->link.isolated = peer->isolate || leaf_options(l)->leaf_isolate;
 	l->peer_max_payload = peer->natsd_max_payload;
 	l->peer_takes_large = peer->natsd_max_payload > 0;
+	if (peer->natsd_trails)
+		(void)name_hash(peer->server_id, l->link.stop);
 	l->greeting->domain = peer->domain;
 	if (l->compression == COMPRESSION_UNSUPPORTED && str_eq(peer->compress_mode, STR("off")))
 		l->compression = COMPRESSION_OFF;

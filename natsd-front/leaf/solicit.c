@@ -37,6 +37,8 @@ on_admission(struct leaf *l, const struct link_info *info)
 	l->link.isolated = config->isolate || leaf_options(l)->leaf_isolate;
 	l->peer_max_payload = info->max_payload;
 	l->peer_takes_large = info->go.n == 0; /* only nats-server names a release of Go */
+	if (info->natsd_trails)
+		(void)name_hash(info->server_id, l->link.stop);
 	if (!leaf_bind(l, config->account) || !leaf_take_remote_account(l, info->remote_account) ||
 	    !leaf_within_limit(l) || !leaf_permit_dialled(l, info))
 		return;
@@ -100,6 +102,7 @@ send_connect(struct leaf *l)
 	json_kstr(j, "remote_account", r->config->account);
 	json_ku64(j, "protocol", LINK_PROTOCOL_LEVEL);
 	json_ki64(j, "natsd_max_payload", o->max_payload);
+	json_kbool(j, "natsd_trails", true);
 	link_line_send(&line, &l->link, "CONNECT");
 }
 

@@ -13,7 +13,8 @@ static const struct json_field fields[] = {
 	FIELD(version, STR), FIELD(name, STR), FIELD(lang, STR), FIELD(cluster, STR),
 	FIELD(domain, STR), FIELD(gateway, STR), FIELD(remote_account, STR),
 	FIELD(compress_mode, STR), FIELD(deny_pub, STRS), FIELD(protocol, INT), FIELD(is_hub, BOOL),
-	FIELD(headers, BOOL), FIELD(isolate, BOOL), FIELD(natsd_max_payload, INT),
+	FIELD(headers, BOOL), FIELD(isolate, BOOL), FIELD(natsd_max_payload, INT), FIELD(server_id, STR),
+	FIELD(natsd_trails, BOOL),
 };
 static const struct json_record record = JSON_RECORD("leafConnectInfo", fields);
 

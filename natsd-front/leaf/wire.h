@@ -10,10 +10,10 @@
 #define LEAF_REQUEST_INFO STR("Nats-Request-Info")
 
 struct leaf_connect { /* without the credentials, which are read like a client's */
-	struct str version, name, lang, cluster, domain, gateway, remote_account, compress_mode;
+	struct str version, name, lang, cluster, domain, gateway, remote_account, compress_mode, server_id;
 	struct json_strs deny_pub;
 	int64_t protocol, natsd_max_payload;
-	bool is_hub, headers, isolate;
+	bool is_hub, headers, isolate, natsd_trails;
 };
 
 /* leaf_connect_read - into a zeroed struct.  0; -1. */

@@ -63,6 +63,7 @@ static const struct json_field fields[] = {
 	{ KEY(connect_info, BOOL) },
 	{ KEY(info_on_connect, BOOL) },
 	{ KEY(acc_is_sys, BOOL) },
+	{ KEY(natsd_trails, BOOL) },
 	{ KEY(import, RECORD), .record = &link_subjects_record },
 	{ KEY(export, RECORD), .record = &link_subjects_record },
 };

@@ -29,6 +29,7 @@ struct link_info { /* by key; absent texts are empty */
 	uint64_t client_id;
 	bool headers, auth_required, tls_required, tls_verify, jetstream, cluster_dynamic, ldm;
 	bool lnoc, lnocu, ln, gateway_nrp, gateway_iom, connect_info, info_on_connect, acc_is_sys;
+	bool natsd_trails;
 };
 
 /* link_read_info - calls `take`, during which the result is valid, or closes the link. */

@@ -319,7 +319,7 @@ link_end(struct server_link *l, const char *host)
 	if (l->outlet != NULL) {
 		link_drop_subs(l, NULL, NULL);
 		slots_remove(&c->worker->subs, l->outlet->handle);
-		sub_free(l->outlet);
+		sub_retire(c->worker->shared->qsbr, l->outlet);
 		l->outlet = NULL;
 	}
 	c->link = NULL;

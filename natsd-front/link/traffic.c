@@ -10,6 +10,8 @@
 #include "natsd-front/base/shown.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/deliver/queue.h"
+#include "natsd-front/deliver/trail.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/link.h"
 #include "natsd-front/deliver/trace_request.h"
@@ -88,6 +90,7 @@ subscribe(struct server_link *l, struct account *a, const struct link_sub *line,
 	s->account = a;
 	s->conn = c;
 	s->handle = l->outlet->handle;
+	s->outlet = l->outlet;
 	s->source = (uint8_t)(line->origin.n != 0 ? INTEREST_ROUTED_LEAF : l->source);
 	if (l->source == INTEREST_GATEWAY)
 		s->rank = l->rank;
@@ -229,6 +232,20 @@ read_subjects(struct msg *m, struct str *words)
 	return (true);
 }
 
+/* Any other server would pass on a client's group that has the name of a mark. */
+static void
+read_mark(const struct server_link *l, struct str word, struct msg_origin *to)
+{
+	const size_t trail = strlen(TRAIL_MARK), no_echo = strlen(TRAIL_NO_ECHO_MARK);
+
+	if (str_eq(word, STR(DENIED_MARK)))
+		to->shows_denied = true;
+	else if (link_knows_trails(l) && str_starts(word, STR(TRAIL_MARK)))
+		to->trail = (struct str){ word.p + trail, word.n - trail };
+	else if (link_knows_trails(l) && str_starts(word, STR(TRAIL_NO_ECHO_MARK)))
+		(void)num_parse_u64((struct str){ word.p + no_echo, word.n - no_echo }, 1, UINT64_MAX, &to->no_echo);
+}
+
 static bool
 read_queues(struct conn *c, struct str words, struct msg_origin *to)
 {
@@ -237,9 +254,9 @@ read_queues(struct conn *c, struct str words, struct msg_origin *to)
 	for (list->len = 0; words.n > 0;) {
 		struct str name = parser_word(&words);
 
-		if (str_eq(name, STR(DENIED_MARK)))
-			to->shows_denied = true;
-		else if (!str_eq(name, STR(LINK_LARGE_MARK)) && buf_add(list, &name, sizeof(name)) != 0)
+		if (str_starts(name, STR(TRAIL_RESERVED)))
+			read_mark(c->link, name, to);
+		else if (buf_add(list, &name, sizeof(name)) != 0)
 			conn_no_memory(c, REASON_READ_ERROR, "the queue groups of a message");
 	}
 	to->queues = (const void *)list->data;
@@ -305,20 +322,21 @@ restore_stream_subject(struct msg *m)
 	}
 }
 
-/* Behind a leaf connection, the way to the gateway is the way that the request came. */
+/* Behind a leaf connection, the way to the gateway is the way that the request came, unless a search has turned it round. */
 static void
 take_reply_prefix(const struct server_link *l, struct link_msg *arrived)
 {
 	const struct shared *sh = l->conn->worker->shared;
 	struct reply_path *path = &arrived->reply_path;
 	struct msg *m = &arrived->msg;
+	bool by_leaf = m->source == MSG_FROM_LEAF && arrived->origin.trail.n == 0;
 
 	*path = (struct reply_path){ .outlet = HANDLE_NONE };
 	memcpy(path->prefix, m->reply.p, REPLY_PREFIX_BYTES);
-	if (m->source == MSG_FROM_LEAF && l->outlet != NULL &&
+	if (by_leaf && l->outlet != NULL &&
 	    link_filter_passes(l->filter, l->conn->worker->permits, m->reply, STR_NONE))
 		path->outlet = l->outlet->handle;
-	else if (m->source != MSG_FROM_LEAF && sh->gateways != NULL)
+	else if (!by_leaf && sh->gateways != NULL)
 		path->outlet = sh->links->gateway_hooks->outlet(sh->gateways, path->prefix);
 	m->reply = reply_without_prefix(m->reply);
 	m->reply_path = path;
@@ -329,6 +347,8 @@ deliver_arrived(struct worker *w, struct account *a, struct link_msg *arrived)
 {
 	const struct shared *sh = w->shared;
 
+	if (arrived->origin.trail.n != 0)
+		return (queue_search_arrived(w, a, &arrived->msg));
 	if (sh->gateways != NULL && reply_has_prefix(msg_to(&arrived->msg)))
 		return (sh->links->gateway_hooks->deliver(sh->gateways, a, arrived));
 	return (deliver(w, a, &arrived->msg, NULL) == DELIVER_TAKEN);

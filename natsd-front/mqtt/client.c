@@ -388,16 +388,11 @@ on_opened(struct conn *c)
 static ssize_t
 on_message(struct delivery *d, struct sub *sub)
 {
-	(void)mqtt_enter(d->w);
-	return (mqtt_part_take(sub->owner, d->msg));
-}
+	ssize_t size;
 
-static bool
-on_denied(struct delivery *d, struct sub *sub)
-{
 	(void)mqtt_enter(d->w);
-	return ((msg_is_routed(d->msg) || d->msg->source == MSG_FROM_LEAF) &&
-	    mqtt_part_relay(sub->owner, d->msg));
+	size = mqtt_part_take(sub->owner, d->msg);
+	return (size == MQTT_FROM_STREAM ? WRITE_LATER : size);
 }
 
 static void
@@ -488,7 +483,6 @@ const struct conn_kind mqtt_kind = {
 	.authenticated = client_event_connect,
 	.connected = on_authenticated,
 	.write_msg = on_message,
-	.pass_on = on_denied,
 	.ping_due = on_timer,
 	.slow = on_slow,
 	.permit_moved = on_permit_moved,

@@ -79,6 +79,7 @@ write_server(struct json_out *j, const struct options *o)
 	json_kstr_oe(j, "domain", str_of(o->js_domain));
 	write_traits(j, o);
 	json_kbool(j, "lnocu", true);
+	json_kbool(j, "natsd_trails", true);
 	if (o->cluster_pool_size > 0)
 		json_ki64(j, "route_pool_size", o->cluster_pool_size);
 	cluster_write_permissions(j, str_of(o->cluster_permissions));
@@ -201,6 +202,8 @@ take_traits(struct route *r, const struct link_info *info)
 	r->reads_origins = info->ln || info->lnoc;
 	r->reads_origin_in_unsub = info->ln || info->lnocu;
 	r->link.traces = info->proto >= LINK_PROTOCOL_LEVEL;
+	if (info->natsd_trails)
+		(void)name_hash(info->server_id, r->link.stop);
 }
 
 static bool

@@ -21,6 +21,7 @@
 #include "natsd-front/base/blob.h"
 #include "natsd-front/base/msg.h"
 #include "natsd-front/base/slots.h"
+#include "natsd-front/worker/shared.h"
 #include "common/crypto/nkey.h"
 
 #define LOCAL_RING_BYTES (1u << 20)	 /* between workers */
@@ -93,9 +94,9 @@ struct local_source {
 #define LOCAL_REPLY_PATH 2u /* a struct reply_path follows the handles */
 
 /*
- * DELIVER: a message for subscriptions of the receiving worker.  QUEUE: for one member of a queue
- * group; when that one is gone or at its limit, the receiver chooses another one.
- *	| struct local_msg | handles | subject | queue | line | body when blob is NULL, with CR LF |
+ * DELIVER: a message for subscriptions of the receiving worker, or for a link and the queue groups chosen there.
+ * QUEUE: for one member of a queue group.  If a member or link does not take a job, the receiver chooses again.
+ *	| struct local_msg | handles | reply path | subject | to | job, if it has queues | line | body when blob is NULL, with CR LF |
  */
 struct local_msg {
 	struct blob *blob; /* holds the body, the record owns one share; NULL: it stands behind */
@@ -107,10 +108,27 @@ struct local_msg {
 	struct local_source source;
 	uint8_t flags;
 	uint8_t source_kind; /* enum msg_source */
-	uint16_t hops; /* QUEUE: how often another worker was asked */
 	uint32_t account;
 	uint32_t nhandles;
-	uint32_t subject_n, to_n, queue_n, reply_n, line_n, body_n, hdr;
+	uint32_t subject_n, to_n, job_n, reply_n, line_n, body_n, hdr;
+};
+
+/* What a search for a queue member has found out (deliver/queue.h). */
+struct local_search {
+	uint64_t asked[SHARED_WORKERS_MAX / 64]; /* bits: workers whose members have all refused */
+	uint64_t no_echo;			 /* trail_no_echo() of the publisher; 0: none */
+	struct handle link;			 /* the outlet of the link that the job came by */
+	bool members_stay; /* other servers will go on choosing this one */
+};
+
+/* What a worker needs to choose again.
+ *	| struct local_job | queues | subject in the exporting account | struct msg_origin, its cluster and trail | */
+struct local_job {
+	struct local_search search;
+	uint32_t queues_n;
+	uint32_t exporter, subject_n; /* subject_n 0: it has crossed no stream import */
+	uint8_t link_source;	      /* enum interest_source; INTEREST_LOCAL: it has no origin */
+	bool requested, denied;	      /* as in struct delivery */
 };
 
 /* NOBODY: the message that this worker's connection published was taken by nobody after all.

@@ -264,9 +264,3 @@ mqtt_part_take(const struct mqtt_part *p, const struct msg *m)
 {
 	return (mqtt_take_live(p, m));
 }
-
-bool
-mqtt_part_relay(const struct mqtt_part *p, const struct msg *m)
-{
-	return (mqtt_relay_live(p, m));
-}

@@ -70,11 +70,8 @@ void mqtt_device_reloaded(struct mqtt_device *);
 void mqtt_device_peer_closed(struct mqtt_device *);
 void mqtt_device_end(struct mqtt_device *);
 
-/* mqtt_part_take - a message of its subscription.  The bytes of payload that were sent; -1: none. */
+/* mqtt_part_take - a message of its subscription.  The bytes of payload that were sent; -1: none;
+ * MQTT_FROM_STREAM: its consumer will bring the message. */
 ssize_t mqtt_part_take(const struct mqtt_part *, const struct msg *);
-
-/* mqtt_part_relay - its device may not receive this message, which came from another server.
- * True: it has gone on to a third, for a member of the same group. */
-bool mqtt_part_relay(const struct mqtt_part *, const struct msg *);
 
 #endif

@@ -319,7 +319,7 @@ mqtt_take_live(const struct mqtt_part *p, const struct msg *live)
 	if (!stored || !mqtt_has_peers(p->filter->session->tenant))
 		mqtt_backlog_note_live(p, &m);
 	if (stored)
-		return (-1);
+		return (MQTT_FROM_STREAM);
 	m.flags = flags_for(p->filter, m.flags) & MQTT_RETAIN;
 	m.reply = live->reply;
 	if (str_starts(m.reply, STR("$JS.ACK.")) || !mqtt_part_wants(p, &m) ||

@@ -196,21 +196,6 @@ mqtt_relay_take_stored(void *part, const struct msg *stored)
 	}
 }
 
-bool
-mqtt_relay_live(const struct mqtt_part *p, const struct msg *m)
-{
-	struct buf route = MQTT_BUF;
-	bool sent;
-
-	if (!p->filter->shared || MQTT_QOS(mqtt_headers_flags((struct str){ m->body.p, m->hdr })) > 0 ||
-	    str_starts(m->reply, STR("$JS.ACK.")) || permitted_member(p, m->subject) != NULL)
-		return (false);
-	sent = plan_route(p, m, true, &route) == 0 && route.len > 0 &&
-	    forward(p, m, m->reply, buf_str(&route));
-	buf_free(&route);
-	return (sent);
-}
-
 /* ---- from other servers ---- */
 
 static void

@@ -1,6 +1,6 @@
 /*
- * relay - finds a member of a shared subscription who may receive a message, after it has reached
- * one who may not.
+ * relay - finds a member of a shared subscription who may receive a stored message, after it has reached
+ * one who may not.  The members share one deliver subject, so the server's choice of a queue member cannot tell them apart.
  *
  * Another member on this server comes first.  Otherwise the message visits the other servers that
  * have members, until one has a permitted member.  They are known by their subscriptions to
@@ -21,9 +21,5 @@ int mqtt_relay_listen(struct mqtt_part *);
 
 /* mqtt_relay_take_stored - in place of mqtt_take_stored(), for a shared consumer. */
 void mqtt_relay_take_stored(void *part, const struct msg *);
-
-/* mqtt_relay_live - the part may not receive this message, which another server has sent for its group.
- * False: it is left to the other members on this server, or to nobody. */
-bool mqtt_relay_live(const struct mqtt_part *, const struct msg *);
 
 #endif

@@ -22,6 +22,7 @@
 #include "natsd-front/mqtt/codec/packet.h"
 #include "natsd-front/mqtt/codec/topic.h"
 
+#define MQTT_FROM_STREAM (-2) /* see mqtt_part_take() */
 #define MQTT_BUF BUF_INIT(SIZE_MAX / 2)
 #define MQTT_NAME_MAX 48
 #define MQTT_WINDOW 1024u /* packets of a publisher that may wait for their acknowledgement */

@@ -63,7 +63,8 @@ def handshake(server):
 	into = dial(server)
 	equal(into.info, {"server_id": server_id, "server_name": "a1", "version": c.info["version"], "proto": 3, "go": "",
 	                  "host": "127.0.0.1", "port": port, "headers": True, "max_payload": 1048576, "gateway": "A",
-	                  "gateway_urls": [url], "gateway_url": url, "gateway_nrp": True, "gateway_iom": True})
+	                  "gateway_urls": [url], "gateway_url": url, "gateway_nrp": True, "gateway_iom": True,
+	                  "natsd_trails": True})
 	equal(out.info, into.info)
 	gossip = EMPTY % (server_id, f'"gateway":"C","gateway_urls":["{out.remote.url}"],"gateway_cmd":1')
 	equal(into.first,

@@ -1,0 +1,274 @@
+#include "config.h"
+
+#include "natsd-front/deliver/queue.h"
+
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "common/base/sort.h"
+#include "natsd-front/deliver/trail.h"
+
+struct group {
+	const struct trie_result *match;
+	const struct trie_queue *queue;
+};
+
+static struct sub *
+member(const struct group *g, uint32_t i)
+{
+	return ((struct sub *)g->match->subs[g->queue->first + i]);
+}
+
+static bool
+was_asked(const struct search *search, unsigned worker)
+{
+	return ((search->so_far.asked[worker / 64] >> worker % 64 & 1) != 0);
+}
+
+/* ---- ranks ---- */
+
+static uint64_t
+local_rank(const struct delivery *d, const struct sub *s)
+{
+	if (sub_denies(s, d->w->permits, d->msg->subject))
+		return (RANK(TIER_DENYING, 0));
+	return (RANK(sub_is_held(s) ? TIER_HELD : TIER_CLUSTER, 0));
+}
+
+static uint64_t
+search_rank(const struct delivery *d, const struct group *g, const struct sub *s)
+{
+	const struct search *search = d->search;
+	unsigned worker = s->kind == SUB_CONN ? s->worker : d->w->index;
+
+	if ((s->kind == SUB_REMOTE) != (search->round >= ROUND_LINKS))
+		return (RANK_NEVER);
+	if (s->kind == SUB_REMOTE)
+		return (s->outlet == search->refuser ? RANK_NEVER : trail_rank(d, g->match, s));
+	if (s == search->refuser || was_asked(search, worker) || (search->round == ROUND_OWN && worker != d->w->index))
+		return (RANK_NEVER);
+	return (local_rank(d, s));
+}
+
+static uint64_t
+rank_of(const struct delivery *d, const struct group *g, const struct sub *s)
+{
+	if (d->search != NULL)
+		return (search_rank(d, g, s));
+	return (s->kind == SUB_REMOTE ? remote_rank(d, s) : local_rank(d, s));
+}
+
+/* ---- the members in one account ---- */
+
+static enum offer
+offer_to(struct delivery *d, struct sub *s)
+{
+	if (s->kind != SUB_CONN)
+		return (deliver_inside(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
+	if (s->worker == d->w->index)
+		return (deliver_here(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
+	if (d->search == NULL)
+		return (fan_add_queue(d->w->fan, s) ? OFFER_AWAY : OFFER_REFUSED);
+	if (!sub_claim(s))
+		return (OFFER_REFUSED);
+	deliver_search_away(d, s->worker, s->handle);
+	return (OFFER_TAKEN);
+}
+
+/* One of the members of this rank.  One on another server stands for as many as it has announced. */
+static uint32_t
+draw(struct worker *w, const struct group *g, const uint64_t *ranks, uint64_t rank)
+{
+	uint64_t sum = 0, drawn;
+	uint32_t i;
+
+	for (i = 0; i < g->queue->n; i++)
+		sum += ranks[i] == rank ? sub_weight(member(g, i)) : 0;
+	drawn = worker_random(w, sum < UINT32_MAX ? (uint32_t)sum : UINT32_MAX);
+	for (i = 0, sum = 0; i + 1 < g->queue->n; i++)
+		if (ranks[i] == rank && (sum += sub_weight(member(g, i))) > drawn)
+			break;
+	return (i);
+}
+
+static uint64_t
+lowest(const uint64_t *ranks, uint32_t n)
+{
+	uint64_t rank = RANK_NEVER;
+
+	for (uint32_t i = 0; i < n; i++)
+		rank = ranks[i] < rank ? ranks[i] : rank;
+	return (rank);
+}
+
+/* Ranks are taken once, since other threads change what they depend on.  tried: a member that has refused, or NULL. */
+static enum offer
+offer_by_rank(struct delivery *d, const struct group *g, const struct sub *tried)
+{
+	struct fan *f = d->w->fan;
+	enum offer result = OFFER_REFUSED;
+	uint32_t n = g->queue->n;
+	uint64_t rank;
+
+	if (ARRAY_RESERVE(f->ranks, f->ranks_size, n) != 0) {
+		delivery_lost(d->w, d->publisher);
+		return (OFFER_REFUSED);
+	}
+	for (uint32_t i = 0; i < n; i++)
+		f->ranks[i] = member(g, i) == tried ? RANK_NEVER : rank_of(d, g, member(g, i));
+	while (result == OFFER_REFUSED && (rank = lowest(f->ranks, n)) != RANK_NEVER) {
+		uint32_t at = draw(d->w, g, f->ranks, rank);
+
+		for (uint32_t i = 0; i < n && result == OFFER_REFUSED; i++, at = (at + 1) % n) {
+			if (f->ranks[at] != rank)
+				continue;
+			f->ranks[at] = RANK_NEVER;
+			result = offer_to(d, member(g, at));
+		}
+	}
+	return (result);
+}
+
+/* Without links, a random member is nearly always of the best rank, so a large group costs no more than a small one. */
+enum offer
+queue_offer(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
+{
+	const struct group g = { r, q };
+	struct sub *first = NULL;
+	enum offer result;
+
+	if (d->search != NULL && d->search->round == ROUND_LINKS)
+		trail_note_members(d, r, q);
+	if (d->search == NULL && d->w->shared->links == NULL) {
+		first = member(&g, worker_random(d->w, q->n));
+		if (first->kind == SUB_REMOTE || local_rank(d, first) != RANK(TIER_CLUSTER, 0))
+			first = NULL;
+		else if ((result = offer_to(d, first)) != OFFER_REFUSED)
+			return (result);
+	}
+	return (offer_by_rank(d, &g, first));
+}
+
+/* ---- the rounds ---- */
+
+static enum offer
+run_rounds(struct delivery *d, enum offer (*offer)(struct delivery *, const void *), const void *ctx)
+{
+	struct search *search = d->search;
+	struct worker *w = d->w;
+
+	for (; search->round < ROUNDS; search->round++) {
+		if (search->round == ROUND_LINKS && w->shared->links == NULL)
+			break;
+		if (search->round == ROUND_LINKS && w->index != ROUTE_WORKER) {
+			deliver_search_away(d, ROUTE_WORKER, HANDLE_NONE);
+			return (OFFER_TAKEN);
+		}
+		if (offer(d, ctx) != OFFER_REFUSED)
+			return (OFFER_TAKEN);
+		if (search->round == ROUND_OWN)
+			search->so_far.asked[w->index / 64] |= (uint64_t)1 << w->index % 64;
+	}
+	return (OFFER_REFUSED);
+}
+
+enum offer
+queue_choose(struct delivery *d, struct str name, enum offer (*offer)(struct delivery *, const void *), const void *ctx)
+{
+	const struct msg_origin *from = d->msg->origin;
+	struct search search;
+	enum offer result;
+
+	if (d->search != NULL)
+		return (run_rounds(d, offer, ctx));
+	if ((result = offer(d, ctx)) != OFFER_REFUSED || from == NULL || from->all_queues)
+		return (result);
+	/* The other server chose this one, and may have members that a message from there cannot reach. */
+	search = (struct search){ .round = ROUND_LINKS, .queue = name };
+	d->search = &search;
+	result = run_rounds(d, offer, ctx);
+	d->search = NULL;
+	return (result);
+}
+
+static enum offer
+offer_in_account(struct delivery *d, const void *group)
+{
+	const struct group *g = group;
+
+	return (queue_offer(d, g->match, g->queue));
+}
+
+enum offer
+queue_choose_in(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
+{
+	if (!queue_is_served(d, q->name))
+		return (OFFER_REFUSED);
+	return (queue_choose(d, q->name, offer_in_account, &(struct group){ r, q }));
+}
+
+bool
+queue_is_served(const struct delivery *d, struct str name)
+{
+	const struct msg_origin *from = d->msg->origin;
+
+	if (d->search != NULL)
+		return (str_eq(name, d->search->queue));
+	if (from == NULL || from->all_queues)
+		return (true);
+	return (from->nqueues != 0 && bsearch(&name, from->queues, from->nqueues, sizeof(name), sort_by_str) != NULL);
+}
+
+/* ---- searches that begin with a match of their own ---- */
+
+static bool
+search_one(struct delivery *d)
+{
+	struct worker *w = d->w;
+	const struct trie_result *r = trie_cache_match(w->cache, d->account->id, d->account->trie, msg_to(d->msg));
+	bool taken = false;
+
+	if (r == NULL) {
+		delivery_lost(w, d->publisher);
+		return (false);
+	}
+	for (uint32_t i = 0; i < r->plain && !d->requested; i++)
+		if (((const struct sub *)r->subs[i])->kind == SUB_IMPORT)
+			return (w->hooks->cross(d, r));
+	for (uint32_t i = 0; i < r->nqueues; i++)
+		taken |= queue_choose_in(d, r, &r->queues[i]) != OFFER_REFUSED;
+	return (taken);
+}
+
+bool
+queue_search(struct delivery *d, struct str names, struct search *start)
+{
+	bool taken = false;
+
+	d->claimed = false;
+	while (names.n > 0) {
+		struct search search = *start;
+
+		search.queue = str_cut(&names, ' ');
+		d->search = &search;
+		taken |= search_one(d);
+		start->passed_on |= search.passed_on;
+	}
+	d->search = NULL;
+	return (taken);
+}
+
+bool
+queue_search_arrived(struct worker *w, struct account *a, const struct msg *m)
+{
+	struct search search = { .round = ROUND_WORKERS, .flags = LOCAL_SOLE };
+	struct delivery d;
+	bool taken;
+
+	delivery_begin(&d, w, a, m, NULL);
+	taken = m->origin->nqueues == 1 && queue_search(&d, m->origin->queues[0], &search);
+	if (!taken)
+		delivery_untaken(&d);
+	delivery_end(&d);
+	return (taken);
+}
