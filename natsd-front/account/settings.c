@@ -147,6 +147,15 @@ subs_limit(int64_t n)
 	return (n < 0 || n >= SETTINGS_NO_SUBS_LIMIT ? SETTINGS_NO_SUBS_LIMIT : (uint32_t)n);
 }
 
+/* A ring of 1 MiB stands for a sixteenth of max_pending, from 64 KiB to 4 MiB. */
+static size_t
+ring_weight(size_t max_pending)
+{
+	size_t mib = max_pending >> 20;
+
+	return ((size_t)SETTINGS_RING_WEIGHT_ONE * 16 / (mib < 1 ? 1 : mib > 64 ? 64 : mib));
+}
+
 static void
 settings_limits(struct settings *s)
 {
@@ -160,6 +169,7 @@ settings_limits(struct settings *s)
 	s->max_conns = o->max_connections;
 	s->max_pending = o->max_pending < 0 ? 0 : (size_t)o->max_pending;
 	s->stall_gate = s->max_pending / 4 * 3;
+	s->ring_weight = ring_weight(s->max_pending);
 	s->write_deadline_ns = o->write_deadline;
 	s->headers = !o->no_header_support;
 }

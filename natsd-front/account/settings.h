@@ -25,6 +25,7 @@ struct mappings;
 struct settings_count;
 struct tls_context;
 
+#define SETTINGS_RING_WEIGHT_ONE 16u
 #define SETTINGS_NO_SUBS_LIMIT UINT32_MAX
 #define SETTINGS_INFO_MAX 65536 /* bytes of one part of INFO */
 
@@ -66,6 +67,7 @@ struct settings {
 	int64_t max_conns;	  /* -1: nobody */
 	size_t max_pending;	  /* bytes */
 	size_t stall_gate;	  /* bytes: producers wait above it */
+	size_t ring_weight;	  /* room in a ring between workers for SETTINGS_RING_WEIGHT_ONE bytes on their way */
 	int64_t write_deadline_ns;
 	bool headers;
 	char *info_tail;	  /* `,"api_lvl":5,"xkey":"X..."}` */

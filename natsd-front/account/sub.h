@@ -43,6 +43,12 @@ enum interest_source {
 	INTEREST_SOURCES
 };
 
+/* What a publisher on another worker has to know of a subscription's connection. */
+enum sub_trait {
+	SUB_SURE = 1,  /* no permissions are asked for its deliveries */
+	SUB_GATED = 2, /* it was above the stall gate at its last delivery */
+};
+
 /* A queue member's permissions, where they deny some of its subjects: publishers of any worker try that member last. */
 struct sub_denials {
 	struct qsbr_head retire; /* first */
@@ -80,7 +86,7 @@ struct sub {
 	};
 	uint32_t sid_hash;
 	uint16_t worker;
-	bool may_refuse; /* permissions of its connection are asked for each delivery */
+	_Atomic uint8_t traits; /* enum sub_trait; written by the owner */
 	bool announced;	 /* to other servers; owner only */
 	_Atomic bool held; /* a queue member that is chosen last (throttle.h); written by the owner */
 	uint8_t kind;
@@ -126,6 +132,19 @@ static inline bool
 sub_is_held(const struct sub *s)
 {
 	return (atomic_load_explicit(&s->held, memory_order_relaxed));
+}
+
+static inline uint8_t
+sub_traits(const struct sub *s)
+{
+	return (atomic_load_explicit(&s->traits, memory_order_relaxed));
+}
+
+/* sub_set_gated - owner only. */
+static inline void
+sub_set_gated(struct sub *s, bool gated)
+{
+	atomic_store_explicit(&s->traits, (uint8_t)((sub_traits(s) & SUB_SURE) | (gated ? SUB_GATED : 0)), memory_order_relaxed);
 }
 
 /* sub_weight - the members of a queue group that it stands for. */

@@ -117,7 +117,7 @@ client_subscribe(struct conn *c, struct str subject, struct str queue, struct st
 	s->conn = c;
 	s->worker = (uint16_t)w->index;
 	s->number = ++c->subs_made;
-	s->may_refuse = c->permit != NULL && grants_filters(c->grants);
+	atomic_init(&s->traits, c->permit != NULL && grants_filters(c->grants) ? 0 : SUB_SURE);
 	atomic_init(&s->held, queue.n != 0 && throttle_is_behind(c));
 	sub_show_permit(w->shared->qsbr, s, c->permit);
 	s->handle = slots_add(&w->subs, s);

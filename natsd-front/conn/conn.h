@@ -50,7 +50,7 @@ enum conn_pause {
 };
 
 #define CONN_ROLE_WAIT_MS 2000
-#define CONN_STALL_READ_US 10000 /* at most, for one read of the publisher */
+#define CONN_STALL_READ_US 10000 /* the allowance for one read of the publisher */
 
 /* What CONNECT said, and what happened so far. */
 enum conn_flag {
@@ -256,9 +256,9 @@ void conn_close_all(struct worker *, enum reason);
 void conn_pause(struct conn *, enum conn_pause, struct mono until);
 void conn_resume(struct conn *, enum conn_pause);
 
-/* conn_stall - it published to a slow receiver: not read for us microseconds, as far as the
- * allowance of this read goes. */
-void conn_stall(struct conn *, uint32_t us);
+/* conn_stall - it published a message of that size to a slow receiver: it is not read for a while, unless this read has
+ * used up its allowance. */
+void conn_stall(struct conn *, size_t bytes);
 
 /* conn_run_waiting - once a turn: lists whose time or reason is over. */
 void conn_run_waiting(struct worker *);

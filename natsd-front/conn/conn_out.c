@@ -172,16 +172,6 @@ conn_ok(struct conn *c)
 /* ---- writing ---- */
 
 static void
-conn_gate_opens(struct conn *c)
-{
-	struct conn *p;
-
-	c->flags &= ~(uint32_t)CONN_GATED;
-	while ((p = c->worker->stall_wait.head) != NULL)
-		conn_resume(p, CONN_PAUSE_STALL);
-}
-
-static void
 conn_new_batch(struct conn *c)
 {
 	c->batch_left = c->out.pending < OUT_BATCH_MAX ? c->out.pending : OUT_BATCH_MAX;
@@ -242,8 +232,7 @@ conn_write_failed(struct conn *c, int error)
 	}
 	if ((error == EPIPE || error == ECONNRESET) && throttle_write_failed(c)) {
 		conn_forget_output(c);
-		if ((c->flags & CONN_GATED) != 0)
-			conn_gate_opens(c);
+		c->flags &= ~(uint32_t)CONN_GATED;
 		return;
 	}
 	conn_log(c, LOG_LVL_DEBUG, "Error flushing: %s", strerror(error));
@@ -299,7 +288,7 @@ conn_after_write(struct conn *c, int error)
 		return;
 	}
 	if ((c->flags & CONN_GATED) != 0 && c->out.pending <= c->worker->settings->stall_gate)
-		conn_gate_opens(c);
+		c->flags &= ~(uint32_t)CONN_GATED;
 	if (!conn_unwritten(c)) {
 		conn_all_written(c);
 	} else if (!c->waits_write) {

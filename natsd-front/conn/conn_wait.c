@@ -5,6 +5,9 @@
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/base/text.h"
 
+#define STALL_US 2000
+#define STALL_BYTES_PER_US 25 /* of a large message */
+#define DRAIN_BYTES_PER_US 1000 /* of a fast receiver */
 #define STALL_LOG_US 5000 /* stalled this long in one read is worth a line */
 
 static struct conn_list *
@@ -57,19 +60,27 @@ conn_resume(struct conn *c, enum conn_pause bit)
 	conn_place(c);
 }
 
-void
-conn_stall(struct conn *c, uint32_t us)
+/* A large message waits longer, but not so long that a fast receiver could run out of messages. */
+static uint32_t
+stall_for(const struct settings *s, size_t bytes)
 {
-	uint32_t left = c->stalled_us < CONN_STALL_READ_US ? CONN_STALL_READ_US - c->stalled_us : 0;
-	struct worker *w = c->worker;
+	size_t us = bytes / STALL_BYTES_PER_US, most = s->stall_gate / DRAIN_BYTES_PER_US;
 
-	if (us > left)
-		us = left;
-	if (us == 0)
+	us = us < most ? us : most;
+	return (us > STALL_US ? (uint32_t)us : STALL_US);
+}
+
+void
+conn_stall(struct conn *c, size_t bytes)
+{
+	struct worker *w = c->worker;
+	struct mono from = (c->paused & CONN_PAUSE_STALL) != 0 ? c->wait_until : w->now;
+
+	if (c->stalled_us >= CONN_STALL_READ_US)
 		return;
-	c->stalled_us += us;
-	c->stall_us = us;
-	conn_pause(c, CONN_PAUSE_STALL, mono_add_ns(w->now, us * NS_PER_US));
+	c->stall_us = stall_for(w->settings, bytes);
+	c->stalled_us += c->stall_us;
+	conn_pause(c, CONN_PAUSE_STALL, mono_add_ns(from, c->stall_us * NS_PER_US));
 	if (c->stalled_us >= STALL_LOG_US)
 		conn_log_seldom(c, LOG_LVL_WARN, "Producer was stalled for a total of %ums",
 		    c->stalled_us / 1000);

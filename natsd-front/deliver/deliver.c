@@ -186,11 +186,18 @@ send_away(struct delivery *d, bool only)
 	uint32_t away = fan->remote + fan->nqueues;
 
 	if (away != 0) {
-		if (only && away > 1 && !fan->sure && (wants_to_know(d->publisher, d->msg) || is_from_own_consumer(d->msg)))
+		uint16_t flags = only && away == 1 ? LOCAL_SOLE : 0;
+
+		if ((fan->traits & SUB_GATED) != 0) {
+			flags |= LOCAL_GATED;
+			delivery_stall(d);
+		}
+		if (only && away > 1 && (fan->traits & SUB_SURE) == 0 &&
+		    (wants_to_know(d->publisher, d->msg) || is_from_own_consumer(d->msg)))
 			d->joint = joint_new();
-		deliver_fan_out(d, only && away == 1);
+		deliver_fan_out(d, flags);
 		joint_drop(d, d->joint, false);
-		fan->sure = false;
+		fan->traits = 0;
 	}
 	if (fan->starved) {
 		fan->starved = false;
@@ -317,7 +324,7 @@ fan_add(struct fan *f, struct sub *s)
 	}
 	l->at[l->n++] = s->handle;
 	f->remote++;
-	f->sure |= !s->may_refuse;
+	f->traits |= sub_traits(s);
 	return (true);
 }
 
@@ -330,7 +337,7 @@ fan_add_queue(struct fan *f, struct sub *s)
 		f->starved = true;
 		return (false);
 	}
-	f->sure |= !s->may_refuse;
+	f->traits |= sub_traits(s);
 	f->queues[f->nqueues++] = (struct fan_queue){ s->handle, s->worker, sub_queue(s) };
 	return (true);
 }

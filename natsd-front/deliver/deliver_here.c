@@ -10,9 +10,6 @@
 #include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/trail.h"
 
-#define STALL_US 2000	   /* a publisher waits for a receiver above its gate */
-#define STALL_FULL_US 5000 /* at max_pending */
-
 bool
 delivery_share(struct delivery *d)
 {
@@ -56,19 +53,21 @@ delivery_end(struct delivery *d)
 		blob_drop(d->w->mem.blobs, d->blob);
 }
 
-/* The receiver is above its gate: its publisher waits a little (client.md 13.3). */
-static void
-stall_publisher(struct delivery *d, struct conn *slow)
+void
+delivery_stall(const struct delivery *d)
 {
-	bool full = slow->out.pending >= d->w->settings->max_pending;
-	struct local_stall stall = { d->source.conn, full ? STALL_FULL_US : STALL_US };
+	if (d->publisher != NULL && d->msg->source == MSG_FROM_CLIENT)
+		conn_stall(d->publisher, d->msg->body.n);
+}
 
+/* The receiver is above its gate (client.md 13.3).  Publishers on other workers see that at their next message. */
+static void
+stall_publisher(struct delivery *d, struct conn *slow, struct sub *sub)
+{
 	slow->stalls++;
 	d->w->stats.stalled++;
-	if (d->publisher != NULL)
-		conn_stall(d->publisher, stall.us);
-	else if (d->source.conn.life != 0)
-		local_say(&d->w->links[d->source.worker], LOCAL_STALL, &stall, sizeof(stall));
+	sub_set_gated(sub, true);
+	delivery_stall(d);
 }
 
 static void
@@ -213,7 +212,7 @@ deliver_here(struct delivery *d, struct sub *sub)
 	if ((bytes = c->kind->write_msg(d, sub)) < 0)
 		return (bytes == WRITE_LATER);
 	if (gated)
-		stall_publisher(d, c);
+		stall_publisher(d, c, sub);
 	note_trace(d, c, sub, NULL);
 	if (c->permit != NULL && d->msg->reply.n != 0)
 		note_reply(d, c);

@@ -104,6 +104,25 @@ record_len(const struct local_msg *head, bool inline_body)
 	return ((uint32_t)n);
 }
 
+/*
+ * A record takes room for all that it keeps alive, so that a full ring stands for a small part of max_pending.  A publisher
+ * then cannot run far ahead of a worker that lacks a processor, nor of the news that a receiver there is slow.
+ */
+static uint32_t
+record_room(const struct worker *w, struct link *l, const struct blob *blob, uint32_t len)
+{
+	size_t weight = len, room;
+
+	if (blob != NULL && blob != l->last_blob) {
+		weight += blob->size;
+		l->last_blob = blob;
+	}
+	if ((room = weight * w->settings->ring_weight / SETTINGS_RING_WEIGHT_ONE) <= len)
+		return (len);
+	room = room < LOCAL_ROOM_MAX ? room : LOCAL_ROOM_MAX;
+	return (room > len ? (uint32_t)room : len);
+}
+
 static void
 record_fill(uint8_t *p, const struct delivery *d, const struct local_msg *head,
     const struct handle *handles, struct str queue)
@@ -184,7 +203,7 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 		head.blob = d->blob;
 		head.blob_at = d->blob_at;
 	}
-	n = record_len(&head, inline_body);
+	n = record_room(w, l, head.blob, record_len(&head, inline_body));
 	p = ring_out_reserve(l->to, n);
 	if (p == NULL) {
 		delivery_lost(w, d->publisher);
@@ -214,15 +233,14 @@ deliver_search_away(struct delivery *d, unsigned worker, struct handle member)
 void
 deliver_remote_away(struct delivery *d, struct handle outlet)
 {
-	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, 0);
+	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, LOCAL_GATED);
 }
 
 void
-deliver_fan_out(struct delivery *d, bool sole)
+deliver_fan_out(struct delivery *d, uint16_t flags)
 {
 	struct worker *w = d->w;
 	struct fan *f = w->fan;
-	uint16_t flags = sole ? LOCAL_SOLE : 0;
 	struct fan_list *l;
 	uint32_t i, n, at;
 
@@ -375,6 +393,20 @@ take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct s
 	return (taken);
 }
 
+/* Publishers wait for these subscriptions until they hear otherwise. */
+static void
+review_gates(struct worker *w, const struct handle *handles, uint32_t n)
+{
+	struct handle h;
+	struct sub *s;
+
+	for (uint32_t i = 0; i < n; i++) {
+		memcpy(&h, handles + i, sizeof(h));
+		if ((s = slots_find(&w->subs, h)) != NULL && (sub_traits(s) & SUB_GATED) != 0)
+			sub_set_gated(s, (s->conn->flags & CONN_GATED) != 0 && !w->settings->o.no_fast_producer_stall);
+	}
+}
+
 static void
 on_msg(struct worker *w, const struct ring_rec *rec)
 {
@@ -393,6 +425,8 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	/* Its publisher may by now be one of ours: a queue member was chosen again. */
 	if (head.source.worker == w->index && head.source.conn.life != 0)
 		d.publisher = slots_find(&w->conns, head.source.conn);
+	if ((head.flags & LOCAL_GATED) != 0)
+		review_gates(w, handles, head.nhandles);
 	if (job.n != 0)
 		taken = take_job(&d, &m, rec, job, &passed_on);
 	for (uint32_t i = 0; job.n == 0 && i < head.nhandles; i++) {
@@ -426,18 +460,6 @@ on_nobody(struct worker *w, const struct ring_rec *rec)
 		    (struct str){ p + n.subject_n, n.reply_n }, n.subs_made);
 }
 
-static void
-on_stall(struct worker *w, const struct ring_rec *rec)
-{
-	struct local_stall st;
-	struct conn *c;
-
-	memcpy(&st, rec->data, sizeof(st));
-	c = slots_find(&w->conns, st.conn);
-	if (c != NULL)
-		conn_stall(c, st.us);
-}
-
 void
 deliver_record(struct worker *w, const struct ring_rec *rec)
 {
@@ -445,8 +467,6 @@ deliver_record(struct worker *w, const struct ring_rec *rec)
 		on_msg(w, rec);
 	else if (rec->type == LOCAL_NOBODY)
 		on_nobody(w, rec);
-	else if (rec->type == LOCAL_STALL)
-		on_stall(w, rec);
 	else
 		confirm_record(w, rec);
 }

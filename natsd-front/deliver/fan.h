@@ -38,7 +38,7 @@ struct fan {
 	uint64_t *ranks; /* queue.c */
 	size_t ranks_size;
 	struct buf search_words; /* trail.c */
-	bool sure;    /* some of them cannot refuse it */
+	uint8_t traits; /* enum sub_trait: of any receiver in `to` and `queues` */
 	bool starved; /* no memory for a receiver of another worker */
 	char *line; /* of receivers without headers */
 	size_t line_size;
@@ -86,6 +86,9 @@ bool fan_add_queue(struct fan *, struct sub *);
  * NULL, has to know, and is closed. */
 void delivery_lost(struct worker *, struct conn *publisher);
 
+/* delivery_stall - a receiver is above the stall gate: a client that has published the message on this worker waits. */
+void delivery_stall(const struct delivery *);
+
 /* delivery_share - the body in a blob of its own or of its publisher.  False: no memory. */
 bool delivery_share(struct delivery *);
 void delivery_end(struct delivery *);
@@ -103,8 +106,8 @@ is_from_own_consumer(const struct msg *m)
 /* delivery_untaken - nobody took it.  If it is a consumer's and permissions are a cause, natsd-js is told. */
 void delivery_untaken(const struct delivery *);
 
-/* deliver_fan_out - records for all other workers that fan names; sole: see LOCAL_SOLE. */
-void deliver_fan_out(struct delivery *, bool sole);
+/* deliver_fan_out - records for all other workers that fan names, with these flags of struct local_msg. */
+void deliver_fan_out(struct delivery *, uint16_t flags);
 
 /* joint_drop - of a record that is over: taken by somebody or not; the last one tells the publisher when nobody took it. */
 void joint_drop(struct delivery *, struct joint *, bool taken); /* NULL is fine */

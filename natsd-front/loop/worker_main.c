@@ -334,7 +334,6 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_DELIVER:
 	case LOCAL_QUEUE:
 	case LOCAL_NOBODY:
-	case LOCAL_STALL:
 	case LOCAL_MARK:
 	case LOCAL_MARKED:
 	case LOCAL_TURNED:

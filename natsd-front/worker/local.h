@@ -8,7 +8,7 @@
  *
  *	main -> worker	ADOPT SETTINGS SETTLE LAME CLOSE_ANY TURN PEER_STATE PEER_RINGS STOP
  *	worker -> main	TURNED SETTINGS_USED PEER_FAULT SYNCED STOPPED
- *	worker -> worker	DELIVER QUEUE NOBODY STALL MARK MARKED
+ *	worker -> worker	DELIVER QUEUE NOBODY MARK MARKED
  */
 #ifndef FRONT_LOCAL_H
 #define FRONT_LOCAL_H
@@ -26,6 +26,7 @@
 
 #define LOCAL_RING_BYTES (1u << 20)	 /* between workers */
 #define LOCAL_RING_BYTES_MAIN (1u << 16) /* to and from main */
+#define LOCAL_ROOM_MAX (LOCAL_RING_BYTES / 4 - 64) /* that a record takes for the blob that it holds */
 #define LOCAL_LIST_MAX ((size_t)256 << 20)
 #define LOCAL_HANDLES_MAX 1024u /* of one record */
 
@@ -33,7 +34,6 @@ enum local_type {
 	LOCAL_DELIVER = 1,
 	LOCAL_QUEUE,
 	LOCAL_NOBODY,
-	LOCAL_STALL,
 	LOCAL_MARK,
 	LOCAL_MARKED,
 	LOCAL_ADOPT,
@@ -92,6 +92,7 @@ struct local_source {
 
 #define LOCAL_SOLE 1u	/* nobody else took it: when this one does not either, say NOBODY */
 #define LOCAL_REPLY_PATH 2u /* a struct reply_path follows the handles */
+#define LOCAL_GATED 4u	/* its subscriptions may have SUB_GATED, which the receiver reviews */
 
 /*
  * DELIVER: a message for subscriptions of the receiving worker, or for a link and the queue groups chosen there.
@@ -137,12 +138,6 @@ struct local_nobody {
 	struct handle conn;
 	uint32_t subject_n, reply_n;
 	uint64_t subs_made; /* as in local_msg: later ones do not hear of it */
-};
-
-/* STALL: that connection published to a slow one; it is not read for a while. */
-struct local_stall {
-	struct handle conn;
-	uint32_t us;
 };
 
 /* MARK, MARKED: see confirm.h. */
@@ -219,6 +214,7 @@ struct local_peer_fault {
 struct link {
 	struct ring_out *to;
 	struct ring *from;
+	const struct blob *last_blob; /* for which a record has taken room; never followed */
 	bool trusts; /* messages went there whose receiver may turn out to be gone */
 	bool passed; /* likewise of another worker's publisher, passed on from here: the last one */
 	uint64_t passed_at; /* stands there in the ring, UINT64_MAX: somewhere in the list */
