@@ -129,6 +129,20 @@ out_copy(struct out *o, struct out_mem *mem, const void *p, size_t n)
 }
 
 int
+out_fill(struct out *o, struct out_mem *mem, const void *p, size_t n)
+{
+	for (size_t part; n > 0; p = (const uint8_t *)p + part, n -= part) {
+		size_t room = o->tail != NULL ? o->tail->limit - o->tail->end : 0;
+
+		part = room != 0 ? room : BLOB_LARGE;
+		part = part < n ? part : n;
+		if (out_copy(o, mem, p, part) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+int
 out_refer(struct out *o, struct out_mem *mem, struct blob *b, size_t at, size_t n)
 {
 	struct out_seg *seg;

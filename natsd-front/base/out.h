@@ -71,6 +71,9 @@ out_commit(struct out *o, size_t n)
 
 int out_copy(struct out *, struct out_mem *, const void *, size_t n); /* 0; -1: no memory */
 
+/* out_fill - a copy that leaves no room unused, so it need not lie in one run.  0; -1: no memory, and a part may be there. */
+int out_fill(struct out *, struct out_mem *, const void *, size_t n);
+
 /* out_refer - n bytes of a blob at `at`; takes a share of it.  0; -1: no memory. */
 int out_refer(struct out *, struct out_mem *, struct blob *, size_t at, size_t n);
 

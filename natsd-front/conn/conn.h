@@ -294,6 +294,8 @@ uint16_t conn_client_port(const struct conn *);
  * connection is being closed. */
 uint8_t *conn_room(struct conn *, size_t n);
 void conn_wrote(struct conn *, size_t n);
+
+/* conn_refer - n bytes of a blob.  A long backlog gets a copy, so that it keeps little more alive than counts as pending. */
 void conn_refer(struct conn *, struct blob *, size_t at, size_t n);
 
 /* conn_no_memory - closes it: there is none for `what`, which the log is told. */

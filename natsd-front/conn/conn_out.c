@@ -20,6 +20,7 @@
 #define OUT_BATCH_MAX ((size_t)64 << 20) /* bytes that one write deadline is for */
 #define OUT_SOON ((size_t)128 << 10)	 /* bytes that are written before the end of the turn */
 #define OUT_WRITES_MAX 64
+#define SHARED_BACKLOG_PART 64 /* of max_pending: behind so much output, bodies are copied */
 #define LINK_PENDING_MIN ((size_t)128 << 20) /* a new link gets all subscriptions at once */
 
 static size_t
@@ -110,25 +111,34 @@ conn_wrote(struct conn *c, size_t n)
 	conn_more_waits(c, n);
 }
 
+/* A shared body keeps its whole blob alive, which may be eight times as large, while only the body counts as pending. */
+static bool
+may_share(const struct conn *c, const struct blob *b, size_t n)
+{
+	return (c->out.pending <= max_pending(c) / SHARED_BACKLOG_PART || (n > BLOB_HUGE && b->size - n <= n / 8));
+}
+
 void
 conn_refer(struct conn *c, struct blob *b, size_t at, size_t n)
 {
-	if (out_refer(&c->out, &c->worker->mem, b, at, n) != 0)
+	struct out_mem *mem = &c->worker->mem;
+	bool shares = may_share(c, b, n);
+
+	if ((shares ? out_refer(&c->out, mem, b, at, n) : out_fill(&c->out, mem, b->data + at, n)) != 0)
 		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
 	else
-		conn_more_waits(c, 0);
+		conn_more_waits(c, shares ? 0 : n);
 }
 
 void
 conn_put(struct conn *c, const void *p, size_t n)
 {
-	uint8_t *to;
-
-	if (c->state == CONN_CLOSING || (c->tls != NULL && (c->flags & CONN_TLS_READY) == 0) ||
-	    (to = conn_room(c, n)) == NULL)
+	if (c->state == CONN_CLOSING || (c->tls != NULL && (c->flags & CONN_TLS_READY) == 0))
 		return; /* in the midst of a handshake nothing can be said */
-	memcpy(to, p, n);
-	conn_wrote(c, n);
+	if (out_fill(&c->out, &c->worker->mem, p, n) != 0)
+		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
+	else
+		conn_more_waits(c, n);
 }
 
 void

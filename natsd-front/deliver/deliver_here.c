@@ -17,7 +17,7 @@ delivery_share(struct delivery *d)
 
 	if (d->blob != NULL)
 		return (true);
-	/* A slow receiver keeps the whole blob, while only the body counts towards max_pending. */
+	/* A receiver keeps the whole blob; conn_refer() counts on this ratio. */
 	if (m->blob != NULL && m->blob->size / (BLOB_LARGE / MSG_SHARE_MIN) <= m->body.n) {
 		d->blob = blob_share(m->blob);
 		d->blob_at = (size_t)((const uint8_t *)m->body.p - m->blob->data);
