@@ -157,6 +157,15 @@ grants_publish(struct grants *g, const struct permit *p, struct permit_cache *ca
 	return (permit_cache_publish(cache, p, subject) || may_answer(g, p, subject, now.ns));
 }
 
+bool
+grants_expects(struct grants *g, const struct permit *p, struct str subject, struct mono now)
+{
+	const struct reply *r = reply_find(g, subject);
+	struct terms t;
+
+	return (r != NULL && permit_responses(p, &t.max, &t.ttl_ns) && !is_over(r, &t, now.ns));
+}
+
 int
 grants_delivered(struct grants **g, const struct permit *p, struct permit_cache *cache,
     struct str reply, struct mono now)

@@ -24,6 +24,9 @@ void grants_free(struct grants *);
 bool grants_publish(struct grants *, const struct permit *, struct permit_cache *,
     struct str subject, struct mono now);
 
+/* grants_expects - an answer to that reply is still allowed.  It is not counted. */
+bool grants_expects(struct grants *, const struct permit *, struct str subject, struct mono now);
+
 /* grants_delivered - a message with this reply was delivered: when its lists do not let the
  * connection publish there, it may now answer.  0; -1: no memory, it may not. */
 int grants_delivered(struct grants **, const struct permit *, struct permit_cache *,

@@ -186,14 +186,19 @@ conn_access_type(const struct conn *c)
 	return (conn_listener(c)->o.access_type);
 }
 
-/* conn_is_barred - from this subject, which would expose the MQTT sessions of other users, here
- * or on a linked server. */
+/* mqtt_is_isolated - `$MQTT.>` would expose the MQTT sessions of other users, here or on a linked server, and must not. */
+static inline bool
+mqtt_is_isolated(const struct worker *w)
+{
+	return (w->settings->o.mqtt_isolation && (w->settings->o.mqtt_port != 0 || w->shared->links != NULL));
+}
+
+/* conn_is_barred - from this subject, for that reason. */
 static inline bool
 conn_is_barred(const struct conn *c, struct str subject)
 {
 	return (c->user != NULL && reserved_mqtt(subject) && c->kind->source == MSG_FROM_CLIENT &&
-	    c->worker->settings->o.mqtt_isolation &&
-	    (c->worker->settings->o.mqtt_port != 0 || c->worker->shared->links != NULL));
+	    mqtt_is_isolated(c->worker));
 }
 
 /* conn_type_name - as monitoring and events show it. */

@@ -111,11 +111,10 @@ is_denied(const struct delivery *d, const struct conn *c, const struct sub *sub)
 	    !permit_cache_deliver(d->w->permits, c->permit, d->msg->subject, sub_queue(sub)));
 }
 
-/* It may answer what it was sent (11.5). */
-static void
-note_reply(const struct delivery *d, struct conn *c)
+void
+delivery_grant_reply(struct conn *c, struct str reply)
 {
-	if (grants_delivered(&c->grants, c->permit, d->w->permits, d->msg->reply, d->w->now) != 0)
+	if (grants_delivered(&c->grants, c->permit, c->worker->permits, reply, c->worker->now) != 0)
 		conn_log(c, LOG_LVL_WARN, "No memory for a reply that may be answered");
 }
 
@@ -215,7 +214,7 @@ deliver_here(struct delivery *d, struct sub *sub)
 		stall_publisher(d, c, sub);
 	note_trace(d, c, sub, NULL);
 	if (c->permit != NULL && d->msg->reply.n != 0)
-		note_reply(d, c);
+		delivery_grant_reply(c, d->msg->reply);
 	if (msg_is_routed(d->msg) && msg_is_tracked_reply(d->msg->reply))
 		d->w->hooks->tracked_request(d->w, d->msg->reply);
 	if (d->msg->reply_path != NULL && c->link == NULL)

@@ -96,6 +96,9 @@ void delivery_end(struct delivery *);
 /* deliver_here - writes to a subscription of this worker.  False: it did not take it. */
 bool deliver_here(struct delivery *, struct sub *);
 
+/* delivery_grant_reply - a connection with permissions may answer what it was sent (client.md 11.5). */
+void delivery_grant_reply(struct conn *, struct str reply);
+
 /* A delivery from a leaf node may be of a namesake in another domain. */
 static inline bool
 is_from_own_consumer(const struct msg *m)

@@ -100,12 +100,24 @@ leg_begin(struct leg *l, const struct delivery *from, struct account *a, struct 
 	delivery_begin(&l->d, from->w, a, &l->msg, from->publisher);
 }
 
+/* Under another name, the state of MQTT would escape the checks of users and links.  Empty: the message does not cross. */
+static struct str
+subject_beyond(const struct delivery *from, const struct import *im, struct blob **memory)
+{
+	struct str before = msg_to(from->msg), after = import_subject(from->w, im, before, memory);
+
+	if ((!reserved_mqtt(before) && !reserved_mqtt(after)) || str_eq(before, after) || !mqtt_is_isolated(from->w))
+		return (after);
+	discard(from->w, DISCARD_MQTT_ISOLATION, from->account, before);
+	return (STR(""));
+}
+
 static void
 leg_through(struct leg *l, const struct delivery *from, const struct import *im)
 {
 	struct blob *memory;
 
-	leg_begin(l, from, im->to->account, import_subject(from->w, im, msg_to(from->msg), &memory));
+	leg_begin(l, from, im->to->account, subject_beyond(from, im, &memory));
 	l->subject = memory;
 	l->d.streamed = im->kind == IMPORT_STREAM;
 	if (!l->d.streamed)
@@ -297,8 +309,8 @@ hop_begin(struct hop *hop, const struct hop *before, const struct delivery *from
 static bool
 arrive(struct leg *l, const struct hop *hop)
 {
+	bool taken = l->d.w->mqtt != NULL && l->d.w->hooks->mqtt_imported(hop->origin, &l->d);
 	const struct trie_result *r = match(&l->d);
-	bool taken;
 
 	if (l->msg.origin != NULL) { /* no other server has seen it in this account */
 		l->origin = (struct msg_origin){ .link = l->msg.origin->link, .all_queues = true,
@@ -307,7 +319,7 @@ arrive(struct leg *l, const struct hop *hop)
 		l->msg.origin = &l->origin;
 	}
 	l->d.requested = true;
-	taken = deliver_to_plain(&l->d, r);
+	taken |= deliver_to_plain(&l->d, r);
 	if (l->d.meets_import)
 		return (follow(&l->d, r, hop) || taken);
 	for (uint32_t i = 0; i < r->nqueues; i++)
@@ -486,8 +498,6 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 	} else {
 		msg_trace_service(l.msg.trace, l.d.account->name, msg_to(from->msg), msg_to(&l.msg));
 		describe_requester(&hop, from, im, &l.msg);
-		if (from->w->mqtt != NULL)
-			from->w->hooks->mqtt_imported(hop.origin, &l.d);
 		taken = leg_pass_trace(&l, im->export->allow_trace) &&
 		    send_request(from, im, &l, &hop);
 	}

@@ -163,6 +163,7 @@ const struct mqtt_env mqtt_bridge = {
 	.user_name = mqtt_user_name,
 	.permits = mqtt_user_may,
 	.admits = mqtt_user_is_admitted,
+	.may_respond = mqtt_user_may_respond,
 	.denies = mqtt_user_is_denied,
 	.standing = mqtt_user_standing,
 	.subscribe = subscribe,

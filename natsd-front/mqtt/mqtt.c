@@ -109,7 +109,7 @@ mqtt_next_turn(const struct worker *w)
 
 /* ---- from the rest of the front ---- */
 
-void
+bool
 mqtt_imported(const struct delivery *origin, const struct delivery *arrival)
 {
 	const struct msg *m = origin->msg;
@@ -119,9 +119,10 @@ mqtt_imported(const struct delivery *origin, const struct delivery *arrival)
 	if (!by_device || MQTT_QOS(mqtt_headers_flags((struct str){ m->body.p, m->hdr })) == 0 ||
 	    reserved_mqtt(m->subject) || arrival->msg->subject.n == 0 ||
 	    !mqtt_streams_exist(arrival->w, arrival->account))
-		return;
-	if (mqtt_broker_import(mqtt_enter(origin->w), arrival->account, arrival->msg->subject, m) != 0)
+		return (false);
+	if (mqtt_broker_import(mqtt_enter(origin->w), arrival->account, arrival->msg->subject, arrival->msg->reply, m) != 0)
 		delivery_lost(origin->w, origin->publisher);
+	return (true);
 }
 
 void

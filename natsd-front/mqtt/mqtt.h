@@ -19,9 +19,9 @@ int mqtt_start(struct worker *);
  * stored. */
 void mqtt_stop(struct worker *);
 
-/* mqtt_imported - a message enters an account through a service import.  If a device published it
- * with QoS 1 or 2, it is stored for the sessions of that account too. */
-void mqtt_imported(const struct delivery *origin, const struct delivery *arrival);
+/* mqtt_imported - a message enters an account as a request or response.  If a device published it
+ * with QoS 1 or 2, it is stored for the sessions of that account too, and the result is true. */
+bool mqtt_imported(const struct delivery *origin, const struct delivery *arrival);
 
 /* mqtt_users_changed - of that account, or of any if it is NULL.  The sessions of users who are gone
  * end in the background. */

@@ -5,10 +5,12 @@
 #include "common/text/quote.h"
 #include "natsd-front/account/claimed.h"
 #include "natsd-front/auth/connect_json.h"
+#include "natsd-front/auth/grants.h"
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_jwt.h"
+#include "natsd-front/deliver/fan.h"
 
 /* ---- who the user is ---- */
 
@@ -52,6 +54,8 @@ mqtt_user_may(const struct mqtt_device *d, enum mqtt_right right, struct str sub
 {
 	const struct conn *c = mqtt_conn(d);
 
+	if (right == MQTT_MAY_RESPOND)
+		return (c->permit != NULL && grants_expects(c->grants, c->permit, subject, c->worker->now));
 	if (c->permit == NULL)
 		return (true);
 	if (right == MQTT_MAY_RECEIVE)
@@ -74,6 +78,13 @@ mqtt_user_is_admitted(struct mqtt_device *d, struct str subject, struct str repl
 	conn_log_seldom(mqtt_conn(d), LOG_LVL_ERROR,
 	    "Publish Violation - Subject %s: reserved for the server", quote(subject, quoted));
 	return (false);
+}
+
+void
+mqtt_user_may_respond(struct mqtt_device *d, struct str reply)
+{
+	if (mqtt_conn(d)->permit != NULL)
+		delivery_grant_reply(mqtt_conn(d), reply);
 }
 
 bool

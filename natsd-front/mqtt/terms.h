@@ -17,6 +17,7 @@ void mqtt_terms_free(struct mqtt_agent *);
 struct str mqtt_user_name(const struct mqtt_device *);
 bool mqtt_user_may(const struct mqtt_device *, enum mqtt_right, struct str subject);
 bool mqtt_user_is_admitted(struct mqtt_device *, struct str subject, struct str reply);
+void mqtt_user_may_respond(struct mqtt_device *, struct str reply);
 bool mqtt_user_is_denied(const struct mqtt_tenant *, struct str user, struct str subject);
 enum mqtt_standing mqtt_user_standing(struct mqtt_tenant *, uint64_t user, int64_t issued, bool foreign);
 struct str mqtt_map(struct mqtt_tenant *, const struct mqtt_device *, struct str subject);

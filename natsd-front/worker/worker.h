@@ -92,7 +92,7 @@ struct worker_hooks {
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, const struct frame_status *);
 	void (*delivery_denied)(struct worker *, const struct account *, struct str reply); /* role/peer.h */
-	void (*mqtt_imported)(const struct delivery *origin, const struct delivery *arrival);
+	bool (*mqtt_imported)(const struct delivery *origin, const struct delivery *arrival);
 	void (*task_done)(struct worker *, void *task, int result); /* snapshot_task_done() */
 	const struct conn_kind *mqtt_kind; /* of a WebSocket that asks for /mqtt */
 	const struct conn_kind *leaf_kind; /* or for /leafnode */

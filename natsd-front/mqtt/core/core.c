@@ -151,10 +151,10 @@ mqtt_broker_is_drained(const struct mqtt_broker *b)
 }
 
 int
-mqtt_broker_import(struct mqtt_broker *b, struct account *account, struct str subject,
+mqtt_broker_import(struct mqtt_broker *b, struct account *account, struct str subject, struct str reply,
     const struct msg *m)
 {
-	return (mqtt_publish_imported(b, account, subject, m));
+	return (mqtt_publish_imported(b, account, subject, reply, m));
 }
 
 /* ---- devices ---- */

@@ -33,8 +33,8 @@ struct mono mqtt_broker_due(const struct mqtt_broker *);
 bool mqtt_broker_is_drained(const struct mqtt_broker *);
 
 /* mqtt_broker_import - a message that a device of another account published with QoS 1 or 2 is
- * stored for this account's sessions too.  0; -1: no memory. */
-int mqtt_broker_import(struct mqtt_broker *, struct account *, struct str subject, const struct msg *);
+ * stored for this account's sessions too, with the subjects that it has here.  0; -1: no memory. */
+int mqtt_broker_import(struct mqtt_broker *, struct account *, struct str subject, struct str reply, const struct msg *);
 
 /* mqtt_tenant_new - the name is borrowed.  NULL: no memory. */
 struct mqtt_tenant *mqtt_tenant_new(struct mqtt_broker *, struct account *, const char *name, void *ctx);

@@ -136,12 +136,23 @@ write_packet(struct mqtt_device *d, const struct mqtt_encoded *e, bool may_defer
 		mqtt_close(d, MQTT_END_SLOW);
 }
 
+/* A stored message has its reply subject only as a property. */
+static void
+allow_response(struct mqtt_device *d, const struct mqtt_encoded *e)
+{
+	struct str topic = d->v5 ? mqtt_encoded_response(e) : STR_NONE;
+
+	if (topic.n > 0)
+		d->broker->env->may_respond(d, mqtt_to_subject(topic, d->broker->reply));
+}
+
 static void
 transmit(struct mqtt_session *s, struct mqtt_flight *f, const struct mqtt_encoded *e)
 {
 	e->data[e->id_at] = (uint8_t)(f->id >> 8);
 	e->data[e->id_at + 1] = (uint8_t)f->id;
 	f->sent_at = s->tenant->broker->now;
+	allow_response(s->device, e);
 	write_packet(s->device, e, false);
 }
 
@@ -347,6 +358,7 @@ mqtt_take_retained(struct mqtt_part *p, struct mqtt_message *m, uint64_t seq)
 	    !mqtt_part_wants(p, m) || !mqtt_encode(p->filter, m, &e))
 		return;
 	if (MQTT_QOS(m->flags) == 0) {
+		allow_response(s->device, &e);
 		write_packet(s->device, &e, false);
 	} else if (f != NULL || (f = mqtt_flight_new(s, NULL, seq, STR_NONE)) != NULL) {
 		mqtt_flight_owe(s, f, p);
@@ -369,6 +381,7 @@ send_stored(struct mqtt_part *p, struct mqtt_flight *f, const struct mqtt_messag
 		return (mqtt_is_closing(s->device));
 	s->tenant->broker->env->count(s->tenant->broker, s->device, MQTT_COUNT_OUT, m->subject, m->payload.n);
 	if (MQTT_QOS(m->flags) == 0) {
+		allow_response(s->device, &e);
 		write_packet(s->device, &e, true);
 		return (false);
 	}

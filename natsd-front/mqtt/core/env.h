@@ -27,7 +27,12 @@ enum mqtt_end {
 	MQTT_END_SHUTDOWN,
 };
 
-enum mqtt_right { MQTT_MAY_PUBLISH, MQTT_MAY_SUBSCRIBE, MQTT_MAY_RECEIVE };
+enum mqtt_right {
+	MQTT_MAY_PUBLISH,
+	MQTT_MAY_SUBSCRIBE,
+	MQTT_MAY_RECEIVE,
+	MQTT_MAY_RESPOND, /* to a request that it got; `admits` uses such a right up */
+};
 
 enum mqtt_standing {
 	MQTT_USER_KNOWN,    /* or this server cannot tell */
@@ -57,10 +62,12 @@ struct mqtt_env {
 
 	/* Users.  admits - a message of the device; a refusal is logged.
 	 * denies - this is a configured user of the account who may not publish there.
+	 * may_respond - the device gets a stored request with that reply subject.
 	 * standing - foreign: the user logged in at another server. */
 	struct str (*user_name)(const struct mqtt_device *);
 	bool (*permits)(const struct mqtt_device *, enum mqtt_right, struct str subject);
 	bool (*admits)(struct mqtt_device *, struct str subject, struct str reply);
+	void (*may_respond)(struct mqtt_device *, struct str reply);
 	bool (*denies)(const struct mqtt_tenant *, struct str user, struct str subject);
 	enum mqtt_standing (*standing)(struct mqtt_tenant *, uint64_t user, int64_t issued, bool foreign);
 

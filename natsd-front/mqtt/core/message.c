@@ -109,6 +109,16 @@ mqtt_encoded_topic(const struct mqtt_encoded *e)
 	return (mqtt_rd_string(&in));
 }
 
+struct str
+mqtt_encoded_response(const struct mqtt_encoded *e)
+{
+	size_t at = e->id_at + (MQTT_QOS(e->data[0]) > 0 ? 2 : 0);
+	struct rd in = rd_of(e->data + at, e->size - at);
+	struct mqtt_property found;
+
+	return (mqtt_property_find(rd_bytes(&in, mqtt_rd_varint(&in)), MQTT_RESPONSE_TOPIC, &found) ? found.text : STR_NONE);
+}
+
 void
 mqtt_set_expiry(const struct mqtt_encoded *e, uint32_t seconds)
 {

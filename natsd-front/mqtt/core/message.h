@@ -15,6 +15,9 @@ bool mqtt_encode(const struct mqtt_filter *, const struct mqtt_message *, struct
 
 struct str mqtt_encoded_topic(const struct mqtt_encoded *);
 
+/* mqtt_encoded_response - the Response Topic of a 5.0 packet; empty: it has none. */
+struct str mqtt_encoded_response(const struct mqtt_encoded *);
+
 /* mqtt_set_expiry - updates the Message Expiry Interval in a 5.0 packet of QoS 1 or 2. */
 void mqtt_set_expiry(const struct mqtt_encoded *, uint32_t seconds);
 

@@ -536,7 +536,8 @@ size_of(const struct mqtt_message *m)
 	return (MQTT_PLAIN_HEADERS.n + m->headers.n + m->payload.n);
 }
 
-/* 0; -1: no memory.  QoS 2 is judged at PUBREL, except that 5.0 can refuse only in PUBREC. */
+/* 0; -1: no memory.  QoS 2 is judged at PUBREL, except that 5.0 can refuse only in PUBREC.  A response must not
+ * count twice. */
 static int
 publish(struct passage *r, uint16_t id)
 {
@@ -550,7 +551,7 @@ publish(struct passage *r, uint16_t id)
 	if ((qos > 0 || is_retained(&r->m)) && !add_ack(r, ack_types[qos], id))
 		return (-1);
 	d->broker->env->count(d->broker, d, MQTT_COUNT_IN, r->m.subject, size);
-	if ((qos == 2 && !d->v5) || is_permitted(r, d))
+	if ((qos == 2 && (!d->v5 || mqtt_permits(d, MQTT_MAY_RESPOND, r->m.subject))) || is_permitted(r, d))
 		return (qos == 2 ? stage(r, id) : route(r));
 	if (qos > 0 && r->m.subject.n > 0)
 		ack_at(d, r->ack)->code = MQTT_NOT_AUTHORIZED;
@@ -623,25 +624,40 @@ mqtt_publish_unchecked(struct mqtt_session *s, const struct mqtt_publish *p, str
 
 /* ---- imports ---- */
 
-/* A response topic and a client ID mean nothing in another account.  0; -1: no memory. */
+/* 0; -1: no memory. */
 static int
-export_headers(struct str headers, struct buf *out)
+add_response_topic(struct buf *out, struct str reply)
+{
+	char *topic = malloc(reply.n);
+	int rc = topic == NULL ? -1 : mqtt_header_add(out, STR("Nmqtt-Response"), mqtt_to_topic(reply, topic));
+
+	free(topic);
+	return (rc);
+}
+
+/* The publisher's response topic and client ID mean nothing in another account.  0; -1: no memory. */
+static int
+export_headers(struct str headers, struct str reply, struct buf *out)
 {
 	int rc = buf_add_str(out, STR("NATS/1.0\r\n"));
 	struct str name, value;
 
-	for (size_t at = 0; header_next(headers, &at, &name, &value);)
+	for (size_t at = 0; header_next(headers, &at, &name, &value);) {
 		if (!str_eq(name, STR("Nmqtt-Response")) && !str_eq(name, STR("Nmqtt-Client")))
 			rc |= mqtt_header_add(out, name, value);
+		/* Ahead of an encoded response topic, since the first one counts. */
+		if (str_eq(name, STR("Nmqtt-Pub")) && reply.n > 0)
+			rc |= add_response_topic(out, reply);
+	}
 	return (rc | buf_add_str(out, STR("\r\n")));
 }
 
 int
-mqtt_publish_imported(struct mqtt_broker *b, struct account *account, struct str subject,
+mqtt_publish_imported(struct mqtt_broker *b, struct account *account, struct str subject, struct str reply,
     const struct msg *m)
 {
 	struct buf exported = MQTT_BUF;
-	int rc = export_headers((struct str){ m->body.p, m->hdr }, &exported);
+	int rc = export_headers((struct str){ m->body.p, m->hdr }, reply, &exported);
 
 	if (rc == 0)
 		mqtt_post(b, account, &(struct mqtt_request){ STR(MQTT_MESSAGES_PREFIX), subject,

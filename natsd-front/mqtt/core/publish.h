@@ -28,6 +28,6 @@ void mqtt_publish_unchecked(struct mqtt_session *, const struct mqtt_publish *, 
     struct str user);
 
 /* mqtt_publish_imported - see mqtt_broker_import(). */
-int mqtt_publish_imported(struct mqtt_broker *, struct account *, struct str subject, const struct msg *);
+int mqtt_publish_imported(struct mqtt_broker *, struct account *, struct str subject, struct str reply, const struct msg *);
 
 #endif

@@ -68,6 +68,12 @@ permits(const struct mqtt_device *d, enum mqtt_right right, struct str subject)
 	return (true);
 }
 
+static void
+may_respond(struct mqtt_device *d, struct str reply)
+{
+	(void)d, (void)reply;
+}
+
 static bool
 admits(struct mqtt_device *d, struct str subject, struct str reply)
 {
@@ -222,7 +228,7 @@ evicted(struct mqtt_broker *b, void *sim, enum mqtt_eviction result)
 
 static const struct mqtt_env env = { .link = link_of, .write = put, .accept = accept_device,
 	.pause = set_paused, .close = close_device, .starve = starve, .user_name = user_name,
-	.permits = permits, .admits = admits, .denies = denies, .standing = standing,
+	.permits = permits, .admits = admits, .may_respond = may_respond, .denies = denies, .standing = standing,
 	.subscribe = subscribe, .listen = listen_to, .unsubscribe = unsubscribe, .map = map,
 	.must_wait = must_wait, .deliver = deliver, .choose_shares = choose_shares,
 	.list_queues = list_queues, .publish = publish,
