@@ -10,6 +10,7 @@
 
 #include "common/crypto/name_hash.h"
 #include "common/subject/subject.h"
+#include "natsd-front/import/import.h"
 #include "natsd-front/leaf/leaf.h"
 
 #define ALL_SOURCES (INTEREST_BIT(INTEREST_SOURCES) - 1)
@@ -150,12 +151,25 @@ announce_entry(void *l, const struct interest_key *key, const struct interest_co
 		announce(l, key->subject, key->queue, weight);
 }
 
+/* A hub cannot tell whether a leaf node has an empty default_js_domain.  One that has not ignores this subscription. */
+static void
+offer_js_api(struct leaf *l)
+{
+	const struct options *o = leaf_options(l);
+	const struct link_sub api = { .subject = STR("$JS.API.>"), .weight = 1 };
+
+	if (!leaf_is_spoke(l) && l->link.filter->fence == JS_FENCE_CLIENTS && (o->jetstream || imports_forward_api(o)) &&
+	    (l->receive == NULL || permit_publish_some(l->receive, api.subject)))
+		link_write_sub(&l->link, "LS", &api);
+}
+
 void
 leaf_announce_all(struct leaf *l)
 {
 	announce(l, str_of(l->home->loop_subject), STR_NONE, 1);
 	if (l->all->w->shared->gateways != NULL)
 		announce(l, STR("_GR_.>"), STR_NONE, 1);
+	offer_js_api(l);
 	interest_walk(l->all->w->shared->links, l->home->account, announce_entry, l);
 }
 

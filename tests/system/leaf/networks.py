@@ -122,6 +122,25 @@ def domains(hub_binary=None, spoke_binary=None):
 			equal(ask(b, "$JS.API.INFO")["domain"], "hub")
 
 
+def empty_default_domain(hub_binary=None, spoke_binary=None):
+	"""Only the leaf node has the option.  Another one, without it, stays behind its fence."""
+	with start(accounts(A="jetstream: enabled") + 'jetstream { store_dir: "js" }\n' + listener(), hub_binary) as hub:
+		link = accounts("A") + block(remote(hub, "account: A", "A:p@"))
+		with start('default_js_domain { A: "" }\n' + link, spoke_binary) as edge, start(link, spoke_binary) as fenced:
+			h, e, f = client(hub, "A"), client(edge, "A"), client(fenced, "A")
+			h.sid, f.sid = 1 << 20, 2 << 20  # so that their inboxes differ
+			settle(h, e, f)
+			ask(e, "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["s"], "storage": "memory"})
+			ask(e, "$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}})
+			equal(ask(h, "s")["seq"], 1)
+			e.sub("pull")
+			e.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", "pull")
+			equal(e.msg().subject, "s")
+			f.sub("answer")
+			f.pub("$JS.API.STREAM.INFO.S", reply="answer")
+			true(b'"config"' not in f.msg().payload, "no answer of the hub")
+
+
 def imports_and_traces(hub_binary=None, spoke_binary=None):
 	"""The service and the stream's publisher are in account B of the leaf node, and the hub imports them into A."""
 	sharing = accounts(A="imports: [{service: {account: B, subject: help}}, {stream: {account: B, subject: news}}]",
@@ -165,7 +184,7 @@ def imports_in_both_directions():
 
 test(server=False)(tree)
 add("mixed_tree", lambda: tree(nats_server()), server=False)
-for case in (domains, imports_and_traces):
+for case in (domains, empty_default_domain, imports_and_traces):
 	test(server=False)(case)
 	add(f"mixed_hub_{case.__name__}", lambda run=case: run(hub_binary=nats_server()), server=False)
 	add(f"mixed_spoke_{case.__name__}", lambda run=case: run(spoke_binary=nats_server()), server=False)
