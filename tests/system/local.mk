@@ -117,6 +117,7 @@ include tests/system/monitor.mk
 include tests/system/jetstream.mk
 include tests/system/leaf.mk
 include tests/system/gateway.mk
+include tests/system/delivery.mk
 include tests/system/mqtt.mk
 
 # It looks at the outcome of the tests that the tables name.

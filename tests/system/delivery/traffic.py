@@ -1,0 +1,131 @@
+"""traffic - the clients of a plan publish numbered messages, subscribe, drain and leave; the model sees all that they get."""
+
+import contextlib
+
+from harness import Failure, Unmet, mqtt, true, wait_until
+from model import Model
+
+ROUNDS = 24
+SIZES = [0] * 200 + [3000, 9000, 70000]
+
+
+class Actor:
+	"""Plays a party.  A subclass has connect, subscribe, unsubscribe, publish and read."""
+
+	def __init__(self, network, model, party):
+		self.network, self.model, self.party, self.subscribed = network, model, party, False
+		self.connect()
+
+	def note(self, subject, payload):
+		if payload.startswith(b"#") and "$MQTT." not in subject:
+			self.model.receive(self.party, subject, int(payload[1:].rstrip(b".")))
+		else:
+			self.model.receive_other(self.party, subject)
+
+
+class NatsActor(Actor):
+	def connect(self):
+		party = self.party
+		self.link = self.network.login(party.site, party.account, party.user, echo=party.echo)
+
+	def subscribe(self):
+		self.link.sub(self.party.filter, self.party.group)
+
+	def unsubscribe(self):
+		self.link.unsub(self.link.sid)
+
+	def publish(self, messages):
+		self.link.send(b"".join(b"PUB %s %d\r\n%s\r\n" % (subject.encode(), len(body), body) for subject, body in messages))
+
+	def read(self):
+		"""All that the server has for it so far."""
+		self.link.send(b"PING\r\n")
+		while (line := self.link.line()) != b"PONG":
+			words = line.split()
+			if words[0] in (b"MSG", b"HMSG"):
+				body = self.link.bytes(int(words[-1]) + 2)
+				self.note(words[1].decode(), body[int(words[-2]) if words[0] == b"HMSG" else 0:-2])
+			else:
+				true(line.startswith((b"INFO ", b"-ERR 'Permissions Violation for Publish")), f"{self.party} got {line!r}")
+
+
+class MqttActor(Actor):
+	def connect(self):
+		party = self.party
+		self.device = self.network.device(party.site, party.account, party.user)
+		self.link, self.unacknowledged = self.device.link, 0
+		self.topic = (f"$share/{party.group}/" if party.group else "") + party.filter.translate(str.maketrans(".*>", "/+#"))
+
+	def subscribe(self):
+		self.link.send(mqtt.packet(mqtt.SUBSCRIBE, mqtt.u16(1) + mqtt.string(self.topic) + b"\0"))
+		self.read_until(mqtt.SUBACK)
+
+	def unsubscribe(self):
+		self.link.send(mqtt.packet(mqtt.UNSUBSCRIBE, mqtt.u16(1) + mqtt.string(self.topic)))
+		self.read_until(mqtt.UNSUBACK)
+
+	def publish(self, messages):
+		"""News are also stored.  A stored job would reach a shared subscription through its consumer, which may repeat it."""
+		for subject, body in messages:
+			self.device.offer(subject.replace(".", "/"), body.decode(), qos=int(subject.startswith("news.")))
+
+	def read(self):
+		self.link.send(mqtt.packet(mqtt.PINGREQ))
+		self.read_until(mqtt.PINGRESP)
+
+	def read_until(self, kind):
+		while (packet := self.device.read())[0] != kind:
+			if packet[0] != mqtt.PUBACK:
+				message = self.device.parse(*packet)
+				self.note(message.topic.replace("/", "."), message.payload.encode("latin-1"))
+
+
+class Traffic:
+	def __init__(self, network):
+		self.network, self.plan, self.chance = network, network.plan, network.plan.chance
+		self.model = Model(self.plan)
+		self.actors = [(MqttActor if party.mqtt else NatsActor)(network, self.model, party) for party in self.plan.parties]
+
+	def run(self):
+		for actor in self.actors:
+			if actor.party.filter and not actor.party.visitor:
+				actor.subscribe()
+		self.read()
+		self.network.settle()
+		for _ in range(ROUNDS):
+			self.play_round()
+		with contextlib.suppress(Unmet):  # the model names what is missing
+			wait_until(lambda: self.read() or not self.model.owed, "all messages", slowing_to=0.1)
+		self.network.settle()
+		self.read()
+		if faults := self.model.faults[:10] + self.model.missing()[:10]:
+			raise Failure("\n".join(faults))
+		for actor in self.actors:
+			actor.link.close()
+
+	def read(self):
+		for actor in self.actors:
+			actor.read()
+
+	def play_round(self):
+		"""Visitors come and go right behind a burst, while its messages are between threads and servers."""
+		publisher = self.chance.choice([actor for actor in self.actors if actor.party.publishes])
+		publisher.publish([self.message(publisher.party) for _ in range(self.chance.choice([5, 30, 100]))])
+		for actor in self.actors:
+			if actor.party.visitor and self.chance.random() < 0.6:
+				self.move(actor)
+
+	def message(self, party):
+		subject = self.plan.subject_for(party)
+		return subject, b"#%d" % self.model.publish(party, subject) + b"." * self.chance.choice(SIZES)
+
+	def move(self, visitor):
+		visitor.subscribed = not visitor.subscribed
+		if visitor.subscribed:
+			visitor.subscribe()
+			return
+		visitor.unsubscribe()
+		visitor.read()
+		if self.chance.random() < 0.3:
+			visitor.link.close()
+			visitor.connect()
