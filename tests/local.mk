@@ -70,6 +70,10 @@ QUICK_UNIT_TESTS = $(filter $(check_PROGRAMS),$(TESTS))
 QUICK_RUN = NATSD_QUICK=1 NATSD_WORKERS=2 $(MAKE) $(AM_MAKEFLAGS) -j$$((3 * $$(getconf _NPROCESSORS_ONLN))) check-TESTS
 check-quick: check-programs
 	$(QUICK_RUN) TESTS="$(firstword $(STORE_TESTS)) $(QUICK_SYSTEM_TESTS) $(filter-out $(firstword $(STORE_TESTS)),$(QUICK_UNIT_TESTS))"
+# The same system tests where every worker has its own thread, as on a busy server, and beside them a minute of random networks.
+check-workers: all-am tests/system/storage/natsd-js$(EXEEXT)
+	NATSD_ALL_WORKERS=8 NATSD_SECONDS=60 $(QUICK_RUN) TESTS="tests/system/delivery/seeds.py $(QUICK_SYSTEM_TESTS)"
+.PHONY: check-workers
 # For a build with link-time optimisation, as in the package.
 check-optimised: all-am tests/system/storage/natsd-js$(EXEEXT)
 	$(QUICK_RUN) TESTS="$(QUICK_SYSTEM_TESTS) tests/check-hardening"

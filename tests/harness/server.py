@@ -56,7 +56,7 @@ class Server:
 	             http=False, binary=None, start=True):
 		self.binary = binary or server_binary()
 		self.peer = is_peer(self.binary)
-		self.workers = None if self.peer else workers
+		self.workers = None if self.peer or workers is None else int(os.environ.get("NATSD_ALL_WORKERS") or workers)
 		self.dir = tempfile.mkdtemp(prefix="natsd-test-")
 		os.chmod(self.dir, 0o755)
 		self.log_path = os.path.join(self.dir, "log")

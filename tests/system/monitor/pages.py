@@ -359,7 +359,7 @@ def roles_when_asked(server):
 		p = page(server, target + "?natsd=1")
 		equal(list(p)[-1], "natsd", target)
 		roles = p["natsd"]["roles"]
-		equal(p["natsd"]["front_threads"], 2)
+		equal(p["natsd"]["front_threads"], server.workers)
 		for role in ("js", "raft"):
 			equal((roles[role]["life"], roles[role]["restarts"], roles[role]["state"]), (1, 0, "up"), role)
 		true("natsd" not in page(server, target), target)
