@@ -400,3 +400,21 @@ tests_fuzz_fuzz_lookup_SOURCES = tests/fuzz/fuzz_lookup.c tests/fuzz/fuzz.h
 tests_fuzz_fuzz_lookup_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_lookup_LDADD = $(FRONT_FUZZ_LIBS)
 endif
+
+# The rig defines the hub and the clocks, so their objects in libcommon.a are not linked.
+FUZZ_JS = tests/fuzz/fuzz_js.c tests/fuzz/fuzz.h tests/fuzz/js/audit.c tests/fuzz/js/audit.h tests/fuzz/js/front.c \
+	tests/fuzz/js/requests.c tests/fuzz/js/requests.h tests/fuzz/js/rig.c tests/fuzz/js/rig.h tests/fuzz/js/rig_priv.h \
+	tests/support/disk_memory.c tests/support/disk_memory_image.c
+
+check_PROGRAMS += tests/fuzz/replay_js
+tests_fuzz_replay_js_SOURCES = $(FUZZ_JS) tests/fuzz/replay.c
+tests_fuzz_replay_js_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=lane_open
+tests_fuzz_replay_js_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_js
+
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_js
+tests_fuzz_fuzz_js_SOURCES = $(FUZZ_JS)
+tests_fuzz_fuzz_js_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS) -Wl,--wrap=lane_open
+tests_fuzz_fuzz_js_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)
+endif
