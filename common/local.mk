@@ -13,7 +13,7 @@ common_libcommon_a_SOURCES = \
 	common/base/id_table.h common/base/id_table_sweep.h \
 	common/base/id_table.c common/base/name_list.h common/base/name_list.c \
 	common/base/histogram.h common/base/histogram.c \
-	common/subject/filter_tree.h common/subject/filter_tree.c \
+	common/subject/filter.h common/subject/filter_tree.h common/subject/filter_tree.c \
 	common/base/cursor.h \
 	common/base/buf.h common/base/buf.c \
 	common/disk/disk.h common/disk/disk.c common/disk/direct.h common/disk/direct.c \

@@ -139,7 +139,7 @@ decide_delete(struct api_call *c, const struct js_stream *s, uint64_t seq)
 	else if (s->config->storage == STORAGE_FILE && seq > stream_last_seq(s->stored))
 		refusal = "stream store EOF";
 	else if (s->config->storage == STORAGE_FILE && seq < stream_first_seq(s->stored) &&
-	    stream_lost_among(s->stored, NULL, 0, seq, seq, NULL) == 0)
+	    stream_lost_among(s->stored, FILTERS_ALL, seq, seq, NULL) == 0)
 		refusal = "no message found";
 	return (refusal == NULL ? 0 : api_fail(&c->why, API_STREAM_MSG_DELETE_FAILED, refusal, NULL));
 }

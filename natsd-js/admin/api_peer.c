@@ -168,7 +168,7 @@ evacuate_server(struct api_call *c, const struct asked *asked)
 {
 	struct peers gone = { 1, { server_of(c, asked) } };
 	const struct assignment *as;
-	struct name_walk *w = &request_lookup(c->rq, NULL, 0)->walk;
+	struct name_walk *w = &request_lookup(c->rq, FILTERS_ALL)->walk;
 
 	if (gone.id[0] == 0)
 		return (-1);

@@ -183,7 +183,7 @@ purge(struct api_call *c, const struct purge *asked)
 {
 	struct proposal p = { .kind = PROPOSE_PURGE, .time = c->js->wall, .request = &c->rq->msg,
 		.purge.what = { .below = asked->seq, .keep = asked->keep,
-		    .filter = str_eq(asked->filter, STR(">")) ? STR_NONE : asked->filter } };
+		    .filter = str_eq(asked->filter, STR(">")) ? FILTER_ALL : filter_parse(asked->filter) } };
 
 	if (asked->seq > 0 && asked->keep > 0)
 		return (api_refuse(c, API_BAD_REQUEST));
@@ -193,7 +193,7 @@ purge(struct api_call *c, const struct purge *asked)
 		return (api_refuse(c, API_STREAM_SEALED));
 	if (p.stream->config->deny_purge)
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "stream purge not permitted", NULL));
-	if (p.purge.what.filter.n > 0 && lane_is_exhausted(p.stream->lane))
+	if (!filter_is_any(p.purge.what.filter) && lane_is_exhausted(p.stream->lane))
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without a filter", NULL));
 	if (asked->keep > 0 && js_stream_is_busy(p.stream))
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without keep", NULL));
@@ -221,6 +221,19 @@ api_stream_purge(struct api_call *c)
 
 /* ---- info ---- */
 
+/* -1: it has yielded, or failed. */
+static int
+read_page(struct api_call *c, const struct paged *asked, struct subject_page *page)
+{
+	struct err err = { .text = "the stream cannot be read" };
+	enum result r = subject_page_read(page, c->rq, filter_parse(asked->subjects_filter), asked->offset,
+	    asked->deleted_details, &err);
+
+	if (request_yield(c->rq, r))
+		return (-1);
+	return (r == RESULT_OK ? 0 : api_fail(&c->why, API_STREAM_GENERAL, err.text, NULL));
+}
+
 int
 api_stream_info(struct api_call *c)
 {
@@ -231,7 +244,7 @@ api_stream_info(struct api_call *c)
 	int rc = -1;
 
 	if (api_read_optional(c, &info_record, &asked, &memory) == 0 && (s = api_stream(c)) != NULL &&
-	    subject_page_read(&page, c->rq, asked.subjects_filter, asked.offset, asked.deleted_details)) {
+	    read_page(c, &asked, &page) == 0) {
 		(void)api_write_page(c->j, page.total, asked.offset, page.total > 0 ? SUBJECTS_PAGE : 0);
 		stream_info_write(c->j, s, INFO_VERSIONS | INFO_DOMAIN | INFO_CLUSTER |
 		    (asked.natsd_diagnose ? INFO_DIAGNOSIS : 0), &page);

@@ -105,7 +105,7 @@ delete_stream(struct api_call *c)
 static int
 purge_account(struct api_call *c)
 {
-	struct name_walk *w = &request_lookup(c->rq, NULL, 0)->walk;
+	struct name_walk *w = &request_lookup(c->rq, FILTERS_ALL)->walk;
 	struct cluster *cl = c->js->cluster;
 
 	while (name_walk_next(w, catalog_streams(cl, c->stream), NULL)) {

@@ -300,7 +300,7 @@ void consumer_follow_late(struct js_consumer *, const struct stream_change *);
 /* consumer_drop_outdated - its deliveries below the stream's first message. */
 enum result consumer_drop_outdated(struct js_consumer *);
 
-/* consumers_follow_purge - after a purge (filter empty: of all subjects), which has left no message that
+/* consumers_follow_purge - after a purge, which has left no message that
  * matches if it was `complete`.  No consumer may be deleted meanwhile. */
 struct purge_followers { /* zeroed at first */
 	bool listed;
@@ -309,7 +309,7 @@ struct purge_followers { /* zeroed at first */
 	struct name_walk *walk;
 	uint64_t first;	 /* the first sequence left that matches; 0: not looked up yet */
 };
-enum result consumers_follow_purge(struct js_stream *, struct purge_followers *, struct str filter, bool complete);
+enum result consumers_follow_purge(struct js_stream *, struct purge_followers *, struct filter, bool complete);
 
 /* consumer_track_refiltered - some of its open deliveries may not match its present filters. */
 void consumer_track_refiltered(struct js_consumer *);

@@ -274,24 +274,24 @@ consumer_follow_late(struct js_consumer *c, const struct stream_change *change)
 /* ---- purges ---- */
 
 static bool
-is_covered(const struct js_consumer *c, struct str filter)
+is_covered(const struct js_consumer *c, struct filter filter)
 {
 	unsigned n;
 	const struct str *filters = consumer_filters(c->config, &n);
 
 	for (unsigned i = 0; i < n; i++)
-		if (!subject_subset(filters[i], filter))
+		if (!filter_covers(filter, filter_parse(filters[i])))
 			return (false);
 	return (n > 0);
 }
 
 /* It goes on behind the purged messages, as if it had delivered them. */
 static void
-skip_purged(struct js_consumer *c, struct purge_followers *p, struct str filter)
+skip_purged(struct js_consumer *c, struct purge_followers *p, struct filter filter)
 {
 	uint64_t first = stream_first_seq(c->stream->stored);
 
-	if (filter.n > 0 && is_covered(c, filter)) {
+	if (!filter_is_any(filter) && is_covered(c, filter)) {
 		if (p->first == 0)
 			p->first = message_first_matching(c->stream->stored, filter);
 		first = p->first;
@@ -313,6 +313,15 @@ list_follower(void *arg, void *consumer)
 	return (list->len / sizeof(consumer) <= consumers_at_once(c->stream));
 }
 
+/* false: they are too many. */
+static bool
+list_followers(const struct js_stream *s, struct filter filter, struct buf *list)
+{
+	if (filter.exact)
+		return (filter_tree_match(&s->filters, filter.text, list_follower, list));
+	return (filter_tree_overlap(&s->filters, filter_is_any(filter) ? STR(">") : filter.text, list_follower, list));
+}
+
 /* NULL: all have followed. */
 static struct js_consumer *
 next_follower(const struct js_stream *s, struct purge_followers *p)
@@ -327,11 +336,12 @@ next_follower(const struct js_stream *s, struct purge_followers *p)
 }
 
 static enum result
-follow_purge(struct js_consumer *c, struct purge_followers *p, struct str filter)
+follow_purge(struct js_consumer *c, struct purge_followers *p, struct filter filter)
 {
 	enum result result;
 
-	if (p->many && filter.n > 0 && !consumer_overlaps(c, filter))
+	if (p->many && !filter_is_any(filter) &&
+	    !(filter.exact ? consumer_matches(c, filter.text) : consumer_overlaps(c, filter.text)))
 		return (RESULT_OK);
 	if ((result = consumer_catch_up(c)) != RESULT_OK || (result = consumer_drop_outdated(c)) != RESULT_OK)
 		return (result);
@@ -340,7 +350,7 @@ follow_purge(struct js_consumer *c, struct purge_followers *p, struct str filter
 }
 
 enum result
-consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct str filter, bool complete)
+consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct filter filter, bool complete)
 {
 	struct js_consumer *c;
 	enum result result;
@@ -348,8 +358,7 @@ consumers_follow_purge(struct js_stream *s, struct purge_followers *p, struct st
 	if (!p->listed) {
 		*p = (struct purge_followers){ true, BUF_UNBOUNDED, .first = complete ? stream_last_seq(s->stored) + 1 : 0 };
 		s->searches++;
-		STEPS_UNIT(p->many = !filter_tree_overlap(&s->filters, filter.n > 0 ? filter : STR(">"), list_follower,
-		    &p->list));
+		STEPS_UNIT(p->many = !list_followers(s, filter, &p->list));
 	}
 	for (unsigned n = 0; (c = next_follower(s, p)) != NULL; n++) {
 		if ((n > 0 && (result = lane_may_go_on(s->lane)) != RESULT_OK) ||

@@ -15,7 +15,7 @@ filter_of(struct js_consumer *c)
 
 	if (c->filter == NULL) {
 		filters = consumer_filters(c->config, &n);
-		STEPS_UNIT(c->filter = must_have(stream_filter_new(c->stream->stored, filters, n)));
+		STEPS_UNIT(c->filter = must_have(stream_filter_new(c->stream->stored, filters_parse(filters, n))));
 	}
 	return (c->filter);
 }
@@ -236,7 +236,7 @@ find_last(struct js_consumer *c, uint64_t last, uint64_t *seq)
 
 	*seq = r == RESULT_OK ? found.last_seq : 0;
 	/* If the last one may be lost, the one before must not take its place. */
-	if (r == RESULT_OK && (lost = stream_lost_among(c->stream->stored, filters, n, *seq, last, NULL)) != 0)
+	if (r == RESULT_OK && (lost = stream_lost_among(c->stream->stored, filters_parse(filters, n), *seq, last, NULL)) != 0)
 		*seq = lost;
 	return (r);
 }
@@ -346,7 +346,8 @@ next_redelivery(struct js_consumer *c, struct next_message *next, struct err *er
 static enum result
 vouch_for_last(struct js_consumer *c, const struct store_message *m, struct err *err)
 {
-	c->lasts.lost = stream_lost_among(c->stream->stored, &m->subject, 1, m->seq, c->progress.lasts_until, err);
+	c->lasts.lost = stream_lost_among(c->stream->stored, FILTERS_OF(filter_only(m->subject)), m->seq,
+	    c->progress.lasts_until, err);
 	return (c->lasts.lost != 0 ? RESULT_DAMAGED : RESULT_OK);
 }
 

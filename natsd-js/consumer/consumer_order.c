@@ -130,7 +130,7 @@ filter_of_key(const struct js_consumer *c, struct str subject)
 		must(buf_add_str(&text, endless ? STR(">") : pattern));
 		filters[1].p = buf_str(&text).p;
 		filters[0] = endless || pattern.n > 0 ? buf_str(&text) : filters[1];
-		filter = must_have(stream_filter_new(c->stream->stored, filters, endless ? 2 : 1));
+		filter = must_have(stream_filter_new(c->stream->stored, filters_parse(filters, endless ? 2 : 1)));
 	}
 	buf_free(&text);
 	return (filter);
@@ -149,7 +149,7 @@ begin_search(struct js_consumer *c, const struct order_key *k, struct str subjec
 	if (subject.n > 0 && (o->search.filter = filter_of_key(c, subject)) != NULL)
 		return;
 	o->search.wanted = subject.n > 0 ? ORDER_HINTS : 1;
-	o->search.filter = must_have(stream_filter_new(c->stream->stored, filters, n));
+	o->search.filter = must_have(stream_filter_new(c->stream->stored, filters_parse(filters, n)));
 }
 
 static void

@@ -45,7 +45,7 @@ begin(struct js_consumer *c)
 	if (n->at >= n->end)
 		return;
 	filters = consumer_filters(c->config, &count);
-	STEPS_UNIT(n->filter = must_have(stream_filter_new(c->stream->stored, filters, count)));
+	STEPS_UNIT(n->filter = must_have(stream_filter_new(c->stream->stored, filters_parse(filters, count))));
 }
 
 bool

@@ -149,7 +149,7 @@ on_timer(struct timer *t)
 {
 	struct catchup_sender *x = OWNER_OF(t, struct catchup_sender, timer);
 	struct js_stream *s = x->replica->stream;
-	struct stream_filter *all = must_have(stream_filter_new(s->stored, NULL, 0));
+	struct stream_filter *all = must_have(stream_filter_new(s->stored, FILTERS_ALL));
 	enum result state = s->js->now - x->heard_at < SILENCE_NS ? RESULT_OK : RESULT_ERROR;
 
 	js_stream_at_work(s, WORK_TIMER);

@@ -222,15 +222,15 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 {
 	struct json_value request = pick(op, "request");
 
-	*what = (struct proposed_purge){ .filter = pick_str(request, "filter", memory),
+	*what = (struct proposed_purge){ .filter = filter_parse(pick_str(request, "filter", memory)),
 		.below = pick_u64(request, "seq"), .keep = pick_u64(request, "keep") };
-	if (str_eq(what->filter, STR(">")))
-		what->filter = STR_NONE;
+	if (str_eq(what->filter.text, STR(">")))
+		what->filter = FILTER_ALL;
 	if (what->below == 0 && what->keep > 0)
 		return (!r->log.replaying);
 	/* A replay must spare the later messages. */
 	if (what->below == 0 ||
-	    (r->log.replaying && what->filter.n > 0 && what->below > pick_u64(op, "last_seq")))
+	    (r->log.replaying && !filter_is_any(what->filter) && what->below > pick_u64(op, "last_seq")))
 		what->below = pick_u64(op, "last_seq") + 1;
 	return (what->below > 1);
 }
@@ -239,7 +239,7 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 static void
 track_end_of_purge(struct replica *r, const struct proposal *done)
 {
-	struct str filter = done->purge.what.filter;
+	struct str filter = done->purge.what.filter.text;
 	struct wr out;
 
 	if (done->purge.what.keep == 0 || (done->purge.purged == 0 && !done->purge.unfinished))
@@ -256,7 +256,7 @@ log_ends_of_purges(struct replica *r)
 
 	while (fifo_size(&r->log.purges) > 0 && !js_stream_is_busy(s)) {
 		struct rd in = fifo_peek(&r->log.purges);
-		struct proposal end = { .kind = PROPOSE_PURGE, .stream = s, .purge.what.filter = rd_str32(&in) };
+		struct proposal end = { .kind = PROPOSE_PURGE, .stream = s, .purge.what.filter = filter_parse(rd_str32(&in)) };
 		struct api_failure why;
 
 		STEPS_UNIT(end.purge.what.below = message_first_matching(s->stored, end.purge.what.filter));

@@ -217,10 +217,10 @@ write_purge(struct json_out *j, struct replica *r, const struct proposed_purge *
 	json_key(j, "request");
 	json_object_begin(j);
 	json_ku64_oe(j, "seq", what->below);
-	json_kstr_oe(j, "filter", what->filter);
+	json_kstr_oe(j, "filter", what->filter.text);
 	json_ku64_oe(j, "keep", what->keep);
 	json_object_end(j);
-	if (what->filter.n == 0 && what->below > r->log.last_proposed + 1)
+	if (filter_is_any(what->filter) && what->below > r->log.last_proposed + 1)
 		r->log.last_proposed = what->below - 1;
 }
 

@@ -482,7 +482,7 @@ search(struct timer *t)
 {
 	struct schedules *all = OWNER_OF(t, struct schedules, search);
 	struct js_stream *s = all->stream;
-	struct stream_filter *f = must_have(stream_filter_new(s->stored, NULL, 0));
+	struct stream_filter *f = must_have(stream_filter_new(s->stored, FILTERS_ALL));
 	enum result r;
 	struct store_message m;
 	struct err err;

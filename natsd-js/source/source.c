@@ -269,7 +269,7 @@ enum result
 source_search(struct source *src)
 {
 	struct stream *stored = src->stream->stored;
-	struct stream_filter *all = must_have(stream_filter_new(stored, NULL, 0));
+	struct stream_filter *all = must_have(stream_filter_new(stored, FILTERS_ALL));
 	uint64_t from = src->search_below > src->search_span ? src->search_below - src->search_span : 0;
 	struct store_message m;
 	uint64_t before = src->committed_seq;

@@ -38,6 +38,7 @@
 #include "common/journal/journal.h"
 #include "common/base/mono.h"
 #include "common/base/str.h"
+#include "common/subject/filter.h"
 
 struct store;
 struct stream;
@@ -375,13 +376,12 @@ void stream_trust_removals(struct stream *);
 
 /* stream_lost - how many.  stream_lost_recently - from first_seq on, if any was found since the store was opened.
  * These give a lost sequence, or 0.  stream_lost_among - the first in first..last that may have matched one of the
- * subjects (none: any); *err then names it. */
+ * filters; *err then names it. */
 uint64_t stream_lost(const struct stream *);
 uint64_t stream_lost_recently(const struct stream *);
 uint64_t stream_lost_after(const struct stream *, uint64_t seq);
 uint64_t stream_last_lost(const struct stream *);
-uint64_t stream_lost_among(const struct stream *, const struct str *subjects, unsigned n, uint64_t first,
-    uint64_t last, struct err *);
+uint64_t stream_lost_among(const struct stream *, struct filters, uint64_t first, uint64_t last, struct err *);
 
 struct stream_state {
 	uint64_t messages, bytes; /* bytes as nats-server counts them */
@@ -495,7 +495,7 @@ enum result stream_purge_below(struct stream *, uint64_t seq, uint64_t *purged,
     struct err *);
 enum result stream_purge_keep(struct stream *, uint64_t keep, uint64_t *purged,
     struct err *);
-enum result stream_purge_filter(struct stream *, struct str filter, uint64_t seq,
+enum result stream_purge_filter(struct stream *, struct filter, uint64_t seq,
     uint64_t keep, uint64_t *purged, struct err *);
 
 /* ---- limits: functions that the owner asks ---- */
@@ -600,14 +600,14 @@ enum result stream_id_import(struct stream *, struct rd *, struct err *);
 /* ---- looking up ---- */
 
 /*
- * A filter: any number of subjects, with wildcards; none matches all.  It remembers which subjects
+ * A stream_filter is a copy of a list of filters.  It remembers which subjects
  * of its stream match, and its last count.  A search, a count, and one of stream_lasts and
  * stream_subjects may be unfinished at the same time, and be continued in any order.  A filter that
  * covers all subjects of its stream costs like none.  While a call is unfinished, changes of
  * matching subjects cost a little more: finish it, or free the filter.
  */
 struct stream_filter;
-struct stream_filter *stream_filter_new(struct stream *, const struct str *, unsigned n);
+struct stream_filter *stream_filter_new(struct stream *, struct filters);
 void stream_filter_free(struct stream_filter *); /* before its stream goes */
 
 /* stream_filter_rest - what it remembers is updated with each change of a matching subject.  So it forgets
@@ -619,7 +619,7 @@ struct str stream_pattern(const struct stream *);
 
 /* stream_next - the first message at or after seq that matches.  Sliced, unless the filter is empty.
  *	With RESULT_DAMAGED, the message has only the lost sequence.
- * stream_last - the last message of a literal subject, at or below `upto` (UINT64_MAX: any). */
+ * stream_last - the last message of exactly that subject, at or below `upto` (UINT64_MAX: any). */
 enum result stream_next(struct stream_filter *, uint64_t seq, struct store_message *,
     struct err *);
 enum result stream_last(struct stream *, struct str subject, uint64_t upto,

@@ -217,7 +217,7 @@ counter_add(struct publish *p, const struct publish *earlier)
 	if (earlier != NULL)
 		last = earlier->proposed.m;
 	else
-		r = message_last(p->stream->stored, NULL, m->subject, &last, &err);
+		r = message_last_on(p->stream->stored, m->subject, &last, &err);
 	if (r == RESULT_OK) {
 		total = total_of(&p->memory, last.payload);
 		sources = header_get(last.headers, STR(SOURCES));

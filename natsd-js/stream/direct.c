@@ -102,13 +102,13 @@ count_batch(struct reading *r, struct err *err)
 		l->stage = STAGE_COUNTING;
 	}
 	if ((result = STORE_TRY(stream_filtered(l->filter, l->seq, &st, err))) != RESULT_OK ||
-	    (result = message_vouch_gap(r->s, r->get.next_by_subj, l->seq, UINT64_MAX, err)) != RESULT_OK)
+	    (result = message_vouch_gap(r->s, filter_parse(r->get.next_by_subj), l->seq, UINT64_MAX, err)) != RESULT_OK)
 		return (result);
 	l->stage = STAGE_SENDING;
 	l->left = st.messages;
 	if (st.messages > 0)
 		return (RESULT_OK);
-	return (stream_lost_among(r->s->stored, &r->get.next_by_subj, r->get.next_by_subj.n > 0, l->seq, UINT64_MAX, err) != 0 ?
+	return (stream_lost_among(r->s->stored, FILTERS_OF(filter_parse(r->get.next_by_subj)), l->seq, UINT64_MAX, err) != 0 ?
 	    RESULT_DAMAGED : RESULT_NONE);
 }
 
@@ -163,7 +163,7 @@ read_batch(struct reading *r)
 
 	if (!hold_may_begin(r->rq))
 		return;
-	r->l = request_lookup(r->rq, &r->get.next_by_subj, r->get.next_by_subj.n > 0);
+	r->l = request_lookup(r->rq, FILTERS_OF(filter_parse(r->get.next_by_subj)));
 	if (r->l->stage != STAGE_SENDING)
 		result = count_batch(r, &err);
 	if (result == RESULT_OK)
@@ -266,7 +266,7 @@ list_lasts(struct reading *r)
 		result = STORE_TRY(stream_lasts(l->filter, l->seq, SUBJECTS_MAX, &found, &err));
 	}
 	for (size_t i = 0; i < r->get.multi_last.n && result == RESULT_OK; i++)
-		result = message_vouch_gap(r->s, r->get.multi_last.list[i], 0, l->seq, &err);
+		result = message_vouch_gap(r->s, filter_parse(r->get.multi_last.list[i]), 0, l->seq, &err);
 	free(l->seqs);
 	l->seqs = found.seqs;
 	l->count = found.count;
@@ -292,7 +292,7 @@ read_lasts(struct reading *r)
 {
 	if (!hold_may_begin(r->rq))
 		return;
-	r->l = request_lookup(r->rq, r->get.multi_last.list, r->get.multi_last.n);
+	r->l = request_lookup(r->rq, filters_parse(r->get.multi_last.list, r->get.multi_last.n));
 	if (r->l->stage == STAGE_SENDING || list_lasts(r))
 		send_lasts(r);
 }

@@ -202,7 +202,7 @@ message_apply(struct proposal *p)
 	if (pm->id.n > 0 || pm->skipped)
 		store_last(s);
 	if (pm->ends_schedule.n > 0)
-		task_purge(s, &(struct proposed_purge){ .filter = pm->ends_schedule, .below = m->seq });
+		task_purge(s, &(struct proposed_purge){ .filter = filter_only(pm->ends_schedule), .below = m->seq });
 	if (!pm->skipped) {
 		passed = consumers_see(s, m->seq, m->subject);
 		if (s->schedules != NULL)
@@ -214,7 +214,7 @@ message_apply(struct proposal *p)
 	}
 	if (pm->rollup != ROLLUP_NONE)
 		task_purge(s, &(struct proposed_purge){ .below = m->seq,
-		    .filter = pm->rollup == ROLLUP_SUBJECT ? m->subject : STR_NONE });
+		    .filter = pm->rollup == ROLLUP_SUBJECT ? filter_only(m->subject) : FILTER_ALL });
 	if (passed && !stream_is_replicated(s))
 		retention_arrived(s, &p->message->m);
 }

@@ -4,7 +4,6 @@
 
 #include <xxhash.h>
 
-#include "common/subject/subject.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/stream/message_get.h"
 
@@ -29,12 +28,12 @@ purges_of(struct stream *s)
 }
 
 static bool
-is_purged_since_loss(struct stream *s, struct str subject)
+is_purged_since_loss(struct stream *s, struct filter filter)
 {
 	for (struct rd in = purges_of(s); rd_left(&in) > 0 && !in.short_;) {
 		uint64_t last = rd_u64(&in);
 
-		if (subject_subset(subject, rd_str16(&in)) && last >= stream_last_lost(s))
+		if (filter_covers(filter_parse(rd_str16(&in)), filter) && last >= stream_last_lost(s))
 			return (true);
 	}
 	return (false);
@@ -56,14 +55,14 @@ add_purge(struct buf *list, uint64_t last, struct str filter)
 }
 
 enum result
-message_track_purge(struct stream *s, struct str filter, struct err *err)
+message_track_purge(struct stream *s, struct filter filter, struct err *err)
 {
 	struct buf list = BUF_INIT(PURGES_BYTES);
 	enum result r;
 
-	if (stream_lost(s) == 0 || is_purged_since_loss(s, filter))
+	if (stream_lost(s) == 0 || filter.exact || is_purged_since_loss(s, filter))
 		return (RESULT_OK);
-	add_purge(&list, stream_last_seq(s), filter);
+	add_purge(&list, stream_last_seq(s), filter.text);
 	for (struct rd in = purges_of(s); rd_left(&in) > 0 && !in.short_;) {
 		uint64_t last = rd_u64(&in);
 		struct str earlier = rd_str16(&in);
@@ -97,13 +96,13 @@ message_track_removal(struct js_stream *s, uint64_t first, uint64_t last, struct
 }
 
 enum result
-message_vouch_gap(const struct js_stream *s, struct str filter, uint64_t first, uint64_t last, struct err *err)
+message_vouch_gap(const struct js_stream *s, struct filter filter, uint64_t first, uint64_t last, struct err *err)
 {
 	if (s->lane->failure == NULL || stream_is_replicated(s))
 		return (RESULT_OK);
 	for (const struct fresh_gap *gap = s->fresh_gaps; gap < s->fresh_gaps + 2; gap++)
 		if (gap->commit > s->lane->durable && MAX(first, gap->first) <= MIN(last, gap->last) &&
-		    (subject_has_wildcard(filter) || (gap->subjects & subject_bits(filter)) != 0)) {
+		    (!filter_is_literal(filter) || (gap->subjects & subject_bits(filter.text)) != 0)) {
 			(void)err_set(err, "%s", s->lane->failure);
 			return (RESULT_ERROR);
 		}
@@ -115,10 +114,10 @@ static enum result
 vouch_for_search(const struct js_stream *s, const struct message_get *g, uint64_t found, struct err *err)
 {
 	if (g->last_by_subj.n > 0)
-		return (message_vouch_gap(s, g->last_by_subj, found + 1, UINT64_MAX, err));
+		return (message_vouch_gap(s, filter_parse(g->last_by_subj), found + 1, UINT64_MAX, err));
 	if (found != 0)
-		return (message_vouch_gap(s, g->next_by_subj, g->seq, found - 1, err));
-	return (message_vouch_gap(s, g->next_by_subj, g->seq,
+		return (message_vouch_gap(s, filter_parse(g->next_by_subj), g->seq, found - 1, err));
+	return (message_vouch_gap(s, filter_parse(g->next_by_subj), g->seq,
 	    g->next_by_subj.n == 0 && !g->start_time.said ? g->seq : UINT64_MAX, err));
 }
 
@@ -132,18 +131,37 @@ last_matching(struct stream *s, struct stream_filter *f, struct store_message *m
 
 	if (r != RESULT_OK)
 		return (r);
-	if (stream_lost_among(s, NULL, 0, st.last_seq, UINT64_MAX, err) != 0)
+	if (stream_lost_among(s, FILTERS_ALL, st.last_seq, UINT64_MAX, err) != 0)
 		return (RESULT_DAMAGED);
 	return (st.messages == 0 ? RESULT_NONE : stream_load(s, st.last_seq, m, err));
 }
 
-enum result
-message_last(struct stream *s, struct stream_filter *f, struct str subject, struct store_message *m, struct err *err)
+static enum result
+excuse_loss(struct stream *s, struct filter filter, enum result r)
 {
-	enum result r = subject_has_wildcard(subject) ? last_matching(s, f, m, err) :
-	    stream_last(s, subject, UINT64_MAX, m, err);
+	return (r == RESULT_DAMAGED && !stream_awaits_repair(s) && is_purged_since_loss(s, filter) ? RESULT_NONE : r);
+}
 
-	return (r == RESULT_DAMAGED && !stream_awaits_repair(s) && is_purged_since_loss(s, subject) ? RESULT_NONE : r);
+enum result
+message_last_on(struct stream *s, struct str subject, struct store_message *m, struct err *err)
+{
+	return (excuse_loss(s, filter_only(subject), stream_last(s, subject, UINT64_MAX, m, err)));
+}
+
+enum result
+message_last(struct stream *s, struct request *rq, struct filter filter, struct store_message *m, struct err *err)
+{
+	struct stream_filter *f;
+	enum result r;
+
+	if (filter_is_literal(filter))
+		return (message_last_on(s, filter.text, m, err));
+	if (rq != NULL)
+		return (excuse_loss(s, filter, last_matching(s, request_lookup(rq, FILTERS_OF(filter))->filter, m, err)));
+	f = must_have(stream_filter_new(s, FILTERS_OF(filter)));
+	STEPS_UNIT(r = last_matching(s, f, m, err));
+	stream_filter_free(f);
+	return (excuse_loss(s, filter, r));
 }
 
 static enum result
@@ -154,13 +172,12 @@ find(struct request *rq, const struct message_get *g, struct store_message *m, s
 	enum result r;
 
 	if (g->last_by_subj.n > 0)
-		return (message_last(s, subject_has_wildcard(g->last_by_subj) ?
-		    request_lookup(rq, &g->last_by_subj, 1)->filter : NULL, g->last_by_subj, m, err));
+		return (message_last(s, rq, filter_parse(g->last_by_subj), m, err));
 	if (g->next_by_subj.n == 0 && !g->start_time.said)
 		return (stream_load(s, g->seq, m, err));
 	if (g->start_time.said && (r = stream_at_time(s, json_when_ns(&g->start_time), &from, err)) != RESULT_OK)
 		return (r);
-	return (stream_next(request_lookup(rq, &g->next_by_subj, g->next_by_subj.n > 0)->filter, from, m, err));
+	return (stream_next(request_lookup(rq, FILTERS_OF(filter_parse(g->next_by_subj)))->filter, from, m, err));
 }
 
 enum result
@@ -176,16 +193,16 @@ message_find(struct request *rq, const struct message_get *g, struct store_messa
 }
 
 uint64_t
-message_first_matching(struct stream *stored, struct str filter)
+message_first_matching(struct stream *stored, struct filter filter)
 {
 	struct stream_filter *f;
 	struct store_message m;
 	enum result r;
 	struct err err;
 
-	if (filter.n == 0)
+	if (filter_is_any(filter))
 		return (stream_first_seq(stored));
-	f = must_have(stream_filter_new(stored, &filter, 1));
+	f = must_have(stream_filter_new(stored, FILTERS_OF(filter)));
 	r = STORE_TRY(stream_next(f, 0, &m, &err));
 	stream_filter_free(f);
 	if (r == RESULT_NONE)
@@ -194,9 +211,9 @@ message_first_matching(struct stream *stored, struct str filter)
 }
 
 struct lookup *
-request_lookup(struct request *rq, const struct str *subjects, unsigned n)
+request_lookup(struct request *rq, struct filters filters)
 {
 	if (request_keep_lookup(rq)->filter == NULL && rq->stream != NULL)
-		STEPS_UNIT(rq->lookup->filter = must_have(stream_filter_new(rq->stream->stored, subjects, n)));
+		STEPS_UNIT(rq->lookup->filter = must_have(stream_filter_new(rq->stream->stored, filters)));
 	return (rq->lookup);
 }

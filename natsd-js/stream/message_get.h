@@ -15,21 +15,22 @@ struct message_get { /* the names are those of the JSON */
 };
 extern const struct json_record message_get_record;
 
-/* request_lookup - the state of a request that needs several slices, with a filter on these subjects if it has a
+/* request_lookup - the state of a request that needs several slices, with these filters if it has a
  * stream; zeroed at first.  It is lost when the request waits behind another slow one, and when natsd-js dies. */
-struct lookup *request_lookup(struct request *, const struct str *subjects, unsigned n);
+struct lookup *request_lookup(struct request *, struct filters);
 
-/* message_first_matching - no message below this sequence matches the filter, which may be empty. */
-uint64_t message_first_matching(struct stream *, struct str filter);
+/* message_first_matching - no message below this sequence matches the filter. */
+uint64_t message_first_matching(struct stream *, struct filter);
 
 /* message_track_purge - all messages of the filter are purged, so no earlier loss can hide its last one.
  * RESULT_OK, or WAIT_ROOM. */
-enum result message_track_purge(struct stream *, struct str filter, struct err *);
+enum result message_track_purge(struct stream *, struct filter, struct err *);
 
-/* message_last - the last one that matches the filter, which is on that subject; it may be NULL for a literal one.
+/* message_last_on - the last one of exactly that subject.
+ * message_last - the last one that matches.  A search keeps its progress in the request; without one it is not sliced.
  * message_find - the one message of its stream that a request asks for.  If that is unfinished, the request has yielded. */
-enum result message_last(struct stream *, struct stream_filter *, struct str subject, struct store_message *,
-    struct err *);
+enum result message_last_on(struct stream *, struct str subject, struct store_message *, struct err *);
+enum result message_last(struct stream *, struct request *, struct filter, struct store_message *, struct err *);
 enum result message_find(struct request *, const struct message_get *, struct store_message *, struct err *);
 
 /* direct_get - a request on $JS.API.DIRECT.GET.<stream>[.<subject>]. */
@@ -41,7 +42,7 @@ enum result message_vouch(const struct js_stream *, const struct store_message *
 
 /* message_vouch_gap - for the sequences in which a get has found nothing that matches.  RESULT_ERROR: a removal there
  *	waits for a failing journal, and a restart would undo it. */
-enum result message_vouch_gap(const struct js_stream *, struct str filter, uint64_t first, uint64_t last,
+enum result message_vouch_gap(const struct js_stream *, struct filter, uint64_t first, uint64_t last,
     struct err *);
 void message_track_removal(struct js_stream *, uint64_t first, uint64_t last, struct str subject);
 

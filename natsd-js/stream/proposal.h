@@ -63,8 +63,8 @@ struct proposed_message {
 };
 
 struct proposed_purge {
-	struct str filter; /* empty: any subject */
-	uint64_t below;	   /* 0: any sequence */
+	struct filter filter;
+	uint64_t below; /* 0: any sequence */
 	uint64_t keep;
 };
 

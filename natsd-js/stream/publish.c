@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "common/base/num.h"
-#include "common/subject/subject.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
@@ -48,26 +47,18 @@ in_flight_on(const struct publish *p, struct str subject)
 	return (p->before == NULL ? NULL : name_list_find(&p->before->subjects, subject));
 }
 
-/* *seq is 0 when the subject has no message. */
+/* *seq is 0 when no message matches. */
 static int
-last_seq_of(struct publish *p, struct str subject, uint64_t *seq)
+last_seq_of(struct publish *p, struct filter filter, uint64_t *seq)
 {
 	struct err err = { .text = "the last message of the subject cannot be read" };
 	struct store_message last;
-	struct stream *stored = p->stream->stored;
-	struct stream_filter *f = NULL;
 	enum result r;
 
-	if (p->rq != NULL && subject_has_wildcard(subject)) {
-		r = message_last(stored, request_lookup(p->rq, &subject, 1)->filter, subject, &last, &err);
-		if (is_unfinished(r))
-			p->result = r;
-	} else {
-		if (subject_has_wildcard(subject))
-			f = must_have(stream_filter_new(stored, &subject, 1));
-		STEPS_UNIT(r = message_last(stored, f, subject, &last, &err));
-		stream_filter_free(f);
-	}
+	if (filter_is_literal(filter))
+		STEPS_UNIT(r = message_last_on(p->stream->stored, filter.text, &last, &err));
+	else if (is_unfinished(r = message_last(p->stream->stored, p->rq, filter, &last, &err)) && p->rq != NULL)
+		p->result = r;
 	*seq = r == RESULT_OK ? last.seq : 0;
 	return (r == RESULT_OK || r == RESULT_NONE ? 0 : store_refuses(p, err.text));
 }
@@ -144,12 +135,12 @@ expect_sequence(struct publish *p, struct str expected, uint64_t actual)
 }
 
 static bool
-batch_wrote(const struct publish *p, struct str filter)
+batch_wrote(const struct publish *p, struct filter filter)
 {
-	if (p->before == NULL || !subject_has_wildcard(filter))
-		return (in_flight_on(p, filter) != NULL);
+	if (p->before == NULL || filter_is_literal(filter))
+		return (in_flight_on(p, filter.text) != NULL);
 	for (uint32_t i = 0; i < p->before->subjects.count; i++)
-		if (subject_matches(p->before->subjects.at[i].name, filter))
+		if (filter_takes(filter, p->before->subjects.at[i].name))
 			return (true);
 	return (false);
 }
@@ -157,17 +148,16 @@ batch_wrote(const struct publish *p, struct str filter)
 static int
 check_subject_sequence(struct publish *p)
 {
-	struct str subject = p->h->expected_subject;
+	struct str given = p->h->expected_subject;
+	struct filter filter = given.n > 0 ? filter_parse(given) : filter_only(p->proposed.m.subject);
 	uint64_t last;
 
 	if (p->h->expected_subject_seq.n == 0)
-		return (subject.n == 0 ? 0 :
+		return (given.n == 0 ? 0 :
 		    publish_refuse(p, API_STREAM_EXPECTED_LAST_SEQ_PER_SUBJECT_INVALID));
-	if (subject.n == 0)
-		subject = p->proposed.m.subject;
-	if (batch_wrote(p, subject))
+	if (batch_wrote(p, filter))
 		return (publish_refuse(p, API_STREAM_WRONG_LAST_SEQUENCE_CONSTANT));
-	if (last_seq_of(p, subject, &last) != 0)
+	if (last_seq_of(p, filter, &last) != 0)
 		return (-1);
 	return (expect_sequence(p, p->h->expected_subject_seq, last));
 }
@@ -328,7 +318,7 @@ count_subject(struct publish *p)
 		p->on_subject = earlier->on_subject + 1;
 		return (0);
 	}
-	f = must_have(stream_filter_new(p->stream->stored, &p->proposed.m.subject, 1));
+	f = must_have(stream_filter_new(p->stream->stored, FILTERS_OF(filter_only(p->proposed.m.subject))));
 	r = stream_filtered(f, 0, &found, &err);
 	stream_filter_free(f);
 	p->on_subject = found.messages + 1;
@@ -378,7 +368,7 @@ find_previous(struct publish *p)
 	const struct publish *earlier = in_flight_on(p, p->proposed.m.subject);
 
 	if (earlier == NULL)
-		return (last_seq_of(p, p->proposed.m.subject, &p->proposed.previous));
+		return (last_seq_of(p, filter_only(p->proposed.m.subject), &p->proposed.previous));
 	p->proposed.previous = earlier->proposed.m.seq;
 	return (0);
 }

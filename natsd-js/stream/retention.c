@@ -54,7 +54,7 @@ remove_all(struct js_stream *s)
 	struct api_failure why;
 
 	if (!stream_is_replicated(s))
-		task_purge(s, &(struct proposed_purge){ .filter = STR_NONE });
+		task_purge(s, &(struct proposed_purge){ .filter = FILTER_ALL });
 	else if (stream_messages(s->stored) > 0)
 		(void)propose(&(struct proposal){ .kind = PROPOSE_PURGE, .stream = s }, &why);
 }
@@ -173,7 +173,7 @@ retention_resume(struct js_stream *s)
 	if (!s->sweep.due || !may_remove(s) || log_is_in_flight(s->log->status(s), s->sweep.after_proposal))
 		return;
 	s->sweep.due = false;
-	task_sweep(s, STR_NONE, s->sweep.from, s->sweep.unwanted);
+	task_sweep(s, FILTER_ALL, s->sweep.from, s->sweep.unwanted);
 }
 
 /* The message is still there, so a task has to try again. */
@@ -194,14 +194,14 @@ retention_release(struct js_stream *s, uint64_t seq)
 		return;
 	if (s->consumers.count > 1 || s->log->assigned) {
 		if (is_left(r = STORE_TRY(stream_load(s->stored, seq, &m, &err))))
-			task_sweep(s, STR_NONE, seq, false);
+			task_sweep(s, FILTER_ALL, seq, false);
 		if (r != RESULT_OK || is_needed(s, &m))
 			return;
 	}
 	if (!s->log->status(s).has_room)
 		postpone_sweep(s, seq, false);
 	else if (!lane_has_room(s->lane, 0) || is_left(retention_remove(s, seq)))
-		task_sweep(s, STR_NONE, seq, false);
+		task_sweep(s, FILTER_ALL, seq, false);
 	js_stream_changed(s);
 }
 
@@ -225,10 +225,10 @@ retention_withdrawn(struct js_stream *s, const struct consumer_config *config, u
 	if (s->consumers.count == 0)
 		remove_all(s);
 	else if (n == 0)
-		task_sweep(s, STR_NONE, from, true);
+		task_sweep(s, FILTER_ALL, from, true);
 	else
 		for (unsigned i = 0; i < n; i++)
-			task_sweep(s, filters[i], from, true);
+			task_sweep(s, filter_parse(filters[i]), from, true);
 	s->withdrawal = s->log->status(s).proposed;
 	s->withdrawal_until = s->js->now + WITHDRAWAL_NS;
 }
@@ -249,7 +249,7 @@ retention_changed(struct js_stream *s)
 	if (s->consumers.count == 0)
 		remove_all(s);
 	else
-		task_sweep(s, STR_NONE, 0, false);
+		task_sweep(s, FILTER_ALL, 0, false);
 }
 
 void
@@ -270,7 +270,7 @@ retention_review(struct js_stream *s)
 	if (interest && s->consumers.count == 0)
 		remove_all(s);
 	else
-		task_sweep(s, STR_NONE, 0, interest && waited);
+		task_sweep(s, FILTER_ALL, 0, interest && waited);
 	retention_resume(s);
 }
 

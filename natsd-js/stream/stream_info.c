@@ -27,19 +27,18 @@ write_subject(void *arg, struct str subject, uint64_t messages)
 
 /* One slice.  A list that no reply can hold is not continued. */
 static enum result
-list_deleted(struct stream *stored, struct lookup *l, size_t most)
+list_deleted(struct stream *stored, struct lookup *l, size_t most, struct err *err)
 {
 	uint64_t first, last;
-	struct err err;
 
 	if (l->seq < stream_first_seq(stored))
 		l->seq = stream_first_seq(stored);
 	while (stream_messages(stored) > 0 && l->seq <= stream_last_seq(stored) && l->text.len <= most) {
-		enum result r = STORE_TRY(stream_next_run(stored, l->seq, &first, &last, &err));
+		enum result r = STORE_TRY(stream_next_run(stored, l->seq, &first, &last, err));
 
-		if (is_unfinished(r))
+		if (r != RESULT_OK && r != RESULT_NONE)
 			return (r);
-		if (r != RESULT_OK)
+		if (r == RESULT_NONE)
 			first = (last = stream_last_seq(stored)) + 1;
 		for (; l->seq < first && l->text.len <= most; l->seq++) {
 			char *at = must_have(buf_room(&l->text, 1 + 20));
@@ -61,10 +60,9 @@ list_deleted(struct stream *stored, struct lookup *l, size_t most)
 }
 
 static enum result
-list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, uint64_t offset)
+list_subjects(struct subject_page *page, struct lookup *l, uint64_t offset, struct err *err)
 {
 	enum result r;
-	struct err err;
 	size_t end;
 
 	do {
@@ -72,41 +70,40 @@ list_subjects(struct subject_page *page, struct js_stream *s, struct lookup *l, 
 
 		end = l->count + (size_t)most;
 		r = STORE_TRY(l->count == 0 ?
-		    stream_subjects_page(l->filter, offset, most, write_subject, l, &page->total, &err) :
-		    stream_subjects_behind(l->filter, buf_str(&l->key), most, write_subject, l, &page->total, &err));
+		    stream_subjects_page(l->filter, offset, most, write_subject, l, &page->total, err) :
+		    stream_subjects_behind(l->filter, buf_str(&l->key), most, write_subject, l, &page->total, err));
 		if (r == RESULT_OK && (l->count < end || end == SUBJECTS_PAGE))
 			return (RESULT_OK);
 	} while (r == RESULT_OK && !steps_spent());
-	if (r == RESULT_OK || is_unfinished(r))
-		return (r == RESULT_OK ? RESULT_AGAIN : r);
-	log_error("stream " STREAM_FMT ": listing subjects: %s", STREAM_ARG(s), err.text);
-	return (RESULT_OK);
+	return (r == RESULT_OK ? RESULT_AGAIN : r);
 }
 
-bool
-subject_page_read(struct subject_page *page, struct request *rq, struct str filter, int64_t offset, bool deleted)
+enum result
+subject_page_read(struct subject_page *page, struct request *rq, struct filter filter, int64_t offset, bool deleted,
+    struct err *err)
 {
 	struct lookup *l;
+	enum result r;
 
 	*page = (struct subject_page){ .total = 0 };
-	if (filter.n == 0 && !deleted)
-		return (true);
-	l = request_lookup(rq, &filter, filter.n > 0);
+	if (filter_is_any(filter) && !deleted)
+		return (RESULT_OK);
+	l = request_lookup(rq, FILTERS_OF(filter));
 	if (l->stage == STAGE_DELETED) {
-		if (deleted && request_yield(rq, list_deleted(rq->stream->stored, l, rq->js->reply.max)))
-			return (false);
+		if (deleted && (r = list_deleted(rq->stream->stored, l, rq->js->reply.max, err)) != RESULT_OK)
+			return (r);
 		l->stage = STAGE_SUBJECTS;
 		json_begin(&l->json, &l->page, 0);
 		json_object_begin(&l->json);
 	}
-	if (filter.n > 0 && request_yield(rq, list_subjects(page, rq->stream, l, offset < 0 ? 0 : (uint64_t)offset)))
-		return (false);
+	if (!filter_is_any(filter) && (r = list_subjects(page, l, offset < 0 ? 0 : (uint64_t)offset, err)) != RESULT_OK)
+		return (r);
 	json_object_end(&l->json);
 	must(json_end(&l->json));
 	page->counts = buf_str(&l->page);
 	if (deleted)
 		page->deleted = l->text.len == 0 ? STR("") : (struct str){ (const char *)l->text.data + 1, l->text.len - 1 };
-	return (true);
+	return (RESULT_OK);
 }
 
 static void

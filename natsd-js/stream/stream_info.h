@@ -20,9 +20,9 @@ struct subject_page {
 	struct str deleted; /* its deleted sequences with commas between them; NULL: not asked for */
 };
 
-/* subject_page_read - of the request's stream.  An empty filter matches none.  false: the request has
- * yielded. */
-bool subject_page_read(struct subject_page *, struct request *, struct str filter, int64_t offset, bool deleted);
+/* subject_page_read - of the request's stream; without a filter it lists no subjects.  Sliced. */
+enum result subject_page_read(struct subject_page *, struct request *, struct filter, int64_t offset, bool deleted,
+    struct err *);
 
 /* stream_info_write - the members from "config" to "ts".  stream_info_write_state - the member
  * "state" alone.  The stream is not offline; the page may be NULL. */

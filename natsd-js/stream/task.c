@@ -14,6 +14,7 @@
 #define SWEEP_GAP_MAX 4096u /* sequences that a sweep takes in to reach a further message */
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
+#define PURGE_OF_SUBJECT 0x81u /* the stored kind of a TASK_PURGE whose `*` and `>` are no wildcards */
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define BLOCKED_NS (500 * NS_PER_MS) /* between two attempts */
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
@@ -39,7 +40,7 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 	uint64_t purged = 0, bytes = stream_bytes(s->stored);
 
 	stream_tell_cost(s->stored, s->consumers.count);
-	if (t->filter.n > 0)
+	if (!filter_is_any(t->filter))
 		r = stream_purge_filter(s->stored, t->filter, t->seq, t->keep, &purged, err);
 	else if (t->seq > 0)
 		r = purge_below(s->stored, t->seq, &purged, err);
@@ -49,7 +50,7 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	t->purged += purged;
 	store_expect_space(s->lane->store, bytes - stream_bytes(s->stored));
-	if (r == RESULT_OK && t->filter.n > 0 && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
+	if (r == RESULT_OK && !filter_is_any(t->filter) && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
 		r = message_track_purge(s->stored, t->filter, err);
 	return (r);
 }
@@ -132,7 +133,7 @@ static enum result
 sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 {
 	if (t->sweep.search == NULL)
-		t->sweep.search = must_have(stream_filter_new(s->stored, &t->filter, t->filter.n > 0));
+		t->sweep.search = must_have(stream_filter_new(s->stored, FILTERS_OF(t->filter)));
 	return (retention_sweep(s, &t->sweep, &t->seq, t->keep != 0 ? t->keep : UINT64_MAX,
 	    t->kind == TASK_SWEEP_UNWANTED, err));
 }
@@ -140,7 +141,7 @@ sweep_slice(struct js_stream *s, struct task *t, struct err *err)
 static enum result
 start_slice(struct js_stream *s, const struct task *t)
 {
-	struct js_consumer *c = js_consumer_find(s, t->filter);
+	struct js_consumer *c = js_consumer_find(s, t->filter.text);
 
 	return (c == NULL || c->offline != NULL ? RESULT_OK : consumer_find_start(c));
 }
@@ -149,7 +150,7 @@ start_slice(struct js_stream *s, const struct task *t)
 static enum result
 reset_slice(struct js_stream *s, const struct task *t)
 {
-	struct js_consumer *c = js_consumer_find(s, t->filter);
+	struct js_consumer *c = js_consumer_find(s, t->filter.text);
 
 	return (c == NULL || c->id != t->seq || consumer_is_replicated(c) ? RESULT_OK : consumer_finish_reset(c));
 }
@@ -158,7 +159,7 @@ reset_slice(struct js_stream *s, const struct task *t)
 static enum result
 requeue_slice(struct js_stream *s, struct task *t)
 {
-	struct js_consumer *c = js_consumer_find(s, t->filter);
+	struct js_consumer *c = js_consumer_find(s, t->filter.text);
 
 	if (c == NULL || c->id != t->seq || c->offline != NULL || consumer_is_follower(c))
 		return (RESULT_OK);
@@ -174,7 +175,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 	case TASK_ERASE:
 		return (await_erasure(s, t, err));
 	case TASK_LIMITS:
-		return (t->filter.n > 0 ? limits_slice(s, &t->filter, err) : all_limits_slice(s, t, err));
+		return (t->filter.exact ? limits_slice(s, &t->filter.text, err) : all_limits_slice(s, t, err));
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
 		return (sweep_slice(s, t, err));
@@ -196,17 +197,19 @@ task_bytes(const struct task *t)
 {
 	const struct frame_msg *m = &t->request;
 
-	return (TASK_BYTES + t->filter.n + m->subject.n + m->reply.n + m->payload.n + m->tail.client.n);
+	return (TASK_BYTES + t->filter.text.n + m->subject.n + m->reply.n + m->payload.n + m->tail.client.n);
 }
 
 static void
 task_encode(struct wr *out, const struct task *t, uint64_t epoch)
 {
-	wr_u8(out, (uint8_t)t->kind);
+	bool looks_wild = t->kind == TASK_PURGE && t->filter.exact && subject_has_wildcard(t->filter.text);
+
+	wr_u8(out, looks_wild ? PURGE_OF_SUBJECT : (uint8_t)t->kind);
 	wr_u64(out, t->seq);
 	wr_u64(out, t->keep);
 	wr_u64(out, t->purged);
-	wr_str32(out, t->filter);
+	wr_str32(out, t->filter.text);
 	wr_str32(out, t->request.subject);
 	wr_str32(out, t->request.reply);
 	wr_str32(out, t->request.payload);
@@ -217,11 +220,14 @@ task_encode(struct wr *out, const struct task *t, uint64_t epoch)
 static bool
 task_decode(struct rd *in, struct task *t, uint64_t epoch)
 {
-	*t = (struct task){ .kind = (enum task_kind)rd_u8(in) };
+	unsigned kind = rd_u8(in);
+
+	*t = (struct task){ .kind = kind == PURGE_OF_SUBJECT ? TASK_PURGE : (enum task_kind)kind };
 	t->seq = rd_u64(in);
 	t->keep = rd_u64(in);
 	t->purged = rd_u64(in);
-	t->filter = rd_str32(in);
+	t->filter.text = rd_str32(in);
+	t->filter.exact = kind == PURGE_OF_SUBJECT || (kind == TASK_LIMITS && t->filter.text.n > 0);
 	t->request.subject = rd_str32(in);
 	t->request.reply = rd_str32(in);
 	t->request.payload = rd_str32(in);
@@ -406,7 +412,7 @@ advance(struct js_stream *s)
 static bool
 frees_whole_blocks(const struct task *t)
 {
-	return (t->kind == TASK_PURGE && t->filter.n == 0 && !t->followers.listed);
+	return (t->kind == TASK_PURGE && filter_is_any(t->filter) && !t->followers.listed);
 }
 
 static bool
@@ -467,7 +473,7 @@ enqueue(struct js_stream *s, const struct task *from)
 
 	*t = *from;
 	t->queued_at = s->js->now;
-	t->filter = must_copy(&t->memory, from->filter);
+	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
 	/* The limits must not evict for messages that a roll-up of the same batch removes. */
 	if ((s->batch_bytes > 0 && t->kind == TASK_PURGE) || (frees_whole_blocks(t) && lane_is_exhausted(s->lane)))
@@ -493,7 +499,7 @@ waits_for_batch(const struct js_stream *s)
 static bool
 waits_for_earlier_task(const struct js_stream *s, const struct task *t)
 {
-	return (!STAILQ_EMPTY(&s->tasks) && t->filter.n > 0 && (t->kind == TASK_PURGE || t->kind == TASK_LIMITS));
+	return (!STAILQ_EMPTY(&s->tasks) && !filter_is_any(t->filter) && (t->kind == TASK_PURGE || t->kind == TASK_LIMITS));
 }
 
 static void
@@ -523,7 +529,7 @@ task_enforce_limits(struct js_stream *s, const struct str *subject)
 	/* Nearly always the first call is enough. */
 	if (waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || limits_slice(s, subject, &err) != RESULT_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
-		    .filter = subject != NULL ? *subject : STR_NONE });
+		    .filter = subject != NULL ? filter_only(*subject) : FILTER_ALL });
 }
 
 static void
@@ -533,14 +539,14 @@ start_sweep(struct js_stream *s, struct task *t)
 
 	if (first == NULL && !steps_spent())
 		start(s, t);
-	else if (first == NULL || first->kind != t->kind || first->filter.n > 0 || first->seq > t->seq || first->keep != 0)
+	else if (first == NULL || first->kind != t->kind || !filter_is_any(first->filter) || first->seq > t->seq || first->keep != 0)
 		enqueue(s, t);
 	else
 		first->sweep.outdated = true;
 }
 
 void
-task_sweep(struct js_stream *s, struct str filter, uint64_t from, bool unwanted)
+task_sweep(struct js_stream *s, struct filter filter, uint64_t from, bool unwanted)
 {
 	start_sweep(s, &(struct task){ .kind = unwanted ? TASK_SWEEP_UNWANTED : TASK_SWEEP, .filter = filter,
 	    .seq = from });
@@ -576,19 +582,19 @@ task_extend_sweep(struct js_stream *s, uint64_t seq)
 void
 task_find_start(struct js_consumer *c)
 {
-	start(c->stream, &(struct task){ .kind = TASK_START, .filter = c->name });
+	start(c->stream, &(struct task){ .kind = TASK_START, .filter.text = c->name });
 }
 
 void
 task_finish_reset(struct js_consumer *c)
 {
-	start(c->stream, &(struct task){ .kind = TASK_RESET, .filter = c->name, .seq = c->id });
+	start(c->stream, &(struct task){ .kind = TASK_RESET, .filter.text = c->name, .seq = c->id });
 }
 
 void
 task_requeue(struct js_consumer *c)
 {
-	start(c->stream, &(struct task){ .kind = TASK_REQUEUE, .filter = c->name, .seq = c->id });
+	start(c->stream, &(struct task){ .kind = TASK_REQUEUE, .filter.text = c->name, .seq = c->id });
 }
 
 bool

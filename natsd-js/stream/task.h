@@ -13,7 +13,7 @@
 
 void task_purge(struct js_stream *, const struct proposed_purge *);
 void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */
-void task_sweep(struct js_stream *, struct str filter, uint64_t from, bool unwanted);
+void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
 void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
 
 /* task_sweep_later - of one message.  Nothing is done at once, because the caller may be unable to pause.

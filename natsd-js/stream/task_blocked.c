@@ -8,7 +8,6 @@
 
 #include <sys/param.h>
 
-#include "common/subject/subject.h"
 #include "natsd-js/stream/task_priv.h"
 
 #define BLOCKED_MAX 64u /* tasks, from which on the stream takes no message at all */
@@ -44,7 +43,7 @@ task_joins_blocked(struct js_stream *s, const struct task *t)
 	if (!is_sweep(t) || t->request.subject.n > 0)
 		return (false);
 	STAILQ_FOREACH(blocked, &s->blocked_tasks, link) {
-		if (blocked->kind != t->kind || !str_eq(blocked->filter, t->filter) || (blocked->keep == 0) != (t->keep == 0))
+		if (blocked->kind != t->kind || !str_eq(blocked->filter.text, t->filter.text) || (blocked->keep == 0) != (t->keep == 0))
 			continue;
 		blocked->seq = MIN(blocked->seq, t->seq);
 		blocked->keep = MAX(blocked->keep, t->keep);
@@ -56,8 +55,7 @@ task_joins_blocked(struct js_stream *s, const struct task *t)
 static bool
 concerns(const struct task *t, struct str subject)
 {
-	return ((t->kind == TASK_PURGE || t->kind == TASK_LIMITS) &&
-	    (t->filter.n == 0 || subject_matches(subject, t->filter)));
+	return ((t->kind == TASK_PURGE || t->kind == TASK_LIMITS) && filter_takes(t->filter, subject));
 }
 
 static bool

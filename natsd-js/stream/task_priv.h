@@ -14,7 +14,7 @@ enum task_kind { TASK_PURGE = 1, TASK_ERASE, TASK_LIMITS, TASK_SWEEP, TASK_SWEEP
 struct task {
 	STAILQ_ENTRY(task) link;
 	enum task_kind kind;
-	struct str filter;		/* from TASK_START on: the consumer's name */
+	struct filter filter; /* from TASK_START on its text is the consumer's name */
 	struct sweep_progress sweep;
 	uint64_t seq; /* a purge: below it; a sweep: from it; an erasure: the store's cut; else: the consumer's id */
 	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery */

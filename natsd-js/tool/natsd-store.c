@@ -88,7 +88,7 @@ subject_seen(void *arg, struct str subject, const struct filter_state *st)
 static bool
 stat_one(void *arg, struct stream *s)
 {
-	struct stream_filter *all = stream_filter_new(s, NULL, 0);
+	struct stream_filter *all = stream_filter_new(s, FILTERS_ALL);
 	struct tool *tool = arg;
 	struct stream_state st;
 	struct err err;
@@ -111,7 +111,7 @@ stat_one(void *arg, struct stream *s)
 static uint64_t
 each_message(struct tool *tool, struct stream *s, void (*fn)(const struct store_message *))
 {
-	struct stream_filter *all = stream_filter_new(s, NULL, 0);
+	struct stream_filter *all = stream_filter_new(s, FILTERS_ALL);
 	struct store_message m = { .seq = 0 };
 	enum result result;
 	uint64_t seq = 1, read = 0;

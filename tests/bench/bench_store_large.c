@@ -142,7 +142,7 @@ bench_open_it(void)
 static void
 sequential(struct stream *s, const char *name, const struct str *filter, unsigned n)
 {
-	struct stream_filter *f = stream_filter_new(s, filter, n);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(filter, n));
 	struct store_message m;
 	struct mono start = mono_now();
 	uint64_t count = 0, seq = 0;

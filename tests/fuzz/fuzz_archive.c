@@ -141,7 +141,7 @@ show_and_read(struct store *store, struct loader *l)
 	while (is_unfinished(result = restore_end(&l->restore, &s, NULL)))
 		require(store_checkpoint(store, NULL) == RESULT_OK);
 	require(result == RESULT_OK);
-	all = stream_filter_new(s, NULL, 0);
+	all = stream_filter_new(s, FILTERS_ALL);
 	while (stream_next(all, m.seq + 1, &m, NULL) == RESULT_OK)
 		count++;
 	require(count == stream_messages(s));

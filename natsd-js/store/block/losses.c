@@ -232,28 +232,27 @@ stream_awaits_repair(const struct stream *s)
 }
 
 static bool
-may_have_matched(const struct losses *l, uint64_t seq, const struct str *subjects, unsigned n)
+may_have_matched(const struct losses *l, uint64_t seq, struct filters filters)
 {
 	uint32_t at = 0;
 
 	while (at < l->hashed_count && l->hashed[at].seq != seq)
 		at++;
-	if (at == l->hashed_count || n == 0)
+	if (at == l->hashed_count || filters.count == 0)
 		return (true);
-	for (unsigned i = 0; i < n; i++)
-		if (subject_has_wildcard(subjects[i]) || (uint32_t)subject_hash(subjects[i]) == l->hashed[at].hash)
+	for (unsigned i = 0; i < filters.count; i++)
+		if (!filter_is_literal(filters_at(filters, i)) || (uint32_t)subject_hash(filters.texts[i]) == l->hashed[at].hash)
 			return (true);
 	return (false);
 }
 
 uint64_t
-stream_lost_among(const struct stream *s, const struct str *subjects, unsigned n, uint64_t first, uint64_t last,
-    struct err *err)
+stream_lost_among(const struct stream *s, struct filters filters, uint64_t first, uint64_t last, struct err *err)
 {
 	const struct losses *l = &s->blocks->losses;
 	uint64_t seq = l->seqs.size == 0 ? 0 : seqset_next(&l->seqs, first);
 
-	while (seq != 0 && seq <= last && !may_have_matched(l, seq, subjects, n))
+	while (seq != 0 && seq <= last && !may_have_matched(l, seq, filters))
 		seq = seqset_next(&l->seqs, seq + 1);
 	if (seq == 0 || seq > last || (s->blocks->passes_losses && !stream_awaits_repair(s)))
 		return (0);

@@ -115,7 +115,7 @@ stream_load(struct stream *s, uint64_t seq, struct store_message *m, struct err 
 		result = RESULT_NONE;
 	else if (result == RESULT_OK)
 		result = read_live(b, seq, &r, err);
-	if (result == RESULT_NONE && stream_lost_among(s, NULL, 0, seq, seq, err) != 0)
+	if (result == RESULT_NONE && stream_lost_among(s, FILTERS_ALL, seq, seq, err) != 0)
 		return (RESULT_DAMAGED);
 	if (result == RESULT_OK && s->blocks->losses.seqs.size > 0) /* an operator may have put the file back */
 		losses_forget(s, seq, seq);

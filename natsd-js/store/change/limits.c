@@ -157,7 +157,7 @@ over_begin(struct stream *s, uint64_t max)
 	if (s->removal->over == NULL)
 		return (NULL);
 	*s->removal->over = (struct over){ .max = max, .texts = BUF_INIT(4 * (size_t)OVER_BYTES),
-		.walk = walk_new(s, NULL, STR_NONE, over_collect, s->removal->over) };
+		.walk = walk_new(s, NULL, FILTER_ALL, over_collect, s->removal->over) };
 	if (s->removal->over->walk == NULL)
 		over_forget(s);
 	return (s->removal->over);

@@ -28,13 +28,15 @@ purge_forget(struct stream *s)
 
 /* The unfinished purge with this filter, or a new one; NULL: no memory. */
 static struct purge *
-purge_for(struct stream *s, struct str filter)
+purge_for(struct stream *s, struct filter filter)
 {
-	if (s->removal->purge != NULL && str_eq(s->removal->purge->filter->subjects[0], filter))
+	const struct stream_filter *begun = s->removal->purge == NULL ? NULL : s->removal->purge->filter;
+
+	if (begun != NULL && begun->exact == filter.exact && str_eq(begun->subjects[0], filter.text))
 		return (s->removal->purge);
 	purge_forget(s);
 	s->removal->purge = calloc(1, sizeof(*s->removal->purge));
-	if (s->removal->purge != NULL && (s->removal->purge->filter = stream_filter_new(s, &filter, 1)) == NULL)
+	if (s->removal->purge != NULL && (s->removal->purge->filter = stream_filter_new(s, FILTERS_OF(filter))) == NULL)
 		purge_forget(s);
 	return (s->removal->purge);
 }
@@ -90,7 +92,7 @@ purge_slice(struct purge *p, uint64_t below, uint64_t most, uint64_t *purged, st
 }
 
 enum result
-stream_purge_filter(struct stream *s, struct str filter, uint64_t seq, uint64_t keep,
+stream_purge_filter(struct stream *s, struct filter filter, uint64_t seq, uint64_t keep,
     uint64_t *purged, struct err *err)
 {
 	struct purge *p = purge_for(s, filter);

@@ -75,7 +75,7 @@ census_change(struct census *c, const struct change *change)
 }
 
 int
-census_begin(struct census *c, struct stream *s, const struct filter_tree *tree, struct str only,
+census_begin(struct census *c, struct stream *s, const struct filter_tree *tree, struct filter only,
     const struct census_kind *kind, void *arg)
 {
 	*c = (struct census){ .kind = kind, .arg = arg, .stream = s,

@@ -43,7 +43,7 @@ struct census {
  * census_run - as walk_run.
  * census_text - the subject of a row of that size.
  */
-int census_begin(struct census *, struct stream *, const struct filter_tree *, struct str only,
+int census_begin(struct census *, struct stream *, const struct filter_tree *, struct filter only,
     const struct census_kind *, void *arg);
 void census_end(struct census *);
 enum result census_run(struct census *, uint64_t until, struct err *);

@@ -92,7 +92,7 @@ stream_digest(struct stream *s, uint64_t first, uint64_t last, uint64_t *digest,
 			return (result);
 		digest_add(&d, &m);
 	}
-	if (stream_lost_among(s, NULL, 0, first, last, err) != 0)
+	if (stream_lost_among(s, FILTERS_ALL, first, last, err) != 0)
 		return (RESULT_DAMAGED);
 	*digest = d.value;
 	return (result);

@@ -26,11 +26,11 @@ tree_make(struct stream_filter *f)
 bool
 filter_matches(const struct stream_filter *f, struct str subject)
 {
-	if (f->count > COMPARED_MAX)
+	if (f->count > COMPARED_MAX && !f->exact)
 		return (filter_tree_first(&f->tree, subject) != NULL);
 	steps_take(1);
 	for (unsigned i = 0; i < f->count; i++)
-		if (subject_matches(subject, f->subjects[i]))
+		if (f->subjects[i].n > 0 && filter_takes(filters_at(filter_texts(f), i), subject))
 			return (true);
 	return (false);
 }
@@ -40,7 +40,7 @@ covers(const struct stream_filter *f, struct str pattern)
 {
 	steps_take(f->count / 4);
 	for (unsigned i = 0; i < f->count; i++)
-		if (subject_subset(pattern.n == 0 ? STR(">") : pattern, f->subjects[i]))
+		if (f->subjects[i].n > 0 && filter_covers(filters_at(filter_texts(f), i), filter_parse(pattern)))
 			return (true);
 	return (false);
 }
@@ -57,7 +57,7 @@ int
 filter_census(struct stream_filter *f, struct census *c, const struct census_kind *kind, void *arg)
 {
 	return (tree_make(f) != 0 ? -1 :
-	    census_begin(c, f->stream, &f->tree, f->count == 1 ? f->subjects[0] : STR_NONE, kind, arg));
+	    census_begin(c, f->stream, &f->tree, f->count == 1 ? filters_at(filter_texts(f), 0) : FILTER_ALL, kind, arg));
 }
 
 void *
@@ -194,7 +194,8 @@ tell(void *arg, void *item)
 	struct stream_filter *f = item;
 
 	/* Several of its subjects may match. */
-	if (f->change == f->stream->find->changes || f->epoch != f->stream->epoch)
+	if (f->change == f->stream->find->changes || f->epoch != f->stream->epoch ||
+	    (f->exact && !filter_matches(f, subject_text(change->sum))))
 		return (true);
 	f->change = f->stream->find->changes;
 	steps_take(TELL_STEPS);
@@ -249,15 +250,16 @@ copy_subjects(struct stream_filter *f, const struct str *subjects, unsigned n)
 			memcpy(text, subjects[i].p, subjects[i].n);
 		f->subjects[i] = (struct str){ .p = text, .n = subjects[i].n };
 		text += subjects[i].n;
-		f->literals &= !subject_has_wildcard(subjects[i]);
+		f->literals &= f->exact || !subject_has_wildcard(subjects[i]);
 	}
 	f->literal = f->count == 1 && f->literals;
 }
 
 struct stream_filter *
-stream_filter_new(struct stream *s, const struct str *subjects, unsigned n)
+stream_filter_new(struct stream *s, struct filters filters)
 {
-	const struct str everything = STR(">");
+	const struct str everything = STR(">"), *subjects = filters.texts;
+	unsigned n = filters.count;
 	size_t bytes = sizeof(struct stream_filter);
 	struct stream_filter *f;
 
@@ -271,6 +273,7 @@ stream_filter_new(struct stream *s, const struct str *subjects, unsigned n)
 	if (f == NULL)
 		return (NULL);
 	f->stream = s;
+	f->exact = filters.exact;
 	f->subjects = (struct str *)(f + 1);
 	f->epoch = s->epoch;
 	copy_subjects(f, subjects, n);

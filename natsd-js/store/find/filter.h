@@ -87,6 +87,7 @@ struct stream_filter {
 	struct stream *stream;
 	struct str *subjects; /* copies; at least one */
 	unsigned count;
+	bool exact;    /* they are subjects; the trees take their tokens for wildcards, and so find too much */
 	bool literal;  /* one subject without wildcards */
 	bool literals; /* none has wildcards */
 	bool all;      /* it covers the stream's pattern ... */
@@ -107,6 +108,12 @@ struct stream_filter {
 	struct tally tally;
 	struct census *rows; /* of stream_lasts, stream_subjects or a page: the head of an allocation */
 };
+
+static inline struct filters
+filter_texts(const struct stream_filter *f)
+{
+	return ((struct filters){ f->subjects, f->count, f->exact });
+}
 
 static inline uint32_t
 number_from(const struct block *b, uint64_t seq)
@@ -148,8 +155,10 @@ enum result sum_settle(struct stream *, struct str subject, struct sum *, struct
 
 /* find_list.c */
 /* list_add - a subject; without room or memory the list becomes broad.
+ * list_add_hash - the same for a subject of which only the stored hash is known.
  * list_try - makes the list if that seems worth while.  RESULT_OK also when there is none. */
 void list_add(struct list *, struct str subject);
+void list_add_hash(struct list *, uint32_t hash);
 bool list_has(const struct list *, uint32_t hash);
 void list_clear(struct list *);
 enum result list_try(struct stream_filter *);
@@ -165,6 +174,7 @@ void survey_free(struct stream_filter *);
  *	RESULT_NONE: *at has moved on.  search_step_back - the same downwards, to `first` (at least 1).
  * search_next - the first sequence at or after `from` that matches; 0: none.
  * filter_next - the same, as a call of its own.
+ * search_key - loads a message with the subject of a key in the index, from within its sum.  RESULT_NONE: all are gone.
  */
 enum result message_matches(struct stream_filter *, struct block *, uint32_t number,
     struct err *);
@@ -175,6 +185,7 @@ enum result search_step_back(struct stream_filter *, struct candidates *, uint64
 enum result search_next(struct stream_filter *, struct search *, uint64_t from, uint64_t *seq,
     struct err *);
 enum result filter_next(struct stream_filter *, uint64_t from, uint64_t *seq, struct err *);
+enum result search_key(struct stream *, struct str key, const struct sum *, struct store_message *, struct err *);
 void search_change(struct search *, const struct change *);
 void search_clear(struct search *);
 

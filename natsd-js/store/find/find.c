@@ -241,5 +241,7 @@ stream_last(struct stream *s, struct str subject, uint64_t upto, struct store_me
 
 	if (result != RESULT_OK && result != RESULT_NONE)
 		return (result);
-	return (stream_lost_among(s, &subject, 1, result == RESULT_OK ? m->seq : 0, upto, err) != 0 ? RESULT_DAMAGED : result);
+	if (stream_lost_among(s, FILTERS_OF(filter_only(subject)), result == RESULT_OK ? m->seq : 0, upto, err) != 0)
+		return (RESULT_DAMAGED);
+	return (result);
 }

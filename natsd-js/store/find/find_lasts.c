@@ -210,7 +210,7 @@ may_lack_lasts(const struct stream_filter *f, uint64_t upto, const struct stream
 {
 	uint64_t from = f->literals && found->count == f->count && found->seqs != NULL ? found->seqs[0] : 0;
 
-	return (stream_lost_among(f->stream, f->subjects, f->count, from, upto, err) != 0);
+	return (stream_lost_among(f->stream, filter_texts(f), from, upto, err) != 0);
 }
 
 enum result

@@ -92,12 +92,16 @@ few_add(struct list *l, struct str subject)
 void
 list_add(struct list *l, struct str subject)
 {
-	uint32_t hash = (uint32_t)subject_hash(subject);
-
 	if (l->state == LIST_BROAD)
 		return;
 	if (l->subjects <= LIST_FEW)
 		few_add(l, subject);
+	list_add_hash(l, (uint32_t)subject_hash(subject));
+}
+
+void
+list_add_hash(struct list *l, uint32_t hash)
+{
 	if (hash != 0 && l->count < LIST_MAX && (2 * l->count < l->size || grow(l) == 0) &&
 	    hash_put(l, hash) == 0)
 		return;

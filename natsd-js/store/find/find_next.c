@@ -273,6 +273,58 @@ search_step_back(struct stream_filter *f, struct candidates *k, uint64_t *at, ui
 	return (result);
 }
 
+/* ---- by a key of the index ---- */
+
+/* A damaged message is lost, and sums count only the surviving ones. */
+static enum result
+load_if_keyed(struct stream *s, uint64_t seq, struct str key, struct store_message *m, struct err *err)
+{
+	enum result result = stream_load(s, seq, m, err);
+
+	return (result == RESULT_DAMAGED || (result == RESULT_OK && !sums_key_is_of(key, m->subject)) ? RESULT_NONE : result);
+}
+
+static enum result
+scan_for_key(struct stream *s, struct str key, const struct sum *sum, struct store_message *m, struct err *err)
+{
+	struct list list = { .state = LIST_MADE };
+	struct candidates k = { .block = 0 };
+	enum result result = RESULT_NONE;
+
+	list_add_hash(&list, (uint32_t)sums_key_hash(key));
+	for (uint64_t at = sum->first; result == RESULT_NONE && at < sum->last;) {
+		uint32_t i = block_find_index(s, at), to, n;
+		struct block *b = i < s->blocks->count ? s->blocks->list[i] : NULL;
+
+		if (b == NULL || b->first >= sum->last)
+			break;
+		if (b->live == 0) {
+			at = b->last + 1;
+		} else if (block_know(b, err) != RESULT_OK) {
+			result = RESULT_ERROR;
+		} else {
+			to = number_upto(b, sum->last);
+			n = candidate_next(&list, &k, b, number_from(b, at), &to);
+			at = b->first + (n <= to ? n : to) + 1;
+			result = n <= to ? load_if_keyed(s, at - 1, key, m, err) : RESULT_NONE;
+		}
+	}
+	free(k.bits);
+	list_clear(&list);
+	return (result);
+}
+
+/* The ends of a sum are only bounds, once their messages are removed. */
+enum result
+search_key(struct stream *s, struct str key, const struct sum *sum, struct store_message *m, struct err *err)
+{
+	enum result result = load_if_keyed(s, sum->last, key, m, err);
+
+	if (result == RESULT_NONE)
+		STEPS_UNIT(result = scan_for_key(s, key, sum, m, err));
+	return (result);
+}
+
 /* ---- from the sums of a few subjects ---- */
 
 /* The subject's next message from `from` on is not below the result; UINT64_MAX: it has none. */
@@ -432,7 +484,7 @@ load_next(struct stream_filter *f, uint64_t seq, bool surviving, struct store_me
 	if (result != RESULT_OK)
 		return (result);
 	if (f->stream->blocks->losses.seqs.size > 0 && (!surviving || stream_awaits_repair(f->stream)))
-		lost = stream_lost_among(f->stream, f->subjects, f->count, seq, found != 0 ? found - 1 : UINT64_MAX, err);
+		lost = stream_lost_among(f->stream, filter_texts(f), seq, found != 0 ? found - 1 : UINT64_MAX, err);
 	if (found == 0 && lost == 0)
 		return (RESULT_NONE);
 	m->seq = lost != 0 ? lost : found;

@@ -141,7 +141,7 @@ page_get(const struct stream_filter *f)
 	while (*at != NULL && !is_same((*at)->filter, f))
 		at = &(*at)->next;
 	if (*at == NULL && (*at = calloc(1, sizeof(**at))) != NULL &&
-	    ((*at)->filter = stream_filter_new(f->stream, f->subjects, f->count)) == NULL)
+	    ((*at)->filter = stream_filter_new(f->stream, filter_texts(f))) == NULL)
 		page_free(at);
 	return (*at == NULL ? NULL : at);
 }

@@ -7,6 +7,7 @@
 
 #include "common/base/id_table_sweep.h"
 #include "natsd-js/store/block/block.h"
+#include "natsd-js/store/find/filter.h"
 #include "natsd-js/store/find/walk.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
@@ -26,7 +27,7 @@ struct level { /* the subjects below one prefix */
 struct walk {
 	struct stream *stream;
 	const struct filter_tree *tree;
-	struct str only;
+	struct filter only;
 	walk_visit *visit;
 	void *arg;
 	uint64_t epoch;
@@ -41,6 +42,8 @@ struct walk {
 	/* during a call: */
 	uint64_t began, until;
 	bool stopped, failed;
+	enum result naming; /* of a long subject */
+	struct err *err;
 	unsigned depth;
 	struct level levels[PREFIX_TOKENS_MAX + 1];
 };
@@ -48,17 +51,17 @@ struct walk {
 static bool
 must_stop(const struct walk *w)
 {
-	return (w->stopped || w->failed || w->epoch != w->stream->epoch ||
+	return (w->stopped || w->failed || w->naming == RESULT_ERROR || w->epoch != w->stream->epoch ||
 	    steps_taken() >= w->until || slice_is_over(w->began) || bounded_reads_are_late());
 }
 
 static bool
 matches(const struct walk *w, struct str subject)
 {
-	if (w->only.n == 0)
+	if (filter_is_any(w->only))
 		return (w->tree == NULL || filter_tree_first(w->tree, subject) != NULL);
 	steps_take(1);
-	return (subject_matches(subject, w->only));
+	return (filter_takes(w->only, subject));
 }
 
 static struct filter_follow
@@ -309,7 +312,7 @@ see_key(void *arg, struct str subject, bool whole, const struct sum *stored)
 	struct sum sum;
 
 	/* Only its messages have the text of a long subject. */
-	if (!whole && stream_load(w->stream, stored->last, &m, NULL) != RESULT_OK)
+	if (!whole && (w->naming = search_key(w->stream, subject, stored, &m, w->err)) != RESULT_OK)
 		return (!must_stop(w));
 	if (!whole)
 		subject = m.subject;
@@ -386,6 +389,8 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 	w->began = steps_taken();
 	w->until = until;
 	w->stopped = false;
+	w->naming = RESULT_OK;
+	w->err = err;
 	while (result == RESULT_OK && w->phase != WALK_ENDED && !must_stop(w)) {
 		if (w->depth == 0)
 			next_phase(w);
@@ -400,6 +405,8 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 		return (read_is_late(err));
 	if (result != RESULT_OK)
 		return (result);
+	if (w->naming == RESULT_ERROR)
+		return (RESULT_ERROR);
 	if (w->failed)
 		return (store_no_memory(err));
 	if (w->epoch != w->stream->epoch)
@@ -408,7 +415,7 @@ walk_run(struct walk *w, uint64_t until, struct err *err)
 }
 
 struct walk *
-walk_new(struct stream *s, const struct filter_tree *tree, struct str only, walk_visit *visit, void *arg)
+walk_new(struct stream *s, const struct filter_tree *tree, struct filter only, walk_visit *visit, void *arg)
 {
 	struct walk *w = malloc(sizeof(*w));
 

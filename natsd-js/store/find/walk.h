@@ -23,12 +23,13 @@ typedef bool walk_visit(void *arg, struct str subject, const struct sum *);
 
 /*
  * walk_new - the tree is borrowed and may not change; NULL for it: all subjects.  NULL: no memory.
- *	`only` is empty, or the text of the tree's single filter, which is faster to compare.
+ *	`only` is FILTER_ALL, or the tree's single filter, which is faster to compare.
  * walk_free - before its stream goes; NULL is fine.
  * walk_run - goes on.  RESULT_OK: it has ended.  RESULT_AGAIN: the slice is over, steps_taken() has reached
  *	`until`, or the visitor said false.  RESULT_NONE: the stream's epoch has changed, and the walk is void.
+ *	RESULT_ERROR: a subject cannot be read.
  */
-struct walk *walk_new(struct stream *, const struct filter_tree *, struct str only, walk_visit *, void *arg);
+struct walk *walk_new(struct stream *, const struct filter_tree *, struct filter only, walk_visit *, void *arg);
 void walk_free(struct walk *);
 enum result walk_run(struct walk *, uint64_t until, struct err *);
 

@@ -35,6 +35,25 @@ key_of(struct str subject, char room[SUMS_KEY_MAX])
 	return ((struct str){ room, SUMS_KEY_MAX });
 }
 
+bool
+sums_key_is_of(struct str key, struct str subject)
+{
+	char room[SUMS_KEY_MAX];
+
+	return (str_eq(key, key_of(subject, room)));
+}
+
+uint64_t
+sums_key_hash(struct str key)
+{
+	struct rd in;
+
+	if (key.n != SUMS_KEY_MAX)
+		return (XXH3_64bits(key.p, key.n));
+	in = rd_of(key.p + SUMS_TEXT_MAX, SUMS_KEY_MAX - SUMS_TEXT_MAX);
+	return (rd_u64(&in));
+}
+
 int
 sums_put(struct buf *b, struct str subject, const struct sum *sum)
 {

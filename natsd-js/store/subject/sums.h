@@ -26,6 +26,8 @@
 /* The key of a longer subject is its beginning and its hash. */
 #define SUMS_TEXT_MAX 400u
 #define SUMS_KEY_MAX (SUMS_TEXT_MAX + 8u)
+bool sums_key_is_of(struct str key, struct str subject);
+uint64_t sums_key_hash(struct str key); /* the subject_hash() of its subject */
 
 struct sums;
 
@@ -82,7 +84,7 @@ enum result sums_find(struct sums *, uint64_t uid, struct str subject, struct su
  * sums_each_from - visits the stream's subjects that begin with `prefix`, in the order of their
  *	bytes, until fn returns false.  It also stops among removed subjects when the slice of steps
  *	is used up.  The cursor is then behind that subject.  Without `whole`, the text is only a
- *	key, and the message `last` has the subject.  fn may read the index, but not write it.
+ *	key, and only the messages have the subject.  fn may read the index, but not write it.
  * sums_rewind - moves the cursor to the beginning, or ends it.
  * sums_skip - moves the cursor behind all subjects with this prefix, which ends with a dot and is no
  *	longer than SUMS_TEXT_MAX.

@@ -60,7 +60,7 @@ count_listed(void *arg, struct str subject, const struct filter_state *state)
 static void
 audit_filter(const struct js_stream *s, const struct contents *c, struct str text)
 {
-	struct stream_filter *f = must_have(stream_filter_new(s->stored, &text, 1));
+	struct stream_filter *f = must_have(stream_filter_new(s->stored, filters_parse(&text, 1)));
 	struct filter_state expected = { .messages = 0 }, found;
 	uint64_t listed = 0;
 	struct store_message m;

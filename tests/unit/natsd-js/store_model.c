@@ -256,7 +256,7 @@ purge(struct model_stream *ms, struct stream *s, struct seed *seed)
 			below = 0;
 		else
 			keep = 0;
-		result = stream_purge_filter(s, filter, below, keep, &purged, NULL);
+		result = stream_purge_filter(s, filter_parse(filter), below, keep, &purged, NULL);
 		for (uint64_t seq = 1; seq <= ms->last; seq++)
 			matching += ms->messages[seq].here &&
 			    subject_matches(model_subject(ms->messages[seq].subject), filter);
@@ -497,7 +497,7 @@ static void
 look_more(const struct model_stream *ms, struct stream *s, struct seed *seed)
 {
 	struct str filter = str_of(filters[seed_below(seed, FILTERS)]);
-	struct stream_filter *f = stream_filter_new(s, &filter, 1);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(&filter, 1));
 	uint64_t upto = seed_below(seed, (unsigned)ms->last + 2), at;
 	uint64_t first = ms->last + 1;
 	int64_t time = ms->last_time - (int64_t)seed_below(seed, 300);
@@ -544,7 +544,7 @@ model_look(const struct model *m, struct store *store, struct seed *seed)
 		return;
 	look_more(ms, s, seed);
 	from = seed_below(seed, 2) == 0 ? 0 : seed_below(seed, (unsigned)ms->last + 2);
-	f = stream_filter_new(s, list, count);
+	f = stream_filter_new(s, filters_parse(list, count));
 	for (uint64_t seq = from == 0 ? 1 : from; seq <= ms->last; seq++) {
 		struct str text = model_subject(ms->messages[seq].subject);
 

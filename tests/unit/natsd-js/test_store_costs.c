@@ -48,7 +48,7 @@ count_with(struct stream_filter *f, uint64_t from, uint64_t expected)
 static uint64_t
 count(const struct str *subjects, unsigned n, uint64_t from, uint64_t expected)
 {
-	struct stream_filter *f = stream_filter_new(rig.stream, subjects, n);
+	struct stream_filter *f = stream_filter_new(rig.stream, filters_parse(subjects, n));
 	uint64_t steps = count_with(f, from, expected);
 
 	stream_filter_free(f);
@@ -75,7 +75,7 @@ backlog_costs(int place, unsigned messages, uint64_t *steps)
 	steps[COVERING] = count(&STR("S.*.*"), 1, half + 1, half);
 	steps[RESUMED] = count(&STR("S.17.*"), 1, 101, (messages - 100) / GROUPS);
 	steps[NEAR_END] = count(&STR("S.17.*"), 1, messages - 99, 100 / GROUPS);
-	f = stream_filter_new(rig.stream, &STR("S.17.*"), 1);
+	f = stream_filter_new(rig.stream, filters_parse(&STR("S.17.*"), 1));
 	n = count_with(f, half + 1, half / GROUPS);
 	/* By blocks and subjects: far less than a step for each message that was counted. */
 	if (messages > SMALL && place != SUMS_SEALED)

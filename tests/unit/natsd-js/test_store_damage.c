@@ -406,7 +406,7 @@ START_TEST(a_loss_outlives_a_restart_and_fails_the_reads_across_it)
 	struct disk *d = base(true);
 	struct store *store = open_with_lost_start(d);
 	struct stream *s = stream_find(store, STR("A"), STR("S"));
-	struct stream_filter *all = stream_filter_new(s, NULL, 0);
+	struct stream_filter *all = stream_filter_new(s, FILTERS_ALL);
 	struct stream_lasts lasts;
 	struct snapshot *backup;
 	struct store_message m;

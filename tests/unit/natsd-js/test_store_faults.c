@@ -168,7 +168,7 @@ purge(struct stream *s, int kind)
 	ck_assert((kind == 0 ? stream_purge_all(s, &purged, NULL) :
 	    kind == 1 ? stream_purge_below(s, PURGED_FROM + 50, &purged, NULL) :
 	    kind == 2 ? stream_purge_keep(s, 7, &purged, NULL) :
-	    stream_purge_filter(s, STR("odd"), 0, 3, &purged, NULL)) == RESULT_OK);
+	    stream_purge_filter(s, filter_parse(STR("odd")), 0, 3, &purged, NULL)) == RESULT_OK);
 	ck_assert_uint_gt(purged, 50);
 }
 

@@ -221,7 +221,7 @@ last_of(struct stream *s)
 static void
 walk(struct stream *s, const struct str *subjects, unsigned n, uint64_t from, unsigned expect)
 {
-	struct stream_filter *f = stream_filter_new(s, subjects, n);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(subjects, n));
 	struct store_message m = { .seq = 0 };
 	unsigned count = 0;
 
@@ -260,7 +260,7 @@ next_from_the_middle(struct stream *s)
 static void
 filtered(struct stream *s, const struct str *subjects, unsigned n, uint64_t from, unsigned expect)
 {
-	struct stream_filter *f = stream_filter_new(s, subjects, n);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(subjects, n));
 	struct filter_state st;
 	struct err err;
 
@@ -289,7 +289,7 @@ static void
 lasts(struct stream *s)
 {
 	const struct str subjects[] = { STR("rare.1"), STR("rare.3"), STR("w.x.made"), STR("none") };
-	struct stream_filter *f = stream_filter_new(s, subjects, 4);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(subjects, 4));
 	struct stream_lasts found;
 	struct err err;
 
@@ -314,7 +314,7 @@ seen(void *arg, struct str subject, const struct filter_state *st)
 static void
 subjects(struct stream *s)
 {
-	struct stream_filter *f = stream_filter_new(s, &STR("*.*"), 1);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(&STR("*.*"), 1));
 	unsigned count = 0;
 	struct err err;
 
@@ -389,7 +389,7 @@ START_TEST(new_subjects_are_seen)
 	char text[32];
 
 	must(stream_create(store, &c, &s, &err), &err);
-	f = stream_filter_new(s, &STR("new.*"), 1);
+	f = stream_filter_new(s, filters_parse(&STR("new.*"), 1));
 	for (unsigned i = 0; i < 3000; i++) {
 		struct store_message m = { .time = i, .payload = { .p = payload, .n = sizeof(payload) } };
 
@@ -442,7 +442,7 @@ START_TEST(followers_miss_nothing)
 
 	must(stream_create(store, &c, &s, &err), &err);
 	for (unsigned i = 0; i < FOLLOWERS; i++)
-		f[i] = stream_filter_new(s, &filters[i], 1);
+		f[i] = stream_filter_new(s, filters_parse(&filters[i], 1));
 	stream_state(s, &st);
 	for (unsigned turn = 0; st.last_seq < COUNT; turn++) {
 		struct store_message m = { .time = turn, .payload = { .p = payload, .n = sizeof(payload) } };
@@ -512,7 +512,7 @@ START_TEST(a_subject_is_found_in_the_open_block)
 		for (prev = from; prev > 0 && of[prev] != want;)
 			prev--;
 		subject = (struct str){ text, (size_t)snprintf(text, sizeof(text), "s.%u", want) };
-		f = stream_filter_new(s, &subject, 1);
+		f = stream_filter_new(s, filters_parse(&subject, 1));
 		ck_assert_uint_eq(stream_next(f, from, &m, NULL) == RESULT_OK ? m.seq : last + 1, next);
 		ck_assert_uint_eq(stream_last(s, subject, from, &m, NULL) == RESULT_OK ? m.seq : 0, prev);
 		stream_filter_free(f);

@@ -269,7 +269,7 @@ END_TEST
 static void
 nothing_is_said(struct stream *s)
 {
-	struct stream_filter *all = stream_filter_new(s, NULL, 0);
+	struct stream_filter *all = stream_filter_new(s, FILTERS_ALL);
 	struct stream_limits l = { .max_msgs = 2 };
 	struct filter_state st;
 	struct store_message m;

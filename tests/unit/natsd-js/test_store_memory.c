@@ -131,7 +131,7 @@ thin_out(struct store *store, struct stream *s)
 static void
 read_all(struct store *store, struct stream *s, uint64_t want)
 {
-	struct stream_filter *f = stream_filter_new(s, &STR("orders.*.new"), 1);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(&STR("orders.*.new"), 1));
 	struct store_message m;
 	uint64_t n = 0;
 	char text[40];

@@ -172,7 +172,7 @@ use(struct store *store, struct acked *a)
 		now.put = true;
 	if (store_wait(store, NULL) == RESULT_OK)
 		*a = now;
-	f = stream_filter_new(s, &STR("a"), 1);
+	f = stream_filter_new(s, filters_parse(&STR("a"), 1));
 	if (f != NULL) {
 		(void)stream_filtered(f, 0, &st, NULL);
 		(void)stream_next(f, 1, &m, NULL);

@@ -212,7 +212,7 @@ short_one(uint64_t seq)
 static unsigned
 count(struct stream *s, struct str filter)
 {
-	struct stream_filter *f = stream_filter_new(s, &filter, 1);
+	struct stream_filter *f = stream_filter_new(s, filters_parse(&filter, 1));
 	struct store_message m = { .seq = 0 };
 	unsigned n = 0;
 

@@ -132,7 +132,7 @@ START_TEST(a_count_waits_for_the_recount)
 	unsigned calls = 0;
 
 	reopen_without_sums(SUMS_IN_MEMORY);
-	f = stream_filter_new(rig.stream, &STR("*.17"), 1);
+	f = stream_filter_new(rig.stream, filters_parse(&STR("*.17"), 1));
 	do {
 		IN_TURN(result, stream_filtered(f, 0, &found, NULL));
 		calls++;

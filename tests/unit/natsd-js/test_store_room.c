@@ -256,7 +256,7 @@ remove_slice(struct stream *s, int way)
 	uint64_t purged;
 
 	if (way == 0)
-		return (stream_purge_filter(s, STR("1.*"), 0, 3, &purged, NULL));
+		return (stream_purge_filter(s, filter_parse(STR("1.*")), 0, 3, &purged, NULL));
 	if (way == 1)
 		return (stream_purge_keep(s, 3, &purged, NULL));
 	if (way < 4)

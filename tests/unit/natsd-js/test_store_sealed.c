@@ -116,7 +116,7 @@ must_have(struct store *store, unsigned n)
 	ck_assert(stream_last(s, STR("MARK.a3.MARKsubject"), UINT64_MAX, &m, NULL) == RESULT_OK);
 	ck_assert_uint_eq(m.seq, (n - 4) / 30 * 30 + 4);
 	ck_assert(stream_last(s, STR("MARK.a3"), UINT64_MAX, &m, NULL) == RESULT_NONE);
-	f = stream_filter_new(s, &filter, 1);
+	f = stream_filter_new(s, filters_parse(&filter, 1));
 	ck_assert(stream_filtered(f, 0, &st, NULL) == RESULT_OK);
 	ck_assert_uint_eq(st.messages, (n + 26) / 30);
 	stream_filter_free(f);

@@ -108,7 +108,7 @@ disturb(bool rare)
 	else if (chance < 800)
 		remove_near(last - seed_below(&seed, 3));
 	else if (chance < 820)
-		(void)stream_purge_filter(rig.stream, str_of(names[seed_below(&seed, SUBJECTS - 5) + 5]),
+		(void)stream_purge_filter(rig.stream, filter_parse(str_of(names[seed_below(&seed, SUBJECTS - 5) + 5])),
 		    0, 0, &purged, NULL);
 	else if (chance < 830)
 		slice_rig_settle(&rig);
@@ -160,7 +160,7 @@ ask(struct question *q)
 		for (unsigned k = 0; k < SUBJECTS; k++)
 			q->matches[k] |= subject_matches(str_of(names[k]), parts[i]);
 	}
-	q->filter = stream_filter_new(rig.stream, parts, n);
+	q->filter = stream_filter_new(rig.stream, filters_parse(parts, n));
 	ck_assert_ptr_nonnull(q->filter);
 }
 
@@ -268,7 +268,7 @@ START_TEST(broad_counts_are_exact_without_rows)
 		ck_assert(stream_sums_ready(rig.stream, NULL) == RESULT_OK);
 		slice_rig_settle(&rig);
 		rig.store->options.subject_cache = 8u << 10;
-		q.filter = stream_filter_new(rig.stream, &STR("s.>"), 1);
+		q.filter = stream_filter_new(rig.stream, filters_parse(&STR("s.>"), 1));
 		do {
 			for (unsigned k = 0; k < 10; k++)
 				disturb(false);
@@ -302,7 +302,7 @@ START_TEST(a_sweep_forgets_the_bounds_of_the_descent)
 		enum result result;
 
 		append(round * (SUBJECTS / 100));
-		q.filter = stream_filter_new(rig.stream, &STR("s.>"), 1);
+		q.filter = stream_filter_new(rig.stream, filters_parse(&STR("s.>"), 1));
 		do {
 			if (is_sweeping(q.filter)) {
 				remove_near(last);
@@ -411,7 +411,7 @@ START_TEST(writers_do_not_keep_an_answer_away)
 	unsigned turns;
 
 	begin(SUMS_IN_MEMORY, 3000);
-	f = stream_filter_new(rig.stream, &STR("*.*.*.none"), 1);
+	f = stream_filter_new(rig.stream, filters_parse(&STR("*.*.*.none"), 1));
 	for (int count = 0; count < 2; count++) {
 		for (turns = 0, result = RESULT_AGAIN; is_unfinished(result); turns++) {
 			for (unsigned i = 0; i < 150; i++)
@@ -460,7 +460,7 @@ bulk_slice(enum bulk what)
 	switch (what) {
 	case BY_FILTER:
 	case KEEP_OF_FILTER:
-		return (stream_purge_filter(rig.stream, STR("s.*.*"), 0, what == BY_FILTER ? 0 : 10,
+		return (stream_purge_filter(rig.stream, filter_parse(STR("s.*.*")), 0, what == BY_FILTER ? 0 : 10,
 		    &purged, NULL));
 	case BELOW:
 		return (stream_purge_below(rig.stream, 7991, &purged, NULL));
@@ -829,7 +829,7 @@ START_TEST(a_purge_of_scattered_messages_ends_with_its_slice)
 		    .payload = { payload, sizeof(payload) } });
 	slice_rig_settle(&rig);
 	do {
-		IN_TURN(result, stream_purge_filter(rig.stream, STR("a"), 0, 0, &purged, NULL));
+		IN_TURN(result, stream_purge_filter(rig.stream, filter_parse(STR("a")), 0, 0, &purged, NULL));
 		ck_assert_uint_lt(purged, 8);
 	} while (is_unfinished(result));
 	ck_assert_uint_eq(stream_messages(rig.stream), 1024 - 16);

@@ -400,7 +400,7 @@ START_TEST(a_filtered_purge_of_large_messages_keeps_to_its_slices)
 	pass_seconds(3);
 	while (is_unfinished(result)) {
 		steps_begin_turn(STEPS_SLICE_MIN);
-		result = stream_purge_filter(stream, STR("k.0"), 0, 0, &purged, NULL);
+		result = stream_purge_filter(stream, filter_parse(STR("k.0")), 0, 0, &purged, NULL);
 		steps_end_turn();
 		ck_assert_uint_le(purged, 8);
 	}

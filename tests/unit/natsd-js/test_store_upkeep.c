@@ -84,7 +84,7 @@ static void
 expect_keys(unsigned count)
 {
 	const struct str parts[] = { STR("k.00001.*"), STR("k.*.v"), STR("k.00002.v") };
-	struct stream_filter *f = stream_filter_new(rig_find(store, "S"), parts, 3);
+	struct stream_filter *f = stream_filter_new(rig_find(store, "S"), filters_parse(parts, 3));
 	unsigned next = 0;
 	uint64_t total;
 
@@ -115,7 +115,7 @@ walk_filter(struct str filter, unsigned *visits)
 
 	ck_assert_int_eq(filter_tree_add(&tree, filter, visits, &entries), 0);
 	ck_assert(stream_sums_ready(rig_find(store, "S"), NULL) == RESULT_OK);
-	w = walk_new(rig_find(store, "S"), &tree, STR_NONE, count_visit, visits);
+	w = walk_new(rig_find(store, "S"), &tree, FILTER_ALL, count_visit, visits);
 	ck_assert(walk_run(w, steps_taken() + 300, NULL) == RESULT_OK);
 	walk_free(w);
 	filter_tree_remove(&tree, &entries);
@@ -195,7 +195,7 @@ START_TEST(a_long_listing_works_in_slices)
 	rig_checkpoint(store);
 	ck_assert(store_has_room(store, 0));
 	add_keys(11000, count);
-	f = stream_filter_new(rig_find(store, "S"), &STR("k.>"), 1);
+	f = stream_filter_new(rig_find(store, "S"), filters_parse(&STR("k.>"), 1));
 	steps_begin_turn(STEPS_SLICE);
 	while (is_unfinished(stream_subjects_page(f, 5000, 10000, is_next_key, &next, &total, NULL))) {
 		steps_begin_turn(STEPS_SLICE);
