@@ -64,12 +64,14 @@ decide_next(struct request *rq, const struct batch *b, struct atomic_commit *x)
 {
 	struct rd in = rd_of(x->messages.data + x->decided_bytes, x->messages.len - x->decided_bytes);
 	struct publish *p = begin_next(b, x, &in);
+	enum result r;
 
 	p->rq = rq;
-	if (in.short_ ? publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH) != 0 : publish_decide(p) != 0) {
+	r = in.short_ ? result_of(publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH)) : publish_decide(p);
+	if (r != RESULT_OK) {
 		x->why = p->why;
 		publish_end(p);
-		return (is_unfinished(p->result) ? p->result : RESULT_ERROR);
+		return (r);
 	}
 	p->rq = NULL;
 	request_drop_filter(rq);
@@ -98,29 +100,31 @@ reserve_all(struct js_stream *s, struct atomic_commit *x)
 	return (0);
 }
 
-static int
+static enum result
 propose_all(struct js_stream *s, struct atomic_commit *x)
 {
 	for (struct publish *p = x->all; p < x->all + x->count; p++) {
-		if (publish_propose(p) != 0) {
+		enum result r = publish_propose(p);
+
+		if (r != RESULT_OK) {
 			if (p > x->all) /* no memory, or an unreadable file: exiting takes all back */
 				fatal("an atomic batch is stored in part, and its commit abandoned: %s", p->why.text);
 			x->why = p->why;
 			s->batch_bytes = 0;
-			return (-1);
+			return (r);
 		}
 		s->batch_bytes -= atomic_journal_size(&p->proposed.m);
 	}
-	return (0);
+	return (RESULT_OK);
 }
 
-/* RESULT_NONE: the decisions are outdated. */
+/* RESULT_NONE: the decisions are outdated, or the hold has ended without a message stored. */
 static enum result
 store(struct request *rq, const struct batch *b, struct atomic_commit *x)
 {
 	struct publish *last = &x->all[x->count - 1];
 	struct js_stream *s = b->stream;
-	bool stored;
+	enum result r;
 
 	if (x->all[0].proposed.m.seq != s->log->last_seq(s) + 1)
 		return (RESULT_NONE);
@@ -128,11 +132,11 @@ store(struct request *rq, const struct batch *b, struct atomic_commit *x)
 		return (WAIT_ROOM);
 	request_drop_lookup(rq);
 	last->proposed.reply = rq->msg.reply;
-	STEPS_UNIT(stored = reserve_all(s, x) == 0 && propose_all(s, x) == 0);
-	if (stored && !stream_is_replicated(s))
+	STEPS_UNIT(r = reserve_all(s, x) == 0 ? propose_all(s, x) : RESULT_ERROR);
+	if (r == RESULT_OK && !stream_is_replicated(s))
 		publish_ack(rq, &(struct pub_ack){ .seq = last->proposed.m.seq, .total = last->total, .batch = b->id,
 		    .count = x->count });
-	return (stored ? RESULT_OK : RESULT_ERROR);
+	return (is_unfinished(r) ? RESULT_NONE : r);
 }
 
 /* ---- the whole ---- */

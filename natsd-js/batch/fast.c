@@ -198,13 +198,15 @@ static void
 store(const struct fast *f)
 {
 	struct batch_progress *at = &f->b->progress;
-	int rc = publish_decide(f->p);
+	enum result r = publish_decide(f->p);
 
-	if (request_defer(f->rq, f->p->result))
+	if (request_defer(f->rq, r))
 		return;
 	if (f->operation == OP_START)
 		tell_flow(f);
-	if (rc != 0 || publish_propose(f->p) != 0) {
+	if (r == RESULT_OK && request_defer(f->rq, r = publish_propose(f->p)))
+		return;
+	if (r != RESULT_OK) {
 		refused(f);
 		return;
 	}

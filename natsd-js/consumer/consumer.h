@@ -487,7 +487,7 @@ struct str consumer_letter_headers(const struct js_consumer *, const struct stor
 void consumer_retry_letter(struct js_consumer *, struct delivery *, size_t bytes, struct str why);
 
 /* letter_publish - as publish_now, but a stream that would discard the message at once refuses it. */
-int letter_publish(struct publish *);
+enum result letter_publish(struct publish *);
 
 /* ---- consumer_subject.c ---- */
 

@@ -62,15 +62,16 @@ discards(struct publish *p)
 	return (unwanted ? "its stream has interest retention, and no consumer for the letter" : NULL);
 }
 
-int
+enum result
 letter_publish(struct publish *p)
 {
+	enum result r = publish_decide(p);
 	const char *why;
 
-	if (publish_decide(p) != 0)
-		return (-1);
+	if (r != RESULT_OK)
+		return (r);
 	if ((why = discards(p)) != NULL)
-		return (api_fail(&p->why, API_STREAM_STORE_FAILED, why, NULL));
+		return (result_of(api_fail(&p->why, API_STREAM_STORE_FAILED, why, NULL)));
 	return (publish_propose(p));
 }
 
@@ -109,10 +110,8 @@ copy_to(struct js_stream *to, const struct store_message *m, struct err *err)
 	if (r != RESULT_OK)
 		return (r);
 	publish_begin(&p, to, FROM_SERVER, m);
-	if (letter_publish(&p) != 0) {
+	if ((r = letter_publish(&p)) != RESULT_OK)
 		(void)err_set(err, "%s", p.why.text);
-		r = is_unfinished(p.result) ? p.result : RESULT_ERROR;
-	}
 	publish_end(&p);
 	return (r);
 }

@@ -63,18 +63,18 @@ store_letter(struct replica *r, const struct letter_origin *o, uint64_t seq, con
 {
 	char receipt[RECEIPT_MAX];
 	bool decided = true;
+	enum result result;
 	struct publish p;
 
 	publish_begin(&p, r->stream, FROM_SERVER, m);
 	p.proposed.receipt = receipt_encode(o, seq, receipt);
-	if (letter_publish(&p) == 0) {
+	if ((result = letter_publish(&p)) == RESULT_OK) {
 		if (!stream_is_replicated(r->stream))
 			receipts_add(r, p.proposed.receipt);
 		wr_u64(&done->stored, seq);
-	} else if (is_unfinished(p.result) || p.why.error == API_STREAM_TOO_MANY_REQUESTS ||
-	    p.why.error == API_CLUSTER_NOT_LEADER) {
+	} else if (is_unfinished(result) || p.why.error == API_CLUSTER_NOT_LEADER) {
 		if (wr_len(&done->stored) + wr_len(&done->refused) == 0)
-			done->waits = p.result;
+			done->waits = result;
 		decided = false;
 	} else {
 		done->why = p.why;

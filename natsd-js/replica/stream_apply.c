@@ -44,7 +44,6 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 		.subject = m->drawn.n > 0 ? m->drawn : m->subject, .headers = m->headers, .payload = m->payload };
 	struct js_stream *s = r->stream;
 	struct publish p;
-	bool stored;
 	enum result result;
 
 	if ((result = js_stream_ready(s, m->subject.n + m->headers.n + m->payload.n)) != RESULT_OK)
@@ -62,14 +61,14 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 	    (r->log.unreconciled && reconcile_omits(r, seq)) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
 	p.proposed.m.promised |= p.proposed.skipped; /* passing over it frees more of the log than its id takes */
-	stored = publish_propose(&p) == 0;
-	replica_fail(r, stored || p.why.error == API_STREAM_TOO_MANY_REQUESTS ? NULL : p.why.text);
-	if (stored && p.h->source.n > 0)
+	result = publish_propose(&p);
+	replica_fail(r, result == RESULT_ERROR ? p.why.text : NULL);
+	if (result == RESULT_OK && p.h->source.n > 0)
 		sources_see(s, p.h->source);
-	if (stored && !p.proposed.skipped && r->group.leading)
+	if (result == RESULT_OK && !p.proposed.skipped && r->group.leading)
 		retention_arrived(s, &p.proposed.m);
 	publish_end(&p);
-	return (stored ? RESULT_OK : r->failure == NULL ? WAIT_ROOM : RESULT_ERROR);
+	return (result);
 }
 
 /* The log has made the message durable, so the reply does not wait for the stream's lane. */

@@ -109,14 +109,14 @@ track_refusal(struct source *src, uint64_t seq, const char *why)
 	    STREAM_ARG(src->stream), seq, STR_ARG(src->config->name), why);
 }
 
-static int
+static enum result
 store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 {
 	const struct frame_msg *from = &rq->msg;
 	struct store_message m = { .subject = from->subject, .payload = from->payload };
 	struct arena memory = ARENA_INIT;
 	struct publish p;
-	int rc;
+	enum result r;
 
 	m.headers = copied_headers(src, from, of->seq, &memory);
 	for (unsigned i = 0; i < src->transform_count; i++)
@@ -128,15 +128,12 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
 	p.rq = rq;
-	if (src->stream->log->defers(&p)) {
-		rq->result = WAIT_PEER;
-		rc = -1;
-	} else if ((rc = publish_now(&p)) != 0 && !request_is_deferred(rq)) {
+	r = src->stream->log->defers(&p) ? WAIT_PEER : publish_now(&p);
+	if (!request_defer(rq, r) && r != RESULT_OK)
 		track_refusal(src, of->seq, p.why.text);
-	}
 	publish_end(&p);
 	arena_free(&memory);
-	return (rc);
+	return (r);
 }
 
 /* A gap in the deliveries, or a refused copy, starts a new consumer at the missing message. */
@@ -150,7 +147,7 @@ take_message(struct source *src, struct request *rq)
 		return;
 	if (of.seq <= source_taken(src)) {
 		src->number += of.number == src->number + 1;
-	} else if (of.number == src->number + 1 && store_copy(src, rq, &of) == 0) {
+	} else if (of.number == src->number + 1 && store_copy(src, rq, &of) == RESULT_OK) {
 		src->number++;
 		src->seq = of.seq;
 	} else if (!request_is_deferred(rq)) {

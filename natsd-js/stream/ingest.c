@@ -70,13 +70,14 @@ publish_ack(const struct request *rq, const struct pub_ack *ack)
 static void
 take_single(struct request *rq, struct publish *p)
 {
+	enum result r;
 	uint64_t seq;
 
 	p->proposed.reply = rq->msg.reply;
 	p->rq = rq;
-	if (publish_now(p) != 0) {
-		if (request_is_deferred(rq))
-			return;
+	if (request_defer(rq, r = publish_now(p)))
+		return;
+	if (r != RESULT_OK) {
 		/* The message may also have reached a newer leader, which stores it. */
 		if (p->why.error == API_STREAM_WRONG_LAST_SEQUENCE || p->why.error == API_STREAM_WRONG_LAST_MSG_ID)
 			p->stream->log->confirm_read(p->stream);
@@ -140,7 +141,7 @@ dry_run(struct request *rq, const struct hub_request *from)
 		if (is_trace_only(m.headers))
 			f.error = STR("batch publish does not support trace-only messages");
 	} else {
-		if (publish_decide(&p) != 0)
+		if (publish_decide(&p) != RESULT_OK)
 			f.error = str_of(p.why.text);
 		else if (p.duplicate != 0)
 			f.error = STR("msgid is duplicate");

@@ -152,13 +152,12 @@ store(struct stream *stored, struct proposed_message *pm, struct err *err)
 int
 message_record(struct proposal *p, struct api_failure *why)
 {
-	struct err err;
+	struct err err = { .text = "the journal has no room" };
 	enum result r = store(p->stream->stored, p->message, &err);
 
 	if (r == RESULT_OK)
 		return (0);
-	if (is_unfinished(r))
-		return (api_fail(why, API_STREAM_TOO_MANY_REQUESTS, NULL, NULL));
+	p->result = r;
 	if (r != RESULT_FULL || stream_fenced(p->stream->stored) != NULL)
 		return (api_fail(why, API_STREAM_STORE_FAILED, err.text, NULL));
 	advise_out_of_storage(p->stream);

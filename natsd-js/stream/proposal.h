@@ -80,7 +80,7 @@ enum ack_kind {
 struct proposal {
 	enum proposal_kind kind;
 	bool committed;			 /* by a replicated log */
-	enum result result;		 /* out; unfinished: a removal has failed, and is to be repeated */
+	enum result result;		 /* out; unfinished: a message or removal has failed, and is to be repeated */
 	const struct frame_msg *request; /* REMOVE, PURGE: such a log answers it; may be NULL */
 	int64_t time;		      /* ns since the epoch */
 	struct js_stream *stream;     /* set by STREAM_CREATE, freed by STREAM_DELETE */

@@ -58,7 +58,7 @@ last_seq_of(struct publish *p, struct filter filter, uint64_t *seq)
 	if (filter_is_literal(filter))
 		STEPS_UNIT(r = message_last_on(p->stream->stored, filter.text, &last, &err));
 	else if (is_unfinished(r = message_last(p->stream->stored, p->rq, filter, &last, &err)) && p->rq != NULL)
-		p->result = r;
+		p->search = r;
 	*seq = r == RESULT_OK ? last.seq : 0;
 	return (r == RESULT_OK || r == RESULT_NONE ? 0 : store_refuses(p, err.text));
 }
@@ -208,7 +208,7 @@ check_duplicate(struct publish *p)
 	if (p->rq == NULL)
 		STEPS_UNIT(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err));
 	else if (is_unfinished(r = stream_id(p->stream->stored, m->id, m->time, &p->duplicate, &err)))
-		p->result = r;
+		p->search = r;
 	if (r != RESULT_OK)
 		p->duplicate = 0;
 	if (r == RESULT_ERROR)
@@ -417,18 +417,18 @@ decide(struct publish *p)
 }
 
 /* Whatever was decided on a read that timed out is void. */
-int
+enum result
 publish_decide(struct publish *p)
 {
+	enum result search;
 	int rc;
 
 	bounded_reads_begin();
 	rc = decide(p);
-	if ((p->result = store_tried(p->result)) == RESULT_OK)
-		return (rc);
-	if (p->rq != NULL)
-		p->rq->result = p->result;
-	return (store_refuses(p, "the disk does not answer"));
+	if ((search = store_tried(p->search)) == RESULT_OK)
+		return (result_of(rc));
+	(void)store_refuses(p, "the disk does not answer"); /* for a caller that cannot wait */
+	return (search);
 }
 
 void
@@ -449,19 +449,23 @@ publish_derive(struct publish *p, bool transform)
 		(void)find_previous(p);
 }
 
-int
+enum result
 publish_propose(struct publish *p)
 {
 	struct proposal proposal = { .kind = PROPOSE_MESSAGE, .time = p->proposed.m.time,
 		.stream = p->stream, .message = &p->proposed, .committed = p->origin >= FROM_LOG };
 
-	return (p->duplicate != 0 ? 0 : propose(&proposal, &p->why));
+	if (p->duplicate != 0 || propose(&proposal, &p->why) == 0)
+		return (RESULT_OK);
+	return (is_unfinished(proposal.result) ? proposal.result : RESULT_ERROR);
 }
 
-int
+enum result
 publish_now(struct publish *p)
 {
-	return (publish_decide(p) != 0 ? -1 : publish_propose(p));
+	enum result r = publish_decide(p);
+
+	return (r == RESULT_OK ? publish_propose(p) : r);
 }
 
 bool
@@ -474,7 +478,7 @@ publish_reads_wait(struct request *rq, const struct store_message *m)
 		return (false);
 	publish_begin(&p, s, FROM_CLIENT, m);
 	p.rq = rq;
-	(void)publish_decide(&p);
+	(void)request_defer(rq, publish_decide(&p));
 	publish_end(&p);
 	return (request_is_deferred(rq));
 }
@@ -491,7 +495,7 @@ publish_begin(struct publish *p, struct js_stream *s, enum origin origin,
 	p->origin = origin;
 	p->before = NULL;
 	p->rq = NULL;
-	p->result = RESULT_OK;
+	p->search = RESULT_OK;
 	p->memory = ARENA_INIT;
 	p->h = &none;
 	p->proposed = (struct proposed_message){ .m = *m };
@@ -522,12 +526,12 @@ publish_own(struct js_stream *s, struct str subject, struct str headers, struct 
 {
 	struct store_message m = { .subject = subject, .headers = headers, .payload = payload };
 	struct publish p;
-	int rc;
+	enum result r;
 
 	publish_begin(&p, s, FROM_SERVER, &m);
-	if ((rc = publish_now(&p)) != 0 && !is_unfinished(p.result))
+	if ((r = publish_now(&p)) == RESULT_ERROR)
 		log_warn("stream " STREAM_FMT " refuses a message of the server: %s", STREAM_ARG(s),
 		    p.why.text);
 	publish_end(&p);
-	return (rc == 0 ? RESULT_OK : is_unfinished(p.result) ? p.result : RESULT_ERROR);
+	return (r);
 }

@@ -32,14 +32,14 @@ struct publish {
 	struct js_stream *stream;
 	enum origin origin;
 	struct in_flight *before; /* NULL: it is decided alone */
-	struct request *rq;	  /* that a long search may defer; NULL: searches are not sliced */
+	struct request *rq;	  /* keeps the progress of a long search; NULL: searches are not sliced */
 	struct arena memory;	  /* for what is rewritten */
 	const struct js_headers *h;
 	struct proposed_message proposed;
 	uint64_t duplicate;  /* sequence of the message that has its id; 0: none */
 	struct str total;    /* of a counter */
 	uint64_t on_subject; /* in an atomic batch: messages of its subject, with it */
-	enum result result; /* unfinished: nothing is decided, and the publish begins again later */
+	enum result search; /* publish.c: unfinished, if a check has failed for that reason */
 	struct api_failure why;
 	struct js_headers parsed;
 };
@@ -54,11 +54,11 @@ void publish_end(struct publish *);
  * publish_decide - fills in `proposed`, or `duplicate`.
  * publish_propose - stores what was decided.
  * publish_now - both.
- * 0; -1: p->why, or p->result is unfinished, which also defers p->rq.
+ * RESULT_ERROR: it is refused, see p->why.  Unfinished: nothing is stored, and the publish has to begin again later.
  */
-int publish_decide(struct publish *);
-int publish_propose(struct publish *);
-int publish_now(struct publish *);
+enum result publish_decide(struct publish *);
+enum result publish_propose(struct publish *);
+enum result publish_now(struct publish *);
 
 /* publish_reads_wait - reads in slices what deciding the message needs, for a fast batch, whose searches are not sliced.
  *	true: the request is deferred. */
