@@ -9,6 +9,7 @@
 #include "natsd-js/batch/atomic.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/hold.h"
+#include "natsd-js/stream/task.h"
 
 #define MESSAGES_DEFAULT 1000
 #define STAGED_MAX ((size_t)64 << 20)
@@ -59,25 +60,33 @@ check_count(struct publish *p, uint64_t count)
 	    api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%" PRId64, most));
 }
 
-/* All of it has to fit into one commit. */
-static int
-check_bytes(struct publish *p, const struct batch *b)
+/* All of it has to fit into one commit, with the list of the removals that cannot be done at once. */
+int
+atomic_check_size(struct publish *p, struct atomic_size size)
 {
-	if (b->staged_bytes + atomic_staged_size(&p->proposed.m) <= STAGED_MAX &&
-	    b->progress.journal_bytes + atomic_journal_size(&p->proposed.m) <= store_commit_max(p->stream->lane->store))
+	if (size.purges > TASKS_PURGE_BYTES_MAX)
+		return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes of roll-up subjects", TASKS_PURGE_BYTES_MAX));
+	if (size.staged <= STAGED_MAX && size.journal + size.purges <= store_commit_max(p->stream->lane->store))
 		return (0);
 	return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes", STAGED_MAX));
 }
 
-/* Staged messages are in memory.  An account gets no more of that than it leaves to the others. */
 static int
-check_memory(struct publish *p)
+check_bytes(struct publish *p, const struct batch *b)
+{
+	return (atomic_check_size(p, (struct atomic_size){ .staged = b->staged_bytes + atomic_staged_size(&p->proposed.m),
+	    .journal = b->progress.journal_bytes + atomic_journal_size(&p->proposed.m) }));
+}
+
+/* Staged messages are in memory.  An account gets no more of that than it leaves to the others. */
+int
+atomic_check_memory(struct publish *p, size_t bytes)
 {
 	const struct js_account *a = p->stream->account;
 	uint64_t own = a->staged_bytes[STORAGE_FILE] + a->staged_bytes[STORAGE_MEMORY];
 	uint64_t most = options_budget(a->js->options, ALL_STAGED_MAX, 8);
 
-	if (a->js->staged_bytes + own + 2 * atomic_staged_size(&p->proposed.m) <= most)
+	if (a->js->staged_bytes + own + 2 * bytes <= most)
 		return (0);
 	return (publish_refuse(p, API_ATOMIC_PUBLISH_TOO_MANY_INFLIGHT));
 }
@@ -129,7 +138,9 @@ admit(struct publish *p, struct batch *b, uint64_t seq)
 	}
 	if (check_count(p, seq - eob) != 0 || (!eob && check_bytes(p, b) != 0))
 		return (abandon(b, "large"));
-	return (p->h->batch_commit.p == NULL && check_memory(p) != 0 ? abandon(b, "large") : 0);
+	if (p->h->batch_commit.p == NULL && atomic_check_memory(p, atomic_staged_size(&p->proposed.m)) != 0)
+		return (abandon(b, "large"));
+	return (0);
 }
 
 void

@@ -11,6 +11,15 @@ void atomic_encode(struct buf *, const struct store_message *);
 size_t atomic_staged_size(const struct store_message *);
 size_t atomic_journal_size(const struct store_message *); /* the room that storing it needs */
 
+struct atomic_size { /* sums over its messages */
+	size_t staged, journal;
+	size_t purges; /* tasks_purge_bytes */
+};
+
+/* atomic_check_size - of a whole batch.  atomic_check_memory - it may take so many more bytes.  0; -1: p->why. */
+int atomic_check_size(struct publish *, struct atomic_size);
+int atomic_check_memory(struct publish *, size_t bytes);
+
 /*
  * atomic_commit_begin - for the request that ends the batch; with_last: its own message belongs to it.
  * atomic_commit_continue - while that request holds the stream.  The batch is NULL if it was closed meanwhile.

@@ -6,6 +6,7 @@
 
 #include "natsd-js/batch/atomic.h"
 #include "natsd-js/stream/hold.h"
+#include "natsd-js/stream/task.h"
 
 #define MESSAGE_STEPS 4u
 
@@ -13,7 +14,8 @@ struct atomic_commit {
 	struct buf messages; /* as they were staged, and the last one */
 	uint32_t pieces;     /* of the batch, that are gathered */
 	bool gathered;
-	size_t decided_bytes, journal_bytes;
+	size_t decided_bytes; /* of `messages` */
+	struct atomic_size size; /* of those, as they will be stored */
 	uint64_t count, decided;
 	struct in_flight before;
 	struct api_failure why;
@@ -58,6 +60,21 @@ begin_next(const struct batch *b, struct atomic_commit *x, struct rd *in)
 	return (p);
 }
 
+/* A counter, a transform or an added header can make a message far larger than it was staged. */
+static int
+check_decided(struct publish *p, struct atomic_commit *x, size_t staged_bytes)
+{
+	struct atomic_size size = x->size;
+
+	size.staged += atomic_staged_size(&p->proposed.m);
+	size.journal += atomic_journal_size(&p->proposed.m);
+	size.purges += tasks_purge_bytes(&p->proposed);
+	if (atomic_check_size(p, size) != 0 || (size.staged > staged_bytes && atomic_check_memory(p, size.staged - staged_bytes) != 0))
+		return (-1);
+	x->size = size;
+	return (0);
+}
+
 /* A message's search is kept in the request's lookup until it is decided. */
 static enum result
 decide_next(struct request *rq, const struct batch *b, struct atomic_commit *x)
@@ -68,6 +85,8 @@ decide_next(struct request *rq, const struct batch *b, struct atomic_commit *x)
 
 	p->rq = rq;
 	r = in.short_ ? result_of(publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH)) : publish_decide(p);
+	if (r == RESULT_OK)
+		r = result_of(check_decided(p, x, x->messages.len - rd_left(&in)));
 	if (r != RESULT_OK) {
 		x->why = p->why;
 		publish_end(p);
@@ -86,16 +105,11 @@ decide_next(struct request *rq, const struct batch *b, struct atomic_commit *x)
 static int
 reserve_all(struct js_stream *s, struct atomic_commit *x)
 {
-	size_t bytes = 0, ids = 0;
 	struct err err;
 
-	for (const struct publish *p = x->all; p < x->all + x->count; p++) {
-		bytes += atomic_journal_size(&p->proposed.m);
-		ids += p->proposed.m.id.n > 0;
-	}
-	if (stream_can_take(s->stored, bytes, ids, &err) != RESULT_OK)
+	if (stream_can_take(s->stored, x->size.journal, x->before.ids.count, &err) != RESULT_OK)
 		return (api_fail(&x->why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
-	s->batch_bytes = bytes;
+	s->batch_bytes = x->size.journal;
 	s->batch_messages = x->count;
 	return (0);
 }
@@ -128,7 +142,7 @@ store(struct request *rq, const struct batch *b, struct atomic_commit *x)
 
 	if (x->all[0].proposed.m.seq != s->log->last_seq(s) + 1)
 		return (RESULT_NONE);
-	if (!lane_has_room(rq->lane, x->journal_bytes))
+	if (!lane_has_room(rq->lane, x->size.journal + x->size.purges))
 		return (WAIT_ROOM);
 	request_drop_lookup(rq);
 	last->proposed.reply = rq->msg.reply;
@@ -189,8 +203,7 @@ atomic_commit_begin(struct request *rq, struct batch *b, const struct publish *l
 
 	atomic_commit_free(b->commit);
 	b->commit = must_have(malloc(sizeof(*b->commit) + count * sizeof(struct publish)));
-	*b->commit = (struct atomic_commit){ .messages = BUF_UNBOUNDED, .count = count,
-		.journal_bytes = b->progress.journal_bytes + atomic_journal_size(&last->proposed.m) };
+	*b->commit = (struct atomic_commit){ .messages = BUF_UNBOUNDED, .count = count };
 	(void)must_have(buf_room(&b->commit->messages, b->staged_bytes + atomic_staged_size(&last->proposed.m)));
 	atomic_commit_continue(rq, b, last);
 }

@@ -15,6 +15,7 @@
 #define TASK_STEPS 16u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define PURGE_OF_SUBJECT 0x81u /* the stored kind of a TASK_PURGE whose `*` and `>` are no wildcards */
+#define LISTED_BYTES (STORE_SLACK_BYTES / 2)
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define BLOCKED_NS (500 * NS_PER_MS) /* between two attempts */
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
@@ -256,22 +257,46 @@ feature_of(enum task_kind kind)
 	return (STORED_HARMLESS);
 }
 
-/* Returns the features of the tasks. */
+size_t
+tasks_purge_bytes(const struct proposed_message *pm)
+{
+	return ((pm->rollup == ROLLUP_NONE ? 0 : TASK_BYTES + (pm->rollup == ROLLUP_SUBJECT ? pm->m.subject.n : 0)) +
+	    (pm->ends_schedule.n == 0 ? 0 : TASK_BYTES + pm->ends_schedule.n));
+}
+
+/* One task of the same kind for the whole stream would do its work too. */
+static bool
+has_general_form(const struct task *t)
+{
+	return ((t->kind == TASK_LIMITS || t->kind == TASK_SWEEP || t->kind == TASK_SWEEP_UNWANTED) && t->request.subject.n == 0);
+}
+
+static void
+append_task(struct buf *value, const struct task *t, uint64_t epoch)
+{
+	struct wr out = wr_of(must_have(buf_room(value, task_bytes(t))), task_bytes(t));
+
+	task_encode(&out, t, epoch);
+	value->len += wr_len(&out);
+}
+
+/* Each commit stores the list anew, so the end of a long one is replaced by general forms.  Returns its features. */
 static unsigned
 encode_list(struct buf *value, const struct task_list *list, uint64_t epoch)
 {
+	unsigned features = 0, general = 0;
 	const struct task *t;
-	unsigned features = 0;
 
 	STAILQ_FOREACH(t, list, link) {
-		struct wr out = wr_of(must_have(buf_room(value, task_bytes(t))), task_bytes(t));
-
-		if (value->len + task_bytes(t) > STORE_SLACK_BYTES)
-			break; /* the rest is stored as the list gets shorter */
-		task_encode(&out, t, epoch);
-		value->len += wr_len(&out);
+		if (value->len + task_bytes(t) > LISTED_BYTES && has_general_form(t))
+			general |= 1u << t->kind;
+		else
+			append_task(value, t, epoch);
 		features |= feature_of(t->kind);
 	}
+	for (unsigned kind = 0; general >> kind != 0; kind++)
+		if ((general >> kind & 1) != 0)
+			append_task(value, &(struct task){ .kind = (enum task_kind)kind }, epoch);
 	return (features);
 }
 

@@ -54,6 +54,11 @@ bool tasks_block_subject(const struct js_stream *, struct str subject);
 bool tasks_block_limits(const struct js_stream *);
 bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
+/* tasks_purge_bytes - what the roll-up of a message and the end of its schedule may add to the stored list.  Those of one
+ * commit must stay within TASKS_PURGE_BYTES_MAX.  Limits and sweeps need no room there. */
+#define TASKS_PURGE_BYTES_MAX ((size_t)STORE_SLACK_BYTES)
+size_t tasks_purge_bytes(const struct proposed_message *);
+
 /* tasks_store_cleanup - a stream from elsewhere applies its limits and retention when it is loaded. */
 enum result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
 
