@@ -85,6 +85,7 @@ struct js_stream {
 	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
 	unsigned frozen;		/* backups that are saving its consumers */
 	bool suspect; /* a death counts against it */
+	bool has_refused_own; /* a message of the server, which the log has said */
 	bool purging; /* what the store removes now is part of a purge */
 
 	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */

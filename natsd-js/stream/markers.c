@@ -20,7 +20,10 @@
 
 struct markers {
 	struct js_stream *stream;
-	char *subjects[MARKERS_TURN];
+	struct expired {
+		char *subject;
+		uint64_t seq;
+	} last[MARKERS_TURN];
 	unsigned n;
 };
 
@@ -45,7 +48,7 @@ log_removal(struct js_stream *s, uint64_t seq)
 	return (!log.delays_expiry);
 }
 
-/* What it says no to goes when the marker is there. */
+/* What it says no to goes when its marker is stored or refused. */
 static bool
 may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 {
@@ -57,21 +60,23 @@ may_go(void *arg, const struct store_message *m, enum removal why, bool last)
 	if (all->stream->log->touches(all->stream, m->subject))
 		return (false);
 	steps_take(MARKER_STEPS); /* in advance, so that the store stops in time */
-	if (all->n < MARKERS_TURN && (all->subjects[all->n] = strndup(m->subject.p, m->subject.n)) != NULL)
-		all->n++;
+	if (all->n < MARKERS_TURN && (all->last[all->n].subject = strndup(m->subject.p, m->subject.n)) != NULL)
+		all->last[all->n++].seq = m->seq;
 	return (false);
 }
 
+/* If a limit or a full disk refuses the marker, the message goes without one: only that can make room. */
 static void
-mark(struct js_stream *s, const char *subject)
+mark(struct js_stream *s, const struct expired *last)
 {
 	int64_t ttl = s->config->subject_delete_marker_ttl;
 	struct buf headers = BUF_INIT(1024);
 	char text[DURATION_TEXT_MAX];
 
-	if (buf_addf(&headers, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: %s\r\nNats-Rollup: sub\r\n\r\n",
-	    duration_print(ttl, text)) == 0)
-		(void)publish_own(s, str_of(subject), buf_str(&headers), STR_NONE);
+	must(buf_addf(&headers, "NATS/1.0\r\nNats-Marker-Reason: MaxAge\r\nNats-TTL: %s\r\nNats-Rollup: sub\r\n\r\n",
+	    duration_print(ttl, text)));
+	if (publish_own(s, str_of(last->subject), buf_str(&headers), STR_NONE) == RESULT_ERROR)
+		(void)retention_remove(s, last->seq);
 	buf_free(&headers);
 }
 
@@ -88,8 +93,8 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	r = STORE_TRY(stream_expire_at(s->stored, time, marks ? may_go : NULL, &all, &err));
 	for (unsigned i = 0; i < all.n; i++) {
 		if (lane_has_room(s->lane, 0)) /* else, and if the disk is late, the store asks again */
-			mark(s, all.subjects[i]);
-		free(all.subjects[i]);
+			mark(s, &all.last[i]);
+		free(all.last[i].subject);
 	}
 	js_stream_changed(s);
 	if (r == RESULT_OK || is_unfinished(r))

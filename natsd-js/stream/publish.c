@@ -529,9 +529,11 @@ publish_own(struct js_stream *s, struct str subject, struct str headers, struct 
 	enum result r;
 
 	publish_begin(&p, s, FROM_SERVER, &m);
-	if ((r = publish_now(&p)) == RESULT_ERROR)
-		log_warn("stream " STREAM_FMT " refuses a message of the server: %s", STREAM_ARG(s),
+	if ((r = publish_now(&p)) == RESULT_ERROR && !s->has_refused_own) {
+		s->has_refused_own = true;
+		log_warn("stream " STREAM_FMT " refuses a message of the server: %s (further refusals are not logged)", STREAM_ARG(s),
 		    p.why.text);
+	}
 	publish_end(&p);
 	return (r);
 }

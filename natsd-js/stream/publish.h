@@ -78,7 +78,7 @@ publish_refuse(struct publish *p, enum api_error error)
 /* publish_admissible - the checks that need no header: sealed, size, storage.  0; -1: p->why. */
 int publish_admissible(struct publish *);
 
-/* publish_own - a message of the server; a refusal is logged, and is RESULT_ERROR.  WAIT_READ: the disk is late. */
+/* publish_own - publish_now for a message of the server.  A stream's first refusal is logged. */
 enum result publish_own(struct js_stream *, struct str subject, struct str headers, struct str payload);
 
 /* The reply to a publisher (ingest.c); none if the stream has no_ack. */
