@@ -25,7 +25,7 @@ static struct {
 	_Atomic int min; /* enum log_level */
 	_Atomic uint64_t dropped; /* since the start */
 	_Atomic uint64_t untold;  /* of them, not yet told of */
-	pthread_mutex_t lock;	  /* guards traced, with its bit of log_quiet_levels */
+	pthread_mutex_t lock;	  /* guards the sites, and traced with its bit of log_quiet_levels */
 	int traced;		  /* how many log_trace_some was told of */
 } sink = { .fd = -1, .min = LOG_LVL_INFO, .lock = PTHREAD_MUTEX_INITIALIZER };
 
@@ -203,15 +203,67 @@ log_bytes(enum log_level level, const char *text, size_t n)
 	errno = saved_errno;
 }
 
+/* ---- repeats ---- */
+
+#define SITES 512u /* more than a program has; the last one takes any excess */
+
+struct site {
+	const char *fmt;
+	int64_t paid_until; /* each line moves it on by a second */
+	uint64_t left_out;
+};
+
+static struct site *sites; /* under sink.lock; NULL: no bound */
+
+void
+log_bound_repeats(void)
+{
+	static struct site all[SITES];
+
+	sites = all;
+}
+
+/* false: this line is left out.  Otherwise *left_out is the number of those before it. */
+static bool
+admit(const char *fmt, uint64_t *left_out)
+{
+	int64_t now = mono_now().ns;
+	struct site *s = sites;
+	bool admitted;
+
+	pthread_mutex_lock(&sink.lock);
+	while (s->fmt != NULL && s->fmt != fmt && s < sites + SITES - 1)
+		s++;
+	s->fmt = fmt;
+	if ((admitted = s->paid_until <= now + (LOG_BURST - 1) * NS_PER_S))
+		s->paid_until = (s->paid_until > now ? s->paid_until : now) + NS_PER_S;
+	*left_out = s->left_out;
+	s->left_out = admitted ? 0 : s->left_out + 1;
+	pthread_mutex_unlock(&sink.lock);
+	return (admitted);
+}
+
+static bool
+is_bounded(enum log_level level)
+{
+	return (sites != NULL && level >= LOG_LVL_INFO && level < LOG_LVL_FATAL);
+}
+
+/* ---- lines ---- */
+
 void
 log_at(enum log_level level, const char *fmt, va_list ap)
 {
 	char text[LOG_TEXT_MAX];
+	uint64_t left_out = 0;
 	int saved_errno = errno;
 
-	if (log_wants(level)) {
+	if (log_wants(level) && (!is_bounded(level) || admit(fmt, &left_out))) {
 		if (vsnprintf(text, sizeof(text), fmt, ap) < 0)
 			text[0] = '\0';
+		if (left_out > 0)
+			(void)snprintf(text + strlen(text), sizeof(text) - strlen(text), " (%llu similar lines were left out)",
+			    (unsigned long long)left_out);
 		log_bytes(level, text, strlen(text));
 	}
 	errno = saved_errno;

@@ -73,6 +73,13 @@ void log_trace_some(bool more);
  * they do not fit; its length.  Both ends of the log socket use it: a child is not believed. */
 size_t log_escape(char *to, const char *text, size_t len);
 
+/*
+ * log_bound_repeats - from now on one call in the source writes LOG_BURST lines, and then one a second.  Its next line says
+ *	how many were left out.  Debug, trace and fatal lines are exempt.  Before a second thread exists.
+ */
+#define LOG_BURST 1000
+void log_bound_repeats(void);
+
 /* log_dropped - lines lost since the start because nobody read them. */
 uint64_t log_dropped(void);
 

@@ -110,6 +110,7 @@ hub_new(const struct hub_role *role, void *ctx)
 	struct hub *h = calloc(1, sizeof(*h));
 
 	log_to_supervisor(CTL_LOG_FD);
+	log_bound_repeats();
 	steps_use_clock();
 	pthread_setname_np(pthread_self(), role_program(role->role)); /* we were started by descriptor */
 	if (h == NULL)

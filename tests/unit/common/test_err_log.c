@@ -7,6 +7,7 @@
 
 #include "common/base/err.h"
 #include "common/base/log.h"
+#include "common/base/mono.h"
 #include "common/base/role.h"
 #include "tests/unit/unit.h"
 
@@ -181,6 +182,22 @@ START_TEST(log_drops_and_tells)
 }
 END_TEST
 
+START_TEST(log_bounds_the_repeats_of_each_line)
+{
+	struct seen seen = { 0 };
+	struct mono began = mono_now();
+
+	log_to_function(see, &seen);
+	log_bound_repeats();
+	for (unsigned i = 0; i < 3 * LOG_BURST; i++)
+		log_warn("again %u", i);
+	ck_assert_uint_ge(seen.lines, LOG_BURST);
+	ck_assert_int_le(seen.lines, LOG_BURST + 1 + mono_diff_ns(mono_now(), began) / NS_PER_S);
+	log_warn("another");
+	ck_assert_str_eq(seen.line, "another");
+}
+END_TEST
+
 START_TEST(role_names)
 {
 	ck_assert_str_eq(role_name(ROLE_FRONT), "front");
@@ -199,4 +216,5 @@ UNIT_MAIN("err, log, role",
     tcase_add_test(tc, log_least_level);
     tcase_add_test(tc, log_cuts_long_lines);
     tcase_add_test(tc, log_drops_and_tells);
+    tcase_add_test(tc, log_bounds_the_repeats_of_each_line);
     tcase_add_test(tc, role_names);)
