@@ -36,6 +36,14 @@ is_plain(struct str token)
 	    memchr(token.p, '>', token.n) == NULL);
 }
 
+/* A transform can make such a subject.  No filter matches it, so none may pass for one that covers the stream. */
+static bool
+has_empty_token(struct str subject)
+{
+	return (subject.n == 0 || subject.p[0] == '.' || subject.p[subject.n - 1] == '.' ||
+	    memmem(subject.p, subject.n, "..", 2) != NULL);
+}
+
 void
 pattern_add(struct pattern *p, struct str subject)
 {
@@ -44,6 +52,11 @@ pattern_add(struct pattern *p, struct str subject)
 	char text[PATTERN_MAX];
 	size_t n = 0;
 
+	if (has_empty_token(subject)) {
+		if (!str_eq(pattern_text(p), STR(">")))
+			pattern_set(p, STR(">"));
+		return;
+	}
 	if (matches(p, subject))
 		return;
 	old = subject_iter(p->len == 0 ? subject : pattern_text(p));

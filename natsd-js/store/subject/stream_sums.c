@@ -49,7 +49,8 @@ stream_sums_see(struct stream *s, struct str subject, const struct subject_sum *
 
 	if (s->messages == 0)
 		s->sums->pattern.len = 0;
-	else if (s->sums->pattern.open && sibling != NULL && sibling->count > 0 && !s->sums->doubtful)
+	else if (s->sums->pattern.open && sibling != NULL && sibling->count > 0 && !s->sums->doubtful &&
+	    subject.n > 0 && subject.p[subject.n - 1] != '.')
 		return;
 	pattern_add(&s->sums->pattern, subject);
 }
