@@ -388,18 +388,26 @@ last_words(struct supervise *s, struct supervised *sd)
 	}
 }
 
-/* Memory streams outlive natsd-js, so only the end of the server frees the memory for whose lack it is killed. */
+/* Memory streams outlive natsd-js, so its death does not free the memory for whose lack it is killed. */
 static void
-give_up_without_memory(struct supervise *s, struct supervised *sd, int status)
+give_up_memory_streams(struct supervise *s, struct supervised *sd, int status)
 {
 	bool starved = sd->child.role == ROLE_JS && WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL &&
 	    !sd->child.after_fault && s->setup.storage != NULL && storage_fills_memory(s->setup.storage) &&
 	    mono_diff_ns(mono_now(), sd->child.started) < child_policy.useful_after_ms * NS_PER_MS;
+	struct err e;
 
 	sd->starved_lives = starved ? sd->starved_lives + 1 : 0;
-	if (sd->starved_lives >= HOPELESS_LIVES)
-		s->setup.on_hopeless(s->setup.ctx, role_program(ROLE_JS),
-		    "it is killed again and again, probably for lack of memory; lower max_memory_store");
+	if (sd->starved_lives < HOPELESS_LIVES)
+		return;
+	if (volatile_renew(&s->setup.storage->memory, &e) != 0) {
+		log_error("The memory streams cannot be given up: %s", e.text);
+		return;
+	}
+	log_error("All memory streams are given up: natsd-js is killed again and again, probably for lack of memory; "
+	    "lower max_memory_store");
+	sd->starved_lives = 0;
+	sd->child.wait_until = mono_now();
 }
 
 static void
@@ -432,7 +440,7 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	if (sd->child.role == ROLE_JS && !sd->was_up && sd->child.words.fatal && !sd->awaits_disk)
 		sd->child.useless = HOPELESS_LIVES; /* its store will not open next time either */
 	give_up_hopeless(s, sd);
-	give_up_without_memory(s, sd, status);
+	give_up_memory_streams(s, sd, status);
 	if (sd->child.role == ROLE_FRONT) {
 		supervise_tell_hubs(s);
 		if (s->lame) {

@@ -20,6 +20,18 @@ volatile_make(struct volatile_store *v, uint64_t bytes, struct err *e)
 	return (-1);
 }
 
+int
+volatile_renew(struct volatile_store *v, struct err *e)
+{
+	struct volatile_store empty;
+
+	if (volatile_make(&empty, v->room, e) != 0)
+		return (-1);
+	volatile_remove(v);
+	*v = empty;
+	return (0);
+}
+
 void
 volatile_remove(struct volatile_store *v)
 {

@@ -20,6 +20,9 @@ struct volatile_store {
 int volatile_make(struct volatile_store *, uint64_t bytes, struct err *);
 void volatile_remove(struct volatile_store *);
 
+/* volatile_renew - replaces it by an empty one, while no natsd-js runs.  0; -1: it is unchanged. */
+int volatile_renew(struct volatile_store *, struct err *);
+
 /* volatile_bytes - the memory that it takes now. */
 uint64_t volatile_bytes(const struct volatile_store *);
 

@@ -139,7 +139,7 @@ def memory_streams_reach_their_limit_before_their_store_is_full():
 
 
 @test(server=False, natsd_only=True)
-def subjects_count_as_memory_and_repeated_kills_end_the_server():
+def subjects_count_as_memory_and_repeated_kills_give_up_memory_streams():
 	with Server(JS, http=True, start=False) as server:
 		with_mounts(server, SMALL_MACHINE)
 		server.start()
@@ -152,12 +152,18 @@ def subjects_count_as_memory_and_repeated_kills_end_the_server():
 			s.api("STREAM.PURGE.M")
 			while s.state("M")["bytes"] < 10 << 20:
 				s.store("m.a", body="x" * 100000)
+			s.stream("F")
+			s.store("f.a")
 			server.restart_role("js")
 			for _ in range(5):
 				wait_until(lambda: s.state("M"), "natsd-js")
 				os.kill(server.role("js"), signal.SIGKILL)
-		server.wait_log("probably for lack of memory")
-		server.gives_up(10)
+			server.wait_log("All memory streams are given up")
+			equal(s.api("STREAM.NAMES")["streams"], ["F"])
+			equal(s.publish("f.a")["seq"], 2)
+			s.stream("M", storage="memory")
+			equal(s.publish("m.a")["seq"], 1)
+			true(page(server, "/jsz")["memory"] < 1000, "the memory is still counted")
 
 
 @test(config=JS, start=False, http=True, natsd_only=True)
