@@ -192,7 +192,9 @@ int disk_list(struct disk *, int dir, disk_list_fn *, void *arg); /* without "."
 /* disk_lock - an exclusive lock that lives as long as the handle; -1 with EWOULDBLOCK: held. */
 int disk_lock(struct disk *, int handle);
 
-/* disk_space - bytes that may still be written, as far as the system tells. */
+/* disk_space - bytes that may still be written, as far as the system tells: none without inodes, and DISK_UNLIMITED on a
+ * file system that states no size.  Most quotas do not show. */
+#define DISK_UNLIMITED (UINT64_C(1) << 60)
 int disk_space(struct disk *, int dir, uint64_t *bytes);
 
 /*

@@ -250,6 +250,9 @@ posix_lock(struct disk *disk, int handle)
 	return (flock(fd_of(disk, handle), LOCK_EX | LOCK_NB));
 }
 
+/* The last inodes are left to the checkpoint that records a removal. */
+#define INODES_LEAST 8u
+
 static int
 posix_space(struct disk *disk, int dir, uint64_t *bytes)
 {
@@ -257,7 +260,10 @@ posix_space(struct disk *disk, int dir, uint64_t *bytes)
 
 	if (fstatvfs(fd_of(disk, dir), &st) != 0)
 		return (-1);
-	*bytes = (uint64_t)st.f_bavail * (uint64_t)st.f_frsize;
+	if (st.f_files != 0 && st.f_favail < INODES_LEAST)
+		*bytes = 0;
+	else
+		*bytes = st.f_blocks == 0 ? DISK_UNLIMITED : (uint64_t)st.f_bavail * (uint64_t)st.f_frsize;
 	return (0);
 }
 

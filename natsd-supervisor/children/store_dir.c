@@ -103,7 +103,7 @@ store_dir_capacity(int dir)
 {
 	struct statvfs fs;
 
-	if (fstatvfs(dir, &fs) != 0)
+	if (fstatvfs(dir, &fs) != 0 || fs.f_blocks == 0)
 		return (UNKNOWN_DISK_BYTES);
 	/* The limit outlasts whatever fills the disk at the moment. */
 	if ((uint64_t)fs.f_bavail * fs.f_frsize < FULL_DISK_BYTES)

@@ -433,6 +433,10 @@ store_checkpoint(struct store *store, struct err *err)
 	struct steps_held held = steps_hold();
 	enum result result = checkpoint(store, err);
 
+	if (result == RESULT_OK && space_hurry_trial(store)) {
+		checkpoint_errand(store, reserve_errand(store, mono_now()));
+		result = cut_wait(store, err);
+	}
 	steps_release(held);
 	return (result);
 }

@@ -17,6 +17,7 @@ struct resizing {
 	enum space_job what;
 	uint64_t bytes;
 	bool failed;
+	struct err why;
 };
 
 /* Pseudo-random bytes: zeros take no space on a file system that compresses or deduplicates. */
@@ -41,9 +42,9 @@ reserve_fill(struct disk *disk, int handle, uint64_t size)
 
 /* It gets its name when it is whole. */
 static int
-reserve_make(const struct job_place *at, uint64_t size)
+reserve_make(const struct job_place *at, uint64_t size, struct err *err)
 {
-	int handle = store_file_open(at->below, at->top, RESERVE_FRESH, DISK_CREATE, NULL), result;
+	int handle = store_file_open(at->below, at->top, RESERVE_FRESH, DISK_CREATE, err), result;
 
 	if (handle < 0)
 		return (-1);
@@ -51,8 +52,10 @@ reserve_make(const struct job_place *at, uint64_t size)
 	disk_close(at->below, handle);
 	if (result == 0)
 		result = disk_rename(at->below, at->top, RESERVE_FRESH, at->top, SPACE_RESERVE_FILE);
-	if (result != 0)
+	if (result != 0) {
+		(void)err_sys(err, "the reserve");
 		(void)disk_unlink(at->below, at->top, RESERVE_FRESH);
+	}
 	return (result);
 }
 
@@ -72,7 +75,7 @@ resizing_run(struct errand *errand)
 	struct resizing *x = (struct resizing *)errand;
 
 	if (x->what == SPACE_RESERVE) {
-		x->failed = reserve_make(x->at, x->bytes) != 0;
+		x->failed = reserve_make(x->at, x->bytes, &x->why) != 0;
 	} else if (x->bytes == 0 || reserve_cut(x->at, x->bytes) != 0) {
 		x->bytes = 0;
 		x->failed = disk_unlink(x->at->below, x->at->top, SPACE_RESERVE_FILE) != 0 && errno != ENOENT;
@@ -86,7 +89,7 @@ resizing_end(struct errand *errand, struct store *store)
 	struct resizing *x = (struct resizing *)errand;
 
 	if (store != NULL)
-		space_landed(store, x->what, x->bytes, x->failed);
+		space_landed(store, x->what, x->bytes, x->failed ? &x->why : NULL);
 	free(x);
 }
 

@@ -182,7 +182,7 @@ store_wait(struct store *store, struct err *err)
 		else
 			store_sleep(store);
 		if (journal_error(store->journal, err)) {
-			result = err != NULL && err->sys == ENOSPC ? RESULT_FULL : RESULT_ERROR;
+			result = err != NULL && is_no_space(err) ? RESULT_FULL : RESULT_ERROR;
 			break;
 		}
 	}

@@ -20,6 +20,7 @@
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define COPY_SLACK (1u << 20) /* for the other files of its checkpoint */
 #define INTAKE_SHARE 4u /* A message may be in the journal, its block and a copy of that at once. */
+#define TRIAL_MS 500
 #define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
 
 static uint64_t
@@ -32,6 +33,13 @@ static uint64_t
 clamp(uint64_t n, uint64_t low, uint64_t high)
 {
 	return (least(n > low ? n : low, high));
+}
+
+static int
+free_space(const struct store *store, uint64_t *bytes)
+{
+	*bytes = 0;
+	return (store->shared->owners[0]->commit->space.denied ? 0 : disk_space(store->disk, store->top, bytes));
 }
 
 void
@@ -67,7 +75,7 @@ store_room(const struct store *any)
 	uint64_t needed = journal + MARGIN_SEGMENTS * segment + o->reserve + o->block_bytes +
 	    2 * o->write_cache * store->shared->count;
 
-	if (disk_space(store->disk, store->top, &space) != 0)
+	if (free_space(store, &space) != 0)
 		return (UINT64_MAX / 2);
 	space += store->commit->space.held + least(journal_bytes(store->journal), journal);
 	return (space - least(space, needed));
@@ -171,7 +179,7 @@ space_allows(const struct store *store, uint64_t bytes)
 {
 	uint64_t space;
 
-	return (disk_space(store->disk, store->top, &space) != 0 || space >= room_for_copy(store, bytes));
+	return (free_space(store, &space) != 0 || space >= room_for_copy(store, bytes));
 }
 
 bool
@@ -181,7 +189,7 @@ space_takes_large(const struct store *store, uint64_t bytes, bool promised, stru
 
 	if (!promised)
 		need += store->blocks->tail_bytes + journal_margin(store->shared->owners[0]);
-	if (disk_space(store->disk, store->top, &space) != 0 || space >= need)
+	if (free_space(store, &space) != 0 || space >= need)
 		return (true);
 	err_set(err, "the disk is full");
 	return (false);
@@ -194,7 +202,7 @@ space_lend_reserve(struct store *store, uint64_t bytes)
 	struct space *x = &first->commit->space;
 	uint64_t space, lent = x->held - least(x->held, space_job_bytes(first, SPACE_GIVE_UP));
 
-	if (x->full && lent > 0 && disk_space(store->disk, store->top, &space) == 0 &&
+	if (x->full && lent > 0 && free_space(store, &space) == 0 &&
 	    space + lent >= room_for_copy(store, bytes))
 		x->wanted = true;
 }
@@ -233,7 +241,7 @@ uint64_t
 space_job_bytes(const struct store *store, enum space_job what)
 {
 	if (what != SPACE_GIVE_UP)
-		return (store->commit->space.size);
+		return (store->commit->space.size + (what == SPACE_RESERVE && store->commit->space.denied ? margin(store) : 0));
 	if (store->commit->space.most < SPACE_RESERVE_SMALL || needs_all_of_reserve(store))
 		return (0);
 	return (least(store->commit->space.held, RESERVE_LAST));
@@ -316,7 +324,7 @@ space_turn(struct store *store, struct mono now)
 	x->peak = clamp(all_waits(store), x->peak, UINT64_MAX);
 	x->look_at = mono_add_ms(now, SPACE_MS);
 	x->look_beyond = UINT64_MAX;
-	if (disk_space(store->disk, store->top, &space) != 0)
+	if (free_space(store, &space) != 0)
 		return (SPACE_NOTHING);
 	reserve_limit(store, space);
 	/* The subjects of memory streams compete for the same memory as their files. */
@@ -324,12 +332,19 @@ space_turn(struct store *store, struct mono now)
 		space -= least(space, store->shared->owners[i]->commit->space.heap);
 	need = margin(store);
 	ample = 2 * need + x->size + TIGHT_BLOCKS * (uint64_t)store->options.block_bytes;
+	if (journal_error(store->journal, &err) && is_no_space(&err))
+		x->wanted = x->refused = true;
+	if (atomic_exchange(&x->refused, false) && space >= ample && !store->options.in_memory) {
+		x->denied = true;
+		space = 0;
+	}
+	if (x->denied && x->trial_at.ns == 0)
+		x->trial_at = mono_add_ms(now, TRIAL_MS);
 	x->full = space < need + reserve_owed(x);
 	x->tight = space < ample;
 	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
 	report_fullness(store, now);
-	x->wanted |= journal_error(store->journal, &err) && is_no_space(&err);
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
 		x->wanted |= x->full || journal_is_starved(store->journal);
 		journal_want_commit(store->journal); /* it tries to make one */
@@ -342,6 +357,8 @@ space_turn(struct store *store, struct mono now)
 	if (x->wanted && x->held > space_job_bytes(store, SPACE_GIVE_UP))
 		return (SPACE_GIVE_UP);
 	x->wanted = x->wanted_all = false;
+	if (x->denied)
+		return (mono_before(now, x->trial_at) ? SPACE_NOTHING : SPACE_RESERVE);
 	if (space > AMPLE_BYTES && mono_diff_ns(now, x->reserve_at) < 0)
 		return (SPACE_NOTHING);
 	if (x->held > x->size)
@@ -370,6 +387,7 @@ space_failed(struct store *store, const struct err *err)
 	if (store_has_files_to_delete(store))
 		store->shared->owners[0]->commit->space.wanted_all = true;
 	store->shared->owners[0]->commit->space.wanted = true;
+	store->shared->owners[0]->commit->space.refused = true;
 	store->commit->space.look_at = (struct mono){ .ns = 0 };
 }
 
@@ -388,6 +406,16 @@ space_precede_checkpoint(struct store *store)
 	}
 }
 
+bool
+space_hurry_trial(struct store *store)
+{
+	struct space *x = &store->commit->space;
+
+	if (x->denied)
+		x->look_at = x->trial_at = (struct mono){ .ns = 1 };
+	return (x->denied);
+}
+
 void
 space_job_begins(struct store *store)
 {
@@ -395,10 +423,19 @@ space_job_begins(struct store *store)
 }
 
 void
-space_landed(struct store *store, enum space_job what, uint64_t bytes, bool failed)
+space_landed(struct store *store, enum space_job what, uint64_t bytes, const struct err *failure)
 {
 	struct space *x = &store->commit->space;
+	bool failed = failure != NULL;
 
+	if (what == SPACE_RESERVE) {
+		x->refused = failed && is_no_space(failure);
+		if (x->denied && !x->refused) { /* it has shown room for the margin */
+			x->denied = x->full = false;
+			x->shortfall = 0;
+		}
+		x->trial_at = (struct mono){ .ns = 0 };
+	}
 	x->resizing = x->overdrawn = false;
 	if (!failed)
 		x->held = bytes;

@@ -8,6 +8,9 @@
  * or a write fails for want of space, it is given up.  When there is space again the store is not
  * full any more, at the same look, and the reserve is made again.
  *
+ * A quota shows only in writes that fail although there seems to be room.  The free space then counts as none, until a
+ * trial has made a reserve that also has room for the margin.
+ *
  * The first owner looks, and has the reserve; the others say what waits for their files.
  *
  * The reserve is at most as large as the options say, half of the journal, and an eighth of what is free.
@@ -47,6 +50,9 @@ struct space {
 	struct mono reserve_at; /* with ample space, the reserve is not made before */
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
+	_Atomic bool refused; /* a write has failed for want of space since the last look */
+	_Atomic bool denied;  /* by a quota, as it seems */
+	struct mono trial_at; /* 0: the next look sets it */
 	bool full_reported;
 	_Atomic uint64_t freed; /* bytes that all owners have deleted or purged, and that are not expected yet */
 	enum space_outlook outlook;
@@ -72,7 +78,7 @@ struct space {
  * space_allows - so many more bytes can be written beside those that wait.
  * space_takes_large - a large record fits now.  One that did not would go to the journal, and stop that too.
  * space_lend_reserve - gives up the reserve if the store is full, and space_allows only without it.
- * space_landed - that is done.  space_failed - a write did not succeed. */
+ * space_landed - that is done; `failure` is NULL if it has succeeded.  space_failed - a write did not succeed. */
 void space_open(struct store *);
 enum space_job space_turn(struct store *, struct mono now);
 uint64_t space_job_bytes(const struct store *, enum space_job);
@@ -80,8 +86,9 @@ bool space_allows(const struct store *, uint64_t bytes);
 bool space_takes_large(const struct store *, uint64_t bytes, bool promised, struct err *);
 void space_lend_reserve(struct store *, uint64_t bytes);
 void space_precede_checkpoint(struct store *); /* One is due; space_turn follows. */
+bool space_hurry_trial(struct store *);	       /* true: one is needed, and the next space_turn asks for it. */
 void space_job_begins(struct store *);
-void space_landed(struct store *, enum space_job, uint64_t bytes, bool failed);
+void space_landed(struct store *, enum space_job, uint64_t bytes, const struct err *failure);
 void space_failed(struct store *, const struct err *);
 bool store_has_files_to_delete(const struct store *); /* with the next checkpoint */
 void space_count_message(struct store *, uint64_t bytes);

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/support/disk_memory.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/natsd-js/store_rig.h"
@@ -276,7 +277,47 @@ START_TEST(a_journal_of_two_segments_is_exhausted)
 }
 END_TEST
 
+/* ---- a quota, which the free space does not show ---- */
+
+static int
+ample_space(struct disk *disk, int dir, uint64_t *bytes)
+{
+	(void)disk;
+	(void)dir;
+	*bytes = 512u << 20;
+	return (0);
+}
+
+START_TEST(an_exceeded_quota_is_a_full_disk)
+{
+	struct disk *d = disk_memory(CAPACITY);
+	struct disk_ops ops = *d->ops;
+	struct full x;
+	uint64_t purged;
+
+	ops.space = ample_space;
+	d->ops = &ops;
+	start(&x, d);
+	fill(&x);
+	for (unsigned i = 0; i < 3 * SECOND; i++) {
+		turns(&x, 1);
+		ck_assert(store_is_full(x.store));
+	}
+	settled(&x, stream_purge_all(x.stream, &purged, NULL));
+	for (unsigned i = 0; append(&x) != RESULT_OK; i++) {
+		ck_assert_uint_lt(i, 10 * SECOND);
+		turns(&x, 1);
+	}
+	ck_assert(!store_is_full(x.store));
+	again(&x);
+	ck_assert_uint_eq(stream_last_seq(x.stream), x.last);
+	store_abandon(x.store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_full",
+    tcase_add_test(tc, an_exceeded_quota_is_a_full_disk);
     tcase_add_test(tc, a_journal_of_two_segments_is_exhausted);
     tcase_add_test(tc, removals_and_state_go_on_faults_49);
     tcase_add_test(tc, space_comes_back_faults_50);

@@ -313,7 +313,7 @@ WRAP(int, sync_file_range, (int fd, off_t at, off_t bytes, unsigned flags))
 WRAP(int, fstatvfs, (int fd, struct statvfs *st))
 {
 	(void)fd;
-	*st = (struct statvfs){ .f_frsize = 1,
+	*st = (struct statvfs){ .f_frsize = 1, .f_blocks = INT64_MAX,
 		.f_bavail = (fsblkcnt_t)MAX(0, own_machine->free_bytes) };
 	return (0);
 }
