@@ -18,6 +18,7 @@
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/overflow.h"
 
 #define FIRST_SEGMENT_BYTES (256u << 10)
 #define MEMORY_OVERHEAD_MAX (UINT64_C(32) << 20)
@@ -351,6 +352,7 @@ jetstream_turn(struct jetstream *js)
 	repeats_expire(js, js->now);
 	steps_begin_slice();
 	requests_resume(js);
+	overflow_turn(js);
 	for (l = lanes; *l != NULL; l++) {
 		fire_timers(js, *l, find_expiries);
 		fire_timers(js, *l, lane_fire_timers);

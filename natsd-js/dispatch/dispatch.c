@@ -8,6 +8,7 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/markers.h"
+#include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
 
@@ -152,7 +153,8 @@ admit(struct request *rq)
 	if (s != NULL && (rq->kind & REQUEST_INGEST)) {
 		if (message_last_waits(s))
 			return (WAIT_READ);
-		if (stream_should_pause(s->stored) || store_awaits_space(s->lane->store) || share_is_spent(rq))
+		if (stream_should_pause(s->stored) || store_awaits_space(s->lane->store) || share_is_spent(rq) ||
+		    (!hold_is_own(rq) && overflow_defers(s)))
 			return (WAIT_ROOM);
 	}
 	if (s == NULL && rq->account != NULL && rq->account->loading)

@@ -57,6 +57,7 @@ struct jetstream {
 	struct repeats *repeats;	/* NULL: no reply is kept */
 	struct memos memos;		/* the same, for the next natsd-js */
 	_Atomic int64_t full_advised_at; /* when a full store was last reported */
+	_Atomic bool awaits_overflow;	 /* a message does (stream/overflow.h) */
 
 	struct id_table endpoints, watches;
 	TAILQ_HEAD(, endpoint) endpoint_list; /* the oldest first */

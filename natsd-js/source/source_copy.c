@@ -7,6 +7,7 @@
 #include "common/text/header.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/publish.h"
 
 #define STALLS_REPORTED 3u /* heartbeats in a row that name one flow control request */
@@ -128,7 +129,10 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
 	p.rq = rq;
-	r = src->stream->log->defers(&p) ? WAIT_PEER : publish_now(&p);
+	if (store_awaits_space(src->stream->lane->store) || overflow_defers(src->stream))
+		r = WAIT_ROOM;
+	else
+		r = src->stream->log->defers(&p) ? WAIT_PEER : publish_now(&p);
 	if (!request_defer(rq, r) && r != RESULT_OK)
 		track_refusal(src, of->seq, p.why.text);
 	publish_end(&p);

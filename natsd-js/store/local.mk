@@ -56,7 +56,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/change/limits.c natsd-js/store/change/purge.c natsd-js/store/change/remove.c \
 	natsd-js/store/change/small.c natsd-js/store/change/small.h \
 	natsd-js/store/reclaim/compaction.c natsd-js/store/reclaim/reclaim.h natsd-js/store/reclaim/rekey.c natsd-js/store/reclaim/rewrite.c \
-	natsd-js/store/reclaim/scrub.c natsd-js/store/reclaim/heap.c \
+	natsd-js/store/reclaim/scrub.c natsd-js/store/reclaim/heap.c natsd-js/store/reclaim/footprint.c \
 	natsd-js/store/checkpoint/cut_store.c \
 	natsd-js/store/checkpoint/probe.c \
 	natsd-js/store/checkpoint/catalogue.c natsd-js/store/checkpoint/checkpoint.c natsd-js/store/checkpoint/checkpoint.h \

@@ -186,6 +186,16 @@ bool store_is_full(const struct store *);
 void store_expect_space(struct store *, uint64_t bytes);
 bool store_awaits_space(const struct store *);
 
+/*
+ * For a caller that can remove messages to make room.
+ * store_shortfall - the bytes that a full store lacks.  0: space is expected, or it has got its answer since it last looked.
+ * store_breathing_room - so many more let it work for a while.
+ * store_answer_shortfall - true: messages are being removed, so store_awaits_space begins anew.
+ */
+uint64_t store_shortfall(const struct store *);
+uint64_t store_breathing_room(const struct store *);
+void store_answer_shortfall(struct store *, bool removing);
+
 /* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
 uint64_t store_room(const struct store *);
 
@@ -400,6 +410,13 @@ uint64_t stream_bytes(const struct stream *);
 uint64_t stream_first_seq(const struct stream *);
 uint64_t stream_last_seq(const struct stream *);
 int64_t stream_highest_time(const struct stream *); /* also of messages from before the clock was set back */
+
+/* stream_real_bytes - about what its live messages, its ids and its part of the index take of the disk.  Compressed
+ *	blocks count as nothing, since their size is not known.
+ * stream_oldest_end - the messages below this sequence take about so many real bytes.  The last one is never among them.
+ *	It reads one block at most. */
+uint64_t stream_real_bytes(const struct stream *);
+uint64_t stream_oldest_end(struct stream *, uint64_t bytes);
 
 /* ---- messages ---- */
 

@@ -86,6 +86,7 @@ struct js_stream {
 	unsigned frozen;		/* backups that are saving its consumers */
 	bool suspect; /* a death counts against it */
 	bool has_refused_own; /* a message of the server, which the log has said */
+	bool has_overflowed;  /* likewise: it has evicted below max_bytes (overflow.h) */
 	bool purging; /* what the store removes now is part of a purge */
 
 	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */

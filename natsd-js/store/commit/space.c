@@ -341,6 +341,7 @@ space_turn(struct store *store, struct mono now)
 	if (x->denied && x->trial_at.ns == 0)
 		x->trial_at = mono_add_ms(now, TRIAL_MS);
 	x->full = space < need + reserve_owed(x);
+	x->shortfall = x->full ? need + reserve_owed(x) - space : 0;
 	x->tight = space < ample;
 	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
@@ -469,6 +470,32 @@ void
 store_expect_space(struct store *store, uint64_t bytes)
 {
 	store->shared->owners[0]->commit->space.freed += bytes;
+}
+
+uint64_t
+store_shortfall(const struct store *store)
+{
+	const struct space *x = &store->shared->owners[0]->commit->space;
+
+	return (x->outlook == OUTLOOK_EXPECTED ? 0 : x->shortfall);
+}
+
+uint64_t
+store_breathing_room(const struct store *store)
+{
+	return (TIGHT_BLOCKS * (uint64_t)store->options.block_bytes);
+}
+
+void
+store_answer_shortfall(struct store *store, bool removing)
+{
+	struct space *x = &store->shared->owners[0]->commit->space;
+
+	x->shortfall = 0;
+	if (!removing)
+		return;
+	x->outlook = OUTLOOK_EXPECTED;
+	x->expects_until = mono_add_ms(mono_now(), EXPECT_MS);
 }
 
 bool

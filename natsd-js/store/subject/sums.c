@@ -263,6 +263,19 @@ sums_is_untidy(struct sums *s)
 	    (s->has_leftovers || (s->changed && s->asked_keys > VOID_KEPT)));
 }
 
+uint64_t
+sums_bytes_per_key(struct sums *s)
+{
+	uint64_t pages = 0, keys;
+
+	pthread_mutex_lock(&s->lock);
+	for (unsigned i = 0; i < s->runs.count; i++)
+		pages += s->runs.list[i]->pages;
+	keys = sums_key_count(&s->runs);
+	pthread_mutex_unlock(&s->lock);
+	return (keys == 0 ? 0 : MIN(pages * SUMS_PAGE / keys, SUMS_KEY_MAX));
+}
+
 bool
 sums_worn(struct sums *s)
 {

@@ -77,6 +77,8 @@ void sums_close(struct sums *);
 bool sums_worn(struct sums *);
 void sums_renew(struct sums *);
 
+uint64_t sums_bytes_per_key(struct sums *); /* in its runs, on average */
+
 enum result sums_point(struct sums *, uint64_t uid, struct sums_point *);
 enum result sums_find(struct sums *, uint64_t uid, struct str subject, struct sum *);
 

@@ -1,0 +1,103 @@
+#include "config.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "natsd-js/stream/overflow.h"
+#include "natsd-js/stream/proposal.h"
+
+bool
+overflow_defers(const struct js_stream *s)
+{
+	if (s->lane->index != STORAGE_FILE || !store_is_full(s->lane->store) || store_shortfall(s->lane->store) == 0)
+		return (false);
+	s->js->awaits_overflow = true;
+	return (true);
+}
+
+static bool
+may_evict(const struct js_stream *s)
+{
+	struct log_status log;
+
+	if (s->offline != NULL || s->lane->index != STORAGE_FILE || s->limits.max_bytes == 0 || s->limits.discard_new)
+		return (false);
+	log = s->log->status(s);
+	return (log.leads && log.has_room && !s->standby && !js_stream_is_busy(s));
+}
+
+/* What its messages can give back of the bytes by which it exceeds max_bytes. */
+static uint64_t
+excess_of(const struct js_stream *s)
+{
+	uint64_t real = may_evict(s) ? stream_real_bytes(s->stored) : 0;
+
+	return (real > s->limits.max_bytes ? MIN(real - s->limits.max_bytes, stream_bytes(s->stored)) : 0);
+}
+
+static void
+evict(struct js_stream *s, uint64_t bytes)
+{
+	struct proposal p = { .kind = PROPOSE_PURGE, .time = s->js->wall, .stream = s };
+	struct api_failure why;
+
+	bounded_reads_begin();
+	p.purge.what.below = stream_oldest_end(s->stored, bytes);
+	if (bounded_reads_end() || p.purge.what.below <= stream_first_seq(s->stored) || propose(&p, &why) != 0)
+		return;
+	if (!s->has_overflowed)
+		log_warn("stream " STREAM_FMT " removes old messages before it reaches max_bytes: they take more than that of the "
+		    "disk, which is full", STREAM_ARG(s));
+	s->has_overflowed = true;
+}
+
+static uint64_t
+all_excess(const struct jetstream *js)
+{
+	const struct js_account *a;
+	const struct js_stream *s;
+	uint64_t bytes = 0;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams)
+			bytes += excess_of(s);
+	return (bytes);
+}
+
+static void
+evict_all(struct jetstream *js, uint64_t wanted)
+{
+	const struct js_account *a;
+	struct js_stream *s;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams) {
+			uint64_t bytes = wanted == 0 || steps_spent() ? 0 : excess_of(s);
+
+			if (bytes == 0 || !lane_has_room(s->lane, 0))
+				continue;
+			evict(s, MIN(bytes, wanted));
+			wanted -= MIN(bytes, wanted);
+		}
+}
+
+void
+overflow_turn(struct jetstream *js)
+{
+	struct lane *files = js->lanes[STORAGE_FILE];
+	uint64_t shortfall, excess = 0;
+
+	if (!js->awaits_overflow)
+		return;
+	if ((shortfall = store_shortfall(files->store)) > 0)
+		STEPS_UNIT(excess = all_excess(js));
+	if (shortfall > 0 && excess >= shortfall) {
+		if (!lane_has_room(files, 0))
+			return;
+		steps_begin_slice();
+		evict_all(js, shortfall + store_breathing_room(files->store));
+	}
+	store_answer_shortfall(files->store, shortfall > 0 && excess >= shortfall);
+	js->awaits_overflow = false;
+	js_signal(js, WAIT_ROOM);
+}

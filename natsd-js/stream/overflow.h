@@ -1,0 +1,18 @@
+/*
+ * overflow - streams with `discard: old` that fill the disk before they reach max_bytes.
+ *
+ * Limits and admission count bytes as nats-server does, and small messages take more than that.  So when the disk is full and a
+ * message waits, streams whose real bytes exceed max_bytes give up their oldest messages.  They give up no more than that
+ * excess, and nothing unless it suffices to make room: else something other than they has filled the disk.
+ */
+#ifndef NATSD_JS_STREAM_OVERFLOW_H
+#define NATSD_JS_STREAM_OVERFLOW_H
+
+#include "natsd-js/stream/js_stream.h"
+
+/* overflow_defers - true: a message for this stream should wait for WAIT_ROOM, until the turn has decided.  Any owner's thread.
+ * overflow_turn - decides, if a message waits. */
+bool overflow_defers(const struct js_stream *);
+void overflow_turn(struct jetstream *);
+
+#endif
