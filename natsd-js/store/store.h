@@ -257,7 +257,7 @@ size_t store_commit_max(const struct store *);
 
 /* store_events - the events of result.h that have happened since `seen`, which it updates.  The caller sees to commits. */
 struct store_seen {
-	uint64_t cuts, wipes, large_bytes;
+	uint64_t cuts, wipes, large_bytes, scours;
 	unsigned phase, segments, recounts;
 	bool awaits_space;
 };
@@ -485,11 +485,14 @@ enum result stream_count_range(struct stream *, uint64_t first, uint64_t last, u
 enum result stream_remove(struct stream *, uint64_t seq, struct err *);
 
 /*
- * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The
+ * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The state
+ *	file is written anew, and so is the index if the subject has no other message.  The
  *	removal is durable with its ticket, the erasure when stream_is_erased(*cut).
+ * stream_resume_erasure - for one that an earlier life has not seen to its end; returns the cut.
  * store_cuts - the last checkpoint that has succeeded, except for fenced streams.
  */
 enum result stream_erase(struct stream *, uint64_t seq, uint64_t *cut, struct err *);
+uint64_t stream_resume_erasure(struct stream *);
 bool stream_is_erased(const struct stream *, uint64_t cut);
 uint64_t store_cuts(const struct store *);
 /* store_cut_soon - asks for a checkpoint; returns the cut that covers every erasure so far. */

@@ -103,6 +103,23 @@ message_restore_last(struct js_stream *s, int64_t time, struct str id)
 	store_last(s);
 }
 
+/* The stored id stays when messages without one follow. */
+void
+message_erase_id(struct js_stream *s, uint64_t seq)
+{
+	struct str value;
+
+	if (seq == stream_last_seq(s->stored)) {
+		set_last(s, message_last_time(s), STR_NONE);
+		store_last(s);
+	} else if (stream_get(s->stored, LAST_KEY, &value) == RESULT_OK) {
+		struct rd in = rd_of(value.p, value.n);
+
+		if (rd_u64(&in) == seq)
+			(void)js_stream_flush(s, LAST_KEY, STR_NONE);
+	}
+}
+
 /* ---- messages in doubt ---- */
 
 /* Reads wait for no commit while the journal fails, and a power cut would give the sequence to another message. */

@@ -96,6 +96,7 @@ void publish_nak(struct request *, const struct api_failure *);
 const struct last_message *message_last_used(struct js_stream *);
 bool message_last_waits(struct js_stream *); /* for the disk, from which it has to be read */
 int64_t message_last_time(struct js_stream *); /* also without that record; 0: unknown */
+void message_erase_id(struct js_stream *, uint64_t seq); /* of a message that was erased */
 void message_restore_last(struct js_stream *, int64_t time, struct str id);
 
 #endif

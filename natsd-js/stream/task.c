@@ -5,6 +5,7 @@
 
 #include "natsd-js/api/stored_feature.h"
 #include "natsd-js/stream/message_get.h"
+#include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task_priv.h"
 
@@ -655,7 +656,7 @@ tasks_load(struct js_stream *s)
 	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->epoch);) {
 		/* Cuts count from the opening of the store. */
 		if (t.kind == TASK_ERASE)
-			t.seq = store_cut_soon(s->lane->store);
+			t.seq = stream_resume_erasure(s->stored);
 		enqueue(s, &t);
 	}
 }
@@ -738,8 +739,9 @@ removal_record(struct proposal *p, struct api_failure *why)
 void
 removal_apply(struct proposal *p)
 {
-	if (p->removal.erase)
-		enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut });
-	else
-		p->stream->newest_task = NULL;
+	p->stream->newest_task = NULL;
+	if (!p->removal.erase)
+		return;
+	message_erase_id(p->stream, p->removal.seq);
+	enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut });
 }

@@ -390,19 +390,43 @@ stream_replay_advance(struct stream *s, struct str record)
 	return (stream_apply_advance(s, last));
 }
 
+/* The state file is a log, in which replaced values stay. */
+static void
+erase_derived(struct stream *s, bool was_last_of_subject)
+{
+	stream_renew_state(s);
+	if (was_last_of_subject)
+		stream_sums_erase(s);
+}
+
 enum result
 stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 {
 	struct store_message m;
 	enum result result = stream_load(s, seq, &m, err);
+	const struct subject_sum *sum;
+	bool is_last;
 
 	if (result != RESULT_OK && result != RESULT_DAMAGED)
 		return (result);
+	sum = result == RESULT_OK && !s->sums->doubtful ? stream_sum(s, m.subject) : NULL;
+	is_last = sum == NULL || sum->count == 1;
 	/* The place of a damaged record is not known, so it can only be removed. */
 	result = result == RESULT_DAMAGED ? stream_remove(s, seq, err) : put_sequence(s, STORE_J_ERASE, seq, err);
+	if (result == RESULT_OK)
+		erase_derived(s, is_last);
 	if (result == RESULT_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
 		*cut = store_cut_soon(s->store);
 	return (result);
+}
+
+uint64_t
+stream_resume_erasure(struct stream *s)
+{
+	stream_before_change(s);
+	erase_derived(s, true);
+	stream_touch(s);
+	return (store_cut_soon(s->store));
 }
 
 void

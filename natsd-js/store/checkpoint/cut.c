@@ -22,7 +22,7 @@ stream_resync(struct stream *s)
 bool
 stream_is_erased(const struct stream *s, uint64_t cut)
 {
-	return (store_cuts(s->store) >= cut && s->blocks->erasure_count == 0 &&
+	return (store_cuts(s->store) >= cut && s->blocks->erasure_count == 0 && stream_sums_are_erased(s) &&
 	    (s->job == NULL || s->job->job.blocks.erasure_count == 0));
 }
 

@@ -66,6 +66,36 @@ stream_sums_emptied(struct stream *s)
 }
 
 void
+stream_sums_erase(struct stream *s)
+{
+	if (s->messages == 0)
+		pattern_set(&s->sums->pattern, STR(">"));
+	if (s->store->subjects->index != NULL)
+		s->sums->erased_cut = s->sums->cut + 1;
+}
+
+bool
+stream_sums_are_erased(const struct stream *s)
+{
+	return (s->sums->erased_cut == 0 && (s->sums->scour == 0 || sums_scoured(s->store->subjects->index) >= s->sums->scour));
+}
+
+/* Until a whole batch has landed, the removal of the subject may be among the sums that are left. */
+static void
+scour_if_due(struct stream *s, const struct sums_job *j, bool failed)
+{
+	if (s->sums->erased_cut == 0)
+		return;
+	if (failed || !j->whole || j->cut < s->sums->erased_cut) {
+		stream_touch(s);
+		return;
+	}
+	s->sums->erased_cut = 0;
+	s->sums->scour = s->store->subjects->scour = sums_scour(s->store->subjects->index);
+	s->store->subjects->tidying = true;
+}
+
+void
 stream_sums_replay(struct stream *s, uint64_t commit)
 {
 	s->sums->skip = commit <= s->sums->commit;
@@ -507,6 +537,7 @@ stream_sums_landed(struct stream *s, const struct sums_job *j, bool index_failed
 	else if (!failed && s->store->subjects->failing)
 		store_report(s->store, false, "the index is written again");
 	s->store->subjects->failing = index_failed;
+	scour_if_due(s, j, failed);
 	if (!failed) {
 		s->sums->landed = j->cut;
 		s->store->subjects->trimming |= !s->sums->doubtful && subjects_sweep_begin(t);
@@ -598,6 +629,14 @@ tidying_end(struct errand *errand, struct store *store)
 	if (store != NULL)
 		store->subjects->tidying = ((struct tidying *)errand)->more;
 	free(errand);
+}
+
+bool
+store_sums_scours(const struct store *store)
+{
+	const struct subject_cache *c = store->subjects;
+
+	return (c->tidying && !c->recounting && sums_scoured(c->index) < c->scour);
 }
 
 struct errand *

@@ -24,6 +24,8 @@ struct stream_sums {
 	uint32_t cut, landed; /* batches that were set apart, and written */
 	struct buf staged;    /* sums that are encoded for the next batch */
 	size_t staged_count;
+	uint32_t erased_cut; /* the first that can tell the index of an erased subject; 0: none waits for that */
+	uint64_t scour;	     /* of sums_scour, for those that it knows of */
 };
 
 struct subject_cache { /* of one owner */
@@ -41,6 +43,7 @@ struct subject_cache { /* of one owner */
 	bool recount_advanced; /* in the last turn, without a late read */
 	bool tidying;	       /* the index is dropping its void keys */
 	struct mono tidy_at;
+	uint64_t scour; /* the last one that was asked for */
 };
 
 struct sums_job { /* the part of one stream in a checkpoint */
@@ -77,6 +80,10 @@ enum result stream_sums_ready(struct stream *, struct err *);
 void stream_sums_see(struct stream *, struct str subject, const struct subject_sum *);
 void stream_sums_emptied(struct stream *);
 void stream_sums_replay(struct stream *, uint64_t commit);
+/* stream_sums_erase - the last message of a subject was erased, so its text has to leave the pattern and the index.
+ * stream_sums_are_erased - it has. */
+void stream_sums_erase(struct stream *);
+bool stream_sums_are_erased(const struct stream *);
 void store_sums_open(struct store *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit);  /* -1: no memory */
@@ -91,6 +98,7 @@ void store_sums_tend(struct store *); /* in each turn: a slice of that */
 /* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
 struct errand *store_sums_renewal(struct store *);
 struct errand *store_sums_tidying(struct store *, struct mono now); /* likewise, that drops its void keys */
+bool store_sums_scours(const struct store *); /* that errand is due at once, for an erasure */
 /* store_sums_stage - before a checkpoint: encodes dirty sums for it, until few are left. */
 enum result store_sums_stage(struct store *);
 void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */

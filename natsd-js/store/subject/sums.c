@@ -259,8 +259,20 @@ sums_is_untidy(struct sums *s)
 	pthread_mutex_unlock(&s->lock);
 	if (mono_before(mono_add_ms(s->reader.now, CACHE_IDLE_MS), mono_now()))
 		run_cache_clear(&s->reader);
-	return (s->asked_keys < before + VOID_KEPT / 4 &&
-	    (s->has_leftovers || (s->changed && s->asked_keys > VOID_KEPT)));
+	return (s->scours_done < s->scours_asked || (s->asked_keys < before + VOID_KEPT / 4 &&
+	    (s->has_leftovers || (s->changed && s->asked_keys > VOID_KEPT))));
+}
+
+uint64_t
+sums_scour(struct sums *s)
+{
+	return (++s->scours_asked);
+}
+
+uint64_t
+sums_scoured(struct sums *s)
+{
+	return (s->scours_done);
 }
 
 uint64_t

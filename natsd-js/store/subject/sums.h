@@ -126,4 +126,11 @@ void sums_remove(struct sums *, uint64_t uid);
 bool sums_is_untidy(struct sums *);
 enum result sums_tidy(struct sums *);
 
+/*
+ * sums_scour - asks sums_tidy to write all files anew, without the subjects that are removed by now.  Returns a number.
+ * sums_scoured - the last number for which that is done.
+ */
+uint64_t sums_scour(struct sums *);
+uint64_t sums_scoured(struct sums *);
+
 #endif

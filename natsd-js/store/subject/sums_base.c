@@ -3,7 +3,9 @@
  */
 #include "config.h"
 
+#include <limits.h>
 #include <lmdb.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -14,6 +16,7 @@
 #include "natsd-js/store/subject/sums_base.h"
 
 #define DATA "data.mdb"
+#define NEXT_DATA "data.new"
 #define LIVES "lives" /* has a byte for each life that has not reached base_good */
 #define KEY_HEAD 9u    /* The uid and the tag take these bytes. */
 #define PAIR_BYTES 96u /* A pair takes about so much more in a page than in a batch. */
@@ -21,7 +24,7 @@
 #define FILTER_WORDS 2048u
 
 /* LMDB reads through a mapping, so it must also write there if the mapping misses write(2). */
-#define FLAGS (MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD | (COHERENT_MMAP ? 0 : MDB_WRITEMAP))
+#define FLAGS (MDB_NOSUBDIR | MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD | (COHERENT_MMAP ? 0 : MDB_WRITEMAP))
 /* With MDB_WRITEMAP, LMDB 0.9 syncs the whole map at each commit, and OpenBSD then visits each of its pages. */
 #define MAP_BYTES (COHERENT_MMAP ? (size_t)64 << 30 : (size_t)128 << 20)
 #define POINTS_BYTES_MAX (MAP_BYTES / 8) /* A commit copies pages, and LMDB reuses them two commits later. */
@@ -538,14 +541,16 @@ close_file(struct sums_base *b)
 }
 
 static int
-open_file(struct sums_base *b)
+open_file(struct sums_base *b, const char *name)
 {
+	char path[PATH_MAX];
 	MDB_stat st;
 	int error = mdb_env_create(&b->env);
 
+	(void)snprintf(path, sizeof(path), "%s/%s", b->folder, name);
 	if (error == 0 && (error = mdb_env_set_mapsize(b->env, MAP_BYTES)) == 0 &&
 	    (error = mdb_env_set_maxdbs(b->env, 1)) == 0 &&
-	    (error = mdb_env_open(b->env, b->folder, FLAGS, 0600)) == 0 &&
+	    (error = mdb_env_open(b->env, path, FLAGS, 0600)) == 0 &&
 	    (error = mdb_env_get_fd(b->env, &b->fd)) == 0 && (error = mdb_env_stat(b->env, &st)) == 0) {
 		b->page_bytes = st.ms_psize;
 		error = is_cut(b) ? MDB_CORRUPTED : open_tables(b);
@@ -571,11 +576,10 @@ count_life(struct disk *disk)
 	return (lives);
 }
 
-struct sums_base *
-base_open(struct disk *disk, const char *folder, struct err *err)
+static struct sums_base *
+base_new(struct disk *disk, const char *folder, struct err *err)
 {
 	struct sums_base *b = calloc(1, sizeof(*b) + strlen(folder) + 1);
-	int error;
 
 	if (b == NULL) {
 		err_set(err, "index: out of memory");
@@ -583,7 +587,18 @@ base_open(struct disk *disk, const char *folder, struct err *err)
 	}
 	b->disk = disk;
 	memcpy(b->folder, folder, strlen(folder) + 1);
-	error = count_life(disk) < SUMS_DEATHS ? open_file(b) : MDB_CORRUPTED;
+	return (b);
+}
+
+struct sums_base *
+base_open(struct disk *disk, const char *folder, struct err *err)
+{
+	struct sums_base *b = base_new(disk, folder, err);
+	int error;
+
+	if (b == NULL)
+		return (NULL);
+	error = count_life(disk) < SUMS_DEATHS ? open_file(b, DATA) : MDB_CORRUPTED;
 	if (error != 0 && error != MDB_VERSION_MISMATCH)
 		(void)disk_rename(disk, DISK_ROOT, DATA, DISK_ROOT, DATA ".damaged");
 	if (error == 0 || base_reset(b, err) == 0)
@@ -598,7 +613,29 @@ base_reset(struct sums_base *b, struct err *err)
 	close_file(b);
 	if (disk_unlink(b->disk, DISK_ROOT, DATA) != 0 && errno != ENOENT)
 		return (err_sys(err, "index: remove " DATA));
-	return (report(open_file(b), "open", err));
+	return (report(open_file(b, DATA), "open", err));
+}
+
+struct sums_base *
+base_successor(struct sums_base *old, struct err *err)
+{
+	struct sums_base *b = base_new(old->disk, old->folder, err);
+
+	if (b == NULL)
+		return (NULL);
+	(void)disk_unlink(b->disk, DISK_ROOT, NEXT_DATA);
+	if (report(open_file(b, NEXT_DATA), "open", err) == 0 && base_empty(b, base_newest_run(old), err) == 0 &&
+	    disk_rename(b->disk, DISK_ROOT, NEXT_DATA, DISK_ROOT, DATA) == 0) {
+		(void)disk_unlink(b->disk, DISK_ROOT, DATA ".damaged");
+		base_publish(b);
+		b->is_good = old->is_good;
+		old->is_good = true; /* closing it must not speak for this life */
+		return (b);
+	}
+	close_file(b);
+	(void)disk_unlink(b->disk, DISK_ROOT, NEXT_DATA);
+	free(b);
+	return (NULL);
 }
 
 void

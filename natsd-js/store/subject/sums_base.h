@@ -21,6 +21,8 @@ struct sums_base;
  * base_close - accepts NULL.
  * base_good - records that this life has not died of the base.
  * base_reset - replaces the base by an empty one that names no run.  After -1 it is worn.
+ * base_successor - of an emptied base: a new file takes its name, so that its free pages go.  The caller closes the old
+ *	one.  NULL: nothing has changed.
  * base_is_worn - LMDB has given up, or a point is damaged.  Writes fail until base_reset.
  * base_newest_run - returns a serial, or 0.
  */
@@ -28,6 +30,7 @@ struct sums_base *base_open(struct disk *, const char *folder, struct err *);
 void base_close(struct sums_base *);
 void base_good(struct sums_base *);
 int base_reset(struct sums_base *, struct err *);
+struct sums_base *base_successor(struct sums_base *, struct err *);
 bool base_is_worn(const struct sums_base *);
 bool base_owns_file(const char *name);
 uint64_t base_newest_run(const struct sums_base *);

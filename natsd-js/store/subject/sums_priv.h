@@ -27,6 +27,7 @@ struct sums_writer {
 	unsigned rest; /* counts the chances to merge that are let pass after a failure */
 	struct sums_batch *removals; /* are not written yet */
 	uint32_t removal_count, removal_room;
+	uint64_t scouring; /* the request that the first merge serves; 0: none */
 	struct sums_run *retired; /* were replaced, and are still open */
 };
 
@@ -49,6 +50,8 @@ struct sums {
 	struct run_set runs;
 	_Atomic bool changed;	  /* sums_tidy has not counted the void keys of `runs` yet */
 	_Atomic bool has_leftovers; /* A removal or a retired run waits for sums_tidy. */
+
+	_Atomic uint64_t scours_asked, scours_done;
 
 	/* These are the owner's. */
 	struct run_reader reader;

@@ -130,6 +130,7 @@ end_merges(struct sums_writer *w)
 {
 	while (w->merge_count > 0)
 		merge_free(w->merges[--w->merge_count]);
+	w->scouring = 0;
 }
 
 void
@@ -265,6 +266,10 @@ merge_some(struct sums *s, uint64_t keys)
 		else
 			return;
 		merge_free(w->merges[--w->merge_count]);
+		if (w->merge_count == 0 && w->scouring != 0 && made != NULL)
+			s->scours_done = w->scouring;
+		if (w->merge_count == 0)
+			w->scouring = 0;
 	}
 }
 
@@ -406,22 +411,61 @@ is_mostly_void(const struct run_set *runs)
 	return (sums_key_count(runs) > 2 * subjects + VOID_KEPT);
 }
 
+/* The base's contents become a run, and a new file takes its place. */
+static int
+replace_base(struct sums *s)
+{
+	struct sums_base *old = s->base, *next;
+
+	if (bounded_reads_are_stuck() || write_run(s, NULL, 0, NULL) != 0 || (next = base_successor(old, NULL)) == NULL)
+		return (-1);
+	pthread_mutex_lock(&s->lock);
+	s->base = next;
+	s->reader.base = base_view(next, BASE_OWNER);
+	s->writer.reader.base = base_view(next, BASE_WRITER);
+	pthread_mutex_unlock(&s->lock);
+	base_close(old);
+	return (0);
+}
+
+/* A merge of all runs drops every key without messages. */
+static void
+begin_scouring(struct sums *s)
+{
+	struct sums_writer *w = &s->writer;
+	uint64_t asked = s->scours_asked;
+
+	end_merges(w);
+	w->rest = 0;
+	if (s->base != NULL && replace_base(s) != 0)
+		return;
+	begin_merge(s, s->runs.count);
+	if (s->runs.count == 0)
+		s->scours_done = asked;
+	else if (w->merge_count > 0)
+		w->scouring = asked;
+}
+
 enum result
 sums_tidy(struct sums *s)
 {
 	struct sums_writer *w = &s->writer;
+	uint64_t done;
 	bool more;
 
 	disk_may_wait(true);
 	pthread_mutex_lock(&w->lock);
 	(void)write_removals(s, NULL);
+	if (w->scouring == 0 && s->scours_done < s->scours_asked)
+		begin_scouring(s);
+	done = s->scours_done;
 	if (w->rest == 0 && w->merge_count == 0 && atomic_exchange(&s->changed, false) &&
 	    is_mostly_void(&s->runs))
 		begin_merge(s, s->runs.count);
 	merge_some(s, TIDY_AT_ONCE);
 	if (w->rest > 0)
 		s->changed = true;
-	more = w->rest == 0 && w->merge_count > 0;
+	more = (w->rest == 0 && w->merge_count > 0) || (s->scours_done > done && s->scours_done < s->scours_asked);
 	close_retired(s, false);
 	pthread_mutex_unlock(&w->lock);
 	return (more ? RESULT_AGAIN : RESULT_OK);

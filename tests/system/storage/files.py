@@ -456,6 +456,30 @@ def deletions_survive_and_an_erased_message_is_in_no_file(server):
 		equal(js.state("S", deleted_details=True)["deleted"], list(range(2, 2001, 2)))
 
 
+@on_files
+def an_erasure_covers_the_subject_and_the_id(server):
+	"""In a new index, in one with runs, and in a stream that has no other message."""
+	def erase(stream, word):
+		seq = js.publish(f"{stream}.{word}-subject", "", {"Nats-Msg-Id": f"{word}-id"})["seq"]
+		wait_until(lambda: any("index" in str(path) for path in files_with(server, word.encode())), "the index")
+		if word == "second":
+			js.fill(30000, "S.more.{}", first=30000)
+		js.api(f"STREAM.MSG.DELETE.{stream}", {"seq": seq})
+		equal(files_with(server, word.encode()), [])
+	with JetStream(server) as js:
+		create(js, "S")
+		create(js, "T")
+		js.store("S.other")
+		erase("S", "private")
+		js.fill(30000, "S.more.{}")
+		erase("S", "second")
+		erase("T", "alone")
+		js.restart()
+		equal(js.state("S", subjects_filter="S.*")["subjects"], {"S.other": 1})
+		equal(js.state("S")["num_subjects"], 60001)
+		true("indexed" not in server.settled_log(), "the index was made again")
+
+
 @test(config=settings() + "\nnatsd { write_cache: 2MB, write_cache_age: 300ms }", natsd_only=True, http=True)
 def the_write_cache_is_bounded_and_empties(server):
 	with JetStream(server) as js:
