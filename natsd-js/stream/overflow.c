@@ -81,23 +81,33 @@ evict_all(struct jetstream *js, uint64_t wanted)
 		}
 }
 
+/* RESULT_NONE: evicting would not make room. */
+static enum result
+relieve(struct jetstream *js, struct lane *files)
+{
+	uint64_t shortfall = store_shortfall(files->store), excess;
+
+	if (shortfall == 0)
+		return (RESULT_NONE);
+	STEPS_UNIT(excess = all_excess(js));
+	if (excess < shortfall)
+		return (RESULT_NONE);
+	if (!lane_has_room(files, 0))
+		return (WAIT_ROOM);
+	steps_begin_slice();
+	evict_all(js, shortfall + store_breathing_room(files->store));
+	return (RESULT_OK);
+}
+
 void
 overflow_turn(struct jetstream *js)
 {
 	struct lane *files = js->lanes[STORAGE_FILE];
-	uint64_t shortfall, excess = 0;
+	enum result result;
 
-	if (!js->awaits_overflow)
+	if (!js->awaits_overflow || is_unfinished(result = relieve(js, files)))
 		return;
-	if ((shortfall = store_shortfall(files->store)) > 0)
-		STEPS_UNIT(excess = all_excess(js));
-	if (shortfall > 0 && excess >= shortfall) {
-		if (!lane_has_room(files, 0))
-			return;
-		steps_begin_slice();
-		evict_all(js, shortfall + store_breathing_room(files->store));
-	}
-	store_answer_shortfall(files->store, shortfall > 0 && excess >= shortfall);
+	store_answer_shortfall(files->store, result == RESULT_OK);
 	js->awaits_overflow = false;
 	js_signal(js, WAIT_ROOM);
 }

@@ -36,7 +36,8 @@ verdict_on_writing(const struct js_stream *s)
 	bool exhausted = lane_is_exhausted(s->lane);
 	struct verdict v = verdict_of(fenced != NULL ? FITNESS_FENCED : FITNESS_FIT, fenced);
 
-	if (fenced == NULL && (exhausted || (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store))))
+	if (fenced == NULL && (exhausted ||
+	    (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store) && !store_awaits_space(s->lane->store))))
 		v = verdict_of(FITNESS_FULL, "the disk is full");
 	v.records_nothing = exhausted || s->lane->failure != NULL;
 	return (v);

@@ -5,6 +5,7 @@
 
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/commit/commit.h"
+#include "natsd-js/store/subject/stream_sums.h"
 
 #define AMPLE_BYTES (UINT64_C(1) << 30)
 #define RESERVE_DELAY_MS 10000 /* writing it would slow down the first commits of a new store */
@@ -130,14 +131,27 @@ journal_margin(const struct store *first)
 	return (least((uint64_t)MARGIN_SEGMENTS * first->options.journal.segment_bytes, first->commit->space.most));
 }
 
-/* Below this no message is taken.  Without room for the copy of a block, garbage would stay for good. */
+static uint64_t
+index_margin(const struct store *store)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < store->shared->count; i++) {
+		struct sums *index = store->shared->owners[i]->subjects->index;
+
+		bytes += index == NULL ? 0 : sums_merge_bytes(index);
+	}
+	return (bytes);
+}
+
+/* Below this no message is taken.  Without room for the copy of a block or the index, garbage would stay for good. */
 static uint64_t
 margin(const struct store *first)
 {
 	const struct space *x = &first->commit->space;
 
 	return (all_waits(first) + least(journal_margin(first) + first->options.block_bytes, x->most) +
-	    x->block_excess + first->options.headroom);
+	    x->block_excess + index_margin(first) + first->options.headroom);
 }
 
 /* A block with one message is never copied. */

@@ -32,11 +32,11 @@ ids_bytes(const struct ids *ids)
 uint64_t
 stream_real_bytes(const struct stream *s)
 {
-	struct sums *index = s->store->subjects->index;
+	const struct subject_cache *c = s->store->subjects;
 	uint64_t bytes = s->ids == NULL ? 0 : ids_bytes(s->ids);
 
-	if (index != NULL && !s->store->subjects->renewing)
-		bytes += s->sums->subjects.count * sums_bytes_per_key(index);
+	if (c->index != NULL && !c->renewing)
+		bytes += sums_stream_bytes(c->index, s->uid);
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count && !stream_packed(s); i++)
 		bytes += live_bytes(s->blocks->list[i]);

@@ -264,6 +264,12 @@ sums_is_untidy(struct sums *s)
 }
 
 uint64_t
+sums_merge_bytes(struct sums *s)
+{
+	return (s->merge_bytes);
+}
+
+uint64_t
 sums_scour(struct sums *s)
 {
 	return (++s->scours_asked);
@@ -276,16 +282,20 @@ sums_scoured(struct sums *s)
 }
 
 uint64_t
-sums_bytes_per_key(struct sums *s)
+sums_stream_bytes(struct sums *s, uint64_t uid)
 {
-	uint64_t pages = 0, keys;
+	uint64_t bytes = s->merge_bytes, own = 0, keys;
+	struct sums_chain chain;
 
 	pthread_mutex_lock(&s->lock);
 	for (unsigned i = 0; i < s->runs.count; i++)
-		pages += s->runs.list[i]->pages;
+		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
 	keys = sums_key_count(&s->runs);
+	if (chain_find(&chain, &s->runs, uid) == RESULT_OK)
+		for (unsigned i = 0; i < chain.count; i++)
+			own += chain.list[i]->keys;
 	pthread_mutex_unlock(&s->lock);
-	return (keys == 0 ? 0 : MIN(pages * SUMS_PAGE / keys, SUMS_KEY_MAX));
+	return (own == 0 ? 0 : (uint64_t)((double)bytes * (double)own / (double)keys));
 }
 
 bool

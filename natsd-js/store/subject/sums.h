@@ -77,7 +77,8 @@ void sums_close(struct sums *);
 bool sums_worn(struct sums *);
 void sums_renew(struct sums *);
 
-uint64_t sums_bytes_per_key(struct sums *); /* in its runs, on average */
+/* sums_stream_bytes - about what the stream's keys take of the runs and of sums_merge_bytes, the void ones too. */
+uint64_t sums_stream_bytes(struct sums *, uint64_t uid);
 
 enum result sums_point(struct sums *, uint64_t uid, struct sums_point *);
 enum result sums_find(struct sums *, uint64_t uid, struct str subject, struct sum *);
@@ -125,6 +126,9 @@ void sums_remove(struct sums *, uint64_t uid);
  */
 bool sums_is_untidy(struct sums *);
 enum result sums_tidy(struct sums *);
+
+/* sums_merge_bytes - the room that it needs to drop its void keys, if those are most; otherwise 0.  Any thread. */
+uint64_t sums_merge_bytes(struct sums *);
 
 /*
  * sums_scour - asks sums_tidy to write all files anew, without the subjects that are removed by now.  Returns a number.

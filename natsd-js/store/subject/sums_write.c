@@ -21,6 +21,28 @@
 #define REMOVE_AT_ONCE 256u
 #define REST 8u
 
+/* If most keys are void, about what a merge of all runs would write.  Otherwise 0. */
+static uint64_t
+bytes_of_due_merge(const struct run_set *runs)
+{
+	uint64_t subjects = 0, keys = sums_key_count(runs);
+	const struct sums_run *oldest;
+	struct sums_chain chain;
+
+	for (unsigned i = 0; i < runs->count && keys > VOID_KEPT; i++)
+		for (uint32_t k = 0; k < runs->list[i]->count; k++) {
+			const struct run_section *section = &runs->list[i]->sections[k];
+
+			if (chain_find(&chain, runs, section->uid) == RESULT_OK && chain.newest == section)
+				subjects += section->point.subjects;
+		}
+	if (keys <= 2 * subjects + VOID_KEPT)
+		return (0);
+	oldest = runs->list[runs->count - 1]; /* it has no keys of removed subjects, which are shorter */
+	return (MIN((uint64_t)oldest->pages * SUMS_PAGE / (oldest->keys + 1), SUMS_KEY_MAX) * subjects +
+	    (keys / BLOOM_PAGE_KEYS + 1) * SUMS_PAGE);
+}
+
 /* ---- the folder ---- */
 
 struct cleaning {
@@ -95,6 +117,7 @@ sums_load(struct sums *s, struct err *err)
 		return (-1);
 	if (disk_list(s->folder.disk, DISK_ROOT, remove_unless_needed, &c) != 0)
 		return (err_sys(err, "index: list its files"));
+	s->merge_bytes = bytes_of_due_merge(&s->runs);
 	errno = c.error;
 	return (c.error == 0 ? 0 : err_sys(err, "index: remove a file"));
 }
@@ -150,6 +173,7 @@ sums_renew(struct sums *s)
 	(void)base_reset(s->base, NULL);
 	while (s->runs.count > 0)
 		retire(s, s->runs.list[--s->runs.count], true);
+	s->merge_bytes = 0;
 	close_retired(s, false);
 }
 
@@ -183,6 +207,7 @@ install(struct sums *s, struct sums_run *made)
 			retire(s, r, r->serial != made->serial);
 	}
 	publish(s, next);
+	s->merge_bytes = bytes_of_due_merge(&s->runs);
 }
 
 /* Returns how many of the newest runs are in no merge. */
@@ -395,22 +420,6 @@ sums_key_count(const struct run_set *runs)
 	return (keys);
 }
 
-static bool
-is_mostly_void(const struct run_set *runs)
-{
-	struct sums_chain chain;
-	uint64_t subjects = 0;
-
-	for (unsigned i = 0; i < runs->count; i++)
-		for (uint32_t k = 0; k < runs->list[i]->count; k++) {
-			const struct run_section *section = &runs->list[i]->sections[k];
-
-			if (chain_find(&chain, runs, section->uid) == RESULT_OK && chain.newest == section)
-				subjects += section->point.subjects;
-		}
-	return (sums_key_count(runs) > 2 * subjects + VOID_KEPT);
-}
-
 /* The base's contents become a run, and a new file takes its place. */
 static int
 replace_base(struct sums *s)
@@ -460,7 +469,7 @@ sums_tidy(struct sums *s)
 		begin_scouring(s);
 	done = s->scours_done;
 	if (w->rest == 0 && w->merge_count == 0 && atomic_exchange(&s->changed, false) &&
-	    is_mostly_void(&s->runs))
+	    s->merge_bytes > 0)
 		begin_merge(s, s->runs.count);
 	merge_some(s, TIDY_AT_ONCE);
 	if (w->rest > 0)
