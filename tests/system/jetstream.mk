@@ -4,6 +4,7 @@ JETSTREAM_SYSTEM_TESTS = \
 	tests/system/jetstream/batches.py \
 	tests/system/jetstream/crashes.py \
 	tests/system/jetstream/extremes.py \
+	tests/system/jetstream/subjects.py \
 	tests/system/jetstream/delivery.py \
 	tests/system/jetstream/threads.py \
 	tests/system/jetstream/api.py \

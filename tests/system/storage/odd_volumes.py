@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""Volumes that run out of inodes, state no size, or are filled by what max_bytes does not count."""
+
+import contextlib
+import itertools
+import subprocess
+
+from harness import add, becomes, equal, main, test, true
+from harness.jetstream import SECOND, JetStream, code
+from harness.storage import file_server, store_of
+from harness.volumes import fill_folder, volume
+from harness.web import health
+
+MIB = 1 << 20
+
+
+@contextlib.contextmanager
+def server_on(mib, options=None):
+	"""Yields a client, and the folder of the tmpfs."""
+	with file_server("max_file_store: 1G", start=False, http=True) as server, volume(store_of(server).parent, mib) as folder:
+		if options:
+			subprocess.run(["mount", "-o", f"remount,{options}", folder], check=True)
+		server.start()
+		with JetStream(server) as js:
+			yield js, folder
+
+
+def use_up_inodes(folder):
+	made = []
+	with contextlib.suppress(OSError):
+		for n in itertools.count():
+			(folder / f"other-{n}").touch()
+			made.append(folder / f"other-{n}")
+	return made
+
+
+@test(server=False, natsd_only=True)
+def no_inodes_are_a_full_disk():
+	with server_on(500, "nr_inodes=150") as (js, folder):
+		for name in "STU":
+			js.stream(name)
+			js.store(name.lower() + ".a", body="before")
+		becomes(lambda: len(list(folder.rglob("*.blk"))), 3)
+		others = use_up_inodes(folder)
+		becomes(lambda: code(js.publish("s.a", bytes(2000))), 10023)
+		true("the disk is full" in health(js.server).get("error", ""), "/healthz is silent")
+		equal(js.get("S", 1), b"before")
+		equal(js.api("STREAM.PURGE.T")["purged"], 1)
+		js.api("STREAM.DELETE.U")
+		for path in others:
+			path.unlink()
+		becomes(lambda: code(js.publish("s.a")), None)
+		becomes(lambda: health(js.server), {"status": "ok"})
+
+
+@test(server=False, natsd_only=True)
+def a_volume_without_a_size_has_only_max_file_store():
+	with server_on(0) as (js, _):
+		js.stream(max_bytes=900 * MIB)
+		js.store("s.a")
+		equal(code(js.try_stream("T", max_bytes=900 * MIB)), 10047)
+
+
+@test(server=False, natsd_only=True)
+def keys_expire_on_a_full_disk():
+	with server_on(64) as (js, folder):
+		js.stream(allow_msg_ttl=True, subject_delete_marker_ttl=60 * SECOND)
+		js.store("s.a", headers={"Nats-TTL": "never"})
+		js.store("s.b", "s.c")
+		fill_folder(folder)
+		becomes(lambda: "error" in health(js.server), True)
+		js.stream(verb="UPDATE", allow_msg_ttl=True, subject_delete_marker_ttl=60 * SECOND, max_age=SECOND)
+		js.reaches("S", 1)
+
+
+def largest_limit(js):
+	return next(mib * MIB for mib in range(32, 0, -1) if "error" not in js.try_stream(max_bytes=mib * MIB))
+
+
+def send_small(js, first, count, kind):
+	"""None may be refused."""
+	inbox = js.listen()
+	for start in range(first, first + count, 2000):
+		numbers = range(start, start + 2000)
+		if kind == "ids":
+			js.send("".join(f"HPUB s.a {inbox.subject} 34 134\r\nNATS/1.0\r\nNats-Msg-Id: {n:07}\r\n\r\n{n:0100}\r\n" for n in numbers))
+		else:
+			js.send("".join(f"PUB s.{n if kind == 'subjects' else 'a'} {inbox.subject} 20\r\n{n:020}\r\n" for n in numbers))
+		equal([reply.text for reply in inbox.take(len(numbers)) if "error" in reply.text][:1], [])
+
+
+def small_messages_go_on_at_the_largest_limit(kind, count):
+	with server_on(32) as (js, _):
+		limit = largest_limit(js)
+		true(limit >= 22 * MIB, f"only {limit} bytes are admitted")
+		send_small(js, 0, count, kind)
+		js.server.wait_log("removes old messages before it reaches max_bytes")
+		true(js.state()["bytes"] > limit / 3, f"too little is left: {js.state()}")
+
+
+for name, messages in ("plain", 500000), ("ids", 200000), ("subjects", 400000):
+	add(f"small_messages_go_on_at_the_largest_limit_{name}",
+	    lambda kind=name, count=messages: small_messages_go_on_at_the_largest_limit(kind, count), server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def nothing_is_evicted_for_another_program():
+	"""S is below its limit, and T at it."""
+	with server_on(64) as (js, folder):
+		js.stream(max_bytes=20 * MIB)
+		js.stream("T", max_bytes=MIB)
+		js.fill(100000)
+		js.fill(40000, "t.a")
+		fill_folder(folder)
+		becomes(lambda: "error" in health(js.server), True)
+		before = [js.state(name)["first_seq"] for name in "ST"]
+		for _ in range(20):
+			true("error" in js.publish("s.a") and "error" in js.publish("t.a"), "a message was taken")
+		equal([js.state(name)["first_seq"] for name in "ST"], before)
+
+
+main()
