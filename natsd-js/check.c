@@ -4,6 +4,8 @@
  */
 #include "config.h"
 
+#include <inttypes.h>
+
 #include "natsd-js/check.h"
 #include "natsd-js/replica/replica.h"
 
@@ -59,6 +61,28 @@ check_share(const struct jetstream *js, struct name_walk *w, bool (*check_next)(
 			*w = (struct name_walk){ .depth = 0 };
 			return;
 		}
+}
+
+static void
+check_signals(struct lane *l, unsigned coming)
+{
+	if (l->unsignalled.events != 0 && (l->unsignalled.events & coming) == 0)
+		bug("no signal has ended the wait for events %u, of the timer function at %+" PRIdPTR " from jetstream_check",
+		    l->unsignalled.events, (intptr_t)l->unsignalled.fire - (intptr_t)jetstream_check);
+	l->unsignalled.events = 0;
+}
+
+void
+jetstream_check_signals(const struct jetstream *js)
+{
+	unsigned coming = js->events & WAIT_READ; /* from the reader thread */
+	struct lane *l;
+
+	for (unsigned i = 0; i < STORAGES; i++)
+		coming |= js->lanes[i] == NULL ? 0 : lane_coming_events(js->lanes[i]);
+	for (unsigned i = 0; i < STORAGES; i++)
+		LANE_FOREACH(l, js->lanes[i])
+			check_signals(l, coming);
 }
 
 /* The steps of the checks are taken back, since tests compare the costs of turns. */

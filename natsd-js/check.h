@@ -9,4 +9,7 @@ struct jetstream;
 /* jetstream_check - checks all objects while they are few, and otherwise the next share.  A violation ends natsd-js. */
 void jetstream_check(const struct jetstream *);
 
+/* jetstream_check_signals - after the timers of a turn: aborts if the scheduler's limit has woken work that could go on. */
+void jetstream_check_signals(const struct jetstream *);
+
 #endif

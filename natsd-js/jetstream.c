@@ -42,6 +42,7 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
     const struct jetstream_storage *kept, struct err *err)
 {
 	size_t bytes = kept->outbox_bytes / STORAGES;
+	struct lane *l;
 
 	/* The caches without an option shrink with the others, which follow the memory limit. */
 	o.id_cache = MIN(o.id_cache, (uint64_t)MAX(js->options->subject_cache, js->options->write_cache));
@@ -52,6 +53,8 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 	o.journal.first_bytes = MIN(FIRST_SEGMENT_BYTES, o.journal.segment_bytes);
 	js->lanes[storage] =
 	    lane_open(js->hub, storage, disk, o, (char *)kept->outbox + storage * bytes, bytes, err);
+	LANE_FOREACH(l, js->lanes[storage])
+		l->signals = &js->events;
 	return (js->lanes[storage] == NULL ? -1 : 0);
 }
 
@@ -358,6 +361,8 @@ jetstream_turn(struct jetstream *js)
 		fire_timers(js, *l, lane_fire_timers);
 		fire_timers(js, *l, lane_fire_background);
 	}
+	if (KILLPOINT_BUILD)
+		jetstream_check_signals(js);
 	for (l = lanes; *l != NULL; l++) {
 		lane_commit(*l, js->now);
 		events |= lane_events(*l);

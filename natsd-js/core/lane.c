@@ -173,6 +173,19 @@ lane_flush(struct lane *l)
 }
 
 static void
+fire_first(struct lane *l, struct timers *timers, int64_t now)
+{
+	void (*work)(struct timer *) = KILLPOINT_BUILD ? timers_first(timers)->fire : NULL;
+	unsigned signalled = KILLPOINT_BUILD && l->signals != NULL ? *l->signals : ~0u;
+	unsigned events = timers_fire(timers, now);
+
+	if (events != 0 && (events & signalled) == 0) {
+		l->unsignalled.events = events;
+		l->unsignalled.fire = work;
+	}
+}
+
+static void
 fire(struct lane *l, struct timers *timers, int64_t now)
 {
 	while (timers_next(timers) <= now && !steps_spent() &&
@@ -181,7 +194,7 @@ fire(struct lane *l, struct timers *timers, int64_t now)
 		uint64_t phase = steps_begin_item();
 
 		steps_take(TIMER_STEPS);
-		timers_fire(timers);
+		fire_first(l, timers, now);
 		steps_end_item(phase);
 		if (!l->forked)
 			blame_nobody();
@@ -211,6 +224,20 @@ lane_wake(struct lane *first, unsigned events, int64_t now)
 		if (l->background.waiting > 0)
 			timers_wake(&l->background, events, now);
 	}
+}
+
+unsigned
+lane_coming_events(const struct lane *first)
+{
+	unsigned events = first->events | (first->in_flight.number != 0 ? WAIT_ROOM : 0u);
+	const struct lane *l;
+
+	LANE_FOREACH(l, first) {
+		struct store_seen seen = l->seen;
+
+		events |= store_events(l->store, &seen);
+	}
+	return (events);
 }
 
 void

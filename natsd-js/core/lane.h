@@ -54,6 +54,11 @@ struct lane {
 	struct timers background; /* long work that must not delay those; it has a slice of its own */
 
 	struct store_seen seen;
+	const _Atomic unsigned *signals; /* the events that are not passed to the timers yet */
+	struct {			 /* work that has gone on in this turn without one of these events (check.c) */
+		unsigned events;
+		void (*fire)(struct timer *);
+	} unsignalled;
 
 	TAILQ_HEAD(, dirty) dirty;
 	size_t dirty_bytes;
@@ -174,6 +179,9 @@ lane_events(struct lane *l)
 }
 
 void lane_wake(struct lane *, unsigned events, int64_t now);
+
+/* lane_coming_events - those that the next lane_commit may find, since other threads cause them. */
+unsigned lane_coming_events(const struct lane *first);
 
 /* lane_hurry - a lazy lane submits with this turn. */
 static inline void

@@ -22,6 +22,7 @@ place_at(struct timers *all, struct timer *t, int64_t at)
 	struct heap_entry e = { .rank = at, .item = t };
 
 	t->at = at;
+	t->at_limit = false;
 	all->heap.placed = track_place;
 	if (t->place == 0)
 		must(heap_add(&all->heap, e));
@@ -56,6 +57,19 @@ begin_wait(struct timers *all, struct timer *t, unsigned events)
 	t->events = (uint8_t)events;
 }
 
+#ifdef NATSD_KILLPOINTS
+static void
+note_deadline(struct timer *t, int64_t at)
+{
+	t->deadline = at == 0 || t->deadline == 0 ? at : earlier_of(t->deadline, at);
+}
+
+#define has_reached_deadline(t, now) ((t)->deadline != 0 && (t)->deadline <= (now))
+#else
+#define note_deadline(t, at) ((void)0)
+#define has_reached_deadline(t, now) ((void)(now), true)
+#endif
+
 void
 timer_set(struct timers *all, struct timer *t, int64_t at)
 {
@@ -73,11 +87,13 @@ timer_stop(struct timers *all, struct timer *t)
 	if (t->place != 0)
 		heap_remove(&all->heap, t->place - 1);
 	t->place = 0;
+	note_deadline(t, 0);
 }
 
 void
 timer_advance(struct timers *all, struct timer *t, int64_t at)
 {
+	note_deadline(t, at);
 	if (at < (t->place == 0 ? TIMER_NEVER : t->at))
 		place_at(all, t, at);
 }
@@ -85,7 +101,16 @@ timer_advance(struct timers *all, struct timer *t, int64_t at)
 void
 timer_wait(struct timers *all, struct timer *t, unsigned events, int64_t now)
 {
-	timer_advance(all, t, now + WAIT_LIMIT_NS);
+	if (t->place != 0 && !t->at_limit)
+		note_deadline(t, t->at);
+	if (t->place == 0 || now + WAIT_LIMIT_NS < t->at) {
+		place_at(all, t, now + WAIT_LIMIT_NS);
+		t->at_limit = true;
+	}
+	if (events == 0) /* the retry after a failure */
+		note_deadline(t, t->at);
+	if (all->doubted == t)
+		all->doubted = NULL;
 	if ((t->events & events) != events)
 		begin_wait(all, t, t->events | events);
 }
@@ -133,19 +158,29 @@ timers_next(const struct timers *all)
 	return (all->heap.count == 0 ? TIMER_NEVER : first(all)->at);
 }
 
+const struct timer *
+timers_first(const struct timers *all)
+{
+	return (first(all));
+}
+
 bool
 timers_next_is_local(const struct timers *all)
 {
 	return (all->heap.count > 0 && first(all)->local);
 }
 
-void
-timers_fire(struct timers *all)
+unsigned
+timers_fire(struct timers *all, int64_t now)
 {
 	struct timer *t = first(all);
+	unsigned events = t->events;
+	bool is_unwoken = t->at_limit && all->waiters[events / WAIT_ROOM].woken == 0 && !has_reached_deadline(t, now);
 
+	all->doubted = is_unwoken ? t : NULL;
 	timer_stop(all, t);
 	t->fire(t);
+	return (all->doubted != NULL ? events : 0);
 }
 
 void

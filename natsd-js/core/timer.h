@@ -4,7 +4,8 @@
  * Times are nanoseconds of the monotonic clock.  A timer whose work is unfinished (base/result.h) calls timer_resume().
  * Whoever ends a reason to wait calls js_signal(), and the turn passes those events to timers_wake().  An event does
  * not say which stream it concerns, so woken work checks again, as with a condition variable.  No wait lasts longer
- * than WAIT_LIMIT_NS, which lets the work look at its own deadlines.
+ * than WAIT_LIMIT_NS, so that a forgotten signal costs only time.  Builds with kill points abort on one (check.c).  Work that
+ * also has a deadline must therefore name it, with timer_advance().
  */
 #ifndef NATSD_JS_CORE_TIMER_H
 #define NATSD_JS_CORE_TIMER_H
@@ -29,12 +30,17 @@ struct timer { /* a member of its owner, who sets `fire` */
 	uint32_t place; /* in the heap, from 1; 0: not set */
 	bool local;	/* it may fire while its lane is forked */
 	uint8_t events; /* any of these makes it due before its time */
+	bool at_limit;	/* only WAIT_LIMIT_NS has set its time */
+#ifdef NATSD_KILLPOINTS
+	int64_t deadline; /* the earliest time that its owner has asked for; 0: none */
+#endif
 	TAILQ_ENTRY(timer) link;
 };
 
 struct timers { /* zeroed: empty */
 	struct heap heap;
 	uint32_t waiting;
+	const struct timer *doubted; /* the limit has fired it, and it has not waited again */
 	struct waiters {
 		TAILQ_HEAD(, timer) list; /* the oldest first */
 		uint32_t count;
@@ -88,10 +94,12 @@ void timer_resume(struct timers *, struct timer *, enum result, int64_t now);
 void timer_wait(struct timers *, struct timer *, unsigned events, int64_t now);
 void timers_wake(struct timers *, unsigned events, int64_t now);
 
-/* timers_next - when the first timer is due.  timers_fire - stops that timer and calls it. */
+/* timers_next - when the first timer is due.  timers_fire - stops that timer and calls it.
+ * It returns the events that the work has waited for, if the limit alone has woken it and yet it waits no more. */
 int64_t timers_next(const struct timers *);
 bool timers_next_is_local(const struct timers *);
-void timers_fire(struct timers *);
+unsigned timers_fire(struct timers *, int64_t now);
+const struct timer *timers_first(const struct timers *);
 void timer_fire_if_due(struct timers *, struct timer *, int64_t now); /* ahead of earlier ones */
 void timers_free(struct timers *);
 

@@ -33,7 +33,7 @@ as_removal(const struct js_stream *s, enum result r, const struct err *err)
 {
 	if (is_unfinished(r))
 		return (r);
-	return (r == RESULT_ERROR && removal_may_succeed_later(s, err) ? WAIT_READ : RESULT_OK);
+	return (r == RESULT_ERROR && removal_may_succeed_later(s, err) ? removal_await_disk(s) : RESULT_OK);
 }
 
 static enum result

@@ -100,7 +100,7 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	if (r == RESULT_OK || is_unfinished(r))
 		return (r);
 	/* A stream that expires by its own clock tries again with its timer.  An entry of the log comes only once. */
-	return (s->log->status(s).expires_alone || !removal_may_succeed_later(s, &err) ? RESULT_OK : WAIT_READ);
+	return (s->log->status(s).expires_alone || !removal_may_succeed_later(s, &err) ? RESULT_OK : removal_await_disk(s));
 }
 
 static enum result

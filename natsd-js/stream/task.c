@@ -478,9 +478,12 @@ static void
 on_timer(struct timer *timer)
 {
 	struct js_stream *s = OWNER_OF(timer, struct js_stream, task_timer);
+	const struct task *t;
 
 	js_stream_at_work(s, WORK_TIMER);
 	timer_resume(&s->lane->background, timer, advance_all(s), s->js->now);
+	if ((t = STAILQ_FIRST(&s->tasks)) != NULL && t->kind == TASK_ERASE && t->queued_at + ERASE_WAIT_NS > s->js->now)
+		timer_advance(&s->lane->background, timer, t->queued_at + ERASE_WAIT_NS);
 }
 
 static void
@@ -732,7 +735,7 @@ removal_record(struct proposal *p, struct api_failure *why)
 	if (r == RESULT_NONE)
 		return (api_failf(why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, p->removal.seq));
 	if (p->committed && r != RESULT_OK && removal_may_succeed_later(p->stream, &err))
-		p->result = WAIT_READ;
+		p->result = removal_await_disk(p->stream);
 	return (r == RESULT_OK ? 0 : api_fail(why, API_STREAM_MSG_DELETE_FAILED, err.text, NULL));
 }
 

@@ -20,6 +20,22 @@ removal_may_succeed_later(const struct js_stream *s, const struct err *err)
 	    (s->offline == NULL && stream_fenced(s->stored) != NULL));
 }
 
+static void
+on_disk_retry(struct timer *t)
+{
+	js_signal(OWNER_OF(t, struct jetstream, disk_retry), WAIT_READ);
+}
+
+enum result
+removal_await_disk(const struct js_stream *s)
+{
+	struct jetstream *js = s->js;
+
+	js->disk_retry.fire = on_disk_retry;
+	timer_advance(&js_memory_lane(js)->background, &js->disk_retry, js->now + WAIT_LIMIT_NS / 2);
+	return (WAIT_READ);
+}
+
 static bool
 is_sweep(const struct task *t)
 {

@@ -5,6 +5,7 @@
 
 #include <sys/mman.h>
 
+#include "common/base/killpoint.h"
 #include "common/base/steps.h"
 #include "natsd-js/core/outbox.h"
 #include "natsd-js/core/timer.h"
@@ -124,7 +125,7 @@ START_TEST(the_earliest_timer_is_next)
 			timer_advance(&all, &timers[i], at);
 			due[i] = earlier_of(due[i], at);
 		} else if (all.heap.count > 0) {
-			timers_fire(&all);
+			(void)timers_fire(&all, 0);
 		}
 		for (i = 0; i < TIMERS; i++)
 			first = earlier_of(first, due[i]);
@@ -154,7 +155,7 @@ START_TEST(a_wait_ends_with_its_own_event)
 	timer_advance(&all, &t, 100);
 	timers_wake(&all, WAIT_ROOM, 7);
 	ck_assert_int_eq(timers_next(&all), 7);
-	timers_fire(&all);
+	(void)timers_fire(&all, 0);
 
 	timer_resume(&all, &t, WAIT_READ, 10);
 	timer_set(&all, &t, 500);
@@ -209,7 +210,25 @@ START_TEST(a_frequent_event_wakes_a_crowd_with_a_delay)
 }
 END_TEST
 
+START_TEST(work_that_only_the_limit_wakes_is_reported)
+{
+	struct timer t = { .fire = do_nothing };
+	struct timers all = { .waiting = 0 };
+
+	timer_resume(&all, &t, WAIT_STREAM, 0);
+	ck_assert_uint_eq(timers_fire(&all, WAIT_LIMIT_NS), KILLPOINT_BUILD ? WAIT_STREAM : 0);
+	timer_resume(&all, &t, WAIT_STREAM, 0);
+	timers_wake(&all, WAIT_STREAM, 1);
+	ck_assert_uint_eq(timers_fire(&all, WAIT_LIMIT_NS), 0);
+	timer_resume(&all, &t, WAIT_STREAM, 0);
+	timer_advance(&all, &t, WAIT_LIMIT_NS + 1);
+	ck_assert_uint_eq(timers_fire(&all, WAIT_LIMIT_NS + 1), 0);
+	timers_free(&all);
+}
+END_TEST
+
 UNIT_MAIN("js_core",
+    tcase_add_test(tc, work_that_only_the_limit_wakes_is_reported);
     tcase_add_test(tc, committed_entries_survive_any_crash);
     tcase_add_test(tc, inconsistent_memory_is_refused);
     tcase_add_test(tc, the_earliest_timer_is_next);
