@@ -127,7 +127,8 @@ remove_index_folder(void)
 static void
 start_js(void)
 {
-	struct jetstream_storage storage = { rig.files, rig.memory, rig.index, rig.outbox, 1 };
+	struct jetstream_storage storage = { .files = rig.files, .memory = rig.memory, .index = rig.index, .outbox = rig.outbox,
+		.outbox_bytes = HUB_OUTBOX_BYTES, .owners = 1 };
 	struct err err;
 
 	rig.hub.life++;
