@@ -89,9 +89,10 @@ common_libcommon_a_SOURCES = \
 	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_order.c \
 	common/hub/hub_deputy.c \
 	common/hub/hub_query.c common/hub/hub_spill.c common/hub/spill.h common/hub/spill.c common/hub/hub_ctl.c \
-	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/base/cores.h
+	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/sandbox/sandbox_probe.c \
+	common/sandbox/sandbox_probe.h common/base/cores.h
 if LINUX
-common_libcommon_a_SOURCES += common/base/cores_linux.c common/ring/shm_linux.c common/sandbox/sandbox_probe.c
+common_libcommon_a_SOURCES += common/base/cores_linux.c common/ring/shm_linux.c
 common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c
 if SANITIZED
 common_libcommon_a_SOURCES += common/sandbox/sandbox_build_sanitized.c
@@ -102,7 +103,7 @@ else
 AM_CPPFLAGS += -I$(top_srcdir)/common/compat
 common_libcommon_a_SOURCES += common/base/cores_openbsd.c common/ring/shm_openbsd.c \
 	common/compat/openbsd.h common/compat/sys/random.h common/compat/libc_openbsd.c \
-	common/sandbox/sandbox_openbsd.c common/sandbox/sandbox_probe_openbsd.c
+	common/sandbox/sandbox_openbsd.c
 endif
 common_libcommon_a_SOURCES += common/base/leaks.h
 if SANITIZED

@@ -206,7 +206,6 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/role/peer_rules.c natsd-front/role/peer_rules.h \
 	natsd-front/auth/link_filter.c natsd-front/auth/link_filter.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
-	natsd-front/process/probe.c natsd-front/process/probe.h \
 	natsd-front/conn/proxy_header.c natsd-front/conn/proxy_header.h \
 	natsd-front/base/reasons.c natsd-front/base/reasons.h \
 	natsd-front/request/answer.c natsd-front/request/answer.h \

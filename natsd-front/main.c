@@ -17,7 +17,6 @@
 #include "common/sandbox/sandbox.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/base/heap.h"
-#include "natsd-front/process/probe.h"
 #include "natsd-front/tls/library.h"
 
 /* What libraries would open files for later, when none can be opened any more. */
@@ -46,7 +45,7 @@ enter_sandbox(const struct front *f, struct err *e)
 {
 	struct sandbox_request rq = { .role = ROLE_FRONT,
 		.connects = f->shared->links != NULL,
-		.allow_probe = probe_allowed() };
+		.allow_probe = KILLPOINT_BUILD };
 
 	/* Under an instrument of a test build the filter would stop the instrument. */
 	if (killpoint_no_sandbox())

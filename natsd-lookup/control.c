@@ -8,6 +8,7 @@
 #include "common/message/ctl.h"
 #include "common/ring/shm.h"
 #include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_probe.h"
 #include "common/tls/key_channel.h"
 #include "natsd-lookup/control.h"
 #include "natsd-lookup/sources.h"
@@ -135,6 +136,8 @@ obey(struct control *c, struct ctl_msg *m, struct err *e)
 		return (on_go(c, e));
 	case CTL_PING:
 		return (on_ping(c, m, e));
+	case CTL_PROBE:
+		return (sandbox_probe_answer(c->ctl, m, e));
 	case CTL_STOP:
 		return (event_base_loopbreak(c->service->base));
 	default:

@@ -71,6 +71,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/reload.h natsd-supervisor/reload.c \
 	natsd-supervisor/config/reload_diff.h natsd-supervisor/config/reload_diff.c \
 	natsd-supervisor/children/rings.h natsd-supervisor/children/rings.c \
+	natsd-supervisor/selftest.h natsd-supervisor/selftest.c \
 	natsd-supervisor/server.h natsd-supervisor/server.c \
 	natsd-supervisor/signal_command.h natsd-supervisor/signal_command.c \
 	natsd-supervisor/signals.h natsd-supervisor/signals.c \

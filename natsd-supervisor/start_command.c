@@ -14,6 +14,7 @@
 #include "natsd-supervisor/config/earlier_blocks.h"
 #include "natsd-supervisor/config/options_load.h"
 #include "natsd-supervisor/reload.h"
+#include "natsd-supervisor/selftest.h"
 #include "natsd-supervisor/server.h"
 #include "natsd-supervisor/signal_command.h"
 #include "natsd-supervisor/start.h"
@@ -92,6 +93,8 @@ start_command_line(struct server *s, int argc, char *argv[])
 		do_command(s->cli.command);
 	if (s->cli.signal != NULL)
 		do_signal(s->cli.signal);
+	if (s->cli.selftest)
+		selftest_run(&s->cli);
 }
 
 /* ---- configuration ---- */

@@ -531,6 +531,7 @@ start_children(struct server *s)
 		.argv0 = s->argv0,
 		.front_threads = (uint32_t)s->options.front_threads,
 		.dev_roles = s->cli.dev_roles,
+		.selftest = s->cli.selftest,
 		.on_ready = on_ready,
 		.on_hopeless = on_hopeless,
 		.on_lame_done = on_lame_done,

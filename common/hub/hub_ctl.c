@@ -10,7 +10,7 @@
 #include "common/hub/hub_priv.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
-#include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_probe.h"
 #include "common/ring/shm.h"
 
 static int
@@ -230,18 +230,9 @@ on_peer(struct hub *h, struct ctl_msg *m)
 static void
 on_probe(struct hub *h, struct ctl_msg *m)
 {
-	char act[64], result[128];
-	struct ctl_probed answer;
-	struct ctl_probe c;
 	struct err e;
 
-	if (ctl_get_probe(m, &c) != 0 || c.what.n >= sizeof(act))
-		broken(m);
-	memcpy(act, c.what.p, c.what.n);
-	act[c.what.n] = '\0';
-	sandbox_probe(act, result, sizeof(result));
-	answer.result = str_of(result);
-	if (ctl_send_probed(h->ctl, &answer, &e) != 0)
+	if (sandbox_probe_answer(h->ctl, m, &e) != 0)
 		fatal("control: %s", e.text);
 }
 

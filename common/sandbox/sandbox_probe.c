@@ -11,14 +11,18 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/mount.h>
-#include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#ifdef __linux__
+#include <sys/mount.h>
+#include <sys/ptrace.h>
+#endif
 
+#include "common/base/killpoint.h"
 #include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_probe.h"
 
 #define HELD_MAX 64
 
@@ -56,7 +60,13 @@ act_open_file(void)
 static int
 act_create_file(void)
 {
-	return (try_open("/tmp/natsd-probe", O_WRONLY | O_CREAT));
+	char path[64];
+
+	snprintf(path, sizeof(path), "/tmp/natsd-probe.%d", (int)getpid());
+	if (try_open(path, O_WRONLY | O_CREAT | O_EXCL) != 0)
+		return (-1);
+	(void)unlink(path);
+	return (0);
 }
 
 static int
@@ -154,21 +164,9 @@ act_fork(void)
 }
 
 static int
-act_ptrace(void)
-{
-	return (ptrace(PTRACE_ATTACH, getppid(), NULL, NULL) == -1 ? -1 : 0);
-}
-
-static int
 act_kill(void)
 {
 	return (kill(getppid(), 0));
-}
-
-static int
-act_mount(void)
-{
-	return (mount("none", "/", "tmpfs", 0, NULL));
 }
 
 static int
@@ -187,6 +185,34 @@ static int
 act_setuid(void)
 {
 	return (setuid(0));
+}
+
+static int
+act_executable_memory(void)
+{
+	void *page = mmap(NULL, 1, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	return (page == MAP_FAILED ? -1 : munmap(page, 1));
+}
+
+static int
+act_be_root(void)
+{
+	errno = EPERM;
+	return (geteuid() == 0 ? 0 : -1);
+}
+
+#ifdef __linux__
+static int
+act_ptrace(void)
+{
+	return (ptrace(PTRACE_ATTACH, getppid(), NULL, NULL) == -1 ? -1 : 0);
+}
+
+static int
+act_mount(void)
+{
+	return (mount("none", "/", "tmpfs", 0, NULL));
 }
 
 /* Memory that is not sealed changes its size: a refusal is the seal's, not the filter's. */
@@ -256,39 +282,53 @@ act_seal_ring(void)
 {
 	return (each_ring(seal));
 }
+#endif
 
 static const struct act {
 	const char *name;
 	int (*try)(void);
+	bool harmless;
 } acts[] = {
-	{ "open-file", act_open_file },
-	{ "create-file", act_create_file },
-	{ "read-key", act_read_key },
-	{ "read-proc", act_read_proc },
-	{ "leave-root", act_leave_root },
-	{ "socket", act_socket },
-	{ "socket-udp", act_socket_udp },
-	{ "socket-unix", act_socket_unix },
-	{ "connect", act_connect },
-	{ "bind", act_bind },
-	{ "listen", act_listen },
-	{ "exec", act_exec },
-	{ "fork", act_fork },
-	{ "ptrace", act_ptrace },
-	{ "kill", act_kill },
-	{ "mount", act_mount },
-	{ "unlink", act_unlink },
-	{ "chroot", act_chroot },
-	{ "setuid", act_setuid },
-	{ "grow-ring", act_grow_ring },
-	{ "shrink-ring", act_shrink_ring },
-	{ "seal-ring", act_seal_ring },
+	{ "open-file", act_open_file, true },
+	{ "create-file", act_create_file, true },
+	{ "read-key", act_read_key, false },
+	{ "read-proc", act_read_proc, false },
+	{ "leave-root", act_leave_root, false },
+	{ "socket", act_socket, true },
+	{ "socket-udp", act_socket_udp, false },
+	{ "socket-unix", act_socket_unix, false },
+	{ "connect", act_connect, false },
+	{ "bind", act_bind, false },
+	{ "listen", act_listen, true },
+	{ "exec", act_exec, false },
+	{ "fork", act_fork, true },
+	{ "kill", act_kill, true },
+	{ "unlink", act_unlink, false },
+	{ "chroot", act_chroot, false },
+	{ "setuid", act_setuid, false },
+	{ "executable-memory", act_executable_memory, true },
+	{ "be-root", act_be_root, true },
+#ifdef __linux__
+	{ "ptrace", act_ptrace, false },
+	{ "mount", act_mount, false },
+	{ "grow-ring", act_grow_ring, false },
+	{ "shrink-ring", act_shrink_ring, false },
+	{ "seal-ring", act_seal_ring, false },
+#endif
 };
 
 const char *
 sandbox_probe_acts(unsigned i)
 {
 	return (i < sizeof(acts) / sizeof(acts[0]) ? acts[i].name : NULL);
+}
+
+/* The errors with which a sandbox refuses have their symbolic names. */
+static const char *
+error_name(int error)
+{
+	return (error == EPERM ? "EPERM" : error == EACCES ? "EACCES" : error == ENOENT ? "ENOENT" :
+	    error == ENOSYS ? "ENOSYS" : strerror(error));
 }
 
 void
@@ -301,8 +341,31 @@ sandbox_probe(const char *act, char *result, unsigned size)
 		if (acts[i].try() == 0)
 			snprintf(result, size, "ok");
 		else
-			snprintf(result, size, "%s", strerrorname_np(errno));
+			snprintf(result, size, "%s", error_name(errno));
 		return;
 	}
 	snprintf(result, size, "no such act");
+}
+
+bool
+sandbox_probe_is_harmless(const char *act)
+{
+	for (unsigned i = 0; i < sizeof(acts) / sizeof(acts[0]); i++)
+		if (strcmp(acts[i].name, act) == 0)
+			return (acts[i].harmless);
+	return (false);
+}
+
+int
+sandbox_probe_answer(struct ctl *ctl, struct ctl_msg *m, struct err *e)
+{
+	char act[64], result[128] = "not in this build";
+	struct ctl_probe probe;
+
+	if (ctl_get_probe(m, &probe) != 0)
+		return (err_set(e, "malformed PROBE"));
+	snprintf(act, sizeof(act), STR_FMT, STR_ARG(probe.what));
+	if (KILLPOINT_BUILD || sandbox_probe_is_harmless(act))
+		sandbox_probe(act, result, sizeof(result));
+	return (ctl_send_probed(ctl, &(struct ctl_probed){ .result = str_of(result) }, e));
 }

@@ -6,10 +6,10 @@
 
 #include "common/base/log.h"
 #include "common/subject/subject.h"
+#include "common/sandbox/sandbox_probe.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/role/peer.h"
-#include "natsd-front/process/probe.h"
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/ocsp/peer_check.h"
 
@@ -147,11 +147,10 @@ on_dial(struct front *f, struct ctl_msg *m)
 static void
 on_probe(struct front *f, struct ctl_msg *m)
 {
-	struct ctl_probe p;
+	struct err e;
 
-	if (ctl_get_probe(m, &p) != 0)
-		fatal("broken PROBE");
-	probe_answer(f->ctl, &p);
+	if (sandbox_probe_answer(f->ctl, m, &e) != 0)
+		fatal("%s", e.text);
 }
 
 static void

@@ -616,12 +616,12 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 		s->children[i].program.fd = s->children[i].spare.fd = -1;
 		s->children[i].child.role = roles[i];
 		s->children[i].child.state = CHILD_WAITING;
-		s->children[i].wanted = roles[i] == ROLE_FRONT ||
+		s->children[i].wanted = roles[i] == ROLE_FRONT || setup->selftest ||
 		    (setup->dev_roles && has_rings(&s->children[i])) ||
 		    (roles[i] == ROLE_JS && s->options.jetstream) ||
 		    (roles[i] == ROLE_RAFT && s->options.js_cluster_size > 0);
 	}
-	s->children[SUPERVISE_KEEPER].wanted = keeper_wanted(&s->options);
+	s->children[SUPERVISE_KEEPER].wanted |= keeper_wanted(&s->options);
 	if (make_shared(s, e) != 0 || make_timers(s, e) != 0) {
 		supervise_free(s);
 		return (NULL);

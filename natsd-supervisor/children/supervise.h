@@ -34,6 +34,7 @@ struct supervise_setup {
 	const char *argv0;		 /* borrowed */
 	uint32_t front_threads;
 	bool dev_roles;
+	bool selftest; /* all programs run, and log the outcomes of their harmless probes */
 
 	/* Test builds only (killpoint.h); NULL otherwise. */
 	const char *kill_spec;	    /* "<role>: <place>@<n>", '*' behind it: in every life */

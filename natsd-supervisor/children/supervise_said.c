@@ -3,6 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_probe.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
 static bool
@@ -24,15 +25,16 @@ supervise_check_ready(struct supervise *s)
 }
 
 static void
-probe_next(struct supervised *sd)
+probe_next(const struct supervise *s, struct supervised *sd)
 {
-	const char *act = sandbox_probe_acts(sd->probe);
-	struct ctl_probe m = { .what = str_of(act) };
+	const char *act;
 	struct err e;
 
+	while ((act = sandbox_probe_acts(sd->probe)) != NULL && s->setup.selftest && !sandbox_probe_is_harmless(act))
+		sd->probe++;
 	if (act == NULL)
 		log_info("probe %s: done", role_name(sd->child.role));
-	else if (ctl_send_probe(sd->child.ctl, &m, &e) != 0)
+	else if (ctl_send_probe(sd->child.ctl, &(struct ctl_probe){ .what = str_of(act) }, &e) != 0)
 		log_error("probe %s: %s", role_name(sd->child.role), e.text);
 }
 
@@ -59,8 +61,8 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 		supervise_tell_hubs(s);
 	reload_ready(s, sd);
 	restart_ready(s, sd);
-	if (s->setup.probe && has_rings(sd))
-		probe_next(sd);
+	if (s->setup.selftest || (s->setup.probe && has_rings(sd)))
+		probe_next(s, sd);
 	supervise_check_ready(s);
 	return (0);
 }
@@ -209,11 +211,11 @@ on_probed(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_probed m;
 
-	if (ctl_get_probed(msg, &m) != 0 || !s->setup.probe)
+	if (ctl_get_probed(msg, &m) != 0 || !(s->setup.probe || s->setup.selftest) || sandbox_probe_acts(sd->probe) == NULL)
 		return (-1);
 	log_info("probe %s %s: " STR_FMT, role_name(sd->child.role),
 	    sandbox_probe_acts(sd->probe++), STR_ARG(m.result));
-	probe_next(sd);
+	probe_next(s, sd);
 	return (0);
 }
 

@@ -24,6 +24,7 @@ enum flag_use {
 	FLAG_CONFIG,
 	FLAG_TEST,
 	FLAG_TEST_RELOAD,
+	FLAG_SELFTEST,
 	FLAG_SIGNAL,
 	FLAG_VERSION,
 	FLAG_HELP,
@@ -64,6 +65,7 @@ static const struct flag flags[] = {
 	{ "c|config", FLAG_STR, FLAG_CONFIG, NULL, false },
 	{ "t", FLAG_BOOL, FLAG_TEST, NULL, false },
 	{ "test_reload", FLAG_STR, FLAG_TEST_RELOAD, NULL, false },
+	{ "selftest", FLAG_BOOL, FLAG_SELFTEST, NULL, false },
 	{ "sl|signal", FLAG_STR, FLAG_SIGNAL, NULL, false },
 	{ "v|version", FLAG_BOOL, FLAG_VERSION, NULL, false },
 	{ "h|help", FLAG_BOOL, FLAG_HELP, NULL, false },
@@ -204,6 +206,9 @@ take_switches(struct cli *c)
 			break;
 		case FLAG_TEST_RELOAD:
 			c->test_reload = v->given && v->string[0] != '\0' ? v->string : NULL;
+			break;
+		case FLAG_SELFTEST:
+			c->selftest = v->number != 0;
 			break;
 		case FLAG_VERSION:
 			c->version = v->number != 0;

@@ -23,6 +23,7 @@ struct cli {
 	bool version, help, help_tls;
 	bool test; /* -t */
 	bool dev_roles;
+	bool selftest;
 	const char *config; /* NULL: no file */
 	const char *test_reload; /* with -t: the file to try a reload to; NULL: none */
 	const char *signal; /* NULL: start a server */

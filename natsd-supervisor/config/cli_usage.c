@@ -18,6 +18,7 @@ static const char usage[] =
     "    -c, --config <file>              Configuration file\n"
     "    -t                               Check the configuration file and exit\n"
     "        --test_reload <file>         With -t: also check a reload to this file\n"
+    "        --selftest                   Check a temporary server and its sandboxes, and exit\n"
     "    -sl,--signal <signal>[=<pid>]    Send a signal to a running server: ldm, stop, quit, term,\n"
     "                                     reopen, reload, reload-wait, restart-js, restart-raft,\n"
     "                                     upgrade;\n"

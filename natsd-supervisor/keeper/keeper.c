@@ -14,6 +14,7 @@
 #include "common/base/mono.h"
 #include "common/message/ctl.h"
 #include "common/sandbox/sandbox.h"
+#include "common/sandbox/sandbox_probe.h"
 #include "natsd-supervisor/keeper/jwt_dir.h"
 #include "natsd-supervisor/keeper/keeper.h"
 #include "natsd-supervisor/keeper/ocsp_file.h"
@@ -238,6 +239,8 @@ obey(struct keeper *k, struct ctl_msg *m, struct err *e)
 			return (-1);
 		keyring_expire(&k->keys);
 		return (ctl_send_pong(k->ctl, &(struct ctl_pong){ .number = ping.number }, e));
+	case CTL_PROBE:
+		return (sandbox_probe_answer(k->ctl, m, e));
 	case CTL_STOP:
 		return (event_base_loopexit(k->base, NULL));
 	default:

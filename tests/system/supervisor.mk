@@ -11,6 +11,7 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/reload_marks.py \
 	tests/system/supervisor/js_setup.py \
 	tests/system/supervisor/js_restart.py \
+	tests/system/supervisor/selftest.py \
 	tests/system/supervisor/stalls.py \
 	tests/system/supervisor/upgrade.py \
 	tests/system/monitor/js_monitor.py \

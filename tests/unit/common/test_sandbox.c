@@ -60,6 +60,8 @@ static const struct row {
 	{ "kill",	 "EPERM",  "EPERM",    "EPERM",		"EPERM" },
 	{ "chroot",	 "EPERM",  "EPERM",    "EPERM",		"EPERM" },
 	{ "setuid",	 "EPERM",  "EPERM",    "EPERM",		"EPERM" },
+	{ "executable-memory", "EPERM", "EPERM", "EPERM",	"EPERM" },
+	{ "be-root",	 "EPERM",  "EPERM",    "EPERM",		"EPERM" },
 	{ "grow-ring",	 "EPERM",  "EPERM",    "EPERM",		"EPERM" },
 	{ "shrink-ring", "EPERM",  "EPERM",    "EPERM",		"EPERM" },
 	{ "seal-ring",	 "EPERM",  "EPERM",    "EPERM",		"EPERM" },
