@@ -82,7 +82,7 @@ become_server(struct selftest *t, struct cli *cli)
 	static char words[][16] = { "", "--selftest", "--dev-roles", "-a=127.0.0.1", "-p=-1", "-js", "-sd", "--auth" };
 	char *argv[] = { words[0], words[1], words[2], words[3], words[4], words[5], words[6], t->dir, words[7], t->token };
 
-	unsetenv("NOTIFY_SOCKET");
+	unsetenv("NOTIFY_SOCKET"); /* NOLINT(concurrency-mt-unsafe): there is no thread yet */
 	if (process_end_with_parent() != 0 || dup2(t->log_fd, STDERR_FILENO) == -1 ||
 	    cli_parse(cli, (int)(sizeof(argv) / sizeof(argv[0])), argv, NULL) != 0)
 		_exit(1);
@@ -334,5 +334,5 @@ selftest_run(struct cli *cli)
 		status = run_steps(&t);
 	}
 	clean_up(&t);
-	exit(status);
+	exit(status); /* NOLINT(concurrency-mt-unsafe): there is no thread */
 }
