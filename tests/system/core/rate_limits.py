@@ -195,6 +195,24 @@ def closed_client_loses_nothing(server):
 		wait_until(lambda: not limited(server), "the connection to go")
 
 
+@test(config=limits("user: alice, bytes: 1"), http=True, natsd_only=True)
+def client_that_was_held_while_slow_is_read_to_the_end(server):
+	"""Its socket goes from writing to waiting to reading, and the last input takes several reads.  Under kqueue a filter
+	keeps its mode through such changes."""
+	with client(server, "alice") as slow, client(server, "bob") as other:
+		slow.sub("in")
+		slow.flush()
+		gets_held(server, slow)
+		for _ in range(12):
+			other.pub("in", bytes(1000000))
+		other.flush()
+		slow.msgs(12)
+		reload(server, ACCOUNTS)
+		for _ in range(5):
+			slow.send(b"PUB a 500000\r\n" + bytes(500000) + b"\r\nPING\r\n")
+			slow.until(b"PONG\r\n")
+
+
 def members(server, subject):
 	return sum(s["subject"] == subject for s in page(server, "subsz?subs=1").get("subscriptions_list", ()))
 

@@ -29,6 +29,16 @@ def info(port):
 		return s.makefile("rb").readline()
 
 
+@test(start=False, natsd_only=True)
+def a_signal_from_before_the_event_loop_is_obeyed(server):
+	"""The server inherits a SIGTERM that is blocked and pending, as one is that comes during its start."""
+	command = server.command()
+	server.command = lambda: ["env", "--block-signal=TERM", "sh", "-c", 'kill $$ && exec "$@"', "sh", *command]
+	server.start(wait=False)
+	server.wait_log('Trapped "terminated" signal')
+	server.process.wait(seconds(30))
+
+
 @test(natsd_only=True)
 def started_again_at_once(server):
 	"""After kill -9 the same port is free at once, and nobody of the old ones is left."""
