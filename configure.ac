@@ -44,6 +44,8 @@ AC_ARG_ENABLE([tsan], [AS_HELP_STRING([--enable-tsan], [ThreadSanitizer])])
 AC_ARG_ENABLE([fuzzing], [AS_HELP_STRING([--enable-fuzzing], [libFuzzer targets; needs CC=clang])])
 AC_ARG_ENABLE([killpoints], [AS_HELP_STRING([--enable-killpoints],
     [test build: named places where a role stops dead, see common/base/killpoint.h])])
+AC_ARG_ENABLE([openbsd-stand-ins], [AS_HELP_STRING([--enable-openbsd-stand-ins],
+    [test build on Linux: the code for OpenBSD, with stand-ins for that system])])
 AC_ARG_ENABLE([lto], [AS_HELP_STRING([--disable-lto], [no link-time optimisation: links faster])])
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror],
     [warnings are errors; the default with a sanitizer, fuzzing or kill points])])
@@ -179,6 +181,10 @@ openbsd*)
 	AC_MSG_ERROR([natsd has no sandbox for $host_os; it supports Linux and OpenBSD])
 	;;
 esac
+AS_IF([test "x$enable_openbsd_stand_ins" = xyes], [
+  coherent_mmap=0 ac_cv_header_sys_eventfd_h=no ac_cv_func_malloc_trim=no
+  HARDEN_LDFLAGS="$HARDEN_LDFLAGS -Wl,-u,openbsd_kqueue -Wl,-u,openbsd_tick"])
+AM_CONDITIONAL([STAND_INS], [test "x$enable_openbsd_stand_ins" = xyes])
 AC_DEFINE_UNQUOTED([COHERENT_MMAP], [$coherent_mmap],
   [1 if a mapping of a file shows what write(2) puts there later])
 AH_BOTTOM([#ifdef __OpenBSD__

@@ -92,8 +92,15 @@ common_libcommon_a_SOURCES = \
 	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/sandbox/sandbox_probe.c \
 	common/sandbox/sandbox_probe.h common/base/cores.h
 if LINUX
-common_libcommon_a_SOURCES += common/base/cores_linux.c common/ring/shm_linux.c
+common_libcommon_a_SOURCES += common/base/cores_linux.c
+if STAND_INS
+AM_CPPFLAGS += -isystem $(top_srcdir)/tests/support/openbsd/include -DSLEEPS_TAKE_A_TICK
+common_libcommon_a_SOURCES += tests/support/openbsd/stand_ins.h tests/support/openbsd/kqueue.c tests/support/openbsd/tick.c \
+	tests/support/openbsd/pledge.c tests/support/openbsd/unveil.c tests/support/openbsd/sandbox.c tests/support/openbsd/shm.c
+else
+common_libcommon_a_SOURCES += common/ring/shm_linux.c
 common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c
+endif
 if SANITIZED
 common_libcommon_a_SOURCES += common/sandbox/sandbox_build_sanitized.c
 else

@@ -77,6 +77,13 @@ check-workers: all-am tests/system/storage/natsd-js$(EXEEXT)
 # For a build with link-time optimisation, as in the package.
 check-optimised: all-am tests/system/storage/natsd-js$(EXEEXT)
 	$(QUICK_RUN) TESTS="$(QUICK_SYSTEM_TESTS) tests/check-hardening"
+# For a build with --enable-openbsd-stand-ins.
+STAND_IN_TESTS = $(QUICK_SYSTEM_TESTS) tests/system/core/rate_limits.py tests/system/supervisor/selftest.py
+stand-in-programs: all-am tests/system/storage/natsd-js$(EXEEXT) tests/tools/failing_js$(EXEEXT)
+check-stand-ins: stand-in-programs
+	$(QUICK_RUN) TESTS="$(STAND_IN_TESTS)"
+.PHONY: stand-in-programs check-stand-ins
+EXTRA_DIST += tests/support/openbsd/include
 # Everything, with the long form of what has one, and deliberate faults that must be noticed.
 check-long:
 	NATSD_LONG=1 NATSD_WORKERS=1,2,8 $(MAKE) $(AM_MAKEFLAGS) check

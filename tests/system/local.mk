@@ -13,7 +13,11 @@ AM_TESTS_ENVIRONMENT = \
 if SANITIZED
 TIME_FACTOR = 5
 else
+if STAND_INS
+TIME_FACTOR = 3
+else
 TIME_FACTOR = 1
+endif
 endif
 
 include tests/system/containment.mk

@@ -7,13 +7,14 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness import Skip, build_dir, equal, main, seconds, test, true
+from harness import Skip, build_dir, equal, main, read_text, seconds, test, true
 from harness.jetstream import JetStream
 from harness.operate import JS, contains
 
 PROGRAM = Path(build_dir(), "natsd-supervisor/natsd-supervisor")
 ORDINARY_USER = ["setpriv", "--reuid=54321", "--regid=54321", "--clear-groups"] if os.geteuid() == 0 else []
 WITHOUT_LANDLOCK = Path(build_dir(), "tests/tools/without_landlock")
+STAND_INS = "COHERENT_MMAP 0" in read_text(Path(build_dir(), "config.h"))
 USERS = "the programs have separate users and root directories"
 
 
@@ -41,7 +42,8 @@ def leaves_a_running_server_and_its_store_alone(server):
 		raise Skip("needs root and Landlock")
 	roles = server.roles()
 	status, lines = selftest(args=("-sd", Path(server.dir, "data"), "-p", str(server.port)))
-	equal((status, lines["missing"], len(lines["in force"])), (0, [], 10))
+	equal((status, missing(lines)), (2, ["natsd-lookup cannot listen"]) if STAND_INS else (0, []))
+	equal(len(lines["missing"] + lines["in force"]), 10)
 	equal(server.roles(), roles)
 	with JetStream(server) as s:
 		equal(s.api("STREAM.NAMES")["total"], 0)
@@ -49,8 +51,8 @@ def leaves_a_running_server_and_its_store_alone(server):
 
 @test(server=False, natsd_only=True)
 def names_what_a_kernel_without_landlock_lacks():
-	if not WITHOUT_LANDLOCK.exists():
-		raise Skip("without_landlock is not built")
+	if STAND_INS or not WITHOUT_LANDLOCK.exists():
+		raise Skip("needs Linux's own sandbox, and without_landlock")
 	status, lines = selftest(*ORDINARY_USER, WITHOUT_LANDLOCK)
 	equal((status, missing(lines)), (2, ["no program reads other files than its own", "no program creates files outside its folders", USERS]))
 	contains(lines["missing"][0], "natsd-js, natsd-raft, natsd-keeper, natsd-lookup; this kernel offers no Landlock")

@@ -1,0 +1,1 @@
+/* OpenBSD has no openat2. */
