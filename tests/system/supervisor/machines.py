@@ -166,6 +166,30 @@ def subjects_count_as_memory_and_repeated_kills_give_up_memory_streams():
 			true(page(server, "/jsz")["memory"] < 1000, "the memory is still counted")
 
 
+@test(server=False, natsd_only=True)
+def a_member_that_gives_up_its_memory_streams_fetches_its_replicas_again():
+	with Cluster() as c:
+		leader, small, _ = c.servers
+		small.finish()
+		with_mounts(small, SMALL_MACHINE)
+		c.recover()
+		c.js.stream(storage="memory")
+		c.elect(leader)
+		js = c.connect(leader)
+		js.store(*["s.a"] * 100, body="x" * 100000)
+		becomes(lambda: small.copy_of()["messages"], 100, 30)
+		for _ in range(20):  # a life that has lasted does not count
+			if "All memory streams are given up" in small.log():
+				break
+			restarts = small.log().count("natsd-js is back")
+			small.disturb()
+			os.kill(small.role("js"), signal.SIGKILL)
+			small.wait_log("natsd-js is back", timeout=30, count=restarts + 1)
+		small.wait_log("All memory streams are given up")
+		js.store("s.a")
+		becomes(lambda: (small.copy_of() or {}).get("messages"), 101, 30)
+
+
 @test(config=JS, start=False, http=True, natsd_only=True)
 def schedules_and_pending_output_follow_the_memory_limit(server):
 	def plan(n):
