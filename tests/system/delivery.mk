@@ -10,4 +10,5 @@ EXTRA_DIST += \
 	tests/system/delivery/network.py \
 	tests/system/delivery/plan.py \
 	tests/system/delivery/readers.py \
+	tests/system/delivery/services.py \
 	tests/system/delivery/traffic.py

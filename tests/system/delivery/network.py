@@ -20,7 +20,8 @@ def users(account):
 	def entry(name, unheard, unsaid):
 		rules = {action: {"deny": denied} for action, denied in (("subscribe", unheard), ("publish", unsaid)) if denied}
 		return {"user": f"{account}-{name}", "password": "p", **({"permissions": rules} if rules else {})}
-	return [entry(name, *denied) for name, denied in USERS.items()]
+	responder = {"user": f"{account}-responder", "password": "p", "permissions": {"allow_responses": True}}
+	return [responder] + [entry(name, *denied) for name, denied in USERS.items()]
 
 
 def accounts(plan, site):
@@ -77,6 +78,8 @@ class Network(contextlib.ExitStack):
 		if site.mqtt:
 			options["jetstream"] = {"store_dir": "data", "domain": site.name}
 			options["mqtt"] = {"listen": anywhere}
+		if site.borrows_jetstream():
+			options["default_js_domain"] = {"A": ""}
 		if not site.foreign:
 			options["natsd"] = {"front_threads": site.workers, "gather": False}
 		return "".join(f"{key}: {json.dumps(value)}\n" for key, value in options.items())

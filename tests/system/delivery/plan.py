@@ -21,7 +21,11 @@ class Site:
 	accounts: str
 	hub: "Site | None" = None  # the server that it dials as a leaf node
 	foreign: bool = False      # it is a nats-server
-	mqtt: bool = False
+	mqtt: bool = False         # and JetStream, in a domain of its name
+
+	def borrows_jetstream(self):
+		"""It uses that of its hub, by an empty default_js_domain."""
+		return self.hub is not None and self.hub.mqtt and not self.mqtt
 
 
 @dataclasses.dataclass(eq=False)
@@ -69,6 +73,8 @@ class Plan:
 		self.calm = self.mixed and pick([True, False])  # no member leaves or refuses
 		self.parties = [self.subscriber() for _ in range(self.chance.randint(4, 14))]
 		self.parties += [Party(*self.seat(), publishes=True) for _ in range(3)]
+		if self.stream == ">":  # it would also see what the servers tell each other
+			self.parties.append(Party(self.sites[0], "B", "all", filter="in.>"))
 
 	def __str__(self):
 		lines = [f"seed {self.seed}: stream {self.stream} as {self.prefix!r}, service {self.service}, mapping {self.mapping}"]

@@ -14,6 +14,7 @@ import random
 import time
 
 import readers
+import services
 from harness import LONG, Failure, Skip, build, main, test, true
 from harness.topology import nats_server
 from network import MAX_PENDING, Network
@@ -55,6 +56,11 @@ def play(plan):
 			steady_reader(network, site)
 		if plan.burden == "stalled" and not site.foreign and not build.SANITIZED:
 			stalled_reader(network, site)
+		for site in plan.sites:
+			if site.mqtt:
+				services.ask_device(network, site)
+			if site.borrows_jetstream():
+				services.ask_hub(network, site)
 
 
 def play_seeds(mixed):

@@ -1,0 +1,27 @@
+"""services - requests that depend on JetStream: to an MQTT service that may only respond, and to a hub's API."""
+
+import json
+
+from harness import equal, true
+from harness.mqtt import RESPONSE_TOPIC, Device
+
+
+def ask_device(network, site):
+	"""The caller is in the service's account, or imports the service."""
+	plan, server = network.plan, network.servers[site]
+	account = plan.chance.choice("AB" if plan.service and not site.hub else "A")
+	asked, answered = plan.chance.randrange(3), plan.chance.randrange(3)
+	service = Device(server, v5=True, user="A-responder").subscribe("svc/time", 2)
+	caller = Device(server, v5=True, user=f"{account}-all").subscribe("answer", 2)
+	caller.publish("svc/time" if account == "A" else "ask/time", "?", asked, properties=[(RESPONSE_TOPIC, "answer")])
+	properties = dict(service.expect("svc/time", "?", asked).properties)
+	true(RESPONSE_TOPIC in properties, f"a request of QoS {asked} from {account} has its Response Topic")
+	service.publish(properties[RESPONSE_TOPIC], "noon", answered)
+	caller.expect("answer", "noon", answered)
+
+
+def ask_hub(network, site):
+	c = network.login(site, "A")
+	c.sub("inbox.of.the.leaf")
+	c.pub("$JS.API.INFO", reply="inbox.of.the.leaf")
+	equal(json.loads(c.msg().payload or "{}").get("domain"), site.hub.name, f"the JetStream that answers {site.name}")
