@@ -516,6 +516,7 @@ take_status(struct group *g, const struct frame_group *f)
 		g->applied = (struct log_position){ .index = 0 };
 		g->received = g->item_offset = 0;
 		g->next_is_own = false;
+		g->led_term = 0; /* its entries have had their replies */
 		if (g->ops->lost != NULL)
 			g->ops->lost(g);
 	}
