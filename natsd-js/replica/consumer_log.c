@@ -408,7 +408,7 @@ apply_parts(struct replica *r, struct str item)
 }
 
 static enum result
-apply(struct group *g, const struct log_item *item)
+apply_item(struct group *g, const struct log_item *item)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 	struct ledger_item logged = { item->bytes, js_clocks(g->js), !r->ledger.replaying && group_is_current(g) };
@@ -419,8 +419,6 @@ apply(struct group *g, const struct log_item *item)
 	struct err err;
 	enum result result = RESULT_OK;
 
-	if (r->consumer->standby && r->consumer->being_saved && r->stream->frozen > 0)
-		return (WAIT_STREAM);
 	consumer_at_work(r->consumer, WORK_APPLY);
 	r->consumer->shown_changes += r->consumer->standby;
 	if (r->departure == DEPARTURE_HAS_LEDGER)
@@ -451,6 +449,21 @@ apply(struct group *g, const struct log_item *item)
 	else if (!item->own && (op == OP_DELIVERED || op == OP_ACKED))
 		*(op == OP_ACKED ? &r->consumer->acked_wall : &r->consumer->delivered_wall) = g->js->wall;
 	return (RESULT_OK);
+}
+
+/* A log that was lost comes again from its start.  Unless that is a snapshot, it builds on an empty ledger. */
+static enum result
+apply(struct group *g, const struct log_item *item)
+{
+	struct replica *r = OWNER_OF(g, struct replica, group);
+
+	if (r->consumer->standby && r->consumer->being_saved && r->stream->frozen > 0)
+		return (WAIT_STREAM);
+	if (r->logging == LOGGING_PARTIAL && item->type == ITEM_NORMAL && r->ledger.started) {
+		ledger_free(&r->ledger);
+		r->ledger.replaying = true;
+	}
+	return (apply_item(g, item));
 }
 
 static void
