@@ -6,6 +6,7 @@
  */
 #include "config.h"
 
+#include <inttypes.h>
 #include <xxhash.h>
 
 #include "common/json/pick.h"
@@ -279,7 +280,10 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");
 	}
-	if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
+	/* A replay, or a catch-up that went beyond this entry, has the message that did not exist yet. */
+	if (op == OP_DELETE_MESSAGE && pick_bool(body, "premature"))
+		done.result = api_failf(&done.why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, done.p.removal.seq);
+	else if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);
 	if (is_unfinished(done.p.result))
 		return (done.p.result);
