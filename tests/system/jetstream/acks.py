@@ -369,5 +369,38 @@ def both_forms_of_ack_subject(js):
 	js.settles(ack_floor=(3, 3))
 
 
+@scenario()
+def interest_keeps_a_message_for_the_second_consumer(js):
+	js.stream(retention="interest")
+	js.consumer()
+	js.consumer("D")
+	js.fill(1)
+	js.ack(js.fetch()[0])
+	equal(js.texts(), ["0"])
+	js.ack(js.fetch(name="D")[0])
+	js.reaches("S", 0)
+
+
+@scenario()
+def a_new_filter_replaces_one_that_was_in_use(js):
+	js.stream()
+	js.consumer(filter_subject="s.a")
+	js.store("s.a", "s.a", "s.b")
+	js.ack(js.fetch()[0])
+	js.consumer(filter_subject="s.b")
+	equal(seqs(js.fetch()), [3])
+
+
+@scenario(settings())
+def attempts_are_counted_across_a_restart(js):
+	js.stream()
+	js.consumer(ack_wait=3600 * SECOND)
+	js.fill(1)
+	for _ in range(3):
+		js.ack(js.fetch()[0], "-NAK")
+	js.restart()
+	equal([(m.seq, m.attempt) for m in js.fetch()], [(1, 4)])
+
+
 if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
 	main()

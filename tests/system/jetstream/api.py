@@ -301,5 +301,30 @@ def purge_bounds(js):
 		has(js.state(), messages=1, last_seq=8)
 
 
+@scenario()
+def a_full_subject_refuses_new_messages(js):
+	js.stream(max_msgs_per_subject=2, discard="new", discard_new_per_subject=True)
+	js.fill(2)
+	equal(code(js.publish("s.a", "2")), 10077)
+	equal(js.texts(), ["0", "1"])
+
+
+@scenario()
+def a_long_ttl_delays_no_shorter_one(js):
+	js.stream(allow_msg_ttl=True)
+	for ttl in "1s", "1h", "2s":
+		js.store("s.a", body=ttl, headers={"Nats-TTL": ttl})
+	becomes(js.texts, ["1h"])
+
+
+@scenario()
+def last_messages_up_to_a_time_omit_later_ones(js):
+	js.stream(allow_direct=True)
+	js.store("s.a", body="old")
+	between = from_now(0)
+	js.store("s.a", body="new")
+	equal(js.request("$JS.API.DIRECT.GET.S", {"multi_last": ["s.a"], "up_to_time": between}).text, "old")
+
+
 if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
 	main()

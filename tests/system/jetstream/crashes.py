@@ -249,4 +249,13 @@ def interrupted_backup_ends_with_an_error(js):
 	equal(chunks.rest(), [])
 
 
+@scenario(settings(), natsd_only=True)
+def a_deleted_consumer_stays_deleted_after_a_crash(js):
+	js.stream()
+	js.consumer()
+	js.api("CONSUMER.DELETE.S.C")
+	js.kill_js()
+	equal(code(js.ask("CONSUMER.INFO.S.C")), 10014)
+
+
 main()

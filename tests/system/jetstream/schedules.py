@@ -132,5 +132,16 @@ def survive_a_restart(js):
 	has(js.push("T", filter_subject="s.tick", deliver_policy="new").next().headers, **{"Nats-Scheduler": "s.often"})
 
 
+@scenario(settings())
+def a_restart_repeats_no_firing(js):
+	scheduler(js)
+	js.store("s.job", headers=schedule("@every 3s"))
+	becomes(lambda: len(js.contents(subject="s.out")) > 0, True)
+	js.restart()
+	becomes(lambda: len(js.contents(subject="s.out")) > 1, True)
+	first, second = js.contents(subject="s.out")[:2]
+	true(datetime.fromisoformat(second.time) >= next_time(first), f"it fired at {first.time}, and again at {second.time}")
+
+
 if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
 	main()

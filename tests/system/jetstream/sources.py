@@ -358,5 +358,20 @@ def mirror_answers_direct_gets(js):
 	becomes(lambda: js.request("$JS.API.DIRECT.GET.S", {"seq": 1}).headers.get("Nats-Stream"), "M")
 
 
+@scenario(natsd_only=True)
+def a_restored_stream_does_not_copy_purged_messages_again(js):
+	js.stream()
+	js.stream("A", sources=[{"name": "S"}])
+	js.fill(3)
+	js.reaches("A", 3)
+	js.api("STREAM.PURGE.A")
+	backup = js.backup("A")
+	js.api("STREAM.DELETE.A")
+	js.checked(js.restore(*backup))
+	js.fill(1, first=3)
+	becomes(lambda: js.texts("A")[-1:], ["3"])
+	equal(js.texts("A"), ["3"])
+
+
 if __name__ == "__main__":  # replicated/scenarios.py borrows the scenarios
 	main()

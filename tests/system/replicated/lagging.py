@@ -349,4 +349,48 @@ def a_stale_or_unknown_report_changes_nothing(c):
 	has(last["desired"], term=8)
 
 
+@case(natsd_only=True)
+def a_deposed_leader_drops_its_uncommitted_entries(c):
+	js, deposed = c.js, c.servers[2]
+	js.stream()
+	c.elect(c.servers[0], META)
+	c.elect(deposed)
+	js.store("s.a", body="before")
+	c.agreed_state()
+	group, local = c.group("S")["raft_group"], c.connect(deposed)
+	end = log_of(deposed, group)["pindex"]
+	c.split([deposed])
+	local.post("s.a", "uncommitted")
+	eventually(lambda: log_of(deposed, group)["pindex"] > end, "the entry")
+	eventually(lambda: c.leader() is not deposed, "a new leader")
+	js.store("s.a", body="after", headers={"Nats-Msg-Id": "after"})
+	c.heal()
+	becomes(lambda: deposed.copy_of()["last_seq"], 2)
+	equal(deposed.copy_of()["bytes"], js.state()["bytes"])  # before the audit can repair a difference
+	c.recover()
+	equal(c.agreed_messages(), {1: "before", 2: "after"})
+
+
+@case(natsd_only=True)
+def a_member_with_a_shorter_log_of_the_same_term_gets_no_vote(c):
+	js, (complete, leader, behind) = c.js, c.servers
+	js.stream()
+	c.elect(leader)
+	js.store("s.a", body="first")
+	c.agreed_state()
+	group, config = c.group("S")["raft_group"], complete.text
+	reload(complete, withholding(complete, "$NRG.V." + group))  # it votes, but cannot campaign
+	behind.finish()
+	js.store("s.a", body="second")
+	leader.crash()
+	eventually(lambda: not log_of(complete, group).get("leader"), "the loss of the leader")
+	c.start(behind)
+	c.leader(META)
+	ballots = c.watch("$NRG.V." + group, "SYS", on=behind)
+	for _ in range(2):  # a winner would stop asking
+		ballots.js.poll(ballots, seconds(5))
+	reload(complete, config)
+	equal(js.texts(), ["first", "second"])
+
+
 shared.main()

@@ -3,7 +3,7 @@
 
 from harness import equal, true
 from harness.cluster import LOAD_STORAGES, META, Shared, eventually
-from harness.jetstream import becomes, code, has
+from harness.jetstream import SECOND, becomes, code, has
 from harness.web import page
 from harness.workload import Workload
 
@@ -195,6 +195,27 @@ def scaling_down_drops_a_dead_member(c):
 	equal(scale(c, 2), [leader, follower])
 	c.recover()
 	becomes(dead.copy_of, None)
+
+
+@case()
+def a_stream_scaled_from_four_to_three_needs_only_two_servers(c):
+	c.elect(c.servers[0], META)
+	c.js.stream(num_replicas=4, placement=avoiding(c.servers[0]))
+	c.js.consumer()
+	c.hosts("S", 4)
+	scale(c, 3, placement=avoiding(c.servers[0]))[-1].finish()
+	has(c.js.publish("s.a", headers={"Nats-Msg-Id": "1"}), seq=1)
+
+
+@case()
+def a_consumer_keeps_its_position_on_new_replicas(c):
+	c.js.stream(num_replicas=1)
+	c.js.consumer(ack_wait=3600 * SECOND)
+	c.js.fill(3)
+	c.js.ack(c.js.fetch(2)[0])
+	c.js.stream(verb="UPDATE")
+	c.change_leader("S.C")
+	c.js.settles(delivered=(2, 2), ack_floor=(1, 1), num_ack_pending=1)
 
 
 shared.main()

@@ -4,10 +4,10 @@
 import signal
 import subprocess
 
-from harness import equal
-from harness.cluster import LOAD_STORAGES, META, Shared
-from harness.jetstream import has, seqs
-from harness.web import page
+from harness import equal, true
+from harness.cluster import LOAD_STORAGES, META, Shared, chance, eventually
+from harness.jetstream import becomes, has, seqs
+from harness.web import page, raftz
 from harness.workload import Workload
 
 shared = Shared(jetstream="meta_compact: 4")
@@ -171,6 +171,63 @@ def a_meta_leader_places_streams_after_its_js_hung(c):
 	node.kill_role("js")
 	c.js.stream()
 	equal(len(c.hosts()), 3)
+
+
+@case()
+def a_consumer_deleted_during_an_absence_is_removed_by_a_snapshot(c):
+	def meta_log(node):
+		return raftz(node)["SYS"][META]["wal"]
+
+	def is_cut():
+		c.js.stream(verb="UPDATE")
+		return all(meta_log(node)["first_seq"] > end + 1 for node in c.others())
+	absent = c.servers[2]
+	c.js.stream()
+	c.js.consumer()
+	c.agreed_state("S.C")
+	c.elect(c.servers[0], META, "S", "S.C")
+	absent.finish()
+	c.js.api("CONSUMER.DELETE.S.C")
+	end = meta_log(c.servers[0])["last_seq"]
+	eventually(is_cut, "a snapshot")
+	c.start(absent)
+	c.elect(absent, META)
+	equal(c.js.api("CONSUMER.NAMES.S")["consumers"], [])
+	becomes(lambda: absent.copy_of("S.C"), None)
+
+
+@case(natsd_only=True)
+def a_returning_log_repeats_no_removal(c):
+	"""The log of a memory stream comes again from its start, while its messages are still there."""
+	c.js.stream(storage="memory")
+	c.js.store("s.a", "s.a")
+	node, js = c.leader(), c.connect()
+	replies = js.listen()
+	for seq, error in (3, 10043), (1, None):
+		js.post("$JS.API.STREAM.MSG.DELETE.S", {"seq": seq, "no_erase": True}, reply=replies.subject)
+		equal(replies.next().json.get("error", {}).get("err_code"), error)
+	c.js.store("s.a", "s.a")
+	node.kill_role("raft")
+	c.recover()
+	c.js.store("s.a")
+	c.elect(node, "S")
+	equal(list(c.js.messages()), [2, 3, 4, 5])
+	js.round_trip()
+	equal(js.poll(replies, 0), None)
+
+
+@case(natsd_only=True)
+def a_majority_replays_large_entries_after_the_death_of_all(c):
+	"""The journal stores such entries in pieces."""
+	bodies = [chance.randbytes(300000).hex() for _ in range(2)]
+	c.js.stream()
+	for body in bodies:
+		c.js.store("s.a", body=body)
+	c.agreed_state()
+	for node in c.servers:
+		node.crash()
+	c.start(*c.servers[:2])
+	true(c.js.texts() == bodies, "the messages differ")
 
 
 shared.main()
