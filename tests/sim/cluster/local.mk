@@ -38,7 +38,12 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/main.c tests/sim/cluster/plan.h tests/sim/cluster/plan.c \
 	tests/sim/cluster/run.c tests/sim/cluster/shrink.c \
 	tests/sim/cluster/model/model.h tests/sim/cluster/model/check.c \
-	tests/sim/cluster/model/history.c \
+	tests/sim/cluster/model/history.c tests/sim/cluster/model/consumer.h tests/sim/cluster/model/consumer.c \
+	tests/sim/cluster/model/trouble.h tests/sim/cluster/model/trouble.c tests/sim/cluster/world/rules.h \
+	tests/sim/cluster/work/subjects.c tests/sim/cluster/work/recognise.c tests/sim/cluster/work/judge.c \
+	tests/sim/cluster/work/limits.c tests/sim/cluster/work/stranded.c tests/sim/cluster/work/healing.c \
+	tests/sim/cluster/work/replicas.c tests/sim/cluster/work/outages.c tests/sim/cluster/work/disks.c \
+	tests/sim/cluster/work/members.c \
 	tests/sim/cluster/work/work.h tests/sim/cluster/work/audit.c tests/sim/cluster/work/clients.c \
 	tests/sim/cluster/work/consume.c tests/sim/cluster/work/leftovers.c \
 	tests/sim/cluster/work/publish.c tests/sim/cluster/work/read.c \

@@ -21,9 +21,12 @@ struct campaign {
 	uint64_t seed, seeds;
 	uint64_t real_seconds; /* after which no further seed begins */
 	bool survey; /* a failing seed gets one line, and the next one follows */
+	bool tally;  /* the judgements of each rule are printed in the end */
 	bool twice;  /* each seed runs twice, and fails only if its histories differ */
 	char **words;
 };
+
+static uint64_t ended_by[RULES]; /* seeds */
 
 static bool
 take_number(const char *word, struct str name, uint64_t *number)
@@ -38,6 +41,8 @@ parse_words(struct campaign *c)
 	for (char **word = c->words; *word != NULL; word++) {
 		if (strcmp(*word, "survey") == 0) {
 			c->survey = true;
+		} else if (strcmp(*word, "tally") == 0) {
+			c->tally = true;
 		} else if (strcmp(*word, "twice") == 0) {
 			c->twice = true;
 		} else if (!take_number(*word, STR("seed="), &c->seed) &&
@@ -76,7 +81,35 @@ explain(const struct campaign *c, const struct plan *failed, const struct verdic
 	small.trace.level = TRACE_EVENTS;
 	small.trace.topic = v.topic;
 	(void)plan_run(&small, c->programs);
-	printf("%s: %s\nShrunk to:\n\t%s %s\n", v.rule, v.text, c->command, plan_words(&small));
+	printf("%s: %s\nShrunk to:\n\t%s %s\n", rule_name(v.rule), v.text, c->command, plan_words(&small));
+}
+
+static void
+add_up(struct verdict *total, const struct verdict *v)
+{
+	total->digest = total->digest * 31 + v->digest;
+	total->steps += v->steps;
+	total->requests += v->requests;
+	total->virtual_ns += v->virtual_ns;
+	for (unsigned rule = 0; rule < RULES; rule++) {
+		total->tallies[rule].judged += v->tallies[rule].judged;
+		total->tallies[rule].excusable += v->tallies[rule].excusable;
+		total->tallies[rule].excused += v->tallies[rule].excused;
+	}
+	ended_by[v->rule]++;
+}
+
+static void
+print_tallies(const struct verdict *total, uint64_t off)
+{
+	printf("%-12s %10s %10s %10s %10s\n", "rule", "judged", "excusable", "excused", "violated");
+	for (unsigned rule = RULE_NONE + 1; rule < RULES; rule++) {
+		const struct tally *t = &total->tallies[rule];
+
+		if (rule != RULE_SIMULATOR)
+			printf("%-12s %10" PRIu64 " %10" PRIu64 " %10" PRIu64 " %10" PRIu64 "%s\n", rule_name(rule), t->judged,
+			    t->excusable, t->excused, ended_by[rule], (off & RULE_BIT(rule)) != 0 ? " (off)" : "");
+	}
 }
 
 static bool
@@ -85,17 +118,14 @@ passes(const struct campaign *c, uint64_t seed, struct verdict *total)
 	struct plan p = plan_make(seed, c->words);
 	struct verdict v = plan_run(&p, c->programs);
 
-	total->digest = total->digest * 31 + v.digest;
-	total->steps += v.steps;
-	total->requests += v.requests;
-	total->virtual_ns += v.virtual_ns;
+	add_up(total, &v);
 	if (c->twice && plan_run(&p, c->programs).digest != v.digest) {
 		printf("seed %" PRIu64 " has two histories\n\t%s\n", seed, plan_words(&p));
 		return (false);
 	}
-	if (v.rule[0] == '\0' || c->twice)
+	if (v.rule == RULE_NONE || (p.off & RULE_BIT(v.rule)) != 0 || c->twice)
 		return (true);
-	printf("seed %" PRIu64 " fails, %s%s%s: %s\n\t%s\n", seed, v.rule,
+	printf("seed %" PRIu64 " fails, %s%s%s: %s\n\t%s\n", seed, rule_name(v.rule),
 	    v.topic[0] != '\0' ? " in " : "", v.topic, v.text, plan_words(&p));
 	if (!c->survey && p.trace.level == TRACE_NOTHING)
 		explain(c, &p, &v);
@@ -120,8 +150,10 @@ main(int argc, char *argv[])
 	while (done < c.seeds && (failed == 0 || c.survey) &&
 	    time(NULL) - start < (time_t)c.real_seconds)
 		failed += !passes(&c, c.seed + done++, &total);
-	printf("%" PRIu64 " seeds, %" PRIu64 " failed: %" PRIu64 " requests and %" PRIu64
+	if (c.tally)
+		print_tallies(&total, plan_make(c.seed, c.words).off);
+	printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " ended by a rule that is off: %" PRIu64 " requests and %" PRIu64
 	    " steps in %" PRId64 " virtual seconds, digest %016" PRIx64 "\n", done, failed,
-	    total.requests, total.steps, total.virtual_ns / 1000000000, total.digest);
+	    c.twice ? 0 : done - failed - ended_by[RULE_NONE], total.requests, total.steps, total.virtual_ns / 1000000000, total.digest);
 	return (failed > 0);
 }

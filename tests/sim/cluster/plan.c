@@ -35,6 +35,8 @@ static const struct setting settings[] = {
 	{ "features", offsetof(struct plan, features), 0, 0, feature_name },
 	{ "faults", offsetof(struct plan, faults), 0, 0, fault_name },
 	{ "lasting", offsetof(struct plan, lasting), 0, 0, fault_name },
+	{ "second", offsetof(struct plan, second), 0, 0, fault_name },
+	{ "off", offsetof(struct plan, off), 0, 0, rule_name },
 	{ "skip", offsetof(struct plan, skip), 0, UINT32_MAX, NULL },
 };
 #define SETTINGS_END (settings + sizeof(settings) / sizeof(settings[0]))
@@ -86,12 +88,10 @@ apply_word(struct plan *p, const char *word)
 	for (const struct setting *s = settings; s < SETTINGS_END; s++) {
 		size_t n = strlen(s->name);
 
-		if (str_starts(name, str_of(s->name)))
+		if (str_starts(name, str_of(s->name)) && (name.n == n || strchr("+-", name.p[n]) != NULL))
 			return (apply_setting(p, s, (struct str){ name.p + n, name.n - n }, value));
 	}
-	if (str_eq(name, STR("ignore")))
-		p->trace.ignored = value.p;
-	else if (str_eq(name, STR("about")))
+	if (str_eq(name, STR("about")))
 		p->trace.topic = value.p;
 	else if (str_eq(name, STR("trace")) && num_parse_u64(value, 0, TRACE_MESSAGES, &level) == 0)
 		p->trace.level = (enum trace_level)level;
@@ -124,8 +124,7 @@ plan_words(const struct plan *p)
 				comma = ",";
 			}
 	}
-	return (p->trace.ignored[0] == '\0' ?
-	    words : text_of("%s ignore=%s", words, p->trace.ignored));
+	return (words);
 }
 
 /* ---- what a seed chooses ---- */
@@ -159,9 +158,9 @@ choose_features(uint64_t seed)
 struct plan
 plan_make(uint64_t seed, char *const *words)
 {
-	static const unsigned sizes[] = { 1, 1, 3, 3, 3, 3, 3, 3, 3, 5 };
+	static const unsigned sizes[] = { 1, 1, 3, 3, 3, 3, 3, 3, 4, 5 };
 	struct dice dice = dice_for(seed, "plan", 0);
-	struct plan p = { .seed = seed, .trace = { .topic = "", .ignored = "" } };
+	struct plan p = { .seed = seed, .off = RULES_OFF, .trace.topic = "" };
 
 	p.servers = sizes[dice_below(&dice, sizeof(sizes) / sizeof(sizes[0]))];
 	p.clients = (uint64_t)dice_between(&dice, 2, 5);
@@ -169,6 +168,7 @@ plan_make(uint64_t seed, char *const *words)
 	p.features = choose_features(seed);
 	p.faults = choose_set(seed, fault_name, 0, (unsigned)dice_scale(&dice, 4, 45));
 	p.lasting = choose_set(seed, fault_name, 1, 15);
+	p.second = dice_percent(&dice, 15) ? faults_with(IS_ORDERLY) : choose_set(seed, fault_name, UINT32_MAX, 2);
 	for (; *words != NULL; words++)
 		(void)apply_word(&p, *words);
 	return (p);

@@ -39,15 +39,15 @@
 	F(TINY, "tiny", 50)			/* blocks, slices, caches, logs, rings, volumes */ \
 	F(FAST_BATCH, "fast-batch", 25) \
 	F(INSPECT, "inspect", 20)		/* lists, infos, diagnoses and monitoring */ \
-	F(MIRROR, "mirror", 6) \
-	F(SOURCE, "source", 6)			/* of a log or a bucket */ \
-	F(FEED, "feed", 6)			/* a source that empties a work queue */ \
-	F(PULL, "pull", 10)			/* short-lived pull consumers of all kinds */ \
-	F(PUSH, "push", 10)			/* the same for push consumers */ \
-	F(COUNTER, "counter", 5) \
-	F(SCHEDULE, "schedule", 5) \
-	F(BACKUP, "backup", 10)			/* and its restore in another account */ \
-	F(SCRIPTS, "scripts", 15)		/* the dialogues of work/script_list.c */ \
+	F(MIRROR, "mirror", 15)			/* in half of them it joins late, and answers gets */ \
+	F(SOURCE, "source", 15)			/* of a log or a bucket */ \
+	F(FEED, "feed", 10)			/* a source that empties a work queue */ \
+	F(PULL, "pull", 20)			/* short-lived pull consumers of all kinds */ \
+	F(PUSH, "push", 20)			/* the same for push consumers */ \
+	F(COUNTER, "counter", 10) \
+	F(SCHEDULE, "schedule", 10) \
+	F(BACKUP, "backup", 15)			/* and its restore in another account */ \
+	F(SCRIPTS, "scripts", 30)		/* the dialogues of work/script_list.c */ \
 	F(NEIGHBOUR, "neighbour", 2)		/* one account floods, another is timed */ \
 	F(ACCOUNT_PURGE, "account-purge", 10)	/* deletes the streams in the end */ \
 	F(UPKEEP, "upkeep", 25)			/* more tiny sizes: early scrubs, a small subject cache */ \
@@ -57,6 +57,15 @@
 	F(LAZY_SYNC, "lazy-sync", 10)		/* sync_interval, unless all copies may lose messages */ \
 	F(ZONES, "zones", 10)			/* unique_tag, and a max_ha_assets that is not reached */ \
 	F(SETTLED, "settled", 25)		/* each request is answered beside a lasting fault */ \
+	F(BYTES, "bytes", 25)			/* max_bytes */ \
+	F(AGE, "age", 40)			/* max_age, with TTLs and without ids */ \
+	F(AT_LIMITS, "at-limits", 20)		/* a full stream with markers, schedules and batches */ \
+	F(ACK_LIMIT, "ack-limit", 35)		/* a small max_ack_pending */ \
+	F(BACKOFF, "backoff", 30) \
+	F(ODD_SUBJECTS, "odd-subjects", 25)	/* with "*" or ">" as a token */ \
+	F(LONG_SUBJECTS, "long-subjects", 25)	/* or with many tokens */ \
+	F(VOLATILE, "volatile", 15)		/* replicated memory streams; one server at a time loses its memory */ \
+	F(SLOW_COPY, "slow-copy", 15)		/* a catch-up takes a round trip for each message */ \
 	F(REST, "rest", 0)			/* no program takes thousands of turns without waiting */ \
 	F(HEAP, "heap", 6)			/* memory returns to its start */
 /* clang-format on */
@@ -67,13 +76,15 @@ enum feature { FEATURE_LIST(FEATURE_ENUM) FEATURES };
 
 #define FAULTS_MAX 32u /* of a run */
 
-/* Sets have a bit for each feature, or each kind of fault (work/faults.h). */
+/* Sets have a bit for each feature, each kind of fault (work/faults.h), or each rule. */
 struct plan {
 	uint64_t seed;
 	uint64_t servers, clients, seconds; /* seconds: for which clients and faults are at work */
 	uint64_t features, faults;
 	uint64_t lasting; /* faults of which one stays while progress is checked */
+	uint64_t second;  /* likewise, for a while beside that one */
 	uint64_t skip;	  /* a bit for each of the faults of the run that is left out */
+	uint64_t off;	  /* rules whose violation is no failure */
 	struct trace_options trace;
 };
 
@@ -98,6 +109,6 @@ const char *plan_words(const struct plan *);
 struct verdict plan_run(const struct plan *, const char *programs);
 
 /* plan_shrink - a plan with fewer faults, features, clients and seconds that violates that rule. */
-struct plan plan_shrink(struct plan, const char *rule, const char *programs);
+struct plan plan_shrink(struct plan, enum rule, const char *programs);
 
 #endif

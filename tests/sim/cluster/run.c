@@ -17,6 +17,7 @@
 #include "tests/sim/cluster/work/work.h"
 
 #define STANDSTILL_SECONDS 300u /* of real time without a single step */
+#define CALM_NS SECONDS /* for which clients work again in the end */
 #define KIB ((int64_t)1 << 10)
 #define MIB ((int64_t)1 << 20)
 #define GIB ((int64_t)1 << 30)
@@ -68,6 +69,8 @@ configure(struct options *o, unsigned start)
 	o->js_meta_compact = size_of("meta log", 1, 20, 0);
 	o->raft_compact_count = size_of("logs", 2, 100, 0);
 	o->js_max_catchup = size_of("catch-up", KIB, MIB, o->js_max_catchup);
+	if (planned(FEATURE_SLOW_COPY))
+		o->js_max_catchup = 100;
 	o->write_cache = size_of("write cache", 16 * KIB, 2 * MIB, o->write_cache);
 	o->write_cache_age = size_of("checkpoints", 20 * MS, SECONDS, o->write_cache_age);
 	o->memory_limit = upkeep_size_of("memory", 32 * MIB, 128 * MIB);
@@ -107,12 +110,28 @@ build_world(const char *programs, const char *folder)
 	    front_interest_changed);
 	cluster_begin(&(struct cluster_setup){ .seed = plan.seed, .servers = (unsigned)plan.servers,
 	    .programs = programs, .folder = folder, .lockstep_fd = shared, .configure = configure,
+	    .has_copy = streams_note_copy,
 	    .must_rest = planned(FEATURE_REST),
 	    .volume_bytes = size_of("volume", 256 * MIB, GIB, 16 * GIB),
 	    .sync_ns = speed_of("disk", 50 * NS_PER_US, 8 * MS) });
 }
 
 /* ---- the course of a run ---- */
+
+static void
+serve_beside_two_faults(const struct server *first)
+{
+	bool is_orderly = false;
+	const struct server *second = faults_begin_second(&is_orderly);
+
+	if (second == NULL)
+		return;
+	trace(NULL, "---- a second fault that stays");
+	audit_two_faults(1u << first->index | 1u << second->index);
+	faults_end_second();
+	trace(NULL, "---- progress beside the first");
+	audit_return(is_orderly);
+}
 
 static void
 serve_beside_fault(void)
@@ -126,6 +145,7 @@ serve_beside_fault(void)
 	audit_progress(true);
 	if (planned(FEATURE_SETTLED))
 		audit_answers(faulty, began);
+	serve_beside_two_faults(faulty);
 	faults_await_end();
 	audit_await_recovery();
 }
@@ -143,6 +163,7 @@ course(void *unused)
 
 	trace(NULL, "---- clients and faults");
 	end = now() + (int64_t)plan.seconds * SECONDS;
+	healing_begin();
 	faults_begin(end);
 	clients_work_until(end);
 	faults_await_end();
@@ -150,6 +171,10 @@ course(void *unused)
 	trace(NULL, "---- recovery");
 	audit_await_recovery();
 	serve_beside_fault();
+
+	trace(NULL, "---- clients without faults");
+	audit_consumers();
+	clients_work_until(now() + CALM_NS);
 
 	trace(NULL, "---- audit");
 	audit_progress(false);
@@ -218,7 +243,7 @@ plan_run(const struct plan *p, const char *programs)
 		schedule_run(program_stepped);
 	}
 	if (waitpid(pid, &status, 0) != pid || status != 0)
-		*shared = (struct verdict){ .rule = "simulator",
+		*shared = (struct verdict){ .rule = RULE_SIMULATOR,
 		    .text = "the simulator itself has failed" };
 	while (wait(NULL) != -1) /* the programs, which are our children now */
 		continue;

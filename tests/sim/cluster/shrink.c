@@ -5,15 +5,14 @@
  */
 #include "config.h"
 
-#include <string.h>
-
 #include "tests/sim/cluster/plan.h"
 
 #define ROUNDS_MAX 3u
 
 struct shrinker {
 	struct plan plan;
-	const char *rule, *programs;
+	enum rule rule;
+	const char *programs;
 	bool has_shrunk;
 };
 
@@ -26,7 +25,7 @@ try_value(struct shrinker *s, uint64_t *field, uint64_t value)
 	if (value == before)
 		return (false);
 	*field = value;
-	if (strcmp(plan_run(&s->plan, s->programs).rule, s->rule) != 0)
+	if (plan_run(&s->plan, s->programs).rule != s->rule)
 		*field = before;
 	s->has_shrunk |= *field != before;
 	return (*field != before);
@@ -58,13 +57,14 @@ skip_faults(struct shrinker *s)
 }
 
 struct plan
-plan_shrink(struct plan p, const char *rule, const char *programs)
+plan_shrink(struct plan p, enum rule rule, const char *programs)
 {
 	struct shrinker s = { .plan = p, .rule = rule, .programs = programs, .has_shrunk = true };
 
 	s.plan.trace.level = TRACE_NOTHING;
 	for (unsigned round = 0; round < ROUNDS_MAX && s.has_shrunk; round++) {
 		s.has_shrunk = false;
+		shrink_set(&s, &s.plan.second);
 		shrink_set(&s, &s.plan.lasting);
 		shrink_number(&s, &s.plan.seconds);
 		shrink_set(&s, &s.plan.faults);

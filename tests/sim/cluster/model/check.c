@@ -7,9 +7,7 @@
 
 #include <inttypes.h>
 
-#include "tests/sim/cluster/model/model.h"
-#include "tests/sim/cluster/world/schedule.h"
-#include "tests/sim/cluster/world/trace.h"
+#include "tests/sim/cluster/model/consumer.h"
 
 #define EXPIRY_SLACK_NS (1500 * MS)
 
@@ -49,6 +47,13 @@ follows(const struct message *later, const struct message *m)
 	return (m->seq != 0 && later->seq > m->seq);
 }
 
+/* A direct get that is judged against a bound on its age proves nothing about other readings. */
+static bool
+is_linearizable(const struct reading *r)
+{
+	return (!r->may_be_stale && !r->has_excuse && r->rule != RULE_STALE);
+}
+
 /* ---- when a message was there ---- */
 
 static void
@@ -59,7 +64,7 @@ derive_presence(struct history *h)
 			if (follows(later, m))
 				m->stored_by = MIN(m->stored_by, later->stored_by);
 	for (const struct reading *r = h->readings; r != NULL; r = r->next)
-		if (r->found != NULL && !r->may_be_stale)
+		if (r->found != NULL && is_linearizable(r))
 			r->found->present_at = MAX(r->found->present_at, r->sent_at);
 }
 
@@ -75,6 +80,18 @@ followed_at(const struct message *m, uint32_t key, unsigned n)
 	return (NEVER);
 }
 
+/* When so many bytes had been sent that may follow m that the stream cannot hold them all with it. */
+static int64_t
+displaced_at(const struct message *m)
+{
+	uint64_t bytes = m->size;
+
+	EACH_MESSAGE(later, m->history)
+		if (may_follow(later, m) && (bytes += later->size) > m->history->max_bytes)
+			return (later->sent_at);
+	return (NEVER);
+}
+
 static bool
 covers(const struct removal *r, const struct message *m)
 {
@@ -84,7 +101,8 @@ covers(const struct removal *r, const struct message *m)
 static int64_t
 removable_by(const struct removal *r, const struct message *m)
 {
-	bool may_cover = m->seq != 0 ? covers(r, m) : has_key(m, r->key) && r->first_seq == 0;
+	bool may_cover = m->seq != 0 ? covers(r, m) :
+	    has_key(m, r->key) && (r->first_seq == 0 || history_find(m->history, r->first_seq) == NULL);
 	int64_t time = MAX(r->sent_at, m->sent_at);
 
 	if (r->outcome == REFUSED || !may_cover)
@@ -95,15 +113,17 @@ removable_by(const struct removal *r, const struct message *m)
 }
 
 static void
-derive_removable(struct message *m, const struct model_clocks *clocks)
+derive_removable(struct message *m)
 {
 	const struct history *h = m->history;
 
 	m->removable_at = m->replaceable_at = m->gone_by = NEVER;
 	if (m->ttl_ns > 0)
-		m->removable_at = m->sent_at + (clocks->were_wrong ? 0 : m->ttl_ns);
+		m->removable_at = MIN(m->sent_at + m->ttl_ns, first_trouble(h->scope, 0, WRONG_CLOCK, m->sent_at));
 	if (h->max_messages > 0)
 		m->removable_at = MIN(m->removable_at, followed_at(m, ANY_KEY, h->max_messages));
+	if (h->max_bytes > 0)
+		m->removable_at = MIN(m->removable_at, displaced_at(m));
 	m->expirable_at = m->removable_at;
 	for (const struct removal *r = h->removals; r != NULL; r = r->next)
 		m->removable_at = MIN(m->removable_at, removable_by(r, m));
@@ -166,18 +186,33 @@ apply_removals(struct message *m)
 	for (const struct removal *r = m->history->removals; r != NULL; r = r->next) {
 		if (r->outcome != SUCCEEDED || r->is_deferred || !covers(r, m) || !exceeds_keep(r, m))
 			continue;
-		if (r->is_exact && exact != NULL)
-			violation("twice", m->history->name, "#%u and #%u have both removed %s",
-			    r->request, exact->request, describe(m));
-		if (r->is_exact)
+		if (r->is_exact) {
+			JUDGE(RULE_TWICE, m->history->name, exact != NULL, "#%u and #%u have both removed %s", r->request,
+			    exact->request, describe(m));
 			exact = r;
+		}
 		if (r->is_exact || m->stored_by < r->sent_at)
 			gone_by(m, r->answered_at, "request #", r->request);
 	}
 }
 
+/* It needs EXPIRY_SLACK_NS without trouble.  A wrong clock may have given it a time in the future. */
+static int64_t
+expired_by(const struct message *m)
+{
+	const struct scope *scope = m->history->scope;
+	int64_t due = m->stored_by + m->ttl_ns, healed;
+
+	while ((healed = last_trouble(scope, 0, ANY_HARM, due + EXPIRY_SLACK_NS)) > due) {
+		if (healed == NEVER)
+			return (NEVER);
+		due = healed;
+	}
+	return (is_troubled(scope, 0, WRONG_CLOCK, m->sent_at, due + EXPIRY_SLACK_NS) ? NEVER : due + EXPIRY_SLACK_NS);
+}
+
 static void
-derive_gone(struct message *m, const struct model_clocks *clocks)
+derive_gone(struct message *m)
 {
 	const struct history *h = m->history;
 
@@ -189,9 +224,8 @@ derive_gone(struct message *m, const struct model_clocks *clocks)
 	EACH_MESSAGE(later, h)
 		if (later->rolls_up && later->key == m->key && follows(later, m))
 			gone_by(m, later->stored_by, "the roll-up m", later->number);
-	if (m->ttl_ns > 0 && m->sent_at >= clocks->right_since)
-		gone_by(m, MAX(m->stored_by + m->ttl_ns, clocks->calm_since) + EXPIRY_SLACK_NS,
-		    "the TTL of m", m->number);
+	if (m->ttl_ns > 0)
+		gone_by(m, expired_by(m), "the age of m", m->number);
 }
 
 /* ---- readings ---- */
@@ -235,7 +269,7 @@ learn_absence(struct message *m, const struct reading *r, const char *who)
 {
 	const struct removal *remover;
 
-	if (r->may_be_stale || r->answered_at >= m->gone_by)
+	if (!is_linearizable(r) || r->answered_at >= m->gone_by)
 		return;
 	gone_by(m, r->answered_at, text_of("being missed by %s", who), r->request);
 	if ((remover = only_remover(m, r->answered_at)) != NULL)
@@ -244,20 +278,34 @@ learn_absence(struct message *m, const struct reading *r, const char *who)
 				gone_by(x, r->answered_at, "the visible effect of request #", remover->request);
 }
 
+/* The reply to the late copy of a refused request may have been lost. */
+static enum rule
+rule_for_loss(const struct reading *r, const struct message *m)
+{
+	for (const struct removal *x = m == NULL ? NULL : m->history->removals; x != NULL; x = x->next)
+		if (x->outcome == REFUSED && covers(x, m) &&
+		    is_troubled(m->history->scope, ALL_SERVERS, HOLDS_MESSAGES, x->sent_at, x->answered_at))
+			return (RULE_LATE);
+	return (r->rule != RULE_NONE ? r->rule : RULE_LOST);
+}
+
 static void
 check_missing(struct history *h, const struct reading *r, const char *who)
 {
+	const struct message *lost = NULL;
+
 	EACH_MESSAGE(m, h) {
 		if (!is_missing(r, m))
 			continue;
-		if (r->is_last ? !may_have_lost_its_end(r, m) :
-		    MIN(m->removable_at, m->replaceable_at) > r->answered_at)
-			violation(r->rule != NULL ? r->rule : "lost", h->name,
-			    "%s%u, from %.6f to %.6f, misses %s, which nothing may have removed",
-			    who, r->request, seconds_of(r->sent_at), seconds_of(r->answered_at),
-			    describe(m));
+		if (r->is_last ? !may_have_lost_its_end(r, m) : MIN(m->removable_at, m->replaceable_at) > r->answered_at) {
+			lost = m;
+			break;
+		}
 		learn_absence(m, r, who);
 	}
+	JUDGE_UNLESS(r->has_excuse, rule_for_loss(r, lost), h->name, lost != NULL,
+	    "%s%u, from %.6f to %.6f, misses %s, which nothing may have removed", who, r->request, seconds_of(r->sent_at),
+	    seconds_of(r->answered_at), describe(lost));
 }
 
 static void
@@ -265,11 +313,10 @@ check_found(const struct history *h, const struct reading *r, const char *who)
 {
 	const struct message *m = r->found;
 
-	if (m != NULL && !r->may_be_stale && m->gone_by < r->sent_at)
-		violation(r->rule != NULL ? r->rule : "returned", h->name,
-		    "%s%u, sent at %.6f, finds %s, which was gone by %.6f through %s", who,
-		    r->request, seconds_of(r->sent_at), describe(m), seconds_of(m->gone_by),
-		    m->why_gone);
+	if (m != NULL && !r->may_be_stale)
+		JUDGE_UNLESS(r->has_excuse, r->rule != RULE_NONE ? r->rule : RULE_RETURNED, h->name, m->gone_by < r->sent_at,
+		    "%s%u, sent at %.6f, finds %s, which was gone by %.6f through %s", who, r->request,
+		    seconds_of(r->sent_at), describe(m), seconds_of(m->gone_by), m->why_gone);
 }
 
 /* ---- stored messages ---- */
@@ -278,12 +325,12 @@ check_found(const struct history *h, const struct reading *r, const char *who)
 static void
 check_expectations(struct message *m)
 {
-	struct reading r = { .request = m->number, .rule = "expectation", .key = m->key,
+	struct reading r = { .request = m->number, .rule = RULE_EXPECTATION, .key = m->key,
 		.first_seq = m->expects_key_seq + 1, .last_seq = m->seq - 1, .is_last = true,
 		.stored_up_to = m->seq, .sent_at = m->sent_at, .answered_at = m->stored_by };
 
-	if (m->expects_seq != NO_SEQ && m->seq != m->expects_seq + 1)
-		violation("expectation", m->history->name, "%s was to follow sequence %" PRIu64,
+	if (m->expects_seq != NO_SEQ)
+		JUDGE(RULE_EXPECTATION, m->history->name, m->seq != m->expects_seq + 1, "%s was to follow sequence %" PRIu64,
 		    describe(m), m->expects_seq);
 	if (m->expects_key_seq == NO_SEQ)
 		return;
@@ -296,12 +343,17 @@ check_expectations(struct message *m)
 static void
 check_stored(struct message *m)
 {
-	if (is_refused(m))
-		violation("refused", m->history->name, "%s was refused", describe(m));
-	EACH_MESSAGE(later, m->history)
+	const struct history *h = m->history;
+	const struct message *overtaken = NULL;
+
+	JUDGE(RULE_REFUSED, h->name, is_refused(m), "%s was refused", describe(m));
+	EACH_MESSAGE(later, h)
 		if (follows(later, m) && later->stored_by < m->sent_at)
-			violation("sequence", m->history->name, "%s is ordered before %s",
-			    describe(m), describe(later));
+			overtaken = later;
+	JUDGE(RULE_SEQUENCE, h->name, overtaken != NULL, "%s is ordered before %s", describe(m), describe(overtaken));
+	if (m->time != 0)
+		JUDGE_UNLESS(is_troubled(h->scope, 0, WRONG_CLOCK, m->sent_at, m->stored_by), RULE_TIME, h->name,
+		    m->time < m->sent_at || m->time > m->stored_by, "%s has the time %.6f", describe(m), seconds_of(m->time));
 	check_expectations(m);
 }
 
@@ -309,23 +361,23 @@ check_stored(struct message *m)
 static void
 check_fast_batch(const struct message *m, bool is_complete)
 {
-	if (is_refused(m))
-		violation("refused", m->history->name, "%s is confirmed behind a gap", describe(m));
-	if (follows(m, m->stored_before))
-		violation("sequence", m->history->name, "%s is out of its batch's order", describe(m));
-	if (is_complete && m->seq == 0 && MIN(m->removable_at, m->replaceable_at) == NEVER)
-		violation("lost", m->history->name, "%s was confirmed with its batch", describe(m));
+	const char *name = m->history->name;
+
+	JUDGE(RULE_REFUSED, name, is_refused(m), "%s is confirmed behind a gap", describe(m));
+	JUDGE(RULE_SEQUENCE, name, follows(m, m->stored_before), "%s is out of its batch's order", describe(m));
+	JUDGE(RULE_LOST, name, is_complete && m->seq == 0 && MIN(m->removable_at, m->replaceable_at) == NEVER,
+	    "%s was confirmed with its batch", describe(m));
 }
 
 void
-history_check(struct history *h, const struct model_clocks *clocks, bool is_complete)
+history_check(struct history *h, bool is_complete)
 {
 	derive_presence(h);
 	EACH_MESSAGE(m, h)
-		derive_removable(m, clocks);
+		derive_removable(m);
 	EACH_MESSAGE(m, h)
 		if (m->seq != 0)
-			derive_gone(m, clocks);
+			derive_gone(m);
 	for (const struct reading *r = h->readings; r != NULL; r = r->next)
 		check_missing(h, r, "#");
 	EACH_MESSAGE(m, h)
@@ -336,4 +388,6 @@ history_check(struct history *h, const struct model_clocks *clocks, bool is_comp
 			check_fast_batch(m, is_complete);
 	for (const struct reading *r = h->readings; r != NULL; r = r->next)
 		check_found(h, r, "#");
+	for (const struct consumer *c = h->consumers; c != NULL; c = c->next)
+		consumer_check(c);
 }

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <inttypes.h>
 
 #include "tests/sim/cluster/model/model.h"
@@ -25,7 +27,7 @@ history_add_message(struct history *h, const struct message *given)
 	m->history = h;
 	m->number = message_count;
 	m->sent_at = now();
-	m->stored_by = m->ack_confirmed_at = NEVER;
+	m->stored_by = m->first_delivered_at = m->ack_confirmed_at = NEVER;
 	*(h->last_message == NULL ? &h->messages : &h->last_message->next) = m;
 	h->last_message = messages[m->number] = m;
 	return (m);
@@ -77,14 +79,12 @@ learn_seq(struct message *m, uint64_t seq, unsigned request)
 {
 	const struct message *other = m->seq == 0 ? history_find(m->history, seq) : NULL;
 
-	if (m->seq != 0 && m->seq != seq)
-		violation("twice", m->history->name,
-		    "m%u has had sequence %" PRIu64 " since %.6f, and #%u gives it %" PRIu64,
-		    m->number, m->seq, seconds_of(m->stored_by), request, seq);
-	if (other != NULL)
-		violation("sequence", m->history->name,
-		    "sequence %" PRIu64 " has belonged to m%u since %.6f, and #%u gives it to m%u",
-		    seq, other->number, seconds_of(other->stored_by), request, m->number);
+	JUDGE(RULE_TWICE, m->history->name, m->seq != 0 && m->seq != seq,
+	    "m%u has had sequence %" PRIu64 " since %.6f, and #%u gives it %" PRIu64,
+	    m->number, m->seq, seconds_of(m->stored_by), request, seq);
+	JUDGE(RULE_SEQUENCE, m->history->name, other != NULL,
+	    "sequence %" PRIu64 " has belonged to m%u since %.6f, and #%u gives it to m%u",
+	    seq, other->number, seconds_of(other->stored_by), request, m->number);
 	if (m->seq == 0) {
 		m->seq = seq;
 		m->stored_by = now();
@@ -102,12 +102,20 @@ message_has_seq(struct message *m, uint64_t seq, unsigned request)
 }
 
 void
+message_has_time(struct message *m, int64_t time, unsigned request)
+{
+	JUDGE(RULE_TIME, m->history->name, m->time != 0 && m->time != time, "m%u has had the time %.9f, and #%u gives it %.9f",
+	    m->number, seconds_of(m->time), request, seconds_of(time));
+	m->time = time;
+}
+
+void
 message_delivered(struct message *m, unsigned count, int64_t pulled_at, unsigned request)
 {
-	if (m->ack_confirmed_at < pulled_at)
-		violation("redelivered", m->history->name,
-		    "#%u gets m%u, whose acknowledgement was confirmed at %.6f", request, m->number,
-		    seconds_of(m->ack_confirmed_at));
+	JUDGE(RULE_REDELIVERED, m->history->name, m->ack_confirmed_at < pulled_at,
+	    "#%u gets m%u, whose acknowledgement was confirmed at %.6f", request, m->number, seconds_of(m->ack_confirmed_at));
+	m->first_delivered_at = MIN(m->first_delivered_at, now());
+	m->delivered_at = now();
 	if (m->deliveries < count) {
 		m->deliveries = count;
 		m->pulled_at = pulled_at;

@@ -14,21 +14,16 @@
  *	misses a message	it is gone, and so are the lower sequences of the only removal that can have taken it
  *
  * The check does not search for one order of all requests, so it can miss a violation among concurrent removals.
- *
- *	rule		violated when
- *	twice		a message has two sequences, or two requests have removed it
- *	sequence	two messages have one sequence, or theirs contradict real time
- *	refused		a message is stored although every attempt was refused
- *	expectation	a message is stored although its expected sequence was wrong
- *	lost		a reading misses a message that nothing may have removed
- *	returned	a reading shows a message that must have been removed
- *	redelivered	a message is delivered after its acknowledgement was confirmed
+ * consumer.h adds the timing of deliveries, and world/rules.h lists the rules.
  */
 #ifndef SIM_CLUSTER_MODEL_H
 #define SIM_CLUSTER_MODEL_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "tests/sim/cluster/model/trouble.h"
+#include "tests/sim/cluster/world/trace.h"
 
 #define ANY_KEY UINT32_MAX
 #define NO_SEQ UINT64_MAX
@@ -38,7 +33,9 @@ struct message {
 	struct history *history;
 	unsigned number; /* of the run */
 	uint32_t key;	 /* stands for its subject */
-	uint32_t bytes;
+	uint32_t bytes;	 /* of its payload */
+	uint32_t size;	 /* as max_bytes counts it */
+	const char *headers; /* "Key: value\r\n" for each */
 	bool rolls_up;			      /* it replaces all earlier ones of its key */
 	int64_t ttl_ns;			      /* 0: none */
 	uint64_t expects_seq, expects_key_seq; /* as the last of the stream, of its key; NO_SEQ */
@@ -49,13 +46,16 @@ struct message {
 
 	uint64_t seq;		 /* 0: unknown */
 	int64_t stored_by;	 /* when it was first seen or acknowledged */
+	int64_t time;		 /* that the stream gave it; 0: unknown */
 	unsigned deliveries;	 /* the highest count that one has shown */
+	int64_t first_delivered_at; /* NEVER */
 	int64_t delivered_at;	 /* the last time */
+	bool may_be_acknowledged;
 	bool may_be_uncounted;	 /* a power cut may have taken that delivery back */
-	bool may_have_left;	 /* its copy was seen, and its own sequence was known then */
 	int64_t ack_confirmed_at; /* NEVER */
 	int64_t pulled_at;	  /* when the pull for the highest count was sent */
 	uint64_t copy_seq;	  /* of its dead letter, or its copy by a source; 0: none was seen */
+	int64_t copy_time;
 
 	/* Derived by the check: */
 	int64_t present_at;   /* when the last linearizable reading that shows it was sent */
@@ -87,7 +87,8 @@ struct removal {
 struct reading {
 	struct reading *next;
 	unsigned request;
-	const char *rule; /* if a missing message does not mean "lost" */
+	enum rule rule;	       /* RULE_NONE: a missing message is lost, and a wrong one has returned */
+	bool has_excuse;       /* for anything that it shows */
 	struct message *found; /* may be NULL */
 	uint32_t key;
 	uint64_t first_seq, last_seq;
@@ -99,17 +100,12 @@ struct reading {
 
 struct history {
 	const char *name;
-	unsigned max_messages, max_per_key; /* the oldest ones go; 0: no limit */
+	struct scope *scope;
+	unsigned max_messages, max_per_key, max_bytes; /* the oldest ones go; 0: no limit */
 	struct message *messages, *last_message;
 	struct removal *removals;
 	struct reading *readings;
-};
-
-/* What the faults of a run allow of TTLs. */
-struct model_clocks {
-	bool were_wrong;
-	int64_t right_since;  /* only messages from then on have to expire in time */
-	int64_t calm_since;   /* and none has to before that */
+	struct consumer *consumers;
 };
 
 /*
@@ -129,10 +125,13 @@ struct message *history_find(const struct history *, uint64_t seq);
 /* message_has_seq - the reply to that request says so. */
 void message_has_seq(struct message *, uint64_t seq, unsigned request);
 
+/* message_has_time - likewise. */
+void message_has_time(struct message *, int64_t time, unsigned request);
+
 /* message_delivered - for the count-th time, to a pull request that was sent then. */
 void message_delivered(struct message *, unsigned count, int64_t pulled_at, unsigned request);
 
 /* history_check - is_complete: the whole stream has been read since its last message was sent. */
-void history_check(struct history *, const struct model_clocks *, bool is_complete);
+void history_check(struct history *, bool is_complete);
 
 #endif

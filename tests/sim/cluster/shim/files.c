@@ -134,8 +134,22 @@ release_file(int dir, const char *name)
 	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(st.st_mode))
 		return;
 	forget_writes(st.st_ino);
-	if ((st.st_mode & S_IXUSR) != 0)
+	if ((st.st_mode & S_IXUSR) != 0) {
 		(void)take_space(-st.st_size);
+		own_machine->free_inodes++;
+	}
+}
+
+/* Before a name is made, unless it exists. */
+static bool
+take_inode(int dir, const char *name)
+{
+	if (faccessat(dir, name, F_OK, 0) == 0)
+		return (true);
+	if (own_machine->free_inodes <= 0)
+		return (false);
+	own_machine->free_inodes--;
+	return (true);
 }
 
 /* ---- names ---- */
@@ -148,7 +162,7 @@ WRAP(int, openat, (int dir, const char *name, int flags, ...))
 
 	if (creates && !perform_write(kind_of_name(name)))
 		return (fail(EIO));
-	if (creates && own_machine->free_bytes <= 0)
+	if (creates && (own_machine->free_bytes <= 0 || !take_inode(dir, name)))
 		return (fail(ENOSPC));
 	if ((fd = real_openat(dir, name, flags, 0700)) >= DESCRIPTORS_MAX)
 		lockstep_fail("too many descriptors");
@@ -187,7 +201,9 @@ WRAP(int, closedir, (DIR *dir))
 
 WRAP(int, mkdirat, (int dir, const char *name, mode_t mode))
 {
-	return (perform_write(ORDINARY) ? real_mkdirat(dir, name, mode) : fail(EIO));
+	if (!perform_write(ORDINARY))
+		return (fail(EIO));
+	return (take_inode(dir, name) ? real_mkdirat(dir, name, mode) : fail(ENOSPC));
 }
 
 WRAP(int, unlinkat, (int dir, const char *name, int flags))
@@ -195,7 +211,10 @@ WRAP(int, unlinkat, (int dir, const char *name, int flags))
 	if (!perform_write(kind_of_name(name)))
 		return (fail(EIO));
 	release_file(dir, name);
-	return (real_unlinkat(dir, name, flags));
+	if (real_unlinkat(dir, name, flags) != 0)
+		return (-1);
+	own_machine->free_inodes += (flags & AT_REMOVEDIR) != 0;
+	return (0);
 }
 
 WRAP(int, renameat, (int from_dir, const char *from, int to_dir, const char *to))
@@ -313,7 +332,8 @@ WRAP(int, sync_file_range, (int fd, off_t at, off_t bytes, unsigned flags))
 WRAP(int, fstatvfs, (int fd, struct statvfs *st))
 {
 	(void)fd;
-	*st = (struct statvfs){ .f_frsize = 1, .f_blocks = INT64_MAX,
-		.f_bavail = (fsblkcnt_t)MAX(0, own_machine->free_bytes) };
+	*st = (struct statvfs){ .f_frsize = 1, .f_blocks = (fsblkcnt_t)own_machine->volume_bytes,
+		.f_bavail = (fsblkcnt_t)MAX(0, own_machine->free_bytes), .f_files = VOLUME_INODES,
+		.f_ffree = (fsfilcnt_t)own_machine->free_inodes, .f_favail = (fsfilcnt_t)own_machine->free_inodes };
 	return (0);
 }

@@ -22,6 +22,7 @@
 #define TASKS_MAX 96u
 #define TASK_BELLS 2u
 #define BELLS_MAX 16384u
+#define VOLUME_INODES ((int64_t)1 << 20)
 #define UNSYNCED_MAX 16384u
 #define UNSYNCED_BYTES ((size_t)256 << 20)
 
@@ -91,7 +92,7 @@ struct unsynced {
 struct machine {
 	int64_t wall_offset_ns; /* of its clock from virtual time */
 	int64_t sync_ns;	/* of a healthy disk */
-	int64_t free_bytes;
+	int64_t volume_bytes, free_bytes, free_inodes;
 	unsigned unsynced_count;
 	size_t before_used;
 	struct unsynced unsynced[UNSYNCED_MAX];

@@ -25,9 +25,8 @@ struct backup {
 static bool
 judge(const struct backup *b, const char *what, bool success)
 {
-	if (!success && !faults_have_begun(0))
-		violation("backup", b->of->name, "nothing has failed, but the %s of #%u does", what,
-		    b->request->number);
+	JUDGE_UNLESS(is_troubled(NULL, 0, ANY_HARM, b->request->sent_at, now()), RULE_BACKUP, b->of->name, !success,
+	    "no fault affects it, but the %s of #%u fails", what, b->request->number);
 	return (success);
 }
 
@@ -75,18 +74,18 @@ restore(struct client *c, const struct backup *b)
 static void
 compare(struct client *c, const struct backup *b, struct stream *restored)
 {
-	struct reading gap = { .request = b->request->number, .rule = "backup", .key = ANY_KEY,
+	struct reading gap = { .request = b->request->number, .rule = RULE_BACKUP, .key = ANY_KEY,
 		.stored_up_to = reply_number(b->request->first, "state.last_seq"), .sent_at = b->request->sent_at,
 		.may_be_stale = planned(FEATURE_TTL) || b->of->kind == QUEUE ||
-		    (cluster.servers > 1 && faults_have_begun(INVISIBLE)) };
+		    (cluster.servers > 1 && is_troubled(b->of->history.scope, ALL_SERVERS, LOSES_REPLIES, b->request->sent_at, b->answered_at)) };
 	struct stored m;
 
 	for (gap.first_seq = 1; gap.last_seq != NO_SEQ && read_stored(c, restored, gap.first_seq, &m);
 	    gap.first_seq = m.seq + 1) {
-		if (m.seq > gap.stored_up_to)
-			violation("backup", b->of->name, "#%u has a message behind its state", gap.request);
-		gap.found = m.seq == 0 ? NULL : stream_recognise(b->of, m.request, m.subject, m.seq, m.payload);
+		JUDGE(RULE_BACKUP, b->of->name, m.seq > gap.stored_up_to, "#%u has a message behind its state", gap.request);
+		gap.found = m.seq == 0 ? NULL : stream_recognise(b->of, &m);
 		gap.last_seq = m.seq == 0 ? NO_SEQ : m.seq - 1;
+		gap.has_excuse = planned(FEATURE_TTL) && is_troubled(restored->history.scope, 0, WRONG_CLOCK, b->answered_at, now());
 		history_add_reading(&b->of->history, &gap)->answered_at = planned(FEATURE_TTL) ? now() : b->answered_at;
 	}
 }
@@ -94,7 +93,7 @@ compare(struct client *c, const struct backup *b, struct stream *restored)
 static void
 restore_elsewhere(const struct backup *b)
 {
-	struct stream *s = stream_add(&(struct stream){ .name = b->of->name, .kind = AD_HOC,
+	struct stream *s = stream_add(&(struct stream){ .name = b->of->name, .kind = AD_HOC, .in_memory = b->of->in_memory,
 	    .account = FIRST_CLIENT_ACCOUNT + (b->of->account - FIRST_CLIENT_ACCOUNT + 1) % CLIENT_ACCOUNTS });
 	struct client *c = client_new("restore", s->account);
 
@@ -105,7 +104,7 @@ restore_elsewhere(const struct backup *b)
 	compare(c, b, s);
 }
 
-/* A restore is confirmed while the stream has one copy, so no fault may destroy that. */
+/* A restore is confirmed while the stream has one copy, so no fault may take that. */
 void
 op_backup(struct client *worker, struct stream *s)
 {
@@ -115,7 +114,7 @@ op_backup(struct client *worker, struct stream *s)
 	if (s->highest_seq < 8 || ++count > BACKUPS_MAX)
 		return;
 	if (judge(&b, "backup", take_backup(client_new(text_of("backup%u", count), worker->account), &b)) &&
-	    !faults_include(DESTROYS_COPY) && restores++ == 0)
+	    !faults_include(DESTROYS_COPY) && !(s->in_memory && faults_include(LOSES_MEMORY)) && restores++ == 0)
 		restore_elsewhere(&b);
 	buf_free(&b.archive);
 }

@@ -34,16 +34,14 @@ insist(const struct bulk *b, const char *operation, const char *consumer, const 
 		if (r != NULL && (r->error == 0 || r->error == harmless))
 			return (r);
 	}
-	violation("recovery", b->stream->name, "%s keeps failing", subject);
-	trace_end();
+	violation(RULE_RECOVERY, b->stream->name, "%s keeps failing", subject);
 }
 
 static void
 expect(const struct bulk *b, const struct reply *r, const char *path, uint64_t value)
 {
-	if (reply_number(r, path) != value)
-		violation("bulk", b->stream->name, "%s has %s %" PRIu64 " instead of %" PRIu64, r->packet->subject.p,
-		    path, reply_number(r, path), value);
+	JUDGE(RULE_BULK, b->stream->name, reply_number(r, path) != value, "%s has %s %" PRIu64 " instead of %" PRIu64,
+	    r->packet->subject.p, path, reply_number(r, path), value);
 }
 
 /* Replaced messages are counted while an unreadable block holds up their removal (docs/storage.md). */

@@ -3,10 +3,10 @@
  */
 #include "config.h"
 
-#include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
 #define BEAT_NS (100 * MS)
+#define SEVERAL 6u
 #define ALWAYS FEATURES
 
 struct operation {
@@ -23,6 +23,7 @@ struct errand {
 };
 
 struct worker {
+	struct worker *next;
 	struct client *client;
 	struct stream *stream;
 	int64_t end;
@@ -52,6 +53,7 @@ static const struct operation operations[] = {
 };
 #define OPERATIONS (sizeof(operations) / sizeof(operations[0]))
 
+static struct worker *workers;
 static unsigned working;
 
 static void
@@ -81,6 +83,20 @@ client_operate(struct client *c, struct stream *s, unsigned count)
 		run_one(c, s, weights);
 }
 
+/* A deployment script deletes a stream if it exists.  false: that may still happen. */
+static bool
+clear_name(struct client *c, const struct stream *s)
+{
+	struct request *rq = api_send(c, s, "STREAM.DELETE", "");
+	const struct reply *r;
+
+	rq->on_reply = judge_late_success;
+	r = request_next(rq, PATIENCE_NS);
+	if (request_is_troubled(rq, HOLDS_MESSAGES, rq->sent_at))
+		rule_suspect(s->name, RULE_LATE);
+	return (r != NULL && r->error == ERROR_NO_STREAM);
+}
+
 /*
  * A stream is created again only after a confirmed deletion, when no request to delete it is left.
  * Otherwise the next one gets another name.
@@ -93,10 +109,39 @@ replace(struct client *c, struct stream *old)
 
 	old->exists = false;
 	if (!existed || !succeeded(api_ask(c, old, "STREAM.DELETE", "")))
-		settings.name = text_of("CHURN%s", strchr(old->prefix, '.') + 1);
+		settings.name = text_of("CHURN%u", old->number);
 	s = stream_add(&settings);
-	s->exists = succeeded(stream_configure(c, s, "CREATE"));
+	s->exists = (dice_percent(&c->dice, 70) || clear_name(c, s)) && succeeded(stream_configure(c, s, "CREATE"));
 	return (s);
+}
+
+void
+op_deploy(struct client *c, struct stream *s)
+{
+	struct stream basics = stream_basics(text_of("DEPLOYED-%s", c->name), LOG, &c->dice);
+
+	basics.account = c->account;
+	basics.is_private = true;
+	s = stream_add(&basics);
+	if ((s->exists = clear_name(c, s) && succeeded(stream_configure(c, s, "CREATE"))))
+		op_burst(c, s);
+}
+
+static void
+op_any(struct client *c, struct stream *s)
+{
+	client_operate(c, s, 2);
+}
+
+void
+op_several(struct client *c, struct stream *s)
+{
+	for (unsigned i = 0; i < SEVERAL && c->server != NULL && c->server->up; i++) {
+		struct client *beside = client_new(text_of("%s-%u", c->name, i), c->account);
+
+		client_connect(beside, c->server);
+		clients_start(op_any, beside, s);
+	}
 }
 
 /* Late removals and stale reads could reach a later stream of the same name. */
@@ -150,33 +195,68 @@ work(void *worker)
 	working--;
 }
 
-static void
-judge_time_out(const struct request *rq)
-{
-	if (!faults_have_begun(INVISIBLE | LOSES_NO_REPLY))
-		violation("unanswered", rq->topic,
-		    "#%u, sent at %.6f, has no reply, and nothing has failed", rq->number,
-		    seconds_of(rq->sent_at));
-}
-
 static struct worker *
-start_worker(const char *name, struct stream *s, int64_t end)
+add_worker(const char *name, struct stream *s)
 {
 	struct worker *w = allocate(sizeof(*w));
 
-	*w = (struct worker){ client_new(name, s->account), s, end, NULL };
-	w->client->on_time_out = judge_time_out;
-	working++;
-	fiber_start(work, w);
+	*w = (struct worker){ .next = workers, .client = client_new(name, s->account), .stream = s };
+	w->client->after_wait = judge_wait;
+	workers = w;
 	return (w);
 }
 
 static void
-start_reader(const char *name, void (*op)(struct client *, struct stream *), int64_t end)
+add_reader(const char *name, void (*op)(struct client *, struct stream *))
 {
 	struct dice dice = dice_for(plan.seed, name, 1);
 
-	start_worker(name, stream_pick(&dice, LOG | BUCKET, 0), end)->only = op;
+	add_worker(name, stream_pick(&dice, LOG | BUCKET, 0))->only = op;
+}
+
+static void
+add_workers(void)
+{
+	for (unsigned i = 0; i < plan.clients; i++) {
+		struct dice dice = dice_for(plan.seed, "stream of client", i);
+		struct stream *s = stream_pick(&dice, PUBLISHED | COUNTER | TIMETABLE, 0);
+
+		if (s != NULL)
+			add_worker(text_of("c%u", i + 1), s);
+	}
+	EACH_STREAM(s)
+		if (s->is_private && s->kind == LOG)
+			add_worker("churn", s);
+	if (planned(FEATURE_PULL))
+		add_reader("pull", op_pull_reader);
+	if (planned(FEATURE_PUSH))
+		add_reader("push", op_push_reader);
+}
+
+static void
+run_once(void *worker)
+{
+	const struct worker *w = worker;
+
+	w->only(w->client, w->stream);
+	working--;
+}
+
+void
+clients_start(void (*op)(struct client *, struct stream *), struct client *c, struct stream *s)
+{
+	struct worker *w = allocate(sizeof(*w));
+
+	*w = (struct worker){ .client = c, .stream = s, .only = op };
+	working++;
+	fiber_start(run_once, w);
+}
+
+void
+clients_await(void)
+{
+	while (working > 0)
+		fiber_sleep(50 * MS);
 }
 
 static void
@@ -201,26 +281,24 @@ start_errand(void (*run)(int64_t), int64_t end)
 void
 clients_work_until(int64_t end)
 {
-	for (unsigned i = 0; i < plan.clients; i++) {
-		struct dice dice = dice_for(plan.seed, "stream of client", i);
-		struct stream *s = stream_pick(&dice, PUBLISHED | COUNTER | TIMETABLE, 0);
+	static bool have_begun;
 
-		if (s != NULL)
-			start_worker(text_of("c%u", i + 1), s, end);
+	if (!have_begun)
+		add_workers();
+	for (struct worker *w = workers; w != NULL; w = w->next) {
+		w->end = end;
+		working++;
+		fiber_start(work, w);
 	}
-	EACH_STREAM(s)
-		if (s->is_private)
-			start_worker("churn", s, end);
-	if (planned(FEATURE_PULL))
-		start_reader("pull", op_pull_reader, end);
-	if (planned(FEATURE_PUSH))
-		start_reader("push", op_push_reader, end);
+	start_errand(mirror_join_late, end);
 	if (planned(FEATURE_SCRIPTS))
 		start_errand(scripts_run_until, end);
-	if (planned(FEATURE_WIDE) && cluster.servers == 1)
+	if (planned(FEATURE_AT_LIMITS))
+		start_errand(limits_work_until, end);
+	if (planned(FEATURE_WIDE) && cluster.servers == 1 && !have_begun)
 		start_errand(bulk_of_subjects, end);
-	if (planned(FEATURE_CROWD) && cluster.servers == 1)
+	if (planned(FEATURE_CROWD) && cluster.servers == 1 && !have_begun)
 		start_errand(bulk_of_consumers, end);
-	while (working > 0)
-		fiber_sleep(50 * MS);
+	have_begun = true;
+	clients_await();
 }

@@ -9,8 +9,10 @@
 
 #include <inttypes.h>
 
-#include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
+
+#define NEARLY_READY 10u /* messages that a mirror may lack when it begins to answer */
+#define FIRST_GETS 12u
 
 static void
 add_copy(const char *name, enum stream_kind kind, struct stream *origin)
@@ -18,10 +20,13 @@ add_copy(const char *name, enum stream_kind kind, struct stream *origin)
 	struct dice dice = dice_for(plan.seed, name, 0);
 	struct stream basics = stream_basics(name, kind, &dice), *s = stream_add(&basics);
 
-	s->origin = origin;
-	s->account = origin->account;
+	stream_derive(s, origin);
+	if (kind == MIRROR) {
+		origin->mirror = s;
+		s->is_private = dice_percent(&dice, 50); /* until mirror_join_late */
+	}
 	s->settings = text_of("'allow_rollup_hdrs':true,'allow_msg_ttl':true,%s", kind == MIRROR ?
-	    text_of("'mirror':{'name':'%s'}", origin->name) :
+	    text_of("'mirror':{'name':'%s'},'mirror_direct':%s", origin->name, s->is_private ? "true" : "false") :
 	    text_of("'sources':[{'name':'%s','subject_transforms':[{'src':'%s.>','dest':'%s.>'}]}]",
 	    origin->name, origin->prefix, s->prefix));
 }
@@ -41,6 +46,31 @@ copies_add(void)
 		add_copy("FED", SOURCED, stream_add(&feed));
 }
 
+/* Applications go on reading the origin meanwhile. */
+static void
+join_late(struct stream *mirror)
+{
+	struct client *c = client_new("beside-mirror", mirror->account);
+
+	mirror->ready_seq = MAX(mirror->origin->highest_seq, NEARLY_READY) - NEARLY_READY;
+	stream_create(mirror);
+	mirror->is_private = false;
+	for (unsigned i = 0; i < FIRST_GETS; i++)
+		op_direct_get(c, mirror->origin);
+}
+
+void
+mirror_join_late(int64_t end)
+{
+	struct dice dice = dice_for(plan.seed, "late mirror", 0);
+
+	EACH_STREAM(s)
+		if (s->kind == MIRROR && s->is_private) {
+			fiber_sleep(dice_between(&dice, (end - now()) / 2, end - now()));
+			join_late(s);
+		}
+}
+
 /* Only its copy shows that a job may have left its queue, and not before its last delivery. */
 static void
 allow_removal(struct message *job, unsigned request)
@@ -49,50 +79,45 @@ allow_removal(struct message *job, unsigned request)
 	    .key = job->key, .first_seq = job->seq, .last_seq = job->seq, .is_deferred = true });
 
 	r->sent_at = MAX(job->sent_at, job->pulled_at);
-	job->may_have_left = job->seq != 0;
 }
 
+/* A worker does not see a delivery that is lost. */
 void
-copy_seen(const struct stream *s, struct message *m, uint64_t seq, unsigned request)
+copy_seen(const struct stream *s, struct message *m, const struct stored *shown)
 {
-	const char *rule = s->kind == LETTERS ? "letter" : "copy";
+	enum rule rule = s->kind == LETTERS ? RULE_LETTER : RULE_COPY;
+	const char *name = s->origin->name;
 
-	if (s->kind == MIRROR) {
-		message_has_seq(m, seq, request);
+	JUDGE(rule, name, m->copy_seq != 0 && m->copy_seq != shown->seq, "m%u is in %s at %" PRIu64 " and at %" PRIu64, m->number,
+	    s->name, m->copy_seq, shown->seq);
+	JUDGE(RULE_TIME, s->name, m->copy_seq != 0 && m->copy_time != shown->time, "m%u has had the time %.9f, and #%u gives it %.9f",
+	    m->number, seconds_of(m->copy_time), shown->request->number, seconds_of(shown->time));
+	if (m->copy_seq != 0)
 		return;
-	}
-	if (m->copy_seq != 0 && m->copy_seq != seq)
-		violation(rule, s->origin->name, "m%u is in %s at %" PRIu64 " and at %" PRIu64, m->number,
-		    s->name, m->copy_seq, seq);
-	if (m->refusals == m->attempts)
-		violation("refused", s->origin->name, "m%u was refused, and is in %s", m->number, s->name);
-	if (s->kind == LETTERS && m->deliveries < MAX_DELIVER && !faults_have_begun(INVISIBLE))
-		violation(rule, s->origin->name, "m%u is a dead letter after %u deliveries", m->number,
-		    m->deliveries);
-	if (!m->may_have_left && s->origin->kind == QUEUE)
-		allow_removal(m, request);
-	m->copy_seq = seq;
+	if (s->kind == LETTERS)
+		JUDGE_UNLESS(is_troubled(s->history.scope, s->origin->consumer->servers, LOSES_REPLIES,
+		    MAX(m->sent_at, m->pulled_at), now()), rule, name, m->deliveries < MAX_DELIVER,
+		    "m%u is a dead letter after %u deliveries", m->number, m->deliveries);
+	if (s->origin->kind == QUEUE)
+		allow_removal(m, shown->request->number);
+	m->copy_seq = shown->seq;
+	m->copy_time = shown->time;
 }
 
 /* What the copy has passed over must be gone from the origin.  A work queue ends up empty. */
 const char *
 copy_is_complete(struct client *c, struct stream *s)
 {
-	struct reading gap = { .rule = "copy", .key = ANY_KEY, .first_seq = 1, .may_be_stale = true };
+	struct reading gap = { .rule = RULE_COPY, .key = ANY_KEY, .first_seq = 1, .may_be_stale = true };
 	struct request *rq = api_send(c, s, "DIRECT.GET", GET_ALL);
 	const struct reply *r;
 	struct message *m;
 
 	gap.request = rq->number;
 	gap.sent_at = rq->sent_at;
-	while (succeeded(r = request_next(rq, PATIENCE_NS)) && (m = direct_message(s, rq, r)) != NULL) {
-		if (m->seq == 0 && s->origin->kind != QUEUE &&
-		    !read_next(c, s->origin, gap.first_seq, &(struct message *){ NULL }))
-			return ("a get is not answered");
-		if (m->seq == 0)
-			continue;
-		if (m->seq < gap.first_seq)
-			violation("copy", s->name, "m%u is copied after a later message", m->number);
+	while (succeeded(r = request_next(rq, PATIENCE_NS))) {
+		m = direct_message(s, r);
+		JUDGE(RULE_COPY, s->name, m->seq < gap.first_seq, "m%u is copied after a later message", m->number);
 		gap.stored_up_to = gap.last_seq = m->seq - 1;
 		if (m->seq > gap.first_seq)
 			history_add_reading(&s->origin->history, &gap);

@@ -5,7 +5,6 @@
 
 #include <inttypes.h>
 
-#include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
 #define INCREMENTS_MAX 60u
@@ -36,16 +35,17 @@ take_total(struct request *rq, const struct reply *r)
 void
 op_count(struct client *c, struct stream *s)
 {
+	struct dice dice = dice_for(plan.seed, "key of the counter", 0);
 	struct request *rq;
 
 	if (count == INCREMENTS_MAX)
 		return;
-	rq = client_send(c, s->name, stream_subject(s, 0), text_of("Nats-Incr: +1%.*d\r\n", (int)count, 0),
-	    STR(""));
+	rq = client_send(c, s->name, stream_subject(s, choose_key(s, &dice)),
+	    text_of("Nats-Incr: +1%.*d\r\n", (int)count, 0), STR(""));
 	increments[count] = (struct increment){ .sent_at = now(), .confirmed_at = NEVER };
 	rq->on_reply = take_total;
 	rq->arg = &increments[count++];
-	judge_error(s, request_next(rq, PATIENCE_NS));
+	judge_error(request_next(rq, PATIENCE_NS));
 	fiber_sleep(dice_scale(&c->dice, MS, SECONDS));
 }
 

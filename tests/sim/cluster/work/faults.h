@@ -7,7 +7,6 @@
 #ifndef SIM_CLUSTER_FAULTS_H
 #define SIM_CLUSTER_FAULTS_H
 
-#include "tests/sim/cluster/model/model.h"
 #include "tests/sim/cluster/world/server.h"
 
 enum fault_trait {
@@ -20,6 +19,10 @@ enum fault_trait {
 	LOSES_NO_REPLY = 64, /* but it may cause errors */
 	DAMAGES_LOG = 128,
 	LOSES_UNSYNCED = 256, /* it cuts the power in a way that loses no acknowledged message even with sync_interval */
+	STRIKES_ALL = 512,    /* servers at once */
+	IS_ORDERLY = 1024,    /* the server stops when it is asked to */
+	SETS_CLOCK = 2048,
+	DELAYS_ROUTES = 4096,
 };
 
 /* fault_name - of each kind; NULL behind the last. */
@@ -28,8 +31,8 @@ const char *fault_name(unsigned kind);
 /* faults_include - whether the plan has a kind with that trait. */
 bool faults_include(enum fault_trait);
 
-/* faults_have_begun - whether any has so far, but for those with one of these traits. */
-bool faults_have_begun(unsigned except);
+/* faults_with - the set of the kinds with that trait. */
+uint64_t faults_with(enum fault_trait);
 
 /* faults_begin - schedules those of the run, between now and the end. */
 void faults_begin(int64_t end);
@@ -37,9 +40,11 @@ void faults_begin(int64_t end);
 /* faults_begin_lasting - one that stays, on the returned server, which clients avoid.  NULL: the plan has none. */
 const struct server *faults_begin_lasting(void);
 
+/* faults_begin_second - likewise on another server, beside the first.  faults_end_second - waits until it is over. */
+const struct server *faults_begin_second(bool *is_orderly);
+void faults_end_second(void);
+
 /* faults_await_end - ends a lasting one, and waits until all are over. */
 void faults_await_end(void);
-
-struct model_clocks faults_clocks(void);
 
 #endif

@@ -6,7 +6,6 @@
 
 #include "common/message/account_table.h"
 #include "common/message/frame.h"
-#include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
 #define ALL_DETAILS (QUERY_STATS | QUERY_TOTALS | QUERY_ACCOUNTS | QUERY_STREAMS | QUERY_CONSUMERS | \
@@ -33,30 +32,29 @@ stream_is_listed(struct client *c, struct stream *s)
 	return (NULL);
 }
 
-/* NULL: no answer came. */
-static json_t *
-report_of(struct server *server, uint32_t parts)
+json_t *
+server_report(struct server *server, uint32_t parts)
 {
 	const char *text = server->up ? front_report(server, parts, PATIENCE_NS) : NULL;
 	json_t *report = text == NULL ? NULL : json_loads(text, JSON_DECODE_INT_AS_REAL, NULL);
 
-	if (text != NULL && report == NULL)
-		violation("info", NULL, "a report of %s is no JSON: %s", server->label, text);
+	if (text != NULL)
+		JUDGE(RULE_INFO, NULL, report == NULL, "a report of %s is no JSON: %s", server->label, text);
 	return (report);
 }
 
 /* Requests for a cluster in trouble must be refused by one that is whole. */
-static const char *
-refuses_first_aid(const struct stream *s, const struct server *server)
+const char *
+refuses_first_aid(struct client *auditor, struct stream *s)
 {
+	const struct server *server = &servers[dice_below(&auditor->dice, cluster.servers)];
 	static unsigned count;
 	struct client *c = client_new(text_of("aid%u", ++count), ACCOUNT_SYSTEM);
 	const struct reply *r = request_next(client_send(c, s->name, "$JS.API.NATSD.ORPHAN.DELETE", "",
 	    str_of(json_of("{'server':'%s','account':'%s','stream':'%s'}", server->name,
 	    account_name(s->account), s->name))), PATIENCE_NS);
 
-	if (succeeded(r))
-		violation("info", s->name, "%s deletes the stream as an orphan", server->label);
+	JUDGE(RULE_INFO, s->name, succeeded(r), "%s deletes the stream as an orphan", server->label);
 	if (lists(c, s, "NATSD.ORPHAN.LIST", s->name))
 		return ("the stream is listed as an orphan");
 	r = request_next(client_send(c, s->name, "$JS.API.META.RESCUE", "",
@@ -65,17 +63,23 @@ refuses_first_aid(const struct stream *s, const struct server *server)
 }
 
 const char *
-stream_is_healthy(struct client *c, struct stream *s)
+servers_are_healthy(void)
 {
-	for (struct server *x = servers; x < servers + cluster.servers; x++) {
-		json_t *report = report_of(x, QUERY_HEALTH);
+	const char *wrong = NULL;
+
+	for (struct server *x = servers; x < servers + cluster.servers; x++)
+		if (!server_is_ready(x))
+			return (text_of("a program of %s does not run", x->label));
+	for (struct server *x = servers; x < servers + cluster.servers && wrong == NULL; x++) {
+		json_t *report = server_report(x, QUERY_HEALTH);
 
 		if (report == NULL)
-			return (text_of("%s sends no health report", x->label));
-		if (json_array_size(json_object_get(report, "faults")) > 0 || json_object_get(report, "meta_fault") != NULL)
-			return (text_of("%s reports %s", x->label, json_dumps(report, JSON_COMPACT)));
+			wrong = text_of("%s sends no health report", x->label);
+		else if (json_array_size(json_object_get(report, "faults")) > 0 || json_object_get(report, "meta_fault") != NULL)
+			wrong = text_of("%s reports %s", x->label, json_dumps(report, JSON_COMPACT));
+		json_decref(report);
 	}
-	return (cluster.servers < 3 ? NULL : refuses_first_aid(s, &servers[dice_below(&c->dice, cluster.servers)]));
+	return (wrong);
 }
 
 static const char *
@@ -85,7 +89,7 @@ stream_info_fits(struct client *c, struct stream *s)
 	const struct reply *r = api_ask(c, s, "STREAM.INFO",
 	    json_of("{'subjects_filter':'>','deleted_details':true,'natsd_diagnose':true}"));
 
-	judge_error(s, r);
+	judge_error(r);
 	if (!succeeded(r))
 		return (NULL);
 	messages = reply_number(r, "state.messages");
@@ -101,7 +105,7 @@ consumer_info_fits(struct client *c, struct stream *s)
 {
 	const struct reply *r = api_ask(c, s, "CONSUMER.INFO", json_of("{'natsd_diagnose':true}"));
 
-	judge_error(s, r);
+	judge_error(r);
 	if (succeeded(r) && reply_number(r, "ack_floor.stream_seq") + reply_number(r, "num_ack_pending") >
 	    reply_number(r, "delivered.stream_seq"))
 		return (r->packet->payload.p);
@@ -111,17 +115,18 @@ consumer_info_fits(struct client *c, struct stream *s)
 void
 op_inspect(struct client *c, struct stream *s)
 {
+	int64_t began = now();
 	const char *wrong;
 
 	if (dice_percent(&c->dice, 30)) {
-		json_decref(report_of(&servers[dice_below(&c->dice, cluster.servers)],
+		json_decref(server_report(&servers[dice_below(&c->dice, cluster.servers)],
 		    dice_percent(&c->dice, 50) ? ALL_DETAILS : QUERY_HEALTH));
 	} else if (dice_percent(&c->dice, 30)) {
-		if ((wrong = stream_is_listed(c, s)) != NULL && !faults_have_begun(INVISIBLE))
-			violation("info", s->name, "%s", wrong);
+		wrong = stream_is_listed(c, s);
+		JUDGE_UNLESS(is_troubled(s->history.scope, ALL_SERVERS | META_LEADER, CAUSES_ERRORS, began, now()), RULE_INFO, s->name,
+		    wrong != NULL, "%s", wrong);
 	} else {
 		wrong = (s->has_consumer && dice_percent(&c->dice, 50) ? consumer_info_fits : stream_info_fits)(c, s);
-		if (wrong != NULL)
-			violation("info", s->name, "these figures cannot be: %s", wrong);
+		JUDGE(RULE_INFO, s->name, wrong != NULL, "these figures cannot be: %s", wrong);
 	}
 }

@@ -156,9 +156,9 @@ check_exits(void)
 {
 	for_each_server(server_stop);
 	for (unsigned i = 0; i < PROGRAMS_EACH; i++)
-		if (largest_heap(i).blocks > first_exit[i].blocks)
-			violation("leftover", NULL, "a natsd-%s exits with %" PRId64 " blocks instead of %" PRId64,
-			    role_name(servers[0].programs[i].role), largest_heap(i).blocks, first_exit[i].blocks);
+		JUDGE(RULE_LEFTOVER, NULL, largest_heap(i).blocks > first_exit[i].blocks,
+		    "a natsd-%s exits with %" PRId64 " blocks instead of %" PRId64,
+		    role_name(servers[0].programs[i].role), largest_heap(i).blocks, first_exit[i].blocks);
 }
 
 void
@@ -169,8 +169,7 @@ leftovers_check(void)
 
 	while ((leftover = find_leftover()) != NULL && now() < deadline)
 		fiber_sleep(RETRY_NS);
-	if (leftover != NULL)
-		violation("leftover", NULL, "all streams are deleted, but %s", leftover);
+	JUDGE(RULE_LEFTOVER, NULL, leftover != NULL, "all streams are deleted, but %s", leftover);
 	if (planned(FEATURE_HEAP))
 		check_exits();
 }

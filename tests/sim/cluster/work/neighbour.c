@@ -56,9 +56,8 @@ flood(struct client *c, const struct stream *s)
 static void
 time_request(const struct stream *s, struct request *rq)
 {
-	if (!succeeded(request_next(rq, NEIGHBOUR_NS)))
-		violation("neighbour", s->name, "#%u is not served within %" PRId64 " ms of another account's flood",
-		    rq->number, NEIGHBOUR_NS / MS);
+	JUDGE(RULE_NEIGHBOUR, s->name, !succeeded(request_next(rq, NEIGHBOUR_NS)),
+	    "#%u is not served within %" PRId64 " ms of another account's flood", rq->number, NEIGHBOUR_NS / MS);
 }
 
 void

@@ -27,25 +27,40 @@ choose_size(struct dice *dice)
 	return ((uint32_t)dice_between(dice, LARGE_BYTES, MESSAGE_BYTES_MAX));
 }
 
+static const char *
+choose_headers(struct dice *dice)
+{
+	static const char *const lines[] = { "Colour: red\r\n", "Tag: a\r\nOther: b\r\nTag: c\r\n", "Empty: \r\n",
+		"nats-msg-id: not-the-servers\r\n" };
+
+	if (!dice_percent(dice, 40))
+		return ("");
+	if (dice_percent(dice, 20))
+		return (text_of("Long: ~%.*d\r\n", (int)dice_scale(dice, 1, 600), 0));
+	return (lines[dice_below(dice, sizeof(lines) / sizeof(lines[0]))]);
+}
+
 struct message
 message_plain(struct client *c, uint32_t key)
 {
-	return ((struct message){ .key = key, .bytes = choose_size(&c->dice), .expects_seq = NO_SEQ,
-	    .expects_key_seq = NO_SEQ });
+	return ((struct message){ .key = key, .bytes = choose_size(&c->dice), .headers = choose_headers(&c->dice),
+	    .expects_seq = NO_SEQ, .expects_key_seq = NO_SEQ });
 }
 
 struct message *
 message_new(struct stream *s, struct message given)
 {
+	if (s->max_age_ns > 0)
+		given.ttl_ns = s->max_age_ns;
 	return (history_add_message(&s->history, &given));
 }
 
 static struct message
 choose_message(struct client *c, const struct stream *s)
 {
-	struct message m = message_plain(c, dice_below(&c->dice, s->keys));
+	struct message m = message_plain(c, choose_key(s, &c->dice));
 
-	m.rolls_up = s->kind != QUEUE && planned(FEATURE_ROLLUP) && dice_percent(&c->dice, 5);
+	m.rolls_up = s->kind != QUEUE && m.key < s->keys && planned(FEATURE_ROLLUP) && dice_percent(&c->dice, 5);
 	if (s->kind != QUEUE && planned(FEATURE_TTL) && dice_percent(&c->dice, 10))
 		m.ttl_ns = dice_between(&c->dice, 1, TTL_MAX_NS / SECONDS) * SECONDS;
 	return (m);
@@ -63,15 +78,15 @@ message_payload(const struct message *m)
 }
 
 static const char *
-headers_of(const struct message *m)
+headers_of(const struct stream *s, const struct message *m)
 {
-	const char *h = "";
+	const char *h = m->headers;
 
 	if (planned(FEATURE_IDS) && m->batch == NULL)
-		h = text_of("Nats-Msg-Id: m%u\r\n", m->number);
+		h = text_of("%sNats-Msg-Id: m%u\r\n", h, m->number);
 	if (m->rolls_up)
 		h = text_of("%sNats-Rollup: sub\r\n", h);
-	if (m->ttl_ns > 0)
+	if (m->ttl_ns > 0 && s->max_age_ns == 0)
 		h = text_of("%sNats-TTL: %" PRId64 "s\r\n", h, m->ttl_ns / SECONDS);
 	if (m->expects_seq != NO_SEQ)
 		h = text_of("%sNats-Expected-Last-Sequence: %" PRIu64 "\r\n", h, m->expects_seq);
@@ -100,9 +115,8 @@ check_confirmed_once(const struct request *rq)
 
 	for (const struct reply *r = rq->first; r != NULL; r = r->next)
 		count += succeeded(r) && r->json != NULL && reply_member(r, "duplicate") == NULL;
-	if (count > 1 && !js_has_crashed_since(rq->sent_at))
-		violation("answered", rq->topic, "#%u, sent at %.6f, is confirmed a second time",
-		    rq->number, seconds_of(rq->sent_at));
+	JUDGE_UNLESS(js_has_crashed_since(rq->sent_at), RULE_ANSWERED, rq->topic, count > 1,
+	    "#%u, sent at %.6f, is confirmed a second time", rq->number, seconds_of(rq->sent_at));
 }
 
 /*
@@ -135,12 +149,21 @@ take_acknowledgement(struct request *rq, const struct reply *r)
 	if (succeeded(r) && reply_number(r, "seq") != 0)
 		message_has_seq(m, reply_number(r, "seq"), rq->number);
 	if (r->error != ERROR_WRONG_SEQUENCE || !may_be_wrong(m, r))
-		judge_error(&(struct stream){ .name = rq->topic }, r);
+		judge_error(r);
+	if (r->error == ERROR_WRONG_SEQUENCE || (succeeded(r) && reply_member(r, "duplicate") == NULL))
+		judge_majority(rq, succeeded(r) ? "an acknowledgement" : "a refusal of its expected sequence");
 	if (!is_refusal(rq, r))
 		return;
 	for (struct message *x = m->batch; x != NULL && x != m; x = x->next)
 		x->refusals++;
 	m->refusals++;
+}
+
+void
+judge_late_success(struct request *rq, const struct reply *r)
+{
+	if (is_refusal(rq, rq->first))
+		JUDGE(RULE_LATE, rq->topic, succeeded(r), "#%u was refused, and now succeeds", rq->number);
 }
 
 static void
@@ -149,6 +172,7 @@ take_removal_answer(struct request *rq, const struct reply *r)
 	struct removal *removal = rq->arg;
 
 	check_confirmed_once(rq);
+	judge_late_success(rq, r);
 	if (removal->outcome != UNANSWERED || (!succeeded(r) && !is_refusal(rq, r)))
 		return;
 	removal->outcome = succeeded(r) ? SUCCEEDED : REFUSED;
@@ -169,11 +193,15 @@ static struct request *
 send_message(struct client *c, const struct stream *s, struct message *m, const char *more_headers)
 {
 	char *payload = message_payload(m);
-	struct request *rq = client_send(c, s->name, stream_subject(s, m->key),
-	    text_of("%s%s", headers_of(m), more_headers), (struct str){ payload, m->bytes });
+	struct stored sent = { .subject = stream_subject(s, m->key), .payload = { payload, m->bytes } };
+	struct request *rq;
 
+	if (m->attempts++ == 0)
+		m->headers = text_of("%s%s", headers_of(s, m), more_headers);
+	sent.headers = m->headers;
+	m->size = (uint32_t)stored_size(s, &sent);
+	rq = client_send(c, s->name, sent.subject, sent.headers, sent.payload);
 	free(payload);
-	m->attempts++;
 	rq->on_reply = take_acknowledgement;
 	rq->arg = m;
 	return (rq);
@@ -249,6 +277,7 @@ op_compare_and_set(struct client *c, struct stream *s)
 {
 	struct message m = choose_message(c, s), *last = NULL;
 
+	m.key %= s->keys;
 	if (dice_percent(&c->dice, 60) && !read_last(c, s, m.key, &last))
 		return;
 	m.expects_key_seq = last == NULL ? 0 : last->seq;
@@ -325,7 +354,7 @@ remove_messages(struct client *c, struct stream *s, const char *operation, const
 	removal_follow(rq, history_add_removal(&s->history, removal));
 	(void)request_next(rq, PATIENCE_NS);
 	if (!removal->is_exact)
-		judge_error(s, rq->first);
+		judge_error(rq->first);
 }
 
 void
@@ -348,12 +377,15 @@ op_purge(struct client *c, struct stream *s)
 	    r.last_seq + 1), &r);
 }
 
+/* Now and then it names a message that is still to come, and is refused. */
 void
 op_delete(struct client *c, struct stream *s)
 {
 	uint64_t seq = s->highest_seq + 1 - (uint64_t)dice_scale(&c->dice, 1, 64);
 
-	if (seq == 0 || history_find(&s->history, seq) == NULL)
+	if (dice_percent(&c->dice, 15))
+		seq = s->highest_seq + 1;
+	else if (seq == 0 || history_find(&s->history, seq) == NULL)
 		return;
 	remove_messages(c, s, "STREAM.MSG.DELETE",
 	    text_of("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", seq, dice_percent(&c->dice, 70) ?

@@ -23,13 +23,14 @@ struct reader {
 	struct client *client;
 	struct stream *stream; /* NULL: it has no consumer */
 	const char *name, *settings;
-	bool is_pushed;
+	struct consumer *consumer; /* its deliveries since its creation or reset */
+	bool is_pushed, exists;
 	enum start start;
 	enum acks acks;
 	uint64_t keys;	    /* a bit for each one that its filters match */
 	uint64_t first_seq; /* it delivers nothing below */
 	int64_t owes_since; /* it delivers all messages that were sent from then on */
-	int64_t paused_until;
+	int64_t began_at, paused_until;
 
 	/* The last delivery, and the last first one. */
 	uint64_t number, seq;
@@ -54,7 +55,7 @@ ask(const struct reader *r, const char *verb, const char *body)
 {
 	const struct reply *reply = request_next(send_api(r, verb, body), PATIENCE_NS);
 
-	judge_error(r->stream, reply);
+	judge_error(reply);
 	return (reply);
 }
 
@@ -102,6 +103,8 @@ choose_filters(struct reader *r, struct dice *dice)
 	const char *list = "";
 
 	r->keys = dice_percent(dice, 50) ? FILTER_ALL : 1 | dice_next(dice) % (1u << dice_below(dice, 12));
+	if (r->keys != FILTER_ALL)
+		r->keys &= ~(UINT64_C(3) << (r->stream->keys + STAR_KEY));
 	for (uint32_t key = 1; r->keys != FILTER_ALL && r->keys >> key != 0; key++)
 		if ((r->keys >> key & 1) != 0)
 			list = text_of("%s,'%s'", list, stream_subject(r->stream, key));
@@ -129,6 +132,7 @@ configure(struct reader *r)
 	bool is_single = dice_percent(dice, 30) && !faults_include(DESTROYS_COPY);
 	int64_t most = r->acks == ACKS_NONE ? 0 : dice_scale(dice, 4, 200);
 
+	r->consumer->is_alone |= is_single;
 	return (succeeded(ask(r, verb, json_of("{'stream_name':'%s','config':{'durable_name':'%s',%s,"
 	    "'num_replicas':%d,'max_ack_pending':%" PRId64 "}}", r->stream->name, r->name, r->settings,
 	    is_single, most))));
@@ -137,7 +141,10 @@ configure(struct reader *r)
 static void
 end(struct reader *r)
 {
-	(void)ask(r, "DELETE", "");
+	const struct reply *reply = request_next(send_api(r, "DELETE", ""), PATIENCE_NS);
+
+	if (r->exists)
+		judge_error(reply);
 	r->stream = NULL;
 }
 
@@ -145,19 +152,25 @@ static void
 begin(struct reader *r, struct client *c, struct stream *s)
 {
 	static const char *const policies[] = { "explicit", "all", "none" };
+	struct consumer timing = { .waits = { ACK_WAIT_NS, ACK_WAIT_NS, ACK_WAIT_NS } };
 	static unsigned count;
 
 	*r = (struct reader){ .client = c, .stream = s, .name = text_of("R%u", ++count), .first_seq = 1,
-		.is_pushed = r == &pusher, .acks = dice_below(&c->dice, 3), .server_starts = count_server_starts() };
+		.began_at = now(), .is_pushed = r == &pusher, .acks = dice_below(&c->dice, 3), .server_starts = count_server_starts() };
 	r->settings = text_of("'ack_policy':'%s','ack_wait':%" PRId64, policies[r->acks], ACK_WAIT_NS);
 	choose_start(r, &c->dice);
 	choose_filters(r, &c->dice);
 	add_setting(r, 20, "'sample_freq':'50'");
-	add_setting(r, 20, "'backoff':[500000000,1000000000]");
+	if (dice_percent(&c->dice, 20)) {
+		timing.waits[0] /= 2;
+		add_setting(r, 100, text_of("'backoff':[%" PRId64 ",%" PRId64 "]", timing.waits[0], timing.waits[1]));
+	}
+	timing.name = r->name;
+	r->consumer = consumer_add(&s->history, &timing);
 	add_setting(r, faults_include(LOSES_MEMORY) ? 0 : 30, "'mem_storage':true");
 	if (r->is_pushed)
 		choose_delivery(r, &c->dice);
-	if (!configure(r))
+	if (!(r->exists = configure(r)))
 		end(r);
 	else if (r->start >= FROM_NEW)
 		r->owes_since = now();
@@ -187,6 +200,7 @@ reset(struct reader *r)
 		end(r);
 		return;
 	}
+	r->consumer = consumer_add(&r->stream->history, r->consumer);
 	r->first_seq = seq;
 	r->seq = seq - 1;
 	r->number = 0;
@@ -199,10 +213,10 @@ reset(struct reader *r)
 static void
 note_gap(const struct reader *r, const struct request *rq, uint64_t seq)
 {
-	struct reading gap = { .request = rq->number, .rule = "skipped", .first_seq = r->seq + 1,
+	struct reading gap = { .request = rq->number, .rule = RULE_SKIPPED, .first_seq = r->seq + 1,
 		.last_seq = seq - 1, .may_be_stale = true, .stored_up_to = seq, .sent_at = rq->sent_at };
 
-	for (gap.key = 0; gap.key <= r->stream->keys && seq > gap.first_seq; gap.key++)
+	for (gap.key = 0; gap.key < r->stream->keys + EXTRA_KEYS && seq > gap.first_seq; gap.key++)
 		if ((r->keys >> gap.key & 1) != 0)
 			history_add_reading(&r->stream->history, &gap);
 }
@@ -221,31 +235,39 @@ check_order(struct reader *r, const struct request *rq, const struct message *m,
 	r->knows_seq = r->start != FROM_LAST_OF_EACH || m->sent_at > r->owes_since;
 }
 
-static const char *
-objection_to(const struct reader *r, const struct request *rq, const struct message *m)
+static bool
+is_troubled_since(const struct reader *r, unsigned harms, int64_t time)
 {
-	bool is_calm = !faults_have_begun(INVISIBLE);
+	return (is_troubled(r->stream->history.scope, ALL_SERVERS, harms, time, now()));
+}
 
-	if ((r->keys >> m->key & 1) == 0)
-		return ("which no filter matches");
-	if (m->seq < r->first_seq || (is_calm && (r->start == FROM_NEW || r->start == FROM_TIME) &&
-	    m->stored_by < r->owes_since - PATIENCE_NS))
-		return ("which lies before its start");
-	if (r->finished_at[m->seq] != 0 && r->finished_at[m->seq] < rq->sent_at)
-		return ("whose acknowledgement was confirmed");
-	return (is_calm && !r->is_pushed && now() < r->paused_until ? "during a pause" : NULL);
+/* A replica that is behind, or has a wrong clock, may choose an earlier start. */
+static void
+check_settings(const struct reader *r, const struct request *rq, const struct message *m)
+{
+	const char *name = r->stream->name, *what = text_of("%s delivers m%u to #%u", r->name, m->number, rq->number);
+
+	JUDGE(RULE_DELIVERY, name, (r->keys >> m->key & 1) == 0, "%s, which no filter matches", what);
+	JUDGE(RULE_DELIVERY, name, m->seq < r->first_seq, "%s, which lies before its first sequence", what);
+	JUDGE(RULE_REDELIVERED, name, r->finished_at[m->seq] != 0 && r->finished_at[m->seq] < rq->sent_at,
+	    "%s, whose acknowledgement was confirmed", what);
+	if (r->start == FROM_NEW || r->start == FROM_TIME)
+		JUDGE_UNLESS(is_troubled_since(r, CAUSES_ERRORS, m->sent_at), RULE_DELIVERY, name,
+		    m->stored_by < MIN(r->owes_since, r->began_at) - STALE_NS, "%s, which lies before its start", what);
+	if (!r->is_pushed && r->paused_until != 0)
+		JUDGE_UNLESS(is_troubled_since(r, CAUSES_ERRORS, r->paused_until - SECONDS), RULE_DELIVERY, name,
+		    now() < r->paused_until, "%s during a pause", what);
 }
 
 /* Under ack_policy all, a client acknowledges also what has been lost on the way to it. */
 static void
-answer(struct reader *r, uint64_t seq, const char *subject, bool reliably)
+answer(struct reader *r, struct delivery *d, const char *subject, bool reliably)
 {
-	static const char *const delays[] = { "-NAK", "-NAK {\"delay\":300000000}", "+WPI" };
+	uint64_t seq = d->message->seq, from = r->acks == ACKS_ALL ? 1 : seq;
 	struct client *c = r->client;
-	uint64_t from = r->acks == ACKS_ALL ? 1 : seq;
 
 	if (!reliably && dice_percent(&c->dice, 20)) {
-		client_tell(c, r->stream->name, subject, delays[dice_below(&c->dice, 3)]);
+		client_tell(c, r->stream->name, subject, delivery_put_off(d, &c->dice));
 		return;
 	}
 	memset(&r->seen[from], true, seq + 1 - from);
@@ -257,21 +279,18 @@ answer(struct reader *r, uint64_t seq, const char *subject, bool reliably)
 }
 
 static void
-take(struct reader *r, const struct request *rq, const struct packet *p, bool reliably)
+take(struct reader *r, const struct reply *reply, bool reliably)
 {
-	const struct message *m = stream_recognise(r->stream, rq, p->subject.p, ack_token(p->reply, ACK_SEQ),
-	    p->payload);
-	const char *objection;
+	struct delivery *d = delivery_record(r->stream, r->consumer, reply);
+	const struct message *m = d->message;
 
-	if (m == NULL || m->seq >= SEQS_MAX)
+	if (m->seq >= SEQS_MAX)
 		return;
-	if ((objection = objection_to(r, rq, m)) != NULL)
-		violation("delivery", r->stream->name, "%s delivers m%u to #%u, %s", r->name, m->number,
-		    rq->number, objection);
-	check_order(r, rq, m, p->reply);
+	check_settings(r, reply->request, m);
+	check_order(r, reply->request, m, reply->packet->reply);
 	r->seen[m->seq] = true;
 	if (r->acks != ACKS_NONE)
-		answer(r, m->seq, p->reply.p, reliably);
+		answer(r, d, reply->packet->reply.p, reliably);
 }
 
 static unsigned
@@ -283,7 +302,7 @@ pull(struct reader *r, bool reliably)
 	const struct reply *reply;
 
 	for (; count < batch && succeeded(reply = request_next(rq, PATIENCE_NS)); count++)
-		take(r, rq, reply->packet, reliably);
+		take(r, reply, reliably);
 	return (count);
 }
 
@@ -300,7 +319,7 @@ receive(struct reader *r, bool reliably)
 		    reply_header(reply, "Nats-Consumer-Stalled");
 
 		if (reply->status == 0)
-			take(r, r->client->deliveries, reply->packet, reliably);
+			take(r, reply, reliably);
 		else if (reply->status == STATUS_CONTROL && flow[0] != '\0')
 			client_tell(r->client, r->stream->name, flow, "");
 	}
@@ -349,8 +368,8 @@ static bool
 owes(const struct reader *r, const struct message *m)
 {
 	return (m->seq >= r->first_seq && m->seq < SEQS_MAX && !r->seen[m->seq] && (r->keys >> m->key & 1) != 0 &&
-	    m->sent_at >= r->owes_since && (r->start != FROM_TIME || !faults_clocks().were_wrong) &&
-	    (r->acks != ACKS_NONE || !faults_have_begun(INVISIBLE)));
+	    m->sent_at >= r->owes_since && (r->start != FROM_TIME || !is_troubled_since(r, WRONG_CLOCK, r->owes_since)) &&
+	    (r->acks != ACKS_NONE || !is_troubled_since(r, LOSES_REPLIES, MAX(m->sent_at, r->began_at))));
 }
 
 static const char *

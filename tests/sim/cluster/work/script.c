@@ -3,18 +3,21 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/base/buf.h"
-#include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/script.h"
 #include "tests/sim/cluster/work/work.h"
 
-#define SCRIPTS_MAX 3u /* of a run */
+#define SCRIPTS_MAX 3u /* in a row */
 #define RETRY_NS (250 * MS)
 
 struct dialogue {
 	struct client *client;
 	struct stream *stream;
 	const char *ack_subject, *pin;
+	int64_t began_at;
+	int64_t calm_since; /* from then on it may have deliveries; NEVER */
 };
 
 static const char *
@@ -105,42 +108,47 @@ is_repeated(const struct step *step, const struct reply *r)
 }
 
 static bool
-is_excused(const struct step *step, const struct reply *r)
+is_troubled_since(const struct dialogue *d, unsigned harms, int64_t time)
 {
-	if (needs_calm(step))
-		return (faults_have_begun(0));
-	return (step->kind != STEP_READ && step->kind != STEP_SOON && !succeeded(r) && faults_have_begun(INVISIBLE));
+	return (is_troubled(d->stream->history.scope, ALL_SERVERS | META_LEADER, harms, time, now()));
 }
 
-/* false: the script cannot go on.  Its ages and waits mean nothing under a wrong clock. */
+/* A delivery that was lost or repeated changes all later ones.  Ages and waits mean nothing under a wrong clock. */
+static bool
+is_excused(const struct dialogue *d, const struct step *step, const struct reply *r, int64_t asked_at)
+{
+	if (is_troubled_since(d, WRONG_CLOCK, d->began_at))
+		return (true);
+	if (needs_calm(step))
+		return (is_troubled_since(d, ANY_HARM, d->calm_since));
+	return (step->kind != STEP_READ && step->kind != STEP_SOON && !succeeded(r) && is_troubled_since(d, CAUSES_ERRORS, asked_at));
+}
+
+/* false: the script cannot go on. */
 static bool
 take_step(struct dialogue *d, const struct step *step, unsigned number)
 {
-	int64_t deadline = now() + RECOVERY_NS;
+	int64_t asked_at = now();
 	const struct reply *r;
+	bool is_right;
 
 	if (step->kind == STEP_CLUSTER)
 		return (cluster.servers > 1);
-	while (!is_as_stated(d, step, r = perform(d, step))) {
-		if (faults_clocks().were_wrong)
-			return (false);
-		if (is_repeated(step, r) && now() < deadline) {
-			fiber_sleep(RETRY_NS);
-			continue;
-		}
-		if (!is_excused(step, r))
-			violation("script", d->stream->name, "step %u, %s %s, expects %u %s and gets %s", number,
-			    step->subject, step->body, step->error, step->shows, reply_as_text(r));
-		return (false);
-	}
-	return (true);
+	if (needs_calm(step) || strstr(step->subject, "CONSUMER.") != NULL || strstr(step->body, "republish") != NULL)
+		d->calm_since = MIN(d->calm_since, now());
+	while (!(is_right = is_as_stated(d, step, r = perform(d, step))) && is_repeated(step, r) &&
+	    now() < asked_at + RECOVERY_NS && !is_troubled_since(d, WRONG_CLOCK, d->began_at))
+		fiber_sleep(RETRY_NS);
+	JUDGE_UNLESS(is_excused(d, step, r, asked_at), RULE_SCRIPT, d->stream->name, !is_right,
+	    "step %u, %s %s, expects %u %s and gets %s", number, step->subject, step->body, step->error, step->shows, reply_as_text(r));
+	return (is_right);
 }
 
 static void
 run(const struct script *script, unsigned number, struct dice *dice)
 {
 	struct stream basics = stream_basics(text_of("%s%u", script->name, number), AD_HOC, dice);
-	struct dialogue d = { client_new(basics.name, basics.account), stream_add(&basics), "", "" };
+	struct dialogue d = { client_new(basics.name, basics.account), stream_add(&basics), "", "", now(), NEVER };
 
 	client_listen(d.client, basics.name, expand(&d, "heard.@"), "");
 	for (unsigned i = 0; script->steps[i].kind != STEP_END && take_step(&d, &script->steps[i], i + 1); i++)
@@ -151,8 +159,9 @@ run(const struct script *script, unsigned number, struct dice *dice)
 void
 scripts_run_until(int64_t end)
 {
-	struct dice dice = dice_for(plan.seed, "scripts", 0);
+	static unsigned count;
+	struct dice dice = dice_for(plan.seed, "scripts", count);
 
-	for (unsigned n = 1; n <= SCRIPTS_MAX && now() < end; n++)
-		run(&scripts[dice_below(&dice, script_count)], n, &dice);
+	for (unsigned n = 0; n < SCRIPTS_MAX && now() < end; n++)
+		run(&scripts[dice_below(&dice, script_count)], ++count, &dice);
 }

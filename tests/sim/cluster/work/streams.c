@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "common/json/json_record.h"
+#include "common/json/json_when.h"
 #include "common/message/account_table.h"
 #include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
@@ -16,13 +18,6 @@
 #define RETRY_NS (200 * MS)
 
 struct stream *streams;
-
-const char *
-stream_subject(const struct stream *s, uint32_t key)
-{
-	return (key == ANY_KEY ? text_of("%s.*", s->prefix) :
-	    text_of("%s.k%" PRIu32, s->prefix, key));
-}
 
 struct stream *
 stream_pick(struct dice *dice, unsigned kinds, uint32_t account)
@@ -65,13 +60,15 @@ wall_text(int64_t time)
 	return (text_of("%s.%09" PRId64 "Z", text, time % SECONDS));
 }
 
-/* "No responders" needs no fault, since a new subscription takes a moment to reach all servers. */
-void
-judge_error(const struct stream *s, const struct reply *r)
+int64_t
+wall_parse(const char *text)
 {
-	if (r != NULL && r->error != 0 && r->error != STATUS_NO_RESPONDERS && !faults_have_begun(INVISIBLE))
-		violation("declined", s->name, "nothing has failed, but %s gets error %u %s",
-		    r->packet->subject.p, r->error, reply_text(r, "error.description"));
+	char why[JSON_RECORD_WHY_MAX];
+	struct json_when when;
+
+	if (json_when_read(str_of(text_of("\"%s\"", text)), &when, why) != 0)
+		return (0);
+	return (json_when_ns(&when) - WALL_ORIGIN + TIME_ORIGIN);
 }
 
 struct request *
@@ -99,11 +96,9 @@ api_insist(struct client *c, const struct stream *s, const char *operation, cons
 
 	while (!succeeded(r = api_ask(c, s, operation, body)) &&
 	    (r == NULL || r->error != harmless)) {
-		if (now() > deadline) {
-			violation("recovery", s->name, "%s keeps failing: %s", operation,
+		if (now() > deadline)
+			violation(RULE_RECOVERY, s->name, "%s keeps failing: %s", operation,
 			    r == NULL ? "no reply" : r->packet->payload.p);
-			return (NULL);
-		}
 		fiber_sleep(RETRY_NS);
 	}
 	return (r);
@@ -122,30 +117,59 @@ stream_config(const struct stream *s)
 
 	return (json_of("{'name':'%s','subjects':[%s],'num_replicas':%u,'retention':'%s',"
 	    "'storage':'%s','max_msgs':%u,'max_msgs_per_subject':%u,'discard':'%s','compression':'%s',"
-	    "'duplicate_window':%" PRId64 ",'allow_direct':true,%s}", s->name, subjects, s->replicas,
+	    "'max_bytes':%u,'max_age':%" PRId64 ",'duplicate_window':%" PRId64 ",'allow_direct':true,%s}", s->name, subjects, s->replicas,
 	    s->retention, s->in_memory ? "memory" : "file", is_full ? 1 : s->history.max_messages,
-	    s->history.max_per_key, is_full ? "new" : "old", s->compressed ? "s2" : "none",
-	    (s->kind & (SOURCED | AD_HOC)) != 0 ? 0 : DUPLICATE_WINDOW_NS, settings));
+	    s->history.max_per_key, is_full ? "new" : "old", s->compressed ? "s2" : "none", s->history.max_bytes,
+	    s->max_age_ns, (s->kind & (SOURCED | AD_HOC)) != 0 || s->max_age_ns > 0 ? 0 : DUPLICATE_WINDOW_NS, settings));
 }
 
-static const char *
-consumer_config(const struct stream *s)
+static struct consumer *
+choose_consumer(struct stream *s)
 {
-	const char *metadata = s->orders_keys ? "\"natsd.order_key\":\"3\"" : "\"natsd\":\"\"";
+	struct consumer c = { .name = CONSUMER, .orders_keys = s->orders_keys,
+		.max_deliver = s->letters != NULL ? MAX_DELIVER : 0, .is_alone = s->was_alone };
+	struct dice dice = dice_for(plan.seed, s->name, 1);
+	int64_t wait = dice_percent(&dice, 25) ? 3 * ACK_WAIT_NS : ACK_WAIT_NS;
+
+	if (planned(FEATURE_ACK_LIMIT))
+		c.max_ack_pending = (unsigned)dice_scale(&dice, 2, 24);
+	for (unsigned i = 0; i < WAITS_MAX; i++)
+		c.waits[i] = !planned(FEATURE_BACKOFF) ? wait : wait / 2 * (1 + (s->letters != NULL ? i > 0 : i));
+	return (consumer_add(&s->history, &c));
+}
+
+/* A back-off must not have more steps than max_deliver. */
+static const char *
+waits_of(const struct consumer *c)
+{
+	if (c->waits[0] == c->waits[1])
+		return (text_of("'ack_wait':%" PRId64, c->waits[0]));
+	return (text_of("'backoff':[%" PRId64 ",%" PRId64 "%s]", c->waits[0], c->waits[1],
+	    c->waits[2] == c->waits[1] ? "" : text_of(",%" PRId64, c->waits[2])));
+}
+
+static void
+create_consumer(struct client *client, struct stream *s)
+{
+	const char *metadata = s->orders_keys ? text_of("'natsd.order_key':'%u'", key_position(s)) : "'natsd':''";
+	const struct consumer *c = s->consumer = choose_consumer(s);
 
 	if (s->letters != NULL)
-		metadata = text_of("%s,\"natsd.max_deliver_policy\":\"dead_letter\","
-		    "\"natsd.dead_letter\":\"%s\"", metadata, stream_subject(s->letters, 0));
-	return (text_of("{\"stream_name\":\"%s\",\"config\":{\"durable_name\":\"" CONSUMER "\","
-	    "\"ack_policy\":\"explicit\",\"ack_wait\":%" PRId64
-	    ",\"max_deliver\":%d,\"metadata\":{%s}}}", s->name, ACK_WAIT_NS,
-	    s->letters != NULL ? (int)MAX_DELIVER : -1, metadata));
+		metadata = text_of("%s,'natsd.max_deliver_policy':'dead_letter','natsd.dead_letter':'%s'", metadata,
+		    stream_subject(s->letters, 0));
+	(void)api_insist(client, s, "CONSUMER.CREATE", json_of("{'stream_name':'%s','config':{'durable_name':'" CONSUMER "',"
+	    "'ack_policy':'explicit',%s,'max_deliver':%d,'max_ack_pending':%d,'metadata':{%s}}}", s->name, waits_of(c),
+	    c->max_deliver == 0 ? -1 : (int)c->max_deliver, c->max_ack_pending == 0 ? -1 : (int)c->max_ack_pending, metadata), 0);
 }
 
 const struct reply *
-stream_configure(struct client *c, const struct stream *s, const char *verb)
+stream_configure(struct client *c, struct stream *s, const char *verb)
 {
-	return (api_ask(c, s, text_of("STREAM.%s", verb), stream_config(s)));
+	const struct reply *r = api_ask(c, s, text_of("STREAM.%s", verb), stream_config(s));
+
+	if (strcmp(verb, "CREATE") == 0)
+		s->created_at = now();
+	return (r);
 }
 
 void
@@ -155,7 +179,7 @@ stream_take_letters(struct client *c, struct stream *s)
 	if (strcmp(s->retention, "limits") == 0)
 		(void)api_insist(c, s, "STREAM.UPDATE", stream_config(s), 0);
 	else
-		(void)api_insist(c, s, "CONSUMER.CREATE", consumer_config(s), 0);
+		create_consumer(c, s);
 }
 
 /* ---- which there are ---- */
@@ -168,13 +192,33 @@ stream_add(const struct stream *given)
 
 	*s = *given;
 	s->next = streams;
-	s->prefix = text_of("%s.%u", s->name, ++count);
+	s->number = ++count;
+	s->prefix = stream_prefix(s);
 	s->exists = false;
+	s->was_alone = s->replicas <= 1;
 	s->highest_seq = 0;
 	s->history = (struct history){ .name = s->name, .max_messages = given->history.max_messages,
-		.max_per_key = given->history.max_per_key };
+		.max_per_key = given->history.max_per_key, .max_bytes = given->history.max_bytes,
+		.scope = allocate(sizeof(struct scope)) };
+	*s->history.scope = (struct scope){ .account = s->account, .servers = cluster.servers == 1 };
 	streams = s;
 	return (s);
+}
+
+void
+stream_derive(struct stream *s, struct stream *origin)
+{
+	s->origin = origin;
+	s->account = origin->account;
+	s->history.scope = origin->history.scope;
+}
+
+void
+streams_note_copy(const struct server *server, struct str account, struct str name)
+{
+	EACH_STREAM(s)
+		if (str_eq(name, str_of(s->name)) && str_eq(account, str_of(account_name(s->account))))
+			s->history.scope->servers |= 1u << server->index;
 }
 
 struct stream
@@ -191,6 +235,8 @@ stream_basics(const char *name, enum stream_kind kind, struct dice *dice)
 	    !faults_include(DESTROYS_COPY)))
 		s.replicas = 1;
 	s.in_memory = in_memory && planned(FEATURE_MEMORY) && !faults_include(LOSES_MEMORY);
+	if (planned(FEATURE_VOLATILE) && s.replicas >= 3)
+		s.in_memory = dice_percent(dice, 70);
 	return (s);
 }
 
@@ -204,6 +250,11 @@ add_log(const char *name, bool is_private)
 	s.has_consumer = dice_percent(&dice, 50) && !is_private;
 	if (planned(FEATURE_LIMITS))
 		s.history.max_messages = (unsigned)dice_scale(&dice, 2, 100);
+	if (planned(FEATURE_BYTES))
+		s.history.max_bytes = planned(FEATURE_LARGE) ? (unsigned)dice_between(&dice, 170000, 300000) :
+		    (unsigned)dice_scale(&dice, 8000, 64000);
+	if (planned(FEATURE_AGE) && planned(FEATURE_TTL) && !planned(FEATURE_IDS))
+		s.max_age_ns = dice_between(&dice, TTL_MAX_NS / 2, TTL_MAX_NS);
 	(void)stream_add(&s);
 }
 
@@ -233,7 +284,7 @@ add_queue(void)
 		letters.retention = letters.refuses &&
 		    dice_percent(&dice, 50) ? "interest" : "limits";
 		s.letters = stream_add(&letters);
-		s.letters->origin = stream_add(&s);
+		stream_derive(s.letters, stream_add(&s));
 	} else {
 		(void)stream_add(&s);
 	}
@@ -254,9 +305,11 @@ stream_create(struct stream *s)
 {
 	struct client *c = client_new(text_of("create-%s", s->name), s->account);
 
-	s->exists = api_insist(c, s, "STREAM.CREATE", stream_config(s), 0) != NULL;
+	(void)api_insist(c, s, "STREAM.CREATE", stream_config(s), 0);
+	s->exists = true;
 	if (s->has_consumer)
-		(void)api_insist(c, s, "CONSUMER.CREATE", consumer_config(s), 0);
+		create_consumer(c, s);
+	s->created_at = now();
 }
 
 static bool
@@ -286,7 +339,7 @@ streams_create(void)
 		add_log("CHURN", true);
 	copies_add();
 	EACH_STREAM(s)
-		if (!s->has_consumer)
+		if (!s->has_consumer && !(s->kind == MIRROR && s->is_private))
 			stream_create(s);
 	EACH_STREAM(s)
 		if (s->has_consumer)

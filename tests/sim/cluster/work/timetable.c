@@ -4,18 +4,14 @@
 #include "config.h"
 
 #include "common/base/num.h"
-#include "common/json/json_record.h"
-#include "common/json/json_when.h"
-#include "common/text/header.h"
-#include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
 #define SCHEDULES_MAX 24u
 #define REPEATING 2u /* the first ones fire each second */
 #define TARGET_KEY SCHEDULES_MAX
-#define WHOLE_SECONDS (sizeof("2000-01-01T00:00:00") - 1)
 
 struct schedule {
+	int64_t sent_at;
 	int64_t due_at; /* for the first time */
 	bool is_confirmed, may_be_ended;
 	uint64_t ended_by; /* the sequence of the message that has replaced it; 0 */
@@ -35,7 +31,7 @@ put(struct client *c, struct stream *s, unsigned n, const char *headers)
 	const struct reply *r = request_next(client_send(c, s->name, stream_subject(s, n), headers,
 	    str_of(text_of("%u", n))), PATIENCE_NS);
 
-	judge_error(s, r);
+	judge_error(r);
 	return (r);
 }
 
@@ -59,6 +55,7 @@ op_schedule(struct client *c, struct stream *s)
 		(void)end_schedule(c, s, n);
 	} else if (count < SCHEDULES_MAX) {
 		n = count++;
+		schedules[n].sent_at = now();
 		schedules[n].due_at = now() + (n < REPEATING ? 0 : dice_scale(&c->dice, 10 * MS, 3 * SECONDS));
 		schedules[n].is_confirmed = succeeded(put(c, s, n,
 		    text_of("Nats-Schedule: %s\r\nNats-Schedule-Target: %s\r\n", n >= REPEATING ?
@@ -68,41 +65,34 @@ op_schedule(struct client *c, struct stream *s)
 	fiber_sleep(dice_between(&c->dice, 0, SECONDS));
 }
 
-static int64_t
-time_of(const char *text)
+static bool
+clock_was_wrong(const struct stream *s, unsigned n)
 {
-	char why[JSON_RECORD_WHY_MAX];
-	struct json_when when;
-
-	return (json_when_read(str_of(text_of("\"%s\"", text)), &when, why) == 0 ? json_when_ns(&when) : 0);
+	return (is_troubled(s->history.scope, 0, WRONG_CLOCK, schedules[n].sent_at, now()));
 }
 
 /* A repeating schedule does not wait for a clock that was set far back. */
 static bool
 follows_clock_back(const char *before, const char *next)
 {
-	return (faults_clocks().were_wrong && time_of(before) - time_of(next) >= 60 * SECONDS);
+	return (wall_parse(before) - wall_parse(next) >= 60 * SECONDS);
 }
 
 /* A single firing announces "purge", so a second one repeats that. */
 static void
 check_firing(const struct stream *s, const struct stored *m, struct firings *all)
 {
-	struct str announced = header_get(m->headers, STR("Nats-Schedule-Next"));
-	const char *next = text_of(STR_FMT, STR_ARG(announced)), *wrong = NULL;
+	const char *next = stored_header(m, "Nats-Schedule-Next");
+	const char *what = text_of("#%u shows that schedule %s has fired", m->request->number, m->payload.p);
 	uint64_t n = 0;
 
-	if (num_parse_u64(m->payload, 0, SCHEDULES_MAX - 1, &n) != 0 || n >= count)
-		wrong = "with another payload";
-	else if (all[n].count > 0 && strcmp(next, all[n].next) <= 0 && !follows_clock_back(all[n].next, next))
-		wrong = "twice";
-	else if (schedules[n].ended_by != 0 && m->seq > schedules[n].ended_by)
-		wrong = "after its end";
-	else if (!faults_clocks().were_wrong && strncmp(m->time, wall_text(schedules[n].due_at), WHOLE_SECONDS) < 0)
-		wrong = "early";
-	if (wrong != NULL)
-		violation("schedule", s->name, "#%u shows that schedule %s has fired %s", m->request->number,
-		    m->payload.p, wrong);
+	JUDGE(RULE_SCHEDULE, s->name, num_parse_u64(m->payload, 0, SCHEDULES_MAX - 1, &n) != 0 || n >= count, "%s with another payload", what);
+	if (all[n].count > 0)
+		JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n) && follows_clock_back(all[n].next, next), RULE_SCHEDULE, s->name,
+		    strcmp(next, all[n].next) <= 0, "%s twice", what);
+	JUDGE(RULE_SCHEDULE, s->name, schedules[n].ended_by != 0 && m->seq > schedules[n].ended_by, "%s after its end", what);
+	JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n), RULE_SCHEDULE, s->name, m->time / SECONDS < schedules[n].due_at / SECONDS,
+	    "%s early", what);
 	all[n] = (struct firings){ all[n].count + 1, next };
 }
 
@@ -121,7 +111,7 @@ timetable_is_kept(struct client *c, struct stream *s)
 			check_firing(s, &m, firings);
 	} while (m.seq != 0);
 	for (unsigned n = 0; n < count; n++) {
-		bool is_due = n >= REPEATING || !faults_clocks().were_wrong;
+		bool is_due = n >= REPEATING || !clock_was_wrong(s, n);
 
 		if (is_due && schedules[n].is_confirmed && !schedules[n].may_be_ended &&
 		    (firings[n].count == 0 || (n < REPEATING && strcmp(firings[n].next, recently) < 0)))

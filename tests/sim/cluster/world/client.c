@@ -38,10 +38,8 @@ shown_headers(struct str headers)
 /* ---- replies ---- */
 
 json_t *
-reply_member(const struct reply *r, const char *path)
+member_at(json_t *value, const char *path)
 {
-	json_t *value = r->json;
-
 	for (struct str rest = str_of(path); rest.n > 0;) {
 		char key[64];
 
@@ -49,6 +47,12 @@ reply_member(const struct reply *r, const char *path)
 		value = json_object_get(value, key);
 	}
 	return (value);
+}
+
+json_t *
+reply_member(const struct reply *r, const char *path)
+{
+	return (member_at(r->json, path));
 }
 
 uint64_t
@@ -105,6 +109,10 @@ add_reply(struct request *rq, const struct packet *packet)
 	    STR_ARG(shown_headers(packet->headers)),
 	    STR_ARG(shown(type_end == NULL ? packet->payload : str_of(type_end + 1))),
 	    STR_ARG(shown(packet->reply)));
+	r->request = rq;
+	r->arrived_at = now();
+	if (rq == rq->client->deliveries)
+		rq->via = rq->client->server;
 	*(rq->last == NULL ? &rq->first : &rq->last->next) = r;
 	rq->last = r;
 	if (rq->replies++ == 0)
@@ -121,13 +129,11 @@ take_reply(const struct subscription *s, const struct packet *packet)
 	struct str to = packet->to.n > 0 ? packet->to : packet->subject;
 	size_t prefix = s->subject.n - strlen(">");
 	struct str tokens = { to.p + prefix, to.n - prefix };
-	uint64_t number;
+	uint64_t number = 0;
 
-	if (num_parse_u64(str_cut(&tokens, '.'), 1, request_count, &number) != 0)
-		violation("stray", NULL, "a reply to " STR_FMT ", which nobody asked for",
-		    STR_ARG(to));
-	else
-		add_reply(requests[number], packet);
+	JUDGE(RULE_STRAY, NULL, num_parse_u64(str_cut(&tokens, '.'), 1, request_count, &number) != 0,
+	    "a reply to " STR_FMT ", which nobody asked for", STR_ARG(to));
+	add_reply(requests[number], packet);
 	return (true);
 }
 
@@ -141,10 +147,11 @@ request_next(struct request *rq, int64_t patience_ns)
 	if (rq->read == rq->last) {
 		trace(rq->topic, "%s #%u  times out", rq->client->name, rq->number);
 		rq->waited_ns = now() - rq->sent_at;
-		if (rq->client->on_time_out != NULL && rq != rq->client->deliveries)
-			rq->client->on_time_out(rq);
-		return (NULL);
 	}
+	if (rq->client->after_wait != NULL && rq != rq->client->deliveries)
+		rq->client->after_wait(rq, rq->read == rq->last);
+	if (rq->read == rq->last)
+		return (NULL);
 	rq->read = rq->read == NULL ? rq->first : rq->read->next;
 	return (rq->read);
 }
@@ -204,12 +211,12 @@ connect_anywhere(struct client *c)
 {
 	unsigned first = dice_below(&c->dice, cluster.servers);
 
-	if (is_connected(c) && (avoided & 1u << c->server->index) == 0)
+	if (is_connected(c) && (c->stays || (avoided & 1u << c->server->index) == 0))
 		return (true);
 	for (unsigned i = 0; i < cluster.servers; i++) {
 		struct server *s = &servers[(first + i) % cluster.servers];
 
-		if (s->up && (avoided & 1u << s->index) == 0) {
+		if (s->up && !s->is_lame && (avoided & 1u << s->index) == 0) {
 			client_connect(c, s);
 			return (true);
 		}
@@ -225,8 +232,10 @@ publish(struct client *c, struct request *rq)
 	const struct packet *p = rq->packet;
 
 	trace(rq->topic, "%s #%u via %s -> " STR_FMT STR_FMT " " STR_FMT, c->name, rq->number,
-	    c->server->label, STR_ARG(p->subject), STR_ARG(shown_headers(p->headers)),
+	    c->server->label, STR_ARG(shown(p->subject)), STR_ARG(shown_headers(p->headers)),
 	    STR_ARG(shown(p->payload)));
+	rq->via = c->server;
+	rq->is_for_all = front_passes_to_all(p);
 	if (!front_publish(c->server, p))
 		add_reply(rq, &(struct packet){ .headers = STR("NATS/1.0 503\r\n\r\n") });
 }

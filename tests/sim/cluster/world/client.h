@@ -17,6 +17,8 @@
 
 struct reply {
 	struct reply *next;
+	const struct request *request;
+	int64_t arrived_at;
 	const struct packet *packet; /* its texts are terminated */
 	unsigned status;	     /* of its headers; 0: none */
 	json_t *json;		     /* NULL: the payload is no JSON object */
@@ -30,6 +32,8 @@ struct request {
 	const char *topic;
 	struct packet *packet; /* until it has left */
 	int64_t sent_at;
+	const struct server *via; /* NULL: it has not left */
+	bool is_for_all;	  /* it belongs to the part of the API that goes to every server */
 	struct reply *first, *last, *read;
 	unsigned replies;
 	int64_t waited_ns; /* for its first reply, or in vain for a later one; NEVER: one is due and has not come */
@@ -47,8 +51,9 @@ struct client {
 	struct subscription *inbox;
 	struct request *deliveries; /* see client_listen */
 	struct subscription listening, *listens;
+	bool stays;	  /* on its server, also if other clients avoid that */
 	bool stays_local; /* its direct gets take no route */
-	void (*on_time_out)(const struct request *); /* may be NULL */
+	void (*after_wait)(const struct request *, bool has_timed_out); /* may be NULL */
 	struct fiber *waiting;
 	STAILQ_HEAD(, request) unsent;
 };
@@ -91,6 +96,7 @@ const struct request *client_late_request(const struct client *, int64_t patienc
 const char *reply_header(const struct reply *, const char *key);
 
 /* reply_member - by a path such as "state.last_seq".  NULL, 0 and "" stand for none. */
+json_t *member_at(json_t *, const char *path);
 json_t *reply_member(const struct reply *, const char *path);
 uint64_t reply_number(const struct reply *, const char *path);
 const char *reply_text(const struct reply *, const char *path);

@@ -48,6 +48,7 @@ struct peer {
 struct page {
 	struct page *next;
 	uint64_t token;
+	int64_t deadline;
 	const char *text;
 	bool is_complete;
 };
@@ -70,7 +71,7 @@ static void
 need(bool success, const char *what)
 {
 	if (!success)
-		violation("crash", NULL, "the front fails to %s", what);
+		violation(RULE_CRASH, NULL, "the front fails to %s", what);
 }
 
 /* ---- to a program ---- */
@@ -124,8 +125,8 @@ pass_to_program(const struct subscription *s, const struct packet *m)
 
 /* ---- the API of a cluster runs in the system account ---- */
 
-static bool
-is_imported(const struct packet *m)
+bool
+front_passes_to_all(const struct packet *m)
 {
 	return (cluster.servers > 1 && m->account != ACCOUNT_SYSTEM && m->to.n == 0 &&
 	    str_starts(m->subject, STR("$JS.API.")) &&
@@ -139,7 +140,7 @@ import_request(struct server *s, const struct packet *m)
 {
 	struct buf headers = BUF_INIT(1u << 16);
 	struct packet request = *m;
-	char client[128], reply[256];
+	char client[128], reply[512];
 	bool taken;
 
 	snprintf(client, sizeof(client), "{\"acc\":\"%s\",\"server\":\"%s\",\"cluster\":\"sim\"}",
@@ -173,7 +174,7 @@ front_publish(struct server *s, const struct packet *m)
 {
 	bool taken = router_publish(s->index, m);
 
-	return ((is_imported(m) && import_request(s, m)) || taken);
+	return ((front_passes_to_all(m) && import_request(s, m)) || taken);
 }
 
 /* ---- the server's reports in the system account ---- */
@@ -209,12 +210,19 @@ report_regularly(void *front)
 {
 	struct front *f = front;
 
-	if (f->server == NULL)
+	if (f->server == NULL || f->server->is_lame)
 		return;
 	report(f->server, str_of(text_of("$SYS.SERVER.%s.STATSZ", f->server->options.server_id)),
 	    true);
 	f->report_ns = MIN(f->report_ns * 2, REPORT_NS);
 	schedule_at(now() + f->report_ns, report_regularly, f);
+}
+
+void
+front_announce_lame_duck(struct server *s)
+{
+	s->is_lame = true;
+	report(s, str_of(text_of("$SYS.SERVER.%s.LAMEDUCK", s->options.server_id)), false);
 }
 
 void
@@ -297,10 +305,15 @@ const char *
 front_report(struct server *s, uint32_t parts, int64_t patience_ns)
 {
 	struct page *page = allocate(sizeof(*page));
-	int64_t deadline = now() + patience_ns;
 	struct front *f = s->front;
+	int64_t deadline;
 
-	*page = (struct page){ f->pages, f->pages == NULL ? 1 : f->pages->token + 1, "", false };
+	while (f->pages != NULL && !f->pages->is_complete && now() < f->pages->deadline)
+		fiber_sleep(5 * MS);
+	if (f->server == NULL)
+		return (NULL);
+	deadline = now() + patience_ns;
+	*page = (struct page){ f->pages, f->pages == NULL ? 1 : f->pages->token + 1, deadline, "", false };
 	f->pages = page;
 	(void)frame_send_status_ask(f->peers[JS].to, &(struct frame_status_ask){ .token = page->token,
 	    .until_ns = (uint64_t)deadline, .query = { .parts = parts, .limit = ACCOUNT_IDS } }, NULL);
@@ -342,6 +355,18 @@ unsubscribe(struct peer *p, struct subscription **at)
 	*at = p->subscriptions[--p->count];
 }
 
+/* Each copy of a stream listens for info requests on "$JSC.SI.<account>.<stream>". */
+static void
+note_copy(const struct front *f, struct str subject)
+{
+	struct str rest = subject, account;
+
+	if (!str_eq(str_cut(&rest, '.'), STR("$JSC")) || !str_eq(str_cut(&rest, '.'), STR("SI")))
+		return;
+	account = str_cut(&rest, '.');
+	cluster.has_copy(f->server, account, rest);
+}
+
 static void
 on_sub(struct front *f, struct peer *p, struct rd *in)
 {
@@ -357,6 +382,7 @@ on_sub(struct front *f, struct peer *p, struct rd *in)
 	}
 	if (known != NULL)
 		unsubscribe(p, known);
+	note_copy(f, s.subject);
 	p->subscriptions[p->count++] = router_subscribe(f->server->index,
 	    &(struct subscription){ .account = s.account, .subject = s.subject, .queue = s.queue,
 		.take = pass_to_program, .owner = p, .sid = s.sid, .life = p->life });

@@ -188,11 +188,9 @@ judge_exit(const struct program *p, int status)
 	bool may_fail = p->state == PROGRAM_STARTING && p->server->had_disk_fault;
 
 	if (WIFSIGNALED(status))
-		violation("crash", NULL, "natsd-%s of %s died of signal %d", name_of(p),
-		    p->server->label, WTERMSIG(status));
-	else if (WEXITSTATUS(status) == 0 ? !p->stopping && !may_reopen : !may_fail)
-		violation("crash", NULL, "natsd-%s of %s exited with status %d", name_of(p),
-		    p->server->label, WEXITSTATUS(status));
+		violation(RULE_CRASH, NULL, "natsd-%s of %s died of signal %d", name_of(p), p->server->label, WTERMSIG(status));
+	JUDGE_UNLESS(status == 0 ? may_reopen : may_fail, RULE_CRASH, NULL, status != 0 || !p->stopping,
+	    "natsd-%s of %s exited with status %d", name_of(p), p->server->label, WEXITSTATUS(status));
 }
 
 static void
@@ -303,19 +301,21 @@ static void
 watch(void *program)
 {
 	struct program *p = program;
+	bool is_silent;
 
 	schedule_at(now() + SECONDS, watch, p);
 	if (p->pid == 0)
 		return;
-	if (cluster.must_rest && lockstep->processes[p->process].restless_polls > RESTLESS_MAX)
-		violation("spins", NULL, "natsd-%s of %s never waits", name_of(p), p->server->label);
+	if (cluster.must_rest)
+		JUDGE(RULE_SPINS, NULL, lockstep->processes[p->process].restless_polls > RESTLESS_MAX,
+		    "natsd-%s of %s never waits", name_of(p), p->server->label);
 	if (is_hindered(p))
 		p->hindered_at = now();
-	if (++p->silent_ticks > (p->state == PROGRAM_UP ? SILENT_TICKS : STARTING_SILENT_TICKS)) {
+	is_silent = ++p->silent_ticks > (p->state == PROGRAM_UP ? SILENT_TICKS : STARTING_SILENT_TICKS);
+	JUDGE_UNLESS(now() - p->hindered_at <= SILENT_TICKS * SECONDS, RULE_HANGS, NULL, is_silent,
+	    "natsd-%s of %s is silent, and no fault holds it up", name_of(p), p->server->label);
+	if (is_silent) {
 		trace(NULL, "%s %s does not answer the watchdog", p->server->label, name_of(p));
-		if (now() - p->hindered_at > SILENT_TICKS * SECONDS)
-			violation("hangs", NULL, "natsd-%s of %s is silent, and no fault holds it up",
-			    name_of(p), p->server->label);
 		kill_for(p, true);
 	} else if (p->state == PROGRAM_UP) {
 		sent(p, ctl_send_ping(p->ctl, &(struct ctl_ping){ .number = 1 }, &err));
@@ -348,10 +348,10 @@ read_control(struct program *p)
 	while (ctl_recv(p->ctl, &m, &err) == 1) {
 		p->silent_ticks = 0;
 		if (m.type == CTL_PEER_FAULT)
-			violation("crash", NULL, "natsd-%s of %s reports a broken ring", name_of(p),
+			violation(RULE_CRASH, NULL, "natsd-%s of %s reports a broken ring", name_of(p),
 			    p->server->label);
-		if (m.type == CTL_CONFIG_VALID && ctl_get_config_valid(&m, &valid) == 0 && valid.why.n > 0)
-			violation("reload", NULL, "natsd-%s of %s refuses: " STR_FMT, name_of(p),
+		if (m.type == CTL_CONFIG_VALID && ctl_get_config_valid(&m, &valid) == 0)
+			JUDGE(RULE_RELOAD, NULL, valid.why.n > 0, "natsd-%s of %s refuses: " STR_FMT, name_of(p),
 			    p->server->label, STR_ARG(valid.why));
 		if (m.type == CTL_DRAINED && ctl_get_drained(&m, &drained) == 0)
 			rings_forget(p->server->rings, p->role, drained.peer_life, drained.thread);

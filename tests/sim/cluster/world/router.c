@@ -35,6 +35,7 @@ struct interest {
 
 struct node {
 	bool up;
+	int64_t cut_off_since;
 	bool connected[SERVERS_MAX];
 	struct route routes[SERVERS_MAX];
 	struct lane lanes[SERVERS_MAX][ACCOUNT_IDS];
@@ -235,6 +236,22 @@ route_between(unsigned from, unsigned to)
 	return (&nodes[from].routes[to]);
 }
 
+static bool
+has_round_trip(unsigned server)
+{
+	for (unsigned other = 0; other < SERVERS_MAX; other++)
+		if (nodes[other].up && nodes[server].connected[other] &&
+		    route_between(server, other)->stalls + route_between(other, server)->stalls == 0)
+			return (true);
+	return (false);
+}
+
+int64_t
+router_cut_off_since(unsigned server)
+{
+	return (nodes[server].cut_off_since);
+}
+
 void
 route_changed(unsigned from, unsigned to)
 {
@@ -248,6 +265,8 @@ route_changed(unsigned from, unsigned to)
 	}
 	for (uint32_t account = 0; account < ACCOUNT_IDS && wanted; account++)
 		schedule_at(now(), pump, &nodes[from].lanes[to][account]);
+	for (unsigned i = 0; i < SERVERS_MAX; i++)
+		nodes[i].cut_off_since = has_round_trip(i) ? NEVER : MIN(nodes[i].cut_off_since, now());
 }
 
 void

@@ -64,6 +64,9 @@ bool router_has(unsigned server, uint32_t account, struct str subject, struct st
 void router_server_up(unsigned server);
 void router_server_down(unsigned server, bool silently);
 
+/* router_cut_off_since - from when on no message of the server can have been answered by another; NEVER. */
+int64_t router_cut_off_since(unsigned server);
+
 /* route_between - to be changed at will; route_changed has to follow. */
 struct route *route_between(unsigned from, unsigned to);
 void route_changed(unsigned from, unsigned to);

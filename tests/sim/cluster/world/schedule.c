@@ -159,7 +159,7 @@ schedule_run(void (*stepped)(unsigned process))
 		baton_give(&next->has_baton);
 		baton_await(&lockstep->simulator_has_baton);
 		if ((trace_verdict()->steps = lockstep->steps) >= STEPS_MAX)
-			violation("spins", NULL, "the programs have taken %u steps", STEPS_MAX);
+			violation(RULE_SPINS, NULL, "the programs have taken %u steps", STEPS_MAX);
 		stepped(lockstep->running);
 	}
 	lockstep_fail("nothing is left to run");

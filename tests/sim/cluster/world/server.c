@@ -147,7 +147,7 @@ server_reload(struct server *s)
 static void
 end(struct server *s, bool silently)
 {
-	s->up = false;
+	s->up = s->is_lame = false;
 	for (struct program *p = s->programs; p < s->programs + PROGRAMS_EACH; p++) {
 		program_kill(p);
 		p->state = PROGRAM_GONE;
@@ -213,6 +213,7 @@ cluster_begin(const struct cluster_setup *setup)
 		program_init(&s->programs[RAFT], s, RAFT);
 		machine_of(s)->wall_offset_ns = WALL_ORIGIN - TIME_ORIGIN;
 		machine_of(s)->sync_ns = cluster.sync_ns;
-		machine_of(s)->free_bytes = cluster.volume_bytes;
+		machine_of(s)->volume_bytes = machine_of(s)->free_bytes = cluster.volume_bytes;
+		machine_of(s)->free_inodes = VOLUME_INODES;
 	}
 }

@@ -45,6 +45,7 @@ struct server {
 	const char *label; /* "n1": its name in the trace */
 	const char *name;  /* its server_name at the next start; at first the label */
 	bool up;
+	bool is_lame;	     /* it is in lame duck mode, and takes no new clients */
 	bool had_disk_fault; /* so its programs may exit with an error, until the recovery */
 	bool had_failed_reads;
 	unsigned index, starts;
@@ -66,6 +67,7 @@ struct cluster_setup {
 	bool must_rest; /* a program that never waits violates "spins" */
 	int64_t volume_bytes, sync_ns;
 	void (*configure)(struct options *, unsigned start); /* at each start of a server, from 1 */
+	void (*has_copy)(const struct server *, struct str account, struct str stream); /* in a cluster */
 };
 
 extern struct cluster_setup cluster;
@@ -116,6 +118,7 @@ void program_meet_front(struct program *); /* gives it new rings, for the succes
 
 void front_start(struct server *);
 void front_stop(struct server *);
+void front_announce_lame_duck(struct server *);
 void front_announce_shutdown(struct server *);
 void front_interest_changed(unsigned server);
 
@@ -125,10 +128,13 @@ void front_serve(struct program *);
 /* front_publish - for a client.  false: no responders. */
 bool front_publish(struct server *, const struct packet *);
 
+/* front_passes_to_all - it passes this request of a client to the system account, where every server gets it. */
+bool front_passes_to_all(const struct packet *);
+
 /* front_holds_back - natsd-front would pause a client that publishes this. */
 bool front_holds_back(const struct server *, struct str subject);
 
-/* front_report - asks natsd-js as a monitoring page does, and waits.  NULL: no answer came. */
+/* front_report - asks natsd-js as a monitoring page does, one at a time, and waits.  NULL: no answer came. */
 const char *front_report(struct server *, uint32_t parts, int64_t patience_ns);
 
 unsigned front_subscriptions(const struct program *);
@@ -149,8 +155,11 @@ void volume_lose_unsynced(struct server *, struct dice *);
 /* volume_write_back - the kernel has written this file of the program, so a power cut leaves it as it is. */
 void volume_write_back(const struct program *, const char *name);
 
-/* volume_damage - one file of that program whose name ends so, if there is any. */
-void volume_damage(const struct program *, const char *suffix, enum damage, struct dice *);
+/* volume_damage - one file of that program whose name ends so.  Its path; NULL: there is none. */
+const char *volume_damage(const struct program *, const char *suffix, enum damage, struct dice *);
+
+/* volume_state_has - whether the state file in the folder of that path contains the text. */
+bool volume_state_has(const char *beside, const char *text);
 
 /* volume_wipe - replaces the disk of a server that is down. */
 void volume_wipe(struct server *);

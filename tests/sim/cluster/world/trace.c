@@ -12,6 +12,13 @@
 
 #define LINE_MAX_BYTES 700
 
+struct suspicion {
+	struct suspicion *next;
+	const char *topic;
+	enum rule rule;
+};
+
+static struct suspicion *suspicions; /* the last one first */
 static struct trace_options options;
 static struct verdict *verdict;
 
@@ -64,17 +71,54 @@ trace(const char *topic, const char *format, ...)
 	printf("%10.6f %s\n", seconds_of(now()), line);
 }
 
+const char *
+rule_name(unsigned rule)
+{
+#define RULE_NAME(NAME, name) name,
+	static const char *const names[] = { "", RULE_LIST(RULE_NAME) NULL };
+
+	return (names[rule]);
+}
+
+bool
+rule_is_violated(enum rule rule, bool is_wrong, bool has_excuse)
+{
+	struct tally *t = &verdict->tallies[rule];
+
+	t->judged++;
+	t->excusable += has_excuse;
+	t->excused += has_excuse && is_wrong;
+	return (is_wrong && !has_excuse);
+}
+
 void
-violation(const char *rule, const char *topic, const char *format, ...)
+rule_suspect(const char *topic, enum rule rule)
+{
+	struct suspicion *s = allocate(sizeof(*s));
+
+	*s = (struct suspicion){ suspicions, topic, rule };
+	suspicions = s;
+	verdict->tallies[rule].judged++;
+}
+
+static enum rule
+suspected_rule(const char *topic)
+{
+	for (const struct suspicion *s = suspicions; s != NULL && topic != NULL; s = s->next)
+		if (strcmp(s->topic, topic) == 0)
+			return (s->rule);
+	return (RULE_NONE);
+}
+
+void
+violation(enum rule rule, const char *topic, const char *format, ...)
 {
 	va_list ap;
 
-	if (strstr(text_of(",%s,", options.ignored), text_of(",%s,", rule)) != NULL)
-		return;
 	va_start(ap, format);
 	vsnprintf(verdict->text, sizeof(verdict->text), format, ap);
 	va_end(ap);
-	snprintf(verdict->rule, sizeof(verdict->rule), "%s", rule);
+	verdict->rule = suspected_rule(topic) != RULE_NONE ? suspected_rule(topic) : rule;
 	snprintf(verdict->topic, sizeof(verdict->topic), "%s", topic == NULL ? "" : topic);
 	trace_end();
 }

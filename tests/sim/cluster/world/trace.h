@@ -6,21 +6,24 @@
 #ifndef SIM_CLUSTER_TRACE_H
 #define SIM_CLUSTER_TRACE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tests/sim/cluster/world/rules.h"
+
 #define PRINTF_LIKE(format_at) __attribute__((format(printf, format_at, (format_at) + 1)))
 
-#define RULE_MAX 32
 #define TOPIC_MAX 32
 
 struct verdict {
-	char rule[RULE_MAX];   /* the one that was violated; empty: none */
+	enum rule rule;	       /* the one that was violated */
 	char topic[TOPIC_MAX]; /* the stream that this concerns; may be empty */
 	char text[2048];
 	uint64_t digest; /* of the whole history */
 	uint64_t steps, requests;
 	int64_t virtual_ns;
+	struct tally tallies[RULES];
 };
 
 enum trace_level {
@@ -31,8 +34,7 @@ enum trace_level {
 
 struct trace_options {
 	enum trace_level level;
-	const char *topic;   /* prints only the lines with this topic or none; empty: all */
-	const char *ignored; /* rules whose violation ends no run, between commas */
+	const char *topic; /* prints only the lines with this topic or none; empty: all */
 };
 
 /* trace_begin - the verdict is written to *verdict, which the parent process reads. */
@@ -46,8 +48,19 @@ enum trace_level trace_level(void);
 /* trace_bytes - adds to the digest what is too much to be printed. */
 void trace_bytes(const void *, size_t);
 
-/* violation - ends the run, unless that rule is ignored. */
-void violation(const char *rule, const char *topic, const char *format, ...) PRINTF_LIKE(3);
+/* JUDGE - counts a judgement of the rule, and ends the run with that text if it is wrong.
+ * JUDGE_UNLESS - the same for a rule that faults can excuse. */
+#define JUDGE(rule, topic, is_wrong, ...) JUDGE_UNLESS(false, rule, topic, is_wrong, __VA_ARGS__)
+#define JUDGE_UNLESS(has_excuse, rule, topic, is_wrong, ...) \
+	(rule_is_violated(rule, is_wrong, has_excuse) ? violation(rule, topic, __VA_ARGS__) : (void)0)
+
+/* rule_is_violated - counts the judgement.  violation - ends the run. */
+bool rule_is_violated(enum rule, bool is_wrong, bool has_excuse);
+void violation(enum rule, const char *topic, const char *format, ...) PRINTF_LIKE(3) __attribute__((noreturn));
+
+/* rule_suspect - the conditions of that rule are met, so whatever is wrong with the topic from now on violates it.
+ * RULE_NONE ends the suspicion. */
+void rule_suspect(const char *topic, enum rule);
 
 /* trace_end - ends the run with the verdict as it stands. */
 void trace_end(void) __attribute__((noreturn));

@@ -214,7 +214,7 @@ damage_file(const struct file *f, enum damage how, struct dice *dice)
 }
 
 /* Each byte is as likely as any other to be in the chosen file. */
-void
+const char *
 volume_damage(const struct program *p, const char *suffix, enum damage how, struct dice *dice)
 {
 	const struct file *chosen = NULL;
@@ -227,8 +227,29 @@ volume_damage(const struct program *p, const char *suffix, enum damage how, stru
 		if (bytes > 0 && dice_between(dice, 1, total += bytes) <= bytes)
 			chosen = f;
 	}
-	if (chosen != NULL)
-		damage_file(chosen, how, dice);
+	if (chosen == NULL)
+		return (NULL);
+	damage_file(chosen, how, dice);
+	return (chosen->path);
+}
+
+bool
+volume_state_has(const char *beside, const char *text)
+{
+	int fd = open(text_of("%.*s/state", (int)(strrchr(beside, '/') - beside), beside), O_RDONLY | O_CLOEXEC);
+	struct stat st;
+	bool has;
+	char *bytes;
+
+	if (fd == -1)
+		return (false);
+	need(fstat(fd, &st) == 0);
+	bytes = allocate((size_t)st.st_size + 1);
+	need(read(fd, bytes, (size_t)st.st_size) == st.st_size);
+	has = memmem(bytes, (size_t)st.st_size, text, strlen(text)) != NULL;
+	free(bytes);
+	close(fd);
+	return (has);
 }
 
 /* ---- removing ---- */
@@ -255,4 +276,5 @@ volume_wipe(struct server *s)
 	volume_remove_tree(folder_of_server(s));
 	machine_of(s)->unsynced_count = 0;
 	machine_of(s)->free_bytes = cluster.volume_bytes;
+	machine_of(s)->free_inodes = VOLUME_INODES;
 }
