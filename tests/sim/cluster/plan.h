@@ -47,7 +47,7 @@
 	F(COUNTER, "counter", 10) \
 	F(SCHEDULE, "schedule", 10) \
 	F(BACKUP, "backup", 15)			/* and its restore in another account */ \
-	F(SCRIPTS, "scripts", 30)		/* the dialogues of work/script_list.c */ \
+	F(SCRIPTS, "scripts", 40)		/* the dialogues of work/script_list.c */ \
 	F(NEIGHBOUR, "neighbour", 2)		/* one account floods, another is timed */ \
 	F(ACCOUNT_PURGE, "account-purge", 10)	/* deletes the streams in the end */ \
 	F(UPKEEP, "upkeep", 25)			/* more tiny sizes: early scrubs, a small subject cache */ \
@@ -66,6 +66,7 @@
 	F(LONG_SUBJECTS, "long-subjects", 25)	/* or with many tokens */ \
 	F(VOLATILE, "volatile", 15)		/* replicated memory streams; one server at a time loses its memory */ \
 	F(SLOW_COPY, "slow-copy", 15)		/* a catch-up takes a round trip for each message */ \
+	F(REOPEN, "reopen", 35)			/* each natsd-js restarts before the audit */ \
 	F(REST, "rest", 0)			/* no program takes thousands of turns without waiting */ \
 	F(HEAP, "heap", 6)			/* memory returns to its start */
 /* clang-format on */

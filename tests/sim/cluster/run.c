@@ -110,7 +110,7 @@ build_world(const char *programs, const char *folder)
 	    front_interest_changed);
 	cluster_begin(&(struct cluster_setup){ .seed = plan.seed, .servers = (unsigned)plan.servers,
 	    .programs = programs, .folder = folder, .lockstep_fd = shared, .configure = configure,
-	    .has_copy = streams_note_copy,
+	    .has_warned = judge_log, .has_copy = streams_note_copy,
 	    .must_rest = planned(FEATURE_REST),
 	    .volume_bytes = size_of("volume", 256 * MIB, GIB, 16 * GIB),
 	    .sync_ns = speed_of("disk", 50 * NS_PER_US, 8 * MS) });
@@ -151,6 +151,19 @@ serve_beside_fault(void)
 }
 
 static void
+reopen(void)
+{
+	if (planned(FEATURE_SCRIPTS))
+		scripts_begin_durable();
+	trace(NULL, "---- each natsd-js restarts");
+	faults_restart_all();
+	faults_await_end();
+	audit_await_recovery();
+	if (planned(FEATURE_SCRIPTS))
+		scripts_finish_durable();
+}
+
+static void
 course(void *unused)
 {
 	int64_t end;
@@ -175,6 +188,9 @@ course(void *unused)
 	trace(NULL, "---- clients without faults");
 	audit_consumers();
 	clients_work_until(now() + CALM_NS);
+
+	if (planned(FEATURE_REOPEN))
+		reopen();
 
 	trace(NULL, "---- audit");
 	audit_progress(false);

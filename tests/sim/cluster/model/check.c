@@ -10,6 +10,7 @@
 #include "tests/sim/cluster/model/consumer.h"
 
 #define EXPIRY_SLACK_NS (1500 * MS)
+#define CLOCK_ERROR_MAX_NS (20000 * SECONDS) /* of all faults together */
 
 /* NOLINTNEXTLINE(bugprone-macro-parentheses): m is a name that it declares */
 #define EACH_MESSAGE(m, h) for (struct message *m = (h)->messages; (m) != NULL; (m) = (m)->next)
@@ -119,7 +120,8 @@ derive_removable(struct message *m)
 
 	m->removable_at = m->replaceable_at = m->gone_by = NEVER;
 	if (m->ttl_ns > 0)
-		m->removable_at = MIN(m->sent_at + m->ttl_ns, first_trouble(h->scope, 0, WRONG_CLOCK, m->sent_at));
+		m->removable_at = MIN(m->sent_at + m->ttl_ns,
+		    MAX(m->sent_at + m->ttl_ns - CLOCK_ERROR_MAX_NS, first_trouble(h->scope, 0, WRONG_CLOCK, m->sent_at)));
 	if (h->max_messages > 0)
 		m->removable_at = MIN(m->removable_at, followed_at(m, ANY_KEY, h->max_messages));
 	if (h->max_bytes > 0)

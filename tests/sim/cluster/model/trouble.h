@@ -19,8 +19,10 @@ enum harm {
 	TAKES_MEMORY = 1 << 3,	/* of a server, with its deliveries that were not synced */
 	WRONG_CLOCK = 1 << 4,
 	HOLDS_MESSAGES = 1 << 5, /* a route may bring them seconds later */
+	TAKES_SPACE = 1 << 6,
+	DAMAGES_DATA = 1 << 7,
 
-	ANY_HARM = (1 << 6) - 1,
+	ANY_HARM = (1 << 8) - 1,
 };
 
 /* Sets of servers have a bit for each, and one for the leadership of the meta group. */

@@ -104,6 +104,25 @@ restore_elsewhere(const struct backup *b)
 	compare(c, b, s);
 }
 
+/* Damage that is still hidden could fail a backup, or take the only copy of a restored stream. */
+bool
+stream_restore_in_place(struct stream *s)
+{
+	struct client *c = client_new(text_of("in-place-%s", s->name), s->account);
+	struct backup b = { .of = s, .archive = BUF_INIT(1u << 30) };
+
+	if (is_troubled(s->history.scope, 0, ANY_HARM, now(), now()) || !judge(&b, "backup", take_backup(c, &b)))
+		return (false);
+	s->exists = false;
+	(void)api_insist(c, s, "STREAM.DELETE", "", ERROR_NO_STREAM);
+	s->exists = judge(&b, "restore", restore(c, &b));
+	s->was_alone = true;
+	s->created_at = now();
+	buf_free(&b.archive);
+	fiber_sleep(STALE_NS);
+	return (s->exists);
+}
+
 /* A restore is confirmed while the stream has one copy, so no fault may take that. */
 void
 op_backup(struct client *worker, struct stream *s)

@@ -42,6 +42,7 @@ static const struct operation operations[] = {
 	{ op_delete, LOG | BUCKET, FEATURE_DELETE, 8 },
 	{ op_get, PUBLISHED, ALWAYS, 10 },
 	{ op_get_last, LOG | BUCKET, ALWAYS, 10 },
+	{ op_get_by_time, PUBLISHED, ALWAYS, 3 },
 	{ op_direct_get, PUBLISHED, ALWAYS, 6 },
 	{ op_flood, PUBLISHED, FEATURE_FLOOD, 3 },
 	{ op_multi_get, LOG | BUCKET, FEATURE_MULTI_GET, 10 },
@@ -224,9 +225,12 @@ add_workers(void)
 		if (s != NULL)
 			add_worker(text_of("c%u", i + 1), s);
 	}
-	EACH_STREAM(s)
+	EACH_STREAM(s) {
 		if (s->is_private && s->kind == LOG)
 			add_worker("churn", s);
+		if (s->kind == SOURCED && planned(FEATURE_PURGE))
+			add_worker(text_of("empty-%s", s->name), s)->only = op_empty_copy;
+	}
 	if (planned(FEATURE_PULL))
 		add_reader("pull", op_pull_reader);
 	if (planned(FEATURE_PUSH))
@@ -291,7 +295,7 @@ clients_work_until(int64_t end)
 		fiber_start(work, w);
 	}
 	start_errand(mirror_join_late, end);
-	if (planned(FEATURE_SCRIPTS))
+	for (unsigned i = 0; planned(FEATURE_SCRIPTS) && i < (cluster.servers == 1 ? 6 : 2); i++)
 		start_errand(scripts_run_until, end);
 	if (planned(FEATURE_AT_LIMITS))
 		start_errand(limits_work_until, end);

@@ -12,7 +12,7 @@
 #include "tests/sim/cluster/work/work.h"
 
 #define NEARLY_READY 10u /* messages that a mirror may lack when it begins to answer */
-#define FIRST_GETS 12u
+#define FIRST_GETS 40u
 
 static void
 add_copy(const char *name, enum stream_kind kind, struct stream *origin)
@@ -46,27 +46,37 @@ copies_add(void)
 		add_copy("FED", SOURCED, stream_add(&feed));
 }
 
+static void
+read_origin(struct client *c, struct stream *mirror)
+{
+	for (unsigned i = 0; i < FIRST_GETS; i++) {
+		read_direct(c, mirror->origin, ANY_KEY, 1 + dice_next(&c->dice) % (mirror->ready_seq + 1));
+		fiber_sleep(dice_scale(&c->dice, 100 * NS_PER_US, 2 * MS));
+	}
+}
+
 /* Applications go on reading the origin meanwhile. */
 static void
 join_late(struct stream *mirror)
 {
-	struct client *c = client_new("beside-mirror", mirror->account);
-
 	mirror->ready_seq = MAX(mirror->origin->highest_seq, NEARLY_READY) - NEARLY_READY;
+	clients_start(read_origin, client_new("beside-mirror", mirror->account), mirror);
 	stream_create(mirror);
 	mirror->is_private = false;
-	for (unsigned i = 0; i < FIRST_GETS; i++)
-		op_direct_get(c, mirror->origin);
 }
 
+/* In half of the runs it waits for the second call, when the faults are over. */
 void
 mirror_join_late(int64_t end)
 {
+	static unsigned calls;
 	struct dice dice = dice_for(plan.seed, "late mirror", 0);
 
+	if (calls++ == 0 && dice_percent(&dice, 50))
+		return;
 	EACH_STREAM(s)
 		if (s->kind == MIRROR && s->is_private) {
-			fiber_sleep(dice_between(&dice, (end - now()) / 2, end - now()));
+			fiber_sleep(dice_between(&dice, 0, end - now()));
 			join_late(s);
 		}
 }
@@ -104,26 +114,56 @@ copy_seen(const struct stream *s, struct message *m, const struct stored *shown)
 	m->copy_time = shown->time;
 }
 
-/* What the copy has passed over must be gone from the origin.  A work queue ends up empty. */
-const char *
-copy_is_complete(struct client *c, struct stream *s)
+/* What the copy has passed over must be gone from the origin.  The last message that it has; NULL. */
+static const struct message *
+read_copy(struct client *c, struct stream *s, uint64_t *next_seq)
 {
-	struct reading gap = { .rule = RULE_COPY, .key = ANY_KEY, .first_seq = 1, .may_be_stale = true };
 	struct request *rq = api_send(c, s, "DIRECT.GET", GET_ALL);
+	struct reading gap = { .request = rq->number, .rule = RULE_COPY, .key = ANY_KEY, .first_seq = s->read_up_to + 1,
+		.may_be_stale = true, .sent_at = rq->sent_at };
+	const struct message *m = NULL;
 	const struct reply *r;
-	struct message *m;
+	uint64_t before = 0;
 
-	gap.request = rq->number;
-	gap.sent_at = rq->sent_at;
-	while (succeeded(r = request_next(rq, PATIENCE_NS))) {
+	while (succeeded(r = request_next(rq, PATIENCE_NS)) &&
+	    strcmp(reply_header(r, "Nats-Last-Sequence"), text_of("%" PRIu64, before)) == 0) {
+		const struct message *previous = m;
+
 		m = direct_message(s, r);
-		JUDGE(RULE_COPY, s->name, m->seq < gap.first_seq, "m%u is copied after a later message", m->number);
+		before = s->kind == MIRROR ? m->seq : m->copy_seq;
+		JUDGE(RULE_COPY, s->name, previous != NULL && m->seq <= previous->seq, "m%u is copied after a later message", m->number);
 		gap.stored_up_to = gap.last_seq = m->seq - 1;
 		if (m->seq > gap.first_seq)
 			history_add_reading(&s->origin->history, &gap);
-		gap.first_seq = m->seq + 1;
+		gap.first_seq = MAX(gap.first_seq, m->seq + 1);
 	}
-	if (!read_next(c, s->origin, s->origin->kind == QUEUE ? 1 : gap.first_seq, &m))
+	*next_seq = gap.first_seq;
+	return (m);
+}
+
+/* A source must keep its place although the messages that it has copied are gone. */
+void
+op_empty_copy(struct client *c, struct stream *s)
+{
+	uint64_t next_seq;
+	const struct message *last = read_copy(c, s, &next_seq);
+
+	if (last != NULL) {
+		s->read_up_to = next_seq - 1;
+		judge_error(api_ask(c, s, "STREAM.PURGE", json_of("{'seq':%" PRIu64 "}", last->copy_seq + 1)));
+	}
+	fiber_sleep(dice_between(&c->dice, 0, 2 * SECONDS));
+}
+
+/* A work queue ends up empty. */
+const char *
+copy_is_complete(struct client *c, struct stream *s)
+{
+	struct message *m;
+	uint64_t next_seq;
+
+	(void)read_copy(c, s, &next_seq);
+	if (!read_next(c, s->origin, s->origin->kind == QUEUE ? 1 : next_seq, &m))
 		return ("a get is not answered");
 	return (m == NULL ? NULL : text_of("m%u still waits in %s", m->number, s->origin->name));
 }

@@ -82,20 +82,20 @@ fail_syncs(struct fault *f)
 /* ---- a full disk ---- */
 
 static bool
-is_only_trouble(const struct fault *f, int64_t since)
+is_only_full(int64_t since)
 {
 	EACH_TROUBLE(t)
-		if (t->fault != f->number && (t->harms & LOSES_REPLIES) != 0 && t->healed_at >= since)
+		if ((t->harms & (LOSES_REPLIES | TAKES_SPACE)) == LOSES_REPLIES && t->healed_at >= since)
 			return (false);
 	return (true);
 }
 
 static bool
-is_served(const struct fault *f, struct request *rq)
+is_served(struct request *rq)
 {
 	const struct reply *r = request_next(rq, FULL_PATIENCE_NS);
 
-	JUDGE_UNLESS(!is_only_trouble(f, rq->sent_at), RULE_FULL, rq->topic, r == NULL,
+	JUDGE_UNLESS(!is_only_full(rq->sent_at), RULE_FULL, rq->topic, r == NULL,
 	    "only the disk is full, and #%u, sent at %.6f, has no reply", rq->number, seconds_of(rq->sent_at));
 	return (succeeded(r));
 }
@@ -107,10 +107,10 @@ press(const struct fault *f, struct stream *s)
 	struct client *c = operator_of(f, s->account);
 	struct str payload = str_of(text_of("~%.*d", PRESSURE_BYTES, 0));
 
-	for (unsigned i = 0; i < PRESSURE_MESSAGES && is_served(f, client_send(c, s->name, stream_subject(s, 0), "", payload)); i++)
+	for (unsigned i = 0; i < PRESSURE_MESSAGES && is_served(client_send(c, s->name, stream_subject(s, 0), "", payload)); i++)
 		continue;
-	(void)is_served(f, api_send(c, s, "STREAM.INFO", ""));
-	(void)is_served(f, api_send(c, s, "STREAM.DELETE", ""));
+	(void)is_served(api_send(c, s, "STREAM.INFO", ""));
+	(void)is_served(api_send(c, s, "STREAM.DELETE", ""));
 }
 
 /* Something else takes all but so much of it. */
@@ -155,7 +155,7 @@ damage_messages(struct fault *f, enum damage how)
 {
 	const char *path = volume_damage(&f->server->programs[JS], ".blk", how, &f->dice);
 	struct trouble latent = { .servers = 1u << f->server->index, .is_latent = true,
-		.harms = INTERRUPTS | CAUSES_ERRORS | LOSES_REPLIES };
+		.harms = INTERRUPTS | CAUSES_ERRORS | LOSES_REPLIES | DAMAGES_DATA };
 	unsigned named = 0;
 
 	if (path == NULL)

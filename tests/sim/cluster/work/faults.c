@@ -36,10 +36,10 @@ static const struct fault_kind kinds[] = {
 	{ "slow-routes", slow_routes, NEEDS_CLUSTER | DELAYS_ROUTES },
 	{ "slow-disk", slow_disk, 0 },
 	{ "hung-disk", hang_disk, CAN_LAST | LOSES_MEMORY },
-	{ "failed-reads", fail_reads, CAN_LAST },
+	{ "failed-reads", fail_reads, CAN_LAST | LOOKS_LIKE_DAMAGE },
 	{ "failed-writes", fail_writes, CAN_LAST },
 	{ "failed-syncs", fail_syncs, CAN_LAST },
-	{ "full-disk", fill_disk, CAN_LAST },
+	{ "full-disk", fill_disk, CAN_LAST | FILLS_DISK },
 	{ "flipped-bit", flip_bit, NEEDS_CLUSTER | DESTROYS_COPY },
 	{ "damaged-block", damage_block, DAMAGES_FILES },
 	{ "damaged-state", damage_state, DAMAGES_FILES },
@@ -63,7 +63,7 @@ static const struct fault_kind kinds[] = {
 	{ "reload-account", reload_account, LOSES_MEMORY | STRIKES_ALL },
 	{ "unsynced-cut", cut_power, DAMAGES_FILES | LOSES_UNSYNCED },
 	{ "lame-duck", lame_duck, CAN_LAST | LOSES_MEMORY | IS_ORDERLY },
-	{ "no-inodes", use_up_inodes, CAN_LAST },
+	{ "no-inodes", use_up_inodes, CAN_LAST | FILLS_DISK },
 	{ "late-route", late_route, NEEDS_CLUSTER | DELAYS_ROUTES },
 	{ "reshape", reshape, NEEDS_CLUSTER | LOSES_MEMORY },
 	{ NULL, NULL, 0 },
@@ -119,6 +119,10 @@ harms_of(const struct fault_kind *k)
 		harms |= WRONG_CLOCK;
 	if ((k->traits & DELAYS_ROUTES) != 0)
 		harms |= HOLDS_MESSAGES;
+	if ((k->traits & FILLS_DISK) != 0)
+		harms |= TAKES_SPACE;
+	if ((k->traits & (DESTROYS_COPY | LOOKS_LIKE_DAMAGE)) != 0)
+		harms |= DAMAGES_DATA;
 	return (harms);
 }
 
@@ -337,6 +341,19 @@ faults_end_second(void)
 	while (!f->is_over)
 		fiber_sleep(50 * MS);
 	clients_avoid(servers_avoided_for(lasting[FIRST]));
+}
+
+void
+faults_restart_all(void)
+{
+	struct dice dice = dice_for(plan.seed, "restart of all", 0);
+	void (*run)(struct fault *) = dice_percent(&dice, 70) ? restart_js : kill_js;
+	const struct fault_kind *kind = kinds;
+
+	while (kind->run != run)
+		kind++;
+	for (unsigned i = 0; i < cluster.servers; i++)
+		start_fault(kind, FAULTS_MAX + LASTING_MAX + i, now(), false)->server = &servers[i];
 }
 
 void

@@ -23,6 +23,8 @@ enum fault_trait {
 	IS_ORDERLY = 1024,    /* the server stops when it is asked to */
 	SETS_CLOCK = 2048,
 	DELAYS_ROUTES = 4096,
+	FILLS_DISK = 8192,
+	LOOKS_LIKE_DAMAGE = 16384, /* a replica fetches again what it cannot read */
 };
 
 /* fault_name - of each kind; NULL behind the last. */
@@ -43,6 +45,9 @@ const struct server *faults_begin_lasting(void);
 /* faults_begin_second - likewise on another server, beside the first.  faults_end_second - waits until it is over. */
 const struct server *faults_begin_second(bool *is_orderly);
 void faults_end_second(void);
+
+/* faults_restart_all - restarts or kills each natsd-js, so that it has only what it has stored. */
+void faults_restart_all(void);
 
 /* faults_await_end - ends a lasting one, and waits until all are over. */
 void faults_await_end(void);

@@ -1,5 +1,5 @@
 /*
- * The rules that concern a single reply, whatever was asked.
+ * The rules that concern a single reply, whatever was asked, or a single line of a log.
  */
 #include "config.h"
 
@@ -51,6 +51,18 @@ judge_wait(const struct request *rq, bool has_timed_out)
 {
 	JUDGE_UNLESS(request_is_troubled(rq, LOSES_REPLIES, rq->sent_at), RULE_UNANSWERED, rq->topic, has_timed_out,
 	    "#%u, sent at %.6f, has no reply, and no fault affects it", rq->number, seconds_of(rq->sent_at));
+}
+
+void
+judge_log(const struct program *p, struct str line)
+{
+	static const char *const signs[] = { "damaged", "differs from", "has lost", "malformed", "contradict" };
+	bool reports_damage = false;
+
+	for (unsigned i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+		reports_damage |= memmem(line.p, line.n, signs[i], strlen(signs[i])) != NULL;
+	JUDGE_UNLESS(is_troubled(NULL, 0, DAMAGES_DATA, 0, now()), RULE_REPAIRED, NULL, reports_damage, "natsd-%s of %s logs: " STR_FMT,
+	    role_name(p->role), p->server->label, STR_ARG(line));
 }
 
 void

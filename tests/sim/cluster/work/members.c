@@ -26,6 +26,8 @@ scale(struct fault *f, struct stream *s)
 	unsigned least = faults_include(DESTROYS_COPY) || (s->in_memory && faults_include(LOSES_MEMORY)) ? 3 : 1;
 
 	s->replicas = (unsigned)dice_between(&f->dice, least, cluster.servers);
+	if (dice_percent(&f->dice, 50)) /* the usual numbers */
+		s->replicas = s->replicas < 3 ? least : 3;
 	s->was_alone |= s->replicas == 1;
 	(void)stream_configure(operator_of(f, s->account), s, "UPDATE");
 }
@@ -175,7 +177,8 @@ current_followers(const struct reply *info)
 	return (count);
 }
 
-/* The operator waits until the stream has three replicas and shows no migration, but does not look at each of them. */
+/* The operator waits until the stream has three replicas and shows no migration, but does not look at each of them.
+ * Nor does one operator know of another's removal. */
 static void
 remove_member(struct fault *f)
 {
@@ -185,7 +188,7 @@ remove_member(struct fault *f)
 	if (member == NULL || !succeeded(info) || reply_member(info, "cluster.desired") != NULL ||
 	    reply_number(info, "config.num_replicas") < 3 || f->stream->in_memory || !may_lose_data(member))
 		return;
-	if (current_followers(info) == 0)
+	if (current_followers(info) == 0 || f->stream->removals++ > 0)
 		rule_suspect(f->stream->name, RULE_LAST_COPY);
 	(void)ask_stream(f, "STREAM.PEER.REMOVE", peer_of(member));
 }

@@ -12,6 +12,7 @@
 #include "tests/sim/cluster/work/work.h"
 
 #define LARGE_BYTES (64 << 10) /* above it a message goes straight to its block file */
+#define LONG_TTL_NS (86400 * SECONDS)
 #define ATTEMPTS_MAX 3u
 #define BURST_MAX 24
 
@@ -61,8 +62,8 @@ choose_message(struct client *c, const struct stream *s)
 	struct message m = message_plain(c, choose_key(s, &c->dice));
 
 	m.rolls_up = s->kind != QUEUE && m.key < s->keys && planned(FEATURE_ROLLUP) && dice_percent(&c->dice, 5);
-	if (s->kind != QUEUE && planned(FEATURE_TTL) && dice_percent(&c->dice, 10))
-		m.ttl_ns = dice_between(&c->dice, 1, TTL_MAX_NS / SECONDS) * SECONDS;
+	if (s->kind != QUEUE && planned(FEATURE_TTL) && dice_percent(&c->dice, 14))
+		m.ttl_ns = dice_percent(&c->dice, 25) ? LONG_TTL_NS : dice_between(&c->dice, 1, TTL_MAX_NS / SECONDS) * SECONDS;
 	return (m);
 }
 
@@ -284,11 +285,12 @@ op_compare_and_set(struct client *c, struct stream *s)
 	(void)publish(c, s, message_new(s, m));
 }
 
-/* Only the reply to the commit says anything of the messages. */
+/* Only the reply to the commit says anything of the messages.  A deliberate gap must refuse them all. */
 void
 op_batch(struct client *c, struct stream *s)
 {
 	unsigned count = (unsigned)dice_between(&c->dice, 2, MAX(2, MIN(s->keys, BURST_MAX)));
+	unsigned gap_behind = dice_percent(&c->dice, 15) ? 1 + dice_below(&c->dice, count - 1) : count;
 	struct message *first = NULL;
 
 	for (unsigned i = 1; i <= count; i++) {
@@ -296,13 +298,14 @@ op_batch(struct client *c, struct stream *s)
 		struct request *rq;
 
 		m->batch = first = first == NULL ? m : first;
+		m->refusals = gap_behind < count;
 		rq = send_message(c, s, m,
-		    text_of("Nats-Batch-Id: b%u\r\nNats-Batch-Sequence: %u\r\n%s", first->number, i,
-		    i == count ? "Nats-Batch-Commit: 1\r\n" : ""));
+		    text_of("Nats-Batch-Id: b%u\r\nNats-Batch-Sequence: %u\r\n%s", first->number,
+		    i + (i > gap_behind), i == count ? "Nats-Batch-Commit: 1\r\n" : ""));
+		if (i < count || gap_behind < count)
+			rq->on_reply = NULL;
 		if (i == count)
 			(void)await_acknowledgement(s, rq);
-		else
-			rq->on_reply = NULL;
 	}
 }
 

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
 
 /* ---- linearizable gets ---- */
@@ -164,8 +165,6 @@ read_copies(struct client *c, struct stream *s, uint32_t key)
 static void
 record_direct_get(struct stream *s, const struct reply *r, struct reading seen)
 {
-	const struct request *rq = r->request;
-
 	seen.may_be_stale = cluster.servers > 1 || s->mirror != NULL;
 	history_add_reading(&s->history, &seen);
 	if (!seen.may_be_stale)
@@ -174,7 +173,7 @@ record_direct_get(struct stream *s, const struct reply *r, struct reading seen)
 	seen.has_excuse = is_troubled(s->history.scope, ALL_SERVERS, ANY_HARM, seen.sent_at, now());
 	if (s->mirror != NULL && (!succeeded(r) || is_from_mirror(s, r))) {
 		seen.rule = RULE_UNREADY;
-		seen.stored_up_to = rq->sent_at > s->mirror->created_at ? s->mirror->ready_seq : 0;
+		seen.stored_up_to = s->mirror->ready_seq;
 	} else {
 		seen.rule = RULE_STALE;
 		seen.may_be_stale = false;
@@ -183,10 +182,8 @@ record_direct_get(struct stream *s, const struct reply *r, struct reading seen)
 }
 
 void
-op_direct_get(struct client *c, struct stream *s)
+read_direct(struct client *c, struct stream *s, uint32_t key, uint64_t seq)
 {
-	uint32_t key = dice_percent(&c->dice, 50) ? ANY_KEY : dice_below(&c->dice, s->keys);
-	uint64_t seq = choose_seq(c, s);
 	struct request *rq = api_send(c, s, "DIRECT.GET",
 	    json_of("{'seq':%" PRIu64 ",'next_by_subj':'%s'}", seq, stream_subject(s, key)));
 	struct reading gap = { .request = rq->number, .key = key, .first_seq = seq, .last_seq = NO_SEQ,
@@ -204,6 +201,14 @@ op_direct_get(struct client *c, struct stream *s)
 	record_direct_get(s, r, gap);
 }
 
+void
+op_direct_get(struct client *c, struct stream *s)
+{
+	uint32_t key = dice_percent(&c->dice, 50) ? ANY_KEY : dice_below(&c->dice, s->keys);
+
+	read_direct(c, s, key, choose_seq(c, s));
+}
+
 /* A state that has one message of a batch has had all of them.  A mirror copies them one by one. */
 static uint64_t
 end_of_batch(const struct stream *s, const struct message *m, const struct reply *r)
@@ -215,33 +220,68 @@ end_of_batch(const struct stream *s, const struct message *m, const struct reply
 	return (m->seq);
 }
 
+/* One that a client has seen with its time; NULL.  Under a wrong clock, times say nothing about sequences. */
+static const struct message *
+choose_bound(struct client *c, const struct stream *s)
+{
+	const struct message *m = history_find(&s->history, choose_seq(c, s));
+
+	return (m == NULL || m->time == 0 || faults_include(SETS_CLOCK) ? NULL : m);
+}
+
+void
+op_get_by_time(struct client *c, struct stream *s)
+{
+	const struct message *from = choose_bound(c, s);
+	struct reading r = { .key = ANY_KEY, .last_seq = NO_SEQ };
+	struct stored m;
+
+	if (from == NULL || !get(c, s, json_of("{'start_time':'%s'}", wall_text(from->time)), &r, &m))
+		return;
+	JUDGE(RULE_CORRUPT, s->name, m.seq != 0 && m.time < from->time, "#%u shows m%u, which is older than it asked for", r.request,
+	    r.found->number);
+	r.first_seq = from->seq;
+	r.last_seq = m.seq == 0 ? NO_SEQ : m.seq - 1;
+	history_add_reading(&s->history, &r);
+}
+
+static const char *
+bound_text(const struct message *bound, bool by_time)
+{
+	if (bound == NULL)
+		return ("");
+	return (by_time ? text_of(",'up_to_time':'%s'", wall_text(bound->time + 1)) : text_of(",'up_to_seq':%" PRIu64, bound->seq));
+}
+
+/* With a bound, a later message may have replaced the last one below it. */
 void
 op_multi_get(struct client *c, struct stream *s)
 {
+	const struct message *m, *bound = dice_percent(&c->dice, 30) ? choose_bound(c, s) : NULL;
+	bool by_time = dice_percent(&c->dice, 50), complete = true;
 	struct request *rq = api_send(c, s, "DIRECT.GET",
-	    text_of("{\"multi_last\":[\"%s\"]}", stream_subject(s, ANY_KEY)));
-	struct reading reading = { .request = rq->number, .rule = RULE_SNAPSHOT, .last_seq = NO_SEQ,
-		.is_last = true, .may_be_stale = true, .sent_at = rq->sent_at };
+	    json_of("{'multi_last':['%s']%s}", stream_subject(s, ANY_KEY), bound_text(bound, by_time)));
+	struct reading reading = { .request = rq->number, .rule = RULE_SNAPSHOT, .last_seq = bound == NULL ? NO_SEQ : bound->seq,
+		.is_last = bound == NULL, .may_be_stale = true, .sent_at = rq->sent_at };
 	uint64_t *lasts = allocate((s->keys + EXTRA_KEYS) * sizeof(*lasts));
-	const struct message *m;
 	const struct reply *r;
-	bool complete = true;
 
 	if (dice_percent(&c->dice, 50))
-		(planned(FEATURE_BATCH) && dice_percent(&c->dice, 50) ? op_batch : op_publish)(c,
-		    s);
+		(planned(FEATURE_BATCH) && dice_percent(&c->dice, 50) ? op_batch : op_publish)(c, s);
 	while (succeeded(r = request_next(rq, PATIENCE_NS))) {
 		const char *before = reply_header(r, "Nats-Last-Sequence");
 
 		m = direct_message(s, r);
+		if (bound != NULL)
+			JUDGE(RULE_SNAPSHOT, s->name, by_time ? m->time > bound->time : m->seq > bound->seq,
+			    "#%u shows m%u, which lies behind its bound", rq->number, m->number);
 		/* A route that closes and opens again may lose some of the replies. */
 		complete &= strcmp(before, text_of("%" PRIu64, reading.first_seq)) == 0;
 		reading.first_seq = lasts[m->key] = m->seq;
 		reading.stored_up_to = MAX(reading.stored_up_to, end_of_batch(s, m, r));
 	}
 	complete &= r != NULL && r->status == STATUS_END_OF_BATCH &&
-	    strcmp(reply_header(r, "Nats-Last-Sequence"),
-	    text_of("%" PRIu64, reading.first_seq)) == 0;
+	    strcmp(reply_header(r, "Nats-Last-Sequence"), text_of("%" PRIu64, reading.first_seq)) == 0;
 	for (reading.key = 0; complete && reading.key < s->keys + EXTRA_KEYS; reading.key++) {
 		reading.first_seq = lasts[reading.key] + 1;
 		history_add_reading(&s->history, &reading);

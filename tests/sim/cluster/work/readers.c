@@ -22,12 +22,15 @@ enum acks { ACKS_EXPLICIT, ACKS_ALL, ACKS_NONE };
 struct reader {
 	struct client *client;
 	struct stream *stream; /* NULL: it has no consumer */
-	const char *name, *settings;
+	const char *name, *settings, *filters;
 	struct consumer *consumer; /* its deliveries since its creation or reset */
 	bool is_pushed, exists;
+	bool may_return; /* a request that creates or updates it is unanswered */
 	enum start start;
 	enum acks acks;
 	uint64_t keys;	    /* a bit for each one that its filters match */
+	uint64_t former_keys; /* that they have matched before */
+	int64_t filtered_at;  /* when the last change of them was confirmed */
 	uint64_t first_seq; /* it delivers nothing below */
 	int64_t owes_since; /* it delivers all messages that were sent from then on */
 	int64_t began_at, paused_until;
@@ -108,8 +111,7 @@ choose_filters(struct reader *r, struct dice *dice)
 	for (uint32_t key = 1; r->keys != FILTER_ALL && r->keys >> key != 0; key++)
 		if ((r->keys >> key & 1) != 0)
 			list = text_of("%s,'%s'", list, stream_subject(r->stream, key));
-	add_setting(r, 100, text_of("'filter_subjects':['%s'%s]",
-	    stream_subject(r->stream, r->keys == FILTER_ALL ? ANY_KEY : 0), list));
+	r->filters = text_of("'filter_subjects':['%s'%s]", stream_subject(r->stream, r->keys == FILTER_ALL ? ANY_KEY : 0), list);
 }
 
 static void
@@ -131,11 +133,14 @@ configure(struct reader *r)
 	const char *verb = dice_percent(dice, 50) ? "CREATE" : "DURABLE.CREATE";
 	bool is_single = dice_percent(dice, 30) && !faults_include(DESTROYS_COPY);
 	int64_t most = r->acks == ACKS_NONE ? 0 : dice_scale(dice, 4, 200);
+	bool is_confirmed;
 
 	r->consumer->is_alone |= is_single;
-	return (succeeded(ask(r, verb, json_of("{'stream_name':'%s','config':{'durable_name':'%s',%s,"
-	    "'num_replicas':%d,'max_ack_pending':%" PRId64 "}}", r->stream->name, r->name, r->settings,
-	    is_single, most))));
+	is_confirmed = succeeded(ask(r, verb, json_of("{'stream_name':'%s','config':{'durable_name':'%s',%s,%s,"
+	    "'num_replicas':%d,'max_ack_pending':%" PRId64 "}}", r->stream->name, r->name, r->settings, r->filters,
+	    is_single, most)));
+	r->may_return |= !is_confirmed;
+	return (is_confirmed);
 }
 
 static void
@@ -145,6 +150,9 @@ end(struct reader *r)
 
 	if (r->exists)
 		judge_error(reply);
+	if (r->exists && succeeded(reply) && !r->may_return)
+		r->stream->deleted_consumers = text_of("%s %s ", r->stream->deleted_consumers == NULL ? "" :
+		    r->stream->deleted_consumers, r->name);
 	r->stream = NULL;
 }
 
@@ -176,6 +184,22 @@ begin(struct reader *r, struct client *c, struct stream *s)
 		r->owes_since = now();
 }
 
+/* It owes only later messages from then on.  An earlier update that is unanswered could bring the old filters back. */
+static void
+change_filters(struct reader *r)
+{
+	if (r->may_return || r->start == FROM_LAST_OF_EACH)
+		return;
+	r->former_keys |= r->keys;
+	choose_filters(r, &r->client->dice);
+	if (!configure(r)) {
+		end(r);
+		return;
+	}
+	r->filtered_at = r->owes_since = now();
+	r->knows_seq = false;
+}
+
 /* Only the consumer's leader can say that the pause has reached it. */
 static void
 pause_briefly(struct reader *r)
@@ -204,7 +228,7 @@ reset(struct reader *r)
 	r->first_seq = seq;
 	r->seq = seq - 1;
 	r->number = 0;
-	r->knows_seq = true;
+	r->knows_seq = r->filtered_at == 0;
 	memset(r->finished_at, 0, sizeof(r->finished_at));
 }
 
@@ -232,7 +256,7 @@ check_order(struct reader *r, const struct request *rq, const struct message *m,
 	if (r->knows_seq)
 		note_gap(r, rq, m->seq);
 	r->seq = m->seq;
-	r->knows_seq = r->start != FROM_LAST_OF_EACH || m->sent_at > r->owes_since;
+	r->knows_seq = (r->start != FROM_LAST_OF_EACH && r->filtered_at == 0) || m->sent_at > r->owes_since;
 }
 
 static bool
@@ -243,15 +267,17 @@ is_troubled_since(const struct reader *r, unsigned harms, int64_t time)
 
 /* A replica that is behind, or has a wrong clock, may choose an earlier start. */
 static void
-check_settings(const struct reader *r, const struct request *rq, const struct message *m)
+check_settings(const struct reader *r, const struct request *rq, const struct delivery *d)
 {
+	const struct message *m = d->message;
+	uint64_t keys = r->keys | (d->count > 1 || is_troubled_since(r, LOSES_REPLIES, r->filtered_at) ? r->former_keys : 0);
 	const char *name = r->stream->name, *what = text_of("%s delivers m%u to #%u", r->name, m->number, rq->number);
 
-	JUDGE(RULE_DELIVERY, name, (r->keys >> m->key & 1) == 0, "%s, which no filter matches", what);
+	JUDGE(RULE_DELIVERY, name, (keys >> m->key & 1) == 0, "%s, which no filter matches", what);
 	JUDGE(RULE_DELIVERY, name, m->seq < r->first_seq, "%s, which lies before its first sequence", what);
 	JUDGE(RULE_REDELIVERED, name, r->finished_at[m->seq] != 0 && r->finished_at[m->seq] < rq->sent_at,
 	    "%s, whose acknowledgement was confirmed", what);
-	if (r->start == FROM_NEW || r->start == FROM_TIME)
+	if ((r->start == FROM_NEW || r->start == FROM_TIME) && r->filtered_at == 0)
 		JUDGE_UNLESS(is_troubled_since(r, CAUSES_ERRORS, m->sent_at), RULE_DELIVERY, name,
 		    m->stored_by < MIN(r->owes_since, r->began_at) - STALE_NS, "%s, which lies before its start", what);
 	if (!r->is_pushed && r->paused_until != 0)
@@ -286,7 +312,7 @@ take(struct reader *r, const struct reply *reply, bool reliably)
 
 	if (m->seq >= SEQS_MAX)
 		return;
-	check_settings(r, reply->request, m);
+	check_settings(r, reply->request, d);
 	check_order(r, reply->request, m, reply->packet->reply);
 	r->seen[m->seq] = true;
 	if (r->acks != ACKS_NONE)
@@ -339,6 +365,8 @@ work(struct reader *r, struct client *c, struct stream *s)
 		end(r);
 	else if (drawn == 1)
 		(void)configure(r);
+	else if (drawn == 5 && !r->is_pushed)
+		change_filters(r);
 	else if (drawn == 2)
 		pause_briefly(r);
 	else if (drawn <= 4 && !r->is_pushed && r->start == FROM_FIRST)

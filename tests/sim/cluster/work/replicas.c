@@ -197,14 +197,30 @@ compare_consumers(json_t *a, json_t *b)
 }
 
 static const char *
+deleted_consumer_in(json_t *stream, const struct stream *s)
+{
+	json_t *consumers = json_object_get(stream, "consumer_detail");
+
+	for (size_t i = 0; s->deleted_consumers != NULL && i < json_array_size(consumers); i++) {
+		const char *name = json_string_value(json_object_get(json_array_get(consumers, i), "name"));
+
+		if (strstr(s->deleted_consumers, text_of(" %s ", name)) != NULL)
+			return (text_of("%s", name));
+	}
+	return (NULL);
+}
+
+static const char *
 reports_agree(const struct stream *s, const char *(*compare)(json_t *, json_t *))
 {
 	json_t *reports[SERVERS_MAX] = { NULL };
 	const char *wrong = NULL;
 
-	for (unsigned i = 0; i < cluster.servers && cluster.servers > 1 && wrong == NULL; i++) {
+	for (unsigned i = 0; i < cluster.servers && wrong == NULL; i++) {
 		if ((reports[i] = server_report(&servers[i], REPORT_PARTS)) == NULL)
 			wrong = text_of("%s sends no report", servers[i].label);
+		else if ((wrong = deleted_consumer_in(stream_in(reports[i], s), s)) != NULL)
+			wrong = text_of("%s still has the deleted consumer %s", servers[i].label, wrong);
 		for (unsigned k = 0; k < i && wrong == NULL; k++)
 			if (stream_in(reports[k], s) != NULL && stream_in(reports[i], s) != NULL &&
 			    (wrong = compare(stream_in(reports[k], s), stream_in(reports[i], s))) != NULL)

@@ -5,16 +5,22 @@
 
 #include <sys/param.h>
 
+#include <limits.h>
+
 #include "common/base/buf.h"
 #include "tests/sim/cluster/work/script.h"
 #include "tests/sim/cluster/work/work.h"
 
 #define SCRIPTS_MAX 3u /* in a row */
+#define HALTED_MAX 4u
 #define RETRY_NS (250 * MS)
 
 struct dialogue {
 	struct client *client;
 	struct stream *stream;
+	const struct script *script;
+	unsigned done; /* steps */
+	bool is_over;
 	const char *ack_subject, *pin;
 	int64_t began_at;
 	int64_t calm_since; /* from then on it may have deliveries; NEVER */
@@ -104,7 +110,7 @@ is_repeated(const struct step *step, const struct reply *r)
 {
 	if (step->kind == STEP_READ)
 		return (r == NULL || (r->error != 0 && r->error != ERROR_NO_MESSAGE));
-	return (step->kind == STEP_SOON || (r != NULL && r->status == STATUS_NO_RESPONDERS && !needs_calm(step)));
+	return (step->kind == STEP_SOON || step->kind == STEP_OWN || (r != NULL && r->status == STATUS_NO_RESPONDERS && !needs_calm(step)));
 }
 
 static bool
@@ -121,7 +127,10 @@ is_excused(const struct dialogue *d, const struct step *step, const struct reply
 		return (true);
 	if (needs_calm(step))
 		return (is_troubled_since(d, ANY_HARM, d->calm_since));
-	return (step->kind != STEP_READ && step->kind != STEP_SOON && !succeeded(r) && is_troubled_since(d, CAUSES_ERRORS, asked_at));
+	if (step->kind == STEP_OWN)
+		return (is_troubled_since(d, CAUSES_ERRORS, d->began_at));
+	return (step->kind != STEP_READ && step->kind != STEP_SOON && !succeeded(r) &&
+	    is_troubled_since(d, CAUSES_ERRORS, d->script->is_durable ? asked_at : d->began_at));
 }
 
 /* false: the script cannot go on. */
@@ -144,24 +153,93 @@ take_step(struct dialogue *d, const struct step *step, unsigned number)
 	return (is_right);
 }
 
-static void
-run(const struct script *script, unsigned number, struct dice *dice)
+static struct dialogue *
+begin(const struct script *script, struct dice *dice)
 {
-	struct stream basics = stream_basics(text_of("%s%u", script->name, number), AD_HOC, dice);
-	struct dialogue d = { client_new(basics.name, basics.account), stream_add(&basics), "", "", now(), NEVER };
+	static unsigned count;
+	struct stream basics = stream_basics(text_of("%s%u", script->name, ++count), AD_HOC, dice);
+	struct dialogue *d = allocate(sizeof(*d));
 
-	client_listen(d.client, basics.name, expand(&d, "heard.@"), "");
-	for (unsigned i = 0; script->steps[i].kind != STEP_END && take_step(&d, &script->steps[i], i + 1); i++)
-		fiber_sleep(dice_scale(dice, 30 * MS, 200 * MS));
-	client_disconnect(d.client);
+	*d = (struct dialogue){ .client = client_new(basics.name, basics.account), .stream = stream_add(&basics),
+		.script = script, .ack_subject = "", .pin = "", .began_at = now(), .calm_since = NEVER };
+	client_listen(d->client, basics.name, expand(d, "heard.@"), "");
+	return (d);
+}
+
+/* false: the script is over. */
+static bool
+go_on(struct dialogue *d, unsigned steps)
+{
+	for (; steps > 0; steps--, d->done++) {
+		if (d->script->steps[d->done].kind == STEP_END || !take_step(d, &d->script->steps[d->done], d->done + 1)) {
+			client_disconnect(d->client);
+			return (false);
+		}
+		fiber_sleep(dice_scale(&d->client->dice, 30 * MS, 200 * MS));
+	}
+	return (true);
 }
 
 void
 scripts_run_until(int64_t end)
 {
-	static unsigned count;
-	struct dice dice = dice_for(plan.seed, "scripts", count);
+	static unsigned calls;
+	struct dice dice = dice_for(plan.seed, "scripts", calls++);
 
 	for (unsigned n = 0; n < SCRIPTS_MAX && now() < end; n++)
-		run(&scripts[dice_below(&dice, script_count)], ++count, &dice);
+		(void)go_on(begin(&scripts[dice_below(&dice, script_count)], &dice), UINT_MAX);
+}
+
+/* ---- through a restart or a restore ---- */
+
+static struct dialogue *halted[HALTED_MAX];
+
+static void
+run_first_part(struct client *c, struct stream *s)
+{
+	struct dialogue **d = halted;
+	unsigned steps = 0;
+
+	while ((*d)->stream != s)
+		d++;
+	while ((*d)->script->steps[steps].kind != STEP_END)
+		steps++;
+	(*d)->is_over = !go_on(*d, 1 + dice_below(&c->dice, steps - 1));
+}
+
+static void
+run_second_part(struct client *c, struct stream *s)
+{
+	struct dialogue **d = halted;
+
+	while ((*d)->stream != s)
+		d++;
+	if ((*d)->is_over || (dice_percent(&c->dice, 50) && !stream_restore_in_place(s)))
+		return;
+	(*d)->calm_since = now();
+	(void)go_on(*d, UINT_MAX);
+}
+
+void
+scripts_begin_durable(void)
+{
+	struct dice dice = dice_for(plan.seed, "durable scripts", 0);
+
+	for (unsigned i = 0; i < HALTED_MAX; i++) {
+		const struct script *script;
+
+		while (!(script = &scripts[dice_below(&dice, script_count)])->is_durable)
+			continue;
+		halted[i] = begin(script, &dice);
+		clients_start(run_first_part, halted[i]->client, halted[i]->stream);
+	}
+	clients_await();
+}
+
+void
+scripts_finish_durable(void)
+{
+	for (unsigned i = 0; i < HALTED_MAX; i++)
+		clients_start(run_second_part, halted[i]->client, halted[i]->stream);
+	clients_await();
 }

@@ -10,6 +10,8 @@
 #ifndef SIM_CLUSTER_SCRIPT_H
 #define SIM_CLUSTER_SCRIPT_H
 
+#include <stdbool.h>
+
 #define SCRIPT_MANY 150u
 
 enum step_kind {
@@ -17,6 +19,7 @@ enum step_kind {
 	STEP_CHANGE, /* sent once; a fault excuses an error, but no wrong success */
 	STEP_READ,   /* linearizable; repeated until it is answered */
 	STEP_SOON,   /* repeated until it gets the stated reply */
+	STEP_OWN,    /* the same for a message of the server, which gives that up if a fault makes it refuse messages */
 	STEP_CALM,   /* sent once; a fault excuses any reply, since it may lose or repeat deliveries */
 	STEP_HEAR,   /* the same for the next message on "heard.@" */
 	STEP_BURST,  /* the same for a request that is sent SCRIPT_MANY times; the last reply counts */
@@ -35,6 +38,7 @@ struct step {
 struct script {
 	const char *name;
 	const struct step *steps;
+	bool is_durable; /* between any two steps, all that it depends on is stored */
 };
 
 extern const struct script scripts[];

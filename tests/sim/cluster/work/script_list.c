@@ -59,7 +59,7 @@ static const struct step lowered_limits[] = {
 static const struct step markers[] = {
 	CONFIG("'max_age':1" S ",'allow_msg_ttl':true,'allow_rollup_hdrs':true,'subject_delete_marker_ttl':1" S),
 	PUT_WITH("a", "Nats-TTL: never\r\n", 1), REFUSED("b", "Nats-TTL: soon\r\n", 10165), PUT("b", 2),
-	LOSES(2), STATE("'messages':1, 'last_seq':3,"), HAS(1), PUT("c", 4), END
+	LOSES(2), API(OWN, "STREAM.INFO.@", "", 0, "'messages':1, 'last_seq':3,"), HAS(1), PUT("c", 4), END
 };
 
 static const struct step guards[] = {
@@ -304,11 +304,12 @@ static const struct step much_lower_limits[] = {
 };
 
 const struct script scripts[] = {
-	{ "DISCARD", discard_new }, { "LOWERED", lowered_limits }, { "MARKERS", markers }, { "GUARDS", guards },
-	{ "REPUBLISH", republish }, { "GETS", reads }, { "BATCHES", batches }, { "SUMS", counters },
-	{ "INTEREST", interest }, { "WORK", work_queue }, { "PINS", pins }, { "PRIORITIES", priorities },
-	{ "PULLS", pull_limits }, { "PUSHES", pushes }, { "HELD", held_keys }, { "BOUNDS", batch_limits },
-	{ "BADGETS", bad_reads }, { "PLACES", placement }, { "CAUSES", diagnoses }, { "DENIED", push_diagnoses },
-	{ "ACKALL", ack_all }, { "RUNS", long_runs }, { "UNREAD", much_lower_limits },
+	{ "DISCARD", discard_new, true }, { "LOWERED", lowered_limits, true }, { "MARKERS", markers, false },
+	{ "GUARDS", guards, true }, { "REPUBLISH", republish, false }, { "GETS", reads, true }, { "BATCHES", batches, false },
+	{ "SUMS", counters, true }, { "INTEREST", interest, true }, { "WORK", work_queue, true }, { "PINS", pins, false },
+	{ "PRIORITIES", priorities, false }, { "PULLS", pull_limits, false }, { "PUSHES", pushes, false },
+	{ "HELD", held_keys, true }, { "BOUNDS", batch_limits, false }, { "BADGETS", bad_reads, false },
+	{ "PLACES", placement, false }, { "CAUSES", diagnoses, false }, { "DENIED", push_diagnoses, false },
+	{ "ACKALL", ack_all, false }, { "RUNS", long_runs, true }, { "UNREAD", much_lower_limits, true },
 };
 const unsigned script_count = sizeof(scripts) / sizeof(scripts[0]);

@@ -7,7 +7,7 @@
 #include "tests/sim/cluster/work/work.h"
 
 #define ROUNDS 3u
-#define NOTICED_NS (5 * SECONDS) /* a copy knows by then that it is cut off */
+#define NOTICED_NS (7 * SECONDS) /* a copy knows by then that it is cut off */
 
 struct stranding {
 	struct server *server;

@@ -195,6 +195,7 @@ stream_add(const struct stream *given)
 	s->number = ++count;
 	s->prefix = stream_prefix(s);
 	s->exists = false;
+	s->deleted_consumers = NULL;
 	s->was_alone = s->replicas <= 1;
 	s->highest_seq = 0;
 	s->history = (struct history){ .name = s->name, .max_messages = given->history.max_messages,

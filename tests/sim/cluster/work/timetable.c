@@ -85,13 +85,15 @@ check_firing(const struct stream *s, const struct stored *m, struct firings *all
 	const char *next = stored_header(m, "Nats-Schedule-Next");
 	const char *what = text_of("#%u shows that schedule %s has fired", m->request->number, m->payload.p);
 	uint64_t n = 0;
+	int64_t due;
 
 	JUDGE(RULE_SCHEDULE, s->name, num_parse_u64(m->payload, 0, SCHEDULES_MAX - 1, &n) != 0 || n >= count, "%s with another payload", what);
 	if (all[n].count > 0)
 		JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n) && follows_clock_back(all[n].next, next), RULE_SCHEDULE, s->name,
 		    strcmp(next, all[n].next) <= 0, "%s twice", what);
+	due = all[n].count > 0 ? wall_parse(all[n].next) : schedules[n].due_at;
 	JUDGE(RULE_SCHEDULE, s->name, schedules[n].ended_by != 0 && m->seq > schedules[n].ended_by, "%s after its end", what);
-	JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n), RULE_SCHEDULE, s->name, m->time / SECONDS < schedules[n].due_at / SECONDS,
+	JUDGE_UNLESS(clock_was_wrong(s, (unsigned)n), RULE_SCHEDULE, s->name, m->time / SECONDS < due / SECONDS,
 	    "%s early", what);
 	all[n] = (struct firings){ all[n].count + 1, next };
 }

@@ -89,6 +89,8 @@ struct stream {
 	unsigned keys; /* see enum extra_key */
 	unsigned replicas;
 	bool was_alone; /* it has had, or was asked to have, only one */
+	const char *deleted_consumers; /* " <name> " for each whose deletion was confirmed; NULL */
+	unsigned removals; /* of a peer */
 	int64_t max_age_ns;
 	const char *retention;
 	bool in_memory, compressed;
@@ -97,6 +99,7 @@ struct stream {
 	struct stream *letters; /* where its dead letters go; NULL */
 	struct stream *origin;	/* of a COPIED one */
 	struct stream *mirror;	/* NULL */
+	uint64_t read_up_to;	/* of a source: its copies up to this sequence of the origin were read, and may be purged */
 	uint64_t ready_seq;	/* of a mirror: it has this one before it answers for its origin */
 	const char *settings;	/* members of its configuration in place of the usual ones; NULL */
 	bool refuses;		/* it is full, or has no interest, until the audit */
@@ -195,6 +198,9 @@ void judge_error(const struct reply *);
 /* judge_wait - for a client's after_wait: only a fault excuses a time-out. */
 void judge_wait(const struct request *, bool has_timed_out);
 
+/* judge_log - replication repairs a copy that a mistake has spoilt, and leaves only this trace. */
+void judge_log(const struct program *, struct str line);
+
 /* judge_majority - the request has got `what`, which needs a majority if its stream has replicas. */
 void judge_majority(const struct request *, const char *what);
 
@@ -267,6 +273,9 @@ bool read_next(struct client *, struct stream *, uint64_t from_seq, struct messa
 bool read_next_stored(struct client *, struct stream *, uint64_t from_seq, struct message **found, struct stored *);
 void read_seq(struct client *, struct stream *, uint64_t seq);
 
+/* read_direct - the first message of that key, or ANY_KEY, from a sequence on. */
+void read_direct(struct client *, struct stream *, uint32_t key, uint64_t from_seq);
+
 /* read_copies - sends some direct gets for the last message of a key, and does not wait. */
 void read_copies(struct client *, struct stream *, uint32_t key);
 
@@ -275,6 +284,7 @@ bool read_stored(struct client *, struct stream *, uint64_t from_seq, struct sto
 
 void op_get(struct client *, struct stream *);
 void op_get_last(struct client *, struct stream *);
+void op_get_by_time(struct client *, struct stream *);
 void op_direct_get(struct client *, struct stream *);
 void op_flood(struct client *, struct stream *);
 void op_multi_get(struct client *, struct stream *);
@@ -310,11 +320,12 @@ condition readers_have_all;
 
 void copies_add(void);
 
-/* mirror_join_late - creates the mirror before the end, unless it exists. */
+/* mirror_join_late - creates the mirror before that end or the next, unless it exists. */
 void mirror_join_late(int64_t end);
 
 /* copy_seen - a stream of dead letters, or with a source, has shown a message of its origin so. */
 void copy_seen(const struct stream *, struct message *, const struct stored *);
+void op_empty_copy(struct client *, struct stream *);
 condition copy_is_complete;
 
 /* ---- counter.c, timetable.c, backup.c, script.c, neighbour.c ---- */
@@ -327,7 +338,15 @@ condition timetable_is_kept;
 
 void op_backup(struct client *, struct stream *);
 
+/* stream_restore_in_place - backs it up, deletes it and restores it.  false: a fault has kept it from that. */
+bool stream_restore_in_place(struct stream *);
+
 void scripts_run_until(int64_t end);
+
+/* scripts_begin_durable - runs some up to a random step.  scripts_finish_durable - the rest, perhaps after a restore. */
+void scripts_begin_durable(void);
+void scripts_finish_durable(void);
+
 void neighbour_check(void);
 
 /* ---- limits.c ---- */

@@ -335,6 +335,8 @@ read_log(struct program *p)
 		trace_bytes(text.p, text.n);
 		trace(NULL, "%s %s logs: %.*s", p->server->label, name_of(p),
 		    (int)n - LOG_RECORD_HEAD, record + LOG_RECORD_HEAD);
+		if (record[0] >= LOG_LVL_WARN)
+			cluster.has_warned(p, text);
 	}
 }
 

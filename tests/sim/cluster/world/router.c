@@ -48,6 +48,7 @@ static int64_t usual_delay_ns;
 static void (*interest_changed)(unsigned server);
 
 static bool deliver(unsigned server, const struct packet *);
+static bool deliver_to_one(unsigned server, const struct packet *, const struct subscription **members, unsigned count);
 
 static struct str
 copy_text(char **to, struct str text)
@@ -146,7 +147,9 @@ router_has(unsigned server, uint32_t account, struct str subject, struct str que
 static void
 arrive(unsigned server, const struct transit *t)
 {
+	const struct subscription *members[MEMBERS_MAX];
 	const struct interest *in;
+	unsigned count = 0;
 
 	if (t->packet == NULL) {
 		(t->ends ? forget : learn)(server, t->subscription);
@@ -161,9 +164,11 @@ arrive(unsigned server, const struct transit *t)
 		const struct subscription *s = in->list[i];
 
 		if (s->server == server && str_eq(s->queue, t->subscription->queue) &&
-		    str_eq(s->subject, t->subscription->subject) && s->take(s, t->packet))
-			return;
+		    str_eq(s->subject, t->subscription->subject) && count < MEMBERS_MAX)
+			members[count++] = s;
 	}
+	if (count > 0)
+		(void)deliver_to_one(server, t->packet, members, count);
 }
 
 static void

@@ -23,6 +23,7 @@
 	R(LOST, "lost")			/* a reading misses a message that nothing may have removed */ \
 	R(RETURNED, "returned")		/* a reading shows a message that must have been removed */ \
 	R(REPLICAS, "replicas")		/* the copies of a stream differ in the end */ \
+	R(REPAIRED, "repaired")		/* a program reports damage, or a copy that differs, which no fault has caused */ \
 	R(LIMIT, "limit")		/* a stream at rest exceeds a limit */ \
 	R(EXPIRY, "expiry")		/* a stream that has met its limits keeps messages beyond their age */ \
 	/* reads */ \
@@ -39,7 +40,7 @@
 	R(OVERDUE, "overdue")		/* it does not come again in time, although a pull waits */ \
 	R(ASLEEP, "asleep")		/* a pull waits, although the consumer has a new message and room for it */ \
 	R(UNLOGGED, "unlogged")		/* a consumer's sequence, or a message's count, is given out twice */ \
-	R(POSITIONS, "positions")	/* the replicas of a consumer differ, or its info contradicts its deliveries */ \
+	R(POSITIONS, "positions")	/* the replicas of a consumer differ, outlive it, or contradict its deliveries */ \
 	R(LETTER, "letter")		/* a dead letter does not arrive, or arrives twice or too early */ \
 	/* derived data */ \
 	R(COPY, "copy")			/* a mirror or source lacks a message, or has it twice or out of order */ \

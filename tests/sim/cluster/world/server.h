@@ -67,6 +67,7 @@ struct cluster_setup {
 	bool must_rest; /* a program that never waits violates "spins" */
 	int64_t volume_bytes, sync_ns;
 	void (*configure)(struct options *, unsigned start); /* at each start of a server, from 1 */
+	void (*has_warned)(const struct program *, struct str line);
 	void (*has_copy)(const struct server *, struct str account, struct str stream); /* in a cluster */
 };
 
