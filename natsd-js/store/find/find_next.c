@@ -90,7 +90,7 @@ collect(const struct list *l, struct candidates *k, struct block *b, uint32_t lo
 static bool
 has_collected(const struct candidates *k, const struct block *b, uint32_t number)
 {
-	return (k->block == b->number && number >= k->low && number <= k->high);
+	return (k->bits != NULL && k->block == b->number && number >= k->low && number <= k->high);
 }
 
 static uint32_t
