@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "common/disk/bounded_read.h"
 #include "common/message/ctl.h"
 #include "natsd-js/accounts.h"
 #include "natsd-js/admin/admin.h"
@@ -19,6 +20,7 @@
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/markers.h"
 #include "natsd-js/stream/overflow.h"
+#include "natsd-js/stream/task.h"
 
 #define FIRST_SEGMENT_BYTES (256u << 10)
 #define MEMORY_OVERHEAD_MAX (UINT64_C(32) << 20)
@@ -363,6 +365,8 @@ jetstream_turn(struct jetstream *js)
 	}
 	if (KILLPOINT_BUILD)
 		jetstream_check_signals(js);
+	if (bounded_reads_are_stuck()) /* a lock that another thread holds is released without a signal */
+		disk_retry_soon(js);
 	for (l = lanes; *l != NULL; l++) {
 		lane_commit(*l, js->now);
 		events |= lane_events(*l);

@@ -219,7 +219,7 @@ take_annex(const struct receiver *x, struct js_stream *s)
 }
 
 /* Name, subjects and limits are checked again: they were not held meanwhile. */
-static void
+static enum result
 try_to_show(struct receiver *x)
 {
 	struct request rq = request_of(x, STR_NONE);
@@ -246,6 +246,7 @@ try_to_show(struct receiver *x)
 	} else if (!is_unfinished(result)) {
 		fail(x, API_STREAM_RESTORE, err.text);
 	}
+	return (result);
 }
 
 static enum result
@@ -304,7 +305,7 @@ static void
 on_timer(struct timer *timer)
 {
 	struct receiver *x = OWNER_OF(timer, struct receiver, t.timer);
-	enum result result;
+	enum result result = WAIT_ROOM;
 
 	if (x->phase == READING && (result = read_slice(x)) != RESULT_OK) {
 		transfer_resume(&x->t, result);
@@ -312,11 +313,11 @@ on_timer(struct timer *timer)
 	}
 	answer_chunks(x);
 	if (x->end_reply.n > 0 && x->phase == WRITING)
-		try_to_show(x);
+		result = try_to_show(x);
 	if (x->end_reply.n == 0)
 		await_client(x);
 	else if (x->phase == WRITING)
-		transfer_resume(&x->t, WAIT_ROOM);
+		transfer_resume(&x->t, result);
 	else if (x->phase == SHOWN && (result = await_consumers(x)) != RESULT_OK)
 		transfer_resume(&x->t, result);
 	else

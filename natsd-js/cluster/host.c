@@ -25,6 +25,13 @@ settle_at(struct cluster *cl, int64_t at)
 	timer_advance(&js_memory_lane(cl->js)->timers, &cl->settle_timer, at);
 }
 
+static enum result
+await_peer_until(struct cluster *cl, int64_t deadline)
+{
+	settle_at(cl, deadline);
+	return (WAIT_PEER);
+}
+
 /* Until a stream has all its consumers here, it cannot tell which messages are needed. */
 void
 host_count_consumers(struct asset *stream)
@@ -280,7 +287,7 @@ create_stream(struct asset *a, struct js_account *account)
 		return (RESULT_OK);
 	/* While its refusal counts, this server must not help to elect a leader. */
 	if (account->js->now < a->retry_at)
-		return (STAILQ_EMPTY(&a->answers) ? RESULT_OK : WAIT_PEER);
+		return (STAILQ_EMPTY(&a->answers) ? RESULT_OK : await_peer_until(a->cluster, a->retry_at));
 	/* An assignment that the meta log has overtaken must not take publishes meanwhile. */
 	if (!a->created && (a->cluster->meta.status.state & GROUP_CATCHING_UP))
 		return (WAIT_PEER);
@@ -338,7 +345,7 @@ await_account(struct asset *a)
 
 	if (js_account_want(a->cluster->js, a->catalog->name) && a->created &&
 	    a->cluster->js->now < a->changed_at + ACCOUNT_WAIT_NS)
-		return (WAIT_PEER);
+		return (await_peer_until(a->cluster, a->changed_at + ACCOUNT_WAIT_NS));
 	api_fail(&why, API_NO_ACCOUNT, NULL, NULL);
 	return (a->created ? fail(a, &why) : RESULT_OK);
 }

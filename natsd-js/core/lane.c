@@ -236,6 +236,8 @@ lane_coming_events(const struct lane *first)
 		struct store_seen seen = l->seen;
 
 		events |= store_events(l->store, &seen);
+		if (seen.phase != 0) /* a checkpoint frees room stream by stream, and signals at its next phase */
+			events |= WAIT_ROOM;
 	}
 	return (events);
 }

@@ -180,7 +180,7 @@ lane_events(struct lane *l)
 
 void lane_wake(struct lane *, unsigned events, int64_t now);
 
-/* lane_coming_events - those that the next lane_commit may find, since other threads cause them. */
+/* lane_coming_events - those that a later lane_commit will find, since other threads cause them. */
 unsigned lane_coming_events(const struct lane *first);
 
 /* lane_hurry - a lazy lane submits with this turn. */

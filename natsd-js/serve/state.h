@@ -46,7 +46,7 @@ struct jetstream {
 	int64_t now, wall;
 	bool clocks_stale;
 	_Atomic unsigned events; /* see js_signal */
-	struct timer disk_retry; /* see removal_await_disk */
+	struct timer disk_retry; /* see disk_retry_soon */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */
 

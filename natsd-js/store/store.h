@@ -258,7 +258,8 @@ size_t store_commit_max(const struct store *);
 /* store_events - the events of result.h that have happened since `seen`, which it updates.  The caller sees to commits. */
 struct store_seen {
 	uint64_t cuts, wipes, large_bytes, scours;
-	unsigned phase, segments, recounts;
+	unsigned phase; /* of the checkpoint; 0: none runs */
+	unsigned segments, recounts;
 	bool awaits_space;
 };
 unsigned store_events(const struct store *, struct store_seen *seen);

@@ -44,13 +44,15 @@ bool tasks_admit_removal(const struct js_stream *);
 /*
  * A task that fails by a fault of the disk is *blocked*, and is tried again twice a second (task_blocked.c).
  * removal_may_succeed_later - the error of a removal is such a fault.
- * removal_await_disk - returns WAIT_READ, and has that event come soon: nothing tells when such a fault ends.
+ * disk_retry_soon - has WAIT_READ signalled soon: nothing tells when such a fault ends.
+ * removal_await_disk - does that, and returns WAIT_READ.
  * tasks_block_subject - a message on that subject has to be refused meanwhile.
  * tasks_block_limits - nothing may expire or be deleted meanwhile, or a displaced message would stay in its place.
  * tasks_block_message - the stored message may be one that should be gone.
  */
 #define TASKS_BLOCKED_TEXT "older messages cannot be removed until the stream's files work again"
 bool removal_may_succeed_later(const struct js_stream *, const struct err *);
+void disk_retry_soon(struct jetstream *);
 enum result removal_await_disk(const struct js_stream *);
 bool tasks_block_subject(const struct js_stream *, struct str subject);
 bool tasks_block_limits(const struct js_stream *);

@@ -26,13 +26,17 @@ on_disk_retry(struct timer *t)
 	js_signal(OWNER_OF(t, struct jetstream, disk_retry), WAIT_READ);
 }
 
+void
+disk_retry_soon(struct jetstream *js)
+{
+	js->disk_retry.fire = on_disk_retry;
+	timer_advance(&js_memory_lane(js)->background, &js->disk_retry, js->now + WAIT_LIMIT_NS / 2);
+}
+
 enum result
 removal_await_disk(const struct js_stream *s)
 {
-	struct jetstream *js = s->js;
-
-	js->disk_retry.fire = on_disk_retry;
-	timer_advance(&js_memory_lane(js)->background, &js->disk_retry, js->now + WAIT_LIMIT_NS / 2);
+	disk_retry_soon(s->js);
 	return (WAIT_READ);
 }
 
