@@ -161,6 +161,7 @@ reopen(void)
 	audit_await_recovery();
 	if (planned(FEATURE_SCRIPTS))
 		scripts_finish_durable();
+	copies_restore();
 }
 
 static void

@@ -155,6 +155,15 @@ op_empty_copy(struct client *c, struct stream *s)
 	fiber_sleep(dice_between(&c->dice, 0, 2 * SECONDS));
 }
 
+/* What a source takes from a work queue between the backup and the deletion would be lost. */
+void
+copies_restore(void)
+{
+	EACH_STREAM(s)
+		if (s->kind == SOURCED && s->origin->kind != QUEUE)
+			(void)stream_restore_in_place(s);
+}
+
 /* A work queue ends up empty. */
 const char *
 copy_is_complete(struct client *c, struct stream *s)

@@ -325,6 +325,9 @@ void mirror_join_late(int64_t end);
 
 /* copy_seen - a stream of dead letters, or with a source, has shown a message of its origin so. */
 void copy_seen(const struct stream *, struct message *, const struct stored *);
+/* copies_restore - replaces a stream that has a source by its backup, while no client works. */
+void copies_restore(void);
+
 void op_empty_copy(struct client *, struct stream *);
 condition copy_is_complete;
 
