@@ -70,6 +70,7 @@ void isolate(struct fault *);
 void cut_route(struct fault *);
 void one_way(struct fault *);
 void slow_routes(struct fault *);
+void flap_routes(struct fault *);
 void late_route(struct fault *);
 void step_clock(struct fault *);
 

@@ -66,6 +66,7 @@ static const struct fault_kind kinds[] = {
 	{ "no-inodes", use_up_inodes, CAN_LAST | FILLS_DISK },
 	{ "late-route", late_route, NEEDS_CLUSTER | DELAYS_ROUTES },
 	{ "reshape", reshape, NEEDS_CLUSTER | LOSES_MEMORY },
+	{ "flapping-routes", flap_routes, NEEDS_CLUSTER },
 	{ NULL, NULL, 0 },
 };
 

@@ -195,6 +195,13 @@ change_routes(const struct fault *f, bool to_all, bool both_ways, struct route b
 	}
 }
 
+static void
+close_routes(const struct fault *f, bool to_all)
+{
+	change_routes(f, to_all, true, (struct route){ .cuts = 1 }, 1);
+	change_routes(f, to_all, true, (struct route){ .cuts = 1 }, -1);
+}
+
 /* What a stalled route has kept arrives in the end, or is lost when the route is closed. */
 static void
 disturb_routes(struct fault *f, bool to_all, bool both_ways, struct route by)
@@ -207,8 +214,7 @@ disturb_routes(struct fault *f, bool to_all, bool both_ways, struct route by)
 	hold(f);
 	if (by.stalls > 0 && dice_percent(&f->dice, 50)) {
 		trace(NULL, "FAULT %u has closed its routes", f->number);
-		change_routes(f, to_all, true, (struct route){ .cuts = 1 }, 1);
-		change_routes(f, to_all, true, (struct route){ .cuts = 1 }, -1);
+		close_routes(f, to_all);
 	}
 	change_routes(f, to_all, both_ways, by, -1);
 	fiber_sleep(by.delay_ns);
@@ -239,6 +245,19 @@ slow_routes(struct fault *f)
 {
 	disturb_routes(f, true, true,
 	    (struct route){ .delay_ns = dice_scale(&f->dice, 10 * MS, SECONDS) });
+}
+
+/* Again and again the routes of a server close with what is on its way, and are back at once. */
+void
+flap_routes(struct fault *f)
+{
+	announce(f, "and all others");
+	for (int64_t end = now() + f->duration_ns; now() < end; fiber_sleep(dice_scale(&f->dice, 50 * MS, 500 * MS))) {
+		change_routes(f, true, true, (struct route){ .stalls = 1 }, 1);
+		fiber_sleep(dice_scale(&f->dice, 5 * MS, 200 * MS));
+		close_routes(f, true);
+		change_routes(f, true, true, (struct route){ .stalls = 1 }, -1);
+	}
 }
 
 /* One route holds the requests of a server's clients until its far end has become their leader. */
