@@ -490,11 +490,13 @@ enum result stream_remove(struct stream *, uint64_t seq, struct err *);
  *	file is written anew, and so is the index if the subject has no other message.  The
  *	removal is durable with its ticket, the erasure when stream_is_erased(*cut).
  * stream_resume_erasure - for one that an earlier life has not seen to its end; returns the cut.
+ * stream_erasure_obstacle - why waiting for an erasure is of no use now; NULL: it is.
  * store_cuts - the last checkpoint that has succeeded, except for fenced streams.
  */
 enum result stream_erase(struct stream *, uint64_t seq, uint64_t *cut, struct err *);
 uint64_t stream_resume_erasure(struct stream *);
 bool stream_is_erased(const struct stream *, uint64_t cut);
+const char *stream_erasure_obstacle(const struct stream *);
 uint64_t store_cuts(const struct store *);
 /* store_cut_soon - asks for a checkpoint; returns the cut that covers every erasure so far. */
 uint64_t store_cut_soon(struct store *);

@@ -87,14 +87,14 @@ drop_progress(struct task *t)
 static enum result
 await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 {
-	const char *fenced = stream_fenced(s->stored);
+	const char *obstacle = stream_erasure_obstacle(s->stored);
 
 	if (stream_is_erased(s->stored, t->seq))
 		return (RESULT_OK);
-	if (fenced == NULL && s->js->now - t->queued_at < ERASE_WAIT_NS)
+	if (obstacle == NULL && s->js->now - t->queued_at < ERASE_WAIT_NS)
 		return (WAIT_ROOM);
 	(void)err_set(err, "the message is removed but not yet erased: %s",
-	    fenced != NULL ? fenced : "the disk is failing or too slow");
+	    obstacle != NULL ? obstacle : "the disk is failing or too slow");
 	return (RESULT_ERROR);
 }
 

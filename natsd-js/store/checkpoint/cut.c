@@ -19,6 +19,14 @@ stream_resync(struct stream *s)
 	stream_touch(s);
 }
 
+const char *
+stream_erasure_obstacle(const struct stream *s)
+{
+	if (stream_fenced(s) != NULL)
+		return (stream_fenced(s));
+	return (stream_sums_scour_fails(s) ? "the subject index cannot be rewritten; the disk is full or failing" : NULL);
+}
+
 bool
 stream_is_erased(const struct stream *s, uint64_t cut)
 {

@@ -80,6 +80,12 @@ stream_sums_are_erased(const struct stream *s)
 	return (s->sums->erased_cut == 0 && (s->sums->scour == 0 || sums_scoured(s->store->subjects->index) >= s->sums->scour));
 }
 
+bool
+stream_sums_scour_fails(const struct stream *s)
+{
+	return (s->sums->erased_cut == 0 && !stream_sums_are_erased(s) && sums_scour_failed(s->store->subjects->index) >= s->sums->scour);
+}
+
 /* Until a whole batch has landed, the removal of the subject may be among the sums that are left. */
 static void
 scour_if_due(struct stream *s, const struct sums_job *j, bool failed)

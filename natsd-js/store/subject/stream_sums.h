@@ -81,9 +81,10 @@ void stream_sums_see(struct stream *, struct str subject, const struct subject_s
 void stream_sums_emptied(struct stream *);
 void stream_sums_replay(struct stream *, uint64_t commit);
 /* stream_sums_erase - the last message of a subject was erased, so its text has to leave the pattern and the index.
- * stream_sums_are_erased - it has. */
+ * stream_sums_are_erased - it has.  stream_sums_scour_fails - an attempt has failed; the next follow once a second. */
 void stream_sums_erase(struct stream *);
 bool stream_sums_are_erased(const struct stream *);
+bool stream_sums_scour_fails(const struct stream *);
 void store_sums_open(struct store *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit);  /* -1: no memory */

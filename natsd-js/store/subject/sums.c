@@ -282,6 +282,12 @@ sums_scoured(struct sums *s)
 }
 
 uint64_t
+sums_scour_failed(struct sums *s)
+{
+	return (s->scours_failed);
+}
+
+uint64_t
 sums_stream_bytes(struct sums *s, uint64_t uid)
 {
 	uint64_t bytes = s->merge_bytes, own = 0, keys;

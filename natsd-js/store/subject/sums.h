@@ -132,9 +132,10 @@ uint64_t sums_merge_bytes(struct sums *);
 
 /*
  * sums_scour - asks sums_tidy to write all files anew, without the subjects that are removed by now.  Returns a number.
- * sums_scoured - the last number for which that is done.
+ * sums_scoured - the last number for which that is done.  sums_scour_failed - the last for which an attempt has failed.
  */
 uint64_t sums_scour(struct sums *);
 uint64_t sums_scoured(struct sums *);
+uint64_t sums_scour_failed(struct sums *);
 
 #endif

@@ -52,7 +52,7 @@ struct sums {
 	_Atomic uint64_t merge_bytes; /* see sums_merge_bytes */
 	_Atomic bool has_leftovers; /* A removal or a retired run waits for sums_tidy. */
 
-	_Atomic uint64_t scours_asked, scours_done;
+	_Atomic uint64_t scours_asked, scours_done, scours_failed;
 
 	/* These are the owner's. */
 	struct run_reader reader;

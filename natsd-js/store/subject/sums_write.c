@@ -437,6 +437,17 @@ replace_base(struct sums *s)
 	return (0);
 }
 
+/* An attempt that cannot succeed would take the last free bytes from the journal, once a second. */
+static bool
+has_room_for_copy(const struct sums *s)
+{
+	uint64_t bytes = s->merge_bytes, space;
+
+	for (unsigned i = 0; i < s->runs.count && s->merge_bytes == 0; i++)
+		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
+	return (disk_space(s->folder.disk, DISK_ROOT, &space) != 0 || space >= bytes);
+}
+
 /* A merge of all runs drops every key without messages. */
 static void
 begin_scouring(struct sums *s)
@@ -444,6 +455,8 @@ begin_scouring(struct sums *s)
 	struct sums_writer *w = &s->writer;
 	uint64_t asked = s->scours_asked;
 
+	if (!has_room_for_copy(s))
+		return;
 	end_merges(w);
 	w->rest = 0;
 	if (s->base != NULL && replace_base(s) != 0)
@@ -459,19 +472,22 @@ enum result
 sums_tidy(struct sums *s)
 {
 	struct sums_writer *w = &s->writer;
-	uint64_t done;
+	uint64_t done, serving;
 	bool more;
 
 	disk_may_wait(true);
 	pthread_mutex_lock(&w->lock);
 	(void)write_removals(s, NULL);
-	if (w->scouring == 0 && s->scours_done < s->scours_asked)
+	serving = w->scouring != 0 ? w->scouring : s->scours_asked;
+	if (w->scouring == 0 && s->scours_done < serving)
 		begin_scouring(s);
 	done = s->scours_done;
 	if (w->rest == 0 && w->merge_count == 0 && atomic_exchange(&s->changed, false) &&
 	    s->merge_bytes > 0)
 		begin_merge(s, s->runs.count);
 	merge_some(s, TIDY_AT_ONCE);
+	if (w->scouring == 0 && s->scours_done < serving && !bounded_reads_are_stuck()) /* that only puts it off */
+		s->scours_failed = serving;
 	if (w->rest > 0)
 		s->changed = true;
 	more = (w->rest == 0 && w->merge_count > 0) || (s->scours_done > done && s->scours_done < s->scours_asked);
