@@ -171,6 +171,8 @@ folder_open(struct store *store, int dir, const char *name, struct err *err)
 	return (handle >= 0 ? handle : err_sys(err, "open directory %s", name));
 }
 
+#define INDEX_NAME_BYTES 20
+
 struct old_index {
 	struct disk *disk;
 	int folder;
@@ -186,20 +188,47 @@ remove_index_file(void *arg, const char *name, bool is_dir)
 	return (true);
 }
 
-/* The index of an owner that no longer exists would keep its subjects readable after the store is encrypted. */
-static void
-remove_unused_indexes(struct store *store)
+static int
+open_index(const struct store *store, unsigned owner, char name[static INDEX_NAME_BYTES])
 {
-	for (unsigned i = store->shared->count; i < STORE_OWNERS_MAX; i++) {
-		struct old_index old = { .disk = store->below };
-		char name[20];
+	if (owner == 0)
+		snprintf(name, INDEX_NAME_BYTES, "index");
+	else
+		snprintf(name, INDEX_NAME_BYTES, "index.%u", owner);
+	return (disk_open(store->below, store->top, name, DISK_DIR));
+}
 
-		snprintf(name, sizeof(name), "index.%u", i);
-		if ((old.folder = disk_open(old.disk, store->top, name, DISK_DIR)) < 0)
+static unsigned
+earlier_owners(const struct store *store)
+{
+	char name[INDEX_NAME_BYTES];
+
+	for (unsigned count = STORE_OWNERS_MAX; count > 1; count--) {
+		int folder = open_index(store, count - 1, name);
+
+		if (folder >= 0) {
+			disk_close(store->below, folder);
+			return (count);
+		}
+	}
+	return (1);
+}
+
+/* Streams move when the number of owners changes.  Neither erasure nor encryption would reach their subjects in the old index. */
+static void
+remove_outdated_indexes(struct store *store)
+{
+	if (earlier_owners(store) == store->shared->count)
+		return;
+	for (unsigned i = 0; i < STORE_OWNERS_MAX; i++) {
+		struct old_index old = { .disk = store->below };
+		char name[INDEX_NAME_BYTES];
+
+		if ((old.folder = open_index(store, i, name)) < 0)
 			continue;
 		(void)disk_list(old.disk, old.folder, remove_index_file, &old);
 		disk_close(old.disk, old.folder);
-		if (disk_rmdir(old.disk, store->top, name) != 0)
+		if (i >= store->shared->count && disk_rmdir(old.disk, store->top, name) != 0)
 			store_report(store, false, "the unused folder %s cannot be removed", name);
 	}
 }
@@ -214,7 +243,7 @@ directory_open(struct store *store, struct err *err)
 	if (store->top < 0 || lock_take(store, err) != 0)
 		return (-1);
 	if (store->options.index != NULL && !store->options.read_only)
-		remove_unused_indexes(store);
+		remove_outdated_indexes(store);
 	store->journal_dir = folder_open(store, store->top, "journal", err);
 	if (store->journal_dir < 0)
 		return (-1);

@@ -480,6 +480,20 @@ def an_erasure_covers_the_subject_and_the_id(server):
 		true("indexed" not in server.settled_log(), "the index was made again")
 
 
+@test(config=settings() + "\nnatsd { js_threads: 1 }", natsd_only=True)
+def an_erasure_covers_the_index_from_before_a_change_of_threads(server):
+	with JetStream(server) as js:
+		for name in "STUV":
+			create(js, name)
+			js.store(f"{name}.private", f"{name}.other")
+		server.configure(settings() + "\nnatsd { js_threads: 4 }")
+		js.restart()
+		for name in "STUV":
+			js.api(f"STREAM.MSG.DELETE.{name}", {"seq": 1})
+			equal(files_with(server, f"{name}.private".encode()), [])
+			equal(js.state(name, subjects_filter=">")["subjects"], {f"{name}.other": 1})
+
+
 @test(config=settings() + "\nnatsd { write_cache: 2MB, write_cache_age: 300ms }", natsd_only=True, http=True)
 def the_write_cache_is_bounded_and_empties(server):
 	with JetStream(server) as js:
