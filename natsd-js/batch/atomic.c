@@ -65,7 +65,7 @@ int
 atomic_check_size(struct publish *p, struct atomic_size size)
 {
 	if (size.purges > TASKS_PURGE_BYTES_MAX)
-		return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes of roll-up subjects", TASKS_PURGE_BYTES_MAX));
+		return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes of cancelled schedules", TASKS_PURGE_BYTES_MAX));
 	if (size.staged <= STAGED_MAX && size.journal + size.purges <= store_commit_max(p->stream->lane->store))
 		return (0);
 	return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes", STAGED_MAX));

@@ -228,9 +228,10 @@ message_apply(struct proposal *p)
 		if (!pm->fetched)
 			task_enforce_limits(s, &m->subject);
 	}
-	if (pm->rollup != ROLLUP_NONE)
-		task_purge(s, &(struct proposed_purge){ .below = m->seq,
-		    .filter = pm->rollup == ROLLUP_SUBJECT ? filter_only(m->subject) : FILTER_ALL });
+	if (pm->rollup == ROLLUP_SUBJECT)
+		task_roll_up(s, m);
+	else if (pm->rollup == ROLLUP_ALL)
+		task_purge(s, &(struct proposed_purge){ .filter = FILTER_ALL, .below = m->seq });
 	if (passed && !stream_is_replicated(s))
 		retention_arrived(s, &p->message->m);
 }

@@ -2,7 +2,10 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <strings.h>
+#include <sys/param.h>
 
+#include "common/text/header.h"
 #include "natsd-js/api/stored_feature.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
@@ -14,12 +17,15 @@
 #define PURGE_CONSUMERS 32u /* with more, even a short stream is purged in parts: they hear of each message */
 #define SWEEP_GAP_MAX 4096u /* sequences that a sweep takes in to reach a further message */
 #define TASK_STEPS 16u
+#define ROLL_UPS_AT_ONCE 256u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define PURGE_OF_SUBJECT 0x81u /* the stored kind of a TASK_PURGE whose `*` and `>` are no wildcards */
 #define LISTED_BYTES (STORE_SLACK_BYTES / 2)
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define BLOCKED_NS (500 * NS_PER_MS) /* between two attempts */
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
+
+static void enqueue(struct js_stream *, const struct task *);
 
 /* ---- one slice ---- */
 
@@ -68,6 +74,26 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 		r = consumers_follow_purge(s, &t->followers, t->filter, t->seq == 0 && t->keep == 0);
 	s->purging = false;
 	return (r);
+}
+
+/* Queues the purges that the next messages ask for, ahead of this task. */
+static enum result
+roll_ups_slice(struct js_stream *s, struct task *t, struct err *err)
+{
+	uint64_t from = t->keep, end = MIN(t->seq, from + ROLL_UPS_AT_ONCE);
+	struct store_message m;
+	struct str value;
+
+	for (; t->keep < end && (t->keep == from || !steps_spent()); t->keep++) {
+		enum result r = STORE_TRY(stream_load(s->stored, t->keep, &m, err));
+
+		if (r != RESULT_OK && r != RESULT_NONE && r != RESULT_DAMAGED)
+			return (t->keep == from ? r : RESULT_AGAIN);
+		value = r == RESULT_OK ? header_get(m.headers, STR("Nats-Rollup")) : STR_NONE;
+		if (value.n == 3 && strncasecmp(value.p, "sub", 3) == 0)
+			enqueue(s, &(struct task){ .kind = TASK_PURGE, .filter = filter_only(m.subject), .seq = t->keep, .of_header = true });
+	}
+	return (t->keep == from ? RESULT_OK : RESULT_AGAIN);
 }
 
 /* What a task has worked out so far; it can go on without. */
@@ -187,6 +213,8 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 		return (reset_slice(s, t));
 	case TASK_REQUEUE:
 		return (requeue_slice(s, t));
+	case TASK_ROLL_UPS:
+		return (roll_ups_slice(s, t, err));
 	}
 	(void)err_set(err, "a stored task of the unknown kind %d", (int)t->kind);
 	return (RESULT_ERROR);
@@ -249,6 +277,7 @@ feature_of(enum task_kind kind)
 	case TASK_LIMITS:
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
+	case TASK_ROLL_UPS: /* 1.0.0 did not store the end of a long list either */
 	case TASK_REQUEUE: /* the deliveries time out by themselves */
 		break;
 	case TASK_START:
@@ -261,8 +290,7 @@ feature_of(enum task_kind kind)
 size_t
 tasks_purge_bytes(const struct proposed_message *pm)
 {
-	return ((pm->rollup == ROLLUP_NONE ? 0 : TASK_BYTES + (pm->rollup == ROLLUP_SUBJECT ? pm->m.subject.n : 0)) +
-	    (pm->ends_schedule.n == 0 ? 0 : TASK_BYTES + pm->ends_schedule.n));
+	return (pm->ends_schedule.n == 0 ? 0 : TASK_BYTES + pm->ends_schedule.n);
 }
 
 /* One task of the same kind for the whole stream would do its work too. */
@@ -285,16 +313,25 @@ append_task(struct buf *value, const struct task *t, uint64_t epoch)
 static unsigned
 encode_list(struct buf *value, const struct task_list *list, uint64_t epoch)
 {
+	struct task roll_ups = { .kind = TASK_ROLL_UPS, .keep = UINT64_MAX };
 	unsigned features = 0, general = 0;
 	const struct task *t;
 
 	STAILQ_FOREACH(t, list, link) {
-		if (value->len + task_bytes(t) > LISTED_BYTES && has_general_form(t))
+		bool fits = value->len + task_bytes(t) <= LISTED_BYTES;
+
+		if (!fits && t->of_header) {
+			roll_ups.keep = MIN(roll_ups.keep, t->seq);
+			roll_ups.seq = MAX(roll_ups.seq, t->seq + 1);
+		} else if ((!fits || roll_ups.seq > 0) && has_general_form(t)) { /* limits follow the roll-ups */
 			general |= 1u << t->kind;
-		else
+		} else {
 			append_task(value, t, epoch);
+		}
 		features |= feature_of(t->kind);
 	}
+	if (roll_ups.seq > 0)
+		append_task(value, &roll_ups, epoch);
 	for (unsigned kind = 0; general >> kind != 0; kind++)
 		if ((general >> kind & 1) != 0)
 			append_task(value, &(struct task){ .kind = (enum task_kind)kind }, epoch);
@@ -505,7 +542,7 @@ enqueue(struct js_stream *s, const struct task *from)
 	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
 	/* The limits must not evict for messages that a roll-up of the same batch removes. */
-	if ((s->batch_bytes > 0 && t->kind == TASK_PURGE) || (frees_whole_blocks(t) && lane_is_exhausted(s->lane)))
+	if (t->of_header || (s->batch_bytes > 0 && t->kind == TASK_PURGE) || (frees_whole_blocks(t) && lane_is_exhausted(s->lane)))
 		STAILQ_INSERT_HEAD(&s->tasks, t, link);
 	else
 		STAILQ_INSERT_TAIL(&s->tasks, t, link);
@@ -548,6 +585,12 @@ task_purge(struct js_stream *s, const struct proposed_purge *what)
 {
 	start(s, &(struct task){ .kind = TASK_PURGE, .filter = what->filter, .seq = what->below,
 	    .keep = what->keep });
+}
+
+void
+task_roll_up(struct js_stream *s, const struct store_message *m)
+{
+	start(s, &(struct task){ .kind = TASK_PURGE, .filter = filter_only(m->subject), .seq = m->seq, .of_header = s->batch_bytes > 0 });
 }
 
 void

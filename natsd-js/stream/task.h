@@ -12,6 +12,7 @@
 #include "natsd-js/stream/proposal.h"
 
 void task_purge(struct js_stream *, const struct proposed_purge *);
+void task_roll_up(struct js_stream *, const struct store_message *); /* purges the older messages of its subject */
 void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */
 void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
 void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
@@ -58,8 +59,8 @@ bool tasks_block_subject(const struct js_stream *, struct str subject);
 bool tasks_block_limits(const struct js_stream *);
 bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
-/* tasks_purge_bytes - what the roll-up of a message and the end of its schedule may add to the stored list.  Those of one
- * commit must stay within TASKS_PURGE_BYTES_MAX.  Limits and sweeps need no room there. */
+/* tasks_purge_bytes - what the end of a message's schedule may add to the stored list.  Those of one commit must stay
+ * within TASKS_PURGE_BYTES_MAX.  Roll-ups, limits and sweeps need no room there. */
 #define TASKS_PURGE_BYTES_MAX ((size_t)STORE_SLACK_BYTES)
 size_t tasks_purge_bytes(const struct proposed_message *);
 

@@ -46,13 +46,19 @@ is_sweep(const struct task *t)
 	return (t->kind == TASK_SWEEP || t->kind == TASK_SWEEP_UNWANTED);
 }
 
+static bool
+purges(const struct task *t)
+{
+	return (t->kind == TASK_PURGE || t->kind == TASK_ROLL_UPS);
+}
+
 bool
 task_outlasts(const struct js_stream *s, const struct task *t, const struct err *err)
 {
 	/* A client's purge that has changed nothing anywhere can still be refused. */
 	if (t->kind == TASK_PURGE && t->purged == 0 && t->request.subject.n > 0 && !stream_is_replicated(s))
 		return (false);
-	return ((t->kind == TASK_PURGE || t->kind == TASK_LIMITS || is_sweep(t)) && removal_may_succeed_later(s, err));
+	return ((purges(t) || t->kind == TASK_LIMITS || is_sweep(t)) && removal_may_succeed_later(s, err));
 }
 
 bool
@@ -75,7 +81,7 @@ task_joins_blocked(struct js_stream *s, const struct task *t)
 static bool
 concerns(const struct task *t, struct str subject)
 {
-	return ((t->kind == TASK_PURGE || t->kind == TASK_LIMITS) && filter_takes(t->filter, subject));
+	return ((purges(t) || t->kind == TASK_LIMITS) && filter_takes(t->filter, subject));
 }
 
 static bool
@@ -117,7 +123,7 @@ may_remove(const struct js_stream *s, const struct task *t, const struct store_m
 	uint64_t older = stream_messages(s->stored) - MIN(newer + 1, stream_messages(s->stored)); /* at least */
 	const struct stream_limits *l = &s->limits;
 
-	if (t->kind == TASK_PURGE)
+	if (purges(t))
 		return (concerns(t, m->subject) && (t->seq == 0 || m->seq < t->seq));
 	return ((concerns(t, m->subject) && l->max_per_subject > 0 && newer >= l->max_per_subject) ||
 	    (exceeds_limits(s) && l->max_msgs > 0 && newer >= l->max_msgs) ||

@@ -139,13 +139,26 @@ def what_a_large_batch_replaces_goes_after_a_crash_too(js):
 	keys = [f"s.{n}." + "x" * 3500 for n in range(1000)]
 	js.stream(allow_atomic=True, allow_rollup_hdrs=True, max_msgs_per_subject=1)
 	js.pipeline((key, b"old") for key in keys)
-	equal(code(send_batch(js, [(key, "", {"Nats-Rollup": "sub"}) for key in keys])), 10199)
 	has(send_batch(js, [(key, bytes(15000), {}) for key in keys]), seq=2000)
 	crash(js.server)
 	js.close()
 	js.server.start()
 	js.open()
 	equal(js.state()["messages"], 1000)
+
+
+@scenario(settings(other="natsd { js_slice_steps: 100 }"), natsd_only=True)
+def what_a_large_batch_rolls_up_goes_after_a_crash_too(js):
+	"""Every tenth message is no roll-up."""
+	keys = [f"s.{n}." + "x" * 3500 for n in range(1000)]
+	js.stream(allow_atomic=True, allow_rollup_hdrs=True)
+	js.pipeline((key, b"old") for key in keys)
+	has(send_batch(js, [(key, bytes(15000), {"Nats-Rollup": "sub"} if n % 10 else {}) for n, key in enumerate(keys)]), seq=2000)
+	crash(js.server)
+	js.close()
+	js.server.start()
+	js.open()
+	has(js.state(), messages=1100, first_seq=1)
 
 
 if __name__ == "__main__":
