@@ -9,7 +9,8 @@
 bool
 overflow_defers(const struct js_stream *s)
 {
-	if (s->lane->index != STORAGE_FILE || !store_is_full(s->lane->store) || store_shortfall(s->lane->store) == 0)
+	if (s->lane->index != STORAGE_FILE || s->limits.max_bytes == 0 || !store_is_full(s->lane->store) ||
+	    store_shortfall(s->lane->store) == 0)
 		return (false);
 	s->js->awaits_overflow = true;
 	return (true);

@@ -3,7 +3,7 @@
  *
  * Limits and admission count bytes as nats-server does, and small messages take more than that.  So when the disk is full and a
  * message waits, streams whose real bytes exceed max_bytes give up their oldest messages.  They give up no more than that
- * excess, and nothing unless it suffices to make room: else something other than they has filled the disk.
+ * excess, and nothing unless it suffices to make room.  A stream without max_bytes was promised no room, so its messages evict nothing.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H
 #define NATSD_JS_STREAM_OVERFLOW_H

@@ -7,7 +7,7 @@ import subprocess
 
 from harness import add, becomes, equal, main, test, true
 from harness.jetstream import SECOND, JetStream, code
-from harness.storage import file_server, store_of
+from harness.storage import contents, file_server, store_of
 from harness.volumes import fill_folder, volume
 from harness.web import health
 
@@ -117,6 +117,36 @@ def nothing_is_evicted_for_another_program():
 		for _ in range(20):
 			true("error" in js.publish("s.a") and "error" in js.publish("t.a"), "a message was taken")
 		equal([js.state(name)["first_seq"] for name in "ST"], before)
+
+
+@test(server=False, natsd_only=True)
+def nothing_is_evicted_for_a_stream_without_a_limit():
+	with server_on(32) as (js, _):
+		js.stream(max_bytes=8 * MIB)
+		js.stream("T")
+		js.fill(250000)
+		first = js.state()["first_seq"]
+		becomes(lambda: [code(js.publish("t.a", bytes(20000))) for _ in range(50)], [10023] * 50, 60)
+		equal(js.state()["first_seq"], first)
+
+
+@test(server=False, natsd_only=True)
+def an_erasure_without_room_for_the_index_fails_at_once_and_is_made_up_for():
+	def index_has_it():
+		return any(b"private" in data for data in contents(store_of(js.server) / "index").values())
+	with server_on(64) as (js, folder):
+		js.stream()
+		js.store("s.private")
+		js.fill(60000, "s.{}." + "x" * 100)
+		js.restart()
+		true(index_has_it(), "the subject cannot be seen in the index")
+		filler = fill_folder(folder)
+		becomes(lambda: "error" in health(js.server), True)
+		reply = js.ask("STREAM.MSG.DELETE.S", {"seq": 1})
+		true("the subject index cannot be rewritten" in str(reply), reply)
+		equal(js.state()["first_seq"], 2)
+		filler.unlink()
+		becomes(index_has_it, False, 20)
 
 
 main()
