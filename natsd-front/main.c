@@ -63,6 +63,7 @@ main(void)
 	for (size_t i = 0; i < LISTENER_COUNT; i++)
 		f.listen_fds[i] = -1;
 	log_to_supervisor(CTL_LOG_FD);
+	log_bound_repeats();
 	process_settings();
 	preload();
 	if (front_attach(&f, &e) != 0)

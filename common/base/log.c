@@ -208,7 +208,7 @@ log_bytes(enum log_level level, const char *text, size_t n)
 #define SITES 512u /* more than a program has; the last one takes any excess */
 
 struct site {
-	const char *fmt;
+	const void *key;
 	int64_t paid_until; /* each line moves it on by a second */
 	uint64_t left_out;
 };
@@ -225,16 +225,16 @@ log_bound_repeats(void)
 
 /* false: this line is left out.  Otherwise *left_out is the number of those before it. */
 static bool
-admit(const char *fmt, uint64_t *left_out)
+admit(const void *key, uint64_t *left_out)
 {
 	int64_t now = mono_now().ns;
 	struct site *s = sites;
 	bool admitted;
 
 	pthread_mutex_lock(&sink.lock);
-	while (s->fmt != NULL && s->fmt != fmt && s < sites + SITES - 1)
+	while (s->key != NULL && s->key != key && s < sites + SITES - 1)
 		s++;
-	s->fmt = fmt;
+	s->key = key;
 	if ((admitted = s->paid_until <= now + (LOG_BURST - 1) * NS_PER_S))
 		s->paid_until = (s->paid_until > now ? s->paid_until : now) + NS_PER_S;
 	*left_out = s->left_out;
@@ -251,21 +251,28 @@ is_bounded(enum log_level level)
 
 /* ---- lines ---- */
 
+bool
+log_format(enum log_level level, const void *site, char *text, size_t size, const char *fmt, va_list ap)
+{
+	uint64_t left_out = 0;
+
+	if (is_bounded(level) && !admit(site, &left_out))
+		return (false);
+	if (vsnprintf(text, size, fmt, ap) < 0)
+		text[0] = '\0';
+	if (left_out > 0)
+		(void)snprintf(text + strlen(text), size - strlen(text), " (%llu similar lines were left out)", (unsigned long long)left_out);
+	return (true);
+}
+
 void
 log_at(enum log_level level, const char *fmt, va_list ap)
 {
 	char text[LOG_TEXT_MAX];
-	uint64_t left_out = 0;
 	int saved_errno = errno;
 
-	if (log_wants(level) && (!is_bounded(level) || admit(fmt, &left_out))) {
-		if (vsnprintf(text, sizeof(text), fmt, ap) < 0)
-			text[0] = '\0';
-		if (left_out > 0)
-			(void)snprintf(text + strlen(text), sizeof(text) - strlen(text), " (%llu similar lines were left out)",
-			    (unsigned long long)left_out);
+	if (log_wants(level) && log_format(level, fmt, text, sizeof(text), fmt, ap))
 		log_bytes(level, text, strlen(text));
-	}
 	errno = saved_errno;
 }
 

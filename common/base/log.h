@@ -80,6 +80,10 @@ size_t log_escape(char *to, const char *text, size_t len);
 #define LOG_BURST 1000
 void log_bound_repeats(void);
 
+/* log_format - makes the text of a line, for a caller of log_bytes.  `site` stands for the call in the source.  false: it is left out. */
+bool log_format(enum log_level, const void *site, char *text, size_t size, const char *fmt, va_list)
+    __attribute__((format(printf, 5, 0)));
+
 /* log_dropped - lines lost since the start because nobody read them. */
 uint64_t log_dropped(void);
 

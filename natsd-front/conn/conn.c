@@ -152,18 +152,14 @@ conn_log(const struct conn *c, enum log_level level, const char *fmt, ...)
 {
 	char text[LOG_TEXT_MAX / 2];
 	va_list ap;
-	int n;
 
 	if (!has_line(c, level))
 		return;
 	va_start(ap, fmt);
-	n = vsnprintf(text, sizeof(text), fmt, ap);
+	/* Many callers share the format "%s". */
+	if (log_format(level, __builtin_return_address(0), text, sizeof(text), fmt, ap))
+		conn_log_bytes(c, level, str_of(text));
 	va_end(ap);
-	if (n < 0)
-		return;
-	if ((size_t)n >= sizeof(text))
-		n = sizeof(text) - 1;
-	conn_log_bytes(c, level, (struct str){ text, (size_t)n });
 }
 
 void

@@ -472,4 +472,14 @@ def messages_beyond_the_ring(server):
 				equal(answer.header, b"", "header of the answer to %d bytes" % n)
 				true(len(answer.payload) > n, "%d bytes came back" % len(answer.payload))
 
+@test(natsd_only=True)
+def a_client_cannot_repeat_a_log_line_without_a_bound(server):
+	began = time.monotonic()
+	c = Client(server, QUIET)
+	c.send("PUB _GR_.a 0\r\n\r\n" * 3000)
+	equal(c.flush().count(b"Permissions Violation"), 3000)
+	lines = server.settled_log().count("Publish Violation")
+	true(0 < lines <= 1001 + time.monotonic() - began, f"{lines} lines")
+
+
 main()
