@@ -4,6 +4,7 @@
  */
 #include "config.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <signal.h>
@@ -15,6 +16,7 @@
 
 #include "natsd-js/store/store.h"
 #include "natsd-js/store/subject/sums.h"
+#include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/store_coding.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/unit.h"
@@ -420,7 +422,56 @@ START_TEST(index_is_whole_after_a_stop)
 }
 END_TEST
 
+static enum result
+count_changed(struct stream *s, struct filter_state *found)
+{
+	struct stream_filter *f = stream_filter_new(s, FILTERS_OF(((struct filter){ .text = STR("a.changed.*") })));
+	enum result result;
+
+	ck_assert_ptr_nonnull(f);
+	while ((result = stream_filtered(f, 0, found, NULL)) == RESULT_AGAIN)
+		continue;
+	stream_filter_free(f);
+	return (result);
+}
+
+/* Only its message has the text of a long subject. */
+START_TEST(a_search_that_cannot_read_a_long_subject_fails)
+{
+	struct fault_plan unreadable = { FAULT_ERROR, EIO, 1u << DISK_CALL_READ, 1, true };
+	struct store_message m = { .payload = STR("payload"), .time = MESSAGES };
+	struct filter_state found;
+	struct store *store;
+	struct disk *d, *faulty;
+	char text[600];
+
+	make();
+	d = store_dir_open(dir);
+	ck_assert_ptr_nonnull(faulty = disk_faulty(d));
+	ck_assert_ptr_nonnull(store = open_store(faulty));
+	for (unsigned i = 0; i < MESSAGES; i++) {
+		m.subject = i > 0 ? STR("a.other") : (struct str){ text, (size_t)snprintf(text, sizeof(text), "a.changed.%0500u", i) };
+		ck_assert(stream_append(stream_find(store, STR("A"), STR("S")), &m, NULL) == RESULT_OK);
+		ck_assert((i % 50 == 0 ? store_checkpoint(store, NULL) : store_wait(store, NULL)) == RESULT_OK);
+	}
+	ck_assert_int_eq(store_close(store, NULL), 0);
+	ck_assert_ptr_nonnull(store = open_store(faulty));
+	disk_faulty_plan(faulty, &unreadable);
+	ck_assert(count_changed(stream_find(store, STR("A"), STR("S")), &found) == RESULT_ERROR);
+	store_abandon(store);
+	disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_NONE });
+	ck_assert_ptr_nonnull(store = open_store(faulty));
+	ck_assert(count_changed(stream_find(store, STR("A"), STR("S")), &found) == RESULT_OK);
+	ck_assert_uint_eq(found.messages, 1);
+	store_abandon(store);
+	disk_free(faulty);
+	disk_free(d);
+	store_dir_remove(dir);
+}
+END_TEST
+
 UNIT_MAIN("store_index",
+    tcase_add_test(tc, a_search_that_cannot_read_a_long_subject_fails);
     tcase_add_test(tc, index_is_whole_after_a_stop);
     tcase_add_test(tc, a_large_batch_is_whole);
     tcase_add_loop_test(tc, appends_do_not_wait_for_it, 0, 2);
