@@ -205,17 +205,18 @@ begin(struct staple *s)
 /* ---- all of them ---- */
 
 static int
-add_context(struct stapler *all, struct tls_context *context, const struct tls_options *tls, struct err *e)
+add_listener(struct stapler *all, const struct listener_settings *l, struct err *e)
 {
+	const struct tls_options *tls = l->o.tls;
 	struct staple *s;
 	X509 *cert;
 
-	for (size_t i = 0; (cert = tls_context_cert(context, i)) != NULL; i++) {
+	for (size_t i = 0; (cert = tls_context_cert(l->tls, i)) != NULL; i++) {
 		if (!staple_needed(all->o, cert))
 			continue;
 		if ((s = malloc(sizeof(*s))) == NULL)
 			return (err_set(e, "out of memory"));
-		*s = (struct staple){ .next = all->staples, .stapler = all, .context = context, .index = i,
+		*s = (struct staple){ .next = all->staples, .stapler = all, .context = l->tls, .index = i,
 			.file = tls->cert_file, .cert = cert, .der = BUF_INIT(UINT16_MAX),
 			.issuer = find_issuer(cert, i == 0 ? tls->cert_pem : tls->more[i - 1].cert_pem),
 			.timer = evtimer_new(all->setup.net.base, on_timer, s) };
@@ -225,19 +226,6 @@ add_context(struct stapler *all, struct tls_context *context, const struct tls_o
 		if (s->issuer == NULL && (s->issuer = find_issuer(cert, tls->ca_pem)) == NULL)
 			return (err_set(e, "OCSP: no issuers found for '%s', in it or in ca_file", s->file));
 	}
-	return (0);
-}
-
-/* A gateway with a tls block of its own shows that certificate when it dials. */
-static int
-add_contexts(struct stapler *all, const struct settings *s, struct err *e)
-{
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
-		if (id != LISTENER_LEAF && add_context(all, s->listeners[id].tls, s->listeners[id].o.tls, e) != 0)
-			return (-1);
-	for (size_t i = 0; i < s->o.gateways.n; i++)
-		if (add_context(all, s->gateway_tls[i], s->o.gateways.at[i].tls, e) != 0)
-			return (-1);
 	return (0);
 }
 
@@ -253,9 +241,11 @@ stapler_new(const struct stapler_setup *setup, const struct settings *s, struct 
 	}
 	all->setup = *setup;
 	all->o = &s->o;
-	if (add_contexts(all, s, e) != 0) {
-		stapler_free(all);
-		return (NULL);
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
+		if (id != LISTENER_LEAF && add_listener(all, &s->listeners[id], e) != 0) {
+			stapler_free(all);
+			return (NULL);
+		}
 	}
 	for (struct staple *staple = all->staples; staple != NULL; staple = staple->next)
 		begin(staple);

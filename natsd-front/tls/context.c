@@ -11,7 +11,6 @@
 #include "common/tls/chain.h"
 #include "natsd-front/tls/alert.h"
 #include "natsd-front/tls/context.h"
-#include "natsd-front/tls/dial_staple.h"
 #include "natsd-front/tls/key.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/ticket.h"
@@ -120,8 +119,6 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 		return (-1);
 	if (use == TLS_CLIENTS && (o->verify || o->verify_optional))
 		return (demand(t, ctx, o, e));
-	if (use == TLS_DIAL && dial_staple_prepare(ctx, t) != 0)
-		return (tls_library_error(e, "OCSP stapling"));
 	if (use == TLS_DIAL && !o->insecure)
 		return (check_servers(t, ctx, o, e));
 	return (0);
@@ -251,32 +248,20 @@ tls_context_staple(struct tls_context *t, size_t i, struct str der)
 	return (0);
 }
 
-void *
-tls_context_staple_copy(struct tls_context *t, const SSL *ssl, size_t *n)
-{
-	void *copy = NULL;
-
-	pthread_mutex_lock(&t->staples_lock);
-	for (const struct own *own = t->own; own < t->own + t->nown && copy == NULL; own++)
-		if (own->staple != NULL && own->leaf == SSL_get_certificate(ssl)) {
-			copy = OPENSSL_memdup(own->staple, own->staple_len);
-			*n = own->staple_len;
-		}
-	pthread_mutex_unlock(&t->staples_lock);
-	return (copy);
-}
-
 /* The library's callback for a client that asks for the status of the chosen certificate. */
 static int
 send_staple(SSL *ssl, void *context)
 {
-	size_t n;
-	void *copy = tls_context_staple_copy(context, ssl, &n);
+	struct tls_context *t = context;
+	void *copy = NULL;
 
-	if (copy == NULL)
-		return (SSL_TLSEXT_ERR_NOACK);
-	SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)n);
-	return (SSL_TLSEXT_ERR_OK);
+	pthread_mutex_lock(&t->staples_lock);
+	for (const struct own *own = t->own; own < t->own + t->nown && copy == NULL; own++)
+		if (own->staple != NULL && own->leaf == SSL_get_certificate(ssl) &&
+		    (copy = OPENSSL_memdup(own->staple, own->staple_len)) != NULL)
+			SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)own->staple_len);
+	pthread_mutex_unlock(&t->staples_lock);
+	return (copy != NULL ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK);
 }
 
 static int

@@ -34,9 +34,6 @@ static _Thread_local struct class classes[] = {
 };
 #define CLASSES (sizeof(classes) / sizeof(classes[0]))
 
-static _Thread_local void *followed;
-static _Thread_local size_t followed_size;
-
 static BIO_METHOD *bio_method;
 static bool begins; /* one thread only, yet */
 
@@ -74,8 +71,6 @@ give_memory(void *p, const char *file, int line)
 	(void)line;
 	if (p == NULL)
 		return;
-	if (p == followed)
-		followed = NULL;
 	for (k = classes; n != 0 && k < classes + CLASSES; k++)
 		if (n >= k->most && n < k->most + k->most / 4 && k->n < CLASS_KEPT) {
 			k->at[k->n++] = p;
@@ -87,8 +82,6 @@ give_memory(void *p, const char *file, int line)
 static void *
 change_memory(void *p, size_t n, const char *file, int line)
 {
-	bool follows = p == followed;
-
 	if (p == NULL)
 		return (take_memory(n, file, line));
 	if (n == 0) {
@@ -97,23 +90,7 @@ change_memory(void *p, size_t n, const char *file, int line)
 	}
 	if ((p = realloc(p, n)) == NULL && begins)
 		fatal("natsd-front: no memory for OpenSSL");
-	if (follows)
-		tls_library_follow(p, n);
 	return (p);
-}
-
-void
-tls_library_follow(void *block, size_t size)
-{
-	followed = block;
-	followed_size = size;
-}
-
-void *
-tls_library_followed(size_t *size)
-{
-	*size = followed_size;
-	return (followed);
 }
 
 void

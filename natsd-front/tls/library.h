@@ -6,7 +6,6 @@
 #define FRONT_TLS_LIBRARY_H
 
 #include <openssl/bio.h>
-#include <stddef.h>
 
 #include "common/base/err.h"
 
@@ -21,14 +20,6 @@ int tls_library_begin(struct err *);
  */
 void tls_library_thread_begin(void);
 void tls_library_thread_end(void);
-
-/*
- * tls_library_follow - a block of the library that has at least this size, while the calling thread is in one call of the
- *	library; NULL: none any more.
- * tls_library_followed - where that block is now; NULL: it was freed.
- */
-void tls_library_follow(void *block, size_t size);
-void *tls_library_followed(size_t *size);
 
 /* tls_library_error - the oldest error of this thread's queue as "<what>: <reason>"; empties the
  * queue.  Returns -1. */

@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/tls/dial_staple.h"
-#include "natsd-front/tls/library.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/tls/why.h"
 
@@ -86,11 +84,12 @@ on_message(int write, int version, int type, const void *p, size_t n, SSL *ssl, 
 	struct tls *t = arg;
 
 	(void)version;
-	if (write || type != SSL3_RT_HANDSHAKE)
+	(void)p;
+	(void)n;
+	(void)ssl;
+	if (write || !t->established || type != SSL3_RT_HANDSHAKE)
 		return;
-	if (!t->established && !SSL_is_server(ssl))
-		dial_staple_read(ssl, p, n);
-	if (!t->established || ++t->idle_records <= TLS_IDLE_RECORDS_MAX)
+	if (++t->idle_records <= TLS_IDLE_RECORDS_MAX)
 		return;
 	t->flooded = true;
 	t->io.in_n = 0;
@@ -112,7 +111,6 @@ tls_handshake(struct tls *t, struct buf *out, struct err *e)
 	ERR_clear_error();
 	t->io.out = out;
 	rc = SSL_do_handshake(t->ssl);
-	tls_library_follow(NULL, 0);
 	if (rc == 1) {
 		t->established = true;
 	} else if (wants_input(t, rc)) {

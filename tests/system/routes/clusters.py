@@ -454,15 +454,6 @@ add("stapling", lambda: stapling(None), server=False)
 add("mixed_stapling", lambda: stapling(nats_server()), server=False, natsd_only=True)
 
 
-@test(server=False, natsd_only=True)
-def mixed_stapling_when_natsd_dials():
-	cert = ocsp_responder.Checked(extensions="tlsfeature=status_request\nsubjectAltName=IP:127.0.0.1")
-	block = f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{ocsp_responder.CA.cert}", timeout: 20 }}'
-	with Cluster() as cluster:
-		join(cluster, (nats_server(), None), inside=block)
-		cluster.settle()
-
-
 @pair_test
 def a_deletion_reaches_a_server_that_was_away(cluster, binaries):
 	def start(i):
