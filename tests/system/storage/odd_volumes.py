@@ -133,7 +133,7 @@ def nothing_is_evicted_for_a_stream_without_a_limit():
 @test(server=False, natsd_only=True)
 def an_erasure_without_room_for_the_index_fails_at_once_and_is_made_up_for():
 	def index_has_it():
-		return any(b"private" in data for data in contents(store_of(js.server) / "index").values())
+		return any(b"private" in data for index in store_of(js.server).glob("index*") for data in contents(index).values())
 	with server_on(64) as (js, folder):
 		js.stream()
 		js.store("s.private")
