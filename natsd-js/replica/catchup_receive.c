@@ -235,6 +235,7 @@ proceed(struct replica *r, uint64_t index)
 		return (result);
 	r->log.failed = r->log.catchup->goal.failed;
 	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
+	r->log.replay_next = r->log.catchup->goal.last_seq + 1;
 	catchup_cancel(r);
 	fitness_review(r);
 	return (RESULT_OK);

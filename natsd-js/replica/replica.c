@@ -370,10 +370,12 @@ replica_lose_log(struct group *g)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
 	r->logging = LOGGING_PARTIAL;
-	if (r->consumer == NULL)
+	if (r->consumer == NULL) {
 		r->log.noted_term = 0; /* terms may begin anew */
-	else
+	} else {
 		ledger_cancel_decoding(&r->ledger);
+		r->ledger.replaying = true;
+	}
 	replica_changed(r);
 }
 

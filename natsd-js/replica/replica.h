@@ -85,6 +85,7 @@ struct stream_log {
 	uint64_t member;     /* this server's peer id when it last followed its assignment; 0: not known */
 	bool unreconciled;   /* see reconcile.h */
 	bool replaying;	     /* the store is ahead of the log position */
+	uint64_t replay_next; /* then the first sequence that the log has not given out yet; 0: not known */
 
 	uint64_t missed_head; /* the leader has this sequence, although this member's own snapshot begins later; 0: none */
 

@@ -9,7 +9,7 @@
 
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
-#define STATE_BYTES (9 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
+#define STATE_BYTES (10 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_REPLAYING = 64, STATE_UNRECONCILED = 128 };
 
@@ -65,6 +65,7 @@ flush(struct dirty *d)
 		wr_u64(&out, r->log.configured);
 		wr_u64(&out, r->stream->repair_from);
 		wr_u64(&out, r->log.member);
+		wr_u64(&out, r->log.replay_next);
 	}
 	if (r->consumer == NULL && r->stream->offline == NULL &&
 	    js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0) != RESULT_OK)
@@ -124,6 +125,7 @@ load(void *stream, struct str consumer, struct str value)
 		r->log.configured = rd_u64(&in);
 		refetch_resume(r, rd_u64(&in));
 		r->log.member = rd_u64(&in);
+		r->log.replay_next = rd_u64(&in);
 	}
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
 	if ((flags & STATE_LOGGED) && r->name[0] != '\0')

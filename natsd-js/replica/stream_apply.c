@@ -99,6 +99,7 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 	if (m->payload.n == 0 && m->reply.n > 0 && str_starts(m->headers, STR("NATS/1.0 100 ")))
 		return (RESULT_OK); /* flow control of a source, which ended with its leader */
 	r->log.replaying = m->number < r->log.failed || seq < last;
+	r->log.replay_next = m->number < r->log.failed ? 0 : seq + 1;
 	if (r->log.replaying || seq == last)
 		return (RESULT_OK);
 	if ((r->log.catchup != NULL || (seq > last + 1 && s->config->mirror == NULL)) &&
@@ -268,6 +269,13 @@ log_ends_of_purges(struct replica *r)
 		group_resume(&r->group, WAIT_STREAM);
 }
 
+/* The store has that message, but it did not exist yet at this place of the log. */
+static bool
+is_ahead_of_replay(const struct replica *r, uint64_t seq)
+{
+	return (r->log.replaying && r->log.replay_next != 0 && seq >= r->log.replay_next);
+}
+
 static enum result
 apply_removal(struct replica *r, unsigned op, struct json_value body, struct arena *memory)
 {
@@ -280,8 +288,7 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");
 	}
-	/* A replay, or a catch-up that went beyond this entry, has the message that did not exist yet. */
-	if (op == OP_DELETE_MESSAGE && pick_bool(body, "premature"))
+	if (op == OP_DELETE_MESSAGE && is_ahead_of_replay(r, done.p.removal.seq))
 		done.result = api_failf(&done.why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, done.p.removal.seq);
 	else if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
 		done.result = propose(&done.p, &done.why);
@@ -341,6 +348,8 @@ take_range(struct replica *r, struct str body)
 	if (op_range_decode(body, &gap) != 0)
 		return (malformed(r, OP_DELETE_RANGE));
 	r->log.replaying &= gap.first + gap.count <= stream_last_seq(r->stream->stored);
+	if (gap.count > 0 && gap.first + gap.count > r->log.replay_next && r->log.replay_next != 0)
+		r->log.replay_next = gap.first + gap.count;
 	return (gap.count == 0 || gap.first + gap.count - 1 <= stream_last_seq(r->stream->stored) ? RESULT_OK :
 	    stream_store_copy(r, &(struct op_message){ .time = 0 }, gap.first + gap.count - 1, false));
 }
@@ -383,6 +392,7 @@ apply(struct group *g, const struct log_item *item)
 	if (g->applied.index == 0 && g->applied.items == 0) { /* also after the log was lost */
 		r->log.failed = 0;
 		r->log.replaying = stream_messages(r->stream->stored) > 0;
+		r->log.replay_next = 1;
 		end_batch(r);
 	}
 	r->log.replaying &= !item->own || item->type != ITEM_SNAPSHOT;

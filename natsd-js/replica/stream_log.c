@@ -244,7 +244,6 @@ propose_removal(struct replica *r, const struct proposal *p)
 	} else {
 		json_ku64(&j, "seq", p->removal.seq);
 		json_kbool_oe(&j, "no_erase", !p->removal.erase);
-		json_kbool_oe(&j, "premature", p->removal.seq > r->log.last_proposed);
 	}
 	json_kstr(&j, "subject", asked->subject);
 	json_kstr(&j, "reply", asked->reply);

@@ -41,6 +41,23 @@ def nats_server_is_replaced_node_by_node_and_back():
 
 
 @case
+def a_deletion_that_nats_server_refused_stays_refused_in_a_replay():
+	with cluster("sdd") as c:
+		leader, _, follower = c.servers
+		c.js.stream(storage="memory")
+		c.elect(leader, "S")
+		c.js.store("s.a", "s.a")
+		true("error" in c.js.ask("STREAM.MSG.DELETE.S", {"seq": 3, "no_erase": True}), "a refusal")
+		c.js.store("s.a", "s.a")
+		c.agreed_state()
+		follower.kill_role("raft")
+		c.recover()
+		c.js.store("s.a")
+		c.elect(follower, "S")
+		equal(list(c.js.messages()), [1, 2, 3, 4, 5])
+
+
+@case
 def a_damaged_copy_is_repaired_from_nats_server():
 	with cluster("ssd") as c:
 		victim = c.servers[2]

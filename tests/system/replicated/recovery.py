@@ -207,6 +207,7 @@ def a_returning_log_repeats_no_removal(c):
 		js.post("$JS.API.STREAM.MSG.DELETE.S", {"seq": seq, "no_erase": True}, reply=replies.subject)
 		equal(replies.next().json.get("error", {}).get("err_code"), error)
 	c.js.store("s.a", "s.a")
+	c.elect(c.others(node)[0], "S")
 	node.kill_role("raft")
 	c.recover()
 	c.js.store("s.a")
