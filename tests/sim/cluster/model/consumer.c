@@ -184,13 +184,17 @@ may_be_finished(const struct consumer *c, const struct delivery *first, int64_t 
 static void
 check_room(const struct consumer *c, const struct delivery *d)
 {
+	int64_t oldest = d->asked_at;
 	unsigned open = 0;
 
 	if (c->max_ack_pending == 0 || d->count > 1)
 		return;
 	for (const struct delivery *x = c->deliveries; x != d; x = x->next)
-		open += x->earlier == NULL && x->number < d->number && !may_be_finished(c, x, d->arrived_at);
-	JUDGE_UNLESS(c->is_alone && has_excuse(c, TAKES_MEMORY, 0, d->arrived_at), RULE_DELIVERY, c->history->name,
+		if (x->earlier == NULL && x->number < d->number && !may_be_finished(c, x, d->arrived_at)) {
+			oldest = MIN(oldest, x->asked_at);
+			open++;
+		}
+	JUDGE_UNLESS(c->is_alone && has_excuse(c, TAKES_MEMORY, oldest, d->arrived_at), RULE_DELIVERY, c->history->name,
 	    open >= c->max_ack_pending, "%s delivers m%u to #%u, although %u are unacknowledged", c->name,
 	    d->message->number, d->request, open);
 }
@@ -259,12 +263,26 @@ redelivery_owed(const struct consumer *c, int64_t since, int64_t until)
 }
 
 /* A delivery that was lost is open, and comes again only after its wait. */
+static int64_t
+aftermath_ns(const struct consumer *c)
+{
+	return (c->waits[WAITS_MAX - 1] + DELAY_MAX_NS);
+}
+
+int64_t
+consumer_excused_until(const struct consumer *c)
+{
+	int64_t healed = last_trouble(c->history->scope, c->servers, LOSES_REPLIES | WRONG_CLOCK, now());
+
+	return (healed == NEVER ? now() : healed + aftermath_ns(c));
+}
+
 static void
 check_idle_span(const struct consumer *c, const struct idle_span *span)
 {
 	int64_t since = span->to - PROMPT_NS;
 	bool is_excused = has_excuse(c, ANY_HARM, span->from, span->to) ||
-	    has_excuse(c, LOSES_REPLIES | WRONG_CLOCK, since - c->waits[WAITS_MAX - 1] - DELAY_MAX_NS, span->to);
+	    has_excuse(c, LOSES_REPLIES | WRONG_CLOCK, since - aftermath_ns(c), span->to);
 	const struct message *m = new_message_owed(c, since, span->to);
 	const struct delivery *d = redelivery_owed(c, since, span->to);
 

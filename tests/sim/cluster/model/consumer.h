@@ -61,6 +61,9 @@ void delivery_answered(struct delivery *, enum answer, int64_t delay_ns);
 
 void consumer_was_idle(struct consumer *, unsigned request, int64_t from, int64_t to);
 
+/* consumer_excused_until - a delivery that a healed fault has lost may hold up others until then. */
+int64_t consumer_excused_until(const struct consumer *);
+
 /* consumer_check - needs the bounds that history_check derives. */
 void consumer_check(const struct consumer *);
 

@@ -271,8 +271,10 @@ await_file_service(struct client *c, struct stream *s)
 static void
 await_memory_service(struct client *c, struct stream *s)
 {
+	bool both_were_members = s->replicas < 5 && (s->history.scope->servers & faulty_servers) == faulty_servers;
+
 	if ((s->kind & PUBLISHED) != 0 && s->replicas >= 3 && s->in_memory)
-		await(c, s, serves, RULE_HANDOVER, PROGRESS_NS);
+		await(c, s, serves, both_were_members ? RULE_HANDOVER : RULE_PROGRESS, PROGRESS_NS);
 }
 
 /* A leader that has died with a memory stream's log cannot tell who else has all of it. */
@@ -290,6 +292,8 @@ static void
 compare_consumers(struct client *c, struct stream *s)
 {
 	await(c, s, has_equal_consumers, RULE_POSITIONS, PROGRESS_NS);
+	if (s->has_consumer)
+		fiber_sleep(consumer_excused_until(s->consumer) - now());
 	for (unsigned i = 0; s->has_consumer && i < QUIET_PULLS; i++) {
 		op_consume(c, s);
 		fiber_sleep(dice_between(&c->dice, 0, ACK_WAIT_NS));

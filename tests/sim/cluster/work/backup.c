@@ -23,9 +23,10 @@ struct backup {
 
 /* Even restart-js ends a transfer. */
 static bool
-judge(const struct backup *b, const char *what, bool success)
+judge(const struct backup *b, const struct stream *s, const char *what, bool success)
 {
-	JUDGE_UNLESS(is_troubled(NULL, 0, ANY_HARM, b->request->sent_at, now()), RULE_BACKUP, b->of->name, !success,
+	JUDGE_UNLESS(is_troubled(s->history.scope, ALL_SERVERS | META_LEADER, ANY_HARM, b->request->sent_at, now()),
+	    RULE_BACKUP, b->of->name, !success,
 	    "no fault affects it, but the %s of #%u fails", what, b->request->number);
 	return (success);
 }
@@ -97,7 +98,7 @@ restore_elsewhere(const struct backup *b)
 	    .account = FIRST_CLIENT_ACCOUNT + (b->of->account - FIRST_CLIENT_ACCOUNT + 1) % CLIENT_ACCOUNTS });
 	struct client *c = client_new("restore", s->account);
 
-	if (!(s->exists = judge(b, "restore", restore(c, b))))
+	if (!(s->exists = judge(b, s, "restore", restore(c, b))))
 		return;
 	if (b->of->has_consumer)
 		(void)api_insist(c, s, "CONSUMER.INFO", "", 0);
@@ -111,11 +112,11 @@ stream_restore_in_place(struct stream *s)
 	struct client *c = client_new(text_of("in-place-%s", s->name), s->account);
 	struct backup b = { .of = s, .archive = BUF_INIT(1u << 30) };
 
-	if (is_troubled(s->history.scope, 0, ANY_HARM, now(), now()) || !judge(&b, "backup", take_backup(c, &b)))
+	if (is_troubled(s->history.scope, 0, ANY_HARM, now(), now()) || !judge(&b, s, "backup", take_backup(c, &b)))
 		return (false);
 	s->exists = false;
 	(void)api_insist(c, s, "STREAM.DELETE", "", ERROR_NO_STREAM);
-	s->exists = judge(&b, "restore", restore(c, &b));
+	s->exists = judge(&b, s, "restore", restore(c, &b));
 	s->was_alone = true;
 	s->created_at = now();
 	buf_free(&b.archive);
@@ -132,7 +133,7 @@ op_backup(struct client *worker, struct stream *s)
 
 	if (s->highest_seq < 8 || ++count > BACKUPS_MAX)
 		return;
-	if (judge(&b, "backup", take_backup(client_new(text_of("backup%u", count), worker->account), &b)) &&
+	if (judge(&b, s, "backup", take_backup(client_new(text_of("backup%u", count), worker->account), &b)) &&
 	    !faults_include(DESTROYS_COPY) && !(s->in_memory && faults_include(LOSES_MEMORY)) && restores++ == 0)
 		restore_elsewhere(&b);
 	buf_free(&b.archive);

@@ -122,7 +122,7 @@ harms_of(const struct fault_kind *k)
 		harms |= HOLDS_MESSAGES;
 	if ((k->traits & FILLS_DISK) != 0)
 		harms |= TAKES_SPACE;
-	if ((k->traits & (DESTROYS_COPY | LOOKS_LIKE_DAMAGE)) != 0)
+	if ((k->traits & (DESTROYS_COPY | LOOKS_LIKE_DAMAGE)) != 0 && k->run != remove_peer)
 		harms |= DAMAGES_DATA;
 	return (harms);
 }

@@ -5,6 +5,7 @@
 
 #include "tests/sim/cluster/work/work.h"
 
+#define COMPARING_NS (15 * SECONDS)
 #define SUBSCRIBING_NS (100 * MS) /* until all servers know the subscriptions of a new stream */
 
 static const struct stream *
@@ -53,6 +54,16 @@ judge_wait(const struct request *rq, bool has_timed_out)
 	    "#%u, sent at %.6f, has no reply, and no fault affects it", rq->number, seconds_of(rq->sent_at));
 }
 
+/* A follower compares itself with its leader for some seconds before it says that it differs. */
+static bool
+may_be_damaged(const struct server *s)
+{
+	EACH_TROUBLE(t)
+		if ((t->harms & DAMAGES_DATA) != 0 && (t->servers & 1u << s->index) != 0 && t->healed_at >= now() - COMPARING_NS)
+			return (true);
+	return (false);
+}
+
 void
 judge_log(const struct program *p, struct str line)
 {
@@ -61,7 +72,7 @@ judge_log(const struct program *p, struct str line)
 
 	for (unsigned i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
 		reports_damage |= memmem(line.p, line.n, signs[i], strlen(signs[i])) != NULL;
-	JUDGE_UNLESS(is_troubled(NULL, 0, DAMAGES_DATA, 0, now()), RULE_REPAIRED, NULL, reports_damage, "natsd-%s of %s logs: " STR_FMT,
+	JUDGE_UNLESS(may_be_damaged(p->server), RULE_REPAIRED, NULL, reports_damage, "natsd-%s of %s logs: " STR_FMT,
 	    role_name(p->role), p->server->label, STR_ARG(line));
 }
 

@@ -158,9 +158,10 @@ static const struct reply *
 await_migration(const struct fault *f)
 {
 	int64_t deadline = now() + MIGRATION_NS;
+	struct client *c = operator_of(f, f->stream->account);
 	const struct reply *info;
 
-	while ((!succeeded(info = ask_stream(f, "STREAM.INFO", "")) || reply_member(info, "cluster.desired") != NULL) &&
+	while ((!succeeded(info = api_ask(c, f->stream, "STREAM.INFO", "")) || reply_member(info, "cluster.desired") != NULL) &&
 	    now() < deadline)
 		fiber_sleep(50 * MS);
 	return (info);
@@ -178,7 +179,7 @@ current_followers(const struct reply *info)
 }
 
 /* The operator waits until the stream has three replicas and shows no migration, but does not look at each of them.
- * Nor does one operator know of another's removal. */
+ * Nor does one operator know of another's removal, which the info may not show yet. */
 static void
 remove_member(struct fault *f)
 {
@@ -188,8 +189,9 @@ remove_member(struct fault *f)
 	if (member == NULL || !succeeded(info) || reply_member(info, "cluster.desired") != NULL ||
 	    reply_number(info, "config.num_replicas") < 3 || f->stream->in_memory || !may_lose_data(member))
 		return;
-	if (current_followers(info) == 0 || f->stream->removals++ > 0)
+	if (current_followers(info) + 1 < reply_number(info, "config.num_replicas") || now() < f->stream->removal_until)
 		rule_suspect(f->stream->name, RULE_LAST_COPY);
+	f->stream->removal_until = now() + PATIENCE_NS;
 	(void)ask_stream(f, "STREAM.PEER.REMOVE", peer_of(member));
 }
 

@@ -25,6 +25,7 @@ create(const char *name, enum stream_kind kind, uint32_t account)
 	s->account = account;
 	s->replicas = cluster.servers;
 	s->has_consumer = kind == LOG;
+	s->is_private = true; /* so its consumer has no limit, for nobody acknowledges */
 	stream_create(s);
 	return (s);
 }

@@ -108,6 +108,16 @@ js_has_crashed_since(int64_t time)
 	return (false);
 }
 
+/* A server knows only from its memory that another leader has served a request. */
+static bool
+may_be_late_copy(const struct request *rq)
+{
+	for (unsigned i = 0; rq->is_for_all && i < cluster.servers; i++)
+		if (servers[i].programs[JS].started_at >= rq->sent_at)
+			return (is_troubled(NULL, 0, HOLDS_MESSAGES, rq->sent_at, rq->first->arrived_at));
+	return (false);
+}
+
 /* A duplicate's acknowledgement confirms no change. */
 static void
 check_confirmed_once(const struct request *rq)
@@ -116,8 +126,8 @@ check_confirmed_once(const struct request *rq)
 
 	for (const struct reply *r = rq->first; r != NULL; r = r->next)
 		count += succeeded(r) && r->json != NULL && reply_member(r, "duplicate") == NULL;
-	JUDGE_UNLESS(js_has_crashed_since(rq->sent_at), RULE_ANSWERED, rq->topic, count > 1,
-	    "#%u, sent at %.6f, is confirmed a second time", rq->number, seconds_of(rq->sent_at));
+	JUDGE_UNLESS(js_has_crashed_since(rq->sent_at), may_be_late_copy(rq) ? RULE_LATE : RULE_ANSWERED, rq->topic,
+	    count > 1, "#%u, sent at %.6f, is confirmed a second time", rq->number, seconds_of(rq->sent_at));
 }
 
 /*
@@ -348,6 +358,15 @@ op_fast_batch(struct client *c, struct stream *s)
 
 /* ---- removing ---- */
 
+/* As in nats-server, an erasure says so in other words. */
+static bool
+finds_no_message(const struct reply *r)
+{
+	const char *text = reply_text(r, "error.description");
+
+	return (r->error == ERROR_NO_SEQUENCE || strcmp(text, "no message found") == 0 || strcmp(text, "stream store EOF") == 0);
+}
+
 static void
 remove_messages(struct client *c, struct stream *s, const char *operation, const char *body,
     const struct removal *removal)
@@ -356,7 +375,7 @@ remove_messages(struct client *c, struct stream *s, const char *operation, const
 
 	removal_follow(rq, history_add_removal(&s->history, removal));
 	(void)request_next(rq, PATIENCE_NS);
-	if (!removal->is_exact)
+	if (!removal->is_exact || (rq->first != NULL && !finds_no_message(rq->first)))
 		judge_error(rq->first);
 }
 

@@ -201,12 +201,34 @@ read_direct(struct client *c, struct stream *s, uint32_t key, uint64_t seq)
 	record_direct_get(s, r, gap);
 }
 
+static void
+read_last_direct(struct client *c, struct stream *s, uint32_t key)
+{
+	struct request *rq = api_send(c, s, "DIRECT.GET", json_of("{'last_by_subj':'%s'}", stream_subject(s, key)));
+	struct reading last = { .request = rq->number, .key = key, .last_seq = NO_SEQ, .is_last = true, .sent_at = rq->sent_at };
+	const struct reply *r = request_next(rq, PATIENCE_NS);
+
+	if (succeeded(r)) {
+		last.found = direct_message(s, r);
+		check_asked_for(s, &last, last.found->seq);
+		last.stored_up_to = last.found->seq;
+		last.first_seq = last.found->seq + 1;
+	} else if (r == NULL || r->status != STATUS_NOT_FOUND) {
+		judge_error(r);
+		return;
+	}
+	record_direct_get(s, r, last);
+}
+
 void
 op_direct_get(struct client *c, struct stream *s)
 {
-	uint32_t key = dice_percent(&c->dice, 50) ? ANY_KEY : dice_below(&c->dice, s->keys);
+	uint32_t key = dice_percent(&c->dice, 35) ? ANY_KEY : dice_below(&c->dice, s->keys);
 
-	read_direct(c, s, key, choose_seq(c, s));
+	if (key != ANY_KEY && dice_percent(&c->dice, 50))
+		read_last_direct(c, s, key);
+	else
+		read_direct(c, s, key, choose_seq(c, s));
 }
 
 /* A state that has one message of a batch has had all of them.  A mirror copies them one by one. */
@@ -280,6 +302,8 @@ op_multi_get(struct client *c, struct stream *s)
 		reading.first_seq = lasts[m->key] = m->seq;
 		reading.stored_up_to = MAX(reading.stored_up_to, end_of_batch(s, m, r));
 	}
+	if (r != NULL && r->status != STATUS_END_OF_BATCH && r->status != STATUS_NOT_FOUND)
+		judge_error(r);
 	complete &= r != NULL && r->status == STATUS_END_OF_BATCH &&
 	    strcmp(reply_header(r, "Nats-Last-Sequence"), text_of("%" PRIu64, reading.first_seq)) == 0;
 	for (reading.key = 0; complete && reading.key < s->keys + EXTRA_KEYS; reading.key++) {

@@ -253,7 +253,8 @@ has_equal_copies(struct client *c, struct stream *s)
 		wrong = info_agrees(c, s, &leader);
 	buf_free(&leader.text);
 	json_decref(leader.subjects);
-	if (wrong == NULL && copies != s->replicas)
+	/* "Not found" does not say whether it comes from a copy or from the mirror. */
+	if (wrong == NULL && copies != s->replicas && (s->mirror == NULL || leader.messages > 0))
 		return (text_of("%u of %u copies answer a direct get", copies, s->replicas));
 	return (wrong != NULL ? wrong : reports_agree(s, compare_streams));
 }

@@ -35,7 +35,7 @@ op_late_direct_get(struct client *c, struct stream *s)
 
 	/* After the orderly shutdown of the others, it goes on answering. */
 	if (!s->was_alone && s->mirror == NULL && since < rq->sent_at - NOTICED_NS)
-		JUDGE_UNLESS(is_troubled(NULL, 0, TAKES_MEMORY, since, now()), RULE_MINORITY, s->name,
+		JUDGE_UNLESS(is_troubled(s->history.scope, 0, TAKES_MEMORY, since, now()), RULE_MINORITY, s->name,
 		    r != NULL && (r->error == 0 || r->error == STATUS_NOT_FOUND),
 		    "%s has heard nobody since %.6f, and answers the direct get #%u", rq->via->label, seconds_of(since), rq->number);
 }

@@ -131,7 +131,7 @@ choose_consumer(struct stream *s)
 	struct dice dice = dice_for(plan.seed, s->name, 1);
 	int64_t wait = dice_percent(&dice, 25) ? 3 * ACK_WAIT_NS : ACK_WAIT_NS;
 
-	if (planned(FEATURE_ACK_LIMIT))
+	if (planned(FEATURE_ACK_LIMIT) && !s->is_private)
 		c.max_ack_pending = (unsigned)dice_scale(&dice, 2, 24);
 	for (unsigned i = 0; i < WAITS_MAX; i++)
 		c.waits[i] = !planned(FEATURE_BACKOFF) ? wait : wait / 2 * (1 + (s->letters != NULL ? i > 0 : i));

@@ -55,6 +55,7 @@ enum {
 	ERROR_UNAVAILABLE = 10008,
 	ERROR_NO_CONSUMER = 10014,
 	ERROR_NO_MESSAGE = 10037,
+	ERROR_NO_SEQUENCE = 10043,
 	ERROR_NO_STREAM = 10059,
 	ERROR_WRONG_SEQUENCE = 10071,
 };
@@ -90,7 +91,7 @@ struct stream {
 	unsigned replicas;
 	bool was_alone; /* it has had, or was asked to have, only one */
 	const char *deleted_consumers; /* " <name> " for each whose deletion was confirmed; NULL */
-	unsigned removals; /* of a peer */
+	int64_t removal_until; /* the last removal of a peer may be under way until then */
 	int64_t max_age_ns;
 	const char *retention;
 	bool in_memory, compressed;

@@ -69,10 +69,10 @@
 	R(LEFTOVER, "leftover")		/* files, subscriptions, counted bytes or memory remain */ \
 	R(SIMULATOR, "simulator")	/* the simulator itself has failed */ \
 	/* see RULES_OFF */ \
-	R(LATE, "late")			/* a request that was refused takes effect later */ \
+	R(LATE, "late")			/* the late copy of a request that was answered takes effect */ \
 	R(UNREADY, "unready")		/* a mirror answers gets for its origin before it has caught up */ \
-	R(LAST_COPY, "last-copy")	/* the removal of a peer takes the last complete copy */ \
-	R(HANDOVER, "handover")		/* a memory stream has no leader after an orderly restart beside a lasting fault */
+	R(LAST_COPY, "last-copy")	/* the removal of a peer takes a copy that its stream still needs */ \
+	R(HANDOVER, "handover")		/* a group in memory has no leader after an orderly restart beside a lasting fault */
 /* clang-format on */
 
 #define RULE_ENUM(NAME, name) RULE_##NAME,
