@@ -122,6 +122,7 @@ consumer_set_standby(struct js_consumer *c, bool standby)
 		pull_forget(TAILQ_FIRST(&c->pulls));
 		pull_free(TAILQ_FIRST(&c->pulls));
 	}
+	timer_stop(&c->stream->lane->timers, &c->timer);
 	watch_end(c->js, &c->push.watch);
 	endpoints_close(&c->endpoints);
 	c->push.bound = false;

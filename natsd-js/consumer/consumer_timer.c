@@ -147,7 +147,8 @@ void
 consumer_resume(struct js_consumer *c, enum result r)
 {
 	c->timer.fire = on_timer;
-	js_stream_resume(c->stream, &c->timer, r);
+	if (!c->standby)
+		js_stream_resume(c->stream, &c->timer, r);
 }
 
 bool

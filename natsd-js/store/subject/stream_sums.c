@@ -61,6 +61,7 @@ stream_sums_emptied(struct stream *s)
 	if (s->sums->skip)
 		return;
 	stream_sums_clear(s);
+	s->store->subjects->recounts_ended += s->sums->doubtful;
 	s->sums->doubtful = false;
 	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
 }
