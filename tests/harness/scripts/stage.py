@@ -19,13 +19,14 @@ def outcome(reply):
 
 def progress(info):
 	return {key: (info[key]["consumer_seq"], info[key]["stream_seq"]) for key in ("delivered", "ack_floor")} | {
-		key: info[key] for key in ("num_ack_pending", "num_redelivered", "num_pending")}
+		key: info[key] for key in ("num_ack_pending", "num_redelivered")} | {
+		"num_pending": info.get("follower_pending", info["num_pending"])}
 
 
 def copies_on(node):
 	"""{asset: state} of one server's own copies."""
 	found = {}
-	for account in page(node, "jsz?acc=A&consumers=1&config=1").get("account_details", []):
+	for account in page(node, "jsz?acc=A&consumers=1&config=1&natsd=1").get("account_details", []):
 		for stream in account.get("stream_detail", []):
 			state = stream["state"]
 			found[stream["name"]] = {"messages": state["messages"], "last_seq": state["last_seq"],
