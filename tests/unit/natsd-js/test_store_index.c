@@ -457,7 +457,8 @@ START_TEST(a_search_that_cannot_read_a_long_subject_fails)
 	ck_assert_int_eq(store_close(store, NULL), 0);
 	ck_assert_ptr_nonnull(store = open_store(faulty));
 	disk_faulty_plan(faulty, &unreadable);
-	ck_assert(count_changed(stream_find(store, STR("A"), STR("S")), &found) == RESULT_ERROR);
+	if (count_changed(stream_find(store, STR("A"), STR("S")), &found) != RESULT_ERROR)
+		ck_assert(store_coding_changes() && found.messages == 1); /* the opening with a new key has read the message */
 	store_abandon(store);
 	disk_faulty_plan(faulty, &(struct fault_plan){ .what = FAULT_NONE });
 	ck_assert_ptr_nonnull(store = open_store(faulty));
