@@ -147,6 +147,7 @@ struct journal {
 	_Atomic unsigned free_segments, faults;
 	_Atomic uint64_t bytes;
 	_Atomic bool mark, trim, starved, use_last;
+	_Atomic unsigned segments_refused;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */
 	pthread_mutex_t error_lock; /* of error */

@@ -312,6 +312,7 @@ segment_grow(struct journal *j, unsigned extra, struct err *err)
 		return (NULL);
 	}
 	j->no_room = segment_make(j, none, &j->no_room_why) != 0;
+	atomic_fetch_add(&j->segments_refused, j->no_room);
 	if (j->no_room && err != NULL)
 		*err = j->no_room_why;
 	return (j->no_room ? NULL : none);

@@ -321,6 +321,16 @@ track_outlook(struct space *x, struct mono now)
 	}
 }
 
+/* A segment that the journal could not make is the first sign that another program has filled the disk. */
+static bool
+is_look_due(const struct store *store, struct mono now)
+{
+	const struct space *x = &store->commit->space;
+
+	return (!mono_before(now, x->look_at) || all_intake(store) > x->look_beyond ||
+	    (!x->full && journal_segments_refused(store->journal) != x->segments_refused));
+}
+
 enum space_job
 space_turn(struct store *store, struct mono now)
 {
@@ -333,8 +343,9 @@ space_turn(struct store *store, struct mono now)
 	track_outlook(x, now);
 	if (mono_diff_ns(now, x->review_at) >= 0)
 		review(store, now);
-	if (x->most == 0 || (mono_before(now, x->look_at) && all_intake(store) <= x->look_beyond))
+	if (x->most == 0 || !is_look_due(store, now))
 		return (SPACE_NOTHING);
+	x->segments_refused = journal_segments_refused(store->journal);
 	x->peak = clamp(all_waits(store), x->peak, UINT64_MAX);
 	x->look_at = mono_add_ms(now, SPACE_MS);
 	x->look_beyond = UINT64_MAX;
@@ -357,6 +368,8 @@ space_turn(struct store *store, struct mono now)
 	x->full = space < need + reserve_owed(x);
 	x->shortfall = x->full ? need + reserve_owed(x) - space : 0;
 	x->tight = space < ample;
+	if (x->tight)
+		x->reserve_at = now;
 	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
 	report_fullness(store, now);

@@ -47,11 +47,12 @@ struct space {
 	uint64_t look_beyond;	 /* the intake of all owners that causes an earlier check */
 	uint64_t appended;	 /* bytes of all the messages that this owner has taken */
 	_Atomic uint64_t intake; /* the same, as of its last turn */
-	struct mono reserve_at; /* with ample space, the reserve is not made before */
+	struct mono reserve_at; /* while space has always been ample, the reserve is not made before */
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
 	_Atomic bool refused; /* a write has failed for want of space since the last look */
 	_Atomic bool denied;  /* by a quota, as it seems */
+	unsigned segments_refused; /* the journal's count at the last look */
 	struct mono trial_at; /* 0: the next look sets it */
 	bool full_reported;
 	_Atomic uint64_t freed; /* bytes that all owners have deleted or purged, and that are not expected yet */
