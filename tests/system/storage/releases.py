@@ -72,6 +72,7 @@ def reset_and_reopen(server, binary):
 		s.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
 		s.fill(10000)
 		s.fetch(10000)
+		s.api("CONSUMER.INFO.S.C")  # awaits the commits in flight, behind which the whole reset could join one commit
 		true(not is_marked(server, b"\nconsumer_task"), "a mark without a task")
 		s.api("CONSUMER.RESET.S.C")
 		wait_until(lambda: is_marked(server, b"\nconsumer_task"), "the mark")
