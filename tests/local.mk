@@ -81,7 +81,7 @@ check-optimised: all-am tests/system/storage/natsd-js$(EXEEXT)
 STAND_IN_TESTS = $(QUICK_SYSTEM_TESTS) tests/system/core/rate_limits.py tests/system/supervisor/selftest.py
 stand-in-programs: all-am tests/system/storage/natsd-js$(EXEEXT) tests/tools/failing_js$(EXEEXT)
 check-stand-ins: stand-in-programs
-	$(QUICK_RUN) TESTS="$(STAND_IN_TESTS)"
+	$(QUICK_RUN) TESTS="$(STAND_IN_TESTS)" check_PROGRAMS= check_LIBRARIES=
 .PHONY: stand-in-programs check-stand-ins
 EXTRA_DIST += tests/support/openbsd/include
 # Everything, with the long form of what has one, and deliberate faults that must be noticed.

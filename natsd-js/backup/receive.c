@@ -316,9 +316,7 @@ on_timer(struct timer *timer)
 		result = try_to_show(x);
 	if (x->end_reply.n == 0)
 		await_client(x);
-	else if (x->phase == WRITING)
-		transfer_resume(&x->t, result);
-	else if (x->phase == SHOWN && (result = await_consumers(x)) != RESULT_OK)
+	else if (x->phase == WRITING || (x->phase == SHOWN && (result = await_consumers(x)) != RESULT_OK))
 		transfer_resume(&x->t, result);
 	else
 		finish(x);

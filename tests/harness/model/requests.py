@@ -143,10 +143,13 @@ def purge(link, stream):
 def delete_message(link, stream):
 	seq = some_seq(link, stream)
 	reply = {"error": {}}  # the code depends on the storage and the position
+	no_erase = link.rng.random() < 0.6
 	if seq in stream.messages:
 		stream.remove([seq])
 		reply = {"success": True}
-	link.ask(f"{API}.STREAM.MSG.DELETE.{link.name}", {"seq": seq, "no_erase": link.rng.random() < 0.6}, reply)
+		if seq == stream.last and not no_erase:
+			stream.last_id = None
+	link.ask(f"{API}.STREAM.MSG.DELETE.{link.name}", {"seq": seq, "no_erase": no_erase}, reply)
 
 
 # ---- publishes ----
