@@ -174,11 +174,13 @@ may_be_gone(const struct message *m, int64_t time)
 static bool
 may_be_finished(const struct consumer *c, const struct delivery *first, int64_t time)
 {
+	if (may_be_gone(first->message, time))
+		return (true);
 	for (const struct delivery *d = first; d != NULL; d = d->later)
 		if ((d->answer == ACKNOWLEDGED && d->answered_at <= time) ||
 		    (c->max_deliver != 0 && d->count >= c->max_deliver && d->asked_at <= time))
 			return (true);
-	return (may_be_gone(first->message, time));
+	return (false);
 }
 
 static void

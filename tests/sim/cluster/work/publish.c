@@ -126,8 +126,8 @@ check_confirmed_once(const struct request *rq)
 
 	for (const struct reply *r = rq->first; r != NULL; r = r->next)
 		count += succeeded(r) && r->json != NULL && reply_member(r, "duplicate") == NULL;
-	JUDGE_UNLESS(js_has_crashed_since(rq->sent_at), may_be_late_copy(rq) ? RULE_LATE : RULE_ANSWERED, rq->topic,
-	    count > 1, "#%u, sent at %.6f, is confirmed a second time", rq->number, seconds_of(rq->sent_at));
+	JUDGE_UNLESS(js_has_crashed_since(rq->sent_at), rq->first != NULL && may_be_late_copy(rq) ? RULE_LATE : RULE_ANSWERED,
+	    rq->topic, count > 1, "#%u, sent at %.6f, is confirmed a second time", rq->number, seconds_of(rq->sent_at));
 }
 
 /*

@@ -204,7 +204,7 @@ run_first_part(struct client *c, struct stream *s)
 		d++;
 	while ((*d)->script->steps[steps].kind != STEP_END)
 		steps++;
-	(*d)->is_over = !go_on(*d, 1 + dice_below(&c->dice, steps - 1));
+	(*d)->is_over = !go_on(*d, 1 + dice_below(&c->dice, steps > 1 ? steps - 1 : 1));
 }
 
 static void

@@ -34,8 +34,8 @@ struct interest {
 };
 
 struct node {
-	bool up;
 	int64_t cut_off_since;
+	bool up;
 	bool connected[SERVERS_MAX];
 	struct route routes[SERVERS_MAX];
 	struct lane lanes[SERVERS_MAX][ACCOUNT_IDS];

@@ -81,7 +81,7 @@ rule_name(unsigned rule)
 }
 
 bool
-rule_is_violated(enum rule rule, bool is_wrong, bool has_excuse)
+rule_count(enum rule rule, bool is_wrong, bool has_excuse)
 {
 	struct tally *t = &verdict->tallies[rule];
 

@@ -54,9 +54,16 @@ void trace_bytes(const void *, size_t);
 #define JUDGE_UNLESS(has_excuse, rule, topic, is_wrong, ...) \
 	(rule_is_violated(rule, is_wrong, has_excuse) ? violation(rule, topic, __VA_ARGS__) : (void)0)
 
-/* rule_is_violated - counts the judgement.  violation - ends the run. */
-bool rule_is_violated(enum rule, bool is_wrong, bool has_excuse);
+/* rule_count - counts the judgement; true: it is a violation.  violation - ends the run. */
+bool rule_count(enum rule, bool is_wrong, bool has_excuse);
 void violation(enum rule, const char *topic, const char *format, ...) PRINTF_LIKE(3) __attribute__((noreturn));
+
+/* Inline, so that an analyser knows that a violation's text is made only for a wrong result. */
+static inline bool
+rule_is_violated(enum rule rule, bool is_wrong, bool has_excuse)
+{
+	return (rule_count(rule, is_wrong, has_excuse) && is_wrong);
+}
 
 /* rule_suspect - the conditions of that rule are met, so whatever is wrong with the topic from now on violates it.
  * RULE_NONE ends the suspicion. */
