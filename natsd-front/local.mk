@@ -48,6 +48,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/deliver/deliver_remote.c \
 	natsd-front/deliver/queue.c \
 	natsd-front/deliver/queue.h \
+	natsd-front/deliver/stall.c natsd-front/deliver/stall.h \
 	natsd-front/deliver/trail.c \
 	natsd-front/deliver/trail.h \
 	natsd-front/conn/server_link.h \

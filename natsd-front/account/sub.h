@@ -45,8 +45,7 @@ enum interest_source {
 
 /* What a publisher on another worker has to know of a subscription's connection. */
 enum sub_trait {
-	SUB_SURE = 1,  /* no permissions are asked for its deliveries */
-	SUB_GATED = 2, /* it was above the stall gate at its last delivery */
+	SUB_SURE = 1, /* no permissions are asked for its deliveries */
 };
 
 /* A queue member's permissions, where they deny some of its subjects: publishers of any worker try that member last. */
@@ -138,13 +137,6 @@ static inline uint8_t
 sub_traits(const struct sub *s)
 {
 	return (atomic_load_explicit(&s->traits, memory_order_relaxed));
-}
-
-/* sub_set_gated - owner only. */
-static inline void
-sub_set_gated(struct sub *s, bool gated)
-{
-	atomic_store_explicit(&s->traits, (uint8_t)((sub_traits(s) & SUB_SURE) | (gated ? SUB_GATED : 0)), memory_order_relaxed);
 }
 
 /* sub_weight - the members of a queue group that it stands for. */

@@ -41,7 +41,7 @@ enum conn_state { CONN_OPENING, CONN_AUTHENTICATING, CONN_OPEN, CONN_CLOSING };
 enum conn_pause {
 	CONN_PAUSE_RING = 1,  /* a ring of this worker is full */
 	CONN_PAUSE_ROLE = 2,  /* a role is away or full; at most CONN_ROLE_WAIT_MS */
-	CONN_PAUSE_STALL = 4, /* it published to a slow receiver */
+	CONN_PAUSE_STALL = 4, /* it published to a slow receiver (deliver/stall.h) */
 	CONN_PAUSE_AUTH = 8,
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
 	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
@@ -50,7 +50,6 @@ enum conn_pause {
 };
 
 #define CONN_ROLE_WAIT_MS 2000
-#define CONN_STALL_READ_US 10000 /* the allowance for one read of the publisher */
 
 /* What CONNECT said, and what happened so far. */
 enum conn_flag {
@@ -140,6 +139,7 @@ struct conn {
 	size_t batch_bytes;    /* of them when it began */
 	uint32_t batch_chunks; /* likewise */
 	struct mono write_by;
+	struct mono blocked_at; /* the last write that left output waiting; another follows when the socket has room */
 
 	struct wheel_timer timer; /* at the earliest of ping_at, due_at, write_by and throttle_wake() */
 	struct mono ping_at;
@@ -149,11 +149,10 @@ struct conn {
 	int64_t start_wall_ns, last_wall_ns;
 	uint32_t patience_epoch;  /* worker->role_epoch in which it waited in vain */
 	bool waited_for_role;	  /* its next message goes, even if others have filled the ring again */
-	struct mono wait_until; /* of PAUSE_ROLE or PAUSE_STALL */
+	struct mono wait_until; /* of PAUSE_ROLE */
 	uint64_t mark_open;	/* weight of its marks that is not back */
 	uint32_t mark_number;
-	uint32_t stalled_us;	/* in this read */
-	uint32_t stall_us;	/* the last time */
+	uint32_t holds;		/* reasons for PAUSE_STALL */
 	uint32_t pings_out;
 	int32_t max_payload;
 
@@ -260,10 +259,6 @@ void conn_close_all(struct worker *, enum reason);
  * what is held of its input at the end of the turn. */
 void conn_pause(struct conn *, enum conn_pause, struct mono until);
 void conn_resume(struct conn *, enum conn_pause);
-
-/* conn_stall - it published a message of that size to a slow receiver: it is not read for a while, unless this read has
- * used up its allowance. */
-void conn_stall(struct conn *, size_t bytes);
 
 /* conn_run_waiting - once a turn: lists whose time or reason is over. */
 void conn_run_waiting(struct worker *);

@@ -447,7 +447,6 @@ conn_input(struct conn *c)
 {
 	if (!input_may_go_on(c))
 		return;
-	c->stalled_us = 0;
 	if (c->ws != NULL || c->s2 != NULL)
 		input_read_frames(c);
 	else if (c->tls != NULL)

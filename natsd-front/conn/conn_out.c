@@ -301,7 +301,10 @@ conn_after_write(struct conn *c, int error)
 		c->flags &= ~(uint32_t)CONN_GATED;
 	if (!conn_unwritten(c)) {
 		conn_all_written(c);
-	} else if (!c->waits_write) {
+		return;
+	}
+	c->blocked_at = c->worker->now;
+	if (!c->waits_write) {
 		c->waits_write = true;
 		conn_arm(c);
 		conn_set_timer(c);

@@ -188,10 +188,6 @@ send_away(struct delivery *d, bool only)
 	if (away != 0) {
 		uint16_t flags = only && away == 1 ? LOCAL_SOLE : 0;
 
-		if ((fan->traits & SUB_GATED) != 0) {
-			flags |= LOCAL_GATED;
-			delivery_stall(d);
-		}
 		if (only && away > 1 && (fan->traits & SUB_SURE) == 0 &&
 		    (wants_to_know(d->publisher, d->msg) || is_from_own_consumer(d->msg)))
 			d->joint = joint_new();

@@ -70,7 +70,7 @@ bool deliver_has_interest(struct worker *, struct account *, const struct intere
 void deliver_nobody(struct worker *, struct conn *publisher, struct str subject, struct str reply,
     uint64_t subs_made);
 
-/* deliver_record - DELIVER, QUEUE, NOBODY or STALL from another worker. */
+/* deliver_record - any record from another worker. */
 void deliver_record(struct worker *, const struct ring_rec *);
 
 /* deliver_discard - a record that nobody will look at any more: gives up the blob that it holds. */

@@ -8,6 +8,7 @@
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/reply_paths.h"
+#include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
 bool
@@ -51,23 +52,6 @@ delivery_end(struct delivery *d)
 	}
 	if (d->blob != NULL)
 		blob_drop(d->w->mem.blobs, d->blob);
-}
-
-void
-delivery_stall(const struct delivery *d)
-{
-	if (d->publisher != NULL && d->msg->source == MSG_FROM_CLIENT)
-		conn_stall(d->publisher, d->msg->body.n);
-}
-
-/* The receiver is above its gate (client.md 13.3).  Publishers on other workers see that at their next message. */
-static void
-stall_publisher(struct delivery *d, struct conn *slow, struct sub *sub)
-{
-	slow->stalls++;
-	d->w->stats.stalled++;
-	sub_set_gated(sub, true);
-	delivery_stall(d);
 }
 
 static void
@@ -188,7 +172,6 @@ bool
 deliver_here(struct delivery *d, struct sub *sub)
 {
 	struct conn *c = sub->conn;
-	bool gated = (c->flags & CONN_GATED) != 0 && d->msg->source == MSG_FROM_CLIENT;
 	const char *why = refusal(d, c, sub);
 	ssize_t bytes;
 
@@ -201,7 +184,7 @@ deliver_here(struct delivery *d, struct sub *sub)
 		    "Not delivered because auto-unsubscribe exceeded");
 		return (false);
 	}
-	if (gated && d->w->settings->o.no_fast_producer_stall) {
+	if ((c->flags & CONN_GATED) != 0 && d->msg->source == MSG_FROM_CLIENT && d->w->settings->o.no_fast_producer_stall) {
 		sub_unclaim(sub);
 		discard(d->w, DISCARD_SLOW_SUBSCRIBER, d->account, d->msg->subject);
 		note_trace(d, c, sub, "Not delivered because fast producer not "
@@ -210,8 +193,8 @@ deliver_here(struct delivery *d, struct sub *sub)
 	}
 	if ((bytes = c->kind->write_msg(d, sub)) < 0)
 		return (bytes == WRITE_LATER);
-	if (gated)
-		stall_publisher(d, c, sub);
+	if ((c->flags & CONN_GATED) != 0)
+		stall_publisher(d, sub);
 	note_trace(d, c, sub, NULL);
 	if (c->permit != NULL && d->msg->reply.n != 0)
 		delivery_grant_reply(c, d->msg->reply);

@@ -129,8 +129,6 @@ choose(struct delivery *d, const struct sub *s)
 {
 	struct chosen c = { d->via, s->handle, sub_queue(s) };
 
-	if (d->w->index != ROUTE_WORKER && (sub_traits(s->outlet) & SUB_GATED) != 0)
-		delivery_stall(d);
 	if (buf_add(&d->w->fan->chosen, &c, sizeof(c)) == 0)
 		return (true);
 	delivery_lost(d->w, d->publisher);

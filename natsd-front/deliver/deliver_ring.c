@@ -9,6 +9,7 @@
 #include "natsd-front/deliver/confirm.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/queue.h"
+#include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
 #define PUT(from, len) (memcpy(p, from, len), p += (len))
@@ -104,10 +105,7 @@ record_len(const struct local_msg *head, bool inline_body)
 	return ((uint32_t)n);
 }
 
-/*
- * A record takes room for all that it keeps alive, so that a full ring stands for a small part of max_pending.  A publisher
- * then cannot run far ahead of a worker that lacks a processor, nor of the news that a receiver there is slow.
- */
+/* A record takes room for all that it keeps alive, so that a full ring stands for a small part of max_pending. */
 static uint32_t
 record_room(const struct worker *w, struct link *l, const struct blob *blob, uint32_t len)
 {
@@ -215,6 +213,8 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 	msg_trace_hold(head.trace);
 	if (head.joint != NULL)
 		atomic_fetch_add(&head.joint->holders, 1);
+	if ((l->uncounted += m->subject.n + m->line.n + m->body.n) >= STALL_COUNT_BYTES)
+		stall_count_out(d, to, &head);
 	record_fill(p, d, &head, handles, queue);
 	ring_out_commit(l->to, (uint16_t)type, 0, n, &at);
 	if (at == UINT64_MAX)
@@ -233,7 +233,7 @@ deliver_search_away(struct delivery *d, unsigned worker, struct handle member)
 void
 deliver_remote_away(struct delivery *d, struct handle outlet)
 {
-	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, LOCAL_GATED);
+	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, 0);
 }
 
 void
@@ -393,20 +393,6 @@ take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct s
 	return (taken);
 }
 
-/* Publishers wait for these subscriptions until they hear otherwise. */
-static void
-review_gates(struct worker *w, const struct handle *handles, uint32_t n)
-{
-	struct handle h;
-	struct sub *s;
-
-	for (uint32_t i = 0; i < n; i++) {
-		memcpy(&h, handles + i, sizeof(h));
-		if ((s = slots_find(&w->subs, h)) != NULL && (sub_traits(s) & SUB_GATED) != 0)
-			sub_set_gated(s, (s->conn->flags & CONN_GATED) != 0 && !w->settings->o.no_fast_producer_stall);
-	}
-}
-
 static void
 on_msg(struct worker *w, const struct ring_rec *rec)
 {
@@ -425,8 +411,6 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	/* Its publisher may by now be one of ours: a queue member was chosen again. */
 	if (head.source.worker == w->index && head.source.conn.life != 0)
 		d.publisher = slots_find(&w->conns, head.source.conn);
-	if ((head.flags & LOCAL_GATED) != 0)
-		review_gates(w, handles, head.nhandles);
 	if (job.n != 0)
 		taken = take_job(&d, &m, rec, job, &passed_on);
 	for (uint32_t i = 0; job.n == 0 && i < head.nhandles; i++) {
@@ -440,6 +424,8 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	}
 	joint_drop(&d, head.joint, taken && !passed_on);
 	delivery_end(&d);
+	if (head.counted != 0)
+		stall_count_in(w, &head);
 	if (head.blob != NULL)
 		blob_drop(w->mem.blobs, head.blob);
 	msg_trace_done(w, head.trace);
@@ -467,6 +453,8 @@ deliver_record(struct worker *w, const struct ring_rec *rec)
 		on_msg(w, rec);
 	else if (rec->type == LOCAL_NOBODY)
 		on_nobody(w, rec);
+	else if (rec->type == LOCAL_HOLD || rec->type == LOCAL_RELEASE)
+		stall_record(w, rec);
 	else
 		confirm_record(w, rec);
 }

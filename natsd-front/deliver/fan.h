@@ -54,6 +54,7 @@ struct delivery {
 	uint64_t cid, subs_made; /* of the publisher, when it published */
 	bool meets_import; /* set by a SUB_IMPORT among its receivers */
 	bool denied; /* permissions have kept it from a receiver */
+	bool stalled; /* it has counted towards a hold on its publisher (stall.h) */
 	bool several; /* more than one subscription matched */
 	bool claimed; /* by the publisher's worker, see sub_claim() */
 	bool requested; /* came through a service import, so it follows no stream import */
@@ -85,9 +86,6 @@ bool fan_add_queue(struct fan *, struct sub *);
 /* delivery_lost - no memory for somebody who should have got a message: its publisher, one of this worker's or
  * NULL, has to know, and is closed. */
 void delivery_lost(struct worker *, struct conn *publisher);
-
-/* delivery_stall - a receiver is above the stall gate: a client that has published the message on this worker waits. */
-void delivery_stall(const struct delivery *);
 
 /* delivery_share - the body in a blob of its own or of its publisher.  False: no memory. */
 bool delivery_share(struct delivery *);

@@ -214,6 +214,7 @@ assembly_worker_free(struct worker *w)
 		pool_free(w->conn_pool);
 	trie_cache_free(w->cache);
 	wheel_free(w->wheel);
+	free(w->holds);
 	fan_free(w->fan, w->shared->nworkers);
 	permit_cache_free(w->permits);
 	latency_table_free(w->latencies);

@@ -6,6 +6,7 @@
 #include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
+#include "natsd-front/deliver/stall.h"
 #include "natsd-front/import/replies.h"
 #include "natsd-front/loop/base_fd.h"
 #include "natsd-front/conn/conn.h"
@@ -203,6 +204,8 @@ turn_leave(struct worker *w)
 	stop_when_done(w);
 	own_msg_send(w);
 	msg_trace_send(w);
+	if (w->nholds != 0)
+		stall_run(w);
 	worker_publish(w);
 	link_flush(&w->main);
 	while (w->dirty.head != NULL || w->closing.head != NULL) {
@@ -239,12 +242,10 @@ struct mono
 turn_next_wake(const struct worker *w)
 {
 	struct mono when = { 0 }, wheel = { 0 };
-	const struct conn *c;
 
 	if (wheel_next(w->wheel, &wheel))
 		earlier(&when, wheel);
-	for (c = w->stall_wait.head; c != NULL; c = c->next)
-		earlier(&when, c->wait_until);
+	earlier(&when, w->holds_due);
 	if (w->role_wait.head != NULL)
 		earlier(&when, mono_add_ms(w->now, ROLE_POLL_MS));
 	if (w->rest_due > 0 || w->reply_paths != NULL)

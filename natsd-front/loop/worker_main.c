@@ -336,6 +336,8 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_NOBODY:
 	case LOCAL_MARK:
 	case LOCAL_MARKED:
+	case LOCAL_HOLD:
+	case LOCAL_RELEASE:
 	case LOCAL_TURNED:
 	case LOCAL_SETTINGS_USED:
 	case LOCAL_PEER_FAULT:

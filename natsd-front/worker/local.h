@@ -8,7 +8,7 @@
  *
  *	main -> worker	ADOPT SETTINGS SETTLE LAME CLOSE_ANY TURN PEER_STATE PEER_RINGS STOP
  *	worker -> main	TURNED SETTINGS_USED PEER_FAULT SYNCED STOPPED
- *	worker -> worker	DELIVER QUEUE NOBODY MARK MARKED
+ *	worker -> worker	DELIVER QUEUE NOBODY MARK MARKED HOLD RELEASE
  */
 #ifndef FRONT_LOCAL_H
 #define FRONT_LOCAL_H
@@ -36,6 +36,8 @@ enum local_type {
 	LOCAL_NOBODY,
 	LOCAL_MARK,
 	LOCAL_MARKED,
+	LOCAL_HOLD,
+	LOCAL_RELEASE,
 	LOCAL_ADOPT,
 	LOCAL_SETTINGS,
 	LOCAL_SETTLE, /* every worker uses the settings: limits that count over all of them */
@@ -92,7 +94,7 @@ struct local_source {
 
 #define LOCAL_SOLE 1u	/* nobody else took it: when this one does not either, say NOBODY */
 #define LOCAL_REPLY_PATH 2u /* a struct reply_path follows the handles */
-#define LOCAL_GATED 4u	/* its subscriptions may have SUB_GATED, which the receiver reviews */
+#define LOCAL_HELD 4u	/* its publisher waits for a RELEASE */
 
 /*
  * DELIVER: a message for subscriptions of the receiving worker, or for a link and the queue groups chosen there.
@@ -112,6 +114,7 @@ struct local_msg {
 	uint32_t account;
 	uint32_t nhandles;
 	uint32_t subject_n, to_n, job_n, reply_n, line_n, body_n, hdr;
+	uint32_t counted; /* what the receiver takes from its on_their_way */
 };
 
 /* What a search for a queue member has found out (deliver/queue.h). */
@@ -146,6 +149,14 @@ struct local_mark {
 	uint16_t worker;    /* of that connection */
 	uint32_t number;    /* of this waiting */
 	uint64_t weight;
+};
+
+/* HOLD, RELEASE: see deliver/stall.h. */
+struct local_hold {
+	struct handle conn; /* the publisher */
+	uint32_t pauses;    /* that begin or end */
+	bool timed_out;
+	int64_t stalled_ns;
 };
 
 struct conn_kind;
@@ -215,6 +226,7 @@ struct link {
 	struct ring_out *to;
 	struct ring *from;
 	const struct blob *last_blob; /* for which a record has taken room; never followed */
+	size_t uncounted; /* bytes of messages that are not in the other worker's on_their_way */
 	bool trusts; /* messages went there whose receiver may turn out to be gone */
 	bool passed; /* likewise of another worker's publisher, passed on from here: the last one */
 	uint64_t passed_at; /* stands there in the ring, UINT64_MAX: somewhere in the list */

@@ -43,6 +43,7 @@ struct worker_public {
 	_Atomic unsigned char seat; /* enum gather_seat */
 	sem_t sit; /* its thread waits while another one runs the worker */
 	_Atomic int64_t slept_ns, asleep_since; /* its thread: in all; monotonic clock, 0: it does not */
+	_Atomic size_t on_their_way; /* bytes of clients' messages in the rings to it (deliver/stall.h) */
 };
 
 #define SHARED_SELDOM 64u

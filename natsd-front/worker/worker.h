@@ -39,6 +39,7 @@ struct event;
 struct event_base;
 struct fan;
 struct gather;
+struct hold;
 struct msg_trace;
 struct own_msg;
 struct peer;
@@ -129,6 +130,9 @@ struct worker {
 	struct trie_cache *cache;
 	struct wheel *wheel;
 	struct fan *fan;		/* deliver.c: scratch of one delivery */
+	struct hold *holds;		/* deliver/stall.c: publishers that wait for its receivers */
+	size_t nholds, holds_size;
+	struct mono holds_due;		/* the next of them ends; 0: none */
 	struct msg_trace *traced;	/* complete, to be sent at the end of the turn */
 	struct own_msg *own;		/* messages of the server itself, likewise */
 	struct permit_cache *permits;	/* verdicts asked for lately */

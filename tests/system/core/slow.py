@@ -107,7 +107,6 @@ def no_event_without_a_system_account(server):
 
 @test(config="max_pending: 20000000\ndebug: true\n", workers=(1, 2))
 def a_stall_that_was_not_over_is_told(server):
-	"""Its producer goes on after 2 ms, or what is left of 10 for one read."""
 	slow, fast = Client(server, QUIET, rcvbuf=4096), Client(server, dict(QUIET, name="fast"))
 	slow.sub("a")
 	slow.silent()

@@ -14,31 +14,37 @@ def pub(subject, size):
 	return b"PUB %s %d\r\n%s\r\n" % (subject, size, bytes(size))
 
 
-def read_steadily(publisher, reader, size, total, rate):
-	"""The publisher sends `total` bytes as fast as the server takes them; the reader, at `rate` bytes a second, must get all.
+def read_steadily(publishers, reader, size, total, rate, subjects=1):
+	"""The publishers send `total` bytes as fast as the server takes them; the reader, at `rate` bytes a second, must get all.
 
-	One thread does both, so a pause of the test is also one of the publisher.  The reader's subscription has the sid 1."""
-	batch = pub(b"bulk", size) * max(1, 65536 // size)
-	batches = total // len(batch)
-	due = batches * (len(batch) + batch.count(b"PUB bulk") * len(" 1"))
-	unsent, received, began = memoryview(b""), 0, time.monotonic()
-	publisher.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
+	One thread does both, so a pause of the test is also one of the publishers.  The reader has a subscription for each subject."""
+	names = [b"bulk.%04d" % i for i in range(subjects)]
+	reader.send(b"".join(b"SUB %s %s\r\n" % (name, name[-4:]) for name in names))
+	reader.flush()
+	each = max(1, 65536 // size)
+	batches = total // (each * len(pub(names[0], size)))
+	due = batches * each * (len(pub(names[0], size)) + len(" 0000"))
+	unsent, received, began = {p.socket: memoryview(b"") for p in publishers}, 0, time.monotonic()
+	for link in unsent:
+		link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
 	while received < due:
-		if not unsent and batches:
-			unsent, batches = memoryview(batch), batches - 1
+		for link, rest in unsent.items():
+			if not rest and batches:
+				unsent[link], batches = memoryview(pub(names[batches % subjects], size) * each), batches - 1
 		elapsed = time.monotonic() - began
 		if elapsed > total / rate + seconds(30):
 			raise Timeout(f"the reader has {received} of {due} bytes")
 		behind = received < elapsed * rate
-		readable, writable, _ = select.select([reader.socket] * behind, [publisher.socket] * bool(unsent), [], 0.002)
+		readable, writable, _ = select.select([reader.socket] * behind, [link for link in unsent if unsent[link]], [], 0.002)
 		if readable:
 			data = b""
 			with contextlib.suppress(ConnectionResetError):
 				data = reader.socket.recv(1 << 18)
 			true(data, f"a steady reader of messages of {size} bytes was cut off after {received} of {due} bytes")
 			received += len(data)
-		elif writable:
-			unsent = unsent[publisher.socket.send(unsent):]
+			continue
+		for link in writable:
+			unsent[link] = unsent[link][link.send(unsent[link]):]
 
 
 def front_memory(server):

@@ -25,11 +25,10 @@ BUFFERS = 8 << 20  # rings, read buffers and the bodies on their way, whatever t
 
 
 def steady_reader(network, site):
-	reader, publisher = network.login(site, "A", rcvbuf=65536), network.login(site, "A")
-	reader.sub("bulk")
-	reader.flush()
-	size = network.plan.chance.choice([500, 4000, 33000, 1 << 20])
-	readers.read_steadily(publisher, reader, size, 3 * MAX_PENDING, 100e6 if size == 1 << 20 else 40e6)
+	pick = network.plan.chance.choice
+	reader, publishers = network.login(site, "A", rcvbuf=65536), [network.login(site, "A") for _ in range(pick([1, 1, 3]))]
+	size = pick([500, 4000, 33000, 1 << 20])
+	readers.read_steadily(publishers, reader, size, 3 * MAX_PENDING, 100e6 if size == 1 << 20 else 40e6, pick([1, 1000]))
 
 
 def stalled_reader(network, site):
