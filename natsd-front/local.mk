@@ -263,6 +263,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/tls/library.c natsd-front/tls/library.h \
 	natsd-front/tls/peer.c natsd-front/tls/peer.h \
 	natsd-front/tls/rate.c natsd-front/tls/rate.h \
+	natsd-front/tls/dial_staple.c natsd-front/tls/dial_staple.h \
+	natsd-front/tls/record.c natsd-front/tls/record.h \
 	natsd-front/tls/tls.c natsd-front/tls/tls.h \
 	natsd-front/tls/why.c natsd-front/tls/why.h \
 	natsd-front/worker/worker.c natsd-front/worker/worker.h natsd-front/loop/worker_main.c

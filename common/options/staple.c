@@ -38,16 +38,24 @@ leaf_needs_staple(const struct options *o, const char *pem)
 	return (needs);
 }
 
+static bool
+block_needs_staple(const struct options *o, const struct tls_options *tls)
+{
+	for (size_t i = 0; tls != NULL && i <= tls->nmore; i++)
+		if (leaf_needs_staple(o, i == 0 ? tls->cert_pem : tls->more[i - 1].cert_pem))
+			return (true);
+	return (false);
+}
+
 bool
 options_need_staples(const struct options *o)
 {
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
-		const struct tls_options *tls = options_listener(o, id).tls;
-
-		for (size_t i = 0; tls != NULL && id != LISTENER_LEAF && i <= tls->nmore; i++)
-			if (leaf_needs_staple(o, i == 0 ? tls->cert_pem : tls->more[i - 1].cert_pem))
-				return (true);
-	}
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+		if (id != LISTENER_LEAF && block_needs_staple(o, options_listener(o, id).tls))
+			return (true);
+	for (size_t i = 0; i < o->gateways.n; i++)
+		if (block_needs_staple(o, o->gateways.at[i].tls))
+			return (true);
 	return (false);
 }
 

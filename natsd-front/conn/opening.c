@@ -661,8 +661,8 @@ handshake_done(struct conn *c)
 	try_upgrade(c, 0);
 }
 
-/* Servers that staple refuse each other's revoked certificates.  OpenSSL has no staples for the
- * side that dials, so the responder is asked instead. */
+/* Servers that staple refuse each other's revoked certificates.  OpenSSL cannot ask the side
+ * that dials for its staple, so the responder is asked instead. */
 static const struct tls_ocsp_peer in_place_of_staple = { .verify = true,
 	.timeout_ns = 2 * NS_PER_S, .skew_ns = 30 * NS_PER_S, .ttl_ns = 3600 * NS_PER_S };
 

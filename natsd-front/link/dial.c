@@ -9,6 +9,7 @@
 #include "natsd-front/link/dial.h"
 
 #define CONNECT_MS 1000
+#define STAPLES_POLL_MS 20
 #define RETRY_MS 1000
 #define BACKOFF_MAX_MS 30000
 #define LOOKUP_NS (120 * NS_PER_S) /* the resolver has shorter timeouts of its own */
@@ -236,7 +237,9 @@ on_due(struct dial *d, short what)
 	(void)what;
 	if (d->links->w->stopping || (d->wanted != NULL && !d->wanted(d)))
 		return;
-	if (parse_address(d->host, address)) {
+	if (d->links->w->shared->lacks_staples) {
+		await(d, -1, on_due, STAPLES_POLL_MS);
+	} else if (parse_address(d->host, address)) {
 		keep_addresses(d, (struct str){ (const char *)address, sizeof(address) });
 		try_next(d, ENOMEM);
 	} else if ((d->lookup = lookup_start(d->links->hosts, &rq, &e)) == NULL) {

@@ -31,6 +31,7 @@ struct staple {
 	struct buf der; /* empty: none yet */
 	struct event *timer;
 	struct ocsp_query *query;
+	bool only_dials; /* of a gateway entry: the server runs without it */
 };
 
 struct stapler {
@@ -82,7 +83,7 @@ on_report(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	for (const struct staple *s = all->staples; s != NULL && !failed; s = s->next)
-		if (s->der.len == 0)
+		if (s->der.len == 0 && !s->only_dials)
 			return;
 	if (all->reported)
 		return;
@@ -116,7 +117,7 @@ fail(struct staple *s, const char *why)
 	char text[DURATION_TEXT_MAX];
 
 	duration_print(renew_later(s, RETRY_S), text);
-	if (s->stapler->reported)
+	if (s->stapler->reported || s->only_dials)
 		log_error("Bad OCSP status update for certificate '%s': %s, trying again in %s", s->file,
 		    why, text);
 	else
@@ -131,7 +132,7 @@ not_good(struct staple *s)
 	struct stapler *all = s->stapler;
 
 	log_error("Received OCSP status for certificate '%s': %s", s->file, status);
-	if (all->o->ocsp != STAPLE_ALWAYS && all->o->ocsp != STAPLE_MUST)
+	if (s->only_dials || (all->o->ocsp != STAPLE_ALWAYS && all->o->ocsp != STAPLE_MUST))
 		return;
 	if (all->reported)
 		all->setup.revoked(all->setup.ctx);
@@ -205,27 +206,42 @@ begin(struct staple *s)
 /* ---- all of them ---- */
 
 static int
-add_listener(struct stapler *all, const struct listener_settings *l, struct err *e)
+add_context(struct stapler *all, struct tls_context *context, const struct tls_options *tls, bool only_dials, struct err *e)
 {
-	const struct tls_options *tls = l->o.tls;
+	X509 *cert, *issuer;
+	struct event *timer;
 	struct staple *s;
-	X509 *cert;
 
-	for (size_t i = 0; (cert = tls_context_cert(l->tls, i)) != NULL; i++) {
+	for (size_t i = 0; (cert = tls_context_cert(context, i)) != NULL; i++) {
 		if (!staple_needed(all->o, cert))
 			continue;
-		if ((s = malloc(sizeof(*s))) == NULL)
+		if ((issuer = find_issuer(cert, i == 0 ? tls->cert_pem : tls->more[i - 1].cert_pem)) == NULL &&
+		    (issuer = find_issuer(cert, tls->ca_pem)) == NULL)
+			return (err_set(e, "OCSP: no issuers found for '%s', in it or in ca_file", tls->cert_file));
+		if ((s = malloc(sizeof(*s))) == NULL || (timer = evtimer_new(all->setup.net.base, on_timer, s)) == NULL) {
+			free(s);
+			X509_free(issuer);
 			return (err_set(e, "out of memory"));
-		*s = (struct staple){ .next = all->staples, .stapler = all, .context = l->tls, .index = i,
-			.file = tls->cert_file, .cert = cert, .der = BUF_INIT(UINT16_MAX),
-			.issuer = find_issuer(cert, i == 0 ? tls->cert_pem : tls->more[i - 1].cert_pem),
-			.timer = evtimer_new(all->setup.net.base, on_timer, s) };
+		}
+		*s = (struct staple){ .next = all->staples, .stapler = all, .context = context, .index = i,
+			.file = tls->cert_file, .cert = cert, .issuer = issuer, .der = BUF_INIT(UINT16_MAX),
+			.timer = timer, .only_dials = only_dials };
 		all->staples = s;
-		if (s->timer == NULL)
-			return (err_set(e, "out of memory"));
-		if (s->issuer == NULL && (s->issuer = find_issuer(cert, tls->ca_pem)) == NULL)
-			return (err_set(e, "OCSP: no issuers found for '%s', in it or in ca_file", s->file));
 	}
+	return (0);
+}
+
+static int
+add_contexts(struct stapler *all, const struct settings *s, struct err *e)
+{
+	struct err why;
+
+	for (enum listener_id id = 0; id < LISTENER_COUNT; id++)
+		if (id != LISTENER_LEAF && add_context(all, s->listeners[id].tls, s->listeners[id].o.tls, false, e) != 0)
+			return (-1);
+	for (size_t i = 0; i < s->o.gateways.n; i++)
+		if (add_context(all, s->gateway_tls[i], s->o.gateways.at[i].tls, true, &why) != 0)
+			log_error("Gateway %s is dialled without an OCSP staple: %s", s->o.gateways.at[i].name, why.text);
 	return (0);
 }
 
@@ -241,14 +257,13 @@ stapler_new(const struct stapler_setup *setup, const struct settings *s, struct 
 	}
 	all->setup = *setup;
 	all->o = &s->o;
-	for (enum listener_id id = 0; id < LISTENER_COUNT; id++) {
-		if (id != LISTENER_LEAF && add_listener(all, &s->listeners[id], e) != 0) {
-			stapler_free(all);
-			return (NULL);
-		}
+	if (add_contexts(all, s, e) != 0) {
+		stapler_free(all);
+		return (NULL);
 	}
 	for (struct staple *staple = all->staples; staple != NULL; staple = staple->next)
 		begin(staple);
+	event_active(all->report, EV_TIMEOUT, 0);
 	return (all);
 }
 
@@ -262,8 +277,7 @@ stapler_free(struct stapler *all)
 	while ((s = all->staples) != NULL) {
 		all->staples = s->next;
 		ocsp_query_cancel(s->query);
-		if (s->timer != NULL)
-			event_free(s->timer);
+		event_free(s->timer);
 		X509_free(s->issuer);
 		buf_free(&s->der);
 		free(s);

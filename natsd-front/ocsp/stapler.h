@@ -13,7 +13,7 @@ struct stapler;
 struct stapler_setup {
 	struct ocsp_network net;
 	struct ocsp_cache *cache;
-	/* Once, from the event loop: every certificate has its staple, or `failure` says why one has
+	/* Once, from the event loop: every listener's certificate has its staple, or `failure` says why one has
 	 * not.  It may free the stapler, which otherwise keeps trying. */
 	void (*ready)(void *ctx, const char *failure);
 	void (*revoked)(void *ctx); /* later, in the modes `must` and `always` */

@@ -151,7 +151,7 @@ front_open(struct front *f)
 	struct ctl_ready ready = { 0 };
 	struct err e;
 
-	if (!f->waits_synced || f->waits_staples || f->waits_ocsp_cache || f->waits_resolver ||
+	if (!f->waits_synced || f->shared->lacks_staples || f->waits_ocsp_cache || f->waits_resolver ||
 	    f->stopping)
 		return;
 	f->waits_synced = false;

@@ -55,7 +55,7 @@ struct front {
 	struct peer_checks *peer_checks;
 	struct ocsp_cache ocsp_cache;
 	struct update_log *updates; /* for the resolver; NULL: none */
-	bool waits_staples, waits_ocsp_cache, waits_resolver; /* before clients are let in */
+	bool waits_ocsp_cache, waits_resolver; /* before clients are let in */
 	struct lookup_link *http;     /* for the URL resolver and OCSP */
 	struct front_thread *threads; /* [shared->nworkers] */
 	struct doorbell *bells;	      /* [front_threads], of the workers, as they came */

@@ -22,7 +22,7 @@ on_first_staples(void *arg, const char *failure)
 
 	if (failure != NULL)
 		fatal("%s", failure);
-	f->waits_staples = false;
+	f->shared->lacks_staples = false;
 	front_open(f);
 }
 
@@ -34,7 +34,7 @@ on_cache(void *arg)
 		.cache = &f->ocsp_cache, .revoked = on_revoked, .ctx = f };
 	struct err e;
 
-	if (f->waits_staples && f->stapler == NULL &&
+	if (f->shared->lacks_staples && f->stapler == NULL &&
 	    (f->stapler = stapler_new(&setup, f->settings, &e)) == NULL)
 		fatal("%s", e.text);
 	f->waits_ocsp_cache = false;
@@ -56,7 +56,7 @@ front_ocsp_make(struct front *f, struct err *e)
 	f->ocsp_cache = (struct ocsp_cache){ .shared = f->shared, .loaded = on_cache, .ctx = f };
 	ocsp_cache_configure(&f->ocsp_cache, o);
 	f->waits_ocsp_cache = options_keep_ocsp(o);
-	f->waits_staples = options_need_staples(o);
+	f->shared->lacks_staples = options_need_staples(o);
 	f->peer_checks = peer_checks_new(&(struct ocsp_network){ f->base, f->http }, &f->ocsp_cache);
 	return (f->peer_checks == NULL ? err_set(e, "no memory") : 0);
 }
@@ -68,7 +68,7 @@ front_ocsp_offer(struct front *f, struct err *e)
 		.cache = &f->ocsp_cache, .revoked = on_revoked, .ctx = f };
 	bool staples = options_need_staples(&f->next->o);
 
-	if (f->waits_staples)
+	if (f->shared->lacks_staples)
 		return (err_set(e, "the first OCSP staples are still being fetched; try again"));
 	if (staples && (f->next_stapler = stapler_new(&setup, f->next, e)) == NULL)
 		return (-1);

@@ -11,6 +11,7 @@
 #include "common/tls/chain.h"
 #include "natsd-front/tls/alert.h"
 #include "natsd-front/tls/context.h"
+#include "natsd-front/tls/dial_staple.h"
 #include "natsd-front/tls/key.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/ticket.h"
@@ -115,6 +116,8 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 		return (err_set(e, "no memory"));
 	if (use == TLS_CLIENTS && o->ocsp_peer.verify)
 		tls_alert_prepare(ctx);
+	if (use == TLS_DIAL)
+		dial_staple_prepare(ctx);
 	if (offer(ctx, o, e) != 0 || present(t, ctx, e) != 0)
 		return (-1);
 	if (use == TLS_CLIENTS && (o->verify || o->verify_optional))
@@ -248,20 +251,36 @@ tls_context_staple(struct tls_context *t, size_t i, struct str der)
 	return (0);
 }
 
+void *
+tls_context_staple_copy(SSL *ssl, size_t *n)
+{
+	struct tls_context *t = NULL;
+	void *copy = NULL;
+
+	if (SSL_CTX_get_tlsext_status_arg(SSL_get_SSL_CTX(ssl), &t) != 1 || t == NULL)
+		return (NULL);
+	pthread_mutex_lock(&t->staples_lock);
+	for (const struct own *own = t->own; own < t->own + t->nown && copy == NULL; own++)
+		if (own->staple != NULL && own->leaf == SSL_get_certificate(ssl)) {
+			copy = OPENSSL_memdup(own->staple, own->staple_len);
+			*n = own->staple_len;
+		}
+	pthread_mutex_unlock(&t->staples_lock);
+	return (copy);
+}
+
 /* The library's callback for a client that asks for the status of the chosen certificate. */
 static int
 send_staple(SSL *ssl, void *context)
 {
-	struct tls_context *t = context;
-	void *copy = NULL;
+	size_t n;
+	void *copy = tls_context_staple_copy(ssl, &n);
 
-	pthread_mutex_lock(&t->staples_lock);
-	for (const struct own *own = t->own; own < t->own + t->nown && copy == NULL; own++)
-		if (own->staple != NULL && own->leaf == SSL_get_certificate(ssl) &&
-		    (copy = OPENSSL_memdup(own->staple, own->staple_len)) != NULL)
-			SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)own->staple_len);
-	pthread_mutex_unlock(&t->staples_lock);
-	return (copy != NULL ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK);
+	(void)context;
+	if (copy == NULL)
+		return (SSL_TLSEXT_ERR_NOACK);
+	SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)n);
+	return (SSL_TLSEXT_ERR_OK);
 }
 
 static int

@@ -35,4 +35,7 @@ X509 *tls_context_cert(const struct tls_context *, size_t i);
 /* tls_context_staple - the OCSP response for it from now on: the one thing that changes.  0; -1. */
 int tls_context_staple(struct tls_context *, size_t i, struct str der);
 
+/* tls_context_staple_copy - that of the certificate which this handshake shows, for OPENSSL_free(); NULL: none, or no memory. */
+void *tls_context_staple_copy(SSL *, size_t *n);
+
 #endif

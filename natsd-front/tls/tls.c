@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-front/tls/dial_staple.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/tls/why.h"
 
@@ -26,7 +27,7 @@ tls_new(const struct tls_context *context, enum tls_use use)
 		return (NULL);
 	t->ssl = SSL_new(tls_context_ssl(context, use));
 	bio = tls_bio_new(&t->io);
-	if (t->ssl == NULL || bio == NULL) {
+	if (t->ssl == NULL || bio == NULL || (use == TLS_DIAL && (t->dial_staple = dial_staple_new()) == NULL)) {
 		BIO_free(bio);
 		tls_free(t, NULL);
 		ERR_clear_error();
@@ -67,6 +68,7 @@ tls_free(struct tls *t, struct blob_store *here)
 	if (t->unsent != NULL)
 		blob_drop(here, t->unsent);
 	tls_peer_free(t->peer);
+	dial_staple_free(t->dial_staple);
 	free(t->expected_name);
 	free(t->unverified);
 	sk_X509_pop_free(t->path, X509_free);
@@ -84,9 +86,9 @@ on_message(int write, int version, int type, const void *p, size_t n, SSL *ssl, 
 	struct tls *t = arg;
 
 	(void)version;
-	(void)p;
-	(void)n;
 	(void)ssl;
+	if (t->dial_staple != NULL && type == SSL3_RT_HANDSHAKE)
+		dial_staple_note(t->dial_staple, write, (struct str){ p, n });
 	if (write || !t->established || type != SSL3_RT_HANDSHAKE)
 		return;
 	if (++t->idle_records <= TLS_IDLE_RECORDS_MAX)
@@ -102,17 +104,27 @@ wants_input(const struct tls *t, int rc)
 	return (SSL_get_error(t->ssl, rc) == SSL_ERROR_WANT_READ && !t->flooded);
 }
 
+static enum tls_result
+finish_handshake(struct tls *t, struct buf *out, size_t flight_at, struct err *e)
+{
+	t->established = t->dial_staple == NULL || dial_staple_apply(t->dial_staple, t->ssl, out, flight_at, e) == 0;
+	dial_staple_free(t->dial_staple);
+	t->dial_staple = NULL;
+	return (t->established ? TLS_OK : TLS_FAILED);
+}
+
 enum tls_result
 tls_handshake(struct tls *t, struct buf *out, struct err *e)
 {
-	enum tls_result result = TLS_OK;
+	size_t flight_at = out->len;
+	enum tls_result result;
 	int rc;
 
 	ERR_clear_error();
 	t->io.out = out;
 	rc = SSL_do_handshake(t->ssl);
 	if (rc == 1) {
-		t->established = true;
+		result = finish_handshake(t, out, flight_at, e);
 	} else if (wants_input(t, rc)) {
 		result = TLS_MORE;
 	} else {

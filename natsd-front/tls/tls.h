@@ -47,6 +47,7 @@ struct tls {
 	struct tls_io io;
 	char *unverified;      /* certificates that failed, for the log; NULL: none */
 	char *expected_name;   /* TLS_DIAL: of the server */
+	struct dial_staple *dial_staple; /* TLS_DIAL, until it is established */
 	struct tls_peer *peer; /* NULL: the client showed no certificate */
 	struct stack_st_X509 *path; /* its verified chain; NULL: none, or a resumed session */
 	struct blob *unsent;   /* sealed, not yet written */

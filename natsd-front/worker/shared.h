@@ -82,6 +82,7 @@ struct shared {
 	_Atomic size_t errand_bytes; /* of the messages that wait for the resolver */
 	_Atomic uint64_t pinned_account_fails;
 	struct ocsp_cache_stats ocsp_cache;
+	atomic_bool lacks_staples; /* the first ones are being fetched: a server that staples would refuse this one */
 	uint64_t natsd_life;
 	bool restarted; /* an earlier front of this server has run */
 	int64_t start_mono_ns;

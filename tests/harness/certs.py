@@ -80,13 +80,13 @@ def _key(kind, path):
 	os.chmod(path, 0o644)
 
 
-def make(name, issuer, extensions="", start=-3600, end=3600, digest="sha256", key=None):
+def make(name, issuer, extensions="", start=-3600, end=3600, digest="sha256", key=None, kind="ec"):
 	"""Any certificate, valid or not.  issuer None: self-signed; no extensions: version 1; start and
 	end: seconds from now; key: the file of an existing one."""
 	cert = Cert(_path("cert.pem"), key or _path("key.pem"))
 	request, config, index = _path("csr"), _path("cnf"), _path("index")
 	if key is None:
-		_key("ec", cert.key)
+		_key(kind, cert.key)
 	with open(config, "w") as f, open(index, "w"):
 		f.write(f"[test]\ndatabase={index}\npolicy=names\nrand_serial=yes\n"
 		        f"[names]\ncommonName=supplied\n[wanted]\n{extensions}\n")

@@ -46,9 +46,10 @@ class Checked(certs.Cert):
 	"""status: good, revoked, unknown or away.  about: the responder answers for that certificate instead.
 	responder: the start of the URL that it names."""
 
-	def __init__(self, status="good", extensions="", signer=CA, about=None, responder=f"http://127.0.0.1:{HTTPD.server_port}"):
+	def __init__(self, status="good", extensions="", signer=CA, about=None, responder=f"http://127.0.0.1:{HTTPD.server_port}",
+	             kind="ec"):
 		url = f"{responder}/{len(KNOWN)}"
-		made = certs.make(f"c{len(KNOWN)}", CA, f"authorityInfoAccess=OCSP;URI:{url}\n{extensions}")
+		made = certs.make(f"c{len(KNOWN)}", CA, f"authorityInfoAccess=OCSP;URI:{url}\n{extensions}", kind=kind)
 		super().__init__(made.cert, made.key)
 		self.status, self.signer, self.about, self.asked = status, signer, about, 0
 		self.next_update = ("-nmin", "10")

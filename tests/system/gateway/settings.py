@@ -3,12 +3,13 @@
 
 import signal
 
-from harness import Server, equal, main, seconds, test, true, wait_until
+from harness import Server, becomes, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.claims import rejection
 from harness.gateways import SuperCluster, config, gateway_port, inbound, outbound
 from harness.ocsp_responder import CA, Checked
 from harness.operate import reload
+from harness.topology import nats_server
 from harness.wire import Client
 from harness.wire_tls import TlsClient
 
@@ -111,13 +112,28 @@ def stapling_servers_refuse_revoked_peers():
 
 @test(server=False, natsd_only=True)
 def certificate_that_only_dials_needs_no_staple():
-	"""natsd sends none when it dials, so a responder that is away must not prevent the start."""
+	"""A responder that is away does not prevent the start."""
 	own = tls(Checked("away", "tlsfeature=status_request\nsubjectAltName=" + LOOPBACK))
 	with SuperCluster() as net:
 		a = net.add("A", more=tls(ONE))
 		entry = f'gateways: [{{ name: A, url: "nats://127.0.0.1:{gateway_port(a)}", {own} }}]'
 		with Server(f'gateway {{ name: B, listen: "127.0.0.1:-1", {entry}\n{tls(ONE)} }}') as b:
 			Client(b).flush()
+
+
+@test(server=False, natsd_only=True)
+def mixed_stapling():
+	"""nats-server wants a staple from the server that dials, too.  An entry may have a certificate of its own, of any size."""
+	def block(names=LOOPBACK):
+		return tls(Checked(extensions="tlsfeature=status_request\nsubjectAltName=" + names))
+	with SuperCluster() as net:
+		a = net.add("A", more=block(), binary=nats_server())
+		net.add("B", more=block())
+		net.settle()
+		large = block(LOOPBACK + "".join(f",DNS:host{i}.example.net" for i in range(1500)))
+		entry = f'gateways: [{{ name: A, url: "nats://127.0.0.1:{gateway_port(a)}", {large} }}]'
+		with Server(f'gateway {{ name: C, listen: "127.0.0.1:-1", {entry}\n{tls(ONE)} }}'):
+			becomes(lambda: sorted(inbound(a)), ["B", "C"])
 
 
 main()

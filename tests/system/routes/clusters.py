@@ -454,6 +454,23 @@ add("stapling", lambda: stapling(None), server=False)
 add("mixed_stapling", lambda: stapling(nats_server()), server=False, natsd_only=True)
 
 
+def stapling_when_natsd_dials(kind, more):
+	"""With one curve that natsd does not offer first, nats-server asks for a second ClientHello."""
+	cert = ocsp_responder.Checked(extensions="tlsfeature=status_request\nsubjectAltName=IP:127.0.0.1", kind=kind)
+	block = f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{ocsp_responder.CA.cert}", timeout: 20\n%s }}'
+	with Cluster() as cluster:
+		first = cluster.add(binary=nats_server(), inside=block % more)
+		cluster.add([first], inside=block % "")
+		cluster.settle()
+		true("missing OCSP Staple" not in first.log(), "no connection was refused")
+
+
+for name, kind, more in (("ec", "ec", ""), ("rsa", "rsa", ""), ("ed25519", "ed25519", ""),
+                         ("second_hello", "ec", "curve_preferences: [CurveP384]")):
+	add("mixed_stapling_when_natsd_dials_" + name, lambda kind=kind, more=more: stapling_when_natsd_dials(kind, more),
+	    server=False, natsd_only=True)
+
+
 @pair_test
 def a_deletion_reaches_a_server_that_was_away(cluster, binaries):
 	def start(i):

@@ -16,6 +16,7 @@
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/conn.h"
 #include "common/tls/key_channel.h"
+#include "natsd-front/tls/dial_staple.h"
 #include "natsd-front/tls/library.h"
 #include "natsd-front/tls/rate.h"
 #include "natsd-front/tls/tls.h"
@@ -451,6 +452,25 @@ START_TEST(test_looks)
 }
 END_TEST
 
+/* The message callback sees a CertificateRequest before OpenSSL has checked it. */
+START_TEST(test_damaged_certificate_request)
+{
+	static const char request[] = "\x0d\0\0\x0f" "\0" "\0\x0c" "\0\x0d\0\x04" "abcd" "\0\x05\0\0";
+
+	for (size_t i = 0; i < sizeof(request) - 1; i++) {
+		struct dial_staple *d = dial_staple_new();
+		char damaged[sizeof(request)];
+
+		ck_assert_ptr_nonnull(d);
+		memcpy(damaged, request, sizeof(request));
+		damaged[i] = 0x7f;
+		dial_staple_note(d, false, (struct str){ request, i });
+		dial_staple_note(d, false, (struct str){ damaged, sizeof(request) - 1 });
+		dial_staple_free(d);
+	}
+}
+END_TEST
+
 static void
 make_pairs(void)
 {
@@ -482,6 +502,7 @@ UNIT_MAIN("tls",
     tcase_add_test(tc, test_key_update_flood);
     tcase_add_test(tc, test_no_renegotiation);
     tcase_add_test(tc, test_many_at_once);
+    tcase_add_test(tc, test_damaged_certificate_request);
     tcase_add_test(tc, test_bio);
     tcase_add_test(tc, test_rate);
     tcase_add_test(tc, test_looks);)
