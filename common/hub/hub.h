@@ -150,8 +150,9 @@ struct hub_link *hub_sibling(struct hub *);
 int hub_send_group(struct hub *, const struct frame_group *);
 
 /* hub_watch - is there a subscription to exactly that subject, in that queue group or, without one, in none?
- * role->heard() hears it now, and whenever it changes.  Each front has to be asked: in catalogue(). */
-void hub_watch(struct hub_link *, const struct frame_watch *);
+ * role->heard() hears it now, and whenever it changes.  Each front has to be asked: in catalogue().
+ * -1: the question could not be sent, which is logged. */
+int hub_watch(struct hub_link *, const struct frame_watch *);
 void hub_unwatch(struct hub_link *, uint32_t account, uint64_t id);
 
 /* hub_traced - the reply to a request with FRAME_MSG_DRY_RUN, which finishes it. */

@@ -236,11 +236,13 @@ hub_publish(struct hub_link *l, const struct frame_pub *pub)
 	return (frame_send_pub(l->out, pub, NULL));
 }
 
-void
+int
 hub_watch(struct hub_link *l, const struct frame_watch *f)
 {
-	if (!l->peer_gone && frame_send_watch(l->out, f, NULL) != 0)
-		log_error("to watch " STR_FMT ": %s", STR_ARG(f->subject), ring_why(ring_out_ring(l->out)));
+	if (l->peer_gone || frame_send_watch(l->out, f, NULL) == 0)
+		return (0);
+	log_error("to watch " STR_FMT ": %s", STR_ARG(f->subject), ring_why(ring_out_ring(l->out)));
+	return (-1);
 }
 
 /* If it cannot be sent, the next one completes this trace too. */

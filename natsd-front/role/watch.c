@@ -103,10 +103,9 @@ is_on_its_way(struct worker *w, const struct watch *x)
 }
 
 static void
-tell(struct worker *w, struct watch *x)
+tell(struct worker *w, const struct account *a, uint64_t id, bool heard)
 {
-	struct frame_heard f = { .account = x->account->id, .id = x->id,
-		.change = ++w->shared->watches->changes, .heard = x->heard };
+	struct frame_heard f = { .account = a->id, .id = id, .change = ++w->shared->watches->changes, .heard = heard };
 
 	peer_send_heard(w, &f);
 }
@@ -124,7 +123,7 @@ look_again(void *arg, void *item)
 
 	if (x->account == t->account && look(t->worker, x) != x->heard) {
 		x->heard = !x->heard;
-		tell(t->worker, x);
+		tell(t->worker, x->account, x->id, x->heard);
 	}
 	return (true);
 }
@@ -162,15 +161,14 @@ watch_touched(struct worker *w, struct account *a, struct str subject)
 
 /* ---- what natsd-js says ---- */
 
-int
-watch_begin(struct worker *w, uint64_t life, struct account *a, const struct frame_watch *f)
+/* NULL: no memory. */
+static struct watch *
+watch_add(struct watches *all, uint64_t life, struct account *a, const struct frame_watch *f)
 {
-	struct watches *all = w->shared->watches;
 	struct watch *x = calloc(1, sizeof(*x) + f->subject.n + f->queue.n);
-	int rc = 0;
 
 	if (x == NULL)
-		return (-1);
+		return (NULL);
 	x->account = a;
 	x->id = f->id;
 	x->life = life;
@@ -180,20 +178,30 @@ watch_begin(struct worker *w, uint64_t life, struct account *a, const struct fra
 	memcpy(x->text, f->subject.p, f->subject.n);
 	if (f->queue.n > 0)
 		memcpy(x->text + f->subject.n, f->queue.p, f->queue.n);
-	pthread_mutex_lock(&all->lock);
-	watch_drop(all, id_table_get(&all->by_id, f->id));
 	LIST_INSERT_HEAD(&all->list, x, link);
 	atomic_fetch_add(&all->count, 1);
-	if (id_table_put(&all->by_id, x->id, x) != 0 ||
-	    filter_tree_add(&all->by_subject, f->subject, x, &x->entry) != 0) {
-		watch_drop(all, x);
-		rc = -1;
-	} else if (!(x->heard = look(w, x) || is_on_its_way(w, x)) || !x->matching ||
-	    (f->flags & FRAME_WATCH_DOUBTS) != 0) {
-		tell(w, x);
-	}
+	if (id_table_put(&all->by_id, x->id, x) == 0 && filter_tree_add(&all->by_subject, f->subject, x, &x->entry) == 0)
+		return (x);
+	watch_drop(all, x);
+	return (NULL);
+}
+
+int
+watch_begin(struct worker *w, uint64_t life, struct account *a, const struct frame_watch *f)
+{
+	struct watches *all = w->shared->watches;
+	bool presumes = (f->flags & FRAME_WATCH_MATCHING) != 0 && (f->flags & FRAME_WATCH_DOUBTS) == 0;
+	bool heard = presumes; /* requests in natsd-js wait for the answer, so it is also sent without memory */
+	struct watch *x;
+
+	pthread_mutex_lock(&all->lock);
+	watch_drop(all, id_table_get(&all->by_id, f->id));
+	if ((x = watch_add(all, life, a, f)) != NULL)
+		heard = x->heard = look(w, x) || is_on_its_way(w, x);
+	if (!heard || !presumes)
+		tell(w, a, f->id, heard);
 	pthread_mutex_unlock(&all->lock);
-	return (rc);
+	return (x != NULL ? 0 : -1);
 }
 
 void

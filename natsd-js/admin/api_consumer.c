@@ -13,7 +13,6 @@
 #include "natsd-js/stream/advisory.h"
 
 #define CONSUMERS_DEFAULT 1000 /* of a stream, if neither it, its account nor the server has a limit */
-#define INTEREST_WAIT_NS NS_PER_S
 
 /* For the requests that the consumer's own server answers. */
 static struct js_consumer *
@@ -23,12 +22,6 @@ find_online(struct api_call *c)
 }
 
 /* A client binds to a push consumer whose info lacks push_bound, so that waits for the front's first report. */
-static bool
-awaits_interest(const struct js_consumer *o)
-{
-	return (o->push.watch.id != 0 && o->push.watch.change == 0 && o->js->now - o->active_at < INTEREST_WAIT_NS);
-}
-
 int
 api_consumer_info(struct api_call *c)
 {
@@ -38,7 +31,7 @@ api_consumer_info(struct api_call *c)
 		return (api_refuse(c, API_NOT_EMPTY_REQUEST));
 	if ((o = find_online(c)) == NULL)
 		return (-1);
-	if ((awaits_interest(o) && request_defer(c->rq, WAIT_PEER)) || request_yield(c->rq, consumer_prepare_info(o)))
+	if ((watch_awaits_report(&o->push.watch) && request_defer(c->rq, WAIT_PEER)) || request_yield(c->rq, consumer_prepare_info(o)))
 		return (0);
 	consumer_info_write(c->j, o, CONFIG_WITH_VERSIONS);
 	if (diagnosis_is_asked(c->rq))

@@ -8,8 +8,6 @@
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 
-#define INQUIRY_NS NS_PER_S
-
 int
 meta_create_consumer(struct api_call *c, struct str name, struct consumer_config **config)
 {
@@ -59,11 +57,11 @@ meta_has_interest(struct api_call *c, void *asset)
 	if (p == NULL || !str_eq(p->watch.subject, old->deliver_subject) || !str_eq(p->watch.queue, old->deliver_group)) {
 		asset_end_inquiry(a);
 		p = a->inquiry = must_alloc(sizeof(*p));
-		*p = (struct inquiry){ .watch.changed = on_inquiry, .began_at = c->js->now };
+		*p = (struct inquiry){ .watch.changed = on_inquiry };
 		watch_begin(c->account, &p->watch, must_copy(&p->memory, old->deliver_subject),
 		    must_copy(&p->memory, old->deliver_group));
 	}
-	if (p->watch.change == 0 && c->js->now - p->began_at < INQUIRY_NS && request_defer(c->rq, WAIT_PEER))
+	if (watch_awaits_report(&p->watch) && request_defer(c->rq, WAIT_PEER))
 		return (false);
 	bound = p->interest;
 	asset_end_inquiry(a);

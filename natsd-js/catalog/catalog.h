@@ -42,7 +42,6 @@ struct catalog { /* the assets of one account */
 
 struct inquiry { /* whether a deliver subject has a subscriber */
 	struct watch watch;
-	int64_t began_at;
 	bool interest;
 	struct arena memory;
 };

@@ -106,8 +106,7 @@ watch_send(struct jetstream *js, struct watch *w)
 	struct hub_link *link = hub_front(js->hub, 0);
 
 	w->change = 0; /* each front numbers its reports anew */
-	if (link != NULL && subject_valid_publish(w->subject))
-		hub_watch(link, &f);
+	w->is_lost = !subject_valid_publish(w->subject) || (link != NULL && hub_watch(link, &f) != 0);
 }
 
 void
@@ -145,6 +144,12 @@ watch_end(struct jetstream *js, struct watch *w)
 		hub_unwatch(link, w->account, w->id);
 	pthread_mutex_unlock(&js->watch_lock);
 	w->id = 0;
+}
+
+bool
+watch_awaits_report(const struct watch *w)
+{
+	return (w->id != 0 && w->change == 0 && !w->is_lost);
 }
 
 void

@@ -58,15 +58,18 @@ struct watch { /* a member of its owner, who sets `changed` */
 	uint32_t account;
 	bool matching;		   /* any subscription that matches counts, not only an equal one */
 	bool doubts;		   /* a matching watch that does not presume interest */
+	bool is_lost;		   /* the front could not be asked */
 	struct str subject, queue; /* borrowed until watch_end */
 	LIST_ENTRY(watch) link;
 };
 
 /* watch_begin - `changed` is called soon, and whenever interest appears or goes.  A matching
  *	watch presumes interest, and is not told of it at first.
- * watch_end - fine when it has not begun. */
+ * watch_end - fine when it has not begun.
+ * watch_awaits_report - the first report on a watch that is not matching is still to come, with WAIT_PEER. */
 void watch_begin(struct js_account *, struct watch *, struct str subject, struct str queue);
 void watch_end(struct jetstream *, struct watch *);
+bool watch_awaits_report(const struct watch *);
 void watch_report(struct jetstream *, const struct frame_heard *);
 
 /* endpoints_announce - a slice of the subscriptions and watches, to a new front. */

@@ -263,10 +263,13 @@ hub_subscribe(struct hub *h, uint32_t account, uint64_t sid, struct str subject,
 		add_interest(sid, subject, false);
 }
 
-void
+int
 hub_watch(struct hub_link *link, const struct frame_watch *f)
 {
+	bool is_full = front.interest_count == INTERESTS_MAX;
+
 	add_interest(f->id, f->subject, true);
+	return (is_full ? -1 : 0);
 }
 
 void

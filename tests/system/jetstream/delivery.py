@@ -3,6 +3,7 @@
 
 import json
 import re
+import signal
 import time
 
 from harness import LONG, equal, main, read_text, seconds, true
@@ -228,6 +229,22 @@ def a_new_push_consumer_is_bound_in_its_first_info(js):
 		        f"PUB $JS.API.CONSUMER.INFO.S.{name} {infos.subject} 0\r\n\r\n")
 		info = infos.next().json
 		equal((info.get("name"), info.get("push_bound")), (name, expected))
+
+
+@scenario(settings(), natsd_only=True)
+def a_first_info_waits_for_a_slow_front(js):
+	js.stream(storage="memory")
+	js.listen("d.bound")
+	infos = js.listen()
+	js.server.signal_role("js", signal.SIGSTOP)
+	js.post("$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C", "deliver_subject": "d.bound"}}, reply="unused")
+	js.post("$JS.API.CONSUMER.INFO.S.C", reply=infos.subject)
+	js.flush()
+	js.server.signal_role("front", signal.SIGSTOP)
+	js.server.signal_role("js", signal.SIGCONT)
+	time.sleep(2.2)
+	js.server.signal_role("front", signal.SIGCONT)
+	has(infos.next().json, push_bound=True)
 
 
 @scenario()
