@@ -3,6 +3,7 @@
 100 clients pass numbered messages round a circle; 10 send requests to the development echoes of
 natsd-js and natsd-raft.  Everything a kill must not do is a Failure here: a message lost, doubled or
 out of order, a connection closed, a request answered never or twice, an effect missing or done twice.
+Status 503 is right only for an asker that has waited as long as docs/limits.md says; it then asks again.
 """
 
 import asyncio
@@ -15,6 +16,7 @@ CONNECT = b'CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_respond
 ECHO = {"js": "$SYS.REQ.DEV.ECHO.JS", "raft": "$SYS.REQ.DEV.ECHO.RAFT"}
 TICK_S = 0.02
 OUTSTANDING = 2
+ROLE_WAIT_S = 2  # natsd-front holds a request so long for an absent program, however slow the machine is
 
 
 class Peer(asyncio.Protocol):
@@ -57,7 +59,7 @@ class Peer(asyncio.Protocol):
 			body = bytes(self.buffer[at + 2:at + 2 + size])
 			del self.buffer[:end]
 			if words[0] == b"HMSG":
-				self.load.fail("%s was told %r" % (self.name, body[:60]))
+				self.status(words[1].decode(), body)
 			else:
 				self.message(words[1].decode(), body)
 			return True
@@ -75,6 +77,9 @@ class Peer(asyncio.Protocol):
 
 	def message(self, subject, body):
 		raise NotImplementedError
+
+	def status(self, subject, body):
+		self.load.fail("%s was told %r on %s" % (self.name, body[:60], subject))
 
 	def send(self, data):
 		self.transport.write(data)
@@ -131,11 +136,21 @@ class Asker(Peer):
 
 	def fill(self):
 		while len(self.open) < OUTSTANDING and self.asked < self.total:
-			payload = "%d-%d" % (self.number, self.asked)
 			self.open[self.asked] = time.monotonic()
-			self.send(("PUB %s _INBOX.%d.%d %d\r\n%s\r\n" % (ECHO[self.role], self.number,
-			           self.asked, len(payload), payload)).encode())
+			self.ask(self.asked)
 			self.asked += 1
+
+	def ask(self, number):
+		payload = "%d-%d" % (self.number, number)
+		self.send(("PUB %s _INBOX.%d.%d %d\r\n%s\r\n" % (ECHO[self.role], self.number, number, len(payload), payload)).encode())
+
+	def status(self, subject, body):
+		"""If a refused request took effect all the same, the judge finds that effect twice."""
+		number = int(subject.rsplit(".", 1)[1])
+		if body.startswith(b"NATS/1.0 503") and number in self.open and time.monotonic() - min(self.open.values()) >= ROLE_WAIT_S:
+			asyncio.get_running_loop().call_later(TICK_S, self.ask, number)
+		else:
+			super().status(subject, body)
 
 	def message(self, subject, body):
 		number = int(subject.rsplit(".", 1)[1])

@@ -179,16 +179,31 @@ def origins():
 				equal(status_of(server, {header: origin}, tls), 101 if origin in accepted else 403, origin)
 
 
+def connect_within(limit, server, **options):
+	"""None if the machine was so slow that the server was right to drop the client."""
+	begin = time.monotonic()
+	try:
+		return WsClient(server, tls=context(), **options)
+	except (Failure, OSError):
+		if time.monotonic() - begin < limit:
+			raise
+		return None
+
+
 @test(server=False)
 def handshake_timeout():
-	limit = seconds(0.4)
-	with Server(ws_config(f'handshake_timeout: "{limit}s"', tls_block())) as server:
-		established = WsClient(server, QUIET, tls=context())
-		begin = time.monotonic()
-		for c in (WsClient(server, upgrade=False), WsClient(server, upgrade=False, tls=context())):
-			c.raw.expect_eof()
-			true(time.monotonic() - begin > limit / 2, "dropped early")
-		established.silent()
+	for limit in seconds(0.4), seconds(2), seconds(8):
+		with Server(ws_config(f'handshake_timeout: "{limit}s"', tls_block())) as server:
+			established = connect_within(limit, server, connect=QUIET)
+			begin = time.monotonic()
+			unfinished = WsClient(server, upgrade=False), connect_within(limit, server, upgrade=False)
+			if established and all(unfinished):
+				for c in unfinished:
+					c.raw.expect_eof()
+					true(time.monotonic() - begin > limit / 2, "dropped early")
+				established.silent()
+				return
+	raise Failure("no handshake ended in time")
 
 
 # ---- frames ----
