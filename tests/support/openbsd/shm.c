@@ -10,10 +10,13 @@
 
 #include "tests/unit/common/openbsd_stand_in.h"
 
+/* /dev/shm stands for the mfs.  On a disk, a write to a ring would wait for the writeback of its page. */
 int
 shm_mkstemp(char *pattern)
 {
-	return (mkostemp(pattern, O_CLOEXEC));
+	int fd = open("/dev/shm", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+
+	return (fd != -1 ? fd : mkostemp(pattern, O_CLOEXEC));
 }
 
 int
