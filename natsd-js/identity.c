@@ -14,6 +14,18 @@ this_server(const struct options *o)
 	return ((struct store_user){ str_of(o->server_name), o->js_cluster_size > 0 });
 }
 
+/* The name must not be recorded before this has succeeded, since its absence is the only other sign. */
+static bool
+keep_age(struct disk *disk)
+{
+	struct err err;
+
+	if (!store_user_is_early(disk) || disk_replace(disk, DISK_ROOT, STORE_EARLY_FILE, "", 0, &err) == 0)
+		return (true);
+	log_warn("JetStream cannot record the server's name in its store: %s", err.text);
+	return (false);
+}
+
 /* A member's store stays that member's while a single server uses it, for instance for a rescue. */
 int
 identity_check(struct disk *disk, const struct options *o, bool *is_outdated, struct err *err)
@@ -27,6 +39,8 @@ identity_check(struct disk *disk, const struct options *o, bool *is_outdated, st
 		return (err_sys(err, "read the store's file \"" STORE_USER_FILE "\""));
 	last = store_user_read((struct str){ (const char *)file, file == NULL ? 0 : bytes });
 	*is_outdated = !last.clustered && (self.clustered || !str_eq(last.name, self.name));
+	if (file == NULL && self.clustered)
+		*is_outdated = keep_age(disk);
 	if (last.clustered && self.clustered && !str_eq(last.name, self.name))
 		rc = err_set(err, "the store belongs to the cluster member \"" STR_FMT "\": set that server_name. To rename "
 		    "a member, move its streams away, remove it from the cluster and empty its store_dir", STR_ARG(last.name));

@@ -166,22 +166,43 @@ streams_part(uint64_t limit, bool clustered)
 	return (limit - MIN(limit / 2, OTHER_MEMORY_MAX));
 }
 
+/* Only in a cluster do memory streams outlast their server, so only a member can have some of an earlier release. */
+static bool
+is_early_member(const struct storage *st)
+{
+	int dir = st->clustered && st->files != -1 ? openat(st->files, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	struct disk *disk = dir == -1 ? NULL : disk_posix_unbounded(dir);
+	bool is_early = disk != NULL && store_user_is_early(disk);
+
+	if (disk == NULL && dir != -1)
+		close(dir);
+	disk_free(disk);
+	return (is_early);
+}
+
 /*
- * In a container the default capacity leaves room for everything else.  Earlier releases left none, so natsd-js can
- * extend the store for streams that need it.  An operator who sets a limit may use all memory.
+ * In a container the default capacity leaves room for everything else.  Earlier releases left none.  Their members
+ * keep that, and elsewhere natsd-js can extend the store for streams that need it.  An operator who sets a limit may
+ * use all memory.
  */
 static int
 open_memory(struct storage *st, const struct options *o, struct err *e)
 {
 	uint64_t limit = st->memory_limit = memory_limit(&st->contained), room;
 	uint64_t part = streams_part(limit, st->clustered);
+	bool is_lower;
 
 	if (limit < SMALL_LIMIT)
 		process_avoid_huge_pages();
 	if (volatile_make(&st->memory, limit + STORE_OVERHEAD, e) != 0)
 		return (-1);
 	room = st->memory.room - MIN(st->memory.room, STORE_OVERHEAD);
-	if (st->contained && o->js_max_memory < 0 && part < room) {
+	is_lower = st->contained && o->js_max_memory < 0 && part < room;
+	if (is_lower && is_early_member(st)) {
+		log_warn("This member keeps the default max_memory_store of releases before 1.0.0, %lld MB, with which the container "
+		    "may run out of memory; set that option, at best to %lld MB", (long long)(share(MIN(limit, room)) >> 20),
+		    (long long)(share(part) >> 20));
+	} else if (is_lower) {
 		if (disk_shm_withhold(st->memory.fd, part) != 0)
 			return (err_sys(e, "shared memory for memory streams"));
 		room = part;

@@ -89,6 +89,26 @@ def a_rolling_restart_to_a_lower_default_keeps_the_capacity_of_streams():
 
 
 @test(server=False, natsd_only=True)
+def a_member_of_an_earlier_release_keeps_its_default():
+	"""The default is 12 MiB, and was 48 MiB.  The stream is empty, and reserves nothing.  Earlier releases wrote no file `server`."""
+	with Cluster() as c:
+		c.js.stream(storage="memory")
+		for is_upgrade in True, False:
+			for node in c.servers:
+				node.finish()
+				if is_upgrade:
+					next(Path(node.dir).glob("**/natsd/server")).unlink()
+					node.configure(node.text.replace(", max_memory_store: 256MB", ""))
+					with_mounts(node, memory_limit(64 * MIB))
+				c.start(node)
+				becomes(node.health, "ok", 60)
+				node.wait_log("of releases before 1.0.0, 48 MB")
+				equal(page(node, "jsz")["config"]["max_memory"], 48 * MIB)
+		c.recover()
+		c.connect(c.servers[0]).store(*["s.a"] * 200, body="x" * 100000)
+
+
+@test(server=False, natsd_only=True)
 def streams_share_the_bytes_in_flight():
 	"""They have 512 KiB together.  Beyond that each may still have 64 KiB, so that none waits for another."""
 	def log_sizes():
