@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <malloc.h>
+#include <stdlib.h>
 
 #include "natsd-front/base/heap.h"
 
@@ -16,6 +17,18 @@ void
 heap_give_back(void)
 {
 	malloc_trim(0);
+}
+
+void *
+heap_resize(void *p, size_t n)
+{
+	return (p == NULL ? malloc(n) : realloc(p, n));
+}
+
+void
+heap_free(void *p)
+{
+	free(p);
 }
 
 size_t

@@ -6,7 +6,6 @@
 #include <openssl/rand.h>
 #include <openssl/ssl.h>
 #include <stdbool.h>
-#include <stdlib.h>
 
 #include "common/base/log.h"
 #include "common/crypto/library.h"
@@ -41,7 +40,7 @@ static bool begins; /* one thread only, yet */
 static void *
 fresh_memory(size_t n)
 {
-	void *p = malloc(n);
+	void *p = heap_resize(NULL, n);
 
 	if (p == NULL && begins)
 		fatal("natsd-front: no memory for OpenSSL");
@@ -76,7 +75,7 @@ give_memory(void *p, const char *file, int line)
 			k->at[k->n++] = p;
 			return;
 		}
-	free(p);
+	heap_free(p);
 }
 
 static void *
@@ -88,7 +87,7 @@ change_memory(void *p, size_t n, const char *file, int line)
 		give_memory(p, file, line);
 		return (NULL);
 	}
-	if ((p = realloc(p, n)) == NULL && begins)
+	if ((p = heap_resize(p, n)) == NULL && begins)
 		fatal("natsd-front: no memory for OpenSSL");
 	return (p);
 }
@@ -107,7 +106,7 @@ tls_library_thread_end(void)
 	keeps = false;
 	for (k = classes; k < classes + CLASSES; k++)
 		while (k->n > 0)
-			free(k->at[--k->n]);
+			heap_free(k->at[--k->n]);
 	OPENSSL_thread_stop();
 }
 
