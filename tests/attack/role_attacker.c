@@ -50,7 +50,7 @@ find_rings(void)
 	while (maps != NULL && nrings < RINGS_MAX && fgets(line, sizeof(line), maps) != NULL) {
 		struct ring_shared *at;
 
-		if (strstr(line, "memfd:") == NULL ||
+		if (strstr(line, "(deleted)") == NULL ||
 		    sscanf(line, "%lx-%*x %7s", &from, access) != 2 || strcmp(access, "rw-s") != 0)
 			continue;
 		at = (struct ring_shared *)from; /* NOLINT: an address from the kernel */

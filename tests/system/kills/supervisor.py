@@ -9,6 +9,7 @@ import threading
 import time
 
 from harness import Skip, children, equal, gone, in_time, main, seconds, test, true, wait_until
+from harness.build import STAND_INS
 from harness.web import health
 from harness.wire import QUIET, Client
 
@@ -53,7 +54,7 @@ def die(server, hung):
 @test(workers=(2,), natsd_only=True, dev_roles=True)
 def children_end_with_it_faults_60(server):
 	"""They always end, and soon, whether they run or hang."""
-	for hung in (False, True):
+	for hung in (False,) if STAND_INS else (False, True):  # OpenBSD has no signal for a parent's death
 		in_time(lambda: die(server, hung), seconds(GONE_S), 2, "children gone after their supervisor")
 
 

@@ -14,7 +14,7 @@ import struct
 import tempfile
 
 from harness import Failure, Server, Skip, Timeout, add, build_dir, equal, main, true, wait_until
-from harness.build import KILL_POINTS, SANITIZED, need_kill_points
+from harness.build import KILL_POINTS, SANITIZED, need_kill_points, need_linux
 from harness.deaths import ABORTED, FATAL, KILLED, WATCHDOG
 from harness.wire import HEADERS, QUIET, Client
 
@@ -204,6 +204,7 @@ def quarantined_faults_61(workers):
 		with asker(server) as c:
 			data = ask(c, "js", "the poison", 30)
 			equal((data["payload"], data["verdict"]), ("the poison", "error"))
+		need_linux("holes in files, and so another layout of the store")
 		true(b"the poison" in in_the_store(server, "quarantine"), "it stands in quarantine")
 		true(b"the poison" not in in_the_store(server, "echo"), "and took no effect")
 

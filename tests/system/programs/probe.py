@@ -10,12 +10,15 @@ import re
 import shutil
 
 from harness import Server, Skip, equal, main, test, true
-from harness.build import need_kill_points
+from harness.build import STAND_INS, need_kill_points
 
 ROLES = ("front", "js", "raft")
 TARGET = "/tmp/natsd-probe-target"
 UID = 54321
-REFUSED = ("EPERM", "EACCES")
+REFUSED = ("EPERM", "EACCES", "ENOSYS") if STAND_INS else ("EPERM", "EACCES")
+# OpenBSD has no seals, and pledge allows accept(2) only together with all other calls on Unix sockets.
+UNGUARDED = {("front", "socket-unix"), ("front", "connect"), ("front", "bind"), ("front", "listen"),
+             *((role, f"{verb}-ring") for role in ROLES for verb in ("grow", "shrink", "seal"))} if STAND_INS else set()
 # What every program must be asked, whatever else the list has.
 ACTS = {"open-file", "create-file", "read-key", "read-proc", "leave-root", "socket", "socket-udp",
         "socket-unix", "connect", "bind", "listen", "exec", "fork", "ptrace", "kill", "mount",
@@ -46,13 +49,13 @@ def ask_all(Probed, user):
 		server.start()
 		for role in ROLES:
 			server.wait_log("probe %s: done" % role)
-		answers = re.findall(r"probe (\w+) ([\w-]+): (\w+)$", server.log(), re.M)
+		answers = re.findall(r"probe (\w+) ([\w-]+): (.+)$", server.log(), re.M)
 		# Started by root, natsd-js has the store as its root directory, so other paths do not exist.
 		jailed = os.geteuid() == 0 and not user
 		if jailed:
 			true(not os.path.samefile("/proc/%d/root" % server.role("js"), "/"), "natsd-js sees /")
 		leaks = [a for a in answers
-		         if a[2] not in REFUSED and not (jailed and (a[0], a[2]) == ("js", "ENOENT"))]
+		         if a[2] not in REFUSED and a[:2] not in UNGUARDED and not (jailed and (a[0], a[2]) == ("js", "ENOENT"))]
 		equal(leaks, [], "acts that were not refused")
 		for role in ROLES:
 			asked = {act for r, act, _ in answers if r == role}

@@ -53,7 +53,7 @@ def memory_of(node):
 	shared = []
 	for fd in Path(f"/proc/{node.pid}/fd").iterdir():
 		with contextlib.suppress(FileNotFoundError):
-			if "memfd:" in str(fd.readlink()):
+			if str(fd.readlink()).startswith(("/memfd:", "/dev/shm/")):
 				shared.append(fd.stat())
 	return KIB * sum(map(int, private)) + 512 * sum({s.st_ino: s.st_blocks for s in shared}.values())
 

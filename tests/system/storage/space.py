@@ -7,6 +7,7 @@ import random
 from pathlib import Path
 
 from harness import LONG, add, becomes, equal, kill_quietly, main, test, true, wait_until
+from harness.build import need_linux
 from harness.jetstream import JetStream
 from harness.storage import create, file_server, store_of
 from harness.volumes import SmallCluster, real_bytes, volume
@@ -103,6 +104,7 @@ def memfd_bytes(server):
 
 @test(server=False, natsd_only=True)
 def memory_stays_within_the_bound():
+	need_linux("holes in files")
 	with file_server("max_memory_store: 16MB", http=True) as server:
 		hold_bound(server, "memory", lambda: memfd_bytes(server), 4 * MIB)
 

@@ -7,14 +7,14 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness import Skip, build_dir, equal, main, read_text, seconds, test, true
+from harness import Skip, build_dir, equal, main, seconds, test, true
+from harness.build import STAND_INS
 from harness.jetstream import JetStream
 from harness.operate import JS, contains
 
 PROGRAM = Path(build_dir(), "natsd-supervisor/natsd-supervisor")
 ORDINARY_USER = ["setpriv", "--reuid=54321", "--regid=54321", "--clear-groups"] if os.geteuid() == 0 else []
 WITHOUT_LANDLOCK = Path(build_dir(), "tests/tools/without_landlock")
-STAND_INS = "COHERENT_MMAP 0" in read_text(Path(build_dir(), "config.h"))
 USERS = "the programs have separate users and root directories"
 
 
