@@ -11,6 +11,7 @@ from harness import Closed, Failure, Timeout, equal, seconds
 
 Msg = collections.namedtuple("Msg", "subject sid reply header payload")
 
+MESSAGE_VERBS = (b"MSG ", b"HMSG ", b"RMSG ", b"LMSG ")
 READ_BYTES = 1 << 16  # recv() allocates what it is asked for, and malloc maps larger blocks anew each time
 
 QUIET = {"verbose": False, "pedantic": False}
@@ -158,6 +159,13 @@ class Client:
 			del self.buffer[:6]
 			self.send(b"PONG\r\n")
 
+	def _skip_ping_between(self, want):
+		"""On a slow machine, the server's first PING can come between two wanted messages."""
+		at = self.buffer.find(b"\r\nPING\r\n", 0, len(want) + 6) + 2
+		if self.auto_pong and at >= 2 and want.startswith(self.buffer[:at]) and want.startswith(MESSAGE_VERBS, at):
+			del self.buffer[at:at + 6]
+			self.send(b"PONG\r\n")
+
 	def line(self, timeout=None):
 		"""The next line, without CR LF."""
 		end = self._deadline(timeout)
@@ -181,6 +189,7 @@ class Client:
 		while True:
 			if not want.startswith(b"PING"):
 				self._skip_pings()
+				self._skip_ping_between(want)
 			if len(self.buffer) >= len(want):
 				break
 			if not want.startswith(self.buffer) and not b"PING\r\n".startswith(self.buffer):
