@@ -73,6 +73,7 @@ static const struct { /* NOLINT(clang-analyzer-optin.performance.Padding): this 
 	{ INET | UNIX, "getsockopt setsockopt", 1, { IS(1, SOL_SOCKET) } },
 	{ INET | DNS, "socket", 1, { IS(0, AF_INET) } },
 	{ INET | DNS, "socket", 1, { IS(0, AF_INET6) } },
+	{ STDIO, "ioctl", 1, { IS(1, SIOCGIFINDEX) } }, /* if_nametoindex; pledge_sysctl allows NET_RT_IFNAMES */
 	{ UNIX, "socket", 1, { IS(0, AF_UNIX) } },
 	{ DNS, "setsockopt", 2, { IS(1, IPPROTO_IP), IS(2, IP_RECVERR) } }, /* glibc's resolver insists on these two */
 	{ DNS, "setsockopt", 2, { IS(1, IPPROTO_IPV6), IS(2, IPV6_RECVERR) } },

@@ -11,7 +11,7 @@
 static int
 openbsd_chroot(const char *path)
 {
-	char empty[] = "/tmp/natsd-empty-XXXXXX";
+	char empty[] = "/dev/shm/natsd-empty-XXXXXX";
 
 	if (strcmp(path, "/var/empty") != 0)
 		return (chroot(path));

@@ -9,7 +9,7 @@ import threading
 
 from harness.certs import Authority, make
 from harness import LONG, Failure, becomes, equal, main, read_text, test, true, wait_until
-from harness.build import need_no_sanitizer
+from harness.build import need_linux, need_no_sanitizer
 from harness.operate import reload
 from harness.web import page
 from harness.wire import QUIET, Client, parse_msgs
@@ -219,6 +219,7 @@ def who_was_busy_and_is_idle_keeps_no_buffer_5_10(server):
 	"""A thousand connections, each in the midst of a message of 60 KB and with as much to be written to it; when
 	they are idle again, they cost what one costs that never was busy: memory for a message is lent."""
 	need_no_sanitizer()
+	need_linux("malloc_trim, which glibc's malloc needs")
 	clients = [Client(server, QUIET, rcvbuf=4096) for _ in range(BUSY)]
 	for i, c in enumerate(clients):
 		c.sub("to.%d" % i)

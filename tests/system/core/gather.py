@@ -5,6 +5,7 @@ import os
 import re
 
 from harness import equal, main, read_text, test, true
+from harness.build import need_linux
 from harness.wire import QUIET, Client
 
 ROUNDS = 300
@@ -35,6 +36,7 @@ def busy_threads(server):
 
 @test(workers=(2,), natsd_only=True)
 def share_a_thread(server):
+	need_linux("threads that workers share")
 	equal(busy_threads(server), 1)
 
 

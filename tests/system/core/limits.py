@@ -12,7 +12,7 @@ import struct
 import time
 
 from harness import LONG, REFUSALS, Failure, Skip, Timeout, equal, main, read_text, seconds, test, true, wait_until
-from harness.build import need_no_sanitizer
+from harness.build import STAND_INS, need_no_sanitizer
 from harness.topology import ALONE, peer
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
@@ -290,7 +290,7 @@ def vanishing_clients(server):
 		stays.flush()  # and answers PINGs
 		return given_up(server, c)
 	ends = {c: wait_until(lambda: gone(c), "the end of a vanished client", every=0.01) for c in lost}
-	for c in lost:
+	for c in () if STAND_INS else lost:  # OpenBSD has no TCP_USER_TIMEOUT
 		wait_until(lambda: stays.flush() is not None and not kernel_keeps(server, c), "the kernel to give up too", 5,
 		           every=0.05)
 	stays.close()

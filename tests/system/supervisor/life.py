@@ -20,6 +20,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 
 from harness import (Failure, Skip, add, build_dir, children, equal, gone, main,
                    proc_stat, read_text, seconds, test, true, wait_until)
+from harness.build import need_linux
 from harness.wire import HEADERS, QUIET, Client
 
 
@@ -196,6 +197,7 @@ def threads_follow_the_affinity(server):
 
 @test(start=False, natsd_only=True)
 def missing_landlock_is_logged(server):
+	need_linux("Landlock")
 	wrapped(server, os.path.join(build_dir(), "tests/tools/without_landlock"))
 	wait_listening(server)
 	server.wait_log("[WRN] The sandbox is incomplete: this kernel offers no Landlock")
@@ -345,6 +347,7 @@ def with_the_rights_of_its_unit(server):
 @test(start=False, natsd_only=True)
 def as_root_of_one_user(server):
 	"""A container with a single uid, mapped to root: there is nobody else to become."""
+	need_linux("user namespaces")
 	wrapped(server, "unshare", "-Ur")
 	port = wait_listening(server)
 	true(b"INFO " in info(port), "INFO")
