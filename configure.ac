@@ -183,6 +183,7 @@ openbsd*)
 esac
 AS_IF([test "x$enable_openbsd_stand_ins" = xyes], [
   coherent_mmap=0 ac_cv_header_sys_eventfd_h=no ac_cv_func_malloc_trim=no
+  LIBS="$LIBS $LIBEVENT_LIBS"
   HARDEN_LDFLAGS="$HARDEN_LDFLAGS -Wl,-u,openbsd_kqueue -Wl,-u,openbsd_tick"])
 AM_CONDITIONAL([STAND_INS], [test "x$enable_openbsd_stand_ins" = xyes])
 AC_DEFINE_UNQUOTED([COHERENT_MMAP], [$coherent_mmap],
@@ -191,6 +192,7 @@ AH_BOTTOM([#ifdef __OpenBSD__
 #include "common/compat/openbsd.h"
 #endif])
 AM_CONDITIONAL([LINUX], [test $platform = linux])
+AM_CONDITIONAL([HAVE_KINFO], [test $platform = openbsd || test "x$enable_openbsd_stand_ins" = xyes])
 AM_CONDITIONAL([OPENBSD], [test $platform = openbsd])
 AC_CHECK_HEADERS([sys/eventfd.h linux/landlock.h])
 AC_CHECK_FUNCS([explicit_bzero])

@@ -96,7 +96,8 @@ common_libcommon_a_SOURCES += common/base/cores_linux.c
 if STAND_INS
 AM_CPPFLAGS += -isystem $(top_srcdir)/tests/support/openbsd/include -DSLEEPS_TAKE_A_TICK
 common_libcommon_a_SOURCES += tests/support/openbsd/stand_ins.h tests/support/openbsd/kqueue.c tests/support/openbsd/tick.c \
-	tests/support/openbsd/pledge.c tests/support/openbsd/unveil.c tests/support/openbsd/sandbox.c tests/support/openbsd/shm.c
+	tests/support/openbsd/pledge.c tests/support/openbsd/unveil.c tests/support/openbsd/sandbox.c tests/support/openbsd/shm.c \
+	tests/support/openbsd/sysctl.c
 else
 common_libcommon_a_SOURCES += common/ring/shm_linux.c
 common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c
@@ -111,6 +112,9 @@ AM_CPPFLAGS += -I$(top_srcdir)/common/compat
 common_libcommon_a_SOURCES += common/base/cores_openbsd.c common/ring/shm_openbsd.c \
 	common/compat/openbsd.h common/compat/sys/random.h common/compat/libc_openbsd.c \
 	common/sandbox/sandbox_openbsd.c
+endif
+if HAVE_KINFO
+common_libcommon_a_SOURCES += common/base/kinfo_openbsd.h common/base/kinfo_openbsd.c
 endif
 common_libcommon_a_SOURCES += common/base/leaks.h
 if SANITIZED

@@ -97,8 +97,11 @@ else
 natsd_supervisor_natsd_supervisor_SOURCES += \
 	natsd-supervisor/platform/callback_openbsd.c \
 	natsd-supervisor/platform/process_openbsd.c natsd-supervisor/platform/usage_openbsd.c
-natsd_supervisor_natsd_supervisor_SOURCES += \
-	natsd-supervisor/platform/kinfo_openbsd.h natsd-supervisor/platform/kinfo_openbsd.c
+endif
+if HAVE_KINFO
+natsd_supervisor_natsd_supervisor_SOURCES += natsd-supervisor/platform/process_each_openbsd.c
+else
+natsd_supervisor_natsd_supervisor_SOURCES += natsd-supervisor/platform/process_each_linux.c
 endif
 # Only here, so that a build with another prefix has all other objects in common with this one.
 natsd_supervisor_natsd_supervisor_CPPFLAGS = $(AM_CPPFLAGS) -DLIBEXECDIR='"$(libexecdir)/natsd"' \

@@ -67,6 +67,14 @@ int import_each(const char *folder, import_visit *, void *arg, struct err *);
 int import_check_account(const char *folder, struct err *);
 int import_check_stream(const char *folder, struct err *);
 
+struct import_process {
+	const char *root, *cwd; /* paths that lead to those directories of the process */
+	struct str words;	/* its arguments, each with a zero byte at its end */
+};
+
+/* import_command_uses - the flags or the configuration of a nats-server name this "jetstream" directory. */
+bool import_command_uses(const struct import_process *, const char *source);
+
 /* import_check_unused - -1: a process that can be seen from here uses this "jetstream" directory. */
 int import_check_unused(const char *source, struct err *);
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/mono.h"
-#include "natsd-supervisor/platform/kinfo_openbsd.h"
+#include "common/base/kinfo_openbsd.h"
 
 struct usage
 usage_of(const pid_t *pids, unsigned n)

@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 from harness import Unmet, add, becomes, equal, history, main, test, true, wait_until
+from harness.build import STAND_INS
 from harness.jetstream import JetStream
 from harness.operate import contains, refuses_to_start
 from harness.storage import DATA, check_sample, check_sample_goes_on, contents, file_server, store_of, tool, unpack
@@ -231,8 +232,9 @@ def a_store_in_use_is_refused():
 	with file_server(start=False) as server:
 		unpack("nats-2.15-plain", server.dir)
 		top = store_of(server).parent
-		with open(top / "jetstream/$G/streams/S/msgs/1.blk", "ab"):
-			contains(run_import(1, top), f"is in use by process {os.getpid()}")
+		if not STAND_INS:  # OpenBSD does not know the paths of open files
+			with open(top / "jetstream/$G/streams/S/msgs/1.blk", "ab"):
+				contains(run_import(1, top), f"is in use by process {os.getpid()}")
 		# An idle nats-server has no file open.  A shell under its name stands in for it.
 		stand_in = shutil.copy("/bin/sh", Path(server.dir) / "nats-server")
 		for flags in (["-js", "-sd", "store"], [f"--config={server.conf_path}"]):

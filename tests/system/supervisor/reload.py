@@ -4,8 +4,10 @@
 import os
 import re
 import signal
+import subprocess
 
-from harness import equal, main, operate, read_text, test, true, wait_until
+from harness import Server, Skip, children, equal, main, operate, read_text, seconds, test, true, wait_until
+from harness.certs import Authority
 from harness.wire import QUIET, Client
 
 TRAPPED = 'Trapped "hangup" signal'
@@ -210,6 +212,28 @@ def one_that_dies_meanwhile(server):
 	server.role("js", other_than=js)
 	server.wait_log("natsd-js is back")
 	accepted(reload(server))
+
+
+@test(server=False, natsd_only=True)
+def a_command_without_a_pid_does_not_count_the_keeper():
+	"""The keeper runs from the supervisor's file.  In a namespace of its own, the command sees no other server."""
+	alone = ("unshare", "--pid", "--fork", "--mount-proc", "--kill-child")
+	if subprocess.run([*alone, "true"], check=False, stderr=subprocess.DEVNULL).returncode != 0:
+		raise Skip("needs root and namespaces")
+	cert = Authority().issue("server", san="DNS:localhost")
+	with Server(f"tls {{ cert_file: '{cert.cert}', key_file: '{cert.key}' }}", start=False) as server:
+		operate.under(server, *alone)
+		server.start(wait=False)
+		server.wait_log("Server is ready")
+		[supervisor] = children(server.pid)
+		try:
+			done = subprocess.run(["nsenter", f"--target={supervisor}", "--pid", "--mount", server.binary, "--signal", "reload"],
+			                      capture_output=True, text=True, check=False, timeout=seconds(60))
+			equal((done.returncode, done.stderr), (0, ""))
+			server.wait_log(TRAPPED)
+		finally:
+			os.kill(supervisor, signal.SIGINT)
+			server.process.wait(seconds(20))
 
 
 main()

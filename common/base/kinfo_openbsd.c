@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-supervisor/platform/kinfo_openbsd.h"
+#include "common/base/kinfo_openbsd.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* kinfo - OpenBSD's process table. */
-#ifndef SUPERVISOR_KINFO_OPENBSD_H
-#define SUPERVISOR_KINFO_OPENBSD_H
+#ifndef COMMON_KINFO_OPENBSD_H
+#define COMMON_KINFO_OPENBSD_H
 
 #include <sys/types.h>
 #include <sys/sysctl.h>

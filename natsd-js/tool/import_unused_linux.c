@@ -1,0 +1,96 @@
+/*
+ * Whether a nats-server still runs on the source, by its open files and by its command.  Processes that /proc does
+ * not show are caught later, when the source has changed.
+ */
+#include "config.h"
+
+#include <sys/stat.h>
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/path.h"
+#include "natsd-js/tool/import.h"
+
+#define COMMAND_MAX 16384u
+
+struct search {
+	const char *source; /* without symbolic links */
+	char process[PATH_MAX]; /* /proc/<pid> */
+	bool found;
+};
+
+/* ---- open files ---- */
+
+static int
+visit_descriptor(void *arg, const char *folder, const char *name, struct err *err)
+{
+	struct search *s = arg;
+	char path[PATH_MAX], target[PATH_MAX];
+	ssize_t n = readlink(import_path(path, folder, name), target, sizeof(target) - 1);
+	size_t prefix = strlen(s->source);
+	struct stat link, here;
+
+	(void)err;
+	if (n <= (ssize_t)prefix || memcmp(target, s->source, prefix) != 0 || target[prefix] != '/')
+		return (0);
+	target[n] = '\0';
+	/* The mode of the link tells a writer from, say, a backup.  In another container the same
+	 * path is another file. */
+	s->found |= lstat(path, &link) == 0 && (link.st_mode & S_IWUSR) != 0 &&
+	    stat(path, &link) == 0 && stat(target, &here) == 0 && link.st_dev == here.st_dev &&
+	    link.st_ino == here.st_ino;
+	return (0);
+}
+
+/* ---- flags and configuration ---- */
+
+/* natsd also answers to the name nats-server, but through a link, and it leaves the source alone. */
+static void
+try_command(struct search *s)
+{
+	char path[PATH_MAX], root[PATH_MAX], cwd[PATH_MAX], text[COMMAND_MAX];
+	struct import_process process = { import_path(root, s->process, "root"), import_path(cwd, s->process, "cwd"), { text, 0 } };
+	ssize_t n = readlink(import_path(path, s->process, "exe"), text, sizeof(text) - 1);
+	int fd;
+
+	text[n < 0 ? 0 : n] = '\0';
+	if (strstr(path_base(text), "nats-server") == NULL ||
+	    (fd = open(import_path(path, s->process, "cmdline"), O_RDONLY | O_CLOEXEC)) == -1)
+		return;
+	n = read(fd, text, sizeof(text));
+	close(fd);
+	process.words.n = n < 0 ? 0 : (size_t)n;
+	s->found |= import_command_uses(&process, s->source);
+}
+
+/* ---- processes ---- */
+
+static int
+visit_process(void *arg, const char *folder, const char *name, struct err *err)
+{
+	struct search *s = arg;
+	char path[PATH_MAX];
+
+	if (name[0] < '1' || name[0] > '9')
+		return (0);
+	import_path(s->process, folder, name);
+	(void)import_each(import_path(path, s->process, "fd"), visit_descriptor, s, NULL);
+	try_command(s);
+	return (s->found ? err_set(err, "%s is in use by process %s; stop it first", s->source, name) : 0);
+}
+
+int
+import_check_unused(const char *source, struct err *err)
+{
+	struct search s = { .source = source };
+
+	if (access(source, F_OK) != 0)
+		return (err_sys(err, "%s", source));
+	if (access("/proc/self", F_OK) != 0)
+		fprintf(stderr, "natsd-store: cannot see processes here; make sure that no nats-server uses %s\n", source);
+	(void)import_each("/proc", visit_process, &s, err);
+	return (s.found ? -1 : 0);
+}
