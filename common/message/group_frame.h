@@ -29,6 +29,7 @@
 /* A peer id is the hash of a server's name: its eight characters, read as a little-endian number.
  * 0 is nobody. */
 #define PEER_ID_BYTES 8u
+#define GROUP_CONTACT_BYTES 32u
 
 enum group_verb {
 	/* ---- from natsd-js ---- */
@@ -88,8 +89,9 @@ enum group_verb {
 	 */
 	GROUP_COMMITTED,
 	GROUP_READ_OK,
-	/* About once a second, without an id.  data: for each server, its peer id u64 and when anything
-	 * last came from it, i64 of the monotonic clock. */
+	/* About once a second, without an id.  data: for each server, its peer id u64; when anything
+	 * last came from it, i64 of the monotonic clock; a lower bound and the estimate of the offset to its clock,
+	 * i64 each (server_clock.h). */
 	GROUP_CONTACTS,
 
 	/* ---- more from natsd-js ---- */

@@ -1,8 +1,10 @@
 #include "config.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/message/server_clock.h"
 #include "common/text/header.h"
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/base/reserved.h"
@@ -443,6 +445,17 @@ trace_dest_beyond(const struct delivery *from, const struct leg *l, struct reply
 						: STR(TRACE_DISABLED));
 }
 
+/* A leader drops a change that was sent before its election.  Empty: no memory. */
+static struct str
+with_sending_time(struct worker *w, struct str headers)
+{
+	struct buf *out = headers.p == buf_str(&w->headers).p ? &w->request_info : &w->headers;
+	char reading[sizeof("9223372036854775807")];
+
+	(void)snprintf(reading, sizeof(reading), "%" PRId64, server_clock_base(w->settings->o.server_id) + mono_now().ns);
+	return (header_set(out, headers, SERVER_CLOCK_HEADER, str_of(reading)) == 0 ? buf_str(out) : STR_NONE);
+}
+
 static bool
 send_request(struct delivery *from, const struct import *im, struct leg *l, const struct hop *hop)
 {
@@ -459,6 +472,8 @@ send_request(struct delivery *from, const struct import *im, struct leg *l, cons
 	}
 	back.sample = latency_sample(from, im);
 	headers = request_headers(from->w, &l->msg, hop, trace_dest_beyond(from, l, &events));
+	if (headers.n != 0 && im->api && from->w->settings->o.js_cluster_size > 0)
+		headers = with_sending_time(from->w, headers);
 	if (headers.n != 0 && needs_mapping(&l->msg))
 		return (arrive_mapped(l, hop, &back, headers));
 	if (back.sample != NULL && l->msg.reply.n == 0)

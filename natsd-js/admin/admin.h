@@ -40,6 +40,8 @@ struct str cluster_client(const struct request *); /* as JSON */
 
 /* cluster_admit - 0: this server handles the call, whose directory is then set.  -1: it is silent, refuses or defers. */
 int cluster_admit(struct api_call *, enum responder);
+/* cluster_confirm_refusal - the refusal of a change waits until a majority has confirmed the leader that decided it. */
+void cluster_confirm_refusal(struct api_call *);
 /* cluster_is_responder - no other server would handle the call, so this one may refuse it unseen. */
 bool cluster_is_responder(const struct api_call *, enum responder);
 

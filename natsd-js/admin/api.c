@@ -212,8 +212,10 @@ end_reply(struct api_call *c, const struct row *row, int result)
 		json_object_end(c->j);
 	if (result == 0 && json_end(c->j) != 0)
 		result = api_refuse(c, API_INSUFFICIENT_RESOURCES);
-	if (result != 0)
+	if (result != 0) {
 		write_error(c, row);
+		cluster_confirm_refusal(c);
+	}
 	request_reply(c->rq, str_of(c->headers), buf_str(&js->reply));
 	if (!c->not_run)
 		repeats_keep(c->rq, str_of(c->headers), buf_str(&js->reply));

@@ -4,7 +4,9 @@
  */
 #include "config.h"
 
+#include "common/base/num.h"
 #include "common/json/pick.h"
+#include "common/message/server_clock.h"
 #include "common/text/header.h"
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/cluster/awaited.h"
@@ -22,6 +24,17 @@ static struct json_value
 client_of(const struct request *rq)
 {
 	return (pick_document(header_get(rq->msg.headers, STR("Nats-Request-Info"))));
+}
+
+/* The server to which the client is connected. */
+static uint64_t
+origin_of(const struct request *rq)
+{
+	struct arena memory = ARENA_INIT;
+	uint64_t origin = peer_of_name(pick_str(client_of(rq), "server", &memory));
+
+	arena_free(&memory);
+	return (origin);
 }
 
 bool
@@ -83,12 +96,37 @@ wait_a_moment(struct api_call *c)
 	return (stay_silent(c));
 }
 
-/* A change belongs to the server that led when it arrived.  A read does no harm if it runs twice. */
+/* A read does no harm if it runs twice. */
+static bool
+is_change(const struct request *rq)
+{
+	return ((rq->kind & (REQUEST_READS | REQUEST_MOVES)) != REQUEST_READS);
+}
+
+static bool
+was_sent_before(const struct request *rq, int64_t time)
+{
+	int64_t reading;
+
+	return (num_parse_i64(header_get(rq->msg.headers, SERVER_CLOCK_HEADER), 1, SERVER_CLOCK_MAX, &reading) == 0 &&
+	    node_local_time(rq->js->cluster, origin_of(rq), reading) < time);
+}
+
+/* A change belongs to the server that led when it was sent.  Only natsd tells that time. */
 static bool
 was_for_predecessor(const struct request *rq, int64_t since)
 {
-	return ((rq->kind & (REQUEST_READS | REQUEST_MOVES)) != REQUEST_READS &&
-	    (request_predates(rq, since) || repeats_was_served(rq)));
+	return (is_change(rq) && (request_predates(rq, since) || was_sent_before(rq, since) || repeats_was_served(rq)));
+}
+
+/* Otherwise a deposed leader could refuse a change that its successor then runs. */
+void
+cluster_confirm_refusal(struct api_call *c)
+{
+	if (c->authority == NULL || !c->authority->leading || !is_change(c->rq))
+		return;
+	group_confirm_read(c->authority);
+	c->rq->gate = &c->authority->gate;
 }
 
 static int
@@ -105,11 +143,9 @@ drop_stale(struct api_call *c)
 static int
 refuse_leaderless(struct api_call *c, const struct group *g)
 {
-	struct arena memory = ARENA_INIT;
-	uint64_t origin = peer_of_name(pick_str(client_of(c->rq), "server", &memory));
 	const struct cluster *cl = c->js->cluster;
+	uint64_t origin = origin_of(c->rq);
 
-	arena_free(&memory);
 	if (origin != cl->self && (group_peer(g, origin)->state & PEER_MEMBER) && node_is_in_contact(cl, origin))
 		return (stay_silent(c));
 	return (refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL));
@@ -130,6 +166,7 @@ as_meta_leader(struct api_call *c, bool placing)
 		return (wait_a_moment(c));
 	c->rq->lane = js_memory_lane(c->js);
 	c->directory = &meta_directory;
+	c->authority = &cl->meta;
 	return ((c->rq->kind & REQUEST_LISTS) ? meta_await_list(c) : 0);
 }
 
@@ -146,6 +183,7 @@ refuse_missing(struct api_call *c, const struct asset *a)
 		return (meta_is_leaderless(cl) ? refuse_leaderless(c, &cl->meta) : stay_silent(c));
 	if (was_for_predecessor(c->rq, cl->meta.took_over_at))
 		return (drop_stale(c));
+	c->authority = &cl->meta;
 	if (api_check_call(c) != 0)
 		return (-1);
 	return (asset_latest(a) != NULL ? refuse_later(c, error, NULL) : api_refuse(c, error));
@@ -194,6 +232,7 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (as_follower(c, a, r, responder == ASSET_INFO));
 	if (was_for_predecessor(c->rq, r->leads_since))
 		return (drop_stale(c));
+	c->authority = &r->group;
 	if (replica_has_log(r) && responder == ASSET_READER) {
 		group_confirm_read(&r->group);
 		c->rq->gate = &r->group.gate;

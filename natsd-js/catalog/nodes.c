@@ -4,9 +4,11 @@
 
 #include "common/json/pick.h"
 #include "common/message/capability.h"
+#include "common/message/server_clock.h"
 #include "natsd-js/catalog/nodes.h"
 
 #define SILENCE_NS (150 * NS_PER_S) /* after which a server is offline */
+#define DELAY_MAX_NS (3600 * NS_PER_S) /* of a message on a route that stays connected */
 #define CONTACT_NS (3 * NS_PER_S)
 #define SURVEY_NS  NS_PER_S
 #define NODES_MAX  65536u
@@ -119,13 +121,25 @@ take_shutdown(struct request *rq, void *cluster)
 void
 nodes_take_contacts(struct cluster *cl, struct str list)
 {
-	for (struct rd in = rd_of(list.p, list.n); rd_left(&in) >= 8 + 8;) {
+	for (struct rd in = rd_of(list.p, list.n); rd_left(&in) >= GROUP_CONTACT_BYTES;) {
 		struct node *n = node_get(cl, rd_u64(&in));
-		int64_t at = (int64_t)rd_u64(&in);
+		int64_t at = (int64_t)rd_u64(&in), least = (int64_t)rd_u64(&in), most = (int64_t)rd_u64(&in);
 
-		if (n != NULL && at > 0)
-			n->contact_at = at;
+		if (n == NULL || at <= 0)
+			continue;
+		n->contact_at = at;
+		if (most != 0)
+			n->clock_offset = server_clock_estimate(n->clock_offset, least, most);
 	}
+}
+
+/* After a restart of either server the offset is wrong by years, until the next pulses. */
+int64_t
+node_local_time(const struct cluster *cl, uint64_t id, int64_t reading)
+{
+	int64_t at = reading + node_of(cl, id)->clock_offset - server_clock_base(cl->js->options->server_id);
+
+	return (at > cl->js->now - DELAY_MAX_NS ? at : INT64_MAX);
 }
 
 /* ---- asking ---- */

@@ -20,6 +20,7 @@ struct node {
 	bool left;	/* it has announced its shutdown */
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */
+	int64_t clock_offset;	      /* see server_clock.h */
 };
 
 void nodes_start(struct cluster *);
@@ -34,6 +35,10 @@ bool node_is_online(const struct cluster *, uint64_t id);
 bool node_is_in_contact(const struct cluster *, uint64_t id); /* and was heard in the last seconds */
 bool nodes_read_sources(const struct cluster *);	      /* none is known to be dated */
 struct str cluster_name(const struct cluster *);
+
+/* node_local_time - the monotonic time at which that server's clock had this reading, or slightly later.
+ * In the future if that is not known. */
+int64_t node_local_time(const struct cluster *, uint64_t id, int64_t reading);
 
 /* node_tag - its first tag that equals `text` or, with prefix, begins with it; empty: none. */
 struct str node_tag(const struct node *, struct str text, bool prefix);

@@ -11,11 +11,14 @@
 #include "common/json/json_when.h"
 #include "natsd-js/serve/account.h"
 
+struct group;
+
 struct api_call {
 	struct jetstream *js;
 	struct js_account *account;
 	struct request *rq;
 	const struct directory *directory; /* admin/directory.h */
+	struct group *authority;	   /* whose leader handles it; NULL: there is no cluster */
 	struct str stream, consumer;	   /* the names in the subject */
 	struct json_out *j;		   /* inside the reply's object, behind its type */
 	struct api_failure why;

@@ -54,6 +54,7 @@ struct raft_host {
 	bool mixed;	  /* some server is down or not natsd */
 	uint64_t random;
 	int64_t now; /* all times are milliseconds above 0 */
+	int64_t clock; /* the same moment on the server's clock (server_clock.h); the caller keeps it up to date */
 	int64_t pulse_at;
 	struct wheel *timers;
 	struct id_table groups;	 /* the started ones, by raft_key() */
@@ -75,6 +76,10 @@ struct raft_remote { /* another server, shared by all groups that know it */
 	int64_t heard;
 	unsigned patience; /* pulse periods left; 0: it is down, or not natsd */
 	unsigned references;
+	struct { /* of our clock to its clock, in ns */
+		int64_t least, most; /* by its last pulse */
+		int64_t estimate;
+	} offset;
 	char name[256]; /* from its pulse */
 };
 

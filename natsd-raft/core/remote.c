@@ -8,6 +8,7 @@
 #include "config.h"
 
 #include "common/base/log.h"
+#include "common/message/server_clock.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define PULSE_MS 200
@@ -78,7 +79,8 @@ remote_signal_all(struct raft *g, struct wire_signal s)
 static void
 send_pulse(struct raft_host *h, struct raft_remote *r, unsigned patience)
 {
-	struct wire_signal pulse = { .type = SIGNAL_PULSE, .value = patience, .data = h->name };
+	struct wire_signal pulse = { .type = SIGNAL_PULSE, .value = patience, .data = h->name,
+		.index = (uint64_t)h->clock, .term = (uint64_t)(SERVER_CLOCK_MAX + r->offset.most) };
 
 	send_signal(h, r, STR("~"), &pulse); /* no group has this name */
 }
@@ -150,6 +152,16 @@ remote_heard(struct raft_host *h, struct raft_remote *r)
 	r->patience = MAX(r->patience, PATIENCE);
 }
 
+static void
+compare_clocks(const struct raft_host *h, struct raft_remote *r, const struct wire_signal *pulse)
+{
+	if (pulse->index == 0 || pulse->index > SERVER_CLOCK_MAX)
+		return;
+	r->offset.most = h->clock - (int64_t)pulse->index;
+	r->offset.least = SERVER_CLOCK_MAX - (int64_t)pulse->term;
+	r->offset.estimate = server_clock_estimate(r->offset.estimate, r->offset.least, r->offset.most);
+}
+
 void
 remote_receive(struct raft_host *h, const struct wire_signal *s)
 {
@@ -164,6 +176,7 @@ remote_receive(struct raft_host *h, const struct wire_signal *s)
 	if (s->type == SIGNAL_PULSE) {
 		r->patience = (unsigned)MIN(s->value, PATIENCE_RESTART);
 		str_terminate(r->name, sizeof(r->name), s->data);
+		compare_clocks(h, r, s);
 	}
 	if (!steady || r->patience == 0)
 		alert_groups(h, r);

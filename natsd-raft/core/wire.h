@@ -126,7 +126,9 @@ void wire_members_remove(struct wire_members *, uint64_t id); /* likewise */
 #define WIRE_SIGNAL_HEAD 41u
 
 enum {
-	SIGNAL_PULSE = 1,     /* value: periods until the sender counts as down; data: its name */
+	/* value: periods until the sender counts as down; data: its name; index: its clock, or 0;
+	 * term: SERVER_CLOCK_MAX plus the upper bound of its offset to the receiver */
+	SIGNAL_PULSE = 1,
 	SIGNAL_SLEEP = 2,     /* leader: index is last and committed, heartbeats stop */
 	SIGNAL_WAKE = 3,      /* member: asks for heartbeats */
 	SIGNAL_RESIGN = 4,    /* the sender no longer leads */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
+#include "common/message/server_clock.h"
 #include "natsd-raft/group/groups_priv.h"
 
 #define SEGMENT_BYTES (4u << 20)
@@ -31,8 +32,13 @@ now_ms(void)
 void
 groups_read_clock(struct groups *gs)
 {
-	if (!gs->clock_read)
-		raft_clock(gs->host, now_ms());
+	int64_t now;
+
+	if (gs->clock_read)
+		return;
+	now = mono_now().ns;
+	raft_clock(gs->host, now / NS_PER_MS);
+	gs->host->clock = gs->clock_base + now;
 	gs->clock_read = true;
 }
 
@@ -315,6 +321,7 @@ groups_open(struct hub *hub, struct err *e)
 	if (coding_chance(&seed, sizeof(seed)) != 0)
 		fatal("raft: no random numbers");
 	gs->hub = hub;
+	gs->clock_base = server_clock_base(hub_options(hub)->server_id);
 	TAILQ_INIT(&gs->all);
 	TAILQ_INIT(&gs->deferred);
 	gs->host = raft_host_new(&env, gs, str_of(gs->server_name), seed, now_ms());

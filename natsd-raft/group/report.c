@@ -10,7 +10,6 @@
 #define CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */
 #define STATUS_MS 100
 #define CONTACTS_MS 1000
-#define CONTACT_BYTES 16u
 
 static int
 send_frame(struct groups *gs, struct frame_group f)
@@ -49,6 +48,7 @@ void
 report_ready(struct groups *gs)
 {
 	gs->announced = send_frame(gs, (struct frame_group){ .verb = GROUP_READY }) == 0;
+	gs->contacts_at = 0;
 }
 
 static void
@@ -266,7 +266,7 @@ report_group(struct groups *gs, struct group *g)
 static void
 send_contacts(struct groups *gs)
 {
-	char bytes[GROUP_PEERS_MAX * CONTACT_BYTES];
+	char bytes[GROUP_PEERS_MAX * GROUP_CONTACT_BYTES];
 	struct wr out = wr_of(bytes, sizeof(bytes));
 	const struct raft_remote *r;
 
@@ -275,6 +275,8 @@ send_contacts(struct groups *gs)
 			continue;
 		wr_u64(&out, r->id);
 		wr_u64(&out, (uint64_t)(r->heard * NS_PER_MS));
+		wr_u64(&out, (uint64_t)r->offset.least);
+		wr_u64(&out, (uint64_t)r->offset.estimate);
 	}
 	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS,
 	    .data = { bytes, wr_len(&out) } });

@@ -13,6 +13,7 @@
 
 #include "common/message/account_table.h"
 #include "common/message/capability.h"
+#include "common/message/server_clock.h"
 #include "common/message/frame_io.h"
 #include "common/text/header.h"
 #include "natsd-supervisor/children/rings.h"
@@ -138,17 +139,19 @@ front_passes_to_all(const struct packet *m)
 static bool
 import_request(struct server *s, const struct packet *m)
 {
-	struct buf headers = BUF_INIT(1u << 16);
+	struct buf named = BUF_INIT(1u << 16), headers = BUF_INIT(1u << 16);
 	struct packet request = *m;
-	char client[128], reply[512];
+	char client[128], reply[512], sent[24];
 	bool taken;
 
 	snprintf(client, sizeof(client), "{\"acc\":\"%s\",\"server\":\"%s\",\"cluster\":\"sim\"}",
 	    account_name(m->account), s->options.server_name);
 	snprintf(reply, sizeof(reply), "%s%u." STR_FMT, s->front->reply_prefix, m->account,
 	    STR_ARG(m->reply));
-	need(header_set(&headers, m->headers, STR("Nats-Request-Info"), str_of(client)) == 0,
-	    "add a header");
+	snprintf(sent, sizeof(sent), "%" PRId64, server_clock_base(s->options.server_id) + now());
+	need(header_set(&named, m->headers, STR("Nats-Request-Info"), str_of(client)) == 0 &&
+	    header_set(&headers, buf_str(&named), SERVER_CLOCK_HEADER, str_of(sent)) == 0, "add a header");
+	buf_free(&named);
 	request.account = ACCOUNT_SYSTEM;
 	request.headers = buf_str(&headers);
 	request.reply = m->reply.n > 0 ? str_of(reply) : STR_NONE;
