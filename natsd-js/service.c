@@ -259,7 +259,8 @@ service_owes_output(void *ctx)
 {
 	const struct jetstream *js = ((struct service *)ctx)->jetstream;
 
-	return (js != NULL && (holds_owe_output(js) || (js->cluster != NULL && cluster_owes_output(js->cluster))));
+	return (js != NULL && hub_restarting(js->hub) &&
+	    (holds_owe_output(js) || (js->cluster != NULL && cluster_owes_output(js->cluster))));
 }
 
 static void
@@ -295,6 +296,6 @@ const struct hub_role service_role = {
 	.status = service_status,
 	.report = service_report,
 	.configured = service_configured,
-	.awaits_sibling = service_owes_output,
+	.lingers = service_owes_output,
 	.stop = service_stop,
 };

@@ -117,6 +117,14 @@ service_report(void *ctx, const struct frame_query *query, struct json_out *j, b
 	return (RESULT_OK);
 }
 
+static bool
+service_lingers(void *ctx)
+{
+	struct service *s = ctx;
+
+	return (s->groups != NULL && !hub_restarting(s->hub) && groups_await_successors(s->groups));
+}
+
 static void
 service_stop(void *ctx, struct hub *h)
 {
@@ -139,6 +147,7 @@ static const struct hub_role service_role = {
 	.turn = service_turn,
 	.status = service_status,
 	.report = service_report,
+	.lingers = service_lingers,
 	.stop = service_stop,
 };
 

@@ -18,7 +18,7 @@
 
 #define FINISH_MS 500 /* at a shutdown, for requests that have arrived */
 #define PROGRESS_MS 500 /* between two reports to the watchdog */
-#define SIBLING_MS 2000 /* at a restart, for work in flight */
+#define LINGER_MS 2000
 
 #ifdef HAVE_SYS_EVENTFD_H
 #define BELL_CLEAR_EVERY 16u
@@ -251,11 +251,11 @@ hub_turn(struct hub *h)
 }
 
 static void
-await_sibling(struct hub *h)
+linger(struct hub *h)
 {
-	struct mono until = mono_add_ms(mono_now(), SIBLING_MS);
+	struct mono until = mono_add_ms(mono_now(), LINGER_MS);
 
-	while (h->role->awaits_sibling(h->ctx) && mono_before(mono_now(), until)) {
+	while (h->role->lingers(h->ctx) && mono_before(mono_now(), until)) {
 		(void)poll(NULL, 0, 1);
 		(void)work(h);
 	}
@@ -272,8 +272,8 @@ finish(struct hub *h)
 	for (bool more = !h->restarting; more && mono_before(mono_now(), until);)
 		more = work(h);
 	hub_query_end(h, NULL);
-	if (h->restarting && h->role->awaits_sibling != NULL)
-		await_sibling(h);
+	if (h->role->lingers != NULL)
+		linger(h);
 	if (h->role->stop != NULL)
 		h->role->stop(h->ctx, h);
 	TAILQ_FOREACH(l, &h->links, entry)

@@ -79,8 +79,8 @@ struct hub_role {
 	/* report - add the keys that the query of a monitoring page asks for.  If unfinished, it goes on
 	 * in the next turn, unless the query is dropped or a new one begins (`first`).  May be NULL. */
 	enum result (*report)(void *ctx, const struct frame_query *, struct json_out *, bool first);
-	/* awaits_sibling - work is in flight that a restart would lose.  May be NULL. */
-	bool (*awaits_sibling)(void *ctx);
+	/* lingers - after the order to stop, the turns go on while this is true, for at most two seconds.  May be NULL. */
+	bool (*lingers)(void *ctx);
 	/* stop - after the last turn.  May be NULL. */
 	void (*stop)(void *ctx, struct hub *);
 	/* configured - a reload has changed hub_options(); the account table holds every account

@@ -193,6 +193,18 @@ raft_campaign(struct raft *g)
 	election_timeout(g);
 }
 
+/* A nats-server sends no pulse, and so has no name here. */
+bool
+raft_may_elect_another(const struct raft *g)
+{
+	uint32_t others = 0;
+
+	FOR_PEERS(p, g)
+		if (p->member && p != g->self)
+			others += p->remote->name[0] != '\0' ? remote_is_up(p) : raft_is_live(g, p);
+	return (g->leader == 0 && g->had_leader && g->self->member && others > 0 && others + 1 >= raft_quorum(g));
+}
+
 /* ---- counting ---- */
 
 static enum raft_support

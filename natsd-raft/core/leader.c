@@ -170,7 +170,7 @@ raft_propose(struct raft *g, const struct wire_item *item)
 	if (g->role != RAFT_LEADER || g->lead.successor != 0)
 		return (0);
 	if (g->log.bytes > LOG_BYTES_LEAD) {
-		transfer_now(g);
+		raft_resign(g);
 		return (0);
 	}
 	if (item->type != ITEM_NORMAL) {
@@ -251,7 +251,7 @@ leader_flush(struct raft *g)
 	if (g->lead.heartbeat_due || g->commit > g->lead.told_commit)
 		send_heartbeat(g);
 	if (!g->self->member && raft_applicable(g) >= g->change_index)
-		transfer_now(g);
+		raft_resign(g);
 	else if (g->lead.successor != 0)
 		transfer_continue(g);
 }

@@ -56,6 +56,7 @@ struct raft_host {
 	int64_t now; /* all times are milliseconds above 0 */
 	int64_t clock; /* the same moment on the server's clock (server_clock.h); the caller keeps it up to date */
 	int64_t pulse_at;
+	unsigned patience; /* that its pulses ask for; 0: it is shutting down */
 	struct wheel *timers;
 	struct id_table groups;	 /* the started ones, by raft_key() */
 	struct id_table remotes; /* by server id */
@@ -290,6 +291,7 @@ const char *raft_remove(struct raft *, uint64_t id);
 void raft_join(struct raft *); /* a learner whose log is still empty becomes a member */
 void raft_campaign(struct raft *);
 void raft_transfer(struct raft *, uint64_t preferred); /* 0: to any member */
+void raft_resign(struct raft *);		       /* the same, without waiting for the proposals in flight */
 
 /* raft_compact - data is the durable state at a committed index.  The log up to it is dropped as soon as no member
  * can lose a needed copy of a message by that snapshot; compaction.c has the rule. */
@@ -311,6 +313,7 @@ uint32_t raft_quorum(const struct raft *);
 int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
 bool raft_is_overfull(const struct raft *); /* its log exceeds its share of the free disk space, or of memory */
 bool raft_wants_snapshot(const struct raft *); /* the owner should compact at its first opportunity */
+bool raft_may_elect_another(const struct raft *); /* it has no leader, and enough members are running */
 bool raft_is_live(const struct raft *, const struct raft_peer *);
 bool raft_is_current(const struct raft *, const struct raft_peer *);
 

@@ -13,6 +13,7 @@
 #define ELECTION_JITTER_MS 5000
 #define RECENT_MS 3000 /* a peer heard within this time is taken to be running */
 #define QUORUM_MS 8000
+#define PATIENCE 5u /* pulse periods, after which a silent server counts as down */
 #define STALL_MS 2000 /* of a catch-up */
 #define QUARANTINE_MS 300000 /* before a removed server may join an open group again */
 
@@ -120,7 +121,6 @@ enum raft_support leader_weight(const struct raft *, const struct raft_peer *);
 
 /* transfer.c */
 void transfer_continue(struct raft *);
-void transfer_now(struct raft *);
 void transfer_received(struct raft *, const struct wire_append *);
 
 /* confirm.c */

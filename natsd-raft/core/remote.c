@@ -12,8 +12,7 @@
 #include "natsd-raft/core/raft_priv.h"
 
 #define PULSE_MS 200
-/* Counted in our own pulses, so that a pause of this process makes no other server look dead. */
-#define PATIENCE 5u
+/* Patience is counted in our own pulses, so that a pause of this process makes no other server look dead. */
 #define PATIENCE_RESTART 25u
 
 struct raft_remote *
@@ -77,9 +76,9 @@ remote_signal_all(struct raft *g, struct wire_signal s)
 }
 
 static void
-send_pulse(struct raft_host *h, struct raft_remote *r, unsigned patience)
+send_pulse(struct raft_host *h, struct raft_remote *r)
 {
-	struct wire_signal pulse = { .type = SIGNAL_PULSE, .value = patience, .data = h->name,
+	struct wire_signal pulse = { .type = SIGNAL_PULSE, .value = h->patience, .data = h->name,
 		.index = (uint64_t)h->clock, .term = (uint64_t)(SERVER_CLOCK_MAX + r->offset.most) };
 
 	send_signal(h, r, STR("~"), &pulse); /* no group has this name */
@@ -125,7 +124,7 @@ remote_pulse(struct raft_host *h)
 
 	h->pulse_at = h->now + PULSE_MS;
 	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;) {
-		send_pulse(h, r, PATIENCE);
+		send_pulse(h, r);
 		if (r->patience > 0 && --r->patience == 0)
 			alert_groups(h, r);
 		mixed |= r->patience == 0;
@@ -140,8 +139,9 @@ raft_host_leave(struct raft_host *h, bool returning)
 {
 	struct raft_remote *r;
 
+	h->patience = returning ? PATIENCE_RESTART : 0;
 	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;)
-		send_pulse(h, r, returning ? PATIENCE_RESTART : 0);
+		send_pulse(h, r);
 }
 
 /* On a congested route the pulse queues behind entries, which show just as well that it runs. */

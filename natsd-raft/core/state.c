@@ -246,8 +246,8 @@ raft_suspend(struct raft *g)
 		leader_seal(g);
 		leader_flush(g);
 	}
-	if (g->role == RAFT_LEADER && g->lead.successor != 0)
-		transfer_now(g);
+	if (g->lead.successor != 0)
+		raft_resign(g);
 	g->suspended = g->role == RAFT_LEADER;
 	state_write(g);
 }
@@ -293,8 +293,7 @@ raft_stop(struct raft *g)
 {
 	if (!g->started)
 		return;
-	if (g->role == RAFT_LEADER)
-		transfer_now(g);
+	raft_resign(g);
 	follower_wake(g);
 	election_follow(g, g->term);
 	state_write_commit(g);

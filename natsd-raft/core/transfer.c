@@ -48,9 +48,10 @@ hand_over(struct raft *g, const struct raft_peer *to)
 }
 
 void
-transfer_now(struct raft *g)
+raft_resign(struct raft *g)
 {
-	hand_over(g, best_member(g));
+	if (g->role == RAFT_LEADER)
+		hand_over(g, best_member(g));
 }
 
 /* The new round shows who is running right now. */
@@ -79,7 +80,7 @@ transfer_continue(struct raft *g)
 	    raft_applicable(g) == g->log.last.index)
 		hand_over(g, p);
 	else if (g->host->now >= g->lead.transfer_until || g->members == 1)
-		transfer_now(g);
+		raft_resign(g);
 }
 
 void

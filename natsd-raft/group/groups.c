@@ -211,7 +211,7 @@ check_fitness(struct groups *gs)
 
 	if (hub_js_is_up(gs->hub))
 		gs->js_seen = gs->host->now;
-	stand_by = failed || hub_lame_duck(gs->hub) || gs->host->now - gs->js_seen > JS_AWAY_MS;
+	stand_by = failed || gs->host->patience == 0 || hub_lame_duck(gs->hub) || gs->host->now - gs->js_seen > JS_AWAY_MS;
 	if (failed == gs->disk_failed && stand_by == gs->standing_by)
 		return;
 	if (failed && !gs->disk_failed)
@@ -331,6 +331,29 @@ groups_open(struct hub *hub, struct err *e)
 	}
 	gs->js_seen = gs->disk_seen = now_ms();
 	return (gs);
+}
+
+/*
+ * A member of a group in memory returns without its log, and its vote then counts only for the leader that it last
+ * followed.  So it must have followed its successor.
+ */
+bool
+groups_await_successors(struct groups *gs)
+{
+	struct group *g;
+
+	if (gs->host->patience > 0) {
+		groups_read_clock(gs);
+		TAILQ_FOREACH(g, &gs->all, link)
+			raft_resign(g->raft);
+		raft_host_leave(gs->host, false);
+		check_fitness(gs);
+		gs->clock_read = false;
+	}
+	TAILQ_FOREACH(g, &gs->all, link)
+		if (raft_may_elect_another(g->raft))
+			return (true);
+	return (false);
 }
 
 void

@@ -10,7 +10,9 @@
 struct groups;
 
 struct groups *groups_open(struct hub *, struct err *); /* NULL: the reason */
-void groups_close(struct groups *); /* hands leaderships over, unless this is a restart */
+/* groups_await_successors - at a shutdown: hands all leaderships over.  true: an election still needs this server. */
+bool groups_await_successors(struct groups *);
+void groups_close(struct groups *);
 
 void groups_subscribe(struct groups *); /* tells a new front all subscriptions */
 void groups_message(struct groups *, const struct hub_request *);
