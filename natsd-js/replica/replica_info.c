@@ -12,6 +12,7 @@
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/replica/reconcile.h"
+#include "natsd-js/source/source.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/stream_info.h"
 
@@ -264,7 +265,7 @@ listen_as_stream(struct replica *r)
 	    STREAM_ARG(r->stream));
 	if (readable && c->allow_direct)
 		listen_for_gets(r, r->stream->name);
-	if (readable && c->mirror_direct && c->mirror != NULL)
+	if (readable && c->mirror_direct && sources_have_mirrored(r->stream))
 		listen_for_gets(r, c->mirror->name);
 	if (replica_has_log(r) && r->duty == DUTY_LEAD && as != NULL)
 		call_listen(r->cluster->js, &r->endpoints, &catchups, r, "%s", as->sync.p);

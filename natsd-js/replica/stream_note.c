@@ -13,6 +13,7 @@
  *	annex		see stream/annex.h
  *	letters		in a snapshot: the receipts of dead letters (letters.h)
  *	forget		an origin whose receipts end here
+ *	mirrored	a mirror has caught up with its origin, here or before
  *
  * A natsd leader begins its term with a note.  Under any other leader a replica takes its configuration
  * from the meta log, and expires by its own clock while it is current with both logs.
@@ -22,6 +23,7 @@
 #include "common/json/pick.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/source/position.h"
+#include "natsd-js/source/source.h"
 #include "natsd-js/stream/annex.h"
 #include "natsd-js/stream/markers.h"
 
@@ -101,6 +103,27 @@ propose_note(struct replica *r, const struct stream_config *config, uint64_t met
 		write_config(&j, config, meta_index);
 	if (annex)
 		write_annex(&j, s);
+	json_kbool_oe(&j, "mirrored", sources_have_mirrored(s));
+	end_note(r, &j, &item);
+}
+
+static void
+set_mirrored(struct replica *r)
+{
+	if (sources_have_mirrored(r->stream))
+		return;
+	sources_set_mirrored(r->stream);
+	replica_listen(r);
+}
+
+static void
+propose_mirrored(struct replica *r)
+{
+	struct buf item = BUF_UNBOUNDED;
+	struct json_out j;
+
+	begin_note(r, &j, &item);
+	json_kbool(&j, "mirrored", true);
 	end_note(r, &j, &item);
 }
 
@@ -156,6 +179,13 @@ note_propose(struct js_stream *s, enum log_note note)
 	struct replica *r = s->replica;
 	bool leads = r->duty == DUTY_LEAD && r->group.leading;
 
+	if (note == NOTE_MIRRORED) {
+		if (leads)
+			propose_mirrored(r);
+		else if (!replica_has_log(r))
+			set_mirrored(r);
+		return (RESULT_OK);
+	}
 	if (note == NOTE_POSITIONS) {
 		if (leads)
 			propose_note(r, NULL, 0, true);
@@ -279,6 +309,8 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 	}
 	if (config.n > 0)
 		r->log.noted_term = term;
+	if (pick_bool(note, "mirrored"))
+		set_mirrored(r);
 	apply_forget(r, note);
 	return (RESULT_OK);
 }
@@ -298,6 +330,7 @@ note_summarize(struct replica *r, struct stream_summary *to, struct buf *memory)
 	if (r->log.noted_term != 0)
 		write_config(&j, r->stream->config, r->log.configured);
 	write_annex(&j, r->stream);
+	json_kbool_oe(&j, "mirrored", sources_have_mirrored(r->stream));
 	STEPS_UNIT(receipts_write(&j, r));
 	json_object_end(&j);
 	must(json_end(&j) | source_position_encode(memory, &(struct source_position){ SNAPSHOT_SOURCE,

@@ -1,7 +1,7 @@
 /*
  * In the stream's small state, under source/<hash of the source's name>: the origin's sequence u64
  * and identity str16; then, valid in that epoch u64 of the outbox, the running consumer: its last
- * delivery u64, heartbeat i64, name str16 and deliver subject str16.
+ * delivery u64, heartbeat i64, name str16 and deliver subject str16; then u8 1 if it is still filling.
  */
 #include "config.h"
 
@@ -16,7 +16,7 @@
 #include "natsd-js/source/source.h"
 
 #define KEY_BYTES (sizeof("source/") + NAME_SHORT)
-#define STATE_BYTES (4 * 8 + 3 * 2 + NAME_SHORT + JS_NAME_MAX) /* and the deliver subject */
+#define STATE_BYTES (4 * 8 + 3 * 2 + 1 + NAME_SHORT + JS_NAME_MAX) /* and the deliver subject */
 #define SEARCH_SPAN 4096u				     /* sequences of one slice */
 
 /* ---- the stored state ---- */
@@ -46,6 +46,7 @@ encode(const struct source *src, uint64_t epoch, struct str subject, struct buf 
 	wr_u64(&out, (uint64_t)src->heartbeat);
 	wr_str16(&out, str_of(src->consumer));
 	wr_str16(&out, subject);
+	wr_u8(&out, src->filling);
 	value->len = wr_len(&out);
 	return (buf_str(value));
 }
@@ -91,7 +92,7 @@ load(struct source *src)
 {
 	struct js_stream *s = src->stream;
 	char key[KEY_BYTES];
-	struct str value;
+	struct str value, subject;
 	uint64_t epoch;
 	struct rd in;
 
@@ -100,6 +101,8 @@ load(struct source *src)
 		src->state = src->mirror ? SOURCE_WAITING : SOURCE_SEARCHING;
 		src->search_below = stream_last_seq(s->stored) + 1;
 		src->search_span = SEARCH_SPAN;
+		if ((src->filling = src->mirror && stream_last_seq(s->stored) == 0))
+			source_changed(src);
 		return;
 	}
 	in = rd_of(value.p, value.n);
@@ -109,9 +112,63 @@ load(struct source *src)
 	src->number = rd_u64(&in);
 	src->heartbeat = (int64_t)rd_u64(&in);
 	str_terminate(src->consumer, sizeof(src->consumer), rd_str16(&in));
+	subject = rd_str16(&in);
+	src->filling = rd_u8(&in) != 0;
 	src->state = SOURCE_WAITING;
 	if (epoch == s->lane->epoch)
-		source_copy_from(src, rd_str16(&in));
+		source_copy_from(src, subject);
+}
+
+/* ---- gets for the origin ---- */
+
+static struct source *
+mirror_of(const struct js_stream *s)
+{
+	struct source *src;
+
+	NAME_LIST_FOREACH(src, &s->sources)
+		return (src->mirror ? src : NULL);
+	return (NULL);
+}
+
+static void
+offer_gets(struct source *src, bool direct)
+{
+	struct filter_tree *direct_mirrors = &src->stream->account->direct_mirrors;
+
+	filter_tree_remove(direct_mirrors, &src->direct);
+	if (direct && !src->filling)
+		must(filter_tree_add(direct_mirrors, src->config->name, src->stream, &src->direct));
+}
+
+bool
+sources_have_mirrored(const struct js_stream *s)
+{
+	const struct source *src = mirror_of(s);
+
+	return (src != NULL && !src->filling);
+}
+
+void
+sources_set_mirrored(struct js_stream *s)
+{
+	struct source *src = mirror_of(s);
+
+	if (src == NULL || !src->filling)
+		return;
+	src->filling = false;
+	source_changed(src);
+	offer_gets(src, s->config->mirror_direct);
+}
+
+void
+source_set_lag(struct source *src, uint64_t messages)
+{
+	struct js_stream *s = src->stream;
+
+	src->lag = messages;
+	if (messages == 0 && src->filling && s->log->propose_note(s, NOTE_MIRRORED) == RESULT_NONE)
+		sources_set_mirrored(s);
 }
 
 /* ---- the position, from the stored copies ---- */
@@ -401,18 +458,13 @@ start(struct js_stream *s, struct name_list *before, const struct stream_source 
 void
 sources_configure(struct js_stream *s, const struct stream_config *c)
 {
-	struct filter_tree *direct_mirrors = &s->account->direct_mirrors;
 	struct name_list before = s->sources;
 	char key[KEY_BYTES];
 	struct source *src;
 
 	s->sources = (struct name_list){ .at = NULL };
-	if (c != NULL && c->mirror != NULL) {
-		src = start(s, &before, c->mirror, true);
-		filter_tree_remove(direct_mirrors, &src->direct);
-		if (c->mirror_direct)
-			must(filter_tree_add(direct_mirrors, c->mirror->name, s, &src->direct));
-	}
+	if (c != NULL && c->mirror != NULL)
+		offer_gets(start(s, &before, c->mirror, true), c->mirror_direct);
 	for (unsigned i = 0; c != NULL && i < c->sources.n; i++)
 		(void)start(s, &before, c->sources.list[i], false);
 	NAME_LIST_FOREACH(src, &before) {

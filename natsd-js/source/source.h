@@ -46,6 +46,13 @@ void source_read_position(const struct stream_source *, struct str name, struct 
 enum result source_store_detached(struct stream *, struct str name, uint64_t seq,
     const char *identity, struct err *);
 
+/*
+ * A new mirror answers no gets for its origin until it has once caught up with it.  With replicas, a note says so.
+ * sources_have_mirrored - that has happened; false without a mirror.
+ */
+bool sources_have_mirrored(const struct js_stream *);
+void sources_set_mirrored(struct js_stream *);
+
 /* sources_write - the member "mirror" or "sources" of stream info, if it has one. */
 void sources_write(struct json_out *, const struct js_stream *, bool with_diagnosis);
 
@@ -73,6 +80,7 @@ struct source {
 	/* Stored, and in logs, snapshots and backups.  A mirror's position is its stream's last sequence. */
 	uint64_t committed_seq;	   /* in the origin: it needs no message up to here; 0: none */
 	char identity[NAME_SHORT]; /* of the origin; empty: unknown */
+	bool filling;		   /* a mirror that has never caught up */
 
 	/* Of the leader's present attempt. */
 	uint64_t seq;	/* committed_seq, with the copies in flight to a replicated log */
@@ -107,6 +115,7 @@ struct source {
 
 uint64_t source_taken(struct source *); /* `seq`, after a mirror's has followed its stream */
 void source_changed(struct source *); /* it is written with the commit */
+void source_set_lag(struct source *, uint64_t messages);
 void source_set_error(struct source *, struct str json);
 void source_fail(struct source *, enum api_error, const char *text);
 enum result source_search(struct source *); /* one slice */

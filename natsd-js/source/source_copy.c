@@ -72,6 +72,8 @@ take_heartbeat(struct source *src, struct str headers)
 	(void)num_parse_u64(header_get(headers, STR("Nats-Last-Stream")), 0, STORE_SEQ_MAX, &src->passed_seq);
 	if (stalled.n == 0 && src->lag == 0)
 		src->silences = 0;
+	if (stalled.n == 0 && src->filling) /* the messages that were pending have been removed */
+		source_set_lag(src, 0);
 	track_stall(src, stalled);
 	answer_flow(src, stalled);
 }
@@ -145,6 +147,7 @@ static void
 take_message(struct source *src, struct request *rq)
 {
 	struct ack_subject of;
+	uint64_t pending;
 
 	if (!ack_subject_read(rq->msg.reply, &of) || of.delivery != 1 || of.seq > STORE_SEQ_MAX ||
 	    !str_eq(of.consumer, str_of(src->consumer)))
@@ -159,7 +162,8 @@ take_message(struct source *src, struct request *rq)
 		source_restart(src);
 		return;
 	}
-	(void)num_parse_u64(of.pending, 0, UINT64_MAX, &src->lag);
+	if (num_parse_u64(of.pending, 0, UINT64_MAX, &pending) == 0)
+		source_set_lag(src, pending);
 	if (src->lag == 0)
 		src->silences = 0;
 	track_stall(src, STR_NONE);

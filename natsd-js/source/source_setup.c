@@ -430,12 +430,12 @@ accepted(struct source *src, const struct reply *r, struct str identity)
 	str_terminate(src->consumer, sizeof(src->consumer), r->name);
 	src->number = given != NULL ? 0 : r->consumer_seq;
 	src->heartbeat = earlier_of(r->idle_heartbeat, 60 * NS_PER_S);
-	src->lag = r->num_pending;
 	src->failures = 0;
 	if (src->mirror)
 		source_skip_to(src, r->stream_seq);
 	else if (src->seq == 0)
 		keep_start(src, r);
+	source_set_lag(src, r->num_pending);
 	source_set_error(src, STR_NONE);
 	source_copy_from(src, given != NULL ? given->deliver_subject : r->deliver_subject);
 	source_changed(src);

@@ -43,7 +43,7 @@ struct stream_description {
 	const struct stream_config *config; /* with a new retention policy that is still held back */
 };
 
-enum log_note { NOTE_EXPIRY, NOTE_POSITIONS /* of its sources */ };
+enum log_note { NOTE_EXPIRY, NOTE_POSITIONS /* of its sources */, NOTE_MIRRORED /* it has caught up with its origin */ };
 
 struct stream_log_ops {
 	bool assigned; /* by a meta leader, which alone updates and deletes it */
