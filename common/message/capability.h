@@ -10,7 +10,9 @@
 #define CAPABLE_OF_CONSUMER_EXTENSIONS (UINT64_C(1) << 32) /* see consumer_natsd_only() */
 #define CAPABLE_OF_ADOPTING (UINT64_C(1) << 33)		   /* a restored consumer whose state stays on its host */
 #define CAPABLE_OF_RECONCILING (UINT64_C(1) << 34)	   /* see natsd-js/replica/reconcile.h */
+#define CAPABLE_OF_LEARNING (UINT64_C(1) << 35)		   /* it fetches a stream's messages before it becomes a member */
 #define CAPABLE_OF_ALL                                                                             \
-	(CAPABLE_OF_JETSTREAM | CAPABLE_OF_CONSUMER_EXTENSIONS | CAPABLE_OF_ADOPTING | CAPABLE_OF_RECONCILING)
+	(CAPABLE_OF_JETSTREAM | CAPABLE_OF_CONSUMER_EXTENSIONS | CAPABLE_OF_ADOPTING | CAPABLE_OF_RECONCILING |     \
+	    CAPABLE_OF_LEARNING)
 
 #endif

@@ -66,7 +66,7 @@ enum group_verb {
 	GROUP_STEP_DOWN, /* 0: to any member */
 	GROUP_ADD_PEER,
 	GROUP_REMOVE_PEER,
-	GROUP_EVICT,  /* data: peer ids; of a managed group without a leader */
+	GROUP_EVICT,  /* data: peer ids; of a managed group without a leader.  index: 1 if no other server is assigned */
 	GROUP_JOINED, /* the meta layer counts this server as a member: GROUP_JOINING ends */
 	GROUP_RESCUE, /* index: the quorum for the next five minutes */
 	GROUP_RESIZE, /* index: the expected size of a meta group that does not know all peers yet */

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <stdio.h>
+
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
 #include "natsd-js/cluster/awaited.h"
@@ -102,10 +104,22 @@ api_step_down(struct api_call *c)
 /* ---- servers leave an asset ---- */
 
 static int
+refuse_last_copy(struct api_call *c, const struct asset *stream, uint64_t peer)
+{
+	(void)api_refuse(c, API_PEER_REMAP);
+	(void)snprintf(c->why.text, sizeof(c->why.text), "peer remap failed: " STR_FMT " has the last complete copy of stream '"
+	    STR_FMT " > " STR_FMT "'; evacuate it, or stop it to give up that copy",
+	    STR_ARG(node_of(stream->cluster, peer)->name), STR_ARG(stream->catalog->name), STR_ARG(stream->name));
+	return (-1);
+}
+
+static int
 replace_peer(struct api_call *c, const struct asked *asked)
 {
 	const struct assignment *as = call_assignment(c, c->consumer, true);
 	struct peers gone = { 1, { peer_of_name(asked->peer) } }, all;
+	struct asset *a = call_asset(c, c->consumer);
+	enum peer_removal removal = REMOVAL_SAFE;
 	unsigned how = str_starts(c->rq->msg.subject, STR("$JS.API.STREAM.PEER.REMOVE.")) ||
 	    str_starts(c->rq->msg.subject, STR("$JS.API.CONSUMER.PEER.REMOVE.")) ? AT_ONCE : 0;
 
@@ -116,7 +130,11 @@ replace_peer(struct api_call *c, const struct asked *asked)
 	all = peers_involved(as);
 	if (!peers_has(&all, gone.id[0]) && !peers_has(&all, gone.id[0] = peer_of_text(asked->peer)))
 		return (api_refuse(c, API_CLUSTER_PEER_NOT_MEMBER));
-	if (!replace_peers(call_asset(c, c->consumer), &gone, how))
+	if (how == AT_ONCE && a->parent == NULL)
+		removal = judge_removal(a, gone.id[0]);
+	if (removal == REMOVAL_OF_LAST)
+		return (refuse_last_copy(c, a, gone.id[0]));
+	if (!replace_peers(a, &gone, removal == REMOVAL_PREMATURE ? 0 : removal == REMOVAL_AS_RESCUE ? AT_ONCE | MAY_SHRINK : how))
 		return (api_refuse(c, API_PEER_REMAP));
 	c->rq->gate = &c->js->cluster->meta.gate;
 	return (api_succeed(c, NULL));
@@ -142,15 +160,38 @@ server_of(struct api_call *c, const struct asked *asked)
 	return (0);
 }
 
+/* The next stream of a walk that takes several turns; NULL: there is none, or the request has yielded. */
+static struct asset *
+next_stream(struct api_call *c)
+{
+	struct name_walk *w = &request_lookup(c->rq, FILTERS_ALL)->walk;
+	const struct assignment *as;
+
+	while (!(steps_spent() && w->depth > 0 && request_yield(c->rq, RESULT_AGAIN)) && catalog_walk(c->js->cluster, w)) {
+		if (w->depth == 1)
+			continue;
+		name_walk_skip(w);
+		if ((as = asset_latest(w->item[1])) != NULL && as->unsupported == NULL)
+			return (w->item[1]);
+	}
+	return (NULL);
+}
+
 static int
 remove_server(struct api_call *c, const struct asked *asked)
 {
 	struct cluster *cl = c->js->cluster;
+	const struct asset *a;
 	uint64_t id;
 
 	if (removal_is_awaited(cl) || (cl->meta.status.state & GROUP_CHANGING))
 		return (api_refuse(c, API_CLUSTER_SERVER_MEMBER_CHANGE_INFLIGHT));
 	if ((id = server_of(c, asked)) == 0)
+		return (-1);
+	while ((a = next_stream(c)) != NULL)
+		if (judge_removal(a, id) == REMOVAL_OF_LAST)
+			return (refuse_last_copy(c, a, id));
+	if (request_is_deferred(c->rq))
 		return (-1);
 	answer_after_removal(c, id);
 	group_command(&cl->meta, GROUP_REMOVE_PEER, id, STR_NONE);
@@ -167,24 +208,14 @@ static int
 evacuate_server(struct api_call *c, const struct asked *asked)
 {
 	struct peers gone = { 1, { server_of(c, asked) } };
-	const struct assignment *as;
-	struct name_walk *w = &request_lookup(c->rq, FILTERS_ALL)->walk;
+	struct asset *a;
 
 	if (gone.id[0] == 0)
 		return (-1);
-	while (catalog_walk(c->js->cluster, w)) {
-		if (w->depth == 1)
-			continue;
-		name_walk_skip(w);
-		if ((as = asset_latest(w->item[1])) != NULL && as->unsupported == NULL &&
-		    peers_has(membership_target(&as->group), gone.id[0]))
-			STEPS_UNIT((void)replace_peers(w->item[1], &gone, MAY_SHRINK));
-		if (steps_spent()) {
-			(void)request_yield(c->rq, RESULT_AGAIN);
-			return (-1);
-		}
-	}
-	return (api_succeed(c, NULL));
+	while ((a = next_stream(c)) != NULL)
+		if (peers_has(membership_target(&asset_latest(a)->group), gone.id[0]))
+			STEPS_UNIT((void)replace_peers(a, &gone, MAY_SHRINK));
+	return (request_is_deferred(c->rq) ? -1 : api_succeed(c, NULL));
 }
 
 int

@@ -17,6 +17,7 @@ struct node {
 	bool plain;	/* it ignores natsd's consumer settings (support.h) */
 	bool ignores_offers; /* as meta leader it needs a restored consumer's state (cluster/adopt.c) */
 	bool cannot_reconcile; /* as a stream's leader (replica/reconcile.h) */
+	bool cannot_learn;     /* it fetches a stream's messages only as a member */
 	bool left;	/* it has announced its shutdown */
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */

@@ -75,6 +75,14 @@ enum leaving {
 	MAY_SHRINK = 2, /* also without replacements */
 };
 
+enum peer_removal { /* what it means to give up one server's copy of a stream at once */
+	REMOVAL_SAFE,	   /* it is not complete or not running, or a majority without it is both */
+	REMOVAL_PREMATURE, /* the others may need it for their quorum, or for its last entries */
+	REMOVAL_OF_LAST,   /* no other running server has a copy as complete as this one */
+	REMOVAL_AS_RESCUE, /* no running server has a complete copy */
+};
+enum peer_removal judge_removal(const struct asset *stream, uint64_t peer);
+
 /* replace_peers - proposes other servers for those that leave the asset.  false: there are none. */
 bool replace_peers(struct asset *, const struct peers *gone, unsigned how);
 struct peers peers_involved(const struct assignment *);

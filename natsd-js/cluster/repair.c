@@ -4,6 +4,7 @@
 #include "config.h"
 
 #include "natsd-js/cluster/leader.h"
+#include "natsd-js/replica/fitness.h"
 
 bool
 is_meta_member(const struct cluster *cl, uint64_t id)
@@ -15,6 +16,39 @@ struct peers
 peers_involved(const struct assignment *as)
 {
 	return (peers_union(&as->group.peers, &as->group.desired.peers));
+}
+
+enum copy { COPY_PARTIAL, COPY_DAMAGED, COPY_COMPLETE };
+
+/* A copy that reports nothing is complete.  During a migration, the stream's leader must have said so too. */
+static enum copy
+judge_copy(const struct asset *stream, const struct peers *holders, uint64_t peer)
+{
+	const struct cluster *cl = stream->cluster;
+	enum fitness state = fitness_of_peer(stream, peer).state;
+
+	if (!peers_has(holders, peer) || state >= FITNESS_CATCHING_UP || (peer != cl->self && !node_is_in_contact(cl, peer)))
+		return (COPY_PARTIAL);
+	return (state == FITNESS_DAMAGED || state == FITNESS_UNREADABLE ? COPY_DAMAGED : COPY_COMPLETE);
+}
+
+enum peer_removal
+judge_removal(const struct asset *stream, uint64_t peer)
+{
+	const struct membership *m = &asset_latest(stream)->group;
+	const struct peers *holders = m->desired.set ? &m->desired.members : &m->peers;
+	enum copy removed = judge_copy(stream, holders, peer);
+	unsigned as_good = 0, usable = 0;
+
+	PEERS_FOREACH(id, holders) {
+		as_good += id != peer && judge_copy(stream, holders, id) >= removed;
+		usable += judge_copy(stream, holders, id) != COPY_PARTIAL;
+	}
+	if (removed == COPY_PARTIAL)
+		return (usable == 0 ? REMOVAL_AS_RESCUE : REMOVAL_SAFE);
+	if (as_good == 0)
+		return (REMOVAL_OF_LAST);
+	return (as_good < majority_of(peers_union(&m->peers, &m->desired.removed).n) ? REMOVAL_PREMATURE : REMOVAL_SAFE);
 }
 
 static bool

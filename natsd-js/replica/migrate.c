@@ -1,7 +1,8 @@
 /*
  * Scaling and moving.  The meta leader records where an asset should be; the asset's leader adds and
  * removes one member at a time, and reports each step.  A server must be in the assignment before it
- * can join, and holds all the data before another one leaves.
+ * can join.  It becomes a member only if the complete copies are a majority afterwards, and otherwise
+ * fetches the messages as a learner first.  It holds all the data before another one leaves.
  */
 #include "config.h"
 
@@ -32,7 +33,8 @@ struct step {
 	const struct membership *assigned;
 	const struct desired *desired;
 	struct peers members, live;
-	struct peers ready; /* members that hold the data */
+	struct peers complete; /* members and learners that hold the data */
+	struct peers ready;    /* the members among them */
 };
 
 /* Like all steps below: true if it has acted, or has to wait. */
@@ -106,19 +108,22 @@ ask_positions(struct replica *r, struct migration *m)
 }
 
 static struct peers
-ready_members(const struct step *x)
+complete_peers(const struct step *x)
 {
-	struct peers current = group_peers(&x->r->group, PEER_MEMBER | PEER_CURRENT);
-	struct peers ready = { 1, { x->r->cluster->self } };
+	struct peers current = group_peers(&x->r->group, PEER_CURRENT), known = peers_union(&x->members, &x->live);
+	struct peers complete = { 1, { x->r->cluster->self } };
 
-	x->m->complete = peers_common(&x->m->complete, &x->members);
-	PEERS_FOREACH(id, &current)
-		if (x->r->consumer != NULL ||
-		    (peers_has(&x->m->complete, id) && catchup_lag(x->r, id) == 0))
-			peers_add(&ready, id);
-	if (!peers_within(&current, &ready))
+	x->m->complete = peers_common(&x->m->complete, &known);
+	PEERS_FOREACH(id, &current) {
+		if (x->r->consumer == NULL &&
+		    (catchup_lag(x->r, id) > 0 || fitness_of_peer(x->asset, id).state >= FITNESS_CATCHING_UP))
+			peers_remove(&x->m->complete, id);
+		else if (x->r->consumer != NULL || peers_has(&x->m->complete, id))
+			peers_add(&complete, id);
+	}
+	if (!peers_within(&current, &complete))
 		ask_positions(x->r, x->m);
-	return (ready);
+	return (complete);
 }
 
 /* ---- the steps ---- */
@@ -205,14 +210,18 @@ add_member(const struct step *x)
 {
 	struct peers wanted = peers_common(&x->assigned->peers, &x->desired->peers), able;
 	bool impatient = x->r->stream->js->now - x->m->began_at > IMPATIENT_NS;
+	bool keeps_majority = x->ready.n >= majority_of(x->members.n + 1);
 
 	if ((wanted = peers_without(&wanted, &x->members)).n == 0)
 		return (false);
-	able = group_peers(&x->r->group, impatient ? PEER_LIVE : PEER_CURRENT);
-	able = peers_common(&wanted, &able);
+	able = peers_common(&wanted, &x->complete);
+	PEERS_FOREACH(id, &wanted)
+		if ((group_peer(&x->r->group, id)->state & (impatient ? PEER_LIVE : PEER_CURRENT)) != 0 &&
+		    (keeps_majority || x->r->consumer != NULL || node_of(x->r->cluster, id)->cannot_learn))
+			peers_add(&able, id);
 	if (able.n == 0 && peers_common(&wanted, &x->live).n > 0)
 		return (wait_for(x, "catchup", "waiting for catchup to add peer"));
-	if (able.n == 0 && peers_common(&x->members, &x->live).n < majority_of(x->members.n + 1))
+	if (able.n == 0 && !keeps_majority)
 		return (wait_for(x, "quorum", "waiting for quorum to add peer"));
 	group_command(&x->r->group, GROUP_ADD_PEER, able.n > 0 ? able.id[0] : wanted.id[0], STR_NONE);
 	return (wait_for(x, "membership", "waiting for membership change to commit"));
@@ -278,7 +287,8 @@ drive(struct step *x)
 
 	x->live = group_peers(g, PEER_LIVE);
 	peers_add(&x->live, x->r->cluster->self);
-	x->ready = ready_members(x);
+	x->complete = complete_peers(x);
+	x->ready = peers_common(&x->complete, &x->members);
 	if (!x->desired->set || x->desired->term != g->status.term) {
 		(void)report(x, NULL, NULL, false, "recording leadership term with meta leader");
 	} else if (x->r->logging == LOGGING_PARTIAL || (g->status.snapshot == 0 &&
@@ -290,8 +300,8 @@ drive(struct step *x)
 		(void)wait_for(x, "membership", "waiting for membership change to commit");
 	} else if (!remove_unassigned(x) && !choose_survivors(x) && !add_member(x) &&
 	    !expand_assignment(x) && !report_members(x) && !shrink(x)) {
-		(void)report(x, "meta_peers", &x->members,
-		    peers_equal(&x->members, &x->assigned->peers), "waiting for peer set to settle");
+		(void)report(x, "meta_peers", &x->members, peers_equal(&x->members, &x->assigned->peers) &&
+		    x->ready.n >= majority_of(x->members.n), "waiting for peer set to settle");
 	}
 }
 
@@ -306,7 +316,7 @@ evict(const struct step *x)
 	PEERS_FOREACH(id, &gone)
 		wr_u64(&out, id);
 	if (gone.n > 0 && x->r->cluster->meta.status.leader != 0)
-		group_command(&x->r->group, GROUP_EVICT, 0, (struct str){ ids, wr_len(&out) });
+		group_command(&x->r->group, GROUP_EVICT, x->assigned->peers.n == 1, (struct str){ ids, wr_len(&out) });
 }
 
 /* A meta leader of nats-server 2.14 moves a stream by giving it more peers than replicas. */

@@ -316,6 +316,7 @@ reconcile_needs_leader(const struct replica *r)
 	const struct reconciliation *x = r->log.reconciliation;
 	const struct group *g = &r->group;
 
-	return (r->log.unreconciled && (x == NULL || x->stage < REMOVING) && g->status.size != 1 && !has_to_lead(g) &&
+	return (r->log.unreconciled && (x == NULL || x->stage < REMOVING) && !has_to_lead(g) &&
+	    (g->status.size != 1 || (g->status.state & GROUP_LEARNER)) &&
 	    (g->status.leader != 0 || g->js->now - g->leader_changed_at < LEADERLESS_NS));
 }

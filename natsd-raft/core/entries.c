@@ -156,11 +156,14 @@ entries_synced(struct raft *g)
 		g->log.durable++;
 }
 
-/* The log of a group that grew from one server lacks the earlier state until the leader adds us. */
+/* Under a nats-server, the log of a group that grew from one server lacks the earlier state until the leader adds us. */
 uint64_t
 raft_applicable(const struct raft *g)
 {
-	if (!g->self->member && g->self->removed == 0 && !g->mode.open)
+	const struct raft_peer *leader;
+
+	if (!g->self->member && g->self->removed == 0 && !g->mode.open &&
+	    ((leader = members_find(g, g->leader)) == NULL || !remote_is_up(leader)))
 		return (0);
 	return (MIN(g->commit, g->log.durable));
 }

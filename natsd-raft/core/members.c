@@ -350,7 +350,7 @@ raft_rescue(struct raft *g, uint32_t quorum)
 
 /* Nothing is written: the first entry of the next leader lists the remaining members. */
 const char *
-raft_evict(struct raft *g, const struct wire_members *gone)
+raft_evict(struct raft *g, const struct wire_members *gone, bool heir)
 {
 	struct wire_members m;
 
@@ -362,10 +362,14 @@ raft_evict(struct raft *g, const struct wire_members *gone)
 		wire_members_remove(&m, gone->ids[i]);
 	if (m.count >= majority(g))
 		return ("raft: remaining peers could still reach quorum");
-	if (g->self->member)
-		wire_members_add(&m, g->host->id);
-	if (m.count == 0 || m.count == g->members)
+	if (g->self->member && m.count + 1 == g->members)
 		return ("raft: peer not found");
+	if (g->self->member || (heir && m.count == 0))
+		wire_members_add(&m, g->host->id);
+	else if (m.count == 0 || m.count == g->members)
+		return ("raft: peer not found");
+	if (heir && m.count == 1)
+		g->floor = 0;
 	m.size = m.count;
 	members_set(g, &m);
 	raft_touch(g);

@@ -300,9 +300,10 @@ void raft_compact(struct raft *, uint64_t index, struct str data);
 /* raft_resize - corrects the guessed size of an open group. */
 void raft_resize(struct raft *, uint32_t size);
 
-/* An operator's ways out when a majority is gone for good.  Both can lose committed entries. */
+/* An operator's ways out when a majority is gone for good.  Both can lose committed entries.
+ * heir: no other server takes part any more, so a learner becomes the only member. */
 const char *raft_rescue(struct raft *, uint32_t quorum);
-const char *raft_evict(struct raft *, const struct wire_members *gone);
+const char *raft_evict(struct raft *, const struct wire_members *gone, bool heir);
 
 /* ---- state ---- */
 

@@ -197,7 +197,7 @@ change_members(struct raft *raft, const struct frame_group *f)
 		return (raft_remove(raft, f->index));
 	case GROUP_EVICT:
 		read_ids(f->data, &gone);
-		return (raft_evict(raft, &gone));
+		return (raft_evict(raft, &gone, f->index != 0));
 	case GROUP_RESCUE:
 		return (raft_rescue(raft, number));
 	case GROUP_JOINED:

@@ -620,7 +620,7 @@ START_TEST(the_last_survivor_can_be_rescued)
 	if (_i % 2 == 0)
 		ck_assert_ptr_null(raft_rescue(sim_enter(third), 1));
 	else
-		ck_assert_ptr_null(raft_evict(sim_enter(third), &gone));
+		ck_assert_ptr_null(raft_evict(sim_enter(third), &gone, false));
 	sim_run(sim, 500);
 	find_roles();
 	commit_one();

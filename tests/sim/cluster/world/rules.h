@@ -82,7 +82,7 @@ enum rule { RULE_NONE, RULE_LIST(RULE_ENUM) RULES };
 #define RULE_BIT(rule) (UINT64_C(1) << (rule))
 
 /* natsd is known to break these.  A violation ends the run, and is counted, but is no failure. */
-#define RULES_OFF (RULE_BIT(RULE_LATE) | RULE_BIT(RULE_UNREADY) | RULE_BIT(RULE_LAST_COPY) | RULE_BIT(RULE_HANDOVER))
+#define RULES_OFF 0
 
 struct tally {
 	uint64_t judged;
