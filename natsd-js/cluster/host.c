@@ -163,7 +163,7 @@ fail(struct asset *a, const struct api_failure *why)
 
 	if (a->retry_at == 0)
 		log_warn("JetStream cannot host '%s > %s': %s", a->catalog->name.p, a->name.p, why->text);
-	a->retry_at = a->cluster->js->now + RETRY_NS;
+	a->retry_at = a->cluster->js->now + (a->created || why->error != API_NO_ACCOUNT ? RETRY_NS : NS_PER_S);
 	a->cluster->control->has_retries = true;
 	answers_fail(a, why, r != NULL && r->duty == DUTY_LEAD);
 	return (RESULT_OK);
@@ -343,11 +343,10 @@ await_account(struct asset *a)
 {
 	struct api_failure why;
 
-	if (js_account_want(a->cluster->js, a->catalog->name) && a->created &&
-	    a->cluster->js->now < a->changed_at + ACCOUNT_WAIT_NS)
+	if (js_account_want(a->cluster->js, a->catalog->name) && a->cluster->js->now < a->changed_at + ACCOUNT_WAIT_NS)
 		return (await_peer_until(a->cluster, a->changed_at + ACCOUNT_WAIT_NS));
 	api_fail(&why, API_NO_ACCOUNT, NULL, NULL);
-	return (a->created ? fail(a, &why) : RESULT_OK);
+	return (fail(a, &why));
 }
 
 /* Such a stream is busy until its files can be read again, which may be never. */
