@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/log.h"
 #include "common/disk/store_user.h"
@@ -26,9 +27,17 @@ keep_age(struct disk *disk)
 	return (false);
 }
 
+static bool
+doubt_if_used(void *identity, const char *name, bool is_dir)
+{
+	if (is_dir && strcmp(name, "journal") == 0)
+		*(enum identity *)identity = IDENTITY_UNPROVEN;
+	return (true);
+}
+
 /* A member's store stays that member's while a single server uses it, for instance for a rescue. */
 int
-identity_check(struct disk *disk, const struct options *o, bool *is_outdated, struct err *err)
+identity_check(struct disk *disk, const struct options *o, enum identity *identity, struct err *err)
 {
 	struct store_user self = this_server(o), last;
 	size_t bytes = 0;
@@ -38,9 +47,9 @@ identity_check(struct disk *disk, const struct options *o, bool *is_outdated, st
 	if (file == NULL && errno != ENOENT && errno != EFBIG)
 		return (err_sys(err, "read the store's file \"" STORE_USER_FILE "\""));
 	last = store_user_read((struct str){ (const char *)file, file == NULL ? 0 : bytes });
-	*is_outdated = !last.clustered && (self.clustered || !str_eq(last.name, self.name));
-	if (file == NULL && self.clustered)
-		*is_outdated = keep_age(disk);
+	*identity = !last.clustered && (self.clustered || !str_eq(last.name, self.name)) ? IDENTITY_OUTDATED : IDENTITY_RECORDED;
+	if (!last.clustered && self.clustered)
+		(void)disk_list(disk, DISK_ROOT, doubt_if_used, identity);
 	if (last.clustered && self.clustered && !str_eq(last.name, self.name))
 		rc = err_set(err, "the store belongs to the cluster member \"" STR_FMT "\": set that server_name. To rename "
 		    "a member, move its streams away, remove it from the cluster and empty its store_dir", STR_ARG(last.name));
@@ -57,4 +66,11 @@ identity_record(struct disk *disk, const struct options *o)
 
 	if (disk_replace(disk, DISK_ROOT, STORE_USER_FILE, file.p, file.n, &err) != 0)
 		log_warn("JetStream cannot record the server's name in its store: %s", err.text);
+}
+
+void
+identity_confirm(struct disk *disk, const struct options *o)
+{
+	if (keep_age(disk))
+		identity_record(disk, o);
 }

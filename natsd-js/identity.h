@@ -10,9 +10,16 @@
 #include "common/disk/disk.h"
 #include "common/options/options.h"
 
+enum identity {
+	IDENTITY_RECORDED,
+	IDENTITY_OUTDATED, /* it is to be recorded when the store is open */
+	IDENTITY_UNPROVEN, /* a used store names no member: it is recorded once the meta group's log has not contradicted it */
+};
+
 /* identity_check - before the file store is opened.  0; -1: it is another member's, or cannot be read.
- * identity_record - after that, if *is_outdated was set.  A failure is logged, and the next start tries again. */
-int identity_check(struct disk *, const struct options *, bool *is_outdated, struct err *);
+ * identity_record - a failure is logged, and the next start tries again. */
+int identity_check(struct disk *, const struct options *, enum identity *, struct err *);
 void identity_record(struct disk *, const struct options *);
+void identity_confirm(struct disk *, const struct options *); /* records an unproven one */
 
 #endif

@@ -85,7 +85,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	struct coding_keys keys = { .cipher = CIPHER_NONE };
 	int rc = coding_keys_configure(&keys, js->options->js_cipher, js->options->js_key,
 	    js->options->js_prev_key, err);
-	bool has_new_user = false;
+	enum identity identity = IDENTITY_RECORDED;
 	uint64_t space;
 
 	if (js->options->js_sync_interval > 0) {
@@ -108,13 +108,14 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 		o.headroom = js->standalone ? 0 : MIN(MAX(space, VOLUME_MIN) / LOG_HEADROOM_PART, LOG_HEADROOM_MAX);
 	}
 	if (rc == 0)
-		rc = identity_check(storage->files, js->options, &has_new_user, err);
+		rc = identity_check(storage->files, js->options, &identity, err);
 	if (rc == 0)
 		rc = open_lane(js, STORAGE_FILE, storage->files, o, storage, err);
 	else
 		disk_free(storage->files);
-	if (rc == 0 && has_new_user)
+	if (rc == 0 && identity == IDENTITY_OUTDATED)
 		identity_record(storage->files, js->options);
+	js->has_unproven_name = identity == IDENTITY_UNPROVEN;
 	coding_keys_wipe(&keys);
 	return (rc);
 }

@@ -105,6 +105,8 @@ enum group_verb {
 	 * data follows and stands for them all.  Other frames may come in between. */
 	GROUP_STATE_PIECE, /* before COMPACT */
 	GROUP_ITEMS_PIECE, /* before PROPOSE and, from natsd-raft, before COMMITTED */
+
+	GROUP_FOREIGN, /* from natsd-raft, in place of the first STATUS: see GROUP_UNPROVEN */
 };
 
 static inline size_t
@@ -134,6 +136,7 @@ enum group_option {
 	GROUP_JOINING = 16,  /* not a member yet: a learner until the leader adds it */
 	GROUP_OBSERVER = 32,
 	GROUP_SUCCESSOR = 64, /* it replaces a member: the group has a log, and is not founded anew */
+	GROUP_UNPROVEN = 128, /* a stored log that does not name this server is another's, and is not started */
 };
 
 struct group_open {

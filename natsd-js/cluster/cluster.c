@@ -234,6 +234,8 @@ cluster_owes_output(const struct cluster *cl)
 void
 cluster_take_frame(struct cluster *cl, const struct frame_group *f)
 {
+	if (cl->js->has_unproven_name && f->id == cl->meta.id && (f->verb == GROUP_STATUS || f->verb == GROUP_FOREIGN))
+		meta_judge_name(cl, f->verb == GROUP_FOREIGN);
 	if (f->verb == GROUP_CONTACTS)
 		nodes_take_contacts(cl, f->data);
 	else

@@ -111,6 +111,8 @@ void cluster_take_frame(struct cluster *, const struct frame_group *); /* from n
 /* ---- meta.c ---- */
 
 void meta_open(struct cluster *);
+/* meta_judge_name - natsd-raft has said whether the stored log is of another server (IDENTITY_UNPROVEN). */
+void meta_judge_name(struct cluster *, bool is_foreign);
 void meta_free(struct cluster *);
 void meta_configure(struct cluster *);
 struct str meta_unpack(struct cluster *, struct str s2_stream); /* empty: malformed */

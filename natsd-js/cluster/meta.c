@@ -5,12 +5,14 @@
 
 #include <stdio.h>
 
+#include "common/disk/disk_wait.h"
 #include "common/json/pick.h"
 #include "common/s2/s2.h"
 #include "natsd-js/catalog/answer.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/host.h"
 #include "natsd-js/cluster/leader.h"
+#include "natsd-js/identity.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/advisory.h"
@@ -550,8 +552,23 @@ meta_open(struct cluster *cl)
 	group_open(&cl->meta, &(struct group_open){ .name = META_GROUP,
 	    .account = cl->js->system->name, .traffic_account = ACCOUNT_SYSTEM,
 	    .options = (o->js_extends ? GROUP_OBSERVER : GROUP_PREFERRED) |
-		(o->js_replaces ? GROUP_SUCCESSOR : 0u),
+		(o->js_replaces ? GROUP_SUCCESSOR : 0u) | (cl->js->has_unproven_name ? GROUP_UNPROVEN : 0u),
 	    .size = (uint32_t)o->js_cluster_size, .peers = peer_text(cl->self, self) });
+}
+
+void
+meta_judge_name(struct cluster *cl, bool is_foreign)
+{
+	struct jetstream *js = cl->js;
+
+	if (!is_foreign) {
+		js->has_unproven_name = false;
+		DISK_WAIT("once for a store", identity_confirm(js->lanes[STORAGE_FILE]->disk, js->options));
+	} else if (cl->control->meta_failure == NULL) {
+		must(asprintf(&cl->control->meta_failure, "JetStream does not join the cluster: its store belongs to a member with "
+		    "another server_name than \"%s\". Set that name, or empty the store_dir", js->options->server_name) < 0);
+		log_error("%s", cl->control->meta_failure);
+	}
 }
 
 void

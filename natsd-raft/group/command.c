@@ -99,6 +99,12 @@ doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_
 		raft_doubt(g->raft);
 }
 
+static bool
+is_foreign(const struct raft *r)
+{
+	return (!r->started && r->log.last.index > 0 && !r->self->member && r->self->removed == 0);
+}
+
 static void
 open_group(struct groups *gs, const struct frame_group *f)
 {
@@ -112,6 +118,10 @@ open_group(struct groups *gs, const struct frame_group *f)
 	    (stored = find_or_create(gs, &o)) == NULL) {
 		log_error("Raft group \"" STR_FMT "\" has an unusable name or account",
 		    STR_ARG(o.name));
+		return;
+	}
+	if ((o.options & GROUP_UNPROVEN) != 0 && is_foreign(stored->raft)) {
+		report_foreign(gs, f->id);
 		return;
 	}
 	g = stored->user != NULL ? stored->user : group_new(gs, stored, o.account);

@@ -80,6 +80,7 @@ void group_free(struct group *);
 
 /* report.c */
 void report_ready(struct groups *);
+void report_foreign(struct groups *, uint64_t id);
 void report_group(struct groups *, struct group *);
 void report_forget(struct groups *, struct group *);
 int64_t report_turn(struct groups *); /* returns when it is next due */

@@ -51,6 +51,12 @@ report_ready(struct groups *gs)
 	gs->contacts_at = 0;
 }
 
+void
+report_foreign(struct groups *gs, uint64_t id)
+{
+	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_FOREIGN, .id = id });
+}
+
 static void
 fail(struct groups *gs, struct group *g, const char *why)
 {
