@@ -89,7 +89,8 @@ enum group_verb {
 	 */
 	GROUP_COMMITTED,
 	GROUP_READ_OK,
-	/* About once a second, without an id.  data: for each server, its peer id u64; when anything
+	/* About once a second, without an id.  index: the budget of all logs, in bytes.
+	 * data: for each server, its peer id u64; when anything
 	 * last came from it, i64 of the monotonic clock; a lower bound and the estimate of the offset to its clock,
 	 * i64 each (server_clock.h). */
 	GROUP_CONTACTS,
@@ -158,9 +159,15 @@ enum group_state { /* bits */
 	GROUP_FAILED = 16,   /* its log cannot be written or read ... */
 	GROUP_DIVERGED = 32, /* ... or contradicts the leader's */
 	GROUP_IN_DOUBT = 64, /* it may have lost entries that it acknowledged */
-	GROUP_OVERFULL = 128,  /* the log should be compacted: it takes too much space, or begins with a leader's snapshot */
-	GROUP_CONGESTED = 256, /* a log that the leader needs has no room, so new messages should wait ... */
-	GROUP_NO_SPACE = 512,  /* ... or, when that has lasted, be refused */
+	GROUP_WANTS_SNAPSHOT = 128, /* the log has used up its credit, or begins with a leader's snapshot */
+	GROUP_REFUSES = 256,	    /* its shortage has lasted, so new messages should be refused and no longer wait */
+};
+
+enum group_resource { RESOURCE_NONE, RESOURCE_DISK, RESOURCE_MEMORY };
+
+struct group_shortage { /* why a leader has no credit for new messages */
+	enum group_resource resource;
+	uint64_t peer; /* the needed member whose log lacks it; 0: the leader keeps its log until more copies are complete */
 };
 
 enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */
@@ -183,13 +190,14 @@ struct group_status {
 	uint64_t snapshot; /* index of the last one; 0: none */
 	uint32_t size, quorum;
 	uint32_t state;
+	struct group_shortage shortage;
 	struct str peers; /* group_peer_encode for each, this server included */
 };
 
 /* The encoders write the fixed fields and then `peers`, to which the caller may append.  The decoders
  * borrow from `data`.  0; -1: malformed. */
 #define GROUP_OPEN_HEAD	  16u /* and the two names */
-#define GROUP_STATUS_HEAD 52u
+#define GROUP_STATUS_HEAD 61u
 void group_open_encode(struct wr *, const struct group_open *);
 int group_open_decode(struct str data, struct group_open *);
 void group_status_encode(struct wr *, const struct group_status *);

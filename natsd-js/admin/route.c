@@ -162,7 +162,7 @@ as_meta_leader(struct api_call *c, bool placing)
 		return (stay_silent(c));
 	if (was_for_predecessor(c->rq, cl->meta.took_over_at))
 		return (drop_stale(c));
-	if (!cl->leading || !group_has_room(&cl->meta) || tally_is_behind(cl) || (placing && !nodes_are_known(cl)))
+	if (!cl->leading || group_admit(&cl->meta, ADMIT_BULK) != RESULT_OK || tally_is_behind(cl) || (placing && !nodes_are_known(cl)))
 		return (wait_a_moment(c));
 	c->rq->lane = js_memory_lane(c->js);
 	c->directory = &meta_directory;

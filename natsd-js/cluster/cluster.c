@@ -13,9 +13,6 @@
 #define TICKS_PER_SECOND 4u
 
 #define META_ELECTION_NS (4 * NS_PER_S)
-#define LOG_BUDGET_PART 64u /* of the room and of the memory limit; images and the previous generation multiply it */
-#define LOG_BUDGET_MIN ((uint64_t)1 << 20)
-#define LOG_BUDGET_MAX ((uint64_t)64 << 20)
 
 /* With a store that has failed and is full, or whose disk hangs, natsd-raft may still be able to lead. */
 static void
@@ -99,15 +96,6 @@ do_without_meta_leader(struct cluster *cl)
 }
 
 static void
-measure_log_budget(struct cluster *cl)
-{
-	uint64_t bytes = store_room(cl->js->lanes[STORAGE_FILE]->store) / LOG_BUDGET_PART;
-
-	bytes = options_budget(cl->js->options, bytes < LOG_BUDGET_MAX ? bytes : LOG_BUDGET_MAX, LOG_BUDGET_PART);
-	cl->groups.log_budget = bytes < LOG_BUDGET_MIN ? LOG_BUDGET_MIN : bytes;
-}
-
-static void
 on_tick(struct timer *t)
 {
 	struct cluster *cl = OWNER_OF(t, struct control, tick)->cluster;
@@ -116,8 +104,6 @@ on_tick(struct timer *t)
 	if (cl->removed)
 		return;
 	usage_tick(cl, ++cl->control->ticks % (uint64_t)(10 * TICKS_PER_SECOND) == 0);
-	if (cl->control->ticks % TICKS_PER_SECOND == 1)
-		measure_log_budget(cl);
 	nodes_tick(cl);
 	if (cl->has_new_names)
 		STEPS_UNIT(handover_save(cl, false));
@@ -148,7 +134,7 @@ cluster_new(struct jetstream *js)
 	uint64_t self = peer_of_name(js_server_name(js));
 
 	*cl = (struct cluster){ .js = js, .control = must_alloc(sizeof(*cl->control)), .self = self,
-		.groups = { .self = self, .log_budget = LOG_BUDGET_MAX, .elected = answer_election },
+		.groups = { .self = self, .log_budget = LOG_BUDGET_LEAST, .elected = answer_election },
 		.calls.body = BUF_UNBOUNDED, .started_at = js->now, .started_wall = js->options->start_wall_ns,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED, .unpacked = BUF_UNBOUNDED };
 	*cl->control = (struct control){ .cluster = cl, .replay_end = UINT64_MAX, .intact_end = UINT64_MAX,
@@ -238,6 +224,5 @@ cluster_take_frame(struct cluster *cl, const struct frame_group *f)
 		meta_judge_name(cl, f->verb == GROUP_FOREIGN);
 	if (f->verb == GROUP_CONTACTS)
 		nodes_take_contacts(cl, f->data);
-	else
-		group_take_frame(cl->js, f);
+	group_take_frame(cl->js, f);
 }

@@ -15,6 +15,7 @@
 #define HUGE_AGE_NS (100 * NS_PER_MS)  /* of one that has HUGE_SHARES */
 #define HUGE_SHARES 4u
 #define LOG_SHARE_MIN ((uint64_t)64 << 10)
+#define LOG_BUDGET_PART 8u /* snapshots and the previous generation of the journal multiply it */
 #define LOG_IDLE_PART 16u
 #define TRIM_NS NS_PER_S
 #define RETRY_NS NS_PER_S
@@ -260,9 +261,9 @@ plan_compaction(struct group *g)
 	const struct options *o = g->js->options;
 	uint64_t state = 2 * g->compaction.last_size, bytes = MIN(g->compact_bytes, g->js->groups->log_budget) + state;
 
-	if (g->compaction.entries == 0 && (g->compaction.taken || !(g->status.state & GROUP_OVERFULL)))
+	if (g->compaction.entries == 0 && (g->compaction.taken || !(g->status.state & GROUP_WANTS_SNAPSHOT)))
 		return;
-	if ((g->status.state & GROUP_OVERFULL) || g->compaction.entries >= threshold(g->compact_entries, o->raft_compact_count) ||
+	if ((g->status.state & GROUP_WANTS_SNAPSHOT) || g->compaction.entries >= threshold(g->compact_entries, o->raft_compact_count) ||
 	    g->compaction.bytes >= threshold(bytes, o->raft_compact_size))
 		group_compact_soon(g);
 	else
@@ -330,7 +331,7 @@ on_compaction(struct timer *t)
 	if (g->compaction.index == 0)
 		take_snapshot(g);
 	if (g->compaction.index == 0) { /* The next entry plans another, but an overfull log may get none. */
-		if ((g->status.state & GROUP_OVERFULL) && !g->compaction.unfinished)
+		if ((g->status.state & GROUP_WANTS_SNAPSHOT) && !g->compaction.unfinished)
 			timer_advance(&g->lane->timers, t, g->js->now + RETRY_NS);
 		return;
 	}
@@ -531,7 +532,7 @@ take_status(struct group *g, const struct frame_group *f)
 	if (g->compaction.premature && st.commit >= g->received)
 		g->compaction.taken = false;
 	g->compaction.premature = st.commit < g->received;
-	if (st.state & GROUP_OVERFULL)
+	if (st.state & GROUP_WANTS_SNAPSHOT)
 		plan_compaction(g);
 	g->ops->changed(g);
 }
@@ -592,6 +593,8 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 
 	if (f->verb == GROUP_READY)
 		take_ready(js, f->life);
+	if (f->verb == GROUP_CONTACTS)
+		js->groups->log_budget = MAX(f->index / LOG_BUDGET_PART, LOG_BUDGET_LEAST);
 	if (g == NULL)
 		return;
 	if (f->verb == GROUP_COMMITTED)

@@ -43,6 +43,8 @@ struct group_ops {
 	void (*lost)(struct group *);
 };
 
+#define LOG_BUDGET_LEAST ((uint64_t)1 << 20)
+
 struct groups { /* all of this server */
 	uint64_t self;
 	uint32_t raft_life; /* 0: natsd-raft has not reported yet */
@@ -50,7 +52,7 @@ struct groups { /* all of this server */
 	TAILQ_HEAD(, group) list; /* first those that the running natsd-raft has yet to open ... */
 	struct timer open_timer;  /* ... in slices */
 	uint64_t opened;
-	uint64_t log_budget; /* bytes of Raft log that the disk has room for */
+	uint64_t log_budget; /* the part of natsd-raft's budget that logs take before they are compacted */
 	uint64_t in_flight;  /* bytes in `pending` and `held` of all groups */
 	int64_t prune_at;    /* natsd-raft may have missed the deletion of a group; else TIMER_NEVER */
 	void (*elected)(const struct group *); /* any of them has a new leader */
@@ -165,9 +167,15 @@ struct peers group_peers(const struct group *, unsigned state);		/* with all the
 struct wr group_propose(struct group *, enum group_item_type, size_t bytes);
 void group_propose_bytes(struct group *, enum group_item_type, struct str);
 
-/* group_has_room - more may be proposed; it has again when ops->changed is called. */
-bool group_has_room(const struct group *);
-bool group_has_reserve(const struct group *); /* for removals and dead letters, since publishes may keep all the room taken */
+enum admission {
+	ADMIT_BULK,    /* whatever clients can cause without end: it may keep all the room in flight taken */
+	ADMIT_RESERVE, /* removals, notes and dead letters, which have a reserve beyond that */
+	ADMIT_MESSAGE, /* like those, and the logs must have credit for it */
+};
+
+/* group_admit - whether more may be proposed.  WAIT_PEER: ask again when ops->changed is called.
+ * RESULT_FULL: a message is to be refused, for the reason in status.shortage. */
+enum result group_admit(const struct group *, enum admission);
 
 static inline bool
 group_is_drained(const struct group *g)

@@ -3,6 +3,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/group/group.h"
 
 #define FRAME_BYTES   ((size_t)256 << 10) /* of proposals that are sent before the end of the turn */
@@ -111,25 +113,25 @@ group_propose_bytes(struct group *g, enum group_item_type type, struct str bytes
 	wr_bytes(&out, bytes.p, bytes.n);
 }
 
-static bool
-is_below(const struct group *g, size_t bytes)
-{
-	return (in_flight(g) < bytes && fifo_size(&g->pending) < 2 * g->js->groups->log_budget && !hub_restarting(g->js->hub));
-}
-
 /* A group without room has bytes of its own in flight, so it never waits for another group. */
-bool
-group_has_room(const struct group *g)
+static size_t
+room(const struct group *g, enum admission kind)
 {
-	bool crowded = g->js->groups->in_flight >= options_budget(g->js->options, UINT64_MAX, IN_FLIGHT_PARTS);
+	uint64_t shared = options_budget(g->js->options, UINT64_MAX, IN_FLIGHT_PARTS);
 
-	return (is_below(g, crowded ? IN_FLIGHT_LEAST : IN_FLIGHT_MAX));
+	if (kind != ADMIT_BULK)
+		return (IN_FLIGHT_MAX + (size_t)MIN(shared, IN_FLIGHT_MAX));
+	return (g->js->groups->in_flight >= shared ? IN_FLIGHT_LEAST : IN_FLIGHT_MAX);
 }
 
-bool
-group_has_reserve(const struct group *g)
+enum result
+group_admit(const struct group *g, enum admission kind)
 {
-	return (is_below(g, (size_t)options_budget(g->js->options, IN_FLIGHT_MAX, IN_FLIGHT_PARTS) + IN_FLIGHT_MAX));
+	if (kind == ADMIT_MESSAGE && g->status.shortage.resource != RESOURCE_NONE)
+		return ((g->status.state & GROUP_REFUSES) != 0 ? RESULT_FULL : WAIT_PEER);
+	if (in_flight(g) >= room(g, kind) || fifo_size(&g->pending) >= 2 * g->js->groups->log_budget || hub_restarting(g->js->hub))
+		return (WAIT_PEER);
+	return (RESULT_OK);
 }
 
 /* Other members may put items between the leader's own.  A snapshot takes many slices, and is compared once. */

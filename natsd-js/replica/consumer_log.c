@@ -514,7 +514,8 @@ status(struct js_consumer *c)
 static bool
 has_room(const struct js_consumer *c)
 {
-	return (!consumer_is_replicated(c) || (group_has_room(&c->replica->group) && !replica_is_held_back(c->replica)));
+	return (!consumer_is_replicated(c) ||
+	    (group_admit(&c->replica->group, ADMIT_BULK) == RESULT_OK && !replica_is_held_back(c->replica)));
 }
 
 static void

@@ -371,7 +371,8 @@ on_timer(struct timer *t)
 
 	consumer_at_work(c, WORK_TIMER);
 	call_cancel(&l->call);
-	if (r->duty != DUTY_LEAD || r->parks || (replica_has_log(r) && (!r->group.leading || !group_has_room(&r->group))))
+	if (r->duty != DUTY_LEAD || r->parks ||
+	    (replica_has_log(r) && (!r->group.leading || group_admit(&r->group, ADMIT_BULK) != RESULT_OK)))
 		js_stream_resume(c->stream, t, WAIT_PEER);
 	else if ((result = may_go_on(l)) != RESULT_OK || (result = consumer_catch_up(c)) != RESULT_OK ||
 	    (result = settle(l, &l->stored, true)) != RESULT_OK || (result = settle(l, &l->refused, false)) != RESULT_OK ||

@@ -145,8 +145,8 @@ defers(struct publish *p)
 	if (!stream_is_replicated(p->stream))
 		return (false);
 	/* A busy stream may lack room all the time, and parking would stop its markers and backups. */
-	if (group_has_reserve(g) && !(g->status.state & GROUP_CONGESTED) && (group_is_drained(g) || !depends_on_flight(p)))
-		return (p->origin != FROM_SERVER && !group_has_room(g));
+	if (group_admit(g, ADMIT_MESSAGE) != WAIT_PEER && (group_is_drained(g) || !depends_on_flight(p)))
+		return (p->origin != FROM_SERVER && group_admit(g, ADMIT_BULK) != RESULT_OK);
 	p->stream->replica->awaits_log = true;
 	replica_update_parking(p->stream->replica);
 	return (true);
@@ -322,16 +322,30 @@ status(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
 	const struct group *g = &r->group;
+	bool has_room = group_admit(g, ADMIT_RESERVE) == RESULT_OK;
 
 	if (!replica_has_log(r))
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
 		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
-	return ((struct log_status){ g->proposed, last_stored(r), .has_room = group_has_reserve(g), .leads = g->leading,
-	    .delays_expiry = g->leading && !group_has_reserve(g) && support_plain_host(asset_of(r)) != 0,
-	    .lacks_space = (g->status.state & GROUP_NO_SPACE) != 0,
+	return ((struct log_status){ g->proposed, last_stored(r), .has_room = has_room, .leads = g->leading,
+	    .delays_expiry = g->leading && !has_room && support_plain_host(asset_of(r)) != 0,
+	    .lacks_credit = group_admit(g, ADMIT_MESSAGE) == RESULT_FULL,
 	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL, .pauses = r->log.parking > 0,
 	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });
+}
+
+static void
+explain_shortage(const struct js_stream *s, struct err *why)
+{
+	const struct group_shortage *x = &s->replica->group.status.shortage;
+	const char *resource = x->resource == RESOURCE_MEMORY ? "memory" : "disk space";
+
+	if (x->peer == 0)
+		(void)err_set(why, "too few copies are complete, and the log that they need has used up its %s", resource);
+	else
+		(void)err_set(why, "the copy on " STR_FMT " is needed for a majority, and its log has used up its %s",
+		    STR_ARG(node_of(s->replica->cluster, x->peer)->name), resource);
 }
 
 static void
@@ -369,6 +383,7 @@ const struct stream_log_ops replica_stream_log = {
 	.propose = propose_to_group,
 	.propose_note = note_propose,
 	.status = status,
+	.explain_shortage = explain_shortage,
 	.confirm_read = confirm_read,
 	.last_seq = last_seq,
 	.touches = touches,

@@ -193,7 +193,7 @@ note_propose(struct js_stream *s, enum log_note note)
 	}
 	if (!note_orders_config(r))
 		return (RESULT_NONE);
-	if (r->duty == DUTY_LEAD && !group_has_reserve(&r->group))
+	if (r->duty == DUTY_LEAD && group_admit(&r->group, ADMIT_RESERVE) != RESULT_OK)
 		return (WAIT_PEER);
 	if (leads && !is_in_flight(r, r->log.expiry_note)) {
 		propose_note(r, NULL, 0, false);

@@ -107,11 +107,17 @@ advise_out_of_storage(const struct js_stream *s)
 {
 	struct jetstream *js = s->js;
 	struct advisory a;
+	struct err why;
 
 	if (js->full_advised_at != 0 && js->now - js->full_advised_at < 10 * NS_PER_S)
 		return;
 	js->full_advised_at = js->now;
-	log_error("JetStream is out of storage and refuses messages for " STREAM_FMT, STREAM_ARG(s));
+	if (s->log->status(s).lacks_credit && !store_is_full(s->lane->store)) {
+		s->log->explain_shortage(s, &why);
+		log_error("JetStream refuses messages for " STREAM_FMT ": %s", STREAM_ARG(s), why.text);
+	} else {
+		log_error("JetStream is out of storage and refuses messages for " STREAM_FMT, STREAM_ARG(s));
+	}
 	advisory_begin(&a, js, "advisory.v1.server_out_of_space");
 	json_kstr(&a.j, "server", js_server_name(js));
 	json_kstr(&a.j, "server_id", str_of(js->options->server_id));

@@ -21,7 +21,7 @@ struct log_status {
 	uint64_t proposed, confirmed; /* the numbers of this server's last proposal, and of its last applied one */
 	bool has_room;		      /* for more proposals of removals */
 	bool delays_expiry;	      /* there is no such room, and a follower may be a nats-server, which needs them */
-	bool lacks_space;	      /* too many followers are short of disk space to take more messages */
+	bool lacks_credit;	      /* the logs of its group can take no more messages */
 	bool leads;		      /* this server is the leader, and has all that is committed */
 	bool owns_entry;	      /* this server has decided the change that is being applied, and so announces it */
 	bool pauses;		      /* requests wait with WAIT_PEER, for example while a leadership changes */
@@ -53,6 +53,7 @@ struct stream_log_ops {
 	int (*propose)(struct proposal *, struct api_failure *);
 	enum result (*propose_note)(struct js_stream *, enum log_note); /* RESULT_NONE: this log has no notes */
 	struct log_status (*status)(const struct js_stream *);
+	void (*explain_shortage)(const struct js_stream *, struct err *); /* while it lacks credit */
 	/* confirm_read - later replies wait until a majority has confirmed the leadership. */
 	void (*confirm_read)(struct js_stream *);
 

@@ -103,7 +103,7 @@ check_storage(struct publish *p)
 
 	/* A committed message that no replica can store would stop the stream, its purge included. */
 	if (stream_is_replicated(p->stream) &&
-	    (store_is_full(p->stream->lane->store) || p->stream->log->status(p->stream).lacks_space)) {
+	    (store_is_full(p->stream->lane->store) || p->stream->log->status(p->stream).lacks_credit)) {
 		advise_out_of_storage(p->stream);
 		return (publish_refuse(p, API_INSUFFICIENT_RESOURCES));
 	}

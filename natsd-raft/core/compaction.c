@@ -58,7 +58,8 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 	}
 	if (index > newest_index(g))
 		postpone(g, index, data);
-	g->skipped = g->lead.snapshot_wanted = false;
+	g->skipped_for = RESOURCE_NONE;
+	g->lead.snapshot_wanted = false;
 	compaction_secure(g, g->secured);
 	raft_touch(g);
 }
@@ -87,7 +88,7 @@ compaction_forget(struct raft *g)
 bool
 raft_wants_snapshot(const struct raft *g)
 {
-	return (g->incomplete || g->lead.snapshot_wanted || raft_is_overfull(g));
+	return (g->incomplete || g->lead.snapshot_wanted || raft_exhausted(g) != RESOURCE_NONE);
 }
 
 /* ---- the leader ---- */

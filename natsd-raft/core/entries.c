@@ -121,7 +121,7 @@ entries_trim(struct raft *g)
 	size_t n;
 
 	FOR_PEERS(p, g) {
-		if (p->feed != NULL && p->feed->acked < base && raft_is_overfull(g))
+		if (p->feed != NULL && p->feed->acked < base && raft_exhausted(g) != RESOURCE_NONE)
 			feed_end(p);
 		if (p->feed != NULL)
 			base = MIN(base, p->feed->acked);

@@ -7,7 +7,8 @@
 #include "natsd-raft/core/raft_priv.h"
 
 #define ASK_AGAIN_MS 900 /* just under the period of the heartbeats that prompt it */
-#define UNSYNCED_MAX ((uint64_t)64 << 20)
+#define UNSYNCED_PART 4u /* of the memory budget may wait for the disk */
+#define UNSYNCED_LEAST ((uint64_t)8 << 20)
 
 static struct str
 encode_ack(const struct raft *g, struct str to, struct wire_ack ack, uint8_t bytes[WIRE_ACK_BYTES])
@@ -22,10 +23,11 @@ static void
 acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 {
 	struct wire_ack ack = { .at = at, .flags = flags };
+	enum group_resource lacking = space_lacking(g);
 	uint8_t bytes[WIRE_ACK_BYTES];
 
-	if (space_is_lacking(g) && wire_reply_is(to, CHANNEL_ACK)) {
-		ack.flags |= ACK_OVERFULL;
+	if (lacking != RESOURCE_NONE && wire_reply_is(to, CHANNEL_ACK)) {
+		ack.flags |= ACK_OVERFULL | (lacking == RESOURCE_MEMORY ? ACK_MEMORY : 0);
 		g->said_overfull = true;
 	}
 	if (g->incomplete && wire_reply_is(to, CHANNEL_ACK))
@@ -258,13 +260,13 @@ follower_append(struct raft *g, const struct raft_message *m)
 	follow(g, &a);
 	if (lag < MIN(LAG_UNKNOWN, a.commit))
 		compaction_secure(g, a.commit - lag);
-	if (g->host->written > g->host->synced + UNSYNCED_MAX)
+	if (g->host->written > g->host->synced + MAX(g->host->memory_budget / UNSYNCED_PART, UNSYNCED_LEAST))
 		return; /* the majority is faster than our disk; a catch-up has flow control */
 	if (space_skips(g, &a)) {
 		shorten_log(g, &a, m->reply);
 		return;
 	}
-	if (g->log.bytes > g->host->log_limit)
+	if (g->incomplete && raft_exhausted(g) != RESOURCE_NONE)
 		ask_snapshot(g, m->reply);
 	if (!store(g, &a)) {
 		if (!g->diverged && m->reply.n > 0 && !catchup_is_running(g, leader, native))

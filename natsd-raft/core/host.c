@@ -63,7 +63,7 @@ raft_host_new(const struct raft_env *env, void *ctx, struct str name, uint64_t s
 	if ((h->timers = wheel_new(mono_of(now))) == NULL)
 		fatal("raft: out of memory");
 	h->patience = PATIENCE;
-	h->log_limit = RAFT_LOG_LIMIT;
+	h->memory_budget = RAFT_MEMORY_BUDGET;
 	h->free_bytes = UINT64_MAX;
 	return (h);
 }

@@ -44,8 +44,10 @@ leader_end(struct raft *g)
 	FOR_PEERS(p, g) {
 		feed_end(p);
 		p->match = p->complete = p->round = p->vouch_round = 0;
-		p->doubt = p->overfull = false;
+		p->doubt = false;
+		p->lacks = RESOURCE_NONE;
 	}
+	g->lead.shortage.resource = RESOURCE_NONE;
 	g->lead.congested_at = 0;
 	g->lead.snapshot_wanted = false;
 	free(g->lead.batch);
@@ -277,7 +279,7 @@ peer_replied(struct raft *g, struct raft_peer *p, const struct wire_ack *ack, st
 	bool stored = (ack->flags & ACK_STORED) != 0;
 
 	if (stored)
-		p->overfull = (ack->flags & ACK_OVERFULL) != 0;
+		p->lacks = (ack->flags & ACK_OVERFULL) == 0 ? RESOURCE_NONE : (ack->flags & ACK_MEMORY) != 0 ? RESOURCE_MEMORY : RESOURCE_DISK;
 	if ((ack->flags & ACK_DOUBT) == 0)
 		p->doubt = false;
 	else if (!p->doubt || !stored)
@@ -338,7 +340,7 @@ may_sleep(const struct raft *g)
 	if (g->lead.busy || g->commit != g->log.last.index || g->lead.successor != 0)
 		return (false);
 	FOR_PEERS(p, g)
-		if (p != g->self && (!p->member || p->overfull || p->match != g->commit ||
+		if (p != g->self && (!p->member || p->lacks != RESOURCE_NONE || p->match != g->commit ||
 		    p->round != g->lead.round || !raft_is_current(g, p)))
 			return (false);
 	return (!g->unsynced && is_all_native(g));

@@ -22,7 +22,8 @@
 #include "natsd-raft/core/wire.h"
 
 #define RAFT_SNAPSHOT_MAX ((size_t)1 << 30)
-#define RAFT_LOG_LIMIT ((size_t)128 << 20)
+#define RAFT_LOG_LIMIT ((size_t)128 << 20)     /* the highest credit of one log */
+#define RAFT_MEMORY_BUDGET (4 * RAFT_LOG_LIMIT) /* of all */
 
 struct raft;
 
@@ -65,7 +66,7 @@ struct raft_host {
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes; /* of all groups */
-	uint64_t log_limit;    /* bytes of one log, from which flow control begins; the caller may lower it */
+	uint64_t memory_budget; /* for all logs; the caller may lower it */
 	uint64_t free_bytes;   /* on the disk; the caller keeps it up to date */
 	uint64_t free_as_of;   /* `synced` when that was measured */
 	uint64_t spared_bytes; /* of the free ones, a follower takes these only when its leader needs it */
@@ -95,7 +96,8 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	bool member;
 
 	/* Kept by the leader, for its term. */
-	bool doubt, overfull;
+	bool doubt;
+	enum group_resource lacks; /* its log is overfull */
 	uint64_t match; /* its log durably equals ours up to here */
 	uint64_t complete; /* up to here it also has all that its snapshot describes */
 	uint64_t goal;	/* it has caught up once match is here */
@@ -173,7 +175,7 @@ struct raft {
 	bool had_leader;
 	bool asleep;
 	bool said_overfull; /* to the leader, which may be waiting for that to end */
-	bool skipped;	    /* entries, for lack of disk space, since the owner last made a snapshot */
+	enum group_resource skipped_for; /* it has ignored entries since the owner last made a snapshot */
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
 	bool log_elsewhere; /* an open group: some server has shown that it has a log */
 	int64_t leader_since;
@@ -209,7 +211,8 @@ struct raft {
 		uint64_t first_round, round; /* appends carry the round in their reply subject */
 		uint64_t told_commit;
 		int64_t synced_at;
-		int64_t congested_at; /* since when the logs have had no room for new messages; 0: they have */
+		struct group_shortage shortage; /* why the logs have no room for new messages ... */
+		int64_t congested_at;		/* ... and since when; 0: they have */
 		bool snapshot_wanted; /* by a follower, and newer than the last one */
 		uint64_t successor;
 		int64_t transfer_until;
@@ -312,7 +315,8 @@ const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NUL
 struct str raft_entry_items(const struct raft_entry *);
 uint32_t raft_quorum(const struct raft *);
 int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
-bool raft_is_overfull(const struct raft *); /* its log exceeds its share of the free disk space, or of memory */
+enum group_resource raft_exhausted(const struct raft *); /* of which its log has used up its credit (space.c) */
+uint64_t raft_budget(const struct raft_host *);		 /* bytes for all logs, of the scarcer resource */
 bool raft_wants_snapshot(const struct raft *); /* the owner should compact at its first opportunity */
 bool raft_may_elect_another(const struct raft *); /* it has no leader, and enough members are running */
 bool raft_is_live(const struct raft *, const struct raft_peer *);

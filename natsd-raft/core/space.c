@@ -1,32 +1,62 @@
 /*
- * Flow control by disk space and memory.  A log shrinks only when its owner has applied entries, which an owner with a full
- * disk cannot do.  The log must not take the space that this owner needs to recover, nor that for a purge's entry.
+ * Flow control by credit.  A log shrinks only when its owner has applied entries and enough copies are complete.
+ *
+ * The server has one budget of memory and one of disk space for all logs.  From each, a log gets as *credit* what the
+ * others leave, and at least an equal share.  So all logs together stay below twice the budget, and one that cannot
+ * shrink does not stop the others.  A log beyond its credit is *overfull*:
+ *
+ *	its owner	is asked for a snapshot;
+ *	a follower	tells its leader, and ignores entries before the resource itself runs out;
+ *	a leader	admits no new messages while it needs such a follower, or its own log cannot shrink.
+ *
+ * The log must not take the space that an owner with a full disk needs to recover, nor that for a purge's entry.
  */
 #include "config.h"
 
 #include "natsd-raft/core/raft_priv.h"
 
 #define FREE_PART 8u /* for all logs; the journal may hold each entry several times */
-#define ALLOWED_LEAST ((uint64_t)1 << 20)
+#define BUDGET_LEAST ((uint64_t)1 << 20)
 #define SHARE_LEAST ((uint64_t)64 << 10)
 #define REMOVAL_BYTES 4096u /* an entry with purges or deletions is no larger */
 #define SNAPSHOT_WAIT_MS (QUORUM_MS - STALL_MS) /* after the last commit; a nats-server takes no snapshot on request */
 
-/* An incomplete member takes the leader's snapshot instead of pausing. */
-static bool
-exceeds_memory(const struct raft *g)
+static uint64_t
+disk_budget(const struct raft_host *h)
 {
-	return (g->log.bytes > g->host->log_limit && !g->incomplete);
+	return (MAX(h->free_bytes / FREE_PART, BUDGET_LEAST));
 }
 
-bool
-raft_is_overfull(const struct raft *g)
+uint64_t
+raft_budget(const struct raft_host *h)
+{
+	return (MIN(h->memory_budget, disk_budget(h)));
+}
+
+static uint64_t
+credit(const struct raft *g, uint64_t budget)
+{
+	uint64_t others = g->host->log_bytes - g->log.bytes, share = budget / MAX(g->host->groups.count, 1);
+
+	return (MAX(budget - MIN(others, budget), MAX(share, SHARE_LEAST)));
+}
+
+enum group_resource
+raft_exhausted(const struct raft *g)
+{
+	if (!g->mode.in_memory && g->log.bytes > credit(g, disk_budget(g->host)))
+		return (RESOURCE_DISK);
+	return (g->log.bytes > MIN(credit(g, g->host->memory_budget), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
+}
+
+/* The margin is for the entries that are on their way when the leader learns of an overfull log. */
+static bool
+is_short_of_memory(const struct raft *g)
 {
 	const struct raft_host *h = g->host;
-	uint64_t allowed = MAX(h->free_bytes / FREE_PART, ALLOWED_LEAST);
 
-	return (exceeds_memory(g) || (h->log_bytes > allowed && !g->mode.in_memory &&
-	    g->log.bytes > MAX(allowed / MAX(h->groups.count, 1), SHARE_LEAST)));
+	return (g->log.bytes > RAFT_LOG_LIMIT ||
+	    (g->log.bytes > credit(g, h->memory_budget) && h->log_bytes > h->memory_budget + h->memory_budget / 2));
 }
 
 /* The free space does not show what is still to be written, and commits may leave half of a segment unused. */
@@ -40,8 +70,8 @@ has_free(const struct raft_host *h, uint64_t bytes)
 static bool
 is_short_of_space(const struct raft *g)
 {
-	return (raft_is_overfull(g) &&
-	    (exceeds_memory(g) || !has_free(g->host, g->host->spared_bytes + g->host->log_bytes)));
+	return (is_short_of_memory(g) ||
+	    (raft_exhausted(g) == RESOURCE_DISK && !has_free(g->host, g->host->spared_bytes + g->host->log_bytes)));
 }
 
 static bool
@@ -70,7 +100,7 @@ space_skips(struct raft *g, const struct wire_append *a)
 {
 	if (!is_short_of_space(g))
 		return (false);
-	g->skipped = true;
+	g->skipped_for = raft_exhausted(g);
 	return (a->count > 0 || awaits_snapshot(g));
 }
 
@@ -78,10 +108,10 @@ space_skips(struct raft *g, const struct wire_append *a)
  * The leader's snapshot shortens the log, but brings no messages.  The owner stays an observer until it has stored them.
  * Two new members with full disks would otherwise take turns to acknowledge messages that only the leader keeps.
  */
-bool
-space_is_lacking(const struct raft *g)
+enum group_resource
+space_lacking(const struct raft *g)
 {
-	return (raft_is_overfull(g) || (g->skipped && g->mode.observer));
+	return (g->mode.observer && g->skipped_for == RESOURCE_DISK ? RESOURCE_DISK : raft_exhausted(g));
 }
 
 /* The leader answers with a heartbeat, whose acknowledgement lets it go on. */
@@ -90,7 +120,7 @@ space_freed(struct raft *g)
 {
 	struct raft_peer *leader = members_find(g, g->leader);
 
-	if (!g->said_overfull || raft_is_overfull(g))
+	if (!g->said_overfull || raft_exhausted(g) != RESOURCE_NONE)
 		return;
 	g->said_overfull = false;
 	if (g->role == RAFT_FOLLOWER && leader != NULL)
@@ -102,17 +132,27 @@ static enum raft_support
 has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 {
 	(void)unused;
-	return (p == g->self || (!p->overfull && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
+	return (p == g->self || (p->lacks == RESOURCE_NONE && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
+}
+
+static struct group_shortage
+find_shortage(const struct raft *g)
+{
+	if (g->postponed[0] != NULL && raft_exhausted(g) != RESOURCE_NONE)
+		return ((struct group_shortage){ raft_exhausted(g), 0 });
+	if (is_short_of_memory(g))
+		return ((struct group_shortage){ RESOURCE_MEMORY, g->self->id });
+	FOR_PEERS(p, g)
+		if (p->member && p->lacks != RESOURCE_NONE && !members_agree(g, has_space, 0))
+			return ((struct group_shortage){ p->lacks, p->id });
+	return ((struct group_shortage){ RESOURCE_NONE, 0 });
 }
 
 void
 space_review(struct raft *g)
 {
-	bool any = false, blocked = g->postponed[0] != NULL && raft_is_overfull(g);
-
-	FOR_PEERS(p, g)
-		any |= p->overfull && p->member;
-	if (!blocked && (!any || members_agree(g, has_space, 0)))
+	g->lead.shortage = find_shortage(g);
+	if (g->lead.shortage.resource == RESOURCE_NONE)
 		g->lead.congested_at = 0;
 	else if (g->lead.congested_at == 0)
 		g->lead.congested_at = g->host->now;

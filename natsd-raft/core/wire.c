@@ -161,7 +161,7 @@ wire_ack_decode(struct str bytes, struct wire_ack *a)
 	a->from = rd_id(&in);
 	a->flags = ACK_SNAPSHOT;
 	if (rd_left(&in) > 0)
-		a->flags = rd_u8(&in) & (ACK_STORED | ACK_DOUBT | ACK_OVERFULL | ACK_INCOMPLETE);
+		a->flags = rd_u8(&in) & (ACK_STORED | ACK_DOUBT | ACK_OVERFULL | ACK_MEMORY | ACK_INCOMPLETE);
 	return (rd_end(&in));
 }
 

@@ -62,7 +62,8 @@ enum {
 	ACK_STORED = 1,
 	ACK_DOUBT = 2,	  /* only sent to natsd: the sender may have lost earlier entries */
 	ACK_SNAPSHOT = 4, /* a request for a newer snapshot, encoded by omitting the flags */
-	ACK_OVERFULL = 8, /* only sent to natsd: see raft_is_overfull */
+	ACK_OVERFULL = 8, /* only sent to natsd: its log has used up its credit of disk space ... */
+	ACK_MEMORY = 64,  /* ... or, with this, of memory */
 	ACK_INCOMPLETE = 32, /* only sent to natsd: the owner may lack what the sender's snapshot describes */
 };
 

@@ -11,7 +11,7 @@
 
 #define SEGMENT_BYTES (4u << 20)
 #define GENERATION_BYTES ((uint64_t)32 << 20)
-#define LOG_MEMORY_PARTS 4u
+#define LOG_MEMORY_PARTS 8u
 #define WINDOW_BYTES ((uint64_t)8 << 20)
 #define WINDOW_MEMORY_PARTS 128u
 #define SPARED_SEGMENTS 6u /* natsd-js needs about so much to rewrite a block */
@@ -283,7 +283,7 @@ open_store(struct groups *gs, struct err *e)
 		options.generation_bytes = MIN(MAX(space, VOLUME_MIN) / 16, GENERATION_BYTES);
 	}
 	gs->window = MAX(options_budget(o, WINDOW_BYTES, WINDOW_MEMORY_PARTS), 2 * GROUP_CREDIT_BYTES);
-	gs->host->log_limit = options_budget(o, RAFT_LOG_LIMIT, LOG_MEMORY_PARTS);
+	gs->host->memory_budget = options_budget(o, RAFT_MEMORY_BUDGET, LOG_MEMORY_PARTS);
 	gs->host->spared_bytes = (uint64_t)SPARED_SEGMENTS * options.segment_bytes;
 	if (coding_keys_configure(&keys, o->js_cipher, o->js_key, o->js_prev_key, e) == 0)
 		gs->store = raft_store_open(gs->disk, gs->host, &options, e);

@@ -88,9 +88,9 @@ state_of(const struct groups *gs, const struct group *g)
 	if (r->doubt)
 		state |= GROUP_IN_DOUBT;
 	if (raft_wants_snapshot(r))
-		state |= GROUP_OVERFULL;
-	if (r->lead.congested_at != 0)
-		state |= r->host->now - r->lead.congested_at < CONGESTION_MS ? GROUP_CONGESTED : GROUP_NO_SPACE;
+		state |= GROUP_WANTS_SNAPSHOT;
+	if (r->lead.congested_at != 0 && r->host->now - r->lead.congested_at >= CONGESTION_MS)
+		state |= GROUP_REFUSES;
 	return (state);
 }
 
@@ -120,7 +120,7 @@ encode_status(struct wr *out, const struct groups *gs, const struct group *g, bo
 	group_status_encode(out, &(struct group_status){ .term = r->term, .leader = r->leader,
 	    .commit = progress ? r->commit : 0, .last = progress ? last : 0,
 	    .snapshot = r->snapshot->at.index, .size = r->size, .quorum = raft_quorum(r),
-	    .state = state_of(gs, g) });
+	    .state = state_of(gs, g), .shortage = r->lead.shortage });
 	for (const struct raft_peer *p = r->peers; p != NULL && out->at < out->end; p = p->next) {
 		peer = describe_peer(r, p, progress);
 		if (peer.state != 0)
@@ -284,7 +284,7 @@ send_contacts(struct groups *gs)
 		wr_u64(&out, (uint64_t)r->offset.least);
 		wr_u64(&out, (uint64_t)r->offset.estimate);
 	}
-	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS,
+	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .index = raft_budget(gs->host),
 	    .data = { bytes, wr_len(&out) } });
 }
 

@@ -124,7 +124,7 @@ vary_free_space(struct sim *sim)
 	FOR_SERVERS(s, sim)
 		if (s->host != NULL && sim_below(sim, 10) == 0) {
 			s->host->free_bytes = sim_below(sim, 2) == 0 ? UINT64_MAX : 0;
-			s->host->log_limit = sim_below(sim, 2) == 0 ? RAFT_LOG_LIMIT : SIM_PROPOSAL_MAX;
+			s->host->memory_budget = sim_below(sim, 2) == 0 ? RAFT_MEMORY_BUDGET : SIM_PROPOSAL_MAX;
 		}
 }
 
@@ -196,7 +196,7 @@ expect_progress(struct sim *sim)
 	FOR_SERVERS(s, sim) {
 		sim_start(s);
 		s->host->free_bytes = UINT64_MAX;
-		s->host->log_limit = RAFT_LOG_LIMIT;
+		s->host->memory_budget = RAFT_MEMORY_BUDGET;
 	}
 	for (int64_t end = sim->now + HEALING_MS; sim->now < end;) {
 		struct sim_server *leader = sim_leader(sim);

@@ -351,7 +351,7 @@ static bool
 propose_beyond_the_log_limit(void)
 {
 	FOR_SERVERS(s, sim)
-		s->host->log_limit = 2 << 20;
+		s->host->memory_budget = 2 << 20;
 	sim->proposal_bytes = 100000;
 	for (int i = 0; i < 60; i++) {
 		if (leader->raft->lead.congested_at != 0)
