@@ -136,7 +136,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/letter_send.c natsd-js/replica/letters.h \
 	natsd-js/replica/migrate.c \
 	natsd-js/replica/receipts.c \
-	natsd-js/replica/reconcile.c natsd-js/replica/reconcile.h \
+	natsd-js/replica/reconcile.c natsd-js/replica/sync.h natsd-js/replica/sync.c \
+	natsd-js/replica/reconcile.h \
 	natsd-js/replica/reconcile_send.c \
 	natsd-js/replica/replica.c natsd-js/replica/replica.h \
 	natsd-js/replica/replica_answer.c \

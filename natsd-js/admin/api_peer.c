@@ -113,6 +113,16 @@ refuse_last_copy(struct api_call *c, const struct asset *stream, uint64_t peer)
 	return (-1);
 }
 
+/* An operator who rescues a stream, or has already given up one of its servers, may have no other to replace this one. */
+static unsigned
+manner_of(const struct asset *a, enum peer_removal removal)
+{
+	const struct assignment *as = asset_latest(a);
+	bool is_short = a->parent == NULL && membership_target(&as->group)->n < asset_replicas(a, as);
+
+	return ((removal == REMOVAL_PREMATURE ? 0u : AT_ONCE) | (removal == REMOVAL_AS_RESCUE || is_short ? MAY_SHRINK : 0u));
+}
+
 static int
 replace_peer(struct api_call *c, const struct asked *asked)
 {
@@ -120,8 +130,8 @@ replace_peer(struct api_call *c, const struct asked *asked)
 	struct peers gone = { 1, { peer_of_name(asked->peer) } }, all;
 	struct asset *a = call_asset(c, c->consumer);
 	enum peer_removal removal = REMOVAL_SAFE;
-	unsigned how = str_starts(c->rq->msg.subject, STR("$JS.API.STREAM.PEER.REMOVE.")) ||
-	    str_starts(c->rq->msg.subject, STR("$JS.API.CONSUMER.PEER.REMOVE.")) ? AT_ONCE : 0;
+	bool is_removal = str_starts(c->rq->msg.subject, STR("$JS.API.STREAM.PEER.REMOVE.")) ||
+	    str_starts(c->rq->msg.subject, STR("$JS.API.CONSUMER.PEER.REMOVE."));
 
 	if (asked->peer.n == 0)
 		return (api_refuse(c, API_BAD_REQUEST));
@@ -130,11 +140,11 @@ replace_peer(struct api_call *c, const struct asked *asked)
 	all = peers_involved(as);
 	if (!peers_has(&all, gone.id[0]) && !peers_has(&all, gone.id[0] = peer_of_text(asked->peer)))
 		return (api_refuse(c, API_CLUSTER_PEER_NOT_MEMBER));
-	if (how == AT_ONCE && a->parent == NULL)
+	if (is_removal && a->parent == NULL)
 		removal = judge_removal(a, gone.id[0]);
 	if (removal == REMOVAL_OF_LAST)
 		return (refuse_last_copy(c, a, gone.id[0]));
-	if (!replace_peers(a, &gone, removal == REMOVAL_PREMATURE ? 0 : removal == REMOVAL_AS_RESCUE ? AT_ONCE | MAY_SHRINK : how))
+	if (!replace_peers(a, &gone, is_removal ? manner_of(a, removal) : 0))
 		return (api_refuse(c, API_PEER_REMAP));
 	c->rq->gate = &c->js->cluster->meta.gate;
 	return (api_succeed(c, NULL));

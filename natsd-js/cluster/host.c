@@ -353,7 +353,7 @@ await_account(struct asset *a)
 static bool
 ends_failed_repair(struct js_stream *s, const struct asset *a)
 {
-	return (s->replica != NULL && s->replica->log.repair_fails && is_obsolete(s->replica, a) &&
+	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS && is_obsolete(s->replica, a) &&
 	    lane_admits_removal(s->lane));
 }
 
@@ -365,7 +365,7 @@ discard_offline(struct asset *a, struct js_stream *s)
 	int rc;
 
 	log_warn("JetStream stream " STREAM_FMT " is offline here, and is fetched again from its leader", STREAM_ARG(s));
-	s->replica->log.refetch.discards = false;
+	replica_sync(s->replica, SYNC_FAILED); /* unless the copy is gone in a moment */
 	STEPS_UNIT(rc = propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, &why));
 	return (rc == 0 ? RESULT_AGAIN : fail(a, &why));
 }

@@ -112,7 +112,7 @@ is_exhausted(const struct request *rq)
 static bool
 repair_fails(const struct js_stream *s)
 {
-	return (s->replica != NULL && s->replica->log.repair_fails);
+	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS);
 }
 
 /* Why its lane takes no such request; NULL.  Parked, it would hold up the removal that makes room. */

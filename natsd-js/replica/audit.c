@@ -16,7 +16,7 @@
 #include <stdio.h>
 
 #include "common/json/pick.h"
-#include "natsd-js/replica/reconcile.h"
+#include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
@@ -193,11 +193,12 @@ follow_gaps(struct replica *r, struct json_value leader)
 	struct audit *a = r->log.audit;
 
 	if (removed < pick_u64(leader, "first_seq") || removed <= MAX(a->removed, count_removed(s->stored)) ||
-	    r->failure == NULL || r->duty == DUTY_LEAD || !store_is_full(s->lane->store) || s->js->now < a->gaps_at)
+	    (r->failure == NULL && replica_rules(r)->applies) || r->duty == DUTY_LEAD || !store_is_full(s->lane->store) || s->js->now < a->gaps_at)
 		return;
 	a->removed = removed;
 	a->gaps_at = s->js->now + ASK_AGAIN_NS + GAPS_NS * (int64_t)MIN(pick_u64(leader, "messages"), UINT32_MAX);
-	reconcile_make_room(r);
+	replica_sync(r, SYNC_LACKS_ROOM);
+	group_wake(&r->group);
 }
 
 static void
@@ -268,7 +269,7 @@ audit_tend(struct replica *r)
 		replica_due(r, a->at);
 	} else if (js_stream_is_busy(r->stream)) { /* as after a loss, while its sums are rebuilt */
 		replica_due(r, now + STEP_NS);
-	} else if (group_is_current(&r->group) && r->log.catchup == NULL) {
+	} else if (group_is_current(&r->group) && !sync_is_fetching(r->log.stage)) {
 		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
 			r->log.missed_head = a->first < stream_first_seq(r->stream->stored) ? a->first : 0;
 			refetch_begin(r, a->first);

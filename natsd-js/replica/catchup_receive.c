@@ -194,6 +194,13 @@ begin(struct replica *r)
 	r->log.catchup->goal.deleted = r->log.catchup->note = BUF_UNBOUNDED;
 }
 
+static void
+lack_messages(struct replica *r)
+{
+	reconcile_begin(r, stream_last_seq(r->stream->stored));
+	replica_sync(r, SYNC_LACKS_MESSAGES);
+}
+
 void
 catchup_cancel(struct replica *r)
 {
@@ -236,7 +243,7 @@ proceed(struct replica *r, uint64_t index)
 	r->log.failed = r->log.catchup->goal.failed;
 	r->log.replaying = stream_last_seq(r->stream->stored) > r->log.catchup->goal.last_seq;
 	r->log.replay_next = r->log.catchup->goal.last_seq + 1;
-	catchup_cancel(r);
+	replica_sync(r, SYNC_DONE);
 	fitness_review(r);
 	return (RESULT_OK);
 }
@@ -254,7 +261,7 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 			replica_fail(r, "corrupt stream snapshot detected");
 			return (RESULT_ERROR);
 		}
-		if (r->log.missed_head != 0 && r->log.missed_head < goal->first_seq && r->log.unreconciled)
+		if (r->log.missed_head != 0 && r->log.missed_head < goal->first_seq && replica_rules(r)->unreconciled)
 			goal->first_seq = r->log.missed_head;
 		r->log.missed_head = 0;
 		if (goal->source_count > 0 && goal->last_seq >= stream_last_seq(r->stream->stored))
@@ -262,7 +269,9 @@ catchup_to_snapshot(struct replica *r, const struct log_item *item)
 		must(buf_add_str(&r->log.catchup->note, note_of_summary(goal)));
 		r->log.catchup->to_snapshot = true;
 		if (goal->last_seq > stream_last_seq(r->stream->stored))
-			reconcile_require(r, stream_last_seq(r->stream->stored));
+			lack_messages(r);
+		else
+			replica_sync(r, SYNC_GOT_SNAPSHOT);
 	}
 	return (proceed(r, item->index));
 }
@@ -274,7 +283,7 @@ catchup_to_sequence(struct replica *r, uint64_t seq, uint64_t index)
 		begin(r);
 		r->log.catchup->goal.last_seq = seq;
 		r->log.catchup->goal.failed = r->log.failed;
-		reconcile_require(r, stream_last_seq(r->stream->stored));
+		lack_messages(r);
 	}
 	return (proceed(r, index));
 }

@@ -17,7 +17,7 @@ copy_is_current(struct replica *r)
 		return (false);
 	if (copy->duty == DUTY_LEAD)
 		return (true);
-	if (!replica_has_log(copy) || copy->log.catchup != NULL || replica_assignment(r) == NULL)
+	if (!replica_has_log(copy) || sync_is_fetching(copy->log.stage) || replica_assignment(r) == NULL)
 		return (false);
 	present = roll_call_poll(&r->roll_call, r);
 	return (copy->group.status.leader != 0 && !group_is_elected(&copy->group) &&

@@ -3,11 +3,12 @@
 #include <sys/param.h>
 
 #include "common/json/pick.h"
-#include "natsd-js/replica/reconcile.h"
+#include "natsd-js/replica/replica.h"
 
 #define REPORT_LIFE_NS (5 * LAG_REPORT_NS / 2)
 #define ELECTION_NS (1500 * NS_PER_MS) /* that a change of leader may take */
 #define VACANCY_NS (3 * NS_PER_S)
+#define LAST_RESORT_NS (7 * NS_PER_S) /* after which no reconciled member is expected to be elected */
 #define STAND_IN_MIN_NS (2 * NS_PER_S)
 #define STAND_IN_MAX_NS (60 * NS_PER_S)
 
@@ -35,14 +36,26 @@ static const struct {
 
 /* ---- the verdict ---- */
 
+/* An observer is elected only to pass its log on. */
+bool
+fitness_may_lead(const struct replica *r)
+{
+	const struct group *g = &r->group;
+
+	if (replica_rules(r)->candidacy != CANDIDACY_LAST_RESORT)
+		return (replica_rules(r)->candidacy == CANDIDACY_FULL);
+	return ((group_is_elected(g) && !g->observer) || (g->status.size == 1 && !(g->status.state & GROUP_LEARNER)) ||
+	    (g->status.leader == 0 && g->js->now - g->leader_changed_at >= LAST_RESORT_NS));
+}
+
 static struct verdict
 judge_applying(const struct replica *r)
 {
 	if (r->failure != NULL)
 		return (verdict_of(FITNESS_STOPPED, r->failure));
-	if (r->stream->repair_from != 0)
+	if (sync_is_cutting(r->log.stage))
 		return (verdict_of(FITNESS_UNDER_REPAIR, "stream under repair"));
-	if (r->log.catchup != NULL || reconcile_needs_leader(r))
+	if (!fitness_may_lead(r))
 		return (verdict_of(FITNESS_CATCHING_UP, "stream catching up"));
 	if (r->group.status.state & GROUP_FAILED)
 		return (verdict_of(FITNESS_LOG_FAILS, replica_log_fault(r)));
@@ -103,7 +116,7 @@ send_report(struct replica *r)
 	json_kstr(&j, "state", str_of(states[r->log.standing.state].name));
 	json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));
 	json_kbool_oe(&j, "lost_removals", stream_lost_removals(r->stream->stored));
-	json_kbool_oe(&j, "unreconciled", r->log.unreconciled);
+	json_kbool_oe(&j, "unreconciled", replica_rules(r)->unreconciled);
 	loss_match_write(&j, r->stream->stored, &r->log.standing.unlisted);
 	call_publish(js, STR(STREAM_ASSIGNMENT "BEHIND"), STR_NONE, call_body_end(&j));
 }
@@ -336,10 +349,10 @@ is_vacant(const struct group *g)
 static bool
 must_relay_log(const struct replica *r)
 {
-	bool cannot_lead = r->log.catchup != NULL || r->failure != NULL || r->stream->repair_from != 0;
+	bool cannot_lead = replica_rules(r)->candidacy == CANDIDACY_NONE || r->failure != NULL;
 	struct peers others;
 
-	if (!is_vacant(&r->group) || r->stream->account->isolated || (!cannot_lead && !reconcile_needs_leader(r)))
+	if (!is_vacant(&r->group) || r->stream->account->isolated || (!cannot_lead && fitness_may_lead(r)))
 		return (false);
 	others = other_members(r);
 	PEERS_FOREACH(id, &others) {
@@ -422,7 +435,7 @@ resign_meta_if_stuck(const struct replica *r)
 {
 	struct group *meta = &r->cluster->meta;
 	const struct js_stream *s = r->stream;
-	bool refuses = s->replica->log.repair_fails || s->lane->failure != NULL || lane_is_exhausted(s->lane);
+	bool refuses = s->replica->log.stage == SYNC_CUT_FAILS || s->lane->failure != NULL || lane_is_exhausted(s->lane);
 
 	if (gives_way(r) && (s->requests.parked.count > 0 || refuses) && group_is_elected(meta) &&
 	    s->js->now - MAX(meta->leader_changed_at, r->log.standing.fit_at) > LANE_STALLED_NS)

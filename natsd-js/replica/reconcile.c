@@ -9,12 +9,8 @@
 
 #define PATIENCE_FIRST_NS (500 * NS_PER_MS)
 #define PATIENCE_MOST_NS (16 * NS_PER_S)
-#define LEADERLESS_NS (20 * NS_PER_S) /* after which no reconciled member is expected to be elected */
-
-enum stage { GETTING_IDS, GETTING_GAPS, REMOVING, APPLYING };
 
 struct reconciliation {
-	enum stage stage;
 	struct call call; /* open while a reply is awaited ... */
 	uint64_t term;	  /* ... from the leader of this term */
 	int64_t ask_at, patience;
@@ -25,14 +21,12 @@ struct reconciliation {
 
 	struct seq_gaps gaps;
 	size_t next_gap; /* to remove, or to look at */
-	bool for_room;	 /* the copy had stopped at a message that its disk could not take */
-	bool early;	 /* these gaps only make room: the ids are still due, and the gaps again after them */
 };
 
 /* ---- asking the leader ---- */
 
 static int
-take_ids(struct reconciliation *x, struct str page)
+take_ids(struct replica *r, struct reconciliation *x, struct str page)
 {
 	struct rd in = rd_of(page.p, page.n);
 	uint64_t process = rd_u64(&in), part = rd_u64(&in), end = rd_u64(&in), slot = rd_u64(&in);
@@ -48,20 +42,19 @@ take_ids(struct reconciliation *x, struct str page)
 	}
 	x->process = process;
 	x->cursor = (struct id_cursor){ .after = x->cursor.after, .part = part, .end = end, .slot = slot };
-	x->stage = more ? GETTING_IDS : GETTING_GAPS;
 	call_cancel(&x->call);
+	if (!more)
+		replica_sync(r, SYNC_DONE);
 	return (0);
 }
 
 static int
-take_gaps(struct reconciliation *x, struct str piece)
+take_gaps(struct replica *r, struct reconciliation *x, struct str piece)
 {
 	if (op_gaps_decode(piece, &x->gaps) != 0)
 		return (-1);
-	if (x->gaps.listed == x->gaps.last_seq) {
-		x->stage = REMOVING;
-		call_cancel(&x->call);
-	}
+	if (x->gaps.listed == x->gaps.last_seq)
+		replica_sync(r, SYNC_DONE);
 	return (0);
 }
 
@@ -72,7 +65,7 @@ take_reply(struct request *rq, void *replica)
 	struct reconciliation *x = r->log.reconciliation;
 
 	steps_take_bytes(rq->msg.payload.n);
-	if ((x->stage == GETTING_IDS ? take_ids(x, rq->msg.payload) : take_gaps(x, rq->msg.payload)) != 0)
+	if ((r->log.stage == SYNC_IDS ? take_ids : take_gaps)(r, x, rq->msg.payload) != 0)
 		return;
 	x->ask_at = rq->js->now + x->patience;
 	group_wake(&r->group);
@@ -95,7 +88,7 @@ ask(struct replica *r, struct reconciliation *x)
 	call_begin(&x->call, js, take_reply, r);
 	call_body_begin(js, &j);
 	json_ku64(&j, "term", x->term);
-	json_kbool(&j, "gaps", x->stage == GETTING_GAPS);
+	json_kbool(&j, "gaps", r->log.stage != SYNC_IDS);
 	json_ku64(&j, "after", x->cursor.after);
 	json_ku64(&j, "last", stream_last_seq(r->stream->stored));
 	json_ku64(&j, "process", x->process);
@@ -126,39 +119,14 @@ store_ids(struct js_stream *s, struct fifo *ids)
 	return (RESULT_OK);
 }
 
-static enum result
-return_to_ids(struct reconciliation *x)
-{
-	call_cancel(&x->call);
-	x->early = false;
-	x->stage = GETTING_IDS;
-	return (RESULT_AGAIN);
-}
-
-static void
-mark_unreconciled(struct replica *r)
-{
-	if (r->log.unreconciled)
-		return;
-	r->log.unreconciled = true;
-	r->log.was_current = false;
-	replica_changed(r);
-	replica_listen(r);
-}
-
 /* The copy's last sequence stays, since the log has more for the later ones than their messages. */
 static enum result
 remove_gaps(struct js_stream *s, struct reconciliation *x)
 {
 	const struct seq_range *head = (const void *)x->gaps.ranges.data;
 	uint64_t below = x->gaps.ranges.len > 0 && head->first == 1 ? MIN(head->count, stream_last_seq(s->stored)) + 1 : 0;
-	enum result result;
 
-	if ((result = catchup_remove(s, below, &x->gaps.ranges, &x->next_gap)) != RESULT_OK)
-		return (result);
-	x->next_gap = 0;
-	x->stage = APPLYING;
-	return (x->early ? return_to_ids(x) : RESULT_OK);
+	return (catchup_remove(s, below, &x->gaps.ranges, &x->next_gap));
 }
 
 bool
@@ -168,7 +136,7 @@ reconcile_omits(struct replica *r, uint64_t seq)
 	const struct seq_range *gaps;
 	size_t count;
 
-	if (x == NULL || x->stage != APPLYING)
+	if (r->log.stage != SYNC_REPLAY)
 		return (false);
 	gaps = (const void *)x->gaps.ranges.data;
 	count = x->gaps.ranges.len / sizeof(*gaps);
@@ -177,16 +145,7 @@ reconcile_omits(struct replica *r, uint64_t seq)
 	return (x->next_gap < count && gaps[x->next_gap].first <= seq);
 }
 
-/* ---- the whole ---- */
-
-static struct reconciliation *
-begin(struct replica *r, uint64_t after)
-{
-	struct reconciliation *x = must_alloc(sizeof(*x));
-
-	*x = (struct reconciliation){ .cursor.after = after, .gaps.ranges = BUF_UNBOUNDED };
-	return (r->log.reconciliation = x);
-}
+/* ---- the stages ---- */
 
 void
 reconcile_free(struct replica *r)
@@ -203,58 +162,34 @@ reconcile_free(struct replica *r)
 }
 
 void
-reconcile_require(struct replica *r, uint64_t after)
+reconcile_begin(struct replica *r, uint64_t after)
 {
 	reconcile_free(r);
-	(void)begin(r, r->log.unreconciled ? 0 : after);
-	mark_unreconciled(r);
+	r->log.reconciliation = must_alloc(sizeof(*r->log.reconciliation));
+	*r->log.reconciliation =
+	    (struct reconciliation){ .cursor.after = replica_rules(r)->unreconciled ? 0 : after, .gaps.ranges = BUF_UNBOUNDED };
 }
 
-/* Until the gaps arrive, a reconciled copy stays what its log has made it, and so may lead. */
 void
-reconcile_make_room(struct replica *r)
+reconcile_enter_stage(struct replica *r)
 {
-	bool has_ids = !r->log.unreconciled;
-	struct reconciliation *x;
+	struct reconciliation *x = r->log.reconciliation;
 
-	if (r->log.reconciliation == NULL)
-		(void)begin(r, has_ids ? stream_last_seq(r->stream->stored) : 0);
-	x = r->log.reconciliation;
-	x->for_room = true;
-	x->early |= r->log.catchup != NULL || fifo_size(&x->ids) > 0 || (x->stage == GETTING_IDS && !has_ids);
-	call_cancel(&x->call);
-	x->stage = GETTING_GAPS;
-	x->next_gap = 0;
-	group_wake(&r->group);
-}
-
-bool
-reconcile_is_due(const struct replica *r)
-{
-	const struct reconciliation *x = r->log.reconciliation;
-
-	return (x == NULL ? r->log.unreconciled && r->log.catchup == NULL : r->log.catchup == NULL || x->early);
-}
-
-static void
-finish(struct replica *r)
-{
-	reconcile_free(r);
-	r->log.unreconciled = false;
-	replica_changed(r);
+	if (!replica_rules(r)->unreconciled) {
+		reconcile_free(r);
+	} else if (x != NULL) {
+		call_cancel(&x->call);
+		x->next_gap = 0;
+	}
 }
 
 /* An observer is elected only to pass its log on. */
 static bool
-has_to_lead(const struct group *g)
-{
-	return (group_is_elected(g) && !g->observer);
-}
-
-static bool
 has_nobody_to_ask(const struct replica *r)
 {
-	return (has_to_lead(&r->group) || node_of(r->cluster, r->group.status.leader)->cannot_reconcile);
+	const struct group *g = &r->group;
+
+	return ((group_is_elected(g) && !g->observer) || node_of(r->cluster, g->status.leader)->cannot_reconcile);
 }
 
 /* Nothing tells then which of the earlier messages the fetched ones have displaced. */
@@ -263,60 +198,64 @@ do_without(struct replica *r)
 {
 	enum result result;
 
-	if ((result = js_stream_ready(r->stream, 0)) != RESULT_OK)
-		return (result);
-	task_enforce_limits(r->stream, NULL);
-	js_stream_changed(r->stream);
-	finish(r);
+	if (!sync_is_making_room(r->log.stage)) {
+		if ((result = js_stream_ready(r->stream, 0)) != RESULT_OK)
+			return (result);
+		task_enforce_limits(r->stream, NULL);
+		js_stream_changed(r->stream);
+	}
+	replica_sync(r, SYNC_NOBODY_TO_ASK);
 	return (RESULT_OK);
 }
 
 static enum result
-advance(struct replica *r, struct reconciliation *x)
+await_leader(struct replica *r, struct reconciliation *x)
 {
 	const struct group *g = &r->group;
-	enum result result;
 
-	if (!x->early && (result = store_ids(r->stream, &x->ids)) != RESULT_OK)
-		return (result);
-	if (x->stage == REMOVING) {
-		mark_unreconciled(r);
-		return (remove_gaps(r->stream, x));
-	}
 	if (has_nobody_to_ask(r))
-		return (x->early ? return_to_ids(x) : do_without(r));
+		return (do_without(r));
 	if (g->status.leader != 0 && (!call_is_open(&x->call) || x->term != g->status.term || g->js->now >= x->ask_at))
 		ask(r, x);
-	/* That message is tried again only after an election, in which a stopped copy would not stand. */
-	if (x->for_room && g->status.leader == 0 && !store_is_full(r->stream->lane->store))
+	/* The message at which it has stopped is tried again only after an election, in which a stopped copy would not stand. */
+	if (sync_is_making_room(r->log.stage) && g->status.leader == 0 && !store_is_full(r->stream->lane->store))
 		replica_fail(r, NULL);
 	return (WAIT_PEER);
+}
+
+/* RESULT_OK: it has entered another stage. */
+static enum result
+advance(struct replica *r, struct reconciliation *x)
+{
+	enum sync_stage stage = r->log.stage;
+	enum result result;
+
+	if (!sync_is_making_room(stage) && (result = store_ids(r->stream, &x->ids)) != RESULT_OK)
+		return (result);
+	if (stage != SYNC_REMOVE && stage != SYNC_ROOM_REMOVE)
+		return (await_leader(r, x));
+	if ((result = remove_gaps(r->stream, x)) != RESULT_OK)
+		return (result);
+	replica_sync(r, SYNC_DONE);
+	if (stage == SYNC_ROOM_REMOVE)
+		replica_fail(r, NULL);
+	return (RESULT_OK);
 }
 
 enum result
 reconcile_advance(struct replica *r)
 {
-	struct reconciliation *x = r->log.reconciliation != NULL ? r->log.reconciliation : begin(r, 0);
+	enum result result = RESULT_OK;
 
-	if (x->stage != APPLYING) {
-		enum result result = advance(r, x);
-
+	if (!replica_rules(r)->applies && !sync_is_fetching(r->log.stage)) {
+		if (r->log.reconciliation == NULL)
+			reconcile_begin(r, stream_last_seq(r->stream->stored));
+		result = advance(r, r->log.reconciliation);
 		fitness_review(r);
-		if (result != RESULT_OK)
-			return (result);
+		if (result == RESULT_OK && !replica_rules(r)->applies)
+			result = RESULT_AGAIN;
 	}
-	if (r->log.reconciliation != NULL && stream_last_seq(r->stream->stored) >= r->log.reconciliation->gaps.last_seq)
-		finish(r);
-	return (RESULT_OK);
-}
-
-bool
-reconcile_needs_leader(const struct replica *r)
-{
-	const struct reconciliation *x = r->log.reconciliation;
-	const struct group *g = &r->group;
-
-	return (r->log.unreconciled && (x == NULL || x->stage < REMOVING) && !has_to_lead(g) &&
-	    (g->status.size != 1 || (g->status.state & GROUP_LEARNER)) &&
-	    (g->status.leader != 0 || g->js->now - g->leader_changed_at < LEADERLESS_NS));
+	if (r->log.stage == SYNC_REPLAY && stream_last_seq(r->stream->stored) >= r->log.reconciliation->gaps.last_seq)
+		replica_sync(r, SYNC_DONE);
+	return (result);
 }

@@ -10,7 +10,8 @@
  *
  * It removes those, and stores none of them from the log.  From then on it holds only messages that are known to outlast
  * that moment, and the entries up to it remove none of these.  So the copies are equal once it has reached the leader's
- * last sequence.  Until then it is *unreconciled*, which is stored: it takes no snapshot and answers no direct get.
+ * last sequence.  Until then it is *unreconciled*, which is stored.  A copy with a full disk asks for
+ * those sequences first, to make room.
  *
  * Only a leader with CAPABLE_OF_RECONCILING is asked.  Requests are JSON, and name the leader's term.
  *
@@ -28,24 +29,17 @@
 
 /* ---- reconcile.c: the follower ---- */
 
-/* reconcile_require - the copy is about to get the sequences behind `after` in another way than by the log. */
-void reconcile_require(struct replica *, uint64_t after);
+/* reconcile_begin - the copy is about to get the sequences behind `after` in another way than by the log. */
+void reconcile_begin(struct replica *, uint64_t after);
+void reconcile_enter_stage(struct replica *);
 
-/* reconcile_make_room - a copy that waits for disk space removes, ahead of its log, all that the leader has removed.
- * It becomes unreconciled with the first of these removals. */
-void reconcile_make_room(struct replica *);
-
-/* reconcile_advance - call it while reconcile_is_due.  The copy may apply its log after RESULT_OK. */
-bool reconcile_is_due(const struct replica *);
+/* reconcile_advance - the work of its stage, if that is one of this file.  The copy may apply its log after RESULT_OK. */
 enum result reconcile_advance(struct replica *);
 
 /* reconcile_omits - the leader has removed this message of the log.  Sequences must rise from call to call. */
 bool reconcile_omits(struct replica *, uint64_t seq);
 
-/* reconcile_needs_leader - another member should lead.  That ends when none has been elected for a while. */
-bool reconcile_needs_leader(const struct replica *);
-
-void reconcile_free(struct replica *); /* it stays unreconciled */
+void reconcile_free(struct replica *);
 
 /* ---- reconcile_send.c: the leader ---- */
 

@@ -18,14 +18,6 @@
 
 /* ---- cutting ---- */
 
-/* NULL: it works. */
-static void
-set_failure(struct replica *r, const char *why)
-{
-	r->log.repair_fails = why != NULL;
-	replica_fail(r, why);
-}
-
 /* A cut that is interrupted may leave a gap, so the repair ends only with a complete one. */
 static void
 continue_cut(struct replica *r)
@@ -46,14 +38,16 @@ continue_cut(struct replica *r)
 		return;
 	}
 	if (result != RESULT_OK) {
-		set_failure(r, err.text);
+		replica_sync(r, SYNC_FAILED);
+		replica_fail(r, err.text);
 		replica_due(r, s->js->now + RETRY_NS);
 		return;
 	}
 	s->repair_from = 0;
 	js_signal(s->js, WAIT_STREAM);
 	replica_changed(r);
-	set_failure(r, NULL);
+	replica_sync(r, SYNC_DONE);
+	replica_fail(r, NULL);
 	fitness_review(r);
 	group_wake(&r->group);
 }
@@ -65,6 +59,7 @@ refetch_resume(struct replica *r, uint64_t from)
 		return;
 	log_warn("JetStream " REPLICA_FMT " continues its repair from sequence %" PRIu64, REPLICA_ARG(r), from);
 	r->stream->repair_from = from;
+	r->log.stage = sync_next(r->log.stage, SYNC_DIFFERS);
 	replica_due(r, r->stream->js->now);
 }
 
@@ -81,7 +76,9 @@ refetch_begin(struct replica *r, uint64_t from)
 	replica_replay(r);
 	/* If the log itself leads to the difference, the next repair must start behind it. */
 	r->group.compaction.entries = r->group.compact_entries;
-	reconcile_require(r, from - 1);
+	reconcile_begin(r, from - 1);
+	replica_sync(r, SYNC_DIFFERS);
+	fitness_review(r);
 	continue_cut(r);
 }
 
@@ -89,7 +86,7 @@ static bool
 may_cut(const struct replica *r)
 {
 	return (stream_lost(r->stream->stored) > 0 && group_hears_leader(&r->group) && !group_is_elected(&r->group) &&
-	    r->log.catchup == NULL && !js_stream_is_busy(r->stream));
+	    !sync_is_fetching(r->log.stage) && !js_stream_is_busy(r->stream));
 }
 
 bool
@@ -97,7 +94,7 @@ refetch_tend(struct replica *r)
 {
 	const struct refetch *x = &r->log.refetch;
 
-	if (r->stream->repair_from != 0)
+	if (sync_is_cutting(r->log.stage))
 		continue_cut(r);
 	else if (x->from != 0 && x->verified >= x->end && x->term == r->group.status.term && may_cut(r) &&
 	    stream_lost_after(r->stream->stored, x->from - 1) == x->from)
@@ -159,7 +156,7 @@ may_discard(const struct replica *r, const struct asset *a)
 bool
 refetch_discards(const struct replica *r, const struct asset *a)
 {
-	return (r->log.refetch.discards && may_discard(r, a));
+	return (r->log.stage == SYNC_DISCARD && may_discard(r, a));
 }
 
 /* ---- asking the leader, which may be a nats-server ---- */
@@ -212,8 +209,8 @@ verify_for_discard(struct replica *r)
 {
 	struct refetch *x = &r->log.refetch;
 
-	x->discards = x->verified >= x->end;
-	if (x->discards)
+	replica_sync(r, x->verified >= x->end ? SYNC_UNREADABLE : SYNC_FAILED);
+	if (x->verified >= x->end)
 		replica_unsettle(r);
 	else
 		ask_to_read(r, x->verified + 1, MIN(x->verified + x->span, x->end));
@@ -297,7 +294,8 @@ ask_for_removals(struct replica *r)
 		return;
 	log_warn("JetStream " REPLICA_FMT " asks its leader which messages are removed", REPLICA_ARG(r));
 	stream_trust_removals(r->stream->stored);
-	reconcile_require(r, 0);
+	reconcile_begin(r, 0);
+	replica_sync(r, SYNC_LACKS_REMOVALS);
 	group_wake(&r->group);
 }
 

@@ -177,7 +177,7 @@ void
 replica_update_parking(struct replica *r)
 {
 	bool parks = r->duty == DUTY_RESUME ||
-	    (r->consumer == NULL && r->log.batch.complete && r->log.catchup == NULL) ||
+	    (r->consumer == NULL && r->log.batch.complete && !sync_is_fetching(r->log.stage)) ||
 	    (r->duty == DUTY_LEAD && (r->awaits_log || r->departure != DEPARTURE_NONE || r->step_down != STEP_DOWN_NONE ||
 	    note_config_is_in_flight(r)));
 
@@ -200,6 +200,23 @@ replica_fail(struct replica *r, const char *why)
 		must(asprintf(&r->failure, "%s write error: %s",
 		    r->consumer == NULL ? "stream" : "consumer", why) < 0);
 	fitness_review(r);
+}
+
+/* The caller reviews its fitness, since several stages may pass in one turn. */
+void
+replica_sync(struct replica *r, enum sync_event event)
+{
+	const struct sync_rules *before = replica_rules(r);
+
+	r->log.stage = sync_next(r->log.stage, event);
+	if (!sync_is_fetching(r->log.stage))
+		catchup_cancel(r);
+	if (replica_rules(r) != before)
+		reconcile_enter_stage(r);
+	if (replica_rules(r)->unreconciled != before->unreconciled)
+		replica_changed(r);
+	if (replica_rules(r)->answers_gets != before->answers_gets)
+		replica_listen(r);
 }
 
 void
@@ -401,7 +418,7 @@ replica_group_changed(struct replica *r)
 	fitness_review(r);
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
 	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) &&
-	    (r->consumer != NULL || !reconcile_needs_leader(r)) && is_prepared(r, consumer_start) &&
+	    (r->consumer != NULL || fitness_may_lead(r)) && is_prepared(r, consumer_start) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)

@@ -18,6 +18,7 @@
  *	consumer_founding.c	the state of a consumer that has served alone, for its first log
  *	consumer_saving.c	a consumer's state goes to the server that makes a backup
  *	consumer_start.c	when a new consumer may choose its first sequence
+ *	sync.h			the stages in which a copy becomes equal to its leader's
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	reconcile.h		what a copy that has fetched messages still needs to equal the others
  *	audit.c			compares digests with the leader
@@ -33,6 +34,7 @@
 
 #include "natsd-js/replica/fitness.h"
 #include "natsd-js/replica/ledger.h"
+#include "natsd-js/replica/sync.h"
 #include "natsd-js/stream/proposal.h"
 
 struct publish;
@@ -74,7 +76,6 @@ struct refetch { /* before a repair begins */
 	uint64_t shared_above;	       /* the losses behind this sequence are those of every copy */
 	uint64_t verified, asked, end; /* how far it has read its messages; is reading; has to */
 	uint64_t leader, span;	       /* of an offline copy: who reads, and how many sequences at a time */
-	bool discards;		       /* it has no loss at all, so this offline copy is to be made anew */
 };
 
 struct stream_log {
@@ -83,7 +84,7 @@ struct stream_log {
 	uint64_t noted_term; /* of the leader whose notes order the configuration; 0: the meta log does */
 	uint64_t configured; /* index of the meta log that has the last noted configuration, and the first consumers */
 	uint64_t member;     /* this server's peer id when it last followed its assignment; 0: not known */
-	bool unreconciled;   /* see reconcile.h */
+	enum sync_stage stage; /* as far as its rules say */
 	bool replaying;	     /* the store is ahead of the log position */
 	uint64_t replay_next; /* then the first sequence that the log has not given out yet; 0: not known */
 
@@ -112,8 +113,7 @@ struct stream_log {
 	struct refetch refetch;
 	struct stream_summary summary; /* of a snapshot that is being taken ... */
 	uint64_t summarized;	       /* ... up to this sequence */
-	bool summarizing, was_current;
-	bool repair_fails;  /* The last attempt met an error, so only requests that free space are served. */
+	bool summarizing;
 	uint32_t parking;   /* Requests are parked for so many replicas, of the stream and its consumers. */
 	uint32_t consumers; /* that have a replica here */
 	bool lacks_consumers; /* Others were assigned, or not loaded, when those were last counted. */
@@ -184,6 +184,12 @@ replica_lacks_start(const struct replica *r)
 	return (r->start == START_OPEN || r->start == START_SEEKING);
 }
 
+static inline const struct sync_rules *
+replica_rules(const struct replica *stream)
+{
+	return (sync_rules(stream->log.stage));
+}
+
 /* replica_at_work - a death from now on counts against its stream or consumer. */
 static inline void
 replica_at_work(const struct replica *r, enum work work)
@@ -229,6 +235,7 @@ void replica_group_changed(struct replica *);
 void replica_confirm(struct replica *); /* the meta log is current, and has its assignment */
 void replica_lose_log(struct group *);
 void replica_track_logged(struct replica *, const struct log_item *); /* after it is applied */
+void replica_sync(struct replica *stream, enum sync_event); /* moves it to the next stage */
 void replica_replay(struct replica *); /* applies snapshot and log again */
 void replica_open_offline(struct replica *, const struct membership *); /* its log votes, and nothing is applied */
 

@@ -39,7 +39,9 @@ check_copy(const struct replica *r, const struct js_stream *s)
 {
 	HOLDS(s->replica == r);
 	HOLDS(s->standby == (r->duty == DUTY_FOLLOW));
-	HOLDS(s->repair_from != 0 || !r->log.repair_fails);
+	HOLDS((s->repair_from != 0) == sync_is_cutting(r->log.stage));
+	HOLDS((r->log.catchup != NULL) == sync_is_fetching(r->log.stage));
+	HOLDS(r->log.stage != SYNC_REPLAY || r->log.reconciliation != NULL);
 	HOLDS(s->repair_from == 0 || r->group.id == 0 || r->group.observer);
 	HOLDS(r->duty == DUTY_LEAD || LIST_EMPTY(&r->log.senders));
 	HOLDS(!r->log.batch.complete || r->log.batch.count > 0);

@@ -188,13 +188,6 @@ replica_fault(const struct replica *r)
 
 /* ---- subscriptions ---- */
 
-/* A copy under repair still shows the last sequence of the messages that it is about to fetch again. */
-static bool
-lacks_messages(const struct replica *r)
-{
-	return (r->stream->repair_from != 0 || fitness_of(r->stream, NULL) == FITNESS_CATCHING_UP);
-}
-
 static void
 take_info_request(struct request *rq, void *replica)
 {
@@ -225,7 +218,7 @@ take_info_request(struct request *rq, void *replica)
 	} else if (pick_bool(question, "state")) {
 		asked.lane = r->stream->lane; /* durable first: the old copy may be deleted next */
 		write_peer(&j, "peer", r->cluster->self);
-		json_kbool_oe(&j, "catching_up", lacks_messages(r));
+		json_kbool_oe(&j, "catching_up", !replica_rules(r)->complete);
 		stream_info_write_state(&j, r->stream, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
 		stream_info_write(&j, r->stream, INFO_CLUSTER, NULL);
@@ -259,7 +252,7 @@ listen_as_stream(struct replica *r)
 	const struct assignment *as = replica_assignment(r);
 	const struct stream_config *c = r->stream->config;
 	bool readable = r->duty != DUTY_FOLLOW ? r->log.standing.direct_gets != GETS_NONE :
-	    r->log.was_current && r->log.standing.direct_gets == GETS_ANSWERED;
+	    replica_rules(r)->answers_gets && r->log.standing.direct_gets == GETS_ANSWERED;
 
 	call_listen(r->cluster->js, &r->endpoints, &info_requests, r, "$JSC.SI.%s.%s",
 	    STREAM_ARG(r->stream));

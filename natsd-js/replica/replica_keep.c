@@ -38,7 +38,7 @@ static bool
 restarts_unreconciled(const struct replica *r)
 {
 	return (r->consumer == NULL &&
-	    (r->log.unreconciled || (replica_has_log(r) && stream_lost_removals(r->stream->stored))));
+	    (replica_rules(r)->unreconciled || (replica_has_log(r) && stream_lost_removals(r->stream->stored))));
 }
 
 static enum result
@@ -119,7 +119,7 @@ load(void *stream, struct str consumer, struct str value)
 	flags = rd_u8(&in);
 	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
 	if (c == NULL) {
-		r->log.unreconciled = (flags & STATE_UNRECONCILED) != 0;
+		r->log.stage = (flags & STATE_UNRECONCILED) != 0 ? SYNC_IDS : SYNC_BACKLOG;
 		r->log.replaying = (flags & STATE_REPLAYING) != 0;
 		r->log.noted_term = rd_u64(&in);
 		r->log.configured = rd_u64(&in);

@@ -30,12 +30,6 @@ malformed(struct replica *r, unsigned op)
 	return (RESULT_ERROR);
 }
 
-static enum result
-reconcile_if_due(struct replica *r)
-{
-	return (reconcile_is_due(r) ? reconcile_advance(r) : RESULT_OK);
-}
-
 /* ---- messages ---- */
 
 enum result
@@ -59,7 +53,7 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 		return (WAIT_READ);
 	}
 	p.proposed.skipped = m->subject.n == 0 || (m->flags & MESSAGE_UNWANTED) ||
-	    (r->log.unreconciled && reconcile_omits(r, seq)) ||
+	    reconcile_omits(r, seq) ||
 	    (from_log && !(m->flags & MESSAGE_WANTED) && !retention_takes(s, p.proposed.m.subject));
 	p.proposed.m.promised |= p.proposed.skipped; /* passing over it frees more of the log than its id takes */
 	result = publish_propose(&p);
@@ -102,8 +96,8 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 	r->log.replay_next = m->number < r->log.failed ? 0 : seq + 1;
 	if (r->log.replaying || seq == last)
 		return (RESULT_OK);
-	if ((r->log.catchup != NULL || (seq > last + 1 && s->config->mirror == NULL)) &&
-	    ((result = catchup_to_sequence(r, seq - 1, index)) != RESULT_OK || (result = reconcile_if_due(r)) != RESULT_OK))
+	if ((sync_is_fetching(r->log.stage) || (seq > last + 1 && s->config->mirror == NULL)) &&
+	    ((result = catchup_to_sequence(r, seq - 1, index)) != RESULT_OK || (result = reconcile_advance(r)) != RESULT_OK))
 		return (result);
 	if ((result = stream_store_copy(r, m, seq, true)) != RESULT_OK)
 		return (result);
@@ -362,10 +356,10 @@ take_item(struct replica *r, const struct log_item *item, unsigned op, struct st
 	struct json_value note;
 	enum result result;
 
+	if ((item->type == ITEM_NORMAL || sync_is_making_room(r->log.stage)) && (result = reconcile_advance(r)) != RESULT_OK)
+		return (result);
 	if (item->type != ITEM_NORMAL)
 		return (item->type != ITEM_SNAPSHOT || item->own ? RESULT_OK : catchup_to_snapshot(r, item));
-	if ((result = reconcile_if_due(r)) != RESULT_OK)
-		return (result);
 	if (op == OP_DELETE_RANGE && (note = pick(pick_document(body), "natsd")).kind == JSON_OBJECT)
 		return (note_apply(r, note, item->term, item->own));
 	if ((result = note_precedes(r, item)) != RESULT_OK)
@@ -385,7 +379,7 @@ apply(struct group *g, const struct log_item *item)
 
 	if (r->cluster->removed || r->stream->offline != NULL)
 		return (RESULT_ERROR);
-	if (r->stream->repair_from != 0)
+	if (sync_is_cutting(r->log.stage))
 		return (WAIT_STREAM);
 	replica_at_work(r, WORK_APPLY);
 	replica_changed(r);
@@ -410,13 +404,11 @@ changed(struct group *g)
 
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
-	if (g->applied.index > 0 && r->stream->offline == NULL && r->stream->repair_from == 0)
-		group_resume(g, reconcile_if_due(r)); /* the log may have no further item */
+	if (g->applied.index > 0 && r->stream->offline == NULL && !sync_is_cutting(r->log.stage))
+		group_resume(g, reconcile_advance(r)); /* the log may have no further item */
 	replica_group_changed(r);
-	if (!r->log.was_current && !r->log.unreconciled && r->log.catchup == NULL && group_is_current(g)) {
-		r->log.was_current = true;
-		replica_listen(r);
-	}
+	if (r->log.stage == SYNC_BACKLOG && group_is_current(g))
+		replica_sync(r, SYNC_DONE);
 }
 
 static enum result
@@ -472,8 +464,7 @@ snapshot(struct group *g, struct buf *out)
 	if (!r->log.summarizing)
 		begin_summary(r);
 	if ((r->logging == LOGGING_PARTIAL && g->leading) ||
-	    (r->log.batch.count == 0 && r->log.catchup == NULL && !r->log.replaying &&
-	    !r->log.unreconciled && !js_stream_is_busy(r->stream)))
+	    (replica_rules(r)->snapshots && r->log.batch.count == 0 && !r->log.replaying && !js_stream_is_busy(r->stream)))
 		result = list_gaps(r);
 	if (stream_awaits_repair(r->stream->stored) && !(r->logging == LOGGING_PARTIAL && g->leading))
 		result = RESULT_NONE;
@@ -511,5 +502,6 @@ stream_log_free(struct replica *r)
 	fifo_free(&r->log.purges);
 	r->log.last_proposed = r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
 	buf_free(&r->log.summary.deleted);
-	r->log.was_current = r->log.replaying = r->log.summarizing = false;
+	r->log.stage = sync_next(r->log.stage, SYNC_REOPENED);
+	r->log.replaying = r->log.summarizing = false;
 }

@@ -322,7 +322,7 @@ status(const struct js_stream *s)
 {
 	const struct replica *r = s->replica;
 	const struct group *g = &r->group;
-	bool has_room = group_admit(g, ADMIT_RESERVE) == RESULT_OK;
+	bool has_room = group_admit(g, ADMIT_RESERVE) == RESULT_OK, fetches = sync_is_fetching(r->log.stage);
 
 	if (!replica_has_log(r))
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
@@ -330,8 +330,8 @@ status(const struct js_stream *s)
 	return ((struct log_status){ g->proposed, last_stored(r), .has_room = has_room, .leads = g->leading,
 	    .delays_expiry = g->leading && !has_room && support_plain_host(asset_of(r)) != 0,
 	    .lacks_credit = group_admit(g, ADMIT_MESSAGE) == RESULT_FULL,
-	    .owns_entry = group_owns_entry(g) && r->log.catchup == NULL, .pauses = r->log.parking > 0,
-	    .expires_alone = !note_orders_config(r) && group_is_current(g) && r->log.catchup == NULL && replica_is_settled(r),
+	    .owns_entry = group_owns_entry(g) && !fetches, .pauses = r->log.parking > 0,
+	    .expires_alone = !note_orders_config(r) && group_is_current(g) && !fetches && replica_is_settled(r),
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });
 }
 
