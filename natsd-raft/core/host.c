@@ -138,6 +138,9 @@ raft_flush(struct raft_host *h)
 			state_write_commit(g);
 		TAILQ_REMOVE(&h->touched, g, touched_link);
 		g->touched = false;
+#ifdef NATSD_KILLPOINTS
+		raft_check(g);
+#endif
 		h->env->changed(h->ctx, g);
 	}
 	if (h->scratch.size > SCRATCH_KEEP)

@@ -310,6 +310,7 @@ const char *raft_evict(struct raft *, const struct wire_members *gone, bool heir
 
 /* ---- state ---- */
 
+void raft_check(const struct raft *); /* its invariants, after a flush; a violation is fatal */
 uint64_t raft_applicable(const struct raft *); /* entries up to here may be applied */
 const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NULL: not held */
 struct str raft_entry_items(const struct raft_entry *);
