@@ -27,11 +27,11 @@ server_clock_base(const char *server_id)
 	return ((int64_t)(XXH3_64bits(server_id, strlen(server_id)) >> 4));
 }
 
-/* server_clock_estimate - the new estimate of an offset that lies between these bounds. */
+/* server_clock_estimate - the new estimate of an offset that lies between these bounds.  0: there is none. */
 static inline int64_t
 server_clock_estimate(int64_t before, int64_t least, int64_t most)
 {
-	return (before < least || before > most ? most : before);
+	return (before == 0 || before < least || before > most ? most : before);
 }
 
 #endif

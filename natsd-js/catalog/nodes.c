@@ -68,6 +68,7 @@ describe(struct node *n, struct json_value server, struct json_value js)
 	n->memory = ARENA_INIT;
 	id = pick_str(server, "id", &n->memory);
 	n->left &= str_eq(id, n->server_id);
+	n->stopped &= n->left;
 	n->server_id = id;
 	n->name = pick_str(server, "name", &n->memory);
 	n->cluster = pick_str(server, "cluster", &n->memory);
@@ -114,8 +115,10 @@ take_shutdown(struct request *rq, void *cluster)
 	struct arena memory = ARENA_INIT;
 	struct node *n = sender_of(cluster, server, &memory);
 
-	if (n != NULL && str_eq(pick_str(server, "id", &memory), n->server_id))
+	if (n != NULL && str_eq(pick_str(server, "id", &memory), n->server_id)) {
 		n->left = true;
+		n->stopped |= str_ends(rq->msg.subject, STR(".SHUTDOWN"));
+	}
 	arena_free(&memory);
 }
 
@@ -255,6 +258,13 @@ bool
 node_is_in_contact(const struct cluster *cl, uint64_t id)
 {
 	return (node_is_online(cl, id) && cl->js->now - node_of(cl, id)->contact_at < CONTACT_NS);
+}
+
+bool
+node_may_be_running(const struct cluster *cl, uint64_t id)
+{
+	return (id == cl->self || (!node_of(cl, id)->stopped &&
+	    ((group_peer(&cl->meta, id)->state & PEER_LIVE) != 0 || node_is_in_contact(cl, id))));
 }
 
 bool

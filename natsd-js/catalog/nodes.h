@@ -18,7 +18,8 @@ struct node {
 	bool ignores_offers; /* as meta leader it needs a restored consumer's state (cluster/adopt.c) */
 	bool cannot_reconcile; /* as a stream's leader (replica/reconcile.h) */
 	bool cannot_learn;     /* it fetches a stream's messages only as a member */
-	bool left;	/* it has announced its shutdown */
+	bool left;	/* it has announced its shutdown, or lame duck mode */
+	bool stopped;	/* the former */
 	uint64_t capacity[STORAGES], used[STORAGES];
 	int64_t heard_at, contact_at; /* its last event; its last message to natsd-raft */
 	int64_t clock_offset;	      /* see server_clock.h */
@@ -34,6 +35,7 @@ void nodes_free(struct cluster *);
 const struct node *node_of(const struct cluster *, uint64_t id); /* never NULL; unknown: no name */
 bool node_is_online(const struct cluster *, uint64_t id);
 bool node_is_in_contact(const struct cluster *, uint64_t id); /* and was heard in the last seconds */
+bool node_may_be_running(const struct cluster *, uint64_t id); /* for the meta leader: also in lame duck mode */
 bool nodes_read_sources(const struct cluster *);	      /* none is known to be dated */
 struct str cluster_name(const struct cluster *);
 

@@ -24,10 +24,9 @@ enum copy { COPY_PARTIAL, COPY_DAMAGED, COPY_COMPLETE };
 static enum copy
 judge_copy(const struct asset *stream, const struct peers *holders, uint64_t peer)
 {
-	const struct cluster *cl = stream->cluster;
 	enum fitness state = fitness_of_peer(stream, peer).state;
 
-	if (!peers_has(holders, peer) || state >= FITNESS_CATCHING_UP || (peer != cl->self && !node_is_in_contact(cl, peer)))
+	if (!peers_has(holders, peer) || state >= FITNESS_CATCHING_UP || !node_may_be_running(stream->cluster, peer))
 		return (COPY_PARTIAL);
 	return (state == FITNESS_DAMAGED || state == FITNESS_UNREADABLE ? COPY_DAMAGED : COPY_COMPLETE);
 }

@@ -231,12 +231,14 @@ deliver(struct groups *gs, struct group *g)
 
 /* No other server has led between two consecutive terms.  A group that starts as the leader has kept its term. */
 static void
-note_election(struct group *g)
+note_election(struct groups *gs, struct group *g)
 {
 	if (g->raft->role != RAFT_LEADER)
 		return;
 	if (g->raft->term > g->led_term + 1 && g->reported.term != 0)
 		stored_of(g)->took_over_at = mono_now().ns;
+	if (g->led_term != g->raft->term)
+		gs->contacts_at = 0; /* natsd-js needs the other servers' clocks for its first requests */
 	g->led_term = g->raft->term;
 }
 
@@ -244,7 +246,7 @@ note_election(struct group *g)
 static void
 report(struct groups *gs, struct group *g, bool status_due)
 {
-	note_election(g);
+	note_election(gs, g);
 	if (g->raft->diverged && !g->failed)
 		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
 		    "with them, so keep its store_dir and see docs/troubleshooting.md");

@@ -160,7 +160,7 @@ plan_make(uint64_t seed, char *const *words)
 {
 	static const unsigned sizes[] = { 1, 1, 3, 3, 3, 3, 3, 3, 4, 5 };
 	struct dice dice = dice_for(seed, "plan", 0);
-	struct plan p = { .seed = seed, .off = RULES_OFF, .trace.topic = "" };
+	struct plan p = { .seed = seed, .trace.topic = "" };
 
 	p.servers = sizes[dice_below(&dice, sizeof(sizes) / sizeof(sizes[0]))];
 	p.clients = (uint64_t)dice_between(&dice, 2, 5);

@@ -280,17 +280,6 @@ learn_absence(struct message *m, const struct reading *r, const char *who)
 				gone_by(x, r->answered_at, "the visible effect of request #", remover->request);
 }
 
-/* The reply to the late copy of a refused request may have been lost. */
-static enum rule
-rule_for_loss(const struct reading *r, const struct message *m)
-{
-	for (const struct removal *x = m == NULL ? NULL : m->history->removals; x != NULL; x = x->next)
-		if (x->outcome == REFUSED && covers(x, m) &&
-		    is_troubled(m->history->scope, ALL_SERVERS, HOLDS_MESSAGES, x->sent_at, x->answered_at))
-			return (RULE_LATE);
-	return (r->rule != RULE_NONE ? r->rule : RULE_LOST);
-}
-
 static void
 check_missing(struct history *h, const struct reading *r, const char *who)
 {
@@ -305,7 +294,7 @@ check_missing(struct history *h, const struct reading *r, const char *who)
 		}
 		learn_absence(m, r, who);
 	}
-	JUDGE_UNLESS(r->has_excuse, rule_for_loss(r, lost), h->name, lost != NULL,
+	JUDGE_UNLESS(r->has_excuse, r->rule != RULE_NONE ? r->rule : RULE_LOST, h->name, lost != NULL,
 	    "%s%u, from %.6f to %.6f, misses %s, which nothing may have removed", who, r->request, seconds_of(r->sent_at),
 	    seconds_of(r->answered_at), describe(lost));
 }

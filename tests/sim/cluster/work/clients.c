@@ -93,8 +93,6 @@ clear_name(struct client *c, const struct stream *s)
 
 	rq->on_reply = judge_late_success;
 	r = request_next(rq, PATIENCE_NS);
-	if (request_is_troubled(rq, HOLDS_MESSAGES, rq->sent_at))
-		rule_suspect(s->name, RULE_LATE);
 	return (r != NULL && r->error == ERROR_NO_STREAM);
 }
 

@@ -167,32 +167,22 @@ await_migration(const struct fault *f)
 	return (info);
 }
 
-static unsigned
-current_followers(const struct reply *info)
-{
-	json_t *followers = reply_member(info, "cluster.replicas");
-	unsigned count = 0;
-
-	for (size_t i = 0; i < json_array_size(followers); i++)
-		count += json_is_true(json_object_get(json_array_get(followers, i), "current"));
-	return (count);
-}
-
-/* The operator waits until the stream has three replicas and shows no migration, but does not look at each of them.
- * Nor does one operator know of another's removal, which the info may not show yet. */
+/*
+ * The removal of a server that is away gives up its copy, so the operator waits until the stream has three replicas and
+ * shows no migration.  If no other fault can cut a leader off, it is removed at any time: natsd has to refuse that, or
+ * keep what is needed.  No operator looks at each replica, or knows of another's removal.
+ */
 static void
 remove_member(struct fault *f)
 {
-	const struct reply *info = await_migration(f);
-	const struct server *member = dice_percent(&f->dice, 70) ? leader_in(info) : f->server;
+	bool is_reckless = __builtin_popcountll(plan.faults) == 1 && dice_percent(&f->dice, 50);
+	const struct reply *info = is_reckless ? ask_stream(f, "STREAM.INFO", "") : await_migration(f);
+	const struct server *member = is_reckless || dice_percent(&f->dice, 70) ? leader_in(info) : f->server;
 
-	if (member == NULL || !succeeded(info) || reply_member(info, "cluster.desired") != NULL ||
-	    reply_number(info, "config.num_replicas") < 3 || f->stream->in_memory || !may_lose_data(member))
+	if (member == NULL || !succeeded(info) || f->stream->in_memory || !may_lose_data(member))
 		return;
-	if (current_followers(info) + 1 < reply_number(info, "config.num_replicas") || now() < f->stream->removal_until)
-		rule_suspect(f->stream->name, RULE_LAST_COPY);
-	f->stream->removal_until = now() + PATIENCE_NS;
-	(void)ask_stream(f, "STREAM.PEER.REMOVE", peer_of(member));
+	if (is_reckless || (reply_member(info, "cluster.desired") == NULL && reply_number(info, "config.num_replicas") >= 3))
+		(void)ask_stream(f, "STREAM.PEER.REMOVE", peer_of(member));
 }
 
 static void

@@ -108,16 +108,6 @@ js_has_crashed_since(int64_t time)
 	return (false);
 }
 
-/* A server knows only from its memory that another leader has served a request. */
-static bool
-may_be_late_copy(const struct request *rq)
-{
-	for (unsigned i = 0; rq->is_for_all && i < cluster.servers; i++)
-		if (servers[i].programs[JS].started_at >= rq->sent_at)
-			return (is_troubled(NULL, 0, HOLDS_MESSAGES, rq->sent_at, rq->first->arrived_at));
-	return (false);
-}
-
 /* A duplicate's acknowledgement confirms no change. */
 static void
 check_confirmed_once(const struct request *rq)
@@ -126,7 +116,7 @@ check_confirmed_once(const struct request *rq)
 
 	for (const struct reply *r = rq->first; r != NULL; r = r->next)
 		count += succeeded(r) && r->json != NULL && reply_member(r, "duplicate") == NULL;
-	JUDGE_UNLESS(js_has_crashed_since(rq->sent_at), rq->first != NULL && may_be_late_copy(rq) ? RULE_LATE : RULE_ANSWERED,
+	JUDGE_UNLESS(js_has_crashed_since(rq->sent_at), RULE_ANSWERED,
 	    rq->topic, count > 1, "#%u, sent at %.6f, is confirmed a second time", rq->number, seconds_of(rq->sent_at));
 }
 

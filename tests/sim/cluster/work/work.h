@@ -91,7 +91,6 @@ struct stream {
 	unsigned replicas;
 	bool was_alone; /* it has had, or was asked to have, only one */
 	const char *deleted_consumers; /* " <name> " for each whose deletion was confirmed; NULL */
-	int64_t removal_until; /* the last removal of a peer may be under way until then */
 	int64_t max_age_ns;
 	const char *retention;
 	bool in_memory, compressed;

@@ -68,10 +68,8 @@
 	R(HANGS, "hangs")		/* the watchdog kills a program that no fault holds up */ \
 	R(LEFTOVER, "leftover")		/* files, subscriptions, counted bytes or memory remain */ \
 	R(SIMULATOR, "simulator")	/* the simulator itself has failed */ \
-	/* see RULES_OFF */ \
 	R(LATE, "late")			/* the late copy of a request that was answered takes effect */ \
 	R(UNREADY, "unready")		/* a mirror answers gets for its origin before it has caught up */ \
-	R(LAST_COPY, "last-copy")	/* the removal of a peer takes a copy that its stream still needs */ \
 	R(HANDOVER, "handover")		/* a group in memory has no leader after an orderly restart beside a lasting fault */
 /* clang-format on */
 
@@ -80,9 +78,6 @@ enum rule { RULE_NONE, RULE_LIST(RULE_ENUM) RULES };
 #undef RULE_ENUM
 
 #define RULE_BIT(rule) (UINT64_C(1) << (rule))
-
-/* natsd is known to break these.  A violation ends the run, and is counted, but is no failure. */
-#define RULES_OFF 0
 
 struct tally {
 	uint64_t judged;

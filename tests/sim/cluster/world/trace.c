@@ -12,13 +12,6 @@
 
 #define LINE_MAX_BYTES 700
 
-struct suspicion {
-	struct suspicion *next;
-	const char *topic;
-	enum rule rule;
-};
-
-static struct suspicion *suspicions; /* the last one first */
 static struct trace_options options;
 static struct verdict *verdict;
 
@@ -92,25 +85,6 @@ rule_count(enum rule rule, bool is_wrong, bool has_excuse)
 }
 
 void
-rule_suspect(const char *topic, enum rule rule)
-{
-	struct suspicion *s = allocate(sizeof(*s));
-
-	*s = (struct suspicion){ suspicions, topic, rule };
-	suspicions = s;
-	verdict->tallies[rule].judged++;
-}
-
-static enum rule
-suspected_rule(const char *topic)
-{
-	for (const struct suspicion *s = suspicions; s != NULL && topic != NULL; s = s->next)
-		if (strcmp(s->topic, topic) == 0)
-			return (s->rule);
-	return (RULE_NONE);
-}
-
-void
 violation(enum rule rule, const char *topic, const char *format, ...)
 {
 	va_list ap;
@@ -118,7 +92,7 @@ violation(enum rule rule, const char *topic, const char *format, ...)
 	va_start(ap, format);
 	vsnprintf(verdict->text, sizeof(verdict->text), format, ap);
 	va_end(ap);
-	verdict->rule = suspected_rule(topic) != RULE_NONE ? suspected_rule(topic) : rule;
+	verdict->rule = rule;
 	snprintf(verdict->topic, sizeof(verdict->topic), "%s", topic == NULL ? "" : topic);
 	trace_end();
 }

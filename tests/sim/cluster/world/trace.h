@@ -65,10 +65,6 @@ rule_is_violated(enum rule rule, bool is_wrong, bool has_excuse)
 	return (rule_count(rule, is_wrong, has_excuse) && is_wrong);
 }
 
-/* rule_suspect - the conditions of that rule are met, so whatever is wrong with the topic from now on violates it.
- * RULE_NONE ends the suspicion. */
-void rule_suspect(const char *topic, enum rule);
-
 /* trace_end - ends the run with the verdict as it stands. */
 void trace_end(void) __attribute__((noreturn));
 
