@@ -25,7 +25,6 @@ desire(struct cluster *cl, struct assignment *as, struct peers target, struct st
 	d->cluster = cluster;
 	if (m->peers.n == 1)
 		m->preferred = d->preferred = m->peers.id[0];
-	d->removed = peers_without(&d->removed, &target);
 	d->scale_down = d->cancel_move = false;
 	as->state = STR_NONE;
 }
@@ -211,6 +210,7 @@ take_peers(const struct asset *a, struct assignment *as, struct json_value body)
 	m->scale_up |= !peers_within(&peers, &m->peers);
 	m->peers = peers;
 	m->desired.members = members;
+	m->desired.removed = peers_without(&m->desired.removed, &peers); /* until now, an election had to do without them */
 	return (true);
 }
 

@@ -76,8 +76,8 @@ enum leaving {
 };
 
 enum peer_removal { /* what it means to give up one server's copy of a stream at once */
-	REMOVAL_SAFE,	   /* it is not complete or not running, or a majority without it is both */
-	REMOVAL_PREMATURE, /* the others may need it for their quorum, or for its last entries */
+	REMOVAL_SAFE,	   /* it is not complete or not running, or a majority without it is both and at rest */
+	REMOVAL_PREMATURE, /* the others may need it for their quorum, its last entries or its consumers */
 	REMOVAL_OF_LAST,   /* no other running server has a copy as complete as this one */
 	REMOVAL_AS_RESCUE, /* no running server has a complete copy */
 };

@@ -47,7 +47,7 @@ judge_removal(const struct asset *stream, uint64_t peer)
 		return (usable == 0 ? REMOVAL_AS_RESCUE : REMOVAL_SAFE);
 	if (as_good == 0)
 		return (REMOVAL_OF_LAST);
-	return (as_good < majority_of(peers_union(&m->peers, &m->desired.removed).n) ? REMOVAL_PREMATURE : REMOVAL_SAFE);
+	return (m->desired.set || as_good < majority_of(m->peers.n) ? REMOVAL_PREMATURE : REMOVAL_SAFE);
 }
 
 static bool
