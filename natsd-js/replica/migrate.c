@@ -110,10 +110,11 @@ ask_positions(struct replica *r, struct migration *m)
 static struct peers
 complete_peers(const struct step *x)
 {
-	struct peers current = group_peers(&x->r->group, PEER_CURRENT), known = peers_union(&x->members, &x->live);
+	struct peers current = group_peers(&x->r->group, PEER_CURRENT);
 	struct peers complete = { 1, { x->r->cluster->self } };
 
-	x->m->complete = peers_common(&x->m->complete, &known);
+	current = peers_common(&current, &x->assigned->peers); /* the others delete their copies */
+	x->m->complete = peers_common(&x->m->complete, &x->assigned->peers);
 	PEERS_FOREACH(id, &current) {
 		if (x->r->consumer == NULL &&
 		    (catchup_lag(x->r, id) > 0 || fitness_of_peer(x->asset, id).state >= FITNESS_CATCHING_UP))
