@@ -34,6 +34,7 @@ sender_free(struct catchup_sender *x)
 {
 	LIST_REMOVE(x, link);
 	x->replica->cluster->catchup_bytes -= x->outstanding;
+	js_signal(x->replica->stream->js, WAIT_PEER); /* other senders share that window */
 	timer_stop(&js_memory_lane(x->replica->stream->js)->timers, &x->timer);
 	endpoints_close(&x->acks);
 	free(x);
@@ -159,6 +160,7 @@ on_timer(struct timer *t)
 	if (state != RESULT_ERROR && x->next <= x->last) {
 		if (state == RESULT_OK)
 			state = has_window(x) || !lane_has_room(js_memory_lane(s->js), 0) ? RESULT_AGAIN : WAIT_PEER;
+		wake(x, x->heard_at + SILENCE_NS - s->js->now);
 		js_resume(s->js, t, state);
 		return;
 	}
@@ -182,7 +184,7 @@ take_ack(struct request *rq, void *sender)
 		x->outstanding -= bytes;
 		x->replica->cluster->catchup_bytes -= bytes;
 		x->heard_at = rq->js->now;
-		wake(x, 0);
+		js_signal(rq->js, WAIT_PEER);
 	}
 }
 

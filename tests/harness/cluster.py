@@ -392,7 +392,7 @@ class Cluster(topology.Cluster):
 	def create(self):
 		own = self.volatile and volatile_disk.install(build_dir(), self.enter_context(tempfile.TemporaryDirectory()))
 		ports = [self.reserve_port() for _ in self.binaries]
-		relays = [self.relayed and self.enter_context(contextlib.closing(topology.Relay())) for _ in ports]
+		relays = [self.relayed and self.enter_context(contextlib.closing(self.make_relay())) for _ in ports]
 		addresses = [f"127.0.0.1:{relay.port if relay else port}" for relay, port in zip(relays, ports)]
 		for i, binary in enumerate(self.binaries):
 			config = f"""{self.accounts}server_name: n{i}, server_tags: [n{i}, "zone:{i % 3}"]

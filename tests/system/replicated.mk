@@ -20,7 +20,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/groups.py \
 	tests/system/replicated/lagging.py \
 	tests/system/replicated/superclusters.py \
-	tests/system/replicated/moves.py \
+	tests/system/replicated/members.py tests/system/replicated/moves.py \
 	tests/system/replicated/bursts.py \
 	tests/system/replicated/early_writes.py \
 	tests/system/replicated/interval.py \

@@ -31,6 +31,11 @@ tests_unit_natsd_js_test_loss_match_SOURCES = tests/unit/natsd-js/test_loss_matc
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_loss_match_LDADD = $(JETSTREAM_LIBS) $(STORE_TEST_LIBS)
 
+check_PROGRAMS += tests/unit/natsd-js/test_sync
+TESTS += tests/unit/natsd-js/test_sync
+tests_unit_natsd_js_test_sync_SOURCES = tests/unit/natsd-js/test_sync.c
+tests_unit_natsd_js_test_sync_LDADD = $(JETSTREAM_LIBS) $(STORE_TEST_LIBS)
+
 check_PROGRAMS += tests/unit/natsd-js/test_replication
 TESTS += tests/unit/natsd-js/test_replication
 tests_unit_natsd_js_test_replication_SOURCES = tests/unit/natsd-js/test_replication.c

@@ -172,7 +172,7 @@ def a_member_under_another_name_keeps_its_streams(c):
 def a_store_without_a_name_keeps_its_copies():
 	def start_as(name):
 		node.finish()
-		(node.data / "natsd/server").unlink()
+		(node.data / "natsd/server").unlink(missing_ok=name == "n2")
 		node.configure(node.text.replace("server_name: n2", f"server_name: {name}"))
 		node.start()
 	with Cluster() as c:
@@ -186,8 +186,11 @@ def a_store_without_a_name_keeps_its_copies():
 		c.js.fill(3, "r.a")
 		c.agreed_state("R")
 		start_as("other")
-		node.wait_log("it belongs to another server_name", timeout=30, count=2)
+		becomes(lambda: "its store belongs to a member with another server_name" in node.health(), True, 30)
+		equal(c.group(META)["cluster_size"], 3)
+		true(not (node.data / "natsd/server").exists(), "the store has got the wrong name")
 		start_as("n2")
+		becomes(lambda: (node.data / "natsd/server").exists(), True, 30)
 		equal(seqs(c.js.fetch(2)), [2, 3])
 		equal(c.agreed_state("R")["messages"], 3)
 

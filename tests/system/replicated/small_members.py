@@ -8,7 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Skip, becomes, equal, main, test, tree, true, wait_until
+from harness import LONG, Skip, becomes, build, equal, main, test, tree, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.cluster import Cluster, frozen
 from harness.jetstream import SECOND, code
@@ -19,8 +19,8 @@ KIB, MIB = 1 << 10, 1 << 20
 
 
 class SmallCluster(Cluster):
-	def __init__(self, limit):
-		super().__init__()
+	def __init__(self, limit, size=3):
+		super().__init__(size)
 		self.limit = limit
 
 	def create(self):
@@ -189,6 +189,60 @@ def the_backlog_of_a_slow_follower_stays_in_its_log():
 			equal(errors_of_burst(js, "S", 256, 16 * KIB), set())
 			wait_until(lambda: raftz(slow, "acc=A")["A"][group].get("paused"), "a pause before 4 MiB")
 		becomes(lambda: slow.copy_of()["messages"], 256, 10, what="the follower's messages")
+
+
+def keep_from_fetching(node):
+	node.configure(node.text.replace("pool_size: 1", 'pool_size: 1, permissions { export { deny: "$JSC.SYNC.>" } }'))
+
+
+@test(server=False, natsd_only=True)
+def evacuating_a_dead_server_refuses_no_publish():
+	"""The logs may take 8 MiB, and the new server never gets the messages."""
+	with SmallCluster(64 * MIB, size=4) as c:
+		c.js.stream(max_bytes=4 * MIB)
+		c.js.fill(5)
+		leader, _, dead = hosts = c.hosts()
+		(new,) = c.others(*hosts)
+		new.finish()
+		keep_from_fetching(new)
+		c.recover()
+		dead.crash()
+		c.system.api("SERVER.EVACUATE", {"peer": dead.name})
+		new.wait_log("Catchup for stream", timeout=30)
+		equal(errors_of_burst(c.connect(leader), "S", 320, 64 * KIB), set())
+
+
+@test(server=False, natsd_only=True)
+def kept_logs_share_one_budget():
+	"""One member catches up and another is dead, so 20 streams must keep their logs.  Each used to get a quarter of the limit."""
+	limit, names = (256 if LONG else 128) * MIB, [f"S{n}" for n in range(20)]
+	with SmallCluster(limit) as c, ThreadPoolExecutor() as pool:
+		leader, dead, behind = c.servers
+		c.lead_streams(names)
+		behind.finish()
+		for name in names:
+			c.js.store(name.lower() + ".a")
+			c.compact(name)
+		keep_from_fetching(behind)
+		c.start(behind)
+		behind.wait_log("Catchup for stream", timeout=30, count=len(names))
+		dead.crash()
+		js, done = c.connect(leader), threading.Event()
+		js.store(*[name.lower() + ".a" for name in names])
+		peak = pool.submit(peak_memory, [leader, behind], done)
+		try:
+			for _ in range(limit // (10 * MIB)):
+				if errors := errors_of_burst(js, names, 160, 64 * KIB):
+					break
+			equal(errors, {10023})
+			becomes(lambda: [code(js.request(name.lower() + ".a", "x" * 64 * KIB).json) for name in names[::5]], [10023] * 4, 30)
+			for name in names:
+				true(js.api("STREAM.PURGE." + name)["purged"] > 0, "nothing was purged")
+		finally:
+			done.set()
+		leader.wait_log("has used up its memory")
+		print(f"# {peak.result() // MIB} of {limit // MIB} MiB")
+		true(build.SANITIZED or peak.result() < limit, "a server exceeds its limit")
 
 
 @test(server=False, natsd_only=True)

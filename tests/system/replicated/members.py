@@ -1,0 +1,211 @@
+#!/usr/bin/env python3
+"""Changes of members and leaders while some copies are incomplete, and requests that arrive late."""
+
+import contextlib
+import http.server
+import signal
+import threading
+
+from harness import claims, equal, test, topology, true
+from harness.cluster import META, PATIENCE, Cluster, Shared, eventually
+from harness.jetstream import becomes, code, has
+from harness.operate import reload
+from harness.web import page
+
+shared = Shared(size=4)
+case = shared.case
+
+
+@contextlib.contextmanager
+def unable_to_fetch(*nodes):
+	"""Their requests for a catch-up do not leave these servers."""
+	for node in nodes:
+		reload(node, node.text.replace("pool_size: 1", 'pool_size: 1, permissions { export { deny: "$JSC.SYNC.>" } }'))
+	yield
+	for node in nodes:
+		if node.up:
+			reload(node, node.text)
+
+
+def alone_with_messages(c):
+	c.js.stream(num_replicas=1)
+	c.js.fill(5)
+	return c.leader()
+
+
+def grow(c):
+	c.js.stream(verb="UPDATE")
+	becomes(lambda: c.group("S").get("desired", {}).get("status", {}).get("type"), "catchup", PATIENCE)
+	return [c.named(r["name"]) for r in c.group("S")["replicas"]]
+
+
+@case(natsd_only=True)
+def the_last_complete_copy_is_not_removed(c):
+	first = alone_with_messages(c)
+	with unable_to_fetch(*c.others(first)):
+		grow(c)
+		for js, verb in (c.js, "STREAM.PEER.REMOVE.S"), (c.system, "SERVER.REMOVE"):
+			error = js.ask(verb, {"peer": first.name})["error"]
+			equal(error["err_code"], 10075)
+			true(f"{first} has the last complete copy of stream 'A > S'" in error["description"], str(error))
+		c.js.store("s.a")
+		true("desired" in c.group("S"), "the migration has ended with one complete copy")
+	c.hosts()
+	c.js.api("STREAM.PEER.REMOVE.S", {"peer": first.name})
+	becomes(first.copy_of, None, PATIENCE)
+	equal(c.agreed_state()["messages"], 6)
+
+
+@test(server=False, natsd_only=True)
+def a_stream_without_a_complete_copy_is_rescued():
+	with Cluster() as c:
+		first = alone_with_messages(c)
+		with unable_to_fetch(*c.others(first)):
+			kept, other = grow(c)
+			first.finish()
+		eventually(lambda: c.system.ask("SERVER.REMOVE", {"peer": first.name}).get("success"), "the server's removal")
+		eventually(lambda: c.js.ask("STREAM.PEER.REMOVE.S", {"peer": other.name}).get("success"), "the peer's removal")
+		kept.wait_log("has lost its messages 1 to 5", timeout=PATIENCE)
+		equal(c.js.publish("s.a")["seq"], 6)
+
+
+@test(server=False, natsd_only=True)
+def a_memory_stream_outlasts_its_leaders_stop_beside_an_absent_server():
+	with Cluster() as c:
+		away, restarted, _ = c.servers
+		c.js.stream(storage="memory")
+		c.js.consumer()
+		c.js.fill(5)
+		away.finish()
+		for count in 6, 7:
+			c.elect(restarted, "S", "S.C")
+			c.close_sessions()
+			restarted.signal(signal.SIGUSR2)
+			restarted.process.wait(PATIENCE)
+			c.start(restarted)
+			c.js.store("s.a")
+			has(c.js.state(), messages=count)
+			c.leader("S.C")
+
+
+@case(natsd_only=True)
+def a_mirror_answers_for_its_origin_once_it_has_caught_up(c):
+	def get():
+		m = c.js.attempt("$JS.API.DIRECT.GET.S", {"seq": 3})
+		return m and (m.status or m.text)
+	origin = c.servers[3]
+	c.js.stream(num_replicas=1, allow_direct=True, placement={"tags": [origin.name]})
+	c.js.fill(5)
+	for replicas in 1, 3:
+		origin.finish()
+		c.js.stream("M", num_replicas=replicas, subjects=[], mirror={"name": "S"}, allow_direct=True, mirror_direct=True)
+		hosts = c.hosts("M", replicas)
+		becomes(lambda: c.js.attempt("$JS.API.DIRECT.GET.M", {"seq": 3}).status[:3], "404")
+		equal({get() for _ in range(20)}, {"503"})
+		c.recover()
+		becomes(lambda hosts=hosts: [node.copy_of("M")["messages"] for node in hosts], [5] * replicas, PATIENCE)
+		origin.finish()
+		becomes(get, "2", PATIENCE)
+		for node in hosts:
+			node.kill_role("js")
+		c.leader("M")
+		becomes(get, "2", PATIENCE)
+		c.js.api("STREAM.DELETE.M")
+		c.recover()
+
+
+class HoldingRelay(topology.Relay):
+	"""While `flows` is clear, it holds back what the server `held` has dialled."""
+
+	def __init__(self):
+		self.flows, self.held = threading.Event(), None
+		self.flows.set()
+		super().__init__()
+
+	def copy(self, source, sink):
+		with contextlib.suppress(OSError):
+			while data := source.recv(1 << 18):
+				if self.held and self.held.encode() in self.greetings.get(source, self.greetings.get(sink, b"")):
+					self.flows.wait()
+				sink.sendall(data)
+		topology.hang_up(source, sink)
+
+
+class HoldingCluster(Cluster):
+	make_relay = HoldingRelay
+
+	@contextlib.contextmanager
+	def holding(self, a, b):
+		self.disturb()
+		for node, other in (a, b), (b, a):
+			node.relay.held = other.id
+			node.relay.flows.clear()
+		try:
+			yield
+		finally:
+			for node in a, b:
+				node.relay.flows.set()
+
+
+@test(server=False, natsd_only=True)
+def a_refused_deletion_does_not_run_on_a_later_leader():
+	with HoldingCluster(relayed=True) as c:
+		near, leader, far = c.servers
+		script, publisher, operator = c.connect(near), c.connect(leader), c.connect(leader, "SYS")
+		c.elect(leader, META)
+		pulses = c.watch("$NRG.N.*.~.>", "SYS", on=far)  # they tell the servers each other's clocks
+		for _ in range(4):
+			while not pulses.next().payload.endswith(near.name.encode()):
+				pass
+		with c.holding(near, far):
+			equal(code(script.ask("STREAM.DELETE.S")), 10059)
+			publisher.stream()
+			publisher.fill(5)
+			eventually(lambda: operator.attempt("$JS.API.META.LEADER.STEPDOWN", {"placement": {"preferred": far.name}}) and
+			           far.meta().get("leader") == far.name, "the new meta leader")
+		far.wait_log("drops requests", timeout=PATIENCE)
+		c.recover()
+		has(c.js.state(), messages=5)
+
+
+class Accounts(http.server.BaseHTTPRequestHandler):
+	def do_GET(self):
+		jwts = {"": "", claims.SYS.public: claims.account(claims.SYS)}
+		if self.server.knows_a:
+			jwts[claims.A.public] = claims.account(claims.A, limits=claims.JETSTREAM)
+		jwt = jwts.get(self.path[5:])
+		self.send_response(503 if jwt is None else 200)
+		self.send_header("Content-Length", str(len(jwt or "")))
+		self.end_headers()
+		self.wfile.write((jwt or "").encode())
+
+	def log_message(self, *unused):
+		pass
+
+
+@test(server=False, natsd_only=True)
+def a_member_loads_its_streams_when_the_resolver_returns():
+	class Resolving(Cluster):
+		def recover(self):
+			self.start(*self.servers)
+			becomes(lambda: [node.health() for node in self.servers], ["ok"] * 3, PATIENCE)
+	with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Accounts) as httpd, contextlib.ExitStack() as stack:
+		httpd.knows_a = True
+		threading.Thread(target=httpd.serve_forever, args=(0.01,), daemon=True).start()
+		stack.callback(httpd.shutdown)
+		Resolving.accounts = claims.config(resolver=f'"URL(http://127.0.0.1:{httpd.server_port}/jwt)"', preload=False)
+		c = stack.enter_context(Resolving())
+		node = c.servers[2]
+		with claims.login(c.servers[0], claims.user(claims.A)) as client:
+			true("error" not in claims.ask(client, "$JS.API.STREAM.CREATE.S", b'{"name":"S","num_replicas":3}'), "the creation")
+		becomes(lambda: page(node, "jsz")["streams"], 1, PATIENCE)
+		node.finish()
+		httpd.knows_a = False
+		c.start(node)
+		node.wait_log(f"cannot host '{claims.A.public} > S'", timeout=PATIENCE)
+		true(node.health() != "ok", "/healthz passes without the stream")
+		httpd.knows_a = True
+		becomes(lambda: (node.health(), page(node, "jsz")["streams"]), ("ok", 1), PATIENCE)
+
+
+shared.main()
