@@ -180,7 +180,7 @@ ask_snapshot(struct raft *g, struct str to)
 	uint8_t bytes[WIRE_ACK_BYTES];
 	char inbox[WIRE_SUBJECT_MAX];
 
-	if (to.n == 0 || is_within(g, g->catchup.snapshot_asked, STALL_MS))
+	if (to.n == 0 || is_within(g, g->catchup.snapshot_asked, ASK_AGAIN_MS))
 		return;
 	g->catchup.snapshot_asked = g->host->now;
 	host_send(g, to, host_subject(g, CHANNEL_SNAPSHOT, 0, inbox),
@@ -266,7 +266,7 @@ follower_append(struct raft *g, const struct raft_message *m)
 		shorten_log(g, &a, m->reply);
 		return;
 	}
-	if (g->incomplete && raft_exhausted(g) != RESOURCE_NONE)
+	if (g->incomplete && space_is_half_used(g)) /* early, so that it need not hold the leader back */
 		ask_snapshot(g, m->reply);
 	if (!store(g, &a)) {
 		if (!g->diverged && m->reply.n > 0 && !catchup_is_running(g, leader, native))

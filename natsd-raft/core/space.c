@@ -41,12 +41,24 @@ credit(const struct raft *g, uint64_t budget)
 	return (MAX(budget - MIN(others, budget), MAX(share, SHARE_LEAST)));
 }
 
+static enum group_resource
+exceeded_by(const struct raft *g, uint64_t bytes)
+{
+	if (!g->mode.in_memory && bytes > credit(g, disk_budget(g->host)))
+		return (RESOURCE_DISK);
+	return (bytes > MIN(credit(g, g->host->memory_budget), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
+}
+
 enum group_resource
 raft_exhausted(const struct raft *g)
 {
-	if (!g->mode.in_memory && g->log.bytes > credit(g, disk_budget(g->host)))
-		return (RESOURCE_DISK);
-	return (g->log.bytes > MIN(credit(g, g->host->memory_budget), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
+	return (exceeded_by(g, g->log.bytes));
+}
+
+bool
+space_is_half_used(const struct raft *g)
+{
+	return (exceeded_by(g, 2 * (uint64_t)g->log.bytes) != RESOURCE_NONE);
 }
 
 /* The margin is for the entries that are on their way when the leader learns of an overfull log. */

@@ -585,14 +585,15 @@ START_TEST(a_new_meta_group_waits_for_all_and_then_grows)
 }
 END_TEST
 
-START_TEST(a_learner_stores_but_applies_only_as_a_member)
+START_TEST(a_learner_applies_and_is_added)
 {
 	sim = sim_new((uint64_t)_i, 3);
 	sim->founders = 1;
 	start_all();
 	commit_one();
 	ck_assert_uint_eq(second->raft->log.last.index, sim->commit);
-	ck_assert_uint_eq(raft_applicable(second->raft), 0);
+	ck_assert_uint_eq(raft_applicable(second->raft), sim->commit);
+	ck_assert(!second->raft->self->member && raft_quorum(leader->raft) == 1);
 	ck_assert_ptr_null(raft_add(sim_enter(leader), second->id));
 	ck_assert_str_eq(raft_add(leader->raft, third->id), "raft: membership change in progress");
 	commit_one();
@@ -656,7 +657,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_restarted_member_of_a_memory_group_elects_no_stale_one);
 	SCRIPT(empty_servers_found_no_group_beside_a_log);
 	SCRIPT(a_new_meta_group_waits_for_all_and_then_grows);
-	SCRIPT(a_learner_stores_but_applies_only_as_a_member);
+	SCRIPT(a_learner_applies_and_is_added);
 	SCRIPT(the_last_survivor_can_be_rescued);
 	suite_add_tcase(suite, tc);
 	tc = tcase_create("random");

@@ -70,7 +70,7 @@ def lists_and_monitoring(c):
 	for node in c.servers:
 		has(node.meta(), cluster_size=3, quorum_needed=2)
 		event = c.system.request(f"$SYS.REQ.SERVER.{node.id}.STATSZ").json
-		has(event["server"], flags=7 if node.peer else 7 | 7 << 32)
+		has(event["server"], flags=7 if node.peer else 7 | 15 << 32)
 		has(event["server"]["feature_flags"], js_raft_delete_range=True)
 		becomes(lambda node=node: page(node, "jsz")["ha_assets"], 2)
 	states = c.system.listen()
