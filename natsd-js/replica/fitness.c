@@ -8,7 +8,7 @@
 #define REPORT_LIFE_NS (5 * LAG_REPORT_NS / 2)
 #define ELECTION_NS (1500 * NS_PER_MS) /* that a change of leader may take */
 #define VACANCY_NS (3 * NS_PER_S)
-#define LAST_RESORT_NS (7 * NS_PER_S) /* after which no reconciled member is expected to be elected */
+#define LAST_RESORT_NS (4 * NS_PER_S) /* after which no reconciled member is expected to be elected */
 #define STAND_IN_MIN_NS (2 * NS_PER_S)
 #define STAND_IN_MAX_NS (60 * NS_PER_S)
 
