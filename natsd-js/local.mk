@@ -62,6 +62,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/denials.c \
 	natsd-js/cluster/desired.c \
 	natsd-js/cluster/handover.c \
+	natsd-js/cluster/identity.c natsd-js/cluster/identity.h \
 	natsd-js/cluster/host.c natsd-js/cluster/host.h \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
 	natsd-js/cluster/leaf_link.c \
@@ -114,7 +115,6 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/group/group_lead.c \
 	natsd-js/group/op.c natsd-js/group/op.h \
 	natsd-js/group/peers.c natsd-js/group/peers.h \
-	natsd-js/identity.c natsd-js/identity.h \
 	natsd-js/check.c natsd-js/check.h \
 	natsd-js/jetstream.c natsd-js/jetstream.h \
 	natsd-js/monitor.c natsd-js/monitor.h \

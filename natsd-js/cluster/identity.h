@@ -4,8 +4,8 @@
  * Assignments name a server by the hash of its name.  Under another name it would find all its streams assigned
  * elsewhere and delete them, and it would vote as a second member.
  */
-#ifndef NATSD_JS_IDENTITY_H
-#define NATSD_JS_IDENTITY_H
+#ifndef NATSD_JS_CLUSTER_IDENTITY_H
+#define NATSD_JS_CLUSTER_IDENTITY_H
 
 #include "common/disk/disk.h"
 #include "common/options/options.h"

@@ -1,6 +1,6 @@
 #include "config.h"
 
-#include "natsd-js/identity.h"
+#include "natsd-js/cluster/identity.h"
 
 #include <errno.h>
 #include <stdlib.h>
