@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/log.h"
 #include "common/disk/store_user.h"
@@ -13,26 +12,6 @@ static struct store_user
 this_server(const struct options *o)
 {
 	return ((struct store_user){ str_of(o->server_name), o->js_cluster_size > 0 });
-}
-
-/* The name must not be recorded before this has succeeded, since its absence is the only other sign. */
-static bool
-keep_age(struct disk *disk)
-{
-	struct err err;
-
-	if (!store_user_is_early(disk) || disk_replace(disk, DISK_ROOT, STORE_EARLY_FILE, "", 0, &err) == 0)
-		return (true);
-	log_warn("JetStream cannot record the server's name in its store: %s", err.text);
-	return (false);
-}
-
-static bool
-doubt_if_used(void *identity, const char *name, bool is_dir)
-{
-	if (is_dir && strcmp(name, "journal") == 0)
-		*(enum identity *)identity = IDENTITY_UNPROVEN;
-	return (true);
 }
 
 /* A member's store stays that member's while a single server uses it, for instance for a rescue. */
@@ -48,8 +27,8 @@ identity_check(struct disk *disk, const struct options *o, enum identity *identi
 		return (err_sys(err, "read the store's file \"" STORE_USER_FILE "\""));
 	last = store_user_read((struct str){ (const char *)file, file == NULL ? 0 : bytes });
 	*identity = !last.clustered && (self.clustered || !str_eq(last.name, self.name)) ? IDENTITY_OUTDATED : IDENTITY_RECORDED;
-	if (!last.clustered && self.clustered)
-		(void)disk_list(disk, DISK_ROOT, doubt_if_used, identity);
+	if (!last.clustered && self.clustered && store_user_is_early(disk))
+		*identity = IDENTITY_UNPROVEN;
 	if (last.clustered && self.clustered && !str_eq(last.name, self.name))
 		rc = err_set(err, "the store belongs to the cluster member \"" STR_FMT "\": set that server_name. To rename "
 		    "a member, move its streams away, remove it from the cluster and empty its store_dir", STR_ARG(last.name));
@@ -68,9 +47,14 @@ identity_record(struct disk *disk, const struct options *o)
 		log_warn("JetStream cannot record the server's name in its store: %s", err.text);
 }
 
+/* The store's age is recorded first, since the absence of a name is its only other sign. */
 void
 identity_confirm(struct disk *disk, const struct options *o)
 {
-	if (keep_age(disk))
+	struct err err;
+
+	if (disk_replace(disk, DISK_ROOT, STORE_EARLY_FILE, "", 0, &err) == 0)
 		identity_record(disk, o);
+	else
+		log_warn("JetStream cannot record the server's name in its store: %s", err.text);
 }

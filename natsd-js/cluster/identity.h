@@ -13,7 +13,7 @@
 enum identity {
 	IDENTITY_RECORDED,
 	IDENTITY_OUTDATED, /* it is to be recorded when the store is open */
-	IDENTITY_UNPROVEN, /* a used store names no member: it is recorded once the meta group's log has not contradicted it */
+	IDENTITY_UNPROVEN, /* a store from before 1.0.0 names no member: it is recorded once the meta group's log has not contradicted it */
 };
 
 /* identity_check - before the file store is opened.  0; -1: it is another member's, or cannot be read.
