@@ -62,8 +62,6 @@ group_status_encode(struct wr *out, const struct group_status *s)
 	wr_u32(out, s->size);
 	wr_u32(out, s->quorum);
 	wr_u32(out, s->state);
-	wr_u8(out, (uint8_t)s->shortage.resource);
-	wr_u64(out, s->shortage.peer);
 	wr_bytes(out, s->peers.p, s->peers.n);
 }
 
@@ -80,9 +78,7 @@ group_status_decode(struct str data, struct group_status *s)
 	s->size = rd_u32(&in);
 	s->quorum = rd_u32(&in);
 	s->state = rd_u32(&in);
-	s->shortage.resource = rd_u8(&in);
-	s->shortage.peer = rd_u64(&in);
-	return (s->shortage.resource > RESOURCE_MEMORY ? -1 : read_peers(&in, GROUP_PEER_BYTES, &s->peers));
+	return (read_peers(&in, GROUP_PEER_BYTES, &s->peers));
 }
 
 void

@@ -14,6 +14,8 @@
  *
  * `id` names a group in all frames after its OPEN; a frame with an unknown id is dropped.  Each OPEN
  * of a name replaces the id that it had.  Ids stay valid across a restart of natsd-js.
+ *
+ * An upgrade replaces one process after the other, so no layout changes.  Unknown verbs and bits are ignored.
  */
 #ifndef COMMON_MESSAGE_GROUP_FRAME_H
 #define COMMON_MESSAGE_GROUP_FRAME_H
@@ -29,7 +31,6 @@
 /* A peer id is the hash of a server's name: its eight characters, read as a little-endian number.
  * 0 is nobody. */
 #define PEER_ID_BYTES 8u
-#define GROUP_CONTACT_BYTES 32u
 
 enum group_verb {
 	/* ---- from natsd-js ---- */
@@ -89,10 +90,8 @@ enum group_verb {
 	 */
 	GROUP_COMMITTED,
 	GROUP_READ_OK,
-	/* About once a second, without an id.  index: the budget of all logs, in bytes.
-	 * data: for each server, its peer id u64; when anything
-	 * last came from it, i64 of the monotonic clock; a lower bound and the estimate of the offset to its clock,
-	 * i64 each (server_clock.h). */
+	/* About once a second, without an id.  data: for each server, its peer id u64 and when anything
+	 * last came from it, i64 of the monotonic clock. */
 	GROUP_CONTACTS,
 
 	/* ---- more from natsd-js ---- */
@@ -108,6 +107,9 @@ enum group_verb {
 	GROUP_ITEMS_PIECE, /* before PROPOSE and, from natsd-raft, before COMMITTED */
 
 	GROUP_FOREIGN, /* from natsd-raft, in place of the first STATUS: see GROUP_UNPROVEN */
+	/* From natsd-raft, with CONTACTS.  index: the budget of all logs, in bytes.  data: for each server, its peer id u64,
+	 * and a lower bound and the estimate of the offset to its clock, i64 each (server_clock.h). */
+	GROUP_MEASURES,
 };
 
 static inline size_t
@@ -160,20 +162,16 @@ enum group_state { /* bits */
 	GROUP_DIVERGED = 32, /* ... or contradicts the leader's */
 	GROUP_IN_DOUBT = 64, /* it may have lost entries that it acknowledged */
 	GROUP_WANTS_SNAPSHOT = 128, /* the log has used up its credit, or begins with a leader's snapshot */
-	GROUP_REFUSES = 256,	    /* its shortage has lasted, so new messages should be refused and no longer wait */
-};
-
-enum group_resource { RESOURCE_NONE, RESOURCE_DISK, RESOURCE_MEMORY };
-
-struct group_shortage { /* why a leader has no credit for new messages */
-	enum group_resource resource;
-	uint64_t peer; /* the needed member whose log lacks it; 0: the leader keeps its log until more copies are complete */
+	GROUP_CONGESTED = 256,	    /* a log that the leader needs has no credit, so new messages should wait ... */
+	GROUP_REFUSES = 512,	    /* ... or, when that has lasted, be refused */
+	GROUP_LACKS_MEMORY = 1024,  /* that credit is of memory, not of disk space */
 };
 
 enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */
 	PEER_MEMBER = 1,  /* else a learner that has answered */
 	PEER_LIVE = 2,	  /* it answers in this group, and did within 3 s */
 	PEER_CURRENT = 4, /* live, and not being caught up */
+	PEER_LACKS_CREDIT = 8, /* it congests the group.  Without such a peer, the leader keeps its log until more copies are complete */
 };
 
 struct group_peer {
@@ -190,14 +188,13 @@ struct group_status {
 	uint64_t snapshot; /* index of the last one; 0: none */
 	uint32_t size, quorum;
 	uint32_t state;
-	struct group_shortage shortage;
 	struct str peers; /* group_peer_encode for each, this server included */
 };
 
 /* The encoders write the fixed fields and then `peers`, to which the caller may append.  The decoders
  * borrow from `data`.  0; -1: malformed. */
 #define GROUP_OPEN_HEAD	  16u /* and the two names */
-#define GROUP_STATUS_HEAD 61u
+#define GROUP_STATUS_HEAD 52u
 void group_open_encode(struct wr *, const struct group_open *);
 int group_open_decode(struct str data, struct group_open *);
 void group_status_encode(struct wr *, const struct group_status *);

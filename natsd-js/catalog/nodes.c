@@ -125,14 +125,23 @@ take_shutdown(struct request *rq, void *cluster)
 void
 nodes_take_contacts(struct cluster *cl, struct str list)
 {
-	for (struct rd in = rd_of(list.p, list.n); rd_left(&in) >= GROUP_CONTACT_BYTES;) {
+	for (struct rd in = rd_of(list.p, list.n); rd_left(&in) >= 8 + 8;) {
 		struct node *n = node_get(cl, rd_u64(&in));
-		int64_t at = (int64_t)rd_u64(&in), least = (int64_t)rd_u64(&in), most = (int64_t)rd_u64(&in);
+		int64_t at = (int64_t)rd_u64(&in);
 
-		if (n == NULL || at <= 0)
-			continue;
-		n->contact_at = at;
-		if (most != 0)
+		if (n != NULL && at > 0)
+			n->contact_at = at;
+	}
+}
+
+void
+nodes_take_offsets(struct cluster *cl, struct str list)
+{
+	for (struct rd in = rd_of(list.p, list.n); rd_left(&in) >= 8 + 8 + 8;) {
+		struct node *n = node_get(cl, rd_u64(&in));
+		int64_t least = (int64_t)rd_u64(&in), most = (int64_t)rd_u64(&in);
+
+		if (n != NULL && most != 0)
 			n->clock_offset = server_clock_estimate(n->clock_offset, least, most);
 	}
 }

@@ -30,6 +30,7 @@ void nodes_add_name(struct cluster *, struct str); /* of a server that has not d
 void nodes_survey(struct cluster *);
 void nodes_tick(struct cluster *);
 void nodes_take_contacts(struct cluster *, struct str);
+void nodes_take_offsets(struct cluster *, struct str);
 void nodes_free(struct cluster *);
 
 const struct node *node_of(const struct cluster *, uint64_t id); /* never NULL; unknown: no name */

@@ -224,5 +224,7 @@ cluster_take_frame(struct cluster *cl, const struct frame_group *f)
 		meta_judge_name(cl, f->verb == GROUP_FOREIGN);
 	if (f->verb == GROUP_CONTACTS)
 		nodes_take_contacts(cl, f->data);
+	if (f->verb == GROUP_MEASURES)
+		nodes_take_offsets(cl, f->data);
 	group_take_frame(cl->js, f);
 }

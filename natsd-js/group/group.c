@@ -593,7 +593,7 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 
 	if (f->verb == GROUP_READY)
 		take_ready(js, f->life);
-	if (f->verb == GROUP_CONTACTS)
+	if (f->verb == GROUP_MEASURES)
 		js->groups->log_budget = MAX(f->index / LOG_BUDGET_PART, LOG_BUDGET_LEAST);
 	if (g == NULL)
 		return;

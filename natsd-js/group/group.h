@@ -174,7 +174,7 @@ enum admission {
 };
 
 /* group_admit - whether more may be proposed.  WAIT_PEER: ask again when ops->changed is called.
- * RESULT_FULL: a message is to be refused, for the reason in status.shortage. */
+ * RESULT_FULL: a message is to be refused; the status says why. */
 enum result group_admit(const struct group *, enum admission);
 
 static inline bool

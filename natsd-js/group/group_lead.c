@@ -127,7 +127,7 @@ room(const struct group *g, enum admission kind)
 enum result
 group_admit(const struct group *g, enum admission kind)
 {
-	if (kind == ADMIT_MESSAGE && g->status.shortage.resource != RESOURCE_NONE)
+	if (kind == ADMIT_MESSAGE && (g->status.state & (GROUP_CONGESTED | GROUP_REFUSES)) != 0)
 		return ((g->status.state & GROUP_REFUSES) != 0 ? RESULT_FULL : WAIT_PEER);
 	if (in_flight(g) >= room(g, kind) || fifo_size(&g->pending) >= 2 * g->js->groups->log_budget || hub_restarting(g->js->hub))
 		return (WAIT_PEER);

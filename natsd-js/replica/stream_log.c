@@ -338,14 +338,15 @@ status(const struct js_stream *s)
 static void
 explain_shortage(const struct js_stream *s, struct err *why)
 {
-	const struct group_shortage *x = &s->replica->group.status.shortage;
-	const char *resource = x->resource == RESOURCE_MEMORY ? "memory" : "disk space";
+	const struct group *g = &s->replica->group;
+	struct peers causes = group_peers(g, PEER_LACKS_CREDIT);
+	const char *resource = (g->status.state & GROUP_LACKS_MEMORY) != 0 ? "memory" : "disk space";
 
-	if (x->peer == 0)
+	if (causes.n == 0)
 		(void)err_set(why, "too few copies are complete, and the log that they need has used up its %s", resource);
 	else
 		(void)err_set(why, "the copy on " STR_FMT " is needed for a majority, and its log has used up its %s",
-		    STR_ARG(node_of(s->replica->cluster, x->peer)->name), resource);
+		    STR_ARG(node_of(s->replica->cluster, causes.id[0])->name), resource);
 }
 
 static void

@@ -23,7 +23,7 @@ static void
 acknowledge(struct raft *g, struct str to, struct wire_point at, uint8_t flags)
 {
 	struct wire_ack ack = { .at = at, .flags = flags };
-	enum group_resource lacking = space_lacking(g);
+	enum raft_resource lacking = space_lacking(g);
 	uint8_t bytes[WIRE_ACK_BYTES];
 
 	if (lacking != RESOURCE_NONE && wire_reply_is(to, CHANNEL_ACK)) {

@@ -72,6 +72,13 @@ struct raft_host {
 	uint64_t spared_bytes; /* of the free ones, a follower takes these only when its leader needs it */
 };
 
+enum raft_resource { RESOURCE_NONE, RESOURCE_DISK, RESOURCE_MEMORY };
+
+struct raft_shortage { /* why a leader has no credit for new messages */
+	enum raft_resource resource;
+	uint64_t peer; /* the needed member whose log lacks it; 0: the leader keeps its log until more copies are complete */
+};
+
 struct raft_remote { /* another server, shared by all groups that know it */
 	uint64_t id;
 	uint64_t sent, received; /* serial numbers of signals */
@@ -97,7 +104,7 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 
 	/* Kept by the leader, for its term. */
 	bool doubt;
-	enum group_resource lacks; /* its log is overfull */
+	enum raft_resource lacks; /* its log is overfull */
 	uint64_t match; /* its log durably equals ours up to here */
 	uint64_t complete; /* up to here it also has all that its snapshot describes */
 	uint64_t goal;	/* it has caught up once match is here */
@@ -175,7 +182,7 @@ struct raft {
 	bool had_leader;
 	bool asleep;
 	bool said_overfull; /* to the leader, which may be waiting for that to end */
-	enum group_resource skipped_for; /* it has ignored entries since the owner last made a snapshot */
+	enum raft_resource skipped_for; /* it has ignored entries since the owner last made a snapshot */
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
 	bool log_elsewhere; /* an open group: some server has shown that it has a log */
 	int64_t leader_since;
@@ -211,7 +218,7 @@ struct raft {
 		uint64_t first_round, round; /* appends carry the round in their reply subject */
 		uint64_t told_commit;
 		int64_t synced_at;
-		struct group_shortage shortage; /* why the logs have no room for new messages ... */
+		struct raft_shortage shortage; /* why the logs have no room for new messages ... */
 		int64_t congested_at;		/* ... and since when; 0: they have */
 		bool snapshot_wanted; /* by a follower, and newer than the last one */
 		uint64_t successor;
@@ -316,7 +323,7 @@ const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NUL
 struct str raft_entry_items(const struct raft_entry *);
 uint32_t raft_quorum(const struct raft *);
 int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
-enum group_resource raft_exhausted(const struct raft *); /* of which its log has used up its credit (space.c) */
+enum raft_resource raft_exhausted(const struct raft *); /* of which its log has used up its credit (space.c) */
 uint64_t raft_budget(const struct raft_host *);		 /* bytes for all logs, of the scarcer resource */
 bool raft_wants_snapshot(const struct raft *); /* the owner should compact at its first opportunity */
 bool raft_may_elect_another(const struct raft *); /* it has no leader, and enough members are running */

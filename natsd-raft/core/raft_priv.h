@@ -170,7 +170,7 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 /* space.c */
 bool space_skips(struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
 bool space_refuses(const struct raft *, const struct wire_append *); /* the same for an entry of a catch-up */
-enum group_resource space_lacking(const struct raft *); /* a follower asks its leader not to rely on it for new messages */
+enum raft_resource space_lacking(const struct raft *); /* a follower asks its leader not to rely on it for new messages */
 bool space_is_half_used(const struct raft *); /* of its credit */
 void space_freed(struct raft *);  /* after a compaction */
 void space_review(struct raft *); /* the leader looks for a shortage */

@@ -41,7 +41,7 @@ credit(const struct raft *g, uint64_t budget)
 	return (MAX(budget - MIN(others, budget), MAX(share, SHARE_LEAST)));
 }
 
-static enum group_resource
+static enum raft_resource
 exceeded_by(const struct raft *g, uint64_t bytes)
 {
 	if (!g->mode.in_memory && bytes > credit(g, disk_budget(g->host)))
@@ -49,7 +49,7 @@ exceeded_by(const struct raft *g, uint64_t bytes)
 	return (bytes > MIN(credit(g, g->host->memory_budget), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
 }
 
-enum group_resource
+enum raft_resource
 raft_exhausted(const struct raft *g)
 {
 	return (exceeded_by(g, g->log.bytes));
@@ -120,7 +120,7 @@ space_skips(struct raft *g, const struct wire_append *a)
  * The leader's snapshot shortens the log, but brings no messages.  The owner stays an observer until it has stored them.
  * Two new members with full disks would otherwise take turns to acknowledge messages that only the leader keeps.
  */
-enum group_resource
+enum raft_resource
 space_lacking(const struct raft *g)
 {
 	return (g->mode.observer && g->skipped_for == RESOURCE_DISK ? RESOURCE_DISK : raft_exhausted(g));
@@ -147,17 +147,17 @@ has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 	return (p == g->self || (p->lacks == RESOURCE_NONE && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
 }
 
-static struct group_shortage
+static struct raft_shortage
 find_shortage(const struct raft *g)
 {
 	if (g->postponed[0] != NULL && raft_exhausted(g) != RESOURCE_NONE)
-		return ((struct group_shortage){ raft_exhausted(g), 0 });
+		return ((struct raft_shortage){ raft_exhausted(g), 0 });
 	if (is_short_of_memory(g))
-		return ((struct group_shortage){ RESOURCE_MEMORY, g->self->id });
+		return ((struct raft_shortage){ RESOURCE_MEMORY, g->self->id });
 	FOR_PEERS(p, g)
 		if (p->member && p->lacks != RESOURCE_NONE && !members_agree(g, has_space, 0))
-			return ((struct group_shortage){ p->lacks, p->id });
-	return ((struct group_shortage){ RESOURCE_NONE, 0 });
+			return ((struct raft_shortage){ p->lacks, p->id });
+	return ((struct raft_shortage){ RESOURCE_NONE, 0 });
 }
 
 void

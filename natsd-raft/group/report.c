@@ -10,6 +10,8 @@
 #define CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */
 #define STATUS_MS 100
 #define CONTACTS_MS 1000
+#define CONTACT_BYTES 16u
+#define MEASURE_BYTES 24u
 
 static int
 send_frame(struct groups *gs, struct frame_group f)
@@ -89,8 +91,10 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_IN_DOUBT;
 	if (raft_wants_snapshot(r))
 		state |= GROUP_WANTS_SNAPSHOT;
-	if (r->lead.congested_at != 0 && r->host->now - r->lead.congested_at >= CONGESTION_MS)
-		state |= GROUP_REFUSES;
+	if (r->lead.congested_at != 0)
+		state |= r->host->now - r->lead.congested_at < CONGESTION_MS ? GROUP_CONGESTED : GROUP_REFUSES;
+	if (r->lead.shortage.resource == RESOURCE_MEMORY)
+		state |= GROUP_LACKS_MEMORY;
 	return (state);
 }
 
@@ -101,6 +105,8 @@ describe_peer(const struct raft *r, const struct raft_peer *p, bool progress)
 
 	if ((r->role == RAFT_LEADER || p == r->self || p->id == r->leader) && raft_is_live(r, p))
 		peer.state |= PEER_LIVE;
+	if (r->lead.congested_at != 0 && r->lead.shortage.peer == p->id)
+		peer.state |= PEER_LACKS_CREDIT;
 	if (progress && raft_is_current(r, p))
 		peer.state |= PEER_CURRENT;
 	if (progress)
@@ -120,7 +126,7 @@ encode_status(struct wr *out, const struct groups *gs, const struct group *g, bo
 	group_status_encode(out, &(struct group_status){ .term = r->term, .leader = r->leader,
 	    .commit = progress ? r->commit : 0, .last = progress ? last : 0,
 	    .snapshot = r->snapshot->at.index, .size = r->size, .quorum = raft_quorum(r),
-	    .state = state_of(gs, g), .shortage = r->lead.shortage });
+	    .state = state_of(gs, g) });
 	for (const struct raft_peer *p = r->peers; p != NULL && out->at < out->end; p = p->next) {
 		peer = describe_peer(r, p, progress);
 		if (peer.state != 0)
@@ -274,20 +280,22 @@ report_group(struct groups *gs, struct group *g)
 static void
 send_contacts(struct groups *gs)
 {
-	char bytes[GROUP_PEERS_MAX * GROUP_CONTACT_BYTES];
-	struct wr out = wr_of(bytes, sizeof(bytes));
+	char contacts[GROUP_PEERS_MAX * CONTACT_BYTES], measures[GROUP_PEERS_MAX * MEASURE_BYTES];
+	struct wr heard = wr_of(contacts, sizeof(contacts)), offsets = wr_of(measures, sizeof(measures));
 	const struct raft_remote *r;
 
 	for (size_t at = 0; (r = id_table_next(&gs->host->remotes, &at)) != NULL;) {
 		if (r->heard == 0)
 			continue;
-		wr_u64(&out, r->id);
-		wr_u64(&out, (uint64_t)(r->heard * NS_PER_MS));
-		wr_u64(&out, (uint64_t)r->offset.least);
-		wr_u64(&out, (uint64_t)r->offset.estimate);
+		wr_u64(&heard, r->id);
+		wr_u64(&heard, (uint64_t)(r->heard * NS_PER_MS));
+		wr_u64(&offsets, r->id);
+		wr_u64(&offsets, (uint64_t)r->offset.least);
+		wr_u64(&offsets, (uint64_t)r->offset.estimate);
 	}
-	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .index = raft_budget(gs->host),
-	    .data = { bytes, wr_len(&out) } });
+	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .data = { contacts, wr_len(&heard) } });
+	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_MEASURES, .index = raft_budget(gs->host),
+	    .data = { measures, wr_len(&offsets) } });
 }
 
 int64_t
