@@ -4,8 +4,12 @@
 import functools
 import itertools
 import os
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
 
-from harness import Server, add, equal, main, server_binary, test
+from harness import Server, add, build_dir, equal, main, server_binary, test
 from harness.cluster import META, Cluster
 from harness.jetstream import JetStream
 from harness.storage import check_sample, check_sample_goes_on, crash, describe, file_server, fill_sample
@@ -69,5 +73,32 @@ def a_crashed_cluster_is_upgraded_at_once():
 			c.recover()
 		load.check()
 
+
+def install(supervisor, root):
+	"""The programs of that build tree take the place of those in `root`."""
+	for program in Path(supervisor).parents[1].glob("natsd-*/natsd-*"):
+		if program.name == program.parent.name:
+			(target := Path(root, program.name, program.name)).parent.mkdir(exist_ok=True)
+			target.unlink(missing_ok=True)
+			shutil.copy(program, target)
+	return str(Path(root, "natsd-supervisor/natsd-supervisor"))
+
+
+def a_running_cluster_is_upgraded_by_a_signal():
+	"""natsd-js and natsd-raft of two releases meet, and then run under the earlier supervisor and front."""
+	with tempfile.TemporaryDirectory(dir=build_dir()) as root, Cluster(binaries=[install(OLD, root)] * 3) as c:
+		with Workload(c) as load:
+			supervisor = install(server_binary(), root)
+			for node in c.servers:
+				load.advance()
+				node.disturb()
+				subprocess.run([supervisor, "--signal", f"upgrade={node.pid}"], check=True, capture_output=True)
+			c.change_leader()
+			load.advance()
+		load.check()
+
+
+if "upgrade" in subprocess.run([OLD, "--help"], capture_output=True, text=True, check=False).stdout:
+	add("a_running_cluster_is_upgraded_by_a_signal", a_running_cluster_is_upgraded_by_a_signal, server=False)
 
 main()
