@@ -51,6 +51,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/deliver/stall.c natsd-front/deliver/stall.h \
 	natsd-front/deliver/trail.c \
 	natsd-front/deliver/trail.h \
+	natsd-front/deliver/way_back.c natsd-front/deliver/way_back.h \
 	natsd-front/conn/server_link.h \
 	natsd-front/account/sub_log.c \
 	natsd-front/account/sub_log.h \
@@ -75,6 +76,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/leaf/accept.c \
 	natsd-front/leaf/binding.c \
 	natsd-front/leaf/interest.c \
+	natsd-front/leaf/ticket.c natsd-front/leaf/ticket.h \
 	natsd-front/leaf/leaf.c \
 	natsd-front/leaf/leaf.h \
 	natsd-front/leaf/leaves.c \

@@ -216,20 +216,32 @@ choose(const struct mapping *m, const struct chance *chance)
 	return (NULL);
 }
 
+/* NULL: no source matches. */
+static const struct mapping *
+find(const struct mappings *ms, struct str subject)
+{
+	if (!subject_set_plain(ms->sources, subject))
+		return (NULL);
+	for (const struct mapping *m = ms->at; m < ms->at + ms->n; m++)
+		if (m->literal ? str_eq(m->source, subject) : subject_subset(subject, m->source))
+			return (m);
+	return (NULL);
+}
+
+bool
+mappings_match(const struct mappings *ms, struct str subject)
+{
+	return (find(ms, subject) != NULL);
+}
+
 enum mapped
 mappings_apply(const struct mappings *ms, struct str subject, const struct chance *chance,
     struct wr *out)
 {
+	const struct mapping *m = find(ms, subject);
 	const struct transform *t;
-	const struct mapping *m;
-	size_t i;
 
-	if (!subject_set_plain(ms->sources, subject))
-		return (MAPPED_NOT);
-	for (i = 0, m = ms->at; i < ms->n; i++, m++)
-		if (m->literal ? str_eq(m->source, subject) : subject_subset(subject, m->source))
-			break;
-	if (i == ms->n)
+	if (m == NULL)
 		return (MAPPED_NOT);
 	if ((t = choose(m, chance)) == NULL)
 		return (MAPPED_LOST);
@@ -237,6 +249,6 @@ mappings_apply(const struct mappings *ms, struct str subject, const struct chanc
 	 * nats-server cuts a subject into tokens when it meets the first source that is not the
 	 * subject itself.  Before that partition() has nothing to look at, and says so for ever.
 	 */
-	transform_apply(t, i == 0 && m->literal ? STR("") : subject, chance, out);
+	transform_apply(t, m == ms->at && m->literal ? STR("") : subject, chance, out);
 	return (MAPPED_TO);
 }

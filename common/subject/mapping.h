@@ -31,6 +31,9 @@ enum mapped {
 /* mappings_room - bytes that the new subject of one of n bytes has at most. */
 size_t mappings_room(const struct mappings *, size_t n);
 
+/* mappings_match - whether mappings_apply() would find one for it. */
+bool mappings_match(const struct mappings *, struct str subject);
+
 /* mappings_apply - the first mapping of the list that matches, one of its destinations by weight. */
 enum mapped mappings_apply(const struct mappings *, struct str subject, const struct chance *,
     struct wr *out);

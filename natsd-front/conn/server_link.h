@@ -36,6 +36,7 @@ struct server_link {
 	char name[LINK_NAME_MAX];     /* of the other server */
 	char cluster[LINK_NAME_MAX];  /* leaf: of the other server; may be empty */
 	char stop[NAME_HASH_CHARS + 1]; /* its name in a trail (deliver/trail.h); empty: the other server knows none */
+	char zone[NAME_HASH_CHARS + 1]; /* leaf: names the other server's cluster, and our account */
 };
 
 static inline bool

@@ -22,7 +22,7 @@ job_len(const struct delivery *d, struct str queues)
 	const struct msg_origin *from = d->msg->origin;
 
 	return (sizeof(struct local_job) + queues.n + (d->exported != NULL ? msg_to(d->exported->msg).n : 0) +
-	    (from != NULL ? sizeof(*from) + from->cluster.n + from->trail.n : 0));
+	    (from != NULL ? sizeof(*from) + from->cluster.n + from->trail.n + from->way_back.n : 0));
 }
 
 static uint8_t *
@@ -50,7 +50,7 @@ job_fill(uint8_t *p, const struct delivery *d, struct str queues)
 	if (from == NULL)
 		return (p);
 	PUT(from, sizeof(*from));
-	return (put_text(put_text(p, from->cluster), from->trail));
+	return (put_text(put_text(put_text(p, from->cluster), from->trail), from->way_back));
 }
 
 /* Only ROUTE_WORKER may look at a link. */
@@ -85,6 +85,9 @@ job_read(const struct worker *w, struct str text, struct job *job)
 	job->origin.link = link_of_job(w, &job->head);
 	job->origin.cluster = rd_bytes(&in, job->origin.cluster.n);
 	job->origin.trail = rd_bytes(&in, job->origin.trail.n);
+	job->origin.way_back = rd_bytes(&in, job->origin.way_back.n);
+	job->origin.unmapped = STR_NONE;
+	job->origin.offered = NULL;
 	job->origin.queues = NULL;
 	job->origin.nqueues = 0;
 }
@@ -347,18 +350,17 @@ joint_drop(struct delivery *d, struct joint *j, bool taken)
 static bool
 choose_again(struct delivery *d, const struct job *job, struct search *search)
 {
-	struct msg m = *d->msg;
 	struct delivery again = *d;
 	bool taken;
 
-	again.msg = &m;
+	if (d->exported != NULL) {
+		again.account = d->exported->account;
+		again.msg = d->exported->msg;
+		again.exported = NULL;
+	}
 	again.blob = NULL;
 	again.plain_line = STR_NONE;
 	again.requested = job->head.requested;
-	if (job->exported_subject.n != 0) {
-		again.account = accounts_get(&d->w->shared->accounts, job->head.exporter);
-		msg_set_to(&m, job->exported_subject);
-	}
 	taken = queue_search(&again, job->queues, search);
 	d->denied = again.denied;
 	delivery_end(&again);
@@ -372,6 +374,8 @@ take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct s
 	struct local_msg head;
 	struct search search;
 	struct handle chosen;
+	struct delivery exported;
+	struct msg before;
 	struct job job;
 	struct sub *s;
 	bool taken;
@@ -382,6 +386,12 @@ take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct s
 	m->origin = job.head.link_source != INTEREST_LOCAL ? &job.origin : NULL;
 	d->queues = job.queues;
 	d->denied = job.head.denied;
+	if (job.exported_subject.n != 0) {
+		before = *m;
+		msg_set_to(&before, job.exported_subject);
+		delivery_begin(&exported, d->w, accounts_get(&d->w->shared->accounts, job.head.exporter), &before, NULL);
+		d->exported = &exported;
+	}
 	s = slots_find(&d->w->subs, chosen);
 	if (!(taken = s != NULL && deliver_here(d, s))) {
 		search = (struct search){ .so_far = job.head.search, .refuser = s, .flags = head.flags & LOCAL_SOLE };
@@ -390,6 +400,7 @@ take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct s
 		*passed_on = search.passed_on;
 	}
 	m->origin = NULL;
+	d->exported = NULL;
 	return (taken);
 }
 

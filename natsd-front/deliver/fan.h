@@ -57,6 +57,7 @@ struct delivery {
 	bool stalled; /* it has counted towards a hold on its publisher (stall.h) */
 	bool several; /* more than one subscription matched */
 	bool claimed; /* by the publisher's worker, see sub_claim() */
+	bool returns; /* a job takes its way back over a leaf connection (way_back.h) */
 	bool requested; /* came through a service import, so it follows no stream import */
 	bool streamed; /* came through a stream import: the server takes no request from it */
 	const struct import *via; /* that import */

@@ -6,6 +6,7 @@
 
 #include "common/base/array.h"
 #include "common/base/sort.h"
+#include "common/subject/subject.h"
 #include "natsd-front/deliver/trail.h"
 
 struct group {
@@ -25,7 +26,24 @@ was_asked(const struct search *search, unsigned worker)
 	return ((search->so_far.asked[worker / 64] >> worker % 64 & 1) != 0);
 }
 
+/* Its place among the groups that the other server has chosen this one for; NULL: none. */
+static const struct str *
+find_listed(const struct msg_origin *from, struct str name)
+{
+	return (from->nqueues == 0 ? NULL : bsearch(&name, from->queues, from->nqueues, sizeof(name), sort_by_str));
+}
+
 /* ---- ranks ---- */
+
+/* A mapping adds the members that the other server could not know of.  It has chosen among the rest. */
+static bool
+was_passed_over(const struct delivery *d, const struct sub *s)
+{
+	const struct msg_origin *from = d->msg->origin;
+
+	return (from != NULL && from->unmapped.n != 0 && d->via == NULL && subject_matches(from->unmapped, sub_subject(s)) &&
+	    find_listed(from, sub_queue(s)) == NULL);
+}
 
 static uint64_t
 local_rank(const struct delivery *d, const struct sub *s)
@@ -55,6 +73,8 @@ rank_of(const struct delivery *d, const struct group *g, const struct sub *s)
 {
 	if (d->search != NULL)
 		return (search_rank(d, g, s));
+	if (was_passed_over(d, s))
+		return (RANK_NEVER);
 	return (s->kind == SUB_REMOTE ? remote_rank(d, s) : local_rank(d, s));
 }
 
@@ -157,6 +177,7 @@ run_rounds(struct delivery *d, enum offer (*offer)(struct delivery *, const void
 	struct search *search = d->search;
 	struct worker *w = d->w;
 
+	search->begun = true;
 	for (; search->round < ROUNDS; search->round++) {
 		if (search->round == ROUND_LINKS && w->shared->links == NULL)
 			break;
@@ -169,19 +190,24 @@ run_rounds(struct delivery *d, enum offer (*offer)(struct delivery *, const void
 		if (search->round == ROUND_OWN)
 			search->so_far.asked[w->index / 64] |= (uint64_t)1 << w->index % 64;
 	}
-	return (OFFER_REFUSED);
+	return (trail_return(d) ? OFFER_TAKEN : OFFER_REFUSED);
 }
 
 enum offer
 queue_choose(struct delivery *d, struct str name, enum offer (*offer)(struct delivery *, const void *), const void *ctx)
 {
 	const struct msg_origin *from = d->msg->origin;
+	const struct str *listed;
 	struct search search;
 	enum offer result;
 
 	if (d->search != NULL)
 		return (run_rounds(d, offer, ctx));
-	if ((result = offer(d, ctx)) != OFFER_REFUSED || from == NULL || from->all_queues)
+	if (from == NULL || (listed = find_listed(from, name)) == NULL)
+		return (offer(d, ctx));
+	if (from->offered != NULL)
+		from->offered[listed - from->queues] = true;
+	if ((result = offer(d, ctx)) != OFFER_REFUSED)
 		return (result);
 	/* The other server chose this one, and may have members that a message from there cannot reach. */
 	search = (struct search){ .round = ROUND_LINKS, .queue = name };
@@ -214,12 +240,18 @@ queue_is_served(const struct delivery *d, struct str name)
 
 	if (d->search != NULL)
 		return (str_eq(name, d->search->queue));
-	if (from == NULL || from->all_queues)
-		return (true);
-	return (from->nqueues != 0 && bsearch(&name, from->queues, from->nqueues, sizeof(name), sort_by_str) != NULL);
+	return (from == NULL || from->all_queues || find_listed(from, name) != NULL);
 }
 
 /* ---- searches that begin with a match of their own ---- */
+
+static enum offer
+offer_to_nobody(struct delivery *d, const void *ctx)
+{
+	(void)d;
+	(void)ctx;
+	return (OFFER_REFUSED);
+}
 
 static bool
 search_one(struct delivery *d)
@@ -252,23 +284,43 @@ queue_search(struct delivery *d, struct str names, struct search *start)
 		search.queue = str_cut(&names, ' ');
 		d->search = &search;
 		taken |= search_one(d);
+		if (!search.begun && d->msg->origin != NULL && d->msg->origin->way_back.n != 0)
+			taken |= run_rounds(d, offer_to_nobody, NULL) != OFFER_REFUSED;
 		start->passed_on |= search.passed_on;
 	}
 	d->search = NULL;
 	return (taken);
 }
 
-bool
-queue_search_arrived(struct worker *w, struct account *a, const struct msg *m)
+static bool
+search_from_link(struct worker *w, struct account *a, const struct msg *m, struct str name, uint16_t flags)
 {
-	struct search search = { .round = ROUND_WORKERS, .flags = LOCAL_SOLE };
+	struct search search = { .round = ROUND_WORKERS, .flags = flags };
 	struct delivery d;
 	bool taken;
 
 	delivery_begin(&d, w, a, m, NULL);
-	taken = m->origin->nqueues == 1 && queue_search(&d, m->origin->queues[0], &search);
+	taken = queue_search(&d, name, &search);
 	if (!taken)
 		delivery_untaken(&d);
 	delivery_end(&d);
+	return (taken);
+}
+
+bool
+queue_search_arrived(struct worker *w, struct account *a, const struct msg *m)
+{
+	return (m->origin->nqueues == 1 && search_from_link(w, a, m, m->origin->queues[0], LOCAL_SOLE));
+}
+
+bool
+queue_search_unoffered(struct worker *w, struct account *a, const struct msg *m)
+{
+	const struct msg_origin *from = m->origin;
+	bool taken = false;
+
+	for (size_t i = 0; i < from->nqueues; i++)
+		if (!from->offered[i] && find_listed(from, from->queues[i]) == &from->queues[i])
+			taken |= search_from_link(w, a, m, from->queues[i], 0);
 	return (taken);
 }

@@ -10,6 +10,7 @@
  *	ROUND_LINKS	on ROUTE_WORKER: servers that the search has not visited (trail.h)
  *	ROUND_LAST	a server that knows no trails, or else back the way that the search came
  *
+ * After them, a job that has a way back (way_back.h) takes it.
  * Each round covers the exporting account and all that import the subject as a stream.
  */
 #ifndef FRONT_QUEUE_H
@@ -25,6 +26,7 @@ struct search {
 	struct str queue;
 	const struct sub *refuser; /* the member or link that was tried just now; may be NULL */
 	uint16_t flags;		   /* of its records */
+	bool begun;		   /* the group has members here, so its rounds have run */
 	bool passed_on;		   /* to another worker: what becomes of it is not known here */
 };
 
@@ -66,6 +68,9 @@ bool queue_search(struct delivery *, struct str names, struct search *);
 
 /* queue_search_arrived - a message of another server that carries a trail.  False: nobody is left. */
 bool queue_search_arrived(struct worker *, struct account *, const struct msg *);
+
+/* queue_search_unoffered - after deliver() of a message with a way back: for its groups that have no members here. */
+bool queue_search_unoffered(struct worker *, struct account *, const struct msg *);
 
 /* ---- deliver_remote.c and trail.c: members on other servers ---- */
 

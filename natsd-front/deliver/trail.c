@@ -5,9 +5,11 @@
 #include <inttypes.h>
 
 #include "common/base/keyed_hash.h"
+#include "common/text/base64.h"
 #include "common/text/header.h"
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/queue.h"
+#include "natsd-front/deliver/way_back.h"
 
 #define STOP_BYTES (1 + NAME_HASH_CHARS)
 #define TRAIL_BYTES_MAX ((size_t)1024 * STOP_BYTES)
@@ -30,7 +32,28 @@ trail_of(const struct msg *m)
 	return (m->origin != NULL ? m->origin->trail : STR(""));
 }
 
+/* A leaf node may have been asked in the exporting account already. */
+static const char *
+stop_of(const struct delivery *d, const struct server_link *to)
+{
+	return (d->via != NULL ? to->zone : to->stop);
+}
+
+static bool
+find_way_back(const struct msg *m, struct way_back *way)
+{
+	return (m->origin != NULL && way_back_read(m->origin->way_back, way));
+}
+
 /* ---- where to go ---- */
+
+static bool
+leads_back(const struct msg *m, const struct server_link *to)
+{
+	struct way_back way;
+
+	return (find_way_back(m, &way) && str_eq(way.zone, str_of(to->zone)));
+}
 
 /* A job may always return on the link that it came by. */
 static bool
@@ -85,11 +108,11 @@ trail_rank(const struct delivery *d, const struct trie_result *r, const struct s
 	size_t at;
 
 	if ((d->via != NULL && !sub_is_of_leaf(s)) || is_isolated(d->msg, to) || !remote_is_permitted(d, s) ||
-	    str_starts(d->search->queue, STR(TRAIL_RESERVED)))
+	    leads_back(d->msg, to) || str_starts(d->search->queue, STR(TRAIL_RESERVED)))
 		return (RANK_NEVER);
 	if (!link_knows_trails(to))
 		return (rank_without_trail(d, r, s));
-	if ((at = find_stop(trail, to->stop)) == trail.n)
+	if ((at = find_stop(trail, stop_of(d, to))) == trail.n)
 		return (d->search->round == ROUND_LINKS && trail.n < TRAIL_BYTES_MAX ? remote_tier(s) : RANK_NEVER);
 	return (d->search->round == ROUND_LAST && trail.p[at] == OPEN ? RANK(TIER_BACK, trail.n - at) : RANK_NEVER);
 }
@@ -127,12 +150,18 @@ mark_stop(struct buf *words, size_t begin, const char *stop, char state)
 	return (0);
 }
 
+int
+trail_close(struct buf *to, struct str trail, const char *stop)
+{
+	trail.n -= trail.n % STOP_BYTES;
+	return (buf_room(to, trail.n + STOP_BYTES) == NULL || (trail.n != 0 && buf_add_str(to, trail) != 0) ? -1 : mark_stop(to, 0, stop, CLOSED));
+}
+
 static int
-add_trail(const struct delivery *d, const struct server_link *to, struct buf *words)
+add_trail(const struct delivery *d, struct str trail, const struct server_link *to, struct buf *words)
 {
 	const struct options *o = &d->w->settings->o;
-	struct str trail = trail_of(d->msg);
-	char state = d->search->round == ROUND_LAST ? CLOSED : OPEN, stop[NAME_HASH_CHARS + 1];
+	char state = d->search->round >= ROUND_LAST ? CLOSED : OPEN, stop[NAME_HASH_CHARS + 1];
 	size_t begin = words->len + strlen(" " TRAIL_MARK);
 
 	trail.n -= trail.n % STOP_BYTES;
@@ -141,7 +170,7 @@ add_trail(const struct delivery *d, const struct server_link *to, struct buf *wo
 		return (-1);
 	if (to->source == INTEREST_GATEWAY && mark_stop(words, begin, name_hash(str_of(o->gateway_name), stop).p, state) != 0)
 		return (-1);
-	return (mark_stop(words, begin, to->stop, OPEN));
+	return (mark_stop(words, begin, stop_of(d, to), OPEN));
 }
 
 /* The same message with TRAIL_HEADER, in a new m->blob.  0; -1: no memory. */
@@ -155,28 +184,106 @@ add_header(struct worker *w, struct msg *m)
 	return (msg_compose(m, w->mem.blobs, m->reply, buf_str(&w->headers), payload));
 }
 
-bool
-trail_send(struct delivery *d, const struct sub *s)
+/* Begins the words of a job with its group.  NULL: no memory. */
+static struct buf *
+begin_words(const struct delivery *d)
 {
-	const struct server_link *to = s->conn->link;
-	bool needs_header = !link_knows_trails(to) && could_circle(d), taken;
 	struct buf *words = &d->w->fan->search_words;
-	struct msg m = *d->msg;
-	struct delivery hop;
 
 	words->len = 0;
-	if (buf_add_str(words, d->search->queue) != 0 || trail_add_no_echo(d, words) != 0 ||
-	    (link_knows_trails(to) && add_trail(d, to, words) != 0) || (needs_header && add_header(d->w, &m) != 0)) {
+	return (buf_add_str(words, d->search->queue) != 0 || trail_add_no_echo(d, words) != 0 ? NULL : words);
+}
+
+static bool
+make_hop(struct delivery *d, const struct msg *m, const struct server_link *to, bool returns)
+{
+	struct delivery hop;
+	bool taken;
+
+	delivery_begin(&hop, d->w, d->account, m, d->publisher);
+	hop.queues = buf_str(&d->w->fan->search_words);
+	hop.exported = d->exported;
+	hop.search = d->search;
+	hop.returns = returns;
+	taken = deliver_here(&hop, to->outlet);
+	delivery_end(&hop);
+	return (taken);
+}
+
+static bool
+send_on(struct delivery *d, const struct server_link *to)
+{
+	bool needs_header = !link_knows_trails(to) && could_circle(d), taken;
+	struct buf *words = begin_words(d);
+	struct msg m = *d->msg;
+
+	if (words == NULL || (link_knows_trails(to) && add_trail(d, trail_of(&m), to, words) != 0) ||
+	    (needs_header && add_header(d->w, &m) != 0)) {
 		delivery_lost(d->w, d->publisher);
 		return (false);
 	}
-	delivery_begin(&hop, d->w, d->account, &m, d->publisher);
-	hop.queues = buf_str(words);
-	taken = deliver_here(&hop, to->outlet);
-	delivery_end(&hop);
+	taken = make_hop(d, &m, to, false);
 	if (needs_header)
 		blob_drop(d->w->mem.blobs, m.blob);
 	return (taken);
+}
+
+bool
+trail_send(struct delivery *d, const struct sub *s)
+{
+	return (send_on(d, s->conn->link));
+}
+
+/* ---- the way back ---- */
+
+static int
+add_ticket(struct buf *words, struct str ticket)
+{
+	char *text;
+
+	if (buf_add_str(words, STR(" " WAY_RETURN_MARK)) != 0 || (text = (char *)buf_room(words, BASE64_URL_TEXT(ticket.n))) == NULL)
+		return (-1);
+	base64_encode_url((const uint8_t *)ticket.p, ticket.n, text);
+	words->len += BASE64_URL_TEXT(ticket.n) - 1;
+	return (0);
+}
+
+static bool
+send_back(struct delivery *d, const struct way_back *way, const struct server_link *to)
+{
+	struct buf *words = begin_words(d);
+	struct msg m = *d->msg;
+
+	if (words == NULL || (way->ticket.n != 0 ? add_ticket(words, way->ticket) : add_trail(d, way->trail, to, words)) != 0) {
+		delivery_lost(d->w, d->publisher);
+		return (false);
+	}
+	msg_set_to(&m, way->subject);
+	return (make_hop(d, &m, to, true));
+}
+
+/* NULL: it has ended. */
+static const struct server_link *
+link_behind(const struct worker *w, struct handle outlet)
+{
+	const struct sub *s = slots_find(&w->subs, outlet);
+
+	return (s != NULL && s->conn->link != NULL && link_knows_trails(s->conn->link) ? s->conn->link : NULL);
+}
+
+bool
+trail_return(struct delivery *d)
+{
+	char self[NAME_HASH_CHARS + 1];
+	const struct server_link *to;
+	struct worker *w = d->w;
+	struct way_back way;
+
+	if (!find_way_back(d->msg, &way) || way_back_place(way.groups, d->search->queue) < 0)
+		return (false);
+	if (memcmp(way.entry.p + REPLY_SERVER_AT, name_hash(str_of(w->settings->o.server_id), self).p, REPLY_HASH_BYTES) != 0)
+		return ((to = link_behind(w, w->hooks->outlet_towards(w, d->account, way.entry.p))) != NULL && send_on(d, to));
+	return ((to = link_behind(w, way.outlet)) != NULL && leads_back(d->msg, to) && send_back(d, &way, to));
 }
 
 /* ---- echo ---- */

@@ -7,7 +7,8 @@
  *	RMSG $G jobs | workers $NATSD.TRAIL.+NUmM6cRx-0aKq81Zt+Jd72hxPq 5		+: open; -: nobody is left there
  *
  * The search is depth-first.  It goes to a new stop that has members if there is one, and otherwise closes its own stop and
- * returns to the latest open one that has members.  So it ends, and each hop obeys the permissions of its link.
+ * returns to the latest open one that has members.  So it ends, and each hop obeys the permissions of its link.  Where that
+ * cannot lead back over a leaf connection, the job has a way back (way_back.h).
  *
  * nats-server and earlier releases drop the word, and give plain subscribers a copy.  They come last, and get a job that
  * could circle only once: it then has the header TRAIL_HEADER.
@@ -22,6 +23,7 @@
 #define TRAIL_RESERVED "$NATSD." /* no group whose name begins so crosses a link */
 #define TRAIL_MARK "$NATSD.TRAIL."
 #define TRAIL_NO_ECHO_MARK "$NATSD.NOECHO." /* then trail_no_echo(), in decimal */
+#define TRAIL_FRESH "-00000000" /* of a search that begins anew: a stop that names nobody */
 #define TRAIL_HEADER "Nats-Rerouted"
 
 /* trail_rank - of a member on another server, in this round of the search.  The match is the one that has it. */
@@ -32,6 +34,12 @@ void trail_note_members(struct delivery *, const struct trie_result *, const str
 
 /* trail_send - the job, to the server of that member.  False: the link has refused it. */
 bool trail_send(struct delivery *, const struct sub *);
+
+/* trail_return - the search has found nobody: the job takes the next step of its way back.  False: there is none. */
+bool trail_return(struct delivery *);
+
+/* trail_close - the trail with that stop closed, into an empty buffer.  0; -1: no memory. */
+int trail_close(struct buf *, struct str trail, const char *stop);
 
 /*
  * A job may return to a server, where its publisher must not get it if it has turned echo off.

@@ -12,6 +12,7 @@
 #include "natsd-front/event/peer_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/leaf/leaf.h"
+#include "natsd-front/leaf/ticket.h"
 
 #define VERSION_PENALTY_S 5
 
@@ -191,6 +192,7 @@ leaf_establish(struct leaf *l)
 	if (home == NULL || leaf_is_closing(l) || !link_open(&l->link))
 		return;
 	forget_greeting(l);
+	ticket_begin(l);
 	restore_permit(c, NULL);
 	leaf_announce_mappings(l, home);
 	interest_update(c->worker->shared->links);
@@ -231,6 +233,7 @@ end(struct conn *c)
 	forget_greeting(l);
 	permit_free(l->receive);
 	claimed_release(l->claimed);
+	ticket_end(l);
 	free(l->remote_account);
 	free(l);
 	c->permit = NULL;

@@ -55,6 +55,14 @@ struct leaf_greeting {
 	struct ws_offer offer;
 };
 
+struct leaf_tickets { /* ticket.c */
+	uint8_t key[32];
+	uint64_t next;	       /* serial */
+	uint64_t redeemed_end; /* behind the greatest serial that has returned */
+	uint8_t *redeemed;     /* bits, for the serials before that; NULL: none yet */
+	char entry[REPLY_PREFIX_BYTES + 1];
+};
+
 struct leaf {
 	struct server_link link; /* first */
 	struct leaves *all;
@@ -73,6 +81,7 @@ struct leaf {
 	struct account_settings claimed_limits;
 
 	struct permit *receive;	  /* NULL: everything */
+	struct leaf_tickets tickets;
 	uint64_t user_digest;	  /* of the permissions that an accepted one was told */
 };
 

@@ -10,6 +10,7 @@
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/leaf/leaf.h"
+#include "natsd-front/leaf/ticket.h"
 
 #define LARGE_ROOM 4096u /* for the JSON around a message */
 
@@ -178,8 +179,9 @@ map_subject(struct conn *c, struct link_msg *m)
 		return (false);
 	}
 	if ((result = mappings_apply(mappings, m->msg.subject, &chance, &out)) == MAPPED_TO) {
+		m->origin.unmapped = m->msg.subject;
+		m->origin.all_queues = true;
 		m->msg.subject = (struct str){ text, wr_len(&out) };
-		m->origin.all_queues = m->origin.nqueues == 0;
 	}
 	if (result == MAPPED_LOST)
 		discard(c->worker, DISCARD_MAPPING_LOSS, c->account, m->msg.subject);
@@ -268,6 +270,11 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 
 	if (!link_read_msg(link, p, 0, &m))
 		return;
+	if (m.returns) {
+		if (!ticket_redeem(l, &m))
+			discard(c->worker, DISCARD_LINK_DENIED, c->account, m.msg.subject);
+		return;
+	}
 	why = reason_to_discard(l, &m.msg, p->subject);
 	if (why != DISCARD_UNFIT_FOR_LINK && !leaf_may_receive(l, m.msg.subject)) {
 		discard(c->worker, DISCARD_LINK_DENIED, c->account, m.msg.subject);
@@ -281,6 +288,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 	m.origin.shows_denied |= l->receive != NULL && shows_denied_subject(l, m.msg.reply);
 	if (c->limits->mappings != NULL && !map_subject(c, &m))
 		return;
+	ticket_note_way_back(l, &m);
 	if (names_a_requester(c, &m.msg))
 		deliver_as_own_account(l, &m);
 	else
@@ -289,7 +297,7 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 
 /* ---- to the other server ---- */
 
-static const struct link_form plain = { .verb = "LMSG" }, large = { .verb = "LMSG", .large = true };
+static const struct link_form plain = { .verb = "LMSG" };
 
 /* The hub's name for the account of the request's client.  NULL: it has no other. */
 static const char *
@@ -420,19 +428,22 @@ ssize_t
 leaf_write_msg(struct delivery *d, struct sub *outlet)
 {
 	struct leaf *l = leaf_of(outlet->conn);
-	const struct link_form *form = &plain;
+	struct link_form form = plain;
 	const char *account;
 
 	if (d->msg->body.n > peer_limit(l)) {
 		if (!can_be_marked_large(l, d->msg))
 			return (refuse_large(l, d));
-		form = &large;
+		form.large = true;
 	}
+	/* A search that went on without a ticket could circle. */
+	if (d->queues.n != 0 && !ticket_issue(l, d, &form.ticket) && d->search != NULL)
+		return (-1);
 	if (d->msg->body.n > l->largest_sent)
 		l->largest_sent = d->msg->body.n;
 	if (l->remote != NULL && d->msg->hdr != 0 &&
 	    (d->msg->reply.n != 0 || d->account->id == ACCOUNT_SYSTEM) &&
 	    (account = requester_at_hub(l, d->msg)) != NULL)
-		return (write_as_account(l, d, account, form));
-	return (link_write_msg(&l->link, d, form));
+		return (write_as_account(l, d, account, &form));
+	return (link_write_msg(&l->link, d, &form));
 }

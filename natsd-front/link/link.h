@@ -96,6 +96,9 @@ struct link_msg {
 	struct reply_path reply_path;
 	struct str account_name;
 	struct str received_as; /* its subject on the wire */
+	struct str groups;	/* the words on the wire from its first queue group to its last */
+	struct str ticket;	/* leaf/ticket.h; may be empty */
+	bool returns;		/* that ticket is one of ours */
 };
 
 /* link_read_msg - and counts it.  False: malformed; the link is closing.
@@ -104,6 +107,12 @@ bool link_read_msg(struct server_link *, const struct parser_pub *, unsigned wor
     struct link_msg *);
 bool link_deliver(struct server_link *, struct account *, struct link_msg *);
 
+/* link_read_queues - the groups and marks of a message, as link_read_msg() reads them.  False: the link is closing. */
+bool link_read_queues(struct server_link *, struct str words, struct link_msg *);
+
+/* link_put_reply - the reply subject as a link carries it, like way_back_put(). */
+int link_put_reply(struct buf *, const struct msg *);
+
 /* It stands among the queue groups, where other servers ignore it. */
 #define LINK_LARGE_MARK "$NATSD.LARGE"
 
@@ -111,6 +120,7 @@ struct link_form {
 	const char *verb;	    /* without headers: "RMSG" or "LMSG" */
 	struct str origin, account; /* may be empty; an origin makes it the LMSG of routes */
 	struct str reply_prefix;
+	struct str ticket; /* on a leaf connection; may be empty */
 	bool large; /* a server has made it, and it may exceed max_payload */
 };
 

@@ -84,7 +84,7 @@ links_new(struct worker *w, struct err *e)
 	if (all == NULL)
 		return (NULL);
 	all->w = w;
-	all->queues = BUF_INIT(INT32_MAX);
+	all->offered = all->arrived_ticket = all->way_back = all->ticket = all->queues = BUF_INIT(INT32_MAX);
 	find_interfaces(&all->interfaces);
 	all->log_event =
 	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
@@ -108,6 +108,10 @@ links_free(struct links *all)
 	id_table_free(&all->asking);
 	buf_free(&all->interfaces);
 	buf_free(&all->queues);
+	buf_free(&all->offered);
+	buf_free(&all->arrived_ticket);
+	buf_free(&all->way_back);
+	buf_free(&all->ticket);
 	free(all);
 }
 

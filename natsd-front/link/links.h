@@ -29,6 +29,8 @@ struct links {
 	struct lookup_link *hosts;
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
 	struct buf queues;     /* of the message being delivered: an array of struct str */
+	struct buf offered, arrived_ticket, way_back; /* of the same message */
+	struct buf ticket;     /* of the one being sent */
 	uint64_t last_id;      /* of a link, or of a request in `asking` */
 	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
 	struct id_table asking; /* dial.c: those that wait for its socket, by token */

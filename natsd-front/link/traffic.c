@@ -6,12 +6,14 @@
 #include "common/base/num.h"
 #include "common/base/sort.h"
 #include "common/subject/subject.h"
+#include "common/text/base64.h"
 #include "natsd-front/auth/link_filter.h"
 #include "natsd-front/base/shown.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/queue.h"
 #include "natsd-front/deliver/trail.h"
+#include "natsd-front/deliver/way_back.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/link.h"
 #include "natsd-front/deliver/trace_request.h"
@@ -34,10 +36,16 @@ put_word(char *p, struct str word)
 	return (mempcpy(p, word.p, word.n));
 }
 
+static bool
+is_leaf(const struct server_link *l)
+{
+	return (l->source == INTEREST_LEAF || l->source == INTEREST_HUB);
+}
+
 static struct str
 leaf_cluster(const struct server_link *l)
 {
-	if (l->source != INTEREST_LEAF && l->source != INTEREST_HUB)
+	if (!is_leaf(l))
 		return (STR_NONE);
 	return (l->cluster[0] != '\0' ? str_of(l->cluster) : STR("_"));
 }
@@ -232,31 +240,62 @@ read_subjects(struct msg *m, struct str *words)
 	return (true);
 }
 
-/* Any other server would pass on a client's group that has the name of a mark. */
-static void
-read_mark(const struct server_link *l, struct str word, struct msg_origin *to)
+/* Takes the mark off the word if it begins so. */
+static bool
+cut_mark(struct str *word, struct str mark)
 {
-	const size_t trail = strlen(TRAIL_MARK), no_echo = strlen(TRAIL_NO_ECHO_MARK);
-
-	if (str_eq(word, STR(DENIED_MARK)))
-		to->shows_denied = true;
-	else if (link_knows_trails(l) && str_starts(word, STR(TRAIL_MARK)))
-		to->trail = (struct str){ word.p + trail, word.n - trail };
-	else if (link_knows_trails(l) && str_starts(word, STR(TRAIL_NO_ECHO_MARK)))
-		(void)num_parse_u64((struct str){ word.p + no_echo, word.n - no_echo }, 1, UINT64_MAX, &to->no_echo);
+	if (!str_starts(*word, mark))
+		return (false);
+	*word = (struct str){ word->p + mark.n, word->n - mark.n };
+	return (true);
 }
 
-static bool
-read_queues(struct conn *c, struct str words, struct msg_origin *to)
+/* Empty: it is malformed, or there is no memory. */
+static struct str
+decode_mark(struct str text, struct buf *room)
 {
-	struct buf *list = &c->worker->shared->links->queues;
+	size_t n = buf_room(room, text.n + 1) == NULL ? SIZE_MAX : base64_decode_url(text, room->data + room->len, text.n);
+
+	return (n == SIZE_MAX ? STR_NONE : (struct str){ (const char *)room->data + room->len, n });
+}
+
+/* Any other server would pass on a client's group that has the name of a mark. */
+static void
+read_mark(const struct server_link *l, struct str word, struct link_msg *m)
+{
+	struct links *all = l->conn->worker->shared->links;
+
+	if (str_eq(word, STR(DENIED_MARK)))
+		m->origin.shows_denied = true;
+	if (!link_knows_trails(l))
+		return;
+	m->returns |= is_leaf(l) && str_starts(word, STR(WAY_RETURN_MARK));
+	if (cut_mark(&word, STR(TRAIL_MARK)))
+		m->origin.trail = word;
+	else if (cut_mark(&word, STR(TRAIL_NO_ECHO_MARK)))
+		(void)num_parse_u64(word, 1, UINT64_MAX, &m->origin.no_echo);
+	else if (!is_leaf(l) && cut_mark(&word, STR(WAY_BACK_MARK)))
+		m->origin.way_back = decode_mark(word, &all->way_back);
+	else if (is_leaf(l) && (cut_mark(&word, STR(WAY_TICKET_MARK)) || cut_mark(&word, STR(WAY_RETURN_MARK))))
+		m->ticket = decode_mark(word, &all->arrived_ticket);
+}
+
+bool
+link_read_queues(struct server_link *l, struct str words, struct link_msg *m)
+{
+	struct buf *list = &l->conn->worker->shared->links->queues;
+	struct msg_origin *to = &m->origin;
+	struct conn *c = l->conn;
+	const char *first = words.p;
 
 	for (list->len = 0; words.n > 0;) {
 		struct str name = parser_word(&words);
 
 		if (str_starts(name, STR(TRAIL_RESERVED)))
-			read_mark(c->link, name, to);
-		else if (buf_add(list, &name, sizeof(name)) != 0)
+			read_mark(l, name, m);
+		else if (buf_add(list, &name, sizeof(name)) == 0)
+			m->groups = (struct str){ first, (size_t)(name.p + name.n - first) };
+		else
 			conn_no_memory(c, REASON_READ_ERROR, "the queue groups of a message");
 	}
 	to->queues = (const void *)list->data;
@@ -299,8 +338,10 @@ link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words,
 		return (false);
 	}
 	m->received_as = m->msg.subject;
+	m->groups = m->ticket = STR_NONE;
+	m->returns = false;
 	count_received(c, p);
-	return (rest.n == 0 || read_queues(c, rest, &m->origin));
+	return (rest.n == 0 || link_read_queues(l, rest, m));
 }
 
 /* A JetStream delivery carries the subject that its receiver sees behind the reply and an '@'. */
@@ -342,6 +383,19 @@ take_reply_prefix(const struct server_link *l, struct link_msg *arrived)
 	m->reply_path = path;
 }
 
+/* A group may have lost its last member here, while the job has others behind its way back. */
+static bool
+deliver_or_return(struct worker *w, struct account *a, struct link_msg *arrived)
+{
+	struct msg_origin *from = &arrived->origin;
+	bool taken;
+
+	if ((from->offered = (bool *)buf_room(&w->shared->links->offered, from->nqueues * sizeof(bool))) != NULL)
+		memset(from->offered, 0, from->nqueues * sizeof(bool));
+	taken = deliver(w, a, &arrived->msg, NULL) == DELIVER_TAKEN;
+	return ((from->offered != NULL && queue_search_unoffered(w, a, &arrived->msg)) || taken);
+}
+
 static bool
 deliver_arrived(struct worker *w, struct account *a, struct link_msg *arrived)
 {
@@ -351,6 +405,8 @@ deliver_arrived(struct worker *w, struct account *a, struct link_msg *arrived)
 		return (queue_search_arrived(w, a, &arrived->msg));
 	if (sh->gateways != NULL && reply_has_prefix(msg_to(&arrived->msg)))
 		return (sh->links->gateway_hooks->deliver(sh->gateways, a, arrived));
+	if (arrived->origin.way_back.n != 0 && arrived->origin.nqueues != 0)
+		return (deliver_or_return(w, a, arrived));
 	return (deliver(w, a, &arrived->msg, NULL) == DELIVER_TAKEN);
 }
 
@@ -411,8 +467,44 @@ put_reply(char *p, const struct msg *m, struct str prefix)
 	return (mempcpy(p, m->subject.p, m->subject.n));
 }
 
+int
+link_put_reply(struct buf *to, const struct msg *m)
+{
+	char *length = (char *)buf_room(to, 2 + REPLY_PREFIX_BYTES + m->reply.n + 1 + m->subject.n);
+	struct wr out;
+	size_t n;
+
+	if (length == NULL)
+		return (-1);
+	/* The length overwrites the blank before the word. */
+	n = m->reply.n == 0 ? 0 : (size_t)(put_reply(length + 1, m, STR_NONE) - (length + 2));
+	out = wr_of(length, 2);
+	wr_u16(&out, (uint16_t)n);
+	to->len += 2 + n;
+	return (n > UINT16_MAX ? -1 : 0);
+}
+
+/* What lets a job return: a ticket on a leaf connection, and else its way back.  May be empty. */
+static struct str
+means_of_return(const struct server_link *l, const struct delivery *d, const struct link_form *f)
+{
+	const struct msg_origin *from = d->msg->origin;
+
+	if (d->queues.n == 0 || from == NULL || is_leaf(l) || !link_knows_trails(l))
+		return (f->ticket);
+	return (from->way_back.n <= l->conn->parser.line_max / 2 ? from->way_back : STR_NONE);
+}
+
 static char *
-put_line(char *p, const struct delivery *d, const struct link_form *f, size_t hdr, size_t size)
+put_means_of_return(char *p, const struct link_form *f, struct str means)
+{
+	p = put_word(p, f->ticket.n != 0 ? STR(WAY_TICKET_MARK) : STR(WAY_BACK_MARK));
+	base64_encode_url((const uint8_t *)means.p, means.n, p);
+	return (p + BASE64_URL_TEXT(means.n) - 1);
+}
+
+static char *
+put_line(char *p, const struct delivery *d, const struct link_form *f, struct str means, size_t hdr, size_t size)
 {
 	const char *verb = hdr != 0 ? "HMSG" : f->verb;
 	bool marked = d->msg->to.n != 0 && d->msg->origin != NULL && d->msg->origin->shows_denied;
@@ -422,6 +514,8 @@ put_line(char *p, const struct delivery *d, const struct link_form *f, size_t hd
 	if (d->queues.n != 0 || marked || f->large)
 		p = put_word(p, d->msg->reply.n != 0 ? STR("+") : STR("|"));
 	p = put_word(put_reply(p, d->msg, f->reply_prefix), d->queues);
+	if (means.n != 0)
+		p = put_means_of_return(p, f, means);
 	if (marked)
 		p = put_word(p, STR(DENIED_MARK));
 	if (f->large)
@@ -437,8 +531,10 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	const struct msg *m = d->msg;
 	struct conn *c = l->conn;
 	size_t skipped = (c->flags & CONN_HEADERS) != 0 ? 0 : m->hdr, size = m->body.n - skipped;
+	struct str means = means_of_return(l, d, f);
 	size_t line_max = sizeof("HMSG    + @  " DENIED_MARK LINK_LARGE_MARK) + f->origin.n +
-	    f->account.n + m->subject.n + m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n);
+	    f->account.n + m->subject.n + m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n) +
+	    (means.n == 0 ? 0 : sizeof(WAY_TICKET_MARK) + BASE64_URL_TEXT(means.n));
 	bool shared = size >= MSG_SHARE_MIN && delivery_share(d);
 	char *start, *p;
 
@@ -455,7 +551,7 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	interest_update(d->w->shared->links);
 	if ((start = (char *)conn_room(c, line_max + (shared ? 0 : size + 2))) == NULL)
 		return (-1);
-	p = put_line(start, d, f, m->hdr - skipped, size);
+	p = put_line(start, d, f, means, m->hdr - skipped, size);
 	if (log_traces())
 		conn_log(c, LOG_LVL_TRACE, "->> [%.*s]", (int)(p - start) - 2, start);
 	if (!shared)

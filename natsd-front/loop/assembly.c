@@ -8,6 +8,7 @@
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/conn/server_link.h"
 #include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/msg_trace.h"
@@ -18,6 +19,7 @@
 #include "natsd-front/import/import.h"
 #include "natsd-front/import/replies.h"
 #include "natsd-front/leaf/leaves.h"
+#include "natsd-front/link/links.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/turn.h"
@@ -28,6 +30,7 @@
 #include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/watch.h"
+#include "natsd-front/route/cluster.h"
 #include "natsd-front/request/callout.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/account/sub_log.h"
@@ -58,6 +61,19 @@ interest_changed(struct worker *w, struct account *a, struct str subject, bool a
 		request_announce(w);
 }
 
+/* The route to the server that a reply prefix names, or else the gateway to its cluster. */
+static struct handle
+outlet_towards(struct worker *w, const struct account *a, const char *prefix)
+{
+	const struct cluster_server *s = cluster_server_by_hash(cluster_of(w), prefix + REPLY_SERVER_AT);
+	const struct server_link *route = s != NULL ? cluster_route_to(s, a) : NULL;
+	const struct shared *sh = w->shared;
+
+	if (route != NULL)
+		return (route->outlet->handle);
+	return (sh->gateways != NULL ? sh->links->gateway_hooks->outlet(sh->gateways, prefix) : HANDLE_NONE);
+}
+
 static const struct worker_hooks hooks = {
 	.enter = turn_enter,
 	.drain = order_input,
@@ -66,6 +82,7 @@ static const struct worker_hooks hooks = {
 	.callout = callout_start,
 	.conns_changed = conns_event_due,
 	.tracked_request = latency_note_request,
+	.outlet_towards = outlet_towards,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 	.delivery_denied = peer_tell_denial,

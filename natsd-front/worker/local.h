@@ -126,7 +126,7 @@ struct local_search {
 };
 
 /* What a worker needs to choose again.
- *	| struct local_job | queues | subject in the exporting account | struct msg_origin, its cluster and trail | */
+ *	| struct local_job | queues | subject in the exporting account | struct msg_origin, its cluster, trail and way back | */
 struct local_job {
 	struct local_search search;
 	uint32_t queues_n;

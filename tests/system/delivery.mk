@@ -1,6 +1,6 @@
 DELIVERY_SYSTEM_TESTS = \
 	tests/system/delivery/backlogs.py \
-	tests/system/delivery/queues.py \
+	tests/system/delivery/queues.py tests/system/delivery/tickets.py \
 	tests/system/delivery/seeds.py \
 	tests/system/delivery/stored.py
 TESTS += $(DELIVERY_SYSTEM_TESTS)

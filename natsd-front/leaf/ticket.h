@@ -1,0 +1,33 @@
+/*
+ * ticket - the two ends of a job's way back (deliver/way_back.h) over a leaf connection.
+ *
+ * The sender keeps nothing of a job.  Where the receiver could not return it as an ordinary message, the sender adds a ticket
+ * that holds all of the job but its payload, as it was before any import, and the state of the search:
+ *
+ *	LMSG in.jobs | workers $NATSD.TICKET.<base64> 5		| depth | serial | sealed |
+ *	LMSG in.jobs | workers $NATSD.RETURN.<base64> 5
+ *
+ * A return passes by permissions and mappings.  So a ticket is sealed together with the payload, under a key that only this
+ * end of this connection has, and is good once for each of its groups: the other server can return what it was given and
+ * nothing else.
+ */
+#ifndef FRONT_LEAF_TICKET_H
+#define FRONT_LEAF_TICKET_H
+
+#include "natsd-front/leaf/leaf.h"
+
+/* ticket_begin - the connection is established.  ticket_end - it has ended; also without ticket_begin(). */
+void ticket_begin(struct leaf *);
+void ticket_end(struct leaf *);
+
+/* ticket_issue - for a message with queue groups.  *ticket is valid until the next call, and empty if none is needed.
+ * False: one is needed, but the job is too large, nested too deeply, or there is no memory. */
+bool ticket_issue(struct leaf *, const struct delivery *, struct str *ticket);
+
+/* ticket_note_way_back - of a message that has arrived and was mapped, if need be, if it needs one. */
+void ticket_note_way_back(struct leaf *, struct link_msg *);
+
+/* ticket_redeem - a job has returned: its search goes on.  False: it was not given to this connection, or has returned before. */
+bool ticket_redeem(struct leaf *, struct link_msg *);
+
+#endif
