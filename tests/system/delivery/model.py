@@ -1,8 +1,9 @@
-"""model - who must and who may get each message of a plan.  It knows nothing of servers, workers or links."""
+"""model - who must and who may get each message of a plan.  It knows zones and the leaf connections between them,
+but nothing of workers, routes or gateways."""
 
 import collections
 
-from plan import USERS
+from plan import HUBS, MUTED, USERS
 
 
 def matches(pattern, subject):
@@ -22,31 +23,43 @@ class Model:
 		self.audiences = {}
 		self.owed = set()  # (number, plain subscriber or name of a group)
 		self.copies = collections.Counter()  # by the same key
-		self.latest = {}  # (plain subscriber, publisher): number
+		self.arrivals = collections.defaultdict(list)  # (plain subscriber, publisher): numbers
 		self.faults = []
 		# A nats-server loses jobs whose member leaves or refuses, and gives plain subscribers a second copy of one that it
 		# reroutes, which may overtake first copies.
 		self.exact = not plan.mixed or plan.calm
 
-	def subjects(self, publisher, subject):
-		"""{account: the subject there}"""
+	def neighbours(self, zone, account, subject):
+		"""{zone that a leaf connection carries the message to: whether that is a hub}"""
+		links = [(site, hub) for site in self.plan.sites for hub in site.uplinks(account)]
+		return {site.zone: False for site, hub in links if hub.zone == zone} | {
+			hub.zone: True for site, hub in links if site.zone == zone and not (site.muted and is_listed(MUTED, subject))}
+
+	def spread(self, zone, account, subject, source=None, from_hub=False, sure=True):
+		"""{(zone, account): (the subject there, whether it must get there)}.  One hub does not learn what another wants."""
 		plan, (stem, _, rest) = self.plan, subject.partition(".")
-		if publisher.account == "A" and plan.mapping and stem == "old":
+		if account == "A" and zone in plan.mapping and stem == "old":
 			subject = "jobs." + rest
-		if is_listed(USERS[publisher.user][1], subject):
-			return {}
-		found = {publisher.account: subject}
-		if publisher.account == "A" and plan.stream and matches(plan.stream, subject):
-			found["B"] = plan.prefix + subject
-		if publisher.account == "B" and plan.service and stem == "ask":
-			found["A"] = "svc." + rest
+		found = {(zone, account): (subject, sure)}
+		for other, is_hub in self.neighbours(zone, account, subject).items():
+			if other != source:
+				found |= self.spread(other, account, subject, zone, not is_hub, sure and not (from_hub and is_hub))
+		if (zone, account) == (HUBS, "A") and plan.stream and matches(plan.stream, subject):
+			found |= self.spread(zone, "B", plan.prefix + subject, sure=sure)
+		if (zone, account) == (HUBS, "B") and plan.service and stem == "ask":
+			found |= self.spread(zone, "A", "svc." + rest, sure=sure)
 		return found
 
 	def audience(self, publisher, subject):
-		seen = self.subjects(publisher, subject)
-		return {party: seen[party.account] for party in self.plan.parties
-		        if party.filter and party.account in seen and matches(party.filter, seen[party.account]) and
-		        not is_listed(USERS[party.user][0], seen[party.account]) and (party is not publisher or party.echo)}
+		"""{permitted subscriber: the subject that it sees}, and those of them that the message must be able to reach."""
+		seen = self.spread(publisher.site.zone, publisher.account, subject)
+		if is_listed(USERS[publisher.user][1], seen[publisher.site.zone, publisher.account][0]):
+			seen = {}
+		reached = {party: seen[party.site.zone, party.account] for party in self.plan.parties
+		           if party.filter and (party.site.zone, party.account) in seen and (party is not publisher or party.echo)}
+		audience = {party: there for party, (there, _) in reached.items()
+		            if matches(party.filter, there) and not is_listed(USERS[party.user][0], there)}
+		return audience, [party for party in audience if reached[party][1]]
 
 	@staticmethod
 	def receiver(party, subject):
@@ -57,9 +70,9 @@ class Model:
 		"""Returns the number of the message."""
 		if (publisher, subject) not in self.audiences:
 			self.audiences[publisher, subject] = self.audience(publisher, subject)
-		audience, number = self.audiences[publisher, subject], len(self.sent)
+		(audience, sure), number = self.audiences[publisher, subject], len(self.sent)
 		self.sent.append((publisher, audience))
-		self.owed.update((number, self.receiver(party, seen)) for party, seen in audience.items()
+		self.owed.update((number, self.receiver(party, audience[party])) for party in sure
 		                 if not party.visitor and (self.exact or not party.group))
 		return number
 
@@ -70,18 +83,24 @@ class Model:
 		self.copies[key] += 1
 		if audience.get(party) != subject:
 			self.faults.append(f"{party} got {number} of {publisher} on {subject}, which is not for it")
-		elif self.copies[key] > 1:
-			if self.exact or party.group:
-				self.faults.append(f"{party} got a second copy of {number} of {publisher} on {subject}")
-		elif not party.group and self.exact:
-			if self.latest.get((party, publisher), -1) > number:
-				self.faults.append(f"{party} got {number} of {publisher} after {self.latest[party, publisher]}")
-			self.latest[party, publisher] = number
+		elif self.copies[key] > 1 and (self.exact or party.group):
+			self.faults.append(f"{party} got a second copy of {number} of {publisher} on {subject}")
+		elif not party.group and (self.exact or not party.visitor):  # a visitor may get only the second copy
+			self.arrivals[party, publisher].append(number)
 
 	def receive_other(self, party, subject):
 		"""A message without a number: a mark of the test, or the servers' own traffic."""
 		if "$MQTT." in subject and not party.site.foreign:
 			self.faults.append(f"{party} got the state of MQTT on {subject}")
+
+	def disorder(self):
+		"""One copy of each message is in order."""
+		faults = []
+		for (party, publisher), numbers in self.arrivals.items():
+			rest = iter(numbers)
+			if early := [number for number in sorted(set(numbers)) if number not in rest]:
+				faults.append(f"{party} got {early[0]} of {publisher} before an earlier one")
+		return faults
 
 	def missing(self):
 		lost = collections.Counter((str(who), str(self.sent[number][0]), *sorted(set(self.sent[number][1].values())))

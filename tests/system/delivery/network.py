@@ -10,7 +10,7 @@ from harness.gateways import gateway_port
 from harness.topology import Cluster, nats_server
 from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
-from plan import USERS
+from plan import HUBS, MUTED, USERS
 
 MAX_PENDING = 16 << 20
 numbers = itertools.count()
@@ -21,19 +21,19 @@ def users(account):
 		rules = {action: {"deny": denied} for action, denied in (("subscribe", unheard), ("publish", unsaid)) if denied}
 		return {"user": f"{account}-{name}", "password": "p", **({"permissions": rules} if rules else {})}
 	responder = {"user": f"{account}-responder", "password": "p", "permissions": {"allow_responses": True}}
-	return [responder] + [entry(name, *denied) for name, denied in USERS.items()]
+	return [responder, entry("muted", [], MUTED)] + [entry(name, *denied) for name, denied in USERS.items()]
 
 
 def accounts(plan, site):
 	a = {"users": users("A"), "exports": []}
 	b = {"users": users("B"), "imports": []}
-	if plan.mapping:
+	if site.zone in plan.mapping:
 		a["mappings"] = {"old.*": "jobs.$1"}
-	if plan.stream and not site.hub:
+	if plan.stream and site.zone == HUBS:
 		a["exports"].append({"stream": plan.stream})
 		b["imports"].append({"stream": {"account": "A", "subject": plan.stream},
 		                     **({"prefix": plan.prefix[:-1]} if plan.prefix else {})})
-	if plan.service and not site.hub:
+	if plan.service and site.zone == HUBS:
 		a["exports"].append({"service": "svc.*"})
 		b["imports"].append({"service": {"account": "A", "subject": "svc.*"}, "to": "ask.*"})
 	if site.mqtt:
@@ -44,7 +44,7 @@ def accounts(plan, site):
 class Network(contextlib.ExitStack):
 	def __init__(self, plan):
 		super().__init__()
-		self.plan, self.servers, self.markers = plan, {}, {}
+		self.plan, self.servers, self.markers = plan, {}, []
 
 	def start(self):
 		for site in self.plan.sites:
@@ -55,7 +55,13 @@ class Network(contextlib.ExitStack):
 			if len(members := self.plan.members(name)) > 1:
 				wait_until(Cluster(self.servers[site] for site in members).is_complete, "a full mesh", 20, every=0.02)
 		for account in "BA":  # a subscription of B also becomes interest in A
-			self.markers[account] = [self.login(site, account) for site in self.plan.sites if account in site.accounts]
+			self.add_markers(account, self.plan.around(self.plan.sites[0]))
+		for site in self.plan.sites:
+			if site.second:
+				self.add_markers("A", self.plan.around(site.second))
+
+	def add_markers(self, account, sites):
+		self.markers.append([self.login(site, account) for site in sites if account in site.accounts])
 
 	def config(self, site):
 		plan, anywhere = self.plan, "127.0.0.1:-1"
@@ -65,16 +71,14 @@ class Network(contextlib.ExitStack):
 		if others:
 			seeds = [] if site is first else json.loads(pathlib.Path(self.servers[first].ports_path).read_text())["cluster"]
 			options["cluster"] = {"name": site.cluster, "listen": anywhere, "routes": seeds}
-		if not site.hub and len(plan.hub_clusters()) > 1:
+		if site.zone == HUBS and len(plan.hub_clusters()) > 1:
 			known = {s.cluster: server for s, server in self.servers.items() if s.cluster != site.cluster}
 			options["gateway"] = {"name": site.cluster, "listen": anywhere, "gateways": [
 				{"name": name, "url": f"nats://127.0.0.1:{gateway_port(server)}"} for name, server in known.items()]}
-		if any(other.hub is site for other in plan.sites):
+		if any(site in other.uplinks("A") for other in plan.sites):
 			options["leafnodes"]["listen"] = anywhere
 		if site.hub:
-			port = leaves.port(self.servers[site.hub])
-			options["leafnodes"]["remotes"] = [{"account": name, "url": f"nats://{name}-all:p@127.0.0.1:{port}"}
-			                                   for name in site.accounts]
+			options["leafnodes"]["remotes"] = [self.remote(site, hub, name) for name in "AB" for hub in site.uplinks(name)]
 		if site.mqtt:
 			options["jetstream"] = {"store_dir": "data", "domain": site.name}
 			options["mqtt"] = {"listen": anywhere}
@@ -83,6 +87,11 @@ class Network(contextlib.ExitStack):
 		if not site.foreign:
 			options["natsd"] = {"front_threads": site.workers, "gather": False}
 		return "".join(f"{key}: {json.dumps(value)}\n" for key, value in options.items())
+
+	def remote(self, site, hub, account):
+		user = f"{account}-muted" if site.muted == "user" else f"{account}-all"
+		return {"account": account, "url": f"nats://{user}:p@127.0.0.1:{leaves.port(self.servers[hub])}",
+		        **({"deny_exports": MUTED} if site.muted == "deny_exports" else {})}
 
 	def login(self, site, account, user="all", rcvbuf=None, **options):
 		connect = {**HEADERS, "user": f"{account}-{user}", "pass": "p", **options}
@@ -95,7 +104,7 @@ class Network(contextlib.ExitStack):
 
 	def settle(self):
 		"""Waits until the subscriptions and messages so far have reached every server."""
-		for clients in self.markers.values():
+		for clients in self.markers:
 			self.exchange_marks(clients)
 
 	@staticmethod

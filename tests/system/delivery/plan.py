@@ -1,6 +1,7 @@
 """plan - what a seed decides: the servers and their links, the accounts, and the clients.  No I/O.
 
 Hub clusters are joined by gateways and have the imports.  A leaf cluster hangs on a hub cluster or on a single leaf node.
+A single leaf node may also dial a second hub, which is a server without other links.
 Account A is on every server; B is on the hubs and on some leaf nodes.
 """
 
@@ -10,6 +11,8 @@ import random
 SERVERS_MAX = 6
 # What each user may not receive, and may not publish.
 USERS = {"all": ([], []), "no0": (["*.0", "in.*.0"], ["*.2"]), "no1": (["*.1", "in.*.1"], [])}
+MUTED = ["jobs.*", "in.jobs.*", "svc.*"]  # what a muted leaf node may not send to its hubs
+HUBS = "hubs"  # the zone of all hub clusters
 
 
 @dataclasses.dataclass(eq=False)
@@ -19,13 +22,28 @@ class Site:
 	cluster: str
 	workers: int
 	accounts: str
-	hub: "Site | None" = None  # the server that it dials as a leaf node
-	foreign: bool = False      # it is a nats-server
-	mqtt: bool = False         # and JetStream, in a domain of its name
+	zone: str                     # servers that routes and gateways join
+	hub: "Site | None" = None     # the server that it dials as a leaf node
+	second: "Site | None" = None  # and another one, in account A
+	muted: str = ""               # by its "user" at the hub, or by its own "deny_exports"
+	foreign: bool = False         # it is a nats-server
+	mqtt: bool = False            # and JetStream, in a domain of its name
+
+	def uplinks(self, account):
+		return [hub for hub in (self.hub, self.second) if hub and account in self.accounts and account in hub.accounts]
+
+	def __str__(self):
+		hubs = " and ".join(hub.name for hub in self.uplinks("A"))
+		return ", ".join(filter(None, [f"{self.name}: " + ("nats-server" if self.foreign else f"{self.workers} workers"),
+		                               f"accounts {self.accounts}", hubs and f"leaf node of {hubs}",
+		                               self.muted and f"muted by {self.muted}"]))
+
+	def is_below(self, top):
+		return self is top or any(hub.is_below(top) for hub in self.uplinks("A"))
 
 	def borrows_jetstream(self):
 		"""It uses that of its hub, by an empty default_js_domain."""
-		return self.hub is not None and self.hub.mqtt and not self.mqtt
+		return self.hub is not None and self.hub.mqtt and not self.mqtt and not self.second
 
 
 @dataclasses.dataclass(eq=False)
@@ -52,7 +70,7 @@ class Plan:
 
 	stream	B imports these subjects of A, under `prefix`
 	service	B's `ask.*` leads to A's `svc.*`
-	mapping	A maps `old.*` to `jobs.*`
+	mapping	the zones in which A maps `old.*` to `jobs.*`
 	burden	"stalled" or "steady": after the numbered messages, such a reader gets megabytes
 	"""
 
@@ -62,10 +80,13 @@ class Plan:
 		self.stream, self.prefix = pick([None, "jobs.>", "jobs.>", ">"]), pick(["", "in."])
 		if self.stream == ">":
 			self.prefix = "in."
-		self.service, self.mapping = self.stream != ">" and pick([True, False]), pick([True, False])
+		self.service = self.stream != ">" and pick([True, False])
 		self.burden = pick(["stalled", "steady"] + [None] * 10)
 		self.sites = []
 		self.place_servers()
+		if not mixed:  # nats-server loses jobs there
+			self.hamper_leaf_nodes()
+		self.mapping = self.place_mapping(one_sided=not mixed and self.stream != ">")
 		for site in self.sites:
 			site.foreign = mixed and pick([True, False])
 			site.mqtt = self.is_alone(site) and not site.foreign and pick([True, False])
@@ -78,9 +99,7 @@ class Plan:
 
 	def __str__(self):
 		lines = [f"seed {self.seed}: stream {self.stream} as {self.prefix!r}, service {self.service}, mapping {self.mapping}"]
-		lines += [f"{s.name}: {'nats-server' if s.foreign else f'{s.workers} workers'}, accounts {s.accounts}" +
-		          (f", leaf node of {s.hub.name}" if s.hub else "") for s in self.sites]
-		return "\n".join(lines + [str(party) for party in self.parties])
+		return "\n".join(lines + [str(each) for each in self.sites + self.parties])
 
 	# ---- servers ----
 
@@ -88,16 +107,22 @@ class Plan:
 		return [site for site in self.sites if site.cluster == cluster]
 
 	def hub_clusters(self):
-		return sorted({site.cluster for site in self.sites if not site.hub})
+		return sorted({site.cluster for site in self.sites if site.zone == HUBS})
+
+	def around(self, site):
+		"""The servers that know what this one subscribes to.  A second hub shares that only with those below it."""
+		if site.zone != HUBS and not site.hub:
+			return [other for other in self.sites if other.is_below(site)]
+		return [other for other in self.sites if other.zone == HUBS or other.hub]
 
 	def is_alone(self, site):
 		"""JetStream, which MQTT needs, starts there without an election."""
-		return len(self.members(site.cluster)) == 1 and (site.hub or len(self.hub_clusters()) == 1)
+		return len(self.members(site.cluster)) == 1 and (site.zone != HUBS or len(self.hub_clusters()) == 1)
 
 	def add_cluster(self, name, size, accounts, hubs=(None,)):
 		for i in range(min(size, SERVERS_MAX - len(self.sites))):
 			workers = self.chance.choice([1, 2, 3, 4, 8, self.chance.randint(5, 8)])
-			self.sites.append(Site(f"{name}{i}", name, workers, accounts, self.chance.choice(hubs)))
+			self.sites.append(Site(f"{name}{i}", name, workers, accounts, name if hubs[0] else HUBS, self.chance.choice(hubs)))
 
 	def place_servers(self):
 		pick = self.chance.choice
@@ -106,6 +131,23 @@ class Plan:
 		for name in "lmn"[:pick([0, 1, 1, 2, 3])]:
 			above = pick([site for site in self.sites if not site.hub or self.is_alone(site)])
 			self.add_cluster(name, pick([1, 1, 2]), pick(["A", above.accounts]), self.members(above.cluster))
+
+	def hamper_leaf_nodes(self):
+		"""Such a leaf node, or its hub, does not know all members of a group."""
+		pick = self.chance.choice
+		for name in sorted({site.cluster for site in self.sites if site.hub}):
+			sites, muted = self.members(name), pick(["", "", "user", "deny_exports"])
+			for site in sites:
+				site.muted = muted
+			if len(sites) == 1 and pick([True, False, False]):
+				sites[0].second = Site(name + "hub", name + "hub", pick([1, 2, 8]), "A", name + "hub")
+				self.sites.insert(self.sites.index(sites[0]), sites[0].second)
+
+	def place_mapping(self, one_sided):
+		"""Each server of a leaf cluster would map its own copy of a message, and serve a group with it."""
+		zones = sorted({site.zone for site in self.sites})
+		single = [[zone] for zone in zones if zone == HUBS or len(self.members(zone)) == 1]
+		return self.chance.choice([[], zones] + [self.chance.choice(single)] * (2 if one_sided else 0))
 
 	# ---- clients ----
 
@@ -124,8 +166,10 @@ class Plan:
 		party.filter = prefix + pick(["jobs.*", "jobs.*", "jobs.>", "*.*", "svc.*"] + ([] if party.group else ["news.*", ">"]))
 		if party.mqtt and party.group:  # the filter is part of a shared subscription's name
 			party.group, party.filter = "share" + party.account, prefix + "jobs.*"
-		if party.group and party.account == "B" and party.site.hub:
-			party.group = "leaf" + party.group  # see docs/differences.md: no job returns through a stream import
+		if party.group and party.account == "B" and party.site.hub and self.mixed:
+			party.group = "leaf" + party.group  # nats-server returns no job through a stream import
+		if party.group and party.account == "A" and party.filter == "*.*" and len(self.mapping) == 1:
+			party.group = "wide" + party.group  # see docs/differences.md: members on either subject of a mapping
 		party.visitor = not self.calm and pick([True, False, False])
 		party.publishes = not party.visitor and not party.mqtt and pick([True, False, False])
 		party.echo = not party.publishes or self.mixed or pick([True, False])

@@ -40,7 +40,7 @@ def stalled_reader(network, site):
 	stalled.flush()
 	witness.flush()
 	network.settle()
-	size, publisher = chance.choice([8200, 33000, 66000]), network.login(chance.choice(network.plan.sites), "A")
+	size, publisher = chance.choice([8200, 33000, 66000]), network.login(chance.choice(network.plan.around(site)), "A")
 	held, grown = readers.hold_back(network.servers[site], publisher, witness, size, MAX_PENDING // 3)
 	true(grown < held + MAX_PENDING / 4 + BUFFERS,
 	     f"{site.name} grew by {grown >> 20} MiB for {held >> 20} MiB pending, in messages of {size} bytes")

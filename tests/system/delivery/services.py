@@ -4,12 +4,13 @@ import json
 
 from harness import equal, true
 from harness.mqtt import RESPONSE_TOPIC, Device
+from plan import HUBS
 
 
 def ask_device(network, site):
 	"""The caller is in the service's account, or imports the service."""
 	plan, server = network.plan, network.servers[site]
-	account = plan.chance.choice("AB" if plan.service and not site.hub else "A")
+	account = plan.chance.choice("AB" if plan.service and site.zone == HUBS else "A")
 	asked, answered = plan.chance.randrange(3), plan.chance.randrange(3)
 	service = Device(server, v5=True, user="A-responder").subscribe("svc/time", 2)
 	caller = Device(server, v5=True, user=f"{account}-all").subscribe("answer", 2)

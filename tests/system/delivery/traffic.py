@@ -98,7 +98,7 @@ class Traffic:
 			wait_until(lambda: self.read() or not self.model.owed, "all messages", slowing_to=0.1)
 		self.network.settle()
 		self.read()
-		if faults := self.model.faults[:10] + self.model.missing()[:10]:
+		if faults := self.model.faults[:10] + self.model.disorder()[:10] + self.model.missing()[:10]:
 			raise Failure("\n".join(faults))
 		for actor in self.actors:
 			actor.link.close()
