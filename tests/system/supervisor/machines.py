@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 from harness import Server, Skip, becomes, build_dir, equal, main, seconds, test, true, wait_until
+from harness.build import need_linux
 from harness.certs import Authority
 from harness.cluster import Cluster
 from harness.jetstream import JetStream, code, schedule
@@ -65,6 +66,7 @@ def syslog_of_an_unknown_kind(server):
 
 @test(server=False, natsd_only=True)
 def root_with_few_capabilities():
+	need_linux("capabilities")
 	if os.geteuid() != 0 or not shutil.which("setpriv"):
 		raise Skip("needs root and setpriv")
 	of_unit = re.findall(r"CAP_(\w+)", UNIT.read_text())
@@ -95,6 +97,7 @@ def read_only_file_system(server):
 @test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
 def small_shared_memory(server):
 	"""Docker's default: memory streams are not confined to /dev/shm."""
+	need_linux("shared memory outside a file system")
 	with_mounts(server, "mount -t tmpfs -o size=64m none /dev/shm", "setpriv", "--inh-caps=-all", "--bounding-set=-sys_admin")
 	server.start()
 	with JetStream(server) as s:
