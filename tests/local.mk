@@ -82,11 +82,19 @@ STAND_IN_TESTS = $(QUICK_SYSTEM_TESTS) tests/system/core/rate_limits.py tests/sy
 stand-in-programs: all-am tests/system/storage/natsd-js$(EXEEXT) tests/tools/failing_js$(EXEEXT)
 check-stand-ins: stand-in-programs
 	$(QUICK_RUN) TESTS="$(STAND_IN_TESTS)" check_PROGRAMS= check_LIBRARIES=
-.PHONY: stand-in-programs check-stand-ins
-EXTRA_DIST += tests/support/openbsd/include
+# All system tests, with the programs that they use.
+SYSTEM_HELPERS = $(filter tests/system/% tests/tools/% tests/attack/% tests/bench/load%,$(check_PROGRAMS))
+check-system: all-am $(SYSTEM_HELPERS) $(check_DATA)
+	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(filter %.py,$(TESTS))" check_PROGRAMS= check_LIBRARIES=
+.PHONY: stand-in-programs check-stand-ins check-system
+EXTRA_DIST += tests/support/openbsd/include tests/support/openbsd/commands tests/support/openbsd/rc.subr
 # Everything, with the long form of what has one, and deliberate faults that must be noticed.
 check-long:
 	NATSD_LONG=1 NATSD_WORKERS=1,2,8 $(MAKE) $(AM_MAKEFLAGS) check
+	$(MKDIR_P) stand-ins && cd stand-ins && '$(abs_top_srcdir)/configure' -q --enable-openbsd-stand-ins --enable-killpoints --disable-lto
+	$(MAKE) $(AM_MAKEFLAGS) -C stand-ins check-system
+	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/check-openbsd-scripts || test $$? = 77
+	$(srcdir)/tests/check-debian-13 || test $$? = 77
 	NATSD_LONG=1 $(srcdir)/contrib/debian lint
 	$(srcdir)/tests/mutants/run
 	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/suites/run || test $$? = 77
@@ -95,6 +103,6 @@ check-release: all
 .PHONY: check-release
 # That the deliberate faults still fit the tree is looked at each time.
 EXTRA_DIST += tests/litmus tests/mutants tests/release tests/suites tests/vm
-EXTRA_DIST += tests/check-openbsd tests/check-package
+EXTRA_DIST += tests/check-debian-13 tests/check-openbsd tests/check-openbsd-scripts tests/check-package
 EXTRA_DIST += tests/README.md tests/check-lint tests/lint .clang-tidy ruff.toml
 .PHONY: kill-programs check-kills thread-programs check-threads check-programs check-quick check-optimised check-long
