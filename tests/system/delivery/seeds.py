@@ -22,6 +22,7 @@ from plan import Plan
 from traffic import Traffic
 
 BUFFERS = 8 << 20  # rings, read buffers and the bodies on their way, whatever the backlog
+THREAD_SEEDS = 7, 2  # for `make check-threads`: leaf nodes of both kinds of muting, a second hub, imports and MQTT
 
 
 def steady_reader(network, site):
@@ -62,9 +63,16 @@ def play(plan):
 				services.ask_hub(network, site)
 
 
+def first_and_count():
+	"""A count of 0: as many as fit."""
+	first, count = os.environ.get("NATSD_SEED"), os.environ.get("NATSD_SEEDS")
+	if not first and not count and os.environ.get("NATSD_THREADS_ONLY"):
+		return THREAD_SEEDS
+	return int(first or random.randrange(10 ** 9)), int(count or (1 if first else 1000 if LONG else 0))
+
+
 def play_seeds(mixed):
-	first = int(os.environ.get("NATSD_SEED") or random.randrange(10 ** 9))
-	count = int(os.environ.get("NATSD_SEEDS") or (1 if "NATSD_SEED" in os.environ else 1000 if LONG else 0))
+	first, count = first_and_count()
 	end = time.monotonic() + float(os.environ.get("NATSD_SECONDS", "10"))
 	for played in itertools.count(1):
 		plan = Plan(first + played - 1, mixed)
