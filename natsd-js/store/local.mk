@@ -38,6 +38,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/subject/sums_build.c natsd-js/store/subject/sums_build.h \
 	natsd-js/store/subject/sums_page.c natsd-js/store/subject/sums_page.h \
 	natsd-js/store/subject/sums_run.c natsd-js/store/subject/sums_run.h \
+	natsd-js/store/subject/sums_prune.c natsd-js/store/subject/sums_prune.h \
 	natsd-js/store/subject/sums_scan.c natsd-js/store/subject/sums_scan.h \
 	natsd-js/store/subject/sums_priv.h natsd-js/store/subject/sums_write.c \
 	natsd-js/store/find/census.c natsd-js/store/find/census.h natsd-js/store/find/digest.c \

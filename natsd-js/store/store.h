@@ -257,7 +257,7 @@ size_t store_commit_max(const struct store *);
 
 /* store_events - the events of result.h that have happened since `seen`, which it updates.  The caller sees to commits. */
 struct store_seen {
-	uint64_t cuts, wipes, large_bytes, scours;
+	uint64_t cuts, wipes, large_bytes;
 	unsigned phase; /* of the checkpoint; 0: none runs */
 	unsigned segments, recounts;
 	bool awaits_space;
@@ -487,14 +487,15 @@ enum result stream_remove(struct stream *, uint64_t seq, struct err *);
 
 /*
  * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The state
- *	file is written anew, and so is the index if the subject has no other message.  The
+ *	file is written anew, its id leaves the log of ids but stays known, and its subject leaves the index if it has no other message.  The
  *	removal is durable with its ticket, the erasure when stream_is_erased(*cut).
- * stream_resume_erasure - for one that an earlier life has not seen to its end; returns the cut.
+ * stream_resume_erasure - for one that an earlier life has not seen to its end; returns the cut.  The subject is not
+ *	known any more, so the whole index is written anew.
  * stream_erasure_obstacle - why waiting for an erasure is of no use now; NULL: it is.
  * store_cuts - the last checkpoint that has succeeded, except for fenced streams.
  */
 enum result stream_erase(struct stream *, uint64_t seq, uint64_t *cut, struct err *);
-uint64_t stream_resume_erasure(struct stream *);
+uint64_t stream_resume_erasure(struct stream *, uint64_t seq);
 bool stream_is_erased(const struct stream *, uint64_t cut);
 const char *stream_erasure_obstacle(const struct stream *);
 uint64_t store_cuts(const struct store *);

@@ -22,14 +22,12 @@ unsigned
 store_events(const struct store *store, struct store_seen *seen)
 {
 	struct store_seen was = *seen;
-	struct sums *index = store->subjects->index;
 	bool room;
 
 	*seen = (struct store_seen){ store->cuts_begun, journal_wiped(store->journal),
-		store->shared->owners[0]->blocks->all_large_bytes,
-		index == NULL ? 0 : sums_scoured(index) + sums_scour_failed(index), store->phase,
+		store->shared->owners[0]->blocks->all_large_bytes, store->phase,
 		journal_free_segments(store->journal), store->subjects->recounts_ended, store_awaits_space(store) };
-	room = seen->cuts != was.cuts || seen->phase != was.phase || seen->wipes != was.wipes || seen->scours != was.scours ||
+	room = seen->cuts != was.cuts || seen->phase != was.phase || seen->wipes != was.wipes ||
 	    seen->large_bytes < was.large_bytes || seen->segments > was.segments ||
 	    (was.awaits_space && !seen->awaits_space);
 	return ((room ? WAIT_ROOM : 0u) | (seen->recounts != was.recounts ? WAIT_READ | WAIT_STREAM : 0u));

@@ -13,7 +13,7 @@ annex_write(struct json_out *j, struct js_stream *s)
 	json_ku64(j, "last_seq", stream_last_seq(s->stored));
 	if (!message_last_waits(s)) { /* else the reader keeps what it knows */
 		json_ki64_oe(j, "last_time", message_last_time(s));
-		json_kstr_oe(j, "last_id", buf_str(&message_last_used(s)->id));
+		json_kstr_oe(j, "last_id", message_lasting_id(message_last_used(s)));
 	}
 	STEPS_UNIT(sources_write_positions(j, s));
 	json_object_end(j);

@@ -18,6 +18,7 @@ struct last_message {
 	bool known; /* read from the store at the first need */
 	int64_t time;
 	struct buf id;
+	bool is_erased; /* with its message: a publish may still expect the id, but it is written nowhere */
 	struct dirty dirty;
 };
 

@@ -17,11 +17,18 @@
 
 /* ---- the last sequence ---- */
 
+struct str
+message_lasting_id(const struct last_message *last)
+{
+	return (last->is_erased ? STR("") : buf_str(&last->id));
+}
+
 static enum result
 flush_last(struct dirty *d)
 {
 	struct js_stream *s = OWNER_OF(d, struct js_stream, last.dirty);
-	size_t bytes = 16 + s->last.id.len;
+	struct str id = message_lasting_id(&s->last);
+	size_t bytes = 16 + id.n;
 	struct buf *value = &s->lane->scratch;
 	struct wr out;
 
@@ -29,7 +36,7 @@ flush_last(struct dirty *d)
 	out = wr_of(must_have(buf_room(value, bytes)), bytes);
 	wr_u64(&out, stream_last_seq(s->stored));
 	wr_u64(&out, (uint64_t)s->last.time);
-	wr_bytes(&out, s->last.id.data, s->last.id.len);
+	wr_bytes(&out, id.p, id.n);
 	value->len = bytes;
 	return (js_stream_flush(s, LAST_KEY, buf_str(value)));
 }
@@ -38,6 +45,7 @@ static void
 set_last(struct js_stream *s, int64_t time, struct str id)
 {
 	s->last.known = true;
+	s->last.is_erased = false;
 	s->last.time = time;
 	s->last.id.len = 0;
 	if (id.n > 0)
@@ -97,7 +105,7 @@ store_last(struct js_stream *s)
 void
 message_restore_last(struct js_stream *s, int64_t time, struct str id)
 {
-	if (!message_last_waits(s) && message_last_used(s)->time == time && str_eq(buf_str(&s->last.id), id))
+	if (!message_last_waits(s) && message_last_used(s)->time == time && str_eq(message_lasting_id(&s->last), id))
 		return;
 	set_last(s, time, id);
 	store_last(s);
@@ -110,7 +118,8 @@ message_erase_id(struct js_stream *s, uint64_t seq)
 	struct str value;
 
 	if (seq == stream_last_seq(s->stored)) {
-		set_last(s, message_last_time(s), STR_NONE);
+		s->last.time = message_last_time(s);
+		s->last.known = s->last.is_erased = true;
 		store_last(s);
 	} else if (stream_get(s->stored, LAST_KEY, &value) == RESULT_OK) {
 		struct rd in = rd_of(value.p, value.n);

@@ -94,6 +94,7 @@ void publish_nak(struct request *, const struct api_failure *);
 /* message_last_used - the id and time that go with the stream's last sequence (message.c).  They are
  *	unknown while message_last_waits. */
 const struct last_message *message_last_used(struct js_stream *);
+struct str message_lasting_id(const struct last_message *); /* its id, unless that was erased */
 bool message_last_waits(struct js_stream *); /* for the disk, from which it has to be read */
 int64_t message_last_time(struct js_stream *); /* also without that record; 0: unknown */
 void message_erase_id(struct js_stream *, uint64_t seq); /* of a message that was erased */

@@ -702,7 +702,7 @@ tasks_load(struct js_stream *s)
 	for (struct rd in = rd_of(value.p, value.n); task_decode(&in, &t, s->lane->epoch);) {
 		/* Cuts count from the opening of the store. */
 		if (t.kind == TASK_ERASE)
-			t.seq = stream_resume_erasure(s->stored);
+			t.seq = stream_resume_erasure(s->stored, t.keep);
 		enqueue(s, &t);
 	}
 }
@@ -789,5 +789,5 @@ removal_apply(struct proposal *p)
 	if (!p->removal.erase)
 		return;
 	message_erase_id(p->stream, p->removal.seq);
-	enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut });
+	enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut, .keep = p->removal.seq });
 }

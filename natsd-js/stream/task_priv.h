@@ -17,7 +17,8 @@ struct task {
 	struct filter filter; /* from TASK_START to TASK_REQUEUE its text is the consumer's name */
 	struct sweep_progress sweep;
 	uint64_t seq; /* a purge, roll-ups: below it; a sweep: from it; an erasure: the store's cut; else: the consumer's id */
-	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery; roll-ups: from it */
+	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery; roll-ups: from it;
+			* an erasure: its message */
 	uint64_t purged;
 	bool of_header; /* a purge that message `seq` of an atomic batch asks for with `Nats-Rollup: sub`; not stored */
 	struct purge_followers followers; /* once a purge has removed its messages */

@@ -390,41 +390,46 @@ stream_replay_advance(struct stream *s, struct str record)
 	return (stream_apply_advance(s, last));
 }
 
-/* The state file is a log, in which replaced values stay. */
-static void
-erase_derived(struct stream *s, bool was_last_of_subject)
-{
-	stream_renew_state(s);
-	if (was_last_of_subject)
-		stream_sums_erase(s);
-}
-
 enum result
 stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 {
 	struct store_message m;
 	enum result result = stream_load(s, seq, &m, err);
-	const struct subject_sum *sum;
-	bool is_last;
+	const struct subject_sum *sum = NULL;
+	struct str key = STR_NONE;
+	char room[SUMS_KEY_MAX];
+	bool may_be_last;
 
 	if (result != RESULT_OK && result != RESULT_DAMAGED)
 		return (result);
-	sum = result == RESULT_OK && !s->sums->doubtful ? stream_sum(s, m.subject) : NULL;
-	is_last = sum == NULL || sum->count == 1;
+	if (result == RESULT_OK) {
+		key = sums_key(m.subject, room);
+		sum = s->sums->doubtful ? NULL : stream_sum(s, m.subject);
+	}
+	may_be_last = sum == NULL || sum->count == 1;
+	if (stream_ids_erase_reserve(s) != 0)
+		return (store_no_memory(err));
 	/* The place of a damaged record is not known, so it can only be removed. */
 	result = result == RESULT_DAMAGED ? stream_remove(s, seq, err) : put_sequence(s, STORE_J_ERASE, seq, err);
-	if (result == RESULT_OK)
-		erase_derived(s, is_last);
+	if (result == RESULT_OK) {
+		stream_renew_state(s); /* The state file is a log, in which replaced values stay. */
+		stream_ids_erase(s, seq);
+		if (may_be_last)
+			stream_sums_erase(s, key);
+	}
 	if (result == RESULT_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
 		*cut = store_cut_soon(s->store);
 	return (result);
 }
 
 uint64_t
-stream_resume_erasure(struct stream *s)
+stream_resume_erasure(struct stream *s, uint64_t seq)
 {
 	stream_before_change(s);
-	erase_derived(s, true);
+	stream_renew_state(s);
+	if (stream_ids_erase_reserve(s) == 0)
+		stream_ids_erase(s, seq);
+	stream_sums_erase(s, STR_NONE);
 	stream_touch(s);
 	return (store_cut_soon(s->store));
 }

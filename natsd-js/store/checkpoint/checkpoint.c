@@ -432,15 +432,10 @@ store_checkpoint(struct store *store, struct err *err)
 {
 	struct steps_held held = steps_hold();
 	enum result result = checkpoint(store, err);
-	struct errand *scour;
 
 	if (result == RESULT_OK && space_hurry_trial(store)) {
 		checkpoint_errand(store, reserve_errand(store, mono_now()));
 		result = cut_wait(store, err);
-	}
-	while (!checkpoint_runs(store) && store_sums_scours(store) && (scour = store_sums_tidying(store, mono_now())) != NULL) {
-		checkpoint_errand(store, scour);
-		(void)cut_wait(store, NULL);
 	}
 	steps_release(held);
 	return (result);

@@ -24,7 +24,7 @@ stream_erasure_obstacle(const struct stream *s)
 {
 	if (stream_fenced(s) != NULL)
 		return (stream_fenced(s));
-	return (stream_sums_scour_fails(s) ? "the subject index cannot be rewritten; the disk is full or failing" : NULL);
+	return (s->sums->erasure == ERASURE_FAILED ? "the subject index cannot be written; the disk is full or failing" : NULL);
 }
 
 bool

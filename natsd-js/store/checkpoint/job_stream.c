@@ -118,7 +118,7 @@ blocks_do(const struct job_place *at, struct job_group *g)
 	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next)) {
 		if (job_blocks_sync(disk, &j->job.blocks, &err) != 0)
 			job_fail(&j->job, &err);
-		if (job_ids_sync(disk, &j->ids, &err) != 0)
+		if (job_ids_sync(disk, &j->ids, &err) != 0 || (!j->job.failed && job_ids_erase(disk, j->job.folder, j->job.uid, &j->ids, &err) != 0))
 			job_fail(&j->job, &err);
 	}
 	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
@@ -137,6 +137,9 @@ sums_do(const struct job_place *at, struct job_group *g)
 		if (j->sums.wanted && !j->job.failed)
 			batches[n++] = sums_job_batch(&j->sums, j->job.uid);
 	g->index_failed = n > 0 && sums_write(at->sums, batches, n, NULL) != 0;
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL && !g->index_failed; j = as_stream_job(j->job.next))
+		if (j->sums.wanted && !j->job.failed)
+			sums_job_erase(&j->sums, at->sums, j->job.uid);
 	if (n > 0)
 		sums_good(at->sums);
 }

@@ -4,7 +4,8 @@
  *
  * An id is known from its message on for the window, whatever becomes of the message: 128 bits of
  * its hash, with sequence and time.  On the disk that is a log, whose files go when all they say is
- * over.  The log is read when somebody asks for the first time after the store was opened.
+ * over.  The id of an erased message leaves the log, so it is known only until the store is closed.
+ * The log is read when somebody asks for the first time after the store was opened.
  *
  * Ids are looked up in parts: hash tables of a fixed size, filled one after the other and dropped
  * whole, so that nothing is ever rehashed.  A Bloom filter of each part answers most lookups, also
@@ -43,7 +44,7 @@ struct id_entry {
 };
 
 struct id_file { /* a piece of the log */
-	uint32_t number, bytes, link;
+	uint32_t number, bytes;
 	int64_t first_time, last_time;
 };
 
@@ -97,6 +98,8 @@ struct ids {
 	bool known;	     /* the whole log is in the parts */
 	struct ids_reading reading;
 	struct id_list fresh, flight; /* the end of the log: not in a file yet; on its way there */
+	uint64_t *erased; /* sequences whose entries have to leave the files; the parts keep them */
+	uint32_t erased_count, erased_room;
 	struct id_file files[IDS_FILES];
 	uint32_t file_count;
 	uint32_t last_file; /* number; never used again */

@@ -55,12 +55,11 @@ copy_record(struct stream *s, int handle, const struct id_file *from)
 	n = record_length(&r);
 	if (n == 0 || (to = buf_room(&c->bytes, n)) == NULL)
 		return (-1);
-	r.link = c->to.link;
+	r.link = 0;
 	record_encode(to, record_place(s->uid, RECORD_IN_IDS, c->to.number, c->to.bytes), &r);
 	c->bytes.len += n;
 	c->offset += (uint32_t)n;
 	c->to.bytes += (uint32_t)n;
-	c->to.link = (uint32_t)r.check;
 	steps_take(32 + 3 * n / STEPS_BYTES);
 	return (0);
 }
@@ -100,7 +99,7 @@ copy_tables(struct stream *s)
 	int result = -1;
 
 	if (stream_ids_list(s, &all, NULL) == RESULT_OK) {
-		c->bytes.len = c->to.bytes = c->to.link = 0;
+		c->bytes.len = c->to.bytes = 0;
 		result = stream_ids_encode(s, &all, &c->to, &c->bytes);
 	}
 	free(all.list);

@@ -90,6 +90,7 @@ stream_ids_free(struct stream *s)
 		return;
 	write_cache_count(s->store, -((int64_t)s->ids->fresh.count + s->ids->flight.count) * IDS_ENTRY_BYTES);
 	ids_copy_forget(s->ids);
+	free(s->ids->erased);
 	ids_free(s->ids, store_discards(s->store));
 	stream_ids_count(s);
 	free(s->ids);
@@ -375,11 +376,12 @@ gather(struct ids *ids)
 	return (0);
 }
 
+/* It has no link, which would let a guess at an erased id of the record before it be confirmed. */
 static int
 put_record(struct stream *s, struct buf *to, struct id_file *f, const struct id_entry *list,
     uint32_t count)
 {
-	struct record r = { .type = RECORD_IDS, .link = f->link, .seq = count };
+	struct record r = { .type = RECORD_IDS, .seq = count };
 	struct buf payload = BUF_INIT(RECORD_MAX);
 	struct wr out;
 	uint8_t *p = buf_room(&payload, (size_t)count * IDS_ENTRY_BYTES);
@@ -401,7 +403,6 @@ put_record(struct stream *s, struct buf *to, struct id_file *f, const struct id_
 		to->len += n;
 		steps_take_bytes(3 * n);
 		f->bytes += (uint32_t)n;
-		f->link = (uint32_t)r.check;
 	}
 	buf_free(&payload);
 	return (p == NULL ? -1 : 0);
@@ -447,16 +448,14 @@ cut_copy(struct stream *s, struct ids_job *j)
 	return (0);
 }
 
-int
-stream_ids_cut(struct stream *s, struct ids_job *j)
+static int
+cut_log(struct stream *s, struct ids_job *j)
 {
 	struct ids *ids = s->ids;
 	struct id_list all = { .count = 0 };
 	bool whole;
 	int result;
 
-	if (ids == NULL)
-		return (0);
 	j->bytes = BUF_INIT((size_t)1 << 30);
 	files_drop(ids);
 	cut_unlink(ids, j);
@@ -493,6 +492,52 @@ stream_ids_cut(struct stream *s, struct ids_job *j)
 	return (0);
 }
 
+/* Returns how many files the log has once the job has succeeded. */
+static uint32_t
+coming_files(const struct ids *ids, struct id_file files[IDS_FILES])
+{
+	uint32_t count = ids->alone ? 0 : ids->file_count;
+
+	memcpy(files, ids->files, sizeof(ids->files));
+	if (ids->is_writing && count > 0 && files[count - 1].number == ids->writing.number)
+		files[count - 1] = ids->writing;
+	else if (ids->is_writing && count < IDS_FILES)
+		files[count++] = ids->writing;
+	return (count);
+}
+
+static int
+cut_erasures(const struct ids *ids, struct ids_job *j)
+{
+	if (ids->erased_count == 0)
+		return (0);
+	if ((j->erasure = malloc(sizeof(*j->erasure) + ids->erased_count * sizeof(*ids->erased))) == NULL)
+		return (-1);
+	j->erasure->file_count = coming_files(ids, j->erasure->files);
+	j->erasure->count = ids->erased_count;
+	memcpy(j->erasure->seqs, ids->erased, ids->erased_count * sizeof(*ids->erased));
+	return (0);
+}
+
+int
+stream_ids_cut(struct stream *s, struct ids_job *j)
+{
+	return (s->ids != NULL && (cut_log(s, j) != 0 || cut_erasures(s->ids, j) != 0) ? -1 : 0);
+}
+
+int
+stream_ids_erase_reserve(struct stream *s)
+{
+	return (s->ids == NULL ? 0 : ARRAY_RESERVE(s->ids->erased, s->ids->erased_room, s->ids->erased_count + 1));
+}
+
+void
+stream_ids_erase(struct stream *s, uint64_t seq)
+{
+	if (s->ids != NULL && !s->store->options.in_memory)
+		s->ids->erased[s->ids->erased_count++] = seq;
+}
+
 void
 stream_ids_cut_done(struct stream *s)
 {
@@ -516,12 +561,16 @@ stream_ids_landed(struct stream *s, const struct ids_job *j, bool failed)
 		return;
 	if (failed) {
 		/* A file that failed is never written again; what it should hold is still here. */
-		ids->renew |= j->wanted;
+		ids->renew |= j->wanted || j->erasure != NULL;
 		ids->is_writing = ids->alone = false;
 		ids->changed = true;
 		return;
 	}
 	ids->unlink_from = j->unlink_to;
+	if (j->erasure != NULL) {
+		ids->erased_count -= j->erasure->count;
+		memmove(ids->erased, ids->erased + j->erasure->count, ids->erased_count * sizeof(*ids->erased));
+	}
 	if (!j->wanted)
 		return;
 	ids->renew = false;
@@ -546,21 +595,16 @@ stream_ids_state(const struct stream *s, uint8_t *to, uint32_t *first)
 {
 	const struct ids *ids = s->ids;
 	struct wr out = wr_of(to, IDS_STATE_MAX);
-	uint32_t count = ids->alone ? 0 : ids->file_count;
-	struct id_file files[IDS_FILES + 1];
+	struct id_file files[IDS_FILES];
+	uint32_t count = coming_files(ids, files);
 
-	memcpy(files, ids->files, sizeof(ids->files));
-	if (ids->is_writing && count > 0 && files[count - 1].number == ids->writing.number)
-		files[count - 1] = ids->writing;
-	else if (ids->is_writing && count < IDS_FILES)
-		files[count++] = ids->writing;
 	*first = count > 0 ? files[0].number : ids->last_file + 1;
 	wr_u32(&out, ids->last_file);
 	wr_u32(&out, count);
 	for (uint32_t i = 0; i < count; i++) {
 		wr_u32(&out, files[i].number);
 		wr_u32(&out, files[i].bytes);
-		wr_u32(&out, files[i].link);
+		wr_u32(&out, 0);
 		wr_u64(&out, (uint64_t)files[i].first_time);
 		wr_u64(&out, (uint64_t)files[i].last_time);
 	}
@@ -588,7 +632,7 @@ stream_ids_load(struct stream *s, struct str payload)
 
 		f->number = rd_u32(&in);
 		f->bytes = rd_u32(&in);
-		f->link = rd_u32(&in);
+		(void)rd_u32(&in); /* a link */
 		f->first_time = (int64_t)rd_u64(&in);
 		f->last_time = (int64_t)rd_u64(&in);
 		ids->latest = MAX(ids->latest, f->last_time);

@@ -15,12 +15,19 @@ struct store_ids {
 	bool dropped; /* some stream may have files of parts that are gone */
 };
 
+struct ids_erasure {
+	struct id_file files[IDS_FILES];
+	uint32_t file_count, count;
+	uint64_t seqs[];
+};
+
 struct ids_job { /* the part of one stream in a checkpoint */
 	bool wanted, is_new;
 	struct buf bytes; /* for the file of that number, at that place */
 	uint32_t number;
 	uint64_t at;
 	uint32_t unlink_from, unlink_to; /* files that go, but for the last */
+	struct ids_erasure *erasure; /* NULL: none */
 	int handle;
 	bool is_open; /* The handle waits for job_ids_sync. */
 };
@@ -48,6 +55,10 @@ enum result stream_ids_prepare(struct stream *, int64_t time, struct err *);
 void stream_ids_put(struct stream *, struct str id, uint64_t seq, int64_t time);
 enum result stream_ids_list(struct stream *, struct id_list *, struct err *);
 int stream_ids_cut(struct stream *, struct ids_job *);
+/* stream_ids_erase - the next checkpoint overwrites the entry of this message in the log.  stream_ids_erase_reserve comes
+ * first; -1: no memory. */
+int stream_ids_erase_reserve(struct stream *);
+void stream_ids_erase(struct stream *, uint64_t seq);
 void stream_ids_cut_done(struct stream *); /* The state file's batch is encoded. */
 void stream_ids_renew(struct stream *);	   /* The next checkpoint moves the log to a new file. */
 void stream_ids_landed(struct stream *, const struct ids_job *, bool failed);
@@ -97,6 +108,7 @@ bool ids_spill_is_named(const char *name);
 void ids_file_name(char name[IDS_NAME_BYTES], uint32_t number);
 int job_ids_write(struct disk *, int folder, struct ids_job *, struct err *);
 int job_ids_sync(struct disk *, struct ids_job *, struct err *);
+int job_ids_erase(struct disk *, int folder, uint64_t uid, const struct ids_job *, struct err *); /* after the sync */
 int job_ids_unlink(struct disk *, int folder, struct ids_job *, struct err *);
 void ids_job_free(struct ids_job *);
 

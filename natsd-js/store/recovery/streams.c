@@ -78,7 +78,7 @@ stream_free(struct stream *s)
 	stream_unstick(s);
 	store_handles_drop(s->store, s->uid, 0);
 	block_list_free(s);
-	stream_sums_clear(s);
+	stream_sums_free(s);
 	stream_ids_free(s);
 	small_free(s);
 	catalogue_forget(s);

@@ -16,6 +16,7 @@
 #define SUMS_BEHIND_LEAST 512u
 #define SUMS_BEHIND_MOST 131072u /* setting more apart would hold up the owner */
 #define VERIFY_AT_ONCE 1000u
+#define STAGED_BYTES_MAX ((size_t)1 << 30)
 
 static void
 staged_drop(struct stream *s)
@@ -32,6 +33,13 @@ stream_sums_clear(struct stream *s)
 	staged_drop(s);
 	s->sums->clear = true;
 	stream_void_filters(s);
+}
+
+void
+stream_sums_free(struct stream *s)
+{
+	stream_sums_clear(s);
+	buf_free(&s->sums->erased.keys);
 }
 
 void
@@ -66,40 +74,78 @@ stream_sums_emptied(struct stream *s)
 	s->sums->recount = (struct recount){ .state = RECOUNT_NOT_BEGUN };
 }
 
-void
-stream_sums_erase(struct stream *s)
+static bool
+is_pending(const struct sums_erasure *e)
 {
+	return (e->unknown || e->keys.len > 0);
+}
+
+static void
+erasure_add(struct sums_erasure *e, const void *keys, size_t n)
+{
+	e->keys.max = STAGED_BYTES_MAX;
+	e->unknown |= n > 0 && buf_add(&e->keys, keys, n) != 0;
+}
+
+void
+stream_sums_erase(struct stream *s, struct str key)
+{
+	uint8_t bytes[sizeof(uint16_t) + SUMS_KEY_MAX];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
 	if (s->messages == 0)
 		pattern_set(&s->sums->pattern, STR(">"));
-	if (s->store->subjects->index != NULL)
-		s->sums->erased_cut = s->sums->cut + 1;
+	if (s->store->subjects->index == NULL)
+		return;
+	if (key.p != NULL)
+		wr_str16(&out, key);
+	erasure_add(&s->sums->erased, bytes, wr_len(&out));
+	s->sums->erased.unknown |= key.p == NULL;
+	if (s->sums->erasure == ERASURE_FAILED)
+		s->sums->erasure = ERASURE_IDLE;
 }
 
 bool
 stream_sums_are_erased(const struct stream *s)
 {
-	return (s->sums->erased_cut == 0 && (s->sums->scour == 0 || sums_scoured(s->store->subjects->index) >= s->sums->scour));
+	return (s->sums->erasure == ERASURE_IDLE && !is_pending(&s->sums->erased));
 }
 
-bool
-stream_sums_scour_fails(const struct stream *s)
-{
-	return (s->sums->erased_cut == 0 && !stream_sums_are_erased(s) && sums_scour_failed(s->store->subjects->index) >= s->sums->scour);
-}
-
-/* Until a whole batch has landed, the removal of the subject may be among the sums that are left. */
+/* Unless the batch is whole, the removal of a subject may be among the sums that are left. */
 static void
-scour_if_due(struct stream *s, const struct sums_job *j, bool failed)
+erasure_cut(struct stream *s, struct sums_job *j)
 {
-	if (s->sums->erased_cut == 0)
+	j->erasure = RESULT_NONE;
+	if (!j->whole || !is_pending(&s->sums->erased))
 		return;
-	if (failed || !j->whole || j->cut < s->sums->erased_cut) {
-		stream_touch(s);
-		return;
+	j->erased = s->sums->erased;
+	s->sums->erased = (struct sums_erasure){ .unknown = false };
+	s->sums->erasure = ERASURE_IN_JOB;
+}
+
+void
+sums_job_erase(struct sums_job *j, struct sums *index, uint64_t uid)
+{
+	if (is_pending(&j->erased))
+		j->erasure = sums_erase(index, uid, &j->erased);
+}
+
+/* After any failure the removal of a subject is written again, and with it its key. */
+static void
+erasure_landed(struct stream *s, const struct sums_job *j, bool index_failed, bool job_failed)
+{
+	if (is_pending(&j->erased)) {
+		s->sums->erasure = index_failed || j->erasure == RESULT_ERROR ? ERASURE_FAILED : ERASURE_IDLE;
+		if (job_failed || j->erasure != RESULT_OK) {
+			erasure_add(&s->sums->erased, j->erased.keys.data, j->erased.keys.len);
+			s->sums->erased.unknown |= j->erased.unknown;
+		}
 	}
-	s->sums->erased_cut = 0;
-	s->sums->scour = s->store->subjects->scour = sums_scour(s->store->subjects->index);
-	s->store->subjects->tidying = true;
+	if (!is_pending(&s->sums->erased))
+		return;
+	stream_touch(s);
+	if (!j->whole && !s->sums->doubtful && !index_failed && s->sums->subjects.behind == 0)
+		(void)store_cut_soon(s->store);
 }
 
 void
@@ -421,7 +467,6 @@ stream_sums_wait(struct stream *s)
 
 #define SUMS_AT_ONCE 65536u
 #define UNSTAGED_MAX 4096u /* sums that a cut encodes itself */
-#define STAGED_BYTES_MAX ((size_t)1 << 30)
 
 /* Of one stream in one checkpoint: their copies take about a tenth of the cache. */
 static size_t
@@ -499,6 +544,7 @@ stream_sums_cut(struct stream *s, struct sums_job *j, uint64_t state_commit)
 	j->whole = t->dirty == 0 && !s->sums->doubtful;
 	j->point = (struct sums_point){ .subjects = t->count, .life = s->store->id + state_commit };
 	s->sums->clear = false;
+	erasure_cut(s, j);
 	return (0);
 }
 
@@ -519,6 +565,7 @@ void
 sums_job_free(struct sums_job *j)
 {
 	buf_free(&j->batch);
+	buf_free(&j->erased.keys);
 }
 
 /* All that were set apart in this cut or a later one. */
@@ -544,7 +591,7 @@ stream_sums_landed(struct stream *s, const struct sums_job *j, bool index_failed
 	else if (!failed && s->store->subjects->failing)
 		store_report(s->store, false, "the index is written again");
 	s->store->subjects->failing = index_failed;
-	scour_if_due(s, j, failed);
+	erasure_landed(s, j, index_failed, job_failed);
 	if (!failed) {
 		s->sums->landed = j->cut;
 		s->store->subjects->trimming |= !s->sums->doubtful && subjects_sweep_begin(t);
@@ -636,14 +683,6 @@ tidying_end(struct errand *errand, struct store *store)
 	if (store != NULL)
 		store->subjects->tidying = ((struct tidying *)errand)->more;
 	free(errand);
-}
-
-bool
-store_sums_scours(const struct store *store)
-{
-	const struct subject_cache *c = store->subjects;
-
-	return (c->tidying && !c->recounting && sums_scoured(c->index) < c->scour);
 }
 
 struct errand *

@@ -24,8 +24,8 @@ struct stream_sums {
 	uint32_t cut, landed; /* batches that were set apart, and written */
 	struct buf staged;    /* sums that are encoded for the next batch */
 	size_t staged_count;
-	uint32_t erased_cut; /* the first that can tell the index of an erased subject; 0: none waits for that */
-	uint64_t scour;	     /* of sums_scour, for those that it knows of */
+	struct sums_erasure erased; /* waits for a job */
+	enum { ERASURE_IDLE, ERASURE_IN_JOB, ERASURE_FAILED } erasure;
 };
 
 struct subject_cache { /* of one owner */
@@ -43,7 +43,6 @@ struct subject_cache { /* of one owner */
 	bool recount_advanced; /* in the last turn, without a late read */
 	bool tidying;	       /* the index is dropping its void keys */
 	struct mono tidy_at;
-	uint64_t scour; /* the last one that was asked for */
 };
 
 struct sums_job { /* the part of one stream in a checkpoint */
@@ -52,6 +51,8 @@ struct sums_job { /* the part of one stream in a checkpoint */
 	uint32_t cut;
 	struct buf batch; /* of sums_put */
 	struct sums_point point;
+	struct sums_erasure erased; /* taken from the stream */
+	enum result erasure; /* of sums_erase; RESULT_NONE: it has not run */
 };
 
 /* stream_sum - of a subject that has messages; NULL.  stream_sum_get - also when it has none; NULL:
@@ -81,15 +82,16 @@ void stream_sums_see(struct stream *, struct str subject, const struct subject_s
 void stream_sums_emptied(struct stream *);
 void stream_sums_replay(struct stream *, uint64_t commit);
 /* stream_sums_erase - the last message of a subject was erased, so its text has to leave the pattern and the index.
- * stream_sums_are_erased - it has.  stream_sums_scour_fails - an attempt has failed; the next follow once a second. */
-void stream_sums_erase(struct stream *);
+ *	It takes the subject's sums_key, or STR_NONE if that is not known.
+ * stream_sums_are_erased - it has.  After ERASURE_FAILED each checkpoint tries again. */
+void stream_sums_erase(struct stream *, struct str key);
 bool stream_sums_are_erased(const struct stream *);
-bool stream_sums_scour_fails(const struct stream *);
 void store_sums_open(struct store *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
 int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit);  /* -1: no memory */
 /* sums_job_seal - the checkpoint's commit is known.  sums_job_batch - returns what sums_write takes.
  * stream_sums_landed - the index can be rebuilt, so its failure does not fail the stream's job. */
+void sums_job_erase(struct sums_job *, struct sums *, uint64_t uid); /* after its batch is written */
 void sums_job_seal(struct sums_job *, uint64_t commit);
 struct sums_batch sums_job_batch(struct sums_job *, uint64_t uid);
 void stream_sums_landed(struct stream *, const struct sums_job *, bool index_failed, bool job_failed);
@@ -99,10 +101,10 @@ void store_sums_tend(struct store *); /* in each turn: a slice of that */
 /* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
 struct errand *store_sums_renewal(struct store *);
 struct errand *store_sums_tidying(struct store *, struct mono now); /* likewise, that drops its void keys */
-bool store_sums_scours(const struct store *); /* that errand is due at once, for an erasure */
 /* store_sums_stage - before a checkpoint: encodes dirty sums for it, until few are left. */
 enum result store_sums_stage(struct store *);
 void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */
+void stream_sums_free(struct stream *);
 void stream_sums_damaged(struct stream *); /* logs the damage of its index, and requests a recount */
 void store_sums_verify(struct store *);  /* in each turn: a slice of what the index held at opening */
 /* stream_sums_reach - its dirty sums take so many quarters of their room.  stream_sums_wait - all of it. */

@@ -35,6 +35,14 @@ key_of(struct str subject, char room[SUMS_KEY_MAX])
 	return ((struct str){ room, SUMS_KEY_MAX });
 }
 
+struct str
+sums_key(struct str subject, char room[SUMS_KEY_MAX])
+{
+	struct str key = key_of(subject, room);
+
+	return ((struct str){ memmove(room, key.p, key.n), key.n });
+}
+
 bool
 sums_key_is_of(struct str key, struct str subject)
 {
@@ -259,32 +267,14 @@ sums_is_untidy(struct sums *s)
 	pthread_mutex_unlock(&s->lock);
 	if (mono_before(mono_add_ms(s->reader.now, CACHE_IDLE_MS), mono_now()))
 		run_cache_clear(&s->reader);
-	return (s->scours_done < s->scours_asked || (s->asked_keys < before + VOID_KEPT / 4 &&
-	    (s->has_leftovers || (s->changed && s->asked_keys > VOID_KEPT))));
+	return (s->asked_keys < before + VOID_KEPT / 4 &&
+	    (s->has_leftovers || (s->changed && s->asked_keys > VOID_KEPT)));
 }
 
 uint64_t
 sums_merge_bytes(struct sums *s)
 {
 	return (s->merge_bytes);
-}
-
-uint64_t
-sums_scour(struct sums *s)
-{
-	return (++s->scours_asked);
-}
-
-uint64_t
-sums_scoured(struct sums *s)
-{
-	return (s->scours_done);
-}
-
-uint64_t
-sums_scour_failed(struct sums *s)
-{
-	return (s->scours_failed);
 }
 
 uint64_t

@@ -4,7 +4,7 @@
  * The index holds nothing that the blocks lack.  It verifies all that it reads, and knows
  * for each stream up to which commit of the journal its sums count.
  *
- * sums_write, sums_remove, sums_tidy, sums_good and sums_renew wait for the disk, on any thread.
+ * sums_write, sums_remove, sums_erase, sums_tidy, sums_good and sums_renew wait for the disk, on any thread.
  * The other calls are the owner's.
  * Within bounded reads (common/disk/bounded_read.h) they return WAIT_READ if the disk has not
  * answered in time.  That says nothing about the index, and voids a cursor.
@@ -26,6 +26,7 @@
 /* The key of a longer subject is its beginning and its hash. */
 #define SUMS_TEXT_MAX 400u
 #define SUMS_KEY_MAX (SUMS_TEXT_MAX + 8u)
+struct str sums_key(struct str subject, char room[SUMS_KEY_MAX]); /* lies in `room` */
 bool sums_key_is_of(struct str key, struct str subject);
 uint64_t sums_key_hash(struct str key); /* the subject_hash() of its subject */
 
@@ -131,11 +132,15 @@ enum result sums_tidy(struct sums *);
 uint64_t sums_merge_bytes(struct sums *);
 
 /*
- * sums_scour - asks sums_tidy to write all files anew, without the subjects that are removed by now.  Returns a number.
- * sums_scoured - the last number for which that is done.  sums_scour_failed - the last for which an attempt has failed.
+ * sums_erase - after a write that has given the stream a point with a commit: the keys leave all files of the index,
+ *	except those that have messages.  That writes a few pages for each key, and replaces the base.  For `unknown` keys, or
+ *	if a run cannot be edited, all runs are merged instead.
+ *	WAIT_READ: a slow read keeps it from beginning.  After RESULT_ERROR the erasure has to be repeated.
  */
-uint64_t sums_scour(struct sums *);
-uint64_t sums_scoured(struct sums *);
-uint64_t sums_scour_failed(struct sums *);
+struct sums_erasure { /* zeroed: none */
+	struct buf keys; /* each a str16 */
+	bool unknown;	 /* Any key without messages may be among them. */
+};
+enum result sums_erase(struct sums *, uint64_t uid, struct sums_erasure *);
 
 #endif

@@ -27,7 +27,6 @@ struct sums_writer {
 	unsigned rest; /* counts the chances to merge that are let pass after a failure */
 	struct sums_batch *removals; /* are not written yet */
 	uint32_t removal_count, removal_room;
-	uint64_t scouring; /* the request that the first merge serves; 0: none */
 	struct sums_run *retired; /* were replaced, and are still open */
 };
 
@@ -51,8 +50,6 @@ struct sums {
 	_Atomic bool changed;	  /* sums_tidy has not counted the void keys of `runs` yet */
 	_Atomic uint64_t merge_bytes; /* see sums_merge_bytes */
 	_Atomic bool has_leftovers; /* A removal or a retired run waits for sums_tidy. */
-
-	_Atomic uint64_t scours_asked, scours_done, scours_failed;
 
 	/* These are the owner's. */
 	struct run_reader reader;

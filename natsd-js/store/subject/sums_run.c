@@ -47,11 +47,16 @@ read_bytes(struct run_reader *reader, struct sums_run *r, void *to, size_t n, ui
 	return (bounded_reads_are_late() ? WAIT_READ : RESULT_ERROR);
 }
 
-static enum result
-read_page(struct run_reader *reader, struct sums_run *r, uint32_t number, uint8_t *page)
+enum result
+run_read_page(struct run_reader *reader, struct sums_run *r, uint32_t number, uint8_t *page)
 {
-	enum result result = read_bytes(reader, r, page, SUMS_PAGE, (uint64_t)number * SUMS_PAGE);
+	enum result result;
 
+	if (r->edited != NULL && r->edited_number == number) {
+		memcpy(page, r->edited, SUMS_PAGE);
+		return (RESULT_OK);
+	}
+	result = read_bytes(reader, r, page, SUMS_PAGE, (uint64_t)number * SUMS_PAGE);
 	steps_take(reader->coder == NULL ? PAGE_STEPS : SEALED_PAGE_STEPS);
 	if (result == RESULT_OK && page_open(&r->coding, reader->coder, number, page) != 0)
 		return (RESULT_ERROR);
@@ -111,7 +116,7 @@ read_sections(struct run_reader *reader, struct sums_run *r)
 	struct rd in = rd_of(page, SUMS_BODY);
 	uint32_t number, count;
 
-	if (read_page(reader, r, r->pages - 1, page) != RESULT_OK || rd_u8(&in) != PAGE_END ||
+	if (run_read_page(reader, r, r->pages - 1, page) != RESULT_OK || rd_u8(&in) != PAGE_END ||
 	    rd_u64(&in) != r->serial)
 		return (-1);
 	r->previous = rd_u64(&in);
@@ -120,7 +125,7 @@ read_sections(struct run_reader *reader, struct sums_run *r)
 	while (r->count < count) {
 		if (r->count % SECTIONS_IN_PAGE == 0) {
 			in = rd_of(page, SUMS_BODY);
-			if (read_page(reader, r, number++, page) != RESULT_OK ||
+			if (run_read_page(reader, r, number++, page) != RESULT_OK ||
 			    rd_u8(&in) != PAGE_SECTIONS)
 				return (-1);
 		}
@@ -193,13 +198,12 @@ run_section_from(const struct sums_run *r, uint64_t uid)
 	return (low < r->count ? &r->sections[low] : NULL);
 }
 
-/* Returns the number of the page below a branch that would have the key, or 0. */
-static uint32_t
-child_of(const uint8_t *branch, struct str key)
+uint32_t
+branch_child(const uint8_t *branch, struct str key, unsigned *link)
 {
 	bool found;
 	unsigned i = page_search(branch, key, &found);
-	struct str value = page_pair(branch, found || i == 0 ? i : i - 1).value;
+	struct str value = page_pair(branch, *link = found || i == 0 ? i : i - 1).value;
 	struct rd in = rd_of(value.p, value.n);
 
 	return (rd_u32(&in));
@@ -216,6 +220,8 @@ prefetch_page(const uint8_t *page)
 static enum result
 descend(struct run_reader *reader, struct run_cursor *c, const struct run_section *s, struct str key)
 {
+	unsigned link;
+
 	c->section = s;
 	for (uint32_t number = s->root, above = UINT32_MAX; number < above;) {
 		uint64_t id = s->run->coding.seed + number;
@@ -224,7 +230,7 @@ descend(struct run_reader *reader, struct run_cursor *c, const struct run_sectio
 		if (page != NULL || s->run->map.at != NULL)
 			prefetch_page(page != NULL ? page : s->run->map.at + (size_t)number * SUMS_PAGE);
 		if (page == NULL) {
-			enum result result = read_page(reader, s->run, number, c->page);
+			enum result result = run_read_page(reader, s->run, number, c->page);
 
 			if (result != RESULT_OK)
 				return (result);
@@ -235,7 +241,7 @@ descend(struct run_reader *reader, struct run_cursor *c, const struct run_sectio
 		above = c->number = number;
 		if (page[0] == PAGE_LEAF)
 			return (RESULT_OK);
-		number = child_of(page, key);
+		number = branch_child(page, key, &link);
 	}
 	return (RESULT_ERROR);
 }
@@ -303,7 +309,7 @@ run_next(struct run_reader *reader, struct run_cursor *c)
 	while (c->page[0] != PAGE_LEAF || c->next == page_count(c->page)) {
 		if (c->number + 1 >= c->section->root)
 			return (RESULT_NONE);
-		if ((result = read_page(reader, c->section->run, ++c->number, c->page)) != RESULT_OK ||
+		if ((result = run_read_page(reader, c->section->run, ++c->number, c->page)) != RESULT_OK ||
 		    (result = enter_leaf(c, 0)) != RESULT_OK)
 			return (result);
 	}

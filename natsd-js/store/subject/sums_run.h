@@ -1,5 +1,5 @@
 /*
- * sums_run - reads a *run*: a file of the subject index, which never changes once it has its name.
+ * sums_run - reads a *run*: a file of the subject index, which only an erasure changes once it has its name.
  *
  * A run has a *section* for each stream that it concerns: sorted pairs in leaves, a tree of
  * branches over them, and a Bloom filter.  An empty value removes the key from older runs.
@@ -45,6 +45,8 @@ struct sums_run {
 	int handle;
 	struct page_coding coding;
 	struct file_map map;
+	const uint8_t *edited; /* stands for the page of this number while that is written (sums_prune.h); may be NULL */
+	uint32_t edited_number;
 	struct sums_run *next_retired;
 };
 
@@ -67,6 +69,13 @@ uint64_t run_hash(const struct run_folder *, struct str key);
 struct sums_run *run_open(const struct run_folder *, struct coder *, uint64_t name);
 void run_close(struct sums_run *);
 void run_cache_clear(struct run_reader *);
+
+/*
+ * run_read_page - verifies the page, and decrypts it.
+ * branch_child - returns the number of the page below a branch that would have the key, or 0.  *link is its pair.
+ */
+enum result run_read_page(struct run_reader *, struct sums_run *, uint32_t number, uint8_t *page);
+uint32_t branch_child(const uint8_t *branch, struct str key, unsigned *link);
 
 /* run_section_from - returns the first section with at least this uid, or NULL. */
 const struct run_section *run_section_from(const struct sums_run *, uint64_t uid);

@@ -11,6 +11,7 @@
 #include "common/base/num.h"
 #include "common/disk/disk_wait.h"
 #include "natsd-js/store/subject/sums_priv.h"
+#include "natsd-js/store/subject/sums_prune.h"
 
 #define SMALL_SHARE 64u	 /* A new run takes in the newest ones, below this part of base_bytes. */
 #define MERGE_EFFORT 1u	 /* A write merges so many keys for each byte of its batches, */
@@ -153,7 +154,6 @@ end_merges(struct sums_writer *w)
 {
 	while (w->merge_count > 0)
 		merge_free(w->merges[--w->merge_count]);
-	w->scouring = 0;
 }
 
 void
@@ -291,10 +291,6 @@ merge_some(struct sums *s, uint64_t keys)
 		else
 			return;
 		merge_free(w->merges[--w->merge_count]);
-		if (w->merge_count == 0 && w->scouring != 0 && made != NULL)
-			s->scours_done = w->scouring;
-		if (w->merge_count == 0)
-			w->scouring = 0;
 	}
 }
 
@@ -420,13 +416,35 @@ sums_key_count(const struct run_set *runs)
 	return (keys);
 }
 
+enum result
+sums_tidy(struct sums *s)
+{
+	struct sums_writer *w = &s->writer;
+	bool more;
+
+	disk_may_wait(true);
+	pthread_mutex_lock(&w->lock);
+	(void)write_removals(s, NULL);
+	if (w->rest == 0 && w->merge_count == 0 && atomic_exchange(&s->changed, false) && s->merge_bytes > 0)
+		begin_merge(s, s->runs.count);
+	merge_some(s, TIDY_AT_ONCE);
+	if (w->rest > 0)
+		s->changed = true;
+	more = w->rest == 0 && w->merge_count > 0;
+	close_retired(s, false);
+	pthread_mutex_unlock(&w->lock);
+	return (more ? RESULT_AGAIN : RESULT_OK);
+}
+
+/* ---- erasing ---- */
+
 /* The base's contents become a run, and a new file takes its place. */
 static int
 replace_base(struct sums *s)
 {
 	struct sums_base *old = s->base, *next;
 
-	if (bounded_reads_are_stuck() || write_run(s, NULL, 0, NULL) != 0 || (next = base_successor(old, NULL)) == NULL)
+	if (write_run(s, NULL, 0, NULL) != 0 || (next = base_successor(old, NULL)) == NULL)
 		return (-1);
 	pthread_mutex_lock(&s->lock);
 	s->base = next;
@@ -437,7 +455,7 @@ replace_base(struct sums *s)
 	return (0);
 }
 
-/* An attempt that cannot succeed would take the last free bytes from the journal, once a second. */
+/* An attempt that cannot succeed would take the last free bytes from the journal. */
 static bool
 has_room_for_copy(const struct sums *s)
 {
@@ -448,50 +466,80 @@ has_room_for_copy(const struct sums *s)
 	return (disk_space(s->folder.disk, DISK_ROOT, &space) != 0 || space >= bytes);
 }
 
-/* A merge of all runs drops every key without messages. */
-static void
-begin_scouring(struct sums *s)
+/* That drops every key without messages. */
+static int
+merge_all(struct sums *s)
 {
 	struct sums_writer *w = &s->writer;
-	uint64_t asked = s->scours_asked;
+	struct sums_run *made = NULL;
+	uint64_t keys = UINT64_MAX;
 
-	if (!has_room_for_copy(s))
-		return;
 	end_merges(w);
-	w->rest = 0;
-	if (s->base != NULL && replace_base(s) != 0)
-		return;
-	begin_merge(s, s->runs.count);
 	if (s->runs.count == 0)
-		s->scours_done = asked;
-	else if (w->merge_count > 0)
-		w->scouring = asked;
+		return (0);
+	if (has_room_for_copy(s))
+		begin_merge(s, s->runs.count);
+	if (w->merge_count > 0 && merge_step(w->merges[0], &keys, &made) == 0)
+		install(s, made);
+	end_merges(w);
+	return (made == NULL ? -1 : 0);
+}
+
+/* RESULT_OK: the key has messages.  The base is empty. */
+static enum result
+find_in_runs(struct sums *s, uint64_t uid, struct str key)
+{
+	enum result result = RESULT_NONE;
+	struct sums_chain chain;
+	struct run_cursor c;
+
+	(void)chain_find(&chain, &s->runs, uid);
+	for (unsigned i = 0; i < chain.count && result == RESULT_NONE; i++)
+		if ((result = run_get(&s->writer.reader, &c, chain.list[i], key, run_hash(&s->folder, key))) == RESULT_OK)
+			return (c.pair.value.n > 0 ? RESULT_OK : RESULT_NONE);
+	return (result);
+}
+
+/* The newest run goes last, since its empty value hides the others.  A merge may have copied the key already. */
+static int
+prune_runs(struct sums *s, uint64_t uid, struct str key)
+{
+	enum result result = find_in_runs(s, uid, key);
+
+	if (result != RESULT_NONE)
+		return (result == RESULT_OK ? 0 : -1);
+	for (unsigned i = s->runs.count; i-- > 0 && result != RESULT_ERROR;) {
+		const struct run_section *section = run_section_from(s->runs.list[i], uid);
+
+		if (section != NULL && section->uid == uid &&
+		    (result = run_prune(&s->writer.reader, section, key, &s->lock)) != RESULT_NONE && i >= idle_runs(s))
+			end_merges(&s->writer);
+	}
+	return (result == RESULT_ERROR ? -1 : 0);
+}
+
+/* After a failed sync the cache may show a page that the disk lacks, so pruning is not tried again. */
+static int
+erase_keys(struct sums *s, uint64_t uid, struct sums_erasure *e)
+{
+	if (s->base != NULL && replace_base(s) != 0)
+		return (-1);
+	for (struct rd in = rd_of(e->keys.data, e->keys.len); !e->unknown && rd_left(&in) > 0;)
+		e->unknown = prune_runs(s, uid, rd_str16(&in)) != 0;
+	return (e->unknown && merge_all(s) != 0 ? -1 : disk_sync(s->folder.disk, DISK_ROOT));
 }
 
 enum result
-sums_tidy(struct sums *s)
+sums_erase(struct sums *s, uint64_t uid, struct sums_erasure *e)
 {
-	struct sums_writer *w = &s->writer;
-	uint64_t done, serving;
-	bool more;
+	int result;
 
+	if (s->base != NULL && bounded_reads_are_stuck()) /* That read may be of the base's file. */
+		return (WAIT_READ);
 	disk_may_wait(true);
-	pthread_mutex_lock(&w->lock);
-	(void)write_removals(s, NULL);
-	serving = w->scouring != 0 ? w->scouring : s->scours_asked;
-	if (w->scouring == 0 && s->scours_done < serving)
-		begin_scouring(s);
-	done = s->scours_done;
-	if (w->rest == 0 && w->merge_count == 0 && atomic_exchange(&s->changed, false) &&
-	    s->merge_bytes > 0)
-		begin_merge(s, s->runs.count);
-	merge_some(s, TIDY_AT_ONCE);
-	if (w->scouring == 0 && s->scours_done < serving && !bounded_reads_are_stuck()) /* that only puts it off */
-		s->scours_failed = serving;
-	if (w->rest > 0)
-		s->changed = true;
-	more = (w->rest == 0 && w->merge_count > 0) || (s->scours_done > done && s->scours_done < s->scours_asked);
+	pthread_mutex_lock(&s->writer.lock);
+	result = erase_keys(s, uid, e);
 	close_retired(s, false);
-	pthread_mutex_unlock(&w->lock);
-	return (more ? RESULT_AGAIN : RESULT_OK);
+	pthread_mutex_unlock(&s->writer.lock);
+	return (result_of(result));
 }

@@ -147,8 +147,9 @@ def delete_message(link, stream):
 	if seq in stream.messages:
 		stream.remove([seq])
 		reply = {"success": True}
-		if seq == stream.last and not no_erase:
-			stream.last_id = None
+		if not no_erase:  # its id is known only until a restart
+			stream.ids = {known: at for known, at in stream.ids.items() if at != seq}
+			stream.last_id = None if seq == stream.last else stream.last_id
 	link.ask(f"{API}.STREAM.MSG.DELETE.{link.name}", {"seq": seq, "no_erase": no_erase}, reply)
 
 

@@ -480,6 +480,39 @@ def an_erasure_covers_the_subject_and_the_id(server):
 		true("indexed" not in server.settled_log(), "the index was made again")
 
 
+@on_files
+def an_erasure_rewrites_no_large_run(server):
+	def large_runs():
+		return {(path.name, path.stat().st_ino) for path in store_of(server).rglob("*.run") if path.stat().st_size > 1 << 20}
+	with JetStream(server) as js:
+		create(js, "S")
+		js.store("S.private")
+		js.fill(25000, "S.{}." + "x" * 100)
+		js.restart()
+		before = large_runs()
+		js.api("STREAM.MSG.DELETE.S", {"seq": 1})
+		equal(files_with(server, b"private"), [])
+		true(before & large_runs(), f"none of {before} is left")
+		equal(js.state()["num_subjects"], 25000)
+
+
+@on_files
+def an_erased_id_is_known_from_memory_alone(server):
+	hashed = bytes.fromhex("6af94f414024b1d4dffcadf1c6a546c5")  # XXH3-128 of the id, as in the log of ids
+	with JetStream(server) as js:
+		create(js, "S")
+		for name in "other", "private-id":
+			js.store("S.a", headers={"Nats-Msg-Id": name})
+		wait_until(lambda: any(str(path).endswith(".ids") for path in files_with(server, hashed)), "the log of ids")
+		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
+		equal(files_with(server, hashed) + files_with(server, b"private-id"), [])
+		equal(js.publish("S.a", "", {"Nats-Msg-Id": "private-id"}).get("duplicate"), True)
+		js.store("S.a", headers={"Nats-Expected-Last-Msg-Id": "private-id"})
+		js.restart()
+		equal([js.publish("S.a", "", {"Nats-Msg-Id": name}).get("duplicate") for name in ("other", "private-id")], [True, None])
+		equal(server.complaints(), [])
+
+
 @test(config=settings() + "\nnatsd { js_threads: 1 }", natsd_only=True)
 def an_erasure_covers_the_index_from_before_a_change_of_threads(server):
 	with JetStream(server) as js:

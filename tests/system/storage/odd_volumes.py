@@ -131,7 +131,7 @@ def nothing_is_evicted_for_a_stream_without_a_limit():
 
 
 @test(server=False, natsd_only=True)
-def an_erasure_without_room_for_the_index_fails_at_once_and_is_made_up_for():
+def an_erasure_needs_no_room_for_a_copy_of_the_index():
 	def index_has_it():
 		return any(b"private" in data for index in store_of(js.server).glob("index*") for data in contents(index).values())
 	with server_on(64) as (js, folder):
@@ -140,13 +140,11 @@ def an_erasure_without_room_for_the_index_fails_at_once_and_is_made_up_for():
 		js.fill(60000, "s.{}." + "x" * 100)
 		js.restart()
 		true(index_has_it(), "the subject cannot be seen in the index")
-		filler = fill_folder(folder)
-		becomes(lambda: "error" in health(js.server), True)
-		reply = js.ask("STREAM.MSG.DELETE.S", {"seq": 1})
-		true("the subject index cannot be rewritten" in str(reply), reply)
-		equal(js.state()["first_seq"], 2)
-		filler.unlink()
-		becomes(index_has_it, False, 20)
+		(folder / "spare").write_bytes(bytes(2 * MIB))
+		fill_folder(folder)
+		(folder / "spare").unlink()
+		js.api("STREAM.MSG.DELETE.S", {"seq": 1})
+		equal(index_has_it(), False)
 
 
 main()

@@ -137,7 +137,7 @@ put_id(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 		return (true);
 	if (stream_id_put(s, &(struct store_message){ .id = model_id(k, text), .seq = ms->last, .time = now }, NULL) != RESULT_OK)
 		return (false);
-	ms->ids[k] = (struct model_id){ .seq = ms->last, .time = now };
+	ms->ids[k] = (struct model_id){ .seq = ms->last, .put_seq = ms->last, .time = now };
 	return (true);
 }
 
@@ -182,7 +182,7 @@ append(struct model_stream *ms, struct stream *s, struct seed *seed, int64_t now
 	ms->messages[++ms->last] = m;
 	ms->last_time = full.time;
 	if (k < MODEL_IDS)
-		ms->ids[k] = (struct model_id){ .seq = full.seq, .time = full.time };
+		ms->ids[k] = (struct model_id){ .seq = full.seq, .put_seq = full.seq, .time = full.time };
 	return (true);
 }
 
@@ -469,6 +469,8 @@ ids_differ(const struct model_stream *ms, struct stream *s)
 		const struct model_id *id = &ms->ids[k];
 		bool known = id->seq != 0 && id->time > ms->now - MODEL_WINDOW;
 
+		if (ms->erased[id->put_seq] != 0) /* It is known only until the store is closed. */
+			continue;
 		result = stream_id(s, model_id(k, text), ms->now, &seq, NULL);
 		if (result != (known ? RESULT_OK : RESULT_NONE) || (known && seq != id->seq)) {
 			snprintf(why, sizeof(why), "id %u: result %d, sequence %u, expected %d, %u, last %u", k,

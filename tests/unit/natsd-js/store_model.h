@@ -27,6 +27,7 @@ struct model_message {
 
 struct model_id {
 	uint64_t seq; /* 0: none */
+	uint64_t put_seq; /* the same, but a truncation leaves it */
 	int64_t time;
 };
 

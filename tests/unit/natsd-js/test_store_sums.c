@@ -408,6 +408,119 @@ START_TEST(a_removal_on_a_full_disk_is_made_up_for)
 }
 END_TEST
 
+/* ---- erasing ---- */
+
+#define ERASABLE 3000u
+
+/* Long keys make a deep tree.  The word between the dots belongs to ten neighbours. */
+static struct str
+erasable(unsigned i, char text[500])
+{
+	return ((struct str){ text, (size_t)snprintf(text, 500, "%c.w%04uw.%0*u", 'a' + i / 700, i / 10, i % 7 == 0 ? 420 : 90, i) });
+}
+
+static void
+write_erasable(struct sums *t, const uint64_t *lasts, unsigned from, unsigned to, unsigned step)
+{
+	struct buf b = BUF_INIT(1u << 30);
+	char text[500];
+
+	for (unsigned i = from; i < to; i += step)
+		ck_assert_int_eq(sums_put(&b, erasable(i, text), &(struct sum){ .first = 1, .last = lasts[i], .count = lasts[i] != 0 }), 0);
+	ck_assert_int_eq(sums_write(t, &(struct sums_batch){ .uid = 1, .sums = &b, .point.commit = 1 }, 1, NULL), 0);
+	buf_free(&b);
+}
+
+/* Returns whether all runs had to be merged. */
+static bool
+erase_keys(struct sums *t, unsigned from, unsigned to)
+{
+	struct sums_erasure e = { .keys = BUF_INIT(1u << 20) };
+	char text[500], room[SUMS_KEY_MAX];
+
+	for (unsigned i = from; i < to; i++) {
+		struct str key = sums_key(erasable(i, text), room);
+		struct wr out = wr_of(buf_room(&e.keys, 2 + key.n), 2 + key.n);
+
+		wr_str16(&out, key);
+		e.keys.len += wr_len(&out);
+	}
+	ck_assert_int_eq(sums_erase(t, 1, &e), RESULT_OK);
+	buf_free(&e.keys);
+	return (e.unknown);
+}
+
+/* A page has a key in two parts, so they are put together. */
+static void
+must_lack(void *word, const char *path, uint8_t *data, size_t n)
+{
+	for (const uint8_t *page = data + SUMS_PAGE; page < data + n; page += SUMS_PAGE)
+		for (unsigned i = 0; (page[0] == PAGE_LEAF || page[0] == PAGE_BRANCH) && i < page_count(page); i++) {
+			struct str prefix = page_prefix(page), rest = page_pair(page, i).key;
+			char key[2 * SUMS_PAGE + 1];
+
+			if (rest.p != NULL && prefix.n <= SUMS_KEY_MAX && /* else it is a page of a Bloom filter */
+			    snprintf(key, sizeof(key), STR_FMT STR_FMT, STR_ARG(prefix), STR_ARG(rest)) > 0 && strstr(key, word) != NULL)
+				ck_abort_msg("%s has %.20s", path, key);
+		}
+}
+
+static void
+must_have_erasable(struct sums *t, const uint64_t *lasts)
+{
+	struct counting all = { .prefix = STR_NONE };
+	uint64_t count = 0;
+	char text[500];
+
+	for (unsigned i = 0; i < ERASABLE; i++) {
+		struct sum sum = { .last = 0 };
+		enum result found = sums_find(t, 1, erasable(i, text), &sum);
+
+		if (found != (lasts[i] == 0 ? RESULT_NONE : RESULT_OK) || sum.last != lasts[i])
+			ck_abort_msg("subject %u is wrong", i);
+		count += lasts[i] != 0;
+	}
+	ck_assert(sums_each_from(t, 1, all.prefix, &(struct sums_cursor){ .n = 0 }, count_one, &all) == RESULT_OK);
+	ck_assert_uint_eq(all.seen, count);
+}
+
+/* All subjects go, ten at a time, in a random order or from the front.  The last index is sealed. */
+START_TEST(erased_keys_leave_all_pages_and_the_others_stay)
+{
+	struct seed seed = seed_start("sums erasure");
+	struct disk *d = disk_memory(64u << 20);
+	struct sums *t = begin(d, _i == 2 ? CIPHER_AES : CIPHER_NONE);
+	unsigned groups = ERASABLE / 10, first = _i == 1 ? 0 : seed_below(&seed, groups), merges = 0;
+	uint64_t lasts[ERASABLE];
+	char word[16];
+
+	for (unsigned i = 0; i < ERASABLE; i++)
+		lasts[i] = 1;
+	write_erasable(t, lasts, 0, ERASABLE, 1);
+	write_erasable(t, lasts, 0, ERASABLE, 3);
+	ck_assert(!erase_keys(t, 0, 100)); /* They have messages. */
+	for (unsigned n = 0; n < groups; n++) {
+		unsigned group = (first + n * (_i == 1 ? 1 : 127)) % groups;
+
+		memset(&lasts[10 * group], 0, 10 * sizeof(*lasts));
+		write_erasable(t, lasts, 10 * group, 10 * group + 10, 1);
+		merges += erase_keys(t, 10 * group, 10 * group + 10);
+		(void)snprintf(word, sizeof(word), "w%04u", group);
+		if (_i != 2)
+			disk_memory_each(d, must_lack, word);
+		if (n % 50 == 0) {
+			sums_close(t);
+			t = must_open(d);
+		}
+		if (n % 25 == 0 || n + 1 == groups)
+			must_have_erasable(t, lasts);
+	}
+	ck_assert_uint_lt(merges, groups / 10);
+	sums_close(t);
+	disk_free(d);
+}
+END_TEST
+
 /* ---- the base ---- */
 
 static struct disk *
@@ -582,5 +695,6 @@ UNIT_MAIN("store_sums",
     tcase_add_test(tc, damage_that_a_merge_meets_stays_with_its_stream);
     tcase_add_loop_test(tc, each_change_may_fail_or_be_cut_off, 0, 2);
     tcase_add_test(tc, a_removal_on_a_full_disk_is_made_up_for);
+    tcase_add_loop_test(tc, erased_keys_leave_all_pages_and_the_others_stay, 0, 3);
     tcase_add_test(tc, each_run_has_its_own_key);
     tcase_add_test(tc, a_damaged_bloom_filter_hides_no_key);)

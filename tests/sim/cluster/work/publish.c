@@ -218,6 +218,13 @@ await_acknowledgement(struct stream *s, struct request *rq)
 	return (succeeded(r));
 }
 
+/* A restart forgets the id of an erased message, so one that may be erased is sent only once. */
+static bool
+may_repeat(const struct message *m)
+{
+	return (planned(FEATURE_IDS) && (!planned(FEATURE_DELETE) || m->number % 4 != 0));
+}
+
 bool
 publish(struct client *c, struct stream *s, struct message *m)
 {
@@ -226,7 +233,7 @@ publish(struct client *c, struct stream *s, struct message *m)
 
 		if (await_acknowledgement(s, rq))
 			return (true);
-		if (!planned(FEATURE_IDS) || attempt == ATTEMPTS_MAX || rq->replies > 0)
+		if (!may_repeat(m) || attempt == ATTEMPTS_MAX || rq->replies > 0)
 			return (false);
 	}
 }
@@ -259,7 +266,7 @@ op_repeat(struct client *c, struct stream *s)
 	struct message *m = history_find(&s->history,
 	    1 + dice_next(&c->dice) % (s->highest_seq + 1));
 
-	if (planned(FEATURE_IDS) && m != NULL && m->batch == NULL)
+	if (m != NULL && may_repeat(m) && m->batch == NULL)
 		(void)publish(c, s, m);
 }
 
@@ -394,13 +401,16 @@ void
 op_delete(struct client *c, struct stream *s)
 {
 	uint64_t seq = s->highest_seq + 1 - (uint64_t)dice_scale(&c->dice, 1, 64);
+	const struct message *m = NULL;
+	bool erases = dice_percent(&c->dice, 30);
 
 	if (dice_percent(&c->dice, 15))
 		seq = s->highest_seq + 1;
-	else if (seq == 0 || history_find(&s->history, seq) == NULL)
+	else if (seq == 0 || (m = history_find(&s->history, seq)) == NULL)
 		return;
-	remove_messages(c, s, "STREAM.MSG.DELETE",
-	    text_of("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", seq, dice_percent(&c->dice, 70) ?
-	    "true" : "false"), &(struct removal){ .key = ANY_KEY, .first_seq = seq, .last_seq = seq,
+	if (planned(FEATURE_IDS))
+		erases = m != NULL && !may_repeat(m);
+	remove_messages(c, s, "STREAM.MSG.DELETE", text_of("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", seq, erases ? "false" : "true"),
+	    &(struct removal){ .key = ANY_KEY, .first_seq = seq, .last_seq = seq,
 	    .is_exact = true });
 }
