@@ -51,7 +51,7 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 	o.read_cache = MIN(o.read_cache, o.id_cache / 4);
 	o.scrub_ns = 3600 * NS_PER_S;
 	o.recount_at_open = 10000;
-	o.journal.commit_bytes = 96u << 20; /* an ordinary commit and the largest atomic batch */
+	o.journal.commit_bytes = 128u << 20; /* an ordinary commit and the largest atomic batch, which may grow when it is decided */
 	o.journal.first_bytes = MIN(FIRST_SEGMENT_BYTES, o.journal.segment_bytes);
 	js->lanes[storage] =
 	    lane_open(js->hub, storage, disk, o, (char *)kept->outbox + storage * bytes, bytes, err);

@@ -66,16 +66,17 @@ atomic_check_size(struct publish *p, struct atomic_size size)
 {
 	if (size.purges > TASKS_PURGE_BYTES_MAX)
 		return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes of cancelled schedules", TASKS_PURGE_BYTES_MAX));
-	if (size.staged <= STAGED_MAX && size.journal + size.purges <= store_commit_max(p->stream->lane->store))
+	if (size.journal + size.purges <= store_commit_max(p->stream->lane->store))
 		return (0);
-	return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes", STAGED_MAX));
+	return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes as stored", store_commit_max(p->stream->lane->store)));
 }
 
 static int
 check_bytes(struct publish *p, const struct batch *b)
 {
-	return (atomic_check_size(p, (struct atomic_size){ .staged = b->staged_bytes + atomic_staged_size(&p->proposed.m),
-	    .journal = b->progress.journal_bytes + atomic_journal_size(&p->proposed.m) }));
+	if (b->staged_bytes + atomic_staged_size(&p->proposed.m) > STAGED_MAX)
+		return (api_failf(&p->why, API_ATOMIC_PUBLISH_TOO_LARGE_BATCH, "%zu bytes", STAGED_MAX));
+	return (atomic_check_size(p, (struct atomic_size){ .journal = b->progress.journal_bytes + atomic_journal_size(&p->proposed.m) }));
 }
 
 /* Staged messages are in memory.  An account gets no more of that than it leaves to the others. */

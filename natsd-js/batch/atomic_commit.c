@@ -110,6 +110,7 @@ reserve_all(struct js_stream *s, struct atomic_commit *x)
 	if (stream_can_take(s->stored, x->size.journal, x->before.ids.count, &err) != RESULT_OK)
 		return (api_fail(&x->why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
 	s->batch_bytes = x->size.journal;
+	s->batch_end = x->all[0].proposed.m.seq + x->count;
 	s->batch_messages = x->count;
 	return (0);
 }

@@ -92,6 +92,7 @@ struct js_stream {
 
 	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */
 	size_t batch_bytes;	     /* while an atomic batch is stored: the room its rest needs */
+	uint64_t batch_end;	     /* likewise: the sequence behind it; 0 once tasks cover its rest */
 	uint64_t batch_messages;     /* likewise: all that it has */
 	struct schedules *schedules; /* schedule/schedule.h; NULL: it allows none */
 	struct name_list sources;    /* source/source.h; or its one mirror origin */

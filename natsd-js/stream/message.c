@@ -219,14 +219,14 @@ message_apply(struct proposal *p)
 	const struct store_message *m = &pm->m;
 	struct js_stream *s = p->stream;
 	struct first_stored *first = &s->first_stored[s->lane->open % 2];
-	bool passed = false;
+	bool passed = false, covered = task_covers_message(s, m->seq);
 
 	if (first->commit != s->lane->open)
 		*first = (struct first_stored){ s->lane->open, m->seq };
 	set_last(s, m->time, pm->id);
 	if (pm->id.n > 0 || pm->skipped)
 		store_last(s);
-	if (pm->ends_schedule.n > 0)
+	if (pm->ends_schedule.n > 0 && (!covered || pm->skipped))
 		task_purge(s, &(struct proposed_purge){ .filter = filter_only(pm->ends_schedule), .below = m->seq });
 	if (!pm->skipped) {
 		passed = consumers_see(s, m->seq, m->subject);
@@ -234,12 +234,12 @@ message_apply(struct proposal *p)
 			schedules_see(s, m);
 		if (s->republish != NULL && s->log->status(s).owns_entry)
 			republish(s, pm);
-		if (!pm->fetched)
+		if (!pm->fetched && !covered)
 			task_enforce_limits(s, &m->subject);
 	}
-	if (pm->rollup == ROLLUP_SUBJECT)
-		task_roll_up(s, m);
-	else if (pm->rollup == ROLLUP_ALL)
+	if (pm->rollup == ROLLUP_SUBJECT && !covered) /* A subject that an interest stream skips has nothing to roll up. */
+		task_purge(s, &(struct proposed_purge){ .filter = filter_only(m->subject), .below = m->seq });
+	else if (pm->rollup == ROLLUP_ALL && (!covered || pm->skipped))
 		task_purge(s, &(struct proposed_purge){ .filter = FILTER_ALL, .below = m->seq });
 	if (passed && !stream_is_replicated(s))
 		retention_arrived(s, &p->message->m);

@@ -2,10 +2,8 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <strings.h>
 #include <sys/param.h>
 
-#include "common/text/header.h"
 #include "natsd-js/api/stored_feature.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
@@ -17,15 +15,12 @@
 #define PURGE_CONSUMERS 32u /* with more, even a short stream is purged in parts: they hear of each message */
 #define SWEEP_GAP_MAX 4096u /* sequences that a sweep takes in to reach a further message */
 #define TASK_STEPS 16u
-#define ROLL_UPS_AT_ONCE 256u
 #define TASK_BYTES (1 + 4 * 8 + 5 * 4) /* stored, without its texts */
 #define PURGE_OF_SUBJECT 0x81u /* the stored kind of a TASK_PURGE whose `*` and `>` are no wildcards */
 #define LISTED_BYTES (STORE_SLACK_BYTES / 2)
 #define ERASE_WAIT_NS (30 * NS_PER_S)
 #define BLOCKED_NS (500 * NS_PER_MS) /* between two attempts */
 #define REQUEST_KEPT_MAX ((size_t)256 << 10) /* of the request's body, for the audit event */
-
-static void enqueue(struct js_stream *, const struct task *);
 
 /* ---- one slice ---- */
 
@@ -76,26 +71,6 @@ purge_slice(struct js_stream *s, struct task *t, struct err *err)
 	return (r);
 }
 
-/* Queues the purges that the next messages ask for, ahead of this task. */
-static enum result
-roll_ups_slice(struct js_stream *s, struct task *t, struct err *err)
-{
-	uint64_t from = t->keep, end = MIN(t->seq, from + ROLL_UPS_AT_ONCE);
-	struct store_message m;
-	struct str value;
-
-	for (; t->keep < end && (t->keep == from || !steps_spent()); t->keep++) {
-		enum result r = STORE_TRY(stream_load(s->stored, t->keep, &m, err));
-
-		if (r != RESULT_OK && r != RESULT_NONE && r != RESULT_DAMAGED)
-			return (t->keep == from ? r : RESULT_AGAIN);
-		value = r == RESULT_OK ? header_get(m.headers, STR("Nats-Rollup")) : STR_NONE;
-		if (value.n == 3 && strncasecmp(value.p, "sub", 3) == 0)
-			enqueue(s, &(struct task){ .kind = TASK_PURGE, .filter = filter_only(m.subject), .seq = t->keep, .of_header = true });
-	}
-	return (t->keep == from ? RESULT_OK : RESULT_AGAIN);
-}
-
 /* What a task has worked out so far; it can go on without. */
 static void
 drop_progress(struct task *t)
@@ -124,8 +99,21 @@ await_erasure(const struct js_stream *s, const struct task *t, struct err *err)
 	return (RESULT_ERROR);
 }
 
-static enum result
-limits_slice(struct js_stream *s, const struct str *subject, struct err *err)
+bool
+task_purge_ahead(struct js_stream *s, struct filter filter, uint64_t below)
+{
+	struct task t = { .kind = TASK_PURGE, .filter = filter, .seq = below, .overtakes = true };
+	struct err err;
+	enum result r = purge_slice(s, &t, &err);
+
+	drop_progress(&t);
+	if (r != RESULT_OK)
+		task_enqueue(s, &t);
+	return (r == RESULT_OK);
+}
+
+enum result
+task_limits_slice(struct js_stream *s, const struct str *subject, struct err *err)
 {
 	enum result r;
 
@@ -143,7 +131,7 @@ limits_slice(struct js_stream *s, const struct str *subject, struct err *err)
 static enum result
 all_limits_slice(struct js_stream *s, struct task *t, struct err *err)
 {
-	enum result r = t->followers.walk != NULL ? RESULT_OK : limits_slice(s, NULL, err);
+	enum result r = t->followers.walk != NULL ? RESULT_OK : task_limits_slice(s, NULL, err);
 	struct js_consumer *c;
 
 	if (r == RESULT_OK && stream_is_recounting(s->stored)) /* the reply has the number of subjects */
@@ -203,7 +191,9 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 	case TASK_ERASE:
 		return (await_erasure(s, t, err));
 	case TASK_LIMITS:
-		return (t->filter.exact ? limits_slice(s, &t->filter.text, err) : all_limits_slice(s, t, err));
+		if (t->seq > 0)
+			return (task_batch_slice(s, t, err));
+		return (t->filter.exact ? task_limits_slice(s, &t->filter.text, err) : all_limits_slice(s, t, err));
 	case TASK_SWEEP:
 	case TASK_SWEEP_UNWANTED:
 		return (sweep_slice(s, t, err));
@@ -214,7 +204,7 @@ slice(struct js_stream *s, struct task *t, struct err *err)
 	case TASK_REQUEUE:
 		return (requeue_slice(s, t));
 	case TASK_ROLL_UPS:
-		return (roll_ups_slice(s, t, err));
+		return (task_batch_slice(s, t, err));
 	}
 	(void)err_set(err, "a stored task of the unknown kind %d", (int)t->kind);
 	return (RESULT_ERROR);
@@ -290,7 +280,7 @@ feature_of(enum task_kind kind)
 size_t
 tasks_purge_bytes(const struct proposed_message *pm)
 {
-	return (pm->ends_schedule.n == 0 ? 0 : TASK_BYTES + pm->ends_schedule.n);
+	return (pm->ends_schedule.n == 0 || !pm->skipped ? 0 : TASK_BYTES + pm->ends_schedule.n);
 }
 
 /* One task of the same kind for the whole stream would do its work too. */
@@ -313,25 +303,16 @@ append_task(struct buf *value, const struct task *t, uint64_t epoch)
 static unsigned
 encode_list(struct buf *value, const struct task_list *list, uint64_t epoch)
 {
-	struct task roll_ups = { .kind = TASK_ROLL_UPS, .keep = UINT64_MAX };
 	unsigned features = 0, general = 0;
 	const struct task *t;
 
 	STAILQ_FOREACH(t, list, link) {
-		bool fits = value->len + task_bytes(t) <= LISTED_BYTES;
-
-		if (!fits && t->of_header) {
-			roll_ups.keep = MIN(roll_ups.keep, t->seq);
-			roll_ups.seq = MAX(roll_ups.seq, t->seq + 1);
-		} else if ((!fits || roll_ups.seq > 0) && has_general_form(t)) { /* limits follow the roll-ups */
+		if (value->len + task_bytes(t) > LISTED_BYTES && has_general_form(t))
 			general |= 1u << t->kind;
-		} else {
+		else
 			append_task(value, t, epoch);
-		}
 		features |= feature_of(t->kind);
 	}
-	if (roll_ups.seq > 0)
-		append_task(value, &roll_ups, epoch);
 	for (unsigned kind = 0; general >> kind != 0; kind++)
 		if ((general >> kind & 1) != 0)
 			append_task(value, &(struct task){ .kind = (enum task_kind)kind }, epoch);
@@ -532,8 +513,8 @@ keep_request(struct task *t, struct frame_msg m)
 	t->request.tail.client = must_copy(&t->memory, m.tail.client);
 }
 
-static void
-enqueue(struct js_stream *s, const struct task *from)
+void
+task_enqueue(struct js_stream *s, const struct task *from)
 {
 	struct task *t = must_alloc(sizeof(*t));
 
@@ -542,7 +523,7 @@ enqueue(struct js_stream *s, const struct task *from)
 	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
 	/* The limits must not evict for messages that a roll-up of the same batch removes. */
-	if (t->of_header || (s->batch_bytes > 0 && t->kind == TASK_PURGE) || (frees_whole_blocks(t) && lane_is_exhausted(s->lane)))
+	if (t->overtakes || (s->batch_bytes > 0 && t->kind == TASK_PURGE) || (frees_whole_blocks(t) && lane_is_exhausted(s->lane)))
 		STAILQ_INSERT_HEAD(&s->tasks, t, link);
 	else
 		STAILQ_INSERT_TAIL(&s->tasks, t, link);
@@ -551,14 +532,6 @@ enqueue(struct js_stream *s, const struct task *from)
 	s->tasks_dirty.flush = flush_tasks;
 	timer_advance(&s->lane->background, &s->task_timer, s->js->now);
 	lane_dirty(s->lane, &s->tasks_dirty, task_bytes(t));
-}
-
-/* Removals must leave room in the commit for the rest of an atomic batch. */
-static bool
-waits_for_batch(const struct js_stream *s)
-{
-	return (s->batch_bytes > 0 &&
-	    (js_stream_is_busy(s) || !lane_has_room(s->lane, s->batch_bytes)));
 }
 
 /* What one message displaces is removed in the same order on every replica, also where a part of that has to wait. */
@@ -572,12 +545,12 @@ static void
 start(struct js_stream *s, struct task *t)
 {
 	struct err err;
-	enum result r = s->hold.active || waits_for_batch(s) || waits_for_earlier_task(s, t) ? WAIT_STREAM :
+	enum result r = s->hold.active || task_waits_for_batch(s) || waits_for_earlier_task(s, t) ? WAIT_STREAM :
 	    slice(s, t, &err);
 
 	drop_progress(t);
 	if (r != RESULT_OK)
-		enqueue(s, t);
+		task_enqueue(s, t);
 }
 
 void
@@ -588,18 +561,12 @@ task_purge(struct js_stream *s, const struct proposed_purge *what)
 }
 
 void
-task_roll_up(struct js_stream *s, const struct store_message *m)
-{
-	start(s, &(struct task){ .kind = TASK_PURGE, .filter = filter_only(m->subject), .seq = m->seq, .of_header = s->batch_bytes > 0 });
-}
-
-void
 task_enforce_limits(struct js_stream *s, const struct str *subject)
 {
 	struct err err;
 
 	/* Nearly always the first call is enough. */
-	if (waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || limits_slice(s, subject, &err) != RESULT_OK)
+	if (task_waits_for_batch(s) || !STAILQ_EMPTY(&s->tasks) || task_limits_slice(s, subject, &err) != RESULT_OK)
 		start(s, &(struct task){ .kind = TASK_LIMITS,
 		    .filter = subject != NULL ? filter_only(*subject) : FILTER_ALL });
 }
@@ -612,7 +579,7 @@ start_sweep(struct js_stream *s, struct task *t)
 	if (first == NULL && !steps_spent())
 		start(s, t);
 	else if (first == NULL || first->kind != t->kind || !filter_is_any(first->filter) || first->seq > t->seq || first->keep != 0)
-		enqueue(s, t);
+		task_enqueue(s, t);
 	else
 		first->sweep.outdated = true;
 }
@@ -634,7 +601,7 @@ void
 task_sweep_later(struct js_stream *s, uint64_t seq)
 {
 	if (!task_extend_sweep(s, seq))
-		enqueue(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
+		task_enqueue(s, &(struct task){ .kind = TASK_SWEEP, .seq = seq, .keep = seq + 1 });
 }
 
 bool
@@ -703,7 +670,7 @@ tasks_load(struct js_stream *s)
 		/* Cuts count from the opening of the store. */
 		if (t.kind == TASK_ERASE)
 			t.seq = stream_resume_erasure(s->stored, t.keep);
-		enqueue(s, &t);
+		task_enqueue(s, &t);
 	}
 }
 
@@ -759,7 +726,7 @@ purge_apply(struct proposal *p)
 	struct task t = purge_task(p);
 
 	if (p->purge.unfinished)
-		enqueue(p->stream, &t);
+		task_enqueue(p->stream, &t);
 }
 
 int
@@ -789,5 +756,5 @@ removal_apply(struct proposal *p)
 	if (!p->removal.erase)
 		return;
 	message_erase_id(p->stream, p->removal.seq);
-	enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut, .keep = p->removal.seq });
+	task_enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut, .keep = p->removal.seq });
 }

@@ -12,10 +12,12 @@
 #include "natsd-js/stream/proposal.h"
 
 void task_purge(struct js_stream *, const struct proposed_purge *);
-void task_roll_up(struct js_stream *, const struct store_message *); /* purges the older messages of its subject */
 void task_enforce_limits(struct js_stream *, const struct str *subject); /* NULL: of all subjects */
 void task_sweep(struct js_stream *, struct filter, uint64_t from, bool unwanted);
 void task_sweep_between(struct js_stream *, uint64_t from, uint64_t below);
+
+/* task_covers_message - true: it is of an atomic batch, and tasks will read from it which purges and limits it causes. */
+bool task_covers_message(struct js_stream *, uint64_t seq);
 
 /* task_sweep_later - of one message.  Nothing is done at once, because the caller may be unable to pause.
  * task_extend_sweep - true: the newest task is a sweep that ended near the message, and now includes it. */
@@ -59,8 +61,8 @@ bool tasks_block_subject(const struct js_stream *, struct str subject);
 bool tasks_block_limits(const struct js_stream *);
 bool tasks_block_message(const struct js_stream *, const struct store_message *);
 
-/* tasks_purge_bytes - what the end of a message's schedule may add to the stored list.  Those of one commit must stay
- * within TASKS_PURGE_BYTES_MAX.  Roll-ups, limits and sweeps need no room there. */
+/* tasks_purge_bytes - what a message that ends a schedule, but is not stored itself, may add to the stored list.  Those of
+ * one commit must stay within TASKS_PURGE_BYTES_MAX. */
 #define TASKS_PURGE_BYTES_MAX ((size_t)STORE_SLACK_BYTES)
 size_t tasks_purge_bytes(const struct proposed_message *);
 

@@ -1,5 +1,5 @@
 /*
- * What task.c and task_blocked.c share.
+ * What task.c, task_batch.c and task_blocked.c share.
  */
 #ifndef NATSD_JS_STREAM_TASK_PRIV_H
 #define NATSD_JS_STREAM_TASK_PRIV_H
@@ -16,16 +16,30 @@ struct task {
 	enum task_kind kind;
 	struct filter filter; /* from TASK_START to TASK_REQUEUE its text is the consumer's name */
 	struct sweep_progress sweep;
-	uint64_t seq; /* a purge, roll-ups: below it; a sweep: from it; an erasure: the store's cut; else: the consumer's id */
-	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery; roll-ups: from it;
+	uint64_t seq; /* a purge, a batch: below it; a sweep: from it; an erasure: the store's cut; else: the consumer's id */
+	uint64_t keep; /* a purge: so many messages; a sweep: below it; TASK_REQUEUE: the next delivery; a batch: from it;
 			* an erasure: its message */
 	uint64_t purged;
-	bool of_header; /* a purge that message `seq` of an atomic batch asks for with `Nats-Rollup: sub`; not stored */
+	bool overtakes; /* it joins the queue at its head; not stored */
 	struct purge_followers followers; /* once a purge has removed its messages */
 	int64_t queued_at; /* monotonic; not stored */
 	struct frame_msg request; /* to reply to; without a subject: none */
 	struct arena memory;
 };
+
+/*
+ * task_enqueue - a copy of the task.
+ * task_limits_slice - of one subject, or with NULL of all.
+ * task_purge_ahead - within the slice of another task.  false: the rest of the purge is queued ahead of that.
+ */
+void task_enqueue(struct js_stream *, const struct task *);
+enum result task_limits_slice(struct js_stream *, const struct str *subject, struct err *);
+bool task_purge_ahead(struct js_stream *, struct filter, uint64_t below);
+
+/* task_waits_for_batch - a removal would take the room that the rest of an atomic batch needs in the commit.
+ * task_batch_slice - of a TASK_ROLL_UPS or TASK_LIMITS that names the messages of a batch. */
+bool task_waits_for_batch(const struct js_stream *);
+enum result task_batch_slice(struct js_stream *, struct task *, struct err *);
 
 /* task_outlasts - the task has failed with this error, and has to be tried again. */
 bool task_outlasts(const struct js_stream *, const struct task *, const struct err *);

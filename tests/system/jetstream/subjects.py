@@ -131,7 +131,21 @@ def send_batch(js, messages):
 def a_batch_that_grows_too_large_is_refused(js):
 	js.stream(allow_atomic=True, subject_transform={"src": "s.*", "dest": "s." + "x" * 60000})
 	equal(code(send_batch(js, [("s.a", "", {})] * 3000)), 10199)
-	has(send_batch(js, [("s.a", "", {})] * 100), seq=100)
+	has(send_batch(js, [("s.a", "", {})] * 1200), seq=1200)  # 69 MiB
+
+
+@scenario(settings(other="natsd { js_slice_steps: 100 }"), natsd_only=True)
+def a_batch_cancels_any_number_of_schedules_also_across_a_crash(js):
+	keys = [f"s.{n}." + "x" * 3500 for n in range(400)]
+	js.stream(allow_atomic=True, allow_msg_schedules=True)
+	for key in keys:
+		js.post(key, "", schedule("@at 2100-01-01T00:00:00Z"))
+	has(send_batch(js, [("s.a", bytes(15000), {"Nats-Schedule-Next": "purge", "Nats-Scheduler": key}) for key in keys]), seq=800)
+	crash(js.server)
+	js.close()
+	js.server.start()
+	js.open()
+	has(js.state(), messages=400, first_seq=401)
 
 
 @scenario(settings(other="natsd { js_slice_steps: 100 }"), natsd_only=True)
