@@ -80,6 +80,7 @@ describe(struct node *n, struct json_value server, struct json_value js)
 		n->ignores_offers = !(pick_u64(server, "flags") & CAPABLE_OF_ADOPTING);
 		n->cannot_reconcile = !(pick_u64(server, "flags") & CAPABLE_OF_RECONCILING);
 		n->cannot_learn = !(pick_u64(server, "flags") & CAPABLE_OF_LEARNING);
+		n->purges_literally = (pick_u64(server, "flags") & CAPABLE_OF_LITERAL_PURGES) != 0;
 	}
 	arena_free(&before);
 	if (pick(js, "stats").kind != JSON_OBJECT)
@@ -89,6 +90,16 @@ describe(struct node *n, struct json_value server, struct json_value js)
 	n->capacity[STORAGE_MEMORY] = pick_u64(pick(js, "config"), "max_memory");
 	n->used[STORAGE_FILE] = pick_u64(pick(js, "stats"), "storage");
 	n->used[STORAGE_MEMORY] = pick_u64(pick(js, "stats"), "memory");
+}
+
+static void
+track_literal_purges(struct cluster *cl)
+{
+	unsigned capable = 0;
+
+	for (unsigned i = 0; i < cl->meta.peer_count; i++)
+		capable += node_of(cl, cl->meta.peers[i].id)->purges_literally;
+	cl->js->purges_literally = capable > 0 && capable == cl->meta.peer_count;
 }
 
 static void
@@ -106,6 +117,7 @@ take_statsz(struct request *rq, void *cluster)
 	cl->has_new_names |= n->name.n == 0;
 	describe(n, server, pick(pick(event, "statsz"), "jetstream"));
 	n->heard_at = cl->js->now;
+	track_literal_purges(cl);
 }
 
 static void
@@ -233,6 +245,7 @@ nodes_tick(struct cluster *cl)
 {
 	bool founding = cl->meta.known && cl->meta.peer_count < cl->meta.status.size;
 
+	track_literal_purges(cl);
 	if (founding)
 		correct_size(cl);
 	if (cl->surveyed_at == 0 ||

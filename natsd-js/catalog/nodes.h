@@ -18,6 +18,7 @@ struct node {
 	bool ignores_offers; /* as meta leader it needs a restored consumer's state (cluster/adopt.c) */
 	bool cannot_reconcile; /* as a stream's leader (replica/reconcile.h) */
 	bool cannot_learn;     /* it fetches a stream's messages only as a member */
+	bool purges_literally; /* see LITERAL_HEADER (stream/headers.h) */
 	bool left;	/* it has announced its shutdown, or lame duck mode */
 	bool stopped;	/* the former */
 	uint64_t capacity[STORAGES], used[STORAGES];

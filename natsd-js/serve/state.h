@@ -47,6 +47,7 @@ struct jetstream {
 	int64_t now, wall;
 	bool clocks_stale;
 	_Atomic unsigned events; /* see js_signal */
+	bool purges_literally;	 /* all servers of the cluster are known to understand LITERAL_HEADER (stream/headers.h) */
 	struct timer disk_retry; /* see disk_retry_soon */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */

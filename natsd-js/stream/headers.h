@@ -39,6 +39,13 @@ struct js_headers { /* borrowed from the block; p is NULL where a header is abse
 #undef JS_HEADER_MEMBER
 };
 
+/*
+ * nats-server and natsd 1.0.0 take the subject of a roll-up or of an ended schedule for a filter, even if a publisher has used
+ * `*` or `>` as a token.  To keep the replicas equal, natsd does so too with an entry of a replicated log, unless its message has
+ * this header.  A leader adds it if all servers understand it, and otherwise proposes no such message.
+ */
+#define LITERAL_HEADER "Natsd-Literal-Subject"
+
 /* headers_read - in one pass.  Names are compared exactly, and the first occurrence counts. */
 void headers_read(struct js_headers *, struct str block);
 

@@ -212,6 +212,14 @@ republish(const struct js_stream *s, const struct proposed_message *pm)
 	arena_free(&memory);
 }
 
+static void
+purge_subject(struct js_stream *s, const struct store_message *m, struct str subject)
+{
+	bool as_filter = m->logged && subject_has_wildcard(subject) && header_get(m->headers, STR(LITERAL_HEADER)).n == 0;
+
+	task_purge(s, &(struct proposed_purge){ .filter = as_filter ? filter_parse(subject) : filter_only(subject), .below = m->seq });
+}
+
 void
 message_apply(struct proposal *p)
 {
@@ -227,7 +235,7 @@ message_apply(struct proposal *p)
 	if (pm->id.n > 0 || pm->skipped)
 		store_last(s);
 	if (pm->ends_schedule.n > 0 && (!covered || pm->skipped))
-		task_purge(s, &(struct proposed_purge){ .filter = filter_only(pm->ends_schedule), .below = m->seq });
+		purge_subject(s, m, pm->ends_schedule);
 	if (!pm->skipped) {
 		passed = consumers_see(s, m->seq, m->subject);
 		if (s->schedules != NULL)
@@ -238,7 +246,7 @@ message_apply(struct proposal *p)
 			task_enforce_limits(s, &m->subject);
 	}
 	if (pm->rollup == ROLLUP_SUBJECT && !covered) /* A subject that an interest stream skips has nothing to roll up. */
-		task_purge(s, &(struct proposed_purge){ .filter = filter_only(m->subject), .below = m->seq });
+		purge_subject(s, m, m->subject);
 	else if (pm->rollup == ROLLUP_ALL && (!covered || pm->skipped))
 		task_purge(s, &(struct proposed_purge){ .filter = FILTER_ALL, .below = m->seq });
 	if (passed && !stream_is_replicated(s))

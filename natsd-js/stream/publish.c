@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/base/num.h"
+#include "common/subject/subject.h"
 #include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
@@ -259,6 +260,28 @@ check_rollup(struct publish *p)
 	return (0);
 }
 
+/* See LITERAL_HEADER.  A copy cannot be refused, so it loses its roll-up. */
+static int
+check_literal_purge(struct publish *p)
+{
+	static const char *const roll_up[] = { "Nats-Rollup:", NULL };
+	struct proposed_message *pm = &p->proposed;
+
+	if (!stream_is_replicated(p->stream) ||
+	    !((pm->rollup == ROLLUP_SUBJECT && subject_has_wildcard(pm->m.subject)) || subject_has_wildcard(pm->ends_schedule)))
+		return (0);
+	if (p->stream->js->purges_literally) {
+		pm->m.headers = headers_with(&p->memory, pm->m.headers, LITERAL_HEADER, STR("1"));
+	} else if (is_copied(p)) {
+		pm->m.headers = headers_without(&p->memory, pm->m.headers, roll_up);
+		pm->rollup = ROLLUP_NONE;
+	} else {
+		return (api_fail(&p->why, API_STREAM_ROLLUP_FAILED,
+		    "a server of the cluster may take the subject's token * or > for a wildcard", NULL));
+	}
+	return (0);
+}
+
 /* No message expires before a delete marker of its subject would.  A copy keeps its TTL also in a
  * stream that does not allow them yet. */
 static int
@@ -299,7 +322,7 @@ check_headers(struct publish *p)
 		return (-1);
 	if (p->duplicate != 0)
 		return (0);
-	return (check_last_id(p) != 0 || check_rollup(p) != 0 || check_ttl(p) != 0 ? -1 : 0);
+	return (check_last_id(p) != 0 || check_rollup(p) != 0 || check_literal_purge(p) != 0 || check_ttl(p) != 0 ? -1 : 0);
 }
 
 /* ---- the stream's limits ---- */

@@ -155,7 +155,7 @@ def system_requests(server):
 	fill(server)
 	with JetStream(server, "SYS") as s:
 		reply = s.request("$SYS.REQ.SERVER.PING", {"domain": "hub"}).json
-		equal([reply["server"][key] for key in ("domain", "jetstream", "flags")], ["hub", True, 7 if server.peer else 7 | 15 << 32])
+		equal([reply["server"][key] for key in ("domain", "jetstream", "flags")], ["hub", True, 7 if server.peer else 7 | 31 << 32])
 		js = reply["statsz"]["jetstream"]
 		equal((list(js), js["stats"], "store_dir" in js["config"]), (["config", "stats", "limits"], STATS, False))
 		data = s.request("$SYS.REQ.SERVER.PING.JSZ", {"account": "A", "consumer": True, "leader_only": True}).json["data"]

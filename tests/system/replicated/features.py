@@ -70,7 +70,7 @@ def lists_and_monitoring(c):
 	for node in c.servers:
 		has(node.meta(), cluster_size=3, quorum_needed=2)
 		event = c.system.request(f"$SYS.REQ.SERVER.{node.id}.STATSZ").json
-		has(event["server"], flags=7 if node.peer else 7 | 15 << 32)
+		has(event["server"], flags=7 if node.peer else 7 | 31 << 32)
 		has(event["server"]["feature_flags"], js_raft_delete_range=True)
 		becomes(lambda node=node: page(node, "jsz")["ha_assets"], 2)
 	states = c.system.listen()
@@ -338,6 +338,15 @@ def removals_reach_all_replicas(c):
 	equal(list(c.agreed_messages()), [3, 5, 9, 11])
 	js.stream(verb="UPDATE", allow_msg_ttl=True, max_age=100 * MS)
 	holds(c, 0)
+
+
+@case()
+def a_roll_up_of_a_wildcard_token_replaces_only_its_own_subject(c):
+	c.js.stream(allow_rollup_hdrs=True)
+	c.js.store("s.a", "s.*")
+	becomes(lambda: code(c.js.publish("s.*", "", {"Nats-Rollup": "sub"})), None)  # once its leader knows the other servers
+	holds(c, 2)
+	equal(list(c.agreed_messages()), [1, 3])
 
 
 @case()

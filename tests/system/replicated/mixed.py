@@ -40,6 +40,34 @@ def nats_server_is_replaced_node_by_node_and_back():
 		load.check(linearizable=False)
 
 
+def roll_ups_of_wildcard_tokens_leave_the_replicas_equal(c):
+	"""The first server is the one that takes them for wildcards."""
+	other, ours, _ = c.servers
+	c.js.stream(allow_rollup_hdrs=True)
+	c.js.store("s.a", "s.*")
+	c.elect(ours, "S")
+	equal(code(c.js.publish("s.*", "", {"Nats-Rollup": "sub"})), 10111)
+	c.elect(other, "S")
+	c.js.store("s.*", headers={"Nats-Rollup": "sub"})
+	for node in ours, other:
+		c.elect(node, "S")
+		equal(list(c.js.messages()), [3])
+
+
+@case
+def roll_ups_of_wildcard_tokens_beside_nats_server():
+	with cluster("sdd") as c:
+		roll_ups_of_wildcard_tokens_leave_the_replicas_equal(c)
+
+
+@case
+def roll_ups_of_wildcard_tokens_beside_an_earlier_release():
+	if not (old := os.environ.get("NATSD_OLD")):
+		raise Skip("no NATSD_OLD")
+	with Cluster(binaries=[old, None, None]) as c:
+		roll_ups_of_wildcard_tokens_leave_the_replicas_equal(c)
+
+
 @case
 def a_deletion_that_nats_server_refused_stays_refused_in_a_replay():
 	with cluster("sdd") as c:
