@@ -153,6 +153,7 @@ admit(struct request *rq)
 	if (s != NULL && (rq->kind & REQUEST_INGEST)) {
 		if (message_last_waits(s))
 			return (WAIT_READ);
+		store_glance_at_space(s->lane->store, request_size(rq));
 		if (stream_should_pause(s->stored) || store_awaits_space(s->lane->store) || share_is_spent(rq) ||
 		    (!hold_is_own(rq) && overflow_defers(s)))
 			return (WAIT_ROOM);

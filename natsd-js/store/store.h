@@ -270,6 +270,10 @@ bool store_prepares_checkpoint(const struct store *, struct mono now);
 /* store_wipe_due - true: an erasure waits for a checkpoint, which no turn begins before *at. */
 bool store_wipe_due(const struct store *, struct mono *at);
 
+/* store_glance_at_space - before a message of that size.  A commit that outgrows the journal's spare segments could not be
+ * written if another program has just filled the disk, so this notices that ahead of the next turn. */
+void store_glance_at_space(struct store *, size_t bytes);
+
 /*
  * store_is_exhausted - the disk is full, the reserve is spent, and the journal waits for a checkpoint
  *	that fails or would not help: only a removal can bring room back.

@@ -40,6 +40,16 @@ reserve_fill(struct disk *disk, int handle, uint64_t size)
 	return (disk_sync(disk, handle));
 }
 
+/* That is far quicker than writing, but a file system that compresses may accept it without setting space aside. */
+static bool
+reserve_allocate(const struct job_place *at, int handle, uint64_t size)
+{
+	uint64_t before, after;
+
+	return (disk_space(at->below, at->top, &before) == 0 && disk_allocate(at->below, handle, size) == 0 &&
+	    disk_space(at->below, at->top, &after) == 0 && after + size <= before);
+}
+
 /* It gets its name when it is whole. */
 static int
 reserve_make(const struct job_place *at, uint64_t size, struct err *err)
@@ -48,7 +58,7 @@ reserve_make(const struct job_place *at, uint64_t size, struct err *err)
 
 	if (handle < 0)
 		return (-1);
-	result = reserve_fill(at->below, handle, size);
+	result = reserve_allocate(at, handle, size) ? disk_sync(at->below, handle) : reserve_fill(at->below, handle, size);
 	disk_close(at->below, handle);
 	if (result == 0)
 		result = disk_rename(at->below, at->top, RESERVE_FRESH, at->top, SPACE_RESERVE_FILE);

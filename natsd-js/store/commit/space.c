@@ -7,8 +7,6 @@
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
-#define AMPLE_BYTES (UINT64_C(1) << 30)
-#define RESERVE_DELAY_MS 10000 /* writing it would slow down the first commits of a new store */
 #define REVIEW_MS 10000
 #define RESERVE_LAST (1u << 20)		/* bytes of it that only removals get */
 #define SMALL_VOLUME (UINT64_C(2) << 30) /* a quarter of it holds the default journal, reserve and cache */
@@ -21,6 +19,7 @@
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
 #define COPY_SLACK (1u << 20) /* for the other files of its checkpoint */
 #define INTAKE_SHARE 4u /* A message may be in the journal, its block and a copy of that at once. */
+#define GLANCE_BYTES (128u << 10) /* half of a spare segment */
 #define TRIAL_MS 500
 #define SPACE_SEGMENTS 2u  /* with fewer free ones it needs the reserve */
 
@@ -101,7 +100,6 @@ space_open(struct store *store)
 	uint64_t free_bytes;
 	int handle;
 
-	x->reserve_at = mono_add_ms(mono_now(), RESERVE_DELAY_MS);
 	x->review_at = mono_add_ms(mono_now(), REVIEW_MS);
 	if (store->options.reserve == 0 || store->options.read_only ||
 	    disk_space(store->disk, store->top, &free_bytes) != 0)
@@ -293,6 +291,21 @@ space_count_message(struct store *store, uint64_t bytes)
 	store->commit->space.appended += bytes;
 }
 
+void
+store_glance_at_space(struct store *store, size_t bytes)
+{
+	struct store *first = store->shared->owners[0];
+	struct space *x = &store->commit->space;
+	uint64_t space, need = store->blocks->tail_bytes + least(bytes, GLANCE_BYTES);
+
+	if (x->appended + bytes < x->glanced + GLANCE_BYTES / store->shared->count || store->options.in_memory ||
+	    first->commit->space.most == 0)
+		return;
+	x->glanced = x->appended;
+	if (free_space(store, &space) == 0 && space < need + (space_is_tight(store) ? 0 : journal_margin(first)))
+		first->commit->space.full = true;
+}
+
 static uint64_t
 all_intake(const struct store *store)
 {
@@ -368,8 +381,6 @@ space_turn(struct store *store, struct mono now)
 	x->full = space < need + reserve_owed(x);
 	x->shortfall = x->full ? need + reserve_owed(x) - space : 0;
 	x->tight = space < ample;
-	if (x->tight)
-		x->reserve_at = now;
 	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
 	report_fullness(store, now);
@@ -387,8 +398,6 @@ space_turn(struct store *store, struct mono now)
 	x->wanted = x->wanted_all = false;
 	if (x->denied)
 		return (mono_before(now, x->trial_at) ? SPACE_NOTHING : SPACE_RESERVE);
-	if (space > AMPLE_BYTES && mono_diff_ns(now, x->reserve_at) < 0)
-		return (SPACE_NOTHING);
 	if (x->held > x->size)
 		return (SPACE_SHRINK);
 	if (journal_is_starved(store->journal) && journal_free_segments(store->journal) < SPACE_SEGMENTS)

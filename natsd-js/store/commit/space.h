@@ -4,7 +4,7 @@
  * The free space is checked every SPACE_MS, and sooner when new messages may have used it up: near the end of the
  * disk, in each turn that has appended any.  When it is little more than what waits for its files and the copy of
  * one block, the store is full: messages are refused (RESULT_FULL), everything else goes on.  The file
- * natsd/reserve holds zeros, and with them space that nobody else can take: when a checkpoint would not fit,
+ * natsd/reserve is made at the start, and holds space that nobody else can take: when a checkpoint would not fit,
  * or a write fails for want of space, it is given up.  When there is space again the store is not
  * full any more, at the same look, and the reserve is made again.
  *
@@ -47,7 +47,7 @@ struct space {
 	uint64_t look_beyond;	 /* the intake of all owners that causes an earlier check */
 	uint64_t appended;	 /* bytes of all the messages that this owner has taken */
 	_Atomic uint64_t intake; /* the same, as of its last turn */
-	struct mono reserve_at; /* while space has always been ample, the reserve is not made before */
+	uint64_t glanced;	 /* the same, at its last store_glance_at_space */
 	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
 	_Atomic bool refused; /* a write has failed for want of space since the last look */

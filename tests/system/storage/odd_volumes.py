@@ -6,6 +6,7 @@ import itertools
 import subprocess
 
 from harness import add, becomes, equal, main, test, true
+from harness.cluster import frozen
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import contents, file_server, store_of
 from harness.volumes import fill_folder, volume
@@ -71,6 +72,21 @@ def keys_expire_on_a_full_disk():
 		becomes(lambda: "error" in health(js.server), True)
 		js.stream(verb="UPDATE", allow_msg_ttl=True, subject_delete_marker_ttl=60 * SECOND, max_age=SECOND)
 		js.reaches("S", 1)
+
+
+@test(server=False, natsd_only=True)
+def a_sudden_fill_after_the_start_leaves_no_publish_unanswered():
+	"""A large volume shrinks to what it holds, just ahead of a burst that outgrows the journal's spare segments."""
+	for size, count in (400000, 1), (4000, 3000):
+		with server_on(4000) as (js, folder):
+			js.stream()
+			js.store("s.a")
+			with frozen(js.server, "js"):
+				inbox = js.listen()
+				for _ in range(count):
+					js.post("s.a", bytes(size), reply=inbox.subject)
+				subprocess.run(["mount", "-o", f"remount,size={shutil.disk_usage(folder).used + 8192}", folder], check=True)
+			true(any("error" in reply.json for reply in inbox.take(count)) or count == 1, "nothing was refused")
 
 
 def largest_limit(js):
