@@ -50,6 +50,7 @@ struct jetstream {
 	bool purges_literally;	 /* all servers of the cluster are known to understand LITERAL_HEADER (stream/headers.h) */
 	struct timer disk_retry; /* see disk_retry_soon */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
+	int64_t first_volume_limit; /* js_volume_limit at that time */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */
 
 	struct name_list accounts;	/* struct js_account, with and without JetStream */

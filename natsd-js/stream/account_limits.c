@@ -76,9 +76,8 @@ reserve(uint64_t reserved, uint64_t bytes, int64_t limit, enum storage storage, 
 	    API_STORAGE_RESOURCES_EXCEEDED, NULL, NULL));
 }
 
-/* What file streams can have of the volume, whatever max_file_store allows. */
-static int64_t
-volume_limit(const struct jetstream *js)
+int64_t
+js_volume_limit(const struct jetstream *js)
 {
 	const struct lane *files = js->lanes[STORAGE_FILE];
 	uint64_t bytes = store_room(files->store) + files->used_bytes;
@@ -102,7 +101,7 @@ js_server_may_reserve_beside(const struct jetstream *js, const struct stream_con
 {
 	uint64_t bytes = reservation_of(c);
 
-	if (c->storage == STORAGE_FILE && bytes > 0 && reserve(others, bytes, volume_limit(js), c->storage, why) != 0)
+	if (c->storage == STORAGE_FILE && bytes > 0 && reserve(others, bytes, js_volume_limit(js), c->storage, why) != 0)
 		return (-1);
 	if (c->storage == STORAGE_MEMORY && js->memory_ceiling != 0)
 		return (reserve(others, bytes, js->memory_ceiling, c->storage, why));

@@ -12,6 +12,7 @@
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
+#include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
@@ -473,6 +474,7 @@ track_catalogue(const struct js_stream *s)
 void
 js_stream_restored(struct js_stream *s)
 {
+	overflow_track_admission(s);
 	track_catalogue(s);
 	advise_stream(s, ACTION_CREATE);
 }
@@ -507,6 +509,7 @@ js_stream_apply_create(struct proposal *p)
 	p->stream = js_stream_new(a, js_account_lane(a, p->setup.config), p->setup.stored);
 	set_config(p->stream, p->setup.config);
 	configure_store(p->stream);
+	overflow_track_admission(p->stream);
 	track_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_CREATE);
 }
@@ -526,9 +529,12 @@ js_stream_apply_update(struct proposal *p)
 {
 	struct js_stream *s = p->stream;
 	bool new_retention = s->config->retention != p->setup.config->retention;
+	uint64_t old_limit = s->limits.max_bytes;
 
 	set_config(s, p->setup.config);
 	configure_store(s);
+	if (s->limits.max_bytes > old_limit)
+		overflow_track_admission(s);
 	track_catalogue(s);
 	task_enforce_limits(s, NULL);
 	if (new_retention)

@@ -4,6 +4,9 @@
  * Limits and admission count bytes as nats-server does, and small messages take more than that.  So when the disk is full and a
  * message waits, streams whose real bytes exceed max_bytes give up their oldest messages.  They give up no more than that
  * excess, and nothing unless it suffices to make room.  A stream without max_bytes was promised no room, so its messages evict nothing.
+ *
+ * The disk does not say what has filled it.  So a stream stores the room that the volume had when it admitted its max_bytes, and
+ * evicts only if the streams with limits outgrow that room by themselves.  Without that record, the room at the start counts.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H
 #define NATSD_JS_STREAM_OVERFLOW_H
@@ -14,5 +17,8 @@
  * overflow_turn - decides, if a message waits. */
 bool overflow_defers(const struct js_stream *);
 void overflow_turn(struct jetstream *);
+
+/* overflow_track_admission - the stream is new, or has a higher max_bytes. */
+void overflow_track_admission(struct js_stream *);
 
 #endif

@@ -3,6 +3,7 @@
 
 import contextlib
 import itertools
+import shutil
 import subprocess
 
 from harness import add, becomes, equal, main, test, true
@@ -133,6 +134,23 @@ def nothing_is_evicted_for_another_program():
 		for _ in range(20):
 			true("error" in js.publish("s.a") and "error" in js.publish("t.a"), "a message was taken")
 		equal([js.state(name)["first_seq"] for name in "ST"], before)
+
+
+@test(server=False, natsd_only=True)
+def nothing_is_evicted_for_a_program_that_takes_the_last_room_slowly():
+	"""S takes 5 MiB more than its limit, which would make up for what is missing."""
+	with server_on(64) as (js, folder):
+		js.stream(max_bytes=10 * MIB)
+		js.fill(320000)
+		js.restart()
+		with open(folder / "filler", "wb", buffering=0) as filler:
+			filler.write(bytes(shutil.disk_usage(folder).free - 12 * MIB))
+			count = js.state()["messages"]
+			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1] or js.state()["messages"] < count - 100,
+			        10023, every=0.06)
+		js.restart()
+		js.publish("s.a")
+		true(js.state()["messages"] > count - 100, "messages were evicted after the restart")
 
 
 @test(server=False, natsd_only=True)
