@@ -360,6 +360,7 @@ jetstream_turn(struct jetstream *js)
 	steps_begin_slice();
 	requests_resume(js);
 	overflow_turn(js);
+	markers_watch_exhaustion(js);
 	for (l = lanes; *l != NULL; l++) {
 		fire_timers(js, *l, find_expiries);
 		fire_timers(js, *l, lane_fire_timers);

@@ -554,6 +554,7 @@ batch_commit(struct journal *j, struct err *err)
 	j->active->last = j->number = head.number;
 	j->last_records = head.records;
 	j->at += journal_pad(head.bytes, JOURNAL_SECTOR);
+	atomic_store_explicit(&j->rest, j->active->bytes - j->at, memory_order_relaxed);
 	j->written += journal_pad(head.bytes, JOURNAL_SECTOR);
 	j->usual_bytes = (7 * j->usual_bytes + head.bytes) / 8;
 	j->record_link = link;

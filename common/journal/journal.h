@@ -217,6 +217,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
 /*
  * journal_synced - commits up to this one are synced (JOURNAL_NONE: written).
  * journal_free_segments - how many more segments can be filled before something must be released.
+ * journal_rest - bytes that the last commit has left of its segment.
  * journal_segments_refused - how often a segment could not be made, also if a smaller one has then served.
  * journal_is_starved - no segment can be made, and no release would free one.
  * journal_use_last - while this is set, any commit may take the last free segment, which is otherwise kept for one
@@ -234,6 +235,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  */
 uint64_t journal_synced(const struct journal *);
 unsigned journal_free_segments(const struct journal *);
+uint64_t journal_rest(const struct journal *);
 unsigned journal_segments_refused(const struct journal *);
 bool journal_is_starved(const struct journal *);
 void journal_use_last(struct journal *, bool);

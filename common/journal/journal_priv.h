@@ -145,6 +145,7 @@ struct journal {
 	uint64_t groups_taken;	 /* ... and that are in a batch, or done */
 	_Atomic uint64_t released, synced;
 	_Atomic unsigned free_segments, faults;
+	_Atomic uint64_t rest; /* see journal_rest */
 	_Atomic uint64_t bytes;
 	_Atomic bool mark, trim, starved, use_last;
 	_Atomic unsigned segments_refused;

@@ -17,6 +17,12 @@ journal_free_segments(const struct journal *j)
 	return (atomic_load_explicit(&j->free_segments, memory_order_relaxed));
 }
 
+uint64_t
+journal_rest(const struct journal *j)
+{
+	return (atomic_load_explicit(&j->rest, memory_order_relaxed));
+}
+
 unsigned
 journal_segments_refused(const struct journal *j)
 {

@@ -61,7 +61,7 @@ static const struct row rows[] = {
 	    "stream_purge", "\"purged\":0"),
 	ROW("STREAM.MSG.GET.", STREAM, REQUEST_API | REQUEST_READS | QUIET_IF_GOOD, ASSET_READER, api_message_get,
 	    "stream_msg_get", NULL),
-	ROW("STREAM.MSG.DELETE.", STREAM, CHANGE, ASSET_READER, api_message_delete, "stream_msg_delete", NULL),
+	ROW("STREAM.MSG.DELETE.", STREAM, CHANGE | REQUEST_REMOVES, ASSET_READER, api_message_delete, "stream_msg_delete", NULL),
 	ROW("STREAM.NAMES", NONE, INFO | REQUEST_LISTS, META_LEADER, api_names, "stream_names",
 	    NO_PAGE ",\"streams\":null"),
 	ROW("STREAM.LIST", NONE, SURVEY | REQUEST_LISTS, PLACING_LEADER, api_list, "stream_list",

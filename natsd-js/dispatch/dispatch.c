@@ -110,6 +110,13 @@ is_exhausted(const struct request *rq)
 }
 
 static bool
+runs_if_exhausted(const struct request *rq)
+{
+	return ((rq->kind & (REQUEST_FREES | REQUEST_READS)) ||
+	    ((rq->kind & REQUEST_REMOVES) && rq->stream != NULL && js_stream_takes_small_removal(rq->stream)));
+}
+
+static bool
 repair_fails(const struct js_stream *s)
 {
 	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS);
@@ -123,7 +130,7 @@ refusal_of(const struct request *rq)
 		return (rq->lane->failure);
 	if (rq->stream != NULL && repair_fails(rq->stream) && !(rq->kind & REQUEST_FREES))
 		return ("this replica cannot be repaired");
-	return (is_exhausted(rq) && !(rq->kind & (REQUEST_FREES | REQUEST_READS)) ? "the disk is full" : NULL);
+	return (is_exhausted(rq) && !runs_if_exhausted(rq) ? "the disk is full" : NULL);
 }
 
 static bool
@@ -160,7 +167,7 @@ admit(struct request *rq)
 	}
 	if (s == NULL && rq->account != NULL && rq->account->loading)
 		return (WAIT_STREAM);
-	if ((rq->kind & (REQUEST_FREES | REQUEST_READS)) && lane_is_exhausted(rq->lane))
+	if (lane_is_exhausted(rq->lane) && runs_if_exhausted(rq))
 		return (lane_admits_removal(rq->lane) ? RESULT_OK : WAIT_ROOM);
 	return (lane_room(rq->lane, request_size(rq)));
 }

@@ -26,6 +26,7 @@ enum request_kind {	  /* bits */
 	REQUEST_URGENT = 0x10000, /* it overtakes parked requests, and its reply waits for no disk */
 	REQUEST_MOVES = 0x20000,  /* beside REQUEST_READS: it changes no store, but a leader or the members */
 	REQUEST_LISTS = 0x40000,  /* it lists streams or consumers, and has to show each change that was answered */
+	REQUEST_REMOVES = 0x80000, /* one message; it runs when the store is exhausted, as long as the journal has room for such */
 };
 
 /* Output that waits for a replicated log, and is dropped if this server stops leading it. */

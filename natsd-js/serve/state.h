@@ -49,6 +49,7 @@ struct jetstream {
 	_Atomic unsigned events; /* see js_signal */
 	bool purges_literally;	 /* all servers of the cluster are known to understand LITERAL_HEADER (stream/headers.h) */
 	struct timer disk_retry; /* see disk_retry_soon */
+	struct timer exhausted_expiry; /* see markers_watch_exhaustion */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
 	int64_t first_volume_limit; /* js_volume_limit at that time */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */

@@ -278,9 +278,12 @@ void store_glance_at_space(struct store *, size_t bytes);
  * store_is_exhausted - the disk is full, the reserve is spent, and the journal waits for a checkpoint
  *	that fails or would not help: only a removal can bring room back.
  * store_admit_removal - then in place of store_has_room: it gets the rest of the current segment.
+ * store_admits_small_removal - that rest also has room for removals that free no block.  They leave the last free segment to
+ *	those that do.
  */
 bool store_is_exhausted(const struct store *);
 bool store_admit_removal(struct store *);
+bool store_admits_small_removal(const struct store *);
 
 /*
  * store_turn - once a turn of the owner, and at least each 100 ms: begins a checkpoint when the
@@ -582,6 +585,10 @@ int64_t stream_expiry_time(struct stream *, int64_t now);
 enum result stream_expire_at(struct stream *, int64_t time,
     bool (*may)(void *, const struct store_message *, enum removal, bool last), void *arg,
     struct err *);
+
+/* stream_expire_unrecorded - stream_expire for an exhausted store.  The journal hears only of the blocks that are emptied, and
+ * the next checkpoint of the rest.  After a crash those messages are back, and expire again. */
+enum result stream_expire_unrecorded(struct stream *, int64_t now, struct err *);
 
 /* stream_ignore_ttl - the messages' own `expires` do not count; set before stream_max_age.
  * stream_expiry_is_due - stream_expire has work at `now`; exact, unlike store_due's timers. */

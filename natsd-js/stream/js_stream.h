@@ -169,6 +169,13 @@ js_stream_ready(struct js_stream *s, size_t bytes)
 	return (js_stream_is_busy(s) ? WAIT_STREAM : lane_room(s->lane, bytes));
 }
 
+/* js_stream_takes_small_removal - one that may free no block.  A replica could stop at it, ahead of the purge that makes room. */
+static inline bool
+js_stream_takes_small_removal(const struct js_stream *s)
+{
+	return (!lane_is_exhausted(s->lane) || (!stream_is_replicated(s) && store_admits_small_removal(s->lane->store)));
+}
+
 /* js_stream_resume - timer_resume() for a timer of its lane. */
 static inline void
 js_stream_resume(struct js_stream *s, struct timer *t, enum result r)

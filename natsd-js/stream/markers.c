@@ -16,6 +16,7 @@
 
 #define MARKERS_TURN 1000u
 #define MARKER_STEPS 16u
+#define EXHAUSTED_NS (250 * NS_PER_MS) /* between two rounds of expiry on an exhausted lane */
 #define NOT_CURRENT_NS (250 * NS_PER_MS) /* until a replica looks again whether it may expire */
 
 struct markers {
@@ -150,4 +151,47 @@ markers_catch_up(struct js_stream *s)
 	if (!stream_expiry_is_due(s->stored, s->js->wall))
 		return (RESULT_OK);
 	return (result == RESULT_OK ? RESULT_AGAIN : result);
+}
+
+/* ---- on an exhausted lane ---- */
+
+static bool
+expires_unrecorded(struct js_stream *s)
+{
+	return (s->offline == NULL && lane_is_exhausted(s->lane) && stream_expiry_is_due(s->stored, s->js->wall) &&
+	    !stream_is_replicated(s) && s->log->status(s).expires_alone && tasks_admit_removal(s) && !tasks_block_limits(s) &&
+	    !s->news_full && s->frozen == 0);
+}
+
+static void
+expire_exhausted(struct timer *timer)
+{
+	struct jetstream *js = OWNER_OF(timer, struct jetstream, exhausted_expiry);
+	struct js_account *a;
+	struct js_stream *s;
+	struct err err;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams) {
+			enum result r;
+
+			if (!expires_unrecorded(s))
+				continue;
+			js_stream_at_work(s, WORK_TIMER);
+			r = STORE_TRY(stream_expire_unrecorded(s->stored, js->wall, &err));
+			js_stream_changed(s);
+			if (r == RESULT_AGAIN || steps_spent()) {
+				timer_advance(&js_memory_lane(js)->background, timer, js->now + 1);
+				return;
+			}
+		}
+}
+
+void
+markers_watch_exhaustion(struct jetstream *js)
+{
+	if (js->lanes[STORAGE_FILE] == NULL || !lane_is_exhausted(js->lanes[STORAGE_FILE]))
+		return;
+	js->exhausted_expiry.fire = expire_exhausted;
+	timer_advance(&js_memory_lane(js)->background, &js->exhausted_expiry, js->now + EXHAUSTED_NS);
 }

@@ -462,7 +462,11 @@ frees_whole_blocks(const struct task *t)
 static bool
 waits_for_space(const struct js_stream *s)
 {
-	return (lane_is_exhausted(s->lane) && !frees_whole_blocks(STAILQ_FIRST(&s->tasks)));
+	const struct task *t = STAILQ_FIRST(&s->tasks);
+
+	if (!lane_is_exhausted(s->lane) || frees_whole_blocks(t) || t->kind == TASK_ERASE)
+		return (false);
+	return (t->kind != TASK_PURGE || !js_stream_takes_small_removal(s));
 }
 
 bool

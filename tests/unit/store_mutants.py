@@ -99,7 +99,7 @@ MUTANTS = [
     ("ids survive what is cut", "natsd-js/store/ids/stream_ids.c", "return (s->ids == NULL ? 0 : stream_ids_apply(s, &e));",
      "return (s->ids == NULL ? 0 : 0 * (int)e.seq);", [MODEL]),
     ("ids are known too long", "natsd-js/store/ids/ids.c", " time <= ids->now - ids->window)", " time < ids->now - ids->window - 30)", [MODEL]),
-    ("a file of ids that failed is written again", "natsd-js/store/ids/stream_ids.c", "ids->renew |= j->wanted;", "", ["test_store_ids"]),
+    ("a file of ids that failed is written again", "natsd-js/store/ids/stream_ids.c", "ids->renew |= j->wanted || j->erasure != NULL;", "", ["test_store_ids"]),
     ("files of ids are not read", "natsd-js/store/ids/stream_ids.c", "\tids->known = count == 0;", "\tids->known = true;", [MODEL]),
     ("new subjects are not seen", "natsd-js/store/change/append.c", "(sum->count == 1 || s->find->append_watchers > 0)", "s->find->append_watchers > 0", ["test_store_find"]),
     ("an unfinished call misses appends", "natsd-js/store/change/append.c", "(sum->count == 1 || s->find->append_watchers > 0)", "sum->count == 1", ["test_store_slices"]),
@@ -149,7 +149,7 @@ MUTANTS = [
      'if (disk_unlink(store->disk, store->top, "catalogue") != 0)', [FAULTS]),
     ("one stream's error is everybody's", "natsd-js/store/checkpoint/probe.c", "\tstream_fence(s, err);\n\ts->files->probe_at",
      "\tfor (struct stream *o = s->store->all; o != NULL; o = o->next_all)\n\t\tstream_fence(o, err);\n\ts->files->probe_at", [FAULTS]),
-    ("half a removal is not in the journal", "natsd-js/store/change/remove.c", "\t\tput_range(s, p, first, done - 1);\n", "", [MODEL]),
+    ("half a removal is not in the journal", "natsd-js/store/change/remove.c", "result != 0 ? done - 1 :", "result != 0 ? 0 :", [MODEL]),
 ]
 MEMORY, READ, FIND = "test_store_memory", "test_store_read", "test_store_find"
 MUTANTS += [

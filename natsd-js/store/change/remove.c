@@ -266,26 +266,71 @@ passes_losses(const struct stream *s, uint64_t first)
 	    first == stream_first_live(s));
 }
 
+/* The sequences of the block that has this one, if there may be unrecorded removals among them. */
+static struct seqrange
+span_at(struct stream *s, uint64_t seq)
+{
+	const struct block *b = stream_has_unrecorded(s) ? block_find(s, seq) : NULL;
+
+	return (b == NULL ? (struct seqrange){ seq, seq } : (struct seqrange){ b->first, b->last });
+}
+
+static bool
+is_emptied(struct stream *s, struct seqrange span)
+{
+	const struct block *b = span.first == span.last ? NULL : block_find(s, span.first);
+
+	return (span.first < span.last && (b == NULL || b->live == 0));
+}
+
+/* The file of an emptied block may go before a checkpoint, so the record then covers that whole block. */
+static enum result
+remove_recorded(struct stream *s, uint8_t *p, uint64_t first, uint64_t last, struct err *err)
+{
+	struct seqrange low = span_at(s, first), high = span_at(s, last);
+	uint64_t done;
+	int result = stream_apply_remove(s, first, last, &done, err);
+
+	if (result == 0)
+		stream_check_ends(s);
+	put_range(s, p, is_emptied(s, low) ? low.first : first, result != 0 ? done - 1 : is_emptied(s, high) ? high.last : last);
+	return (result_of(result));
+}
+
 enum result
 stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err *err)
 {
 	enum result result;
-	uint64_t done;
 	uint8_t *p;
 
 	assert(first <= last && last <= s->last_seq);
 	if (passes_losses(s, first))
 		first = stream_first_held(s);
 	p = store_begin(s, RANGE_BYTES, false, &result, err);
-	if (p == NULL)
+	return (p == NULL ? result : remove_recorded(s, p, first, last, err));
+}
+
+/* The first one, and the first after a cut, have a record: only a new point tells a later life that the index is outdated. */
+enum result
+stream_remove_unrecorded(struct stream *s, uint64_t seq, struct err *err)
+{
+	enum result result;
+	uint8_t *p = NULL;
+	uint64_t done;
+
+	stream_before_change(s);
+	if ((!stream_has_unrecorded(s) || !s->point_moves || block_find(s, seq)->live == 1) &&
+	    (p = store_begin_exhausted(s, RANGE_BYTES, &result, err)) == NULL)
 		return (result);
-	if (stream_apply_remove(s, first, last, &done, err) != 0) {
-		put_range(s, p, first, done - 1);
-		return (RESULT_ERROR);
-	}
-	stream_check_ends(s);
-	put_range(s, p, first, last);
-	return (RESULT_OK);
+	s->removal->unrecorded_count++;
+	(void)store_cut_soon(s->store);
+	return (p != NULL ? remove_recorded(s, p, seq, seq, err) : result_of(stream_apply_remove(s, seq, seq, &done, err)));
+}
+
+void
+removals_saved(struct stream *s, uint64_t count)
+{
+	s->removal->saved_count = count;
 }
 
 /* RESULT_NONE: no message has this sequence. */
@@ -398,6 +443,7 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 	const struct subject_sum *sum = NULL;
 	struct str key = STR_NONE;
 	char room[SUMS_KEY_MAX];
+	struct seqrange span = span_at(s, seq);
 	bool may_be_last;
 
 	if (result != RESULT_OK && result != RESULT_DAMAGED)
@@ -416,6 +462,8 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 		stream_ids_erase(s, seq);
 		if (may_be_last)
 			stream_sums_erase(s, key);
+		if (is_emptied(s, span))
+			(void)stream_remove_range(s, span.first, span.last, NULL);
 	}
 	if (result == RESULT_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
 		*cut = store_cut_soon(s->store);

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "natsd-js/store/change/change.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
@@ -94,7 +95,7 @@ cut_stream(struct stream *s, struct err *err)
 	}
 	j->state_handle = -1;
 	if (blocks_cut(s, &j->job.blocks) != 0 || stream_ids_cut(s, &j->ids) != 0 || state_encode(s, j) != 0 ||
-	    stream_sums_cut(s, &j->sums, s->files->resync ? 0 : s->point_commit) != 0) {
+	    stream_sums_cut(s, &j->sums, s->files->resync ? 0 : s->point_commit, !stream_has_unrecorded(s)) != 0) {
 		blocks_cut_undo(s, &j->job.blocks);
 		stream_renew_state(s);
 		recount_request(s);
@@ -105,6 +106,7 @@ cut_stream(struct stream *s, struct err *err)
 	}
 	s->store->checkpoint->erasing |= j->job.blocks.erasure_count > 0;
 	j->commit = cut_commit(s);
+	j->unrecorded_count = s->removal->unrecorded_count;
 	/* What was unlinked stays away from now on: a state that is written anew does not know it. */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||
 	    (j->state_whole && s->files->state_bytes > 0);
@@ -135,6 +137,9 @@ stream_landed(struct store *store, struct stream_job *j, bool index_failed)
 	if (!j->job.failed) {
 		s->files->failures = 0;
 		keep_done(s);
+		if (stream_has_unrecorded(s))
+			stream_touch(s); /* The index gets its commit with the next checkpoint. */
+		removals_saved(s, j->unrecorded_count);
 		stream_written(s, j->commit);
 		compaction_landed(s);
 		return;

@@ -58,6 +58,7 @@ struct stream_job {
 	struct small_batch smalls; /* ... these, into gaps of state */
 	size_t smalls_at[JOB_POINTS];
 	uint32_t smalls_link[JOB_POINTS]; /* of the record before the gap */
+	uint64_t unrecorded_count; /* of the stream, at the cut */
 	struct sums_job sums;
 	struct ids_job ids;
 	int state_handle; /* while it is in work */

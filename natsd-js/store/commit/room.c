@@ -14,6 +14,7 @@
 #include "natsd-js/store/subject/stream_sums.h"
 
 #define RESERVE_SEGMENTS 2u /* for the commits before a checkpoint, and to record its release */
+#define REST_LEAST (32u << 10) /* of a segment, for the commit in flight and a slice of removals */
 #define BEHIND_LEAST (1u << 20) /* fewer unwritten bytes are never waited for */
 #define SLICE_REMOVALS_ROOM 64u /* for which the slack has room */
 #define SLICE_REMOVALS_LEAST 8u /* however few steps are left */
@@ -160,6 +161,28 @@ store_admit_removal(struct store *store)
 		return (false);
 	store->commit->room_promised = true;
 	return (true);
+}
+
+bool
+store_admits_small_removal(const struct store *store)
+{
+	return (journal_free_segments(store->journal) > 0 && journal_rest(store->journal) >= REST_LEAST + journal_staged(store->writer));
+}
+
+/* The promise ends with the record, or the state that waits for room would take the rest of the journal. */
+uint8_t *
+store_begin_exhausted(struct stream *s, size_t n, enum result *result, struct err *err)
+{
+	struct store *store = s->store;
+	bool promised = store->commit->room_promised;
+	uint8_t *p = NULL;
+
+	*result = WAIT_ROOM;
+	if (!journal_error(store->journal, NULL) &&
+	    (journal_free_segments(store->journal) > 0 || journal_rest(store->journal) >= REST_LEAST) && store_admit_removal(store))
+		p = store_begin(s, n, false, result, err);
+	store->commit->room_promised = promised;
+	return (p);
 }
 
 enum result

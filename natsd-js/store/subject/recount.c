@@ -60,7 +60,7 @@ make_room(struct stream *s)
 	do {
 		struct sums_job j = { .batch = BUF_INIT(0) };
 
-		failed = stream_sums_cut(s, &j, 0) != 0;
+		failed = stream_sums_cut(s, &j, 0, false) != 0;
 		if (!failed) {
 			/* Its point names no commit: not all sums are there. */
 			struct sums_batch batch = sums_job_batch(&j, s->uid);

@@ -520,7 +520,7 @@ store_sums_stage(struct store *store)
 }
 
 int
-stream_sums_cut(struct stream *s, struct sums_job *j, uint64_t state_commit)
+stream_sums_cut(struct stream *s, struct sums_job *j, uint64_t state_commit, bool replayable)
 {
 	struct subjects *t = &s->sums->subjects;
 	struct steps_held held;
@@ -541,7 +541,7 @@ stream_sums_cut(struct stream *s, struct sums_job *j, uint64_t state_commit)
 	j->clear = s->sums->clear;
 	j->cut = s->sums->cut;
 	/* One of several parts says commit 0: not to be trusted. */
-	j->whole = t->dirty == 0 && !s->sums->doubtful;
+	j->whole = t->dirty == 0 && !s->sums->doubtful && replayable;
 	j->point = (struct sums_point){ .subjects = t->count, .life = s->store->id + state_commit };
 	s->sums->clear = false;
 	erasure_cut(s, j);

@@ -88,7 +88,8 @@ void stream_sums_erase(struct stream *, struct str key);
 bool stream_sums_are_erased(const struct stream *);
 void store_sums_open(struct store *);
 int stream_sums_open(struct stream *, struct err *); /* after its state */
-int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit);  /* -1: no memory */
+/* stream_sums_cut - `replayable`: the state file and the journal together have all that the sums count.  -1: no memory. */
+int stream_sums_cut(struct stream *, struct sums_job *, uint64_t state_commit, bool replayable);
 /* sums_job_seal - the checkpoint's commit is known.  sums_job_batch - returns what sums_write takes.
  * stream_sums_landed - the index can be rebuilt, so its failure does not fail the stream's job. */
 void sums_job_erase(struct sums_job *, struct sums *, uint64_t uid); /* after its batch is written */

@@ -10,7 +10,7 @@ import time
 from harness import add, becomes, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
 from harness.deaths import ANY_NUMBER, DISK_FAULT
-from harness.jetstream import JetStream
+from harness.jetstream import SECOND, JetStream
 from harness.operate import reload
 from harness.storage import crash, create, file_server, store_of
 from harness.volumes import SmallCluster, fill_folder, real_bytes, volume
@@ -155,8 +155,18 @@ for name in ("tmpfs", "ext4", "xfs", "btrfs"):
 		    lambda kind=name, reserve=held: removals_cure_it(kind, reserve), server=False, natsd_only=True)
 
 
-def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
+def use_up_journal(server, js):
 	"""Another program takes each byte that becomes free."""
+	for number in range(20000):
+		if number % 20 == 0:
+			fill(server)
+		if not (reply := js.fetch()[0].reply):
+			break
+		js.pub(reply, b"+ACK")
+	print(f"# {number} deliveries")
+
+
+def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
 		with JetStream(server) as js:
@@ -165,13 +175,7 @@ def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
 			js.consumer()
 			js.pipeline([("S.x", b"x")] * 20000 + [("T.x", bytes(50000))] * 200)
 			wait_until(lambda: real_bytes(store_of(server), ".blk") > 10.5e6, "the blocks")
-			for number in range(20000):
-				if number % 20 == 0:
-					fill(server)
-				if not (reply := js.fetch()[0].reply):
-					break
-				js.pub(reply, b"+ACK")
-			print(f"# {number} deliveries")
+			use_up_journal(server, js)
 		if restarts:
 			crash(server)
 			fill(server)
@@ -187,6 +191,44 @@ for name in ("PURGE", "DELETE"):
 	    lambda verb=name: a_removal_cures_a_journal_that_consumers_used_up(verb), server=False, natsd_only=True)
 add("purge_cures_a_used_up_journal_after_a_restart",
     lambda: a_removal_cures_a_journal_that_consumers_used_up("PURGE", True), server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def keys_expire_and_single_messages_go_when_the_journal_is_used_up():
+	"""A record for each key would not fit.  Every hundredth stays, so that no block becomes free."""
+	def is_as_expected(js):
+		js.reaches("T", 200)
+		equal((js.state("T")["num_subjects"], js.state()["messages"], js.get("T", 2)), (200, 19999, None))
+	with file_server(start=False) as server, volume(store_of(server).parent, 32):
+		server.start()
+		with JetStream(server) as js:
+			js.stream()
+			js.consumer()
+			js.fill(20000)
+			js.store("s.b", "s.b")
+			js.stream("T", allow_msg_ttl=True, subject_delete_marker_ttl=SECOND)
+			js.consumer(stream="T")
+			for first in range(0, 20000, 100):
+				js.post(f"t.{first}")
+				js.send("".join(f"HPUB t.{n} 27 27\r\nNATS/1.0\r\nNats-TTL: {int(seconds(6)):02}s\r\n\r\n\r\n"
+				                for n in range(first + 1, first + 100)))
+			js.fetch(10, stream="T")
+			js.restart()
+			use_up_journal(server, js)
+			print(f"# {js.state('T')['messages']} keys are left")
+			js.api("STREAM.MSG.DELETE.S", {"seq": 20000, "no_erase": True})
+			equal(js.api("STREAM.PURGE.S", {"filter": "s.b"})["purged"], 2)
+			is_as_expected(js)
+		crash(server)
+		fill(server)
+		server.start()
+		with JetStream(server) as js:
+			is_as_expected(js)
+			fill(server).unlink()
+			wait_until(lambda: "error" not in js.publish("t.0"), "publishing again", 10, 0.05)
+			js.restart()
+			equal((js.state("T")["messages"], js.state("T")["num_subjects"]), (201, 200))
+		equal(server.complaints(), [])
 
 
 @test(server=False, natsd_only=True)
