@@ -259,6 +259,8 @@ static int
 defer(struct api_call *c, struct collection *x, enum result r)
 {
 	js_resume(c->js, &x->awaited->timeout, r);
+	if (x->deadline > c->js->now)
+		timer_advance(&js_memory_lane(c->js)->timers, &x->awaited->timeout, x->deadline);
 	c->rq->result = r;
 	return (-1);
 }

@@ -267,8 +267,10 @@ await_replicas(struct receiver *x, const struct js_stream *s)
 	name_walk_repeat(&x->spread);
 	if (x->spread_until == 0)
 		x->spread_until = s->js->now + SPREADING_NS;
-	if (s->js->now < x->spread_until)
+	if (s->js->now < x->spread_until) {
+		timer_advance(&x->t.lane->timers, &x->t.timer, x->spread_until);
 		return (WAIT_PEER);
+	}
 	err_set(&err, "the stream exists, but its consumer \"" STR_FMT "\" is not replicated yet", STR_ARG(c->name));
 	fail(x, API_STREAM_RESTORE, err.text);
 	return (RESULT_OK);

@@ -41,6 +41,7 @@ void
 transfer_end(struct transfer *t)
 {
 	LIST_REMOVE(t, link);
+	js_signal(t->account->js, WAIT_PEER); /* An assignment may wait for the end of its restore. */
 	timer_stop(&t->lane->timers, &t->timer);
 	endpoints_close(&t->endpoints);
 	arena_free(&t->memory);

@@ -563,8 +563,11 @@ host_settle(struct timer *t)
 	struct asset *a;
 	enum result result;
 
+	if (meta_is_applying(cl) && !TAILQ_EMPTY(&cl->unsettled))
+		js_resume(cl->js, t, WAIT_PEER);
 	if (!cl->recovered || cl->removed || meta_is_applying(cl))
 		return;
+	timer_stop(&js_memory_lane(cl->js)->timers, t); /* The meta log calls this too, and may end what the timer waits for. */
 	result = unsettle_changed_catalogs(cl);
 	while (result == RESULT_OK && (a = TAILQ_FIRST(&cl->unsettled)) != cl->first_waiting &&
 	    (result = a->parent == NULL ? settle_stream(a) : settle_consumer(a)) != RESULT_AGAIN) {

@@ -179,7 +179,8 @@ fire_first(struct lane *l, struct timers *timers, int64_t now)
 	unsigned signalled = KILLPOINT_BUILD && l->signals != NULL ? *l->signals : ~0u;
 	unsigned events = timers_fire(timers, now);
 
-	if (events != 0 && (events & signalled) == 0) {
+	/* Work that has used up its slice may not have reached its wait. */
+	if (events != 0 && (events & signalled) == 0 && !steps_spent()) {
 		l->unsignalled.events = events;
 		l->unsignalled.fire = work;
 	}

@@ -143,10 +143,11 @@ retry_first(struct request_queue *q)
 	struct parked *p = request_queue_pop(q);
 	struct request *rq = &p->rq;
 	struct request_queue *own;
-	bool done = false;
+	bool done = false, batches_wait;
 
 	steps_take(RETRY_STEPS);
 	request_route(rq);
+	batches_wait = rq->stream != NULL && rq->stream->batches[0].count + rq->stream->batches[1].count > 0;
 	/* All that follows it in the account's queue is later, so it need not follow that queue. */
 	own = rq->stream != NULL && !rq->slow ? &rq->stream->requests.parked : queue_of(rq);
 	if (own != q)
@@ -156,9 +157,10 @@ retry_first(struct request_queue *q)
 		done = request_run(rq);
 		hub_work(rq->js->hub, &rq->place, false);
 	}
+	/* Purges and publishes wait for slow reads, and the timeout of a batch waits for the queue. */
+	if ((done && rq->slow) || (batches_wait && (done || own != q || rq->slow)))
+		js_signal(rq->js, WAIT_STREAM);
 	if (done) {
-		if (rq->slow)
-			js_signal(rq->js, WAIT_STREAM); /* purges and publishes wait for slow reads */
 		free(p);
 		return (true);
 	}

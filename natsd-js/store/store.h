@@ -257,10 +257,10 @@ size_t store_commit_max(const struct store *);
 
 /* store_events - the events of result.h that have happened since `seen`, which it updates.  The caller sees to commits. */
 struct store_seen {
-	uint64_t cuts, wipes, large_bytes;
+	uint64_t phases, wipes, large_bytes;
 	unsigned phase; /* of the checkpoint; 0: none runs */
 	unsigned segments, recounts;
-	bool awaits_space;
+	bool awaits_space, exhausted, failing;
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
 

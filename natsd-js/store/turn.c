@@ -24,13 +24,15 @@ store_events(const struct store *store, struct store_seen *seen)
 	struct store_seen was = *seen;
 	bool room;
 
-	*seen = (struct store_seen){ store->cuts_begun, journal_wiped(store->journal),
-		store->shared->owners[0]->blocks->all_large_bytes, store->phase,
-		journal_free_segments(store->journal), store->subjects->recounts_ended, store_awaits_space(store) };
-	room = seen->cuts != was.cuts || seen->phase != was.phase || seen->wipes != was.wipes ||
-	    seen->large_bytes < was.large_bytes || seen->segments > was.segments ||
-	    (was.awaits_space && !seen->awaits_space);
-	return ((room ? WAIT_ROOM : 0u) | (seen->recounts != was.recounts ? WAIT_READ | WAIT_STREAM : 0u));
+	*seen = (struct store_seen){ store->phases, journal_wiped(store->journal),
+		store->shared->owners[0]->blocks->all_large_bytes, store->phase, journal_free_segments(store->journal),
+		store->subjects->recounts_ended, store_awaits_space(store), store_is_exhausted(store),
+		journal_error(store->journal, NULL) };
+	room = seen->phases != was.phases || seen->wipes != was.wipes || seen->large_bytes < was.large_bytes ||
+	    seen->segments > was.segments || (was.awaits_space && !seen->awaits_space) || seen->failing != was.failing;
+	/* On an exhausted store, removals get the rest of the journal and overtake tasks. */
+	return ((room ? WAIT_ROOM : 0u) | (seen->exhausted != was.exhausted ? WAIT_ROOM | WAIT_STREAM : 0u) |
+	    (seen->recounts != was.recounts ? WAIT_READ | WAIT_STREAM : 0u));
 }
 
 bool

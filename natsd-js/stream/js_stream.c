@@ -16,6 +16,8 @@
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
+#define WAIT_ANY (WAIT_ROOM | WAIT_READ | WAIT_STREAM | WAIT_PEER)
+
 struct stream_loading { /* or unloading, which has a stopped timer */
 	struct js_stream *stream;
 	struct consumers_loading consumers;
@@ -55,6 +57,7 @@ js_stream_set_standby(struct js_stream *s, bool standby)
 	if (s->standby == standby)
 		return;
 	s->standby = standby;
+	js_signal(s->js, WAIT_ANY); /* Work that waits may now have nothing to do. */
 	STEPS_UNIT(subscribe(s, &s->config->subjects));
 	STEPS_UNIT(sources_follow_standby(s));
 	if (standby)
@@ -90,6 +93,7 @@ set_config(struct js_stream *s, struct stream_config *c)
 	transform_free(s->republish);
 	stream_config_free(s->config);
 	s->config = c;
+	js_signal(s->js, WAIT_ANY);
 	if (c == NULL)
 		return;
 	count_bytes(s, s->used_bytes);

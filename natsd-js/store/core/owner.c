@@ -82,6 +82,7 @@ store_enter_phase(struct store *store, enum checkpoint_phase next)
 {
 	assert(next == CHECKPOINT_IDLE ? checkpoint_writes(store) : next > store->phase);
 	store->phase = next;
+	store->phases++;
 }
 
 void

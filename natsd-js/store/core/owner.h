@@ -107,6 +107,7 @@ struct store {
 
 	/* Any layer may ask for a checkpoint, and see how far it is. */
 	enum checkpoint_phase phase;
+	uint64_t phases; /* that were entered */
 	bool cut_wanted;
 	bool cut_failed; /* the running one, or the last */
 	uint64_t cuts_begun;

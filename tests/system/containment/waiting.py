@@ -410,6 +410,25 @@ def messages_of_the_server_wait_for_what_their_checks_read():
 
 
 @case
+def a_batch_times_out_once_the_requests_before_its_deadline_have_run():
+	"""Builds with kill points abort if no signal tells the batch of that."""
+	with slow_disk("limits { batch { timeout: 1s } }", ONE_OWNER) as (a, b, disk):
+		a.stream("B", allow_atomic=True)
+		store_large(a, "b.a", "b.c")
+		restart_all(a, b)
+		a.store("b.z")
+		abandoned, stored = a.listen("$JS.EVENT.ADVISORY.STREAM.BATCH_ABANDONED.B"), a.listen()
+		a.request("b.b", headers=in_batch("b", 1))
+		disk.set_stalled(volatile_disk.ONLY_LARGE_READS)
+		a.post("b.a", headers={"Nats-Expected-Last-Subject-Sequence": 1}, reply=stored.subject)
+		await_stuck_reads(a)
+		early = a.poll(abandoned, 1)
+		disk.set_stalled(False)
+		has(stored.next().json, seq=4)
+		has((early or abandoned.next()).json, reason="timeout")
+
+
+@case
 def a_commit_an_erasure_and_a_trace_wait_for_what_they_read():
 	with slow_disk("limits { batch { timeout: 1h } }", ONE_OWNER) as (a, b, disk):
 		a.stream("B", allow_atomic=True)
