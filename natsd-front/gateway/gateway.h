@@ -157,6 +157,7 @@ void wanted_free(struct gateway_account *);
 /* ---- remote.c ---- */
 
 bool remote_clusters_configure(struct gateways *); /* false: no memory */
+void remote_clusters_reload(struct gateways *, const struct options *old);
 void remote_clusters_free(struct gateways *);
 struct remote_cluster *remote_clusters_find(const struct gateways *, struct str name); /* NULL: unknown */
 void remote_clusters_discover(struct gateways *, struct str name, const struct json_strs *urls);

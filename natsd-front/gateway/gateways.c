@@ -160,7 +160,7 @@ gateways_add_account(struct gateways *all, struct account *a)
 }
 
 void
-gateways_reload(struct gateways *all)
+gateways_reload(struct gateways *all, const struct settings *old)
 {
 	struct gateway *g;
 
@@ -171,6 +171,7 @@ gateways_reload(struct gateways *all)
 			atomic_fetch_add(&all->links->w->shared->unpinned, 1);
 		gateway_each_account(g, add_account);
 	}
+	remote_clusters_reload(all, &old->o);
 }
 
 void

@@ -22,7 +22,7 @@ void gateways_free(struct gateways *);
 /* gateways_of - NULL unless this worker owns them.  The functions below need the result. */
 struct gateways *gateways_of(const struct worker *);
 void gateways_accept(struct gateways *, const struct local_adopt *);
-void gateways_reload(struct gateways *);
+void gateways_reload(struct gateways *, const struct settings *old);
 void gateways_stop(struct gateways *);
 
 /* gateways_prune - forgets unused reply prefixes.  gateways_due - when that has work; 0: never. */

@@ -296,7 +296,7 @@ remote_clusters_discover(struct gateways *all, struct str name, const struct jso
 	struct remote_cluster *r = name_list_find(&all->remotes, name);
 
 	if (urls->n == 0 || !gateway_name_valid(name) || str_eq(name, str_of(o->gateway_name)) ||
-	    (r == NULL && o->gateway_reject_unknown))
+	    ((r == NULL || !r->configured) && o->gateway_reject_unknown))
 		return;
 	if (r == NULL && (r = remote_new(all, name)) == NULL) {
 		log_error("No room for gateway \"" STR_FMT "\"", STR_ARG(name));
@@ -315,16 +315,83 @@ remote_clusters_configure(struct gateways *all)
 
 	for (size_t i = 0; i < o->gateways.n; i++) {
 		struct str name = str_of(o->gateways.at[i].name);
-		struct remote_cluster *r;
+		struct remote_cluster *r = name_list_find(&all->remotes, name);
 
-		if (str_eq(name, str_of(o->gateway_name)) || remote_clusters_find(all, name) != NULL)
+		if (str_eq(name, str_of(o->gateway_name)))
 			continue;
-		if ((r = remote_new(all, name)) == NULL)
+		if (r == NULL && (r = remote_new(all, name)) == NULL)
 			return (false);
 		r->configured = true;
-		begin_round(r, o->cluster_routes[0] != '\0' ? PAUSE_MS : 0);
+		if (r->forgotten && r->outbound == NULL)
+			begin_round(r, o->cluster_routes[0] != '\0' ? PAUSE_MS : 0);
 	}
 	return (true);
+}
+
+static bool
+lists(const char *urls, const struct server_url *wanted)
+{
+	struct server_url url;
+
+	for (struct url_cursor c = { .configured = str_of(urls) }; next_url(&c, &url);)
+		if (url.port == wanted->port && strcmp(url.host, wanted->host) == 0)
+			return (true);
+	return (false);
+}
+
+/* The cluster may have moved if one of its URLs is gone, so a link to a discovered one is in doubt too. */
+static bool
+may_keep_link(const struct remote_cluster *r, const char *before, const char *urls)
+{
+	struct server_url url;
+
+	for (struct url_cursor c = { .configured = str_of(before) }; next_url(&c, &url);)
+		if (!lists(urls, &url))
+			return (lists(urls, &r->url));
+	return (true);
+}
+
+static void
+dial_anew(struct remote_cluster *r)
+{
+	buf_free(&r->discovered);
+	r->failures = 0;
+	dial_cancel(&r->dial);
+	if (r->outbound != NULL)
+		conn_close(r->outbound->link.conn, REASON_ROUTE_REMOVED);
+	else
+		begin_round(r, 0);
+}
+
+static void
+remove_cluster(struct remote_cluster *r)
+{
+	struct gateway *g;
+
+	r->configured = false;
+	dial_anew(r);
+	forget(r);
+	LIST_FOREACH(g, &r->all->conns, entry)
+		if (gateway_is_inbound(g) && strcmp(g->name, r->name) == 0)
+			conn_close(g->link.conn, REASON_ROUTE_REMOVED);
+}
+
+void
+remote_clusters_reload(struct gateways *all, const struct options *old)
+{
+	struct remote_cluster *r;
+
+	NAME_LIST_FOREACH(r, &all->remotes) {
+		const struct gateway_remote *before = gateway_remotes_find(&old->gateways, str_of(r->name)), *entry = entry_of(r);
+
+		if (entry == NULL && r->configured)
+			remove_cluster(r);
+		else if (entry != NULL && before != NULL && strcmp(before->urls, entry->urls) != 0 &&
+		    (r->outbound == NULL || !may_keep_link(r, before->urls, entry->urls)))
+			dial_anew(r);
+	}
+	if (!remote_clusters_configure(all))
+		log_error("No room for the new gateways");
 }
 
 void

@@ -149,7 +149,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 		begin_leaves(w, old);
 	else
 		leaves_reload(leaves_of(w), old);
-	gateways_reload(gateways_of(w));
+	gateways_reload(gateways_of(w), old);
 	cluster_reload(cluster_of(w), old);
 	for (i = 0; i < m->close_random; i++)
 		conn_close_random(w, refuse);

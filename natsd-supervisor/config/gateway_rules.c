@@ -238,27 +238,6 @@ gateway_check(const struct options *o, struct err *e)
 	return (check_remotes(&o->gateways, e));
 }
 
-static bool
-is_within(const struct gateway_remotes *a, const struct gateway_remotes *b)
-{
-	for (size_t i = 0; i < a->n; i++) {
-		const struct gateway_remote *x = gateway_remotes_find(a, str_of(a->at[i].name));
-		const struct gateway_remote *y = gateway_remotes_find(b, str_of(a->at[i].name));
-
-		if (y == NULL || strcmp(x->urls, y->urls) != 0)
-			return (false);
-	}
-	return (true);
-}
-
-int
-gateway_check_reload(const struct options *old, const struct options *next, struct err *e)
-{
-	if (is_within(&old->gateways, &next->gateways) && is_within(&next->gateways, &old->gateways))
-		return (0);
-	return (err_set(e, "config reload not supported for Gateway: gateway.gateways changed"));
-}
-
 bool
 gateway_is_insecure(const struct options *o)
 {

@@ -16,8 +16,6 @@ void gateway_set_backoff(struct loader *, const struct option_row *, const struc
 int gateway_resolve(struct options *, struct err *);
 int gateway_check(const struct options *, struct err *);
 
-/* gateway_check_reload - of the list of remotes, only the tls blocks may change. */
-int gateway_check_reload(const struct options *old, const struct options *next, struct err *);
 
 bool gateway_is_insecure(const struct options *); /* some certificate will not be verified */
 

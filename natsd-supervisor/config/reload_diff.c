@@ -13,7 +13,6 @@
 #include "common/text/quote.h"
 #include "common/options/tls_options.h"
 #include "natsd-supervisor/config/features.h"
-#include "natsd-supervisor/config/gateway_rules.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/loader.h"
@@ -391,8 +390,6 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (jetstream_check_reload(old, next, e));
 		if (strcmp(r->field, "leaf_host") == 0) /* for the whole block */
 			return (leaf_check_reload(old, next, e));
-		if (strcmp(r->field, "gateway_name") == 0 && gateway_check_reload(old, next, e) != 0)
-			return (-1);
 		if (strcmp(r->name, "Gateway") == 0)
 			return (check_listener(r, LISTENER_GATEWAY, old, next, e));
 		if (strcmp(r->name, "Websocket") == 0)
