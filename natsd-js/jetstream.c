@@ -116,6 +116,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	if (rc == 0 && identity == IDENTITY_OUTDATED)
 		identity_record(storage->files, js->options);
 	js->has_unproven_name = identity == IDENTITY_UNPROVEN;
+	js->key_id = coding_keys_id(&keys);
 	coding_keys_wipe(&keys);
 	return (rc);
 }

@@ -118,6 +118,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/check.c natsd-js/check.h \
 	natsd-js/jetstream.c natsd-js/jetstream.h \
 	natsd-js/monitor.c natsd-js/monitor.h \
+	natsd-js/reload.c natsd-js/reload.h \
 	natsd-js/replica/audit.c \
 	natsd-js/replica/fitness.c natsd-js/replica/fitness.h \
 	natsd-js/replica/loss_match.c natsd-js/replica/loss_match.h \

@@ -8,6 +8,7 @@
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/dispatch/parallel.h"
 #include "natsd-js/monitor.h"
+#include "natsd-js/reload.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"
@@ -187,6 +188,7 @@ write_totals(struct report *r)
 	json_kstr_oe(j, "index_error", index_error);
 	if (js->lanes[STORAGE_FILE] != NULL)
 		json_ku64(j, "write_cache_bytes", cached);
+	reload_write_rotation(j, js);
 	return (RESULT_OK);
 }
 

@@ -16,6 +16,7 @@
 #include "natsd-js/echo/echo.h"
 #include "natsd-js/jetstream.h"
 #include "natsd-js/monitor.h"
+#include "natsd-js/reload.h"
 #include "natsd-js/serve/state.h"
 #include "natsd-js/service.h"
 #include "natsd-js/stream/hold.h"
@@ -254,6 +255,14 @@ service_configured(void *ctx, struct hub *h)
 		jetstream_configured(s->jetstream);
 }
 
+static int
+service_accepts(void *ctx, const struct options *next, struct err *e)
+{
+	const struct service *s = ctx;
+
+	return (s->jetstream == NULL || !next->jetstream ? 0 : reload_check(s->jetstream, next, e));
+}
+
 static bool
 service_owes_output(void *ctx)
 {
@@ -296,6 +305,7 @@ const struct hub_role service_role = {
 	.status = service_status,
 	.report = service_report,
 	.configured = service_configured,
+	.accepts = service_accepts,
 	.lingers = service_owes_output,
 	.stop = service_stop,
 };

@@ -110,6 +110,12 @@ coding_keys_configure(struct coding_keys *keys, const char *cipher, const char *
 	return (coding_keys_add(keys, str_of(previous), err));
 }
 
+uint64_t
+coding_keys_id(const struct coding_keys *keys)
+{
+	return (keys->cipher == CIPHER_NONE ? 1 : keys->list[0].id);
+}
+
 void
 coding_keys_wipe(struct coding_keys *keys)
 {

@@ -54,6 +54,7 @@ struct coding_keys {
  */
 int coding_keys_add(struct coding_keys *, struct str key, struct err *);
 const struct coding_key *coding_keys_find(const struct coding_keys *, uint64_t id);
+uint64_t coding_keys_id(const struct coding_keys *); /* of the one that seals; 1: none does */
 void coding_keys_wipe(struct coding_keys *);
 
 /* coding_keys_configure - from the JetStream options; either key may be "".  0; -1 with a reason. */

@@ -83,6 +83,8 @@ struct hub_role {
 	bool (*lingers)(void *ctx);
 	/* stop - after the last turn.  May be NULL. */
 	void (*stop)(void *ctx, struct hub *);
+	/* accepts - a reload offers these options.  0; -1: it refuses them.  May be NULL. */
+	int (*accepts)(void *ctx, const struct options *, struct err *);
 	/* configured - a reload has changed hub_options(); the account table holds every account
 	 * that they name.  Pointers into the previous options are invalid.  May be NULL. */
 	void (*configured)(void *ctx, struct hub *);

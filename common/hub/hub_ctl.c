@@ -83,6 +83,8 @@ on_config(struct hub *h, struct ctl_msg *m)
 	h->next_valid = good;
 	if (good)
 		h->next_options = o;
+	if (good && h->role->accepts != NULL)
+		good = h->role->accepts(h->ctx, &h->next_options, &e) == 0;
 	answer.generation = c.generation;
 	answer.why = good ? STR_NONE : str_of(e.text);
 	if (ctl_send_config_valid(h->ctl, &answer, &e) != 0)

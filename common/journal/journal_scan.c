@@ -573,6 +573,7 @@ commit_visit(struct scan *s, const struct segment *g, uint64_t at, const struct 
 		return (err_sys(s->err, "journal commit %" PRIu64 " is sealed with key %016" PRIx64
 		    ", which was not given", c->number, c->key));
 	}
+	s->j->had_other_key |= (c->key == 0 ? 1 : c->key) != coding_keys_id(&s->j->coding.keys);
 	if (c->number > s->durable && !(commit_is_whole(s, g, at, c) && commit_holds(s, g, at, c))) {
 		torn(s, g, at, c->bytes);
 		return (0);

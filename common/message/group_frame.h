@@ -107,7 +107,8 @@ enum group_verb {
 	GROUP_ITEMS_PIECE, /* before PROPOSE and, from natsd-raft, before COMMITTED */
 
 	GROUP_FOREIGN, /* from natsd-raft, in place of the first STATUS: see GROUP_UNPROVEN */
-	/* From natsd-raft, with CONTACTS.  index: the budget of all logs, in bytes.  data: for each server, its peer id u64,
+	/* From natsd-raft, with CONTACTS.  index: the budget of all logs, in bytes.  term: coding_keys_id() if all its files
+	 * have that key, else 0.  data: for each server, its peer id u64,
 	 * and a lower bound and the estimate of the offset to its clock, i64 each (server_clock.h). */
 	GROUP_MEASURES,
 };

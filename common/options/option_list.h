@@ -10,6 +10,7 @@
  *  min, max	bounds of what the file may say; of strings, their bytes.  The default is always allowed
  *  roles	who is told (role.h bits; the supervisor always knows)
  *  reload	LIVE (a reload changes it), NO (a change refuses the reload),
+ *		RESTART (a reload changes it by a restart of natsd-js),
  *		RULE (reload_diff.c knows which changes refuse it)
  *  name	nats-server's internal name, which stands in its refusal text
  *  text	one line about it; natsd.conf(5) is compared with the keys by make check
@@ -95,7 +96,7 @@
 	O(js_strict,              BOOL,   "jetstream.strict",                       1,                 0,                1,          FRONT | JS,        RULE, "NoJetStreamStrict", "refuse unknown fields in requests") \
 	O(js_max_memory,          SIZE,   "jetstream.max_memory_store|jetstream.max_mem_store|jetstream.max_mem", -1,                INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamMaxMemory", "bytes of all memory streams") \
 	O(js_max_store,           SIZE,   "jetstream.max_file_store|jetstream.max_file", -1,                INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamMaxStore", "bytes of all file streams") \
-	O(js_domain,              STR,    "jetstream.domain",                       "",                0,                255,        FRONT | JS,        NO,   "JetStreamDomain", "JetStream domain") \
+	O(js_domain,              STR,    "jetstream.domain",                       "",                0,                255,        FRONT | JS,        RULE, "JetStreamDomain", "JetStream domain") \
 	O(js_key,                 STR,    "jetstream.key|jetstream.ek|jetstream.encryption_key", "",                0,                65535,      JS | RAFT,         RULE, "JetStreamKey", "key of file streams") \
 	O(js_prev_key,            STR,    "jetstream.prev_key|jetstream.prev_ek|jetstream.prev_encryption_key", "",                0,                65535,      JS | RAFT,         RULE, "JetStreamOldKey", "the key before it") \
 	O(js_cipher,              STR,    "jetstream.cipher",                       "chacha",          0,                255,        JS | RAFT,         RULE, "JetStreamCipher", "chacha or aes") \
@@ -108,10 +109,10 @@
 	O(js_max_batch_inflight_total, INT,    "jetstream.limits.batch.max_inflight_total", 0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "open batches of an account") \
 	O(js_max_batch_size,      INT,    "jetstream.limits.batch.max_msgs",        0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "messages of an atomic batch") \
 	O(js_max_batch_timeout,   DUR,    "jetstream.limits.batch.timeout",         0,                 INT64_MIN,        INT64_MAX,  FRONT | JS,        RULE, "JetStreamLimits", "idle time of an open batch") \
-	O(js_request_queue_limit, INT,    "jetstream.request_queue_limit",          10000,             INT64_MIN,        INT64_MAX,  JS,                NO,   "JetStreamRequestQueueLimit", "waiting API requests") \
-	O(js_info_queue_limit,    INT,    "jetstream.info_queue_limit",             0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "JetStreamInfoQueueLimit", "waiting info requests") \
-	O(js_max_buffered_msgs,   INT,    "jetstream.max_buffered_msgs",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedMsgs", "publishes waiting for a stream") \
-	O(js_max_buffered_size,   SIZE,   "jetstream.max_buffered_size",            0,                 INT64_MIN,        INT64_MAX,  JS,                NO,   "StreamMaxBufferedSize", "their bytes") \
+	O(js_request_queue_limit, INT,    "jetstream.request_queue_limit",          10000,             INT64_MIN,        INT64_MAX,  JS,                RESTART, "JetStreamRequestQueueLimit", "waiting API requests") \
+	O(js_info_queue_limit,    INT,    "jetstream.info_queue_limit",             0,                 INT64_MIN,        INT64_MAX,  JS,                RESTART, "JetStreamInfoQueueLimit", "waiting info requests") \
+	O(js_max_buffered_msgs,   INT,    "jetstream.max_buffered_msgs",            0,                 INT64_MIN,        INT64_MAX,  JS,                RESTART, "StreamMaxBufferedMsgs", "publishes waiting for a stream") \
+	O(js_max_buffered_size,   SIZE,   "jetstream.max_buffered_size",            0,                 INT64_MIN,        INT64_MAX,  JS,                RESTART, "StreamMaxBufferedSize", "their bytes") \
 	O(store_dir,              STR,    "store_dir|storedir|jetstream.store_dir|jetstream.storedir|jetstream.store", "",                0,                4000,       FRONT | JS,        RULE, "StoreDir", "directory of JetStream") \
 	O(js_sync_interval,       DUR,    "jetstream.sync_interval|jetstream.sync", 0,                 0,                INT64_MAX,  FRONT | JS,        NO,   "SyncInterval", "time between disk syncs; 0: before every acknowledgement") \
 	O(js_cluster_size,        INT,    "",                                       0,                 0,                1024,        FRONT | JS | RAFT, LIVE, "Routes", "servers expected in a new meta group; 0: JetStream is not clustered") \
@@ -121,7 +122,7 @@
 	O(js_elsewhere,           BOOL,   "",                                       0,                 0,                1,           FRONT, LIVE, "Routes", "other servers may have JetStream for its accounts") \
 	O(js_extension_hint,      STR,    "jetstream.extension_hint",               "",                0,                255,         FRONT, NO, "JetStreamExtHint", "will_extend or no_extend") \
 	O(js_unique_tag,          STR,    "jetstream.unique_tag",                   "",                0,                255,         FRONT | JS, NO, "JetStreamUniqueTag", "prefix of a tag in which replicas must differ") \
-	O(js_max_catchup,         SIZE,   "jetstream.max_outstanding_catchup",      64 << 20,          1,                INT64_MAX,   JS, NO, "JetStreamMaxCatchup", "unacknowledged bytes of all catch-ups") \
+	O(js_max_catchup,         SIZE,   "jetstream.max_outstanding_catchup",      64 << 20,          1,                INT64_MAX,   JS, RESTART, "JetStreamMaxCatchup", "unacknowledged bytes of all catch-ups") \
 	O(js_meta_compact,        INT,    "jetstream.meta_compact",                 0,                 0,                INT64_MAX,   JS, LIVE, "JetStreamMetaCompact", "entries between snapshots of the meta log") \
 	O(js_meta_compact_size,   SIZE,   "jetstream.meta_compact_size",            0,                 0,                INT64_MAX,   JS, LIVE, "JetStreamMetaCompactSize", "likewise bytes") \
 	O(js_meta_compact_sync,   BOOL,   "jetstream.meta_compact_sync",            0,                 0,                1,          0,                 LIVE, "JetStreamMetaCompactSync", "no effect: meta snapshots without a goroutine") \
@@ -242,15 +243,17 @@
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \
 	O(log_min,                LEVEL,  "natsd.log_min",                          LOG_LVL_INFO,      LOG_LVL_INFO,     LOG_LVL_ERROR, FRONT | JS | RAFT, LIVE, "natsd.log_min", "least level that is logged")                   \
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
-	O(js_threads,             INT,    "natsd.js_threads",                       0,                 0,                8,          JS,                NO,   "natsd.js_threads", "threads that own streams") \
-	O(js_parallel_work,       INT,    "natsd.js_parallel_work",                 128,               0,                INT32_MAX,  JS,                NO,   "natsd.js_parallel_work", "least work for which they are woken") \
-	O(js_slice_steps,         INT,    "natsd.js_slice_steps",                   0,                 0,                1000000,    JS,                NO,   "natsd.js_slice_steps", "work of natsd-js between pauses; 0: 10000") \
+	O(js_threads,             INT,    "natsd.js_threads",                       0,                 0,                8,          JS,                RESTART, "natsd.js_threads", "threads that own streams") \
+	O(js_parallel_work,       INT,    "natsd.js_parallel_work",                 128,               0,                INT32_MAX,  JS,                RESTART, "natsd.js_parallel_work", "least work for which they are woken") \
+	O(js_slice_steps,         INT,    "natsd.js_slice_steps",                   0,                 0,                1000000,    JS,                RESTART, "natsd.js_slice_steps", "work of natsd-js between pauses; 0: 10000") \
 	O(raft_compact_count,     INT,    "natsd.raft_compact.count",               0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "entries that a replicated log may hold") \
 	O(raft_compact_size,      SIZE,   "natsd.raft_compact.size",                0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "bytes that it may hold") \
 	O(raft_compact_age,       DUR,    "natsd.raft_compact.age",                 0,                 0,                INT64_MAX,  JS,                LIVE, "natsd.raft_compact", "for how long") \
-	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                NO,   "natsd.subject_cache", "bytes of subjects kept in memory") \
-	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                NO,   "natsd.write_cache", "bytes of recent writes kept in memory") \
-	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                NO,   "natsd.write_cache_age", "for how long") \
+	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                RESTART, "natsd.subject_cache", "bytes of subjects kept in memory") \
+	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                RESTART, "natsd.write_cache", "bytes of recent writes kept in memory") \
+	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                RESTART, "natsd.write_cache_age", "for how long") \
+	O(js_key_file,            STR,    "natsd.key_file",                         "",                0,                4000,       0,                 LIVE, "natsd.key_file", "holds jetstream.key") \
+	O(js_prev_key_file,       STR,    "natsd.prev_key_file",                    "",                0,                4000,       0,                 LIVE, "natsd.prev_key_file", "holds jetstream.prev_key") \
 	O(api_forward_timeout,    DUR,    "natsd.api_forward_timeout",              0,                 0,                3600 * OPTION_NS_S, FRONT,    LIVE, "natsd.api_forward_timeout", "after which an unanswered JetStream request fails") \
 	O(unix_path,              STR,    "natsd.unix_socket.path",                 "",                0,                4095,       FRONT,             NO,   "natsd.unix_socket.path", "Unix-domain socket for clients") \
 	O(unix_mode,              STR,    "natsd.unix_socket.mode",                 "0600",            0,                4,          0,                 NO,   "natsd.unix_socket.mode", "its permissions, in octal") \

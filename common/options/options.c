@@ -650,3 +650,26 @@ options_read(struct options *o, int fd, struct err *e)
 	options_encoded_free(bytes, n);
 	return (rc);
 }
+
+bool
+options_change_key(const struct options *old, const struct options *next)
+{
+	return (strcmp(old->js_key, next->js_key) != 0 || (next->js_key[0] != '\0' && strcmp(old->js_cipher, next->js_cipher) != 0));
+}
+
+bool
+options_lower_limit(const struct options *old, const struct options *next)
+{
+	return (next->js_max_memory < old->js_max_memory || next->js_max_store < old->js_max_store);
+}
+
+bool
+options_restart_js(const struct options *old, const struct options *next)
+{
+	if (!old->jetstream || !next->jetstream)
+		return (false);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		if (rows[i].reload == OPTION_RELOAD_RESTART && option_differs(&rows[i], old, next))
+			return (true);
+	return (options_change_key(old, next) || options_lower_limit(old, next) || strcmp(old->js_domain, next->js_domain) != 0);
+}

@@ -126,6 +126,7 @@ enum option_type {
 enum option_reload {
 	OPTION_RELOAD_LIVE,
 	OPTION_RELOAD_NO,
+	OPTION_RELOAD_RESTART,
 	OPTION_RELOAD_RULE,
 };
 
@@ -165,6 +166,13 @@ options_budget(const struct options *o, uint64_t most, unsigned parts)
 
 /* option_differs - whether two configurations say different things there. */
 bool option_differs(const struct option_row *, const struct options *, const struct options *);
+
+/* options_change_key - the stores have to be opened with another key or cipher.
+ * options_lower_limit - max_memory_store or max_file_store falls.
+ * options_restart_js - natsd-js can take the next options only at its start. */
+bool options_change_key(const struct options *old, const struct options *next);
+bool options_lower_limit(const struct options *old, const struct options *next);
+bool options_restart_js(const struct options *old, const struct options *next);
 
 /* option_in_bounds - what the table allows; its default always is. */
 bool option_in_bounds(const struct option_row *, int64_t);

@@ -142,6 +142,14 @@ reload_compression(struct leaf *l)
 		l->compression = compression_reload(&l->link, leaf_own_compression(l), l->compression);
 }
 
+/* The two sides have agreed at their greeting on what JetStream traffic may cross. */
+static void
+greet_anew(struct leaf *l)
+{
+	if (!leaf_is_closing(l))
+		conn_close(l->link.conn, REASON_CLIENT_CLOSED);
+}
+
 void
 leaves_reload(struct leaves *all, const struct settings *old)
 {
@@ -150,6 +158,8 @@ leaves_reload(struct leaves *all, const struct settings *old)
 	remotes_configure(all);
 	if (strcmp(old->o.leaf_compression, all->w->settings->o.leaf_compression) != 0)
 		each_established(all, reload_compression);
+	if (strcmp(old->o.js_domain, all->w->settings->o.js_domain) != 0)
+		each_established(all, greet_anew);
 }
 
 static void

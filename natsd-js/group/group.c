@@ -593,8 +593,10 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 
 	if (f->verb == GROUP_READY)
 		take_ready(js, f->life);
-	if (f->verb == GROUP_MEASURES)
+	if (f->verb == GROUP_MEASURES) {
 		js->groups->log_budget = MAX(f->index / LOG_BUDGET_PART, LOG_BUDGET_LEAST);
+		js->groups->key_id = f->term;
+	}
 	if (g == NULL)
 		return;
 	if (f->verb == GROUP_COMMITTED)

@@ -53,6 +53,7 @@ struct groups { /* all of this server */
 	struct timer open_timer;  /* ... in slices */
 	uint64_t opened;
 	uint64_t log_budget; /* the part of natsd-raft's budget that logs take before they are compacted */
+	uint64_t key_id;     /* of all files of natsd-raft; 0: they have several, or it has not said */
 	uint64_t in_flight;  /* bytes in `pending` and `held` of all groups */
 	int64_t prune_at;    /* natsd-raft may have missed the deletion of a group; else TIMER_NEVER */
 	void (*elected)(const struct group *); /* any of them has a new leader */

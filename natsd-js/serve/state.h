@@ -33,6 +33,7 @@ struct jetstream {
 	struct lane *lanes[STORAGES];  /* the first of each storage; that of files may be NULL */
 	int64_t memory_ceiling;	       /* 0, or how far the limit of memory streams can rise; see account_limits.h */
 	bool memory_is_raised;	       /* it has done so */
+	uint64_t key_id;	       /* coding_keys_id() of the file store */
 	bool has_unproven_name;	       /* see IDENTITY_UNPROVEN */
 	bool standalone;	       /* it is a single server; else the next three are set */
 	struct cluster *cluster;       /* catalog/catalog.h */

@@ -348,6 +348,14 @@ bool stream_is_recounting(const struct stream *);
 bool stream_state_is_lost(const struct stream *);
 uint64_t store_faults(const struct store *);
 
+struct store_rotation { /* a change of the key */
+	bool needs_previous; /* some file may */
+	bool rewrites;	     /* blocks are being searched for another key, or for none */
+	uint64_t rewritten_bytes;
+};
+
+struct store_rotation store_rotation(const struct store *first_owner);
+
 /* store_wants_reopening - a stream of this owner is offline after a failed read, and all its files can be read now. */
 bool store_wants_reopening(struct store *);
 

@@ -287,6 +287,7 @@ open_store(struct groups *gs, struct err *e)
 	gs->host->spared_bytes = (uint64_t)SPARED_SEGMENTS * options.segment_bytes;
 	if (coding_keys_configure(&keys, o->js_cipher, o->js_key, o->js_prev_key, e) == 0)
 		gs->store = raft_store_open(gs->disk, gs->host, &options, e);
+	gs->key_id = coding_keys_id(&keys);
 	coding_keys_wipe(&keys);
 	return (gs->store == NULL ? -1 : 0);
 }

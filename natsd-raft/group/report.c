@@ -295,6 +295,7 @@ send_contacts(struct groups *gs)
 	}
 	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .data = { contacts, wr_len(&heard) } });
 	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_MEASURES, .index = raft_budget(gs->host),
+	    .term = raft_store_has_other_key(gs->store) ? 0 : gs->key_id,
 	    .data = { measures, wr_len(&offsets) } });
 }
 

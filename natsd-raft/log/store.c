@@ -329,8 +329,16 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 		return (NULL);
 	}
 	s->options.keys = NULL;
+	if (journal_had_other_key(s->spool.journal))
+		(void)journal_wipe(s->spool.journal);
 	begin_writing(s, suspended);
 	return (s);
+}
+
+bool
+raft_store_has_other_key(const struct raft_store *s)
+{
+	return (journal_wiping(s->spool.journal));
 }
 
 static void

@@ -63,6 +63,7 @@ void raft_store_submit(struct raft_store *);
 uint64_t raft_store_synced(struct raft_store *);
 
 /* raft_store_error - true, with the reason, while syncs fail; they are retried. */
+bool raft_store_has_other_key(const struct raft_store *); /* some file still has a previous one */
 bool raft_store_error(struct raft_store *, struct err *);
 
 #endif

@@ -46,7 +46,8 @@ has_rings(const struct supervised *sd)
 	return (sd->child.role != ROLE_KEEPER && sd->child.role != ROLE_LOOKUP);
 }
 
-enum reload_step { RELOAD_IDLE, RELOAD_FILES, RELOAD_OFFER, RELOAD_ENABLE, RELOAD_HUBS, RELOAD_FRONT };
+enum reload_step { RELOAD_IDLE, RELOAD_FILES, RELOAD_OFFER, RELOAD_STOP, RELOAD_ENABLE, RELOAD_HUBS,
+	RELOAD_RAFT_STOP, RELOAD_RAFT_START, RELOAD_FRONT };
 enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_STOP, RESTART_START,
 	RESTART_FALLBACK };
 
@@ -154,6 +155,7 @@ struct supervise {
 	struct creds_asks creds;
 
 	enum reload_step reload;
+	unsigned reload_restarts; /* the roles that it restarts */
 	struct options next;
 	struct reload_files files;
 	char refused[CTL_TEXT_MAX];

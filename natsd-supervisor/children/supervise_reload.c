@@ -4,8 +4,10 @@
  *
  *	FILES	a chore opens what the next options need: programs, authorities, OCSP directories
  *	OFFER	every program keeps the next options and says whether it can use them
- *	ENABLE	if they turn JetStream on, natsd-js starts with them; its failure refuses the reload
+ *	STOP	natsd-js stops as for a restart, if it can take them only at its start
+ *	ENABLE	then, or if they turn JetStream on, natsd-js starts with them; its failure refuses the reload
  *	HUBS	they are committed; natsd-js and natsd-raft change over, or natsd-js stops
+ *	RAFT	natsd-raft stops and starts, if the key has changed
  *	FRONT	every thread of the front changes over, having read the hubs' new subscriptions
  *
  * So all of the change is in effect when the log says "Reloaded".
@@ -104,14 +106,57 @@ disable_js(struct supervise *s, struct supervised *js)
 	disable_hub(s, &s->children[SUPERVISE_RAFT]);
 }
 
+/* ---- restarting natsd-js and natsd-raft ---- */
+
+static void
+stop_for_restart(struct supervised *sd)
+{
+	sd->offered = false;
+	sd->awaited = sd->child.pid != 0;
+	stop_ask(sd, true);
+}
+
+static void
+start_again(struct supervise *s, struct supervised *sd)
+{
+	sd->awaited = !s->stopping;
+	supervise_start_soon(s, sd);
+}
+
+/* Only a running natsd-js can say whether the stores allow this. */
+static bool
+needs_consent(const struct options *old, const struct options *next)
+{
+	return (old->jetstream && next->jetstream &&
+	    (options_lower_limit(old, next) || options_change_key(old, next) || strcmp(old->js_prev_key, next->js_prev_key) != 0));
+}
+
+static void
+review_offer(struct supervise *s, const struct supervised *js)
+{
+	bool restarts = options_restart_js(&s->options, &s->next);
+
+	/* A running front has given the new accounts their numbers, which natsd-js needs. */
+	if (s->next.jetstream && !s->children[SUPERVISE_FRONT].offered)
+		refuse(s, "", STR("natsd-front is restarting; try again"));
+	if (needs_consent(&s->options, &s->next) && !js->offered)
+		refuse(s, "", STR("natsd-js is not running, and has to check the new limits or keys; try again"));
+	if (restarts && (s->restart.step != RESTART_IDLE || s->stopping))
+		refuse(s, "", s->stopping ? STR("the server is shutting down") : STR("a restart is under way; try again"));
+	s->reload_restarts = !restarts || s->refused[0] != '\0' ? 0 :
+	    ROLE_JS | (options_change_key(&s->options, &s->next) ? ROLE_RAFT : 0u);
+}
+
 /* ---- the steps ---- */
 
 static void
 decide(struct supervise *s)
 {
-	/* A running front has given the new accounts their numbers, which natsd-js needs. */
-	if (s->next.jetstream && !s->children[SUPERVISE_FRONT].offered)
-		refuse(s, "", STR("natsd-front is restarting; try again"));
+	/* The store may have taken the new key, and then no longer opens with the running options. */
+	if (s->refused[0] != '\0' && (s->reload_restarts & ROLE_RAFT) != 0) {
+		log_error("%s; the new key stays in effect", s->refused);
+		s->refused[0] = '\0';
+	}
 	if (s->refused[0] != '\0') {
 		for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 			tell_verdict(&s->children[i], s->next.generation, false);
@@ -126,12 +171,20 @@ decide(struct supervise *s)
 static void
 next_step(struct supervise *s)
 {
-	struct supervised *js = &s->children[SUPERVISE_JS];
+	struct supervised *js = &s->children[SUPERVISE_JS], *raft = &s->children[SUPERVISE_RAFT];
 
 	switch (s->reload) {
 	case RELOAD_OFFER:
+		s->reload = RELOAD_STOP;
+		review_offer(s, js);
+		if (s->reload_restarts != 0)
+			stop_for_restart(js);
+		break;
+	case RELOAD_STOP:
 		s->reload = RELOAD_ENABLE;
-		if (s->refused[0] == '\0' && s->next.jetstream && !js->wanted)
+		if (s->reload_restarts != 0)
+			start_again(s, js);
+		else if (s->refused[0] == '\0' && s->next.jetstream && !js->wanted)
 			enable_js(s, js);
 		break;
 	case RELOAD_ENABLE:
@@ -139,18 +192,28 @@ next_step(struct supervise *s)
 		decide(s);
 		disable_js(s, js);
 		tell_verdict(js, s->options.generation, true);
-		tell_verdict(&s->children[SUPERVISE_RAFT], s->options.generation, true);
+		tell_verdict(raft, s->options.generation, true);
 		tell_verdict(&s->children[SUPERVISE_KEEPER], s->options.generation, true);
 		tell_verdict(&s->children[SUPERVISE_LOOKUP], s->options.generation, true);
 		keeper_follow(s);
 		break;
 	case RELOAD_HUBS:
+		s->reload = (s->reload_restarts & ROLE_RAFT) != 0 && raft->wanted ? RELOAD_RAFT_STOP : RELOAD_RAFT_START;
+		if (s->reload == RELOAD_RAFT_STOP)
+			stop_for_restart(raft);
+		break;
+	case RELOAD_RAFT_STOP:
+		s->reload = RELOAD_RAFT_START;
+		start_again(s, raft);
+		break;
+	case RELOAD_RAFT_START:
 		s->reload = RELOAD_FRONT;
 		disable_js(s, js);
 		tell_verdict(&s->children[SUPERVISE_FRONT], s->options.generation, true);
 		break;
 	case RELOAD_FRONT:
 		s->reload = RELOAD_IDLE;
+		s->reload_restarts = 0;
 		s->reload_done(s->reload_ctx, s->refused);
 		break;
 	case RELOAD_FILES:
@@ -175,7 +238,7 @@ advance(struct supervise *s)
 static bool
 is_undecided(const struct supervise *s)
 {
-	return (s->reload == RELOAD_OFFER || s->reload == RELOAD_ENABLE);
+	return (s->reload == RELOAD_OFFER || s->reload == RELOAD_STOP || s->reload == RELOAD_ENABLE);
 }
 
 static bool
@@ -189,7 +252,7 @@ reload_answered(struct supervise *s, struct supervised *sd, uint32_t generation,
 {
 	if (!is_undecided(s) || !sd->offered || generation != s->next.generation)
 		return;
-	if (why.n > 0)
+	if (why.n > 0 && s->reload_restarts == 0) /* else natsd-js has them, and this program's predecessor has agreed */
 		refuse(s, "", why);
 	sd->awaited = false;
 	advance(s);
@@ -214,7 +277,7 @@ reload_spawned(struct supervise *s, struct supervised *sd)
 void
 reload_ready(struct supervise *s, struct supervised *sd)
 {
-	if (!is_being_enabled(s, sd))
+	if (!is_being_enabled(s, sd) && !(s->reload == RELOAD_RAFT_START && sd->child.role == ROLE_RAFT))
 		return;
 	sd->awaited = false;
 	advance(s);

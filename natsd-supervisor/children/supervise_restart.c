@@ -266,6 +266,8 @@ begin(struct supervise *s, const struct restart *wanted, struct err *e)
 {
 	if (s->restart.step != RESTART_IDLE)
 		return (err_set(e, "another restart is under way"));
+	if (s->reload_restarts != 0)
+		return (err_set(e, "a reload is restarting JetStream"));
 	s->restart = *wanted;
 	s->restart.unchanged = wanted->untried;
 	s->restart.step = RESTART_OPEN;

@@ -203,50 +203,44 @@ cipher_name(const struct options *o)
 	return (strcmp(o->js_cipher, "aes") == 0 ? "AES-GCM" : "ChaCha20-Poly1305");
 }
 
-/* Unlike other refusals, those of keys do not show the values. */
+/* Unlike other refusals, those of keys do not show the values.  A typing error in the key changes nothing. */
 static int
-check_fixed(const struct options *old, const struct options *next, struct err *e)
+check_keys(const struct options *old, const struct options *next, struct err *e)
+{
+	if (!options_change_key(old, next))
+		return (next->js_prev_key[0] == '\0' || strcmp(old->js_prev_key, next->js_prev_key) == 0 ? 0 :
+		    err_set(e, NOT_RELOADED "JetStreamOldKey"));
+	if (strcmp(old->js_key, next->js_prev_key) == 0)
+		return (0);
+	if (strcmp(old->js_key, next->js_key) != 0)
+		return (err_set(e, NOT_RELOADED "JetStreamKey, unless prev_key is the running key"));
+	return (err_set(e, NOT_RELOADED "JetStreamCipher: old=%s, new=%s, unless prev_key is the running key", cipher_name(old),
+	    cipher_name(next)));
+}
+
+/* MQTT sessions and the accounts of an operator keep the domain with which they began. */
+static int
+check_domain_change(const struct options *old, const struct options *next, struct err *e)
+{
+	if (strcmp(old->js_domain, next->js_domain) == 0 || (old->mqtt_port == 0 && !options_operator_mode(old)))
+		return (0);
+	return (err_set(e, NOT_RELOADED "JetStreamDomain: old=%s, new=%s, with %s", old->js_domain, next->js_domain,
+	    old->mqtt_port != 0 ? "MQTT" : "an operator"));
+}
+
+/* natsd-js judges lower limits, since it knows what is stored. */
+int
+jetstream_check_reload(const struct options *old, const struct options *next, struct err *e)
 {
 	if (next->jetstream && (old->js_cluster_size > 0) != (next->js_cluster_size > 0))
 		return (err_set(e, NOT_RELOADED "turning the clustering of JetStream on or off"));
 	if (old->js_strict != next->js_strict)
 		return (err_set(e, NOT_RELOADED "NoJetStreamStrict: %s",
 		    old->js_strict ? "old=false, new=true" : "old=true, new=false"));
-	if (strcmp(old->js_key, next->js_key) != 0)
-		return (err_set(e, NOT_RELOADED "JetStreamKey"));
-	if (strcmp(old->js_prev_key, next->js_prev_key) != 0)
-		return (err_set(e, NOT_RELOADED "JetStreamOldKey"));
-	if (strcmp(old->js_cipher, next->js_cipher) != 0)
-		return (err_set(e, NOT_RELOADED "JetStreamCipher: old=%s, new=%s", cipher_name(old),
-		    cipher_name(next)));
-	return (0);
-}
-
-/* A limit that is set may grow; it may go only together with JetStream.  -1 is "not set". */
-static int
-check_limit(int64_t old, int64_t next, bool stays_on, struct err *e)
-{
-	if (old == next || (next == -1 && !stays_on))
-		return (0);
-	if (next == -1)
-		return (err_set(e, NOT_RELOADED "jetstream max memory and max store"));
-	if (old == -1)
-		return (err_set(e, NOT_RELOADED "jetstream dynamic max memory and store"));
-	if (next < old)
-		return (err_set(e, NOT_RELOADED "decreasing jetstream max memory and store"));
-	return (0);
-}
-
-int
-jetstream_check_reload(const struct options *old, const struct options *next, struct err *e)
-{
-	if (check_fixed(old, next, e) != 0)
+	if (check_domain_change(old, next, e) != 0 || check_keys(old, next, e) != 0)
 		return (-1);
 	if (!old->jetstream)
 		return (0);
-	if (check_limit(old->js_max_memory, next->js_max_memory, next->jetstream, e) != 0 ||
-	    check_limit(old->js_max_store, next->js_max_store, next->jetstream, e) != 0)
-		return (-1);
 	if (strcmp(old->store_dir, next->store_dir) == 0)
 		return (0);
 	if (next->store_dir[0] != '\0')
@@ -290,14 +284,18 @@ jetstream_log_reload(const struct options *old, const struct options *next)
 
 	if (old->jetstream != next->jetstream)
 		log_info("Reloaded: JetStream");
-	if (old->jetstream && next->js_max_memory > old->js_max_memory)
+	if (old->jetstream && next->js_max_memory >= 0 && next->js_max_memory != old->js_max_memory)
 		log_info("Reloaded: JetStream max_mem_store = %s",
 		    bytes_text(next->js_max_memory, text));
-	if (old->jetstream && next->js_max_store > old->js_max_store)
+	if (old->jetstream && next->js_max_store >= 0 && next->js_max_store != old->js_max_store)
 		log_info("Reloaded: JetStream max_file_store = %s",
 		    bytes_text(next->js_max_store, text));
 	if (limits_differ(old, next))
 		log_info("Reloaded: JetStream limits");
+	if (strcmp(old->js_domain, next->js_domain) != 0)
+		log_info("Reloaded: JetStream domain = %s", next->js_domain);
+	if (options_change_key(old, next))
+		log_info("Reloaded: JetStream encryption key");
 }
 
 void

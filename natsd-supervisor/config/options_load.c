@@ -109,6 +109,39 @@ begin_access(struct options *o, struct err *e)
 	return (0);
 }
 
+/* An editor may have added a byte order mark and line ends. */
+static int
+set_key_from(struct options *o, const struct option_row *key, struct str text, struct err *e)
+{
+	if (str_starts(text, STR("\xef\xbb\xbf")))
+		text = (struct str){ text.p + 3, text.n - 3 };
+	while (str_ends(text, STR("\n")) || str_ends(text, STR("\r")))
+		text.n--;
+	if (text.n == 0 || memchr(text.p, '\0', text.n) != NULL || memchr(text.p, '\n', text.n) != NULL)
+		return (err_set(e, "it must hold the key as one line of UTF-8 text"));
+	return (option_set_string(o, key, text, e));
+}
+
+static int
+read_key_file(struct options *o, const char *field, const char *path, struct err *e)
+{
+	const struct option_row *key = options_row(field);
+	char *data;
+	size_t n;
+	int rc;
+
+	if (path[0] == '\0')
+		return (0);
+	if (option_string(o, key)[0] != '\0')
+		return (err_set(e, "key file %s: %.*s is set too", path, (int)strcspn(key->keys, "|"), key->keys));
+	if (conf_reader_files.read(conf_reader_files.ctx, path, &data, &n, e) != 0)
+		return (err_wrap(e, "key file"));
+	rc = set_key_from(o, key, (struct str){ data, n }, e);
+	explicit_bzero(data, n);
+	free(data);
+	return (rc == 0 ? 0 : err_wrap(e, "key file %s", path));
+}
+
 struct source {
 	struct conf *conf; /* NULL: no file */
 	const struct cli *cli;
@@ -135,6 +168,8 @@ load(struct options *o, const struct source *from, struct report *report)
 	if (default_hosts(o, &e) != 0 || access_resolve(o, authorization, from->guest, &e) != 0)
 		goto fail;
 	if (gateway_resolve(o, &e) != 0)
+		goto fail;
+	if (read_key_file(o, "js_key", o->js_key_file, &e) != 0 || read_key_file(o, "js_prev_key", o->js_prev_key_file, &e) != 0)
 		goto fail;
 	if (jetstream_resolve(o, cli->dev_roles, &e) != 0 || leaf_resolve(o, &e) != 0)
 		goto fail;

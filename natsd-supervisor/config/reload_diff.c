@@ -400,6 +400,7 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 			return (check_listener(r, LISTENER_MQTT, old, next, e));
 		break;
 	case OPTION_RELOAD_LIVE:
+	case OPTION_RELOAD_RESTART:
 		break;
 	}
 	return (0);
@@ -467,7 +468,7 @@ reload_diff_log(const struct options *old, const struct options *next)
 	for (size_t i = 0; i < n; i++) {
 		if ((part = part_before(&r[i])) != NULL)
 			part->log(old, next);
-		if (r[i].reload == OPTION_RELOAD_LIVE && option_differs(&r[i], old, next))
+		if ((r[i].reload == OPTION_RELOAD_LIVE || r[i].reload == OPTION_RELOAD_RESTART) && option_differs(&r[i], old, next))
 			log_change(&r[i], next);
 	}
 }

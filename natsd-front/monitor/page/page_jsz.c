@@ -186,6 +186,7 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 	js_copy(&j, "faults", pick_path(report, "faults"));
 	if (call->natsd) {
 		js_copy(&j, "write_cache_bytes", pick_path(report, "write_cache_bytes"));
+		js_copy(&j, "key_rotation", pick_path(report, "key_rotation"));
 		js_copy(&j, "index_error", pick_path(report, "index_error"));
 		js_copy(&j, "immovable", pick_path(report, "immovable"));
 		js_copy(&j, "threads", pick_path(report, "threads"));

@@ -244,6 +244,12 @@ jetstream(struct metrics *m, const struct facts *f)
 	family(m, "jetstream_stale_requests_total", METRICS_COUNTER, "kept for too long during a restart, and dropped");
 	metrics_sample(m);
 	metrics_u64(m, figure(pick_path(js_report(f), "stale")));
+	family(m, "jetstream_key_rotation_running", METRICS_GAUGE, "1 until no file needs another key than the configured one");
+	metrics_sample(m);
+	metrics_u64(m, str_eq(pick_path(js_report(f), "key_rotation.state").text, STR("\"running\"")));
+	family(m, "jetstream_key_rotation_bytes_total", METRICS_COUNTER, "rewritten with the configured key");
+	metrics_sample(m);
+	metrics_u64(m, figure(pick_path(js_report(f), "key_rotation.rewritten_bytes")));
 	family(m, "jetstream_waiting_requests", METRICS_GAUGE, "in the queues of streams and accounts");
 	metrics_sample(m);
 	metrics_u64(m, figure(pick_path(js_report(f), "waiting")));

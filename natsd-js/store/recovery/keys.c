@@ -97,3 +97,10 @@ store_rotation_tend(struct store *store, struct mono now)
 	*x = (struct forgetting){ .errand = { .run = old_keys_forget, .end = rotation_end }, .store = store };
 	checkpoint_errand(store, &x->errand);
 }
+
+struct store_rotation
+store_rotation(const struct store *store)
+{
+	return ((struct store_rotation){ store->recovery->rotating, atomic_load(&store->reclaim->rekeying) > 0,
+	    atomic_load(&store->reclaim->rekeyed_bytes) });
+}

@@ -95,9 +95,9 @@ def compare(reloads):
 @test(server=False, natsd_only=True)
 def options():
 	table = Path(SOURCE, "common/options/option_list.h").read_text()
-	rows = re.findall(r'(?m)^\tO\(\w+,\s*(\w+),\s*"([^"|]*).*?\b(LIVE|NO|RULE),', table)
+	rows = re.findall(r'(?m)^\tO\(\w+,\s*(\w+),\s*"([^"|]*).*?\b(LIVE|NO|RESTART|RULE),', table)
 	equal(len(rows), len(re.findall(r"(?m)^\s*O\(", table)), "rows that were understood")
-	compare({key: supervisor_reloads(key, kind) if reload == "RULE" else reload == "LIVE"
+	compare({key: supervisor_reloads(key, kind) if reload == "RULE" else reload != "NO"
 	         for kind, key, reload in rows if key})
 
 
