@@ -224,6 +224,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/request/subscribers.h \
 	natsd-front/request/user_info.c \
 	natsd-front/process/reload.c \
+	natsd-front/loop/forecast.c natsd-front/loop/forecast.h \
 	natsd-front/base/server_info.c natsd-front/base/server_info.h \
 	natsd-front/account/settings.c natsd-front/account/settings.h \
 	natsd-front/account/rate_limit.c natsd-front/account/rate_limit.h \

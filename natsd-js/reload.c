@@ -5,10 +5,14 @@
 #include <sys/param.h>
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "common/message/ctl.h"
 #include "natsd-js/core/lane.h"
 #include "natsd-js/group/group.h"
+#include "natsd-js/serve/account.h"
+#include "natsd-js/stream/js_stream.h"
 
 static int
 check_limit(const struct jetstream *js, enum storage storage, int64_t old, int64_t next, struct err *e)
@@ -45,6 +49,39 @@ reload_check(const struct jetstream *js, const struct options *next, struct err 
 	if (check_limit(js, STORAGE_MEMORY, old->js_max_memory, next->js_max_memory, e) != 0)
 		return (-1);
 	return (check_limit(js, STORAGE_FILE, old->js_max_store, next->js_max_store, e));
+}
+
+/* The accounts of an operator have their limits from JWTs. */
+static bool
+keeps_jetstream(const struct js_account *a, const struct options *next)
+{
+	const struct access *access = next->access;
+
+	for (size_t i = 0; next->jetstream && i < access->naccounts; i++)
+		if (str_eq(access->accounts[i].name, a->name))
+			return (access->accounts[i].jetstream.enabled);
+	return (next->jetstream && options_operator_mode(next));
+}
+
+void
+reload_tell_impact(const struct jetstream *js, const struct options *next)
+{
+	const struct js_account *a;
+	const struct js_stream *h;
+	char name[CTL_TEXT_MAX];
+	uint64_t n = 0;
+
+	NAME_LIST_FOREACH(a, &js->accounts) {
+		if (!a->limits.enabled || name_list_last(&a->streams) == NULL || keeps_jetstream(a, next))
+			continue;
+		NAME_LIST_FOREACH(h, &a->streams) {
+			if (n++ >= CTL_IMPACT_NAMES_MAX)
+				continue;
+			snprintf(name, sizeof(name), STR_FMT " " STR_FMT, STR_ARG(a->name), STR_ARG(h->name));
+			hub_tell_impact(js->hub, &(struct ctl_impact){ .kind = IMPACT_STREAMS, .name = str_of(name) });
+		}
+	}
+	hub_tell_impact(js->hub, &(struct ctl_impact){ .kind = IMPACT_STREAMS, .count = n });
 }
 
 void

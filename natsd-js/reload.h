@@ -9,6 +9,9 @@
 /* reload_check - 0; -1: the streams do not fit lower limits, or some file may still need the previous key. */
 int reload_check(const struct jetstream *, const struct options *next, struct err *);
 
+/* reload_tell_impact - tells the supervisor of the streams whose account would have no JetStream. */
+void reload_tell_impact(const struct jetstream *, const struct options *next);
+
 /* reload_write_rotation - the member "key_rotation" of a report, if a key is configured. */
 void reload_write_rotation(struct json_out *, const struct jetstream *);
 

@@ -260,6 +260,8 @@ service_accepts(void *ctx, const struct options *next, struct err *e)
 {
 	const struct service *s = ctx;
 
+	if (s->jetstream != NULL && next->is_plan)
+		reload_tell_impact(s->jetstream, next);
 	return (s->jetstream == NULL || !next->jetstream ? 0 : reload_check(s->jetstream, next, e));
 }
 

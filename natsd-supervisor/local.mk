@@ -68,6 +68,9 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/tls_watch.h natsd-supervisor/tls_watch.c \
 	natsd-supervisor/config/tls_renew.h natsd-supervisor/config/tls_renew.c \
 	natsd-supervisor/config/tls_expiries.h natsd-supervisor/config/tls_expiries.c \
+	natsd-supervisor/plan.h natsd-supervisor/plan.c natsd-supervisor/plan_write.c \
+	natsd-supervisor/config/changes.h natsd-supervisor/config/changes.c \
+	natsd-supervisor/config/tree_diff.h natsd-supervisor/config/tree_diff.c \
 	natsd-supervisor/reload.h natsd-supervisor/reload.c \
 	natsd-supervisor/config/reload_diff.h natsd-supervisor/config/reload_diff.c \
 	natsd-supervisor/children/rings.h natsd-supervisor/children/rings.c \

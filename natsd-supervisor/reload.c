@@ -172,6 +172,9 @@ on_done(void *ctx, const char *why)
 	buf_free(&s->ignored);
 	s->ignored = s->reading.report.ignored;
 	s->reading.report.ignored = BUF_INIT(0);
+	conf_free(s->tree);
+	s->tree = s->reading.report.tree;
+	s->reading.report.tree = NULL;
 	options_set_log(&s->options);
 	reload_diff_log(&old, &s->options); /* into the log as it was, as nats-server tells it */
 	cautions_logins(&s->options, cautions_log);

@@ -2,8 +2,10 @@
 
 #include "natsd-supervisor/requests.h"
 
+#include <sys/param.h>
 #include <sys/socket.h>
 
+#include <errno.h>
 #include <event2/event.h>
 #include <poll.h>
 #include <stdio.h>
@@ -13,6 +15,7 @@
 
 #include "common/base/mono.h"
 #include "natsd-supervisor/children/program.h"
+#include "natsd-supervisor/plan.h"
 #include "natsd-supervisor/platform/callback.h"
 #include "natsd-supervisor/platform/process.h"
 #include "natsd-supervisor/reload.h"
@@ -23,6 +26,9 @@
 /* '+' or '-', a text, a NUL, and after an upgrade the path of supervise_installation. */
 #define OUTCOME_MAX (ERR_TEXT_MAX + PATH_MAX + 2)
 #define LOG_WAIT_MS 1000
+#define PLAN_PART_MAX 1024
+#define PLAN_TEXT_MAX ((size_t)256 << 20)
+#define PLAN_SEND_MS 30000 /* for the command to read it */
 #define UPGRADE_REASON_MAX 300 /* leaves room for the names of the programs */
 
 struct requests {
@@ -39,6 +45,12 @@ struct requests {
 	struct event *log_check;
 	uint64_t log_end;
 	struct mono log_deadline;
+
+	struct plan plan;
+	bool plan_as_json;
+	struct event *plan_retry; /* while a reload is under way */
+	struct buf plan_text;	  /* goes ahead of the outcome */
+	size_t plan_sent;
 };
 
 /* ---- the command ---- */
@@ -103,6 +115,21 @@ compare_installations(const char *servers)
 		    "not from that of this command\n", servers);
 }
 
+/* All of a plan is read before any is printed, so that a pager does not hold up the server's next request. */
+static ssize_t
+receive_outcome(int fd, char outcome[OUTCOME_MAX + 2])
+{
+	struct buf text = BUF_INIT(PLAN_TEXT_MAX);
+	ssize_t n;
+
+	while ((n = recv(fd, outcome, OUTCOME_MAX, 0)) > 0 && outcome[0] == '=' && buf_add(&text, outcome + 1, (size_t)n - 1) == 0)
+		memset(outcome, 0, (size_t)n);
+	if (n > 0 && text.len > 0)
+		fwrite(text.data, 1, text.len, stdout);
+	buf_free(&text);
+	return (outcome[0] == '=' ? -1 : n);
+}
+
 int
 requests_send(pid_t server, const char *request, struct err *e)
 {
@@ -112,10 +139,12 @@ requests_send(pid_t server, const char *request, struct err *e)
 
 	if (fd == -1)
 		return (-1);
-	n = recv(fd, outcome, OUTCOME_MAX, 0);
+	n = receive_outcome(fd, outcome);
 	close(fd);
 	if (n <= 0)
 		return (err_set(e, "the server exited before it was done"));
+	if (outcome[0] >= '0' && outcome[0] <= '9')
+		return (outcome[0] - '0');
 	if (outcome[0] != '+')
 		return (err_set(e, "%s", outcome + 1));
 	if (outcome[1] != '\0')
@@ -132,7 +161,8 @@ deliver_outcome(struct requests *r)
 	(void)send(r->requester, r->outcome, r->outcome_len, MSG_NOSIGNAL); /* it may have left */
 	close(r->requester);
 	r->requester = -1;
-	r->outcome_len = 0;
+	r->outcome_len = r->plan_sent = 0;
+	buf_free(&r->plan_text);
 	event_add(r->readable, NULL);
 }
 
@@ -147,6 +177,34 @@ on_log_check(evutil_socket_t fd, short what, void *arg)
 	if (logqueue_passed(r->server->logqueue, r->log_end) ||
 	    !mono_before(mono_now(), r->log_deadline) || event_add(r->log_check, &soon) != 0)
 		deliver_outcome(r);
+}
+
+/* False: the socket is full. */
+static bool
+send_plan_text(struct requests *r)
+{
+	char packet[1 + PLAN_PART_MAX] = "=";
+
+	for (size_t n; (n = MIN(r->plan_text.len - r->plan_sent, PLAN_PART_MAX)) > 0; r->plan_sent += n) {
+		memcpy(packet + 1, r->plan_text.data + r->plan_sent, n);
+		if (send(r->requester, packet, 1 + n, MSG_NOSIGNAL) == -1)
+			return (errno != EAGAIN);
+	}
+	return (poll(&(struct pollfd){ .fd = r->requester, .events = POLLOUT }, 1, 0) != 0);
+}
+
+static void
+on_plan_writable(evutil_socket_t fd, short what, void *arg)
+{
+	const struct timeval patience = { .tv_sec = PLAN_SEND_MS / 1000 };
+	struct requests *r = arg;
+
+	if ((what & EV_WRITE) != 0 && send_plan_text(r)) {
+		deliver_outcome(r);
+	} else if ((what & EV_WRITE) == 0 || event_base_once(r->server->base, fd, EV_WRITE, on_plan_writable, r, &patience) != 0) {
+		shutdown(fd, SHUT_WR); /* a part must not pass for the whole */
+		deliver_outcome(r);
+	}
 }
 
 static void
@@ -239,6 +297,46 @@ requests_reloaded(struct requests *r, const char *why)
 		reply(r, why);
 }
 
+static void
+on_planned(void *ctx)
+{
+	struct requests *r = ctx;
+	int rc;
+
+	r->plan_text = BUF_INIT(PLAN_TEXT_MAX);
+	rc = plan_write(&r->plan, r->plan_as_json, &r->plan_text);
+	r->outcome[0] = (char)('0' + plan_status(&r->plan));
+	plan_end(&r->plan);
+	if (rc != 0) {
+		buf_free(&r->plan_text);
+		reply(r, "out of memory");
+		return;
+	}
+	r->outcome_len = 1;
+	on_plan_writable(r->requester, EV_WRITE, r);
+}
+
+static void
+try_plan(evutil_socket_t fd, short what, void *arg)
+{
+	const struct timeval soon = { .tv_usec = 10000 };
+	struct requests *r = arg;
+
+	(void)fd;
+	(void)what;
+	if (r->server->stopping || r->server->lame_duck)
+		reply(r, "the server is shutting down");
+	else if (!plan_begin(&r->plan, r->server, on_planned, r) && event_add(r->plan_retry, &soon) != 0)
+		reply(r, "out of memory");
+}
+
+static void
+begin_plan(struct requests *r, bool json)
+{
+	r->plan_as_json = json;
+	try_plan(-1, 0, r);
+}
+
 /* False: no command waits with this request. */
 static bool
 connect_requester(struct requests *r, const char *request, int token)
@@ -274,6 +372,10 @@ on_signal(evutil_socket_t fd, short what, void *arg)
 		begin_upgrade(r);
 	else if (connect_requester(r, REQUEST_RELOAD, token))
 		begin_reload(r);
+	else if (connect_requester(r, REQUEST_PLAN, token))
+		begin_plan(r, false);
+	else if (connect_requester(r, REQUEST_PLAN_JSON, token))
+		begin_plan(r, true);
 }
 
 struct requests *
@@ -289,7 +391,8 @@ requests_new(struct server *s, struct err *e)
 	if (r->signals != -1)
 		r->readable = event_new(s->base, r->signals, EV_READ | EV_PERSIST, on_signal, r);
 	r->log_check = evtimer_new(s->base, on_log_check, r);
-	if (r->readable == NULL || r->log_check == NULL || event_add(r->readable, NULL) != 0) {
+	r->plan_retry = evtimer_new(s->base, try_plan, r);
+	if (r->readable == NULL || r->log_check == NULL || r->plan_retry == NULL || event_add(r->readable, NULL) != 0) {
 		err_sys(e, "signals: wait for requests");
 		requests_free(r);
 		return (NULL);
@@ -300,8 +403,12 @@ requests_new(struct server *s, struct err *e)
 void
 requests_free(struct requests *r)
 {
-	if (r->outcome_len > 0)
+	if (r->outcome_len > 0 && r->plan_text.len == 0)
 		deliver_outcome(r);
+	buf_free(&r->plan_text);
+	plan_free(&r->plan);
+	if (r->plan_retry != NULL)
+		event_free(r->plan_retry);
 	if (r->log_check != NULL)
 		event_free(r->log_check);
 	if (r->readable != NULL)

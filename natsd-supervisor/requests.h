@@ -2,7 +2,8 @@
  * requests - the --signal commands that wait for their outcome.
  *
  * The server connects to the command at once (platform/callback.h), and later sends one packet: "+"
- * and a remark that may be empty, or "-" and the reason.
+ * and a remark that may be empty, or "-" and the reason.  A plan is packets of "=" and a part of its
+ * text, and then one with the digit of the exit status.
  */
 #ifndef SUPERVISOR_REQUESTS_H
 #define SUPERVISOR_REQUESTS_H
@@ -15,11 +16,13 @@
 #define REQUEST_RESTART_RAFT "restart-raft"
 #define REQUEST_UPGRADE "upgrade"
 #define REQUEST_RELOAD "reload-wait"
+#define REQUEST_PLAN "reload-plan"
+#define REQUEST_PLAN_JSON "reload-plan-json"
 
 struct requests;
 struct server;
 
-/* requests_send - the command's side; waits, and prints the remark.  0: it is done; -1: the reason. */
+/* requests_send - the command's side; waits, and prints the remark.  The exit status; -1: the reason. */
 int requests_send(pid_t server, const char *request, struct err *);
 
 /* requests_new - the server's side; serves one request at a time.  NULL: the reason. */

@@ -47,6 +47,7 @@ struct server {
 	int64_t start_wall_ns;
 	struct buf cautions; /* about the configuration file, until there is a log */
 	struct buf ignored, earlier_socket; /* of the report on the running configuration */
+	struct conf *tree;		    /* likewise; NULL: no file */
 	char guest[ACCESS_GUEST_TEXT];
 
 	struct identity identity;

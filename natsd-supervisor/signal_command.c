@@ -34,6 +34,8 @@ static const struct command commands[] = {
 	{ "ldm", SIGUSR2 },
 	{ "reload", SIGHUP },
 	{ REQUEST_RELOAD, CALLBACK_SIGNAL },
+	{ REQUEST_PLAN, CALLBACK_SIGNAL },
+	{ REQUEST_PLAN_JSON, CALLBACK_SIGNAL },
 	{ REQUEST_RESTART_JS, CALLBACK_SIGNAL },
 	{ REQUEST_RESTART_RAFT, CALLBACK_SIGNAL },
 	{ REQUEST_UPGRADE, CALLBACK_SIGNAL },
@@ -109,23 +111,26 @@ send_one(const struct command *c, pid_t pid, struct err *e)
 	return (-1);
 }
 
-/* Sends it to all; the failures, a line each, are the reason. */
+/* Sends it to all; the failures, a line each, are the reason.  Else the highest exit status. */
 static int
 send_all(const struct command *c, const struct pids *pids, const char *prefix, struct err *e)
 {
 	char text[ERR_TEXT_MAX] = "", pid[16];
 	struct err why;
 	size_t n = 0;
+	int highest = 0, status;
 
 	for (unsigned i = 0; i < pids->n; i++) {
 		snprintf(pid, sizeof(pid), "%d", (int)pids->at[i]);
-		if (strncmp(pid, prefix, strlen(prefix)) != 0 || send_one(c, pids->at[i], &why) == 0)
+		if (strncmp(pid, prefix, strlen(prefix)) != 0)
 			continue;
-		if (n < sizeof(text) - 1)
+		if ((status = send_one(c, pids->at[i], &why)) > highest)
+			highest = status;
+		if (status < 0 && n < sizeof(text) - 1)
 			n += (size_t)snprintf(text + n, sizeof(text) - n, "\nsignal \"%s\" %s: %s", c->name,
 			    pid, why.text);
 	}
-	return (text[0] == '\0' ? 0 : err_set(e, "%s", text));
+	return (text[0] == '\0' ? highest : err_set(e, "%s", text));
 }
 
 static const struct command *

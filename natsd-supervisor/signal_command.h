@@ -8,7 +8,7 @@
 #include "common/base/err.h"
 
 /* signal_command - PID is a number, a file that holds one, or the beginning of one and '*'; without
- * it the one server that runs is meant.  0; -1 with nats-server's words. */
+ * it the one server that runs is meant.  The exit status; -1 with nats-server's words. */
 int signal_command(const char *text, struct err *);
 
 #endif

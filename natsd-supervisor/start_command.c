@@ -64,10 +64,11 @@ static void
 do_signal(const char *text)
 {
 	struct err e;
+	int status = signal_command(text, &e);
 
-	if (signal_command(text, &e) != 0)
+	if (status < 0)
 		die(e.text);
-	exit(0);
+	exit(status);
 }
 
 void
@@ -198,6 +199,8 @@ start_configuration(struct server *s)
 	fprintf(stderr, STR_FMT, STR_ARG(buf_str(&report.warnings)));
 	s->cautions = report.cautions;
 	s->ignored = report.ignored;
+	s->tree = report.tree;
+	report.tree = NULL;
 	s->earlier_socket = report.earlier_socket;
 	report.cautions = report.ignored = report.earlier_socket = BUF_INIT(0);
 	report_free(&report);

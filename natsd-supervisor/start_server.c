@@ -700,6 +700,7 @@ start_end(struct server *s)
 	options_free(&s->options);
 	report_free(&s->reading.report);
 	buf_free(&s->ignored);
+	conf_free(s->tree);
 	buf_free(&s->earlier_socket);
 	return (status);
 }

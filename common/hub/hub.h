@@ -203,4 +203,8 @@ size_t hub_spilled_bytes(const struct hub *);
 /* hub_tell_account - to the front, in order with hub_subscribe(). */
 void hub_tell_account(struct hub *, const struct frame_account *);
 
+/* hub_tell_impact - from `accepts`, about options that are a plan. */
+struct ctl_impact;
+void hub_tell_impact(struct hub *, const struct ctl_impact *);
+
 #endif

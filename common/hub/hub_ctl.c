@@ -287,6 +287,7 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_READY:
 	case CTL_PONG:
 	case CTL_CONFIG_VALID:
+	case CTL_IMPACT:
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOP:
@@ -363,6 +364,15 @@ hub_ctl_flush(struct hub *h)
 		exit(0);
 	if (ctl_wants_write(h->ctl))
 		event_add(h->ctl_write, NULL);
+}
+
+void
+hub_tell_impact(struct hub *h, const struct ctl_impact *m)
+{
+	struct err e;
+
+	if (ctl_send_impact(h->ctl, m, &e) != 0)
+		fatal("control: %s", e.text);
 }
 
 int

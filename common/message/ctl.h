@@ -121,6 +121,10 @@ struct ctl_ready { uint32_t unused; };
 struct ctl_ping { uint64_t number; };
 struct ctl_pong { uint64_t number; uint64_t useful; /* records released, answers served */ };
 struct ctl_config_valid { uint32_t generation; struct str why; /* empty: it can be used */ };
+/* Precedes CONFIG_VALID if the options have `is_plan`, which an earlier release refuses: whom they would affect. */
+enum ctl_impact_kind { IMPACT_CLOSED, IMPACT_RECHECKED, IMPACT_SUBSCRIPTIONS, IMPACT_STREAMS, IMPACT_KINDS };
+#define CTL_IMPACT_NAMES_MAX 1000 /* messages with a name, for one plan */
+struct ctl_impact { uint32_t kind; uint64_t count; struct str name; /* of a stream, after its account and a blank; or empty */ };
 struct ctl_config_use { uint32_t generation; };
 struct ctl_config_drop { uint32_t generation; };
 struct ctl_config_used { uint32_t generation; };
@@ -238,6 +242,7 @@ CTL_SEND_PLAIN(ready);
 CTL_SEND_PLAIN(ping);
 CTL_SEND_PLAIN(pong);
 CTL_SEND_PLAIN(config_valid);
+CTL_SEND_PLAIN(impact);
 CTL_SEND_PLAIN(config_use);
 CTL_SEND_PLAIN(config_used);
 CTL_SEND_PLAIN(config_drop);
@@ -277,6 +282,7 @@ CTL_GET(ready);
 CTL_GET(ping);
 CTL_GET(pong);
 CTL_GET(config_valid);
+CTL_GET(impact);
 CTL_GET(config_use);
 CTL_GET(config_used);
 CTL_GET(config_drop);

@@ -193,6 +193,27 @@ get_config_valid(struct rd *in, struct ctl_config_valid *m)
 
 PLAIN(CONFIG_VALID, config_valid)
 
+/* ---- IMPACT ---- */
+
+static void
+put_impact(struct wr *out, const struct ctl_impact *m)
+{
+	wr_u32(out, m->kind);
+	wr_u64(out, m->count);
+	put_text(out, m->name);
+}
+
+static bool
+get_impact(struct rd *in, struct ctl_impact *m)
+{
+	m->kind = rd_u32(in);
+	m->count = rd_u64(in);
+	m->name = rd_str16(in);
+	return (m->kind < IMPACT_KINDS);
+}
+
+PLAIN(IMPACT, impact)
+
 /* ---- LISTENER ---- */
 
 static void

@@ -50,7 +50,8 @@
 	C(CREDS_ASK,	creds_ask,     33,   FRONT,		 8 + CTL_TEXT_MAX,    0)	\
 	C(CREDS,	creds,	       34,   SUPERVISOR,	 8 + CTL_TEXT_MAX,    1)	\
 	C(DIAL_ASK,	dial_ask,      35,   FRONT,		 48,		      0)	\
-	C(DIAL,		dial,	       36,   SUPERVISOR,	 16,		      1)
+	C(DIAL,		dial,	       36,   SUPERVISOR,	 16,		      1)	\
+	C(IMPACT,	impact,	       37,   FRONT | JS,	 16 + CTL_TEXT_MAX,   0)
 /* clang-format on */
 
 #endif

@@ -252,6 +252,7 @@
 	O(subject_cache,          SIZE,   "natsd.subject_cache",                    268435456,         1048576,          INT64_MAX,  JS,                RESTART, "natsd.subject_cache", "bytes of subjects kept in memory") \
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                RESTART, "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                RESTART, "natsd.write_cache_age", "for how long") \
+	O(is_plan,                BOOL,   "",                                       0,                 0,                1,          FRONT | JS,        LIVE, "Plan", "these options are only tried, for reload-plan") \
 	O(js_key_file,            STR,    "natsd.key_file",                         "",                0,                4000,       0,                 LIVE, "natsd.key_file", "holds jetstream.key") \
 	O(js_prev_key_file,       STR,    "natsd.prev_key_file",                    "",                0,                4000,       0,                 LIVE, "natsd.prev_key_file", "holds jetstream.prev_key") \
 	O(api_forward_timeout,    DUR,    "natsd.api_forward_timeout",              0,                 0,                3600 * OPTION_NS_S, FRONT,    LIVE, "natsd.api_forward_timeout", "after which an unanswered JetStream request fails") \

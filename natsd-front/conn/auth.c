@@ -353,15 +353,15 @@ is_connecting(const struct conn *c)
 
 /* Whether the configured auth callout has the last word.  passed: the credentials were right. */
 static bool
-is_delegated(const struct conn *c, const struct auth_user *u, bool passed)
+is_delegated(const struct conn *c, const struct settings *s, const struct auth_user *u, bool passed)
 {
-	const struct auth_table *t = &conn_listener(c)->auth;
-	const struct options *o = &c->worker->settings->o;
+	const struct auth_table *t = &s->listeners[c->listener].auth;
+	const struct options *o = &s->o;
 	bool single = u == NULL && t->token.n == 0 && str_eq(t->user, creds_of(c).user);
 
 	if (o->callout_issuer[0] == '\0' || (single && options_list_has(o->callout_users, t->user)))
 		return (false);
-	if (c->listener == LISTENER_LEAF && c->worker->settings->leaf_users != NULL)
+	if (c->listener == LISTENER_LEAF && s->leaf_users != NULL)
 		return (false);
 	if (u == NULL)
 		return (true);
@@ -389,7 +389,7 @@ delegate(struct conn *c)
 static enum auth_result
 refuse_or_delegate(struct conn *c, const struct auth_user *u, enum reason reason)
 {
-	if (reason == REASON_AUTH_FAILURE && is_delegated(c, u, false))
+	if (reason == REASON_AUTH_FAILURE && is_delegated(c, c->worker->settings, u, false))
 		return (delegate(c));
 	auth_refuse_for(c, reason);
 	return (AUTH_OVER);
@@ -404,7 +404,7 @@ accept_as(struct conn *c, const struct auth_decision *d)
 	}
 	if (!auth_bind(c, d->user))
 		return (AUTH_OVER);
-	if (is_delegated(c, d->user, true))
+	if (is_delegated(c, c->worker->settings, d->user, true))
 		return (delegate(c));
 	if (c->auth != NULL)
 		c->auth->has_signed = d->user != NULL && d->user->is_nkey && !d->by_uid;
@@ -452,10 +452,8 @@ ask_helper(struct conn *c, const struct auth_decision *d)
 
 /* It is there already, with subscriptions, and would be in another account now. */
 static bool
-would_move(const struct conn *c, const struct auth_user *u)
+would_move(const struct conn *c, const struct settings *s, const struct auth_user *u)
 {
-	const struct settings *s = c->worker->settings;
-
 	return (!is_connecting(c) &&
 	    s->accounts[u == NULL ? 0 : u->said->account].account != c->account);
 }
@@ -470,9 +468,9 @@ close_moved(struct conn *c)
 
 /* The user that it says to be, if it says so. */
 static const struct auth_user *
-named(const struct conn *c)
+named(const struct conn *c, const struct settings *s)
 {
-	const struct auth_table *t = c->worker->settings->auth;
+	const struct auth_table *t = s->auth;
 	struct auth_creds creds = creds_of(c);
 
 	return (creds.nkey.n != 0 ? auth_table_nkey(t, creds.nkey)
@@ -486,12 +484,12 @@ evaluate(struct conn *c, struct str proven)
 	struct auth_decision d;
 
 	decide(c, c->worker->settings, &d);
-	if (d.verdict != AUTH_REFUSE && d.verdict != AUTH_PROXY && would_move(c, d.user))
+	if (d.verdict != AUTH_REFUSE && d.verdict != AUTH_PROXY && would_move(c, c->worker->settings, d.user))
 		return (close_moved(c));
 	switch (d.verdict) {
 	case AUTH_PROXY:
 		if (!is_connecting(c))
-			auth_repoint(c, named(c));
+			auth_repoint(c, named(c, c->worker->settings));
 		return (ask_helper(c, &d));
 	case AUTH_ACCEPT:
 		return (accept_as(c, &d));
@@ -604,7 +602,7 @@ auth_first(struct conn *c, uint8_t first)
 	if (!d.by_uid)
 		d = (struct auth_decision){ .verdict = AUTH_ACCEPT, .by_no_auth = true,
 			.user = auth_decide_first(&conn_listener(c)->auth, conn_access_type(c)) };
-	if (d.verdict != AUTH_ACCEPT || d.user == NULL || is_delegated(c, d.user, true))
+	if (d.verdict != AUTH_ACCEPT || d.user == NULL || is_delegated(c, c->worker->settings, d.user, true))
 		return;
 	c->due_at = (struct mono){ 0 };
 	c->flags |= CONN_CONNECTED;
@@ -614,17 +612,27 @@ auth_first(struct conn *c, uint8_t first)
 
 /* ---- reload ---- */
 
+enum review { /* what other settings mean for a connection */
+	REVIEW_JWT,	   /* auth_jwt.h decides */
+	REVIEW_NO_USER,	   /* it has none of the list, or gets one later */
+	REVIEW_SAME,	   /* users and accounts are as before */
+	REVIEW_LOST_PROXY,
+	REVIEW_WAITING,	   /* for CONNECT */
+	REVIEW_MOVED,
+	REVIEW_NAMED_USER, /* until the helper's answer is there */
+	REVIEW_AGAIN,	   /* its credentials are evaluated */
+};
+
 /* Whoever it said to be is not there any more, or belongs to another account. */
 static bool
-has_moved(const struct conn *c)
+has_moved(const struct conn *c, const struct settings *s)
 {
 	struct auth_creds creds = creds_of(c);
-	const struct auth_user *u = named(c);
+	const struct auth_user *u = named(c, s);
 
 	if (creds.nkey.n == 0 && creds.user.n == 0)
 		return (false);
-	return (u == NULL ||
-	    c->worker->settings->accounts[u->said->account].account != c->account);
+	return (u == NULL || s->accounts[u->said->account].account != c->account);
 }
 
 /* What its credentials fit under the old settings, they still fit. */
@@ -639,11 +647,11 @@ proven_by(const struct conn *c, const struct settings *old)
 
 /* It came through a proxy that is not trusted any more. */
 static bool
-lost_proxy(const struct conn *c)
+lost_proxy(const struct conn *c, const struct settings *s)
 {
 	const char *key = auth_proxy(c);
 
-	return (key[0] != '\0' && !access_has_proxy(c->worker->settings->o.access, str_of(key)));
+	return (key[0] != '\0' && !access_has_proxy(s->o.access, str_of(key)));
 }
 
 static void
@@ -658,41 +666,101 @@ reload_waiting(struct conn *c)
 
 /* Only with natsd.leaf_reauth is a leaf node checked again, if it logged in as a client's user. */
 static bool
-leaf_keeps_login(const struct conn *c, bool changed)
+leaf_keeps_login(const struct conn *c, const struct settings *s, bool changed)
 {
-	const struct settings *s = c->worker->settings;
-
 	return (!changed || !s->o.leaf_reauth || s->leaf_users != NULL || !s->auth->required ||
 	    c->auth == NULL || (c->flags & CONN_CONNECTED) == 0);
+}
+
+static enum review
+review_of(const struct conn *c, const struct settings *s, bool changed)
+{
+	if (c->jwt != NULL && (c->state == CONN_CLOSING || !lost_proxy(c, s)))
+		return (REVIEW_JWT);
+	if (c->listener == LISTENER_LEAF && !lost_proxy(c, s) && leaf_keeps_login(c, s, changed))
+		return (REVIEW_NO_USER);
+	if (!changed)
+		return (REVIEW_SAME);
+	if (c->state == CONN_CLOSING || conn_awaits_upgrade(c))
+		return (REVIEW_NO_USER);
+	if (lost_proxy(c, s))
+		return (REVIEW_LOST_PROXY);
+	if (c->parser.connect_only && (c->flags & CONN_CONNECTED) == 0)
+		return (REVIEW_WAITING);
+	if (c->state == CONN_AUTHENTICATING && is_connecting(c))
+		return (REVIEW_NO_USER);
+	if (has_moved(c, s))
+		return (REVIEW_MOVED);
+	return (c->state == CONN_AUTHENTICATING ? REVIEW_NAMED_USER : REVIEW_AGAIN);
 }
 
 void
 auth_reload(struct conn *c, const struct settings *old, bool changed)
 {
-	bool waits = c->parser.connect_only && (c->flags & CONN_CONNECTED) == 0;
-
-	if (c->jwt != NULL && (c->state == CONN_CLOSING || !lost_proxy(c))) {
+	switch (review_of(c, c->worker->settings, changed)) {
+	case REVIEW_JWT:
 		auth_jwt_reload(c, old, changed);
-	} else if (c->listener == LISTENER_LEAF && !lost_proxy(c) && leaf_keeps_login(c, changed)) {
+		break;
+	case REVIEW_NO_USER:
 		auth_repoint(c, NULL);
-	} else if (!changed) {
+		break;
+	case REVIEW_SAME:
 		auth_repoint_same(c, old);
-	} else if (c->state == CONN_CLOSING || conn_awaits_upgrade(c)) {
-		auth_repoint(c, NULL);
-	} else if (lost_proxy(c)) {
+		break;
+	case REVIEW_LOST_PROXY:
 		auth_repoint(c, NULL);
 		auth_refuse_for(c, REASON_PROXY_NOT_TRUSTED);
-	} else if (waits) {
+		break;
+	case REVIEW_WAITING:
 		reload_waiting(c);
-	} else if (c->state == CONN_AUTHENTICATING && is_connecting(c)) {
-		auth_repoint(c, NULL); /* decided again when the answer is there */
-	} else if (has_moved(c)) {
+		break;
+	case REVIEW_MOVED:
 		close_moved(c);
-	} else if (c->state == CONN_AUTHENTICATING) {
-		auth_repoint(c, named(c)); /* likewise */
-	} else {
+		break;
+	case REVIEW_NAMED_USER:
+		auth_repoint(c, named(c, c->worker->settings));
+		break;
+	case REVIEW_AGAIN:
 		evaluate(c, proven_by(c, old));
+		break;
 	}
 	if (c->state == CONN_CLOSING)
 		auth_unbind(c); /* it makes room in its account before others are counted */
+}
+
+/* What evaluate() would do with a connection that is logged in. */
+static struct auth_forecast
+forecast_again(const struct conn *c, const struct settings *next)
+{
+	struct auth_decision d;
+
+	decide(c, next, &d);
+	if (d.verdict == AUTH_PROXY || d.verdict == AUTH_JWT)
+		return ((struct auth_forecast){ .fate = AUTH_RECHECKED });
+	if (d.verdict == AUTH_REFUSE || would_move(c, next, d.user) || is_delegated(c, next, d.user, true))
+		return ((struct auth_forecast){ .fate = AUTH_CLOSED });
+	if (d.verdict != AUTH_ACCEPT && !str_eq(proven_by(c, c->worker->settings), d.proof))
+		return ((struct auth_forecast){ .fate = AUTH_RECHECKED });
+	return ((struct auth_forecast){ .fate = AUTH_REBOUND, .user = d.user });
+}
+
+struct auth_forecast
+auth_forecast(const struct conn *c, const struct settings *next, bool changed)
+{
+	switch (review_of(c, next, changed)) {
+	case REVIEW_JWT:
+		return ((struct auth_forecast){ .fate = auth_jwt_forecast(c, next, changed) });
+	case REVIEW_NAMED_USER:
+		return ((struct auth_forecast){ .fate = AUTH_RECHECKED });
+	case REVIEW_LOST_PROXY:
+	case REVIEW_MOVED:
+		return ((struct auth_forecast){ .fate = AUTH_CLOSED });
+	case REVIEW_AGAIN:
+		return (forecast_again(c, next));
+	case REVIEW_NO_USER:
+	case REVIEW_SAME:
+	case REVIEW_WAITING:
+		break;
+	}
+	return ((struct auth_forecast){ .fate = AUTH_UNTOUCHED });
 }

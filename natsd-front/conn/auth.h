@@ -69,6 +69,16 @@ void auth_late(struct conn *);
  */
 void auth_reload(struct conn *, const struct settings *old, bool changed);
 
+enum auth_fate { AUTH_UNTOUCHED, AUTH_REBOUND, AUTH_RECHECKED /* by a hash, a signature or a JWT */, AUTH_CLOSED };
+
+struct auth_forecast {
+	enum auth_fate fate;
+	const struct auth_user *user; /* of AUTH_REBOUND; may be NULL */
+};
+
+/* auth_forecast - what auth_reload would do under the next settings. */
+struct auth_forecast auth_forecast(const struct conn *, const struct settings *next, bool changed);
+
 /* auth_issuer - the key that signed its JWT, or the account of an nkey user; "": neither. */
 const char *auth_issuer(const struct conn *);
 

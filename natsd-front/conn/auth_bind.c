@@ -30,11 +30,13 @@ auth_unbind(struct conn *c)
 }
 
 /* Other servers have no user either, but must be able to forward callout requests. */
-static const struct permit *
-single_permit(const struct conn *c)
+const struct permit *
+auth_permit(const struct conn *c, const struct settings *s, const struct auth_user *u)
 {
-	const struct listener_settings *l = conn_listener(c);
+	const struct listener_settings *l = &s->listeners[c->listener];
 
+	if (u != NULL)
+		return (u->permit);
 	if ((l->o.access_type & (ACCESS_STANDARD | ACCESS_WEBSOCKET | ACCESS_MQTT)) == 0)
 		return (NULL);
 	return (l->auth.single_permit);
@@ -48,7 +50,7 @@ point_at_user(struct conn *c, const struct auth_user *u)
 	struct sub *s;
 
 	c->user = u;
-	c->permit = u == NULL ? single_permit(c) : u->permit;
+	c->permit = auth_permit(c, c->worker->settings, u);
 	if (c->state == CONN_CLOSING || c->permit == from)
 		return;
 	c->kind->permit_moved(c, from);

@@ -36,4 +36,7 @@ void auth_repoint_same(struct conn *, const struct settings *old);
 bool auth_bind_to(struct conn *, const struct account_settings *, const struct auth_user *);
 void auth_rebind(struct conn *, const struct account_settings *, const struct auth_user *);
 
+/* auth_permit - the permissions of the connection as that user, or as none; NULL: it may do everything. */
+const struct permit *auth_permit(const struct conn *, const struct settings *, const struct auth_user *);
+
 #endif

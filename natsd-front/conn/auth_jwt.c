@@ -427,6 +427,13 @@ verifies(const struct settings *s)
 }
 
 /* The callout is not asked again: its decision stands as long as what it was based on. */
+static bool
+outdates_callout(const struct conn *c, const struct settings *old, const struct settings *s, bool changed)
+{
+	return (settings_account(s, str_of(c->account->name)) == NULL || (changed && !same_users(old, s)) ||
+	    verifies(old) != verifies(s) || strcmp(old->o.server_tags, s->o.server_tags) != 0);
+}
+
 static void
 reload_configured(struct conn *c, const struct settings *old, bool changed)
 {
@@ -434,13 +441,20 @@ reload_configured(struct conn *c, const struct settings *old, bool changed)
 	const struct account_settings *account = settings_account(s, str_of(c->account->name));
 	const struct login *l = c->jwt->login;
 
-	if (account == NULL || (changed && !same_users(old, s)) || verifies(old) != verifies(s) ||
-	    strcmp(old->o.server_tags, s->o.server_tags) != 0)
+	if (outdates_callout(c, old, s, changed))
 		conn_close(c, REASON_CLIENT_CLOSED);
 	else if (l != NULL && trust_check_algorithm(s->trust, &l->user.jwt, NULL) != 0)
 		conn_close(c, REASON_AUTH_FAILURE);
 	else if (l != NULL)
 		renew_terms(c, NULL, account);
+}
+
+enum auth_fate
+auth_jwt_forecast(const struct conn *c, const struct settings *next, bool changed)
+{
+	bool is_configured = auth_jwt_claims(c) == NULL && !options_operator_mode(&next->o);
+
+	return (is_configured && outdates_callout(c, c->worker->settings, next, changed) ? AUTH_CLOSED : AUTH_RECHECKED);
 }
 
 void

@@ -13,6 +13,7 @@
 #include "natsd-front/account/login.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/worker/errand.h"
+#include "natsd-front/conn/auth.h"
 
 /* A login on its way between threads.  It may outlive its connection. */
 struct login_job {
@@ -47,6 +48,7 @@ struct str auth_jwt_account_tag(const struct conn *);
 /* auth_jwt_review - its account has other claims.  auth_jwt_reload - as auth_reload(). */
 void auth_jwt_review(struct conn *);
 void auth_jwt_reload(struct conn *, const struct settings *old, bool changed);
+enum auth_fate auth_jwt_forecast(const struct conn *, const struct settings *next, bool changed);
 
 /* auth_jwt_late - conn->due_at has come: a token has expired, or a callout took too long. */
 void auth_jwt_late(struct conn *);

@@ -15,6 +15,7 @@
 #include "natsd-front/event/event.h"
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/leaf/leaves.h"
+#include "natsd-front/loop/forecast.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/early.h"
@@ -37,27 +38,6 @@ each_conn(struct worker *w, void (*fn)(struct conn *))
 	for (i = 0; i < w->conns.size; i++)
 		if (slots_at(&w->conns, i) != NULL)
 			fn(slots_at(&w->conns, i));
-}
-
-/* MQTT over WebSocket has the TLS of the WebSocket port. */
-static size_t
-tls_listener(const struct conn *c)
-{
-	return (c->ws != NULL ? LISTENER_WEBSOCKET : c->listener);
-}
-
-/* A new set of certificates, which throws out clients in clear text, too (config.md 12.6). */
-static void
-check_pins(struct conn *c)
-{
-	bool proven = (c->flags & CONN_TLS_READY) != 0;
-
-	if (c->state == CONN_CLOSING ||
-	    (proven && tls_peer_pinned(c->tls->peer,
-		c->worker->settings->listeners[tls_listener(c)].o.tls)))
-		return;
-	atomic_fetch_add(&c->worker->shared->unpinned, 1);
-	conn_close(c, REASON_TLS_HANDSHAKE);
 }
 
 static void
@@ -126,12 +106,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 
 	interest_swap_imports(w, NULL, old->imports, m->settings->imports);
 	w->settings = m->settings;
-	for (i = 0; i < LISTENER_COUNT; i++) {
-		const struct tls_options *tls = w->settings->listeners[i].o.tls;
-
-		pins[i] = tls != NULL && tls->npins != 0 &&
-		    tls_pins_differ(old->listeners[i].o.tls, tls);
-	}
+	forecast_new_pins(old, w->settings, pins);
 	if (w->mqtt != NULL && (m->access_changed || old->o.mqtt_isolation != w->settings->o.mqtt_isolation))
 		mqtt_users_changed(w, NULL);
 	w->reloading = true;
@@ -141,8 +116,10 @@ on_settings(struct worker *w, const struct local_settings *m)
 		auth_reload(c, old, m->access_changed);
 		throttle_bind(c);
 		c->kind->reloaded(c);
-		if (pins[tls_listener(c)] && c->link == NULL)
-			check_pins(c);
+		if (forecast_is_unpinned(c, w->settings, pins)) {
+			atomic_fetch_add(&w->shared->unpinned, 1);
+			conn_close(c, REASON_TLS_HANDSHAKE);
+		}
 	}
 	w->reloading = false;
 	if (w->settings->o.leaf.given && !old->o.leaf.given)
@@ -237,6 +214,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		struct local_peer_rings rings;
 		struct local_creds creds;
 		struct local_dial dial;
+		struct forecast *forecast;
 		int fd;
 	} m;
 
@@ -255,6 +233,10 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_SETTINGS:
 		on_settings(w, &m.settings);
+		return;
+	case LOCAL_FORECAST:
+		forecast_count(w, m.forecast);
+		worker_say_main(w, LOCAL_FORECAST, NULL, 0);
 		return;
 	case LOCAL_SETTLE:
 		each_conn(w, auth_limit);

@@ -229,6 +229,7 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_PING:
 	case CTL_PONG:
 	case CTL_CONFIG_VALID:
+	case CTL_IMPACT:
 	case CTL_CONFIG_USE:
 	case CTL_CONFIG_DROP:
 	case CTL_PEER_FAULT:

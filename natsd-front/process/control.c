@@ -235,6 +235,7 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_READY:
 	case CTL_PONG:
 	case CTL_CONFIG_VALID:
+	case CTL_IMPACT:
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOPPED:
@@ -338,6 +339,9 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	case LOCAL_TURNED:
 		memcpy(&n, rec->data, sizeof(n));
 		on_turned(f, worker, n.number);
+		return;
+	case LOCAL_FORECAST:
+		reload_counted(f);
 		return;
 	case LOCAL_SETTINGS_USED:
 		reload_used(f);

@@ -65,6 +65,8 @@ struct front {
 	struct settings *old;	/* still used by `old_users` workers */
 	uint32_t answer_later;	/* generation offered meanwhile, agreed to when they are done; 0 */
 	unsigned old_users;
+	struct forecast *forecast; /* about `next`, while `forecasters` workers count */
+	unsigned forecasters;
 	bool unsettled; /* they will be asked for a second look (LOCAL_SETTLE) */
 
 	int listen_fds[LISTENER_COUNT], monitor_fd; /* -1: none */
@@ -173,5 +175,6 @@ void reload_offer(struct front *, struct ctl_msg *);
 void reload_use(struct front *, uint32_t generation);
 void reload_drop(struct front *, uint32_t generation);
 void reload_used(struct front *); /* one worker changed over */
+void reload_counted(struct front *); /* one worker has added to the forecast */
 
 #endif

@@ -1,6 +1,8 @@
 /* A new configuration: kept beside the one in use, then handed to every worker, or dropped. */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/ring/shm.h"
 #include "natsd-front/import/import.h"
+#include "natsd-front/loop/forecast.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/resolver/resolver.h"
@@ -49,6 +52,89 @@ answer(struct front *f, uint32_t generation, const char *why)
 	ctl_send_config_valid(f->ctl, &m, NULL);
 }
 
+/* How long authentication may take concerns nobody who is there already. */
+static bool
+access_differs(const struct options *from, const struct options *to)
+{
+	struct access as_before = *from->access;
+
+	as_before.timeout_ns = to->access->timeout_ns;
+	return (!access_equal(&as_before, to->access) || strcmp(from->unix_users, to->unix_users) != 0);
+}
+
+static uint64_t
+all_clients(const struct front *f)
+{
+	uint64_t all = 0;
+
+	for (unsigned i = 0; i < f->shared->nworkers; i++)
+		all += front_clients(f, i);
+	return (all);
+}
+
+static uint64_t
+over_max_connections(uint64_t all, const struct settings *s)
+{
+	uint64_t max = s->max_conns < 0 ? 0 : s->max_conns == 0 ? all : (uint64_t)s->max_conns;
+
+	return (all > max ? all - max : 0);
+}
+
+/* ---- a plan ---- */
+
+/* The supervisor offers nothing else until it has the answer. */
+static void
+begin_forecast(struct front *f)
+{
+	struct forecast *fc = calloc(1, sizeof(*fc) + f->next->o.access->naccounts * sizeof(fc->staying[0]));
+
+	if (fc == NULL) {
+		reload_prepared(f, "no memory");
+		return;
+	}
+	fc->next = f->next;
+	fc->access_changed = access_differs(&f->settings->o, &f->next->o);
+	f->forecast = fc;
+	f->forecasters = f->shared->nworkers;
+	front_tell_all(f, LOCAL_FORECAST, (const void *)&fc, sizeof(void *));
+}
+
+static uint64_t
+closed_by_limits(const struct front *f, const struct forecast *fc)
+{
+	uint64_t all = all_clients(f), left = all - MIN(all, fc->closed), over = over_max_connections(all, fc->next), in_accounts = 0;
+
+	for (size_t i = 0; i < fc->next->o.access->naccounts; i++) {
+		const struct account_settings *a = &fc->next->accounts[i];
+		uint64_t staying = fc->staying[i], everywhere = staying + (uint64_t)a->account->remote_conns;
+
+		if (a->max_conns >= 0 && everywhere > (uint64_t)a->max_conns)
+			in_accounts += MIN(staying, everywhere - (uint64_t)a->max_conns);
+	}
+	return (MIN(left, over + in_accounts));
+}
+
+static void
+tell_impact(const struct front *f, enum ctl_impact_kind kind, uint64_t count)
+{
+	ctl_send_impact(f->ctl, &(struct ctl_impact){ .kind = kind, .count = count }, NULL);
+}
+
+void
+reload_counted(struct front *f)
+{
+	if (--f->forecasters > 0)
+		return;
+	tell_impact(f, IMPACT_CLOSED, f->forecast->closed + closed_by_limits(f, f->forecast));
+	tell_impact(f, IMPACT_RECHECKED, f->forecast->rechecked);
+	tell_impact(f, IMPACT_SUBSCRIPTIONS, f->forecast->subscriptions);
+	free(f->forecast);
+	f->forecast = NULL;
+	reload_prepared(f, NULL);
+}
+
+/* ---- a reload ---- */
+
 void
 reload_offer(struct front *f, struct ctl_msg *m)
 {
@@ -59,9 +145,11 @@ reload_offer(struct front *f, struct ctl_msg *m)
 		fatal("broken CONFIG");
 	offer_drop(f);
 	f->answer_later = 0;
-	if (offer_read(f, m, &e) != 0 || front_ocsp_offer(f, &e) != 0) {
+	if (offer_read(f, m, &e) != 0 || (!f->next->o.is_plan && front_ocsp_offer(f, &e) != 0)) {
 		offer_drop(f);
 		answer(f, c.generation, e.text);
+	} else if (f->next->o.is_plan) {
+		begin_forecast(f);
 	} else if (f->next_stapler == NULL) {
 		reload_prepared(f, NULL);
 	}
@@ -87,14 +175,10 @@ reload_prepared(struct front *f, const char *failure)
 static void
 spread_closing(struct front *f, const struct settings *s, uint32_t *counts)
 {
-	uint64_t all = 0, max, over, left;
+	uint64_t all = all_clients(f), over = over_max_connections(all, s), left = over;
 	unsigned i;
 	uint32_t n;
 
-	for (i = 0; i < f->shared->nworkers; i++)
-		all += front_clients(f, i);
-	max = s->max_conns < 0 ? 0 : s->max_conns == 0 ? all : (uint64_t)s->max_conns;
-	over = left = all > max ? all - max : 0;
 	for (i = 0; i < f->shared->nworkers; i++) {
 		n = front_clients(f, i);
 		counts[i] = all == 0 ? 0 : (uint32_t)(over * n / all);
@@ -111,23 +195,12 @@ spread_closing(struct front *f, const struct settings *s, uint32_t *counts)
 		    (unsigned long long)over);
 }
 
-/* How long authentication may take concerns nobody who is there already. */
-static bool
-access_differs(const struct access *from, const struct access *to)
-{
-	struct access as_before = *from;
-
-	as_before.timeout_ns = to->timeout_ns;
-	return (!access_equal(&as_before, to));
-}
-
 static void
 tell_workers(struct front *f)
 {
 	uint32_t counts[SHARED_WORKERS_MAX] = { 0 };
 	struct local_settings m = { .settings = f->settings,
-		.access_changed = access_differs(f->old->o.access, f->settings->o.access) ||
-		    strcmp(f->old->o.unix_users, f->settings->o.unix_users) != 0 };
+		.access_changed = access_differs(&f->old->o, &f->settings->o) };
 	unsigned i;
 
 	spread_closing(f, f->settings, counts);

@@ -41,6 +41,7 @@ enum local_type {
 	LOCAL_ADOPT,
 	LOCAL_SETTINGS,
 	LOCAL_SETTLE, /* every worker uses the settings: limits that count over all of them */
+	LOCAL_FORECAST, /* a struct forecast * to fill; back to main when that is done */
 	LOCAL_LAME,
 	LOCAL_CLOSE_ANY,
 	LOCAL_ANNOUNCE,

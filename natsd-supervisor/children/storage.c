@@ -152,8 +152,7 @@ open_files(struct storage *st, const struct options *o, struct err *e)
 		close_dirs(st);
 	}
 	warn_of_home(st);
-	if (o->js_max_store < 0)
-		st->default_max_store = share(store_dir_capacity(st->files));
+	st->default_max_store = share(store_dir_capacity(st->files));
 	return (0);
 }
 

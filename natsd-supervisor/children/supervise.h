@@ -11,6 +11,8 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
+#include "common/message/ctl.h"
+#include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/children/listen.h"
@@ -66,6 +68,15 @@ void supervise_reap(struct supervise *);
  * one is under way.
  */
 int supervise_reload(struct supervise *, const struct options *next,
+    void (*done)(void *ctx, const char *why), void *ctx, struct err *);
+
+struct impact { /* of a plan, as the programs have counted it */
+	uint64_t counts[IMPACT_KINDS];
+	struct buf streams; /* at most CTL_IMPACT_NAMES_MAX names, each followed by a NUL */
+};
+
+/* supervise_plan - like supervise_reload, but only asks natsd-front and natsd-js, and always drops the options. */
+int supervise_plan(struct supervise *, const struct options *next, struct impact *,
     void (*done)(void *ctx, const char *why), void *ctx, struct err *);
 
 /* supervise_reloaded - to the front, which asked with that token; why empty: it was taken. */

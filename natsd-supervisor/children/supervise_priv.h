@@ -47,7 +47,7 @@ has_rings(const struct supervised *sd)
 }
 
 enum reload_step { RELOAD_IDLE, RELOAD_FILES, RELOAD_OFFER, RELOAD_STOP, RELOAD_ENABLE, RELOAD_HUBS,
-	RELOAD_RAFT_STOP, RELOAD_RAFT_START, RELOAD_FRONT };
+	RELOAD_RAFT_STOP, RELOAD_RAFT_START, RELOAD_FRONT, RELOAD_PLAN };
 enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_STOP, RESTART_START,
 	RESTART_FALLBACK };
 
@@ -155,6 +155,7 @@ struct supervise {
 	struct creds_asks creds;
 
 	enum reload_step reload;
+	struct impact *impact;	  /* not NULL: it is a plan */
 	unsigned reload_restarts; /* the roles that it restarts */
 	struct options next;
 	struct reload_files files;
@@ -204,6 +205,7 @@ void keeper_follow(struct supervise *); /* the reload is decided */
 
 /* supervise_reload.c */
 void reload_answered(struct supervise *, struct supervised *, uint32_t generation, struct str why);
+void reload_impact(struct supervise *, const struct ctl_impact *);
 void reload_used(struct supervise *, struct supervised *, uint32_t generation);
 void reload_spawned(struct supervise *, struct supervised *);
 void reload_ready(struct supervise *, struct supervised *);

@@ -10,7 +10,7 @@
  *	RAFT	natsd-raft stops and starts, if the key has changed
  *	FRONT	every thread of the front changes over, having read the hubs' new subscriptions
  *
- * So all of the change is in effect when the log says "Reloaded".
+ * So all of the change is in effect when the log says "Reloaded".  A plan is the step OFFER alone.
  */
 #include "config.h"
 
@@ -150,6 +150,25 @@ review_offer(struct supervise *s, const struct supervised *js)
 /* ---- the steps ---- */
 
 static void
+drop_next(struct supervise *s)
+{
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		tell_verdict(&s->children[i], s->next.generation, false);
+	options_free(&s->next);
+}
+
+static void
+end_plan(struct supervise *s, const struct supervised *js)
+{
+	if (!s->children[SUPERVISE_FRONT].offered || (js->wanted && !js->offered))
+		refuse(s, "", STR("natsd-front or natsd-js is not running, and cannot be asked; try again"));
+	drop_next(s);
+	s->reload = RELOAD_IDLE;
+	s->impact = NULL;
+	s->reload_done(s->reload_ctx, s->refused);
+}
+
+static void
 decide(struct supervise *s)
 {
 	/* The store may have taken the new key, and then no longer opens with the running options. */
@@ -158,9 +177,7 @@ decide(struct supervise *s)
 		s->refused[0] = '\0';
 	}
 	if (s->refused[0] != '\0') {
-		for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
-			tell_verdict(&s->children[i], s->next.generation, false);
-		options_free(&s->next);
+		drop_next(s);
 		return;
 	}
 	options_free(&s->options);
@@ -174,6 +191,9 @@ next_step(struct supervise *s)
 	struct supervised *js = &s->children[SUPERVISE_JS], *raft = &s->children[SUPERVISE_RAFT];
 
 	switch (s->reload) {
+	case RELOAD_PLAN:
+		end_plan(s, js);
+		break;
 	case RELOAD_OFFER:
 		s->reload = RELOAD_STOP;
 		review_offer(s, js);
@@ -238,7 +258,7 @@ advance(struct supervise *s)
 static bool
 is_undecided(const struct supervise *s)
 {
-	return (s->reload == RELOAD_OFFER || s->reload == RELOAD_STOP || s->reload == RELOAD_ENABLE);
+	return (s->reload == RELOAD_PLAN || s->reload == RELOAD_OFFER || s->reload == RELOAD_STOP || s->reload == RELOAD_ENABLE);
 }
 
 static bool
@@ -259,6 +279,16 @@ reload_answered(struct supervise *s, struct supervised *sd, uint32_t generation,
 }
 
 void
+reload_impact(struct supervise *s, const struct ctl_impact *m)
+{
+	if (s->impact == NULL)
+		return;
+	s->impact->counts[m->kind] += m->count;
+	if (m->name.n > 0)
+		(void)buf_addf(&s->impact->streams, STR_FMT "%c", STR_ARG(m->name), '\0');
+}
+
+void
 reload_used(struct supervise *s, struct supervised *sd, uint32_t generation)
 {
 	if (is_undecided(s) || generation != s->options.generation)
@@ -270,7 +300,7 @@ reload_used(struct supervise *s, struct supervised *sd, uint32_t generation)
 void
 reload_spawned(struct supervise *s, struct supervised *sd)
 {
-	if (is_undecided(s) && !is_being_enabled(s, sd))
+	if (is_undecided(s) && s->reload != RELOAD_PLAN && !is_being_enabled(s, sd))
 		offer(s, sd);
 }
 
@@ -370,18 +400,41 @@ on_files_opened(void *ctx)
 	advance(s);
 }
 
-int
-supervise_reload(struct supervise *s, const struct options *next,
-    void (*done)(void *ctx, const char *why), void *ctx, struct err *e)
+static int
+begin(struct supervise *s, enum reload_step step, const struct options *next, void (*done)(void *, const char *), void *ctx,
+    struct err *e)
 {
 	if (s->reload != RELOAD_IDLE)
 		return (err_set(e, "another reload is under way"));
 	if (options_copy(&s->next, next, e) != 0)
 		return (-1);
-	s->reload = RELOAD_FILES;
+	s->reload = step;
 	s->refused[0] = '\0';
 	s->reload_done = done;
 	s->reload_ctx = ctx;
+	return (0);
+}
+
+int
+supervise_plan(struct supervise *s, const struct options *next, struct impact *impact,
+    void (*done)(void *ctx, const char *why), void *ctx, struct err *e)
+{
+	if (begin(s, RELOAD_PLAN, next, done, ctx, e) != 0)
+		return (-1);
+	s->next.is_plan = true;
+	s->impact = impact;
+	offer(s, &s->children[SUPERVISE_FRONT]);
+	offer(s, &s->children[SUPERVISE_JS]);
+	advance(s);
+	return (0);
+}
+
+int
+supervise_reload(struct supervise *s, const struct options *next,
+    void (*done)(void *ctx, const char *why), void *ctx, struct err *e)
+{
+	if (begin(s, RELOAD_FILES, next, done, ctx, e) != 0)
+		return (-1);
 	s->files = (struct reload_files){ .missing = missing_programs(s), .ocsp = s->keeper.ocsp };
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		s->files.programs[i].fd = -1;

@@ -99,6 +99,18 @@ on_config_valid(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	return (0);
 }
 
+static int
+on_impact(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_impact m;
+
+	(void)sd;
+	if (ctl_get_impact(msg, &m) != 0)
+		return (-1);
+	reload_impact(s, &m);
+	return (0);
+}
+
 /*
  * Somebody says that its rings with somebody else are broken.  The front is never replaced on the word
  * of js or raft: then the accuser is, on fresh rings.
@@ -275,6 +287,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_READY] = on_ready,
 		[CTL_PONG] = on_pong,
 		[CTL_CONFIG_VALID] = on_config_valid,
+		[CTL_IMPACT] = on_impact,
 		[CTL_PEER_FAULT] = on_peer_fault,
 		[CTL_LAME_DONE] = on_lame_done,
 		[CTL_MQTT_STOPPED] = on_mqtt_stopped,

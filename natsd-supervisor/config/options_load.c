@@ -30,6 +30,8 @@ report_free(struct report *r)
 	buf_free(&r->cautions);
 	buf_free(&r->ignored);
 	buf_free(&r->earlier_socket);
+	conf_free(r->tree);
+	r->tree = NULL;
 }
 
 static void
@@ -217,7 +219,8 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 	earlier_blocks_sift(from.conf, try_source, &from, report);
 	if ((rc = load(o, &from, report)) == 0)
 		earlier_blocks_guard(o, report);
-	conf_free(from.conf);
+	conf_free(report->tree);
+	report->tree = from.conf;
 	return (rc);
 }
 

@@ -21,6 +21,8 @@ struct report {
 	struct buf ignored;	   /* lines: a quoted key, a tab, the place and the reason */
 	struct buf earlier_socket; /* the place of a unix_socket in an earlier block */
 	bool socket_ignored;
+
+	struct conf *tree; /* NULL: no file was parsed */
 };
 
 #define REPORT_INIT ((struct report){ .warnings = BUF_INIT(1u << 20), .errors = BUF_INIT(1u << 20), \

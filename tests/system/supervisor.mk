@@ -8,7 +8,9 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/flags.py \
 	tests/system/supervisor/reload.py \
 	tests/system/supervisor/reload_access.py \
+	tests/system/supervisor/reload_js.py \
 	tests/system/supervisor/reload_marks.py \
+	tests/system/supervisor/reload_plan.py \
 	tests/system/supervisor/js_setup.py \
 	tests/system/supervisor/js_restart.py \
 	tests/system/supervisor/selftest.py \

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The gateway block: its errors, reloads, logins, TLS and OCSP."""
 
-import signal
+import contextlib
 
 from harness import Server, becomes, equal, main, seconds, test, true, wait_until
 from harness.certs import Authority
@@ -50,15 +50,33 @@ def a_url_without_a_port_is_a_warning(server):
 
 
 @test(config=config(more='advertise: "localhost"', A=1), http=True, workers=(1,))
-def a_reload_changes_only_certificates(server):
+def a_reload_keeps_the_advertised_address(server):
 	port = gateway_port(server)
-	changes = (config(A=1), config(more='advertise: "localhost"', A=2), config(more='advertise: "localhost"'))
-	for count, text in enumerate(changes, 1):
-		server.configure(text)
-		server.signal(signal.SIGHUP)
-		server.wait_log("config reload not supported for Gateway", count=count)
+	reload(server, config(A=1), "config reload not supported for Gateway")
 	reload(server, config(more='advertise: "localhost"', A=1) + "debug: true")
 	equal(Client(port).info["gateway_urls"], [f"localhost:{port}"])
+
+
+@test(server=False, natsd_only=True)
+def a_reload_adds_changes_and_removes_urls():
+	def links():
+		return {name: link["connection"]["cid"] for name, link in outbound(a).items() if link.get("connection")}
+
+	def strict(**remotes):
+		return config("A", "reject_unknown: true", **remotes)
+	with contextlib.ExitStack() as stack:
+		a = stack.enter_context(Server(strict(), 2, http=True))
+		b, c, moved = (stack.enter_context(Server(config(name), 2, http=True)) for name in "BCC")
+		reload(a, strict(B=gateway_port(b)))
+		wait_until(lambda: "B" in links() and "A" in outbound(b), "the link to the added gateway")
+		to_b = links()["B"]
+		reload(a, strict(B=gateway_port(b), C=f"nats://localhost:{gateway_port(c)}"))
+		wait_until(lambda: "C" in links() and "A" in inbound(c), "the link to a gateway with a host name")
+		reload(a, strict(B=gateway_port(b), C=gateway_port(moved)))
+		wait_until(lambda: "A" in inbound(moved) and "A" not in inbound(c), "the link to follow the URL")
+		reload(a, strict(B=gateway_port(b)))
+		wait_until(lambda: "C" not in outbound(a) and "C" not in inbound(a), "the links of the removed gateway to end")
+		equal(links(), {"B": to_b})
 
 
 @test(server=False)

@@ -261,14 +261,10 @@ def as_an_ordinary_user(server):
 @test(config="jetstream { store_dir: data, max_mem: 1MB }")
 def reload_rules(server):
 	for block, error in (
-		("store_dir: data, max_mem: 1KB", "decreasing jetstream max memory and store"),
-		("store_dir: data", "jetstream max memory and max store"),
-		("store_dir: data, max_mem: 1MB, max_file: 1GB", "jetstream dynamic max memory and store"),
 		("store_dir: other, max_mem: 1MB", "jetstream storage directory"),
 		("max_mem: 1MB", "jetstream storage dir"),
-		("store_dir: data, max_mem: 1MB, domain: d", "JetStreamDomain: old=, new=d"),
 		("store_dir: data, max_mem: 1MB, strict: false", "NoJetStreamStrict: old=false, new=true"),
-		("store_dir: data, max_mem: 1MB, key: secret", "JetStreamKey"),
+		("store_dir: data, max_mem: 1MB, key: secret, prev_key: other", "JetStreamKey"),
 	):
 		reload(server, f"jetstream {{ {block} }}", "config reload not supported for " + error)
 	true(server.peer or "secret" not in server.log(), "the key is in the log")
@@ -277,6 +273,8 @@ def reload_rules(server):
 		equal(s.ask("STREAM.CREATE.S", stream)["error"]["err_code"], 10028)
 		reload(server, "jetstream { store_dir: data, max_mem: 4MB }", "Reloaded: JetStream max_mem_store = 4.00 MB")
 		s.stream(**stream)
+		reload(server, "jetstream { store_dir: data, max_mem: 1KB }",
+		       "config reload not supported for decreasing jetstream max memory and store")
 		reload(server, "jetstream { store_dir: data, max_mem: 4MB, limits { max_ack_pending: 7 } }",
 		       "Reloaded: JetStream limits")
 		s.consumer()

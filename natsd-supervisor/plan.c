@@ -1,0 +1,135 @@
+#include "config.h"
+
+#include "natsd-supervisor/plan.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "natsd-supervisor/config/earlier_blocks.h"
+#include "natsd-supervisor/config/leaf.h"
+#include "natsd-supervisor/config/reload_diff.h"
+#include "natsd-supervisor/reload.h"
+#include "natsd-supervisor/server.h"
+
+/* A reload creates the file to find out. */
+static int
+check_log_file(const struct options *old, const struct options *next, struct err *e)
+{
+	char path[PATH_MAX];
+
+	if (next->log_file[0] == '\0' || strcmp(old->log_file, next->log_file) == 0 || access(next->log_file, W_OK) == 0)
+		return (0);
+	snprintf(path, sizeof(path), "%s", next->log_file);
+	if (errno == ENOENT && access(dirname(path), W_OK | X_OK) == 0)
+		return (0);
+	return (err_sys(e, "log file: open %s", next->log_file));
+}
+
+/* A change that needs a restart is no error of the file; the list of changes names it. */
+static int
+check_next(const struct server *s, struct options *next, struct err *e)
+{
+	struct err refusal;
+
+	if (reload_check(s, next, e) == 0)
+		return (check_log_file(&s->options, next, e));
+	return (reload_diff_check(&s->options, next, &s->cli, &refusal) != 0 && strcmp(refusal.text, e->text) == 0 ? 0 : -1);
+}
+
+/* A chore. */
+static void
+read_files(void *ctx)
+{
+	struct plan *p = ctx;
+	const struct server *s = p->server;
+	struct err e;
+
+	if (s->cli.config == NULL) {
+		(void)buf_addf(&p->report.errors, "the server was started without a configuration file");
+		return;
+	}
+	if (options_load(&p->next, &s->cli, s->guest, true, &p->report) != 0)
+		return;
+	if (earlier_blocks_check_reload(&s->ignored, &p->report, &e) != 0 || check_next(s, &p->next, &e) != 0) {
+		(void)buf_addf(&p->report.errors, "%s", e.text);
+		return;
+	}
+	p->next.leaf.given = s->options.leaf.given || p->next.leaf.nremotes > 0;
+	p->is_loaded = true;
+}
+
+static void
+on_answered(void *ctx, const char *why)
+{
+	struct plan *p = ctx;
+
+	(void)buf_addf(&p->report.errors, "%s", why);
+	p->done(p->ctx);
+}
+
+/* The programs cannot take options that need a restart, and a reload would then affect nobody. */
+static int
+compare_and_ask(struct plan *p, const struct options *resolved, struct err *e)
+{
+	const struct server *s = p->server;
+	struct change_side old = { s->tree, &s->options, supervise_options(s->supervise) };
+	struct change_side next = { p->report.tree, &p->next, resolved };
+
+	if (s->stopping || s->lame_duck)
+		return (err_set(e, "the server is shutting down"));
+	if (changes_find(&p->changes, &old, &next, &s->cli) != 0)
+		return (err_set(e, "out of memory"));
+	if (p->changes.worst != CHANGE_NEEDS_RESTART)
+		return (supervise_plan(s->supervise, resolved, &p->impact, on_answered, p, e));
+	on_answered(p, "");
+	return (0);
+}
+
+static void
+on_files_read(void *ctx)
+{
+	struct plan *p = ctx;
+	struct options resolved;
+	struct err e;
+
+	if (!p->is_loaded) {
+		on_answered(p, p->report.errors.len > 0 ? "" : "out of memory");
+	} else if (server_resolve(p->server, &p->next, &resolved, &e) != 0) {
+		on_answered(p, e.text);
+	} else {
+		if (compare_and_ask(p, &resolved, &e) != 0)
+			on_answered(p, e.text);
+		options_free(&resolved);
+	}
+}
+
+bool
+plan_begin(struct plan *p, struct server *s, void (*done)(void *ctx), void *ctx)
+{
+	if (!reload_hold(s))
+		return (false);
+	*p = (struct plan){ .server = s, .done = done, .ctx = ctx, .report = REPORT_INIT,
+		.impact.streams = BUF_INIT((size_t)CTL_IMPACT_NAMES_MAX * (CTL_TEXT_MAX + 1)) };
+	chore_start(s->chores, &p->chore, read_files, on_files_read, p);
+	return (true);
+}
+
+void
+plan_free(struct plan *p)
+{
+	changes_free(&p->changes);
+	buf_free(&p->impact.streams);
+	report_free(&p->report);
+	options_free(&p->next);
+}
+
+void
+plan_end(struct plan *p)
+{
+	plan_free(p);
+	reload_release(p->server);
+}

@@ -1,0 +1,180 @@
+#!/usr/bin/env python3
+"""Reloads that restart JetStream: its options, lower limits and the encryption key."""
+
+import contextlib
+import itertools
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import Server, becomes, equal, main, test, true
+from harness.cluster import PATIENCE, Cluster
+from harness.jetstream import JetStream, code, settings
+from harness.operate import contains, reload, run
+from harness.web import metric, page
+
+PAYLOAD = "readable payload " * 60
+
+
+@contextlib.contextmanager
+def publisher(js, *subjects):
+	"""Publishes meanwhile; every publish must be acknowledged, in order."""
+	stop = threading.Event()
+
+	def publish():
+		for seq in itertools.count(1):
+			equal([js.publish(subject, PAYLOAD)["seq"] for subject in subjects], [seq] * len(subjects))
+			if stop.is_set():
+				return
+	with ThreadPoolExecutor(1) as pool:
+		running = pool.submit(publish)
+		try:
+			yield
+		finally:
+			stop.set()
+		running.result()
+
+
+def rotation(server):
+	return page(server, "jsz?natsd=true").get("key_rotation", {}).get("state")
+
+
+def readable_files(server):
+	return [path.name for path in Path(server.dir, "data").rglob("*") if path.is_file() and b"readable payload" in path.read_bytes()]
+
+
+@test(config=settings(), natsd_only=True, workers=(2, 8))
+def options_change_behind_the_clients(server):
+	with JetStream(server) as js, JetStream(server) as other:
+		js.stream("F", subjects=["F"])
+		js.stream("M", subjects=["M"], storage="memory")
+		with publisher(js, "F", "M"):
+			for own, more in (("", "js_threads: 4"), ("request_queue_limit: 99", "js_threads: 1, write_cache: 1MB"),
+			                  ("domain: d", "subject_cache: 2MB, js_threads: 3")):
+				before = server.role("js")
+				reload(server, settings(own, "natsd { %s }" % more))
+				true(server.role("js") != before, "natsd-js was not restarted")
+			equal(other.request("$JS.d.API.INFO").json["domain"], "d")
+			before = server.role("js")
+			reload(server)
+			equal(server.role("js"), before)
+			reload(server, settings())
+			equal(other.request("$JS.d.API.INFO").status, "503")
+		equal(js.state("M")["messages"], js.state("F")["messages"])
+
+
+@test(config=settings("max_file_store: 100MB"), natsd_only=True)
+def limits_fall_while_the_streams_fit(server):
+	with JetStream(server) as js:
+		js.stream(max_bytes=10 << 20)
+		reload(server, settings("max_file_store: 9MB"), "below the 10485760 that streams hold or have reserved")
+		reload(server, settings("max_file_store: 11MB"))
+		equal(code(js.try_stream("T", subjects=["t"], max_bytes=2 << 20)), 10047)
+		reload(server, settings())
+		js.stream("T", subjects=["t"], max_bytes=2 << 20)
+
+
+@test(config=settings(), natsd_only=True)
+def the_old_settings_return_if_the_start_fails(server):
+	"""natsd-js refuses a store with a damaged format file, until the file is put back."""
+	with JetStream(server) as js:
+		js.stream(storage="memory")
+		js.fill(3)
+		marker = next(path for path in Path(server.dir, "data").rglob("FORMAT"))
+		intact = marker.read_bytes()
+		marker.write_bytes(b"natsd store format 999\n")
+		server.may_die("js", "", times=100)
+		reload(server, settings("domain: d"), "Failed to reload server configuration: Can't start JetStream")
+		marker.write_bytes(intact)
+		becomes(lambda: js.request("$JS.API.INFO").status, None, 60)
+		equal((js.api("INFO").get("domain"), js.state()["messages"]), (None, 3))
+
+
+@test(config=settings(), natsd_only=True, http=True)
+def the_key_rotates(server):
+	with JetStream(server) as js:
+		js.stream(subjects=["s"])
+		with publisher(js, "s"):
+			for keys in ("key: one", "key: two, prev_key: one", "key: two, prev_key: two, cipher: aes"):
+				reload(server, settings(keys), "Reloaded: JetStream encryption key")
+				becomes(lambda: rotation(server), "done", 60)
+			for keys in ("key: three", "key: three, prev_key: one", ""):
+				reload(server, settings(keys), "config reload not supported for JetStreamKey")
+			reload(server, settings("key: two, cipher: aes"))
+		count = js.state()["messages"]
+	equal((metric(server, "natsd_jetstream_key_rotation_running"), readable_files(server)), (0, []))
+	equal(server.stop(), 0)
+	server.start()
+	with JetStream(server) as js:
+		equal(js.texts(), [PAYLOAD] * count)
+
+
+@test(server=False, natsd_only=True)
+def keys_come_from_files():
+	with Server(settings(other="natsd { key_file: k }"), start=False, http=True) as server:
+		key, previous = Path(server.dir, "k"), Path(server.dir, "p")
+		key.write_bytes(b"\xef\xbb\xbfone\r\n")
+		server.start()
+		with JetStream(server) as js:
+			js.stream()
+			js.fill(3)
+		key.write_text("two\n")
+		reload(server, expected="JetStreamKey")
+		for text, error in ((None, "key file"), ("", "one line"), ("a\nb", "one line"), ("one", "Reloaded server")):
+			if text is not None:
+				previous.write_text(text)
+			reload(server, settings(other="natsd { key_file: k, prev_key_file: p }"), error)
+		becomes(lambda: rotation(server), "done", 60)
+		reload(server, settings("key: two", "natsd { key_file: k }"), "jetstream.key is set too")
+		equal(server.stop(), 0)
+		server.configure(settings("key: two"))
+		server.start()
+		with JetStream(server) as js:
+			equal(len(js.texts()), 3)
+
+
+@test(server=False, natsd_only=True)
+def the_key_rotates_in_a_cluster():
+	with Cluster() as c:
+		c.js.stream(subjects=["s"])
+		for keys, old in (("key: one", ""), ("key: two", ", prev_key: one")):
+			for node in c.servers:
+				c.disturb()
+				c.js.publish("s", PAYLOAD)
+				reload(node, node.text.replace("store_dir: data", f"store_dir: data, {keys}{old}"))
+				becomes(lambda node=node: rotation(node), "done", PATIENCE)
+				equal(readable_files(node), [])
+				reload(node, node.text.replace("store_dir: data", f"store_dir: data, {keys}"))
+				c.recover()
+		for node in c.servers:
+			node.crash()
+		c.start(*c.servers)
+		equal(len(c.agreed_messages()), 6)
+
+
+@test(config=settings("key: one"), natsd_only=True, http=True)
+def a_kill_during_the_rotation_loses_nothing(server):
+	with JetStream(server) as js:
+		js.stream(subjects=["s"])
+		for _ in range(40):
+			js.publish("s", PAYLOAD * 500)
+	for old, new, whole in (("one", "two", False), ("two", "three", True)):
+		reload(server, settings(f"key: {new}, prev_key: {old}"))
+		if whole:
+			server.kill()
+			server.start()
+		else:
+			pid = server.role("js")
+			server.signal_role("js", signal.SIGKILL)
+			server.role("js", other_than=pid)
+		becomes(lambda: rotation(server), "done", 60)
+		server.configure(settings(f"key: {new}"))
+		equal(run(server, "--signal", f"reload-wait={server.pid}"), (0, ""))
+		server.restart_role("js")
+		with JetStream(server) as js:
+			equal([js.get("S", seq) for seq in range(1, 41)], [PAYLOAD.encode() * 500] * 40)
+	contains(server.log(), "key rotation is complete")
+
+
+main()

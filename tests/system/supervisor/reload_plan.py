@@ -1,0 +1,194 @@
+#!/usr/bin/env python3
+"""--signal reload-plan predicts what the reload then does."""
+
+import contextlib
+import json
+import os
+import random
+import signal
+import socket
+import subprocess
+from pathlib import Path
+
+from harness import Server, becomes, equal, main, seconds, test, true
+from harness.jetstream import JetStream
+from harness.operate import JS, contains, reload, run
+from harness.option_samples import OWN_VALUES, TLS, TRUST, USERS, VALUES, configuration, rows
+from harness.web import page
+from harness.wire import Client
+
+STATUS = {"live": 0, "fails": 1, "restarts_jetstream": 2, "needs_restart": 3}
+SET_BY_FLAGS = ("host", "port", "logfile", "log_file", "ports_file_dir") # of the harness
+SECRET = "hunter2"
+
+
+def ask(server, request):
+	done = subprocess.run([server.binary, "--signal", f"{request}={server.pid}"], capture_output=True, text=True, check=False,
+	                      timeout=seconds(60))
+	equal(done.stderr, "")
+	true(SECRET not in done.stdout, f"a secret is in the plan:\n{done.stdout}")
+	return done.returncode, done.stdout
+
+
+def plan(server, config=None):
+	if config is not None:
+		server.configure(config)
+	status, text = ask(server, "reload-plan-json")
+	found = json.loads(text)
+	equal(status, STATUS[found["outcome"]])
+	return found
+
+
+def listed(found):
+	return [(c["setting"], c["edit"], c.get("line"), c["effect"]) for c in found["changes"]]
+
+
+def outcome_of_reload(server):
+	before = server.roles().get("js")
+	status, output = run(server, "--signal", f"reload-wait={server.pid}")
+	if status != 0:
+		return "needs_restart" if "config reload not supported" in output or "config reload does not" in output else "fails"
+	return "live" if server.roles().get("js") == before else "restarts_jetstream"
+
+
+def compare_options(base, chosen):
+	"""The system's log is not the test's, so the two options for it are left out."""
+	wrong = []
+	with Server(configuration(base)) as server, socket.socket() as unused:
+		unused.bind(("127.0.0.1", 0))
+		own = OWN_VALUES | {"cluster.routes": (None, [f"nats://u:{SECRET}@127.0.0.1:{unused.getsockname()[1]}"])}
+		for kind, key, _ in rows():
+			if not chosen(key) or "syslog" in key or key in SET_BY_FLAGS:
+				continue
+			is_secret = any(word in key for word in ("pass", "token", ".key", "prev_key")) and kind == "STR"
+			values = (SECRET, SECRET) if is_secret else own.get(key, VALUES[kind])
+			value = not values[1] if kind == "BOOL" and plan(server, configuration(base | {key: True}))["changes"] == [] else values[1]
+			found = plan(server, configuration(base | {key: value}))
+			done = outcome_of_reload(server)
+			worst = max((c["effect"] for c in found["changes"] if "line" in c), key=STATUS.get, default=None)
+			if found["outcome"] != done or (done != "fails" and worst != done):
+				wrong.append((key, done, found))
+			if done in ("live", "restarts_jetstream"):
+				server.configure(configuration(base))
+				equal(plan(server)["outcome"], outcome_of_reload(server), f"the way back from {key}")
+	equal(wrong, [])
+
+
+LOOPBACK = {"host": "127.0.0.1", "port": -1}
+
+
+def is_of_links(key):
+	return key.startswith(("cluster.", "gateway.", "leafnodes.", "websocket."))
+
+
+def is_of_operator(key):
+	return key.startswith(("operator", "resolver", "default_sentinel"))
+
+
+@test(server=False, natsd_only=True)
+def each_option_of_a_single_server():
+	compare_options(LOOPBACK | USERS | {"server_name": "s", "jetstream.store_dir": "data", "mqtt.listen": "127.0.0.1:-1"},
+	                lambda key: not is_of_links(key) and not is_of_operator(key))
+
+
+@test(server=False, natsd_only=True)
+def each_option_of_the_links():
+	listeners = {f"{block}.{key}": value for block in ("cluster", "gateway", "leafnodes", "websocket") for key, value in LOOPBACK.items()}
+	compare_options(LOOPBACK | listeners | {"gateway.name": "g", "cluster.name": "g", "websocket.tls": TLS}, is_of_links)
+
+
+@test(server=False, natsd_only=True)
+def each_option_of_an_operator():
+	compare_options(LOOPBACK | TRUST, is_of_operator)
+
+
+@test(server=False, natsd_only=True)
+def lists_every_change_with_its_place():
+	users = 'authorization { users: [\n{user: a, password: %s}\n%s] }\n'
+	with Server("server_name: a\nmax_payload: 1000\n" + JS + users % ("x", "{user: b, password: x}"), http=True) as server:
+		equal(ask(server, "reload-plan")[1].splitlines()[-1], f"outcome: no change ({page(server, 'varz')['config_digest']})")
+		Path(server.dir, "more.conf").write_text("\nmax_subs: 5\n")
+		found = plan(server, "server_name: b\njetstream { store_dir: other, strict: false\nmax_buffered_msgs: 5 }\n" +
+		             users % (SECRET, "{user: c, password: x}") + "include more.conf\n")
+		equal(listed(found), [
+			("max_subs", "added", 2, "needs_restart"), ("server_name", "changed", 1, "needs_restart"),
+			("jetstream.store_dir", "changed", 2, "needs_restart"), ("jetstream.strict", "added", 2, "needs_restart"),
+			("max_payload", "removed", 2, "live"), ("jetstream.max_buffered_msgs", "added", 3, "restarts_jetstream"),
+			("authorization.users[a].password", "changed", 5, "live"), ("authorization.users[b]", "removed", 6, "live"),
+			("authorization.users[c]", "added", 6, "live")])
+		equal(Path(found["changes"][0]["file"]).name, "more.conf")
+		status, text = ask(server, "reload-plan")
+		equal(status, 3)
+		contains(text, "natsd.conf:1: server_name changed: needs a restart\n\tconfig reload not supported for ServerName")
+		server.configure("nonsense: 1")
+		status, text = ask(server, "reload-plan")
+		equal(status, 1)
+		contains(text, 'unknown field "nonsense"')
+
+
+def random_accounts(rng):
+	users = {name: [] for name in "ABC"}
+	for number in range(12):
+		user = {"user": f"u{number}", "password": "p" if rng.random() < 0.9 else SECRET}
+		if rng.random() < 0.4:
+			user["permissions"] = {"subscribe": {"deny": rng.sample(["a", "b", "c.*"], 2)}}
+		if rng.random() < 0.9:
+			users["ABC"[number % 3] if rng.random() < 0.9 else "A"].append(user)
+	return {"accounts": {name: {"users": members} for name, members in users.items()}}
+
+
+@test(workers=(1, 8), natsd_only=True, http=True)
+def predicts_closed_connections_and_removed_subscriptions(server):
+	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
+	print(f"# seed {seed}")
+	rng = random.Random(seed)
+	base = {"accounts": {name: {"users": [{"user": f"u{n}", "password": "p"} for n in range(i, 12, 3)]} for i, name in enumerate("ABC")}}
+	for limit in (None, None, None, "account", "server", "subscriptions"):
+		reload(server, json.dumps(base))
+		with contextlib.ExitStack() as clients:
+			for number in range(48):
+				client = clients.enter_context(Client(server, {"user": f"u{number % 12}", "pass": "p", "verbose": False}))
+				for subject in rng.sample(["a", "b", "c.x", "d"], rng.randrange(5)):
+					client.sub(subject)
+				client.flush()
+			changed = random_accounts(rng) | ({"max_connections": 40} if limit == "server" else {})
+			changed["accounts"]["A"]["limits"] = {"account": {"max_connections": 5}, "subscriptions": {"max_subs": 3}}.get(limit, {})
+			before = {c["cid"]: c["subscriptions"] for c in page(server, "connz")["connections"]}
+			found = plan(server, json.dumps(changed))
+			equal(page(server, "connz")["num_connections"], 48)
+			reload(server)
+			becomes(lambda: page(server, "connz")["num_connections"], 48 - found["connections_closed"])
+			if limit is None: # a limit chooses its victims at random
+				after = page(server, "connz")["connections"]
+				equal(sum(before[c["cid"]] - c["subscriptions"] for c in after), found["subscriptions_removed"])
+		becomes(lambda: page(server, "connz")["num_connections"], 0)
+
+
+@test(config=JS, natsd_only=True, http=True)
+def names_orphaned_streams_and_changes_nothing(server):
+	with JetStream(server) as js:
+		js.stream("ORDERS", subjects=["o"])
+		before = (server.roles(), page(server, "varz")["config_load_time"], set(os.listdir(server.dir)))
+		found = plan(server, JS + "accounts { A { jetstream: on, users: [{user: A, pass: A}] } }, ports_file_dir: ports")
+		equal((found["streams_orphaned"], found["streams"], found["connections_closed"]), (1, [{"account": "$G", "name": "ORDERS"}], 1))
+		contains(ask(server, "reload-plan")[1], '"ORDERS" in account "$G"')
+		equal(plan(server, "")["streams_orphaned"], 1)
+		equal(plan(server, JS + "debug: true")["streams_orphaned"], 0)
+		equal(js.publish("o")["seq"], 1)
+		contains(plan(server, "jetstream { store_dir: data, max_file_store: 1 }")["error"], "streams hold or have reserved")
+		equal((server.roles(), page(server, "varz")["config_load_time"], set(os.listdir(server.dir))), before)
+
+
+@test(natsd_only=True)
+def a_large_plan_beside_reloads(server):
+	def users(prefix):
+		return json.dumps({"authorization": {"users": [{"user": f"{prefix}{n}", "password": "p"} for n in range(5000)]}}, indent=1)
+	reload(server, users("a"))
+	equal(len(plan(server, users("b"))["changes"]), 10000)
+	for _ in range(5):
+		server.signal(signal.SIGHUP)
+		true(len(plan(server)["changes"]) in (0, 10000), "a part of the changes")
+	becomes(lambda: plan(server)["changes"], [])
+
+
+main()
