@@ -25,6 +25,7 @@ enum responder {
 	SUBSCRIBER, /* the stream or consumer subscribes to it by itself */
 	META_LEADER,
 	PLACING_LEADER, /* the meta leader, once it knows the servers */
+	RESTORE_PLACER, /* likewise, but the server that receives a backup resumes it */
 	CONSUMER_PLACER, /* likewise, but the stream's leader for the consumer of a mirror or source */
 	ASSET_LEADER,
 	ASSET_READER, /* its leader, once a majority confirms that it still is */

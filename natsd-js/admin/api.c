@@ -80,7 +80,7 @@ static const struct row rows[] = {
 	ROW("CONSUMER.LIST.", STREAM, INFO | REQUEST_LISTS, PLACING_LEADER, api_list, "consumer_list",
 	    NO_PAGE ",\"consumers\":[]"),
 	ROW("STREAM.SNAPSHOT.", STREAM, CHANGE, ASSET_LEADER, api_stream_snapshot, "stream_snapshot", NULL),
-	ROW("STREAM.RESTORE.", STREAM, CHANGE, PLACING_LEADER, api_stream_restore,
+	ROW("STREAM.RESTORE.", STREAM, CHANGE, RESTORE_PLACER, api_stream_restore,
 	    "stream_restore", "\"deliver_subject\":\"\""),
 	ROW("ACCOUNT.PURGE.", STREAM, CHANGE | REQUEST_ACCOUNT | SYSTEM, META_LEADER, api_account_purge,
 	    "account_purge", NULL),

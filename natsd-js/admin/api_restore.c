@@ -55,8 +55,6 @@ decide(struct api_call *c, struct stream_config **config, struct str resume)
 	const struct directory *d = c->directory;
 	bool taken = directory_has_stream(c);
 
-	if (resume.n > 0 && !c->js->standalone)
-		return (api_refuse(c, API_CLUSTER_UN_SUPPORT_FEATURE));
 	if (restore_resume(c, resume))
 		return (0);
 	if (check_name(c, *config) != 0 || (api_stream_check(c, *config) != 0 &&

@@ -70,8 +70,13 @@ meta_create_stream(struct api_call *c, struct stream_config **config)
 int
 meta_restore_stream(struct api_call *c, struct stream_config **config, struct str resume)
 {
-	(void)resume;
-	return (assign(c, *config, STR("{}")));
+	struct buf state = BUF_UNBOUNDED;
+	int rc;
+
+	must(resume.n == 0 ? buf_addf(&state, "{}") : buf_addf(&state, "{\"natsd_resume\":" STR_FMT "}", STR_ARG(resume)));
+	rc = assign(c, *config, buf_str(&state));
+	buf_free(&state);
+	return (rc);
 }
 
 /* ---- updates ---- */

@@ -9,6 +9,7 @@
 #include "common/message/server_clock.h"
 #include "common/text/header.h"
 #include "natsd-js/admin/admin.h"
+#include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/awaited.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
@@ -252,6 +253,24 @@ is_direct_consumer(const struct api_call *c)
 	return (as != NULL && as->stream_config != NULL && as->stream_config->retention == RETENTION_LIMITS);
 }
 
+/* The meta leader refuses the name if the server that took the first chunks is away. */
+static int
+as_restore_placer(struct api_call *c)
+{
+	const struct cluster *cl = c->js->cluster;
+	const struct asset *a = asset_find(cl, c->account->name, c->stream, STR_NONE);
+	struct str token = restore_token(c->rq->msg.payload);
+	uint64_t receiver;
+
+	if (token.n == 0 || a == NULL || a->applied == NULL || !str_eq(token, restore_token(a->applied->state)))
+		return (as_meta_leader(c, true));
+	if ((receiver = membership_preferred(&a->applied->group)) != cl->self)
+		return (receiver != 0 && node_is_in_contact(cl, receiver) ? stay_silent(c) : as_meta_leader(c, true));
+	if (restore_is_resumable(c, token))
+		return (0);
+	return (a->created && !a->restoring ? wait_a_moment(c) : api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED));
+}
+
 int
 cluster_admit(struct api_call *c, enum responder responder)
 {
@@ -263,6 +282,8 @@ cluster_admit(struct api_call *c, enum responder responder)
 		return (wait_a_moment(c));
 	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
 		return (as_asset_leader(c, STR_NONE, ASSET_LEADER));
+	if (responder == RESTORE_PLACER)
+		return (as_restore_placer(c));
 	if (responder == META_LEADER || responder == PLACING_LEADER || responder == CONSUMER_PLACER)
 		return (as_meta_leader(c, responder != META_LEADER));
 	return (responder == EVERY_SERVER ? 0 : as_asset_leader(c, c->consumer, responder));

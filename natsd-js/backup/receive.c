@@ -401,6 +401,20 @@ invite(struct api_call *c, struct receiver *x)
 		json_ku64(c->j, "natsd_offset", x->received);
 }
 
+struct str
+restore_token(struct str object)
+{
+	struct json_value token = pick(pick_document(object), "natsd_resume");
+
+	return (token.kind == JSON_STRING ? token.text : STR(""));
+}
+
+bool
+restore_is_resumable(const struct api_call *c, struct str resume)
+{
+	return (find_resumable(c, resume) != NULL);
+}
+
 bool
 restore_resume(struct api_call *c, struct str resume)
 {

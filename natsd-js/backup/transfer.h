@@ -63,6 +63,10 @@ struct restore_ops { /* for the end of a restore */
  * restore_resume - false: no restore has that token. */
 void restore_receive(struct api_call *, struct stream_config *, struct str resume, const struct restore_ops *);
 bool restore_resume(struct api_call *, struct str resume);
+bool restore_is_resumable(const struct api_call *, struct str resume);
+
+/* restore_token - "natsd_resume" of a request or of an assignment's restore state, with its quotes; or empty. */
+struct str restore_token(struct str object);
 
 /* restore_fail - nothing of it stays, and the client gets this reason at the end of its upload. */
 bool restore_is_running(const struct js_account *, struct str stream);

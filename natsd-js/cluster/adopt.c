@@ -20,10 +20,12 @@ static bool
 begin_restore(struct asset *a, struct js_account *account)
 {
 	struct requester asked = a->applied->requester;
+	struct str resume = restore_token(a->applied->state);
 	struct buf body = BUF_UNBOUNDED;
 	bool begun;
 
-	must(buf_addf(&body, "{\"config\":%s}", a->applied->config.p));
+	must(buf_addf(&body, "{\"config\":%s%s" STR_FMT "}", a->applied->config.p, resume.n > 0 ? ",\"natsd_resume\":" : "",
+	    STR_ARG(resume)));
 	asked.body = buf_str(&body);
 	begun = answer_requester(account, js_memory_lane(account->js), &asked, NULL, NULL);
 	buf_free(&body);

@@ -3,6 +3,7 @@
 
 import contextlib
 import http.server
+import random
 import signal
 import threading
 
@@ -206,6 +207,27 @@ def a_member_loads_its_streams_when_the_resolver_returns():
 		true(node.health() != "ok", "/healthz passes without the stream")
 		httpd.knows_a = True
 		becomes(lambda: (node.health(), page(node, "jsz")["streams"]), ("ok", 1), PATIENCE)
+
+
+@case(natsd_only=True)
+def a_restore_resumes_through_another_server(c):
+	c.js.stream()
+	c.js.pipeline(("s.a", random.randbytes(1000).hex().encode()) for _ in range(100))
+	request, data = c.js.backup("S")
+	request = request | {"config": request["config"] | {"name": "T", "subjects": ["t"]}, "natsd_resume": "token"}
+	reply = c.js.api("STREAM.RESTORE.T", request)
+	equal(reply["natsd_offset"], 0)
+	for node, offset in zip(c.servers, range(0, 80000, 20000), strict=True):
+		c.system.ask("META.LEADER.STEPDOWN")
+		js = c.connect(node)
+		reply = js.api("STREAM.RESTORE.T", request)
+		equal(reply["natsd_offset"], offset)
+		js.send_chunks(reply["deliver_subject"], data[offset:offset + 20000])
+	equal(code(js.ask("STREAM.RESTORE.T", request | {"natsd_resume": "other"})), 10130)
+	js.send_chunks(reply["deliver_subject"], data[80000:])
+	has(js.request(reply["deliver_subject"]).json["state"], messages=100)
+	equal(len(c.agreed_messages("T")), 100)
+	equal(code(js.ask("STREAM.RESTORE.T", request)), 10130)
 
 
 shared.main()
