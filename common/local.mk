@@ -88,6 +88,7 @@ common_libcommon_a_SOURCES = \
 	common/hub/echo_answer.h common/hub/echo_answer.c \
 	common/hub/hub.h common/hub/hub_priv.h common/hub/hub.c common/hub/hub_link.c common/hub/hub_order.c \
 	common/hub/hub_deputy.c \
+	common/hub/durations.h common/hub/durations.c \
 	common/hub/hub_query.c common/hub/hub_spill.c common/hub/spill.h common/hub/spill.c common/hub/hub_ctl.c \
 	common/sandbox/sandbox.h common/sandbox/sandbox_table.h common/sandbox/sandbox.c common/sandbox/sandbox_probe.c \
 	common/sandbox/sandbox_probe.h common/base/cores.h

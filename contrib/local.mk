@@ -8,6 +8,8 @@ dist_bashcompletion_DATA = contrib/completion/natsd-supervisor contrib/completio
 zshcompletiondir = $(datadir)/zsh/site-functions
 dist_zshcompletion_DATA = contrib/completion/_natsd-supervisor contrib/completion/_natsd-store
 
+dist_pkgdata_DATA = contrib/natsd.rules.yml
+
 if LINUX
 unitdir = $(prefix)/lib/systemd/system
 nodist_unit_DATA = contrib/natsd.service

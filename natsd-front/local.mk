@@ -189,6 +189,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page/page_metrics_accountz.c \
 	natsd-front/monitor/page/page_metrics_connz.c \
 	natsd-front/monitor/page/page_metrics_natsd.c \
+	natsd-front/monitor/page/page_metrics_problems.c \
 	natsd-front/monitor/page/page_raftz.c \
 	natsd-front/monitor/page/page_root.c \
 	natsd-front/monitor/page/page_routez.c \

@@ -186,8 +186,10 @@ write_totals(struct report *r)
 			index_error = str_of(store_index_error(l->store));
 	}
 	json_kstr_oe(j, "index_error", index_error);
-	if (js->lanes[STORAGE_FILE] != NULL)
+	if (js->lanes[STORAGE_FILE] != NULL) {
 		json_ku64(j, "write_cache_bytes", cached);
+		durations_write(j, "commits", "total_ns", &js->lanes[STORAGE_FILE]->commit_times);
+	}
 	reload_write_rotation(j, js);
 	return (RESULT_OK);
 }

@@ -161,6 +161,7 @@ on_done(void *ctx, const char *why)
 	struct server *s = ctx;
 	struct options old = s->options;
 
+	s->reload_failed = why[0] != '\0';
 	if (why[0] != '\0') {
 		fail(s, why);
 		options_free(&s->next);

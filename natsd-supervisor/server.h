@@ -34,7 +34,7 @@ struct server {
 	struct options options; /* as configured, ports and thread count resolved; committed ones */
 	struct options next;	/* offered by the reload under way */
 	bool reloading;		/* `options` stay as they are, so a chore may read them */
-	bool reload_again, reload_awaits_files;
+	bool reload_again, reload_awaits_files, reload_failed;
 	struct reading {	/* the first step of a reload; it also fills `next` */
 		struct chore chore;
 		struct report report;

@@ -530,6 +530,7 @@ start_children(struct server *s)
 		.monitor_listener = s->monitor.fd,
 		.argv0 = s->argv0,
 		.front_threads = (uint32_t)s->options.front_threads,
+		.reload_failed = &s->reload_failed,
 		.dev_roles = s->cli.dev_roles,
 		.selftest = s->cli.selftest,
 		.on_ready = on_ready,

@@ -204,7 +204,6 @@ static void
 measure_turn(struct hub_turns *t)
 {
 	struct timespec ts;
-	unsigned bucket = 0;
 	int64_t ns;
 
 	if (clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts) != 0)
@@ -212,12 +211,7 @@ measure_turn(struct hub_turns *t)
 	ns = ts.tv_sec * NS_PER_S + ts.tv_nsec - t->clock_ns;
 	if ((t->clock_ns += ns) == ns)
 		return; /* the start is no turn */
-	while (bucket < TURN_BUCKETS && ns > turn_bucket_us[bucket] * NS_PER_US)
-		bucket++;
-	t->counts[bucket]++;
-	t->total_ns += ns;
-	if (ns > t->longest_ns)
-		t->longest_ns = ns;
+	durations_add(&t->cpu, ns);
 }
 
 /* true: it has waited for the disk, and the role has yet to see the result. */

@@ -11,6 +11,7 @@
 #include "common/message/ctl.h"
 #include "common/base/id_table.h"
 #include "common/base/mono.h"
+#include "common/hub/durations.h"
 #include "common/hub/hub.h"
 #include "common/hub/spill.h"
 
@@ -57,8 +58,7 @@ struct hub_link {
 TAILQ_HEAD(hub_links, hub_link);
 
 struct hub_turns { /* processor time of the hub's thread */
-	uint64_t counts[TURN_BUCKETS + 1];
-	int64_t total_ns, longest_ns;
+	struct durations cpu;
 	int64_t clock_ns; /* at the end of the last turn */
 };
 

@@ -48,21 +48,6 @@ write_links(struct json_out *j, const struct hub *h)
 	json_array_end(j);
 }
 
-static void
-write_turns(struct json_out *j, const struct hub_turns *t)
-{
-	json_key(j, "turns");
-	json_object_begin(j);
-	json_ku64(j, "cpu_ns", (uint64_t)t->total_ns);
-	json_ku64(j, "max_ns", (uint64_t)t->longest_ns);
-	json_key(j, "counts");
-	json_array_begin(j);
-	for (unsigned i = 0; i <= TURN_BUCKETS; i++)
-		json_u64(j, t->counts[i]);
-	json_array_end(j);
-	json_object_end(j);
-}
-
 static struct str
 keep_name(char to[QUERY_NAME_MAX], struct str name)
 {
@@ -106,7 +91,7 @@ hub_query_begin(struct hub *h, struct hub_link *l, const struct frame_status_ask
 	write_links(&q->json, h);
 	json_ku64(&q->json, "spilled_bytes", hub_spilled_bytes(h));
 	if (h->role->slice_steps != NULL)
-		write_turns(&q->json, &h->turns);
+		durations_write(&q->json, "turns", "cpu_ns", &h->turns.cpu);
 	h->role->status(h->ctx, &q->json);
 	(void)hub_query_turn(h);
 }

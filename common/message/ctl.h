@@ -162,6 +162,7 @@ struct ctl_usage { /* of all processes of this natsd; a jailed front cannot read
 	uint64_t cpu_ns;
 	uint64_t disk_bytes, disk_free_bytes; /* of the file system of file streams; 0, 0: none */
 	uint64_t log_dropped; /* lines that the log could not take, since the start */
+	bool reload_failed;   /* the last one */
 };
 
 struct ctl_reload_ask { uint64_t token; }; /* the file again, as SIGHUP would have it */

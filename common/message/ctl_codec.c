@@ -553,6 +553,7 @@ put_usage(struct wr *out, const struct ctl_usage *m)
 	wr_u64(out, m->log_dropped);
 	wr_u64(out, m->disk_bytes);
 	wr_u64(out, m->disk_free_bytes);
+	wr_u8(out, m->reload_failed);
 }
 
 static bool
@@ -565,6 +566,7 @@ get_usage(struct rd *in, struct ctl_usage *m)
 	m->log_dropped = rd_u64(in);
 	m->disk_bytes = rd_u64(in);
 	m->disk_free_bytes = rd_u64(in);
+	m->reload_failed = rd_u8(in) != 0;
 	return (true);
 }
 

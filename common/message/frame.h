@@ -160,7 +160,7 @@ struct frame_status_ask { /* a monitoring page asks for its share */
 /* A STATUS with `more` says that the report is in work; the page waits for it at most this long. */
 #define FRAME_STATUS_WORK_MS 10000
 
-/* The upper bounds of the "counts" in a report's "turns", before one count without a bound. */
+/* The upper bounds of the "counts" in a report's "turns" and "commits", before one count without a bound. */
 #define TURN_BUCKETS 10u
 static const int64_t turn_bucket_us[TURN_BUCKETS] = { 100, 250, 1000, 2500, 5000, 10000, 20000, 50000,
 	250000, 1000000 };

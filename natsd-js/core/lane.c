@@ -412,6 +412,7 @@ end_commit(struct lane *l, int64_t now)
 static void
 track_duration(struct lane *l, int64_t ns)
 {
+	durations_add(&l->commit_times, ns);
 	l->fastest_ns = l->fastest_ns == 0 ? ns : earlier_of(ns, l->fastest_ns + l->fastest_ns / 64 + 1);
 }
 

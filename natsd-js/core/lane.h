@@ -27,6 +27,7 @@
 #include <sys/queue.h>
 
 #include "common/base/steps.h"
+#include "common/hub/durations.h"
 #include "common/hub/hub.h"
 #include "natsd-js/core/blame.h"
 #include "natsd-js/core/memos.h"
@@ -84,6 +85,7 @@ struct lane {
 	bool flush_waits; /* even an empty commit had no room for the dirty state, and the store has had no event since */
 	unsigned events; /* of base/result.h, since the last lane_events() */
 	int64_t fastest_ns; /* of its recent commits */
+	struct durations commit_times;
 
 	struct outbox outbox;
 	uint64_t backlog_max;

@@ -34,6 +34,7 @@ struct supervise_setup {
 	const struct listener *listeners; /* [LISTENER_COUNT]; borrowed */
 	int monitor_listener;		 /* borrowed; -1: none */
 	const char *argv0;		 /* borrowed */
+	const bool *reload_failed;	 /* borrowed; for monitoring */
 	uint32_t front_threads;
 	bool dev_roles;
 	bool selftest; /* all programs run, and log the outcomes of their harmless probes */

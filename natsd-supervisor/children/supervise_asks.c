@@ -62,6 +62,7 @@ usage_answer(struct supervise *s)
 		m.disk_bytes = s->space.known[0];
 		m.disk_free_bytes = s->space.known[1];
 	}
+	m.reload_failed = *s->setup.reload_failed;
 	m.log_dropped = logserver_dropped(s->setup.log);
 	if (ctl_send_usage(front->child.ctl, &m, &e) != 0)
 		log_warn("usage: %s", e.text);

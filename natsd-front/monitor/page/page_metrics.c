@@ -46,7 +46,7 @@ parse_jsz(struct params *p, struct page_metrics *o)
 	} levels[] = {
 		{ "server", QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH },
 		{ "accounts", QUERY_ACCOUNTS },
-		{ "streams", QUERY_STREAMS | QUERY_CONFIG },
+		{ "streams", QUERY_STREAMS | QUERY_CONFIG | QUERY_DIAGNOSIS },
 		{ "consumers", QUERY_CONSUMERS | QUERY_LATENCY },
 		{ "all", 0 },
 	};
@@ -308,6 +308,7 @@ metrics_build(struct page_call *call, const struct facts *f, struct buf *out)
 	page_leaf_metrics(&m, f);
 	page_gateways_metrics(&m, f);
 	page_metrics_natsd(&m, f);
+	page_metrics_problems(&m, f);
 	return (metrics_end(&m));
 }
 

@@ -201,17 +201,13 @@ figure(struct json_value v)
 }
 
 static void
-turns(struct metrics *m, struct json_value report)
+durations(struct metrics *m, struct json_value histogram, const char *total_key)
 {
-	struct json_value counts = pick_path(report, "turns.counts"), count;
+	struct json_value counts = pick_path(histogram, "counts"), count;
 	uint64_t sum = 0;
 	char bound[32];
 	size_t at = 0;
 
-	family(m, "jetstream_turn_cpu_max_seconds", METRICS_GAUGE, "the longest turn of this natsd-js process");
-	metrics_sample(m);
-	metrics_num(m, (double)figure(pick_path(report, "turns.max_ns")) / 1e9);
-	family(m, "jetstream_turn_cpu_seconds", METRICS_HISTOGRAM, "processor time of each turn of natsd-js");
 	for (unsigned i = 0; i <= TURN_BUCKETS && pick_next(counts, &at, &count); i++) {
 		if (i < TURN_BUCKETS)
 			snprintf(bound, sizeof(bound), "%g", (double)turn_bucket_us[i] / 1e6);
@@ -220,9 +216,23 @@ turns(struct metrics *m, struct json_value report)
 		metrics_u64(m, sum += figure(count));
 	}
 	metrics_part(m, "_sum");
-	metrics_num(m, (double)figure(pick_path(report, "turns.cpu_ns")) / 1e9);
+	metrics_num(m, (double)figure(pick_path(histogram, total_key)) / 1e9);
 	metrics_part(m, "_count");
 	metrics_u64(m, sum);
+}
+
+static void
+turns_and_commits(struct metrics *m, struct json_value report)
+{
+	family(m, "jetstream_turn_cpu_max_seconds", METRICS_GAUGE, "the longest turn of this natsd-js process");
+	metrics_sample(m);
+	metrics_num(m, (double)figure(pick_path(report, "turns.max_ns")) / 1e9);
+	family(m, "jetstream_turn_cpu_seconds", METRICS_HISTOGRAM, "processor time of each turn of natsd-js");
+	durations(m, pick_path(report, "turns"), "cpu_ns");
+	if (pick_path(report, "commits").kind != JSON_OBJECT)
+		return;
+	family(m, "jetstream_commit_seconds", METRICS_HISTOGRAM, "from submitting a commit of the file store until it is written");
+	durations(m, pick_path(report, "commits"), "total_ns");
 }
 
 static void
@@ -256,7 +266,7 @@ jetstream(struct metrics *m, const struct facts *f)
 	family(m, "jetstream_spilled_bytes", METRICS_GAUGE, "of waiting requests that have left their ring");
 	metrics_sample(m);
 	metrics_u64(m, figure(pick_path(js_report(f), "spilled_bytes")));
-	turns(m, js_report(f));
+	turns_and_commits(m, js_report(f));
 }
 
 void
@@ -268,6 +278,9 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	metrics_label(m, "commit", str_of(version_commit));
 	metrics_u64(m, 1);
 	roles(m, f);
+	family(m, "reload_failed", METRICS_GAUGE, "1 if the last reload was refused");
+	metrics_sample(m);
+	metrics_u64(m, f->usage.reload_failed);
 	disk(m, f);
 	certificates(m, f);
 	rings(m, f);
