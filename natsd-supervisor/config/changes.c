@@ -192,6 +192,9 @@ paths_overlap(struct str key, struct str path)
 static bool
 decides(const char *path, const struct unit *u)
 {
+	if (u->row == options_row("js_key") && paths_overlap(str_of(options_row("js_key_file")->keys), str_of(path)) &&
+	    strchr(path, '.') != NULL)
+		return (true);
 	for (struct str keys = str_of(u->keys); keys.n > 0;)
 		if (paths_overlap(str_cut(&keys, '|'), (struct str){ path, strcspn(path, "[") }))
 			return (true);

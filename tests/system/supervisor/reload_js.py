@@ -10,6 +10,7 @@ from pathlib import Path
 
 from harness import Server, becomes, equal, main, test, true
 from harness.cluster import PATIENCE, Cluster
+from harness.deaths import FATAL
 from harness.jetstream import JetStream, code, settings
 from harness.operate import contains, reload, run
 from harness.web import metric, page
@@ -75,19 +76,20 @@ def limits_fall_while_the_streams_fit(server):
 		js.stream("T", subjects=["t"], max_bytes=2 << 20)
 
 
-@test(config=settings(), natsd_only=True)
+@test(config=settings("key: one"), natsd_only=True)
 def the_old_settings_return_if_the_start_fails(server):
-	"""natsd-js refuses a store with a damaged format file, until the file is put back."""
+	"""natsd-js cannot open the store while a directory stands for one of its files."""
 	with JetStream(server) as js:
 		js.stream(storage="memory")
 		js.fill(3)
-		marker = next(path for path in Path(server.dir, "data").rglob("FORMAT"))
-		intact = marker.read_bytes()
-		marker.write_bytes(b"natsd store format 999\n")
-		server.may_die("js", "", times=100)
-		reload(server, settings("domain: d"), "Failed to reload server configuration: Can't start JetStream")
-		marker.write_bytes(intact)
-		becomes(lambda: js.request("$JS.API.INFO").status, None, 60)
+		marker = next(path for path in Path(server.dir, "data").rglob("keys"))
+		marker.rename(Path(server.dir, "keys"))
+		marker.mkdir()
+		server.may_die("js", FATAL, times=100)
+		reload(server, settings("key: one, domain: d"), "Failed to reload server configuration: Can't start JetStream")
+		marker.rmdir()
+		Path(server.dir, "keys").rename(marker)
+		becomes(lambda: js.request("$JS.API.INFO").status, "", 60)
 		equal((js.api("INFO").get("domain"), js.state()["messages"]), (None, 3))
 
 

@@ -10,7 +10,7 @@ import socket
 import subprocess
 from pathlib import Path
 
-from harness import Server, becomes, equal, main, seconds, test, true
+from harness import Server, becomes, equal, main, seconds, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, reload, run
 from harness.option_samples import OWN_VALUES, TLS, TRUST, USERS, VALUES, configuration, rows
@@ -39,6 +39,13 @@ def plan(server, config=None):
 	return found
 
 
+def plan_after_rotation(server, config):
+	def found():
+		result = plan(server, config)
+		return "key rotation" not in result.get("error", "") and result
+	return wait_until(found, "the end of a key rotation", 60)
+
+
 def listed(found):
 	return [(c["setting"], c["edit"], c.get("line"), c["effect"]) for c in found["changes"]]
 
@@ -52,25 +59,27 @@ def outcome_of_reload(server):
 
 
 def compare_options(base, chosen):
-	"""The system's log is not the test's, so the two options for it are left out."""
+	"""The system's log is not the test's, so the options for it are left out; so are key files."""
 	wrong = []
 	with Server(configuration(base)) as server, socket.socket() as unused:
 		unused.bind(("127.0.0.1", 0))
 		own = OWN_VALUES | {"cluster.routes": (None, [f"nats://u:{SECRET}@127.0.0.1:{unused.getsockname()[1]}"])}
 		for kind, key, _ in rows():
-			if not chosen(key) or "syslog" in key or key in SET_BY_FLAGS:
+			if not chosen(key) or "syslog" in key or key.endswith("key_file") or key in SET_BY_FLAGS:
 				continue
-			is_secret = any(word in key for word in ("pass", "token", ".key", "prev_key")) and kind == "STR"
+			is_secret = key.endswith(("pass", "password", "token", ".key", "prev_key"))
 			values = (SECRET, SECRET) if is_secret else own.get(key, VALUES[kind])
 			value = not values[1] if kind == "BOOL" and plan(server, configuration(base | {key: True}))["changes"] == [] else values[1]
-			found = plan(server, configuration(base | {key: value}))
+			found = plan_after_rotation(server, configuration(base | {key: value}))
 			done = outcome_of_reload(server)
 			worst = max((c["effect"] for c in found["changes"] if "line" in c), key=STATUS.get, default=None)
 			if found["outcome"] != done or (done != "fails" and worst != done):
 				wrong.append((key, done, found))
 			if done in ("live", "restarts_jetstream"):
-				server.configure(configuration(base))
-				equal(plan(server)["outcome"], outcome_of_reload(server), f"the way back from {key}")
+				back = configuration(base | ({"jetstream.prev_key": value} if key == "jetstream.key" else {}))
+				for config in dict.fromkeys((back, configuration(base))):
+					predicted = plan_after_rotation(server, config)["outcome"]
+					equal(predicted, outcome_of_reload(server), f"the way back from {key}")
 	equal(wrong, [])
 
 
