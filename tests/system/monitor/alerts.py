@@ -115,14 +115,17 @@ def prometheus(nodes):
 	"""Yields a function that returns the firing alerts.  Waiting times and windows are cut to seconds."""
 	with tempfile.TemporaryDirectory() as folder, socket.socket() as spare:
 		spare.bind(("127.0.0.1", 0))
-		address = "127.0.0.1:%d" % spare.getsockname()[1]
+		address = f"127.0.0.1:{spare.getsockname()[1]}"
 		spare.close()
 		Path(folder, "rules.yml").write_text(re.sub(r"\[\d+m]", "[10s]", re.sub(r"for: \d+m", "for: 1s", RULES)))
 		Path(folder, "prometheus.yml").write_text(json.dumps({
 			"global": {"scrape_interval": "3s", "evaluation_interval": "1s"}, "rule_files": ["rules.yml"],
-			"scrape_configs": [{"job_name": "natsd", "static_configs": [{"targets": [f"127.0.0.1:{n.http}" for n in nodes]}]}]}))
+			"scrape_configs": [{"job_name": "natsd", "file_sd_configs": [{"files": ["targets.json"], "refresh_interval": "1s"}]}]}))
 
 		def firing():
+			"""A server that starts again has another port."""
+			Path(folder, "next").write_text(json.dumps([{"targets": [f"127.0.0.1:{n.http}" for n in nodes]}]))
+			Path(folder, "next").rename(Path(folder, "targets.json"))
 			with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{address}/api/v1/alerts", timeout=10) as reply:
 				return {a["labels"]["alertname"] for a in json.load(reply)["data"]["alerts"] if a["state"] == "firing"}
 		with subprocess.Popen(["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=error",

@@ -54,7 +54,7 @@ def options_change_behind_the_clients(server):
 			for own, more in (("", "js_threads: 4"), ("request_queue_limit: 99", "js_threads: 1, write_cache: 1MB"),
 			                  ("domain: d", "subject_cache: 2MB, js_threads: 3")):
 				before = server.role("js")
-				reload(server, settings(own, "natsd { %s }" % more))
+				reload(server, settings(own, f"natsd {{ {more} }}"))
 				true(server.role("js") != before, "natsd-js was not restarted")
 			equal(other.request("$JS.d.API.INFO").json["domain"], "d")
 			before = server.role("js")

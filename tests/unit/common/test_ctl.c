@@ -88,6 +88,7 @@ static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
 static const struct ctl_usage full_usage = { .token = 5, .cpu_permille = 1500, .rss_bytes = 1 << 20,
 	.cpu_ns = 99, .log_dropped = 7, .disk_bytes = 20, .disk_free_bytes = 3 };
+static const struct ctl_impact full_impact = { .kind = IMPACT_STREAMS, .count = 3, .name = STR("A S") };
 static const struct ctl_reload_ask full_reload_ask = { .token = 6 };
 static const struct ctl_reloaded full_reloaded = { .token = 6, .why = STR("line 3") };
 static const struct ctl_probe full_probe = { .what = STR("open /etc/passwd") };
@@ -126,6 +127,7 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(PING, ping)
 	SEND_PLAIN(PONG, pong)
 	SEND_PLAIN(CONFIG_VALID, config_valid)
+	SEND_PLAIN(IMPACT, impact)
 	SEND_PLAIN(CONFIG_USE, config_use)
 	SEND_PLAIN(CONFIG_DROP, config_drop)
 	SEND_PLAIN(CONFIG_USED, config_used)
@@ -166,6 +168,7 @@ union any_msg {
 	struct ctl_ping ping;
 	struct ctl_pong pong;
 	struct ctl_config_valid config_valid;
+	struct ctl_impact impact;
 	struct ctl_config_use config_use;
 	struct ctl_config_drop config_drop;
 	struct ctl_config_used config_used;
