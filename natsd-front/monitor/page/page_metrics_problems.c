@@ -204,6 +204,7 @@ static void
 survey_server(struct survey *s, const struct facts *f)
 {
 	struct str expiries = str_of(f->o->tls_expiries);
+	struct page_healthz check = { .operators_valid = options_operator_mode(f->o) };
 	struct tls_expiry x;
 	struct err why;
 
@@ -214,7 +215,7 @@ survey_server(struct survey *s, const struct facts *f)
 		s->problems[CERTIFICATE_EXPIRED] += x.at_s < f->now.ns / NS_PER_S ? 1 : 0;
 	for (uint32_t at = 0; page_leaf_next_missing(f, &at, &why);)
 		s->problems[LEAF_MISSING]++;
-	s->problems[UNHEALTHY] = strcmp(page_health_status(&(struct page_healthz){ .operators_valid = true }, f), "ok") == 0 ? 0 : 1;
+	s->problems[UNHEALTHY] = strcmp(page_health_status(&check, f), "ok") == 0 ? 0 : 1;
 	s->problems[STORAGE_FULL] += nearly_full(f->usage.disk_bytes - f->usage.disk_free_bytes, (int64_t)f->usage.disk_bytes);
 	s->problems[ROUTE_MISSING] = missing_routes(f);
 	s->problems[GATEWAY_DOWN] = page_gateways_down(f);
