@@ -174,8 +174,11 @@ def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
 			create(js, "T")
 			js.consumer()
 			js.pipeline([("S.x", b"x")] * 20000 + [("T.x", bytes(50000))] * 200)
+			js.store("S.y", "S.y")
 			wait_until(lambda: real_bytes(store_of(server), ".blk") > 10.5e6, "the blocks")
 			use_up_journal(server, js)
+			js.api("STREAM.MSG.DELETE.S", {"seq": 20000, "no_erase": True})
+			equal(js.api("STREAM.PURGE.S", {"filter": "S.y"})["purged"], 2)
 		if restarts:
 			crash(server)
 			fill(server)
@@ -194,18 +197,17 @@ add("purge_cures_a_used_up_journal_after_a_restart",
 
 
 @test(server=False, natsd_only=True)
-def keys_expire_and_single_messages_go_when_the_journal_is_used_up():
+def keys_expire_when_the_journal_is_used_up():
 	"""A record for each key would not fit.  Every hundredth stays, so that no block becomes free."""
 	def is_as_expected(js):
 		js.reaches("T", 200)
-		equal((js.state("T")["num_subjects"], js.state()["messages"], js.get("T", 2)), (200, 19999, None))
+		equal((js.state("T")["num_subjects"], js.get("T", 2)), (200, None))
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
 		with JetStream(server) as js:
 			js.stream()
 			js.consumer()
 			js.fill(20000)
-			js.store("s.b", "s.b")
 			js.stream("T", allow_msg_ttl=True, subject_delete_marker_ttl=SECOND)
 			js.consumer(stream="T")
 			for first in range(0, 20000, 100):
@@ -216,8 +218,6 @@ def keys_expire_and_single_messages_go_when_the_journal_is_used_up():
 			js.restart()
 			use_up_journal(server, js)
 			print(f"# {js.state('T')['messages']} keys are left")
-			js.api("STREAM.MSG.DELETE.S", {"seq": 20000, "no_erase": True})
-			equal(js.api("STREAM.PURGE.S", {"filter": "s.b"})["purged"], 2)
 			is_as_expected(js)
 		crash(server)
 		fill(server)
