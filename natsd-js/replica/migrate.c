@@ -206,19 +206,23 @@ choose_survivors(const struct step *x)
 	return (report(x, "scale_down_peers", &kept, false, description));
 }
 
+/*
+ * A server that has not caught up is in doubt, and a majority without it has to end that.  A member seems current for
+ * seconds after its end, so the majority may rise for such a server only if one complete member is to spare.
+ */
 static bool
 add_member(const struct step *x)
 {
 	struct peers wanted = peers_common(&x->assigned->peers, &x->desired->peers), able;
-	bool impatient = x->r->stream->js->now - x->m->began_at > IMPATIENT_NS;
-	bool keeps_majority = x->ready.n >= majority_of(x->members.n + 1);
+	bool keeps_majority = x->ready.n >= majority_of(x->members.n + 1) + x->members.n % 2;
+	bool impatient = keeps_majority && x->r->stream->js->now - x->m->began_at > IMPATIENT_NS;
 
 	if ((wanted = peers_without(&wanted, &x->members)).n == 0)
 		return (false);
 	able = peers_common(&wanted, &x->complete);
 	PEERS_FOREACH(id, &wanted)
 		if ((group_peer(&x->r->group, id)->state & (impatient ? PEER_LIVE : PEER_CURRENT)) != 0 &&
-		    (keeps_majority || x->r->consumer != NULL || node_of(x->r->cluster, id)->cannot_learn))
+		    (keeps_majority || node_of(x->r->cluster, id)->cannot_learn))
 			peers_add(&able, id);
 	if (able.n == 0 && peers_common(&wanted, &x->live).n > 0)
 		return (wait_for(x, "catchup", "waiting for catchup to add peer"));

@@ -8,7 +8,7 @@ import signal
 import threading
 
 from harness import claims, equal, test, topology, true
-from harness.cluster import META, PATIENCE, Cluster, Shared, eventually
+from harness.cluster import META, PATIENCE, Cluster, Shared, eventually, frozen
 from harness.jetstream import becomes, code, has
 from harness.operate import reload
 from harness.web import page
@@ -55,6 +55,25 @@ def the_last_complete_copy_is_not_removed(c):
 	c.js.api("STREAM.PEER.REMOVE.S", {"peer": first.name})
 	becomes(first.copy_of, None, PATIENCE)
 	equal(c.agreed_state()["messages"], 6)
+
+
+@case(natsd_only=True)
+def a_server_is_evacuated_right_after_its_crash(c):
+	"""For seconds its leader takes it for current."""
+	c.js.stream()
+	c.js.consumer()
+	c.js.fill(5)
+	leader, _, dead = hosts = c.hosts()
+	(new,) = c.others(*hosts)
+	c.elect(leader, META, "S", "S.C")
+	js = c.connect(leader)
+	with frozen(new, "js"):
+		dead.crash()
+		js.api("STREAM.PEER.EVACUATE.S", {"peer": dead.name})
+		eventually(lambda: js.group().get("desired", {}).get("status", {}).get("type") in ("quorum", "catchup"), "a wait")
+	for asset in "S", "S.C":
+		true(new in c.hosts(asset), f"{asset} has not moved")
+	equal(js.publish("s.a")["seq"], 6)
 
 
 @test(server=False, natsd_only=True)
