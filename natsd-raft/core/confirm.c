@@ -59,6 +59,26 @@ confirm_doubt(struct raft *g, struct raft_peer *p)
 	p->vouch_round = new_round(g);
 }
 
+/*
+ * Half of an even number of members share one with each majority, so they too show that no later leader exists.  While
+ * a change is open the earlier members may elect one, so this then holds only for the server that it adds.
+ */
+static bool
+half_has_answered(const struct raft *g, const struct raft_peer *doubted)
+{
+	struct wire_members before;
+	uint32_t count = 0;
+
+	FOR_PEERS(p, g)
+		count += p->member && answered(g, p, doubted->vouch_round) == SUPPORT_FULL;
+	if (2 * count < g->size || !doubted->member)
+		return (false);
+	if (g->change_index <= g->commit)
+		return (true);
+	(void)members_at(g, g->change_index - 1, &before);
+	return (!wire_members_has(&before, doubted->id) && before.size + 1 == g->size);
+}
+
 void
 confirm_flush(struct raft *g)
 {
@@ -66,7 +86,7 @@ confirm_flush(struct raft *g)
 		answer_reads(g);
 	FOR_PEERS(p, g) {
 		if (!p->doubt || p->match < p->goal || p->round < p->vouch_round ||
-		    !members_agree(g, answered, p->vouch_round))
+		    (!members_agree(g, answered, p->vouch_round) && !half_has_answered(g, p)))
 			continue;
 		remote_signal(g, p, (struct wire_signal){ .type = SIGNAL_VOUCH, .index = p->goal });
 		p->vouch_round = new_round(g); /* its reply shows whether the signal arrived */

@@ -607,6 +607,23 @@ START_TEST(a_learner_applies_and_is_added)
 }
 END_TEST
 
+START_TEST(an_empty_server_is_added_beside_a_dead_member)
+{
+	struct sim_server *added;
+
+	sim = sim_new((uint64_t)_i, 4);
+	sim->founders = 3;
+	start_all();
+	added = &sim->servers[3];
+	sim_crash(second);
+	sim_wipe(added);
+	ck_assert_ptr_null(raft_add(sim_enter(leader), added->id));
+	sim_start(added);
+	sim_run(sim, 4000);
+	commit_one();
+}
+END_TEST
+
 START_TEST(the_last_survivor_can_be_rescued)
 {
 	struct wire_members gone = { 0 };
@@ -658,6 +675,7 @@ UNIT_MAIN("sim",
 	SCRIPT(empty_servers_found_no_group_beside_a_log);
 	SCRIPT(a_new_meta_group_waits_for_all_and_then_grows);
 	SCRIPT(a_learner_applies_and_is_added);
+	SCRIPT(an_empty_server_is_added_beside_a_dead_member);
 	SCRIPT(the_last_survivor_can_be_rescued);
 	suite_add_tcase(suite, tc);
 	tc = tcase_create("random");
