@@ -5,7 +5,7 @@ import json
 import shutil
 import time
 
-from harness import LONG, Skip, equal, main, test, true, wait_until
+from harness import LONG, equal, main, test, true, wait_until
 from harness.cluster import META, PATIENCE, Cluster, eventually, frozen
 from harness.jetstream import becomes
 from harness.operate import reload
@@ -217,26 +217,30 @@ def an_unreconciled_follower_with_the_longest_log_passes_it_on():
 
 
 @case
-def two_unreconciled_followers_wait_for_a_better_leader_only_once():
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
+def two_unreconciled_followers_elect_a_leader_within_ten_seconds():
+	"""Only the followers of a restored stream can both be members without being reconciled."""
 	with Cluster() as c:
-		leader, shorter, longer = c.servers
-		for node in shorter, longer:
+		for node in c.servers:
 			reload(node, withholding(node, "$JSC.RECONCILE.*"))
-		c.js.stream(num_replicas=1, placement={"tags": [leader.name]})
-		js = c.connect(leader)
-		js.fill(20)
-		c.disturb()
-		js.stream(verb="UPDATE", num_replicas=3)
+		c.js.stream()
+		c.js.fill(20)
+		backup = c.js.backup()
+		c.js.api("STREAM.DELETE.S")
+		for node in c.servers:
+			becomes(node.copy_of, None)
+		true("error" not in c.js.restore(*backup), "the restore")
+		leader = c.leader()
+		shorter, longer = c.others(leader)
 		for node in shorter, longer:
 			becomes(lambda node=node: (node.copy_of() or {}).get("messages"), 20, what="the fetched messages")
-		eventually(lambda: "desired" not in c.peek("S"), "the end of the scaling")
 		shorter.finish()
-		js.store("s.a")
+		c.connect(leader).store("s.a")
+		await_whole_log(leader, longer)
+		equal(longer.copy_of()["messages"], 20)
 		leader.crash()
 		c.start(shorter)
-		becomes(lambda: (longer.copy_of() or {}).get("messages"), 21, every=0.1, what="a leader that applies its log")
+		eventually(lambda: longer.meta().get("leader") in (shorter.name, longer.name), "a meta leader")
+		becomes(lambda: longer.copy_of()["messages"], 21, 10, every=0.1, what="a leader that applies its log")
 
 
 main()
