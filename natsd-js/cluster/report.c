@@ -91,8 +91,7 @@ report_asset_fault(const struct asset *a)
 	/* natsd-js died of it before its creation was durable. */
 	if (a->parent == NULL && (blamed = blame_reason(blame_key(blame_key(0, a->catalog->name), a->name))) != NULL)
 		return (blamed);
-	if ((a->parent == NULL && a->applied->state.n > 0) ||
-	    (a->created && cl->js->now - a->changed_at < NEW_GRACE_NS))
+	if (a->restoring || (a->created && cl->js->now - a->changed_at < NEW_GRACE_NS))
 		return (NULL);
 	return (a->parent == NULL ? "stream not found" : "consumer not found");
 }

@@ -19,7 +19,6 @@
 #define DIRECT_QUEUE	 STR("_sys_")
 #define NEW_GRACE_NS	 (5 * NS_PER_S)
 #define CHANGE_GRACE_NS	 (2 * NS_PER_S)
-#define LEADERLESS_NS	 (60 * NS_PER_S) /* then it must not keep others from being restarted */
 
 /* ---- the member "cluster" ---- */
 
@@ -168,9 +167,11 @@ replica_fault(const struct replica *r)
 
 	if (ignoring_member(r) != 0)
 		return ("one of its servers does not support its natsd.* settings");
-	if (!replica_has_log(r) || (r->created > r->cluster->started_wall &&
-	    g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL && !(g->status.state & GROUP_FAILED)))
+	if (r->created > r->cluster->started_wall && g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL &&
+	    !(g->status.state & GROUP_FAILED))
 		return (NULL);
+	if (!replica_has_log(r))
+		return (r->consumer == NULL && r->duty == DUTY_FOLLOW && r->stream->offline == NULL ? "stream not served" : NULL);
 	if (r->failure != NULL)
 		return (r->failure);
 	if (g->id == 0)
@@ -179,8 +180,7 @@ replica_fault(const struct replica *r)
 		return (replica_log_fault(r));
 	if (r->consumer == NULL && fitness_of(r->stream, &reason) >= FITNESS_CATCHING_UP)
 		return (reason);
-	if (g->status.leader == 0 ?
-	    (g->was_current && since < CHANGE_GRACE_NS) || since > LEADERLESS_NS :
+	if (g->status.leader == 0 ? g->was_current && since < CHANGE_GRACE_NS :
 	    group_is_current(g) || (g->status.state & GROUP_LEARNER))
 		return (NULL);
 	return ("group node unhealthy");

@@ -188,6 +188,30 @@ def a_refused_deletion_does_not_run_on_a_later_leader():
 		has(c.js.state(), messages=5)
 
 
+@case(natsd_only=True)
+def a_restored_stream_that_is_not_loaded_fails_the_health_check(c):
+	c.js.stream()
+	backup = c.js.backup()
+	c.js.api("STREAM.DELETE.S")
+	true("error" not in c.js.restore(*backup), "the restore")
+	node = c.hosts()[1]
+	node.finish()
+	node.configure(node.text.replace("pass: A}], jetstream: on", "pass: A}]"))
+	c.start(node)
+	node.wait_log("cannot host 'A > S'", timeout=PATIENCE)
+	becomes(node.health, "JetStream stream 'A > S' is not current: stream not found", PATIENCE)
+	reload(node, node.text)
+
+
+@case(natsd_only=True, long=True)
+def a_stream_without_a_leader_keeps_failing_the_health_check(c):
+	c.js.stream(num_replicas=2)
+	left, gone = c.hosts("S", 2)
+	gone.finish()
+	left.wait_log("stream 'A > S' has NO quorum", timeout=4 * PATIENCE, count=4)  # over a minute
+	equal(left.health(), "JetStream stream 'A > S' is not current: group node unhealthy")
+
+
 class Accounts(http.server.BaseHTTPRequestHandler):
 	def do_GET(self):
 		jwts = {"": "", claims.SYS.public: claims.account(claims.SYS)}
