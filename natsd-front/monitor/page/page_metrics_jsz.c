@@ -55,7 +55,6 @@ static const struct {
 	{ "source_api", "external.api", SOURCE },
 	{ "source_deliver", "external.deliver", SOURCE },
 	{ "source_filter", "filter_subject", SOURCE }, /* natsd only: a name may occur twice */
-	{ "source_transforms", "subject_transforms", SOURCE }, /* likewise */
 	{ "mirror_name", "name", MIRROR },
 	{ "mirror_api", "external.api", MIRROR },
 	{ "mirror_deliver", "external.deliver", MIRROR },
@@ -110,6 +109,7 @@ struct walk {
 	const struct facts *facts;
 	char *values[LABELS]; /* of the present object and its parents; NULL: none */
 	bool follower[LEVELS]; /* this server does not lead the object's Raft group */
+	unsigned source;       /* its place in the list; the report omits some of what two sources can differ in */
 	struct metrics out[FAMILIES];
 	struct buf text[FAMILIES];
 };
@@ -132,6 +132,7 @@ static void
 begin_sample(struct metrics *m, const struct walk *w, enum level level)
 {
 	const struct options *o = w->facts->o;
+	char place[16];
 
 	metrics_sample(m);
 	metrics_label(m, "server_id", str_of(o->server_id));
@@ -145,6 +146,10 @@ begin_sample(struct metrics *m, const struct walk *w, enum level level)
 		metrics_label(m, "is_stream_leader", is_leader(w, STREAM));
 	if (level == CONSUMER)
 		metrics_label(m, "is_consumer_leader", is_leader(w, CONSUMER));
+	if (level == SOURCE) {
+		snprintf(place, sizeof(place), "%u", w->source);
+		metrics_label(m, "source_index", str_of(place));
+	}
 }
 
 static void
@@ -162,13 +167,6 @@ sample(struct metrics *m, const struct walk *w, const struct family *family, str
 	}
 }
 
-/* A list is shown as its JSON text. */
-static char *
-label_text(struct json_value v)
-{
-	return (v.kind == JSON_ARRAY ? strndup(v.text.p, v.text.n) : js_text(v));
-}
-
 static void
 set_labels(struct walk *w, enum level level, struct json_value object)
 {
@@ -181,7 +179,7 @@ set_labels(struct walk *w, enum level level, struct json_value object)
 	for (size_t i = 0; i < LABELS; i++)
 		if (labels[i].level == level) {
 			free(w->values[i]);
-			w->values[i] = label_text(pick_path(object, labels[i].path));
+			w->values[i] = js_text(pick_path(object, labels[i].path));
 		}
 }
 
@@ -191,6 +189,8 @@ visit(struct walk *w, enum level level, struct json_value object)
 	struct json_value member, element;
 
 	set_labels(w, level, object);
+	if (level == STREAM)
+		w->source = 0;
 	for (size_t i = 0; i < FAMILIES; i++)
 		if (families[i].level == level)
 			sample(&w->out[i], w, &families[i], pick_path(object, families[i].path));
@@ -203,6 +203,8 @@ visit(struct walk *w, enum level level, struct json_value object)
 		for (size_t at = 0; pick_next(member, &at, &element);)
 			visit(w, child, element);
 	}
+	if (level == SOURCE)
+		w->source++;
 	set_labels(w, level, (struct json_value){ .kind = JSON_NULL });
 }
 

@@ -250,6 +250,7 @@ def the_backlogs_of_all_servers_add_up_to_that_of_the_consumer():
 def no_two_series_have_the_same_labels(server):
 	"""One stream has the same origin in every way in which two sources can differ."""
 	ways = [{}, {"filter_subject": "a.1"}, {"filter_subject": "a.2"}, {"external": {"api": "$JS.x.API"}}]
+	ways += [{"consumer": {"name": name, "deliver_subject": "to." + name}} for name in ("p", "q")]
 	ways += [{"subject_transforms": [{"src": src, "dest": dest} for src, dest in pairs]} for pairs in (
 		[("a.3", "x")], [("a.3", "y")], [("a.4", "x")], [("a.3", "x"), ("a.4", "x")])]
 	with JetStream(server) as s:
