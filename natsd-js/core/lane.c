@@ -319,7 +319,7 @@ submit(struct lane *l)
 }
 
 static void
-track_durable(struct lane *l)
+track_durable(struct lane *l, int64_t now)
 {
 	if (l->in_flight.number == 0 || !store_all_done(l->store))
 		return;
@@ -327,8 +327,10 @@ track_durable(struct lane *l)
 		KILL_POINT("js: committed");
 		outbox_commit(&l->outbox, l->in_flight.outbox_end);
 	}
-	if (l->in_flight.waits_for_disk)
+	if (l->in_flight.waits_for_disk) {
 		hub_wait_ended(l->hub);
+		durations_add(&l->commit_times, now - l->in_flight.since);
+	}
 	l->durable = l->in_flight.number;
 	l->in_flight.number = 0;
 	if (l->in_flight.awaited)
@@ -412,7 +414,6 @@ end_commit(struct lane *l, int64_t now)
 static void
 track_duration(struct lane *l, int64_t ns)
 {
-	durations_add(&l->commit_times, ns);
 	l->fastest_ns = l->fastest_ns == 0 ? ns : earlier_of(ns, l->fastest_ns + l->fastest_ns / 64 + 1);
 }
 
@@ -423,10 +424,10 @@ lane_commit(struct lane *l, int64_t now)
 		(void)store_run(l->store); /* it failed before */
 	else if (l->in_flight.number != 0 && store_all_done(l->store))
 		track_duration(l, now - l->in_flight.since);
-	track_durable(l);
+	track_durable(l, now);
 	if (l->in_flight.number == 0 && !may_wait(l, now)) {
 		STEPS_UNIT(end_commit(l, now)); /* it writes what earlier slices have changed */
-		track_durable(l);
+		track_durable(l, now);
 	}
 	lane_send(l);
 	steps_begin_slice();
@@ -495,7 +496,7 @@ lane_close(struct lane *l, bool checkpoint)
 	do {
 		submit(l);
 		good = store_wait(l->store, &err) == RESULT_OK;
-		track_durable(l);
+		track_durable(l, l->in_flight.since);
 	} while (good && !all_flushed(l) && checkpoint_all(l, &err));
 	lane_send(l);
 	if (good && checkpoint) {
