@@ -43,9 +43,12 @@ int
 reload_check(const struct jetstream *js, const struct options *next, struct err *e)
 {
 	const struct options *old = js->options;
+	const struct lane *files = js->lanes[STORAGE_FILE];
 
 	if ((options_change_key(old, next) || strcmp(old->js_prev_key, next->js_prev_key) != 0) && needs_previous_key(js))
 		return (err_set(e, "the keys cannot change until the key rotation is done"));
+	if (options_change_key(old, next) && files != NULL && store_is_full(files->store))
+		return (err_set(e, "the key cannot change while the disk is full"));
 	if (check_limit(js, STORAGE_MEMORY, old->js_max_memory, next->js_max_memory, e) != 0)
 		return (-1);
 	return (check_limit(js, STORAGE_FILE, old->js_max_store, next->js_max_store, e));

@@ -6,7 +6,8 @@
 
 #include "natsd-js/serve/state.h"
 
-/* reload_check - 0; -1: the streams do not fit lower limits, or some file may still need the previous key. */
+/* reload_check - 0; -1: the streams do not fit lower limits, some file may still need the previous key,
+ * or the disk has no room for a new one. */
 int reload_check(const struct jetstream *, const struct options *next, struct err *);
 
 /* reload_tell_impact - tells the supervisor of the streams whose account would have no JetStream. */

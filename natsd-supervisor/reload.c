@@ -192,11 +192,17 @@ on_done(void *ctx, const char *why)
 void
 reload_files_settled(struct server *s)
 {
+	const char *setback;
+
 	if (!s->reload_awaits_files)
 		return;
+	setback = supervise_reload_setback(s->supervise);
 	s->reload_awaits_files = false;
 	tls_watch_reloaded(s->tls_watch);
-	log_info("Reloaded server configuration (%s)", s->options.config_digest);
+	if ((s->reload_failed = setback[0] != '\0'))
+		fail(s, setback);
+	else
+		log_info("Reloaded server configuration (%s)", s->options.config_digest);
 	finish(s);
 }
 

@@ -11,9 +11,8 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/message/ctl.h"
-#include "common/base/buf.h"
 #include "common/base/err.h"
+#include "common/message/ctl.h"
 #include "common/options/options.h"
 #include "natsd-supervisor/children/listen.h"
 #include "natsd-supervisor/children/storage.h"
@@ -70,6 +69,9 @@ void supervise_reap(struct supervise *);
  */
 int supervise_reload(struct supervise *, const struct options *next,
     void (*done)(void *ctx, const char *why), void *ctx, struct err *);
+
+/* supervise_reload_setback - why natsd-js did not start with a new key, which was committed all the same; or "". */
+const char *supervise_reload_setback(const struct supervise *);
 
 struct impact { /* of a plan, as the programs have counted it */
 	uint64_t counts[IMPACT_KINDS];

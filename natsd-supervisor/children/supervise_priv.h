@@ -157,6 +157,7 @@ struct supervise {
 	enum reload_step reload;
 	struct impact *impact;	  /* not NULL: it is a plan */
 	unsigned reload_restarts; /* the roles that it restarts */
+	struct err reload_setback;
 	struct options next;
 	struct reload_files files;
 	char refused[CTL_TEXT_MAX];

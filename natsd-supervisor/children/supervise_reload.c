@@ -173,7 +173,7 @@ decide(struct supervise *s)
 {
 	/* The store may have taken the new key, and then no longer opens with the running options. */
 	if (s->refused[0] != '\0' && (s->reload_restarts & ROLE_RAFT) != 0) {
-		log_error("%s; the new key stays in effect", s->refused);
+		err_set(&s->reload_setback, "%s; the new key stays in effect", s->refused);
 		s->refused[0] = '\0';
 	}
 	if (s->refused[0] != '\0') {
@@ -409,7 +409,7 @@ begin(struct supervise *s, enum reload_step step, const struct options *next, vo
 	if (options_copy(&s->next, next, e) != 0)
 		return (-1);
 	s->reload = step;
-	s->refused[0] = '\0';
+	s->refused[0] = s->reload_setback.text[0] = '\0';
 	s->reload_done = done;
 	s->reload_ctx = ctx;
 	return (0);
@@ -440,6 +440,12 @@ supervise_reload(struct supervise *s, const struct options *next,
 		s->files.programs[i].fd = -1;
 	chore_start(s->setup.chores, &s->files.chore, open_files, on_files_opened, s);
 	return (0);
+}
+
+const char *
+supervise_reload_setback(const struct supervise *s)
+{
+	return (s->reload_setback.text);
 }
 
 void

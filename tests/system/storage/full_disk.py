@@ -6,6 +6,7 @@ import itertools
 import os
 import shutil
 import time
+from pathlib import Path
 
 from harness import add, becomes, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
@@ -52,6 +53,19 @@ def fill_beside_the_reserve(server):
 	with frozen(server, "js"):
 		becomes(lambda: proc_stat(server.role("js"))[0], "T", 10, what="natsd-js to halt")
 		return (store_of(server) / "reserve").exists() and fill(server)
+
+
+@test(server=False, natsd_only=True)
+def a_new_key_is_refused():
+	"""The restarted natsd-js would find no room to record it."""
+	with small_server() as server, JetStream(server) as js:
+		create(js, "S")
+		filler = fill(server)
+		publish_until_refused(js, "S.x", b"x" * 100000)
+		keyed = Path(server.dir, "natsd.conf").read_text().replace("max_file_store: 10G", "max_file_store: 10G, key: one")
+		Path(server.dir, "natsd.conf").write_text(keyed)
+		reload(server, expected="the key cannot change while the disk is full")
+		filler.unlink()
 
 
 @test(server=False, natsd_only=True)

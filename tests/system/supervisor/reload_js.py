@@ -3,6 +3,7 @@
 
 import contextlib
 import itertools
+import os
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -76,21 +77,42 @@ def limits_fall_while_the_streams_fit(server):
 		js.stream("T", subjects=["t"], max_bytes=2 << 20)
 
 
+@contextlib.contextmanager
+def unreadable_store(server):
+	"""natsd-js cannot open the store while a link to a directory stands for one of its files.  The file is never missing."""
+	marker, kept, link = next(Path(server.dir, "data").rglob("keys")), Path(server.dir, "keys"), Path(server.dir, "link")
+	os.link(marker, kept)
+	link.symlink_to(".")
+	link.replace(marker)
+	server.may_die("js", FATAL, times=100)
+	yield
+	kept.replace(marker)
+
+
 @test(config=settings("key: one"), natsd_only=True)
 def the_old_settings_return_if_the_start_fails(server):
-	"""natsd-js cannot open the store while a directory stands for one of its files."""
 	with JetStream(server) as js:
 		js.stream(storage="memory")
 		js.fill(3)
-		marker = next(path for path in Path(server.dir, "data").rglob("keys"))
-		marker.rename(Path(server.dir, "keys"))
-		marker.mkdir()
-		server.may_die("js", FATAL, times=100)
-		reload(server, settings("key: one, domain: d"), "Failed to reload server configuration: Can't start JetStream")
-		marker.rmdir()
-		Path(server.dir, "keys").rename(marker)
+		with unreadable_store(server):
+			reload(server, settings("key: one, domain: d"), "Failed to reload server configuration: Can't start JetStream")
 		becomes(lambda: js.request("$JS.API.INFO").status, "", 60)
 		equal((js.api("INFO").get("domain"), js.state()["messages"]), (None, 3))
+
+
+@test(config=settings("key: one"), natsd_only=True, http=True)
+def a_new_key_stays_if_the_start_fails(server):
+	with JetStream(server) as js:
+		js.stream()
+		js.fill(3)
+		with unreadable_store(server):
+			server.configure(settings("key: two, prev_key: one"))
+			status, output = run(server, "--signal", f"reload-wait={server.pid}")
+			equal(status, 1)
+			contains(output, "the new key stays in effect")
+		becomes(lambda: js.request("$JS.API.INFO").status, "", 60)
+		becomes(lambda: rotation(server), "done", 60)
+		equal((len(js.texts()), metric(server, "natsd_reload_failed")), (3, 1))
 
 
 @test(config=settings(), natsd_only=True, http=True)
@@ -144,7 +166,10 @@ def the_key_rotates_in_a_cluster():
 			for node in c.servers:
 				c.disturb()
 				c.js.publish("s", PAYLOAD)
-				reload(node, node.text.replace("store_dir: data", f"store_dir: data, {keys}{old}"))
+				node.configure(node.text.replace("store_dir: data", f"store_dir: data, {keys}{old}"))
+				# Until natsd-raft has named its key, natsd-js refuses another.
+				becomes(lambda node=node: run(node, "--signal", f"reload-plan={node.pid}")[0], 2, PATIENCE)
+				reload(node)
 				becomes(lambda node=node: rotation(node), "done", PATIENCE)
 				equal(readable_files(node), [])
 				reload(node, node.text.replace("store_dir: data", f"store_dir: data, {keys}"))
