@@ -2,6 +2,7 @@
 
 #include "natsd-supervisor/plan.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
@@ -14,6 +15,9 @@
 #include "natsd-supervisor/config/reload_diff.h"
 #include "natsd-supervisor/reload.h"
 #include "natsd-supervisor/server.h"
+
+#define WITHHELD "[REDACTED]"
+#define SEED_CHARS 58
 
 /* A reload creates the file to find out. */
 static int
@@ -40,6 +44,48 @@ check_next(const struct server *s, struct options *next, struct err *e)
 	return (reload_diff_check(&s->options, next, &s->cli, &refusal) != 0 && strcmp(refusal.text, e->text) == 0 ? 0 : -1);
 }
 
+/* The parser puts text of the file in single quotes, and the loader names a wrong value after "got". */
+static void
+add_without_values(struct buf *out, struct str line)
+{
+	const char *got = memmem(line.p, line.n, " got ", 5), *end = got != NULL ? got : line.p + line.n;
+	const char *quoted = memmem(line.p, (size_t)(end - line.p), " '", 2), *rest = end;
+
+	while (quoted != NULL && rest[-1] != '\'')
+		rest--;
+	if (quoted == NULL || rest == quoted + 2) /* no quote, or one that is not closed */
+		rest = end;
+	(void)buf_addf(out, "%.*s%s%.*s%s\n", (int)((quoted != NULL ? quoted : end) - line.p), line.p, quoted != NULL ? " " WITHHELD : "",
+	    (int)(end - rest), rest, got != NULL ? " got " WITHHELD : "");
+}
+
+/* Many errors repeat a seed that stands in the place of a public key. */
+static void
+overwrite_seeds(struct buf *text)
+{
+	for (size_t i = 0, run = 0; i < text->len; i++) {
+		run = isupper(text->data[i]) || isdigit(text->data[i]) ? run + 1 : 0;
+		if (run == SEED_CHARS && text->data[i + 1 - run] == 'S')
+			memset(text->data + i + 2 - run, 'x', run - 1);
+	}
+}
+
+/* A misplaced value may be a secret. */
+static void
+withhold_values(struct report *r)
+{
+	struct buf errors = r->errors;
+	struct str lines = buf_str(&errors);
+
+	overwrite_seeds(&errors);
+	r->errors = BUF_INIT(errors.max);
+	if (r->tree == NULL && lines.n > 0) /* one error of the parser, which may quote several lines */
+		add_without_values(&r->errors, lines);
+	while (r->tree != NULL && lines.n > 0)
+		add_without_values(&r->errors, str_cut(&lines, '\n'));
+	buf_free(&errors);
+}
+
 /* A chore. */
 static void
 read_files(void *ctx)
@@ -52,8 +98,10 @@ read_files(void *ctx)
 		(void)buf_addf(&p->report.errors, "the server was started without a configuration file");
 		return;
 	}
-	if (options_load(&p->next, &s->cli, s->guest, true, &p->report) != 0)
+	if (options_load(&p->next, &s->cli, s->guest, true, &p->report) != 0) {
+		withhold_values(&p->report);
 		return;
+	}
 	if (earlier_blocks_check_reload(&s->ignored, &p->report, &e) != 0 || check_next(s, &p->next, &e) != 0) {
 		(void)buf_addf(&p->report.errors, "%s", e.text);
 		return;

@@ -2,11 +2,15 @@
 
 #include "natsd-front/loop/forecast.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "common/options/tls_options.h"
 #include "natsd-front/auth/auth_table.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/leaf/leaves.h"
 #include "natsd-front/tls/tls.h"
 
 void
@@ -60,6 +64,22 @@ count_rebound(struct forecast *f, const struct conn *c, const struct auth_user *
 		f->staying[account]++;
 }
 
+static bool
+ends_leaf_link(const struct conn *c, const struct options *old, const struct options *next)
+{
+	const struct leaf_remote *r;
+	struct leaf_report *report;
+	uint32_t remote;
+
+	if (!leaf_is_established(c))
+		return (false);
+	if (strcmp(old->js_domain, next->js_domain) != 0)
+		return (true);
+	remote = (report = leaf_report(c)) == NULL ? UINT32_MAX : report->remote;
+	free(report);
+	return (remote < old->leaf.nremotes && ((r = leaf_options_find(&next->leaf, &old->leaf.remotes[remote])) == NULL || r->disabled));
+}
+
 void
 forecast_count(struct worker *w, struct forecast *f)
 {
@@ -73,7 +93,8 @@ forecast_count(struct worker *w, struct forecast *f)
 		if (c == NULL || c->state == CONN_CLOSING || (c->flags & CONN_LEFTOVER) != 0)
 			continue;
 		a = auth_forecast(c, f->next, f->access_changed);
-		if (a.fate == AUTH_CLOSED || forecast_is_unpinned(c, f->next, new_pins))
+		if (a.fate == AUTH_CLOSED || forecast_is_unpinned(c, f->next, new_pins) ||
+		    ends_leaf_link(c, &w->settings->o, &f->next->o))
 			f->closed++;
 		else if (a.fate == AUTH_RECHECKED)
 			f->rechecked++;

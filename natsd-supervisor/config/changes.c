@@ -48,13 +48,17 @@ static const struct unit other_parts[] = { PART(access, "authorization.proxy_req
 	PART(gateways, "gateway.gateways"), PART(leaf, "leafnodes.remotes|leafnodes.authorization.users") };
 /* NOLINTEND(bugprone-sizeof-expression) */
 
-/* Some rows are filled by the reader of a whole block. */
+/* Some rows are filled by the reader of a whole block, and the keys also from their files. */
 static const char *
 keys_of(const struct option_row *r)
 {
 	static const char *const blocks[][2] = { { "AuthCallout", "authorization.auth_callout|authorization.auth_hook" },
 		{ "AccountResolver", "resolver" }, { "FeatureFlags", "feature_flags" }, { "OCSPConfig", "ocsp" } };
 
+	if (strcmp(r->field, "js_key") == 0)
+		return ("jetstream.key|jetstream.ek|jetstream.encryption_key|natsd.key_file");
+	if (strcmp(r->field, "js_prev_key") == 0)
+		return ("jetstream.prev_key|jetstream.prev_ek|jetstream.prev_encryption_key|natsd.prev_key_file");
 	for (size_t i = 0; r->keys[0] == '\0' && i < COUNT(blocks); i++)
 		if (strcmp(r->name, blocks[i][0]) == 0)
 			return (blocks[i][1]);

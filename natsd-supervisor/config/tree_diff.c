@@ -31,6 +31,7 @@ static void compare(struct walk *, const struct conf_value *old, const struct me
 
 /* ---- pairing members ---- */
 
+/* The nkey of a user is public, but that of a leaf remote is a seed. */
 static struct str
 name_of(const struct conf_value *element)
 {
@@ -38,7 +39,8 @@ name_of(const struct conf_value *element)
 	const struct conf_item *item;
 
 	for (size_t i = 0; element->kind == CONF_MAP && i < sizeof(keys) / sizeof(keys[0]); i++)
-		if ((item = conf_find(element, keys[i])) != NULL && item->value->kind == CONF_STRING)
+		if ((item = conf_find(element, keys[i])) != NULL && item->value->kind == CONF_STRING &&
+		    (strcmp(keys[i], "nkey") != 0 || str_starts(item->value->string, STR("U"))))
 			return (item->value->string);
 	return (STR(""));
 }

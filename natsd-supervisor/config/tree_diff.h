@@ -1,7 +1,7 @@
 /*
  * tree_diff - the settings in which two parsed files differ.
  *
- * Elements of a list are paired by their user, nkey or name, or else by their index.  Values are
+ * Elements of a list are paired by their user, public nkey or name, or else by their index.  Values are
  * compared and never passed on, since some are secrets.
  */
 #ifndef SUPERVISOR_TREE_DIFF_H

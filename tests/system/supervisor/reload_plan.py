@@ -135,6 +135,42 @@ def lists_every_change_with_its_place():
 		contains(text, 'unknown field "nonsense"')
 
 
+@test(natsd_only=True)
+def withholds_seeds_and_misplaced_values(server):
+	seed = "SUACSSL3UAHUDXKFSNVUZRF5UHPMWZ6BFDTJ7M6USDXIEDNPPQYYYCU3VY"
+	remotes = 'leafnodes { remotes: [%s] }'
+	reload(server, remotes % "")
+	equal(listed(plan(server, remotes % f'{{url: "nats://a.invalid", nkey: {seed}}}')), [("leafnodes.remotes[0]", "added", 1, "live")])
+	for config, error in ((remotes % f'"nats://u:{SECRET}@a.invalid"', "natsd.conf:1:23: Expected remote leafnode entry"),
+	                      (f"authorization {{ user: a, password: ${SECRET} }}", "variable reference for [REDACTED] on line 1"),
+	                      (f"accounts {{ A {{ nkey: {seed} }} }}", "S" + "x" * 57),
+	                      (f"authorization {{ users: [{SECRET}] }}", "map/struct, got [REDACTED]")):
+		contains(plan(server, config)["error"], error)
+
+
+@test(config="jetstream { store_dir: data, key: one }", natsd_only=True)
+def a_key_file_has_the_effect_of_its_key(server):
+	for name, key in (("one", "one"), ("two", SECRET)):
+		Path(server.dir, name).write_text(key)
+	reload(server, JS + "natsd { key_file: one }")
+	equal([c[3] for c in listed(plan(server, JS + "natsd { key_file: two }"))], ["needs_restart"])
+	found = plan(server, JS + "natsd { key_file: two, prev_key_file: one }")
+	equal({c["setting"]: c["effect"] for c in found["changes"]}, {"natsd.key_file": "restarts_jetstream", "natsd.prev_key_file": "live"})
+	Path(server.dir, "one").write_text(SECRET)
+	equal(listed(plan(server, JS + "natsd { key_file: one }")), [("jetstream.key", "changed", None, "needs_restart")])
+
+
+@test(config="leafnodes { listen: '127.0.0.1:-1' }", natsd_only=True, http=True)
+def counts_the_leaf_links_that_close(server):
+	def config(domain, remote=""):
+		url = f"nats://127.0.0.1:{page(server, 'varz')['leaf']['port']}"
+		return f'jetstream {{ store_dir: data, domain: {domain} }}, leafnodes {{ remotes: [{{url: "{url}"{remote}}}] }}'
+	with Server(config("a"), http=True) as leaf:
+		becomes(lambda: page(leaf, "leafz")["leafnodes"], 1)
+		texts = (config("a", ", compression: off"), config("b"), config("a", ", disabled: true"), "jetstream { store_dir: data, domain: a }")
+		equal([plan(leaf, text)["connections_closed"] for text in texts], [0, 1, 1, 1])
+
+
 def random_accounts(rng):
 	users = {name: [] for name in "ABC"}
 	for number in range(12):
@@ -160,8 +196,10 @@ def predicts_closed_connections_and_removed_subscriptions(server):
 				for subject in rng.sample(["a", "b", "c.x", "d"], rng.randrange(5)):
 					client.sub(subject)
 				client.flush()
-			changed = random_accounts(rng) | ({"max_connections": 40} if limit == "server" else {})
+			changed = random_accounts(rng)
 			changed["accounts"]["A"]["limits"] = {"account": {"max_connections": 5}, "subscriptions": {"max_subs": 3}}.get(limit, {})
+			if limit == "server": # beside closed logins, chance decides whether a worker still has its share to close
+				changed = base | {"max_connections": 40}
 			before = {c["cid"]: c["subscriptions"] for c in page(server, "connz")["connections"]}
 			found = plan(server, json.dumps(changed))
 			equal(page(server, "connz")["num_connections"], 48)
