@@ -21,12 +21,24 @@ from harness.runner import LONG
 from harness.web import metric, metrics
 
 RULES = Path(SOURCE, "contrib/natsd.rules.yml").read_text()
+FULL = 'natsd_problems{cause="storage_nearly_full"}'
 
 
 def samples(node):
 	"""The natsd_* samples that are not 0."""
 	pairs = (line.rsplit(" ", 1) for line in metrics(node).splitlines() if line.startswith("natsd_"))
 	return {name for name, value in pairs if float(value) != 0}
+
+
+def problems(found):
+	"""The test machine's disk may be nearly full."""
+	return {name for name in found if name.startswith("natsd_problems")} - {FULL}
+
+
+def shown(nodes):
+	"""Only its leader reports on a stream or consumer, and any server may be that."""
+	found = set().union(*map(samples, nodes))
+	return found - {'natsd_state{state="degraded"}'} if FULL in found and not problems(found) else found
 
 
 @contextlib.contextmanager
@@ -53,19 +65,21 @@ def stopped(c, node):
 
 
 @contextlib.contextmanager
-def paused(node, role):
-	node.signal_role(role, signal.SIGSTOP)
-	yield
-	node.signal_role(role, signal.SIGCONT)
+def paused(node):
+	"""With its supervisor, whose watchdog would kill a program that is paused alone."""
+	node.signal_all(signal.SIGSTOP)
+	try:
+		yield
+	finally:
+		node.signal_all(signal.SIGCONT)
 
 
 def faults(c):
-	"""Each is a context, the samples that the stream's leader then has, and the alerts."""
-	leader = c.leader()
-	other = c.others(leader)[0]
-	yield reconfigured(leader, leader.text + "nonsense: 1", "Failed"), {"natsd_reload_failed"}, {"NatsdReloadFailed"}
+	"""Each is a context, the samples that some server then has, and the alerts."""
+	first, _, other = c.servers
+	yield reconfigured(first, first.text + "nonsense: 1", "Failed"), {"natsd_reload_failed"}, {"NatsdReloadFailed"}
 	yield (held_up_consumer(c), {'natsd_jetstream_held_up{kind="consumer",cause="max_ack_pending"}'}, {"NatsdHeldUp"})
-	yield (paused(other, "raft"), {f'natsd_jetstream_troubled_replicas{{state="lagging",peer="{other.name}"}}'},
+	yield (paused(other), {f'natsd_jetstream_troubled_replicas{{state="lagging",peer="{other.name}"}}'},
 	       {"NatsdReplicaLagging"})
 	yield (stopped(c, other), {f'natsd_jetstream_troubled_replicas{{state="offline",peer="{other.name}"}}',
 	                           'natsd_problems{cause="route_missing"}', 'natsd_state{state="degraded"}'},
@@ -77,6 +91,7 @@ def busy_cluster(**options):
 	with Cluster(**options) as c:
 		c.js.stream()
 		c.js.fill(3)
+		c.elect(c.servers[0], "S")
 		c.disturb()
 		yield c
 
@@ -84,12 +99,12 @@ def busy_cluster(**options):
 @test(server=False, natsd_only=True)
 def faults_of_a_cluster_show_and_end():
 	with busy_cluster() as c:
-		leader = c.leader()
 		for fault, expected, _ in faults(c):
-			becomes(lambda: 'natsd_state{state="ok"}' in samples(leader), True, PATIENCE)
+			becomes(lambda: problems(shown(c.servers)), set(), PATIENCE)
+			witnesses = [node for node in c.servers if not any(f'peer="{node.name}"' in name for name in expected)]
 			with fault:
-				becomes(lambda expected=expected: expected - samples(leader), set(), PATIENCE)
-			becomes(lambda expected=expected: expected & samples(leader), set(), PATIENCE)
+				becomes(lambda expected=expected, witnesses=witnesses: expected - shown(witnesses), set(), PATIENCE)
+			becomes(lambda expected=expected: expected & shown(c.servers), set(), PATIENCE)
 
 
 @test(config=settings("max_memory_store: 1MB"), natsd_only=True, http=True)
@@ -101,10 +116,9 @@ def commits_and_full_storage(server):
 			js.publish("s.a")
 		true(metric(server, "natsd_jetstream_commit_seconds_count") >= before + 20, "commits were not counted")
 		js.stream("M", subjects=["M"], storage="memory")
-		full = 'natsd_problems{cause="storage_nearly_full"}'
-		before = metric(server, full) # the test machine's disk may be full
+		before = metric(server, FULL) # the test machine's disk may be full
 		js.publish("M", "x" * 960000)
-		equal(metric(server, full), before + 1)
+		equal(metric(server, FULL), before + 1)
 
 
 # ---- Prometheus ----
@@ -144,13 +158,16 @@ def crash(node):
 
 
 @contextlib.contextmanager
-def stalled_disk(c, node):
-	"""The commit is counted when it ends."""
+def stalled_disk(c):
+	"""The commit is counted when it ends.  A replicated stream would wait for its Raft log, and begin none."""
+	c.js.stream("ONE", subjects=["one"], num_replicas=1)
+	node = c.named(c.js.api("STREAM.INFO.ONE")["cluster"]["leader"])
 	node.stall_disk(True)
-	c.js.publish("s.a")
+	c.connect(node).send(b"PUB one 0\r\n\r\n")
 	wait_until(lambda: 'natsd_state{state="unavailable"}' in samples(node), "the health check to fail", PATIENCE)
 	node.stall_disk(False)
 	yield
+	c.js.api("STREAM.DELETE.ONE")
 
 
 @contextlib.contextmanager
@@ -164,7 +181,7 @@ def without_majority(c):
 
 @contextlib.contextmanager
 def rate_limited(c, node):
-	with reconfigured(node, node.text + "rate_limits: [{account: A, msgs: 1}]"):
+	with reconfigured(node, node.text + "natsd { rate_limits: [{account: A, msgs: 1}] }"):
 		c.connect(node).send(b"PUB x 0\r\n\r\n" * 1000)
 		yield
 
@@ -173,10 +190,10 @@ def further_faults(c):
 	node = c.others(c.leader())[0]
 	cert = Authority().issue("short", san="IP:127.0.0.1", days=3)
 	yield crash(node), {"NatsdProcessCrashed"}
-	yield stalled_disk(c, node), {"NatsdSlowCommits"}
+	yield stalled_disk(c), {"NatsdSlowCommits"}
 	yield without_majority(c), {"NatsdUnavailable"}
 	yield rate_limited(c, node), {"NatsdRateLimited"}
-	yield (reconfigured(node, node.text + f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}" }}, allow_non_tls: true'),
+	yield (reconfigured(node, node.text + f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}" }}'),
 	       {"NatsdCertificateExpires"})
 
 
