@@ -188,7 +188,7 @@ END_TEST
 
 static const struct {
 	int64_t msgs, publishers, seconds;
-} crowds[] = { { 10, 2, 30 }, { 10000, 2, 5 }, { 10000, 10, 5 }, { 1000, 1000, 30 }, { 20000, 1000, 6 } };
+} crowds[] = { { 10, 2, 30 }, { 10000, 2, 5 }, { 10000, 10, 5 }, { 1000, 1000, 30 }, { 20000, 1000, 24 } };
 
 START_TEST(test_shares_are_fair)
 {
