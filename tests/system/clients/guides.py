@@ -1,0 +1,107 @@
+#!/usr/bin/env python3
+"""The commands of docs/securing.md and docs/cluster.md, as typed.
+
+Each machine has its own network, host name, /etc and /var/lib, and no way out.  `ssh` enters those namespaces, and `systemctl`
+runs the server.  Any failure to set that up ends the test before the guide begins.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from harness import SOURCE, Skip, build_dir, equal, main, seconds, server_binary, test
+
+CLIENTS = Path(os.environ.get("NATSD_CLIENTS_DIR") or Path(build_dir(), "clients")).absolute()
+TOOLS = {
+	"ssh": '''pid=$(cat "$WORLD/$1/pid"); shift
+		exec nsenter -t "$pid" -n -m -u sh -c "$*"''',
+	"systemctl": '''home=$WORLD/$(uname -n)
+		if [ -s "$home/server" ]; then
+			kill -INT "$(cat "$home/server")"
+			flock "$home/running" rm "$home/server"
+		fi
+		[ "$1" = restart ] || exit 0
+		cd /var/lib/natsd
+		log=$(mktemp "$home/log.XXXX")
+		setsid -f flock -o "$home/running" sh -c 'echo $$ >"$0"; exec "$SERVER" -c /etc/natsd.conf' "$home/server" </dev/null >"$log" 2>&1
+		until grep -q 'Server is ready' "$log"; do sleep 0.1; done''',
+	"nats-server": 'exec "$SERVER" "$@"',
+}
+MACHINES = """
+ip link add switch type bridge
+ip link set switch up
+for i in $(seq $1); do
+	home=$WORLD/n$i
+	unshare -n -m -u sh -ec 'mount --bind $0/etc /etc; mount --bind $0/lib /var/lib; hostname ${0##*/}; echo $$ >$0/pid
+		exec sleep infinity' "$home" &
+	until [ -s "$home/pid" ]; do sleep 0.05; done
+	ip link add port$i master switch up type veth peer name eth0 netns "$(cat "$home/pid")"
+	ssh n$i "ip link set lo up && ip address add 192.0.2.$i/24 dev eth0 && ip link set eth0 up"
+done
+ssh n1 bash -ex "$WORLD/guide"
+for i in $(seq $1); do ssh n$i systemctl stop natsd; done
+"""
+ISOLATED = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc"]
+
+
+def commands(page):
+	"""bash -e ignores the status of a command after "!"."""
+	text = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", Path(SOURCE, "docs", page).read_text()))
+	return re.sub(r"(?m)^(! .*)", r"\1 || exit 1", text)
+
+
+def make_machine(home, count):
+	(home / "lib/natsd").mkdir(parents=True)
+	(home / "etc/ssl").mkdir(parents=True)
+	for name in "ld.so.cache", "ssl/openssl.cnf":
+		shutil.copy(Path("/etc", name), home / "etc" / name)
+	(home / "etc/passwd").write_text("root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n")
+	(home / "etc/group").write_text("root:x:0:\nnogroup:x:65534:\n_natsjs:x:998:\n")
+	(home / "etc/hosts").write_text("".join(f"192.0.2.{i} n{i}\n" for i in range(1, count + 1)))
+
+
+def install_tools(folder):
+	folder.mkdir()
+	(folder / "nats").symlink_to(CLIENTS / "nats")
+	for name, script in TOOLS.items():
+		(folder / name).write_text(f"#!/bin/sh -e\n{script}\n")
+		(folder / name).chmod(0o755)
+
+
+def follow(page, count):
+	probe = "ip link add switch type bridge && ip link add port type veth peer name eth0 && curl -V && openssl version"
+	if os.geteuid() != 0 or subprocess.run([*ISOLATED, "sh", "-c", probe], capture_output=True, check=False).returncode != 0:
+		raise Skip("needs root, ip, curl and network namespaces")
+	if not (CLIENTS / "nats").exists():
+		raise Skip("the nats client is not installed")
+	with tempfile.TemporaryDirectory() as folder:
+		world = Path(folder)
+		install_tools(world / "bin")
+		for i in range(1, count + 1):
+			make_machine(world / f"n{i}", count)
+		(world / "guide").write_text(commands(page))
+		env = {key: value for key, value in os.environ.items() if key.endswith("SAN_OPTIONS")} | {
+			"PATH": f"{world}/bin:/usr/sbin:/usr/bin", "WORLD": folder, "HOME": folder, "SERVER": os.path.abspath(server_binary()),
+			"NATS_TIMEOUT": f"{seconds(30)}s"}
+		with open(world / "output", "w") as output:
+			status = subprocess.run([*ISOLATED, "timeout", str(seconds(120)), "sh", "-ec", MACHINES, "sh", str(count)], env=env,
+			                        stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False).returncode
+		logs = [path.read_text() for path in sorted(world.glob("n*/log.*"))]
+		equal(status, 0, "".join(log[-1500:] for log in logs) + (world / "output").read_text()[-3000:])
+		equal(re.findall(r".*(?:is back, life|Sanitizer|\[FTL\]).*", "".join(logs)), [], "crashes")
+
+
+@test(server=False, natsd_only=True)
+def securing_a_server():
+	follow("securing.md", 1)
+
+
+@test(server=False, natsd_only=True)
+def a_cluster_on_three_machines():
+	follow("cluster.md", 3)
+
+
+main()
