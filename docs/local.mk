@@ -1,9 +1,10 @@
-EXTRA_DIST += CONTRIBUTING.md
+EXTRA_DIST += CONTRIBUTING.md docs/fit-links
 
 dist_doc_DATA = \
 	NEWS.md \
 	SECURITY.md \
 	docs/accounts.md \
+	docs/cluster.md \
 	docs/consumers.md \
 	docs/differences.md \
 	docs/gateways.md \
@@ -14,11 +15,13 @@ dist_doc_DATA = \
 	docs/monitoring.md \
 	docs/mqtt.md \
 	docs/openbsd.md \
+	docs/options.md \
 	docs/performance.md \
 	docs/performance.svg \
 	docs/rate-limits.md \
 	docs/replication.md \
 	docs/routes.md \
+	docs/securing.md \
 	docs/status.png \
 	docs/storage.md \
 	docs/troubleshooting.md

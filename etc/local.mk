@@ -2,6 +2,7 @@ EXTRA_DIST += etc/natsd.conf etc/cluster.conf
 
 # An example that explains itself; an existing configuration is never replaced.
 install-data-hook:
+	$(srcdir)/docs/fit-links $(DESTDIR)$(docdir)
 	cd $(DESTDIR)$(mandir)/man8 && rm -f nats-server.8 && $(LN_S) natsd-supervisor.8 nats-server.8
 	$(MKDIR_P) $(DESTDIR)$(sysconfdir)
 	test -f $(DESTDIR)$(sysconfdir)/natsd.conf || \

@@ -23,6 +23,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/version.h"
 #include "common/crypto/library.h"
 #include "common/disk/store_home.h"
 #include "natsd-js/tool/import.h"
@@ -201,7 +202,8 @@ print_usage(FILE *to)
 	    "       natsd-store origin <store_dir>\n"
 	    "       natsd-store [-k key_file]... dump <store_dir> <account> <stream>\n"
 	    "       natsd-store [-k key_file]... import <store_dir> [--into <store_dir>]\n"
-	    "                   [--cipher aes|chacha] [--replicated]\n");
+	    "                   [--cipher aes|chacha] [--replicated]\n"
+	    "       natsd-store -v\n");
 }
 
 static int
@@ -215,6 +217,15 @@ static int
 help(void)
 {
 	print_usage(stdout);
+	return (EXIT_SUCCESS);
+}
+
+static int
+version(void)
+{
+	printf("natsd: v%s\n", PACKAGE_VERSION);
+	if (version_commit[0] != '\0')
+		printf("commit: %s\n", version_commit);
 	return (EXIT_SUCCESS);
 }
 
@@ -328,16 +339,18 @@ main(int argc, char *argv[])
 {
 	static const struct option flags[] = { { "into", required_argument, NULL, 'i' },
 		{ "cipher", required_argument, NULL, 'c' }, { "replicated", no_argument, NULL, 'r' },
-		{ "help", no_argument, NULL, 'h' }, { NULL, 0, NULL, 0 } };
+		{ "help", no_argument, NULL, 'h' }, { "version", no_argument, NULL, 'v' }, { NULL, 0, NULL, 0 } };
 	static struct tool_keys keys;
 	struct import_request rq = { .keys = &keys };
 	const char *cipher = NULL;
 	int flag;
 
 	crypto_begin();
-	while ((flag = getopt_long(argc, argv, "hk:", flags, NULL)) != -1)
+	while ((flag = getopt_long(argc, argv, "hk:v", flags, NULL)) != -1)
 		if (flag == 'h')
 			return (help());
+		else if (flag == 'v')
+			return (version());
 		else if (flag == 'i')
 			rq.into = optarg;
 		else if (flag == 'r')

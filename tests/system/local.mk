@@ -43,6 +43,7 @@ SYSTEM_TESTS = \
 	tests/system/access/auth.py \
 	tests/system/access/preauth.py \
 	tests/system/core/websocket.py \
+	tests/system/clients/guides.py \
 	tests/system/clients/official.py \
 	tests/system/kills/random_kills.py \
 	tests/system/core/capabilities.py \

@@ -27,7 +27,10 @@ TOOLS = {
 		cd /var/lib/natsd
 		log=$(mktemp "$home/log.XXXX")
 		setsid -f flock -o "$home/running" sh -c 'echo $$ >"$0"; exec "$SERVER" -c /etc/natsd.conf' "$home/server" </dev/null >"$log" 2>&1
-		until grep -q 'Server is ready' "$log"; do sleep 0.1; done''',
+		until grep -q 'Server is ready' "$log"; do
+			if grep -q '^nats-server: \\|FTL' "$log"; then exit 1; fi
+			sleep 0.1
+		done''',
 	"nats-server": 'exec "$SERVER" "$@"',
 }
 MACHINES = """
@@ -44,6 +47,7 @@ done
 ssh n1 bash -ex "$WORLD/guide"
 for i in $(seq $1); do ssh n$i systemctl stop natsd; done
 """
+USERS = {"root": 0, "_natsd": 991, "_natsjs": 992, "_natsraft": 993, "_natskeep": 994, "_natslookup": 995}
 ISOLATED = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc"]
 
 
@@ -58,8 +62,8 @@ def make_machine(home, count):
 	(home / "etc/ssl").mkdir(parents=True)
 	for name in "ld.so.cache", "ssl/openssl.cnf":
 		shutil.copy(Path("/etc", name), home / "etc" / name)
-	(home / "etc/passwd").write_text("root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n")
-	(home / "etc/group").write_text("root:x:0:\nnogroup:x:65534:\n_natsjs:x:998:\n")
+	(home / "etc/passwd").write_text("".join(f"{name}:x:{uid}:{uid}::/:/bin/sh\n" for name, uid in USERS.items()))
+	(home / "etc/group").write_text("".join(f"{name}:x:{uid}:\n" for name, uid in USERS.items()))
 	(home / "etc/hosts").write_text("".join(f"192.0.2.{i} n{i}\n" for i in range(1, count + 1)))
 
 
