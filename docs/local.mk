@@ -29,13 +29,16 @@ dist_doc_DATA = \
 internalsdir = $(docdir)/internals
 dist_internals_DATA = \
 	docs/internals/architecture.md \
+	docs/internals/budgets.md \
 	docs/internals/frames.md \
 	docs/internals/front.md \
 	docs/internals/js.md \
 	docs/internals/links.md \
 	docs/internals/mqtt.md \
 	docs/internals/raft.md \
+	docs/internals/replication-rules.md \
 	docs/internals/replication.md \
+	docs/internals/storage-rules.md \
 	docs/internals/store.md \
 	docs/internals/write-once.md \
 	docs/internals/supervisor.md

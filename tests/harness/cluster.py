@@ -3,7 +3,7 @@
 An asset is named "S" (a stream), "S.C" (a consumer) or META.  NATSD_SEED repeats the random choices.
 
 A calm cluster must answer each request at the first attempt.  Requests are repeated only while the test has disturbed
-it, since an election or a lost server may lose them (docs/replication.md).  Nodes and sessions report the faults and
+it, since an election or a lost server may lose them (docs/internals/replication-rules.md).  Nodes and sessions report the faults and
 moves that they cause; for any other fault a test calls Cluster.disturb().
 """
 

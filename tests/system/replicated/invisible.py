@@ -2,7 +2,7 @@
 """Restarts, new leaders, scaling, moves, absent followers and backups change nothing that a client sees.
 
 A random script is played on an undisturbed single server, and again with its events.  After each step the
-replies, the deliveries and the state of every replica must be equal.  docs/replication.md lists what an event
+replies, the deliveries and the state of every replica must be equal.  docs/internals/replication-rules.md lists what an event
 may change; the scripts avoid that.
 
 NATSD_SEEDS runs so many seeds from NATSD_SEED on, in place of the fixed scripts; a failing one is then shrunk,

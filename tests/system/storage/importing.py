@@ -281,6 +281,7 @@ def an_import_is_not_continued_from_a_changed_source():
 
 @test(server=False, natsd_only=True)
 def help_is_no_error():
+	true(tool("-v").stdout.startswith("natsd: v"), "-v names no version")
 	done = tool("--help")
 	equal((done.returncode, done.stdout.startswith("usage: ")), (0, True))
 

@@ -44,7 +44,7 @@ expect(const struct bulk *b, const struct reply *r, const char *path, uint64_t v
 	    r->packet->subject.p, path, reply_number(r, path), value);
 }
 
-/* Replaced messages are counted while an unreadable block holds up their removal (docs/storage.md). */
+/* Replaced messages are counted while an unreadable block holds up their removal (docs/internals/storage-rules.md). */
 static void
 await_removals(const struct bulk *b)
 {

@@ -95,7 +95,7 @@ kill_server(struct fault *f)
 	start_again(f);
 }
 
-/* A consumer without peers delivers before its commit is synced (docs/storage.md), which a failing disk delays. */
+/* A consumer without peers delivers before its commit is synced (docs/internals/storage-rules.md), which a failing disk delays. */
 static void
 doubt_deliveries(const struct server *server)
 {
