@@ -36,6 +36,44 @@ static const struct {
 
 /* ---- the verdict ---- */
 
+static struct peers
+other_members(const struct replica *r)
+{
+	struct peers members = group_peers(&r->group, PEER_MEMBER);
+
+	peers_remove(&members, r->cluster->self);
+	return (members);
+}
+
+static bool
+is_in_contact(const struct replica *r, uint64_t peer)
+{
+	return ((group_peer(&r->group, peer)->state & PEER_LIVE) != 0 ||
+	    (!group_is_elected(&r->group) && node_is_in_contact(r->cluster, peer)));
+}
+
+/* Without a majority it goes on waiting, since the member that returns may be reconciled. */
+static bool
+is_last_resort(const struct replica *r)
+{
+	const struct group *g = &r->group;
+	struct peers others = other_members(r);
+	unsigned present = 1;
+
+	if (g->status.leader != 0 || g->js->now - g->leader_changed_at < LAST_RESORT_NS)
+		return (false);
+	PEERS_FOREACH(id, &others) {
+		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+
+		if (!is_in_contact(r, id))
+			continue;
+		if (report.state < FITNESS_LOG_FAILS && !report.unreconciled)
+			return (false);
+		present++;
+	}
+	return (present >= g->status.quorum);
+}
+
 /* An observer is elected only to pass its log on. */
 bool
 fitness_may_lead(const struct replica *r)
@@ -45,7 +83,7 @@ fitness_may_lead(const struct replica *r)
 	if (replica_rules(r)->candidacy != CANDIDACY_LAST_RESORT)
 		return (replica_rules(r)->candidacy == CANDIDACY_FULL);
 	return ((group_is_elected(g) && !g->observer) || (g->status.size == 1 && !(g->status.state & GROUP_LEARNER)) ||
-	    (g->status.leader == 0 && g->js->now - g->leader_changed_at >= LAST_RESORT_NS));
+	    is_last_resort(r));
 }
 
 static struct verdict
@@ -173,15 +211,6 @@ fitness_take_report(struct request *rq, void *cluster)
 		keep_report(a, &report);
 }
 
-static struct peers
-other_members(const struct replica *r)
-{
-	struct peers members = group_peers(&r->group, PEER_MEMBER);
-
-	peers_remove(&members, r->cluster->self);
-	return (members);
-}
-
 /* The state of a nats-server or an earlier release takes the place of its report. */
 static void
 take_polled_state(struct request *rq, void *replica)
@@ -264,13 +293,6 @@ has_better_copy(const struct replica *copy, uint64_t peer)
 		return (!report.lost_removals); /* only a follower can learn them again */
 	losses = loss_match_now(copy->stream->stored, report.losses);
 	return (losses.offers > losses.needs);
-}
-
-static bool
-is_in_contact(const struct replica *r, uint64_t peer)
-{
-	return ((group_peer(&r->group, peer)->state & PEER_LIVE) != 0 ||
-	    (!group_is_elected(&r->group) && node_is_in_contact(r->cluster, peer)));
 }
 
 /* Until natsd-raft has named the members, one of them is taken to be better. */
