@@ -89,6 +89,9 @@ void
 dial_staple_prepare(SSL_CTX *ctx)
 {
 	SSL_CTX_set_keylog_callback(ctx, on_secret);
+#ifdef SSL_OP_NO_TX_CERTIFICATE_COMPRESSION /* OpenSSL 3.2 */
+	SSL_CTX_set_options(ctx, SSL_OP_NO_TX_CERTIFICATE_COMPRESSION);
+#endif
 }
 
 struct dial_staple *
@@ -282,21 +285,44 @@ make_flight(struct dial_staple *d, SSL *ssl, struct str staple, struct buf *out)
 	return (ok);
 }
 
+/* The new records take the nonces of OpenSSL's, so none of those may have left, and nothing else may stand among them. */
+static bool
+is_whole_flight(const struct dial_staple *d, struct rd records)
+{
+	size_t content_n = 0;
+
+	while (rd_left(&records) > 0) {
+		uint8_t type = rd_u8(&records);
+		size_t n;
+
+		(void)read_number(&records, 2);
+		n = TLS_RECORD_HEAD + read_vector(&records, 2).n;
+		if (type != SSL3_RT_APPLICATION_DATA || n <= TLS_SEALED_EXTRA)
+			return (false);
+		content_n += n - TLS_SEALED_EXTRA;
+	}
+	return (d->certificate_at != 0 && content_n == d->transcript.len - d->certificate_at);
+}
+
 int
 dial_staple_apply(struct dial_staple *d, SSL *ssl, struct buf *out, size_t flight_at, struct err *e)
 {
-	size_t n;
+	size_t n, end = out->len;
 	void *staple;
-	bool ok;
+	bool whole, ok;
 
-	if (SSL_version(ssl) != TLS1_3_VERSION || !d->wanted || d->scheme == 0 || out->len < flight_at + CHANGE_CIPHER_BYTES ||
-	    (staple = tls_context_staple_copy(ssl, &n)) == NULL)
+	if (SSL_version(ssl) != TLS1_3_VERSION || !d->wanted || d->scheme == 0 || (staple = tls_context_staple_copy(ssl, &n)) == NULL)
 		return (0);
-	out->len = flight_at + (out->data[flight_at] == SSL3_RT_CHANGE_CIPHER_SPEC ? CHANGE_CIPHER_BYTES : 0);
-	ok = make_flight(d, ssl, (struct str){ staple, n }, out);
+	out->len = flight_at;
+	if (end - flight_at >= CHANGE_CIPHER_BYTES && out->data[flight_at] == SSL3_RT_CHANGE_CIPHER_SPEC)
+		out->len += CHANGE_CIPHER_BYTES;
+	whole = is_whole_flight(d, rd_of(out->data + out->len, end - out->len));
+	ok = whole && make_flight(d, ssl, (struct str){ staple, n }, out);
 	OPENSSL_free(staple);
 	if (ok)
 		return (0);
 	out->len = flight_at;
+	if (!whole)
+		return (err_set(e, "tls: cannot send the OCSP staple: the end of the handshake has an unexpected form"));
 	return (tls_library_error(e, "tls: cannot send the OCSP staple"));
 }

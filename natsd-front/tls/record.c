@@ -48,6 +48,7 @@ begin_record(EVP_CIPHER_CTX *ctx, const struct tls_secret *s, uint8_t number)
 		ok = EVP_EncryptInit(ctx, cipher, key, iv) == 1;
 	}
 	explicit_bzero(key, sizeof(key));
+	explicit_bzero(iv, sizeof(iv));
 	return (ok);
 }
 

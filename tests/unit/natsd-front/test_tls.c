@@ -471,6 +471,72 @@ START_TEST(test_damaged_certificate_request)
 }
 END_TEST
 
+static SSL *
+demanding_server(void)
+{
+	SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());
+	SSL *ssl = SSL_new(ctx);
+
+	SSL_CTX_free(ctx);
+	ck_assert_int_eq(SSL_use_cert_and_key(ssl, ca.cert, ca.key, NULL, 1), 1);
+	SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+	SSL_set_bio(ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+	SSL_set_accept_state(ssl);
+	return (ssl);
+}
+
+/* Leaves OpenSSL's last flight in `out`.  No OpenSSL server asks for a staple, so the request is noted by hand. */
+static void
+dial_until_last_flight(struct tls *t, struct buf *out)
+{
+	static const char request[] = "\x0d\0\0\x07" "\0" "\0\x04" "\0\x05\0\0";
+	SSL *server = demanding_server();
+	uint8_t reply[8192];
+
+	ck_assert_int_eq(tls_handshake(t, out, NULL), TLS_MORE);
+	BIO_write(SSL_get_rbio(server), out->data, (int)out->len);
+	out->len = 0;
+	ck_assert_int_eq(SSL_do_handshake(server), -1);
+	t->io.in = reply;
+	t->io.in_n = (size_t)BIO_read(SSL_get_wbio(server), reply, sizeof(reply)) - 1;
+	ck_assert_int_eq(tls_handshake(t, out, NULL), TLS_MORE);
+	dial_staple_note(t->dial_staple, false, (struct str){ request, sizeof(request) - 1 });
+	t->io.in_n = 1;
+	t->io.out = out;
+	ck_assert_int_eq(SSL_do_handshake(t->ssl), 1);
+	t->io.in = NULL;
+	SSL_free(server);
+}
+
+/* _i records have left: ChangeCipherSpec, Certificate, CertificateVerify, Finished.  Only the first has no nonce. */
+START_TEST(test_flight_is_replaced_only_while_unsent)
+{
+	struct options o = { 0 };
+	struct buf out = BUF_INIT(65536);
+	struct err e = { .text = "" };
+	struct tls_context *context;
+	size_t sent = 0, before;
+	struct tls *t;
+
+	change_tls = NULL;
+	with_tls(&o);
+	o.tls->insecure = true;
+	ck_assert_ptr_nonnull(context = tls_context_new(o.tls, &e));
+	ck_assert_int_eq(tls_context_staple(context, 0, STR("a staple that outweighs the two record heads that are saved, and any signature")), 0);
+	ck_assert_ptr_nonnull(t = tls_new(context, TLS_DIAL));
+	dial_until_last_flight(t, &out);
+	before = out.len;
+	for (int i = 0; i < _i; i++)
+		sent += TLS_RECORD_HEAD + ((size_t)out.data[sent + 3] << 8 | out.data[sent + 4]);
+	ck_assert_int_eq(dial_staple_apply(t->dial_staple, t->ssl, &out, sent, &e), _i < 2 ? 0 : -1);
+	ck_assert(_i < 2 ? out.len > before : out.len == sent);
+	buf_free(&out);
+	tls_free(t, NULL);
+	tls_context_release(context);
+	tls_options_free(o.tls);
+}
+END_TEST
+
 static void
 make_pairs(void)
 {
@@ -503,6 +569,7 @@ UNIT_MAIN("tls",
     tcase_add_test(tc, test_no_renegotiation);
     tcase_add_test(tc, test_many_at_once);
     tcase_add_test(tc, test_damaged_certificate_request);
+    tcase_add_loop_test(tc, test_flight_is_replaced_only_while_unsent, 0, 5);
     tcase_add_test(tc, test_bio);
     tcase_add_test(tc, test_rate);
     tcase_add_test(tc, test_looks);)
