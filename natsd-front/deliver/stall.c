@@ -18,6 +18,7 @@ struct hold {
 	struct mono since;
 	uint64_t messages, bytes; /* that have met a receiver above the gate */
 	uint32_t pauses;	  /* its part of the publisher's conn->holds; 0: not announced yet */
+	uint32_t sharers;	  /* publishers that waited for its receiver when it began, itself included; 0: not counted yet */
 };
 
 /* ---- the publisher's worker ---- */
@@ -200,12 +201,22 @@ between(int64_t least, int64_t n, int64_t most)
 static struct mono
 deadline(const struct settings *s, const struct hold *h, const struct conn *receiver)
 {
-	int64_t bytes = between(0, (int64_t)h->bytes, (int64_t)(s->max_pending - s->stall_gate));
+	int64_t bytes = between(0, (int64_t)(h->bytes * h->sharers), (int64_t)(s->max_pending - s->stall_gate));
 	int64_t by_messages = (int64_t)h->messages * MESSAGE_NS;
 	int64_t longest = between(between(0, by_messages, READ_NS), bytes * READ_NS / WORKER_READ_BYTES, INT64_MAX);
 	int64_t shortest = between(0, by_messages, longest);
 
 	return (mono_add_ns(h->since, between(shortest, mono_diff_ns(stuck_at(receiver), h->since), longest)));
+}
+
+static uint32_t
+count_waiting(const struct worker *w, size_t nholds, const struct conn *receiver)
+{
+	uint32_t n = 0;
+
+	for (size_t i = 0; receiver != NULL && i < nholds; i++)
+		n += gated_receiver(w, &w->holds[i]) == receiver;
+	return (n);
 }
 
 /* False: the hold is over. */
@@ -234,8 +245,11 @@ stall_run(struct worker *w)
 	size_t kept = 0;
 
 	w->holds_due = (struct mono){ 0 };
-	for (size_t i = 0; i < w->nholds; i++)
-		if (keep(w, &w->holds[i]))
-			w->holds[kept++] = w->holds[i];
+	for (struct hold *h = w->holds; h < w->holds + w->nholds; h++) {
+		if (h->sharers == 0)
+			h->sharers = 1 + count_waiting(w, kept, gated_receiver(w, h));
+		if (keep(w, h))
+			w->holds[kept++] = *h;
+	}
 	w->nholds = kept;
 }

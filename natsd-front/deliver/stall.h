@@ -5,7 +5,8 @@
  * stall gate, that worker puts a hold on the publisher, wherever the publisher is.  The hold ends when the receiver is below
  * the gate or gone, and otherwise after a time that grows with the messages that caused it:
  *
- *	the receiver's socket takes bytes	10 ms for each 64 KiB, which is what nats-server allows small messages
+ *	the receiver's socket takes bytes	10 ms for each 64 KiB, which is what nats-server allows small messages,
+ *						times the number of publishers that wait for it
  *	it has taken none for a second		no more than 2 ms for each message
  *
  * A hold takes time to reach another worker, so the bytes that clients have on their way to one worker are counted.  A

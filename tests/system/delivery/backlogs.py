@@ -4,7 +4,7 @@
 import re
 
 import readers
-from harness import LONG, Server, add, becomes, build, main, test, true
+from harness import LONG, Server, Skip, add, becomes, build, main, test, true
 from harness.leaves import listener, raw_leaf
 from harness.topology import Cluster, login
 from harness.web import page
@@ -30,6 +30,14 @@ add("steady_reader_of_large_messages", lambda workers: steady_reader(workers, MI
 add("steady_reader_of_many_publishers_and_subjects",
     lambda workers: steady_reader(workers, MIB, 64 * MIB, 100e6, 3, 64, "max_pending: 16MB"),
     workers=(1, 8), server=False, natsd_only=True)
+
+
+@test(workers=(1,), server=False, natsd_only=True)
+def publishers_share_the_pace_of_a_steady_reader(workers):
+	"""Each is slower than the reader while it is held.  Across workers their bursts may not fit into max_pending."""
+	if not LONG:
+		raise Skip("only in the long form")
+	steady_reader(workers, 60000, 160 * MIB, 25e6, 16)
 
 
 @test(workers=(1, 8), http=True, config="write_deadline: 120s\ndebug: true", natsd_only=True)
