@@ -7,7 +7,7 @@
 #include "natsd-raft/core/raft_priv.h"
 
 #define ASK_AGAIN_MS 900 /* just under the period of the heartbeats that prompt it */
-#define UNSYNCED_PART 4u /* of the memory budget may wait for the disk */
+#define UNSYNCED_PART 8u /* of the memory budget may wait for the disk */
 #define UNSYNCED_LEAST ((uint64_t)8 << 20)
 
 static struct str

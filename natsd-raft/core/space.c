@@ -2,8 +2,9 @@
  * Flow control by credit.  A log shrinks only when its owner has applied entries and enough copies are complete.
  *
  * The server has one budget of memory and one of disk space for all logs.  From each, a log gets as *credit* what the
- * others leave, and at least an equal share.  So all logs together stay below twice the budget, and one that cannot
- * shrink does not stop the others.  A log beyond its credit is *overfull*:
+ * others leave, and at least an equal share, so one that cannot shrink does not stop the others.  Of memory it gets twice
+ * what they leave: many busy logs then take about the budget, a single one twice that, and all together less than three times.
+ * A log beyond its credit is *overfull*:
  *
  *	its owner	is asked for a snapshot;
  *	a follower	tells its leader, and ignores entries before the resource itself runs out;
@@ -34,11 +35,21 @@ raft_budget(const struct raft_host *h)
 }
 
 static uint64_t
+left_by_others(const struct raft *g, uint64_t budget)
+{
+	return (budget - MIN(g->host->log_bytes - g->log.bytes, budget));
+}
+
+static uint64_t
 credit(const struct raft *g, uint64_t budget)
 {
-	uint64_t others = g->host->log_bytes - g->log.bytes, share = budget / MAX(g->host->groups.count, 1);
+	return (MAX(left_by_others(g, budget), MAX(budget / MAX(g->host->groups.count, 1), SHARE_LEAST)));
+}
 
-	return (MAX(budget - MIN(others, budget), MAX(share, SHARE_LEAST)));
+static uint64_t
+memory_credit(const struct raft *g)
+{
+	return (MAX(credit(g, g->host->memory_budget), 2 * left_by_others(g, g->host->memory_budget)));
 }
 
 static enum raft_resource
@@ -46,7 +57,7 @@ exceeded_by(const struct raft *g, uint64_t bytes)
 {
 	if (!g->mode.in_memory && bytes > credit(g, disk_budget(g->host)))
 		return (RESOURCE_DISK);
-	return (bytes > MIN(credit(g, g->host->memory_budget), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
+	return (bytes > MIN(memory_credit(g), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
 }
 
 enum raft_resource
@@ -65,10 +76,9 @@ space_is_half_used(const struct raft *g)
 static bool
 is_short_of_memory(const struct raft *g)
 {
-	const struct raft_host *h = g->host;
+	uint64_t budget = g->host->memory_budget, most = budget + left_by_others(g, budget) + budget / 2;
 
-	return (g->log.bytes > RAFT_LOG_LIMIT ||
-	    (g->log.bytes > credit(g, h->memory_budget) && h->log_bytes > h->memory_budget + h->memory_budget / 2));
+	return (g->log.bytes > RAFT_LOG_LIMIT || (g->log.bytes > memory_credit(g) && g->host->log_bytes > most));
 }
 
 /* The free space does not show what is still to be written, and commits may leave half of a segment unused. */

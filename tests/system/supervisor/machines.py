@@ -250,7 +250,7 @@ def raft_logs_follow_the_memory_limit():
 		js = c.connect(leader)
 		replies = (js.publish("s.a", "x" * 200000) for _ in range(60))
 		equal(next((r["error"]["err_code"] for r in replies if "error" in r), None), 10023)
-		true(log_bytes() > 8 << 20, "refused too early")
+		true(log_bytes() > 8 << 20, f"refused too early, at {log_bytes()} bytes")
 		reload(late, late.text)
 		wait_until(lambda: "error" not in js.publish("s.a"), "publishing again", 30, 0.1)
 		wait_until(lambda: log_bytes() < 1 << 20, "a compaction")
