@@ -192,9 +192,8 @@ def a_kill_during_the_rotation_loses_nothing(server):
 			server.kill()
 			server.start()
 		else:
-			pid = server.role("js")
 			server.signal_role("js", signal.SIGKILL)
-			server.role("js", other_than=pid)
+			server.wait_log("natsd-js is back")
 		becomes(lambda: rotation(server), "done", 60)
 		server.configure(settings(f"key: {new}"))
 		equal(run(server, "--signal", f"reload-wait={server.pid}"), (0, ""))
