@@ -14,6 +14,7 @@
 #define TIGHT_BLOCKS 4u
 #define CALM_MS 2000 /* for which the disk has had room before that is reported */
 #define EXPECT_MS 2000 /* for which new data waits for the space of a deletion */
+#define EVICTION_MS 20000 /* in which a slow machine frees evicted blocks and merges the index; that wait is repeated meanwhile */
 #define EXPECT_LEAST (1u << 20) /* bytes that are worth that wait */
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
@@ -528,7 +529,9 @@ store_answer_shortfall(struct store *store, bool removing)
 	struct space *x = &store->shared->owners[0]->commit->space;
 
 	x->shortfall = 0;
-	if (!removing)
+	if (removing)
+		x->evicted_until = mono_add_ms(mono_now(), EVICTION_MS);
+	else if (!mono_before(mono_now(), x->evicted_until))
 		return;
 	x->outlook = OUTLOOK_EXPECTED;
 	x->expects_until = mono_add_ms(mono_now(), EXPECT_MS);
