@@ -104,11 +104,30 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	return (s->log->status(s).expires_alone || !removal_may_succeed_later(s, &err) ? RESULT_OK : removal_await_disk(s));
 }
 
+static bool
+expires_unrecorded(struct js_stream *s)
+{
+	return (s->offline == NULL && lane_is_exhausted(s->lane) && stream_expiry_is_due(s->stored, s->js->wall) &&
+	    !stream_is_replicated(s) && s->log->status(s).expires_alone && tasks_admit_removal(s) && !tasks_block_limits(s) &&
+	    !s->news_full && s->frozen == 0);
+}
+
+static enum result
+expire_unrecorded(struct js_stream *s)
+{
+	struct err err;
+	enum result r = STORE_TRY(stream_expire_unrecorded(s->stored, s->js->wall, &err));
+
+	js_stream_changed(s);
+	return (is_unfinished(r) ? r : RESULT_OK);
+}
+
+/* The timers of an exhausted lane fire too while its journal fails. */
 static enum result
 expire_alone(struct js_stream *s)
 {
 	enum result result = js_stream_is_busy(s) || tasks_block_limits(s) ? WAIT_STREAM :
-	    markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall));
+	    expires_unrecorded(s) ? expire_unrecorded(s) : markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall));
 
 	js_stream_resume(s, &s->expiry, result);
 	return (result);
@@ -155,32 +174,19 @@ markers_catch_up(struct js_stream *s)
 
 /* ---- on an exhausted lane ---- */
 
-static bool
-expires_unrecorded(struct js_stream *s)
-{
-	return (s->offline == NULL && lane_is_exhausted(s->lane) && stream_expiry_is_due(s->stored, s->js->wall) &&
-	    !stream_is_replicated(s) && s->log->status(s).expires_alone && tasks_admit_removal(s) && !tasks_block_limits(s) &&
-	    !s->news_full && s->frozen == 0);
-}
-
 static void
 expire_exhausted(struct timer *timer)
 {
 	struct jetstream *js = OWNER_OF(timer, struct jetstream, exhausted_expiry);
 	struct js_account *a;
 	struct js_stream *s;
-	struct err err;
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams) {
-			enum result r;
-
 			if (!expires_unrecorded(s))
 				continue;
 			js_stream_at_work(s, WORK_TIMER);
-			r = STORE_TRY(stream_expire_unrecorded(s->stored, js->wall, &err));
-			js_stream_changed(s);
-			if (r == RESULT_AGAIN || steps_spent()) {
+			if (expire_unrecorded(s) == RESULT_AGAIN || steps_spent()) {
 				timer_advance(&js_memory_lane(js)->background, timer, js->now + 1);
 				return;
 			}

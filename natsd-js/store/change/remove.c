@@ -310,7 +310,6 @@ stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err 
 	return (p == NULL ? result : remove_recorded(s, p, first, last, err));
 }
 
-/* The first one, and the first after a cut, have a record: only a new point tells a later life that the index is outdated. */
 enum result
 stream_remove_unrecorded(struct stream *s, uint64_t seq, struct err *err)
 {
@@ -319,12 +318,24 @@ stream_remove_unrecorded(struct stream *s, uint64_t seq, struct err *err)
 	uint64_t done;
 
 	stream_before_change(s);
-	if ((!stream_has_unrecorded(s) || !s->point_moves || block_find(s, seq)->live == 1) &&
-	    (p = store_begin_exhausted(s, RANGE_BYTES, &result, err)) == NULL)
+	if (block_find(s, seq)->live == 1 && (p = store_begin_exhausted(s, RANGE_BYTES, &result, err)) == NULL)
 		return (result);
 	s->removal->unrecorded_count++;
+	s->removal->last_unrecorded = seq;
 	(void)store_cut_soon(s->store);
 	return (p != NULL ? remove_recorded(s, p, seq, seq, err) : result_of(stream_apply_remove(s, seq, seq, &done, err)));
+}
+
+void
+removals_record(struct store *store)
+{
+	enum result result;
+	uint8_t *p;
+
+	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+		if (stream_needs_record(s) && store_spares_last_segment(store) &&
+		    (p = store_begin_exhausted(s, RANGE_BYTES, &result, NULL)) != NULL)
+			put_range(s, p, s->removal->last_unrecorded, s->removal->last_unrecorded);
 }
 
 void

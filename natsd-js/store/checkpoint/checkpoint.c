@@ -16,6 +16,7 @@
 #include <sys/param.h>
 
 #include "natsd-js/store/block/large.h"
+#include "natsd-js/store/change/change.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/reclaim/reclaim.h"
@@ -86,6 +87,7 @@ cut_begin(struct store *store, struct mono now)
 	bool failing = store->cut_failed || store->commit->stuck_count > 0;
 	struct steps_held held = steps_hold();
 
+	removals_record(store);
 	store_submit(store);
 	journal_barrier(store->writer);
 	store_cut_begin(store, cut_one);

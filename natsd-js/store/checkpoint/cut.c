@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "natsd-js/store/change/change.h"
@@ -86,6 +87,11 @@ cut_stream(struct stream *s, struct err *err)
 {
 	struct stream_job *j;
 
+	if (stream_needs_record(s)) {
+		errno = ENOSPC;
+		err_sys(err, "journal");
+		return (NULL);
+	}
 	if (cut_mend(s, err) != 0)
 		return (NULL);
 	j = job_new(s, sizeof(*j));

@@ -45,6 +45,7 @@ struct store_commit {
  * removals and state.  NULL: *result says why. */
 uint8_t *store_begin(struct stream *, size_t n, bool data, enum result *, struct err *);
 uint8_t *store_begin_exhausted(struct stream *, size_t n, enum result *, struct err *); /* for a removal that nobody has admitted */
+bool store_spares_last_segment(const struct store *); /* A small record leaves it to the removal that makes room. */
 void store_end(struct stream *, enum store_journal, size_t n);
 void store_count_expiry(struct store *, size_t n); /* The record just ended removes messages by their TTL. */
 /* store_begin_delete - the same for the deletion of the stream, which no state of it refuses. */

@@ -164,9 +164,16 @@ store_admit_removal(struct store *store)
 }
 
 bool
+store_spares_last_segment(const struct store *store)
+{
+	return (journal_free_segments(store->journal) >= RESERVE_SEGMENTS ||
+	    journal_rest(store->journal) >= REST_LEAST + journal_staged(store->writer));
+}
+
+bool
 store_admits_small_removal(const struct store *store)
 {
-	return (journal_free_segments(store->journal) > 0 && journal_rest(store->journal) >= REST_LEAST + journal_staged(store->writer));
+	return (journal_free_segments(store->journal) > 0 && store_spares_last_segment(store));
 }
 
 /* The promise ends with the record, or the state that waits for room would take the rest of the journal. */

@@ -222,6 +222,8 @@ def keys_expire_when_the_journal_is_used_up():
 			js.stream()
 			js.consumer()
 			js.fill(20000)
+			js.stream("U")
+			js.store("u.a")
 			js.stream("T", allow_msg_ttl=True, subject_delete_marker_ttl=SECOND)
 			js.consumer(stream="T")
 			for first in range(0, 20000, 100):
@@ -233,6 +235,12 @@ def keys_expire_when_the_journal_is_used_up():
 			use_up_journal(server, js)
 			print(f"# {js.state('T')['messages']} keys are left")
 			is_as_expected(js)
+		crash(server)
+		fill(server)
+		server.start()
+		with JetStream(server) as js:
+			is_as_expected(js)
+			js.ask("STREAM.PURGE.U")  # takes the journal's last segment, unless that is gone already
 		crash(server)
 		fill(server)
 		server.start()
