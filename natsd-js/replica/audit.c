@@ -17,6 +17,7 @@
 
 #include "common/json/pick.h"
 #include "natsd-js/replica/replica.h"
+#include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/task.h"
 
 #define SLICE_BYTES	((uint64_t)1 << 20)
@@ -25,6 +26,7 @@
 #define FIRST_PASS_NS	(2 * NS_PER_S)
 #define PASS_NS		(3600 * NS_PER_S) /* between two passes */
 #define ASK_AGAIN_NS	(5 * NS_PER_S) /* a new leader does not answer at once */
+#define EVICTION_NS	(20 * NS_PER_MS) /* from a reply to the next question, while the leader has not evicted yet */
 #define GAPS_NS		10000 /* more for each message, since listing its gaps holds the leader's stream */
 #define CONFIRMATIONS	3u
 
@@ -40,6 +42,7 @@ struct audit {
 	int64_t room_at;      /* when a full follower asks again */
 	int64_t gaps_at;      /* and when it may ask for the gaps too */
 	uint64_t removed;     /* by the leader, when it last did */
+	enum { LEADER_EVICTS, LEADER_ASKED, LEADER_DECLINES } eviction; /* no reply in time declines too */
 };
 
 static uint64_t
@@ -77,6 +80,7 @@ audit_take_request(struct request *rq, void *replica)
 	uint64_t asker = pick_u64(body, "digest"); /* once it has seen a difference */
 	struct replica *r = replica;
 	struct json_out j;
+	bool evicts;
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
@@ -90,12 +94,14 @@ audit_take_request(struct request *rq, void *replica)
 	if (read_digest(r, first, last, &digest) != RESULT_OK ||
 	    (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
 		return;
+	evicts = overflow_evict_for_follower(r->stream, pick_u64(body, "evict_below"));
 	call_body_begin(r->cluster->js, &j);
 	json_ku64(&j, "digest", digest);
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
 	json_ku64(&j, "removed", count_removed(r->stream->stored));
 	json_ku64(&j, "messages", stream_messages(r->stream->stored));
 	json_ku64(&j, "applied", r->group.applied.index);
+	json_kbool_oe(&j, "evicts", evicts);
 	request_reply(rq, STR_NONE, call_body_end(&j));
 }
 
@@ -201,13 +207,35 @@ follow_gaps(struct replica *r, struct json_value leader)
 	group_wake(&r->group);
 }
 
+bool
+audit_leader_evicts(const struct js_stream *s)
+{
+	const struct replica *r = s->replica;
+
+	return (r->duty != DUTY_LEAD && r->group.known && r->log.audit != NULL && r->log.audit->eviction != LEADER_DECLINES);
+}
+
+void
+audit_ask_to_evict(struct js_stream *s)
+{
+	struct audit *a = s->replica->log.audit;
+
+	if (a->eviction == LEADER_EVICTS) /* otherwise the reply to the open question hastens the next one */
+		a->room_at = s->js->now;
+	replica_due(s->replica, a->room_at);
+}
+
 static void
 take_removals(struct request *rq, void *replica)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	struct js_stream *s = ((struct replica *)replica)->stream;
+	struct audit *a = s->replica->log.audit;
 	uint64_t below = MIN(pick_u64(body, "first_seq"), stream_last_seq(s->stored) + 1);
 
+	a->eviction = pick_bool(body, "evicts") ? LEADER_EVICTS : LEADER_DECLINES;
+	if (a->eviction == LEADER_EVICTS && stream_first_seq(s->stored) < s->eviction.below)
+		replica_due(replica, a->room_at = s->js->now + EVICTION_NS);
 	if (js_stream_is_busy(s) || !lane_admits_removal(s->lane))
 		return;
 	follow_gaps(replica, body);
@@ -225,12 +253,18 @@ static void
 ask_for_room(struct replica *r, struct audit *a, int64_t now)
 {
 	char subject[GROUP_NAME_MAX + 16];
+	struct json_out j;
 
 	if (now >= a->room_at) {
 		a->room_at = now + STEP_NS;
+		a->eviction = a->eviction == LEADER_EVICTS ? LEADER_ASKED : LEADER_DECLINES;
 		call_begin(&a->call, r->stream->js, take_removals, r);
 		(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
-		call_send(&a->call, str_of(subject), 0, STR("{\"first\":1,\"last\":1}"));
+		call_body_begin(r->cluster->js, &j);
+		json_ku64(&j, "first", 1);
+		json_ku64(&j, "last", 1);
+		json_ku64_oe(&j, "evict_below", r->stream->eviction.below);
+		call_send(&a->call, str_of(subject), 0, call_body_end(&j));
 	}
 	replica_due(r, a->room_at);
 }
@@ -263,6 +297,10 @@ audit_tend(struct replica *r)
 		a->at = earlier_of(a->at, now + STEP_NS);
 	if (r->duty == DUTY_LEAD)
 		return;
+	if (!store_is_full(r->stream->lane->store)) {
+		r->stream->eviction.below = MIN(r->stream->eviction.below, stream_first_seq(r->stream->stored));
+		a->eviction = LEADER_EVICTS;
+	}
 	if (store_is_full(r->stream->lane->store) || stream_fenced(r->stream->stored) != NULL) {
 		ask_for_room(r, a, now);
 	} else if (now < a->at) {

@@ -367,6 +367,8 @@ uint64_t catchup_lag(const struct replica *, uint64_t peer); /* messages still t
 
 void audit_tend(struct replica *);
 void audit_take_request(struct request *, void *replica);
+bool audit_leader_evicts(const struct js_stream *); /* These two are operations of struct stream_log_ops. */
+void audit_ask_to_evict(struct js_stream *);
 /* audit_slice_end - of the longest slice from `first` on whose digest may be asked for. */
 uint64_t audit_slice_end(const struct stream *, uint64_t first);
 uint64_t audit_slice_span(uint64_t messages, uint64_t bytes); /* its sequences, in a stream of that size */

@@ -15,6 +15,7 @@
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/message_get.h"
+#include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/stream_info.h"
@@ -45,6 +46,8 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 		return (result);
 	/* If all disks are full, the last leader has to store what it proposed, so that it can lead for the purge. */
 	copy.promised = r->group.leading || seq <= r->log.last_proposed;
+	if (!copy.promised && overflow_defers(s))
+		return (WAIT_ROOM);
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
 	bounded_reads_begin();
 	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM) && m->drawn.n == 0);

@@ -64,6 +64,7 @@ struct jetstream {
 	struct memos memos;		/* the same, for the next natsd-js */
 	_Atomic int64_t full_advised_at; /* when a full store was last reported */
 	_Atomic bool awaits_overflow;	 /* a message does (stream/overflow.h) */
+	bool space_was_returning;	 /* when that was last decided */
 
 	struct id_table endpoints, watches;
 	TAILQ_HEAD(, endpoint) endpoint_list; /* the oldest first */

@@ -190,11 +190,15 @@ bool store_awaits_space(const struct store *);
  * For a caller that can remove messages to make room.
  * store_shortfall - the bytes that a full store lacks.  0: space is expected, or it has got its answer since it last looked.
  * store_breathing_room - so many more let it work for a while.
- * store_answer_shortfall - true: messages are being removed, so store_awaits_space begins anew.
+ * store_answer_shortfall - true: space is on its way, so store_awaits_space holds until the next look.
+ * store_is_merging - a merge of the index takes space that it will give back.  Not while owners run on their threads.
+ * store_is_reclaiming - likewise: a checkpoint or compaction is about to free the space of removed messages.
  */
 uint64_t store_shortfall(const struct store *);
 uint64_t store_breathing_room(const struct store *);
-void store_answer_shortfall(struct store *, bool removing);
+void store_answer_shortfall(struct store *, bool returning);
+bool store_is_merging(const struct store *);
+bool store_is_reclaiming(struct store *);
 
 /* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
 uint64_t store_room(const struct store *);

@@ -56,6 +56,35 @@ stream_ids_are_stalled(const struct stream *s, struct mono since)
 	return (checkpoint_writes(s->store) && mono_before(s->store->checkpoint->sent_at, since) && stream_ids_wait(s));
 }
 
+bool
+store_is_merging(const struct store *any)
+{
+	for (unsigned i = 0; i < any->shared->count; i++)
+		if (store_sums_are_merging(any->shared->owners[i]) && !any->shared->owners[i]->cut_failed)
+			return (true);
+	return (false);
+}
+
+static bool
+reclaims(struct store *store)
+{
+	if (store->cut_failed)
+		return (false);
+	if (checkpoint_runs(store))
+		return (true);
+	STEPS_UNIT(compaction_request(store));
+	return (store->commit->space.wanted || store_has_files_to_delete(store) || (store->cut_wanted && store_is_dirty(store)));
+}
+
+bool
+store_is_reclaiming(struct store *any)
+{
+	for (unsigned i = any->shared->count; i-- > 0;) /* The first one lends the reserve to the others. */
+		if (reclaims(any->shared->owners[i]))
+			return (!journal_error(any->journal, NULL));
+	return (false);
+}
+
 void
 store_tend(struct store *store, struct mono now)
 {

@@ -57,6 +57,11 @@ struct stream_log_ops {
 	/* confirm_read - later replies wait until a majority has confirmed the leadership. */
 	void (*confirm_read)(struct js_stream *);
 
+	/* For a follower.  leader_evicts - it has a leader that takes requests for evictions (overflow.h).
+	 * ask_to_evict - the stream has a new one. */
+	bool (*leader_evicts)(const struct js_stream *);
+	void (*ask_to_evict)(struct js_stream *);
+
 	/* last_seq - with the messages of the proposals in flight.
 	 * touches - those proposals, or another leader, may change what the stream holds of this subject.
 	 * defers - the decision on this message depends on them, so its request has to wait with WAIT_PEER. */

@@ -66,21 +66,47 @@ all_demand(const struct jetstream *js)
 bool
 overflow_defers(const struct js_stream *s)
 {
-	if (!has_limit_on_disk(s) || !store_is_full(s->lane->store) || store_shortfall(s->lane->store) == 0)
+	if (!has_limit_on_disk(s) || !store_is_full(s->lane->store))
 		return (false);
+	if (store_shortfall(s->lane->store) == 0)
+		return (store_awaits_space(s->lane->store));
 	s->js->awaits_overflow = true;
 	return (true);
 }
 
 static bool
+discards_old(const struct js_stream *s)
+{
+	return (has_limit_on_disk(s) && !s->limits.discard_new);
+}
+
+static bool
+evicts_by_itself(const struct js_stream *s)
+{
+	struct log_status log = s->log->status(s);
+
+	return (log.leads && log.has_room && !s->standby);
+}
+
+static bool
+asks_leader(const struct js_stream *s)
+{
+	return (!s->log->status(s).leads && s->log->leader_evicts(s));
+}
+
+/* Its last eviction has not been applied yet, and will be. */
+static bool
+is_evicting(const struct js_stream *s)
+{
+	return (discards_old(s) && stream_first_seq(s->stored) < s->eviction.below &&
+	    (js_stream_is_busy(s) || log_is_in_flight(s->log->status(s), s->eviction.proposal) || asks_leader(s)));
+}
+
+static bool
 may_evict(const struct js_stream *s, double demand)
 {
-	struct log_status log;
-
-	if (!has_limit_on_disk(s) || s->limits.discard_new || demand < (double)admitted_room(s))
-		return (false);
-	log = s->log->status(s);
-	return (log.leads && log.has_room && !s->standby && !js_stream_is_busy(s));
+	return (discards_old(s) && demand >= (double)admitted_room(s) && !js_stream_is_busy(s) &&
+	    (evicts_by_itself(s) || asks_leader(s)));
 }
 
 /* What its messages can give back of the bytes by which it exceeds max_bytes. */
@@ -93,19 +119,53 @@ excess_of(const struct js_stream *s, double demand)
 }
 
 static void
-evict(struct js_stream *s, uint64_t bytes)
+track_eviction(struct js_stream *s, uint64_t below, const char *disk)
 {
-	struct proposal p = { .kind = PROPOSE_PURGE, .time = s->js->wall, .stream = s };
+	if (s->eviction.below == 0)
+		log_warn("stream " STREAM_FMT " removes old messages before it reaches max_bytes: they take more than that of %s, "
+		    "which is full", STREAM_ARG(s), disk);
+	s->eviction.below = below;
+	s->eviction.proposal = s->log->status(s).proposed;
+}
+
+static void
+purge_below(struct js_stream *s, uint64_t below, const char *disk)
+{
+	struct proposal p = { .kind = PROPOSE_PURGE, .time = s->js->wall, .stream = s, .purge.what.below = below };
 	struct api_failure why;
 
+	if (propose(&p, &why) == 0)
+		track_eviction(s, below, disk);
+}
+
+bool
+overflow_evict_for_follower(struct js_stream *s, uint64_t below)
+{
+	if (discards_old(s) && below > stream_first_seq(s->stored) && below <= stream_last_seq(s->stored) &&
+	    evicts_by_itself(s) && !is_evicting(s) && !js_stream_is_busy(s) && lane_has_room(s->lane, 0))
+		purge_below(s, below, "a follower's disk");
+	return (discards_old(s));
+}
+
+/* false: it has nothing to give. */
+static bool
+evict(struct js_stream *s, uint64_t bytes)
+{
+	uint64_t below;
+
 	bounded_reads_begin();
-	p.purge.what.below = stream_oldest_end(s->stored, bytes);
-	if (bounded_reads_end() || p.purge.what.below <= stream_first_seq(s->stored) || propose(&p, &why) != 0)
-		return;
-	if (!s->has_overflowed)
-		log_warn("stream " STREAM_FMT " removes old messages before it reaches max_bytes: they take more than that of the "
-		    "disk, which is full", STREAM_ARG(s));
-	s->has_overflowed = true;
+	below = stream_oldest_end(s->stored, bytes);
+	if (bounded_reads_end())
+		return (true);
+	if (below <= stream_first_seq(s->stored))
+		return (false);
+	if (asks_leader(s)) {
+		track_eviction(s, below, "the disk");
+		s->log->ask_to_evict(s);
+	} else {
+		purge_below(s, below, "the disk");
+	}
+	return (s->eviction.below == below);
 }
 
 static uint64_t
@@ -121,40 +181,69 @@ all_excess(const struct jetstream *js, double demand)
 	return (bytes);
 }
 
-static void
+/* false: none of them has evicted. */
+static bool
 evict_all(struct jetstream *js, double demand, uint64_t wanted)
 {
 	const struct js_account *a;
 	struct js_stream *s;
+	bool evicted = false;
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams) {
-			uint64_t bytes = wanted == 0 || steps_spent() ? 0 : excess_of(s, demand);
+			uint64_t bytes = wanted == 0 || (evicted && steps_spent()) ? 0 : excess_of(s, demand);
 
-			if (bytes == 0 || !lane_has_room(s->lane, 0))
+			if (bytes == 0 || !lane_has_room(s->lane, 0) || !evict(s, MIN(bytes, wanted)))
 				continue;
-			evict(s, MIN(bytes, wanted));
 			wanted -= MIN(bytes, wanted);
+			evicted = true;
 		}
+	return (evicted);
 }
 
-/* RESULT_NONE: evicting would not make room. */
+static bool
+any_is_evicting(const struct jetstream *js)
+{
+	const struct js_account *a;
+	const struct js_stream *s;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams)
+			if (is_evicting(s))
+				return (true);
+	return (false);
+}
+
+/* Other removals than evictions are not waited for, since their space may go to whatever has filled the disk. */
+static bool
+is_space_returning(const struct jetstream *js, struct store *store)
+{
+	bool evicting;
+
+	STEPS_UNIT(evicting = any_is_evicting(js));
+	return (evicting || store_is_merging(store) || (js->space_was_returning && store_is_reclaiming(store)));
+}
+
+/* RESULT_OK: the store should look again.  RESULT_NONE: evicting would not make room. */
 static enum result
 relieve(struct jetstream *js, struct lane *files)
 {
 	uint64_t shortfall = store_shortfall(files->store), excess;
+	bool is_outdated = js->space_was_returning; /* The look may have come before the last of that space. */
 	double demand;
 
 	if (shortfall == 0)
 		return (RESULT_NONE);
+	if ((js->space_was_returning = is_space_returning(js, files->store)) || is_outdated)
+		return (RESULT_OK);
 	STEPS_UNIT(demand = all_demand(js); excess = all_excess(js, demand));
 	if (excess < shortfall)
 		return (RESULT_NONE);
 	if (!lane_has_room(files, 0))
 		return (WAIT_ROOM);
 	steps_begin_slice();
-	evict_all(js, demand, shortfall + store_breathing_room(files->store));
-	return (RESULT_OK);
+	js->space_was_returning = evict_all(js, demand, shortfall + store_breathing_room(files->store));
+	return (js->space_was_returning ? RESULT_OK : RESULT_NONE);
 }
 
 void

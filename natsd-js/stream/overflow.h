@@ -7,6 +7,8 @@
  *
  * The disk does not say what has filled it.  So a stream stores the room that the volume had when it admitted its max_bytes, and
  * evicts only if the streams with limits outgrow that room by themselves.  Without that record, the room at the start counts.
+ *
+ * A follower decides by its own disk, and asks its leader to remove the messages on all replicas.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H
 #define NATSD_JS_STREAM_OVERFLOW_H
@@ -17,6 +19,10 @@
  * overflow_turn - decides, if a message waits. */
 bool overflow_defers(const struct js_stream *);
 void overflow_turn(struct jetstream *);
+
+/* overflow_evict_for_follower - a follower has asked for this.  It asks again until the messages are gone.
+ * false: that is in vain, since the stream evicts nothing. */
+bool overflow_evict_for_follower(struct js_stream *, uint64_t below);
 
 /* overflow_track_admission - the stream is new, or has a higher max_bytes. */
 void overflow_track_admission(struct js_stream *);

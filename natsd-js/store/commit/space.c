@@ -14,7 +14,6 @@
 #define TIGHT_BLOCKS 4u
 #define CALM_MS 2000 /* for which the disk has had room before that is reported */
 #define EXPECT_MS 2000 /* for which new data waits for the space of a deletion */
-#define EVICTION_MS 20000 /* in which a slow machine frees evicted blocks and merges the index; that wait is repeated meanwhile */
 #define EXPECT_LEAST (1u << 20) /* bytes that are worth that wait */
 #define SHARE 8u /* of what is free, at most */
 #define MARGIN_SEGMENTS 2u /* that the journal may still make */
@@ -292,6 +291,15 @@ space_count_message(struct store *store, uint64_t bytes)
 	store->commit->space.appended += bytes;
 }
 
+/* Between two looks.  The next one finds out how much is missing. */
+static void
+become_full(struct space *x)
+{
+	if (!x->full)
+		x->shortfall = 1;
+	x->full = true;
+}
+
 void
 store_glance_at_space(struct store *store, size_t bytes)
 {
@@ -304,7 +312,7 @@ store_glance_at_space(struct store *store, size_t bytes)
 		return;
 	x->glanced = x->appended;
 	if (free_space(store, &space) == 0 && space < need + (space_is_tight(store) ? 0 : journal_margin(first)))
-		first->commit->space.full = true;
+		become_full(&first->commit->space);
 }
 
 static uint64_t
@@ -483,7 +491,8 @@ space_landed(struct store *store, enum space_job what, uint64_t bytes, const str
 		return;
 	x->size = least(x->size, SPACE_RESERVE_SMALL);
 	x->wanted = false;
-	x->full |= !failed;
+	if (!failed)
+		become_full(x);
 	(void)store_cut_soon(store);
 }
 
@@ -524,17 +533,15 @@ store_breathing_room(const struct store *store)
 }
 
 void
-store_answer_shortfall(struct store *store, bool removing)
+store_answer_shortfall(struct store *store, bool returning)
 {
 	struct space *x = &store->shared->owners[0]->commit->space;
 
 	x->shortfall = 0;
-	if (removing)
-		x->evicted_until = mono_add_ms(mono_now(), EVICTION_MS);
-	else if (!mono_before(mono_now(), x->evicted_until))
+	if (!returning)
 		return;
 	x->outlook = OUTLOOK_EXPECTED;
-	x->expects_until = mono_add_ms(mono_now(), EXPECT_MS);
+	x->expects_until = x->look_at;
 }
 
 bool

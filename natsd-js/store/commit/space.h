@@ -58,8 +58,7 @@ struct space {
 	_Atomic uint64_t freed; /* bytes that all owners have deleted or purged, and that are not expected yet */
 	enum space_outlook outlook;
 	struct mono expects_until;
-	struct mono evicted_until; /* the space of the last early eviction may still be on its way */
-	uint64_t shortfall;  /* at the last look; 0 once it is answered */
+	_Atomic uint64_t shortfall; /* at the last look; 0 once it is answered */
 	bool overdrawn;	     /* less is free than what waits for its files */
 	bool resizing;	     /* a job changes the reserve, so `held` is out of date */
 	struct mono calm_at;

@@ -244,12 +244,12 @@ compaction_stage(struct store *store)
 }
 
 /* Without room for the copy of a block, the garbage would stay for good. */
-static void
-touch_sparse_streams(struct store *store)
+void
+compaction_request(struct store *store)
 {
 	bool has_room = space_allows(store, store->options.block_bytes);
 
-	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
+	for (struct stream *s = store->all; s != NULL && store->options.care_rate > 0; s = s->next_all) {
 		const struct block *b;
 
 		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || (b = sparsest(s, UINT32_MAX)) == NULL)
@@ -267,11 +267,10 @@ touch_sparse_streams(struct store *store)
 void
 compaction_tend(struct store *store, struct mono now)
 {
-	if (!space_is_tight(store) || store->options.care_rate == 0 || checkpoint_runs(store) ||
-	    mono_diff_ns(now, store->reclaim->tight_at) < 0)
+	if (!space_is_tight(store) || checkpoint_runs(store) || mono_diff_ns(now, store->reclaim->tight_at) < 0)
 		return;
 	store->reclaim->tight_at = mono_add_ms(now, TIGHT_MS);
-	STEPS_UNIT(touch_sparse_streams(store));
+	STEPS_UNIT(compaction_request(store));
 }
 
 void

@@ -277,6 +277,12 @@ sums_merge_bytes(struct sums *s)
 	return (s->merge_bytes);
 }
 
+bool
+sums_is_merging(struct sums *s)
+{
+	return (s->merging);
+}
+
 uint64_t
 sums_stream_bytes(struct sums *s, uint64_t uid)
 {
@@ -286,6 +292,7 @@ sums_stream_bytes(struct sums *s, uint64_t uid)
 	pthread_mutex_lock(&s->lock);
 	for (unsigned i = 0; i < s->runs.count; i++)
 		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
+	bytes += s->base == NULL ? 0 : base_file_bytes(s->base);
 	keys = sums_key_count(&s->runs);
 	if (chain_find(&chain, &s->runs, uid) == RESULT_OK)
 		for (unsigned i = 0; i < chain.count; i++)

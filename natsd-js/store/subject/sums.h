@@ -78,7 +78,7 @@ void sums_close(struct sums *);
 bool sums_worn(struct sums *);
 void sums_renew(struct sums *);
 
-/* sums_stream_bytes - about what the stream's keys take of the runs and of sums_merge_bytes, the void ones too. */
+/* sums_stream_bytes - about what the stream's keys take of the files and of sums_merge_bytes, the void ones too. */
 uint64_t sums_stream_bytes(struct sums *, uint64_t uid);
 
 enum result sums_point(struct sums *, uint64_t uid, struct sums_point *);
@@ -130,6 +130,8 @@ enum result sums_tidy(struct sums *);
 
 /* sums_merge_bytes - the room that it needs to drop its void keys, if those are most; otherwise 0.  Any thread. */
 uint64_t sums_merge_bytes(struct sums *);
+/* sums_is_merging - sums_tidy would give back space: that of an unfinished merge, or of void keys.  Any thread. */
+bool sums_is_merging(struct sums *);
 
 /*
  * sums_erase - after a write that has given the stream a point with a commit: the keys leave all files of the index,

@@ -42,7 +42,7 @@ struct sums_base {
 	struct disk *disk;
 	MDB_env *env;
 	int fd;
-	size_t page_bytes, bytes;
+	size_t page_bytes, bytes, published_bytes;
 	uint64_t head[WORDS_MAX];
 	struct base_view views[BASE_USERS];
 	void *watched; /* A mapping of the file that is never touched; it shows which pages are in memory. */
@@ -462,8 +462,15 @@ base_publish(struct sums_base *b)
 	for (unsigned i = 0; b->was_emptied && i < FILTER_WORDS; i++)
 		b->filter[i] = 0;
 	b->was_emptied = false;
-	if (used_bytes(b) > b->bytes)
+	b->published_bytes = used_bytes(b);
+	if (b->published_bytes > b->bytes)
 		watch_pages(b);
+}
+
+size_t
+base_file_bytes(const struct sums_base *b)
+{
+	return (b->published_bytes);
 }
 
 /* ---- opening ---- */

@@ -44,6 +44,7 @@ bool base_fits(struct sums_base *, const struct sums_batch *, unsigned n, size_t
 int base_write(struct sums_base *, const struct sums_batch *, unsigned n, struct err *);
 int base_empty(struct sums_base *, uint64_t run, struct err *);
 void base_publish(struct sums_base *);
+size_t base_file_bytes(const struct sums_base *); /* as of the last base_publish */
 
 /* The owner and the writer each read what was published through a *view*.  NULL is an empty view. */
 enum base_user { BASE_OWNER, BASE_WRITER, BASE_USERS };

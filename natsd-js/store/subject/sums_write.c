@@ -147,6 +147,8 @@ close_retired(struct sums *s, bool even_if_stuck)
 		run_close(r);
 	}
 	s->has_leftovers = w->retired != NULL || w->removal_count > 0;
+	/* The replaced runs have given their space back by now. */
+	s->merging = w->rest == 0 && (w->merge_count > 0 || (s->changed && s->merge_bytes > 0));
 }
 
 static void
@@ -263,6 +265,7 @@ begin_merge(struct sums *s, unsigned count)
 
 	if (count == 0 || w->merge_count == MERGES_MAX)
 		return;
+	s->merging = true;
 	w->plans[w->merge_count] = plan_of_newest(s, count, s->runs.list[0]->serial);
 	w->merges[w->merge_count] = merge_new(&s->folder, &w->reader, &w->plans[w->merge_count]);
 	if (w->merges[w->merge_count] != NULL)

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 
 from harness import add, becomes, equal, main, test, true
-from harness.cluster import frozen
+from harness.cluster import Cluster, frozen
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import contents, file_server, store_of
 from harness.volumes import fill_folder, volume
@@ -118,6 +118,55 @@ def small_messages_go_on_at_the_largest_limit(kind, count):
 for name, messages in ("plain", 500000), ("ids", 200000), ("subjects", 400000):
 	add(f"small_messages_go_on_at_the_largest_limit_{name}",
 	    lambda kind=name, count=messages: small_messages_go_on_at_the_largest_limit(kind, count), server=False, natsd_only=True)
+
+
+class UnevenCluster(Cluster):
+	def __init__(self, sizes):
+		super().__init__()
+		self.volumes = sizes
+
+	def create(self):
+		super().create()
+		for node, mib in zip(self.servers, self.volumes):
+			self.enter_context(volume(node.data, mib))
+
+
+@contextlib.contextmanager
+def overflowing_cluster(sizes):
+	"""The first server leads S."""
+	with UnevenCluster(sizes) as cluster:
+		cluster.js.stream(max_bytes=16 * MIB)
+		cluster.elect(cluster.servers[0])
+		yield cluster
+		for node in cluster.servers:
+			becomes(lambda node=node: health(node), {"status": "ok"})
+		true(any("removes old messages" in node.log() for node in cluster.servers), "nothing was evicted")
+		cluster.agreed_state()
+
+
+def small_messages_go_on_in_a_cluster(sizes):
+	with overflowing_cluster(sizes) as cluster:
+		send_small(cluster.js, 0, 400000, "subjects")
+		true(cluster.js.state()["bytes"] > 4 * MIB, "too little is left")
+
+
+for name, volumes in {"equal_volumes": (32, 32, 32), "smaller_followers": (200, 32, 32), "a_smaller_follower": (200, 200, 32),
+                      "a_smaller_leader": (32, 200, 200)}.items():
+	add(f"small_messages_go_on_with_{name}", lambda sizes=volumes: small_messages_go_on_in_a_cluster(sizes),
+	    server=False, natsd_only=True, long=True)
+
+
+@test(server=False, natsd_only=True)
+def smaller_followers_do_not_stop_their_stream():
+	"""Long subjects fill the index.  A leader refuses messages while followers are slow, so only progress is judged here."""
+	with overflowing_cluster((200, 32, 32)) as cluster, JetStream(cluster.servers[0], "A") as js:
+		inbox, numbers = js.listen(), itertools.count()
+
+		def stored_after_a_burst():
+			js.send("".join(f"PUB s.{next(numbers)}.{'x' * 200} {inbox.subject} 0\r\n\r\n" for _ in range(1000)))
+			return sum("error" not in reply.text for reply in inbox.take(1000)) > 0
+		while js.state()["last_seq"] < 80000:
+			becomes(stored_after_a_burst, True, what="a stored message")
 
 
 @test(server=False, natsd_only=True)
