@@ -201,6 +201,11 @@ class Server:
 				found[f"{program}/{n}"] = int((task / "schedstat").read_text().split()[0])
 		return found
 
+	def context_switches(self):
+		"""How often the present threads of all its processes have been scheduled."""
+		return sum(int((task / "schedstat").read_text().split()[2])
+		           for pid in self.pids for task in Path(f"/proc/{pid}/task").iterdir())
+
 	def memory_stream_bytes(self):
 		"""Of the memfd that natsd's supervisor holds, which no process maps."""
 		fds = "/proc/%d/fd/" % self.process.pid

@@ -7,7 +7,7 @@ Each workload is measured in up to three comparisons (--compare):
 	unsynced  neither syncs (natsd's Raft log always does)
 
 Every sample has new servers.  In a cluster the client connects to the leader in the first sample, and to
-each follower in the next two.  CPU is that of all processes of all servers.
+each follower in the next two.  CPU and context switches are those of all processes of all servers.
 
 The floor of a publish row is a bare loop that writes as many payloads as are in flight and syncs them, once
 for each replica.  With few small messages in flight, each round also takes one core round trip: that many requests
@@ -35,7 +35,8 @@ from server import Load, Server
 
 # The default comparison needs `rate` and `cpu` as ratios to nats-server, `floor` as a share of the floor's rate, and
 # at most `written` device bytes for a payload byte on each replica.  Either of `rate` and `floor` is enough.
-Workload = namedtuple("Workload", "title verb replicas payload window rate cpu floor written", defaults=(None, None))
+# `switches` is the most context switches for a message.
+Workload = namedtuple("Workload", "title verb replicas payload window rate cpu floor written switches", defaults=(None,) * 3)
 WORKLOADS = {
 	"r1-1000": Workload("R1 publish 128 B, 1,000 in flight", "put", 1, 128, 1000, 3, 0.33, 0.8),
 	"r1-16": Workload("R1 publish 128 B, 16 in flight", "put", 1, 128, 16, None, 0.6, 0.8),
@@ -45,7 +46,8 @@ WORKLOADS = {
 	"pull-200": Workload("R1 pull and ack, 200 a batch", "pull", 1, 128, 200, 2, 0.4),
 	"pull-1": Workload("R1 pull and ack, one a batch", "pull", 1, 128, 1, 1, 1),
 	"r3-1000": Workload("R3 publish 128 B, 1,000 in flight", "put", 3, 128, 1000, 2.5, 0.4),
-	"r3-1": Workload("R3 publish 128 B, one in flight", "put", 3, 128, 1, 0.7, 1, 0.8),
+	"r3-16": Workload("R3 publish 128 B, 16 in flight", "put", 3, 128, 16, 1, None),
+	"r3-1": Workload("R3 publish 128 B, one in flight", "put", 3, 128, 1, 0.7, 1, 0.8, switches=20),
 	"r3-4k": Workload("R3 publish 4 KiB, 256 in flight", "put", 3, 4096, 256, None, 0.7, 0.75, 1.3),
 	"r3-128k": Workload("R3 publish 128 KiB, 16 in flight", "put", 3, 131072, 16, None, 0.9, 0.75, 1.3),
 	"busy-r1": Workload(f"R1 put and info, one in flight beside {BUSY_LOOPS} busy loops", "busy", 1, 128, 1, 1, None),
@@ -73,6 +75,10 @@ def device_bytes():
 		return int(Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6]) * SECTOR
 	except FileNotFoundError:
 		return 0
+
+
+def context_switches(servers):
+	return sum(server.context_switches() for server in servers)
 
 
 def sync_rate(work):
@@ -147,7 +153,7 @@ class Workloads(JetStream):
 				client.ask(key(ops // 2 % BUSY_KEYS), "x" * work.payload)
 				client.ask(f"{API}.STREAM.INFO.S")
 				ops += 2
-			return {"ops_per_s": ops / elapsed, "cpu_ns": (cpu_ns(servers) - cpu) / ops, "written": 0}
+			return {"ops_per_s": ops / elapsed, "cpu_ns": (cpu_ns(servers) - cpu) / ops, "written": 0, "switches": 0}
 
 	def sample(self, work, kind, sync, number):
 		with self.servers(work, kind, sync) as servers:
@@ -161,11 +167,12 @@ class Workloads(JetStream):
 					load.go()
 			extent = ("-t", self.ms) if work.verb == "put" else ("-n", PULLED[work.window])
 			with self.load(work, entry, *extent) as load:
-				written, cpu = device_bytes(), cpu_ns(servers)
+				written, switches, cpu = device_bytes(), context_switches(servers), cpu_ns(servers)
 				got = load.go()
-				cpu = cpu_ns(servers) - cpu
+				cpu, switches = cpu_ns(servers) - cpu, context_switches(servers) - switches
 				written = device_bytes() - written
-			return {**got, "cpu_ns": cpu / got["ops"], "written": written / (got["ops"] * work.payload)}
+			return {**got, "cpu_ns": cpu / got["ops"], "switches": switches / got["ops"],
+			        "written": written / (got["ops"] * work.payload)}
 
 	def compare(self, work):
 		samples = {(kind, COMPARISONS[name][kind.name]): [] for name in self.comparisons for kind in self.bench.kinds}
@@ -196,6 +203,10 @@ class Workloads(JetStream):
 		else:
 			self.ratio_row(f"{name}, per second", rate, peer_rate, least=work.rate if default else 1)
 		self.ratio_row(f"{name}, CPU ns/op", natsd["cpu_ns"], peer.get("cpu_ns"), most=work.cpu if default else None)
+		if natsd["switches"]:
+			most = work.switches if default else None
+			self.table.row(f"{name}, context switches per message", "%.2f", natsd["switches"], peer.get("switches"),
+			               f"<={most}" if most else "-", most and natsd["switches"] <= most)
 		if natsd["written"]:
 			most = work.written * work.replicas if default and work.written else None
 			self.table.row(f"{name}, device bytes per payload byte", "%.2f", natsd["written"], peer.get("written"),
