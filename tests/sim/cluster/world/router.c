@@ -270,6 +270,9 @@ route_changed(unsigned from, unsigned to)
 	}
 	for (uint32_t account = 0; account < ACCOUNT_IDS && wanted; account++)
 		schedule_at(now(), pump, &nodes[from].lanes[to][account]);
+	/* The answer to what has left earlier may pass now, although the other direction has begun to hang. */
+	if (wanted && route_between(from, to)->stalls == 0)
+		nodes[to].cut_off_since = NEVER;
 	for (unsigned i = 0; i < SERVERS_MAX; i++)
 		nodes[i].cut_off_since = has_round_trip(i) ? NEVER : MIN(nodes[i].cut_off_since, now());
 }
