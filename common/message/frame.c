@@ -57,13 +57,14 @@ frame_may(enum role from, enum role to, uint16_t type, uint32_t len, struct err 
 
 /* ---- the tail ---- */
 
-enum tail_tag { TAIL_INGRESS = 1, TAIL_CID = 2, TAIL_CLIENT = 3, TAIL_TO = 4, TAIL_SERIAL = 5, TAIL_ARRIVED = 6 };
+enum tail_tag { TAIL_INGRESS = 1, TAIL_CID = 2, TAIL_CLIENT = 3, TAIL_TO = 4, TAIL_SERIAL = 5, TAIL_ARRIVED = 6,
+	TAIL_PINGED = 7 };
 
 #define TAIL_HEAD 4u
 #define TAIL_INGRESS_BYTES 24u
 #define TAIL_CID_BYTES 8u
 #define TAIL_SERIAL_BYTES 8u
-#define TAIL_ARRIVED_BYTES 8u
+#define TAIL_TIME_BYTES 8u
 
 static size_t
 tail_size(const struct frame_tail *tail)
@@ -83,7 +84,9 @@ tail_size(const struct frame_tail *tail)
 	if (tail->serial != 0)
 		n += TAIL_HEAD + TAIL_SERIAL_BYTES;
 	if (tail->arrived != 0)
-		n += TAIL_HEAD + TAIL_ARRIVED_BYTES;
+		n += TAIL_HEAD + TAIL_TIME_BYTES;
+	if (tail->pinged != 0)
+		n += TAIL_HEAD + TAIL_TIME_BYTES;
 	return (n);
 }
 
@@ -119,8 +122,12 @@ tail_encode(struct wr *out, const struct frame_tail *tail)
 		wr_u64(out, tail->serial);
 	}
 	if (tail->arrived != 0) {
-		tail_field(out, TAIL_ARRIVED, TAIL_ARRIVED_BYTES);
+		tail_field(out, TAIL_ARRIVED, TAIL_TIME_BYTES);
 		wr_u64(out, (uint64_t)tail->arrived);
+	}
+	if (tail->pinged != 0) {
+		tail_field(out, TAIL_PINGED, TAIL_TIME_BYTES);
+		wr_u64(out, (uint64_t)tail->pinged);
 	}
 }
 
@@ -152,6 +159,9 @@ tail_known(struct frame_tail *tail, uint8_t tag, struct str value)
 	case TAIL_ARRIVED:
 		tail->arrived = (int64_t)rd_u64(&in);
 		return (tail->arrived >= 0 ? rd_end(&in) : -1);
+	case TAIL_PINGED:
+		tail->pinged = (int64_t)rd_u64(&in);
+		return (tail->pinged >= 0 ? rd_end(&in) : -1);
 	default:
 		return (0); /* of a later build */
 	}

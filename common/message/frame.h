@@ -55,6 +55,9 @@ struct frame_tail {
 	uint64_t serial;   /* PUB: see FRAME_LANES; a dry run: its token; 0: none */
 	struct str to;	   /* PUB: who listens here gets it, and sees the frame's subject; STR_NONE: the same */
 	int64_t arrived;   /* MSG to natsd-js in a cluster: when the front took it, monotonic ns; 0: not said */
+	/* Monotonic ns; 0: not said.  Such a MSG from a route: the other server sent it later, since it had answered a PING
+	 * of that time.  PUB: the front is to ping each route that it has not pinged since. */
+	int64_t pinged;
 };
 
 struct frame_hello { /* first on every fresh ring and at the begin of every life */

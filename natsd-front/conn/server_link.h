@@ -8,6 +8,7 @@
 #ifndef FRONT_CONN_SERVER_LINK_H
 #define FRONT_CONN_SERVER_LINK_H
 
+#include "common/base/buf.h"
 #include "common/crypto/name_hash.h"
 #include "natsd-front/account/sub.h"
 
@@ -25,6 +26,8 @@ struct server_link {
 	struct conn *conn;
 	struct sub *outlet; /* receives the messages for the other server; NULL until link_open() */
 	bool pinging;	    /* until then, conn->ping_at is a deadline */
+	struct buf pings;   /* int64_t: the monotonic times of those that are unanswered */
+	int64_t pinged;	    /* of the last answered one, or of link_start_pings(): what is read now was sent later */
 
 	/* Set by the owner. */
 	struct link_timing timing;

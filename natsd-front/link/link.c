@@ -115,11 +115,23 @@ op_ping(void *ctx)
 	return (next(c));
 }
 
+static void
+note_answer(struct server_link *l)
+{
+	if (l->pings.len == 0)
+		return;
+	memcpy(&l->pinged, l->pings.data, sizeof(l->pinged));
+	buf_drop_front(&l->pings, sizeof(l->pinged));
+	if (l->pings.len == 0)
+		buf_free(&l->pings);
+}
+
 static enum parser_next
 op_pong(void *ctx)
 {
 	struct conn *c = ctx;
 
+	note_answer(c->link);
 	if (c->pings_out != 0)
 		c->rtt_ns = mono_diff_ns(mono_now(), c->rtt_from);
 	c->pings_out = 0;
@@ -212,16 +224,39 @@ void
 link_start_pings(struct server_link *l)
 {
 	l->pinging = true;
+	l->pinged = mono_now().ns;
 	l->conn->flags |= CONN_CONNECTED;
 	wake_in(l->conn, ping_interval(l) < NS_PER_S ? ping_interval(l) : NS_PER_S);
+}
+
+static struct mono
+send_ping(struct server_link *l)
+{
+	struct mono now = mono_now();
+
+	if (buf_add(&l->pings, &now.ns, sizeof(now.ns)) != 0)
+		conn_no_memory(l->conn, REASON_WRITE_ERROR, "a ping");
+	else
+		conn_put(l->conn, "PING\r\n", 6);
+	return (now);
 }
 
 void
 link_ping(struct server_link *l)
 {
-	conn_put(l->conn, "PING\r\n", 6);
 	l->conn->pings_out++;
-	l->conn->rtt_from = mono_now();
+	l->conn->rtt_from = send_ping(l);
+}
+
+void
+link_ping_since(struct server_link *l, int64_t time)
+{
+	int64_t last = l->pinged;
+
+	if (l->pings.len > 0)
+		memcpy(&last, l->pings.data + l->pings.len - sizeof(last), sizeof(last));
+	if (l->pinging && last < time)
+		(void)send_ping(l);
 }
 
 void
@@ -258,6 +293,7 @@ link_attach(struct server_link *l, const struct link_kind *kind, struct conn *c)
 
 	l->kind = kind;
 	l->conn = c;
+	l->pings = BUF_INIT(INT32_MAX);
 	c->link = l;
 	if (line_max < UINT32_MAX / LINE_FACTOR)
 		c->parser.line_max = line_max * LINE_FACTOR;
@@ -322,5 +358,6 @@ link_end(struct server_link *l, const char *host)
 		sub_retire(c->worker->shared->qsbr, l->outlet);
 		l->outlet = NULL;
 	}
+	buf_free(&l->pings);
 	c->link = NULL;
 }

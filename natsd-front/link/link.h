@@ -52,6 +52,7 @@ void link_end(struct server_link *, const char *host);
 void link_deadline(struct server_link *, int64_t ns);
 void link_start_pings(struct server_link *);
 void link_ping(struct server_link *); /* now */
+void link_ping_since(struct server_link *, int64_t time); /* unless one has left since; it does not count for ping_max */
 void link_ping_due(struct conn *);
 void link_count_slow(struct conn *); /* for conn_kind.slow */
 

@@ -74,6 +74,12 @@ outlet_towards(struct worker *w, const struct account *a, const char *prefix)
 	return (sh->gateways != NULL ? sh->links->gateway_hooks->outlet(sh->gateways, prefix) : HANDLE_NONE);
 }
 
+static void
+ping_routes(struct worker *w, int64_t time)
+{
+	cluster_ping(cluster_of(w), time);
+}
+
 static const struct worker_hooks hooks = {
 	.enter = turn_enter,
 	.drain = order_input,
@@ -83,6 +89,7 @@ static const struct worker_hooks hooks = {
 	.conns_changed = conns_event_due,
 	.tracked_request = latency_note_request,
 	.outlet_towards = outlet_towards,
+	.ping_routes = ping_routes,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
 	.delivery_denied = peer_tell_denial,

@@ -12,6 +12,7 @@
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/base/shown.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/own_msg.h"
@@ -220,16 +221,6 @@ peer_sent(struct worker *w, struct peer *p)
 		peers_look(w);
 }
 
-/* Whether this is a JetStream API request that can cause an audit event. */
-static bool
-is_audited(struct str subject)
-{
-	struct str verb = reserved_js_request(subject);
-
-	return (verb.n != 0 && !str_starts(verb, STR("CONSUMER.MSG.NEXT.")) &&
-	    !str_starts(verb, STR("DIRECT.GET.")));
-}
-
 /* It must not take effect long after its client has given up, so it is not kept for an absent role. */
 static bool
 is_api_request(const struct peer *p, struct str subject)
@@ -352,6 +343,8 @@ peer_take_msg(struct delivery *d, struct sub *s)
 	if (m->reply.n != 0 && str_starts(m->subject, STR("$JS.")) &&
 	    (m->reply_path != NULL || trie_has(s->account->trie, m->reply)))
 		f.flags |= FRAME_MSG_REPLY_HEARD;
+	if (is_timed && m->origin != NULL && m->origin->link->source == INTEREST_ROUTE)
+		f.tail.pinged = m->origin->link->pinged;
 	if (p->state != CTL_PEER_UP && m->source != MSG_FROM_JETSTREAM)
 		f.flags |= FRAME_MSG_KEPT;
 	if (d->several && str_starts(m->subject, STR("$JS.")))
@@ -360,7 +353,7 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		f.flags |= FRAME_MSG_LEAVES;
 	if (publisher != NULL) {
 		f.tail.cid = publisher->cid;
-		if (is_audited(m->subject))
+		if (peer_rules_audit(m->subject))
 			f.tail.client = client_event_requester(w,
 			    &(struct requester){ .conn = publisher, .details = true }, &p->scratch);
 	}
@@ -659,6 +652,8 @@ on_pub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 		return (err_set(e, "PUB in account %u, which does not exist", f.account));
 	if ((fresh = pub_is_new(w, p, &f, e)) < 0)
 		return (-1);
+	if (f.tail.pinged != 0)
+		w->hooks->ping_routes(w, f.tail.pinged);
 	if (!pub_may_go(p, &f)) {
 		log_debug("natsd-%s may not publish to " STR_FMT, role_name(p->role), STR_ARG(f.subject));
 		if (fresh)

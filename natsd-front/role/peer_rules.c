@@ -3,6 +3,7 @@
 #include <stddef.h>
 
 #include "common/message/account_table.h"
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/role/peer_rules.h"
 #include "natsd-front/worker/worker.h"
 
@@ -79,4 +80,13 @@ peer_rules_pub(unsigned role, uint32_t account, struct str subject, bool answer)
 		if (str_starts(subject, not_for_answers[i]))
 			return (false);
 	return (true);
+}
+
+bool
+peer_rules_audit(struct str subject)
+{
+	struct str verb = reserved_js_request(subject);
+
+	return (verb.n != 0 && !str_starts(verb, STR("CONSUMER.MSG.NEXT.")) &&
+	    !str_starts(verb, STR("DIRECT.GET.")));
 }

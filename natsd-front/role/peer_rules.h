@@ -24,4 +24,7 @@ peer_rules_withhold(struct str subject)
 	return (str_eq(subject, STR(ACCESS_CALLOUT_SUBJECT)));
 }
 
+/* peer_rules_audit - it is a JetStream API request that can cause an audit event, so natsd-js is told its client. */
+bool peer_rules_audit(struct str subject);
+
 #endif

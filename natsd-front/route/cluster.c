@@ -203,6 +203,17 @@ cluster_lame_duck(struct cluster *cl)
 }
 
 void
+cluster_ping(struct cluster *cl, int64_t time)
+{
+	struct route *r;
+
+	if (cl == NULL)
+		return;
+	LIST_FOREACH(r, &cl->routes, in_cluster)
+		link_ping_since(&r->link, time);
+}
+
+void
 cluster_stop(struct cluster *cl)
 {
 	if (cl != NULL)

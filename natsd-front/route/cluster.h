@@ -61,6 +61,7 @@ struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
 void cluster_reload(struct cluster *, const struct settings *old);
 void cluster_lame_duck(struct cluster *);
+void cluster_ping(struct cluster *, int64_t time); /* link_ping_since() for each route */
 void cluster_stop(struct cluster *);
 
 /* cluster_route_to - the route that carries the account; with NULL, any.  NULL: it is down. */

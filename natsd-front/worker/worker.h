@@ -91,6 +91,7 @@ struct worker_hooks {
 	void (*conns_changed)(struct worker *, struct account *);
 	void (*tracked_request)(struct worker *, struct str reply); /* import/latency.h */
 	struct handle (*outlet_towards)(struct worker *, const struct account *, const char *prefix); /* of that server */
+	void (*ping_routes)(struct worker *, int64_t time); /* cluster_ping() */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, const struct frame_status *);
 	void (*delivery_denied)(struct worker *, const struct account *, struct str reply); /* role/peer.h */

@@ -113,11 +113,16 @@ was_sent_before(const struct request *rq, int64_t time)
 	    node_local_time(rq->js->cluster, origin_of(rq), reading) < time);
 }
 
-/* A change belongs to the server that led when it was sent.  Only natsd tells that time. */
+/* A change belongs to the server that led when it was sent.  Only natsd tells that time; a route tells a bound.
+ * r NULL: it is for the meta leader. */
 static bool
-was_for_predecessor(const struct request *rq, int64_t since)
+was_for_predecessor(const struct request *rq, const struct replica *r)
 {
-	return (is_change(rq) && (request_predates(rq, since) || was_sent_before(rq, since) || repeats_was_served(rq)));
+	int64_t took_over_at = r != NULL ? r->took_over_at : rq->js->cluster->meta.took_over_at;
+	int64_t since = r != NULL ? r->leads_since : took_over_at;
+
+	return (is_change(rq) && (request_predates(rq, since) || request_may_predate(rq, took_over_at) ||
+	    was_sent_before(rq, since) || repeats_was_served(rq)));
 }
 
 /* Otherwise a deposed leader could refuse a change that its successor then runs. */
@@ -161,7 +166,7 @@ as_meta_leader(struct api_call *c, bool placing)
 		return (refuse_leaderless(c, &cl->meta));
 	if (!group_is_elected(&cl->meta))
 		return (stay_silent(c));
-	if (was_for_predecessor(c->rq, cl->meta.took_over_at))
+	if (was_for_predecessor(c->rq, NULL))
 		return (drop_stale(c));
 	if (!cl->leading || group_admit(&cl->meta, ADMIT_BULK) != RESULT_OK || tally_is_behind(cl) || (placing && !nodes_are_known(cl)))
 		return (wait_a_moment(c));
@@ -182,7 +187,7 @@ refuse_missing(struct api_call *c, const struct asset *a)
 
 	if (!cl->leading)
 		return (meta_is_leaderless(cl) ? refuse_leaderless(c, &cl->meta) : stay_silent(c));
-	if (was_for_predecessor(c->rq, cl->meta.took_over_at))
+	if (was_for_predecessor(c->rq, NULL))
 		return (drop_stale(c));
 	c->authority = &cl->meta;
 	if (api_check_call(c) != 0)
@@ -231,7 +236,7 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (refuse_later(c, API_CONSUMER_OFFLINE_REASON, r->consumer->offline));
 	if (r == NULL || r->duty != DUTY_LEAD)
 		return (as_follower(c, a, r, responder == ASSET_INFO));
-	if (was_for_predecessor(c->rq, r->leads_since))
+	if (was_for_predecessor(c->rq, r))
 		return (drop_stale(c));
 	c->authority = &r->group;
 	if (replica_has_log(r) && responder == ASSET_READER) {
@@ -303,7 +308,7 @@ cluster_is_responder(const struct api_call *c, enum responder responder)
 	else if (responder == ASSET_LEADER || responder == ASSET_READER || responder == ASSET_INFO)
 		a = call_asset(c, c->consumer);
 	if (a == NULL || a->applied == NULL)
-		return (cl->leading && !was_for_predecessor(c->rq, cl->meta.took_over_at));
+		return (cl->leading && !was_for_predecessor(c->rq, NULL));
 	r = asset_replica(a);
-	return (r != NULL && r->duty == DUTY_LEAD && !was_for_predecessor(c->rq, r->leads_since));
+	return (r != NULL && r->duty == DUTY_LEAD && !was_for_predecessor(c->rq, r));
 }

@@ -35,6 +35,8 @@ is_stale(const struct request *rq)
 	if (e->owner.stream == NULL)
 		return (false);
 	r = e->owner.consumer != NULL ? e->owner.consumer->replica : e->owner.stream->replica;
+	if (r != NULL && r->consumer == NULL && request_may_predate(rq, r->took_over_at))
+		return (true);
 	return (r != NULL && request_predates(rq, r->leads_since));
 }
 

@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdio.h>
 
 #include "natsd-js/replica/letters.h"
@@ -242,8 +244,8 @@ begin_term(struct replica *r, enum duty before)
 void
 replica_lead_from(struct replica *r, int64_t at)
 {
-	if (at > r->leads_since)
-		r->leads_since = at;
+	r->leads_since = MAX(r->leads_since, at);
+	r->took_over_at = MAX(r->took_over_at, r->group.took_over_at);
 }
 
 void

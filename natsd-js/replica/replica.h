@@ -142,6 +142,7 @@ struct replica {
 	enum step_down step_down;
 	int64_t resume_until;
 	int64_t leads_since; /* monotonic; see replica_lead_from */
+	int64_t took_over_at; /* its group's at that time, also once it has left the group */
 	struct stand_in stand_in;
 	bool parks;	    /* it is counted in its stream's `parking` */
 	bool confirmed;	    /* its assignment is known to have held after the server's start */

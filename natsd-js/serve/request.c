@@ -22,6 +22,12 @@ request_predates(const struct request *rq, int64_t leads_since)
 	return (rq->msg.tail.arrived < leads_since);
 }
 
+bool
+request_may_predate(const struct request *rq, int64_t took_over_at)
+{
+	return (rq->msg.tail.pinged != 0 && rq->msg.tail.pinged < took_over_at);
+}
+
 /* ---- replies ---- */
 
 void

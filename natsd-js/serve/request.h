@@ -105,6 +105,9 @@ struct lookup {
 /* request_predates - it reached this server before that time, at which its leadership began.  The leader before may
  * have served it, so it must have no effect. */
 bool request_predates(const struct request *, int64_t leads_since);
+
+/* request_may_predate - likewise, if its route has not yet answered the PING that follows each takeover of a group. */
+bool request_may_predate(const struct request *, int64_t took_over_at);
 void request_count_stale(const struct request *);
 
 /* request_reply - nothing happens without a reply subject.  request_status - "NATS/1.0 <status>". */

@@ -49,6 +49,7 @@ struct groups {
 	uint64_t window;		   /* committed bytes of a group that natsd-js may have unconsumed */
 	int64_t js_seen, statuses_at, contacts_at;
 	int64_t clock_base;
+	int64_t pinged;	 /* the latest takeover for which the front has pinged its routes */
 	uint64_t key_id; /* with which the store was opened */
 	int64_t disk_seen;    /* when the disk last was idle, or had got further ... */
 	uint64_t disk_synced; /* ... than this position */

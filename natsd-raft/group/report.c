@@ -235,6 +235,17 @@ deliver(struct groups *gs, struct group *g)
 	}
 }
 
+/* natsd-js drops what a route brings before its PONG.  The subject has no subscriber. */
+static void
+ping_routes(struct groups *gs, int64_t time)
+{
+	struct frame_pub pub = { .account = ACCOUNT_SYSTEM, .subject = STR("$NRG.PING"), .tail.pinged = time };
+	struct hub_link *front = hub_front(gs->hub, 0);
+
+	if (time > gs->pinged && front != NULL && hub_publish(front, &pub) == 0)
+		gs->pinged = time;
+}
+
 /* No other server has led between two consecutive terms.  A group that starts as the leader has kept its term. */
 static void
 note_election(struct groups *gs, struct group *g)
@@ -243,6 +254,7 @@ note_election(struct groups *gs, struct group *g)
 		return;
 	if (g->raft->term > g->led_term + 1 && g->reported.term != 0)
 		stored_of(g)->took_over_at = mono_now().ns;
+	ping_routes(gs, stored_of(g)->took_over_at);
 	if (g->led_term != g->raft->term)
 		gs->contacts_at = 0; /* natsd-js needs the other servers' clocks for its first requests */
 	g->led_term = g->raft->term;

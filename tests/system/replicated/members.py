@@ -173,10 +173,6 @@ def a_refused_deletion_does_not_run_on_a_later_leader():
 		near, leader, far = c.servers
 		script, publisher, operator = c.connect(near), c.connect(leader), c.connect(leader, "SYS")
 		c.elect(leader, META)
-		pulses = c.watch("$NRG.N.*.~.>", "SYS", on=far)  # they tell the servers each other's clocks
-		for _ in range(4):
-			while not pulses.next().payload.endswith(near.name.encode()):
-				pass
 		with c.holding(near, far):
 			equal(code(script.ask("STREAM.DELETE.S")), 10059)
 			publisher.stream()
@@ -186,6 +182,46 @@ def a_refused_deletion_does_not_run_on_a_later_leader():
 		far.wait_log("drops requests", timeout=PATIENCE)
 		c.recover()
 		has(c.js.state(), messages=5)
+
+
+@test(server=False, natsd_only=True)
+def a_late_request_is_known_by_the_clock_of_its_server():
+	"""The test holds a copy of the request back, as a gateway could."""
+	with Cluster() as c:
+		near, leader, far = c.servers
+		c.elect(leader, META)
+		requests = c.watch("$JS.API.STREAM.DELETE.S", "SYS", on=far)
+		equal(code(c.connect(near).ask("STREAM.DELETE.S")), 10059)
+		held = requests.next()
+		pulses = c.watch("$NRG.N.*.~.>", "SYS", on=far)  # they tell the servers each other's clocks
+		for _ in range(4):
+			while not pulses.next().payload.endswith(near.name.encode()):
+				pass
+		c.js.stream()
+		c.elect(far, META)
+		requests.js.post(held.subject, headers=held.headers, reply="late")
+		requests.js.round_trip()
+		far.wait_log("drops requests", timeout=PATIENCE)
+		has(c.js.state(), messages=0)
+
+
+@test(server=False, natsd_only=True)
+def a_publish_that_waits_on_a_route_is_stored_once():
+	with HoldingCluster(relayed=True) as c:
+		near, leader, far = c.servers
+		c.js.stream()
+		c.elect(leader, META, "S")
+		c.hosts()
+		copies = c.watch("s.a", on=far)  # the route carries one for this subscriber
+		publisher, operator = c.connect(near), c.connect(far)
+		with c.holding(near, far):
+			publisher.store("s.a", body="first")
+			eventually(lambda: operator.attempt("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": far.name}}) and
+			           operator.group().get("leader") == far.name, "the new leader")
+			stored = operator.state()["last_seq"]
+		equal(copies.next().text, "first")
+		c.recover()
+		equal(publisher.publish("s.b", "second")["seq"], stored + 1)
 
 
 @case(natsd_only=True)

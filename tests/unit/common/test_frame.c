@@ -13,7 +13,7 @@
 
 #define TAIL_FULL { .has_ingress = true, .ingress = { 0x1122334455667788, 9, 4096 },	\
 	.has_cid = true, .cid = 77, .client = STR("127.0.0.1:4711"), .to = STR("_INBOX.x"), \
-	.serial = 9 }
+	.serial = 9, .pinged = 11 }
 
 /* A full one and an empty one of each frame; the empty one is as short as the type can be. */
 static const struct frame_hello full_hello = { .life = 3, .tail = TAIL_FULL };
@@ -167,12 +167,12 @@ START_TEST(every_cut_is_refused)
 	uint8_t bytes[1024];
 	union any_frame any;
 	size_t n = encode(e, e->full, bytes, sizeof(bytes));
-	size_t serial = n - 12, to = serial - 4 - strlen("_INBOX.x");
+	size_t pinged = n - 12, serial = pinged - 12, to = serial - 4 - strlen("_INBOX.x");
 	size_t client = to - 4 - strlen("127.0.0.1:4711"), cid = client - 12;
 	size_t ingress = cid - 28;
 
 	for (size_t cut = 0; cut < n; cut++) {
-		bool whole = cut == serial || cut == to || cut == client || cut == cid ||
+		bool whole = cut == pinged || cut == serial || cut == to || cut == client || cut == cid ||
 		    cut == ingress;
 
 		ck_assert_int_eq(decode(e, bytes, cut, &any), whole ? 0 : -1);

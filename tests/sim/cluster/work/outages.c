@@ -260,16 +260,40 @@ flap_routes(struct fault *f)
 	}
 }
 
+static bool
+ignore_message(const struct subscription *s, const struct packet *m)
+{
+	(void)s;
+	(void)m;
+	return (true);
+}
+
+/* The far end gets a copy of each publish if it has any subscriber to the subject.  NULL: it has got none. */
+static const struct subscription *
+listen_at_far_end(struct fault *f)
+{
+	const struct subscription *s;
+
+	if (f->stream == NULL || !f->other->up || dice_percent(&f->dice, 50))
+		return (NULL);
+	s = router_subscribe(f->other->index, &(struct subscription){ .account = f->stream->account,
+	    .subject = str_of(text_of("%s.>", f->stream->name)), .take = ignore_message });
+	fiber_sleep(5 * MS);
+	return (s);
+}
+
 /* One route holds the requests of a server's clients until its far end has become their leader. */
 void
 late_route(struct fault *f)
 {
 	struct route *route = route_between(f->server->index, f->other->index);
+	const struct subscription *listener;
 	struct client *c;
 
 	announce(f, text_of("to %s", f->other->label));
 	if (dice_percent(&f->dice, 50) || !choose_stream(f, PUBLISHED))
 		announce_trouble(f, (struct trouble){ .servers = META_LEADER }, "and the meta leader");
+	listener = listen_at_far_end(f);
 	route->stalls++;
 	route_changed(f->server->index, f->other->index);
 	c = operator_of(f, f->stream == NULL ? FIRST_CLIENT_ACCOUNT : f->stream->account);
@@ -279,6 +303,8 @@ late_route(struct fault *f)
 	fiber_sleep(dice_scale(&f->dice, 100 * MS, 2 * SECONDS));
 	hand_over(f, f->other);
 	fiber_sleep(dice_scale(&f->dice, MS, 500 * MS));
+	if (listener != NULL)
+		router_unsubscribe(listener);
 	route->stalls--;
 	route_changed(f->server->index, f->other->index);
 }

@@ -116,8 +116,10 @@ pass_to_program(const struct subscription *s, const struct packet *m)
 		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (!p->program->seems_up && m->source != FROM_JS)
 		f.flags |= FRAME_MSG_KEPT;
-	if (p->program->role == ROLE_JS && cluster.servers > 1)
+	if (p->program->role == ROLE_JS && cluster.servers > 1) {
 		f.tail.arrived = now();
+		f.tail.pinged = m->source == FROM_ROUTE ? m->pinged : 0;
+	}
 	if (frame_send_msg(p->to, &f, NULL) != 0)
 		return (false);
 	(void)ring_out_flush(p->to);
@@ -445,6 +447,8 @@ on_pub(struct front *f, struct peer *p, struct rd *in)
 	need(frame_pub_decode(in, &pub) == 0 && pub.account < ACCOUNT_IDS, "take a PUB");
 	if (is_repeated(p, pub.tail.serial))
 		return;
+	if (pub.tail.pinged != 0)
+		router_ping(f->server->index);
 	m = (struct packet){ .account = pub.account, .subject = pub.subject, .reply = pub.reply,
 		.source = p->program->role == ROLE_JS ? FROM_JS : FROM_SYSTEM,
 		.headers = pub.headers, .payload = pub.payload, .to = pub.tail.to };

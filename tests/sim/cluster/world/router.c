@@ -12,13 +12,14 @@
 #define INTEREST_MAX 2048u
 #define MEMBERS_MAX 16u /* of queue groups that match one message */
 
-/* What travels on a route: a message, or else news of a subscription. */
+/* What travels on a route: a message, a PING or its PONG, or else news of a subscription. */
 struct transit {
 	STAILQ_ENTRY(transit) entry;
 	int64_t arrival;
 	struct packet *packet;
 	const struct subscription *subscription; /* with a packet: the queue member that is meant */
 	bool ends;
+	int64_t ping, pong; /* the time of the PING */
 };
 
 /* The traffic of one account in one direction. */
@@ -26,6 +27,7 @@ struct lane {
 	STAILQ_HEAD(, transit) queue;
 	unsigned from, to;
 	int64_t last_arrival;
+	int64_t pinged; /* by its receiver */
 };
 
 struct interest {
@@ -47,6 +49,7 @@ static struct dice dice;
 static int64_t usual_delay_ns;
 static void (*interest_changed)(unsigned server);
 
+static void send_on_route(unsigned from, unsigned to, uint32_t account, struct transit);
 static bool deliver(unsigned server, const struct packet *);
 static bool deliver_to_one(unsigned server, const struct packet *, const struct subscription **members, unsigned count);
 
@@ -145,16 +148,21 @@ router_has(unsigned server, uint32_t account, struct str subject, struct str que
 /* ---- routes ---- */
 
 static void
-arrive(unsigned server, const struct transit *t)
+arrive(struct lane *l, const struct transit *t)
 {
 	const struct subscription *members[MEMBERS_MAX];
 	const struct interest *in;
-	unsigned count = 0;
+	unsigned server = l->to, count = 0;
 
-	if (t->packet == NULL) {
+	if (t->ping != 0)
+		send_on_route(l->to, l->from, (uint32_t)(l - nodes[l->from].lanes[l->to]), (struct transit){ .pong = t->ping });
+	else if (t->pong != 0)
+		l->pinged = t->pong;
+	else if (t->packet == NULL)
 		(t->ends ? forget : learn)(server, t->subscription);
+	if (t->packet == NULL)
 		return;
-	}
+	t->packet->pinged = l->pinged;
 	if (t->subscription == NULL) {
 		(void)deliver(server, t->packet);
 		return;
@@ -190,7 +198,7 @@ pump(void *lane)
 	while (nodes[l->from].routes[l->to].stalls == 0 && (t = STAILQ_FIRST(&l->queue)) != NULL &&
 	    t->arrival <= now()) {
 		if (nodes[l->to].up)
-			arrive(l->to, t);
+			arrive(l, t);
 		drop_first(l);
 	}
 }
@@ -216,6 +224,7 @@ open_direction(unsigned from, unsigned to)
 	for (uint32_t account = 0; account < ACCOUNT_IDS; account++) {
 		const struct interest *in = &nodes[from].interest[account];
 
+		nodes[from].lanes[to][account].pinged = now();
 		for (unsigned i = 0; i < in->count; i++)
 			if (in->list[i]->server == from)
 				send_on_route(from, to, account,
@@ -394,6 +403,14 @@ bool
 router_publish(unsigned server, const struct packet *p)
 {
 	return (nodes[server].up && deliver(server, p));
+}
+
+void
+router_ping(unsigned server)
+{
+	for (unsigned other = 0; other < SERVERS_MAX; other++)
+		for (uint32_t account = 0; account < ACCOUNT_IDS && nodes[server].connected[other]; account++)
+			send_on_route(server, other, account, (struct transit){ .ping = now() });
 }
 
 void

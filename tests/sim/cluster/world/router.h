@@ -20,6 +20,7 @@ struct packet {
 	enum source source;
 	bool stays_local; /* it takes no route */
 	struct str subject, reply, headers, payload;
+	int64_t pinged;	  /* from a route: as in a frame's tail */
 	struct str to; /* decides who gets it; empty: the subject does */
 };
 
@@ -52,6 +53,9 @@ void router_unsubscribe(const struct subscription *);
 
 /* router_publish - false: the server knows of nobody who takes it. */
 bool router_publish(unsigned server, const struct packet *);
+
+/* router_ping - sends a PING on each route of the server. */
+void router_ping(unsigned server);
 
 /* router_has - whether the server knows of a subscription that matches the subject, or with `exact`
  * of one to just that subject in that queue group. */
