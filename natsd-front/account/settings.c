@@ -170,6 +170,7 @@ settings_limits(struct settings *s)
 	s->max_pending = o->max_pending < 0 ? 0 : (size_t)o->max_pending;
 	s->stall_gate = s->max_pending / 4 * 3;
 	s->stall_window = s->max_pending / 16;
+	s->stall_near = s->stall_gate - s->stall_window;
 	s->ring_weight = ring_weight(s->max_pending);
 	s->write_deadline_ns = o->write_deadline;
 	s->headers = !o->no_header_support;

@@ -68,6 +68,7 @@ struct settings {
 	size_t max_pending;	  /* bytes */
 	size_t stall_gate;	  /* bytes: producers wait above it */
 	size_t stall_window;	  /* bytes that clients may have on their way to one worker without waiting */
+	size_t stall_near;	  /* bytes: above it, a window no longer fits below the gate */
 	size_t ring_weight;	  /* room in a ring between workers for SETTINGS_RING_WEIGHT_ONE bytes on their way */
 	int64_t write_deadline_ns;
 	bool headers;

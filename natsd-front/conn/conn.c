@@ -433,6 +433,7 @@ conn_unregister(struct conn *c)
 	struct worker *w = c->worker;
 
 	opening_end(c);
+	conn_note_backlog(c);
 	if ((c->flags & CONN_SERVER) != 0) {
 		c->kind->end(c);
 		slots_remove(&w->server_conns, c->handle);

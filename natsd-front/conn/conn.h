@@ -77,6 +77,7 @@ enum conn_flag {
 	CONN_TRACED = 1u << 22,	   /* though others may not be (trace_this) */
 	CONN_LEFTOVER = 1u << 23,  /* its peer has closed, and its input waits (throttle.h) */
 	CONN_READY = 1u << 24,	   /* its event waits for spread_run_events */
+	CONN_NEAR_GATE = 1u << 25, /* above settings->stall_near, and counted in its worker's near_gate */
 	CONN_FLUSH_LAST = 1u << 28, /* in a turn, after the others */
 	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
 };
@@ -325,6 +326,16 @@ void conn_flush_dirty(struct worker *);
  * connection and its io_room.  conn_after_write - updates events, timers and lists. */
 int conn_write(struct conn *);
 void conn_after_write(struct conn *, int error);
+
+/* conn_class - a name by which other workers know a connection without following the pointer.  Neighbours in memory differ. */
+static inline unsigned
+conn_class(const struct conn *c)
+{
+	return ((unsigned)((uintptr_t)c / sizeof(*c) % WORKER_CONN_CLASSES));
+}
+
+/* conn_note_backlog - updates the flags by which publishers wait (deliver/stall.h).  A closing connection has neither. */
+void conn_note_backlog(struct conn *);
 
 /* conn_write_late - its write deadline passed. */
 void conn_write_late(struct conn *);

@@ -67,6 +67,33 @@ conn_slow_pending(struct conn *c)
 	conn_close(c, REASON_SLOW_PENDING);
 }
 
+static void
+count_near_gate(const struct conn *c, bool is_near)
+{
+	struct worker *w = c->worker;
+	unsigned class = conn_class(c);
+
+	if (is_near ? w->near_gate[class]++ == 0 : --w->near_gate[class] == 0)
+		atomic_fetch_xor(&w->shared->pub[w->index].near_gate, UINT64_C(1) << class);
+}
+
+void
+conn_note_backlog(struct conn *c)
+{
+	const struct settings *s = c->worker->settings;
+	bool was_near = (c->flags & CONN_NEAR_GATE) != 0;
+	size_t backlog = c->state == CONN_CLOSING ? 0 : c->out.pending;
+	bool is_near = backlog > s->stall_near;
+
+	c->flags &= ~(uint32_t)(CONN_NEAR_GATE | CONN_GATED);
+	if (is_near)
+		c->flags |= CONN_NEAR_GATE;
+	if (backlog > s->stall_gate)
+		c->flags |= CONN_GATED;
+	if (is_near != was_near)
+		count_near_gate(c, is_near);
+}
+
 /* More than the usual is waiting: write some now, look at the limits. */
 static void
 conn_much_waits(struct conn *c)
@@ -79,15 +106,15 @@ conn_much_waits(struct conn *c)
 	}
 	if (c->out.pending > max_pending(c) && c->state != CONN_CLOSING)
 		conn_slow_pending(c);
-	else if (c->out.pending > s->stall_gate)
-		c->flags |= CONN_GATED;
+	else if (c->out.pending > s->stall_near)
+		conn_note_backlog(c);
 }
 
 static void
 conn_more_waits(struct conn *c, size_t copied)
 {
 	const struct settings *s = c->worker->settings;
-	size_t soon = OUT_SOON < s->stall_gate ? OUT_SOON : s->stall_gate;
+	size_t soon = OUT_SOON < s->stall_near ? OUT_SOON : s->stall_near;
 
 	conn_mark_dirty(c);
 	if (c->out.pending > soon && !spread_defers_output(c, copied))
@@ -242,7 +269,7 @@ conn_write_failed(struct conn *c, int error)
 	}
 	if ((error == EPIPE || error == ECONNRESET) && throttle_write_failed(c)) {
 		conn_forget_output(c);
-		c->flags &= ~(uint32_t)CONN_GATED;
+		conn_note_backlog(c);
 		return;
 	}
 	conn_log(c, LOG_LVL_DEBUG, "Error flushing: %s", strerror(error));
@@ -297,8 +324,8 @@ conn_after_write(struct conn *c, int error)
 		conn_write_failed(c, error);
 		return;
 	}
-	if ((c->flags & CONN_GATED) != 0 && c->out.pending <= c->worker->settings->stall_gate)
-		c->flags &= ~(uint32_t)CONN_GATED;
+	if ((c->flags & CONN_NEAR_GATE) != 0)
+		conn_note_backlog(c);
 	if (!conn_unwritten(c)) {
 		conn_all_written(c);
 		return;

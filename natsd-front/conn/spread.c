@@ -156,7 +156,7 @@ spread_defers_output(const struct conn *c, size_t copied)
 	struct spread *s = c->worker->spread;
 
 	if (s == NULL || !may_lend_to_write(c) || c->waits_write || c->out.pending > DEFERRED_CONN_BYTES ||
-	    c->out.pending > c->worker->settings->stall_gate)
+	    c->out.pending > c->worker->settings->stall_near)
 		return (false);
 	s->deferred_bytes += copied;
 	return (s->deferred_bytes <= DEFERRED_TURN_BYTES);

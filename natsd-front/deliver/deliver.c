@@ -8,6 +8,7 @@
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/deliver/queue.h"
 #include "natsd-front/deliver/reply_paths.h"
+#include "natsd-front/deliver/stall.h"
 
 static bool
 is_here(const struct worker *w, const struct sub *s)
@@ -140,7 +141,7 @@ deliver_plain(struct delivery *d, const struct trie_result *r)
 		else if (s->kind != SUB_CONN)
 			taken |= deliver_inside(d, s);
 		else
-			fan_add(w->fan, s);
+			fan_add(w, s);
 	}
 	return (taken);
 }
@@ -308,8 +309,9 @@ fan_free(struct fan *f, unsigned nworkers)
 }
 
 bool
-fan_add(struct fan *f, struct sub *s)
+fan_add(struct worker *w, struct sub *s)
 {
+	struct fan *f = w->fan;
 	struct fan_list *l = &f->to[s->worker];
 
 	if (!sub_claim(s))
@@ -319,6 +321,7 @@ fan_add(struct fan *f, struct sub *s)
 		return (false);
 	}
 	l->at[l->n++] = s->handle;
+	stall_note_receiver(w, s);
 	f->remote++;
 	f->traits |= sub_traits(s);
 	return (true);

@@ -20,6 +20,7 @@
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/deliver/queue.h"
+#include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
 #define QUEUES_MAX 49152u /* bytes of names in one message; the receiver limits its lines */
@@ -129,6 +130,7 @@ choose(struct delivery *d, const struct sub *s)
 {
 	struct chosen c = { d->via, s->handle, sub_queue(s) };
 
+	stall_note_receiver(d->w, s);
 	if (buf_add(&d->w->fan->chosen, &c, sizeof(c)) == 0)
 		return (true);
 	delivery_lost(d->w, d->publisher);
@@ -232,6 +234,7 @@ deliver_to_outlet(struct worker *w, struct account *a, const struct msg *m, stru
 {
 	struct delivery d;
 
+	w->links[ROUTE_WORKER].receivers = UINT64_MAX; /* a handle does not show its connection */
 	delivery_begin(&d, w, a, m, publisher);
 	send_to(&d, outlet);
 	delivery_end(&d);

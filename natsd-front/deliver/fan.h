@@ -81,7 +81,7 @@ bool deliver_to_plain(struct delivery *, const struct trie_result *);
 bool deliver_to_queue(struct delivery *, const struct trie_result *, const struct trie_queue *); /* queue_offer() */
 
 /* fan_add, fan_add_queue - false: at its limit, or no memory (starved); nobody is added. */
-bool fan_add(struct fan *, struct sub *);
+bool fan_add(struct worker *, struct sub *);
 bool fan_add_queue(struct fan *, struct sub *);
 
 /* delivery_lost - no memory for somebody who should have got a message: its publisher, one of this worker's or

@@ -7,6 +7,7 @@
 #include "common/base/array.h"
 #include "common/base/sort.h"
 #include "common/subject/subject.h"
+#include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
 struct group {
@@ -87,6 +88,7 @@ offer_to(struct delivery *d, struct sub *s)
 		return (deliver_inside(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
 	if (s->worker == d->w->index)
 		return (deliver_here(d, s) ? OFFER_TAKEN : OFFER_REFUSED);
+	stall_note_receiver(d->w, s);
 	if (d->search == NULL)
 		return (fan_add_queue(d->w->fan, s) ? OFFER_AWAY : OFFER_REFUSED);
 	if (!sub_claim(s))

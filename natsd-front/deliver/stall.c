@@ -19,7 +19,25 @@ struct hold {
 	uint64_t messages, bytes; /* that have met a receiver above the gate */
 	uint32_t pauses;	  /* its part of the publisher's conn->holds; 0: not announced yet */
 	uint32_t sharers;	  /* publishers that waited for its receiver when it began, itself included; 0: not counted yet */
+	bool holds_itself;	  /* a publisher of this worker, which is paused for another one at the end of the turn */
 };
+
+/* Makes one if there is none.  NULL: no memory. */
+static struct hold *
+hold_of(struct worker *w, struct local_source publisher)
+{
+	for (size_t i = w->nholds; i-- > 0;) {
+		const struct local_source *held = &w->holds[i].publisher;
+
+		if (held->worker == publisher.worker && held->conn.slot == publisher.conn.slot &&
+		    held->conn.life == publisher.conn.life)
+			return (&w->holds[i]);
+	}
+	if (ARRAY_RESERVE(w->holds, w->holds_size, w->nholds + 1) != 0)
+		return (NULL);
+	w->holds[w->nholds] = (struct hold){ .publisher = publisher, .since = w->now };
+	return (&w->holds[w->nholds++]);
+}
 
 /* ---- the publisher's worker ---- */
 
@@ -69,23 +87,51 @@ stall_record(struct worker *w, const struct ring_rec *rec)
 	obey(w, (enum local_type)rec->type, &m);
 }
 
+/* It may finish its read, like a publisher on the receiver's worker: each part of a read would get a hold of its own. */
+static void
+pause_after_turn(const struct delivery *d)
+{
+	struct hold *h = hold_of(d->w, d->source);
+
+	if (h == NULL) {
+		pause_publisher(d->publisher);
+		return;
+	}
+	d->publisher->holds++;
+	h->holds_itself = true;
+}
+
+static void
+pause_unless_released(struct worker *w, struct hold *h)
+{
+	struct conn *c = slots_find(&w->conns, h->publisher.conn);
+
+	h->holds_itself = false;
+	if (c != NULL && c->holds != 0)
+		conn_pause(c, CONN_PAUSE_STALL, (struct mono){ 0 });
+}
+
+/* near_gate is read second: a receiver shows there before the bytes that took it so far leave on_their_way. */
 void
 stall_count_out(const struct delivery *d, unsigned to, struct local_msg *head)
 {
 	struct worker *w = d->w;
-	size_t before;
+	struct worker_public *there = &w->shared->pub[to];
+	size_t bytes = w->links[to].uncounted;
+	uint64_t receivers = w->links[to].receivers;
 
-	if (d->publisher == NULL || d->msg->source != MSG_FROM_CLIENT) {
-		w->links[to].uncounted = 0;
-		return;
-	}
-	head->counted = (uint32_t)w->links[to].uncounted;
 	w->links[to].uncounted = 0;
-	before = atomic_fetch_add(&w->shared->pub[to].on_their_way, head->counted);
-	if (before + head->counted > w->settings->stall_window) {
-		head->flags |= LOCAL_HELD;
+	w->links[to].receivers = 0;
+	if (d->publisher == NULL || d->msg->source != MSG_FROM_CLIENT)
+		return;
+	head->counted = (uint32_t)bytes;
+	if (atomic_fetch_add(&there->on_their_way, head->counted) + head->counted > w->settings->stall_window)
 		pause_publisher(d->publisher);
-	}
+	else if ((atomic_load(&there->near_gate) & receivers) != 0 && !w->settings->o.no_fast_producer_stall)
+		pause_after_turn(d);
+	else
+		return;
+	head->flags |= LOCAL_HELD;
 }
 
 /* ---- the receiver's worker ---- */
@@ -106,23 +152,6 @@ announce(struct worker *w, struct hold *h)
 {
 	if (h->pauses == 0 && tell(w, h->publisher, LOCAL_HOLD, (struct local_hold){ .pauses = 1 }))
 		h->pauses = 1;
-}
-
-/* Makes one if there is none.  NULL: no memory. */
-static struct hold *
-hold_of(struct worker *w, struct local_source publisher)
-{
-	for (size_t i = w->nholds; i-- > 0;) {
-		const struct local_source *held = &w->holds[i].publisher;
-
-		if (held->worker == publisher.worker && held->conn.slot == publisher.conn.slot &&
-		    held->conn.life == publisher.conn.life)
-			return (&w->holds[i]);
-	}
-	if (ARRAY_RESERVE(w->holds, w->holds_size, w->nholds + 1) != 0)
-		return (NULL);
-	w->holds[w->nholds] = (struct hold){ .publisher = publisher, .since = w->now };
-	return (&w->holds[w->nholds++]);
 }
 
 /* NULL: it is below the gate, or gone. */
@@ -246,6 +275,8 @@ stall_run(struct worker *w)
 
 	w->holds_due = (struct mono){ 0 };
 	for (struct hold *h = w->holds; h < w->holds + w->nholds; h++) {
+		if (h->holds_itself)
+			pause_unless_released(w, h);
 		if (h->sharers == 0)
 			h->sharers = 1 + count_waiting(w, kept, gated_receiver(w, h));
 		if (keep(w, h))

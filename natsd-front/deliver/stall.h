@@ -9,9 +9,14 @@
  *						times the number of publishers that wait for it
  *	it has taken none for a second		no more than 2 ms for each message
  *
- * A hold takes time to reach another worker, so the bytes that clients have on their way to one worker are counted.  A
- * publisher that takes them beyond a sixteenth of max_pending holds itself, and the receiving worker ends that hold like its own.
- * So a backlog does not depend on when either thread runs.
+ * A hold takes time to reach another worker, so a publisher also holds itself, and the receiving worker ends that hold like
+ * its own.  It does so
+ *
+ *	at once			when the bytes that all clients have on their way to that worker exceed the window
+ *	at the end of the turn	when it has sent to a receiver so near the gate that a window no longer fits below it
+ *
+ * So what is on its way unheld fits below the gate.  Beyond the gate a publisher gets one read or one large message before it
+ * waits, as on the receiver's own worker, whenever either thread runs.
  */
 #ifndef FRONT_STALL_H
 #define FRONT_STALL_H
@@ -23,9 +28,16 @@
 /* stall_publisher - the message has left this subscription's connection above the gate. */
 void stall_publisher(struct delivery *, struct sub *);
 
+/* stall_note_receiver - before a message is sent to the worker of this subscription, which is of a connection or a link. */
+static inline void
+stall_note_receiver(struct worker *w, const struct sub *s)
+{
+	w->links[s->worker].receivers |= UINT64_C(1) << conn_class(s->conn);
+}
+
 /*
  * stall_count_out - the record is about to go to that worker, and link->uncounted has reached a step.  Sets head->counted,
- *	and LOCAL_HELD if the publisher now waits.
+ *	and LOCAL_HELD if the publisher holds itself.
  * stall_count_in - the receiving worker has delivered a record whose head->counted is not 0.
  */
 void stall_count_out(const struct delivery *, unsigned to, struct local_msg *head);

@@ -228,6 +228,7 @@ struct link {
 	struct ring *from;
 	const struct blob *last_blob; /* for which a record has taken room; never followed */
 	size_t uncounted; /* bytes of messages that are not in the other worker's on_their_way */
+	uint64_t receivers; /* bits: conn_class() of the connections that those bytes are for */
 	bool trusts; /* messages went there whose receiver may turn out to be gone */
 	bool passed; /* likewise of another worker's publisher, passed on from here: the last one */
 	uint64_t passed_at; /* stands there in the ring, UINT64_MAX: somewhere in the list */

@@ -44,6 +44,7 @@ struct worker_public {
 	sem_t sit; /* its thread waits while another one runs the worker */
 	_Atomic int64_t slept_ns, asleep_since; /* its thread: in all; monotonic clock, 0: it does not */
 	_Atomic size_t on_their_way; /* bytes of clients' messages in the rings to it (deliver/stall.h) */
+	_Atomic uint64_t near_gate;  /* bits: conn_class() of its connections with CONN_NEAR_GATE */
 };
 
 #define SHARED_SELDOM 64u

@@ -27,6 +27,7 @@
 #define WORKER_JOIN_BYTES 65536u   /* what a connection kept may be put in front of it */
 #define WORKER_SUBS_A_TURN 1000	   /* SUB and UNSUB lines of all connections */
 #define WORKER_RECEIVERS_A_TURN 65536u /* of messages of all connections: some milliseconds of work */
+#define WORKER_CONN_CLASSES 64u /* see conn_class() */
 #define WORKER_STACK_BYTES (1u << 20) /* touched only as deep as it goes */
 
 struct conn;
@@ -135,6 +136,7 @@ struct worker {
 	struct hold *holds;		/* deliver/stall.c: publishers that wait for its receivers */
 	size_t nholds, holds_size;
 	struct mono holds_due;		/* the next of them ends; 0: none */
+	uint32_t near_gate[WORKER_CONN_CLASSES]; /* connections behind each bit of its public near_gate */
 	struct msg_trace *traced;	/* complete, to be sent at the end of the turn */
 	struct own_msg *own;		/* messages of the server itself, likewise */
 	struct permit_cache *permits;	/* verdicts asked for lately */

@@ -32,12 +32,13 @@ add("steady_reader_of_many_publishers_and_subjects",
     workers=(1, 8), server=False, natsd_only=True)
 
 
-@test(workers=(1,), server=False, natsd_only=True)
+@test(workers=(1, 8), server=False, natsd_only=True)
 def publishers_share_the_pace_of_a_steady_reader(workers):
-	"""Each is slower than the reader while it is held.  Across workers their bursts may not fit into max_pending."""
+	"""Each is slower than the reader while it is held.  One message from each fits between the gate and the limit."""
 	if not LONG:
 		raise Skip("only in the long form")
 	steady_reader(workers, 60000, 160 * MIB, 25e6, 16)
+	steady_reader(workers, MIB, 160 * MIB, 25e6, 14)
 
 
 @test(workers=(1, 8), http=True, config="write_deadline: 120s\ndebug: true", natsd_only=True)
