@@ -202,7 +202,7 @@ raft_may_elect_another(const struct raft *g)
 	FOR_PEERS(p, g)
 		if (p->member && p != g->self)
 			others += p->remote->name[0] != '\0' ? remote_is_up(p) : raft_is_live(g, p);
-	return (g->leader == 0 && g->had_leader && g->self->member && others > 0 && others + 1 >= raft_quorum(g));
+	return (g->leader == 0 && g->leader_since != 0 && g->self->member && others > 0 && others + 1 >= raft_quorum(g));
 }
 
 /* ---- counting ---- */

@@ -72,8 +72,8 @@ store(struct raft *g, const struct wire_append *a)
 	return (true);
 }
 
-static void
-end_doubt(struct raft *g)
+void
+follower_end_doubt(struct raft *g)
 {
 	g->doubt = g->term_unsure = false;
 	g->floor = 0;
@@ -92,7 +92,7 @@ end_doubt_if_refilled(struct raft *g, struct raft_peer *leader)
 	if (g->loss.end.index == 0 || g->loss.end.term != g->term)
 		remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_END_ASK, .value = g->loss.token });
 	else if (entries_have(g, g->loss.end))
-		end_doubt(g);
+		follower_end_doubt(g);
 }
 
 /* ---- catching up ---- */
@@ -210,7 +210,6 @@ follow(struct raft *g, const struct wire_append *a)
 	if (a->sender_term > g->term || a->leader != g->leader) {
 		election_follow(g, a->sender_term);
 		g->leader = a->leader;
-		g->had_leader = true;
 		g->leader_since = g->host->now;
 		g->term_start = end_of(a).index;
 		g->election.attempts = 0;
@@ -275,7 +274,7 @@ follower_append(struct raft *g, const struct raft_message *m)
 	}
 	follower_end_catchup(g);
 	if (g->doubt && !native) /* nats-server does not vouch */
-		end_doubt(g);
+		follower_end_doubt(g);
 	end_doubt_if_refilled(g, leader);
 	acknowledge(g, m->reply, end_of(&a), ACK_STORED);
 	if (a.control)
@@ -328,7 +327,7 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 		break;
 	case SIGNAL_VOUCH:
 		if (held && g->doubt)
-			end_doubt(g);
+			follower_end_doubt(g);
 		break;
 	case SIGNAL_END:
 		if (s->value == g->loss.token && g->loss.end.term != s->term) {

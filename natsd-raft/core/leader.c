@@ -16,17 +16,13 @@ leader_begin(struct raft *g)
 
 	g->role = RAFT_LEADER;
 	g->leader = g->host->id;
-	g->had_leader = true;
 	g->leader_since = g->host->now;
 	g->term_start = g->log.last.index + 1;
 	g->election.token = 0;
 	g->election.attempts = 0;
 	g->lead.first_round = g->lead.round = host_token(g->host);
-	if (g->doubt) {
-		g->doubt = g->term_unsure = false;
-		g->floor = 0;
-		state_write(g);
-	}
+	if (g->doubt)
+		follower_end_doubt(g);
 	members_now(g, &members);
 	FOR_PEERS(p, g) {
 		p->goal = g->term_start;

@@ -179,13 +179,12 @@ struct raft {
 
 	enum raft_role role;
 	uint64_t leader;
-	bool had_leader;
 	bool asleep;
 	bool said_overfull; /* to the leader, which may be waiting for that to end */
 	enum raft_resource skipped_for; /* it has ignored entries since the owner last made a snapshot */
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
 	bool log_elsewhere; /* an open group: some server has shown that it has a log */
-	int64_t leader_since;
+	int64_t leader_since; /* of the last one; 0: it has had none */
 	uint64_t term_start; /* the leader's first index, or its last when we first heard it */
 	uint64_t leader_commit;	  /* of the leader's last broadcast, even an ignored one ... */
 	int64_t leader_commit_at; /* ... and when that index last changed */

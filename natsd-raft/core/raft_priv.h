@@ -105,6 +105,7 @@ void follower_catchup(struct raft *, uint64_t token, const struct raft_message *
 void follower_snapshot(struct raft *, const struct raft_message *);
 void follower_signal(struct raft *, struct raft_peer *leader, const struct wire_signal *);
 void follower_end_catchup(struct raft *);
+void follower_end_doubt(struct raft *);
 void follower_wake(struct raft *);
 
 /* leader.c */

@@ -51,7 +51,7 @@ put_election(struct json_out *j, const struct raft *r)
 	put_id(j, "leader", r->leader);
 	if (r->role == RAFT_LEADER)
 		json_ktime(j, "leader_since", since, false);
-	json_kbool(j, "ever_had_leader", r->had_leader);
+	json_kbool(j, "ever_had_leader", r->leader_since != 0);
 	json_ku64(j, "term", r->term);
 	put_id(j, "voted_for", r->vote);
 }
