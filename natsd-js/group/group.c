@@ -166,6 +166,7 @@ set_bar(struct group *g, bool *bar, bool value)
 	if (g->id == 0 || *bar == value)
 		return;
 	*bar = value;
+	js_signal(g->js, WAIT_PEER); /* an observer leaves its group without applying the rest of the log */
 	set_opening(g, group_opening(g));
 	group_command(g, GROUP_OBSERVE, is_barred(g), STR_NONE);
 }

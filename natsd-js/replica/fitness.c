@@ -428,12 +428,14 @@ review_copy(struct replica *r)
 	enum fitness state = replica_has_log(r) ? fitness_of(r->stream, NULL) : FITNESS_FIT;
 	struct standing *st = &r->log.standing;
 	unsigned gets_before = st->direct_gets;
-	bool yields;
+	bool awaited_repair = stream_awaits_repair(r->stream->stored), yields;
 
 	r->cluster->fitness_due |= state != FITNESS_FIT || st->state != FITNESS_FIT;
 	update_standing(st, state, r->stream->js->now);
 	stream_set_outlook(r->stream->stored, !replica_has_log(r) ? LOSSES_FINAL :
 	    stream_lost(r->stream->stored) > 0 && fitness_last_repairable(r) == 0 ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
+	if (awaited_repair && !stream_awaits_repair(r->stream->stored))
+		js_signal(r->stream->js, WAIT_PEER); /* a new consumer may choose its start */
 	yields = gives_way(r);
 	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, yields && !must_campaign(r));
 	group_relay(&r->group, must_relay_log(r));
