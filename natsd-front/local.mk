@@ -161,7 +161,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/host.h \
 	natsd-front/mqtt/mqtt.c natsd-front/mqtt/mqtt.h \
 	natsd-front/mqtt/terms.c natsd-front/mqtt/terms.h \
-	natsd-front/process/lame.c \
+	natsd-front/process/lame.c natsd-front/process/retire.c natsd-front/loop/retire.c natsd-front/loop/retire.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \
 	natsd-front/monitor/http/http_chunks.h natsd-front/monitor/http/http_chunks.c \
@@ -262,7 +262,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
 	natsd-front/conn/handshake.c natsd-front/conn/handshake.h \
 	natsd-front/tls/alert.c natsd-front/tls/alert.h \
-	natsd-front/base/peer_uid.h \
+	natsd-front/base/peer_uid.h natsd-front/base/unsent.h \
 	natsd-front/tls/key.c natsd-front/tls/key.h \
 	natsd-front/tls/library.c natsd-front/tls/library.h \
 	natsd-front/tls/peer.c natsd-front/tls/peer.h \
@@ -291,9 +291,9 @@ else
 natsd_front_libfront_a_SOURCES += natsd-front/base/heap_none.c
 endif
 if LINUX
-natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_epoll.c natsd-front/base/peer_uid_linux.c
+natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_epoll.c natsd-front/base/peer_uid_linux.c natsd-front/base/unsent_linux.c
 else
-natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_none.c natsd-front/base/peer_uid_openbsd.c
+natsd_front_libfront_a_SOURCES += natsd-front/loop/base_fd_none.c natsd-front/base/peer_uid_openbsd.c natsd-front/base/unsent_none.c
 endif
 EXTRA_DIST += natsd-front/auth/bcrypt_openbsd.c natsd-front/auth/bcrypt_crypt.c \
 	natsd-front/loop/base_fd_epoll.c natsd-front/loop/base_fd_none.c natsd-front/base/heap_glibc.c natsd-front/base/heap_none.c

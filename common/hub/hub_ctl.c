@@ -288,6 +288,8 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_PONG:
 	case CTL_CONFIG_VALID:
 	case CTL_IMPACT:
+	case CTL_RETIRE:
+	case CTL_RETIRING:
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOP:

@@ -45,11 +45,20 @@
 /*
  * Programs work together only if their stamps are equal.  CTL_VERSION grows with every change of
  * the control messages, of keep.h, key_op.h and lookup.h, and of what natsd-js keeps in the memory
- * that STORE hands over.  A new message between the supervisor and the front needs no new version,
- * since an upgrade replaces neither.
+ * that STORE hands over.
+ *
+ * What only the supervisor and the front exchange has CTL_FRONT_VERSION instead, which the front's HELLO
+ * adds to the first byte of the stamp.  A front serves the supervisors from CTL_FRONT_OLDEST to its own
+ * version, and must send each only what it knows.  docs/internals/restart-front.md lists the versions.
  */
 #define CTL_VERSION 12u
 #define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
+#define CTL_FRONT_VERSION 1u
+#define CTL_FRONT_OLDEST 0u
+#define CTL_FRONT_STAMP (CTL_STAMP + (CTL_FRONT_VERSION << 24))
+
+/* ctl_front_version - that of the supervisor which sent this stamp; -1: this front cannot serve it. */
+int ctl_front_version(uint32_t stamp, struct err *);
 
 #define CTL_FDS_MAX 2
 
@@ -58,7 +67,7 @@ enum ctl_type { CTL_LIST(CTL_ENUM) };
 #undef CTL_ENUM
 
 struct ctl_hello {
-	uint32_t stamp;	      /* CTL_STAMP; another one is fatal at the receiver */
+	uint32_t stamp;	      /* CTL_STAMP or CTL_FRONT_STAMP; another one is fatal at the receiver */
 	uint32_t role;	      /* enum role of the receiver */
 	uint64_t natsd_life;  /* random, of the supervisor: first part of ingress numbers */
 	uint32_t front_threads;
@@ -151,6 +160,10 @@ struct ctl_lame_done { uint32_t unused; };
 struct ctl_mqtt_stop { uint32_t unused; }; /* close MQTT clients while JetStream can store their Wills */
 struct ctl_mqtt_stopped { uint32_t unused; };
 struct ctl_lookup_ask { uint32_t unused; }; /* a host name is to be resolved: start natsd-lookup */
+/* Before the front is replaced: it makes no new connections, and answers with the number of those that it
+ * has.  STOP follows, or a RETIRE with `cancel`, which has no answer. */
+struct ctl_retire { uint32_t cancel; };
+struct ctl_retiring { uint32_t clients, links; };
 struct ctl_stop { uint32_t restart; /* 1: a new process takes over; 0: shutdown */ };
 struct ctl_stopped { uint32_t unused; };
 struct ctl_usage_ask { uint64_t token; };
@@ -256,6 +269,8 @@ CTL_SEND_PLAIN(mqtt_stopped);
 CTL_SEND_PLAIN(lookup_ask);
 CTL_SEND_PLAIN(creds_ask);
 CTL_SEND_PLAIN(dial_ask);
+CTL_SEND_PLAIN(retire);
+CTL_SEND_PLAIN(retiring);
 CTL_SEND_PLAIN(stop);
 CTL_SEND_PLAIN(stopped);
 CTL_SEND_PLAIN(usage_ask);
@@ -298,10 +313,13 @@ CTL_GET(creds_ask);
 CTL_GET(creds);
 CTL_GET(dial_ask);
 CTL_GET(dial);
+CTL_GET(retire);
+CTL_GET(retiring);
 CTL_GET(stop);
 CTL_GET(stopped);
 CTL_GET(usage_ask);
 CTL_GET(usage);
+int ctl_get_usage_0(struct ctl_msg *, struct ctl_usage *); /* from a supervisor of front version 0 */
 CTL_GET(reload_ask);
 CTL_GET(reloaded);
 CTL_GET(probe);

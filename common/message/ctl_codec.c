@@ -108,7 +108,55 @@ get_stop(struct rd *in, struct ctl_stop *m)
 
 PLAIN(STOP, stop)
 
+/* ---- RETIRE, RETIRING ---- */
+
+static void
+put_retire(struct wr *out, const struct ctl_retire *m)
+{
+	wr_u32(out, m->cancel);
+}
+
+static bool
+get_retire(struct rd *in, struct ctl_retire *m)
+{
+	m->cancel = rd_u32(in);
+	return (m->cancel <= 1);
+}
+
+PLAIN(RETIRE, retire)
+
+static void
+put_retiring(struct wr *out, const struct ctl_retiring *m)
+{
+	wr_u32(out, m->clients);
+	wr_u32(out, m->links);
+}
+
+static bool
+get_retiring(struct rd *in, struct ctl_retiring *m)
+{
+	m->clients = rd_u32(in);
+	m->links = rd_u32(in);
+	return ((uint64_t)m->clients + m->links <= INT32_MAX); /* each has a descriptor */
+}
+
+PLAIN(RETIRING, retiring)
+
 /* ---- HELLO ---- */
+
+int
+ctl_front_version(uint32_t stamp, struct err *e)
+{
+	int version = (int)(stamp >> 24) - (int)(CTL_STAMP >> 24);
+
+	if (((stamp ^ CTL_STAMP) & 0xffffffu) != 0)
+		return (err_set(e, "the supervisor is of another build (%08x, we %08x): restart the whole server",
+		    stamp, CTL_FRONT_STAMP));
+	if (version < (int)CTL_FRONT_OLDEST || version > (int)CTL_FRONT_VERSION)
+		return (err_set(e, "the supervisor has version %d of their messages, and this program knows %u to %u: "
+		    "restart the whole server", version, CTL_FRONT_OLDEST, CTL_FRONT_VERSION));
+	return (version);
+}
 
 static void
 put_hello(struct wr *out, const struct ctl_hello *m)
@@ -557,7 +605,7 @@ put_usage(struct wr *out, const struct ctl_usage *m)
 }
 
 static bool
-get_usage(struct rd *in, struct ctl_usage *m)
+get_usage_0(struct rd *in, struct ctl_usage *m)
 {
 	m->token = rd_u64(in);
 	m->cpu_permille = rd_u64(in);
@@ -566,6 +614,16 @@ get_usage(struct rd *in, struct ctl_usage *m)
 	m->log_dropped = rd_u64(in);
 	m->disk_bytes = rd_u64(in);
 	m->disk_free_bytes = rd_u64(in);
+	m->reload_failed = false;
+	return (true);
+}
+
+GETTER(usage_0, ctl_usage)
+
+static bool
+get_usage(struct rd *in, struct ctl_usage *m)
+{
+	(void)get_usage_0(in, m);
 	m->reload_failed = rd_u8(in) != 0;
 	return (true);
 }

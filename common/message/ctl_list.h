@@ -51,7 +51,9 @@
 	C(CREDS,	creds,	       34,   SUPERVISOR,	 8 + CTL_TEXT_MAX,    1)	\
 	C(DIAL_ASK,	dial_ask,      35,   FRONT,		 48,		      0)	\
 	C(DIAL,		dial,	       36,   SUPERVISOR,	 16,		      1)	\
-	C(IMPACT,	impact,	       37,   FRONT | JS,	 16 + CTL_TEXT_MAX,   0)
+	C(IMPACT,	impact,	       37,   FRONT | JS,	 16 + CTL_TEXT_MAX,   0)	\
+	C(RETIRE,	retire,	       38,   SUPERVISOR,	 8,		      0)	\
+	C(RETIRING,	retiring,      39,   FRONT,		 16,		      0)
 /* clang-format on */
 
 #endif

@@ -13,6 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/array.h"
+#include "natsd-front/base/unsent.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/pending_links.h"
 #include "natsd-front/conn/spread.h"
@@ -213,7 +215,8 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 void
 conn_arm(struct conn *c)
 {
-	bool reads = (c->state == CONN_OPEN && c->paused == 0) ||
+	bool is_heard = c->worker->retire.step < RETIRE_REQUESTS || c->link != NULL;
+	bool reads = (c->state == CONN_OPEN && c->paused == 0 && is_heard) ||
 	    (c->state == CONN_OPENING && opening_reads(c));
 	bool writes = c->waits_write && conn_unwritten(c);
 	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0));
@@ -374,6 +377,19 @@ conn_free_labels(struct conn *c)
 	c->labels = NULL;
 }
 
+/* Input to a closed socket makes the kernel drop its unsent output, so loop/retire.c closes this one later. */
+static bool
+keeps_socket(struct conn *c)
+{
+	struct retirement *r = &c->worker->retire;
+
+	if (!r->clients_closed || r->look_at.ns == 0 || unsent_bytes(c->fd) == 0 ||
+	    ARRAY_RESERVE(r->sockets, r->sockets_size, r->nsockets + 1) != 0)
+		return (false);
+	r->sockets[r->nsockets++] = c->fd;
+	return (true);
+}
+
 /* What the peer sent and we never read would turn our close into a reset that can overtake the
  * -ERR; so the end is said first, and what is there is read away. */
 static void
@@ -391,7 +407,8 @@ conn_hang_up(struct conn *c)
 	} else if ((c->flags & CONN_TLS_OVER) != 0) {
 		conn_tls_hang_up(c);
 	}
-	close(c->fd);
+	if (!keeps_socket(c))
+		close(c->fd);
 }
 
 static void

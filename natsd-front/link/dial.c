@@ -9,6 +9,7 @@
 #include "natsd-front/link/dial.h"
 
 #define CONNECT_MS 1000
+#define HOLD_POLL_MS 10
 #define STAPLES_POLL_MS 20
 #define RETRY_MS 1000
 #define BACKOFF_MAX_MS 30000
@@ -52,6 +53,16 @@ finish(struct dial *d, const struct local_adopt *socket, const char *why)
 
 /* ---- the addresses, one after another ---- */
 
+static void on_connected(struct dial *, short);
+
+static void
+after_hold(struct dial *d, short what)
+{
+	(void)what;
+	on_connected(d, EV_WRITE);
+}
+
+/* A front that has counted its connections for a restart gets no new one, unless the restart is cancelled. */
 static void
 on_connected(struct dial *d, short what)
 {
@@ -59,6 +70,10 @@ on_connected(struct dial *d, short what)
 	int error = ETIMEDOUT, fd = socket.fd;
 	socklen_t n = sizeof(error);
 
+	if ((what & EV_WRITE) != 0 && d->links->w->retire.step != RETIRE_NOT) {
+		await(d, -1, after_hold, HOLD_POLL_MS);
+		return;
+	}
 	d->connecting = false;
 	if ((what & EV_WRITE) != 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &n) != 0)
 		error = errno;

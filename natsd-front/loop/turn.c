@@ -13,6 +13,7 @@
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/loop/gather.h"
 #include "natsd-front/loop/order.h"
+#include "natsd-front/loop/retire.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/deliver/msg_trace.h"
@@ -71,8 +72,8 @@ drain_main(struct worker *w)
 	struct ring_rec rec;
 
 	while (ring_peek(w->main.from, &rec) == 1) {
-		/* These two follow whatever natsd-js wrote before the supervisor spoke. */
-		if ((rec.type == LOCAL_SETTINGS || rec.type == LOCAL_PEER_STATE) &&
+		/* These follow whatever natsd-js wrote before the supervisor spoke. */
+		if ((rec.type == LOCAL_SETTINGS || rec.type == LOCAL_PEER_STATE || rec.type == LOCAL_RETIRE) &&
 		    !peer_caught_up(w->peers[PEER_JS]))
 			return;
 		w->worked = true;
@@ -201,6 +202,8 @@ turn_leave(struct worker *w)
 	if (w->mqtt != NULL)
 		mqtt_send_requests(w);
 	snapshot_obey(w);
+	if (w->retire.look_at.ns != 0)
+		retire_turn(w);
 	stop_when_done(w);
 	own_msg_send(w);
 	msg_trace_send(w);
@@ -254,6 +257,7 @@ turn_next_wake(const struct worker *w)
 		earlier(&when, mono_add_ns(gateways_due(gateways_of(w)), NS_PER_S)); /* second_work() is due then */
 	if (w->stopping)
 		earlier(&when, w->stop_by);
+	earlier(&when, w->retire.look_at);
 	earlier(&when, w->replies_due);
 	if (w->mqtt != NULL)
 		earlier(&when, mqtt_next_turn(w));

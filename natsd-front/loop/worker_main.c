@@ -16,6 +16,7 @@
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/forecast.h"
+#include "natsd-front/loop/retire.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/early.h"
@@ -191,7 +192,7 @@ tell_lame(struct conn *c)
 static void
 on_stop(struct worker *w)
 {
-	if (w->index == ROUTE_WORKER && w->shared->links != NULL)
+	if (w->index == ROUTE_WORKER && w->shared->links != NULL && w->retire.step <= RETIRE_COUNT)
 		event_of_server(w, "SHUTDOWN");
 	sequencer_flush(w);
 	w->stopping = true;
@@ -215,6 +216,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		struct local_creds creds;
 		struct local_dial dial;
 		struct forecast *forecast;
+		enum retire_step step;
 		int fd;
 	} m;
 
@@ -287,6 +289,9 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		if (w->mqtt != NULL)
 			mqtt_stop(w);
 		return;
+	case LOCAL_RETIRE:
+		retire_enter(w, m.step);
+		return;
 	case LOCAL_STOP:
 		on_stop(w);
 		return;
@@ -324,6 +329,8 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_SETTINGS_USED:
 	case LOCAL_PEER_FAULT:
 	case LOCAL_MQTT_STOPPED:
+	case LOCAL_COUNTED:
+	case LOCAL_RETIRED:
 	case LOCAL_STOPPED:
 		break;
 	}

@@ -14,6 +14,8 @@
 #include "natsd-front/monitor/press.h"
 
 #define STACK_BYTES (1u << 20)
+#define FINISH_MS 1000
+#define FINISH_HEAD_MS 100 /* of those, for a request to arrive on a new connection */
 #define JSON_HEADERS "Access-Control-Allow-Origin: *\r\nContent-Type: application/json\r\n"
 #define EXPVAR_TYPE "Content-Type: application/json; charset=utf-8\r\n"
 #define TEXT_TYPE "Content-Type: text/plain; charset=utf-8\r\n"
@@ -27,7 +29,7 @@ struct waiting { /* a request that has no answer yet */
 
 struct monitor {
 	struct doorbell bell;
-	atomic_bool stopping;
+	atomic_bool stopping, finishing, finished;
 	atomic_bool poked; /* by main; the thread takes it back */
 	struct mono turned; /* main's: the last time it saw that */
 	pthread_t thread;
@@ -157,6 +159,19 @@ monitor_stop(struct monitor *m)
 	monitor_free(m);
 }
 
+void
+monitor_finish(struct monitor *m)
+{
+	atomic_store(&m->finishing, true);
+	doorbell_ring(&m->bell);
+}
+
+bool
+monitor_has_finished(const struct monitor *m)
+{
+	return (atomic_load(&m->finished));
+}
+
 bool
 monitor_turns(struct monitor *m, struct mono now)
 {
@@ -168,6 +183,20 @@ monitor_turns(struct monitor *m, struct mono now)
 	return (mono_diff_ns(now, m->turned) < MONITOR_HANGS_S * NS_PER_S);
 }
 
+static void
+finish_requests(struct monitor *m)
+{
+	const struct timeval slice = { .tv_usec = 1000 };
+	struct mono heads_by = mono_add_ms(mono_now(), FINISH_HEAD_MS), end = mono_add_ms(mono_now(), FINISH_MS);
+
+	http_server_stop_accepting(m->http);
+	event_del(m->bell_event);
+	(void)event_base_loop(m->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+	while (http_server_is_busy(m->http, mono_before(mono_now(), heads_by)) && mono_before(mono_now(), end))
+		if (event_base_loopexit(m->base, &slice) != 0 || event_base_dispatch(m->base) == -1)
+			return;
+}
+
 static void *
 monitor_loop(void *arg)
 {
@@ -176,6 +205,9 @@ monitor_loop(void *arg)
 	pthread_setname_np(pthread_self(), "monitor");
 	if (event_base_dispatch(m->base) == -1)
 		log_error("monitoring: the event loop failed");
+	else if (atomic_load(&m->finishing))
+		finish_requests(m);
+	atomic_store(&m->finished, true);
 	return (NULL);
 }
 
@@ -188,7 +220,7 @@ on_bell(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	doorbell_clear(&m->bell);
 	atomic_store(&m->poked, false);
-	if (atomic_load(&m->stopping))
+	if (atomic_load(&m->stopping) || atomic_load(&m->finishing))
 		event_base_loopbreak(m->base);
 }
 

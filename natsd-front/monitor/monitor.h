@@ -29,6 +29,10 @@ int monitor_start(struct monitor *, struct err *);
 void monitor_quit(struct monitor *);
 void monitor_stop(struct monitor *);
 
+/* monitor_finish - asks it to accept no more, and to end when the requests under way are answered, or after a second. */
+void monitor_finish(struct monitor *);
+bool monitor_has_finished(const struct monitor *);
+
 /* monitor_turns - for the watchdog, about once a second: has it turn, and says whether it did so in the last
  * MONITOR_HANGS_S seconds.  A large page may take a while; that is no reason to lose all clients. */
 #define MONITOR_HANGS_S 30

@@ -45,6 +45,12 @@ mqtt_stop(struct worker *w)
 	}
 }
 
+bool
+mqtt_has_stopped(const struct worker *w)
+{
+	return (w->mqtt->stopped);
+}
+
 void
 mqtt_free(struct worker *w)
 {

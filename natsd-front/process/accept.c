@@ -170,16 +170,25 @@ on_listener(evutil_socket_t fd, short what, void *arg)
 	front_flush(f);
 }
 
+void
+accept_watch(struct front *f)
+{
+	for (size_t i = 0; i < LISTENER_COUNT; i++) {
+		if (f->accept_events[i] == NULL)
+			continue;
+		if (f->retire != RETIRE_NOT)
+			event_del(f->accept_events[i]);
+		else if (event_add(f->accept_events[i], NULL) != 0)
+			accept_later(f, (enum listener_id)i, errno);
+	}
+}
+
 static void
 on_retry(evutil_socket_t fd, short what, void *arg)
 {
-	struct front *f = arg;
-
 	(void)fd;
 	(void)what;
-	for (size_t i = 0; i < LISTENER_COUNT; i++)
-		if (f->accept_events[i] != NULL)
-			event_add(f->accept_events[i], NULL);
+	accept_watch(arg);
 }
 
 #ifdef TCP_USER_TIMEOUT
@@ -217,9 +226,10 @@ accept_begin(struct front *f, struct err *e)
 			continue;
 		f->accept_events[i] =
 		    event_new(f->base, f->listen_fds[i], EV_READ | EV_PERSIST, on_listener, f);
-		if (f->accept_events[i] == NULL || event_add(f->accept_events[i], NULL) != 0)
+		if (f->accept_events[i] == NULL)
 			return (err_set(e, "no event for the listener"));
 	}
+	accept_watch(f);
 	accept_settings(f);
 	f->accepting = true;
 	status_set_listening(f->status, true);

@@ -42,8 +42,8 @@ on_hello(struct front *f, struct ctl_msg *m, struct err *e)
 
 	if (ctl_get_hello(m, &f->hello) != 0 || f->hello.role != ROLE_FRONT)
 		return (err_set(e, "broken HELLO"));
-	if (f->hello.stamp != CTL_STAMP)
-		return (err_set(e, "the supervisor is of another build"));
+	if ((f->supervisor_version = ctl_front_version(f->hello.stamp, e)) < 0)
+		return (-1);
 	if (f->hello.front_threads < 1 || f->hello.front_threads > SHARED_WORKERS_MAX)
 		return (err_set(e, "%u worker threads", f->hello.front_threads));
 	arm_kill(f->hello.kill_spec);
@@ -201,6 +201,18 @@ front_attach_store(struct front *f, struct ctl_msg *m, struct err *e)
 	return (0);
 }
 
+/* The supervisor tries this executable, and ends it after the answer. */
+static int
+on_trial_ping(struct front *f, struct ctl_msg *m, struct err *e)
+{
+	struct ctl_ping ping;
+
+	if (ctl_get_ping(m, &ping) != 0)
+		return (err_set(e, "broken PING"));
+	KILL_POINT("front: trial");
+	return (ctl_send_pong(f->ctl, &(struct ctl_pong){ .number = ping.number }, e));
+}
+
 static int
 attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 {
@@ -224,9 +236,10 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 		return (0);
 	case CTL_STORE:
 		return (front_attach_store(f, m, e));
+	case CTL_PING:
+		return (on_trial_ping(f, m, e));
 	case CTL_GO:
 	case CTL_READY:
-	case CTL_PING:
 	case CTL_PONG:
 	case CTL_CONFIG_VALID:
 	case CTL_IMPACT:
@@ -242,6 +255,8 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_CREDS:
 	case CTL_DIAL_ASK:
 	case CTL_DIAL:
+	case CTL_RETIRE:
+	case CTL_RETIRING:
 	case CTL_STOP:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
@@ -292,6 +307,7 @@ front_attach(struct front *f, struct err *e)
 		}
 		if (m.type == CTL_GO && f->threads != NULL) {
 			ctl_msg_close(&m);
+			KILL_POINT("front: attached");
 			return (complete(f, e));
 		}
 		rc = attach_one(f, &m, e);

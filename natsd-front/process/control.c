@@ -83,8 +83,8 @@ front_tell_peers(struct front *f)
 	}
 }
 
-static void
-on_stop(struct front *f)
+void
+front_stop(struct front *f)
 {
 	if (f->stopping)
 		return;
@@ -97,11 +97,24 @@ on_stop(struct front *f)
 }
 
 static void
+on_stop(struct front *f, struct ctl_msg *m)
+{
+	struct ctl_stop stop;
+
+	if (ctl_get_stop(m, &stop) != 0)
+		fatal("broken STOP");
+	if (stop.restart != 0)
+		retire_begin(f);
+	else
+		front_stop(f);
+}
+
+static void
 on_usage(struct front *f, struct ctl_msg *m)
 {
 	struct ctl_usage u;
 
-	if (ctl_get_usage(m, &u) != 0)
+	if ((f->supervisor_version == 0 ? ctl_get_usage_0(m, &u) : ctl_get_usage(m, &u)) != 0)
 		fatal("broken USAGE");
 	status_usage_came(f->status, &u);
 }
@@ -204,8 +217,11 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_MQTT_STOP:
 		front_tell_all(f, LOCAL_MQTT_STOP, NULL, 0);
 		return;
+	case CTL_RETIRE:
+		retire_asked(f, m);
+		return;
 	case CTL_STOP:
-		on_stop(f);
+		on_stop(f, m);
 		return;
 	case CTL_USAGE:
 		on_usage(f, m);
@@ -242,6 +258,7 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_LOOKUP_ASK:
 	case CTL_CREDS_ASK:
 	case CTL_DIAL_ASK:
+	case CTL_RETIRING:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_PROBED:
@@ -334,6 +351,7 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	struct local_dial dial;
 	struct local_peer_state st;
 	struct local_number n;
+	struct ctl_retiring counts;
 
 	switch (rec->type) {
 	case LOCAL_TURNED:
@@ -386,6 +404,13 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 		return;
 	case LOCAL_MQTT_STOPPED:
 		ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);
+		return;
+	case LOCAL_COUNTED:
+		memcpy(&counts, rec->data, sizeof(counts));
+		retire_counted(f, &counts);
+		return;
+	case LOCAL_RETIRED:
+		retire_step_done(f);
 		return;
 	case LOCAL_STOPPED:
 		on_stopped(f, worker);

@@ -8,6 +8,7 @@
 
 #include "common/base/zone.h"
 #include "common/options/access.h"
+#include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
@@ -154,6 +155,7 @@ front_open(struct front *f)
 	if (!f->waits_synced || f->shared->lacks_staples || f->waits_ocsp_cache || f->waits_resolver ||
 	    f->stopping)
 		return;
+	KILL_POINT("front: opening");
 	f->waits_synced = false;
 	event_del(f->synced_event);
 	if (accept_begin(f, &e) != 0)
@@ -477,6 +479,7 @@ front_free(struct front *f)
 	front_ocsp_free(f);
 	lookup_link_free(f->http);
 	free_event(f->lame_event);
+	free_event(f->retire_event);
 	free_event(f->synced_event);
 	free_event(f->bell_event);
 	free_event(f->ctl_write_event);

@@ -42,6 +42,7 @@ struct front {
 	struct ctl *ctl;
 	uint32_t life;
 	struct ctl_hello hello;
+	int supervisor_version; /* its CTL_FRONT_VERSION */
 	struct event_base *base;
 	struct event *ctl_event, *ctl_write_event, *bell_event;
 	struct doorbell bell;
@@ -91,6 +92,10 @@ struct front {
 	int64_t lame_step_ns;
 	uint32_t lame_batch;
 
+	enum retire_step retire;
+	unsigned retire_busy;	    /* workers that have not finished that step */
+	struct event *retire_event; /* looks whether the monitoring thread has finished */
+
 	struct turns turns;
 	bool stopping;
 };
@@ -130,6 +135,9 @@ void front_tell_peers(struct front *);
 /* front_open - clients are let in from now on; READY. */
 void front_open(struct front *);
 
+/* front_stop - closes everything, and ends the event loop. */
+void front_stop(struct front *);
+
 /* front_tell_all - the same record to every worker.  front_flush - publishes to all. */
 void front_tell_all(struct front *, enum local_type, const void *, uint32_t n);
 void front_flush(struct front *);
@@ -152,9 +160,16 @@ uint64_t front_random(uint64_t n);
 /* ---- accept.c ---- */
 int accept_begin(struct front *, struct err *);
 void accept_end(struct front *); /* the listener is closed */
+void accept_watch(struct front *); /* accepts, unless the front is about to be replaced */
 /* accept_settings - from the settings in use to what accepted sockets inherit: a peer that takes none of
  * what is sent is given up by the kernel too after as long as it may leave PINGs unanswered. */
 void accept_settings(struct front *);
+
+/* ---- retire.c ---- */
+void retire_asked(struct front *, struct ctl_msg *); /* RETIRE */
+void retire_counted(struct front *, const struct ctl_retiring *);
+void retire_begin(struct front *); /* STOP with `restart` */
+void retire_step_done(struct front *); /* by one worker */
 
 /* ---- lame.c ---- */
 void lame_begin(struct front *);

@@ -48,6 +48,9 @@ enum local_type {
 	LOCAL_TURN,
 	LOCAL_PEER_STATE,
 	LOCAL_PEER_RINGS,
+	LOCAL_RETIRE,  /* an enum retire_step; the first two go only to ROUTE_WORKER */
+	LOCAL_COUNTED, /* to main, for RETIRE_COUNT: a struct ctl_retiring */
+	LOCAL_RETIRED, /* to main: a later step is done */
 	LOCAL_STOP,
 	LOCAL_MQTT_STOP,
 	LOCAL_MQTT_STOPPED,
@@ -74,6 +77,9 @@ enum local_type {
 	LOCAL_JS_SERVES, /* to main: natsd-js has the account's limits */
 	LOCAL_JS_WANTS,	 /* to main: natsd-js has streams of the account with this name */
 };
+
+/* The steps by which a front makes way for its successor, in their order (docs/internals/restart-front.md). */
+enum retire_step { RETIRE_NOT, RETIRE_COUNT, RETIRE_LOGINS, RETIRE_REQUESTS, RETIRE_REPLIES, RETIRE_OUTPUT };
 
 struct local_creds {
 	uint64_t file; /* subject_hash() of its name */

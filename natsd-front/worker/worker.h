@@ -63,6 +63,18 @@ struct worker_stats { /* written by the worker only */
 	} linked[MSG_FROM_LEAF + 1]; /* the shares of other servers in these, by enum msg_source */
 };
 
+struct retirement { /* loop/retire.h */
+	enum retire_step step;
+	struct mono began;   /* that step */
+	struct mono look_at; /* whether it is done; 0: it is */
+	uint64_t last_request; /* its position in the ring to natsd-js; UINT64_MAX: not known yet */
+	bool clients_closed;
+	int *sockets; /* of closed connections, whose output the kernel has not sent yet */
+	uint32_t nsockets, sockets_size;
+	size_t output_left;   /* bytes, at the last look */
+	struct mono moved_at; /* when that changed */
+};
+
 struct conn_list {
 	struct conn *head;
 };
@@ -181,6 +193,7 @@ struct worker {
 	size_t feed_old;		/* of what it works on, bytes that an earlier read brought */
 	struct mono slept;		/* when it went to sleep last; 0: it did not */
 	struct mono stop_by;		/* while stopping: no later than this */
+	struct retirement retire;
 	uint32_t subs_left;		/* lines of WORKER_SUBS_A_TURN that may still be taken */
 	uint32_t receivers_left;	/* of WORKER_RECEIVERS_A_TURN */
 	uint8_t rest_due;		/* seconds of quiet after which memory is given back */

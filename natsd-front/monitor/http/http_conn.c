@@ -122,6 +122,26 @@ http_server_free(struct http_server *s)
 	free(s);
 }
 
+void
+http_server_stop_accepting(struct http_server *s)
+{
+	event_del(s->acceptable);
+	event_del(s->accept_again);
+}
+
+/* The timer runs while a head is expected. */
+bool
+http_server_is_busy(const struct http_server *s, bool or_asked)
+{
+	const struct http_conn *c;
+
+	TAILQ_FOREACH (c, &s->conns, link)
+		if (c->state == HTTP_WAITING || c->state == HTTP_WRITING ||
+		    (or_asked && c->state != HTTP_LINGERING && evtimer_pending(c->timer, NULL)))
+			return (true);
+	return (false);
+}
+
 const struct http_request *
 http_conn_request(const struct http_conn *c)
 {

@@ -46,6 +46,11 @@ struct http_server *http_server_new(struct event_base *, int listen_fd,
     struct tls_context *(*tls)(void *), void *ctx, struct err *);
 void http_server_free(struct http_server *); /* closes everything */
 
+/* http_server_stop_accepting - new connections stay in the backlog.
+ * http_server_is_busy - an answer is not yet written; with `or_asked`, also: a request is about to arrive. */
+void http_server_stop_accepting(struct http_server *);
+bool http_server_is_busy(const struct http_server *, bool or_asked);
+
 /* http_conn_request - the request; borrowed until it is answered. */
 const struct http_request *http_conn_request(const struct http_conn *);
 

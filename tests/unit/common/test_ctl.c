@@ -83,6 +83,8 @@ static const struct ctl_creds full_creds = { .file = STR("leaf.creds") };
 static const struct ctl_dial_ask full_dial_ask = { .token = 7, .port = 7422,
 	.address = STR("twenty bytes of text") };
 static const struct ctl_dial full_dial = { .token = 7, .error = 111 };
+static const struct ctl_retire full_retire = { .cancel = 1 };
+static const struct ctl_retiring full_retiring = { .clients = 60, .links = 8 };
 static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
@@ -140,6 +142,8 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(LOOKUP_ASK, lookup_ask)
 	SEND_PLAIN(CREDS_ASK, creds_ask)
 	SEND_PLAIN(DIAL_ASK, dial_ask)
+	SEND_PLAIN(RETIRE, retire)
+	SEND_PLAIN(RETIRING, retiring)
 	SEND_PLAIN(STOP, stop)
 	SEND_PLAIN(STOPPED, stopped)
 	SEND_PLAIN(USAGE_ASK, usage_ask)
@@ -178,6 +182,8 @@ union any_msg {
 	struct ctl_lame_done lame_done;
 	struct ctl_mqtt_stop mqtt_stop;
 	struct ctl_mqtt_stopped mqtt_stopped;
+	struct ctl_retire retire;
+	struct ctl_retiring retiring;
 	struct ctl_stop stop;
 	struct ctl_stopped stopped;
 	struct ctl_usage_ask usage_ask;

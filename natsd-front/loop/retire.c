@@ -1,0 +1,220 @@
+#include "config.h"
+
+#include "natsd-front/loop/retire.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "natsd-front/base/unsent.h"
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/loop/order.h"
+#include "natsd-front/mqtt/mqtt.h"
+#include "natsd-front/role/peer.h"
+
+#define LOOK_EVERY_MS 1
+#define SILENT_MS 100 /* a client that does not log in, or takes no output, is awaited so long */
+#define REQUESTS_MS 3000
+#define OUTPUT_MS 1000
+/* These end without any input from clients, and soon. */
+#define SHORT_PAUSES (CONN_PAUSE_RING | CONN_PAUSE_ORDER | CONN_PAUSE_ROLE | CONN_PAUSE_MARK)
+
+static bool
+is_within(const struct worker *w, struct mono since, int64_t ms)
+{
+	return (mono_before(w->now, mono_add_ms(since, ms)));
+}
+
+static struct conn *
+client_at(const struct worker *w, uint32_t slot)
+{
+	struct conn *c = slots_at(&w->conns, slot);
+
+	return (c != NULL && c->link == NULL && c->state != CONN_CLOSING ? c : NULL);
+}
+
+static bool
+any_client(const struct worker *w, bool (*is)(const struct conn *))
+{
+	for (uint32_t i = 0; i < w->conns.size; i++)
+		if (client_at(w, i) != NULL && is(client_at(w, i)))
+			return (true);
+	return (false);
+}
+
+static void
+each_client(struct worker *w, void (*fn)(struct conn *))
+{
+	for (uint32_t i = 0; i < w->conns.size; i++)
+		if (client_at(w, i) != NULL)
+			fn(client_at(w, i));
+}
+
+/* Nothing is accepted or dialled any more, so these numbers can only fall. */
+static void
+count(struct worker *w)
+{
+	const struct shared *sh = w->shared;
+	struct ctl_retiring counts = { .links = sh->leaf_conns + w->server_conns.used };
+
+	for (unsigned i = 0; i < sh->nworkers; i++)
+		counts.clients += sh->pub[i].conns;
+	counts.clients -= sh->leaf_conns;
+	worker_say_main(w, LOCAL_COUNTED, &counts, sizeof(counts));
+}
+
+/* ---- logins and requests ---- */
+
+static bool
+is_logging_in(const struct conn *c)
+{
+	return ((c->flags & CONN_FIRST_PONG) == 0 && is_within(c->worker, c->started, SILENT_MS));
+}
+
+static bool
+holds_input(const struct conn *c)
+{
+	return (c->at != NULL && (c->paused & ~(unsigned)SHORT_PAUSES) == 0);
+}
+
+/* Other servers go on sending requests, so the ring need not become empty. */
+static bool
+js_has_finished(struct worker *w)
+{
+	struct peer *js = w->peers[PEER_JS];
+	struct ring *to;
+
+	if (js == NULL || js->faulty)
+		return (true);
+	to = ring_out_ring(js->to);
+	if (w->retire.last_request == UINT64_MAX)
+		w->retire.last_request = js->sent_at;
+	return (ring_released(to) > w->retire.last_request || (ring_out_listed_bytes(js->to) == 0 && ring_used(to) == 0));
+}
+
+static bool
+requests_are_done(struct worker *w)
+{
+	if (w->early != NULL || any_client(w, holds_input) || (w->mqtt != NULL && !mqtt_has_stopped(w))) {
+		w->retire.last_request = UINT64_MAX;
+		return (false);
+	}
+	return (js_has_finished(w));
+}
+
+/* ---- output ---- */
+
+static void
+shut_down(struct conn *c)
+{
+	conn_close(c, REASON_SHUTDOWN);
+}
+
+/* The clients first get what the other workers have sent for them. */
+static void
+close_clients(struct worker *w)
+{
+	if (w->awaited != NULL)
+		return;
+	order_input(w);
+	if (w->awaited != NULL)
+		return;
+	each_client(w, shut_down);
+	w->retire.clients_closed = true;
+}
+
+static size_t
+output_left(const struct worker *w)
+{
+	size_t n = 0;
+
+	for (const struct conn *c = w->lingering.head; c != NULL; c = c->next)
+		n += 1 + c->out.pending + unsent_bytes(c->fd); /* TLS or WebSocket may hold the last bytes */
+	for (uint32_t i = 0; i < w->retire.nsockets; i++)
+		n += unsent_bytes(w->retire.sockets[i]);
+	return (n);
+}
+
+static bool
+output_is_done(struct worker *w)
+{
+	struct retirement *r = &w->retire;
+	size_t left;
+
+	if (!r->clients_closed) {
+		close_clients(w);
+		return (false);
+	}
+	if ((left = output_left(w)) != r->output_left)
+		r->moved_at = w->now;
+	r->output_left = left;
+	return (left == 0 || !is_within(w, r->moved_at, SILENT_MS));
+}
+
+/* Otherwise the stop would wait for them once more. */
+static void
+drop_output(struct worker *w)
+{
+	struct retirement *r = &w->retire;
+	struct conn *c;
+	unsigned n = 0;
+
+	for (; (c = w->lingering.head) != NULL; n++) {
+		conn_list_remove(c);
+		conn_list_add(&w->closing, c);
+	}
+	for (uint32_t i = 0; i < r->nsockets; i++) {
+		n += unsent_bytes(r->sockets[i]) > 0;
+		close(r->sockets[i]);
+	}
+	free(r->sockets);
+	if (n > 0)
+		log_warn("Connections that were closed before they had taken all their output: %u", n);
+}
+
+/* ---- the steps ---- */
+
+void
+retire_enter(struct worker *w, enum retire_step step)
+{
+	w->retire = (struct retirement){ .step = step, .began = w->now, .last_request = UINT64_MAX };
+	if (step == RETIRE_COUNT)
+		count(w);
+	if (step > RETIRE_COUNT)
+		w->retire.look_at = w->now;
+	if (step == RETIRE_REQUESTS)
+		each_client(w, conn_arm);
+	if (step == RETIRE_REQUESTS && w->mqtt != NULL)
+		mqtt_stop(w);
+}
+
+/* RETIRE_REPLIES has begun behind all that natsd-js had written (loop/turn.c), which now has to reach the other workers. */
+static bool
+is_done(struct worker *w)
+{
+	worker_publish(w);
+	if (w->retire.step == RETIRE_LOGINS)
+		return (!any_client(w, is_logging_in));
+	if (w->retire.step == RETIRE_OUTPUT)
+		return (output_is_done(w));
+	return ((w->retire.step == RETIRE_REPLIES || requests_are_done(w)) && !w->congested);
+}
+
+void
+retire_turn(struct worker *w)
+{
+	struct retirement *r = &w->retire;
+
+	if (mono_before(w->now, r->look_at))
+		return;
+	r->look_at = mono_add_ms(w->now, LOOK_EVERY_MS);
+	if (!is_done(w)) {
+		if (is_within(w, r->began, r->step == RETIRE_REQUESTS ? REQUESTS_MS : OUTPUT_MS))
+			return;
+		if (r->step == RETIRE_REQUESTS)
+			log_warn("Timed out waiting for JetStream; some requests will get no reply");
+	}
+	if (r->step == RETIRE_OUTPUT)
+		drop_output(w);
+	r->look_at = (struct mono){ 0 };
+	worker_say_main(w, LOCAL_RETIRED, NULL, 0);
+}
