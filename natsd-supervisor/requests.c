@@ -224,6 +224,21 @@ reply(struct requests *r, const char *why)
 	send_outcome(r, why[0] == '\0', why, "");
 }
 
+/* Logs what became of the front's connections, and adds it to the text as a line. */
+static void
+add_front_outcome(const struct requests *r, char text[ERR_TEXT_MAX])
+{
+	struct buf line = BUF_INIT(ERR_TEXT_MAX);
+	size_t n = strlen(text);
+
+	supervise_front_outcome(r->server->supervise, &line);
+	if (line.len > 0) {
+		log_info("Connections: " STR_FMT, STR_ARG(buf_str(&line)));
+		snprintf(text + n, ERR_TEXT_MAX - n, "%s" STR_FMT, n > 0 ? "\n" : "", STR_ARG(buf_str(&line)));
+	}
+	buf_free(&line);
+}
+
 static void
 on_upgraded(void *ctx, const char *why)
 {
@@ -240,10 +255,12 @@ on_upgraded(void *ctx, const char *why)
 		    "restarted: " STR_FMT, UPGRADE_REASON_MAX, why, success ? "" : "; ",
 		    STR_ARG(buf_str(&names)));
 	buf_free(&names);
-	if (success)
+	if (success) {
 		log_info("Upgraded; %s", text);
-	else
+		add_front_outcome(r, text);
+	} else {
 		log_error("Failed to upgrade: %s", text);
+	}
 	send_outcome(r, success, text, supervise_installation(r->server->supervise));
 }
 
@@ -261,12 +278,16 @@ static void
 on_restarted(void *ctx, const char *why)
 {
 	struct requests *r = ctx;
+	char text[ERR_TEXT_MAX] = "";
 
-	if (why[0] == '\0')
-		log_info("Restarted %s", role_program(r->restarting));
-	else
+	if (why[0] != '\0') {
 		log_error("Failed to restart %s: %s", role_program(r->restarting), why);
-	reply(r, why);
+		reply(r, why);
+		return;
+	}
+	log_info("Restarted %s", role_program(r->restarting));
+	add_front_outcome(r, text);
+	send_outcome(r, true, text, "");
 }
 
 static void
@@ -364,7 +385,9 @@ on_signal(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	if (!callback_take(fd, &token))
 		return;
-	if (connect_requester(r, REQUEST_RESTART_JS, token))
+	if (connect_requester(r, REQUEST_RESTART_FRONT, token))
+		begin_restart(r, ROLE_FRONT);
+	else if (connect_requester(r, REQUEST_RESTART_JS, token))
 		begin_restart(r, ROLE_JS);
 	else if (connect_requester(r, REQUEST_RESTART_RAFT, token))
 		begin_restart(r, ROLE_RAFT);

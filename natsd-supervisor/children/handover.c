@@ -32,7 +32,7 @@ int
 handover_hello(struct supervise *s, struct child *c, struct err *e)
 {
 	bool enabling = s->reload == RELOAD_ENABLE && c->role == ROLE_JS;
-	struct ctl_hello m = { .stamp = CTL_STAMP,
+	struct ctl_hello m = { .stamp = c->role == ROLE_FRONT ? CTL_FRONT_STAMP : CTL_STAMP,
 		.role = (uint32_t)c->role,
 		.natsd_life = s->setup.identity->life,
 		.front_threads = s->setup.front_threads,

@@ -150,6 +150,7 @@ spawn(struct supervise *s, struct supervised *sd, struct err *e)
 	if (supervise_spawn(s, &sd->child, &sd->program, e) != 0)
 		return (-1);
 	sd->child.words.quiet = sd->disk_reported;
+	sd->owed_counts = 0;
 	if (make_events(s, sd, e) != 0 || handover(s, sd, e) != 0)
 		return (-1);
 	reload_spawned(s, sd);
@@ -431,7 +432,10 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	if (asked || !sd->wanted) {
 		if (sd->child.after_fault && sd->child.killed_for[0] == '\0') /* it has crashed while it stopped */
 			report_death(sd, sd->child.life);
-		stop_next(s);
+		if (sd->child.role == ROLE_FRONT && s->lame && !s->stopping) /* lame duck mode began during its restart */
+			s->setup.on_lame_done(s->setup.ctx);
+		else
+			stop_next(s);
 		return;
 	}
 	sd->crashed = true;
@@ -587,7 +591,8 @@ make_timers(struct supervise *s, struct err *e)
 	s->tick = event_new(s->setup.base, -1, EV_PERSIST, on_tick, s);
 	s->wake = evtimer_new(s->setup.base, on_wake, s);
 	s->deadline = evtimer_new(s->setup.base, stop_overdue, s);
-	if (s->tick == NULL || s->wake == NULL || s->deadline == NULL ||
+	s->restart_deadline = evtimer_new(s->setup.base, restart_overdue, s);
+	if (s->tick == NULL || s->wake == NULL || s->deadline == NULL || s->restart_deadline == NULL ||
 	    event_add(s->tick, &every) != 0)
 		return (err_set(e, "timers: no memory"));
 	return (0);
@@ -648,6 +653,8 @@ supervise_free(struct supervise *s)
 		event_free(s->wake);
 	if (s->deadline != NULL)
 		event_free(s->deadline);
+	if (s->restart_deadline != NULL)
+		event_free(s->restart_deadline);
 	rings_free(s->rings);
 	if (s->accounts != -1)
 		close(s->accounts);

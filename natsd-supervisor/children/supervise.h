@@ -86,17 +86,20 @@ int supervise_plan(struct supervise *, const struct options *next, struct impact
 void supervise_reloaded(struct supervise *, uint64_t token, const char *why);
 
 /*
- * supervise_restart - replaces natsd-js or natsd-raft with the executable on disk; if that fails,
+ * supervise_restart - replaces natsd-front, natsd-js or natsd-raft with the executable on disk; if that fails,
  * the previous one goes on.  One at a time.  0: done will be called once, with an empty why on
  * success, later, unless the server stops first.  -1: the reason; nothing has changed.
  */
 int supervise_restart(struct supervise *, enum role, void (*done)(void *ctx, const char *why),
     void *ctx, struct err *);
 
-/* supervise_upgrade - the same for every program but the front.  If one of the executables does not
- * fit this server, none is replaced. */
+/* supervise_upgrade - the same for every program.  If one of the executables does not fit this server,
+ * none is replaced.  The front follows on its own, and only if it has no connection. */
 int supervise_upgrade(struct supervise *, void (*done)(void *ctx, const char *why), void *ctx,
     struct err *);
+
+/* supervise_front_outcome - after a success of these two: what became of the front's connections; may add nothing. */
+void supervise_front_outcome(const struct supervise *, struct buf *text);
 
 /* supervise_outdated - lists the running programs whose executable is not the one that the last
  * upgrade found installed. */

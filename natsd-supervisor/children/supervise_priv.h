@@ -35,6 +35,7 @@ struct supervised {
 	bool disk_reported; /* that is in the log */
 	bool offered;	   /* this process has the options of the reload under way */
 	bool awaited;	   /* the present step of the reload waits for it */
+	unsigned owed_counts; /* RETIRE messages that this process has not answered */
 	unsigned probe;	   /* act that is being tried */
 	unsigned starved_lives; /* in a row: short, and killed beside large memory streams */
 };
@@ -48,12 +49,24 @@ has_rings(const struct supervised *sd)
 
 enum reload_step { RELOAD_IDLE, RELOAD_FILES, RELOAD_OFFER, RELOAD_STOP, RELOAD_ENABLE, RELOAD_HUBS,
 	RELOAD_RAFT_STOP, RELOAD_RAFT_START, RELOAD_FRONT, RELOAD_PLAN };
-enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_STOP, RESTART_START,
-	RESTART_FALLBACK };
+enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_WAIT, RESTART_COUNT, RESTART_STOP,
+	RESTART_START, RESTART_FALLBACK };
+enum restart_kind { RESTART_OF_HUB, RESTART_OF_FRONT, RESTART_OF_ALL };
+
+/* The front's turn, which comes after those of the other programs. */
+struct front_change {
+	bool is_due;
+	struct err unusable; /* why its executable did not open */
+	enum { FRONT_UNASKED, FRONT_UNCOUNTED, FRONT_KEPT, FRONT_CLOSING, FRONT_CLOSED } fate;
+	struct ctl_retiring counts;
+};
 
 struct restart {
 	enum restart_step step;
-	bool upgrade;
+	enum restart_kind kind;
+	struct front_change front;
+	struct file_id running[SUPERVISE_CHILDREN]; /* at the begin, for the chore */
+	unsigned replaced; /* set of roles */
 	struct chore opening; /* fills `installation`, each `installed` and `spare`, or `why` */
 	unsigned untried, unchanged; /* sets of roles that still wait for these steps */
 	struct supervised *target;
@@ -92,6 +105,7 @@ struct lookup_parts {
 /* What a reload needs from the disk. */
 struct reload_files {
 	struct chore chore;
+	bool await_front; /* they are open, and the front is being replaced */
 	unsigned missing; /* roles that it needs, and whose executable is not open */
 	struct program programs[SUPERVISE_CHILDREN];
 	int roots;
@@ -139,7 +153,7 @@ struct supervise {
 	struct keeper_parts keeper;
 	struct lookup_parts lookup;
 	struct dialler dialler;
-	struct event *tick, *wake, *deadline;
+	struct event *tick, *wake, *deadline, *restart_deadline;
 	uint64_t pings, highest_cid;
 	uint64_t usage_cpu_ns;	/* at the front's last question */
 	struct mono usage_asked;
@@ -211,11 +225,17 @@ void reload_used(struct supervise *, struct supervised *, uint32_t generation);
 void reload_spawned(struct supervise *, struct supervised *);
 void reload_ready(struct supervise *, struct supervised *);
 void reload_lost(struct supervise *, struct supervised *); /* it exited or could not be started */
+void reload_resume(struct supervise *); /* a restart has ended */
 
 /* supervise_restart.c */
 void restart_trial_exited(struct supervise *, int status);
 void restart_ready(struct supervise *, const struct supervised *);
 void restart_lost(struct supervise *, const struct supervised *);
+int restart_counted(struct supervise *, const struct ctl_retiring *); /* 0; -1: nobody asked */
+void restart_stopped(struct supervise *, const struct supervised *); /* it has said STOPPED */
+void restart_overdue(evutil_socket_t, short, void *supervise);
+bool restart_holds_front(const struct supervise *); /* a reload has to wait */
+void restart_resume(struct supervise *); /* a reload has ended */
 void restart_free(struct supervise *);
 
 /* supervise_stop.c */

@@ -157,15 +157,24 @@ drop_next(struct supervise *s)
 	options_free(&s->next);
 }
 
+/* A restart that has waited goes first, since `done` may begin the next reload. */
+static void
+end(struct supervise *s, const char *why)
+{
+	s->reload = RELOAD_IDLE;
+	s->reload_restarts = 0;
+	restart_resume(s);
+	s->reload_done(s->reload_ctx, why);
+}
+
 static void
 end_plan(struct supervise *s, const struct supervised *js)
 {
 	if (!s->children[SUPERVISE_FRONT].offered || (js->wanted && !js->offered))
 		refuse(s, "", STR("natsd-front or natsd-js is not running, and cannot be asked; try again"));
 	drop_next(s);
-	s->reload = RELOAD_IDLE;
 	s->impact = NULL;
-	s->reload_done(s->reload_ctx, s->refused);
+	end(s, s->refused);
 }
 
 static void
@@ -232,9 +241,7 @@ next_step(struct supervise *s)
 		tell_verdict(&s->children[SUPERVISE_FRONT], s->options.generation, true);
 		break;
 	case RELOAD_FRONT:
-		s->reload = RELOAD_IDLE;
-		s->reload_restarts = 0;
-		s->reload_done(s->reload_ctx, s->refused);
+		end(s, s->refused);
 		break;
 	case RELOAD_FILES:
 	case RELOAD_IDLE:
@@ -390,10 +397,19 @@ on_files_opened(void *ctx)
 	if (use_files(s, &why) != 0) {
 		keeper_drop_ocsp(&s->files.ocsp, &s->keeper.ocsp);
 		options_free(&s->next);
-		s->reload = RELOAD_IDLE;
-		s->reload_done(s->reload_ctx, why.text);
+		end(s, why.text);
 		return;
 	}
+	s->files.await_front = true;
+	reload_resume(s);
+}
+
+void
+reload_resume(struct supervise *s)
+{
+	if (!s->files.await_front || restart_holds_front(s))
+		return;
+	s->files.await_front = false;
 	s->reload = RELOAD_OFFER;
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
 		offer(s, &s->children[i]);

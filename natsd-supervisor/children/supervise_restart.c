@@ -1,11 +1,13 @@
 /*
  * supervise_restart - replaces running programs with the installed executables: one of them for a
- * restart, all but the front for an upgrade.  Nothing is replaced until all have passed their trial.
- * Then each in turn takes the other steps:
+ * restart, all for an upgrade.  Nothing is replaced until all have passed their trial.  Then each in
+ * turn takes the other steps.  The front has its trial and its steps last (docs/internals/restart-front.md).
  *
  *	OPEN		a chore opens the installed executables
  *	TRIAL		a process of the new executable gets HELLO, CONFIG and PING but neither rings
  *			nor stores; its PONG shows that it runs and that the versions match
+ *	WAIT		only the front: a reload that is under way ends
+ *	COUNT		only the front: it makes no new connections, and counts those that it has
  *	STOP		the running process finishes its work and exits
  *	START		the new executable opens the stores; READY ends its restart
  *	FALLBACK	it did not: the previous executable, still open, is started again, and the
@@ -37,12 +39,36 @@ close_spares(struct supervise *s)
 	}
 }
 
+static bool
+is_installed(const struct program *p, const struct supervised *sd)
+{
+	return (file_id_equal(p->id, sd->installed));
+}
+
+static void
+send_retire(struct supervised *front, bool cancel)
+{
+	struct err e;
+
+	if (front->child.pid == 0)
+		return;
+	front->owed_counts += !cancel;
+	if (ctl_send_retire(front->child.ctl, &(struct ctl_retire){ .cancel = cancel }, &e) != 0)
+		child_kill_after(&front->child, &e);
+	supervise_flush(front);
+}
+
+/* A front that was asked and stays must accept again, also if it reads the question only later. */
 static void
 finish(struct supervise *s, const char *why)
 {
+	if (s->restart.step == RESTART_COUNT)
+		send_retire(&s->children[SUPERVISE_FRONT], true);
+	event_del(s->restart_deadline);
 	close_spares(s);
 	s->restart.step = RESTART_IDLE;
 	s->restart.done(s->restart.ctx, why);
+	reload_resume(s);
 }
 
 static void
@@ -57,6 +83,7 @@ swap_executables(struct supervised *sd)
 static void
 start_spare(struct supervise *s, enum restart_step step)
 {
+	event_del(s->restart_deadline);
 	swap_executables(s->restart.target);
 	s->restart.step = step;
 	supervise_start_soon(s, s->restart.target);
@@ -65,9 +92,11 @@ start_spare(struct supervise *s, enum restart_step step)
 static int
 check_running(const struct supervise *s, const struct supervised *sd, struct err *e)
 {
-	if (s->stopping)
+	bool is_front = sd->child.role == ROLE_FRONT;
+
+	if (s->stopping || (is_front && s->lame))
 		return (err_set(e, "the server is shutting down"));
-	if (has_rings(sd) && !s->options.jetstream && !s->setup.dev_roles)
+	if (!is_front && has_rings(sd) && !s->options.jetstream && !s->setup.dev_roles)
 		return (err_set(e, "JetStream is not enabled"));
 	if (!sd->wanted)
 		return (err_set(e, "JetStream is not clustered"));
@@ -134,9 +163,91 @@ restart_trial_exited(struct supervise *s, int status)
 		proceed(s);
 		return;
 	}
-	err_set(&r->why, "nothing was replaced, since %s cannot be used: %s", r->target->spare.path,
-	    r->trial.why);
+	err_set(&r->why, "%s replaced, since %s cannot be used: %s",
+	    r->target->child.role == ROLE_FRONT ? "natsd-front was not" : "nothing was", r->target->spare.path, r->trial.why);
 	finish(s, r->why.text);
+}
+
+/* ---- the front's connections ---- */
+
+static void
+set_deadline(struct supervise *s, int64_t ms)
+{
+	event_add(s->restart_deadline, &(struct timeval){ .tv_sec = ms / 1000 });
+}
+
+/* An upgrade only gives up at its deadline, and so can do that before the watchdog acts. */
+static void
+ask_front(struct supervise *s)
+{
+	struct restart *r = &s->restart;
+
+	r->step = RESTART_COUNT;
+	r->front.fate = FRONT_UNCOUNTED;
+	set_deadline(s, r->kind == RESTART_OF_ALL ? child_policy.enough_ms : 2 * child_policy.silent_ms);
+	send_retire(r->target, false);
+}
+
+/* The commit point. */
+static void
+stop_front(struct supervise *s)
+{
+	struct restart *r = &s->restart;
+
+	log_info("Stopping natsd-front for its successor");
+	r->step = RESTART_STOP;
+	r->front.fate = FRONT_CLOSING;
+	set_deadline(s, 2 * child_policy.silent_ms);
+	stop_ask(r->target, true);
+}
+
+int
+restart_counted(struct supervise *s, const struct ctl_retiring *counts)
+{
+	struct supervised *front = &s->children[SUPERVISE_FRONT];
+	struct restart *r = &s->restart;
+
+	if (front->owed_counts == 0)
+		return (-1);
+	if (--front->owed_counts > 0 || r->step != RESTART_COUNT)
+		return (0); /* that question was cancelled */
+	r->front.counts = *counts;
+	if (check_running(s, front, &r->why) != 0) {
+		finish(s, r->why.text);
+	} else if (r->kind == RESTART_OF_ALL && counts->clients + counts->links > 0) {
+		r->front.fate = FRONT_KEPT;
+		finish(s, "");
+	} else {
+		stop_front(s);
+	}
+	return (0);
+}
+
+void
+restart_stopped(struct supervise *s, const struct supervised *sd)
+{
+	if (sd == s->restart.target && s->restart.front.fate == FRONT_CLOSING)
+		s->restart.front.fate = FRONT_CLOSED;
+}
+
+/* A compromised front can keep the watchdog content, so that is not enough. */
+void
+restart_overdue(evutil_socket_t fd, short what, void *arg)
+{
+	struct supervise *s = arg;
+
+	(void)fd;
+	(void)what;
+	if (s->restart.step == RESTART_COUNT && s->restart.kind == RESTART_OF_ALL)
+		finish(s, "natsd-front was not replaced, since it did not count its connections in time");
+	else
+		child_kill(&s->restart.target->child, "slow to stop");
+}
+
+bool
+restart_holds_front(const struct supervise *s)
+{
+	return (s->restart.step >= RESTART_COUNT && s->restart.target->child.role == ROLE_FRONT);
 }
 
 /* ---- the change ---- */
@@ -145,11 +256,16 @@ static void
 begin_change(struct supervise *s)
 {
 	struct restart *r = &s->restart;
+	bool is_front = r->target->child.role == ROLE_FRONT;
 
 	if (check_running(s, r->target, &r->why) != 0) {
 		finish(s, r->why.text);
+	} else if (is_front && s->reload != RELOAD_IDLE) {
+		r->step = RESTART_WAIT;
 	} else if (r->target->child.pid == 0) {
 		start_spare(s, RESTART_START);
+	} else if (is_front) {
+		ask_front(s);
 	} else {
 		r->step = RESTART_STOP;
 		stop_ask(r->target, true); /* the watchdog kills one that hangs */
@@ -157,14 +273,23 @@ begin_change(struct supervise *s)
 }
 
 void
+restart_resume(struct supervise *s)
+{
+	if (s->restart.step == RESTART_WAIT)
+		begin_change(s);
+}
+
+void
 restart_ready(struct supervise *s, const struct supervised *sd)
 {
 	struct restart *r = &s->restart;
 
-	if (sd == r->target && r->step == RESTART_START)
+	if (sd == r->target && r->step == RESTART_START) {
+		r->replaced |= sd->child.role;
 		proceed(s);
-	else if (sd == r->target && r->step == RESTART_FALLBACK)
+	} else if (sd == r->target && r->step == RESTART_FALLBACK) {
 		finish(s, r->why.text);
+	}
 }
 
 void
@@ -172,11 +297,11 @@ restart_lost(struct supervise *s, const struct supervised *sd)
 {
 	struct restart *r = &s->restart;
 
-	if (sd != r->target || r->step == RESTART_IDLE || r->step == RESTART_TRIAL)
+	if (sd != r->target || r->step < RESTART_COUNT)
 		return;
 	if (r->step == RESTART_FALLBACK || check_running(s, sd, &r->why) != 0) {
 		finish(s, r->why.text);
-	} else if (r->step == RESTART_STOP) {
+	} else if (r->step == RESTART_COUNT || r->step == RESTART_STOP) {
 		start_spare(s, RESTART_START);
 	} else {
 		err_set(&r->why, "back to the previous executable of %s, since the new one did not "
@@ -203,6 +328,22 @@ take_first(struct supervise *s, unsigned *roles)
 }
 
 static void
+turn_to_front(struct supervise *s)
+{
+	struct restart *r = &s->restart;
+
+	r->front.is_due = false;
+	r->target = &s->children[SUPERVISE_FRONT];
+	r->unchanged = ROLE_FRONT;
+	if (r->kind == RESTART_OF_ALL && is_installed(&r->target->program, r->target))
+		finish(s, "");
+	else if (r->target->spare.fd == -1)
+		finish(s, r->front.unusable.text);
+	else
+		begin_trial(s);
+}
+
+static void
 proceed(struct supervise *s)
 {
 	struct restart *r = &s->restart;
@@ -212,10 +353,12 @@ proceed(struct supervise *s)
 		return;
 	}
 	/* A program that does not run only gets its executable, for a later reload. */
-	while ((r->target = take_first(s, &r->unchanged)) != NULL && r->upgrade && !r->target->wanted)
+	while ((r->target = take_first(s, &r->unchanged)) != NULL && r->kind != RESTART_OF_HUB && !r->target->wanted)
 		swap_executables(r->target);
 	if (r->target != NULL)
 		begin_change(s);
+	else if (r->front.is_due)
+		turn_to_front(s);
 	else
 		finish(s, "");
 }
@@ -228,6 +371,14 @@ find_installed(const struct supervise *s, enum role role)
 		return (program_installed(role, s->installation));
 	log_warn("%s was not found beside %s", role_program(role), s->installation);
 	return ((struct file_id){ 0 });
+}
+
+/* The front tells other servers what natsd-js and natsd-raft can do, so it must not be newer than they are. */
+static bool
+must_precede_front(const struct restart *r, const struct supervised *sd, struct file_id running)
+{
+	return (r->kind == RESTART_OF_FRONT && (sd->child.role & (ROLE_JS | ROLE_RAFT)) != 0 && sd->installed.ino != 0 &&
+	    !file_id_equal(running, sd->installed));
 }
 
 static void
@@ -243,9 +394,14 @@ open_programs(void *ctx)
 		struct supervised *sd = &s->children[i];
 
 		sd->installed = find_installed(s, sd->child.role);
+		if (must_precede_front(r, sd, r->running[i]))
+			r->untried |= sd->child.role;
 		if (!failed && (r->untried & sd->child.role) != 0)
 			failed = program_open(sd->child.role, s->installation, &sd->spare, &r->why) != 0;
 	}
+	r->unchanged = r->untried;
+	if (r->front.is_due)
+		(void)program_open(ROLE_FRONT, s->installation, &s->children[SUPERVISE_FRONT].spare, &r->front.unusable);
 }
 
 static void
@@ -269,7 +425,8 @@ begin(struct supervise *s, const struct restart *wanted, struct err *e)
 	if (s->reload_restarts != 0)
 		return (err_set(e, "a reload is restarting JetStream"));
 	s->restart = *wanted;
-	s->restart.unchanged = wanted->untried;
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		s->restart.running[i] = s->children[i].program.id;
 	s->restart.step = RESTART_OPEN;
 	chore_start(s->setup.chores, &s->restart.opening, open_programs, on_programs_opened, s);
 	return (0);
@@ -279,9 +436,13 @@ int
 supervise_restart(struct supervise *s, enum role role, void (*done)(void *ctx, const char *why),
     void *ctx, struct err *e)
 {
-	if (check_running(s, &s->children[role == ROLE_JS ? SUPERVISE_JS : SUPERVISE_RAFT], e) != 0)
+	unsigned roles = role;
+
+	if (check_running(s, take_first(s, &roles), e) != 0)
 		return (-1);
-	return (begin(s, &(struct restart){ .untried = role, .done = done, .ctx = ctx }, e));
+	if (role == ROLE_FRONT)
+		return (begin(s, &(struct restart){ .kind = RESTART_OF_FRONT, .front.is_due = true, .done = done, .ctx = ctx }, e));
+	return (begin(s, &(struct restart){ .kind = RESTART_OF_HUB, .untried = role, .done = done, .ctx = ctx }, e));
 }
 
 int
@@ -290,16 +451,40 @@ supervise_upgrade(struct supervise *s, void (*done)(void *ctx, const char *why),
 {
 	if (s->stopping || s->lame)
 		return (err_set(e, "the server is shutting down"));
-	return (begin(s, &(struct restart){ .untried = CTL_CHILDREN & ~ROLE_FRONT, .upgrade = true,
-		.done = done, .ctx = ctx }, e));
+	return (begin(s, &(struct restart){ .kind = RESTART_OF_ALL, .untried = CTL_CHILDREN & ~ROLE_FRONT,
+		.front.is_due = s->options.upgrade_front, .done = done, .ctx = ctx }, e));
 }
 
-/* ---- what is left ---- */
+/* ---- what was done, and what is left ---- */
 
-static bool
-is_installed(const struct program *p, const struct supervised *sd)
+static void
+add_counts(struct buf *text, const char *verb, const struct ctl_retiring *n)
 {
-	return (file_id_equal(p->id, sd->installed));
+	(void)buf_addf(text, "%s %s", verb, n->clients + n->links == 0 ? "no connection" : "");
+	if (n->clients > 0)
+		(void)buf_addf(text, "%u client connection%s%s", n->clients, n->clients == 1 ? "" : "s", n->links > 0 ? " and " : "");
+	if (n->links > 0)
+		(void)buf_addf(text, "%u %s", n->links, n->links == 1 ? "connection to another server" : "connections to other servers");
+}
+
+void
+supervise_front_outcome(const struct supervise *s, struct buf *text)
+{
+	const struct restart *r = &s->restart;
+
+	if (r->front.fate == FRONT_KEPT)
+		add_counts(text, "--signal restart-front would replace natsd-front, and close", &r->front.counts);
+	else if (r->front.fate == FRONT_UNCOUNTED)
+		(void)buf_addf(text, "the old natsd-front ended before it had counted its connections");
+	if (r->kind != RESTART_OF_FRONT)
+		return;
+	if (r->front.fate != FRONT_UNCOUNTED)
+		add_counts(text, "closed", &r->front.counts);
+	if (r->front.fate == FRONT_CLOSING)
+		(void)buf_addf(text, "; the old natsd-front ended before it had finished, so output may be lost");
+	for (unsigned i = SUPERVISE_JS; i <= SUPERVISE_RAFT; i++)
+		if ((r->replaced & s->children[i].child.role) != 0)
+			(void)buf_addf(text, "; replaced %s first", role_program(s->children[i].child.role));
 }
 
 void

@@ -213,9 +213,17 @@ on_stopped(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_stopped m;
 
-	(void)s;
-	(void)sd;
+	restart_stopped(s, sd);
 	return (ctl_get_stopped(msg, &m)); /* its exit is what counts */
+}
+
+static int
+on_retiring(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_retiring m;
+
+	(void)sd;
+	return (ctl_get_retiring(msg, &m) != 0 ? -1 : restart_counted(s, &m));
 }
 
 static int
@@ -294,6 +302,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_LOOKUP_ASK] = on_lookup_ask,
 		[CTL_CREDS_ASK] = on_creds_ask,
 		[CTL_DIAL_ASK] = on_dial_ask,
+		[CTL_RETIRING] = on_retiring,
 		[CTL_STOPPED] = on_stopped,
 		[CTL_USAGE_ASK] = on_usage_ask,
 		[CTL_PROBED] = on_probed,

@@ -11,6 +11,7 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/reload_js.py \
 	tests/system/supervisor/reload_marks.py \
 	tests/system/supervisor/reload_plan.py \
+	tests/system/supervisor/front_restart.py \
 	tests/system/supervisor/js_setup.py \
 	tests/system/supervisor/js_restart.py \
 	tests/system/supervisor/selftest.py \

@@ -195,6 +195,7 @@ OWN = (
     ("natsd { front_threads: 2 }", None),
     ("natsd { gather: false }", None),
     ("natsd { ring_bytes: 1MiB }", None),
+    ("natsd { upgrade_front: false }", None),
     ("natsd { tls_watch: true }", None),
     ("natsd { tls_watch: '1m' }", None),
     ("natsd { tls_watch: '1ms' }", 'F:1:8: tls_watch must be true, false or a duration from "10ms" to "24h"'),

@@ -8,60 +8,24 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 from pathlib import Path
 
-from harness import Server, Skip, becomes, build_dir, certs, equal, main, seconds, test, true, wait_until
+from harness import Server, becomes, certs, equal, main, seconds, test, true, wait_until
 from harness.deaths import FATAL
+from harness.installation import BUILD, OLD, PROGRAMS, command, installed, program, replaced, stamp
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, reload
 from harness.wire import QUIET
 from harness.wire_tls import TlsClient
 
-BUILD = Path(build_dir())
-SOURCE = Path(__file__).resolve().parents[3]
-PROGRAMS = ("supervisor", "front", "js", "raft", "lookup")
 CERT = certs.Authority().issue("server", san="IP:127.0.0.1")
 TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.key}", timeout: {seconds(10)} }}\n'
 REFUSING = socket.socket()
 REFUSING.bind(("127.0.0.1", 0))
 NAMED_REMOTE = f'leafnodes {{ remotes: [{{ url: "nats://localhost:{REFUSING.getsockname()[1]}" }}] }}\n'  # starts natsd-lookup
-OLD = "these run the previous release until the server is restarted: "
-
-
-class Installation:
-	def __init__(self, root):
-		self.root = root
-		self.install()
-
-	def path(self, role):
-		name = "natsd-" + ("supervisor" if role == "keeper" else role)
-		return Path(self.root, name, name)
-
-	def install(self, **other):
-		"""As dpkg does: new files take the place of the old ones."""
-		for role in PROGRAMS:
-			path = self.path(role)
-			path.parent.mkdir(exist_ok=True)
-			path.unlink(missing_ok=True)
-			shutil.copy(BUILD / path.name / path.name, path)
-			if role in other:
-				path.write_bytes(other[role])
-
-	def outdated(self, server):
-		"""The replaced executables that the supervisor still holds."""
-		held = {os.readlink(fd) for fd in Path(f"/proc/{server.pid}/fd").iterdir() if fd.is_file()}
-		return [role for role in PROGRAMS if f"{self.path(role)} (deleted)" in held]
-
-
-@contextlib.contextmanager
-def installed(config, **options):
-	with tempfile.TemporaryDirectory(dir=BUILD) as root:
-		files = Installation(root)
-		with Server(config, binary=str(files.path("supervisor")), **options) as server:
-			yield server, files
+KEPT = OLD + "natsd-supervisor, natsd-front\n--signal restart-front would replace natsd-front, and close 1 client connection"
 
 
 @contextlib.contextmanager
@@ -90,35 +54,29 @@ def everything_running():
 
 
 def upgrade(server):
-	done = subprocess.run([server.binary, "--signal", f"upgrade={server.pid}"], capture_output=True, text=True, check=False,
-	                      timeout=seconds(60))
-	return done.returncode, (done.stdout + done.stderr).strip()
-
-
-def replaced(server, before):
-	return sorted(role for role, pid in server.roles().items() if pid != before[role])
+	return command(server, "upgrade")
 
 
 @test(natsd_only=True)
 def a_waiting_command_is_not_taken_for_a_server(server):
 	"""--signal without a pid finds servers by their name."""
 	os.kill(server.pid, signal.SIGSTOP)
-	with subprocess.Popen([server.binary, "--signal", f"upgrade={server.pid}"], stdout=subprocess.DEVNULL) as command:
+	with subprocess.Popen([server.binary, "--signal", f"upgrade={server.pid}"], stdout=subprocess.DEVNULL) as waiting:
 		try:
-			becomes(lambda: Path(f"/proc/{command.pid}/comm").read_text(), "natsd-signal\n", 10, what="another name")
+			becomes(lambda: Path(f"/proc/{waiting.pid}/comm").read_text(), "natsd-signal\n", 10, what="another name")
 		finally:
 			os.kill(server.pid, signal.SIGCONT)
-	equal(command.returncode, 0)
+	equal(waiting.returncode, 0)
 
 
 @test(server=False, natsd_only=True)
-def replaces_all_but_the_front():
+def replaces_all_but_a_front_with_clients():
 	with everything_running() as (server, files):
 		equal(upgrade(server), (0, "all programs are the installed ones"))
 		for _ in range(2):
 			before = server.roles()
 			files.install()
-			equal(upgrade(server), (0, OLD + "natsd-supervisor, natsd-front"))
+			equal(upgrade(server), (0, KEPT))
 			equal(replaced(server, before), ["js", "keeper", "lookup", "raft"])
 			equal(files.outdated(server), ["supervisor", "front"])
 		for role in ("js", "raft", "keeper", "lookup") if os.geteuid() == 0 else ():
@@ -127,16 +85,11 @@ def replaces_all_but_the_front():
 
 @test(server=False, natsd_only=True)
 def changes_nothing_if_one_program_has_other_frames():
-	if os.uname().machine != "x86_64":
-		raise Skip("the stamp does not stand in the executable as four bytes")
-	stamp = 0x6e
-	for header in ("message/ctl.h", "message/frame_list.h", "ring/ring.h"):
-		stamp = stamp << 8 | int(re.search(r"#define \w+_VERSION (\d+)", (SOURCE / "common" / header).read_text())[1])
-	ours, other = (n.to_bytes(4, sys.byteorder) for n in (stamp, stamp + 1))
+	ours, other = stamp(), stamp(1)
 	with everything_running() as (server, files):
 		before = server.roles()
 		for role, name in (("js", "js"), ("raft", "raft"), ("supervisor", "keeper"), ("lookup", "lookup")):
-			files.install(**{role: (BUILD / f"natsd-{role}/natsd-{role}").read_bytes().replace(ours, other)})
+			files.install(**{role: program(role).replace(ours, other)})
 			status, output = upgrade(server)
 			equal(status, 1, output)
 			true(re.search(f"nothing was replaced, since .*natsd-{name} cannot be used: .*another build", output), output)
@@ -164,8 +117,8 @@ def a_later_reload_starts_programs_that_fit():
 		with installed("") as (server, files):
 			if upgraded:
 				files.install()
-				equal(upgrade(server), (0, OLD + "natsd-supervisor, natsd-front"))
-				equal(files.outdated(server), ["supervisor", "front"])
+				equal(upgrade(server), (0, OLD + "natsd-supervisor"))
+				equal(files.outdated(server), ["supervisor"])
 			files.install(js=b"another release", supervisor=b"another release")
 			reload(server, JS + "\n" + TLS.replace("allow_non_tls: true\n", ""), "Reloaded server configuration")
 			TlsClient(server, QUIET).flush()
@@ -178,7 +131,7 @@ def releases_may_differ_in_options_that_are_not_set():
 	with installed(JS) as (server, files), JetStream(server) as s:
 		before = server.roles()
 		files.install(js=other)
-		equal(upgrade(server), (0, OLD + "natsd-supervisor, natsd-front"))
+		equal(upgrade(server), (0, KEPT))
 		equal(replaced(server, before), ["js"])
 		s.stream()
 	with installed(JS + '\nnatsd { write_cache_age: "1s" }') as (server, files):
@@ -218,7 +171,7 @@ def follows_a_switched_link_or_says_that_it_did_not():
 		     Server(JS, binary=str(old / "sbin/nats-server")) as direct:
 			link.unlink()
 			link.symlink_to(new)
-			equal(upgrade(linked), (0, OLD + "natsd-supervisor, natsd-front"))
+			equal(upgrade(linked), (0, OLD + "natsd-supervisor"))
 			equal((runs_from(linked, old), runs_from(linked, new)), (False, True))
 			direct.binary = linked.binary
 			contains(upgrade(direct)[1], f"installation of {old}/sbin/natsd-supervisor, not from that of this command")
