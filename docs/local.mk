@@ -40,5 +40,6 @@ dist_internals_DATA = \
 	docs/internals/replication.md \
 	docs/internals/storage-rules.md \
 	docs/internals/store.md \
+	docs/internals/restart-front.md \
 	docs/internals/write-once.md \
 	docs/internals/supervisor.md
