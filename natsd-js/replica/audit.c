@@ -94,7 +94,7 @@ audit_take_request(struct request *rq, void *replica)
 	if (read_digest(r, first, last, &digest) != RESULT_OK ||
 	    (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
 		return;
-	evicts = overflow_evict_for_follower(r->stream, pick_u64(body, "evict_below"));
+	evicts = overflow_evict_for_follower(r->stream, pick_u64(body, "evict_below"), pick_u64(body, "max_bytes"));
 	call_body_begin(r->cluster->js, &j);
 	json_ku64(&j, "digest", digest);
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
@@ -252,6 +252,8 @@ take_removals(struct request *rq, void *replica)
 static void
 ask_for_room(struct replica *r, struct audit *a, int64_t now)
 {
+	const struct js_stream *s = r->stream;
+	bool is_due = stream_first_seq(s->stored) < s->eviction.below;
 	char subject[GROUP_NAME_MAX + 16];
 	struct json_out j;
 
@@ -263,7 +265,8 @@ ask_for_room(struct replica *r, struct audit *a, int64_t now)
 		call_body_begin(r->cluster->js, &j);
 		json_ku64(&j, "first", 1);
 		json_ku64(&j, "last", 1);
-		json_ku64_oe(&j, "evict_below", r->stream->eviction.below);
+		json_ku64_oe(&j, "evict_below", is_due ? s->eviction.below : 0);
+		json_ku64_oe(&j, "max_bytes", is_due ? s->eviction.limit : s->limits.max_bytes);
 		call_send(&a->call, str_of(subject), 0, call_body_end(&j));
 	}
 	replica_due(r, a->room_at);

@@ -188,12 +188,14 @@ bool store_awaits_space(const struct store *);
 
 /*
  * For a caller that can remove messages to make room.
- * store_shortfall - the bytes that a full store lacks.  0: space is expected, or it has got its answer since it last looked.
+ * store_lacks_room - it is full, or the copy of its index that removals lead to would not fit.
+ * store_shortfall - the bytes that it lacks for both.  0: space is expected, or it has got its answer since it last looked.
  * store_breathing_room - so many more let it work for a while.
- * store_answer_shortfall - true: space is on its way, so store_awaits_space holds until the next look.
+ * store_answer_shortfall - true: space is on its way, so it is full, and store_awaits_space holds until the next look.
  * store_is_merging - a merge of the index takes space that it will give back.  Not while owners run on their threads.
  * store_is_reclaiming - likewise: a checkpoint or compaction is about to free the space of removed messages.
  */
+bool store_lacks_room(const struct store *);
 uint64_t store_shortfall(const struct store *);
 uint64_t store_breathing_room(const struct store *);
 void store_answer_shortfall(struct store *, bool returning);
@@ -431,11 +433,13 @@ uint64_t stream_first_seq(const struct stream *);
 uint64_t stream_last_seq(const struct stream *);
 int64_t stream_highest_time(const struct stream *); /* also of messages from before the clock was set back */
 
-/* stream_real_bytes - about what its live messages, its ids and its part of the index take of the disk.  Compressed
- *	blocks count as nothing, since their size is not known.
+/* stream_real_bytes - about what its live messages, its ids and its part of the index take of the disk, with the room
+ *	for merging that.  Compressed blocks count as nothing until they are measured, when the disk is nearly full.
+ * stream_is_pinned - a snapshot keeps its blocks, so removals free nothing.
  * stream_oldest_end - the messages below this sequence take about so many real bytes.  The last one is never among them.
  *	It reads one block at most. */
 uint64_t stream_real_bytes(const struct stream *);
+bool stream_is_pinned(const struct stream *);
 uint64_t stream_oldest_end(struct stream *, uint64_t bytes);
 
 /* ---- messages ---- */

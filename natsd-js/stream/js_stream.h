@@ -90,6 +90,8 @@ struct js_stream {
 	struct {
 		uint64_t below;	   /* the sequence, also of one that a follower has asked for; 0: none yet */
 		uint64_t proposal; /* its number in the log */
+		uint64_t limit;	   /* the max_bytes by which a follower has judged */
+		bool is_logged;
 	} eviction; /* the last one below max_bytes (overflow.h) */
 	bool purging; /* what the store removes now is part of a purge */
 

@@ -39,34 +39,24 @@ admitted_room(const struct js_stream *s)
 	return (rd_u64(&in));
 }
 
-/* What it takes of the disk.  If that exceeds its limit: what it would take once its counted bytes have reached that. */
-static double
-demand_of(const struct js_stream *s)
-{
-	uint64_t counted = has_limit_on_disk(s) ? stream_bytes(s->stored) : 0, real = counted == 0 ? 0 : stream_real_bytes(s->stored);
-
-	if (counted == 0 || real <= s->limits.max_bytes)
-		return ((double)MAX(real, counted));
-	return ((double)real * (double)MAX(s->limits.max_bytes, counted) / (double)counted);
-}
-
-static double
+/* What the streams with limits take of the disk. */
+static uint64_t
 all_demand(const struct jetstream *js)
 {
 	const struct js_account *a;
 	const struct js_stream *s;
-	double bytes = 0;
+	uint64_t bytes = 0;
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams)
-			bytes += demand_of(s);
+			bytes += has_limit_on_disk(s) ? stream_real_bytes(s->stored) : 0;
 	return (bytes);
 }
 
 bool
 overflow_defers(const struct js_stream *s)
 {
-	if (!has_limit_on_disk(s) || !store_is_full(s->lane->store))
+	if (!has_limit_on_disk(s) || !store_lacks_room(s->lane->store))
 		return (false);
 	if (store_shortfall(s->lane->store) == 0)
 		return (store_awaits_space(s->lane->store));
@@ -103,29 +93,19 @@ is_evicting(const struct js_stream *s)
 }
 
 static bool
-may_evict(const struct js_stream *s, double demand)
+may_evict(const struct js_stream *s, uint64_t demand)
 {
-	return (discards_old(s) && demand >= (double)admitted_room(s) && !js_stream_is_busy(s) &&
+	return (discards_old(s) && demand >= admitted_room(s) && !js_stream_is_busy(s) && !stream_is_pinned(s->stored) &&
 	    (evicts_by_itself(s) || asks_leader(s)));
 }
 
 /* What its messages can give back of the bytes by which it exceeds max_bytes. */
 static uint64_t
-excess_of(const struct js_stream *s, double demand)
+excess_of(const struct js_stream *s, uint64_t demand)
 {
 	uint64_t real = may_evict(s, demand) ? stream_real_bytes(s->stored) : 0;
 
 	return (real > s->limits.max_bytes ? MIN(real - s->limits.max_bytes, stream_bytes(s->stored)) : 0);
-}
-
-static void
-track_eviction(struct js_stream *s, uint64_t below, const char *disk)
-{
-	if (s->eviction.below == 0)
-		log_warn("stream " STREAM_FMT " removes old messages before it reaches max_bytes: they take more than that of %s, "
-		    "which is full", STREAM_ARG(s), disk);
-	s->eviction.below = below;
-	s->eviction.proposal = s->log->status(s).proposed;
 }
 
 static void
@@ -134,17 +114,25 @@ purge_below(struct js_stream *s, uint64_t below, const char *disk)
 	struct proposal p = { .kind = PROPOSE_PURGE, .time = s->js->wall, .stream = s, .purge.what.below = below };
 	struct api_failure why;
 
-	if (propose(&p, &why) == 0)
-		track_eviction(s, below, disk);
+	if (propose(&p, &why) != 0)
+		return;
+	if (!s->eviction.is_logged)
+		log_warn("stream " STREAM_FMT " removes old messages before it reaches max_bytes: they take more than that of %s, "
+		    "which is full", STREAM_ARG(s), disk);
+	s->eviction.is_logged = true;
+	s->eviction.below = below;
+	s->eviction.proposal = s->log->status(s).proposed;
 }
 
 bool
-overflow_evict_for_follower(struct js_stream *s, uint64_t below)
+overflow_evict_for_follower(struct js_stream *s, uint64_t below, uint64_t limit)
 {
-	if (discards_old(s) && below > stream_first_seq(s->stored) && below <= stream_last_seq(s->stored) &&
-	    evicts_by_itself(s) && !is_evicting(s) && !js_stream_is_busy(s) && lane_has_room(s->lane, 0))
+	if (!discards_old(s) || limit != s->limits.max_bytes)
+		return (false);
+	if (below > stream_first_seq(s->stored) && below <= stream_last_seq(s->stored) && evicts_by_itself(s) &&
+	    !is_evicting(s) && !js_stream_is_busy(s) && lane_has_room(s->lane, 0))
 		purge_below(s, below, "a follower's disk");
-	return (discards_old(s));
+	return (true);
 }
 
 /* false: it has nothing to give. */
@@ -160,7 +148,8 @@ evict(struct js_stream *s, uint64_t bytes)
 	if (below <= stream_first_seq(s->stored))
 		return (false);
 	if (asks_leader(s)) {
-		track_eviction(s, below, "the disk");
+		s->eviction.below = below;
+		s->eviction.limit = s->limits.max_bytes;
 		s->log->ask_to_evict(s);
 	} else {
 		purge_below(s, below, "the disk");
@@ -169,7 +158,7 @@ evict(struct js_stream *s, uint64_t bytes)
 }
 
 static uint64_t
-all_excess(const struct jetstream *js, double demand)
+all_excess(const struct jetstream *js, uint64_t demand)
 {
 	const struct js_account *a;
 	const struct js_stream *s;
@@ -183,7 +172,7 @@ all_excess(const struct jetstream *js, double demand)
 
 /* false: none of them has evicted. */
 static bool
-evict_all(struct jetstream *js, double demand, uint64_t wanted)
+evict_all(struct jetstream *js, uint64_t demand, uint64_t wanted)
 {
 	const struct js_account *a;
 	struct js_stream *s;
@@ -216,12 +205,12 @@ any_is_evicting(const struct jetstream *js)
 
 /* Other removals than evictions are not waited for, since their space may go to whatever has filled the disk. */
 static bool
-is_space_returning(const struct jetstream *js, struct store *store)
+is_space_returning(const struct jetstream *js, struct store *store, bool was)
 {
 	bool evicting;
 
 	STEPS_UNIT(evicting = any_is_evicting(js));
-	return (evicting || store_is_merging(store) || (js->space_was_returning && store_is_reclaiming(store)));
+	return (evicting || ((was || store_is_full(store)) && store_is_merging(store)) || (was && store_is_reclaiming(store)));
 }
 
 /* RESULT_OK: the store should look again.  RESULT_NONE: evicting would not make room. */
@@ -229,12 +218,11 @@ static enum result
 relieve(struct jetstream *js, struct lane *files)
 {
 	uint64_t shortfall = store_shortfall(files->store), excess;
-	bool is_outdated = js->space_was_returning; /* The look may have come before the last of that space. */
-	double demand;
+	bool was = js->space_was_returning;
+	uint64_t demand;
 
-	if (shortfall == 0)
-		return (RESULT_NONE);
-	if ((js->space_was_returning = is_space_returning(js, files->store)) || is_outdated)
+	/* The store may have looked before the last of that space was free. */
+	if ((js->space_was_returning = is_space_returning(js, files->store, was)) || was)
 		return (RESULT_OK);
 	STEPS_UNIT(demand = all_demand(js); excess = all_excess(js, demand));
 	if (excess < shortfall)
@@ -252,9 +240,13 @@ overflow_turn(struct jetstream *js)
 	struct lane *files = js->lanes[STORAGE_FILE];
 	enum result result;
 
-	if (!js->awaits_overflow || is_unfinished(result = relieve(js, files)))
+	if (!js->awaits_overflow)
 		return;
-	store_answer_shortfall(files->store, result == RESULT_OK);
+	if (store_shortfall(files->store) > 0) {
+		if (is_unfinished(result = relieve(js, files)))
+			return;
+		store_answer_shortfall(files->store, result == RESULT_OK);
+	}
 	js->awaits_overflow = false;
 	js_signal(js, WAIT_ROOM);
 }

@@ -1,12 +1,12 @@
 /*
  * overflow - streams with `discard: old` that fill the disk before they reach max_bytes.
  *
- * Limits and admission count bytes as nats-server does, and small messages take more than that.  So when the disk is full and a
+ * Limits and admission count bytes as nats-server does, and small messages take more than that.  So when the store lacks room and a
  * message waits, streams whose real bytes exceed max_bytes give up their oldest messages.  They give up no more than that
  * excess, and nothing unless it suffices to make room.  A stream without max_bytes was promised no room, so its messages evict nothing.
  *
  * The disk does not say what has filled it.  So a stream stores the room that the volume had when it admitted its max_bytes, and
- * evicts only if the streams with limits outgrow that room by themselves.  Without that record, the room at the start counts.
+ * evicts only if the streams with limits have taken that room by themselves.  Without that record, the room at the start counts.
  *
  * A follower decides by its own disk, and asks its leader to remove the messages on all replicas.
  */
@@ -21,8 +21,8 @@ bool overflow_defers(const struct js_stream *);
 void overflow_turn(struct jetstream *);
 
 /* overflow_evict_for_follower - a follower has asked for this.  It asks again until the messages are gone.
- * false: that is in vain, since the stream evicts nothing. */
-bool overflow_evict_for_follower(struct js_stream *, uint64_t below);
+ * false: that is in vain, since the stream evicts nothing, or has another max_bytes than the follower has judged by. */
+bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
 
 /* overflow_track_admission - the stream is new, or has a higher max_bytes. */
 void overflow_track_admission(struct js_stream *);

@@ -351,7 +351,7 @@ checkpoint_tend_aside(struct store *store, struct mono now)
 		checkpoint_errand(store, probes_errand(store, now, false));
 	spill_begin(store, now);
 	if (!checkpoint_runs(store) && !wants(store, now))
-		checkpoint_errand(store, store_sums_tidying(store, now, store_is_full(store)));
+		checkpoint_errand(store, store_sums_tidying(store, now, space_cramps_index(store)));
 	if (checkpoint_runs(store))
 		cut_go_on(store, now);
 }

@@ -112,6 +112,7 @@ cut_stream(struct stream *s, struct err *err)
 	}
 	s->store->checkpoint->erasing |= j->job.blocks.erasure_count > 0;
 	j->commit = cut_commit(s);
+	j->plain_bytes = footprint_to_measure(s);
 	j->unrecorded_count = s->removal->unrecorded_count;
 	/* What was unlinked stays away from now on: a state that is written anew does not know it. */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||
@@ -147,6 +148,7 @@ stream_landed(struct store *store, struct stream_job *j, bool index_failed)
 			stream_touch(s); /* The index gets its commit with the next checkpoint. */
 		removals_saved(s, j->unrecorded_count);
 		stream_written(s, j->commit);
+		footprint_landed(s, j->plain_bytes, j->file_bytes);
 		compaction_landed(s);
 		return;
 	}

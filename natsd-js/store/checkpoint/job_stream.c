@@ -14,6 +14,7 @@
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
+#include "natsd-js/store/reclaim/reclaim.h"
 
 #define STATE "state"
 #define STATE_FRESH "state.new"
@@ -198,6 +199,9 @@ stream_jobs_run(struct errand *errand)
 	}
 	if (is_unfinished(states_do(g->at->disk, g)))
 		return (RESULT_AGAIN);
+	for (struct stream_job *j = as_stream_job(g->jobs); j != NULL; j = as_stream_job(j->job.next))
+		if (!j->job.failed && j->plain_bytes > 0)
+			j->file_bytes = footprint_measure(g->at->below, j->job.folder);
 	job_group_close(g);
 	return (RESULT_OK);
 }

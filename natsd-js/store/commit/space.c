@@ -130,14 +130,14 @@ journal_margin(const struct store *first)
 }
 
 static uint64_t
-index_margin(const struct store *store)
+all_index_bytes(const struct store *store, uint64_t (*bytes_of)(struct sums *))
 {
 	uint64_t bytes = 0;
 
 	for (unsigned i = 0; i < store->shared->count; i++) {
 		struct sums *index = store->shared->owners[i]->subjects->index;
 
-		bytes += index == NULL ? 0 : sums_merge_bytes(index);
+		bytes += index == NULL ? 0 : bytes_of(index);
 	}
 	return (bytes);
 }
@@ -149,7 +149,7 @@ margin(const struct store *first)
 	const struct space *x = &first->commit->space;
 
 	return (all_waits(first) + least(journal_margin(first) + first->options.block_bytes, x->most) +
-	    x->block_excess + index_margin(first) + first->options.headroom);
+	    x->block_excess + all_index_bytes(first, sums_merge_bytes) + first->options.headroom);
 }
 
 /* A block with one message is never copied. */
@@ -285,6 +285,12 @@ space_is_tight(const struct store *store)
 	return (store->shared->owners[0]->commit->space.tight);
 }
 
+bool
+space_cramps_index(const struct store *store)
+{
+	return (store_is_full(store) || store->shared->owners[0]->commit->space.cramps_index);
+}
+
 void
 space_count_message(struct store *store, uint64_t bytes)
 {
@@ -297,7 +303,7 @@ become_full(struct space *x)
 {
 	if (!x->full)
 		x->shortfall = 1;
-	x->full = true;
+	x->full = x->lacks_room = x->lacks_margin = true;
 }
 
 void
@@ -353,6 +359,22 @@ is_look_due(const struct store *store, struct mono now)
 	    (!x->full && journal_segments_refused(store->journal) != x->segments_refused));
 }
 
+/* Removals add keys to the index until it is merged, so an eviction has to begin while a copy of it still fits. */
+static void
+judge_room(struct store *store, uint64_t space, uint64_t need)
+{
+	struct space *x = &store->commit->space;
+	uint64_t copy = all_index_bytes(store, sums_copy_bytes);
+	uint64_t wanted = need + copy - least(copy, all_index_bytes(store, sums_merge_bytes));
+
+	x->lacks_margin = space < need;
+	x->lacks_room = space < wanted;
+	x->cramps_index = space < wanted + copy + store_breathing_room(store);
+	x->shortfall = wanted - least(wanted, space);
+	x->makes_room &= x->lacks_room;
+	x->full = x->lacks_margin || x->makes_room;
+}
+
 enum space_job
 space_turn(struct store *store, struct mono now)
 {
@@ -387,8 +409,7 @@ space_turn(struct store *store, struct mono now)
 	}
 	if (x->denied && x->trial_at.ns == 0)
 		x->trial_at = mono_add_ms(now, TRIAL_MS);
-	x->full = space < need + reserve_owed(x);
-	x->shortfall = x->full ? need + reserve_owed(x) - space : 0;
+	judge_room(store, space, need + reserve_owed(x));
 	x->tight = space < ample;
 	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
@@ -477,7 +498,7 @@ space_landed(struct store *store, enum space_job what, uint64_t bytes, const str
 	if (what == SPACE_RESERVE) {
 		x->refused = failed && is_no_space(failure);
 		if (x->denied && !x->refused) { /* it has shown room for the margin */
-			x->denied = x->full = false;
+			x->denied = x->full = x->lacks_room = x->lacks_margin = x->makes_room = false;
 			x->shortfall = 0;
 		}
 		x->trial_at = (struct mono){ .ns = 0 };
@@ -518,6 +539,12 @@ store_expect_space(struct store *store, uint64_t bytes)
 	store->shared->owners[0]->commit->space.freed += bytes;
 }
 
+bool
+store_lacks_room(const struct store *store)
+{
+	return (store->shared->owners[0]->commit->space.lacks_room);
+}
+
 uint64_t
 store_shortfall(const struct store *store)
 {
@@ -538,6 +565,8 @@ store_answer_shortfall(struct store *store, bool returning)
 	struct space *x = &store->shared->owners[0]->commit->space;
 
 	x->shortfall = 0;
+	x->makes_room = returning;
+	x->full = x->lacks_margin || returning;
 	if (!returning)
 		return;
 	x->outlook = OUTLOOK_EXPECTED;

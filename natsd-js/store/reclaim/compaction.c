@@ -252,6 +252,8 @@ compaction_request(struct store *store)
 	for (struct stream *s = store->all; s != NULL && store->options.care_rate > 0; s = s->next_all) {
 		const struct block *b;
 
+		if (has_room && s->compaction->packed_share == 0 && may_compact(s) && footprint_to_measure(s) > 0)
+			stream_touch(s);
 		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || (b = sparsest(s, UINT32_MAX)) == NULL)
 			continue;
 		if ((!has_room || needed_bytes(b) > store->options.block_bytes) && !space_allows(store, needed_bytes(b))) {

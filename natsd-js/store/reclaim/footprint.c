@@ -3,10 +3,13 @@
  */
 #include "config.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #include "natsd-js/store/block/block.h"
+#include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/ids/stream_ids.h"
+#include "natsd-js/store/reclaim/reclaim.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
 #define MESSAGE_OVERHEAD_MAX 40u /* beyond that, a block's bytes are those of removed messages */
@@ -33,14 +36,70 @@ uint64_t
 stream_real_bytes(const struct stream *s)
 {
 	const struct subject_cache *c = s->store->subjects;
-	uint64_t bytes = s->ids == NULL ? 0 : ids_bytes(s->ids);
+	uint64_t bytes = s->ids == NULL ? 0 : ids_bytes(s->ids), live = 0;
 
 	if (c->index != NULL && !c->renewing)
 		bytes += sums_stream_bytes(c->index, s->uid);
 	steps_take(1 + s->blocks->count / 16);
-	for (uint32_t i = 0; i < s->blocks->count && !stream_packed(s); i++)
-		bytes += live_bytes(s->blocks->list[i]);
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		live += live_bytes(s->blocks->list[i]);
+	return (bytes + (stream_packed(s) ? (uint64_t)((double)live * s->compaction->packed_share) : live));
+}
+
+bool
+stream_is_pinned(const struct stream *s)
+{
+	return (s->blocks->pins != NULL);
+}
+
+uint64_t
+footprint_to_measure(const struct stream *s)
+{
+	uint64_t bytes = 0;
+
+	if (!stream_packed(s) || !space_is_tight(s->store))
+		return (0);
+	steps_take(1 + s->blocks->count / 16);
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		bytes += s->blocks->list[i]->len;
 	return (bytes);
+}
+
+struct measuring {
+	struct disk *disk;
+	int folder;
+	uint64_t bytes;
+};
+
+static bool
+add_block_file(void *arg, const char *name, bool is_dir)
+{
+	struct measuring *m = arg;
+	uint64_t bytes;
+	int handle;
+
+	if (is_dir || strlen(name) > DISK_NAME_MAX || !str_ends(str_of(name), STR(".blk")))
+		return (true);
+	handle = disk_open(m->disk, m->folder, name, DISK_READ);
+	if (handle >= 0 && disk_size(m->disk, handle, &bytes) == 0)
+		m->bytes += bytes;
+	disk_close(m->disk, handle);
+	return (true);
+}
+
+uint64_t
+footprint_measure(struct disk *below, int folder)
+{
+	struct measuring m = { .disk = below, .folder = folder };
+
+	return (disk_list(below, folder, add_block_file, &m) == 0 ? m.bytes : 0);
+}
+
+void
+footprint_landed(struct stream *s, uint64_t plain_bytes, uint64_t file_bytes)
+{
+	if (plain_bytes > 0 && file_bytes > 0 && s->blocks->ghosts == NULL)
+		s->compaction->packed_share = (double)file_bytes / (double)plain_bytes;
 }
 
 /* Stops at a message that cannot be read. */
@@ -67,6 +126,8 @@ stream_oldest_end(struct stream *s, uint64_t bytes)
 
 	if (s->messages == 0)
 		return (0);
+	if (stream_packed(s) && s->compaction->packed_share > 0)
+		bytes = (uint64_t)((double)bytes / s->compaction->packed_share);
 	for (; i + 1 < s->blocks->count && live_bytes(s->blocks->list[i]) <= bytes; i++)
 		bytes -= live_bytes(s->blocks->list[i]);
 	STEPS_UNIT(end = s->blocks->list[i]->live == 0 ? s->blocks->list[i]->first : end_within(s->blocks->list[i], bytes));

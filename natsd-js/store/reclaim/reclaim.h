@@ -22,6 +22,7 @@ struct compaction { /* of one stream */
 	bool deferred; /* the pass had no room for a block */
 	bool unreadable;     /* a block could not be rewritten */
 	uint32_t last_block; /* later ones wait for the next pass, so that this one ends; 0: not begun */
+	double packed_share; /* of its blocks' bytes that their compressed files take; 0: not measured */
 };
 
 struct rekey {
@@ -60,6 +61,15 @@ enum result compaction_stage(struct store *);
 void compaction_landed(struct stream *);
 void compaction_request(struct store *);
 uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
+
+/*
+ * A checkpoint measures the files of a compressed stream when the disk is nearly full.
+ * footprint_to_measure - at the cut: the bytes of its blocks before compression.  0: it is not measured.
+ * footprint_measure - on the checkpoint's thread: the bytes of their files.  0: unknown.
+ */
+uint64_t footprint_to_measure(const struct stream *);
+uint64_t footprint_measure(struct disk *below, int folder);
+void footprint_landed(struct stream *, uint64_t plain_bytes, uint64_t file_bytes);
 
 /* rewrite.c */
 /* block_rewrite - what lives in it stands in a block of another number; blocks_rewrite - what lives

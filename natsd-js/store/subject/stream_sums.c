@@ -665,7 +665,7 @@ store_sums_renewal(struct store *store)
 struct tidying {
 	struct errand errand;
 	struct sums *index;
-	bool more;
+	bool urgent, more;
 };
 
 static enum result
@@ -673,7 +673,7 @@ tidying_run(struct errand *errand)
 {
 	struct tidying *x = (struct tidying *)errand;
 
-	x->more = sums_tidy(x->index) == RESULT_AGAIN;
+	x->more = sums_tidy(x->index, x->urgent) == RESULT_AGAIN;
 	return (RESULT_OK);
 }
 
@@ -705,7 +705,7 @@ store_sums_tidying(struct store *store, struct mono now, bool urgent)
 	c->tidy_at = mono_add_ms(now, TIDY_MS);
 	if ((!c->tidying && !sums_is_untidy(c->index)) || (x = malloc(sizeof(*x))) == NULL)
 		return (NULL);
-	*x = (struct tidying){ .errand = { .run = tidying_run, .end = tidying_end }, .index = c->index };
+	*x = (struct tidying){ .errand = { .run = tidying_run, .end = tidying_end }, .index = c->index, .urgent = urgent };
 	return (&x->errand);
 }
 

@@ -277,6 +277,12 @@ sums_merge_bytes(struct sums *s)
 	return (s->merge_bytes);
 }
 
+uint64_t
+sums_copy_bytes(struct sums *s)
+{
+	return (s->copy_bytes);
+}
+
 bool
 sums_is_merging(struct sums *s)
 {
@@ -286,7 +292,7 @@ sums_is_merging(struct sums *s)
 uint64_t
 sums_stream_bytes(struct sums *s, uint64_t uid)
 {
-	uint64_t bytes = s->merge_bytes, own = 0, keys;
+	uint64_t bytes = s->copy_bytes, own = 0, keys;
 	struct sums_chain chain;
 
 	pthread_mutex_lock(&s->lock);

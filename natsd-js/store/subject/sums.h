@@ -78,7 +78,7 @@ void sums_close(struct sums *);
 bool sums_worn(struct sums *);
 void sums_renew(struct sums *);
 
-/* sums_stream_bytes - about what the stream's keys take of the files and of sums_merge_bytes, the void ones too. */
+/* sums_stream_bytes - about what the stream's keys take of the files and of sums_copy_bytes, the void ones too. */
 uint64_t sums_stream_bytes(struct sums *, uint64_t uid);
 
 enum result sums_point(struct sums *, uint64_t uid, struct sums_point *);
@@ -123,14 +123,16 @@ void sums_remove(struct sums *, uint64_t uid);
  * Runs are merged as batches come, so those of a store that only loses subjects would stay.
  * sums_is_untidy - the owner asks now and then whether to have sums_tidy called.  That also
  *	releases an idle cache.
- * sums_tidy - if most keys are void, merges some of them away.  RESULT_AGAIN: more is left.
+ * sums_tidy - if most keys are void, or a fifth when it is urgent, merges some of them away.  RESULT_AGAIN: more is left.
  */
 bool sums_is_untidy(struct sums *);
-enum result sums_tidy(struct sums *);
+enum result sums_tidy(struct sums *, bool urgent);
 
-/* sums_merge_bytes - the room that it needs to drop its void keys, if those are most; otherwise 0.  Any thread. */
+/* sums_copy_bytes - the room that it needs to drop its void keys.  sums_merge_bytes - the same if those are most;
+ * otherwise 0.  Any thread. */
+uint64_t sums_copy_bytes(struct sums *);
 uint64_t sums_merge_bytes(struct sums *);
-/* sums_is_merging - sums_tidy would give back space: that of an unfinished merge, or of void keys.  Any thread. */
+/* sums_is_merging - an urgent sums_tidy would give back space: that of an unfinished merge, or of void keys.  Any thread. */
 bool sums_is_merging(struct sums *);
 
 /*

@@ -25,6 +25,7 @@ struct sums_writer {
 	struct merge_plan plans[MERGES_MAX];
 	struct sums_merge *merges[MERGES_MAX];
 	unsigned rest; /* counts the chances to merge that are let pass after a failure */
+	bool has_void; /* enough void keys for an urgent merge, which has not been tried */
 	struct sums_batch *removals; /* are not written yet */
 	uint32_t removal_count, removal_room;
 	struct sums_run *retired; /* were replaced, and are still open */
@@ -48,7 +49,7 @@ struct sums {
 	struct sums_base *base; /* may be NULL */
 	struct run_set runs;
 	_Atomic bool changed;	  /* sums_tidy has not counted the void keys of `runs` yet */
-	_Atomic uint64_t merge_bytes; /* see sums_merge_bytes */
+	_Atomic uint64_t merge_bytes, copy_bytes; /* see sums_merge_bytes */
 	_Atomic bool merging;	      /* see sums_is_merging */
 	_Atomic bool has_leftovers; /* A removal or a retired run waits for sums_tidy. */
 

@@ -22,26 +22,38 @@
 #define REMOVE_AT_ONCE 256u
 #define REST 8u
 
-/* If most keys are void, about what a merge of all runs would write.  Otherwise 0. */
 static uint64_t
-bytes_of_due_merge(const struct run_set *runs)
+count_subjects(const struct run_set *runs)
 {
-	uint64_t subjects = 0, keys = sums_key_count(runs);
-	const struct sums_run *oldest;
 	struct sums_chain chain;
+	uint64_t subjects = 0;
 
-	for (unsigned i = 0; i < runs->count && keys > VOID_KEPT; i++)
+	for (unsigned i = 0; i < runs->count; i++)
 		for (uint32_t k = 0; k < runs->list[i]->count; k++) {
 			const struct run_section *section = &runs->list[i]->sections[k];
 
 			if (chain_find(&chain, runs, section->uid) == RESULT_OK && chain.newest == section)
 				subjects += section->point.subjects;
 		}
-	if (keys <= 2 * subjects + VOID_KEPT)
-		return (0);
-	oldest = runs->list[runs->count - 1]; /* it has no keys of removed subjects, which are shorter */
-	return (MIN((uint64_t)oldest->pages * SUMS_PAGE / (oldest->keys + 1), SUMS_KEY_MAX) * subjects +
-	    (keys / BLOOM_PAGE_KEYS + 1) * SUMS_PAGE);
+	return (subjects);
+}
+
+/* Estimates what a merge of all runs would write.  true: a fifth of the keys are void. */
+static bool
+measure_runs(struct sums *s)
+{
+	uint64_t keys = sums_key_count(&s->runs), subjects = MIN(count_subjects(&s->runs), keys), bytes = 0;
+
+	if (keys > 0) {
+		/* It has no keys of removed subjects, which are shorter. */
+		const struct sums_run *oldest = s->runs.list[s->runs.count - 1];
+
+		bytes = MIN((uint64_t)oldest->pages * SUMS_PAGE / (oldest->keys + 1), 2 * SUMS_KEY_MAX) * subjects +
+		    (keys / BLOOM_PAGE_KEYS + 1) * SUMS_PAGE;
+	}
+	s->copy_bytes = bytes;
+	s->merge_bytes = keys > 2 * subjects + VOID_KEPT ? bytes : 0;
+	return (keys > subjects + subjects / 4);
 }
 
 /* ---- the folder ---- */
@@ -118,7 +130,7 @@ sums_load(struct sums *s, struct err *err)
 		return (-1);
 	if (disk_list(s->folder.disk, DISK_ROOT, remove_unless_needed, &c) != 0)
 		return (err_sys(err, "index: list its files"));
-	s->merge_bytes = bytes_of_due_merge(&s->runs);
+	s->merging = s->writer.has_void = measure_runs(s) && s->runs.count > 1;
 	errno = c.error;
 	return (c.error == 0 ? 0 : err_sys(err, "index: remove a file"));
 }
@@ -148,7 +160,7 @@ close_retired(struct sums *s, bool even_if_stuck)
 	}
 	s->has_leftovers = w->retired != NULL || w->removal_count > 0;
 	/* The replaced runs have given their space back by now. */
-	s->merging = w->rest == 0 && (w->merge_count > 0 || (s->changed && s->merge_bytes > 0));
+	s->merging = w->has_void || (w->rest == 0 && w->merge_count > 0);
 }
 
 static void
@@ -175,7 +187,7 @@ sums_renew(struct sums *s)
 	(void)base_reset(s->base, NULL);
 	while (s->runs.count > 0)
 		retire(s, s->runs.list[--s->runs.count], true);
-	s->merge_bytes = 0;
+	s->writer.has_void = measure_runs(s);
 	close_retired(s, false);
 }
 
@@ -209,7 +221,7 @@ install(struct sums *s, struct sums_run *made)
 			retire(s, r, r->serial != made->serial);
 	}
 	publish(s, next);
-	s->merge_bytes = bytes_of_due_merge(&s->runs);
+	s->writer.has_void = measure_runs(s) && s->runs.count > 1;
 }
 
 /* Returns how many of the newest runs are in no merge. */
@@ -419,8 +431,29 @@ sums_key_count(const struct run_set *runs)
 	return (keys);
 }
 
+/* An attempt that cannot succeed would take the last free bytes from the journal. */
+static bool
+has_room_for_copy(const struct sums *s)
+{
+	uint64_t space;
+
+	return (disk_space(s->folder.disk, DISK_ROOT, &space) != 0 || space >= s->copy_bytes);
+}
+
+/* A merge that followed a write may have failed, since the blocks of that checkpoint had not been freed yet. */
+static void
+begin_urgent_merge(struct sums *s)
+{
+	s->writer.has_void = false;
+	end_merges(&s->writer);
+	if (!has_room_for_copy(s))
+		return;
+	s->writer.rest = 0;
+	begin_merge(s, s->runs.count);
+}
+
 enum result
-sums_tidy(struct sums *s)
+sums_tidy(struct sums *s, bool urgent)
 {
 	struct sums_writer *w = &s->writer;
 	bool more;
@@ -430,6 +463,8 @@ sums_tidy(struct sums *s)
 	(void)write_removals(s, NULL);
 	if (w->rest == 0 && w->merge_count == 0 && atomic_exchange(&s->changed, false) && s->merge_bytes > 0)
 		begin_merge(s, s->runs.count);
+	if (urgent && w->has_void && (w->rest > 0 || w->merge_count == 0))
+		begin_urgent_merge(s);
 	merge_some(s, TIDY_AT_ONCE);
 	if (w->rest > 0)
 		s->changed = true;
@@ -456,17 +491,6 @@ replace_base(struct sums *s)
 	pthread_mutex_unlock(&s->lock);
 	base_close(old);
 	return (0);
-}
-
-/* An attempt that cannot succeed would take the last free bytes from the journal. */
-static bool
-has_room_for_copy(const struct sums *s)
-{
-	uint64_t bytes = s->merge_bytes, space;
-
-	for (unsigned i = 0; i < s->runs.count && s->merge_bytes == 0; i++)
-		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
-	return (disk_space(s->folder.disk, DISK_ROOT, &space) != 0 || space >= bytes);
 }
 
 /* That drops every key without messages. */

@@ -3,6 +3,7 @@
 
 import contextlib
 import itertools
+import os
 import shutil
 import subprocess
 
@@ -90,17 +91,22 @@ def a_sudden_fill_after_the_start_leaves_no_publish_unanswered():
 			true(any("error" in reply.json for reply in inbox.take(count)) or count == 1, "nothing was refused")
 
 
-def largest_limit(js):
-	return next(mib * MIB for mib in range(32, 0, -1) if "error" not in js.try_stream(max_bytes=mib * MIB))
+def largest_limit(js, **config):
+	return next(mib * MIB for mib in range(32, 0, -1) if "error" not in js.try_stream(max_bytes=mib * MIB, **config))
 
 
-def send_small(js, first, count, kind):
+def send_small(js, first, count, kind, subject="s.a"):
 	"""None may be refused."""
 	inbox = js.listen()
 	for start in range(first, first + count, 2000):
 		numbers = range(start, start + 2000)
 		if kind == "ids":
-			js.send("".join(f"HPUB s.a {inbox.subject} 34 134\r\nNATS/1.0\r\nNats-Msg-Id: {n:07}\r\n\r\n{n:0100}\r\n" for n in numbers))
+			js.send("".join(f"HPUB {subject} {inbox.subject} 34 134\r\nNATS/1.0\r\nNats-Msg-Id: {n:07}\r\n\r\n{n:0100}\r\n" for n in numbers))
+		elif kind == "long_subjects":
+			js.send("".join(f"PUB s.{n}.{'x' * 200} {inbox.subject} 0\r\n\r\n" for n in numbers))
+		elif kind == "random":
+			js.send(b"".join(b"PUB s.%s %s 100\r\n%s\r\n" % (os.urandom(16).hex().encode(), inbox.subject.encode(), os.urandom(100))
+			                 for _ in numbers))
 		else:
 			js.send("".join(f"PUB s.{n if kind == 'subjects' else 'a'} {inbox.subject} 20\r\n{n:020}\r\n" for n in numbers))
 		equal([reply.text for reply in inbox.take(len(numbers)) if "error" in reply.text][:1], [])
@@ -118,6 +124,25 @@ def small_messages_go_on_at_the_largest_limit(kind, count):
 for name, messages in ("plain", 500000), ("ids", 200000), ("subjects", 400000):
 	add(f"small_messages_go_on_at_the_largest_limit_{name}",
 	    lambda kind=name, count=messages: small_messages_go_on_at_the_largest_limit(kind, count), server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def compressed_messages_go_on_at_the_largest_limit():
+	with server_on(32) as (js, _):
+		largest_limit(js, compression="s2")
+		send_small(js, 0, 180000, "random")
+		js.server.wait_log("removes old messages before it reaches max_bytes")
+
+
+@test(server=False, natsd_only=True, long=True)
+def evictions_do_not_empty_a_stream_whose_index_is_as_large_as_its_messages():
+	with server_on(64) as (js, _):
+		js.stream(max_bytes=46 * MIB)
+		for first in range(0, 300000, 2000):
+			send_small(js, first, 2000, "long_subjects")
+			state = js.state()
+			true(state["first_seq"] == 1 or state["bytes"] > 6 * MIB, f"too little is left: {state}")
+		true(js.state()["first_seq"] > 1, "nothing was evicted")
 
 
 class UnevenCluster(Cluster):
@@ -169,6 +194,21 @@ def smaller_followers_do_not_stop_their_stream():
 			becomes(stored_after_a_burst, True, what="a stored message")
 
 
+@test(server=False, natsd_only=True, long=True)
+def nothing_is_evicted_for_a_follower_that_has_missed_a_higher_limit():
+	with UnevenCluster((200, 200, 32)) as cluster:
+		leader, _, follower = cluster.servers
+		cluster.js.stream(max_bytes=15 * MIB)
+		cluster.elect(leader)
+		follower.stop()
+		js = cluster.connect(leader)
+		send_small(js, 0, 60000, "long_subjects")
+		js.stream(verb="UPDATE", max_bytes=100 * MIB)
+		cluster.start(follower)
+		follower.wait_log("'A > S' is stopped")
+		equal(leader.copy_of()["first_seq"], 1)
+
+
 @test(server=False, natsd_only=True)
 def nothing_is_evicted_for_another_program():
 	"""S is below its limit, and T at it."""
@@ -187,10 +227,13 @@ def nothing_is_evicted_for_another_program():
 
 @test(server=False, natsd_only=True)
 def nothing_is_evicted_for_a_program_that_takes_the_last_room_slowly():
-	"""S takes 5 MiB more than its limit, which would make up for what is missing."""
+	"""S takes 5 MiB more than its limit, which would make up for what is missing.  Q is nearly empty, but has its ids."""
 	with server_on(64) as (js, folder):
 		js.stream(max_bytes=10 * MIB)
 		js.fill(320000)
+		js.stream("Q", max_bytes=MIB)
+		send_small(js, 0, 50000, "ids", "q.a")
+		js.api("STREAM.PURGE.Q", {"keep": 10})
 		js.restart()
 		with open(folder / "filler", "wb", buffering=0) as filler:
 			filler.write(bytes(shutil.disk_usage(folder).free - 12 * MIB))

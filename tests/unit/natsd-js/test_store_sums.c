@@ -399,7 +399,7 @@ START_TEST(a_removal_on_a_full_disk_is_made_up_for)
 	disk_memory_set_capacity(d, 64u << 20);
 	(void)sums_is_untidy(t);
 	ck_assert(sums_is_untidy(t));
-	while (sums_tidy(t) == RESULT_AGAIN)
+	while (sums_tidy(t, false) == RESULT_AGAIN)
 		;
 	ck_assert_uint_eq(round_of(t, 1), 0);
 	ck_assert(files_of(d).count == 1 && files_of(d).largest == 2 * SUMS_PAGE);
