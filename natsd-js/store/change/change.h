@@ -45,6 +45,7 @@ int stream_apply_message(struct stream *, const struct record *, struct err *);
  * those below *done have gone nevertheless. */
 int stream_apply_remove(struct stream *, uint64_t first, uint64_t last, uint64_t *done,
     struct err *);
+int stream_replay_erase(struct stream *, uint64_t seq, struct err *); /* Its id is erased again too. */
 int stream_replay_advance(struct stream *, struct str record); /* with the losses that it names */
 int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err *);
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */

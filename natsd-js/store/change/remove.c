@@ -240,6 +240,15 @@ stream_apply_erase(struct stream *s, uint64_t seq, struct err *err)
 	return (0);
 }
 
+int
+stream_replay_erase(struct stream *s, uint64_t seq, struct err *err)
+{
+	if (stream_ids_erase_reserve(s) != 0)
+		return (err_set(err, "out of memory"));
+	stream_ids_erase(s, seq);
+	return (stream_apply_erase(s, seq, err));
+}
+
 /* ---- the API ---- */
 
 /* The record of a removal: also of what goes in spite of an error. */

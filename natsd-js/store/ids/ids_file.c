@@ -177,3 +177,23 @@ job_ids_erase(struct disk *disk, int folder, uint64_t uid, const struct ids_job 
 			return (-1);
 	return (0);
 }
+
+bool
+ids_record_is_being_erased(const struct ids *ids, const struct record_bytes *p, size_t at, struct record *r)
+{
+	if (ids->erased_count == 0 || p->n - at < RECORD_HEAD)
+		return (false);
+	record_peek(p->data + at, r);
+	if (r->type != RECORD_IDS || r->seq > UINT16_MAX || r->bytes != RECORD_HEAD + r->seq * IDS_ENTRY_BYTES ||
+	    r->bytes > p->n - at)
+		return (false);
+	r->payload = (struct str){ (const char *)p->data + at + RECORD_HEAD, r->bytes - RECORD_HEAD };
+	for (struct rd in = rd_of(r->payload.p, r->payload.n); rd_left(&in) > 0;) {
+		uint64_t seq = ids_entry_get(&in).seq;
+
+		for (uint32_t i = 0; i < ids->erased_count; i++)
+			if (ids->erased[i] == seq)
+				return (true);
+	}
+	return (false);
+}

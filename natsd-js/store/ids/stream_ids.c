@@ -161,7 +161,7 @@ piece_take(struct reading *x, size_t most, struct err *err)
 	p->base = at->offset;
 	p->n = (size_t)got;
 	while (result == RESULT_OK && next < p->n && !goes_on(x, next) && (next == 0 || !steps_spent())) {
-		found = record_find(p, next, &r);
+		found = ids_record_is_being_erased(x->stream->ids, p, next, &r) ? next : record_find(p, next, &r);
 		if (found != next && most < PIECE)
 			break;
 		at->lost += found - next;

@@ -4,6 +4,7 @@
 #ifndef NATSD_JS_STORE_IDS_STREAM_IDS_H
 #define NATSD_JS_STORE_IDS_STREAM_IDS_H
 
+#include "natsd-js/store/base/record.h"
 #include "natsd-js/store/core/stream.h"
 #include "natsd-js/store/ids/ids.h"
 
@@ -58,6 +59,9 @@ int stream_ids_cut(struct stream *, struct ids_job *);
 /* stream_ids_erase - the next checkpoint overwrites the entry of this message in the log.  stream_ids_erase_reserve comes
  * first; -1: no memory. */
 int stream_ids_erase_reserve(struct stream *);
+/* ids_record_is_being_erased - the record at that offset has such an entry, and is decoded without its check: a power cut may have
+ * torn it, which leaves its other entries as they were. */
+bool ids_record_is_being_erased(const struct ids *, const struct record_bytes *, size_t at, struct record *);
 void stream_ids_erase(struct stream *, uint64_t seq);
 void stream_ids_cut_done(struct stream *); /* The state file's batch is encoded. */
 void stream_ids_renew(struct stream *);	   /* The next checkpoint moves the log to a new file. */

@@ -622,7 +622,7 @@ replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 	case STORE_J_CUT:
 		return (stream_apply_cut(s, rd_u64(&in), &done, err));
 	case STORE_J_ERASE:
-		return (stream_apply_erase(s, rd_u64(&in), err));
+		return (stream_replay_erase(s, rd_u64(&in), err));
 	case STORE_J_ADVANCE:
 	case STORE_J_FAILED:
 		result = stream_replay_advance(s, e->type == STORE_J_ADVANCE ? e->payload : rd_bytes(&in, 8));

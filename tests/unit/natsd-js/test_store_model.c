@@ -386,6 +386,13 @@ START_TEST(power_cuts_again)
 }
 END_TEST
 
+/* The power goes while an id is overwritten, and tears the record that also holds its neighbours. */
+START_TEST(power_cut_in_the_erasure_of_an_id)
+{
+	cuts_run((struct seed){ .state = 0xa8b8c68e76a8486 }, 0xa8b8c68e76a8486);
+}
+END_TEST
+
 struct away {
 	uint64_t seed;
 	unsigned images;
@@ -625,6 +632,7 @@ add_tests(TCase *tc)
 		tcase_add_loop_test(tc, failed_checkpoints_at_random, 0, 2000);
 	tcase_add_loop_test(tc, power_cuts, 0, 2);
 	unit_rows(tc, power_cuts_again, found_once);
+	tcase_add_test(tc, power_cut_in_the_erasure_of_an_id);
 	tcase_add_test(tc, unlinked_blocks_stay_away);
 	tcase_add_loop_test(tc, every_call_fails_once, 0, 2 * KINDS);
 	tcase_add_loop_test(tc, power_goes_after_a_kill, 0, 2 * DEATHS);
