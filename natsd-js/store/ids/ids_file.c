@@ -83,10 +83,11 @@ static int
 read_seq(const struct erasing *x, uint64_t at, uint64_t *seq)
 {
 	uint8_t bytes[IDS_ENTRY_BYTES];
-	struct rd in = rd_of(bytes, sizeof(bytes));
+	struct rd in;
 
 	if (disk_read_all(x->disk, x->handle, bytes, sizeof(bytes), at) != 0)
 		return (-1);
+	in = rd_of(bytes, sizeof(bytes));
 	*seq = ids_entry_get(&in).seq;
 	return (0);
 }

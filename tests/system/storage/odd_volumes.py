@@ -7,7 +7,7 @@ import os
 import shutil
 import subprocess
 
-from harness import add, becomes, equal, main, test, true
+from harness import LONG, Skip, add, becomes, equal, main, test, true
 from harness.cluster import Cluster, frozen
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import contents, file_server, store_of
@@ -26,6 +26,11 @@ def server_on(mib, options=None):
 		server.start()
 		with JetStream(server) as js:
 			yield js, folder
+
+
+def only_if_long():
+	if not LONG:
+		raise Skip("only with NATSD_LONG")
 
 
 def use_up_inodes(folder):
@@ -134,8 +139,9 @@ def compressed_messages_go_on_at_the_largest_limit():
 		js.server.wait_log("removes old messages before it reaches max_bytes")
 
 
-@test(server=False, natsd_only=True, long=True)
+@test(server=False, natsd_only=True)
 def evictions_do_not_empty_a_stream_whose_index_is_as_large_as_its_messages():
+	only_if_long()
 	with server_on(64) as (js, _):
 		js.stream(max_bytes=46 * MIB)
 		for first in range(0, 300000, 2000):
@@ -170,6 +176,7 @@ def overflowing_cluster(sizes):
 
 
 def small_messages_go_on_in_a_cluster(sizes):
+	only_if_long()
 	with overflowing_cluster(sizes) as cluster:
 		send_small(cluster.js, 0, 400000, "subjects")
 		true(cluster.js.state()["bytes"] > 4 * MIB, "too little is left")
@@ -178,7 +185,7 @@ def small_messages_go_on_in_a_cluster(sizes):
 for name, volumes in {"equal_volumes": (32, 32, 32), "smaller_followers": (200, 32, 32), "a_smaller_follower": (200, 200, 32),
                       "a_smaller_leader": (32, 200, 200)}.items():
 	add(f"small_messages_go_on_with_{name}", lambda sizes=volumes: small_messages_go_on_in_a_cluster(sizes),
-	    server=False, natsd_only=True, long=True)
+	    server=False, natsd_only=True)
 
 
 @test(server=False, natsd_only=True)
@@ -194,8 +201,9 @@ def smaller_followers_do_not_stop_their_stream():
 			becomes(stored_after_a_burst, True, what="a stored message")
 
 
-@test(server=False, natsd_only=True, long=True)
+@test(server=False, natsd_only=True)
 def nothing_is_evicted_for_a_follower_that_has_missed_a_higher_limit():
+	only_if_long()
 	with UnevenCluster((200, 200, 32)) as cluster:
 		leader, _, follower = cluster.servers
 		cluster.js.stream(max_bytes=15 * MIB)
