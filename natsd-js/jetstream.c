@@ -167,6 +167,8 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 void
 jetstream_close(struct jetstream *js, bool shutdown)
 {
+	struct lane *files = js->lanes[STORAGE_FILE];
+	bool is_flushed = true;
 	struct js_account *a;
 	struct js_stream *s;
 
@@ -178,6 +180,9 @@ jetstream_close(struct jetstream *js, bool shutdown)
 		NAME_LIST_FOREACH(a, &js->accounts)
 			NAME_LIST_FOREACH(s, &a->streams)
 				consumers_shut_down(s);
+	/* Unloading forgets the state for which a full disk has no room, so the output that depends on it must not leave. */
+	if (files != NULL && lane_is_exhausted(files))
+		STEPS_UNIT(is_flushed = lane_flush_all(files));
 	if (js->cluster != NULL)
 		cluster_stop(js->cluster);
 	js_accounts_unload(js);
@@ -190,8 +195,10 @@ jetstream_close(struct jetstream *js, bool shutdown)
 	/* The memory lane commits first, as in a turn, and closes last: the memos are on its disk. */
 	if (js->lanes[STORAGE_MEMORY] != NULL)
 		lane_commit(js->lanes[STORAGE_MEMORY], js->now);
-	if (js->lanes[STORAGE_FILE] != NULL)
-		lane_close(js->lanes[STORAGE_FILE], shutdown);
+	if (!is_flushed)
+		lane_abandon(files);
+	else if (files != NULL)
+		lane_close(files, shutdown);
 	if (js->lanes[STORAGE_MEMORY] != NULL)
 		lane_close(js->lanes[STORAGE_MEMORY], false);
 	id_table_free(&js->endpoints);

@@ -278,6 +278,16 @@ all_flushed(const struct lane *first)
 	return (true);
 }
 
+bool
+lane_flush_all(struct lane *first)
+{
+	struct lane *l;
+
+	LANE_FOREACH(l, first)
+		lane_flush(l);
+	return (all_flushed(first));
+}
+
 static void
 commit_here(void *store)
 {
@@ -382,13 +392,9 @@ may_wait(struct lane *l, int64_t now)
 static bool
 carry(struct lane *l, int64_t now)
 {
-	struct lane *each;
-
 	if (!l->threaded || l->outbox.end == l->outbox.committed || !may_stay_open(l, now))
 		return (false);
-	LANE_FOREACH(each, l)
-		lane_flush(each);
-	if (!all_flushed(l) || !store_changed(l->store))
+	if (!lane_flush_all(l) || !store_changed(l->store))
 		return (false);
 	KILL_POINT("js: before carry");
 	if (!store_carry(l->store, l->outbox.epoch, l->outbox.end))
@@ -505,5 +511,13 @@ lane_close(struct lane *l, bool checkpoint)
 	}
 	if (!good)
 		log_error("store: %s", err.text);
+	lane_free(l);
+}
+
+void
+lane_abandon(struct lane *l)
+{
+	track_durable(l, l->in_flight.since);
+	lane_send(l);
 	lane_free(l);
 }

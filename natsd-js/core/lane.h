@@ -118,8 +118,10 @@ struct lane *lane_of_name(const struct lane *, struct str account, struct str na
 struct lane *lane_open(struct hub *, unsigned index, struct disk *, struct store_options,
     void *memory, size_t bytes, struct err *);
 
-/* lane_close - commits, sends and frees.  checkpoint: the next start has no journal to replay. */
+/* lane_close - commits, sends and frees.  checkpoint: the next start has no journal to replay.
+ * lane_abandon - instead of that, drops the open commit with its output, as a crash does. */
 void lane_close(struct lane *, bool checkpoint);
+void lane_abandon(struct lane *);
 
 /* lane_has_room - whether a piece of work that stores `bytes` may begin.  It then meets no
  * WAIT_ROOM, except from bulk calls.  lane_room - the same as a result. */
@@ -152,6 +154,7 @@ bool lane_admits_removal(struct lane *);
 void lane_dirty(struct lane *, struct dirty *, size_t bytes);
 void lane_clean(struct lane *, struct dirty *);
 void lane_flush(struct lane *); /* all of it now */
+bool lane_flush_all(struct lane *first); /* that of all owners; false: some has found no room */
 
 /* lane_fire_timers, lane_fire_background - those that are due, until the slice is spent. */
 void lane_fire_timers(struct lane *, int64_t now);
