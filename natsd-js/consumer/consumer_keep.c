@@ -364,7 +364,7 @@ consumer_changed(struct js_consumer *c, uint64_t seq)
 void
 consumer_write_changes(struct js_consumer *c)
 {
-	if (c->dirty.listed && flush(&c->dirty))
+	if (c->dirty.listed && flush(&c->dirty) == RESULT_OK)
 		lane_clean(c->stream->lane, &c->dirty);
 }
 
