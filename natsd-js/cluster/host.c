@@ -544,11 +544,11 @@ requeue(struct cluster *cl, struct asset *a, enum result settled)
 	cl->settle_events |= settled;
 }
 
-/* These two events are frequent: a long round must not follow each, and may have missed one between its slices. */
+/* A long round may have missed an event between its slices, and must not follow each of the two frequent ones. */
 static void
 await_next_round(struct cluster *cl, bool took_turns)
 {
-	if ((cl->settle_events & (WAIT_ROOM | WAIT_PEER)) != 0 && (took_turns || cl->waiting_assets > CROWD_SIZE))
+	if (took_turns || ((cl->settle_events & (WAIT_ROOM | WAIT_PEER)) != 0 && cl->waiting_assets > CROWD_SIZE))
 		settle_at(cl, cl->js->now + earlier_of(CROWD_DELAY_NS + cl->waiting_assets * ASSET_PAUSE_NS, WAIT_LIMIT_NS));
 	else
 		timer_wait(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->settle_events, cl->js->now);
