@@ -145,7 +145,8 @@ class HoldingRelay(topology.Relay):
 	def copy(self, source, sink):
 		with contextlib.suppress(OSError):
 			while data := source.recv(1 << 18):
-				if self.held and self.held.encode() in self.greetings.get(source, self.greetings.get(sink, b"")):
+				greeting = self.greetings.get(source, self.greetings.get(sink, b""))
+				if self.held and self.held.encode() in greeting.partition(b"\n")[0]:  # later lines may introduce a third server
 					self.flows.wait()
 				sink.sendall(data)
 		topology.hang_up(source, sink)
