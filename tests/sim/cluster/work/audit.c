@@ -223,6 +223,8 @@ require_answers(struct client *c, struct stream *s)
 	c->stays_local = true;
 	led = groups_led_by_faulty(c, s);
 	client_operate(c, s, s->is_private ? 0 : SETTLED_OPERATIONS);
+	if (s->has_consumer && planned(FEATURE_ACK_LIMIT)) /* what its worker has left open or put off may use up max_ack_pending */
+		fiber_sleep(s->consumer->waits[WAITS_MAX - 1] + SECONDS);
 	if ((wrong = serves(c, s)) == NULL && !may_be_latent)
 		wrong = can_be_managed(c, s);
 	if ((late = client_late_request(c, PATIENCE_NS)) != NULL)
