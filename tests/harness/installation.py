@@ -39,7 +39,10 @@ class Installation:
 
 	def outdated(self, server):
 		"""The replaced executables that the supervisor still holds."""
-		held = {os.readlink(fd) for fd in Path(f"/proc/{server.pid}/fd").iterdir() if fd.is_file()}
+		held = set()
+		for fd in Path(f"/proc/{server.pid}/fd").iterdir():
+			with contextlib.suppress(FileNotFoundError):  # the rings of a replaced front are closed at any time
+				held.add(os.readlink(fd))
 		return [role for role in PROGRAMS if f"{self.path(role)} (deleted)" in held]
 
 
