@@ -176,6 +176,15 @@ set_deadline(struct supervise *s, int64_t ms)
 	event_add(s->restart_deadline, &(struct timeval){ .tv_sec = ms / 1000 });
 }
 
+static void
+await_reload(struct supervise *s)
+{
+	log_info("Waiting for a reload to end before natsd-front is replaced");
+	s->restart.step = RESTART_WAIT;
+	s->restart.front.fate = FRONT_UNCOUNTED;
+	set_deadline(s, 2 * child_policy.silent_ms);
+}
+
 /* An upgrade only gives up at its deadline, and so can do that before the watchdog acts. */
 static void
 ask_front(struct supervise *s)
@@ -238,7 +247,9 @@ restart_overdue(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (s->restart.step == RESTART_COUNT && s->restart.kind == RESTART_OF_ALL)
+	if (s->restart.step == RESTART_WAIT && !s->restart.target->awaited) /* another program delays the reload */
+		set_deadline(s, 2 * child_policy.silent_ms);
+	else if (s->restart.step <= RESTART_COUNT && s->restart.kind == RESTART_OF_ALL)
 		finish(s, "natsd-front was not replaced, since it did not count its connections in time");
 	else
 		child_kill(&s->restart.target->child, "slow to stop");
@@ -260,10 +271,10 @@ begin_change(struct supervise *s)
 
 	if (check_running(s, r->target, &r->why) != 0) {
 		finish(s, r->why.text);
-	} else if (is_front && s->reload != RELOAD_IDLE) {
-		r->step = RESTART_WAIT;
 	} else if (r->target->child.pid == 0) {
 		start_spare(s, RESTART_START);
+	} else if (is_front && s->reload != RELOAD_IDLE) {
+		await_reload(s);
 	} else if (is_front) {
 		ask_front(s);
 	} else {
@@ -272,10 +283,11 @@ begin_change(struct supervise *s)
 	}
 }
 
+/* If the front's death has ended the reload, restart_lost follows. */
 void
 restart_resume(struct supervise *s)
 {
-	if (s->restart.step == RESTART_WAIT)
+	if (s->restart.step == RESTART_WAIT && s->restart.target->child.pid != 0)
 		begin_change(s);
 }
 
@@ -297,11 +309,11 @@ restart_lost(struct supervise *s, const struct supervised *sd)
 {
 	struct restart *r = &s->restart;
 
-	if (sd != r->target || r->step < RESTART_COUNT)
+	if (sd != r->target || r->step < RESTART_WAIT)
 		return;
 	if (r->step == RESTART_FALLBACK || check_running(s, sd, &r->why) != 0) {
 		finish(s, r->why.text);
-	} else if (r->step == RESTART_COUNT || r->step == RESTART_STOP) {
+	} else if (r->step <= RESTART_STOP) {
 		start_spare(s, RESTART_START);
 	} else {
 		err_set(&r->why, "back to the previous executable of %s, since the new one did not "

@@ -5,6 +5,8 @@ import contextlib
 import json
 import os
 import signal
+import sys
+import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -17,12 +19,13 @@ from harness.deaths import KILLED
 from harness.installation import OLD, command, installed, program, replaced, stamp, version
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, reload
-from harness.processes import gone
+from harness.processes import gone, kill_quietly
 from harness.runner import add
 from harness.web import page
 from harness.wire import QUIET, Client, parse_msgs
 from harness.workload import Workload
 
+WAITING = "Waiting for a reload"
 COMMITTED = "Stopping natsd-front"
 FRONT_VERSION = version("message/ctl.h", "CTL_FRONT_VERSION")
 
@@ -213,6 +216,22 @@ def a_reload_waits_for_the_new_front(server):
 		equal(outcome.result()[0], 0)
 		server.wait_log("Reloaded server configuration")
 		equal(login(server).info["max_payload"], 1000)
+
+
+@test(server=False, natsd_only=True)
+def the_old_front_dies_while_a_reload_waits_for_it():
+	"""If the restart overtakes the reload, the watchdog ends the old front."""
+	with installed("") as (server, files):
+		files.replace("front", program("front"))
+		old = server.signal_role("front", signal.SIGSTOP)
+		server.signal(signal.SIGHUP)
+		with meanwhile(restart, server) as outcome:
+			wait_until(lambda: WAITING in server.log() or outcome.done(), "the restart's turn", 60)
+			if not gone(old):
+				kill_quietly(old)
+		contains(outcome.result(), "before it had counted")
+		equal(files.outdated(server), [])
+		login(server)
 
 
 @test(config=JS, natsd_only=True)
@@ -473,6 +492,46 @@ def an_old_front_that_hangs_is_killed(server):
 	contains(restart(server), "before it had counted")
 	wait_until(lambda: gone(old), "the end of the old front")
 	login(server)
+
+
+# Runs the front behind a relay of its control socket, which drops CONFIG_VALID.
+NEVER_RELOADS = """
+import os, select, socket, sys
+outer = socket.socket(fileno=os.dup(3))
+inner, front = socket.socketpair(type=socket.SOCK_SEQPACKET)
+if os.fork():
+	os.dup2(front.fileno(), 3)
+	os.execv(sys.argv[1], sys.argv[1:])
+front.close()
+try:
+	while True:
+		source = select.select([outer, inner], [], [])[0][0]
+		data, fds, _, _ = socket.recv_fds(source, 1 << 20, 8)
+		if not data:
+			break
+		if int.from_bytes(data[:2], "little") != 12:
+			socket.send_fds(inner if source is outer else outer, [data], fds)
+finally:
+	os._exit(0)
+"""
+
+
+@test(server=False, natsd_only=True)
+def an_old_front_that_holds_up_a_reload_is_killed():
+	"""It answers the watchdog.  An upgrade must leave it alone."""
+	long_form_only()
+	with tempfile.NamedTemporaryFile("w") as relay:
+		print(NEVER_RELOADS, file=relay, flush=True)
+		with installed("", env={"NATSD_FRONT_WRAPPER": f"{sys.executable} {relay.name}"}) as (server, files), login(server) as client:
+			files.install()
+			server.signal(signal.SIGHUP)
+			status, output = command(server, "upgrade")
+			equal(status, 1, output)
+			contains(output, "did not count its connections in time")
+			client.flush()
+			server.may_die("front", "slow to stop")
+			contains(restart(server), "before it had counted")
+			login(server)
 
 
 main()
