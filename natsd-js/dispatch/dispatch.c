@@ -161,8 +161,8 @@ admit(struct request *rq)
 		if (message_last_waits(s))
 			return (WAIT_READ);
 		store_glance_at_space(s->lane->store, request_size(rq));
-		if (stream_should_pause(s->stored) || store_awaits_space(s->lane->store) || share_is_spent(rq) ||
-		    (!hold_is_own(rq) && overflow_defers(s)))
+		if ((!hold_is_own(rq) && overflow_defers(s)) || stream_should_pause(s->stored) ||
+		    store_awaits_space(s->lane->store) || share_is_spent(rq))
 			return (WAIT_ROOM);
 	}
 	if (s == NULL && rq->account != NULL && rq->account->loading)

@@ -300,11 +300,12 @@ audit_tend(struct replica *r)
 		a->at = earlier_of(a->at, now + STEP_NS);
 	if (r->duty == DUTY_LEAD)
 		return;
-	if (!store_is_full(r->stream->lane->store)) {
+	if (!store_lacks_room(r->stream->lane->store)) {
 		r->stream->eviction.below = MIN(r->stream->eviction.below, stream_first_seq(r->stream->stored));
 		a->eviction = LEADER_EVICTS;
 	}
-	if (store_is_full(r->stream->lane->store) || stream_fenced(r->stream->stored) != NULL) {
+	if (store_is_full(r->stream->lane->store) || stream_fenced(r->stream->stored) != NULL ||
+	    (a->eviction != LEADER_DECLINES && stream_first_seq(r->stream->stored) < r->stream->eviction.below)) {
 		ask_for_room(r, a, now);
 	} else if (now < a->at) {
 		replica_due(r, a->at);

@@ -131,7 +131,7 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
 	p.rq = rq;
-	if (store_awaits_space(src->stream->lane->store) || overflow_defers(src->stream))
+	if (overflow_defers(src->stream) || store_awaits_space(src->stream->lane->store))
 		r = WAIT_ROOM;
 	else
 		r = src->stream->log->defers(&p) ? WAIT_PEER : publish_now(&p);

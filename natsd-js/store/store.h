@@ -191,11 +191,13 @@ bool store_awaits_space(const struct store *);
  * store_lacks_room - it is full, or the copy of its index that removals lead to would not fit.
  * store_shortfall - the bytes that it lacks for both.  0: space is expected, or it has got its answer since it last looked.
  * store_breathing_room - so many more let it work for a while.
- * store_answer_shortfall - true: space is on its way, so it is full, and store_awaits_space holds until the next look.
+ * store_answer_shortfall - true: space is on its way, so store_makes_room holds until the next look.
+ * store_makes_room - that, or store_awaits_space.  WAIT_ROOM ends it.
  * store_is_merging - a merge of the index takes space that it will give back.  Not while owners run on their threads.
- * store_is_reclaiming - likewise: a checkpoint or compaction is about to free the space of removed messages.
+ * store_is_reclaiming - likewise: a checkpoint or compaction is about to free the space of removed messages.  It asks for those.
  */
 bool store_lacks_room(const struct store *);
+bool store_makes_room(const struct store *);
 uint64_t store_shortfall(const struct store *);
 uint64_t store_breathing_room(const struct store *);
 void store_answer_shortfall(struct store *, bool returning);
@@ -266,7 +268,7 @@ struct store_seen {
 	uint64_t phases, wipes, large_bytes;
 	unsigned phase; /* of the checkpoint; 0: none runs */
 	unsigned segments, recounts;
-	bool awaits_space, exhausted, failing;
+	bool awaits_space, makes_room, exhausted, failing;
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
 

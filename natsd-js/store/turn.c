@@ -26,10 +26,11 @@ store_events(const struct store *store, struct store_seen *seen)
 
 	*seen = (struct store_seen){ store->phases, journal_wiped(store->journal),
 		store->shared->owners[0]->blocks->all_large_bytes, store->phase, journal_free_segments(store->journal),
-		store->subjects->recounts_ended, store_awaits_space(store), store_is_exhausted(store),
+		store->subjects->recounts_ended, store_awaits_space(store), store_makes_room(store), store_is_exhausted(store),
 		journal_error(store->journal, NULL) };
 	room = seen->phases != was.phases || seen->wipes != was.wipes || seen->large_bytes < was.large_bytes ||
-	    seen->segments > was.segments || (was.awaits_space && !seen->awaits_space) || seen->failing != was.failing;
+	    seen->segments > was.segments || (was.awaits_space && !seen->awaits_space) ||
+	    (was.makes_room && !seen->makes_room) || seen->failing != was.failing;
 	/* On an exhausted store, removals get the rest of the journal and overtake tasks. */
 	return ((room ? WAIT_ROOM : 0u) | (seen->exhausted != was.exhausted ? WAIT_ROOM | WAIT_STREAM : 0u) |
 	    (seen->recounts != was.recounts ? WAIT_READ | WAIT_STREAM : 0u));
@@ -73,7 +74,9 @@ reclaims(struct store *store)
 	if (checkpoint_runs(store))
 		return (true);
 	STEPS_UNIT(compaction_request(store));
-	return (store->commit->space.wanted || store_has_files_to_delete(store) || (store->cut_wanted && store_is_dirty(store)));
+	if (store_has_files_to_delete(store))
+		(void)store_cut_soon(store);
+	return (store->commit->space.wanted || (store->cut_wanted && store_is_dirty(store)));
 }
 
 bool

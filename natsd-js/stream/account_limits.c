@@ -86,12 +86,6 @@ js_volume_limit(const struct jetstream *js)
 	return ((int64_t)(bytes - (js->standalone ? 0 : MIN(bytes / RAFT_LOG_SHARE, RAFT_LOG_BYTES))));
 }
 
-uint64_t
-js_log_overdraft(const struct jetstream *js, uint64_t volume_limit)
-{
-	return (js->standalone ? 0 : MIN(volume_limit / (RAFT_LOG_SHARE - 1), RAFT_LOG_BYTES));
-}
-
 int
 js_server_may_reserve(const struct jetstream *js, const struct stream_config *c,
     const struct stream_config *old, struct api_failure *why)

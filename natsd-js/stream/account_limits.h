@@ -43,7 +43,5 @@ struct consumer_around js_account_consumer_limits(const struct js_account *, con
 
 /* js_volume_limit - what file streams can have of the volume now, whatever max_file_store allows. */
 int64_t js_volume_limit(const struct jetstream *);
-/* js_log_overdraft - what the Raft logs may take of that for a while: as much again as the limit leaves to them. */
-uint64_t js_log_overdraft(const struct jetstream *, uint64_t volume_limit);
 
 #endif

@@ -59,7 +59,7 @@ overflow_defers(const struct js_stream *s)
 	if (!has_limit_on_disk(s) || !store_lacks_room(s->lane->store))
 		return (false);
 	if (store_shortfall(s->lane->store) == 0)
-		return (store_awaits_space(s->lane->store));
+		return (store_makes_room(s->lane->store));
 	s->js->awaits_overflow = true;
 	return (true);
 }
@@ -92,19 +92,10 @@ is_evicting(const struct js_stream *s)
 	    (js_stream_is_busy(s) || log_is_in_flight(s->log->status(s), s->eviction.proposal) || asks_leader(s)));
 }
 
-/* Otherwise something else has filled the disk. */
-static bool
-is_room_taken(const struct js_stream *s, uint64_t demand)
-{
-	uint64_t room = admitted_room(s);
-
-	return (demand + js_log_overdraft(s->js, room) >= room);
-}
-
 static bool
 may_evict(const struct js_stream *s, uint64_t demand)
 {
-	return (discards_old(s) && is_room_taken(s, demand) && !js_stream_is_busy(s) && !stream_is_pinned(s->stored) &&
+	return (discards_old(s) && demand >= admitted_room(s) && !js_stream_is_busy(s) && !stream_is_pinned(s->stored) &&
 	    (evicts_by_itself(s) || asks_leader(s)));
 }
 

@@ -303,7 +303,7 @@ become_full(struct space *x)
 {
 	if (!x->full)
 		x->shortfall = 1;
-	x->full = x->lacks_room = x->lacks_margin = true;
+	x->full = x->lacks_room = true;
 }
 
 void
@@ -361,18 +361,20 @@ is_look_due(const struct store *store, struct mono now)
 
 /* Removals add keys to the index until it is merged, so an eviction has to begin while a copy of it still fits. */
 static void
-judge_room(struct store *store, uint64_t space, uint64_t need)
+judge_room(struct store *store, uint64_t space, uint64_t need, struct mono now)
 {
 	struct space *x = &store->commit->space;
 	uint64_t copy = all_index_bytes(store, sums_copy_bytes);
 	uint64_t wanted = need + copy - least(copy, all_index_bytes(store, sums_merge_bytes));
+	bool was_full = x->full;
 
-	x->lacks_margin = space < need;
+	x->full = space < need;
 	x->lacks_room = space < wanted;
 	x->cramps_index = space < wanted + copy + store_breathing_room(store);
+	if (x->lacks_room && x->full == was_full && mono_before(now, x->answered_until))
+		return;
 	x->shortfall = wanted - least(wanted, space);
-	x->makes_room &= x->lacks_room;
-	x->full = x->lacks_margin || x->makes_room;
+	x->makes_room = false;
 }
 
 enum space_job
@@ -409,7 +411,7 @@ space_turn(struct store *store, struct mono now)
 	}
 	if (x->denied && x->trial_at.ns == 0)
 		x->trial_at = mono_add_ms(now, TRIAL_MS);
-	judge_room(store, space, need + reserve_owed(x));
+	judge_room(store, space, need + reserve_owed(x), now);
 	x->tight = space < ample;
 	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
@@ -498,7 +500,7 @@ space_landed(struct store *store, enum space_job what, uint64_t bytes, const str
 	if (what == SPACE_RESERVE) {
 		x->refused = failed && is_no_space(failure);
 		if (x->denied && !x->refused) { /* it has shown room for the margin */
-			x->denied = x->full = x->lacks_room = x->lacks_margin = x->makes_room = false;
+			x->denied = x->full = x->lacks_room = x->makes_room = false;
 			x->shortfall = 0;
 		}
 		x->trial_at = (struct mono){ .ns = 0 };
@@ -545,6 +547,12 @@ store_lacks_room(const struct store *store)
 	return (store->shared->owners[0]->commit->space.lacks_room);
 }
 
+bool
+store_makes_room(const struct store *store)
+{
+	return (store->shared->owners[0]->commit->space.makes_room || store_awaits_space(store));
+}
+
 uint64_t
 store_shortfall(const struct store *store)
 {
@@ -566,7 +574,7 @@ store_answer_shortfall(struct store *store, bool returning)
 
 	x->shortfall = 0;
 	x->makes_room = returning;
-	x->full = x->lacks_margin || returning;
+	x->answered_until = x->look_at;
 	if (!returning)
 		return;
 	x->outlook = OUTLOOK_EXPECTED;

@@ -48,11 +48,11 @@ struct space {
 	uint64_t appended;	 /* bytes of all the messages that this owner has taken */
 	_Atomic uint64_t intake; /* the same, as of its last turn */
 	uint64_t glanced;	 /* the same, at its last store_glance_at_space */
-	_Atomic bool full;   /* whatever owner asks: lacks_margin or makes_room */
-	_Atomic bool lacks_margin;
+	_Atomic bool full;   /* whatever owner asks */
 	_Atomic bool lacks_room; /* for the margin and a copy of the index */
 	_Atomic bool cramps_index; /* That copy may soon not fit. */
-	bool makes_room;	 /* The last shortfall was answered with space that is on its way. */
+	_Atomic bool makes_room; /* The last shortfall was answered with space that is on its way. */
+	struct mono answered_until; /* Earlier looks state no new shortfall, unless the store has become full. */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
 	_Atomic bool refused; /* a write has failed for want of space since the last look */
 	_Atomic bool denied;  /* by a quota, as it seems */

@@ -98,8 +98,9 @@ footprint_measure(struct disk *below, int folder)
 void
 footprint_landed(struct stream *s, uint64_t plain_bytes, uint64_t file_bytes)
 {
-	if (plain_bytes > 0 && file_bytes > 0 && s->blocks->ghosts == NULL)
-		s->compaction->packed_share = (double)file_bytes / (double)plain_bytes;
+	bool is_measured = plain_bytes > 0 && s->blocks->ghosts == NULL;
+
+	s->compaction->packed_share = is_measured ? (double)file_bytes / (double)plain_bytes : 0;
 }
 
 /* Stops at a message that cannot be read. */

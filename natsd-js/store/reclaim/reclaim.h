@@ -22,7 +22,7 @@ struct compaction { /* of one stream */
 	bool deferred; /* the pass had no room for a block */
 	bool unreadable;     /* a block could not be rewritten */
 	uint32_t last_block; /* later ones wait for the next pass, so that this one ends; 0: not begun */
-	double packed_share; /* of its blocks' bytes that their compressed files take; 0: not measured */
+	double packed_share; /* of its blocks' bytes that their compressed files take; 0: its last checkpoint did not measure */
 };
 
 struct rekey {
