@@ -11,7 +11,7 @@ from harness import LONG, Skip, add, becomes, equal, main, test, true
 from harness.cluster import Cluster, frozen
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import contents, file_server, store_of
-from harness.volumes import fill_folder, volume
+from harness.volumes import fill_folder, real_bytes, volume
 from harness.web import health
 
 MIB = 1 << 20
@@ -251,6 +251,27 @@ def nothing_is_evicted_for_a_program_that_takes_the_last_room_slowly():
 		js.restart()
 		js.publish("s.a")
 		true(js.state()["messages"] > count - 100, "messages were evicted after the restart")
+
+
+@test(server=False, natsd_only=True)
+def nothing_is_evicted_by_an_old_measure_of_compressed_blocks():
+	"""The disk is nearly full while the stream has only random bytes, and again when it has grown by zeros."""
+	only_if_long()
+
+	def leave_free(size):
+		(folder / "filler").write_bytes(bytes(shutil.disk_usage(folder).free - size))
+
+	with server_on(32) as (js, folder):
+		largest_limit(js, compression="s2")
+		leave_free(5 * MIB)
+		js.pipeline([("s.a", os.urandom(1000)) for _ in range(200)])
+		becomes(lambda: real_bytes(folder, ".blk") > 200000, True)
+		(folder / "filler").unlink()
+		send_small(js, 0, 480000, "plain")
+		count = js.state()["messages"]
+		leave_free(MIB)
+		becomes(lambda: code(js.publish("s.a")) or js.state()["messages"] < count - 100, 10023)
+		true(js.state()["messages"] > count - 100, "messages were evicted")
 
 
 @test(server=False, natsd_only=True)
