@@ -87,13 +87,14 @@ struct js_stream {
 	unsigned frozen;		/* backups that are saving its consumers */
 	bool suspect; /* a death counts against it */
 	bool has_refused_own; /* a message of the server, which the log has said */
+	bool has_overflowed;  /* likewise: it has evicted below max_bytes (overflow.h) */
+	bool purging; /* what the store removes now is part of a purge */
+
 	struct {
 		uint64_t below;	   /* the sequence, also of one that a follower has asked for; 0: none yet */
 		uint64_t proposal; /* its number in the log */
 		uint64_t limit;	   /* the max_bytes by which a follower has judged */
-		bool is_logged;
 	} eviction; /* the last one below max_bytes (overflow.h) */
-	bool purging; /* what the store removes now is part of a purge */
 
 	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */
 	size_t batch_bytes;	     /* while an atomic batch is stored: the room its rest needs */

@@ -116,10 +116,10 @@ purge_below(struct js_stream *s, uint64_t below, const char *disk)
 
 	if (propose(&p, &why) != 0)
 		return;
-	if (!s->eviction.is_logged)
+	if (!s->has_overflowed)
 		log_warn("stream " STREAM_FMT " removes old messages before it reaches max_bytes: they take more than that of %s, "
 		    "which is full", STREAM_ARG(s), disk);
-	s->eviction.is_logged = true;
+	s->has_overflowed = true;
 	s->eviction.below = below;
 	s->eviction.proposal = s->log->status(s).proposed;
 }
