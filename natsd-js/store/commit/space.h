@@ -8,6 +8,9 @@
  * or a write fails for want of space, it is given up.  When there is space again the store is not
  * full any more, at the same look, and the reserve is made again.
  *
+ * Before that, the store lacks room when a copy of its index would not fit as well.  It refuses nothing then, but states a
+ * shortfall, so that its user can remove messages while the index can still be merged.
+ *
  * A quota shows only in writes that fail although there seems to be room.  The free space then counts as none, until a
  * trial has made a reserve that also has room for the margin.
  *
