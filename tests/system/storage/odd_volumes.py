@@ -109,6 +109,8 @@ def send_small(js, first, count, kind, subject="s.a"):
 			js.send("".join(f"HPUB {subject} {inbox.subject} 34 134\r\nNATS/1.0\r\nNats-Msg-Id: {n:07}\r\n\r\n{n:0100}\r\n" for n in numbers))
 		elif kind == "long_subjects":
 			js.send("".join(f"PUB s.{n}.{'x' * 200} {inbox.subject} 0\r\n\r\n" for n in numbers))
+		elif kind == "even_halves":
+			js.send("".join(f"PUB s.{n}.{'x' * 100} {inbox.subject} 100\r\n{n:0100}\r\n" for n in numbers))
 		elif kind == "random":
 			js.send(b"".join(b"PUB s.%s %s 100\r\n%s\r\n" % (os.urandom(16).hex().encode(), inbox.subject.encode(), os.urandom(100))
 			                 for _ in numbers))
@@ -142,12 +144,12 @@ def compressed_messages_go_on_at_the_largest_limit():
 @test(server=False, natsd_only=True)
 def evictions_do_not_empty_a_stream_whose_index_is_as_large_as_its_messages():
 	only_if_long()
-	with server_on(64) as (js, _):
-		js.stream(max_bytes=46 * MIB)
-		for first in range(0, 300000, 2000):
-			send_small(js, first, 2000, "long_subjects")
+	with server_on(48) as (js, _):
+		js.stream(max_bytes=37 * MIB)
+		for first in range(0, 400000, 2000):
+			send_small(js, first, 2000, "even_halves")
 			state = js.state()
-			true(state["first_seq"] == 1 or state["bytes"] > 6 * MIB, f"too little is left: {state}")
+			true(state["first_seq"] == 1 or state["bytes"] > 8 * MIB, f"too little is left: {state}")
 		true(js.state()["first_seq"] > 1, "nothing was evicted")
 
 
