@@ -9,7 +9,7 @@ endif
 
 SIM_LOCKSTEP = tests/sim/cluster/shim/chance.h \
 	tests/sim/cluster/shim/lockstep.h tests/sim/cluster/shim/lockstep.c
-SIM_LOCKSTEP_WRAPS = -Wl,--wrap=doorbell_make,--wrap=doorbell_ring,--wrap=doorbell_clear
+SIM_LOCKSTEP_WRAPS = -Wl,--wrap=doorbell_make,--wrap=doorbell_ring,--wrap=doorbell_clear,--wrap=close
 
 SIM_SHIM = $(SIM_LOCKSTEP) tests/sim/cluster/shim/shim.h tests/sim/cluster/shim/files.c \
 	tests/sim/cluster/shim/heap.c tests/sim/cluster/shim/system.c tests/sim/cluster/shim/threads.c
@@ -19,7 +19,7 @@ SIM_SHIM_WRAPS = $(SIM_LOCKSTEP_WRAPS) \
 	-Wl,--wrap=pthread_cond_wait,--wrap=pthread_cond_timedwait,--wrap=pthread_cond_signal \
 	-Wl,--wrap=pthread_cond_broadcast,--wrap=sendmsg \
 	-Wl,--wrap=getrandom,--wrap=getentropy,--wrap=randombytes_buf,--wrap=sandbox_enter \
-	-Wl,--wrap=openat,--wrap=syscall,--wrap=close,--wrap=mkdirat,--wrap=unlinkat,--wrap=renameat \
+	-Wl,--wrap=openat,--wrap=syscall,--wrap=mkdirat,--wrap=unlinkat,--wrap=renameat \
 	-Wl,--wrap=pread,--wrap=__pread_chk,--wrap=preadv,--wrap=preadv2,--wrap=pwritev,--wrap=fcntl \
 	-Wl,--wrap=ftruncate,--wrap=fallocate,--wrap=fdatasync,--wrap=fsync,--wrap=sync_file_range \
 	-Wl,--wrap=fstatvfs,--wrap=closedir

@@ -190,6 +190,7 @@ WRAP(int, close, (int fd))
 {
 	if (kind_of(fd) != NOT_ON_DISK)
 		kinds[fd] = NOT_ON_DISK;
+	bell_forget(fd);
 	return (real_close(fd));
 }
 

@@ -17,8 +17,10 @@
 #include "tests/sim/cluster/shim/lockstep.h"
 
 #define LAG_MIN_NS 5000
+#define CACHED_FDS 1024u
 
 struct lockstep *lockstep;
+static uint32_t bells[CACHED_FDS]; /* bell_number of each descriptor; 0: not known */
 
 void
 lockstep_fail(const char *why)
@@ -106,11 +108,21 @@ task_next(void)
 uint32_t
 bell_number(int fd)
 {
-	off_t size = lseek(fd, 0, SEEK_END);
+	bool is_cached = (unsigned)fd < CACHED_FDS;
+	off_t size = is_cached && bells[fd] != 0 ? bells[fd] : lseek(fd, 0, SEEK_END);
 
 	if (size <= 0 || size > lockstep->bell_count)
 		lockstep_fail("a wait for a descriptor that is not a doorbell");
+	if (is_cached)
+		bells[fd] = (uint32_t)size;
 	return ((uint32_t)size);
+}
+
+void
+bell_forget(int fd)
+{
+	if ((unsigned)fd < CACHED_FDS)
+		bells[fd] = 0;
 }
 
 WRAP(int, doorbell_make, (struct doorbell *bell, struct err *err))

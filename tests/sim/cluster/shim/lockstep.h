@@ -143,6 +143,9 @@ struct task *task_next(void);
 /* bell_number - the index in `rung` of a descriptor that doorbell_make has returned. */
 uint32_t bell_number(int fd);
 
+/* bell_forget - must be called for each descriptor that is closed. */
+void bell_forget(int fd);
+
 /* lockstep_fail - the simulation itself cannot go on: says why, and aborts. */
 void lockstep_fail(const char *why) __attribute__((noreturn));
 

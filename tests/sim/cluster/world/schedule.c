@@ -139,6 +139,12 @@ fiber_sleep(int64_t ns)
 
 /* ---- the threads of the programs ---- */
 
+WRAP(int, close, (int fd))
+{
+	bell_forget(fd);
+	return (real_close(fd));
+}
+
 struct pace *
 pace_of(unsigned process)
 {
