@@ -90,6 +90,8 @@ drop(struct pull *p)
 	pull_free(p);
 	if (!abandoned)
 		track_activity(c);
+	if (c->waiting == 0 && c->timer.events != 0) /* a delivery need not wait any more */
+		consumer_due(c, c->js->now);
 }
 
 static void
