@@ -6,6 +6,7 @@
 #include "tests/sim/cluster/work/work.h"
 
 #define COMPARING_NS (15 * SECONDS)
+#define CHECKPOINT_NS (2 * SECONDS) /* natsd.write_cache_age */
 #define SUBSCRIBING_NS (100 * MS) /* until all servers know the subscriptions of a new stream */
 
 static const struct stream *
@@ -54,12 +55,25 @@ judge_wait(const struct request *rq, bool has_timed_out)
 	    "#%u, sent at %.6f, has no reply, and no fault affects it", rq->number, seconds_of(rq->sent_at));
 }
 
+/* The checkpoint after a start rewrites a damaged file.  If another fault comes first, the next start reports it again. */
+static int64_t
+last_start_with(const struct trouble *damage, const struct server *s)
+{
+	const struct scope server = { .servers = 1u << s->index };
+	int64_t at = damage->healed_at, next;
+
+	while (at != NEVER && (next = last_trouble(&server, 0, LOSES_REPLIES, at + CHECKPOINT_NS)) > at)
+		at = next;
+	return (at);
+}
+
 /* A follower compares itself with its leader for some seconds before it says that it differs. */
 static bool
 may_be_damaged(const struct server *s)
 {
 	EACH_TROUBLE(t)
-		if ((t->harms & DAMAGES_DATA) != 0 && (t->servers & 1u << s->index) != 0 && t->healed_at >= now() - COMPARING_NS)
+		if ((t->harms & DAMAGES_DATA) != 0 && (t->servers & 1u << s->index) != 0 &&
+		    (t->healed_at >= now() - COMPARING_NS || last_start_with(t, s) >= now()))
 			return (true);
 	return (false);
 }

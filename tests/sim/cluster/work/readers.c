@@ -265,7 +265,14 @@ is_troubled_since(const struct reader *r, unsigned harms, int64_t time)
 	return (is_troubled(r->stream->history.scope, ALL_SERVERS, harms, time, now()));
 }
 
-/* A replica that is behind, or has a wrong clock, may choose an earlier start. */
+/* A replica that is behind may choose an earlier start.  A start by time is at the first message that bears a later one. */
+static bool
+may_start_early(const struct reader *r, const struct message *m)
+{
+	return (is_troubled_since(r, CAUSES_ERRORS, m->sent_at) ||
+	    (r->start == FROM_TIME && is_troubled_since(r, WRONG_CLOCK, 0)));
+}
+
 static void
 check_settings(const struct reader *r, const struct request *rq, const struct delivery *d)
 {
@@ -278,7 +285,7 @@ check_settings(const struct reader *r, const struct request *rq, const struct de
 	JUDGE(RULE_REDELIVERED, name, r->finished_at[m->seq] != 0 && r->finished_at[m->seq] < rq->sent_at,
 	    "%s, whose acknowledgement was confirmed", what);
 	if ((r->start == FROM_NEW || r->start == FROM_TIME) && r->filtered_at == 0)
-		JUDGE_UNLESS(is_troubled_since(r, CAUSES_ERRORS, m->sent_at), RULE_DELIVERY, name,
+		JUDGE_UNLESS(may_start_early(r, m), RULE_DELIVERY, name,
 		    m->stored_by < MIN(r->owes_since, r->began_at) - STALE_NS, "%s, which lies before its start", what);
 	if (!r->is_pushed && r->paused_until != 0)
 		JUDGE_UNLESS(is_troubled_since(r, CAUSES_ERRORS, r->paused_until - SECONDS), RULE_DELIVERY, name,
