@@ -673,6 +673,8 @@ journal_run(struct journal *j)
 		segment_wipe_all(j);
 	if (atomic_load_explicit(&j->trim, memory_order_relaxed) && atomic_exchange(&j->trim, false))
 		mark |= trim(j);
+	if (atomic_load_explicit(&j->frugal, memory_order_relaxed))
+		segment_forget_surplus(j);
 	if (j->batch_parts == 0) {
 		batch_collect(j);
 		ahead_write(j);

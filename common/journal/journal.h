@@ -231,6 +231,7 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  *	to be durable; at a clean stop.  After 100 ms of quiet the sync thread does so by itself.
  * journal_trim - if less than the smallest segment was written since the last call, the journal goes
  *	back to that size, and removes larger segments as they become free.
+ * journal_be_frugal - while this is set, it removes its free segments but for a few, however much is written.
  * journal_error - false: all is well; true: commits fail, with the reason.
  */
 uint64_t journal_synced(const struct journal *);
@@ -247,6 +248,7 @@ bool journal_wiping(const struct journal *);
 bool journal_had_other_key(const struct journal *); /* when it was opened */
 void journal_want_commit(struct journal *);
 void journal_trim(struct journal *);
+void journal_be_frugal(struct journal *, bool);
 bool journal_error(struct journal *, struct err *);
 
 #endif

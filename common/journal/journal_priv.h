@@ -148,7 +148,7 @@ struct journal {
 	_Atomic unsigned free_segments, faults;
 	_Atomic uint64_t rest; /* see journal_rest */
 	_Atomic uint64_t bytes;
-	_Atomic bool mark, trim, starved, use_last;
+	_Atomic bool mark, trim, frugal, starved, use_last;
 	_Atomic unsigned segments_refused;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */
@@ -239,6 +239,7 @@ int segment_next(struct journal *, uint64_t first, uint64_t n, struct err *);
 bool segment_prepare(struct journal *);
 /* segment_shrink - to the smallest size.  true: a commit is needed before larger ones can go. */
 bool segment_shrink(struct journal *);
+void segment_forget_surplus(struct journal *); /* removes the free ones beyond the spares */
 /* segment_blank_fill - a file without a header gets its size and zeros.
  * segment_recycle - those that hold nothing above `released`, which is durable, are free. */
 int segment_blank_fill(struct journal *, struct segment *, struct err *);

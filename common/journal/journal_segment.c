@@ -585,8 +585,8 @@ forget_oversized(struct journal *j)
 		}
 }
 
-static void
-forget_surplus(struct journal *j)
+void
+segment_forget_surplus(struct journal *j)
 {
 	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
 		if (s->state == SEGMENT_FREE && s != j->active && s->wipe == 0 && !j->no_room &&
@@ -603,7 +603,7 @@ segment_shrink(struct journal *j)
 {
 	uint32_t small = segment_size_for(j, 0);
 
-	forget_surplus(j);
+	segment_forget_surplus(j);
 	if (j->no_room || count_segments(j, small + 1, j->options.commit_bytes, false) == 0)
 		return (false);
 	j->size = small;

@@ -94,6 +94,15 @@ journal_trim(struct journal *j)
 	journal_wake(j);
 }
 
+void
+journal_be_frugal(struct journal *j, bool frugal)
+{
+	if (atomic_load_explicit(&j->frugal, memory_order_relaxed) == frugal)
+		return;
+	atomic_store(&j->frugal, frugal);
+	journal_want_commit(j);
+}
+
 bool
 journal_error(struct journal *j, struct err *err)
 {

@@ -172,8 +172,15 @@ held_bytes(const struct raft_store *s)
 	return (s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME);
 }
 
+/* The streams were admitted beside a small log, so the journal gives way to them near the end of the disk. */
+static bool
+crowds_disk(const struct raft_store *s)
+{
+	return (journal_bytes(s->spool.journal) > s->host->free_bytes / 2);
+}
+
 /*
- * Images are at most a third of what is written, and are put off while they would only copy a log that has grown.
+ * Images are at most a third of what is written, or half on a crowded disk, and are put off while they would only copy a log that has grown.
  * Just after a compaction they may be nearly free, and an early generation keeps the journal short.
  * Each commit is padded to whole sectors.
  */
@@ -183,6 +190,9 @@ generation_is_due(const struct raft_store *s)
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
 
+	if (crowds_disk(s) && s->host->free_bytes > held_bytes(s) + s->host->spared_bytes / 2 &&
+	    bytes >= s->options.segment_bytes + 2 * held_bytes(s))
+		return (true);
 	return (bytes >= MAX(s->options.generation_bytes, 3 * MAX(s->generation.image_bytes, held_bytes(s) / 2)) ||
 	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held_bytes(s)));
 }
@@ -235,6 +245,7 @@ raft_store_submit(struct raft_store *s)
 		s->review_at = s->host->now + REVIEW_MS;
 		journal_trim(s->spool.journal);
 	}
+	journal_be_frugal(s->spool.journal, crowds_disk(s));
 	if (s->generation.complete && (generation_is_due(s) || (review && is_oversized(s))))
 		begin_generation(s);
 	if (!s->generation.complete)
