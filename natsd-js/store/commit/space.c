@@ -35,6 +35,12 @@ clamp(uint64_t n, uint64_t low, uint64_t high)
 	return (least(n > low ? n : low, high));
 }
 
+static bool
+is_full(const struct space *x)
+{
+	return (x->level == LEVEL_FULL);
+}
+
 static int
 free_space(const struct store *store, uint64_t *bytes)
 {
@@ -175,7 +181,7 @@ reserve_owed(const struct space *x)
 
 	if (x->held >= small)
 		return (0);
-	if (x->full)
+	if (is_full(x))
 		return (x->size);
 	return (x->resizing ? 0 : small - x->held);
 }
@@ -214,7 +220,7 @@ space_lend_reserve(struct store *store, uint64_t bytes)
 	struct space *x = &first->commit->space;
 	uint64_t space, lent = x->held - least(x->held, space_job_bytes(first, SPACE_GIVE_UP));
 
-	if (x->full && lent > 0 && free_space(store, &space) == 0 &&
+	if (is_full(x) && lent > 0 && free_space(store, &space) == 0 &&
 	    space + lent >= room_for_copy(store, bytes))
 		x->wanted = true;
 }
@@ -236,7 +242,7 @@ review(struct store *store, struct mono now)
 		live += store->shared->owners[i]->commit->space.live;
 	journal_trim(store->journal);
 	/* Compaction drops what has died in the write cache, so little live data needs little reserve. */
-	x->size = clamp(x->peak > SPACE_RESERVE_SMALL / 2 && !x->full ? 2 * live : x->size / 2,
+	x->size = clamp(x->peak > SPACE_RESERVE_SMALL / 2 && !is_full(x) ? 2 * live : x->size / 2,
 	    SPACE_RESERVE_SMALL, x->most);
 	x->peak = 0;
 }
@@ -260,13 +266,13 @@ space_job_bytes(const struct store *store, enum space_job what)
 }
 
 static void
-report_fullness(struct store *store, struct mono now)
+report_fullness(struct store *store, bool refuses, struct mono now)
 {
 	struct space *x = &store->commit->space;
 
-	if (x->full && !x->full_reported)
+	if (refuses && !x->full_reported)
 		store_report_fault(store, "messages", "the disk is full");
-	if (x->full)
+	if (refuses)
 		x->calm_at = mono_add_ms(now, CALM_MS);
 	else if (x->full_reported && mono_diff_ns(now, x->calm_at) >= 0)
 		store_report(store, false, "the disk has room for messages again");
@@ -288,7 +294,7 @@ space_is_tight(const struct store *store)
 bool
 space_cramps_index(const struct store *store)
 {
-	return (store_is_full(store) || store->shared->owners[0]->commit->space.cramps_index);
+	return (store->shared->owners[0]->commit->space.level >= LEVEL_CRAMPS_INDEX);
 }
 
 void
@@ -301,9 +307,8 @@ space_count_message(struct store *store, uint64_t bytes)
 static void
 become_full(struct space *x)
 {
-	if (!x->full)
+	if (atomic_exchange(&x->level, LEVEL_FULL) != LEVEL_FULL)
 		x->shortfall = 1;
-	x->full = x->lacks_room = true;
 }
 
 void
@@ -339,12 +344,12 @@ track_outlook(struct space *x, struct mono now)
 
 	if (freed)
 		x->freed = 0;
-	if (freed && (!x->full || x->outlook == OUTLOOK_NONE)) {
+	if (freed && (!is_full(x) || x->outlook == OUTLOOK_NONE)) {
 		x->outlook = OUTLOOK_EXPECTED;
 		x->expects_until = mono_add_ms(now, EXPECT_MS);
 	} else if (x->outlook != OUTLOOK_NONE && !mono_before(now, x->expects_until)) {
-		x->outlook = x->full && x->outlook != OUTLOOK_RETURNING ? OUTLOOK_FUTILE : OUTLOOK_NONE;
-	} else if (x->outlook == OUTLOOK_EXPECTED && !x->full) {
+		x->outlook = is_full(x) && x->outlook != OUTLOOK_RETURNING ? OUTLOOK_FUTILE : OUTLOOK_NONE;
+	} else if (x->outlook == OUTLOOK_EXPECTED && !is_full(x)) {
 		x->outlook = OUTLOOK_RETURNING;
 	}
 }
@@ -356,7 +361,7 @@ is_look_due(const struct store *store, struct mono now)
 	const struct space *x = &store->commit->space;
 
 	return (!mono_before(now, x->look_at) || all_intake(store) > x->look_beyond ||
-	    (!x->full && journal_segments_refused(store->journal) != x->segments_refused));
+	    (!is_full(x) && journal_segments_refused(store->journal) != x->segments_refused));
 }
 
 /* Removals add keys to the index until it is merged, so an eviction has to begin while a copy of it still fits. */
@@ -365,13 +370,14 @@ judge_room(struct store *store, uint64_t space, uint64_t need, struct mono now)
 {
 	struct space *x = &store->commit->space;
 	uint64_t copy = all_index_bytes(store, sums_copy_bytes);
-	uint64_t wanted = need + copy - least(copy, all_index_bytes(store, sums_merge_bytes));
-	bool was_full = x->full;
+	uint64_t wanted = need + store->options.block_bytes + copy - least(copy, all_index_bytes(store, sums_merge_bytes));
+	bool was_full = is_full(x);
 
-	x->full = space < need;
-	x->lacks_room = space < wanted;
-	x->cramps_index = space < wanted + copy + store_breathing_room(store);
-	if (x->lacks_room && x->full == was_full && mono_before(now, x->answered_until))
+	if (space < wanted)
+		x->level = space < need ? LEVEL_FULL : LEVEL_LACKS_ROOM;
+	else
+		x->level = space < wanted + copy + store_breathing_room(store) ? LEVEL_CRAMPS_INDEX : LEVEL_ROOMY;
+	if (space < wanted && is_full(x) == was_full && mono_before(now, x->answered_until))
 		return;
 	x->shortfall = wanted - least(wanted, space);
 	x->makes_room = false;
@@ -382,6 +388,7 @@ space_turn(struct store *store, struct mono now)
 {
 	struct space *x = &store->commit->space;
 	uint64_t space, need, ample;
+	bool was_making_room = x->makes_room;
 	struct err err;
 
 	atomic_store(&x->waits, store->blocks->tail_bytes + store->commit->loose_bytes + store->blocks->large_bytes);
@@ -415,12 +422,12 @@ space_turn(struct store *store, struct mono now)
 	x->tight = space < ample;
 	x->overdrawn = space < all_waits(store);
 	x->look_beyond = all_intake(store) + (space - least(space, ample)) / INTAKE_SHARE;
-	report_fullness(store, now);
+	report_fullness(store, is_full(x) && !was_making_room, now);
 	if (journal_free_segments(store->journal) < SPACE_SEGMENTS) {
-		x->wanted |= x->full || journal_is_starved(store->journal);
+		x->wanted |= is_full(x) || journal_is_starved(store->journal);
 		journal_want_commit(store->journal); /* it tries to make one */
 		/* After a restart, the removal that makes room has no open segment to go to. */
-		if (x->full)
+		if (is_full(x))
 			journal_use_last(store->journal, true);
 	} else {
 		journal_use_last(store->journal, false);
@@ -500,7 +507,8 @@ space_landed(struct store *store, enum space_job what, uint64_t bytes, const str
 	if (what == SPACE_RESERVE) {
 		x->refused = failed && is_no_space(failure);
 		if (x->denied && !x->refused) { /* it has shown room for the margin */
-			x->denied = x->full = x->lacks_room = x->makes_room = false;
+			x->denied = x->makes_room = false;
+			x->level = LEVEL_ROOMY;
 			x->shortfall = 0;
 		}
 		x->trial_at = (struct mono){ .ns = 0 };
@@ -522,7 +530,7 @@ space_landed(struct store *store, enum space_job what, uint64_t bytes, const str
 bool
 space_is_full(const struct store *store, struct err *err)
 {
-	bool full = store->shared->owners[0]->commit->space.full;
+	bool full = is_full(&store->shared->owners[0]->commit->space);
 
 	if (full)
 		err_set(err, "the disk is full");
@@ -544,7 +552,7 @@ store_expect_space(struct store *store, uint64_t bytes)
 bool
 store_lacks_room(const struct store *store)
 {
-	return (store->shared->owners[0]->commit->space.lacks_room);
+	return (store->shared->owners[0]->commit->space.level >= LEVEL_LACKS_ROOM);
 }
 
 bool
@@ -586,5 +594,5 @@ store_awaits_space(const struct store *store)
 {
 	const struct space *x = &store->shared->owners[0]->commit->space;
 
-	return (x->full && (x->outlook == OUTLOOK_NONE ? x->freed >= EXPECT_LEAST : x->outlook != OUTLOOK_FUTILE));
+	return (is_full(x) && (x->outlook == OUTLOOK_NONE ? x->freed >= EXPECT_LEAST : x->outlook != OUTLOOK_FUTILE));
 }

@@ -8,8 +8,8 @@
  * or a write fails for want of space, it is given up.  When there is space again the store is not
  * full any more, at the same look, and the reserve is made again.
  *
- * Before that, the store lacks room when a copy of its index would not fit as well.  It refuses nothing then, but states a
- * shortfall, so that its user can remove messages while the index can still be merged.
+ * Before that, the store lacks room when one more block and a copy of its index would not fit as well.  It refuses nothing then,
+ * but states a shortfall, so that its user can remove messages while the index can still be merged.
  *
  * A quota shows only in writes that fail although there seems to be room.  The free space then counts as none, until a
  * trial has made a reserve that also has room for the margin.
@@ -38,6 +38,13 @@ struct stream;
 
 enum space_job { SPACE_NOTHING, SPACE_GIVE_UP, SPACE_RESERVE, SPACE_SHRINK };
 
+enum space_level { /* Each includes those before it. */
+	LEVEL_ROOMY,
+	LEVEL_CRAMPS_INDEX, /* A copy of the index may soon not fit. */
+	LEVEL_LACKS_ROOM,
+	LEVEL_FULL,
+};
+
 enum space_outlook {
 	OUTLOOK_NONE,
 	OUTLOOK_EXPECTED, /* freed space may come back, until expects_until */
@@ -51,9 +58,7 @@ struct space {
 	uint64_t appended;	 /* bytes of all the messages that this owner has taken */
 	_Atomic uint64_t intake; /* the same, as of its last turn */
 	uint64_t glanced;	 /* the same, at its last store_glance_at_space */
-	_Atomic bool full;   /* whatever owner asks */
-	_Atomic bool lacks_room; /* for the margin and a copy of the index */
-	_Atomic bool cramps_index; /* That copy may soon not fit. */
+	_Atomic enum space_level level;
 	_Atomic bool makes_room; /* The last shortfall was answered with space that is on its way. */
 	struct mono answered_until; /* Earlier looks state no new shortfall, unless the store has become full. */
 	_Atomic bool tight;  /* nearly full: compaction works harder */
