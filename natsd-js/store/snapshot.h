@@ -2,7 +2,8 @@
  * snapshot - the messages of a stream as they were at one moment, read while the stream goes on.
  *
  * Blocks that go, or are written anew, stay for the snapshot, and of a block from which something is removed it keeps
- * what was dead.  But it leaves out what is erased (stream_erase) or lost meanwhile, and it ends with its stream.
+ * what was dead.  But it leaves out what is erased (stream_erase) or lost meanwhile, and it ends with its stream
+ * or by stream_release_garbage.
  *
  * Memory: 32 bytes a block, a bit a message for blocks that change before they were read,
  * and what waited for its file in blocks that went.  The files that stay for it take space
@@ -21,7 +22,7 @@ enum result snapshot_begin(struct stream *, struct snapshot **, struct err *);
 void snapshot_end(struct snapshot *);
 
 /* snapshot_next - the next message, borrowed.  Damaged ones are left out.
- * RESULT_NONE: that was all; RESULT_ERROR: the stream is gone, a block cannot be read, or a loss awaits repair. */
+ * RESULT_NONE: that was all; RESULT_ERROR: it was ended, a block cannot be read, or a loss awaits repair. */
 enum result snapshot_next(struct snapshot *, struct store_message *, struct err *);
 
 #endif

@@ -188,7 +188,7 @@ bool store_awaits_space(const struct store *);
 
 /*
  * For a caller that can remove messages to make room.
- * store_lacks_room - it is full, or the copy of its index that removals lead to would not fit.
+ * store_lacks_room - one more block would fill it, or the copy of its index that removals lead to would not fit.
  * store_shortfall - the bytes that it lacks for both.  0: space is expected, or it has got its answer since it last looked.
  * store_breathing_room - so many more let it work for a while.
  * store_answer_shortfall - true: space is on its way, so store_makes_room holds until the next look.
@@ -435,13 +435,15 @@ uint64_t stream_first_seq(const struct stream *);
 uint64_t stream_last_seq(const struct stream *);
 int64_t stream_highest_time(const struct stream *); /* also of messages from before the clock was set back */
 
-/* stream_real_bytes - about what its live messages, its ids and its part of the index take of the disk, with the room
+/* stream_real_bytes - about what its compacted blocks, its ids and its part of the index take of the disk, with the room
  *	for merging that.  Compressed blocks count as nothing until they are measured, when the disk is nearly full.
- * stream_is_pinned - a snapshot keeps its blocks, so removals free nothing.
+ * stream_pinned_garbage - the bytes beyond those that stay only for snapshots.
+ * stream_release_garbage - ends its snapshots, so that a checkpoint frees those bytes.
  * stream_oldest_end - the messages below this sequence take about so many real bytes.  The last one is never among them.
  *	It reads one block at most. */
 uint64_t stream_real_bytes(const struct stream *);
-bool stream_is_pinned(const struct stream *);
+uint64_t stream_pinned_garbage(const struct stream *);
+void stream_release_garbage(struct stream *);
 uint64_t stream_oldest_end(struct stream *, uint64_t bytes);
 
 /* ---- messages ---- */

@@ -49,7 +49,7 @@ all_demand(const struct jetstream *js)
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams)
-			bytes += has_limit_on_disk(s) ? stream_real_bytes(s->stored) : 0;
+			bytes += has_limit_on_disk(s) ? stream_real_bytes(s->stored) + stream_pinned_garbage(s->stored) : 0;
 	return (bytes);
 }
 
@@ -92,11 +92,17 @@ is_evicting(const struct js_stream *s)
 	    (js_stream_is_busy(s) || log_is_in_flight(s->log->status(s), s->eviction.proposal) || asks_leader(s)));
 }
 
+/* Otherwise something else has filled the disk. */
+static bool
+has_outgrown_room(const struct js_stream *s, uint64_t demand)
+{
+	return (has_limit_on_disk(s) && demand >= admitted_room(s));
+}
+
 static bool
 may_evict(const struct js_stream *s, uint64_t demand)
 {
-	return (discards_old(s) && demand >= admitted_room(s) && !js_stream_is_busy(s) && !stream_is_pinned(s->stored) &&
-	    (evicts_by_itself(s) || asks_leader(s)));
+	return (discards_old(s) && has_outgrown_room(s, demand) && !js_stream_is_busy(s) && (evicts_by_itself(s) || asks_leader(s)));
 }
 
 /* What its messages can give back of the bytes by which it exceeds max_bytes. */
@@ -190,6 +196,23 @@ evict_all(struct jetstream *js, uint64_t demand, uint64_t wanted)
 	return (evicted);
 }
 
+/* A backup that holds less stays, since it may be faster than the eviction.  false: none was ended. */
+static bool
+end_backups(const struct jetstream *js, uint64_t demand, uint64_t wanted)
+{
+	const struct js_account *a;
+	const struct js_stream *s;
+	bool ended = false;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams)
+			if (has_outgrown_room(s, demand) && stream_pinned_garbage(s->stored) >= wanted) {
+				stream_release_garbage(s->stored);
+				ended = true;
+			}
+	return (ended);
+}
+
 static bool
 any_is_evicting(const struct jetstream *js)
 {
@@ -224,7 +247,10 @@ relieve(struct jetstream *js, struct lane *files)
 	/* The store may have looked before the last of that space was free. */
 	if ((js->space_was_returning = is_space_returning(js, files->store, was)) || was)
 		return (RESULT_OK);
-	STEPS_UNIT(demand = all_demand(js); excess = all_excess(js, demand));
+	STEPS_UNIT(demand = all_demand(js); js->space_was_returning = end_backups(js, demand, shortfall));
+	if (js->space_was_returning)
+		return (RESULT_OK);
+	STEPS_UNIT(excess = all_excess(js, demand));
 	if (excess < shortfall)
 		return (RESULT_NONE);
 	if (!lane_has_room(files, 0))

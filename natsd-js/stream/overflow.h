@@ -8,6 +8,8 @@
  * The disk does not say what has filled it.  So a stream stores the room that the volume had when it admitted its max_bytes, and
  * evicts only if the streams with limits have taken that room by themselves.  Without that record, the room at the start counts.
  *
+ * A backup keeps removed messages on the disk.  One that keeps as much as the store lacks is ended, before anything more is evicted.
+ *
  * A follower decides by its own disk, and asks its leader to remove the messages on all replicas.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H

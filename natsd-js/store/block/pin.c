@@ -133,7 +133,7 @@ snapshot_erased(struct block *b, uint64_t seq)
 }
 
 void
-snapshots_end(struct stream *s)
+snapshots_end(struct stream *s, const char *reason)
 {
 	struct pins *x;
 
@@ -142,6 +142,7 @@ snapshots_end(struct stream *s)
 		for (uint32_t i = 0; i < x->block_count; i++)
 			unpin(x, &x->blocks[i]);
 		x->stream = NULL;
+		x->end_reason = reason;
 	}
 }
 

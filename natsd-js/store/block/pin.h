@@ -14,7 +14,8 @@ struct pinned {
 
 struct pins { /* of one snapshot */
 	struct pins *next;
-	struct stream *stream; /* NULL: it is gone */
+	struct stream *stream; /* NULL: the snapshot was ended */
+	const char *end_reason;
 	struct pinned *blocks;
 	uint32_t block_count, block_at;
 };
@@ -34,11 +35,11 @@ void pins_free(struct pins *);
  * snapshot_ghost - one of that number; NULL.
  * snapshot_before_kill - something of the block will be dead; -1: no memory.
  * snapshot_erased - no snapshot shows this message of the block any more; behind the former.
- * snapshots_end - all of the stream are over. */
+ * snapshots_end - all of the stream are over, for a reason that is a string literal. */
 bool snapshot_keeps(struct block *);
 struct block *snapshot_ghost(const struct stream *, uint32_t number);
 int snapshot_before_kill(struct block *);
 void snapshot_erased(struct block *, uint64_t seq);
-void snapshots_end(struct stream *);
+void snapshots_end(struct stream *, const char *reason);
 
 #endif

@@ -84,6 +84,14 @@ allowed_bytes(const struct block *b, bool tight)
 	return (tight ? needed + needed / STORE_TIGHT_PART + (uint64_t)b->live * RECORD_HEAD : 2 * needed);
 }
 
+uint64_t
+compaction_leaves(const struct block *b)
+{
+	uint64_t allowed = allowed_bytes(b, true);
+
+	return (b->len < allowed ? b->len : allowed);
+}
+
 static bool
 exceeds_bound(const struct stream *s)
 {

@@ -6,19 +6,11 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "natsd-js/store/block/block.h"
+#include "natsd-js/store/block/pin.h"
 #include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 #include "natsd-js/store/subject/stream_sums.h"
-
-#define MESSAGE_OVERHEAD_MAX 40u /* beyond that, a block's bytes are those of removed messages */
-
-static uint64_t
-live_bytes(const struct block *b)
-{
-	return (MIN(b->len, b->bytes + (uint64_t)b->live * MESSAGE_OVERHEAD_MAX));
-}
 
 static uint64_t
 ids_bytes(const struct ids *ids)
@@ -32,6 +24,12 @@ ids_bytes(const struct ids *ids)
 	return (bytes);
 }
 
+static uint64_t
+file_bytes_of(const struct stream *s, uint64_t plain)
+{
+	return (stream_packed(s) ? (uint64_t)((double)plain * s->compaction->packed_share) : plain);
+}
+
 uint64_t
 stream_real_bytes(const struct stream *s)
 {
@@ -42,14 +40,40 @@ stream_real_bytes(const struct stream *s)
 		bytes += sums_stream_bytes(c->index, s->uid);
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
-		live += live_bytes(s->blocks->list[i]);
-	return (bytes + (stream_packed(s) ? (uint64_t)((double)live * s->compaction->packed_share) : live));
+		live += compaction_leaves(s->blocks->list[i]);
+	return (bytes + file_bytes_of(s, live));
 }
 
-bool
-stream_is_pinned(const struct stream *s)
+static uint64_t
+ghost_bytes(const struct stream *s)
 {
-	return (s->blocks->pins != NULL);
+	uint64_t bytes = 0;
+
+	for (const struct block *b = s->blocks->ghosts; b != NULL; b = b->next_ghost)
+		bytes += b->len - MIN(b->tail.len, b->len);
+	return (bytes);
+}
+
+uint64_t
+stream_pinned_garbage(const struct stream *s)
+{
+	uint64_t bytes = 0;
+
+	if (s->blocks->pins == NULL)
+		return (0);
+	steps_take(1 + s->blocks->count / 16);
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		const struct block *b = s->blocks->list[i];
+
+		bytes += b->pins > 0 ? b->len - compaction_leaves(b) : 0;
+	}
+	return (file_bytes_of(s, bytes + ghost_bytes(s)));
+}
+
+void
+stream_release_garbage(struct stream *s)
+{
+	snapshots_end(s, "the disk is full, and the backup held removed messages");
 }
 
 uint64_t
@@ -62,7 +86,7 @@ footprint_to_measure(const struct stream *s)
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		bytes += s->blocks->list[i]->len;
-	return (bytes);
+	return (bytes + ghost_bytes(s));
 }
 
 struct measuring {
@@ -98,16 +122,14 @@ footprint_measure(struct disk *below, int folder)
 void
 footprint_landed(struct stream *s, uint64_t plain_bytes, uint64_t file_bytes)
 {
-	bool is_measured = plain_bytes > 0 && s->blocks->ghosts == NULL;
-
-	s->compaction->packed_share = is_measured ? (double)file_bytes / (double)plain_bytes : 0;
+	s->compaction->packed_share = plain_bytes > 0 ? (double)file_bytes / (double)plain_bytes : 0;
 }
 
 /* Stops at a message that cannot be read. */
 static uint64_t
 end_within(struct block *b, uint64_t bytes)
 {
-	uint64_t counted = (uint64_t)((double)bytes * (double)b->bytes / (double)live_bytes(b)), seq = b->first, next;
+	uint64_t counted = (uint64_t)((double)bytes * (double)b->bytes / (double)compaction_leaves(b)), seq = b->first, next;
 	struct stream *s = b->stream;
 	struct store_message m;
 
@@ -129,8 +151,8 @@ stream_oldest_end(struct stream *s, uint64_t bytes)
 		return (0);
 	if (stream_packed(s) && s->compaction->packed_share > 0)
 		bytes = (uint64_t)((double)bytes / s->compaction->packed_share);
-	for (; i + 1 < s->blocks->count && live_bytes(s->blocks->list[i]) <= bytes; i++)
-		bytes -= live_bytes(s->blocks->list[i]);
+	for (; i + 1 < s->blocks->count && compaction_leaves(s->blocks->list[i]) <= bytes; i++)
+		bytes -= compaction_leaves(s->blocks->list[i]);
 	STEPS_UNIT(end = s->blocks->list[i]->live == 0 ? s->blocks->list[i]->first : end_within(s->blocks->list[i], bytes));
 	return (MIN(end, s->last_seq));
 }

@@ -54,12 +54,14 @@ struct store_reclaim {
  * compaction_stage - a slice of the pass.
  * compaction_landed - the stream's checkpoint has succeeded; asks for another one if work is left.
  * compaction_request - asks for a checkpoint, or for the reserve, if a stream exceeds its bound.
+ * compaction_leaves - the bytes of the block that stay even on a nearly full disk.
  * compaction_run - how many small neighbours from blocks[at] on can become one block: 0, or at least 2.
  *	*bytes, which that reads, are at most those of one block.
  */
 enum result compaction_stage(struct store *);
 void compaction_landed(struct stream *);
 void compaction_request(struct store *);
+uint64_t compaction_leaves(const struct block *);
 uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
 
 /*

@@ -69,7 +69,7 @@ stream_free(struct stream *s)
 {
 	struct dead_stream *dead = s->store->dead;
 
-	snapshots_end(s);
+	snapshots_end(s, "the stream was deleted");
 	stream_removal_free(s);
 	stream_find_free(s);
 	if (dead != NULL && dead->uid == s->uid && dead->kept)

@@ -94,7 +94,7 @@ snapshot_next(struct snapshot *x, struct store_message *m, struct err *err)
 	uint64_t seq;
 
 	if (x->pins.stream == NULL) {
-		err_set(err, "the stream was deleted");
+		err_set(err, "%s", x->pins.end_reason);
 		return (RESULT_ERROR);
 	}
 	do {

@@ -4,6 +4,7 @@
 import contextlib
 import itertools
 import os
+import random
 import shutil
 import subprocess
 
@@ -111,6 +112,8 @@ def send_small(js, first, count, kind, subject="s.a"):
 			js.send("".join(f"PUB s.{n}.{'x' * 200} {inbox.subject} 0\r\n\r\n" for n in numbers))
 		elif kind == "even_halves":
 			js.send("".join(f"PUB s.{n}.{'x' * 100} {inbox.subject} 100\r\n{n:0100}\r\n" for n in numbers))
+		elif kind == "updates":
+			js.send("".join(f"PUB s.{random.randrange(400000)} {inbox.subject} 20\r\n{n:020}\r\n" for n in numbers))
 		elif kind == "random":
 			js.send(b"".join(b"PUB s.%s %s 100\r\n%s\r\n" % (os.urandom(16).hex().encode(), inbox.subject.encode(), os.urandom(100))
 			                 for _ in numbers))
@@ -126,6 +129,7 @@ def small_messages_go_on_at_the_largest_limit(kind, count):
 		send_small(js, 0, count, kind)
 		js.server.wait_log("removes old messages before it reaches max_bytes")
 		true(js.state()["bytes"] > limit / 3, f"too little is left: {js.state()}")
+		true("the disk is full" not in js.server.settled_log(), "a fault was reported")
 
 
 for name, messages in ("plain", 500000), ("ids", 200000), ("subjects", 400000):
@@ -139,6 +143,64 @@ def compressed_messages_go_on_at_the_largest_limit():
 		largest_limit(js, compression="s2")
 		send_small(js, 0, 180000, "random")
 		js.server.wait_log("removes old messages before it reaches max_bytes")
+
+
+@test(server=False, natsd_only=True)
+def updates_go_on_in_a_bucket_at_the_largest_limit():
+	only_if_long()
+	with server_on(32) as (js, _):
+		largest_limit(js, max_msgs_per_subject=1)
+		send_small(js, 0, 900000, "updates")
+
+
+def publish_beside_a_backup(js, bursts, burst):
+	"""The backup takes a chunk after each burst.  Returns the status of its last message."""
+	with JetStream(js.server) as reader:
+		inbox, _ = reader.begin_backup(chunk_size=1024, window_size=1024)
+		for n in range(bursts):
+			burst(n)
+			if not (chunk := inbox.next()).payload:
+				return chunk.status
+			reader.pub(chunk.reply)
+		return reader.chunks(inbox)[-1].status
+
+
+@test(server=False, natsd_only=True)
+def a_backup_that_fills_the_disk_is_ended():
+	"""The stream fits; only the messages that it has discarded during the backup do not."""
+	def burst(_):
+		js.pipeline([("s.a", os.urandom(20000)) for _ in range(25)])
+
+	with server_on(32) as (js, _):
+		js.stream(max_bytes=16 * MIB)
+		for n in range(40):
+			burst(n)
+		equal(publish_beside_a_backup(js, 60, burst), "500 the disk is full, and the backup held removed messages")
+		true(js.state()["bytes"] > 15 * MIB, "messages were evicted")
+
+
+@test(server=False, natsd_only=True)
+def small_messages_go_on_beside_a_slow_backup():
+	only_if_long()
+	with server_on(32) as (js, _):
+		limit = largest_limit(js)
+		send_small(js, 0, 400000, "plain")
+		publish_beside_a_backup(js, 100, lambda _: send_small(js, 0, 2000, "plain"))
+		true(js.state()["bytes"] > limit / 2, f"too little is left: {js.state()}")
+
+
+@test(server=False, natsd_only=True)
+def no_backup_is_ended_for_another_program():
+	with server_on(64) as (js, folder):
+		js.stream(max_bytes=4 * MIB)
+		js.pipeline([("s.a", os.urandom(20000)) for _ in range(200)])
+		js.restart()
+		inbox, _ = js.begin_backup(chunk_size=65536, window_size=65536)
+		js.pipeline([("s.a", os.urandom(20000)) for _ in range(200)])
+		filler = fill_folder(folder)
+		becomes(lambda: code(js.publish("s.a")), 10023)
+		filler.unlink()
+		equal(js.chunks(inbox)[-1].status, "204")
 
 
 @test(server=False, natsd_only=True)
@@ -165,10 +227,10 @@ class UnevenCluster(Cluster):
 
 
 @contextlib.contextmanager
-def overflowing_cluster(sizes):
+def overflowing_cluster(sizes, limit=16 * MIB):
 	"""The first server leads S."""
 	with UnevenCluster(sizes) as cluster:
-		cluster.js.stream(max_bytes=16 * MIB)
+		cluster.js.stream(max_bytes=limit)
 		cluster.elect(cluster.servers[0])
 		yield cluster
 		for node in cluster.servers:
@@ -188,6 +250,14 @@ for name, volumes in {"equal_volumes": (32, 32, 32), "smaller_followers": (200, 
                       "a_smaller_leader": (32, 200, 200)}.items():
 	add(f"small_messages_go_on_with_{name}", lambda sizes=volumes: small_messages_go_on_in_a_cluster(sizes),
 	    server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def the_raft_log_leaves_the_largest_limit_its_room():
+	"""The logs of the followers take a quarter of their volumes while the stream is small."""
+	only_if_long()
+	with overflowing_cluster((200, 32, 32), 20 * MIB) as cluster:
+		send_small(cluster.js, 0, 460000, "plain")
 
 
 @test(server=False, natsd_only=True)
