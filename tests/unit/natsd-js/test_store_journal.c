@@ -132,6 +132,35 @@ put_and_run(struct journal *j, struct journal_writer *w, uint32_t i)
 	ck_assert_uint_eq(journal_done(w), journal_ticket(w) - 1);
 }
 
+START_TEST(a_frugal_journal_removes_free_segments)
+{
+	struct journal_options o = journal_small;
+	struct disk *d = any_disk(1 << 24);
+	struct journal_writer *w;
+	struct journal *j;
+	struct found f;
+	uint32_t n = 0;
+
+	o.segments = 16;
+	j = open_journal(d, &o, &f);
+	w = journal_writer_new(j, &DOORBELL_NONE);
+	while (journal_bytes(j) < 12 * (uint64_t)SEGMENT)
+		put_and_run(j, w, n++);
+	journal_release(w, journal_synced(j));
+	put_and_run(j, w, n);
+	ck_assert_uint_ge(journal_bytes(j), 12 * (uint64_t)SEGMENT);
+	journal_be_frugal(j, true);
+	run_all(j);
+	ck_assert_uint_le(journal_bytes(j), 5 * (uint64_t)SEGMENT);
+	journal_free(j);
+	j = open_journal(d, &o, &f);
+	ck_assert_uint_eq(f.damage, 0);
+	ck_assert_uint_eq(f.list[f.count - 1], n);
+	journal_free(j);
+	disk_free(d);
+}
+END_TEST
+
 /* All files are there, but of another size: smaller ones are replaced, larger ones used. */
 START_TEST(the_size_of_segments_changes)
 {
@@ -438,6 +467,7 @@ add_tests(TCase *tc)
 	tcase_add_test(tc, comes_back);
 	tcase_add_test(tc, is_used_again);
 	tcase_add_loop_test(tc, is_full, 0, 2);
+	tcase_add_test(tc, a_frugal_journal_removes_free_segments);
 	tcase_add_test(tc, faults_and_restarts_do_not_use_up_the_segments);
 	tcase_add_test(tc, the_size_of_segments_changes);
 	tcase_add_test(tc, keeps_what_one_writer_needs);
