@@ -52,7 +52,7 @@ leaf_link_changed(struct jetstream *js, const struct frame_account *f)
 	if (js->cluster == NULL || a == NULL)
 		return;
 	if (f->what == FRAME_ACCOUNT_OWN_DOMAIN) {
-		group_observe(&js->cluster->meta, false);
+		group_observe(&js->cluster->meta, false, false);
 	} else if (a->isolated != cut_off) {
 		if (cut_off)
 			log_migration(a);

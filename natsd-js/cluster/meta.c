@@ -399,7 +399,7 @@ apply(struct group *g, const struct log_item *item)
 	    (item->type == ITEM_SNAPSHOT && apply_snapshot(cl, item->bytes, &err) == RESULT_ERROR)) {
 		log_error("JetStream cluster meta group critical write error: %s", err.text);
 		must(asprintf(&cl->control->meta_failure, "JetStream meta layer apply error: %s", err.text) < 0);
-		group_observe(g, true);
+		group_observe(g, true, true);
 	}
 	return (cl->control->meta_failure != NULL ? RESULT_ERROR : meta_is_applying(cl) ? RESULT_AGAIN : RESULT_OK);
 }
@@ -545,15 +545,14 @@ meta_open(struct cluster *cl)
 {
 	static const struct group_ops ops = { apply, changed, snapshot, lose_log };
 	const struct options *o = cl->js->options;
-	char self[PEER_ID_BYTES];
 
 	cl->meta.ops = &ops;
 	cl->meta.lane = cl->js->lanes[STORAGE_FILE];
-	group_open(&cl->meta, &(struct group_open){ .name = META_GROUP,
-	    .account = cl->js->system->name, .traffic_account = ACCOUNT_SYSTEM,
+	group_open(&cl->meta, META_GROUP, &(struct group_opening){
+	    .account = cl->js->system, .traffic_account = ACCOUNT_SYSTEM,
 	    .options = (o->js_extends ? GROUP_OBSERVER : GROUP_PREFERRED) |
 		(o->js_replaces ? GROUP_SUCCESSOR : 0u) | (cl->js->has_unproven_name ? GROUP_UNPROVEN : 0u),
-	    .size = (uint32_t)o->js_cluster_size, .peers = peer_text(cl->self, self) });
+	    .size = (uint32_t)o->js_cluster_size, .peers = { 1, { cl->self } } });
 }
 
 void

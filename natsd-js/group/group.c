@@ -58,40 +58,12 @@ group_prune(struct jetstream *js, struct str kept)
 	send_frame(js, (struct frame_group){ .verb = GROUP_PRUNE, .index = lowest_id(js), .data = kept });
 }
 
-struct group_open
-group_opening(const struct group *g)
-{
-	struct group_open o;
-
-	if (group_open_decode(buf_str(&g->opening), &o) != 0)
-		bug("a group was opened with an invalid name");
-	return (o);
-}
-
-static bool
-is_barred(const struct group *g)
-{
-	return ((g->observer || g->abstains) && !g->relays);
-}
-
-static void
-set_opening(struct group *g, struct group_open o)
-{
-	size_t bytes = GROUP_OPEN_HEAD + o.name.n + o.account.n + o.peers.n;
-	struct buf encoded = BUF_INIT(bytes);
-	struct wr out = wr_of(must_have(buf_room(&encoded, bytes)), bytes);
-
-	o.options = (o.options & ~(uint32_t)GROUP_OBSERVER) | (is_barred(g) ? GROUP_OBSERVER : 0);
-	group_open_encode(&out, &o);
-	encoded.len = bytes;
-	buf_free(&g->opening);
-	g->opening = encoded;
-}
-
 static void
 send_open(struct group *g)
 {
-	struct group_open again = group_opening(g);
+	char bytes[GROUP_OPEN_HEAD + GROUP_NAME_MAX + ACCOUNT_NAME_MAX + PEERS_BYTES], ids[PEERS_BYTES];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	struct group_opening *o = &g->opening;
 	struct groups *all = g->js->groups;
 
 	TAILQ_REMOVE(&all->list, g, link);
@@ -100,10 +72,11 @@ send_open(struct group *g)
 	g->known = g->sending = false;
 	g->credit = g->compaction.sent = 0;
 	g->compaction.taken = false;
-	group_command(g, GROUP_OPEN, g->received, buf_str(&g->opening));
+	group_open_encode(&out, &(struct group_open){ str_of(o->name), o->account->name, o->traffic_account, o->options,
+	    o->size, peers_encode(&o->peers, ids) });
+	group_command(g, GROUP_OPEN, g->received, (struct str){ bytes, wr_len(&out) });
 	/* A log that is empty at a later opening has lost something. */
-	again.options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
-	set_opening(g, again);
+	o->options &= ~(uint32_t)(GROUP_NEW | GROUP_PREFERRED);
 }
 
 /* Frames for the id before, or for that of an earlier process, may still be on their way. */
@@ -124,8 +97,10 @@ group_init(struct group *g, struct jetstream *js)
 }
 
 void
-group_open(struct group *g, const struct group_open *o)
+group_open(struct group *g, struct str name, const struct group_opening *o)
 {
+	g->opening = *o;
+	str_terminate(g->opening.name, sizeof(g->opening.name), name);
 	g->received = g->applied.index;
 	g->opened_at = g->leader_changed_at = g->js->now;
 	g->observer = (o->options & GROUP_OBSERVER) != 0;
@@ -135,7 +110,6 @@ group_open(struct group *g, const struct group_open *o)
 	g->committed.lingers = g->pending.lingers = true;
 	TAILQ_INSERT_TAIL(&g->js->groups->list, g, link);
 	take_new_id(g);
-	set_opening(g, *o);
 	if (g->js->groups->raft_life != 0)
 		send_open(g);
 }
@@ -155,70 +129,40 @@ group_close(struct group *g)
 	fifo_free(&g->committed);
 	buf_free(&g->pieces);
 	buf_free(&g->compaction.state);
-	buf_free(&g->opening);
 	free(g->peers);
 	group_init(g, g->js);
 }
 
-static void
-set_bar(struct group *g, bool *bar, bool value)
+void
+group_observe(struct group *g, bool observer, bool abstains)
 {
-	if (g->id == 0 || *bar == value)
+	uint32_t options = (g->opening.options & ~(uint32_t)GROUP_OBSERVER) | (abstains ? GROUP_OBSERVER : 0);
+
+	if (g->id == 0 || (g->observer == observer && g->opening.options == options))
 		return;
-	*bar = value;
+	g->observer = observer;
+	g->opening.options = options;
 	js_signal(g->js, WAIT_PEER); /* an observer leaves its group without applying the rest of the log */
-	set_opening(g, group_opening(g));
-	group_command(g, GROUP_OBSERVE, is_barred(g), STR_NONE);
-}
-
-void
-group_observe(struct group *g, bool observer)
-{
-	set_bar(g, &g->observer, observer);
-}
-
-void
-group_abstain(struct group *g, bool abstains)
-{
-	set_bar(g, &g->abstains, abstains);
-}
-
-void
-group_relay(struct group *g, bool relays)
-{
-	set_bar(g, &g->relays, relays);
+	group_command(g, GROUP_OBSERVE, abstains, STR_NONE);
 }
 
 /* With the peers of the first opening, a group that grew from this server would elect it alone. */
 void
-group_reassign(struct group *g, const struct peers *peers, bool joined)
+group_reassign(struct group *g, uint32_t traffic_account, const struct peers *peers, bool joined)
 {
-	char ids[PEERS_MAX * PEER_ID_BYTES];
-	struct wr out = wr_of(ids, sizeof(ids));
-	struct group_open o = group_opening(g);
+	struct group_opening *o = &g->opening;
 
-	PEERS_FOREACH(id, peers)
-		wr_u64(&out, id);
-	o.peers = (struct str){ ids, wr_len(&out) };
-	o.size = peers->n;
+	if (o->traffic_account != traffic_account) {
+		o->traffic_account = traffic_account;
+		take_new_id(g);
+		send_open(g);
+	}
+	o->peers = *peers;
+	o->size = peers->n;
 	if (joined) {
-		o.options &= ~(uint32_t)GROUP_JOINING;
+		o->options &= ~(uint32_t)GROUP_JOINING;
 		group_command(g, GROUP_JOINED, 0, STR_NONE);
 	}
-	set_opening(g, o);
-}
-
-void
-group_move_traffic(struct group *g, uint32_t account)
-{
-	struct group_open o = group_opening(g);
-
-	if (o.traffic_account == account)
-		return;
-	o.traffic_account = account;
-	set_opening(g, o);
-	take_new_id(g);
-	send_open(g);
 }
 
 /* ---- compaction ---- */

@@ -59,6 +59,13 @@ struct groups { /* all of this server */
 	void (*elected)(const struct group *); /* any of them has a new leader */
 };
 
+struct group_opening { /* as in struct group_open */
+	const struct js_account *account;
+	uint32_t traffic_account, options, size;
+	struct peers peers;
+	char name[GROUP_NAME_MAX + 1];
+};
+
 struct group {
 	struct jetstream *js;
 	struct gate gate; /* lets output pass once all that was proposed before it is applied */
@@ -71,11 +78,10 @@ struct group {
 	bool unsynced;				 /* its data is durable only with a checkpoint */
 
 	uint64_t id;	    /* 0: closed */
-	struct buf opening; /* struct group_open */
+	struct group_opening opening;
 	uint32_t raft_life; /* to which that was sent last */
 	TAILQ_ENTRY(group) link;
-	bool observer, abstains; /* with either it gives up the leadership and does not campaign */
-	bool relays;		 /* it campaigns all the same */
+	bool observer; /* its owner cannot lead */
 
 	bool known; /* the running natsd-raft has sent a status */
 	struct group_status status;
@@ -127,7 +133,7 @@ struct group {
 /* ---- group.c ---- */
 
 void group_init(struct group *, struct jetstream *); /* it is closed */
-void group_open(struct group *, const struct group_open *);
+void group_open(struct group *, struct str name, const struct group_opening *);
 void group_close(struct group *); /* the log goes on without natsd-js; a closed group is fine */
 void group_delete(struct jetstream *, struct str name);
 void group_prune(struct jetstream *, struct str kept); /* all others that this process never opened */
@@ -135,14 +141,12 @@ bool groups_are_open(const struct groups *); /* the running natsd-raft was told 
 void group_wake(struct group *);
 void group_resume(struct group *, enum result); /* timer_resume() for the next round of items */
 void group_compact_soon(struct group *);
-void group_observe(struct group *, bool); /* by the state of its owner */
-void group_abstain(struct group *, bool); /* in favour of a better member */
-void group_relay(struct group *, bool);	  /* so that a better member gets its log */
-void group_move_traffic(struct group *, uint32_t account);
-struct group_open group_opening(const struct group *);
 
-/* group_reassign - the members that natsd-raft is to assume if it loses the log. */
-void group_reassign(struct group *, const struct peers *, bool joined);
+/* group_observe - abstains: it gives up the leadership and does not campaign.  An observer that does campaign passes its log on. */
+void group_observe(struct group *, bool observer, bool abstains);
+
+/* group_reassign - also the members that natsd-raft is to assume if it loses the log. */
+void group_reassign(struct group *, uint32_t traffic_account, const struct peers *, bool joined);
 
 void group_command(struct group *, enum group_verb, uint64_t index, struct str data);
 void group_take_frame(struct jetstream *, const struct frame_group *);

@@ -65,6 +65,14 @@ peers_shuffle(struct peers *set)
 	}
 }
 
+struct str
+peers_encode(const struct peers *set, char ids[PEERS_BYTES])
+{
+	for (size_t i = 0; i < set->n; i++)
+		(void)peer_text(set->id[i], ids + i * PEER_ID_BYTES);
+	return ((struct str){ ids, (size_t)set->n * PEER_ID_BYTES });
+}
+
 struct peers
 peers_union(const struct peers *a, const struct peers *b)
 {

@@ -7,6 +7,7 @@
 #include "common/message/group_frame.h"
 
 #define PEERS_MAX 16u /* a move that is redirected twice involves 15 */
+#define PEERS_BYTES (PEERS_MAX * PEER_ID_BYTES)
 
 struct peers { /* zeroed: empty */
 	unsigned n;
@@ -25,6 +26,7 @@ bool peers_has(const struct peers *, uint64_t);
 void peers_add(struct peers *, uint64_t); /* at the end, unless it is there or the set is full */
 void peers_remove(struct peers *, uint64_t);
 void peers_shuffle(struct peers *);
+struct str peers_encode(const struct peers *, char ids[PEERS_BYTES]); /* for natsd-raft */
 
 /* These keep the order of the first set. */
 struct peers peers_union(const struct peers *, const struct peers *);

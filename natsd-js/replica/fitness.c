@@ -404,10 +404,11 @@ stands_in(struct replica *r)
 static void
 set_candidacy(struct replica *r, bool unable, bool yields)
 {
+	bool observes = unable || r->stream->account->isolated, abstains = (yields && !stands_in(r)) || observes;
+
 	if (!yields)
 		r->stand_in = (struct stand_in){ .until = 0 };
-	group_abstain(&r->group, yields && !stands_in(r));
-	group_observe(&r->group, unable || r->stream->account->isolated);
+	group_observe(&r->group, observes, abstains && (r->consumer != NULL || !must_relay_log(r)));
 }
 
 /* Raft itself keeps a copy that is behind or cut off from leading its stream, and needs it to campaign.
@@ -438,7 +439,6 @@ review_copy(struct replica *r)
 		js_signal(r->stream->js, WAIT_PEER); /* a new consumer may choose its start */
 	yields = gives_way(r);
 	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, yields && !must_campaign(r));
-	group_relay(&r->group, must_relay_log(r));
 	st->direct_gets = is_outnumbered(r) ? GETS_NONE : yields ? GETS_AS_LEADER : GETS_ANSWERED;
 	if (st->direct_gets != gets_before)
 		replica_listen(r);

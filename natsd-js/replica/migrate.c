@@ -315,13 +315,10 @@ static void
 evict(const struct step *x)
 {
 	struct peers gone = peers_without(&x->desired->removed, &x->assigned->peers);
-	char ids[PEERS_MAX * PEER_ID_BYTES];
-	struct wr out = wr_of(ids, sizeof(ids));
+	char ids[PEERS_BYTES];
 
-	PEERS_FOREACH(id, &gone)
-		wr_u64(&out, id);
 	if (gone.n > 0 && x->r->cluster->meta.status.leader != 0)
-		group_command(&x->r->group, GROUP_EVICT, x->assigned->peers.n == 1, (struct str){ ids, wr_len(&out) });
+		group_command(&x->r->group, GROUP_EVICT, x->assigned->peers.n == 1, peers_encode(&gone, ids));
 }
 
 /* A meta leader of nats-server 2.14 moves a stream by giving it more peers than replicas. */

@@ -62,7 +62,7 @@ void
 replica_free(struct replica *r)
 {
 	if (r->stream->js->announced) /* else natsd-js is restarting, and will lead on */
-		group_observe(&r->group, true);
+		group_observe(&r->group, true, true);
 	close_group(r);
 	letters_stop(r);
 	saving_stop(r);
@@ -534,14 +534,10 @@ traffic_account(const struct replica *r)
 static void
 open_group(struct replica *r, const struct peers *peers, uint32_t options)
 {
-	char ids[PEERS_MAX * PEER_ID_BYTES];
-	struct wr out = wr_of(ids, sizeof(ids));
 	struct group *g = &r->group;
 	bool memory = r->stream->lane->index == STORAGE_MEMORY ||
 	    (r->consumer != NULL && r->consumer->config->mem_storage);
 
-	PEERS_FOREACH(id, peers)
-		wr_u64(&out, id);
 	g->ops = r->consumer == NULL ? &stream_group_ops : &consumer_group_ops;
 	g->lane = r->stream->lane;
 	if (r->consumer != NULL)
@@ -549,10 +545,8 @@ open_group(struct replica *r, const struct peers *peers, uint32_t options)
 	g->unsynced = r->consumer == NULL && !memory && g->js->options->js_sync_interval > 0;
 	g->compact_entries = r->consumer == NULL ? 65536 : 8192;
 	g->compact_bytes = r->consumer == NULL ? 8u << 20 : 1u << 20;
-	group_open(g, &(struct group_open){ .name = str_of(r->name), .size = peers->n,
-	    .account = r->stream->account->name, .traffic_account = traffic_account(r),
-	    .options = options | GROUP_MANAGED | (memory ? GROUP_VOLATILE : 0),
-	    .peers = { ids, wr_len(&out) } });
+	group_open(g, str_of(r->name), &(struct group_opening){ .account = r->stream->account, .size = peers->n, .peers = *peers,
+	    .traffic_account = traffic_account(r), .options = options | GROUP_MANAGED | (memory ? GROUP_VOLATILE : 0) });
 	fitness_review(r);
 }
 
@@ -723,8 +717,7 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 		if ((result = join(r, m, created, was_alone || r->duty != DUTY_FOLLOW)) != RESULT_OK)
 			return (result);
 	} else {
-		group_move_traffic(&r->group, traffic_account(r));
-		group_reassign(&r->group, &m->peers, !is_joining(r, m, true));
+		group_reassign(&r->group, traffic_account(r), &m->peers, !is_joining(r, m, true));
 		if (r->consumer == NULL && r->duty == DUTY_LEAD)
 			note_config(r, false);
 	}
