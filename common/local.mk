@@ -7,6 +7,7 @@ common_libcommon_a_SOURCES = \
 	common/base/num.h common/base/num.c \
 	common/text/address.h common/text/address.c \
 	common/base/resident.h common/base/resident.c \
+	common/base/must.h \
 	common/base/mono.h common/base/mono.c common/base/clock_guard.h common/base/clock_guard.c \
 	common/base/checksum.h \
 	common/base/crew.h common/base/crew.c \

@@ -101,7 +101,6 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/fifo.h \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
 	natsd-js/core/lane_output.c \
-	natsd-js/core/must.h \
 	natsd-js/core/memos.c natsd-js/core/memos.h \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
 	natsd-js/core/timer.c natsd-js/core/timer.h natsd-js/core/walk.h \

@@ -3,9 +3,9 @@
  */
 #include "config.h"
 
+#include "common/base/must.h"
 #include "natsd-js/archive/saved_consumer.h"
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/core/must.h"
 #include "natsd-js/core/timer.h"
 
 struct saved_state

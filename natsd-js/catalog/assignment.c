@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include "common/base/must.h"
 #include "common/base/steps.h"
 #include "common/json/pick.h"
 #include "common/message/account_table.h"
@@ -7,7 +8,6 @@
 #include "natsd-js/api/reserved.h"
 #include "natsd-js/catalog/assignment.h"
 #include "natsd-js/core/blame.h"
-#include "natsd-js/core/must.h"
 
 #define CONFIG_BYTES_PER_STEP 2u /* of reading it, and the assignment around it */
 #define EPHEMERAL_THRESHOLD (5 * NS_PER_S)

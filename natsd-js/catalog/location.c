@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "common/base/must.h"
 #include "natsd-js/catalog/location.h"
-#include "natsd-js/core/must.h"
 
 static struct location
 location_of(const struct assignment *as)

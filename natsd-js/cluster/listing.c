@@ -1,9 +1,9 @@
 #include "config.h"
 
+#include "common/base/must.h"
 #include "common/base/steps.h"
 #include "common/json/pick.h"
 #include "natsd-js/cluster/listing.h"
-#include "natsd-js/core/must.h"
 
 #define BYTES_PER_STEP 32u /* of checking JSON */
 

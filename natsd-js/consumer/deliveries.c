@@ -6,9 +6,9 @@
 #include <sys/param.h>
 
 #include "common/base/array.h"
+#include "common/base/must.h"
 #include "common/base/steps.h"
 #include "natsd-js/consumer/deliveries.h"
-#include "natsd-js/core/must.h"
 #include "natsd-js/core/timer.h"
 
 #define ROOM_FIRST 16u

@@ -1,9 +1,9 @@
 #include "config.h"
 
 #include "common/base/array.h"
+#include "common/base/must.h"
 #include "common/base/steps.h"
 #include "natsd-js/consumer/order_keys.h"
-#include "natsd-js/core/must.h"
 
 #define KEYS_PER_STEP 16u
 

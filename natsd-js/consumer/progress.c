@@ -2,8 +2,8 @@
 
 #include <stddef.h>
 
+#include "common/base/must.h"
 #include "natsd-js/consumer/progress.h"
-#include "natsd-js/core/must.h"
 
 void
 position_limit(struct position *at, struct position most)

@@ -5,7 +5,7 @@
 #define NATSD_JS_CORE_FIFO_H
 
 #include "common/base/cursor.h"
-#include "natsd-js/core/must.h"
+#include "common/base/must.h"
 
 #define FIFO_KEPT_BYTES ((size_t)1 << 20) /* by an empty one */
 
@@ -25,12 +25,15 @@ fifo_size(const struct fifo *f)
 static inline struct wr
 fifo_push(struct fifo *f, size_t n)
 {
-	uint8_t *at;
-
 	f->bytes.max = SIZE_MAX / 2;
-	at = must_have(buf_room(&f->bytes, n));
-	f->bytes.len += n;
-	return (wr_of(at, n));
+	return (must_append(&f->bytes, n));
+}
+
+static inline void
+fifo_add(struct fifo *f, struct str bytes)
+{
+	f->bytes.max = SIZE_MAX / 2;
+	must(buf_add_str(&f->bytes, bytes));
 }
 
 /* fifo_peek - all of it, until the next change.  It is not empty. */

@@ -1,8 +1,8 @@
 #include "config.h"
 
 #include "common/base/killpoint.h"
+#include "common/base/must.h"
 #include "natsd-js/core/lane.h"
-#include "natsd-js/core/must.h"
 
 #define BACKLOG_MAX ((uint64_t)8 << 20) /* bytes in the outbox at which new work waits */
 #define CARRY_BYTES ((size_t)1 << 20)

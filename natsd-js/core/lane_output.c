@@ -8,9 +8,9 @@
 
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
+#include "common/base/must.h"
 #include "common/message/group_frame.h"
 #include "natsd-js/core/lane.h"
-#include "natsd-js/core/must.h"
 
 enum { ENTRY_FINISHED = 0x8000, ENTRY_CONDITION, ENTRY_MEMO, ENTRY_PROGRESS };
 

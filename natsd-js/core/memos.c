@@ -2,7 +2,7 @@
 
 #include "common/base/cursor.h"
 #include "common/base/mono.h"
-#include "natsd-js/core/must.h"
+#include "common/base/must.h"
 #include "natsd-js/core/memos.h"
 
 #define MEMOS_FILE "notes" /* a row of str32; a crash may cut the last one short */

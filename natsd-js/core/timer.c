@@ -1,7 +1,7 @@
 #include "config.h"
 
+#include "common/base/must.h"
 #include "common/base/steps.h"
-#include "natsd-js/core/must.h"
 #include "natsd-js/core/timer.h"
 
 static void

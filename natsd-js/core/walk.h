@@ -6,8 +6,8 @@
 #ifndef NATSD_JS_CORE_WALK_H
 #define NATSD_JS_CORE_WALK_H
 
+#include "common/base/must.h"
 #include "common/base/name_list.h"
-#include "natsd-js/core/must.h"
 
 /* walk_next - the next item.  NULL: the end of the list, where the walk stays until walk_reset(). */
 static inline void *

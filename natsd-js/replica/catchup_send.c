@@ -59,9 +59,8 @@ send_message(struct catchup_sender *x, const struct store_message *stored)
 	struct wr out;
 
 	cl->text.len = 0;
-	out = wr_of(must_have(buf_room(&cl->text, bytes)), bytes);
+	out = must_append(&cl->text, bytes);
 	op_message_encode(&out, &m);
-	cl->text.len = bytes;
 	(void)snprintf(reply, sizeof(reply), "%s.%zu", x->ack_prefix, bytes);
 	call_publish(cl->js, x->inbox, str_of(reply), buf_str(&cl->text));
 	x->outstanding += bytes;

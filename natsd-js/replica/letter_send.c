@@ -117,17 +117,6 @@ finish(struct letters *l)
 /* ---- replies ---- */
 
 static void
-keep_list(struct fifo *to, struct str seqs)
-{
-	struct wr out;
-
-	if (seqs.n == 0)
-		return;
-	out = fifo_push(to, seqs.n);
-	wr_bytes(&out, seqs.p, seqs.n);
-}
-
-static void
 take_reply(struct request *rq, void *letters)
 {
 	struct letters *l = letters;
@@ -137,8 +126,8 @@ take_reply(struct request *rq, void *letters)
 		return;
 	(void)snprintf(l->why, sizeof(l->why), STR_FMT, STR_ARG(reply.why));
 	call_cancel(&l->call);
-	keep_list(&l->stored, l->after_reset ? STR_NONE : reply.stored);
-	keep_list(&l->refused, reply.refused);
+	fifo_add(&l->stored, l->after_reset ? STR_NONE : reply.stored);
+	fifo_add(&l->refused, reply.refused);
 	l->ticket = reply.ticket;
 	l->ended = reply.ticket == 0;
 	l->after_reset = l->warned = false;
@@ -217,15 +206,6 @@ withdraw(struct letters *l)
 
 /* ---- requests ---- */
 
-static struct wr
-append(struct buf *body, size_t bytes)
-{
-	struct wr out = wr_of(must_have(buf_room(body, bytes)), bytes);
-
-	body->len += bytes;
-	return (out);
-}
-
 static void
 write_head(const struct letters *l, struct buf *body)
 {
@@ -236,7 +216,7 @@ write_head(const struct letters *l, struct buf *body)
 
 	(void)snprintf(origin, sizeof(origin), "%s.%s.%" PRId64, c->stream->name.p, c->name.p, l->replica->created);
 	body->len = 0;
-	out = append(body, 8 + 8 + 1 + 2 + strlen(origin) + 4 + subject.n);
+	out = must_append(body, 8 + 8 + 1 + 2 + strlen(origin) + 4 + subject.n);
 	wr_u64(&out, l->ticket);
 	wr_u64(&out, l->replica->assigned);
 	wr_u8(&out, c->progress.open.sending > 0);
@@ -249,7 +229,7 @@ write_letter(const struct js_consumer *c, const struct delivery *d, const struct
 {
 	struct arena memory = ARENA_INIT;
 	struct str headers = consumer_letter_headers(c, m, (uint64_t)d->again + 1, &memory);
-	struct wr out = append(body, 8 + 4 + headers.n + 4 + m->payload.n);
+	struct wr out = must_append(body, 8 + 4 + headers.n + 4 + m->payload.n);
 
 	wr_u64(&out, m->seq);
 	wr_str32(&out, headers);

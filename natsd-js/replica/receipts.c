@@ -98,7 +98,6 @@ static enum result
 put(struct js_stream *s, const struct letter_origin *o)
 {
 	char key[sizeof(KEY_PREFIX) + NAME_SHORT], hash[NAME_SHORT];
-	size_t bytes = 8 + 2 + o->name.n + o->seqs.len;
 	struct buf *value = &s->lane->scratch;
 	struct wr out;
 
@@ -107,11 +106,10 @@ put(struct js_stream *s, const struct letter_origin *o)
 	if (o->seqs.len == 0)
 		return (js_stream_flush(s, str_of(key), STR_NONE));
 	value->len = 0;
-	out = wr_of(must_have(buf_room(value, bytes)), bytes);
+	out = must_append(value, 8 + 2 + o->name.n + o->seqs.len);
 	wr_u64(&out, o->meta_index);
 	wr_str16(&out, o->name);
 	wr_bytes(&out, o->seqs.data, o->seqs.len);
-	value->len = bytes;
 	return (js_stream_flush(s, str_of(key), buf_str(value)));
 }
 
@@ -188,9 +186,8 @@ add(struct replica *r, struct str origin, uint64_t meta_index, uint64_t seq)
 	for (struct rd in = rd_of(o->seqs.data, o->seqs.len); rd_left(&in) > 0;)
 		if (rd_u64(&in) == seq)
 			return;
-	out = wr_of(must_have(buf_room(&o->seqs, sizeof(seq))), sizeof(seq));
+	out = must_append(&o->seqs, sizeof(seq));
 	wr_u64(&out, seq);
-	o->seqs.len += sizeof(seq);
 	track_change(r, o);
 }
 

@@ -35,11 +35,7 @@ take_ids(struct replica *r, struct reconciliation *x, struct str page)
 
 	if (in.short_ || ids.n % STORE_ID_BYTES != 0)
 		return (-1);
-	if (ids.n > 0) {
-		struct wr out = fifo_push(&x->ids, ids.n);
-
-		wr_bytes(&out, ids.p, ids.n);
-	}
+	fifo_add(&x->ids, ids);
 	x->process = process;
 	x->cursor = (struct id_cursor){ .after = x->cursor.after, .part = part, .end = end, .slot = slot };
 	call_cancel(&x->call);

@@ -9,10 +9,10 @@
 #include "common/base/crew.h"
 #include "common/base/id_table.h"
 #include "common/base/killpoint.h"
+#include "common/base/must.h"
 #include "common/base/name_list.h"
 #include "natsd-js/api/stream_config.h"
 #include "natsd-js/core/lane.h"
-#include "natsd-js/core/must.h"
 #include "natsd-js/core/walk.h"
 #include "natsd-js/serve/request.h"
 

@@ -2,10 +2,10 @@
 
 #include <strings.h>
 
+#include "common/base/must.h"
 #include "common/base/num.h"
 #include "common/text/duration.h"
 #include "common/text/header.h"
-#include "natsd-js/core/must.h"
 #include "natsd-js/store/store.h"
 #include "natsd-js/stream/headers.h"
 

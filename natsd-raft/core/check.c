@@ -1,7 +1,6 @@
 /* What holds for a group after each flush.  Builds with kill points end at a violation. */
 #include "config.h"
 
-#include "common/base/log.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define HOLDS(condition) require(g, (condition), #condition)

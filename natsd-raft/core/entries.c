@@ -49,7 +49,7 @@ struct raft_entry *
 entries_copy(const struct wire_append *a)
 {
 	size_t size = WIRE_APPEND_HEAD + a->items.n + 1;
-	struct raft_entry *e = host_resize(NULL, sizeof(*e) + size);
+	struct raft_entry *e = must_have(malloc(sizeof(*e) + size));
 	struct wr out;
 
 	*e = (struct raft_entry){ .term = a->term, .size = (uint32_t)size, .control = a->control };
@@ -64,7 +64,7 @@ static void
 set_room(struct raft_log *log)
 {
 	log->room = MAX(ROOM_MIN, 2 * length(log));
-	log->entries = host_resize(log->entries, log->room * sizeof(struct raft_entry *));
+	log->entries = must_have(realloc(log->entries, log->room * sizeof(struct raft_entry *)));
 }
 
 void

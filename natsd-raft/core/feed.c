@@ -66,7 +66,7 @@ feed_begin(struct raft *g, struct raft_peer *p, struct wire_point theirs, struct
 	bool compacted = after < g->log.base.index;
 
 	feed_end(p);
-	p->feed = host_alloc(sizeof(*p->feed));
+	p->feed = must_alloc(sizeof(*p->feed));
 	str_terminate(p->feed->inbox, sizeof(p->feed->inbox), inbox);
 	p->feed->token = host_token(g->host);
 	p->feed->acked = p->feed->sent = compacted ? g->snapshot->at.index : after;

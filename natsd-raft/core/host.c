@@ -1,35 +1,16 @@
 /* The inputs and outputs of the core: time, randomness, messages and the disk. */
 #include "config.h"
 
-#include "common/base/log.h"
 #include "common/crypto/name_hash.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define HELD_MAX ((size_t)16 << 20) /* further messages are lost, as on a network */
 #define SCRATCH_KEEP ((size_t)1 << 20)
 
-void *
-host_resize(void *p, size_t n)
-{
-	if ((p = realloc(p, n)) == NULL)
-		fatal("raft: out of memory");
-	return (p);
-}
-
-void *
-host_alloc(size_t n)
-{
-	return (memset(host_resize(NULL, n), 0, n));
-}
-
 struct wr
 host_scratch(struct raft_host *h, size_t n)
 {
-	uint8_t *p = buf_room(&h->scratch, n);
-
-	if (p == NULL)
-		fatal("raft: out of memory");
-	return (wr_of(p, n));
+	return (wr_of(must_have(buf_room(&h->scratch, n)), n));
 }
 
 /* SplitMix64. */
@@ -52,7 +33,7 @@ mono_of(int64_t ms)
 struct raft_host *
 raft_host_new(const struct raft_env *env, void *ctx, struct str name, uint64_t seed, int64_t now)
 {
-	struct raft_host *h = host_alloc(sizeof(*h));
+	struct raft_host *h = must_alloc(sizeof(*h));
 	char id[NAME_HASH_CHARS + 1];
 
 	*h = (struct raft_host){ .env = env, .ctx = ctx, .name = name, .random = seed, .now = now,
@@ -60,8 +41,7 @@ raft_host_new(const struct raft_env *env, void *ctx, struct str name, uint64_t s
 	h->id = wire_id(name_hash(name, id));
 	TAILQ_INIT(&h->touched);
 	TAILQ_INIT(&h->unsynced);
-	if ((h->timers = wheel_new(mono_of(now))) == NULL)
-		fatal("raft: out of memory");
+	h->timers = must_have(wheel_new(mono_of(now)));
 	h->patience = PATIENCE;
 	h->memory_budget = RAFT_MEMORY_BUDGET;
 	h->free_bytes = UINT64_MAX;

@@ -122,7 +122,7 @@ leader_seal(struct raft *g)
 		return;
 	g->lead.batch = NULL;
 	g->lead.busy = true;
-	e = host_resize(e, sizeof(*e) + e->size + 1);
+	e = must_have(realloc(e, sizeof(*e) + e->size + 1));
 	write_head(g, e->bytes, g->lead.batch_count);
 	e->bytes[e->size++] = 0;
 	broadcast(g, bytes_of(e->bytes, e->size), true);
@@ -140,11 +140,11 @@ batch_add(struct raft *g, const struct wire_item *item)
 		end_sleep(g);
 		g->lead.batch_count = 0;
 		g->lead.batch_room = WIRE_APPEND_HEAD + n + 1;
-		e = host_resize(NULL, sizeof(*e) + g->lead.batch_room);
+		e = must_have(malloc(sizeof(*e) + g->lead.batch_room));
 		*e = (struct raft_entry){ .term = g->term, .size = WIRE_APPEND_HEAD };
 	} else if (e->size + n > g->lead.batch_room) {
 		g->lead.batch_room = 2 * (size_t)e->size + n;
-		e = host_resize(e, sizeof(*e) + g->lead.batch_room);
+		e = must_have(realloc(e, sizeof(*e) + g->lead.batch_room));
 	}
 	out = wr_of(e->bytes + e->size, n);
 	wire_item_encode(&out, item);

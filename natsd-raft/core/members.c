@@ -22,7 +22,7 @@ members_find(const struct raft *g, uint64_t id)
 static struct raft_peer *
 peer_new(struct raft *g, uint64_t id)
 {
-	struct raft_peer *p = host_alloc(sizeof(*p));
+	struct raft_peer *p = must_alloc(sizeof(*p));
 
 	*p = (struct raft_peer){ .next = g->peers, .id = id, .remote = remote_hold(g->host, id),
 		.goal = g->log.last.index };

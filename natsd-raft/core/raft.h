@@ -16,8 +16,8 @@
 
 #include <sys/queue.h>
 
-#include "common/base/buf.h"
 #include "common/base/id_table.h"
+#include "common/base/must.h"
 #include "common/base/wheel.h"
 #include "natsd-raft/core/wire.h"
 

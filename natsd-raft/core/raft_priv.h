@@ -4,8 +4,6 @@
 
 #include <sys/param.h>
 
-#include <stdlib.h>
-
 #include "natsd-raft/core/raft.h"
 
 #define HEARTBEAT_MS 1000
@@ -37,8 +35,6 @@ struct raft_feed {
 };
 
 /* host.c */
-void *host_alloc(size_t);	       /* zeroed */
-void *host_resize(void *, size_t);     /* as realloc */
 uint64_t host_token(struct raft_host *); /* random, below 2^48 and not 0 */
 struct wr host_scratch(struct raft_host *, size_t);
 void host_arm(struct raft *, int64_t after, int64_t jitter);

@@ -7,7 +7,6 @@
  */
 #include "config.h"
 
-#include "common/base/log.h"
 #include "common/message/server_clock.h"
 #include "natsd-raft/core/raft_priv.h"
 
@@ -21,11 +20,10 @@ remote_hold(struct raft_host *h, uint64_t id)
 	struct raft_remote *r = id_table_get(&h->remotes, id);
 
 	if (r == NULL) {
-		r = host_alloc(sizeof(*r));
+		r = must_alloc(sizeof(*r));
 		r->id = id;
 		r->sent = host_token(h);
-		if (id_table_put(&h->remotes, id, r) != 0)
-			fatal("raft: out of memory");
+		must(id_table_put(&h->remotes, id, r));
 	}
 	r->references++;
 	return (r);

@@ -22,7 +22,7 @@ struct raft_snapshot *
 snapshot_new(struct wire_point at, struct str members, struct str data)
 {
 	size_t size = SNAPSHOT_HEAD + members.n + data.n;
-	struct raft_snapshot *s = host_resize(NULL, sizeof(*s) + size);
+	struct raft_snapshot *s = must_have(malloc(sizeof(*s) + size));
 	struct wr out;
 
 	*s = (struct raft_snapshot){ .at = at, .references = 1, .size = size };
@@ -242,7 +242,7 @@ begin_download(struct raft *g, const struct wire_signal *chunk)
 	if (in.short_ || size < SNAPSHOT_HEAD || size > RAFT_SNAPSHOT_MAX || g->catchup.token == 0)
 		return;
 	snapshot_end_download(g);
-	g->catchup.download = host_alloc(sizeof(*g->catchup.download));
+	g->catchup.download = must_alloc(sizeof(*g->catchup.download));
 	*g->catchup.download = (struct raft_download){ .index = chunk->index, .checksum = checksum,
 		.bytes = BUF_INIT((size_t)size) };
 }

@@ -2,7 +2,6 @@
 #include "config.h"
 
 #include "common/base/checksum.h"
-#include "common/base/log.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define STATE_BYTES 33u
@@ -20,12 +19,12 @@ raft_key(struct str name)
 struct raft *
 raft_new(struct raft_host *h, struct str name, void *owner)
 {
-	struct raft *g = host_alloc(sizeof(*g) + name.n + 1);
+	struct raft *g = must_alloc(sizeof(*g) + name.n + 1);
 
 	g->host = h;
 	g->owner = owner;
 	g->lead.reads = BUF_INIT(READS_MAX);
-	g->peers = g->self = host_alloc(sizeof(*g->self));
+	g->peers = g->self = must_alloc(sizeof(*g->self));
 	g->self->id = h->id;
 	memcpy(g->name, name.p, name.n);
 	return (g);
@@ -263,8 +262,7 @@ raft_start(struct raft *g, struct raft_mode mode)
 {
 	bool leading = g->suspended && !mode.observer;
 
-	if (id_table_put(&g->host->groups, raft_key(str_of(g->name)), g) != 0)
-		fatal("raft: out of memory");
+	must(id_table_put(&g->host->groups, raft_key(str_of(g->name)), g));
 	g->started = true;
 	g->suspended = false;
 	g->mode = mode;

@@ -2,9 +2,7 @@
 #include "config.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
-#include "common/base/log.h"
 #include "natsd-raft/group/groups_priv.h"
 
 static void
@@ -33,10 +31,9 @@ find_or_create(struct groups *gs, const struct group_open *o)
 static struct group *
 group_new(struct groups *gs, struct stored_group *stored, struct str account)
 {
-	struct group *g = calloc(1, sizeof(*g));
+	struct group *g = must_alloc(sizeof(*g));
 
-	if (g == NULL || (g->account = strndup(account.p, account.n)) == NULL)
-		fatal("raft: out of memory");
+	g->account = must_have(strndup(account.p, account.n));
 	g->raft = stored->raft;
 	stored->user = g;
 	TAILQ_INSERT_TAIL(&gs->all, g, link);
@@ -126,8 +123,7 @@ open_group(struct groups *gs, const struct frame_group *f)
 	}
 	g = stored->user != NULL ? stored->user : group_new(gs, stored, o.account);
 	release_id(gs, g);
-	if (id_table_put(&gs->by_id, f->id, g) != 0)
-		fatal("raft: out of memory");
+	must(id_table_put(&gs->by_id, f->id, g));
 	g->id = f->id;
 	groups_note_opening(gs, f->id);
 	g->observer = (o.options & GROUP_OBSERVER) != 0;
@@ -167,8 +163,7 @@ prune(struct groups *gs, const struct frame_group *f)
 	struct rd in = rd_of(f->data.p, f->data.n);
 
 	while (rd_left(&in) > 0 && !in.short_)
-		if (id_table_put(&named, raft_key(rd_str16(&in)), gs) != 0)
-			fatal("raft: out of memory");
+		must(id_table_put(&named, raft_key(rd_str16(&in)), gs));
 	for (stored = raft_store_first(gs->store); stored != NULL && !in.short_; stored = next) {
 		const struct group *g = stored->user;
 

@@ -3,9 +3,7 @@
 #include <sys/param.h>
 
 #include <stdio.h>
-#include <stdlib.h>
 
-#include "common/base/log.h"
 #include "common/message/server_clock.h"
 #include "natsd-raft/group/groups_priv.h"
 
@@ -313,12 +311,11 @@ groups_free(struct groups *gs)
 struct groups *
 groups_open(struct hub *hub, struct err *e)
 {
-	struct groups *gs = calloc(1, sizeof(*gs));
+	struct groups *gs = must_alloc(sizeof(*gs));
 	uint64_t seed;
 
-	if (gs == NULL || (gs->server_name = strdup(hub_options(hub)->server_name)) == NULL ||
-	    (gs->disk = disk_posix(hub_file_store(hub))) == NULL)
-		fatal("raft: out of memory");
+	gs->server_name = must_have(strdup(hub_options(hub)->server_name));
+	gs->disk = must_have(disk_posix(hub_file_store(hub)));
 	if (coding_chance(&seed, sizeof(seed)) != 0)
 		fatal("raft: no random numbers");
 	gs->hub = hub;

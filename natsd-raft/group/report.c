@@ -4,7 +4,6 @@
 #include <sys/param.h>
 
 #include "common/base/checksum.h"
-#include "common/base/log.h"
 #include "natsd-raft/group/groups_priv.h"
 
 #define CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */

@@ -7,7 +7,6 @@
 
 #include <sys/param.h>
 
-#include "common/base/log.h"
 #include "natsd-raft/log/store_priv.h"
 
 #define FIRST_SEGMENT_BYTES (256u << 10)

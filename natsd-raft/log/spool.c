@@ -3,9 +3,6 @@
 
 #include <sys/param.h>
 
-#include <stdlib.h>
-
-#include "common/base/log.h"
 #include "natsd-raft/log/store_priv.h"
 
 #define STAGE_BYTES ((size_t)1 << 20) /* stages keep their largest size */
@@ -86,10 +83,8 @@ stage_end(struct spool *s, uint16_t type, uint64_t owner, size_t size)
 static uint8_t *
 enqueue(struct spool *s, uint16_t type, uint64_t owner, size_t size)
 {
-	struct piece *p = malloc(sizeof(*p) + size);
+	struct piece *p = must_have(malloc(sizeof(*p) + size));
 
-	if (p == NULL)
-		fatal("raft log: out of memory");
 	*p = (struct piece){ .owner = owner, .size = size, .type = type };
 	STAILQ_INSERT_TAIL(&s->waiting, p, link);
 	return (p->bytes);

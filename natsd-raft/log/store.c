@@ -3,9 +3,7 @@
 #include <sys/param.h>
 
 #include <poll.h>
-#include <stdlib.h>
 
-#include "common/base/log.h"
 #include "natsd-raft/log/store_priv.h"
 
 #define WAIT_MS 2000
@@ -19,10 +17,8 @@
 struct stored_group *
 store_group_new(struct raft_store *s, struct str name)
 {
-	struct stored_group *g = malloc(sizeof(*g));
+	struct stored_group *g = must_have(malloc(sizeof(*g)));
 
-	if (g == NULL)
-		fatal("raft log: out of memory");
 	*g = (struct stored_group){ .store = s, .key = raft_key(name),
 		.generation = s->generation.number };
 	g->raft = raft_new(s->host, name, g);
@@ -40,8 +36,7 @@ store_group_free(struct stored_group *g)
 void
 store_list(struct stored_group *g)
 {
-	if (id_table_put(&g->store->by_key, g->key, g) != 0)
-		fatal("raft log: out of memory");
+	must(id_table_put(&g->store->by_key, g->key, g));
 	TAILQ_INSERT_TAIL(&g->store->groups, g, link);
 }
 
@@ -315,9 +310,7 @@ open_journal(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 
 	if (j == NULL)
 		return (-1);
-	spool_init(&s->spool, j, journal_writer_new(j, bell != NULL ? bell : &DOORBELL_NONE));
-	if (s->spool.writer == NULL)
-		return (err_set(e, "out of memory"));
+	spool_init(&s->spool, j, must_have(journal_writer_new(j, bell != NULL ? bell : &DOORBELL_NONE)));
 	return (bell != NULL ? journal_start(j, e) : 0);
 }
 
@@ -325,13 +318,9 @@ struct raft_store *
 raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_store_options *options,
     struct err *e)
 {
-	struct raft_store *s = malloc(sizeof(*s));
+	struct raft_store *s = must_alloc(sizeof(*s));
 	bool suspended;
 
-	if (s == NULL) {
-		err_set(e, "raft log: out of memory");
-		return (NULL);
-	}
 	*s = (struct raft_store){ .host = host, .options = *options };
 	TAILQ_INIT(&s->groups);
 	if (open_journal(s, disk, &suspended, e) != 0) {

@@ -5,10 +5,10 @@
 
 #include <stdlib.h>
 
+#include "common/base/must.h"
 #include "common/base/steps.h"
 #include "natsd-js/api/ack_subject.h"
 #include "natsd-js/consumer/deliveries.h"
-#include "natsd-js/core/must.h"
 #include "natsd-js/serve/names.h"
 #include "tests/unit/unit.h"
 

@@ -1,17 +1,18 @@
 /*
- * must - what JetStream does when memory runs out: it exits.
+ * must - what natsd-js and natsd-raft do when memory runs out: they exit.
  *
  * A change cannot be abandoned halfway, but the whole commit can.  The supervisor starts natsd-js
  * again and the requests of that commit are repeated; one that keeps ending the process is refused.
  */
-#ifndef NATSD_JS_CORE_MUST_H
-#define NATSD_JS_CORE_MUST_H
+#ifndef COMMON_BASE_MUST_H
+#define COMMON_BASE_MUST_H
 
 #include <stddef.h>
 #include <stdlib.h>
 
 #include "common/base/arena.h"
 #include "common/base/buf.h"
+#include "common/base/cursor.h"
 #include "common/base/log.h"
 
 /* A buffer for content that is bounded elsewhere. */
@@ -42,6 +43,16 @@ static inline void *
 must_alloc(size_t bytes)
 {
 	return (must_have(calloc(1, bytes)));
+}
+
+/* must_append - room for exactly so many bytes at the end, which the caller writes at once. */
+static inline struct wr
+must_append(struct buf *b, size_t bytes)
+{
+	uint8_t *at = must_have(buf_room(b, bytes));
+
+	b->len += bytes;
+	return (wr_of(at, bytes));
 }
 
 /* str_place - copies the text to *at, which moves behind it; returns the copy. */
