@@ -144,8 +144,8 @@ call_cancel(struct call *call)
 	call->id = 0;
 }
 
-static void
-send_request(const struct call *call, struct gate *gate, struct lane *lane, struct str subject, uint64_t part,
+void
+call_send_through(const struct call *call, struct gate *gate, struct lane *lane, struct str subject, uint64_t part,
     struct str body)
 {
 	char reply[CALL_INBOX_MAX + 2 * 21];
@@ -159,11 +159,5 @@ send_request(const struct call *call, struct gate *gate, struct lane *lane, stru
 void
 call_send(const struct call *call, struct str subject, uint64_t part, struct str body)
 {
-	send_request(call, NULL, call->stream != NULL ? call->stream->lane : js_memory_lane(call->js), subject, part, body);
-}
-
-void
-call_send_through(const struct call *call, struct gate *gate, struct lane *lane, struct str subject, struct str body)
-{
-	send_request(call, gate, lane, subject, 0, body);
+	call_send_through(call, NULL, call->stream != NULL ? call->stream->lane : js_memory_lane(call->js), subject, part, body);
 }

@@ -48,7 +48,7 @@ void call_send(const struct call *, struct str subject, uint64_t part, struct st
 uint64_t call_part(const struct request *);
 
 /* call_send_through - the request passes the gate or, if that is NULL, leaves with the lane's commit. */
-void call_send_through(const struct call *, struct gate *, struct lane *, struct str subject, struct str body);
+void call_send_through(const struct call *, struct gate *, struct lane *, struct str subject, uint64_t part, struct str body);
 
 /* call_publish - a message outside a call. */
 void call_publish(struct jetstream *, struct str subject, struct str reply, struct str payload);

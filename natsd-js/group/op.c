@@ -107,24 +107,12 @@ op_message_decode(struct str item, struct op_message *m, struct buf *unpacked)
 
 /* ---- ranges ---- */
 
-static struct str
-encode_range(struct seq_range range, const char *more, char item[OP_RANGE_MAX])
+struct str
+op_range_encode(struct seq_range range, bool lost, char item[OP_RANGE_MAX])
 {
 	(void)snprintf(item, OP_RANGE_MAX, "%c{\"First\":%" PRIu64 ",\"Num\":%" PRIu64 "%s}\n",
-	    OP_DELETE_RANGE, range.first, range.count, more);
+	    OP_DELETE_RANGE, range.first, range.count, lost ? ",\"lost\":true" : "");
 	return (str_of(item));
-}
-
-struct str
-op_range_encode(struct seq_range range, char item[OP_RANGE_MAX])
-{
-	return (encode_range(range, "", item));
-}
-
-struct str
-op_lost_range_encode(struct seq_range range, char item[OP_RANGE_MAX])
-{
-	return (encode_range(range, ",\"lost\":true", item));
 }
 
 bool
@@ -263,21 +251,14 @@ stream_summary_decode(struct str bytes, struct stream_summary *s)
 /* ---- the gaps of a stream ---- */
 
 int
-op_gaps_add(struct buf *piece, uint64_t missing, uint64_t present)
+op_gaps_add(struct buf *piece, uint64_t first, uint64_t second)
 {
 	char pair[2 * 10];
 	struct wr out = wr_of(pair, sizeof(pair));
 
-	wr_uvarint(&out, missing);
-	wr_uvarint(&out, present);
+	wr_uvarint(&out, first);
+	wr_uvarint(&out, second);
 	return (buf_add(piece, pair, wr_len(&out)));
-}
-
-int
-op_gaps_begin(struct buf *piece, uint64_t listed, uint64_t last_seq)
-{
-	piece->len = 0;
-	return (op_gaps_add(piece, listed, last_seq));
 }
 
 int

@@ -73,9 +73,8 @@ struct seq_range {
 };
 
 #define OP_RANGE_MAX 80u
-struct str op_range_encode(struct seq_range, char item[OP_RANGE_MAX]);
-/* In a catch-up, a range that every copy has lost.  nats-server and earlier releases take it for a deleted one. */
-struct str op_lost_range_encode(struct seq_range, char item[OP_RANGE_MAX]);
+/* lost: in a catch-up, a range that every copy has lost.  nats-server and earlier releases take it for a deleted one. */
+struct str op_range_encode(struct seq_range, bool lost, char item[OP_RANGE_MAX]);
 bool op_is_lost_range(struct str item);
 int op_range_decode(struct str body, struct seq_range *);
 
@@ -89,8 +88,7 @@ struct seq_gaps {
 };
 
 /* 0; -1: a buffer is at its bound, or the piece is malformed or is neither the first nor the next. */
-int op_gaps_begin(struct buf *piece, uint64_t listed, uint64_t last_seq);
-int op_gaps_add(struct buf *piece, uint64_t missing, uint64_t present);
+int op_gaps_add(struct buf *piece, uint64_t, uint64_t); /* a pair of varints */
 int op_gaps_decode(struct str piece, struct seq_gaps *);
 
 /* ---- the snapshot of a stream ---- */

@@ -18,7 +18,7 @@
 struct catchup {
 	struct stream_summary goal;
 	struct buf note;	  /* of that snapshot */
-	bool to_snapshot, announced;
+	bool to_snapshot;
 	size_t range;		  /* of goal.deleted: the next to remove */
 	struct call call;
 	uint64_t leader;	  /* that was asked */
@@ -173,12 +173,6 @@ fetch(struct replica *r, uint64_t index)
 		return (WAIT_PEER);
 	if (as->group.peers.n == 1 && st->size == 1)
 		return (give_up(r, c->goal.last_seq));
-	if (!c->announced) {
-		c->announced = true;
-		log_info("Catchup for " REPLICA_FMT " up to sequence %" PRIu64, REPLICA_ARG(r),
-		    c->goal.last_seq);
-		fitness_review(r);
-	}
 	if (st->leader != 0 && !group_is_elected(&r->group) &&
 	    (st->leader != c->leader || r->stream->js->now >= c->ask_at))
 		ask(r, as, index);
@@ -199,6 +193,8 @@ lack_messages(struct replica *r)
 {
 	reconcile_begin(r, stream_last_seq(r->stream->stored));
 	replica_sync(r, SYNC_LACKS_MESSAGES);
+	log_info("Catchup for " REPLICA_FMT " up to sequence %" PRIu64, REPLICA_ARG(r), r->log.catchup->goal.last_seq);
+	fitness_review(r);
 }
 
 void

@@ -92,7 +92,7 @@ send_gap(struct catchup_sender *x, uint64_t end)
 	if (lost != 0)
 		end = MIN(end, is_lost ? stream_lost_run_end(stored, lost) + 1 : lost);
 	call_publish(x->replica->cluster->js, x->inbox, STR_NONE,
-	    (is_lost ? op_lost_range_encode : op_range_encode)((struct seq_range){ x->next, end - x->next }, item));
+	    op_range_encode((struct seq_range){ x->next, end - x->next }, is_lost, item));
 	steps_take(1);
 	x->next = end;
 }

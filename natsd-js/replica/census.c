@@ -10,6 +10,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/retention.h"
@@ -38,21 +40,47 @@ is_wanted(const struct replica *r)
 	return (!cl->was_current && cl->meta.status.leader == 0 && r->group.status.leader != 0 && r->log.consumers > 0);
 }
 
+/* The index in the meta log of the last change of the stream or its consumers.  0: this server cannot tell, because
+ * its store is ahead of what it has applied of that log. */
+uint64_t
+census_last_assigned(const struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+
+	if (a == NULL || !r->cluster->recovered || r->stream->loading != NULL || r->log.consumers > a->applied_consumers)
+		return (0);
+	return (MAX(a->index, a->consumers_index));
+}
+
+/* RESULT_OK: a majority has answered in the present term, and nobody knew a newer assignment.
+ * Earlier releases do not say `assigned`.  Their answers count while the meta log is current here. */
+static enum result
+ask_members(struct replica *r)
+{
+	struct peers members = group_peers(&r->group, PEER_MEMBER), counted;
+	const struct roll_call *call;
+
+	if (r->roll_call != NULL && r->roll_call->term != r->group.status.term)
+		roll_call_end(&r->roll_call);
+	call = roll_call_poll(&r->roll_call, r, 1); /* members that are behind answer too */
+	if (call->assigned > r->cluster->meta.applied.index || (!r->cluster->current && census_last_assigned(r) == 0))
+		return (RESULT_ERROR);
+	counted = r->cluster->current ? call->present : call->counted;
+	peers_add(&counted, r->cluster->self);
+	return (peers_common(&counted, &members).n >= majority_of(members.n) ? RESULT_OK : WAIT_PEER);
+}
+
 /* A nats-server confirms a consumer without asking the other members, so beside one only the meta log can tell. */
 static void
 take(struct replica *r)
 {
 	const struct asset *a = asset_of(r);
-	enum census result = CENSUS_FAILED;
+	enum result result = a != NULL && r->cluster->current ? RESULT_OK : RESULT_ERROR;
 
-	if (a != NULL && support_plain_host(a) == 0)
-		result = roll_call_census(&r->roll_call, r);
-	else if (a != NULL && r->cluster->current)
-		result = CENSUS_AGREES;
-	if (result == CENSUS_OPEN)
+	if (a != NULL && support_plain_host(a) == 0 && (result = ask_members(r)) == WAIT_PEER)
 		return;
 	roll_call_end(&r->roll_call);
-	if (result == CENSUS_FAILED) {
+	if (result != RESULT_OK) {
 		r->log.census_term = 0;
 		replica_due(r, r->stream->js->now + RETRY_NS);
 		return;

@@ -22,51 +22,29 @@ is_leading(const struct js_consumer *c)
 
 /* ---- into the log ---- */
 
-static struct wr
-begin_delivered(char item[ITEM_MAX], struct position at, uint64_t attempt, int64_t time)
+/* ledger.h describes what follows the time. */
+static void
+log_delivered(const struct proposal *p, struct position at, uint64_t attempt, int64_t time)
 {
-	struct wr out = wr_of(item, ITEM_MAX);
+	char item[ITEM_MAX];
+	struct wr out = wr_of(item, sizeof(item));
 
 	wr_u8(&out, OP_DELIVERED);
 	wr_uvarint(&out, at.number);
 	wr_uvarint(&out, at.seq);
 	wr_uvarint(&out, attempt);
 	wr_varint(&out, time);
-	return (out);
-}
-
-static void
-log_delivered_with_key(struct js_consumer *c, struct position at, const struct proposal *p)
-{
-	char item[ITEM_MAX];
-	struct wr out = begin_delivered(item, at, 1, p->time);
-
-	wr_u8(&out, 0);
-	wr_u64(&out, p->progress.key);
-	wr_uvarint(&out, p->progress.successor);
-	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
-}
-
-static void
-log_delivered(struct js_consumer *c, struct position at, uint64_t attempt, int64_t time, bool given_up)
-{
-	char item[ITEM_MAX];
-	struct wr out = begin_delivered(item, at, attempt, time);
-
-	if (attempt > 1)
-		wr_u8(&out, given_up);
-	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
-}
-
-static void
-log_postponed(struct js_consumer *c, struct position at, int64_t time)
-{
-	char item[ITEM_MAX];
-	struct wr out = begin_delivered(item, at, 1, time);
-
-	wr_u8(&out, 0);
-	wr_u64(&out, (uint64_t)c->js->wall);
-	group_propose_bytes(&c->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
+	if (attempt > 1) {
+		wr_u8(&out, p->kind == PROPOSE_ACK);
+	} else if (p->kind == PROPOSE_DELIVERY && p->progress.key != 0) {
+		wr_u8(&out, 0);
+		wr_u64(&out, p->progress.key);
+		wr_uvarint(&out, p->progress.successor);
+	} else if (p->kind == PROPOSE_ACK && p->progress.ack == ACK_POSTPONE) {
+		wr_u8(&out, 0);
+		wr_u64(&out, (uint64_t)p->consumer->js->wall);
+	}
+	group_propose_bytes(&p->consumer->replica->group, ITEM_NORMAL, (struct str){ item, wr_len(&out) });
 }
 
 /* alone: only this message, whatever the consumer's policy. */
@@ -116,11 +94,9 @@ log_ack(struct js_consumer *c, const struct proposal *p, struct position at)
 	else if (p->progress.ack == ACK_ONE)
 		log_acked(c, at, c->config->ack_policy != ACK_EXPLICIT);
 	else if (p->progress.ack == ACK_EXHAUSTED)
-		log_delivered(c, at, (uint64_t)d->again + 2, p->time, true);
-	else if (p->progress.ack == ACK_POSTPONE)
-		log_postponed(c, at, p->time);
+		log_delivered(p, at, (uint64_t)d->again + 2, p->time);
 	else
-		log_delivered(c, at, 1, NS_PER_S, false);
+		log_delivered(p, at, 1, p->progress.ack == ACK_POSTPONE ? p->time : NS_PER_S);
 }
 
 static void
@@ -137,10 +113,8 @@ record_proposal(const struct proposal *p)
 		log_ack(c, p, at);
 	} else if (p->kind == PROPOSE_CONSUMER_RESET) {
 		(void)log_start(c, OP_RESET, at.seq, 0);
-	} else if (p->kind == PROPOSE_DELIVERY && p->progress.key != 0) {
-		log_delivered_with_key(c, at, p);
 	} else if (p->kind == PROPOSE_DELIVERY) {
-		log_delivered(c, at, p->progress.attempt, p->time, false);
+		log_delivered(p, at, p->progress.key != 0 ? 1 : p->progress.attempt, p->time);
 		if (c->config->ack_policy == ACK_NONE &&
 		    c->stream->config->retention != RETENTION_LIMITS)
 			log_acked(c, at, false);
@@ -416,7 +390,6 @@ apply_item(struct group *g, const struct log_item *item)
 	unsigned op = op_cut(&body);
 	uint64_t from = r->ledger.progress.next_seq;
 	bool started = r->ledger.started;
-	struct err err;
 	enum result result = RESULT_OK;
 
 	consumer_at_work(r->consumer, WORK_APPLY);
@@ -431,11 +404,8 @@ apply_item(struct group *g, const struct log_item *item)
 		result = ledger_decode(&r->ledger, logged.applied, item->bytes);
 	if (is_unfinished(result))
 		return (result);
-	if (result != RESULT_OK) {
-		(void)err_set(&err, "unknown consumer entry op type: %u", op);
-		replica_fail(r, err.text);
-		return (result);
-	}
+	if (result != RESULT_OK)
+		return (replica_reject(r, op));
 	replica_track_logged(r, item);
 	if (r->ledger.started && !started)
 		consumer_start_is_logged(r);

@@ -36,31 +36,24 @@ send_text(struct saving *x, bool last)
 }
 
 static void
-write_slice(struct saving *x)
+write_slice(struct timer *t)
 {
-	bool last = backup_write_entry(&x->entry, x->replica->consumer, &x->text) == RESULT_OK;
+	struct saving *x = OWNER_OF(t, struct saving, timer);
+	struct js_consumer *c = x->replica->consumer;
+	bool last;
 
+	consumer_at_work(c, WORK_REQUEST);
+	timer_resume(&js_memory_lane(c->js)->background, t, RESULT_AGAIN, c->js->now);
+	last = backup_write_entry(&x->entry, c, &x->text) == RESULT_OK;
 	if (last || (x->in_pieces && x->text.len > 0))
 		send_text(x, last);
 	if (last)
 		saving_stop(x->replica);
 }
 
-static void
-on_timer(struct timer *t)
-{
-	struct saving *x = OWNER_OF(t, struct saving, timer);
-	struct jetstream *js = x->replica->stream->js;
-
-	consumer_at_work(x->replica->consumer, WORK_REQUEST);
-	timer_resume(&js_memory_lane(js)->background, t, RESULT_AGAIN, js->now);
-	write_slice(x);
-}
-
 void
 saving_begin(struct replica *r, struct str reply, bool in_pieces)
 {
-	struct jetstream *js = r->stream->js;
 	struct saving *x;
 	char *text;
 
@@ -68,11 +61,10 @@ saving_begin(struct replica *r, struct str reply, bool in_pieces)
 		return;
 	r->saving = x = must_alloc(sizeof(*x) + reply.n + 1);
 	text = (char *)(x + 1);
-	*x = (struct saving){ .replica = r, .timer.fire = on_timer, .text = BUF_UNBOUNDED,
+	*x = (struct saving){ .replica = r, .timer.fire = write_slice, .text = BUF_UNBOUNDED,
 		.reply = str_place(&text, reply), .in_pieces = in_pieces, .id = random_u64() };
 	r->stream->frozen++;
-	timer_resume(&js_memory_lane(js)->background, &x->timer, RESULT_AGAIN, js->now);
-	write_slice(x);
+	write_slice(&x->timer);
 }
 
 void

@@ -11,7 +11,7 @@ static bool
 copy_is_current(struct replica *r)
 {
 	const struct replica *copy = r->stream->replica;
-	struct peers present;
+	const struct roll_call *call;
 
 	if (stream_awaits_repair(r->stream->stored))
 		return (false);
@@ -19,10 +19,10 @@ copy_is_current(struct replica *r)
 		return (true);
 	if (!replica_has_log(copy) || sync_is_fetching(copy->log.stage) || replica_assignment(r) == NULL)
 		return (false);
-	present = roll_call_poll(&r->roll_call, r);
+	call = roll_call_poll(&r->roll_call, r, asset_of(r)->index);
 	return (copy->group.status.leader != 0 && !group_is_elected(&copy->group) &&
-	    peers_has(&present, copy->group.status.leader) &&
-	    stream_last_seq(r->stream->stored) >= roll_call_last_seq(r->roll_call));
+	    peers_has(&call->present, copy->group.status.leader) &&
+	    stream_last_seq(r->stream->stored) >= call->last_seq);
 }
 
 enum result

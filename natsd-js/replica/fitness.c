@@ -45,11 +45,30 @@ other_members(const struct replica *r)
 	return (members);
 }
 
-static bool
-is_in_contact(const struct replica *r, uint64_t peer)
+static struct peers
+others_in_contact(const struct replica *r)
 {
-	return ((group_peer(&r->group, peer)->state & PEER_LIVE) != 0 ||
-	    (!group_is_elected(&r->group) && node_is_in_contact(r->cluster, peer)));
+	struct peers others = other_members(r), heard = { .n = 0 };
+
+	PEERS_FOREACH(id, &others)
+		if ((group_peer(&r->group, id)->state & PEER_LIVE) != 0 ||
+		    (!group_is_elected(&r->group) && node_is_in_contact(r->cluster, id)))
+			peers_add(&heard, id);
+	return (heard);
+}
+
+static bool
+another_can_lead(const struct replica *r, bool even_unreconciled)
+{
+	struct peers others = others_in_contact(r);
+
+	PEERS_FOREACH(id, &others) {
+		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+
+		if (report.state < FITNESS_LOG_FAILS && (even_unreconciled || !report.unreconciled))
+			return (true);
+	}
+	return (false);
 }
 
 /* Without a majority it goes on waiting, since the member that returns may be reconciled. */
@@ -57,21 +76,9 @@ static bool
 is_last_resort(const struct replica *r)
 {
 	const struct group *g = &r->group;
-	struct peers others = other_members(r);
-	unsigned present = 1;
 
-	if (g->status.leader != 0 || g->js->now - g->leader_changed_at < LAST_RESORT_NS)
-		return (false);
-	PEERS_FOREACH(id, &others) {
-		struct fitness_report report = fitness_of_peer(asset_of(r), id);
-
-		if (!is_in_contact(r, id))
-			continue;
-		if (report.state < FITNESS_LOG_FAILS && !report.unreconciled)
-			return (false);
-		present++;
-	}
-	return (present >= g->status.quorum);
+	return (g->status.leader == 0 && g->js->now - g->leader_changed_at >= LAST_RESORT_NS &&
+	    others_in_contact(r).n + 1 >= g->status.quorum && !another_can_lead(r, false));
 }
 
 /* An observer is elected only to pass its log on. */
@@ -304,9 +311,9 @@ gives_way(const struct replica *r)
 
 	if (copy->log.standing.state == FITNESS_FIT || r->stream->js->now < copy->log.standing.gives_way_at)
 		return (false);
-	others = other_members(r);
+	others = others_in_contact(r);
 	PEERS_FOREACH(id, &others)
-		if (is_in_contact(r, id) && has_better_copy(copy, id))
+		if (has_better_copy(copy, id))
 			return (true);
 	return (r->group.peer_count == 0);
 }
@@ -316,14 +323,15 @@ static bool
 is_outnumbered(const struct replica *r)
 {
 	unsigned unheard = 0;
-	struct peers others;
+	struct peers others, heard;
 
 	if (r->log.standing.state == FITNESS_FIT || r->stream->js->now < r->log.standing.gives_way_at ||
 	    judge_contact(&r->group).state != FITNESS_CUT_OFF)
 		return (false);
 	others = other_members(r);
+	heard = others_in_contact(r);
 	PEERS_FOREACH(id, &others)
-		unheard += !is_in_contact(r, id) && !node_of(r->cluster, id)->left;
+		unheard += !peers_has(&heard, id) && !node_of(r->cluster, id)->left;
 	return (unheard > 0 && unheard >= r->group.status.quorum);
 }
 
@@ -372,18 +380,9 @@ static bool
 must_relay_log(const struct replica *r)
 {
 	bool cannot_lead = replica_rules(r)->candidacy == CANDIDACY_NONE || r->failure != NULL;
-	struct peers others;
 
-	if (!is_vacant(&r->group) || r->stream->account->isolated || (!cannot_lead && fitness_may_lead(r)))
-		return (false);
-	others = other_members(r);
-	PEERS_FOREACH(id, &others) {
-		struct fitness_report report = fitness_of_peer(asset_of(r), id);
-
-		if (is_in_contact(r, id) && report.state < FITNESS_LOG_FAILS && (cannot_lead || !report.unreconciled))
-			return (true);
-	}
-	return (false);
+	return (is_vacant(&r->group) && !r->stream->account->isolated && (cannot_lead || !fitness_may_lead(r)) &&
+	    another_can_lead(r, cannot_lead));
 }
 
 /* A better copy may be unable to win, because its log is shorter or its natsd-js is away. */

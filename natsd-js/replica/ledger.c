@@ -158,12 +158,6 @@ apply_acked(const struct change *c, struct rd *in)
 }
 
 static void
-apply_reset(struct ledger *l, uint64_t next)
-{
-	progress_reset(&l->progress, next > 0 ? next : 1);
-}
-
-static void
 apply_bookmark(struct progress *p, struct rd *in)
 {
 	uint64_t key;
@@ -210,6 +204,7 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct ledg
 	struct str item = logged.bytes;
 	unsigned op = op_cut(&item);
 	struct rd in = rd_of(item.p, item.n);
+	uint64_t next;
 
 	if (op == OP_ADD_PULL || op == OP_REMOVE_PULL) {
 		apply_pull(l, item, op == OP_ADD_PULL);
@@ -227,7 +222,7 @@ ledger_apply(struct ledger *l, const struct consumer_config *config, struct ledg
 	else if (op == OP_SKIP && item.n >= 8)
 		apply_skip(l, &in);
 	else if (op == OP_RESET && item.n >= 8)
-		apply_reset(l, rd_u64(&in));
+		progress_reset(&l->progress, (next = rd_u64(&in)) > 0 ? next : 1);
 	else
 		return (-1);
 	return (in.short_ ? -1 : 0);
@@ -399,25 +394,19 @@ encode_delivery(const struct ledger *l, const struct delivery *d, struct buf *to
 {
 	struct wr out = room_in(to);
 
-	wr_uvarint(&out, d->seq - l->progress.floor.seq);
 	if (l->writing.stage == LEDGER_PENDING) {
 		int64_t time = later(d->at, l->writing.began.wall - l->writing.began.now);
 
+		wr_uvarint(&out, d->seq - l->progress.floor.seq);
 		wr_uvarint(&out, d->number - l->progress.floor.number);
 		wr_varint(&out, l->writing.began.wall / NS_PER_S - (time > NS_PER_S ? time / NS_PER_S : 1));
-	} else {
+	} else if (l->writing.stage == LEDGER_REPEATED) {
+		wr_uvarint(&out, d->seq - l->progress.floor.seq);
 		wr_uvarint(&out, d->again);
+	} else {
+		wr_u64(&out, deliveries_key_of(&l->progress.open, d));
+		wr_u8(&out, d->is_bookmark);
 	}
-	to->len += wr_len(&out);
-}
-
-static void
-encode_key(const struct ledger *l, const struct delivery *d, struct buf *to)
-{
-	struct wr out = room_in(to);
-
-	wr_u64(&out, deliveries_key_of(&l->progress.open, d));
-	wr_u8(&out, d->is_bookmark);
 	to->len += wr_len(&out);
 }
 
@@ -435,10 +424,7 @@ encode_deliveries(struct ledger *l, struct buf *to)
 		steps_take(1);
 		if (l->writing.stage == LEDGER_REPEATED ? d->again == 0 : d->given_up && !d->is_bookmark)
 			continue;
-		if (l->writing.stage == LEDGER_KEYS)
-			encode_key(l, d, to);
-		else
-			encode_delivery(l, d, to);
+		encode_delivery(l, d, to);
 	}
 	l->writing.from = 0;
 	return (RESULT_OK);

@@ -300,7 +300,7 @@ send_round(struct letters *l, const struct asset *target)
 		if (consumer_is_replicated(c))
 			group_confirm_read(&l->replica->group);
 		call_begin(&l->call, c->js, take_reply, l);
-		call_send_through(&l->call, c->gate, c->stream->lane, str_of(subject), buf_str(&body));
+		call_send_through(&l->call, c->gate, c->stream->lane, str_of(subject), 0, buf_str(&body));
 		l->ticket = 0;
 		l->ended = false;
 		be_patient(l);

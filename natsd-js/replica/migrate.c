@@ -197,7 +197,7 @@ choose_survivors(const struct step *x)
 	}
 	if (x->m->roll_call == NULL)
 		x->m->called_at = now;
-	present = roll_call_poll(&x->m->roll_call, x->r);
+	present = roll_call_poll(&x->m->roll_call, x->r, x->asset->index)->present;
 	kept = peers_common(&order, &present);
 	kept = peers_union(&kept, &order);
 	order.n = kept.n = kept.n < replicas ? kept.n : replicas;

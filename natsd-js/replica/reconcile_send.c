@@ -46,7 +46,8 @@ list_gaps(struct stream *stored, uint64_t *listed, struct buf *piece)
 	uint64_t end = stream_last_seq(stored), first = 0, last = 0;
 	struct err err;
 
-	must(op_gaps_begin(piece, *listed, end));
+	piece->len = 0;
+	must(op_gaps_add(piece, *listed, end));
 	while (*listed < end) {
 		enum result r = STORE_TRY(stream_next_run(stored, *listed + 1, &first, &last, &err));
 

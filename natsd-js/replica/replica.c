@@ -145,17 +145,6 @@ replica_assignment(const struct replica *r)
 	return (a == NULL ? NULL : a->applied);
 }
 
-const struct assignment *
-replica_assignment_since(const struct replica *r, uint64_t least, uint64_t *index)
-{
-	const struct asset *a = asset_of(r);
-
-	if (a == NULL || r->cluster->meta_index < least)
-		return (NULL);
-	*index = a->index;
-	return (a->applied);
-}
-
 bool
 replica_is_settled(const struct replica *r)
 {
@@ -202,6 +191,16 @@ replica_fail(struct replica *r, const char *why)
 		must(asprintf(&r->failure, "%s write error: %s",
 		    r->consumer == NULL ? "stream" : "consumer", why) < 0);
 	fitness_review(r);
+}
+
+enum result
+replica_reject(struct replica *r, unsigned op)
+{
+	struct err err;
+
+	(void)err_set(&err, "unknown %s entry op type: %u", r->consumer == NULL ? "stream" : "consumer", op);
+	replica_fail(r, err.text);
+	return (RESULT_ERROR);
 }
 
 /* The caller reviews its fitness, since several stages may pass in one turn. */

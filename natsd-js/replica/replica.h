@@ -215,10 +215,8 @@ struct replica *asset_replica(const struct asset *); /* NULL: this server has no
 enum result replica_assign(struct replica *, const struct assignment *, bool created);
 const struct assignment *replica_assignment(const struct replica *); /* NULL: none is applied */
 
-/* replica_assignment_since - with its index in the meta log.  NULL also if that is not applied up to `least`.
- * replica_is_settled - the meta log is current, and it has followed its assignment.
+/* replica_is_settled - the meta log is current, and it has followed its assignment.
  * replica_unsettle - it follows that again soon. */
-const struct assignment *replica_assignment_since(const struct replica *, uint64_t least, uint64_t *index);
 bool replica_is_settled(const struct replica *);
 void replica_unsettle(struct replica *);
 
@@ -241,6 +239,7 @@ void replica_open_offline(struct replica *, const struct membership *); /* its l
 
 /* replica_fail - it cannot apply its next item, and must not lead; NULL: it can again. */
 void replica_fail(struct replica *, const char *why);
+enum result replica_reject(struct replica *, unsigned op); /* the same for a malformed item */
 
 /* replica_is_leaderless - its group has no leader, and has had time to elect one. */
 bool replica_is_leaderless(const struct replica *);
@@ -393,21 +392,26 @@ void replica_check(const struct replica *); /* builds with kill points check mor
 /* ---- census.c, for the replica of a stream ---- */
 
 bool census_knows_consumers(const struct replica *); /* no other member has confirmed one that is unknown here */
+uint64_t census_last_assigned(const struct replica *);
 void census_tend(struct replica *);
 void census_repeat(struct replica *);
 
 /* ---- roll_call.c ---- */
 
-/* roll_call_poll - the servers of the stream that have confirmed the replica's present assignment, which
- * is applied.  The replica's timer fires for each answer, and when it is time to poll again. */
-struct peers roll_call_poll(struct roll_call **, struct replica *);
-uint64_t roll_call_last_seq(const struct roll_call *); /* of the stream, when they answered */
-bool roll_call_is_ahead(const struct roll_call *); /* one had applied more of its log than this server has now */
-/* roll_call_census - polls whether a majority has answered in the stream's present term, and nobody knew a newer assignment
- * of the stream or its consumers. */
-enum census { CENSUS_OPEN, CENSUS_AGREES, CENSUS_FAILED };
-enum census roll_call_census(struct roll_call **, struct replica *stream);
-void roll_call_write_census(struct json_out *, const struct replica *stream); /* into an answer */
+struct roll_call {
+	struct replica *replica;
+	uint64_t meta_index;
+	int64_t ask_at, interval;
+	struct peers present;
+	struct peers counted; /* those that have said `assigned` */
+	uint64_t term;	      /* of the stream's group, when it began */
+	uint64_t last_seq, applied, assigned; /* of the stream, its log and census_last_assigned: the highest answers */
+	struct call question;
+};
+
+/* roll_call_poll - the answers of the stream's servers that have followed the meta log up to that index.  The replica's
+ * assignment is applied.  Its timer fires for each answer, and when it is time to poll again. */
+const struct roll_call *roll_call_poll(struct roll_call **, struct replica *, uint64_t meta_index);
 void roll_call_end(struct roll_call **); /* also of none */
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 

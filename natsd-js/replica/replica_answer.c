@@ -60,7 +60,7 @@ awaits_stream(struct replica *r, const struct answer *oldest)
 	if (oldest == NULL || r->consumer == NULL || !stream_is_replicated(r->stream) ||
 	    r->stream->config->retention != RETENTION_INTEREST || g->js->now - oldest->at > ANSWER_NS)
 		return (false);
-	present = roll_call_poll(&r->roll_call, r);
+	present = roll_call_poll(&r->roll_call, r, asset_of(r)->index)->present;
 	members = group_peers(g, PEER_MEMBER);
 	if (peers_common(&present, &members).n < majority_of(members.n) && support_plain_host(asset_of(r)) == 0)
 		return (true);
@@ -69,7 +69,7 @@ awaits_stream(struct replica *r, const struct answer *oldest)
 		    (node_is_in_contact(r->cluster, id) && g->js->now - oldest->at < CUT_OFF_NS)))
 			return (true);
 	return (retention_is_withdrawing(r->stream) ||
-	    (roll_call_is_ahead(r->roll_call) && g->js->now - oldest->at < CUT_OFF_NS));
+	    (r->roll_call->applied > g->applied.index && g->js->now - oldest->at < CUT_OFF_NS));
 }
 
 void

@@ -210,7 +210,7 @@ take_info_request(struct request *rq, void *replica)
 			return;
 		write_peer(&j, "peer", r->cluster->self);
 		json_ku64(&j, "applied", r->group.applied.index);
-		roll_call_write_census(&j, r);
+		json_ku64_oe(&j, "assigned", census_last_assigned(r));
 		json_key(&j, "state");
 		json_object_begin(&j);
 		json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));

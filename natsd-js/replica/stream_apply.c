@@ -20,16 +20,6 @@
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"
 
-static enum result
-malformed(struct replica *r, unsigned op)
-{
-	struct err err;
-
-	(void)err_set(&err, "unknown stream entry op type: %u", op);
-	replica_fail(r, err.text);
-	return (RESULT_ERROR);
-}
-
 /* ---- messages ---- */
 
 enum result
@@ -178,7 +168,7 @@ take_message(struct replica *r, const struct log_item *item, unsigned op)
 	enum result result;
 
 	if (op_message_decode(item->bytes, &m, &r->cluster->unpacked) != 0)
-		return (malformed(r, op));
+		return (replica_reject(r, op));
 	if (m.batch.n == 0) {
 		if ((result = apply_message(r, &m, item->index)) == RESULT_OK && m.receipt.n > 0)
 			receipts_add(r, m.receipt);
@@ -294,7 +284,7 @@ take_removal(struct replica *r, unsigned op, struct str body)
 	enum result result;
 
 	if (object.kind != JSON_OBJECT)
-		return (malformed(r, op));
+		return (replica_reject(r, op));
 	if ((result = may_remove_now(r->stream, op, object)) == RESULT_OK)
 		result = apply_removal(r, op, object, &memory);
 	arena_free(&memory);
@@ -307,7 +297,7 @@ take_range(struct replica *r, struct str body)
 	struct seq_range gap;
 
 	if (op_range_decode(body, &gap) != 0)
-		return (malformed(r, OP_DELETE_RANGE));
+		return (replica_reject(r, OP_DELETE_RANGE));
 	r->log.replaying &= gap.first + gap.count <= stream_last_seq(r->stream->stored);
 	if (gap.count > 0 && gap.first + gap.count > r->log.replay_next && r->log.replay_next != 0)
 		r->log.replay_next = gap.first + gap.count;

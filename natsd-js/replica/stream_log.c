@@ -176,7 +176,7 @@ propose_gap(struct replica *r, uint64_t end)
 			propose_item(r, &(struct op_message){ .number = first - 1 + r->log.failed });
 	else
 		group_propose_bytes(&r->group, ITEM_NORMAL,
-		    op_range_encode((struct seq_range){ first, end - first }, item));
+		    op_range_encode((struct seq_range){ first, end - first }, false, item));
 }
 
 static void

@@ -20,6 +20,8 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/json/pick.h"
 #include "natsd-js/replica/letters.h"
 #include "natsd-js/source/position.h"
@@ -30,11 +32,14 @@
 #define SNAPSHOT_SOURCE STR(" natsd")
 #define FIRST_NOTE_NS	(3 * NS_PER_S) /* after which a leader without one is taken not to write notes */
 
-static bool
-is_in_flight(const struct replica *r, uint64_t proposal)
-{
-	return (proposal > r->group.confirmed);
-}
+enum { WITH_TIME = 1, WITH_ANNEX = 2, WITH_MIRRORED = 4 };
+
+struct note {
+	unsigned with;
+	const struct stream_config *config; /* may be NULL */
+	uint64_t meta_index;
+	struct str forget;
+};
 
 bool
 note_orders_config(const struct replica *r)
@@ -45,66 +50,51 @@ note_orders_config(const struct replica *r)
 bool
 note_config_is_in_flight(const struct replica *r)
 {
-	return (r->consumer == NULL && is_in_flight(r, r->log.config_note));
+	return (r->consumer == NULL && r->log.config_note > r->group.confirmed);
 }
 
 /* ---- the leader ---- */
 
 static void
-write_config(struct json_out *j, const struct stream_config *config, uint64_t meta_index)
+write_note(struct json_out *j, struct js_stream *s, uint64_t last_seq, struct note n)
 {
-	json_ku64(j, "meta_index", meta_index);
-	json_key(j, "config");
-	STEPS_UNIT(stream_config_write(j, config, false));
+	json_ku64(j, "last_seq", last_seq);
+	if (n.with & WITH_TIME)
+		json_ki64(j, "time", stream_expiry_time(s->stored, s->js->wall));
+	if (n.config != NULL) {
+		json_ku64(j, "meta_index", n.meta_index);
+		json_key(j, "config");
+		STEPS_UNIT(stream_config_write(j, n.config, false));
+	}
+	if (n.with & WITH_ANNEX) {
+		json_key(j, "annex");
+		annex_write(j, s);
+	}
+	json_kbool_oe(j, "mirrored", (n.with & WITH_MIRRORED) || sources_have_mirrored(s));
+	json_kstr_oe(j, "forget", n.forget);
 }
 
 static void
-write_annex(struct json_out *j, struct js_stream *s)
-{
-	json_key(j, "annex");
-	annex_write(j, s);
-}
-
-static void
-begin_note(struct replica *r, struct json_out *j, struct buf *item)
-{
-	r->log.last_proposed = r->stream->log->last_seq(r->stream);
-	must(buf_add(item, &(uint8_t){ OP_DELETE_RANGE }, 1));
-	json_begin(j, item, 0);
-	json_object_begin(j);
-	json_ku64(j, "First", 0);
-	json_ku64(j, "Num", 0);
-	json_key(j, "natsd");
-	json_object_begin(j);
-	json_ku64(j, "last_seq", r->log.last_proposed);
-}
-
-static void
-end_note(struct replica *r, struct json_out *j, struct buf *item)
-{
-	json_object_end(j);
-	json_object_end(j);
-	must(json_end(j));
-	group_propose_bytes(&r->group, ITEM_NORMAL, buf_str(item));
-	buf_free(item);
-}
-
-/* config: NULL if it is not part of this note. */
-static void
-propose_note(struct replica *r, const struct stream_config *config, uint64_t meta_index, bool annex)
+propose_note(struct replica *r, struct note n)
 {
 	struct js_stream *s = r->stream;
 	struct buf item = BUF_UNBOUNDED;
 	struct json_out j;
 
-	begin_note(r, &j, &item);
-	json_ki64(&j, "time", stream_expiry_time(s->stored, s->js->wall));
-	if (config != NULL)
-		write_config(&j, config, meta_index);
-	if (annex)
-		write_annex(&j, s);
-	json_kbool_oe(&j, "mirrored", sources_have_mirrored(s));
-	end_note(r, &j, &item);
+	r->log.last_proposed = s->log->last_seq(s);
+	must(buf_add(&item, &(uint8_t){ OP_DELETE_RANGE }, 1));
+	json_begin(&j, &item, 0);
+	json_object_begin(&j);
+	json_ku64(&j, "First", 0);
+	json_ku64(&j, "Num", 0);
+	json_key(&j, "natsd");
+	json_object_begin(&j);
+	write_note(&j, s, r->log.last_proposed, n);
+	json_object_end(&j);
+	json_object_end(&j);
+	must(json_end(&j));
+	group_propose_bytes(&r->group, ITEM_NORMAL, buf_str(&item));
+	buf_free(&item);
 }
 
 static void
@@ -116,33 +106,18 @@ set_mirrored(struct replica *r)
 	replica_listen(r);
 }
 
-static void
-propose_mirrored(struct replica *r)
-{
-	struct buf item = BUF_UNBOUNDED;
-	struct json_out j;
-
-	begin_note(r, &j, &item);
-	json_kbool(&j, "mirrored", true);
-	end_note(r, &j, &item);
-}
-
 void
 note_forget_receipts(struct replica *r, struct str origin)
 {
-	struct buf item = BUF_UNBOUNDED;
-	struct json_out j;
-
-	begin_note(r, &j, &item);
-	json_kstr(&j, "forget", origin);
-	end_note(r, &j, &item);
+	propose_note(r, (struct note){ .forget = origin });
 }
 
 /* NULL: the stream has it, or this server is behind the meta log. */
 static struct stream_config *
-newer_config(const struct replica *r, uint64_t *meta_index)
+newer_config(const struct replica *r)
 {
-	const struct assignment *as = replica_assignment_since(r, r->log.configured, meta_index);
+	const struct asset *a = r->cluster->meta_index < r->log.configured ? NULL : asset_of(r);
+	const struct assignment *as = a == NULL ? NULL : a->applied;
 	struct stream_config *config;
 
 	if (as == NULL || as->unsupported != NULL || !assignment_is(as, r->created, r->name) ||
@@ -159,15 +134,15 @@ newer_config(const struct replica *r, uint64_t *meta_index)
 void
 note_config(struct replica *r, bool begins_term)
 {
-	uint64_t meta_index = 0;
-	struct stream_config *config = newer_config(r, &meta_index);
+	struct stream_config *config = newer_config(r);
+	unsigned with = WITH_TIME | (begins_term ? WITH_ANNEX : 0);
 
 	if (config != NULL) {
-		propose_note(r, config, meta_index > r->log.configured ? meta_index : r->log.configured, begins_term);
+		propose_note(r, (struct note){ with, config, .meta_index = MAX(asset_of(r)->index, r->log.configured) });
 		r->log.config_note = r->group.proposed;
 		replica_update_parking(r);
 	} else if (begins_term) {
-		propose_note(r, r->stream->config, r->log.configured, true);
+		propose_note(r, (struct note){ with, r->stream->config, .meta_index = r->log.configured });
 	}
 	stream_config_free(config);
 }
@@ -181,22 +156,22 @@ note_propose(struct js_stream *s, enum log_note note)
 
 	if (note == NOTE_MIRRORED) {
 		if (leads)
-			propose_mirrored(r);
+			propose_note(r, (struct note){ .with = WITH_MIRRORED });
 		else if (!replica_has_log(r))
 			set_mirrored(r);
 		return (RESULT_OK);
 	}
 	if (note == NOTE_POSITIONS) {
 		if (leads)
-			propose_note(r, NULL, 0, true);
+			propose_note(r, (struct note){ .with = WITH_TIME | WITH_ANNEX });
 		return (leads ? RESULT_OK : RESULT_NONE);
 	}
 	if (!note_orders_config(r))
 		return (RESULT_NONE);
 	if (r->duty == DUTY_LEAD && group_admit(&r->group, ADMIT_RESERVE) != RESULT_OK)
 		return (WAIT_PEER);
-	if (leads && !is_in_flight(r, r->log.expiry_note)) {
-		propose_note(r, NULL, 0, false);
+	if (leads && r->log.expiry_note <= r->group.confirmed) {
+		propose_note(r, (struct note){ .with = WITH_TIME });
 		r->log.expiry_note = r->group.proposed;
 	}
 	return (RESULT_OK);
@@ -274,21 +249,13 @@ apply_config(struct replica *r, struct str text)
 	return (true);
 }
 
-static void
-apply_forget(struct replica *r, struct json_value note)
-{
-	struct arena memory = ARENA_INIT;
-
-	receipts_forget(r, pick_str(note, "forget", &memory));
-	arena_free(&memory);
-}
-
 enum result
 note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 {
 	struct str config = pick_object(note, "config");
 	uint64_t time = pick_u64(note, "time");
 	struct js_stream *s = r->stream;
+	struct arena memory = ARENA_INIT;
 	enum result result;
 
 	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
@@ -311,7 +278,8 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 		r->log.noted_term = term;
 	if (pick_bool(note, "mirrored"))
 		set_mirrored(r);
-	apply_forget(r, note);
+	receipts_forget(r, pick_str(note, "forget", &memory));
+	arena_free(&memory);
 	return (RESULT_OK);
 }
 
@@ -325,12 +293,9 @@ note_summarize(struct replica *r, struct stream_summary *to, struct buf *memory)
 
 	json_begin(&j, &text, 0);
 	json_object_begin(&j);
-	json_ku64(&j, "last_seq", to->last_seq);
+	write_note(&j, r->stream, to->last_seq, (struct note){ WITH_ANNEX, r->log.noted_term != 0 ? r->stream->config : NULL,
+	    .meta_index = r->log.configured });
 	json_ku64_oe(&j, "term", r->log.noted_term);
-	if (r->log.noted_term != 0)
-		write_config(&j, r->stream->config, r->log.configured);
-	write_annex(&j, r->stream);
-	json_kbool_oe(&j, "mirrored", sources_have_mirrored(r->stream));
 	STEPS_UNIT(receipts_write(&j, r));
 	json_object_end(&j);
 	must(json_end(&j) | source_position_encode(memory, &(struct source_position){ SNAPSHOT_SOURCE,

@@ -95,23 +95,11 @@ ask(struct raft *g, enum wire_channel replies, uint64_t term)
 }
 
 static enum raft_support
-own_support(const struct raft *g)
+voted(const struct raft *g, const struct raft_peer *p, uint64_t channel)
 {
-	return (g->doubt ? SUPPORT_DOUBTFUL : SUPPORT_FULL);
-}
-
-static enum raft_support
-pre_voted(const struct raft *g, const struct raft_peer *p, uint64_t unused)
-{
-	(void)unused;
-	return (p == g->self ? own_support(g) : p->pre_vote);
-}
-
-static enum raft_support
-voted(const struct raft *g, const struct raft_peer *p, uint64_t unused)
-{
-	(void)unused;
-	return (p == g->self ? own_support(g) : p->vote);
+	if (p == g->self)
+		return (g->doubt ? SUPPORT_DOUBTFUL : SUPPORT_FULL);
+	return (channel == CHANNEL_PRE_VOTE ? p->pre_vote : p->vote);
 }
 
 /* The size of a new open group is a guess, so empty servers may agree while others have its log. */
@@ -120,7 +108,7 @@ has_won_pre_vote(struct raft *g)
 {
 	int64_t now = g->host->now;
 
-	if (!members_agree(g, pre_voted, 0))
+	if (!members_agree(g, voted, CHANNEL_PRE_VOTE))
 		return (false);
 	if (!g->mode.open || g->log.last.index > 0)
 		return (true);
@@ -259,7 +247,7 @@ election_pre_vote(struct raft *g, uint64_t token, const struct raft_message *m)
 void
 election_count(struct raft *g)
 {
-	if (g->role == RAFT_CANDIDATE && !g->unsynced && members_agree(g, voted, 0))
+	if (g->role == RAFT_CANDIDATE && !g->unsynced && members_agree(g, voted, CHANNEL_VOTE))
 		leader_begin(g);
 }
 

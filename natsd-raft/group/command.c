@@ -118,14 +118,17 @@ open_group(struct groups *gs, const struct frame_group *f)
 		return;
 	}
 	if ((o.options & GROUP_UNPROVEN) != 0 && is_foreign(stored->raft)) {
-		report_foreign(gs, f->id);
+		(void)report_frame(gs, (struct frame_group){ .verb = GROUP_FOREIGN, .id = f->id });
 		return;
 	}
 	g = stored->user != NULL ? stored->user : group_new(gs, stored, o.account);
 	release_id(gs, g);
 	must(id_table_put(&gs->by_id, f->id, g));
 	g->id = f->id;
-	groups_note_opening(gs, f->id);
+	if (f->id >> GROUP_ID_LIFE_SHIFT > gs->js_life) {
+		gs->js_life = f->id >> GROUP_ID_LIFE_SHIFT;
+		gs->reopen_end = gs->host->now + JS_AWAY_MS;
+	}
 	g->observer = (o.options & GROUP_OBSERVER) != 0;
 	g->unconsumed = g->read_term = g->pieces.index = 0;
 	g->failed = false;
@@ -133,7 +136,7 @@ open_group(struct groups *gs, const struct frame_group *f)
 	doubt_if_shortened(gs, stored, f->index);
 	run(gs, g, &o);
 	g->delivered = f->index <= g->raft->log.last.index ? f->index : 0;
-	report_group(gs, g); /* before the log grows: natsd-js makes the same comparison */
+	report_group(gs, g, false); /* before the log grows: natsd-js makes the same comparison */
 }
 
 static void

@@ -16,7 +16,6 @@
 #define SPACE_MS 100
 #define SPACE_PART 64u /* of the free space may be written until it is measured again */
 #define VOLUME_MIN ((uint64_t)32 << 20) /* a fuller disk gets no smaller sizes */
-#define JS_AWAY_MS 5000
 #define DISK_HUNG_MS 5000
 #define SID_INBOX (UINT64_C(1) << 32) /* plus the account */
 #define SID_GROUP (UINT64_C(1) << 63) /* or'ed to the key */
@@ -112,7 +111,7 @@ on_write(void *ctx, struct raft *raft, uint16_t type, struct str record)
 static void
 on_changed(void *ctx, struct raft *raft)
 {
-	report_group(ctx, group_of(raft));
+	report_group(ctx, group_of(raft), false);
 }
 
 static void
@@ -159,15 +158,6 @@ groups_apply_mode(const struct groups *gs, struct group *g)
 
 	mode.observer = g->observer || g->failed || gs->standing_by;
 	raft_set_mode(g->raft, mode);
-}
-
-void
-groups_note_opening(struct groups *gs, uint64_t id)
-{
-	if (id >> GROUP_ID_LIFE_SHIFT <= gs->js_life)
-		return;
-	gs->js_life = id >> GROUP_ID_LIFE_SHIFT;
-	gs->reopen_end = gs->host->now + JS_AWAY_MS;
 }
 
 /* A stream or consumer that is offline in the new natsd-js must be led by another server. */

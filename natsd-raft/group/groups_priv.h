@@ -5,6 +5,8 @@
 #include "natsd-raft/group/groups.h"
 #include "natsd-raft/log/store.h"
 
+#define JS_AWAY_MS 5000
+
 struct group {
 	TAILQ_ENTRY(group) link, deferred_link;
 	struct raft *raft;
@@ -71,7 +73,6 @@ group_of(const struct raft *raft)
 
 /* groups.c */
 void groups_read_clock(struct groups *);
-void groups_note_opening(struct groups *, uint64_t id);
 void groups_listen(struct groups *, const struct group *, uint32_t account);
 void groups_forward(struct groups *, const struct group *, struct str proposal);
 void groups_unlisten(struct groups *, const struct group *);
@@ -82,8 +83,8 @@ void group_free(struct group *);
 
 /* report.c */
 void report_ready(struct groups *);
-void report_foreign(struct groups *, uint64_t id);
-void report_group(struct groups *, struct group *);
+int report_frame(struct groups *, struct frame_group);
+void report_group(struct groups *, struct group *, bool status_due);
 void report_forget(struct groups *, struct group *);
 int64_t report_turn(struct groups *); /* returns when it is next due */
 

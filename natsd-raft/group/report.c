@@ -12,8 +12,8 @@
 #define CONTACT_BYTES 16u
 #define MEASURE_BYTES 24u
 
-static int
-send_frame(struct groups *gs, struct frame_group f)
+int
+report_frame(struct groups *gs, struct frame_group f)
 {
 	f.life = hub_life(gs->hub);
 	return (hub_send_group(gs->hub, &f));
@@ -48,14 +48,8 @@ report_forget(struct groups *gs, struct group *g)
 void
 report_ready(struct groups *gs)
 {
-	gs->announced = send_frame(gs, (struct frame_group){ .verb = GROUP_READY }) == 0;
+	gs->announced = report_frame(gs, (struct frame_group){ .verb = GROUP_READY }) == 0;
 	gs->contacts_at = 0;
-}
-
-void
-report_foreign(struct groups *gs, uint64_t id)
-{
-	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_FOREIGN, .id = id });
 }
 
 static void
@@ -151,7 +145,7 @@ send_status(struct groups *gs, struct group *g, bool due)
 	g->reported.term = g->raft->term;
 	g->reported.urgent = urgent;
 	g->reported.all = all;
-	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_STATUS, .id = g->id,
+	(void)report_frame(gs, (struct frame_group){ .verb = GROUP_STATUS, .id = g->id,
 	    .term = g->raft->term, .index = (uint64_t)stored_of(g)->took_over_at, .data = { bytes, wr_len(&out) } });
 }
 
@@ -163,7 +157,7 @@ send_committed(struct groups *gs, struct group *g, struct wire_point at, struct 
 	struct frame_group f = { .verb = GROUP_COMMITTED, .id = g->id, .term = at.term,
 		.index = at.index, .data = items };
 
-	if (send_frame(gs, f) != 0) {
+	if (report_frame(gs, f) != 0) {
 		fail(gs, g, "an entry does not fit the ring to natsd-js; raise natsd.ring_bytes");
 		return;
 	}
@@ -188,7 +182,7 @@ send_piece(struct groups *gs, struct group *g, struct wire_point at, struct str 
 	}
 	if (sent >= head.n)
 		piece = (struct str){ body.p + (sent - head.n), MIN(most, body.n - (sent - head.n)) };
-	if (send_frame(gs, (struct frame_group){ .verb = GROUP_ITEMS_PIECE, .id = g->id, .index = sent, .data = piece }) != 0)
+	if (report_frame(gs, (struct frame_group){ .verb = GROUP_ITEMS_PIECE, .id = g->id, .index = sent, .data = piece }) != 0)
 		fail(gs, g, "a piece of an entry does not fit the ring to natsd-js");
 	g->pieces.sent += piece.n;
 }
@@ -260,8 +254,8 @@ note_election(struct groups *gs, struct group *g)
 }
 
 /* A new term is reported before its entries; a leader's resignation after those it committed. */
-static void
-report(struct groups *gs, struct group *g, bool status_due)
+void
+report_group(struct groups *gs, struct group *g, bool status_due)
 {
 	note_election(gs, g);
 	if (g->raft->diverged && !g->failed)
@@ -276,16 +270,10 @@ report(struct groups *gs, struct group *g, bool status_due)
 	if (gs->blocked) {
 		defer(gs, g);
 	} else if (g->read_term != 0) {
-		(void)send_frame(gs, (struct frame_group){ .verb = GROUP_READ_OK, .id = g->id,
+		(void)report_frame(gs, (struct frame_group){ .verb = GROUP_READ_OK, .id = g->id,
 		    .term = g->read_term, .index = g->read_token });
 		g->read_term = 0;
 	}
-}
-
-void
-report_group(struct groups *gs, struct group *g)
-{
-	report(gs, g, false);
 }
 
 static void
@@ -304,8 +292,8 @@ send_contacts(struct groups *gs)
 		wr_u64(&offsets, (uint64_t)r->offset.least);
 		wr_u64(&offsets, (uint64_t)r->offset.estimate);
 	}
-	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .data = { contacts, wr_len(&heard) } });
-	(void)send_frame(gs, (struct frame_group){ .verb = GROUP_MEASURES, .index = raft_budget(gs->host),
+	(void)report_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .data = { contacts, wr_len(&heard) } });
+	(void)report_frame(gs, (struct frame_group){ .verb = GROUP_MEASURES, .index = raft_budget(gs->host),
 	    .term = raft_store_has_other_key(gs->store) ? 0 : gs->key_id,
 	    .data = { measures, wr_len(&offsets) } });
 }
@@ -321,7 +309,7 @@ report_turn(struct groups *gs)
 		gs->statuses_at = now + STATUS_MS;
 		while ((g = TAILQ_FIRST(&gs->deferred)) != NULL && has_room(gs)) {
 			report_forget(gs, g);
-			report(gs, g, true);
+			report_group(gs, g, true);
 		}
 	}
 	if (now >= gs->contacts_at && has_room(gs)) {

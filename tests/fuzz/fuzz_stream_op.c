@@ -37,7 +37,7 @@ check_range(struct str item)
 
 	if (op_cut(&item) != OP_DELETE_RANGE || op_range_decode(item, &range) != 0)
 		return;
-	item = op_range_encode(range, encoded);
+	item = op_range_encode(range, false, encoded);
 	assert(op_cut(&item) == OP_DELETE_RANGE && op_range_decode(item, &again) == 0);
 	assert(again.first == range.first && again.count == range.count);
 }

@@ -178,7 +178,7 @@ START_TEST(a_gap_of_a_mirror_is_a_range)
 	body = item = next_item(&in);
 	ck_assert(op_cut(&body) == OP_DELETE_RANGE && op_range_decode(body, &range) == 0);
 	ck_assert(range.first == 6 && range.count == 2);
-	assert_same(op_range_encode(range, bytes), item);
+	assert_same(op_range_encode(range, false, bytes), item);
 }
 END_TEST
 
