@@ -7,9 +7,7 @@
 #include <sys/param.h>
 
 #include <inttypes.h>
-#include <stdio.h>
 
-#include "common/base/num.h"
 #include "common/json/pick.h"
 #include "natsd-js/replica/replica.h"
 
@@ -24,8 +22,7 @@ struct catchup_sender {
 	int64_t heard_at;
 	bool warned;
 	struct timer timer;
-	struct endpoint *acks;
-	char ack_prefix[CALL_INBOX_MAX];
+	struct call acks;
 	struct str inbox;
 };
 
@@ -36,7 +33,7 @@ sender_free(struct catchup_sender *x)
 	x->replica->cluster->catchup_bytes -= x->outstanding;
 	js_signal(x->replica->stream->js, WAIT_PEER); /* other senders share that window */
 	timer_stop(&js_memory_lane(x->replica->stream->js)->timers, &x->timer);
-	endpoints_close(&x->acks);
+	call_cancel(&x->acks);
 	free(x);
 }
 
@@ -55,14 +52,12 @@ send_message(struct catchup_sender *x, const struct store_message *stored)
 		.subject = stored->subject, .headers = stored->headers, .payload = stored->payload };
 	struct cluster *cl = x->replica->cluster;
 	size_t bytes = op_message_size(&m);
-	char reply[CALL_INBOX_MAX + 24];
 	struct wr out;
 
 	cl->text.len = 0;
 	out = must_append(&cl->text, bytes);
 	op_message_encode(&out, &m);
-	(void)snprintf(reply, sizeof(reply), "%s.%zu", x->ack_prefix, bytes);
-	call_publish(cl->js, x->inbox, str_of(reply), buf_str(&cl->text));
+	call_send(&x->acks, x->inbox, bytes, buf_str(&cl->text));
 	x->outstanding += bytes;
 	cl->catchup_bytes += bytes;
 }
@@ -172,14 +167,11 @@ static void
 take_ack(struct request *rq, void *sender)
 {
 	struct catchup_sender *x = sender;
-	size_t skip = strlen(x->ack_prefix) + 1;
-	struct str subject = rq->msg.subject;
-	uint64_t bytes;
+	uint64_t bytes = call_part(rq);
 
 	if (rq->msg.payload.n > 0) {
 		sender_free(x);
-	} else if (subject.n > skip && num_parse_u64((struct str){ subject.p + skip, subject.n - skip },
-	    0, x->outstanding, &bytes) == 0) {
+	} else if (bytes <= x->outstanding) {
 		x->outstanding -= bytes;
 		x->replica->cluster->catchup_bytes -= bytes;
 		x->heard_at = rq->js->now;
@@ -201,7 +193,6 @@ sender_of(const struct replica *r, uint64_t peer)
 void
 catchup_take_request(struct request *rq, void *replica)
 {
-	static const struct endpoint_ops acks = CALL_ENDPOINT(take_ack);
 	struct json_value body = pick_document(rq->msg.payload);
 	uint64_t peer = pick_peer(body, "peer"), last = pick_u64(body, "last_seq");
 	struct replica *r = replica;
@@ -219,7 +210,7 @@ catchup_take_request(struct request *rq, void *replica)
 		.last = last, .heard_at = rq->js->now, .timer.fire = on_timer,
 		.inbox = str_place(&text, rq->msg.reply) };
 	LIST_INSERT_HEAD(&r->log.senders, x, link);
-	call_listen(r->cluster->js, &x->acks, &acks, x, "%s.*", call_inbox("$JSC.ACK", x->ack_prefix).p);
+	call_begin(&x->acks, rq->js, take_ack, x);
 	wake(x, 0);
 }
 

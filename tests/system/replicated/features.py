@@ -464,7 +464,7 @@ def a_catch_up_sends_messages_and_ranges(c):
 	first, gap, last, end = (eventually(lambda: inbox.js.poll(inbox, 1), "a catch-up message") for _ in range(4))
 	for m, seq in (first, 1), (last, 4):
 		equal(struct.unpack_from("<BQ", m.payload), (4, seq))
-		true(m.reply.startswith("$JSC.ACK.") and m.reply.endswith(f".{len(m.payload)}"), m.reply)
+		true(m.reply.startswith("$JSC.R.") and m.reply.endswith(f".{len(m.payload)}"), m.reply)
 	equal((gap.payload, gap.reply, end.payload), (b'\x0f{"First":2,"Num":2}\n', None, b""))
 
 
