@@ -3,13 +3,8 @@
  */
 #include "config.h"
 
+#include "common/base/killpoint.h"
 #include "natsd-js/replica/replica.h"
-
-#ifdef NATSD_KILLPOINTS
-#define THOROUGH true
-#else
-#define THOROUGH false
-#endif
 
 #define HOLDS(condition) require(r, (condition), #condition)
 
@@ -70,7 +65,7 @@ replica_check(const struct replica *r)
 	HOLDS(r->departure == DEPARTURE_NONE ? r->left_commit == 0 : replica_has_log(r));
 	HOLDS(r->consumer != NULL || (r->start == START_CHOSEN && r->departure != DEPARTURE_HAS_LEDGER));
 	HOLDS(r->consumer != NULL || r->stream->repair_from == 0 || g->applied.index == 0);
-	if (!THOROUGH)
+	if (!KILLPOINT_BUILD)
 		return;
 	check_group(r, g);
 	if (r->consumer != NULL)

@@ -229,6 +229,19 @@ is_ahead_of_replay(const struct replica *r, uint64_t seq)
 	return (r->log.replaying && r->log.replay_next != 0 && seq >= r->log.replay_next);
 }
 
+/* Any other removal would have another result on a replica where it overtakes an unfinished one. */
+static enum result
+may_remove_now(const struct js_stream *s, const struct proposal *p, const struct requester *asked)
+{
+	bool overtakes = p->kind == PROPOSE_PURGE && p->purge.what.keep == 0 && filter_is_any(p->purge.what.filter);
+
+	if (overtakes ? !tasks_admit_removal(s) : js_stream_is_busy(s))
+		return (WAIT_STREAM);
+	if (!lane_admits_removal(s->lane))
+		return (WAIT_ROOM);
+	return (consumers_are_delivering(s) && asked->client.n > 0 ? RESULT_AGAIN : RESULT_OK);
+}
+
 static enum result
 apply_removal(struct replica *r, unsigned op, struct json_value body, struct arena *memory)
 {
@@ -236,14 +249,20 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	struct removed done = { .p = { .kind = op == OP_PURGE ? PROPOSE_PURGE : PROPOSE_REMOVE,
 		.time = s->js->wall, .stream = s, .committed = true } };
 	struct requester asked = { .client = pick_object(body, "client") };
+	bool removes = op != OP_PURGE || read_purge(r, body, &done.p.purge.what, memory);
+	enum result result;
 
+	if (body.kind != JSON_OBJECT)
+		return (replica_reject(r, op));
+	if ((result = may_remove_now(s, &done.p, &asked)) != RESULT_OK)
+		return (result);
 	if (op == OP_DELETE_MESSAGE) {
 		done.p.removal.seq = pick_u64(body, "seq");
 		done.p.removal.erase = !pick_bool(body, "no_erase");
 	}
 	if (op == OP_DELETE_MESSAGE && is_ahead_of_replay(r, done.p.removal.seq))
 		done.result = api_failf(&done.why, API_SEQUENCE_NOT_FOUND, "%" PRIu64, done.p.removal.seq);
-	else if (op == OP_DELETE_MESSAGE || read_purge(r, body, &done.p.purge.what, memory))
+	else if (removes)
 		done.result = propose(&done.p, &done.why);
 	if (is_unfinished(done.p.result))
 		return (done.p.result);
@@ -257,38 +276,6 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 			repeats_record_served(s->js, asked.subject, asked.reply);
 	}
 	return (r->failure == NULL ? RESULT_OK : RESULT_ERROR);
-}
-
-/* Any other removal would have another result on a replica where it overtakes an unfinished one. */
-static enum result
-may_remove_now(const struct js_stream *s, unsigned op, struct json_value body)
-{
-	struct json_value request = pick(body, "request");
-	struct arena memory = ARENA_INIT;
-	struct str filter = pick_str(request, "filter", &memory);
-	bool overtakes = op == OP_PURGE && pick_u64(request, "keep") == 0 && (filter.n == 0 || str_eq(filter, STR(">")));
-
-	arena_free(&memory);
-	if (overtakes ? !tasks_admit_removal(s) : js_stream_is_busy(s))
-		return (WAIT_STREAM);
-	if (!lane_admits_removal(s->lane))
-		return (WAIT_ROOM);
-	return (consumers_are_delivering(s) && pick_object(body, "client").n > 0 ? RESULT_AGAIN : RESULT_OK);
-}
-
-static enum result
-take_removal(struct replica *r, unsigned op, struct str body)
-{
-	struct json_value object = pick_document(body);
-	struct arena memory = ARENA_INIT;
-	enum result result;
-
-	if (object.kind != JSON_OBJECT)
-		return (replica_reject(r, op));
-	if ((result = may_remove_now(r->stream, op, object)) == RESULT_OK)
-		result = apply_removal(r, op, object, &memory);
-	arena_free(&memory);
-	return (result);
 }
 
 static enum result
@@ -310,6 +297,7 @@ take_range(struct replica *r, struct str body)
 static enum result
 take_item(struct replica *r, const struct log_item *item, unsigned op, struct str body)
 {
+	struct arena memory = ARENA_INIT;
 	struct json_value note;
 	enum result result;
 
@@ -321,9 +309,11 @@ take_item(struct replica *r, const struct log_item *item, unsigned op, struct st
 		return (note_apply(r, note, item->term, item->own));
 	if ((result = note_precedes(r, item)) != RESULT_OK)
 		return (result);
-	if (op == OP_PURGE || op == OP_DELETE_MESSAGE)
-		return (take_removal(r, op, body));
-	return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
+	if (op != OP_PURGE && op != OP_DELETE_MESSAGE)
+		return (op == OP_DELETE_RANGE ? take_range(r, body) : take_message(r, item, op));
+	result = apply_removal(r, op, pick_document(body), &memory);
+	arena_free(&memory);
+	return (result);
 }
 
 static enum result

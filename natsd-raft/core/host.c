@@ -1,6 +1,7 @@
 /* The inputs and outputs of the core: time, randomness, messages and the disk. */
 #include "config.h"
 
+#include "common/base/killpoint.h"
 #include "common/crypto/name_hash.h"
 #include "natsd-raft/core/raft_priv.h"
 
@@ -118,9 +119,8 @@ raft_flush(struct raft_host *h)
 			state_write_commit(g);
 		TAILQ_REMOVE(&h->touched, g, touched_link);
 		g->touched = false;
-#ifdef NATSD_KILLPOINTS
-		raft_check(g);
-#endif
+		if (KILLPOINT_BUILD)
+			raft_check(g);
 		h->env->changed(h->ctx, g);
 	}
 	if (h->scratch.size > SCRATCH_KEEP)

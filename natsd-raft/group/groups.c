@@ -20,23 +20,13 @@
 #define SID_INBOX (UINT64_C(1) << 32) /* plus the account */
 #define SID_GROUP (UINT64_C(1) << 63) /* or'ed to the key */
 
-static int64_t
-now_ms(void)
-{
-	return (mono_now().ns / NS_PER_MS);
-}
-
 void
 groups_read_clock(struct groups *gs)
 {
-	int64_t now;
+	int64_t now = mono_now().ns;
 
-	if (gs->clock_read)
-		return;
-	now = mono_now().ns;
 	raft_clock(gs->host, now / NS_PER_MS);
 	gs->host->clock = gs->clock_base + now;
-	gs->clock_read = true;
 }
 
 /* ---- subscriptions ---- */
@@ -241,7 +231,6 @@ groups_turn(struct groups *gs)
 	report_due = report_turn(gs);
 	(void)hub_flush(gs->hub); /* the followers' way to their disks is longer than ours */
 	raft_store_submit(gs->store);
-	gs->clock_read = false;
 	if (gs->blocked && hub_sibling(gs->hub) != NULL && !hub_is_held(hub_sibling(gs->hub)))
 		return (0);
 	return ((int)MAX(1, MIN(core_due, report_due) - gs->host->now));
@@ -312,12 +301,12 @@ groups_open(struct hub *hub, struct err *e)
 	gs->clock_base = server_clock_base(hub_options(hub)->server_id);
 	TAILQ_INIT(&gs->all);
 	TAILQ_INIT(&gs->deferred);
-	gs->host = raft_host_new(&env, gs, str_of(gs->server_name), seed, now_ms());
+	gs->host = raft_host_new(&env, gs, str_of(gs->server_name), seed, mono_now().ns / NS_PER_MS);
 	if (open_store(gs, e) != 0) {
 		groups_free(gs);
 		return (NULL);
 	}
-	gs->js_seen = gs->disk_seen = now_ms();
+	gs->js_seen = gs->disk_seen = mono_now().ns / NS_PER_MS;
 	return (gs);
 }
 
@@ -336,7 +325,6 @@ groups_await_successors(struct groups *gs)
 			raft_resign(g->raft);
 		raft_host_leave(gs->host, false);
 		check_fitness(gs);
-		gs->clock_read = false;
 	}
 	TAILQ_FOREACH(g, &gs->all, link)
 		if (raft_may_elect_another(g->raft))

@@ -58,7 +58,6 @@ struct groups {
 	int64_t space_at;	/* when the free space was last measured */
 	uint64_t js_life;   /* of the newest natsd-js that has opened a group */
 	int64_t reopen_end; /* by then it has opened those that it serves; 0: that is over */
-	bool clock_read; /* in this turn */
 	bool announced;	 /* READY was sent */
 	bool blocked;	 /* the ring to natsd-js was full */
 	bool standing_by; /* no group may lead */

@@ -151,52 +151,30 @@ send_status(struct groups *gs, struct group *g, bool due)
 
 /* ---- COMMITTED ---- */
 
+/* The next frame of an entry or a snapshot, whose bytes are `head` and `body`. */
 static void
-send_committed(struct groups *gs, struct group *g, struct wire_point at, struct str items, size_t bytes)
+send_committed(struct groups *gs, struct group *g, struct wire_point at, struct str head, struct str body)
 {
-	struct frame_group f = { .verb = GROUP_COMMITTED, .id = g->id, .term = at.term,
-		.index = at.index, .data = items };
-
-	if (report_frame(gs, f) != 0) {
-		fail(gs, g, "an entry does not fit the ring to natsd-js; raise natsd.ring_bytes");
-		return;
-	}
-	g->delivered = at.index;
-	g->unconsumed += bytes;
-}
-
-/* The next piece of `head` and `body`, or the frame that ends them. */
-static void
-send_piece(struct groups *gs, struct group *g, struct wire_point at, struct str head, struct str body)
-{
+	struct frame_group f = { .verb = GROUP_COMMITTED, .id = g->id, .term = at.term, .index = at.index };
 	size_t most = group_piece_bytes(hub_options(gs->hub)->ring_bytes), sent;
-	struct str piece = head;
 
 	if (g->pieces.index != at.index || g->pieces.snapshot != (head.n > 0))
 		g->pieces.sent = 0;
 	g->pieces.index = at.index;
 	g->pieces.snapshot = head.n > 0;
-	if ((sent = g->pieces.sent) == head.n + body.n) {
-		send_committed(gs, g, at, STR_NONE, sent);
-		return;
+	if (head.n == 0 && body.n <= most)
+		f.data = body;
+	else if ((sent = g->pieces.sent) < head.n + body.n)
+		f = (struct frame_group){ .verb = GROUP_ITEMS_PIECE, .id = g->id, .index = sent,
+		    .data = sent < head.n ? head : (struct str){ body.p + (sent - head.n), MIN(most, body.n - (sent - head.n)) } };
+	if (report_frame(gs, f) != 0) {
+		fail(gs, g, "an entry does not fit the ring to natsd-js; raise natsd.ring_bytes");
+	} else if (f.verb == GROUP_ITEMS_PIECE) {
+		g->pieces.sent += f.data.n;
+	} else {
+		g->delivered = at.index;
+		g->unconsumed += head.n + body.n;
 	}
-	if (sent >= head.n)
-		piece = (struct str){ body.p + (sent - head.n), MIN(most, body.n - (sent - head.n)) };
-	if (report_frame(gs, (struct frame_group){ .verb = GROUP_ITEMS_PIECE, .id = g->id, .index = sent, .data = piece }) != 0)
-		fail(gs, g, "a piece of an entry does not fit the ring to natsd-js");
-	g->pieces.sent += piece.n;
-}
-
-static void
-send_entry(struct groups *gs, struct group *g, const struct raft_entry *e)
-{
-	struct wire_point at = { e->term, g->delivered + 1 };
-	struct str items = raft_entry_items(e);
-
-	if (items.n > group_piece_bytes(hub_options(gs->hub)->ring_bytes))
-		send_piece(gs, g, at, STR_NONE, items);
-	else
-		send_committed(gs, g, at, items, items.n);
 }
 
 static void
@@ -207,7 +185,7 @@ send_snapshot(struct groups *gs, struct group *g, const struct raft_snapshot *s)
 
 	wr_u32(&out, (uint32_t)s->data.n + 1);
 	wr_u8(&out, ITEM_SNAPSHOT);
-	send_piece(gs, g, s->at, (struct str){ head, sizeof(head) }, s->data);
+	send_committed(gs, g, s->at, (struct str){ head, sizeof(head) }, s->data);
 }
 
 static void
@@ -220,7 +198,7 @@ deliver(struct groups *gs, struct group *g)
 		const struct raft_entry *e = raft_entry(g->raft, g->delivered + 1);
 
 		if (e != NULL)
-			send_entry(gs, g, e);
+			send_committed(gs, g, (struct wire_point){ e->term, g->delivered + 1 }, STR_NONE, raft_entry_items(e));
 		else if (g->raft->snapshot->at.index <= last)
 			send_snapshot(gs, g, g->raft->snapshot);
 		else
