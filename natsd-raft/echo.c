@@ -1,30 +1,9 @@
 #include "config.h"
 
-#include <unistd.h>
-
 #include "common/hub/echo_answer.h"
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
 #include "natsd-raft/echo.h"
-
-static int
-echo_open(void *ctx, struct hub *h, int store, struct err *e)
-{
-	(void)ctx;
-	(void)h;
-	(void)e;
-	if (store != -1)
-		close(store);
-	return (0);
-}
-
-static int
-echo_recover(void *ctx, struct err *e)
-{
-	(void)ctx;
-	(void)e;
-	return (0);
-}
 
 static void
 echo_catalogue(void *ctx, struct hub *h)
@@ -69,8 +48,6 @@ echo_status(void *ctx, struct json_out *j)
 
 const struct hub_role echo_role = {
 	.role = ROLE_RAFT,
-	.open = echo_open,
-	.recover = echo_recover,
 	.catalogue = echo_catalogue,
 	.message = echo_message,
 	.status = echo_status,

@@ -23,15 +23,6 @@ struct service {
 };
 
 static int
-service_open(void *ctx, struct hub *h, int store, struct err *e)
-{
-	struct service *s = ctx;
-
-	s->hub = h;
-	return (echo_role.open(&s->echo, h, store, e));
-}
-
-static int
 service_recover(void *ctx, struct err *e)
 {
 	struct service *s = ctx;
@@ -139,7 +130,6 @@ service_stop(void *ctx, struct hub *h)
 static const struct hub_role service_role = {
 	.role = ROLE_RAFT,
 	.disk_bound = true,
-	.open = service_open,
 	.recover = service_recover,
 	.catalogue = service_catalogue,
 	.message = service_message,
@@ -165,10 +155,10 @@ int
 main(void)
 {
 	struct service service = { 0 };
-	struct hub *hub = hub_new(&service_role, &service);
 
+	service.hub = hub_new(&service_role, &service);
 	crypto_begin();
 	keep_freed_pages();
-	hub_confine(hub);
-	return (hub_run(hub));
+	hub_confine(service.hub);
+	return (hub_run(service.hub));
 }

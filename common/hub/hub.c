@@ -139,12 +139,12 @@ hub_confine(struct hub *h)
 	if (disk_is_directory(h->store))
 		dirs[rq.ndirs++] = h->store;
 	make_events(h);
-	if (h->role->open(h->ctx, h, h->store, &e) != 0)
+	if (h->role->open != NULL && h->role->open(h->ctx, h, h->store, &e) != 0)
 		fatal("%s", e.text);
 	/* Under an instrument of a test build the filter would stop the instrument. */
 	if (!killpoint_no_sandbox() && sandbox_enter(&rq, &e) != 0)
 		fatal("%s", e.text);
-	if (h->role->recover(h->ctx, &e) == 0)
+	if (h->role->recover == NULL || h->role->recover(h->ctx, &e) == 0)
 		return;
 	log_bytes(LOG_LVL_FATAL, e.text, strlen(e.text));
 	exit(disk_is_at_fault(&e) ? CTL_EXIT_DISK : 1);

@@ -49,9 +49,9 @@ struct hub_role {
 	bool disk_bound;
 
 	/* open - everything was handed over; the last thing before the sandbox.  store is the
-	 * descriptor of the volatile store or -1, the role's from here.  0; -1: the reason. */
+	 * descriptor of the volatile store or -1, the role's from here.  0; -1: the reason.  May be NULL. */
 	int (*open)(void *ctx, struct hub *, int store, struct err *);
-	/* recover - inside the sandbox, before anything is read from a ring. */
+	/* recover - inside the sandbox, before anything is read from a ring.  May be NULL. */
 	int (*recover)(void *ctx, struct err *);
 	/* catalogue - say all interest with hub_subscribe(). */
 	void (*catalogue)(void *ctx, struct hub *);

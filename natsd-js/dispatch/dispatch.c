@@ -60,7 +60,7 @@ request_route(struct request *rq)
 	rq->endpoint = e;
 	rq->gate = rq->stream == NULL ? NULL :
 	    e->owner.consumer != NULL ? e->owner.consumer->gate : rq->stream->gate;
-	rq->kind = 0;
+	rq->kind = e == NULL ? 0 : e->owner.ops->kind;
 	if (e == NULL)
 		await_consumer(rq);
 	else if (e->owner.ops->route != NULL)

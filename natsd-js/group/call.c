@@ -10,12 +10,6 @@
 /* ---- messages ---- */
 
 void
-call_route(struct request *rq)
-{
-	rq->kind = REQUEST_CLUSTER;
-}
-
-void
 call_listen(struct jetstream *js, struct endpoint **list, const struct endpoint_ops *ops, void *arg,
     const char *fmt, ...)
 {
@@ -96,7 +90,7 @@ route_reply(struct request *rq)
 	const struct call *call = call_of(rq);
 
 	if (call == NULL || call->stream == NULL) {
-		call_route(rq);
+		rq->kind = REQUEST_CLUSTER;
 		return;
 	}
 	rq->stream = call->stream;

@@ -54,8 +54,7 @@ void call_send_through(const struct call *, struct gate *, struct lane *, struct
 void call_publish(struct jetstream *, struct str subject, struct str reply, struct str payload);
 
 /* call_listen - for the messages of other servers; the ops are a CALL_ENDPOINT. */
-void call_route(struct request *);
-#define CALL_ENDPOINT(function) { .route = call_route, .take = (function) }
+#define CALL_ENDPOINT(function) { .kind = REQUEST_CLUSTER, .take = (function) }
 void call_listen(struct jetstream *, struct endpoint **, const struct endpoint_ops *, void *arg, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
 

@@ -158,16 +158,10 @@ take(struct request *rq, void *replica)
 	}
 }
 
-static void
-route(struct request *rq)
-{
-	rq->kind = REQUEST_INGEST;
-}
-
 void
 letters_listen(struct replica *r)
 {
-	static const struct endpoint_ops rounds = { .route = route, .take = take };
+	static const struct endpoint_ops rounds = { .kind = REQUEST_INGEST, .take = take };
 	struct js_stream *s = r->stream;
 	char subject[CALL_SUBJECT_MAX];
 

@@ -99,16 +99,10 @@ take(struct request *rq, void *replica)
 		send_ids(rq, body);
 }
 
-static void
-route(struct request *rq)
-{
-	rq->kind = REQUEST_READS;
-}
-
 void
 reconcile_listen(struct replica *r)
 {
-	static const struct endpoint_ops requests = { .route = route, .take = take };
+	static const struct endpoint_ops requests = { .kind = REQUEST_READS, .take = take };
 	struct js_stream *s = r->stream;
 	char subject[CALL_SUBJECT_MAX];
 

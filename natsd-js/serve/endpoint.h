@@ -10,6 +10,7 @@
 #define JETSTREAM_SID (UINT64_C(1) << 63) /* every subscription id of JetStream has this bit */
 
 struct endpoint_ops {
+	unsigned kind; /* of its requests */
 	/* route - sets the request's stream and kind where the subscription does not decide them.
 	 * Changes nothing else: a parked request is routed again.  May be NULL. */
 	void (*route)(struct request *);
