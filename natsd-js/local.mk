@@ -132,7 +132,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/consumer_start.c \
 	natsd-js/replica/ledger.c natsd-js/replica/ledger.h \
 	natsd-js/replica/letter_receive.c \
-	natsd-js/replica/letter_round.c natsd-js/replica/letter_round.h \
+	natsd-js/replica/letter_round.c \
 	natsd-js/replica/letter_send.c natsd-js/replica/letters.h \
 	natsd-js/replica/migrate.c \
 	natsd-js/replica/receipts.c \

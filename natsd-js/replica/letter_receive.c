@@ -8,7 +8,7 @@
 
 #include "common/base/killpoint.h"
 #include "common/base/num.h"
-#include "natsd-js/replica/letter_round.h"
+#include "natsd-js/replica/letters.h"
 #include "natsd-js/stream/publish.h"
 
 #define LIST_BYTES (ROUND_LETTERS * sizeof(uint64_t))

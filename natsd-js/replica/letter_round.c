@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "common/subject/subject.h"
-#include "natsd-js/replica/letter_round.h"
+#include "natsd-js/replica/letters.h"
 
 bool
 round_read(struct str body, struct round *round)

@@ -10,7 +10,7 @@
 #include "common/base/killpoint.h"
 #include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/catalog/support.h"
-#include "natsd-js/replica/letter_round.h"
+#include "natsd-js/replica/letters.h"
 
 #define ROUND_BYTES ((size_t)256 << 10) /* after which no further letter joins it */
 #define PATIENCE_FIRST_NS (250 * NS_PER_MS)

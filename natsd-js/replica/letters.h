@@ -29,7 +29,7 @@
  *
  *	letter_send.c		the consumer's leader
  *	letter_receive.c	the target's leader
- *	letter_round.h		reads requests and replies
+ *	letter_round.c		reads requests and replies
  *	receipts.c		the receipts, on each member of the target
  */
 #ifndef NATSD_JS_REPLICA_LETTERS_H
@@ -41,6 +41,26 @@
 #define ROUND_LETTERS 128u
 #define ORIGIN_MAX (2 * JS_NAME_MAX + 2 + 21)
 #define ORIGINS_MAX 1024u /* in an exchange with one target; further ones wait */
+
+/* ---- letter_round.c: pure; all texts are borrowed from the input ---- */
+
+struct round {
+	uint64_t ticket, meta_index;
+	bool more;
+	struct str origin, subject;
+	struct rd letters; /* those that round_next has not read */
+};
+
+struct round_reply {
+	uint64_t ticket;
+	struct str stored, refused; /* lists of sequences */
+	struct str why;
+};
+
+/* round_read, round_reply_read - false: it is malformed.  round_next - false: there is no further letter. */
+bool round_read(struct str body, struct round *);
+bool round_next(struct round *, uint64_t *seq, struct store_message *);
+bool round_reply_read(struct str body, struct round_reply *);
 
 /* ---- letter_send.c ---- */
 

@@ -14,11 +14,10 @@
 #define CHECK_NS     (200 * NS_PER_MS)
 #define REPEAT_NS    CHECK_NS	     /* of an unchanged report */
 #define ROLL_CALL_NS NS_PER_S
-#define IMPATIENT_NS (10 * NS_PER_S) /* after which a learner is added although it lags */
 
 struct migration {
 	const char *type, *description; /* of what it waits for */
-	int64_t began_at, reported_at, asked_at, called_at;
+	int64_t reported_at, asked_at, called_at;
 	struct roll_call *roll_call;
 	uint64_t report;	/* hash of the last one */
 	uint64_t goal_seq;	/* a member with this sequence holds the stream */
@@ -215,16 +214,15 @@ add_member(const struct step *x)
 {
 	struct peers wanted = peers_common(&x->assigned->peers, &x->desired->peers), able;
 	bool keeps_majority = x->ready.n >= majority_of(x->members.n + 1) + x->members.n % 2;
-	bool impatient = keeps_majority && x->r->stream->js->now - x->m->began_at > IMPATIENT_NS;
 
 	if ((wanted = peers_without(&wanted, &x->members)).n == 0)
 		return (false);
 	able = peers_common(&wanted, &x->complete);
 	PEERS_FOREACH(id, &wanted)
-		if ((group_peer(&x->r->group, id)->state & (impatient ? PEER_LIVE : PEER_CURRENT)) != 0 &&
+		if ((group_peer(&x->r->group, id)->state & PEER_CURRENT) != 0 &&
 		    (keeps_majority || node_of(x->r->cluster, id)->cannot_learn))
 			peers_add(&able, id);
-	if (able.n == 0 && peers_common(&wanted, &x->live).n > 0)
+	if (able.n == 0 && !keeps_majority && peers_common(&wanted, &x->live).n > 0)
 		return (wait_for(x, "catchup", "waiting for catchup to add peer"));
 	if (able.n == 0 && !keeps_majority)
 		return (wait_for(x, "quorum", "waiting for quorum to add peer"));
@@ -333,7 +331,6 @@ void
 migration_tend(struct replica *r)
 {
 	struct step x = { .r = r, .asset = asset_of(r), .members = group_peers(&r->group, PEER_MEMBER) };
-	int64_t now = r->stream->js->now;
 
 	if (x.asset == NULL || x.asset->applied == NULL || !asset_is_settled(x.asset))
 		return;
@@ -343,15 +340,13 @@ migration_tend(struct replica *r)
 		migration_free(r);
 		return;
 	}
-	replica_due(r, now + CHECK_NS);
+	replica_due(r, r->stream->js->now + CHECK_NS);
 	if (r->group.status.leader == 0)
 		evict(&x);
 	if (r->duty != DUTY_LEAD)
 		return;
-	if (r->migration == NULL) {
+	if (r->migration == NULL)
 		r->migration = must_alloc(sizeof(*r->migration));
-		r->migration->began_at = now;
-	}
 	x.m = r->migration;
 	drive(&x);
 }

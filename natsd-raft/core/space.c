@@ -41,23 +41,20 @@ left_by_others(const struct raft *g, uint64_t budget)
 }
 
 static uint64_t
-credit(const struct raft *g, uint64_t budget)
+credit(const struct raft *g, enum raft_resource of)
 {
-	return (MAX(left_by_others(g, budget), MAX(budget / MAX(g->host->groups.count, 1), SHARE_LEAST)));
-}
+	uint64_t budget = of == RESOURCE_DISK ? disk_budget(g->host) : g->host->memory_budget;
+	uint64_t share = MAX(budget / MAX(g->host->groups.count, 1), SHARE_LEAST);
 
-static uint64_t
-memory_credit(const struct raft *g)
-{
-	return (MAX(credit(g, g->host->memory_budget), 2 * left_by_others(g, g->host->memory_budget)));
+	return (MAX(share, (of == RESOURCE_DISK ? 1 : 2) * left_by_others(g, budget)));
 }
 
 static enum raft_resource
 exceeded_by(const struct raft *g, uint64_t bytes)
 {
-	if (!g->mode.in_memory && bytes > credit(g, disk_budget(g->host)))
+	if (!g->mode.in_memory && bytes > credit(g, RESOURCE_DISK))
 		return (RESOURCE_DISK);
-	return (bytes > MIN(memory_credit(g), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
+	return (bytes > MIN(credit(g, RESOURCE_MEMORY), RAFT_LOG_LIMIT) ? RESOURCE_MEMORY : RESOURCE_NONE);
 }
 
 enum raft_resource
@@ -78,7 +75,7 @@ is_short_of_memory(const struct raft *g)
 {
 	uint64_t budget = g->host->memory_budget, most = budget + left_by_others(g, budget) + budget / 2;
 
-	return (g->log.bytes > RAFT_LOG_LIMIT || (g->log.bytes > memory_credit(g) && g->host->log_bytes > most));
+	return (g->log.bytes > RAFT_LOG_LIMIT || (g->log.bytes > credit(g, RESOURCE_MEMORY) && g->host->log_bytes > most));
 }
 
 /* The free space does not show what is still to be written, and commits may leave half of a segment unused. */

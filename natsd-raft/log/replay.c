@@ -61,20 +61,15 @@ restore(struct stored_group *g, uint16_t type, struct str record)
 		raft_restore_vote(g->raft, record);
 }
 
-static int
+static void
 add_piece(struct replay *r, struct stored_group *g, uint16_t type, uint8_t flags, struct str piece)
 {
-	if (flags == (PIECE_FIRST | PIECE_LAST)) {
-		restore(g, type, piece);
-		return (0);
-	}
 	if ((flags & PIECE_FIRST) != 0)
 		r->record.len = 0;
-	if (buf_add_str(&r->record, piece) != 0)
-		return (-1);
+	if (flags != (PIECE_FIRST | PIECE_LAST))
+		must(buf_add_str(&r->record, piece));
 	if ((flags & PIECE_LAST) != 0)
-		restore(g, type, buf_str(&r->record));
-	return (0);
+		restore(g, type, flags == (PIECE_FIRST | PIECE_LAST) ? piece : buf_str(&r->record));
 }
 
 /* An earlier release has recorded only the latest takeover of all groups. */
@@ -123,8 +118,8 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 		end_image(r);
 	else if (record->type == RECORD_DELETE && g != r->image)
 		store_drop(g);
-	else if (add_piece(r, g, record->type, flags, rd_bytes(&in, rd_left(&in))) != 0)
-		return (err_set(e, "out of memory"));
+	else
+		add_piece(r, g, record->type, flags, rd_bytes(&in, rd_left(&in)));
 	return (0);
 }
 

@@ -42,8 +42,7 @@ spool_free(struct spool *s)
 uint64_t
 spool_synced(struct spool *s)
 {
-	s->synced = s->submitted[journal_done(s->writer) % JOURNAL_STAGES];
-	return (s->synced);
+	return (s->submitted[journal_done(s->writer) % JOURNAL_STAGES]);
 }
 
 /* One stage is never submitted, so that there is always one to fill. */

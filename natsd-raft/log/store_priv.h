@@ -16,7 +16,7 @@ struct spool {
 	struct journal *journal;
 	struct journal_writer *writer;
 	STAILQ_HEAD(, piece) waiting;
-	uint64_t written, staged, synced; /* positions: bytes since the start */
+	uint64_t written, staged; /* positions: bytes since the start */
 	uint64_t submitted[JOURNAL_STAGES]; /* the position behind each ticket */
 };
 

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "natsd-js/replica/letter_round.h"
+#include "natsd-js/replica/letters.h"
 #include "tests/fuzz/fuzz.h"
 
 static void
