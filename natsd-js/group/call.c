@@ -10,10 +10,8 @@
 /* ---- messages ---- */
 
 void
-call_listen(struct jetstream *js, struct endpoint **list, const struct endpoint_ops *ops, void *arg,
-    const char *fmt, ...)
+call_listen_as(struct endpoint_owner owner, struct endpoint **list, const char *fmt, ...)
 {
-	struct endpoint_owner owner = { .account = js->system, .ops = ops, .arg = arg };
 	char subject[CALL_SUBJECT_MAX];
 	va_list args;
 

@@ -55,8 +55,9 @@ void call_publish(struct jetstream *, struct str subject, struct str reply, stru
 
 /* call_listen - for the messages of other servers; the ops are a CALL_ENDPOINT. */
 #define CALL_ENDPOINT(function) { .kind = REQUEST_CLUSTER, .take = (function) }
-void call_listen(struct jetstream *, struct endpoint **, const struct endpoint_ops *, void *arg, const char *fmt, ...)
-    __attribute__((format(printf, 5, 6)));
+#define call_listen(js, list, what, with, ...) \
+	call_listen_as((struct endpoint_owner){ .account = (js)->system, .ops = (what), .arg = (with) }, list, __VA_ARGS__)
+void call_listen_as(struct endpoint_owner, struct endpoint **, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
 /* call_inbox - the prefix and a random token. */
 struct str call_inbox(const char *prefix, char out[CALL_INBOX_MAX]);

@@ -38,14 +38,6 @@ sender_free(struct catchup_sender *x)
 }
 
 static void
-wake(struct catchup_sender *x, int64_t ns)
-{
-	struct jetstream *js = x->replica->stream->js;
-
-	timer_advance(&js_memory_lane(js)->timers, &x->timer, js->now + ns);
-}
-
-static void
 send_message(struct catchup_sender *x, const struct store_message *stored)
 {
 	struct op_message m = { .number = stored->seq, .time = stored->time,
@@ -154,7 +146,7 @@ on_timer(struct timer *t)
 	if (state != RESULT_ERROR && x->next <= x->last) {
 		if (state == RESULT_OK)
 			state = has_window(x) || !lane_has_room(js_memory_lane(s->js), 0) ? RESULT_AGAIN : WAIT_PEER;
-		wake(x, x->heard_at + SILENCE_NS - s->js->now);
+		timer_advance(&js_memory_lane(s->js)->timers, t, x->heard_at + SILENCE_NS);
 		js_resume(s->js, t, state);
 		return;
 	}
@@ -211,7 +203,7 @@ catchup_take_request(struct request *rq, void *replica)
 		.inbox = str_place(&text, rq->msg.reply) };
 	LIST_INSERT_HEAD(&r->log.senders, x, link);
 	call_begin(&x->acks, rq->js, take_ack, x);
-	wake(x, 0);
+	timer_advance(&js_memory_lane(rq->js)->timers, &x->timer, rq->js->now);
 }
 
 void

@@ -121,9 +121,9 @@ record_proposal(const struct proposal *p)
 	}
 }
 
-/* Without a key, only the position. */
+/* With a key, also its bookmark. */
 static void
-record_bookmark(struct js_consumer *c, uint64_t key, uint64_t seq)
+record_position(struct js_consumer *c, uint64_t key, uint64_t seq)
 {
 	const uint64_t numbers[] = { c->progress.key_seed, key, seq };
 	size_t count = key != 0 ? 3 : c->progress.key_seed != 0;
@@ -137,12 +137,6 @@ record_bookmark(struct js_consumer *c, uint64_t key, uint64_t seq)
 	for (size_t i = 0; i < count; i++)
 		wr_u64(&out, numbers[i]);
 	ledger_write_trailer(&out, &c->progress, c->filters_hash);
-}
-
-static void
-record_position(struct js_consumer *c)
-{
-	record_bookmark(c, 0, 0);
 }
 
 static void
@@ -181,7 +175,7 @@ record(struct js_consumer *c, const struct consumer_event *e)
 		record_proposal(e->proposal);
 		break;
 	case EVENT_POSITION:
-		record_bookmark(c, e->key, e->at.seq);
+		record_position(c, e->key, e->at.seq);
 		break;
 	case EVENT_LOSS:
 		if (is_leading(c))
@@ -283,7 +277,7 @@ log_snapshot(struct replica *r)
 		log_acked(r->consumer, at, true);
 	}
 	if (f->moved)
-		record_position(r->consumer);
+		record_position(r->consumer, 0, 0);
 	founding_free(r);
 }
 
@@ -340,7 +334,7 @@ consumer_log_lead(struct replica *r)
 	if (needs_snapshot(r))
 		STEPS_UNIT(log_snapshot(r));
 	else if (!r->ledger.bounded || r->ledger.filters_hash != c->filters_hash)
-		record_position(c);
+		record_position(c, 0, 0);
 	lose_outdated(c);
 	STEPS_UNIT(end_inherited_pulls(c, &r->ledger));
 }

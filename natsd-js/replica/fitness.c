@@ -190,13 +190,6 @@ keep_report(struct asset *a, const struct fitness_report *report)
 	*place = *report;
 }
 
-/* A copy that only lags gets its further messages from the log. */
-static uint64_t
-end_of_copy(enum fitness state, struct json_value described)
-{
-	return (state == FITNESS_CATCHING_UP ? pick_u64(described, "last_seq") : UINT64_MAX);
-}
-
 void
 fitness_take_report(struct request *rq, void *cluster)
 {
@@ -211,8 +204,9 @@ fitness_take_report(struct request *rq, void *cluster)
 	report.last_seq = pick_u64(body, "last_seq");
 	report.lost_removals = pick_bool(body, "lost_removals");
 	report.unreconciled = pick_bool(body, "unreconciled");
-	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER)
-		report.losses = loss_match_report(r->stream->stored, report.losses, body, end_of_copy(report.state, body));
+	if (r != NULL && pick(body, "last_seq").kind == JSON_NUMBER) /* a copy that only lags gets further messages from the log */
+		report.losses = loss_match_report(r->stream->stored, report.losses, body,
+		    report.state == FITNESS_CATCHING_UP ? report.last_seq : UINT64_MAX);
 	arena_free(&memory);
 	if (a != NULL)
 		keep_report(a, &report);

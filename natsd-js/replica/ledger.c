@@ -370,21 +370,31 @@ room_in(struct buf *to)
 	return (wr_of(must_have(buf_room(to, PART_BYTES)), PART_BYTES));
 }
 
+/* What stands before the deliveries of the present stage; without one, the trailer. */
 static void
-encode_head(const struct ledger *l, struct buf *to)
+encode_start(const struct ledger *l, struct buf *to)
 {
 	const struct progress *p = &l->progress;
 	struct wr out = room_in(to);
 
-	wr_u8(&out, STATE_MAGIC);
-	wr_u8(&out, STATE_VERSION);
-	wr_uvarint(&out, p->floor.number);
-	wr_uvarint(&out, p->floor.seq);
-	wr_uvarint(&out, p->delivered.number);
-	wr_uvarint(&out, l->bounded ? p->next_seq - 1 : p->delivered.seq);
-	wr_uvarint(&out, p->open.open + p->open.bookmarks);
-	if (p->open.open + p->open.bookmarks > 0)
-		wr_varint(&out, l->writing.began.wall / NS_PER_S);
+	if (l->writing.stage == LEDGER_PENDING) {
+		wr_u8(&out, STATE_MAGIC);
+		wr_u8(&out, STATE_VERSION);
+		wr_uvarint(&out, p->floor.number);
+		wr_uvarint(&out, p->floor.seq);
+		wr_uvarint(&out, p->delivered.number);
+		wr_uvarint(&out, l->bounded ? p->next_seq - 1 : p->delivered.seq);
+		wr_uvarint(&out, p->open.open + p->open.bookmarks);
+		if (p->open.open + p->open.bookmarks > 0)
+			wr_varint(&out, l->writing.began.wall / NS_PER_S);
+	} else if (l->writing.stage == LEDGER_REPEATED) {
+		wr_uvarint(&out, p->open.repeated);
+	} else if (l->writing.stage == LEDGER_KEYS) {
+		wr_u64(&out, SAVED_KEYS_FOLLOW);
+		wr_u64(&out, p->key_seed);
+	} else if (l->bounded) {
+		ledger_write_trailer(&out, p, l->filters_hash);
+	}
 	to->len += wr_len(&out);
 }
 
@@ -433,37 +443,17 @@ encode_deliveries(struct ledger *l, struct buf *to)
 enum result
 ledger_encode(struct ledger *l, struct clocks clocks, struct buf *to)
 {
-	struct wr out;
+	const struct progress *p = &l->progress;
+	unsigned last = p->key_seed != 0 || p->open.bookmarks > 0 ? LEDGER_KEYS : LEDGER_REPEATED;
 
-	if (l->writing.stage == LEDGER_HEAD) {
-		l->writing.stage = LEDGER_PENDING;
-		l->writing.began = clocks;
-		encode_head(l, to);
-	}
-	if (l->writing.stage == LEDGER_PENDING) {
-		if (encode_deliveries(l, to) != RESULT_OK)
+	do {
+		if (l->writing.stage == LEDGER_IDLE)
+			l->writing.began = clocks;
+		else if ((l->writing.stage != LEDGER_REPEATED || p->open.repeated > 0) && encode_deliveries(l, to) != RESULT_OK)
 			return (RESULT_AGAIN);
-		l->writing.stage = LEDGER_REPEATED;
-		out = room_in(to);
-		wr_uvarint(&out, l->progress.open.repeated);
-		to->len += wr_len(&out);
-	}
-	if (l->writing.stage == LEDGER_REPEATED && l->progress.open.repeated > 0 && encode_deliveries(l, to) != RESULT_OK)
-		return (RESULT_AGAIN);
-	if (l->writing.stage == LEDGER_REPEATED && (l->progress.key_seed != 0 || l->progress.open.bookmarks > 0)) {
-		l->writing.stage = LEDGER_KEYS;
-		out = room_in(to);
-		wr_u64(&out, SAVED_KEYS_FOLLOW);
-		wr_u64(&out, l->progress.key_seed);
-		to->len += wr_len(&out);
-	}
-	if (l->writing.stage == LEDGER_KEYS && encode_deliveries(l, to) != RESULT_OK)
-		return (RESULT_AGAIN);
-	l->writing.stage = LEDGER_HEAD;
-	out = room_in(to);
-	if (l->bounded)
-		ledger_write_trailer(&out, &l->progress, l->filters_hash);
-	to->len += wr_len(&out);
+		l->writing.stage = l->writing.stage == last ? LEDGER_IDLE : l->writing.stage + 1;
+		encode_start(l, to);
+	} while (l->writing.stage != LEDGER_IDLE);
 	return (RESULT_OK);
 }
 

@@ -36,7 +36,7 @@ struct ledger { /* zeroed: no leader has chosen the first sequence yet */
 	uint64_t acked_from;	/* below it, ledger_apply_part has dropped all that were given up */
 	struct ledger_reading *reading; /* a snapshot that is being read; NULL: none */
 	struct {		/* a snapshot that is being written */
-		enum { LEDGER_HEAD, LEDGER_PENDING, LEDGER_REPEATED, LEDGER_KEYS } stage;
+		enum { LEDGER_IDLE, LEDGER_PENDING, LEDGER_REPEATED, LEDGER_KEYS } stage;
 		uint64_t from; /* the next delivery */
 		struct clocks began;
 	} writing;

@@ -4,8 +4,6 @@
  */
 #include "config.h"
 
-#include <stdio.h>
-
 #include "common/base/killpoint.h"
 #include "common/base/num.h"
 #include "natsd-js/replica/letters.h"
@@ -145,7 +143,7 @@ take(struct request *rq, void *replica)
 
 	if (r->duty != DUTY_LEAD || !r->stream->log->status(r->stream).leads || !round_read(rq->msg.payload, &round))
 		return;
-	if ((o = receipts_find(r, round.origin)) == NULL && r->receipts != NULL && r->receipts->origins.count >= ORIGINS_MAX)
+	if ((o = receipts_find(r, round.origin)) == NULL && r->receipts->origins.count >= ORIGINS_MAX)
 		return;
 	if (o != NULL && is_in_flight(r, o)) {
 		rq->result = WAIT_PEER;
@@ -158,17 +156,7 @@ take(struct request *rq, void *replica)
 	}
 }
 
-void
-letters_listen(struct replica *r)
-{
-	static const struct endpoint_ops rounds = { .kind = REQUEST_INGEST, .take = take };
-	struct js_stream *s = r->stream;
-	char subject[CALL_SUBJECT_MAX];
-
-	(void)snprintf(subject, sizeof(subject), LETTERS_SUBJECT, STREAM_ARG(s));
-	endpoint_open(&r->endpoints, &(struct endpoint_owner){ .account = s->js->system, .stream = s, .lane = s->lane,
-	    .id = s->id, .ops = &rounds, .arg = r }, str_of(subject));
-}
+const struct endpoint_ops letter_rounds = { .kind = REQUEST_INGEST, .take = take };
 
 /* ---- consumers that were deleted during an exchange ---- */
 

@@ -26,12 +26,6 @@ round_next(struct round *round, uint64_t *seq, struct store_message *m)
 	return (!round->letters.short_);
 }
 
-static bool
-is_list(struct str seqs)
-{
-	return (seqs.n % sizeof(uint64_t) == 0);
-}
-
 bool
 round_reply_read(struct str body, struct round_reply *reply)
 {
@@ -41,5 +35,5 @@ round_reply_read(struct str body, struct round_reply *reply)
 	reply->stored = rd_str16(&in);
 	reply->refused = rd_str16(&in);
 	reply->why = rd_str16(&in);
-	return (!in.short_ && is_list(reply->stored) && is_list(reply->refused));
+	return (!in.short_ && reply->stored.n % sizeof(uint64_t) == 0 && reply->refused.n % sizeof(uint64_t) == 0);
 }

@@ -99,9 +99,7 @@ letters_stop(struct replica *r)
 
 	if (l == NULL)
 		return;
-	call_cancel(&l->call);
-	fifo_free(&l->stored);
-	fifo_free(&l->refused);
+	letters_reset(r);
 	timer_stop(&r->stream->lane->timers, &l->timer);
 	free(l);
 	r->letters = NULL;

@@ -71,7 +71,7 @@ void letters_stop(struct replica *);
 
 /* ---- letter_receive.c ---- */
 
-void letters_listen(struct replica *);
+extern const struct endpoint_ops letter_rounds;
 void letters_sweep(struct timer *); /* of struct receipts: forgets consumers that are deleted */
 
 /* ---- receipts.c ---- */

@@ -17,7 +17,7 @@
 struct letter_origin *
 receipts_find(const struct replica *r, struct str origin)
 {
-	return (r->receipts == NULL ? NULL : name_list_find(&r->receipts->origins, origin));
+	return (name_list_find(&r->receipts->origins, origin));
 }
 
 struct letter_origin *
@@ -28,10 +28,6 @@ receipts_get(struct replica *r, struct str origin, uint64_t meta_index)
 
 	if (o != NULL)
 		return (o);
-	if (r->receipts == NULL) {
-		r->receipts = must_alloc(sizeof(*r->receipts));
-		*r->receipts = (struct receipts){ .replica = r, .sweep.fire = letters_sweep };
-	}
 	if (r->receipts->origins.count == 0)
 		timer_advance(&r->stream->lane->timers, &r->receipts->sweep, r->stream->js->now + NS_PER_S);
 	o = must_alloc(sizeof(*o) + origin.n);
@@ -56,12 +52,6 @@ receipts_release(struct replica *r, struct letter_origin *o)
 		origin_free(r->receipts, o);
 }
 
-static uint32_t
-origin_count(const struct replica *r)
-{
-	return (r->receipts == NULL ? 0 : r->receipts->origins.count);
-}
-
 static struct letter_origin *
 origin_at(const struct replica *r, uint32_t i)
 {
@@ -71,7 +61,7 @@ origin_at(const struct replica *r, uint32_t i)
 void
 receipts_void_tickets(struct replica *r)
 {
-	for (uint32_t i = origin_count(r); i-- > 0;) {
+	for (uint32_t i = r->receipts->origins.count; i-- > 0;) {
 		struct letter_origin *o = origin_at(r, i);
 
 		o->ticket = o->proposal = 0;
@@ -84,12 +74,11 @@ receipts_free(struct replica *r)
 {
 	if (r->receipts == NULL)
 		return;
-	while (origin_count(r) > 0)
+	while (r->receipts->origins.count > 0)
 		origin_free(r->receipts, name_list_last(&r->receipts->origins));
 	timer_stop(&r->stream->lane->timers, &r->receipts->sweep);
 	lane_clean(r->stream->lane, &r->receipts->dirty);
 	free(r->receipts);
-	r->receipts = NULL;
 }
 
 /* ---- in the store ---- */
@@ -118,7 +107,7 @@ flush(struct dirty *d)
 {
 	struct replica *r = OWNER_OF(d, struct receipts, dirty)->replica;
 
-	for (uint32_t i = origin_count(r); i-- > 0;) {
+	for (uint32_t i = r->receipts->origins.count; i-- > 0;) {
 		struct letter_origin *o = origin_at(r, i);
 
 		if (!o->changed)
@@ -216,7 +205,7 @@ receipts_forget(struct replica *r, struct str origin)
 bool
 receipts_exist(const struct replica *r)
 {
-	for (uint32_t i = 0; i < origin_count(r); i++)
+	for (uint32_t i = 0; i < r->receipts->origins.count; i++)
 		if (origin_at(r, i)->seqs.len > 0)
 			return (true);
 	return (false);
@@ -243,7 +232,7 @@ receipts_write(struct json_out *j, const struct replica *r)
 		return;
 	json_key(j, "letters");
 	json_array_begin(j);
-	for (uint32_t i = 0; i < origin_count(r); i++)
+	for (uint32_t i = 0; i < r->receipts->origins.count; i++)
 		if (origin_at(r, i)->seqs.len > 0)
 			write_origin(j, origin_at(r, i));
 	json_array_end(j);
@@ -268,7 +257,7 @@ receipts_read(struct replica *r, struct json_value note)
 {
 	struct json_value list = pick(note, "letters"), v;
 
-	for (uint32_t i = 0; i < origin_count(r); i++)
+	for (uint32_t i = 0; i < r->receipts->origins.count; i++)
 		receipts_forget(r, origin_at(r, i)->name);
 	for (size_t at = 0; pick_next(list, &at, &v);)
 		read_origin(r, v);

@@ -43,6 +43,6 @@ void reconcile_free(struct replica *);
 
 /* ---- reconcile_send.c: the leader ---- */
 
-void reconcile_listen(struct replica *);
+extern const struct endpoint_ops reconcile_requests;
 
 #endif

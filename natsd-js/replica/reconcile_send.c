@@ -3,8 +3,6 @@
  */
 #include "config.h"
 
-#include <stdio.h>
-
 #include "common/json/pick.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/stream/hold.h"
@@ -99,14 +97,4 @@ take(struct request *rq, void *replica)
 		send_ids(rq, body);
 }
 
-void
-reconcile_listen(struct replica *r)
-{
-	static const struct endpoint_ops requests = { .kind = REQUEST_READS, .take = take };
-	struct js_stream *s = r->stream;
-	char subject[CALL_SUBJECT_MAX];
-
-	(void)snprintf(subject, sizeof(subject), RECONCILE_SUBJECT, r->name);
-	endpoint_open(&r->endpoints, &(struct endpoint_owner){ .account = s->js->system, .stream = s, .id = s->id,
-	    .ops = &requests, .arg = r }, str_of(subject));
-}
+const struct endpoint_ops reconcile_requests = { .kind = REQUEST_READS, .take = take };

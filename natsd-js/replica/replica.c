@@ -32,6 +32,8 @@ replica_new(struct js_stream *s, struct js_consumer *c)
 		s->replica = r;
 		s->log = &replica_stream_log;
 		r->log.lacks_consumers = s->loading != NULL;
+		r->receipts = must_alloc(sizeof(*r->receipts));
+		*r->receipts = (struct receipts){ .replica = r, .sweep.fire = letters_sweep };
 	} else {
 		c->replica = r;
 		c->log = &replica_consumer_log;
@@ -143,14 +145,6 @@ replica_assignment(const struct replica *r)
 	const struct asset *a = asset_of(r);
 
 	return (a == NULL ? NULL : a->applied);
-}
-
-bool
-replica_is_settled(const struct replica *r)
-{
-	const struct asset *a = asset_of(r);
-
-	return (r->cluster->current && a != NULL && asset_is_settled(a));
 }
 
 void

@@ -159,7 +159,7 @@ struct replica {
 	struct saving *saving;	     /* it is being sent for a backup; NULL: it is not */
 	struct migration *migration; /* NULL: the members are as assigned */
 	struct letters *letters;     /* that a consumer sends; NULL: none */
-	struct receipts *receipts;   /* of those that a stream has got; NULL: it never had any */
+	struct receipts *receipts;   /* of those that a stream has got */
 	union {
 		struct stream_log log;
 		struct ledger ledger;
@@ -214,11 +214,7 @@ struct replica *asset_replica(const struct asset *); /* NULL: this server has no
 /* replica_assign - follows its assignment.  created: the asset is new. */
 enum result replica_assign(struct replica *, const struct assignment *, bool created);
 const struct assignment *replica_assignment(const struct replica *); /* NULL: none is applied */
-
-/* replica_is_settled - the meta log is current, and it has followed its assignment.
- * replica_unsettle - it follows that again soon. */
-bool replica_is_settled(const struct replica *);
-void replica_unsettle(struct replica *);
+void replica_unsettle(struct replica *); /* it follows its assignment again soon */
 
 /* replica_lead_from - requests that arrived before that time were for another leader, or for a namesake. */
 void replica_lead_from(struct replica *, int64_t at);

@@ -6,14 +6,7 @@
 #include "common/base/killpoint.h"
 #include "natsd-js/replica/replica.h"
 
-#define HOLDS(condition) require(r, (condition), #condition)
-
-static void
-require(const struct replica *r, bool holds, const char *condition)
-{
-	if (!holds)
-		bug("JetStream " REPLICA_FMT " violates %s", REPLICA_ARG(r), condition);
-}
+#define HOLDS(condition) ((condition) ? (void)0 : bug("JetStream " REPLICA_FMT " violates %s", REPLICA_ARG(r), #condition))
 
 static void
 check_group(const struct replica *r, const struct group *g)

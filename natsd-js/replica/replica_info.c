@@ -235,13 +235,16 @@ listen_for_gets(struct replica *r, struct str name)
 {
 	struct endpoint_owner owner = { .account = r->stream->account, .id = r->stream->id,
 		.ops = &r->stream->js->api->endpoint, .queue = DIRECT_QUEUE };
-	char subject[CALL_SUBJECT_MAX];
-	struct str all;
 
-	(void)snprintf(subject, sizeof(subject), "$JS.API.DIRECT.GET." STR_FMT ".>", STR_ARG(name));
-	all = str_of(subject);
-	endpoint_open(&r->endpoints, &owner, all);
-	endpoint_open(&r->endpoints, &owner, (struct str){ all.p, all.n - strlen(".>") });
+	call_listen_as(owner, &r->endpoints, "$JS.API.DIRECT.GET." STR_FMT ".>", STR_ARG(name));
+	call_listen_as(owner, &r->endpoints, "$JS.API.DIRECT.GET." STR_FMT, STR_ARG(name));
+}
+
+/* Its requests keep the order of the stream's. */
+static struct endpoint_owner
+in_order(struct replica *r, const struct endpoint_ops *ops, struct lane *lane)
+{
+	return ((struct endpoint_owner){ r->stream->js->system, r->stream, lane, r->stream->id, ops, .arg = r });
 }
 
 static void
@@ -263,9 +266,9 @@ listen_as_stream(struct replica *r)
 	if (replica_has_log(r) && r->duty == DUTY_LEAD && as != NULL)
 		call_listen(r->cluster->js, &r->endpoints, &catchups, r, "%s", as->sync.p);
 	if (r->duty != DUTY_FOLLOW && c->subjects.n > 0)
-		letters_listen(r);
+		call_listen_as(in_order(r, &letter_rounds, r->stream->lane), &r->endpoints, LETTERS_SUBJECT, STREAM_ARG(r->stream));
 	if (replica_has_log(r) && r->duty == DUTY_LEAD)
-		reconcile_listen(r);
+		call_listen_as(in_order(r, &reconcile_requests, NULL), &r->endpoints, RECONCILE_SUBJECT, r->name);
 	if (replica_has_log(r))
 		call_listen(r->cluster->js, &r->endpoints, &digests, r, "$JSC.DIGEST.%s", r->name);
 }

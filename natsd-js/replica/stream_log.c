@@ -317,6 +317,14 @@ is_behind_meta(const struct replica *r)
 	return (!census_knows_consumers(r) || r->log.counted_in != r->cluster->currency || r->log.counted_at < r->log.configured);
 }
 
+static bool
+has_followed_meta(const struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+
+	return (r->cluster->current && a != NULL && asset_is_settled(a));
+}
+
 static struct log_status
 status(const struct js_stream *s)
 {
@@ -331,7 +339,7 @@ status(const struct js_stream *s)
 	    .delays_expiry = g->leading && !has_room && support_plain_host(asset_of(r)) != 0,
 	    .lacks_credit = group_admit(g, ADMIT_MESSAGE) == RESULT_FULL,
 	    .owns_entry = group_owns_entry(g) && !fetches, .pauses = r->log.parking > 0,
-	    .expires_alone = !note_orders_config(r) && group_is_current(g) && !fetches && replica_is_settled(r),
+	    .expires_alone = !note_orders_config(r) && group_is_current(g) && !fetches && has_followed_meta(r),
 	    .lacks_consumers = r->log.lacks_consumers || (s->config->retention == RETENTION_INTEREST && is_behind_meta(r)) });
 }
 

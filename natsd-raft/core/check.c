@@ -3,14 +3,7 @@
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define HOLDS(condition) require(g, (condition), #condition)
-
-static void
-require(const struct raft *g, bool holds, const char *condition)
-{
-	if (!holds)
-		bug("Raft group %s violates %s", g->name, condition);
-}
+#define HOLDS(condition) ((condition) ? (void)0 : bug("Raft group %s violates %s", g->name, #condition))
 
 static void
 check_log(const struct raft *g)

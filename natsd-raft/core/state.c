@@ -125,27 +125,24 @@ raft_save(struct raft *g)
 
 /* ---- restoring ---- */
 
-static bool
-is_term_unsure(uint8_t flags)
-{
-	return ((flags & (STATE_DOUBT | STATE_TERM_SURE)) == STATE_DOUBT);
-}
-
+/* The record of a log with a gap gives only term and vote. */
 static int
-restore_state(struct raft *g, struct str record)
+restore_state(struct raft *g, struct str record, bool has_gap)
 {
 	struct rd in = rd_of(record.p, record.n);
 	uint64_t term = rd_u64(&in), vote = rd_u64(&in), commit = rd_u64(&in), least = rd_u64(&in);
 	uint8_t flags = rd_u8(&in);
 
-	if (in.short_ || term > WIRE_NUMBER_MAX || commit > g->log.last.index)
+	if (in.short_ || term > WIRE_NUMBER_MAX || (has_gap ? term < g->term : commit > g->log.last.index))
 		return (-1);
 	g->term = term;
 	g->vote = vote;
+	g->term_unsure = (flags & (STATE_DOUBT | STATE_TERM_SURE)) == STATE_DOUBT;
+	if (has_gap)
+		return (0);
 	g->saved_commit = g->commit = MAX(g->commit, commit);
 	g->floor = least;
 	g->doubt = (flags & STATE_DOUBT) != 0;
-	g->term_unsure = is_term_unsure(flags);
 	g->suspended = (flags & STATE_SUSPENDED) != 0;
 	g->incomplete = (flags & STATE_INCOMPLETE) != 0;
 	return (0);
@@ -188,23 +185,13 @@ raft_restore(struct raft *g, uint16_t type, struct str record)
 		return (-1);
 	if (type == RAFT_RECORD_ENTRY)
 		return (restore_entry(g, record));
-	return (type == RAFT_RECORD_STATE ? restore_state(g, record) : -1);
+	return (type == RAFT_RECORD_STATE ? restore_state(g, record, false) : -1);
 }
 
 void
 raft_restore_vote(struct raft *g, struct str record)
 {
-	struct rd in = rd_of(record.p, record.n);
-	uint64_t term = rd_u64(&in), vote = rd_u64(&in);
-	uint8_t flags;
-
-	(void)rd_bytes(&in, 2 * sizeof(uint64_t));
-	flags = rd_u8(&in);
-	if (!in.short_ && term >= g->term) {
-		g->term = term;
-		g->vote = vote;
-		g->term_unsure = is_term_unsure(flags);
-	}
+	(void)restore_state(g, record, true);
 }
 
 void

@@ -91,13 +91,6 @@ on_send(void *ctx, const struct raft_message *m)
 		(void)hub_publish(link, &pub); /* the protocol recovers from a loss */
 }
 
-static uint64_t
-on_write(void *ctx, struct raft *raft, uint16_t type, struct str record)
-{
-	(void)ctx;
-	return (raft_store_write(raft, type, record));
-}
-
 static void
 on_changed(void *ctx, struct raft *raft)
 {
@@ -113,7 +106,7 @@ on_read(void *ctx, struct raft *raft, uint64_t token, uint64_t index)
 	group_of(raft)->read_term = raft->term;
 }
 
-static const struct raft_env env = { on_send, on_write, on_changed, on_read };
+static const struct raft_env env = { on_send, raft_store_write, on_changed, on_read };
 
 /* ---- the hub's calls ---- */
 

@@ -15,13 +15,6 @@ struct piece {
 	uint8_t bytes[];
 };
 
-void
-spool_init(struct spool *s, struct journal *journal, struct journal_writer *writer)
-{
-	*s = (struct spool){ .journal = journal, .writer = writer };
-	STAILQ_INIT(&s->waiting);
-}
-
 static void
 drop_first(struct spool *s)
 {

@@ -75,10 +75,11 @@ write_mark(struct raft_store *s, uint16_t type, const uint64_t *words, size_t co
 }
 
 uint64_t
-raft_store_write(struct raft *raft, uint16_t type, struct str record)
+raft_store_write(void *ctx, struct raft *raft, uint16_t type, struct str record)
 {
 	struct stored_group *g = raft->owner;
 
+	(void)ctx;
 	if (g->in_memory && type != RAFT_RECORD_STATE && !g->store->suspending)
 		return (0);
 	return (write_record(g, type, record));
@@ -310,7 +311,8 @@ open_journal(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 
 	if (j == NULL)
 		return (-1);
-	spool_init(&s->spool, j, must_have(journal_writer_new(j, bell != NULL ? bell : &DOORBELL_NONE)));
+	s->spool.journal = j;
+	s->spool.writer = must_have(journal_writer_new(j, bell != NULL ? bell : &DOORBELL_NONE));
 	return (bell != NULL ? journal_start(j, e) : 0);
 }
 
@@ -323,6 +325,7 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 
 	*s = (struct raft_store){ .host = host, .options = *options };
 	TAILQ_INIT(&s->groups);
+	STAILQ_INIT(&s->spool.waiting);
 	if (open_journal(s, disk, &suspended, e) != 0) {
 		err_wrap(e, "raft log");
 		raft_store_free(s);

@@ -55,15 +55,15 @@ struct stored_group *raft_store_find(const struct raft_store *, struct str name)
 struct stored_group *raft_store_first(const struct raft_store *); /* NULL; the others by `link` */
 void raft_store_delete(struct stored_group *);
 
-uint64_t raft_store_write(struct raft *, uint16_t type, struct str record);
+uint64_t raft_store_write(void *ctx, struct raft *, uint16_t type, struct str record); /* of struct raft_env */
 
 /* raft_store_submit - starts a sync of what was written; also call it after the bell.
  * raft_store_synced - the position for raft_synced(). */
 void raft_store_submit(struct raft_store *);
 uint64_t raft_store_synced(struct raft_store *);
 
-/* raft_store_error - true, with the reason, while syncs fail; they are retried. */
 bool raft_store_has_other_key(const struct raft_store *); /* some file still has a previous one */
+/* raft_store_error - true, with the reason, while syncs fail; they are retried. */
 bool raft_store_error(struct raft_store *, struct err *);
 
 #endif

@@ -20,7 +20,6 @@ struct spool {
 	uint64_t submitted[JOURNAL_STAGES]; /* the position behind each ticket */
 };
 
-void spool_init(struct spool *, struct journal *, struct journal_writer *);
 void spool_free(struct spool *);
 uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str);
 void spool_submit(struct spool *);

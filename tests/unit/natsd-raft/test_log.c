@@ -31,13 +31,6 @@ on_send(void *ctx, const struct raft_message *m)
 	(void)m;
 }
 
-static uint64_t
-on_write(void *ctx, struct raft *g, uint16_t type, struct str record)
-{
-	(void)ctx;
-	return (raft_store_write(g, type, record));
-}
-
 static void
 on_changed(void *ctx, struct raft *g)
 {
@@ -48,7 +41,7 @@ on_changed(void *ctx, struct raft *g)
 static struct server
 open_on(struct disk *d)
 {
-	static const struct raft_env env = { on_send, on_write, on_changed, NULL };
+	static const struct raft_env env = { on_send, raft_store_write, on_changed, NULL };
 	struct raft_store_options options = { .keys = &keys, .server_run = server_run,
 		.segment_bytes = JOURNAL_SEGMENT_MIN, .generation_bytes = 32768 };
 	struct server s = { .host = raft_host_new(&env, NULL, STR("n1"), 1, 1) };
