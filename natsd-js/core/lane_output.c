@@ -225,6 +225,9 @@ send_entry(struct lane *l)
 		wanted = holds(l, (const void *)entry.body.p);
 		next = outbox_read(&l->outbox, next, &entry);
 	}
+	/* This process has told the front all its subscriptions, and would never end those of an earlier one. */
+	if ((entry.type == FRAME_SUB || entry.type == FRAME_UNSUB) && l->send_at < l->recovered_end)
+		wanted = false;
 	if (entry.type == ENTRY_FINISHED) {
 		if (l->send_at >= l->recovered_end)
 			hub_finish(l->hub, (const void *)entry.body.p);

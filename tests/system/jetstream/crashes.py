@@ -7,7 +7,9 @@ import random
 import signal
 import time
 
-from harness import LONG, Skip, becomes, equal, gone, kill_quietly, main, proc_stat, tree, wait_until
+from harness import LONG, Server, Skip, becomes, equal, gone, kill_quietly, main, proc_stat, test, tree, wait_until
+from harness.build import need_kill_points
+from harness.deaths import KILLED
 from harness.jetstream import MS, STORAGES, JetStream, code, dead_letters, from_now, has, in_batch, schedule, settings
 from harness.scenario import scenario
 from harness.web import page
@@ -256,6 +258,22 @@ def a_deleted_consumer_stays_deleted_after_a_crash(js):
 	js.api("CONSUMER.DELETE.S.C")
 	js.kill_js()
 	equal(code(js.ask("CONSUMER.INFO.S.C")), 10014)
+
+
+@test(server=False, natsd_only=True)
+def a_subscription_in_the_last_commit_ends_with_its_process():
+	need_kill_points()
+	for visit in range(8, 12):  # one of these sends the subscription of a restore
+		with Server(settings(), http=True, env={"NATSD_KILL": f"js: sent@{visit}"}) as server, JetStream(server) as js:
+			server.may_die("js", KILLED)
+			first = server.role("js")
+			js.api("INFO")
+			before = page(server, "subsz")["num_subscriptions"]
+			while not gone(first):
+				name = f"S{random.getrandbits(32)}"
+				js.post(js.api(f"STREAM.RESTORE.{name}", {"config": {"name": name}})["deliver_subject"], reply="ended")
+			js.api("INFO")
+			becomes(lambda server=server, before=before: page(server, "subsz")["num_subscriptions"] <= before, True)
 
 
 main()
