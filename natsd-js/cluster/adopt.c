@@ -110,7 +110,7 @@ adopt_if_assigned(struct js_stream *s)
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
 	s->js->cluster->control->has_strays = true;
-	s->js->cluster->control->has_orphans |= a == NULL && s->js->cluster->was_current;
+	s->js->cluster->control->has_orphans |= s->js->cluster->was_current; /* it, or one of its consumers */
 	if (a != NULL)
 		refetch_adopt(a);
 	if (s->replica == NULL && s->offline == NULL && (a == NULL || !host_adopt(a, s)))
@@ -118,10 +118,19 @@ adopt_if_assigned(struct js_stream *s)
 		    "until it is created with one replica on this server", STREAM_ARG(s));
 }
 
+/* The meta log may have deleted some of them while they were not loaded. */
+static enum result
+load_consumer_replicas(struct js_stream *s, struct stream_keys_cursor *cursor)
+{
+	if (s->replica != NULL)
+		s->js->cluster->control->has_orphans |= s->js->cluster->was_current;
+	return (replicas_load_consumers(s, cursor));
+}
+
 struct js_stream *
 host_load_stream(struct js_account *a, struct lane *lane, struct stream *stored)
 {
-	struct js_stream *s = js_stream_load(a, lane, stored, replicas_load_consumers);
+	struct js_stream *s = js_stream_load(a, lane, stored, load_consumer_replicas);
 
 	if (s != NULL && s->offline == NULL)
 		backups_end_interrupted(s);
@@ -238,8 +247,8 @@ host_register_strays(struct cluster *cl)
 /* ---- orphans ---- */
 
 /* Its stream shows that the meta log is the one that created it, so a compacted entry removed it. */
-static bool
-remove_consumer(const struct replica *r)
+bool
+host_remove_consumer(const struct replica *r)
 {
 	const struct replica *owner = r->stream->replica;
 	const struct assignment *stream = replica_assignment(owner);
@@ -262,7 +271,7 @@ retire_if_orphaned(struct replica *r)
 
 	if (!r->cluster->removed && a != NULL && asset_is_settled(a) && asset_is_here(a))
 		replica_confirm(r);
-	if (!r->cluster->removed && (a != NULL || remove_consumer(r)))
+	if (!r->cluster->removed && (a != NULL || host_remove_consumer(r)))
 		return;
 	if (!r->cluster->removed)
 		log_warn("Detected orphaned " REPLICA_FMT ": it has no assignment, and its data is kept",

@@ -17,6 +17,7 @@ void host_settle(struct timer *);
 void host_count_consumers(struct asset *); /* of a stream, for its retention */
 void host_account_changed(struct js_account *);
 void host_retire_orphans(struct cluster *);
+bool host_remove_consumer(const struct replica *); /* that has no asset; false: it may not have been deleted */
 void host_prune_groups(struct cluster *); /* deletes the logs that nothing here refers to, once all is settled */
 void host_retry(struct cluster *); /* the assets that this server could not host, if their time has come */
 void host_register_strays(struct cluster *);

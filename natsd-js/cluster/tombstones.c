@@ -85,6 +85,8 @@ ask_if_orphaned(struct replica *r)
 	struct cluster *cl = r->cluster;
 	struct json_out j;
 
+	if (r->consumer != NULL && asset_of(r) == NULL)
+		(void)host_remove_consumer(r);
 	if (!is_orphan(r))
 		return;
 	cl->control->has_orphans = true;

@@ -240,6 +240,22 @@ def a_restored_stream_that_is_not_loaded_fails_the_health_check(c):
 	reload(node, node.text)
 
 
+@case(natsd_only=True)
+def a_consumer_that_is_deleted_while_a_server_lacks_its_account_goes_from_that_server(c):
+	c.js.stream()
+	c.js.consumer()
+	c.js.consumer("D")
+	node = next(n for n in c.hosts() if n is not c.js.server)
+	becomes(lambda: node.copy_of("S.C") is not None, True, PATIENCE)
+	reload(node, node.text.replace("pass: A}], jetstream: on", "pass: A}]"))
+	becomes(node.copy_of, None, PATIENCE)
+	eventually(lambda: c.js.ask("CONSUMER.DELETE.S.C").get("success"), "the deletion")
+	applied = max(page(n, "raftz")["SYS"]["_meta_"]["committed"] for n in c.servers)
+	becomes(lambda: page(node, "raftz")["SYS"]["_meta_"]["applied"] >= applied, True, PATIENCE)
+	reload(node, node.text)
+	becomes(lambda: (node.copy_of("S.C"), node.copy_of("S.D") is not None), (None, True), PATIENCE)
+
+
 @case(natsd_only=True, long=True)
 def a_stream_without_a_leader_keeps_failing_the_health_check(c):
 	c.js.stream(num_replicas=2)
