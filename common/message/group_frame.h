@@ -46,7 +46,8 @@ enum group_verb {
 	/*
 	 * data: items of the types NORMAL and SNAPSHOT.  All are appended, in order and with nothing
 	 * between them, if this server leads in `term`; else none.  A leader that drops a proposal
-	 * for any reason steps down, so the items of a term have no gap.
+	 * for any reason steps down, so the items of a term have no gap.  index: 1 if no client reads
+	 * them from a follower, which may then hear of their commit up to 40 ms later.
 	 */
 	GROUP_PROPOSE,
 	/* index: bytes of `data` in COMMITTED that were consumed since the last CREDIT or OPEN.

@@ -111,6 +111,7 @@ struct group {
 	uint64_t proposed, confirmed; /* counts of own items */
 	struct fifo pending;	      /* those in between */
 	size_t unsent;		      /* bytes at its end */
+	size_t awaited;		      /* items among them that followers need at once; the owner may exempt its last */
 	size_t pieces_sent;	      /* bytes before those, of proposals that are on their way in pieces */
 	struct dirty dirty;
 	struct fifo held; /* output: proposed u64, reads_asked u64, PUB frame str32 */

@@ -76,9 +76,9 @@ group_send_unsent(struct group *g)
 			return;
 		group_command(g, GROUP_PROPOSE, 0, STR_NONE);
 	} else if (g->sending) {
-		group_command(g, GROUP_PROPOSE, 0, (struct str){ end - g->unsent, g->unsent });
+		group_command(g, GROUP_PROPOSE, g->awaited == 0, (struct str){ end - g->unsent, g->unsent });
 	}
-	g->unsent = g->pieces_sent = 0;
+	g->unsent = g->pieces_sent = g->awaited = 0;
 }
 
 static enum result
@@ -99,6 +99,7 @@ group_propose(struct group *g, enum group_item_type type, size_t bytes)
 	wr_u32(&out, (uint32_t)bytes + 1);
 	wr_u8(&out, (uint8_t)type);
 	g->proposed++;
+	g->awaited++;
 	g->unsent += GROUP_ITEM_HEAD + bytes;
 	g->dirty.flush = flush;
 	lane_dirty(js_memory_lane(g->js), &g->dirty, bytes);

@@ -158,8 +158,11 @@ static void
 propose_item(struct replica *r, const struct op_message *m)
 {
 	struct wr out = group_propose(&r->group, ITEM_NORMAL, op_message_size(m));
+	const struct asset *a = asset_of(r);
 
 	op_message_encode(&out, m);
+	if (a != NULL && a->applied_consumers == 0 && !r->stream->config->allow_direct && !r->stream->config->mirror_direct)
+		r->group.awaited--; /* no client reads from a follower */
 }
 
 /* Uses up the sequences below `end`, as a mirror does. */

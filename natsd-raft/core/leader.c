@@ -8,6 +8,9 @@
 
 #define BATCH_BYTES (256u << 10)
 #define BATCH_ITEMS 4096u
+#define WITHHELD_MS 20 /* for so long, and for so many bytes, followers need not hear of commits that nobody awaits */
+#define WITHHELD_BYTES (64u << 10)
+#define TELL_AT_TIMEOUT INT64_MAX
 
 void
 leader_begin(struct raft *g)
@@ -21,6 +24,7 @@ leader_begin(struct raft *g)
 	g->election.token = 0;
 	g->election.attempts = 0;
 	g->lead.first_round = g->lead.round = host_token(g->host);
+	g->lead.commit = (struct raft_telling){ .shown = g->commit };
 	if (g->doubt)
 		follower_end_doubt(g);
 	members_now(g, &members);
@@ -78,18 +82,18 @@ write_head(const struct raft *g, uint8_t *to, uint16_t count)
 	struct wr out = wr_of(to, WIRE_APPEND_HEAD);
 
 	wire_append_head(&out, &(struct wire_append){ .leader = g->host->id, .term = g->term,
-	    .commit = g->commit, .previous = g->log.last, .count = count });
+	    .commit = g->lead.commit.shown, .previous = g->log.last, .count = count });
 }
 
 static void
 broadcast(struct raft *g, struct str append, bool want_acks)
 {
-	uint64_t lag = MIN(g->commit - MIN(g->secured, g->commit), LAG_UNKNOWN);
+	uint64_t commit = g->lead.commit.shown, lag = MIN(commit - MIN(g->secured, commit), LAG_UNKNOWN);
 	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX];
 
 	host_send(g, host_subject(g, CHANNEL_APPEND, 0, subject),
 	    want_acks || lag > 0 ? host_subject(g, CHANNEL_ACK, lag << ROUND_BITS | g->lead.round, reply) : STR_NONE, append);
-	g->lead.told_commit = g->commit;
+	g->lead.commit.sent = commit;
 	g->lead.heartbeat_due = false;
 }
 
@@ -152,6 +156,7 @@ batch_add(struct raft *g, const struct wire_item *item)
 	e->control |= item->type >= ITEM_MEMBERS && item->type <= ITEM_TRANSFER;
 	g->lead.batch = e;
 	g->lead.batch_count++;
+	g->lead.commit.awaited = g->log.last.index + 1;
 }
 
 void
@@ -180,6 +185,18 @@ raft_propose(struct raft *g, const struct wire_item *item)
 		leader_seal(g);
 	batch_add(g, item);
 	return (g->log.last.index + 1);
+}
+
+uint64_t
+raft_propose_unawaited(struct raft *g, const struct wire_item *item)
+{
+	uint64_t awaited = g->lead.commit.awaited, index = raft_propose(g, item);
+
+	if ((g->lead.commit.bytes += item->data.n) < WITHHELD_BYTES)
+		g->lead.commit.awaited = awaited;
+	else
+		g->lead.commit.bytes = 0;
+	return (index);
 }
 
 void
@@ -211,6 +228,23 @@ holds(const struct raft *g, const struct raft_peer *p, uint64_t index)
 	return (p->match >= index ? leader_weight(g, p) : SUPPORT_NONE);
 }
 
+/* In a quick succession of unawaited commits, one timeout stands for all: followers then apply them together. */
+static void
+show_commit(struct raft *g)
+{
+	struct raft_telling *t = &g->lead.commit;
+
+	if (t->shown == g->commit)
+		return;
+	if (t->shown < t->awaited || g->host->now >= t->next_at) {
+		t->shown = g->commit;
+		t->next_at = MAX(t->next_at, g->host->now + WITHHELD_MS);
+	} else if (t->next_at != TELL_AT_TIMEOUT) {
+		t->next_at = TELL_AT_TIMEOUT;
+		host_arm(g, WITHHELD_MS, 0);
+	}
+}
+
 /* Entries of earlier terms commit only through one of ours. */
 static void
 advance_commit(struct raft *g)
@@ -222,6 +256,7 @@ advance_commit(struct raft *g)
 		    members_agree(g, holds, p->match))
 			g->commit = p->match;
 	compaction_review(g);
+	show_commit(g);
 }
 
 static void
@@ -246,7 +281,7 @@ leader_flush(struct raft *g)
 		admit_newcomers(g);
 	if (raft_quorum(g) == 1) /* no reply or sync may follow */
 		advance_commit(g);
-	if (g->lead.heartbeat_due || g->commit > g->lead.told_commit)
+	if (g->lead.heartbeat_due || g->lead.commit.shown > g->lead.commit.sent)
 		send_heartbeat(g);
 	if (!g->self->member && raft_applicable(g) >= g->change_index)
 		raft_resign(g);
@@ -354,6 +389,8 @@ leader_timeout(struct raft *g)
 		if (p->feed != NULL && !is_within(g, p->feed->active, RECENT_MS))
 			feed_end(p);
 	entries_trim(g);
+	g->lead.commit.shown = g->commit;
+	g->lead.commit.next_at = g->host->now + WITHHELD_MS;
 	if (g->lead.batch == NULL && may_sleep(g)) {
 		remote_signal_all(g,
 		    (struct wire_signal){ .type = SIGNAL_SLEEP, .index = g->commit });

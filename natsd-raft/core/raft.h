@@ -137,6 +137,13 @@ struct raft_log {
 	uint64_t durable;
 };
 
+struct raft_telling { /* what a leader tells its followers of the commit index */
+	uint64_t shown, sent; /* in the next append; in the last */
+	uint64_t awaited;     /* up to here each commit is shown at once */
+	size_t bytes;	      /* proposed since then */
+	int64_t next_at;      /* other commits are not shown before */
+};
+
 enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER };
 
 struct raft_mode {
@@ -215,7 +222,7 @@ struct raft {
 		uint16_t batch_count;
 		bool heartbeat_due, busy;
 		uint64_t first_round, round; /* appends carry the round in their reply subject */
-		uint64_t told_commit;
+		struct raft_telling commit;
 		int64_t synced_at;
 		struct raft_shortage shortage; /* why the logs have no room for new messages ... */
 		int64_t congested_at;		/* ... and since when; 0: they have */
@@ -288,8 +295,9 @@ void raft_touch(struct raft *); /* changed() follows */
 /* ---- requests; those that return text return NULL, or why they were refused ---- */
 
 /* raft_propose - returns the index that the item will have, or 0.  After one refusal every later
- * proposal of that term is refused too. */
+ * proposal of that term is refused too.  Followers may hear of an unawaited item's commit up to 40 ms later. */
 uint64_t raft_propose(struct raft *, const struct wire_item *);
+uint64_t raft_propose_unawaited(struct raft *, const struct wire_item *);
 
 /* raft_read - asks for an index from which on the applied state is linearizable.  There is no
  * result unless we lead and a quorum confirms it. */

@@ -181,12 +181,14 @@ prune(struct groups *gs, const struct frame_group *f)
 }
 
 static void
-propose(struct raft *raft, struct str items)
+propose(struct raft *raft, struct str items, bool unawaited)
 {
 	struct wire_item item;
 
 	for (struct rd in = rd_of(items.p, items.n); wire_item_next(&in, &item);)
-		if (item.type == ITEM_NORMAL || item.type == ITEM_SNAPSHOT)
+		if (item.type == ITEM_NORMAL && unawaited)
+			(void)raft_propose_unawaited(raft, &item);
+		else if (item.type == ITEM_NORMAL || item.type == ITEM_SNAPSHOT)
 			(void)raft_propose(raft, &item);
 }
 
@@ -227,7 +229,7 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 	switch (f->verb) {
 	case GROUP_PROPOSE:
 		if (f->term == g->raft->term)
-			propose(g->raft, f->data.n > 0 ? f->data : buf_str(&g->items));
+			propose(g->raft, f->data.n > 0 ? f->data : buf_str(&g->items), f->index == 1);
 		buf_free(&g->items);
 		break;
 	case GROUP_STATE_PIECE:

@@ -227,6 +227,7 @@ chaos_run(uint64_t seed)
 		sim->snapshot_bytes = 150000;
 	if (sim_below(sim, 20) == 0)
 		sim->proposal_bytes = SIM_PROPOSAL_MAX;
+	sim->unawaited = seed / 12 % 2 == 1;
 	FOR_SERVERS(s, sim) {
 		s->foreign = profile >= MIXED && sim_below(sim, 3) == 0;
 		if (sim_below(sim, 8) > 0) /* else it first starts when the others have a log */

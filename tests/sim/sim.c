@@ -178,7 +178,7 @@ sim_propose(struct sim_server *s)
 	struct wire_item item = { ITEM_NORMAL, { (char *)words, s->sim->proposal_bytes } };
 
 	words[0] = ++s->sim->proposals;
-	return (raft_propose(sim_enter(s), &item));
+	return ((s->sim->unawaited && words[0] % 8 != 0 ? raft_propose_unawaited : raft_propose)(sim_enter(s), &item));
 }
 
 /* The token is what the read must see. */

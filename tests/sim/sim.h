@@ -53,6 +53,7 @@ struct sim {
 	bool quorum_varies;
 	bool in_memory; /* only term and vote outlast a crash */
 	size_t snapshot_bytes, proposal_bytes;
+	bool unawaited; /* most proposals are */
 	struct sim_server servers[SIM_SERVERS];
 
 	struct sim_weather weather;

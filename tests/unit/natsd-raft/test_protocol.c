@@ -183,6 +183,39 @@ START_TEST(proposals_are_batched)
 }
 END_TEST
 
+START_TEST(unawaited_commits_are_told_together)
+{
+	const struct wire_item item = { ITEM_NORMAL, STR("x") };
+	const char *acks = lead();
+
+	(void)raft_propose_unawaited(group, &item);
+	pass(0);
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\1", "\1") ITEM_X "\0"));
+	receive(acks, "", STR(ACK("\1", "\2", N2, "\1")));
+	(void)raft_propose_unawaited(group, &item);
+	pass(0);
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\1", "\1", "\2", "\1") ITEM_X "\0"));
+	receive(acks, "", STR(ACK("\1", "\3", N2, "\1")));
+	ck_assert_uint_eq(group->commit, 3);
+	ck_assert_uint_eq(sent_seen, sent_count);
+	pass(40);
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\3", "\1", "\3", "\0") "\0"));
+
+	(void)raft_propose(group, &item); /* an awaited commit is told at once ... */
+	pass(0);
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\3", "\1", "\3", "\1") ITEM_X "\0"));
+	receive(acks, "", STR(ACK("\1", "\4", N2, "\1")));
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\4", "\1", "\4", "\0") "\0"));
+
+	pass(20); /* ... and so is any after a pause */
+	(void)raft_propose_unawaited(group, &item);
+	pass(0);
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\4", "\1", "\4", "\1") ITEM_X "\0"));
+	receive(acks, "", STR(ACK("\1", "\5", N2, "\1")));
+	expect("$NRG.AE.G", STR(APPEND(N1, "\1", "\5", "\1", "\5", "\0") "\0"));
+}
+END_TEST
+
 START_TEST(only_a_leader_takes_forwarded_proposals)
 {
 	receive("$NRG.P.G", "reply", STR("x"));
@@ -290,6 +323,7 @@ UNIT_MAIN("protocol",
 	tcase_add_test(tc, a_transfer_starts_an_election_at_once);
 	tcase_add_test(tc, a_deposed_leader_catches_up_from_where_the_logs_part);
 	tcase_add_test(tc, proposals_are_batched);
+	tcase_add_test(tc, unawaited_commits_are_told_together);
 	tcase_add_test(tc, only_a_leader_takes_forwarded_proposals);
 	tcase_add_test(tc, stale_candidates_and_leaders_are_refused);
 	tcase_add_test(tc, another_account_is_not_heard);
