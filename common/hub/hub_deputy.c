@@ -8,11 +8,14 @@
  */
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <poll.h>
 
 #include "common/hub/hub_priv.h"
 
 #define STREAK_MIN 16u		   /* lone requests before the first is adopted */
+#define STREAK_MAX 64u		   /* each slow call takes STREAK_MIN, so that a few do not end the adopting */
 #define GAP_MAX_NS (10 * NS_PER_MS) /* between two of them; with slower ones the deputy wakes as often as is saved */
 #define BOUND_CALL_MAX_NS NS_PER_MS	  /* with a slower disk, a disk-bound role has more to gain from overlapping */
 #define WATCH_MS 5		   /* other work waits at most twice as long */
@@ -132,7 +135,7 @@ hub_adopt(struct hub *h, void (*fn)(void *), void *arg)
 
 	d->offered_at = now;
 	d->taken = h->taken;
-	d->streak = lone ? d->streak + (d->streak < STREAK_MIN) : 0;
+	d->streak = lone ? d->streak + (d->streak < STREAK_MAX) : 0;
 	if (d->streak < STREAK_MIN || (!d->started && !start(h)))
 		return (false);
 	d->fn = fn;
@@ -170,6 +173,6 @@ hub_run_adopted(struct hub *h)
 	/* Somebody else had to wait. */
 	if (h->role->disk_bound && (h->taken != d->taken || input_waits(h)) &&
 	    mono_diff_ns(mono_now(), d->offered_at) > BOUND_CALL_MAX_NS)
-		d->streak = 0;
+		d->streak -= MIN(d->streak, STREAK_MIN);
 	return (true);
 }
