@@ -35,19 +35,19 @@ from server import Load, Server
 
 # The default comparison needs `rate` and `cpu` as ratios to nats-server, `floor` as a share of the floor's rate, and
 # at most `written` device bytes for a payload byte on each replica.  Either of `rate` and `floor` is enough.
-# `switches` is the most context switches for a message.
-Workload = namedtuple("Workload", "title verb replicas payload window rate cpu floor written switches", defaults=(None,) * 3)
+# `switches` is the most context switches for a message, and `p50` the longest median latency, in rounds of the floor.
+Workload = namedtuple("Workload", "title verb replicas payload window rate cpu floor written switches p50", defaults=(None,) * 4)
 WORKLOADS = {
 	"r1-1000": Workload("R1 publish 128 B, 1,000 in flight", "put", 1, 128, 1000, 3, 0.33, 0.8),
 	"r1-16": Workload("R1 publish 128 B, 16 in flight", "put", 1, 128, 16, None, 0.6, 0.8),
-	"r1-1": Workload("R1 publish 128 B, one in flight", "put", 1, 128, 1, None, 1, 0.8),
+	"r1-1": Workload("R1 publish 128 B, one in flight", "put", 1, 128, 1, None, 1, 0.8, p50=1.4),
 	"r1-4k": Workload("R1 publish 4 KiB, 256 in flight", "put", 1, 4096, 256, None, 0.6, 0.8, 1.3),
 	"r1-128k": Workload("R1 publish 128 KiB, 16 in flight", "put", 1, 131072, 16, None, 0.8, 0.8, 1.3),
 	"pull-200": Workload("R1 pull and ack, 200 a batch", "pull", 1, 128, 200, 2, 0.4),
 	"pull-1": Workload("R1 pull and ack, one a batch", "pull", 1, 128, 1, 1, 1),
-	"r3-1000": Workload("R3 publish 128 B, 1,000 in flight", "put", 3, 128, 1000, 2.5, 0.4),
+	"r3-1000": Workload("R3 publish 128 B, 1,000 in flight", "put", 3, 128, 1000, 2.5, 0.4, written=3.3),
 	"r3-16": Workload("R3 publish 128 B, 16 in flight", "put", 3, 128, 16, 1, None),
-	"r3-1": Workload("R3 publish 128 B, one in flight", "put", 3, 128, 1, 0.7, 1, 0.8, switches=20),
+	"r3-1": Workload("R3 publish 128 B, one in flight", "put", 3, 128, 1, 0.8, 1, 0.8, switches=20),
 	"r3-4k": Workload("R3 publish 4 KiB, 256 in flight", "put", 3, 4096, 256, None, 0.7, 0.75, 1.3),
 	"r3-128k": Workload("R3 publish 128 KiB, 16 in flight", "put", 3, 131072, 16, None, 0.9, 0.75, 1.3),
 	"busy-r1": Workload(f"R1 put and info, one in flight beside {BUSY_LOOPS} busy loops", "busy", 1, 128, 1, 1, None),
@@ -200,6 +200,10 @@ class Workloads(JetStream):
 			               any(needs.values()) or (None if None in needs.values() else False))
 			self.table.note(f"{work.title}, floor: {floor:.0f} per second (syncs {floor_us[0]:.0f} us, "
 			                f"round trip {floor_us[1]:.0f} us); natsd reaches {rate / floor:.2f} of that")
+			if work.p50:
+				most_us = work.p50 * sum(floor_us)
+				self.table.row(f"{name}, p50 us", "%.0f", natsd["p50_us"], peer.get("p50_us"), f"<={most_us:.0f}",
+				               natsd["p50_us"] <= most_us)
 		else:
 			self.ratio_row(f"{name}, per second", rate, peer_rate, least=work.rate if default else 1)
 		self.ratio_row(f"{name}, CPU ns/op", natsd["cpu_ns"], peer.get("cpu_ns"), most=work.cpu if default else None)
