@@ -191,6 +191,16 @@ journal_end_ahead(struct journal_writer *w, uint16_t type, uint64_t owner, size_
 	journal_end(w, type, owner, n);
 }
 
+void
+journal_rewrite_ahead(struct journal_writer *w, const struct journal_ahead *a, uint16_t type, const uint8_t *payload)
+{
+	uint8_t *p = w->stages[journal_ticket(w) % JOURNAL_STAGES].data + a->at;
+	struct journal_entry e = journal_record_entry(p);
+
+	memcpy(p + JOURNAL_RECORD_HEAD, payload, e.payload.n);
+	journal_record_encode(p, &(struct journal_record_head){ .bytes = journal_record_bytes(p), .type = type, .owner = e.owner });
+}
+
 size_t
 journal_room(struct journal_writer *w)
 {

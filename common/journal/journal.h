@@ -182,10 +182,12 @@ typedef void journal_ahead_fn(void *arg, struct journal_ahead *, bool sync);
 
 /* journal_writer_ahead - the writer's function; before its first record.
  * journal_end_ahead - as journal_end; the ahead is the journal's until its ticket is done, or the
- *	journal is freed. */
+ *	journal is freed.
+ * journal_rewrite_ahead - gives such a record of the open stage another type and payload, of the same length. */
 void journal_writer_ahead(struct journal_writer *, journal_ahead_fn *, void *arg);
 void journal_end_ahead(struct journal_writer *, uint16_t type, uint64_t owner, size_t n,
     struct journal_ahead *);
+void journal_rewrite_ahead(struct journal_writer *, const struct journal_ahead *, uint16_t type, const uint8_t *payload);
 
 /*
  * The writers of a joint journal are driven by one thread.  They share the room of one commit, and

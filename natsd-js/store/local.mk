@@ -67,6 +67,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/checkpoint/state_file.c natsd-js/store/checkpoint/submit.c \
 	natsd-js/store/recovery/catalogue_load.c natsd-js/store/recovery/deferred.c natsd-js/store/recovery/keys.c \
 	natsd-js/store/recovery/revival.c \
+	natsd-js/store/recovery/payloads.c \
 	natsd-js/store/recovery/recover.c natsd-js/store/recovery/recovery.h natsd-js/store/recovery/streams.c \
 	natsd-js/store/transfer/restore.c natsd-js/store/transfer/snapshot.c
 EXTRA_DIST += natsd-js/store/FORMAT

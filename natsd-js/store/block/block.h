@@ -116,9 +116,11 @@ struct gone_block { /* its file goes with the next job */
 };
 
 struct inflow { /* of a stream's messages into one commit (large.h) */
-	uint64_t ticket, bytes, messages;
+	uint64_t ticket, bytes, heads; /* those that its bundles would need in the journal */
 	uint64_t surplus; /* bytes of earlier commits beyond those that kept it busy */
 	bool admitted;	  /* it counts in awaited_streams */
+	bool awaited;	  /* the publisher of the last message waits for the commit */
+	bool in_series;	  /* the next message needs no head of its own, if another log has it */
 	enum { INFLOW_QUIET, INFLOW_BUSY, INFLOW_SMALL } pace; /* only a busy one is written in bundles */
 };
 
@@ -359,6 +361,9 @@ enum result block_place(struct block *, uint64_t seq, uint32_t *offset, struct r
 enum result block_scan(struct block *,
     int (*fn)(void *, const struct record *, uint32_t offset), void *arg, unsigned *gaps,
     struct err *);
+/* Smaller messages stay in the page cache: it costs little for each, and they are often read at random. */
+#define DIRECT_MESSAGE_BYTES 1024u
+
 /* stream_has_readers - its files were read lately, so what is written now should stay in the page cache. */
 bool stream_has_readers(const struct stream *);
 /* stream_ignore_reads - the reads since `read_at` had this value do not count for that. */

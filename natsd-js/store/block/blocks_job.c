@@ -11,7 +11,6 @@
 #include "natsd-js/store/block/large.h"
 
 #define DIRECT_BYTES (256u << 10) /* less is not worth waiting for the device */
-#define DIRECT_MESSAGE_BYTES 1024u
 
 #define SHRINK_LEAST (64u << 10)
 #define SHRINK_MOST (256u << 10)
@@ -63,7 +62,6 @@ shrink(struct buf *b)
 	b->size = b->len;
 }
 
-/* Small messages stay in the page cache: it costs little for each, and they are often read at random. */
 static bool
 bypasses_cache(const struct block *b)
 {

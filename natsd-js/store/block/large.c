@@ -17,6 +17,7 @@
 #include "natsd-js/store/block/large.h"
 
 #define ON_WAY_MAX (64u << 20) /* bytes of all owners; one commit may have to take them in */
+#define SERIES_ZEROS 12u /* at the end of its head, which has the length of a single message's */
 #define PAUSE_COMMITS 8u
 #define AWAITED_STREAMS 2u /* of one owner, with bundles in one commit: each adds a sync */
 #define SURPLUS_COMMITS 4u /* so many small commits may follow large ones in a stream that stays busy */
@@ -68,9 +69,11 @@ bundle_count(struct stream *s, size_t bytes, bool awaited)
 	if (in->ticket != ticket)
 		inflow_begin_commit(in, ticket, least);
 	in->bytes += bytes;
-	in->messages++;
+	in->awaited = awaited;
+	in->in_series &= !awaited;
+	in->heads += !in->in_series;
 	/* Small messages end the bundles of a commit for good, so that no block is written in many short pieces. */
-	if (in->bytes + least / 8 < in->messages * average)
+	if (in->bytes + MAX(least / 8, BUNDLE_RECORD_MIN) < in->heads * average)
 		in->pace = INFLOW_SMALL;
 	else if (in->pace == INFLOW_QUIET && in->bytes >= least)
 		in->pace = INFLOW_BUSY;
@@ -89,6 +92,12 @@ bundle_open(const struct block *b, size_t bytes)
 	    l->count < l->most && bytes <= l->room - l->bytes ? l : NULL);
 }
 
+void
+bundle_allow_series(struct stream *s, bool allowed)
+{
+	s->blocks->inflow.in_series = allowed;
+}
+
 /* ---- where they lie ---- */
 
 int
@@ -97,8 +106,15 @@ extent_reserve(struct block *b)
 	return (ARRAY_RESERVE(b->extents, b->extent_room, b->extent_count + 1));
 }
 
+/* The publisher waits for the write alone, and a direct one would make it wait for the device. */
+static bool
+is_awaited_unsynced(const struct stream *s)
+{
+	return (s->blocks->inflow.awaited && s->store->options.journal.policy == JOURNAL_INTERVAL);
+}
+
 static void
-large_begin(struct block *b, struct large *l)
+large_begin(struct block *b, struct large *l, size_t record_bytes)
 {
 	const struct stream *s = b->stream;
 	struct store *store = s->store;
@@ -109,7 +125,7 @@ large_begin(struct block *b, struct large *l)
 	l->at = b->len;
 	l->is_new = block_is_new(b);
 	l->packed = stream_packed(s);
-	l->direct = !stream_has_readers(s);
+	l->direct = record_bytes >= DIRECT_MESSAGE_BYTES && !stream_has_readers(s) && !is_awaited_unsynced(s);
 	l->block = b;
 	b->file = BLOCK_FILE_MADE; /* the job that comes finds it */
 	b->extents[b->extent_count++] = (struct extent){ .at = l->at, .large = l };
@@ -120,6 +136,31 @@ large_begin(struct block *b, struct large *l)
 	store->blocks->large_last = l;
 }
 
+/* The last message joins the series before it, or begins one.  true: its head is free for the next message. */
+static bool
+series_take_last(struct journal_writer *writer, struct large *l)
+{
+	struct large_record *last = &l->records[l->count - 1];
+	struct large_record *x = l->count > 1 && last[-1].series_bytes > 0 ? last - 1 : last;
+	uint8_t head[LARGE_PAYLOAD] = { 0 };
+	struct wr out = wr_of(head, sizeof(head));
+
+	if (x == last) {
+		l->series_first = l->last_seq;
+		l->series_checks = 0;
+	}
+	x->series_bytes = l->bytes - x->offset;
+	l->series_checks += l->last_check;
+	wr_u32(&out, l->number);
+	wr_u32(&out, l->at + x->offset);
+	wr_u32(&out, x->series_bytes);
+	wr_u64(&out, l->series_first);
+	wr_u64(&out, l->last_seq);
+	wr_u64(&out, l->series_checks);
+	journal_rewrite_ahead(writer, &x->ahead, STORE_J_SERIES, head);
+	return (x != last);
+}
+
 void
 large_place(struct block *b, struct large *l, struct record *r, uint8_t *head)
 {
@@ -128,15 +169,22 @@ large_place(struct block *b, struct large *l, struct record *r, uint8_t *head)
 	uint32_t n = (uint32_t)record_length(r);
 
 	if (l->count == 0)
-		large_begin(b, l);
+		large_begin(b, l, n);
 	r->link = b->link;
 	r->flags = RECORD_EARLY;
 	record_encode(l->data + l->bytes, record_place(l->uid, RECORD_IN_BLOCK, b->number, b->len), r);
 	wr_u32(&out, b->number);
 	wr_u32(&out, b->len);
 	wr_bytes(&out, l->data + l->bytes, RECORD_HEAD);
-	l->records[l->count] = (struct large_record){ .large = l, .offset = l->bytes };
-	journal_end_ahead(store->writer, STORE_J_LARGE, l->uid, LARGE_PAYLOAD, &l->records[l->count++].ahead);
+	if (l->count > 0 && b->stream->blocks->inflow.in_series && r->seq == l->last_seq + 1 && series_take_last(store->writer, l)) {
+		l->records[l->count - 1].offset = l->bytes;
+		journal_rewrite_ahead(store->writer, &l->records[l->count - 1].ahead, STORE_J_LARGE, head);
+	} else {
+		l->records[l->count] = (struct large_record){ .large = l, .offset = l->bytes };
+		journal_end_ahead(store->writer, STORE_J_LARGE, l->uid, LARGE_PAYLOAD, &l->records[l->count++].ahead);
+	}
+	l->last_seq = r->seq;
+	l->last_check = r->check;
 	b->link = (uint32_t)r->check;
 	b->len += n;
 	b->extents[b->extent_count - 1].bytes = l->bytes += n;
@@ -309,8 +357,9 @@ large_forget(struct store *store)
 
 /* ---- read back ---- */
 
+/* *bytes is lowered to what the file has, down to `least`. */
 static uint8_t *
-bytes_load(struct store *store, uint64_t uid, uint32_t number, uint32_t at, uint32_t bytes,
+bytes_load(struct store *store, uint64_t uid, uint32_t number, uint32_t at, uint32_t least, size_t *bytes,
     struct err *err)
 {
 	char name[BLOCK_NAME_BYTES];
@@ -327,10 +376,10 @@ bytes_load(struct store *store, uint64_t uid, uint32_t number, uint32_t at, uint
 	/* No more than there is, whatever the head says. */
 	if (handle >= 0 && disk_size(disk, handle, &size) == 0) {
 		errno = ENODATA;
-		if (size >= (uint64_t)at + bytes)
-			data = malloc(bytes);
+		if (size >= (uint64_t)at + least)
+			data = malloc(*bytes = (size_t)MIN(*bytes, size - at));
 	}
-	if (data == NULL || disk_read_all(disk, handle, data, bytes, at) != 0) {
+	if (data == NULL || disk_read_all(disk, handle, data, *bytes, at) != 0) {
 		err_sys(err, "read block %s", name);
 		free(data);
 		data = NULL;
@@ -366,7 +415,7 @@ large_load(struct store *store, uint64_t uid, const struct large_head *h, struct
 
 	/* A second read decides: the first may have been unlucky on its way (S5). */
 	for (unsigned i = 0; i < 2; i++) {
-		data = bytes_load(store, uid, h->number, h->at, h->bytes, err);
+		data = bytes_load(store, uid, h->number, h->at, h->bytes, &(size_t){ h->bytes }, err);
 		if (data == NULL)
 			return (NULL);
 		if (memcmp(data, h->fixed, RECORD_HEAD) == 0 &&
@@ -384,4 +433,29 @@ bool
 large_is_absent(const struct err *err)
 {
 	return (err->sys == ENODATA || err->sys == ENOENT);
+}
+
+bool
+series_parse(const struct journal_entry *e, struct series *x)
+{
+	struct rd in = rd_of(e->payload.p, e->payload.n);
+
+	x->number = rd_u32(&in);
+	x->at = rd_u32(&in);
+	x->bytes = rd_u32(&in);
+	x->first = rd_u64(&in);
+	x->last = rd_u64(&in);
+	x->checks = rd_u64(&in);
+	(void)rd_bytes(&in, SERIES_ZEROS);
+	x->whole = rd_bytes(&in, rd_left(&in));
+	return (rd_end(&in) == 0 && x->number != 0 && x->bytes <= RECORD_MAX && x->at <= UINT32_MAX - x->bytes &&
+	    x->first != 0 && x->first <= x->last && x->last <= STORE_SEQ_MAX && x->last - x->first < x->bytes / RECORD_HEAD &&
+	    (x->whole.n == 0 || x->whole.n == x->bytes));
+}
+
+uint8_t *
+series_load(struct store *store, uint64_t uid, const struct series *x, size_t *n, struct err *err)
+{
+	*n = x->bytes;
+	return (bytes_load(store, uid, x->number, x->at, RECORD_HEAD, n, err));
 }

@@ -1,6 +1,8 @@
 /*
  * large - records that go to their place in a block file at once, while the journal holds only their
  * heads (FORMAT, sections 2 and 3): a large message, or a bundle of adjacent messages of a busy stream.
+ * Messages that another log has share two heads, however small they are: one for the *series* of all but the last,
+ * and one for the last.  A release that knows no series thus sees which sequences it lacks.
  *
  * The owner gives them their place and hangs their bytes on the heads in the journal; the sync thread
  * writes and syncs them ahead of the commit.  If that fails, the commit takes the whole records, and their bytes
@@ -13,12 +15,20 @@
 
 #define LARGE_PAYLOAD 48u /* of the journal's record: block, offset, the fixed part of the record */
 
-#define BUNDLE_RECORD_MIN 1024u /* on average; smaller ones are replayed faster from the journal */
+#define BUNDLE_RECORD_MIN 1024u /* for each head, on average; smaller ones are replayed faster from the journal */
 
-struct large_record {
+struct series { /* adjacent messages of a block, with consecutive sequences */
+	uint32_t number, at, bytes;
+	uint64_t first, last;
+	uint64_t checks;  /* the sum of theirs */
+	struct str whole; /* in the journal, after a failed write: the records; borrowed */
+};
+
+struct large_record { /* one head in the journal */
 	struct journal_ahead ahead; /* first */
 	struct large *large;
-	uint32_t offset; /* in its data */
+	uint32_t offset;       /* in its data */
+	uint32_t series_bytes; /* 0: it stands for one message */
 };
 
 struct large {
@@ -34,6 +44,8 @@ struct large {
 	size_t room; /* there */
 	struct block *block; /* the owner's; NULL: it has gone */
 	struct large *listed; /* the thread's: the next one that it has yet to write */
+	uint64_t series_first, series_checks; /* of the last series */
+	uint64_t last_seq, last_check; /* of the last message */
 	uint32_t count, most;
 	struct large_record records[];
 };
@@ -47,10 +59,12 @@ struct large_head { /* what the journal has of one */
 /* bundle_bytes - so many are worth a sync of their own.
  * bundle_count - the open commit gets a message.  awaited: its publisher waits for that commit.  true: it is worth
  *	a bundle.  Beside a waiting publisher that gains nothing from them, the next few commits have no bundles.
- * bundle_open - the block's bundle in the open commit, if it has room for so many bytes; NULL. */
+ * bundle_open - the block's bundle in the open commit, if it has room for so many bytes; NULL.
+ * bundle_allow_series - whether the stream's next message may be replayed together with its last one. */
 size_t bundle_bytes(const struct store *);
 bool bundle_count(struct stream *, size_t bytes, bool awaited);
 struct large *bundle_open(const struct block *, size_t bytes);
+void bundle_allow_series(struct stream *, bool);
 
 /* extent_reserve - room for one more; -1: no memory.
  * large_place - adds the record at the end of the block, and its head to the journal, where store_begin has room.
@@ -81,6 +95,10 @@ bool large_parse(const struct journal_entry *, struct large_head *);
 uint8_t *large_load(struct store *, uint64_t uid, const struct large_head *, struct record *,
     struct err *);
 bool large_is_absent(const struct err *);
+/* series_parse - false: it says nothing that can be.  series_load - what the file has of its bytes, to be freed, and
+ * how many those are; NULL. */
+bool series_parse(const struct journal_entry *, struct series *);
+uint8_t *series_load(struct store *, uint64_t uid, const struct series *, size_t *n, struct err *);
 
 /* The side of the sync thread. */
 struct larges;

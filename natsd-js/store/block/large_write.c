@@ -105,6 +105,11 @@ fail(struct large *l, const struct err *err)
 	for (struct large_record *x = l->records; x < l->records + l->count; x++) {
 		struct record r;
 
+		if (x->series_bytes > 0) {
+			x->ahead.type = STORE_J_SERIES;
+			x->ahead.rest = (struct str){ (const char *)l->data + x->offset, x->series_bytes };
+			continue;
+		}
 		record_peek(l->data + x->offset, &r);
 		x->ahead.type = STORE_J_MESSAGE;
 		x->ahead.rest = (struct str){ (const char *)l->data + x->offset + RECORD_HEAD, r.bytes - RECORD_HEAD };

@@ -237,6 +237,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		result = append_whole(s, &r, n, id, promised, err);
 	if (result != RESULT_OK)
 		return (result);
+	bundle_allow_series(s, m->logged);
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	stream_check_ends(s);

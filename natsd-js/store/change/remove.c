@@ -260,7 +260,7 @@ put_range(struct stream *s, uint8_t *p, uint64_t first, uint64_t last)
 	if (last < first)
 		return;
 	wr_u64(&out, first);
-	wr_u64(&out, last);
+	wr_u64(&out, last < s->last_seq ? last : s->last_seq); /* a series may replay later messages first */
 	store_end(s, STORE_J_REMOVE, RANGE_BYTES);
 	if (s->removal->why == REMOVAL_TTL)
 		store_count_expiry(s->store, RANGE_BYTES);

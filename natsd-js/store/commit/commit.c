@@ -77,6 +77,8 @@ void
 store_end(struct stream *s, enum store_journal type, size_t n)
 {
 	steps_take_bytes(n);
+	if (type != STORE_J_ID && type != STORE_J_REMOVE) /* these two have the same effect after later messages */
+		bundle_allow_series(s, false);
 	journal_end(s->store->writer, (uint16_t)type, s->uid, n);
 	stream_move_point(s);
 	s->store->commit->loose_bytes += LOOSE_BYTES + n;

@@ -31,6 +31,7 @@ enum store_journal { /* types of the journal's records */
 	STORE_J_ERASE,
 	STORE_J_LARGE,
 	STORE_J_FAILED, /* only earlier releases write it */
+	STORE_J_SERIES,
 	STORE_J_RESTORE = 20,
 	STORE_J_SHOW,
 	STORE_J_ID,

@@ -10,7 +10,6 @@
 
 #include "common/base/array.h"
 #include "common/base/cursor.h"
-#include "natsd-js/store/block/large.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
@@ -462,8 +461,7 @@ replay_delete(struct store *store, struct stream *s, struct err *err)
 	return (0);
 }
 
-/* Damage of the journal swallowed what stood between. */
-static void
+void
 replay_gap(struct stream *s, uint64_t seq)
 {
 	store_report(s->store, true, "stream %016" PRIx64 ": sequences %" PRIu64 " to %" PRIu64
@@ -492,81 +490,6 @@ replay_message(struct stream *s, const struct journal_entry *e, struct err *err)
 	if (r.seq > s->last_seq + 1)
 		replay_gap(s, r.seq);
 	return (stream_apply_message(s, &r, err));
-}
-
-/*
- * With an interval, a crash may have left payloads only in the page cache, and the next commit calls theirs durable.
- * A failure needs no handling here: the next checkpoint moves all replayed payloads to new files.
- */
-static void
-payloads_sync(struct stream *s, uint32_t block)
-{
-	struct disk *disk = s->store->disk;
-	char name[BLOCK_NAME_BYTES];
-	int folder, handle;
-
-	if (s->store->options.read_only || s->recovery->synced_block == block || (folder = stream_folder(s, NULL)) < 0)
-		return;
-	s->recovery->synced_block = block;
-	block_name(name, block);
-	handle = disk_open(disk, folder, name, DISK_READ);
-	if (handle >= 0 && disk_sync(disk, handle) == 0)
-		(void)disk_sync(disk, folder);
-	disk_close(disk, handle);
-	disk_close(disk, folder);
-}
-
-bool
-large_holds(struct store *store, const struct journal_entry *e)
-{
-	struct stream *s = store_by_uid(store, e->owner);
-	struct large_head h;
-	struct record r;
-	struct err err;
-	uint8_t *data;
-
-	if (s != NULL && stream_is_unread(s))
-		stream_read(s);
-	/* What is in the files of a stream by now, or was in those of one that has gone, is not
-	 * where it was. */
-	if (e->type != STORE_J_LARGE || s == NULL || stream_is_offline(s) || e->commit <= s->point_commit ||
-	    !large_parse(e, &h))
-		return (true);
-	data = large_load(store, e->owner, &h, &r, &err);
-	if (data == NULL)
-		return (!large_is_absent(&err));
-	free(data);
-	payloads_sync(s, h.number);
-	return (true);
-}
-
-static int
-replay_large(struct stream *s, const struct journal_entry *e, struct err *err)
-{
-	struct large_head h;
-	struct record r;
-	uint8_t *data;
-	int result;
-
-	if (!large_parse(e, &h)) {
-		store_report(s->store, true, "stream %016" PRIx64 ": a large message has no place",
-		    s->uid);
-		return (0);
-	}
-	/* The block file has the only copy, so nothing is written there until the message has moved. */
-	blocks_use_number(s, h.number);
-	block_break(block_numbered(s, h.number));
-	if (h.seq <= s->last_seq)
-		return (0);
-	data = large_load(s->store, s->uid, &h, &r, err);
-	if (data == NULL && !large_is_absent(err))
-		return (-1);
-	/* The sequences before it, and, when its bytes are gone, its own. */
-	if (data == NULL || h.seq > s->last_seq + 1)
-		replay_gap(s, data == NULL ? h.seq + 1 : h.seq);
-	result = data == NULL ? 0 : stream_apply_message(s, &r, err);
-	free(data);
-	return (result);
 }
 
 static int
@@ -617,6 +540,8 @@ replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 		return (replay_message(s, e, err));
 	case STORE_J_LARGE:
 		return (replay_large(s, e, err));
+	case STORE_J_SERIES:
+		return (replay_series(s, e, err));
 	case STORE_J_REMOVE:
 		return (replay_remove(s, &in, err));
 	case STORE_J_CUT:

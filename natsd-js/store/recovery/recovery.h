@@ -78,6 +78,11 @@ void stream_read(struct stream *);
 /* revival.c */
 void revival_tend(struct store *, struct mono now);
 
+/* payloads.c */
+bool large_holds(struct store *, const struct journal_entry *); /* as journal_replay wants it */
+int replay_large(struct stream *, const struct journal_entry *, struct err *);
+int replay_series(struct stream *, const struct journal_entry *, struct err *);
+
 /* recover.c */
 void stream_offline(struct stream *, const struct err *);
 int stream_recover(struct stream *, struct err *); /* from its files */
@@ -86,10 +91,10 @@ void stream_replays(struct stream *, uint64_t commit); /* the journal has a reco
 void replay_report(void *shared, bool damage, const char *text);
 void recovery_free(struct store *);
 int store_replay(struct store *, const struct journal_entry *, struct err *);
-/* owner_of_entry - whose stream the record is about.  large_holds - as journal_replay wants it.
+void replay_gap(struct stream *, uint64_t seq); /* damage has swallowed the messages before this one */
+/* owner_of_entry - whose stream the record is about.
  * keep_replay - the files of natsd/kept/, before the journal.  carry_replay - options.carry, after it. */
 struct store *owner_of_entry(struct store_shared *, const struct journal_entry *);
-bool large_holds(struct store *, const struct journal_entry *);
 int keep_replay(struct store *, struct err *);
 int carry_replay(struct store *, struct err *);
 

@@ -17,7 +17,7 @@
 
 #define DISK_BYTES (256u << 20)
 #define LIFE 7u
-#define SEQS 1024u
+#define SEQS 4096u
 #define PAYLOAD_MAX 3000u
 
 static uint64_t carry[512];
@@ -174,6 +174,7 @@ struct world {
 	struct disk *below, *disk;
 	struct store *store;
 	struct expected durable, now;
+	bool small; /* a burst of small messages follows each other one */
 };
 
 static struct str
@@ -294,6 +295,84 @@ START_TEST(a_payload_skips_the_journal_unless_its_block_fails)
 }
 END_TEST
 
+#define SERIES 16u /* small messages, which fit one bundle */
+
+static void
+commit_a_series(struct world *w)
+{
+	world_begin(w);
+	for (unsigned i = 0; i < 2; i++) {
+		append(w, 1900);
+		append(w, 1900);
+		world_commit(w);
+	}
+	append(w, 1000);
+	for (unsigned i = 0; i < SERIES; i++)
+		append(w, 100 + i);
+}
+
+static void
+count_small_copies(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	unsigned *copies = arg;
+
+	for (unsigned i = 0; i < SERIES; i++)
+		copies[strstr(path, ".jnl") != NULL] += memmem(data, n, payload(100 + i).p, payload(100 + i).n) != NULL;
+}
+
+/* 1: the write to the block fails. */
+START_TEST(small_messages_of_a_log_skip_the_journal)
+{
+	static struct world w;
+	unsigned copies[2] = { 0, 0 };
+
+	commit_a_series(&w);
+	disk_faulty_plan(w.disk, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO, .nth = (unsigned)_i,
+	    .kinds = 1u << DISK_CALL_WRITE });
+	world_commit(&w);
+	disk_memory_each(w.below, count_small_copies, copies);
+	ck_assert_uint_eq(copies[1], _i == 0 ? 0 : SERIES);
+	cut_power(&w);
+	world_end(&w);
+}
+END_TEST
+
+static void
+damage_one(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	struct str wanted = payload(105);
+	uint8_t *found = memmem(data, n, wanted.p, wanted.n);
+
+	(void)arg;
+	(void)path;
+	if (found != NULL)
+		found[50] ^= 1;
+}
+
+/* 0: its commit is the last, and so was torn. */
+START_TEST(damage_in_a_series_costs_one_message)
+{
+	static struct world w;
+	struct store_message m;
+	struct stream *s;
+
+	commit_a_series(&w);
+	commit(w.store);
+	if (_i == 1) {
+		set(w.store, "later");
+		commit(w.store);
+	}
+	store_abandon(w.store);
+	disk_memory_each(w.below, damage_one, NULL);
+	s = rig_find(w.store = open_store(w.disk, false), "S");
+	ck_assert(_i == 1 || holds(w.store, &w.durable));
+	ck_assert_uint_eq(stream_lost(s), (unsigned)_i);
+	for (uint64_t seq = 1; _i == 1 && seq <= w.now.last; seq++)
+		ck_assert((stream_load(s, seq, &m, NULL) == RESULT_OK) == (w.now.what[seq] != 105));
+	world_end(&w);
+}
+END_TEST
+
 static void
 check_a_cut(void *world, struct disk *d)
 {
@@ -323,12 +402,38 @@ remove_one(struct world *w)
 }
 
 static void
+append_some(struct world *w)
+{
+	uint32_t span = PAYLOAD_MAX - sizeof(uint32_t), what = 1 + (uint32_t)seed_below(&w->seed, 1u << 30);
+
+	append(w, what);
+	for (uint32_t i = 1; w->small && i <= 1 + what % 9; i++)
+		append(w, what - what % span + 40 * i);
+}
+
+/* Later messages must not be replayed before these. */
+static void
+move_end(struct world *w)
+{
+	uint64_t last = w->now.last + seed_below(&w->seed, 6) - 3;
+	struct stream *s = rig_find(w->store, "S");
+
+	if (last > w->now.last && stream_advance(s, last, NULL) == RESULT_OK)
+		while (w->now.last < last)
+			w->now.what[++w->now.last] = 0;
+	else if (last < w->now.last && last > 4 && stream_truncate(s, last, NULL) == RESULT_OK)
+		w->now.last = last;
+}
+
+static void
 random_step(struct world *w)
 {
 	uint64_t what = seed_below(&w->seed, 100);
 
-	if (what < 55) {
-		append(w, 1 + (uint32_t)seed_below(&w->seed, 1u << 30));
+	if (what < 52) {
+		append_some(w);
+	} else if (what < 55) {
+		move_end(w);
 	} else if (what < 70) {
 		remove_one(w);
 	} else if (what < 90) {
@@ -447,6 +552,7 @@ START_TEST(power_cuts_leave_whole_commits)
 	w.seed = seed_start("power_cuts_leave_whole_commits");
 	for (unsigned round = 0; round < 6; round++) {
 		world_begin(&w);
+		w.small = round % 2 == 1;
 		for (unsigned i = 0; i < 600; i++) {
 			disk_memory_on_change(w.below, check_a_cut, &w);
 			random_step(&w);
@@ -462,6 +568,8 @@ UNIT_MAIN("store_open_commit",
     tcase_add_loop_test(tc, an_outdated_copy_is_not_replayed, 0, 2);
     tcase_add_loop_test(tc, messages_and_large_state_are_not_carried, 0, 2);
     tcase_add_loop_test(tc, a_payload_skips_the_journal_unless_its_block_fails, 0, 3);
+    tcase_add_loop_test(tc, small_messages_of_a_log_skip_the_journal, 0, 2);
+    tcase_add_loop_test(tc, damage_in_a_series_costs_one_message, 0, 2);
     tcase_add_test(tc, a_submitted_bundle_takes_no_more);
     tcase_add_test(tc, bundles_pause_while_a_publisher_waits);
     tcase_add_loop_test(tc, payloads_wait_when_no_checkpoint_follows, 0, 2);
