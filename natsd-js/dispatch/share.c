@@ -44,6 +44,8 @@ share_is_spent(struct request *rq)
 	    js->now < a->share.heavy_until && has_share(rq);
 	if (!rq->crowds || rq->lane->first->carried || !may_park(a)) /* a carried commit stays open for long */
 		return (false);
+	if (a->share.commit == rq->lane->first->in_flight.number) /* or a small publish would wait for two shares */
+		return (true);
 	if (a->share.commit == rq->lane->open && a->share.bytes >= share_of(rq->lane))
 		return (true);
 	return (hub_is_behind(js->hub) && js->now - a->share.began < READ_AHEAD_NS && js->now > a->share.began);

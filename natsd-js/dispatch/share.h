@@ -2,8 +2,9 @@
  * share - how much one account may publish into a commit of the file store, beside an account that publishes little.
  *
  * A publish waits for the work on those ahead of it in the ring, for the commit in flight, and for its own.  Publishes
- * beyond an account's share are parked for a later commit, which shortens all three.  The share grows with the time
- * of the disk's fastest commits, so that a slow disk keeps its throughput.
+ * beyond an account's share are parked for a later commit, which shortens all three.  An account gets no new share while
+ * its last one is in flight.  The share grows with the time of the disk's fastest commits, so that a slow disk keeps its
+ * throughput.
  */
 #ifndef NATSD_JS_DISPATCH_SHARE_H
 #define NATSD_JS_DISPATCH_SHARE_H
