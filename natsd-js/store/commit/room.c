@@ -80,18 +80,32 @@ store_commit_max(const struct store *store)
 	return (journal_room_max(store->journal) - slack(store));
 }
 
-/* The most segments that the commits in flight and this one can begin, beyond the first. */
+static uint64_t
+flying_bytes(const struct store *store)
+{
+	uint64_t ticket = journal_ticket(store->writer), bytes = 0;
+
+	for (uint64_t t = journal_done(store->writer) + 1; t < ticket; t++)
+		bytes += store->commit->submits[t % JOURNAL_STAGES].bytes;
+	return (bytes);
+}
+
+/*
+ * The most segments that the commits in flight and this one can begin, beyond the first.  Owners that commit together
+ * submit only while none of them works, but what the others add to this commit is unknown.
+ */
 static uint64_t
 segments_needed(const struct store *store, size_t bytes)
 {
-	uint64_t ticket = journal_ticket(store->writer), flying = 0;
+	bool is_shared = store->options.journal.joint && store->shared->count > 1;
+	uint64_t flying = is_shared ? 0 : flying_bytes(store), segment = store->options.journal.segment_bytes;
 
-	for (uint64_t t = journal_done(store->writer) + 1; t < ticket; t++)
-		flying += store->commit->submits[t % JOURNAL_STAGES].bytes;
+	for (unsigned i = 0; is_shared && i < store->shared->count; i++)
+		flying += flying_bytes(store->shared->owners[i]);
 	if (flying == 0)
 		return (0);
-	flying += journal_staged(store->writer) + bytes + segment_slack(store);
-	return (2 * flying / store->options.journal.segment_bytes);
+	flying += is_shared ? segment / 2 : journal_staged(store->writer) + bytes + segment_slack(store);
+	return (2 * flying / segment);
 }
 
 /* A record too large for the journal needs its stream's folder, which a checkpoint makes. */
