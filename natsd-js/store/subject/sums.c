@@ -271,16 +271,24 @@ sums_is_untidy(struct sums *s)
 	    (s->has_leftovers || (s->changed && s->asked_keys > VOID_KEPT)));
 }
 
+static uint64_t
+beyond_drafts(const struct sums *s, uint64_t bytes)
+{
+	uint64_t drafted = s->drafted;
+
+	return (bytes - MIN(drafted, bytes));
+}
+
 uint64_t
 sums_merge_bytes(struct sums *s)
 {
-	return (s->merge_bytes);
+	return (beyond_drafts(s, s->merge_bytes));
 }
 
 uint64_t
 sums_copy_bytes(struct sums *s)
 {
-	return (s->copy_bytes);
+	return (beyond_drafts(s, s->copy_bytes));
 }
 
 bool
@@ -289,16 +297,33 @@ sums_is_merging(struct sums *s)
 	return (s->merging);
 }
 
+static uint64_t
+finished_bytes(struct sums *s)
+{
+	uint64_t bytes;
+
+	pthread_mutex_lock(&s->lock);
+	bytes = s->base == NULL ? 0 : base_file_bytes(s->base);
+	for (unsigned i = 0; i < s->runs.count; i++)
+		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
+	pthread_mutex_unlock(&s->lock);
+	return (bytes);
+}
+
+uint64_t
+sums_file_bytes(struct sums *s)
+{
+	return (finished_bytes(s) + s->drafted);
+}
+
 uint64_t
 sums_stream_bytes(struct sums *s, uint64_t uid)
 {
-	uint64_t bytes = s->copy_bytes, own = 0, keys;
+	uint64_t bytes, own = 0, keys;
 	struct sums_chain chain;
 
 	pthread_mutex_lock(&s->lock);
-	for (unsigned i = 0; i < s->runs.count; i++)
-		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
-	bytes += s->base == NULL ? 0 : base_file_bytes(s->base);
+	bytes = finished_bytes(s) + s->copy_bytes;
 	keys = sums_key_count(&s->runs);
 	if (chain_find(&chain, &s->runs, uid) == RESULT_OK)
 		for (unsigned i = 0; i < chain.count; i++)
@@ -388,7 +413,7 @@ sums_open(const struct sums_options *o, struct err *err)
 	s->base_bytes = o->base_bytes != 0 ? o->base_bytes : SUMS_BASE_BYTES;
 	s->reader.cache_max = MIN(MAX(o->memory / 8, CACHE_LEAST), CACHE_MOST) / SUMS_PAGE;
 	s->folder = (struct run_folder){ .disk = o->disk, .keys = &s->keys,
-		.bloom_max = MIN(o->memory, BLOOM_MOST) };
+		.bloom_max = MIN(o->memory, BLOOM_MOST), .drafted = &s->drafted };
 	if (open_files(s, o->folder, err) == 0)
 		return (s);
 	sums_close(s);

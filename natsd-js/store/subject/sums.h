@@ -128,8 +128,9 @@ void sums_remove(struct sums *, uint64_t uid);
 bool sums_is_untidy(struct sums *);
 enum result sums_tidy(struct sums *, bool urgent);
 
-/* sums_copy_bytes - the room that it needs to drop its void keys.  sums_merge_bytes - the same if those are most;
- * otherwise 0.  Any thread. */
+/* sums_copy_bytes - the room that it needs to drop its void keys, beyond what its merges have taken already.
+ * sums_merge_bytes - the same if those keys are most; otherwise 0.  sums_file_bytes - what it takes now.  Any thread. */
+uint64_t sums_file_bytes(struct sums *);
 uint64_t sums_copy_bytes(struct sums *);
 uint64_t sums_merge_bytes(struct sums *);
 /* sums_is_merging - an urgent sums_tidy would give back space: that of an unfinished merge, or of void keys.  Any thread. */

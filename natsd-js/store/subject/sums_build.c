@@ -22,6 +22,7 @@ struct run_build {
 	struct coder *coder;
 	struct page_coding coding;
 	uint64_t serial;
+	uint64_t written; /* bytes */
 	int handle;
 	struct run_section *sections;
 	uint32_t count, room;
@@ -47,6 +48,8 @@ page_begin(struct run_build *b)
 static int
 write_out(struct run_build *b, uint32_t pages)
 {
+	b->written += (uint64_t)pages * SUMS_PAGE;
+	*b->folder->drafted += (uint64_t)pages * SUMS_PAGE;
 	return (disk_write_all(b->folder->disk, b->handle, b->out, (size_t)pages * SUMS_PAGE,
 	    (uint64_t)(b->pages - pages) * SUMS_PAGE));
 }
@@ -243,6 +246,7 @@ build_free(struct run_build *b)
 		return;
 	disk_close(b->folder->disk, b->handle);
 	(void)disk_unlink(b->folder->disk, DISK_ROOT, run_name(b->serial | RUN_UNFINISHED).text);
+	*b->folder->drafted -= b->written;
 	for (unsigned i = 0; i < LEVELS; i++)
 		buf_free(&b->levels[i].draft.pairs);
 	explicit_bzero(&b->coding, sizeof(b->coding));

@@ -50,6 +50,7 @@ struct sums {
 	struct run_set runs;
 	_Atomic bool changed;	  /* sums_tidy has not counted the void keys of `runs` yet */
 	_Atomic uint64_t merge_bytes, copy_bytes; /* see sums_merge_bytes */
+	_Atomic uint64_t drafted;		  /* see struct run_folder */
 	_Atomic bool merging;	      /* see sums_is_merging */
 	_Atomic bool has_leftovers; /* A removal or a retired run waits for sums_tidy. */
 

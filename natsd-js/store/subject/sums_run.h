@@ -20,6 +20,7 @@ struct run_folder {
 	const struct coding_keys *keys;
 	uint8_t hash_key[16]; /* keeps the Bloom filters of an encrypted index from telling subjects */
 	size_t bloom_max;     /* bytes */
+	_Atomic uint64_t *drafted; /* the bytes of its unfinished runs */
 };
 
 /* All kinds but the first make the stream's older sections void. */
