@@ -218,7 +218,21 @@ take_annex(const struct receiver *x, struct js_stream *s)
 		annex_apply(s, pick_document(buf_str(&x->loader.annex)));
 }
 
-/* Name, subjects and limits are checked again: they were not held meanwhile. */
+/* Name, subjects and limits were not held meanwhile.  The stream's files must not count against its own limit. */
+static int
+check_again(struct receiver *x, struct api_call *call)
+{
+	uint64_t counted = x->counted, real;
+	int rc;
+
+	STEPS_UNIT(real = stream_real_bytes(restore_stream(x->loader.restore)));
+	if (x->t.lane->index == STORAGE_FILE && real > counted)
+		count_bytes(x, real);
+	rc = x->ops->check(call, x->config);
+	count_bytes(x, counted);
+	return (rc);
+}
+
 static enum result
 try_to_show(struct receiver *x)
 {
@@ -230,7 +244,7 @@ try_to_show(struct receiver *x)
 
 	if (js_stream_find(rq.account, x->t.name) != NULL)
 		fail(x, API_STREAM_NAME_EXIST_RESTORE_FAILED, NULL);
-	else if (x->ops->check(&call, x->config) != 0)
+	else if (check_again(x, &call) != 0)
 		fail_to_add(x, &call.why);
 	else if (request_claims(&rq, x->t.lane))
 		result = restore_end(&x->loader.restore, &stored, &err);
