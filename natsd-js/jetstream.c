@@ -157,7 +157,6 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 		if (js->cluster != NULL)
 			cluster_start(js->cluster);
 		js->serves_since = mono_now().ns;
-		js->first_volume_limit = storage->files == NULL ? 0 : js_volume_limit(js);
 		return (js);
 	}
 	jetstream_close(js, false);

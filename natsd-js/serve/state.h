@@ -52,7 +52,8 @@ struct jetstream {
 	struct timer disk_retry; /* see disk_retry_soon */
 	struct timer exhausted_expiry; /* see markers_watch_exhaustion */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
-	int64_t first_volume_limit; /* js_volume_limit at that time */
+	struct timer room_survey; /* see overflow_watch_room */
+	int64_t room_surveyed_at;
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */
 
 	struct name_list accounts;	/* struct js_account, with and without JetStream */

@@ -207,6 +207,10 @@ bool store_is_reclaiming(struct store *);
 /* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
 uint64_t store_room(const struct store *);
 
+/* store_stream_bytes - about what the files of all streams and the index take.  It costs by the blocks.  WAIT_ROOM: a checkpoint
+ *	has to measure or delete files first.  Not while owners run on their threads. */
+enum result store_stream_bytes(struct store *, uint64_t *bytes);
+
 /* store_index_error - why its subject index did not open, so that all subjects stay in memory; otherwise empty. */
 const char *store_index_error(const struct store *);
 
@@ -436,7 +440,7 @@ uint64_t stream_last_seq(const struct stream *);
 int64_t stream_highest_time(const struct stream *); /* also of messages from before the clock was set back */
 
 /* stream_real_bytes - about what its compacted blocks, its ids and its part of the index take of the disk, with the room
- *	for merging that.  Compressed blocks count as nothing until they are measured, when the disk is nearly full.
+ *	for merging that.  Compressed blocks count as nothing until they are measured, when room is getting short.
  * stream_pinned_garbage - the bytes beyond those that stay only for snapshots.
  * stream_release_garbage - ends its snapshots, so that a checkpoint frees those bytes.
  * stream_oldest_end - the messages below this sequence take about so many real bytes.  The last one is never among them.

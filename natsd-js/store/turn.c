@@ -88,6 +88,26 @@ store_is_reclaiming(struct store *any)
 	return (false);
 }
 
+enum result
+store_stream_bytes(struct store *any, uint64_t *bytes)
+{
+	bool waits = false;
+
+	for (unsigned i = 0; i < any->shared->count; i++) {
+		struct store *store = any->shared->owners[i];
+
+		footprint_order(store);
+		waits |= store_cuts(store) < store->reclaim->measure_cut && !store->cut_failed &&
+		    (checkpoint_runs(store) || store_is_dirty(store));
+	}
+	if (waits)
+		return (WAIT_ROOM);
+	*bytes = 0;
+	for (unsigned i = 0; i < any->shared->count; i++)
+		*bytes += footprint_total(any->shared->owners[i]);
+	return (RESULT_OK);
+}
+
 void
 store_tend(struct store *store, struct mono now)
 {

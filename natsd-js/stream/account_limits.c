@@ -77,10 +77,9 @@ reserve(uint64_t reserved, uint64_t bytes, int64_t limit, enum storage storage, 
 }
 
 int64_t
-js_volume_limit(const struct jetstream *js)
+js_volume_limit(const struct jetstream *js, uint64_t used)
 {
-	const struct lane *files = js->lanes[STORAGE_FILE];
-	uint64_t bytes = store_room(files->store) + files->used_bytes;
+	uint64_t bytes = store_room(js->lanes[STORAGE_FILE]->store) + used;
 
 	bytes -= bytes / (STORE_TIGHT_PART + 1);
 	return ((int64_t)(bytes - (js->standalone ? 0 : MIN(bytes / RAFT_LOG_SHARE, RAFT_LOG_BYTES))));
@@ -101,7 +100,8 @@ js_server_may_reserve_beside(const struct jetstream *js, const struct stream_con
 {
 	uint64_t bytes = reservation_of(c);
 
-	if (c->storage == STORAGE_FILE && bytes > 0 && reserve(others, bytes, js_volume_limit(js), c->storage, why) != 0)
+	if (c->storage == STORAGE_FILE && bytes > 0 &&
+	    reserve(others, bytes, js_volume_limit(js, js->lanes[STORAGE_FILE]->used_bytes), c->storage, why) != 0)
 		return (-1);
 	if (c->storage == STORAGE_MEMORY && js->memory_ceiling != 0)
 		return (reserve(others, bytes, js->memory_ceiling, c->storage, why));

@@ -41,7 +41,7 @@ bool js_account_has_space(const struct js_account *, enum storage, uint64_t byte
 /* js_account_consumer_limits - what the consumers of such a stream are checked against. */
 struct consumer_around js_account_consumer_limits(const struct js_account *, const struct stream_config *);
 
-/* js_volume_limit - what file streams can have of the volume now, whatever max_file_store allows. */
-int64_t js_volume_limit(const struct jetstream *);
+/* js_volume_limit - what file streams can have of the volume now, with the bytes that they use, whatever max_file_store allows. */
+int64_t js_volume_limit(const struct jetstream *, uint64_t used);
 
 #endif

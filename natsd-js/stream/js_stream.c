@@ -322,6 +322,7 @@ complete_load(struct js_stream *s)
 	tasks_load(s);
 	news_load(s);
 	batches_load(s);
+	overflow_watch_room(s);
 	recount(s);
 	if (s->retention_waited)
 		retention_review(s);

@@ -8,6 +8,7 @@
 #include "natsd-js/stream/proposal.h"
 
 #define ROOM_KEY STR("room")
+#define SURVEY_NS (50 * NS_PER_MS) /* between two, since each visits all streams */
 
 static bool
 has_limit_on_disk(const struct js_stream *s)
@@ -15,18 +16,9 @@ has_limit_on_disk(const struct js_stream *s)
 	return (s->offline == NULL && s->lane->index == STORAGE_FILE && s->limits.max_bytes > 0);
 }
 
-void
-overflow_track_admission(struct js_stream *s)
-{
-	char bytes[sizeof(uint64_t)];
-	struct wr out = wr_of(bytes, sizeof(bytes));
+/* ---- the room that was admitted ---- */
 
-	if (!has_limit_on_disk(s))
-		return;
-	wr_u64(&out, (uint64_t)js_volume_limit(s->js));
-	(void)stream_put(s->stored, ROOM_KEY, (struct str){ bytes, sizeof(bytes) }, NULL);
-}
-
+/* UINT64_MAX: it is not known yet. */
 static uint64_t
 admitted_room(const struct js_stream *s)
 {
@@ -34,10 +26,72 @@ admitted_room(const struct js_stream *s)
 	struct rd in;
 
 	if (stream_get(s->stored, ROOM_KEY, &value) != RESULT_OK)
-		return ((uint64_t)s->js->first_volume_limit);
+		return (UINT64_MAX);
 	in = rd_of(value.p, value.n);
 	return (rd_u64(&in));
 }
+
+static bool
+lacks_record(const struct js_stream *s)
+{
+	return (has_limit_on_disk(s) && admitted_room(s) == UINT64_MAX && stream_fenced(s->stored) == NULL);
+}
+
+static enum result
+record_rooms(struct jetstream *js)
+{
+	char room[sizeof(uint64_t)];
+	struct wr out = wr_of(room, sizeof(room));
+	const struct js_account *a;
+	struct js_stream *s;
+	uint64_t used;
+
+	if (js->loading_streams > 0)
+		return (WAIT_STREAM);
+	NAME_LIST_FOREACH(a, &js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams) {
+			if (!lacks_record(s))
+				continue;
+			if (!lane_has_room(s->lane, 0) || (wr_len(&out) == 0 && store_stream_bytes(s->lane->store, &used) != RESULT_OK))
+				return (WAIT_ROOM);
+			if (wr_len(&out) == 0)
+				wr_u64(&out, (uint64_t)js_volume_limit(js, used));
+			(void)stream_put(s->stored, ROOM_KEY, (struct str){ room, sizeof(room) }, NULL);
+		}
+	return (RESULT_OK);
+}
+
+static void
+on_survey(struct timer *timer)
+{
+	struct jetstream *js = OWNER_OF(timer, struct jetstream, room_survey);
+	enum result result;
+
+	STEPS_UNIT(result = record_rooms(js));
+	js->room_surveyed_at = js->now;
+	timer_resume(&js_memory_lane(js)->background, timer, result, js->now);
+}
+
+void
+overflow_watch_room(const struct js_stream *s)
+{
+	struct jetstream *js = s->js;
+
+	if (!lacks_record(s))
+		return;
+	js->room_survey.fire = on_survey;
+	timer_advance(&js_memory_lane(js)->background, &js->room_survey, MAX(js->now, js->room_surveyed_at + SURVEY_NS));
+}
+
+void
+overflow_track_admission(struct js_stream *s)
+{
+	if (has_limit_on_disk(s))
+		(void)stream_unset(s->stored, ROOM_KEY, NULL);
+	overflow_watch_room(s);
+}
+
+/* ---- making room ---- */
 
 /* What the streams with limits take of the disk. */
 static uint64_t
@@ -196,21 +250,20 @@ evict_all(struct jetstream *js, uint64_t demand, uint64_t wanted)
 	return (evicted);
 }
 
-/* A backup that holds less stays, since it may be faster than the eviction.  false: none was ended. */
+/* Those of one stream.  A backup that holds less stays, since it may be faster than the eviction.  false: none was ended. */
 static bool
 end_backups(const struct jetstream *js, uint64_t demand, uint64_t wanted)
 {
 	const struct js_account *a;
 	const struct js_stream *s;
-	bool ended = false;
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams)
 			if (has_outgrown_room(s, demand) && stream_pinned_garbage(s->stored) >= wanted) {
 				stream_release_garbage(s->stored);
-				ended = true;
+				return (true);
 			}
-	return (ended);
+	return (false);
 }
 
 static bool

@@ -6,7 +6,8 @@
  * excess, and nothing unless it suffices to make room.  A stream without max_bytes was promised no room, so its messages evict nothing.
  *
  * The disk does not say what has filled it.  So a stream stores the room that the volume had when it admitted its max_bytes, and
- * evicts only if the streams with limits have taken that room by themselves.  Without that record, the room at the start counts.
+ * evicts only if the streams with limits have taken that room by themselves.  Both are in real bytes.
+ * A stream from release 1.0.0 gets that record at its first start.
  *
  * A backup keeps removed messages on the disk.  One that keeps as much as the store lacks is ended, before anything more is evicted.
  *
@@ -26,7 +27,9 @@ void overflow_turn(struct jetstream *);
  * false: that is in vain, since the stream evicts nothing, or has another max_bytes than the follower has judged by. */
 bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
 
-/* overflow_track_admission - the stream is new, or has a higher max_bytes. */
+/* overflow_track_admission - the stream is new, or has a higher max_bytes.
+ * overflow_watch_room - it is loaded.  If it has no record of its room, it soon gets one. */
 void overflow_track_admission(struct js_stream *);
+void overflow_watch_room(const struct js_stream *);
 
 #endif

@@ -307,8 +307,9 @@ space_count_message(struct store *store, uint64_t bytes)
 static void
 become_full(struct space *x)
 {
-	if (atomic_exchange(&x->level, LEVEL_FULL) != LEVEL_FULL)
+	if (!is_full(x))
 		x->shortfall = 1;
+	x->level = LEVEL_FULL;
 }
 
 void

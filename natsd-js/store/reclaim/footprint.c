@@ -76,17 +76,51 @@ stream_release_garbage(struct stream *s)
 	snapshots_end(s, "the disk is full, and the backup held removed messages");
 }
 
-uint64_t
-footprint_to_measure(const struct stream *s)
+static uint64_t
+all_block_bytes(const struct stream *s)
 {
-	uint64_t bytes = 0;
+	uint64_t bytes = ghost_bytes(s);
 
-	if (!stream_packed(s) || !space_is_tight(s->store))
-		return (0);
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		bytes += s->blocks->list[i]->len;
-	return (bytes + ghost_bytes(s));
+	return (bytes);
+}
+
+uint64_t
+footprint_to_measure(const struct stream *s)
+{
+	bool is_wanted = space_is_tight(s->store) || space_cramps_index(s->store) || s->store->reclaim->measure_cut != 0;
+
+	return (is_wanted && stream_packed(s) ? all_block_bytes(s) : 0);
+}
+
+void
+footprint_order(struct store *store)
+{
+	bool is_needed = store_has_files_to_delete(store);
+
+	if (store->reclaim->measure_cut != 0)
+		return;
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (stream_packed(s) && s->blocks->count > 0 && s->writes == WRITES_GOOD && !stream_is_offline(s)) {
+			stream_touch(s);
+			is_needed = true;
+		}
+	if (is_needed)
+		store->reclaim->measure_cut = store_cut_soon(store);
+}
+
+uint64_t
+footprint_total(struct store *store)
+{
+	uint64_t bytes = store->subjects->index == NULL ? 0 : sums_file_bytes(store->subjects->index);
+
+	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
+		bytes += (s->compaction->packed_share > 0 ? file_bytes_of(s, all_block_bytes(s)) : all_block_bytes(s)) +
+		    (s->ids == NULL ? 0 : ids_bytes(s->ids));
+	store->reclaim->measure_cut = 0;
+	return (bytes - MIN(store->blocks->tail_bytes, bytes));
 }
 
 struct measuring {

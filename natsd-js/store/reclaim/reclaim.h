@@ -46,6 +46,7 @@ struct store_reclaim {
 	struct rekey rekey;
 	struct mono tight_at; /* when streams are next held to the bound of a nearly full disk */
 	struct compaction_pass pass;
+	uint64_t measure_cut; /* that footprint_order has asked for; 0: none */
 	struct mono scrub_at; /* of the scrub's last step */
 	uint64_t scrub_uid, scrub_seq; /* where it goes on */
 };
@@ -65,10 +66,14 @@ uint64_t compaction_leaves(const struct block *);
 uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
 
 /*
- * A checkpoint measures the files of a compressed stream when the disk is nearly full.
+ * A checkpoint measures the files of a compressed stream when room is getting short, or on order.
+ * footprint_order - asks for a checkpoint, once, if footprint_total needs one to be right.
+ * footprint_total - what the owner's streams and index take of the disk.  It ends the order.
  * footprint_to_measure - at the cut: the bytes of its blocks before compression.  0: it is not measured.
  * footprint_measure - on the checkpoint's thread: the bytes of their files.  0: unknown.
  */
+void footprint_order(struct store *);
+uint64_t footprint_total(struct store *);
 uint64_t footprint_to_measure(const struct stream *);
 uint64_t footprint_measure(struct disk *below, int folder);
 void footprint_landed(struct stream *, uint64_t plain_bytes, uint64_t file_bytes);

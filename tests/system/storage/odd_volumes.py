@@ -8,10 +8,10 @@ import random
 import shutil
 import subprocess
 
-from harness import LONG, Skip, add, becomes, equal, main, test, true
+from harness import LONG, Server, Skip, add, becomes, equal, main, test, true
 from harness.cluster import Cluster, frozen
 from harness.jetstream import SECOND, JetStream, code
-from harness.storage import contents, file_server, store_of
+from harness.storage import contents, settings, store_of
 from harness.volumes import fill_folder, real_bytes, volume
 from harness.web import health
 
@@ -19,9 +19,10 @@ MIB = 1 << 20
 
 
 @contextlib.contextmanager
-def server_on(mib, options=None):
+def server_on(mib, options=None, other=""):
 	"""Yields a client, and the folder of the tmpfs."""
-	with file_server("max_file_store: 1G", start=False, http=True) as server, volume(store_of(server).parent, mib) as folder:
+	with (Server(settings("max_file_store: 1G") + "\n" + other, workers=1, start=False, http=True) as server,
+	      volume(store_of(server).parent, mib) as folder):
 		if options:
 			subprocess.run(["mount", "-o", f"remount,{options}", folder], check=True)
 		server.start()
@@ -323,6 +324,52 @@ def nothing_is_evicted_for_a_program_that_takes_the_last_room_slowly():
 		js.restart()
 		js.publish("s.a")
 		true(js.state()["messages"] > count - 100, "messages were evicted after the restart")
+
+
+@test(server=False, natsd_only=True)
+def nothing_is_evicted_after_a_limit_was_raised_above_small_messages():
+	with server_on(32) as (js, folder):
+		js.stream(max_bytes=8 * MIB)
+		send_small(js, 0, 40000, "long_subjects")
+		js.restart()
+		js.stream(verb="UPDATE", max_bytes=8 * MIB + 1)
+		count = js.state()["messages"]
+		with open(folder / "filler", "wb", buffering=0) as filler:
+			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1], 10023, every=0.03)
+		true(js.state()["messages"] > count - 300, "messages were evicted")
+
+
+@test(server=False, natsd_only=True)
+def small_messages_go_on_after_their_admission_beside_compressed_ones():
+	only_if_long()
+	with server_on(32) as (js, _):
+		js.stream("A", max_bytes=8 * MIB, compression="s2")
+		js.pipeline([("a.a", bytes(4000))] * 2200)
+		js.restart()
+		js.stream(max_bytes=15 * MIB)
+		send_small(js, 0, 300000, "ids")
+		js.server.wait_log("removes old messages before it reaches max_bytes")
+
+
+@test(server=False, natsd_only=True)
+def eight_threads_do_not_use_up_a_small_journal():
+	only_if_long()
+	with server_on(32, other="natsd { js_threads: 8 }") as (js, _):
+		for n in range(24):
+			js.stream(f"U{n}", max_msgs=2)
+		body = bytes(30000)
+		for burst in range(100):
+			js.pipeline([(f"u{(burst + n // 12) % 24}.a", body) for n in range(96)])
+
+
+@test(server=False, natsd_only=True)
+def the_files_of_a_restore_do_not_count_against_its_limit():
+	with server_on(32) as (js, _):
+		js.stream(verb="UPDATE", max_bytes=largest_limit(js) - MIB)
+		send_small(js, 0, 20000, "long_subjects")
+		backup = js.backup()
+	with server_on(32) as (js, _):
+		equal(js.checked(js.restore(*backup))["state"]["messages"], 20000)
 
 
 @test(server=False, natsd_only=True)
