@@ -40,6 +40,7 @@ dist_internals_DATA = \
 	docs/internals/replication.md \
 	docs/internals/storage-rules.md \
 	docs/internals/store.md \
+	docs/internals/ownership.md \
 	docs/internals/restart-front.md \
 	docs/internals/write-once.md \
 	docs/internals/supervisor.md

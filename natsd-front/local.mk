@@ -33,6 +33,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/deliver/confirm.c natsd-front/deliver/confirm.h \
 	natsd-front/conn/conn.c natsd-front/conn/conn.h \
 	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
+	natsd-front/conn/move.c natsd-front/conn/move.h \
 	natsd-front/conn/spread.c natsd-front/conn/spread.h \
 	natsd-front/conn/conn_out.c natsd-front/conn/conn_wait.c \
 	natsd-front/conn/throttle.c natsd-front/conn/throttle.h \
@@ -160,6 +161,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/will.c natsd-front/mqtt/core/will.h \
 	natsd-front/mqtt/host.h \
 	natsd-front/mqtt/mqtt.c natsd-front/mqtt/mqtt.h \
+	natsd-front/mqtt/siblings.c natsd-front/mqtt/siblings.h \
 	natsd-front/mqtt/terms.c natsd-front/mqtt/terms.h \
 	natsd-front/process/lame.c natsd-front/process/retire.c natsd-front/loop/retire.c natsd-front/loop/retire.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \

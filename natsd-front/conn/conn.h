@@ -45,7 +45,7 @@ enum conn_pause {
 	CONN_PAUSE_AUTH = 8,
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
 	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
-	CONN_PAUSE_SESSION = 64, /* MQTT waits for JetStream */
+	CONN_PAUSE_SESSION = 64, /* MQTT waits for JetStream, or for its move (move.h) */
 	CONN_PAUSE_RATE = 128, /* it is over a rate limit (throttle.h) */
 };
 
@@ -119,6 +119,7 @@ struct conn {
 	uint8_t family;
 	bool waits_write; /* EV_WRITE is armed */
 	uint16_t port;
+	uint16_t moves_to; /* in worker->moving: the worker that gets it */
 	uint8_t addr[16];
 	uint32_t uid; /* of the peer, on LISTENER_UNIX */
 

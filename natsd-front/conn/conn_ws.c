@@ -193,6 +193,24 @@ conn_ws_begin_client(struct conn *c, struct ws_mode mode, struct str frames)
 	conn_ws_keep(c);
 }
 
+void
+conn_ws_detach(struct conn *c)
+{
+	if (c->ws != NULL)
+		c->ws->reader.codec = NULL;
+}
+
+bool
+conn_ws_attach(struct conn *c)
+{
+	if (c->ws == NULL)
+		return (true);
+	if (room_of(c->worker) == NULL)
+		return (false);
+	c->ws->reader.codec = &c->worker->ws_room->codec;
+	return (true);
+}
+
 bool
 conn_ws_deflates(const struct conn *c)
 {

@@ -55,4 +55,9 @@ void conn_ws_free(struct conn *);
 const char *conn_ws_cookie(const struct conn *, enum ws_cookie);
 const char *conn_ws_forwarded_for(const struct conn *);
 
+/* conn_ws_detach - from its worker, for a move (move.h).  conn_ws_attach - to the next; false: no memory.
+ * Both do nothing without a WebSocket. */
+void conn_ws_detach(struct conn *);
+bool conn_ws_attach(struct conn *);
+
 #endif

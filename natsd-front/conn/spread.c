@@ -54,8 +54,7 @@ struct spread {
 static bool
 may_lend(const struct conn *c)
 {
-	return ((c->mqtt != NULL || (c->link != NULL && (c->in_msgs | c->out_msgs) != 0)) && c->ws == NULL &&
-	    c->state == CONN_OPEN);
+	return (c->link != NULL && (c->in_msgs | c->out_msgs) != 0 && c->ws == NULL && c->state == CONN_OPEN);
 }
 
 static void

@@ -1,5 +1,5 @@
 /*
- * spread - the system calls, TLS and compression of links and MQTT clients, on several threads.
+ * spread - the system calls, TLS and compression of links, on several threads.
  *
  * All those connections belong to one worker.  When enough of them have I/O to do in the same turn,
  * the worker lends them to a crew of threads, takes a part itself, and goes on when all are

@@ -33,6 +33,7 @@
 #include "natsd-front/route/cluster.h"
 #include "natsd-front/request/callout.h"
 #include "natsd-front/mqtt/mqtt.h"
+#include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/account/sub_log.h"
 #include "natsd-front/request/conns_event.h"
 
@@ -112,8 +113,9 @@ assembly_shared_new(unsigned nworkers, uint64_t natsd_life, uint32_t max_closed)
 	sh->watches = watches_new();
 	sh->sequencer = sequencer_new(&sh->pub[ROUTE_WORKER].bell);
 	sh->replies = replies_new(nworkers);
+	sh->mqtt_siblings = mqtt_siblings_new(nworkers);
 	if (sh->closed == NULL || sh->interest == NULL || sh->watches == NULL ||
-	    sh->sequencer == NULL || sh->replies == NULL) {
+	    sh->sequencer == NULL || sh->replies == NULL || sh->mqtt_siblings == NULL) {
 		assembly_shared_free(sh);
 		return (NULL);
 	}
@@ -129,6 +131,7 @@ assembly_shared_free(struct shared *sh)
 		interest_free(sh->interest, sh);
 	sub_log_free(sh->sub_log);
 	replies_free(sh->replies, sh->nworkers);
+	mqtt_siblings_free(sh->mqtt_siblings);
 	sequencer_free(sh->sequencer);
 	watches_free(sh->watches);
 	closed_ring_free(sh->closed);

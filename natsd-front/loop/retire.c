@@ -49,19 +49,6 @@ each_client(struct worker *w, void (*fn)(struct conn *))
 			fn(client_at(w, i));
 }
 
-/* Nothing is accepted or dialled any more, so these numbers can only fall. */
-static void
-count(struct worker *w)
-{
-	const struct shared *sh = w->shared;
-	struct ctl_retiring counts = { .links = sh->leaf_conns + w->server_conns.used };
-
-	for (unsigned i = 0; i < sh->nworkers; i++)
-		counts.clients += sh->pub[i].conns;
-	counts.clients -= sh->leaf_conns;
-	worker_say_main(w, LOCAL_COUNTED, &counts, sizeof(counts));
-}
-
 /* ---- logins and requests ---- */
 
 static bool
@@ -178,7 +165,7 @@ retire_enter(struct worker *w, enum retire_step step)
 {
 	w->retire = (struct retirement){ .step = step, .began = w->now, .last_request = UINT64_MAX };
 	if (step == RETIRE_COUNT)
-		count(w);
+		worker_say_main(w, LOCAL_COUNTED, &w->server_conns.used, sizeof(w->server_conns.used));
 	if (step > RETIRE_COUNT)
 		w->retire.look_at = w->now;
 	if (step == RETIRE_REQUESTS)

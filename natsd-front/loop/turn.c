@@ -3,6 +3,7 @@
 #include <event2/event.h>
 #include <stdlib.h>
 
+#include "natsd-front/conn/move.h"
 #include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
@@ -211,8 +212,10 @@ turn_leave(struct worker *w)
 		stall_run(w);
 	worker_publish(w);
 	link_flush(&w->main);
-	while (w->dirty.head != NULL || w->closing.head != NULL) {
+	while (w->dirty.head != NULL || w->closing.head != NULL || w->moving.head != NULL) {
 		conn_flush_dirty(w);
+		if (w->moving.head != NULL)
+			conn_send_moving(w);
 		if (w->closing.head != NULL) {
 			conn_end_turn(w);
 			worker_publish(w);

@@ -7,6 +7,7 @@
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/move.h"
 #include "natsd-front/conn/throttle.h"
 #include "natsd-front/account/sub_log.h"
 #include "natsd-front/link/dial.h"
@@ -134,6 +135,21 @@ on_settings(struct worker *w, const struct local_settings *m)
 	worker_say_main(w, LOCAL_SETTINGS_USED, NULL, 0);
 }
 
+/* It may have missed a reload on its way.  Before a login, only the pins of its listener concern it. */
+static void
+on_move(struct worker *w, const struct local_move *m)
+{
+	struct conn *c = conn_arrive(w, m);
+	bool pins[LISTENER_COUNT];
+
+	if (c != NULL && m->settings != w->settings) {
+		forecast_new_pins(m->settings, w->settings, pins);
+		if (forecast_is_unpinned(c, w->settings, pins))
+			conn_close(c, REASON_TLS_HANDSHAKE);
+	}
+	settings_release(m->settings);
+}
+
 static void
 review(struct conn *c)
 {
@@ -208,6 +224,8 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 {
 	union {
 		struct local_adopt adopt;
+		struct local_move move;
+		struct local_session session;
 		struct local_settings settings;
 		struct local_number number;
 		struct local_account account;
@@ -229,6 +247,9 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 			gateways_accept(gateways_of(w), &m.adopt);
 		else
 			conn_adopt(w, &m.adopt);
+		return;
+	case LOCAL_MOVE:
+		on_move(w, &m.move);
 		return;
 	case LOCAL_URLS:
 		each_conn(w, info_send_update);
@@ -284,6 +305,9 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_DIAL:
 		dial_take_socket(w->shared->links, &m.dial);
+		return;
+	case LOCAL_MQTT_REVIEW:
+		mqtt_review(w, &m.session);
 		return;
 	case LOCAL_MQTT_STOP:
 		if (w->mqtt != NULL)

@@ -9,6 +9,7 @@
 #include "natsd-front/mqtt/agent.h"
 #include "natsd-front/mqtt/choice.h"
 #include "natsd-front/mqtt/client.h"
+#include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/mqtt/terms.h"
 #include "natsd-front/route/cluster.h"
 
@@ -87,14 +88,7 @@ deliver_now(struct mqtt_device *d, const struct mqtt_message *from, struct str h
 static unsigned
 count_servers(const struct mqtt_broker *b)
 {
-	const struct cluster *cluster = cluster_of(mqtt_worker(b));
-	unsigned n = 1;
-
-	if (cluster == NULL)
-		return (0);
-	for (const struct cluster_server *s = cluster_servers(cluster); s != NULL; s = s->next)
-		n++;
-	return (n);
+	return (cluster_size(mqtt_worker(b)->shared->cluster));
 }
 
 static void
@@ -175,6 +169,11 @@ const struct mqtt_env mqtt_bridge = {
 	.choose_shares = mqtt_choose_shares,
 	.list_queues = mqtt_list_queues,
 	.publish = mqtt_agent_publish,
+	.tally = mqtt_siblings_tally,
+	.is_home = mqtt_is_home,
+	.pass_review = mqtt_pass_review,
+	.retaining = mqtt_retaining,
+	.follows_retained = mqtt_follows_retained,
 	.servers = count_servers,
 	.random = fill_random,
 	.count = count,

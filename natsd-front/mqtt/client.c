@@ -9,12 +9,14 @@
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/move.h"
 #include "natsd-front/conn/throttle.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/mqtt/agent.h"
 #include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/mqtt/terms.h"
 
 #define HEADERS_ROOM 64 /* of max_payload, for the NATS headers that a plain message gets */
@@ -157,12 +159,26 @@ on_end(struct conn *c)
 
 /* ---- CONNECT ---- */
 
+/* True: its session belongs to another worker, which gets the connection and parses the CONNECT again. */
+static bool
+goes_home(struct conn *c, struct str id)
+{
+	unsigned home = id.n == 0 ? c->worker->index : mqtt_home(c->worker, id);
+
+	if (home == c->worker->index)
+		return (false);
+	free(c->mqtt);
+	c->mqtt = NULL;
+	conn_move(c, home);
+	return (true);
+}
+
 static int
 keep_client_id(struct conn *c, struct str id)
 {
 	char assigned[MQTT_UNIQUE_CHARS + 1], label[QUOTE_TEXT_MAX + 3] = " - ";
 
-	if (id.n == 0)
+	while (id.n == 0 || !mqtt_is_home(c->mqtt->broker, id))
 		id = str_of(mqtt_unique(c->mqtt->broker, assigned));
 	(void)quote(id, label + 3);
 	if ((c->labels = calloc(1, sizeof(*c->labels))) == NULL)
@@ -343,6 +359,8 @@ feed_packet(struct mqtt_device *d, struct str input)
 	}
 	if (code != MQTT_OK)
 		mqtt_refuse(d, code, why.text);
+	else if (p.type == MQTT_CONNECT && goes_home(c, p.connect.client_id))
+		return (0);
 	if (c->throttle != NULL && code == MQTT_OK && p.type == MQTT_PUBLISH)
 		return (dispatch_limited(d, &p) ? p.size : 0);
 	return (code == MQTT_OK && dispatch(d, &p) ? p.size : 0);

@@ -11,6 +11,8 @@ struct mqtt_host {
 	struct mqtt_broker broker; /* its ctx is the worker */
 	struct id_table agents;	   /* by account number */
 	struct mono started, discover_at; /* discover_at 0: no further search for stored sessions */
+	size_t queued_told; /* siblings.c, like the next */
+	bool retaining;	    /* a retained message may be among its queued requests */
 	bool stopped;
 };
 

@@ -8,6 +8,7 @@
 #include "natsd-front/mqtt/agent.h"
 #include "natsd-front/mqtt/bridge.h"
 #include "natsd-front/mqtt/codec/headers.h"
+#include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/mqtt/terms.h"
 
 /* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
@@ -19,13 +20,15 @@ mqtt_start(struct worker *w)
 {
 	struct mqtt_host *h;
 
-	if (w->index != MQTT_WORKER || w->settings->o.mqtt_port == 0)
+	if (w->settings->o.mqtt_port == 0)
 		return (0);
 	if ((w->mqtt = h = calloc(1, sizeof(*h))) == NULL)
 		return (-1);
 	(void)mqtt_enter(w);
 	h->broker.env = &mqtt_bridge;
 	h->broker.ctx = w;
+	h->broker.index = w->index;
+	h->broker.siblings = w->shared->nworkers - 1;
 	h->broker.now = h->started = mono_now();
 	h->broker.wall_ns = wall_now().ns;
 	h->discover_at = mono_add_ms(h->started, DISCOVER_FIRST_MS);
@@ -62,12 +65,16 @@ mqtt_free(struct worker *w)
 
 /* ---- a turn ---- */
 
+/* The other workers only repeat a search after a failure of their own. */
 static void
 discover_in(struct account *account, void *worker)
 {
+	struct worker *w = worker;
 	struct mqtt_tenant *t;
 
-	if (mqtt_streams_exist(worker, account) && (t = mqtt_tenant_in(worker, account)) != NULL)
+	if (w->index != 0 && id_table_get(&w->mqtt->agents, account->id) == NULL)
+		return;
+	if (mqtt_streams_exist(w, account) && (t = mqtt_tenant_in(w, account)) != NULL)
 		mqtt_tenant_discover(t);
 }
 
@@ -97,6 +104,7 @@ mqtt_send_requests(struct worker *w)
 	struct mqtt_broker *b = mqtt_enter(w);
 
 	mqtt_broker_flush(b);
+	mqtt_siblings_update(w);
 	if (b->stopping && !w->mqtt->stopped && w->closing.head == NULL && mqtt_broker_is_drained(b)) {
 		w->mqtt->stopped = true;
 		worker_say_main(w, LOCAL_MQTT_STOPPED, NULL, 0);
@@ -144,11 +152,25 @@ mqtt_users_changed(struct worker *w, const struct account *account)
 }
 
 void
-mqtt_evict(struct worker *w, struct account *account, const char *id, void *task)
+mqtt_review(struct worker *w, const struct local_session *m)
 {
-	struct mqtt_tenant *t = mqtt_tenant_in(w, account);
+	struct mqtt_tenant *t = mqtt_tenant_in(w, m->account);
 
 	if (t != NULL)
+		mqtt_tenant_review_session(t, m->id);
+	else
+		log_error("No memory to review an MQTT session of account %s", m->account->name);
+	free(m->id);
+}
+
+void
+mqtt_evict(struct worker *w, struct account *account, const char *id, void *task)
+{
+	struct mqtt_tenant *t;
+
+	if (mqtt_home(w, str_of(id)) != w->index)
+		w->hooks->task_done(w, task, -1);
+	else if ((t = mqtt_tenant_in(w, account)) != NULL)
 		mqtt_tenant_evict(t, id, task);
 	else
 		w->hooks->task_done(w, task, MQTT_EVICTION_FAILED);

@@ -1,7 +1,7 @@
 /*
  * mqtt - MQTT 3.1.1 and 5.0 clients; with mqtt_kind, this is all that the rest of the front uses.
  *
- * One worker, MQTT_WORKER, serves all MQTT connections, so sessions need no locks.
+ * Each worker has a broker, and a client moves to the one that has its session (docs/internals/ownership.md).
  */
 #ifndef FRONT_MQTT_MQTT_H
 #define FRONT_MQTT_MQTT_H
@@ -9,10 +9,8 @@
 #include "common/base/mono.h"
 #include "natsd-front/mqtt/client.h"
 
-#define MQTT_WORKER 0u /* natsd-js answers on this worker's ring */
-
-/* mqtt_start - before a worker's first turn; makes worker->mqtt if it serves MQTT.  0; -1.
- * The other functions are only for that worker. */
+/* mqtt_start - before a worker's first turn; makes worker->mqtt if the server has MQTT.  0; -1.
+ * The other functions need that. */
 int mqtt_start(struct worker *);
 
 /* mqtt_stop - closes all devices, and sends LOCAL_MQTT_STOPPED once their Wills and sessions are
@@ -28,7 +26,10 @@ bool mqtt_imported(const struct delivery *origin, const struct delivery *arrival
  * end in the background. */
 void mqtt_users_changed(struct worker *, const struct account *);
 
-/* mqtt_evict - ends a session, then calls the hook task_done.
+/* mqtt_review - of a stored session that another worker has found.  It frees the ID. */
+void mqtt_review(struct worker *, const struct local_session *);
+
+/* mqtt_evict - ends a session, then calls the hook task_done; with -1 unless this worker is its home.
  * mqtt_eviction_error - the text for its result; NULL: success.  Any thread. */
 void mqtt_evict(struct worker *, struct account *, const char *client_id, void *task);
 const char *mqtt_eviction_error(int result);

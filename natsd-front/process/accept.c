@@ -14,6 +14,7 @@
 #include "natsd-front/base/peer_uid.h"
 #include "natsd-front/base/reserve.h"
 #include "natsd-front/client/client.h"
+#include "natsd-front/conn/move.h"
 #include "natsd-front/leaf/leaves.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/mqtt/mqtt.h"
@@ -89,9 +90,6 @@ hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_st
 	}
 	if (id == LISTENER_MQTT)
 		a.kind = &mqtt_kind;
-	/* A WebSocket may turn out to carry MQTT, and connections do not move between workers. */
-	if (id == LISTENER_MQTT || (id == LISTENER_WEBSOCKET && f->settings->o.mqtt_port != 0))
-		to = MQTT_WORKER;
 	if (id == LISTENER_LEAF) {
 		a.kind = &leaf_kind;
 		a.refuse = false;
@@ -109,6 +107,18 @@ hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_st
 		atomic_fetch_sub(&f->shared->pub[to].conns, 1);
 		close(fd);
 	}
+}
+
+void
+accept_moved(struct front *f, unsigned from, const struct local_move *m)
+{
+	atomic_fetch_add(&f->shared->pub[m->to].conns, 1);
+	atomic_fetch_sub(&f->shared->pub[from].conns, 1);
+	if (!f->stopping && local_say(&f->threads[m->to].link, LOCAL_MOVE, m, sizeof(*m)))
+		return;
+	atomic_fetch_sub(&f->shared->pub[m->to].conns, 1);
+	conn_move_drop(m);
+	settings_release(m->settings);
 }
 
 static void

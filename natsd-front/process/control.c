@@ -349,9 +349,11 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	struct local_errand errand;
 	struct local_ocsp ocsp;
 	struct local_dial dial;
+	struct local_move move;
+	struct local_session session;
 	struct local_peer_state st;
 	struct local_number n;
-	struct ctl_retiring counts;
+	uint32_t links;
 
 	switch (rec->type) {
 	case LOCAL_TURNED:
@@ -402,12 +404,22 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 		ctl_send_dial_ask(f->ctl, &(struct ctl_dial_ask){ dial.token, dial.port,
 		    { (const char *)dial.address, sizeof(dial.address) } }, NULL);
 		return;
+	case LOCAL_MOVE:
+		memcpy(&move, rec->data, sizeof(move));
+		accept_moved(f, worker, &move);
+		return;
+	case LOCAL_MQTT_REVIEW:
+		memcpy(&session, rec->data, sizeof(session));
+		if (f->stopping || !local_say(&f->threads[session.to].link, LOCAL_MQTT_REVIEW, &session, sizeof(session)))
+			free(session.id);
+		return;
 	case LOCAL_MQTT_STOPPED:
-		ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);
+		if (++f->mqtt_stopped == f->shared->nworkers)
+			ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);
 		return;
 	case LOCAL_COUNTED:
-		memcpy(&counts, rec->data, sizeof(counts));
-		retire_counted(f, &counts);
+		memcpy(&links, rec->data, sizeof(links));
+		retire_counted(f, links);
 		return;
 	case LOCAL_RETIRED:
 		retire_step_done(f);

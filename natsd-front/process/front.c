@@ -385,9 +385,9 @@ static int
 start_spread(struct front *f, struct err *e)
 {
 	const struct options *o = &f->settings->o;
-	struct worker *w = f->threads[ROUTE_WORKER].worker; /* also serves MQTT */
+	struct worker *w = f->threads[ROUTE_WORKER].worker;
 
-	if (f->shared->nworkers <= 2 || (!options_have_links(o) && o->mqtt_port == 0))
+	if (f->shared->nworkers <= 2 || !options_have_links(o))
 		return (0);
 	w->spread = spread_new(w, f->shared->nworkers, o->gather ? CREW_TAKE_OVER : CREW_WAIT, e);
 	return (w->spread == NULL ? -1 : 0);

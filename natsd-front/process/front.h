@@ -97,6 +97,7 @@ struct front {
 	struct event *retire_event; /* looks whether the monitoring thread has finished */
 
 	struct turns turns;
+	unsigned mqtt_stopped; /* workers that have stored their Wills */
 	bool stopping;
 };
 
@@ -142,6 +143,9 @@ void front_stop(struct front *);
 void front_tell_all(struct front *, enum local_type, const void *, uint32_t n);
 void front_flush(struct front *);
 
+/* accept_moved - passes on a connection that has left this worker (conn/move.h). */
+void accept_moved(struct front *, unsigned from, const struct local_move *);
+
 /* front_conns - registered connections of all workers. */
 uint64_t front_conns(const struct front *);
 
@@ -167,7 +171,7 @@ void accept_settings(struct front *);
 
 /* ---- retire.c ---- */
 void retire_asked(struct front *, struct ctl_msg *); /* RETIRE */
-void retire_counted(struct front *, const struct ctl_retiring *);
+void retire_counted(struct front *, uint32_t routes_and_gateways);
 void retire_begin(struct front *); /* STOP with `restart` */
 void retire_step_done(struct front *); /* by one worker */
 

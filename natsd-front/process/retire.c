@@ -24,10 +24,13 @@ retire_asked(struct front *f, struct ctl_msg *m)
 	local_say(&f->threads[ROUTE_WORKER].link, LOCAL_RETIRE, &f->retire, sizeof(f->retire));
 }
 
+/* Nothing is accepted or dialled any more, so these numbers can only fall.  Only this thread sees a moving connection exactly once. */
 void
-retire_counted(struct front *f, const struct ctl_retiring *counts)
+retire_counted(struct front *f, uint32_t routes_and_gateways)
 {
-	ctl_send_retiring(f->ctl, counts, NULL);
+	uint32_t all = (uint32_t)front_conns(f), leaves = f->shared->leaf_conns;
+
+	ctl_send_retiring(f->ctl, &(struct ctl_retiring){ .clients = all - leaves, .links = leaves + routes_and_gateways }, NULL);
 	KILL_POINT("front: retire counted");
 }
 

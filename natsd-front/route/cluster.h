@@ -54,6 +54,9 @@ void cluster_observe(struct cluster *, struct cluster_observer *);
 void cluster_write_urls(struct cluster *, struct json_out *, const char *key, enum listener_id,
     bool with_own);
 
+/* cluster_size - the servers that have routes with this one, and itself; 0 without a cluster.  Any worker. */
+unsigned cluster_size(const struct cluster *);
+
 void cluster_write_permissions(struct json_out *, struct str two_lines);
 
 /* cluster_of - NULL unless this worker owns the routes.  The functions below need the result. */

@@ -32,6 +32,12 @@ cluster_server_by_hash(const struct cluster *cl, const char *hash)
 	return (cl != NULL ? id_table_get(&cl->by_hash, key_of_hash(hash)) : NULL);
 }
 
+unsigned
+cluster_size(const struct cluster *cl)
+{
+	return (cl != NULL ? 1 + cl->nmembers : 0);
+}
+
 struct member *
 member_find(const struct cluster *cl, struct str id)
 {
@@ -149,6 +155,7 @@ member_new(struct cluster *cl, const struct link_info *info)
 		return (NULL);
 	}
 	cl->members = s;
+	cl->nmembers++;
 	return (m);
 }
 
@@ -254,6 +261,7 @@ member_leave(struct route *r)
 	while (*at != &m->server)
 		at = &(*at)->next;
 	*at = m->server.next;
+	r->cluster->nmembers--;
 	id_table_remove(&r->cluster->by_hash, key_of_server(&m->server));
 	peer_event(&r->link, "SHUTDOWN");
 	tell_observers(m, false);

@@ -55,6 +55,7 @@ struct cluster {
 	LIST_HEAD(, route) routes;
 	LIST_HEAD(, target) targets;
 	struct cluster_server *members;
+	_Atomic unsigned nmembers;
 	struct id_table by_hash; /* the same, by the short hash of the id */
 	struct cluster_observer *observers;
 	struct interest_observer interest;

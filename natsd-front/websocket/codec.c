@@ -76,7 +76,7 @@ ws_inflater_get(struct ws_codec *c)
 void
 ws_inflater_put(struct ws_codec *c, z_stream *z)
 {
-	if (z != NULL && c->spare_inflater == NULL && inflateReset(z) == Z_OK)
+	if (z != NULL && c != NULL && c->spare_inflater == NULL && inflateReset(z) == Z_OK)
 		c->spare_inflater = z;
 	else
 		inflater_free(z);

@@ -21,7 +21,7 @@ void ws_codec_free(struct ws_codec *);
 /* ws_deflate - appends the payload of a compressed message.  0; -1: no memory. */
 int ws_deflate(struct ws_codec *, struct str plain, struct buf *out);
 
-/* ws_inflater_get - for one message; NULL: no memory.  ws_inflater_put takes NULL too. */
+/* ws_inflater_get - for one message; NULL: no memory.  ws_inflater_put takes NULL for either. */
 z_stream *ws_inflater_get(struct ws_codec *);
 void ws_inflater_put(struct ws_codec *, z_stream *);
 

@@ -39,6 +39,7 @@ enum local_type {
 	LOCAL_HOLD,
 	LOCAL_RELEASE,
 	LOCAL_ADOPT,
+	LOCAL_MOVE, /* to main, and from there to another worker: a struct local_move */
 	LOCAL_SETTINGS,
 	LOCAL_SETTLE, /* every worker uses the settings: limits that count over all of them */
 	LOCAL_FORECAST, /* a struct forecast * to fill; back to main when that is done */
@@ -49,9 +50,10 @@ enum local_type {
 	LOCAL_PEER_STATE,
 	LOCAL_PEER_RINGS,
 	LOCAL_RETIRE,  /* an enum retire_step; the first two go only to ROUTE_WORKER */
-	LOCAL_COUNTED, /* to main, for RETIRE_COUNT: a struct ctl_retiring */
+	LOCAL_COUNTED, /* to main, for RETIRE_COUNT: a uint32_t, the routes and gateways */
 	LOCAL_RETIRED, /* to main: a later step is done */
 	LOCAL_STOP,
+	LOCAL_MQTT_REVIEW, /* like LOCAL_MOVE: a struct local_session */
 	LOCAL_MQTT_STOP,
 	LOCAL_MQTT_STOPPED,
 	LOCAL_TURNED,
@@ -184,6 +186,18 @@ struct sockaddr;
 void local_adopt_address(struct local_adopt *, const struct sockaddr *);
 
 struct settings;
+struct local_move { /* conn/move.h; the receiver owns both pointers */
+	unsigned to;
+	struct conn *conn; /* of no worker */
+	const struct settings *settings; /* that it has last been under */
+};
+
+struct local_session { /* of MQTT */
+	unsigned to;
+	struct account *account;
+	char *id; /* the receiver frees it */
+};
+
 struct local_settings {
 	const struct settings *settings;
 	bool access_changed; /* users or accounts are not those of the settings before */

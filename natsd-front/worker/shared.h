@@ -65,6 +65,7 @@ struct shared {
 	struct press *press; /* pages; NULL: in tests, none */
 	struct closed_ring *closed;
 	struct sequencer *sequencer;
+	struct mqtt_siblings *mqtt_siblings;
 	/* NULL without links to other servers.  For a first leaf remote, a reload makes the log on the
 	 * main thread, and then the links on their worker. */
 	struct sub_log *_Atomic sub_log;

@@ -133,7 +133,7 @@ struct worker {
 	uint64_t stamp;			/* of the records it writes (loop/order.h) */
 	struct ring *awaited;		/* input waits for a promised record there; NULL: none */
 
-	struct mqtt_host *mqtt;		/* mqtt/mqtt.h; NULL: it does not serve MQTT */
+	struct mqtt_host *mqtt;		/* mqtt/mqtt.h; NULL: the server has no MQTT */
 	struct early *early;		/* role/early.h */
 	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;
@@ -166,6 +166,7 @@ struct worker {
 
 	struct conn_list dirty;		/* written to in this turn */
 	struct conn_list closing;	/* to be closed at the end of the turn */
+	struct conn_list moving;	/* to go to other workers then (conn/move.h) */
 	struct conn_list lingering;	/* closed, with output that should still get out */
 	struct conn_list resume;	/* no longer paused: held input, then the socket again */
 	struct conn_list ring_wait;	/* paused while some list is not empty */

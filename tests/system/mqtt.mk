@@ -6,6 +6,7 @@ MQTT_SYSTEM_TESTS = \
 	tests/system/mqtt/sessions.py \
 	tests/system/mqtt/access.py \
 	tests/system/mqtt/cluster.py \
+	tests/system/mqtt/workers.py \
 	tests/system/mqtt/libraries.py
 TESTS += $(MQTT_SYSTEM_TESTS)
 dist_check_SCRIPTS += $(MQTT_SYSTEM_TESTS)

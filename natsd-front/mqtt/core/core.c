@@ -31,6 +31,13 @@ tenant_free(struct mqtt_tenant *t)
 	free(t);
 }
 
+/* Each save would otherwise wake every broker of a server.  0; -1: no memory. */
+static int
+hear_peers(struct mqtt_tenant *t)
+{
+	return (mqtt_has_peers(t) ? mqtt_inbox_open(t, &t->saves, STR(MQTT_REPLIES "*.SP.*.*"), STR_NONE) : 0);
+}
+
 struct mqtt_tenant *
 mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name, void *ctx)
 {
@@ -43,12 +50,14 @@ mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name
 		.replies = { .take = mqtt_reply_arrived, .ctx = t },
 		.saves = { .take = mqtt_record_saved_elsewhere, .ctx = t } };
 	TAILQ_INIT(&t->flappers_by_age);
-	(void)snprintf(replies, sizeof(replies), MQTT_REPLIES "%s.>", b->node);
-	if (mqtt_inbox_open(t, &t->replies, str_of(replies), STR_NONE) != 0 ||
-	    mqtt_inbox_open(t, &t->saves, STR(MQTT_REPLIES "*.SP.*.*"), STR_NONE) != 0) {
+	(void)snprintf(replies, sizeof(replies), MQTT_REPLIES "%s.>", b->name);
+	if (mqtt_inbox_open(t, &t->replies, str_of(replies), STR_NONE) != 0 || hear_peers(t) != 0) {
 		tenant_free(t);
 		return (NULL);
 	}
+	/* The first broker finds streams by itself, but only those whose subscriptions it can see. */
+	t->reads_records = mqtt_tally(t, MQTT_TALLY_TENANTS, 1) <= 1 || b->index == 0;
+	t->swept = !t->reads_records;
 	SLIST_INSERT_HEAD(&b->tenants, t, link);
 	return (t);
 }
@@ -63,8 +72,15 @@ mqtt_tenant_discover(struct mqtt_tenant *t)
 void
 mqtt_tenant_review_users(struct mqtt_tenant *t)
 {
-	t->swept = false;
+	t->swept &= !t->reads_records;
 	mqtt_sweep(t);
+}
+
+void
+mqtt_tenant_review_session(struct mqtt_tenant *t, const char *id)
+{
+	if (!t->broker->stopping)
+		mqtt_session_review(t, id);
 }
 
 void
@@ -81,12 +97,16 @@ mqtt_tenant_evict(struct mqtt_tenant *t, const char *id, void *token)
 int
 mqtt_broker_init(struct mqtt_broker *b)
 {
+	char place[sizeof(b->node) + sizeof(" 4294967295")];
+
 	b->outbox = b->inbox = b->lines = b->headers = MQTT_BUF;
 	b->packet = b->properties = b->stamped = MQTT_BUF;
 	b->retry_at = b->now;
 	b->last_call = (uint64_t)b->wall_ns; /* above those of an earlier process */
 	TAILQ_INIT(&b->calls_by_age);
 	(void)name_hash(str_of(b->options->server_name), b->node);
+	(void)snprintf(place, sizeof(place), "%s %u", b->node, b->index);
+	(void)name_hash(str_of(b->index == 0 ? b->options->server_name : place), b->name);
 	return ((b->timers = wheel_new(b->now)) == NULL ? -1 : 0);
 }
 
@@ -123,9 +143,22 @@ on_finished(const struct mqtt_call *call)
 		mqtt_sweep(call->tenant);
 }
 
+/* A reload has added the first link. */
+static void
+meet_peers(struct mqtt_broker *b)
+{
+	struct mqtt_tenant *t;
+
+	b->hears_peers = true;
+	SLIST_FOREACH(t, &b->tenants, link)
+		b->hears_peers &= hear_peers(t) == 0;
+}
+
 void
 mqtt_broker_run(struct mqtt_broker *b)
 {
+	if (b->has_peers && !b->hears_peers)
+		meet_peers(b);
 	mqtt_requests_finish(b, on_finished);
 	wheel_run(b->timers, b->now, mqtt_session_timer, NULL);
 }

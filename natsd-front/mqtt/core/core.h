@@ -1,5 +1,6 @@
 /*
- * core - the MQTT sessions of one server, as a deterministic state machine.
+ * core - MQTT sessions, as a deterministic state machine.  A server may have several brokers; each has the
+ * sessions whose home it is (env->is_home), and must get only their devices and evictions.
  *
  * It reads no clock and does no I/O.  Its inputs are the functions below and mqtt_inbox.take; its
  * outputs go to struct mqtt_env.  A turn is:
@@ -43,11 +44,13 @@ struct mqtt_tenant *mqtt_tenant_new(struct mqtt_broker *, struct account *, cons
  * mqtt_tenant_discover - its streams exist: finds the Wills and expiries that must not wait for a
  *	device to connect, and the consumers that no session names.  May be repeated at will.
  * mqtt_tenant_review_users - some may be gone; their sessions end.
+ * mqtt_tenant_review_session - for env->pass_review.
  * mqtt_tenant_evict - ends the session of that client ID, on whichever server its device is.
  *	env->evicted gets the token exactly once, perhaps during this call.
  */
 void mqtt_tenant_discover(struct mqtt_tenant *);
 void mqtt_tenant_review_users(struct mqtt_tenant *);
+void mqtt_tenant_review_session(struct mqtt_tenant *, const char *id);
 void mqtt_tenant_evict(struct mqtt_tenant *, const char *id, void *token);
 
 /*

@@ -326,8 +326,8 @@ mqtt_take_live(const struct mqtt_part *p, const struct msg *live)
 	bool stored = MQTT_QOS(m.flags) > 0 && p->consumer.name[0] != '\0'; /* the consumer brings it */
 	struct mqtt_encoded e;
 
-	/* Among peers, a new consumer may not exist yet, and would then not bring it. */
-	if (!stored || !mqtt_has_peers(p->filter->session->tenant))
+	/* If another broker stores it, a new consumer may not exist yet, and would then not bring it. */
+	if (!stored || !mqtt_has_company(p->filter->session->tenant))
 		mqtt_backlog_note_live(p, &m);
 	if (stored)
 		return (MQTT_FROM_STREAM);

@@ -48,6 +48,12 @@ enum mqtt_count {
 	MQTT_COUNT_LOST, /* for lack of memory; without a device */
 };
 
+/* Keys of env->tally.  Any other is the mqtt_hash_key() of a shared consumer. */
+enum mqtt_tally {
+	MQTT_TALLY_TENANTS = 1,
+	MQTT_TALLY_LEGACY, /* not 0: there may be sessions in nats-server's old format */
+};
+
 enum mqtt_outcome { MQTT_MUST_WAIT, MQTT_REACHED_NOBODY, MQTT_SENT };
 enum mqtt_eviction { MQTT_EVICTED, MQTT_NO_SESSION, MQTT_EVICTION_FAILED };
 
@@ -89,6 +95,20 @@ struct mqtt_env {
 	int (*list_queues)(struct mqtt_tenant *, struct str subject, struct str content, struct buf *);
 	enum mqtt_outcome (*publish)(struct mqtt_broker *, struct account *, struct msg *, bool may_wait);
 
+	/* The brokers of this server.
+	 * tally - adds to a number that they share for the account, and returns the sum.  It begins at 0 and does
+	 *	not fall below that.  -1: no memory, which only an addition to 0 can need.
+	 * is_home - this broker has the session of that client ID.
+	 * pass_review - has the one that does call mqtt_tenant_review_session().  0; -1: no memory.
+	 * retaining - a retained message is about to be queued for JetStream.
+	 * follows_retained - requests from now on reach JetStream behind the retained messages that were
+	 *	queued anywhere before *since.  It sets that to the present if it is 0. */
+	int64_t (*tally)(const struct mqtt_tenant *, uint64_t key, int64_t delta);
+	bool (*is_home)(const struct mqtt_broker *, struct str id);
+	int (*pass_review)(struct mqtt_tenant *, const char *id);
+	void (*retaining)(struct mqtt_broker *);
+	bool (*follows_retained)(struct mqtt_broker *, struct mono *since);
+
 	/* The server.  servers - in its cluster; 0: it has none.
 	 * log - the device may be NULL.  seldom: the line could come with every message. */
 	unsigned (*servers)(const struct mqtt_broker *);
@@ -119,6 +139,18 @@ static inline struct str
 mqtt_tenant_map(struct mqtt_tenant *t, struct str subject)
 {
 	return (t->broker->env->map(t, NULL, subject));
+}
+
+static inline int64_t
+mqtt_tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
+{
+	return (t->broker->env->tally(t, key, delta));
+}
+
+static inline bool
+mqtt_has_legacy_sessions(const struct mqtt_tenant *t)
+{
+	return (mqtt_tally(t, MQTT_TALLY_LEGACY, 0) > 0);
 }
 
 static inline void

@@ -80,7 +80,7 @@ drop_consumer(struct mqtt_part *p, bool erase)
 	last = !is_shared(p) || !mqtt_share_leave(p, erase);
 	mqtt_inbox_close(s->tenant, &p->consumer.inbox);
 	mqtt_flights_disown(p, erase && !last);
-	if (erase && last)
+	if (erase && !is_shared(p))
 		mqtt_consumer_delete(s->tenant, MQTT_MESSAGES, p->consumer.name,
 		    &(struct mqtt_call){ .session = s });
 	p->consumer.name[0] = '\0';
@@ -413,7 +413,7 @@ mqtt_filters_meet_peers(struct mqtt_session *s)
 		return;
 	NAME_LIST_FOREACH(f, &s->filters)
 		FOREACH_PART(p, f) {
-			if (!f->shared || p->live == NULL || p->relay.sub != NULL)
+			if (!f->shared || p->live == NULL || p->announced)
 				continue;
 			mqtt_share_announce(p, NULL);
 			if (mqtt_share_appear(p) != 0 || mqtt_relay_listen(p) != 0)

@@ -92,7 +92,7 @@ move_session(const struct mqtt_call *call, uint64_t index)
 		mqtt_get_last(call->tenant, stream, STR(""), str_of(stream),
 		    THEN(call, on_session_loaded, index));
 	else
-		call->tenant->has_legacy_sessions = false;
+		(void)mqtt_tally(call->tenant, MQTT_TALLY_LEGACY, INT32_MIN);
 }
 
 static void

@@ -92,7 +92,7 @@ on_record(const struct mqtt_call *call, const struct mqtt_reply *r)
 		return;
 	if (seq >= call->tag && !call->tenant->broker->scratch.failed)
 		mqtt_get_next(call->tenant, MQTT_SESSIONS, ">", seq + 1, THEN(&next, on_record, seq + 1));
-	else if (r->code == MQTT_JS_NO_MESSAGE && !call->tenant->has_legacy_sessions)
+	else if (r->code == MQTT_JS_NO_MESSAGE && !mqtt_has_legacy_sessions(call->tenant))
 		delete_from(call, 0);
 	else
 		give_up(call);
@@ -146,7 +146,7 @@ mqtt_orphans_sweep(struct mqtt_tenant *t)
 	struct mqtt_call first = { .tenant = t };
 	struct mono now = t->broker->now;
 
-	if (mono_before(now, t->orphans_at) || !mqtt_streams_are_local(t))
+	if (t->broker->index != 0 || mono_before(now, t->orphans_at) || !mqtt_streams_are_local(t))
 		return;
 	t->orphans_at = mono_add_ns(now, SWEEP_NS);
 	if ((first.context = mqtt_context_new(MQTT_NO_BODY)) != NULL)

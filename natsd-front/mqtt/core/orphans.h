@@ -11,8 +11,8 @@
 
 #include "natsd-front/mqtt/core/state.h"
 
-/* mqtt_orphans_sweep - in the background, at most once an hour, and only on a server that has the
- * streams in its own JetStream. */
+/* mqtt_orphans_sweep - in the background, at most once an hour, and only by the first broker of a server
+ * that has the streams in its own JetStream. */
 void mqtt_orphans_sweep(struct mqtt_tenant *);
 
 #endif

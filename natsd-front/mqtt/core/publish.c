@@ -18,7 +18,7 @@
 #include "natsd-front/mqtt/core/retained.h"
 #include "natsd-front/mqtt/core/streams.h"
 
-#define OUTBOX_BYTES ((size_t)4 << 20) /* above this a device has one packet in work at a time */
+#define OUTBOX_BYTES ((size_t)4 << 20) /* of a server; above this a device has one packet in work at a time */
 #define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
 #define STAGED_SUBJECT STR("Nmqtt-Subject")
 
@@ -115,7 +115,7 @@ mqtt_publisher_must_wait(struct mqtt_device *d, const struct mqtt_packet *p)
 	const struct mqtt_broker *b = d->broker;
 	bool publishes = p->type == MQTT_PUBLISH || p->type == MQTT_PUBREL;
 	bool full = d->end_ack - d->first_ack == MQTT_WINDOW ||
-	    b->outbox.len + b->kept_bytes > OUTBOX_BYTES;
+	    mqtt_queued_bytes(b) + b->queued_elsewhere > OUTBOX_BYTES;
 
 	if (d->acks == NULL || (!(publishes && full) && !depends_on_earlier(d, p)))
 		return (false);
@@ -181,7 +181,7 @@ keeps_retain_flag(const struct passage *r)
 	const struct mqtt_tenant *t = r->tenant;
 
 	return (r->device == NULL || r->staged_seq != 0 || r->stored || t->keeps_retain_flag ||
-	    t->fetches > 0 || mqtt_has_peers(t));
+	    t->fetches > 0 || mqtt_has_company(t));
 }
 
 /* The block, in the broker's scratch; STR_NONE: no memory.  name: of one more line, or empty. */

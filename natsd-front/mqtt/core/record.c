@@ -330,7 +330,7 @@ mqtt_record_saved_elsewhere(void *tenant, const struct msg *m)
 	struct mqtt_session *s = id_table_get(&t->sessions, key_of(token_at(m->subject, 4)));
 	struct json_value ack;
 
-	if (s == NULL || !mqtt_has_peers(t) || str_eq(token_at(m->subject, 2), str_of(t->broker->node)))
+	if (s == NULL || !mqtt_has_peers(t) || str_eq(token_at(m->subject, 2), str_of(t->broker->name)))
 		return;
 	ack = pick_document((struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
 	if (pick(ack, "error").kind == JSON_NULL && mqtt_json_number(ack, "seq") > s->peer_seq &&

@@ -16,7 +16,6 @@
 #define PREFIX "$MQTT.relay."
 #define PREFIX_MAX (sizeof(PREFIX) + MQTT_NAME_MAX + 2) /* with the consumer and a wildcard */
 #define STOP_CHARS (2 * NAME_HASH_CHARS + 1)
-#define STOPS_MAX (MQTT_ENVELOPE_STOPS_MAX / 2) /* in the own domain, and in all others */
 
 /* ---- names ---- */
 
@@ -33,7 +32,7 @@ own_stop(const struct mqtt_tenant *t, char out[STOP_CHARS + 1])
 	char domain[NAME_HASH_CHARS + 1];
 
 	(void)name_hash(mqtt_sessions_domain(t), domain);
-	(void)snprintf(out, STOP_CHARS + 1, "%s@%s", t->broker->node, domain);
+	(void)snprintf(out, STOP_CHARS + 1, "%s@%s", t->broker->name, domain);
 	return (str_of(out));
 }
 
@@ -53,7 +52,7 @@ is_stored(const struct mqtt_part *p, const struct msg *m)
 	return (mqtt_delivery_of(m->reply, &ack) && str_eq(ack.consumer, str_of(p->consumer.name)));
 }
 
-/* ---- on this server ---- */
+/* ---- at this broker ---- */
 
 static bool
 may_receive(const struct mqtt_part *p, struct str subject)
@@ -82,17 +81,18 @@ permitted_member(const struct mqtt_part *denied, struct str subject)
 	return (p);
 }
 
-/* ---- to other servers ---- */
+/* ---- to other brokers ---- */
 
 /* Appends the stops of the own domain, or of all others, from a random one on. */
 static int
 add_stops(struct mqtt_tenant *t, struct str queues, bool near, struct buf *route)
 {
 	char room[STOP_CHARS + 1];
-	struct str own = own_stop(t, room), stops[STOPS_MAX];
+	struct str own = own_stop(t, room), stops[MQTT_ENVELOPE_STOPS_MAX];
+	size_t most = MQTT_ENVELOPE_STOPS_MAX - (route->len + 1) / (STOP_CHARS + 1);
 	uint32_t n = 0, first = mqtt_random(t->broker) % UINT16_MAX;
 
-	while (queues.n > 0 && n < STOPS_MAX) {
+	while (queues.n > 0 && n < most) {
 		stops[n] = str_cut(&queues, ' ');
 		n += stops[n].n == STOP_CHARS && mqtt_is_header_value(stops[n]) &&
 		    !str_eq(stops[n], own) && is_same_domain(stops[n], own) == near;
@@ -104,7 +104,7 @@ add_stops(struct mqtt_tenant *t, struct str queues, bool near, struct buf *route
 	return (0);
 }
 
-/* Leaves the route empty if there is no other server.  0; -1: no memory. */
+/* Leaves the route empty if there is no other broker.  0; -1: no memory. */
 static int
 plan_route(const struct mqtt_part *p, const struct msg *m, bool leaves_domain, struct buf *route)
 {
@@ -113,7 +113,7 @@ plan_route(const struct mqtt_part *p, const struct msg *m, bool leaves_domain, s
 	char subject[PREFIX_MAX];
 	int rc = 0;
 
-	if (mqtt_has_peers(t))
+	if (mqtt_has_company(t))
 		rc = t->broker->env->list_queues(t, subject_of(p, "_", subject), m->subject, &queues);
 	if (rc == 0)
 		rc = add_stops(t, buf_str(&queues), true, route);
@@ -196,7 +196,7 @@ mqtt_relay_take_stored(void *part, const struct msg *stored)
 	}
 }
 
-/* ---- from other servers ---- */
+/* ---- from other brokers ---- */
 
 static void
 on_relayed(void *part, const struct msg *wrapper)
@@ -224,7 +224,7 @@ mqtt_relay_listen(struct mqtt_part *p)
 	struct mqtt_tenant *t = p->filter->session->tenant;
 	char subject[PREFIX_MAX], queue[STOP_CHARS + 1];
 
-	if (!mqtt_has_peers(t))
+	if (!mqtt_has_company(t))
 		return (0);
 	p->relay.take = on_relayed;
 	p->relay.ctx = p;

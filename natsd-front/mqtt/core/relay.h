@@ -2,12 +2,12 @@
  * relay - finds a member of a shared subscription who may receive a stored message, after it has reached
  * one who may not.  The members share one deliver subject, so the server's choice of a queue member cannot tell them apart.
  *
- * Another member on this server comes first.  Otherwise the message visits the other servers that
+ * Another member at this broker comes first.  Otherwise the message visits the other brokers, of any server, that
  * have members, until one has a permitted member.  They are known by their subscriptions to
- * "$MQTT.relay.<consumer>.>", in the queue "<node>@<hash of the domain>".  The message goes to
+ * "$MQTT.relay.<consumer>.>", in the queue "<broker>@<hash of the domain>".  The message goes to
  * "$MQTT.relay.<consumer>.<subject>", in an envelope (codec/envelope.h) whose stops are those queues.
  *
- * A stored message is acknowledged by the member that gets it or by the last server, so JetStream
+ * A stored message is acknowledged by the member that gets it or by the last broker, so JetStream
  * repeats it if it is lost on the way.  No acknowledgement crosses to another domain: there, the
  * message is sent once.
  */
@@ -16,7 +16,7 @@
 
 #include "natsd-front/mqtt/core/state.h"
 
-/* mqtt_relay_listen - opens p->relay, if there are peers.  0; -1: no memory. */
+/* mqtt_relay_listen - opens p->relay, if there are other brokers.  0; -1: no memory. */
 int mqtt_relay_listen(struct mqtt_part *);
 
 /* mqtt_relay_take_stored - in place of mqtt_take_stored(), for a shared consumer. */

@@ -327,7 +327,7 @@ static struct str
 reply_subject(const struct mqtt_broker *b, const struct mqtt_call *call, uint64_t id,
     char out[REPLY_MAX])
 {
-	char *end = stpcpy(stpcpy(out, MQTT_REPLIES), b->node);
+	char *end = stpcpy(stpcpy(out, MQTT_REPLIES), b->name);
 
 	end = call->saves && call->session != NULL ? stpcpy(stpcpy(end, ".SP."), call->session->hash) : stpcpy(end, ".R");
 	*end++ = '.';

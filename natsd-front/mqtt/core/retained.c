@@ -38,6 +38,7 @@ mqtt_retain(struct mqtt_tenant *t, const char *prefix, const struct mqtt_message
 	headers->len = 0;
 	if (make_headers(t->broker, m, headers) != 0)
 		return (-1);
+	t->broker->env->retaining(t->broker);
 	mqtt_send(t, &(struct mqtt_request){ str_of(prefix), m->subject,
 	    .headers = buf_str(headers), .payload = m->payload }, call);
 	return (0);

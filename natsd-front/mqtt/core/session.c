@@ -367,6 +367,10 @@ step_measured(struct mqtt_session *s)
 static enum mqtt_state
 step_changed(struct mqtt_session *s)
 {
+	if (!mqtt_change_follows_retained(s)) {
+		mqtt_wait(s->tenant, &(struct mqtt_call){ .session = s, .brief = true });
+		return (MQTT_CHANGING);
+	}
 	mqtt_change_measure(s);
 	return (MQTT_MEASURING);
 }
@@ -471,7 +475,7 @@ step_load(struct mqtt_session *s)
 static enum mqtt_state
 step_convert(struct mqtt_session *s)
 {
-	if (s->tenant->has_legacy_sessions)
+	if (mqtt_has_legacy_sessions(s->tenant))
 		mqtt_legacy_move_sessions(s);
 	return (MQTT_CONVERTING);
 }

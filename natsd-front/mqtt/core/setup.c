@@ -55,7 +55,10 @@ create(const struct mqtt_call *call)
 	char prefix[MQTT_SESSIONS_PREFIX_MAX];
 	struct json_out *j = mqtt_object_begin(call->tenant);
 
-	call->tenant->has_legacy_sessions |= s->prefix == NULL;
+	if (s->prefix == NULL && mqtt_tally(call->tenant, MQTT_TALLY_LEGACY, 1) < 0) {
+		mqtt_session_fail(call->session, s->name, "out of memory");
+		return;
+	}
 	json_kstr(j, "name", str_of(s->name));
 	json_key(j, "subjects");
 	json_array_begin(j);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/text/header.h"
+#include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/request.h"
@@ -13,6 +14,7 @@
 
 #define QUEUE_MAX (MQTT_NAME_MAX + 1 + NAME_HASH_CHARS)
 #define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
+#define DELETION (INT64_C(1) << 32) /* in the tally of a consumer, above the number of its members */
 
 static const char *
 member_subject(const struct mqtt_tenant *t, const char *consumer, const char *member,
@@ -36,22 +38,84 @@ mqtt_share_members(const struct mqtt_part *p)
 	return (members_of(p->filter->session->tenant, p->consumer.name));
 }
 
+static int64_t
+tally(const struct mqtt_tenant *t, const char *consumer, int64_t delta)
+{
+	return (mqtt_tally(t, mqtt_hash_key(str_of(consumer)), delta));
+}
+
+/* Of a call whose context is the consumer's configuration. */
+static const char *
+consumer_of(const struct mqtt_call *call)
+{
+	return (mqtt_json_text(call->tenant, call->context->json, "durable_name").p);
+}
+
+/* ---- joining ---- */
+
+static void
+on_created_again(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error != NULL && r->code != MQTT_JS_CONSUMER_EXISTS)
+		mqtt_session_fail(call->session, "restoring a consumer", r->error);
+}
+
+static void
+on_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	(void)r;
+	if (tally(call->tenant, consumer_of(call), 0) >= DELETION)
+		mqtt_wait(call->tenant, &(struct mqtt_call){ .done = on_waited, .session = call->session,
+		    .context = call->context, .brief = true });
+	else if (members_of(call->tenant, consumer_of(call)) != NULL)
+		mqtt_consumer_create(call->tenant, MQTT_MESSAGES, call->context->json.text,
+		    &(struct mqtt_call){ .done = on_created_again, .session = call->session });
+}
+
+/* The request of another broker may reach JetStream after any that this one makes now. */
+static void
+outlast_deletion(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	struct mqtt_context *config = mqtt_context_new(mqtt_config(s, p));
+
+	if (config == NULL)
+		mqtt_session_fail(s, "restoring a consumer", "out of memory");
+	else
+		mqtt_wait(s->tenant, &(struct mqtt_call){ .done = on_waited, .session = s, .context = config, .brief = true });
+	mqtt_context_release(config);
+}
+
+/* NULL: no memory. */
+static struct mqtt_members *
+make_members(struct mqtt_tenant *t, const char *consumer)
+{
+	struct mqtt_members *members = members_of(t, consumer);
+
+	if (members != NULL || (members = calloc(1, sizeof(*members))) == NULL ||
+	    id_table_put(&t->shares, mqtt_hash_key(str_of(consumer)), members) == 0)
+		return (members);
+	free(members);
+	return (NULL);
+}
+
 int
 mqtt_share_join(struct mqtt_part *p)
 {
 	struct mqtt_session *s = p->filter->session;
-	struct mqtt_members *members = members_of(s->tenant, p->consumer.name);
+	int64_t sum = tally(s->tenant, p->consumer.name, 1);
+	struct mqtt_members *members;
 
-	if (members == NULL) {
-		members = calloc(1, sizeof(*members));
-		if (members == NULL || id_table_put(&s->tenant->shares,
-		    mqtt_hash_key(str_of(p->consumer.name)), members) != 0) {
-			free(members);
-			return (-1);
-		}
+	if (sum < 0)
+		return (-1);
+	if ((members = make_members(s->tenant, p->consumer.name)) == NULL) {
+		(void)tally(s->tenant, p->consumer.name, -1);
+		return (-1);
 	}
 	LIST_INSERT_HEAD(members, p, member);
 	s->shared++;
+	if (sum >= DELETION)
+		outlast_deletion(p);
 	return (0);
 }
 
@@ -67,12 +131,6 @@ mqtt_share_announce(const struct mqtt_part *p, const struct mqtt_call *call)
 }
 
 /* ---- leaving, from the last step to the first; the context is the consumer's configuration ---- */
-
-static const char *
-consumer_of(const struct mqtt_call *call)
-{
-	return (mqtt_json_text(call->tenant, call->context->json, "durable_name").p);
-}
 
 static void
 find_member(const struct mqtt_call *call,
@@ -103,7 +161,7 @@ on_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
 static void
 on_first_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->code == MQTT_JS_NO_MESSAGE && members_of(call->tenant, consumer_of(call)) == NULL)
+	if (r->code == MQTT_JS_NO_MESSAGE && tally(call->tenant, consumer_of(call), 0) == 0)
 		mqtt_consumer_delete(call->tenant, MQTT_MESSAGES, consumer_of(call),
 		    &(struct mqtt_call){ .done = on_deleted, .session = call->session,
 		    .context = call->context });
@@ -128,21 +186,47 @@ withdraw(const struct mqtt_part *p)
 	mqtt_context_release(config);
 }
 
+static void
+on_deletion_over(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	(void)r;
+	(void)mqtt_tally(call->tenant, call->tag, -DELETION);
+}
+
+/* Without peers.  One step counts the member out and the deletion in, so that a later member sees it.  True: it was the last. */
+static bool
+leave_for_good(const struct mqtt_part *p)
+{
+	struct mqtt_session *s = p->filter->session;
+	bool last = tally(s->tenant, p->consumer.name, DELETION - 1) % DELETION == 0;
+	uint32_t calls = s->calls;
+
+	if (last)
+		mqtt_consumer_delete(s->tenant, MQTT_MESSAGES, p->consumer.name, &(struct mqtt_call){
+		    .done = on_deletion_over, .session = s, .tag = mqtt_hash_key(str_of(p->consumer.name)) });
+	if (s->calls == calls)
+		(void)tally(s->tenant, p->consumer.name, -DELETION);
+	return (last);
+}
+
 bool
 mqtt_share_leave(struct mqtt_part *p, bool erase)
 {
 	struct mqtt_session *s = p->filter->session;
 	struct mqtt_members *members = members_of(s->tenant, p->consumer.name);
 
-	if (erase && mqtt_has_peers(s->tenant))
-		withdraw(p);
 	s->shared--;
 	LIST_REMOVE(p, member);
-	if (!LIST_EMPTY(members))
-		return (true);
-	id_table_remove(&s->tenant->shares, mqtt_hash_key(str_of(p->consumer.name)));
-	free(members);
-	return (mqtt_has_peers(s->tenant));
+	if (LIST_EMPTY(members)) {
+		id_table_remove(&s->tenant->shares, mqtt_hash_key(str_of(p->consumer.name)));
+		free(members);
+	}
+	if (erase && !mqtt_has_peers(s->tenant))
+		return (!leave_for_good(p));
+	(void)tally(s->tenant, p->consumer.name, -1);
+	if (erase)
+		withdraw(p);
+	return (true);
 }
 
 /* ---- one domain for each message ---- */
@@ -183,6 +267,7 @@ mqtt_share_appear(struct mqtt_part *p)
 	char queue[QUEUE_MAX];
 	struct str subject;
 
+	p->announced = mqtt_has_peers(t);
 	if (!mqtt_has_peers(t) || !mqtt_domain_is_certain(t))
 		return (0);
 	p->presence.take = ignore;

@@ -1,7 +1,7 @@
 /*
  * share - the members of a shared subscription, whose consumer lasts as long as there is one.
  *
- * The sessions of this server are listed in memory.  With peers, each member also has an empty
+ * Each broker lists its own sessions, and those of a server share a count (env->tally).  With peers, each member also has an empty
  * message on "$MQTT.sess.[<domain>.]<consumer>.<session hash>".
  *
  * Every domain with MQTT streams stores a message, and has its own consumer for the group.  So the
@@ -27,13 +27,14 @@ enum mqtt_choice { MQTT_NOT_CHOSEN, MQTT_CHOSEN_HERE, MQTT_CHOSEN_ELSEWHERE };
 /* mqtt_share_join - lists the part, whose consumer is named.  0; -1: no memory. */
 int mqtt_share_join(struct mqtt_part *);
 
-/* mqtt_share_members - those of the part's group on this server, with or without a device. */
+/* mqtt_share_members - those of the part's group at this broker, with or without a device. */
 const struct mqtt_members *mqtt_share_members(const struct mqtt_part *);
 
 /* mqtt_share_announce - tells the peers, if there are any; the reply goes to the call. */
 void mqtt_share_announce(const struct mqtt_part *, const struct mqtt_call *);
 
-/* mqtt_share_leave - erase: for good, not just from memory.  True: other members may remain. */
+/* mqtt_share_leave - erase: for good, not just from memory; the last one deletes the consumer.
+ * False: it has done so. */
 bool mqtt_share_leave(struct mqtt_part *, bool erase);
 
 /* mqtt_share_appear - opens p->presence, if there are peers.  0; -1: no memory. */

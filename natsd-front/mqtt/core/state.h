@@ -33,22 +33,26 @@
 struct account;
 struct mqtt_context;
 
-struct mqtt_broker { /* one server */
+struct mqtt_broker { /* one thread of a server */
 	const struct mqtt_env *env;
 	void *ctx;
+	unsigned index, siblings; /* its place among the brokers of its server, and how many others there are */
 
 	/* The caller brings these up to date before each input. */
 	struct mono now;
 	int64_t wall_ns;
 	const struct options *options;
 	size_t max_pending;
+	size_t queued_elsewhere; /* mqtt_queued_bytes() of its siblings */
 	bool has_peers; /* other servers may hold the streams, or use them too */
 	bool stopping;
 
 	SLIST_HEAD(, mqtt_tenant) tenants;
 	struct id_table devices; /* those that have joined, by number */
 	struct wheel *timers;	 /* of sessions */
-	char node[NAME_HASH_CHARS + 1];
+	char node[NAME_HASH_CHARS + 1]; /* names the server */
+	char name[NAME_HASH_CHARS + 1]; /* names this broker; the first is named like its server */
+	bool hears_peers;		/* all tenants listen for saves */
 
 	/* request.c */
 	struct buf outbox, inbox;
@@ -83,7 +87,7 @@ struct mqtt_tenant { /* one account */
 	void *ctx;
 	const char *name;
 	struct id_table sessions; /* by the hash of the client ID */
-	struct id_table shares;	  /* share.c: members on this server */
+	struct id_table shares;	  /* share.c: members at this broker */
 	struct mqtt_inbox replies;
 	struct mqtt_inbox saves; /* JetStream's replies to every server that saves a session */
 
@@ -97,7 +101,7 @@ struct mqtt_tenant { /* one account */
 	struct mono orphans_at; /* orphans.c: of the next search; 0: now */
 	bool has_streams, swept;
 	bool sweep_due;		  /* a CONNECT has found the streams */
-	bool has_legacy_sessions; /* possibly */
+	bool reads_records;	  /* it sweeps for its siblings too */
 	bool keeps_retain_flag;	  /* some subscription asked for Retain As Published */
 };
 
@@ -171,6 +175,7 @@ struct mqtt_part { /* filter.h */
 	LIST_ENTRY(mqtt_part) member; /* share.h, like the next */
 	struct mqtt_inbox presence;
 	struct mqtt_inbox relay; /* relay.h */
+	bool announced;		 /* to peers, since it last began to listen */
 };
 
 struct mqtt_filter {
@@ -303,6 +308,20 @@ static inline bool
 mqtt_has_peers(const struct mqtt_tenant *t)
 {
 	return (t->broker->has_peers);
+}
+
+/* mqtt_has_company - other brokers use the same streams, on this server or on others. */
+static inline bool
+mqtt_has_company(const struct mqtt_tenant *t)
+{
+	return (t->broker->has_peers || t->broker->siblings > 0);
+}
+
+/* mqtt_queued_bytes - of the requests that wait for JetStream. */
+static inline size_t
+mqtt_queued_bytes(const struct mqtt_broker *b)
+{
+	return (b->outbox.len + b->kept_bytes);
 }
 
 static inline int64_t

@@ -23,6 +23,7 @@ struct mqtt_change {
 	uint16_t id;
 	uint8_t *codes; /* behind the items */
 	size_t count;
+	struct mono subscribed; /* 0: to nothing */
 	struct item {
 		char *key; /* NULL: the filter is invalid */
 		bool wants_retained;
@@ -81,6 +82,14 @@ on_measured(const struct mqtt_call *call, const struct mqtt_reply *r)
 	mqtt_backlog_drop(p);
 	if (last != 0)
 		mqtt_backlog_add(p, 1, last);
+}
+
+bool
+mqtt_change_follows_retained(struct mqtt_session *s)
+{
+	struct mqtt_broker *b = s->tenant->broker;
+
+	return (s->change->subscribed.ns == 0 || b->env->follows_retained(b, &s->change->subscribed));
 }
 
 void
@@ -282,7 +291,9 @@ mqtt_change_begin(struct mqtt_device *d, struct mqtt_packet *p)
 		else
 			ch->codes[i] = (uint8_t)unsubscribe(s, i);
 	}
-	if (p->type == MQTT_SUBSCRIBE)
+	if (p->type == MQTT_SUBSCRIBE) {
+		(void)d->broker->env->follows_retained(d->broker, &ch->subscribed);
 		save_and_create(s, was_saved);
+	}
 	return (true);
 }

@@ -3,6 +3,7 @@
 
 #include "natsd-front/mqtt/core/sweep.h"
 
+#include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/record.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/session.h"
@@ -21,6 +22,15 @@ needs_review(struct mqtt_tenant *t, struct json_value record)
 }
 
 static void
+review(struct mqtt_tenant *t, struct str id)
+{
+	if (t->broker->env->is_home(t->broker, id))
+		mqtt_session_review(t, id.p);
+	else if (t->broker->env->pass_review(t, id.p) != 0)
+		t->swept = false;
+}
+
+static void
 on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
 	uint64_t seq = 0;
@@ -32,7 +42,7 @@ on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 	record = mqtt_stored_json(call->tenant, r->json, &seq);
 	id = mqtt_json_text(call->tenant, record, "id");
 	if (id.n > 0 && mqtt_is_client_id(id, true) && needs_review(call->tenant, record))
-		mqtt_session_review(call->tenant, id.p);
+		review(call->tenant, id);
 	if (seq >= call->tag && !call->tenant->broker->scratch.failed)
 		sweep_from(call->tenant, seq + 1);
 	else if (r->code != MQTT_JS_NO_MESSAGE)

@@ -2,6 +2,7 @@
  * sweep - reads all records in the background, for the sessions that need attention although no
  * device asks for them: their timers or shared subscriptions were in the memory of an earlier
  * process, or their users are gone.  Each server looks after the records that it saved.
+ * The broker that reads them passes each session to its home.
  */
 #ifndef FRONT_MQTT_CORE_SWEEP_H
 #define FRONT_MQTT_CORE_SWEEP_H

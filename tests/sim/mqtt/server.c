@@ -226,12 +226,50 @@ evicted(struct mqtt_broker *b, void *sim, enum mqtt_eviction result)
 	((struct sim *)sim)->evictions[result]++;
 }
 
+/* Each server has one broker. */
+static int64_t
+tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
+{
+	struct sim_server *s = t->broker->ctx;
+	size_t i = 0;
+
+	while (i < s->ntallies && s->tallies[i].key != key)
+		i++;
+	if (i == SIM_TALLIES_MAX)
+		abort();
+	if (i == s->ntallies)
+		s->tallies[s->ntallies++] = (struct sim_tally){ .key = key };
+	s->tallies[i].sum = s->tallies[i].sum + delta > 0 ? s->tallies[i].sum + delta : 0;
+	return (s->tallies[i].sum);
+}
+
+static bool
+is_home(const struct mqtt_broker *b, struct str id)
+{
+	(void)b, (void)id;
+	return (true);
+}
+
+static void
+retaining(struct mqtt_broker *b)
+{
+	(void)b;
+}
+
+static bool
+follows_retained(struct mqtt_broker *b, struct mono *since)
+{
+	*since = b->now;
+	return (true);
+}
+
 static const struct mqtt_env env = { .link = link_of, .write = put, .accept = accept_device,
 	.pause = set_paused, .close = close_device, .starve = starve, .user_name = user_name,
 	.permits = permits, .admits = admits, .may_respond = may_respond, .denies = denies, .standing = standing,
 	.subscribe = subscribe, .listen = listen_to, .unsubscribe = unsubscribe, .map = map,
 	.must_wait = must_wait, .deliver = deliver, .choose_shares = choose_shares,
 	.list_queues = list_queues, .publish = publish,
+	.tally = tally, .is_home = is_home, .retaining = retaining, .follows_retained = follows_retained,
 	.servers = servers, .random = fill_random, .count = count, .log = log_line, .evicted = evicted };
 
 /* ---- inputs ---- */
@@ -416,6 +454,7 @@ server_start(struct sim_server *s)
 	s->broker->options = &s->options;
 	s->broker->max_pending = 1 + sim_below(s->sim, 2000); /* so that some flights keep no copy */
 	s->broker->has_peers = s->sim->count > 1;
+	s->ntallies = 0;
 	s->dying = false;
 	s->discover_at = s->sim->now + 200;
 	(void)server_enter(s);

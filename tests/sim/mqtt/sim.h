@@ -41,11 +41,20 @@ struct sim_conn {
 	unsigned wills; /* that were stored */
 };
 
+#define SIM_TALLIES_MAX 32
+
+struct sim_tally {
+	uint64_t key;
+	int64_t sum;
+};
+
 struct sim_server {
 	struct sim *sim;
 	unsigned number;
 	char name[4];
 	struct mqtt_broker *broker; /* NULL: it is down */
+	struct sim_tally tallies[SIM_TALLIES_MAX];
+	size_t ntallies;
 	struct mqtt_tenant *tenant;
 	LIST_HEAD(, sim_sub) subs;
 	struct options options;

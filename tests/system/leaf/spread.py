@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Many links and MQTT clients have I/O in the same turn, so several threads do it (conn/spread.h).
+"""Many links have I/O in the same turn, so several threads do it (conn/spread.h).
 
 With three workers the worker takes over the part of a late thread; with eight it waits.
 """
@@ -10,7 +10,7 @@ import pathlib
 import random
 import signal
 
-from harness import equal, main, mqtt, test, true, wait_until
+from harness import equal, main, test, true, wait_until
 from harness.certs import Authority
 from harness.leaves import accounts, block, client, leafs, listener, port, remote, settle, start
 from harness.topology import Cluster
@@ -167,25 +167,6 @@ def a_pool_of_routes_carries_both_ways(workers):
 			cluster.add(cluster.servers, workers, inside="pool_size: 4", outside=accounts(*names))
 		cluster.settle(names)
 		carry_both_ways(cluster.servers, names)
-
-
-@case
-def mqtt_clients_that_wait_for_jetstream_keep_their_order(workers):
-	with start(mqtt.config(), workers=workers) as server:
-		receiver = mqtt.nats(server, "t.*")
-		devices = [mqtt.Device(server, f"d{n}") for n in range(2 * CROWD)]
-		for d in devices:
-			d.publish("nobody", "", 1)
-		with in_one_turn(server):
-			for n, d in enumerate(devices):
-				for i in range(6):
-					d.offer(f"t/{n}", str(i), i % 2, id=1 + i)
-		for d in devices:
-			for number in 2, 4, 6:
-				d.acked(mqtt.PUBACK, number)
-		got = receiver.msgs(6 * len(devices))
-		for n in range(len(devices)):
-			equal([int(m.payload) for m in got if m.subject == f"t.{n}"], list(range(6)))
 
 
 main()

@@ -1,0 +1,156 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/siblings.h"
+
+#include <stdlib.h>
+
+#include "common/base/keyed_hash.h"
+
+#define PATIENCE_NS (5 * NS_PER_S) /* with a broker whose queue never empties */
+
+struct mqtt_siblings {
+	pthread_mutex_t lock;
+	struct id_table tallies;	 /* int64_t, none of them 0 */
+	_Atomic size_t queued;		 /* mqtt_queued_bytes() of all */
+	_Atomic int64_t unsent_since[]; /* by worker: when it queued its oldest retained message; 0: it has none */
+};
+
+struct mqtt_siblings *
+mqtt_siblings_new(unsigned nworkers)
+{
+	struct mqtt_siblings *all = calloc(1, sizeof(*all) + nworkers * sizeof(all->unsent_since[0]));
+
+	if (all != NULL)
+		pthread_mutex_init(&all->lock, NULL);
+	return (all);
+}
+
+void
+mqtt_siblings_free(struct mqtt_siblings *all)
+{
+	int64_t *sum;
+
+	if (all == NULL)
+		return;
+	for (size_t at = 0; (sum = id_table_next(&all->tallies, &at)) != NULL;)
+		free(sum);
+	id_table_free(&all->tallies);
+	pthread_mutex_destroy(&all->lock);
+	free(all);
+}
+
+/* ---- tallies ---- */
+
+static int64_t
+add(struct id_table *tallies, uint64_t key, int64_t delta)
+{
+	int64_t *sum = id_table_get(tallies, key);
+
+	if (sum == NULL && delta <= 0)
+		return (0);
+	if (sum == NULL && ((sum = calloc(1, sizeof(*sum))) == NULL || id_table_put(tallies, key, sum) != 0)) {
+		free(sum);
+		return (-1);
+	}
+	if ((*sum += delta) > 0)
+		return (*sum);
+	id_table_remove(tallies, key);
+	free(sum);
+	return (0);
+}
+
+int64_t
+mqtt_siblings_tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
+{
+	struct mqtt_siblings *all = mqtt_worker(t->broker)->shared->mqtt_siblings;
+	int64_t sum;
+
+	pthread_mutex_lock(&all->lock);
+	sum = add(&all->tallies, key ^ t->account->id * UINT64_C(0x9e3779b97f4a7c15), delta);
+	pthread_mutex_unlock(&all->lock);
+	return (sum);
+}
+
+/* ---- homes ---- */
+
+/* IDs with one name_hash() share a record, and so a home.  The key keeps clients from choosing theirs. */
+unsigned
+mqtt_home(const struct worker *w, struct str id)
+{
+	char hash[NAME_HASH_CHARS + 1];
+
+	return ((unsigned)(keyed_hash(name_hash(id, hash)) % w->shared->nworkers));
+}
+
+bool
+mqtt_is_home(const struct mqtt_broker *b, struct str id)
+{
+	return (mqtt_home(mqtt_worker(b), id) == b->index);
+}
+
+int
+mqtt_pass_review(struct mqtt_tenant *t, const char *id)
+{
+	struct worker *w = mqtt_worker(t->broker);
+	struct local_session m = { .to = mqtt_home(w, str_of(id)), .account = t->account, .id = strdup(id) };
+
+	if (m.id != NULL && local_say(&w->main, LOCAL_MQTT_REVIEW, &m, sizeof(m)))
+		return (0);
+	free(m.id);
+	return (-1);
+}
+
+/* ---- queued requests ---- */
+
+/*
+ * A publisher notes its message and then matches it, and a subscriber subscribes and then reads the notes.
+ * So the message finds the subscription, or the subscriber finds the note.
+ */
+void
+mqtt_retaining(struct mqtt_broker *b)
+{
+	struct worker *w = mqtt_worker(b);
+
+	if (!w->mqtt->retaining && b->siblings > 0) {
+		w->mqtt->retaining = true;
+		atomic_store(&w->shared->mqtt_siblings->unsent_since[w->index], w->now.ns);
+	}
+}
+
+void
+mqtt_siblings_update(struct worker *w)
+{
+	struct mqtt_siblings *all = w->shared->mqtt_siblings;
+	struct mqtt_host *h = w->mqtt;
+	size_t queued = mqtt_queued_bytes(&h->broker);
+
+	if (queued != h->queued_told)
+		atomic_fetch_add(&all->queued, queued - h->queued_told);
+	h->queued_told = queued;
+	h->broker.queued_elsewhere = atomic_load(&all->queued) - queued;
+	if (!h->retaining || h->broker.outbox.len > 0)
+		return;
+	worker_publish(w);
+	h->retaining = false;
+	atomic_store(&all->unsent_since[w->index], 0);
+}
+
+bool
+mqtt_follows_retained(struct mqtt_broker *b, struct mono *since)
+{
+	struct worker *w = mqtt_worker(b);
+	struct shared *sh = w->shared;
+
+	if (b->siblings == 0)
+		return (true);
+	if (since->ns == 0)
+		*since = mono_now();
+	for (unsigned i = 0; i < sh->nworkers && mono_diff_ns(w->now, *since) < PATIENCE_NS; i++) {
+		int64_t unsent = atomic_load(&sh->mqtt_siblings->unsent_since[i]);
+
+		if (i != w->index && unsent != 0 && unsent <= since->ns)
+			return (false);
+	}
+	w->stamp = atomic_fetch_add(&sh->stamps, 1) + 1; /* above those of the stores */
+	return (true);
+}

@@ -1,0 +1,25 @@
+/*
+ * siblings - what the brokers of one server share: shared->mqtt_siblings.  Any worker.
+ */
+#ifndef FRONT_MQTT_SIBLINGS_H
+#define FRONT_MQTT_SIBLINGS_H
+
+#include "natsd-front/mqtt/host.h"
+
+struct mqtt_siblings *mqtt_siblings_new(unsigned nworkers); /* NULL: no memory */
+void mqtt_siblings_free(struct mqtt_siblings *);	    /* NULL is fine */
+
+/* mqtt_home - the worker that has the session of this client ID, in every account. */
+unsigned mqtt_home(const struct worker *, struct str id);
+
+/* mqtt_siblings_update - after mqtt_broker_flush(): tells them what is still queued, and learns the same. */
+void mqtt_siblings_update(struct worker *);
+
+/* For struct mqtt_env. */
+int64_t mqtt_siblings_tally(const struct mqtt_tenant *, uint64_t key, int64_t delta);
+bool mqtt_is_home(const struct mqtt_broker *, struct str id);
+int mqtt_pass_review(struct mqtt_tenant *, const char *id);
+void mqtt_retaining(struct mqtt_broker *);
+bool mqtt_follows_retained(struct mqtt_broker *, struct mono *since);
+
+#endif
