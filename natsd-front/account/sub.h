@@ -27,7 +27,7 @@ enum sub_kind {
 	SUB_ROLE, /* of natsd-js or natsd-raft */
 	SUB_OWN,  /* a service of the server itself (request.h) */
 	SUB_IMPORT, /* leads into another account (import.h) */
-	SUB_REMOTE, /* of another server; conn and handle are those of its link's outlet */
+	SUB_REMOTE, /* of another server; conn, handle and worker are those of its link's outlet */
 	SUB_KINDS
 };
 
@@ -70,7 +70,7 @@ struct sub {
 	};
 	union {
 		struct sub_denials *_Atomic denials; /* SUB_CONN; written by the owner; may be NULL */
-		const struct sub *outlet;	     /* SUB_REMOTE */
+		const struct server_link *link;	     /* SUB_REMOTE; conn/server_link.h says who may follow it */
 	};
 	uint64_t delivered;   /* owner only */
 	_Atomic uint64_t max; /* written by the owner; 0: none */
@@ -176,6 +176,13 @@ static inline struct str
 sub_origin(const struct sub *s)
 {
 	return ((struct str){ s->text + s->sid_n + s->subject_n + s->queue_n, s->origin_n });
+}
+
+/* sub_outlet - of a SUB_REMOTE, or of an outlet itself. */
+static inline struct outlet
+sub_outlet(const struct sub *s)
+{
+	return ((struct outlet){ s->handle, s->worker });
 }
 
 /* sub_is_of_leaf - of either end of a leaf connection of this server. */

@@ -38,9 +38,9 @@ enum msg_source {
 	MSG_FROM_ACCOUNT = 6, /* the server, on behalf of an ordinary account */
 };
 
-/* Of a message from another server.  Only the worker that read it has this, and those that choose a queue member for it. */
+/* Of a message from another server.  The worker that read it has this, and those that choose a queue member for it or send it on. */
 struct msg_origin {
-	const struct server_link *link; /* on another worker, or if it has ended: one that has only its `source` */
+	const struct server_link *link; /* on another worker, or if it has ended: one that has only `id`, `source` and a hub's `cluster` */
 	struct str cluster; /* of the leaf node it came from, "_" if unnamed; empty: from no leaf */
 	const struct str *queues; /* the groups to be served, sorted by sort_by_str() */
 	size_t nqueues;

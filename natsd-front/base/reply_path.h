@@ -20,7 +20,7 @@
 #define REPLY_PATH_MS 2000 /* by then every server knows a subscription */
 
 struct reply_path {
-	struct handle outlet; /* of the link towards that cluster; none: there is no such link */
+	struct outlet outlet; /* of the link towards that cluster; none: there is no such link */
 	char prefix[REPLY_PREFIX_BYTES];
 };
 

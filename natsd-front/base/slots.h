@@ -19,6 +19,19 @@ struct handle {
 
 #define HANDLE_NONE ((struct handle){ 0, 0 })
 
+struct outlet { /* names a link to any thread: the subscription that takes its messages (conn/server_link.h) */
+	struct handle handle;
+	uint32_t worker;
+};
+
+#define OUTLET_NONE ((struct outlet){ { 0, 0 }, 0 })
+
+static inline bool
+outlet_eq(struct outlet a, struct outlet b)
+{
+	return (a.handle.slot == b.handle.slot && a.handle.life == b.handle.life && a.worker == b.worker);
+}
+
 struct slot {
 	void *object; /* NULL: free */
 	uint32_t life;

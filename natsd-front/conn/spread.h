@@ -1,7 +1,7 @@
 /*
  * spread - the system calls, TLS and compression of links, on several threads.
  *
- * All those connections belong to one worker.  When enough of them have I/O to do in the same turn,
+ * These are the links of ROUTE_WORKER.  When enough of them have I/O to do in the same turn,
  * the worker lends them to a crew of threads, takes a part itself, and goes on when all are
  * back.  Nothing else runs on the worker meanwhile, so no other code ever sees a lent connection.
  *

@@ -57,7 +57,7 @@ bool deliver_remote_take(struct delivery *, struct sub *);
 
 /* deliver_to_outlet - to the server behind one link, whatever it subscribes to. */
 void deliver_to_outlet(struct worker *, struct account *, const struct msg *,
-    struct conn *publisher, struct handle outlet);
+    struct conn *publisher, struct outlet);
 
 /* deliver_must_wait - among those who would hear this subject is a role that is away or full. */
 bool deliver_must_wait(struct worker *, struct account *, struct str subject);

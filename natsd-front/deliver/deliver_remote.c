@@ -27,7 +27,7 @@
 
 struct chosen { /* in fan->chosen */
 	const struct import *via;
-	struct handle outlet;
+	struct outlet outlet;
 	struct str queue;
 };
 
@@ -60,7 +60,7 @@ may_reach_leaf(const struct delivery *d, const struct server_link *to)
 		return (from->relayed || str_starts(msg_to(d->msg), STR("_R_.")));
 	if (from->imported || d->via != NULL)
 		return (!may_be_same_hub(from->link, to));
-	return (to != from->link &&
+	return (!outlet_eq(to->id, from->link->id) &&
 	    (from->cluster.n == 0 || !str_eq(from->cluster, str_of(to->cluster))));
 }
 
@@ -71,7 +71,7 @@ remote_is_on_path(const struct delivery *d, const struct sub *s)
 	const struct msg_origin *from = d->msg->origin;
 
 	if (sub_is_of_leaf(s))
-		return (from == NULL || may_reach_leaf(d, s->conn->link));
+		return (from == NULL || may_reach_leaf(d, s->link));
 	if (d->via != NULL)
 		return (false);
 	if (from == NULL || from->relayed)
@@ -128,7 +128,7 @@ deny(const struct delivery *d, const struct sub *s)
 static bool
 choose(struct delivery *d, const struct sub *s)
 {
-	struct chosen c = { d->via, s->handle, sub_queue(s) };
+	struct chosen c = { d->via, sub_outlet(s), sub_queue(s) };
 
 	stall_note_receiver(d->w, s);
 	if (buf_add(&d->w->fan->chosen, &c, sizeof(c)) == 0)
@@ -157,7 +157,7 @@ static int
 by_outlet(const void *a, const void *b)
 {
 	return (memcmp(&((const struct chosen *)a)->outlet, &((const struct chosen *)b)->outlet,
-	    sizeof(struct handle)));
+	    sizeof(struct outlet)));
 }
 
 static int
@@ -180,19 +180,20 @@ add_queue(struct worker *w, struct str queue)
 
 /* The link has ended, or refuses what it was chosen for. */
 static void
-choose_again(const struct delivery *d, const struct sub *outlet)
+choose_again(const struct delivery *d, struct outlet outlet)
 {
 	const struct delivery *first = d->exported != NULL ? d->exported : d;
+	struct search search = { .refused = { (const char *)&outlet, sizeof(outlet) }, .so_far.members_stay = true };
 	struct delivery again;
 
 	delivery_begin(&again, d->w, first->account, first->msg, d->publisher);
 	again.requested = first->requested;
-	(void)queue_search(&again, d->queues, &(struct search){ .refuser = outlet, .so_far.members_stay = true });
+	(void)queue_search(&again, d->queues, &search);
 	delivery_end(&again);
 }
 
 static void
-send_to(struct delivery *d, struct handle outlet)
+send_to(struct delivery *d, struct outlet outlet)
 {
 	struct buf *names = &d->w->fan->chosen_queues;
 	struct sub *s;
@@ -200,10 +201,12 @@ send_to(struct delivery *d, struct handle outlet)
 	if (names->len != 0 && trail_add_no_echo(d, names) != 0)
 		delivery_lost(d->w, d->publisher);
 	d->queues = buf_str(names);
-	if (d->w->index != ROUTE_WORKER)
+	if (d->w->index != outlet.worker)
 		deliver_remote_away(d, outlet);
-	else if (((s = slots_find(&d->w->subs, outlet)) == NULL || !deliver_here(d, s)) && d->queues.n != 0)
-		choose_again(d, s);
+	else if (outlet_eq(outlet, OUTLET_OF_PREFIX))
+		(void)d->w->hooks->follow_prefix(d->w, d->account, d->msg);
+	else if (((s = slots_find(&d->w->subs, outlet.handle)) == NULL || !deliver_here(d, s)) && d->queues.n != 0)
+		choose_again(d, outlet);
 	names->len = 0;
 }
 
@@ -230,11 +233,11 @@ deliver_to_links(struct delivery *d, size_t from)
 
 void
 deliver_to_outlet(struct worker *w, struct account *a, const struct msg *m, struct conn *publisher,
-    struct handle outlet)
+    struct outlet outlet)
 {
 	struct delivery d;
 
-	w->links[ROUTE_WORKER].receivers = UINT64_MAX; /* a handle does not show its connection */
+	w->links[outlet.worker].receivers = UINT64_MAX; /* a handle does not show its connection */
 	delivery_begin(&d, w, a, m, publisher);
 	send_to(&d, outlet);
 	delivery_end(&d);

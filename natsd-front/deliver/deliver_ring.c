@@ -5,92 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/conn/server_link.h"
+#include "natsd-front/conn/pending_links.h"
 #include "natsd-front/deliver/confirm.h"
+#include "natsd-front/deliver/job.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/queue.h"
 #include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
 #define PUT(from, len) (memcpy(p, from, len), p += (len))
-
-/* ---- jobs ---- */
-
-static size_t
-job_len(const struct delivery *d, struct str queues)
-{
-	const struct msg_origin *from = d->msg->origin;
-
-	return (sizeof(struct local_job) + queues.n + (d->exported != NULL ? msg_to(d->exported->msg).n : 0) +
-	    (from != NULL ? sizeof(*from) + from->cluster.n + from->trail.n + from->way_back.n : 0));
-}
-
-static uint8_t *
-put_text(uint8_t *p, struct str text)
-{
-	return (text.n == 0 ? p : mempcpy(p, text.p, text.n));
-}
-
-static uint8_t *
-job_fill(uint8_t *p, const struct delivery *d, struct str queues)
-{
-	const struct msg_origin *from = d->msg->origin;
-	struct str subject = d->exported != NULL ? msg_to(d->exported->msg) : STR_NONE;
-	struct local_job job = { .exporter = d->exported != NULL ? d->exported->account->id : 0,
-		.subject_n = (uint32_t)subject.n, .queues_n = (uint32_t)queues.n, .requested = d->requested,
-		.denied = d->denied, .link_source = (uint8_t)(from != NULL ? from->link->source : INTEREST_LOCAL) };
-
-	if (d->search != NULL)
-		job.search = d->search->so_far;
-	job.search.no_echo = trail_no_echo_of(d);
-	if (from != NULL && from->link->outlet != NULL)
-		job.search.link = from->link->outlet->handle;
-	PUT(&job, sizeof(job));
-	p = put_text(put_text(p, queues), subject);
-	if (from == NULL)
-		return (p);
-	PUT(from, sizeof(*from));
-	return (put_text(put_text(put_text(p, from->cluster), from->trail), from->way_back));
-}
-
-/* Only ROUTE_WORKER may look at a link. */
-static const struct server_link *
-link_of_job(const struct worker *w, const struct local_job *job)
-{
-	static const struct server_link stand_ins[INTEREST_SOURCES] = { [INTEREST_LEAF].source = INTEREST_LEAF,
-		[INTEREST_HUB].source = INTEREST_HUB, [INTEREST_ROUTE].source = INTEREST_ROUTE,
-		[INTEREST_GATEWAY].source = INTEREST_GATEWAY };
-	const struct sub *outlet = w->index == ROUTE_WORKER ? slots_find(&w->subs, job->search.link) : NULL;
-
-	return (outlet != NULL ? outlet->conn->link : &stand_ins[job->link_source]);
-}
-
-struct job {
-	struct local_job head;
-	struct str queues, exported_subject;
-	struct msg_origin origin; /* unless head.link_source is INTEREST_LOCAL */
-};
-
-static void
-job_read(const struct worker *w, struct str text, struct job *job)
-{
-	struct rd in = rd_of(text.p, text.n);
-
-	memcpy(&job->head, rd_bytes(&in, sizeof(job->head)).p, sizeof(job->head));
-	job->queues = rd_bytes(&in, job->head.queues_n);
-	job->exported_subject = rd_bytes(&in, job->head.subject_n);
-	if (job->head.link_source == INTEREST_LOCAL)
-		return;
-	memcpy(&job->origin, rd_bytes(&in, sizeof(job->origin)).p, sizeof(job->origin));
-	job->origin.link = link_of_job(w, &job->head);
-	job->origin.cluster = rd_bytes(&in, job->origin.cluster.n);
-	job->origin.trail = rd_bytes(&in, job->origin.trail.n);
-	job->origin.way_back = rd_bytes(&in, job->origin.way_back.n);
-	job->origin.unmapped = STR_NONE;
-	job->origin.offered = NULL;
-	job->origin.queues = NULL;
-	job->origin.nqueues = 0;
-}
 
 /* ---- what goes out ---- */
 
@@ -137,7 +60,7 @@ record_fill(uint8_t *p, const struct delivery *d, const struct local_msg *head,
 	PUT(m->subject.p, m->subject.n);
 	if (m->to.n != 0)
 		PUT(m->to.p, m->to.n);
-	if (queue.n != 0)
+	if (head->job_n != 0)
 		p = job_fill(p, d, queue);
 	if (head->blob == NULL && m->joined) {
 		PUT(m->line.p, m->line.n + m->body.n + 2);
@@ -163,6 +86,7 @@ note_trust(const struct delivery *d, struct link *l, uint64_t at)
 	}
 }
 
+/* queue: the groups of a job, which may be none; STR_NONE: the record has no job. */
 static void
 send_record(struct delivery *d, unsigned to, enum local_type type, const struct handle *handles,
     uint32_t nhandles, struct str queue, uint16_t flags)
@@ -181,7 +105,7 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 		.nhandles = nhandles,
 		.subject_n = (uint32_t)m->subject.n,
 		.to_n = (uint32_t)m->to.n,
-		.job_n = queue.n == 0 ? 0 : (uint32_t)job_len(d, queue),
+		.job_n = queue.p == NULL ? 0 : (uint32_t)job_len(d, queue),
 		.reply_n = (uint32_t)m->reply.n,
 		.line_n = (uint32_t)m->line.n,
 		.body_n = (uint32_t)m->body.n,
@@ -233,10 +157,17 @@ deliver_search_away(struct delivery *d, unsigned worker, struct handle member)
 	send_record(d, worker, LOCAL_QUEUE, &member, 1, d->search->queue, d->search->flags);
 }
 
+/* Routes and gateways tell the next server where a message came from.  A leaf connection only passes on a mark. */
 void
-deliver_remote_away(struct delivery *d, struct handle outlet)
+deliver_remote_away(struct delivery *d, struct outlet to)
 {
-	send_record(d, ROUTE_WORKER, LOCAL_DELIVER, &outlet, 1, d->queues, 0);
+	const struct msg_origin *from = d->msg->origin;
+	bool needs_origin = from != NULL && (to.worker == ROUTE_WORKER || from->shows_denied);
+	struct str queues = d->queues;
+
+	if (queues.n == 0)
+		queues = needs_origin || outlet_eq(to, OUTLET_OF_PREFIX) ? STR("") : STR_NONE;
+	send_record(d, to.worker, LOCAL_DELIVER, &to.handle, 1, queues, 0);
 }
 
 void
@@ -367,6 +298,50 @@ choose_again(struct delivery *d, const struct job *job, struct search *search)
 	return (taken);
 }
 
+/* Adds it to the links that the search leaves out. */
+static bool
+choose_another_link(struct delivery *d, const struct job *job, struct outlet refuser, struct search *search)
+{
+	struct buf refused = BUF_INIT(INT32_MAX);
+	bool taken = false;
+
+	if (buf_add(&refused, &refuser, sizeof(refuser)) != 0 || (job->refused.n != 0 && buf_add_str(&refused, job->refused) != 0)) {
+		delivery_lost(d->w, d->publisher);
+	} else {
+		search->refused = buf_str(&refused);
+		taken = choose_again(d, job, search);
+	}
+	buf_free(&refused);
+	return (taken);
+}
+
+/* chosen: a member, a link, or nobody in particular.  search->passed_on: another worker has it now. */
+static bool
+offer_job(struct delivery *d, const struct job *job, enum local_type type, struct handle chosen, struct search *search)
+{
+	struct outlet link = { chosen, d->w->index };
+	struct sub *s = slots_find(&d->w->subs, chosen);
+	struct search step = *search;
+	bool taken;
+
+	if (outlet_eq(link, OUTLET_OF_PREFIX))
+		return (d->w->hooks->follow_prefix(d->w, d->account, d->msg));
+	if (type == LOCAL_DELIVER) {
+		search->so_far.members_stay = true;
+		return ((s != NULL && deliver_here(d, s)) || (job->queues.n != 0 && choose_another_link(d, job, link, search)));
+	}
+	if (job->head.round < ROUND_LINKS || chosen.life == 0) {
+		search->refuser = s;
+		return ((s != NULL && deliver_here(d, s)) || choose_again(d, job, search));
+	}
+	step.round = (enum round)job->head.round;
+	step.queue = job->queues;
+	d->search = &step;
+	taken = trail_take(d, s);
+	d->search = NULL;
+	return (taken || (step.round != ROUNDS && choose_another_link(d, job, link, search)));
+}
+
 /* For one member or link.  *passed_on: another worker has it now. */
 static bool
 take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct str text, bool *passed_on)
@@ -377,7 +352,6 @@ take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct s
 	struct delivery exported;
 	struct msg before;
 	struct job job;
-	struct sub *s;
 	bool taken;
 
 	memcpy(&head, rec->data, sizeof(head));
@@ -392,13 +366,9 @@ take_job(struct delivery *d, struct msg *m, const struct ring_rec *rec, struct s
 		delivery_begin(&exported, d->w, accounts_get(&d->w->shared->accounts, job.head.exporter), &before, NULL);
 		d->exported = &exported;
 	}
-	s = slots_find(&d->w->subs, chosen);
-	if (!(taken = s != NULL && deliver_here(d, s))) {
-		search = (struct search){ .so_far = job.head.search, .refuser = s, .flags = head.flags & LOCAL_SOLE };
-		search.so_far.members_stay |= rec->type == LOCAL_DELIVER;
-		taken = choose_again(d, &job, &search);
-		*passed_on = search.passed_on;
-	}
+	search = (struct search){ .so_far = job.head.search, .refused = job.refused, .flags = head.flags & LOCAL_SOLE };
+	taken = offer_job(d, &job, (enum local_type)rec->type, chosen, &search);
+	*passed_on = search.passed_on;
 	m->origin = NULL;
 	d->exported = NULL;
 	return (taken);
@@ -466,6 +436,8 @@ deliver_record(struct worker *w, const struct ring_rec *rec)
 		on_nobody(w, rec);
 	else if (rec->type == LOCAL_HOLD || rec->type == LOCAL_RELEASE)
 		stall_record(w, rec);
+	else if (rec->type == LOCAL_CROWDED)
+		pending_links_record(w, rec);
 	else
 		confirm_record(w, rec);
 }

@@ -114,7 +114,7 @@ void deliver_fan_out(struct delivery *, uint16_t flags);
 /* joint_drop - of a record that is over: taken by somebody or not; the last one tells the publisher when nobody took it. */
 void joint_drop(struct delivery *, struct joint *, bool taken); /* NULL is fine */
 
-/* deliver_search_away - the search goes on at another worker, with that member if it is not HANDLE_NONE. */
+/* deliver_search_away - the search goes on at another worker, with that member or outlet if it is not HANDLE_NONE. */
 void deliver_search_away(struct delivery *, unsigned worker, struct handle member);
 
 /* deliver_inside - to a subscription without a connection.  False: it did not take it. */
@@ -124,10 +124,10 @@ bool deliver_inside(struct delivery *, struct sub *);
  * Subscriptions of other servers that take a message are stacked in fan->chosen until delivery_end().
  * Those behind a stream import stay there for the delivery in the exporting account.
  * deliver_to_links - sends to those from this offset on that were reached by way of d->via.
- * deliver_remote_away - the record to ROUTE_WORKER for one link.
+ * deliver_remote_away - the record for one link of another worker.
  */
 void deliver_to_links(struct delivery *, size_t from);
-void deliver_remote_away(struct delivery *, struct handle outlet);
+void deliver_remote_away(struct delivery *, struct outlet);
 
 /* delivery_sender - the publisher, or else the leaf connection that it came in on; NULL: neither. */
 const struct conn *delivery_sender(const struct delivery *);

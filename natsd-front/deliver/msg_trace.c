@@ -35,7 +35,7 @@ struct msg_trace {
 	enum encoding encoding;
 	bool only;
 	uint32_t size;
-	uint32_t hops; /* copies sent to other servers */
+	_Atomic uint32_t hops; /* copies sent to other servers */
 	char hop[MSG_TRACE_HOP_MAX - 16]; /* the name of the copy that came here */
 	struct buf headers; /* JSON: the object `header` */
 	struct buf ingress; /* JSON: the members of the first event, up to the error */

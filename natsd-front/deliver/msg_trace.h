@@ -57,7 +57,7 @@ void msg_trace_ingress_error(struct msg_trace *, const char *text);
 void msg_trace_egress(struct msg_trace *, const struct conn *, const struct sub *,
     const char *error);
 
-/* msg_trace_hop - notes a copy for another server, and names it.  ROUTE_WORKER only. */
+/* msg_trace_hop - notes a copy for another server, and names it. */
 struct str msg_trace_hop(struct msg_trace *, const struct conn *, const struct account *,
     const char *error, char out[MSG_TRACE_HOP_MAX]);
 

@@ -27,6 +27,17 @@ was_asked(const struct search *search, unsigned worker)
 	return ((search->so_far.asked[worker / 64] >> worker % 64 & 1) != 0);
 }
 
+static bool
+has_refused(const struct search *search, const struct sub *remote)
+{
+	struct outlet outlet = sub_outlet(remote);
+
+	for (size_t at = 0; at < search->refused.n; at += sizeof(outlet))
+		if (memcmp(search->refused.p + at, &outlet, sizeof(outlet)) == 0)
+			return (true);
+	return (false);
+}
+
 /* Its place among the groups that the other server has chosen this one for; NULL: none. */
 static const struct str *
 find_listed(const struct msg_origin *from, struct str name)
@@ -63,7 +74,7 @@ search_rank(const struct delivery *d, const struct group *g, const struct sub *s
 	if ((s->kind == SUB_REMOTE) != (search->round >= ROUND_LINKS))
 		return (RANK_NEVER);
 	if (s->kind == SUB_REMOTE)
-		return (s->outlet == search->refuser ? RANK_NEVER : trail_rank(d, g->match, s));
+		return (has_refused(search, s) ? RANK_NEVER : trail_rank(d, g->match, s));
 	if (s == search->refuser || was_asked(search, worker) || (search->round == ROUND_OWN && worker != d->w->index))
 		return (RANK_NEVER);
 	return (local_rank(d, s));

@@ -7,7 +7,7 @@
  *
  *	ROUND_OWN	the members of the worker that refused; it is not asked again
  *	ROUND_WORKERS	those of the other workers
- *	ROUND_LINKS	on ROUTE_WORKER: servers that the search has not visited (trail.h)
+ *	ROUND_LINKS	on ROUTE_WORKER: servers that the search has not visited (trail.h), by links of any worker
  *	ROUND_LAST	a server that knows no trails, or else back the way that the search came
  *
  * After them, a job that has a way back (way_back.h) takes it.
@@ -24,7 +24,8 @@ struct search {
 	struct local_search so_far; /* goes with the job from worker to worker */
 	enum round round;
 	struct str queue;
-	const struct sub *refuser; /* the member or link that was tried just now; may be NULL */
+	const struct sub *refuser; /* the member that was tried just now; may be NULL */
+	struct str refused;	   /* struct outlet, not aligned: links that were sent the job and did not take it */
 	uint16_t flags;		   /* of its records */
 	bool begun;		   /* the group has members here, so its rounds have run */
 	bool passed_on;		   /* to another worker: what becomes of it is not known here */

@@ -85,7 +85,7 @@ reply_paths_add(const struct delivery *d, const struct conn *receiver)
 	struct account_paths *paths;
 	struct entry *e;
 
-	if (d->msg->reply_path->outlet.life == 0 || (paths = paths_of(w, d->account)) == NULL ||
+	if (d->msg->reply_path->outlet.handle.life == 0 || (paths = paths_of(w, d->account)) == NULL ||
 	    (e = spare_entry(paths, w->now)) == NULL)
 		return;
 	e->key = key_of(w->reply_paths, receiver, d->msg->reply);

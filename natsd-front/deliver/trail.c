@@ -9,6 +9,7 @@
 #include "common/text/header.h"
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/deliver/queue.h"
+#include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/way_back.h"
 
 #define STOP_BYTES (1 + NAME_HASH_CHARS)
@@ -36,7 +37,7 @@ trail_of(const struct msg *m)
 static const char *
 stop_of(const struct delivery *d, const struct server_link *to)
 {
-	return (d->via != NULL ? to->zone : to->stop);
+	return (d->exported != NULL ? to->zone : to->stop);
 }
 
 static bool
@@ -59,7 +60,7 @@ leads_back(const struct msg *m, const struct server_link *to)
 static bool
 is_isolated(const struct msg *m, const struct server_link *to)
 {
-	return (to->isolated && m->origin != NULL && m->origin->cluster.n != 0 && m->origin->link != to);
+	return (to->isolated && m->origin != NULL && m->origin->cluster.n != 0 && !outlet_eq(m->origin->link->id, to->id));
 }
 
 static bool
@@ -86,6 +87,12 @@ could_circle(const struct delivery *d)
 	return (d->search->so_far.members_stay || trail_of(d->msg).n != 0);
 }
 
+static bool
+takes_headers(const struct sub *s)
+{
+	return (sub_is_of_leaf(s) ? s->link->takes_headers : (s->conn->flags & CONN_HEADERS) != 0);
+}
+
 /* A second copy for plain subscribers is the price of not losing more than nats-server does. */
 static uint64_t
 rank_without_trail(const struct delivery *d, const struct trie_result *r, const struct sub *s)
@@ -93,7 +100,7 @@ rank_without_trail(const struct delivery *d, const struct trie_result *r, const 
 	const struct msg *m = d->msg;
 
 	if (d->search->round != ROUND_LAST || header_get((struct str){ m->body.p, m->hdr }, STR(TRAIL_HEADER)).p != NULL ||
-	    (could_circle(d) && (s->conn->flags & CONN_HEADERS) == 0))
+	    (could_circle(d) && !takes_headers(s)))
 		return (RANK_NEVER);
 	if (!has_plain_interest(r, s->conn))
 		return (remote_tier(s));
@@ -103,7 +110,7 @@ rank_without_trail(const struct delivery *d, const struct trie_result *r, const 
 uint64_t
 trail_rank(const struct delivery *d, const struct trie_result *r, const struct sub *s)
 {
-	const struct server_link *to = s->conn->link;
+	const struct server_link *to = s->link;
 	struct str trail = trail_of(d->msg);
 	size_t at;
 
@@ -231,7 +238,11 @@ send_on(struct delivery *d, const struct server_link *to)
 bool
 trail_send(struct delivery *d, const struct sub *s)
 {
-	return (send_on(d, s->conn->link));
+	if (s->worker == d->w->index)
+		return (send_on(d, s->link));
+	stall_note_receiver(d->w, s);
+	deliver_search_away(d, s->worker, s->handle);
+	return (true);
 }
 
 /* ---- the way back ---- */
@@ -264,9 +275,9 @@ send_back(struct delivery *d, const struct way_back *way, const struct server_li
 
 /* NULL: it has ended. */
 static const struct server_link *
-link_behind(const struct worker *w, struct handle outlet)
+link_behind(const struct worker *w, struct outlet outlet)
 {
-	const struct sub *s = slots_find(&w->subs, outlet);
+	const struct sub *s = slots_find(&w->subs, outlet.handle);
 
 	return (s != NULL && s->conn->link != NULL && link_knows_trails(s->conn->link) ? s->conn->link : NULL);
 }
@@ -283,7 +294,18 @@ trail_return(struct delivery *d)
 		return (false);
 	if (memcmp(way.entry.p + REPLY_SERVER_AT, name_hash(str_of(w->settings->o.server_id), self).p, REPLY_HASH_BYTES) != 0)
 		return ((to = link_behind(w, w->hooks->outlet_towards(w, d->account, way.entry.p))) != NULL && send_on(d, to));
-	return ((to = link_behind(w, way.outlet)) != NULL && leads_back(d->msg, to) && send_back(d, &way, to));
+	if (way.outlet.worker == w->index)
+		return ((to = link_behind(w, way.outlet)) != NULL && leads_back(d->msg, to) && send_back(d, &way, to));
+	if (way.outlet.worker >= w->shared->nworkers || way.outlet.handle.life == 0)
+		return (false);
+	deliver_search_away(d, way.outlet.worker, way.outlet.handle);
+	return (true);
+}
+
+bool
+trail_take(struct delivery *d, const struct sub *outlet)
+{
+	return (d->search->round == ROUNDS ? trail_return(d) : outlet != NULL && send_on(d, outlet->conn->link));
 }
 
 /* ---- echo ---- */

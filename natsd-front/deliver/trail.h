@@ -13,7 +13,7 @@
  * nats-server and earlier releases drop the word, and give plain subscribers a copy.  They come last, and get a job that
  * could circle only once: it then has the header TRAIL_HEADER.
  *
- * ROUTE_WORKER only, except for trail_no_echo.
+ * ROUTE_WORKER ranks the links and chooses one.  If that is another worker's, the search goes there for trail_take().
  */
 #ifndef FRONT_TRAIL_H
 #define FRONT_TRAIL_H
@@ -37,6 +37,10 @@ bool trail_send(struct delivery *, const struct sub *);
 
 /* trail_return - the search has found nobody: the job takes the next step of its way back.  False: there is none. */
 bool trail_return(struct delivery *);
+
+/* trail_take - does what trail_send() or trail_return() has left to this worker.  The outlet is NULL if it has ended.
+ * False: as for those. */
+bool trail_take(struct delivery *, const struct sub *outlet);
 
 /* trail_close - the trail with that stop closed, into an empty buffer.  0; -1: no memory. */
 int trail_close(struct buf *, struct str trail, const char *stop);

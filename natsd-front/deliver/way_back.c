@@ -18,11 +18,12 @@ int
 way_back_write(const struct way_back *way, struct buf *to)
 {
 	const struct str texts[] = { way->zone, way->entry, way->subject, way->groups, way->ticket, way->trail };
-	uint8_t numbers[4 + 4 + 1];
+	uint8_t numbers[4 + 4 + 1 + 1];
 	struct wr out = wr_of(numbers, sizeof(numbers));
 
-	wr_u32(&out, way->outlet.slot);
-	wr_u32(&out, way->outlet.life);
+	wr_u32(&out, way->outlet.handle.slot);
+	wr_u32(&out, way->outlet.handle.life);
+	wr_u8(&out, (uint8_t)way->outlet.worker);
 	wr_u8(&out, way->depth);
 	to->len = 0;
 	if (buf_add(to, numbers, sizeof(numbers)) != 0)
@@ -41,8 +42,9 @@ way_back_read(struct str bytes, struct way_back *way)
 	if (bytes.n == 0)
 		return (false);
 	in = rd_of(bytes.p, bytes.n);
-	way->outlet.slot = rd_u32(&in);
-	way->outlet.life = rd_u32(&in);
+	way->outlet.handle.slot = rd_u32(&in);
+	way->outlet.handle.life = rd_u32(&in);
+	way->outlet.worker = rd_u8(&in);
 	way->depth = rd_u8(&in);
 	way->zone = rd_str16(&in);
 	way->entry = rd_str16(&in);

@@ -23,7 +23,7 @@
 struct way_back {
 	struct str zone;      /* server_link.zone of the connection */
 	struct str entry;     /* names its server as a reply prefix does (base/reply_path.h) */
-	struct handle outlet; /* there */
+	struct outlet outlet; /* there */
 	uint8_t depth;	      /* of nested searches */
 	struct str subject;   /* as it came */
 	struct str groups;    /* that the sender chose this connection for, with blanks between; only they return */

@@ -104,7 +104,7 @@ register_gateway(struct gateway *g, const struct link_info *info)
 		conn_close(c, REASON_DUPLICATE_NAME);
 		return (false);
 	}
-	interest_update(g->all->links);
+	interest_update(g->all->links->w);
 	str_terminate(g->id, sizeof(g->id), info->server_id);
 	str_terminate(g->link.name, sizeof(g->link.name), info->server_name);
 	g->link.traces = info->proto >= LINK_PROTOCOL_LEVEL;

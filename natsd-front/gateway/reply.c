@@ -75,7 +75,7 @@ reply_prefix_for(struct gateways *all, const struct delivery *d)
 
 	if (str_starts(d->msg->reply, STR("$JS.ACK.")))
 		return (STR_NONE);
-	interest_update(all->links);
+	interest_update(d->w);
 	expire(&all->recent, d->w->now);
 	a = id_table_get(&all->recent.by_account, d->account->id);
 	if (a != NULL && (mono_before(d->w->now, a->overflow_until) ||
@@ -103,43 +103,67 @@ cluster_in(struct gateways *all, const char *prefix)
 	return (NULL);
 }
 
-static struct handle
-outlet_to_cluster(struct gateways *all, const char *prefix)
+static bool
+is_our_cluster(const struct gateways *all, const char *prefix)
 {
-	const struct remote_cluster *r = cluster_in(all, prefix);
-
-	return (r != NULL && gateway_is_up(r->outbound) ? r->outbound->link.outlet->handle : HANDLE_NONE);
+	return (memcmp(prefix, all->reply_prefix, REPLY_SERVER_AT) == 0);
 }
 
-static struct handle
-outlet_to_server(const struct gateways *all, const char *prefix, const struct account *a)
+static struct outlet
+outlet_to_cluster(struct worker *w, const char *prefix)
 {
-	const struct cluster_server *s =
-	    cluster_server_by_hash(cluster_of(all->links->w), prefix + REPLY_SERVER_AT);
-	const struct server_link *route = s != NULL ? cluster_route_to(s, a) : NULL;
+	struct gateways *all = w->shared->gateways;
+	const struct remote_cluster *r;
 
-	return (route != NULL ? route->outlet->handle : HANDLE_NONE);
+	if (w->index != ROUTE_WORKER)
+		return (is_our_cluster(all, prefix) ? OUTLET_NONE : OUTLET_OF_PREFIX);
+	r = cluster_in(all, prefix);
+	return (r != NULL && gateway_is_up(r->outbound) ? r->outbound->link.id : OUTLET_NONE);
+}
+
+static struct outlet
+outlet_to_server(struct worker *w, const char *prefix, const struct account *a)
+{
+	const struct cluster_server *s;
+	const struct server_link *route;
+
+	if (w->index != ROUTE_WORKER)
+		return (memcmp(prefix, w->shared->gateways->reply_prefix, REPLY_PREFIX_BYTES) == 0 ? OUTLET_NONE : OUTLET_OF_PREFIX);
+	s = cluster_server_by_hash(cluster_of(w), prefix + REPLY_SERVER_AT);
+	route = s != NULL ? cluster_route_to(s, a) : NULL;
+	return (route != NULL ? route->id : OUTLET_NONE);
+}
+
+static bool
+deliver_without_prefix(struct worker *w, struct account *a, struct msg m)
+{
+	struct msg_origin origin;
+
+	msg_set_to(&m, reply_without_prefix(msg_to(&m)));
+	if (m.origin != NULL) {
+		origin = *m.origin;
+		origin.relayed = origin.all_queues = true;
+		m.origin = &origin;
+	}
+	return (deliver(w, a, &m, NULL) == DELIVER_TAKEN);
 }
 
 /* No subscriber has had the reply yet, so the last server on its path delivers it to everybody. */
 static bool
-follow_prefix(struct gateways *all, struct account *a, struct link_msg *m)
+follow_prefix(struct worker *w, struct account *a, const struct msg *m)
 {
-	struct str to = msg_to(&m->msg);
-	bool ours = memcmp(to.p, all->reply_prefix, REPLY_SERVER_AT) == 0;
-	struct handle next = HANDLE_NONE;
+	const char *prefix = msg_to(m).p;
+	bool ours = is_our_cluster(w->shared->gateways, prefix);
+	struct outlet next = OUTLET_NONE;
 
-	if (!ours && m->msg.source == MSG_FROM_LEAF)
-		next = outlet_to_cluster(all, to.p);
-	else if (ours && m->msg.source != MSG_FROM_ROUTE)
-		next = outlet_to_server(all, to.p, a);
-	if (next.life != 0)
-		deliver_to_outlet(all->links->w, a, &m->msg, NULL, next);
-	if (next.life != 0 || !ours)
-		return (next.life != 0);
-	msg_set_to(&m->msg, reply_without_prefix(to));
-	m->origin.relayed = m->origin.all_queues = true;
-	return (deliver(all->links->w, a, &m->msg, NULL) == DELIVER_TAKEN);
+	if (!ours && (m->source == MSG_FROM_LEAF || m->origin == NULL))
+		next = outlet_to_cluster(w, prefix);
+	else if (ours && m->source != MSG_FROM_ROUTE)
+		next = outlet_to_server(w, prefix, a);
+	if (next.handle.life == 0)
+		return (ours && deliver_without_prefix(w, a, *m));
+	deliver_to_outlet(w, a, m, NULL, next);
+	return (true);
 }
 
 struct mono

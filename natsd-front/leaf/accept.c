@@ -40,7 +40,7 @@ begin_info(struct leaf *l, struct link_line *line)
 	json_ku64(j, "api_lvl", OPTIONS_API_LEVEL);
 	json_kbool(j, "info_on_connect", true);
 	json_kbool(j, "natsd_trails", true);
-	leaves_write_urls(l->all, j);
+	leaf_write_urls(l, j);
 	return (j);
 }
 
@@ -140,7 +140,7 @@ leaf_on_connect(struct server_link *link, struct str json)
 static bool
 bind_account(struct leaf *l)
 {
-	const struct settings *s = l->all->w->settings;
+	const struct settings *s = leaf_worker(l)->settings;
 	const struct conn *c = l->link.conn;
 	struct str account = str_of(s->o.leaf_account);
 
@@ -169,30 +169,63 @@ check_peer(struct leaf *l, const struct leaf_connect *peer)
 		send_admission(l);
 		link_refuse(&l->link, REASON_MIN_VERSION, LEAF_TOO_OLD " %s",
 		    quote(str_of(o->leaf_min_version), quoted));
-	} else if (l->all->stopped) {
+	} else if (leaf_worker(l)->lame || leaf_worker(l)->stopping) {
 		conn_close(l->link.conn, REASON_SHUTDOWN);
 	}
 	return (!leaf_is_closing(l));
 }
 
-/* The former connection's interest goes at once, or the new one would see it as a loop. */
 static void
+refuse_replaced(struct leaf *l)
+{
+	link_refuse(&l->link, REASON_DUPLICATE_LEAF, "%s", reason_text(REASON_DUPLICATE_LEAF));
+}
+
+/* True: the same server still has a connection, which is about to end. */
+static bool
 replace_former(struct leaf *l)
 {
 	struct leaf_account *home = leaf_account_of(l);
+	bool found = false;
 	struct leaf *old;
 
 	if (home == NULL || l->link.name[0] == '\0' || l->remote_account == NULL)
-		return;
+		return (false);
 	LIST_FOREACH(old, &home->leaves, in_account) {
-		if (old->remote != NULL || strcmp(old->link.name, l->link.name) != 0 ||
+		if (old->is_dialled || strcmp(old->link.name, l->link.name) != 0 ||
 		    strcmp(old->link.cluster, l->link.cluster) != 0 ||
 		    !str_eq(str_of(old->remote_account), str_of(l->remote_account)))
 			continue;
-		link_refuse(&old->link, REASON_DUPLICATE_LEAF, "%s", reason_text(REASON_DUPLICATE_LEAF));
-		link_drop_subs(&old->link, NULL, NULL);
-		conn_log(l->link.conn, LOG_LVL_WARN, "Replacing connection from same server");
+		found = true;
+		if (old->post.verdict == NULL)
+			conn_log(l->link.conn, LOG_LVL_WARN, "Replacing connection from same server");
+		leaf_dismiss(old, leaf_worker(l), refuse_replaced);
 	}
+	return (found);
+}
+
+/*
+ * The former connection may be another worker's.  This one waits for its end, so that its messages come after
+ * the former's, and it does not take the former's interest for a loop.
+ */
+void
+leaf_admit(struct leaf *l)
+{
+	struct conn *c = l->link.conn;
+
+	links_lock(l->all->links);
+	if (replace_former(l)) {
+		l->phase = LEAF_SUCCESSION;
+		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
+		link_deadline(&l->link, NS_PER_MS);
+	} else if (leaf_within_limit(l) && leaf_permit_accepted(l)) {
+		if (c->worker->settings->leaf_users == NULL)
+			client_event_connect(c);
+		send_admission(l);
+		leaf_establish(l);
+		conn_resume(c, CONN_PAUSE_SESSION);
+	}
+	links_unlock(l->all->links);
 }
 
 void
@@ -216,11 +249,5 @@ leaf_logged_in(struct conn *c)
 	l->greeting->domain = peer->domain;
 	if (l->compression == COMPRESSION_UNSUPPORTED && str_eq(peer->compress_mode, STR("off")))
 		l->compression = COMPRESSION_OFF;
-	replace_former(l);
-	if (!leaf_within_limit(l) || !leaf_permit_accepted(l))
-		return;
-	if (c->worker->settings->leaf_users == NULL)
-		client_event_connect(c);
-	send_admission(l);
-	leaf_establish(l);
+	leaf_admit(l);
 }

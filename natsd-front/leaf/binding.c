@@ -57,12 +57,13 @@ load_drop(struct helper_job *job)
 static void
 load_done(struct helper_job *job, struct worker *w)
 {
-	remotes_account_loaded(leaves_of(w), ((struct load *)job)->errand.account);
+	if (leaves_of(w) != NULL)
+		remotes_account_loaded(leaves_of(w), ((struct load *)job)->errand.account);
 	load_drop(job);
 }
 
 bool
-leaf_account_load(struct leaves *all, struct str name)
+leaf_account_load(struct worker *w, struct str name)
 {
 	struct load *load = malloc(sizeof(*load));
 
@@ -70,8 +71,8 @@ leaf_account_load(struct leaves *all, struct str name)
 		return (false);
 	str_terminate(load->name, sizeof(load->name), name);
 	load->errand = (struct errand){ .kind = ERRAND_LOAD, .account = str_of(load->name),
-		.job = { .worker = ROUTE_WORKER, .done = load_done, .drop = load_drop } };
-	if (worker_send_errand(all->w, &load->errand))
+		.job = { .done = load_done, .drop = load_drop } };
+	if (worker_send_errand(w, &load->errand))
 		return (true);
 	free(load);
 	return (false);
@@ -81,23 +82,23 @@ leaf_account_load(struct leaves *all, struct str name)
 static const struct account_settings *
 claimed_limits(struct leaf *l, struct str name)
 {
-	struct claimed *c = valid_claims(l->all->w, name);
+	struct claimed *c = valid_claims(leaf_worker(l), name);
 
 	if (c == NULL) {
-		(void)leaf_account_load(l->all, name);
+		(void)leaf_account_load(leaf_worker(l), name);
 		return (NULL);
 	}
 	claimed_release(l->claimed);
 	l->claimed = c;
 	l->claimed_limits = (struct account_settings){ .account = c->account, .mappings = c->mappings };
-	account_settings_limit(&l->claimed_limits, &c->claims.account, l->all->w->settings);
+	account_settings_limit(&l->claimed_limits, &c->claims.account, leaf_worker(l)->settings);
 	return (&l->claimed_limits);
 }
 
 bool
 leaf_bind(struct leaf *l, struct str name)
 {
-	const struct settings *s = l->all->w->settings;
+	const struct settings *s = leaf_worker(l)->settings;
 	const struct account_settings *limits =
 	    needs_claims(s, name) ? claimed_limits(l, name) : settings_account(s, name);
 
@@ -121,35 +122,48 @@ refuse_surplus(struct leaf *l)
 bool
 leaf_within_limit(struct leaf *l)
 {
-	const struct leaf_account *home = leaf_account_of(l);
+	struct leaf_account *home = leaf_account_of(l);
 	int64_t room = l->link.conn->limits->said->max_leafs;
 	const struct leaf *older;
 
-	if (home == NULL || room < 0)
-		return (home != NULL);
+	if (home == NULL)
+		return (false);
+	if ((home->max_leafs = room) < 0)
+		return (true);
 	if (l->home == NULL)
 		room -= home->account->remote_leafs;
 	older = l->home != NULL ? LIST_NEXT(l, in_account) : LIST_FIRST(&home->leaves);
 	for (; older != NULL; older = LIST_NEXT(older, in_account))
-		room -= !leaf_is_closing(older);
+		room -= !leaf_has_left(older, leaf_worker(l));
 	if (room <= 0)
 		refuse_surplus(l);
 	return (room > 0);
 }
 
+static void
+dismiss_surplus(const struct leaf_account *home, const struct worker *w)
+{
+	int64_t total = home->account->leafs + home->account->remote_leafs;
+	struct leaf *l;
+
+	if (home->max_leafs < 0 || total <= home->max_leafs)
+		return;
+	LIST_FOREACH(l, &home->leaves, in_account)
+		total -= leaf_has_left(l, w);
+	LIST_FOREACH(l, &home->leaves, in_account)
+		if (!leaf_has_left(l, w) && total-- > home->max_leafs)
+			leaf_dismiss(l, w, refuse_surplus);
+}
+
 void
 leaves_close_surplus(struct leaves *all, const struct account *a)
 {
-	const struct leaf_account *home = all != NULL ? id_table_get(&all->accounts, a->id) : NULL;
-	struct leaf *l = home != NULL ? LIST_FIRST(&home->leaves) : NULL;
-	int64_t limit = l != NULL ? l->link.conn->limits->said->max_leafs : -1;
-	int64_t total = a->leafs + a->remote_leafs;
+	const struct leaf_account *home;
 
-	if (limit < 0 || total <= limit)
+	if (all == NULL)
 		return;
-	LIST_FOREACH(l, &home->leaves, in_account)
-		total -= leaf_is_closing(l);
-	LIST_FOREACH(l, &home->leaves, in_account)
-		if (!leaf_is_closing(l) && total-- > limit)
-			refuse_surplus(l);
+	links_lock(all->links);
+	if ((home = id_table_get(&all->accounts, a->id)) != NULL)
+		dismiss_surplus(home, all->w);
+	links_unlock(all->links);
 }

@@ -35,7 +35,7 @@ leaf_account_of(struct leaf *l)
 		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its account");
 		return (NULL);
 	}
-	*home = (struct leaf_account){ .account = a, .mapped = BUF_INIT(MAPPED_BYTES_MAX),
+	*home = (struct leaf_account){ .account = a, .max_leafs = -1, .mapped = BUF_INIT(MAPPED_BYTES_MAX),
 		.loop_subject = LEAF_LOOP_PREFIX };
 	for (size_t i = 0; i < sizeof(chance); i++)
 		home->loop_subject[strlen(LEAF_LOOP_PREFIX) + i] =
@@ -53,7 +53,7 @@ visible_sources(const struct leaf *l, struct str subject)
 }
 
 static uint64_t
-connection_share(struct leaf *l, const struct interest_key *key)
+connection_share(struct leaf *l, const struct worker *by, const struct interest_key *key)
 {
 	struct buf *sid = &l->all->sid;
 	const struct sub *s;
@@ -62,29 +62,28 @@ connection_share(struct leaf *l, const struct interest_key *key)
 		return (sub_map_find(&l->link.conn->subs, key->subject) != NULL);
 	sid->len = 0;
 	if (buf_addf(sid, STR_FMT " " STR_FMT, STR_ARG(key->subject), STR_ARG(key->queue)) != 0)
-		conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "a subscription");
+		leaf_dismiss(l, by, leaf_close_for_memory);
 	s = sub_map_find(&l->link.conn->subs, buf_str(sid));
 	return (s == NULL ? 0 : atomic_load_explicit(&s->weight, memory_order_relaxed));
 }
 
 static uint64_t
-own_share(struct leaf *l, struct interest_key key, unsigned sources)
+own_share(struct leaf *l, const struct worker *by, struct interest_key key, unsigned sources)
 {
 	struct interest_counts counts;
 
 	if (l->link.cluster[0] == '\0')
-		return ((sources & INTEREST_BIT(l->link.source)) != 0 ? connection_share(l, &key) : 0);
+		return ((sources & INTEREST_BIT(l->link.source)) != 0 ? connection_share(l, by, &key) : 0);
 	key.origin = str_of(l->link.cluster);
-	counts = interest_get(l->all->w->shared->links, &key);
+	counts = interest_get(l->all->links, &key);
 	return (interest_sum(&counts, sources));
 }
 
 static void
-announce(struct leaf *l, struct str subject, struct str queue, uint64_t weight)
+announce(struct leaf *l, const struct worker *by, struct str subject, struct str queue, uint64_t weight)
 {
 	if (leaf_may_announce(l, l->receive, subject, queue))
-		link_write_sub(&l->link, "LS",
-		    &(struct link_sub){ .subject = subject, .queue = queue, .weight = weight });
+		leaf_post_sub(l, by, subject, queue, weight);
 }
 
 /* ---- changes ---- */
@@ -103,12 +102,12 @@ announce_change(struct leaf *l, const struct interest_change *change, bool share
 	unsigned sources = visible_sources(l, change->key.subject);
 	uint64_t weight;
 
-	if ((sources & INTEREST_BIT(change->source)) == 0 || leaf_is_closing(l) ||
+	if ((sources & INTEREST_BIT(change->source)) == 0 || leaf_has_left(l, change->by) ||
 	    is_own_change(l, change))
 		return;
-	weight = interest_sum(&change->all, sources) - (shared ? own_share(l, change->key, sources) : 0);
+	weight = interest_sum(&change->all, sources) - (shared ? own_share(l, change->by, change->key, sources) : 0);
 	if (change->key.queue.n != 0 || weight == 0 || (int64_t)weight == change->delta)
-		announce(l, change->key.subject, change->key.queue, weight);
+		announce(l, change->by, change->key.subject, change->key.queue, weight);
 }
 
 void
@@ -139,7 +138,7 @@ visible_weight(struct leaf *l, const struct interest_key *key, const struct inte
 		return (0);
 	if (interest_sum(counts, sources & LEAF_SOURCES) == 0)
 		return (interest_sum(counts, sources));
-	return (interest_sum(counts, sources) - own_share(l, *key, sources));
+	return (interest_sum(counts, sources) - own_share(l, leaf_worker(l), *key, sources));
 }
 
 static void
@@ -148,7 +147,7 @@ announce_entry(void *l, const struct interest_key *key, const struct interest_co
 	uint64_t weight = visible_weight(l, key, counts);
 
 	if (weight != 0)
-		announce(l, key->subject, key->queue, weight);
+		announce(l, leaf_worker(l), key->subject, key->queue, weight);
 }
 
 /* A hub cannot tell whether a leaf node has an empty default_js_domain.  One that has not ignores this subscription. */
@@ -156,21 +155,21 @@ static void
 offer_js_api(struct leaf *l)
 {
 	const struct options *o = leaf_options(l);
-	const struct link_sub api = { .subject = STR("$JS.API.>"), .weight = 1 };
+	const struct str api = STR("$JS.API.>");
 
 	if (!leaf_is_spoke(l) && l->link.filter->fence == JS_FENCE_CLIENTS && (o->jetstream || imports_forward_api(o)) &&
-	    (l->receive == NULL || permit_publish_some(l->receive, api.subject)))
-		link_write_sub(&l->link, "LS", &api);
+	    (l->receive == NULL || permit_publish_some(l->receive, api)))
+		leaf_post_sub(l, leaf_worker(l), api, STR_NONE, 1);
 }
 
 void
 leaf_announce_all(struct leaf *l)
 {
-	announce(l, str_of(l->home->loop_subject), STR_NONE, 1);
-	if (l->all->w->shared->gateways != NULL)
-		announce(l, STR("_GR_.>"), STR_NONE, 1);
+	announce(l, leaf_worker(l), str_of(l->home->loop_subject), STR_NONE, 1);
+	if (leaf_worker(l)->shared->gateways != NULL)
+		announce(l, leaf_worker(l), STR("_GR_.>"), STR_NONE, 1);
 	offer_js_api(l);
-	interest_walk(l->all->w->shared->links, l->home->account, announce_entry, l);
+	interest_walk(l->all->links, l->home->account, announce_entry, l);
 }
 
 /* ---- new permissions ---- */
@@ -189,27 +188,26 @@ review_entry(void *ctx, const struct interest_key *key, const struct interest_co
 	uint64_t weight = visible_weight(l, key, counts);
 
 	if (weight != 0 && allowed != leaf_may_announce(l, r->former, key->subject, key->queue))
-		link_write_sub(&l->link, "LS", &(struct link_sub){ .subject = key->subject,
-		    .queue = key->queue, .weight = allowed ? weight : 0 });
+		leaf_post_sub(l, leaf_worker(l), key->subject, key->queue, allowed ? weight : 0);
 }
 
 void
 leaf_announce_difference(struct leaf *l, const struct permit *former_receive)
 {
-	interest_walk(l->all->w->shared->links, l->home->account, review_entry,
+	interest_walk(l->all->links, l->home->account, review_entry,
 	    &(struct review){ l, former_receive });
 }
 
 /* ---- mappings: like imported services, their sources take messages without a subscriber ---- */
 
 static void
-count_sources(struct links *links, struct account *a, struct str sources, int delta)
+count_sources(struct worker *w, struct account *a, struct str sources, int delta)
 {
 	while (sources.n > 0) {
-		struct interest_change change = { .source = INTEREST_SERVICE, .delta = delta,
+		struct interest_change change = { .source = INTEREST_SERVICE, .delta = delta, .by = w,
 			.key = { .account = a, .subject = str_cut(&sources, '\n') } };
 
-		interest_add(links, &change);
+		interest_add(w->shared->links, &change);
 	}
 }
 
@@ -217,14 +215,13 @@ count_sources(struct links *links, struct account *a, struct str sources, int de
 static bool
 takes_messages(const struct leaf *l, struct str source)
 {
-	return (subject_valid(source) && (l->all->w->early == NULL || !str_starts(source, STR("$JS."))));
+	return (subject_valid(source) && (leaf_worker(l)->early == NULL || !str_starts(source, STR("$JS."))));
 }
 
 void
 leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
 {
 	const struct access_account *config = l->link.conn->limits->said;
-	struct links *links = l->all->w->shared->links;
 	struct buf sources = BUF_INIT(MAPPED_BYTES_MAX);
 
 	for (size_t i = 0; i < config->nmappings; i++)
@@ -232,8 +229,8 @@ leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
 		    buf_addf(&sources, STR_FMT "\n", STR_ARG(config->mappings[i].source)) != 0)
 			conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "its account's mappings");
 	if (!str_eq(buf_str(&sources), buf_str(&home->mapped))) {
-		count_sources(links, home->account, buf_str(&sources), 1);
-		count_sources(links, home->account, buf_str(&home->mapped), -1);
+		count_sources(leaf_worker(l), home->account, buf_str(&sources), 1);
+		count_sources(leaf_worker(l), home->account, buf_str(&home->mapped), -1);
 	}
 	buf_free(&home->mapped);
 	home->mapped = sources;

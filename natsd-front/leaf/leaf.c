@@ -50,8 +50,9 @@ leaf_take_remote_account(struct leaf *l, struct str name)
 void
 leaf_take_abilities(struct leaf *l, bool headers, int64_t protocol)
 {
-	if (headers && l->all->w->settings->headers)
+	if (headers && leaf_worker(l)->settings->headers)
 		l->link.conn->flags |= CONN_HEADERS;
+	l->link.takes_headers = (l->link.conn->flags & CONN_HEADERS) != 0;
 	l->link.traces = protocol >= LINK_PROTOCOL_LEVEL;
 }
 
@@ -154,14 +155,14 @@ leaf_new(struct conn *c)
 		conn_no_memory(c, REASON_READ_ERROR, "a leaf node");
 		return (NULL);
 	}
-	l->all = leaves_of(c->worker);
+	l->all = c->worker->shared->leaves;
 	link_attach(&l->link, &link_kind, c);
 	l->link.timing = (struct link_timing){ .ping_interval_ns = o->leaf_ping_interval,
 		.ping_max = o->leaf_ping_max, .write_deadline_ns = o->leaf_write_deadline,
 		.close_when_late = o->leaf_write_timeout == POLICY_CLOSE };
 	if (c->ws != NULL && o->ws_ping_interval > 0)
 		l->link.timing.ping_interval_ns = o->ws_ping_interval;
-	c->worker->shared->leaf_conns++;
+	c->worker->shared->pub[c->worker->index].leaf_conns++;
 	return (l);
 }
 
@@ -195,19 +196,38 @@ leaf_establish(struct leaf *l)
 	ticket_begin(l);
 	restore_permit(c, NULL);
 	leaf_announce_mappings(l, home);
-	interest_update(c->worker->shared->links);
+	interest_update(c->worker);
 	LIST_INSERT_HEAD(&home->leaves, l, in_account);
 	l->home = home;
 	l->phase = LEAF_ESTABLISHED;
 	leaf_recall_limit(l);
 	c->account->leafs++;
-	c->worker->shared->leafs++;
+	c->worker->leafs++;
+	home->spokes += leaf_is_spoke(l);
 	c->worker->hooks->conns_changed(c->worker, c->account);
 	if (c->worker->shared->gateways != NULL && !leaf_is_spoke(l))
 		event_leaf_connect(c->worker, c->account->name);
 	leaf_announce_all(l);
 	link_start_pings(&l->link);
 	peer_event(&l->link, "LEAF");
+}
+
+/* It stays in its account's list until its interest is gone, which a successor would take for a loop. */
+static void
+leave_account(struct leaf *l, struct worker *w)
+{
+	links_lock(l->all->links);
+	LIST_REMOVE(l, in_account);
+	l->home->spokes -= leaf_is_spoke(l);
+	l->home->account->leafs--;
+	links_unlock(l->all->links);
+	w->leafs--;
+}
+
+static void
+leaf_free(struct qsbr_head *head)
+{
+	free((char *)head - offsetof(struct leaf, retire));
 }
 
 static void
@@ -220,13 +240,12 @@ end(struct conn *c)
 	client_event_end(c);
 	if (l->phase == LEAF_PROXY_TLS && c->reason == REASON_TLS_HANDSHAKE)
 		conn_log(c, LOG_LVL_ERROR, "proxy TLS handshake failed");
-	if (l->home != NULL) {
-		LIST_REMOVE(l, in_account);
-		l->home->account->leafs--;
-		c->worker->shared->leafs--;
-	}
-	c->worker->shared->leaf_conns--;
+	if (l->home != NULL)
+		leaf_post_end(l);
+	c->worker->shared->pub[c->worker->index].leaf_conns--;
 	link_end(&l->link, l->remote != NULL ? l->remote->address : NULL);
+	if (l->home != NULL)
+		leave_account(l, c->worker);
 	if (l->remote != NULL)
 		remote_lost(l->remote);
 	link_filter_retire(c->worker->shared->qsbr, l->link.filter);
@@ -235,7 +254,7 @@ end(struct conn *c)
 	claimed_release(l->claimed);
 	ticket_end(l);
 	free(l->remote_account);
-	free(l);
+	qsbr_retire(c->worker->shared->qsbr, &l->retire, leaf_free);
 	c->permit = NULL;
 }
 
@@ -269,14 +288,20 @@ reloaded(struct conn *c)
 {
 	struct leaf *l = leaf_of(c);
 
+	if (l == NULL)
+		return;
+	if (l->phase == LEAF_SUCCESSION) /* its login is no longer valid */
+		conn_close(c, REASON_CLIENT_CLOSED);
 	if (c->state == CONN_CLOSING || !leaf_is_established(c))
 		return;
 	if (auth_jwt_login(c) != NULL)
 		check_user(c);
 	else if (!leaf_bind(l, str_of(c->account->name)))
 		return;
+	links_lock(l->all->links);
 	if (leaf_within_limit(l))
 		leaf_announce_mappings(l, l->home);
+	links_unlock(l->all->links);
 }
 
 static void
@@ -298,6 +323,10 @@ ping_due(struct conn *c)
 {
 	enum leaf_phase phase = leaf_of(c)->phase;
 
+	if (phase == LEAF_SUCCESSION) {
+		leaf_admit(leaf_of(c));
+		return;
+	}
 	if (phase < LEAF_PROXY_TLS || phase > LEAF_FIRST_INFO) {
 		link_ping_due(c);
 		return;

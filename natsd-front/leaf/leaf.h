@@ -1,5 +1,6 @@
 /*
- * leaf - what the files of this folder share.  All of it runs on ROUTE_WORKER.
+ * leaf - what the files of this folder share.  A connection's functions run on its worker.
+ * Remotes, and the connections that they make, belong to ROUTE_WORKER.
  *
  *	accepted (accept.c)   INFO, [TLS], [S2], CONNECT, login ------------------------.
  *	dialled (transport.c) [proxy], [TLS], [WebSocket]				 >-- established
@@ -7,6 +8,9 @@
  *
  * The end that accepted is the hub and the other the spoke, unless the remote says `hub: true`.
  * Only an established connection carries interest and messages.
+ *
+ * Under links_lock(), any worker may use struct leaf_account and the connections in its list: their post, and, unless
+ * leaf_has_left(), their names, `receive` and subscriptions.  Their own worker changes those only under the lock.
  */
 #ifndef FRONT_LEAF_LEAF_H
 #define FRONT_LEAF_LEAF_H
@@ -34,6 +38,7 @@
 enum leaf_phase {
 	LEAF_CONNECT, /* accepted */
 	LEAF_LOGIN,
+	LEAF_SUCCESSION, /* the end of the same server's former connection */
 	LEAF_PROXY_TLS, /* dialled */
 	LEAF_PROXY_RESPONSE,
 	LEAF_FIRST_TLS,
@@ -63,13 +68,27 @@ struct leaf_tickets { /* ticket.c */
 	char entry[REPLY_PREFIX_BYTES + 1];
 };
 
+struct leaf;
+typedef void leaf_fn(struct leaf *);
+
+struct leaf_post { /* post.c */
+	LIST_ENTRY(leaf) entry;
+	bool is_listed;
+	bool urls;	  /* have changed */
+	leaf_fn *verdict; /* closes it; NULL: it stays */
+	struct buf subs;  /* to announce */
+};
+
 struct leaf {
 	struct server_link link; /* first */
+	struct qsbr_head retire;
+	struct leaf_post post;
 	struct leaves *all;
 	LIST_ENTRY(leaf) in_account;
 	struct leaf_account *home;	/* NULL unless it is established */
 	struct leaf_greeting *greeting; /* NULL once it is */
 	struct remote *remote;		/* NULL: it was accepted, or is closing */
+	bool is_dialled;
 	enum leaf_phase phase;
 	enum compression compression;
 	char *remote_account; /* NULL: not named */
@@ -89,6 +108,8 @@ struct leaf {
 struct leaf_account {
 	struct account *account;
 	LIST_HEAD(, leaf) leaves;
+	int64_t max_leafs;	 /* as its connections last saw it */
+	_Atomic unsigned spokes; /* among those */
 	struct buf mapped; /* the mapping sources in the interest set, one per line */
 	char loop_subject[sizeof(LEAF_LOOP_PREFIX) + LEAF_LOOP_CHARS];
 };
@@ -122,17 +143,24 @@ struct learned_limit {
 };
 
 struct leaves {
-	struct worker *w;
-	struct id_table accounts; /* struct leaf_account, by account number */
-	struct id_table remotes;  /* by their index in the configuration, plus one */
+	struct worker *w; /* ROUTE_WORKER */
+	struct links *links;
+	char host[SERVER_URL_PART_MAX], address[LINK_ADDRESS_MAX]; /* advertised */
+	int64_t port;
+
+	/* ROUTE_WORKER only */
+	struct id_table remotes; /* by their index in the configuration, plus one */
 	struct tls_context *default_tls;
 	struct interest_observer interest;
 	struct cluster_observer cluster;
-	char host[SERVER_URL_PART_MAX], address[LINK_ADDRESS_MAX]; /* advertised */
-	int64_t port;
-	struct buf sid; /* scratch */
-	struct learned_limit learned[LEAF_LEARNED_MAX]; /* by peer; the newer of two takes the place */
 	bool stopped;
+
+	/* Under the lock */
+	struct id_table accounts; /* struct leaf_account, by account number */
+	struct buf other_urls;	  /* of the cluster's other servers, one per line */
+	struct buf sid;		  /* scratch */
+	struct learned_limit learned[LEAF_LEARNED_MAX]; /* by peer; the newer of two takes the place */
+	LIST_HEAD(, leaf) posted[]; /* by worker: those that have post */
 };
 
 static inline struct leaf *
@@ -160,17 +188,42 @@ leaf_is_closing(const struct leaf *l)
 	return (l->link.conn->state == CONN_CLOSING);
 }
 
+static inline struct worker *
+leaf_worker(const struct leaf *l)
+{
+	return (l->link.conn->worker);
+}
+
+/* leaf_has_left - an established one is closing, as far as this worker can know.  Under the lock. */
+static inline bool
+leaf_has_left(const struct leaf *l, const struct worker *w)
+{
+	return (l->post.verdict != NULL || (l->link.id.worker == w->index && leaf_is_closing(l)));
+}
+
 static inline const struct options *
 leaf_options(const struct leaf *l)
 {
-	return (&l->all->w->settings->o);
+	return (&leaf_worker(l)->settings->o);
 }
 
 /* Where a function below returns false or NULL for a connection, that is closing. */
 
 /* ---- leaves.c ---- */
 
-void leaves_write_urls(struct leaves *, struct json_out *);
+void leaf_write_urls(const struct leaf *, struct json_out *);
+
+/* ---- post.c: for an established connection of any worker.  The caller, `by`, holds the lock ---- */
+
+void leaf_post_sub(struct leaf *, const struct worker *by, struct str subject, struct str queue, uint64_t weight);
+void leaf_post_urls(struct leaf *, const struct worker *by);
+void leaf_dismiss(struct leaf *, const struct worker *by, leaf_fn *verdict); /* the first verdict counts */
+
+leaf_fn leaf_close_for_memory; /* such a verdict */
+
+/* leaf_post_end - on its worker: it has left, and gets no more.  leaf_post_collect - for interest_observer. */
+void leaf_post_end(struct leaf *);
+void leaf_post_collect(void *leaves, struct worker *);
 
 /* ---- leaf.c ---- */
 
@@ -181,7 +234,7 @@ bool leaf_take_names(struct leaf *, struct str server, struct str cluster);
 bool leaf_take_remote_account(struct leaf *, struct str);
 void leaf_take_abilities(struct leaf *, bool headers, int64_t protocol);
 const char *leaf_own_compression(const struct leaf *);
-void leaf_establish(struct leaf *);
+void leaf_establish(struct leaf *); /* under the lock, held since leaf_within_limit() */
 void leaf_loop_detected(struct leaf *);
 
 /* ---- accept.c ---- */
@@ -190,14 +243,15 @@ void leaf_greet(struct conn *);
 void leaf_on_peer_info(struct leaf *, const struct link_info *);
 void leaf_on_connect(struct server_link *, struct str json);
 void leaf_logged_in(struct conn *);
+void leaf_admit(struct leaf *); /* again, in LEAF_SUCCESSION */
 void leaf_send_urls(struct leaf *);
 
 /* ---- binding.c ---- */
 
 bool leaf_account_is_ready(struct leaves *, struct str name);
-bool leaf_account_load(struct leaves *, struct str name); /* then remotes_account_loaded() */
+bool leaf_account_load(struct worker *, struct str name); /* then, on ROUTE_WORKER, remotes_account_loaded() */
 bool leaf_bind(struct leaf *, struct str account);
-bool leaf_within_limit(struct leaf *);
+bool leaf_within_limit(struct leaf *); /* under the lock */
 
 /* ---- remote.c ---- */
 
@@ -230,7 +284,7 @@ bool leaf_may_announce(const struct leaf *, const struct permit *receive, struct
 bool leaf_may_receive(struct leaf *, struct str subject);
 bool leaf_is_control_subject(struct str);
 
-/* ---- interest.c ---- */
+/* ---- interest.c: under the lock ---- */
 
 struct leaf_account *leaf_account_of(struct leaf *);
 void leaf_interest_changed(void *leaves, const struct interest_change *);
@@ -246,7 +300,7 @@ void leaf_on_msg(struct server_link *, const struct parser_pub *);
 ssize_t leaf_write_msg(struct delivery *, struct sub *outlet);
 
 /* leaf_learn_limit - the other server has refused one of the messages for its size.
- * leaf_recall_limit - applies that to its next connection, once it is established. */
+ * leaf_recall_limit - applies that to its next connection, once it is established; under the lock. */
 void leaf_learn_limit(struct leaf *);
 void leaf_recall_limit(struct leaf *);
 

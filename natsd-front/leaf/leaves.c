@@ -7,14 +7,14 @@
 #include "natsd-front/leaf/leaf.h"
 
 static void
-each_established(struct leaves *all, void (*fn)(struct leaf *))
+each_established(struct worker *w, leaf_fn *fn)
 {
-	struct leaf_account *home;
-	struct leaf *l;
+	for (uint32_t i = 0; w->leafs != 0 && i < w->conns.size; i++) {
+		const struct conn *c = slots_at(&w->conns, i);
 
-	for (size_t at = 0; (home = id_table_next(&all->accounts, &at)) != NULL;)
-		LIST_FOREACH(l, &home->leaves, in_account)
-			fn(l);
+		if (c != NULL && c->state != CONN_CLOSING && leaf_is_established(c))
+			fn(leaf_of(c));
+	}
 }
 
 /* ---- addresses ---- */
@@ -24,7 +24,7 @@ find_own_address(struct leaves *all)
 {
 	const struct options *o = &all->w->settings->o;
 	struct str host = str_of(o->leaf_host);
-	struct str interfaces = buf_str(&all->w->shared->links->interfaces);
+	struct str interfaces = buf_str(&all->links->interfaces);
 
 	all->port = o->leaf_port;
 	if (o->leaf_advertise[0] != '\0')
@@ -36,60 +36,82 @@ find_own_address(struct leaves *all)
 }
 
 static bool
-is_advertised(const struct leaves *all)
+is_advertised(const struct options *o)
 {
-	const struct options *o = &all->w->settings->o;
-
 	return (o->leaf_port != 0 && !o->leaf_no_advertise);
 }
 
-/* Several servers may advertise one load balancer. */
-static bool
-is_repeated(const struct leaves *all, const struct cluster_server *s)
-{
-	for (const struct cluster_server *later = s->next; later != NULL; later = later->next)
-		if (strcmp(later->leaf_url, s->leaf_url) == 0)
-			return (true);
-	return (is_advertised(all) && strcmp(all->address, s->leaf_url) == 0);
-}
-
 static void
-write_url_list(const struct leaves *all, struct json_out *j, const struct cluster_server *others)
+write_url_list(const struct leaves *all, const struct options *o, struct json_out *j, struct str others)
 {
 	json_key(j, "leafnode_urls");
 	json_array_begin(j);
-	if (is_advertised(all))
+	if (is_advertised(o))
 		json_str(j, str_of(all->address));
-	for (const struct cluster_server *s = others; s != NULL; s = s->next)
-		if (s->leaf_url[0] != '\0' && !is_repeated(all, s))
-			json_str(j, str_of(s->leaf_url));
+	while (others.n > 0) {
+		struct str url = str_cut(&others, '\n');
+
+		if (!is_advertised(o) || !str_eq(url, str_of(all->address)))
+			json_str(j, url);
+	}
 	json_array_end(j);
 }
 
 void
-leaves_write_urls(struct leaves *all, struct json_out *j)
+leaf_write_urls(const struct leaf *l, struct json_out *j)
 {
-	cluster_write_urls(cluster_of(all->w), j, "ws_connect_urls", LISTENER_WEBSOCKET, true);
-	write_url_list(all, j, cluster_servers(cluster_of(all->w)));
+	struct leaves *all = l->all;
+
+	cluster_write_urls(leaf_worker(l)->shared->cluster, j, "ws_connect_urls", LISTENER_WEBSOCKET, true);
+	links_lock(all->links);
+	write_url_list(all, leaf_options(l), j, buf_str(&all->other_urls));
+	links_unlock(all->links);
 }
 
 static void
-write_route_info(void *all, struct json_out *j)
+write_route_info(void *ctx, struct json_out *j)
 {
-	if (is_advertised(all))
-		write_url_list(all, j, NULL);
+	const struct leaves *all = ctx;
+
+	if (is_advertised(&all->w->settings->o))
+		write_url_list(all, &all->w->settings->o, j, STR_NONE);
+}
+
+/* Several servers may advertise one load balancer. */
+static const struct cluster_server *
+namesake(const struct cluster_server *from, const struct cluster_server *s)
+{
+	while (from != NULL && (from == s || strcmp(from->leaf_url, s->leaf_url) != 0))
+		from = from->next;
+	return (from);
+}
+
+/* Without memory for an address, leaf nodes do not learn it. */
+static void
+list_other_urls(struct leaves *all)
+{
+	all->other_urls.len = 0;
+	for (const struct cluster_server *s = cluster_servers(cluster_of(all->w)); s != NULL; s = s->next)
+		if (s->leaf_url[0] != '\0' && namesake(s->next, s) == NULL)
+			(void)buf_addf(&all->other_urls, "%s\n", s->leaf_url);
 }
 
 static void
-server_changed(void *all, const struct cluster_server *s, bool joined)
+server_changed(void *ctx, const struct cluster_server *s, bool joined)
 {
-	const struct cluster_server *other = cluster_servers(cluster_of(((struct leaves *)all)->w));
+	struct leaves *all = ctx;
+	struct leaf_account *home;
+	struct leaf *l;
 
 	(void)joined;
-	while (other != NULL && (other == s || strcmp(other->leaf_url, s->leaf_url) != 0))
-		other = other->next;
-	if (s->leaf_url[0] != '\0' && other == NULL)
-		each_established(all, leaf_send_urls);
+	if (s->leaf_url[0] == '\0' || namesake(cluster_servers(cluster_of(all->w)), s) != NULL)
+		return;
+	links_lock(all->links);
+	list_other_urls(all);
+	for (size_t at = 0; (home = id_table_next(&all->accounts, &at)) != NULL;)
+		LIST_FOREACH(l, &home->leaves, in_account)
+			leaf_post_urls(l, all->w);
+	links_unlock(all->links);
 }
 
 /* Hubs learn the name from CONNECT only. */
@@ -110,18 +132,19 @@ struct leaves *
 leaves_new(struct worker *w, struct err *e)
 {
 	unsigned ignored = ~w->shared->links->observed;
-	struct leaves *all = malloc(sizeof(*all));
+	struct leaves *all = calloc(1, sizeof(*all) + w->shared->nworkers * sizeof(all->posted[0]));
 
 	if (all == NULL) {
 		err_set(e, "no memory for leaf nodes");
 		return (NULL);
 	}
-	*all = (struct leaves){ .w = w, .sid = BUF_INIT(UINT32_MAX),
+	*all = (struct leaves){ .w = w, .links = w->shared->links, .sid = BUF_INIT(UINT32_MAX), .other_urls = BUF_INIT(UINT32_MAX),
 		.interest = { .sources = INTEREST_BIT(INTEREST_SOURCES) - 1,
-		    .changed = leaf_interest_changed, .ctx = all },
+		    .changed = leaf_interest_changed, .collect = leaf_post_collect, .ctx = all },
 		.cluster = { .write_info = write_route_info, .server_changed = server_changed,
 		    .renamed = cluster_renamed, .ctx = all } };
 	find_own_address(all);
+	list_other_urls(all);
 	interest_observe(w->shared->links, &all->interest);
 	link_report_subs(w, ignored);
 	cluster_observe(cluster_of(w), &all->cluster);
@@ -138,7 +161,7 @@ leaves_of(const struct worker *w)
 static void
 reload_compression(struct leaf *l)
 {
-	if (l->remote == NULL && !leaf_is_closing(l))
+	if (!l->is_dialled)
 		l->compression = compression_reload(&l->link, leaf_own_compression(l), l->compression);
 }
 
@@ -146,36 +169,34 @@ reload_compression(struct leaf *l)
 static void
 greet_anew(struct leaf *l)
 {
-	if (!leaf_is_closing(l))
-		conn_close(l->link.conn, REASON_CLIENT_CLOSED);
+	conn_close(l->link.conn, REASON_CLIENT_CLOSED);
 }
 
 void
-leaves_reload(struct leaves *all, const struct settings *old)
+leaves_reload(struct worker *w, const struct settings *old)
 {
-	if (all == NULL)
-		return;
-	remotes_configure(all);
-	if (strcmp(old->o.leaf_compression, all->w->settings->o.leaf_compression) != 0)
-		each_established(all, reload_compression);
-	if (strcmp(old->o.js_domain, all->w->settings->o.js_domain) != 0)
-		each_established(all, greet_anew);
+	if (leaves_of(w) != NULL)
+		remotes_configure(leaves_of(w));
+	if (strcmp(old->o.leaf_compression, w->settings->o.leaf_compression) != 0)
+		each_established(w, reload_compression);
+	if (strcmp(old->o.js_domain, w->settings->o.js_domain) != 0)
+		each_established(w, greet_anew);
 }
 
 static void
 announce_mappings(struct leaf *l)
 {
-	if (!leaf_is_closing(l))
-		leaf_announce_mappings(l, l->home);
+	links_lock(l->all->links);
+	leaf_announce_mappings(l, l->home);
+	links_unlock(l->all->links);
 }
 
 void
-leaves_announce_jetstream(struct leaves *all)
+leaves_announce_jetstream(struct worker *w)
 {
-	if (all == NULL)
-		return;
-	each_established(all, announce_mappings);
-	interest_update(all->w->shared->links);
+	each_established(w, announce_mappings);
+	if (w->leafs != 0)
+		interest_update(w);
 }
 
 void
@@ -204,6 +225,7 @@ leaves_free(struct leaves *all)
 	}
 	id_table_free(&all->accounts);
 	buf_free(&all->sid);
+	buf_free(&all->other_urls);
 	free(all);
 }
 

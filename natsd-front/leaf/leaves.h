@@ -1,7 +1,7 @@
 /*
  * leaves - leaf connections: links that join one account of this server to one of another.
  *
- * They belong to ROUTE_WORKER.  Unlike routes they stand in worker->conns, so logins, limits,
+ * Any worker accepts them; ROUTE_WORKER dials.  Unlike routes they stand in worker->conns, so logins, limits,
  * /connz, KICK and lame duck mode treat them like clients.
  *
  * Functions that take a struct leaves accept NULL, which is a server without a leafnodes block.
@@ -20,13 +20,13 @@ extern const struct conn_kind leaf_kind;
 struct leaves *leaves_new(struct worker *, struct err *);
 void leaves_free(struct leaves *);
 
-/* leaves_of - NULL unless this worker owns the links.  leaves_stop - remotes are dialled no more. */
+/* leaves_of - NULL unless this worker has the remotes.  leaves_stop - remotes are dialled no more. */
 struct leaves *leaves_of(const struct worker *);
-void leaves_reload(struct leaves *, const struct settings *old);
+void leaves_reload(struct worker *, const struct settings *old);
 void leaves_stop(struct leaves *);
 
 /* leaves_announce_jetstream - the worker's early phase may have ended, before which the JetStream domain is not announced. */
-void leaves_announce_jetstream(struct leaves *);
+void leaves_announce_jetstream(struct worker *);
 
 /* leaves_take_credentials - the supervisor has read a file that remotes wait for. */
 void leaves_take_credentials(struct leaves *, const struct local_creds *);

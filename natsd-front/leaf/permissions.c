@@ -249,9 +249,11 @@ leaf_permit_again(struct leaf *l, const struct link_info *info)
 	if (link_filter_replace(c->worker->shared->qsbr, l->link.filter,
 		dialled_direction(l, info->export, config->deny_exports)) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
+	links_lock(l->all->links);
 	l->receive = dialled_direction(l, info->import, config->deny_imports);
 	c->kind->permit_moved(c, former);
 	leaf_announce_difference(l, former);
+	links_unlock(l->all->links);
 	permit_free(former);
 }
 

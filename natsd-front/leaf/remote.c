@@ -194,7 +194,7 @@ static bool
 has_account(struct remote *r)
 {
 	r->awaits_account = !leaf_account_is_ready(r->all, r->config->account) &&
-	    leaf_account_load(r->all, r->config->account);
+	    leaf_account_load(r->all->w, r->config->account);
 	return (!r->awaits_account);
 }
 
@@ -316,6 +316,7 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 	r->failures = 0;
 	r->was_connected = true;
 	r->leaf->remote = r;
+	r->leaf->is_dialled = true;
 	conn_log(c, LOG_LVL_INFO, "Leafnode connection created for account: %s (%s)",
 	    r->config->account.p, r->address);
 	leaf_transport_begin(r->leaf);

@@ -29,6 +29,19 @@ closes_a_loop(struct leaf *l)
 }
 
 static void
+establish(struct leaf *l, const struct link_info *info)
+{
+	if (!leaf_within_limit(l) || !leaf_permit_dialled(l, info))
+		return;
+	if (closes_a_loop(l)) {
+		leaf_loop_detected(l);
+		return;
+	}
+	client_event_connect(l->link.conn);
+	leaf_establish(l);
+}
+
+static void
 on_admission(struct leaf *l, const struct link_info *info)
 {
 	const struct leaf_remote *config = l->remote->config;
@@ -39,15 +52,11 @@ on_admission(struct leaf *l, const struct link_info *info)
 	l->peer_takes_large = info->go.n == 0; /* only nats-server names a release of Go */
 	if (info->natsd_trails)
 		(void)name_hash(info->server_id, l->link.stop);
-	if (!leaf_bind(l, config->account) || !leaf_take_remote_account(l, info->remote_account) ||
-	    !leaf_within_limit(l) || !leaf_permit_dialled(l, info))
+	if (!leaf_bind(l, config->account) || !leaf_take_remote_account(l, info->remote_account))
 		return;
-	if (closes_a_loop(l)) {
-		leaf_loop_detected(l);
-		return;
-	}
-	client_event_connect(l->link.conn);
-	leaf_establish(l);
+	links_lock(l->all->links);
+	establish(l, info);
+	links_unlock(l->all->links);
 }
 
 /* ---- CONNECT ---- */

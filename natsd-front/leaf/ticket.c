@@ -59,17 +59,11 @@ payload_of(const struct msg *m)
 static bool
 hides_members(const struct leaf *l)
 {
-	const struct shared *sh = l->all->w->shared;
-	const struct leaf *other;
+	const struct shared *sh = leaf_worker(l)->shared;
 
 	if (!leaf_is_spoke(l))
 		return (l->link.isolated);
-	if (l->link.isolated || sh->cluster != NULL || sh->gateways != NULL)
-		return (true);
-	LIST_FOREACH(other, &l->home->leaves, in_account)
-		if (other != l && leaf_is_spoke(other))
-			return (true);
-	return (false);
+	return (l->link.isolated || sh->cluster != NULL || sh->gateways != NULL || l->home->spokes > 1);
 }
 
 static bool
@@ -123,7 +117,7 @@ seal(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket
 bool
 ticket_issue(struct leaf *l, const struct delivery *d, struct str *ticket)
 {
-	struct buf *scratch = &l->all->w->shared->links->ticket;
+	struct buf *scratch = &links_room(leaf_worker(l))->ticket;
 	struct way_back way;
 
 	*ticket = STR_NONE;
@@ -147,18 +141,18 @@ needs_way_back(const struct leaf *l, const struct link_msg *m)
 	if (m->origin.unmapped.n != 0)
 		return (true);
 	return (m->origin.nqueues != 0 && link_knows_trails(&l->link) && (m->ticket.n != 0 ||
-	    (filter->permit != NULL && !link_filter_passes(filter, l->all->w->permits, m->received_as, STR_NONE))));
+	    (filter->permit != NULL && !link_filter_passes(filter, leaf_worker(l)->permits, m->received_as, STR_NONE))));
 }
 
 void
 ticket_note_way_back(struct leaf *l, struct link_msg *m)
 {
-	struct buf *scratch = &l->all->w->shared->links->way_back;
+	struct buf *scratch = &links_room(leaf_worker(l))->way_back;
 	struct way_back way;
 
 	if (!needs_way_back(l, m))
 		return;
-	way = (struct way_back){ .zone = str_of(l->link.zone), .entry = str_of(l->tickets.entry), .outlet = l->link.outlet->handle,
+	way = (struct way_back){ .zone = str_of(l->link.zone), .entry = str_of(l->tickets.entry), .outlet = l->link.id,
 		.subject = m->received_as, .groups = link_knows_trails(&l->link) ? m->groups : STR_NONE, .ticket = m->ticket,
 		.depth = m->ticket.n != 0 ? (uint8_t)m->ticket.p[0] : 1, .trail = m->ticket.n != 0 ? STR_NONE : m->origin.trail };
 	if (way_back_write(&way, scratch) != 0)
@@ -217,7 +211,7 @@ use_serial(struct leaf_tickets *t, uint64_t serial)
 static void
 search_on(struct leaf *l, struct str group, const struct contents *c, struct str payload)
 {
-	struct worker *w = l->all->w;
+	struct worker *w = leaf_worker(l);
 	struct link_msg m = { .msg = { .source = MSG_FROM_LEAF, .subject = c->subject, .origin = &m.origin },
 		.origin = { .link = &l->link, .cluster = c->cluster }, .received_as = c->subject };
 	struct buf trail = BUF_INIT(INT32_MAX);

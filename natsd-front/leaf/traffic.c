@@ -58,13 +58,13 @@ static struct leaf *
 other_announcer(const struct leaf *l, struct str subject)
 {
 	struct interest_key key = { .account = l->home->account, .subject = subject };
-	struct interest_counts counts = interest_get(l->all->w->shared->links, &key);
+	struct interest_counts counts = interest_get(l->all->links, &key);
 	struct leaf *other;
 
 	if (counts.by[INTEREST_LEAF] + counts.by[INTEREST_HUB] == 0 || l->link.isolated)
 		return (NULL);
 	LIST_FOREACH(other, &l->home->leaves, in_account)
-		if (other != l && !other->link.isolated && !leaf_is_closing(other) &&
+		if (other != l && !other->link.isolated && !leaf_has_left(other, leaf_worker(l)) &&
 		    (l->link.cluster[0] == '\0' || strcmp(l->link.cluster, other->link.cluster) != 0) &&
 		    sub_map_find(&other->link.conn->subs, subject) != NULL)
 			return (other);
@@ -83,10 +83,14 @@ break_loop(struct leaf *l, struct str subject)
 	if (other == NULL)
 		return;
 	newer = other->link.conn->cid > l->link.conn->cid ? other : l;
-	if (mono_diff_ns(l->all->w->now, newer->link.conn->started) > NEW_LINK_NS)
+	if (mono_diff_ns(leaf_worker(l)->now, newer->link.conn->started) > NEW_LINK_NS)
 		return;
-	leaf_loop_detected(newer);
-	link_drop_subs(&newer->link, NULL, NULL);
+	if (newer == other) {
+		leaf_dismiss(other, leaf_worker(l), leaf_loop_detected);
+		return;
+	}
+	leaf_loop_detected(l);
+	link_drop_subs(&l->link, NULL, NULL);
 }
 
 static bool
@@ -119,10 +123,13 @@ leaf_on_interest(struct server_link *link, bool added, struct str line)
 	struct leaf *l = (struct leaf *)link;
 	struct link_sub s;
 
-	if (require_established(l) && parser_letter(&link->conn->parser) != 'a' &&
-	    link_read_sub(link, added, line, 0, &s) && can_be_passed_on(link->conn, line) &&
-	    (!added || may_subscribe(l, &s)))
+	if (!require_established(l) || parser_letter(&link->conn->parser) == 'a' ||
+	    !link_read_sub(link, added, line, 0, &s) || !can_be_passed_on(link->conn, line))
+		return;
+	links_lock(l->all->links);
+	if (!added || may_subscribe(l, &s))
 		link_apply_sub(link, link->conn->account, &s);
+	links_unlock(l->all->links);
 }
 
 /* ---- LMSG and HMSG ---- */
@@ -230,7 +237,7 @@ static bool
 is_denied_content(const struct leaf *l, struct str content)
 {
 	return (content.n != 0 && l->receive != NULL &&
-	    !permit_cache_publish(l->all->w->permits, l->receive, content));
+	    !permit_cache_publish(leaf_worker(l)->permits, l->receive, content));
 }
 
 /* A consumer's delivery carries its stream subject behind an '@' in the reply subject. */
@@ -299,24 +306,37 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 
 static const struct link_form plain = { .verb = "LMSG" };
 
-/* The hub's name for the account of the request's client.  NULL: it has no other. */
-static const char *
-requester_at_hub(const struct leaf *l, const struct msg *m)
+/* The account's own connection must lead to the hub that is told the name.  NULL: it has none. */
+static const struct leaf *
+link_to_same_hub(const struct leaf *l, const struct account *a)
 {
-	const struct account *a = request_info_account(&l->all->w->shared->accounts,
-	    (struct str){ m->body.p, m->hdr }, false);
-	const struct leaf_account *home = a == NULL ? NULL : id_table_get(&l->all->accounts, a->id);
+	const struct leaf_account *home = id_table_get(&l->all->accounts, a->id);
 	const struct leaf *other;
 
 	if (home == NULL)
 		return (NULL);
-	/* The account's own connection must lead to the hub that is told the name. */
 	LIST_FOREACH(other, &home->leaves, in_account)
-		if (other->remote != NULL && other->remote_account != NULL &&
+		if (other->is_dialled && other->remote != NULL && other->remote_account != NULL &&
 		    strcmp(other->link.cluster, l->link.cluster) == 0 &&
 		    (l->link.cluster[0] != '\0' || strcmp(other->link.name, l->link.name) == 0))
-			return (strcmp(other->remote_account, a->name) != 0 ? other->remote_account : NULL);
-	return (NULL);
+			break;
+	return (other);
+}
+
+/* The hub's name for the account of the request's client.  NULL: it has no other. */
+static const char *
+requester_at_hub(const struct leaf *l, const struct msg *m)
+{
+	const struct account *a = request_info_account(&leaf_worker(l)->shared->accounts,
+	    (struct str){ m->body.p, m->hdr }, false);
+	const struct leaf *other;
+
+	if (a == NULL)
+		return (NULL);
+	links_lock(l->all->links);
+	other = link_to_same_hub(l, a); /* it is dialled too, and so this worker's */
+	links_unlock(l->all->links);
+	return (other != NULL && strcmp(other->remote_account, a->name) != 0 ? other->remote_account : NULL);
 }
 
 static ssize_t
@@ -361,8 +381,10 @@ leaf_learn_limit(struct leaf *l)
 	if (l->home == NULL || l->peer_takes_large || l->largest_sent < 2)
 		return;
 	key = peer_key(l);
+	links_lock(l->all->links);
 	l->all->learned[key % LEAF_LEARNED_MAX] = (struct learned_limit){ .peer = key,
-		.max_payload = (int64_t)l->largest_sent - 1, .until = mono_add_ns(l->all->w->now, LEARNED_NS) };
+		.max_payload = (int64_t)l->largest_sent - 1, .until = mono_add_ns(leaf_worker(l)->now, LEARNED_NS) };
+	links_unlock(l->all->links);
 	conn_log(l->link.conn, LOG_LVL_WARN, "The other server has a smaller max_payload; "
 	    "its next connection gets no message of %zu bytes or more", l->largest_sent);
 }
@@ -373,7 +395,7 @@ leaf_recall_limit(struct leaf *l)
 	uint64_t key = peer_key(l);
 	const struct learned_limit *known = &l->all->learned[key % LEAF_LEARNED_MAX];
 
-	if (known->peer == key && !l->peer_takes_large && mono_before(l->all->w->now, known->until) &&
+	if (known->peer == key && !l->peer_takes_large && mono_before(leaf_worker(l)->now, known->until) &&
 	    (uint64_t)known->max_payload < peer_limit(l))
 		l->peer_max_payload = known->max_payload;
 }

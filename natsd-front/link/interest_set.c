@@ -9,6 +9,7 @@
 #include "natsd-front/link/interest_set.h"
 
 #define DIRECT_SOURCES (INTEREST_HUB + 1u) /* whose subscriptions follow imports on this server */
+#define RECORDS_A_HOLD 256u		   /* of the sub_log, before others may have the lock */
 
 struct entry {
 	struct entry *next; /* with the same hash */
@@ -134,6 +135,63 @@ count(struct links *all, const struct interest_key *k, const struct interest_cha
 	return (after);
 }
 
+/* ---- observers ---- */
+
+/* is_anywhere: those with `collect`, or else the others. */
+static void
+tell(const struct links *all, const struct interest_change *c, bool is_anywhere)
+{
+	for (const struct interest_observer *o = all->observers; o != NULL; o = o->next)
+		if ((o->collect != NULL) == is_anywhere && (o->sources & INTEREST_BIT(c->source)) != 0)
+			o->changed(o->ctx, c);
+}
+
+static bool
+concerns_route_worker(const struct links *all, const struct interest_change *c)
+{
+	for (const struct interest_observer *o = all->observers; o != NULL; o = o->next)
+		if (o->collect == NULL && (o->sources & INTEREST_BIT(c->source)) != 0)
+			return (true);
+	return (false);
+}
+
+static void
+defer(struct links *all, const struct interest_change *c)
+{
+	const struct str texts[] = { { (const char *)c, sizeof(*c) }, c->key.origin, c->key.subject, c->key.queue };
+	size_t n = texts[0].n + texts[1].n + texts[2].n + texts[3].n;
+	uint8_t *room = buf_room(&all->deferred, n);
+	struct wr out;
+
+	if (room == NULL) {
+		log_error("No memory to announce a subscription in account %s", c->key.account->name);
+		return;
+	}
+	out = wr_of(room, n);
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		wr_bytes(&out, texts[i].p, texts[i].n);
+	all->deferred.len += n;
+	links_wake(c->by, ROUTE_WORKER);
+}
+
+static void
+tell_deferred(struct links *all)
+{
+	struct interest_change c;
+
+	if (all->deferred.len == 0)
+		return;
+	for (struct rd in = rd_of(all->deferred.data, all->deferred.len); rd_left(&in) > 0 && !all->w->stopping;) {
+		local_read(&in, &c, sizeof(c));
+		c.key.origin = rd_bytes(&in, c.key.origin.n);
+		c.key.subject = rd_bytes(&in, c.key.subject.n);
+		c.key.queue = rd_bytes(&in, c.key.queue.n);
+		c.link = NULL;
+		tell(all, &c, false);
+	}
+	buf_free(&all->deferred);
+}
+
 static void
 apply(struct links *all, struct interest_change *c, bool direct)
 {
@@ -143,9 +201,43 @@ apply(struct links *all, struct interest_change *c, bool direct)
 	c->all = count(all, &total, c, direct);
 	if (c->key.origin.n != 0)
 		c->of_origin = count(all, &c->key, c, false);
+	if (c->by->stopping)
+		return;
+	tell(all, c, true);
+	if (!concerns_route_worker(all, c))
+		return;
+	c->unnamed = interest_unnamed(all, c->key, &c->all);
+	if (c->by->index != ROUTE_WORKER) {
+		defer(all, c);
+		return;
+	}
+	tell_deferred(all);
+	tell(all, c, false);
+}
+
+static void
+send_post(struct links *all, struct worker *w)
+{
+	links_lock(all);
+	links_room(w)->has_post = false;
+	if (w->index == ROUTE_WORKER)
+		tell_deferred(all);
+	links_unlock(all);
 	for (const struct interest_observer *o = all->observers; o != NULL; o = o->next)
-		if ((o->sources & INTEREST_BIT(c->source)) != 0 && !all->w->stopping)
-			o->changed(o->ctx, c);
+		if (o->collect != NULL)
+			o->collect(o->ctx, w);
+}
+
+void
+interest_collect(struct worker *w)
+{
+	struct links *all = w->shared->links;
+
+	if (all == NULL)
+		return;
+	if (links_room(w)->has_post)
+		send_post(all, w);
+	links_ring(w);
 }
 
 /* ---- imports ---- */
@@ -167,7 +259,7 @@ add_to_exporters(struct links *all, const struct imports *imports, const struct 
 
 	d.change.link = NULL;
 	d.change.key.origin = c->source == INTEREST_LOCAL ? STR_NONE : STR("_");
-	imports_each_exporter(all->w, imports, c->key.account, c->key.subject, apply_derived, &d);
+	imports_each_exporter(c->by, imports, c->key.account, c->key.subject, apply_derived, &d);
 }
 
 static void
@@ -181,7 +273,7 @@ count_streams(struct links *all, struct account *a, const struct imports *import
 	for (size_t at = 0; (e = id_table_next(set, &at)) != NULL;)
 		for (; e != NULL; e = e->next)
 			for (enum interest_source s = 0; s < DIRECT_SOURCES; s++) {
-				struct interest_change c = { .key = key_of(a, e), .source = s,
+				struct interest_change c = { .key = key_of(a, e), .source = s, .by = all->w,
 					.delta = sign * (int64_t)e->direct[s] };
 
 				if (c.delta != 0)
@@ -199,7 +291,7 @@ count_imports(struct links *all, struct account *importer, const struct imports 
 	if (imports == NULL)
 		return;
 	for (size_t i = 0; (im = imports_at(imports, i)) != NULL; i++) {
-		struct derived d = { all, { .source = im->sub->source, .delta = sign } };
+		struct derived d = { all, { .source = im->sub->source, .delta = sign, .by = all->w } };
 
 		if (im->kind != IMPORT_STREAM)
 			apply_derived(&d, im->sub->account, sub_subject(im->sub));
@@ -214,10 +306,15 @@ void
 interest_swap_imports(struct worker *w, struct account *importer, const struct imports *from,
     const struct imports *to)
 {
-	if (w->index != ROUTE_WORKER || w->shared->links == NULL)
+	struct links *all = w->shared->links;
+
+	if (w->index != ROUTE_WORKER || all == NULL)
 		return;
-	count_imports(w->shared->links, importer, to, 1);
-	count_imports(w->shared->links, importer, from, -1);
+	links_lock(all);
+	count_imports(all, importer, to, 1);
+	count_imports(all, importer, from, -1);
+	*(importer != NULL ? &all->claimed_imports[importer->id] : &all->imports) = to;
+	links_unlock(all);
 }
 
 /* ---- changes and questions ---- */
@@ -233,77 +330,122 @@ interest_observe(struct links *all, struct interest_observer *o)
 void
 interest_add(struct links *all, struct interest_change *c)
 {
-	const struct imports *imports = imports_in_use(all->w, c->key.account->id);
 	bool direct = c->source < DIRECT_SOURCES;
+	const struct imports *imports;
 
 	if (c->delta == 0 ||
 	    (c->source >= INTEREST_ROUTE && (all->observed & INTEREST_BIT(c->source)) == 0))
 		return;
+	links_lock(all);
 	apply(all, c, direct);
+	imports = all->claimed_imports != NULL ? all->claimed_imports[c->key.account->id] : all->imports;
 	if (direct && imports != NULL)
 		add_to_exporters(all, imports, c);
+	links_unlock(all);
 }
 
 static struct interest_change
-read_record(struct rd *in)
+read_record(struct worker *w, struct rd *in)
 {
 	struct interest_change c;
 	struct sub_log_record r;
 
 	memcpy(&r, in->at, sizeof(r));
 	in->at += sizeof(r);
-	c = (struct interest_change){ .key.account = r.account, .source = r.source, .delta = r.delta };
+	c = (struct interest_change){ .key.account = r.account, .source = r.source, .delta = r.delta, .by = w };
 	c.key.subject = rd_bytes(in, r.subject_n);
 	c.key.queue = rd_bytes(in, r.queue_n);
 	return (c);
 }
 
-/* A run of equal records is one change. */
+/* The next ones of the batch.  A run of equal records is one change. */
 static void
-apply_records(struct links *all, struct rd in)
+apply_records(struct links *all, struct worker *w)
 {
-	struct interest_change run = read_record(&in);
+	struct rd in = rd_of(all->batch.data + all->batch_at, all->batch.len - all->batch_at);
+	struct interest_change run = read_record(w, &in);
 
-	while (rd_left(&in) > 0) {
-		struct interest_change c = read_record(&in);
+	for (unsigned changes = 1; rd_left(&in) > 0 && changes < RECORDS_A_HOLD;) {
+		struct interest_change c = read_record(w, &in);
 
 		if (same_key(&c.key, &run.key) && c.source == run.source && c.delta * run.delta > 0) {
 			run.delta += c.delta;
 		} else {
 			interest_add(all, &run);
 			run = c;
+			changes++;
 		}
 	}
 	interest_add(all, &run);
+	all->batch_at = all->batch.len - rd_left(&in);
 }
 
-void
-interest_update(struct links *all)
+/* False: all batches up to that number are applied. */
+static bool
+apply_some(struct links *all, struct worker *w, uint64_t last)
 {
-	struct sub_log *log = all->w->shared->sub_log;
-	struct buf records;
+	if (all->batches > last || (all->batches == last && !all->applying))
+		return (false);
+	if (!all->applying) {
+		all->applying = true;
+		all->batch = sub_log_take(w->shared->sub_log);
+		all->batch_at = 0;
+		all->batches++;
+	}
+	if (all->batch_at < all->batch.len)
+		apply_records(all, w);
+	if (all->batch_at == all->batch.len) {
+		buf_free(&all->batch);
+		all->applying = false;
+	}
+	return (true);
+}
 
-	if (!atomic_load_explicit(&log->waiting, memory_order_acquire))
-		return;
-	records = sub_log_take(log);
-	if (records.len != 0)
-		apply_records(all, rd_of(records.data, records.len));
-	buf_free(&records);
+static void
+apply_log(struct links *all, struct worker *w)
+{
+	uint64_t last;
+
+	links_lock(all);
+	last = all->batches + w->shared->sub_log->waiting;
+	while (apply_some(all, w, last)) {
+		if (!all->applying)
+			continue;
+		links_unlock(all);
+		interest_collect(w);
+		links_lock(all);
+	}
+	links_unlock(all);
+}
+
+/* A change passes these three flags in this order, and each is set before the one before it is cleared. */
+void
+interest_update(struct worker *w)
+{
+	struct links *all = w->shared->links;
+
+	if (w->shared->sub_log->waiting || all->applying)
+		apply_log(all, w);
+	if (links_room(w)->has_post)
+		send_post(all, w);
 }
 
 void
 interest_walk(struct links *all, struct account *a,
     void (*fn)(void *, const struct interest_key *, const struct interest_counts *), void *ctx)
 {
-	const struct id_table *set = id_table_get(&all->sets, a->id);
+	const struct id_table *set;
 	const struct entry *e;
 
+	links_lock(all);
+	set = id_table_get(&all->sets, a->id);
 	for (size_t at = 0; set != NULL && (e = id_table_next(set, &at)) != NULL;)
 		for (; e != NULL; e = e->next) {
 			struct interest_key key = key_of(a, e);
 
 			fn(ctx, &key, &e->counts);
 		}
+	links_unlock(all);
 }
 
 struct interest_counts
@@ -317,6 +459,13 @@ interest_get(struct links *all, const struct interest_key *k)
 }
 
 uint64_t
+interest_unnamed(struct links *all, struct interest_key key, const struct interest_counts *counts)
+{
+	key.origin = STR("_");
+	return (counts->by[INTEREST_LEAF] == 0 ? 0 : interest_get(all, &key).by[INTEREST_LEAF]);
+}
+
+uint64_t
 interest_sum(const struct interest_counts *counts, unsigned sources)
 {
 	uint64_t sum = 0;
@@ -325,6 +474,15 @@ interest_sum(const struct interest_counts *counts, unsigned sources)
 		if ((sources & INTEREST_BIT(s)) != 0)
 			sum += counts->by[s];
 	return (sum);
+}
+
+int
+interest_set_init(struct links *all)
+{
+	all->deferred = BUF_INIT(INT32_MAX);
+	if (all->w->claimed_imports == NULL)
+		return (0);
+	return ((all->claimed_imports = calloc(ACCOUNTS_MAX, sizeof(struct imports *))) == NULL ? -1 : 0);
 }
 
 void
@@ -343,4 +501,7 @@ interest_set_free(struct links *all)
 		free(set);
 	}
 	id_table_free(&all->sets);
+	buf_free(&all->batch);
+	buf_free(&all->deferred);
+	free(all->claimed_imports);
 }

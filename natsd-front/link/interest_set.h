@@ -7,7 +7,8 @@
  * A subscription to an imported stream also counts in the exporting account, that of a leaf node
  * with the origin "_".
  *
- * The set belongs to ROUTE_WORKER.  Other threads report through account/sub_log.h.
+ * The functions take the lock of struct links.  Links report their subscriptions directly, and all others through
+ * account/sub_log.h.  ROUTE_WORKER applies that log, unless a worker needs it sooner for a link of its own.
  */
 #ifndef FRONT_LINK_INTEREST_SET_H
 #define FRONT_LINK_INTEREST_SET_H
@@ -31,29 +32,47 @@ struct interest_change {
 	enum interest_source source;
 	int64_t delta;
 	const struct server_link *link;	       /* that reported it; NULL: none, or imported */
+	struct worker *by;		       /* on whose thread it is made */
 	struct interest_counts all, of_origin; /* afterwards */
+	uint64_t unnamed;		       /* interest_unnamed(), likewise */
 };
 
+/*
+ * An observer with `collect` is told of each change at once, on any worker, and leaves post for its links.
+ * The others are told on ROUTE_WORKER, in order but perhaps later.  The set may then be ahead of the change, so a link
+ * that has walked it may hear again what it knows.  `changed` runs under the lock.
+ */
 struct interest_observer {
 	struct interest_observer *next;
 	unsigned sources; /* INTEREST_BITs; routes and gateways count only if somebody asks */
 	void (*changed)(void *ctx, const struct interest_change *); /* must not change the set */
+	void (*collect)(void *ctx, struct worker *);		     /* sends the post of its links */
 	void *ctx;
 };
 
 /* interest_observe - before the threads start, and for good. */
 void interest_observe(struct links *, struct interest_observer *);
 
-/* interest_update - takes what other threads have reported.  Call it before a link starts to get
- * changes, and then interest_walk, which visits all entries of an account, with origin or without. */
-void interest_update(struct links *);
+/*
+ * interest_update - afterwards this worker's links have been sent every change that was reported before the call.
+ *	It takes no lock if there is none.  Call it before a link starts to get changes, and then
+ *	interest_walk, which visits all entries of an account, with origin or without.
+ * interest_collect - sends the worker's post, and wakes those for whom it has left some.  At the end of each turn;
+ *	a server without links is fine.
+ */
+void interest_update(struct worker *);
+void interest_collect(struct worker *);
 void interest_walk(struct links *, struct account *,
     void (*fn)(void *ctx, const struct interest_key *, const struct interest_counts *), void *ctx);
 
+/* interest_get - the caller holds the lock, also for interest_unnamed. */
 struct interest_counts interest_get(struct links *, const struct interest_key *);
 uint64_t interest_sum(const struct interest_counts *, unsigned sources);
 
-/* interest_add - applies key, source, delta and link of the change. */
+/* interest_unnamed - of the leaf nodes in these counts of that key, those without a cluster. */
+uint64_t interest_unnamed(struct links *, struct interest_key, const struct interest_counts *);
+
+/* interest_add - applies key, source, delta, link and by of the change. */
 void interest_add(struct links *, struct interest_change *);
 
 /* interest_swap_imports - just before the worker goes from one set of imports to another; either
@@ -61,6 +80,7 @@ void interest_add(struct links *, struct interest_change *);
 void interest_swap_imports(struct worker *, struct account *importer, const struct imports *from,
     const struct imports *to);
 
+int interest_set_init(struct links *); /* 0; -1: no memory */
 void interest_set_free(struct links *);
 
 #endif

@@ -110,7 +110,7 @@ op_ping(void *ctx)
 {
 	struct conn *c = ctx;
 
-	interest_update(c->worker->shared->links);
+	interest_update(c->worker);
 	conn_put(c, "PONG\r\n", 6);
 	return (next(c));
 }
@@ -339,6 +339,7 @@ link_open(struct server_link *l)
 	s->conn = c;
 	s->worker = (uint16_t)c->worker->index;
 	l->outlet = s;
+	l->id = sub_outlet(s);
 	return (true);
 }
 

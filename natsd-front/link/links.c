@@ -66,13 +66,52 @@ on_log(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	all->w->hooks->enter(all->w);
 	doorbell_clear(&all->w->shared->sub_log->bell);
-	interest_update(all);
+	interest_update(all->w);
 }
 
 static void
 ask_for_lookup(void *w)
 {
 	worker_say_main(w, LOCAL_LOOKUP_ASK, NULL, 0);
+}
+
+/* 0; -1: no memory. */
+static int
+make_rooms(struct links *all)
+{
+	unsigned n = all->w->shared->nworkers;
+	const struct buf empty = BUF_INIT(INT32_MAX);
+
+	if ((all->rooms = aligned_alloc(_Alignof(struct link_room), n * sizeof(*all->rooms))) == NULL)
+		return (-1);
+	for (unsigned i = 0; i < n; i++)
+		all->rooms[i] = (struct link_room){ .queues = empty, .offered = empty, .arrived_ticket = empty,
+			.way_back = empty, .ticket = empty };
+	return (0);
+}
+
+static void
+free_rooms(struct links *all)
+{
+	for (unsigned i = 0; all->rooms != NULL && i < all->w->shared->nworkers; i++) {
+		buf_free(&all->rooms[i].queues);
+		buf_free(&all->rooms[i].offered);
+		buf_free(&all->rooms[i].arrived_ticket);
+		buf_free(&all->rooms[i].way_back);
+		buf_free(&all->rooms[i].ticket);
+	}
+	free(all->rooms);
+}
+
+static void
+make_lock(struct links *all)
+{
+	pthread_mutexattr_t attr;
+
+	pthread_mutexattr_init(&attr);
+	pthread_mutexattr_settype(&attr, PTHREAD_MUTEX_RECURSIVE);
+	pthread_mutex_init(&all->lock, &attr);
+	pthread_mutexattr_destroy(&attr);
 }
 
 struct links *
@@ -84,11 +123,11 @@ links_new(struct worker *w, struct err *e)
 	if (all == NULL)
 		return (NULL);
 	all->w = w;
-	all->offered = all->arrived_ticket = all->way_back = all->ticket = all->queues = BUF_INIT(INT32_MAX);
+	make_lock(all);
 	find_interfaces(&all->interfaces);
 	all->log_event =
 	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
-	if (all->log_event == NULL || event_add(all->log_event, NULL) != 0 ||
+	if (make_rooms(all) != 0 || interest_set_init(all) != 0 || all->log_event == NULL || event_add(all->log_event, NULL) != 0 ||
 	    (all->hosts = lookup_link_new(w->base, ask_for_lookup, w)) == NULL) {
 		links_free(all);
 		return (NULL);
@@ -107,12 +146,46 @@ links_free(struct links *all)
 	interest_set_free(all);
 	id_table_free(&all->asking);
 	buf_free(&all->interfaces);
-	buf_free(&all->queues);
-	buf_free(&all->offered);
-	buf_free(&all->arrived_ticket);
-	buf_free(&all->way_back);
-	buf_free(&all->ticket);
+	free_rooms(all);
+	pthread_mutex_destroy(&all->lock);
 	free(all);
+}
+
+void
+links_lock(struct links *all)
+{
+	pthread_mutex_lock(&all->lock);
+}
+
+void
+links_unlock(struct links *all)
+{
+	pthread_mutex_unlock(&all->lock);
+}
+
+void
+links_wake(const struct worker *by, unsigned worker)
+{
+	struct link_room *room = &by->shared->links->rooms[worker], *own = links_room(by);
+
+	if (room->has_post)
+		return;
+	room->has_post = true;
+	if (worker != by->index && memchr(own->waking, (int)worker, own->nwaking) == NULL)
+		own->waking[own->nwaking++] = (uint8_t)worker;
+}
+
+void
+links_ring(const struct worker *by)
+{
+	struct link_room *own = links_room(by);
+
+	while (own->nwaking > 0) {
+		unsigned worker = own->waking[--own->nwaking];
+
+		if (by->shared->links->rooms[worker].has_post)
+			doorbell_ring(&by->shared->pub[worker].bell);
+	}
 }
 
 struct account *

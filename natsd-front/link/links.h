@@ -1,6 +1,9 @@
 /*
  * links - what routes, leaf nodes and gateways share in one server: shared->links, which is NULL
- * in a server that has none of them.  Only ROUTE_WORKER uses it.
+ * in a server that has none of them.
+ *
+ * Its lock guards the interest set and what leaf connections know of each other.  A worker may take it again while it
+ * holds it.  The holder touches no connection of another worker; it leaves post, and calls links_wake().
  */
 #ifndef FRONT_LINK_LINKS_H
 #define FRONT_LINK_LINKS_H
@@ -15,32 +18,46 @@
 #define LINK_ADDRESS_MAX (SERVER_URL_HOST_MAX + 16)
 #define LINKS_RECENT_ACCOUNTS 1024u
 
-struct link_msg;
-
-/* For subjects with a reply prefix (base/reply_path.h). */
+/* For subjects with a reply prefix (base/reply_path.h).  Any worker. */
 struct gateway_hooks {
-	struct handle (*outlet)(struct gateways *, const char *prefix); /* to its cluster, or none */
-	bool (*deliver)(struct gateways *, struct account *, struct link_msg *);
+	struct outlet (*outlet)(struct worker *, const char *prefix); /* to its cluster, or none */
+	bool (*deliver)(struct worker *, struct account *, const struct msg *);
+};
+
+struct link_room { /* of one worker */
+	_Alignas(64) atomic_bool has_post; /* written under the lock */
+	unsigned nwaking;
+	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
+	struct buf queues;		   /* of the message being delivered: an array of struct str */
+	struct buf offered, arrived_ticket, way_back; /* of the same message */
+	struct buf ticket;			      /* of the one being sent */
 };
 
 struct links {
-	struct worker *w;
+	struct worker *w;	 /* ROUTE_WORKER */
+	struct link_room *rooms; /* [nworkers] */
 	const struct gateway_hooks *gateway_hooks; /* NULL: no gateways */
-	struct lookup_link *hosts;
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
-	struct buf queues;     /* of the message being delivered: an array of struct str */
-	struct buf offered, arrived_ticket, way_back; /* of the same message */
-	struct buf ticket;     /* of the one being sent */
+	atomic_bool applying;  /* interest_set.c: a part of the sub_log is taken and not applied yet */
+
+	/* ROUTE_WORKER only */
+	struct event *log_event;
+	struct lookup_link *hosts;
 	uint64_t last_id;      /* of a link, or of a request in `asking` */
 	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
 	struct id_table asking; /* dial.c: those that wait for its socket, by token */
 	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
 
 	/* interest_set.c */
-	struct event *log_event;
 	struct interest_observer *observers;
-	struct id_table sets; /* by account number */
 	unsigned observed; /* the sources of all observers */
+	pthread_mutex_t lock; /* guards the rest */
+	struct id_table sets; /* by account number */
+	const struct imports *imports, **claimed_imports; /* those of ROUTE_WORKER, which the set follows */
+	struct buf batch;    /* taken from the sub_log */
+	size_t batch_at;     /* what is applied of it */
+	uint64_t batches;    /* how many were taken */
+	struct buf deferred; /* changes that the observers on ROUTE_WORKER have not seen */
 };
 
 /* links_new - before the sandbox and the threads, or on its worker.  NULL: the reason.
@@ -48,7 +65,20 @@ struct links {
 struct links *links_new(struct worker *, struct err *);
 void links_free(struct links *);
 
-/* links_account - by name; NULL: unknown.  links_account_for_interest - with operators, an account
+static inline struct link_room *
+links_room(const struct worker *w)
+{
+	return (&w->shared->links->rooms[w->index]);
+}
+
+void links_lock(struct links *);
+void links_unlock(struct links *);
+
+/* links_wake - under the lock: that worker has post.  links_ring - wakes those, once for many changes. */
+void links_wake(const struct worker *by, unsigned worker);
+void links_ring(const struct worker *by);
+
+/* links_account - ROUTE_WORKER only.  By name; NULL: unknown.  links_account_for_interest - with operators, an account
  * that is not loaded yet is made empty, so that it keeps the subscriptions of other servers. */
 struct account *links_account(struct links *, struct str name);
 struct account *links_account_for_interest(struct links *, struct str name);

@@ -77,7 +77,7 @@ link_read_sub(struct server_link *l, bool added, struct str line, unsigned words
 static void
 report(const struct server_link *l, const struct sub *s, int64_t delta)
 {
-	struct interest_change c = { .source = s->source, .delta = delta, .link = l,
+	struct interest_change c = { .source = s->source, .delta = delta, .link = l, .by = l->conn->worker,
 		.key = { s->account, leaf_cluster(l), sub_subject(s), sub_queue(s) } };
 
 	if (s->source == INTEREST_ROUTED_LEAF)
@@ -97,8 +97,9 @@ subscribe(struct server_link *l, struct account *a, const struct link_sub *line,
 	}
 	s->account = a;
 	s->conn = c;
-	s->handle = l->outlet->handle;
-	s->outlet = l->outlet;
+	s->handle = l->id.handle;
+	s->worker = (uint16_t)l->id.worker;
+	s->link = l;
 	s->source = (uint8_t)(line->origin.n != 0 ? INTEREST_ROUTED_LEAF : l->source);
 	if (l->source == INTEREST_GATEWAY)
 		s->rank = l->rank;
@@ -263,7 +264,7 @@ decode_mark(struct str text, struct buf *room)
 static void
 read_mark(const struct server_link *l, struct str word, struct link_msg *m)
 {
-	struct links *all = l->conn->worker->shared->links;
+	struct link_room *room = links_room(l->conn->worker);
 
 	if (str_eq(word, STR(DENIED_MARK)))
 		m->origin.shows_denied = true;
@@ -275,15 +276,15 @@ read_mark(const struct server_link *l, struct str word, struct link_msg *m)
 	else if (cut_mark(&word, STR(TRAIL_NO_ECHO_MARK)))
 		(void)num_parse_u64(word, 1, UINT64_MAX, &m->origin.no_echo);
 	else if (!is_leaf(l) && cut_mark(&word, STR(WAY_BACK_MARK)))
-		m->origin.way_back = decode_mark(word, &all->way_back);
+		m->origin.way_back = decode_mark(word, &room->way_back);
 	else if (is_leaf(l) && (cut_mark(&word, STR(WAY_TICKET_MARK)) || cut_mark(&word, STR(WAY_RETURN_MARK))))
-		m->ticket = decode_mark(word, &all->arrived_ticket);
+		m->ticket = decode_mark(word, &room->arrived_ticket);
 }
 
 bool
 link_read_queues(struct server_link *l, struct str words, struct link_msg *m)
 {
-	struct buf *list = &l->conn->worker->shared->links->queues;
+	struct buf *list = &links_room(l->conn->worker)->queues;
 	struct msg_origin *to = &m->origin;
 	struct conn *c = l->conn;
 	const char *first = words.p;
@@ -372,13 +373,13 @@ take_reply_prefix(const struct server_link *l, struct link_msg *arrived)
 	struct msg *m = &arrived->msg;
 	bool by_leaf = m->source == MSG_FROM_LEAF && arrived->origin.trail.n == 0;
 
-	*path = (struct reply_path){ .outlet = HANDLE_NONE };
+	*path = (struct reply_path){ .outlet = OUTLET_NONE };
 	memcpy(path->prefix, m->reply.p, REPLY_PREFIX_BYTES);
 	if (by_leaf && l->outlet != NULL &&
 	    link_filter_passes(l->filter, l->conn->worker->permits, m->reply, STR_NONE))
-		path->outlet = l->outlet->handle;
+		path->outlet = l->id;
 	else if (!by_leaf && sh->gateways != NULL)
-		path->outlet = sh->links->gateway_hooks->outlet(sh->gateways, path->prefix);
+		path->outlet = sh->links->gateway_hooks->outlet(l->conn->worker, path->prefix);
 	m->reply = reply_without_prefix(m->reply);
 	m->reply_path = path;
 }
@@ -390,7 +391,7 @@ deliver_or_return(struct worker *w, struct account *a, struct link_msg *arrived)
 	struct msg_origin *from = &arrived->origin;
 	bool taken;
 
-	if ((from->offered = (bool *)buf_room(&w->shared->links->offered, from->nqueues * sizeof(bool))) != NULL)
+	if ((from->offered = (bool *)buf_room(&links_room(w)->offered, from->nqueues * sizeof(bool))) != NULL)
 		memset(from->offered, 0, from->nqueues * sizeof(bool));
 	taken = deliver(w, a, &arrived->msg, NULL) == DELIVER_TAKEN;
 	return ((from->offered != NULL && queue_search_unoffered(w, a, &arrived->msg)) || taken);
@@ -404,7 +405,7 @@ deliver_arrived(struct worker *w, struct account *a, struct link_msg *arrived)
 	if (arrived->origin.trail.n != 0)
 		return (queue_search_arrived(w, a, &arrived->msg));
 	if (sh->gateways != NULL && reply_has_prefix(msg_to(&arrived->msg)))
-		return (sh->links->gateway_hooks->deliver(sh->gateways, a, arrived));
+		return (sh->links->gateway_hooks->deliver(w, a, &arrived->msg));
 	if (arrived->origin.way_back.n != 0 && arrived->origin.nqueues != 0)
 		return (deliver_or_return(w, a, arrived));
 	return (deliver(w, a, &arrived->msg, NULL) == DELIVER_TAKEN);
@@ -548,8 +549,8 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 		discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m->subject);
 		return (-1);
 	}
-	interest_update(d->w->shared->links);
-	if ((start = (char *)conn_room(c, line_max + (shared ? 0 : size + 2))) == NULL)
+	interest_update(d->w); /* its post may close it */
+	if (c->state == CONN_CLOSING || (start = (char *)conn_room(c, line_max + (shared ? 0 : size + 2))) == NULL)
 		return (-1);
 	p = put_line(start, d, f, means, m->hdr - skipped, size);
 	if (log_traces())

@@ -8,6 +8,7 @@
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/conn/pending_links.h"
 #include "natsd-front/conn/server_link.h"
 #include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/deliver.h"
@@ -63,7 +64,7 @@ interest_changed(struct worker *w, struct account *a, struct str subject, bool a
 }
 
 /* The route to the server that a reply prefix names, or else the gateway to its cluster. */
-static struct handle
+static struct outlet
 outlet_towards(struct worker *w, const struct account *a, const char *prefix)
 {
 	const struct cluster_server *s = cluster_server_by_hash(cluster_of(w), prefix + REPLY_SERVER_AT);
@@ -71,8 +72,14 @@ outlet_towards(struct worker *w, const struct account *a, const char *prefix)
 	const struct shared *sh = w->shared;
 
 	if (route != NULL)
-		return (route->outlet->handle);
-	return (sh->gateways != NULL ? sh->links->gateway_hooks->outlet(sh->gateways, prefix) : HANDLE_NONE);
+		return (route->id);
+	return (sh->gateways != NULL ? sh->links->gateway_hooks->outlet(w, prefix) : OUTLET_NONE);
+}
+
+static bool
+follow_prefix(struct worker *w, struct account *a, const struct msg *m)
+{
+	return (w->shared->links->gateway_hooks->deliver(w, a, m));
 }
 
 static void
@@ -90,6 +97,7 @@ static const struct worker_hooks hooks = {
 	.conns_changed = conns_event_due,
 	.tracked_request = latency_note_request,
 	.outlet_towards = outlet_towards,
+	.follow_prefix = follow_prefix,
 	.ping_routes = ping_routes,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
@@ -113,9 +121,10 @@ assembly_shared_new(unsigned nworkers, uint64_t natsd_life, uint32_t max_closed)
 	sh->watches = watches_new();
 	sh->sequencer = sequencer_new(&sh->pub[ROUTE_WORKER].bell);
 	sh->replies = replies_new(nworkers);
+	sh->pending_links = pending_links_new();
 	sh->mqtt_siblings = mqtt_siblings_new(nworkers);
 	if (sh->closed == NULL || sh->interest == NULL || sh->watches == NULL ||
-	    sh->sequencer == NULL || sh->replies == NULL || sh->mqtt_siblings == NULL) {
+	    sh->sequencer == NULL || sh->replies == NULL || sh->mqtt_siblings == NULL || sh->pending_links == NULL) {
 		assembly_shared_free(sh);
 		return (NULL);
 	}
@@ -131,6 +140,7 @@ assembly_shared_free(struct shared *sh)
 		interest_free(sh->interest, sh);
 	sub_log_free(sh->sub_log);
 	replies_free(sh->replies, sh->nworkers);
+	pending_links_free(sh->pending_links);
 	mqtt_siblings_free(sh->mqtt_siblings);
 	sequencer_free(sh->sequencer);
 	watches_free(sh->watches);

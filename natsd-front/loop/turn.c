@@ -9,6 +9,7 @@
 #include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/deliver/stall.h"
 #include "natsd-front/import/replies.h"
+#include "natsd-front/link/interest_set.h"
 #include "natsd-front/loop/base_fd.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
@@ -208,6 +209,7 @@ turn_leave(struct worker *w)
 	stop_when_done(w);
 	own_msg_send(w);
 	msg_trace_send(w);
+	interest_collect(w);
 	if (w->nholds != 0)
 		stall_run(w);
 	worker_publish(w);
@@ -218,6 +220,7 @@ turn_leave(struct worker *w)
 			conn_send_moving(w);
 		if (w->closing.head != NULL) {
 			conn_end_turn(w);
+			interest_collect(w);
 			worker_publish(w);
 		}
 	}

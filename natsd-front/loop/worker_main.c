@@ -92,7 +92,8 @@ begin_leaves(struct worker *w, const struct settings *old)
 		return;
 	if (w->shared->links == NULL)
 		begin_links(w);
-	if ((w->shared->leaves = leaves_new(w, &e)) == NULL)
+	w->shared->leaves = leaves_new(w, &e);
+	if (w->shared->leaves == NULL)
 		fatal("%s", e.text);
 	if (w->lame || w->stopping)
 		leaves_stop(w->shared->leaves);
@@ -127,7 +128,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 	if (w->settings->o.leaf.given && !old->o.leaf.given)
 		begin_leaves(w, old);
 	else
-		leaves_reload(leaves_of(w), old);
+		leaves_reload(w, old);
 	gateways_reload(gateways_of(w), old);
 	cluster_reload(cluster_of(w), old);
 	for (i = 0; i < m->close_random; i++)
@@ -288,11 +289,11 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_PEER_STATE:
 		peer_state(w, &m.state);
 		early_update(w, false);
-		leaves_announce_jetstream(leaves_of(w));
+		leaves_announce_jetstream(w);
 		return;
 	case LOCAL_SYNCED:
 		early_update(w, true);
-		leaves_announce_jetstream(leaves_of(w));
+		leaves_announce_jetstream(w);
 		return;
 	case LOCAL_PEER_RINGS:
 		peer_fresh_rings(w, &m.rings);
@@ -349,6 +350,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_MARKED:
 	case LOCAL_HOLD:
 	case LOCAL_RELEASE:
+	case LOCAL_CROWDED:
 	case LOCAL_TURNED:
 	case LOCAL_SETTINGS_USED:
 	case LOCAL_PEER_FAULT:

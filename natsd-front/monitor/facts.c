@@ -118,6 +118,17 @@ derive_client_share(struct worker_stats *s)
 	}
 }
 
+static void
+add_link_stats(struct link_stats *sum, const struct link_stats *s)
+{
+	sum->in_msgs += s->in_msgs;
+	sum->in_bytes += s->in_bytes;
+	sum->out_msgs += s->out_msgs;
+	sum->out_bytes += s->out_bytes;
+	sum->slow += s->slow;
+	sum->stale += s->stale;
+}
+
 struct worker_stats
 facts_worker_stats(const struct facts *f)
 {
@@ -134,8 +145,9 @@ facts_worker_stats(const struct facts *f)
 		sum.out_bytes += s->out_bytes;
 		sum.slow_consumers += s->slow_consumers;
 		sum.stalled += s->stalled;
-		if (i == ROUTE_WORKER)
-			memcpy(sum.linked, s->linked, sizeof(sum.linked));
+		sum.overrun += s->overrun;
+		for (size_t k = 0; k < sizeof(sum.linked) / sizeof(sum.linked[0]); k++)
+			add_link_stats(&sum.linked[k], &s->linked[k]);
 		sum.stale_conns += s->stale_conns;
 	}
 	derive_client_share(&sum);
@@ -170,9 +182,19 @@ facts_routed_servers(const struct facts *f)
 }
 
 uint64_t
+facts_leafs(const struct facts *f)
+{
+	uint64_t sum = 0;
+
+	for (unsigned i = 0; i < f->workers->nparts; i++)
+		sum += f->workers->parts[i].leafs;
+	return (sum);
+}
+
+uint64_t
 facts_clients(const struct facts *f)
 {
-	uint64_t all = facts_conns(f), leafs = f->workers->parts[ROUTE_WORKER].leafs;
+	uint64_t all = facts_conns(f), leafs = facts_leafs(f);
 
 	return (all > leafs ? all - leafs : 0);
 }

@@ -112,6 +112,7 @@ struct trie_cache_stats facts_cache(const struct facts *, const struct facts_acc
 struct worker_stats facts_worker_stats(const struct facts *);
 uint32_t facts_routes(const struct facts *);
 uint64_t facts_conns(const struct facts *);
+uint64_t facts_leafs(const struct facts *);
 uint64_t facts_clients(const struct facts *); /* of those, all but leaf connections */
 
 uint32_t facts_routed_servers(const struct facts *);

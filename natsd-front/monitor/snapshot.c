@@ -175,10 +175,8 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 	part->reply_paths = reply_paths_count(w);
 	trie_cache_stats(w->cache, &part->cache);
 	part->conns_open = w->conns.used - w->not_upgraded;
-	if (w->index == ROUTE_WORKER) {
-		part->leafs = w->shared->leafs;
-		part->conns_open -= w->shared->leaf_conns - part->leafs;
-	}
+	part->leafs = w->leafs;
+	part->conns_open -= w->shared->pub[w->index].leaf_conns - part->leafs;
 	part->other_servers = w->shared->other_servers;
 	if (cluster_report(cluster_of(w), (ask->what & SNAPSHOT_ROUTE_SUBS) != 0, &part->routes,
 		&part->nroutes) != 0)

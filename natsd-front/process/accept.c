@@ -94,8 +94,6 @@ hand_over(struct front *f, enum listener_id id, int fd, const struct sockaddr_st
 		a.kind = &leaf_kind;
 		a.refuse = false;
 	}
-	if (id == LISTENER_LEAF || (id == LISTENER_WEBSOCKET && f->settings->o.leaf_port != 0))
-		to = ROUTE_WORKER;
 	local_adopt_address(&a, (const struct sockaddr *)ss);
 	if (id == LISTENER_ROUTE || id == LISTENER_GATEWAY) { /* not counted among the connections */
 		if (!local_say(&f->threads[ROUTE_WORKER].link, LOCAL_ADOPT, &a, sizeof(a)))

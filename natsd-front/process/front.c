@@ -62,7 +62,7 @@ uint32_t
 front_clients(const struct front *f, unsigned worker)
 {
 	const struct shared *sh = f->shared;
-	uint32_t others = sh->pub[worker].leftovers + (worker == ROUTE_WORKER ? sh->leaf_conns : 0);
+	uint32_t others = sh->pub[worker].leftovers + sh->pub[worker].leaf_conns;
 	uint32_t all = sh->pub[worker].conns;
 
 	return (all > others ? all - others : 0);
@@ -373,8 +373,8 @@ front_make(struct front *f, struct err *e)
 		return (-1);
 	if (o->gateway_port != 0 && (f->shared->gateways = gateways_new(f->shared->links, e)) == NULL)
 		return (-1);
-	if (o->leaf.given &&
-	    (f->shared->leaves = leaves_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
+	f->shared->leaves = o->leaf.given ? leaves_new(f->threads[ROUTE_WORKER].worker, e) : NULL;
+	if (o->leaf.given && f->shared->leaves == NULL)
 		return (-1);
 	front_tell_peers(f);
 	return (make_census(f, e) != 0 ? -1 : make_monitor(f, e));
@@ -387,7 +387,7 @@ start_spread(struct front *f, struct err *e)
 	const struct options *o = &f->settings->o;
 	struct worker *w = f->threads[ROUTE_WORKER].worker;
 
-	if (f->shared->nworkers <= 2 || !options_have_links(o))
+	if (f->shared->nworkers <= 2 || (o->cluster_port == 0 && o->gateway_port == 0 && o->leaf.nremotes == 0))
 		return (0);
 	w->spread = spread_new(w, f->shared->nworkers, o->gather ? CREW_TAKE_OVER : CREW_WAIT, e);
 	return (w->spread == NULL ? -1 : 0);

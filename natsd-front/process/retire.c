@@ -28,8 +28,10 @@ retire_asked(struct front *f, struct ctl_msg *m)
 void
 retire_counted(struct front *f, uint32_t routes_and_gateways)
 {
-	uint32_t all = (uint32_t)front_conns(f), leaves = f->shared->leaf_conns;
+	uint32_t all = (uint32_t)front_conns(f), leaves = 0;
 
+	for (unsigned i = 0; i < f->shared->nworkers; i++)
+		leaves += f->shared->pub[i].leaf_conns;
 	ctl_send_retiring(f->ctl, &(struct ctl_retiring){ .clients = all - leaves, .links = leaves + routes_and_gateways }, NULL);
 	KILL_POINT("front: retire counted");
 }

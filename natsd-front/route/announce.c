@@ -20,15 +20,11 @@ route_shows_origin(const struct route *r, struct str origin)
 }
 
 static uint64_t
-weight_without_origin(const struct route *r, struct interest_key key,
-    const struct interest_counts *all)
+weight_without_origin(const struct route *r, const struct interest_counts *all, uint64_t unnamed)
 {
-	uint64_t leaves = r->reads_unnamed ? 0 : all->by[INTEREST_LEAF];
-
-	key.origin = STR("_");
-	if (leaves != 0 && r->reads_origins)
-		leaves = interest_get(r->cluster->links, &key).by[INTEREST_LEAF];
-	return (all->by[INTEREST_LOCAL] + leaves);
+	if (r->reads_unnamed)
+		return (all->by[INTEREST_LOCAL]);
+	return (all->by[INTEREST_LOCAL] + (r->reads_origins ? unnamed : all->by[INTEREST_LEAF]));
 }
 
 static void
@@ -58,7 +54,7 @@ announce_change(void *cluster, const struct interest_change *c)
 		if (r == NULL)
 			continue;
 		weight = route_shows_origin(r, c->key.origin) ? c->of_origin.by[INTEREST_LEAF]
-							: weight_without_origin(r, c->key, &c->all);
+							: weight_without_origin(r, &c->all, c->unnamed);
 		if (c->key.queue.n != 0 || weight == 0 || (int64_t)weight == c->delta)
 			write_line(r, &c->key, weight);
 	}
@@ -72,7 +68,7 @@ pass_entry(void *arg, const struct interest_key *k, const struct interest_counts
 	int verdict;
 
 	if (k->origin.n == 0)
-		weight = weight_without_origin(p->route, *k, counts);
+		weight = weight_without_origin(p->route, counts, interest_unnamed(p->route->cluster->links, *k, counts));
 	else if (route_shows_origin(p->route, k->origin))
 		weight = counts->by[INTEREST_LEAF];
 	if (weight != 0 && (verdict = p->verdict(p, k->subject)) != 0)

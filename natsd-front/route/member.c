@@ -237,7 +237,7 @@ member_register(struct route *r, const struct link_info *info)
 	if (first && pooled && pool_size != cluster_options(cl)->cluster_pool_size)
 		conn_log(r->link.conn, LOG_LVL_WARN, "Route pool sizes differ, using %lld connections",
 		    (long long)slots(cl, pool_size));
-	interest_update(cl->links);
+	interest_update(cl->w);
 	m->pool_size = pool_size;
 	m->grown = cl->w->now;
 	r->member = m;

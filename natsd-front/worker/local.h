@@ -8,14 +8,16 @@
  *
  *	main -> worker	ADOPT SETTINGS SETTLE LAME CLOSE_ANY TURN PEER_STATE PEER_RINGS STOP
  *	worker -> main	TURNED SETTINGS_USED PEER_FAULT SYNCED STOPPED
- *	worker -> worker	DELIVER QUEUE NOBODY MARK MARKED HOLD RELEASE
+ *	worker -> worker	DELIVER QUEUE NOBODY MARK MARKED HOLD RELEASE CROWDED
  */
 #ifndef FRONT_LOCAL_H
 #define FRONT_LOCAL_H
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
+#include "common/base/cursor.h"
 #include "common/message/lookup.h"
 #include "common/ring/ring_out.h"
 #include "natsd-front/base/blob.h"
@@ -38,6 +40,7 @@ enum local_type {
 	LOCAL_MARKED,
 	LOCAL_HOLD,
 	LOCAL_RELEASE,
+	LOCAL_CROWDED, /* a struct local_crowded */
 	LOCAL_ADOPT,
 	LOCAL_MOVE, /* to main, and from there to another worker: a struct local_move */
 	LOCAL_SETTINGS,
@@ -108,7 +111,7 @@ struct local_source {
 /*
  * DELIVER: a message for subscriptions of the receiving worker, or for a link and the queue groups chosen there.
  * QUEUE: for one member of a queue group.  If a member or link does not take a job, the receiver chooses again.
- *	| struct local_msg | handles | reply path | subject | to | job, if it has queues | line | body when blob is NULL, with CR LF |
+ *	| struct local_msg | handles | reply path | subject | to | job, if job_n | line | body when blob is NULL, with CR LF |
  */
 struct local_msg {
 	struct blob *blob; /* holds the body, the record owns one share; NULL: it stands behind */
@@ -130,17 +133,19 @@ struct local_msg {
 struct local_search {
 	uint64_t asked[SHARED_WORKERS_MAX / 64]; /* bits: workers whose members have all refused */
 	uint64_t no_echo;			 /* trail_no_echo() of the publisher; 0: none */
-	struct handle link;			 /* the outlet of the link that the job came by */
 	bool members_stay; /* other servers will go on choosing this one */
 };
 
-/* What a worker needs to choose again.
- *	| struct local_job | queues | subject in the exporting account | struct msg_origin, its cluster, trail and way back | */
+/* What a worker needs to choose again, or to send another server's message on.
+ *	| struct local_job | queues | subject in the exporting account | refused links |
+ *	| struct msg_origin, its cluster, trail and way back | the cluster of its hub | */
 struct local_job {
 	struct local_search search;
-	uint32_t queues_n;
+	struct outlet link; /* that it came by */
+	uint32_t queues_n, refused_n, hub_n;
 	uint32_t exporter, subject_n; /* subject_n 0: it has crossed no stream import */
 	uint8_t link_source;	      /* enum interest_source; INTEREST_LOCAL: it has no origin */
+	uint8_t round;		      /* enum round; from ROUND_LINKS on, a QUEUE is for a link */
 	bool requested, denied;	      /* as in struct delivery */
 };
 
@@ -166,6 +171,11 @@ struct local_hold {
 	uint32_t pauses;    /* that begin or end */
 	bool timed_out;
 	int64_t stalled_ns;
+};
+
+struct local_crowded { /* conn/pending_links.h: this one has to go */
+	struct handle conn;
+	bool is_server; /* CONN_SERVER */
 };
 
 struct conn_kind;
@@ -258,6 +268,14 @@ struct link {
 int link_make(struct link *a, const struct doorbell *bell_a, struct link *b,
     const struct doorbell *bell_b, uint32_t bytes, struct err *);
 void link_free(struct link *);
+
+/* local_read - a struct that a thread of this process has written there. */
+static inline void
+local_read(struct rd *in, void *to, size_t n)
+{
+	memcpy(to, in->at, n);
+	in->at += n;
+}
 
 /* local_say - one fixed-size record to the other thread.  False: the list is at its bound.
  * link_flush - publishes; true when nothing is left. */

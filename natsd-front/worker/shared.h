@@ -19,7 +19,8 @@
 #include "natsd-front/tls/rate.h"
 
 #define SHARED_WORKERS_MAX 256u
-#define ROUTE_WORKER 0u /* owns all links to other servers */
+#define ROUTE_WORKER 0u /* owns the routes, the gateways, and the leaf connections that this server dials */
+#define OUTLET_OF_PREFIX ((struct outlet){ { UINT32_MAX, 1 }, ROUTE_WORKER }) /* it looks for the link that the subject names */
 
 struct closed_ring;
 struct cluster;
@@ -37,6 +38,7 @@ struct worker_public {
 	_Alignas(64) struct doorbell bell;
 	_Atomic uint32_t conns;	 /* registered connections; main adds, the worker takes away */
 	_Atomic uint32_t leftovers; /* among those (conn/throttle.h) */
+	_Atomic uint32_t leaf_conns; /* likewise */
 	_Atomic uint64_t useful; /* messages routed: proof of work for the watchdog */
 	struct snapshot_ask *_Atomic ask; /* snapshot.h; set by who asks, cleared by the worker */
 	struct worker *worker;		  /* for the thread that runs it */
@@ -75,8 +77,8 @@ struct shared {
 	struct census *census;	 /* NULL, like the next, without a system account */
 	struct conns_events *conns_events;
 	_Atomic uint32_t other_servers; /* that the census knows */
-	struct leaves *leaves;	 /* NULL: no leafnodes block */
-	_Atomic uint32_t leaf_conns, leafs; /* among all connections; the established ones */
+	struct leaves *_Atomic leaves; /* NULL: no leafnodes block */
+	struct pending_links *pending_links;
 	_Atomic uint64_t last_cid;
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */

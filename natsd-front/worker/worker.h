@@ -103,7 +103,8 @@ struct worker_hooks {
 	void (*callout)(struct conn *, struct account *); /* request/callout.h */
 	void (*conns_changed)(struct worker *, struct account *);
 	void (*tracked_request)(struct worker *, struct str reply); /* import/latency.h */
-	struct handle (*outlet_towards)(struct worker *, const struct account *, const char *prefix); /* of that server */
+	struct outlet (*outlet_towards)(struct worker *, const struct account *, const char *prefix); /* of that server */
+	bool (*follow_prefix)(struct worker *, struct account *, const struct msg *); /* OUTLET_OF_PREFIX */
 	void (*ping_routes)(struct worker *, int64_t time); /* cluster_ping() */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, const struct frame_status *);
@@ -138,7 +139,7 @@ struct worker {
 	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;
 	struct slots server_conns; /* of conn_adopt_server() */
-	struct pending_links *pending_links; /* conn/pending_links.h; NULL: none */
+	uint32_t leafs;	       /* of conns: the established leaf connections */
 	uint32_t not_upgraded; /* of conns: see conn_awaits_upgrade() */
 	struct pool *conn_pool;
 	struct out_mem mem;

@@ -2,6 +2,7 @@ LEAF_SYSTEM_TESTS = \
 	tests/system/leaf/hub.py \
 	tests/system/leaf/spoke.py \
 	tests/system/leaf/spread.py \
+	tests/system/leaf/workers.py \
 	tests/system/leaf/transports.py \
 	tests/system/leaf/networks.py \
 	tests/system/leaf/losses.py \

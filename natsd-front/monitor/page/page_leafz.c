@@ -14,13 +14,16 @@
 static const struct snapshot_conn *
 next_leaf(const struct facts *f, const char *account, uint32_t *at)
 {
-	const struct snapshot_part *part = &f->workers->parts[ROUTE_WORKER];
+	uint32_t first = 0; /* of this part, among the connections of all */
 
-	while (*at < part->nconns) {
-		const struct snapshot_conn *c = &part->conns[(*at)++];
+	for (const struct snapshot_part *part = f->workers->parts; part < f->workers->parts + f->workers->nparts; part++) {
+		while (*at - first < part->nconns) {
+			const struct snapshot_conn *c = &part->conns[(*at)++ - first];
 
-		if (c->leaf != NULL && (account == NULL || strcmp(account, c->account) == 0))
-			return (c);
+			if (c->leaf != NULL && (account == NULL || strcmp(account, c->account) == 0))
+				return (c);
+		}
+		first += part->nconns;
 	}
 	return (NULL);
 }

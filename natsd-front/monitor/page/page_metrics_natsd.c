@@ -117,7 +117,7 @@ workers(struct metrics *m, const struct facts *f)
 	family(m, "link_dropped_messages_total", METRICS_COUNTER,
 	    "from other servers, for which natsd-js or natsd-raft had no room");
 	metrics_sample(m);
-	metrics_u64(m, f->workers->nparts > 0 ? f->workers->parts[ROUTE_WORKER].stats.overrun : 0);
+	metrics_u64(m, facts_worker_stats(f).overrun);
 }
 
 static void

@@ -264,7 +264,7 @@ traffic(struct json_out *j, const struct facts *f, const struct worker_stats *c)
 	json_ku64(j, "total_connections", c->total_conns);
 	json_ku64(j, "routes", facts_routes(f));
 	json_ku64(j, "remotes", facts_routed_servers(f));
-	json_ku64(j, "leafnodes", f->workers->parts[ROUTE_WORKER].leafs);
+	json_ku64(j, "leafnodes", facts_leafs(f));
 	json_ku64(j, "in_msgs", c->in_msgs);
 	json_ku64(j, "in_bytes", c->in_bytes);
 	json_ku64(j, "in_client_msgs", c->linked[MSG_FROM_CLIENT].in_msgs);

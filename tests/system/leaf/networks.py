@@ -218,8 +218,10 @@ def origins_on_routes():
 		isolated.tell("LS+ a")
 		for link in (named, hub):
 			link.tell()
-		routed(new, "LMSG E $G a 0 1", "E", "LMSG F $G a 0 1", "F", "RMSG $G c 0", "", "RS- $G r")
-		equal([link.tell() for link in (named, isolated, hub)], [["LMSG a 1", "F", "LS- r"], ["LS- r"], []])
+		routed(new, "LMSG E $G a 0 1", "E", "LMSG F $G a 0 1", "F", "RMSG $G c 0", "")
+		equal([link.tell() for link in (named, isolated, hub)], [["LMSG a 1", "F"], [], []])
+		routed(new, "RS- $G r")
+		equal([link.tell() for link in (named, isolated, hub)], [["LS- r"], ["LS- r"], []])
 		named.tell("LS- a", "LS+ w q 9")
 		unnamed.tell("LS- b", "LS+ w q 1")
 		true({"LS- E $G a", "LS- _ $G b"} <= set(routed(new, *["RMSG $G w | q 0", ""] * 400)), "withdrawn interest")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Many links have I/O in the same turn, so several threads do it (conn/spread.h).
+"""Many links have I/O in the same turn, so several threads do it: a hub's workers, and else the crew (conn/spread.h).
 
-With three workers the worker takes over the part of a late thread; with eight it waits.
+With three workers, worker 0 takes over the part of a late thread; with eight it waits.
 """
 
 import contextlib
@@ -109,7 +109,7 @@ def a_close_or_a_broken_record_ends_only_its_connection(workers):
 @case
 def a_leaf_that_does_not_read_misses_its_write_deadline(workers):
 	with start(HUB + 'write_deadline: "200ms"', workers=workers) as hub:
-		leaves, sender, before = raw_leaves(hub, rcvbuf=4096), client(hub), crew_ns(hub)
+		leaves, sender = raw_leaves(hub, rcvbuf=4096), client(hub)
 
 		def all_are_closed():
 			sender.pub("all", bytes(60000))
@@ -117,7 +117,6 @@ def a_leaf_that_does_not_read_misses_its_write_deadline(workers):
 			return page(hub, "leafz")["leafnodes"] == 0
 		wait_until(all_are_closed, "the end of the slow leaf nodes", 60)
 		equal(page(hub, "varz")["slow_consumer_stats"]["leafs"], len(leaves))
-		wait_until(lambda: crew_ns(hub) > before, "the crew to run")
 
 
 @case
@@ -156,7 +155,9 @@ def compressed_links_carry_both_ways(workers):
 	with start(accounts(*names) + HUB, workers=workers) as hub:
 		remotes = [remote(hub, f"account: {name}, compression: s2_fast\n{TLS}", f"{name}:p@") for name in names]
 		with start(accounts(*names) + block(*remotes), workers=workers) as spoke:
+			before = crew_ns(spoke)
 			carry_both_ways((hub, spoke), names)
+			true(workers < 8 or crew_ns(spoke) > before, "the crew has run")
 
 
 @case
