@@ -16,6 +16,7 @@
 #define FILL_BYTES (256u << 10)
 #define LARGE_COMMIT (128u << 10) /* writing so many zeros costs as much as a sync of the metadata */
 #define GROWTH 4u
+#define SLACK_MOST (1u << 20)
 #define SPARE_SEGMENTS 2u /* of the first size: a start on a full disk needs them */
 
 static const uint8_t zeros[FILL_BYTES];
@@ -476,10 +477,23 @@ segment_size_for(const struct journal *j, uint64_t n)
 	return (size < most ? size : most);
 }
 
+/*
+ * A writer leaves room in a segment for the small commits that precede its release, but joint writers do not see each other's
+ * stages.  Without that room the next commit, however small, would need yet another segment.
+ */
+static uint64_t
+bytes_for_commit(const struct journal *j, uint64_t n)
+{
+	uint64_t exact = JOURNAL_SECTOR + n, slack = journal_pad(MIN(n / 3, SLACK_MOST), JOURNAL_SECTOR);
+
+	return (j->options.joint && !j->no_room && exact + slack <= j->options.commit_bytes ? exact + slack : exact);
+}
+
 int
 segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 {
-	uint32_t least = segment_size_for(j, JOURNAL_SECTOR + n);
+	uint64_t bytes = bytes_for_commit(j, n);
+	uint32_t least = segment_size_for(j, bytes);
 	struct segment *s;
 
 	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE) {
@@ -487,8 +501,8 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 		j->size = segment_size_for(j, (uint64_t)j->size + !j->no_room);
 		j->shrinking = false;
 	}
-	if (least < JOURNAL_SECTOR + n)
-		least = (uint32_t)(JOURNAL_SECTOR + n); /* for this commit alone */
+	if (least < bytes)
+		least = (uint32_t)bytes; /* for this commit alone */
 	if (j->size < least)
 		j->size = least;
 	s = segment_take(j, err);

@@ -134,12 +134,13 @@ static bool
 has_room(struct store *store, size_t bytes)
 {
 	size_t staged = bytes > store_commit_max(store) ? 0 : bytes;
+	uint64_t needed;
 
 	if (journal_room(store->writer) < staged + slack(store) || fills_segment(store, bytes) ||
 	    is_behind(store) || (store->commit->sums_over && store_is_dirty(store)))
 		return (false);
-	if (journal_free_segments(store->journal) <
-	    RESERVE_SEGMENTS + segments_needed(store, staged))
+	needed = RESERVE_SEGMENTS + segments_needed(store, staged); /* first, since a commit that ends meanwhile takes one */
+	if (journal_free_segments(store->journal) < needed)
 		return (false);
 	if (bytes > store->options.large_bytes && large_waits(store))
 		return (false);
