@@ -207,9 +207,9 @@ bool store_is_reclaiming(struct store *);
 /* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
 uint64_t store_room(const struct store *);
 
-/* store_stream_bytes - about what the files of all streams and the index take.  It costs by the blocks.  WAIT_ROOM: a checkpoint
- *	has to measure or delete files first.  Not while owners run on their threads. */
-enum result store_stream_bytes(struct store *, uint64_t *bytes);
+/* store_measure - store_room and stream_file_bytes are right in this turn.  WAIT_ROOM: a checkpoint has to measure or delete
+ *	files first.  Not while owners run on their threads. */
+enum result store_measure(struct store *);
 
 /* store_index_error - why its subject index did not open, so that all subjects stay in memory; otherwise empty. */
 const char *store_index_error(const struct store *);
@@ -441,11 +441,13 @@ int64_t stream_highest_time(const struct stream *); /* also of messages from bef
 
 /* stream_real_bytes - about what its compacted blocks, its ids and its part of the index take of the disk, with the room
  *	for merging that.  Compressed blocks count as nothing until they are measured, when room is getting short.
- * stream_pinned_garbage - the bytes beyond those that stay only for snapshots.
+ * stream_file_bytes - about what it takes of the disk now, with its garbage and without that room; see store_measure.
+ * stream_pinned_garbage - the bytes that stay only for snapshots.
  * stream_release_garbage - ends its snapshots, so that a checkpoint frees those bytes.
  * stream_oldest_end - the messages below this sequence take about so many real bytes.  The last one is never among them.
  *	It reads one block at most. */
 uint64_t stream_real_bytes(const struct stream *);
+uint64_t stream_file_bytes(const struct stream *);
 uint64_t stream_pinned_garbage(const struct stream *);
 void stream_release_garbage(struct stream *);
 uint64_t stream_oldest_end(struct stream *, uint64_t bytes);

@@ -89,7 +89,7 @@ store_is_reclaiming(struct store *any)
 }
 
 enum result
-store_stream_bytes(struct store *any, uint64_t *bytes)
+store_measure(struct store *any)
 {
 	bool waits = false;
 
@@ -102,9 +102,8 @@ store_stream_bytes(struct store *any, uint64_t *bytes)
 	}
 	if (waits)
 		return (WAIT_ROOM);
-	*bytes = 0;
 	for (unsigned i = 0; i < any->shared->count; i++)
-		*bytes += footprint_total(any->shared->owners[i]);
+		footprint_end_order(any->shared->owners[i]);
 	return (RESULT_OK);
 }
 

@@ -18,45 +18,65 @@ has_limit_on_disk(const struct js_stream *s)
 
 /* ---- the room that was admitted ---- */
 
-/* UINT64_MAX: it is not known yet. */
+/* The record is a u64, and one more byte if it is a guess.  0: there is none. */
 static uint64_t
-admitted_room(const struct js_stream *s)
+read_room(const struct js_stream *s, bool *is_guess)
 {
 	struct str value;
 	struct rd in;
 
+	*is_guess = true;
 	if (stream_get(s->stored, ROOM_KEY, &value) != RESULT_OK)
-		return (UINT64_MAX);
+		return (0);
+	*is_guess = value.n > sizeof(uint64_t);
 	in = rd_of(value.p, value.n);
 	return (rd_u64(&in));
 }
 
-static bool
-lacks_record(const struct js_stream *s)
+static void
+write_room(struct js_stream *s, uint64_t room)
 {
-	return (has_limit_on_disk(s) && admitted_room(s) == UINT64_MAX && stream_fenced(s->stored) == NULL);
+	char bytes[sizeof(uint64_t) + 1] = { 0 };
+	struct wr out = wr_of(bytes, sizeof(bytes));
+	bool is_guess;
+
+	wr_u64(&out, room);
+	if (s->room == ROOM_ADMITTED || room > read_room(s, &is_guess))
+		(void)stream_put(s->stored, ROOM_KEY, (struct str){ bytes, sizeof(uint64_t) + (s->room == ROOM_GUESSED) }, NULL);
+	s->room = ROOM_RECORDED;
+}
+
+static uint64_t
+sum_of_limited(const struct jetstream *js, uint64_t (*bytes_of)(const struct stream *))
+{
+	const struct js_account *a;
+	const struct js_stream *s;
+	uint64_t bytes = 0;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		NAME_LIST_FOREACH(s, &a->streams)
+			bytes += has_limit_on_disk(s) ? bytes_of(s->stored) : 0;
+	return (bytes);
 }
 
 static enum result
 record_rooms(struct jetstream *js)
 {
-	char room[sizeof(uint64_t)];
-	struct wr out = wr_of(room, sizeof(room));
+	enum result result = js->loading_streams > 0 ? WAIT_STREAM : store_measure(js->lanes[STORAGE_FILE]->store);
 	const struct js_account *a;
 	struct js_stream *s;
-	uint64_t used;
+	uint64_t room;
 
-	if (js->loading_streams > 0)
-		return (WAIT_STREAM);
+	if (result != RESULT_OK)
+		return (result);
+	room = (uint64_t)js_volume_limit(js, sum_of_limited(js, stream_file_bytes));
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams) {
-			if (!lacks_record(s))
+			if (s->room == ROOM_RECORDED || !has_limit_on_disk(s) || stream_fenced(s->stored) != NULL)
 				continue;
-			if (!lane_has_room(s->lane, 0) || (wr_len(&out) == 0 && store_stream_bytes(s->lane->store, &used) != RESULT_OK))
+			if (!lane_has_room(s->lane, 0))
 				return (WAIT_ROOM);
-			if (wr_len(&out) == 0)
-				wr_u64(&out, (uint64_t)js_volume_limit(js, used));
-			(void)stream_put(s->stored, ROOM_KEY, (struct str){ room, sizeof(room) }, NULL);
+			write_room(s, MAX(room, 1));
 		}
 	return (RESULT_OK);
 }
@@ -72,39 +92,42 @@ on_survey(struct timer *timer)
 	timer_resume(&js_memory_lane(js)->background, timer, result, js->now);
 }
 
-void
-overflow_watch_room(const struct js_stream *s)
+static void
+survey_soon(struct jetstream *js)
 {
-	struct jetstream *js = s->js;
-
-	if (!lacks_record(s))
-		return;
 	js->room_survey.fire = on_survey;
 	timer_advance(&js_memory_lane(js)->background, &js->room_survey, MAX(js->now, js->room_surveyed_at + SURVEY_NS));
 }
 
 void
+overflow_watch_room(struct js_stream *s)
+{
+	bool is_guess;
+
+	if (!has_limit_on_disk(s))
+		return;
+	(void)read_room(s, &is_guess);
+	if (!is_guess)
+		return;
+	s->room = ROOM_GUESSED;
+	survey_soon(s->js);
+}
+
+void
 overflow_track_admission(struct js_stream *s)
 {
-	if (has_limit_on_disk(s))
-		(void)stream_unset(s->stored, ROOM_KEY, NULL);
-	overflow_watch_room(s);
+	if (!has_limit_on_disk(s))
+		return;
+	s->room = ROOM_ADMITTED;
+	survey_soon(s->js);
 }
 
 /* ---- making room ---- */
 
-/* What the streams with limits take of the disk. */
 static uint64_t
-all_demand(const struct jetstream *js)
+demand_of(const struct stream *s)
 {
-	const struct js_account *a;
-	const struct js_stream *s;
-	uint64_t bytes = 0;
-
-	NAME_LIST_FOREACH(a, &js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams)
-			bytes += has_limit_on_disk(s) ? stream_real_bytes(s->stored) + stream_pinned_garbage(s->stored) : 0;
-	return (bytes);
+	return (stream_real_bytes(s) + stream_pinned_garbage(s));
 }
 
 bool
@@ -150,7 +173,10 @@ is_evicting(const struct js_stream *s)
 static bool
 has_outgrown_room(const struct js_stream *s, uint64_t demand)
 {
-	return (has_limit_on_disk(s) && demand >= admitted_room(s));
+	bool is_guess;
+	uint64_t room = has_limit_on_disk(s) ? read_room(s, &is_guess) : 0;
+
+	return (room > 0 && demand >= room);
 }
 
 static bool
@@ -300,7 +326,7 @@ relieve(struct jetstream *js, struct lane *files)
 	/* The store may have looked before the last of that space was free. */
 	if ((js->space_was_returning = is_space_returning(js, files->store, was)) || was)
 		return (RESULT_OK);
-	STEPS_UNIT(demand = all_demand(js); js->space_was_returning = end_backups(js, demand, shortfall));
+	STEPS_UNIT(demand = sum_of_limited(js, demand_of); js->space_was_returning = end_backups(js, demand, shortfall));
 	if (js->space_was_returning)
 		return (RESULT_OK);
 	STEPS_UNIT(excess = all_excess(js, demand));

@@ -7,7 +7,7 @@
  *
  * The disk does not say what has filled it.  So a stream stores the room that the volume had when it admitted its max_bytes, and
  * evicts only if the streams with limits have taken that room by themselves.  Both are in real bytes.
- * A stream from release 1.0.0 gets that record at its first start.
+ * A stream from release 1.0.0 has no such record, so the most room that it has had at any start counts.
  *
  * A backup keeps removed messages on the disk.  One that keeps as much as the store lacks is ended, before anything more is evicted.
  *
@@ -28,8 +28,8 @@ void overflow_turn(struct jetstream *);
 bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
 
 /* overflow_track_admission - the stream is new, or has a higher max_bytes.
- * overflow_watch_room - it is loaded.  If it has no record of its room, it soon gets one. */
+ * overflow_watch_room - it is loaded.  Unless its room was recorded at an admission, it is measured soon. */
 void overflow_track_admission(struct js_stream *);
-void overflow_watch_room(const struct js_stream *);
+void overflow_watch_room(struct js_stream *);
 
 #endif

@@ -112,7 +112,7 @@ cut_stream(struct stream *s, struct err *err)
 	}
 	s->store->checkpoint->erasing |= j->job.blocks.erasure_count > 0;
 	j->commit = cut_commit(s);
-	j->plain_bytes = footprint_to_measure(s);
+	j->plain_bytes = footprint_cut(s);
 	j->unrecorded_count = s->removal->unrecorded_count;
 	/* What was unlinked stays away from now on: a state that is written anew does not know it. */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||

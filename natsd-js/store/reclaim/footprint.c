@@ -37,11 +37,17 @@ stream_real_bytes(const struct stream *s)
 	uint64_t bytes = s->ids == NULL ? 0 : ids_bytes(s->ids), live = 0;
 
 	if (c->index != NULL && !c->renewing)
-		bytes += sums_stream_bytes(c->index, s->uid);
+		bytes += sums_stream_bytes(c->index, s->uid, true);
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		live += compaction_leaves(s->blocks->list[i]);
 	return (bytes + file_bytes_of(s, live));
+}
+
+static uint64_t
+written_bytes(const struct block *b)
+{
+	return (b->len - MIN(b->tail.len, b->len));
 }
 
 static uint64_t
@@ -50,7 +56,7 @@ ghost_bytes(const struct stream *s)
 	uint64_t bytes = 0;
 
 	for (const struct block *b = s->blocks->ghosts; b != NULL; b = b->next_ghost)
-		bytes += b->len - MIN(b->tail.len, b->len);
+		bytes += written_bytes(b);
 	return (bytes);
 }
 
@@ -95,6 +101,16 @@ footprint_to_measure(const struct stream *s)
 	return (is_wanted && stream_packed(s) ? all_block_bytes(s) : 0);
 }
 
+uint64_t
+footprint_cut(struct stream *s)
+{
+	uint64_t bytes = footprint_to_measure(s);
+
+	if (bytes == 0)
+		s->compaction->packed_share = 0;
+	return (bytes);
+}
+
 void
 footprint_order(struct store *store)
 {
@@ -103,7 +119,8 @@ footprint_order(struct store *store)
 	if (store->reclaim->measure_cut != 0)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (stream_packed(s) && s->blocks->count > 0 && s->writes == WRITES_GOOD && !stream_is_offline(s)) {
+		if (stream_packed(s) && s->compaction->packed_share == 0 && s->blocks->count > 0 && s->writes == WRITES_GOOD &&
+		    !stream_is_offline(s)) {
 			stream_touch(s);
 			is_needed = true;
 		}
@@ -111,16 +128,26 @@ footprint_order(struct store *store)
 		store->reclaim->measure_cut = store_cut_soon(store);
 }
 
-uint64_t
-footprint_total(struct store *store)
+void
+footprint_end_order(struct store *store)
 {
-	uint64_t bytes = store->subjects->index == NULL ? 0 : sums_file_bytes(store->subjects->index);
-
-	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
-		bytes += (s->compaction->packed_share > 0 ? file_bytes_of(s, all_block_bytes(s)) : all_block_bytes(s)) +
-		    (s->ids == NULL ? 0 : ids_bytes(s->ids));
 	store->reclaim->measure_cut = 0;
-	return (bytes - MIN(store->blocks->tail_bytes, bytes));
+}
+
+uint64_t
+stream_file_bytes(const struct stream *s)
+{
+	const struct subject_cache *c = s->store->subjects;
+	uint64_t bytes = ghost_bytes(s);
+
+	steps_take(1 + s->blocks->count / 16);
+	for (uint32_t i = 0; i < s->blocks->count; i++)
+		bytes += written_bytes(s->blocks->list[i]);
+	if (s->compaction->packed_share > 0)
+		bytes = file_bytes_of(s, bytes);
+	if (c->index != NULL && !c->renewing)
+		bytes += sums_stream_bytes(c->index, s->uid, false);
+	return (bytes + (s->ids == NULL ? 0 : ids_bytes(s->ids)));
 }
 
 struct measuring {

@@ -67,13 +67,14 @@ uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
 
 /*
  * A checkpoint measures the files of a compressed stream when room is getting short, or on order.
- * footprint_order - asks for a checkpoint, once, if footprint_total needs one to be right.
- * footprint_total - what the owner's streams and index take of the disk.  It ends the order.
- * footprint_to_measure - at the cut: the bytes of its blocks before compression.  0: it is not measured.
+ * footprint_order - asks for a checkpoint, once, if stream_file_bytes or the free space needs one to be right.
+ * footprint_to_measure - the bytes of its blocks before compression.  0: it would not be measured.
+ * footprint_cut - the same, at the cut.  A stream that is not measured loses its earlier measure.
  * footprint_measure - on the checkpoint's thread: the bytes of their files.  0: unknown.
  */
 void footprint_order(struct store *);
-uint64_t footprint_total(struct store *);
+void footprint_end_order(struct store *);
+uint64_t footprint_cut(struct stream *);
 uint64_t footprint_to_measure(const struct stream *);
 uint64_t footprint_measure(struct disk *below, int folder);
 void footprint_landed(struct stream *, uint64_t plain_bytes, uint64_t file_bytes);

@@ -297,33 +297,16 @@ sums_is_merging(struct sums *s)
 	return (s->merging);
 }
 
-static uint64_t
-finished_bytes(struct sums *s)
-{
-	uint64_t bytes;
-
-	pthread_mutex_lock(&s->lock);
-	bytes = s->base == NULL ? 0 : base_file_bytes(s->base);
-	for (unsigned i = 0; i < s->runs.count; i++)
-		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
-	pthread_mutex_unlock(&s->lock);
-	return (bytes);
-}
-
 uint64_t
-sums_file_bytes(struct sums *s)
+sums_stream_bytes(struct sums *s, uint64_t uid, bool with_copy)
 {
-	return (finished_bytes(s) + s->drafted);
-}
-
-uint64_t
-sums_stream_bytes(struct sums *s, uint64_t uid)
-{
-	uint64_t bytes, own = 0, keys;
+	uint64_t bytes = with_copy ? s->copy_bytes : s->drafted, own = 0, keys;
 	struct sums_chain chain;
 
 	pthread_mutex_lock(&s->lock);
-	bytes = finished_bytes(s) + s->copy_bytes;
+	for (unsigned i = 0; i < s->runs.count; i++)
+		bytes += (uint64_t)s->runs.list[i]->pages * SUMS_PAGE;
+	bytes += s->base == NULL ? 0 : base_file_bytes(s->base);
 	keys = sums_key_count(&s->runs);
 	if (chain_find(&chain, &s->runs, uid) == RESULT_OK)
 		for (unsigned i = 0; i < chain.count; i++)

@@ -78,8 +78,8 @@ void sums_close(struct sums *);
 bool sums_worn(struct sums *);
 void sums_renew(struct sums *);
 
-/* sums_stream_bytes - about what the stream's keys take of the files and of sums_copy_bytes, the void ones too. */
-uint64_t sums_stream_bytes(struct sums *, uint64_t uid);
+/* sums_stream_bytes - about what the stream's keys take of the files, and perhaps of the room for their copy, the void ones too. */
+uint64_t sums_stream_bytes(struct sums *, uint64_t uid, bool with_copy);
 
 enum result sums_point(struct sums *, uint64_t uid, struct sums_point *);
 enum result sums_find(struct sums *, uint64_t uid, struct str subject, struct sum *);
@@ -129,8 +129,7 @@ bool sums_is_untidy(struct sums *);
 enum result sums_tidy(struct sums *, bool urgent);
 
 /* sums_copy_bytes - the room that it needs to drop its void keys, beyond what its merges have taken already.
- * sums_merge_bytes - the same if those keys are most; otherwise 0.  sums_file_bytes - what it takes now.  Any thread. */
-uint64_t sums_file_bytes(struct sums *);
+ * sums_merge_bytes - the same if those keys are most; otherwise 0.  Any thread. */
 uint64_t sums_copy_bytes(struct sums *);
 uint64_t sums_merge_bytes(struct sums *);
 /* sums_is_merging - an urgent sums_tidy would give back space: that of an unfinished merge, or of void keys.  Any thread. */

@@ -352,11 +352,23 @@ def small_messages_go_on_after_their_admission_beside_compressed_ones():
 
 
 @test(server=False, natsd_only=True)
+def small_messages_go_on_after_their_admission_beside_a_stream_without_a_limit():
+	only_if_long()
+	with server_on(32) as (js, _):
+		js.stream("U")
+		js.pipeline([("u.a", bytes(4000))] * 2000)
+		js.restart()
+		js.stream(max_bytes=13 * MIB)
+		send_small(js, 0, 200000, "ids")
+		js.server.wait_log("removes old messages before it reaches max_bytes")
+
+
+@test(server=False, natsd_only=True)
 def eight_threads_do_not_use_up_a_small_journal():
 	only_if_long()
 	with server_on(32, other="natsd { js_threads: 8 }") as (js, _):
 		for n in range(24):
-			js.stream(f"U{n}", max_msgs=2)
+			js.stream(f"U{n}", max_msgs=2, compression="s2" if n % 2 else "none")
 		body = bytes(30000)
 		for burst in range(100):
 			js.pipeline([(f"u{(burst + n // 12) % 24}.a", body) for n in range(96)])
