@@ -211,7 +211,7 @@ MUTANTS += [
      "\t\t\tstream_unstick(s);\n", "", [STUCK]),
     ("the reserve is not given up", "natsd-js/store/commit/space.c", "if (x->wanted && x->held > ", "if (false && x->held > ", [FULL]),
     ("a full disk takes messages", "natsd-js/store/commit/commit.c", "(data && space_is_full(s->store, err)) || ", "", [FULL]),
-    ("once full, always full", "natsd-js/store/commit/space.c", "x->full = space < need", "x->full |= space < need", [FULL]),
+    ("once full, always full", "natsd-js/store/commit/space.c", "bool was_full = is_full(x);", "bool was_full = is_full(x); if (was_full) return;", [FULL]),
     ("segments that cannot be made count as free", "common/journal/journal_segment.c", "if (files < j->options.segments && !j->no_room)", "if (files < j->options.segments)", [FULL, *JOURNAL]),
     ("commits are counted from 1 again", "natsd-js/store/open.c", "known = s->point_commit > known ? s->point_commit : known;", "(void)s;", [DAMAGE]),
 ]
