@@ -34,7 +34,8 @@ from replicated import cluster, insist
 from server import START_S, BenchError, Kind, Server, children_of, make_certificate
 
 PROCESSORS = 8
-SHARE_NEED = 0.25
+SHARE_NEED, OWNED_SHARE_NEED = 0.25, 0.18
+OWNED = ("mqtt", "storm", "leaves")  # their connections belong to all workers
 MQTT_CLIENTS, LEAVES, STREAMS, ACCOUNTS = 5000, 500, 64, 16  # --quick divides the first two by ten
 CONNECTING = 32  # clients at a time
 MARK = b"~"  # ends each payload, and occurs nowhere else
@@ -174,7 +175,8 @@ class Cores:
 
 	def rows(self):
 		devices = f"{MQTT_CLIENTS // self.divisor:,} MQTT clients over TLS"
-		return {name: partial(self.report, title, sample) for name, title, sample in (
+		return {name: partial(self.report, title, sample, OWNED_SHARE_NEED if name in OWNED else SHARE_NEED)
+		        for name, title, sample in (
 			("mqtt", devices, self.mqtt),
 			("storm", f"{devices} reconnect", self.storm),
 			("leaves", f"{LEAVES // self.divisor} leaf nodes over TLS", self.leaves),
@@ -182,7 +184,7 @@ class Cores:
 			("r1", f"{STREAMS} R1 streams", self.single_streams),
 			("r3", f"{STREAMS} R3 streams", self.replicated_streams))}
 
-	def report(self, title, sample):
+	def report(self, title, sample, need):
 		table, found = self.bench.table, self.bench.in_turns(self.bench.samples, sample)
 		limiting = [max(servers, key=lambda threads: max(threads.values())) for servers in found["natsd"]]
 		threads = sorted(limiting, key=lambda threads: max(threads.values()))[len(limiting) // 2]
@@ -190,7 +192,7 @@ class Cores:
 		if "peer" in found:
 			peer = statistics.median(max(sum(t.values()) for t in servers) for servers in found["peer"])
 		table.row(f"{title}, busiest thread, CPU ns/op", "%.0f", busiest, peer and peer / PROCESSORS, "-", None)
-		table.row(f"{title}, its share", "%.2f", busiest / total, None, f"<={SHARE_NEED}", busiest <= SHARE_NEED * total)
+		table.row(f"{title}, its share", "%.2f", busiest / total, None, f"<={need}", busiest <= need * total)
 		if peer:
 			table.row(f"{title}, nats-server catches up at processors", "%.1f", peer / busiest, None, "-", None)
 		first = sorted(threads, key=threads.get, reverse=True)[:4]
