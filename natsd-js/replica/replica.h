@@ -97,6 +97,7 @@ struct stream_log {
 	bool tracking;		 /* later ones are in `touched` */
 	struct id_table touched; /* hashes of subjects and message ids in flight */
 	struct fifo touches;	 /* proposal u64, hash u64 */
+	struct fifo purges;	 /* filter str32: those with "keep", whose end is not logged yet */
 	LIST_HEAD(, catchup_sender) senders;
 
 	struct {

@@ -14,6 +14,7 @@
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/replica/reconcile.h"
 #include "natsd-js/source/source.h"
+#include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/retention.h"
@@ -222,6 +223,27 @@ read_purge(const struct replica *r, struct json_value op, struct proposed_purge 
 	return (what->below > 1);
 }
 
+/* A member that caught up meanwhile lacks what later entries remove, and so keeps older messages unless it can reconcile.
+ * Later entries may have removed more.  What lies below the first match is gone on this server in any case. */
+static void
+log_ends_of_purges(struct replica *r)
+{
+	struct js_stream *s = r->stream;
+
+	while (fifo_size(&r->log.purges) > 0 && !js_stream_is_busy(s)) {
+		struct rd in = fifo_peek(&r->log.purges);
+		struct proposal end = { .kind = PROPOSE_PURGE, .stream = s, .purge.what.filter = filter_parse(rd_str32(&in)) };
+		struct api_failure why;
+
+		STEPS_UNIT(end.purge.what.below = message_first_matching(s->stored, end.purge.what.filter));
+		if (end.purge.what.below > 1 && stream_lost(s->stored) == 0)
+			(void)propose(&end, &why);
+		fifo_drop_to(&r->log.purges, &in);
+	}
+	if (fifo_size(&r->log.purges) > 0)
+		group_resume(&r->group, WAIT_STREAM);
+}
+
 /* The store has that message, but it did not exist yet at this place of the log. */
 static bool
 is_ahead_of_replay(const struct replica *r, uint64_t seq)
@@ -267,6 +289,12 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if (is_unfinished(done.p.result))
 		return (done.p.result);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
+	if (op == OP_PURGE && done.result == 0 && r->group.leading && done.p.purge.what.keep > 0 &&
+	    (done.p.purge.purged > 0 || done.p.purge.unfinished)) {
+		struct wr out = fifo_push(&r->log.purges, 4 + done.p.purge.what.filter.text.n);
+
+		wr_str32(&out, done.p.purge.what.filter.text);
+	}
 	if (r->failure == NULL && asked.client.n > 0) {
 		asked.subject = pick_str(body, "subject", memory);
 		asked.reply = pick_str(body, "reply", memory);
@@ -350,6 +378,7 @@ changed(struct group *g)
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
 	stream_log_forget_applied(r);
+	log_ends_of_purges(r);
 	if (g->applied.index > 0 && r->stream->offline == NULL && !sync_is_cutting(r->log.stage))
 		group_resume(g, reconcile_advance(r)); /* the log may have no further item */
 	replica_group_changed(r);
@@ -445,6 +474,7 @@ stream_log_free(struct replica *r)
 	walk_reset(&r->log.assigned);
 	id_table_free(&r->log.touched);
 	fifo_free(&r->log.touches);
+	fifo_free(&r->log.purges);
 	r->log.last_proposed = r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
 	buf_free(&r->log.summary.deleted);
 	r->log.stage = sync_next(r->log.stage, SYNC_REOPENED);

@@ -68,6 +68,36 @@ def roll_ups_of_wildcard_tokens_beside_an_earlier_release():
 		roll_ups_of_wildcard_tokens_leave_the_replicas_equal(c)
 
 
+def a_purge_with_keep_ends_at_the_same_message(c):
+	"""The first server cannot reconcile its copy, and fetches too few messages to keep."""
+	absent, leader, _ = c.servers
+	c.js.stream()
+	c.elect(leader, "S")
+	c.js.fill(4)
+	c.agreed_state()
+	absent.finish()
+	c.js.fill(4)
+	c.compact("S")
+	c.js.api("STREAM.PURGE.S", {"keep": 3})
+	c.js.remove(7)
+	c.recover()
+	equal(list(c.agreed_messages()), [6, 8])
+
+
+@case
+def a_purge_with_keep_during_the_catch_up_of_nats_server():
+	with cluster("sdd") as c:
+		a_purge_with_keep_ends_at_the_same_message(c)
+
+
+@case
+def a_purge_with_keep_during_the_catch_up_of_an_earlier_release():
+	if not (old := os.environ.get("NATSD_OLD")):
+		raise Skip("no NATSD_OLD")
+	with Cluster(binaries=[old, None, None]) as c:
+		a_purge_with_keep_ends_at_the_same_message(c)
+
+
 @case
 def a_deletion_that_nats_server_refused_stays_refused_in_a_replay():
 	with cluster("sdd") as c:
