@@ -16,22 +16,10 @@
 #define TRIM_MS 10000
 
 struct service {
-	struct hub *hub;
+	struct groups groups; /* first, since its hooks get the same context */
 	struct echo echo;
-	struct groups *groups; /* NULL: JetStream is not clustered */
-	struct mono trim_at;
+	int64_t trim_at;
 };
-
-static int
-service_recover(void *ctx, struct err *e)
-{
-	struct service *s = ctx;
-
-	if (hub_file_store(s->hub) == -1)
-		return (0);
-	s->groups = groups_open(s->hub, e);
-	return (s->groups == NULL ? -1 : 0);
-}
 
 static void
 service_catalogue(void *ctx, struct hub *h)
@@ -39,8 +27,7 @@ service_catalogue(void *ctx, struct hub *h)
 	struct service *s = ctx;
 
 	echo_role.catalogue(&s->echo, h);
-	if (s->groups != NULL)
-		groups_subscribe(s->groups);
+	groups_subscribe(&s->groups);
 }
 
 static void
@@ -48,45 +35,28 @@ service_message(void *ctx, struct hub *h, const struct hub_request *rq)
 {
 	struct service *s = ctx;
 
-	if (s->groups == NULL || str_eq(rq->msg.subject, STR(ECHO_SUBJECT)))
+	if (s->groups.store == NULL || str_eq(rq->msg.subject, STR(ECHO_SUBJECT)))
 		echo_role.message(&s->echo, h, rq);
 	else
-		groups_message(s->groups, rq);
-}
-
-static void
-service_group(void *ctx, const struct frame_group *f)
-{
-	struct service *s = ctx;
-
-	if (s->groups != NULL)
-		groups_command(s->groups, f);
+		groups_message(&s->groups, rq);
 }
 
 /* The heap would otherwise keep the size of the largest burst. */
-static void
-return_freed_pages(struct service *s)
-{
-	struct mono now = mono_now();
-
-	if (mono_before(now, s->trim_at))
-		return;
-	s->trim_at = mono_add_ms(now, TRIM_MS);
-#ifdef __GLIBC__
-	(void)malloc_trim(0);
-#endif
-}
-
 static int
 service_turn(void *ctx, struct hub *h)
 {
 	struct service *s = ctx;
 
 	(void)h;
-	if (s->groups == NULL)
+	if (s->groups.store == NULL)
 		return (-1);
-	return_freed_pages(s);
-	return (groups_turn(s->groups));
+#ifdef __GLIBC__
+	if (s->groups.host->now >= s->trim_at) {
+		s->trim_at = s->groups.host->now + TRIM_MS;
+		(void)malloc_trim(0);
+	}
+#endif
+	return (groups_turn(&s->groups));
 }
 
 static void
@@ -97,48 +67,18 @@ service_status(void *ctx, struct json_out *j)
 	echo_role.status(&s->echo, j);
 }
 
-static enum result
-service_report(void *ctx, const struct frame_query *query, struct json_out *j, bool first)
-{
-	struct service *s = ctx;
-
-	(void)first;
-	if (s->groups != NULL && query->parts == QUERY_RAFTZ)
-		groups_raftz(s->groups, query, j);
-	return (RESULT_OK);
-}
-
-static bool
-service_lingers(void *ctx)
-{
-	struct service *s = ctx;
-
-	return (s->groups != NULL && !hub_restarting(s->hub) && groups_await_successors(s->groups));
-}
-
-static void
-service_stop(void *ctx, struct hub *h)
-{
-	struct service *s = ctx;
-
-	(void)h;
-	if (s->groups != NULL)
-		groups_close(s->groups);
-	s->groups = NULL;
-}
-
 static const struct hub_role service_role = {
 	.role = ROLE_RAFT,
 	.disk_bound = true,
-	.recover = service_recover,
+	.recover = groups_open,
 	.catalogue = service_catalogue,
 	.message = service_message,
-	.group = service_group,
+	.group = groups_command,
 	.turn = service_turn,
 	.status = service_status,
-	.report = service_report,
-	.lingers = service_lingers,
-	.stop = service_stop,
+	.report = groups_raftz,
+	.lingers = groups_await_successors,
+	.stop = groups_close,
 };
 
 /* A compaction frees megabytes of entries, and a busy group needs their pages again at once. */
@@ -156,9 +96,9 @@ main(void)
 {
 	struct service service = { 0 };
 
-	service.hub = hub_new(&service_role, &service);
+	service.groups.hub = hub_new(&service_role, &service);
 	crypto_begin();
 	keep_freed_pages();
-	hub_confine(service.hub);
-	return (hub_run(service.hub));
+	hub_confine(service.groups.hub);
+	return (hub_run(service.groups.hub));
 }

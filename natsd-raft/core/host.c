@@ -88,12 +88,6 @@ on_timer(struct wheel_timer *timer, void *unused)
 }
 
 void
-raft_clock(struct raft_host *h, int64_t now)
-{
-	h->now = now;
-}
-
-void
 raft_touch(struct raft *g)
 {
 	if (g->touched || !g->started)
@@ -146,6 +140,14 @@ host_send(struct raft *g, struct str subject, struct str reply, struct str paylo
 
 	if (subject.n > 0)
 		g->host->env->send(g->host->ctx, &m);
+}
+
+void
+raft_forward(struct raft *g, struct str proposal)
+{
+	char subject[WIRE_SUBJECT_MAX];
+
+	host_send(g, host_subject(g, CHANNEL_PROPOSE, 0, subject), STR_NONE, proposal);
 }
 
 void

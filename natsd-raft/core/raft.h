@@ -3,12 +3,12 @@
  *
  * It reads no clock and does no I/O.  Inputs are function calls; outputs go to struct raft_env:
  *
- *	raft_clock(host, now);
+ *	host->now = now;
  *	raft_receive(host, &message);  raft_propose(group, &item);  raft_synced(host, position); ...
  *	raft_flush(host);
  *
  * A message that depends on a record is held back until raft_synced() covers the record.  Logs are
- * kept in memory from the last snapshot on.  The structures may be read but not written by callers.
+ * kept in memory from the last snapshot on.  Callers write only the members that say so.
  * Running out of memory is fatal.  One thread.  docs/internals/raft.md explains the protocol.
  */
 #ifndef RAFT_CORE_RAFT_H
@@ -54,7 +54,7 @@ struct raft_host {
 	uint32_t account; /* of signals: that of the open group */
 	bool mixed;	  /* some server is down or not natsd */
 	uint64_t random;
-	int64_t now; /* all times are milliseconds above 0 */
+	int64_t now; /* all times are milliseconds above 0; the caller keeps it up to date */
 	int64_t clock; /* the same moment on the server's clock (server_clock.h); the caller keeps it up to date */
 	int64_t pulse_at;
 	unsigned patience; /* that its pulses ask for; 0: it is shutting down */
@@ -242,7 +242,6 @@ struct raft_host *raft_host_new(const struct raft_env *, void *ctx, struct str n
     int64_t now);
 void raft_host_free(struct raft_host *); /* after its groups */
 
-void raft_clock(struct raft_host *, int64_t now);
 void raft_receive(struct raft_host *, const struct raft_message *);
 void raft_synced(struct raft_host *, uint64_t position);
 
@@ -266,14 +265,14 @@ void raft_create(struct raft *, const struct wire_members *, bool doubt);
 
 /*
  * raft_restore - replays a record.  -1: it is malformed or does not fit; nothing changed.
- * raft_restore_vote - takes only term and vote from a state record, for a log that has a gap.
+ * raft_restore_state - the same for a state record.  For a log that has a gap, it takes only term and vote.
  * raft_distrust - records were lost: the member is in doubt, also of its term and vote.
  * raft_doubt - the same after the replay, also for a running group, which stops leading.  It is recorded.
  * raft_forget - drops all but term and vote, which stay trusted; raft_create() has to follow.
  * raft_save - writes records that replace all earlier ones.
  */
 int raft_restore(struct raft *, uint16_t type, struct str record);
-void raft_restore_vote(struct raft *, struct str record);
+int raft_restore_state(struct raft *, struct str record, bool has_gap);
 void raft_distrust(struct raft *);
 void raft_doubt(struct raft *);
 void raft_forget(struct raft *);
@@ -298,6 +297,7 @@ void raft_touch(struct raft *); /* changed() follows */
  * proposal of that term is refused too.  Followers may hear of an unawaited item's commit up to 40 ms later. */
 uint64_t raft_propose(struct raft *, const struct wire_item *);
 uint64_t raft_propose_unawaited(struct raft *, const struct wire_item *);
+void raft_forward(struct raft *, struct str proposal); /* to the leader */
 
 /* raft_read - asks for an index from which on the applied state is linearizable.  There is no
  * result unless we lead and a quorum confirms it. */

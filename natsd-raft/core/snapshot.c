@@ -37,13 +37,13 @@ snapshot_new(struct wire_point at, struct str members, struct str data)
 }
 
 /* The index leaves the log room to grow. */
-static bool
-is_valid(struct wire_point at, struct str members)
+static struct raft_snapshot *
+new_if_valid(struct wire_point at, struct str members, struct str data)
 {
 	struct wire_members decoded;
 
 	return (at.term <= WIRE_NUMBER_MAX && at.index <= WIRE_NUMBER_MAX / 2 &&
-	    wire_members_decode(members, &decoded) == 0);
+	    wire_members_decode(members, &decoded) == 0 ? snapshot_new(at, members, data) : NULL);
 }
 
 struct raft_snapshot *
@@ -56,9 +56,7 @@ snapshot_decode(struct str bytes)
 	at.term = rd_u64(&in);
 	at.index = rd_u64(&in);
 	members = rd_str32(&in);
-	if (in.short_ || !is_valid(at, members))
-		return (NULL);
-	return (snapshot_new(at, members, rd_bytes(&in, rd_left(&in))));
+	return (in.short_ ? NULL : new_if_valid(at, members, rd_bytes(&in, rd_left(&in))));
 }
 
 void
@@ -145,8 +143,7 @@ snapshot_receive(const struct wire_append *a, struct raft_snapshot **s)
 	if (a->count != 2 || !wire_item_next(&in, &data) || data.type != ITEM_SNAPSHOT ||
 	    !wire_item_next(&in, &members) || members.type != ITEM_MEMBERS)
 		return (false);
-	if (is_valid(a->previous, members.data))
-		*s = snapshot_new(a->previous, members.data, data.data);
+	*s = new_if_valid(a->previous, members.data, data.data);
 	return (true);
 }
 

@@ -125,9 +125,8 @@ raft_save(struct raft *g)
 
 /* ---- restoring ---- */
 
-/* The record of a log with a gap gives only term and vote. */
-static int
-restore_state(struct raft *g, struct str record, bool has_gap)
+int
+raft_restore_state(struct raft *g, struct str record, bool has_gap)
 {
 	struct rd in = rd_of(record.p, record.n);
 	uint64_t term = rd_u64(&in), vote = rd_u64(&in), commit = rd_u64(&in), least = rd_u64(&in);
@@ -185,13 +184,7 @@ raft_restore(struct raft *g, uint16_t type, struct str record)
 		return (-1);
 	if (type == RAFT_RECORD_ENTRY)
 		return (restore_entry(g, record));
-	return (type == RAFT_RECORD_STATE ? restore_state(g, record, false) : -1);
-}
-
-void
-raft_restore_vote(struct raft *g, struct str record)
-{
-	(void)restore_state(g, record, true);
+	return (type == RAFT_RECORD_STATE ? raft_restore_state(g, record, false) : -1);
 }
 
 void

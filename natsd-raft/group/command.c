@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "natsd-raft/group/groups_priv.h"
+#include "natsd-raft/group/groups.h"
 
 static void
 read_ids(struct str ids, struct wire_members *m)
@@ -238,7 +238,7 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 			fatal("raft: a piece from natsd-js cannot be kept");
 		break;
 	case GROUP_FORWARD:
-		groups_forward(gs, g, f->data);
+		raft_forward(g->raft, f->data);
 		break;
 	case GROUP_CREDIT:
 		g->unconsumed -= f->index < g->unconsumed ? f->index : g->unconsumed;
@@ -267,10 +267,13 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 }
 
 void
-groups_command(struct groups *gs, const struct frame_group *f)
+groups_command(void *groups, const struct frame_group *f)
 {
+	struct groups *gs = groups;
 	struct group *g;
 
+	if (gs->store == NULL)
+		return;
 	if (f == NULL) {
 		report_ready(gs);
 		return;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/message/server_clock.h"
-#include "natsd-raft/group/groups_priv.h"
+#include "natsd-raft/group/groups.h"
 
 #define SEGMENT_BYTES (4u << 20)
 #define GENERATION_BYTES ((uint64_t)32 << 20)
@@ -25,7 +25,7 @@ groups_read_clock(struct groups *gs)
 {
 	int64_t now = mono_now().ns;
 
-	raft_clock(gs->host, now / NS_PER_MS);
+	gs->host->now = now / NS_PER_MS;
 	gs->host->clock = gs->clock_base + now;
 }
 
@@ -122,16 +122,6 @@ groups_message(struct groups *gs, const struct hub_request *rq)
 		raft_receive(gs->host, &message);
 	gs->request = NULL;
 	hub_done(rq->link, rq->at, rq->end);
-}
-
-void
-groups_forward(struct groups *gs, const struct group *g, struct str proposal)
-{
-	char subject[WIRE_SUBJECT_MAX];
-
-	snprintf(subject, sizeof(subject), "$NRG.P.%s", g->raft->name);
-	on_send(gs, &(struct raft_message){ .subject = str_of(subject), .payload = proposal,
-	    .account = g->raft->mode.account });
 }
 
 void
@@ -262,45 +252,27 @@ open_store(struct groups *gs, struct err *e)
 	return (gs->store == NULL ? -1 : 0);
 }
 
-static void
-groups_free(struct groups *gs)
+int
+groups_open(void *groups, struct err *e)
 {
-	struct group *next;
-
-	for (struct group *g = TAILQ_FIRST(&gs->all); g != NULL; g = next) {
-		next = TAILQ_NEXT(g, link);
-		group_free(g);
-	}
-	if (gs->store != NULL)
-		raft_store_free(gs->store);
-	raft_host_free(gs->host);
-	id_table_free(&gs->by_id);
-	disk_free(gs->disk);
-	free(gs->server_name);
-	free(gs);
-}
-
-struct groups *
-groups_open(struct hub *hub, struct err *e)
-{
-	struct groups *gs = must_alloc(sizeof(*gs));
+	struct groups *gs = groups;
+	struct hub *hub = gs->hub;
 	uint64_t seed;
 
+	if (hub_file_store(hub) == -1)
+		return (0);
 	gs->server_name = must_have(strdup(hub_options(hub)->server_name));
 	gs->disk = must_have(disk_posix(hub_file_store(hub)));
 	if (coding_chance(&seed, sizeof(seed)) != 0)
 		fatal("raft: no random numbers");
-	gs->hub = hub;
 	gs->clock_base = server_clock_base(hub_options(hub)->server_id);
 	TAILQ_INIT(&gs->all);
 	TAILQ_INIT(&gs->deferred);
 	gs->host = raft_host_new(&env, gs, str_of(gs->server_name), seed, mono_now().ns / NS_PER_MS);
-	if (open_store(gs, e) != 0) {
-		groups_free(gs);
-		return (NULL);
-	}
+	if (open_store(gs, e) != 0)
+		return (-1); /* the process ends */
 	gs->js_seen = gs->disk_seen = mono_now().ns / NS_PER_MS;
-	return (gs);
+	return (0);
 }
 
 /*
@@ -308,10 +280,13 @@ groups_open(struct hub *hub, struct err *e)
  * followed.  So it must have followed its successor.
  */
 bool
-groups_await_successors(struct groups *gs)
+groups_await_successors(void *groups)
 {
+	struct groups *gs = groups;
 	struct group *g;
 
+	if (gs->store == NULL || hub_restarting(gs->hub))
+		return (false);
 	if (gs->host->patience > 0) {
 		groups_read_clock(gs);
 		TAILQ_FOREACH(g, &gs->all, link)
@@ -326,11 +301,14 @@ groups_await_successors(struct groups *gs)
 }
 
 void
-groups_close(struct groups *gs)
+groups_close(void *groups, struct hub *hub)
 {
-	bool restart = hub_restarting(gs->hub);
-	struct group *g;
+	bool restart = hub_restarting(hub);
+	struct groups *gs = groups;
+	struct group *g, *next;
 
+	if (gs->store == NULL)
+		return;
 	groups_read_clock(gs);
 	TAILQ_FOREACH(g, &gs->all, link) {
 		if (restart)
@@ -341,5 +319,14 @@ groups_close(struct groups *gs)
 	raft_host_leave(gs->host, restart);
 	(void)hub_flush(gs->hub);
 	raft_store_stop(gs->store, restart);
-	groups_free(gs);
+	for (g = TAILQ_FIRST(&gs->all); g != NULL; g = next) {
+		next = TAILQ_NEXT(g, link);
+		group_free(g);
+	}
+	raft_store_free(gs->store);
+	raft_host_free(gs->host);
+	id_table_free(&gs->by_id);
+	disk_free(gs->disk);
+	free(gs->server_name);
+	*gs = (struct groups){ .hub = hub };
 }

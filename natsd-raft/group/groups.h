@@ -6,18 +6,98 @@
 #define RAFT_GROUP_GROUPS_H
 
 #include "common/hub/hub.h"
+#include "natsd-raft/log/store.h"
 
-struct groups;
+#define JS_AWAY_MS 5000
 
-struct groups *groups_open(struct hub *, struct err *); /* NULL: the reason */
-/* groups_await_successors - at a shutdown: hands all leaderships over.  true: an election still needs this server. */
-bool groups_await_successors(struct groups *);
-void groups_close(struct groups *);
+struct group {
+	TAILQ_ENTRY(group) link, deferred_link;
+	struct raft *raft;
+	uint64_t id;
+	char *account;
+	bool observer; /* by the wish of natsd-js */
+	bool deferred; /* natsd-js has not been told everything */
+	bool failed;
 
+	uint64_t delivered, unconsumed;
+	struct {	    /* of the entry or snapshot that goes to natsd-js in pieces */
+		uint64_t index;
+		bool snapshot;
+		size_t sent;
+	} pieces;
+	struct buf state, items; /* pieces from natsd-js */
+	uint64_t read_token, read_term; /* confirmed but not reported; term 0: none */
+	struct {
+		uint64_t term;
+		uint64_t urgent, all; /* digests; 0: none since OPEN */
+	} reported;
+	uint64_t led_term; /* the last term that this server has led */
+};
+
+static inline struct stored_group *
+stored_of(const struct group *g)
+{
+	return (g->raft->owner);
+}
+
+struct groups { /* the caller zeroes it and sets `hub` */
+	struct hub *hub;
+	struct disk *disk;
+	struct raft_host *host;
+	struct raft_store *store; /* NULL: JetStream is not clustered */
+	char *server_name;
+	TAILQ_HEAD(, group) all, deferred;
+	struct id_table by_id;
+	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* bits: accounts with our reply subscription */
+	const struct hub_request *request; /* being handled */
+	uint64_t serial;		   /* the highest of natsd-js */
+	uint64_t window;		   /* committed bytes of a group that natsd-js may have unconsumed */
+	int64_t js_seen, statuses_at, contacts_at;
+	int64_t clock_base;
+	int64_t pinged;	 /* the latest takeover for which the front has pinged its routes */
+	uint64_t key_id; /* with which the store was opened */
+	int64_t disk_seen;    /* when the disk last was idle, or had got further ... */
+	uint64_t disk_synced; /* ... than this position */
+	int64_t space_at;	/* when the free space was last measured */
+	uint64_t js_life;   /* of the newest natsd-js that has opened a group */
+	int64_t reopen_end; /* by then it has opened those that it serves; 0: that is over */
+	bool announced;	 /* READY was sent */
+	bool blocked;	 /* the ring to natsd-js was full */
+	bool standing_by; /* no group may lead */
+	bool disk_failed;
+};
+
+static inline struct group *
+group_of(const struct raft *raft)
+{
+	return (((const struct stored_group *)raft->owner)->user);
+}
+
+/* Hooks of struct hub_role, whose context is a struct groups.
+ * groups_await_successors - at a shutdown: hands all leaderships over.  true: an election still needs this server. */
+int groups_open(void *, struct err *);
+void groups_command(void *, const struct frame_group *);
+enum result groups_raftz(void *, const struct frame_query *, struct json_out *, bool first);
+bool groups_await_successors(void *);
+void groups_close(void *, struct hub *);
+
+/* groups.c */
 void groups_subscribe(struct groups *); /* tells a new front all subscriptions */
 void groups_message(struct groups *, const struct hub_request *);
-void groups_command(struct groups *, const struct frame_group *); /* NULL: natsd-js has started */
 int groups_turn(struct groups *); /* as turn() of struct hub_role */
-void groups_raftz(struct groups *, const struct frame_query *, struct json_out *);
+void groups_read_clock(struct groups *);
+void groups_listen(struct groups *, const struct group *, uint32_t account);
+void groups_unlisten(struct groups *, const struct group *);
+void groups_apply_mode(const struct groups *, struct group *);
+
+/* command.c */
+void group_free(struct group *);
+
+/* report.c */
+void report_ready(struct groups *);
+int report_frame(struct groups *, struct frame_group);
+void report_group(struct groups *, struct group *, bool status_due);
+void report_forget(struct groups *, struct group *);
+int64_t report_turn(struct groups *); /* returns when it is next due */
 
 #endif

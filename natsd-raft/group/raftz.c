@@ -2,7 +2,7 @@
 #include "config.h"
 
 #include "common/text/duration.h"
-#include "natsd-raft/group/groups_priv.h"
+#include "natsd-raft/group/groups.h"
 
 static void
 put_id(struct json_out *j, const char *key, uint64_t id)
@@ -113,12 +113,16 @@ is_wanted(const struct group *g, const struct frame_query *q)
 	return (q->account.n == 0 ? g->raft->mode.open : str_eq(q->account, str_of(g->account)));
 }
 
-void
-groups_raftz(struct groups *gs, const struct frame_query *q, struct json_out *j)
+enum result
+groups_raftz(void *groups, const struct frame_query *q, struct json_out *j, bool first)
 {
+	struct groups *gs = groups;
 	const struct group *g;
 	bool any = false;
 
+	(void)first;
+	if (gs->store == NULL || q->parts != QUERY_RAFTZ)
+		return (RESULT_OK);
 	groups_read_clock(gs);
 	json_key(j, "raftz");
 	json_object_begin(j);
@@ -135,4 +139,5 @@ groups_raftz(struct groups *gs, const struct frame_query *q, struct json_out *j)
 	if (any)
 		json_object_end(j);
 	json_object_end(j);
+	return (RESULT_OK);
 }

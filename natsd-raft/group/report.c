@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "common/base/checksum.h"
-#include "natsd-raft/group/groups_priv.h"
+#include "natsd-raft/group/groups.h"
 
 #define CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */
 #define STATUS_MS 100

@@ -51,14 +51,12 @@ end_image(struct replay *r)
 static void
 restore(struct stored_group *g, uint16_t type, struct str record)
 {
-	if (g->in_memory && g->raft->snapshot == NULL && type == RAFT_RECORD_STATE) {
-		raft_restore_vote(g->raft, record); /* nothing else was written */
-		return;
-	}
-	if (!g->has_gap && raft_restore(g->raft, type, record) != 0)
+	bool only_votes = g->in_memory && g->raft->snapshot == NULL && type == RAFT_RECORD_STATE; /* were written */
+
+	if (!only_votes && !g->has_gap && raft_restore(g->raft, type, record) != 0)
 		g->has_gap = true;
-	if (g->has_gap && type == RAFT_RECORD_STATE)
-		raft_restore_vote(g->raft, record);
+	if (only_votes || (g->has_gap && type == RAFT_RECORD_STATE))
+		(void)raft_restore_state(g->raft, record, true);
 }
 
 static void

@@ -40,14 +40,14 @@ spool_synced(struct spool *s)
 
 /* One stage is never submitted, so that there is always one to fill. */
 static void
-submit_stage(struct spool *s)
+submit_stage(struct spool *s, bool quietly)
 {
 	uint64_t ticket = journal_ticket(s->writer);
 
 	if (journal_staged(s->writer) == 0 || ticket - journal_done(s->writer) >= JOURNAL_STAGES)
 		return;
 	s->submitted[ticket % JOURNAL_STAGES] = s->staged;
-	(void)journal_submit(s->writer);
+	(void)(quietly ? journal_submit_quietly : journal_submit)(s->writer);
 }
 
 static bool
@@ -61,7 +61,7 @@ static uint8_t *
 stage_begin(struct spool *s, size_t size)
 {
 	if (!stage_has_room(s, size))
-		submit_stage(s);
+		submit_stage(s, false);
 	return (stage_has_room(s, size) ? journal_begin(s->writer, size) : NULL);
 }
 
@@ -106,7 +106,7 @@ spool_write(struct spool *s, uint16_t type, uint64_t owner, uint32_t *serial, st
 }
 
 void
-spool_submit(struct spool *s)
+spool_submit(struct spool *s, bool quietly)
 {
 	const struct piece *p;
 	uint8_t *to;
@@ -116,7 +116,7 @@ spool_submit(struct spool *s)
 		stage_end(s, p->type, p->owner, p->size);
 		drop_first(s);
 	}
-	submit_stage(s);
+	submit_stage(s, quietly);
 }
 
 bool
@@ -124,11 +124,4 @@ spool_is_light(struct spool *s)
 {
 	return (STAILQ_EMPTY(&s->waiting) && journal_staged(s->writer) > 0 &&
 	    journal_done(s->writer) + 1 == journal_ticket(s->writer) && journal_is_light(s->writer));
-}
-
-void
-spool_submit_quietly(struct spool *s)
-{
-	s->submitted[journal_ticket(s->writer) % JOURNAL_STAGES] = s->staged;
-	(void)journal_submit_quietly(s->writer);
 }

@@ -221,9 +221,9 @@ continue_generation(struct raft_store *s)
 static void
 submit(struct raft_store *s)
 {
-	spool_submit(&s->spool);
+	spool_submit(&s->spool, false);
 	while (s->options.bell == NULL && journal_run(s->spool.journal) == JOURNAL_RAN)
-		spool_submit(&s->spool);
+		spool_submit(&s->spool, false);
 }
 
 static void
@@ -248,7 +248,7 @@ raft_store_submit(struct raft_store *s)
 		continue_generation(s);
 	if (s->options.adopt != NULL && spool_is_light(&s->spool) &&
 	    s->options.adopt(s->options.ctx, sync_here, s->spool.journal))
-		spool_submit_quietly(&s->spool);
+		spool_submit(&s->spool, true);
 	else
 		submit(s);
 }

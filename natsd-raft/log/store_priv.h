@@ -22,9 +22,8 @@ struct spool {
 
 void spool_free(struct spool *);
 uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str);
-void spool_submit(struct spool *);
-bool spool_is_light(struct spool *);	   /* one small commit is all that there is to sync */
-void spool_submit_quietly(struct spool *); /* that one; journal_run_here has to follow */
+void spool_submit(struct spool *, bool quietly); /* quietly: it is light, and journal_run_here follows */
+bool spool_is_light(struct spool *); /* one small commit is all that there is to sync */
 uint64_t spool_synced(struct spool *);
 
 struct raft_store {

@@ -89,7 +89,7 @@ run_step(struct raft *g, unsigned step, struct str bytes)
 	if (kind <= CHANNEL_SIGNAL)
 		receive(g, step, bytes);
 	else if (kind == STEP_WAIT)
-		raft_clock(g->host, g->host->now + ((int64_t)1 << argument));
+		g->host->now += (int64_t)1 << argument;
 	else if (kind == STEP_SYNC)
 		raft_synced(g->host, g->written);
 	else if (kind == STEP_COMPACT)

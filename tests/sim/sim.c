@@ -166,7 +166,7 @@ sim_wipe(struct sim_server *s)
 struct raft *
 sim_enter(struct sim_server *s)
 {
-	raft_clock(s->host, s->sim->now + s->clock_offset);
+	s->host->now = s->sim->now + s->clock_offset;
 	s->due = s->sim->now;
 	return (s->raft);
 }

@@ -56,7 +56,7 @@ on_changed(void *ctx, struct raft *g)
 static void
 pass(int64_t ms)
 {
-	raft_clock(group->host, group->host->now + ms);
+	group->host->now += ms;
 	(void)raft_flush(group->host);
 	raft_synced(group->host, position);
 	(void)raft_flush(group->host);
