@@ -81,7 +81,7 @@ ask_members(struct replica *r)
 		return;
 	if (r->consumer == NULL) {
 		host_count_consumers(a);
-		census_repeat(r);
+		census_tend(r, true);
 	} else if (!r->confirmed && r->stream->replica->log.census_term != 0) {
 		replica_confirm(r);
 	}

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/must.h"
 #include "common/base/varint.h"
 #include "common/json/pick.h"
 #include "common/s2/s2.h"
@@ -132,21 +133,17 @@ op_range_decode(struct str body, struct seq_range *range)
 
 /* ---- snapshots ---- */
 
-int
+void
 stream_summary_encode(struct buf *to, const struct stream_summary *s)
 {
 	const struct seq_range *ranges = (const void *)s->deleted.data;
 	size_t count = s->deleted.len / sizeof(*ranges);
 	size_t most = 2 + 7 * VARINT_MAX + s->sources.n + count * (1 + 2 * VARINT_MAX);
-	uint8_t *room = buf_room(to, most);
+	struct wr out = wr_of(must_have(buf_room(to, most)), most);
 	uint64_t deleted = 0;
-	struct wr out;
 
-	if (room == NULL)
-		return (-1);
 	for (size_t i = 0; i < count; i++)
 		deleted += ranges[i].count;
-	out = wr_of(room, most);
 	wr_u8(&out, SUMMARY_MAGIC);
 	wr_u8(&out, s->source_count > 0 ? 2 : 1);
 	wr_uvarint(&out, s->messages);
@@ -164,7 +161,6 @@ stream_summary_encode(struct buf *to, const struct stream_summary *s)
 		wr_uvarint(&out, ranges[i].count);
 	}
 	to->len += wr_len(&out);
-	return (0);
 }
 
 static int

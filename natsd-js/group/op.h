@@ -101,8 +101,7 @@ struct stream_summary {
 	struct buf deleted; /* struct seq_range; the caller sets its bound, and frees it */
 };
 
-/* 0; -1: malformed, or a buffer is at its bound. */
-int stream_summary_encode(struct buf *, const struct stream_summary *);
-int stream_summary_decode(struct str, struct stream_summary *);
+void stream_summary_encode(struct buf *unbounded, const struct stream_summary *);
+int stream_summary_decode(struct str, struct stream_summary *); /* 0; -1: malformed, or `deleted` is at its bound */
 
 #endif

@@ -15,12 +15,9 @@ peer_of_name(struct str server_name)
 uint64_t
 peer_of_text(struct str text)
 {
-	struct rd in;
+	struct rd in = rd_of(text.p, text.n);
 
-	if (text.n != PEER_ID_BYTES)
-		return (0);
-	in = rd_of(text.p, text.n);
-	return (rd_u64(&in));
+	return (text.n == PEER_ID_BYTES ? rd_u64(&in) : 0);
 }
 
 struct str

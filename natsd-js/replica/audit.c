@@ -51,23 +51,26 @@ count_removed(const struct stream *stored)
 	return (stream_last_seq(stored) - stream_messages(stored));
 }
 
-/* A slice is small enough for one turn. */
-static enum result
-read_digest(const struct replica *r, uint64_t first, uint64_t last, uint64_t *digest)
+/* A slice is small enough for one turn.  0 unless *result is RESULT_OK. */
+static uint64_t
+digest_of(const struct replica *r, uint64_t first, uint64_t last, enum result *result)
 {
-	enum result result;
+	uint64_t digest = 0;
 	struct err err;
 
-	STEPS_UNIT(result = STORE_TRY(stream_digest(r->stream->stored, first, last, digest, &err)));
-	return (result);
+	STEPS_UNIT(*result = STORE_TRY(stream_digest(r->stream->stored, first, last, &digest, &err)));
+	return (*result == RESULT_OK ? digest : 0);
 }
 
-static uint64_t
-digest_of(const struct replica *r, uint64_t first, uint64_t last)
+void
+audit_ask(const struct replica *r, const struct call *call, uint64_t first, uint64_t last, struct json_out *body)
 {
-	uint64_t digest;
+	char subject[GROUP_NAME_MAX + 16];
 
-	return (read_digest(r, first, last, &digest) == RESULT_OK ? digest : 0);
+	json_ku64(body, "first", first);
+	json_ku64(body, "last", last);
+	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
+	call_send(call, str_of(subject), last, call_body_end(body));
 }
 
 /* ---- the other members ---- */
@@ -80,19 +83,20 @@ audit_take_request(struct request *rq, void *replica)
 	uint64_t asker = pick_u64(body, "digest"); /* once it has seen a difference */
 	struct replica *r = replica;
 	struct json_out j;
+	enum result result;
 	bool evicts;
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
 	if (r->duty != DUTY_LEAD) {
-		if (asker != 0 && asker == digest_of(r, first, last))
+		if (asker != 0 && asker == digest_of(r, first, last, &result))
 			request_reply(rq, STR_NONE, STR("{\"agrees\":true}"));
 		return;
 	}
 	if (pick_bool(body, "outvoted") && r->step_down == STEP_DOWN_NONE)
 		replica_step_down(r, 0);
-	if (read_digest(r, first, last, &digest) != RESULT_OK ||
-	    (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
+	digest = digest_of(r, first, last, &result);
+	if (result != RESULT_OK || (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
 		return;
 	evicts = overflow_evict_for_follower(r->stream, pick_u64(body, "evict_below"), pick_u64(body, "max_bytes"));
 	call_body_begin(r->cluster->js, &j);
@@ -120,8 +124,8 @@ take_digest(struct request *rq, void *replica)
 	struct json_value body = pick_document(rq->msg.payload);
 	struct replica *r = replica;
 	struct audit *a = r->log.audit;
-	uint64_t own = 0, difference;
-	enum result result = read_digest(r, a->first, a->last, &own);
+	enum result result;
+	uint64_t difference = pick_u64(body, "digest") ^ digest_of(r, a->first, a->last, &result);
 	uint64_t leader_first = pick_u64(body, "first_seq"), own_first = stream_first_seq(r->stream->stored);
 	bool exact = r->log.noted_term == a->term;
 
@@ -131,7 +135,6 @@ take_digest(struct request *rq, void *replica)
 	}
 	if (is_unfinished(result) || stream_lost(r->stream->stored) > 0)
 		return; /* a slow disk is no difference, and a loss is repaired in any case */
-	difference = pick_u64(body, "digest") ^ (result == RESULT_OK ? own : 0);
 	if (exact && leader_first > 0 && leader_first < a->first && own_first >= a->first) {
 		continue_from(a, leader_first);
 		a->head = leader_first;
@@ -176,19 +179,16 @@ choose_slice(struct stream *stored, struct audit *a)
 static void
 ask(struct replica *r, struct audit *a)
 {
-	char subject[GROUP_NAME_MAX + 16];
 	struct json_out j;
+	enum result result;
 
 	call_begin(&a->call, r->stream->js, take_digest, r);
-	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
 	call_body_begin(r->cluster->js, &j);
-	json_ku64(&j, "first", a->first);
-	json_ku64(&j, "last", a->last);
-	json_ku64_oe(&j, "digest", a->rounds > 0 ? digest_of(r, a->first, a->last) : 0);
+	json_ku64_oe(&j, "digest", a->rounds > 0 ? digest_of(r, a->first, a->last, &result) : 0);
 	json_kbool_oe(&j, "outvoted", a->rounds >= CONFIRMATIONS);
 	a->rounds %= CONFIRMATIONS;
 	a->agreeing = 0;
-	call_send(&a->call, str_of(subject), 0, call_body_end(&j));
+	audit_ask(r, &a->call, a->first, a->last, &j);
 }
 
 static void
@@ -254,20 +254,16 @@ ask_for_room(struct replica *r, struct audit *a, int64_t now)
 {
 	const struct js_stream *s = r->stream;
 	bool is_due = stream_first_seq(s->stored) < s->eviction.below;
-	char subject[GROUP_NAME_MAX + 16];
 	struct json_out j;
 
 	if (now >= a->room_at) {
 		a->room_at = now + STEP_NS;
 		a->eviction = a->eviction == LEADER_EVICTS ? LEADER_ASKED : LEADER_DECLINES;
 		call_begin(&a->call, r->stream->js, take_removals, r);
-		(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
 		call_body_begin(r->cluster->js, &j);
-		json_ku64(&j, "first", 1);
-		json_ku64(&j, "last", 1);
 		json_ku64_oe(&j, "evict_below", is_due ? s->eviction.below : 0);
 		json_ku64_oe(&j, "max_bytes", is_due ? s->eviction.limit : s->limits.max_bytes);
-		call_send(&a->call, str_of(subject), 0, call_body_end(&j));
+		audit_ask(r, &a->call, 1, 1, &j);
 	}
 	replica_due(r, a->room_at);
 }

@@ -78,8 +78,9 @@ catchup_remove(struct js_stream *s, uint64_t below, struct buf *list, size_t *ne
 /* ---- fetching ---- */
 
 static void
-ask_again(struct replica *r)
+stop_leader(struct request *rq, struct replica *r, const char *why)
 {
+	request_reply(rq, STR_NONE, str_of(why));
 	call_cancel(&r->log.catchup->call);
 	r->log.catchup->ask_at = r->stream->js->now + RETRY_NS;
 }
@@ -112,8 +113,7 @@ take(struct request *rq, void *replica)
 
 	if (decode(r, rq->msg.payload, &m, &range) != 0 ||
 	    range.first != stream_last_seq(r->stream->stored) + 1 || range.first > c->goal.last_seq) {
-		request_reply(rq, STR_NONE, STR("bad catchup msg"));
-		ask_again(r);
+		stop_leader(rq, r, "bad catchup msg");
 		return;
 	}
 	last = range.first + range.count - 1;
@@ -124,8 +124,7 @@ take(struct request *rq, void *replica)
 		c->ask_at = rq->js->now + STALL_NS;
 		js_signal(rq->js, WAIT_PEER);
 	} else if (r->failure != NULL) {
-		request_reply(rq, STR_NONE, str_of(r->failure));
-		ask_again(r);
+		stop_leader(rq, r, r->failure);
 	} else {
 		rq->result = result;
 	}

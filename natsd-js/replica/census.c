@@ -71,12 +71,16 @@ ask_members(struct replica *r)
 }
 
 /* A nats-server confirms a consumer without asking the other members, so beside one only the meta log can tell. */
-static void
-take(struct replica *r)
+void
+census_tend(struct replica *r, bool repeat)
 {
-	const struct asset *a = asset_of(r);
-	enum result result = a != NULL && r->cluster->current ? RESULT_OK : RESULT_ERROR;
+	const struct asset *a;
+	enum result result;
 
+	if (!replica_has_log(r) || !is_wanted(r) || (!repeat && has_agreed(r) && r->roll_call == NULL))
+		return;
+	a = asset_of(r);
+	result = a != NULL && r->cluster->current ? RESULT_OK : RESULT_ERROR;
 	if (a != NULL && support_plain_host(a) == 0 && (result = ask_members(r)) == WAIT_PEER)
 		return;
 	roll_call_end(&r->roll_call);
@@ -89,18 +93,4 @@ take(struct replica *r)
 	r->log.lacks_consumers |= a->applied_consumers > r->log.consumers; /* not all are settled yet */
 	if (r->stream->retention_waited && !retention_lacks_consumers(r->stream))
 		retention_review(r->stream);
-}
-
-void
-census_tend(struct replica *r)
-{
-	if (is_wanted(r) && (!has_agreed(r) || r->roll_call != NULL))
-		take(r);
-}
-
-void
-census_repeat(struct replica *r)
-{
-	if (replica_has_log(r) && is_wanted(r))
-		take(r);
 }

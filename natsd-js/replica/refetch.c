@@ -9,7 +9,6 @@
 #include <sys/param.h>
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "common/json/pick.h"
 #include "natsd-js/replica/reconcile.h"
@@ -165,16 +164,12 @@ refetch_discards(const struct replica *r, const struct asset *a)
 static void
 ask_to_read(struct replica *r, uint64_t first, uint64_t last)
 {
-	char subject[GROUP_NAME_MAX + 16];
 	struct json_out j;
 
 	r->log.refetch.asked = last;
-	(void)snprintf(subject, sizeof(subject), "$JSC.DIGEST.%s", r->name);
 	call_body_begin(r->stream->js, &j);
-	json_ku64(&j, "first", first);
-	json_ku64(&j, "last", last);
 	json_kbool(&j, "verify", true);
-	call_send(&r->log.refetch.call, str_of(subject), last, call_body_end(&j));
+	audit_ask(r, &r->log.refetch.call, first, last, &j);
 }
 
 static void

@@ -497,7 +497,7 @@ on_timer(struct timer *t)
 	migration_tend(r);
 	if (r->consumer == NULL) {
 		note_tend(r);
-		census_tend(r);
+		census_tend(r, false);
 		audit_tend(r);
 	}
 }

@@ -362,6 +362,8 @@ uint64_t catchup_lag(const struct replica *, uint64_t peer); /* messages still t
 /* ---- audit.c ---- */
 
 void audit_tend(struct replica *);
+/* audit_ask - for a digest; it ends the body.  The part of the replies is `last`. */
+void audit_ask(const struct replica *, const struct call *, uint64_t first, uint64_t last, struct json_out *body);
 void audit_take_request(struct request *, void *replica);
 bool audit_leader_evicts(const struct js_stream *); /* These two are operations of struct stream_log_ops. */
 void audit_ask_to_evict(struct js_stream *);
@@ -390,8 +392,7 @@ void replica_check(const struct replica *); /* builds with kill points check mor
 
 bool census_knows_consumers(const struct replica *); /* no other member has confirmed one that is unknown here */
 uint64_t census_last_assigned(const struct replica *);
-void census_tend(struct replica *);
-void census_repeat(struct replica *);
+void census_tend(struct replica *, bool repeat); /* repeat: even if the members have agreed in this term */
 
 /* ---- roll_call.c ---- */
 

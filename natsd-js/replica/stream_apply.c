@@ -452,8 +452,8 @@ snapshot(struct group *g, struct buf *out)
 		s->source_count = sources_summarize(r->stream, &r->cluster->text);
 		note_summarize(r, s, &r->cluster->text);
 	}
-	if (result == RESULT_OK && stream_summary_encode(out, s) != 0)
-		result = RESULT_NONE;
+	if (result == RESULT_OK)
+		stream_summary_encode(out, s);
 	buf_free(&s->deleted);
 	return (result);
 }

@@ -49,7 +49,7 @@ check_summary(struct str item)
 	struct buf encoded = BUF_INIT(SIZE_MAX);
 
 	if (stream_summary_decode(item, &s) == 0) {
-		assert(stream_summary_encode(&encoded, &s) == 0);
+		stream_summary_encode(&encoded, &s);
 		assert(stream_summary_decode(buf_str(&encoded), &again) == 0);
 		assert(again.first_seq == s.first_seq && again.last_seq == s.last_seq);
 		assert(again.failed == s.failed && again.deleted.len <= s.deleted.len);

@@ -192,7 +192,7 @@ assert_summary(struct str bytes, struct buf *rewritten)
 	ck_assert(s.messages == 7 && s.first_seq == 1 && s.last_seq == 10 && s.failed == 0);
 	ck_assert_uint_eq(s.deleted.len, sizeof(deleted));
 	ck_assert(memcmp(s.deleted.data, deleted, sizeof(deleted)) == 0);
-	ck_assert_int_eq(stream_summary_encode(rewritten, &s), 0);
+	stream_summary_encode(rewritten, &s);
 	buf_free(&s.deleted);
 }
 
