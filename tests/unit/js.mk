@@ -12,6 +12,11 @@ tests_unit_natsd_js_test_consumer_config_LDADD = natsd-js/api/libapi.a $(TEST_LI
 JS_TESTS += tests/unit/natsd-js/test_js_core
 tests_unit_natsd_js_test_js_core_SOURCES = tests/unit/natsd-js/test_js_core.c
 tests_unit_natsd_js_test_js_core_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)
+JS_TESTS += tests/unit/natsd-js/test_js_flush
+tests_unit_natsd_js_test_js_flush_SOURCES = tests/unit/natsd-js/test_js_flush.c tests/fuzz/js/front.c tests/fuzz/js/rig.c \
+	tests/support/disk_memory.c tests/support/disk_memory_image.c
+tests_unit_natsd_js_test_js_flush_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=lane_open,--wrap=js_stream_flush,--wrap=store_is_exhausted
+tests_unit_natsd_js_test_js_flush_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)
 JS_TESTS += tests/unit/natsd-js/test_containment
 tests_unit_natsd_js_test_containment_SOURCES = tests/unit/natsd-js/test_containment.c
 tests_unit_natsd_js_test_containment_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)
