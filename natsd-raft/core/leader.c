@@ -364,11 +364,11 @@ is_reachable(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 	return (is_within(g, heard, QUORUM_MS) ? leader_weight(g, p) : SUPPORT_NONE);
 }
 
-/* Every peer must have answered the last heartbeat, which began a round. */
+/* Every peer must have answered the last heartbeat, which began a round.  An append with an untold commit would wake them. */
 static bool
 may_sleep(const struct raft *g)
 {
-	if (g->lead.busy || g->commit != g->log.last.index || g->lead.successor != 0)
+	if (g->lead.busy || g->lead.commit.sent != g->log.last.index || g->lead.successor != 0)
 		return (false);
 	FOR_PEERS(p, g)
 		if (p != g->self && (!p->member || p->lacks != RESOURCE_NONE || p->match != g->commit ||

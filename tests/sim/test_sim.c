@@ -86,6 +86,25 @@ START_TEST(an_idle_group_sends_nothing)
 }
 END_TEST
 
+/* With some of these lengths, the last commit follows a heartbeat, and is still untold at the next timeout. */
+START_TEST(a_group_sleeps_after_unawaited_commits)
+{
+	start_three(_i);
+	sim->unawaited = true;
+	for (unsigned length = 1; length <= 60; length++) {
+		for (unsigned i = 0; i < length; i++) {
+			(void)sim_propose(leader);
+			sim_run(sim, 1);
+		}
+		sim_run(sim, 100);
+		ck_assert_uint_eq(raft_applicable(third->raft), leader->raft->log.last.index);
+		sim_run(sim, 3000);
+		FOR_SERVERS(s, sim)
+			ck_assert(s->raft->asleep);
+	}
+}
+END_TEST
+
 START_TEST(a_dead_leader_is_replaced_in_about_a_second)
 {
 	start_three(_i);
@@ -650,6 +669,7 @@ END_TEST
 UNIT_MAIN("sim",
 	tcase_add_checked_fixture(tc, NULL, finish);
 	SCRIPT(an_idle_group_sends_nothing);
+	SCRIPT(a_group_sleeps_after_unawaited_commits);
 	SCRIPT(a_dead_leader_is_replaced_in_about_a_second);
 	SCRIPT(a_silent_nats_server_is_replaced_after_4_to_9_seconds);
 	SCRIPT(only_an_orderly_restart_keeps_the_term);
