@@ -67,6 +67,7 @@
 	F(VOLATILE, "volatile", 15)		/* replicated memory streams; one server at a time loses its memory */ \
 	F(SLOW_COPY, "slow-copy", 15)		/* a catch-up takes a round trip for each message */ \
 	F(REOPEN, "reopen", 35)			/* each natsd-js restarts before the audit */ \
+	F(LATE_DIRECT, "late-direct", 0)	/* allow_direct comes after the faults, so followers hear of commits in batches */ \
 	F(REST, "rest", 0)			/* no program takes thousands of turns without waiting */ \
 	F(HEAP, "heap", 6)			/* memory returns to its start */
 /* clang-format on */

@@ -188,6 +188,7 @@ course(void *unused)
 
 	trace(NULL, "---- clients without faults");
 	audit_consumers();
+	streams_allow_direct();
 	clients_work_until(now() + CALM_NS);
 
 	if (planned(FEATURE_REOPEN))

@@ -70,7 +70,11 @@ run_one(struct client *c, struct stream *s, const unsigned *weights)
 		    dice_below(&c->dice, sum += weights[i]) < weights[i])
 			picked = o;
 	}
-	picked->run(c, s);
+	/* The restored copy of a backup would lack direct gets in the audit. */
+	if (s->lacks_direct && (picked->run == op_direct_get || picked->run == op_multi_get || picked->run == op_backup))
+		op_get(c, s);
+	else
+		picked->run(c, s);
 }
 
 void

@@ -153,7 +153,7 @@ take_sighting(struct request *rq, const struct reply *r)
 void
 read_copies(struct client *c, struct stream *s, uint32_t key)
 {
-	for (unsigned i = 0; i < s->replicas; i++) {
+	for (unsigned i = 0; i < s->replicas && !s->lacks_direct; i++) {
 		struct request *rq = api_send(c, s, "DIRECT.GET", json_of("{'last_by_subj':'%s'}", stream_subject(s, key)));
 
 		rq->on_reply = take_sighting;

@@ -117,10 +117,11 @@ stream_config(const struct stream *s)
 
 	return (json_of("{'name':'%s','subjects':[%s],'num_replicas':%u,'retention':'%s',"
 	    "'storage':'%s','max_msgs':%u,'max_msgs_per_subject':%u,'discard':'%s','compression':'%s',"
-	    "'max_bytes':%u,'max_age':%" PRId64 ",'duplicate_window':%" PRId64 ",'allow_direct':true,%s}", s->name, subjects, s->replicas,
+	    "'max_bytes':%u,'max_age':%" PRId64 ",'duplicate_window':%" PRId64 ",'allow_direct':%s,%s}", s->name, subjects, s->replicas,
 	    s->retention, s->in_memory ? "memory" : "file", is_full ? 1 : s->history.max_messages,
 	    s->history.max_per_key, is_full ? "new" : "old", s->compressed ? "s2" : "none", s->history.max_bytes,
-	    s->max_age_ns, (s->kind & (SOURCED | AD_HOC)) != 0 || s->max_age_ns > 0 ? 0 : DUPLICATE_WINDOW_NS, settings));
+	    s->max_age_ns, (s->kind & (SOURCED | AD_HOC)) != 0 || s->max_age_ns > 0 ? 0 : DUPLICATE_WINDOW_NS,
+	    s->lacks_direct ? "false" : "true", settings));
 }
 
 static struct consumer *
@@ -170,6 +171,20 @@ stream_configure(struct client *c, struct stream *s, const char *verb)
 	if (strcmp(verb, "CREATE") == 0)
 		s->created_at = now();
 	return (r);
+}
+
+void
+streams_allow_direct(void)
+{
+	EACH_STREAM(s)
+		if (s->lacks_direct) {
+			struct stream wanted = *s;
+
+			wanted.lacks_direct = false;
+			(void)api_insist(client_new(text_of("direct-%s", s->name), s->account), s, "STREAM.UPDATE",
+			    stream_config(&wanted), 0);
+			s->lacks_direct = false;
+		}
 }
 
 void
@@ -339,6 +354,8 @@ streams_create(void)
 	if (planned(FEATURE_CHURN))
 		add_log("CHURN", true);
 	copies_add();
+	EACH_STREAM(s)
+		s->lacks_direct = planned(FEATURE_LATE_DIRECT) && (s->kind & (LOG | BUCKET)) != 0 && !s->is_private && s->mirror == NULL;
 	EACH_STREAM(s)
 		if (!s->has_consumer && !(s->kind == MIRROR && s->is_private))
 			stream_create(s);

@@ -103,6 +103,7 @@ struct stream {
 	uint64_t ready_seq;	/* of a mirror: it has this one before it answers for its origin */
 	const char *settings;	/* members of its configuration in place of the usual ones; NULL */
 	bool refuses;		/* it is full, or has no interest, until the audit */
+	bool lacks_direct;	/* it has no allow_direct yet */
 	bool is_private;	/* to the client that creates it; others leave it alone */
 	bool exists;		/* its creation was confirmed, and nobody has asked to delete it */
 	int64_t created_at;	/* when that confirmation came */
@@ -140,6 +141,9 @@ struct stream *stream_pick(struct dice *, unsigned kinds, uint32_t account);
 
 /* stream_configure - verb: "CREATE" or "UPDATE". */
 const struct reply *stream_configure(struct client *, struct stream *, const char *verb);
+
+/* streams_allow_direct - ends `lacks_direct`. */
+void streams_allow_direct(void);
 
 /* stream_take_letters - ends `refuses`. */
 void stream_take_letters(struct client *, struct stream *);
