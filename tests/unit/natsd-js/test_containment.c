@@ -9,9 +9,11 @@
 #include "common/base/killpoint.h"
 #include "common/base/name_list.h"
 #include "common/base/steps.h"
+#include "common/hub/hub_priv.h"
 #include "common/hub/spill.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/overlap.h"
+#include "natsd-js/dispatch/share.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
 
@@ -233,9 +235,82 @@ START_TEST(a_walk_that_keeps_to_a_name_passes_over_the_other_siblings)
 }
 END_TEST
 
+/* ---- shares of a commit ---- */
+
+START_TEST(a_busy_account_waits_until_its_share_is_durable)
+{
+	static struct options options;
+	static struct hub hub;
+	static struct jetstream js = { .options = &options, .hub = &hub, .now = NS_PER_S };
+	static struct lane lane = { .first = &lane, .threaded = true, .open = 1 };
+	static struct js_account accounts[] = { { .js = &js, .id = 1 }, { .js = &js, .id = 2 } };
+	static struct js_stream streams[] = { { .account = &accounts[0] }, { .account = &accounts[1] } };
+	struct request light = { .js = &js, .lane = &lane, .stream = &streams[0] };
+	struct request busy = { .js = &js, .lane = &lane, .stream = &streams[1], .msg.payload.n = 1u << 20 };
+
+	for (unsigned round = 0; round < 3; round++) {
+		ck_assert(!share_is_spent(&light) && !share_is_spent(&busy));
+		share_count(&light);
+		share_count(&busy);
+		ck_assert(share_is_spent(&busy));
+		lane.in_flight.number = lane.open++;
+		ck_assert(!share_is_spent(&light) && share_is_spent(&busy));
+		share_count(&light);
+		lane.in_flight.number = lane.open++; /* the commit of the light account alone holds nobody up */
+	}
+}
+END_TEST
+
+/* ---- syncs on the hub's thread ---- */
+
+static void
+sync_quickly(void *hub)
+{
+	((struct hub *)hub)->deputy.offered_at.ns = INT64_MAX / 2; /* no time passes, however long this test is descheduled */
+}
+
+static void
+sync_slowly(void *hub)
+{
+	struct hub *h = hub;
+
+	h->deputy.offered_at.ns -= 2 * NS_PER_MS;
+	h->taken++; /* input has come meanwhile */
+}
+
+/* How many of so many syncs, which follow each other closely, the hub makes itself. */
+static unsigned
+adopted(struct hub *h, void (*sync)(void *), unsigned count)
+{
+	unsigned n = 0;
+
+	while (count-- > 0) {
+		sync_quickly(h);
+		n += hub_adopt(h, sync, h) && hub_run_adopted(h);
+	}
+	return (n);
+}
+
+START_TEST(only_a_run_of_slow_syncs_ends_the_adopting)
+{
+	static const struct hub_role role = { .disk_bound = true };
+	static struct hub h = { .role = &role, .deputy = { .may_adopt = true, .started = true, .turns = PTHREAD_MUTEX_INITIALIZER } };
+
+	pthread_mutex_lock(&h.deputy.turns);
+	ck_assert_uint_eq(adopted(&h, sync_quickly, 15), 0);
+	ck_assert_uint_eq(adopted(&h, sync_quickly, 50), 50);
+	ck_assert_uint_eq(adopted(&h, sync_slowly, 3), 3);
+	ck_assert_uint_eq(adopted(&h, sync_quickly, 50), 50);
+	ck_assert_uint_eq(adopted(&h, sync_slowly, 10), 4);
+	pthread_mutex_unlock(&h.deputy.turns);
+}
+END_TEST
+
 UNIT_MAIN("containment",
     tcase_add_test(tc, an_item_gets_a_whole_slice);
     tcase_add_test_raise_signal(tc, a_loop_without_slices_aborts_a_test_build, KILLPOINT_BUILD ? SIGABRT : 0);
+    tcase_add_test(tc, a_busy_account_waits_until_its_share_is_durable);
+    tcase_add_test(tc, only_a_run_of_slow_syncs_ends_the_adopting);
     tcase_add_test(tc, spilled_frames_survive_a_restart_in_order);
     tcase_add_test(tc, overlaps_are_those_of_a_pairwise_comparison);
     tcase_add_test(tc, a_walk_keeps_its_place_while_the_lists_change);
