@@ -37,8 +37,10 @@ records(const uint8_t *in, size_t n, enum record_file file, uint32_t number, uin
 		struct rd rd = rd_of(in, n);
 
 		len = rd_u16(&rd) % 512;
-		r = (struct record){ .type = (uint8_t)(1 + rd_u8(&rd) % RECORD_TYPE_MAX),
-			.flags = rd_u8(&rd), .link = rd_u32(&rd), .seq = rd_u64(&rd) };
+		r = (struct record){ .type = (uint8_t)(1 + rd_u8(&rd) % RECORD_TYPE_MAX) };
+		r.flags = rd_u8(&rd);
+		r.link = rd_u32(&rd);
+		r.seq = rd_u64(&rd);
 		r.time = (int64_t)rd_u64(&rd);
 		if (len > rd_left(&rd))
 			len = rd_left(&rd);
@@ -66,24 +68,26 @@ journal_record_put(uint8_t *p, size_t n, uint16_t type, uint8_t bits)
 	journal_record_encode(p, &h);
 }
 
-/* A segment with one commit of what comes. */
+/* A segment with one commit of what comes.  If the last byte is odd, an empty one follows and calls it durable. */
 static size_t
 segment(const uint8_t *in, size_t n, uint8_t *out, size_t room)
 {
 	struct segment_head head = { .id = 9, .serial = 1, .first = 1, .bytes = room };
 	struct commit_head c = { .number = 1, .bytes = JOURNAL_COMMIT_HEAD };
 	size_t at = JOURNAL_SECTOR + JOURNAL_COMMIT_HEAD, len;
+	bool durable = n > 0 && in[n - 1] % 2 == 1;
+	uint64_t link = 0;
 	uint16_t type;
 
 	memset(out, 0, room);
 	segment_head_encode(out, &head);
-	while (n >= 3 && at + 600 < room) {
+	while (n >= 3 && at + 600 + 2 * JOURNAL_SECTOR < room) {
 		len = (size_t)(in[0] | (in[1] & 1) << 8) < n - 3 ?
 		    (size_t)(in[0] | (in[1] & 1) << 8) : n - 3;
-		type = (uint16_t)(1 + in[2] % 8);
+		type = (uint16_t)(in[2] < 128 ? 1 + in[2] % 8 : 9 + in[2] % 16);
 		memcpy(out + at + JOURNAL_RECORD_HEAD, in + 3, len);
 		journal_record_put(out + at, len, type, in[1]);
-		journal_record_move(out + at, 0, journal_place(9, 1, at), 0);
+		link = journal_record_move(out + at, 0, journal_place(9, 1, at), link);
 		len = JOURNAL_RECORD_HEAD + len;
 		at += journal_pad(len, 8);
 		c.records++;
@@ -92,6 +96,10 @@ segment(const uint8_t *in, size_t n, uint8_t *out, size_t room)
 	}
 	c.bytes = (uint32_t)(at - JOURNAL_SECTOR);
 	commit_head_encode(out + JOURNAL_SECTOR, journal_place(9, 1, JOURNAL_SECTOR), &c);
+	at = journal_pad(at, JOURNAL_SECTOR);
+	c = (struct commit_head){ .number = 2, .bytes = JOURNAL_COMMIT_HEAD, .durable = 1, .link = c.check };
+	if (durable)
+		commit_head_encode(out + at, journal_place(9, 1, at), &c);
 	return (room);
 }
 
