@@ -4,10 +4,12 @@
 	formats.py --record FILE.tar.xz	writes a sample with this build; kept samples never change
 	formats.py --record-extensions FILE.tar.xz	likewise, with an order per key and receipts of dead letters
 	formats.py --record-marks FILE.tar.xz	likewise, with marks for earlier releases
+	formats.py --record-series FILE.tar.xz	likewise, with series of messages in the journals
 """
 
 import sys
 import tarfile
+import time
 from pathlib import Path
 
 from harness import equal, main, test, true
@@ -21,6 +23,7 @@ CENTURY = 100 * 365 * 86400 * 10**9
 KEYED = {"C": 3, "ALONE": 1}  # consumers, and their replicas
 MARKS = ["KEYED order_key", "LETTERS cluster_letters"]
 START_MARK = "natsd.features.ID consumer_task"
+SERIES = {seq: f"<{seq}>".ljust(100, ".") for seq in range(1, 601)}  # payloads; the stream keeps the last 500
 
 
 def restart(c):
@@ -71,6 +74,23 @@ def record_extensions(path):
 			store_letter(c, 5 + origin, meta_index=NEVER + origin)
 		for asset in "S", "S.C", "D":
 			c.agreed_state(asset)
+		crash_and_save(c, path)
+
+
+def record_series(path):
+	"""Ids and removals stand between the messages.  A later commit shows that theirs are durable."""
+	with Cluster(jetstream="}\nnatsd { write_cache: 2MB, write_cache_age: 1h") as c:
+		c.js.stream(max_msgs=500, duplicate_window=CENTURY)
+		restart(c)
+		for seq, text in SERIES.items():
+			c.js.post("s.a", text, {"Nats-Msg-Id": str(seq)})
+		c.js.reaches("S", 500)
+		time.sleep(1)
+		c.js.stream("LATER")
+		time.sleep(1)
+		for node in c.servers:
+			journal = b"".join(contents(node.data / "natsd/journal").values())
+			true(sum(text.encode() not in journal for text in SERIES.values()) > 300, f"{node} has few messages in series")
 		crash_and_save(c, path)
 
 
@@ -147,6 +167,15 @@ def order_keys_and_receipts_open():
 
 
 @test(server=False, natsd_only=True)
+def series_are_replayed():
+	with Restored("series.tar.xz") as c:
+		equal(c.agreed_messages(), dict(list(SERIES.items())[100:]))
+		has(c.js.publish("s.a", "", {"Nats-Msg-Id": "550"}), seq=550, duplicate=True)
+		# Replication would make up for a replay that has lost them.
+		equal([line for node in c.servers for line in node.settled_log().splitlines() if " lost" in line and "store:" in line], [])
+
+
+@test(server=False, natsd_only=True)
 def marks_open():
 	with Restored("marks.tar.xz") as c:
 		check_marked_features(c)
@@ -173,6 +202,8 @@ if sys.argv[1:2] == ["--record"]:
 	record(sys.argv[2])
 elif sys.argv[1:2] == ["--record-extensions"]:
 	record_extensions(sys.argv[2])
+elif sys.argv[1:2] == ["--record-series"]:
+	record_series(sys.argv[2])
 elif sys.argv[1:2] == ["--record-marks"]:
 	record_marks(sys.argv[2])
 else:
