@@ -25,18 +25,18 @@ leaf_account_of(struct leaf *l)
 {
 	struct account *a = l->link.conn->account;
 	struct leaf_account *home = id_table_get(&l->all->accounts, a->id);
+	size_t size = sizeof(*home) + leaf_worker(l)->shared->nworkers * sizeof(home->mapped[0]);
 	uint8_t chance[LEAF_LOOP_CHARS];
 
 	if (home != NULL)
 		return (home);
 	if (getrandom(chance, sizeof(chance), 0) != sizeof(chance) ||
-	    (home = malloc(sizeof(*home))) == NULL || id_table_put(&l->all->accounts, a->id, home) != 0) {
+	    (home = calloc(1, size)) == NULL || id_table_put(&l->all->accounts, a->id, home) != 0) {
 		free(home);
 		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its account");
 		return (NULL);
 	}
-	*home = (struct leaf_account){ .account = a, .max_leafs = -1, .mapped = BUF_INIT(MAPPED_BYTES_MAX),
-		.loop_subject = LEAF_LOOP_PREFIX };
+	*home = (struct leaf_account){ .account = a, .max_leafs = -1, .loop_subject = LEAF_LOOP_PREFIX };
 	for (size_t i = 0; i < sizeof(chance); i++)
 		home->loop_subject[strlen(LEAF_LOOP_PREFIX) + i] =
 		    NAME_HASH_DIGITS[chance[i] % strlen(NAME_HASH_DIGITS)];
@@ -218,6 +218,20 @@ takes_messages(const struct leaf *l, struct str source)
 	return (subject_valid(source) && (leaf_worker(l)->early == NULL || !str_starts(source, STR("$JS."))));
 }
 
+/* Takes the buffer.  Additions come first, so that a source that stays is never withdrawn. */
+static void
+replace_sources(struct worker *w, struct leaf_account *home, struct buf sources)
+{
+	struct buf *counted = &home->mapped[w->index].sources;
+
+	if (!str_eq(buf_str(&sources), buf_str(counted))) {
+		count_sources(w, home->account, buf_str(&sources), 1);
+		count_sources(w, home->account, buf_str(counted), -1);
+	}
+	buf_free(counted);
+	*counted = sources;
+}
+
 void
 leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
 {
@@ -228,10 +242,11 @@ leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
 		if (takes_messages(l, config->mappings[i].source) &&
 		    buf_addf(&sources, STR_FMT "\n", STR_ARG(config->mappings[i].source)) != 0)
 			conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "its account's mappings");
-	if (!str_eq(buf_str(&sources), buf_str(&home->mapped))) {
-		count_sources(leaf_worker(l), home->account, buf_str(&sources), 1);
-		count_sources(leaf_worker(l), home->account, buf_str(&home->mapped), -1);
-	}
-	buf_free(&home->mapped);
-	home->mapped = sources;
+	replace_sources(leaf_worker(l), home, sources);
+}
+
+void
+leaf_withdraw_mappings(struct worker *w, struct leaf_account *home)
+{
+	replace_sources(w, home, BUF_INIT(MAPPED_BYTES_MAX));
 }

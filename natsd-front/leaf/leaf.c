@@ -203,6 +203,7 @@ leaf_establish(struct leaf *l)
 	leaf_recall_limit(l);
 	c->account->leafs++;
 	c->worker->leafs++;
+	home->mapped[c->worker->index].leaves++;
 	home->spokes += leaf_is_spoke(l);
 	c->worker->hooks->conns_changed(c->worker, c->account);
 	if (c->worker->shared->gateways != NULL && !leaf_is_spoke(l))
@@ -220,6 +221,8 @@ leave_account(struct leaf *l, struct worker *w)
 	LIST_REMOVE(l, in_account);
 	l->home->spokes -= leaf_is_spoke(l);
 	l->home->account->leafs--;
+	if (--l->home->mapped[w->index].leaves == 0)
+		leaf_withdraw_mappings(w, l->home);
 	links_unlock(l->all->links);
 	w->leafs--;
 }

@@ -104,14 +104,20 @@ struct leaf {
 	uint64_t user_digest;	  /* of the permissions that an accepted one was told */
 };
 
+/* Workers take on new mappings at different times, so each counts those that it knows into the interest set. */
+struct leaf_mappings {
+	unsigned leaves;    /* the account's connections on that worker */
+	struct buf sources; /* one per line; none without a connection */
+};
+
 /* An account that has had a leaf connection. */
 struct leaf_account {
 	struct account *account;
 	LIST_HEAD(, leaf) leaves;
 	int64_t max_leafs;	 /* as its connections last saw it */
 	_Atomic unsigned spokes; /* among those */
-	struct buf mapped; /* the mapping sources in the interest set, one per line */
 	char loop_subject[sizeof(LEAF_LOOP_PREFIX) + LEAF_LOOP_CHARS];
+	struct leaf_mappings mapped[]; /* by worker */
 };
 
 /* A configured remote that is not disabled. */
@@ -291,6 +297,7 @@ void leaf_interest_changed(void *leaves, const struct interest_change *);
 void leaf_announce_all(struct leaf *);
 void leaf_announce_difference(struct leaf *, const struct permit *former_receive);
 void leaf_announce_mappings(struct leaf *, struct leaf_account *);
+void leaf_withdraw_mappings(struct worker *, struct leaf_account *); /* its last connection there has ended */
 
 /* ---- traffic.c ---- */
 

@@ -219,10 +219,8 @@ leaves_free(struct leaves *all)
 	if (all == NULL)
 		return;
 	remotes_free(all);
-	for (size_t at = 0; (home = id_table_next(&all->accounts, &at)) != NULL;) {
-		buf_free(&home->mapped);
+	for (size_t at = 0; (home = id_table_next(&all->accounts, &at)) != NULL;)
 		free(home);
-	}
 	id_table_free(&all->accounts);
 	buf_free(&all->sid);
 	buf_free(&all->other_urls);

@@ -5,8 +5,9 @@ import contextlib
 import json
 import threading
 
-from harness import equal, main, test, true
-from harness.leaves import RawLink, attempt, client, leafs, listener, raw_leaf, relevant
+from harness import becomes, equal, gateways, main, test, true
+from harness.leaves import RawLink, attempt, client, leafs, listener, port, raw_leaf, relevant
+from harness.operate import reload
 from harness.web import page
 
 WORKERS = 8
@@ -51,6 +52,72 @@ def the_subscription_for_a_reply_comes_before_its_request(hub):
 		sender.flush()
 	for link in [*responders, route]:
 		check_requests(link.tell(), 6 * rounds)
+
+
+@case()
+def the_end_of_a_subscription_loses_no_earlier_message(hub):
+	"""An LS- may overtake them.  The receiver of a message does not ask whether its sender still subscribes."""
+	rounds, receivers, sender = 200, [raw_leaf(hub) for _ in range(WORKERS)], raw_leaf(hub)
+	for leaf in receivers:
+		leaf.tell("LS+ service")
+	sender.tell(*(f"LS+ r.{i}\r\nLMSG service r.{i} 0\r\n\r\nLS- r.{i}" for i in range(rounds)))
+	for leaf in receivers:
+		lines = leaf.tell()
+		check_requests(lines, rounds)
+		for verb in "LMSG", "LS-":
+			equal([word for line in lines if line.startswith(verb) for word in line.split() if word.startswith("r.")],
+			      [f"r.{i}" for i in range(rounds)])
+
+
+@case(gateways.config())
+def a_reply_follows_its_gateway_prefix_from_any_worker(hub):
+	into, out = gateways.both_ways(hub)
+	far, here = gateways.reply_prefix("B", "id-B"), gateways.reply_prefix("A", page(hub, "varz")["server_id"])
+	leaves, clients = [raw_leaf(hub) for _ in range(WORKERS)], [client(hub) for _ in range(WORKERS)]
+	for n, (leaf, c) in enumerate(zip(leaves, clients)):
+		c.sub(f"ask.{n}")
+		c.flush()
+		leaf.tell(f"LS+ edge.{n}")
+		into.send(f"RMSG $G edge.{n} {far}r 0\r\n\r\n")
+		leaf.until(f"LMSG edge.{n} {far}r 0\r\n\r\n".encode())
+		leaf.tell(f"LMSG {gateways.reply_prefix('C', 'unknown')}r 0", "", f"LMSG {far}r 1", str(n))
+		out.expect(f"RMSG $G {far}r 1\r\n{n}\r\n")
+
+		leaf.tell(f"LMSG ask.{n} {far}s 0", "")
+		c.pub(c.msg().reply, b"x")
+		leaf.until(f"LMSG {far}s 1\r\nx\r\n".encode())
+
+		leaf.tell(f"LMSG {here}ask.{n} 1", "y")
+		equal(c.msg().payload, b"y")
+	out.silent()
+
+
+@case("mappings { m0: x }")
+def a_leaf_node_that_comes_and_goes_during_a_reload_leaves_no_mapping(hub):
+	def visit():
+		while not done.is_set():
+			with RawLink(number) as visitor:
+				visitor.send("CONNECT {}\r\nends in the same turn\r\n")
+				visitor.until_eof()
+
+	def announced():
+		last.update(line.split()[::-1] for line in leaf.tell())
+		return [subject for subject, verb in last.items() if verb == "LS+"]
+
+	leaf, number, last, done = raw_leaf(hub), port(hub), {"m0": "LS+"}, threading.Event()
+	visitor = threading.Thread(target=visit)
+	visitor.start()
+	try:
+		for n in range(1, 40):
+			reload(hub, listener() + f"mappings {{ m{n}: x }}")
+			becomes(announced, [f"m{n}"])
+	finally:
+		done.set()
+		visitor.join()
+	leaf.close()
+	leafs(hub, 0)
+	reload(hub, listener() + "mappings { last: x }")
+	equal(relevant(raw_leaf(hub).first), ["LS+ last"])
 
 
 @case()
