@@ -2,8 +2,9 @@
 """MQTT sessions on several workers (docs/internals/ownership.md).  A client ID's home is random, so each case uses many."""
 
 import os
+import signal
 
-from harness import Server, becomes, equal, main, test, true
+from harness import Server, Skip, becomes, equal, main, test, true
 from harness.certs import Authority
 from harness.mqtt import (
 	CONNACK,
@@ -25,6 +26,7 @@ from harness.mqtt import (
 	u16,
 	wait_empty,
 )
+from harness.server import server_binary
 from harness.web import page
 from harness.wire_tls import context
 from harness.wire_ws import WsClient, request, ws_config
@@ -94,6 +96,31 @@ def a_connection_counts_once_also_if_it_closes_on_its_way(server):
 		d.silent()
 
 
+def with_password(password):
+	return config(rest=f"authorization {{ users: [{{user: stays, password: p}}, {{user: changes, password: {password}}}] }}")
+
+
+@test(config=with_password("p0"), workers=(8,), http=True, natsd_only=True)
+def a_reload_reaches_connections_that_move(server):
+	"""A client with the former password is closed, whether the reload comes before its login or after it."""
+	Device(server, user="stays").leave()
+	for number in range(4):
+		links = [dial(server) for _ in range(2 * CROWD)]
+		server.configure(with_password(f"p{number + 1}"))
+		devices = []
+		for n, link in enumerate(links):
+			if n == CROWD:
+				server.signal(signal.SIGHUP)
+			login = {"user": "changes", "password": f"p{number}"} if n % 2 else {"user": "stays"}
+			devices.append(Device(server, f"d{number}-{n}", code=None, link=link, **login))
+		server.wait_log("Reloaded server configuration", count=number + 1)
+		for d in devices[1::2]:
+			d.link.until_eof()
+		for d in devices[::2]:
+			equal(d.take(CONNACK).rest, b"\0\0")
+			d.leave()
+
+
 @case
 def of_two_clients_with_one_id_one_stays(server):
 	Device(server).leave()
@@ -147,6 +174,29 @@ def sessions_outlast_another_number_of_workers():
 		for _ in devices:
 			heir.expect("wills", "x", 1)
 		heir.silent()
+
+
+@test(server=False, natsd_only=True)
+def sessions_of_an_earlier_release_resume_on_all_workers():
+	def member(n):
+		return Device(server, f"m{n}", v5=True, clean=False, properties=[(SESSION_EXPIRY, 600)])
+
+	if not (old := os.environ.get("NATSD_OLD")):
+		raise Skip("NATSD_OLD is not set")
+	with Server(config(), 2, binary=old) as server:
+		for n in range(CROWD):
+			Device(server, f"d{n}", clean=False).subscribe("t/#", 1 + n % 2).leave()
+			member(n).subscribe("$share/g/jobs", 1).leave()
+		Device(server).publish("t/a", "x", 2)
+		Device(server).publish("jobs", "y", 1)
+		server.finish()
+		os.unlink(server.log_path)
+		server.binary, server.workers = server_binary(), 8
+		server.configure(config())
+		server.start()
+		for n in range(CROWD):
+			Device(server, f"d{n}", clean=False).expect("t/a", "x", 1 + n % 2)
+		member(0).expect("jobs", "y", 1)
 
 
 @case
