@@ -1,0 +1,148 @@
+#!/usr/bin/env python3
+"""Random histories of streams on a small volume, judged by two rules.
+
+Streams that were admitted take all their messages, and none gives up a message for another program.
+$NATSD_SEED repeats a history, and $NATSD_SEEDS says how many run; a history takes some seconds, so none runs without
+those or $NATSD_LONG.
+"""
+
+import os
+import random
+import shutil
+from dataclasses import dataclass
+
+from harness import LONG, Server, Skip, becomes, equal, main, test, true
+from harness.jetstream import SECOND, JetStream, code
+from harness.storage import settings, store_of
+from harness.volumes import volume
+
+MIB = 1 << 20
+VOLUME_MIB, ADMITTED_MIB = 32, 22
+BURST_BYTES = 200000
+
+# Each gives the end of the subject, the headers and the payload of message n.
+KINDS = {
+	"plain": lambda rng, n: (b"a", b"", b"%020d" % n),
+	"subjects": lambda rng, n: (b"%d" % n, b"", b"%020d" % n),
+	"long_subjects": lambda rng, n: (b"%d.%s" % (n, b"x" * 150), b"", b""),
+	"updates": lambda rng, n: (b"%d" % rng.randrange(200000), b"", rng.randbytes(40)),
+	"ids": lambda rng, n: (b"a", b"NATS/1.0\r\nNats-Msg-Id: %d\r\n\r\n" % n, b"%060d" % n),
+	"zeros": lambda rng, n: (b"a", b"", bytes(4000)),
+	"noise": lambda rng, n: (b"a", b"", rng.randbytes(2000)),
+}
+
+
+@dataclass
+class Stream:
+	name: str
+	kind: str
+	compression: str
+	limit: int
+	sent: int = 0
+
+	def configure(self, js, verb="CREATE"):
+		"""Returns the error code, or None."""
+		return code(js.try_stream(self.name, verb=verb, max_bytes=self.limit, compression=self.compression,
+		                          duplicate_window=SECOND, max_msgs_per_subject=1 if self.kind == "updates" else -1))
+
+	def publish(self, js, rng, size):
+		"""Sends messages that count about so many bytes.  None may be refused."""
+		prefix, frames = self.name.lower().encode(), []
+		while size > 0:
+			end, headers, payload = KINDS[self.kind](rng, self.sent)
+			frames.append(b"HPUB %s.%s R %d %d\r\n%s%s\r\n" % (prefix, end, len(headers), len(headers) + len(payload), headers, payload)
+			              if headers else b"PUB %s.%s R %d\r\n%s\r\n" % (prefix, end, len(payload), payload))
+			size -= 33 + len(end) + len(headers) + len(payload)
+			self.sent += 1
+		equal(refusals(js, frames), b"", f"a refusal for {self}")
+
+
+def refusals(js, frames):
+	"""Counts the replies without parsing them, which would take most of the time."""
+	with JetStream(js.server) as client:
+		client.sub("R")
+		client.flush()
+		client.socket.settimeout(60)
+		client.send(b"".join(frames))
+		replies = b""
+		while replies.count(b'"seq":') < len(frames):
+			replies += (more := client.socket.recv(MIB))
+			true(more, "the connection was closed")
+	return replies[replies.find(b'"error"'):][:120] if b'"error"' in replies else b""
+
+
+def fill(js, rng, amounts):
+	for step in range(0, max(size for _, size in amounts), BURST_BYTES):
+		for stream, size in amounts:
+			if step < size:
+				stream.publish(js, rng, BURST_BYTES)
+
+
+def draw_stream(rng, name, limit):
+	return Stream(name, rng.choice(list(KINDS)), rng.choice(["none", "none", "s2"]), limit)
+
+
+def build(js, rng, total):
+	"""Admits streams whose limits add up to `total` at most, each beside what the earlier ones have stored."""
+	if rng.random() < 0.4:
+		unlimited = Stream("U", "noise", rng.choice(["none", "s2"]), -1)
+		equal(unlimited.configure(js), None)
+		fill(js, rng, [(unlimited, total // 4)])
+		total -= total // 4 + BURST_BYTES
+	if rng.random() < 0.3:
+		deleted = draw_stream(rng, "D", -1)
+		equal(deleted.configure(js), None)
+		fill(js, rng, [(deleted, MIB)])
+		js.api("STREAM.DELETE.D")
+	count = rng.choice([1, 1, 2, 3])
+	streams = [draw_stream(rng, f"S{n}", total // count) for n in range(count)]
+	for stream in streams:
+		while stream.configure(js) == 10047:
+			stream.limit = stream.limit * 7 // 8
+		fill(js, rng, [(stream, int(rng.choice([0, 0.5, 1]) * min(stream.limit, 2 * MIB)))])
+		if rng.random() < 0.3:
+			js.restart()
+		if rng.random() < 0.4:
+			stream.limit += 1
+			stream.configure(js, "UPDATE")  # The volume may refuse that.
+	return streams
+
+
+def admitted_streams_go_on(js, rng, _folder):
+	streams = build(js, rng, rng.choice([16, 20, ADMITTED_MIB]) * MIB)
+	print(f"# overflowing {streams}")
+	fill(js, rng, [(stream, stream.limit * 3 // 2) for stream in streams])
+	print(f"# {js.server.settled_log().count('removes old messages')} have evicted")
+
+
+def another_program_evicts_nothing(js, rng, folder):
+	streams = build(js, rng, rng.randint(2, 4) * MIB)
+	print(f"# filling the disk beside {streams}")
+	fill(js, rng, [(stream, stream.limit) for stream in streams])
+	with open(folder / "filler", "wb", buffering=0) as filler:
+		filler.write(bytes(max(0, shutil.disk_usage(folder).free - 9 * MIB)))
+		becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s0.a")))[1], 10023, every=0.03)
+	true("removes old messages" not in js.server.settled_log(), "messages were evicted")
+
+
+def run_history(seed):
+	print(f"# NATSD_SEED={seed}")
+	rng = random.Random(seed)
+	text = settings("max_file_store: 1G") + f"\nnatsd {{ js_threads: {rng.choice([1, 1, 8])} }}"
+	with Server(text, workers=1, start=False) as server, volume(store_of(server).parent, VOLUME_MIB) as folder:
+		server.start()
+		with JetStream(server) as js:
+			rng.choice([admitted_streams_go_on, admitted_streams_go_on, another_program_evicts_nothing])(js, rng, folder)
+
+
+@test(server=False, natsd_only=True)
+def limits_fit_and_nothing_is_evicted_for_others():
+	count = int(os.environ.get("NATSD_SEEDS") or (1 if "NATSD_SEED" in os.environ else 10 if LONG else 0))
+	if count == 0:
+		raise Skip("only with NATSD_LONG")
+	first = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
+	for seed in range(first, first + count):
+		run_history(seed)
+
+
+main()
