@@ -87,8 +87,8 @@ def build(js, rng, total):
 	if rng.random() < 0.4:
 		unlimited = Stream("U", "noise", rng.choice(["none", "s2"]), -1)
 		equal(unlimited.configure(js), None)
-		fill(js, rng, [(unlimited, total // 4)])
-		total -= total // 4 + BURST_BYTES
+		fill(js, rng, [(unlimited, total * 2 // 5)])
+		total -= total * 2 // 5 + BURST_BYTES
 	if rng.random() < 0.3:
 		deleted = draw_stream(rng, "D", -1)
 		equal(deleted.configure(js), None)
@@ -99,8 +99,8 @@ def build(js, rng, total):
 	for stream in streams:
 		while stream.configure(js) == 10047:
 			stream.limit = stream.limit * 7 // 8
-		fill(js, rng, [(stream, int(rng.choice([0, 0.5, 1]) * min(stream.limit, 2 * MIB)))])
-		if rng.random() < 0.3:
+		fill(js, rng, [(stream, rng.choice([0, MIB, stream.limit]))])
+		if rng.random() < 0.5:
 			js.restart()
 		if rng.random() < 0.4:
 			stream.limit += 1
@@ -116,7 +116,7 @@ def admitted_streams_go_on(js, rng, _folder):
 
 
 def another_program_evicts_nothing(js, rng, folder):
-	streams = build(js, rng, rng.randint(2, 4) * MIB)
+	streams = build(js, rng, rng.randint(3, 6) * MIB)
 	print(f"# filling the disk beside {streams}")
 	fill(js, rng, [(stream, stream.limit) for stream in streams])
 	with open(folder / "filler", "wb", buffering=0) as filler:
