@@ -7,7 +7,7 @@ Some need NATSD_OLD instead, the natsd-supervisor of an earlier release.
 import os
 
 from harness import LONG, Skip, equal, main, server_binary, test, true
-from harness.cluster import META, SEED, Cluster, eventually
+from harness.cluster import META, SEED, Cluster, Session, eventually
 from harness.jetstream import SECOND, becomes, code, dead_letters, has, in_batch, seqs
 from harness.scripts.stage import copies_on
 from harness.topology import nats_server
@@ -162,6 +162,7 @@ def nats_server_takes_a_loss_of_the_only_copy_for_a_deletion():
 
 @case
 def an_earlier_release_takes_a_loss_of_the_only_copy_for_a_deletion():
+	"""It has to be older than 1.0.0, which keeps a loss as such."""
 	if not (old := os.environ.get("NATSD_OLD")):
 		raise Skip("no NATSD_OLD")
 	with Cluster(binaries=[None, old, old]) as c:
@@ -171,10 +172,11 @@ def an_earlier_release_takes_a_loss_of_the_only_copy_for_a_deletion():
 @case
 def a_loss_that_nats_server_shares_stops_no_consumer():
 	with cluster("dds") as c:
-		c.js.stream()
+		c.js.stream(allow_direct=True)
 		for text in "a", "the damaged one", "c":
 			c.js.store("s.a", body=text)
 		c.js.consumer()
+		c.agreed_state()
 		c.compact("S")
 		for node in c.servers:
 			node.finish()
@@ -182,9 +184,20 @@ def a_loss_that_nats_server_shares_stops_no_consumer():
 			true(node.damage("**/*.blk", b"the damaged one"), "the message is in a block")
 		c.start(*c.servers)
 		c.leader()
-		c.js.attempt("$JS.API.STREAM.MSG.GET.S", {"seq": 2})
+
+		def has_read_it(node):
+			"""Until all have, a copy that knows its damage gives way to one that does not."""
+			with Session(node, "A") as js:
+				reply = js.attempt("$JS.API.DIRECT.GET.S", {"seq": 2})
+			return reply if node is c.servers[2] else "sequence 2 is lost" in node.log()  # nats-server logs nothing
+		for node in reversed(c.servers):
+			eventually(lambda node=node: has_read_it(node), f"{node} finds the damage")
 		c.elect(c.servers[0], "S.C")
-		equal(seqs(c.js.fetch(2)), [1, 3])
+
+		def next_delivery():
+			"""A repair from nats-server may still move the lead, which ends the pull with a status."""
+			return c.js.fetch()[0].seq
+		equal([eventually(next_delivery, "a delivery") for _ in range(2)], [1, 3])
 
 
 @case
