@@ -377,8 +377,10 @@ bool store_wants_reopening(struct store *);
 uint64_t store_add_tombstone(struct store *, uint64_t); /* a new one; it is durable when store_cuts reaches the result */
 bool store_has_tombstone(const struct store *, uint64_t);
 
-/* stream_compress - its blocks are compressed from the next one on; for this life of the store. */
+/* stream_compress - its blocks are compressed from the next one on; for this life of the store.
+ * stream_was_compressed - its older blocks may be compressed, so their files have to be measured; likewise. */
 void stream_compress(struct stream *, bool);
+void stream_was_compressed(struct stream *);
 
 /*
  * Losses.  A message that the medium has damaged is *lost*, also after a restart, until a removal or a truncation

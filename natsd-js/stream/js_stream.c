@@ -16,6 +16,7 @@
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
+#define WAS_COMPRESSED_KEY STR("was-compressed")
 #define WAIT_ANY (WAIT_ROOM | WAIT_READ | WAIT_STREAM | WAIT_PEER)
 
 struct stream_loading { /* or unloading, which has a stopped timer */
@@ -119,6 +120,8 @@ configure_store(struct js_stream *s)
 	stream_ignore_ttl(s->stored, !c->allow_msg_ttl);
 	stream_max_age(s->stored, c->max_age, now);
 	stream_ids(s->stored, c->duplicate_window, now);
+	if (stream_get(s->stored, WAS_COMPRESSED_KEY, &(struct str){ NULL, 0 }) == RESULT_OK)
+		stream_was_compressed(s->stored);
 	stream_compress(s->stored, c->storage == STORAGE_FILE && c->compression != 0);
 }
 
@@ -479,7 +482,7 @@ track_catalogue(const struct js_stream *s)
 void
 js_stream_restored(struct js_stream *s)
 {
-	overflow_track_admission(s);
+	overflow_track_limit(s, 0);
 	track_catalogue(s);
 	advise_stream(s, ACTION_CREATE);
 }
@@ -514,7 +517,7 @@ js_stream_apply_create(struct proposal *p)
 	p->stream = js_stream_new(a, js_account_lane(a, p->setup.config), p->setup.stored);
 	set_config(p->stream, p->setup.config);
 	configure_store(p->stream);
-	overflow_track_admission(p->stream);
+	overflow_track_limit(p->stream, 0);
 	track_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_CREATE);
 }
@@ -536,10 +539,11 @@ js_stream_apply_update(struct proposal *p)
 	bool new_retention = s->config->retention != p->setup.config->retention;
 	uint64_t old_limit = s->limits.max_bytes;
 
+	if (s->config->compression != 0 && p->setup.config->compression == 0 && s->lane->index == STORAGE_FILE)
+		(void)stream_put(s->stored, WAS_COMPRESSED_KEY, STR("1"), NULL);
 	set_config(s, p->setup.config);
 	configure_store(s);
-	if (s->limits.max_bytes > old_limit)
-		overflow_track_admission(s);
+	overflow_track_limit(s, old_limit);
 	track_catalogue(s);
 	task_enforce_limits(s, NULL);
 	if (new_retention)

@@ -84,11 +84,11 @@ struct js_stream {
 	struct dirty tasks_dirty;
 	unsigned labels; /* the features that are stored under STREAM_LABELS_KEY */
 	struct stream_loading *loading; /* NULL: all of its consumers are loaded, and stay */
-	enum { ROOM_RECORDED, ROOM_ADMITTED, ROOM_GUESSED } room; /* the latter two wait for a survey (overflow.h) */
 	unsigned frozen;		/* backups that are saving its consumers */
 	bool suspect; /* a death counts against it */
 	bool has_refused_own; /* a message of the server, which the log has said */
 	bool has_overflowed;  /* likewise: it has evicted below max_bytes (overflow.h) */
+	bool awaits_room;     /* the next survey replaces the record of its room (overflow.h) */
 	bool purging; /* what the store removes now is part of a purge */
 
 	struct {

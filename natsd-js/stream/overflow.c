@@ -8,7 +8,9 @@
 #include "natsd-js/stream/proposal.h"
 
 #define ROOM_KEY STR("room")
-#define SURVEY_NS (50 * NS_PER_MS) /* between two, since each visits all streams */
+#define SURVEY_NS (5 * NS_PER_S)
+#define SURVEY_PAUSE_NS (50 * NS_PER_MS) /* at least, since each visits all streams */
+#define GAIN_PART 8u /* of the room; a smaller gain may be an error of its estimate */
 
 static bool
 has_limit_on_disk(const struct js_stream *s)
@@ -16,118 +18,142 @@ has_limit_on_disk(const struct js_stream *s)
 	return (s->offline == NULL && s->lane->index == STORAGE_FILE && s->limits.max_bytes > 0);
 }
 
-/* ---- the room that was admitted ---- */
+/* ---- the record of a stream's room ---- */
 
-/* The record is a u64, and one more byte if it is a guess.  0: there is none. */
+/* 0: there is none. */
 static uint64_t
-read_room(const struct js_stream *s, bool *is_guess)
+read_room(const struct js_stream *s)
 {
 	struct str value;
 	struct rd in;
 
-	*is_guess = true;
 	if (stream_get(s->stored, ROOM_KEY, &value) != RESULT_OK)
 		return (0);
-	*is_guess = value.n > sizeof(uint64_t);
 	in = rd_of(value.p, value.n);
 	return (rd_u64(&in));
 }
 
-static void
+static enum result
 write_room(struct js_stream *s, uint64_t room)
 {
-	char bytes[sizeof(uint64_t) + 1] = { 0 };
+	char bytes[sizeof(uint64_t)];
 	struct wr out = wr_of(bytes, sizeof(bytes));
-	bool is_guess;
 
-	wr_u64(&out, room);
-	if (s->room == ROOM_ADMITTED || room > read_room(s, &is_guess))
-		(void)stream_put(s->stored, ROOM_KEY, (struct str){ bytes, sizeof(uint64_t) + (s->room == ROOM_GUESSED) }, NULL);
-	s->room = ROOM_RECORDED;
+	if (!lane_has_room(s->lane, 0))
+		return (WAIT_ROOM);
+	wr_u64(&out, MAX(room, 1));
+	if (stream_put(s->stored, ROOM_KEY, (struct str){ bytes, sizeof(bytes) }, NULL) == RESULT_OK)
+		s->awaits_room = false;
+	return (RESULT_OK);
 }
 
 static uint64_t
-sum_of_limited(const struct jetstream *js, uint64_t (*bytes_of)(const struct stream *))
+sum_of_limited(const struct jetstream *js, uint64_t (*value_of)(const struct js_stream *))
 {
 	const struct js_account *a;
 	const struct js_stream *s;
-	uint64_t bytes = 0;
+	uint64_t sum = 0;
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams)
-			bytes += has_limit_on_disk(s) ? bytes_of(s->stored) : 0;
-	return (bytes);
+			sum += has_limit_on_disk(s) ? value_of(s) : 0;
+	return (sum);
 }
 
-static enum result
-record_rooms(struct jetstream *js)
+static uint64_t
+files_of(const struct js_stream *s)
 {
-	enum result result = js->loading_streams > 0 ? WAIT_STREAM : store_measure(js->lanes[STORAGE_FILE]->store);
+	return (stream_file_bytes(s->stored));
+}
+
+static uint64_t
+awaits_room(const struct js_stream *s)
+{
+	return (s->awaits_room && stream_fenced(s->stored) == NULL);
+}
+
+/* A gain is recorded without store_measure, which can only add to it.  RESULT_NONE: no stream has a limit. */
+static enum result
+survey(struct jetstream *js)
+{
+	struct store *store = js->lanes[STORAGE_FILE]->store;
+	enum result result = RESULT_NONE;
 	const struct js_account *a;
 	struct js_stream *s;
-	uint64_t room;
+	uint64_t room, gained;
 
-	if (result != RESULT_OK)
-		return (result);
-	room = (uint64_t)js_volume_limit(js, sum_of_limited(js, stream_file_bytes));
+	if (js->loading_streams > 0)
+		return (WAIT_STREAM);
+	if (sum_of_limited(js, awaits_room) > 0 && store_measure(store) != RESULT_OK)
+		return (WAIT_ROOM);
+	room = (uint64_t)js_volume_limit(js, sum_of_limited(js, files_of));
+	gained = store_room(store) == 0 ? 0 : room - room / GAIN_PART;
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams) {
-			if (s->room == ROOM_RECORDED || !has_limit_on_disk(s) || stream_fenced(s->stored) != NULL)
+			if (!has_limit_on_disk(s))
 				continue;
-			if (!lane_has_room(s->lane, 0))
+			result = RESULT_OK;
+			if (stream_fenced(s->stored) == NULL && (s->awaits_room || gained > read_room(s)) &&
+			    write_room(s, room) != RESULT_OK)
 				return (WAIT_ROOM);
-			write_room(s, MAX(room, 1));
 		}
-	return (RESULT_OK);
+	return (result);
 }
 
 static void
 on_survey(struct timer *timer)
 {
 	struct jetstream *js = OWNER_OF(timer, struct jetstream, room_survey);
+	struct timers *timers = &js_memory_lane(js)->background;
 	enum result result;
 
-	STEPS_UNIT(result = record_rooms(js));
+	STEPS_UNIT(result = survey(js));
 	js->room_surveyed_at = js->now;
-	timer_resume(&js_memory_lane(js)->background, timer, result, js->now);
+	if (result == RESULT_OK)
+		timer_advance(timers, timer, js->now + SURVEY_NS);
+	else if (result != RESULT_NONE)
+		timer_resume(timers, timer, result, js->now);
 }
 
 static void
-survey_soon(struct jetstream *js)
+survey_soon(struct js_stream *s, bool is_new)
 {
+	struct jetstream *js = s->js;
+
+	if (!has_limit_on_disk(s))
+		return;
+	s->awaits_room |= is_new;
 	js->room_survey.fire = on_survey;
-	timer_advance(&js_memory_lane(js)->background, &js->room_survey, MAX(js->now, js->room_surveyed_at + SURVEY_NS));
+	timer_advance(&js_memory_lane(js)->background, &js->room_survey, MAX(js->now, js->room_surveyed_at + SURVEY_PAUSE_NS));
 }
 
 void
 overflow_watch_room(struct js_stream *s)
 {
-	bool is_guess;
-
-	if (!has_limit_on_disk(s))
-		return;
-	(void)read_room(s, &is_guess);
-	if (!is_guess)
-		return;
-	s->room = ROOM_GUESSED;
-	survey_soon(s->js);
+	survey_soon(s, has_limit_on_disk(s) && read_room(s) == 0);
 }
 
 void
-overflow_track_admission(struct js_stream *s)
+overflow_track_limit(struct js_stream *s, uint64_t old_limit)
 {
-	if (!has_limit_on_disk(s))
+	const struct js_account *a;
+	struct js_stream *other;
+
+	if (s->limits.max_bytes > old_limit)
+		survey_soon(s, true);
+	if (old_limit == 0 || s->limits.max_bytes > 0 || s->lane->index != STORAGE_FILE)
 		return;
-	s->room = ROOM_ADMITTED;
-	survey_soon(s->js);
+	NAME_LIST_FOREACH(a, &s->js->accounts) /* Its files are no longer part of their room. */
+		NAME_LIST_FOREACH(other, &a->streams)
+			survey_soon(other, true);
 }
 
 /* ---- making room ---- */
 
 static uint64_t
-demand_of(const struct stream *s)
+demand_of(const struct js_stream *s)
 {
-	return (stream_real_bytes(s) + stream_pinned_garbage(s));
+	return (stream_real_bytes(s->stored) + stream_pinned_garbage(s->stored));
 }
 
 bool
@@ -173,8 +199,7 @@ is_evicting(const struct js_stream *s)
 static bool
 has_outgrown_room(const struct js_stream *s, uint64_t demand)
 {
-	bool is_guess;
-	uint64_t room = has_limit_on_disk(s) ? read_room(s, &is_guess) : 0;
+	uint64_t room = has_limit_on_disk(s) ? read_room(s) : 0;
 
 	return (room > 0 && demand >= room);
 }

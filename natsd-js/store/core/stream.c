@@ -229,6 +229,12 @@ stream_compress(struct stream *s, bool on)
 }
 
 void
+stream_was_compressed(struct stream *s)
+{
+	s->was_packed = true;
+}
+
+void
 stream_tell(struct stream *s, store_told *fn, void *arg)
 {
 	s->told = fn;

@@ -24,10 +24,16 @@ ids_bytes(const struct ids *ids)
 	return (bytes);
 }
 
+static bool
+may_be_packed(const struct stream *s)
+{
+	return (stream_packed(s) || s->was_packed);
+}
+
 static uint64_t
 file_bytes_of(const struct stream *s, uint64_t plain)
 {
-	return (stream_packed(s) ? (uint64_t)((double)plain * s->compaction->packed_share) : plain);
+	return (may_be_packed(s) ? (uint64_t)((double)plain * s->compaction->packed_share) : plain);
 }
 
 uint64_t
@@ -98,7 +104,7 @@ footprint_to_measure(const struct stream *s)
 {
 	bool is_wanted = space_is_tight(s->store) || space_cramps_index(s->store) || s->store->reclaim->measure_cut != 0;
 
-	return (is_wanted && stream_packed(s) ? all_block_bytes(s) : 0);
+	return (is_wanted && may_be_packed(s) ? all_block_bytes(s) : 0);
 }
 
 uint64_t
@@ -119,7 +125,7 @@ footprint_order(struct store *store)
 	if (store->reclaim->measure_cut != 0)
 		return;
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (stream_packed(s) && s->compaction->packed_share == 0 && s->blocks->count > 0 && s->writes == WRITES_GOOD &&
+		if (may_be_packed(s) && s->compaction->packed_share == 0 && s->blocks->count > 0 && s->writes == WRITES_GOOD &&
 		    !stream_is_offline(s)) {
 			stream_touch(s);
 			is_needed = true;
@@ -143,8 +149,7 @@ stream_file_bytes(const struct stream *s)
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		bytes += written_bytes(s->blocks->list[i]);
-	if (s->compaction->packed_share > 0)
-		bytes = file_bytes_of(s, bytes);
+	bytes = file_bytes_of(s, bytes);
 	if (c->index != NULL && !c->renewing)
 		bytes += sums_stream_bytes(c->index, s->uid, false);
 	return (bytes + (s->ids == NULL ? 0 : ids_bytes(s->ids)));
@@ -210,7 +215,7 @@ stream_oldest_end(struct stream *s, uint64_t bytes)
 
 	if (s->messages == 0)
 		return (0);
-	if (stream_packed(s) && s->compaction->packed_share > 0)
+	if (may_be_packed(s) && s->compaction->packed_share > 0)
 		bytes = (uint64_t)((double)bytes / s->compaction->packed_share);
 	for (; i + 1 < s->blocks->count && compaction_leaves(s->blocks->list[i]) <= bytes; i++)
 		bytes -= compaction_leaves(s->blocks->list[i]);

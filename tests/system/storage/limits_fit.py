@@ -84,8 +84,8 @@ def draw_stream(rng, name, limit):
 
 def build(js, rng, total):
 	"""Admits streams whose limits add up to `total` at most, each beside what the earlier ones have stored."""
-	if rng.random() < 0.4:
-		unlimited = Stream("U", "noise", rng.choice(["none", "s2"]), -1)
+	unlimited = Stream("U", "noise", rng.choice(["none", "s2"]), rng.choice([-1, total * 2 // 5 + BURST_BYTES]))
+	if has_unlimited := rng.random() < 0.5:
 		equal(unlimited.configure(js), None)
 		fill(js, rng, [(unlimited, total * 2 // 5)])
 		total -= total * 2 // 5 + BURST_BYTES
@@ -105,6 +105,13 @@ def build(js, rng, total):
 		if rng.random() < 0.4:
 			stream.limit += 1
 			stream.configure(js, "UPDATE")  # The volume may refuse that.
+			stream.limit = js.api(f"STREAM.INFO.{stream.name}")["config"]["max_bytes"]
+		if rng.random() < 0.3:
+			stream.compression = "none" if stream.compression == "s2" else "s2"
+			equal(stream.configure(js, "UPDATE"), None)
+	if has_unlimited:
+		unlimited.limit = -1
+		equal(unlimited.configure(js, "UPDATE"), None)
 	return streams
 
 
@@ -116,13 +123,18 @@ def admitted_streams_go_on(js, rng, _folder):
 
 
 def another_program_evicts_nothing(js, rng, folder):
+	(folder / "earlier").write_bytes(bytes(rng.choice([0, 14]) * MIB))
 	streams = build(js, rng, rng.randint(3, 6) * MIB)
+	(folder / "earlier").unlink()
+	js.restart()  # Otherwise natsd notices that room only within seconds.
 	print(f"# filling the disk beside {streams}")
 	fill(js, rng, [(stream, stream.limit) for stream in streams])
+	js.restart()
+	earlier = js.server.settled_log().count("removes old messages")
 	with open(folder / "filler", "wb", buffering=0) as filler:
 		filler.write(bytes(max(0, shutil.disk_usage(folder).free - 9 * MIB)))
 		becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s0.a")))[1], 10023, every=0.03)
-	true("removes old messages" not in js.server.settled_log(), "messages were evicted")
+	equal(js.server.settled_log().count("removes old messages"), earlier, "evictions")
 
 
 def run_history(seed):
