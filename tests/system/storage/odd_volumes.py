@@ -328,9 +328,10 @@ def nothing_is_evicted_for_a_program_that_takes_the_last_room_slowly():
 
 @test(server=False, natsd_only=True)
 def nothing_is_evicted_after_a_limit_was_raised_above_small_messages():
+	only_if_long()
 	with server_on(32) as (js, folder):
 		js.stream(max_bytes=8 * MIB)
-		send_small(js, 0, 40000, "long_subjects")
+		send_small(js, 0, 160000, "subjects")
 		js.restart()
 		js.stream(verb="UPDATE", max_bytes=8 * MIB + 1)
 		count = js.state()["messages"]
