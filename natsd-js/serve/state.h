@@ -54,6 +54,7 @@ struct jetstream {
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
 	struct timer room_survey; /* see overflow_watch_room */
 	int64_t room_surveyed_at;
+	uint64_t least_spare; /* of store_room, since a survey measured the store; 0: the next one does */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */
 
 	struct name_list accounts;	/* struct js_account, with and without JetStream */

@@ -1,5 +1,5 @@
 /*
- * The default options, and creating, listing and deleting streams.
+ * Creating, listing and deleting streams.
  */
 #include "config.h"
 
@@ -13,19 +13,6 @@
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/recovery/recovery.h"
-
-struct store_options
-store_options_default(void)
-{
-	return ((struct store_options){
-	    .journal = { .segment_bytes = 16u << 20, .segments = 16,
-		.policy = JOURNAL_DURABLE, .interval_ns = 2 * 60 * NS_PER_S },
-	    .block_bytes = 8u << 20, .large_bytes = 64u << 10, .write_cache = 64u << 20, .write_age_ns = 2 * NS_PER_S,
-	    .reserve = 64u << 20,
-	    .read_cache = 16u << 20, .subject_cache = 16u << 20, .id_cache = 256u << 20, .care_rate = 8u << 20,
-	    .unread_least = 4096, .recount_at_open = UINT64_MAX, .thread = true,
-	    .done = DOORBELL_NONE });
-}
 
 enum result
 stream_create(struct store *store, const struct stream_identity *c, struct stream **stream,

@@ -204,8 +204,12 @@ void store_answer_shortfall(struct store *, bool returning);
 bool store_is_merging(const struct store *);
 bool store_is_reclaiming(struct store *);
 
-/* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
+/* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need.
+ * store_overhead_to_come - those were sized by the free space at its start.  They would need so much more after a start with
+ *	that much room. */
+#define STORE_ROOM_UNKNOWN (UINT64_MAX / 2)
 uint64_t store_room(const struct store *);
+uint64_t store_overhead_to_come(const struct store *, uint64_t room);
 
 /* store_measure - store_room and stream_file_bytes are right in this turn.  WAIT_ROOM: a checkpoint has to measure or delete
  *	files first.  Not while owners run on their threads. */

@@ -66,28 +66,49 @@ files_of(const struct js_stream *s)
 	return (stream_file_bytes(s->stored));
 }
 
-static uint64_t
-awaits_room(const struct js_stream *s)
+/* Compressed files count as nothing unless they are measured, which is worth a checkpoint when the free space has grown. */
+static enum result
+measure(struct jetstream *js, uint64_t spare)
 {
-	return (s->awaits_room && stream_fenced(s->stored) == NULL);
+	struct store *store = js->lanes[STORAGE_FILE]->store;
+	uint64_t least = js->least_spare;
+
+	if (least == 0 || spare > least + least / GAIN_PART + store_breathing_room(store)) {
+		js->least_spare = 0;
+		if (store_measure(store) != RESULT_OK)
+			return (WAIT_ROOM);
+		least = UINT64_MAX;
+	}
+	js->least_spare = MAX(MIN(least, spare), 1);
+	return (RESULT_OK);
 }
 
-/* A gain is recorded without store_measure, which can only add to it.  RESULT_NONE: no stream has a limit. */
+static uint64_t
+estimate_room(const struct jetstream *js, uint64_t spare)
+{
+	uint64_t used = sum_of_limited(js, files_of), room = (uint64_t)js_volume_limit(js, used);
+	uint64_t overhead = store_overhead_to_come(js->lanes[STORAGE_FILE]->store, spare + used);
+
+	return (room - MIN(overhead, room));
+}
+
+/* RESULT_NONE: no stream has a limit. */
 static enum result
 survey(struct jetstream *js)
 {
-	struct store *store = js->lanes[STORAGE_FILE]->store;
+	uint64_t spare = store_room(js->lanes[STORAGE_FILE]->store), room, gained;
 	enum result result = RESULT_NONE;
 	const struct js_account *a;
 	struct js_stream *s;
-	uint64_t room, gained;
 
+	if (spare == STORE_ROOM_UNKNOWN)
+		return (RESULT_OK);
 	if (js->loading_streams > 0)
 		return (WAIT_STREAM);
-	if (sum_of_limited(js, awaits_room) > 0 && store_measure(store) != RESULT_OK)
+	if (measure(js, spare) != RESULT_OK)
 		return (WAIT_ROOM);
-	room = (uint64_t)js_volume_limit(js, sum_of_limited(js, files_of));
-	gained = store_room(store) == 0 ? 0 : room - room / GAIN_PART;
+	room = estimate_room(js, spare);
+	gained = spare == 0 ? 0 : room - room / GAIN_PART;
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams) {
 			if (!has_limit_on_disk(s))
@@ -123,6 +144,8 @@ survey_soon(struct js_stream *s, bool is_new)
 	if (!has_limit_on_disk(s))
 		return;
 	s->awaits_room |= is_new;
+	if (is_new)
+		js->least_spare = 0;
 	js->room_survey.fire = on_survey;
 	timer_advance(&js_memory_lane(js)->background, &js->room_survey, MAX(js->now, js->room_surveyed_at + SURVEY_PAUSE_NS));
 }

@@ -6,7 +6,8 @@
  * excess, and nothing unless it suffices to make room.  A stream without max_bytes was promised no room, so its messages evict nothing.
  *
  * The disk does not say what has filled it.  So each stream with a limit stores its *room*: the most real bytes that the volume has
- * had for all such streams since it admitted that limit.  It evicts only if those streams have taken that room by themselves.
+ * had for all such streams since it admitted that limit, or since one of them lost its limit.
+ * It evicts only if those streams have taken that room by themselves.
  *
  * A backup keeps removed messages on the disk.  One that keeps as much as the store lacks is ended, before anything more is evicted.
  *

@@ -48,6 +48,19 @@ free_space(const struct store *store, uint64_t *bytes)
 	return (store->shared->owners[0]->commit->space.denied ? 0 : disk_space(store->disk, store->top, bytes));
 }
 
+struct store_options
+store_options_default(void)
+{
+	return ((struct store_options){
+	    .journal = { .segment_bytes = 16u << 20, .segments = 16,
+		.policy = JOURNAL_DURABLE, .interval_ns = 2 * 60 * NS_PER_S },
+	    .block_bytes = 8u << 20, .large_bytes = 64u << 10, .write_cache = 64u << 20, .write_age_ns = 2 * NS_PER_S,
+	    .reserve = 64u << 20,
+	    .read_cache = 16u << 20, .subject_cache = 16u << 20, .id_cache = 256u << 20, .care_rate = 8u << 20,
+	    .unread_least = 4096, .recount_at_open = UINT64_MAX, .thread = true,
+	    .done = DOORBELL_NONE });
+}
+
 void
 store_options_fit(struct store_options *o, uint64_t bytes)
 {
@@ -72,19 +85,36 @@ store_options_fit_memory(struct store_options *o, uint64_t overhead)
 	o->reserve = 1; /* the space is watched, but none is held */
 }
 
+static uint64_t
+overhead(const struct store_options *o, unsigned owners)
+{
+	return ((uint64_t)(o->journal.segments + MARGIN_SEGMENTS) * o->journal.segment_bytes + o->reserve + o->block_bytes +
+	    2 * o->write_cache * owners);
+}
+
 uint64_t
 store_room(const struct store *any)
 {
 	const struct store *store = any->shared->owners[0];
 	const struct store_options *o = &store->options;
-	uint64_t space, segment = o->journal.segment_bytes, journal = o->journal.segments * segment;
-	uint64_t needed = journal + MARGIN_SEGMENTS * segment + o->reserve + o->block_bytes +
-	    2 * o->write_cache * store->shared->count;
+	uint64_t space, journal = (uint64_t)o->journal.segments * o->journal.segment_bytes;
 
 	if (free_space(store, &space) != 0)
-		return (UINT64_MAX / 2);
+		return (STORE_ROOM_UNKNOWN);
 	space += store->commit->space.held + least(journal_bytes(store->journal), journal);
-	return (space - least(space, needed));
+	return (space - least(space, overhead(o, store->shared->count)));
+}
+
+uint64_t
+store_overhead_to_come(const struct store *any, uint64_t room)
+{
+	uint64_t now = overhead(&any->shared->owners[0]->options, any->shared->count), then;
+	struct store_options o = store_options_default();
+
+	o.write_cache /= 2; /* as in a server with its defaults */
+	store_options_fit(&o, room + now);
+	then = overhead(&o, 1);
+	return (then - least(now, then));
 }
 
 /* A store that was opened on a full disk gets its reserve when there is room. */

@@ -386,6 +386,23 @@ def the_files_of_a_restore_do_not_count_against_its_limit():
 
 
 @test(server=False, natsd_only=True)
+def nothing_is_evicted_from_a_compressed_stream_after_the_volume_has_gained_room():
+	only_if_long()
+	with server_on(32) as (js, folder):
+		(folder / "earlier").write_bytes(bytes(12 * MIB))
+		js.stream(max_bytes=10 * MIB, compression="s2")
+		for _ in range(8):
+			js.pipeline([("s.a", os.urandom(65536)) for _ in range(16)])
+		(folder / "earlier").unlink()
+		send_small(js, 0, 6000, "long_subjects")
+		js.pipeline([("s." + os.urandom(100).hex(), b"") for _ in range(3000)])
+		js.restart()
+		with open(folder / "filler", "wb", buffering=0) as filler:
+			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1], 10023, every=0.03)
+		true("removes old messages" not in js.server.settled_log(), "messages were evicted")
+
+
+@test(server=False, natsd_only=True)
 def nothing_is_evicted_by_an_old_measure_of_compressed_blocks():
 	"""The disk is nearly full while the stream has only random bytes, and again when it has grown by zeros."""
 	only_if_long()
