@@ -12,6 +12,7 @@ static void
 check_group(const struct replica *r, const struct group *g)
 {
 	HOLDS((r->consumer != NULL ? r->consumer->gate : r->stream->gate) == (replica_has_log(r) ? &g->gate : NULL));
+	HOLDS(g->reads_confirmed <= g->reads_asked);
 	HOLDS(!g->sending || g->leading);
 	HOLDS(!g->leading || group_is_elected(g));
 	HOLDS(group_is_drained(g) == (fifo_size(&g->pending) == 0));

@@ -34,6 +34,12 @@ raft_read(struct raft *g, uint64_t token)
 	(void)buf_add(&g->lead.reads, &r, sizeof(r)); /* at the limit the caller times out */
 }
 
+void
+raft_forget_reads(struct raft *g)
+{
+	buf_free(&g->lead.reads);
+}
+
 static void
 answer_reads(struct raft *g)
 {

@@ -53,7 +53,7 @@ leader_end(struct raft *g)
 	free(g->lead.batch);
 	g->lead.batch = NULL;
 	g->lead.successor = 0;
-	buf_free(&g->lead.reads);
+	raft_forget_reads(g);
 }
 
 /* ---- sending ---- */

@@ -300,8 +300,9 @@ uint64_t raft_propose_unawaited(struct raft *, const struct wire_item *);
 void raft_forward(struct raft *, struct str proposal); /* to the leader */
 
 /* raft_read - asks for an index from which on the applied state is linearizable.  There is no
- * result unless we lead and a quorum confirms it. */
+ * result unless we lead and a quorum confirms it, nor after raft_forget_reads. */
 void raft_read(struct raft *, uint64_t token);
+void raft_forget_reads(struct raft *);
 
 const char *raft_add(struct raft *, uint64_t id);
 const char *raft_remove(struct raft *, uint64_t id);

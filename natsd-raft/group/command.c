@@ -122,6 +122,8 @@ open_group(struct groups *gs, const struct frame_group *f)
 		return;
 	}
 	g = stored->user != NULL ? stored->user : group_new(gs, stored, o.account);
+	if (g->id != f->id) /* A new natsd-js numbers its reads anew, and would take an old answer for theirs. */
+		raft_forget_reads(g->raft);
 	release_id(gs, g);
 	must(id_table_put(&gs->by_id, f->id, g));
 	g->id = f->id;
