@@ -382,9 +382,10 @@ uint64_t store_add_tombstone(struct store *, uint64_t); /* a new one; it is dura
 bool store_has_tombstone(const struct store *, uint64_t);
 
 /* stream_compress - its blocks are compressed from the next one on; for this life of the store.
- * stream_was_compressed - its older blocks may be compressed, so their files have to be measured; likewise. */
+ * stream_measure_files - its real bytes matter.  If the store has compressed or sealed files, then its own are measured, since
+ *	older ones may be compressed whatever its setting is now. */
 void stream_compress(struct stream *, bool);
-void stream_was_compressed(struct stream *);
+void stream_measure_files(struct stream *, bool);
 
 /*
  * Losses.  A message that the medium has damaged is *lost*, also after a restart, until a removal or a truncation

@@ -16,7 +16,6 @@
 #include "natsd-js/stream/retention.h"
 #include "natsd-js/stream/task.h"
 
-#define WAS_COMPRESSED_KEY STR("was-compressed")
 #define WAIT_ANY (WAIT_ROOM | WAIT_READ | WAIT_STREAM | WAIT_PEER)
 
 struct stream_loading { /* or unloading, which has a stopped timer */
@@ -120,8 +119,7 @@ configure_store(struct js_stream *s)
 	stream_ignore_ttl(s->stored, !c->allow_msg_ttl);
 	stream_max_age(s->stored, c->max_age, now);
 	stream_ids(s->stored, c->duplicate_window, now);
-	if (stream_get(s->stored, WAS_COMPRESSED_KEY, &(struct str){ NULL, 0 }) == RESULT_OK)
-		stream_was_compressed(s->stored);
+	stream_measure_files(s->stored, c->storage == STORAGE_FILE && c->max_bytes > 0);
 	stream_compress(s->stored, c->storage == STORAGE_FILE && c->compression != 0);
 }
 
@@ -539,8 +537,6 @@ js_stream_apply_update(struct proposal *p)
 	bool new_retention = s->config->retention != p->setup.config->retention;
 	uint64_t old_limit = s->limits.max_bytes;
 
-	if (s->config->compression != 0 && p->setup.config->compression == 0 && s->lane->index == STORAGE_FILE)
-		(void)stream_put(s->stored, WAS_COMPRESSED_KEY, STR("1"), NULL);
 	set_config(s, p->setup.config);
 	configure_store(s);
 	overflow_track_limit(s, old_limit);

@@ -229,9 +229,9 @@ stream_compress(struct stream *s, bool on)
 }
 
 void
-stream_was_compressed(struct stream *s)
+stream_measure_files(struct stream *s, bool on)
 {
-	s->was_packed = true;
+	s->measured = on;
 }
 
 void

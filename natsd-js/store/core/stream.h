@@ -42,7 +42,7 @@ struct stream {
 	enum stream_folder folder;
 	bool hidden;	 /* it is being restored: no lookup finds it, and a restart removes it */
 	bool packed;	 /* its blocks are compressed, even if those of other streams are not */
-	bool was_packed; /* see stream_was_compressed */
+	bool measured;	 /* see stream_measure_files */
 	char fence[160]; /* why it takes no messages; empty: it does */
 	int fence_sys;	 /* errno of that */
 

@@ -27,7 +27,7 @@ ids_bytes(const struct ids *ids)
 static bool
 may_be_packed(const struct stream *s)
 {
-	return (stream_packed(s) || s->was_packed);
+	return (stream_packed(s) || (s->measured && atomic_load(&s->store->shared->coding.packs)));
 }
 
 static uint64_t
