@@ -7,6 +7,7 @@ import os
 import random
 import shutil
 import subprocess
+from pathlib import Path
 
 from harness import LONG, Server, Skip, add, becomes, equal, main, test, true
 from harness.cluster import Cluster, frozen
@@ -33,6 +34,10 @@ def server_on(mib, options=None, other=""):
 def only_if_long():
 	if not LONG:
 		raise Skip("only with NATSD_LONG")
+
+
+def thread_states(pid):
+	return {path.read_text().rpartition(")")[2].split()[0] for path in Path(f"/proc/{pid}/task").glob("*/stat")}
 
 
 def use_up_inodes(folder):
@@ -91,6 +96,7 @@ def a_sudden_fill_after_the_start_leaves_no_publish_unanswered():
 			js.stream()
 			js.store("s.a")
 			with frozen(js.server, "js"):
+				becomes(lambda: thread_states(js.server.role("js")), {"T"}, what="the end of its writes")
 				inbox = js.listen()
 				for _ in range(count):
 					js.post("s.a", bytes(size), reply=inbox.subject)
