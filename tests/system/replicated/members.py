@@ -245,6 +245,7 @@ def a_consumer_that_is_deleted_while_a_server_lacks_its_account_goes_from_that_s
 	c.js.stream()
 	c.js.consumer()
 	c.js.consumer("D")
+	c.elect(c.js.server, META)  # a meta leader without the account refuses the deletion
 	node = next(n for n in c.hosts() if n is not c.js.server)
 	becomes(lambda: node.copy_of("S.C") is not None, True, PATIENCE)
 	reload(node, node.text.replace("pass: A}], jetstream: on", "pass: A}]"))
