@@ -374,6 +374,7 @@ def disks():
 			expect(js, "no_pull")
 			disk.set_full(True)
 			js.post("s.a")
+			server.wait_log("the journal cannot be written")  # a reply in the commit that fails waits for the disk
 			becomes(lambda: "write error" in get(server, "/healthz").body, True)
 			expect(js, "disk_full")
 			disk.set_full(False)
