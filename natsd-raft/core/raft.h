@@ -63,6 +63,7 @@ struct raft_host {
 	struct id_table remotes; /* by server id */
 	TAILQ_HEAD(, raft) touched, unsynced;
 	uint64_t written, synced; /* positions */
+	bool disk_failed; /* no sync is expected; the caller keeps it up to date */
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
 	size_t log_bytes, snapshot_bytes; /* of all groups */

@@ -77,7 +77,7 @@ transfer_continue(struct raft *g)
 	if (p == g->self) /* no preference */
 		p = best_member(g);
 	if (is_eligible(g, p) && p->round == g->lead.round && p->match == g->log.last.index &&
-	    raft_applicable(g) == g->log.last.index)
+	    (g->host->disk_failed ? g->commit : raft_applicable(g)) == g->log.last.index)
 		hand_over(g, p);
 	else if (g->host->now >= g->lead.transfer_until || g->members == 1)
 		raft_resign(g);

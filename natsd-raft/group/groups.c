@@ -173,13 +173,13 @@ check_fitness(struct groups *gs)
 	if (hub_js_is_up(gs->hub))
 		gs->js_seen = gs->host->now;
 	stand_by = failed || gs->host->patience == 0 || hub_lame_duck(gs->hub) || gs->host->now - gs->js_seen > JS_AWAY_MS;
-	if (failed == gs->disk_failed && stand_by == gs->standing_by)
+	if (failed == gs->host->disk_failed && stand_by == gs->standing_by)
 		return;
-	if (failed && !gs->disk_failed)
+	if (failed && !gs->host->disk_failed)
 		log_error("Raft log cannot be written: %s", e.text);
-	else if (!failed && gs->disk_failed)
+	else if (!failed && gs->host->disk_failed)
 		log_info("Raft log can be written again");
-	gs->disk_failed = failed;
+	gs->host->disk_failed = failed;
 	gs->standing_by = stand_by;
 	TAILQ_FOREACH(g, &gs->all, link)
 		groups_apply_mode(gs, g);

@@ -64,7 +64,6 @@ struct groups { /* the caller zeroes it and sets `hub` */
 	bool announced;	 /* READY was sent */
 	bool blocked;	 /* the ring to natsd-js was full */
 	bool standing_by; /* no group may lead */
-	bool disk_failed;
 };
 
 static inline struct group *

@@ -76,7 +76,7 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_LEARNER;
 	if (r->host->now < r->rescue_until)
 		state |= GROUP_RESCUED;
-	if (g->failed || gs->disk_failed)
+	if (g->failed || gs->host->disk_failed)
 		state |= GROUP_FAILED;
 	if (r->diverged)
 		state |= GROUP_DIVERGED;

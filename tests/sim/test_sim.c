@@ -212,6 +212,22 @@ START_TEST(transfers_reach_the_preferred_member)
 }
 END_TEST
 
+START_TEST(a_transfer_does_not_wait_for_a_failed_disk)
+{
+	uint64_t index, term;
+
+	start_three(_i);
+	term = leader->raft->term;
+	leader->full_until = sim->now + 500;
+	index = sim_propose(leader);
+	leader->host->disk_failed = true;
+	raft_transfer(sim_enter(leader), third->id);
+	sim_run(sim, 80);
+	ck_assert_ptr_eq(sim_leader(sim), third);
+	ck_assert_uint_eq(sim->committed[index].term, term);
+}
+END_TEST
+
 START_TEST(a_snapshot_travels_in_checked_chunks)
 {
 	start_three(_i);
@@ -677,6 +693,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_lost_resignation_is_noticed);
 	SCRIPT(a_leader_without_quorum_neither_reads_nor_proposes);
 	SCRIPT(transfers_reach_the_preferred_member);
+	SCRIPT(a_transfer_does_not_wait_for_a_failed_disk);
 	SCRIPT(a_snapshot_travels_in_checked_chunks);
 	SCRIPT(a_follower_without_space_catches_up_by_a_snapshot);
 	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
