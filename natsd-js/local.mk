@@ -177,6 +177,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/js_stream.c natsd-js/stream/js_stream.h \
 	natsd-js/stream/log.c natsd-js/stream/log.h \
 	natsd-js/stream/markers.c natsd-js/stream/markers.h natsd-js/stream/overflow.c natsd-js/stream/overflow.h \
+	natsd-js/stream/room.c natsd-js/stream/room.h \
 	natsd-js/stream/message.c \
 	natsd-js/stream/message_get.c natsd-js/stream/message_get.h \
 	natsd-js/stream/proposal.c natsd-js/stream/proposal.h \

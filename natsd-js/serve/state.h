@@ -52,7 +52,7 @@ struct jetstream {
 	struct timer disk_retry; /* see disk_retry_soon */
 	struct timer exhausted_expiry; /* see markers_watch_exhaustion */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
-	struct timer room_survey; /* see overflow_watch_room */
+	struct timer room_survey; /* see stream/room.h */
 	int64_t room_surveyed_at;
 	uint64_t least_spare; /* of store_room, since a survey measured the store; 0: the next one does */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */

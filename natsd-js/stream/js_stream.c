@@ -12,8 +12,8 @@
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
-#include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/retention.h"
+#include "natsd-js/stream/room.h"
 #include "natsd-js/stream/task.h"
 
 #define WAIT_ANY (WAIT_ROOM | WAIT_READ | WAIT_STREAM | WAIT_PEER)
@@ -323,7 +323,7 @@ complete_load(struct js_stream *s)
 	tasks_load(s);
 	news_load(s);
 	batches_load(s);
-	overflow_watch_room(s);
+	room_watch(s);
 	recount(s);
 	if (s->retention_waited)
 		retention_review(s);
@@ -480,7 +480,7 @@ track_catalogue(const struct js_stream *s)
 void
 js_stream_restored(struct js_stream *s)
 {
-	overflow_track_limit(s, 0);
+	room_track_limit(s, 0);
 	track_catalogue(s);
 	advise_stream(s, ACTION_CREATE);
 }
@@ -515,7 +515,7 @@ js_stream_apply_create(struct proposal *p)
 	p->stream = js_stream_new(a, js_account_lane(a, p->setup.config), p->setup.stored);
 	set_config(p->stream, p->setup.config);
 	configure_store(p->stream);
-	overflow_track_limit(p->stream, 0);
+	room_track_limit(p->stream, 0);
 	track_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_CREATE);
 }
@@ -539,7 +539,7 @@ js_stream_apply_update(struct proposal *p)
 
 	set_config(s, p->setup.config);
 	configure_store(s);
-	overflow_track_limit(s, old_limit);
+	room_track_limit(s, old_limit);
 	track_catalogue(s);
 	task_enforce_limits(s, NULL);
 	if (new_retention)

@@ -88,7 +88,7 @@ struct js_stream {
 	bool suspect; /* a death counts against it */
 	bool has_refused_own; /* a message of the server, which the log has said */
 	bool has_overflowed;  /* likewise: it has evicted below max_bytes (overflow.h) */
-	bool awaits_room;     /* the next survey replaces the record of its room (overflow.h) */
+	bool awaits_room;     /* the next survey replaces the record of its room (room.h) */
 	bool purging; /* what the store removes now is part of a purge */
 
 	struct {

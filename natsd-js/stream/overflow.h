@@ -5,9 +5,7 @@
  * message waits, streams whose real bytes exceed max_bytes give up their oldest messages.  They give up no more than that
  * excess, and nothing unless it suffices to make room.  A stream without max_bytes was promised no room, so its messages evict nothing.
  *
- * The disk does not say what has filled it.  So each stream with a limit stores its *room*: the most real bytes that the volume has
- * had for all such streams since it admitted that limit, or since one of them lost its limit.
- * It evicts only if those streams have taken that room by themselves.
+ * A stream evicts only if the streams with a limit have taken its room (room.h) by themselves.
  *
  * A backup keeps removed messages on the disk.  One that keeps as much as the store lacks is ended, before anything more is evicted.
  *
@@ -26,10 +24,5 @@ void overflow_turn(struct jetstream *);
 /* overflow_evict_for_follower - a follower has asked for this.  It asks again until the messages are gone.
  * false: that is in vain, since the stream evicts nothing, or has another max_bytes than the follower has judged by. */
 bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
-
-/* overflow_track_limit - the stream is new, or has been updated.  old_limit: 0 if it had none.
- * overflow_watch_room - it has been loaded. */
-void overflow_track_limit(struct js_stream *, uint64_t old_limit);
-void overflow_watch_room(struct js_stream *);
 
 #endif
