@@ -7,12 +7,13 @@
 	formats.py --record-series FILE.tar.xz	likewise, with series of messages in the journals
 """
 
+import os
 import sys
 import tarfile
 import time
 from pathlib import Path
 
-from harness import equal, main, test, true
+from harness import Skip, equal, main, test, true
 from harness.cluster import META, Cluster
 from harness.jetstream import becomes, dead_letters, has, seqs
 from harness.letter_rounds import NEVER, send_round, store_letter
@@ -173,6 +174,23 @@ def series_are_replayed():
 		has(c.js.publish("s.a", "", {"Nats-Msg-Id": "550"}), seq=550, duplicate=True)
 		# Replication would make up for a replay that has lost them.
 		equal([line for node in c.servers for line in node.settled_log().splitlines() if " lost" in line and "store:" in line], [])
+
+
+class RestoredAndStopped(Restored):
+	def create(self):
+		super().create()
+		for node in self.servers:
+			node.start()
+			node.replace(os.environ["NATSD_OLD"], wipe=False)
+
+
+@test(server=False, natsd_only=True)
+def an_earlier_release_has_the_series_after_one_start_and_stop():
+	"""Each server is started alone, so no replication helps."""
+	if not os.environ.get("NATSD_OLD"):
+		raise Skip("no NATSD_OLD")
+	with RestoredAndStopped("series.tar.xz") as c:
+		equal(c.agreed_messages(), dict(list(SERIES.items())[100:]))
 
 
 @test(server=False, natsd_only=True)
