@@ -100,14 +100,19 @@ touches(struct js_stream *s, struct str subject)
 	    is_touched(s->replica, KEY_SUBJECT, subject))));
 }
 
+static uint64_t
+bytes_in_flight(const struct replica *r)
+{
+	return (fifo_size(&r->group.pending) + fifo_size(&r->log.batch.items) + (r->group.proposed - last_stored(r)) * STORED_OVERHEAD);
+}
+
 /* Near a limit that refuses messages, only the applied state tells whether one more fits. */
 static bool
 is_near_limit(const struct js_stream *s, const struct store_message *m)
 {
 	const struct stream_limits *l = &s->limits;
 	uint64_t count = s->replica->group.proposed - last_stored(s->replica) + 1;
-	uint64_t bytes = fifo_size(&s->replica->group.pending) + fifo_size(&s->replica->log.batch.items) +
-	    count * STORED_OVERHEAD;
+	uint64_t bytes = bytes_in_flight(s->replica) + STORED_OVERHEAD;
 	struct api_failure why;
 
 	if (js_account_may_store(s->account, s->config, bytes + store_message_bytes(m), &why) != 0)
@@ -338,7 +343,7 @@ status(const struct js_stream *s)
 	if (!replica_has_log(r))
 		return ((struct log_status){ .has_room = true, .leads = true, .owns_entry = true,
 		    .expires_alone = r->duty == DUTY_LEAD, .pauses = r->log.parking > 0, .lacks_consumers = r->log.lacks_consumers });
-	return ((struct log_status){ g->proposed, last_stored(r), .has_room = has_room, .leads = g->leading,
+	return ((struct log_status){ g->proposed, last_stored(r), bytes_in_flight(r), .has_room = has_room, .leads = g->leading,
 	    .delays_expiry = g->leading && !has_room && support_plain_host(asset_of(r)) != 0,
 	    .lacks_credit = group_admit(g, ADMIT_MESSAGE) == RESULT_FULL,
 	    .owns_entry = group_owns_entry(g) && !fetches, .pauses = r->log.parking > 0,

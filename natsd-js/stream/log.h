@@ -19,6 +19,7 @@ struct publish;
 
 struct log_status {
 	uint64_t proposed, confirmed; /* the numbers of this server's last proposal, and of its last applied one */
+	uint64_t bytes_in_flight;     /* about as much as the proposals between them will store, or more */
 	bool has_room;		      /* for more proposals of removals */
 	bool delays_expiry;	      /* there is no such room, and a follower may be a nats-server, which needs them */
 	bool lacks_credit;	      /* the logs of its group can take no more messages */

@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <inttypes.h>
 #include <strings.h>
 
@@ -378,6 +380,8 @@ check_discard(struct publish *p)
 		return (0);
 	if (p->proposed.rollup != ROLLUP_NONE)
 		limits.discard_new_per_subject = false;
+	if (p->origin == FROM_SERVER && limits.max_bytes > 0) /* other messages near the limit wait for those in flight */
+		limits.max_bytes -= MIN(p->stream->log->status(p->stream).bytes_in_flight, limits.max_bytes - 1);
 	refusal = p->before != NULL ? batch_refusal(p, &limits) :
 				      stream_admits(p->stream->stored, &limits, &p->proposed.m);
 	return (refusal == NULL ? 0 : store_refuses(p, refusal));

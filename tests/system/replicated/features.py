@@ -415,6 +415,19 @@ def the_first_ttl_ends_before_a_later_one(c):
 	equal(js.api("STREAM.MSG.GET.S", {"seq": 3})["message"]["subject"], "s.first")
 
 
+@case(natsd_only=True)
+def markers_in_flight_count_against_max_bytes(c):
+	"""Each marker is larger than its message, and fits by itself."""
+	js = c.js
+	config = {"max_bytes": 2000, "discard": "new", "allow_msg_ttl": True, "subject_delete_marker_ttl": 600 * SECOND}
+	js.stream(**config)
+	js.fill(40, "s.{}")
+	js.stream(verb="UPDATE", max_age=SECOND // 10, duplicate_window=SECOND // 10, **config)
+	becomes(lambda: js.state()["first_seq"] > 40, True)
+	state = js.state()
+	true(0 < state["bytes"] <= 2000, f"markers within the limit: {state}")
+
+
 @case()
 def schedules_and_markers_fire_once_under_a_new_leader(c):
 	js = c.js
