@@ -24,12 +24,15 @@ static void
 scale(struct fault *f, struct stream *s)
 {
 	unsigned least = faults_include(DESTROYS_COPY) || (s->in_memory && faults_include(LOSES_MEMORY)) ? 3 : 1;
+	bool was_wide = s->replicas > 3;
 
 	s->replicas = (unsigned)dice_between(&f->dice, least, cluster.servers);
 	if (dice_percent(&f->dice, 50)) /* the usual numbers */
 		s->replicas = s->replicas < 3 ? least : 3;
 	s->was_alone |= s->replicas == 1;
-	(void)stream_configure(operator_of(f, s->account), s, "UPDATE");
+	s->unconfirmed_shrinks += was_wide;
+	if (succeeded(stream_configure(operator_of(f, s->account), s, "UPDATE")))
+		s->unconfirmed_shrinks -= was_wide;
 }
 
 void
@@ -89,7 +92,7 @@ may_evacuate_server(void)
 	static unsigned count;
 
 	EACH_STREAM(s)
-		if (s->replicas > 3)
+		if (s->replicas > 3 || s->unconfirmed_shrinks > 0)
 			return (false);
 	return (cluster.servers == 5 && count++ == 0);
 }

@@ -90,6 +90,7 @@ struct stream {
 	unsigned keys; /* see enum extra_key */
 	unsigned replicas;
 	bool was_alone; /* it has had, or was asked to have, only one */
+	unsigned unconfirmed_shrinks; /* updates that were to take it from more than three replicas */
 	const char *deleted_consumers; /* " <name> " for each whose deletion was confirmed; NULL */
 	int64_t max_age_ns;
 	const char *retention;
