@@ -308,3 +308,28 @@ ring_out_listed_bytes(const struct ring_out *out)
 {
 	return (out->listed);
 }
+
+void
+ring_out_each_listed(const struct ring_out *out, void (*fn)(void *ctx, const struct ring_rec *), void *ctx)
+{
+	struct entry entry;
+
+	for (const struct block *block = out->first; block != NULL; block = block->next) {
+		for (uint32_t at = block->from; at < block->to; at += entry_bytes(entry.len)) {
+			memcpy(&entry, block->bytes + at, sizeof(entry));
+			fn(ctx, &(struct ring_rec){ .data = block->bytes + at + sizeof(entry), .len = entry.len,
+			    .type = entry.type, .flags = entry.flags, .stamp = entry.stamp });
+		}
+	}
+}
+
+int
+ring_out_list(struct ring_out *out, const struct ring_rec *rec)
+{
+	if (rec->type == 0 || rec->len > ring_record_max(out->ring) || list_reserve(out, rec->len) == NULL)
+		return (-1);
+	memcpy(entry_add(out->last, rec->stamp, rec->type, rec->flags, rec->len), rec->data, rec->len);
+	out->listed += entry_bytes(rec->len);
+	out->listing = false;
+	return (0);
+}

@@ -54,4 +54,12 @@ bool ring_out_pending(const struct ring_out *);
 
 size_t ring_out_listed_bytes(const struct ring_out *);
 
+/*
+ * For a producer that hands its end to another process.
+ * ring_out_each_listed - in order; only data, len, type, flags and stamp are set.
+ * ring_out_list - adds such a record to the list without touching the ring.  0; -1: it is invalid, or there is no room.
+ */
+void ring_out_each_listed(const struct ring_out *, void (*fn)(void *ctx, const struct ring_rec *), void *ctx);
+int ring_out_list(struct ring_out *, const struct ring_rec *);
+
 #endif

@@ -52,21 +52,38 @@ shm_make(const char *name, size_t bytes, struct err *err)
 }
 
 static int
-write_all(int fd, const void *p, size_t n, struct err *err)
+write_all(int fd, const void *p, size_t n, uint64_t offset, struct err *err)
 {
 	const uint8_t *at = p;
 	size_t done = 0;
 
 	while (done < n) {
-		ssize_t w = pwrite(fd, at + done, n - done, (off_t)done);
+		ssize_t w = pwrite(fd, at + done, n - done, (off_t)(offset + done));
 
 		if (w == -1 && errno == EINTR)
 			continue;
 		if (w == -1)
-			return (err_sys(err, "write %zu bytes at %zu", n - done, done));
+			return (err_sys(err, "write %zu bytes at %ju", n - done, (uintmax_t)(offset + done)));
 		done += (size_t)w;
 	}
 	return (0);
+}
+
+int
+shm_make_reserved(const char *name, uint64_t bytes, struct err *err)
+{
+	const uint8_t zeros[16384] = { 0 };
+	int fd;
+
+	if ((fd = shm_object_make(name, err)) == -1)
+		return (-1);
+	for (uint64_t at = 0; at < bytes; at += sizeof(zeros)) {
+		if (write_all(fd, zeros, sizeof(zeros), at, err) != 0) {
+			close(fd);
+			return (-1);
+		}
+	}
+	return (fd);
 }
 
 int
@@ -76,7 +93,7 @@ shm_make_sealed_copy(const char *name, const void *p, size_t n, struct err *err)
 
 	if ((fd = make(name, n, err)) == -1)
 		return (-1);
-	if (write_all(fd, p, n, err) != 0 || shm_object_seal(fd, true, err) != 0) {
+	if (write_all(fd, p, n, 0, err) != 0 || shm_object_seal(fd, true, err) != 0) {
 		err_wrap(err, "%s", name);
 		close(fd);
 		return (-1);

@@ -20,6 +20,10 @@ uint64_t shm_size_max(void);
 /* shm_make - `bytes` of zeros, close-on-exec, sealed.  The descriptor, yours; -1. */
 int shm_make(const char *name, size_t bytes, struct err *);
 
+/* shm_make_reserved - `bytes` of zeros whose pages exist, so that writing them cannot fail.  It has no seals, may
+ * grow, and must not be mapped.  Takes time, and on OpenBSD the disk.  The descriptor, yours; -1. */
+int shm_make_reserved(const char *name, uint64_t bytes, struct err *);
+
 /*
  * shm_make_sealed_copy - the same with contents, sealed against writing too: a configuration.
  * shm_read_all - the contents of such an object in a malloc'ed block (*p, yours) of *n bytes;
