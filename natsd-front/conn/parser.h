@@ -132,4 +132,17 @@ size_t parser_feed(struct parser *, const struct parser_ops *, void *ctx, const 
  * have in all; 0: not known yet. */
 size_t parser_wants(const struct parser *);
 
+/*
+ * For another process that goes on with the same input.
+ * parser_begun - stands for the consumed part of the operation in work: "", "pu", "pub ".
+ * parser_resume - gives that to a fresh parser.  The bytes that were not consumed follow by parser_feed, so
+ *	op_pub_line is called again.  0; -1: no permitted operation begins like that.
+ */
+#define PARSER_BEGUN_MAX 16
+struct str parser_begun(const struct parser *, char out[PARSER_BEGUN_MAX]);
+int parser_resume(struct parser *, struct str begun);
+
+/* parser_is_word - it has no blank and no line end, like any argument of an operation. */
+bool parser_is_word(struct str);
+
 #endif
