@@ -24,6 +24,7 @@ ws_codec_free(struct ws_codec *c)
 		(void)deflateEnd(c->deflater);
 	free(c->deflater);
 	inflater_free(c->spare_inflater);
+	buf_free(&c->deflated);
 }
 
 static z_stream *

@@ -14,6 +14,7 @@
 
 struct ws_codec {
 	z_stream *deflater, *spare_inflater;
+	struct buf deflated; /* scratch of ws_read */
 };
 
 void ws_codec_free(struct ws_codec *);

@@ -2,6 +2,8 @@
 
 #include "natsd-front/websocket/reader.h"
 
+#include <sys/param.h>
+
 #include <stdio.h>
 
 #include "common/text/utf8.h"
@@ -84,6 +86,7 @@ begin_frame(struct ws_reader *r)
 	r->done = 0;
 	if ((r->head[0] & WS_COMPRESSED) != 0) {
 		r->compressed = 0;
+		r->codec->deflated.len = 0;
 		if ((r->inflater = ws_inflater_get(r->codec)) == NULL)
 			return (broken(r, WS_INTERNAL_ERROR, "out of memory"));
 	}
@@ -156,6 +159,14 @@ produce(struct ws_output *out, size_t n)
 	out->room -= n;
 }
 
+/* begin_frame() bounds a message. */
+static int
+keep_deflated(struct buf *to, const void *bytes, size_t n)
+{
+	to->max = SIZE_MAX / 2;
+	return (n == 0 ? 0 : buf_add(to, bytes, n));
+}
+
 /* One byte past the limit is inflated to detect an excess, and never handed out. */
 static enum ws_event
 read_compressed(struct ws_reader *r, struct str *in, struct ws_output *out)
@@ -179,6 +190,8 @@ read_compressed(struct ws_reader *r, struct str *in, struct ws_output *out)
 		return (broken(r, WS_TOO_BIG, TOO_LARGE));
 	if (rc != Z_OK && rc != Z_BUF_ERROR && rc != Z_STREAM_END)
 		return (broken(r, WS_INVALID_DATA, "flate: corrupt input"));
+	if (r->is_resumable && keep_deflated(&r->codec->deflated, step, n - z->avail_in) != 0)
+		return (broken(r, WS_INTERNAL_ERROR, "out of memory"));
 	consume(r, in, rc == Z_STREAM_END ? n : n - z->avail_in); /* padding may follow the end */
 	r->has_output = z->avail_out == 0;
 	return (WS_EVENT_NONE);
@@ -245,13 +258,17 @@ end_frame(struct ws_reader *r)
 enum ws_event
 ws_read(struct ws_reader *r, struct str *in, struct ws_output *out)
 {
+	struct buf *deflated = &r->codec->deflated;
 	enum ws_event event = WS_EVENT_NONE;
 
+	deflated->len = 0;
 	while (event == WS_EVENT_NONE && out->room > 0 && (in->n > 0 || r->has_output)) {
 		event = r->in_frame ? read_payload(r, in, out) : read_head(r, in);
 		if (event == WS_EVENT_NONE && r->in_frame && r->done == r->length && !r->has_output)
 			event = end_frame(r);
 	}
+	if (r->inflater != NULL && keep_deflated(&r->deflated, deflated->data, deflated->len) != 0)
+		return (broken(r, WS_INTERNAL_ERROR, "out of memory"));
 	return (event);
 }
 
@@ -260,4 +277,74 @@ ws_reader_end(struct ws_reader *r)
 {
 	ws_inflater_put(r->codec, r->inflater);
 	r->inflater = NULL;
+	buf_free(&r->deflated);
+}
+
+/* ---- going on in another process ---- */
+
+struct ws_position
+ws_reader_position(const struct ws_reader *r)
+{
+	return ((struct ws_position){ .in_message = r->in_message, .inflates = r->inflater != NULL,
+	    .head = { (const char *)r->head, r->head_n }, .done = r->in_frame ? r->done : 0,
+	    .control = { r->control.data, r->in_frame && is_control(r) ? (size_t)r->done : 0 },
+	    .deflated = buf_str(&r->deflated), .announced = r->compressed,
+	    .inflated = r->inflater != NULL ? r->inflater->total_out : 0 });
+}
+
+static int
+resume_frame(struct ws_reader *r, const struct ws_position *at)
+{
+	struct str head = at->head;
+
+	r->in_message = at->in_message;
+	if (at->inflates && at->in_message && (!r->mode.deflate || (r->inflater = ws_inflater_get(r->codec)) == NULL))
+		return (-1);
+	if (read_head(r, &head) != WS_EVENT_NONE || head.n != 0 || at->inflates != (r->inflater != NULL))
+		return (-1);
+	if (!r->in_frame)
+		return (0);
+	if (at->done > r->length || at->control.n != (is_control(r) ? at->done : 0))
+		return (-1);
+	r->done = at->done;
+	if (at->control.n > 0)
+		memcpy(r->control.data, at->control.p, at->control.n);
+	return (0);
+}
+
+static int
+inflate_again(struct ws_reader *r, const struct ws_position *at, struct buf *more)
+{
+	z_stream *z = r->inflater;
+	uint8_t step[8 * INFLATE_STEP];
+	int rc;
+
+	z->next_in = (const Bytef *)at->deflated.p;
+	z->avail_in = (uInt)at->deflated.n;
+	do {
+		uint64_t owed;
+
+		z->next_out = step;
+		z->avail_out = sizeof(step);
+		rc = inflate(z, Z_SYNC_FLUSH);
+		owed = z->total_out > at->inflated ? MIN(z->total_out - at->inflated, sizeof(step) - z->avail_out) : 0;
+		if (z->total_out > r->inflated_max || (owed > 0 && buf_add(more, z->next_out - owed, (size_t)owed) != 0))
+			rc = Z_MEM_ERROR;
+	} while (rc == Z_OK && z->avail_out == 0);
+	z->next_in = NULL;
+	return ((rc == Z_OK || rc == Z_BUF_ERROR || rc == Z_STREAM_END) && z->total_out >= at->inflated ? 0 : -1);
+}
+
+int
+ws_reader_resume(struct ws_reader *r, const struct ws_position *at, struct buf *more)
+{
+	if (resume_frame(r, at) != 0)
+		return (-1);
+	if (r->inflater == NULL)
+		return (0);
+	if (at->announced / COMPRESSED_FACTOR > r->inflated_max || at->deflated.n > at->announced)
+		return (-1);
+	r->compressed = at->announced;
+	r->has_output = r->in_frame && !is_control(r); /* so that a frame whose payload is all there gets its end */
+	return (inflate_again(r, at, more) != 0 ? -1 : keep_deflated(&r->deflated, at->deflated.p, at->deflated.n));
 }

@@ -3,7 +3,8 @@
  *
  * Frames and messages are never collected: payload is unmasked and inflated straight into the
  * caller's buffer.  A connection therefore holds this struct and, inside a compressed message, one
- * inflater, whatever lengths its frames announce.
+ * inflater, whatever lengths its frames announce.  An inflater cannot leave its process, so a resumable
+ * reader also keeps what has arrived of an incomplete compressed message.
  */
 #ifndef FRONT_WEBSOCKET_READER_H
 #define FRONT_WEBSOCKET_READER_H
@@ -18,11 +19,12 @@ enum ws_event {
 	WS_EVENT_BROKEN, /* likewise: a status, then the reason as text */
 };
 
-/* Zero it and set the first three members. */
+/* Zero it and set the first four members. */
 struct ws_reader {
 	struct ws_codec *codec;
 	struct ws_mode mode;
 	uint64_t inflated_max; /* bytes of one compressed message */
+	bool is_resumable;     /* ws_reader_position may be called */
 
 	struct ws_control control;
 	bool has_output; /* ws_read may produce more without input */
@@ -32,6 +34,7 @@ struct ws_reader {
 	uint64_t length, done; /* of the frame's payload */
 	z_stream *inflater;    /* NULL: the message is not compressed */
 	uint64_t compressed;   /* bytes of the message so far */
+	struct buf deflated;   /* what the inflater has consumed in earlier calls */
 };
 
 struct ws_output {
@@ -42,5 +45,21 @@ struct ws_output {
 /* ws_read - advances *in and *out.  After WS_EVENT_CLOSE or _BROKEN only ws_reader_end is valid. */
 enum ws_event ws_read(struct ws_reader *, struct str *in, struct ws_output *out);
 void ws_reader_end(struct ws_reader *);
+
+struct ws_position { /* of a reader between two calls */
+	bool in_message, inflates;
+	struct str head;    /* of the frame in work, perhaps incomplete */
+	uint64_t done;	    /* bytes of its payload */
+	struct str control; /* those bytes, of a control frame */
+	struct str deflated;
+	uint64_t announced, inflated; /* of a compressed message: the lengths of its frames; its output so far */
+};
+
+/* ws_reader_position - borrows from the reader. */
+struct ws_position ws_reader_position(const struct ws_reader *);
+
+/* ws_reader_resume - brings a fresh reader there, and appends to `more` the output that the other one still owed.
+ * 0; -1: no valid input leads there, or there is no memory. */
+int ws_reader_resume(struct ws_reader *, const struct ws_position *, struct buf *more);
 
 #endif

@@ -58,7 +58,7 @@ read_piece(struct ws_reader *r, struct str piece, size_t step, struct outcome *o
 static struct outcome
 read_frames(struct str input, struct ws_mode mode, size_t step)
 {
-	struct ws_codec codec = { NULL, NULL };
+	struct ws_codec codec = { .deflater = NULL };
 	struct ws_reader r = { .codec = &codec, .mode = mode, .inflated_max = INFLATED_MAX };
 	struct outcome o = { .end = WS_EVENT_NONE };
 
