@@ -165,6 +165,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/mqtt.c natsd-front/mqtt/mqtt.h \
 	natsd-front/mqtt/siblings.c natsd-front/mqtt/siblings.h \
 	natsd-front/mqtt/terms.c natsd-front/mqtt/terms.h \
+	natsd-front/image/image.c natsd-front/image/image.h natsd-front/image/records.h \
 	natsd-front/conn/parser_resume.c natsd-front/conn/parser_verbs.h \
 	natsd-front/process/lame.c natsd-front/process/retire.c natsd-front/loop/retire.c natsd-front/loop/retire.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \

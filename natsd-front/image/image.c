@@ -1,0 +1,415 @@
+#include "config.h"
+
+#include "natsd-front/image/image.h"
+
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include <errno.h>
+#include <sodium.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/base/cursor.h"
+
+#define MAGIC "natsdimg"
+#define HEAD_BYTES (sizeof(MAGIC) - 1 + sizeof(uint32_t))
+#define RECORD_HEAD_BYTES (sizeof(uint16_t) + sizeof(uint32_t))
+#define RECORD_MAX ((size_t)INT32_MAX)
+#define CIPHER_BLOCK_BYTES 64u
+/* Sums of a few such values, and of the clocks, cannot overflow. */
+#define DISTANCE_MAX (INT64_C(1) << 60)
+#define SIGNED_MAX (INT64_C(1) << 62)
+#define NO_TIME INT64_MIN
+
+enum field_kind { FIELD_BOOL, FIELD_U8, FIELD_U16, FIELD_U32, FIELD_U64, FIELD_I64, FIELD_TIME, FIELD_TEXT };
+
+struct field {
+	enum field_kind kind;
+	size_t at;
+};
+
+/* clang-format off */
+#define F(name, member) { _Generic(((struct image_##name *)NULL)->member, bool: FIELD_BOOL, uint8_t: FIELD_U8, \
+	uint16_t: FIELD_U16, uint32_t: FIELD_U32, uint64_t: FIELD_U64, int64_t: FIELD_I64, struct mono: FIELD_TIME, \
+	struct str: FIELD_TEXT), offsetof(struct image_##name, member) }
+static const struct field server_fields[] = { F(server, workers), F(server, last_stamp), F(server, last_heard),
+	F(server, last_event), F(server, pinned_account_fails) };
+static const struct field account_fields[] = { F(account, name), F(account, token), F(account, is_bootstrapped),
+	F(account, has_streams) };
+static const struct field counter_fields[] = { F(counter, worker), F(counter, account), F(counter, name),
+	F(counter, value) };
+static const struct field rate_fields[] = { F(rate, of_account), F(rate, name), F(rate, msgs_paid_off),
+	F(rate, bytes_paid_off), F(rate, held_us) };
+static const struct field conn_fields[] = { F(conn, kind), F(conn, listener), F(conn, worker), F(conn, cid),
+	F(conn, address), F(conn, proxied_address), F(conn, port), F(conn, proxied_port), F(conn, started),
+	F(conn, active_in), F(conn, ping_at), F(conn, rtt_from), F(conn, start_wall_ns), F(conn, last_wall_ns),
+	F(conn, rtt_ns), F(conn, pings_out), F(conn, in_msgs), F(conn, in_bytes), F(conn, out_msgs), F(conn, out_bytes),
+	F(conn, stalls) };
+static const struct field output_fields[] = { F(output, bytes) };
+static const struct field body_fields[] = { F(body, bytes) };
+static const struct field share_fields[] = { F(share, body), F(share, at), F(share, n) };
+static const struct field ws_fields[] = { F(ws, deflate), F(ws, unmasked), F(ws, small_frames), F(ws, framed),
+	F(ws, pongs), F(ws, forwarded_for), F(ws, jwt_cookie), F(ws, user_cookie), F(ws, pass_cookie),
+	F(ws, token_cookie) };
+static const struct field client_fields[] = { F(client, verbose), F(client, pedantic), F(client, echo),
+	F(client, headers), F(client, no_responders), F(client, tls_required), F(client, has_connected),
+	F(client, has_pinged), F(client, was_pinged), F(client, is_labelled), F(client, is_traced), F(client, protocol),
+	F(client, name), F(client, lang), F(client, version), F(client, label), F(client, subs_made) };
+static const struct field login_fields[] = { F(login, state), F(login, account), F(login, nonce), F(login, proxy),
+	F(login, user), F(login, pass), F(login, token), F(login, jwt), F(login, nkey), F(login, sig),
+	F(login, proxy_sig), F(login, name), F(login, lang), F(login, version), F(login, named_account),
+	F(login, new_account), F(login, protocol), F(login, admitted_jwt), F(login, callout_account) };
+static const struct field throttle_fields[] = { F(throttle, held_ns), F(throttle, is_charged),
+	F(throttle, peer_has_closed) };
+static const struct field sub_fields[] = { F(sub, sid), F(sub, subject), F(sub, queue), F(sub, number),
+	F(sub, delivered), F(sub, max) };
+static const struct field grant_fields[] = { F(grant, reply), F(grant, since), F(grant, answers) };
+static const struct field input_fields[] = { F(input, verb), F(input, rest), F(input, line_is_checked) };
+static const struct field ws_input_fields[] = { F(ws_input, end), F(ws_input, in_message), F(ws_input, inflates),
+	F(ws_input, head), F(ws_input, control), F(ws_input, deflated), F(ws_input, done), F(ws_input, announced),
+	F(ws_input, inflated), F(ws_input, frames) };
+static const struct field reply_fields[] = { F(reply, id), F(reply, export_id), F(reply, requester),
+	F(reply, responder), F(reply, original), F(reply, threshold_ns), F(reply, deadline), F(reply, singleton),
+	F(reply, api_timeout), F(reply, exporter), F(reply, service), F(reply, arrived), F(reply, sent_wall_ns),
+	F(reply, rtt_ns), F(reply, results), F(reply, requester_json), F(reply, headers_json) };
+static const struct field interest_fields[] = { F(interest, role), F(interest, worker), F(interest, account),
+	F(interest, life), F(interest, sid), F(interest, subject), F(interest, queue) };
+static const struct field watch_fields[] = { F(watch, account), F(watch, life), F(watch, id), F(watch, subject),
+	F(watch, queue), F(watch, matching), F(watch, heard) };
+static const struct field peer_fields[] = { F(peer, role), F(peer, worker), F(peer, to_serial), F(peer, from_serial),
+	F(peer, hello_life), F(peer, sent_at), F(peer, dry_runs), F(peer, cut_type), F(peer, cut) };
+static const struct field serial_fields[] = { F(serial, serial) };
+static const struct field answered_fields[] = { F(answered, position) };
+static const struct field listed_fields[] = { F(listed, type), F(listed, flags), F(listed, stamp), F(listed, bytes) };
+static const struct field end_fields[] = { F(end, conns) };
+#undef F
+/* clang-format on */
+
+static const struct row {
+	const char *name; /* NULL: there is no such record */
+	const struct field *fields;
+	size_t nfields;
+	enum image_type owner;
+	unsigned rank;
+	bool repeats;
+} rows[] = {
+#define ROW(NAME, name, code, owner, rank, repeats) \
+	[code] = { #NAME, name##_fields, sizeof(name##_fields) / sizeof(struct field), IMAGE_##owner, rank, repeats },
+	IMAGE_RECORDS(ROW)
+#undef ROW
+};
+
+static const size_t field_bytes[] = { [FIELD_BOOL] = 1, [FIELD_U8] = 1, [FIELD_U16] = 2, [FIELD_U32] = 4, [FIELD_U64] = 8,
+	[FIELD_I64] = 8, [FIELD_TIME] = 8, [FIELD_TEXT] = 4 };
+
+const char *
+image_name(enum image_type type)
+{
+	return (rows[type].name);
+}
+
+enum image_type
+image_owner(enum image_type type)
+{
+	return (rows[type].owner);
+}
+
+/* Each image has a key of its own, so one nonce serves.  The offset is a multiple of the cipher's block. */
+static void
+apply_cipher(const uint8_t *key, uint8_t *bytes, size_t n, uint64_t offset)
+{
+	static const uint8_t nonce[crypto_stream_chacha20_NONCEBYTES];
+
+	if (key != NULL)
+		(void)crypto_stream_chacha20_xor_ic(bytes, bytes, n, nonce, offset / CIPHER_BLOCK_BYTES, key);
+}
+
+/* ---- writing ---- */
+
+/* The buffer holds the last n bytes. */
+static void
+flush(struct image_out *out, size_t n)
+{
+	apply_cipher(out->key, out->buffer, n, out->bytes - n);
+	for (size_t done = 0; done < n && out->error == 0;) {
+		ssize_t written = write(out->fd, out->buffer + done, n - done);
+
+		if (written > 0)
+			done += (size_t)written;
+		else if (written == 0 || errno != EINTR)
+			out->error = written == 0 ? EIO : errno;
+	}
+}
+
+static void
+put_bytes(struct image_out *out, const void *bytes, size_t n)
+{
+	if (out->buffer == NULL) {
+		out->bytes += n;
+		return;
+	}
+	for (size_t done = 0; done < n;) {
+		size_t at = out->bytes % IMAGE_BUFFER_BYTES, part = MIN(n - done, IMAGE_BUFFER_BYTES - at);
+
+		memcpy(out->buffer + at, (const uint8_t *)bytes + done, part);
+		done += part;
+		out->bytes += part;
+		if (at + part == IMAGE_BUFFER_BYTES)
+			flush(out, IMAGE_BUFFER_BYTES);
+	}
+}
+
+static void
+put_number(struct image_out *out, uint64_t value, size_t bytes)
+{
+	value = htole64(value);
+	put_bytes(out, &value, bytes);
+}
+
+static uint64_t
+number_of(const struct image_out *out, enum field_kind kind, const void *field)
+{
+	const struct mono *time = field;
+
+	switch (kind) {
+	case FIELD_BOOL:
+		return (*(const bool *)field);
+	case FIELD_U8:
+		return (*(const uint8_t *)field);
+	case FIELD_U16:
+		return (*(const uint16_t *)field);
+	case FIELD_U32:
+		return (*(const uint32_t *)field);
+	case FIELD_TIME:
+		return (time->ns == 0 ? (uint64_t)NO_TIME : (uint64_t)time->ns - (uint64_t)out->now.ns);
+	case FIELD_TEXT:
+		return (((const struct str *)field)->n);
+	case FIELD_U64:
+	case FIELD_I64:
+		break;
+	}
+	return (*(const uint64_t *)field);
+}
+
+void
+image_put(struct image_out *out, enum image_type type, const void *fields)
+{
+	const struct field *first = rows[type].fields, *end = first + rows[type].nfields;
+	uint64_t length = 0;
+
+	for (const struct field *f = first; f < end; f++)
+		length += field_bytes[f->kind] + (f->kind == FIELD_TEXT ? number_of(out, f->kind, (const char *)fields + f->at) : 0);
+	if (length > RECORD_MAX && out->error == 0)
+		out->error = EMSGSIZE;
+	put_number(out, type, sizeof(uint16_t));
+	put_number(out, length, sizeof(uint32_t));
+	for (const struct field *f = first; f < end; f++) {
+		const void *field = (const char *)fields + f->at;
+		const struct str *text = field;
+
+		put_number(out, number_of(out, f->kind, field), field_bytes[f->kind]);
+		if (f->kind == FIELD_TEXT)
+			put_bytes(out, text->p, text->n);
+	}
+}
+
+void
+image_put_part(struct image_out *out, struct str whole, size_t at, size_t n)
+{
+	uintptr_t ordinal = (uintptr_t)id_table_get(&out->bodies, (uintptr_t)whole.p);
+
+	if (ordinal == 0) {
+		ordinal = out->bodies.count + 1;
+		if (id_table_put(&out->bodies, (uintptr_t)whole.p, (void *)ordinal) != 0) /* NOLINT(performance-no-int-to-ptr) */
+			out->error = ENOMEM;
+		image_put_body(out, &(struct image_body){ whole });
+	}
+	image_put_share(out, &(struct image_share){ .body = (uint32_t)(ordinal - 1), .at = at, .n = n });
+}
+
+void
+image_out_begin(struct image_out *out, int fd, const uint8_t *key, struct mono now)
+{
+	*out = (struct image_out){ .fd = fd, .key = key, .now = now };
+	if (fd != -1 && (out->buffer = malloc(IMAGE_BUFFER_BYTES)) == NULL)
+		out->error = ENOMEM;
+	put_bytes(out, MAGIC, sizeof(MAGIC) - 1);
+	put_number(out, IMAGE_VERSION, sizeof(uint32_t));
+}
+
+int
+image_out_end(struct image_out *out, struct err *e)
+{
+	if (out->buffer != NULL)
+		flush(out, out->bytes % IMAGE_BUFFER_BYTES);
+	free(out->buffer);
+	id_table_free(&out->bodies);
+	errno = out->error;
+	return (out->error == 0 ? 0 : err_sys(e, "write the image"));
+}
+
+/* ---- reading ---- */
+
+static int
+fill_window(struct image_in *in, size_t missing, struct err *e)
+{
+	size_t n = MIN((missing / IMAGE_BUFFER_BYTES + 1) * IMAGE_BUFFER_BYTES, in->size - in->offset);
+	uint8_t *to;
+
+	if (n < missing)
+		return (err_set(e, "the image ends too early"));
+	if (in->used > 0)
+		buf_drop_front(&in->window, in->used);
+	in->used = 0;
+	if ((to = buf_room(&in->window, n)) == NULL)
+		return (err_set(e, "no memory for a record of %zu bytes", missing));
+	for (size_t done = 0; done < n;) {
+		ssize_t got = pread(in->fd, to + done, n - done, (off_t)(in->offset + done));
+
+		if (got > 0)
+			done += (size_t)got;
+		else if (got == 0)
+			return (err_set(e, "the image has shrunk"));
+		else if (errno != EINTR)
+			return (err_sys(e, "read the image"));
+	}
+	apply_cipher(in->key, to, n, in->offset);
+	in->window.len += n;
+	in->offset += n;
+	return (0);
+}
+
+/* The next n bytes. */
+static int
+take(struct image_in *in, size_t n, struct rd *bytes, struct err *e)
+{
+	size_t have = in->window.len - in->used;
+
+	if (have < n && fill_window(in, n - have, e) != 0)
+		return (-1);
+	*bytes = rd_of(in->window.data + in->used, n);
+	in->used += n;
+	return (0);
+}
+
+static int64_t
+within(int64_t value, int64_t bound)
+{
+	return (MAX(-bound, MIN(value, bound)));
+}
+
+static struct mono
+time_of(const struct image_in *in, int64_t distance)
+{
+	return (distance == NO_TIME ? (struct mono){ 0 } : mono_add_ns(in->now, within(distance, DISTANCE_MAX)));
+}
+
+static void
+get_field(const struct image_in *in, struct rd *bytes, enum field_kind kind, void *field)
+{
+	switch (kind) {
+	case FIELD_BOOL:
+		*(bool *)field = rd_u8(bytes) != 0;
+		break;
+	case FIELD_U8:
+		*(uint8_t *)field = rd_u8(bytes);
+		break;
+	case FIELD_U16:
+		*(uint16_t *)field = rd_u16(bytes);
+		break;
+	case FIELD_U32:
+		*(uint32_t *)field = rd_u32(bytes);
+		break;
+	case FIELD_U64:
+		*(uint64_t *)field = rd_u64(bytes);
+		break;
+	case FIELD_I64:
+		*(int64_t *)field = within((int64_t)rd_u64(bytes), SIGNED_MAX);
+		break;
+	case FIELD_TIME:
+		*(struct mono *)field = time_of(in, (int64_t)rd_u64(bytes));
+		break;
+	case FIELD_TEXT:
+		*(struct str *)field = rd_str32(bytes);
+		break;
+	}
+}
+
+static bool
+follows(enum image_type type, enum image_type before)
+{
+	return (rows[type].rank > rows[before].rank || (rows[type].rank == rows[before].rank && rows[type].repeats));
+}
+
+static bool
+advance(struct image_in *in, enum image_type type)
+{
+	if (in->last == IMAGE_NONE && type != IMAGE_SERVER)
+		return (false);
+	if (rows[type].owner != IMAGE_NONE) {
+		if (rows[type].owner != in->last || !follows(type, in->part))
+			return (false);
+		in->part = type;
+		return (true);
+	}
+	if (!follows(type, in->last))
+		return (false);
+	in->last = type;
+	in->part = IMAGE_NONE;
+	return (true);
+}
+
+int
+image_get(struct image_in *in, struct image_record *record, struct err *e)
+{
+	const struct row *row;
+	struct rd bytes;
+	uint16_t type;
+	size_t length;
+
+	if (take(in, RECORD_HEAD_BYTES, &bytes, e) != 0)
+		return (-1);
+	type = rd_u16(&bytes);
+	length = rd_u32(&bytes);
+	if (type >= sizeof(rows) / sizeof(rows[0]) || rows[type].name == NULL)
+		return (err_set(e, "record %u is unknown", type));
+	row = &rows[type];
+	record->type = (enum image_type)type;
+	if (!advance(in, record->type))
+		return (err_set(e, "%s is out of order", row->name));
+	if (take(in, length, &bytes, e) != 0)
+		return (-1);
+	for (const struct field *f = row->fields; f < row->fields + row->nfields; f++)
+		get_field(in, &bytes, f->kind, (char *)record + offsetof(struct image_record, server) + f->at);
+	return (rd_end(&bytes) == 0 ? 0 : err_set(e, "%s has a wrong length", row->name));
+}
+
+int
+image_in_begin(struct image_in *in, int fd, const uint8_t *key, struct mono now, struct err *e)
+{
+	struct stat st;
+	struct rd head;
+
+	*in = (struct image_in){ .fd = fd, .key = key, .now = now, .window = BUF_INIT(RECORD_MAX + 2 * (size_t)IMAGE_BUFFER_BYTES) };
+	if (fstat(fd, &st) != 0)
+		return (err_sys(e, "the size of the image"));
+	in->size = (uint64_t)st.st_size;
+	if (take(in, HEAD_BYTES, &head, e) != 0)
+		return (-1);
+	if (!str_eq(rd_bytes(&head, sizeof(MAGIC) - 1), STR(MAGIC)))
+		return (err_set(e, "this is no image"));
+	in->version = rd_u32(&head);
+	if (in->version == 0 || in->version > IMAGE_VERSION)
+		return (err_set(e, "the image has version %u, and this program knows 1 to %u", in->version, IMAGE_VERSION));
+	return (0);
+}
+
+void
+image_in_end(struct image_in *in)
+{
+	if (in->window.data != NULL)
+		explicit_bzero(in->window.data, in->window.len);
+	buf_free(&in->window);
+}

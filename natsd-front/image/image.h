@@ -1,0 +1,86 @@
+/*
+ * image - writes and reads the state that a front leaves to its successor.
+ *
+ *	| "natsdimg" | version u32 | record ... | END |
+ *	a record: | type u16 | length u32 | its fields, in the order of the table in image.c |
+ *
+ * Numbers are little endian, and a text has a length u32.  The whole is encrypted with ChaCha20, because
+ * shared memory passes through a disk on OpenBSD.  Both sides stream, so neither holds a second copy.
+ *
+ * An image is hostile input.  The reader checks lengths, the order of the records and the range of times;
+ * whoever uses a record checks its meaning.  One thread at a time.
+ */
+#ifndef FRONT_IMAGE_IMAGE_H
+#define FRONT_IMAGE_IMAGE_H
+
+#include "common/base/buf.h"
+#include "common/base/err.h"
+#include "common/base/id_table.h"
+#include "natsd-front/image/records.h"
+
+#define IMAGE_KEY_BYTES 32u
+#define IMAGE_BUFFER_BYTES 65536u
+
+struct image_record {
+	enum image_type type;
+	union {
+#define IMAGE_MEMBER(NAME, name, ...) struct image_##name name;
+		IMAGE_RECORDS(IMAGE_MEMBER)
+#undef IMAGE_MEMBER
+	};
+};
+
+/* ---- writing ---- */
+
+struct image_out {
+	int fd;		    /* -1: the bytes are only counted */
+	const uint8_t *key; /* borrowed; NULL: no encryption, for test data */
+	struct mono now;
+	uint64_t bytes;
+	int error; /* the first errno; nothing is written after it */
+	struct id_table bodies;
+	uint8_t *buffer;
+};
+
+/* image_out_begin - writes from the descriptor's offset, which must be 0.
+ * image_out_end - writes the rest, and frees the writer.  0; -1: anything has failed since the begin. */
+void image_out_begin(struct image_out *, int fd, const uint8_t *key, struct mono now);
+int image_out_end(struct image_out *, struct err *);
+
+/* image_put_<name> - one record. */
+void image_put(struct image_out *, enum image_type, const void *fields);
+#define IMAGE_PUT(NAME, name, ...)                                                                  \
+	static inline void image_put_##name(struct image_out *out, const struct image_##name *fields) \
+	{                                                                                           \
+		image_put(out, IMAGE_##NAME, fields);                                               \
+	}
+IMAGE_RECORDS(IMAGE_PUT)
+#undef IMAGE_PUT
+
+/* image_put_part - a SHARE of this memory, after its BODY if that address is new. */
+void image_put_part(struct image_out *, struct str whole, size_t at, size_t n);
+
+/* ---- reading ---- */
+
+struct image_in {
+	int fd;
+	const uint8_t *key; /* as above */
+	struct mono now;
+	uint32_t version;
+	uint64_t size, offset; /* of the memory; what has been read of it */
+	struct buf window;
+	size_t used;		   /* of the window */
+	enum image_type last, part; /* the last record without an owner, and the last of its parts */
+};
+
+/* image_in_begin - reads the head.  0; -1.  image_in_end - wipes and frees the reader, also after that failure. */
+int image_in_begin(struct image_in *, int fd, const uint8_t *key, struct mono now, struct err *);
+void image_in_end(struct image_in *);
+
+/* image_get - the next record, whose texts are valid until the next call.  END is the last.  0; -1. */
+int image_get(struct image_in *, struct image_record *, struct err *);
+
+const char *image_name(enum image_type);
+enum image_type image_owner(enum image_type); /* IMAGE_NONE: it stands alone */
+
+#endif

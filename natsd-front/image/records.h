@@ -1,0 +1,235 @@
+/*
+ * records - what an image says about a front (docs/internals/restart-front.md): protocol facts, never
+ * pointers, flags words or permissions.
+ *
+ * A struct mono travels as its distance from the moment of packing, so deadlines stand still during the
+ * pause; 0 stays "none".  An account is its number in the account table, which outlives the front.
+ * Any change in this file needs a new IMAGE_VERSION.
+ */
+#ifndef FRONT_IMAGE_RECORDS_H
+#define FRONT_IMAGE_RECORDS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/mono.h"
+#include "common/base/str.h"
+
+#define IMAGE_VERSION 1u
+
+/*
+ * R(NAME, name, code, owner, rank, repeats)
+ * Records stand in the order of their ranks.  One with an owner follows that record and belongs to it.
+ */
+/* clang-format off */
+#define IMAGE_RECORDS(R) \
+	R(SERVER,	server,		1,  NONE, 1, false) \
+	R(ACCOUNT,	account,	2,  NONE, 2, true) \
+	R(COUNTER,	counter,	3,  NONE, 3, true) \
+	R(RATE,		rate,		4,  NONE, 4, true) \
+	R(CONN,		conn,		5,  NONE, 5, true) \
+	R(OUTPUT,	output,		6,  CONN, 1, true) \
+	R(BODY,		body,		7,  CONN, 1, true) \
+	R(SHARE,	share,		8,  CONN, 1, true) \
+	R(WS,		ws,		9,  CONN, 2, false) \
+	R(CLIENT,	client,		10, CONN, 3, false) \
+	R(LOGIN,	login,		11, CONN, 4, false) \
+	R(THROTTLE,	throttle,	12, CONN, 5, false) \
+	R(SUB,		sub,		13, CONN, 6, true) \
+	R(GRANT,	grant,		14, CONN, 7, true) \
+	R(INPUT,	input,		15, CONN, 8, false) \
+	R(WS_INPUT,	ws_input,	16, CONN, 9, false) \
+	R(REPLY,	reply,		17, NONE, 6, true) \
+	R(INTEREST,	interest,	18, NONE, 7, true) \
+	R(WATCH,	watch,		19, NONE, 8, true) \
+	R(PEER,		peer,		20, NONE, 9, true) \
+	R(SERIAL,	serial,		21, PEER, 1, true) \
+	R(ANSWERED,	answered,	22, PEER, 2, true) \
+	R(LISTED,	listed,		23, PEER, 3, true) \
+	R(END,		end,		24, NONE, 10, false)
+/* clang-format on */
+
+#define IMAGE_ENUM(NAME, name, code, ...) IMAGE_##NAME = (code),
+enum image_type { IMAGE_NONE, IMAGE_RECORDS(IMAGE_ENUM) };
+#undef IMAGE_ENUM
+
+/* ---- the server ---- */
+
+struct image_server {
+	uint32_t workers;
+	uint64_t last_stamp, last_heard, last_event; /* numbers that must go on rising */
+	uint64_t pinned_account_fails;
+};
+
+struct image_account { /* in operator mode: in service, or wanted by natsd-js */
+	struct str name, token; /* the token is empty if there is none */
+	bool is_bootstrapped, has_streams;
+};
+
+struct image_counter { /* one that a later front does not know is ignored */
+	uint32_t worker;
+	uint32_t account; /* 0: of the server */
+	struct str name;
+	uint64_t value;
+};
+
+struct image_rate { /* the debt of a rate limit */
+	bool of_account; /* else of a user */
+	struct str name;
+	struct mono msgs_paid_off, bytes_paid_off;
+	uint64_t held_us;
+};
+
+/* ---- a connection: the n-th CONN has the parcel's n-th socket ---- */
+
+enum image_kind { IMAGE_KIND_CLIENT = 1 };
+
+struct image_conn {
+	uint8_t kind, listener; /* enum image_kind, enum listener_id */
+	uint32_t worker;
+	uint64_t cid;
+	struct str address, proxied_address; /* of 0, 4 or 16 bytes; the kernel's word counts before the first */
+	uint16_t port, proxied_port;
+	struct mono started, active_in, ping_at, rtt_from;
+	int64_t start_wall_ns, last_wall_ns, rtt_ns;
+	uint32_t pings_out;
+	uint64_t in_msgs, in_bytes, out_msgs, out_bytes, stalls;
+};
+
+struct image_output { /* unsent */
+	struct str bytes;
+};
+
+struct image_body { /* that several connections share; numbered from 0 through the whole image */
+	struct str bytes;
+};
+
+struct image_share { /* unsent output that is a part of an earlier BODY */
+	uint32_t body;
+	uint64_t at, n;
+};
+
+struct image_ws {
+	bool deflate, unmasked, small_frames;
+	uint64_t framed; /* bytes of the output that are WebSocket frames already */
+	struct str pongs, forwarded_for;
+	struct str jwt_cookie, user_cookie, pass_cookie, token_cookie;
+};
+
+struct image_client {
+	bool verbose, pedantic, echo, headers, no_responders, tls_required; /* as CONNECT said */
+	bool has_connected, has_pinged, was_pinged, is_labelled, is_traced;
+	uint8_t protocol;
+	struct str name, lang, version, label;
+	uint64_t subs_made;
+};
+
+enum image_login_state {
+	IMAGE_LOGIN_AWAITED,   /* the client must send CONNECT first */
+	IMAGE_LOGIN_OPEN,      /* it has, and waits for the decision */
+	IMAGE_LOGIN_PASSED,    /* or none was needed */
+	IMAGE_LOGIN_RECHECKED, /* it had passed, and a reload has it checked again */
+};
+
+struct image_login {
+	uint8_t state;
+	uint32_t account;
+	struct str nonce, proxy;
+	struct str user, pass, token, jwt, nkey, sig, proxy_sig; /* of CONNECT, like the next two lines */
+	struct str name, lang, version, named_account;
+	bool new_account;
+	int64_t protocol;
+	struct str admitted_jwt;  /* the user that it became; empty: none */
+	uint32_t callout_account; /* whose service returned that; 0: none */
+};
+
+struct image_throttle {
+	int64_t held_ns;
+	bool is_charged; /* for its next message */
+	bool peer_has_closed;
+};
+
+struct image_sub {
+	struct str sid, subject, queue;
+	uint64_t number, delivered, max;
+};
+
+struct image_grant { /* a reply subject under allow_responses */
+	struct str reply;
+	struct mono since;
+	uint32_t answers;
+};
+
+struct image_input { /* read, and not yet acted on */
+	struct str verb, rest; /* see parser_begun() */
+	bool line_is_checked;  /* of a PUB or HPUB */
+};
+
+enum image_ws_end { IMAGE_WS_GOES_ON, IMAGE_WS_CLOSES, IMAGE_WS_BREAKS };
+
+struct image_ws_input { /* see struct ws_position */
+	uint8_t end;
+	bool in_message, inflates;
+	struct str head, control, deflated;
+	uint64_t done, announced, inflated;
+	struct str frames; /* not yet decoded */
+};
+
+/* ---- an open request between accounts ---- */
+
+struct image_reply {
+	uint64_t id, export_id;
+	uint32_t requester, responder;
+	struct str original;
+	int64_t threshold_ns;
+	struct mono deadline;
+	bool singleton, api_timeout;
+	uint32_t exporter; /* 0: its latency is not sampled, and the rest is unused */
+	uint64_t service;  /* subject_hash() of the export */
+	struct mono arrived;
+	int64_t sent_wall_ns, rtt_ns;
+	struct str results, requester_json, headers_json;
+};
+
+/* ---- natsd-js and natsd-raft; a role is an enum role ---- */
+
+struct image_interest {
+	uint32_t role, worker, account;
+	uint64_t life, sid;
+	struct str subject, queue;
+};
+
+struct image_watch {
+	uint32_t account;
+	uint64_t life, id;
+	struct str subject, queue;
+	bool matching, heard;
+};
+
+struct image_peer { /* the front's side of one pair of rings */
+	uint32_t role, worker;
+	uint64_t to_serial, from_serial;
+	uint64_t hello_life, sent_at, dry_runs;
+	uint16_t cut_type; /* of a frame whose first parts were read; 0: none */
+	struct str cut;
+};
+
+struct image_serial { /* the highest of its lane */
+	uint64_t serial;
+};
+
+struct image_answered {
+	uint64_t position;
+};
+
+struct image_listed { /* a record that found no room in the ring */
+	uint16_t type, flags;
+	uint64_t stamp;
+	struct str bytes;
+};
+
+struct image_end {
+	uint32_t conns;
+};
+
+#endif
