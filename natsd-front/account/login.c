@@ -10,8 +10,8 @@
 
 #define DAY_S 86400
 
-struct login *
-login_new(struct str token, struct err *e)
+static struct login *
+login_read(struct str token, bool verify, struct err *e)
 {
 	struct login *l = calloc(1, sizeof(*l));
 	struct jwt *jwt;
@@ -21,7 +21,7 @@ login_new(struct str token, struct err *e)
 	if (l == NULL)
 		return (NULL);
 	jwt = &l->user.jwt;
-	if (jwt_decode(jwt, arena_str(&l->arena, token), JWT_USER, &l->arena, e) != 0 ||
+	if (jwt_parse(jwt, arena_str(&l->arena, token), JWT_USER, &l->arena, e) != 0 || (verify && jwt_verify(jwt, e) != 0) ||
 	    user_claims_read(&l->user, &l->arena, e) != 0 ||
 	    (name = arena_get(&l->arena, jwt->name.n + 1)) == NULL) {
 		login_free(l);
@@ -32,6 +32,18 @@ login_new(struct str token, struct err *e)
 	str_terminate(l->issuer, sizeof(l->issuer), jwt->issuer);
 	l->name = name;
 	return (l);
+}
+
+struct login *
+login_new(struct str token, struct err *e)
+{
+	return (login_read(token, true, e));
+}
+
+struct login *
+login_presume(struct str token, struct err *e)
+{
+	return (login_read(token, false, e));
 }
 
 void

@@ -17,6 +17,7 @@ struct login {
 	const char *name;
 	bool signed_nonce; /* the client has proved that it holds the key */
 	bool by_callout;
+	uint32_t callout_account; /* with by_callout: the number of the service's account */
 	/* From login_admit() on: */
 	bool bearer;
 	struct str scope_json; /* of its signing key */
@@ -51,6 +52,8 @@ struct login_terms {
 
 /* login_new - verifies and validates the token, which takes time.  NULL: the reason. */
 struct login *login_new(struct str token, struct err *);
+/* login_presume - the same without its signature, which the caller must verify later. */
+struct login *login_presume(struct str token, struct err *);
 void login_free(struct login *); /* NULL is fine */
 
 /* login_admit - all checks of a new connection.  claimed: of the account that issued the user;

@@ -13,6 +13,7 @@
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/auth/auth_decide.h"
 #include "natsd-front/conn/auth_job.h"
+#include "natsd-front/conn/auth_priv.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/conn/conn.h"
@@ -20,19 +21,6 @@
 #include "natsd-front/base/text.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/auth_jwt.h"
-
-#define NONCE_BYTES 11
-#define NONCE_TEXT BASE64_URL_TEXT(NONCE_BYTES)
-
-struct auth {
-	struct connect_options said;
-	struct json_text uid_user;  /* whom its uid made it; empty: nobody */
-	const struct auth_job *job; /* under way; NULL: none */
-	bool connecting;	    /* CONNECT is not done with */
-	bool has_signed;	    /* let in as an nkey user */
-	char nonce[NONCE_TEXT];	    /* "": none */
-	char proxy[NKEY_PUBLIC_TEXT]; /* key of the trusted proxy; "": none that is known */
-};
 
 /* ---- what is kept of a connection ---- */
 
@@ -763,4 +751,34 @@ auth_forecast(const struct conn *c, const struct settings *next, bool changed)
 		break;
 	}
 	return ((struct auth_forecast){ .fate = AUTH_UNTOUCHED });
+}
+
+/* ---- inherited connections ---- */
+
+void
+auth_decision_of(const struct conn *c, struct auth_decision *d)
+{
+	decide(c, c->worker->settings, d);
+}
+
+void
+auth_presume(struct conn *c)
+{
+	struct auth_decision d;
+
+	auth_decision_of(c, &d);
+	if ((d.verdict != AUTH_ACCEPT && d.verdict != AUTH_BCRYPT && d.verdict != AUTH_NKEY) ||
+	    is_delegated(c, c->worker->settings, d.user, true) || take_user(c, &d) != 0)
+		auth_refuse(c);
+	else if (auth_bind(c, d.user))
+		c->auth->has_signed = d.user != NULL && d.user->is_nkey && !d.by_uid;
+}
+
+void
+auth_recheck(struct conn *c)
+{
+	if (conn_listener(c)->auth.by_jwt)
+		auth_refuse(c);
+	else if (auth_bind(c, named(c, c->worker->settings)))
+		(void)evaluate(c, STR_NONE);
 }

@@ -20,6 +20,9 @@ struct connect_job {
 	struct secret token, nonce;
 	uint8_t sig[NKEY_SIG_BYTES];
 	bool has_sig;
+	/* Of auth_jwt_verify(): */
+	bool needs_sig;
+	void (*audited)(struct worker *, struct handle, bool passed);
 };
 
 const struct login *
@@ -328,29 +331,127 @@ on_verified(struct helper_job *h, struct worker *w)
 	}
 }
 
-void
-auth_jwt_connect(struct conn *c)
+/* NULL: no memory. */
+static struct connect_job *
+connect_job_new(struct conn *c, struct str token, void (*done)(struct helper_job *, struct worker *))
 {
 	const struct connect_options *o = auth_said(c);
 	struct connect_job *job = calloc(1, sizeof(*job));
 	struct str sig = { o->sig.p, o->sig.n };
 
-	if (job == NULL) {
-		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
-		return;
-	}
-	job->base.errand.job = (struct helper_job){ .work = verify, .done = on_verified,
-		.drop = on_drop };
+	if (job == NULL)
+		return (NULL);
+	job->base.errand.job = (struct helper_job){ .class = HELPER_QUICK, .conn = c->handle,
+		.worker = (uint16_t)c->worker->index, .work = verify, .done = done, .drop = on_drop };
 	job->held = settings_hold(c->worker->settings);
 	job->has_sig = base64_decode_url(sig, job->sig, sizeof(job->sig)) == sizeof(job->sig) ||
 	    base64_decode_std(sig, job->sig, sizeof(job->sig)) == sizeof(job->sig);
-	if (secret_set(&job->token, (struct str){ o->jwt.p, o->jwt.n }) != 0 ||
-	    secret_set(&job->nonce, auth_nonce(c)) != 0) {
-		job_drop(&job->base);
+	if (secret_set(&job->token, token) == 0 && secret_set(&job->nonce, auth_nonce(c)) == 0)
+		return (job);
+	job_drop(&job->base);
+	return (NULL);
+}
+
+void
+auth_jwt_connect(struct conn *c)
+{
+	const struct connect_options *o = auth_said(c);
+	struct connect_job *job = connect_job_new(c, (struct str){ o->jwt.p, o->jwt.n }, on_verified);
+
+	if (job == NULL)
+		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
+	else
+		(void)login_job_start(&job->base, c);
+}
+
+/* ---- inherited connections ---- */
+
+/* A user from a callout signs no nonce, so an image must not be able to pass any user off as one. */
+static bool
+callout_may_issue(struct worker *w, const struct login *l)
+{
+	const struct options *o = &w->settings->o;
+	const struct account *service = accounts_get(&w->shared->accounts, l->callout_account);
+	struct str target = jwt_account(&l->user.jwt);
+	struct claimed *claimed;
+	bool may;
+
+	if (!options_operator_mode(o))
+		return (o->callout_issuer[0] != '\0' && strcmp(l->issuer, o->callout_issuer) == 0 && l->user.jwt.issuer_account.n == 0);
+	if (service == NULL || (claimed = claimed_of(&w->shared->accounts, service)) == NULL)
+		return (false);
+	may = claimed->claims.auth_users.n > 0 && (str_eq(target, str_of(service->name)) ||
+	    strs_has(claimed->claims.allowed_accounts, target) || strs_has(claimed->claims.allowed_accounts, STR("*")));
+	claimed_release(claimed);
+	return (may);
+}
+
+/* Takes the login over. */
+static void
+admit_presumed(struct conn *c, struct login *l)
+{
+	struct login_terms *terms = NULL;
+
+	if (l->by_callout ? !callout_may_issue(c->worker, l) : !options_operator_mode(&c->worker->settings->o))
+		refuse(c, REASON_AUTH_FAILURE, "Nobody may issue its user JWT");
+	else
+		terms = examine(c, l);
+	if (terms == NULL) {
+		login_free(l);
+		return;
+	}
+	*c->jwt = (struct auth_jwt){ .login = l, .terms = terms };
+	if (!auth_bind_to(c, &terms->limits, &terms->user))
+		return;
+	if (needs_callout(c))
+		refuse(c, REASON_AUTH_FAILURE, "Its account requires an auth callout");
+	else
+		set_expiry(c);
+}
+
+void
+auth_jwt_presume(struct conn *c, struct str token, uint32_t callout_account)
+{
+	struct login *l;
+	struct err e;
+
+	if ((c->jwt = calloc(1, sizeof(*c->jwt))) == NULL) {
 		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
 		return;
 	}
-	(void)login_job_start(&job->base, c);
+	if ((l = login_presume(token, &e)) == NULL) {
+		refuse(c, REASON_AUTH_FAILURE, e.text);
+		return;
+	}
+	l->signed_nonce = auth_said(c)->sig.n != 0;
+	l->by_callout = callout_account != 0;
+	l->callout_account = callout_account;
+	admit_presumed(c, l);
+}
+
+static void
+on_audited(struct helper_job *h, struct worker *w)
+{
+	const struct connect_job *job = (struct connect_job *)h;
+
+	job->audited(w, h->conn, job->base.login != NULL && (job->base.login->signed_nonce || !job->needs_sig));
+	on_drop(h);
+}
+
+bool
+auth_jwt_verify(struct conn *c, void (*done)(struct worker *, struct handle conn, bool passed))
+{
+	const struct login *l = c->jwt->login;
+	struct connect_job *job = connect_job_new(c, l->user.jwt.token, on_audited);
+
+	if (job == NULL)
+		return (false);
+	job->needs_sig = !l->bearer && !l->by_callout;
+	job->audited = done;
+	if (helpers_submit(c->worker->shared->helpers, &job->base.errand.job))
+		return (true);
+	job_drop(&job->base);
+	return (false);
 }
 
 /* ---- new claims, new settings ---- */

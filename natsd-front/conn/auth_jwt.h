@@ -53,6 +53,14 @@ enum auth_fate auth_jwt_forecast(const struct conn *, const struct settings *nex
 /* auth_jwt_late - conn->due_at has come: a token has expired, or a callout took too long. */
 void auth_jwt_late(struct conn *);
 
+/*
+ * For an inherited connection (auth_image.h).
+ * auth_jwt_presume - admits or refuses it by the token's claims, without an event and without any signature.
+ * auth_jwt_verify - has a helper check those signatures, and calls done() on the worker.  False: it will not.
+ */
+void auth_jwt_presume(struct conn *, struct str token, uint32_t callout_account);
+bool auth_jwt_verify(struct conn *, void (*done)(struct worker *, struct handle conn, bool passed));
+
 /* ---- steps that the auth callout shares ---- */
 
 /* login_job_start - gives it to a helper while the connection waits.  False: the connection is

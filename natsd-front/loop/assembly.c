@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/auth/permit_cache.h"
+#include "natsd-front/conn/audit.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/pending_links.h"
@@ -116,6 +117,7 @@ assembly_shared_new(unsigned nworkers, uint64_t natsd_life, uint32_t max_closed)
 	if (sh == NULL)
 		return (NULL);
 	sh->sub_ops = sub_ops;
+	sh->token_base = (uint64_t)mono_now().ns;
 	sh->closed = closed_ring_new(max_closed);
 	sh->interest = interest_new();
 	sh->watches = watches_new();
@@ -233,6 +235,7 @@ assembly_worker_free(struct worker *w)
 	free_conns(w);
 	spread_free(w->spread);
 	early_free(w->early);
+	audit_free(w->audit);
 	for (i = 0; w->links != NULL && i < w->shared->nworkers; i++) {
 		discard_unread(w->links[i].from);
 		link_free(&w->links[i]);

@@ -365,7 +365,7 @@ ask_new(struct shared *sh, unsigned what, uint64_t cid)
 	ask->pieces = BUF_INIT(FRAME_STATUS_MAX + 1);
 	ask->what = what;
 	ask->cid = cid;
-	ask->token = atomic_fetch_add(&tokens, 1) + 1;
+	ask->token = sh->token_base + atomic_fetch_add(&tokens, 1) + 1;
 	atomic_init(&ask->left, sh->nworkers);
 	atomic_init(&ask->roles_left, (what & SNAPSHOT_JS) != 0 ? 1 : 0);
 	atomic_init(&ask->refs, 1);

@@ -170,6 +170,7 @@ approved(struct callout *co, struct worker *w)
 		return (NULL);
 	}
 	co->base.login->by_callout = true;
+	co->base.login->callout_account = co->account->id;
 	return (c);
 }
 

@@ -85,6 +85,10 @@ struct shared {
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */
 	_Atomic size_t errand_bytes; /* of the messages that wait for the resolver */
 	_Atomic uint64_t pinned_account_fails;
+	_Atomic uint64_t requests_begun, requests_ended; /* that the server answers itself; a hand-over waits for them */
+	_Atomic unsigned auditors; /* workers that have an audit (conn/audit.h) */
+	atomic_bool halting;	   /* the workers have been sent LOCAL_HALT */
+	uint64_t token_base;	   /* of STATUS_ASK: above those of earlier fronts, whose answers may still be in a ring */
 	struct ocsp_cache_stats ocsp_cache;
 	atomic_bool lacks_staples; /* the first ones are being fetched: a server that staples would refuse this one */
 	uint64_t natsd_life;

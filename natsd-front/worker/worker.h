@@ -30,6 +30,7 @@
 #define WORKER_CONN_CLASSES 64u /* see conn_class() */
 #define WORKER_STACK_BYTES (1u << 20) /* touched only as deep as it goes */
 
+struct audit;
 struct conn;
 struct conn_tls_room;
 struct conn_ws_room;
@@ -65,6 +66,8 @@ struct worker_stats { /* written by the worker only */
 
 struct retirement { /* loop/retire.h */
 	enum retire_step step;
+	bool keeps;	     /* as in struct local_retire */
+	uint32_t chosen;     /* connections that this step has chosen to close */
 	struct mono began;   /* that step */
 	struct mono look_at; /* whether it is done; 0: it is */
 	uint64_t last_request; /* its position in the ring to natsd-js; UINT64_MAX: not known yet */
@@ -136,6 +139,7 @@ struct worker {
 
 	struct mqtt_host *mqtt;		/* mqtt/mqtt.h; NULL: the server has no MQTT */
 	struct early *early;		/* role/early.h */
+	struct audit *audit;		/* conn/audit.h; NULL: none is under way */
 	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;
 	struct slots server_conns; /* of conn_adopt_server() */

@@ -1,0 +1,21 @@
+/*
+ * audit - repeats the slow proofs of inherited logins while their connections are served: bcrypt hashes and
+ * signatures.  A connection that fails is closed.
+ *
+ * Each worker has one proof at a helper at a time.  The order is random, so that an image cannot place a forged
+ * login last.  Equal passwords for one hash are checked once.  Only the worker comes here.
+ */
+#ifndef FRONT_CONN_AUDIT_H
+#define FRONT_CONN_AUDIT_H
+
+struct audit;
+struct conn;
+struct worker;
+
+/* audit_add - notes the proofs that this login has been spared, if any.  0; -1: no memory. */
+int audit_add(struct conn *);
+
+void audit_begin(struct worker *);
+void audit_free(struct audit *); /* NULL is fine */
+
+#endif
