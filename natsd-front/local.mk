@@ -167,8 +167,10 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/terms.c natsd-front/mqtt/terms.h \
 	natsd-front/image/image.c natsd-front/image/image.h natsd-front/image/records.h \
 	natsd-front/conn/parser_resume.c natsd-front/conn/parser_verbs.h \
+	natsd-front/conn/conn_image.c natsd-front/conn/conn_image.h \
 	natsd-front/conn/auth_image.c natsd-front/conn/auth_image.h natsd-front/conn/auth_priv.h \
 	natsd-front/conn/audit.c natsd-front/conn/audit.h \
+	natsd-front/client/client_image.c natsd-front/client/client_image.h \
 	natsd-front/process/lame.c natsd-front/process/retire.c natsd-front/loop/retire.c natsd-front/loop/retire.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \

@@ -222,3 +222,27 @@ grants_free(struct grants *g)
 	replies_forget(g);
 	free(g);
 }
+
+/* ---- in an image ---- */
+
+void
+grants_pack(const struct grants *g, struct image_out *out)
+{
+	const struct reply *r;
+
+	for (size_t at = 0; g != NULL && (r = id_table_next(&g->replies, &at)) != NULL;)
+		image_put_grant(out, &(struct image_grant){ .reply = reply_text(r), .since = { r->at_ns }, .answers = r->answers });
+}
+
+int
+grants_unpack(struct grants **g, const struct permit *p, const struct image_grant *r)
+{
+	struct terms t;
+
+	if (p == NULL || !permit_responses(p, &t.max, &t.ttl_ns) || r->reply.n == 0 || reserved_js_request(r->reply).n != 0)
+		return (0);
+	if (grants_get(g) == NULL || (reply_find(*g, r->reply) == NULL && reply_add(*g, r->reply, r->since.ns) != 0))
+		return (-1);
+	reply_find(*g, r->reply)->answers = r->answers;
+	return (0);
+}

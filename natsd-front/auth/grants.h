@@ -13,6 +13,7 @@
 #include "common/base/str.h"
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/auth/permit_cache.h"
+#include "natsd-front/image/image.h"
 
 #define GRANTS_REPLIES_MAX (1u << 20) /* of one connection; further ones may not be answered */
 
@@ -42,5 +43,9 @@ bool grants_filters(const struct grants *);
 /* grants_moved - another permit (either may be NULL): replies are forgotten unless allow_responses
  * says the same in both; deliveries are not asked for before the next grants_subscribed(). */
 void grants_moved(struct grants *, const struct permit *from, const struct permit *to);
+
+/* For an image: the replies.  grants_unpack - ignores one that the permit does not provide for.  0; -1: no memory. */
+void grants_pack(const struct grants *, struct image_out *);
+int grants_unpack(struct grants **, const struct permit *, const struct image_grant *);
 
 #endif

@@ -6,6 +6,7 @@
 #include "common/subject/subject.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/client/client.h"
+#include "natsd-front/client/client_image.h"
 #include "natsd-front/client/client_priv.h"
 #include "natsd-front/client/connect.h"
 #include "natsd-front/auth/connect_json.h"
@@ -76,16 +77,23 @@ may_subscribe(struct conn *c, struct str subject, struct str queue)
 }
 
 bool
+client_is_permitted(struct conn *c, struct str subject, struct str queue, struct str sid)
+{
+	if (!str_eq(queue, STR("_sys_")) && may_subscribe(c, subject, queue))
+		return (true);
+	violation(c, subject, queue, sid);
+	return (false);
+}
+
+bool
 client_may_subscribe(struct conn *c, struct str subject, struct str queue, struct str sid)
 {
 	const struct settings *s = c->worker->settings;
 	struct account *a = c->account;
 	char subj[QUOTED_MAX];
 
-	if (str_eq(queue, STR("_sys_")) || !may_subscribe(c, subject, queue)) {
-		violation(c, subject, queue, sid);
+	if (!client_is_permitted(c, subject, queue, sid))
 		return (false);
-	}
 	if (s->o.max_sub_tokens > 0 && subject_tokens(subject) > (uint64_t)s->o.max_sub_tokens) {
 		conn_errf(c, "Permissions Violation for Subscription to %s, too many tokens",
 		    quoted(subj, subject));
@@ -459,4 +467,5 @@ const struct conn_kind client_kind = {
 	.peer_closed = client_drop_subs,
 	.lame_duck = client_lame_duck,
 	.end = client_end,
+	.pack = client_pack,
 };

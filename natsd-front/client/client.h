@@ -27,6 +27,9 @@ struct sub *client_subscribe(struct conn *, struct str subject, struct str queue
 struct str client_map_subject(struct conn *, struct str subject);
 bool client_waits_for_role(struct conn *, struct str subject);
 
+/* client_is_permitted - the part of client_may_subscribe that asks the permissions, and no limit. */
+bool client_is_permitted(struct conn *, struct str subject, struct str queue, struct str sid);
+
 /* client_drop_sub - removes one subscription, e.g. at its limit.  client_drop_subs - all. */
 void client_drop_sub(struct conn *, struct sub *);
 void client_drop_subs(struct conn *);

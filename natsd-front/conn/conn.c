@@ -321,16 +321,26 @@ conn_adopt(struct worker *w, const struct local_adopt *a)
 }
 
 struct conn *
-conn_adopt_dialled(struct worker *w, const struct local_adopt *a)
+conn_adopt_inherited(struct worker *w, const struct local_adopt *a)
 {
 	struct conn *c = conn_new(w, a);
-	int one = 1;
 
 	if (c == NULL) {
 		close(a->fd);
 		return (NULL);
 	}
 	atomic_fetch_add(&w->shared->pub[w->index].conns, 1);
+	return (c);
+}
+
+struct conn *
+conn_adopt_dialled(struct worker *w, const struct local_adopt *a)
+{
+	struct conn *c = conn_adopt_inherited(w, a);
+	int one = 1;
+
+	if (c == NULL)
+		return (NULL);
 	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	auth_free(c);
 	c->parser.connect_only = false;

@@ -45,7 +45,7 @@ enum conn_pause {
 	CONN_PAUSE_AUTH = 8,
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
 	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
-	CONN_PAUSE_SESSION = 64, /* MQTT waits for JetStream or its move (move.h), a leaf node for its former connection */
+	CONN_PAUSE_SESSION = 64, /* it moves to another worker or front; MQTT waits for JetStream, a leaf node for its former connection */
 	CONN_PAUSE_RATE = 128, /* it is over a rate limit (throttle.h) */
 };
 
@@ -79,6 +79,7 @@ enum conn_flag {
 	CONN_READY = 1u << 24,	   /* its event waits for spread_run_events */
 	CONN_NEAR_GATE = 1u << 25, /* above settings->stall_near, and counted in its worker's near_gate */
 	CONN_PENDING = 1u << 26,   /* a server that has not logged in (pending_links.h) */
+	CONN_RETIRING = 1u << 27,  /* it is not read, and will be closed for the next front (loop/retire.h) */
 	CONN_FLUSH_LAST = 1u << 28, /* in a turn, after the others */
 	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
 };
@@ -232,6 +233,9 @@ struct conn *conn_adopt_server(struct worker *, const struct local_adopt *);
 
 /* conn_adopt_dialled - among worker->conns, without opening or login.  NULL: the socket is closed. */
 struct conn *conn_adopt_dialled(struct worker *, const struct local_adopt *);
+
+/* conn_adopt_inherited - among worker->conns, without opening, and not logged in.  NULL: the socket is closed. */
+struct conn *conn_adopt_inherited(struct worker *, const struct local_adopt *);
 
 /* conn_close - this is the end, for that reason; the first one wins.  Nothing more is parsed. */
 void conn_close(struct conn *, enum reason);

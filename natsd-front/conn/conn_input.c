@@ -116,23 +116,29 @@ conn_held_skip(struct conn *c, size_t n)
 		held_drop(c);
 }
 
-/* A new blob has room for the whole operation in work, or else doubles, so that no byte is moved often. */
-static void
-held_append(struct conn *c, struct str more)
+int
+conn_held_append(struct conn *c, struct str more)
 {
 	size_t have = held_bytes(c), room = more.n;
 	uint8_t *to;
 
 	if (more.n == 0)
-		return;
+		return (0);
+	/* A new blob has room for the whole operation in work, or else doubles, so that no byte is moved often. */
 	if (c->held != NULL && c->held->size - c->held_end < more.n)
 		room += wants(c) > have ? wants(c) - have : have;
-	if ((to = conn_held_room(c, room)) == NULL) {
-		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
-		return;
-	}
+	if ((to = conn_held_room(c, room)) == NULL)
+		return (-1);
 	memcpy(to, more.p, more.n);
 	conn_held_add(c, more.n);
+	return (0);
+}
+
+static void
+held_append(struct conn *c, struct str more)
+{
+	if (conn_held_append(c, more) != 0)
+		conn_no_memory(c, REASON_READ_ERROR, "what it sends");
 }
 
 bool

@@ -39,4 +39,7 @@ uint8_t *conn_held_room(struct conn *, size_t n);
 void conn_held_add(struct conn *, size_t n);
 void conn_held_skip(struct conn *, size_t n);
 
+/* conn_held_append - a copy of these bytes behind what is held.  0; -1: no memory. */
+int conn_held_append(struct conn *, struct str);
+
 #endif

@@ -262,6 +262,17 @@ queue_pong(struct conn *c)
 	conn_mark_dirty(c);
 }
 
+static void
+set_reader_limits(struct conn *c)
+{
+	struct ws_reader *r = &c->ws->reader;
+
+	r->inflated_max = c->max_payload > 0 ? (uint64_t)c->max_payload : INT32_MAX;
+	if (c->link != NULL && !c->parser.connect_only) /* it sends its backlog as one message */
+		r->inflated_max = INT32_MAX;
+	r->is_resumable = c->kind->pack != NULL && c->tls == NULL;
+}
+
 size_t
 conn_ws_open(struct conn *c, uint8_t *to, size_t n)
 {
@@ -269,9 +280,7 @@ conn_ws_open(struct conn *c, uint8_t *to, size_t n)
 	struct ws_output out = { .room = n };
 
 	out.p = to;
-	ws->reader.inflated_max = c->max_payload > 0 ? (uint64_t)c->max_payload : INT32_MAX;
-	if (c->link != NULL && !c->parser.connect_only) /* it sends its backlog as one message */
-		ws->reader.inflated_max = INT32_MAX;
+	set_reader_limits(c);
 	while ((ws->end = ws_read(&ws->reader, &ws->input, &out)) == WS_EVENT_PING)
 		queue_pong(c);
 	return (n - out.room);
@@ -446,4 +455,89 @@ conn_ws_free(struct conn *c)
 	free(ws->forwarded_for);
 	free(ws->kept);
 	free(ws);
+}
+
+/* ---- in an image ---- */
+
+void
+conn_ws_pack(const struct conn *c, struct image_out *out)
+{
+	const struct conn_ws *ws = c->ws;
+
+	if (ws == NULL)
+		return;
+	image_put_ws(out, &(struct image_ws){ .deflate = ws->reader.mode.deflate, .unmasked = ws->reader.mode.unmasked,
+	    .small_frames = ws->reader.mode.small_frames, .framed = ws->framed, .pongs = buf_str(&ws->pongs),
+	    .forwarded_for = str_of(ws->forwarded_for), .jwt_cookie = str_of(ws->cookies[WS_COOKIE_JWT]),
+	    .user_cookie = str_of(ws->cookies[WS_COOKIE_USER]), .pass_cookie = str_of(ws->cookies[WS_COOKIE_PASS]),
+	    .token_cookie = str_of(ws->cookies[WS_COOKIE_TOKEN]) });
+}
+
+void
+conn_ws_pack_input(const struct conn *c, struct image_out *out)
+{
+	const struct conn_ws *ws = c->ws;
+	struct ws_position at;
+
+	if (ws == NULL)
+		return;
+	if (ws->end != WS_EVENT_NONE) {
+		image_put_ws_input(out, &(struct image_ws_input){ .end = ws->end == WS_EVENT_CLOSE ? IMAGE_WS_CLOSES : IMAGE_WS_BREAKS,
+		    .control = { ws->reader.control.data, ws->reader.control.n } });
+		return;
+	}
+	at = ws_reader_position(&ws->reader);
+	image_put_ws_input(out, &(struct image_ws_input){ .in_message = at.in_message, .inflates = at.inflates, .head = at.head,
+	    .control = at.control, .deflated = at.deflated, .done = at.done, .announced = at.announced, .inflated = at.inflated,
+	    .frames = ws->input });
+}
+
+int
+conn_ws_unpack(struct conn *c, const struct image_ws *r, struct err *e)
+{
+	const struct ws_upgrade u = { .mode = { .deflate = r->deflate, .unmasked = r->unmasked, .small_frames = r->small_frames },
+		.cookies = { [WS_COOKIE_JWT] = r->jwt_cookie, [WS_COOKIE_USER] = r->user_cookie, [WS_COOKIE_PASS] = r->pass_cookie,
+		    [WS_COOKIE_TOKEN] = r->token_cookie },
+		.forwarded_for = r->forwarded_for };
+
+	if (!conn_awaits_upgrade(c) || r->framed > c->out.pending || r->pongs.n > PONGS_MAX)
+		return (err_set(e, "it does not fit its connection"));
+	if (!begin_framing(c, &u) || (r->pongs.n > 0 && buf_add_str(&c->ws->pongs, r->pongs) != 0))
+		return (err_set(e, "no memory"));
+	c->ws->framed = (size_t)r->framed;
+	return (0);
+}
+
+static int
+unpack_end(struct conn_ws *ws, const struct image_ws_input *r, struct err *e)
+{
+	if (r->end > IMAGE_WS_BREAKS || r->control.n > WS_CONTROL_MAX || (r->end == IMAGE_WS_BREAKS && r->control.n < 2))
+		return (err_set(e, "its close frame is invalid"));
+	ws->end = r->end == IMAGE_WS_CLOSES ? WS_EVENT_CLOSE : WS_EVENT_BROKEN;
+	ws->reader.control.n = (uint8_t)r->control.n;
+	memcpy(ws->reader.control.data, r->control.p, r->control.n);
+	return (0);
+}
+
+int
+conn_ws_unpack_input(struct conn *c, const struct image_ws_input *r, struct err *e)
+{
+	const struct ws_position at = { .in_message = r->in_message, .inflates = r->inflates, .head = r->head, .done = r->done,
+		.control = r->control, .deflated = r->deflated, .announced = r->announced, .inflated = r->inflated };
+	struct buf more = BUF_INIT(INT32_MAX);
+
+	if (c->ws == NULL)
+		return (err_set(e, "its connection has no WebSocket"));
+	if (r->end != IMAGE_WS_GOES_ON)
+		return (unpack_end(c->ws, r, e));
+	set_reader_limits(c);
+	if (ws_reader_resume(&c->ws->reader, &at, &more) == 0 && conn_held_append(c, buf_str(&more)) == 0) {
+		c->ws->input = r->frames;
+		conn_ws_keep(c);
+	} else {
+		conn_log(c, LOG_LVL_ERROR, "read error: its incomplete message is invalid or too large");
+		conn_close(c, REASON_READ_ERROR);
+	}
+	buf_free(&more);
+	return (0);
 }

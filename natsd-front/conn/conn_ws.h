@@ -12,6 +12,7 @@
 
 #include <sys/types.h>
 
+#include "natsd-front/image/image.h"
 #include "natsd-front/websocket/upgrade.h"
 
 struct conn;
@@ -59,5 +60,15 @@ const char *conn_ws_forwarded_for(const struct conn *);
  * Both do nothing without a WebSocket. */
 void conn_ws_detach(struct conn *);
 bool conn_ws_attach(struct conn *);
+
+/*
+ * For an image (conn_image.h).  The first two do nothing without a WebSocket.
+ * conn_ws_unpack - after the output.  conn_ws_unpack_input - after the parser's input; it closes a connection whose
+ * frames this front cannot take.  Both: 0; -1: the reason.
+ */
+void conn_ws_pack(const struct conn *, struct image_out *);
+void conn_ws_pack_input(const struct conn *, struct image_out *);
+int conn_ws_unpack(struct conn *, const struct image_ws *, struct err *);
+int conn_ws_unpack_input(struct conn *, const struct image_ws_input *, struct err *);
 
 #endif

@@ -16,6 +16,7 @@
 
 struct conn;
 struct delivery;
+struct image_out;
 struct permit;
 struct sub;
 
@@ -53,6 +54,9 @@ struct conn_kind {
 	void (*peer_closed)(struct conn *); /* of a client: it has become a leftover (throttle.h) */
 	void (*lame_duck)(struct conn *);
 	void (*end)(struct conn *); /* it is closed; account, user and counters are still valid */
+
+	/* Writes its records for the next front, and changes nothing.  NULL: this kind is closed instead. */
+	void (*pack)(const struct conn *, struct image_out *);
 };
 
 #endif

@@ -8,8 +8,7 @@
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/worker/worker.h"
 
-/* NULL: no memory. */
-static struct tally *
+struct tally *
 tally_of(struct worker *w, const struct account *a)
 {
 	struct tallies *t = &w->tallies;

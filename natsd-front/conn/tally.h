@@ -30,6 +30,9 @@ struct tally {
 	struct tally_flow linked_in[TALLY_LINKS], linked_out[TALLY_LINKS]; /* shares of the above */
 };
 
+/* tally_of - what the worker keeps for that account; NULL: no memory. */
+struct tally *tally_of(struct worker *, const struct account *);
+
 /* tally_join - what it did until now was not for its account.  tally_leave - it is its account's no
  * longer, or is gone. */
 void tally_join(struct conn *);

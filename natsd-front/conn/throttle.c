@@ -331,3 +331,28 @@ throttle_report(const struct conn *c)
 	    .holder = t->publisher.holder,
 	    .held_ns = t->held_ns + (t->held_at.ns != 0 ? mono_diff_ns(c->worker->now, t->held_at) : 0) });
 }
+
+void
+throttle_pack(const struct conn *c, struct image_out *out)
+{
+	const struct throttle *t = c->throttle;
+
+	if (t != NULL)
+		image_put_throttle(out, &(struct image_throttle){ .held_ns = throttle_report(c).held_ns, .is_charged = t->admitted,
+		    .peer_has_closed = t->write_failed || (c->flags & CONN_LEFTOVER) != 0 });
+}
+
+/* Its timer makes it a leftover again. */
+void
+throttle_unpack(struct conn *c, const struct image_throttle *r)
+{
+	struct throttle *t = c->throttle;
+
+	if (t == NULL)
+		return;
+	t->held_ns = r->held_ns;
+	t->admitted = r->is_charged;
+	t->write_failed = r->peer_has_closed;
+	if (r->held_ns > 0 || r->peer_has_closed)
+		t->released = c->worker->now;
+}

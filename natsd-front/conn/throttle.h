@@ -15,6 +15,7 @@
 
 #include "common/options/rate_rule.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/image/image.h"
 
 #define THROTTLE_LEFTOVERS_MAX 1024u /* of one account; further ones are closed unread */
 
@@ -52,5 +53,9 @@ void throttle_leave_account(struct conn *);
 bool throttle_write_failed(struct conn *);
 
 struct throttle_report throttle_report(const struct conn *);
+
+/* For an image.  throttle_unpack - after the login; the debt itself belongs to the limits. */
+void throttle_pack(const struct conn *, struct image_out *);
+void throttle_unpack(struct conn *, const struct image_throttle *);
 
 #endif

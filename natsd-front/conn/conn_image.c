@@ -1,0 +1,186 @@
+#include "config.h"
+
+#include "natsd-front/conn/conn_image.h"
+
+#include <sys/socket.h>
+
+#include <stdlib.h>
+
+#include "natsd-front/conn/auth_image.h"
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_ws.h"
+
+#define IPV4_BYTES 4U
+#define IPV6_BYTES 16U
+
+bool
+conn_is_keepable(const struct conn *c)
+{
+	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) && c->tls == NULL &&
+	    (c->flags & CONN_RETIRING) == 0);
+}
+
+/* ---- packing ---- */
+
+static struct str
+address_of(uint8_t family, const uint8_t *address)
+{
+	return ((struct str){ (const char *)address, family == AF_INET ? IPV4_BYTES : family == AF_INET6 ? IPV6_BYTES : 0 });
+}
+
+/* A message that waits for a thousand subscribers is in the image once. */
+static void
+pack_output(const struct out *queue, struct image_out *out)
+{
+	for (const struct out_seg *seg = queue->head; seg != NULL; seg = seg->next) {
+		const char *data = (const char *)seg->blob->data;
+
+		if (seg->end > seg->start && atomic_load_explicit(&seg->blob->users, memory_order_relaxed) > 1)
+			image_put_part(out, (struct str){ data, seg->blob->size }, seg->start, seg->end - seg->start);
+		else
+			image_put_output(out, &(struct image_output){ { data + seg->start, seg->end - seg->start } });
+	}
+}
+
+void
+conn_pack(const struct conn *c, enum image_kind kind, struct image_out *out)
+{
+	struct image_conn r = { .kind = (uint8_t)kind, .listener = c->listener, .worker = c->worker->index, .cid = c->cid,
+		.address = address_of(c->family, c->addr), .port = c->port,
+		.started = c->started, .active_in = c->active_in, .ping_at = c->ping_at, .rtt_from = c->rtt_from,
+		.start_wall_ns = c->start_wall_ns, .last_wall_ns = c->last_wall_ns, .rtt_ns = c->rtt_ns, .pings_out = c->pings_out,
+		.in_msgs = c->in_msgs, .in_bytes = c->in_bytes, .out_msgs = c->out_msgs, .out_bytes = c->out_bytes,
+		.stalls = c->stalls };
+
+	if (c->proxied != NULL) {
+		r.proxied_address = address_of(c->proxied->family, c->proxied->addr);
+		r.proxied_port = c->proxied->port;
+	}
+	image_put_conn(out, &r);
+	pack_output(&c->out, out);
+	conn_ws_pack(c, out);
+}
+
+void
+conn_pack_input(const struct conn *c, struct image_out *out)
+{
+	char begun[PARSER_BEGUN_MAX];
+
+	image_put_input(out, &(struct image_input){ .verb = parser_begun(&c->parser, begun), .rest = conn_held(c),
+	    .line_is_checked = parser_wants(&c->parser) != 0 });
+	conn_ws_pack_input(c, out);
+}
+
+/* ---- unpacking ---- */
+
+/* Anything but an IP address leaves both as they are. */
+static void
+take_address(struct str from, uint8_t *family, uint8_t address[IPV6_BYTES])
+{
+	if (from.n != IPV4_BYTES && from.n != IPV6_BYTES)
+		return;
+	*family = from.n == IPV4_BYTES ? AF_INET : AF_INET6;
+	memcpy(address, from.p, from.n);
+}
+
+static int
+take_proxied(struct conn *c, const struct image_conn *r)
+{
+	if (r->proxied_address.n == 0)
+		return (0);
+	if ((c->proxied = calloc(1, sizeof(*c->proxied))) == NULL)
+		return (-1);
+	take_address(r->proxied_address, &c->proxied->family, c->proxied->addr);
+	c->proxied->port = r->proxied_port;
+	return (0);
+}
+
+struct conn *
+conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, struct err *e)
+{
+	struct conn *c;
+
+	if (a.family == AF_UNSPEC) {
+		take_address(r->address, &a.family, a.addr);
+		a.port = r->port;
+	}
+	a.cid = r->cid;
+	a.listener = r->listener;
+	err_set(e, "no memory");
+	if ((c = conn_adopt_inherited(w, &a)) == NULL)
+		return (NULL);
+	w->not_upgraded += conn_awaits_upgrade(c);
+	c->waits_write = true; /* so that no amount of output is written early */
+	c->started = r->started;
+	c->active_in = r->active_in;
+	c->ping_at = r->ping_at;
+	c->rtt_from = r->rtt_from;
+	c->start_wall_ns = r->start_wall_ns;
+	c->last_wall_ns = r->last_wall_ns;
+	c->rtt_ns = r->rtt_ns;
+	c->pings_out = r->pings_out;
+	conn_arm(c);
+	return (take_proxied(c, r) == 0 ? c : NULL);
+}
+
+void
+conn_unpack_counters(struct conn *c, const struct image_conn *r)
+{
+	c->in_msgs = r->in_msgs;
+	c->in_bytes = r->in_bytes;
+	c->out_msgs = r->out_msgs;
+	c->out_bytes = r->out_bytes;
+	c->stalls = r->stalls;
+}
+
+static enum parser_next
+hold_message(void *ctx, const struct parser_pub *p)
+{
+	(void)ctx;
+	(void)p;
+	return (PARSER_HOLD);
+}
+
+/* The line passes this front's checks too, but a pedantic client has had its warning about the subject. */
+static void
+check_line_again(struct conn *c)
+{
+	const struct parser_ops line_only = { .op_pub_line = c->kind->ops->op_pub_line, .op_pub = hold_message,
+		.op_fault = c->kind->ops->op_fault };
+	uint32_t pedantic = c->flags & CONN_PEDANTIC;
+	struct str held = conn_held(c);
+	enum parser_end end;
+
+	c->flags &= ~pedantic;
+	conn_held_skip(c, parser_feed(&c->parser, &line_only, c, (const uint8_t *)held.p, held.n, &end));
+	c->flags |= pedantic;
+}
+
+int
+conn_unpack_input(struct conn *c, const struct image_input *r, struct err *e)
+{
+	if (parser_resume(&c->parser, r->verb) != 0)
+		return (err_set(e, "no permitted operation begins like that"));
+	if (conn_held_append(c, r->rest) != 0)
+		return (err_set(e, "no memory"));
+	if (r->line_is_checked && r->rest.n > 0 && (str_eq(r->verb, STR("pub ")) || str_eq(r->verb, STR("hpub "))))
+		check_line_again(c);
+	return (0);
+}
+
+void
+conn_inherited_begin(struct conn *c)
+{
+	c->waits_write = false;
+	if (c->state == CONN_OPEN)
+		auth_inherited_begin(c);
+	conn_arm(c);
+	if (c->state == CONN_CLOSING)
+		return;
+	if (conn_unwritten(c))
+		conn_mark_dirty(c);
+	conn_note_backlog(c);
+	conn_set_timer(c);
+	if (c->at == NULL)
+		conn_list_add(&c->worker->resume, c);
+}

@@ -1,0 +1,31 @@
+/*
+ * conn_image - what all kinds of connection have in an image: identity, counters, output and input.
+ *
+ * An inherited connection is built in memory only.  Nothing touches its socket before conn_inherited_begin,
+ * so another front can still take it over.  No worker runs meanwhile.
+ */
+#ifndef FRONT_CONN_CONN_IMAGE_H
+#define FRONT_CONN_CONN_IMAGE_H
+
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/image/image.h"
+
+/* conn_is_keepable - an image can hold it.  Once it is open, that stays as it is until it closes. */
+bool conn_is_keepable(const struct conn *);
+
+/* conn_pack - CONN, its output and WS.  conn_pack_input - INPUT and WS_INPUT. */
+void conn_pack(const struct conn *, enum image_kind, struct image_out *);
+void conn_pack_input(const struct conn *, struct image_out *);
+
+/* conn_unpack - takes the socket over.  The carried address is used if the adoption has none.  NULL: the reason.
+ * conn_unpack_counters - after its login, since they count for its account. */
+struct conn *conn_unpack(struct worker *, struct local_adopt, const struct image_conn *, struct err *);
+void conn_unpack_counters(struct conn *, const struct image_conn *);
+
+/* conn_unpack_input - after its login.  0; -1: the reason. */
+int conn_unpack_input(struct conn *, const struct image_input *, struct err *);
+
+/* conn_inherited_begin - this front serves it from its worker's next turn on. */
+void conn_inherited_begin(struct conn *);
+
+#endif
