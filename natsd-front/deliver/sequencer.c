@@ -82,7 +82,24 @@ sequencer_resume(struct sequencer *s, int64_t server_start_wall_ns)
 	s->last_number += ns > 0 ? (uint64_t)(ns / NS_PER_US) : 0;
 }
 
+void
+sequencer_continue(struct sequencer *s, uint64_t last)
+{
+	s->last_number = last;
+}
+
 /* ---- any thread ---- */
+
+uint64_t
+sequencer_last(struct sequencer *s)
+{
+	uint64_t last;
+
+	pthread_mutex_lock(&s->lock);
+	last = s->last_number;
+	pthread_mutex_unlock(&s->lock);
+	return (last);
+}
 
 /* Its number; 0: there is no room. */
 static uint64_t

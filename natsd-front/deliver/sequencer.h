@@ -18,6 +18,10 @@ void sequencer_free(struct sequencer *);		  /* NULL is fine */
 /* sequencer_resume - after a restart of the front, numbers go on above all earlier ones. */
 void sequencer_resume(struct sequencer *, int64_t server_start_wall_ns);
 
+/* For an image.  sequencer_last - the last number given.  sequencer_continue - goes on behind it, before any thread runs. */
+uint64_t sequencer_last(struct sequencer *);
+void sequencer_continue(struct sequencer *, uint64_t last);
+
 /* sequencer_submit - copies the message; any thread, also inside deliver().  JSON without `server`
  * stays as it is.  Without memory, or when too much is queued, it is dropped and counted. */
 void sequencer_submit(struct sequencer *, struct account *, struct str subject, struct str json,

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/subject/subject.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/event.h"
@@ -143,4 +144,41 @@ latency_report(struct worker *w, const struct latency_sample *s, enum latency_st
 	}
 	latency_publish(w, s, &r);
 	buf_free(&scratch);
+}
+
+void
+latency_pack(const struct latency_sample *s, struct image_reply *r)
+{
+	if (s == NULL)
+		return;
+	r->exporter = s->exporter->id;
+	r->service = s->figures->subject_hash;
+	r->arrived = s->arrived;
+	r->sent_wall_ns = s->sent.ns;
+	r->rtt_ns = s->rtt_ns;
+	r->results = s->subject;
+	r->requester_json = s->requester;
+	r->headers_json = s->headers;
+}
+
+struct latency_sample *
+latency_unpack(const struct accounts *all, const struct image_reply *r)
+{
+	struct account *exporter = accounts_get(all, r->exporter);
+	struct export_latency *figures = exporter != NULL ? exporter->latencies : NULL;
+	struct latency_sample *s;
+	char *at;
+
+	while (figures != NULL && figures->subject_hash != r->service)
+		figures = figures->next;
+	if (figures == NULL || !subject_valid_publish(r->results) ||
+	    (s = malloc(sizeof(*s) + r->results.n + r->requester_json.n + r->headers_json.n)) == NULL)
+		return (NULL);
+	*s = (struct latency_sample){ .exporter = exporter, .figures = figures, .arrived = r->arrived,
+		.sent = { .ns = r->sent_wall_ns }, .rtt_ns = r->rtt_ns };
+	at = s->text;
+	s->subject = keep(&at, r->results);
+	s->requester = keep(&at, r->requester_json);
+	s->headers = keep(&at, r->headers_json);
+	return (s);
 }

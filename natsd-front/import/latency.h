@@ -7,9 +7,11 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
+#include "natsd-front/image/image.h"
 
 #define LATENCY_SUBJECT "$SYS.LATENCY.M2."
 
+struct accounts;
 struct conn;
 struct delivery;
 struct import;
@@ -29,6 +31,11 @@ enum latency_status {
  * Messages of the server itself are never sampled, so an event cannot cause another. */
 struct latency_sample *latency_sample(const struct delivery *, const struct import *);
 size_t latency_bytes(const struct latency_sample *); /* 0 for NULL */
+
+/* For an image.  latency_pack - fills in its part; the sample may be NULL.
+ * latency_unpack - for free(3).  NULL: there is none, its service is no longer sampled, or no memory. */
+void latency_pack(const struct latency_sample *, struct image_reply *);
+struct latency_sample *latency_unpack(const struct accounts *, const struct image_reply *);
 
 /* latency_report - the event leaves at the end of the turn.  responder may be NULL. */
 void latency_report(struct worker *, const struct latency_sample *, enum latency_status,

@@ -6,6 +6,7 @@
 #include "common/crypto/name_hash.h"
 #include "common/subject/filter_tree.h"
 #include "common/subject/subject.h"
+#include "natsd-front/conn/parser.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/import/replies.h"
 
@@ -142,17 +143,24 @@ find(const struct replies *t, const struct account *a, uint64_t id, struct str s
 	return (m != NULL && m->reply.responder == a && str_eq(subject_of(m), subject) ? m : NULL);
 }
 
+static uint64_t
+unused_id(struct worker *w, const struct replies *t)
+{
+	uint64_t id;
+
+	do {
+		id = (uint64_t)worker_random(w, HALF_IDS - 1) * (uint64_t)HALF_IDS + worker_random(w, HALF_IDS);
+		id += w->index - id % w->shared->nworkers;
+	} while (id_table_get(&t->by_id, id) != NULL);
+	return (id);
+}
+
 static bool
 insert(struct worker *w, struct replies *t, struct mapping *m)
 {
 	if (t->bytes + m->bytes > REPLIES_BYTES_MAX ||
 	    (t->timers == NULL && (t->timers = wheel_new(w->now)) == NULL))
 		return (false);
-	do {
-		m->id = (uint64_t)worker_random(w, HALF_IDS - 1) * (uint64_t)HALF_IDS +
-		    worker_random(w, HALF_IDS);
-		m->id += w->index - m->id % w->shared->nworkers;
-	} while (id_table_get(&t->by_id, m->id) != NULL);
 	if (id_table_put(&t->by_id, m->id, m) != 0)
 		return (false);
 	(void)replies_filter(w->shared, m->reply.responder, m->reply.subject);
@@ -192,8 +200,9 @@ is_awaited(const struct sweep *s, const struct reply *r)
 
 /* ---- requests and responses ---- */
 
-int
-replies_add(struct worker *w, struct reply *r)
+/* inherited: its id and deadline; NULL for a new request. */
+static int
+add(struct worker *w, struct reply *r, const struct image_reply *inherited)
 {
 	struct mapping *m = malloc(sizeof(*m) + r->original.n);
 	struct mono tick = mono_add_ms(w->now, WHEEL_TICK_MS);
@@ -204,9 +213,10 @@ replies_add(struct worker *w, struct reply *r)
 		return (-1);
 	*m = (struct mapping){ .reply = *r, .holders = 1,
 		.bytes = sizeof(*m) + r->original.n + latency_bytes(r->sample),
-		.deadline = mono_add_ns(w->now, r->threshold_ns) };
+		.deadline = inherited != NULL ? inherited->deadline : mono_add_ns(w->now, r->threshold_ns) };
 	m->reply.original.p = memcpy(m->text, r->original.p, r->original.n);
 	t = lock_table(w, w->index);
+	m->id = inherited != NULL ? inherited->id : unused_id(w, t);
 	if ((inserted = insert(w, t, m)))
 		memcpy(r->subject, m->reply.subject, REPLY_SUBJECT_MAX);
 	pthread_mutex_unlock(&t->lock);
@@ -217,6 +227,12 @@ replies_add(struct worker *w, struct reply *r)
 	if (w->replies_due.ns == 0 || mono_before(tick, w->replies_due))
 		w->replies_due = tick;
 	return (0);
+}
+
+int
+replies_add(struct worker *w, struct reply *r)
+{
+	return (add(w, r, NULL));
 }
 
 struct reply *
@@ -375,4 +391,45 @@ replies_run(struct worker *w)
 	if (!wheel_next(s.table->timers, &w->replies_due))
 		w->replies_due = (struct mono){ 0 };
 	unlock_and_report(&s);
+}
+
+/* ---- in an image ---- */
+
+void
+replies_pack(const struct shared *sh, struct image_out *out)
+{
+	for (struct replies *t = sh->replies; t < sh->replies + sh->nworkers; t++) {
+		const struct mapping *m;
+
+		pthread_mutex_lock(&t->lock);
+		for (size_t at = 0; (m = id_table_next(&t->by_id, &at)) != NULL;) {
+			struct image_reply r = { .id = m->id, .export_id = m->reply.export_id, .requester = m->reply.requester->id,
+				.responder = m->reply.responder->id, .original = m->reply.original, .threshold_ns = m->reply.threshold_ns,
+				.deadline = m->deadline, .singleton = m->reply.singleton, .api_timeout = m->reply.api_timeout };
+
+			latency_pack(m->reply.sample, &r);
+			image_put_reply(out, &r);
+		}
+		pthread_mutex_unlock(&t->lock);
+	}
+}
+
+int
+replies_unpack(struct shared *sh, const struct image_reply *r, struct err *e)
+{
+	struct worker *w = sh->pub[r->id % sh->nworkers].worker;
+	struct reply reply = { .requester = accounts_get(&sh->accounts, r->requester),
+		.responder = accounts_get(&sh->accounts, r->responder), .original = r->original, .export_id = r->export_id,
+		.threshold_ns = r->threshold_ns, .singleton = r->singleton, .api_timeout = r->api_timeout };
+
+	if (reply.requester == NULL || reply.responder == NULL || r->original.n == 0 ||
+	    r->id >= (uint64_t)HALF_IDS * (uint64_t)HALF_IDS || id_table_get(&sh->replies[w->index].by_id, r->id) != NULL)
+		return (err_set(e, "it is invalid"));
+	if (!parser_is_word(r->original))
+		return (0); /* nobody can subscribe to it */
+	reply.sample = r->singleton ? latency_unpack(&sh->accounts, r) : NULL;
+	if (add(w, &reply, r) == 0)
+		return (0);
+	free(reply.sample);
+	return (err_set(e, "no memory"));
 }

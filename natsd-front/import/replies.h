@@ -12,6 +12,7 @@
 #ifndef FRONT_REPLIES_H
 #define FRONT_REPLIES_H
 
+#include "natsd-front/image/image.h"
 #include "natsd-front/import/latency.h"
 #include "natsd-front/worker/worker.h"
 
@@ -55,5 +56,9 @@ void replies_interest_lost(struct worker *, const struct account *, struct str f
 
 /* replies_run - the worker's timers, if worker->replies_due has come. */
 void replies_run(struct worker *);
+
+/* For an image.  replies_unpack - while no worker runs, after the subscriptions.  0; -1: the reason. */
+void replies_pack(const struct shared *, struct image_out *);
+int replies_unpack(struct shared *, const struct image_reply *, struct err *);
 
 #endif

@@ -163,9 +163,9 @@ install_token(struct entry *e, struct str token, struct err *err)
 	struct claimed *c;
 	bool invalid;
 
-	if (present == NULL)
+	if (present == NULL || e->inherited)
 		token = updates_latest(e, token);
-	else if (str_eq(present->claims.jwt.token, token))
+	if (present != NULL && str_eq(present->claims.jwt.token, token))
 		return (0);
 	if ((c = claimed_new(e->resolver->settings, str_of(e->name), token, &invalid, err)) == NULL)
 		return (-1);

@@ -281,6 +281,19 @@ link_step(struct entry *e)
 	entry_tell_workers(e, LOCAL_IMPORTS, m);
 }
 
+void
+link_busy(struct resolver *r)
+{
+	struct entry *e;
+
+	/* Exporters last: when the workers have confirmed theirs, their importers are done too. */
+	TAILQ_FOREACH(e, &r->busy, link)
+		if (!e->imported)
+			link_step(e);
+	TAILQ_FOREACH(e, &r->busy, link)
+		link_step(e);
+}
+
 /* ---- when to link ---- */
 
 void

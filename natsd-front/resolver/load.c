@@ -30,9 +30,15 @@ is_usable(const struct entry *e)
 	    claimed_operator(c, e->resolver->settings) != NULL);
 }
 
+static bool
+is_settled(const struct entry *e)
+{
+	return (is_usable(e) && !e->inherited);
+}
+
 /* Without a system account, nobody could push its JWT. */
-static void
-bootstrap(struct entry *e)
+void
+load_bootstrap(struct entry *e)
 {
 	const struct resolver *r = e->resolver;
 	struct claimed *c;
@@ -48,14 +54,14 @@ finish(struct entry *e, const char *failure)
 {
 	if (!e->fetching)
 		return;
-	e->fetching = false;
+	e->fetching = e->inherited = false;
 	e->resolver->fetches--;
 	entry_touch(e);
 	if (failure == NULL)
 		return;
 	log_debug("Account [%s] fetch failed: %s", e->name, failure);
 	if (e->update == NULL)
-		bootstrap(e);
+		load_bootstrap(e);
 	else
 		(void)install_token(e, str_of(e->update), NULL);
 }
@@ -165,11 +171,11 @@ load_step(struct entry *e)
 		finish(e, NULL);
 	if (e->fetching && e->http == NULL && age > r->o->resolver_timeout)
 		finish(e, "fetching jwt timed out");
-	if (!wanted || e->fetching || is_usable(e))
+	if (!wanted || e->fetching || is_settled(e))
 		return;
 	e->used = mono_now();
 	install_stored(e);
-	if (is_usable(e) || r->o->resolver <= RESOLVER_MEMORY ||
+	if (is_settled(e) || r->o->resolver <= RESOLVER_MEMORY ||
 	    (e->account != NULL && age < REFETCH_NS))
 		return;
 	if (r->fetches < FETCHES_MAX)

@@ -123,12 +123,7 @@ on_turn(evutil_socket_t fd, short what, void *arg)
 		return;
 	TAILQ_FOREACH(e, &r->busy, link)
 		load_step(e);
-	/* Exporters last: when the workers have confirmed theirs, their importers are done too. */
-	TAILQ_FOREACH(e, &r->busy, link)
-		if (!e->imported)
-			link_step(e);
-	TAILQ_FOREACH(e, &r->busy, link)
-		link_step(e);
+	link_busy(r);
 	for (e = TAILQ_FIRST(&r->busy); e != NULL; e = next) {
 		next = TAILQ_NEXT(e, link);
 		if (!entry_is_loading(e) && e->reviews == 0 && !link_waits(e))

@@ -8,6 +8,7 @@
 #define FRONT_RESOLVER_RESOLVER_H
 
 #include "natsd-front/account/settings.h"
+#include "natsd-front/image/image.h"
 #include "natsd-front/worker/errand.h"
 #include "natsd-front/worker/local.h"
 
@@ -43,5 +44,15 @@ void resolver_keeper(struct resolver *, int fd);
 /* What workers send: LOCAL_ERRAND, and the records with a struct local_account. */
 void resolver_errand(struct resolver *, struct errand *);
 void resolver_report(struct resolver *, enum local_type, const struct local_account *);
+
+/*
+ * For an image, which has the JWTs in service, so that no store is read during the pause.  They are verified like
+ * any other, and compared with the store or fetched again once the event loop runs.
+ * resolver_unpack - one that is not valid is logged and left out.  resolver_link_unpacked - after the last one.
+ * Both send records to the workers, which must be handled before a client is.
+ */
+void resolver_pack(const struct resolver *, struct image_out *);
+void resolver_unpack(struct resolver *, const struct image_account *);
+void resolver_link_unpacked(struct resolver *);
 
 #endif

@@ -7,6 +7,7 @@
  *	link.c		its imports
  *	store.c		the stored JWTs and deletions
  *	updates.c	updated JWTs that outlive the process without a directory
+ *	resolver_image.c	the JWTs in service, for the next front
  *	keeper_link.c	requests to the keeper
  *	protocol.c	$SYS.REQ.CLAIMS.*
  */
@@ -39,6 +40,7 @@ struct entry {
 	unsigned requests; /* that the keeper has not answered */
 
 	bool wanted, fetching;
+	bool inherited; /* its JWT is from an image, and has not been compared with its source */
 	struct mono fetched; /* when the last fetch began */
 	struct lookup *http;
 
@@ -106,6 +108,7 @@ entry_claimed(const struct entry *e)
 /* load.c */
 struct entry *load_want(struct resolver *, struct str name); /* NULL as for entry_get */
 void load_step(struct entry *);
+void load_bootstrap(struct entry *); /* if it is the system account, and has no JWT */
 void load_found(struct entry *, struct str token); /* by another server; empty: by none */
 int load_probe(struct resolver *, struct err *); /* calls resolver_scanned() later */
 
@@ -119,6 +122,7 @@ void uninstall(struct entry *);
 void link_claims_changed(struct entry *);
 void link_again(struct entry *);
 void link_step(struct entry *);
+void link_busy(struct resolver *); /* link_step for all entries with work under way */
 bool link_waits(const struct entry *); /* for an exporter */
 void link_free_retired(struct entry *);
 void link_free_all(struct entry *);

@@ -217,6 +217,23 @@ preload_problem(const struct entry *e)
 	return (valid ? NULL : "bad claims");
 }
 
+/* An image may offer an account that has been deleted.  A cache may lack one that is in service. */
+static void
+compare_inherited(struct entry *e)
+{
+	const struct resolver *r = e->resolver;
+	const struct claimed *c = entry_claimed(e);
+
+	e->inherited = false;
+	if (c == NULL || e->token != NULL)
+		return;
+	if (r->o->resolver == RESOLVER_FULL ||
+	    trust_issued_at(r->settings->trust, str_of(e->deletion), JWT_GENERIC) >= c->claims.jwt.issued_at) {
+		log_warn("Account [%s] was handed over, but is not in the store", e->name);
+		uninstall(e);
+	}
+}
+
 static void
 sweep(struct resolver *r)
 {
@@ -226,6 +243,8 @@ sweep(struct resolver *r)
 	NAME_LIST_FOREACH(e, &r->entries) {
 		if (e->stale)
 			set_token(e, STR_NONE);
+		if (e->inherited && r->o->resolver != RESOLVER_URL)
+			compare_inherited(e);
 		if (r->o->resolver == RESOLVER_MEMORY && entry_claimed(e) != NULL &&
 		    (problem = preload_problem(e)) != NULL) {
 			log_info("Reloaded: deleting account [%s]: \"%s\"", problem, e->name);

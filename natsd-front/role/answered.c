@@ -15,6 +15,15 @@ answered_add(struct answered *a, uint64_t at)
 	return (1);
 }
 
+bool
+answered_next(const struct answered *a, size_t *cursor, uint64_t *at)
+{
+	uintptr_t item = (uintptr_t)id_table_next(&a->positions, cursor);
+
+	*at = item - 1;
+	return (item != 0);
+}
+
 static void
 forget_below(struct id_table *positions, uint64_t end)
 {

@@ -24,6 +24,9 @@ struct answered {
 /* answered_add - notes it: 1 when it is new, 0 when it was there, -1: no memory. */
 int answered_add(struct answered *, uint64_t at);
 
+/* answered_next - iterates from *cursor = 0.  False: the end. */
+bool answered_next(const struct answered *, size_t *cursor, uint64_t *at);
+
 /* answered_forget - where both rings stand now: released by the role, what it wrote, what we
  * read. */
 void answered_forget(struct answered *, uint64_t released, uint64_t written, uint64_t read);

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 
 #include "common/base/keyed_hash.h"
+#include "natsd-front/image/image.h"
 #include "natsd-front/role/interest.h"
+#include "natsd-front/role/peer.h"
 #include "natsd-front/worker/shared.h"
 #include "natsd-front/account/sub.h"
 #include "natsd-front/account/sub_log.h"
@@ -206,4 +208,18 @@ interest_free(struct interest *in, struct shared *sh)
 	id_table_free(&in->entries);
 	pthread_mutex_destroy(&in->lock);
 	free(in);
+}
+
+void
+interest_pack(struct interest *in, struct image_out *out)
+{
+	const struct entry *e;
+
+	pthread_mutex_lock(&in->lock);
+	for (size_t at = 0; (e = id_table_next(&in->entries, &at)) != NULL;)
+		if (e->key.role != INTEREST_OWN)
+			image_put_interest(out, &(struct image_interest){ .role = peer_role(e->key.role), .worker = e->ring,
+			    .account = e->key.account, .life = e->life, .sid = e->key.sid, .subject = sub_subject(e->sub),
+			    .queue = sub_queue(e->sub) });
+	pthread_mutex_unlock(&in->lock);
 }

@@ -16,6 +16,7 @@
 #include "common/base/str.h"
 
 struct account;
+struct image_out;
 struct interest;
 struct shared;
 
@@ -36,5 +37,8 @@ void interest_synced(struct interest *, struct shared *, unsigned role, unsigned
 
 /* interest_announce - adds those made before sh->sub_log existed to it.  0; -1: no memory. */
 int interest_announce(struct interest *, struct shared *);
+
+/* interest_pack - that of the roles, as INTEREST records. */
+void interest_pack(struct interest *, struct image_out *);
 
 #endif

@@ -52,11 +52,10 @@ rings_drop(const struct local_peer_rings *r)
 }
 
 struct peer *
-peer_new(unsigned index, const struct local_peer_rings *r, uint64_t our_life)
+peer_new(unsigned index, const struct local_peer_rings *r)
 {
 	struct ring *to = r->to, *from = r->from;
 	struct peer *p = calloc(1, sizeof(*p));
-	struct frame_hello hello = { .life = our_life };
 
 	if (p == NULL || (p->to = ring_out_new(to, PEER_LIST_MAX)) == NULL) {
 		free(p);
@@ -71,7 +70,6 @@ peer_new(unsigned index, const struct local_peer_rings *r, uint64_t our_life)
 	p->scratch = BUF_INIT(UINT16_MAX);
 	frame_join_init(&p->join);
 	p->state = CTL_PEER_STARTING;
-	frame_send_hello(p->to, &hello, NULL);
 	return (p);
 }
 
@@ -191,12 +189,13 @@ peer_fresh_rings(struct worker *w, const struct local_peer_rings *r)
 	}
 	old = w->peers[i];
 	first = old == NULL;
-	fresh = peer_new((unsigned)i, r, w->shared->natsd_life);
+	fresh = peer_new((unsigned)i, r);
 	if (fresh == NULL) {
 		log_error("no memory for fresh rings with natsd-%s",
 		    role_name(peer_role((unsigned)i)));
 		return;
 	}
+	frame_send_hello(fresh->to, &(struct frame_hello){ .life = w->shared->natsd_life }, NULL);
 	if (old != NULL) {
 		fresh->life = old->life;
 		fresh->state = old->state;

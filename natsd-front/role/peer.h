@@ -47,8 +47,8 @@ struct peer {
 	bool faulty;	     /* broke a rule: waits for fresh rings */
 };
 
-/* peer_new - takes rings and bells over, says HELLO.  NULL: no memory. */
-struct peer *peer_new(unsigned index, const struct local_peer_rings *, uint64_t our_life);
+/* peer_new - takes rings and bells over, and writes nothing yet.  NULL: no memory. */
+struct peer *peer_new(unsigned index, const struct local_peer_rings *);
 void peer_free(struct peer *);
 
 enum role peer_role(unsigned index);

@@ -223,3 +223,44 @@ watches_synced(struct worker *w, uint64_t life)
 	drop_older(all, life);
 	pthread_mutex_unlock(&all->lock);
 }
+
+/* ---- in an image; only watches_pack may run beside the workers ---- */
+
+uint64_t
+watches_last_heard(struct watches *all)
+{
+	return (all->changes);
+}
+
+void
+watches_resume(struct watches *all, uint64_t last_heard)
+{
+	all->changes = last_heard;
+}
+
+void
+watches_pack(struct watches *all, struct image_out *out)
+{
+	const struct watch *x;
+
+	pthread_mutex_lock(&all->lock);
+	LIST_FOREACH(x, &all->list, link)
+		image_put_watch(out, &(struct image_watch){ .account = x->account->id, .life = x->life, .id = x->id,
+		    .subject = watch_subject(x), .queue = { x->text + x->subject_n, x->queue_n }, .matching = x->matching,
+		    .heard = x->heard });
+	pthread_mutex_unlock(&all->lock);
+}
+
+int
+watch_unpack(struct watches *all, struct account *a, const struct image_watch *r)
+{
+	const struct frame_watch f = { .id = r->id, .flags = r->matching ? FRAME_WATCH_MATCHING : 0, .subject = r->subject,
+		.queue = r->queue };
+	struct watch *x;
+
+	watch_drop(all, id_table_get(&all->by_id, r->id));
+	if ((x = watch_add(all, r->life, a, &f)) == NULL)
+		return (-1);
+	x->heard = r->heard;
+	return (0);
+}

@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "common/message/frame.h"
+#include "natsd-front/image/image.h"
 
 struct account;
 struct watches;
@@ -31,5 +32,14 @@ void watch_touched(struct worker *, struct account *, struct str subject);
 
 bool watches_any(struct watches *);   /* false: watch_touched() would do nothing */
 void watches_review(struct worker *); /* a reload may have changed imports */
+
+/*
+ * For an image.  watches_last_heard - the number of the last answer, which watches_resume continues.
+ * watch_unpack - with the answer that natsd-js has; watches_review() tells it of a difference.  0; -1: no memory.
+ */
+uint64_t watches_last_heard(struct watches *);
+void watches_resume(struct watches *, uint64_t last_heard);
+void watches_pack(struct watches *, struct image_out *);
+int watch_unpack(struct watches *, struct account *, const struct image_watch *);
 
 #endif

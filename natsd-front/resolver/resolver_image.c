@@ -1,0 +1,46 @@
+/* The account JWTs in service, for the next front. */
+#include "config.h"
+
+#include "common/base/log.h"
+#include "natsd-front/resolver/resolver_priv.h"
+
+void
+resolver_pack(const struct resolver *r, struct image_out *out)
+{
+	const struct entry *e;
+
+	NAME_LIST_FOREACH(e, &r->entries) {
+		const struct claimed *c = entry_claimed(e);
+
+		if (c != NULL && claimed_expired(c))
+			c = NULL;
+		if (c != NULL || e->has_streams || e->wanted || e->fetching)
+			image_put_account(out, &(struct image_account){ .name = str_of(e->name),
+			    .token = c != NULL ? c->claims.jwt.token : STR_NONE,
+			    .is_bootstrapped = c != NULL && c->claims.jwt.token.n == 0, .has_streams = e->has_streams });
+	}
+}
+
+void
+resolver_unpack(struct resolver *r, const struct image_account *a)
+{
+	struct entry *e = load_want(r, a->name);
+	struct err why;
+
+	if (e == NULL)
+		return;
+	e->has_streams = a->has_streams;
+	if (a->is_bootstrapped)
+		load_bootstrap(e);
+	else if (a->token.n > 0 && install_token(e, a->token, &why) != 0)
+		log_warn("Account [%s]: the JWT that was handed over is not used: %s", e->name, why.text);
+	else
+		e->inherited = a->token.n > 0;
+	e->js_until = (struct mono){ 0 }; /* natsd-js has its limits from the previous front */
+}
+
+void
+resolver_link_unpacked(struct resolver *r)
+{
+	link_busy(r);
+}
