@@ -68,15 +68,15 @@ ring_is_empty(struct ring *r)
 	return (ring_write_seen(r) == ring_read_at(r));
 }
 
-static void
-drain_main(struct worker *w)
+void
+turn_hear_main(struct worker *w)
 {
 	struct ring_rec rec;
 
 	while (ring_peek(w->main.from, &rec) == 1) {
-		/* These follow whatever natsd-js wrote before the supervisor spoke. */
+		/* These follow whatever natsd-js wrote before the supervisor spoke.  A halted worker would keep this one waiting. */
 		if ((rec.type == LOCAL_SETTINGS || rec.type == LOCAL_PEER_STATE || rec.type == LOCAL_RETIRE) &&
-		    !peer_caught_up(w->peers[PEER_JS]))
+		    !peer_caught_up(w->peers[PEER_JS]) && !w->shared->halting)
 			return;
 		w->worked = true;
 		worker_from_main(w, &rec);
@@ -115,7 +115,7 @@ turn_enter(struct worker *w)
 	w->receivers_left = WORKER_RECEIVERS_A_TURN;
 	w->now = mono_now();
 	w->wall_ns = w->now.ns + w->wall_offset_ns;
-	drain_main(w);
+	turn_hear_main(w);
 	order_turn(w);
 	w->rings_spoke = w->worked;
 }

@@ -47,6 +47,9 @@ bool turn_has_work(struct worker *);
 void turn_take(struct worker *);
 struct mono turn_next_wake(const struct worker *);
 
+/* turn_hear_main - handles the main thread's records.  That thread may call it before the worker runs. */
+void turn_hear_main(struct worker *);
+
 /* worker_from_main - a record of the main thread (worker_main.c). */
 void worker_from_main(struct worker *, const struct ring_rec *);
 

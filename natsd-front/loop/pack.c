@@ -1,0 +1,156 @@
+#include "config.h"
+
+#include "natsd-front/loop/pack.h"
+
+#include <errno.h>
+
+#include "common/base/array.h"
+#include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/auth_image.h"
+#include "natsd-front/conn/conn_image.h"
+#include "natsd-front/deliver/msg_trace.h"
+#include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/deliver/sequencer.h"
+#include "natsd-front/import/replies.h"
+#include "natsd-front/loop/counters.h"
+#include "natsd-front/loop/order.h"
+#include "natsd-front/role/interest.h"
+#include "natsd-front/role/peer_image.h"
+#include "natsd-front/role/watch.h"
+
+/* ---- settling ---- */
+
+/*
+ * A trace goes out without its stream's part, and a client with too many subscriptions ends a moment early.  So does one
+ * that has subscribed before a first CONNECT that is still undecided: no image may give subscriptions to such a client.
+ */
+static void
+end_waits(struct worker *w)
+{
+	for (unsigned i = 0; i < PEER_COUNT; i++)
+		if (w->peers[i] != NULL)
+			dry_run_answer(&w->peers[i]->dry_runs, w, &(struct frame_traced){ .token = w->peers[i]->dry_runs.asked });
+	for (uint32_t i = 0; i < w->conns.size; i++) {
+		struct conn *c = slots_at(&w->conns, i);
+
+		if (c != NULL && (c->flags & CONN_SUBS_OVER) != 0)
+			auth_late(c);
+		else if (c != NULL && c->subs.count > 0 && !auth_is_admitted(c))
+			conn_close(c, REASON_SHUTDOWN);
+	}
+}
+
+/* A turn without any source of work: it reads no socket and no role, runs no timer and takes no helper's result. */
+static void
+take_quiet_turn(struct worker *w)
+{
+	w->now = mono_now();
+	order_input(w);
+	if (w->awaited == NULL)
+		sequencer_flush(w);
+	own_msg_send(w);
+	msg_trace_send(w);
+	worker_publish(w);
+	while (w->dirty.head != NULL || w->closing.head != NULL) {
+		conn_flush_dirty(w);
+		conn_end_turn(w);
+		worker_publish(w);
+	}
+}
+
+static bool
+is_settled(struct worker *w)
+{
+	for (unsigned i = 0; i < w->shared->nworkers; i++)
+		if (w->inbound[i] != NULL && ring_write_seen(w->inbound[i]) != ring_read_at(w->inbound[i]))
+			return (false);
+	return (!w->congested && w->awaited == NULL && w->own == NULL && w->traced == NULL && !sequencer_has_input(w));
+}
+
+/* This ends, since each record has a finite sequel: a search asks each worker once, and a mark returns. */
+void
+pack_settle(struct shared *sh)
+{
+	bool settled = false;
+
+	for (unsigned i = 0; i < sh->nworkers; i++)
+		end_waits(sh->pub[i].worker);
+	while (!settled) {
+		for (unsigned i = 0; i < sh->nworkers; i++)
+			take_quiet_turn(sh->pub[i].worker);
+		settled = true;
+		for (unsigned i = 0; i < sh->nworkers; i++)
+			settled = settled && is_settled(sh->pub[i].worker);
+	}
+}
+
+/* ---- records ---- */
+
+void
+pack_head(struct shared *sh, struct image_out *out)
+{
+	image_put_server(out, &(struct image_server){ .workers = sh->nworkers, .last_stamp = sh->stamps,
+	    .last_heard = watches_last_heard(sh->watches), .last_event = sequencer_last(sh->sequencer),
+	    .pinned_account_fails = sh->pinned_account_fails });
+}
+
+static void
+pack_rates(const struct rate_limits *all, struct image_out *out)
+{
+	for (size_t i = 0; i < all->rules.n; i++)
+		image_put_rate(out, &(struct image_rate){ .of_account = all->rules.at[i].kind == RATE_ACCOUNT,
+		    .name = all->rules.at[i].name, .msgs_paid_off = { all->at[i]->paid_off_ns[RATE_MSGS] },
+		    .bytes_paid_off = { all->at[i]->paid_off_ns[RATE_BYTES] }, .held_us = all->at[i]->held_us });
+}
+
+/* sockets may be NULL. */
+static void
+pack_conns(const struct worker *w, struct image_out *out, struct pack_sockets *sockets)
+{
+	for (uint32_t i = 0; i < w->conns.size; i++) {
+		const struct conn *c = slots_at(&w->conns, i);
+
+		if (c == NULL || !conn_is_keepable(c))
+			continue;
+		c->kind->pack(c, out);
+		if (sockets != NULL && ARRAY_RESERVE(sockets->at, sockets->room, sockets->n + 1) != 0)
+			out->error = ENOMEM;
+		else if (sockets != NULL)
+			sockets->at[sockets->n++] = c->fd;
+	}
+}
+
+void
+pack_tables(struct shared *sh, struct image_out *out)
+{
+	replies_pack(sh, out);
+	interest_pack(sh->interest, out);
+	watches_pack(sh->watches, out);
+}
+
+void
+pack_rest(struct shared *sh, struct image_out *out, struct pack_sockets *sockets)
+{
+	for (unsigned i = 0; i < sh->nworkers; i++)
+		counters_pack(sh->pub[i].worker, out);
+	pack_rates(&sh->pub[0].worker->settings->rates, out);
+	for (unsigned i = 0; i < sh->nworkers; i++)
+		pack_conns(sh->pub[i].worker, out, sockets);
+	pack_tables(sh, out);
+	for (unsigned i = 0; i < sh->nworkers; i++)
+		peers_pack(sh->pub[i].worker, out);
+	image_put_end(out, &(struct image_end){ .conns = sockets->n });
+}
+
+uint64_t
+pack_worker_bytes(const struct worker *w)
+{
+	struct image_out out;
+
+	image_out_begin(&out, -1, NULL, w->now);
+	counters_pack(w, &out);
+	pack_conns(w, &out, NULL);
+	peers_pack(w, &out);
+	(void)image_out_end(&out, NULL);
+	return (out.bytes);
+}

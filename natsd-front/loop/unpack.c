@@ -1,0 +1,268 @@
+#include "config.h"
+
+#include "natsd-front/loop/unpack.h"
+
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "natsd-front/auth/grants.h"
+#include "natsd-front/client/client.h"
+#include "natsd-front/client/client_image.h"
+#include "natsd-front/conn/audit.h"
+#include "natsd-front/conn/auth_image.h"
+#include "natsd-front/conn/conn_image.h"
+#include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/conn/throttle.h"
+#include "natsd-front/deliver/sequencer.h"
+#include "natsd-front/import/replies.h"
+#include "natsd-front/loop/counters.h"
+#include "natsd-front/role/peer_image.h"
+#include "natsd-front/role/watch.h"
+
+#define NUMBER_MAX (UINT64_C(1) << 62) /* for one that must go on rising */
+
+static struct worker *
+worker_at(const struct unpack *u, uint32_t index, struct err *e)
+{
+	if (index < u->shared->nworkers)
+		return (u->shared->pub[index].worker);
+	err_set(e, "there is no worker %u", index);
+	return (NULL);
+}
+
+/* ---- the server ---- */
+
+/* The limits on connections were applied when these came, so they are skipped as in a reload. */
+static int
+on_server(struct shared *sh, const struct image_server *r, struct err *e)
+{
+	if (r->workers != sh->nworkers)
+		return (err_set(e, "it has %u workers instead of %u", r->workers, sh->nworkers));
+	if (r->last_stamp > NUMBER_MAX || r->last_heard > NUMBER_MAX || r->last_event > NUMBER_MAX)
+		return (err_set(e, "a number is too high"));
+	sh->stamps = r->last_stamp;
+	sh->pinned_account_fails = r->pinned_account_fails;
+	watches_resume(sh->watches, r->last_heard);
+	sequencer_continue(sh->sequencer, r->last_event);
+	for (unsigned i = 0; i < sh->nworkers; i++) {
+		struct worker *w = sh->pub[i].worker;
+
+		w->stamp = r->last_stamp;
+		w->now = mono_now();
+		w->reloading = true;
+	}
+	return (0);
+}
+
+static int
+on_counter(const struct unpack *u, const struct image_counter *r, struct err *e)
+{
+	struct worker *w = worker_at(u, r->worker, e);
+
+	if (w == NULL)
+		return (-1);
+	counter_unpack(w, r);
+	return (0);
+}
+
+static void
+on_rate(const struct settings *s, const struct image_rate *r)
+{
+	struct rate_limit *limit = rate_limits_find(&s->rates, r->of_account ? RATE_ACCOUNT : RATE_USER, r->name);
+
+	if (limit == NULL)
+		return;
+	limit->paid_off_ns[RATE_MSGS] = r->msgs_paid_off.ns;
+	limit->paid_off_ns[RATE_BYTES] = r->bytes_paid_off.ns;
+	limit->held_us = r->held_us;
+}
+
+/* ---- connections ---- */
+
+static int
+on_conn(struct unpack *u, const struct image_conn *r, struct err *e)
+{
+	struct local_adopt a = { .kind = &client_kind };
+	struct worker *w = worker_at(u, r->worker, e);
+	int taken;
+
+	if (w == NULL)
+		return (-1);
+	if (r->kind != IMAGE_KIND_CLIENT || r->cid == 0 || r->cid > u->shared->last_cid ||
+	    (r->listener != LISTENER_CLIENT && r->listener != LISTENER_WEBSOCKET && r->listener != LISTENER_UNIX))
+		return (err_set(e, "it is invalid"));
+	if ((taken = u->take_socket(u->ctx, (enum listener_id)r->listener, &a, e)) != 1) {
+		u->refused++;
+		return (taken);
+	}
+	u->counted = *r;
+	return ((u->conn = conn_unpack(w, a, r, e)) == NULL ? -1 : 0);
+}
+
+/* All parts of the connection have come. */
+static int
+finish_conn(struct unpack *u, struct err *e)
+{
+	struct conn *c = u->conn;
+
+	u->conn = NULL;
+	if (c->state != CONN_CLOSING && conn_awaits_upgrade(c))
+		return (err_set(e, "the connection before it lacks its WebSocket"));
+	conn_unpack_counters(c, &u->counted);
+	if (c->state == CONN_CLOSING)
+		u->refused++;
+	else
+		u->kept++;
+	return (0);
+}
+
+static int
+on_body(struct unpack *u, struct str bytes, struct err *e)
+{
+	struct blob *b;
+
+	if (bytes.n == 0 || ARRAY_RESERVE(u->bodies, u->bodies_room, u->nbodies + 1) != 0 ||
+	    (b = blob_new(u->shared->pub[0].worker->mem.blobs, bytes.n)) == NULL)
+		return (err_set(e, "it is empty, or there is no memory"));
+	memcpy(b->data, bytes.p, bytes.n);
+	u->bodies[u->nbodies++] = (struct unpack_body){ b, bytes.n };
+	return (0);
+}
+
+static int
+on_share(const struct unpack *u, struct conn *c, const struct image_share *r, struct err *e)
+{
+	const struct unpack_body *body = r->body < u->nbodies ? &u->bodies[r->body] : NULL;
+
+	if (body == NULL || r->n == 0 || r->at > body->n || r->n > body->n - r->at)
+		return (err_set(e, "it lies outside its body"));
+	return (out_refer(&c->out, &c->worker->mem, body->blob, (size_t)r->at, (size_t)r->n) == 0 ? 0 : err_set(e, "no memory"));
+}
+
+static int
+on_conn_part(const struct unpack *u, struct conn *c, const struct image_record *r, struct err *e)
+{
+	switch ((unsigned)r->type) {
+	case IMAGE_OUTPUT:
+		return (out_fill(&c->out, &c->worker->mem, r->output.bytes.p, r->output.bytes.n) == 0 ? 0 : err_set(e, "no memory"));
+	case IMAGE_SHARE:
+		return (on_share(u, c, &r->share, e));
+	case IMAGE_WS:
+		return (conn_ws_unpack(c, &r->ws, e));
+	case IMAGE_CLIENT:
+		return (client_unpack(c, &r->client, e));
+	case IMAGE_LOGIN:
+		return (auth_unpack(c, &r->login, e));
+	case IMAGE_THROTTLE:
+		throttle_unpack(c, &r->throttle);
+		return (0);
+	case IMAGE_SUB:
+		return (client_unpack_sub(c, &r->sub, e));
+	case IMAGE_GRANT:
+		return (grants_unpack(&c->grants, c->permit, &r->grant) == 0 ? 0 : err_set(e, "no memory"));
+	case IMAGE_INPUT:
+		return (conn_unpack_input(c, &r->input, e));
+	case IMAGE_WS_INPUT:
+		return (conn_ws_unpack_input(c, &r->ws_input, e));
+	default:
+		bug("%s has no reader", image_name(r->type));
+	}
+}
+
+/* ---- roles ---- */
+
+static int
+on_peer(struct unpack *u, const struct image_peer *r, struct err *e)
+{
+	struct worker *w = worker_at(u, r->worker, e);
+	int role = peer_index(r->role), rc;
+
+	if (w == NULL || role < 0)
+		return (err_set(e, "it is invalid"));
+	u->peer = NULL;
+	if (!peer_is_in_image(&u->rings[w->index][role], r))
+		return (0);
+	rc = peer_unpack(w, &u->rings[w->index][role], r, e);
+	u->rings[w->index][role] = (struct local_peer_rings){ .to = NULL };
+	u->peer = w->peers[role];
+	return (rc);
+}
+
+/* A role that does not run could never take back what an image has made up for it. */
+static bool
+runs(const struct unpack *u, uint32_t role)
+{
+	return (peer_index(role) >= 0 && u->rings[0][peer_index(role)].to != NULL);
+}
+
+/* ---- all records ---- */
+
+static int
+on_whole(struct unpack *u, const struct image_record *r, struct err *e)
+{
+	struct shared *sh = u->shared;
+
+	switch ((unsigned)r->type) {
+	case IMAGE_SERVER:
+		return (on_server(sh, &r->server, e));
+	case IMAGE_COUNTER:
+		return (on_counter(u, &r->counter, e));
+	case IMAGE_RATE:
+		on_rate(sh->pub[0].worker->settings, &r->rate);
+		return (0);
+	case IMAGE_CONN:
+		return (on_conn(u, &r->conn, e));
+	case IMAGE_REPLY:
+		return (replies_unpack(sh, &r->reply, e));
+	case IMAGE_INTEREST:
+		return (runs(u, r->interest.role) ? peer_unpack_interest(sh, &r->interest, e) : 0);
+	case IMAGE_WATCH:
+		return (runs(u, ROLE_JS) ? peer_unpack_watch(sh, &r->watch, e) : 0);
+	case IMAGE_PEER:
+		return (on_peer(u, &r->peer, e));
+	case IMAGE_END:
+		return (r->end.conns == u->kept + u->refused ? 0 : err_set(e, "connections are missing"));
+	default:
+		return (err_set(e, "this server has no use for it"));
+	}
+}
+
+static int
+on_record(struct unpack *u, const struct image_record *r, struct err *e)
+{
+	if (r->type == IMAGE_BODY)
+		return (on_body(u, r->body.bytes, e));
+	if (image_owner(r->type) == IMAGE_CONN)
+		return (u->conn == NULL || u->conn->state == CONN_CLOSING ? 0 : on_conn_part(u, u->conn, r, e));
+	if (image_owner(r->type) == IMAGE_PEER)
+		return (u->peer == NULL ? 0 : peer_unpack_part(u->peer, r, e));
+	return (u->conn != NULL && finish_conn(u, e) != 0 ? -1 : on_whole(u, r, e));
+}
+
+int
+unpack_record(struct unpack *u, const struct image_record *r, struct err *e)
+{
+	return (on_record(u, r, e) == 0 ? 0 : err_wrap(e, "%s", image_name(r->type)));
+}
+
+static void
+serve(struct worker *w)
+{
+	w->now = mono_now();
+	w->reloading = false;
+	for (uint32_t i = 0; i < w->conns.size; i++)
+		if (slots_at(&w->conns, i) != NULL)
+			conn_inherited_begin(slots_at(&w->conns, i));
+	audit_begin(w);
+}
+
+void
+unpack_serve(struct unpack *u)
+{
+	for (uint32_t i = 0; i < u->nbodies; i++)
+		blob_drop(u->shared->pub[0].worker->mem.blobs, u->bodies[i].blob);
+	free(u->bodies);
+	for (unsigned i = 0; i < u->shared->nworkers; i++)
+		serve(u->shared->pub[i].worker);
+	watches_review(u->shared->pub[0].worker);
+}
