@@ -290,6 +290,12 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_IMPACT:
 	case CTL_RETIRE:
 	case CTL_RETIRING:
+	case CTL_FIT:
+	case CTL_PARCEL:
+	case CTL_SOCKETS:
+	case CTL_PACKED:
+	case CTL_ADOPTED:
+	case CTL_SERVE:
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOP:

@@ -168,6 +168,12 @@ life_fits(struct ctl *ctl, uint16_t type, uint32_t life)
 	return (ctl->life != 0 && ctl->life == life);
 }
 
+static bool
+fds_fit(const struct ctl_row *row, int nfds)
+{
+	return (row->fds == CTL_FDS_MAX ? nfds >= 1 && nfds <= CTL_FDS_MAX : nfds == row->fds);
+}
+
 /* Who may say it, and how much of it, before what is said. */
 static int
 check_packet(struct ctl *ctl, struct ctl_msg *msg, size_t n, uint16_t fds, struct err *err)
@@ -181,7 +187,7 @@ check_packet(struct ctl *ctl, struct ctl_msg *msg, size_t n, uint16_t fds, struc
 		return (err_set(err, "%s may not send %s", who, row->name));
 	if (n > row->max)
 		return (err_set(err, "%s of %zu bytes from %s", row->name, n, who));
-	if (msg->nfds != row->fds || fds != row->fds)
+	if (!fds_fit(row, msg->nfds) || fds != msg->nfds)
 		return (err_set(err, "%s with %d descriptors from %s", row->name, msg->nfds, who));
 	if (!life_fits(ctl, msg->type, msg->life))
 		return (err_set(err, "%s from life %u of %s", row->name, msg->life, who));
@@ -316,7 +322,7 @@ ctl_send(struct ctl *ctl, enum ctl_type type, const void *payload, size_t n, con
 	struct wr out = wr_of(packet, sizeof(packet));
 	int sent;
 
-	assert(row != NULL && (row->from & (unsigned)ctl->self) != 0 && nfds == row->fds);
+	assert(row != NULL && (row->from & (unsigned)ctl->self) != 0 && fds_fit(row, nfds));
 	if (n > row->max)
 		return (err_set(err, "%s of %zu bytes is too long", row->name, n));
 	wr_u16(&out, (uint16_t)type);

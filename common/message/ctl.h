@@ -60,7 +60,7 @@
 /* ctl_front_version - that of the supervisor which sent this stamp; -1: this front cannot serve it. */
 int ctl_front_version(uint32_t stamp, struct err *);
 
-#define CTL_FDS_MAX 2
+#define CTL_FDS_MAX 64
 
 #define CTL_ENUM(NAME, name, code, ...) CTL_##NAME = code,
 enum ctl_type { CTL_LIST(CTL_ENUM) };
@@ -163,7 +163,30 @@ struct ctl_lookup_ask { uint32_t unused; }; /* a host name is to be resolved: st
 /* Before the front is replaced: it makes no new connections, and answers with the number of those that it
  * has.  STOP follows, or a RETIRE with `cancel`, which has no answer. */
 struct ctl_retire { uint32_t cancel; };
-struct ctl_retiring { uint32_t clients, links; };
+struct ctl_retiring {
+	uint32_t clients, links;
+	/* From front version 2 on.  Before, `clients` included those that are opening. */
+	uint32_t opening;  /* in their TLS handshake, PROXY header or WebSocket upgrade */
+	uint32_t keepable; /* among the clients: those that an image can hold */
+	bool is_early;	   /* it holds messages until natsd-js has started, which no image can */
+	uint32_t image_version;
+	uint64_t image_bytes; /* for the connections and rings as they are now */
+};
+/*
+ * The hand-over of connections, from front version 2 on (docs/internals/restart-front.md):
+ *
+ *	the trial	PING -> FIT
+ *	the old front	PARCEL STOP -> SOCKETS* PACKED STOPPED
+ *	its successor	PARCEL GO SOCKETS* -> ADOPTED; SERVE -> READY
+ */
+#define CTL_PARCEL_KEY_BYTES 32u
+#define CTL_CLOSES_PER_SECOND 2000u /* of the connections that a hand-over cannot keep */
+struct ctl_fit { uint32_t image_version; };
+struct ctl_parcel { uint32_t sockets; /* that will follow */ struct str key; }; /* fd: the memory of the image */
+struct ctl_sockets { uint32_t unused; };					/* fds: in the order of the image */
+struct ctl_packed { uint32_t closed; /* connections */ };
+struct ctl_adopted { uint32_t kept, refused; };
+struct ctl_serve { uint32_t unused; };
 struct ctl_stop { uint32_t restart; /* 1: a new process takes over; 0: shutdown */ };
 struct ctl_stopped { uint32_t unused; };
 struct ctl_usage_ask { uint64_t token; };
@@ -250,6 +273,9 @@ int ctl_send_accounts(struct ctl *, const struct ctl_accounts *, int fd, struct 
 int ctl_send_store(struct ctl *, const struct ctl_store_msg *, int fd, struct err *);
 int ctl_send_creds(struct ctl *, const struct ctl_creds *, int fd, struct err *);
 int ctl_send_dial(struct ctl *, const struct ctl_dial *, int fd, struct err *);
+int ctl_send_parcel(struct ctl *, const struct ctl_parcel *, int fd, struct err *);
+int ctl_send_sockets(struct ctl *, const int *fds, int nfds, struct err *);
+int ctl_send_retiring_1(struct ctl *, const struct ctl_retiring *, struct err *); /* to a supervisor of front version 1 */
 #define CTL_SEND_PLAIN(name) int ctl_send_##name(struct ctl *, const struct ctl_##name *, struct err *)
 CTL_SEND_PLAIN(go);
 CTL_SEND_PLAIN(ready);
@@ -271,6 +297,10 @@ CTL_SEND_PLAIN(creds_ask);
 CTL_SEND_PLAIN(dial_ask);
 CTL_SEND_PLAIN(retire);
 CTL_SEND_PLAIN(retiring);
+CTL_SEND_PLAIN(fit);
+CTL_SEND_PLAIN(packed);
+CTL_SEND_PLAIN(adopted);
+CTL_SEND_PLAIN(serve);
 CTL_SEND_PLAIN(stop);
 CTL_SEND_PLAIN(stopped);
 CTL_SEND_PLAIN(usage_ask);
@@ -315,6 +345,12 @@ CTL_GET(dial_ask);
 CTL_GET(dial);
 CTL_GET(retire);
 CTL_GET(retiring);
+CTL_GET(fit);
+CTL_GET(parcel);
+CTL_GET(sockets);
+CTL_GET(packed);
+CTL_GET(adopted);
+CTL_GET(serve);
 CTL_GET(stop);
 CTL_GET(stopped);
 CTL_GET(usage_ask);

@@ -257,6 +257,12 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_DIAL:
 	case CTL_RETIRE:
 	case CTL_RETIRING:
+	case CTL_FIT:
+	case CTL_PARCEL:
+	case CTL_SOCKETS:
+	case CTL_PACKED:
+	case CTL_ADOPTED:
+	case CTL_SERVE:
 	case CTL_STOP:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:

@@ -259,6 +259,12 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_CREDS_ASK:
 	case CTL_DIAL_ASK:
 	case CTL_RETIRING:
+	case CTL_FIT:
+	case CTL_PARCEL:
+	case CTL_SOCKETS:
+	case CTL_PACKED:
+	case CTL_ADOPTED:
+	case CTL_SERVE:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_PROBED:

@@ -84,7 +84,12 @@ static const struct ctl_dial_ask full_dial_ask = { .token = 7, .port = 7422,
 	.address = STR("twenty bytes of text") };
 static const struct ctl_dial full_dial = { .token = 7, .error = 111 };
 static const struct ctl_retire full_retire = { .cancel = 1 };
-static const struct ctl_retiring full_retiring = { .clients = 60, .links = 8 };
+static const struct ctl_retiring full_retiring = { .clients = 60, .links = 8, .opening = 1, .keepable = 50, .image_version = 1 };
+static const struct ctl_fit full_fit = { .image_version = 1 };
+static const struct ctl_parcel full_parcel = { .sockets = 50, .key = STR("thirty-two bytes that form a key") };
+static const struct ctl_packed full_packed = { .closed = 11 };
+static const struct ctl_adopted full_adopted = { .kept = 49, .refused = 1 };
+static const struct ctl_serve full_serve;
 static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
@@ -102,7 +107,15 @@ static const struct ctl_drained full_drained = { .peer_life = 3, .thread = 7 };
 static int
 send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 {
+	int fds[CTL_FDS_MAX];
+
+	for (int i = 0; i < CTL_FDS_MAX; i++)
+		fds[i] = fd;
 	switch ((enum ctl_type)type) {
+	case CTL_PARCEL:
+		return (ctl_send_parcel(ctl, &full_parcel, fd, err));
+	case CTL_SOCKETS:
+		return (ctl_send_sockets(ctl, fds, CTL_FDS_MAX, err));
 	case CTL_HELLO:
 		return (ctl_send_hello(ctl, &hello, err));
 	case CTL_CONFIG:
@@ -144,6 +157,10 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(DIAL_ASK, dial_ask)
 	SEND_PLAIN(RETIRE, retire)
 	SEND_PLAIN(RETIRING, retiring)
+	SEND_PLAIN(FIT, fit)
+	SEND_PLAIN(PACKED, packed)
+	SEND_PLAIN(ADOPTED, adopted)
+	SEND_PLAIN(SERVE, serve)
 	SEND_PLAIN(STOP, stop)
 	SEND_PLAIN(STOPPED, stopped)
 	SEND_PLAIN(USAGE_ASK, usage_ask)
@@ -184,6 +201,12 @@ union any_msg {
 	struct ctl_mqtt_stopped mqtt_stopped;
 	struct ctl_retire retire;
 	struct ctl_retiring retiring;
+	struct ctl_fit fit;
+	struct ctl_parcel parcel;
+	struct ctl_sockets sockets;
+	struct ctl_packed packed;
+	struct ctl_adopted adopted;
+	struct ctl_serve serve;
 	struct ctl_stop stop;
 	struct ctl_stopped stopped;
 	struct ctl_usage_ask usage_ask;
@@ -313,7 +336,7 @@ raw(struct ctl *from, const void *p, size_t n, const int *fds, int nfds)
 {
 	union {
 		struct cmsghdr align;
-		char bytes[256];
+		char bytes[512];
 	} control = { .bytes = { 0 } };
 	struct iovec iov = { .iov_base = (void *)(uintptr_t)p, .iov_len = n };
 	struct msghdr hdr = { .msg_iov = &iov, .msg_iovlen = 1 };
@@ -347,8 +370,8 @@ static const struct bad bads[] = {
 	{ CTL_READY, 0, LIFE, 4, 1, "READY with 1 descriptors from front" },
 	{ CTL_READY, 1, LIFE, 4, 0, "READY with 0 descriptors from front" },
 	{ CTL_READY, 0, LIFE, 4, 2, "READY with 2 descriptors from front" },
-	{ CTL_READY, 0, LIFE, 4, 3, "a packet of 12 bytes and 3 descriptors from front" },
-	{ CTL_READY, 0, LIFE, 4, 20, "a packet of 12 bytes and 4 descriptors from front" },
+	{ CTL_READY, 0, LIFE, 4, 65, "a packet of 12 bytes and 65 descriptors from front" },
+	{ CTL_READY, 0, LIFE, 4, 80, "a packet of 12 bytes and 66 descriptors from front" },
 	{ CTL_READY, 0, LIFE, 5000, 0, "a packet of 4168 bytes and 0 descriptors from front" },
 	{ CTL_READY, 0, LIFE - 1, 4, 0, "READY from life 6 of front" },
 	{ CTL_READY, 0, 0, 4, 0, "READY from life 0 of front" },
@@ -369,12 +392,12 @@ START_TEST(bad_packets)
 	const struct bad *bad = &bads[_i];
 	uint8_t bytes[8192] = { 0 };
 	struct wr out = wr_of(bytes, sizeof(bytes));
-	int fds[20];
+	int fds[80];
 	struct ctl_msg msg;
 	struct line line;
 	unsigned before;
 
-	for (unsigned i = 0; i < 20; i++)
+	for (unsigned i = 0; i < 80; i++)
 		fds[i] = STDERR_FILENO;
 	line_open(&line);
 	line_greet(&line);
