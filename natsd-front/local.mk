@@ -175,6 +175,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/resolver/resolver_image.c \
 	natsd-front/loop/counters.c natsd-front/loop/counters.h natsd-front/loop/pack.c natsd-front/loop/pack.h \
 	natsd-front/loop/unpack.c natsd-front/loop/unpack.h \
+	natsd-front/process/parcel_adopt.c natsd-front/process/parcel_pack.c \
 	natsd-front/process/lame.c natsd-front/process/retire.c natsd-front/loop/retire.c natsd-front/loop/retire.h \
 	natsd-front/worker/local.c natsd-front/worker/local.h \
 	natsd-front/monitor/facts.h natsd-front/monitor/facts.c natsd-front/monitor/facts_gather.c \

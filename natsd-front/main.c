@@ -72,6 +72,8 @@ main(void)
 		fatal("natsd-front: %s", e.text);
 	if (enter_sandbox(&f, &e) != 0)
 		fatal("natsd-front: sandbox: %s", e.text);
+	if (f.parcel.is_given && parcel_adopt(&f, &e) != 0)
+		fatal("natsd-front: the connections that were handed over: %s", e.text);
 	if (front_start(&f, &e) != 0)
 		fatal("natsd-front: %s", e.text);
 	status = front_run(&f);

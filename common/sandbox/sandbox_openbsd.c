@@ -47,12 +47,13 @@ drop_root(const struct sandbox_row *row, const struct sandbox_request *rq, struc
 /*
  * recvfd: rings arrive on the control socket.  error: a library that looks for a file gets an error,
  * as on Linux, instead of ending the process.  unix: allows accept(2) on any listener, but no new IP socket.
+ * sendfd: the front hands its clients' sockets to the supervisor, for its successor.
  */
 static const char *
 promises(const struct sandbox_row *row, const struct sandbox_request *rq)
 {
 	if (row->net == SANDBOX_NET_ACCEPTED)
-		return (rq->connects ? "stdio inet recvfd error" : "stdio unix recvfd error");
+		return (rq->connects ? "stdio inet recvfd sendfd error" : "stdio unix recvfd sendfd error");
 	if (row->net == SANDBOX_NET_CLIENT)
 		return ("stdio rpath inet dns recvfd error");
 	return ("stdio rpath wpath cpath fattr flock recvfd error");

@@ -215,7 +215,7 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 void
 conn_arm(struct conn *c)
 {
-	bool is_heard = c->worker->retire.step < RETIRE_REQUESTS || c->link != NULL;
+	bool is_heard = (c->flags & CONN_RETIRING) == 0 || c->link != NULL;
 	bool reads = (c->state == CONN_OPEN && c->paused == 0 && is_heard) ||
 	    (c->state == CONN_OPENING && opening_reads(c));
 	bool writes = c->waits_write && conn_unwritten(c);

@@ -5,9 +5,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/message/ctl.h"
 #include "natsd-front/base/unsent.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_image.h"
 #include "natsd-front/loop/order.h"
+#include "natsd-front/loop/pack.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/peer.h"
 
@@ -58,9 +61,34 @@ is_logging_in(const struct conn *c)
 }
 
 static bool
+is_chosen(const struct conn *c)
+{
+	return ((c->flags & CONN_RETIRING) != 0);
+}
+
+/* A device is closed at once, so that kept clients get its Will. */
+static void
+choose(struct worker *w, uint32_t quota)
+{
+	struct retirement *r = &w->retire;
+
+	for (uint32_t i = 0; i < w->conns.size && r->chosen < quota; i++) {
+		struct conn *c = client_at(w, i);
+
+		if (c == NULL || (r->keeps && conn_is_keepable(c)))
+			continue;
+		c->flags |= CONN_RETIRING;
+		r->chosen++;
+		conn_arm(c);
+		if (c->mqtt != NULL)
+			conn_close(c, REASON_SHUTDOWN);
+	}
+}
+
+static bool
 holds_input(const struct conn *c)
 {
-	return (c->at != NULL && (c->paused & ~(unsigned)SHORT_PAUSES) == 0);
+	return (is_chosen(c) && c->at != NULL && (c->paused & ~(unsigned)SHORT_PAUSES) == 0);
 }
 
 /* Other servers go on sending requests, so the ring need not become empty. */
@@ -81,11 +109,11 @@ js_has_finished(struct worker *w)
 static bool
 requests_are_done(struct worker *w)
 {
-	if (w->early != NULL || any_client(w, holds_input) || (w->mqtt != NULL && !mqtt_has_stopped(w))) {
+	if (w->early != NULL || any_client(w, holds_input) || (w->mqtt != NULL && mqtt_is_stopping(w))) {
 		w->retire.last_request = UINT64_MAX;
 		return (false);
 	}
-	return (js_has_finished(w));
+	return ((w->retire.keeps && w->retire.chosen == 0) || js_has_finished(w));
 }
 
 /* ---- output ---- */
@@ -93,7 +121,8 @@ requests_are_done(struct worker *w)
 static void
 shut_down(struct conn *c)
 {
-	conn_close(c, REASON_SHUTDOWN);
+	if (is_chosen(c) || !c->worker->retire.keeps)
+		conn_close(c, REASON_SHUTDOWN);
 }
 
 /* The clients first get what the other workers have sent for them. */
@@ -158,20 +187,62 @@ drop_output(struct worker *w)
 		log_warn("Connections that were closed before they had taken all their output: %u", n);
 }
 
+/* ---- the count and the pause ---- */
+
+/* A connection of a leaf node counts as a link before its login, since it may be one a moment later. */
+static void
+tell_count(struct worker *w)
+{
+	struct ctl_retiring n = { .links = w->server_conns.used, .is_early = w->early != NULL, .image_bytes = pack_worker_bytes(w) };
+
+	for (uint32_t i = 0; i < w->conns.size; i++) {
+		const struct conn *c = slots_at(&w->conns, i);
+
+		if (c == NULL || c->state == CONN_CLOSING)
+			continue;
+		if (c->listener == LISTENER_LEAF)
+			n.links++;
+		else if (c->state == CONN_OPENING)
+			n.opening++;
+		else
+			n.clients++;
+		n.keepable += conn_is_keepable(c);
+	}
+	worker_say_main(w, LOCAL_COUNTED, &n, sizeof(n));
+}
+
+/* What cannot be kept has only just come from another worker. */
+static void
+pause_all(struct worker *w)
+{
+	for (uint32_t i = 0; i < w->conns.size; i++) {
+		struct conn *c = slots_at(&w->conns, i);
+
+		if (c != NULL && conn_is_keepable(c)) {
+			conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
+		} else if (c != NULL && c->state != CONN_CLOSING) {
+			conn_close(c, REASON_SHUTDOWN);
+			w->retire.chosen++;
+		}
+	}
+}
+
 /* ---- the steps ---- */
 
 void
-retire_enter(struct worker *w, enum retire_step step)
+retire_enter(struct worker *w, const struct local_retire *m)
 {
-	w->retire = (struct retirement){ .step = step, .began = w->now, .last_request = UINT64_MAX };
-	if (step == RETIRE_COUNT)
-		worker_say_main(w, LOCAL_COUNTED, &w->server_conns.used, sizeof(w->server_conns.used));
-	if (step > RETIRE_COUNT)
+	if (w->retire.step == RETIRE_COUNT && w->retire.look_at.ns != 0) /* it is cancelled, but the main thread expects an answer */
+		tell_count(w);
+	w->retire = (struct retirement){ .step = m->step, .keeps = m->keeps, .began = w->now, .last_request = UINT64_MAX };
+	if (m->step != RETIRE_NOT)
 		w->retire.look_at = w->now;
-	if (step == RETIRE_REQUESTS)
-		each_client(w, conn_arm);
-	if (step == RETIRE_REQUESTS && w->mqtt != NULL)
+	if (m->step == RETIRE_REQUESTS)
+		choose(w, m->quota);
+	if (m->step == RETIRE_REQUESTS && m->quota == RETIRE_ALL && w->mqtt != NULL)
 		mqtt_stop(w);
+	if (m->step == RETIRE_INPUT)
+		pause_all(w);
 }
 
 /* RETIRE_REPLIES has begun behind all that natsd-js had written (loop/turn.c), which now has to reach the other workers. */
@@ -179,11 +250,20 @@ static bool
 is_done(struct worker *w)
 {
 	worker_publish(w);
-	if (w->retire.step == RETIRE_LOGINS)
-		return (!any_client(w, is_logging_in));
-	if (w->retire.step == RETIRE_OUTPUT)
+	switch (w->retire.step) {
+	case RETIRE_COUNT:
+		return (w->early == NULL && !any_client(w, is_logging_in));
+	case RETIRE_REQUESTS:
+		return (requests_are_done(w) && !w->congested);
+	case RETIRE_REPLIES:
+		return (!w->congested);
+	case RETIRE_OUTPUT:
 		return (output_is_done(w));
-	return ((w->retire.step == RETIRE_REPLIES || requests_are_done(w)) && !w->congested);
+	case RETIRE_NOT:
+	case RETIRE_INPUT:
+		break;
+	}
+	return (true);
 }
 
 void
@@ -203,5 +283,8 @@ retire_turn(struct worker *w)
 	if (r->step == RETIRE_OUTPUT)
 		drop_output(w);
 	r->look_at = (struct mono){ 0 };
-	worker_say_main(w, LOCAL_RETIRED, NULL, 0);
+	if (r->step == RETIRE_COUNT)
+		tell_count(w);
+	else
+		worker_say_main(w, LOCAL_RETIRED, &r->chosen, sizeof(r->chosen));
 }

@@ -235,7 +235,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		struct local_creds creds;
 		struct local_dial dial;
 		struct forecast *forecast;
-		enum retire_step step;
+		struct local_retire retire;
 		int fd;
 	} m;
 
@@ -315,7 +315,11 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 			mqtt_stop(w);
 		return;
 	case LOCAL_RETIRE:
-		retire_enter(w, m.step);
+		retire_enter(w, &m.retire);
+		return;
+	case LOCAL_HALT:
+		w->stopped = true;
+		worker_say_main(w, LOCAL_STOPPED, NULL, 0);
 		return;
 	case LOCAL_STOP:
 		on_stop(w);

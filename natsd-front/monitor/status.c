@@ -22,6 +22,7 @@ struct status {
 	struct ctl_usage usage;
 	uint64_t reload_asked, reload_sent, reload_said; /* likewise */
 	char reload_why[CTL_TEXT_MAX];
+	bool reloads_wait; /* for the next front */
 	const struct doorbell *main_bell;
 };
 
@@ -107,6 +108,15 @@ status_set_listening(struct status *s, bool listening)
 {
 	pthread_mutex_lock(&s->lock);
 	s->listening = listening;
+	pthread_mutex_unlock(&s->lock);
+}
+
+void
+status_retiring(struct status *s)
+{
+	pthread_mutex_lock(&s->lock);
+	s->reloads_wait = true;
+	pthread_cond_broadcast(&s->came);
 	pthread_mutex_unlock(&s->lock);
 }
 
@@ -219,7 +229,7 @@ status_reload(struct status *s, struct err *why, int timeout_ms)
 	token = ++s->reload_asked;
 	if (s->main_bell != NULL)
 		doorbell_ring(s->main_bell);
-	while (s->reload_said < token && !s->over && rc != ETIMEDOUT)
+	while (s->reload_said < token && !s->over && !s->reloads_wait && rc != ETIMEDOUT)
 		rc = pthread_cond_timedwait(&s->came, &s->lock, &ts);
 	if (s->reload_said < token)
 		rc = err_set(why, "the outcome is not known yet: the log tells it");

@@ -53,6 +53,9 @@ void status_set_listening(struct status *, bool); /* for clients */
 uint64_t status_usage_wanted(struct status *);
 void status_usage_came(struct status *, const struct ctl_usage *);
 
+/* status_retiring - the next front gets any reload, so status_reload no longer waits for the outcome. */
+void status_retiring(struct status *);
+
 /* status_reload_wanted - likewise: somebody wants the configuration read again. */
 uint64_t status_reload_wanted(struct status *);
 void status_reloaded(struct status *, const struct ctl_reloaded *);

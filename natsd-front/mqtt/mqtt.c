@@ -49,9 +49,9 @@ mqtt_stop(struct worker *w)
 }
 
 bool
-mqtt_has_stopped(const struct worker *w)
+mqtt_is_stopping(const struct worker *w)
 {
-	return (w->mqtt->stopped);
+	return (w->mqtt->broker.stopping && !w->mqtt->stopped);
 }
 
 void

@@ -16,7 +16,7 @@ int mqtt_start(struct worker *);
 /* mqtt_stop - closes all devices, and sends LOCAL_MQTT_STOPPED once their Wills and sessions are
  * stored. */
 void mqtt_stop(struct worker *);
-bool mqtt_has_stopped(const struct worker *);
+bool mqtt_is_stopping(const struct worker *); /* from mqtt_stop until then */
 
 /* mqtt_imported - a message enters an account as a request or response.  If a device published it
  * with QoS 1 or 2, it is stored for the sessions of that account too, and the result is true. */

@@ -112,7 +112,7 @@ accept_moved(struct front *f, unsigned from, const struct local_move *m)
 {
 	atomic_fetch_add(&f->shared->pub[m->to].conns, 1);
 	atomic_fetch_sub(&f->shared->pub[from].conns, 1);
-	if (!f->stopping && local_say(&f->threads[m->to].link, LOCAL_MOVE, m, sizeof(*m)))
+	if (!f->stopping && f->retire.step != RETIRE_INPUT && local_say(&f->threads[m->to].link, LOCAL_MOVE, m, sizeof(*m)))
 		return;
 	atomic_fetch_sub(&f->shared->pub[m->to].conns, 1);
 	conn_move_drop(m);
@@ -184,7 +184,7 @@ accept_watch(struct front *f)
 	for (size_t i = 0; i < LISTENER_COUNT; i++) {
 		if (f->accept_events[i] == NULL)
 			continue;
-		if (f->retire != RETIRE_NOT)
+		if (f->retire.step != RETIRE_NOT)
 			event_del(f->accept_events[i]);
 		else if (event_add(f->accept_events[i], NULL) != 0)
 			accept_later(f, (enum listener_id)i, errno);

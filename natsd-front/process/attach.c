@@ -13,6 +13,7 @@
 #include "common/sandbox/sandbox.h"
 #include "common/ring/shm.h"
 #include "common/tls/key_channel.h"
+#include "natsd-front/image/records.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/role/peer.h"
@@ -201,6 +202,18 @@ front_attach_store(struct front *f, struct ctl_msg *m, struct err *e)
 	return (0);
 }
 
+int
+front_attach_parcel(struct front *f, struct ctl_msg *m, struct err *e)
+{
+	struct ctl_parcel p;
+
+	if (ctl_get_parcel(m, &p) != 0 || f->parcel.is_given)
+		return (err_set(e, "broken PARCEL"));
+	f->parcel = (struct front_parcel){ .is_given = true, .image = take_fd(m, 0), .sockets = p.sockets };
+	memcpy(f->parcel.key, p.key.p, sizeof(f->parcel.key));
+	return (0);
+}
+
 /* The supervisor tries this executable, and ends it after the answer. */
 static int
 on_trial_ping(struct front *f, struct ctl_msg *m, struct err *e)
@@ -210,6 +223,8 @@ on_trial_ping(struct front *f, struct ctl_msg *m, struct err *e)
 	if (ctl_get_ping(m, &ping) != 0)
 		return (err_set(e, "broken PING"));
 	KILL_POINT("front: trial");
+	if (f->supervisor_version >= 2)
+		return (ctl_send_fit(f->ctl, &(struct ctl_fit){ .image_version = IMAGE_VERSION }, e));
 	return (ctl_send_pong(f->ctl, &(struct ctl_pong){ .number = ping.number }, e));
 }
 
@@ -236,6 +251,8 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 		return (0);
 	case CTL_STORE:
 		return (front_attach_store(f, m, e));
+	case CTL_PARCEL:
+		return (front_attach_parcel(f, m, e));
 	case CTL_PING:
 		return (on_trial_ping(f, m, e));
 	case CTL_GO:
@@ -258,7 +275,6 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_RETIRE:
 	case CTL_RETIRING:
 	case CTL_FIT:
-	case CTL_PARCEL:
 	case CTL_SOCKETS:
 	case CTL_PACKED:
 	case CTL_ADOPTED:
@@ -293,9 +309,20 @@ complete(const struct front *f, struct err *e)
 }
 
 int
-front_attach(struct front *f, struct err *e)
+front_await(struct front *f, struct ctl_msg *m, struct err *e)
 {
 	struct pollfd p = { .fd = CTL_FD, .events = POLLIN };
+	int rc;
+
+	while ((rc = ctl_recv(f->ctl, m, e)) == 0)
+		if (poll(&p, 1, -1) == -1 && errno != EINTR)
+			return (err_sys(e, "poll"));
+	return (rc == 1 ? 0 : -1);
+}
+
+int
+front_attach(struct front *f, struct err *e)
+{
 	struct ctl_msg m;
 	int rc;
 
@@ -303,14 +330,8 @@ front_attach(struct front *f, struct err *e)
 	if (f->ctl == NULL)
 		return (err_set(e, "no memory"));
 	for (;;) {
-		rc = ctl_recv(f->ctl, &m, e);
-		if (rc < 0)
+		if (front_await(f, &m, e) != 0)
 			return (-1);
-		if (rc == 0) {
-			if (poll(&p, 1, -1) == -1 && errno != EINTR)
-				return (err_sys(e, "poll"));
-			continue;
-		}
 		if (m.type == CTL_GO && f->threads != NULL) {
 			ctl_msg_close(&m);
 			KILL_POINT("front: attached");

@@ -186,8 +186,8 @@ on_drop(struct front *f, struct ctl_msg *m)
 	reload_drop(f, d.generation);
 }
 
-static void
-control_one(struct front *f, struct ctl_msg *m)
+void
+front_obey(struct front *f, struct ctl_msg *m)
 {
 	struct err e;
 
@@ -219,6 +219,10 @@ control_one(struct front *f, struct ctl_msg *m)
 		return;
 	case CTL_RETIRE:
 		retire_asked(f, m);
+		return;
+	case CTL_PARCEL:
+		if (front_attach_parcel(f, m, &e) != 0)
+			fatal("%s", e.text);
 		return;
 	case CTL_STOP:
 		on_stop(f, m);
@@ -260,7 +264,6 @@ control_one(struct front *f, struct ctl_msg *m)
 	case CTL_DIAL_ASK:
 	case CTL_RETIRING:
 	case CTL_FIT:
-	case CTL_PARCEL:
 	case CTL_SOCKETS:
 	case CTL_PACKED:
 	case CTL_ADOPTED:
@@ -285,7 +288,7 @@ front_control(struct front *f)
 	int rc;
 
 	while ((rc = ctl_recv(f->ctl, &m, &e)) == 1) {
-		control_one(f, &m);
+		front_obey(f, &m);
 		ctl_msg_close(&m);
 	}
 	if (rc < 0)
@@ -359,7 +362,8 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	struct local_session session;
 	struct local_peer_state st;
 	struct local_number n;
-	uint32_t links;
+	struct ctl_retiring count;
+	uint32_t chosen;
 
 	switch (rec->type) {
 	case LOCAL_TURNED:
@@ -424,11 +428,12 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 			ctl_send_mqtt_stopped(f->ctl, &(struct ctl_mqtt_stopped){ 0 }, NULL);
 		return;
 	case LOCAL_COUNTED:
-		memcpy(&links, rec->data, sizeof(links));
-		retire_counted(f, links);
+		memcpy(&count, rec->data, sizeof(count));
+		retire_counted(f, &count);
 		return;
 	case LOCAL_RETIRED:
-		retire_step_done(f);
+		memcpy(&chosen, rec->data, sizeof(chosen));
+		retire_step_done(f, chosen);
 		return;
 	case LOCAL_STOPPED:
 		on_stopped(f, worker);

@@ -376,7 +376,8 @@ front_make(struct front *f, struct err *e)
 	f->shared->leaves = o->leaf.given ? leaves_new(f->threads[ROUTE_WORKER].worker, e) : NULL;
 	if (o->leaf.given && f->shared->leaves == NULL)
 		return (-1);
-	front_tell_peers(f);
+	if (!f->parcel.is_given)
+		front_tell_peers(f);
 	return (make_census(f, e) != 0 ? -1 : make_monitor(f, e));
 }
 
@@ -426,6 +427,18 @@ on_started(evutil_socket_t fd, short what, void *arg)
 	resident_settle();
 }
 
+/* The connections belong to the successor now, so nothing may be closed in good order. */
+static void __attribute__((noreturn))
+hand_over(struct front *f)
+{
+	struct err e;
+
+	if (parcel_pack(f, &e) == 0)
+		_exit(0);
+	log_error("natsd-front cannot hand its connections over: %s", e.text);
+	_exit(1);
+}
+
 int
 front_run(struct front *f)
 {
@@ -434,6 +447,8 @@ front_run(struct front *f)
 	unsigned i;
 
 	f->waits_synced = true;
+	if (f->is_lame_later)
+		lame_begin(f);
 	if (f->hello.dev_roles != 0)
 		event_add(f->synced_event, &wait);
 	else
@@ -447,6 +462,8 @@ front_run(struct front *f)
 	f->monitor = NULL;
 	for (i = 0; i < f->shared->nworkers; i++)
 		pthread_join(f->threads[i].id, NULL);
+	if (f->shared->halting)
+		hand_over(f);
 	helpers_stop(f->shared->helpers);
 	ctl_send_stopped(f->ctl, &stopped, NULL);
 	return (0);
@@ -479,7 +496,7 @@ front_free(struct front *f)
 	front_ocsp_free(f);
 	lookup_link_free(f->http);
 	free_event(f->lame_event);
-	free_event(f->retire_event);
+	free_event(f->retire.look);
 	free_event(f->synced_event);
 	free_event(f->bell_event);
 	free_event(f->ctl_write_event);

@@ -38,6 +38,25 @@ struct front_thread {
 	struct local_peer_rings rings[PEER_COUNT]; /* fresh ones, until both directions are there */
 };
 
+struct front_parcel { /* from PARCEL: to be filled before STOP, or to be adopted before GO */
+	bool is_given;
+	int image;
+	uint32_t sockets;
+	uint8_t key[CTL_PARCEL_KEY_BYTES];
+};
+
+struct front_retirement { /* retire.c */
+	enum retire_step step;
+	unsigned busy;		   /* workers that have not finished that step */
+	unsigned counts_owed;	   /* RETIRE messages without an answer */
+	struct ctl_retiring count; /* the last one, or the one under way */
+	struct event *look;	   /* for what the main thread waits for itself */
+	struct mono committed, round_began, step_began;
+	bool is_last_round;
+	uint32_t closed;   /* connections */
+	uint64_t requests; /* shared->requests_begun when the step began */
+};
+
 struct front {
 	struct ctl *ctl;
 	uint32_t life;
@@ -92,10 +111,9 @@ struct front {
 	int64_t lame_step_ns;
 	uint32_t lame_batch;
 
-	enum retire_step retire;
-	unsigned retire_busy;	    /* workers that have not finished that step */
-	struct event *retire_event; /* looks whether the monitoring thread has finished */
-
+	struct front_retirement retire;
+	struct front_parcel parcel;
+	bool is_lame_later; /* LAME_DUCK came while it adopted a parcel */
 	struct turns turns;
 	unsigned mqtt_stopped; /* workers that have stored their Wills */
 	bool stopping;
@@ -109,6 +127,12 @@ int front_attach_ring(struct front *, struct ctl_msg *, struct err *);
 
 /* front_attach_store - STORE, before or after GO.  0; -1: it breaks the rules. */
 int front_attach_store(struct front *, struct ctl_msg *, struct err *);
+
+/* front_attach_parcel - PARCEL, before GO or before STOP.  0; -1: it breaks the rules. */
+int front_attach_parcel(struct front *, struct ctl_msg *, struct err *);
+
+/* front_await - the next control message, outside the event loop.  0; -1. */
+int front_await(struct front *, struct ctl_msg *, struct err *);
 
 /* front_make - workers and their rings, events; nothing runs yet.  front_start - the threads. */
 int front_make(struct front *, struct err *);
@@ -125,6 +149,7 @@ bool front_abandons_helpers(struct front *);
 /* front_control - the control socket is readable.  front_hear - what workers said.
  * front_usage - asks the supervisor for figures when monitoring wants them. */
 void front_control(struct front *);
+void front_obey(struct front *, struct ctl_msg *); /* one message */
 void front_hear(struct front *);
 void front_usage(struct front *);
 
@@ -171,9 +196,20 @@ void accept_settings(struct front *);
 
 /* ---- retire.c ---- */
 void retire_asked(struct front *, struct ctl_msg *); /* RETIRE */
-void retire_counted(struct front *, uint32_t routes_and_gateways);
+void retire_counted(struct front *, const struct ctl_retiring *); /* by one worker */
 void retire_begin(struct front *); /* STOP with `restart` */
-void retire_step_done(struct front *); /* by one worker */
+void retire_step_done(struct front *, uint32_t chosen); /* by one worker */
+
+/* ---- parcel_pack.c ---- */
+
+/* parcel_bytes - the size of the main thread's records.  parcel_pack - after the workers have halted.  0; -1. */
+uint64_t parcel_bytes(struct front *);
+int parcel_pack(struct front *, struct err *);
+
+/* ---- parcel_adopt.c ---- */
+
+/* parcel_adopt - inside the sandbox, before front_start: builds the connections, and waits for SERVE.  0; -1. */
+int parcel_adopt(struct front *, struct err *);
 
 /* ---- lame.c ---- */
 void lame_begin(struct front *);

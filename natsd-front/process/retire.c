@@ -5,35 +5,99 @@
 
 #include "common/base/killpoint.h"
 #include "common/base/log.h"
+#include "natsd-front/image/records.h"
 #include "natsd-front/monitor/monitor.h"
+#include "natsd-front/monitor/status.h"
 #include "natsd-front/process/front.h"
+
+#define ROUND_MS 100 /* between two rounds of closing */
+#define ROUND_CLOSES (CTL_CLOSES_PER_SECOND * ROUND_MS / 1000)
+#define REQUESTS_BEFORE_MS 1000 /* for the server's own answers, while clients are served */
+#define REQUESTS_PAUSED_MS 3000 /* for those that remain, in the pause */
 
 static void next_step(struct front *);
 
-/* Worker 0 gets the question behind every socket that was accepted. */
+static void
+tell_step(struct front *f, enum retire_step step, uint32_t quota)
+{
+	struct local_retire m = { .step = step, .keeps = f->parcel.is_given, .quota = quota };
+
+	front_tell_all(f, LOCAL_RETIRE, &m, sizeof(m));
+}
+
+/* ---- the count ---- */
+
+/* The workers get the question behind every socket that was accepted. */
+static void
+begin_count(struct front *f)
+{
+	f->retire.count = (struct ctl_retiring){ .image_version = IMAGE_VERSION };
+	f->retire.busy = f->shared->nworkers;
+	tell_step(f, RETIRE_COUNT, 0);
+	if (f->retire.step == RETIRE_NOT)
+		tell_step(f, RETIRE_NOT, 0);
+}
+
 void
 retire_asked(struct front *f, struct ctl_msg *m)
 {
 	struct ctl_retire ask;
 
-	if (ctl_get_retire(m, &ask) != 0 || f->retire > RETIRE_COUNT)
+	if (ctl_get_retire(m, &ask) != 0 || f->retire.step > RETIRE_COUNT)
 		fatal("broken RETIRE");
 	KILL_POINT("front: retire asked");
-	f->retire = ask.cancel != 0 ? RETIRE_NOT : RETIRE_COUNT;
+	f->retire.step = ask.cancel != 0 ? RETIRE_NOT : RETIRE_COUNT;
 	accept_watch(f);
-	local_say(&f->threads[ROUTE_WORKER].link, LOCAL_RETIRE, &f->retire, sizeof(f->retire));
+	if (ask.cancel != 0)
+		tell_step(f, RETIRE_NOT, 0);
+	else if (f->retire.counts_owed++ == 0)
+		begin_count(f);
 }
 
-/* Nothing is accepted or dialled any more, so these numbers can only fall.  Only this thread sees a moving connection exactly once. */
+/* Each RETIRE gets a count of its own.  Nothing is accepted or dialled any more, so the last one stays true. */
 void
-retire_counted(struct front *f, uint32_t routes_and_gateways)
+retire_counted(struct front *f, const struct ctl_retiring *part)
 {
-	uint32_t all = (uint32_t)front_conns(f), leaves = 0;
+	struct ctl_retiring *sum = &f->retire.count;
 
-	for (unsigned i = 0; i < f->shared->nworkers; i++)
-		leaves += f->shared->pub[i].leaf_conns;
-	ctl_send_retiring(f->ctl, &(struct ctl_retiring){ .clients = all - leaves, .links = leaves + routes_and_gateways }, NULL);
+	sum->clients += part->clients;
+	sum->links += part->links;
+	sum->opening += part->opening;
+	sum->keepable += part->keepable;
+	sum->is_early |= part->is_early;
+	sum->image_bytes += part->image_bytes;
+	if (--f->retire.busy > 0)
+		return;
+	sum->image_bytes += parcel_bytes(f);
+	(void)(f->supervisor_version >= 2 ? ctl_send_retiring : ctl_send_retiring)(f->ctl, sum, NULL);
 	KILL_POINT("front: retire counted");
+	if (--f->retire.counts_owed > 0)
+		begin_count(f);
+}
+
+/* ---- what the main thread waits for after the workers have finished a step ---- */
+
+static bool
+is_within(struct mono since, int64_t ms)
+{
+	return (mono_before(mono_now(), mono_add_ms(since, ms)));
+}
+
+/* Pages need the workers and this thread, and are finished before the last clients are closed or paused. */
+static bool
+has_to_wait(const struct front *f)
+{
+	const struct front_retirement *r = &f->retire;
+	const struct shared *sh = f->shared;
+
+	if (r->step == RETIRE_OUTPUT)
+		return (!r->is_last_round && is_within(r->round_began, ROUND_MS));
+	if (r->step == RETIRE_INPUT)
+		return (sh->requests_ended < sh->requests_begun && is_within(r->step_began, REQUESTS_PAUSED_MS));
+	if (r->step != RETIRE_REPLIES || !r->is_last_round)
+		return (false);
+	return ((f->monitor != NULL && !monitor_has_finished(f->monitor)) ||
+	    (f->parcel.is_given && sh->requests_ended < r->requests && is_within(r->step_began, REQUESTS_BEFORE_MS)));
 }
 
 static void
@@ -44,34 +108,70 @@ on_look(evutil_socket_t fd, short what, void *arg)
 	next_step(arg);
 }
 
-/* Pages need the workers and this thread, and are finished before the clients are closed and wait for the successor. */
 static bool
-awaits_monitor(struct front *f)
+looks_again(struct front *f)
 {
 	const struct timeval soon = { .tv_usec = 1000 };
 
-	if (f->retire != RETIRE_REPLIES || f->monitor == NULL || monitor_has_finished(f->monitor))
-		return (false);
-	if (f->retire_event == NULL)
-		f->retire_event = evtimer_new(f->base, on_look, f);
-	return (f->retire_event != NULL && event_add(f->retire_event, &soon) == 0);
+	if (f->retire.look == NULL)
+		f->retire.look = evtimer_new(f->base, on_look, f);
+	return (f->retire.look != NULL && event_add(f->retire.look, &soon) == 0);
+}
+
+/* ---- the steps ---- */
+
+static void
+begin_step(struct front *f, enum retire_step step, uint32_t quota)
+{
+	struct front_retirement *r = &f->retire;
+
+	r->step = step;
+	r->step_began = mono_now();
+	r->busy = f->shared->nworkers;
+	r->requests = f->shared->requests_begun;
+	if (step == RETIRE_REPLIES && r->is_last_round && f->monitor != NULL)
+		monitor_finish(f->monitor);
+	tell_step(f, step, quota);
+}
+
+/* The pace counts from the commit, so a slow round makes the next one larger. */
+static void
+begin_round(struct front *f)
+{
+	struct front_retirement *r = &f->retire;
+	uint64_t all = (uint64_t)r->count.clients - r->count.keepable + r->count.opening, due, workers = f->shared->nworkers;
+
+	r->round_began = mono_now();
+	due = ROUND_CLOSES + (uint64_t)(mono_diff_ns(r->round_began, r->committed) / NS_PER_MS) * CTL_CLOSES_PER_SECOND / 1000;
+	r->is_last_round = !f->parcel.is_given || due >= all;
+	begin_step(f, RETIRE_REQUESTS, r->is_last_round ? RETIRE_ALL : due > r->closed ? (uint32_t)((due - r->closed + workers - 1) / workers) : 0);
+}
+
+static void
+halt(struct front *f)
+{
+	if (f->shared->requests_ended < f->shared->requests_begun)
+		log_warn("Timed out waiting for the answers to system requests; some will get no reply");
+	f->shared->halting = true;
+	front_tell_all(f, LOCAL_HALT, NULL, 0);
 }
 
 static void
 next_step(struct front *f)
 {
-	if (awaits_monitor(f))
+	const struct front_retirement *r = &f->retire;
+
+	if (has_to_wait(f) && looks_again(f))
 		return;
 	KILL_POINT("front: retire step");
-	if (f->retire == RETIRE_OUTPUT) {
+	if (r->step == RETIRE_COUNT || (r->step == RETIRE_OUTPUT && !r->is_last_round))
+		begin_round(f);
+	else if (r->step == RETIRE_OUTPUT && !f->parcel.is_given)
 		front_stop(f);
-		return;
-	}
-	f->retire++;
-	f->retire_busy = f->shared->nworkers;
-	if (f->retire == RETIRE_REPLIES && f->monitor != NULL)
-		monitor_finish(f->monitor);
-	front_tell_all(f, LOCAL_RETIRE, &f->retire, sizeof(f->retire));
+	else if (r->step == RETIRE_INPUT)
+		halt(f);
+	else
+		begin_step(f, (enum retire_step)(r->step + 1), 0);
 }
 
 /* A base for connection ids also tells the successor that it is not the server's first front. */
@@ -80,15 +180,19 @@ retire_begin(struct front *f)
 {
 	struct ctl_cid told = { .highest = f->shared->last_cid + 1 };
 
-	if (f->retire != RETIRE_COUNT)
-		fatal("STOP for a restart without RETIRE");
+	if (f->retire.step != RETIRE_COUNT || f->retire.counts_owed > 0)
+		fatal("STOP for a restart without a count");
 	ctl_send_cid(f->ctl, &told, NULL);
+	announce_end(f);
+	status_retiring(f->status);
+	f->retire.committed = mono_now();
 	next_step(f);
 }
 
 void
-retire_step_done(struct front *f)
+retire_step_done(struct front *f, uint32_t chosen)
 {
-	if (--f->retire_busy == 0)
+	f->retire.closed += chosen;
+	if (--f->retire.busy == 0)
 		next_step(f);
 }

@@ -68,6 +68,7 @@ on_drop(struct helper_job *job)
 	struct message *m = (struct message *)job;
 
 	m->shared->errand_bytes -= m->size;
+	m->shared->requests_ended++;
 	buf_free(&m->errand.replies);
 	free(m);
 }
@@ -124,6 +125,7 @@ message_new(struct shared *sh, enum errand_kind kind, struct str account, struct
 	wr_bytes(&out, body.p, body.n);
 	wr_bytes(&out, reply.p, reply.n);
 	sh->errand_bytes += m->size;
+	sh->requests_begun++;
 	return (m);
 }
 

@@ -66,6 +66,7 @@ requests_open(struct shared *sh, const struct settings *s, struct err *e)
 static void
 request_free(struct request *rq)
 {
+	rq->shared->requests_ended++;
 	buf_free(&rq->answer);
 	free(rq);
 }
@@ -119,7 +120,8 @@ request_new(struct worker *w, unsigned service, struct account *a, const struct 
 		m = &none;
 	if ((rq = malloc(sizeof(*rq) + m->subject.n + reply.n + m->body.n)) == NULL)
 		return (NULL);
-	*rq = (struct request){ .service = service_at(service), .press = w->shared->press,
+	w->shared->requests_begun++;
+	*rq = (struct request){ .service = service_at(service), .shared = w->shared, .press = w->shared->press,
 		.account = a, .answer = BUF_INIT(REQUEST_ANSWER_MAX) };
 	rq->job = (struct helper_job){ .class = HELPER_PAGES, .worker = (uint16_t)w->index,
 		.work = on_work, .done = on_done, .drop = on_drop };

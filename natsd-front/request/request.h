@@ -40,6 +40,7 @@ struct worker;
 struct request {
 	struct helper_job job; /* first */
 	const struct service *service;
+	struct shared *shared;
 	struct press *press;
 	struct account *account; /* where it was asked and is answered */
 	struct str subject, reply, headers, body; /* in text[] */

@@ -52,9 +52,10 @@ enum local_type {
 	LOCAL_TURN,
 	LOCAL_PEER_STATE,
 	LOCAL_PEER_RINGS,
-	LOCAL_RETIRE,  /* an enum retire_step; the first two go only to ROUTE_WORKER */
-	LOCAL_COUNTED, /* to main, for RETIRE_COUNT: a uint32_t, the routes and gateways */
-	LOCAL_RETIRED, /* to main: a later step is done */
+	LOCAL_RETIRE,  /* a struct local_retire */
+	LOCAL_COUNTED, /* to main, for RETIRE_COUNT: a struct ctl_retiring */
+	LOCAL_RETIRED, /* to main: a later step is done; a uint32_t, the connections that it chose to close */
+	LOCAL_HALT,    /* the thread ends with this turn and closes nothing; the answer is LOCAL_STOPPED */
 	LOCAL_STOP,
 	LOCAL_MQTT_REVIEW, /* like LOCAL_MOVE: a struct local_session */
 	LOCAL_MQTT_STOP,
@@ -84,7 +85,15 @@ enum local_type {
 };
 
 /* The steps by which a front makes way for its successor, in their order (docs/internals/restart-front.md). */
-enum retire_step { RETIRE_NOT, RETIRE_COUNT, RETIRE_LOGINS, RETIRE_REQUESTS, RETIRE_REPLIES, RETIRE_OUTPUT };
+enum retire_step { RETIRE_NOT, RETIRE_COUNT, RETIRE_REQUESTS, RETIRE_REPLIES, RETIRE_OUTPUT, RETIRE_INPUT };
+
+#define RETIRE_ALL UINT32_MAX
+
+struct local_retire {
+	enum retire_step step;
+	bool keeps;	/* the connections that an image can hold stay open */
+	uint32_t quota; /* for RETIRE_REQUESTS: how many of the others this round closes, or RETIRE_ALL */
+};
 
 struct local_creds {
 	uint64_t file; /* subject_hash() of its name */
