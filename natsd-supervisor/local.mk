@@ -81,6 +81,7 @@ natsd_supervisor_natsd_supervisor_SOURCES = natsd-supervisor/main.c \
 	natsd-supervisor/start.h natsd-supervisor/start_command.c natsd-supervisor/start_server.c \
 	natsd-supervisor/children/supervise.h natsd-supervisor/children/supervise_priv.h natsd-supervisor/children/supervise.c \
 	natsd-supervisor/children/supervise_reload.c natsd-supervisor/children/supervise_said.c natsd-supervisor/children/handover.c \
+	natsd-supervisor/children/parcel.c natsd-supervisor/children/parcel.h natsd-supervisor/children/supervise_front.c \
 	natsd-supervisor/children/supervise_restart.c natsd-supervisor/children/supervise_stop.c \
 	natsd-supervisor/children/switching.h natsd-supervisor/children/switching.c \
 	natsd-supervisor/children/cgroup.h natsd-supervisor/children/cgroup.c \

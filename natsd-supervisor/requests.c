@@ -240,10 +240,9 @@ add_front_outcome(const struct requests *r, char text[ERR_TEXT_MAX])
 }
 
 static void
-on_upgraded(void *ctx, const char *why)
+report_upgrade(struct requests *r, const char *why, bool front_was_stopped)
 {
 	struct buf names = BUF_INIT(ERR_TEXT_MAX);
-	struct requests *r = ctx;
 	bool success = why[0] == '\0';
 	char text[ERR_TEXT_MAX];
 
@@ -255,13 +254,21 @@ on_upgraded(void *ctx, const char *why)
 		    "restarted: " STR_FMT, UPGRADE_REASON_MAX, why, success ? "" : "; ",
 		    STR_ARG(buf_str(&names)));
 	buf_free(&names);
-	if (success) {
+	if (success)
 		log_info("Upgraded; %s", text);
-		add_front_outcome(r, text);
-	} else {
+	else
 		log_error("Failed to upgrade: %s", text);
-	}
+	if (success || front_was_stopped)
+		add_front_outcome(r, text);
 	send_outcome(r, success, text, supervise_installation(r->server->supervise));
+}
+
+static void
+on_upgraded(void *ctx, const char *why)
+{
+	struct requests *r = ctx;
+
+	report_upgrade(r, why, supervise_front_was_stopped(r->server->supervise));
 }
 
 static void
@@ -271,23 +278,30 @@ begin_upgrade(struct requests *r)
 
 	log_info("Upgrading to the installed programs");
 	if (supervise_upgrade(r->server->supervise, on_upgraded, r, &e) != 0)
-		on_upgraded(r, e.text);
+		report_upgrade(r, e.text, false);
+}
+
+static void
+refuse_restart(struct requests *r, const char *why)
+{
+	log_error("Failed to restart %s: %s", role_program(r->restarting), why);
+	reply(r, why);
 }
 
 static void
 on_restarted(void *ctx, const char *why)
 {
 	struct requests *r = ctx;
-	char text[ERR_TEXT_MAX] = "";
+	char text[ERR_TEXT_MAX];
 
-	if (why[0] != '\0') {
+	if (why[0] == '\0')
+		log_info("Restarted %s", role_program(r->restarting));
+	else
 		log_error("Failed to restart %s: %s", role_program(r->restarting), why);
-		reply(r, why);
-		return;
-	}
-	log_info("Restarted %s", role_program(r->restarting));
-	add_front_outcome(r, text);
-	send_outcome(r, true, text, "");
+	snprintf(text, sizeof(text), "%.*s", supervise_front_was_stopped(r->server->supervise) ? UPGRADE_REASON_MAX : ERR_TEXT_MAX - 1, why);
+	if (why[0] == '\0' || supervise_front_was_stopped(r->server->supervise))
+		add_front_outcome(r, text);
+	send_outcome(r, why[0] == '\0', text, "");
 }
 
 static void
@@ -298,7 +312,18 @@ begin_restart(struct requests *r, enum role role)
 	r->restarting = role;
 	log_info("Restarting %s", role_program(role));
 	if (supervise_restart(r->server->supervise, role, on_restarted, r, &e) != 0)
-		on_restarted(r, e.text);
+		refuse_restart(r, e.text);
+}
+
+static void
+begin_reset(struct requests *r)
+{
+	struct err e;
+
+	r->restarting = ROLE_FRONT;
+	log_info("Restarting natsd-front without its connections");
+	if (supervise_reset_front(r->server->supervise, on_restarted, r, &e) != 0)
+		refuse_restart(r, e.text);
 }
 
 static void
@@ -387,6 +412,8 @@ on_signal(evutil_socket_t fd, short what, void *arg)
 		return;
 	if (connect_requester(r, REQUEST_RESTART_FRONT, token))
 		begin_restart(r, ROLE_FRONT);
+	else if (connect_requester(r, REQUEST_RESET_FRONT, token))
+		begin_reset(r);
 	else if (connect_requester(r, REQUEST_RESTART_JS, token))
 		begin_restart(r, ROLE_JS);
 	else if (connect_requester(r, REQUEST_RESTART_RAFT, token))

@@ -13,6 +13,7 @@
 #include "common/base/err.h"
 
 #define REQUEST_RESTART_FRONT "restart-front"
+#define REQUEST_RESET_FRONT "reset-front"
 #define REQUEST_RESTART_JS "restart-js"
 #define REQUEST_RESTART_RAFT "restart-raft"
 #define REQUEST_UPGRADE "upgrade"

@@ -262,7 +262,7 @@
 	O(unix_group,             INT,    "natsd.unix_socket.group",                -1,                0,                UINT32_MAX - 1, 0,             NO,   "natsd.unix_socket.group", "its group") \
 	O(unix_users,             MAP,    "natsd.unix_socket.users",                "",                0,                65535,      FRONT,             RULE, "natsd.unix_socket.users", "the user of each uid") \
 	O(tls_watch,              DUR,    "natsd.tls_watch",                        0,                 OPTION_NS_S / 100, 86400 * OPTION_NS_S, 0,       LIVE, "natsd.tls_watch", "time between looks at the TLS files") \
-	O(upgrade_front,          BOOL,   "natsd.upgrade_front",                    1,                 0,                1,          0,                 LIVE, "natsd.upgrade_front", "an upgrade replaces a natsd-front without connections") \
+	O(upgrade_front,          BOOL,   "natsd.upgrade_front",                    1,                 0,                1,          0,                 LIVE, "natsd.upgrade_front", "an upgrade replaces natsd-front if that closes no connection") \
 	O(tls_expiries,           STR,    "",                                       "",                0,                1048576,    FRONT,             RULE, "TLSExpiries", "when the certificates expire (tls_expiry.h)") \
 	O(rate_limits,            TAGS,   "natsd.rate_limits",                      "",                0,                16777216,   FRONT,             LIVE, "natsd.rate_limits", "messages and bytes a second of users and accounts") \
 	O(leaf_reauth,            BOOL,   "natsd.leaf_reauth",                      0,                 0,                1,          FRONT,             LIVE, "natsd.leaf_reauth", "a reload closes leaf nodes whose user has changed") \

@@ -69,7 +69,7 @@ retire_counted(struct front *f, const struct ctl_retiring *part)
 	if (--f->retire.busy > 0)
 		return;
 	sum->image_bytes += parcel_bytes(f);
-	(void)(f->supervisor_version >= 2 ? ctl_send_retiring : ctl_send_retiring)(f->ctl, sum, NULL);
+	(void)(f->supervisor_version >= 2 ? ctl_send_retiring : ctl_send_retiring_1)(f->ctl, sum, NULL);
 	KILL_POINT("front: retire counted");
 	if (--f->retire.counts_owed > 0)
 		begin_count(f);

@@ -144,6 +144,8 @@ handover_peer(struct supervised *to, const struct supervised *about)
 
 	if (to->child.ctl == NULL)
 		return;
+	if (about->child.role == ROLE_FRONT && to != about)
+		m.life = to->owner->ring_life;
 	if (!about->wanted)
 		m.state = CTL_PEER_OFF;
 	if (ctl_send_peer(to->child.ctl, &m, &e) != 0) /* dead, and about to be buried */
@@ -154,12 +156,11 @@ handover_peer(struct supervised *to, const struct supervised *about)
 void
 handover_rings(struct supervise *s, struct supervised *to, enum role peer)
 {
-	uint32_t front_life = s->children[SUPERVISE_FRONT].child.life;
 	struct err e;
 
 	if (to->child.ctl == NULL)
 		return;
-	if (rings_hand(s->rings, to->child.ctl, to->child.role, (unsigned)peer, 0, front_life, &e) != 0)
+	if (rings_hand(s->rings, to->child.ctl, to->child.role, (unsigned)peer, 0, s->ring_life, &e) != 0)
 		child_kill_after(&to->child, &e);
 	supervise_flush(to);
 }
@@ -178,6 +179,24 @@ give_logs(struct supervise *s, struct supervised *raft, struct err *e)
 	return (ctl_send_store(raft->child.ctl, &m, logs, e));
 }
 
+/* A successor serves its clients before its READY, and must know by then whether JetStream is up. */
+static int
+finish_front(struct supervise *s, struct supervised *front, struct err *e)
+{
+	bool inherits = s->parcel.state == PARCEL_WHOLE;
+
+	if (inherits && parcel_announce(&s->parcel, front->child.ctl, e) != 0)
+		return (-1);
+	for (unsigned i = SUPERVISE_JS; inherits && i <= SUPERVISE_RAFT; i++)
+		if (s->children[i].wanted)
+			handover_peer(front, &s->children[i]);
+	if (keeper_handover(s, front, e) != 0 || lookup_connect(s, e) != 0)
+		return (-1);
+	if (inherits)
+		front_inherits(s);
+	return (0);
+}
+
 int
 handover(struct supervise *s, struct supervised *sd, struct err *e)
 {
@@ -193,8 +212,7 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 		return (lookup_handover(s, sd, e));
 	if (sd->child.role == ROLE_FRONT && give_listeners(s, sd, e) != 0)
 		return (-1);
-	if (rings_hand(s->rings, ctl, sd->child.role, 0, 1, s->children[SUPERVISE_FRONT].child.life,
-		e) != 0 ||
+	if (rings_hand(s->rings, ctl, sd->child.role, 0, 1, s->ring_life, e) != 0 ||
 	    ctl_send_accounts(ctl, &accounts, s->accounts, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_JS && give_store(s, sd, e) != 0)
@@ -202,6 +220,6 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 	if (sd->child.role == ROLE_RAFT && give_logs(s, sd, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_FRONT)
-		return (keeper_handover(s, sd, e) != 0 ? -1 : lookup_connect(s, e));
+		return (finish_front(s, sd, e));
 	return (ctl_send_go(ctl, &go, e));
 }

@@ -14,7 +14,7 @@
 
 #include "common/base/err.h"
 
-#define LISTEN_BACKLOG 4096 /* the kernel cuts it to its own bound */
+#define LISTEN_BACKLOG 65535 /* for all clients that a restart of the front closes; the kernel cuts it to its own bound */
 #define LISTEN_HOST_MAX 256
 #define LISTEN_ADDRESS_MAX (LISTEN_HOST_MAX + 16)
 

@@ -89,6 +89,8 @@ supervise_flush(struct supervised *sd)
 
 	if (sd->child.ctl == NULL || ctl_flush(sd->child.ctl, &e) != 0)
 		return; /* a broken socket shows on the reading side */
+	if (sd->child.role == ROLE_FRONT && parcel_give(&sd->owner->parcel, sd->child.ctl, &e) != 0)
+		child_kill_after(&sd->child, &e);
 	if (ctl_wants_write(sd->child.ctl) && sd->writable != NULL)
 		event_add(sd->writable, NULL);
 }
@@ -168,10 +170,10 @@ retire_rings_of_front(struct supervise *s)
 	for (unsigned i = 0; i < 2; i++) {
 		struct supervised *hub = &s->children[hubs[i]];
 
-		if (hub->wanted && rings_retire(s->rings, hub->child.role,
-		    s->children[SUPERVISE_FRONT].child.life, &e) != 0)
+		if (hub->wanted && rings_retire(s->rings, hub->child.role, s->ring_life, &e) != 0)
 			fatal("%s", e.text);
 	}
+	s->ring_life++;
 }
 
 static void
@@ -218,7 +220,7 @@ not_started(struct supervise *s, struct supervised *sd, const char *why)
 static void
 start_child(struct supervise *s, struct supervised *sd)
 {
-	bool next_front = sd->child.role == ROLE_FRONT && sd->child.life > 0;
+	bool next_front = sd->child.role == ROLE_FRONT && sd->child.life > 0 && s->parcel.state == PARCEL_NONE;
 	struct err e;
 
 	if (next_front)
@@ -508,7 +510,7 @@ watch(struct supervise *s, struct supervised *sd)
 	unsigned most = (unsigned)(child_policy.silent_ms / child_policy.ping_ms);
 	struct child *c = &sd->child;
 
-	if (c->pid == 0)
+	if (c->pid == 0 || (c->role == ROLE_FRONT && c->state == CHILD_STOPPING)) /* its restart has a deadline */
 		return;
 	if (c->state == CHILD_STARTING)
 		most *= STARTING_SILENT;
@@ -615,6 +617,7 @@ supervise_new(const struct supervise_setup *setup, struct err *e)
 	s->lookup = (struct lookup_parts){ .roots = -1, .key_channel = { -1, -1 } };
 	dialler_init(&s->dialler);
 	s->accounts = s->own.fd = -1;
+	s->ring_life = 1;
 	s->usage_asked = mono_now();
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		s->children[i].owner = s;

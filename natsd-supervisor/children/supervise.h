@@ -93,13 +93,19 @@ void supervise_reloaded(struct supervise *, uint64_t token, const char *why);
 int supervise_restart(struct supervise *, enum role, void (*done)(void *ctx, const char *why),
     void *ctx, struct err *);
 
+/* supervise_reset_front - as for natsd-front, but it closes every connection, and its successor inherits nothing. */
+int supervise_reset_front(struct supervise *, void (*done)(void *ctx, const char *why), void *ctx, struct err *);
+
 /* supervise_upgrade - the same for every program.  If one of the executables does not fit this server,
- * none is replaced.  The front follows on its own, and only if it has no connection. */
+ * none is replaced.  The front follows on its own, and only if that closes no established connection. */
 int supervise_upgrade(struct supervise *, void (*done)(void *ctx, const char *why), void *ctx,
     struct err *);
 
-/* supervise_front_outcome - after a success of these two: what became of the front's connections; may add nothing. */
+/* supervise_front_outcome - after these three: what became of the front's connections; may add nothing. */
 void supervise_front_outcome(const struct supervise *, struct buf *text);
+
+/* supervise_front_was_stopped - the restart that has just ended passed its commit point, so a failure has an outcome too. */
+bool supervise_front_was_stopped(const struct supervise *);
 
 /* supervise_outdated - lists the running programs whose executable is not the one that the last
  * upgrade found installed. */

@@ -42,6 +42,18 @@ cpu_permille(struct supervise *s, uint64_t cpu_ns)
 	return (s->usage_permille);
 }
 
+static uint64_t
+resident_bytes(const struct supervise *s, struct usage u)
+{
+	return (u.rss_bytes + (s->setup.storage == NULL ? 0 : volatile_bytes(&s->setup.storage->memory)));
+}
+
+uint64_t
+usage_resident_bytes(const struct supervise *s)
+{
+	return (resident_bytes(s, usage_of_all(s)));
+}
+
 void
 usage_answer(struct supervise *s)
 {
@@ -57,7 +69,7 @@ usage_answer(struct supervise *s)
 	u = usage_of_all(s);
 	m.cpu_ns = u.cpu_ns;
 	m.cpu_permille = cpu_permille(s, u.cpu_ns);
-	m.rss_bytes = u.rss_bytes + (st == NULL ? 0 : volatile_bytes(&st->memory));
+	m.rss_bytes = resident_bytes(s, u);
 	if (st != NULL && st->files != -1) {
 		m.disk_bytes = s->space.known[0];
 		m.disk_free_bytes = s->space.known[1];

@@ -8,6 +8,7 @@
 #include "common/message/key_op.h"
 #include "natsd-supervisor/children/child.h"
 #include "natsd-supervisor/children/dialler.h"
+#include "natsd-supervisor/children/parcel.h"
 #include "natsd-supervisor/children/rings.h"
 #include "natsd-supervisor/chore/chore.h"
 #include "natsd-supervisor/children/supervise.h"
@@ -49,16 +50,29 @@ has_rings(const struct supervised *sd)
 
 enum reload_step { RELOAD_IDLE, RELOAD_FILES, RELOAD_OFFER, RELOAD_STOP, RELOAD_ENABLE, RELOAD_HUBS,
 	RELOAD_RAFT_STOP, RELOAD_RAFT_START, RELOAD_FRONT, RELOAD_PLAN };
-enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_WAIT, RESTART_COUNT, RESTART_STOP,
-	RESTART_START, RESTART_FALLBACK };
+enum restart_step { RESTART_IDLE, RESTART_OPEN, RESTART_TRIAL, RESTART_WAIT, RESTART_COUNT, RESTART_RESERVE,
+	RESTART_STOP, RESTART_START, RESTART_FALLBACK };
 enum restart_kind { RESTART_OF_HUB, RESTART_OF_FRONT, RESTART_OF_ALL };
 
 /* The front's turn, which comes after those of the other programs. */
 struct front_change {
 	bool is_due;
 	struct err unusable; /* why its executable did not open */
-	enum { FRONT_UNASKED, FRONT_UNCOUNTED, FRONT_KEPT, FRONT_CLOSING, FRONT_CLOSED } fate;
+	bool is_reset;	     /* nothing is handed over */
+	uint32_t image_version; /* of the new executable */
+	enum { FRONT_UNASKED, FRONT_UNCOUNTED, FRONT_STAYS, FRONT_CLOSING, FRONT_CLOSED, FRONT_HANDING, FRONT_ADOPTED } fate;
 	struct ctl_retiring counts;
+	struct err obstacle; /* why no client can be kept, though an image could hold some; empty: there is none */
+	uint32_t closed;     /* by a front that has packed */
+	struct ctl_adopted adopted;
+};
+
+/* The memory for an image is taken before the commit, so that an upgrade can decline for lack of it. */
+struct reservation {
+	struct chore chore;
+	uint64_t bytes, resident_bytes; /* of the image; of all programs */
+	int memory;			/* -1: see why */
+	struct err why;
 };
 
 struct restart {
@@ -164,6 +178,9 @@ struct supervise {
 	uint64_t stop_ping; /* the front is stopped when it has answered this one; 0: not sent */
 
 	struct restart restart;
+	struct reservation reservation;
+	struct parcel parcel;
+	uint32_t ring_life; /* rises when the front's rings are made anew; natsd-js and natsd-raft take it for the front's life */
 	struct store_opening store;
 	struct disk_space space;
 	struct creds_asks creds;
@@ -231,12 +248,22 @@ void reload_resume(struct supervise *); /* a restart has ended */
 void restart_trial_exited(struct supervise *, int status);
 void restart_ready(struct supervise *, const struct supervised *);
 void restart_lost(struct supervise *, const struct supervised *);
-int restart_counted(struct supervise *, const struct ctl_retiring *); /* 0; -1: nobody asked */
-void restart_stopped(struct supervise *, const struct supervised *); /* it has said STOPPED */
-void restart_overdue(evutil_socket_t, short, void *supervise);
-bool restart_holds_front(const struct supervise *); /* a reload has to wait */
 void restart_resume(struct supervise *); /* a reload has ended */
 void restart_free(struct supervise *);
+void restart_finish(struct supervise *, const char *why); /* "": success */
+int restart_check_running(const struct supervise *, const struct supervised *, struct err *); /* 0; -1: it must not be replaced */
+
+/* supervise_front.c: the front's own steps in a restart.  Messages return 0; -1: the front broke the rules. */
+void front_change_begin(struct supervise *); /* it runs, and has passed its trial */
+void front_change_lost(struct supervise *);  /* the old front or a successor has ended */
+void front_change_end(struct supervise *);
+int front_counted(struct supervise *, const struct ctl_retiring *);
+int front_packed(struct supervise *, const struct ctl_packed *);
+int front_adopted(struct supervise *, const struct ctl_adopted *);
+void front_stopped(struct supervise *, const struct supervised *); /* it has said STOPPED */
+void front_inherits(struct supervise *); /* a successor has had the parcel's PARCEL and its GO */
+void restart_overdue(evutil_socket_t, short, void *supervise);
+bool restart_holds_front(const struct supervise *); /* a reload has to wait */
 
 /* supervise_stop.c */
 void stop_ask(struct supervised *, bool restart); /* sends STOP */
@@ -247,6 +274,7 @@ void stop_overdue(evutil_socket_t, short, void *supervise);
 /* supervise_asks.c: questions of the front that need the disk. */
 void usage_asked(struct supervise *, uint64_t token);
 void usage_answer(struct supervise *); /* the waiting question, if any, with what is known */
+uint64_t usage_resident_bytes(const struct supervise *); /* of all programs and the memory streams */
 void creds_asked(struct supervise *, struct str file);
 
 /* supervise_said.c: one message.  0; -1: the child broke the rules. */

@@ -5,9 +5,8 @@
  *
  *	OPEN		a chore opens the installed executables
  *	TRIAL		a process of the new executable gets HELLO, CONFIG and PING but neither rings
- *			nor stores; its PONG shows that it runs and that the versions match
- *	WAIT		only the front: a reload that is under way ends
- *	COUNT		only the front: it makes no new connections, and counts those that it has
+ *			nor stores; its answer shows that it runs and that the versions match
+ *	WAIT, COUNT, RESERVE	only the front: see supervise_front.c
  *	STOP		the running process finishes its work and exits
  *	START		the new executable opens the stores; READY ends its restart
  *	FALLBACK	it did not: the previous executable, still open, is started again, and the
@@ -45,25 +44,10 @@ is_installed(const struct program *p, const struct supervised *sd)
 	return (file_id_equal(p->id, sd->installed));
 }
 
-static void
-send_retire(struct supervised *front, bool cancel)
+void
+restart_finish(struct supervise *s, const char *why)
 {
-	struct err e;
-
-	if (front->child.pid == 0)
-		return;
-	front->owed_counts += !cancel;
-	if (ctl_send_retire(front->child.ctl, &(struct ctl_retire){ .cancel = cancel }, &e) != 0)
-		child_kill_after(&front->child, &e);
-	supervise_flush(front);
-}
-
-/* A front that was asked and stays must accept again, also if it reads the question only later. */
-static void
-finish(struct supervise *s, const char *why)
-{
-	if (s->restart.step == RESTART_COUNT)
-		send_retire(&s->children[SUPERVISE_FRONT], true);
+	front_change_end(s);
 	event_del(s->restart_deadline);
 	close_spares(s);
 	s->restart.step = RESTART_IDLE;
@@ -89,8 +73,8 @@ start_spare(struct supervise *s, enum restart_step step)
 	supervise_start_soon(s, s->restart.target);
 }
 
-static int
-check_running(const struct supervise *s, const struct supervised *sd, struct err *e)
+int
+restart_check_running(const struct supervise *s, const struct supervised *sd, struct err *e)
 {
 	bool is_front = sd->child.role == ROLE_FRONT;
 
@@ -109,12 +93,14 @@ static void
 on_trial_readable(evutil_socket_t fd, short what, void *arg)
 {
 	struct restart *r = arg;
+	struct ctl_fit fit = { .image_version = 0 };
 	struct ctl_msg m;
 	struct err e;
 
 	(void)fd;
 	if (ctl_recv(r->trial.ctl, &m, &e) == 1) {
-		r->trial_passed = m.type == CTL_PONG;
+		r->trial_passed = r->trial.role == ROLE_FRONT ? m.type == CTL_FIT && ctl_get_fit(&m, &fit) == 0 : m.type == CTL_PONG;
+		r->front.image_version = fit.image_version;
 		ctl_msg_close(&m);
 	}
 	child_kill(&r->trial, (what & EV_TIMEOUT) != 0 ? "it does not answer" : "");
@@ -146,7 +132,7 @@ begin_trial(struct supervise *s)
 	r->trial_passed = false;
 	r->step = RESTART_TRIAL;
 	if (supervise_spawn(s, &r->trial, &r->target->spare, &e) != 0)
-		finish(s, e.text);
+		restart_finish(s, e.text);
 	else if (question_trial(s, &e) != 0)
 		child_kill_after(&r->trial, &e);
 }
@@ -165,100 +151,7 @@ restart_trial_exited(struct supervise *s, int status)
 	}
 	err_set(&r->why, "%s replaced, since %s cannot be used: %s",
 	    r->target->child.role == ROLE_FRONT ? "natsd-front was not" : "nothing was", r->target->spare.path, r->trial.why);
-	finish(s, r->why.text);
-}
-
-/* ---- the front's connections ---- */
-
-static void
-set_deadline(struct supervise *s, int64_t ms)
-{
-	event_add(s->restart_deadline, &(struct timeval){ .tv_sec = ms / 1000 });
-}
-
-static void
-await_reload(struct supervise *s)
-{
-	log_info("Waiting for a reload to end before natsd-front is replaced");
-	s->restart.step = RESTART_WAIT;
-	s->restart.front.fate = FRONT_UNCOUNTED;
-	set_deadline(s, 2 * child_policy.silent_ms);
-}
-
-/* An upgrade only gives up at its deadline, and so can do that before the watchdog acts. */
-static void
-ask_front(struct supervise *s)
-{
-	struct restart *r = &s->restart;
-
-	r->step = RESTART_COUNT;
-	r->front.fate = FRONT_UNCOUNTED;
-	set_deadline(s, r->kind == RESTART_OF_ALL ? child_policy.enough_ms : 2 * child_policy.silent_ms);
-	send_retire(r->target, false);
-}
-
-/* The commit point. */
-static void
-stop_front(struct supervise *s)
-{
-	struct restart *r = &s->restart;
-
-	log_info("Stopping natsd-front for its successor");
-	r->step = RESTART_STOP;
-	r->front.fate = FRONT_CLOSING;
-	set_deadline(s, 2 * child_policy.silent_ms);
-	stop_ask(r->target, true);
-}
-
-int
-restart_counted(struct supervise *s, const struct ctl_retiring *counts)
-{
-	struct supervised *front = &s->children[SUPERVISE_FRONT];
-	struct restart *r = &s->restart;
-
-	if (front->owed_counts == 0)
-		return (-1);
-	if (--front->owed_counts > 0 || r->step != RESTART_COUNT)
-		return (0); /* that question was cancelled */
-	r->front.counts = *counts;
-	if (check_running(s, front, &r->why) != 0) {
-		finish(s, r->why.text);
-	} else if (r->kind == RESTART_OF_ALL && counts->clients + counts->links > 0) {
-		r->front.fate = FRONT_KEPT;
-		finish(s, "");
-	} else {
-		stop_front(s);
-	}
-	return (0);
-}
-
-void
-restart_stopped(struct supervise *s, const struct supervised *sd)
-{
-	if (sd == s->restart.target && s->restart.front.fate == FRONT_CLOSING)
-		s->restart.front.fate = FRONT_CLOSED;
-}
-
-/* A compromised front can keep the watchdog content, so that is not enough. */
-void
-restart_overdue(evutil_socket_t fd, short what, void *arg)
-{
-	struct supervise *s = arg;
-
-	(void)fd;
-	(void)what;
-	if (s->restart.step == RESTART_WAIT && !s->restart.target->awaited) /* another program delays the reload */
-		set_deadline(s, 2 * child_policy.silent_ms);
-	else if (s->restart.step <= RESTART_COUNT && s->restart.kind == RESTART_OF_ALL)
-		finish(s, "natsd-front was not replaced, since it did not count its connections in time");
-	else
-		child_kill(&s->restart.target->child, "slow to stop");
-}
-
-bool
-restart_holds_front(const struct supervise *s)
-{
-	return (s->restart.step >= RESTART_COUNT && s->restart.target->child.role == ROLE_FRONT);
+	restart_finish(s, r->why.text);
 }
 
 /* ---- the change ---- */
@@ -267,16 +160,13 @@ static void
 begin_change(struct supervise *s)
 {
 	struct restart *r = &s->restart;
-	bool is_front = r->target->child.role == ROLE_FRONT;
 
-	if (check_running(s, r->target, &r->why) != 0) {
-		finish(s, r->why.text);
+	if (restart_check_running(s, r->target, &r->why) != 0) {
+		restart_finish(s, r->why.text);
 	} else if (r->target->child.pid == 0) {
 		start_spare(s, RESTART_START);
-	} else if (is_front && s->reload != RELOAD_IDLE) {
-		await_reload(s);
-	} else if (is_front) {
-		ask_front(s);
+	} else if (r->target->child.role == ROLE_FRONT) {
+		front_change_begin(s);
 	} else {
 		r->step = RESTART_STOP;
 		stop_ask(r->target, true); /* the watchdog kills one that hangs */
@@ -300,7 +190,7 @@ restart_ready(struct supervise *s, const struct supervised *sd)
 		r->replaced |= sd->child.role;
 		proceed(s);
 	} else if (sd == r->target && r->step == RESTART_FALLBACK) {
-		finish(s, r->why.text);
+		restart_finish(s, r->why.text);
 	}
 }
 
@@ -311,8 +201,10 @@ restart_lost(struct supervise *s, const struct supervised *sd)
 
 	if (sd != r->target || r->step < RESTART_WAIT)
 		return;
-	if (r->step == RESTART_FALLBACK || check_running(s, sd, &r->why) != 0) {
-		finish(s, r->why.text);
+	if (sd->child.role == ROLE_FRONT)
+		front_change_lost(s);
+	if (r->step == RESTART_FALLBACK || restart_check_running(s, sd, &r->why) != 0) {
+		restart_finish(s, r->why.text);
 	} else if (r->step <= RESTART_STOP) {
 		start_spare(s, RESTART_START);
 	} else {
@@ -348,9 +240,9 @@ turn_to_front(struct supervise *s)
 	r->target = &s->children[SUPERVISE_FRONT];
 	r->unchanged = ROLE_FRONT;
 	if (r->kind == RESTART_OF_ALL && is_installed(&r->target->program, r->target))
-		finish(s, "");
+		restart_finish(s, "");
 	else if (r->target->spare.fd == -1)
-		finish(s, r->front.unusable.text);
+		restart_finish(s, r->front.unusable.text);
 	else
 		begin_trial(s);
 }
@@ -372,7 +264,7 @@ proceed(struct supervise *s)
 	else if (r->front.is_due)
 		turn_to_front(s);
 	else
-		finish(s, "");
+		restart_finish(s, "");
 }
 
 /* If a link has led to another release that lacks a program, ours is not the installed one. */
@@ -422,9 +314,9 @@ on_programs_opened(void *ctx)
 	struct supervise *s = ctx;
 
 	if (s->stopping)
-		finish(s, "the server is shutting down");
+		restart_finish(s, "the server is shutting down");
 	else if (s->restart.why.text[0] != '\0')
-		finish(s, s->restart.why.text);
+		restart_finish(s, s->restart.why.text);
 	else
 		proceed(s);
 }
@@ -450,11 +342,20 @@ supervise_restart(struct supervise *s, enum role role, void (*done)(void *ctx, c
 {
 	unsigned roles = role;
 
-	if (check_running(s, take_first(s, &roles), e) != 0)
+	if (restart_check_running(s, take_first(s, &roles), e) != 0)
 		return (-1);
 	if (role == ROLE_FRONT)
 		return (begin(s, &(struct restart){ .kind = RESTART_OF_FRONT, .front.is_due = true, .done = done, .ctx = ctx }, e));
 	return (begin(s, &(struct restart){ .kind = RESTART_OF_HUB, .untried = role, .done = done, .ctx = ctx }, e));
+}
+
+int
+supervise_reset_front(struct supervise *s, void (*done)(void *ctx, const char *why), void *ctx, struct err *e)
+{
+	if (restart_check_running(s, &s->children[SUPERVISE_FRONT], e) != 0)
+		return (-1);
+	return (begin(s, &(struct restart){ .kind = RESTART_OF_FRONT, .front = { .is_due = true, .is_reset = true },
+		.done = done, .ctx = ctx }, e));
 }
 
 int
@@ -468,36 +369,6 @@ supervise_upgrade(struct supervise *s, void (*done)(void *ctx, const char *why),
 }
 
 /* ---- what was done, and what is left ---- */
-
-static void
-add_counts(struct buf *text, const char *verb, const struct ctl_retiring *n)
-{
-	(void)buf_addf(text, "%s %s", verb, n->clients + n->links == 0 ? "no connection" : "");
-	if (n->clients > 0)
-		(void)buf_addf(text, "%u client connection%s%s", n->clients, n->clients == 1 ? "" : "s", n->links > 0 ? " and " : "");
-	if (n->links > 0)
-		(void)buf_addf(text, "%u %s", n->links, n->links == 1 ? "connection to another server" : "connections to other servers");
-}
-
-void
-supervise_front_outcome(const struct supervise *s, struct buf *text)
-{
-	const struct restart *r = &s->restart;
-
-	if (r->front.fate == FRONT_KEPT)
-		add_counts(text, "--signal restart-front would replace natsd-front, and close", &r->front.counts);
-	else if (r->front.fate == FRONT_UNCOUNTED)
-		(void)buf_addf(text, "the old natsd-front ended before it had counted its connections");
-	if (r->kind != RESTART_OF_FRONT)
-		return;
-	if (r->front.fate != FRONT_UNCOUNTED)
-		add_counts(text, "closed", &r->front.counts);
-	if (r->front.fate == FRONT_CLOSING)
-		(void)buf_addf(text, "; the old natsd-front ended before it had finished, so output may be lost");
-	for (unsigned i = SUPERVISE_JS; i <= SUPERVISE_RAFT; i++)
-		if ((r->replaced & s->children[i].child.role) != 0)
-			(void)buf_addf(text, "; replaced %s first", role_program(s->children[i].child.role));
-}
 
 void
 supervise_outdated(const struct supervise *s, struct buf *names)
@@ -528,5 +399,6 @@ restart_free(struct supervise *s)
 	child_kill(&r->trial, "");
 	logserver_bury(s->setup.log, &r->trial.words);
 	ctl_free(r->trial.ctl);
+	parcel_drop(&s->parcel);
 	close_spares(s);
 }

@@ -213,7 +213,7 @@ on_stopped(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_stopped m;
 
-	restart_stopped(s, sd);
+	front_stopped(s, sd);
 	return (ctl_get_stopped(msg, &m)); /* its exit is what counts */
 }
 
@@ -223,7 +223,34 @@ on_retiring(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	struct ctl_retiring m;
 
 	(void)sd;
-	return (ctl_get_retiring(msg, &m) != 0 ? -1 : restart_counted(s, &m));
+	return (ctl_get_retiring(msg, &m) != 0 ? -1 : front_counted(s, &m));
+}
+
+static int
+on_sockets(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_sockets m;
+
+	(void)sd;
+	return (ctl_get_sockets(msg, &m) != 0 ? -1 : parcel_take(&s->parcel, msg));
+}
+
+static int
+on_packed(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_packed m;
+
+	(void)sd;
+	return (ctl_get_packed(msg, &m) != 0 ? -1 : front_packed(s, &m));
+}
+
+static int
+on_adopted(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_adopted m;
+
+	(void)sd;
+	return (ctl_get_adopted(msg, &m) != 0 ? -1 : front_adopted(s, &m));
 }
 
 static int
@@ -303,6 +330,9 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_CREDS_ASK] = on_creds_ask,
 		[CTL_DIAL_ASK] = on_dial_ask,
 		[CTL_RETIRING] = on_retiring,
+		[CTL_SOCKETS] = on_sockets,
+		[CTL_PACKED] = on_packed,
+		[CTL_ADOPTED] = on_adopted,
 		[CTL_STOPPED] = on_stopped,
 		[CTL_USAGE_ASK] = on_usage_ask,
 		[CTL_PROBED] = on_probed,
@@ -313,7 +343,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 	};
 
 	if (m->type >= sizeof(hear) / sizeof(hear[0]) || hear[m->type] == NULL)
-		return (-1); /* ctl_recv has refused it */
+		return (-1); /* only a trial may send it */
 	return (hear[m->type](s, sd, m));
 }
 

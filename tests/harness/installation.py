@@ -8,7 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from harness import Server, Skip, build_dir, seconds
+from harness import Server, Skip, build_dir, equal, seconds
 
 BUILD = Path(build_dir())
 SOURCE = Path(__file__).resolve().parents[2]
@@ -81,3 +81,14 @@ def command(server, request):
 
 def replaced(server, before):
 	return sorted(role for role, pid in server.roles().items() if pid != before[role])
+
+
+def restart_front(server, request="restart-front"):
+	"""It must succeed.  What it says of the connections."""
+	status, output = command(server, request)
+	equal(status, 0, output)
+	return output
+
+
+def hand_over(server, kept):
+	equal(restart_front(server), f"kept {kept} client connection{'' if kept == 1 else 's'}")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""--signal restart-front, and --signal upgrade where it replaces the front."""
+"""--signal reset-front, the steps that it shares with restart-front, and when --signal upgrade replaces the front."""
 
 import contextlib
 import json
@@ -16,7 +16,7 @@ from harness import LONG, Closed, Server, Skip, becomes, equal, leaves, main, mq
 from harness.build import SANITIZED, need_kill_points, need_linux
 from harness.cluster import Cluster, frozen
 from harness.deaths import KILLED
-from harness.installation import OLD, command, installed, program, replaced, stamp, version
+from harness.installation import OLD, command, installed, program, replaced, restart_front, stamp, version
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, reload
 from harness.processes import gone, kill_quietly
@@ -31,9 +31,7 @@ FRONT_VERSION = version("message/ctl.h", "CTL_FRONT_VERSION")
 
 
 def restart(server):
-	status, output = command(server, "restart-front")
-	equal(status, 0, output)
-	return output
+	return restart_front(server, "reset-front")
 
 
 def login(server, **options):
@@ -61,17 +59,17 @@ def memory_stream(server):
 
 @contextlib.contextmanager
 def old_front_waiting(server, s):
-	"""restart-front has passed its commit point, and the old front waits for natsd-js to answer 100 publishes."""
+	"""reset-front has passed its commit point, and the old front waits for natsd-js to answer 100 publishes."""
 	with ThreadPoolExecutor(1) as pool, frozen(server, "js"):
 		for _ in range(100):
 			s.post("M", reply=s.replies.subject)
 		s.flush()
-		outcome = pool.submit(command, server, "restart-front")
+		outcome = pool.submit(command, server, "reset-front")
 		server.wait_log(COMMITTED, timeout=30)
 		yield outcome
 
 
-# ---- restart-front ----
+# ---- reset-front ----
 
 @test(workers=(1, 4), server=False, natsd_only=True)
 def runs_the_new_executable_and_counts(workers):
@@ -152,7 +150,7 @@ def keeps_the_process_if_the_new_one_fails_its_trial():
 		                        (program("js"), "another build"),
 		                        (program("front").replace(b"max_payload\0", b"max_PAYLOAD\0"), "option max_payload is set")):
 			files.replace("front", content)
-			status, output = command(server, "restart-front")
+			status, output = command(server, "reset-front")
 			equal((status, replaced(server, before)), (1, []), output)
 			contains(output, reason)
 			client.flush()
@@ -241,7 +239,7 @@ def several_at_once_with_reloads_and_restarts_of_js(server):
 		return command(server, request)[0]
 
 	with memory_stream(server), ThreadPoolExecutor(2) as pool:
-		equal(list(pool.map(one, ["restart-front", "restart-js", "restart-front"] * 2)), [0] * 6)
+		equal(list(pool.map(one, ["restart-front", "restart-js", "reset-front"] * 2)), [0] * 6)
 	server.wait_log("Reloaded server configuration")
 	true("[ERR]" not in server.settled_log(), "an error in the log")
 
@@ -265,7 +263,7 @@ def is_refused_in_lame_duck_mode(server):
 	with login(server) as client:
 		server.signal(signal.SIGUSR2)
 		server.wait_log("Entering lame duck mode")
-		status, output = command(server, "restart-front")
+		status, output = command(server, "reset-front")
 		equal(status, 1, output)
 		contains(output, "the server is shutting down")
 		client.flush()
@@ -282,7 +280,7 @@ def old_front_dies(place):
 	return case
 
 
-for point in ("retire asked@1", "retire counted@1", *(f"retire step@{n}" for n in range(1, 6))):
+for point in ("retire asked@1", "retire counted@1", *(f"retire step@{n}" for n in range(1, 5))):
 	add("the_old_front_dies_at_" + point.replace(" ", "_").replace("@", "_"), old_front_dies(point), server=False, natsd_only=True)
 
 
@@ -293,7 +291,7 @@ def new_front_dies(place, reason, keeps_clients):
 		with installed(JS, env={"NATSD_KILL": f"front: {place.upper()}@1*"}) as (server, files), memory_stream(server) as s:
 			server.may_die("front", KILLED)
 			files.replace("front", program("front").replace(f"front: {place}\0".encode(), f"front: {place.upper()}\0".encode()))
-			status, output = command(server, "restart-front")
+			status, output = command(server, "reset-front")
 			equal((status, files.outdated(server)), (1, ["front"]), output)
 			contains(output, reason)
 			if keeps_clients:
@@ -313,7 +311,7 @@ def a_cluster_loses_nothing():
 			for node in c.servers if LONG else [c.leader()]:
 				node.disturb()
 				c.close_sessions()
-				contains(restart(node), "connections to other servers")
+				contains(restart_front(node), "connections to other servers")
 				c.recover()
 				load.advance()
 		load.check()
@@ -334,7 +332,7 @@ def an_upgrade_replaces_an_unused_front():
 
 
 @test(server=False, natsd_only=True)
-def an_upgrade_keeps_a_front_with_any_connection():
+def an_upgrade_keeps_a_front_with_a_link_that_is_opening():
 	hub = leaves.RawHub()
 	with installed(leaves.block(leaves.remote(hub))) as (server, files), hub.accept().socket:
 		before = server.roles()
@@ -342,7 +340,7 @@ def an_upgrade_keeps_a_front_with_any_connection():
 		with Client(server) as not_logged_in:
 			status, output = command(server, "upgrade")
 			equal((status, replaced(server, before)), (0, []), output)
-			contains(output, "would replace natsd-front, and close 1 client connection")
+			contains(output, "would replace natsd-front, and close 1 client connection and 1 connection to another server")
 			not_logged_in.connect(**QUIET)
 			not_logged_in.flush()
 		login(server)
@@ -422,6 +420,23 @@ def a_client_is_back_within_200_ms(server):
 	for kind, times in (("alone", gaps[::2]), ("beside that subscriber", gaps[1::2])):
 		print(f"# back after {sorted(round(t * 1000) for t in times)} ms, {kind}")
 	true(max(gaps) < seconds(0.2), f"{max(gaps)} s")
+
+
+@test(server=False, natsd_only=True)
+def a_cluster_has_no_election():
+	long_form_only()
+	with Cluster() as c:
+		c.js.stream()
+		c.js.consumer()
+		c.hosts("S.C")
+		terms = [node.terms() for node in c.servers]
+		for node in c.servers * 2:
+			node.disturb()
+			c.close_sessions()
+			restart_front(node)
+			c.recover()
+			c.js.store("s.a")
+		equal([node.terms() for node in c.servers], terms)
 
 
 @test(workers=(1, 4), natsd_only=True)

@@ -25,7 +25,7 @@ TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.k
 REFUSING = socket.socket()
 REFUSING.bind(("127.0.0.1", 0))
 NAMED_REMOTE = f'leafnodes {{ remotes: [{{ url: "nats://localhost:{REFUSING.getsockname()[1]}" }}] }}\n'  # starts natsd-lookup
-KEPT = OLD + "natsd-supervisor, natsd-front\n--signal restart-front would replace natsd-front, and close 1 client connection"
+KEPT = OLD + "natsd-supervisor\nkept 1 client connection"
 
 
 @contextlib.contextmanager
@@ -70,15 +70,15 @@ def a_waiting_command_is_not_taken_for_a_server(server):
 
 
 @test(server=False, natsd_only=True)
-def replaces_all_but_a_front_with_clients():
+def replaces_all_programs_under_a_client():
 	with everything_running() as (server, files):
 		equal(upgrade(server), (0, "all programs are the installed ones"))
 		for _ in range(2):
 			before = server.roles()
 			files.install()
 			equal(upgrade(server), (0, KEPT))
-			equal(replaced(server, before), ["js", "keeper", "lookup", "raft"])
-			equal(files.outdated(server), ["supervisor", "front"])
+			equal(replaced(server, before), ["front", "js", "keeper", "lookup", "raft"])
+			equal(files.outdated(server), ["supervisor"])
 		for role in ("js", "raft", "keeper", "lookup") if os.geteuid() == 0 else ():
 			equal(os.readlink(f"/proc/{server.role(role)}/exe"), str(files.path(role)))
 
@@ -132,7 +132,7 @@ def releases_may_differ_in_options_that_are_not_set():
 		before = server.roles()
 		files.install(js=other)
 		equal(upgrade(server), (0, KEPT))
-		equal(replaced(server, before), ["js"])
+		equal(replaced(server, before), ["front", "js"])
 		s.stream()
 	with installed(JS + '\nnatsd { write_cache_age: "1s" }') as (server, files):
 		before = server.roles()

@@ -1,0 +1,360 @@
+/*
+ * supervise_front - the steps of a restart that only the front has (docs/internals/restart-front.md).
+ *
+ *	WAIT		a reload that is under way ends
+ *	COUNT		the front makes no new connections, and counts those that it has
+ *	RESERVE		if it can keep some, a chore takes the memory for its image
+ *	STOP		the commit point: it closes the others, fills the parcel and exits
+ *
+ * In START and FALLBACK a successor gets the parcel and the old rings.  It is told to serve them once it has
+ * adopted the parcel, and from then on no other process can get that.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include <unistd.h>
+
+#include "common/ring/shm.h"
+#include "natsd-supervisor/children/memory_limit.h"
+#include "natsd-supervisor/children/supervise_priv.h"
+
+#define IMAGE_SLACK_BYTES 65536U /* beside a quarter more than was counted; an image may still grow beyond that */
+
+static struct supervised *
+front_of(struct supervise *s)
+{
+	return (&s->children[SUPERVISE_FRONT]);
+}
+
+static int64_t
+patience_ms(void)
+{
+	return (2 * child_policy.silent_ms);
+}
+
+static void
+set_deadline(struct supervise *s, int64_t ms)
+{
+	event_add(s->restart_deadline, &(struct timeval){ .tv_sec = ms / 1000 });
+}
+
+/* A compromised front can keep the watchdog content, so that is not enough. */
+void
+restart_overdue(evutil_socket_t fd, short what, void *arg)
+{
+	struct supervise *s = arg;
+	const struct restart *r = &s->restart;
+
+	(void)fd;
+	(void)what;
+	if (r->step == RESTART_WAIT && !r->target->awaited) /* another program delays the reload */
+		set_deadline(s, patience_ms());
+	else if (r->step == RESTART_RESERVE)
+		restart_finish(s, "natsd-front was not replaced, since the memory for its connections was not reserved in time");
+	else if (r->step <= RESTART_COUNT && r->kind == RESTART_OF_ALL)
+		restart_finish(s, "natsd-front was not replaced, since it did not count its connections in time");
+	else
+		child_kill(&r->target->child, r->step == RESTART_START || r->step == RESTART_FALLBACK ? "slow to take over" : "slow to stop");
+}
+
+bool
+restart_holds_front(const struct supervise *s)
+{
+	return (s->restart.step >= RESTART_COUNT && s->restart.target->child.role == ROLE_FRONT);
+}
+
+/* ---- before the commit ---- */
+
+static void
+send_retire(struct supervised *front, bool cancel)
+{
+	struct err e;
+
+	if (front->child.pid == 0)
+		return;
+	front->owed_counts += !cancel;
+	if (ctl_send_retire(front->child.ctl, &(struct ctl_retire){ .cancel = cancel }, &e) != 0)
+		child_kill_after(&front->child, &e);
+	supervise_flush(front);
+}
+
+/* An upgrade only gives up at its deadline, and so can do that before the watchdog acts. */
+void
+front_change_begin(struct supervise *s)
+{
+	struct restart *r = &s->restart;
+
+	r->front.fate = FRONT_UNCOUNTED;
+	if (s->reload != RELOAD_IDLE) {
+		log_info("Waiting for a reload to end before natsd-front is replaced");
+		r->step = RESTART_WAIT;
+		set_deadline(s, patience_ms());
+		return;
+	}
+	r->step = RESTART_COUNT;
+	set_deadline(s, r->kind == RESTART_OF_ALL ? child_policy.enough_ms : patience_ms());
+	send_retire(r->target, false);
+}
+
+static bool
+is_obstructed(const struct front_change *c)
+{
+	return (c->obstacle.text[0] != '\0');
+}
+
+static uint32_t
+clients_to_close(const struct front_change *c)
+{
+	return (c->counts.clients - (c->is_reset || is_obstructed(c) ? 0 : c->counts.keepable));
+}
+
+static void
+commit(struct supervise *s)
+{
+	struct front_change *c = &s->restart.front;
+	bool hands_over = s->parcel.state == PARCEL_FILLING;
+	int64_t paced = MIN((int64_t)clients_to_close(c) + c->counts.opening, sysconf(_SC_OPEN_MAX));
+	struct err e;
+
+	log_info("Stopping natsd-front for its successor");
+	s->restart.step = RESTART_STOP;
+	c->fate = hands_over ? FRONT_HANDING : FRONT_CLOSING;
+	set_deadline(s, patience_ms() + (hands_over ? patience_ms() + paced * 1000 / CTL_CLOSES_PER_SECOND : 0));
+	if (hands_over && parcel_announce(&s->parcel, front_of(s)->child.ctl, &e) != 0)
+		child_kill_after(&front_of(s)->child, &e);
+	stop_ask(front_of(s), true);
+}
+
+/* False: the restart has ended. */
+static bool
+may_go_on(struct supervise *s)
+{
+	struct restart *r = &s->restart;
+
+	if (restart_check_running(s, front_of(s), &r->why) != 0) {
+		restart_finish(s, r->why.text);
+		return (false);
+	}
+	if (r->kind == RESTART_OF_ALL && clients_to_close(&r->front) + r->front.counts.links > 0) {
+		r->front.fate = FRONT_STAYS;
+		restart_finish(s, "");
+		return (false);
+	}
+	return (true);
+}
+
+/* Beyond a cgroup's limit, taking the memory would not fail, but get a process killed. */
+static void
+reserve(void *ctx)
+{
+	struct reservation *r = &((struct supervise *)ctx)->reservation;
+	bool contained;
+	uint64_t limit = memory_limit(&contained);
+
+	r->memory = -1;
+	if (r->bytes > limit - MIN(limit, r->resident_bytes))
+		err_set(&r->why, "the server may use only %llu MiB", (unsigned long long)(limit >> 20));
+	else
+		r->memory = shm_make_reserved("natsd-image", r->bytes, &r->why);
+}
+
+static void
+on_reserved(void *ctx)
+{
+	struct supervise *s = ctx;
+	struct front_change *c = &s->restart.front;
+	const struct reservation *r = &s->reservation;
+
+	if (s->restart.step != RESTART_RESERVE) {
+		if (r->memory != -1)
+			close(r->memory);
+		return;
+	}
+	if (r->memory == -1)
+		err_set(&c->obstacle, "there is no room for %llu kB of their state: %s", (unsigned long long)(r->bytes >> 10), r->why.text);
+	else if (parcel_open(&s->parcel, r->memory, c->counts.keepable + c->counts.opening) != 0)
+		err_set(&c->obstacle, "the supervisor is out of memory");
+	if (may_go_on(s))
+		commit(s);
+}
+
+static void
+begin_reserving(struct supervise *s)
+{
+	struct reservation *r = &s->reservation;
+	uint64_t counted = s->restart.front.counts.image_bytes;
+
+	s->restart.step = RESTART_RESERVE;
+	set_deadline(s, patience_ms());
+	r->bytes = counted + counted / 4 + IMAGE_SLACK_BYTES;
+	r->resident_bytes = usage_resident_bytes(s);
+	chore_start(s->setup.chores, &r->chore, reserve, on_reserved, s);
+}
+
+static void
+find_obstacle(struct supervise *s)
+{
+	struct front_change *c = &s->restart.front;
+
+	if (c->counts.links > 0)
+		err_set(&c->obstacle, "they would miss what other servers send meanwhile");
+	else if (c->counts.is_early)
+		err_set(&c->obstacle, "natsd-js is still starting");
+	else if (c->image_version < c->counts.image_version)
+		err_set(&c->obstacle, "the installed natsd-front is older than the running one");
+	else if (!parcel_has_descriptors(c->counts.keepable + c->counts.opening, s->accounts))
+		err_set(&c->obstacle, "the limit on open files is too low for the supervisor to hold them");
+	else if (s->reservation.chore.busy)
+		err_set(&c->obstacle, "memory is still being reserved for an earlier attempt");
+}
+
+int
+front_counted(struct supervise *s, const struct ctl_retiring *counts)
+{
+	struct front_change *c = &s->restart.front;
+	bool could_keep = counts->keepable > 0 && !c->is_reset;
+
+	if (front_of(s)->owed_counts == 0)
+		return (-1);
+	if (--front_of(s)->owed_counts > 0 || s->restart.step != RESTART_COUNT)
+		return (0); /* that question was cancelled */
+	c->counts = *counts;
+	if (could_keep)
+		find_obstacle(s);
+	if (!may_go_on(s))
+		return (0);
+	if (could_keep && !is_obstructed(c))
+		begin_reserving(s);
+	else
+		commit(s);
+	return (0);
+}
+
+/* ---- after it ---- */
+
+void
+front_stopped(struct supervise *s, const struct supervised *sd)
+{
+	if (sd == s->restart.target && s->restart.front.fate == FRONT_CLOSING)
+		s->restart.front.fate = FRONT_CLOSED;
+}
+
+int
+front_packed(struct supervise *s, const struct ctl_packed *m)
+{
+	s->restart.front.closed = m->closed;
+	return (parcel_seal(&s->parcel));
+}
+
+void
+front_inherits(struct supervise *s)
+{
+	parcel_release(&s->parcel);
+	set_deadline(s, patience_ms());
+}
+
+/* The copies are closed after SERVE, since clients are waiting. */
+int
+front_adopted(struct supervise *s, const struct ctl_adopted *m)
+{
+	struct child *front = &front_of(s)->child;
+	struct err e;
+
+	if (s->parcel.state != PARCEL_GIVING || s->parcel.given < s->parcel.n)
+		return (-1);
+	if (front->pid == 0)
+		return (0); /* it has died since, and the previous executable gets the parcel */
+	event_del(s->restart_deadline);
+	s->restart.front.fate = FRONT_ADOPTED;
+	s->restart.front.adopted = *m;
+	if (ctl_send_serve(front->ctl, &(struct ctl_serve){ 0 }, &e) != 0)
+		child_kill_after(front, &e);
+	parcel_drop(&s->parcel);
+	return (0);
+}
+
+void
+front_change_lost(struct supervise *s)
+{
+	parcel_recall(&s->parcel);
+	if (s->parcel.state != PARCEL_WHOLE)
+		parcel_drop(&s->parcel);
+	if (s->restart.front.fate == FRONT_ADOPTED)
+		s->restart.front.fate = FRONT_HANDING;
+}
+
+/* A front that was asked and stays must accept again, also if it reads the question only later. */
+void
+front_change_end(struct supervise *s)
+{
+	if (s->restart.step == RESTART_COUNT || s->restart.step == RESTART_RESERVE)
+		send_retire(front_of(s), true);
+	parcel_drop(&s->parcel);
+}
+
+/* ---- the reply ---- */
+
+static const char *
+plural(uint32_t n)
+{
+	return (n == 1 ? "" : "s");
+}
+
+static void
+add_closed(struct buf *text, const char *verb, uint32_t clients, const struct front_change *c)
+{
+	uint32_t links = c->counts.links;
+
+	(void)buf_addf(text, "%s %s", verb, clients + links == 0 ? "no connection" : "");
+	if (clients > 0)
+		(void)buf_addf(text, "%u client connection%s%s", clients, plural(clients), links > 0 ? " and " : "");
+	if (links > 0)
+		(void)buf_addf(text, "%u %s", links, links == 1 ? "connection to another server" : "connections to other servers");
+	if (is_obstructed(c))
+		(void)buf_addf(text, "; no client is kept, since %s", c->obstacle.text);
+}
+
+static void
+add_kept(struct buf *text, const struct front_change *c)
+{
+	(void)buf_addf(text, "kept %u client connection%s", c->adopted.kept, plural(c->adopted.kept));
+	if (c->closed > 0)
+		(void)buf_addf(text, "; closed %u that cannot be handed over", c->closed);
+	if (c->adopted.refused > 0)
+		(void)buf_addf(text, "; closed %u that the new natsd-front refused", c->adopted.refused);
+}
+
+void
+supervise_front_outcome(const struct supervise *s, struct buf *text)
+{
+	const struct restart *r = &s->restart;
+	const struct front_change *c = &r->front;
+	uint32_t all = c->counts.clients + c->counts.opening;
+
+	if (c->fate == FRONT_STAYS)
+		add_closed(text, "--signal restart-front would replace natsd-front, and close", clients_to_close(c), c);
+	else if (c->fate == FRONT_UNCOUNTED && c->counts.image_version != 0)
+		(void)buf_addf(text, "the old natsd-front ended before it had been told to stop");
+	else if (c->fate == FRONT_UNCOUNTED)
+		(void)buf_addf(text, "the old natsd-front ended before it had counted its connections");
+	else if (c->fate == FRONT_ADOPTED)
+		add_kept(text, c);
+	else if (c->fate == FRONT_HANDING || r->kind == RESTART_OF_FRONT)
+		add_closed(text, "closed", all, c);
+	if (c->fate == FRONT_HANDING)
+		(void)buf_addf(text, "; the hand-over failed, so output may be lost");
+	if (r->kind != RESTART_OF_FRONT)
+		return;
+	if (c->fate == FRONT_CLOSING)
+		(void)buf_addf(text, "; the old natsd-front ended before it had finished, so output may be lost");
+	for (unsigned i = SUPERVISE_JS; i <= SUPERVISE_RAFT; i++)
+		if ((r->replaced & s->children[i].child.role) != 0)
+			(void)buf_addf(text, "; replaced %s first", role_program(s->children[i].child.role));
+}
+
+bool
+supervise_front_was_stopped(const struct supervise *s)
+{
+	return (s->restart.front.fate >= FRONT_CLOSING);
+}
