@@ -83,6 +83,14 @@ rig_start(struct rig *r, unsigned n, void (*change)(struct options *))
 }
 
 void
+rig_start_prepared(struct rig *r, unsigned n, void (*change)(struct options *), void (*prepare)(struct rig *))
+{
+	rig_make(r, n, change);
+	prepare(r);
+	rig_run(r);
+}
+
+void
 rig_start_gathered(struct rig *r, unsigned n, gather_choice *choose, int64_t window_ns)
 {
 	rig_make(r, n, NULL);

@@ -31,6 +31,8 @@ struct rig {
 
 /* rig_start - n workers with default settings, after change(options) when it is not NULL. */
 void rig_start(struct rig *, unsigned n, void (*change)(struct options *));
+/* rig_start_prepared - as rig_start, and calls prepare() before any thread runs. */
+void rig_start_prepared(struct rig *, unsigned n, void (*change)(struct options *), void (*prepare)(struct rig *));
 /* rig_start_gathered - as rig_start; workers share threads as this choice says, asked each window_ns. */
 void rig_start_gathered(struct rig *, unsigned n, gather_choice *, int64_t window_ns);
 void rig_stop(struct rig *);
