@@ -12,6 +12,9 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/reload_marks.py \
 	tests/system/supervisor/reload_plan.py \
 	tests/system/supervisor/front_restart.py \
+	tests/system/supervisor/front_handover.py \
+	tests/system/supervisor/front_logins.py \
+	tests/system/supervisor/front_load.py \
 	tests/system/supervisor/js_setup.py \
 	tests/system/supervisor/js_restart.py \
 	tests/system/supervisor/selftest.py \
