@@ -126,6 +126,25 @@ const scenarios = {
 		}
 		await nc.close();
 	},
+
+	// One connection that may not reconnect, until something is published on "stop".
+	async restarts() {
+		const nc = await connect({ servers: url, reconnect: false });
+		let stop = false, heard = 0, sent = 0;
+		nc.subscribe("stop", { callback: () => { stop = true; } });
+		nc.subscribe("mjs.count", { callback: (_, m) => insist(text(m) === `${++heard}`, "a gap or a duplicate") });
+		nc.subscribe("mjs.echo", { callback: (_, m) => m.respond(m.data) });
+		for (let round = 1; !stop; round++) {
+			for (let i = 0; i < 20; i++) {
+				nc.publish("mjs.count", `${++sent}`);
+			}
+			insist(text(await nc.request("mjs.echo", `${round}`, { timeout: WAIT })) === `${round}`, "the reply");
+			insist(heard === sent, "messages before the reply");
+			console.log("ROUND", round);
+			await new Promise((resolve) => setTimeout(resolve, 2));
+		}
+		await nc.close();
+	},
 };
 
 setTimeout(() => { console.log("error: too late"); process.exit(1); }, 60000).unref();

@@ -19,6 +19,7 @@ from harness.nkeys import Key
 from harness.transcripts import streams
 from harness import LONG, SOURCE, Failure, Skip, Timeout, add, build_dir, equal, main, seconds, true, wait_until
 from harness.cluster import Cluster
+from harness.installation import hand_over
 from harness.jetstream import JetStream
 from harness.operate import JS
 from harness.wire import Client
@@ -332,6 +333,27 @@ def through_restarts(server):
 
 
 add("through_restarts", through_restarts, workers=(2,), config=JS, natsd_only=True)
+
+
+def through_new_fronts(server):
+	"""The same while natsd-front is replaced.  The JavaScript client exchanges numbered messages and requests."""
+	programs = [Program(command) for command in [command_of(name) + [server.url, "restarts"] for name in ("go", "python", "js")]]
+	try:
+		for _ in range(50 if LONG else 4):
+			for program, rounds in [(p, p.output.count("ROUND")) for p in programs]:
+				program.wait_for("ROUND %d\n" % (rounds + 1))
+			hand_over(server, 3)
+		with JetStream(server) as session:
+			session.pub("stop")
+			session.flush()
+		for program in programs:
+			program.finish()
+	finally:
+		for program in programs:
+			program.stop()
+
+
+add("through_new_fronts", through_new_fronts, workers=(2,), config=JS, natsd_only=True)
 
 
 def cluster_restarts():

@@ -66,7 +66,7 @@ class Party:
 
 
 class Plan:
-	"""mixed: some servers are nats-servers.
+	"""mixed: some servers are nats-servers.  single: there is one server, without MQTT.
 
 	stream	B imports these subjects of A, under `prefix`
 	service	B's `ask.*` leads to A's `svc.*`
@@ -74,7 +74,7 @@ class Plan:
 	burden	"stalled" or "steady": after the numbered messages, such a reader gets megabytes
 	"""
 
-	def __init__(self, seed, mixed=False):
+	def __init__(self, seed, mixed=False, single=False):
 		self.seed, self.chance = seed, random.Random(seed)
 		pick = self.chance.choice
 		self.stream, self.prefix = pick([None, "jobs.>", "jobs.>", ">"]), pick(["", "in."])
@@ -84,12 +84,14 @@ class Plan:
 		self.burden = pick(["stalled", "steady"] + [None] * 10)
 		self.sites = []
 		self.place_servers()
+		if single:
+			del self.sites[1:]
 		if not mixed:  # nats-server loses jobs there
 			self.hamper_leaf_nodes()
 		self.mapping = self.place_mapping(one_sided=not mixed and self.stream != ">")
 		for site in self.sites:
 			site.foreign = mixed and pick([True, False])
-			site.mqtt = self.is_alone(site) and not site.foreign and pick([True, False])
+			site.mqtt = self.is_alone(site) and not site.foreign and not single and pick([True, False])
 		self.mixed = any(site.foreign for site in self.sites)
 		self.calm = self.mixed and pick([True, False])  # no member leaves or refuses
 		self.parties = [self.subscriber() for _ in range(self.chance.randint(4, 14))]

@@ -5,7 +5,7 @@
 	NATSD_SEEDS=N	so many seeds; without it, as many as fit into 10 s (long form: 1,000)
 	NATSD_SECONDS=N	as many as fit into that time
 
-The case `mixed` replaces some servers with nats-server.
+The case `mixed` replaces some servers with nats-server.  The front of a single server is replaced at random; `new_fronts` has only those.
 """
 
 import itertools
@@ -71,11 +71,11 @@ def first_and_count():
 	return int(first or random.randrange(10 ** 9)), int(count or (1 if first else 1000 if LONG else 0))
 
 
-def play_seeds(mixed):
+def play_seeds(mixed, single=False):
 	first, count = first_and_count()
-	end = time.monotonic() + float(os.environ.get("NATSD_SECONDS", "10"))
+	end = time.monotonic() + float(os.environ.get("NATSD_SECONDS", "2" if single else "10"))
 	for played in itertools.count(1):
-		plan = Plan(first + played - 1, mixed)
+		plan = Plan(first + played - 1, mixed, single)
 		try:
 			play(plan)
 		except (Failure, OSError):
@@ -89,6 +89,11 @@ def play_seeds(mixed):
 @test(server=False, natsd_only=True)
 def alone():
 	play_seeds(mixed=False)
+
+
+@test(server=False, natsd_only=True)
+def new_fronts():
+	play_seeds(mixed=False, single=True)
 
 
 @test(server=False, natsd_only=True)

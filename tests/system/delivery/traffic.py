@@ -1,8 +1,12 @@
 """traffic - the clients of a plan publish numbered messages, subscribe, drain and leave; the model sees all that they get."""
 
 import contextlib
+import random
+import re
+from concurrent.futures import ThreadPoolExecutor, wait
 
 from harness import Failure, Unmet, mqtt, true, wait_until
+from harness.installation import restart_front
 from model import Model
 
 ROUNDS = 24
@@ -83,7 +87,7 @@ class MqttActor(Actor):
 class Traffic:
 	def __init__(self, network):
 		self.network, self.plan, self.chance = network, network.plan, network.plan.chance
-		self.model = Model(self.plan)
+		self.model, self.restart_chance = Model(self.plan), random.Random(self.plan.seed)
 		self.actors = [(MqttActor if party.mqtt else NatsActor)(network, self.model, party) for party in self.plan.parties]
 
 	def run(self):
@@ -92,8 +96,16 @@ class Traffic:
 				actor.subscribe()
 		self.read()
 		self.network.settle()
-		for _ in range(ROUNDS):
-			self.play_round()
+		with ThreadPoolExecutor(1) as pool:
+			restarts = []
+			for _ in range(ROUNDS):
+				if self.may_replace_front() and self.restart_chance.random() < 0.4:
+					restarts.append(pool.submit(restart_front, self.network.servers[self.plan.sites[0]]))
+				if restarts:  # so that the rounds meet all of its steps
+					wait([restarts[-1]], self.restart_chance.random() * 0.03)
+				self.play_round()
+		for restart in restarts:
+			true(re.fullmatch(r"kept \d+ client connections", restart.result()), restart.result())
 		with contextlib.suppress(Unmet):  # the model names what is missing
 			wait_until(lambda: self.read() or not self.model.owed, "all messages", slowing_to=0.1)
 		self.network.settle()
@@ -102,6 +114,10 @@ class Traffic:
 			raise Failure("\n".join(faults))
 		for actor in self.actors:
 			actor.link.close()
+
+	def may_replace_front(self):
+		"""A server with links or MQTT clients would close connections."""
+		return len(self.plan.sites) == 1 and not self.plan.sites[0].foreign and not self.plan.sites[0].mqtt
 
 	def read(self):
 		for actor in self.actors:
