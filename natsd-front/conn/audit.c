@@ -127,7 +127,7 @@ enum asked { ASKED, NEEDLESS, IMPOSSIBLE };
 static enum asked
 ask_helper(const struct conn *c, const struct auth_decision *d)
 {
-	return (auth_job_start(c, d, auth_nonce(c), on_job) != NULL ? ASKED : IMPOSSIBLE);
+	return (auth_job_start(c, d, auth_nonce(c), true, on_job) != NULL ? ASKED : IMPOSSIBLE);
 }
 
 static enum asked

@@ -428,7 +428,7 @@ ask_helper(struct conn *c, const struct auth_decision *d)
 	struct auth *a = block_of(c);
 
 	if (a != NULL)
-		a->job = auth_job_start(c, d, auth_nonce(c), on_answer);
+		a->job = auth_job_start(c, d, auth_nonce(c), false, on_answer);
 	if (a == NULL || a->job == NULL) {
 		conn_log(c, LOG_LVL_WARN, "too many connections wait for authentication");
 		auth_refuse_for(c, REASON_AUTH_FAILURE);

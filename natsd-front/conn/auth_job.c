@@ -72,7 +72,7 @@ on_done(struct helper_job *job, struct worker *w)
 }
 
 struct auth_job *
-auth_job_start(const struct conn *c, const struct auth_decision *d, struct str nonce,
+auth_job_start(const struct conn *c, const struct auth_decision *d, struct str nonce, bool for_audit,
     void (*done)(const struct auth_job *, struct worker *))
 {
 	struct auth_job *a = calloc(1, sizeof(*a));
@@ -81,7 +81,7 @@ auth_job_start(const struct conn *c, const struct auth_decision *d, struct str n
 	if (a == NULL)
 		return (NULL);
 	a->job = (struct helper_job){ .class = hashed ? HELPER_SLOW : HELPER_QUICK,
-		.conn = c->handle, .worker = (uint16_t)c->worker->index,
+		.conn = c->handle, .worker = (uint16_t)c->worker->index, .is_never_refused = for_audit,
 		.work = hashed ? work_bcrypt : proxy ? work_proxy : work_nkey, .done = on_done, .drop = on_drop };
 	a->held = settings_hold(c->worker->settings);
 	a->done = done;

@@ -17,8 +17,8 @@ struct conn;
 struct settings;
 
 /* auth_job_start - on its way; done() is called on the worker when it comes back, before it is freed.
- * NULL: no memory, or too many wait. */
-struct auth_job *auth_job_start(const struct conn *, const struct auth_decision *, struct str nonce,
+ * NULL: no memory, or too many wait and it is not for the audit. */
+struct auth_job *auth_job_start(const struct conn *, const struct auth_decision *, struct str nonce, bool for_audit,
     void (*done)(const struct auth_job *, struct worker *));
 
 struct handle auth_job_conn(const struct auth_job *);

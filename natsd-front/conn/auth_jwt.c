@@ -448,10 +448,8 @@ auth_jwt_verify(struct conn *c, void (*done)(struct worker *, struct handle conn
 		return (false);
 	job->needs_sig = !l->bearer && !l->by_callout;
 	job->audited = done;
-	if (helpers_submit(c->worker->shared->helpers, &job->base.errand.job))
-		return (true);
-	job_drop(&job->base);
-	return (false);
+	job->base.errand.job.is_never_refused = true;
+	return (helpers_submit(c->worker->shared->helpers, &job->base.errand.job));
 }
 
 /* ---- new claims, new settings ---- */

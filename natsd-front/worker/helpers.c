@@ -115,7 +115,7 @@ helpers_submit(struct helpers *h, struct helper_job *job)
 
 	assert(job->worker < h->shared->nworkers);
 	pthread_mutex_lock(&q->lock);
-	taken = q->waiting < (job->class == HELPER_PAGES ? HELPER_PAGES_MAX : HELPER_WAITING_MAX);
+	taken = job->is_never_refused || q->waiting < (job->class == HELPER_PAGES ? HELPER_PAGES_MAX : HELPER_WAITING_MAX);
 	if (taken) {
 		job->next = NULL;
 		*q->tail = job;

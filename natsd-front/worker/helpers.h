@@ -38,6 +38,7 @@ struct helper_job {
 	enum helper_class class;
 	struct handle conn; /* among the connections of the worker */
 	uint16_t worker;
+	bool is_never_refused; /* its maker has one such job at a time, so it needs no bound */
 	void (*work)(struct helper_job *);		   /* on a helper */
 	void (*done)(struct helper_job *, struct worker *); /* on the worker; frees the job */
 	void (*drop)(struct helper_job *);		   /* at the end: frees what was never done */
