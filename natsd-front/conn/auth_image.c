@@ -110,6 +110,8 @@ auth_unpack(struct conn *c, const struct image_login *r, struct err *e)
 	}
 	if (r->state != IMAGE_LOGIN_AWAITED)
 		decide_again(c, r);
+	if (auth_is_admitted(c) && conn_listener(c)->auth.required)
+		c->flags |= CONN_CONNECTED; /* or a CONNECT as another user would keep the subscriptions of this one */
 	if (c->state == CONN_OPEN)
 		auth_settle(c);
 	return (c->state == CONN_CLOSING || !auth_is_admitted(c) || audit_add(c) == 0 ? 0 : err_set(e, "no memory"));
