@@ -9,6 +9,7 @@
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_ws.h"
+#include "natsd-front/conn/opening.h"
 
 #define IPV4_BYTES 4U
 #define IPV6_BYTES 16U
@@ -17,7 +18,7 @@ bool
 conn_is_keepable(const struct conn *c)
 {
 	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) && c->tls == NULL &&
-	    (c->flags & CONN_RETIRING) == 0);
+	    !opening_needs_tls(c) && (c->flags & CONN_RETIRING) == 0);
 }
 
 /* ---- packing ---- */
@@ -120,6 +121,10 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 	c->rtt_ns = r->rtt_ns;
 	c->pings_out = r->pings_out;
 	conn_arm(c);
+	if (opening_needs_tls(c)) { /* a client certificate may be the only login */
+		conn_log(c, LOG_LVL_WARN, "A connection that was handed over lacks TLS, which its listener requires");
+		conn_close(c, REASON_TLS_HANDSHAKE);
+	}
 	return (take_proxied(c, r) == 0 ? c : NULL);
 }
 

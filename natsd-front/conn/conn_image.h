@@ -10,7 +10,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/image/image.h"
 
-/* conn_is_keepable - an image can hold it.  Once it is open, that stays as it is until it closes. */
+/* conn_is_keepable - an image can hold it.  Once it is open, only its end or a reload changes that. */
 bool conn_is_keepable(const struct conn *);
 
 /* conn_pack - CONN, its output and WS.  conn_pack_input - INPUT and WS_INPUT. */

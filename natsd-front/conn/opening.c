@@ -81,6 +81,14 @@ allows_plain(const struct conn *c)
 	return (c->listener != LISTENER_LEAF && options_of(c)->allow_non_tls);
 }
 
+bool
+opening_needs_tls(const struct conn *c)
+{
+	const struct tls_options *o = conn_listener(c)->o.tls;
+
+	return (o != NULL && (c->listener == LISTENER_WEBSOCKET || !allows_plain(c) || (o->first && o->first_delay_ns == 0)));
+}
+
 static bool
 expects_proxy(const struct conn *c)
 {

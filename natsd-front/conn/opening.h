@@ -40,6 +40,9 @@ void opening_begin(struct conn *, bool refuse);
 void opening_start_tls(struct conn *, struct tls_context *, const struct tls_options *,
     const char *server_name);
 
+/* opening_needs_tls - its listener would not let a connection in without TLS now. */
+bool opening_needs_tls(const struct conn *);
+
 /* opening_input - its socket is readable.  opening_reads - whether it should be asked. */
 void opening_input(struct conn *);
 bool opening_reads(const struct conn *);
