@@ -487,6 +487,12 @@ on_hopeless(void *ctx, const char *program, const char *why)
 }
 
 static void
+on_lame_begin(void *ctx)
+{
+	close_listeners(ctx); /* with the front's: who comes now is refused, not left waiting */
+}
+
+static void
 on_lame_done(void *ctx)
 {
 	stop(ctx);
@@ -535,6 +541,7 @@ start_children(struct server *s)
 		.selftest = s->cli.selftest,
 		.on_ready = on_ready,
 		.on_hopeless = on_hopeless,
+		.on_lame_begin = on_lame_begin,
 		.on_lame_done = on_lame_done,
 		.on_reload_ask = on_reload_ask,
 		.on_stopped = on_stopped,
@@ -585,7 +592,6 @@ on_ldm(void *ctx)
 	if (s->lame_duck || s->stopping)
 		return;
 	s->lame_duck = true;
-	close_listeners(s); /* with the front's: who comes now is refused, not left waiting */
 	snprintf(state, sizeof(state), "EXTEND_TIMEOUT_USEC=%lld",
 	    (long long)(s->options.lame_duck_duration / NS_PER_US + LAME_DUCK_SPARE_US));
 	notify_send("STOPPING=1");

@@ -447,8 +447,6 @@ front_run(struct front *f)
 	unsigned i;
 
 	f->waits_synced = true;
-	if (f->is_lame_later)
-		lame_begin(f);
 	if (f->hello.dev_roles != 0)
 		event_add(f->synced_event, &wait);
 	else

@@ -113,7 +113,7 @@ struct front {
 
 	struct front_retirement retire;
 	struct front_parcel parcel;
-	bool is_lame_later; /* LAME_DUCK came while it adopted a parcel */
+
 	struct turns turns;
 	unsigned mqtt_stopped; /* workers that have stored their Wills */
 	bool stopping;

@@ -37,10 +37,7 @@ await(struct front *f, enum ctl_type type, struct ctl_msg *m, struct err *e)
 			return (0);
 		if (m->type == CTL_STOP)
 			_exit(0);
-		if (m->type == CTL_LAME_DUCK)
-			f->is_lame_later = true;
-		else
-			front_obey(f, m);
+		front_obey(f, m);
 		ctl_msg_close(m);
 	}
 	return (-1);

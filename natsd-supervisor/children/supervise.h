@@ -45,6 +45,7 @@ struct supervise_setup {
 
 	void (*on_ready)(void *ctx);	 /* once: all are up */
 	void (*on_hopeless)(void *ctx, const char *program, const char *why); /* it never came up */
+	void (*on_lame_begin)(void *ctx); /* no front will need the listeners again */
 	void (*on_lame_done)(void *ctx); /* the last client of a lame duck is gone */
 	void (*on_reload_ask)(void *ctx, uint64_t token); /* an operator asks by message */
 	void (*on_stopped)(void *ctx);	 /* no child is left, after supervise_stop */
@@ -114,7 +115,7 @@ void supervise_outdated(const struct supervise *, struct buf *names);
 /* supervise_installation - the path of the supervisor whose programs the last upgrade looked for. */
 const char *supervise_installation(const struct supervise *);
 
-void supervise_lame_duck(struct supervise *);
+void supervise_lame_duck(struct supervise *); /* waits for the end of a hand-over that has passed its commit point */
 void supervise_stop(struct supervise *); /* the front last; who is slow is killed */
 
 /* supervise_options - the committed ones. */

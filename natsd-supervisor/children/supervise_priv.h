@@ -172,6 +172,7 @@ struct supervise {
 	uint64_t usage_cpu_ns;	/* at the front's last question */
 	struct mono usage_asked;
 	bool ready, stopping, lame;
+	bool is_lame_due; /* when the restart under way has ended */
 	bool awaits_mqtt; /* the shutdown waits for MQTT_STOPPED */
 	unsigned overdue_hubs; /* deadlines of the shutdown that natsd-js or natsd-raft has missed */
 	uint64_t usage_permille;

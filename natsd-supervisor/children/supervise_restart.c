@@ -52,6 +52,8 @@ restart_finish(struct supervise *s, const char *why)
 	close_spares(s);
 	s->restart.step = RESTART_IDLE;
 	s->restart.done(s->restart.ctx, why);
+	if (s->is_lame_due && !s->stopping)
+		supervise_lame_duck(s);
 	reload_resume(s);
 }
 

@@ -139,7 +139,10 @@ supervise_lame_duck(struct supervise *s)
 	struct ctl_lame_duck m = { 0 };
 	struct err e;
 
+	if ((s->is_lame_due = s->parcel.state != PARCEL_NONE))
+		return; /* only the successor can let these clients go one by one */
 	s->lame = true;
+	s->setup.on_lame_begin(s->setup.ctx);
 	if (raft->child.ctl != NULL && ctl_send_lame_duck(raft->child.ctl, &m, &e) == 0)
 		supervise_flush(raft);
 	if (front->child.ctl == NULL || ctl_send_lame_duck(front->child.ctl, &m, &e) != 0)
