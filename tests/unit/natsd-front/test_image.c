@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <fcntl.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,14 +12,17 @@
 
 #include "common/jwt/jwt.h"
 #include "common/options/access.h"
+#include "common/options/tls_options.h"
 #include "common/text/base64.h"
 #include "natsd-front/loop/unpack.h"
+#include "natsd-front/worker/helpers.h"
 #include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/unit.h"
 
 #define HASH_OF_PW "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW"
 #define NKEY "UBO2MQV67TQTVIRV3XFTEZOACM4WLOCMCDMAWN5QVN5PI2N6JHTVDRON"
 #define SEED "SUAP277QP7U4JMFFPVZHLJYEQJ2UHOTYVEIZJYAWRJXQLP4FRSEHYZJJOU"
+#define LIVE_NKEY "UAS62RY6CAN6P7LMPDOANFJSHJDQ6ZHATPC7JYB5USBTQTMORNS7PLLM" /* USER of harness/claims.py */
 #define VIOLATION "-ERR 'Authorization Violation'\r\n"
 #define IMAGE_MAX 4096
 #define NOW ((struct mono){ 1000 * NS_PER_S })
@@ -51,6 +55,7 @@ users(struct options *o)
 	add_user(o->access, "alice", "pw");
 	add_user(o->access, "hashed", HASH_OF_PW);
 	add_user(o->access, NKEY, "");
+	add_user(o->access, LIVE_NKEY, "");
 }
 
 /* ---- writing ---- */
@@ -169,6 +174,55 @@ inherit(struct rig *r)
 	unpack_serve(&u);
 }
 
+static sem_t helper_may_go_on;
+
+static void
+keep_busy(struct helper_job *job)
+{
+	(void)job;
+	while (sem_wait(&helper_may_go_on) != 0)
+		;
+}
+
+static void
+do_nothing(struct helper_job *job)
+{
+	(void)job;
+}
+
+static void
+forget(struct helper_job *job, struct worker *w)
+{
+	(void)job;
+	(void)w;
+}
+
+static void
+inherit_behind(struct rig *r, void (*work)(struct helper_job *), unsigned n)
+{
+	static struct helper_job jobs[HELPER_WAITING_MAX];
+
+	for (unsigned i = 0; i < n; i++) {
+		jobs[i] = (struct helper_job){ .class = HELPER_SLOW, .work = work, .done = forget, .drop = do_nothing };
+		if (!helpers_submit(r->shared->helpers, &jobs[i]))
+			ck_abort_msg("job %u is refused", i);
+	}
+	inherit(r);
+}
+
+static void
+inherit_with_a_busy_helper(struct rig *r)
+{
+	ck_assert_int_eq(sem_init(&helper_may_go_on, 0, 0), 0);
+	inherit_behind(r, keep_busy, 1);
+}
+
+static void
+inherit_with_a_full_queue(struct rig *r)
+{
+	inherit_behind(r, do_nothing, HELPER_WAITING_MAX);
+}
+
 static void
 finish(struct rig *r)
 {
@@ -179,18 +233,18 @@ finish(struct rig *r)
 }
 
 static FILE *
-open_stored(unsigned version, const char *mode)
+open_stored(const char *name, unsigned version, const char *mode)
 {
 	const char *top = getenv("srcdir");
 	char path[4096];
 	FILE *f;
 
-	ck_assert_int_gt(snprintf(path, sizeof(path), "%s/tests/fuzz/corpus/image/version-%u", top != NULL ? top : ".", version), 0);
+	ck_assert_int_gt(snprintf(path, sizeof(path), "%s/tests/fuzz/corpus/image/%s-%u", top != NULL ? top : ".", name, version), 0);
 	ck_assert_msg((f = fopen(path, mode)) != NULL, "%s", path);
 	return (f);
 }
 
-/* After a change of a record, raise IMAGE_VERSION, and run this once with NATSD_WRITE_IMAGE=1. */
+/* After a change of a record, raise IMAGE_VERSION, and run this and supervisor/front_parcel.py once with NATSD_WRITE_IMAGE=1. */
 START_TEST(this_version_is_stored)
 {
 	char written[IMAGE_MAX], stored[IMAGE_MAX];
@@ -200,10 +254,10 @@ START_TEST(this_version_is_stored)
 	put_sample();
 	ck_assert_int_gt(n = pread(fileno(t.file), written, sizeof(written), 0), 0);
 	if (getenv("NATSD_WRITE_IMAGE") != NULL) {
-		f = open_stored(IMAGE_VERSION, "wbx");
+		f = open_stored("version", IMAGE_VERSION, "wbx");
 		ck_assert(fwrite(written, (size_t)n, 1, f) == 1 && fclose(f) == 0);
 	}
-	f = open_stored(IMAGE_VERSION, "rb");
+	f = open_stored("version", IMAGE_VERSION, "rb");
 	ck_assert_int_eq(pread(fileno(f), stored, sizeof(stored), 0), n);
 	ck_assert_mem_eq(stored, written, (size_t)n);
 	ck_assert(fclose(f) == 0 && fclose(t.file) == 0);
@@ -215,7 +269,7 @@ START_TEST(a_stored_image_is_served)
 	struct rig r;
 
 	memset(&t, 0, sizeof(t));
-	t.file = open_stored((unsigned)_i, "rb");
+	t.file = open_stored("version", (unsigned)_i, "rb");
 	rig_start_prepared(&r, 1, users, inherit);
 	ck_assert_msg(t.result == 0, "%s", t.why.text);
 	ck_assert(t.kept == 2 && t.refused == 0);
@@ -223,6 +277,29 @@ START_TEST(a_stored_image_is_served)
 	rig_expect(t.clients[0], "MSG a 1 5\r\nhello\r\nMSG a 1 3\r\nxyz\r\nPONG\r\n");
 	rig_send(t.clients[1], "NG\r\n");
 	rig_expect(t.clients[1], "hello\r\n\x82\x06PONG\r\n");
+	finish(&r);
+}
+END_TEST
+
+/* A real front has written it, in a_live_image of supervisor/front_parcel.py. */
+START_TEST(a_stored_live_image_is_served)
+{
+	struct rig r;
+
+	memset(&t, 0, sizeof(t));
+	t.file = open_stored("live", (unsigned)_i, "rb");
+	rig_start_prepared(&r, 1, users, inherit);
+	ck_assert_msg(t.result == 0, "%s", t.why.text);
+	ck_assert(t.kept == 3 && t.refused == 0);
+	rig_send(t.clients[0], "yz\r\nPUB a 0\r\n\r\nPING\r\n");
+	rig_expect(t.clients[0], "MSG a 7 3\r\nxyz\r\nPONG\r\n");
+	rig_expect(t.clients[1], "MSG a 8 3\r\nxyz\r\nMSG a 8 0\r\n\r\n");
+	rig_send(t.clients[2], "NG\r\n");
+	rig_expect(t.clients[2], "\x82\x06PONG\r\n");
+	while (r.shared->auditors != 0)
+		rig_sync(t.clients[0]);
+	rig_sync(t.clients[0]);
+	rig_sync(t.clients[1]);
 	finish(&r);
 }
 END_TEST
@@ -344,6 +421,65 @@ START_TEST(a_forged_jwt_is_closed)
 }
 END_TEST
 
+/* The image denies the first CONNECT, and a true login comes before the audit's result. */
+START_TEST(another_login_does_not_keep_forged_subscriptions)
+{
+	struct image_login forged = password("hashed", "wrong");
+	struct rig r;
+
+	begin();
+	put_conn(1, LISTENER_CLIENT);
+	forged.account = ACCOUNT_GLOBAL;
+	image_put_client(&t.out, &(struct image_client){ .echo = true, .has_connected = false });
+	image_put_login(&t.out, &forged);
+	image_put_sub(&t.out, &(struct image_sub){ .sid = STR("1"), .subject = STR("a") });
+	image_put_input(&t.out, &(struct image_input){ .rest = STR("CONNECT {\"user\":\"alice\",\"pass\":\"pw\"}\r\nPUB a 0\r\n\r\nPING\r\n") });
+	end(1);
+	rig_start_prepared(&r, 1, users, inherit_with_a_busy_helper);
+	rig_expect(t.clients[0], "PONG\r\n");
+	sem_post(&helper_may_go_on);
+	finish(&r);
+}
+END_TEST
+
+START_TEST(a_flood_of_logins_closes_no_inherited_client)
+{
+	struct rig r;
+
+	begin();
+	put_conn(1, LISTENER_CLIENT);
+	put_login(password("hashed", "pw"));
+	end(1);
+	rig_start_prepared(&r, 1, users, inherit_with_a_full_queue);
+	while (r.shared->auditors != 0)
+		rig_sync(t.clients[0]);
+	rig_sync(t.clients[0]);
+	finish(&r);
+}
+END_TEST
+
+static void
+client_certificates(struct options *o)
+{
+	ck_assert_ptr_nonnull(o->tls = tls_options_new(NULL));
+	o->tls->verify = true;
+}
+
+START_TEST(a_plain_connection_is_closed_where_tls_is_required)
+{
+	struct rig r;
+
+	begin();
+	put_conn(1, LISTENER_CLIENT);
+	put_login(password("", ""));
+	end(1);
+	rig_start_prepared(&r, 1, client_certificates, inherit);
+	ck_assert(t.result == 0 && t.refused == 1);
+	rig_expect_end(t.clients[0]);
+	finish(&r);
+}
+END_TEST
+
 static const struct {
 	enum image_login_state state;
 	struct image_record record;
@@ -384,7 +520,11 @@ UNIT_MAIN("image",
     (void)signal(SIGPIPE, SIG_IGN);
     tcase_add_test(tc, this_version_is_stored);
     tcase_add_loop_test(tc, a_stored_image_is_served, 1, IMAGE_VERSION + 1);
+    tcase_add_loop_test(tc, a_stored_live_image_is_served, 1, IMAGE_VERSION + 1);
     tcase_add_test(tc, every_truncation_is_refused);
     tcase_add_loop_test(tc, a_forged_login_is_closed, 0, 4);
     tcase_add_loop_test(tc, a_forged_jwt_is_closed, 0, 2);
+    tcase_add_test(tc, another_login_does_not_keep_forged_subscriptions);
+    tcase_add_test(tc, a_flood_of_logins_closes_no_inherited_client);
+    tcase_add_test(tc, a_plain_connection_is_closed_where_tls_is_required);
     tcase_add_loop_test(tc, nonsense_refuses_the_image, 0, sizeof(nonsense) / sizeof(nonsense[0]));)
