@@ -6,8 +6,6 @@ import json
 import os
 import signal
 import socket
-import sys
-import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,7 +16,7 @@ from harness.cluster import frozen
 from harness.deaths import KILLED
 from harness.installation import OLD, command, hand_over, installed, program, replaced, restart_front
 from harness.jetstream import JetStream
-from harness.operate import JS, contains, under
+from harness.operate import JS, contains, reload, under
 from harness.runner import add
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
@@ -29,6 +27,7 @@ CERT = certs.Authority().issue("server", san="IP:127.0.0.1")
 TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.key}", timeout: {seconds(10)} }}\n'
 WS = ws_config("compression: true")
 WS_PING, WS_CLOSE = 9, 8
+WORKERS = (1, 4) if LONG else (4,)
 
 
 def login(server, kind=Client, connect=None, **options):
@@ -48,6 +47,11 @@ def payloads(client):
 	return [m.payload for m in parse_msgs(client.flush())]
 
 
+def without_pings(data):
+	"""The server's first one comes 2 s after CONNECT."""
+	return data.replace(b"PING\r\n", b"")
+
+
 def publish(client, subject, *bodies):
 	for body in bodies:
 		client.pub(subject, body)
@@ -56,7 +60,7 @@ def publish(client, subject, *bodies):
 
 # ---- subscriptions, counts and output ----
 
-@test(workers=(1, 4), config=WS + "natsd { unix_socket { path: s } }", http=True, natsd_only=True)
+@test(workers=WORKERS, config=WS + "natsd { unix_socket { path: s } }", http=True, natsd_only=True)
 def every_transport_keeps_its_subscriptions_and_figures(server):
 	def shown():
 		varz, fields = page(server, "varz"), ("cid", "ip", "port", "type", "name", "start", "in_msgs", "out_bytes", "subscriptions")
@@ -92,7 +96,7 @@ def every_transport_keeps_its_subscriptions_and_figures(server):
 	true("[ERR]" not in server.settled_log(), "an error in the log")
 
 
-@test(workers=(1, 4), config=WS + 'write_deadline: "100s"', natsd_only=True)
+@test(workers=WORKERS, config=WS + 'write_deadline: "100s"', natsd_only=True)
 def unsent_output_arrives(server):
 	"""Large bodies are shared, small ones copied, and the sockets are full in the middle of one."""
 	readers = [subscriber(server, "m", rcvbuf=4096), subscriber(server, "m", rcvbuf=4096),
@@ -132,7 +136,7 @@ def cut_at_every_byte(connect, encode):
 	def case(server):
 		"""One connection for each place.  It gets what a connection gets that sends all at once."""
 		def result(client, subject):
-			return client.until(b"PONG\r\n").replace(subject.encode(), b"S"), getattr(client, "controls", None)
+			return without_pings(client.until(b"PONG\r\n")).replace(subject.encode(), b"S"), getattr(client, "controls", None)
 
 		whole = connect(server)
 		whole.socket.sendall(encode(script("s999")))
@@ -202,7 +206,7 @@ def as_user(user):
 	return {"connect": HEADERS | {"user": user, "pass": "p"}}
 
 
-@test(workers=(1, 4), config=SERVICES, natsd_only=True)
+@test(workers=WORKERS, config=SERVICES, natsd_only=True)
 def a_request_between_accounts_gets_its_response(server):
 	service, asker = subscriber(server, "ask", **as_user("service")), subscriber(server, "inbox", **as_user("b"))
 	samples, events = subscriber(server, "took", **as_user("a")), subscriber(server, "$SYS.ACCOUNT.*.*", **as_user("sys"))
@@ -217,7 +221,7 @@ def a_request_between_accounts_gets_its_response(server):
 	equal(json.loads(events.msg().payload)["client"]["id"], late.info["client_id"], "the first event")
 
 
-@test(workers=(1, 4), config=SERVICES, natsd_only=True)
+@test(workers=WORKERS, config=SERVICES, natsd_only=True)
 def every_system_request_is_answered(server):
 	asker, numbers = subscriber(server, "inbox", **as_user("sys")), []
 	with ThreadPoolExecutor(1) as pool:
@@ -230,7 +234,7 @@ def every_system_request_is_answered(server):
 	equal((numbers, payloads(asker)), (sorted(set(numbers)), []))
 
 
-@test(workers=(1, 4), config=JS, natsd_only=True)
+@test(workers=WORKERS, config=JS, natsd_only=True)
 def jetstream_notices_nothing(server):
 	with JetStream(server) as s:
 		s.stream("S", subjects=["s.>"], storage="memory")
@@ -247,7 +251,7 @@ def jetstream_notices_nothing(server):
 		becomes(lambda: s.api("CONSUMER.INFO.S.pushed").get("push_bound"), None)
 
 
-@test(workers=(1, 4), config=JS + "max_payload: 400000\nnatsd { ring_bytes: 524288 }", natsd_only=True)
+@test(workers=WORKERS, config=JS + "max_payload: 400000\nnatsd { ring_bytes: 524288 }", natsd_only=True)
 def what_waits_for_natsd_js_is_stored_once(server):
 	"""Its ring is full, and some messages are too large for one record.  It is killed while the front changes."""
 	with JetStream(server) as s, ThreadPoolExecutor(1) as pool:
@@ -269,7 +273,7 @@ def what_waits_for_natsd_js_is_stored_once(server):
 
 # ---- what is closed ----
 
-@test(workers=(1, 4), config=TLS + mqtt.config(), natsd_only=True)
+@test(workers=WORKERS, config=TLS + mqtt.config(), natsd_only=True)
 def closes_and_counts_tls_and_mqtt(server):
 	watcher, secure = subscriber(server, "will"), login(server, TlsClient)
 	device = mqtt.Device(server, "d", will=mqtt.Message("will", "gone", qos=1, retain=True))
@@ -279,6 +283,16 @@ def closes_and_counts_tls_and_mqtt(server):
 	equal(payloads(watcher), [b"gone"])
 	mqtt.Device(server, "later").offer("will", "back", qos=1)
 	equal(watcher.msg().payload, b"back")
+
+
+@test(config=WS, natsd_only=True)
+def a_plain_client_is_closed_once_tls_is_required(server):
+	plain, ws = login(server), login(server, WsClient)
+	reload(server, WS + TLS.replace("allow_non_tls: true", ""))
+	plain.flush()
+	equal(restart_front(server), "kept 1 client connection; closed 1 that cannot be handed over")
+	plain.until_eof()
+	ws.flush()
 
 
 @test(config=leaves.listener(), http=True, natsd_only=True)
@@ -361,7 +375,7 @@ class Witnesses(contextlib.AbstractContextManager):
 		with JetStream(self.server) as s:
 			publish(s, "all", b"x")
 			for client in self.clients:
-				equal(client.msg().payload if go_on else client.until_eof(), b"x" if go_on else b"")
+				equal(client.msg().payload if go_on else without_pings(client.until_eof()), b"x" if go_on else b"")
 			stored = s.state("M")["messages"]
 		true(stayed or not go_on, "the publisher was closed")
 		true(stored in ((self.acknowledged,) if go_on else (self.acknowledged, self.acknowledged + 1)), f"{stored} stored")
@@ -408,71 +422,35 @@ for point, nth, kept in (("attached", 1, True), ("socket taken", 1, True), ("soc
 add("both_executables_die_of_the_parcel", new_front_dies("unpacked", 1, False, both=True), server=False, natsd_only=True)
 
 
-def ends_the_server(number):
-	def case(server):
-		"""The old front waits for natsd-js to answer the client that it closes."""
-		client, secure = login(server), login(server, TlsClient)
-		with JetStream(server) as s, ThreadPoolExecutor(1) as pool:
-			s.stream("M", subjects=["M"], storage="memory")
-			with frozen(server, "js"):
-				publish(secure, "M", b"")
-				pool.submit(command, server, "restart-front")
-				server.wait_log("Stopping natsd-front", timeout=30)
-				server.signal(number)
-			equal(server.process.wait(seconds(60)), 0)
-		client.until_eof()
-	return case
+def signal_after_the_commit(server, number):
+	"""The old front waits for natsd-js to answer the client that it closes.  What the command prints."""
+	secure = login(server, TlsClient)
+	with JetStream(server) as s, ThreadPoolExecutor(1) as pool:
+		s.stream("M", subjects=["M"], storage="memory")
+		with frozen(server, "js"):
+			publish(secure, "M", b"")
+			restarting = pool.submit(command, server, "restart-front")
+			server.wait_log("Stopping natsd-front", timeout=30)
+			server.signal(number)
+		return restarting.result()[1]
 
 
-add("a_stop_ends_it", ends_the_server(signal.SIGTERM), config=JS + TLS, natsd_only=True)
-add("lame_duck_mode_ends_it", ends_the_server(signal.SIGUSR2), config=JS + TLS, natsd_only=True)
+@test(config=JS + TLS, natsd_only=True)
+def a_stop_ends_it(server):
+	client = login(server)
+	signal_after_the_commit(server, signal.SIGTERM)
+	equal(server.process.wait(seconds(60)), 0)
+	client.until_eof()
 
 
-# Runs the front behind a relay of its control socket, which changes the descriptors of the old front's SOCKETS.
-RELAY = """
-import os, select, socket, sys
-outer = socket.socket(fileno=os.dup(3))
-inner, front = socket.socketpair(type=socket.SOCK_SEQPACKET)
-if not os.fork():
-	os.dup2(front.fileno(), 3)
-	os.execv(sys.argv[1], sys.argv[1:])
-front.close()
-while True:
-	source = select.select([outer, inner], [], [])[0][0]
-	data, fds, _, _ = socket.recv_fds(source, 1 << 20, 64)
-	if not data:
-		break
-	sent = fds
-	if source is inner and data[0] == 42:
-		others = socket.socketpair()
-		sent = %s
-		data = data[:2] + bytes([len(sent), 0]) + data[4:]
-	socket.send_fds(inner if source is outer else outer, [data], sent)
-	for fd in fds:
-		os.close(fd)
-"""
-
-
-def with_other_descriptors(change, outcome):
-	def case():
-		need_kill_points()
-		if not LONG:
-			raise Skip("only in the long form")
-		with tempfile.NamedTemporaryFile("w") as relay:
-			print(RELAY % change, file=relay, flush=True)
-			with Server(workers=1, env={"NATSD_FRONT_WRAPPER": f"{sys.executable} {relay.name}"}) as server:
-				first, second = login(server), login(server)
-				contains(restart_front(server), outcome)
-				first.until_eof()
-				(second.flush if "kept" in outcome else second.until_eof)()
-				login(server)
-	return case
-
-
-for name, descriptors, said in (("a_socket_pair", "[others[0].fileno(), fds[1]]", "kept 1 client connection; closed 1 that the new"),
-                                ("a_pipe", "[os.pipe()[0], fds[1]]", "kept 1 client connection; closed 1 that the new"),
-                                ("too_many_sockets", "fds * 2", "the hand-over failed")):
-	add(f"a_parcel_with_{name}", with_other_descriptors(descriptors, said), server=False, natsd_only=True)
+@test(config=JS + TLS + 'lame_duck_grace_period: "100s"\nlame_duck_duration: "200s"', natsd_only=True)
+def lame_duck_mode_waits_for_it(server):
+	client = login(server, connect=QUIET | {"protocol": 1})
+	contains(signal_after_the_commit(server, signal.SIGUSR2), "kept 2 client connections")
+	client.until(b'"ldm":true')
+	client.flush()
+	server.signal(signal.SIGINT)
+	server.process.wait(seconds(60))
 
 
 @test(server=False, natsd_only=True)

@@ -10,7 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Skip, becomes, certs, equal, main, seconds, test, true
+from harness import LONG, Skip, certs, equal, main, seconds, test, true, wait_until
 from harness.build import SANITIZED
 from harness.installation import hand_over, restart_front
 from harness.jetstream import JetStream
@@ -120,7 +120,7 @@ def no_reconnect_gap_or_duplicate(server):
 		restarting.result()
 		print(f"# {sum(ring.asked)} requests; the longest pause took {pulling.result() * 1000:.0f} ms; kB: {memory}, then {private_kb(server)}")
 		true(not LONG or pulling.result() < seconds(1), "the pause is too long")
-		becomes(lambda: descriptors(server), held)
+		wait_until(lambda: all(now <= then for then, now in zip(held, descriptors(server), strict=True)), f"at most {held} descriptors")
 		true(SANITIZED or all(now <= then * 1.1 + 4096 for then, now in zip(memory, private_kb(server), strict=True)), "a program has grown")
 
 

@@ -9,7 +9,7 @@ import tempfile
 import threading
 from pathlib import Path
 
-from harness import Server, equal, main, seconds, test, true, wait_until
+from harness import LONG, Server, equal, main, seconds, test, true, wait_until
 from harness.claims import (
 	ISSUED,
 	OTHER_USER,
@@ -42,6 +42,7 @@ HASH = "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW"  # of "pw"
 INBOXES = itertools.count(100, 2)
 PROXY = Key("proxy")
 AUDITED = "Finished verifying the logins"
+WORKERS = (1, 4) if LONG else (4,)
 DENY = "permissions: { publish: { deny: 'no' } }"
 
 
@@ -83,7 +84,7 @@ def users(hashed=HASH):
 	""" + ws_config("user_cookie: u, pass_cookie: p")
 
 
-@test(workers=(1, 4), config=users(), natsd_only=True)
+@test(workers=WORKERS, config=users(), natsd_only=True)
 def configured_users(server):
 	cookies = {"Cookie": "u=plain; p=pw"}
 	clients = [login(server, **password("plain")), login(server, **password("hashed")), login(server, **password("hashed")),
@@ -162,7 +163,7 @@ def the_import_works(clients):
 	equal(clients[2].msg().payload, b"x")
 
 
-@test(workers=(1, 4), server=False, natsd_only=True)
+@test(workers=WORKERS, server=False, natsd_only=True)
 def user_jwts_with_a_store(workers):
 	for resolver in (memory, directory):
 		with resolver() as text, Server(text + JS, workers=workers) as server:
@@ -237,7 +238,7 @@ def callout(server, service, sentinel, **claims):
 	equal((identity(waiting)[1], service.flush()), ("late", b""))
 
 
-@test(workers=(1, 4), natsd_only=True, config=f"""
+@test(workers=WORKERS, natsd_only=True, config=f"""
 	accounts {{ AUTH {{ users: [{{ user: auth, password: pw }}] }}, APP {{}} }}
 	authorization {{ timeout: {seconds(60)}, auth_callout {{ issuer: {A.public}, account: AUTH, auth_users: [auth] }} }}""")
 def a_configured_callout(server):
