@@ -10,7 +10,22 @@ from pathlib import Path
 
 from harness import LONG, SOURCE, Server, Skip, equal, main, test
 from harness.build import need_kill_points
-from harness.claims import OTHER_USER, SIGNER, STRANGER, SYS, USER, A, B, account, config, ends, login, payload_of, sign, user
+from harness.claims import (
+	OTHER_USER,
+	SIGNER,
+	STRANGER,
+	SYS,
+	USER,
+	A,
+	B,
+	account,
+	config,
+	ends,
+	login,
+	payload_of,
+	sign,
+	user,
+)
 from harness.installation import hand_over, restart_front
 from harness.nkeys import Key
 from harness.operate import JS, contains
