@@ -17,10 +17,10 @@ def address(server, listener):
 	return json.loads(next(pathlib.Path(server.folder).glob("*.ports")).read_text())[listener][0]
 
 
-def member(kind, *seeds, pool=POOL, more=""):
+def member(kind, *seeds, pool=POOL, more="", inside=""):
 	routes = json.dumps([address(seed, "cluster") for seed in seeds])
 	return Server(kind, more=f"""{more}http: "127.0.0.1:-1"
-		cluster {{ name: c, listen: "127.0.0.1:-1", pool_size: {pool}, routes: {routes} }}\n""")
+		cluster {{ name: c, listen: "127.0.0.1:-1", pool_size: {pool}, routes: {routes}\n{inside} }}\n""")
 
 
 def await_routes(server, subscriptions=0, pool=POOL):

@@ -13,6 +13,7 @@ natsd has one thread for TLS handshakes on each real processor, so a smaller mac
 """
 import contextlib
 import os
+import random
 import re
 import resource
 import selectors
@@ -46,6 +47,12 @@ Flow = namedtuple("Flow", "sender receiver batch count")
 
 def payload(size):
 	return MARK.rjust(size)
+
+
+def prose(seed, size):
+	"""A payload that compression shortens to about half."""
+	chance = random.Random(seed)
+	return b"".join(b'"field%d":%d,' % (n % 16, chance.randrange(10**6)) for n in range(size // 8))[:size - 1] + MARK
 
 
 def exchange(flows, ms, mark=MARK, starting=contextlib.nullcontext):
@@ -181,6 +188,8 @@ class Cores:
 			("storm", f"{devices} reconnect", self.storm),
 			("leaves", f"{LEAVES // self.divisor} leaf nodes over TLS", self.leaves),
 			("routes", "routes, 4 KiB", self.routes),
+			("routes-tls", "routes over TLS, 4 KiB", self.tls_routes),
+			("routes-s2", "compressed routes, 4 KiB", partial(self.routes, inside="compression: s2_fast")),
 			("r1", f"{STREAMS} R1 streams", self.single_streams),
 			("r3", f"{STREAMS} R3 streams", self.replicated_streams))}
 
@@ -227,11 +236,11 @@ class Cores:
 			flows = ring_of(links, lambda n: b"LMSG to.%d 128\r\n%s\r\n" % (n, payload(128)), 10)
 			return self.measure([site.server], partial(saturate, site.server, flows))
 
-	def routes(self, kind):
+	def routes(self, kind, inside=""):
 		"""An account uses one route of the pool, so there are several accounts.  Half of them send each way."""
 		users = [f"u{n}" for n in range(ACCOUNTS)]
 		accounts = ", ".join(f"{user}: {{ users: [ {{ user: {user}, password: {user} }} ] }}" for user in users)
-		start = partial(member, kind, pool=PROCESSORS, more=f"accounts {{ {accounts} }}\n")
+		start = partial(member, kind, pool=PROCESSORS, more=f"accounts {{ {accounts} }}\n", inside=inside)
 		with start() as a, start(a) as b, contextlib.ExitStack() as stack:
 			await_routes(a, pool=PROCESSORS)
 			flows = []
@@ -239,9 +248,15 @@ class Cores:
 				ends = (a, b) if n < ACCOUNTS // 2 else (b, a)
 				sender, receiver = (stack.enter_context(Client(server.port, user)) for server in ends)
 				receiver.socket.sendall(b"SUB to 2\r\n")
-				flows.append(Flow(sender.socket, receiver.socket, b"PUB to 4096\r\n%s\r\n" % payload(4096) * 32, 32))
+				batch = b"".join(b"PUB to 4096\r\n%s\r\n" % prose(seed, 4096) for seed in range(32))
+				flows.append(Flow(sender.socket, receiver.socket, batch, 32))
 				await_interest(sender, receiver)
 			return self.measure([a, b], partial(exchange, flows))
+
+	def tls_routes(self, kind):
+		with tempfile.TemporaryDirectory() as folder:
+			cert, key = make_certificate(folder)
+			return self.routes(kind, f'tls {{ cert_file: "{cert}", key_file: "{key}", ca_file: "{cert}", insecure: true }}')
 
 	def single_streams(self, kind):
 		with JetStreamServer(kind, None) as server:
