@@ -34,7 +34,6 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/conn.c natsd-front/conn/conn.h \
 	natsd-front/conn/conn_input.c natsd-front/conn/conn_input.h \
 	natsd-front/conn/move.c natsd-front/conn/move.h \
-	natsd-front/conn/spread.c natsd-front/conn/spread.h \
 	natsd-front/conn/conn_out.c natsd-front/conn/conn_wait.c \
 	natsd-front/conn/throttle.c natsd-front/conn/throttle.h \
 	natsd-front/conn/conn_tls.c natsd-front/conn/conn_tls.h \

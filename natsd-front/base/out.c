@@ -34,45 +34,6 @@ out_mem_free(struct out_mem *mem)
 	*mem = (struct out_mem){ .segs = NULL };
 }
 
-static struct out_seg *
-seg_get(struct out_mem *mem)
-{
-	struct out_seg *seg = mem->loose;
-
-	if (mem->segs != NULL)
-		return (pool_get(mem->segs));
-	if (seg != NULL)
-		mem->loose = seg->next;
-	return (seg);
-}
-
-static void
-seg_put(struct out_mem *mem, struct out_seg *seg)
-{
-	if (mem->segs != NULL) {
-		pool_put(mem->segs, seg);
-	} else {
-		seg->next = mem->loose;
-		mem->loose = seg;
-	}
-}
-
-void
-out_mem_lend(struct out_mem *mem, struct out_mem *borrower)
-{
-	struct out_seg *seg = seg_get(mem);
-
-	if (seg != NULL)
-		seg_put(borrower, seg);
-}
-
-void
-out_mem_reclaim(struct out_mem *mem, struct out_mem *borrower)
-{
-	while (borrower->loose != NULL)
-		seg_put(mem, seg_get(borrower));
-}
-
 static void
 out_append(struct out *o, struct out_seg *seg)
 {
@@ -101,13 +62,13 @@ out_next_size(const struct out *o, size_t n)
 uint8_t *
 out_reserve_slow(struct out *o, struct out_mem *mem, size_t n)
 {
-	struct out_seg *seg = seg_get(mem);
+	struct out_seg *seg = pool_get(mem->segs);
 
 	if (seg == NULL)
 		return (NULL);
 	seg->blob = blob_new(mem->blobs, out_next_size(o, n));
 	if (seg->blob == NULL) {
-		seg_put(mem, seg);
+		pool_put(mem->segs, seg);
 		return (NULL);
 	}
 	seg->start = seg->end = 0;
@@ -148,7 +109,7 @@ out_refer(struct out *o, struct out_mem *mem, struct blob *b, size_t at, size_t 
 	struct out_seg *seg;
 
 	assert(at <= b->size && n <= b->size - at);
-	if ((seg = seg_get(mem)) == NULL)
+	if ((seg = pool_get(mem->segs)) == NULL)
 		return (-1);
 	seg->blob = blob_share(b);
 	seg->start = at;
@@ -167,7 +128,7 @@ out_drop_head(struct out *o, struct out_mem *mem)
 	if (o->head == NULL)
 		o->tail = NULL;
 	blob_drop(mem->blobs, seg->blob);
-	seg_put(mem, seg);
+	pool_put(mem->segs, seg);
 }
 
 void

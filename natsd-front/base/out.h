@@ -26,9 +26,8 @@ struct out_seg {
 	size_t limit;	   /* we may write up to here; == end when the blob is shared */
 };
 
-struct out_mem { /* of one thread */
-	struct pool *segs;     /* of struct out_seg; NULL: the thread works on the queues of a worker */
-	struct out_seg *loose; /* then: unused segments of that worker's pool */
+struct out_mem { /* of one worker */
+	struct pool *segs; /* of struct out_seg */
 	struct blob_store *blobs;
 };
 
@@ -40,11 +39,6 @@ struct out {
 
 int out_mem_init(struct out_mem *); /* 0; -1: no memory */
 void out_mem_free(struct out_mem *);
-
-/* For a borrower without a pool, while it does not run.  out_mem_lend - one segment, if there is
- * memory.  out_mem_reclaim - all its unused segments. */
-void out_mem_lend(struct out_mem *, struct out_mem *borrower);
-void out_mem_reclaim(struct out_mem *, struct out_mem *borrower);
 
 /*
  * out_reserve - room for n more bytes in one run; NULL: no memory, nothing changed.

@@ -17,7 +17,6 @@
 #include "natsd-front/base/unsent.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/pending_links.h"
-#include "natsd-front/conn/spread.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
@@ -46,18 +45,6 @@ conn_io_free(struct io_room *io)
 	conn_tls_room_free(io->tls);
 	buf_free(&io->s2_plain);
 	buf_free(&io->s2_packed);
-}
-
-void
-conn_returned(struct conn *c)
-{
-	c->io = &c->worker->io;
-	if (c->state == CONN_CLOSING) {
-		conn_list_remove(c);
-		conn_list_add(&c->worker->closing, c);
-	} else if (c->waits_write) {
-		conn_arm(c);
-	}
 }
 
 /* ---- lists ---- */
@@ -186,19 +173,6 @@ conn_log_seldom(const struct conn *c, enum log_level level, const char *fmt, ...
 
 /* ---- begin ---- */
 
-void
-conn_serve(struct conn *c, int what)
-{
-	if (what & EV_WRITE) {
-		worker_publish(c->worker);
-		conn_flush(c);
-	}
-	if ((what & EV_READ) && c->state == CONN_OPEN)
-		conn_input(c);
-	else if ((what & EV_READ) && c->state == CONN_OPENING)
-		opening_input(c);
-}
-
 static void
 conn_on_event(evutil_socket_t fd, short what, void *arg)
 {
@@ -207,8 +181,14 @@ conn_on_event(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	c->worker->hooks->enter(c->worker);
 	c->worker->worked = true;
-	if (c->worker->spread == NULL || !spread_defers_event(c->worker->spread, c, what))
-		conn_serve(c, what);
+	if (what & EV_WRITE) {
+		worker_publish(c->worker);
+		conn_flush(c);
+	}
+	if ((what & EV_READ) && c->state == CONN_OPEN)
+		conn_input(c);
+	else if ((what & EV_READ) && c->state == CONN_OPENING)
+		opening_input(c);
 }
 
 /* Sockets are never edge-triggered: kqueue keeps the mode of a filter that is deleted and added in one turn. */
@@ -221,8 +201,6 @@ conn_arm(struct conn *c)
 	bool writes = c->waits_write && conn_unwritten(c);
 	short want = (short)(EV_PERSIST | (reads ? EV_READ : 0) | (writes ? EV_WRITE : 0));
 
-	if (conn_is_lent(c))
-		return;
 	if (event_initialized(&c->ev)) {
 		if (event_get_events(&c->ev) == want && event_pending(&c->ev, want, NULL) != 0)
 			return;
@@ -358,8 +336,6 @@ conn_close(struct conn *c, enum reason reason)
 	c->state = CONN_CLOSING;
 	c->reason = (uint8_t)reason;
 	conn_log(c, LOG_LVL_DEBUG, "%s connection closed: %s", c->kind->name, reason_text(reason));
-	if (conn_is_lent(c))
-		return;
 	conn_list_remove(c);
 	conn_list_add(&c->worker->closing, c);
 }

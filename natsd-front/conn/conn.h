@@ -76,7 +76,6 @@ enum conn_flag {
 	CONN_TLS_OVER = 1u << 21,  /* the client said that it ends */
 	CONN_TRACED = 1u << 22,	   /* though others may not be (trace_this) */
 	CONN_LEFTOVER = 1u << 23,  /* its peer has closed, and its input waits (throttle.h) */
-	CONN_READY = 1u << 24,	   /* its event waits for spread_run_events */
 	CONN_NEAR_GATE = 1u << 25, /* above settings->stall_near, and counted in its worker's near_gate */
 	CONN_PENDING = 1u << 26,   /* a server that has not logged in (pending_links.h) */
 	CONN_RETIRING = 1u << 27,  /* it is not read, and will be closed for the next front (loop/retire.h) */
@@ -100,7 +99,7 @@ struct conn {
 	struct event ev;
 	const struct conn_kind *kind;
 	struct worker *worker;
-	struct io_room *io; /* its worker's, except while it is lent (spread.h) */
+	struct io_room *io; /* its worker's */
 	struct account *account;
 	const struct permit *permit; /* what its user may; NULL: everything */
 	const struct account_settings *limits; /* of its account; these two, and user, belong to */
@@ -240,18 +239,6 @@ struct conn *conn_adopt_inherited(struct worker *, const struct local_adopt *);
 /* conn_close - this is the end, for that reason; the first one wins.  Nothing more is parsed. */
 void conn_close(struct conn *, enum reason);
 
-/* conn_is_lent - another thread may be doing its I/O (spread.h).  conn_returned - ends that. */
-static inline bool
-conn_is_lent(const struct conn *c)
-{
-	return (c->io != &c->worker->io);
-}
-
-void conn_returned(struct conn *);
-
-/* conn_serve - its socket is ready for EV_READ, EV_WRITE or both. */
-void conn_serve(struct conn *, int what);
-
 /* conn_free - at the end of the worker: whatever still lingers. */
 void conn_free(struct conn *);
 
@@ -327,11 +314,6 @@ ssize_t conn_write_socket(struct conn *, size_t max);
 /* conn_flush - one write of what waits.  conn_flush_dirty - of all that were written to. */
 void conn_flush(struct conn *);
 void conn_flush_dirty(struct worker *);
-
-/* The halves of conn_flush.  conn_write - returns 0 or an errno.  Without WebSocket it changes only the
- * connection and its io_room.  conn_after_write - updates events, timers and lists. */
-int conn_write(struct conn *);
-void conn_after_write(struct conn *, int error);
 
 /* conn_class - a name by which other workers know a connection without following the pointer.  Neighbours in memory differ. */
 static inline unsigned

@@ -157,8 +157,6 @@ conn_input_in_order(struct conn *c)
 static bool
 input_may_parse(struct conn *c, size_t old)
 {
-	if (conn_is_lent(c))
-		return (false);
 	c->worker->feed_old = old;
 	return (conn_input_in_order(c));
 }
@@ -167,8 +165,6 @@ input_may_parse(struct conn *c, size_t old)
 static void
 input_check_end(struct conn *c)
 {
-	if (conn_is_lent(c))
-		return;
 	if (c->ws != NULL && c->at == NULL)
 		conn_ws_check_end(c);
 	if ((c->flags & CONN_TLS_OVER) != 0 && c->at == NULL)
@@ -326,7 +322,7 @@ open_large(struct conn *c)
 		input_parse_held(c);
 }
 
-/* Decodes without parsing: the connection is lent, or was paused in the midst of this read. */
+/* Decodes without parsing: the connection was paused in the midst of this read. */
 static void
 open_for_later(struct conn *c)
 {
@@ -362,7 +358,7 @@ input_read_tls(struct conn *c)
 	    (c->flags & CONN_TLS_OVER) == 0) {
 		if (c->s2 != NULL) /* plain bytes behind the INFO that began compression */
 			conn_close(c, REASON_PROTOCOL);
-		else if (c->paused != 0 || c->at != NULL || conn_is_lent(c))
+		else if (c->paused != 0 || c->at != NULL)
 			open_for_later(c);
 		else if (is_large(c))
 			open_large(c);
@@ -398,16 +394,6 @@ open_frames(struct conn *c)
 		conn_ws_keep(c);
 }
 
-/* Of a lent connection.  Input that expands further stays for open_frames. */
-static void
-unpack_for_later(struct conn *c)
-{
-	size_t most = held_bytes(c) + STREAMING_READ_BYTES;
-
-	while (c->state == CONN_OPEN && held_bytes(c) < most && conn_s2_holds(c))
-		held_append(c, conn_s2_take(c, STREAMING_READ_BYTES));
-}
-
 static void
 input_read_frames(struct conn *c)
 {
@@ -415,10 +401,6 @@ input_read_frames(struct conn *c)
 
 	if (!input_arrived(c, n))
 		return;
-	if (conn_is_lent(c)) {
-		unpack_for_later(c);
-		return;
-	}
 	conn_input_in_order(c);
 	open_frames(c);
 	input_check_end(c);
@@ -461,13 +443,4 @@ conn_input(struct conn *c)
 		input_read_held(c);
 	else
 		input_read_shared(c);
-}
-
-void
-conn_input_returned(struct conn *c)
-{
-	if (c->worker->awaited != NULL) /* also if it is paused already: that pause may end first */
-		conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 });
-	else if (input_may_go_on(c))
-		conn_input_resume(c);
 }

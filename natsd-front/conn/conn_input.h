@@ -16,11 +16,8 @@
 
 struct conn;
 
-/* conn_input - the socket is readable: one read, parsed.  A lent connection (spread.h) holds its input instead. */
+/* conn_input - the socket is readable: one read, parsed. */
 void conn_input(struct conn *);
-
-/* conn_input_returned - after that loan and worker_hooks.drain: parses the input, or pauses the connection. */
-void conn_input_returned(struct conn *);
 
 /* conn_input_resume - goes on with what is held; the connection is not paused (any more). */
 void conn_input_resume(struct conn *);

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "natsd-front/conn/spread.h"
 #include "natsd-front/conn/tally.h"
 #include "natsd-front/conn/throttle.h"
 #include "natsd-front/conn/trace.h"
@@ -111,13 +110,13 @@ conn_much_waits(struct conn *c)
 }
 
 static void
-conn_more_waits(struct conn *c, size_t copied)
+conn_more_waits(struct conn *c)
 {
 	const struct settings *s = c->worker->settings;
 	size_t soon = OUT_SOON < s->stall_near ? OUT_SOON : s->stall_near;
 
 	conn_mark_dirty(c);
-	if (c->out.pending > soon && !spread_defers_output(c, copied))
+	if (c->out.pending > soon)
 		conn_much_waits(c);
 }
 
@@ -135,7 +134,7 @@ void
 conn_wrote(struct conn *c, size_t n)
 {
 	out_commit(&c->out, n);
-	conn_more_waits(c, n);
+	conn_more_waits(c);
 }
 
 /* A shared body keeps its whole blob alive, which may be eight times as large, while only the body counts as pending. */
@@ -149,12 +148,11 @@ void
 conn_refer(struct conn *c, struct blob *b, size_t at, size_t n)
 {
 	struct out_mem *mem = &c->worker->mem;
-	bool shares = may_share(c, b, n);
 
-	if ((shares ? out_refer(&c->out, mem, b, at, n) : out_fill(&c->out, mem, b->data + at, n)) != 0)
+	if ((may_share(c, b, n) ? out_refer(&c->out, mem, b, at, n) : out_fill(&c->out, mem, b->data + at, n)) != 0)
 		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
 	else
-		conn_more_waits(c, shares ? 0 : n);
+		conn_more_waits(c);
 }
 
 void
@@ -165,7 +163,7 @@ conn_put(struct conn *c, const void *p, size_t n)
 	if (out_fill(&c->out, &c->worker->mem, p, n) != 0)
 		conn_no_memory(c, REASON_WRITE_ERROR, "its output");
 	else
-		conn_more_waits(c, n);
+		conn_more_waits(c);
 }
 
 void
@@ -296,7 +294,8 @@ conn_write_socket(struct conn *c, size_t max)
 			       : out_write(&c->out, c->io->mem, c->fd, max));
 }
 
-int
+/* Returns 0 or an errno. */
+static int
 conn_write(struct conn *c)
 {
 	size_t before;
@@ -317,7 +316,7 @@ conn_write(struct conn *c)
 	return (0);
 }
 
-void
+static void
 conn_after_write(struct conn *c, int error)
 {
 	if (error != 0) {
@@ -355,11 +354,8 @@ flush_dirty(struct conn *c)
 void
 conn_flush_dirty(struct worker *w)
 {
-	struct conn *c, *next, *last = NULL;
+	struct conn *c, *next = w->dirty.head, *last = NULL;
 
-	if (w->spread != NULL)
-		spread_write(w->spread);
-	next = w->dirty.head;
 	w->dirty.head = NULL;
 	while ((c = next) != NULL) {
 		next = c->dirty_next;

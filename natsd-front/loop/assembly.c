@@ -11,7 +11,6 @@
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/pending_links.h"
 #include "natsd-front/conn/server_link.h"
-#include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
@@ -233,7 +232,6 @@ assembly_worker_free(struct worker *w)
 	if (w == NULL)
 		return;
 	free_conns(w);
-	spread_free(w->spread);
 	early_free(w->early);
 	audit_free(w->audit);
 	for (i = 0; w->links != NULL && i < w->shared->nworkers; i++) {

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "natsd-front/conn/move.h"
-#include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/deliver/stall.h"
@@ -164,8 +163,6 @@ second_work(struct worker *w)
 	if (gateways_of(w) != NULL)
 		gateways_prune(gateways_of(w));
 	blob_store_trim(w->mem.blobs);
-	if (w->spread != NULL)
-		spread_trim(w->spread);
 	pool_trim(w->mem.segs);
 	pool_trim(w->conn_pool);
 	ring_rest(ring_out_ring(w->main.to));
@@ -191,8 +188,6 @@ stop_when_done(struct worker *w)
 static void
 turn_leave(struct worker *w)
 {
-	if (w->spread != NULL)
-		spread_run_events(w->spread);
 	if (w->shared->helpers != NULL)
 		helpers_collect(w->shared->helpers, w);
 	wheel_run(w->wheel, w->now, conn_on_timer, w);

@@ -12,7 +12,6 @@
 #include "common/base/log.h"
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
-#include "natsd-front/conn/spread.h"
 #include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/import/import.h"
@@ -381,19 +380,6 @@ front_make(struct front *f, struct err *e)
 	return (make_census(f, e) != 0 ? -1 : make_monitor(f, e));
 }
 
-/* A machine with one or two workers has no processor to spare for a crew. */
-static int
-start_spread(struct front *f, struct err *e)
-{
-	const struct options *o = &f->settings->o;
-	struct worker *w = f->threads[ROUTE_WORKER].worker;
-
-	if (f->shared->nworkers <= 2 || (o->cluster_port == 0 && o->gateway_port == 0 && o->leaf.nremotes == 0))
-		return (0);
-	w->spread = spread_new(w, f->shared->nworkers, o->gather ? CREW_TAKE_OVER : CREW_WAIT, e);
-	return (w->spread == NULL ? -1 : 0);
-}
-
 int
 front_start(struct front *f, struct err *e)
 {
@@ -401,8 +387,6 @@ front_start(struct front *f, struct err *e)
 	unsigned i;
 	int rc = 0;
 
-	if (start_spread(f, e) != 0)
-		return (-1);
 	pthread_attr_init(&attr);
 	pthread_attr_setstacksize(&attr, WORKER_STACK_BYTES);
 	for (i = 0; i < f->shared->nworkers && rc == 0; i++) {

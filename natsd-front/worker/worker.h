@@ -82,7 +82,7 @@ struct conn_list {
 	struct conn *head;
 };
 
-/* The memory with which one thread reads and writes sockets, through TLS and compression. */
+/* The memory with which a worker reads and writes sockets, through TLS and compression. */
 struct io_room {
 	struct out_mem *mem;
 	uint8_t *read_buf;	   /* JOIN + READ bytes, shared by all connections */
@@ -166,7 +166,6 @@ struct worker {
 	char *mapped;
 	size_t mapped_size;
 	struct io_room io;
-	struct spread *spread;		/* conn/spread.h; NULL: it does all its I/O alone */
 	struct conn_ws_room *ws_room;	/* conn_ws.c; NULL: no connection needed it yet */
 
 	struct conn_list dirty;		/* written to in this turn */

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""Many links have I/O in the same turn, so several threads do it: a hub's workers, and else the crew (conn/spread.h).
-
-With three workers, worker 0 takes over the part of a late thread; with eight it waits.
-"""
+"""Many links have I/O in the same turn, on several workers."""
 
 import contextlib
 import os
@@ -27,10 +24,6 @@ case = test(workers=(3, 8), server=False, natsd_only=True)
 
 def threads(server):
 	return pathlib.Path(f"/proc/{server.role('front')}/task").iterdir()
-
-
-def crew_ns(server):
-	return sum(int((t / "schedstat").read_text().split()[0]) for t in threads(server) if (t / "comm").read_text() == "crew\n")
 
 
 @contextlib.contextmanager
@@ -155,9 +148,7 @@ def compressed_links_carry_both_ways(workers):
 	with start(accounts(*names) + HUB, workers=workers) as hub:
 		remotes = [remote(hub, f"account: {name}, compression: s2_fast\n{TLS}", f"{name}:p@") for name in names]
 		with start(accounts(*names) + block(*remotes), workers=workers) as spoke:
-			before = crew_ns(spoke)
 			carry_both_ways((hub, spoke), names)
-			true(workers < 8 or crew_ns(spoke) > before, "the crew has run")
 
 
 @case
