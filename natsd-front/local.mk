@@ -115,6 +115,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/process/front.c natsd-front/process/front.h \
 	natsd-front/loop/base_fd.h natsd-front/base/heap.h \
 	natsd-front/loop/gather.c natsd-front/loop/gather.h natsd-front/loop/seating.c natsd-front/loop/seating.h \
+	natsd-front/worker/call.c natsd-front/worker/call.h \
 	natsd-front/worker/discard.c natsd-front/worker/discard.h \
 	natsd-front/worker/helpers.c natsd-front/worker/helpers.h \
 	natsd-front/auth/grants.c natsd-front/auth/grants.h \

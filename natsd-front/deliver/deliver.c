@@ -117,7 +117,9 @@ deliver_inside(struct delivery *d, struct sub *s)
 		    d->account, msg_to(d->msg));
 		return (false);
 	}
-	if (d->msg->reply_path != NULL && (s->kind == SUB_ROLE || s->kind == SUB_OWN))
+	if (d->msg->reply_path != NULL && s->kind == SUB_ROLE)
+		reply_paths_add_for_role(d);
+	if (d->msg->reply_path != NULL && s->kind == SUB_OWN)
 		reply_paths_add(d, NULL);
 	if (shows_too_much(d->msg, s))
 		return (send_as_addressed(d, s));

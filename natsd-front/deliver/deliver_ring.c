@@ -12,6 +12,7 @@
 #include "natsd-front/deliver/queue.h"
 #include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
+#include "natsd-front/worker/call.h"
 
 #define PUT(from, len) (memcpy(p, from, len), p += (len))
 
@@ -438,6 +439,8 @@ deliver_record(struct worker *w, const struct ring_rec *rec)
 		stall_record(w, rec);
 	else if (rec->type == LOCAL_CROWDED)
 		pending_links_record(w, rec);
+	else if (rec->type == LOCAL_CALL)
+		call_run(w, rec);
 	else
 		confirm_record(w, rec);
 }
@@ -447,6 +450,8 @@ deliver_discard(const struct ring_rec *rec)
 {
 	struct local_msg head;
 
+	if (rec->type == LOCAL_CALL)
+		call_discard(rec);
 	if (rec->type != LOCAL_DELIVER && rec->type != LOCAL_QUEUE)
 		return;
 	memcpy(&head, rec->data, sizeof(head));

@@ -6,6 +6,7 @@
 
 #include "common/base/id_table.h"
 #include "natsd-front/deliver/reply_paths.h"
+#include "natsd-front/worker/call.h"
 
 struct entry {
 	TAILQ_ENTRY(entry) link;
@@ -78,21 +79,41 @@ spare_entry(struct account_paths *paths, struct mono now)
 	return (e);
 }
 
-void
-reply_paths_add(const struct delivery *d, const struct conn *receiver)
+static void
+add(struct worker *w, const struct account *a, const struct conn *receiver, struct str reply, const struct reply_path *path)
 {
-	struct worker *w = d->w;
 	struct account_paths *paths;
 	struct entry *e;
 
-	if (d->msg->reply_path->outlet.handle.life == 0 || (paths = paths_of(w, d->account)) == NULL ||
-	    (e = spare_entry(paths, w->now)) == NULL)
+	if (path->outlet.handle.life == 0 || (paths = paths_of(w, a)) == NULL || (e = spare_entry(paths, w->now)) == NULL)
 		return;
-	e->key = key_of(w->reply_paths, receiver, d->msg->reply);
+	e->key = key_of(w->reply_paths, receiver, reply);
 	e->until = paths->until = mono_add_ms(w->now, REPLY_PATH_MS);
-	e->path = *d->msg->reply_path;
+	e->path = *path;
 	TAILQ_INSERT_TAIL(&paths->by_use, e, link);
 	(void)id_table_put(&paths->by_key, e->key, e);
+}
+
+void
+reply_paths_add(const struct delivery *d, const struct conn *receiver)
+{
+	add(d->w, d->account, receiver, d->msg->reply, d->msg->reply_path);
+}
+
+static void
+add_for_role(struct worker *w, const struct call *call)
+{
+	struct reply_path path;
+
+	memcpy(&path, call->texts[0].p, sizeof(path));
+	add(w, accounts_get(&w->shared->accounts, (uint32_t)call->number), NULL, call->texts[1], &path);
+}
+
+void
+reply_paths_add_for_role(const struct delivery *d)
+{
+	(void)call_on(d->w, ROUTE_WORKER, &(struct call){ .fn = add_for_role, .number = d->account->id,
+	    .texts = { { (const char *)d->msg->reply_path, sizeof(struct reply_path) }, d->msg->reply } });
 }
 
 const struct reply_path *

@@ -14,6 +14,9 @@
 /* reply_paths_add - of a message that has one. */
 void reply_paths_add(const struct delivery *, const struct conn *receiver);
 
+/* reply_paths_add_for_role - the same on ROUTE_WORKER, which will send the role's reply. */
+void reply_paths_add_for_role(const struct delivery *);
+
 /* reply_paths_find - NULL: none.  Valid until the next call of any of these functions. */
 const struct reply_path *reply_paths_find(struct worker *, const struct account *,
     const struct conn *, struct str subject);

@@ -57,7 +57,7 @@ void latency_note_request(struct worker *, struct str reply);
 void latency_note_response(const struct conn *, struct str reply);
 
 /* latency_await_remote - the response came from another server.  True: it takes the sample over.
- * latency_take_remote - that server's measurement.  latency_expire - stops waiting for late ones. */
+ * latency_take_remote - that server's measurement.  latency_expire - stops waiting for late ones.  Both on ROUTE_WORKER. */
 bool latency_await_remote(struct worker *, struct str reply, struct latency_sample *);
 void latency_take_remote(struct worker *, struct str json);
 void latency_expire(struct worker *);

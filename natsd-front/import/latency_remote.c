@@ -3,7 +3,8 @@
  * requester's server and ".T".  The responder's server sends its own measurement to that hash, and
  * the event is published when both the response and that measurement have come.
  *
- * Requests under way stand in a table of fixed size, where a newer one displaces an older one.
+ * Requests under way stand in a table of fixed size, where a newer one displaces an older one.  The two halves
+ * arrive on different routes, and meet in the table of ROUTE_WORKER.
  */
 #include "config.h"
 
@@ -18,6 +19,7 @@
 #include "natsd-front/event/event.h"
 #include "natsd-front/import/latency.h"
 #include "natsd-front/import/replies.h"
+#include "natsd-front/worker/call.h"
 #include "common/base/num.h"
 
 #define SLOTS 4096u
@@ -167,18 +169,24 @@ halves_of(struct worker *w, struct str reply)
 	return (h);
 }
 
+static void
+take_response(struct worker *w, const struct call *call)
+{
+	struct halves *h = halves_of(w, call->texts[0]), alone = { .key = 0 };
+
+	if (h == NULL || h->sample != NULL)
+		h = &alone;
+	h->sample = call->block;
+	h->elapsed_ns = call->number;
+	if (h == &alone || h->measurement != NULL)
+		finish(w, h);
+}
+
 bool
 latency_await_remote(struct worker *w, struct str reply, struct latency_sample *s)
 {
-	struct halves *h = halves_of(w, reply);
-
-	if (h == NULL || h->sample != NULL)
-		return (false);
-	h->sample = s;
-	h->elapsed_ns = latency_elapsed_ns(s);
-	if (h->measurement != NULL)
-		finish(w, h);
-	return (true);
+	return (msg_is_tracked_reply(reply) && call_on(w, ROUTE_WORKER,
+	    &(struct call){ .fn = take_response, .number = latency_elapsed_ns(s), .texts = { reply }, .block = s }));
 }
 
 void

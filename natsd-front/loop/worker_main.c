@@ -355,6 +355,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 	case LOCAL_HOLD:
 	case LOCAL_RELEASE:
 	case LOCAL_CROWDED:
+	case LOCAL_CALL:
 	case LOCAL_TURNED:
 	case LOCAL_SETTINGS_USED:
 	case LOCAL_PEER_FAULT:

@@ -17,6 +17,7 @@
 #include "natsd-front/request/subscribers.h"
 #include "natsd-front/request/surplus.h"
 #include "natsd-front/role/interest.h"
+#include "natsd-front/worker/call.h"
 
 #define SILENCE_NS (150 * NS_PER_S)
 #define REPEAT_NS (29 * NS_PER_S) /* every third tick */
@@ -280,24 +281,63 @@ take_relayed(struct census *c, struct str subject, struct str payload)
 
 /* ---- its subscriptions ---- */
 
+static void
+take(struct worker *w, enum topic topic, struct str subject, struct str payload)
+{
+	struct census *c = w->shared->census;
+
+	if (topic == RELAYED_REPLY)
+		take_relayed(c, subject, payload);
+	else if (topic == NSUBS)
+		subscribers_take_reply(&c->counts, subject, payload);
+	else if (topic == LATENCY)
+		latency_take_remote(w, payload);
+	else
+		take_report(c, payload, topic == SHUTDOWN || topic == LAMEDUCK);
+}
+
+struct passed { /* a message that has arrived on another worker */
+	size_t n;
+	char payload[];
+};
+
+static void
+take_passed(struct worker *w, const struct call *call)
+{
+	struct passed *p = call->block;
+
+	take(w, (enum topic)call->number, call->texts[0], (struct str){ p->payload, p->n });
+	free(p);
+}
+
+static void
+pass_on(struct worker *w, enum topic topic, struct str subject, struct str payload)
+{
+	struct passed *p = malloc(sizeof(*p) + payload.n);
+
+	if (p != NULL) {
+		p->n = payload.n;
+		memcpy(p->payload, payload.p, payload.n);
+	}
+	if (p != NULL && call_on(w, ROUTE_WORKER, &(struct call){ .fn = take_passed, .number = topic, .texts = { subject }, .block = p }))
+		return;
+	free(p);
+	w->stats.dropped++;
+}
+
 bool
 census_take(struct delivery *d, struct sub *sub)
 {
 	enum topic topic = (enum topic)(sub->role_sid - REQUEST_SID_CENSUS);
 	const struct msg *m = d->msg;
 	struct str payload = { m->body.p + m->hdr, m->body.n - m->hdr };
-	struct census *c = d->w->shared->census;
 
 	if (m->origin == NULL)
 		return (false);
-	if (topic == RELAYED_REPLY)
-		take_relayed(c, m->subject, payload);
-	else if (topic == NSUBS)
-		subscribers_take_reply(&c->counts, m->subject, payload);
-	else if (topic == LATENCY)
-		latency_take_remote(d->w, payload);
+	if (d->w->index == ROUTE_WORKER)
+		take(d->w, topic, m->subject, payload);
 	else
-		take_report(c, payload, topic == SHUTDOWN || topic == LAMEDUCK);
+		pass_on(d->w, topic, m->subject, payload);
 	return (true);
 }
 

@@ -8,7 +8,7 @@
  *
  *	main -> worker	ADOPT SETTINGS SETTLE LAME CLOSE_ANY TURN PEER_STATE PEER_RINGS STOP
  *	worker -> main	TURNED SETTINGS_USED PEER_FAULT SYNCED STOPPED
- *	worker -> worker	DELIVER QUEUE NOBODY MARK MARKED HOLD RELEASE CROWDED
+ *	worker -> worker	DELIVER QUEUE NOBODY MARK MARKED HOLD RELEASE CROWDED CALL
  */
 #ifndef FRONT_LOCAL_H
 #define FRONT_LOCAL_H
@@ -41,6 +41,7 @@ enum local_type {
 	LOCAL_HOLD,
 	LOCAL_RELEASE,
 	LOCAL_CROWDED, /* a struct local_crowded */
+	LOCAL_CALL,    /* call.h */
 	LOCAL_ADOPT,
 	LOCAL_MOVE, /* to main, and from there to another worker: a struct local_move */
 	LOCAL_SETTINGS,

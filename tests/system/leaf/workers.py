@@ -6,6 +6,7 @@ import json
 import threading
 
 from harness import becomes, equal, gateways, main, test, true
+from harness.jetstream import JetStream
 from harness.leaves import RawLink, attempt, client, leafs, listener, port, raw_leaf, relevant
 from harness.operate import reload
 from harness.web import page
@@ -185,6 +186,16 @@ def the_limit_of_an_account_counts_all_workers(hub):
 	crowd = [attempt(hub, **{"user": "a", "pass": "p"}) for _ in range(2 * WORKERS)]
 	equal(sum(map(is_admitted, crowd)), 3)
 	equal(page(hub, "varz")["leafnodes"], 3)
+
+
+@case("jetstream { store_dir: store }")
+def an_acknowledgement_follows_the_prefix_of_its_message(hub):
+	"""natsd-js gets the message from the leaf node's worker, and answers through worker 0."""
+	prefix = gateways.reply_prefix("B", "id-B")
+	JetStream(hub).stream()
+	for n, leaf in enumerate([raw_leaf(hub) for _ in range(WORKERS)]):
+		leaf.send(f"LMSG s.a {prefix}inbox.{n} 0\r\n\r\n")
+		leaf.until(f"LMSG {prefix}inbox.{n} ".encode())
 
 
 main()
