@@ -29,6 +29,7 @@ struct chosen { /* in fan->chosen */
 	const struct import *via;
 	struct outlet outlet;
 	struct str queue;
+	bool is_leaf, is_gateway;
 };
 
 const struct conn *
@@ -128,7 +129,7 @@ deny(const struct delivery *d, const struct sub *s)
 static bool
 choose(struct delivery *d, const struct sub *s)
 {
-	struct chosen c = { d->via, sub_outlet(s), sub_queue(s) };
+	struct chosen c = { d->via, sub_outlet(s), sub_queue(s), sub_is_of_leaf(s), s->source == INTEREST_GATEWAY };
 
 	stall_note_receiver(d->w, s);
 	if (buf_add(&d->w->fan->chosen, &c, sizeof(c)) == 0)
@@ -160,11 +161,14 @@ by_outlet(const void *a, const void *b)
 	    sizeof(struct outlet)));
 }
 
+/* Gateways come last, as a trace of nats-server numbers them. */
 static int
 by_outlet_and_queue(const void *a, const void *b)
 {
 	const struct chosen *x = a, *y = b;
 
+	if (x->is_gateway != y->is_gateway)
+		return (x->is_gateway - y->is_gateway);
 	return (by_outlet(x, y) != 0 ? by_outlet(x, y) : str_cmp(x->queue, y->queue));
 }
 
@@ -193,7 +197,7 @@ choose_again(const struct delivery *d, struct outlet outlet)
 }
 
 static void
-send_to(struct delivery *d, struct outlet outlet)
+send_to(struct delivery *d, struct outlet outlet, bool is_leaf)
 {
 	struct buf *names = &d->w->fan->chosen_queues;
 	struct sub *s;
@@ -202,7 +206,7 @@ send_to(struct delivery *d, struct outlet outlet)
 		delivery_lost(d->w, d->publisher);
 	d->queues = buf_str(names);
 	if (d->w->index != outlet.worker)
-		deliver_remote_away(d, outlet);
+		deliver_remote_away(d, outlet, is_leaf);
 	else if (outlet_eq(outlet, OUTLET_OF_PREFIX))
 		(void)d->w->hooks->follow_prefix(d->w, d->account, d->msg);
 	else if (((s = slots_find(&d->w->subs, outlet.handle)) == NULL || !deliver_here(d, s)) && d->queues.n != 0)
@@ -225,7 +229,7 @@ deliver_to_links(struct delivery *d, size_t from)
 		if (all[i].via == d->via && all[i].queue.n != 0)
 			add_queue(d->w, all[i].queue);
 		if (wanted && (i + 1 == n || by_outlet(&all[i], &all[i + 1]) != 0)) {
-			send_to(d, all[i].outlet);
+			send_to(d, all[i].outlet, all[i].is_leaf);
 			wanted = false;
 		}
 	}
@@ -239,6 +243,6 @@ deliver_to_outlet(struct worker *w, struct account *a, const struct msg *m, stru
 
 	w->links[outlet.worker].receivers = UINT64_MAX; /* a handle does not show its connection */
 	delivery_begin(&d, w, a, m, publisher);
-	send_to(&d, outlet);
+	send_to(&d, outlet, false);
 	delivery_end(&d);
 }

@@ -102,6 +102,7 @@ send_record(struct delivery *d, unsigned to, enum local_type type, const struct 
 		.source = d->source,
 		.flags = (uint8_t)(flags | (m->reply_path != NULL ? LOCAL_REPLY_PATH : 0)),
 		.source_kind = (uint8_t)m->source,
+		.hop = d->hop,
 		.account = d->account->id,
 		.nhandles = nhandles,
 		.subject_n = (uint32_t)m->subject.n,
@@ -160,15 +161,20 @@ deliver_search_away(struct delivery *d, unsigned worker, struct handle member)
 
 /* Routes and gateways tell the next server where a message came from.  A leaf connection only passes on a mark. */
 void
-deliver_remote_away(struct delivery *d, struct outlet to)
+deliver_remote_away(struct delivery *d, struct outlet to, bool is_leaf)
 {
 	const struct msg_origin *from = d->msg->origin;
-	bool needs_origin = from != NULL && (to.worker == ROUTE_WORKER || from->shows_denied);
+	bool needs_origin = from != NULL && (!is_leaf || from->shows_denied);
 	struct str queues = d->queues;
+	uint32_t hop = 0;
 
 	if (queues.n == 0)
 		queues = needs_origin || outlet_eq(to, OUTLET_OF_PREFIX) ? STR("") : STR_NONE;
+	if (d->msg->trace != NULL && !outlet_eq(to, OUTLET_OF_PREFIX))
+		hop = msg_trace_next_hop(d->msg->trace);
+	d->hop = hop <= UINT16_MAX ? (uint16_t)hop : 0;
 	send_record(d, to.worker, LOCAL_DELIVER, &to.handle, 1, queues, 0);
+	d->hop = 0;
 }
 
 void
@@ -291,6 +297,7 @@ choose_again(struct delivery *d, const struct job *job, struct search *search)
 		again.exported = NULL;
 	}
 	again.blob = NULL;
+	again.hop = 0;
 	again.plain_line = STR_NONE;
 	again.requested = job->head.requested;
 	taken = queue_search(&again, job->queues, search);
@@ -385,7 +392,7 @@ on_msg(struct worker *w, const struct ring_rec *rec)
 	struct delivery d = { .w = w, .msg = &m, .source = head.source, .cid = head.cid,
 		.subs_made = head.subs_made,
 		.account = accounts_get(&w->shared->accounts, head.account),
-		.claimed = true, .joint = head.joint };
+		.claimed = true, .hop = head.hop, .joint = head.joint };
 	bool taken = false, passed_on = false;
 	struct handle h;
 	struct sub *s;

@@ -59,6 +59,7 @@ struct delivery {
 	bool claimed; /* by the publisher's worker, see sub_claim() */
 	bool returns; /* a job takes its way back over a leaf connection (way_back.h) */
 	bool requested; /* came through a service import, so it follows no stream import */
+	uint16_t hop; /* for a link: msg_trace_next_hop(); 0: none */
 	bool streamed; /* came through a stream import: the server takes no request from it */
 	const struct import *via; /* that import */
 	const struct delivery *exported; /* and the delivery in the account that it has left */
@@ -124,10 +125,10 @@ bool deliver_inside(struct delivery *, struct sub *);
  * Subscriptions of other servers that take a message are stacked in fan->chosen until delivery_end().
  * Those behind a stream import stay there for the delivery in the exporting account.
  * deliver_to_links - sends to those from this offset on that were reached by way of d->via.
- * deliver_remote_away - the record for one link of another worker.
+ * deliver_remote_away - the record for one link of another worker.  is_leaf: it is known to be a leaf connection.
  */
 void deliver_to_links(struct delivery *, size_t from);
-void deliver_remote_away(struct delivery *, struct outlet);
+void deliver_remote_away(struct delivery *, struct outlet, bool is_leaf);
 
 /* delivery_sender - the publisher, or else the leaf connection that it came in on; NULL: neither. */
 const struct conn *delivery_sender(const struct delivery *);

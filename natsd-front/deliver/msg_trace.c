@@ -36,6 +36,7 @@ struct msg_trace {
 	bool only;
 	uint32_t size;
 	_Atomic uint32_t hops; /* copies sent to other servers */
+	_Atomic uint32_t last_hop; /* of the numbers given to those */
 	char hop[MSG_TRACE_HOP_MAX - 16]; /* the name of the copy that came here */
 	struct buf headers; /* JSON: the object `header` */
 	struct buf ingress; /* JSON: the members of the first event, up to the error */
@@ -373,14 +374,21 @@ msg_trace_egress(struct msg_trace *t, const struct conn *c, const struct sub *s,
 	event_end(t, &j, &event);
 }
 
+uint32_t
+msg_trace_next_hop(struct msg_trace *t)
+{
+	return (++t->last_hop);
+}
+
 struct str
-msg_trace_hop(struct msg_trace *t, const struct conn *c, const struct account *a, const char *error,
+msg_trace_hop(struct msg_trace *t, uint32_t number, const struct conn *c, const struct account *a, const char *error,
     char out[MSG_TRACE_HOP_MAX])
 {
 	struct buf event = BUF_INIT(EVENT_MAX);
 	struct json_out j;
 
-	snprintf(out, MSG_TRACE_HOP_MAX, "%s%s%u", t->hop, t->hop[0] != '\0' ? "." : "", ++t->hops);
+	t->hops++;
+	snprintf(out, MSG_TRACE_HOP_MAX, "%s%s%u", t->hop, t->hop[0] != '\0' ? "." : "", number != 0 ? number : msg_trace_next_hop(t));
 	event_begin(&j, &event, "eg");
 	json_ku64(&j, "kind", c->kind->source);
 	json_ku64(&j, "cid", c->cid);

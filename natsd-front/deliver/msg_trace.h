@@ -57,8 +57,10 @@ void msg_trace_ingress_error(struct msg_trace *, const char *text);
 void msg_trace_egress(struct msg_trace *, const struct conn *, const struct sub *,
     const char *error);
 
-/* msg_trace_hop - notes a copy for another server, and names it. */
-struct str msg_trace_hop(struct msg_trace *, const struct conn *, const struct account *,
+/* msg_trace_hop - notes a copy for another server, and names it by that number; 0: by the next one.
+ * msg_trace_next_hop - a number for a copy that another worker will write, so that timing does not decide the names. */
+uint32_t msg_trace_next_hop(struct msg_trace *);
+struct str msg_trace_hop(struct msg_trace *, uint32_t number, const struct conn *, const struct account *,
     const char *error, char out[MSG_TRACE_HOP_MAX]);
 
 /* Where its event goes. */

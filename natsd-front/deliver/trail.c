@@ -90,7 +90,7 @@ could_circle(const struct delivery *d)
 static bool
 takes_headers(const struct sub *s)
 {
-	return (sub_is_of_leaf(s) ? s->link->takes_headers : (s->conn->flags & CONN_HEADERS) != 0);
+	return (s->source != INTEREST_GATEWAY ? s->link->takes_headers : (s->conn->flags & CONN_HEADERS) != 0);
 }
 
 /* A second copy for plain subscribers is the price of not losing more than nats-server does. */
@@ -282,30 +282,52 @@ link_behind(const struct worker *w, struct outlet outlet)
 	return (s != NULL && s->conn->link != NULL && link_knows_trails(s->conn->link) ? s->conn->link : NULL);
 }
 
+static bool
+enters_here(const struct worker *w, const struct way_back *way)
+{
+	char self[NAME_HASH_CHARS + 1];
+
+	return (memcmp(way->entry.p + REPLY_SERVER_AT, name_hash(str_of(w->settings->o.server_id), self).p, REPLY_HASH_BYTES) == 0);
+}
+
+/* The outlet is the way's own, or leads towards its server. */
+static bool
+return_by(struct delivery *d, const struct way_back *way, struct outlet outlet)
+{
+	const struct server_link *to;
+
+	if (outlet.worker >= d->w->shared->nworkers || outlet.handle.life == 0)
+		return (false);
+	if (outlet.worker != d->w->index) {
+		deliver_search_away(d, outlet.worker, outlet.handle);
+		return (true);
+	}
+	if ((to = link_behind(d->w, outlet)) == NULL)
+		return (false);
+	return (enters_here(d->w, way) ? leads_back(d->msg, to) && send_back(d, way, to) : send_on(d, to));
+}
+
 bool
 trail_return(struct delivery *d)
 {
-	char self[NAME_HASH_CHARS + 1];
-	const struct server_link *to;
 	struct worker *w = d->w;
 	struct way_back way;
 
 	if (!find_way_back(d->msg, &way) || way_back_place(way.groups, d->search->queue) < 0)
 		return (false);
-	if (memcmp(way.entry.p + REPLY_SERVER_AT, name_hash(str_of(w->settings->o.server_id), self).p, REPLY_HASH_BYTES) != 0)
-		return ((to = link_behind(w, w->hooks->outlet_towards(w, d->account, way.entry.p))) != NULL && send_on(d, to));
-	if (way.outlet.worker == w->index)
-		return ((to = link_behind(w, way.outlet)) != NULL && leads_back(d->msg, to) && send_back(d, &way, to));
-	if (way.outlet.worker >= w->shared->nworkers || way.outlet.handle.life == 0)
-		return (false);
-	deliver_search_away(d, way.outlet.worker, way.outlet.handle);
-	return (true);
+	return (return_by(d, &way, enters_here(w, &way) ? way.outlet : w->hooks->outlet_towards(w, d->account, way.entry.p)));
 }
 
 bool
 trail_take(struct delivery *d, const struct sub *outlet)
 {
-	return (d->search->round == ROUNDS ? trail_return(d) : outlet != NULL && send_on(d, outlet->conn->link));
+	struct way_back way;
+
+	if (outlet == NULL)
+		return (false);
+	if (d->search->round != ROUNDS)
+		return (send_on(d, outlet->conn->link));
+	return (find_way_back(d->msg, &way) && return_by(d, &way, sub_outlet(outlet)));
 }
 
 /* ---- echo ---- */

@@ -586,7 +586,7 @@ write_traced(struct server_link *l, const struct delivery *d, const struct link_
 	struct buf headers = BUF_INIT(INT32_MAX);
 	bool only = msg_trace_only(m.trace);
 	char text[MSG_TRACE_HOP_MAX];
-	struct str hop = msg_trace_hop(m.trace, l->conn, d->account, trace_remark(l, only), text);
+	struct str hop = msg_trace_hop(m.trace, d->hop, l->conn, d->account, trace_remark(l, only), text);
 	ssize_t size = -1;
 
 	if ((l->traces || !only) && header_set(&headers, sent, STR(TRACE_HOP), hop) == 0 &&

@@ -198,6 +198,7 @@ take_traits(struct route *r, const struct link_info *info)
 	struct conn *c = r->link.conn;
 
 	c->flags = info->headers ? c->flags | CONN_HEADERS : c->flags & ~(uint32_t)CONN_HEADERS;
+	r->link.takes_headers = info->headers;
 	r->reads_unnamed = info->ln;
 	r->reads_origins = info->ln || info->lnoc;
 	r->reads_origin_in_unsub = info->ln || info->lnocu;

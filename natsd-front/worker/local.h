@@ -133,6 +133,7 @@ struct local_msg {
 	struct local_source source;
 	uint8_t flags;
 	uint8_t source_kind; /* enum msg_source */
+	uint16_t hop;	     /* as in struct delivery */
 	uint32_t account;
 	uint32_t nhandles;
 	uint32_t subject_n, to_n, job_n, reply_n, line_n, body_n, hdr;
