@@ -262,6 +262,14 @@ ring_promise(struct ring *r, bool more)
 		atomic_store_explicit(&r->shared->promised, r->tail + more, memory_order_release);
 }
 
+bool
+ring_is_drained(const struct ring *r)
+{
+	uint64_t promised = atomic_load_explicit(&r->shared->promised, memory_order_acquire);
+
+	return (atomic_load_explicit(&r->shared->released, memory_order_acquire) >= promised);
+}
+
 uint32_t
 ring_used(struct ring *r)
 {

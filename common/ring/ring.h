@@ -119,6 +119,9 @@ uint32_t ring_record_max(const struct ring *); /* a quarter of the size, less a 
 bool ring_dead(const struct ring *);
 const char *ring_why(const struct ring *);
 
+/* ring_is_drained - all that was promised has been released.  Any thread may ask, of either end of a local ring. */
+bool ring_is_drained(const struct ring *);
+
 /* ---- the producer's end ---- */
 
 /*

@@ -335,6 +335,7 @@ conn_close(struct conn *c, enum reason reason)
 		return;
 	c->state = CONN_CLOSING;
 	c->reason = (uint8_t)reason;
+	c->flags &= ~(uint32_t)CONN_HOLDS_OUTPUT;
 	conn_log(c, LOG_LVL_DEBUG, "%s connection closed: %s", c->kind->name, reason_text(reason));
 	conn_list_remove(c);
 	conn_list_add(&c->worker->closing, c);

@@ -45,7 +45,7 @@ enum conn_pause {
 	CONN_PAUSE_AUTH = 8,
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
 	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
-	CONN_PAUSE_SESSION = 64, /* it moves to another worker or front; MQTT waits for JetStream, a leaf node for its former connection */
+	CONN_PAUSE_SESSION = 64, /* it moves to another worker or front; MQTT waits for JetStream, a link for other connections */
 	CONN_PAUSE_RATE = 128, /* it is over a rate limit (throttle.h) */
 };
 
@@ -76,10 +76,12 @@ enum conn_flag {
 	CONN_TLS_OVER = 1u << 21,  /* the client said that it ends */
 	CONN_TRACED = 1u << 22,	   /* though others may not be (trace_this) */
 	CONN_LEFTOVER = 1u << 23,  /* its peer has closed, and its input waits (throttle.h) */
+	CONN_HOLDS_OUTPUT = 1u << 24, /* conn_hold_output() */
 	CONN_NEAR_GATE = 1u << 25, /* above settings->stall_near, and counted in its worker's near_gate */
 	CONN_PENDING = 1u << 26,   /* a server that has not logged in (pending_links.h) */
 	CONN_RETIRING = 1u << 27,  /* it is not read, and will be closed for the next front (loop/retire.h) */
 	CONN_FLUSH_LAST = 1u << 28, /* in a turn, after the others */
+	CONN_FENCED = 1u << 29,	   /* its input has waited for a fence (route/fence.c); the next read clears this */
 	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
 };
 
@@ -138,6 +140,7 @@ struct conn {
 	size_t held_at, held_end;
 
 	struct out out;
+	size_t out_ready;  /* with CONN_HOLDS_OUTPUT: of out.pending, the bytes before the hold */
 	size_t batch_left; /* bytes of the write in work; its deadline is write_by */
 	size_t batch_bytes;    /* of them when it began */
 	uint32_t batch_chunks; /* likewise */
@@ -301,7 +304,15 @@ void conn_err(struct conn *, const char *text);
 void conn_errf(struct conn *, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void conn_ok(struct conn *);
 
-/* conn_unwritten - something waits for the socket, be it plain or sealed. */
+/*
+ * conn_hold_output - what is added from now on is not written until it is released, or the connection closes.
+ * conn_held_output - those bytes.  conn_release_output - the first n of them; SIZE_MAX ends the hold.  Not for WebSocket.
+ */
+void conn_hold_output(struct conn *);
+size_t conn_held_output(const struct conn *);
+void conn_release_output(struct conn *, size_t n);
+
+/* conn_unwritten - something waits for the socket, be it plain or sealed.  Held output does not. */
 bool conn_unwritten(const struct conn *);
 
 /* For the layers below a protocol.  conn_mark_dirty - flush it at the end of the turn.

@@ -185,6 +185,7 @@ input_check_first(struct conn *c, uint8_t first)
 static bool
 input_arrived(struct conn *c, ssize_t n)
 {
+	c->flags &= ~(uint32_t)CONN_FENCED;
 	if (n > 0)
 		c->last_read = (uint32_t)n;
 	else if (n == 0)
@@ -430,11 +431,9 @@ input_may_go_on(struct conn *c)
 	return (false);
 }
 
-void
-conn_input(struct conn *c)
+static void
+input_read(struct conn *c)
 {
-	if (!input_may_go_on(c))
-		return;
 	if (c->ws != NULL || c->s2 != NULL)
 		input_read_frames(c);
 	else if (c->tls != NULL)
@@ -443,4 +442,19 @@ conn_input(struct conn *c)
 		input_read_held(c);
 	else
 		input_read_shared(c);
+}
+
+void
+conn_input(struct conn *c)
+{
+	if (input_may_go_on(c))
+		input_read(c);
+}
+
+void
+conn_input_now(struct conn *c)
+{
+	assert(c->at == NULL && c->state == CONN_OPEN);
+	input_read(c);
+	(void)conn_input_in_order(c);
 }

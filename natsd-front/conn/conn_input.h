@@ -19,6 +19,10 @@ struct conn;
 /* conn_input - the socket is readable: one read, parsed. */
 void conn_input(struct conn *);
 
+/* conn_input_now - the same for an open connection that is in no list, even if the worker reads no sockets at present.
+ * It ends with conn_input_in_order(), also if there was no input. */
+void conn_input_now(struct conn *);
+
 /* conn_input_resume - goes on with what is held; the connection is not paused (any more). */
 void conn_input_resume(struct conn *);
 

@@ -204,6 +204,33 @@ conn_ok(struct conn *c)
 	conn_put(c, "+OK\r\n", 5);
 }
 
+/* ---- holding ---- */
+
+size_t
+conn_held_output(const struct conn *c)
+{
+	return ((c->flags & CONN_HOLDS_OUTPUT) != 0 ? c->out.pending - c->out_ready : 0);
+}
+
+void
+conn_hold_output(struct conn *c)
+{
+	if (c->state == CONN_CLOSING)
+		return;
+	c->out_ready = c->out.pending - conn_held_output(c);
+	c->flags |= CONN_HOLDS_OUTPUT;
+}
+
+void
+conn_release_output(struct conn *c, size_t n)
+{
+	if (n == SIZE_MAX)
+		c->flags &= ~(uint32_t)CONN_HOLDS_OUTPUT;
+	else
+		c->out_ready += n;
+	conn_mark_dirty(c);
+}
+
 /* ---- writing ---- */
 
 static void
@@ -277,7 +304,7 @@ conn_write_failed(struct conn *c, int error)
 bool
 conn_unwritten(const struct conn *c)
 {
-	return (c->out.pending != 0 || (c->tls != NULL && c->tls->unsent != NULL) ||
+	return (c->out.pending != conn_held_output(c) || (c->tls != NULL && c->tls->unsent != NULL) ||
 	    (c->ws != NULL && conn_ws_unwritten(c)));
 }
 
@@ -298,15 +325,16 @@ conn_write_socket(struct conn *c, size_t max)
 static int
 conn_write(struct conn *c)
 {
-	size_t before;
+	size_t before, held = conn_held_output(c);
 	ssize_t n = 0;
 	unsigned i;
 
 	for (i = 0; i < OUT_WRITES_MAX && conn_unwritten(c); i++) {
 		if (c->batch_left == 0)
 			conn_new_batch(c);
-		before = c->out.pending;
-		n = c->ws != NULL ? conn_ws_write(c) : conn_write_raw(c, SIZE_MAX);
+		before = c->out.pending - held;
+		n = c->ws != NULL ? conn_ws_write(c) : conn_write_raw(c, held != 0 ? before : SIZE_MAX);
+		c->out_ready = c->out.pending - held;
 		if (n < 0)
 			return (errno);
 		c->batch_left -= (size_t)n < c->batch_left ? (size_t)n : c->batch_left;
