@@ -104,9 +104,12 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/route/announce.c \
 	natsd-front/route/cluster.c \
 	natsd-front/route/cluster.h \
+	natsd-front/route/fence.c \
 	natsd-front/route/greeting.c \
 	natsd-front/route/member.c \
 	natsd-front/route/permissions.c \
+	natsd-front/route/post.c \
+	natsd-front/route/report.c \
 	natsd-front/route/route.c \
 	natsd-front/route/route.h \
 	natsd-front/route/target.c \

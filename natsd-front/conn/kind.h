@@ -17,8 +17,10 @@
 struct conn;
 struct delivery;
 struct image_out;
+struct local_move;
 struct permit;
 struct sub;
+struct worker;
 
 #define WRITE_LATER (-2) /* the subscription takes the message, and gets it from a stream */
 
@@ -52,6 +54,7 @@ struct conn_kind {
 	void (*permit_moved)(struct conn *, const struct permit *from);
 	void (*reloaded)(struct conn *);
 	void (*peer_closed)(struct conn *); /* of a client: it has become a leftover (throttle.h) */
+	void (*departs)(struct worker *, const struct local_move *); /* only a route: it takes the record (move.h) */
 	void (*lame_duck)(struct conn *);
 	void (*end)(struct conn *); /* it is closed; account, user and counters are still valid */
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/conn_s2.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/trace.h"
 #include "natsd-front/tls/tls.h"
@@ -21,6 +22,18 @@ conn_move(struct conn *c, unsigned to)
 	conn_list_add(&c->worker->moving, c);
 }
 
+static bool
+is_route(const struct conn *c)
+{
+	return ((c->flags & CONN_SERVER) != 0);
+}
+
+static struct slots *
+slots_for(struct worker *w, const struct conn *c)
+{
+	return (is_route(c) ? &w->server_conns : &w->conns);
+}
+
 /* Afterwards the copy points at nothing of this worker, except at blobs. */
 static void
 detach(struct conn *c, struct conn *copy)
@@ -30,11 +43,12 @@ detach(struct conn *c, struct conn *copy)
 	conn_list_remove(c);
 	wheel_stop(w->wheel, &c->timer);
 	event_del(&c->ev);
-	auth_end(c);
+	if (!is_route(c))
+		auth_end(c);
 	auth_free(c);
 	out_drop(&c->out, &w->mem);
 	conn_ws_detach(c);
-	slots_remove(&w->conns, c->handle);
+	slots_remove(slots_for(w, c), c->handle);
 	*copy = *c;
 	copy->ev = (struct event){ .ev_base = NULL };
 	copy->worker = NULL;
@@ -47,8 +61,9 @@ static void
 lose(struct worker *w, const struct local_move *m)
 {
 	log_error("no memory for a connection, cid:%llu", (unsigned long long)m->conn->cid);
+	if (!is_route(m->conn))
+		atomic_fetch_sub(&w->shared->pub[w->index].conns, 1);
 	conn_move_drop(m);
-	atomic_fetch_sub(&w->shared->pub[w->index].conns, 1);
 }
 
 static void
@@ -63,7 +78,9 @@ send_one(struct conn *c)
 	}
 	detach(c, m.conn);
 	(void)settings_hold(m.settings);
-	if (!local_say(&w->main, LOCAL_MOVE, &m, sizeof(m))) {
+	if (is_route(m.conn)) {
+		m.conn->kind->departs(w, &m);
+	} else if (!local_say(&w->main, LOCAL_MOVE, &m, sizeof(m))) {
 		lose(w, &m);
 		settings_release(m.settings);
 	}
@@ -89,6 +106,7 @@ conn_move_drop(const struct local_move *m)
 	close(c->fd);
 	trace_this(c, false);
 	conn_ws_free(c);
+	conn_s2_free(c);
 	tls_free(c->tls, NULL);
 	free(c->proxied);
 	if (c->held != NULL)
@@ -96,11 +114,20 @@ conn_move_drop(const struct local_move *m)
 	free(c);
 }
 
+static void
+open_again(struct conn *c)
+{
+	if (auth_begin(c) != 0 || !conn_ws_attach(c))
+		conn_no_memory(c, REASON_READ_ERROR, "its move to another worker");
+	else
+		c->kind->opened(c);
+}
+
 struct conn *
 conn_arrive(struct worker *w, const struct local_move *m)
 {
 	struct conn *c = pool_get(w->conn_pool);
-	struct handle handle = c != NULL ? slots_add(&w->conns, c) : HANDLE_NONE;
+	struct handle handle = c != NULL ? slots_add(slots_for(w, m->conn), c) : HANDLE_NONE;
 
 	if (handle.life == 0) {
 		if (c != NULL)
@@ -114,10 +141,8 @@ conn_arrive(struct worker *w, const struct local_move *m)
 	c->io = &w->io;
 	c->handle = handle;
 	conn_arm(c);
-	if (auth_begin(c) != 0 || !conn_ws_attach(c))
-		conn_no_memory(c, REASON_READ_ERROR, "its move to another worker");
-	else
-		c->kind->opened(c);
+	if (!is_route(c))
+		open_again(c);
 	conn_pause(c, CONN_PAUSE_ORDER, (struct mono){ 0 }); /* until this turn has caught up with the others */
 	conn_set_timer(c);
 	return (c);

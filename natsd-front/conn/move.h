@@ -6,6 +6,9 @@
  *
  * It keeps its id, its TLS and WebSocket, and its input.  It must have no subscription, login or state of its
  * protocol.  The main thread transfers it in worker_public.conns, and its new worker has settings at least as new.
+ *
+ * A route moves after its greeting, and is not counted.  Instead of the main thread, conn_kind.departs takes it to
+ * conn_arrive, which does not call conn_kind.opened for it.
  */
 #ifndef FRONT_CONN_MOVE_H
 #define FRONT_CONN_MOVE_H

@@ -4,7 +4,7 @@
  * A route, leaf or gateway has one as the first member of its own struct, and conn->link points at
  * it.  link/link.h has the functions; the struct stands here because conn/ and deliver/ read it.
  *
- * Any worker that has one of a leaf connection's subscriptions may read id, source, isolated, takes_headers, cluster,
+ * Any worker that has one of a route's or leaf connection's subscriptions may read id, source, isolated, takes_headers, cluster,
  * stop and zone: they no longer change, and the memory stays (qsbr).  All else is its own worker's.
  */
 #ifndef FRONT_CONN_SERVER_LINK_H
@@ -28,6 +28,7 @@ struct server_link {
 	struct conn *conn;
 	struct sub *outlet; /* receives the messages for the other server; NULL until link_open() */
 	struct outlet id;   /* of that */
+	unsigned reported;  /* INTEREST_BITs: from INTEREST_ROUTE on, only these count in the interest set */
 	bool pinging;	    /* until then, conn->ping_at is a deadline */
 	struct buf pings;   /* int64_t: the monotonic times of those that are unanswered */
 	int64_t pinged;	    /* of the last answered one, or of link_start_pings(): what is read now was sent later */
@@ -36,7 +37,7 @@ struct server_link {
 	struct link_timing timing;
 	enum interest_source source;  /* INTEREST_ROUTE, _LEAF, _HUB or _GATEWAY */
 	bool isolated;		      /* gets no messages of other leaf nodes */
-	bool takes_headers;	      /* leaf: as CONN_HEADERS */
+	bool takes_headers;	      /* route, leaf: as CONN_HEADERS */
 	bool traces;		      /* the other server has protocol level 3 */
 	const _Atomic int64_t *rank;  /* gateway: the lowest serves a queue group; never freed */
 	struct link_filter *filter;   /* leaf: what may be sent */

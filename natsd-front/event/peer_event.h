@@ -10,7 +10,10 @@
 
 #include "natsd-front/conn/server_link.h"
 
-void peer_event(const struct server_link *, const char *what);
+struct worker;
+
+void peer_event_of_server(struct worker *, const char *name, const char *what); /* of the cluster */
+void peer_event(const struct server_link *leaf, const char *what);
 
 /* peer_event_route_ended - $SYS.SERVER.<id>.NATSD.ROUTE_REMOVED, if this server closed the route for a
  * reload or a new cluster name. */

@@ -63,7 +63,7 @@ on_msg(struct server_link *l, const struct parser_pub *p)
 
 	if (!link_read_msg(l, p, LINK_ACCOUNT, &m))
 		return;
-	if ((a = links_account(g->all->links, m.account_name)) != NULL)
+	if ((a = links_account(g->all->links->w, m.account_name)) != NULL)
 		link_deliver(l, a, &m);
 	else
 		offer_unknown_account(g, m.account_name);

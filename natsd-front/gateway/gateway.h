@@ -137,7 +137,8 @@ void gateway_on_info(struct server_link *, const struct link_info *);
 void gateway_send_connect(struct gateway *);
 void gateway_send_info(struct gateway *);
 void gateway_send_command(struct gateway *, enum gateway_command, struct str account);
-void gateway_send_gossip(struct server_link *to, const struct remote_cluster *); /* NULL is fine */
+void gateway_send_gossip(struct server_link *to, const struct remote_cluster *);
+void gateway_gossip_to_server(const struct cluster_server *, const struct remote_cluster *);
 
 /* ---- offer.c: our subscriptions, on inbound connections ---- */
 

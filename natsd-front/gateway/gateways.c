@@ -26,7 +26,7 @@ on_server_changed(void *ctx, const struct cluster_server *server, bool joined)
 		if (gateway_is_inbound(g) && server->gateway_url[0] != '\0')
 			gateway_send_info(g);
 		if (gateway_is_up(g) && g->remote != NULL && joined)
-			gateway_send_gossip(cluster_route_to(server, NULL), g->remote);
+			gateway_gossip_to_server(server, g->remote);
 	}
 }
 
@@ -183,4 +183,15 @@ gateways_stop(struct gateways *all)
 		return;
 	LIST_FOREACH(g, &all->conns, entry)
 		conn_close(g->link.conn, REASON_SHUTDOWN);
+}
+
+void
+gateways_report_subs(struct gateways *all)
+{
+	struct gateway *g;
+
+	if (all == NULL)
+		return;
+	LIST_FOREACH(g, &all->conns, entry)
+		link_report_subs(&g->link);
 }

@@ -24,6 +24,7 @@ struct gateways *gateways_of(const struct worker *);
 void gateways_accept(struct gateways *, const struct local_adopt *);
 void gateways_reload(struct gateways *, const struct settings *old);
 void gateways_stop(struct gateways *);
+void gateways_report_subs(struct gateways *); /* link_report_subs() for each connection */
 
 /* gateways_prune - forgets unused reply prefixes.  gateways_due - when that has work; 0: never. */
 void gateways_prune(struct gateways *);

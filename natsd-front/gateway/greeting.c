@@ -155,7 +155,7 @@ take_own_info(struct gateway *g, const struct link_info *info)
 	}
 	remote_replace_urls(g->remote, &info->gateway_urls);
 	for (const struct cluster_server *s = gateways_routed_servers(g->all); s != NULL; s = s->next)
-		gateway_send_gossip(cluster_route_to(s, NULL), g->remote);
+		gateway_gossip_to_server(s, g->remote);
 }
 
 static void

@@ -108,21 +108,34 @@ gateway_send_command(struct gateway *g, enum gateway_command command, struct str
 	link_line_send(&line, &g->link, "INFO");
 }
 
-/* On a route, an INFO with our real id would be taken for news about this server. */
-void
-gateway_send_gossip(struct server_link *to, const struct remote_cluster *r)
+static void
+write_gossip(struct link_line *line, const char *id_prefix, const struct remote_cluster *r)
 {
 	char id[ROUTE_ID_MAX];
-	struct link_line line;
 	struct json_out *j;
 
-	if (to == NULL)
-		return;
-	snprintf(id, sizeof(id), "%s%s", to->source == INTEREST_ROUTE ? "GW" : "",
-	    gateways_options(r->all)->server_id);
-	j = begin_command(&line, id, r->name);
+	snprintf(id, sizeof(id), "%s%s", id_prefix, gateways_options(r->all)->server_id);
+	j = begin_command(line, id, r->name);
 	json_key(j, "gateway_urls");
 	remote_write_urls(r, j);
 	json_ku64(j, "gateway_cmd", GATEWAY_GOSSIP);
+}
+
+void
+gateway_send_gossip(struct server_link *to, const struct remote_cluster *r)
+{
+	struct link_line line;
+
+	write_gossip(&line, "", r);
 	link_line_send(&line, to, "INFO");
+}
+
+/* On a route, an INFO with our real id would be taken for news about this server. */
+void
+gateway_gossip_to_server(const struct cluster_server *to, const struct remote_cluster *r)
+{
+	struct link_line line;
+
+	write_gossip(&line, "GW", r);
+	cluster_send_info(to, &line);
 }

@@ -124,14 +124,9 @@ outlet_to_cluster(struct worker *w, const char *prefix)
 static struct outlet
 outlet_to_server(struct worker *w, const char *prefix, const struct account *a)
 {
-	const struct cluster_server *s;
-	const struct server_link *route;
-
 	if (w->index != ROUTE_WORKER)
 		return (memcmp(prefix, w->shared->gateways->reply_prefix, REPLY_PREFIX_BYTES) == 0 ? OUTLET_NONE : OUTLET_OF_PREFIX);
-	s = cluster_server_by_hash(cluster_of(w), prefix + REPLY_SERVER_AT);
-	route = s != NULL ? cluster_route_to(s, a) : NULL;
-	return (route != NULL ? route->id : OUTLET_NONE);
+	return (cluster_outlet_to(cluster_of(w), prefix + REPLY_SERVER_AT, a));
 }
 
 static bool

@@ -64,7 +64,7 @@ update_catch_all(struct gateway *g, struct str name)
 		.weight = ga == NULL || (ga->mode != MODE_INTEREST_ONLY && !ga->declined) };
 
 	if (g->optimistic)
-		link_apply_sub(&g->link, links_account(g->all->links, name), &line);
+		link_apply_sub(&g->link, links_account(g->all->links->w, name), &line);
 }
 
 static void
@@ -130,7 +130,7 @@ wanted_add_account(struct gateway *g, struct account *a)
 static void
 take_subscription(struct gateway *g, struct gateway_account *ga, const struct link_sub *line)
 {
-	struct account *a = links_account_for_interest(g->all->links, line->account_name);
+	struct account *a = links_account_for_interest(g->all->links->w, line->account_name);
 
 	if (a != NULL) {
 		apply_waiting(g, ga, a);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/text/address.h"
+#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/leaf/leaf.h"
 
 static void
@@ -131,7 +132,6 @@ cluster_renamed(void *ctx)
 struct leaves *
 leaves_new(struct worker *w, struct err *e)
 {
-	unsigned ignored = ~w->shared->links->observed;
 	struct leaves *all = calloc(1, sizeof(*all) + w->shared->nworkers * sizeof(all->posted[0]));
 
 	if (all == NULL) {
@@ -146,7 +146,8 @@ leaves_new(struct worker *w, struct err *e)
 	find_own_address(all);
 	list_other_urls(all);
 	interest_observe(w->shared->links, &all->interest);
-	link_report_subs(w, ignored);
+	cluster_report_subs(cluster_of(w));
+	gateways_report_subs(gateways_of(w));
 	cluster_observe(cluster_of(w), &all->cluster);
 	remotes_configure(all);
 	return (all);

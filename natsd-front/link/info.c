@@ -69,19 +69,27 @@ static const struct json_field fields[] = {
 };
 static const struct json_record record = JSON_RECORD("Info", fields);
 
+int
+link_parse_info(struct str json, struct link_info *info, struct arena *arena, char why[JSON_RECORD_WHY_MAX])
+{
+	const struct str empty = STR("");
+
+	*info = (struct link_info){ .json = json };
+	for (size_t i = 0; i < record.n; i++)
+		if (fields[i].type == JSON_TYPE_STR)
+			memcpy((char *)info + fields[i].at, &empty, sizeof(empty));
+	return (json_record_take(json, &record, info, arena, false, why));
+}
+
 void
 link_read_info(struct server_link *l, struct str json,
     void (*take)(struct server_link *, const struct link_info *))
 {
-	const struct str empty = STR("");
-	struct link_info info = { .json = json };
 	struct arena arena = ARENA_INIT;
 	char why[JSON_RECORD_WHY_MAX];
+	struct link_info info;
 
-	for (size_t i = 0; i < record.n; i++)
-		if (fields[i].type == JSON_TYPE_STR)
-			memcpy((char *)&info + fields[i].at, &empty, sizeof(empty));
-	if (json_record_take(json, &record, &info, &arena, false, why) == 0) {
+	if (link_parse_info(json, &info, &arena, why) == 0) {
 		take(l, &info);
 	} else {
 		conn_log(l->conn, LOG_LVL_ERROR, "%s", why);
@@ -99,11 +107,17 @@ link_line_begin(struct link_line *line)
 	return (&line->j);
 }
 
+struct str
+link_line_end(struct link_line *line)
+{
+	json_object_end(&line->j);
+	return (json_end(&line->j) == 0 ? buf_str(&line->text) : STR_NONE);
+}
+
 void
 link_line_send(struct link_line *line, struct server_link *to, const char *verb)
 {
-	json_object_end(&line->j);
-	if (json_end(&line->j) != 0)
+	if (link_line_end(line).n == 0)
 		conn_no_memory(to->conn, REASON_WRITE_ERROR, verb);
 	link_put(to, str_of(verb));
 	link_put(to, STR(" "));

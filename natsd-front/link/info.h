@@ -32,6 +32,9 @@ struct link_info { /* by key; absent texts are empty */
 	bool natsd_trails;
 };
 
+/* link_parse_info - the result lies in the JSON and the arena.  0; -1: `why` has the reason. */
+int link_parse_info(struct str json, struct link_info *, struct arena *, char why[JSON_RECORD_WHY_MAX]);
+
 /* link_read_info - calls `take`, during which the result is valid, or closes the link. */
 void link_read_info(struct server_link *, struct str json,
     void (*take)(struct server_link *, const struct link_info *));
@@ -41,8 +44,10 @@ struct link_line {
 	struct json_out j;
 };
 
-/* link_line_begin - an open object.  link_line_send - "<verb> {...}\r\n", and frees the line. */
+/* link_line_begin - an open object.  link_line_send - "<verb> {...}\r\n", and frees the line.
+ * link_line_end - for who sends it in another way: the JSON, in line->text.  Empty: no memory. */
 struct json_out *link_line_begin(struct link_line *);
+struct str link_line_end(struct link_line *);
 void link_line_send(struct link_line *, struct server_link *, const char *verb);
 
 #endif

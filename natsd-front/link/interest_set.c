@@ -206,7 +206,6 @@ apply(struct links *all, struct interest_change *c, bool direct)
 	tell(all, c, true);
 	if (!concerns_route_worker(all, c))
 		return;
-	c->unnamed = interest_unnamed(all, c->key, &c->all);
 	if (c->by->index != ROUTE_WORKER) {
 		defer(all, c);
 		return;
@@ -333,8 +332,7 @@ interest_add(struct links *all, struct interest_change *c)
 	bool direct = c->source < DIRECT_SOURCES;
 	const struct imports *imports;
 
-	if (c->delta == 0 ||
-	    (c->source >= INTEREST_ROUTE && (all->observed & INTEREST_BIT(c->source)) == 0))
+	if (c->delta == 0)
 		return;
 	links_lock(all);
 	apply(all, c, direct);

@@ -34,7 +34,6 @@ struct interest_change {
 	const struct server_link *link;	       /* that reported it; NULL: none, or imported */
 	struct worker *by;		       /* on whose thread it is made */
 	struct interest_counts all, of_origin; /* afterwards */
-	uint64_t unnamed;		       /* interest_unnamed(), likewise */
 };
 
 /*
@@ -50,7 +49,7 @@ struct interest_observer {
 	void *ctx;
 };
 
-/* interest_observe - before the threads start, and for good. */
+/* interest_observe - for good.  If there are links already, link_report_subs() has to follow for each. */
 void interest_observe(struct links *, struct interest_observer *);
 
 /*

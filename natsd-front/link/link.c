@@ -99,6 +99,8 @@ op_pub(void *ctx, const struct parser_pub *p)
 {
 	struct conn *c = ctx;
 
+	if (c->link->kind->holds_msg != NULL && c->link->kind->holds_msg(c->link, p))
+		return (PARSER_HOLD);
 	c->link->kind->msg(c->link, p);
 	if (c->worker->congested)
 		conn_pause(c, CONN_PAUSE_RING, (struct mono){ 0 });
@@ -294,6 +296,7 @@ link_attach(struct server_link *l, const struct link_kind *kind, struct conn *c)
 	l->kind = kind;
 	l->conn = c;
 	l->pings = BUF_INIT(INT32_MAX);
+	l->reported = c->worker->shared->links->observed;
 	c->link = l;
 	if (line_max < UINT32_MAX / LINE_FACTOR)
 		c->parser.line_max = line_max * LINE_FACTOR;
@@ -344,6 +347,19 @@ link_open(struct server_link *l)
 }
 
 void
+link_shut(struct server_link *l)
+{
+	struct worker *w = l->conn->worker;
+
+	if (l->outlet == NULL)
+		return;
+	link_drop_subs(l, NULL, NULL);
+	slots_remove(&w->subs, l->outlet->handle);
+	sub_retire(w->shared->qsbr, l->outlet);
+	l->outlet = NULL;
+}
+
+void
 link_end(struct server_link *l, const char *host)
 {
 	struct conn *c = l->conn;
@@ -353,12 +369,7 @@ link_end(struct server_link *l, const char *host)
 	conn_log(c, LOG_LVL_INFO, "%s connection closed: %s%s%s%s%s", c->kind->name,
 	    reason_text(c->reason), named ? " - Remote: " : "", l->name,
 	    host != NULL ? host_label : "", host != NULL ? host : "");
-	if (l->outlet != NULL) {
-		link_drop_subs(l, NULL, NULL);
-		slots_remove(&c->worker->subs, l->outlet->handle);
-		sub_retire(c->worker->shared->qsbr, l->outlet);
-		l->outlet = NULL;
-	}
+	link_shut(l);
 	buf_free(&l->pings);
 	c->link = NULL;
 }

@@ -28,6 +28,7 @@ struct link_kind {
 	void (*msg)(struct server_link *, const struct parser_pub *);
 	/* Optional: */
 	void (*msg_line)(struct server_link *, const struct parser_pub *); /* before the payload */
+	bool (*holds_msg)(struct server_link *, const struct parser_pub *); /* true: paused; `msg` gets it later */
 	void (*error)(struct server_link *, struct str text);		   /* NULL: close */
 	void (*pong)(struct server_link *);				   /* conn->rtt_ns is new */
 };
@@ -39,12 +40,14 @@ extern const struct parser_ops link_ops;
  *	among worker->conns.  An accepted one must send CONNECT first.  False: the socket is closed.
  * link_attach - the same for a connection that began like a client's.
  * link_open - makes the outlet; needed for subscriptions.  False: the connection is closing.
+ * link_shut - undoes that, and drops its subscriptions.
  * link_end - from conn_kind.end: logs, and withdraws its subscriptions.  `host` may be NULL.
  */
 bool link_adopt(struct links *, struct server_link *, const struct link_kind *,
     const struct local_adopt *, bool accepted);
 void link_attach(struct server_link *, const struct link_kind *, struct conn *);
 bool link_open(struct server_link *);
+void link_shut(struct server_link *);
 void link_end(struct server_link *, const char *host);
 
 /* link_deadline - unless pings start by then, the link ends with "Authentication Timeout" (before
@@ -87,9 +90,15 @@ void link_apply_sub(struct server_link *, struct account *, const struct link_su
 void link_drop_subs(struct server_link *, bool (*unwanted)(const struct sub *, void *), void *);
 void link_write_sub(struct server_link *, const char *verb, const struct link_sub *);
 
-/* link_report_subs - adds what routes and gateways have subscribed so far to the interest set, which
- * has ignored these sources for lack of an observer. */
-void link_report_subs(struct worker *, unsigned sources);
+/* The parts of link_write_sub, for a line that another thread makes.  link_sub_bytes - at most; if that exceeds the
+ * parser's line_max, the line is not sent and link_warn_of_long_sub() is due.  link_format_sub - returns its length. */
+size_t link_sub_bytes(const struct link_sub *);
+size_t link_format_sub(char *to, const char *verb, const struct link_sub *);
+void link_warn_of_long_sub(const struct server_link *);
+
+/* link_report_subs - after interest_observe(): adds to the interest set those of its subscriptions that were left out
+ * for lack of an observer. */
+void link_report_subs(struct server_link *);
 
 struct link_msg {
 	struct msg msg;

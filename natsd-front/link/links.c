@@ -189,23 +189,23 @@ links_ring(const struct worker *by)
 }
 
 struct account *
-links_account(struct links *all, struct str name)
+links_account(struct worker *w, struct str name)
 {
-	struct account **recent = &all->recent[subject_hash(name) % LINKS_RECENT_ACCOUNTS];
+	struct account **recent = &links_room(w)->recent[subject_hash(name) % LINKS_RECENT_ACCOUNTS];
 
 	if (*recent == NULL || !str_eq(str_of((*recent)->name), name))
-		*recent = accounts_find(&all->w->shared->accounts, name);
+		*recent = accounts_find(&w->shared->accounts, name);
 	return (*recent);
 }
 
 struct account *
-links_account_for_interest(struct links *all, struct str name)
+links_account_for_interest(struct worker *w, struct str name)
 {
-	struct account *a = links_account(all, name);
+	struct account *a = links_account(w, name);
 	struct err e;
 
-	if (a != NULL || !options_operator_mode(&all->w->settings->o) ||
+	if (a != NULL || !options_operator_mode(&w->settings->o) ||
 	    name.n != NKEY_PUBLIC_TEXT - 1 || name.p[0] != 'A' || memchr(name.p, 0, name.n) != NULL)
 		return (a);
-	return (accounts_named(&all->w->shared->accounts, name, &e));
+	return (accounts_named(&w->shared->accounts, name, &e));
 }

@@ -2,7 +2,7 @@
  * links - what routes, leaf nodes and gateways share in one server: shared->links, which is NULL
  * in a server that has none of them.
  *
- * Its lock guards the interest set and what leaf connections know of each other.  A worker may take it again while it
+ * Its lock guards the interest set, and what routes and leaf connections know of each other.  A worker may take it again while it
  * holds it.  The holder touches no connection of another worker; it leaves post, and calls links_wake().
  */
 #ifndef FRONT_LINK_LINKS_H
@@ -26,11 +26,14 @@ struct gateway_hooks {
 
 struct link_room { /* of one worker */
 	_Alignas(64) atomic_bool has_post; /* written under the lock */
+	atomic_bool routes_are_due;	   /* cluster_turn() has work */
+	bool routes_are_fenced;		   /* or may have, in each turn until they have passed (route/fence.c) */
 	unsigned nwaking;
 	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
 	struct buf queues;		   /* of the message being delivered: an array of struct str */
 	struct buf offered, arrived_ticket, way_back; /* of the same message */
 	struct buf ticket;			      /* of the one being sent */
+	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
 };
 
 struct links {
@@ -46,11 +49,10 @@ struct links {
 	uint64_t last_id;      /* of a link, or of a request in `asking` */
 	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
 	struct id_table asking; /* dial.c: those that wait for its socket, by token */
-	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
 
 	/* interest_set.c */
-	struct interest_observer *observers;
-	unsigned observed; /* the sources of all observers */
+	struct interest_observer *_Atomic observers;
+	atomic_uint observed; /* the sources of all observers */
 	pthread_mutex_t lock; /* guards the rest */
 	struct id_table sets; /* by account number */
 	const struct imports *imports, **claimed_imports; /* those of ROUTE_WORKER, which the set follows */
@@ -78,10 +80,10 @@ void links_unlock(struct links *);
 void links_wake(const struct worker *by, unsigned worker);
 void links_ring(const struct worker *by);
 
-/* links_account - ROUTE_WORKER only.  By name; NULL: unknown.  links_account_for_interest - with operators, an account
+/* links_account - by name; NULL: unknown.  links_account_for_interest - with operators, an account
  * that is not loaded yet is made empty, so that it keeps the subscriptions of other servers. */
-struct account *links_account(struct links *, struct str name);
-struct account *links_account_for_interest(struct links *, struct str name);
+struct account *links_account(struct worker *, struct str name);
+struct account *links_account_for_interest(struct worker *, struct str name);
 
 const char *link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port); /* host:port */
 const char *link_url_address(char out[LINK_ADDRESS_MAX], const struct server_url *); /* with its zone */

@@ -80,6 +80,8 @@ report(const struct server_link *l, const struct sub *s, int64_t delta)
 	struct interest_change c = { .source = s->source, .delta = delta, .link = l, .by = l->conn->worker,
 		.key = { s->account, leaf_cluster(l), sub_subject(s), sub_queue(s) } };
 
+	if (s->source >= INTEREST_ROUTE && (l->reported & INTEREST_BIT(s->source)) == 0)
+		return;
 	if (s->source == INTEREST_ROUTED_LEAF)
 		c.key.origin = sub_origin(s);
 	interest_add(l->conn->worker->shared->links, &c);
@@ -168,18 +170,15 @@ link_apply_sub(struct server_link *l, struct account *a, const struct link_sub *
 }
 
 void
-link_report_subs(struct worker *w, unsigned sources)
+link_report_subs(struct server_link *l)
 {
-	for (uint32_t i = 0; i < w->server_conns.size; i++) {
-		const struct conn *c = slots_at(&w->server_conns, i);
-		const struct sub *s;
+	unsigned missing = l->conn->worker->shared->links->observed & ~l->reported;
+	const struct sub *s;
 
-		if (c == NULL || c->link == NULL)
-			continue;
-		for (size_t at = 0; (s = id_table_next(&c->subs, &at)) != NULL;)
-			if ((sources & INTEREST_BIT(s->source)) != 0)
-				report(c->link, s, (int64_t)s->weight);
-	}
+	l->reported |= missing;
+	for (size_t at = 0; missing != 0 && (s = id_table_next(&l->conn->subs, &at)) != NULL;)
+		if ((missing & INTEREST_BIT(s->source)) != 0)
+			report(l, s, (int64_t)s->weight);
 }
 
 void
@@ -194,20 +193,17 @@ link_drop_subs(struct server_link *l, bool (*unwanted)(const struct sub *, void 
 		}
 }
 
-void
-link_write_sub(struct server_link *l, const char *verb, const struct link_sub *s)
+size_t
+link_sub_bytes(const struct link_sub *s)
 {
-	size_t most = sizeof("RS+     999999999\r\n") + s->origin.n + s->account_name.n +
-	    s->subject.n + s->queue.n;
-	char *start, *p;
+	return (sizeof("RS+     999999999\r\n") + s->origin.n + s->account_name.n + s->subject.n + s->queue.n);
+}
 
-	if (most > l->conn->parser.line_max) { /* the other server would close the link */
-		conn_log_seldom(l->conn, LOG_LVL_WARN, "A subscription is too long to be announced");
-		return;
-	}
-	if (l->conn->state == CONN_CLOSING || (start = (char *)conn_room(l->conn, most)) == NULL)
-		return;
-	p = mempcpy(start, verb, 2);
+size_t
+link_format_sub(char *to, const char *verb, const struct link_sub *s)
+{
+	char *p = mempcpy(to, verb, 2);
+
 	*p++ = s->weight != 0 ? '+' : '-';
 	p = put_word(put_word(p, s->origin), s->account_name);
 	p = put_word(put_word(p, s->subject), s->queue);
@@ -215,10 +211,32 @@ link_write_sub(struct server_link *l, const char *verb, const struct link_sub *s
 		*p++ = ' ';
 		p += num_put_u64(p, s->weight < WEIGHT_MAX ? s->weight : WEIGHT_MAX);
 	}
-	if (log_traces())
-		conn_log(l->conn, LOG_LVL_TRACE, "->> [%.*s]", (int)(p - start), start);
 	p = mempcpy(p, "\r\n", 2);
-	conn_wrote(l->conn, (size_t)(p - start));
+	return ((size_t)(p - to));
+}
+
+void
+link_warn_of_long_sub(const struct server_link *l)
+{
+	conn_log_seldom(l->conn, LOG_LVL_WARN, "A subscription is too long to be announced");
+}
+
+void
+link_write_sub(struct server_link *l, const char *verb, const struct link_sub *s)
+{
+	size_t most = link_sub_bytes(s), n;
+	char *line;
+
+	if (most > l->conn->parser.line_max) { /* the other server would close the link */
+		link_warn_of_long_sub(l);
+		return;
+	}
+	if (l->conn->state == CONN_CLOSING || (line = (char *)conn_room(l->conn, most)) == NULL)
+		return;
+	n = link_format_sub(line, verb, s);
+	if (log_traces())
+		conn_log(l->conn, LOG_LVL_TRACE, "->> [%.*s]", (int)n - 2, line);
+	conn_wrote(l->conn, n);
 }
 
 /* ---- messages ---- */

@@ -67,12 +67,11 @@ interest_changed(struct worker *w, struct account *a, struct str subject, bool a
 static struct outlet
 outlet_towards(struct worker *w, const struct account *a, const char *prefix)
 {
-	const struct cluster_server *s = cluster_server_by_hash(cluster_of(w), prefix + REPLY_SERVER_AT);
-	const struct server_link *route = s != NULL ? cluster_route_to(s, a) : NULL;
+	struct outlet route = cluster_outlet_to(cluster_of(w), prefix + REPLY_SERVER_AT, a);
 	const struct shared *sh = w->shared;
 
-	if (route != NULL)
-		return (route->id);
+	if (route.handle.life != 0)
+		return (route);
 	return (sh->gateways != NULL ? sh->links->gateway_hooks->outlet(w, prefix) : OUTLET_NONE);
 }
 

@@ -13,6 +13,7 @@
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/peer.h"
+#include "natsd-front/route/cluster.h"
 
 #define LOOK_EVERY_MS 1
 #define SILENT_MS 100 /* a client that does not log in, or takes no output, is awaited so long */
@@ -193,7 +194,7 @@ drop_output(struct worker *w)
 static void
 tell_count(struct worker *w)
 {
-	struct ctl_retiring n = { .links = w->server_conns.used, .is_early = w->early != NULL, .image_bytes = pack_worker_bytes(w) };
+	struct ctl_retiring n = { .links = cluster_conns(w), .is_early = w->early != NULL, .image_bytes = pack_worker_bytes(w) };
 
 	for (uint32_t i = 0; i < w->conns.size; i++) {
 		const struct conn *c = slots_at(&w->conns, i);

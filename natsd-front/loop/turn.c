@@ -20,6 +20,7 @@
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/role/peer.h"
+#include "natsd-front/route/cluster.h"
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/tls/library.h"
@@ -109,6 +110,8 @@ turn_enter(struct worker *w)
 	if (!w->online)
 		turn_awake(w);
 	w->in_turn = true;
+	if (w->shared->cluster != NULL)
+		w->shared->pub[w->index].rests = false;
 	w->worked = false;
 	w->subs_left = WORKER_SUBS_A_TURN;
 	w->receivers_left = WORKER_RECEIVERS_A_TURN;
@@ -185,6 +188,15 @@ stop_when_done(struct worker *w)
 	worker_say_main(w, LOCAL_STOPPED, NULL, 0);
 }
 
+/* Routes wait in no other lists. */
+static void
+note_rest(struct worker *w)
+{
+	if (w->shared->cluster != NULL && !w->congested && w->resume.head == NULL && w->ring_wait.head == NULL &&
+	    w->order_wait.head == NULL && w->auth_wait.head == NULL)
+		atomic_store_explicit(&w->shared->pub[w->index].rests, true, memory_order_release);
+}
+
 static void
 turn_leave(struct worker *w)
 {
@@ -196,6 +208,7 @@ turn_leave(struct worker *w)
 	if (w->mqtt != NULL)
 		mqtt_take_replies(w);
 	conn_run_waiting(w);
+	cluster_turn(w);
 	if (w->mqtt != NULL)
 		mqtt_send_requests(w);
 	snapshot_obey(w);
@@ -219,6 +232,7 @@ turn_leave(struct worker *w)
 			worker_publish(w);
 		}
 	}
+	note_rest(w);
 	peers_check(w);
 	snapshot_answer(w);
 	if (w->worked) {
@@ -359,7 +373,7 @@ static bool
 has_duty(const struct worker *w)
 {
 	/* The ring they wait for got room after this turn had looked at them. */
-	return (w->resume.head != NULL || w->copying != NULL || w->own != NULL || w->stopped ||
+	return (w->resume.head != NULL || w->copying != NULL || w->own != NULL || w->stopped || cluster_is_due(w) ||
 	    (w->awaited == NULL && sequencer_has_input(w)) ||
 	    (!w->congested && w->ring_wait.head != NULL) ||
 	    (!w->roles_unready && w->role_wait.head != NULL));

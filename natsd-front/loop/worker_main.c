@@ -130,7 +130,7 @@ on_settings(struct worker *w, const struct local_settings *m)
 	else
 		leaves_reload(w, old);
 	gateways_reload(gateways_of(w), old);
-	cluster_reload(cluster_of(w), old);
+	cluster_reload(w, old);
 	for (i = 0; i < m->close_random; i++)
 		conn_close_random(w, refuse);
 	worker_say_main(w, LOCAL_SETTINGS_USED, NULL, 0);
@@ -216,7 +216,7 @@ on_stop(struct worker *w)
 	w->stop_by = mono_add_ms(w->now, STOP_LINGER_MS);
 	leaves_stop(leaves_of(w));
 	conn_close_all(w, REASON_SHUTDOWN);
-	cluster_stop(cluster_of(w));
+	cluster_stop(w);
 	gateways_stop(gateways_of(w));
 }
 

@@ -178,10 +178,10 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 	part->leafs = w->leafs;
 	part->conns_open -= w->shared->pub[w->index].leaf_conns - part->leafs;
 	part->other_servers = w->shared->other_servers;
-	if (cluster_report(cluster_of(w), (ask->what & SNAPSHOT_ROUTE_SUBS) != 0, &part->routes,
+	if (cluster_report(w, (ask->what & SNAPSHOT_ROUTE_SUBS) != 0, &part->routes,
 		&part->nroutes) != 0)
 		return (-1);
-	part->subs = w->subs.used - part->nroutes - part->leafs;
+	part->subs = w->subs.used - cluster_outlets(w) - part->leafs;
 	if (gateways_of(w) != NULL && fill_gateways(w, ask, part) != 0)
 		return (-1);
 	if ((ask->what & SNAPSHOT_LOAD) != 0)
@@ -425,6 +425,18 @@ ask_move(struct snapshot_ask *ask, struct snapshot *out)
 	}
 }
 
+/* The part of ROUTE_WORKER gets the routes of all. */
+static void
+join_routes(struct snapshot *s)
+{
+	struct snapshot_part *all = &s->parts[ROUTE_WORKER];
+
+	for (unsigned i = 0; i < s->nparts; i++)
+		if (i != ROUTE_WORKER)
+			cluster_report_add(all->routes, all->nroutes, s->parts[i].routes, s->parts[i].nroutes);
+	all->nroutes = cluster_report_finish(all->routes, all->nroutes);
+}
+
 struct snapshot *
 snapshot_take(struct shared *sh, unsigned what, uint64_t cid, int timeout_ms)
 {
@@ -443,6 +455,7 @@ snapshot_take(struct shared *sh, unsigned what, uint64_t cid, int timeout_ms)
 	ask_send(sh, ask);
 	ask_wait(ask, timeout_ms);
 	ask_move(ask, out);
+	join_routes(out);
 	ask_unref(ask);
 	return (out);
 }

@@ -85,7 +85,7 @@ struct snapshot_part { /* of one worker */
 	struct trie_cache_stats cache;
 	struct snapshot_gateways *gateways; /* NULL: it has none */
 	uint64_t reply_paths;
-	struct route_report *routes;
+	struct route_report *routes; /* of ROUTE_WORKER: those of all workers */
 	uint32_t nroutes, other_servers;
 	uint32_t conns_open; /* as many as are in conns, if all were asked for */
 	uint32_t leafs;	     /* among them */

@@ -40,7 +40,7 @@ next_cid(struct front *f)
 	return (cid);
 }
 
-/* Most messages in a cluster pass the worker of the routes.  Where it is one of many, it gets no clients. */
+/* Raft, the gateways and all output of natsd-js pass ROUTE_WORKER.  Where it is one of many, it gets no clients. */
 static bool
 is_kept_for_links(const struct front *f, unsigned worker)
 {

@@ -120,7 +120,7 @@ server_new(struct census *c, uint64_t key)
 static void
 count_conns(struct census *c, struct server *s, const struct report *r)
 {
-	struct account *a = links_account(c->w->shared->links, r->acc);
+	struct account *a = links_account(c->w, r->acc);
 	struct share *share;
 
 	if (a == NULL || r->conns < 0 || r->leafnodes < 0)

@@ -28,7 +28,7 @@ weight_without_origin(const struct route *r, const struct interest_counts *all, 
 }
 
 static void
-write_line(struct route *r, const struct interest_key *k, uint64_t weight)
+write_line(struct route *r, const struct worker *by, const struct interest_key *k, uint64_t weight)
 {
 	struct link_sub line = { .subject = k->subject, .queue = k->queue, .weight = weight };
 	bool of_leaf = route_shows_origin(r, k->origin);
@@ -37,15 +37,16 @@ write_line(struct route *r, const struct interest_key *k, uint64_t weight)
 		line.origin = k->origin;
 	if (r->place.dedicated == NULL)
 		line.account_name = str_of(k->account->name);
-	link_write_sub(&r->link, of_leaf ? "LS" : "RS", &line);
+	route_send_sub(r, by, of_leaf ? "LS" : "RS", &line);
 }
 
 void
 announce_change(void *cluster, const struct interest_change *c)
 {
 	struct cluster *cl = cluster;
+	uint64_t unnamed = interest_unnamed(cl->links, c->key, &c->all);
 
-	if (!permissions_import(cl->imports, c->key.subject))
+	if (!permissions_import(cl->permits->imports, c->key.subject))
 		return;
 	for (const struct cluster_server *s = cl->members; s != NULL; s = s->next) {
 		struct route *r = member_route_for((const struct member *)s, c->key.account);
@@ -54,9 +55,9 @@ announce_change(void *cluster, const struct interest_change *c)
 		if (r == NULL)
 			continue;
 		weight = route_shows_origin(r, c->key.origin) ? c->of_origin.by[INTEREST_LEAF]
-							: weight_without_origin(r, &c->all, c->unnamed);
+							: weight_without_origin(r, &c->all, unnamed);
 		if (c->key.queue.n != 0 || weight == 0 || (int64_t)weight == c->delta)
-			write_line(r, &c->key, weight);
+			write_line(r, c->by, &c->key, weight);
 	}
 }
 
@@ -72,7 +73,7 @@ pass_entry(void *arg, const struct interest_key *k, const struct interest_counts
 	else if (route_shows_origin(p->route, k->origin))
 		weight = counts->by[INTEREST_LEAF];
 	if (weight != 0 && (verdict = p->verdict(p, k->subject)) != 0)
-		write_line(p->route, k, verdict > 0 ? weight : 0);
+		write_line(p->route, p->route->cluster->w, k, verdict > 0 ? weight : 0);
 }
 
 static void
@@ -93,7 +94,7 @@ pass_all(struct pass p)
 static int
 if_imported(const struct pass *p, struct str subject)
 {
-	return (permissions_import(p->route->cluster->imports, subject));
+	return (permissions_import(p->route->cluster->permits->imports, subject));
 }
 
 static int
@@ -131,20 +132,4 @@ void
 announce_exports(struct route *r, const struct permit *old)
 {
 	pass_all((struct pass){ r, if_newly_exported, old });
-}
-
-static bool
-is_in_account(const struct sub *s, void *account)
-{
-	return (s->account == account);
-}
-
-void
-route_forget_pooled(struct member *m, struct account *a)
-{
-	struct route *r;
-
-	LIST_FOREACH(r, &m->routes, in_member)
-		if (r->place.dedicated == NULL)
-			link_drop_subs(&r->link, is_in_account, a);
 }

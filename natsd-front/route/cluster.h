@@ -2,7 +2,7 @@
  * cluster - routes: connections to every other server of the cluster.
  *
  * Two servers have a pool of routes, over which the accounts are spread, and one more for each
- * dedicated account.  ROUTE_WORKER owns them all.
+ * dedicated account.  ROUTE_WORKER keeps the cluster, and the routes belong to all workers (docs/internals/ownership.md).
  *
  * All functions accept a NULL cluster, which is a server without routes.
  */
@@ -59,23 +59,39 @@ unsigned cluster_size(const struct cluster *);
 
 void cluster_write_permissions(struct json_out *, struct str two_lines);
 
-/* cluster_of - NULL unless this worker owns the routes.  The functions below need the result. */
+/*
+ * Each worker calls these, for its own routes.
+ * cluster_turn - after conn_run_waiting().  cluster_is_due - it has work.
+ * cluster_conns - its connections with other servers; on ROUTE_WORKER, those of all workers.
+ * cluster_outlets - how many of worker->subs stand for its routes.
+ */
+void cluster_turn(struct worker *);
+bool cluster_is_due(const struct worker *);
+void cluster_reload(struct worker *, const struct settings *old);
+void cluster_stop(struct worker *);
+uint32_t cluster_conns(const struct worker *);
+uint32_t cluster_outlets(struct worker *);
+
+/*
+ * cluster_report - an array of that worker's.  0; -1: no memory.  That of ROUTE_WORKER becomes the server's by
+ * cluster_report_add() of each other one, and then cluster_report_finish(), which returns its new length.
+ */
+int cluster_report(struct worker *, bool subs, struct route_report **, uint32_t *n);
+void cluster_report_add(struct route_report *all, uint32_t n, struct route_report *part, uint32_t npart);
+uint32_t cluster_report_finish(struct route_report *all, uint32_t n);
+void cluster_report_free(struct route_report *, uint32_t n);
+
+/* cluster_of - NULL except on ROUTE_WORKER.  The functions below need the result. */
 struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
-void cluster_reload(struct cluster *, const struct settings *old);
 void cluster_lame_duck(struct cluster *);
 void cluster_ping(struct cluster *, int64_t time); /* link_ping_since() for each route */
-void cluster_stop(struct cluster *);
+void cluster_report_subs(struct cluster *);	   /* link_report_subs() for each route */
 
-/* cluster_route_to - the route that carries the account; with NULL, any.  NULL: it is down. */
 const struct cluster_server *cluster_servers(const struct cluster *);
-struct server_link *cluster_route_to(const struct cluster_server *, const struct account *);
+void cluster_send_info(const struct cluster_server *, struct link_line *); /* on any route, and frees the line */
 
-/* cluster_server_by_hash - as a reply prefix names it (base/reply_path.h); NULL: none. */
-const struct cluster_server *cluster_server_by_hash(const struct cluster *, const char *hash);
-
-/* cluster_report - an array.  0; -1: no memory. */
-int cluster_report(const struct cluster *, bool subs, struct route_report **, uint32_t *n);
-void cluster_report_free(struct route_report *, uint32_t n);
+/* cluster_outlet_to - of the route that carries the account to the server with this hash (base/reply_path.h), or none. */
+struct outlet cluster_outlet_to(const struct cluster *, const char *hash, const struct account *);
 
 #endif

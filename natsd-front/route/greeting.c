@@ -115,7 +115,7 @@ route_send_info(struct route *r, bool handshake)
 	for (const struct cluster_observer *o = r->cluster->observers; o != NULL; o = o->next)
 		if (o->write_info != NULL)
 			o->write_info(o->ctx, j);
-	link_line_send(&line, &r->link, "INFO");
+	route_send_line(r, &line);
 }
 
 /* With a pool or compression, the INFO of the side that dials depends on that of the other. */
@@ -145,7 +145,7 @@ route_send_dedication(struct route *r, struct str account, struct str request)
 	json_ki64(j, "route_pool_size", cluster_options(r->cluster)->cluster_pool_size);
 	json_kstr_oe(j, "route_account", account);
 	json_kstr(j, "route_acc_add_reqid", request);
-	link_line_send(&line, &r->link, "INFO");
+	route_send_line(r, &line);
 }
 
 static void
@@ -172,7 +172,7 @@ introduce_to(const struct cluster_server *to, const struct route *fresh, const s
 		json_kstr(j, "ip", info->ip);
 	else
 		write_ip(j, str_of(ip), info->port);
-	link_line_send(&line, cluster_route_to(to, NULL), "INFO");
+	cluster_send_info(to, &line);
 }
 
 /* nats-server dials the pool and each dedicated route of a new server only when told of that one. */
@@ -216,16 +216,16 @@ is_cluster_name(struct str name)
 	return (name.n < CLUSTER_NAME_MAX && !str_eq(name, STR("_")));
 }
 
-/* A generated name gives way to a configured one, and to a greater generated one. */
+/* A generated name gives way to a configured one, and to a greater generated one, but only in a greeting. */
 static bool
 agree_on_name(struct route *r, const struct link_info *info)
 {
-	const struct options *o = cluster_options(r->cluster);
+	const struct options *o = route_options(r);
 	int order = str_cmp(cluster_name(o), info->cluster);
 
 	if (order == 0)
 		return (true);
-	if (!cluster_name_is_generated(o) || (info->cluster_dynamic && order > 0) ||
+	if (r->member != NULL || !cluster_name_is_generated(o) || (info->cluster_dynamic && order > 0) ||
 	    !is_cluster_name(info->cluster))
 		return (false);
 	if (info->cluster.n != 0 && (r->link.conn->paused & CONN_PAUSE_AUTH) == 0)
@@ -254,7 +254,7 @@ static void
 take_connect(struct server_link *l, const struct link_info *connect)
 {
 	struct route *r = (struct route *)l;
-	const struct options *o = cluster_options(r->cluster);
+	const struct options *o = route_options(r);
 
 	log_in(l, connect);
 	if (l->conn->state == CONN_CLOSING)
@@ -312,7 +312,7 @@ take_exports(struct route *r, const struct link_info *info)
 
 	permissions_print(&r->permissions, info);
 	if (permissions_compile(info->export, false, &r->exports) != 0)
-		conn_close(r->link.conn, REASON_PROTOCOL);
+		route_close(r, r->cluster->w, REASON_PROTOCOL);
 	else if (old != NULL)
 		announce_exports(r, old);
 	permit_free(old);
@@ -352,8 +352,7 @@ take_dedication(struct route *r, const struct link_info *info)
 	struct str name = info->route_account;
 
 	if (name.n != 0 && cluster_dedicate(r->cluster, name) == NULL)
-		conn_log(r->link.conn, LOG_LVL_ERROR, "Error looking up account \"" STR_FMT "\"",
-		    STR_ARG(name));
+		log_error("rid:%llu - Error looking up account \"" STR_FMT "\"", (unsigned long long)r->rid, STR_ARG(name));
 	else if (name.n != 0)
 		route_send_dedication(r, STR_NONE, info->route_acc_add_reqid);
 	targets_wake(r->cluster);
@@ -372,23 +371,32 @@ take_gateway_news(const struct cluster *cl, const struct link_info *info)
 }
 
 void
-route_on_info(struct server_link *l, const struct link_info *info)
+route_take_news(struct route *r, const struct link_info *info)
 {
-	struct route *r = (struct route *)l;
-
-	if (r->member == NULL) {
-		take_first_info(r, info);
-	} else if (str_eq(info->cluster, STR("_"))) {
-		conn_close(l->conn, REASON_CLUSTER_NAME);
-	} else if (info->gateway.n != 0) {
+	if (info->gateway.n != 0) {
 		take_gateway_news(r->cluster, info);
 	} else if (info->route_acc_add_reqid.n != 0) {
 		take_dedication(r, info);
 	} else if (!str_eq(info->server_id, str_of(r->id))) {
 		targets_discover(r->cluster, info);
 	} else {
-		peer_event(l, "UPDATE");
+		peer_event_of_server(r->cluster->w, r->link.name, "UPDATE");
 		urls_take(r->member, info);
 		take_exports(r, info);
 	}
+}
+
+void
+route_on_info(struct server_link *l, const struct link_info *info)
+{
+	struct route *r = (struct route *)l;
+
+	if (r->member == NULL)
+		take_first_info(r, info);
+	else if (str_eq(info->cluster, STR("_")))
+		conn_close(l->conn, REASON_CLUSTER_NAME);
+	else if (r->worker == ROUTE_WORKER)
+		route_take_news(r, info);
+	else
+		route_pass_info(r, info->json);
 }

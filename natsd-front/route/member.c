@@ -8,6 +8,7 @@
 #include "natsd-front/route/route.h"
 
 #define POOL_MAX 1024
+#define SPREAD_WORKERS_LEAST 3u
 
 static uint64_t
 key_of_hash(const char *hash)
@@ -24,12 +25,6 @@ key_of_server(const struct cluster_server *s)
 	char hash[NAME_HASH_CHARS + 1];
 
 	return (key_of_hash(name_hash(str_of(s->id), hash).p));
-}
-
-const struct cluster_server *
-cluster_server_by_hash(const struct cluster *cl, const char *hash)
-{
-	return (cl != NULL ? id_table_get(&cl->by_hash, key_of_hash(hash)) : NULL);
 }
 
 unsigned
@@ -54,8 +49,7 @@ member_route_at(const struct member *m, struct route_place place)
 	struct route *r;
 
 	LIST_FOREACH(r, &m->routes, in_member)
-		if (r->place.dedicated == place.dedicated && r->place.slot == place.slot &&
-		    r->link.conn->state != CONN_CLOSING)
+		if (r->place.dedicated == place.dedicated && r->place.slot == place.slot && !route_has(r, POST_CLOSED))
 			break;
 	return (r);
 }
@@ -74,7 +68,7 @@ fnv1a(const char *name)
 struct route *
 member_route_for(const struct member *m, const struct account *a)
 {
-	int64_t size = cluster_options(m->cluster)->cluster_pool_size;
+	int64_t size = m->cluster->pool_size;
 	struct route_place place = { NULL, 0 };
 
 	if (m->pool_size != 0 && size > 0 &&
@@ -83,14 +77,32 @@ member_route_for(const struct member *m, const struct account *a)
 	return (member_route_at(m, place));
 }
 
-struct server_link *
-cluster_route_to(const struct cluster_server *s, const struct account *a)
+struct route *
+member_any_route(const struct member *m)
 {
-	const struct member *m = (const struct member *)s;
-	struct route *r = a != NULL ? member_route_for(m, a)
-				    : member_route_at(m, (struct route_place){ NULL, 0 });
+	struct route *r = member_route_at(m, (struct route_place){ NULL, 0 });
 
-	return ((struct server_link *)(r != NULL || a != NULL ? r : LIST_FIRST(&m->routes)));
+	return (r != NULL ? r : LIST_FIRST(&m->routes));
+}
+
+bool
+member_has_post(const struct member *m, unsigned post)
+{
+	const struct route *r;
+
+	LIST_FOREACH(r, &m->routes, in_member)
+		if (route_has(r, post) && !route_has(r, POST_CLOSED))
+			return (true);
+	return (false);
+}
+
+struct outlet
+cluster_outlet_to(const struct cluster *cl, const char *hash, const struct account *a)
+{
+	const struct member *m = cl != NULL ? id_table_get(&cl->by_hash, key_of_hash(hash)) : NULL;
+	const struct route *r = m != NULL ? member_route_for(m, a) : NULL;
+
+	return (r != NULL && r->is_served ? r->link.id : OUTLET_NONE);
 }
 
 static int64_t
@@ -136,14 +148,14 @@ tell_observers(const struct member *m, bool joined)
 }
 
 static struct member *
-member_new(struct cluster *cl, const struct link_info *info)
+member_new(struct cluster *cl, const struct link_info *info, int64_t pool_size)
 {
 	struct member *m = malloc(sizeof(*m));
 	struct cluster_server *s = (struct cluster_server *)m;
 
 	if (m == NULL)
 		return (NULL);
-	*m = (struct member){ .server.next = cl->members, .cluster = cl,
+	*m = (struct member){ .server.next = cl->members, .cluster = cl, .pool_size = pool_size, .first_worker = cl->next_worker,
 		.urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } };
 	str_terminate(s->id, sizeof(s->id), info->server_id);
 	str_terminate(s->name, sizeof(s->name), info->server_name);
@@ -154,7 +166,10 @@ member_new(struct cluster *cl, const struct link_info *info)
 		free(m);
 		return (NULL);
 	}
+	cl->next_worker = (cl->next_worker + (unsigned)slots(cl, pool_size)) % cl->w->shared->nworkers;
+	links_lock(cl->links);
 	cl->members = s;
+	links_unlock(cl->links);
 	cl->nmembers++;
 	return (m);
 }
@@ -162,7 +177,7 @@ member_new(struct cluster *cl, const struct link_info *info)
 static void
 accept_dedicated(struct route *r, struct str name, int64_t pool_size)
 {
-	struct account *a = links_account(r->cluster->links, name);
+	struct account *a = links_account(r->cluster->w, name);
 
 	if (pool_size == 0)
 		link_refuse(&r->link, REASON_PROTOCOL, "Not possible to have a dedicated route for "
@@ -198,23 +213,72 @@ find_place(struct route *r, const struct member *m, const struct link_info *info
 	return (r->link.conn->state != CONN_CLOSING);
 }
 
+static bool
+is_system_route(const struct route *r)
+{
+	return (r->place.dedicated != NULL && r->place.dedicated->id == ACCOUNT_SYSTEM);
+}
+
+/*
+ * Raft's messages leave through ROUTE_WORKER, so the route that carries them stays there.  With two workers, one more
+ * step for JetStream's replies would cost more than the second worker gains.  Subscriptions cannot move.
+ * A place keeps its worker, so the messages of a route that connects again follow those of the former one.
+ */
+static unsigned
+worker_for(const struct route *r)
+{
+	const struct member *m = r->member;
+	unsigned workers = r->cluster->w->shared->nworkers;
+	int64_t place = r->place.dedicated != NULL ? slots(r->cluster, m->pool_size) + r->place.dedicated->id : r->place.slot;
+
+	if (workers < SPREAD_WORKERS_LEAST || m->pool_size == 0 || is_system_route(r) || r->link.conn->subs.count != 0)
+		return (ROUTE_WORKER);
+	return ((m->first_worker + (unsigned)place) % workers);
+}
+
+/* No change of interest may come between the route's entry in the list and the walk. */
+static void
+start_announcing(struct route *r)
+{
+	struct member *m = r->member;
+	unsigned worker = worker_for(r);
+
+	links_lock(r->cluster->links);
+	LIST_INSERT_HEAD(&m->routes, r, in_member);
+	if (worker != ROUTE_WORKER) {
+		m->is_spread = true;
+		route_move(r, worker);
+	}
+	announce_all(r);
+	links_unlock(r->cluster->links);
+}
+
 static void
 start_traffic(struct route *r, const struct link_info *info, bool first)
 {
+	r->pings_at_once = r->target != NULL && r->member->pool_size != 0;
 	link_start_pings(&r->link);
 	if (!r->info_sent)
 		route_send_info(r, true);
 	if (r->place.dedicated != NULL)
-		route_forget_pooled(r->member, r->place.dedicated);
+		route_forget_pooled(r);
+	start_announcing(r);
 	if (first) {
 		urls_take(r->member, info);
 		tell_observers(r->member, true);
 	}
 	if (first || r->place.slot == 0)
 		route_introduce(r, info);
-	announce_all(r);
-	if (r->target != NULL && r->member->pool_size != 0)
-		link_ping(&r->link);
+	if (r->worker == ROUTE_WORKER)
+		route_begin_traffic(r);
+}
+
+static void
+set_pool_size(struct member *m, int64_t size)
+{
+	links_lock(m->cluster->links);
+	m->pool_size = size;
+	links_unlock(m->cluster->links);
 }
 
 void
@@ -227,10 +291,10 @@ member_register(struct route *r, const struct link_info *info)
 	int64_t pool_size = pooled ? info->route_pool_size : 0;
 
 	if (m != NULL && pool_size <= POOL_MAX)
-		m->pool_size = pool_size;
+		set_pool_size(m, pool_size);
 	if (!find_place(r, m, info, pool_size))
 		return;
-	if (first && (m = member_new(cl, info)) == NULL) {
+	if (first && (m = member_new(cl, info, pool_size)) == NULL) {
 		conn_no_memory(r->link.conn, REASON_READ_ERROR, "a route");
 		return;
 	}
@@ -238,35 +302,42 @@ member_register(struct route *r, const struct link_info *info)
 		conn_log(r->link.conn, LOG_LVL_WARN, "Route pool sizes differ, using %lld connections",
 		    (long long)slots(cl, pool_size));
 	interest_update(cl->w);
-	m->pool_size = pool_size;
 	m->grown = cl->w->now;
 	r->member = m;
-	/* The reply that a stream exists must not overtake its subscriptions on the other routes. */
-	if (r->place.dedicated != NULL && r->place.dedicated->id == ACCOUNT_SYSTEM)
+	/* The reply that a stream exists must not overtake its subscriptions on the other routes; see also fence.c. */
+	if (is_system_route(r))
 		r->link.conn->flags |= CONN_FLUSH_LAST;
-	LIST_INSERT_HEAD(&m->routes, r, in_member);
 	start_traffic(r, info, first);
+}
+
+void
+member_free(struct member *m)
+{
+	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
+		buf_free(&m->urls[i]);
+	free(m);
 }
 
 void
 member_leave(struct route *r)
 {
-	struct cluster_server **at = &r->cluster->members;
+	struct cluster *cl = r->cluster;
+	struct cluster_server **at = &cl->members;
 	struct member *m = r->member;
 
-	LIST_REMOVE(r, in_member);
-	peer_event_route_ended(&r->link);
-	if (!LIST_EMPTY(&m->routes))
-		return;
 	while (*at != &m->server)
 		at = &(*at)->next;
-	*at = m->server.next;
-	r->cluster->nmembers--;
-	id_table_remove(&r->cluster->by_hash, key_of_server(&m->server));
-	peer_event(&r->link, "SHUTDOWN");
+	links_lock(cl->links);
+	LIST_REMOVE(r, in_member);
+	if (LIST_EMPTY(&m->routes))
+		*at = m->server.next;
+	links_unlock(cl->links);
+	if (!LIST_EMPTY(&m->routes))
+		return;
+	cl->nmembers--;
+	id_table_remove(&cl->by_hash, key_of_server(&m->server));
+	peer_event_of_server(cl->w, r->link.name, "SHUTDOWN");
 	tell_observers(m, false);
-	urls_update(m->cluster);
-	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		buf_free(&m->urls[i]);
-	free(m);
+	urls_update(cl);
+	member_free(m);
 }

@@ -53,21 +53,26 @@ load_one(struct str json, bool imports, struct permit **out)
 	return (rc);
 }
 
-int
-permissions_load(const struct options *o, struct permit **imports, struct permit **exports)
+struct cluster_permits *
+permissions_load(const struct options *o)
 {
+	struct cluster_permits *p = calloc(1, sizeof(*p));
 	struct str text = str_of(o->cluster_permissions);
-	struct permit *in, *out;
 
-	if (load_one(str_cut(&text, '\n'), true, &in) != 0)
-		return (-1);
-	if (load_one(text, false, &out) != 0) {
-		permit_free(in);
-		return (-1);
-	}
-	*imports = in;
-	*exports = out;
-	return (0);
+	if (p == NULL || (load_one(str_cut(&text, '\n'), true, &p->imports) == 0 && load_one(text, false, &p->exports) == 0))
+		return (p);
+	permissions_free(&p->retire);
+	return (NULL);
+}
+
+void
+permissions_free(struct qsbr_head *head)
+{
+	struct cluster_permits *p = (struct cluster_permits *)head;
+
+	permit_free(p->imports);
+	permit_free(p->exports);
+	free(p);
 }
 
 void

@@ -1,4 +1,4 @@
-/* A route as a link: subscriptions and messages, its start and its end. */
+/* A route as a link: subscriptions and messages, its start, reloads and its end. */
 #include "config.h"
 
 #include <stdlib.h>
@@ -6,8 +6,11 @@
 
 #include "natsd-front/auth/permit.h"
 #include "natsd-front/base/reserved.h"
+#include "natsd-front/conn/move.h"
 #include "natsd-front/conn/opening.h"
+#include "natsd-front/event/peer_event.h"
 #include "natsd-front/route/route.h"
+#include "natsd-front/tls/tls.h"
 
 static unsigned
 words_of(const struct route *r)
@@ -21,13 +24,13 @@ words_of(const struct route *r)
  * Half of all account numbers are reserved for such reloads.
  */
 static struct account *
-account_for_interest(struct links *links, struct str name)
+account_for_interest(struct worker *w, struct str name)
 {
-	struct accounts *all = &links->w->shared->accounts;
-	struct account *a = links_account_for_interest(links, name);
+	struct accounts *all = &w->shared->accounts;
+	struct account *a = links_account_for_interest(w, name);
 	struct err e;
 
-	if (a != NULL || options_operator_mode(&links->w->settings->o) || all->highest >= ACCOUNTS_MAX / 2 ||
+	if (a != NULL || options_operator_mode(&w->settings->o) || all->highest >= ACCOUNTS_MAX / 2 ||
 	    memchr(name.p, 0, name.n) != NULL)
 		return (a);
 	return (accounts_named(all, name, &e));
@@ -46,9 +49,9 @@ on_interest(struct server_link *l, bool added, struct str text)
 	    !link_read_sub(l, added, text, any_origin && !added ? words & LINK_ACCOUNT : words, &line))
 		return;
 	if (a == NULL && added)
-		a = account_for_interest(r->cluster->links, line.account_name);
+		a = account_for_interest(l->conn->worker, line.account_name);
 	line.any_origin = any_origin;
-	if (permissions_export(r->cluster->exports, line.subject))
+	if (permissions_export(r->cluster->permits->exports, line.subject))
 		link_apply_sub(l, a, &line);
 }
 
@@ -78,7 +81,7 @@ on_msg(struct server_link *l, const struct parser_pub *p)
 	if (!link_read_msg(l, p, words_of(r), &m))
 		return;
 	if (a == NULL)
-		a = links_account(r->cluster->links, m.account_name);
+		a = links_account(l->conn->worker, m.account_name);
 	link_deliver(l, a, &m);
 }
 
@@ -86,7 +89,7 @@ static ssize_t
 write_msg(struct delivery *d, struct sub *outlet)
 {
 	struct route *r = (struct route *)outlet->conn->link;
-	const struct permit *exports = r->cluster->exports;
+	const struct permit *exports = r->cluster->permits->exports;
 	const struct msg_origin *from = d->msg->origin;
 	struct link_form form = { .verb = "RMSG" };
 
@@ -98,6 +101,7 @@ write_msg(struct delivery *d, struct sub *outlet)
 		form.origin = from->cluster;
 	if (r->place.dedicated == NULL)
 		form.account = str_of(d->account->name);
+	fence_hold_output(r, msg_to(d->msg));
 	return (link_write_msg(&r->link, d, &form));
 }
 
@@ -106,34 +110,129 @@ on_pong(struct server_link *l)
 {
 	struct route *r = (struct route *)l;
 
-	compression_apply(l, cluster_options(r->cluster)->cluster_compression, r->compression);
-	targets_route_works(r);
+	compression_apply(l, route_options(r)->cluster_compression, r->compression);
+	if (r->member == NULL || r->has_answered)
+		return;
+	r->has_answered = true;
+	route_post(r, l->conn->worker, POST_WORKS);
 }
 
-static const char *
-address_of(const struct target *t, char out[LINK_ADDRESS_MAX])
+void
+route_begin_traffic(struct route *r)
 {
-	return (t != NULL ? link_url_address(out, &t->url) : NULL);
+	if (r->pings_at_once)
+		link_ping(&r->link);
+}
+
+/* ---- reloads ---- */
+
+static bool
+is_not_exported(const struct sub *s, void *exports)
+{
+	return (!permissions_export(exports, sub_subject(s)));
+}
+
+void
+route_review_subs(struct route *r)
+{
+	link_drop_subs(&r->link, is_not_exported, r->cluster->permits->exports);
+	link_report_subs(&r->link);
+}
+
+static void
+set_timing(struct route *r, const struct options *o)
+{
+	r->link.timing = (struct link_timing){ o->cluster_ping_interval, o->cluster_ping_max,
+		o->cluster_write_deadline, o->cluster_write_timeout == POLICY_CLOSE };
+}
+
+void
+route_reload(struct route *r, const struct options *old)
+{
+	const struct options *o = route_options(r);
+	struct conn *c = r->link.conn;
+
+	set_timing(r, o);
+	if (strcmp(o->cluster_user, old->cluster_user) != 0 ||
+	    strcmp(o->cluster_password, old->cluster_password) != 0 ||
+	    !tls_options_equal(o->cluster_tls, old->cluster_tls))
+		route_check_login(r);
+	if (o->cluster_tls != NULL && o->cluster_tls->npins != 0 &&
+	    (c->flags & CONN_TLS_READY) != 0 && !tls_peer_pinned(c->tls->peer, o->cluster_tls))
+		conn_close(c, REASON_TLS_HANDSHAKE);
+	if (o->cluster_pool_size != old->cluster_pool_size && r->place.dedicated == NULL)
+		conn_close(c, REASON_ROUTE_REMOVED);
+	if (strcmp(o->cluster_compression, old->cluster_compression) == 0)
+		return;
+	if (r->member != NULL)
+		r->compression = compression_reload(&r->link, o->cluster_compression, r->compression);
+	else
+		conn_close(c, REASON_CLIENT_CLOSED);
+}
+
+/* ---- the end ---- */
+
+void
+route_free(struct route *r)
+{
+	if (r->post.arrival.conn != NULL) {
+		conn_move_drop(&r->post.arrival);
+		settings_release(r->post.arrival.settings);
+	}
+	permit_free(r->exports);
+	if (r->connect.len != 0)
+		explicit_bzero(r->connect.data, r->connect.len);
+	buf_free(&r->connect);
+	buf_free(&r->permissions);
+	buf_free(&r->link.pings);
+	buf_free(&r->post.info);
+	buf_free(&r->post.lines);
+	buf_free(&r->post.forgotten);
+	free(r);
+}
+
+static void
+free_retired(struct qsbr_head *head)
+{
+	route_free((struct route *)(void *)((char *)head - offsetof(struct route, retire)));
+}
+
+void
+route_remove(struct route *r)
+{
+	struct cluster *cl = r->cluster;
+
+	links_lock(cl->links);
+	LIST_REMOVE(r, in_cluster);
+	links_unlock(cl->links);
+	if (r->member != NULL)
+		member_leave(r);
+	targets_route_ended(r);
+	qsbr_retire(cl->w->shared->qsbr, &r->retire, free_retired);
+}
+
+void
+route_ended(struct route *r, const struct worker *w, enum reason why)
+{
+	r->is_served = false;
+	r->post.ended_for = why;
+	route_post(r, w, POST_CLOSED | POST_ENDED);
 }
 
 static void
 end(struct conn *c)
 {
 	struct route *r = (struct route *)c->link;
-	char address[LINK_ADDRESS_MAX];
 
-	link_end(&r->link, address_of(r->target, address));
-	LIST_REMOVE(r, in_cluster);
+	link_end(&r->link, r->dialled[0] != '\0' ? r->dialled : NULL);
 	if (r->member != NULL)
-		member_leave(r);
-	targets_route_ended(r);
-	permit_free(r->exports);
-	if (r->connect.len != 0)
-		explicit_bzero(r->connect.data, r->connect.len);
-	buf_free(&r->connect);
-	buf_free(&r->permissions);
-	free(r);
+		peer_event_route_ended(&r->link);
+	route_ended(r, c->worker, (enum reason)c->reason);
+	if (c->worker->index == ROUTE_WORKER)
+		route_remove(r);
 }
+
+/* ---- the start ---- */
 
 static const struct link_kind link_kind = {
 	.name = "Route",
@@ -142,6 +241,7 @@ static const struct link_kind link_kind = {
 	.info = route_on_info,
 	.interest = on_interest,
 	.msg = on_msg,
+	.holds_msg = fence_holds_input,
 	.pong = on_pong,
 };
 
@@ -154,16 +254,20 @@ static const struct conn_kind conn_kind = {
 	.write_msg = write_msg,
 	.ping_due = link_ping_due,
 	.slow = link_count_slow,
+	.departs = route_departs,
 	.end = end,
 };
 
-void
-route_set_timing(struct route *r)
+struct route *
+route_next_of(const struct worker *w, uint32_t *at)
 {
-	const struct options *o = cluster_options(r->cluster);
+	while (*at < w->server_conns.size) {
+		const struct conn *c = slots_at(&w->server_conns, (*at)++);
 
-	r->link.timing = (struct link_timing){ o->cluster_ping_interval, o->cluster_ping_max,
-		o->cluster_write_deadline, o->cluster_write_timeout == POLICY_CLOSE };
+		if (c != NULL && c->kind == &conn_kind && c->link != NULL && ((struct route *)c->link)->is_served)
+			return ((struct route *)c->link);
+	}
+	return (NULL);
 }
 
 static void
@@ -171,11 +275,9 @@ begin(struct route *r)
 {
 	struct conn *c = r->link.conn;
 	const struct listener_settings *l = conn_listener(c);
-	char address[LINK_ADDRESS_MAX];
 
 	if (r->target != NULL)
-		conn_log(c, LOG_LVL_INFO, "Route connection created (%s)",
-		    address_of(r->target, address));
+		conn_log(c, LOG_LVL_INFO, "Route connection created (%s)", r->dialled);
 	else
 		conn_log(c, LOG_LVL_INFO, "Route connection created");
 	if (l->tls == NULL)
@@ -195,16 +297,24 @@ route_new(struct cluster *cl, const struct local_adopt *socket, struct target *t
 		close(a.fd);
 		return (NULL);
 	}
-	*r = (struct route){ .link.source = INTEREST_ROUTE, .cluster = cl, .target = t,
+	*r = (struct route){ .link.source = INTEREST_ROUTE, .cluster = cl, .target = t, .worker = ROUTE_WORKER, .is_served = true,
+		.post = { .info = BUF_INIT(INT32_MAX), .lines = BUF_INIT(INT32_MAX), .forgotten = BUF_INIT(INT32_MAX) },
 		.connect = BUF_INIT(INT32_MAX), .permissions = BUF_INIT(INT32_MAX) };
-	route_set_timing(r);
+	set_timing(r, cluster_options(cl));
+	if (t != NULL)
+		link_url_address(r->dialled, &t->url);
 	a.kind = &conn_kind;
 	a.listener = LISTENER_ROUTE;
 	if (!link_adopt(cl->links, &r->link, &link_kind, &a, t == NULL)) {
 		free(r);
 		return (NULL);
 	}
+	r->rid = r->link.conn->cid;
+	r->fd = a.fd;
+	r->line_max = r->link.conn->parser.line_max;
+	links_lock(cl->links);
 	LIST_INSERT_HEAD(&cl->routes, r, in_cluster);
+	links_unlock(cl->links);
 	if (link_open(&r->link))
 		begin(r);
 	return (r);

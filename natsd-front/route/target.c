@@ -184,7 +184,7 @@ targets_route_works(struct route *r)
 static void
 opening_failed(struct target *t, const struct route *r)
 {
-	enum reason why = r->link.conn->reason;
+	enum reason why = r->post.ended_for;
 	bool collided = why == REASON_DUPLICATE_ROUTE || why == REASON_CLUSTER_NAME || r->renamed ||
 	    (why == REASON_TLS_HANDSHAKE && target_tls_name(t) != t->url.host) ||
 	    (r->link.pinging && why != REASON_PARSE_ERROR);
@@ -231,7 +231,7 @@ remove_target(struct target *t)
 	dial_cancel(&t->dial);
 	LIST_FOREACH(r, &t->cluster->routes, in_cluster)
 		if (r->target == t)
-			conn_close(r->link.conn, REASON_ROUTE_REMOVED);
+			route_close(r, t->cluster->w, REASON_ROUTE_REMOVED);
 	if (t->routes == 0)
 		target_free(t);
 }

@@ -19,7 +19,7 @@
 #include "natsd-front/tls/rate.h"
 
 #define SHARED_WORKERS_MAX 256u
-#define ROUTE_WORKER 0u /* owns the routes, the gateways, and the leaf connections that this server dials */
+#define ROUTE_WORKER 0u /* keeps the cluster; owns the system account's routes, the gateways and dialled leaf connections */
 #define OUTLET_OF_PREFIX ((struct outlet){ { UINT32_MAX, 1 }, ROUTE_WORKER }) /* it looks for the link that the subject names */
 
 struct closed_ring;
@@ -43,6 +43,7 @@ struct worker_public {
 	struct snapshot_ask *_Atomic ask; /* snapshot.h; set by who asks, cleared by the worker */
 	struct worker *worker;		  /* for the thread that runs it */
 	_Atomic unsigned char seat; /* enum gather_seat */
+	atomic_bool rests; /* in a cluster: it is between turns, and has parsed and passed on all that it has read */
 	sem_t sit; /* its thread waits while another one runs the worker */
 	_Atomic int64_t slept_ns, asleep_since; /* its thread: in all; monotonic clock, 0: it does not */
 	_Atomic size_t on_their_way; /* bytes of clients' messages in the rings to it (deliver/stall.h) */

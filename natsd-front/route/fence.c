@@ -1,0 +1,162 @@
+/*
+ * Keeps the system account's route behind the routes to the same server that other workers have.
+ *
+ * The reply that a stream exists travels on the former, and the stream's subscriptions on one of the latter.  So a
+ * message on the system account's route, unless it is Raft's, is neither written nor parsed until each of those
+ * routes has passed a fence: it has written its output, and parsed one more read.  One fence serves all messages
+ * that waited when it was set.  A route that has nothing to write or parse is not asked, so idle workers stay asleep.
+ */
+#include "config.h"
+
+#include <sys/socket.h>
+
+#include <errno.h>
+
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/route/route.h"
+
+static bool
+needs_fence(const struct route *r, struct str subject)
+{
+	return ((r->link.conn->flags & CONN_FLUSH_LAST) != 0 && r->member->is_spread && !str_starts(subject, STR("$NRG.")));
+}
+
+static void
+want_fence(struct route *r)
+{
+	r->fence.is_wanted = true;
+	links_room(r->cluster->w)->routes_are_due = true;
+}
+
+void
+fence_hold_output(struct route *r, struct str subject)
+{
+	struct conn *c = r->link.conn;
+
+	if (!needs_fence(r, subject))
+		return;
+	conn_hold_output(c);
+	if (r->fence.output_bytes == SIZE_MAX)
+		r->fence.output_bytes = conn_held_output(c);
+	want_fence(r);
+}
+
+bool
+fence_holds_input(struct server_link *l, const struct parser_pub *p)
+{
+	struct route *r = (struct route *)l;
+
+	if (!needs_fence(r, p->subject) || (l->conn->flags & CONN_FENCED) != 0)
+		return (false);
+	conn_pause(l->conn, CONN_PAUSE_SESSION, (struct mono){ 0 });
+	r->fence.input_waits = true;
+	want_fence(r);
+	return (true);
+}
+
+/* ---- the system account's route ---- */
+
+static bool
+has_unread_input(struct route *r)
+{
+	bool has_input;
+	char byte;
+
+	links_lock(r->cluster->links); /* route_ended() takes it between POST_CLOSED and the end of the socket */
+	has_input = !route_has(r, POST_CLOSED) && (recv(r->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != -1 || errno != EAGAIN);
+	links_unlock(r->cluster->links);
+	return (has_input);
+}
+
+static bool
+has_records(const struct worker *w)
+{
+	for (unsigned i = 0; i < w->shared->nworkers; i++)
+		if (w->inbound[i] != NULL && !ring_is_drained(w->inbound[i]))
+			return (true);
+	return (false);
+}
+
+/* Its worker's rest comes last: what has left the socket, the post or a ring before was finished by then. */
+static bool
+is_idle(struct route *r, bool with_input)
+{
+	const struct worker_public *owner = &r->cluster->w->shared->pub[r->worker];
+
+	return (r->is_served && !route_has(r, POST_LINES) && !has_records(owner->worker) &&
+	    !(with_input && has_unread_input(r)) && owner->rests);
+}
+
+static void
+set_fence(struct route *system)
+{
+	struct worker *w = system->cluster->w;
+	struct route *r;
+
+	system->fence = (struct fence){ .is_set = true, .output_bytes = SIZE_MAX, .covers_input = system->fence.input_waits };
+	worker_publish(w);
+	LIST_FOREACH(r, &system->member->routes, in_member)
+		if (r->worker != ROUTE_WORKER && !is_idle(r, system->fence.covers_input))
+			route_post(r, w, POST_FENCE);
+}
+
+static void
+lift_fence(struct route *r)
+{
+	struct conn *c = r->link.conn;
+
+	r->fence.is_set = false;
+	conn_release_output(c, r->fence.output_bytes);
+	if (!r->fence.covers_input)
+		return;
+	c->flags |= CONN_FENCED;
+	conn_resume(c, CONN_PAUSE_SESSION);
+	(void)conn_input_in_order(c); /* behind the messages that the other routes have parsed */
+}
+
+static void
+lift_if_passed(struct route *r)
+{
+	if (r->fence.is_set && !member_has_post(r->member, POST_FENCE))
+		lift_fence(r);
+}
+
+/* ---- the other routes ---- */
+
+/* A connection in a list holds input, or may not parse any.  It is in none at some turn's end between two reads. */
+static void
+try_to_pass(struct route *r)
+{
+	struct conn *c = r->link.conn;
+	struct worker *w = c->worker;
+
+	if (!r->fence.has_read && c->at == NULL) {
+		r->fence.has_read = true;
+		conn_input_now(c);
+	}
+	if (c->at != NULL) {
+		links_room(w)->routes_are_fenced = true;
+		return;
+	}
+	interest_update(w);
+	worker_publish(w);
+	if (!c->waits_write)
+		conn_flush(c);
+	r->fence.has_read = false;
+	r->post.bits &= ~(unsigned)POST_FENCE;
+	route_wake(w, ROUTE_WORKER);
+}
+
+void
+fence_turn(struct route *r)
+{
+	if (r->link.conn->state == CONN_CLOSING)
+		return;
+	if (route_has(r, POST_FENCE))
+		try_to_pass(r);
+	lift_if_passed(r);
+	if (r->fence.is_wanted && !r->fence.is_set) {
+		set_fence(r);
+		lift_if_passed(r);
+	}
+}

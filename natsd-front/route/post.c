@@ -1,0 +1,422 @@
+/* What ROUTE_WORKER and the worker of a route leave for each other, and the move from the one to the other. */
+#include "config.h"
+
+#include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/move.h"
+#include "natsd-front/route/route.h"
+
+/* ---- leaving post ---- */
+
+void
+route_wake(const struct worker *by, unsigned worker)
+{
+	struct links *links = by->shared->links;
+
+	links_lock(links);
+	links->rooms[worker].routes_are_due = true;
+	links_wake(by, worker);
+	links_unlock(links);
+}
+
+void
+route_post(struct route *r, const struct worker *by, unsigned post)
+{
+	r->post.bits |= post;
+	route_wake(by, (post & POST_FOR_CLUSTER) != 0 ? ROUTE_WORKER : r->worker);
+}
+
+void
+route_close(struct route *r, const struct worker *by, enum reason why)
+{
+	links_lock(r->cluster->links);
+	if (!route_has(r, POST_CLOSED)) {
+		r->post.verdict = why;
+		route_post(r, by, POST_CLOSED);
+	}
+	if (route_is_served_by(r, by))
+		conn_close(r->link.conn, why);
+	links_unlock(r->cluster->links);
+}
+
+static void
+close_for_memory(struct route *r, const struct worker *by)
+{
+	if (!route_has(r, POST_CLOSED))
+		log_error("rid:%llu - no memory for its output", (unsigned long long)r->rid);
+	route_close(r, by, REASON_WRITE_ERROR);
+}
+
+/* Under the lock.  A line must not overtake those that wait. */
+static bool
+may_write_now(const struct route *r, const struct worker *by)
+{
+	return (route_is_served_by(r, by) && !route_has(r, POST_LINES));
+}
+
+/* Under the lock.  Room for n bytes of lines; NULL: the route is closed. */
+static char *
+line_room(struct route *r, const struct worker *by, size_t n)
+{
+	char *room = route_has(r, POST_CLOSED) ? NULL : (char *)buf_room(&r->post.lines, n);
+
+	if (room == NULL) {
+		close_for_memory(r, by);
+		return (NULL);
+	}
+	r->post.bits |= POST_LINES;
+	links_wake(by, r->worker);
+	return (room);
+}
+
+void
+route_send_sub(struct route *r, const struct worker *by, const char *verb, const struct link_sub *s)
+{
+	char *room;
+
+	if (may_write_now(r, by))
+		link_write_sub(&r->link, verb, s);
+	else if (link_sub_bytes(s) > r->line_max)
+		route_post(r, by, POST_TOO_LONG);
+	else if ((room = line_room(r, by, link_sub_bytes(s))) != NULL)
+		r->post.lines.len += link_format_sub(room, verb, s);
+}
+
+static void
+send_text(struct route *r, struct str text)
+{
+	char *room;
+
+	if (may_write_now(r, r->cluster->w)) {
+		link_put(&r->link, text);
+	} else if ((room = line_room(r, r->cluster->w, text.n)) != NULL) {
+		memcpy(room, text.p, text.n);
+		r->post.lines.len += text.n;
+	}
+}
+
+void
+route_send_line(struct route *r, struct link_line *line)
+{
+	struct str json = link_line_end(line);
+
+	links_lock(r->cluster->links);
+	if (json.n == 0) {
+		close_for_memory(r, r->cluster->w);
+	} else {
+		send_text(r, STR("INFO "));
+		send_text(r, json);
+		send_text(r, STR("\r\n"));
+	}
+	links_unlock(r->cluster->links);
+	buf_free(&line->text);
+}
+
+void
+route_ping_since(struct route *r, int64_t time)
+{
+	const struct worker *w = r->cluster->w;
+
+	if (route_is_served_by(r, w)) {
+		link_ping_since(&r->link, time);
+		return;
+	}
+	links_lock(r->cluster->links);
+	if (time > r->post.ping_since)
+		r->post.ping_since = time;
+	r->post.bits |= POST_LINES;
+	links_wake(w, r->worker);
+	links_unlock(r->cluster->links);
+}
+
+static bool
+is_in_account(const struct sub *s, void *account)
+{
+	return (s->account == account);
+}
+
+static void
+post_forget(struct route *r, struct account *a)
+{
+	links_lock(r->cluster->links);
+	if (buf_add(&r->post.forgotten, &a->id, sizeof(a->id)) != 0)
+		close_for_memory(r, r->cluster->w);
+	else
+		route_post(r, r->cluster->w, POST_FORGET);
+	links_unlock(r->cluster->links);
+}
+
+/* The input of this route waits until ROUTE_WORKER takes POST_WAITS back. */
+static void
+wait_for_cluster(struct route *r, unsigned post)
+{
+	struct conn *c = r->link.conn;
+
+	r->is_waiting = true;
+	conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
+	route_post(r, c->worker, POST_WAITS | post);
+}
+
+/* With a subscription on both routes, the other server would get a message twice. */
+void
+route_forget_pooled(struct route *dedicated)
+{
+	struct route *r;
+
+	LIST_FOREACH(r, &dedicated->member->routes, in_member) {
+		if (r->place.dedicated != NULL)
+			continue;
+		if (route_is_served_by(r, r->cluster->w)) {
+			link_drop_subs(&r->link, is_in_account, dedicated->place.dedicated);
+		} else {
+			post_forget(r, dedicated->place.dedicated);
+			wait_for_cluster(dedicated, 0);
+		}
+	}
+}
+
+void
+route_pass_info(struct route *r, struct str json)
+{
+	if (buf_add_str(&r->post.info, json) != 0)
+		conn_no_memory(r->link.conn, REASON_READ_ERROR, "its INFO");
+	else
+		wait_for_cluster(r, POST_INFO);
+}
+
+/* ---- the route's own worker ---- */
+
+/* False: there was no such post. */
+static bool
+take(struct route *r, unsigned post)
+{
+	return (route_has(r, post) && (atomic_fetch_and(&r->post.bits, ~post) & post) != 0);
+}
+
+static void
+trace_subs(const struct conn *c, struct str lines)
+{
+	while (lines.n > 0) {
+		struct str line = str_cut(&lines, '\n');
+
+		if (!str_starts(line, STR("INFO ")))
+			conn_log(c, LOG_LVL_TRACE, "->> [%.*s]", (int)line.n - 1, line.p);
+	}
+}
+
+static void
+send_lines(struct route *r)
+{
+	int64_t ping_since;
+	struct buf lines;
+
+	if (!route_has(r, POST_LINES))
+		return;
+	links_lock(r->cluster->links);
+	lines = r->post.lines;
+	ping_since = r->post.ping_since;
+	r->post.lines = BUF_INIT(lines.max);
+	r->post.ping_since = 0;
+	(void)take(r, POST_LINES);
+	links_unlock(r->cluster->links);
+	if (ping_since != 0)
+		link_ping_since(&r->link, ping_since);
+	if (log_traces())
+		trace_subs(r->link.conn, buf_str(&lines));
+	link_put(&r->link, buf_str(&lines));
+	buf_free(&lines);
+}
+
+void
+route_collect(void *cluster, struct worker *w)
+{
+	struct route *r;
+
+	(void)cluster;
+	for (uint32_t at = 0; (r = route_next_of(w, &at)) != NULL;)
+		send_lines(r);
+}
+
+/* POST_FORGET stays until the subscriptions of the last account are gone. */
+static void
+forget_accounts(struct route *r, struct worker *w)
+{
+	struct buf *list = &r->post.forgotten;
+	uint32_t id;
+
+	links_lock(r->cluster->links);
+	while (list->len > 0) {
+		memcpy(&id, list->data, sizeof(id));
+		buf_drop_front(list, sizeof(id));
+		links_unlock(r->cluster->links);
+		link_drop_subs(&r->link, is_in_account, accounts_get(&w->shared->accounts, id));
+		links_lock(r->cluster->links);
+	}
+	buf_free(list);
+	(void)take(r, POST_FORGET);
+	route_wake(w, ROUTE_WORKER);
+	links_unlock(r->cluster->links);
+}
+
+static void
+obey(struct route *r, struct worker *w)
+{
+	struct conn *c = r->link.conn;
+
+	send_lines(r);
+	if (route_has(r, POST_CLOSED))
+		conn_close(c, r->post.verdict);
+	if (take(r, POST_TOO_LONG))
+		link_warn_of_long_sub(&r->link);
+	if (take(r, POST_REVIEW))
+		route_review_subs(r);
+	if (route_has(r, POST_FORGET))
+		forget_accounts(r, w);
+	if (r->is_waiting && !route_has(r, POST_WAITS)) {
+		r->is_waiting = false;
+		conn_resume(c, CONN_PAUSE_SESSION);
+		(void)conn_input_in_order(c);
+	}
+	fence_turn(r);
+}
+
+/* ---- the move ---- */
+
+void
+route_move(struct route *r, unsigned to)
+{
+	link_shut(&r->link);
+	r->is_served = false;
+	r->worker = to;
+	conn_move(r->link.conn, to);
+}
+
+void
+route_departs(struct worker *w, const struct local_move *m)
+{
+	struct route *r = (struct route *)m->conn->link;
+
+	r->link.conn = NULL;
+	links_lock(r->cluster->links);
+	r->post.arrival = *m;
+	links_unlock(r->cluster->links);
+	route_wake(w, m->to);
+	links_ring(w);
+}
+
+/* NULL: none. */
+static struct route *
+take_arrival(struct cluster *cl, const struct worker *w, struct local_move *m)
+{
+	struct route *r;
+
+	links_lock(cl->links);
+	LIST_FOREACH(r, &cl->routes, in_cluster)
+		if (r->post.arrival.conn != NULL && r->worker == w->index) {
+			*m = r->post.arrival;
+			r->post.arrival.conn = NULL;
+			break;
+		}
+	links_unlock(cl->links);
+	return (r);
+}
+
+/* This worker may be a reload ahead of ROUTE_WORKER, or behind it and then applies that reload later. */
+static void
+settle(struct route *r, struct conn *c, const struct settings *former)
+{
+	struct worker *w = c->worker;
+
+	r->link.conn = c;
+	(void)link_open(&r->link);
+	r->is_served = true;
+	if (former != w->settings)
+		route_reload(r, &former->o);
+	if (w->stopping)
+		conn_close(c, REASON_SHUTDOWN);
+	if (r->is_waiting)
+		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
+	send_lines(r);
+	route_begin_traffic(r);
+	w->hooks->drain(w); /* which ends the pause of conn_arrive() */
+}
+
+static void
+receive_routes(struct cluster *cl, struct worker *w)
+{
+	struct local_move m;
+	struct route *r;
+	struct conn *c;
+
+	while ((r = take_arrival(cl, w, &m)) != NULL) {
+		if ((c = conn_arrive(w, &m)) != NULL)
+			settle(r, c, m.settings);
+		else
+			route_ended(r, w, REASON_READ_ERROR);
+		settings_release(m.settings);
+	}
+}
+
+/* ---- ROUTE_WORKER ---- */
+
+static void
+take_info(struct route *r)
+{
+	struct arena arena = ARENA_INIT;
+	char why[JSON_RECORD_WHY_MAX];
+	struct link_info info;
+
+	if (link_parse_info(buf_str(&r->post.info), &info, &arena, why) == 0)
+		route_take_news(r, &info);
+	else
+		close_for_memory(r, r->cluster->w); /* its own worker could parse it */
+	arena_free(&arena);
+	buf_free(&r->post.info);
+	(void)take(r, POST_INFO);
+}
+
+static void
+attend(struct route *r)
+{
+	unsigned post = r->post.bits;
+
+	if (take(r, POST_WORKS))
+		targets_route_works(r);
+	if ((post & POST_INFO) != 0)
+		take_info(r);
+	if ((post & POST_ENDED) != 0) {
+		route_remove(r);
+	} else if ((post & POST_WAITS) != 0 && !member_has_post(r->member, POST_FORGET)) {
+		(void)take(r, POST_WAITS);
+		route_wake(r->cluster->w, r->worker);
+	}
+}
+
+/* ---- each turn ---- */
+
+bool
+cluster_is_due(const struct worker *w)
+{
+	return (w->shared->cluster != NULL && links_room(w)->routes_are_due);
+}
+
+void
+cluster_turn(struct worker *w)
+{
+	struct cluster *cl = w->shared->cluster;
+	struct route *r, *next;
+
+	if (cl == NULL || (!links_room(w)->routes_are_due && !links_room(w)->routes_are_fenced))
+		return;
+	links_room(w)->routes_are_due = false;
+	links_room(w)->routes_are_fenced = false;
+	if (w == cl->w) {
+		for (r = LIST_FIRST(&cl->routes); r != NULL; r = next) {
+			next = LIST_NEXT(r, in_cluster);
+			attend(r);
+		}
+	} else {
+		receive_routes(cl, w);
+	}
+	for (uint32_t at = 0; (r = route_next_of(w, &at)) != NULL;)
+		obey(r, w);
+}
