@@ -48,7 +48,7 @@ THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_s
 	tests/unit/common/test_bounded_read tests/system/jetstream/threads.py \
 	tests/system/core/protocol.py tests/system/core/deliver.py tests/system/core/limits.py \
 	tests/system/gateway/topologies.py tests/system/leaf/spread.py tests/system/delivery/seeds.py \
-	tests/system/leaf/workers.py tests/system/mqtt/workers.py tests/system/tls/tls.py tests/system/kills/random_kills.py
+	tests/system/leaf/workers.py tests/system/routes/workers.py tests/system/mqtt/workers.py tests/system/tls/tls.py tests/system/kills/random_kills.py
 kill-programs: all-am $(ATTACKERS) $(check_DATA) $(filter %/load,$(BENCHMARKS))
 check-kills: kill-programs
 	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(KILL_TESTS)"

@@ -60,6 +60,7 @@ SYSTEM_TESTS = \
 	tests/system/core/edges.py \
 	tests/system/jetstream/causality.py \
 	tests/system/routes/routes.py \
+	tests/system/routes/workers.py \
 	tests/system/replicated/raft.py \
 	tests/system/routes/clusters.py \
 	tests/system/monitor/event_fields.py \
