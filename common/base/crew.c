@@ -14,11 +14,9 @@ struct member {
 	struct crew *crew;
 	pthread_t thread;
 	sem_t called;
-	atomic_bool offered; /* the thread that clears this does the part */
 };
 
 struct crew {
-	struct crew_setup setup;
 	unsigned parts; /* that have a thread so far */
 	void (*work)(void *, unsigned);
 	void *arg;
@@ -53,15 +51,10 @@ crew_run(struct crew *crew, unsigned part_bits, void (*work)(void *, unsigned), 
 	crew->arg = arg;
 	atomic_store(&crew->unfinished, (unsigned)__builtin_popcount(part_bits));
 	for (unsigned i = 1; i < crew->parts; i++)
-		if ((part_bits & 1u << i) != 0) {
-			atomic_store(&crew->members[i].offered, true);
+		if ((part_bits & 1u << i) != 0)
 			sem_post(&crew->members[i].called);
-		}
 	if ((part_bits & 1u) != 0)
 		done = do_part(crew, 0);
-	for (unsigned i = crew->parts - 1; i > 0 && crew->setup.late == CREW_TAKE_OVER; i--)
-		if (atomic_exchange(&crew->members[i].offered, false))
-			done = do_part(crew, i);
 	if (!done)
 		await_post(&crew->finished);
 }
@@ -72,15 +65,9 @@ member_run(void *arg)
 	struct member *m = arg;
 	struct crew *crew = m->crew;
 
-	if (crew->setup.begin != NULL)
-		crew->setup.begin();
-	while (!atomic_load(&crew->ending)) {
-		await_post(&m->called);
-		if (atomic_exchange(&m->offered, false) && do_part(crew, (unsigned)(m - crew->members)))
+	for (await_post(&m->called); !atomic_load(&crew->ending); await_post(&m->called))
+		if (do_part(crew, (unsigned)(m - crew->members)))
 			sem_post(&crew->finished);
-	}
-	if (crew->setup.end != NULL)
-		crew->setup.end();
 	return (NULL);
 }
 
@@ -88,18 +75,12 @@ static int
 add_member(struct crew *crew, struct err *e)
 {
 	struct member *m = &crew->members[crew->parts];
-	pthread_attr_t attr;
 	int rc;
 
 	m->crew = crew;
 	if (sem_init(&m->called, 0, 0) != 0)
 		return (err_set(e, "no memory for a thread"));
-	pthread_attr_init(&attr);
-	if (crew->setup.stack_bytes != 0)
-		pthread_attr_setstacksize(&attr, crew->setup.stack_bytes);
-	rc = pthread_create(&m->thread, &attr, member_run, m);
-	pthread_attr_destroy(&attr);
-	if (rc != 0) {
+	if ((rc = pthread_create(&m->thread, NULL, member_run, m)) != 0) {
 		sem_destroy(&m->called);
 		errno = rc;
 		return (err_sys(e, "cannot start a thread"));
@@ -109,19 +90,18 @@ add_member(struct crew *crew, struct err *e)
 }
 
 struct crew *
-crew_new(const struct crew_setup *setup, struct err *e)
+crew_new(unsigned parts, struct err *e)
 {
 	struct crew *crew = calloc(1, sizeof(*crew));
 
-	assert(setup->parts <= CREW_MAX);
+	assert(parts <= CREW_MAX);
 	if (crew == NULL || sem_init(&crew->finished, 0, 0) != 0) {
 		free(crew);
 		err_set(e, "no memory for threads");
 		return (NULL);
 	}
 	crew->parts = 1;
-	crew->setup = *setup;
-	while (crew->parts < setup->parts)
+	while (crew->parts < parts)
 		if (add_member(crew, e) != 0) {
 			crew_free(crew);
 			return (NULL);

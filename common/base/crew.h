@@ -9,29 +9,14 @@
 #ifndef COMMON_CREW_H
 #define COMMON_CREW_H
 
-#include <stddef.h>
-
 #include "common/base/err.h"
 
 #define CREW_MAX 8u /* parts; the caller wakes the threads one by one, so more would gain little */
 
 struct crew;
 
-/* What the caller does, after its own part, about a thread that has not begun. */
-enum crew_late {
-	CREW_WAIT,
-	CREW_TAKE_OVER, /* it does that part itself */
-};
-
-struct crew_setup {
-	unsigned parts;
-	enum crew_late late;
-	size_t stack_bytes;		  /* 0: the system's default */
-	void (*begin)(void), (*end)(void); /* called by each new thread; may be NULL */
-};
-
 /* crew_new - starts the threads.  NULL: the reason. */
-struct crew *crew_new(const struct crew_setup *, struct err *);
+struct crew *crew_new(unsigned parts, struct err *);
 void crew_free(struct crew *); /* NULL is fine */
 
 /* crew_run - calls `work` once for each part whose bit is set, and returns when all are done. */

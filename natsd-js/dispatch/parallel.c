@@ -221,7 +221,7 @@ parallel_start(struct jetstream *js)
 	js->parallel->count = count;
 	if (hub_after_fault(js->hub))
 		js->parallel->serial_until = mono_now().ns + BLAME_WINDOW_NS;
-	js->parallel->crew = crew_new(&(struct crew_setup){ .parts = count, .late = CREW_WAIT }, &err);
+	js->parallel->crew = crew_new(count, &err);
 	if (js->parallel->crew == NULL)
 		fatal("JetStream: %s", err.text);
 }
