@@ -31,9 +31,9 @@
 #define CONN_DRAIN_READS 16 /* of what a peer still sends when we close */
 
 int
-conn_io_init(struct io_room *io, struct out_mem *mem)
+conn_io_init(struct io_room *io)
 {
-	*io = (struct io_room){ .mem = mem, .read_buf = malloc(WORKER_JOIN_BYTES + WORKER_READ_BYTES) };
+	*io = (struct io_room){ .read_buf = malloc(WORKER_JOIN_BYTES + WORKER_READ_BYTES) };
 	io->s2_plain = io->s2_packed = BUF_INIT(INT32_MAX);
 	return (io->read_buf == NULL ? -1 : 0);
 }
@@ -222,7 +222,6 @@ conn_alloc(struct worker *w, const struct local_adopt *a)
 	c->kind = a->kind;
 	c->listener = a->listener;
 	c->worker = w;
-	c->io = &w->io;
 	c->cid = a->cid;
 	c->fd = a->fd;
 	c->flags = CONN_VERBOSE | CONN_PEDANTIC | CONN_ECHO;
@@ -389,7 +388,7 @@ conn_hang_up(struct conn *c)
 		conn_tls_hang_up(c);
 		shutdown(c->fd, SHUT_WR);
 		for (i = 0; i < CONN_DRAIN_READS; i++)
-			if (recv(c->fd, c->io->read_buf, WORKER_READ_BYTES, MSG_DONTWAIT) <= 0)
+			if (recv(c->fd, c->worker->io.read_buf, WORKER_READ_BYTES, MSG_DONTWAIT) <= 0)
 				break;
 	} else if ((c->flags & CONN_TLS_OVER) != 0) {
 		conn_tls_hang_up(c);

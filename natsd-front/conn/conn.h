@@ -101,7 +101,6 @@ struct conn {
 	struct event ev;
 	const struct conn_kind *kind;
 	struct worker *worker;
-	struct io_room *io; /* its worker's */
 	struct account *account;
 	const struct permit *permit; /* what its user may; NULL: everything */
 	const struct account_settings *limits; /* of its account; these two, and user, belong to */
@@ -223,7 +222,7 @@ conn_awaits_upgrade(const struct conn *c)
 }
 
 /* conn_io_init - 0; -1: no memory.  conn_io_free - also after that failure, and of a zeroed room. */
-int conn_io_init(struct io_room *, struct out_mem *);
+int conn_io_init(struct io_room *);
 void conn_io_free(struct io_room *);
 
 /* conn_adopt - a fresh socket from the main thread; takes it over.  */

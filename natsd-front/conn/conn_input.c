@@ -40,7 +40,7 @@ static void
 held_drop(struct conn *c)
 {
 	if (c->held != NULL)
-		blob_drop(c->io->mem->blobs, c->held);
+		blob_drop(c->worker->mem.blobs, c->held);
 	c->held = NULL;
 	c->held_at = c->held_end = 0;
 }
@@ -52,7 +52,7 @@ held_keep(struct conn *c, const uint8_t *p, size_t n)
 	size_t want = wants(c);
 
 	assert(c->held == NULL);
-	c->held = blob_new(c->io->mem->blobs, want > n ? want : n);
+	c->held = blob_new(c->worker->mem.blobs, want > n ? want : n);
 	if (c->held == NULL)
 		return (-1);
 	memcpy(c->held->data, p, n);
@@ -70,11 +70,11 @@ held_grow(struct conn *c, size_t want)
 
 	if (c->held->size - c->held_end >= want)
 		return (0);
-	b = blob_new(c->io->mem->blobs, n + want);
+	b = blob_new(c->worker->mem.blobs, n + want);
 	if (b == NULL)
 		return (-1);
 	memcpy(b->data, c->held->data + c->held_at, n);
-	blob_drop(c->io->mem->blobs, c->held);
+	blob_drop(c->worker->mem.blobs, c->held);
 	c->held = b;
 	c->held_at = 0;
 	c->held_end = n;
@@ -92,7 +92,7 @@ uint8_t *
 conn_held_room(struct conn *c, size_t n)
 {
 	if (c->held == NULL) {
-		c->held = blob_new(c->io->mem->blobs, n);
+		c->held = blob_new(c->worker->mem.blobs, n);
 		c->held_at = c->held_end = 0;
 	} else if (held_grow(c, n) != 0) {
 		return (NULL);
@@ -276,7 +276,7 @@ input_read_held(struct conn *c)
 static void
 input_read_shared(struct conn *c)
 {
-	uint8_t *buf = c->io->read_buf;
+	uint8_t *buf = c->worker->io.read_buf;
 	size_t have = held_bytes(c);
 	ssize_t n = read(c->fd, buf + have, WORKER_READ_BYTES);
 
@@ -327,7 +327,7 @@ open_large(struct conn *c)
 static void
 open_for_later(struct conn *c)
 {
-	uint8_t *buf = c->io->read_buf;
+	uint8_t *buf = c->worker->io.read_buf;
 
 	held_append(c, (struct str){ (const char *)buf, conn_tls_open(c, buf, WORKER_READ_BYTES) });
 }

@@ -318,7 +318,7 @@ ssize_t
 conn_write_socket(struct conn *c, size_t max)
 {
 	return (c->tls != NULL ? conn_tls_write(c, max)
-			       : out_write(&c->out, c->io->mem, c->fd, max));
+			       : out_write(&c->out, &c->worker->mem, c->fd, max));
 }
 
 /* Returns 0 or an errno. */

@@ -61,7 +61,7 @@ ssize_t
 conn_s2_read(struct conn *c)
 {
 	struct conn_s2 *s = c->s2;
-	uint8_t *to = c->io->read_buf;
+	uint8_t *to = c->worker->io.read_buf;
 	ssize_t n = c->tls != NULL ? conn_tls_read(c) : read(c->fd, to, WORKER_READ_BYTES);
 
 	if (n <= 0)
@@ -127,18 +127,18 @@ conn_s2_take(struct conn *c, size_t n)
 static int
 pack_front(struct conn *c, size_t n)
 {
-	struct io_room *io = c->io;
+	struct io_room *io = &c->worker->io;
 	uint8_t *plain = buf_room(&io->s2_plain, n);
 
 	if (plain == NULL)
 		return (-1);
-	out_move(&c->out, io->mem, plain, n);
+	out_move(&c->out, &c->worker->mem, plain, n);
 	io->s2_packed.len = 0;
 	if (s2_write(&io->s2_packed, (struct str){ (const char *)plain, n }, c->s2->level) != 0)
 		return (-1);
 	c->s2->packed = io->s2_packed.len;
 	c->s2->stands_for = n;
-	return (out_prepend(&c->out, io->mem, io->s2_packed.data, io->s2_packed.len));
+	return (out_prepend(&c->out, &c->worker->mem, io->s2_packed.data, io->s2_packed.len));
 }
 
 ssize_t

@@ -74,7 +74,7 @@ conn_tls_read_below(struct conn *c, uint8_t *to, size_t n)
 
 	if (c->tunnel == NULL)
 		return (read(c->fd, to, n));
-	if ((room = room_of(c->io)) == NULL)
+	if ((room = room_of(&c->worker->io)) == NULL)
 		return (-1);
 	sealed = read(c->fd, room->record, most < sizeof(room->record) ? most : sizeof(room->record));
 	if (sealed <= 0)
@@ -92,7 +92,7 @@ conn_tls_read_below(struct conn *c, uint8_t *to, size_t n)
 static const struct buf *
 seal_for_tunnel(struct conn *c, const uint8_t *p, size_t n)
 {
-	struct buf *out = &c->io->tls->tunnelled;
+	struct buf *out = &c->worker->io.tls->tunnelled;
 
 	out->len = 0;
 	for (size_t at = 0; at < n; at += TLS_RECORD_BYTES)
@@ -107,7 +107,7 @@ seal_for_tunnel(struct conn *c, const uint8_t *p, size_t n)
 ssize_t
 conn_tls_read(struct conn *c)
 {
-	struct conn_tls_room *room = room_of(c->io);
+	struct conn_tls_room *room = room_of(&c->worker->io);
 	ssize_t n;
 
 	if (room == NULL) {
@@ -125,7 +125,7 @@ conn_tls_read(struct conn *c)
 size_t
 conn_tls_open(struct conn *c, uint8_t *to, size_t n)
 {
-	struct conn_tls_room *room = room_of(c->io);
+	struct conn_tls_room *room = room_of(&c->worker->io);
 	enum tls_result result;
 	size_t got = 0;
 
@@ -186,7 +186,7 @@ conn_tls_forget(struct conn *c)
 
 	if (t == NULL || t->unsent == NULL)
 		return;
-	blob_drop(c->io->mem->blobs, t->unsent);
+	blob_drop(c->worker->mem.blobs, t->unsent);
 	t->unsent = NULL;
 	t->sealed = 0;
 }
@@ -201,11 +201,11 @@ keep_unsent(struct conn *c, const uint8_t *p, size_t n)
 
 	if (n == 0)
 		return (0);
-	if ((b = blob_new(c->io->mem->blobs, have + n)) == NULL)
+	if ((b = blob_new(c->worker->mem.blobs, have + n)) == NULL)
 		return (-1);
 	if (have != 0) {
 		memcpy(b->data, t->unsent->data + t->unsent_at, have);
-		blob_drop(c->io->mem->blobs, t->unsent);
+		blob_drop(c->worker->mem.blobs, t->unsent);
 	}
 	memcpy(b->data + have, p, n);
 	t->unsent = b;
@@ -238,7 +238,7 @@ write_unsent(struct conn *c)
 	n = n == 0 ? 0 : n;
 	t->unsent_at += (size_t)n;
 	if ((size_t)n == m) {
-		blob_drop(c->io->mem->blobs, t->unsent);
+		blob_drop(c->worker->mem.blobs, t->unsent);
 		t->unsent = NULL;
 	}
 	return ((ssize_t)account(c, (size_t)n, m));
@@ -281,7 +281,7 @@ seal_batch(struct conn *c, struct conn_tls_room *room, size_t max)
 			errno = EPROTO;
 			return (-1);
 		}
-		out_taken(&c->out, c->io->mem, n);
+		out_taken(&c->out, &c->worker->mem, n);
 		sum += n;
 	}
 	return ((ssize_t)sum);
@@ -290,7 +290,7 @@ seal_batch(struct conn *c, struct conn_tls_room *room, size_t max)
 static ssize_t
 write_batch(struct conn *c, size_t max)
 {
-	struct conn_tls_room *room = room_of(c->io);
+	struct conn_tls_room *room = room_of(&c->worker->io);
 	const struct buf *wire;
 	ssize_t sealed, n;
 
@@ -375,7 +375,7 @@ conn_tls_hang_up(struct conn *c)
 	struct conn_tls_room *room;
 
 	if (c->tls == NULL || (c->flags & CONN_TLS_READY) == 0 || c->tls->unsent != NULL ||
-	    (room = room_of(c->io)) == NULL)
+	    (room = room_of(&c->worker->io)) == NULL)
 		return;
 	tls_say_end(c->tunnel != NULL ? c->tunnel : c->tls, &room->sealed);
 	/* It may not get out: the end of the connection says the same. */

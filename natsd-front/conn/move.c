@@ -138,7 +138,6 @@ conn_arrive(struct worker *w, const struct local_move *m)
 	*c = *m->conn;
 	free(m->conn);
 	c->worker = w;
-	c->io = &w->io;
 	c->handle = handle;
 	conn_arm(c);
 	if (!is_route(c))

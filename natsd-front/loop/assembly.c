@@ -162,7 +162,7 @@ worker_memory(struct worker *w)
 	w->permits = permit_cache_new();
 	if (w->links == NULL || w->conn_pool == NULL || w->cache == NULL || w->wheel == NULL ||
 	    w->fan == NULL || w->permits == NULL || w->inbound == NULL ||
-	    conn_io_init(&w->io, &w->mem) != 0)
+	    conn_io_init(&w->io) != 0)
 		return (-1);
 	if (options_operator_mode(&s->o) &&
 	    (w->claimed_imports = calloc(ACCOUNTS_MAX, sizeof(struct imports *))) == NULL)

@@ -62,7 +62,7 @@ agent_new(struct worker *w, struct account *account)
 		free(a);
 		return (NULL);
 	}
-	*a = (struct mqtt_agent){ .conn = { .kind = &kind, .worker = w, .io = &w->io, .account = account, .fd = -1,
+	*a = (struct mqtt_agent){ .conn = { .kind = &kind, .worker = w, .account = account, .fd = -1,
 	    .state = CONN_OPEN, .listener = LISTENER_MQTT, .limits = &a->limits } };
 	return (a);
 }

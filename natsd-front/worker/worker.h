@@ -84,7 +84,6 @@ struct conn_list {
 
 /* The memory with which a worker reads and writes sockets, through TLS and compression. */
 struct io_room {
-	struct out_mem *mem;
 	uint8_t *read_buf;	   /* JOIN + READ bytes, shared by all connections */
 	struct conn_tls_room *tls; /* conn/conn_tls.c; NULL: no connection needed it yet */
 	struct buf s2_plain, s2_packed; /* scratch of conn/conn_s2.c */
