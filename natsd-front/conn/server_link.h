@@ -29,6 +29,7 @@ struct server_link {
 	struct sub *outlet; /* receives the messages for the other server; NULL until link_open() */
 	struct outlet id;   /* of that */
 	unsigned reported;  /* INTEREST_BITs: from INTEREST_ROUTE on, only these count in the interest set */
+	unsigned hash_checks; /* of its password, under way; a reload adds one */
 	bool pinging;	    /* until then, conn->ping_at is a deadline */
 	struct buf pings;   /* int64_t: the monotonic times of those that are unanswered */
 	int64_t pinged;	    /* of the last answered one, or of link_start_pings(): what is read now was sent later */

@@ -43,6 +43,7 @@ check_free(struct helper_job *job)
 	free(h);
 }
 
+/* The link waits for all its checks, since a result would not find a route that has moved to another worker. */
 static void
 check_done(struct helper_job *job, struct worker *w)
 {
@@ -51,10 +52,10 @@ check_done(struct helper_job *job, struct worker *w)
 	w->worked = true;
 	if (c != NULL && c->state != CONN_CLOSING) {
 		pending_links_remove(c);
-		if (((struct hash_check *)job)->fits)
-			conn_resume(c, CONN_PAUSE_AUTH);
-		else
+		if (!((struct hash_check *)job)->fits)
 			refuse(c);
+		else if (--c->link->hash_checks == 0)
+			conn_resume(c, CONN_PAUSE_AUTH);
 	}
 	check_free(job);
 }
@@ -77,6 +78,7 @@ check_hash(struct conn *c, struct str hash, struct str password)
 		check_free(&h->job);
 		return (false);
 	}
+	c->link->hash_checks++;
 	conn_pause(c, CONN_PAUSE_AUTH, (struct mono){ 0 });
 	return (true);
 }

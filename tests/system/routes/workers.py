@@ -6,13 +6,14 @@ import select
 
 from harness import becomes, equal, gateways, main, test, true
 from harness.operate import reload
-from harness.topology import ALONE, login, peer
+from harness.topology import ALONE, login, peer, route_socket
 from harness.web import page
 
 POOL = 3
 SLOT_OF_A = 0
 ROUNDS = 50
 CROWD = 1500  # subscriptions; they take a worker two turns, and fit into one TCP segment on loopback
+SLOW_HASH = "$2a$12$abcdefghijklmnopqrstuuvPWI06hgDIy/aLSdSG6kQenhrAvjIee"  # of p
 ACCOUNTS = """accounts {
 	A { users: [{user: A, password: p}], imports: [{service: {account: S, subject: ask}}, {stream: {account: S, subject: done}}] }
 	S { users: [{user: S, password: p}], exports: [{service: ask}, {stream: done}] }
@@ -165,8 +166,24 @@ def any_worker_takes_the_report_of_another_server(server):
 			route.send(f"RMSG S $SYS.SERVER.s.STATSZ {len(report)}\r\n{report}\r\n")
 	for route in pool:
 		route.flush()
-	c.pub("$SYS.REQ.SERVER.PING", reply="inbox")
-	equal(json.loads(c.msg().payload)["statsz"]["active_servers"], 1 + POOL * ROUNDS)
+
+	def active_servers():
+		c.pub("$SYS.REQ.SERVER.PING", reply="inbox")
+		return json.loads(c.msg().payload)["statsz"]["active_servers"]
+	becomes(active_servers, 1 + POOL * ROUNDS)
+
+
+def with_password(hashed):
+	return ALONE.replace(" }", f', authorization {{ user: r, password: "{hashed}" }} }}')
+
+
+@case(with_password(SLOW_HASH))
+def a_reload_during_the_login_revokes_the_password(server):
+	"""The check against the old hash ends first, and must not let the route move away from the other."""
+	route = route_socket(server)
+	route.send('CONNECT {"cluster":"c","user":"r","pass":"p"}\r\nINFO {"server_id":"x","route_pool_size":3}\r\n')
+	reload(server, with_password(SLOW_HASH[:-5] + "....."))
+	route.until(b"Authorization Violation")
 
 
 main()
