@@ -249,13 +249,18 @@ cluster_send_info(const struct cluster_server *s, struct link_line *line)
 uint32_t
 cluster_conns(const struct worker *w)
 {
-	uint32_t n = w->server_conns.used;
 	const struct route *r;
+	uint32_t n = 0;
 
+	for (uint32_t i = 0; i < w->server_conns.size; i++) {
+		const struct conn *c = slots_at(&w->server_conns, i);
+
+		n += c != NULL && c->kind->source != MSG_FROM_ROUTE;
+	}
 	if (cluster_of(w) == NULL)
 		return (n);
 	LIST_FOREACH(r, &cluster_of(w)->routes, in_cluster)
-		n += r->worker != ROUTE_WORKER && !route_has(r, POST_ENDED);
+		n += !route_has(r, POST_ENDED);
 	return (n);
 }
 

@@ -5,6 +5,7 @@ import json
 import select
 
 from harness import becomes, equal, gateways, main, test, true
+from harness.installation import restart_front
 from harness.operate import reload
 from harness.topology import ALONE, login, peer, route_socket
 from harness.web import page
@@ -184,6 +185,15 @@ def a_reload_during_the_login_revokes_the_password(server):
 	route.send('CONNECT {"cluster":"c","user":"r","pass":"p"}\r\nINFO {"server_id":"x","route_pool_size":3}\r\n')
 	reload(server, with_password(SLOW_HASH[:-5] + "....."))
 	route.until(b"Authorization Violation")
+
+
+@case()
+def a_restart_of_the_front_counts_each_route_once(server):
+	(pool, system), c = join(server), login(server)
+	c.flush()
+	equal(restart_front(server).split(";")[0], f"closed 1 client connection and {POOL + 1} connections to other servers")
+	for connection in (c, system, *pool):
+		connection.until_eof()
 
 
 main()
