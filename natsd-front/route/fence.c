@@ -5,6 +5,7 @@
  * message on the system account's route, unless it is Raft's, is neither written nor parsed until each of those
  * routes has passed a fence: it has written its output, and parsed one more read.  One fence serves all messages
  * that waited when it was set.  A route that has nothing to write or parse is not asked, so idle workers stay asleep.
+ * Raft's messages wait behind the others, so a route with a backlog of messages passes without finishing it.
  */
 #include "config.h"
 
@@ -123,6 +124,32 @@ lift_if_passed(struct route *r)
 
 /* ---- the other routes ---- */
 
+/* It gets the budget of a whole turn, whatever the worker's other connections have used. */
+static void
+parse_ahead(struct route *r)
+{
+	struct conn *c = r->link.conn;
+
+	c->worker->subs_left = WORKER_SUBS_A_TURN;
+	c->worker->receivers_left = WORKER_RECEIVERS_A_TURN;
+	if (c->at != NULL && c->paused == 0) {
+		conn_list_remove(c);
+		conn_arm(c);
+		conn_input_resume(c);
+	}
+	if (!r->fence.has_read && c->at == NULL) {
+		r->fence.has_read = true;
+		conn_input_now(c);
+	}
+}
+
+/* After parse_ahead(): its messages have used up that budget, or wait for a full ring. */
+static bool
+has_backlog(const struct conn *c)
+{
+	return (c->worker->receivers_left == 0 || ((c->paused & CONN_PAUSE_RING) != 0 && conn_held(c).n != 0));
+}
+
 /* A connection in a list holds input, or may not parse any.  It is in none at some turn's end between two reads. */
 static void
 try_to_pass(struct route *r)
@@ -130,11 +157,8 @@ try_to_pass(struct route *r)
 	struct conn *c = r->link.conn;
 	struct worker *w = c->worker;
 
-	if (!r->fence.has_read && c->at == NULL) {
-		r->fence.has_read = true;
-		conn_input_now(c);
-	}
-	if (c->at != NULL) {
+	parse_ahead(r);
+	if (c->state == CONN_CLOSING || (c->at != NULL && !has_backlog(c))) {
 		links_room(w)->routes_are_fenced = true;
 		return;
 	}

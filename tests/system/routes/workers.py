@@ -4,7 +4,7 @@
 import json
 import select
 
-from harness import becomes, equal, gateways, main, test, true
+from harness import becomes, equal, gateways, main, test, true, wait_until
 from harness.installation import restart_front
 from harness.operate import reload
 from harness.topology import ALONE, login, peer, route_socket
@@ -23,8 +23,8 @@ system_account: S
 """
 
 
-def case(config=ALONE + ACCOUNTS):
-	return test(config=config, workers=(8,), http=True, natsd_only=True)
+def case(config=ALONE + ACCOUNTS, workers=8):
+	return test(config=config, workers=(workers,), http=True, natsd_only=True)
 
 
 def join(server, system="S"):
@@ -87,6 +87,21 @@ def both_directions_keep_their_order_through_many_fences(server):
 	for payload in plain:
 		system.until(b"RMSG x %d\r\n" % len(payload))
 		equal(system.bytes(len(payload)), payload)
+
+
+@case(workers=4)
+def a_fence_does_not_wait_for_a_backlog_of_messages(server):
+	"""Raft would wait too.  The large group makes them take many turns, and four workers begin on one thread."""
+	pool, system = join(server)
+	c = login(server)
+	c.send("".join(f"SUB f q {n}\r\n" for n in range(1, 4001)) + "SUB done 0\r\n")
+	c.flush()
+
+	def is_overtaken():
+		pool[SLOT_OF_A].send("RMSG A f | q 0\r\n\r\n" * CROWD)
+		system.send("RMSG done 0\r\n\r\n")
+		return c.msgs(CROWD + 1)[-1].subject == "f"
+	wait_until(is_overtaken, "a message of the system account ahead of the backlog")
 
 
 @case()
