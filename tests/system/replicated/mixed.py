@@ -4,6 +4,7 @@
 Some need NATSD_OLD instead, the natsd-supervisor of an earlier release.
 """
 
+import contextlib
 import os
 
 from harness import LONG, Skip, equal, main, server_binary, test, true
@@ -17,12 +18,25 @@ ASSETS = ("S", "S.C", "KV")
 case = test(server=False, natsd_only=True)
 
 
+class MixedCluster(Cluster):
+	def __enter__(self):
+		"""A nats-server places nothing on a server before that one's first report, and no page shows whether it has that."""
+		super().__enter__()
+		with contextlib.ExitStack() as on_failure:
+			on_failure.push(self)
+			if self.leader(META).peer:
+				eventually(lambda: "error" not in self.js.try_stream("PROBE", num_replicas=len(self.servers)), "a placement")
+				self.js.api("STREAM.DELETE.PROBE")
+			on_failure.pop_all()
+		return self
+
+
 def cluster(kinds, **options):
 	"""One letter for each node: d is natsd, s is nats-server."""
 	if not LONG:
 		raise Skip("only with NATSD_LONG")
 	print(f"# seed {SEED}")
-	return Cluster(binaries=[nats_server() if kind == "s" else None for kind in kinds], **options)
+	return MixedCluster(binaries=[nats_server() if kind == "s" else None for kind in kinds], **options)
 
 
 @case
