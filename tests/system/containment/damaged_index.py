@@ -7,10 +7,10 @@ A build with kill points also aborts if a recount runs in one piece.
 import contextlib
 import re
 import struct
-from pathlib import Path
 
 from harness import Server, add, equal, main, true
 from harness.cluster import Cluster
+from harness.files import matching
 from harness.jetstream import JetStream, becomes, code, from_now, has, in_batch, schedule, seqs, settings
 from harness.web import health
 
@@ -130,8 +130,8 @@ def damage(server, key, first=1):
 	in_run = f"{name}[.](\3{token}|{token}\3)".encode() + bytes([first, 2 - first])
 	entry = re.compile(in_base + b"|" + in_run)
 	found = 0
-	for path in Path(server.dir).glob("**/index*/**/*"):
-		with contextlib.suppress(FileNotFoundError, IsADirectoryError), path.open("r+b") as file:
+	for path in matching(server.dir, "**/index*/**/*"):
+		with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:
 			for match in entry.finditer(file.read()):
 				file.seek(match.end() - 1)
 				found += file.write(b"\x07")
@@ -217,7 +217,7 @@ def a_batch_is_refused_while_its_subject_cannot_be_counted():
 		js.store(*(f"s.large.{n}" for n in range(20)), body="x" * 1000000)  # three blocks
 		js.restart()
 		pass_verification(js)
-		block, = Path(server.dir).glob("**/00000002.blk")
+		block, = matching(server.dir, "**/00000002.blk")
 		block.unlink()
 		block.mkdir()
 		damage(server, "s.key")

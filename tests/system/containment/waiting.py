@@ -12,6 +12,7 @@ from pathlib import Path
 
 from harness import Server, Skip, add, build_dir, equal, main, seconds, true, volatile_disk, wait_until
 from harness.cluster import Cluster, eventually, frozen
+from harness.files import matching
 from harness.jetstream import (
 	MS,
 	SECOND,
@@ -112,7 +113,7 @@ def no_get_shows_a_removal_that_a_failing_journal_holds_up():
 def a_publish_is_not_acknowledged_before_its_sync():
 	def is_synced():
 		"""A stalled earlier commit would hold back even a premature reply."""
-		journal = {path.stat().st_ino for path in Path(a.server.dir).glob("data/natsd/journal/*")}
+		journal = {f.st_ino for f in matching(a.server.dir, "data/natsd/journal/*").values()}
 		return not any(inode in journal for _, inode, _, _ in disk.unsynced())
 
 	with slow_disk() as (a, b, disk):
@@ -649,7 +650,7 @@ def others_go_on(b, disk):
 
 
 def stored_files(js, pattern):
-	return [path for folder in Path(js.server.dir).glob("data/**/streams/*") for path in folder.glob(pattern)]
+	return matching(js.server.dir, "data/**/streams/*/" + pattern)
 
 
 def is_duplicate(js, n):
@@ -708,7 +709,7 @@ def the_first_compressed_stream_holds_up_no_other_stream():
 		disk.set_faults(0)
 		a.restart()
 		equal(base64.b64decode(a.api("STREAM.MSG.GET.Z", {"seq": 1})["message"]["data"]).decode(), body)
-		true(0 < sum(path.stat().st_size for path in stored_files(a, "*.blk")) < 5 * len(body), "the blocks are compressed")
+		true(0 < sum(f.st_size for f in stored_files(a, "*.blk").values()) < 5 * len(body), "the blocks are compressed")
 
 
 def rotation_waits(fault, suffix):

@@ -16,7 +16,6 @@ import random
 import re
 import signal
 import time
-from pathlib import Path
 
 from harness import (
 	LONG,
@@ -32,6 +31,7 @@ from harness import (
 )
 from harness.build import need_kill_points
 from harness.deaths import KILLED
+from harness.files import matching
 from harness.model.copies import Copies
 from harness.model.driver import Driver
 from harness.model.requests import KINDS
@@ -88,7 +88,7 @@ def checked_server(label, env=None):
 		driver.compare_state()
 		damage = re.findall(r".*\[ERR\].*stream [0-9a-f]{16}.*", server.settled_log())
 		true(not damage, f"the store reported damage: {damage}")
-		true(not any(Path(server.dir).rglob("*.set-aside")), "a block was set aside")
+		true(not matching(server.dir, "**/*.set-aside"), "a block was set aside")
 		print(f"# {driver.sent.total()} requests of {len(driver.sent)} kinds, {len(deaths(server))} kills")
 
 

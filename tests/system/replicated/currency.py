@@ -21,6 +21,7 @@ from harness.cluster import (
 	frozen,
 	text_of,
 )
+from harness.files import holding
 from harness.jetstream import SECOND, becomes, code, has, schedule, seqs
 from harness.operate import reload
 from harness.web import page, raftz
@@ -83,7 +84,7 @@ def a_leader_with_an_unreadable_block_hands_over(c):
 	c.elect(node, "S", "S.C")
 
 	def blocks():
-		return [path for path in node.data.glob("**/*.blk") if b"s.unreadable" in path.read_bytes()]
+		return holding(node.data, "**/*.blk", b"s.unreadable")
 	block = wait_until(blocks, "a checkpoint", PATIENCE, every=0.1)[0]
 	os.link(block, away := block.with_name("away"))
 	(loop := block.with_name("loop")).symlink_to(block.name)

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """The payloads of a busy replicated stream skip the store's journal, and faults lose none of them."""
 
-import glob
 import itertools
 
 from harness import equal, true
 from harness.cluster import Shared, chance, eventually
+from harness.files import read
 
 # With this cache, payloads go to their block first from 9 KiB in a commit.
 shared = Shared(volatile=True, jetstream="}\nnatsd { write_cache: 2MB")
@@ -33,12 +33,7 @@ def burst(js, acknowledged, fault=None):
 
 def skips_the_journal(c, node, acknowledged):
 	def find(pattern):
-		files = []
-		for name in glob.glob(pattern, root_dir=node.data):  # unlike Path.glob, it bears a folder that vanishes
-			try:
-				files.append((node.data / name).read_bytes())
-			except FileNotFoundError:
-				pass
+		files = read(node.data, pattern).values()
 		return {mark for mark in marks if any(mark in data for data in files)}
 	marks = [text[:12].encode() for text in burst(c.js, acknowledged)]
 	in_blocks = find("natsd/streams/*/*.blk")

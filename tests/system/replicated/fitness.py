@@ -5,6 +5,7 @@ import os
 
 from harness import equal, true
 from harness.cluster import PATIENCE, Shared, eventually, frozen
+from harness.files import holding
 from harness.jetstream import becomes, code, seqs
 from harness.web import page
 from harness.workload import Workload
@@ -336,7 +337,7 @@ def a_log_that_ends_before_the_store_is_in_doubt(c):
 	stale.finish()
 	c.js.store("s.a", body="x" * 8192)
 	c.js.store("s.a", body="<acknowledged>")
-	eventually(lambda: any(b"<acknowledged>" in path.read_bytes() for path in victim.data.glob("**/*.blk")), "a checkpoint")
+	eventually(lambda: holding(victim.data, "**/*.blk", b"<acknowledged>"), "a checkpoint")
 	victim.crash()
 	leader.crash()
 	(victim.data / "natsd-raft/synced").unlink()  # as a power cut may leave it

@@ -12,6 +12,7 @@ import subprocess
 
 from harness import add, becomes, build_dir, equal, main, read_text, test, true, wait_until
 from harness.build import SANITIZED
+from harness.files import matching
 from harness.jetstream import JetStream
 from harness.storage import (
 	check_sample,
@@ -483,7 +484,7 @@ def an_erasure_covers_the_subject_and_the_id(server):
 @on_files
 def an_erasure_rewrites_no_large_run(server):
 	def large_runs():
-		return {(path.name, path.stat().st_ino) for path in store_of(server).rglob("*.run") if path.stat().st_size > 1 << 20}
+		return {(path.name, f.st_ino) for path, f in matching(store_of(server), "**/*.run").items() if f.st_size > 1 << 20}
 	with JetStream(server) as js:
 		create(js, "S")
 		js.store("S.private")

@@ -11,6 +11,7 @@ from pathlib import Path
 from harness import add, becomes, equal, main, proc_stat, seconds, test, true, wait_until
 from harness.cluster import frozen
 from harness.deaths import ANY_NUMBER, DISK_FAULT
+from harness.files import matching
 from harness.jetstream import SECOND, JetStream
 from harness.operate import reload
 from harness.storage import crash, create, file_server, store_of
@@ -332,7 +333,7 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 		for _ in range(60):
 			js.store("s.a", body="x" * 400000)
 		for node in cluster.servers:
-			wait_until(lambda node=node: sum(f.stat().st_size for f in node.data.rglob("*.blk")) > 23e6, "the blocks")
+			wait_until(lambda node=node: sum(f.st_size for f in matching(node.data, "**/*.blk").values()) > 23e6, "the blocks")
 			fill_node(node)
 		leader = cluster.leader()
 		wait_until(lambda: "write error" in str(health(leader)), "a full leader")

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from harness import LONG, Server, Skip, add, becomes, equal, main, test, true
 from harness.cluster import Cluster, frozen
+from harness.files import matching
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import contents, settings, store_of
 from harness.volumes import fill_folder, real_bytes, volume
@@ -55,7 +56,7 @@ def no_inodes_are_a_full_disk():
 		for name in "STU":
 			js.stream(name)
 			js.store(name.lower() + ".a", body="before")
-		becomes(lambda: len(list(folder.rglob("*.blk"))), 3)
+		becomes(lambda: len(matching(folder, "**/*.blk")), 3)
 		others = use_up_inodes(folder)
 		becomes(lambda: code(js.publish("s.a", bytes(2000))), 10023)
 		true("the disk is full" in health(js.server).get("error", ""), "/healthz is silent")

@@ -12,6 +12,7 @@ from pathlib import Path
 from harness import Server, becomes, equal, main, test, true
 from harness.cluster import PATIENCE, Cluster
 from harness.deaths import FATAL
+from harness.files import holding, matching
 from harness.jetstream import JetStream, code, settings
 from harness.operate import contains, reload, run
 from harness.web import metric, page
@@ -43,7 +44,7 @@ def rotation(server):
 
 
 def readable_files(server):
-	return [path.name for path in Path(server.dir, "data").rglob("*") if path.is_file() and b"readable payload" in path.read_bytes()]
+	return [path.name for path in holding(server.dir, "data/**/*", b"readable payload")]
 
 
 @test(config=settings(), natsd_only=True, workers=(2, 8))
@@ -80,7 +81,7 @@ def limits_fall_while_the_streams_fit(server):
 @contextlib.contextmanager
 def unreadable_store(server):
 	"""natsd-js cannot open the store while a link to a directory stands for one of its files.  The file is never missing."""
-	marker, kept, link = next(Path(server.dir, "data").rglob("keys")), Path(server.dir, "keys"), Path(server.dir, "link")
+	marker, kept, link = min(matching(server.dir, "data/**/keys")), Path(server.dir, "keys"), Path(server.dir, "link")
 	os.link(marker, kept)
 	link.symlink_to(".")
 	link.replace(marker)
