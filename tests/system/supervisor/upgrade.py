@@ -25,6 +25,7 @@ TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.k
 REFUSING = socket.socket()
 REFUSING.bind(("127.0.0.1", 0))
 NAMED_REMOTE = f'leafnodes {{ remotes: [{{ url: "nats://localhost:{REFUSING.getsockname()[1]}" }}] }}\n'  # starts natsd-lookup
+DIALLED = "(attempt 1): connect: "  # once for each front, after natsd-lookup has answered it
 KEPT = OLD + "natsd-supervisor\nkept 1 client connection"
 
 
@@ -32,7 +33,7 @@ KEPT = OLD + "natsd-supervisor\nkept 1 client connection"
 def everything_running():
 	"""A client publishes all the time, and must get every acknowledgement, once and in order."""
 	with installed(JS + "\n" + TLS + NAMED_REMOTE, dev_roles=True) as (server, files), JetStream(server) as s:
-		server.wait_log("Error trying to connect as leafnode")
+		server.wait_log(DIALLED)
 		s.stream("M", subjects=["M"], storage="memory")
 		acked, over = [], threading.Event()
 
@@ -73,10 +74,11 @@ def a_waiting_command_is_not_taken_for_a_server(server):
 def replaces_all_programs_under_a_client():
 	with everything_running() as (server, files):
 		equal(upgrade(server), (0, "all programs are the installed ones"))
-		for _ in range(2):
+		for fronts in (2, 3):
 			before = server.roles()
 			files.install()
 			equal(upgrade(server), (0, KEPT))
+			server.wait_log(DIALLED, count=fronts)  # natsd-lookup ends with the old front, and the upgrade does not await the next
 			equal(replaced(server, before), ["front", "js", "keeper", "lookup", "raft"])
 			equal(files.outdated(server), ["supervisor"])
 		for role in ("js", "raft", "keeper", "lookup") if os.geteuid() == 0 else ():
