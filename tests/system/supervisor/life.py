@@ -401,11 +401,11 @@ def dropped(monitor):
 
 
 def all_there(reader):
-	"""What comes until nothing does for a while."""
+	"""What comes until nothing does for a while.  It may end within a line."""
 	text = b""
 	while select.select([reader], [], [], seconds(0.3))[0]:
 		text += os.read(reader, 1 << 16)
-	return text.decode().splitlines()
+	return text
 
 
 def nobody_reads(server, ends, path=None):
@@ -420,10 +420,14 @@ def nobody_reads(server, ends, path=None):
 		return dropped(monitor) > 20
 	wait_until(flooded, "dropped lines", 60)
 	reader = reader or os.open(server.log_path, os.O_RDONLY | os.O_NONBLOCK)
-	lines = all_there(reader)
-	Client(server, QUIET).silent()
-	lines += all_there(reader)
-	true(any(re.search(r"\d+ log lines could not be written", x) for x in lines), "how many are missing")
+	text = bytearray(all_there(reader))
+
+	def loss_is_reported():
+		Client(server, QUIET).silent()
+		text.extend(all_there(reader))
+		return re.search(rb"\d+ log lines could not be written", text)
+	wait_until(loss_is_reported, "how many are missing")
+	lines = text.decode().splitlines()
 	for line in lines[:-1]:
 		true(line.startswith("[%d] " % server.pid) or ": config has no" in line or
 		     line.startswith("\x1b") or not line, "a line of its own: %r" % line[:100])

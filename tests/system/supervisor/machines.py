@@ -180,7 +180,7 @@ def a_member_that_gives_up_its_memory_streams_fetches_its_replicas_again():
 		c.elect(leader)
 		js = c.connect(leader)
 		js.store(*["s.a"] * 100, body="x" * 100000)
-		becomes(lambda: small.copy_of()["messages"], 100, 30)
+		becomes(lambda: (small.copy_of() or {}).get("messages"), 100, 30)
 		for _ in range(20):  # a life that has lasted does not count
 			if "All memory streams are given up" in small.log():
 				break

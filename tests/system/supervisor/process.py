@@ -287,7 +287,7 @@ def log_rotation_52(server):
 		return "Purged log file" in "".join(read_text(p) for p in backups() + [server.log_path])
 	wait_until(busy, "a purged log file", 20)
 	becomes(lambda: len(backups()), 2, 10, what="three files with the active one")
-	true('[INF] Rotated log, backup saved as "' in server.log(), "first line of a new file")
+	server.wait_log('[INF] Rotated log, backup saved as "')  # the end of the last client may cause another rotation
 
 
 @test()
