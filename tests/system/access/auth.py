@@ -147,12 +147,19 @@ def nothing_required(server):
 # ---- time ----
 
 
+def hurried(server, name, password):
+	"""Its CONNECT does not wait for INFO, so a late wake-up of this process cannot exceed a short timeout."""
+	c = Client(server, {"verbose": False, "user": name, "pass": password}, info=False)
+	c.read_info()
+	return c
+
+
 @test(workers=(1, 2), config="authorization { user: a, password: b, timeout: 0.2 }")
 def timeout_23(server):
 	c = Client(server)
 	c.expect_err("Authentication Timeout")
 	c.expect_eof()
-	as_user(server, "a", "b")
+	hurried(server, "a", "b").silent()
 
 
 @test(workers=(1, 2), config="""authorization { users: [ { user: a, password: b } ], timeout: 0.2 }
@@ -549,10 +556,10 @@ def monitoring_shows_users(server):
 
 @test(http=True, config=LIMITS.replace("no_auth_user: a", "authorization { timeout: 0.2 }"))
 def closed_reasons_of_authentication(server):
-	as_a = [as_user(server, "a") for _ in range(2)]
-	c = Client(server)
-	c.connect(**{"user": "a", "pass": "pw"})
-	c.expect_err(TOO_MANY)
+	as_a = [hurried(server, "a", "pw") for _ in range(2)]
+	for c in as_a:
+		c.silent()
+	hurried(server, "a", "pw").expect_err(TOO_MANY)
 	Client(server).expect_err("Authentication Timeout")
 	def reasons():
 		return sorted(c["reason"] for c in connz(server, "state=closed")["connections"])

@@ -7,6 +7,7 @@ faults.md); NATSD_SEED=<number> repeats one.  The numbers in names are those of 
 
 import os
 import random
+import time
 
 from harness import Server, equal, main, test, true, wait_until
 from harness.operate import reload
@@ -229,8 +230,15 @@ def responses_expire_31(server):
 	c.flush()
 	ask(root, server, c, "in.1")
 	wait_until(lambda: not may_publish(c, "in.1"), "the end of its time")
-	ask(root, server, c, "in.1")
-	true(may_publish(c, "in.1"), "asked again")
+
+	def granted_again():
+		"""A refusal is right only if the machine was so slow that the new permission may have expired too."""
+		begin = time.monotonic()
+		ask(root, server, c, "in.1")
+		granted = may_publish(c, "in.1")
+		true(granted or time.monotonic() - begin > 0.25, "asked again")
+		return granted
+	wait_until(granted_again, "a response within its time")
 
 
 @test(workers=ALL, config=RESPONSES)

@@ -15,7 +15,7 @@ import time
 import warnings
 
 from harness.certs import Authority
-from harness import LONG, REFUSALS, WORKERS, add, equal, factor, main, seconds, test, true, wait_until
+from harness import LONG, REFUSALS, WORKERS, add, becomes, equal, factor, main, seconds, test, true, wait_until
 from harness.operate import reload
 from harness.topology import Relay
 from harness.web import page
@@ -406,24 +406,26 @@ def no_handshake_at_all(server):
 	true("[ERR]" not in server.settled_log(), "a probe is no error")
 
 
-@test(workers=WORKERS, config=block(connection_rate_limit="3"))
+@test(workers=WORKERS, config=block(connection_rate_limit="3", timeout=seconds(30)))
 def rate_limit(server):
-	refused = shaken = 0
-	for _ in range(6):
-		c = Client(server)
-		try:
-			c.socket.settimeout(seconds(5))
-			ready = select.select([c.socket], [], [], 0.1)[0] or c.buffer
-			if ready:
+	"""The server decides after its INFO, so with several workers any three may be refused."""
+	def with_output():
+		return [c for c in clients if c.buffer or select.select([c.socket], [], [], 0)[0]]
+
+	clients = [TlsClient(server, shake=False) for _ in range(6)]
+	becomes(lambda: len(with_output()), 3, 10, what="refusals")
+	refused = with_output()
+	for c in clients:
+		with c:
+			if c in refused:
 				c.expect_err("Connection throttling is active. Please try again later.")
 				c.expect_eof()
-				refused += 1
 			else:
-				shaken += 1
-		finally:
-			c.close()
-	equal((shaken, refused), (3, 3))
-	server.wait_log("Rejected 3 connections due to TLS rate limiting", timeout=5)
+				c.shake(context())
+				c.connect(**QUIET)
+				ping(c)
+	becomes(lambda: sum(map(int, re.findall(r"Rejected (\d+) connections due to TLS rate limiting", server.log()))), 3, 5,
+	        what="refusals in the log")
 
 	def again():
 		try:
@@ -576,7 +578,7 @@ def error_inside(server):
 		ping(c)
 
 
-@test(workers=WORKERS, config=block(timeout="1") + "authorization { user: a, password: b,"
+@test(workers=WORKERS, config=block(timeout=seconds(10)) + "authorization { user: a, password: b,"
       " timeout: 0.3 }\n")
 def auth_timer_starts_behind_the_handshake(server):
 	with Client(server) as c:
@@ -685,8 +687,8 @@ def proxy_header_is_wrong(server):
 
 @test(workers=(1,), config="proxy_protocol: true\n")
 def proxy_header_does_not_come(server):
+	begin = time.monotonic()
 	with Client(server) as c:
-		begin = time.monotonic()
 		c.expect_eof(timeout=15)
 		true(4.5 < time.monotonic() - begin < seconds(9), "it takes five seconds")
 	server.wait_log("Error reading PROXY protocol header")
