@@ -9,7 +9,7 @@ import re
 import struct
 
 from harness import Server, add, equal, main, true
-from harness.cluster import Cluster
+from harness.cluster import Cluster, frozen
 from harness.files import matching
 from harness.jetstream import JetStream, becomes, code, from_now, has, in_batch, schedule, seqs, settings
 from harness.web import health
@@ -164,8 +164,10 @@ def another_stream_is_served_first():
 		pass_verification(js)
 		damage(server, "s.key")
 		replies = js.listen()
-		js.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.key"}, reply=replies.subject)
-		js.post("$JS.API.STREAM.MSG.GET.M", {"seq": 1}, reply=replies.subject)
+		with frozen(server, "js"):  # or the recount might end before the second request is sent
+			js.post("$JS.API.STREAM.MSG.GET.S", {"last_by_subj": "s.key"}, reply=replies.subject)
+			js.post("$JS.API.STREAM.MSG.GET.M", {"seq": 1}, reply=replies.subject)
+			js.flush()
 		equal([m.json["message"]["subject"] for m in replies.take(2)], ["m.a", "s.key"])
 
 

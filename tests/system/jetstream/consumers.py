@@ -22,6 +22,7 @@ class Talk:
 	def __init__(self, client):
 		self.client = client
 		self.replies, self.flow, self.subs, self.pin = [], None, {}, ""
+		self.ended = set()
 
 	def say(self, line):
 		"""Does what the line says, most of all publishes."""
@@ -30,9 +31,11 @@ class Talk:
 			return
 		if kind == "+":
 			self.subs[parts[0]] = sid = "t%d" % len(self.replies) + parts[0]
+			self.ended.discard(sid)
 			self.client.send("SUB %s %s\r\n" % (" ".join(parts), sid))
 			return
 		if kind == "-":
+			self.ended.add(self.subs[parts[0]])
 			self.client.send("UNSUB %s\r\n" % self.subs[parts[0]])
 			return
 		if kind == "a":
@@ -50,7 +53,8 @@ class Talk:
 	def hear(self, seconds):
 		"""The next message as a line; None: there is none so soon."""
 		try:
-			m = self.client.msg(timeout=seconds)
+			while (m := self.client.msg(timeout=seconds)).sid in self.ended and b" 100 Idle Heartbeat" in m.header:
+				pass  # it was sent before the UNSUB arrived
 		except Timeout:
 			return None
 		reply = m.reply or ""
@@ -230,15 +234,18 @@ def as_fast_as_they_came():
 			time.sleep(0.3)
 		c.sub("D")
 		for i, more in enumerate(("", ',"deliver_subject":"D"')):
+			begin = time.monotonic()
 			talk.say('> $JS.API.CONSUMER.CREATE.S.r%d\t{"stream_name":"S","config":{"ack_policy":"explicit","replay_policy":"original"%s}}' % (i, more))
 			if not more:
 				true("error" not in talk.hear(5), "made")
+				begin = time.monotonic()
 				talk.say("> $JS.API.CONSUMER.MSG.NEXT.S.r%d\t3" % i)
 			came = []
 			while len(came) < 3:
 				if (talk.hear(5) or "").startswith("= s "):
-					came.append(time.monotonic())
-			true(all(b - a > 0.25 for a, b in zip(came, came[1:])), came)
+					came.append(time.monotonic() - begin)
+			# A message that is read late shortens the gap to the next one, but not the time since the request.
+			true(came[1] > 0.25 and came[2] > 0.55, came)
 
 
 @test(server=False)
@@ -247,10 +254,14 @@ def nobody_needs_it():
 	with streams() as server, Client(server, HEADERS) as c:
 		c.sub("_I.*")
 		talk = Talk(c)
-		made(talk, '"inactive_threshold":100000000,"ack_wait":1500000000')
+		made(talk, '"inactive_threshold":60000000000,"ack_wait":1500000000')
 		begin = time.monotonic()
 		talk.say("> $JS.API.CONSUMER.MSG.NEXT.S.c\t1")
 		true(talk.hear(5).startswith("= s "), "a message")
+		# With this threshold from the start, the consumer might be gone before the pull.
+		talk.say('> $JS.API.CONSUMER.CREATE.S.c\t{"stream_name":"S","config":{"ack_policy":"explicit",'
+		         '"inactive_threshold":100000000,"ack_wait":1500000000}}')
+		true('"inactive_threshold":100000000,' in talk.hear(5), "the short threshold")
 
 		def gone():
 			talk.say("> $JS.API.CONSUMER.NAMES.S\t")
