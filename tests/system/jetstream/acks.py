@@ -97,7 +97,7 @@ def exhausted_is_dropped(js):
 	prepare(js, 1, "workqueue", max_deliver=2, ack_wait=50 * MS, metadata={"natsd.max_deliver_policy": "drop"})
 	js.fetch(2)
 	js.reaches("S", 0)
-	equal([m.json["deliveries"] for m in exhausted.rest()], [2])
+	equal([m.json["deliveries"] for m in exhausted.take(1) + exhausted.rest()], [2])
 
 
 @scenario(natsd_only=True)
@@ -113,7 +113,7 @@ def exhausted_is_a_dead_letter(js):
 			js.ack(inbox.next(), "-NAK")
 		js.reaches("S", 0)
 		letter, = js.contents("D")
-		equal((letter.subject, letter.text, len(exhausted.rest())), ("d.a", "x", 1))
+		equal((letter.subject, letter.text, len(exhausted.take(1) + exhausted.rest())), ("d.a", "x", 1))
 		equal(letter.headers, {"Own": "1", "Nats-Stream": "S", "Nats-Subject": "s.a", "Nats-Sequence": "1",
 		                       "Nats-Time-Stamp": original.time, "Nats-Consumer": "C", "Nats-Num-Delivered": "2"})
 		for name in "SD":

@@ -68,7 +68,9 @@ def keys_of_several_or_missing_tokens(js):
 	js.stream()
 	js.consumer(**by_key("4,2"))
 	subjects = ["s.a.x.1", "s.a.y.1.z", "s.a.x.2", "s.a", "s.a.y", "s.1.x.a"]
-	js.send("".join(f"PUB {subject} 0\r\n\r\n" for subject in subjects * HINTS))
+	*most, last = subjects * HINTS
+	js.send("".join(f"PUB {subject} 0\r\n\r\n" for subject in most))
+	js.store(last)  # in a cluster, the next pull then waits for the copy that its consumer reads
 	js.reaches("S", 6 * HINTS)
 	rounds = work_off(js)
 	equal((rounds[:3], len(rounds)), ([[1, 3, 4, 6], [2, 5, 9, 12], [7, 10, 15, 18]], 2 * HINTS))
