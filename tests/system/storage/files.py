@@ -448,7 +448,7 @@ def deletions_survive_and_an_erased_message_is_in_no_file(server):
 		create(js, "S")
 		js.pipeline(("S.x", b"<message %d>" % i) for i in range(1, 2002))
 		js.pipeline(("$JS.API.STREAM.MSG.DELETE.S", b'{"seq":%d,"no_erase":true}' % i) for i in range(4, 2001, 2))
-		true(files_with(server, b"<message 2>"), "the message cannot be seen in the files")
+		wait_until(lambda: files_with(server, b"<message 2>"), "the message in a file")  # a compaction may be moving it
 		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
 	crash(server)
 	equal(files_with(server, b"<message 2>"), [])

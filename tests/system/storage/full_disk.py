@@ -335,8 +335,8 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 		for node in cluster.servers:
 			wait_until(lambda node=node: sum(f.st_size for f in matching(node.data, "**/*.blk").values()) > 23e6, "the blocks")
 			fill_node(node)
-		leader = cluster.leader()
-		wait_until(lambda: "write error" in str(health(leader)), "a full leader")
+		for node in cluster.servers:  # the leader may hand over to one that has not noticed yet
+			wait_until(lambda node=node: "write error" in str(health(node)), "a full server")
 		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
 		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 59)
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
