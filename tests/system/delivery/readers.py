@@ -9,6 +9,8 @@ import time
 from harness import Timeout, read_text, seconds, true
 from harness.web import page
 
+AHEAD = 512 << 10  # bytes that a publisher sends beyond what the server has read, unless one message is larger
+
 
 def pub(subject, size):
 	return b"PUB %s %d\r\n%s\r\n" % (subject, size, bytes(size))
@@ -17,7 +19,9 @@ def pub(subject, size):
 def read_steadily(publishers, reader, size, total, rate, subjects=1):
 	"""The publishers send `total` bytes as fast as the server takes them; the reader, at `rate` bytes a second, must get all.
 
-	One thread does both, so a pause of the test is also one of the publishers.  The reader has a subscription for each subject."""
+	One thread does both, so a pause of the test is also one of the publishers.  A PING ends each batch, and only a few may be
+	unanswered: the server's sockets could otherwise buffer enough to cut the reader off during such a pause.
+	The reader has a subscription for each subject."""
 	names = [b"bulk.%04d" % i for i in range(subjects)]
 	reader.send(b"".join(b"SUB %s %s\r\n" % (name, name[-4:]) for name in names))
 	reader.flush()
@@ -25,24 +29,29 @@ def read_steadily(publishers, reader, size, total, rate, subjects=1):
 	batches = total // (each * len(pub(names[0], size)))
 	due = batches * each * (len(pub(names[0], size)) + len(" 0000"))
 	unsent, received, began = {p.socket: memoryview(b"") for p in publishers}, 0, time.monotonic()
+	unanswered, most = dict.fromkeys(unsent, 0), max(1, AHEAD // (each * size))
 	for link in unsent:
 		link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
 	while received < due:
 		for link, rest in unsent.items():
-			if not rest and batches:
-				unsent[link], batches = memoryview(pub(names[batches % subjects], size) * each), batches - 1
+			if not rest and batches and unanswered[link] < most:
+				unsent[link], batches = memoryview(pub(names[batches % subjects], size) * each + b"PING\r\n"), batches - 1
+				unanswered[link] += 1
 		elapsed = time.monotonic() - began
 		if elapsed > total / rate + seconds(30):
 			raise Timeout(f"the reader has {received} of {due} bytes")
 		behind = received < elapsed * rate
-		readable, writable, _ = select.select([reader.socket] * behind, [link for link in unsent if unsent[link]], [], 0.002)
-		if readable:
+		readable, writable, _ = select.select([reader.socket] * behind + [*unsent], [link for link in unsent if unsent[link]], [], 0.002)
+		if reader.socket in readable:
 			data = b""
 			with contextlib.suppress(ConnectionResetError):
 				data = reader.socket.recv(1 << 18)
 			true(data, f"a steady reader of messages of {size} bytes was cut off after {received} of {due} bytes")
 			received += len(data)
 			continue
+		for link in readable:
+			true(data := link.recv(4096), "a publisher was cut off")
+			unanswered[link] -= data.count(b"O")  # a PONG may come in pieces, and the server's PING has no O
 		for link in writable:
 			unsent[link] = unsent[link][link.send(unsent[link]):]
 
