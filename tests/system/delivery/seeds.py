@@ -15,7 +15,7 @@ import time
 
 import readers
 import services
-from harness import LONG, Failure, Skip, build, main, test, true
+from harness import LONG, Skip, build, main, test, true
 from harness.topology import nats_server
 from network import MAX_PENDING, Network
 from plan import Plan
@@ -78,7 +78,7 @@ def play_seeds(mixed, single=False):
 		plan = Plan(first + played - 1, mixed, single)
 		try:
 			play(plan)
-		except (Failure, OSError):
+		except Exception:
 			print("\n".join("# " + line for line in f"{plan}\nrepeat with NATSD_SEED={plan.seed}".splitlines()))
 			raise
 		if played == count or (not count and time.monotonic() > end):

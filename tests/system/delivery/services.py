@@ -8,17 +8,18 @@ from plan import HUBS
 
 
 def ask_device(network, site):
-	"""The caller is in the service's account, or imports the service."""
+	"""The caller is in the service's account, or imports the service.  Each site has its own topics, since messages cross links."""
 	plan, server = network.plan, network.servers[site]
 	account = plan.chance.choice("AB" if plan.service and site.zone == HUBS else "A")
 	asked, answered = plan.chance.randrange(3), plan.chance.randrange(3)
-	service = Device(server, v5=True, user="A-responder").subscribe("svc/time", 2)
-	caller = Device(server, v5=True, user=f"{account}-all").subscribe("answer", 2)
-	caller.publish("svc/time" if account == "A" else "ask/time", "?", asked, properties=[(RESPONSE_TOPIC, "answer")])
-	properties = dict(service.expect("svc/time", "?", asked).properties)
+	topic, answer = f"svc/{site.name}", f"answer/{site.name}"
+	service = Device(server, v5=True, user="A-responder").subscribe(topic, 2)
+	caller = Device(server, v5=True, user=f"{account}-all").subscribe(answer, 2)
+	caller.publish(topic if account == "A" else f"ask/{site.name}", "?", asked, properties=[(RESPONSE_TOPIC, answer)])
+	properties = dict(service.expect(topic, "?", asked).properties)
 	true(RESPONSE_TOPIC in properties, f"a request of QoS {asked} from {account} has its Response Topic")
 	service.publish(properties[RESPONSE_TOPIC], "noon", answered)
-	caller.expect("answer", "noon", answered)
+	caller.expect(answer, "noon", answered)
 
 
 def ask_hub(network, site):

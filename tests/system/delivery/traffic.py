@@ -95,7 +95,8 @@ class Traffic:
 			if actor.party.filter and not actor.party.visitor:
 				actor.subscribe()
 		self.read()
-		self.network.settle()
+		for _ in range(2):  # a link that comes up during the first announces its marks and older subscriptions in any order
+			self.network.settle()
 		with ThreadPoolExecutor(1) as pool:
 			restarts = []
 			for _ in range(ROUNDS):
