@@ -49,6 +49,10 @@ def job_returns_as_it_was_published(server):
 			got = parse_msgs(c.flush())
 			equal(sorted(m.sid for m in got), ["1", "2"])
 			equal({(m.subject, m.reply, m.header, m.payload) for m in got}, {("jobs.1", "inbox", HEADER, b"work")})
+			# Their workers might notice a close only after they have taken the next job.
+			leaf.tell(f"LS- {subject} q", f"LS- {subject} r")
+			c.send("UNSUB 1\r\nUNSUB 2\r\n")
+			c.flush()
 
 
 @test(config=CONFIG, natsd_only=True)
