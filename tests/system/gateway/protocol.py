@@ -441,9 +441,10 @@ def backoff_and_states():
 			link = remote.accept()
 			pauses.append(state()["last_delay"] / 1e9)
 			true(time.monotonic() - closed >= pauses[-1] - 0.01, "the delay is kept")
-		for pause, wanted in zip(pauses, (0.04, 0.08, 0.16, 0.32, 0.64, 0.64)):
+		nominal = 0.04, 0.08, 0.16, 0.32, 0.64, 0.64
+		for pause, wanted in zip(pauses, nominal):
 			true(0.75 * wanted <= pause <= 1.25 * wanted, pauses)
-		true(pauses[-1] != pauses[-2], "jitter")
+		true(len({round(pause / wanted, 3) for pause, wanted in zip(pauses, nominal)}) > 1, f"jitter in {pauses}")
 		link.send(info(gateway="B"))
 		becomes(lambda: state()["state"], "connected", 10, what="the connection")
 		link.close()
