@@ -139,10 +139,21 @@ class Dialled(RawLink):
 		return self
 
 
+def reserved_port():
+	"""A socket whose port refuses connections, and is given to no other test.  A listener may still ask for it by number."""
+	reservation = socket.socket()
+	reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+	reservation.bind(("127.0.0.1", 0))
+	return reservation
+
+
 class RawHub:
+	"""Its port stays reserved when `socket` is closed, since the server goes on dialling it."""
+
 	def __init__(self):
-		self.socket = socket.create_server(("127.0.0.1", 0))
-		self.port = self.socket.getsockname()[1]
+		self.reservation = reserved_port()
+		self.port = self.reservation.getsockname()[1]
+		self.socket = socket.create_server(("127.0.0.1", self.port))
 
 	def accept(self, timeout=10):
 		self.socket.settimeout(seconds(timeout))

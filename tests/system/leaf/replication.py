@@ -5,21 +5,32 @@ import contextlib
 import json
 import os
 import signal
-import socket
 
 from harness import Timeout, Unmet, add, equal, main, test, wait_until
 from harness.jetstream import STARTING, JetStream, code
-from harness.leaves import RawHub, accounts, block, client, listener, nats_server, port, raw_leaf, remote, start
+from harness.leaves import (
+	RawHub,
+	accounts,
+	block,
+	client,
+	listener,
+	nats_server,
+	port,
+	raw_leaf,
+	remote,
+	reserved_port,
+	start,
+)
 from harness.operate import reload
 from harness.web import page
 
 ACCOUNTS = accounts(A="jetstream: enabled")
+NOWHERE = reserved_port()
 
 
 def member(name, seed=None, domain="d"):
 	"""A server of a JetStream cluster of two.  The first one has a route that leads nowhere."""
-	with socket.create_server(("127.0.0.1", 0)) as unused:
-		route = port(seed, "route") if seed else unused.getsockname()[1]
+	route = port(seed, "route") if seed else NOWHERE.getsockname()[1]
 	return ACCOUNTS + f"""server_name: {name}
 	jetstream {{ domain: {domain}, store_dir: "js" }}
 	cluster {{ name: c, listen: "127.0.0.1:-1", pool_size: -1, routes: ["nats://127.0.0.1:{route}"] }}
