@@ -39,12 +39,12 @@ def nats_server():
 
 def check_takeover(a, b):
 	old = Device(a, "twin", clean=False).subscribe("twin", 1)
-	new = Device(b, "twin", clean=False)
-	equal(new.present, 1)
+	new = Device(b, "twin", clean=False, code=None)  # its CONNACK may wait for the disks, while the ban lasts only a second
 	old.closed()
 	begin = time.monotonic()
 	Device(a, "twin", code=None).closed()
 	true(time.monotonic() - begin > 0.9, "a second takeover is held")
+	equal(new.take(CONNACK).rest, b"\1\0")
 	Device(a).publish("twin", "x", 1)
 	new.expect("twin", "x", 1)
 	new.unsubscribe("twin")

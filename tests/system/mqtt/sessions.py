@@ -348,7 +348,7 @@ def another_domain_does_not_acknowledge_a_message():
 		d.acked(PUBACK)
 
 
-@test(config=config(f'ack_wait: "{seconds(0.6)}s"'), natsd_only=True)
+@test(config=config(f'ack_wait: "{seconds(1.5)}s"'), natsd_only=True)
 def a_slow_member_keeps_its_messages(server):
 	"""The clock is a 3.1.1 subscriber, who gets its message again after each ack_wait."""
 	slow, clock = Device(server, v5=True).subscribe("$share/g/jobs", 1), Device(server).subscribe("jobs", 1)
@@ -384,12 +384,13 @@ def a_user_reads_stored_messages_through_a_consumer(server):
 	equal(c.msg().subject, "$MQTT.msgs.t")
 
 
-@test(config=config('js_api_timeout: "1s"'), natsd_only=True)
+@test(config=PLAIN, natsd_only=True)
 def orphaned_consumers_are_deleted(server):
 	for name in ("kept", "freed"):
 		Device(server, name, clean=False).subscribe(name, 2).leave()
 	api(server, "CONSUMER.CREATE.$MQTT_msgs.own", {"stream_name": "$MQTT_msgs", "config": {"durable_name": "own"}})
 	api(server, "STREAM.MSG.DELETE.$MQTT_sess", {"seq": state(server, "sess")["last_seq"]})
+	server.configure(config('js_api_timeout: "1s"'))  # the sweep waits so long
 	restart(server)
 	becomes(lambda: [state(server, s)["consumer_count"] for s in ("msgs", "out")], [2, 1], 10, every=0.05,
 	        what="the sweep")
@@ -562,7 +563,8 @@ def many_subscriptions_are_amendments(server):
 	d = Device(server, "d", v5=True, clean=False, properties=LASTING)
 	d.expect("devices/99", "x", 1)
 	d.silent()
-	equal((state(server, "msgs")["consumer_count"], state(server, "sess")["num_subjects"]), (198, 1))
+	equal(state(server, "msgs")["consumer_count"], 198)
+	becomes(lambda: state(server, "sess")["num_subjects"], 1, 10, what="one record, once the publishers' are deleted")
 
 
 @test(config=PLAIN)

@@ -9,6 +9,7 @@ import time
 from harness import becomes, equal, main, test, true, wait_until
 from harness.claims import ask
 from harness.mqtt import (
+	CONNACK,
 	CONNECT,
 	PUBACK,
 	PUBCOMP,
@@ -70,11 +71,12 @@ def session_present(server):
 @test(config=PLAIN, http=True)
 def takeover(server):
 	old = Device(server, "a", clean=False).subscribe("t", 1)
-	new = Device(server, "a", clean=False)
+	new = Device(server, "a", clean=False, code=None)  # its CONNACK may wait for the disk, while the ban lasts only a second
+	old.closed()
 	begin = time.monotonic()
 	Device(server, "a", code=None).closed()
 	true(time.monotonic() - begin > 0.9, "a second takeover is held")
-	old.closed()
+	equal(new.take(CONNACK).rest, b"\1\0")
 	equal(page(server, "connz?state=closed")["connections"][0]["reason"], "Duplicate Client ID")
 	Device(server).publish("t", "x", 1)
 	new.expect("t", "x", 1)
@@ -323,7 +325,7 @@ def sparkplug(server):
 	true(abs(stamp / 1000 - time.time()) < 60 and payload.endswith("\x18\x07"), repr(payload))
 
 
-@test(config=config('js_api_timeout: "1s"'))
+@test(config=PLAIN)
 def refused_store(server):
 	for d, stream in ((Device(server), "rmsgs"), (Device(server), "msgs")):
 		api(server, "STREAM.DELETE.$MQTT_" + stream)
