@@ -3,6 +3,7 @@
 
 import json
 import struct
+import time
 
 from harness import equal, true, wait_until
 from harness.cluster import META, Shared, eventually, frozen, next_item
@@ -417,15 +418,16 @@ def the_first_ttl_ends_before_a_later_one(c):
 
 @case(natsd_only=True)
 def markers_in_flight_count_against_max_bytes(c):
-	"""Each marker is larger than its message, and fits by itself."""
-	js = c.js
+	"""Each marker is larger than its message, and fits by itself.  Markers expire too, so their sequences count them."""
+	js, marker_bytes = c.js, 112
 	config = {"max_bytes": 2000, "discard": "new", "allow_msg_ttl": True, "subject_delete_marker_ttl": 600 * SECOND}
 	js.stream(**config)
 	js.fill(40, "s.{}")
+	time.sleep(0.1)  # all messages must be older than the new max_age
 	js.stream(verb="UPDATE", max_age=SECOND // 10, duplicate_window=SECOND // 10, **config)
 	becomes(lambda: js.state()["first_seq"] > 40, True)
 	state = js.state()
-	true(0 < state["bytes"] <= 2000, f"markers within the limit: {state}")
+	true(0 < (state["last_seq"] - 40) * marker_bytes <= 2000 and state["bytes"] <= 2000, f"markers within the limit: {state}")
 
 
 @case()
