@@ -1,6 +1,7 @@
 """Clients that keep working through faults and record what they are told."""
 
 import collections
+import contextlib
 import itertools
 import json
 import os
@@ -41,7 +42,7 @@ class Workload:
 		self.timeout = seconds(PATIENCE / 2) if strict else 1
 		self.numbers, self.counts = itertools.count(), collections.Counter()
 		self.appends, self.history, self.objections = {}, [], []
-		self.delivered, self.confirmed = {}, {}
+		self.delivered, self.confirmed, self.kept = {}, {}, []
 		self.ending = threading.Event()
 		self.steps = [self.append, self.consume] + [self.swap] * bool(keys)
 		self.pool, self.clients = ThreadPoolExecutor(len(self.steps) * len(self.nodes)), []
@@ -76,10 +77,19 @@ class Workload:
 
 	# ---- the clients ----
 
+	def session(self, node):
+		"""A strict one stays open.  Its last pull may be served late, and those messages are not delivered again."""
+		js = Session(node, "A")
+		if not self.strict:
+			return js
+		self.kept.append(js)
+		self.cluster.sessions.append(js)
+		return contextlib.nullcontext(js)
+
 	def run(self, node, step):
 		while not self.ending.is_set():
 			try:
-				with Session(node, "A") as js:
+				with self.session(node) as js:
 					js.deliveries, js.served = js.listen(), False
 					while not self.ending.wait(self.pause):
 						if step(js):
@@ -135,11 +145,14 @@ class Workload:
 		return "revision" in op
 
 	def consume(self, js):
-		"""A delivery may be held up on its way, so only its consumer sequence tells when it was made."""
 		js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", {"batch": 5, "expires": SECOND // 5}, reply=js.deliveries.subject)
+		return self.take_deliveries(js, awaited=5)
+
+	def take_deliveries(self, js, awaited=0):
+		"""A delivery may be held up on its way, so only its consumer sequence tells when it was made."""
 		success = False
 		for n in itertools.count(1):
-			if (m := js.poll(js.deliveries, 1 if n <= 5 else 0)) is None or m.status:
+			if (m := js.poll(js.deliveries, 1 if n <= awaited else 0)) is None or m.status:
 				return success
 			if self.strict and m.seq in self.delivered:
 				self.objections.append(f"{m.seq} is delivered twice")
@@ -164,6 +177,8 @@ class Workload:
 
 		def drained():
 			while (info := js.progress())["num_pending"] + info["num_ack_pending"] > 0:
+				for kept in self.kept:
+					self.take_deliveries(kept)
 				if not self.consume(js):
 					return False
 			return True
