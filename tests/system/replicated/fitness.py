@@ -155,8 +155,8 @@ def a_loss_can_be_deleted_while_its_repair_awaits_a_dead_member(c):
 
 @case
 def a_copy_answers_no_direct_get_while_a_majority_may_go_on_without_it(c):
-	def answers():
-		m = c.js.attempt("$JS.API.DIRECT.GET.S", {"seq": 1})
+	def answers(timeout=1):
+		m = c.js.attempt("$JS.API.DIRECT.GET.S", {"seq": 1}, timeout=timeout)
 		return m and m.status != "503"
 
 	fill(c, allow_direct=True)
@@ -170,7 +170,7 @@ def a_copy_answers_no_direct_get_while_a_majority_may_go_on_without_it(c):
 	for node in c.servers[:0:-1]:
 		node.finish()
 	c.servers[0].wait_log("has NO quorum", PATIENCE, count=stalls + 1)
-	true(answers(), "the last running copy is silent")
+	true(answers(PATIENCE), "the last running copy is silent")
 
 
 @case
@@ -249,6 +249,7 @@ def a_missing_first_block_is_fetched_once_under_load(c):
 	victim = c.servers[2]
 	with Workload(c, nodes=c.servers[:1], pause=0.005) as load:
 		load.advance()
+		eventually(lambda: (victim.copy_of() or {}).get("messages"), "a message on the follower")
 		victim.finish()
 		repairs = victim.log().count("is fetched again")
 		min(victim.data.glob("natsd/streams/*/*.blk")).unlink()

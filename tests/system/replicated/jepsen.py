@@ -8,7 +8,7 @@ import base64
 import signal
 
 from harness import equal, true
-from harness.cluster import META, PATIENCE, Shared, chance
+from harness.cluster import META, PATIENCE, Shared, chance, eventually
 from harness.jetstream import becomes, code
 from harness.workload import Workload
 
@@ -131,6 +131,12 @@ def a_leader_with_a_full_disk_gives_way_7654(c):
 	leader = c.hosts()[0]
 	js = c.connect(leader)
 	leader.disk.set_full(True)
+
+	def has_given_way():
+		"""Its followers may commit a message before it notices that its own write has failed."""
+		js.attempt("s.a")
+		return c.leader() is not leader
+	eventually(has_given_way, "another leader")
 	becomes(lambda: bool((m := js.attempt("s.a")) and '"seq"' in m.text and not code(m.json)), True)
 	equal([js.attempt("s.a", timeout=PATIENCE).status for _ in range(10)], [""] * 10)
 	true("write error" in leader.health(), "the fault shows")

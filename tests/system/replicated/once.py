@@ -151,6 +151,7 @@ def only_a_majority_refuses_a_stream(c):
 		reload(node, node.text)
 	if LONG:
 		c.recover()  # the late server is healthy once it has its copy
+	eventually(lambda: js.group().get("leader"), "a leader")  # until then any copy answers, however far behind
 	equal(js.state()["messages"], 5)
 	js.api("STREAM.DELETE.S")
 
