@@ -110,9 +110,14 @@ def roles_go_on(server):
 	def ask(n):
 		with Client(server, HEADERS) as c:
 			c.sub("re.*")
+
+			def echo(i):
+				c.pub(ECHO, "%d" % len(seen), "re.%d" % i)
+				return c.msg().payload
 			for i in range(n):
-				c.pub("$SYS.REQ.DEV.ECHO.JS", "%d" % len(seen), "re.%d" % i)
-				data = json.loads(c.msg().payload)["data"]
+				# A new front waits only 250 ms for natsd-js to subscribe, and then answers 503.
+				reply = echo(i) if i else wait_until(lambda: echo(0), "natsd-js subscribes", every=0.02)
+				data = json.loads(reply)["data"]
 				equal(data["verdict"], "stored")
 				true(data["sequence"] not in seen, "sequence %d twice" % data["sequence"])
 				seen[data["sequence"]] = data["life"]

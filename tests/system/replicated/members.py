@@ -110,8 +110,8 @@ def a_memory_stream_outlasts_its_leaders_stop_beside_an_absent_server():
 
 @case(natsd_only=True)
 def a_mirror_answers_for_its_origin_once_it_has_caught_up(c):
-	def get():
-		m = c.js.attempt("$JS.API.DIRECT.GET.S", {"seq": 3})
+	def get(timeout=1):
+		m = c.js.attempt("$JS.API.DIRECT.GET.S", {"seq": 3}, timeout=timeout)
 		return m and (m.status or m.text)
 	origin = c.servers[3]
 	c.js.stream(num_replicas=1, allow_direct=True, placement={"tags": [origin.name]})
@@ -120,8 +120,8 @@ def a_mirror_answers_for_its_origin_once_it_has_caught_up(c):
 		origin.finish()
 		c.js.stream("M", num_replicas=replicas, subjects=[], mirror={"name": "S"}, allow_direct=True, mirror_direct=True)
 		hosts = c.hosts("M", replicas)
-		becomes(lambda: c.js.attempt("$JS.API.DIRECT.GET.M", {"seq": 3}).status[:3], "404")
-		equal({get() for _ in range(20)}, {"503"})
+		becomes(lambda: (m := c.js.attempt("$JS.API.DIRECT.GET.M", {"seq": 3})) and m.status[:3], "404")
+		equal({get(PATIENCE) for _ in range(20)}, {"503"})
 		c.recover()
 		becomes(lambda hosts=hosts: [node.copy_of("M")["messages"] for node in hosts], [5] * replicas, PATIENCE)
 		origin.finish()
@@ -287,6 +287,7 @@ def a_member_loads_its_streams_when_the_resolver_returns():
 		def recover(self):
 			self.start(*self.servers)
 			becomes(lambda: [node.health() for node in self.servers], ["ok"] * 3, PATIENCE)
+			self.hosts(META)
 	with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Accounts) as httpd, contextlib.ExitStack() as stack:
 		httpd.knows_a = True
 		threading.Thread(target=httpd.serve_forever, args=(0.01,), daemon=True).start()

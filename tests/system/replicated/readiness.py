@@ -22,7 +22,8 @@ def withholding(node, *subjects):
 
 
 def log_of(node):
-	log, = raftz(node, "acc=A")["A"].values()
+	"""Empty after a start, until natsd-js has opened the group."""
+	log, = raftz(node, "acc=A").get("A", {}).values() or [{}]
 	return log
 
 

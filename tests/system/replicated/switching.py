@@ -88,7 +88,7 @@ def members_that_switch_together_do_not_found_an_empty_cluster():
 		c.start(*c.servers)
 		for node in c.servers:
 			becomes(lambda node=node: c.is_linked(node), True)
-			becomes(lambda node=node: raftz(node)["SYS"][META].get("observer"), True)
+			becomes(lambda node=node: raftz(node).get("SYS", {}).get(META, {}).get("observer"), True)
 			true(node.health() != "ok", "it is healthy without its streams")
 
 
