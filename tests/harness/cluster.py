@@ -37,6 +37,7 @@ from harness import (
 	before,
 	build_dir,
 	equal,
+	files,
 	gone,
 	is_peer,
 	kill_quietly,
@@ -333,9 +334,9 @@ class Node(Server):
 	def damage(self, pattern, text):
 		"""Flips a bit wherever the text stands in these files.  Returns how often."""
 		count = 0
-		for path in self.data.glob(pattern):
-			content, at = path.read_bytes(), -1
-			with path.open("r+b") as file:
+		for path in files.matching(self.data, pattern):
+			with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:  # of a stream that is being deleted
+				content, at = file.read(), -1
 				while (at := content.find(text, at + 1)) >= 0:
 					count += os.pwrite(file.fileno(), bytes([text[0] ^ 1]), at)
 		return count
