@@ -8,7 +8,9 @@ import socket
 from harness import Server, wait_until
 from harness.jetstream import STARTING, JetStream, code
 from harness.mqtt import api, config
+from harness.topology import Cluster
 from harness.web import page
+from harness.wire import QUIET, Client
 
 PATIENT = 'js_api_timeout: "30s"'
 LEAF_PORT = 'leafnodes { listen: "127.0.0.1:-1" }\n'
@@ -32,6 +34,8 @@ def cluster(*binaries, options="", rest=""):
 		stream = {"name": "S", "num_replicas": len(ports)}
 		JetStream.checked(wait_until(lambda: code(r := api(servers[0], "STREAM.CREATE.S", stream)) not in STARTING and r,
 		                             "all peers", 30, 0.1))
+		with contextlib.ExitStack() as clients:  # so far only the system account's routes to the leader were needed
+			Cluster.exchange_marks([clients.enter_context(Client(server, QUIET)) for server in servers])
 		yield servers
 
 
