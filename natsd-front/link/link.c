@@ -314,7 +314,8 @@ link_adopt(struct links *all, struct server_link *l, const struct link_kind *kin
 		close(socket->fd);
 		return (false);
 	}
-	c->cid = ++all->last_id;
+	if (!accepted)
+		c->cid = ++all->w->shared->last_cid;
 	c->parser.connect_only = accepted;
 	link_attach(l, kind, c);
 	link_deadline(l, 0);

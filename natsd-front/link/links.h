@@ -46,7 +46,7 @@ struct links {
 	/* ROUTE_WORKER only */
 	struct event *log_event;
 	struct lookup_link *hosts;
-	uint64_t last_id;      /* of a link, or of a request in `asking` */
+	uint64_t last_id;      /* of a request in `asking` */
 	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
 	struct id_table asking; /* dial.c: those that wait for its socket, by token */
 

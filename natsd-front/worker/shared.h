@@ -80,7 +80,7 @@ struct shared {
 	_Atomic uint32_t other_servers; /* that the census knows */
 	struct leaves *_Atomic leaves; /* NULL: no leafnodes block */
 	struct pending_links *pending_links;
-	_Atomic uint64_t last_cid;
+	_Atomic uint64_t last_cid; /* numbers clients and links alike, so that a cid names one connection */
 	struct replies *replies; /* [nworkers]: of requests between accounts */
 	struct interest *interest; /* of natsd-js and natsd-raft */
 	struct watches *watches;   /* what natsd-js wants to know about subscriptions */

@@ -98,6 +98,26 @@ def returned_job_is_no_echo():
 		equal((arrived(c), arrived(denied)), (0, 0))
 
 
+@test(workers=(1, 8), config=DENYING + ALONE, natsd_only=True)
+def route_is_not_taken_for_a_publisher_without_echo(server):
+	"""The server's first client publishes, and the returned job needs the server's first route."""
+	c = Client(server, {**HEADERS, "user": "A", "pass": "p", "echo": False})
+	c.sub("other")
+	c.flush()
+	with peer(server, "willing", natsd_trails=True) as willing, peer(server, "denying", natsd_trails=True) as denying:
+		denying.send("RS+ A jobs workers 1\r\n")
+		denying.flush()
+		c.pub("jobs")
+		while not (line := denying.line()).startswith(b"RMSG A jobs "):
+			pass
+		willing.send("RS+ A jobs workers 1\r\n")
+		willing.flush()
+		true(b"$NATSD.NOECHO." in line, line)
+		denying.send("RS- A jobs workers\r\n" + line.decode().removesuffix(" 0") + " $NATSD.TRAIL.-12345678 0\r\n\r\n")
+		while not willing.line().startswith(b"RMSG A jobs | workers "):
+			pass
+
+
 @test(workers=(8,), config=USERS % "jobs.old" + ALONE, natsd_only=True)
 def known_denial_needs_no_second_message(server):
 	"""Each job shares the copy for the plain subscriber of a server that knows no trails, also after a reload."""
