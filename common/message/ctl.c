@@ -224,9 +224,10 @@ ctl_recv(struct ctl *ctl, struct ctl_msg *msg, struct err *err)
 	ssize_t n;
 
 	*msg = (struct ctl_msg){ .fds = { -1, -1 } };
+	/* If the other end closes with unread input, Linux reports ECONNRESET once, ahead of the packets that are still queued. */
 	do
 		n = recvmsg(ctl->fd, &hdr, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-	while (n == -1 && errno == EINTR);
+	while (n == -1 && (errno == EINTR || errno == ECONNRESET));
 	if (n == -1 && (errno == EAGAIN || errno == EWOULDBLOCK))
 		return (0);
 	if (n == -1)

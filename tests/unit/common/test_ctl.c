@@ -455,6 +455,23 @@ START_TEST(the_other_end_goes)
 }
 END_TEST
 
+START_TEST(last_message_of_an_end_with_unread_input_arrives)
+{
+	struct ctl_msg msg;
+	struct line line;
+
+	line_open(&line);
+	line_greet(&line);
+	ck_assert_int_eq(ctl_send_stop(line.parent, &full_stop, &line.err), 0);
+	ck_assert_int_eq(ctl_send_cid(line.child, &full_cid, &line.err), 0);
+	ctl_free(line.child);
+	ck_assert_int_eq(ctl_recv(line.parent, &msg, &line.err), 1);
+	ck_assert_int_eq(msg.type, CTL_CID);
+	ck_assert_int_eq(ctl_recv(line.parent, &msg, &line.err), -1);
+	ctl_free(line.parent);
+}
+END_TEST
+
 START_TEST(too_long_a_text_is_cut)
 {
 	char text[CTL_TEXT_MAX + 100];
@@ -605,6 +622,7 @@ UNIT_MAIN("ctl, account_table",
     tcase_add_test(tc, short_packets);
     tcase_add_test(tc, hello_comes_first);
     tcase_add_test(tc, the_other_end_goes);
+    tcase_add_test(tc, last_message_of_an_end_with_unread_input_arrives);
     tcase_add_test(tc, too_long_a_text_is_cut);
     tcase_add_test(tc, kept_in_order);
     tcase_add_test(tc, kept_up_to_a_bound);
