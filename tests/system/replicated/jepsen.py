@@ -9,7 +9,7 @@ import signal
 
 from harness import equal, true
 from harness.cluster import META, PATIENCE, Shared, chance, eventually
-from harness.jetstream import becomes, code
+from harness.jetstream import SECOND, becomes, code
 from harness.workload import Workload
 
 shared = Shared(size=5, relayed=True, volatile=True, jetstream="meta_compact: 2")
@@ -43,7 +43,7 @@ def power_failure_of_one_server_beside_a_pause_7567(c):
 @case
 def bit_flips_in_the_blocks_of_a_minority_7549(c):
 	c.js.stream(num_replicas=5)
-	c.js.consumer()
+	c.js.consumer(ack_wait=3600 * SECOND)  # a pull that a change of leader drops is repeated only after a long wait
 	texts = {seq: f"message {seq}." for seq in range(1, 21)}
 	for text in texts.values():
 		c.js.store("s.a", body=text)

@@ -410,7 +410,7 @@ def keep_full(nodes, free):
 	from the nodes that still have their blocks, and tells whether all have deleted some."""
 	def has_deleted(node):
 		excess = shutil.disk_usage(node.data).free - free  # read first, so that it includes no deleted blocks
-		if real_bytes(node.data, ".blk") < blocks[node] - 2e6:
+		if real_bytes(node.data, ".blk") < max(blocks[node] - 2e6, 2e6):  # a late checkpoint leaves nearly all in the journal
 			return True
 		take_space(node, excess)
 		return False
