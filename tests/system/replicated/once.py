@@ -17,9 +17,10 @@ case = shared.case
 def queue_up(js):
 	"""A frozen natsd-js will learn of an election before it reaches the requests behind these."""
 	replies = js.listen()
-	for _ in range(1500):
-		js.post("$JS.API.STREAM.NAMES", reply=replies.subject)
-	replies.take(1500)
+	for _ in range(30):  # on a busy machine, one burst would delay the leader's heartbeats beyond an election's timeout
+		for _ in range(50):
+			js.post("$JS.API.STREAM.NAMES", reply=replies.subject)
+		replies.take(50)
 
 
 def hand_over(js, subject, node, account, group):
