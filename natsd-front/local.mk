@@ -173,6 +173,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/conn_image.c natsd-front/conn/conn_image.h \
 	natsd-front/conn/auth_image.c natsd-front/conn/auth_image.h natsd-front/conn/auth_priv.h \
 	natsd-front/conn/audit.c natsd-front/conn/audit.h \
+	natsd-front/conn/cert_audit.c natsd-front/conn/cert_audit.h \
 	natsd-front/client/client_image.c natsd-front/client/client_image.h \
 	natsd-front/role/peer_image.c natsd-front/role/peer_image.h \
 	natsd-front/resolver/resolver_image.c \
@@ -287,6 +288,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/tls/rate.c natsd-front/tls/rate.h \
 	natsd-front/tls/dial_staple.c natsd-front/tls/dial_staple.h \
 	natsd-front/tls/record.c natsd-front/tls/record.h \
+	natsd-front/tls/layer.c natsd-front/tls/layer.h \
+	natsd-front/tls/detach.c natsd-front/tls/detach.h \
 	natsd-front/tls/tls.c natsd-front/tls/tls.h \
 	natsd-front/tls/why.c natsd-front/tls/why.h \
 	natsd-front/worker/worker.c natsd-front/worker/worker.h natsd-front/loop/worker_main.c

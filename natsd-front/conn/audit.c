@@ -9,9 +9,10 @@
 #include "natsd-front/conn/auth_job.h"
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/conn/auth_priv.h"
+#include "natsd-front/conn/cert_audit.h"
 #include "natsd-front/conn/conn.h"
 
-enum proof_kind { PROOF_PROXY, PROOF_USER };
+enum proof_kind { PROOF_PROXY, PROOF_USER, PROOF_CERTIFICATE };
 
 struct proof {
 	struct handle conn;
@@ -71,6 +72,12 @@ audit_add(struct conn *c)
 	if (auth_proxy(c)[0] != '\0' && add_proof(c, PROOF_PROXY) != 0)
 		return (-1);
 	return (auth_jwt_login(c) != NULL || has_secret(c, &d) ? add_proof(c, PROOF_USER) : 0);
+}
+
+int
+audit_add_certificate(struct conn *c)
+{
+	return (cert_audit_is_needed(c) ? add_proof(c, PROOF_CERTIFICATE) : 0);
 }
 
 /* ---- results ---- */
@@ -156,12 +163,24 @@ ask_about_user(struct audit *a, struct conn *c)
 	return (ask_helper(c, &d));
 }
 
-/* A client that has sent another CONNECT proves everything anew. */
+static enum asked
+ask_about_certificate(const struct conn *c)
+{
+	if (!cert_audit_is_needed(c))
+		return (NEEDLESS);
+	return (cert_audit_start(c, on_result) ? ASKED : IMPOSSIBLE);
+}
+
+/* A client that has sent another CONNECT proves everything anew, except its certificate. */
 static enum asked
 ask(struct audit *a, struct conn *c, enum proof_kind kind)
 {
 	a->password = 0;
-	if (c == NULL || c->state == CONN_CLOSING || (c->auth != NULL && c->auth->connecting))
+	if (c == NULL || c->state == CONN_CLOSING)
+		return (NEEDLESS);
+	if (kind == PROOF_CERTIFICATE)
+		return (ask_about_certificate(c));
+	if (c->auth != NULL && c->auth->connecting)
 		return (NEEDLESS);
 	return (kind == PROOF_PROXY ? ask_about_proxy(c) : ask_about_user(a, c));
 }

@@ -1,6 +1,6 @@
 /*
- * audit - repeats the slow proofs of inherited logins while their connections are served: bcrypt hashes and
- * signatures.  A connection that fails is closed.
+ * audit - repeats the slow proofs of inherited logins while their connections are served: bcrypt hashes,
+ * signatures and client certificates.  A connection that fails is closed.
  *
  * Each worker has one proof at a helper at a time.  The order is random, so that an image cannot place a forged
  * login last.  Equal passwords for one hash are checked once.  Only the worker comes here.
@@ -12,8 +12,10 @@ struct audit;
 struct conn;
 struct worker;
 
-/* audit_add - notes the proofs that this login has been spared, if any.  0; -1: no memory. */
+/* audit_add - notes the proofs that this login has been spared, if any.  audit_add_certificate - the same for its TLS,
+ * whatever the state of its login.  0; -1: no memory. */
 int audit_add(struct conn *);
+int audit_add_certificate(struct conn *);
 
 void audit_begin(struct worker *);
 void audit_free(struct audit *); /* NULL is fine */

@@ -6,19 +6,39 @@
 
 #include <stdlib.h>
 
+#include "natsd-front/conn/audit.h"
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/opening.h"
+#include "natsd-front/tls/detach.h"
 
 #define IPV4_BYTES 4U
 #define IPV6_BYTES 16U
 
+/* What its listener would miss at that time, as far as that shows without a signature.  NULL: nothing. */
+static const char *
+missing(const struct conn *c, struct wall now)
+{
+	const struct listener_settings *l = conn_listener(c);
+	const struct tls_peer *peer = c->tls != NULL ? c->tls->peer : NULL;
+
+	if (c->tls == NULL) /* a client certificate may be the only login */
+		return (opening_needs_tls(c) ? "TLS" : NULL);
+	if (tls_context_anchors(l->tls) == NULL)
+		return (NULL);
+	if (peer == NULL)
+		return (l->o.tls->verify ? "a certificate" : NULL);
+	return (peer->expires_s > now.ns / NS_PER_S && tls_context_has_anchor(l->tls, peer->anchor) ? NULL : "a valid certificate");
+}
+
 bool
 conn_is_keepable(const struct conn *c)
 {
-	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) && c->tls == NULL &&
-	    !opening_needs_tls(c) && (c->flags & CONN_RETIRING) == 0);
+	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) &&
+	    (c->flags & CONN_RETIRING) == 0 && (c->tls == NULL || tls_can_detach(c->tls)) &&
+	    missing(c, c->worker->retire.counted_at) == NULL);
 }
 
 /* ---- packing ---- */
@@ -59,6 +79,7 @@ conn_pack(const struct conn *c, enum image_kind kind, struct image_out *out)
 	}
 	image_put_conn(out, &r);
 	pack_output(&c->out, out);
+	conn_tls_pack(c, out);
 	conn_ws_pack(c, out);
 }
 
@@ -121,21 +142,39 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 	c->rtt_ns = r->rtt_ns;
 	c->pings_out = r->pings_out;
 	conn_arm(c);
-	if (opening_needs_tls(c)) { /* a client certificate may be the only login */
-		conn_log(c, LOG_LVL_WARN, "A connection that was handed over lacks TLS, which its listener requires");
-		conn_close(c, REASON_TLS_HANDSHAKE);
-	}
 	return (take_proxied(c, r) == 0 ? c : NULL);
 }
 
-void
-conn_unpack_counters(struct conn *c, const struct image_conn *r)
+/* A reload closes a connection that is no longer pinned, so only the successor has to look at the pins. */
+static void
+check_tls(struct conn *c)
+{
+	const struct tls_options *o = conn_listener(c)->o.tls;
+	const char *what = missing(c, wall_now());
+
+	if (what == NULL && c->tls != NULL && o != NULL && o->npins != 0 && !tls_peer_pinned(c->tls->peer, o))
+		what = "a pinned certificate";
+	if (what == NULL || c->state == CONN_CLOSING)
+		return;
+	conn_log(c, LOG_LVL_WARN, "A connection that was handed over lacks %s, which its listener requires", what);
+	conn_close(c, REASON_TLS_HANDSHAKE);
+}
+
+/* The counters are set after the login, since they count for its account. */
+int
+conn_unpack_end(struct conn *c, const struct image_conn *r, struct err *e)
 {
 	c->in_msgs = r->in_msgs;
 	c->in_bytes = r->in_bytes;
 	c->out_msgs = r->out_msgs;
 	c->out_bytes = r->out_bytes;
 	c->stalls = r->stalls;
+	check_tls(c);
+	if (c->state == CONN_CLOSING)
+		return (0);
+	if (conn_awaits_upgrade(c))
+		return (err_set(e, "the connection before it lacks its WebSocket"));
+	return (audit_add_certificate(c) == 0 ? 0 : err_set(e, "no memory"));
 }
 
 static enum parser_next
@@ -177,6 +216,8 @@ void
 conn_inherited_begin(struct conn *c)
 {
 	c->waits_write = false;
+	if (c->tls != NULL)
+		tls_inherited_begin(c->tls);
 	if (c->state == CONN_OPEN)
 		auth_inherited_begin(c);
 	conn_arm(c);

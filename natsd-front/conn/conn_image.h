@@ -10,17 +10,18 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/image/image.h"
 
-/* conn_is_keepable - an image can hold it.  Once it is open, only its end or a reload changes that. */
+/* conn_is_keepable - an image can hold it, and the successor would admit its TLS or the lack of it.  Once it is open,
+ * only its end, a reload or another count changes that. */
 bool conn_is_keepable(const struct conn *);
 
-/* conn_pack - CONN, its output and WS.  conn_pack_input - INPUT and WS_INPUT. */
+/* conn_pack - CONN, its output, TLS and WS.  conn_pack_input - INPUT and WS_INPUT. */
 void conn_pack(const struct conn *, enum image_kind, struct image_out *);
 void conn_pack_input(const struct conn *, struct image_out *);
 
 /* conn_unpack - takes the socket over.  The carried address is used if the adoption has none.  NULL: the reason.
- * conn_unpack_counters - after its login, since they count for its account. */
+ * conn_unpack_end - after its last part.  Closes it if its listener would not admit it now.  0; -1: the reason. */
 struct conn *conn_unpack(struct worker *, struct local_adopt, const struct image_conn *, struct err *);
-void conn_unpack_counters(struct conn *, const struct image_conn *);
+int conn_unpack_end(struct conn *, const struct image_conn *, struct err *);
 
 /* conn_unpack_input - after its login.  0; -1: the reason. */
 int conn_unpack_input(struct conn *, const struct image_input *, struct err *);

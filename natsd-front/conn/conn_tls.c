@@ -9,6 +9,9 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/image/image.h"
+#include "natsd-front/tls/detach.h"
+#include "natsd-front/tls/layer.h"
 #include "natsd-front/tls/tls.h"
 
 #define TURN_BYTES ((size_t)256 << 10) /* of one connection, before others have their turn */
@@ -380,4 +383,71 @@ conn_tls_hang_up(struct conn *c)
 	tls_say_end(c->tunnel != NULL ? c->tunnel : c->tls, &room->sealed);
 	/* It may not get out: the end of the connection says the same. */
 	write_some(c->fd, room->sealed.data, room->sealed.len);
+}
+
+/* ---- in an image ---- */
+
+/* OpenSSL's last record is written like other output, whose failure spares input that waits for a rate limit. */
+int
+conn_tls_detach(struct conn *c)
+{
+	struct conn_tls_room *room;
+	int rc;
+
+	if (c->tls == NULL || c->tls->ssl == NULL)
+		return (0);
+	if ((room = room_of(&c->worker->io)) == NULL)
+		return (-1);
+	rc = tls_detach(c->tls, &room->sealed);
+	conn_mark_dirty(c);
+	return (keep_unsent(c, room->sealed.data, room->sealed.len) == 0 ? rc : -1);
+}
+
+void
+conn_tls_pack(const struct conn *c, struct image_out *out)
+{
+	const struct tls *t = c->tls;
+	struct image_tls r = { .is_first = (c->flags & CONN_TLS_FIRST) != 0, .peer_has_ended = (c->flags & CONN_TLS_OVER) != 0 };
+
+	if (t == NULL)
+		return;
+	assert(t->ssl == NULL || out->fd == -1);
+	tls_layer_pack(t->layer, &r);
+	if (t->unsent != NULL) {
+		r.unsent = (struct str){ (const char *)t->unsent->data + t->unsent_at, t->unsent_end - t->unsent_at };
+		r.unsent_plain = t->sealed;
+	}
+	image_put_tls(out, &r);
+	if (t->peer != NULL) {
+		struct image_certs certs = tls_peer_pack(t->peer);
+
+		image_put_certs(out, &certs);
+	}
+}
+
+int
+conn_tls_unpack(struct conn *c, const struct image_tls *r, struct err *e)
+{
+	if (c->listener == LISTENER_UNIX || r->unsent_plain > r->unsent.n)
+		return (err_set(e, "it does not fit its connection"));
+	if ((c->tls = tls_inherit(r, e)) == NULL)
+		return (-1);
+	c->flags |= CONN_TLS_READY | (r->is_first ? (uint32_t)CONN_TLS_FIRST : 0u) | (r->peer_has_ended ? (uint32_t)CONN_TLS_OVER : 0u);
+	if (keep_unsent(c, (const uint8_t *)r->unsent.p, r->unsent.n) != 0)
+		return (err_set(e, "no memory"));
+	c->tls->sealed = (size_t)r->unsent_plain;
+	c->out.pending += c->tls->sealed;
+	return (0);
+}
+
+int
+conn_tls_unpack_certs(struct conn *c, const struct image_certs *r, struct err *e)
+{
+	if (c->tls == NULL)
+		return (err_set(e, "its connection has no TLS"));
+	if ((c->tls->peer = tls_peer_unpack(r)) == NULL) {
+		conn_log(c, LOG_LVL_WARN, "A connection that was handed over has a certificate that cannot be read");
+		conn_close(c, REASON_TLS_HANDSHAKE);
+	}
+	return (0);
 }

@@ -13,6 +13,10 @@
 
 struct conn;
 struct conn_tls_room;
+struct err;
+struct image_certs;
+struct image_out;
+struct image_tls;
 struct worker;
 
 void conn_tls_room_free(struct conn_tls_room *); /* of a worker; NULL is fine */
@@ -45,5 +49,15 @@ void conn_tls_hang_up(struct conn *);
  * n is then more than TLS_RECORD_BYTES. */
 bool conn_tls_nest(struct conn *);
 ssize_t conn_tls_read_below(struct conn *, uint8_t *to, size_t n);
+
+/* conn_tls_detach - from OpenSSL (tls/detach.h), unless it is plain or detached.  0; -1: it must be closed. */
+int conn_tls_detach(struct conn *);
+
+/* conn_tls_pack - TLS and CERTS.  Only a detached connection may be written; any other can be measured. */
+void conn_tls_pack(const struct conn *, struct image_out *);
+
+/* After its output.  0; -1: the reason.  Certificates that cannot be read close the connection. */
+int conn_tls_unpack(struct conn *, const struct image_tls *, struct err *);
+int conn_tls_unpack_certs(struct conn *, const struct image_certs *, struct err *);
 
 #endif

@@ -11,6 +11,7 @@
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/pending_links.h"
+#include "natsd-front/tls/detach.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/websocket/reader.h"
 
@@ -270,7 +271,7 @@ set_reader_limits(struct conn *c)
 	r->inflated_max = c->max_payload > 0 ? (uint64_t)c->max_payload : INT32_MAX;
 	if (c->link != NULL && !c->parser.connect_only) /* it sends its backlog as one message */
 		r->inflated_max = INT32_MAX;
-	r->is_resumable = c->kind->pack != NULL && c->tls == NULL;
+	r->is_resumable = c->kind->pack != NULL && (c->tls == NULL || tls_can_detach(c->tls));
 }
 
 size_t
@@ -500,7 +501,8 @@ conn_ws_unpack(struct conn *c, const struct image_ws *r, struct err *e)
 		    [WS_COOKIE_TOKEN] = r->token_cookie },
 		.forwarded_for = r->forwarded_for };
 
-	if (!conn_awaits_upgrade(c) || r->framed > c->out.pending || r->pongs.n > PONGS_MAX)
+	if (!conn_awaits_upgrade(c) || r->framed > c->out.pending || (c->tls != NULL && r->framed < c->tls->sealed) ||
+	    r->pongs.n > PONGS_MAX)
 		return (err_set(e, "it does not fit its connection"));
 	if (!begin_framing(c, &u) || (r->pongs.n > 0 && buf_add_str(&c->ws->pongs, r->pongs) != 0))
 		return (err_set(e, "no memory"));

@@ -50,6 +50,10 @@ static const struct field conn_fields[] = { F(conn, kind), F(conn, listener), F(
 static const struct field output_fields[] = { F(output, bytes) };
 static const struct field body_fields[] = { F(body, bytes) };
 static const struct field share_fields[] = { F(share, body), F(share, at), F(share, n) };
+static const struct field tls_fields[] = { F(tls, suite), F(tls, fragment_max), F(tls, read_secret), F(tls, write_secret),
+	F(tls, read_number), F(tls, write_number), F(tls, partial), F(tls, update_bytes), F(tls, owes_update),
+	F(tls, is_first), F(tls, peer_has_ended), F(tls, unsent), F(tls, unsent_plain) };
+static const struct field certs_fields[] = { F(certs, shown), F(certs, issuers), F(certs, anchor), F(certs, expires_s) };
 static const struct field ws_fields[] = { F(ws, deflate), F(ws, unmasked), F(ws, small_frames), F(ws, framed),
 	F(ws, pongs), F(ws, forwarded_for), F(ws, jwt_cookie), F(ws, user_cookie), F(ws, pass_cookie),
 	F(ws, token_cookie) };
@@ -252,6 +256,30 @@ image_out_end(struct image_out *out, struct err *e)
 
 /* ---- reading ---- */
 
+static void
+wipe_window(struct image_in *in)
+{
+	if (in->window.data != NULL)
+		explicit_bzero(in->window.data, in->window.size);
+	buf_free(&in->window);
+}
+
+/* As buf_room, whose realloc would leave secrets in freed memory. */
+static uint8_t *
+window_room(struct image_in *in, size_t n)
+{
+	struct buf larger = BUF_INIT(in->window.max);
+
+	if (n > in->window.size - in->window.len) {
+		if (buf_room(&larger, in->window.len + n) == NULL)
+			return (NULL);
+		(void)buf_add_str(&larger, buf_str(&in->window));
+		wipe_window(in);
+		in->window = larger;
+	}
+	return (buf_room(&in->window, n));
+}
+
 static int
 fill_window(struct image_in *in, size_t missing, struct err *e)
 {
@@ -263,7 +291,7 @@ fill_window(struct image_in *in, size_t missing, struct err *e)
 	if (in->used > 0)
 		buf_drop_front(&in->window, in->used);
 	in->used = 0;
-	if ((to = buf_room(&in->window, n)) == NULL)
+	if ((to = window_room(in, n)) == NULL)
 		return (err_set(e, "no memory for a record of %zu bytes", missing));
 	for (size_t done = 0; done < n;) {
 		ssize_t got = pread(in->fd, to + done, n - done, (off_t)(in->offset + done));
@@ -409,7 +437,5 @@ image_in_begin(struct image_in *in, int fd, const uint8_t *key, struct mono now,
 void
 image_in_end(struct image_in *in)
 {
-	if (in->window.data != NULL)
-		explicit_bzero(in->window.data, in->window.len);
-	buf_free(&in->window);
+	wipe_window(in);
 }

@@ -15,7 +15,7 @@
 #include "common/base/mono.h"
 #include "common/base/str.h"
 
-#define IMAGE_VERSION 1u
+#define IMAGE_VERSION 2u
 
 /*
  * R(NAME, name, code, owner, rank, repeats)
@@ -31,14 +31,16 @@
 	R(OUTPUT,	output,		6,  CONN, 1, true) \
 	R(BODY,		body,		7,  CONN, 1, true) \
 	R(SHARE,	share,		8,  CONN, 1, true) \
-	R(WS,		ws,		9,  CONN, 2, false) \
-	R(CLIENT,	client,		10, CONN, 3, false) \
-	R(LOGIN,	login,		11, CONN, 4, false) \
-	R(THROTTLE,	throttle,	12, CONN, 5, false) \
-	R(SUB,		sub,		13, CONN, 6, true) \
-	R(GRANT,	grant,		14, CONN, 7, true) \
-	R(INPUT,	input,		15, CONN, 8, false) \
-	R(WS_INPUT,	ws_input,	16, CONN, 9, false) \
+	R(TLS,		tls,		25, CONN, 2, false) \
+	R(CERTS,	certs,		26, CONN, 3, false) \
+	R(WS,		ws,		9,  CONN, 4, false) \
+	R(CLIENT,	client,		10, CONN, 5, false) \
+	R(LOGIN,	login,		11, CONN, 6, false) \
+	R(THROTTLE,	throttle,	12, CONN, 7, false) \
+	R(SUB,		sub,		13, CONN, 8, true) \
+	R(GRANT,	grant,		14, CONN, 9, true) \
+	R(INPUT,	input,		15, CONN, 10, false) \
+	R(WS_INPUT,	ws_input,	16, CONN, 11, false) \
 	R(REPLY,	reply,		17, NONE, 6, true) \
 	R(INTEREST,	interest,	18, NONE, 7, true) \
 	R(WATCH,	watch,		19, NONE, 8, true) \
@@ -107,6 +109,23 @@ struct image_body { /* that several connections share; numbered from 0 through t
 struct image_share { /* unsent output that is a part of an earlier BODY */
 	uint32_t body;
 	uint64_t at, n;
+};
+
+struct image_tls { /* TLS 1.3; since version 2, like the next */
+	uint16_t suite, fragment_max;
+	struct str read_secret, write_secret;
+	uint64_t read_number, write_number; /* of the next record */
+	struct str partial;		    /* a record that has not arrived whole */
+	uint8_t update_bytes;		    /* likewise of a KeyUpdate */
+	bool owes_update;
+	bool is_first, peer_has_ended; /* the handshake came before INFO; close_notify was read */
+	struct str unsent;	       /* sealed; it goes out before all OUTPUT */
+	uint64_t unsent_plain;	       /* bytes of output that it stands for */
+};
+
+struct image_certs { /* of the client; see struct tls_peer */
+	struct str shown, issuers, anchor;
+	int64_t expires_s;
 };
 
 struct image_ws {

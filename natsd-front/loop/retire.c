@@ -9,6 +9,7 @@
 #include "natsd-front/base/unsent.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_image.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/mqtt/mqtt.h"
@@ -19,6 +20,7 @@
 #define SILENT_MS 100 /* a client that does not log in, or takes no output, is awaited so long */
 #define REQUESTS_MS 3000
 #define OUTPUT_MS 1000
+#define DETACHES_PER_TURN 128
 /* These end without any input from clients, and soon. */
 #define SHORT_PAUSES (CONN_PAUSE_RING | CONN_PAUSE_ORDER | CONN_PAUSE_ROLE | CONN_PAUSE_MARK)
 
@@ -212,20 +214,40 @@ tell_count(struct worker *w)
 	worker_say_main(w, LOCAL_COUNTED, &n, sizeof(n));
 }
 
-/* What cannot be kept has only just come from another worker. */
+/* What cannot be kept by now has only just come from another worker, or cannot leave OpenSSL at this moment. */
+static bool
+keep_or_close(struct conn *c)
+{
+	if (c == NULL || c->state == CONN_CLOSING)
+		return (false);
+	if (conn_is_keepable(c) && conn_tls_detach(c) == 0)
+		return (true);
+	conn_close(c, REASON_SHUTDOWN);
+	c->worker->retire.chosen++;
+	return (false);
+}
+
+/* OpenSSL takes too long for the pause, so the clients are served meanwhile. */
+static bool
+detach_some(struct worker *w)
+{
+	struct retirement *r = &w->retire;
+
+	for (unsigned n = 0; r->next_slot < w->conns.size && n < DETACHES_PER_TURN; r->next_slot++) {
+		struct conn *c = client_at(w, r->next_slot);
+
+		if (c != NULL && c->tls != NULL && keep_or_close(c))
+			n++;
+	}
+	return (r->next_slot >= w->conns.size);
+}
+
 static void
 pause_all(struct worker *w)
 {
-	for (uint32_t i = 0; i < w->conns.size; i++) {
-		struct conn *c = slots_at(&w->conns, i);
-
-		if (c != NULL && conn_is_keepable(c)) {
-			conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
-		} else if (c != NULL && c->state != CONN_CLOSING) {
-			conn_close(c, REASON_SHUTDOWN);
-			w->retire.chosen++;
-		}
-	}
+	for (uint32_t i = 0; i < w->conns.size; i++)
+		if (keep_or_close(slots_at(&w->conns, i)))
+			conn_pause(slots_at(&w->conns, i), CONN_PAUSE_SESSION, (struct mono){ 0 });
 }
 
 /* ---- the steps ---- */
@@ -235,7 +257,8 @@ retire_enter(struct worker *w, const struct local_retire *m)
 {
 	if (w->retire.step == RETIRE_COUNT && w->retire.look_at.ns != 0) /* it is cancelled, but the main thread expects an answer */
 		tell_count(w);
-	w->retire = (struct retirement){ .step = m->step, .keeps = m->keeps, .began = w->now, .last_request = UINT64_MAX };
+	w->retire = (struct retirement){ .step = m->step, .keeps = m->keeps, .began = w->now, .last_request = UINT64_MAX,
+		.counted_at = m->step == RETIRE_COUNT ? wall_now() : w->retire.counted_at };
 	if (m->step != RETIRE_NOT)
 		w->retire.look_at = w->now;
 	if (m->step == RETIRE_REQUESTS)
@@ -260,6 +283,8 @@ is_done(struct worker *w)
 		return (!w->congested);
 	case RETIRE_OUTPUT:
 		return (output_is_done(w));
+	case RETIRE_DETACH:
+		return (detach_some(w));
 	case RETIRE_NOT:
 	case RETIRE_INPUT:
 		break;
@@ -276,7 +301,7 @@ retire_turn(struct worker *w)
 		return;
 	r->look_at = mono_add_ms(w->now, LOOK_EVERY_MS);
 	if (!is_done(w)) {
-		if (is_within(w, r->began, r->step == RETIRE_REQUESTS ? REQUESTS_MS : OUTPUT_MS))
+		if (r->step == RETIRE_DETACH || is_within(w, r->began, r->step == RETIRE_REQUESTS ? REQUESTS_MS : OUTPUT_MS))
 			return;
 		if (r->step == RETIRE_REQUESTS)
 			log_warn("Timed out waiting for JetStream; some requests will get no reply");

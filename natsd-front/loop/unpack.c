@@ -11,6 +11,7 @@
 #include "natsd-front/conn/audit.h"
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/conn_image.h"
+#include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/throttle.h"
 #include "natsd-front/deliver/sequencer.h"
@@ -106,9 +107,8 @@ finish_conn(struct unpack *u, struct err *e)
 	struct conn *c = u->conn;
 
 	u->conn = NULL;
-	if (c->state != CONN_CLOSING && conn_awaits_upgrade(c))
-		return (err_set(e, "the connection before it lacks its WebSocket"));
-	conn_unpack_counters(c, &u->counted);
+	if (conn_unpack_end(c, &u->counted, e) != 0)
+		return (-1);
 	if (c->state == CONN_CLOSING)
 		u->refused++;
 	else
@@ -147,6 +147,10 @@ on_conn_part(const struct unpack *u, struct conn *c, const struct image_record *
 		return (out_fill(&c->out, &c->worker->mem, r->output.bytes.p, r->output.bytes.n) == 0 ? 0 : err_set(e, "no memory"));
 	case IMAGE_SHARE:
 		return (on_share(u, c, &r->share, e));
+	case IMAGE_TLS:
+		return (conn_tls_unpack(c, &r->tls, e));
+	case IMAGE_CERTS:
+		return (conn_tls_unpack_certs(c, &r->certs, e));
 	case IMAGE_WS:
 		return (conn_ws_unpack(c, &r->ws, e));
 	case IMAGE_CLIENT:

@@ -31,6 +31,7 @@ struct peer_checks {
 	struct shared *shared;
 	struct ocsp_cache *cache;
 	LIST_HEAD(, check) checks;
+	bool has_begun;
 };
 
 /* ---- back on the worker ---- */
@@ -59,7 +60,7 @@ name_json(struct json_out *j, const char *key, const X509_NAME *name)
 static const char *
 rejection(const struct tls_handshake *hs)
 {
-	return (SSL_is_server(hs->tls->ssl) ? "client not OCSP valid" : "server not OCSP valid");
+	return (hs->tls->ssl == NULL || SSL_is_server(hs->tls->ssl) ? "client not OCSP valid" : "server not OCSP valid");
 }
 
 static void
@@ -221,7 +222,8 @@ peer_check(struct peer_checks *all, struct tls_handshake *hs)
 	*k = (struct check){ .job = { .worker = hs->job.worker, .done = on_done, .drop = on_drop },
 		.all = all, .hs = hs };
 	LIST_INSERT_HEAD(&all->checks, k, link);
-	proceed(k);
+	if (all->has_begun)
+		proceed(k);
 }
 
 /* ---- all of them ---- */
@@ -234,6 +236,18 @@ peer_checks_new(const struct ocsp_network *net, struct ocsp_cache *cache)
 	if (all != NULL)
 		*all = (struct peer_checks){ .net = *net, .shared = cache->shared, .cache = cache };
 	return (all);
+}
+
+void
+peer_checks_begin(struct peer_checks *all)
+{
+	if (all->has_begun)
+		return;
+	all->has_begun = true;
+	for (struct check *k = LIST_FIRST(&all->checks), *next; k != NULL; k = next) {
+		next = LIST_NEXT(k, link);
+		proceed(k);
+	}
 }
 
 void

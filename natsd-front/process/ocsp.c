@@ -38,6 +38,7 @@ on_cache(void *arg)
 	    (f->stapler = stapler_new(&setup, f->settings, &e)) == NULL)
 		fatal("%s", e.text);
 	f->waits_ocsp_cache = false;
+	peer_checks_begin(f->peer_checks);
 	front_open(f);
 }
 
@@ -58,7 +59,11 @@ front_ocsp_make(struct front *f, struct err *e)
 	f->waits_ocsp_cache = options_keep_ocsp(o);
 	f->shared->lacks_staples = options_need_staples(o);
 	f->peer_checks = peer_checks_new(&(struct ocsp_network){ f->base, f->http }, &f->ocsp_cache);
-	return (f->peer_checks == NULL ? err_set(e, "no memory") : 0);
+	if (f->peer_checks == NULL)
+		return (err_set(e, "no memory"));
+	if (!f->waits_ocsp_cache)
+		peer_checks_begin(f->peer_checks);
+	return (0);
 }
 
 int

@@ -95,10 +95,10 @@ certificate_json(struct json_out *j, const X509 *cert)
 }
 
 static void
-tls_json(struct json_out *j, const struct tls *tls)
+tls_json(struct json_out *j, struct tls *tls, const struct tls_context *context)
 {
+	const X509 *leaf = tls_peer_cert(tls, context);
 	const STACK_OF(X509) *chain = tls->path;
-	const X509 *leaf = SSL_get0_peer_certificate(tls->ssl);
 
 	json_key(j, "client_tls");
 	json_object_begin(j);
@@ -124,5 +124,5 @@ callout_describe(struct json_out *j, struct conn *c, bool encrypted)
 	client_json(j, c, auth_said(c));
 	connect_json(j, c, auth_said(c));
 	if ((c->flags & CONN_TLS_READY) != 0)
-		tls_json(j, c->tls);
+		tls_json(j, c->tls, conn_listener(c)->tls);
 }

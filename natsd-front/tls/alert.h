@@ -9,10 +9,7 @@
 
 #include "natsd-front/tls/tls.h"
 
-/* tls_alert_prepare - the handshakes of this context keep what the next function needs. */
-void tls_alert_prepare(SSL_CTX *);
-
 /* tls_alert_bad_certificate - replaces the last flight; without memory, with nothing. */
-void tls_alert_bad_certificate(const struct tls *, struct buf *flight);
+void tls_alert_bad_certificate(struct tls *, struct buf *flight);
 
 #endif

@@ -7,10 +7,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/tls/chain.h"
-#include "natsd-front/tls/alert.h"
 #include "natsd-front/tls/context.h"
+#include "natsd-front/tls/detach.h"
 #include "natsd-front/tls/dial_staple.h"
 #include "natsd-front/tls/key.h"
 #include "natsd-front/tls/library.h"
@@ -31,6 +32,7 @@ struct tls_context {
 	SSL_CTX *ssl[TLS_USES];
 	struct tls_tickets *tickets[TLS_USES];
 	STACK_OF(X509) *anchors; /* of ca_file, when clients are verified */
+	uint8_t (*anchor_hashes)[TLS_HASH_BYTES]; /* NULL: clients are not */
 	struct own *own; /* in the order of the file */
 	size_t nown;
 	pthread_mutex_t staples_lock;
@@ -83,6 +85,7 @@ tls_context_release(struct tls_context *t)
 		tls_tickets_free(t->tickets[i]);
 	}
 	sk_X509_pop_free(t->anchors, X509_free);
+	free(t->anchor_hashes);
 	for (i = 0; i < t->nown; i++) {
 		X509_free(t->own[i].leaf);
 		sk_X509_pop_free(t->own[i].chain, X509_free);
@@ -114,8 +117,8 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 	    SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
 	if (use != TLS_DIAL && (t->tickets[use] = tls_tickets_new(ctx)) == NULL)
 		return (err_set(e, "no memory"));
-	if (use == TLS_CLIENTS && o->ocsp_peer.verify)
-		tls_alert_prepare(ctx);
+	if (use == TLS_CLIENTS)
+		tls_follow_prepare(ctx);
 	if (use == TLS_DIAL)
 		dial_staple_prepare(ctx);
 	if (offer(ctx, o, e) != 0 || present(t, ctx, e) != 0)
@@ -302,6 +305,32 @@ present(struct tls_context *t, SSL_CTX *ctx, struct err *e)
 
 /* ---- the clients' certificates ---- */
 
+const STACK_OF(X509) *
+tls_context_anchors(const struct tls_context *t)
+{
+	return (t == NULL || t->anchor_hashes == NULL ? NULL : t->anchors);
+}
+
+bool
+tls_context_has_anchor(const struct tls_context *t, const uint8_t *hash)
+{
+	for (int i = 0; i < sk_X509_num(tls_context_anchors(t)); i++)
+		if (memcmp(t->anchor_hashes[i], hash, TLS_HASH_BYTES) == 0)
+			return (true);
+	return (false);
+}
+
+static int
+hash_anchors(struct tls_context *t)
+{
+	if ((t->anchor_hashes = calloc((size_t)sk_X509_num(t->anchors) + 1, TLS_HASH_BYTES)) == NULL)
+		return (-1);
+	for (int i = 0; i < sk_X509_num(t->anchors); i++)
+		if (X509_digest(sk_X509_value(t->anchors, i), EVP_sha256(), t->anchor_hashes[i], NULL) != 1)
+			return (-1);
+	return (0);
+}
+
 /* In the place of X509_verify_cert(), within a handshake, which holds the context. */
 static int
 verify(X509_STORE_CTX *store, void *context)
@@ -314,9 +343,7 @@ verify(X509_STORE_CTX *store, void *context)
 	error = tls_chain_verify(X509_STORE_CTX_get0_cert(store),
 	    X509_STORE_CTX_get0_untrusted(store), t->anchors, false, &seconds_left,
 	    &tls_of(ssl)->path);
-	if (t->no_resumption)
-		seconds_left = INT32_MIN;
-	if (error == X509_V_OK && tls_ticket_limit(ssl, seconds_left) != 0)
+	if (error == X509_V_OK && tls_peer_note(ssl, tls_of(ssl)->path, seconds_left, !t->no_resumption) != 0)
 		error = X509_V_ERR_OUT_OF_MEM;
 	X509_STORE_CTX_set_error(store, error);
 	return (tls_why_unverified(error == X509_V_OK, store));
@@ -352,7 +379,7 @@ demand(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct 
 	t->anchors = sk_X509_new_null();
 	if (names == NULL || t->anchors == NULL || (o->ca_pem != NULL && in == NULL))
 		rc = err_set(e, "no memory");
-	else if (in != NULL && trust(t, names, in) != 0)
+	else if ((in != NULL && trust(t, names, in) != 0) || hash_anchors(t) != 0)
 		rc = tls_library_error(e, "certificate authorities");
 	BIO_free(in);
 	if (rc != 0) {

@@ -9,6 +9,8 @@
 #define FRONT_TLS_CONTEXT_H
 
 #include <openssl/types.h>
+#include <stdbool.h>
+#include <stdint.h>
 
 #include "common/base/err.h"
 #include "common/options/tls_options.h"
@@ -20,6 +22,7 @@ enum tls_use {
 	TLS_USES
 };
 
+struct stack_st_X509;
 struct tls_context;
 
 struct tls_context *tls_context_new(const struct tls_options *, struct err *); /* NULL: reason */
@@ -31,6 +34,11 @@ SSL_CTX *tls_context_ssl(const struct tls_context *, enum tls_use);
 
 /* tls_context_cert - our certificate number i; NULL: there is none, or no context. */
 X509 *tls_context_cert(const struct tls_context *, size_t i);
+
+/* tls_context_anchors - the authorities for clients' certificates.  NULL: it asks for none, or there is no context.
+ * tls_context_has_anchor - one of them has this SHA-256. */
+const struct stack_st_X509 *tls_context_anchors(const struct tls_context *);
+bool tls_context_has_anchor(const struct tls_context *, const uint8_t *hash);
 
 /* tls_context_staple - the OCSP response for it from now on: the one thing that changes.  0; -1. */
 int tls_context_staple(struct tls_context *, size_t i, struct str der);

@@ -110,7 +110,7 @@ dial_staple_free(struct dial_staple *d)
 	if (d == NULL)
 		return;
 	buf_free(&d->transcript);
-	explicit_bzero(&d->secret, sizeof(d->secret));
+	tls_secret_wipe(&d->secret);
 	free(d);
 }
 
@@ -151,14 +151,14 @@ dial_staple_note(struct dial_staple *d, bool written, struct str message)
 static const EVP_MD *
 digest_of(const struct dial_staple *d)
 {
-	return (SSL_CIPHER_get_handshake_digest(d->secret.suite));
+	return (d->secret.suite->digest());
 }
 
 /* After a HelloRetryRequest, the first ClientHello counts by its hash (RFC 8446, 4.4.1). */
 static bool
 hash_transcript(const struct dial_staple *d, uint8_t hash[EVP_MAX_MD_SIZE])
 {
-	size_t size = d->secret.n, skipped = d->retried ? d->first_hello_n : 0;
+	size_t size = d->secret.suite->secret_bytes, skipped = d->retried ? d->first_hello_n : 0;
 	uint8_t stand_in[4 + EVP_MAX_MD_SIZE] = { SSL3_MT_MESSAGE_HASH, 0, 0, (uint8_t)size };
 	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
 	bool ok = !d->failed && ctx != NULL && EVP_DigestInit(ctx, digest_of(d)) == 1;
@@ -230,7 +230,7 @@ put_verify(struct dial_staple *d, SSL *ssl)
 
 	memset(text, ' ', SIGNED_PADDING);
 	memcpy(text + SIGNED_PADDING, SIGNED_CONTEXT, sizeof(SIGNED_CONTEXT));
-	if (!hash_transcript(d, text + hash_at) || !sign(ssl, text, hash_at + d->secret.n, signature, &n))
+	if (!hash_transcript(d, text + hash_at) || !sign(ssl, text, hash_at + d->secret.suite->secret_bytes, signature, &n))
 		return (false);
 	put_number(d, 1, SSL3_MT_CERTIFICATE_VERIFY);
 	put_number(d, 3, 2 + 2 + n);
@@ -244,8 +244,8 @@ static bool
 put_finished(struct dial_staple *d)
 {
 	uint8_t key[EVP_MAX_MD_SIZE], hash[EVP_MAX_MD_SIZE], mac[EVP_MAX_MD_SIZE];
-	size_t n = d->secret.n;
-	bool ok = hash_transcript(d, hash) && tls_secret_expand(&d->secret, STR("tls13 finished"), (int)n, key) &&
+	size_t n = d->secret.suite->secret_bytes;
+	bool ok = hash_transcript(d, hash) && tls_secret_expand(&d->secret, STR("tls13 finished"), n, key) &&
 	    HMAC(digest_of(d), key, (int)n, hash, n, mac, NULL) != NULL;
 
 	explicit_bzero(key, sizeof(key));
@@ -257,15 +257,15 @@ put_finished(struct dial_staple *d)
 }
 
 static bool
-seal_flight(const struct dial_staple *d, struct buf *out)
+seal_flight(struct dial_staple *d, struct buf *out)
 {
 	struct rd flight = rd_of(d->transcript.data + d->certificate_at, d->transcript.len - d->certificate_at);
 
-	for (uint8_t number = 0; rd_left(&flight) > 0; number++) {
+	while (rd_left(&flight) > 0) {
 		struct str part = rd_bytes(&flight, rd_left(&flight) < TLS_RECORD_BYTES ? rd_left(&flight) : TLS_RECORD_BYTES);
 		uint8_t *record = buf_room(out, part.n + TLS_SEALED_EXTRA);
 
-		if (record == NULL || !tls_record_seal(&d->secret, number, SSL3_RT_HANDSHAKE, part, record))
+		if (record == NULL || !tls_record_seal(&d->secret, SSL3_RT_HANDSHAKE, part, record))
 			return (false);
 		out->len += part.n + TLS_SEALED_EXTRA;
 	}

@@ -2,24 +2,34 @@
 
 #include <openssl/asn1.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/provider.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/buf.h"
+#include "common/base/cursor.h"
+#include "common/tls/chain.h"
 #include "natsd-front/tls/peer.h"
+#include "natsd-front/tls/ticket.h"
 
 #define SUBJECT_MAX 8192u
 #define CHAIN_MAX 16
+#define SHOWN_MAX (256u << 10) /* bytes; more than OpenSSL takes in a handshake */
+#define NOTE_MAX (16u << 10)
 
 struct tls_peer_block {
 	struct tls_peer_block *next;
 	_Alignas(max_align_t) uint8_t data[];
 };
 
+static int copy_str(struct tls_peer *, struct str *to, const void *from, int n);
 static int leaf_names(struct tls_peer *, X509 *);
 static int leaf_subject(struct tls_peer *, X509 *);
 static int cert_facts(struct tls_peer *, struct tls_cert *, X509 *);
@@ -50,25 +60,94 @@ tls_peer_free(struct tls_peer *p)
 	free(p);
 }
 
-static int
-peer_fill(struct tls_peer *p, X509 *leaf, const STACK_OF(X509) *chain)
-{
-	int i, n = chain == NULL ? 0 : sk_X509_num(chain);
+/* ---- the verified path, in a session ---- */
 
-	/* A resumed session knows the leaf only. */
-	n = n < 0 ? 0 : n > CHAIN_MAX ? CHAIN_MAX : n;
-	p->certs = peer_alloc(p, ((size_t)n + 1) * sizeof(*p->certs));
-	if (p->certs == NULL || cert_facts(p, &p->certs[0], leaf) != 0 ||
-	    leaf_names(p, leaf) != 0 || leaf_subject(p, leaf) != 0)
+static int
+add_der(struct buf *to, const X509 *cert)
+{
+	unsigned char *der = NULL;
+	int n = i2d_X509(cert, &der), rc = n > 0 ? buf_add(to, der, (size_t)n) : -1;
+
+	OPENSSL_free(der);
+	return (rc);
+}
+
+/* | expires_s | anchor | issuers |.  A path that would make the ticket too large is left out. */
+int
+tls_peer_note(SSL *ssl, const STACK_OF(X509) *path, int64_t seconds_left, bool may_resume)
+{
+	uint64_t expires_s = htole64((uint64_t)(time(NULL) + seconds_left));
+	struct buf note = BUF_INIT(NOTE_MAX);
+	int last = sk_X509_num(path) - 1, rc;
+	uint8_t anchor[TLS_HASH_BYTES];
+	bool fits = X509_digest(sk_X509_value(path, last), EVP_sha256(), anchor, NULL) == 1 &&
+	    buf_add(&note, &expires_s, sizeof(expires_s)) == 0 && buf_add(&note, anchor, sizeof(anchor)) == 0;
+
+	for (int i = 1; fits && i < last; i++)
+		fits = add_der(&note, sk_X509_value(path, i)) == 0;
+	rc = tls_ticket_limit(ssl, may_resume ? seconds_left : INT32_MIN, fits ? buf_str(&note) : STR_NONE);
+	buf_free(&note);
+	return (rc);
+}
+
+static void
+read_note(struct str note, struct image_certs *r)
+{
+	struct rd in = rd_of(note.p, note.n);
+
+	r->expires_s = (int64_t)rd_u64(&in);
+	r->anchor = rd_bytes(&in, TLS_HASH_BYTES);
+	r->issuers = rd_bytes(&in, rd_left(&in));
+}
+
+/* ---- from a handshake, or from an image ---- */
+
+static int
+keep_str(struct tls_peer *p, struct str *to, struct str from)
+{
+	return (from.n == 0 ? 0 : copy_str(p, to, from.p, (int)from.n));
+}
+
+/* The leaf is the first of certs, and r->shown is their DER. */
+static int
+peer_fill(struct tls_peer *p, const STACK_OF(X509) *certs, const struct image_certs *r)
+{
+	X509 *leaf = sk_X509_value(certs, 0);
+	int n = sk_X509_num(certs), leaf_bytes = i2d_X509(leaf, NULL);
+
+	if (leaf_bytes <= 0 || (size_t)leaf_bytes > r->shown.n || (p->certs = peer_alloc(p, (size_t)n * sizeof(*p->certs))) == NULL ||
+	    keep_str(p, &p->shown, r->shown) != 0 || keep_str(p, &p->issuers, r->issuers) != 0)
 		return (-1);
-	p->ncerts = 1;
-	/* At the accepting side the leaf does not stand in the chain. */
-	for (i = 0; i < n; i++) {
-		if (X509_cmp(sk_X509_value(chain, i), leaf) == 0)
-			continue;
-		if (cert_facts(p, &p->certs[p->ncerts], sk_X509_value(chain, i)) != 0)
+	p->leaf = (struct str){ p->shown.p, (size_t)leaf_bytes };
+	p->expires_s = r->expires_s;
+	if (r->anchor.n == TLS_HASH_BYTES)
+		memcpy(p->anchor, r->anchor.p, TLS_HASH_BYTES);
+	for (; p->ncerts < (size_t)n; p->ncerts++)
+		if (cert_facts(p, &p->certs[p->ncerts], sk_X509_value(certs, (int)p->ncerts)) != 0)
 			return (-1);
-		p->ncerts++;
+	return (leaf_names(p, leaf) == 0 ? leaf_subject(p, leaf) : -1);
+}
+
+static struct tls_peer *
+peer_new(const STACK_OF(X509) *certs, const struct image_certs *r)
+{
+	struct tls_peer *p = calloc(1, sizeof(*p));
+
+	if (p == NULL || peer_fill(p, certs, r) == 0)
+		return (p);
+	tls_peer_free(p);
+	return (NULL);
+}
+
+/* Only at the dialling side the leaf stands in the chain too.  A resumed session has no chain. */
+static int
+list_shown(X509 *leaf, const STACK_OF(X509) *chain, STACK_OF(X509) *certs, struct buf *der)
+{
+	for (int i = -1; i < 0 || (i < sk_X509_num(chain) && i < CHAIN_MAX); i++) {
+		X509 *cert = i < 0 ? leaf : sk_X509_value(chain, i);
+
+		if ((i < 0 || X509_cmp(cert, leaf) != 0) && (sk_X509_push(certs, cert) <= 0 || add_der(der, cert) != 0))
+			return (-1);
 	}
 	return (0);
 }
@@ -76,20 +155,91 @@ peer_fill(struct tls_peer *p, X509 *leaf, const STACK_OF(X509) *chain)
 int
 tls_peer_of(SSL *ssl, struct tls_peer **peer)
 {
-	X509 *leaf = SSL_get1_peer_certificate(ssl);
-	int rc;
+	X509 *leaf = SSL_get0_peer_certificate(ssl);
+	struct buf der = BUF_INIT(SHOWN_MAX);
+	STACK_OF(X509) *certs;
 
 	*peer = NULL;
 	if (leaf == NULL)
 		return (0);
-	*peer = calloc(1, sizeof(**peer));
-	rc = *peer == NULL ? -1 : peer_fill(*peer, leaf, SSL_get_peer_cert_chain(ssl));
-	X509_free(leaf);
-	if (rc != 0) {
-		tls_peer_free(*peer);
-		*peer = NULL;
+	if ((certs = sk_X509_new_null()) != NULL && list_shown(leaf, SSL_get_peer_cert_chain(ssl), certs, &der) == 0) {
+		struct image_certs r = { .shown = buf_str(&der) };
+
+		read_note(tls_ticket_note(ssl), &r);
+		*peer = peer_new(certs, &r);
 	}
-	return (rc);
+	sk_X509_free(certs);
+	buf_free(&der);
+	return (*peer == NULL ? -1 : 0);
+}
+
+struct image_certs
+tls_peer_pack(const struct tls_peer *p)
+{
+	return ((struct image_certs){ .shown = p->shown, .issuers = p->issuers, .anchor = { (const char *)p->anchor, TLS_HASH_BYTES },
+	    .expires_s = p->expires_s });
+}
+
+/* Certificates that stand one behind the other.  NULL: no memory, or anything else stands there. */
+static STACK_OF(X509) *
+parse_all(struct str der, OSSL_LIB_CTX *library)
+{
+	const unsigned char *at = (const unsigned char *)der.p;
+	STACK_OF(X509) *certs = sk_X509_new_null();
+
+	for (size_t used = 0; certs != NULL && used < der.n; used = (size_t)(at - (const unsigned char *)der.p)) {
+		X509 *cert = (X509 *)ASN1_item_d2i_ex(NULL, &at, (long)(der.n - used), ASN1_ITEM_rptr(X509), library, NULL);
+
+		if (cert == NULL || sk_X509_push(certs, cert) <= 0) {
+			X509_free(cert);
+			sk_X509_pop_free(certs, X509_free);
+			certs = NULL;
+		}
+	}
+	ERR_clear_error();
+	return (certs);
+}
+
+/* OpenSSL spends nine tenths of parsing on the public key, which no fact needs.  It skips that if it has no algorithms. */
+static OSSL_LIB_CTX *no_algorithms;
+
+static void
+make_no_algorithms(void)
+{
+	if ((no_algorithms = OSSL_LIB_CTX_new()) != NULL)
+		(void)OSSL_PROVIDER_load(no_algorithms, "null");
+}
+
+struct tls_peer *
+tls_peer_unpack(const struct image_certs *r)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	struct tls_peer *p = NULL;
+	STACK_OF(X509) *certs;
+
+	if (r->shown.n > SHOWN_MAX || r->issuers.n > NOTE_MAX)
+		return (NULL);
+	(void)pthread_once(&once, make_no_algorithms);
+	certs = parse_all(r->shown, no_algorithms);
+	if (sk_X509_num(certs) > 0 && sk_X509_num(certs) <= CHAIN_MAX + 1)
+		p = peer_new(certs, r);
+	sk_X509_pop_free(certs, X509_free);
+	ERR_clear_error();
+	return (p);
+}
+
+int
+tls_peer_verify(struct str leaf, struct str issuers, const STACK_OF(X509) *anchors, STACK_OF(X509) **path)
+{
+	STACK_OF(X509) *first = parse_all(leaf, NULL), *others = parse_all(issuers, NULL);
+	int error = X509_V_ERR_CERT_REJECTED;
+	int64_t seconds_left;
+
+	if (sk_X509_num(first) == 1 && others != NULL)
+		error = tls_chain_verify(sk_X509_value(first, 0), others, anchors, false, &seconds_left, path);
+	sk_X509_pop_free(first, X509_free);
+	sk_X509_pop_free(others, X509_free);
+	return (error);
 }
 
 bool

@@ -13,6 +13,7 @@
 #include "common/options/tls_options.h"
 #include "natsd-front/auth/cert.h"
 #include "common/base/buf.h"
+#include "natsd-front/image/records.h"
 
 #define TLS_HASH_BYTES 32u
 
@@ -21,19 +22,35 @@ struct tls_cert {
 	uint8_t spki[TLS_HASH_BYTES], whole[TLS_HASH_BYTES]; /* SHA-256 */
 };
 
+struct stack_st_X509;
 struct tls_peer_block;
 
 struct tls_peer {
 	struct cert_identity identity; /* of the leaf */
 	struct tls_cert *certs;	       /* leaf first */
 	size_t ncerts;
+	struct str shown, leaf; /* the DER of certs, one behind the other; that of the first */
+	/* Of the path by which a client's leaf was verified; zero if that is not known: */
+	struct str issuers; /* the DER of what lies between leaf and anchor */
+	uint8_t anchor[TLS_HASH_BYTES];
+	int64_t expires_s;	       /* when its first certificate does, since the epoch */
 	struct tls_peer_block *blocks; /* all memory of the above */
 };
+
+/* tls_peer_note - puts a client's verified path into its session, since a resumed one knows only the leaf.  0; -1: no memory. */
+int tls_peer_note(SSL *, const struct stack_st_X509 *path, int64_t seconds_left, bool may_resume);
 
 /* tls_peer_of - after a handshake.  0, *peer NULL when there is no certificate; -1: no memory, or a
  * certificate that cannot be read. */
 int tls_peer_of(SSL *, struct tls_peer **);
 void tls_peer_free(struct tls_peer *); /* NULL is fine */
+
+/* tls_peer_pack - borrows from the peer.  tls_peer_unpack - verifies nothing.  NULL: no memory, or it cannot be read. */
+struct image_certs tls_peer_pack(const struct tls_peer *);
+struct tls_peer *tls_peer_unpack(const struct image_certs *);
+
+/* tls_peer_verify - tls_chain_verify for a client's leaf and issuers in DER, with the same results.  Any thread. */
+int tls_peer_verify(struct str leaf, struct str issuers, const struct stack_st_X509 *anchors, struct stack_st_X509 **path);
 
 /* tls_peer_pinned - whether the leaf is among the pinned ones; no peer never is. */
 bool tls_peer_pinned(const struct tls_peer *, const struct tls_options *);

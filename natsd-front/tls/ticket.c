@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/buf.h"
 #include "natsd-front/tls/ticket.h"
 
 #define DAY_SECONDS 86400L
@@ -95,14 +96,27 @@ on_key(SSL *ssl, unsigned char *name, unsigned char *iv, EVP_CIPHER_CTX *cipher,
 }
 
 int
-tls_ticket_limit(SSL *ssl, int64_t seconds)
+tls_ticket_limit(SSL *ssl, int64_t seconds, struct str note)
 {
 	int64_t most = TICKET_DAYS * DAY_SECONDS;
 	int64_t deadline = time(NULL) + (seconds < most ? seconds : most);
+	struct buf data = BUF_INIT(sizeof(deadline) + note.n);
+	bool ok = buf_add(&data, &deadline, sizeof(deadline)) == 0 && buf_add_str(&data, note) == 0 &&
+	    SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), data.data, data.len) == 1;
 
-	if (SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &deadline, sizeof(deadline)) != 1)
-		return (-1);
-	return (0);
+	buf_free(&data);
+	return (ok ? 0 : -1);
+}
+
+struct str
+tls_ticket_note(SSL *ssl)
+{
+	void *data;
+	size_t n;
+
+	if (SSL_SESSION_get0_ticket_appdata(SSL_get_session(ssl), &data, &n) != 1 || n < sizeof(int64_t))
+		return (STR_NONE);
+	return ((struct str){ (const char *)data + sizeof(int64_t), n - sizeof(int64_t) });
 }
 
 static bool
@@ -114,9 +128,9 @@ may_resume(SSL_SESSION *session)
 
 	if (SSL_SESSION_get0_peer(session) == NULL)
 		return (true);
-	if (SSL_SESSION_get0_ticket_appdata(session, &data, &n) != 1 || n != sizeof(deadline))
+	if (SSL_SESSION_get0_ticket_appdata(session, &data, &n) != 1 || n < sizeof(deadline))
 		return (false);
-	memcpy(&deadline, data, n);
+	memcpy(&deadline, data, sizeof(deadline));
 	return (time(NULL) < deadline);
 }
 

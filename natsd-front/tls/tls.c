@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-front/tls/detach.h"
 #include "natsd-front/tls/dial_staple.h"
+#include "natsd-front/tls/layer.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/tls/why.h"
 
@@ -73,6 +75,7 @@ tls_free(struct tls *t, struct blob_store *here)
 	free(t->unverified);
 	sk_X509_pop_free(t->path, X509_free);
 	SSL_free(t->ssl);
+	tls_layer_free(t->layer);
 	free(t);
 }
 
@@ -89,6 +92,8 @@ on_message(int write, int version, int type, const void *p, size_t n, SSL *ssl, 
 	(void)ssl;
 	if (t->dial_staple != NULL && type == SSL3_RT_HANDSHAKE)
 		dial_staple_note(t->dial_staple, write, (struct str){ p, n });
+	if (t->layer != NULL)
+		tls_follow_message(t->layer, write, type, (struct str){ p, n });
 	if (write || !t->established || type != SSL3_RT_HANDSHAKE)
 		return;
 	if (++t->idle_records <= TLS_IDLE_RECORDS_MAX)
@@ -135,8 +140,8 @@ tls_handshake(struct tls *t, struct buf *out, struct err *e)
 	return (result);
 }
 
-enum tls_result
-tls_open(struct tls *t, uint8_t *to, size_t n, size_t *got, struct buf *out)
+static enum tls_result
+open_by_library(struct tls *t, uint8_t *to, size_t n, size_t *got, struct buf *out)
 {
 	enum tls_result result = TLS_OK;
 	size_t done;
@@ -159,10 +164,29 @@ tls_open(struct tls *t, uint8_t *to, size_t n, size_t *got, struct buf *out)
 	return (result);
 }
 
+enum tls_result
+tls_open(struct tls *t, uint8_t *to, size_t n, size_t *got, struct buf *out)
+{
+	const struct tls_io before = t->io;
+	enum tls_result result;
+
+	if (t->ssl == NULL) {
+		result = tls_layer_open(t->layer, &t->io, to, n, got, out);
+		t->flooded = t->layer->idle_records > TLS_IDLE_RECORDS_MAX;
+		return (result);
+	}
+	result = open_by_library(t, to, n, got, out);
+	if (t->layer == NULL || (result != TLS_FAILED && tls_layer_skip(t->layer, before.in, before.in_n - t->io.in_n) == 0))
+		return (result);
+	tls_layer_free(t->layer);
+	t->layer = NULL;
+	return (TLS_FAILED);
+}
+
 bool
 tls_holds(const struct tls *t)
 {
-	return (t->io.in_n != 0 || SSL_pending(t->ssl) > 0);
+	return (t->io.in_n != 0 || (t->ssl == NULL ? t->layer->plain.n > 0 : SSL_pending(t->ssl) > 0));
 }
 
 /* TLS 1.2 has no way to change keys but renegotiation, which is off. */
@@ -181,6 +205,8 @@ tls_seal(struct tls *t, const uint8_t *p, size_t n, struct buf *out)
 	size_t done;
 
 	assert(n <= TLS_RECORD_BYTES);
+	if (t->ssl == NULL)
+		return (tls_layer_seal(t->layer, (struct str){ (const char *)p, n }, out));
 	t->io.out = out;
 	for (; n > 0; p += done, n -= done) {
 		count_record(t);
@@ -197,6 +223,10 @@ tls_seal(struct tls *t, const uint8_t *p, size_t n, struct buf *out)
 void
 tls_say_end(struct tls *t, struct buf *out)
 {
+	if (t->ssl == NULL) {
+		tls_layer_say_end(t->layer, out);
+		return;
+	}
 	t->io.out = out;
 	SSL_shutdown(t->ssl);
 	t->io.out = NULL;
@@ -208,16 +238,28 @@ tls_say_end(struct tls *t, struct buf *out)
 const char *
 tls_version(const struct tls *t)
 {
-	return (SSL_version(t->ssl) == TLS1_3_VERSION ? "1.3" : "1.2");
+	return (t->ssl == NULL || SSL_version(t->ssl) == TLS1_3_VERSION ? "1.3" : "1.2");
 }
 
 const char *
 tls_cipher(const struct tls *t)
 {
-	const SSL_CIPHER *cipher = SSL_get_current_cipher(t->ssl);
+	const SSL_CIPHER *cipher = t->ssl == NULL ? NULL : SSL_get_current_cipher(t->ssl);
 	const char *name = cipher == NULL ? NULL : SSL_CIPHER_standard_name(cipher);
 
+	if (t->ssl == NULL && t->layer->out.suite != NULL)
+		return (t->layer->out.suite->name);
 	return (name == NULL ? "" : name);
+}
+
+const X509 *
+tls_peer_cert(struct tls *t, const struct tls_context *context)
+{
+	if (t->ssl != NULL)
+		return (SSL_get0_peer_certificate(t->ssl));
+	if (t->path == NULL && t->peer != NULL && tls_context_anchors(context) != NULL)
+		(void)tls_peer_verify(t->peer->leaf, t->peer->issuers, tls_context_anchors(context), &t->path);
+	return (t->path == NULL ? NULL : sk_X509_value(t->path, 0));
 }
 
 bool

@@ -1,5 +1,6 @@
 /*
- * tls - the TLS side of one connection: an SSL object that works on memory.
+ * tls - the TLS side of one connection: an SSL object that works on memory, or after a hand-over natsd's own
+ * record layer (detach.h).
  *
  *	socket --read--> ciphertext --tls_open--> plaintext --> parser
  *	socket <--write-- ciphertext <--tls_seal-- plaintext <-- out
@@ -28,7 +29,6 @@
 #define TLS_RECORD_BYTES 16384u	    /* of plaintext, at most */
 #define TLS_RECORD_OVERHEAD 320u    /* of ciphertext beyond it, more than any suite needs */
 #define TLS_RECORD_HEAD 5u
-#define TLS_ALERT_BYTES 24u	    /* of an alert record in TLS 1.3 */
 #define TLS_READ_BYTES 49152u	    /* of ciphertext, in one read of a socket */
 #define TLS_BATCH_BYTES 61440u	    /* of plaintext, for one write */
 #define TLS_BATCH_SEALED (TLS_BATCH_BYTES + 4 * TLS_RECORD_OVERHEAD) /* fits a large blob */
@@ -43,13 +43,14 @@ enum tls_result {
 };
 
 struct tls {
-	SSL *ssl;
+	SSL *ssl;		 /* NULL: it is detached */
+	struct tls_layer *layer; /* of an accepted TLS 1.3 connection; else NULL */
 	struct tls_io io;
 	char *unverified;      /* certificates that failed, for the log; NULL: none */
 	char *expected_name;   /* TLS_DIAL: of the server */
 	struct dial_staple *dial_staple; /* TLS_DIAL, until it is established */
 	struct tls_peer *peer; /* NULL: the client showed no certificate */
-	struct stack_st_X509 *path; /* its verified chain; NULL: none, or a resumed session */
+	struct stack_st_X509 *path; /* its verified chain; NULL: none, or resumed or inherited */
 	struct blob *unsent;   /* sealed, not yet written */
 	size_t unsent_at, unsent_end;
 	size_t sealed; /* bytes of plaintext that the unsent rest stands for */
@@ -57,8 +58,6 @@ struct tls {
 	uint8_t idle_records;
 	bool established;
 	bool flooded; /* too many of them */
-	bool has_alert;
-	uint8_t alert[TLS_ALERT_BYTES]; /* see alert.h */
 };
 
 struct tls *tls_new(const struct tls_context *, enum tls_use); /* NULL: no memory */
@@ -92,6 +91,10 @@ void tls_say_end(struct tls *, struct buf *out);
 /* tls_version, tls_cipher - as nats-server names them: "1.3", "TLS_AES_128_GCM_SHA256".  Static. */
 const char *tls_version(const struct tls *);
 const char *tls_cipher(const struct tls *);
+
+/* tls_peer_cert - the peer's verified certificate, or NULL; `path` has its issuers if they are known.  An inherited
+ * connection's chain is verified here, by this context, which may be NULL. */
+const X509 *tls_peer_cert(struct tls *, const struct tls_context *);
 
 /* tls_looks_like - whether what a connection begins with can be a handshake at all; n bytes of it,
  * TLS_RECORD_HEAD are enough to tell. */

@@ -67,7 +67,9 @@ struct worker_stats { /* written by the worker only */
 struct retirement { /* loop/retire.h */
 	enum retire_step step;
 	bool keeps;	     /* as in struct local_retire */
+	struct wall counted_at; /* certificates are judged by this time, so that the count stays true */
 	uint32_t chosen;     /* connections that this step has chosen to close */
+	uint32_t next_slot;  /* of RETIRE_DETACH */
 	struct mono began;   /* that step */
 	struct mono look_at; /* whether it is done; 0: it is */
 	uint64_t last_request; /* its position in the ring to natsd-js; UINT64_MAX: not known yet */

@@ -6,6 +6,7 @@ import json
 import os
 import signal
 import socket
+import ssl
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -20,12 +21,13 @@ from harness.operate import JS, contains, reload, under
 from harness.runner import add
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
-from harness.wire_tls import TlsClient
+from harness.wire_tls import TlsClient, context
 from harness.wire_ws import BINARY, COMPRESSED, DEFLATE, FIN, WsClient, close_payload, deflate, frame, ws_config
 
 CERT = certs.Authority().issue("server", san="IP:127.0.0.1")
 TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.key}", timeout: {seconds(10)} }}\n'
 WS = ws_config("compression: true")
+TLS_1_2 = context(version=ssl.TLSVersion.TLSv1_2)
 WS_PING, WS_CLOSE = 9, 8
 WORKERS = (1, 4) if LONG else (4,)
 
@@ -274,8 +276,8 @@ def what_waits_for_natsd_js_is_stored_once(server):
 # ---- what is closed ----
 
 @test(workers=WORKERS, config=TLS + mqtt.config(), natsd_only=True)
-def closes_and_counts_tls_and_mqtt(server):
-	watcher, secure = subscriber(server, "will"), login(server, TlsClient)
+def closes_and_counts_tls_1_2_and_mqtt(server):
+	watcher, secure = subscriber(server, "will"), login(server, TlsClient, ctx=TLS_1_2)
 	device = mqtt.Device(server, "d", will=mqtt.Message("will", "gone", qos=1, retain=True))
 	equal(restart_front(server), "kept 1 client connection; closed 2 that cannot be handed over")
 	secure.until_eof()
@@ -312,7 +314,7 @@ def an_upgrade_replaces_the_front_unless_that_closes_a_client():
 	with installed(TLS + WS, http=True) as (server, files), login(server) as client:
 		before, opening = server.roles(), WsClient(server, upgrade=False)
 		files.install()
-		with login(server, TlsClient) as secure:
+		with login(server, TlsClient, ctx=TLS_1_2) as secure:
 			contains(command(server, "upgrade")[1], "would replace natsd-front, and close 1 client connection")
 			secure.flush()
 		equal(replaced(server, before), ["keeper"])
@@ -393,7 +395,7 @@ def old_front_dies(place, go_on):
 	return case
 
 
-for point in (*(f"retire step@{n}" for n in range(1, 6)), "settled@1", "sockets sent@1", "sockets sent@2", "packed@1"):
+for point in (*(f"retire step@{n}" for n in range(1, 7)), "settled@1", "sockets sent@1", "sockets sent@2", "packed@1"):
 	add("the_old_front_dies_at_" + point.replace(" ", "_").replace("@", "_"), old_front_dies(point, point == "packed@1"), server=False, natsd_only=True)
 
 
@@ -424,7 +426,7 @@ add("both_executables_die_of_the_parcel", new_front_dies("unpacked", 1, False, b
 
 def signal_after_the_commit(server, number):
 	"""The old front waits for natsd-js to answer the client that it closes.  What the command prints."""
-	secure = login(server, TlsClient)
+	secure = login(server, TlsClient, ctx=TLS_1_2)
 	with JetStream(server) as s, ThreadPoolExecutor(1) as pool:
 		s.stream("M", subjects=["M"], storage="memory")
 		with frozen(server, "js"):

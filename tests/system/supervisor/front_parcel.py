@@ -8,7 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from harness import LONG, SOURCE, Server, Skip, equal, main, test
+from harness import LONG, SOURCE, Server, Skip, certs, equal, main, test
 from harness.build import need_kill_points
 from harness.claims import (
 	OTHER_USER,
@@ -31,6 +31,7 @@ from harness.nkeys import Key
 from harness.operate import JS, contains
 from harness.runner import add
 from harness.wire import QUIET, Client
+from harness.wire_tls import TlsClient
 from harness.wire_ws import WsClient, frame, ws_config
 
 # Runs the front behind a relay of its control socket.  It changes the descriptors of the old front's SOCKETS (42).
@@ -190,11 +191,15 @@ def a_live_image():
 	if "NATSD_WRITE_IMAGE" not in os.environ:
 		raise Skip("NATSD_WRITE_IMAGE is not set")
 	users = f'{{ user: alice, password: pw }}, {{ user: hashed, password: "{HASH}" }}, {{ nkey: {USER.public} }}'
-	with relayed(JS + ws_config("") + f"authorization {{ users: [{users}] }}") as (server, top):
+	authority = certs.Authority()
+	cert = authority.issue("alice")
+	tls = f'allow_non_tls: true\ntls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{authority.cert}", verify: true }}\n'
+	with relayed(JS + tls + ws_config("") + f"authorization {{ users: [{users}] }}") as (server, top):
 		first, second = Client(server, QUIET | {"user": "hashed", "pass": "pw", "name": "first"}), Client(server)
 		second.connect(**QUIET, nkey=USER.public, sig=USER.signature(second.info["nonce"]))
 		ws = WsClient(server, QUIET | {"user": "alice", "pass": "pw"}, {"Nats-No-Masking": "true"})
-		for client in (first, second, ws):  # so that the next PING is minutes away
+		secure = TlsClient(server, QUIET | {"user": "alice", "pass": "pw"}, cert=cert)
+		for client in (first, second, ws, secure):  # so that the next PING is minutes away
 			client.expect("PING\r\n")
 			client.send("PONG\r\n")
 		first.send("SUB a 7\r\nUNSUB 7 2\r\nPUB a 0\r\n\r\nPUB a 3\r\nx")
@@ -202,7 +207,7 @@ def a_live_image():
 		second.sub("a", "q", sid=8)
 		ws.raw.send(frame(b"PING\r\n", masked=False)[:-4])
 		second.flush()
-		hand_over(server, 3)
+		hand_over(server, 4)
 		image = up_to_its_end((top / "image").read_bytes())
 		with open(f"{SOURCE}/tests/fuzz/corpus/image/live-{image[8]}", "xb") as file:
 			file.write(image)

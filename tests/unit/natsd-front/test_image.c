@@ -15,14 +15,20 @@
 #include "common/options/tls_options.h"
 #include "common/text/base64.h"
 #include "natsd-front/loop/unpack.h"
+#include "natsd-front/tls/layer.h"
 #include "natsd-front/worker/helpers.h"
 #include "tests/unit/natsd-front/front_rig.h"
+#include "tests/unit/natsd-front/tls_client.h"
 #include "tests/unit/unit.h"
 
 #define HASH_OF_PW "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW"
 #define NKEY "UBO2MQV67TQTVIRV3XFTEZOACM4WLOCMCDMAWN5QVN5PI2N6JHTVDRON"
 #define SEED "SUAP277QP7U4JMFFPVZHLJYEQJ2UHOTYVEIZJYAWRJXQLP4FRSEHYZJJOU"
 #define LIVE_NKEY "UAS62RY6CAN6P7LMPDOANFJSHJDQ6ZHATPC7JYB5USBTQTMORNS7PLLM" /* USER of harness/claims.py */
+#define CERTIFICATE "MIHgMIGToAMCAQICAQEwBQYDK2VwMBAxDjAMBgNVBAMMBWFsaWNlMB4XDTI2MTIzMDA0MDYxNloXDTI3MDEyOTA0MDYxNlowEDEOMAwGA1UEAwwFYWxpY2Uw" \
+	"KjAFBgMrZXADIQBVnLUrBT0o9ldHHoeCTtoMdMXm2awlJCIUMWl15v8YqaMSMBAwDgYDVR0RBAcwBYEDYUBiMAUGAytlcANBAPuLtgHgyLLDC0HyUD3nfkc8" \
+	"3p-sRpM-ZAA6OEBfQEJwN7xW_qF0QvsHXWLit4ZSyCfEkJqi-MWdDOMRw91zWAw"
+#define SECRET(letter) STR(letter "123456789abcdef0123456789abcdef")
 #define VIOLATION "-ERR 'Authorization Violation'\r\n"
 #define IMAGE_MAX 4096
 #define NOW ((struct mono){ 1000 * NS_PER_S })
@@ -35,6 +41,7 @@ static struct {
 	int result;
 	uint32_t kept, refused;
 	struct err why;
+	struct tls_secret to_server, from_server; /* of the last connection with TLS */
 } t;
 
 static void
@@ -98,6 +105,31 @@ password(const char *user, const char *pass)
 	return ((struct image_login){ .state = IMAGE_LOGIN_PASSED, .user = str_of(user), .pass = str_of(pass) });
 }
 
+static struct image_tls
+fresh_tls(void)
+{
+	return ((struct image_tls){ .suite = 0x1301, .fragment_max = TLS_RECORD_BYTES, .read_secret = SECRET("r"),
+	    .write_secret = SECRET("w"), .read_number = 300, .write_number = 7 });
+}
+
+/* Three bytes of a record have arrived, and the last two bytes of another are unsent. */
+static void
+put_sample_tls(void)
+{
+	struct image_tls tls = fresh_tls();
+	uint8_t der[sizeof(CERTIFICATE)];
+	struct str shown = { (const char *)der, (size_t)base64_decode_url(STR(CERTIFICATE), der, sizeof(der)) };
+
+	tls.partial = STR("\x17\3\3");
+	tls.unsent = STR("..");
+	tls.unsent_plain = 1;
+	tls.is_first = true;
+	put_conn(3, LISTENER_CLIENT);
+	image_put_tls(&t.out, &tls);
+	image_put_certs(&t.out, &(struct image_certs){ .shown = shown, .issuers = shown, .anchor = SECRET("a"), .expires_s = 1700000000 });
+	put_login(password("alice", "pw"));
+}
+
 /* Each record at least once. */
 static void
 put_sample(void)
@@ -124,6 +156,7 @@ put_sample(void)
 	image_put_input(&t.out, &(struct image_input){ .verb = STR("pi") });
 	image_put_ws_input(&t.out, &(struct image_ws_input){ .inflates = true, .head = STR("\xc2\x0b"), .done = 7, .announced = 11,
 	    .deflated = STR("\0\6\0\xf9\xffPI"), .inflated = 2 });
+	put_sample_tls();
 	image_put_reply(&t.out, &(struct image_reply){ .id = 5, .requester = ACCOUNT_GLOBAL, .responder = ACCOUNT_SYSTEM,
 	    .original = STR("a"), .threshold_ns = NS_PER_S, .deadline = mono_add_ms(NOW, 1000), .singleton = true });
 	image_put_interest(&t.out, &(struct image_interest){ .role = ROLE_JS, .account = ACCOUNT_GLOBAL, .life = 1, .sid = 3, .subject = STR("s") });
@@ -132,7 +165,7 @@ put_sample(void)
 	image_put_serial(&t.out, &(struct image_serial){ 6 });
 	image_put_answered(&t.out, &(struct image_answered){ 64 });
 	image_put_listed(&t.out, &(struct image_listed){ .type = 5, .stamp = 7, .bytes = STR("frame") });
-	end(2);
+	end(3);
 }
 
 /* ---- reading ---- */
@@ -153,6 +186,60 @@ take_socket(void *ctx, enum listener_id listener, struct local_adopt *a, struct 
 }
 
 static void
+note_secret(struct tls_secret *s, uint16_t suite, struct str bytes, uint64_t number)
+{
+	*s = (struct tls_secret){ .suite = tls_suite_find(suite), .number = number };
+	memcpy(s->bytes, bytes.p, bytes.n);
+}
+
+static int
+take_record(struct unpack *u, const struct image_record *r)
+{
+	if (unpack_record(u, r, &t.why) != 0)
+		return (-1);
+	if (r->type == IMAGE_TLS) {
+		note_secret(&t.to_server, r->tls.suite, r->tls.read_secret, r->tls.read_number);
+		note_secret(&t.from_server, r->tls.suite, r->tls.write_secret, r->tls.write_number);
+	}
+	return (0);
+}
+
+/* The first `skipped` bytes of the record were read before the hand-over. */
+static void
+send_sealed(int fd, struct str text, size_t skipped)
+{
+	uint8_t record[100];
+
+	ck_assert(tls_record_seal(&t.to_server, SSL3_RT_APPLICATION_DATA, text, record));
+	rig_send_bytes(fd, record + skipped, text.n + TLS_SEALED_EXTRA - skipped);
+}
+
+/* The next record but the server's own PINGs. */
+static void
+expect_sealed(int fd, struct str text)
+{
+	uint8_t record[TLS_RECORD_HEAD + UINT8_MAX], inner[UINT8_MAX];
+	struct str got;
+
+	do {
+		ck_assert(recv(fd, record, TLS_RECORD_HEAD, MSG_WAITALL) == TLS_RECORD_HEAD && record[3] == 0);
+		ck_assert_int_eq(recv(fd, record + TLS_RECORD_HEAD, record[4], MSG_WAITALL), record[4]);
+		ck_assert(tls_record_open(&t.from_server, (struct str){ (const char *)record, TLS_RECORD_HEAD + record[4] }, inner));
+		got = (struct str){ (const char *)inner, record[4] - 1U - TLS_TAG_BYTES };
+		if (got.n >= 6 && memcmp(got.p, "PING\r\n", 6) == 0)
+			got = (struct str){ got.p + 6, got.n - 6 };
+	} while (got.n == 0);
+	ck_assert(got.n >= text.n && memcmp(got.p, text.p, text.n) == 0);
+}
+
+static void
+sync_sealed(int fd, size_t skipped)
+{
+	send_sealed(fd, STR("PING\r\n"), skipped);
+	expect_sealed(fd, STR("PONG\r\n"));
+}
+
+static void
 inherit(struct rig *r)
 {
 	struct local_peer_rings rings[1][PEER_COUNT] = { 0 };
@@ -165,7 +252,7 @@ inherit(struct rig *r)
 	t.result = image_in_begin(&in, fileno(t.file), NULL, mono_now(), &t.why);
 	while (t.result == 0 && record.type != IMAGE_END)
 		if ((t.result = image_get(&in, &record, &t.why)) == 0 && record.type != IMAGE_ACCOUNT)
-			t.result = unpack_record(&u, &record, &t.why);
+			t.result = take_record(&u, &record);
 	image_in_end(&in);
 	for (unsigned i = 0; i < t.nclients; i++)
 		ck_assert_int_eq(recv(t.clients[i], &early, 1, MSG_DONTWAIT), -1);
@@ -229,6 +316,8 @@ finish(struct rig *r)
 	for (unsigned i = 0; i < t.nclients; i++)
 		close(t.clients[i]);
 	rig_stop(r);
+	tls_secret_wipe(&t.to_server);
+	tls_secret_wipe(&t.from_server);
 	ck_assert_int_eq(fclose(t.file), 0);
 }
 
@@ -272,11 +361,15 @@ START_TEST(a_stored_image_is_served)
 	t.file = open_stored("version", (unsigned)_i, "rb");
 	rig_start_prepared(&r, 1, users, inherit);
 	ck_assert_msg(t.result == 0, "%s", t.why.text);
-	ck_assert(t.kept == 2 && t.refused == 0);
+	ck_assert(t.kept == (_i == 1 ? 2 : 3) && t.refused == 0);
 	rig_send(t.clients[0], "yz\r\nPUB a 0\r\n\r\nPING\r\n");
 	rig_expect(t.clients[0], "MSG a 1 5\r\nhello\r\nMSG a 1 3\r\nxyz\r\nPONG\r\n");
 	rig_send(t.clients[1], "NG\r\n");
 	rig_expect(t.clients[1], "hello\r\n\x82\x06PONG\r\n");
+	if (_i > 1) {
+		ck_assert_int_eq(recv(t.clients[2], (char[2]){ 0 }, 2, MSG_WAITALL), 2);
+		sync_sealed(t.clients[2], 3);
+	}
 	finish(&r);
 }
 END_TEST
@@ -290,12 +383,14 @@ START_TEST(a_stored_live_image_is_served)
 	t.file = open_stored("live", (unsigned)_i, "rb");
 	rig_start_prepared(&r, 1, users, inherit);
 	ck_assert_msg(t.result == 0, "%s", t.why.text);
-	ck_assert(t.kept == 3 && t.refused == 0);
+	ck_assert(t.kept == (_i == 1 ? 3 : 4) && t.refused == 0);
 	rig_send(t.clients[0], "yz\r\nPUB a 0\r\n\r\nPING\r\n");
 	rig_expect(t.clients[0], "MSG a 7 3\r\nxyz\r\nPONG\r\n");
 	rig_expect(t.clients[1], "MSG a 8 3\r\nxyz\r\nMSG a 8 0\r\n\r\n");
 	rig_send(t.clients[2], "NG\r\n");
 	rig_expect(t.clients[2], "\x82\x06PONG\r\n");
+	if (_i > 1)
+		sync_sealed(t.clients[3], 0);
 	while (r.shared->auditors != 0)
 		rig_sync(t.clients[0]);
 	rig_sync(t.clients[0]);
@@ -480,6 +575,104 @@ START_TEST(a_plain_connection_is_closed_where_tls_is_required)
 }
 END_TEST
 
+static struct test_pair authority, genuine, self_made;
+
+static void
+trusts_authority(struct options *o)
+{
+	client_certificates(o);
+	o->tls->ca_pem = test_pair_cert_pem(&authority);
+}
+
+static void
+pins_another(struct options *o)
+{
+	trusts_authority(o);
+	ck_assert_ptr_nonnull(o->tls->pins = calloc(o->tls->npins = 1, TLS_PIN_BYTES));
+}
+
+enum forgery { HONEST, SELF_MADE, SELF_MADE_CONNECTING, NO_CERTIFICATE, UNREADABLE, EXPIRED, OTHER_ANCHOR, UNPINNED, FORGERIES };
+
+static void
+put_certificate(enum forgery how)
+{
+	uint8_t anchor[TLS_HASH_BYTES], *der = NULL;
+	int n = i2d_X509(how == SELF_MADE || how == SELF_MADE_CONNECTING ? self_made.cert : genuine.cert, &der);
+
+	ck_assert_int_eq(X509_digest(how == OTHER_ANCHOR ? self_made.cert : authority.cert, EVP_sha256(), anchor, NULL), 1);
+	if (how != NO_CERTIFICATE)
+		image_put_certs(&t.out, &(struct image_certs){ .shown = { (const char *)der, (size_t)n - (how == UNREADABLE) },
+		    .anchor = { (const char *)anchor, sizeof(anchor) }, .expires_s = how == EXPIRED ? 1 : INT64_MAX });
+	OPENSSL_free(der);
+}
+
+/* The image says that the authority has issued the self-made one, which only the audit can refute. */
+START_TEST(a_certificate_is_checked_again)
+{
+	struct image_tls tls = fresh_tls();
+	struct rig r;
+
+	authority = test_pair_make("/CN=ca", NULL, NULL);
+	genuine = test_pair_make("/CN=u", NULL, &authority);
+	self_made = test_pair_make("/CN=u", NULL, NULL);
+	begin();
+	put_conn(1, LISTENER_CLIENT);
+	image_put_tls(&t.out, &tls);
+	put_certificate((enum forgery)_i);
+	put_login((struct image_login){ .state = _i == SELF_MADE_CONNECTING ? IMAGE_LOGIN_OPEN : IMAGE_LOGIN_PASSED });
+	end(1);
+	rig_start_prepared(&r, 1, _i == UNPINNED ? pins_another : trusts_authority, inherit);
+	ck_assert(t.result == 0 && t.refused == (_i >= NO_CERTIFICATE));
+	if (_i == HONEST) {
+		while (r.shared->auditors != 0)
+			sync_sealed(t.clients[0], 0);
+		sync_sealed(t.clients[0], 0);
+	} else {
+		while (r.shared->auditors != 0)
+			(void)usleep(1000);
+		(void)shutdown(t.clients[0], SHUT_WR); /* a connection that has survived ends without an error */
+		if (_i < NO_CERTIFICATE)
+			expect_sealed(t.clients[0], STR(VIOLATION));
+		expect_sealed(t.clients[0], STR("\1\0")); /* close_notify */
+		rig_expect_end(t.clients[0]);
+	}
+	finish(&r);
+	test_pair_free(&authority);
+	test_pair_free(&genuine);
+	test_pair_free(&self_made);
+}
+END_TEST
+
+/* Each but the last has one wrong field.  In that one the WebSocket denies output that is sealed. */
+START_TEST(nonsense_about_tls_refuses_the_image)
+{
+	struct image_tls tls[10];
+	struct rig r;
+
+	for (size_t i = 0; i < sizeof(tls) / sizeof(tls[0]); i++)
+		tls[i] = fresh_tls();
+	tls[0].suite = 0x1304;
+	tls[1].suite = 0x1302; /* has longer secrets */
+	tls[2].write_number = UINT64_MAX;
+	tls[3].fragment_max = 0;
+	tls[4].fragment_max++;
+	tls[5].update_bytes = 5;
+	tls[6].partial = STR("\x17\3\3\xff\xff");
+	tls[7].partial = STR("\x17\3\3\0\21" "0123456789abcdefg");
+	tls[8].unsent_plain = tls[9].unsent_plain = 1;
+	tls[9].unsent = STR("..");
+	begin();
+	put_conn(1, LISTENER_WEBSOCKET);
+	image_put_tls(&t.out, &tls[_i]);
+	image_put_ws(&t.out, &(struct image_ws){ .framed = 0 });
+	end(1);
+	rig_start_prepared(&r, 1, users, inherit);
+	ck_assert_int_eq(t.result, -1);
+	ck_assert_ptr_eq(strstr(t.why.text, _i < 9 ? "TLS: " : "WS: "), t.why.text);
+	finish(&r);
+}
+END_TEST
+
 static const struct {
 	enum image_login_state state;
 	struct image_record record;
@@ -527,4 +720,6 @@ UNIT_MAIN("image",
     tcase_add_test(tc, another_login_does_not_keep_forged_subscriptions);
     tcase_add_test(tc, a_flood_of_logins_closes_no_inherited_client);
     tcase_add_test(tc, a_plain_connection_is_closed_where_tls_is_required);
+    tcase_add_loop_test(tc, a_certificate_is_checked_again, 0, FORGERIES);
+    tcase_add_loop_test(tc, nonsense_about_tls_refuses_the_image, 0, 10);
     tcase_add_loop_test(tc, nonsense_refuses_the_image, 0, sizeof(nonsense) / sizeof(nonsense[0]));)

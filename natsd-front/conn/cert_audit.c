@@ -1,0 +1,100 @@
+#include "config.h"
+
+#include "natsd-front/conn/cert_audit.h"
+
+#include <openssl/x509.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/handshake.h"
+
+struct cert_audit {
+	struct tls_handshake hs; /* first; ocsp/peer_check.h knows only handshakes.  Its tls has nothing but the path */
+	struct tls_ocsp_peer ocsp;
+	void (*done)(struct worker *, struct handle, bool);
+	struct str leaf, issuers; /* in der */
+	char der[];
+};
+
+bool
+cert_audit_is_needed(const struct conn *c)
+{
+	return (c->tls != NULL && c->tls->peer != NULL && tls_context_anchors(conn_listener(c)->tls) != NULL);
+}
+
+static void
+verify_chain(struct helper_job *job)
+{
+	struct cert_audit *a = (struct cert_audit *)job;
+	int error = tls_peer_verify(a->leaf, a->issuers, tls_context_anchors(a->hs.context), &a->hs.tls->path);
+
+	a->hs.result = error == X509_V_OK ? TLS_OK : TLS_FAILED;
+	err_set(&a->hs.why, "%s", X509_verify_cert_error_string(error));
+}
+
+static void
+drop(struct helper_job *job)
+{
+	tls_handshake_free((struct tls_handshake *)job, false, NULL);
+}
+
+/* True: the job comes back once more. */
+static bool
+check_revocation(struct cert_audit *a, struct worker *w)
+{
+	struct local_ocsp m = { .handshake = &a->hs };
+
+	if (a->hs.result != TLS_OK || !a->ocsp.verify || a->hs.ocsp.verify)
+		return (false);
+	a->hs.ocsp = a->ocsp;
+	if (local_say(&w->main, LOCAL_OCSP, &m, sizeof(m)))
+		return (true);
+	a->hs.result = TLS_FAILED;
+	err_set(&a->hs.why, "too many OCSP checks wait");
+	return (false);
+}
+
+static void
+on_back(struct helper_job *job, struct worker *w)
+{
+	struct cert_audit *a = (struct cert_audit *)job;
+	const struct conn *c = slots_find(&w->conns, job->conn);
+
+	if (c != NULL && check_revocation(a, w))
+		return;
+	if (c != NULL && a->hs.result != TLS_OK)
+		conn_log(c, LOG_LVL_ERROR, "TLS client certificate error: %s", a->hs.why.text);
+	a->done(w, job->conn, a->hs.result == TLS_OK);
+	drop(job);
+}
+
+static struct str
+copy_to(char *to, struct str from)
+{
+	return ((struct str){ from.n == 0 ? to : memcpy(to, from.p, from.n), from.n });
+}
+
+bool
+cert_audit_start(const struct conn *c, void (*done)(struct worker *, struct handle, bool))
+{
+	const struct tls_peer *peer = c->tls->peer;
+	struct cert_audit *a = calloc(1, sizeof(*a) + peer->leaf.n + peer->issuers.n);
+
+	if (a == NULL || (a->hs.tls = calloc(1, sizeof(*a->hs.tls))) == NULL) {
+		free(a);
+		return (false);
+	}
+	a->hs.job = (struct helper_job){ .class = HELPER_QUICK, .conn = c->handle, .worker = (uint16_t)c->worker->index,
+		.is_never_refused = true, .work = verify_chain, .done = on_back, .drop = drop };
+	a->hs.context = tls_context_hold(conn_listener(c)->tls);
+	a->hs.kind = c->kind->name;
+	a->ocsp = conn_listener(c)->o.tls->ocsp_peer;
+	a->done = done;
+	a->leaf = copy_to(a->der, peer->leaf);
+	a->issuers = copy_to(a->der + peer->leaf.n, peer->issuers);
+	if (helpers_submit(c->worker->shared->helpers, &a->hs.job))
+		return (true);
+	drop(&a->hs.job);
+	return (false);
+}
