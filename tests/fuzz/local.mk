@@ -235,6 +235,17 @@ tests_fuzz_fuzz_image_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_image_LDADD = $(FRONT_FUZZ_LIBS)
 endif
 
+check_PROGRAMS += tests/fuzz/replay_tls_layer
+TESTS += tests/fuzz/replay_tls_layer
+tests_fuzz_replay_tls_layer_SOURCES = tests/fuzz/fuzz_tls_layer.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_tls_layer_LDADD = $(FRONT_FUZZ_LIBS)
+if FUZZING
+noinst_PROGRAMS += tests/fuzz/fuzz_tls_layer
+tests_fuzz_fuzz_tls_layer_SOURCES = tests/fuzz/fuzz_tls_layer.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_tls_layer_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_tls_layer_LDADD = $(FRONT_FUZZ_LIBS)
+endif
+
 LINK_FUZZ_RIG = tests/fuzz/link_rig.c tests/fuzz/link_rig.h
 check_PROGRAMS += tests/fuzz/replay_route
 TESTS += tests/fuzz/replay_route

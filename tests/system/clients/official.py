@@ -22,7 +22,8 @@ from harness.cluster import Cluster
 from harness.installation import hand_over
 from harness.jetstream import JetStream
 from harness.operate import JS
-from harness.wire import Client
+from harness.wire import QUIET, Client
+from harness.wire_tls import TlsClient
 
 DIR = os.environ.get("NATSD_CLIENTS_DIR") or os.path.join(build_dir(), "clients")
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -335,15 +336,15 @@ def through_restarts(server):
 add("through_restarts", through_restarts, workers=(2,), config=JS, natsd_only=True)
 
 
-def through_new_fronts(server):
+def through_new_fronts(server, kind=Client, prefix=()):
 	"""The same while natsd-front is replaced.  The JavaScript client exchanges numbered messages and requests."""
-	programs = [Program(command) for command in [command_of(name) + [server.url, "restarts"] for name in ("go", "python", "js")]]
+	programs = [Program(command) for command in [[*prefix, *command_of(name), server.url, "restarts"] for name in ("go", "python", "js")]]
 	try:
 		for _ in range(50 if LONG else 4):
 			for program, rounds in [(p, p.output.count("ROUND")) for p in programs]:
 				program.wait_for("ROUND %d\n" % (rounds + 1))
 			hand_over(server, 3)
-		with JetStream(server) as session:
+		with kind(server, QUIET) as session:
 			session.pub("stop")
 			session.flush()
 		for program in programs:
@@ -353,7 +354,12 @@ def through_new_fronts(server):
 			program.stop()
 
 
+def through_new_fronts_with_tls(server):
+	through_new_fronts(server, TlsClient, ("env", f"SSL_CERT_FILE={CA.cert}", f"NODE_EXTRA_CA_CERTS={CA.cert}"))
+
+
 add("through_new_fronts", through_new_fronts, workers=(2,), config=JS, natsd_only=True)
+add("through_new_fronts_with_tls", through_new_fronts_with_tls, workers=(2,), config=JS + TLS % f"timeout: {seconds(30)}", natsd_only=True)
 
 
 def cluster_restarts():

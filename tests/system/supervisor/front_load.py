@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Many clients exchange numbered messages, requests and JetStream pulls while the front is replaced again and again."""
 
+import contextlib
 import json
 import os
 import resource
@@ -31,10 +32,11 @@ def need_descriptors(count):
 
 
 class Ring:
-	"""Each client asks its neighbour numbered questions, one at a time.  The tokens decide how many are under way."""
+	"""Each client asks its neighbour numbered questions, one at a time.  The tokens decide how many are under way.  Every other client has TLS."""
 
 	def __init__(self, server, count, tokens):
-		self.clients = [Client(server, QUIET, timeout=60) for _ in range(count)]
+		ctx = context()
+		self.clients = [TlsClient(server, QUIET, ctx=ctx, timeout=60) if i % 2 else Client(server, QUIET, timeout=60) for i in range(count)]
 		self.asked, self.heard, self.open = [0] * count, [0] * count, 0
 		self.selector = selectors.DefaultSelector()
 		for i, client in enumerate(self.clients):
@@ -52,7 +54,10 @@ class Ring:
 
 	def serve(self, i, go_on):
 		client = self.clients[i]
-		client.buffer += client.socket.recv(4096) or b"closed\r\n"
+		client.socket.settimeout(0)
+		with contextlib.suppress(ssl.SSLWantReadError):  # a KeyUpdate brings no data
+			client.buffer += client.socket.recv(1 << 14) or b"closed\r\n"
+		client.socket.settimeout(seconds(60))
 		while client.buffer:
 			if client.buffer.startswith(b"PING\r\n"):
 				del client.buffer[:6]
@@ -103,7 +108,7 @@ def private_kb(server):
 	        for pid in (server.pid, server.role("front"), server.role("js"))]
 
 
-@test(workers=(4,), config=JS + CALM, natsd_only=True)
+@test(workers=(4,), config=JS + TLS + CALM, natsd_only=True)
 def no_reconnect_gap_or_duplicate(server):
 	count, restarts = (10_000, 50) if LONG else (300, 5)
 	need_descriptors(count)
