@@ -15,6 +15,7 @@
 
 #include <unistd.h>
 
+#include "common/options/tls_options.h"
 #include "common/ring/shm.h"
 #include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/children/supervise_priv.h"
@@ -126,6 +127,19 @@ commit(struct supervise *s)
 	stop_ask(front_of(s), true);
 }
 
+static bool
+enforces_ocsp(const struct tls_options *tls)
+{
+	return (tls != NULL && tls->ocsp_peer.verify && !tls->ocsp_peer.warn_only);
+}
+
+/* A successor checks kept certificates again, so a responder that is down would cost every such client its connection. */
+static bool
+could_close_any(const struct front_change *c, const struct options *o)
+{
+	return (clients_to_close(c) + c->counts.links > 0 || (c->counts.keepable > 0 && (enforces_ocsp(o->tls) || enforces_ocsp(o->ws_tls))));
+}
+
 /* False: the restart has ended. */
 static bool
 may_go_on(struct supervise *s)
@@ -136,7 +150,7 @@ may_go_on(struct supervise *s)
 		restart_finish(s, r->why.text);
 		return (false);
 	}
-	if (r->kind == RESTART_OF_ALL && clients_to_close(&r->front) + r->front.counts.links > 0) {
+	if (r->kind == RESTART_OF_ALL && could_close_any(&r->front, &s->options)) {
 		r->front.fate = FRONT_STAYS;
 		restart_finish(s, "");
 		return (false);
@@ -332,7 +346,9 @@ supervise_front_outcome(const struct supervise *s, struct buf *text)
 	const struct front_change *c = &r->front;
 	uint32_t all = c->counts.clients + c->counts.opening;
 
-	if (c->fate == FRONT_STAYS)
+	if (c->fate == FRONT_STAYS && clients_to_close(c) + c->counts.links == 0)
+		(void)buf_addf(text, "--signal restart-front would replace natsd-front, and close each client that fails a new OCSP check");
+	else if (c->fate == FRONT_STAYS)
 		add_closed(text, "--signal restart-front would replace natsd-front, and close", clients_to_close(c), c);
 	else if (c->fate == FRONT_UNCOUNTED && c->counts.image_version != 0)
 		(void)buf_addf(text, "the old natsd-front ended before it had been told to stop");

@@ -318,6 +318,22 @@ def a_revoked_certificate_is_closed_by_the_audit():
 		equal((good.asked, revoked.asked), (2, 2))
 
 
+@test(server=False, natsd_only=True)
+def an_upgrade_does_not_depend_on_a_responder():
+	def checking(more=""):
+		return tls(f"verify: true, ocsp_peer: {{ verify: true, ca_timeout: {seconds(30)}\n{more} }}") + "ocsp_cache: false"
+
+	cert = Checked()
+	with installed(checking()) as (server, files):
+		client, cert.status = login(server, cert), "away"
+		files.install()
+		contains(command(server, "upgrade")[1], "would replace natsd-front, and close each client that fails a new OCSP check")
+		reload(server, checking("warn_only: true"))
+		equal(command(server, "upgrade")[1].splitlines()[-1], "kept 1 client connection")
+		server.wait_log(AUDITED)
+		client.flush()
+
+
 @test(natsd_only=True, config=tls("verify: optional") + f"""accounts {{ AUTH {{ users: [{{ user: auth, password: p }}] }}, APP {{}} }}
 	authorization {{ timeout: {seconds(60)}, auth_callout {{ issuer: {A.public}, account: AUTH, auth_users: [auth] }} }}""")
 def a_callout_is_asked_again_with_the_same_chain(server):
