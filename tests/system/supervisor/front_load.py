@@ -47,6 +47,11 @@ class Ring:
 		for i in range(0, count, count // tokens):
 			self.ask(i)
 
+	def close(self):
+		self.selector.close()
+		for client in self.clients:
+			client.close()
+
 	def ask(self, i):
 		self.asked[i] += 1
 		self.open += 1
@@ -112,10 +117,9 @@ def private_kb(server):
 def no_reconnect_gap_or_duplicate(server):
 	count, restarts = (10_000, 50) if LONG else (300, 5)
 	need_descriptors(count)
-	with JetStream(server) as s, ThreadPoolExecutor(2) as pool:
+	with JetStream(server) as s, contextlib.closing(Ring(server, count, 50)) as ring, ThreadPoolExecutor(2) as pool:
 		s.stream("S", subjects=["s.>"], storage="memory", max_msgs=100)
 		s.consumer(ack_policy="explicit")
-		ring = Ring(server, count, 50)
 		held = descriptors(server)
 		hand_over(server, count + 1)
 		memory = private_kb(server)
