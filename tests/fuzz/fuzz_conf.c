@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/conf/conf.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/conf_print.h"
@@ -49,6 +50,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct str input = { .p = (const char *)data, .n = size };
 	struct conf_reader reader = { .read = read_input, .ctx = &input };
 	char first[CONF_DIGEST_BYTES], second[CONF_DIGEST_BYTES], *printed;
+	struct buf text = BUF_INIT(INT32_MAX);
 	struct conf *c;
 
 	environment();
@@ -64,11 +66,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	conf_free(c);
 	if (printed == NULL)
 		return (0);
-	c = conf_parse_text(str_of(printed), "printed", &reader, NULL);
+	/* The empty line keeps the first key from being taken for a byte order mark. */
+	assert(buf_addf(&text, "\n%s", printed) == 0);
+	c = conf_parse_text(buf_str(&text), "printed", &reader, NULL);
 	assert(c != NULL);
 	assert(conf_digest(c, second, NULL) == 0);
 	assert(strcmp(first, second) == 0);
 	conf_free(c);
+	buf_free(&text);
 	free(printed);
 	return (0);
 }
