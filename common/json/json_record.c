@@ -659,8 +659,10 @@ json_record_take(struct str body, const struct json_record *record, void *to, st
 	while ((rc = json_in_take(body, &at, &value, why)) == 1)
 		if (document_read(&r, record, value, to) != 0)
 			return (-1);
+	if (rc == 0)
+		return (0);
 	n = strlen(why);
-	if (rc != 0 && strcmp(why, "unexpected EOF") != 0)
+	if (strcmp(why, "unexpected EOF") != 0)
 		snprintf(why + n, JSON_RECORD_WHY_MAX - n, " at offset %zu", at);
 	return (rc);
 }
