@@ -315,6 +315,7 @@ block_break(struct block *b)
 void
 block_recounted(struct block *b, uint64_t bytes)
 {
+	b->changed |= b->bytes != bytes;
 	b->bytes = bytes;
 }
 

@@ -397,6 +397,37 @@ START_TEST(a_recount_passes_a_missing_block)
 }
 END_TEST
 
+/* The size of a damaged message is unknown when it goes, and a checkpoint saves its block before the recount corrects that. */
+START_TEST(recounted_bytes_outlast_a_restart)
+{
+	struct store_message m;
+	enum result result = RESULT_OK;
+	uint64_t seq = 0;
+	char path[128];
+	FILE *block;
+
+	slice_rig_begin(&rig, SUMS_IN_INDEX, 16u << 10);
+	for (unsigned i = 0; i < MESSAGES; i++)
+		append_next();
+	slice_rig_reopen(&rig);
+	snprintf(path, sizeof(path), "%s/natsd/streams/%016" PRIx64 "/00000003.blk", rig.dir, stream_uid(rig.stream));
+	ck_assert((block = fopen(path, "r+e")) != NULL);
+	ck_assert(fseek(block, 2000, SEEK_SET) == 0 && fputs("damage", block) >= 0 && fclose(block) == 0);
+	while (result == RESULT_OK)
+		result = stream_load(rig.stream, ++seq, &m, NULL);
+	ck_assert(result == RESULT_DAMAGED);
+	remove_one(seq);
+	now = mono_now();
+	(void)store_cut_soon(rig.store);
+	while (stream_is_recounting(rig.stream))
+		turn();
+	expect_counts();
+	slice_rig_reopen(&rig);
+	expect_counts();
+	slice_rig_end(&rig);
+}
+END_TEST
+
 /* ---- message ids ---- */
 
 static void
@@ -521,6 +552,7 @@ UNIT_MAIN("store_rebuild",
     tcase_add_test(tc, a_limit_per_subject_is_made_up_for_after_a_failed_recount);
     tcase_add_test(tc, a_recount_whose_read_is_late_asks_for_no_turn_at_once);
     tcase_add_loop_test(tc, the_recount_of_a_damaged_index_keeps_to_the_cache, SUMS_IN_INDEX, SUMS_PLACES);
+    tcase_add_test(tc, recounted_bytes_outlast_a_restart);
     tcase_add_test(tc, a_count_waits_for_the_recount);
     tcase_add_test(tc, the_id_log_moves_to_a_new_key_in_slices);
     tcase_add_loop_test(tc, a_bulk_removal_is_sliced_by_bytes, 0, 2);
