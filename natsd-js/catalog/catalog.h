@@ -79,6 +79,7 @@ struct asset {
 	/* Of the meta leader. */
 	struct peers refusers;	/* servers that cannot host it ... */
 	uint64_t refused_index; /* ... as that entry of the meta log asks */
+	int64_t hosted_creation; /* `created` of the assignment that one of them had hosted before its refusal */
 	struct inquiry *inquiry; /* for an update of a push consumer; NULL: none waits */
 
 	bool unsettled; /* this server has yet to follow the change ... */

@@ -102,10 +102,12 @@ take_failure(struct request *rq, void *cluster)
 		response = pick_object(body, keys[i]);
 	if (as == NULL || response.n == 0 || (is_named && pick_time(refuser, "created") != as->created))
 		return;
+	if (!is_new) /* that host has had the stream, and may have helped to confirm it */
+		a->hosted_creation = as->created;
 	has_failed = count_refusal(a, refuser);
 	if (as->requester.reply.n > 0 && (has_failed || !is_named || pick_bool(refuser, "leads")))
 		call_publish(rq->js, as->requester.reply, STR_NONE, response);
-	if (has_failed && is_new && as->consumer.n == 0 && as->state.n == 0 &&
+	if (has_failed && a->hosted_creation != as->created && as->consumer.n == 0 && as->state.n == 0 &&
 	    rq->js->wall - as->created < NEW_ASSET_NS)
 		propose_removal_of(cluster, as);
 }

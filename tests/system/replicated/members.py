@@ -241,6 +241,19 @@ def a_restored_stream_that_is_not_loaded_fails_the_health_check(c):
 
 
 @case(natsd_only=True)
+def a_new_stream_survives_the_refusal_of_a_server_that_has_hosted_it(c):
+	"""A reload can take the account from a host that has voted, and has not heard of the leader yet."""
+	for name, are_new in ("S", (False, True)), ("T", (True, True)):
+		c.js.stream(name)
+		info = c.js.api("STREAM.INFO." + name)
+		for replica, is_new in zip(info["cluster"]["replicas"], are_new, strict=True):
+			c.system.post("$SYS.JSC.STREAM.ASSIGNMENT.RESULT", {
+				"account": "A", "stream": name, "create_response": {"error": {"code": 503}},
+				"natsd": {"peer": replica["peer"], "index": 1, "created": info["created"], "is_new": is_new}})
+	becomes(lambda: c.js.api("STREAM.NAMES")["streams"], ["S"], PATIENCE)
+
+
+@case(natsd_only=True)
 def a_consumer_that_is_deleted_while_a_server_lacks_its_account_goes_from_that_server(c):
 	c.js.stream()
 	c.js.consumer()
