@@ -279,11 +279,20 @@ consumer_excused_until(const struct consumer *c)
 	return (healed == NEVER ? now() : healed + aftermath_ns(c));
 }
 
+static bool
+awaits_erasure(const struct consumer *c, int64_t since, int64_t until)
+{
+	for (const struct removal *r = c->history->removals; r != NULL; r = r->next)
+		if (r->erases && r->outcome == SUCCEEDED && r->sent_at <= until && r->answered_at > since)
+			return (true);
+	return (false);
+}
+
 static void
 check_idle_span(const struct consumer *c, const struct idle_span *span)
 {
 	int64_t since = span->to - PROMPT_NS;
-	bool is_excused = has_excuse(c, ANY_HARM, span->from, span->to) ||
+	bool is_excused = has_excuse(c, ANY_HARM, span->from, span->to) || awaits_erasure(c, since, span->to) ||
 	    has_excuse(c, LOSES_REPLIES | WRONG_CLOCK, since - aftermath_ns(c), span->to);
 	const struct message *m = new_message_owed(c, since, span->to);
 	const struct delivery *d = redelivery_owed(c, since, span->to);

@@ -78,6 +78,7 @@ struct removal {
 	uint64_t first_seq, last_seq;
 	unsigned keep;
 	bool is_exact;	  /* it succeeds only if it removes its one message */
+	bool erases;	  /* the stream's other requests wait for its answer */
 	bool is_deferred; /* it takes effect some time after its answer */
 	enum outcome outcome;
 	int64_t sent_at, answered_at;

@@ -412,5 +412,5 @@ op_delete(struct client *c, struct stream *s)
 		erases = m != NULL && !may_repeat(m);
 	remove_messages(c, s, "STREAM.MSG.DELETE", text_of("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", seq, erases ? "false" : "true"),
 	    &(struct removal){ .key = ANY_KEY, .first_seq = seq, .last_seq = seq,
-	    .is_exact = true });
+	    .is_exact = true, .erases = erases });
 }
