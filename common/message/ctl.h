@@ -53,7 +53,7 @@
  */
 #define CTL_VERSION 12u
 #define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
-#define CTL_FRONT_VERSION 2u
+#define CTL_FRONT_VERSION 3u
 #define CTL_FRONT_OLDEST 0u
 #define CTL_FRONT_STAMP (CTL_STAMP + (CTL_FRONT_VERSION << 24))
 
@@ -166,11 +166,12 @@ struct ctl_retire { uint32_t cancel; };
 struct ctl_retiring {
 	uint32_t clients, links;
 	/* From front version 2 on.  Before, `clients` included those that are opening. */
-	uint32_t opening;  /* in their TLS handshake, PROXY header or WebSocket upgrade */
+	uint32_t opening;  /* in their TLS handshake, PROXY header, WebSocket upgrade or greeting as a link */
 	uint32_t keepable; /* among the clients: those that an image can hold */
 	bool is_early;	   /* it holds messages until natsd-js has started, which no image can */
 	uint32_t image_version;
 	uint64_t image_bytes; /* for the connections and rings as they are now */
+	uint32_t keepable_links; /* from front version 3 on: the links that an image can hold */
 };
 /*
  * The hand-over of connections, from front version 2 on (docs/internals/restart-front.md):
@@ -185,7 +186,7 @@ struct ctl_fit { uint32_t image_version; };
 struct ctl_parcel { uint32_t sockets; /* that will follow */ struct str key; }; /* fd: the memory of the image */
 struct ctl_sockets { uint32_t unused; };					/* fds: in the order of the image */
 struct ctl_packed { uint32_t closed; /* connections */ };
-struct ctl_adopted { uint32_t kept, refused; };
+struct ctl_adopted { uint32_t kept, refused, kept_links; /* among the kept, from front version 3 on */ };
 struct ctl_serve { uint32_t unused; };
 struct ctl_stop { uint32_t restart; /* 1: a new process takes over; 0: shutdown */ };
 struct ctl_stopped { uint32_t unused; };
@@ -276,6 +277,8 @@ int ctl_send_dial(struct ctl *, const struct ctl_dial *, int fd, struct err *);
 int ctl_send_parcel(struct ctl *, const struct ctl_parcel *, int fd, struct err *);
 int ctl_send_sockets(struct ctl *, const int *fds, int nfds, struct err *);
 int ctl_send_retiring_1(struct ctl *, const struct ctl_retiring *, struct err *); /* to a supervisor of front version 1 */
+int ctl_send_retiring_2(struct ctl *, const struct ctl_retiring *, struct err *); /* of version 2, as is the next */
+int ctl_send_adopted_2(struct ctl *, const struct ctl_adopted *, struct err *);
 #define CTL_SEND_PLAIN(name) int ctl_send_##name(struct ctl *, const struct ctl_##name *, struct err *)
 CTL_SEND_PLAIN(go);
 CTL_SEND_PLAIN(ready);

@@ -140,7 +140,7 @@ ctl_send_retiring_1(struct ctl *ctl, const struct ctl_retiring *m, struct err *e
 }
 
 static void
-put_retiring(struct wr *out, const struct ctl_retiring *m)
+put_retiring_2(struct wr *out, const struct ctl_retiring *m)
 {
 	wr_u32(out, m->clients);
 	wr_u32(out, m->links);
@@ -149,6 +149,23 @@ put_retiring(struct wr *out, const struct ctl_retiring *m)
 	wr_u8(out, m->is_early);
 	wr_u32(out, m->image_version);
 	wr_u64(out, m->image_bytes);
+}
+
+int
+ctl_send_retiring_2(struct ctl *ctl, const struct ctl_retiring *m, struct err *err)
+{
+	uint8_t bytes[sizeof(*m)];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	put_retiring_2(&out, m);
+	return (send_payload(ctl, CTL_RETIRING, &out, NULL, 0, err));
+}
+
+static void
+put_retiring(struct wr *out, const struct ctl_retiring *m)
+{
+	put_retiring_2(out, m);
+	wr_u32(out, m->keepable_links);
 }
 
 static bool
@@ -161,8 +178,9 @@ get_retiring(struct rd *in, struct ctl_retiring *m)
 	m->is_early = rd_u8(in) != 0;
 	m->image_version = rd_u32(in);
 	m->image_bytes = rd_u64(in);
+	m->keepable_links = rd_u32(in);
 	return ((uint64_t)m->clients + m->links + m->opening <= INT32_MAX && /* each has a descriptor */
-	    m->keepable <= m->clients && m->image_bytes <= INT64_MAX);
+	    m->keepable <= m->clients && m->keepable_links <= m->links && m->image_bytes <= INT64_MAX);
 }
 PLAIN(RETIRING, retiring)
 
@@ -217,11 +235,23 @@ ctl_send_sockets(struct ctl *ctl, const int *fds, int nfds, struct err *err)
 }
 GETTER(sockets, ctl_sockets)
 
+int
+ctl_send_adopted_2(struct ctl *ctl, const struct ctl_adopted *m, struct err *err)
+{
+	uint8_t bytes[2 * sizeof(uint32_t)];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	wr_u32(&out, m->kept);
+	wr_u32(&out, m->refused);
+	return (send_payload(ctl, CTL_ADOPTED, &out, NULL, 0, err));
+}
+
 static void
 put_adopted(struct wr *out, const struct ctl_adopted *m)
 {
 	wr_u32(out, m->kept);
 	wr_u32(out, m->refused);
+	wr_u32(out, m->kept_links);
 }
 
 static bool
@@ -229,7 +259,8 @@ get_adopted(struct rd *in, struct ctl_adopted *m)
 {
 	m->kept = rd_u32(in);
 	m->refused = rd_u32(in);
-	return (true);
+	m->kept_links = rd_u32(in);
+	return (m->kept_links <= m->kept);
 }
 PLAIN(ADOPTED, adopted)
 

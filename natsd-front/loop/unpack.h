@@ -25,6 +25,7 @@ struct unpack { /* zero it, and set the first four */
 	struct local_peer_rings (*rings)[PEER_COUNT]; /* [nworkers]; those that are continued are taken out */
 
 	uint32_t kept, refused;
+	uint32_t kept_links;	   /* among the kept */
 	struct conn *conn;	   /* whose parts follow; NULL: they are ignored */
 	struct image_conn counted; /* its record, without the texts */
 	struct peer *peer;	   /* likewise */

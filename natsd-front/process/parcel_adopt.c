@@ -232,13 +232,15 @@ static int
 adopt(struct adoption *ad, struct err *e)
 {
 	struct front *f = ad->front;
+	struct ctl_adopted counts;
 	struct ctl_msg serve;
 
 	set_rings_aside(f, ad->unpack.rings);
 	if (read_image(ad, e) != 0)
 		return (-1);
 	KILL_POINT("front: unpacked");
-	if (ctl_send_adopted(f->ctl, &(struct ctl_adopted){ .kept = ad->unpack.kept, .refused = ad->unpack.refused }, e) != 0 ||
+	counts = (struct ctl_adopted){ .kept = ad->unpack.kept, .refused = ad->unpack.refused, .kept_links = ad->unpack.kept_links };
+	if ((f->supervisor_version >= 3 ? ctl_send_adopted : ctl_send_adopted_2)(f->ctl, &counts, e) != 0 ||
 	    await(f, CTL_SERVE, &serve, e) != 0)
 		return (-1);
 	KILL_POINT("front: serving");

@@ -64,12 +64,13 @@ retire_counted(struct front *f, const struct ctl_retiring *part)
 	sum->links += part->links;
 	sum->opening += part->opening;
 	sum->keepable += part->keepable;
+	sum->keepable_links += part->keepable_links;
 	sum->is_early |= part->is_early;
 	sum->image_bytes += part->image_bytes;
 	if (--f->retire.busy > 0)
 		return;
 	sum->image_bytes += parcel_bytes(f);
-	(void)(f->supervisor_version >= 2 ? ctl_send_retiring : ctl_send_retiring_1)(f->ctl, sum, NULL);
+	(void)(f->supervisor_version >= 3 ? ctl_send_retiring : f->supervisor_version == 2 ? ctl_send_retiring_2 : ctl_send_retiring_1)(f->ctl, sum, NULL);
 	KILL_POINT("front: retire counted");
 	if (--f->retire.counts_owed > 0)
 		begin_count(f);

@@ -110,6 +110,20 @@ clients_to_close(const struct front_change *c)
 	return (c->counts.clients - (c->is_reset || is_obstructed(c) ? 0 : c->counts.keepable));
 }
 
+/* Either all links are kept, or no connection is. */
+static uint32_t
+links_to_close(const struct front_change *c)
+{
+	return (c->is_reset || is_obstructed(c) || c->counts.keepable_links < c->counts.links ? c->counts.links : 0);
+}
+
+/* A connection that is opening may be established by the time of packing. */
+static uint32_t
+most_sockets(const struct ctl_retiring *n)
+{
+	return (n->keepable + n->keepable_links + n->opening);
+}
+
 static void
 commit(struct supervise *s)
 {
@@ -133,11 +147,24 @@ enforces_ocsp(const struct tls_options *tls)
 	return (tls != NULL && tls->ocsp_peer.verify && !tls->ocsp_peer.warn_only);
 }
 
-/* A successor checks kept certificates again, so a responder that is down would cost every such client its connection. */
+static bool
+links_enforce_ocsp(const struct options *o)
+{
+	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
+		if (enforces_ocsp(o->leaf.remotes[i].tls))
+			return (true);
+	for (size_t i = 0; i < o->gateways.n; i++)
+		if (enforces_ocsp(o->gateways.at[i].tls))
+			return (true);
+	return (enforces_ocsp(o->cluster_tls) || enforces_ocsp(o->gateway_tls) || enforces_ocsp(o->leaf_tls) || enforces_ocsp(o->ws_tls));
+}
+
+/* A successor checks kept certificates again, so a responder that is down would close every such connection. */
 static bool
 could_close_any(const struct front_change *c, const struct options *o)
 {
-	return (clients_to_close(c) + c->counts.links > 0 || (c->counts.keepable > 0 && (enforces_ocsp(o->tls) || enforces_ocsp(o->ws_tls))));
+	return (clients_to_close(c) + links_to_close(c) > 0 || (c->counts.links > 0 && links_enforce_ocsp(o)) ||
+	    (c->counts.keepable > 0 && (enforces_ocsp(o->tls) || enforces_ocsp(o->ws_tls) || enforces_ocsp(o->mqtt_tls))));
 }
 
 /* False: the restart has ended. */
@@ -187,7 +214,7 @@ on_reserved(void *ctx)
 	}
 	if (r->memory == -1)
 		err_set(&c->obstacle, "there is no room for %llu kB of their state: %s", (unsigned long long)(r->bytes >> 10), r->why.text);
-	else if (parcel_open(&s->parcel, r->memory, c->counts.keepable + c->counts.opening) != 0)
+	else if (parcel_open(&s->parcel, r->memory, most_sockets(&c->counts)) != 0)
 		err_set(&c->obstacle, "the supervisor is out of memory");
 	if (may_go_on(s))
 		commit(s);
@@ -211,13 +238,13 @@ find_obstacle(struct supervise *s)
 {
 	struct front_change *c = &s->restart.front;
 
-	if (c->counts.links > 0)
-		err_set(&c->obstacle, "they would miss what other servers send meanwhile");
+	if (c->counts.keepable_links < c->counts.links)
+		err_set(&c->obstacle, "a connection to another server cannot be handed over, and they would miss its messages");
 	else if (c->counts.is_early)
 		err_set(&c->obstacle, "natsd-js is still starting");
 	else if (c->image_version < c->counts.image_version)
 		err_set(&c->obstacle, "the installed natsd-front is older than the running one");
-	else if (!parcel_has_descriptors(c->counts.keepable + c->counts.opening, s->accounts))
+	else if (!parcel_has_descriptors(most_sockets(&c->counts), s->accounts))
 		err_set(&c->obstacle, "the limit on open files is too low for the supervisor to hold them");
 	else if (s->reservation.chore.busy)
 		err_set(&c->obstacle, "memory is still being reserved for an earlier attempt");
@@ -227,7 +254,7 @@ int
 front_counted(struct supervise *s, const struct ctl_retiring *counts)
 {
 	struct front_change *c = &s->restart.front;
-	bool could_keep = counts->keepable > 0 && !c->is_reset;
+	bool could_keep = counts->keepable + counts->keepable_links > 0 && !c->is_reset;
 
 	if (front_of(s)->owed_counts == 0)
 		return (-1);
@@ -316,15 +343,19 @@ plural(uint32_t n)
 }
 
 static void
-add_closed(struct buf *text, const char *verb, uint32_t clients, const struct front_change *c)
+add_links(struct buf *text, const char *before, uint32_t n)
 {
-	uint32_t links = c->counts.links;
+	if (n > 0)
+		(void)buf_addf(text, "%s%u %s", before, n, n == 1 ? "connection to another server" : "connections to other servers");
+}
 
+static void
+add_closed(struct buf *text, const char *verb, uint32_t clients, uint32_t links, const struct front_change *c)
+{
 	(void)buf_addf(text, "%s %s", verb, clients + links == 0 ? "no connection" : "");
 	if (clients > 0)
-		(void)buf_addf(text, "%u client connection%s%s", clients, plural(clients), links > 0 ? " and " : "");
-	if (links > 0)
-		(void)buf_addf(text, "%u %s", links, links == 1 ? "connection to another server" : "connections to other servers");
+		(void)buf_addf(text, "%u client connection%s", clients, plural(clients));
+	add_links(text, clients > 0 ? " and " : "", links);
 	if (is_obstructed(c))
 		(void)buf_addf(text, "; no client is kept, since %s", c->obstacle.text);
 }
@@ -332,7 +363,10 @@ add_closed(struct buf *text, const char *verb, uint32_t clients, const struct fr
 static void
 add_kept(struct buf *text, const struct front_change *c)
 {
-	(void)buf_addf(text, "kept %u client connection%s", c->adopted.kept, plural(c->adopted.kept));
+	uint32_t clients = c->adopted.kept - c->adopted.kept_links;
+
+	(void)buf_addf(text, "kept %u client connection%s", clients, plural(clients));
+	add_links(text, " and ", c->adopted.kept_links);
 	if (c->closed > 0)
 		(void)buf_addf(text, "; closed %u that cannot be handed over", c->closed);
 	if (c->adopted.refused > 0)
@@ -346,10 +380,10 @@ supervise_front_outcome(const struct supervise *s, struct buf *text)
 	const struct front_change *c = &r->front;
 	uint32_t all = c->counts.clients + c->counts.opening;
 
-	if (c->fate == FRONT_STAYS && clients_to_close(c) + c->counts.links == 0)
-		(void)buf_addf(text, "--signal restart-front would replace natsd-front, and close each client that fails a new OCSP check");
+	if (c->fate == FRONT_STAYS && clients_to_close(c) + links_to_close(c) == 0)
+		(void)buf_addf(text, "--signal restart-front would replace natsd-front, and close each connection that fails a new OCSP check");
 	else if (c->fate == FRONT_STAYS)
-		add_closed(text, "--signal restart-front would replace natsd-front, and close", clients_to_close(c), c);
+		add_closed(text, "--signal restart-front would replace natsd-front, and close", clients_to_close(c), links_to_close(c), c);
 	else if (c->fate == FRONT_UNCOUNTED && c->counts.image_version != 0)
 		(void)buf_addf(text, "the old natsd-front ended before it had been told to stop");
 	else if (c->fate == FRONT_UNCOUNTED)
@@ -357,7 +391,7 @@ supervise_front_outcome(const struct supervise *s, struct buf *text)
 	else if (c->fate == FRONT_ADOPTED)
 		add_kept(text, c);
 	else if (c->fate == FRONT_HANDING || r->kind == RESTART_OF_FRONT)
-		add_closed(text, "closed", all, c);
+		add_closed(text, "closed", all, c->counts.links, c);
 	if (c->fate == FRONT_HANDING)
 		(void)buf_addf(text, "; the hand-over failed, so output may be lost");
 	if (r->kind != RESTART_OF_FRONT)

@@ -304,7 +304,7 @@ def a_link_closes_the_clients_too(server):
 	leaf = leaves.raw_leaf(server)
 	leaves.leafs(server, 1)
 	equal(restart_front(server), "closed 1 client connection and 1 connection to another server; "
-	      "no client is kept, since they would miss what other servers send meanwhile")
+	      "no client is kept, since a connection to another server cannot be handed over, and they would miss its messages")
 	client.until_eof()
 	leaf.until_eof()
 

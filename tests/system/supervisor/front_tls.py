@@ -327,7 +327,7 @@ def an_upgrade_does_not_depend_on_a_responder():
 	with installed(checking()) as (server, files):
 		client, cert.status = login(server, cert), "away"
 		files.install()
-		contains(command(server, "upgrade")[1], "would replace natsd-front, and close each client that fails a new OCSP check")
+		contains(command(server, "upgrade")[1], "would replace natsd-front, and close each connection that fails a new OCSP check")
 		reload(server, checking("warn_only: true"))
 		equal(command(server, "upgrade")[1].splitlines()[-1], "kept 1 client connection")
 		server.wait_log(AUDITED)
