@@ -81,7 +81,7 @@ common_libcommon_a_SOURCES = \
 	common/json/json_record.h common/json/json_record.c common/json/json_record_write.c common/json/json_when.h common/json/json_when.c \
 	common/json/pick.h common/json/pick.c \
 	common/message/account_table.h common/message/account_table.c \
-	common/message/capability.h common/message/server_clock.h \
+	common/message/capability.h common/message/front_pause.h common/message/server_clock.h \
 	common/disk/foreign_store.h common/disk/foreign_store.c \
 	common/disk/store_home.h common/disk/store_home.c \
 	common/disk/store_user.h common/disk/store_user.c \

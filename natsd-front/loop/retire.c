@@ -14,6 +14,7 @@
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/peer.h"
+#include "natsd-front/role/peer_image.h"
 #include "natsd-front/route/cluster.h"
 
 #define LOOK_EVERY_MS 1
@@ -245,6 +246,7 @@ detach_some(struct worker *w)
 static void
 pause_all(struct worker *w)
 {
+	peer_announce_pause(w);
 	for (uint32_t i = 0; i < w->conns.size; i++)
 		if (keep_or_close(slots_at(&w->conns, i)))
 			conn_pause(slots_at(&w->conns, i), CONN_PAUSE_SESSION, (struct mono){ 0 });
@@ -285,8 +287,9 @@ is_done(struct worker *w)
 		return (output_is_done(w));
 	case RETIRE_DETACH:
 		return (detach_some(w));
-	case RETIRE_NOT:
 	case RETIRE_INPUT:
+		return (peer_pause_is_announced(w));
+	case RETIRE_NOT:
 		break;
 	}
 	return (true);

@@ -41,6 +41,7 @@ struct peer {
 	uint64_t input_end;  /* peers_drain() reads the ring back up to here */
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */
 	uint64_t barrier;    /* the position that peer_caught_up waits for; 0: none */
+	uint64_t pause_at;   /* position of the notice of a pause; UINT64_MAX: it is listed */
 	uint32_t reserve_used[PEER_RESERVE_SHARES]; /* bytes listed beyond the limit, by account id */
 	uint32_t life, state; /* as the supervisor says: enum ctl_peer_state */
 	bool ready;	     /* up, and its ring has room */

@@ -3,6 +3,7 @@
 #include "natsd-front/role/peer_image.h"
 
 #include "common/base/log.h"
+#include "common/message/front_pause.h"
 #include "common/subject/subject.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/role/peer_rules.h"
@@ -112,4 +113,35 @@ peer_unpack_watch(struct shared *sh, const struct image_watch *r, struct err *e)
 	if (a == NULL || !subject_valid_publish(r->subject))
 		return (err_set(e, "it is invalid"));
 	return (watch_unpack(sh->watches, a, r) == 0 ? 0 : err_set(e, "no memory"));
+}
+
+/* natsd-raft sends its pulses through the first worker.  NULL: this worker has nothing to announce. */
+static struct peer *
+pulsing_raft(const struct worker *w)
+{
+	struct peer *p = w->peers[PEER_RAFT];
+
+	return (w->index == 0 && p != NULL && p->state == CTL_PEER_UP && !p->faulty && w->settings->o.js_cluster_size > 0 ? p : NULL);
+}
+
+void
+peer_announce_pause(struct worker *w)
+{
+	struct frame_msg m = { .account = ACCOUNT_SYSTEM, .sid = FRONT_PAUSE_SID, .subject = STR(FRONT_PAUSE_SUBJECT) };
+	struct peer *p = pulsing_raft(w);
+
+	if (p != NULL)
+		(void)frame_send_msg(p->to, &m, &p->pause_at); /* without it, a long pause causes an election */
+}
+
+bool
+peer_pause_is_announced(struct worker *w)
+{
+	struct peer *p = pulsing_raft(w);
+	struct ring *to;
+
+	if (p == NULL)
+		return (true);
+	to = ring_out_ring(p->to);
+	return ((ring_released(to) > p->pause_at || (ring_out_listed_bytes(p->to) == 0 && ring_used(to) == 0)) && peer_caught_up(p));
 }

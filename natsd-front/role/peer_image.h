@@ -24,4 +24,9 @@ int peer_unpack_part(struct peer *, const struct image_record *, struct err *);
 int peer_unpack_interest(struct shared *, const struct image_interest *, struct err *);
 int peer_unpack_watch(struct shared *, const struct image_watch *, struct err *);
 
+/* peer_announce_pause - natsd-raft is to ask the other servers for patience.
+ * peer_pause_is_announced - call it until it is true: then those requests have been routed. */
+void peer_announce_pause(struct worker *);
+bool peer_pause_is_announced(struct worker *);
+
 #endif

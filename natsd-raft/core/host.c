@@ -77,12 +77,16 @@ static void
 on_timer(struct wheel_timer *timer, void *unused)
 {
 	struct raft *g = (struct raft *)timer;
+	const struct raft_peer *leader;
 
 	(void)unused;
 	raft_touch(g);
 	members_prune(g);
+	leader = members_find(g, g->leader);
 	if (g->role == RAFT_LEADER)
 		leader_timeout(g);
+	else if (remote_is_excused(g, leader) && raft_is_live(g, leader))
+		host_arm(g, HEARTBEAT_MS, HEARTBEAT_MS);
 	else
 		election_timeout(g);
 }

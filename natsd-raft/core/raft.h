@@ -249,7 +249,7 @@ void raft_synced(struct raft_host *, uint64_t position);
 /* raft_flush - runs timers, sends proposals, reports changes.  Returns when it is next due. */
 int64_t raft_flush(struct raft_host *);
 
-/* raft_host_leave - tells the other servers that we are back in seconds, or that we are gone. */
+/* raft_host_leave - tells the other servers that we are back in seconds, or that we are gone.  A host that runs on waits as long for them. */
 void raft_host_leave(struct raft_host *, bool returning);
 
 /* ---- a group: raft_new, then raft_create or raft_restore, then raft_start ---- */

@@ -10,6 +10,7 @@
 #define ELECTION_MS 4000 /* without a heartbeat, plus up to ELECTION_JITTER_MS */
 #define ELECTION_JITTER_MS 5000
 #define RECENT_MS 3000 /* a peer heard within this time is taken to be running */
+#define EXCUSED_MS 5000 /* the same during an announced pause */
 #define QUORUM_MS 8000
 #define PATIENCE 5u /* pulse periods, after which a silent server counts as down */
 #define STALL_MS 2000 /* of a catch-up */
@@ -49,6 +50,7 @@ struct str host_subject(const struct raft *, enum wire_channel, uint64_t token,
 struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
 void remote_release(struct raft_host *, struct raft_remote *);
 bool remote_is_up(const struct raft_peer *); /* it is natsd, and its pulse arrives */
+bool remote_is_excused(const struct raft *, const struct raft_peer *); /* it or this server has announced a pause; NULL: no */
 void remote_heard(struct raft_host *, struct raft_remote *);
 void remote_pulse(struct raft_host *);
 void remote_receive(struct raft_host *, const struct wire_signal *);

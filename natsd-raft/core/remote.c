@@ -44,6 +44,12 @@ remote_is_up(const struct raft_peer *p)
 	return (p->remote != NULL && p->remote->patience > 0);
 }
 
+bool
+remote_is_excused(const struct raft *g, const struct raft_peer *p)
+{
+	return (p != NULL && p->remote != NULL && MAX(g->host->patience, p->remote->patience) > PATIENCE);
+}
+
 static void
 send_signal(struct raft_host *h, struct raft_remote *r, struct str group, struct wire_signal *s)
 {
@@ -121,9 +127,11 @@ remote_pulse(struct raft_host *h)
 	bool mixed = false;
 
 	h->pulse_at = h->now + PULSE_MS;
+	if (h->patience > PATIENCE) /* our front pauses, so no pulse can arrive */
+		h->patience--;
 	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;) {
 		send_pulse(h, r);
-		if (r->patience > 0 && --r->patience == 0)
+		if (h->patience <= PATIENCE && r->patience > 0 && --r->patience == 0)
 			alert_groups(h, r);
 		mixed |= r->patience == 0;
 	}

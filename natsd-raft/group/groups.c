@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "common/message/front_pause.h"
 #include "common/message/server_clock.h"
 #include "natsd-raft/group/groups.h"
 
@@ -118,7 +119,9 @@ groups_message(struct groups *gs, const struct hub_request *rq)
 
 	groups_read_clock(gs);
 	gs->request = rq;
-	if (!rq->poisoned)
+	if (m->sid == FRONT_PAUSE_SID && gs->host->patience > 0)
+		raft_host_leave(gs->host, true);
+	else if (!rq->poisoned)
 		raft_receive(gs->host, &message);
 	gs->request = NULL;
 	hub_done(rq->link, rq->at, rq->end);
