@@ -48,6 +48,7 @@ common_libcommon_a_SOURCES = \
 	common/message/group_frame.h common/message/group_frame.c \
 	common/message/frame_io.h common/message/frame_io.c \
 	common/message/ctl_list.h common/message/ctl.h common/message/ctl.c common/message/ctl_codec.c \
+	common/message/ctl_codec.h common/message/ctl_codec_front.c \
 	common/base/path.h common/base/path.c common/conf/conf_char.h common/conf/conf_char.c common/conf/conf_scalar.h common/conf/conf_scalar.c \
 	common/conf/conf.h common/conf/lex.h common/conf/lex.c common/conf/conf_lex.h common/conf/conf_lex.c common/conf/conf_lex_value.c \
 	common/options/positional.h common/options/positional.c \

@@ -1,45 +1,10 @@
 #include "config.h"
 
-#include "common/message/ctl.h"
+#include "common/message/ctl_codec.h"
 #include "common/options/listener.h"
 #include "common/message/lookup.h"
 
 #define FRONT_THREADS_MAX 256u
-#define BUFFER_BYTES (64u + CTL_TEXT_MAX)
-
-/*
- * Each message: what is written and what is read, side by side.  PLAIN makes the public pair of
- * one whose descriptors, if any, are told apart by the caller.
- */
-#define PLAIN(NAME, name)								\
-	int										\
-	ctl_send_##name(struct ctl *ctl, const struct ctl_##name *m, struct err *err)	\
-	{										\
-		uint8_t bytes[BUFFER_BYTES];						\
-		struct wr out = wr_of(bytes, sizeof(bytes));				\
-											\
-		put_##name(&out, m);							\
-		return (send_payload(ctl, CTL_##NAME, &out, NULL, 0, err));		\
-	}										\
-	GETTER(name, ctl_##name)
-
-#define GETTER(name, type)								\
-	int										\
-	ctl_get_##name(struct ctl_msg *msg, struct type *m)				\
-	{										\
-		struct rd in = msg->body;						\
-											\
-		return (get_##name(&in, m) && rd_end(&in) == 0 ? 0 : -1);		\
-	}
-
-static int
-send_payload(struct ctl *ctl, enum ctl_type type, const struct wr *out, const int *fds, int nfds,
-    struct err *err)
-{
-	if (wr_end(out) != 0)
-		return (err_set(err, "%s is too long", ctl_name((uint16_t)type)));
-	return (ctl_send(ctl, type, out->start, wr_len(out), fds, nfds, err));
-}
 
 /* A text that is too long is cut: better a short reason than none. */
 static void
@@ -80,7 +45,6 @@ UNUSED(MQTT_STOP, mqtt_stop)
 UNUSED(MQTT_STOPPED, mqtt_stopped)
 UNUSED(LOOKUP_ASK, lookup_ask)
 UNUSED(STOPPED, stopped)
-UNUSED(SOCKETS, sockets)
 UNUSED(SERVE, serve)
 #undef UNUSED
 PLAIN(GO, go)
@@ -110,159 +74,6 @@ get_stop(struct rd *in, struct ctl_stop *m)
 }
 
 PLAIN(STOP, stop)
-
-/* ---- RETIRE, RETIRING ---- */
-
-static void
-put_retire(struct wr *out, const struct ctl_retire *m)
-{
-	wr_u32(out, m->cancel);
-}
-
-static bool
-get_retire(struct rd *in, struct ctl_retire *m)
-{
-	m->cancel = rd_u32(in);
-	return (m->cancel <= 1);
-}
-
-PLAIN(RETIRE, retire)
-
-int
-ctl_send_retiring_1(struct ctl *ctl, const struct ctl_retiring *m, struct err *err)
-{
-	uint8_t bytes[2 * sizeof(uint32_t)];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-
-	wr_u32(&out, m->clients + m->opening);
-	wr_u32(&out, m->links);
-	return (send_payload(ctl, CTL_RETIRING, &out, NULL, 0, err));
-}
-
-static void
-put_retiring_2(struct wr *out, const struct ctl_retiring *m)
-{
-	wr_u32(out, m->clients);
-	wr_u32(out, m->links);
-	wr_u32(out, m->opening);
-	wr_u32(out, m->keepable);
-	wr_u8(out, m->is_early);
-	wr_u32(out, m->image_version);
-	wr_u64(out, m->image_bytes);
-}
-
-int
-ctl_send_retiring_2(struct ctl *ctl, const struct ctl_retiring *m, struct err *err)
-{
-	uint8_t bytes[sizeof(*m)];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-
-	put_retiring_2(&out, m);
-	return (send_payload(ctl, CTL_RETIRING, &out, NULL, 0, err));
-}
-
-static void
-put_retiring(struct wr *out, const struct ctl_retiring *m)
-{
-	put_retiring_2(out, m);
-	wr_u32(out, m->keepable_links);
-}
-
-static bool
-get_retiring(struct rd *in, struct ctl_retiring *m)
-{
-	m->clients = rd_u32(in);
-	m->links = rd_u32(in);
-	m->opening = rd_u32(in);
-	m->keepable = rd_u32(in);
-	m->is_early = rd_u8(in) != 0;
-	m->image_version = rd_u32(in);
-	m->image_bytes = rd_u64(in);
-	m->keepable_links = rd_u32(in);
-	return ((uint64_t)m->clients + m->links + m->opening <= INT32_MAX && /* each has a descriptor */
-	    m->keepable <= m->clients && m->keepable_links <= m->links && m->image_bytes <= INT64_MAX);
-}
-PLAIN(RETIRING, retiring)
-
-/* ---- FIT, PARCEL, SOCKETS, PACKED, ADOPTED ---- */
-
-#define ONE_NUMBER(NAME, name, member)					\
-	static void							\
-	put_##name(struct wr *out, const struct ctl_##name *m)		\
-	{								\
-		wr_u32(out, m->member);					\
-	}								\
-									\
-	static bool							\
-	get_##name(struct rd *in, struct ctl_##name *m)			\
-	{								\
-		m->member = rd_u32(in);					\
-		return (true);						\
-	}								\
-	PLAIN(NAME, name)
-ONE_NUMBER(FIT, fit, image_version)
-ONE_NUMBER(PACKED, packed, closed)
-#undef ONE_NUMBER
-
-int
-ctl_send_parcel(struct ctl *ctl, const struct ctl_parcel *m, int fd, struct err *err)
-{
-	uint8_t bytes[sizeof(m->sockets) + CTL_PARCEL_KEY_BYTES];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-
-	wr_u32(&out, m->sockets);
-	wr_bytes(&out, m->key.p, m->key.n);
-	return (send_payload(ctl, CTL_PARCEL, &out, &fd, 1, err));
-}
-
-static bool
-get_parcel(struct rd *in, struct ctl_parcel *m)
-{
-	m->sockets = rd_u32(in);
-	m->key = rd_bytes(in, CTL_PARCEL_KEY_BYTES);
-	return (true);
-}
-GETTER(parcel, ctl_parcel)
-
-int
-ctl_send_sockets(struct ctl *ctl, const int *fds, int nfds, struct err *err)
-{
-	uint8_t bytes[sizeof(uint32_t)];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-
-	put_sockets(&out, &(struct ctl_sockets){ 0 });
-	return (send_payload(ctl, CTL_SOCKETS, &out, fds, nfds, err));
-}
-GETTER(sockets, ctl_sockets)
-
-int
-ctl_send_adopted_2(struct ctl *ctl, const struct ctl_adopted *m, struct err *err)
-{
-	uint8_t bytes[2 * sizeof(uint32_t)];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-
-	wr_u32(&out, m->kept);
-	wr_u32(&out, m->refused);
-	return (send_payload(ctl, CTL_ADOPTED, &out, NULL, 0, err));
-}
-
-static void
-put_adopted(struct wr *out, const struct ctl_adopted *m)
-{
-	wr_u32(out, m->kept);
-	wr_u32(out, m->refused);
-	wr_u32(out, m->kept_links);
-}
-
-static bool
-get_adopted(struct rd *in, struct ctl_adopted *m)
-{
-	m->kept = rd_u32(in);
-	m->refused = rd_u32(in);
-	m->kept_links = rd_u32(in);
-	return (m->kept_links <= m->kept);
-}
-PLAIN(ADOPTED, adopted)
 
 /* ---- HELLO ---- */
 

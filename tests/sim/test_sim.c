@@ -149,6 +149,32 @@ START_TEST(only_an_orderly_restart_keeps_the_term)
 }
 END_TEST
 
+/* The front of the leader or of a follower pauses, while the group is busy or asleep. */
+START_TEST(an_announced_pause_keeps_the_leader)
+{
+	struct sim_server *paused;
+	uint64_t term;
+
+	start_three(_i);
+	paused = _i % 2 == 0 ? leader : third;
+	term = leader->raft->term;
+	commit_one();
+	sim_run(sim, _i % 4 < 2 ? sim_below(sim, 1000) : 10000);
+	raft_host_leave(sim_enter(paused)->host, true);
+	FOR_SERVERS(s, sim)
+		sim->arrival[s->number][paused->number] = sim->arrival[paused->number][s->number] = sim->now + 3700;
+	for (int i = 0; i < 100; i++) {
+		sim_run(sim, 100);
+		FOR_SERVERS(s, sim)
+			ck_assert(s->raft->leader == leader->id && s->raft->term == term);
+	}
+	raft_host_leave(sim_enter(leader)->host, true); /* and its front never returns */
+	network_isolate(leader);
+	sim_run(sim, 6000);
+	ck_assert_uint_gt(sim_leader(sim)->raft->term, term);
+}
+END_TEST
+
 START_TEST(an_isolated_follower_causes_no_election)
 {
 	uint64_t term;
@@ -689,6 +715,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_dead_leader_is_replaced_in_about_a_second);
 	SCRIPT(a_silent_nats_server_is_replaced_after_4_to_9_seconds);
 	SCRIPT(only_an_orderly_restart_keeps_the_term);
+	SCRIPT(an_announced_pause_keeps_the_leader);
 	SCRIPT(an_isolated_follower_causes_no_election);
 	SCRIPT(a_lost_resignation_is_noticed);
 	SCRIPT(a_leader_without_quorum_neither_reads_nor_proposes);
