@@ -3,7 +3,7 @@
  *
  * A follower walks its stream in slices and asks the leader for the digest of each; nats-server does
  * not answer.  Removals reach two members at different times, so a difference counts only when both
- * digests stay the same for three rounds.  The stream is then fetched again from that slice on (refetch.c).
+ * digests stay the same for three rounds, in which each has applied what the other had.  The stream is then fetched again from that slice on (refetch.c).
  * A leader that differs from a majority hands over.
  *
  * Under a leader that orders expiry and configuration in the log, the comparison begins at the lower of
@@ -36,6 +36,7 @@ struct audit {
 	uint64_t head;	      /* the leader's first sequence, if that is below this member's */
 	uint64_t term;	      /* in which the leader was asked */
 	uint64_t difference;  /* of the two digests */
+	uint64_t seen_at;     /* this member's applied index when it first saw that */
 	unsigned rounds;      /* in which it was seen */
 	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
 	struct call call;
@@ -80,7 +81,6 @@ audit_take_request(struct request *rq, void *replica)
 {
 	struct json_value body = pick_document(rq->msg.payload);
 	uint64_t first = pick_u64(body, "first"), last = pick_u64(body, "last"), digest;
-	uint64_t asker = pick_u64(body, "digest"); /* once it has seen a difference */
 	struct replica *r = replica;
 	struct json_out j;
 	enum result result;
@@ -88,8 +88,9 @@ audit_take_request(struct request *rq, void *replica)
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
 		return;
-	if (r->duty != DUTY_LEAD) {
-		if (asker != 0 && asker == digest_of(r, first, last, &result))
+	if (r->duty != DUTY_LEAD) { /* the asker sends its digest once it has seen a difference */
+		if (pick(body, "digest").kind == JSON_NUMBER && pick_u64(body, "digest") == digest_of(r, first, last, &result) &&
+		    result == RESULT_OK)
 			request_reply(rq, STR_NONE, STR("{\"agrees\":true}"));
 		return;
 	}
@@ -104,7 +105,7 @@ audit_take_request(struct request *rq, void *replica)
 	json_ku64(&j, "first_seq", stream_first_seq(r->stream->stored));
 	json_ku64(&j, "removed", count_removed(r->stream->stored));
 	json_ku64(&j, "messages", stream_messages(r->stream->stored));
-	json_ku64(&j, "applied", r->group.applied.index);
+	json_ku64(&j, "applied", js_stream_is_busy(r->stream) ? 0 : r->group.applied.index); /* a removal may be unfinished */
 	json_kbool_oe(&j, "evicts", evicts);
 	request_reply(rq, STR_NONE, call_body_end(&j));
 }
@@ -116,6 +117,17 @@ continue_from(struct audit *a, uint64_t seq)
 {
 	call_cancel(&a->call);
 	*a = (struct audit){ .first = seq };
+}
+
+static void
+count_difference(struct audit *a, uint64_t difference, uint64_t applied, uint64_t leader_applied)
+{
+	if (difference != a->difference) {
+		a->difference = difference;
+		a->seen_at = applied;
+		a->rounds = 0;
+	}
+	a->rounds += leader_applied >= a->seen_at;
 }
 
 static void
@@ -141,8 +153,7 @@ take_digest(struct request *rq, void *replica)
 	} else if (difference == 0 || (!exact && (leader_first > a->first || own_first > a->first))) {
 		continue_from(a, a->last + 1);
 	} else if (r->group.applied.index >= pick_u64(body, "applied")) {
-		a->rounds = difference == a->difference ? a->rounds + 1 : 1;
-		a->difference = difference;
+		count_difference(a, difference, r->group.applied.index, pick_u64(body, "applied"));
 	}
 	a->at = rq->js->now + STEP_NS;
 	replica_due(r, a->at);
@@ -180,11 +191,13 @@ static void
 ask(struct replica *r, struct audit *a)
 {
 	struct json_out j;
-	enum result result;
+	enum result result = RESULT_NONE;
+	uint64_t digest = a->rounds > 0 ? digest_of(r, a->first, a->last, &result) : 0;
 
 	call_begin(&a->call, r->stream->js, take_digest, r);
 	call_body_begin(r->cluster->js, &j);
-	json_ku64_oe(&j, "digest", a->rounds > 0 ? digest_of(r, a->first, a->last, &result) : 0);
+	if (result == RESULT_OK)
+		json_ku64(&j, "digest", digest);
 	json_kbool_oe(&j, "outvoted", a->rounds >= CONFIRMATIONS);
 	a->rounds %= CONFIRMATIONS;
 	a->agreeing = 0;
