@@ -174,6 +174,9 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/conn/auth_image.c natsd-front/conn/auth_image.h natsd-front/conn/auth_priv.h \
 	natsd-front/conn/audit.c natsd-front/conn/audit.h \
 	natsd-front/conn/cert_audit.c natsd-front/conn/cert_audit.h \
+	natsd-front/link/link_image.c natsd-front/link/link_image.h \
+	natsd-front/route/route_image.c natsd-front/route/route_image.h \
+	natsd-front/gateway/gateway_image.c natsd-front/gateway/gateway_image.h \
 	natsd-front/client/client_image.c natsd-front/client/client_image.h \
 	natsd-front/role/peer_image.c natsd-front/role/peer_image.h \
 	natsd-front/resolver/resolver_image.c \

@@ -7,6 +7,8 @@
 #include "natsd-front/base/slots.h"
 
 #define SLOTS_FIRST 64u
+#define PLACED_MAX (1u << 21)
+#define UNLISTED (SLOTS_END - 1) /* ends a list that lacks free slots */
 
 static int
 slots_grow(struct slots *s)
@@ -22,6 +24,17 @@ slots_grow(struct slots *s)
 	return (0);
 }
 
+static void
+list_free(struct slots *s)
+{
+	s->free_head = SLOTS_END;
+	for (uint32_t i = s->size; i-- > 0;)
+		if (s->slots[i].object == NULL) {
+			s->slots[i].next_free = s->free_head;
+			s->free_head = i;
+		}
+}
+
 struct handle
 slots_add(struct slots *s, void *object)
 {
@@ -29,6 +42,8 @@ slots_add(struct slots *s, void *object)
 	uint32_t at;
 
 	assert(object != NULL);
+	if (s->free_head == UNLISTED)
+		list_free(s);
 	if (s->free_head == SLOTS_END && slots_grow(s) != 0)
 		return (HANDLE_NONE);
 	at = s->free_head;
@@ -39,6 +54,19 @@ slots_add(struct slots *s, void *object)
 		slot->life = 1;
 	s->used++;
 	return ((struct handle){ .slot = at, .life = slot->life });
+}
+
+struct handle
+slots_place(struct slots *s, struct handle h, void *object)
+{
+	while (h.slot < PLACED_MAX && h.slot >= s->size && slots_grow(s) == 0)
+		s->free_head = UNLISTED;
+	if (h.life == 0 || h.slot >= s->size || s->slots[h.slot].object != NULL)
+		return (slots_add(s, object));
+	s->slots[h.slot] = (struct slot){ .object = object, .life = h.life };
+	s->free_head = UNLISTED;
+	s->used++;
+	return (h);
 }
 
 void

@@ -51,6 +51,9 @@ struct slots {
 /* slots_add - a handle for object (not NULL).  life 0 in the result: no memory. */
 struct handle slots_add(struct slots *, void *object);
 
+/* slots_place - like slots_add, but with the handle that the previous front had, if that is free and not absurd. */
+struct handle slots_place(struct slots *, struct handle, void *object);
+
 /* slots_remove - ends that life; the handle must be a living one. */
 void slots_remove(struct slots *, struct handle);
 void slots_free(struct slots *);

@@ -17,10 +17,11 @@ enum proof_kind { PROOF_PROXY, PROOF_USER, PROOF_CERTIFICATE };
 struct proof {
 	struct handle conn;
 	enum proof_kind kind;
+	bool is_server; /* CONN_SERVER */
 };
 
 struct audit {
-	struct proof *waiting;
+	struct proof *waiting, present;
 	uint32_t n, room;
 	struct id_table passed; /* by password_id() */
 	uint64_t password;	/* that of the proof at the helper; 0: it is another kind */
@@ -60,7 +61,7 @@ add_proof(struct conn *c, enum proof_kind kind)
 	}
 	if (ARRAY_RESERVE(w->audit->waiting, w->audit->room, w->audit->n + 1) != 0)
 		return (-1);
-	w->audit->waiting[w->audit->n++] = (struct proof){ c->handle, kind };
+	w->audit->waiting[w->audit->n++] = (struct proof){ c->handle, kind, (c->flags & CONN_SERVER) != 0 };
 	return (0);
 }
 
@@ -82,20 +83,30 @@ audit_add_certificate(struct conn *c)
 
 /* ---- results ---- */
 
+struct conn *
+audit_conn(const struct worker *w)
+{
+	return (slots_find(w->audit->present.is_server ? &w->server_conns : &w->conns, w->audit->present.conn));
+}
+
 static void
 fail(struct conn *c)
 {
 	if (c == NULL || c->state == CONN_CLOSING)
 		return;
 	conn_log(c, LOG_LVL_WARN, "The login that the previous natsd-front handed over could not be verified");
-	auth_refuse(c);
+	if ((c->flags & (CONN_SERVER | CONN_DIALLED)) != 0)
+		conn_close(c, REASON_TLS_HANDSHAKE);
+	else
+		auth_refuse(c);
 }
 
 static void
 on_result(struct worker *w, struct handle conn, bool passed)
 {
+	(void)conn;
 	if (!passed)
-		fail(slots_find(&w->conns, conn));
+		fail(audit_conn(w));
 	else if (w->audit->password != 0)
 		(void)id_table_put(&w->audit->passed, w->audit->password, w->audit);
 	next_proof(w);
@@ -192,8 +203,8 @@ next_proof(struct worker *w)
 
 	while (a->n > 0) {
 		uint32_t i = randombytes_uniform(a->n);
-		struct proof p = a->waiting[i];
-		struct conn *c = slots_find(&w->conns, p.conn);
+		struct proof p = a->present = a->waiting[i];
+		struct conn *c = audit_conn(w);
 		enum asked asked = ask(a, c, p.kind);
 
 		a->waiting[i] = a->waiting[--a->n];

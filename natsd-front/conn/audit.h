@@ -17,6 +17,9 @@ struct worker;
 int audit_add(struct conn *);
 int audit_add_certificate(struct conn *);
 
+/* audit_conn - the connection whose proof is at a helper; NULL: it has ended. */
+struct conn *audit_conn(const struct worker *);
+
 void audit_begin(struct worker *);
 void audit_free(struct audit *); /* NULL is fine */
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "natsd-front/conn/audit.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/handshake.h"
 
@@ -20,7 +21,7 @@ struct cert_audit {
 bool
 cert_audit_is_needed(const struct conn *c)
 {
-	return (c->tls != NULL && c->tls->peer != NULL && tls_context_anchors(conn_listener(c)->tls) != NULL);
+	return ((c->flags & CONN_DIALLED) == 0 && c->tls != NULL && c->tls->peer != NULL && tls_context_anchors(conn_listener(c)->tls) != NULL);
 }
 
 static void
@@ -59,7 +60,7 @@ static void
 on_back(struct helper_job *job, struct worker *w)
 {
 	struct cert_audit *a = (struct cert_audit *)job;
-	const struct conn *c = slots_find(&w->conns, job->conn);
+	const struct conn *c = audit_conn(w);
 
 	if (c != NULL && check_revocation(a, w))
 		return;

@@ -321,6 +321,7 @@ conn_adopt_dialled(struct worker *w, const struct local_adopt *a)
 	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	auth_free(c);
 	c->parser.connect_only = false;
+	c->flags |= CONN_DIALLED;
 	conn_arm(c);
 	return (c);
 }

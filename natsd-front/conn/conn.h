@@ -82,6 +82,7 @@ enum conn_flag {
 	CONN_RETIRING = 1u << 27,  /* it is not read, and will be closed for the next front (loop/retire.h) */
 	CONN_FLUSH_LAST = 1u << 28, /* in a turn, after the others */
 	CONN_FENCED = 1u << 29,	   /* its input has waited for a fence (route/fence.c); the next read clears this */
+	CONN_DIALLED = 1u << 30,   /* this server has opened it */
 	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
 };
 

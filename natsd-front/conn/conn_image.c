@@ -5,32 +5,74 @@
 #include <sys/socket.h>
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "natsd-front/conn/audit.h"
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_s2.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/opening.h"
+#include "natsd-front/conn/server_link.h"
 #include "natsd-front/tls/detach.h"
 
 #define IPV4_BYTES 4U
 #define IPV6_BYTES 16U
 
+bool
+conn_is_link(const struct conn *c)
+{
+	return (c->listener == LISTENER_LEAF || (c->flags & CONN_SERVER) != 0);
+}
+
+/* One that was chosen for closing during its WebSocket upgrade stays chosen. */
+bool
+conn_is_established_link(const struct conn *c)
+{
+	return (c->link != NULL && c->link->pinging && (c->flags & CONN_RETIRING) == 0);
+}
+
+static bool
+is_dialled(const struct conn *c)
+{
+	return ((c->flags & CONN_DIALLED) != 0);
+}
+
+static uint8_t
+accepting_listener(const struct conn *c)
+{
+	return (c->ws != NULL ? LISTENER_WEBSOCKET : c->listener);
+}
+
+struct tls_terms
+conn_tls_terms(const struct conn *c)
+{
+	const struct listener_settings *l = &c->worker->settings->listeners[accepting_listener(c)];
+
+	return (is_dialled(c) && c->kind->dial_terms != NULL ? c->kind->dial_terms(c) : (struct tls_terms){ l->tls, l->o.tls });
+}
+
+static bool
+needs_tls(const struct conn *c)
+{
+	return (conn_is_link(c) || c->ws != NULL ? conn_tls_terms(c).options != NULL : opening_needs_tls(c));
+}
+
 /* What its listener would miss at that time, as far as that shows without a signature.  NULL: nothing. */
 static const char *
 missing(const struct conn *c, struct wall now)
 {
-	const struct listener_settings *l = conn_listener(c);
+	struct tls_terms terms = conn_tls_terms(c);
 	const struct tls_peer *peer = c->tls != NULL ? c->tls->peer : NULL;
 
 	if (c->tls == NULL) /* a client certificate may be the only login */
-		return (opening_needs_tls(c) ? "TLS" : NULL);
-	if (tls_context_anchors(l->tls) == NULL)
+		return (needs_tls(c) ? "TLS" : NULL);
+	if (is_dialled(c) || tls_context_anchors(terms.context) == NULL)
 		return (NULL);
 	if (peer == NULL)
-		return (l->o.tls->verify ? "a certificate" : NULL);
-	return (peer->expires_s > now.ns / NS_PER_S && tls_context_has_anchor(l->tls, peer->anchor) ? NULL : "a valid certificate");
+		return (terms.options->verify ? "a certificate" : NULL);
+	return (peer->expires_s > now.ns / NS_PER_S && tls_context_has_anchor(terms.context, peer->anchor) ? NULL : "a valid certificate");
 }
 
 bool
@@ -38,6 +80,7 @@ conn_is_keepable(const struct conn *c)
 {
 	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) &&
 	    (c->flags & CONN_RETIRING) == 0 && (c->tls == NULL || tls_can_detach(c->tls)) &&
+	    (!conn_is_link(c) || conn_is_established_link(c)) && c->tunnel == NULL &&
 	    missing(c, c->worker->retire.counted_at) == NULL);
 }
 
@@ -66,7 +109,8 @@ pack_output(const struct out *queue, struct image_out *out)
 void
 conn_pack(const struct conn *c, enum image_kind kind, struct image_out *out)
 {
-	struct image_conn r = { .kind = (uint8_t)kind, .listener = c->listener, .worker = c->worker->index, .cid = c->cid,
+	struct image_conn r = { .kind = (uint8_t)kind, .worker = c->worker->index, .cid = c->cid,
+		.listener = is_dialled(c) ? IMAGE_DIALLED : accepting_listener(c),
 		.address = address_of(c->family, c->addr), .port = c->port,
 		.started = c->started, .active_in = c->active_in, .ping_at = c->ping_at, .rtt_from = c->rtt_from,
 		.start_wall_ns = c->start_wall_ns, .last_wall_ns = c->last_wall_ns, .rtt_ns = c->rtt_ns, .pings_out = c->pings_out,
@@ -80,6 +124,7 @@ conn_pack(const struct conn *c, enum image_kind kind, struct image_out *out)
 	image_put_conn(out, &r);
 	pack_output(&c->out, out);
 	conn_tls_pack(c, out);
+	conn_s2_pack(c, out);
 	conn_ws_pack(c, out);
 }
 
@@ -117,6 +162,20 @@ take_proxied(struct conn *c, const struct image_conn *r)
 	return (0);
 }
 
+static struct conn *
+adopt(struct worker *w, const struct local_adopt *a, bool was_dialled)
+{
+	struct conn *c;
+
+	if (a->listener != LISTENER_ROUTE && a->listener != LISTENER_GATEWAY)
+		return (was_dialled ? conn_adopt_dialled(w, a) : conn_adopt_inherited(w, a));
+	if ((c = conn_adopt_server(w, a)) == NULL)
+		close(a->fd);
+	else if (was_dialled)
+		c->flags |= CONN_DIALLED;
+	return (c);
+}
+
 struct conn *
 conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, struct err *e)
 {
@@ -127,9 +186,8 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 		a.port = r->port;
 	}
 	a.cid = r->cid;
-	a.listener = r->listener;
 	err_set(e, "no memory");
-	if ((c = conn_adopt_inherited(w, &a)) == NULL)
+	if ((c = adopt(w, &a, r->listener == IMAGE_DIALLED)) == NULL)
 		return (NULL);
 	w->not_upgraded += conn_awaits_upgrade(c);
 	c->waits_write = true; /* so that no amount of output is written early */
@@ -149,12 +207,12 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 static void
 check_tls(struct conn *c)
 {
-	const struct tls_options *o = conn_listener(c)->o.tls;
+	const struct tls_options *o = conn_tls_terms(c).options;
 	const char *what = missing(c, wall_now());
 
 	if (what == NULL && c->tls != NULL && o != NULL && o->npins != 0 && !tls_peer_pinned(c->tls->peer, o))
 		what = "a pinned certificate";
-	if (what == NULL || c->state == CONN_CLOSING)
+	if (what == NULL)
 		return;
 	conn_log(c, LOG_LVL_WARN, "A connection that was handed over lacks %s, which its listener requires", what);
 	conn_close(c, REASON_TLS_HANDSHAKE);
@@ -169,6 +227,10 @@ conn_unpack_end(struct conn *c, const struct image_conn *r, struct err *e)
 	c->out_msgs = r->out_msgs;
 	c->out_bytes = r->out_bytes;
 	c->stalls = r->stalls;
+	if (c->state == CONN_CLOSING)
+		return (0);
+	if (conn_is_link(c) && !conn_is_established_link(c))
+		return (err_set(e, "the link before it lacks its greeting"));
 	check_tls(c);
 	if (c->state == CONN_CLOSING)
 		return (0);
@@ -218,7 +280,7 @@ conn_inherited_begin(struct conn *c)
 	c->waits_write = false;
 	if (c->tls != NULL)
 		tls_inherited_begin(c->tls);
-	if (c->state == CONN_OPEN)
+	if (c->state == CONN_OPEN && (c->flags & CONN_SERVER) == 0)
 		auth_inherited_begin(c);
 	conn_arm(c);
 	if (c->state == CONN_CLOSING)

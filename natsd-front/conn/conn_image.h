@@ -10,11 +10,18 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/image/image.h"
 
+/* conn_is_link - its peer is to be a server.  conn_is_established_link - and the greeting is over. */
+bool conn_is_link(const struct conn *);
+bool conn_is_established_link(const struct conn *);
+
+/* conn_tls_terms - those that a new connection of the same origin would have to meet. */
+struct tls_terms conn_tls_terms(const struct conn *);
+
 /* conn_is_keepable - an image can hold it, and the successor would admit its TLS or the lack of it.  Once it is open,
  * only its end, a reload or another count changes that. */
 bool conn_is_keepable(const struct conn *);
 
-/* conn_pack - CONN, its output, TLS and WS.  conn_pack_input - INPUT and WS_INPUT. */
+/* conn_pack - CONN, its output, TLS, S2 and WS.  conn_pack_input - INPUT and WS_INPUT. */
 void conn_pack(const struct conn *, enum image_kind, struct image_out *);
 void conn_pack_input(const struct conn *, struct image_out *);
 

@@ -21,6 +21,17 @@ struct conn_s2 {
 	struct str undecoded, untaken; /* the ends of those two */
 };
 
+/* NULL: no memory. */
+static struct conn_s2 *
+state_new(enum s2_level level)
+{
+	struct conn_s2 *s = malloc(sizeof(*s));
+
+	if (s != NULL)
+		*s = (struct conn_s2){ .level = level, .in = BUF_INIT(S2_CHUNK_MAX + WORKER_READ_BYTES), .plain = BUF_INIT(S2_BLOCK_MAX + 1) };
+	return (s);
+}
+
 void
 conn_s2_start(struct conn *c, enum s2_level level)
 {
@@ -31,12 +42,8 @@ conn_s2_start(struct conn *c, enum s2_level level)
 	conn_flush(c);
 	if (conn_unwritten(c))
 		conn_close(c, REASON_WRITE_ERROR);
-	else if ((c->s2 = malloc(sizeof(*c->s2))) == NULL)
+	else if ((c->s2 = state_new(level)) == NULL)
 		conn_no_memory(c, REASON_WRITE_ERROR, "compression");
-	else
-		*c->s2 = (struct conn_s2){ .level = level,
-			.in = BUF_INIT(S2_CHUNK_MAX + WORKER_READ_BYTES),
-			.plain = BUF_INIT(S2_BLOCK_MAX + 1) };
 }
 
 enum s2_level
@@ -157,4 +164,44 @@ conn_s2_write(struct conn *c, size_t max)
 		return (n);
 	s->packed -= (size_t)n;
 	return (s->packed == 0 ? (ssize_t)s->stands_for : 0);
+}
+
+/* ---- in an image ---- */
+
+size_t
+conn_s2_fixed_output(const struct conn *c, size_t *plain)
+{
+	if (c->s2 == NULL)
+		return (*plain = c->tls != NULL ? c->tls->sealed : 0);
+	*plain = c->s2->packed != 0 ? c->s2->stands_for : 0;
+	return (c->s2->packed);
+}
+
+void
+conn_s2_pack(const struct conn *c, struct image_out *out)
+{
+	const struct conn_s2 *s = c->s2;
+
+	if (s != NULL)
+		image_put_s2(out, &(struct image_s2){ .level = (uint8_t)s->level, .packed = s->packed, .stands_for = s->stands_for,
+		    .has_begun = s->reader.begun, .decoded = s->untaken, .undecoded = s->undecoded });
+}
+
+int
+conn_s2_unpack(struct conn *c, const struct image_s2 *r, struct err *e)
+{
+	struct conn_s2 *s;
+
+	if (c->link == NULL || r->level > S2_BEST || r->packed > c->out.pending || r->stands_for > BATCH_BYTES ||
+	    (c->tls != NULL && r->packed < c->tls->sealed))
+		return (err_set(e, "it does not fit its connection"));
+	if ((s = c->s2 = state_new((enum s2_level)r->level)) == NULL || (r->decoded.n > 0 && buf_add_str(&s->plain, r->decoded) != 0) ||
+	    (r->undecoded.n > 0 && buf_add_str(&s->in, r->undecoded) != 0))
+		return (err_set(e, "its input is too long, or there is no memory"));
+	s->packed = (size_t)r->packed;
+	s->stands_for = (size_t)r->stands_for;
+	s->reader.begun = r->has_begun;
+	s->untaken = buf_str(&s->plain);
+	s->undecoded = buf_str(&s->in);
+	return (0);
 }

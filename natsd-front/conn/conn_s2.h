@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "common/s2/s2.h"
+#include "natsd-front/image/image.h"
 
 struct conn;
 
@@ -27,5 +28,12 @@ bool conn_s2_holds(struct conn *);
 struct str conn_s2_take(struct conn *, size_t n);
 
 ssize_t conn_s2_write(struct conn *, size_t max); /* like out_write, counting plain bytes */
+
+/* conn_s2_pack - nothing for a plain connection.  conn_s2_unpack - after its output and TLS.  0; -1: the reason.
+ * conn_s2_fixed_output - the bytes at the front of its output that are compressed or sealed already, on any connection;
+ * `plain` gets their size before. */
+void conn_s2_pack(const struct conn *, struct image_out *);
+int conn_s2_unpack(struct conn *, const struct image_s2 *, struct err *);
+size_t conn_s2_fixed_output(const struct conn *, size_t *plain);
 
 #endif

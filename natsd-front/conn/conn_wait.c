@@ -49,6 +49,8 @@ conn_resume(struct conn *c, enum conn_pause bit)
 {
 	if (c->state == CONN_CLOSING || (c->paused & bit) == 0)
 		return;
+	if (bit == CONN_PAUSE_SESSION && c->worker->retire.step == RETIRE_INPUT) /* the next front resumes it */
+		return;
 	c->paused = (uint8_t)(c->paused & ~(unsigned)bit);
 	conn_place(c);
 }

@@ -24,6 +24,11 @@ struct worker;
 
 #define WRITE_LATER (-2) /* the subscription takes the message, and gets it from a stream */
 
+struct tls_terms { /* both NULL: no TLS is configured */
+	struct tls_context *context;
+	const struct tls_options *options;
+};
+
 struct conn_kind {
 	const char *name;	/* in the log and in events: "Client" */
 	enum msg_source source; /* of the messages it publishes */
@@ -60,6 +65,8 @@ struct conn_kind {
 
 	/* Writes its records for the next front, and changes nothing.  NULL: this kind is closed instead. */
 	void (*pack)(const struct conn *, struct image_out *);
+	/* What a dialled one would be dialled with now.  NULL: the TLS of its kind's listener. */
+	struct tls_terms (*dial_terms)(const struct conn *);
 };
 
 #endif

@@ -80,18 +80,27 @@ spare_entry(struct account_paths *paths, struct mono now)
 }
 
 static void
-add(struct worker *w, const struct account *a, const struct conn *receiver, struct str reply, const struct reply_path *path)
+insert(struct account_paths *paths, struct mono now, uint64_t key, struct mono until, const struct reply_path *path)
 {
-	struct account_paths *paths;
-	struct entry *e;
+	struct entry *e = spare_entry(paths, now);
 
-	if (path->outlet.handle.life == 0 || (paths = paths_of(w, a)) == NULL || (e = spare_entry(paths, w->now)) == NULL)
+	if (e == NULL)
 		return;
-	e->key = key_of(w->reply_paths, receiver, reply);
-	e->until = paths->until = mono_add_ms(w->now, REPLY_PATH_MS);
+	e->key = key;
+	e->until = until;
+	paths->until = mono_add_ms(now, REPLY_PATH_MS);
 	e->path = *path;
 	TAILQ_INSERT_TAIL(&paths->by_use, e, link);
 	(void)id_table_put(&paths->by_key, e->key, e);
+}
+
+static void
+add(struct worker *w, const struct account *a, const struct conn *receiver, struct str reply, const struct reply_path *path)
+{
+	struct account_paths *paths;
+
+	if (path->outlet.handle.life != 0 && (paths = paths_of(w, a)) != NULL)
+		insert(paths, w->now, key_of(w->reply_paths, receiver, reply), mono_add_ms(w->now, REPLY_PATH_MS), path);
 }
 
 void
@@ -206,4 +215,58 @@ void
 reply_paths_free(struct worker *w)
 {
 	expire_before(w, (struct mono){ INT64_MAX });
+}
+
+/* ---- in an image ---- */
+
+void
+reply_paths_pack(const struct worker *w, struct image_out *out)
+{
+	const struct account_paths *paths;
+	const struct entry *e;
+
+	if (w->reply_paths == NULL)
+		return;
+	LIST_FOREACH(paths, &w->reply_paths->accounts, link)
+		TAILQ_FOREACH(e, &paths->by_use, link)
+			if (mono_before(w->now, e->until))
+				image_put_reply_path(out, &(struct image_reply_path){ .worker = w->index, .account = paths->account,
+				    .seed = w->reply_paths->seed, .key = e->key, .until = e->until,
+				    .prefix = { e->path.prefix, REPLY_PREFIX_BYTES }, .outlet_worker = e->path.outlet.worker,
+				    .outlet_slot = e->path.outlet.handle.slot, .outlet_life = e->path.outlet.handle.life });
+}
+
+static bool
+carries(const struct shared *sh, struct outlet outlet, const struct account *a)
+{
+	const struct sub *s = slots_find(&sh->pub[outlet.worker].worker->subs, outlet.handle);
+
+	if (outlet_eq(outlet, OUTLET_OF_PREFIX))
+		return (sh->gateways != NULL);
+	return (s != NULL && s->conn != NULL && s->conn->link != NULL &&
+	    (s->conn->listener == LISTENER_GATEWAY || (s->conn->listener == LISTENER_LEAF && s->conn->account == a)));
+}
+
+int
+reply_paths_unpack(struct shared *sh, const struct image_reply_path *r, struct err *e)
+{
+	struct reply_path path = { .outlet = { { r->outlet_slot, r->outlet_life }, r->outlet_worker } };
+	const struct account *a = accounts_get(&sh->accounts, r->account);
+	struct account_paths *paths;
+	struct worker *w;
+	struct mono latest;
+
+	if (r->worker >= sh->nworkers || r->outlet_worker >= sh->nworkers || r->prefix.n != REPLY_PREFIX_BYTES ||
+	    !str_starts(r->prefix, STR("_GR_.")))
+		return (err_set(e, "it is invalid"));
+	if (a == NULL || !parser_is_word(r->prefix) || !carries(sh, path.outlet, a))
+		return (0);
+	w = sh->pub[r->worker].worker;
+	if ((paths = paths_of(w, a)) == NULL)
+		return (err_set(e, "no memory"));
+	w->reply_paths->seed = r->seed;
+	memcpy(path.prefix, r->prefix.p, REPLY_PREFIX_BYTES);
+	latest = mono_add_ms(w->now, REPLY_PATH_MS);
+	insert(paths, w->now, r->key, mono_before(r->until, latest) ? r->until : latest, &path);
+	return (0);
 }

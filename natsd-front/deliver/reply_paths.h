@@ -8,6 +8,7 @@
 #define FRONT_DELIVER_REPLY_PATHS_H
 
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/image/image.h"
 
 #define REPLY_PATHS_MAX 4096u /* for each account and worker; the least recently used goes */
 
@@ -29,5 +30,9 @@ bool reply_paths_send(struct worker *, struct account *, const struct msg *,
 uint64_t reply_paths_count(const struct worker *);
 void reply_paths_expire(struct worker *); /* frees those of accounts whose newest has expired */
 void reply_paths_free(struct worker *);
+
+/* reply_paths_unpack - after the links.  A path whose link has ended is left out.  0; -1: the reason. */
+void reply_paths_pack(const struct worker *, struct image_out *);
+int reply_paths_unpack(struct shared *, const struct image_reply_path *, struct err *);
 
 #endif

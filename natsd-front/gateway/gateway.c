@@ -107,6 +107,8 @@ end(struct conn *c)
 	char address[LINK_ADDRESS_MAX];
 	struct gateway_account *ga;
 
+	if (g == NULL) /* gateway_inherit() has failed */
+		return;
 	LIST_REMOVE(g, entry);
 	link_end(&g->link, address_of(g->remote, address));
 	if (g->remote != NULL) {
@@ -118,6 +120,9 @@ end(struct conn *c)
 		free(ga);
 	}
 	name_list_free(&g->accounts);
+	if (g->connect.len != 0)
+		explicit_bzero(g->connect.data, g->connect.len);
+	buf_free(&g->connect);
 	free(g);
 }
 
@@ -132,7 +137,7 @@ static const struct link_kind link_kind = {
 	.pong = on_pong,
 };
 
-static const struct conn_kind conn_kind = {
+const struct conn_kind gateway_kind = {
 	.name = "Gateway",
 	.source = MSG_FROM_GATEWAY,
 	.verbs = PARSER_GATEWAY,
@@ -142,6 +147,8 @@ static const struct conn_kind conn_kind = {
 	.ping_due = link_ping_due,
 	.slow = link_count_slow,
 	.end = end,
+	.pack = gateway_pack,
+	.dial_terms = remote_tls_terms,
 };
 
 static void
@@ -156,36 +163,54 @@ begin_inbound(struct conn *c)
 		gateway_greet(c);
 }
 
+void
+gateway_bind(struct gateway *g, struct remote_cluster *r)
+{
+	r->outbound = g;
+	g->remote = r;
+	g->link.rank = &r->rtt_ns;
+	str_terminate(g->name, sizeof(g->name), str_of(r->name));
+}
+
 static void
 begin_outbound(struct gateway *g, struct remote_cluster *r)
 {
 	char address[LINK_ADDRESS_MAX];
 
-	r->outbound = g;
-	g->remote = r;
-	g->link.rank = &r->rtt_ns;
-	str_terminate(g->name, sizeof(g->name), str_of(r->name));
+	gateway_bind(g, r);
 	conn_log(g->link.conn, LOG_LVL_INFO, "Creating outbound gateway connection to \"%s\" (%s)",
 	    r->name, address_of(r, address));
 	remote_start_tls(r, g->link.conn);
 }
 
-bool
-gateway_new(struct gateways *all, const struct local_adopt *socket, struct remote_cluster *r)
+/* NULL: no memory. */
+static struct gateway *
+allocate(struct gateways *all)
 {
 	const struct options *o = gateways_options(all);
 	struct gateway *g = calloc(1, sizeof(*g));
+
+	if (g == NULL)
+		return (NULL);
+	g->all = all;
+	g->link.source = INTEREST_GATEWAY;
+	g->link.timing = (struct link_timing){ o->gateway_ping_interval, o->gateway_ping_max,
+		o->gateway_write_deadline, o->gateway_write_timeout == POLICY_CLOSE };
+	g->connect = BUF_INIT(INT32_MAX);
+	return (g);
+}
+
+bool
+gateway_new(struct gateways *all, const struct local_adopt *socket, struct remote_cluster *r)
+{
+	struct gateway *g = allocate(all);
 	struct local_adopt a = *socket;
 
 	if (g == NULL) {
 		close(a.fd);
 		return (false);
 	}
-	g->all = all;
-	g->link.source = INTEREST_GATEWAY;
-	g->link.timing = (struct link_timing){ o->gateway_ping_interval, o->gateway_ping_max,
-		o->gateway_write_deadline, o->gateway_write_timeout == POLICY_CLOSE };
-	a.kind = &conn_kind;
+	a.kind = &gateway_kind;
 	a.listener = LISTENER_GATEWAY;
 	if (!link_adopt(all->links, &g->link, &link_kind, &a, r == NULL)) {
 		free(g);
@@ -197,4 +222,17 @@ gateway_new(struct gateways *all, const struct local_adopt *socket, struct remot
 	else
 		begin_inbound(g->link.conn);
 	return (true);
+}
+
+int
+gateway_inherit(struct conn *c, struct err *e)
+{
+	struct gateways *all = gateways_of(c->worker);
+	struct gateway *g = all != NULL ? allocate(all) : NULL;
+
+	if (g == NULL)
+		return (err_set(e, "its worker has no gateways, or no memory"));
+	link_attach(&g->link, &link_kind, c);
+	LIST_INSERT_HEAD(&all->conns, g, entry);
+	return (0);
 }

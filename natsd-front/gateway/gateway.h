@@ -20,6 +20,7 @@
 #include "common/base/name_list.h"
 #include "common/crypto/name_hash.h"
 #include "common/subject/filter_tree.h"
+#include "natsd-front/gateway/gateway_image.h"
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/gateway/prefix_cache.h"
 #include "natsd-front/link/dial.h"
@@ -64,6 +65,7 @@ struct gateway {
 	struct gateways *all;
 	struct remote_cluster *remote; /* NULL: inbound */
 	struct name_list accounts;     /* struct gateway_account */
+	struct buf connect;	       /* inbound: its JSON, which the next front checks again */
 	bool registered;
 	bool optimistic;			    /* the mode in which accounts begin */
 	char name[LINK_NAME_MAX], id[ROUTE_ID_MAX]; /* of the other cluster and server */
@@ -72,6 +74,7 @@ struct gateway {
 struct recent_subs { /* of the last REPLY_PATH_MS */
 	struct id_table by_account;
 	TAILQ_HEAD(, recent_sub) by_age;
+	struct mono all_until; /* all subscriptions count as new until then */
 };
 
 struct gateways {
@@ -118,6 +121,7 @@ void gateways_rank(struct gateways *); /* an outbound connection came, went or w
 /* ---- gateway.c ---- */
 
 bool gateway_new(struct gateways *, const struct local_adopt *, struct remote_cluster *);
+void gateway_bind(struct gateway *, struct remote_cluster *); /* as its outbound connection */
 
 /* gateway_account - finds or adds it.  NULL: the connection is closing. */
 struct gateway_account *gateway_account(struct gateway *, struct str name);
@@ -154,6 +158,8 @@ void wanted_on_command(struct gateway *, const struct link_info *);
 void wanted_add_account(struct gateway *, struct account *);
 bool wanted_despite_refusals(const struct gateway *, const struct delivery *);
 void wanted_free(struct gateway_account *);
+void wanted_pack(const struct gateway_account *, struct image_out *); /* the lines that stand in no trie */
+void wanted_unpack(struct gateway *, const struct link_sub *);
 
 /* ---- remote.c ---- */
 
@@ -162,8 +168,10 @@ void remote_clusters_reload(struct gateways *, const struct options *old);
 void remote_clusters_free(struct gateways *);
 struct remote_cluster *remote_clusters_find(const struct gateways *, struct str name); /* NULL: unknown */
 void remote_clusters_discover(struct gateways *, struct str name, const struct json_strs *urls);
+struct remote_cluster *remote_clusters_inherit(struct gateways *, struct str name, struct str urls); /* NULL: not allowed */
 void remote_replace_urls(struct remote_cluster *, const struct json_strs *urls);
 void remote_link_ended(struct remote_cluster *, bool registered);
+struct tls_terms remote_tls_terms(const struct conn *); /* of an outbound connection */
 void remote_start_tls(struct remote_cluster *, struct conn *); /* or greets, without TLS */
 
 /* remote_write_urls - an array of "host:port", configured ones first. */

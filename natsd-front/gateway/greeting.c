@@ -66,6 +66,8 @@ take_connect(struct server_link *l, const struct link_info *connect)
 		    quote(connect->gateway, quoted));
 		conn_errf(l->conn, "Connection to gateway \"%s\" rejected", o->gateway_name);
 		conn_close(l->conn, REASON_WRONG_GATEWAY);
+	} else if (buf_add_str(&g->connect, connect->json) != 0) {
+		conn_no_memory(l->conn, REASON_READ_ERROR, "a gateway");
 	} else {
 		str_terminate(g->name, sizeof(g->name), connect->gateway);
 		l->conn->parser.connect_only = false;

@@ -124,18 +124,25 @@ tls_name(const struct remote_cluster *r, struct server_url *space)
 	return (r->url.host);
 }
 
+struct tls_terms
+remote_tls_terms(const struct conn *c)
+{
+	const struct settings *s = c->worker->settings;
+	const struct gateway_remote *entry = entry_of(((const struct gateway *)c->link)->remote);
+
+	if (entry != NULL && entry->tls != NULL)
+		return ((struct tls_terms){ .context = s->gateway_tls[entry - s->o.gateways.at], .options = entry->tls });
+	return ((struct tls_terms){ .context = conn_listener(c)->tls, .options = s->o.gateway_tls });
+}
+
 void
 remote_start_tls(struct remote_cluster *r, struct conn *c)
 {
-	const struct settings *s = c->worker->settings;
-	const struct gateway_remote *entry = entry_of(r);
+	struct tls_terms terms = remote_tls_terms(c);
 	struct server_url space;
 
-	if (entry != NULL && entry->tls != NULL)
-		opening_start_tls(c, s->gateway_tls[entry - s->o.gateways.at], entry->tls,
-		    tls_name(r, &space));
-	else if (s->o.gateway_tls != NULL)
-		opening_start_tls(c, conn_listener(c)->tls, s->o.gateway_tls, tls_name(r, &space));
+	if (terms.options != NULL)
+		opening_start_tls(c, terms.context, terms.options, tls_name(r, &space));
 	else
 		gateway_greet(c);
 }
@@ -289,22 +296,49 @@ remote_clusters_find(const struct gateways *all, struct str name)
 	return (r != NULL && !r->forgotten ? r : NULL);
 }
 
-void
-remote_clusters_discover(struct gateways *all, struct str name, const struct json_strs *urls)
+/* Finds or adds it.  NULL: it is not allowed, or there is no room. */
+static struct remote_cluster *
+admit(struct gateways *all, struct str name)
 {
 	const struct options *o = gateways_options(all);
 	struct remote_cluster *r = name_list_find(&all->remotes, name);
 
-	if (urls->n == 0 || !gateway_name_valid(name) || str_eq(name, str_of(o->gateway_name)) ||
+	if (!gateway_name_valid(name) || str_eq(name, str_of(o->gateway_name)) ||
 	    ((r == NULL || !r->configured) && o->gateway_reject_unknown))
-		return;
-	if (r == NULL && (r = remote_new(all, name)) == NULL) {
+		return (NULL);
+	if (r == NULL && (r = remote_new(all, name)) == NULL)
 		log_error("No room for gateway \"" STR_FMT "\"", STR_ARG(name));
+	return (r);
+}
+
+void
+remote_clusters_discover(struct gateways *all, struct str name, const struct json_strs *urls)
+{
+	struct remote_cluster *r = urls->n != 0 ? admit(all, name) : NULL;
+
+	if (r == NULL)
 		return;
-	}
 	add_urls(r, urls);
 	if (r->forgotten)
 		begin_round(r, 0);
+}
+
+struct remote_cluster *
+remote_clusters_inherit(struct gateways *all, struct str name, struct str urls)
+{
+	struct remote_cluster *r = admit(all, name);
+
+	if (r == NULL)
+		return (NULL);
+	for (unsigned i = 0; urls.n > 0 && i < URLS_A_LINE_MAX; i++) {
+		struct str url = str_cut(&urls, '\n');
+
+		if (is_new_url(r, url))
+			(void)buf_addf(&r->discovered, STR_FMT "\n", STR_ARG(url));
+	}
+	if (r->forgotten)
+		begin_round(r, 0);
+	return (r);
 }
 
 /* Routes get a head start, so that the queue members of our own cluster are known first. */

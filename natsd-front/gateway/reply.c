@@ -78,8 +78,8 @@ reply_prefix_for(struct gateways *all, const struct delivery *d)
 	interest_update(d->w);
 	expire(&all->recent, d->w->now);
 	a = id_table_get(&all->recent.by_account, d->account->id);
-	if (a != NULL && (mono_before(d->w->now, a->overflow_until) ||
-	    filter_tree_first(&a->tree, d->msg->reply) != NULL))
+	if (mono_before(d->w->now, all->recent.all_until) || (a != NULL && (mono_before(d->w->now, a->overflow_until) ||
+	    filter_tree_first(&a->tree, d->msg->reply) != NULL)))
 		return ((struct str){ all->reply_prefix, REPLY_PREFIX_BYTES });
 	return (STR_NONE);
 }

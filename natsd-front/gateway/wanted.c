@@ -6,6 +6,8 @@
  */
 #include "config.h"
 
+#include <errno.h>
+
 #include "common/subject/subject.h"
 #include "common/text/base64.h"
 #include "natsd-front/gateway/gateway.h"
@@ -194,4 +196,33 @@ wanted_on_command(struct gateway *g, const struct link_info *info)
 		set_clear(&ga->unwanted);
 		update_catch_all(g, name);
 	}
+}
+
+/* ---- in an image ---- */
+
+void
+wanted_pack(const struct gateway_account *ga, struct image_out *out)
+{
+	struct buf key = BUF_INIT(INT32_MAX);
+	const struct sub *s;
+
+	for (size_t at = 0; (s = id_table_next(&ga->waiting, &at)) != NULL;)
+		image_put_remote_sub(out, &(struct image_remote_sub){ .key = sub_sid(s), .weight = 1 });
+	for (size_t at = 0; (s = id_table_next(&ga->unwanted, &at)) != NULL; key.len = 0) {
+		if (buf_addf(&key, "%s ", ga->name) != 0 || buf_add_str(&key, sub_subject(s)) != 0)
+			out->error = ENOMEM;
+		image_put_remote_sub(out, &(struct image_remote_sub){ .key = buf_str(&key), .weight = 0 });
+	}
+	buf_free(&key);
+}
+
+void
+wanted_unpack(struct gateway *g, const struct link_sub *line)
+{
+	struct gateway_account *ga = gateway_account(g, line->account_name);
+
+	if (ga != NULL && line->weight == 0)
+		take_refusal(g, ga, line);
+	else if (ga != NULL)
+		take_subscription(g, ga, line);
 }

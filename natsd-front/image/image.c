@@ -74,6 +74,29 @@ static const struct field input_fields[] = { F(input, verb), F(input, rest), F(i
 static const struct field ws_input_fields[] = { F(ws_input, end), F(ws_input, in_message), F(ws_input, inflates),
 	F(ws_input, head), F(ws_input, control), F(ws_input, deflated), F(ws_input, done), F(ws_input, announced),
 	F(ws_input, inflated), F(ws_input, frames) };
+static const struct field s2_fields[] = { F(s2, level), F(s2, packed), F(s2, stands_for), F(s2, has_begun),
+	F(s2, decoded), F(s2, undecoded) };
+static const struct field link_fields[] = { F(link, name), F(link, cluster), F(link, stop), F(link, zone),
+	F(link, headers), F(link, traces), F(link, outlet_slot), F(link, outlet_life), F(link, pinged), F(link, pings) };
+static const struct field remote_sub_fields[] = { F(remote_sub, origin), F(remote_sub, key), F(remote_sub, weight) };
+static const struct field announced_fields[] = { F(announced, account), F(announced, origin), F(announced, subject),
+	F(announced, queue), F(announced, source), F(announced, count) };
+static const struct field cluster_fields[] = { F(cluster, name), F(cluster, is_generated), F(cluster, dedicated) };
+static const struct field target_fields[] = { F(target, number), F(target, address), F(target, user),
+	F(target, server_id), F(target, is_configured), F(target, gossip), F(target, addresses) };
+static const struct field route_fields[] = { F(route, info), F(route, connect), F(route, target),
+	F(route, compression), F(route, first_worker) };
+static const struct field neighbour_fields[] = { F(neighbour, name), F(neighbour, discovered), F(neighbour, rtt_ns),
+	F(neighbour, was_connected) };
+static const struct field gateway_fields[] = { F(gateway, cluster), F(gateway, address), F(gateway, connect),
+	F(gateway, server_id), F(gateway, is_registered), F(gateway, is_optimistic) };
+static const struct field mode_fields[] = { F(mode, account), F(mode, mode), F(mode, is_declined) };
+static const struct field reply_path_fields[] = { F(reply_path, worker), F(reply_path, account), F(reply_path, seed),
+	F(reply_path, key), F(reply_path, until), F(reply_path, prefix), F(reply_path, outlet_worker),
+	F(reply_path, outlet_slot), F(reply_path, outlet_life) };
+static const struct field census_fields[] = { F(census, secret) };
+static const struct field report_fields[] = { F(report, server_id), F(report, account), F(report, heard),
+	F(report, conns), F(report, leafs) };
 static const struct field reply_fields[] = { F(reply, id), F(reply, export_id), F(reply, requester),
 	F(reply, responder), F(reply, original), F(reply, threshold_ns), F(reply, deadline), F(reply, singleton),
 	F(reply, api_timeout), F(reply, exporter), F(reply, service), F(reply, arrived), F(reply, sent_wall_ns),

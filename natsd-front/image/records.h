@@ -15,7 +15,7 @@
 #include "common/base/mono.h"
 #include "common/base/str.h"
 
-#define IMAGE_VERSION 2u
+#define IMAGE_VERSION 3u
 
 /*
  * R(NAME, name, code, owner, rank, repeats)
@@ -27,28 +27,41 @@
 	R(ACCOUNT,	account,	2,  NONE, 2, true) \
 	R(COUNTER,	counter,	3,  NONE, 3, true) \
 	R(RATE,		rate,		4,  NONE, 4, true) \
-	R(CONN,		conn,		5,  NONE, 5, true) \
+	R(CLUSTER,	cluster,	31, NONE, 5, false) \
+	R(TARGET,	target,		32, NONE, 6, true) \
+	R(NEIGHBOUR,	neighbour,	34, NONE, 7, true) \
+	R(CONN,		conn,		5,  NONE, 20, true) \
 	R(OUTPUT,	output,		6,  CONN, 1, true) \
 	R(BODY,		body,		7,  CONN, 1, true) \
 	R(SHARE,	share,		8,  CONN, 1, true) \
 	R(TLS,		tls,		25, CONN, 2, false) \
 	R(CERTS,	certs,		26, CONN, 3, false) \
-	R(WS,		ws,		9,  CONN, 4, false) \
-	R(CLIENT,	client,		10, CONN, 5, false) \
-	R(LOGIN,	login,		11, CONN, 6, false) \
-	R(THROTTLE,	throttle,	12, CONN, 7, false) \
-	R(SUB,		sub,		13, CONN, 8, true) \
-	R(GRANT,	grant,		14, CONN, 9, true) \
-	R(INPUT,	input,		15, CONN, 10, false) \
-	R(WS_INPUT,	ws_input,	16, CONN, 11, false) \
-	R(REPLY,	reply,		17, NONE, 6, true) \
-	R(INTEREST,	interest,	18, NONE, 7, true) \
-	R(WATCH,	watch,		19, NONE, 8, true) \
-	R(PEER,		peer,		20, NONE, 9, true) \
+	R(S2,		s2,		27, CONN, 4, false) \
+	R(WS,		ws,		9,  CONN, 5, false) \
+	R(CLIENT,	client,		10, CONN, 6, false) \
+	R(LINK,		link,		28, CONN, 6, false) \
+	R(LOGIN,	login,		11, CONN, 8, false) \
+	R(ROUTE,	route,		33, CONN, 9, false) \
+	R(GATEWAY,	gateway,	35, CONN, 9, false) \
+	R(MODE,		mode,		36, CONN, 10, true) \
+	R(THROTTLE,	throttle,	12, CONN, 11, false) \
+	R(SUB,		sub,		13, CONN, 12, true) \
+	R(REMOTE_SUB,	remote_sub,	29, CONN, 12, true) \
+	R(GRANT,	grant,		14, CONN, 13, true) \
+	R(INPUT,	input,		15, CONN, 30, false) \
+	R(WS_INPUT,	ws_input,	16, CONN, 31, false) \
+	R(REPLY_PATH,	reply_path,	37, NONE, 30, true) \
+	R(CENSUS,	census,		38, NONE, 31, false) \
+	R(REPORT,	report,		39, NONE, 32, true) \
+	R(ANNOUNCED,	announced,	30, NONE, 33, true) \
+	R(REPLY,	reply,		17, NONE, 40, true) \
+	R(INTEREST,	interest,	18, NONE, 41, true) \
+	R(WATCH,	watch,		19, NONE, 42, true) \
+	R(PEER,		peer,		20, NONE, 43, true) \
 	R(SERIAL,	serial,		21, PEER, 1, true) \
 	R(ANSWERED,	answered,	22, PEER, 2, true) \
 	R(LISTED,	listed,		23, PEER, 3, true) \
-	R(END,		end,		24, NONE, 10, false)
+	R(END,		end,		24, NONE, 50, false)
 /* clang-format on */
 
 #define IMAGE_ENUM(NAME, name, code, ...) IMAGE_##NAME = (code),
@@ -84,10 +97,12 @@ struct image_rate { /* the debt of a rate limit */
 
 /* ---- a connection: the n-th CONN has the parcel's n-th socket ---- */
 
-enum image_kind { IMAGE_KIND_CLIENT = 1 };
+enum image_kind { IMAGE_KIND_CLIENT = 1, IMAGE_KIND_ROUTE, IMAGE_KIND_GATEWAY, IMAGE_KIND_LEAF, IMAGE_KIND_MQTT };
+
+#define IMAGE_DIALLED UINT8_MAX
 
 struct image_conn {
-	uint8_t kind, listener; /* enum image_kind, enum listener_id */
+	uint8_t kind, listener; /* enum image_kind; the enum listener_id that accepted it, or IMAGE_DIALLED */
 	uint32_t worker;
 	uint64_t cid;
 	struct str address, proxied_address; /* of 0, 4 or 16 bytes; the kernel's word counts before the first */
@@ -192,6 +207,94 @@ struct image_ws_input { /* see struct ws_position */
 	struct str head, control, deflated;
 	uint64_t done, announced, inflated;
 	struct str frames; /* not yet decoded */
+};
+
+/* ---- links, since version 3.  They name accounts as the wire does, since this server need not have them ---- */
+
+struct image_s2 {
+	uint8_t level;		     /* enum s2_level */
+	uint64_t packed, stands_for; /* bytes at the front of the output that are compressed; their size before */
+	bool has_begun;		     /* the input's stream identifier was read */
+	struct str decoded, undecoded; /* input; they follow INPUT and WS_INPUT in this order */
+};
+
+struct image_link { /* see struct server_link */
+	struct str name, cluster, stop, zone;
+	bool headers, traces;
+	uint32_t outlet_slot, outlet_life;
+	/* Readings of the monotonic clock.  They prove that a message is recent, so the pause must not move them. */
+	int64_t pinged;
+	struct str pings; /* u64 each */
+};
+
+struct image_remote_sub {
+	struct str origin, key; /* as in struct link_sub */
+	uint32_t weight;	/* 0: a subject that an optimistic gateway has turned down */
+};
+
+struct image_announced { /* one count of the interest set, as the links have been told */
+	struct str account, origin, subject, queue;
+	uint8_t source; /* enum interest_source */
+	int64_t count;
+};
+
+struct image_cluster {
+	struct str name;
+	bool is_generated;
+	struct str dedicated; /* accounts, one per line */
+};
+
+struct image_target { /* an address that is dialled for routes */
+	uint64_t number;
+	struct str address, user, server_id;
+	bool is_configured;
+	uint8_t gossip;
+	uint32_t addresses; /* that its name had */
+};
+
+struct image_route {
+	struct str info;    /* JSON: the sum of the other server's INFO lines, with the route's place */
+	struct str connect; /* JSON, if it was accepted */
+	uint64_t target;    /* its number, if it was dialled */
+	uint8_t compression; /* enum compression */
+	uint32_t first_worker;
+};
+
+struct image_neighbour { /* another cluster */
+	struct str name, discovered; /* URLs, one per line */
+	int64_t rtt_ns;
+	bool was_connected;
+};
+
+struct image_gateway {
+	struct str cluster, address; /* if it was dialled */
+	struct str connect;	     /* JSON, if it was accepted */
+	struct str server_id;
+	bool is_registered, is_optimistic;
+};
+
+struct image_mode { /* of an account on a gateway connection */
+	struct str account;
+	uint8_t mode; /* enum gateway_mode */
+	bool is_declined;
+};
+
+struct image_reply_path { /* of a request that came with a gateway's prefix */
+	uint32_t worker, account;
+	uint64_t seed, key; /* see deliver/reply_paths.c */
+	struct mono until;
+	struct str prefix;
+	uint32_t outlet_worker, outlet_slot, outlet_life;
+};
+
+struct image_census {
+	struct str secret; /* that seals the reply subjects of relayed requests */
+};
+
+struct image_report { /* of another server */
+	struct str server_id, account; /* the latter may be empty */
+	struct mono heard;
+	uint32_t conns, leafs;
 };
 
 /* ---- an open request between accounts ---- */

@@ -7,6 +7,7 @@
 #include "common/base/keyed_hash.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/link/interest_set.h"
+#include "natsd-front/link/link_image.h"
 
 #define DIRECT_SOURCES (INTEREST_HUB + 1u) /* whose subscriptions follow imports on this server */
 #define RECORDS_A_HOLD 256u		   /* of the sub_log, before others may have the lock */
@@ -60,12 +61,12 @@ find(struct entry **at, const struct interest_key *k)
 }
 
 static struct id_table *
-make_set(struct links *all, const struct account *a)
+make_set(struct id_table *sets, const struct account *a)
 {
-	struct id_table *set = id_table_get(&all->sets, a->id);
+	struct id_table *set = id_table_get(sets, a->id);
 
 	if (set != NULL || (set = calloc(1, sizeof(*set))) == NULL ||
-	    id_table_put(&all->sets, a->id, set) == 0)
+	    id_table_put(sets, a->id, set) == 0)
 		return (set);
 	free(set);
 	return (NULL);
@@ -93,6 +94,15 @@ make_entry(struct id_table *set, const struct interest_key *k)
 	return (NULL);
 }
 
+/* NULL: no memory. */
+static struct entry *
+entry_in(struct id_table *sets, const struct interest_key *k)
+{
+	struct id_table *set = make_set(sets, k->account);
+
+	return (set != NULL ? make_entry(set, k) : NULL);
+}
+
 static void
 remove_entry(struct id_table *set, const struct interest_key *k, struct entry *e)
 {
@@ -118,7 +128,7 @@ adjust(uint64_t *count, int64_t delta)
 static struct interest_counts
 count(struct links *all, const struct interest_key *k, const struct interest_change *c, bool direct)
 {
-	struct id_table *set = make_set(all, k->account);
+	struct id_table *set = make_set(&all->sets, k->account);
 	struct entry *e = set != NULL ? make_entry(set, k) : NULL;
 	struct interest_counts after = { { 0 } };
 
@@ -201,7 +211,7 @@ apply(struct links *all, struct interest_change *c, bool direct)
 	c->all = count(all, &total, c, direct);
 	if (c->key.origin.n != 0)
 		c->of_origin = count(all, &c->key, c, false);
-	if (c->by->stopping)
+	if (c->by->stopping || all->is_inheriting)
 		return;
 	tell(all, c, true);
 	if (!concerns_route_worker(all, c))
@@ -446,14 +456,20 @@ interest_walk(struct links *all, struct account *a,
 	links_unlock(all);
 }
 
-struct interest_counts
-interest_get(struct links *all, const struct interest_key *k)
+static struct interest_counts
+counts_in(const struct id_table *sets, const struct interest_key *k)
 {
-	const struct id_table *set = id_table_get(&all->sets, k->account->id);
+	const struct id_table *set = id_table_get(sets, k->account->id);
 	struct entry *first = set != NULL ? id_table_get(set, hash_of(k)) : NULL;
 	const struct entry *e = *find(&first, k);
 
 	return (e != NULL ? e->counts : (struct interest_counts){ { 0 } });
+}
+
+struct interest_counts
+interest_get(struct links *all, const struct interest_key *k)
+{
+	return (counts_in(&all->sets, k));
 }
 
 uint64_t
@@ -483,13 +499,13 @@ interest_set_init(struct links *all)
 	return ((all->claimed_imports = calloc(ACCOUNTS_MAX, sizeof(struct imports *))) == NULL ? -1 : 0);
 }
 
-void
-interest_set_free(struct links *all)
+static void
+free_sets(struct id_table *sets)
 {
 	struct entry *e, *next;
 	struct id_table *set;
 
-	for (size_t i = 0; (set = id_table_next(&all->sets, &i)) != NULL;) {
+	for (size_t i = 0; (set = id_table_next(sets, &i)) != NULL;) {
 		for (size_t at = 0; (e = id_table_next(set, &at)) != NULL;)
 			for (; e != NULL; e = next) {
 				next = e->next;
@@ -498,8 +514,146 @@ interest_set_free(struct links *all)
 		id_table_free(set);
 		free(set);
 	}
-	id_table_free(&all->sets);
+	id_table_free(sets);
+}
+
+void
+interest_set_free(struct links *all)
+{
+	free_sets(&all->sets);
+	free_sets(&all->former);
 	buf_free(&all->batch);
 	buf_free(&all->deferred);
 	free(all->claimed_imports);
+}
+
+/* ---- through a hand-over ---- */
+
+/* The counts of leaf nodes are taken from the entries with an origin, of which the one without has only the sum. */
+static bool
+is_counted_at(enum interest_source s, struct str origin)
+{
+	return ((s == INTEREST_LEAF || s == INTEREST_HUB || s == INTEREST_ROUTED_LEAF) == (origin.n != 0));
+}
+
+/* fn gets each count as the change that would bring it from 0, and may add no entry to these sets. */
+static void
+each_count(struct links *all, const struct id_table *sets, void (*fn)(void *, struct interest_change *), void *ctx)
+{
+	const struct accounts *accounts = &all->w->shared->accounts;
+
+	for (uint32_t id = 1; id <= accounts->highest; id++) {
+		const struct id_table *set = id_table_get(sets, id);
+		const struct entry *e;
+
+		for (size_t at = 0; set != NULL && (e = id_table_next(set, &at)) != NULL;)
+			for (; e != NULL; e = e->next)
+				for (enum interest_source s = 0; s < INTEREST_SOURCES; s++)
+					if (e->counts.by[s] != 0 && is_counted_at(s, key_of(NULL, e).origin))
+						fn(ctx, &(struct interest_change){ .key = key_of(accounts_get(accounts, id), e),
+						    .source = s, .delta = (int64_t)e->counts.by[s], .by = all->w });
+	}
+}
+
+static void
+pack_count(void *out, struct interest_change *c)
+{
+	image_put_announced(out, &(struct image_announced){ .account = str_of(c->key.account->name), .origin = c->key.origin,
+	    .subject = c->key.subject, .queue = c->key.queue, .source = (uint8_t)c->source, .count = c->delta });
+}
+
+void
+interest_set_pack(struct links *all, struct image_out *out)
+{
+	links_lock(all);
+	each_count(all, &all->sets, pack_count, out);
+	links_unlock(all);
+}
+
+/* What is no word could not be withdrawn by a line. */
+int
+interest_set_unpack(struct links *all, const struct image_announced *r, struct err *e)
+{
+	struct interest_key key = { links_account_for_interest(all->w, r->account), r->origin, r->subject, r->queue };
+	struct entry *entry;
+
+	if (r->source >= INTEREST_SOURCES || !is_counted_at((enum interest_source)r->source, r->origin) || r->count <= 0)
+		return (err_set(e, "it is invalid"));
+	if (key.account == NULL || !subject_valid_sub(r->subject) || !link_is_word(r->subject) || !link_is_word(r->queue) ||
+	    !link_is_word(r->origin))
+		return (0);
+	if ((entry = entry_in(&all->former, &key)) == NULL)
+		return (err_set(e, "no memory"));
+	entry->counts.by[r->source] = (uint64_t)r->count;
+	return (0);
+}
+
+struct difference {
+	struct links *all;
+	const struct id_table *other;
+	struct id_table surplus; /* like links->sets: by how much the counts of one side exceed those of the other */
+	int64_t sign;
+};
+
+/* A link with wrong interest would miss messages unnoticed.  An entry stays at 0, so that it keeps its direct counts. */
+static void
+must_adjust(struct id_table *sets, const struct interest_key *k, enum interest_source s, int64_t delta)
+{
+	struct entry *e = entry_in(sets, k);
+
+	if (e == NULL)
+		fatal("no memory to announce the subscriptions");
+	adjust(&e->counts.by[s], delta);
+}
+
+static void
+note_surplus(void *difference, struct interest_change *c)
+{
+	struct difference *d = difference;
+	int64_t surplus = c->delta - (int64_t)counts_in(d->other, &c->key).by[c->source];
+
+	if (surplus > 0)
+		must_adjust(&d->surplus, &c->key, c->source, surplus);
+}
+
+static void
+undo(void *difference, struct interest_change *c)
+{
+	struct difference *d = difference;
+
+	if (c->key.origin.n != 0)
+		must_adjust(&d->all->sets, &c->key, c->source, -d->sign * c->delta);
+	c->key.origin = STR_NONE;
+	must_adjust(&d->all->sets, &c->key, c->source, -d->sign * c->delta);
+}
+
+static void
+redo(void *difference, struct interest_change *c)
+{
+	struct difference *d = difference;
+
+	c->delta *= d->sign;
+	apply(d->all, c, false);
+}
+
+/* The set goes back to what was announced, and then forward by ordinary changes.  Additions come first, as in a reload. */
+void
+interest_set_serve(struct links *all)
+{
+	struct difference gained = { .all = all, .other = &all->former, .sign = 1 };
+	struct difference lost = { .all = all, .other = &all->sets, .sign = -1 };
+
+	apply_log(all, all->w);
+	links_lock(all);
+	each_count(all, &all->sets, note_surplus, &gained);
+	each_count(all, &all->former, note_surplus, &lost);
+	each_count(all, &gained.surplus, undo, &gained);
+	each_count(all, &lost.surplus, undo, &lost);
+	all->is_inheriting = false;
+	each_count(all, &gained.surplus, redo, &gained);
+	each_count(all, &lost.surplus, redo, &lost);
+	links_unlock(all);
+	free_sets(&gained.surplus);
+	free_sets(&lost.surplus);
+	free_sets(&all->former);
 }

@@ -14,6 +14,7 @@
 #define FRONT_LINK_INTEREST_SET_H
 
 #include "natsd-front/conn/server_link.h"
+#include "natsd-front/image/image.h"
 #include "natsd-front/link/links.h"
 
 #define INTEREST_BIT(source) (1u << (source))
@@ -78,6 +79,15 @@ void interest_add(struct links *, struct interest_change *);
  * may be NULL.  `importer` owns both; NULL: they are those of all accounts. */
 void interest_swap_imports(struct worker *, struct account *importer, const struct imports *from,
     const struct imports *to);
+
+/*
+ * Through a hand-over.  The successor builds its set from the subscriptions that it has accepted, while links->is_inheriting.
+ * interest_set_pack - any thread.  interest_set_unpack - notes what was announced.  0; -1: the reason.
+ * interest_set_serve - tells the observers where the two differ, and ends the silence.
+ */
+void interest_set_pack(struct links *, struct image_out *);
+int interest_set_unpack(struct links *, const struct image_announced *, struct err *);
+void interest_set_serve(struct links *);
 
 int interest_set_init(struct links *); /* 0; -1: no memory */
 void interest_set_free(struct links *);

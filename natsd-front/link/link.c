@@ -314,8 +314,10 @@ link_adopt(struct links *all, struct server_link *l, const struct link_kind *kin
 		close(socket->fd);
 		return (false);
 	}
-	if (!accepted)
+	if (!accepted) {
 		c->cid = ++all->w->shared->last_cid;
+		c->flags |= CONN_DIALLED;
+	}
 	c->parser.connect_only = accepted;
 	link_attach(l, kind, c);
 	link_deadline(l, 0);
@@ -329,12 +331,13 @@ bool
 link_open(struct server_link *l)
 {
 	struct conn *c = l->conn;
+	struct handle former = c->worker->shared->links->is_inheriting ? l->id.handle : HANDLE_NONE;
 	struct sub *s;
 
 	if (l->outlet != NULL)
 		return (true);
 	s = sub_new(SUB_CONN, STR_NONE, STR(""), STR_NONE);
-	if (s == NULL || (s->handle = slots_add(&c->worker->subs, s)).life == 0) {
+	if (s == NULL || (s->handle = slots_place(&c->worker->subs, former, s)).life == 0) {
 		sub_free(s);
 		conn_no_memory(c, REASON_READ_ERROR, "a link");
 		return (false);

@@ -146,7 +146,8 @@ struct link_login {
 };
 
 /* link_log_in - checks CONNECT and, by the listener's tls block, the certificate.  False: refused.
- * A bcrypt hash is checked on a helper: the result is true, and no more is read unless it fits. */
+ * A bcrypt hash is checked on a helper: the result is true, and no more is read unless it fits.
+ * An inherited link is read meanwhile, like a client during its audit. */
 bool link_log_in(struct server_link *, const struct link_login *, const struct link_info *);
 
 #endif

@@ -43,6 +43,9 @@ struct links {
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
 	atomic_bool applying;  /* interest_set.c: a part of the sub_log is taken and not applied yet */
 
+	bool is_inheriting;	/* an image is being unpacked, so no worker runs and the links are told nothing */
+	struct id_table former; /* meanwhile: like `sets`, what the previous front had told them */
+
 	/* ROUTE_WORKER only */
 	struct event *log_event;
 	struct lookup_link *hosts;

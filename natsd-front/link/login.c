@@ -63,6 +63,7 @@ check_done(struct helper_job *job, struct worker *w)
 static bool
 check_hash(struct conn *c, struct str hash, struct str password)
 {
+	bool is_presumed = c->worker->shared->links->is_inheriting;
 	struct hash_check *h;
 
 	if (password.n > BCRYPT_PASSWORD_USED)
@@ -72,14 +73,15 @@ check_hash(struct conn *c, struct str hash, struct str password)
 	*h = (struct hash_check){ .hash_n = hash.n, .password_n = password.n };
 	h->job = (struct helper_job){ .class = HELPER_SLOW, .conn = c->handle,
 		.worker = (uint16_t)c->worker->index, .work = check_work, .done = check_done,
-		.drop = check_free };
+		.drop = check_free, .is_never_refused = is_presumed };
 	memcpy(mempcpy(h->text, hash.p, hash.n), password.p, password.n);
 	if (!helpers_submit(c->worker->shared->helpers, &h->job)) {
 		check_free(&h->job);
 		return (false);
 	}
 	c->link->hash_checks++;
-	conn_pause(c, CONN_PAUSE_AUTH, (struct mono){ 0 });
+	if (!is_presumed)
+		conn_pause(c, CONN_PAUSE_AUTH, (struct mono){ 0 });
 	return (true);
 }
 

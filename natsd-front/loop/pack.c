@@ -5,18 +5,24 @@
 #include <errno.h>
 
 #include "common/base/array.h"
+#include "natsd-front/account/sub_log.h"
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/conn_image.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/deliver/own_msg.h"
+#include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
+#include "natsd-front/gateway/gateway_image.h"
 #include "natsd-front/import/replies.h"
+#include "natsd-front/link/interest_set.h"
 #include "natsd-front/loop/counters.h"
 #include "natsd-front/loop/order.h"
+#include "natsd-front/request/census.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/role/peer_image.h"
 #include "natsd-front/role/watch.h"
+#include "natsd-front/route/route_image.h"
 
 /* ---- settling ---- */
 
@@ -35,7 +41,7 @@ end_waits(struct worker *w)
 
 		if (c != NULL && (c->flags & CONN_SUBS_OVER) != 0)
 			auth_late(c);
-		else if (c != NULL && c->subs.count > 0 && !auth_is_admitted(c))
+		else if (c != NULL && c->link == NULL && c->subs.count > 0 && !auth_is_admitted(c))
 			conn_close(c, REASON_SHUTDOWN);
 	}
 }
@@ -48,8 +54,11 @@ take_quiet_turn(struct worker *w)
 	order_input(w);
 	if (w->awaited == NULL)
 		sequencer_flush(w);
+	cluster_turn(w);
 	own_msg_send(w);
 	msg_trace_send(w);
+	if (w->shared->links != NULL)
+		interest_update(w);
 	worker_publish(w);
 	while (w->dirty.head != NULL || w->closing.head != NULL) {
 		conn_flush_dirty(w);
@@ -59,8 +68,16 @@ take_quiet_turn(struct worker *w)
 }
 
 static bool
+links_are_settled(const struct worker *w)
+{
+	return (w->shared->links == NULL || (!w->shared->sub_log->waiting && !links_room(w)->has_post && !cluster_is_due(w)));
+}
+
+static bool
 is_settled(struct worker *w)
 {
+	if (!links_are_settled(w))
+		return (false);
 	for (unsigned i = 0; i < w->shared->nworkers; i++)
 		if (w->inbound[i] != NULL && ring_write_seen(w->inbound[i]) != ring_read_at(w->inbound[i]))
 			return (false);
@@ -103,15 +120,38 @@ pack_rates(const struct rate_limits *all, struct image_out *out)
 		    .bytes_paid_off = { all->at[i]->paid_off_ns[RATE_BYTES] }, .held_us = all->at[i]->held_us });
 }
 
+/*
+ * Routes come first, since other links would be told of their servers.  That of the system account follows its pool, so that
+ * the successor reads it later.  Links come before clients, whose subscriptions would take the handles of their outlets.
+ */
+enum pass { PASS_ROUTES, PASS_SYSTEM_ROUTES, PASS_GATEWAYS, PASS_LEAVES, PASS_CLIENTS, PASSES };
+
+static enum pass
+pass_of(const struct conn *c)
+{
+	if (c->listener == LISTENER_ROUTE)
+		return ((c->flags & CONN_FLUSH_LAST) != 0 ? PASS_SYSTEM_ROUTES : PASS_ROUTES);
+	return (c->listener == LISTENER_GATEWAY ? PASS_GATEWAYS : c->listener == LISTENER_LEAF ? PASS_LEAVES : PASS_CLIENTS);
+}
+
 /* sockets may be NULL. */
 static void
-pack_conns(const struct worker *w, struct image_out *out, struct pack_sockets *sockets)
+pack_conns(const struct worker *w, enum pass pass, struct image_out *out, struct pack_sockets *sockets)
 {
-	for (uint32_t i = 0; i < w->conns.size; i++) {
-		const struct conn *c = slots_at(&w->conns, i);
+	const struct slots *conns = pass < PASS_LEAVES ? &w->server_conns : &w->conns;
 
-		if (c == NULL || !conn_is_keepable(c))
+	if (w->retire.has_lost_link)
+		out->error = ECONNABORTED;
+	for (uint32_t i = 0; i < conns->size; i++) {
+		const struct conn *c = slots_at(conns, i);
+
+		if (c == NULL || pass_of(c) != pass)
 			continue;
+		if (!conn_is_keepable(c)) {
+			if (conn_is_established_link(c))
+				out->error = ECONNABORTED;
+			continue;
+		}
 		c->kind->pack(c, out);
 		if (sockets != NULL && ARRAY_RESERVE(sockets->at, sockets->room, sockets->n + 1) != 0)
 			out->error = ENOMEM;
@@ -123,6 +163,8 @@ pack_conns(const struct worker *w, struct image_out *out, struct pack_sockets *s
 void
 pack_tables(struct shared *sh, struct image_out *out)
 {
+	if (sh->links != NULL)
+		interest_set_pack(sh->links, out);
 	replies_pack(sh, out);
 	interest_pack(sh->interest, out);
 	watches_pack(sh->watches, out);
@@ -134,8 +176,14 @@ pack_rest(struct shared *sh, struct image_out *out, struct pack_sockets *sockets
 	for (unsigned i = 0; i < sh->nworkers; i++)
 		counters_pack(sh->pub[i].worker, out);
 	pack_rates(&sh->pub[0].worker->settings->rates, out);
+	cluster_pack(sh->cluster, out);
+	gateways_pack(sh->gateways, out);
+	for (enum pass pass = 0; pass < PASSES; pass++)
+		for (unsigned i = 0; i < sh->nworkers; i++)
+			pack_conns(sh->pub[i].worker, pass, out, sockets);
 	for (unsigned i = 0; i < sh->nworkers; i++)
-		pack_conns(sh->pub[i].worker, out, sockets);
+		reply_paths_pack(sh->pub[i].worker, out);
+	census_pack(sh->census, out);
 	pack_tables(sh, out);
 	for (unsigned i = 0; i < sh->nworkers; i++)
 		peers_pack(sh->pub[i].worker, out);
@@ -149,7 +197,12 @@ pack_worker_bytes(const struct worker *w)
 
 	image_out_begin(&out, -1, NULL, w->now);
 	counters_pack(w, &out);
-	pack_conns(w, &out, NULL);
+	cluster_pack(cluster_of(w), &out);
+	gateways_pack(gateways_of(w), &out);
+	for (enum pass pass = 0; pass < PASSES; pass++)
+		pack_conns(w, pass, &out, NULL);
+	reply_paths_pack(w, &out);
+	census_pack(w->index == ROUTE_WORKER ? w->shared->census : NULL, &out);
 	peers_pack(w, &out);
 	(void)image_out_end(&out, NULL);
 	return (out.bytes);

@@ -15,7 +15,7 @@
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/peer_image.h"
-#include "natsd-front/route/cluster.h"
+#include "natsd-front/route/route_image.h"
 
 #define LOOK_EVERY_MS 1
 #define SILENT_MS 100 /* a client that does not log in, or takes no output, is awaited so long */
@@ -29,6 +29,21 @@ static bool
 is_within(const struct worker *w, struct mono since, int64_t ms)
 {
 	return (mono_before(w->now, mono_add_ms(since, ms)));
+}
+
+static uint32_t
+all_slots(const struct worker *w)
+{
+	return (w->conns.size + w->server_conns.size);
+}
+
+/* Of any kind.  NULL: none, or it is closing. */
+static struct conn *
+conn_at(const struct worker *w, uint32_t slot)
+{
+	struct conn *c = slot < w->conns.size ? slots_at(&w->conns, slot) : slots_at(&w->server_conns, slot - w->conns.size);
+
+	return (c != NULL && c->state != CONN_CLOSING ? c : NULL);
 }
 
 static struct conn *
@@ -62,6 +77,32 @@ static bool
 is_logging_in(const struct conn *c)
 {
 	return ((c->flags & CONN_FIRST_PONG) == 0 && is_within(c->worker, c->started, SILENT_MS));
+}
+
+static bool
+is_greeting(const struct conn *c)
+{
+	return (c != NULL && conn_is_link(c) && !conn_is_established_link(c));
+}
+
+static bool
+any_link_greets(const struct worker *w)
+{
+	for (uint32_t i = 0; i < all_slots(w); i++)
+		if (is_greeting(conn_at(w, i)) && is_within(w, conn_at(w, i)->started, SILENT_MS))
+			return (true);
+	return (false);
+}
+
+/* Afterwards no route begins to move. */
+static void
+close_greeting_links(struct worker *w)
+{
+	for (uint32_t i = 0; i < all_slots(w); i++)
+		if (is_greeting(conn_at(w, i))) {
+			conn_close(conn_at(w, i), REASON_SHUTDOWN);
+			w->retire.chosen++;
+		}
 }
 
 static bool
@@ -193,24 +234,26 @@ drop_output(struct worker *w)
 
 /* ---- the count and the pause ---- */
 
-/* A connection of a leaf node counts as a link before its login, since it may be one a moment later. */
+/* A route may be between two workers.  So ROUTE_WORKER counts all as keepable, and each worker subtracts its own that are not. */
 static void
 tell_count(struct worker *w)
 {
-	struct ctl_retiring n = { .links = cluster_conns(w), .is_early = w->early != NULL, .image_bytes = pack_worker_bytes(w) };
+	struct ctl_retiring n = { .is_early = w->early != NULL, .image_bytes = pack_worker_bytes(w) };
 
-	for (uint32_t i = 0; i < w->conns.size; i++) {
-		const struct conn *c = slots_at(&w->conns, i);
+	n.links = n.keepable_links = cluster_count_routes(cluster_of(w));
+	for (uint32_t i = 0; i < all_slots(w); i++) {
+		const struct conn *c = conn_at(w, i);
 
-		if (c == NULL || c->state == CONN_CLOSING)
+		if (c == NULL)
 			continue;
-		if (c->listener == LISTENER_LEAF)
-			n.links++;
-		else if (c->state == CONN_OPENING)
+		if (c->state == CONN_OPENING || is_greeting(c)) {
 			n.opening++;
-		else
-			n.clients++;
-		n.keepable += conn_is_keepable(c);
+		} else if (c->listener == LISTENER_ROUTE) {
+			n.keepable_links -= !conn_is_keepable(c);
+		} else {
+			*(conn_is_link(c) ? &n.links : &n.clients) += 1;
+			*(conn_is_link(c) ? &n.keepable_links : &n.keepable) += conn_is_keepable(c);
+		}
 	}
 	worker_say_main(w, LOCAL_COUNTED, &n, sizeof(n));
 }
@@ -223,6 +266,10 @@ keep_or_close(struct conn *c)
 		return (false);
 	if (conn_is_keepable(c) && conn_tls_detach(c) == 0)
 		return (true);
+	if (conn_is_established_link(c)) {
+		conn_log(c, LOG_LVL_WARN, "This link cannot be handed over, so all connections will be closed");
+		c->worker->retire.has_lost_link = true;
+	}
 	conn_close(c, REASON_SHUTDOWN);
 	c->worker->retire.chosen++;
 	return (false);
@@ -234,22 +281,22 @@ detach_some(struct worker *w)
 {
 	struct retirement *r = &w->retire;
 
-	for (unsigned n = 0; r->next_slot < w->conns.size && n < DETACHES_PER_TURN; r->next_slot++) {
-		struct conn *c = client_at(w, r->next_slot);
+	for (unsigned n = 0; r->next_slot < all_slots(w) && n < DETACHES_PER_TURN; r->next_slot++) {
+		struct conn *c = conn_at(w, r->next_slot);
 
 		if (c != NULL && c->tls != NULL && keep_or_close(c))
 			n++;
 	}
-	return (r->next_slot >= w->conns.size);
+	return (r->next_slot >= all_slots(w));
 }
 
 static void
 pause_all(struct worker *w)
 {
 	peer_announce_pause(w);
-	for (uint32_t i = 0; i < w->conns.size; i++)
-		if (keep_or_close(slots_at(&w->conns, i)))
-			conn_pause(slots_at(&w->conns, i), CONN_PAUSE_SESSION, (struct mono){ 0 });
+	for (uint32_t i = 0; i < all_slots(w); i++)
+		if (keep_or_close(conn_at(w, i)))
+			conn_pause(conn_at(w, i), CONN_PAUSE_SESSION, (struct mono){ 0 });
 }
 
 /* ---- the steps ---- */
@@ -260,9 +307,12 @@ retire_enter(struct worker *w, const struct local_retire *m)
 	if (w->retire.step == RETIRE_COUNT && w->retire.look_at.ns != 0) /* it is cancelled, but the main thread expects an answer */
 		tell_count(w);
 	w->retire = (struct retirement){ .step = m->step, .keeps = m->keeps, .began = w->now, .last_request = UINT64_MAX,
+		.has_lost_link = w->retire.has_lost_link,
 		.counted_at = m->step == RETIRE_COUNT ? wall_now() : w->retire.counted_at };
 	if (m->step != RETIRE_NOT)
 		w->retire.look_at = w->now;
+	if (m->step == RETIRE_REQUESTS && m->keeps)
+		close_greeting_links(w);
 	if (m->step == RETIRE_REQUESTS)
 		choose(w, m->quota);
 	if (m->step == RETIRE_REQUESTS && m->quota == RETIRE_ALL && w->mqtt != NULL)
@@ -278,7 +328,7 @@ is_done(struct worker *w)
 	worker_publish(w);
 	switch (w->retire.step) {
 	case RETIRE_COUNT:
-		return (w->early == NULL && !any_client(w, is_logging_in));
+		return (w->early == NULL && !any_client(w, is_logging_in) && !any_link_greets(w));
 	case RETIRE_REQUESTS:
 		return (requests_are_done(w) && !w->congested);
 	case RETIRE_REPLIES:

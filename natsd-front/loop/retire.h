@@ -2,7 +2,7 @@
  * retire - a worker's steps when the front makes way for a successor (docs/internals/restart-front.md).
  *
  * The main thread begins each step on all workers, and the next when all have answered LOCAL_RETIRED.
- * Each step that waits has a time limit.  Links to other servers are served throughout, and kept clients until RETIRE_INPUT.
+ * Each step that waits has a time limit.  Established links and kept clients are served until RETIRE_INPUT.
  */
 #ifndef FRONT_LOOP_RETIRE_H
 #define FRONT_LOOP_RETIRE_H

@@ -11,14 +11,20 @@
 #include "natsd-front/conn/audit.h"
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/conn_image.h"
+#include "natsd-front/conn/conn_s2.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/throttle.h"
+#include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
+#include "natsd-front/gateway/gateway_image.h"
 #include "natsd-front/import/replies.h"
+#include "natsd-front/link/interest_set.h"
 #include "natsd-front/loop/counters.h"
+#include "natsd-front/request/census.h"
 #include "natsd-front/role/peer_image.h"
 #include "natsd-front/role/watch.h"
+#include "natsd-front/route/route_image.h"
 
 #define NUMBER_MAX (UINT64_C(1) << 62) /* for one that must go on rising */
 
@@ -41,6 +47,8 @@ on_server(struct shared *sh, const struct image_server *r, struct err *e)
 		return (err_set(e, "it has %u workers instead of %u", r->workers, sh->nworkers));
 	if (r->last_stamp > NUMBER_MAX || r->last_heard > NUMBER_MAX || r->last_event > NUMBER_MAX)
 		return (err_set(e, "a number is too high"));
+	if (sh->links != NULL)
+		sh->links->is_inheriting = true;
 	sh->stamps = r->last_stamp;
 	sh->pinned_account_fails = r->pinned_account_fails;
 	watches_resume(sh->watches, r->last_heard);
@@ -81,23 +89,70 @@ on_rate(const struct settings *s, const struct image_rate *r)
 /* ---- connections ---- */
 
 static int
+on_client_part(struct conn *c, const struct image_record *r, struct err *e)
+{
+	switch ((unsigned)r->type) {
+	case IMAGE_CLIENT:
+		return (client_unpack(c, &r->client, e));
+	case IMAGE_LOGIN:
+		return (auth_unpack(c, &r->login, e));
+	case IMAGE_THROTTLE:
+		throttle_unpack(c, &r->throttle);
+		return (0);
+	case IMAGE_SUB:
+		return (client_unpack_sub(c, &r->sub, e));
+	case IMAGE_GRANT:
+		return (grants_unpack(&c->grants, c->permit, &r->grant) == 0 ? 0 : err_set(e, "no memory"));
+	default:
+		return (err_set(e, "a client has none"));
+	}
+}
+
+#define BY(listener) (1U << LISTENER_##listener)
+#define DIALLED BY(COUNT)
+
+static const struct heir {
+	const struct conn_kind *kind;
+	unsigned origins;	   /* the listeners that accept it, and whether it can be dialled, as all links can */
+	enum listener_id listener; /* of a dialled one */
+	int (*begin)(struct conn *, struct err *); /* may be NULL */
+	int (*part)(struct conn *, const struct image_record *, struct err *); /* those that on_conn_part() does not know */
+} heirs[IMAGE_KIND_MQTT + 1] = {
+	[IMAGE_KIND_CLIENT] = { &client_kind, BY(CLIENT) | BY(WEBSOCKET) | BY(UNIX), .part = on_client_part },
+	[IMAGE_KIND_ROUTE] = { &route_kind, BY(ROUTE) | DIALLED, LISTENER_ROUTE, route_inherit, route_unpack },
+	[IMAGE_KIND_GATEWAY] = { &gateway_kind, BY(GATEWAY) | DIALLED, LISTENER_GATEWAY, gateway_inherit, gateway_unpack },
+};
+
+/* A login that has expired during the pause would have ended its link anyway. */
+static int
+refuse(struct unpack *u, enum reason why, struct err *e)
+{
+	u->refused++;
+	if ((heirs[u->counted.kind].origins & DIALLED) == 0 || why == REASON_AUTH_EXPIRED)
+		return (0);
+	return (err_set(e, "link %llu cannot be kept: %s", (unsigned long long)u->counted.cid, reason_text(why)));
+}
+
+static int
 on_conn(struct unpack *u, const struct image_conn *r, struct err *e)
 {
-	struct local_adopt a = { .kind = &client_kind };
+	const struct heir *heir = &heirs[r->kind <= IMAGE_KIND_MQTT ? r->kind : 0];
+	bool is_dialled = r->listener == IMAGE_DIALLED;
+	enum listener_id origin = is_dialled ? LISTENER_COUNT : (enum listener_id)r->listener;
+	struct local_adopt a = { .kind = heir->kind, .listener = (uint8_t)(is_dialled ? heir->listener : origin) };
 	struct worker *w = worker_at(u, r->worker, e);
 	int taken;
 
 	if (w == NULL)
 		return (-1);
-	if (r->kind != IMAGE_KIND_CLIENT || r->cid == 0 || r->cid > u->shared->last_cid ||
-	    (r->listener != LISTENER_CLIENT && r->listener != LISTENER_WEBSOCKET && r->listener != LISTENER_UNIX))
+	if (r->cid == 0 || r->cid > u->shared->last_cid || a.listener >= LISTENER_COUNT || (heir->origins & 1U << origin) == 0)
 		return (err_set(e, "it is invalid"));
-	if ((taken = u->take_socket(u->ctx, (enum listener_id)r->listener, &a, e)) != 1) {
-		u->refused++;
-		return (taken);
-	}
 	u->counted = *r;
-	return ((u->conn = conn_unpack(w, a, r, e)) == NULL ? -1 : 0);
+	if ((taken = u->take_socket(u->ctx, origin, &a, e)) != 1)
+		return (taken == 0 ? refuse(u, REASON_WRONG_PORT, e) : -1);
+	if ((u->conn = conn_unpack(w, a, r, e)) == NULL)
+		return (-1);
+	return (heir->begin != NULL ? heir->begin(u->conn, e) : 0);
 }
 
 /* All parts of the connection have come. */
@@ -106,13 +161,13 @@ finish_conn(struct unpack *u, struct err *e)
 {
 	struct conn *c = u->conn;
 
-	u->conn = NULL;
 	if (conn_unpack_end(c, &u->counted, e) != 0)
 		return (-1);
+	u->conn = NULL;
 	if (c->state == CONN_CLOSING)
-		u->refused++;
-	else
-		u->kept++;
+		return (refuse(u, (enum reason)c->reason, e));
+	u->kept++;
+	u->kept_links += conn_is_link(c);
 	return (0);
 }
 
@@ -153,23 +208,16 @@ on_conn_part(const struct unpack *u, struct conn *c, const struct image_record *
 		return (conn_tls_unpack_certs(c, &r->certs, e));
 	case IMAGE_WS:
 		return (conn_ws_unpack(c, &r->ws, e));
-	case IMAGE_CLIENT:
-		return (client_unpack(c, &r->client, e));
-	case IMAGE_LOGIN:
-		return (auth_unpack(c, &r->login, e));
-	case IMAGE_THROTTLE:
-		throttle_unpack(c, &r->throttle);
-		return (0);
-	case IMAGE_SUB:
-		return (client_unpack_sub(c, &r->sub, e));
-	case IMAGE_GRANT:
-		return (grants_unpack(&c->grants, c->permit, &r->grant) == 0 ? 0 : err_set(e, "no memory"));
+	case IMAGE_S2:
+		return (conn_s2_unpack(c, &r->s2, e));
+	case IMAGE_LINK:
+		return (link_unpack(c, &r->link, e));
 	case IMAGE_INPUT:
 		return (conn_unpack_input(c, &r->input, e));
 	case IMAGE_WS_INPUT:
 		return (conn_ws_unpack_input(c, &r->ws_input, e));
 	default:
-		bug("%s has no reader", image_name(r->type));
+		return (heirs[u->counted.kind].part(c, r, e));
 	}
 }
 
@@ -214,8 +262,20 @@ on_whole(struct unpack *u, const struct image_record *r, struct err *e)
 	case IMAGE_RATE:
 		on_rate(sh->pub[0].worker->settings, &r->rate);
 		return (0);
+	case IMAGE_CLUSTER:
+	case IMAGE_TARGET:
+		return (cluster_unpack(sh->cluster, r, e));
+	case IMAGE_NEIGHBOUR:
+		return (gateways_unpack(sh->gateways, &r->neighbour, e));
 	case IMAGE_CONN:
 		return (on_conn(u, &r->conn, e));
+	case IMAGE_REPLY_PATH:
+		return (reply_paths_unpack(sh, &r->reply_path, e));
+	case IMAGE_CENSUS:
+	case IMAGE_REPORT:
+		return (census_unpack(sh->census, r, e));
+	case IMAGE_ANNOUNCED: /* a reload may have removed the last remote */
+		return (sh->links != NULL ? interest_set_unpack(sh->links, &r->announced, e) : 0);
 	case IMAGE_REPLY:
 		return (replies_unpack(sh, &r->reply, e));
 	case IMAGE_INTEREST:
@@ -250,13 +310,20 @@ unpack_record(struct unpack *u, const struct image_record *r, struct err *e)
 }
 
 static void
+begin_all(const struct slots *conns)
+{
+	for (uint32_t i = 0; i < conns->size; i++)
+		if (slots_at(conns, i) != NULL)
+			conn_inherited_begin(slots_at(conns, i));
+}
+
+static void
 serve(struct worker *w)
 {
 	w->now = mono_now();
 	w->reloading = false;
-	for (uint32_t i = 0; i < w->conns.size; i++)
-		if (slots_at(&w->conns, i) != NULL)
-			conn_inherited_begin(slots_at(&w->conns, i));
+	begin_all(&w->server_conns);
+	begin_all(&w->conns);
 	audit_begin(w);
 }
 
@@ -266,6 +333,11 @@ unpack_serve(struct unpack *u)
 	for (uint32_t i = 0; i < u->nbodies; i++)
 		blob_drop(u->shared->pub[0].worker->mem.blobs, u->bodies[i].blob);
 	free(u->bodies);
+	if (u->conn != NULL) /* the image was refused in its midst */
+		conn_close(u->conn, REASON_READ_ERROR);
+	if (u->shared->links != NULL)
+		interest_set_serve(u->shared->links);
+	gateways_serve(u->shared->gateways);
 	for (unsigned i = 0; i < u->shared->nworkers; i++)
 		serve(u->shared->pub[i].worker);
 	watches_review(u->shared->pub[0].worker);

@@ -2,8 +2,8 @@
  * unpack - builds the workers' state from an image, before any worker or helper runs.
  *
  * Until unpack_serve nothing is written to a socket or a ring, so the process may still end and leave the parcel to
- * another.  A record that makes no sense refuses the whole image.  A connection whose socket or login does not pass is
- * only closed, and counted.
+ * another.  A record that makes no sense refuses the whole image.  So does a link whose socket or login does not pass,
+ * since clients would miss its messages.  Such a client is only closed, and counted.
  */
 #ifndef FRONT_LOOP_UNPACK_H
 #define FRONT_LOOP_UNPACK_H
@@ -18,8 +18,8 @@ struct unpack_body {
 
 struct unpack { /* zero it, and set the first four */
 	struct shared *shared;
-	/* The next socket, for a connection of that listener: sets fd, and what the kernel knows of the peer.
-	 * 1; 0: it is no such socket, and has been closed; -1: the reason. */
+	/* The next socket, for a connection of that listener, or LISTENER_COUNT for a dialled one: sets fd, and what the
+	 * kernel knows of the peer.  1; 0: it is no such socket, and has been closed; -1: the reason. */
 	int (*take_socket)(void *ctx, enum listener_id, struct local_adopt *, struct err *);
 	void *ctx;
 	struct local_peer_rings (*rings)[PEER_COUNT]; /* [nworkers]; those that are continued are taken out */

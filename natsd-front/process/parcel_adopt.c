@@ -96,18 +96,30 @@ was_accepted_by(int fd, int listener)
 	return (ours.port == theirs.port);
 }
 
+/* An accepted connection must not pass for a dialled one, which needs no login. */
+static bool
+was_dialled(const struct front *f, const struct local_adopt *a)
+{
+	for (unsigned id = 0; id < LISTENER_COUNT; id++)
+		if (f->listen_fds[id] >= 0 && was_accepted_by(a->fd, f->listen_fds[id]))
+			return (false);
+	return (a->family == AF_INET || a->family == AF_INET6);
+}
+
 /* A TCP socket that was reset has no addresses, and can only yield the rest of its input. */
 static bool
 examine(const struct front *f, enum listener_id id, struct local_adopt *a)
 {
 	union address peer;
 
-	if (f->listen_fds[id] < 0 || socket_option(a->fd, SO_TYPE) != SOCK_STREAM || socket_option(a->fd, SO_ACCEPTCONN) != 0 ||
-	    fcntl(a->fd, F_SETFL, O_NONBLOCK) == -1)
+	if ((id != LISTENER_COUNT && f->listen_fds[id] < 0) || socket_option(a->fd, SO_TYPE) != SOCK_STREAM ||
+	    socket_option(a->fd, SO_ACCEPTCONN) != 0 || fcntl(a->fd, F_SETFL, O_NONBLOCK) == -1)
 		return (false);
 	if (!get_address(peer_name, a->fd, &peer))
 		return (id != LISTENER_UNIX);
 	local_adopt_address(a, &peer.any);
+	if (id == LISTENER_COUNT)
+		return (was_dialled(f, a));
 	return (was_accepted_by(a->fd, f->listen_fds[id]) && (id != LISTENER_UNIX || peer_uid(a->fd, &a->uid) == 0));
 }
 

@@ -69,6 +69,8 @@ retire_counted(struct front *f, const struct ctl_retiring *part)
 	sum->image_bytes += part->image_bytes;
 	if (--f->retire.busy > 0)
 		return;
+	if (sum->keepable_links > sum->links) /* below zero, by a route that was registered during the count */
+		sum->keepable_links = 0;
 	sum->image_bytes += parcel_bytes(f);
 	(void)(f->supervisor_version >= 3 ? ctl_send_retiring : f->supervisor_version == 2 ? ctl_send_retiring_2 : ctl_send_retiring_1)(f->ctl, sum, NULL);
 	KILL_POINT("front: retire counted");

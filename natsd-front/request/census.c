@@ -21,6 +21,8 @@
 
 #define SILENCE_NS (150 * NS_PER_S)
 #define REPEAT_NS (29 * NS_PER_S) /* every third tick */
+#define FORMER_SECRET_MS 10000 /* for the answers to what the previous front has relayed */
+#define ID_MAX 128
 #define SERVERS_MAX 65536u
 #define SUBJECT_MAX (ACCOUNT_NAME_MAX + 64)
 #define RELAY_INBOX "$SYS._INBOX_.%.12s."
@@ -37,6 +39,7 @@ struct server {
 	uint64_t key;
 	struct mono heard;
 	struct id_table shares; /* by account number */
+	char id[ID_MAX];
 };
 
 struct census {
@@ -47,7 +50,8 @@ struct census {
 	struct subscriber_counts counts;
 	struct mono repeated;
 	bool restarted;
-	uint8_t secret[crypto_shorthash_KEYBYTES];
+	uint8_t secret[crypto_shorthash_KEYBYTES], former_secret[crypto_shorthash_KEYBYTES];
+	struct mono former_until;
 };
 
 struct report {
@@ -68,11 +72,11 @@ static const struct json_field report_fields[] = {
 static const struct json_record report_record = JSON_RECORD("AccountNumConns", report_fields);
 
 static uint64_t
-sealed_hash(const struct census *c, struct str text)
+sealed_hash(const uint8_t *secret, struct str text)
 {
 	uint64_t hash;
 
-	crypto_shorthash((uint8_t *)&hash, (const uint8_t *)text.p, text.n, c->secret);
+	crypto_shorthash((uint8_t *)&hash, (const uint8_t *)text.p, text.n, secret);
 	return (hash);
 }
 
@@ -133,20 +137,22 @@ count_conns(struct census *c, struct server *s, const struct report *r)
 	}
 	share->account = a;
 	set_share(share, r->conns, r->leafnodes);
-	surplus_close(c->w, a);
+	if (!c->w->shared->links->is_inheriting)
+		surplus_close(c->w, a);
 }
 
 static void
-apply_report(struct census *c, const struct report *r, bool leaving)
+apply_report(struct census *c, const struct report *r, bool leaving, struct mono heard)
 {
-	uint64_t key = sealed_hash(c, r->id);
+	uint64_t key = sealed_hash(c->secret, r->id);
 	struct server *s = id_table_get(&c->by_key, key);
 
 	if (leaving && s != NULL)
 		forget(c, s);
 	if (leaving || (s == NULL && (s = server_new(c, key)) == NULL))
 		return;
-	s->heard = c->w->now;
+	s->heard = heard;
+	str_terminate(s->id, sizeof(s->id), r->id);
 	if (r->acc.n != 0)
 		count_conns(c, s, r);
 }
@@ -161,7 +167,7 @@ take_report(struct census *c, struct str json, bool leaving)
 
 	if (json_record_take(json, record, &r, &arena, false, why) == 0 && r.id.n != 0 &&
 	    !str_eq(r.id, str_of(c->w->settings->o.server_id)))
-		apply_report(c, &r, leaving);
+		apply_report(c, &r, leaving, c->w->now);
 	arena_free(&arena);
 }
 
@@ -258,7 +264,7 @@ census_relay(struct worker *w, const struct account *a, const char *what, struct
 		return;
 	snprintf(back, sizeof(back), "%u." STR_FMT, a->id, STR_ARG(reply));
 	if (snprintf(inbox, sizeof(inbox), RELAY_INBOX "%llu.%s", w->settings->o.server_id,
-		(unsigned long long)sealed_hash(w->shared->census, str_of(back)), back) < (int)sizeof(inbox))
+		(unsigned long long)sealed_hash(w->shared->census->secret, str_of(back)), back) < (int)sizeof(inbox))
 		ask_about(w, a, what, inbox, body);
 }
 
@@ -271,7 +277,8 @@ take_relayed(struct census *c, struct str subject, struct str payload)
 	for (unsigned i = 0; i < 3; i++)
 		(void)str_cut(&subject, '.');
 	if (num_parse_u64(str_cut(&subject, '.'), 0, UINT64_MAX, &seal) == 0 &&
-	    seal == sealed_hash(c, subject) &&
+	    (seal == sealed_hash(c->secret, subject) ||
+		(mono_before(c->w->now, c->former_until) && seal == sealed_hash(c->former_secret, subject))) &&
 	    num_parse_u64(str_cut(&subject, '.'), 1, ACCOUNTS_MAX - 1, &id) == 0 &&
 	    buf_add_str(&body, payload) == 0 && buf_add(&body, "\r\n", 2) == 0)
 		own_msg_later(c->w, accounts_get(&c->w->shared->accounts, (uint32_t)id), subject, &body);
@@ -395,4 +402,42 @@ census_free(struct census *c)
 	subscribers_free(&c->counts);
 	event_free(c->welcome);
 	free(c);
+}
+
+/* ---- in an image ---- */
+
+void
+census_pack(const struct census *c, struct image_out *out)
+{
+	const struct server *s;
+	const struct share *share;
+
+	if (c == NULL || LIST_EMPTY(&c->servers))
+		return;
+	image_put_census(out, &(struct image_census){ { (const char *)c->secret, sizeof(c->secret) } });
+	LIST_FOREACH(s, &c->servers, entry) {
+		image_put_report(out, &(struct image_report){ .server_id = str_of(s->id), .heard = s->heard });
+		for (size_t at = 0; (share = id_table_next(&s->shares, &at)) != NULL;)
+			image_put_report(out, &(struct image_report){ .server_id = str_of(s->id), .heard = s->heard,
+			    .account = str_of(share->account->name), .conns = (uint32_t)share->conns, .leafs = (uint32_t)share->leafs });
+	}
+}
+
+int
+census_unpack(struct census *c, const struct image_record *record, struct err *e)
+{
+	const struct image_report *r = &record->report;
+
+	if (c == NULL || c->w->shared->links == NULL)
+		return (0);
+	if (record->type == IMAGE_REPORT) {
+		apply_report(c, &(struct report){ r->server_id, r->account, (int32_t)r->conns, (int32_t)r->leafs }, false,
+		    mono_before(r->heard, c->w->now) ? r->heard : c->w->now);
+		return (0);
+	}
+	if (record->census.secret.n != sizeof(c->former_secret))
+		return (err_set(e, "it is invalid"));
+	memcpy(c->former_secret, record->census.secret.p, sizeof(c->former_secret));
+	c->former_until = mono_add_ms(c->w->now, FORMER_SECRET_MS);
+	return (0);
 }

@@ -9,6 +9,7 @@
 #define FRONT_REQUEST_CENSUS_H
 
 #include "natsd-front/deliver/fan.h"
+#include "natsd-front/image/image.h"
 
 /* census_new - `restarted`: other servers may still count connections of the front before this one.
  * NULL: no memory. */
@@ -31,5 +32,9 @@ void census_ask(struct worker *, struct account *);
  * "$SYS.REQ.ACCOUNT.<account>.<what>".  Any worker, outside of deliver(). */
 void census_relay(struct worker *, const struct account *, const char *what, struct str reply,
     struct str body);
+
+/* Through a hand-over; a NULL census is fine.  census_unpack - CENSUS or REPORT.  0; -1: the reason. */
+void census_pack(const struct census *, struct image_out *);
+int census_unpack(struct census *, const struct image_record *, struct err *);
 
 #endif

@@ -120,6 +120,7 @@ on_due(evutil_socket_t fd, short what, void *arg)
 		own_msg_publish(c->w, c->w->shared->accounts.system,
 		    (struct str){ c->reply, c->reply_n }, &body, 0);
 	buf_free(&body);
+	c->w->shared->requests_ended++;
 	free(c);
 }
 
@@ -171,6 +172,7 @@ subscribers_ask_others(struct worker *w, const struct request *rq)
 	if (id_table_put(&all->by_number, c->number, c) != 0 ||
 	    event_add(&c->due, &(struct timeval){ .tv_usec = PATIENCE_US }) != 0)
 		event_active(&c->due, EV_TIMEOUT, 0);
+	w->shared->requests_begun++;
 	ask(c, a, question_of(rq));
 	return (true);
 }

@@ -246,24 +246,6 @@ cluster_send_info(const struct cluster_server *s, struct link_line *line)
 	route_send_line(member_any_route((const struct member *)s), line);
 }
 
-uint32_t
-cluster_conns(const struct worker *w)
-{
-	const struct route *r;
-	uint32_t n = 0;
-
-	for (uint32_t i = 0; i < w->server_conns.size; i++) {
-		const struct conn *c = slots_at(&w->server_conns, i);
-
-		n += c != NULL && c->kind->source != MSG_FROM_ROUTE;
-	}
-	if (cluster_of(w) == NULL)
-		return (n);
-	LIST_FOREACH(r, &cluster_of(w)->routes, in_cluster)
-		n += !route_has(r, POST_ENDED);
-	return (n);
-}
-
 void
 cluster_stop(struct worker *w)
 {

@@ -62,14 +62,12 @@ void cluster_write_permissions(struct json_out *, struct str two_lines);
 /*
  * Each worker calls these, for its own routes.
  * cluster_turn - after conn_run_waiting().  cluster_is_due - it has work.
- * cluster_conns - on ROUTE_WORKER, the gateway connections and all routes, also those that move; elsewhere 0.
  * cluster_outlets - how many of worker->subs stand for its routes.
  */
 void cluster_turn(struct worker *);
 bool cluster_is_due(const struct worker *);
 void cluster_reload(struct worker *, const struct settings *old);
 void cluster_stop(struct worker *);
-uint32_t cluster_conns(const struct worker *);
 uint32_t cluster_outlets(struct worker *);
 
 /*

@@ -108,7 +108,7 @@ lift_fence(struct route *r)
 
 	r->fence.is_set = false;
 	conn_release_output(c, r->fence.output_bytes);
-	if (!r->fence.covers_input)
+	if (!r->fence.covers_input || r->cluster->is_pausing)
 		return;
 	c->flags |= CONN_FENCED;
 	conn_resume(c, CONN_PAUSE_SESSION);
@@ -158,7 +158,9 @@ try_to_pass(struct route *r)
 	struct worker *w = c->worker;
 
 	parse_ahead(r);
-	if (c->state == CONN_CLOSING || (c->at != NULL && !has_backlog(c))) {
+	if (w->retire.step == RETIRE_INPUT) { /* Raft's announcement of the pause may wait behind this fence */
+		r->cluster->is_pausing = true;
+	} else if (c->state == CONN_CLOSING || (c->at != NULL && !has_backlog(c))) {
 		links_room(w)->routes_are_fenced = true;
 		return;
 	}

@@ -207,8 +207,8 @@ take_traits(struct route *r, const struct link_info *info)
 		(void)name_hash(info->server_id, r->link.stop);
 }
 
-static bool
-is_cluster_name(struct str name)
+bool
+route_is_cluster_name(struct str name)
 {
 	for (size_t i = 0; i < name.n; i++)
 		if ((unsigned char)name.p[i] <= ' ')
@@ -226,7 +226,7 @@ agree_on_name(struct route *r, const struct link_info *info)
 	if (order == 0)
 		return (true);
 	if (r->member != NULL || !cluster_name_is_generated(o) || (info->cluster_dynamic && order > 0) ||
-	    !is_cluster_name(info->cluster))
+	    !route_is_cluster_name(info->cluster))
 		return (false);
 	if (info->cluster.n != 0 && (r->link.conn->paused & CONN_PAUSE_AUTH) == 0)
 		cluster_rename(r, info->cluster, info->cluster_dynamic);

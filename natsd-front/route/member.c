@@ -310,6 +310,43 @@ member_register(struct route *r, const struct link_info *info)
 	start_traffic(r, info, first);
 }
 
+/* A slot may lie beyond a pool that the other server has just made smaller. */
+static bool
+inherit_place(struct route *r, const struct member *m, const struct link_info *info)
+{
+	const struct account *a = info->route_account.n != 0 ? links_account(r->cluster->w, info->route_account) : NULL;
+
+	r->place = (struct route_place){ a != NULL ? id_table_get(&r->cluster->dedicated, a->id) : NULL, info->route_pool_idx };
+	return ((r->place.dedicated != NULL) == (info->route_account.n != 0) && r->place.slot >= 0 &&
+	    r->place.slot < (r->place.dedicated != NULL ? 1 : slots(r->cluster, POOL_MAX)) &&
+	    info->route_pool_size >= 0 && info->route_pool_size <= POOL_MAX &&
+	    (!is_system_route(r) || r->worker == ROUTE_WORKER) && (m == NULL || member_route_at(m, r->place) == NULL));
+}
+
+/* The observers have no links yet, since routes come first in an image. */
+int
+member_inherit(struct route *r, const struct link_info *info, unsigned first_worker, struct err *e)
+{
+	struct member *m = member_find(r->cluster, info->server_id);
+	bool first = m == NULL;
+
+	if (!inherit_place(r, m, info))
+		return (err_set(e, "it has no place"));
+	if (first && (m = member_new(r->cluster, info, info->route_pool_size)) == NULL)
+		return (err_set(e, "no memory"));
+	m->first_worker = first_worker;
+	m->is_spread |= r->worker != ROUTE_WORKER;
+	r->member = m;
+	LIST_INSERT_HEAD(&m->routes, r, in_member);
+	if (is_system_route(r))
+		r->link.conn->flags |= CONN_FLUSH_LAST;
+	if (first) {
+		urls_take(m, info);
+		tell_observers(m, true);
+	}
+	return (0);
+}
+
 void
 member_free(struct member *m)
 {

@@ -80,7 +80,7 @@ cluster_report(struct worker *w, bool subs, struct route_report **out, uint32_t 
 	*n = 0;
 	if (cl == NULL)
 		return (0);
-	if ((*out = calloc((w == cl->w ? cluster_conns(w) : w->server_conns.used) + 1, sizeof(**out))) == NULL)
+	if ((*out = calloc((w == cl->w ? cluster_count_routes(cl) : w->server_conns.used) + 1, sizeof(**out))) == NULL)
 		return (-1);
 	return (w == cl->w ? report_all(cl, subs, *out, n) : report_own(w, subs, *out, n));
 }

@@ -23,8 +23,8 @@ words_of(const struct route *r)
  * Interest is announced once, so it is kept also for an account that only a later reload brings to this server.
  * Half of all account numbers are reserved for such reloads.
  */
-static struct account *
-account_for_interest(struct worker *w, struct str name)
+struct account *
+route_account_for_interest(struct worker *w, struct str name)
 {
 	struct accounts *all = &w->shared->accounts;
 	struct account *a = links_account_for_interest(w, name);
@@ -36,11 +36,21 @@ account_for_interest(struct worker *w, struct str name)
 	return (accounts_named(all, name, &e));
 }
 
+void
+route_take_sub(struct route *r, const struct link_sub *line)
+{
+	struct account *a = r->place.dedicated;
+
+	if (a == NULL && line->weight != 0)
+		a = route_account_for_interest(r->link.conn->worker, line->account_name);
+	if (permissions_export(r->cluster->permits->exports, line->subject))
+		link_apply_sub(&r->link, a, line);
+}
+
 static void
 on_interest(struct server_link *l, bool added, struct str text)
 {
 	struct route *r = (struct route *)l;
-	struct account *a = r->place.dedicated;
 	unsigned words = words_of(r);
 	bool any_origin = (words & LINK_ORIGIN) != 0 && !r->reads_origin_in_unsub;
 	struct link_sub line;
@@ -48,11 +58,8 @@ on_interest(struct server_link *l, bool added, struct str text)
 	if (parser_letter(&l->conn->parser) == 'a' ||
 	    !link_read_sub(l, added, text, any_origin && !added ? words & LINK_ACCOUNT : words, &line))
 		return;
-	if (a == NULL && added)
-		a = account_for_interest(l->conn->worker, line.account_name);
 	line.any_origin = any_origin;
-	if (permissions_export(r->cluster->permits->exports, line.subject))
-		link_apply_sub(l, a, &line);
+	route_take_sub(r, &line);
 }
 
 /* The topic of an MQTT message that is on its way to a member of a shared subscription; or empty. */
@@ -224,6 +231,8 @@ end(struct conn *c)
 {
 	struct route *r = (struct route *)c->link;
 
+	if (r == NULL) /* route_inherit() has failed */
+		return;
 	link_end(&r->link, r->dialled[0] != '\0' ? r->dialled : NULL);
 	if (r->member != NULL)
 		peer_event_route_ended(&r->link);
@@ -245,7 +254,7 @@ static const struct link_kind link_kind = {
 	.pong = on_pong,
 };
 
-static const struct conn_kind conn_kind = {
+const struct conn_kind route_kind = {
 	.name = "Router",
 	.source = MSG_FROM_ROUTE,
 	.verbs = PARSER_ROUTE,
@@ -256,6 +265,7 @@ static const struct conn_kind conn_kind = {
 	.slow = link_count_slow,
 	.departs = route_departs,
 	.end = end,
+	.pack = route_pack,
 };
 
 struct route *
@@ -264,7 +274,7 @@ route_next_of(const struct worker *w, uint32_t *at)
 	while (*at < w->server_conns.size) {
 		const struct conn *c = slots_at(&w->server_conns, (*at)++);
 
-		if (c != NULL && c->kind == &conn_kind && c->link != NULL && ((struct route *)c->link)->is_served)
+		if (c != NULL && c->kind == &route_kind && c->link != NULL && ((struct route *)c->link)->is_served)
 			return ((struct route *)c->link);
 	}
 	return (NULL);
@@ -287,35 +297,65 @@ begin(struct route *r)
 		    r->target != NULL ? target_tls_name(r->target) : NULL);
 }
 
+/* NULL: no memory. */
+static struct route *
+allocate(struct cluster *cl, struct target *t, unsigned worker)
+{
+	struct route *r = malloc(sizeof(*r));
+
+	if (r == NULL)
+		return (NULL);
+	*r = (struct route){ .link.source = INTEREST_ROUTE, .cluster = cl, .target = t, .worker = worker, .is_served = true,
+		.post = { .info = BUF_INIT(INT32_MAX), .lines = BUF_INIT(INT32_MAX), .forgotten = BUF_INIT(INT32_MAX) },
+		.connect = BUF_INIT(INT32_MAX), .permissions = BUF_INIT(INT32_MAX) };
+	set_timing(r, cluster_options(cl));
+	return (r);
+}
+
+static void
+enlist(struct route *r)
+{
+	r->rid = r->link.conn->cid;
+	r->fd = r->link.conn->fd;
+	r->line_max = r->link.conn->parser.line_max;
+	links_lock(r->cluster->links);
+	LIST_INSERT_HEAD(&r->cluster->routes, r, in_cluster);
+	links_unlock(r->cluster->links);
+}
+
 struct route *
 route_new(struct cluster *cl, const struct local_adopt *socket, struct target *t)
 {
-	struct route *r = malloc(sizeof(*r));
+	struct route *r = allocate(cl, t, ROUTE_WORKER);
 	struct local_adopt a = *socket;
 
 	if (r == NULL) {
 		close(a.fd);
 		return (NULL);
 	}
-	*r = (struct route){ .link.source = INTEREST_ROUTE, .cluster = cl, .target = t, .worker = ROUTE_WORKER, .is_served = true,
-		.post = { .info = BUF_INIT(INT32_MAX), .lines = BUF_INIT(INT32_MAX), .forgotten = BUF_INIT(INT32_MAX) },
-		.connect = BUF_INIT(INT32_MAX), .permissions = BUF_INIT(INT32_MAX) };
-	set_timing(r, cluster_options(cl));
 	if (t != NULL)
 		link_url_address(r->dialled, &t->url);
-	a.kind = &conn_kind;
+	a.kind = &route_kind;
 	a.listener = LISTENER_ROUTE;
 	if (!link_adopt(cl->links, &r->link, &link_kind, &a, t == NULL)) {
 		free(r);
 		return (NULL);
 	}
-	r->rid = r->link.conn->cid;
-	r->fd = a.fd;
-	r->line_max = r->link.conn->parser.line_max;
-	links_lock(cl->links);
-	LIST_INSERT_HEAD(&cl->routes, r, in_cluster);
-	links_unlock(cl->links);
+	enlist(r);
 	if (link_open(&r->link))
 		begin(r);
 	return (r);
+}
+
+int
+route_inherit(struct conn *c, struct err *e)
+{
+	struct cluster *cl = c->worker->shared->cluster;
+	struct route *r = cl != NULL ? allocate(cl, NULL, c->worker->index) : NULL;
+
+	if (r == NULL)
+		return (err_set(e, "this server has no cluster, or no memory"));
+	link_attach(&r->link, &link_kind, c);
+	enlist(r);
+	return (0);
 }

@@ -17,6 +17,7 @@
 #include "natsd-front/link/dial.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/route/cluster.h"
+#include "natsd-front/route/route_image.h"
 
 #define ROUTE_URLS_MAX 8192 /* bytes of the client URLs of one server, and of all together */
 #define ROUTE_URL_KINDS (LISTENER_WEBSOCKET + 1u) /* the listeners whose clients get URLs */
@@ -133,7 +134,9 @@ struct cluster {
 	struct cluster_permits *_Atomic permits; /* any worker may read them without the lock (qsbr) */
 	int64_t pool_size;			 /* as configured */
 	unsigned next_worker;			 /* first_worker of the next member */
+	uint64_t last_target;			 /* its number */
 	bool lame;
+	atomic_bool is_pausing; /* for the next front, so routes pass fences without parsing, and fenced input stays paused */
 	pthread_mutex_t urls_lock; /* other workers read the next two */
 	struct buf urls[ROUTE_URL_KINDS];
 	size_t own_bytes[ROUTE_URL_KINDS]; /* of this server's URLs, which come first */
@@ -189,6 +192,9 @@ void member_register(struct route *, const struct link_info *);
 void member_leave(struct route *);
 void member_free(struct member *);
 
+/* member_inherit - registers a route of the previous front, in the place that the INFO names.  0; -1: the reason. */
+int member_inherit(struct route *, const struct link_info *, unsigned first_worker, struct err *);
+
 /* ---- route.c ---- */
 
 struct route *route_new(struct cluster *, const struct local_adopt *, struct target *); /* or NULL */
@@ -199,6 +205,8 @@ void route_free(struct route *);
 struct route *route_next_of(const struct worker *, uint32_t *at);
 
 /* On the route's worker: */
+struct account *route_account_for_interest(struct worker *, struct str name); /* made if unknown; NULL: it cannot be */
+void route_take_sub(struct route *, const struct link_sub *);
 void route_begin_traffic(struct route *); /* after our interest was sent */
 void route_reload(struct route *, const struct options *old);
 void route_review_subs(struct route *); /* by our exports, and for a new observer of interest */
@@ -231,6 +239,7 @@ void fence_turn(struct route *);
 
 /* ---- greeting.c ---- */
 
+bool route_is_cluster_name(struct str);
 void route_greet(struct conn *);
 void route_send_info(struct route *, bool handshake);
 void route_send_dedication(struct route *, struct str account, struct str request);
@@ -277,6 +286,7 @@ struct target {
 	struct server_url url;
 	struct route *opening; /* until its first PONG */
 	int64_t failures;      /* in a row */
+	uint64_t number, former_number; /* in this front's image, and in that of the previous one */
 	enum gossip gossip;
 	unsigned routes;
 	bool configured, dialling;
@@ -293,9 +303,15 @@ void targets_free(struct cluster *);
 bool targets_reach(const struct cluster *, const char *id, bool configured_only);
 const char *target_tls_name(const struct target *);
 
+/* targets_unpack - 0; -1: the reason.  targets_inherited - by its number in that image; NULL: none. */
+void targets_pack(const struct cluster *, struct image_out *);
+int targets_unpack(struct cluster *, const struct image_target *, struct err *);
+struct target *targets_inherited(const struct cluster *, uint64_t number);
+
 /* ---- urls.c ---- */
 
 void urls_write_own(const struct cluster *, struct json_out *);
+void urls_write_member(const struct member *, struct json_out *);
 void urls_take(struct member *, const struct link_info *);
 bool urls_collect(struct cluster *); /* true: a list has changed */
 void urls_update(struct cluster *);  /* and clients are told */

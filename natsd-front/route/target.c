@@ -102,7 +102,7 @@ target_new(struct cluster *cl, const struct server_url *url)
 		return (NULL);
 	}
 	*t = (struct target){ .dial = { .done = on_dialled, .wanted = on_due }, .cluster = cl,
-		.url = *url };
+		.url = *url, .number = ++cl->last_target };
 	LIST_INSERT_HEAD(&cl->targets, t, entry);
 	dial_in(t, 0);
 	return (t);
@@ -137,10 +137,18 @@ borrow_zone(const struct cluster *cl, struct server_url *url)
 			memcpy(url->zone, t->url.zone, sizeof(url->zone));
 }
 
+static void
+use_own_login(struct target *t)
+{
+	const struct options *o = cluster_options(t->cluster);
+
+	str_terminate(t->url.user, sizeof(t->url.user), str_of(o->cluster_user));
+	str_terminate(t->url.password, sizeof(t->url.password), str_of(o->cluster_password));
+}
+
 void
 targets_discover(struct cluster *cl, const struct link_info *info)
 {
-	const struct options *o = cluster_options(cl);
 	struct server_url url;
 	struct target *t;
 
@@ -149,10 +157,8 @@ targets_discover(struct cluster *cl, const struct link_info *info)
 	borrow_zone(cl, &url);
 	if (!is_worth_adding(cl, info->server_id, &url) || (t = target_new(cl, &url)) == NULL)
 		return;
-	if (info->auth_required) {
-		str_terminate(t->url.user, sizeof(url.user), str_of(o->cluster_user));
-		str_terminate(t->url.password, sizeof(url.password), str_of(o->cluster_password));
-	}
+	if (info->auth_required)
+		use_own_login(t);
 	str_terminate(t->id, sizeof(t->id), info->server_id);
 	if (info->gossip_mode == GOSSIP_DISABLED || info->gossip_mode == GOSSIP_OVERRIDE)
 		t->gossip = (enum gossip)info->gossip_mode;
@@ -303,4 +309,76 @@ targets_free(struct cluster *cl)
 		next = LIST_NEXT(t, entry);
 		target_free(t);
 	}
+}
+
+/* ---- in an image ---- */
+
+void
+targets_pack(const struct cluster *cl, struct image_out *out)
+{
+	char address[LINK_ADDRESS_MAX];
+	const struct target *t;
+
+	LIST_FOREACH(t, &cl->targets, entry)
+		if (!t->removed)
+			image_put_target(out, &(struct image_target){ .number = t->number, .address = str_of(link_url_address(address, &t->url)),
+			    .user = str_of(t->url.user), .server_id = str_of(t->id), .is_configured = t->configured,
+			    .gossip = (uint8_t)t->gossip, .addresses = t->dial.addresses });
+}
+
+static struct target *
+find_configured(const struct cluster *cl, const struct image_target *r)
+{
+	char address[LINK_ADDRESS_MAX];
+	struct target *t;
+
+	LIST_FOREACH(t, &cl->targets, entry)
+		if (t->configured && t->former_number == 0 && str_eq(r->user, str_of(t->url.user)) &&
+		    str_eq(r->address, str_of(link_url_address(address, &t->url))))
+			break;
+	return (t);
+}
+
+static struct target *
+discover_again(struct cluster *cl, const struct image_target *r)
+{
+	struct server_url url;
+	struct target *t;
+	unsigned n = 0;
+
+	LIST_FOREACH(t, &cl->targets, entry)
+		n += !t->configured;
+	if (n >= TARGETS_MAX || link_unpack_address(r->address, &url) != 0 || (t = target_new(cl, &url)) == NULL)
+		return (NULL);
+	if (r->user.n != 0)
+		use_own_login(t);
+	return (t);
+}
+
+/* Each is due in the first turn, and then dialled only if its server lacks a route. */
+int
+targets_unpack(struct cluster *cl, const struct image_target *r, struct err *e)
+{
+	struct target *t;
+
+	if (r->gossip > GOSSIP_OVERRIDE)
+		return (err_set(e, "it is invalid"));
+	if ((t = r->is_configured ? find_configured(cl, r) : discover_again(cl, r)) == NULL)
+		return (0);
+	t->former_number = r->number;
+	t->gossip = (enum gossip)r->gossip;
+	t->dial.addresses = r->addresses;
+	str_terminate(t->id, sizeof(t->id), r->server_id);
+	return (0);
+}
+
+struct target *
+targets_inherited(const struct cluster *cl, uint64_t number)
+{
+	struct target *t;
+
+	LIST_FOREACH(t, &cl->targets, entry)
+		if (number != 0 && t->former_number == number)
+			break;
+	return (t);
 }

@@ -4,6 +4,8 @@
 #include "common/text/address.h"
 #include "natsd-front/route/route.h"
 
+static const char *const keys[ROUTE_URL_KINDS] = { "connect_urls", "ws_connect_urls" };
+
 /* What does not fit is left out. */
 static void
 add_once(struct buf *list, struct str url)
@@ -64,7 +66,7 @@ urls_collect(struct cluster *cl)
 void
 urls_update(struct cluster *cl)
 {
-	if (!urls_collect(cl) || cl->w->stopping || cl->lame)
+	if (!urls_collect(cl) || cl->w->stopping || cl->lame || cl->links->is_inheriting)
 		return;
 	worker_say_main(cl->w, LOCAL_URLS, NULL, 0);
 	link_flush(&cl->w->main); /* routes end after the turn has done that */
@@ -98,10 +100,15 @@ write_part(struct json_out *j, const char *key, const struct buf *list, size_t f
 void
 urls_write_own(const struct cluster *cl, struct json_out *j)
 {
-	static const char *const keys[ROUTE_URL_KINDS] = { "connect_urls", "ws_connect_urls" };
-
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
 		write_part(j, keys[i], &cl->urls[i], 0, cl->own_bytes[i]);
+}
+
+void
+urls_write_member(const struct member *m, struct json_out *j)
+{
+	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
+		write_part(j, keys[i], &m->urls[i], 0, m->urls[i].len);
 }
 
 void

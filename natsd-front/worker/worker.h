@@ -68,6 +68,7 @@ struct retirement { /* loop/retire.h */
 	enum retire_step step;
 	bool keeps;	     /* as in struct local_retire */
 	struct wall counted_at; /* certificates are judged by this time, so that the count stays true */
+	bool has_lost_link;  /* an established one could not be kept, so no connection may be */
 	uint32_t chosen;     /* connections that this step has chosen to close */
 	uint32_t next_slot;  /* of RETIRE_DETACH */
 	struct mono began;   /* that step */

@@ -311,7 +311,7 @@ def a_cluster_loses_nothing():
 			for node in c.servers if LONG else [c.leader()]:
 				node.disturb()
 				c.close_sessions()
-				contains(restart_front(node), "connections to other servers")
+				contains(restart(node), "connections to other servers")
 				c.recover()
 				load.advance()
 		load.check()
@@ -332,15 +332,15 @@ def an_upgrade_replaces_an_unused_front():
 
 
 @test(server=False, natsd_only=True)
-def an_upgrade_keeps_a_front_with_a_link_that_is_opening():
+def a_link_that_is_opening_holds_up_no_upgrade():
 	hub = leaves.RawHub()
-	with installed(leaves.block(leaves.remote(hub))) as (server, files), hub.accept().socket:
+	with installed(leaves.block(leaves.remote(hub))) as (server, files), hub.accept() as link:
 		before = server.roles()
 		files.install()
 		with Client(server) as not_logged_in:
 			status, output = command(server, "upgrade")
-			equal((status, replaced(server, before)), (0, []), output)
-			contains(output, "would replace natsd-front, and close 1 client connection and 1 connection to another server")
+			equal((status, replaced(server, before)), (0, ["front"]), output)
+			link.until_eof()
 			not_logged_in.connect(**QUIET)
 			not_logged_in.flush()
 		login(server)
