@@ -77,7 +77,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/leaf/accept.c \
 	natsd-front/leaf/binding.c \
 	natsd-front/leaf/interest.c \
-	natsd-front/leaf/ticket.c natsd-front/leaf/ticket.h \
+	natsd-front/leaf/ticket.c natsd-front/leaf/leaf_image.c natsd-front/leaf/leaf_image.h natsd-front/leaf/ticket.h \
 	natsd-front/leaf/leaf.c \
 	natsd-front/leaf/leaf.h \
 	natsd-front/leaf/leaves.c \

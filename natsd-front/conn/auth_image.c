@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/keyed_hash.h"
 #include "natsd-front/conn/audit.h"
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/conn/auth_priv.h"
@@ -19,6 +20,19 @@ bool
 auth_is_admitted(const struct conn *c)
 {
 	return (!c->parser.connect_only && !is_connecting(c));
+}
+
+bool
+auth_would_pass(const struct conn *c, const struct auth_user **user, uint64_t *proof)
+{
+	struct auth_decision d;
+	bool is_slow;
+
+	auth_decision_of(c, &d);
+	is_slow = d.verdict == AUTH_BCRYPT || d.verdict == AUTH_NKEY;
+	*user = d.user;
+	*proof = is_slow ? keyed_hash(d.proof) : 0;
+	return (is_slow || d.verdict == AUTH_ACCEPT);
 }
 
 static enum image_login_state
@@ -93,7 +107,7 @@ decide_again(struct conn *c, const struct image_login *r)
 		auth_recheck(c);
 	else
 		auth_presume(c);
-	if (c->state != CONN_CLOSING && c->account->id != r->account)
+	if (c->state != CONN_CLOSING && c->account->id != r->account && c->link == NULL) /* a leaf node is bound later */
 		auth_refuse(c);
 }
 

@@ -7,6 +7,7 @@
 
 #include "natsd-front/image/image.h"
 
+struct auth_user;
 struct conn;
 
 void auth_pack(const struct conn *, struct image_out *);
@@ -19,5 +20,9 @@ bool auth_is_admitted(const struct conn *);
 
 /* auth_inherited_begin - a login that was under way starts again. */
 void auth_inherited_begin(struct conn *);
+
+/* auth_would_pass - the present settings admit its credentials as that user, if they fit the hash or key of which `proof`
+ * is a digest (0: none).  A JWT or a callout is not considered. */
+bool auth_would_pass(const struct conn *, const struct auth_user **, uint64_t *proof);
 
 #endif

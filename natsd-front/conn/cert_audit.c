@@ -7,11 +7,11 @@
 #include <string.h>
 
 #include "natsd-front/conn/audit.h"
-#include "natsd-front/conn/conn.h"
+#include "natsd-front/conn/conn_image.h"
 #include "natsd-front/conn/handshake.h"
 
 struct cert_audit {
-	struct tls_handshake hs; /* first; ocsp/peer_check.h knows only handshakes.  Its tls has nothing but the path */
+	struct tls_handshake hs; /* first; ocsp/peer_check.h knows only handshakes.  Its tls has only the path and the name */
 	struct tls_ocsp_peer ocsp;
 	void (*done)(struct worker *, struct handle, bool);
 	struct str leaf, issuers; /* in der */
@@ -21,14 +21,20 @@ struct cert_audit {
 bool
 cert_audit_is_needed(const struct conn *c)
 {
-	return ((c->flags & CONN_DIALLED) == 0 && c->tls != NULL && c->tls->peer != NULL && tls_context_anchors(conn_listener(c)->tls) != NULL);
+	struct tls_terms terms = conn_tls_terms(c);
+
+	if (c->tls == NULL || c->tls->peer == NULL || terms.options == NULL)
+		return (false);
+	return ((c->flags & CONN_DIALLED) != 0 ? !terms.options->insecure : tls_context_anchors(terms.context) != NULL);
 }
 
 static void
 verify_chain(struct helper_job *job)
 {
 	struct cert_audit *a = (struct cert_audit *)job;
-	int error = tls_peer_verify(a->leaf, a->issuers, tls_context_anchors(a->hs.context), &a->hs.tls->path);
+	const char *server = a->hs.tls->expected_name;
+	const STACK_OF(X509) *anchors = (server != NULL ? tls_context_server_anchors : tls_context_anchors)(a->hs.context);
+	int error = tls_peer_verify(a->leaf, a->issuers, server, anchors, &a->hs.tls->path);
 
 	a->hs.result = error == X509_V_OK ? TLS_OK : TLS_FAILED;
 	err_set(&a->hs.why, "%s", X509_verify_cert_error_string(error));
@@ -65,7 +71,7 @@ on_back(struct helper_job *job, struct worker *w)
 	if (c != NULL && check_revocation(a, w))
 		return;
 	if (c != NULL && a->hs.result != TLS_OK)
-		conn_log(c, LOG_LVL_ERROR, "TLS client certificate error: %s", a->hs.why.text);
+		conn_log(c, LOG_LVL_ERROR, "TLS %s certificate error: %s", a->hs.tls->expected_name != NULL ? "server" : "client", a->hs.why.text);
 	a->done(w, job->conn, a->hs.result == TLS_OK);
 	drop(job);
 }
@@ -80,21 +86,24 @@ bool
 cert_audit_start(const struct conn *c, void (*done)(struct worker *, struct handle, bool))
 {
 	const struct tls_peer *peer = c->tls->peer;
+	struct tls_terms terms = conn_tls_terms(c);
+	const char *server = c->tls->expected_name;
 	struct cert_audit *a = calloc(1, sizeof(*a) + peer->leaf.n + peer->issuers.n);
 
-	if (a == NULL || (a->hs.tls = calloc(1, sizeof(*a->hs.tls))) == NULL) {
+	if (a == NULL || terms.context == NULL || (a->hs.tls = calloc(1, sizeof(*a->hs.tls))) == NULL) {
 		free(a);
 		return (false);
 	}
 	a->hs.job = (struct helper_job){ .class = HELPER_QUICK, .conn = c->handle, .worker = (uint16_t)c->worker->index,
 		.is_never_refused = true, .work = verify_chain, .done = on_back, .drop = drop };
-	a->hs.context = tls_context_hold(conn_listener(c)->tls);
+	a->hs.context = tls_context_hold(terms.context);
 	a->hs.kind = c->kind->name;
-	a->ocsp = conn_listener(c)->o.tls->ocsp_peer;
+	a->ocsp = terms.options->ocsp_peer;
 	a->done = done;
 	a->leaf = copy_to(a->der, peer->leaf);
 	a->issuers = copy_to(a->der + peer->leaf.n, peer->issuers);
-	if (helpers_submit(c->worker->shared->helpers, &a->hs.job))
+	if ((server == NULL || (a->hs.tls->expected_name = strdup(server)) != NULL) &&
+	    helpers_submit(c->worker->shared->helpers, &a->hs.job))
 		return (true);
 	drop(&a->hs.job);
 	return (false);

@@ -59,7 +59,7 @@ needs_tls(const struct conn *c)
 	return (conn_is_link(c) || c->ws != NULL ? conn_tls_terms(c).options != NULL : opening_needs_tls(c));
 }
 
-/* What its listener would miss at that time, as far as that shows without a signature.  NULL: nothing. */
+/* What its listener or remote would miss at that time, as far as that shows without a signature.  NULL: nothing. */
 static const char *
 missing(const struct conn *c, struct wall now)
 {
@@ -68,10 +68,14 @@ missing(const struct conn *c, struct wall now)
 
 	if (c->tls == NULL) /* a client certificate may be the only login */
 		return (needs_tls(c) ? "TLS" : NULL);
-	if (is_dialled(c) || tls_context_anchors(terms.context) == NULL)
+	if (terms.options == NULL)
+		return (NULL);
+	if (terms.options->npins != 0 && !tls_peer_pinned(peer, terms.options))
+		return ("a pinned certificate");
+	if (is_dialled(c) ? terms.options->insecure : tls_context_anchors(terms.context) == NULL)
 		return (NULL);
 	if (peer == NULL)
-		return (terms.options->verify ? "a certificate" : NULL);
+		return (is_dialled(c) || terms.options->verify ? "a certificate" : NULL);
 	return (peer->expires_s > now.ns / NS_PER_S && tls_context_has_anchor(terms.context, peer->anchor) ? NULL : "a valid certificate");
 }
 
@@ -81,7 +85,7 @@ conn_is_keepable(const struct conn *c)
 	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) &&
 	    (c->flags & CONN_RETIRING) == 0 && (c->tls == NULL || tls_can_detach(c->tls)) &&
 	    (!conn_is_link(c) || conn_is_established_link(c)) && c->tunnel == NULL &&
-	    missing(c, c->worker->retire.counted_at) == NULL);
+	    missing(c, c->worker->retire.counted_at) == NULL && (c->kind->is_keepable == NULL || c->kind->is_keepable(c)));
 }
 
 /* ---- packing ---- */
@@ -203,15 +207,11 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 	return (take_proxied(c, r) == 0 ? c : NULL);
 }
 
-/* A reload closes a connection that is no longer pinned, so only the successor has to look at the pins. */
 static void
 check_tls(struct conn *c)
 {
-	const struct tls_options *o = conn_tls_terms(c).options;
 	const char *what = missing(c, wall_now());
 
-	if (what == NULL && c->tls != NULL && o != NULL && o->npins != 0 && !tls_peer_pinned(c->tls->peer, o))
-		what = "a pinned certificate";
 	if (what == NULL)
 		return;
 	conn_log(c, LOG_LVL_WARN, "A connection that was handed over lacks %s, which its listener requires", what);
@@ -231,6 +231,8 @@ conn_unpack_end(struct conn *c, const struct image_conn *r, struct err *e)
 		return (0);
 	if (conn_is_link(c) && !conn_is_established_link(c))
 		return (err_set(e, "the link before it lacks its greeting"));
+	if (is_dialled(c) && c->tls != NULL && c->tls->expected_name == NULL)
+		return (err_set(e, "the link before it lacks the name of its server"));
 	check_tls(c);
 	if (c->state == CONN_CLOSING)
 		return (0);

@@ -418,6 +418,9 @@ conn_tls_pack(const struct conn *c, struct image_out *out)
 		r.unsent_plain = t->sealed;
 	}
 	image_put_tls(out, &r);
+	if (t->layer->is_client)
+		image_put_tls_dial(out, &(struct image_tls_dial){ .name = str_of(t->expected_name),
+		    .ticket_head = t->layer->ticket_head, .ticket_left = t->layer->ticket_left });
 	if (t->peer != NULL) {
 		struct image_certs certs = tls_peer_pack(t->peer);
 
@@ -438,6 +441,16 @@ conn_tls_unpack(struct conn *c, const struct image_tls *r, struct err *e)
 	c->tls->sealed = (size_t)r->unsent_plain;
 	c->out.pending += c->tls->sealed;
 	return (0);
+}
+
+int
+conn_tls_unpack_dial(struct conn *c, const struct image_tls_dial *r, struct err *e)
+{
+	if (c->tls == NULL || (c->flags & CONN_DIALLED) == 0 || r->name.n == 0)
+		return (err_set(e, "it does not fit its connection"));
+	if ((c->tls->expected_name = strndup(r->name.p, r->name.n)) == NULL)
+		return (err_set(e, "no memory"));
+	return (tls_layer_unpack_client(c->tls->layer, r, e));
 }
 
 int

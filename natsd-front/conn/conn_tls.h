@@ -17,6 +17,7 @@ struct err;
 struct image_certs;
 struct image_out;
 struct image_tls;
+struct image_tls_dial;
 struct worker;
 
 void conn_tls_room_free(struct conn_tls_room *); /* of a worker; NULL is fine */
@@ -53,11 +54,12 @@ ssize_t conn_tls_read_below(struct conn *, uint8_t *to, size_t n);
 /* conn_tls_detach - from OpenSSL (tls/detach.h), unless it is plain or detached.  0; -1: it must be closed. */
 int conn_tls_detach(struct conn *);
 
-/* conn_tls_pack - TLS and CERTS.  Only a detached connection may be written; any other can be measured. */
+/* conn_tls_pack - TLS, TLS_DIAL and CERTS.  Only a detached connection may be written; any other can be measured. */
 void conn_tls_pack(const struct conn *, struct image_out *);
 
 /* After its output.  0; -1: the reason.  Certificates that cannot be read close the connection. */
 int conn_tls_unpack(struct conn *, const struct image_tls *, struct err *);
+int conn_tls_unpack_dial(struct conn *, const struct image_tls_dial *, struct err *);
 int conn_tls_unpack_certs(struct conn *, const struct image_certs *, struct err *);
 
 #endif

@@ -9,6 +9,7 @@
 #include "natsd-front/base/http_request.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_input.h"
+#include "natsd-front/conn/conn_s2.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/pending_links.h"
 #include "natsd-front/tls/detach.h"
@@ -467,7 +468,7 @@ conn_ws_pack(const struct conn *c, struct image_out *out)
 
 	if (ws == NULL)
 		return;
-	image_put_ws(out, &(struct image_ws){ .deflate = ws->reader.mode.deflate, .unmasked = ws->reader.mode.unmasked,
+	image_put_ws(out, &(struct image_ws){ .deflate = ws->reader.mode.deflate, .unmasked = ws->reader.mode.unmasked && !ws->masks,
 	    .small_frames = ws->reader.mode.small_frames, .framed = ws->framed, .pongs = buf_str(&ws->pongs),
 	    .forwarded_for = str_of(ws->forwarded_for), .jwt_cookie = str_of(ws->cookies[WS_COOKIE_JWT]),
 	    .user_cookie = str_of(ws->cookies[WS_COOKIE_USER]), .pass_cookie = str_of(ws->cookies[WS_COOKIE_PASS]),
@@ -496,17 +497,22 @@ conn_ws_pack_input(const struct conn *c, struct image_out *out)
 int
 conn_ws_unpack(struct conn *c, const struct image_ws *r, struct err *e)
 {
-	const struct ws_upgrade u = { .mode = { .deflate = r->deflate, .unmasked = r->unmasked, .small_frames = r->small_frames },
+	bool is_client = (c->flags & CONN_DIALLED) != 0 && c->listener == LISTENER_LEAF;
+	const struct ws_upgrade u = { .mode = { .deflate = r->deflate, .unmasked = r->unmasked || is_client, .small_frames = r->small_frames },
 		.cookies = { [WS_COOKIE_JWT] = r->jwt_cookie, [WS_COOKIE_USER] = r->user_cookie, [WS_COOKIE_PASS] = r->pass_cookie,
 		    [WS_COOKIE_TOKEN] = r->token_cookie },
 		.forwarded_for = r->forwarded_for };
+	size_t plain, fixed = conn_s2_fixed_output(c, &plain);
 
-	if (!conn_awaits_upgrade(c) || r->framed > c->out.pending || (c->tls != NULL && r->framed < c->tls->sealed) ||
+	if ((!is_client && !conn_awaits_upgrade(c)) || r->framed < plain || r->framed - plain > c->out.pending - fixed ||
 	    r->pongs.n > PONGS_MAX)
 		return (err_set(e, "it does not fit its connection"));
 	if (!begin_framing(c, &u) || (r->pongs.n > 0 && buf_add_str(&c->ws->pongs, r->pongs) != 0))
 		return (err_set(e, "no memory"));
 	c->ws->framed = (size_t)r->framed;
+	c->ws->masks = is_client && !r->unmasked;
+	if (c->kind->source == MSG_FROM_LEAF)
+		c->listener = LISTENER_LEAF;
 	return (0);
 }
 

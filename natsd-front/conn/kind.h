@@ -65,6 +65,7 @@ struct conn_kind {
 
 	/* Writes its records for the next front, and changes nothing.  NULL: this kind is closed instead. */
 	void (*pack)(const struct conn *, struct image_out *);
+	bool (*is_keepable)(const struct conn *); /* the last word of conn_is_keepable(); may be NULL */
 	/* What a dialled one would be dialled with now.  NULL: the TLS of its kind's listener. */
 	struct tls_terms (*dial_terms)(const struct conn *);
 };

@@ -91,6 +91,14 @@ static const struct field neighbour_fields[] = { F(neighbour, name), F(neighbour
 static const struct field gateway_fields[] = { F(gateway, cluster), F(gateway, address), F(gateway, connect),
 	F(gateway, server_id), F(gateway, is_registered), F(gateway, is_optimistic) };
 static const struct field mode_fields[] = { F(mode, account), F(mode, mode), F(mode, is_declined) };
+static const struct field tls_dial_fields[] = { F(tls_dial, name), F(tls_dial, ticket_head),
+	F(tls_dial, ticket_left) };
+static const struct field remote_fields[] = { F(remote, index), F(remote, url_index), F(remote, turn),
+	F(remote, address), F(remote, discovered), F(remote, tls_required) };
+static const struct field leaf_fields[] = { F(leaf, account), F(leaf, statement), F(leaf, name), F(leaf, domain),
+	F(leaf, remote_account), F(leaf, loop_subject), F(leaf, compression), F(leaf, max_payload), F(leaf, takes_large),
+	F(leaf, largest_sent), F(leaf, next_ticket), F(leaf, redeemed_end), F(leaf, redeemed) };
+static const struct field ticket_key_fields[] = { F(ticket_key, key), F(ticket_key, end), F(ticket_key, until) };
 static const struct field reply_path_fields[] = { F(reply_path, worker), F(reply_path, account), F(reply_path, seed),
 	F(reply_path, key), F(reply_path, until), F(reply_path, prefix), F(reply_path, outlet_worker),
 	F(reply_path, outlet_slot), F(reply_path, outlet_life) };

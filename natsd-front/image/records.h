@@ -35,15 +35,19 @@
 	R(BODY,		body,		7,  CONN, 1, true) \
 	R(SHARE,	share,		8,  CONN, 1, true) \
 	R(TLS,		tls,		25, CONN, 2, false) \
-	R(CERTS,	certs,		26, CONN, 3, false) \
-	R(S2,		s2,		27, CONN, 4, false) \
-	R(WS,		ws,		9,  CONN, 5, false) \
-	R(CLIENT,	client,		10, CONN, 6, false) \
-	R(LINK,		link,		28, CONN, 6, false) \
+	R(TLS_DIAL,	tls_dial,	40, CONN, 3, false) \
+	R(CERTS,	certs,		26, CONN, 4, false) \
+	R(S2,		s2,		27, CONN, 5, false) \
+	R(WS,		ws,		9,  CONN, 6, false) \
+	R(CLIENT,	client,		10, CONN, 7, false) \
+	R(LINK,		link,		28, CONN, 7, false) \
 	R(LOGIN,	login,		11, CONN, 8, false) \
+	R(REMOTE,	remote,		41, CONN, 8, false) \
+	R(LEAF,		leaf,		42, CONN, 9, false) \
 	R(ROUTE,	route,		33, CONN, 9, false) \
 	R(GATEWAY,	gateway,	35, CONN, 9, false) \
 	R(MODE,		mode,		36, CONN, 10, true) \
+	R(TICKET_KEY,	ticket_key,	43, CONN, 10, true) \
 	R(THROTTLE,	throttle,	12, CONN, 11, false) \
 	R(SUB,		sub,		13, CONN, 12, true) \
 	R(REMOTE_SUB,	remote_sub,	29, CONN, 12, true) \
@@ -126,7 +130,7 @@ struct image_share { /* unsent output that is a part of an earlier BODY */
 	uint64_t at, n;
 };
 
-struct image_tls { /* TLS 1.3; since version 2, like the next */
+struct image_tls { /* TLS 1.3; since version 2, like CERTS */
 	uint16_t suite, fragment_max;
 	struct str read_secret, write_secret;
 	uint64_t read_number, write_number; /* of the next record */
@@ -138,13 +142,19 @@ struct image_tls { /* TLS 1.3; since version 2, like the next */
 	uint64_t unsent_plain;	       /* bytes of output that it stands for */
 };
 
-struct image_certs { /* of the client; see struct tls_peer */
+struct image_tls_dial { /* this server is the TLS client; since version 3 */
+	struct str name;      /* that the other server has proved */
+	uint8_t ticket_head;  /* see struct tls_layer, also for the next */
+	uint32_t ticket_left;
+};
+
+struct image_certs { /* of the peer; see struct tls_peer */
 	struct str shown, issuers, anchor;
 	int64_t expires_s;
 };
 
 struct image_ws {
-	bool deflate, unmasked, small_frames;
+	bool deflate, unmasked, small_frames; /* unmasked: the frames of the side that dialled */
 	uint64_t framed; /* bytes of the output that are WebSocket frames already */
 	struct str pongs, forwarded_for;
 	struct str jwt_cookie, user_cookie, pass_cookie, token_cookie;
@@ -277,6 +287,32 @@ struct image_mode { /* of an account on a gateway connection */
 	struct str account;
 	uint8_t mode; /* enum gateway_mode */
 	bool is_declined;
+};
+
+struct image_remote { /* that has dialled this leaf connection; see struct remote */
+	uint32_t index, url_index; /* in the options, which both fronts share */
+	uint32_t turn;
+	struct str address, discovered;
+	bool tls_required;
+};
+
+struct image_leaf { /* see struct leaf */
+	uint32_t account;
+	struct str statement;			 /* JSON */
+	struct str name, domain, remote_account; /* of the other server; a CONNECT counts before these */
+	struct str loop_subject;
+	uint8_t compression; /* enum compression */
+	int64_t max_payload;
+	bool takes_large;
+	uint64_t largest_sent;
+	uint64_t next_ticket, redeemed_end; /* see struct leaf_tickets, also for the next */
+	struct str redeemed;
+};
+
+struct image_ticket_key { /* opens the tickets with a serial below `end` that no earlier key covers */
+	struct str key;
+	uint64_t end;
+	struct mono until;
 };
 
 struct image_reply_path { /* of a request that came with a gateway's prefix */

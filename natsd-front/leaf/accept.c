@@ -126,7 +126,7 @@ leaf_on_connect(struct server_link *link, struct str json)
 		conn_close(c, REASON_PROTOCOL);
 	} else if (auth_keep(c, &login) != 0) {
 		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
-	} else {
+	} else if (leaf_keep_statement(l, json)) {
 		l->phase = LEAF_LOGIN;
 		c->parser.connect_only = false;
 		link_deadline(link, 0);
@@ -136,19 +136,25 @@ leaf_on_connect(struct server_link *link, struct str json)
 	connect_options_free(&login);
 }
 
+struct str
+leaf_configured_account(const struct settings *s, const struct auth_user *u)
+{
+	struct str account = str_of(s->o.leaf_account);
+
+	if (s->leaf_users == NULL && s->listeners[LISTENER_LEAF].auth.required)
+		return (STR_NONE);
+	if (s->leaf_users != NULL && s->o.leaf.nusers > 0)
+		account = s->o.leaf.users[u - s->leaf_users->users].account;
+	return (account.n != 0 ? account : STR("$G"));
+}
+
 /* Only a client's login has bound the connection already. */
 static bool
 bind_account(struct leaf *l)
 {
-	const struct settings *s = leaf_worker(l)->settings;
-	const struct conn *c = l->link.conn;
-	struct str account = str_of(s->o.leaf_account);
+	struct str account = leaf_configured_account(leaf_worker(l)->settings, l->link.conn->user);
 
-	if (s->leaf_users == NULL && conn_listener(c)->auth.required)
-		return (true);
-	if (s->leaf_users != NULL && s->o.leaf.nusers > 0)
-		account = s->o.leaf.users[c->user - s->leaf_users->users].account;
-	return (leaf_bind(l, account.n != 0 ? account : STR("$G")));
+	return (account.n == 0 || leaf_bind(l, account));
 }
 
 static bool
@@ -228,17 +234,14 @@ leaf_admit(struct leaf *l)
 	links_unlock(l->all->links);
 }
 
-void
-leaf_logged_in(struct conn *c)
+bool
+leaf_take_connect(struct leaf *l)
 {
-	struct leaf *l = leaf_of(c);
 	const struct leaf_connect *peer = &l->greeting->connect;
 
-	pending_links_remove(c);
-	auth_settle(c);
 	if (!bind_account(l) || !leaf_take_names(l, peer->name, peer->cluster) ||
 	    !leaf_take_remote_account(l, peer->remote_account) || !check_peer(l, peer))
-		return;
+		return (false);
 	leaf_take_abilities(l, peer->headers, peer->protocol);
 	l->link.source = peer->is_hub ? INTEREST_HUB : INTEREST_LEAF;
 	l->link.isolated = peer->isolate || leaf_options(l)->leaf_isolate;
@@ -249,5 +252,14 @@ leaf_logged_in(struct conn *c)
 	l->greeting->domain = peer->domain;
 	if (l->compression == COMPRESSION_UNSUPPORTED && str_eq(peer->compress_mode, STR("off")))
 		l->compression = COMPRESSION_OFF;
-	leaf_admit(l);
+	return (true);
+}
+
+void
+leaf_logged_in(struct conn *c)
+{
+	pending_links_remove(c);
+	auth_settle(c);
+	if (leaf_take_connect(leaf_of(c)))
+		leaf_admit(leaf_of(c));
 }

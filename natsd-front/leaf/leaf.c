@@ -5,6 +5,7 @@
 
 #include "common/text/quote.h"
 #include "natsd-front/account/claimed.h"
+#include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/event/client_event.h"
@@ -12,6 +13,7 @@
 #include "natsd-front/event/peer_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/leaf/leaf.h"
+#include "natsd-front/leaf/leaf_image.h"
 #include "natsd-front/leaf/ticket.h"
 
 #define VERSION_PENALTY_S 5
@@ -23,6 +25,25 @@ keep_text(struct leaf *l, char **to, struct str text)
 {
 	if (text.n != 0 && (*to = strndup(text.p, text.n)) == NULL)
 		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its names");
+	return (!leaf_is_closing(l));
+}
+
+/* A CONNECT holds credentials. */
+static void
+forget_statement(struct leaf *l)
+{
+	if (l->statement.len > 0)
+		explicit_bzero(l->statement.data, l->statement.len);
+	buf_free(&l->statement);
+}
+
+bool
+leaf_keep_statement(struct leaf *l, struct str json)
+{
+	forget_statement(l);
+	l->statement = BUF_INIT(json.n);
+	if (json.n > 0 && buf_add_str(&l->statement, json) != 0)
+		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its greeting");
 	return (!leaf_is_closing(l));
 }
 
@@ -143,10 +164,21 @@ static const struct link_kind link_kind = {
 
 /* ---- start and end ---- */
 
+void
+leaf_set_timing(struct leaf *l)
+{
+	const struct options *o = leaf_options(l);
+
+	l->link.timing = (struct link_timing){ .ping_interval_ns = o->leaf_ping_interval,
+		.ping_max = o->leaf_ping_max, .write_deadline_ns = o->leaf_write_deadline,
+		.close_when_late = o->leaf_write_timeout == POLICY_CLOSE };
+	if (l->link.conn->ws != NULL && o->ws_ping_interval > 0)
+		l->link.timing.ping_interval_ns = o->ws_ping_interval;
+}
+
 struct leaf *
 leaf_new(struct conn *c)
 {
-	const struct options *o = &c->worker->settings->o;
 	struct leaf *l = calloc(1, sizeof(*l));
 
 	if (l == NULL || (c->labels = calloc(1, sizeof(*c->labels))) == NULL ||
@@ -157,11 +189,7 @@ leaf_new(struct conn *c)
 	}
 	l->all = c->worker->shared->leaves;
 	link_attach(&l->link, &link_kind, c);
-	l->link.timing = (struct link_timing){ .ping_interval_ns = o->leaf_ping_interval,
-		.ping_max = o->leaf_ping_max, .write_deadline_ns = o->leaf_write_deadline,
-		.close_when_late = o->leaf_write_timeout == POLICY_CLOSE };
-	if (c->ws != NULL && o->ws_ping_interval > 0)
-		l->link.timing.ping_interval_ns = o->ws_ping_interval;
+	leaf_set_timing(l);
 	c->worker->shared->pub[c->worker->index].leaf_conns++;
 	return (l);
 }
@@ -184,20 +212,36 @@ restore_permit(struct conn *c, const struct permit *from)
 	c->permit = c->link == NULL || leaf_trusts_hub(leaf_of(c)) ? NULL : leaf_of(c)->receive;
 }
 
-void
-leaf_establish(struct leaf *l)
+/* The list begins with the newest.  Inherited connections come in the order of their workers instead. */
+static void
+enter_list(struct leaf *l, struct leaf_account *home)
 {
-	struct leaf_account *home = leaf_account_of(l);
+	struct leaf *newer = NULL, *other;
+
+	LIST_FOREACH(other, &home->leaves, in_account) {
+		if (!l->all->links->is_inheriting || other->link.conn->cid < l->link.conn->cid)
+			break;
+		newer = other;
+	}
+	if (newer != NULL)
+		LIST_INSERT_AFTER(newer, l, in_account);
+	else
+		LIST_INSERT_HEAD(&home->leaves, l, in_account);
+}
+
+bool
+leaf_join(struct leaf *l, struct leaf_account *home)
+{
 	struct conn *c = l->link.conn;
 
-	if (home == NULL || leaf_is_closing(l) || !link_open(&l->link))
-		return;
+	if (!keep_text(l, &l->domain, l->greeting->domain))
+		return (false);
 	forget_greeting(l);
 	ticket_begin(l);
 	restore_permit(c, NULL);
 	leaf_announce_mappings(l, home);
 	interest_update(c->worker);
-	LIST_INSERT_HEAD(&home->leaves, l, in_account);
+	enter_list(l, home);
 	l->home = home;
 	l->phase = LEAF_ESTABLISHED;
 	leaf_recall_limit(l);
@@ -206,6 +250,17 @@ leaf_establish(struct leaf *l)
 	home->mapped[c->worker->index].leaves++;
 	home->spokes += leaf_is_spoke(l);
 	c->worker->hooks->conns_changed(c->worker, c->account);
+	return (true);
+}
+
+void
+leaf_establish(struct leaf *l)
+{
+	struct leaf_account *home = leaf_account_of(l);
+	struct conn *c = l->link.conn;
+
+	if (home == NULL || leaf_is_closing(l) || !link_open(&l->link) || !leaf_join(l, home))
+		return;
 	if (c->worker->shared->gateways != NULL && !leaf_is_spoke(l))
 		event_leaf_connect(c->worker, c->account->name);
 	leaf_announce_all(l);
@@ -257,6 +312,8 @@ end(struct conn *c)
 	claimed_release(l->claimed);
 	ticket_end(l);
 	free(l->remote_account);
+	free(l->domain);
+	forget_statement(l);
 	qsbr_retire(c->worker->shared->qsbr, &l->retire, leaf_free);
 	c->permit = NULL;
 }
@@ -279,10 +336,26 @@ static void
 check_user(struct conn *c)
 {
 	if (!leaf_is_established(c) || !c->worker->settings->o.leaf_reauth ||
-	    leaf_user_digest(leaf_of(c)) == leaf_of(c)->user_digest)
+	    leaf_user_digest(c->user) == leaf_of(c)->user_digest)
 		return;
 	conn_log(c, LOG_LVL_INFO, "The permissions of the leaf node's user have changed");
 	conn_close(c, REASON_CLIENT_CLOSED);
+}
+
+void
+leaf_note_proof(struct leaf *l)
+{
+	const struct auth_user *unused;
+
+	(void)auth_would_pass(l->link.conn, &unused, &l->proof_digest);
+}
+
+static void
+authenticated(struct conn *c)
+{
+	if (c->link != NULL)
+		leaf_note_proof(leaf_of(c));
+	check_user(c);
 }
 
 /* The settings or the account's JWT are new. */
@@ -349,9 +422,10 @@ slow(struct conn *c)
 #define KIND                                                                                       \
 	.name = "Leafnode", .source = MSG_FROM_LEAF, .verbs = PARSER_LEAF, .ops = &link_ops,       \
 	.greet = leaf_greet, .refuse = never_refuse, .opened = opened,                             \
-	.authenticated = check_user, .connected = leaf_logged_in, .write_msg = leaf_write_msg,     \
+	.authenticated = authenticated, .connected = leaf_logged_in, .write_msg = leaf_write_msg,  \
 	.ping_due = ping_due, .slow = slow, .permit_moved = restore_permit, .reloaded = reloaded,  \
-	.lame_duck = lame_duck, .end = end
+	.lame_duck = lame_duck, .end = end, .is_keepable = leaf_is_keepable, .pack = leaf_pack,    \
+	.dial_terms = leaf_dial_terms
 
 const struct conn_kind leaf_kind = { KIND };
 const struct conn_kind leaf_http_kind = { KIND, .feed = leaf_feed_http };

@@ -18,6 +18,7 @@
 #include <sys/queue.h>
 
 #include "natsd-front/auth/link_filter.h"
+#include "natsd-front/image/image.h"
 #include "natsd-front/leaf/leaves.h"
 #include "natsd-front/leaf/wire.h"
 #include "natsd-front/link/compression.h"
@@ -62,7 +63,9 @@ struct leaf_greeting {
 
 struct leaf_tickets { /* ticket.c */
 	uint8_t key[32];
-	uint64_t next;	       /* serial */
+	struct former_key *former; /* those of earlier fronts, oldest first */
+	uint32_t nformer;
+	uint64_t first, next;  /* serials of `key` */
 	uint64_t redeemed_end; /* behind the greatest serial that has returned */
 	uint8_t *redeemed;     /* bits, for the serials before that; NULL: none yet */
 	char entry[REPLY_PREFIX_BYTES + 1];
@@ -92,6 +95,8 @@ struct leaf {
 	enum leaf_phase phase;
 	enum compression compression;
 	char *remote_account; /* NULL: not named */
+	char *domain;	      /* of the other server's JetStream; NULL: none */
+	struct buf statement; /* for the next front: its CONNECT, or the hub's last INFO with permissions */
 	int64_t peer_max_payload; /* 0: not told */
 	bool peer_takes_large;	  /* it knows LINK_LARGE_MARK */
 	size_t largest_sent;	  /* bytes of a message */
@@ -102,6 +107,7 @@ struct leaf {
 	struct permit *receive;	  /* NULL: everything */
 	struct leaf_tickets tickets;
 	uint64_t user_digest;	  /* of the permissions that an accepted one was told */
+	uint64_t proof_digest;	  /* of the hash or key that its credentials have fitted */
 };
 
 /* Workers take on new mappings at different times, so each counts those that it knows into the interest set. */
@@ -236,11 +242,15 @@ void leaf_post_collect(void *leaves, struct worker *);
 extern const struct conn_kind leaf_http_kind; /* while an HTTP response is awaited */
 
 struct leaf *leaf_new(struct conn *);
+void leaf_set_timing(struct leaf *);
+bool leaf_keep_statement(struct leaf *, struct str json);
+void leaf_note_proof(struct leaf *);
 bool leaf_take_names(struct leaf *, struct str server, struct str cluster);
 bool leaf_take_remote_account(struct leaf *, struct str);
 void leaf_take_abilities(struct leaf *, bool headers, int64_t protocol);
 const char *leaf_own_compression(const struct leaf *);
 void leaf_establish(struct leaf *); /* under the lock, held since leaf_within_limit() */
+bool leaf_join(struct leaf *, struct leaf_account *); /* the part of it that tells nobody, once the link is open */
 void leaf_loop_detected(struct leaf *);
 
 /* ---- accept.c ---- */
@@ -251,6 +261,10 @@ void leaf_on_connect(struct server_link *, struct str json);
 void leaf_logged_in(struct conn *);
 void leaf_admit(struct leaf *); /* again, in LEAF_SUCCESSION */
 void leaf_send_urls(struct leaf *);
+bool leaf_take_connect(struct leaf *); /* after the login: binds it, and checks and applies greeting->connect */
+
+/* leaf_configured_account - the one that the leafnodes block gives this user.  Empty: a client's login decides. */
+struct str leaf_configured_account(const struct settings *, const struct auth_user *);
 
 /* ---- binding.c ---- */
 
@@ -267,6 +281,8 @@ void remotes_free(struct leaves *);
 void remote_discover(struct remote *, const struct link_info *);
 void remote_login(const struct remote *, struct str *jwt, struct str *seed); /* may be empty */
 void remote_lost(struct remote *);
+void remote_pack(const struct remote *, struct image_out *);
+int remote_unpack(struct leaf *, const struct image_remote *, struct err *); /* 0; -1: the reason */
 struct server_url_parts remote_url_parts(const struct remote *);
 
 /* ---- transport.c, solicit.c ---- */
@@ -277,6 +293,9 @@ void leaf_tls_done(struct leaf *);
 size_t leaf_feed_http(struct conn *, const uint8_t *, size_t n, enum parser_end *);
 void leaf_on_hub_info(struct leaf *, const struct link_info *);
 void leaf_answer_first_info(struct leaf *);
+bool leaf_take_remote(struct leaf *, struct str remote_account); /* binds it, and applies its remote's options */
+struct tls_terms leaf_dial_terms(const struct conn *);
+bool leaf_transport_is_keepable(const struct leaf *);
 
 /* ---- permissions.c ---- */
 
@@ -284,7 +303,7 @@ bool leaf_permit_accepted(struct leaf *);
 bool leaf_permit_dialled(struct leaf *, const struct link_info *);
 void leaf_permit_again(struct leaf *, const struct link_info *); /* a later INFO of the hub */
 void leaf_write_permissions(const struct leaf *, struct json_out *);
-uint64_t leaf_user_digest(const struct leaf *);
+uint64_t leaf_user_digest(const struct auth_user *); /* NULL: nobody of a list */
 bool leaf_may_announce(const struct leaf *, const struct permit *receive, struct str subject,
     struct str queue);
 bool leaf_may_receive(struct leaf *, struct str subject);
@@ -301,6 +320,7 @@ void leaf_withdraw_mappings(struct worker *, struct leaf_account *); /* its last
 
 /* ---- traffic.c ---- */
 
+bool leaf_denies_sub(const struct leaf *, struct str subject);
 void leaf_on_interest(struct server_link *, bool added, struct str line);
 void leaf_on_msg_line(struct server_link *, const struct parser_pub *);
 void leaf_on_msg(struct server_link *, const struct parser_pub *);

@@ -188,10 +188,9 @@ make_filter(struct leaf *l)
 }
 
 static const struct access_permissions *
-user_permissions(const struct leaf *l)
+user_permissions(const struct auth_user *u)
 {
 	static const struct access_permissions everything;
-	const struct auth_user *u = l->link.conn->user;
 
 	return (u == NULL || u->said->permissions == NULL ? &everything : u->said->permissions);
 }
@@ -199,7 +198,7 @@ user_permissions(const struct leaf *l)
 bool
 leaf_permit_accepted(struct leaf *l)
 {
-	const struct access_permissions *user = user_permissions(l);
+	const struct access_permissions *user = user_permissions(l->link.conn->user);
 	const struct json_strs *unwanted = &l->greeting->connect.deny_pub;
 	struct direction out = direction_begin(l), in = direction_begin(l);
 
@@ -214,7 +213,7 @@ leaf_permit_accepted(struct leaf *l)
 	in.lists.responses_ttl_ns = user->responses_ttl_ns;
 	l->link.filter->permit = direction_end(&out);
 	l->receive = direction_end(&in);
-	l->user_digest = leaf_user_digest(l);
+	l->user_digest = leaf_user_digest(l->link.conn->user);
 	return (!leaf_is_closing(l));
 }
 
@@ -236,7 +235,7 @@ leaf_permit_dialled(struct leaf *l, const struct link_info *info)
 		return (false);
 	l->link.filter->permit = dialled_direction(l, info->export, l->remote->config->deny_exports);
 	l->receive = dialled_direction(l, info->import, l->remote->config->deny_imports);
-	return (!leaf_is_closing(l));
+	return (leaf_keep_statement(l, info->json));
 }
 
 void
@@ -255,6 +254,7 @@ leaf_permit_again(struct leaf *l, const struct link_info *info)
 	leaf_announce_difference(l, former);
 	links_unlock(l->all->links);
 	permit_free(former);
+	(void)leaf_keep_statement(l, info->json);
 }
 
 /* ---- the user's permissions in INFO ---- */
@@ -291,24 +291,28 @@ write_lists(struct json_out *j, const char *key, const struct access_list *allow
 	json_object_end(j);
 }
 
-void
-leaf_write_permissions(const struct leaf *l, struct json_out *j)
+static void
+write_permissions(const struct access_permissions *p, struct json_out *j)
 {
-	const struct access_permissions *p = user_permissions(l);
-
 	write_lists(j, "import", &p->sub_allow, &p->sub_deny);
 	write_lists(j, "export", &p->pub_allow, &p->pub_deny);
 }
 
-uint64_t
-leaf_user_digest(const struct leaf *l)
+void
+leaf_write_permissions(const struct leaf *l, struct json_out *j)
 {
-	const struct access_permissions *p = user_permissions(l);
+	write_permissions(user_permissions(l->link.conn->user), j);
+}
+
+uint64_t
+leaf_user_digest(const struct auth_user *u)
+{
+	const struct access_permissions *p = user_permissions(u);
 	struct link_line line;
 	struct json_out *j = link_line_begin(&line);
 	uint64_t digest;
 
-	leaf_write_permissions(l, j);
+	write_permissions(p, j);
 	json_ki64(j, "max", p->responses ? p->responses_max : 0);
 	json_ki64(j, "ttl", p->responses ? p->responses_ttl_ns : 0);
 	digest = subject_hash(buf_str(&line.text));

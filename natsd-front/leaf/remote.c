@@ -11,7 +11,7 @@
 #include "common/text/address.h"
 #include "natsd-front/leaf/leaf.h"
 #include "natsd-front/role/peer.h"
-#include "natsd-front/tls/context.h"
+#include "natsd-front/tls/tls.h"
 
 #define DISCOVERED_BYTES_MAX 65536u
 #define CREDS_BYTES_MAX ((size_t)16 << 20)
@@ -78,19 +78,26 @@ is_configured(const struct remote *r, struct str address)
 	return (false);
 }
 
+static void
+add_discovered(struct remote *r, struct str address)
+{
+	struct server_url unused;
+
+	if (read_address(address, &unused) && !is_configured(r, address))
+		(void)buf_addf(&r->discovered, STR_FMT "\n", STR_ARG(address));
+}
+
 void
 remote_discover(struct remote *r, const struct link_info *info)
 {
 	struct json_strs urls =
 	    leaf_url_is_websocket(r->config->urls) ? info->ws_connect_urls : info->leafnode_urls;
-	struct server_url unused;
 
 	if (urls.n == 0 || r->config->ignore_discovered)
 		return;
 	r->discovered.len = 0;
 	for (unsigned i = 0; i < urls.n; i++)
-		if (read_address(urls.list[i], &unused) && !is_configured(r, urls.list[i]))
-			(void)buf_addf(&r->discovered, STR_FMT "\n", STR_ARG(urls.list[i]));
+		add_discovered(r, urls.list[i]);
 }
 
 /* An address without a login, or without a name to verify, borrows the first configured one. */
@@ -320,6 +327,51 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 	conn_log(c, LOG_LVL_INFO, "Leafnode connection created for account: %s (%s)",
 	    r->config->account.p, r->address);
 	leaf_transport_begin(r->leaf);
+}
+
+/* ---- in an image ---- */
+
+void
+remote_pack(const struct remote *r, struct image_out *out)
+{
+	image_put_remote(out, &(struct image_remote){ .index = (uint32_t)(r->config - r->all->w->settings->o.leaf.remotes),
+	    .url_index = r->url_index, .turn = r->turn, .address = str_of(r->address), .discovered = buf_str(&r->discovered),
+	    .tls_required = r->tls_required });
+}
+
+/* An attempt could have gone to this address, and asked for this name.  A hub may have withdrawn an address that is in use. */
+static bool
+take_address(struct remote *r, struct str address, const struct tls *tls)
+{
+	(void)server_url_parse(nth_line(r->config->urls, r->url_index), &r->url, NULL);
+	if (!str_eq(str_of(link_url_address(r->address, &r->url)), address) &&
+	    (r->config->ignore_discovered || !read_address(address, &r->url)))
+		return (false);
+	link_url_address(r->address, &r->url);
+	borrow_missing(r, tls != NULL && !str_eq(str_of(tls->expected_name), str_of(r->url.host)));
+	return (tls == NULL || str_eq(str_of(tls->expected_name), str_of(r->tls_name)));
+}
+
+int
+remote_unpack(struct leaf *l, const struct image_remote *from, struct err *e)
+{
+	struct remote *r = l->is_dialled ? id_table_get(&l->all->remotes, (uint64_t)from->index + 1) : NULL;
+
+	if (r == NULL || r->leaf != NULL || from->url_index >= count_lines(r->config->urls))
+		return (err_set(e, "there is no such remote, or it has a connection"));
+	dial_cancel(&r->dial);
+	r->leaf = l;
+	l->remote = r;
+	r->was_connected = true;
+	r->tls_required = from->tls_required;
+	r->url_index = from->url_index;
+	r->turn = from->turn;
+	for (struct str rest = from->discovered; rest.n > 0 && !r->config->ignore_discovered;)
+		add_discovered(r, str_cut(&rest, '\n'));
+	if (!take_address(r, from->address, l->link.conn->tls) || !leaf_transport_is_keepable(l))
+		return (err_set(e, "its remote would not have made this connection"));
+	l->phase = LEAF_ADMISSION;
+	return (0);
 }
 
 /* ---- following the configuration ---- */

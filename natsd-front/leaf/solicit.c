@@ -41,18 +41,24 @@ establish(struct leaf *l, const struct link_info *info)
 	leaf_establish(l);
 }
 
-static void
-on_admission(struct leaf *l, const struct link_info *info)
+bool
+leaf_take_remote(struct leaf *l, struct str remote_account)
 {
 	const struct leaf_remote *config = l->remote->config;
 
 	l->link.source = config->hub ? INTEREST_LEAF : INTEREST_HUB;
 	l->link.isolated = config->isolate || leaf_options(l)->leaf_isolate;
+	return (leaf_bind(l, config->account) && leaf_take_remote_account(l, remote_account));
+}
+
+static void
+on_admission(struct leaf *l, const struct link_info *info)
+{
 	l->peer_max_payload = info->max_payload;
 	l->peer_takes_large = info->go.n == 0; /* only nats-server names a release of Go */
 	if (info->natsd_trails)
 		(void)name_hash(info->server_id, l->link.stop);
-	if (!leaf_bind(l, config->account) || !leaf_take_remote_account(l, info->remote_account))
+	if (!leaf_take_remote(l, info->remote_account))
 		return;
 	links_lock(l->all->links);
 	establish(l, info);

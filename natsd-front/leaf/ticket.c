@@ -14,6 +14,15 @@
 #define TAG_BYTES crypto_aead_chacha20poly1305_ABYTES
 #define WINDOW ((uint64_t)1 << 18) /* a job may return after so many later ones were sent, and one of them has returned */
 #define LINE_PART 4		   /* a ticket takes at most this part of a line's limit */
+#define FORMER_KEYS_MAX 16u
+#define FORMER_KEY_MS 30000
+#define SERIAL_MAX (UINT64_C(1) << 62) /* in an image, so that none wraps */
+
+struct former_key {
+	uint8_t key[crypto_aead_chacha20poly1305_KEYBYTES];
+	uint64_t end; /* behind its last serial */
+	struct mono until;
+};
 
 enum { TICKET_IMPORTED = 1, TICKET_SHOWS_DENIED = 2 };
 
@@ -43,6 +52,9 @@ ticket_begin(struct leaf *l)
 void
 ticket_end(struct leaf *l)
 {
+	if (l->tickets.former != NULL)
+		sodium_memzero(l->tickets.former, FORMER_KEYS_MAX * sizeof(*l->tickets.former));
+	free(l->tickets.former);
 	free(l->tickets.redeemed);
 	sodium_memzero(&l->tickets, sizeof(l->tickets));
 }
@@ -164,20 +176,51 @@ ticket_note_way_back(struct leaf *l, struct link_msg *m)
 
 /* ---- its return ---- */
 
+/* NULL: it has expired. */
+static const uint8_t *
+key_for(const struct leaf *l, uint64_t serial)
+{
+	const struct leaf_tickets *t = &l->tickets;
+
+	for (uint32_t i = 0; i < t->nformer; i++)
+		if (serial < t->former[i].end)
+			return (mono_before(leaf_worker(l)->now, t->former[i].until) ? t->former[i].key : NULL);
+	return (t->key);
+}
+
+static bool
+fits_a_line(struct str s)
+{
+	return (s.n == 0 || (memchr(s.p, '\r', s.n) == NULL && memchr(s.p, '\n', s.n) == NULL));
+}
+
+/* What an earlier front has sealed is as hostile as its image. */
+static bool
+is_well_formed(const struct leaf *l, const struct contents *c)
+{
+	const struct account *a = accounts_get(&leaf_worker(l)->shared->accounts, c->account);
+
+	return (a != NULL && (a == l->home->account || (c->flags & TICKET_IMPORTED) != 0) && c->subject.n > 0 &&
+	    parser_is_word(c->subject) && parser_is_word(c->reply) && parser_is_word(c->cluster) && c->cluster.n < LINK_NAME_MAX &&
+	    fits_a_line(c->words));
+}
+
 /* The contents lie in `plain`. */
 static bool
 unseal(const struct leaf *l, const struct link_msg *m, struct buf *plain, uint64_t *serial, struct contents *c)
 {
 	struct str payload = payload_of(&m->msg);
-	const uint8_t *ticket = (const uint8_t *)m->ticket.p;
+	const uint8_t *ticket = (const uint8_t *)m->ticket.p, *key;
 	struct rd in;
 
-	if (m->ticket.n < HEAD_BYTES + TAG_BYTES || buf_room(plain, m->ticket.n) == NULL ||
-	    crypto_aead_chacha20poly1305_decrypt(plain->data, NULL, NULL, ticket + HEAD_BYTES, m->ticket.n - HEAD_BYTES,
-		(const uint8_t *)payload.p, payload.n, ticket + 1, l->tickets.key) != 0)
+	if (m->ticket.n < HEAD_BYTES + TAG_BYTES)
 		return (false);
 	in = rd_of(ticket + 1, HEAD_BYTES - 1);
 	*serial = rd_u64(&in);
+	if ((key = key_for(l, *serial)) == NULL || buf_room(plain, m->ticket.n) == NULL ||
+	    crypto_aead_chacha20poly1305_decrypt(plain->data, NULL, NULL, ticket + HEAD_BYTES, m->ticket.n - HEAD_BYTES,
+		(const uint8_t *)payload.p, payload.n, ticket + 1, key) != 0)
+		return (false);
 	in = rd_of(plain->data, m->ticket.n - HEAD_BYTES - TAG_BYTES);
 	c->account = rd_u32(&in);
 	c->flags = rd_u8(&in);
@@ -187,7 +230,7 @@ unseal(const struct leaf *l, const struct link_msg *m, struct buf *plain, uint64
 	c->words = rd_str16(&in);
 	c->cluster = rd_str16(&in);
 	c->way_back = rd_str16(&in);
-	return (rd_end(&in) == 0);
+	return (rd_end(&in) == 0 && (key == l->tickets.key || is_well_formed(l, c)));
 }
 
 /* False: it was used before, or is too old to tell. */
@@ -247,4 +290,59 @@ ticket_redeem(struct leaf *l, struct link_msg *m)
 		search_on(l, m->origin.queues[0], &c, payload_of(&m->msg));
 	buf_free(&plain);
 	return (good);
+}
+
+/* ---- in an image ---- */
+
+struct str
+ticket_redeemed(const struct leaf *l)
+{
+	return ((struct str){ (const char *)l->tickets.redeemed, l->tickets.redeemed != NULL ? WINDOW / 8 : 0 });
+}
+
+void
+ticket_pack_keys(const struct leaf *l, struct image_out *out)
+{
+	const struct leaf_tickets *t = &l->tickets;
+	struct mono now = leaf_worker(l)->now;
+
+	for (uint32_t i = t->nformer == FORMER_KEYS_MAX; i < t->nformer; i++)
+		if (mono_before(now, t->former[i].until))
+			image_put_ticket_key(out, &(struct image_ticket_key){ .key = { (const char *)t->former[i].key, sizeof(t->key) },
+			    .end = t->former[i].end, .until = t->former[i].until });
+	if (t->next > t->first)
+		image_put_ticket_key(out, &(struct image_ticket_key){ .key = { (const char *)t->key, sizeof(t->key) },
+		    .end = t->next, .until = mono_add_ms(now, FORMER_KEY_MS) });
+}
+
+int
+ticket_unpack(struct leaf *l, const struct image_leaf *r, struct err *e)
+{
+	struct leaf_tickets *t = &l->tickets;
+
+	if (r->next_ticket > SERIAL_MAX || r->redeemed_end > SERIAL_MAX || (r->redeemed.n != 0 && r->redeemed.n != WINDOW / 8))
+		return (err_set(e, "its tickets are invalid"));
+	t->first = t->next = r->next_ticket;
+	t->redeemed_end = r->redeemed_end;
+	if (r->redeemed.n == 0)
+		return (0);
+	if ((t->redeemed = malloc(r->redeemed.n)) == NULL)
+		return (err_set(e, "no memory"));
+	memcpy(t->redeemed, r->redeemed.p, r->redeemed.n);
+	return (0);
+}
+
+int
+ticket_unpack_key(struct leaf *l, const struct image_ticket_key *r, struct err *e)
+{
+	struct mono latest = mono_add_ms(leaf_worker(l)->now, FORMER_KEY_MS);
+	struct leaf_tickets *t = &l->tickets;
+
+	if (t->nformer == FORMER_KEYS_MAX || r->key.n != sizeof(t->key) || r->end > t->first)
+		return (err_set(e, "it is invalid"));
+	if (t->former == NULL && (t->former = calloc(FORMER_KEYS_MAX, sizeof(*t->former))) == NULL)
+		return (err_set(e, "no memory"));
+	t->former[t->nformer] = (struct former_key){ .end = r->end, .until = mono_before(r->until, latest) ? r->until : latest };
+	memcpy(t->former[t->nformer++].key, r->key.p, r->key.n);
+	return (0);
 }

@@ -10,6 +10,9 @@
  * A return passes by permissions and mappings.  So a ticket is sealed together with the payload, under a key that only this
  * end of this connection has, and is good once for each of its groups: the other server can return what it was given and
  * nothing else.
+ *
+ * Each front draws a key of its own, so no nonce is used twice.  The keys of earlier fronts only open tickets, and only for a
+ * short time, since a compromised front could have given them away.  A change of what is sealed needs a new IMAGE_VERSION.
  */
 #ifndef FRONT_LEAF_TICKET_H
 #define FRONT_LEAF_TICKET_H
@@ -29,5 +32,11 @@ void ticket_note_way_back(struct leaf *, struct link_msg *);
 
 /* ticket_redeem - a job has returned: its search goes on.  False: it was not given to this connection, or has returned before. */
 bool ticket_redeem(struct leaf *, struct link_msg *);
+
+/* For an image.  Those that unpack come after ticket_begin().  0; -1: the reason. */
+struct str ticket_redeemed(const struct leaf *);
+void ticket_pack_keys(const struct leaf *, struct image_out *);
+int ticket_unpack(struct leaf *, const struct image_leaf *, struct err *);
+int ticket_unpack_key(struct leaf *, const struct image_ticket_key *, struct err *);
 
 #endif

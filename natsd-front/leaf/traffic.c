@@ -93,10 +93,18 @@ break_loop(struct leaf *l, struct str subject)
 	link_drop_subs(&l->link, NULL, NULL);
 }
 
+bool
+leaf_denies_sub(const struct leaf *l, struct str subject)
+{
+	const struct permit *permit = l->link.filter->permit;
+
+	return (permit != NULL && !subject_has_wildcard(subject) && !leaf_is_control_subject(subject) &&
+	    !permit_publish(permit, subject));
+}
+
 static bool
 may_subscribe(struct leaf *l, const struct link_sub *s)
 {
-	const struct permit *permit = l->link.filter->permit;
 	struct conn *c = l->link.conn;
 
 	if (str_starts(s->subject, STR(LEAF_LOOP_PREFIX)))
@@ -105,8 +113,7 @@ may_subscribe(struct leaf *l, const struct link_sub *s)
 		return (false);
 	if (str_eq(s->subject, str_of(l->home->loop_subject))) {
 		leaf_loop_detected(l);
-	} else if (permit != NULL && !subject_has_wildcard(s->subject) &&
-	    !leaf_is_control_subject(s->subject) && !permit_publish(permit, s->subject)) {
+	} else if (leaf_denies_sub(l, s->subject)) {
 		violation(l, "Subscription", s->subject);
 	} else if (c->subs.count >= c->limits->max_subs && sub_map_find(&c->subs, s->key) == NULL) {
 		conn_log_seldom(c, LOG_LVL_ERROR, "maximum subscriptions exceeded");

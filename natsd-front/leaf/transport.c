@@ -123,43 +123,83 @@ leaf_transport_begin(struct leaf *l)
 
 /* ---- TLS ---- */
 
+/* Without a context: the reason. */
+static struct tls_terms
+terms_of(struct remote *r, bool to_proxy, struct err *e)
+{
+	const struct tls_options *options = to_proxy ? r->config->proxy_tls : r->config->tls;
+	struct tls_context **context = to_proxy ? &r->proxy_tls : &r->tls;
+
+	if (options == NULL) {
+		options = r->all->w->settings->o.leaf.default_tls;
+		context = &r->all->default_tls;
+	}
+	if (*context == NULL)
+		*context = tls_context_new(options, e);
+	return ((struct tls_terms){ *context, options });
+}
+
 void
 leaf_start_tls(struct leaf *l, enum leaf_phase phase)
 {
 	struct remote *r = l->remote;
 	bool to_proxy = phase == LEAF_PROXY_TLS;
-	const struct tls_options *options = to_proxy ? r->config->proxy_tls : r->config->tls;
-	struct tls_context **context = to_proxy ? &r->proxy_tls : &r->tls;
 	struct server_url proxy;
 	struct err e;
+	struct tls_terms terms = terms_of(r, to_proxy, &e);
 
 	conn_log(l->link.conn, LOG_LVL_DEBUG, "Starting TLS leafnode client handshake");
 	l->phase = phase;
-	if (options == NULL) {
-		options = leaf_options(l)->leaf.default_tls;
-		context = &l->all->default_tls;
-	}
-	if ((*context == NULL && (*context = tls_context_new(options, &e)) == NULL) ||
+	if (terms.context == NULL ||
 	    (to_proxy && server_url_parse(r->config->proxy_url, &proxy, &e) != 0)) {
 		fail(l, REASON_TLS_HANDSHAKE, "TLS leafnode handshake error", str_of(e.text));
 		return;
 	}
 	if (conn_tls_nest(l->link.conn))
-		opening_start_tls(l->link.conn, *context, options, to_proxy ? proxy.host : r->tls_name);
+		opening_start_tls(l->link.conn, terms.context, terms.options, to_proxy ? proxy.host : r->tls_name);
 }
 
 /* The pinned certificates of the leaf port hold for hubs too. */
-void
-leaf_tls_done(struct leaf *l)
+static bool
+is_unpinned(const struct leaf *l)
 {
 	const struct tls_options *port = leaf_options(l)->leaf_tls;
 
+	return (port != NULL && port->npins != 0 && !tls_peer_pinned(l->link.conn->tls->peer, port));
+}
+
+struct tls_terms
+leaf_dial_terms(const struct conn *c)
+{
+	struct remote *r = leaf_of(c)->remote;
+	struct str scheme = remote_url_parts(r).scheme;
+	struct err unused; /* without a context, no certificate passes */
+
+	if (c->tls == NULL && r->config->tls == NULL && !str_eq(scheme, STR("tls")) && !str_eq(scheme, STR("wss")))
+		return ((struct tls_terms){ NULL, NULL });
+	return (terms_of(r, false, &unused));
+}
+
+/* An image holds one layer of TLS, which is judged as the hub's. */
+bool
+leaf_transport_is_keepable(const struct leaf *l)
+{
+	const struct leaf_remote *config = l->remote->config;
+	const struct conn *c = l->link.conn;
+
+	return (!str_starts(config->proxy_url, STR("https:")) && (c->ws != NULL) == leaf_url_is_websocket(config->urls) &&
+	    (c->tls == NULL || !is_unpinned(l)));
+}
+
+void
+leaf_tls_done(struct leaf *l)
+{
 	if (l->phase == LEAF_PROXY_TLS) {
 		ask_proxy(l);
 		return;
 	}
 	l->greeting->encrypted = true;
-	if (port != NULL && port->npins != 0 && !tls_peer_pinned(l->link.conn->tls->peer, port))
+	if (is_unpinned(l))
 		fail(l, REASON_TLS_HANDSHAKE, "TLS leafnode handshake error",
 		    STR("certificate not pinned"));
 	else if (l->phase == LEAF_FIRST_TLS)

@@ -19,6 +19,7 @@
 #include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/gateway/gateway_image.h"
 #include "natsd-front/import/replies.h"
+#include "natsd-front/leaf/leaf_image.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/loop/counters.h"
 #include "natsd-front/request/census.h"
@@ -121,6 +122,7 @@ static const struct heir {
 	[IMAGE_KIND_CLIENT] = { &client_kind, BY(CLIENT) | BY(WEBSOCKET) | BY(UNIX), .part = on_client_part },
 	[IMAGE_KIND_ROUTE] = { &route_kind, BY(ROUTE) | DIALLED, LISTENER_ROUTE, route_inherit, route_unpack },
 	[IMAGE_KIND_GATEWAY] = { &gateway_kind, BY(GATEWAY) | DIALLED, LISTENER_GATEWAY, gateway_inherit, gateway_unpack },
+	[IMAGE_KIND_LEAF] = { &leaf_kind, BY(LEAF) | BY(WEBSOCKET) | DIALLED, LISTENER_LEAF, leaf_inherit, leaf_unpack },
 };
 
 /* A login that has expired during the pause would have ended its link anyway. */
@@ -204,6 +206,8 @@ on_conn_part(const struct unpack *u, struct conn *c, const struct image_record *
 		return (on_share(u, c, &r->share, e));
 	case IMAGE_TLS:
 		return (conn_tls_unpack(c, &r->tls, e));
+	case IMAGE_TLS_DIAL:
+		return (conn_tls_unpack_dial(c, &r->tls_dial, e));
 	case IMAGE_CERTS:
 		return (conn_tls_unpack_certs(c, &r->certs, e));
 	case IMAGE_WS:

@@ -60,7 +60,7 @@ name_json(struct json_out *j, const char *key, const X509_NAME *name)
 static const char *
 rejection(const struct tls_handshake *hs)
 {
-	return (hs->tls->ssl == NULL || SSL_is_server(hs->tls->ssl) ? "client not OCSP valid" : "server not OCSP valid");
+	return (hs->tls->expected_name == NULL ? "client not OCSP valid" : "server not OCSP valid");
 }
 
 static void

@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -31,8 +33,9 @@ struct tls_context {
 	_Atomic unsigned refs;
 	SSL_CTX *ssl[TLS_USES];
 	struct tls_tickets *tickets[TLS_USES];
-	STACK_OF(X509) *anchors; /* of ca_file, when clients are verified */
-	uint8_t (*anchor_hashes)[TLS_HASH_BYTES]; /* NULL: clients are not */
+	STACK_OF(X509) *anchors; /* of ca_file, when clients or servers are verified */
+	uint8_t (*anchor_hashes)[TLS_HASH_BYTES];
+	bool verifies_clients;
 	struct own *own; /* in the order of the file */
 	size_t nown;
 	pthread_mutex_t staples_lock;
@@ -118,7 +121,7 @@ make_one(struct tls_context *t, enum tls_use use, const struct tls_options *o, s
 	if (use != TLS_DIAL && (t->tickets[use] = tls_tickets_new(ctx)) == NULL)
 		return (err_set(e, "no memory"));
 	if (use == TLS_CLIENTS)
-		tls_follow_prepare(ctx);
+		SSL_CTX_set_keylog_callback(ctx, tls_follow_secret);
 	if (use == TLS_DIAL)
 		dial_staple_prepare(ctx);
 	if (offer(ctx, o, e) != 0 || present(t, ctx, e) != 0)
@@ -308,13 +311,13 @@ present(struct tls_context *t, SSL_CTX *ctx, struct err *e)
 const STACK_OF(X509) *
 tls_context_anchors(const struct tls_context *t)
 {
-	return (t == NULL || t->anchor_hashes == NULL ? NULL : t->anchors);
+	return (t == NULL || !t->verifies_clients ? NULL : t->anchors);
 }
 
 bool
 tls_context_has_anchor(const struct tls_context *t, const uint8_t *hash)
 {
-	for (int i = 0; i < sk_X509_num(tls_context_anchors(t)); i++)
+	for (int i = 0; i < sk_X509_num(tls_context_server_anchors(t)); i++)
 		if (memcmp(t->anchor_hashes[i], hash, TLS_HASH_BYTES) == 0)
 			return (true);
 	return (false);
@@ -376,6 +379,7 @@ demand(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct 
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (o->verify ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
 	    NULL);
 	SSL_CTX_set_cert_verify_callback(ctx, verify, t);
+	t->verifies_clients = true;
 	t->anchors = sk_X509_new_null();
 	if (names == NULL || t->anchors == NULL || (o->ca_pem != NULL && in == NULL))
 		rc = err_set(e, "no memory");
@@ -392,6 +396,26 @@ demand(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, struct 
 
 /* ---- the certificates of servers that we dial ---- */
 
+const STACK_OF(X509) *
+tls_context_server_anchors(const struct tls_context *t)
+{
+	return (t == NULL ? NULL : t->anchors);
+}
+
+static int64_t
+seconds_to_expiry(const STACK_OF(X509) *path)
+{
+	int64_t least = INT32_MAX;
+	int days, seconds;
+
+	for (int i = 0; i < sk_X509_num(path); i++) {
+		if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(sk_X509_value(path, i))) != 1)
+			return (0);
+		least = MIN(least, (int64_t)days * 86400 + seconds);
+	}
+	return (least);
+}
+
 static int
 verify_server(X509_STORE_CTX *store, void *context)
 {
@@ -400,6 +424,8 @@ verify_server(X509_STORE_CTX *store, void *context)
 	int error = tls_chain_verify_server(store, t->anchors, tls_of(ssl)->expected_name,
 	    &tls_of(ssl)->path);
 
+	if (error == X509_V_OK && tls_peer_note(ssl, tls_of(ssl)->path, seconds_to_expiry(tls_of(ssl)->path), false) != 0)
+		error = X509_V_ERR_OUT_OF_MEM;
 	X509_STORE_CTX_set_error(store, error);
 	return (tls_why_unverified(error == X509_V_OK, store));
 }
@@ -418,5 +444,5 @@ check_servers(struct tls_context *t, SSL_CTX *ctx, const struct tls_options *o, 
 	in = BIO_new_mem_buf(o->ca_pem, -1);
 	rc = t->anchors != NULL && in != NULL ? read_chain(t->anchors, in) : -1;
 	BIO_free(in);
-	return (rc == 0 ? 0 : tls_library_error(e, "certificate authorities"));
+	return (rc == 0 && hash_anchors(t) == 0 ? 0 : tls_library_error(e, "certificate authorities"));
 }

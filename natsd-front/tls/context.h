@@ -36,8 +36,10 @@ SSL_CTX *tls_context_ssl(const struct tls_context *, enum tls_use);
 X509 *tls_context_cert(const struct tls_context *, size_t i);
 
 /* tls_context_anchors - the authorities for clients' certificates.  NULL: it asks for none, or there is no context.
+ * tls_context_server_anchors - those for servers that we dial.  NULL: none, or no context.
  * tls_context_has_anchor - one of them has this SHA-256. */
 const struct stack_st_X509 *tls_context_anchors(const struct tls_context *);
+const struct stack_st_X509 *tls_context_server_anchors(const struct tls_context *);
 bool tls_context_has_anchor(const struct tls_context *, const uint8_t *hash);
 
 /* tls_context_staple - the OCSP response for it from now on: the one thing that changes.  0; -1. */

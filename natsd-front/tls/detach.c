@@ -11,23 +11,20 @@
 /* ---- following OpenSSL ---- */
 
 /* OpenSSL logs a secret when it begins to use it, and the server's first. */
-static void
-on_secret(const SSL *ssl, const char *line)
+void
+tls_follow_secret(const SSL *ssl, const char *line)
 {
 	struct tls *t = tls_of(ssl);
+	bool is_client = !SSL_is_server(ssl);
 	struct tls_secret secret = { .suite = NULL };
 
-	if (t->layer != NULL)
-		(void)tls_secret_read(&t->layer->in, ssl, line, STR("CLIENT_TRAFFIC_SECRET_0"));
-	else if (tls_secret_read(&secret, ssl, line, STR("SERVER_TRAFFIC_SECRET_0")) && (t->layer = calloc(1, sizeof(*t->layer))) != NULL)
-		t->layer->out = secret;
+	if (t->layer != NULL) {
+		(void)tls_secret_read(is_client ? &t->layer->out : &t->layer->in, ssl, line, STR("CLIENT_TRAFFIC_SECRET_0"));
+	} else if (tls_secret_read(&secret, ssl, line, STR("SERVER_TRAFFIC_SECRET_0")) && (t->layer = calloc(1, sizeof(*t->layer))) != NULL) {
+		*(is_client ? &t->layer->in : &t->layer->out) = secret;
+		t->layer->is_client = is_client;
+	}
 	tls_secret_wipe(&secret);
-}
-
-void
-tls_follow_prepare(SSL_CTX *ctx)
-{
-	SSL_CTX_set_keylog_callback(ctx, on_secret);
 }
 
 /* OpenSSL reports the inner type of each record, and after it each handshake message that the record completes. */

@@ -1,5 +1,5 @@
 /*
- * detach - takes an accepted TLS 1.3 connection away from OpenSSL, so that an image can hold it
+ * detach - takes a TLS 1.3 connection away from OpenSSL, so that an image can hold it
  * (docs/internals/restart-front.md).
  *
  * While OpenSSL serves the connection, its layer (layer.h) only follows: it notes the secrets, counts the records,
@@ -12,9 +12,9 @@
 #include "natsd-front/image/records.h"
 #include "natsd-front/tls/tls.h"
 
-/* tls_follow_prepare - the connections of this context get a layer, if they speak TLS 1.3.
+/* tls_follow_secret - for the key log callback: the connection gets a layer, if it speaks TLS 1.3.
  * tls_follow_message - for the message callback of such a connection. */
-void tls_follow_prepare(SSL_CTX *);
+void tls_follow_secret(const SSL *, const char *line);
 void tls_follow_message(struct tls_layer *, bool is_ours, int type, struct str message);
 
 /* tls_can_detach - it is established, and has been followed.  That stays true when it is detached. */
@@ -22,7 +22,7 @@ bool tls_can_detach(const struct tls *);
 
 /*
  * tls_detach - frees the SSL object.  What it appends to `out` must be sent in either case.  0; -1: OpenSSL goes on,
- * because the peer is in the middle of a KeyUpdate, there is no memory, or the last record was not as expected.
+ * because the peer is in the middle of a KeyUpdate or ticket, there is no memory, or the last record was not as expected.
  */
 int tls_detach(struct tls *, struct buf *out);
 

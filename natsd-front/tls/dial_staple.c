@@ -9,6 +9,7 @@
 
 #include "common/base/cursor.h"
 #include "natsd-front/tls/library.h"
+#include "natsd-front/tls/detach.h"
 #include "natsd-front/tls/record.h"
 
 #define TRANSCRIPT_MAX ((size_t)1 << 20) /* so its records have numbers below 256 */
@@ -83,6 +84,7 @@ on_secret(const SSL *ssl, const char *line)
 
 	if (d != NULL)
 		(void)tls_secret_read(&d->secret, ssl, line, STR("CLIENT_HANDSHAKE_TRAFFIC_SECRET"));
+	tls_follow_secret(ssl, line);
 }
 
 void

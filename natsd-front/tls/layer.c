@@ -8,9 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/cursor.h"
+
 #define WIRE_MAX (TLS_RECORD_HEAD + TLS_RECORD_BYTES + 256) /* RFC 8446, 5.2 */
 #define FRAGMENT_MIN 512U				    /* RFC 6066, 4 */
 #define NUMBER_MAX (UINT64_C(1) << 62)			    /* in an image, so that no number wraps */
+#define MESSAGE_HEAD 4U					    /* type and length */
 
 void
 tls_layer_free(struct tls_layer *l)
@@ -179,7 +182,7 @@ tls_layer_skip(struct tls_layer *l, const uint8_t *p, size_t n)
 
 /* A KeyUpdate may come in parts, but must end with its record. */
 static enum tls_result
-on_handshake(struct tls_layer *l, struct str part)
+on_key_update(struct tls_layer *l, struct str part)
 {
 	const struct str expected = TLS_KEY_UPDATE;
 	size_t missing = expected.n - l->update_bytes;
@@ -196,6 +199,33 @@ on_handshake(struct tls_layer *l, struct str part)
 	l->update_bytes = 0;
 	l->owes_update |= request == SSL_KEY_UPDATE_REQUESTED;
 	return (tls_secret_update(&l->in) ? TLS_OK : fail(l, SSL_AD_INTERNAL_ERROR));
+}
+
+/* natsd resumes no session when it dials.  Returns what follows the tickets. */
+static struct str
+skip_tickets(struct tls_layer *l, struct str part)
+{
+	struct rd in = rd_of(part.p, part.n);
+
+	while (rd_left(&in) > 0 && (l->ticket_head > 0 || part.p[part.n - rd_left(&in)] == SSL3_MT_NEWSESSION_TICKET)) {
+		if (l->ticket_head == MESSAGE_HEAD)
+			l->ticket_left -= (uint32_t)rd_bytes(&in, MIN(l->ticket_left, rd_left(&in))).n;
+		else if (l->ticket_head++ == 0)
+			(void)rd_u8(&in);
+		else
+			l->ticket_left = l->ticket_left << 8 | rd_u8(&in);
+		if (l->ticket_head == MESSAGE_HEAD && l->ticket_left == 0)
+			l->ticket_head = 0;
+	}
+	return (rd_bytes(&in, rd_left(&in)));
+}
+
+static enum tls_result
+on_handshake(struct tls_layer *l, struct str part)
+{
+	struct str rest = l->is_client && l->update_bytes == 0 ? skip_tickets(l, part) : part;
+
+	return (rest.n == 0 && part.n > 0 ? TLS_OK : on_key_update(l, rest));
 }
 
 /* The level means nothing in TLS 1.3. */
@@ -217,7 +247,7 @@ on_content(struct tls_layer *l, uint8_t type, struct str content)
 {
 	if (content.n > TLS_RECORD_BYTES)
 		return (fail(l, SSL_AD_RECORD_OVERFLOW));
-	if (l->update_bytes != 0 && type != SSL3_RT_HANDSHAKE)
+	if ((l->update_bytes != 0 || l->ticket_head != 0) && type != SSL3_RT_HANDSHAKE)
 		return (fail(l, SSL_AD_UNEXPECTED_MESSAGE));
 	if (type == SSL3_RT_APPLICATION_DATA && content.n > 0) {
 		l->idle_records = 0;
@@ -342,4 +372,16 @@ tls_layer_unpack(const struct image_tls *r, struct err *e)
 		return (l);
 	tls_layer_free(l);
 	return (NULL);
+}
+
+int
+tls_layer_unpack_client(struct tls_layer *l, const struct image_tls_dial *r, struct err *e)
+{
+	if (r->ticket_head > MESSAGE_HEAD || (r->ticket_head > 0 && l->update_bytes > 0) ||
+	    r->ticket_left >> 8 * (MAX(r->ticket_head, 1) - 1) != 0)
+		return (err_set(e, "it is invalid"));
+	l->is_client = true;
+	l->ticket_head = r->ticket_head;
+	l->ticket_left = r->ticket_left;
+	return (0);
 }

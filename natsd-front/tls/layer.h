@@ -1,7 +1,7 @@
 /*
  * layer - natsd's own record layer, for a TLS 1.3 connection that has left OpenSSL (detach.h).  No I/O.
  *
- * It knows application data, alerts and KeyUpdate.  Anything else ends the connection with a fatal alert.
+ * It knows application data, alerts and KeyUpdate, and as a client skips session tickets.  Anything else ends the connection with a fatal alert.
  * A zeroed layer is empty.  It belongs to the thread of its struct tls.
  */
 #ifndef FRONT_TLS_LAYER_H
@@ -21,6 +21,9 @@ struct tls_layer {
 	enum tls_result end; /* of the input; TLS_OK: none yet */
 	uint16_t fragment_max; /* bytes of content in a record of ours */
 	uint8_t update_bytes;  /* that have come of an incomplete KeyUpdate */
+	uint8_t ticket_head;   /* likewise of the head of an incomplete NewSessionTicket */
+	uint32_t ticket_left;  /* bytes of its body; within the head, the first digits of that number */
+	bool is_client;
 	uint8_t idle_records;  /* in a row, without data */
 	uint8_t fault;	       /* the alert that answers TLS_FAILED; 0: none */
 	bool owes_update;      /* before its next data */
@@ -44,5 +47,8 @@ int tls_layer_skip(struct tls_layer *, const uint8_t *p, size_t n);
  */
 void tls_layer_pack(const struct tls_layer *, struct image_tls *);
 struct tls_layer *tls_layer_unpack(const struct image_tls *, struct err *);
+
+/* tls_layer_unpack_client - makes it the side that dialled.  0; -1: the reason. */
+int tls_layer_unpack_client(struct tls_layer *, const struct image_tls_dial *, struct err *);
 
 #endif

@@ -228,15 +228,28 @@ tls_peer_unpack(const struct image_certs *r)
 	return (p);
 }
 
+static int
+verify_server(X509 *leaf, STACK_OF(X509) *issuers, const char *name, const STACK_OF(X509) *anchors, STACK_OF(X509) **path)
+{
+	X509_STORE_CTX *store = X509_STORE_CTX_new();
+	int error = X509_V_ERR_OUT_OF_MEM;
+
+	if (store != NULL && X509_STORE_CTX_init(store, NULL, leaf, issuers) == 1)
+		error = tls_chain_verify_server(store, anchors, name, path);
+	X509_STORE_CTX_free(store);
+	return (error);
+}
+
 int
-tls_peer_verify(struct str leaf, struct str issuers, const STACK_OF(X509) *anchors, STACK_OF(X509) **path)
+tls_peer_verify(struct str leaf, struct str issuers, const char *server, const STACK_OF(X509) *anchors, STACK_OF(X509) **path)
 {
 	STACK_OF(X509) *first = parse_all(leaf, NULL), *others = parse_all(issuers, NULL);
 	int error = X509_V_ERR_CERT_REJECTED;
 	int64_t seconds_left;
 
 	if (sk_X509_num(first) == 1 && others != NULL)
-		error = tls_chain_verify(sk_X509_value(first, 0), others, anchors, false, &seconds_left, path);
+		error = server != NULL ? verify_server(sk_X509_value(first, 0), others, server, anchors, path)
+		    : tls_chain_verify(sk_X509_value(first, 0), others, anchors, false, &seconds_left, path);
 	sk_X509_pop_free(first, X509_free);
 	sk_X509_pop_free(others, X509_free);
 	return (error);

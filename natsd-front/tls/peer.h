@@ -30,14 +30,14 @@ struct tls_peer {
 	struct tls_cert *certs;	       /* leaf first */
 	size_t ncerts;
 	struct str shown, leaf; /* the DER of certs, one behind the other; that of the first */
-	/* Of the path by which a client's leaf was verified; zero if that is not known: */
+	/* Of the path by which the leaf was verified; zero if that is not known: */
 	struct str issuers; /* the DER of what lies between leaf and anchor */
 	uint8_t anchor[TLS_HASH_BYTES];
 	int64_t expires_s;	       /* when its first certificate does, since the epoch */
 	struct tls_peer_block *blocks; /* all memory of the above */
 };
 
-/* tls_peer_note - puts a client's verified path into its session, since a resumed one knows only the leaf.  0; -1: no memory. */
+/* tls_peer_note - puts the peer's verified path into its session, since a resumed one knows only the leaf.  0; -1: no memory. */
 int tls_peer_note(SSL *, const struct stack_st_X509 *path, int64_t seconds_left, bool may_resume);
 
 /* tls_peer_of - after a handshake.  0, *peer NULL when there is no certificate; -1: no memory, or a
@@ -49,8 +49,10 @@ void tls_peer_free(struct tls_peer *); /* NULL is fine */
 struct image_certs tls_peer_pack(const struct tls_peer *);
 struct tls_peer *tls_peer_unpack(const struct image_certs *);
 
-/* tls_peer_verify - tls_chain_verify for a client's leaf and issuers in DER, with the same results.  Any thread. */
-int tls_peer_verify(struct str leaf, struct str issuers, const struct stack_st_X509 *anchors, struct stack_st_X509 **path);
+/* tls_peer_verify - tls_chain_verify for a leaf and its issuers in DER, with the same results.  Any thread.
+ * `server` is the name that a server's leaf must bear; NULL: it is a client's. */
+int tls_peer_verify(struct str leaf, struct str issuers, const char *server, const struct stack_st_X509 *anchors,
+    struct stack_st_X509 **path);
 
 /* tls_peer_pinned - whether the leaf is among the pinned ones; no peer never is. */
 bool tls_peer_pinned(const struct tls_peer *, const struct tls_options *);

@@ -258,7 +258,7 @@ tls_peer_cert(struct tls *t, const struct tls_context *context)
 	if (t->ssl != NULL)
 		return (SSL_get0_peer_certificate(t->ssl));
 	if (t->path == NULL && t->peer != NULL && tls_context_anchors(context) != NULL)
-		(void)tls_peer_verify(t->peer->leaf, t->peer->issuers, tls_context_anchors(context), &t->path);
+		(void)tls_peer_verify(t->peer->leaf, t->peer->issuers, NULL, tls_context_anchors(context), &t->path);
 	return (t->path == NULL ? NULL : sk_X509_value(t->path, 0));
 }
 

@@ -44,7 +44,7 @@ enum tls_result {
 
 struct tls {
 	SSL *ssl;		 /* NULL: it is detached */
-	struct tls_layer *layer; /* of an accepted TLS 1.3 connection; else NULL */
+	struct tls_layer *layer; /* of a TLS 1.3 connection, unless it is for monitoring; else NULL */
 	struct tls_io io;
 	char *unverified;      /* certificates that failed, for the log; NULL: none */
 	char *expected_name;   /* TLS_DIAL: of the server */

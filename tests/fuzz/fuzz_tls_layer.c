@@ -3,6 +3,7 @@
  *
  *	| suite u8 | cut u8 | room u8 | piece ... |	a piece: | kind u8 | length u16 | bytes |
  *
+ * With the highest bit of `suite`, the layer is that of a client.
  * A layer that reads all at once must agree with one that reads `cut` bytes at a time and is handed over after each read.
  */
 #include "config.h"
@@ -79,13 +80,15 @@ hand_over(struct tls_layer *l)
 
 	tls_layer_pack(l, &r);
 	next = layer_of(&r);
+	must(!l->is_client ||
+	    tls_layer_unpack_client(next, &(struct image_tls_dial){ .ticket_head = l->ticket_head, .ticket_left = l->ticket_left }, NULL) == 0);
 	next->idle_records = l->idle_records;
 	tls_layer_free(l);
 	return (next);
 }
 
 static struct outcome
-read_all(const struct tls_suite *suite, const struct buf *wire, size_t cut, size_t room)
+read_all(const struct tls_suite *suite, bool is_client, const struct buf *wire, size_t cut, size_t room)
 {
 	struct outcome o = { TLS_MORE, BUF_INIT(WIRE_MAX), BUF_INIT(WIRE_MAX) };
 	struct tls_layer *l = first_layer(suite);
@@ -93,6 +96,7 @@ read_all(const struct tls_suite *suite, const struct buf *wire, size_t cut, size
 	size_t got;
 
 	must(to != NULL);
+	l->is_client = is_client;
 	for (size_t at = 0; at < wire->len && o.result == TLS_MORE; at += cut) {
 		struct tls_io io = { .in = wire->data + at, .in_n = MIN(cut, wire->len - at) };
 
@@ -112,7 +116,8 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct rd in = rd_of(data, size);
-	const struct tls_suite *suite = tls_suite_find((uint16_t)(0x1301 + rd_u8(&in) % 3));
+	uint8_t setup = rd_u8(&in);
+	const struct tls_suite *suite = tls_suite_find((uint16_t)(0x1301 + setup % 3));
 	size_t cut = rd_u8(&in) + 1U, room = rd_u8(&in) + 1U;
 	struct tls_layer *peer = first_layer(suite);
 	struct buf wire = BUF_INIT(WIRE_MAX);
@@ -123,8 +128,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		put_piece(&peer->out, kind, rd_str16(&in), &wire);
 	}
-	whole = read_all(suite, &wire, WIRE_MAX, 4 * TLS_RECORD_BYTES);
-	parts = read_all(suite, &wire, cut + wire.len / READS_MAX, room);
+	whole = read_all(suite, setup >= 0x80, &wire, WIRE_MAX, 4 * TLS_RECORD_BYTES);
+	parts = read_all(suite, setup >= 0x80, &wire, cut + wire.len / READS_MAX, room);
 	must(whole.result == parts.result && str_eq(buf_str(&whole.plain), buf_str(&parts.plain)) &&
 	    str_eq(buf_str(&whole.answer), buf_str(&parts.answer)));
 	buf_free(&whole.plain);

@@ -16,6 +16,7 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/front_logins.py \
 	tests/system/supervisor/front_load.py \
 	tests/system/supervisor/front_parcel.py \
+	tests/system/supervisor/front_leaves.py tests/system/supervisor/front_cluster.py \
 	tests/system/supervisor/front_tls.py \
 	tests/system/supervisor/js_setup.py \
 	tests/system/supervisor/js_restart.py \

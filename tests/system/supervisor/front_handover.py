@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Closed, Server, Skip, becomes, certs, equal, leaves, main, mqtt, seconds, test, true
+from harness import LONG, Closed, Server, Skip, becomes, certs, equal, main, mqtt, seconds, test, true
 from harness.build import need_kill_points
 from harness.cluster import frozen
 from harness.deaths import KILLED
@@ -295,18 +295,6 @@ def a_plain_client_is_closed_once_tls_is_required(server):
 	equal(restart_front(server), "kept 1 client connection; closed 1 that cannot be handed over")
 	plain.until_eof()
 	ws.flush()
-
-
-@test(config=leaves.listener(), http=True, natsd_only=True)
-def a_link_closes_the_clients_too(server):
-	client = login(server)
-	hand_over(server, 1)
-	leaf = leaves.raw_leaf(server)
-	leaves.leafs(server, 1)
-	equal(restart_front(server), "closed 1 client connection and 1 connection to another server; "
-	      "no client is kept, since a connection to another server cannot be handed over, and they would miss its messages")
-	client.until_eof()
-	leaf.until_eof()
 
 
 @test(server=False, natsd_only=True)

@@ -347,16 +347,6 @@ def a_link_that_is_opening_holds_up_no_upgrade():
 
 
 @test(server=False, natsd_only=True)
-def an_upgrade_keeps_a_front_with_a_link():
-	with leaves.start(leaves.listener()) as hub, installed(leaves.block(leaves.remote(hub))) as (server, files):
-		leaves.leafs(hub, 1)
-		before = server.roles()
-		files.install()
-		contains(command(server, "upgrade")[1], "would replace natsd-front, and close 1 connection to another server")
-		equal(replaced(server, before), [])
-
-
-@test(server=False, natsd_only=True)
 def an_upgrade_closes_no_client_that_arrives():
 	"""Each round's client arrives later, so that some come before the count and others after it."""
 	with installed("") as (server, files):

@@ -1,4 +1,4 @@
-/* natsd's record layer against OpenSSL, on memory, for each cipher suite of TLS 1.3. */
+/* natsd's record layer against OpenSSL, on memory, for each cipher suite of TLS 1.3 and in both roles. */
 #include "config.h"
 
 #include <sys/param.h>
@@ -13,6 +13,7 @@
 #include "tests/unit/unit.h"
 
 #define SUITES 3
+#define SETUPS (2 * SUITES) /* from SUITES on, natsd has dialled */
 #define DATA_MAX 100000U
 
 static const char *const suite_names[SUITES] = { "TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256" };
@@ -22,7 +23,7 @@ static struct tls_context *context;
 static SSL_CTX *client_context;
 static char pattern[DATA_MAX];
 
-/* natsd's end and OpenSSL's. */
+/* natsd's end and OpenSSL's.  They keep these names where natsd has dialled. */
 static struct {
 	struct tls *server;
 	SSL *client;
@@ -67,35 +68,44 @@ deliver(void)
 	t.to_client.len = 0;
 }
 
-/* The server's ticket is not delivered yet.  fragment: a TLSEXT_max_fragment_length. */
+/* The tickets are not delivered yet.  fragment: a TLSEXT_max_fragment_length. */
 static void
-begin_with(int suite, uint8_t fragment)
+begin_with(int setup, uint8_t fragment)
 {
+	bool dials = setup >= SUITES;
+	SSL *accepting;
 	enum tls_result result = TLS_MORE;
 
 	memset(&t, 0, sizeof(t));
 	t.to_client = t.to_server = t.heard = BUF_INIT(INT32_MAX);
 	t.alert = -1;
-	ck_assert((t.server = tls_new(context, TLS_CLIENTS)) != NULL && (t.client = SSL_new(client_context)) != NULL);
-	ck_assert(SSL_use_certificate(t.server->ssl, own.cert) == 1 && SSL_use_PrivateKey(t.server->ssl, own.key) == 1);
-	ck_assert(SSL_set_ciphersuites(t.client, suite_names[suite]) == 1 && SSL_set_tlsext_max_fragment_length(t.client, fragment) == 1);
+	ck_assert((t.server = tls_new(context, dials ? TLS_DIAL : TLS_CLIENTS)) != NULL && (t.client = SSL_new(client_context)) != NULL);
+	accepting = dials ? t.client : t.server->ssl;
+	ck_assert(SSL_use_certificate(accepting, own.cert) == 1 && SSL_use_PrivateKey(accepting, own.key) == 1);
+	ck_assert(SSL_set_ciphersuites(t.client, suite_names[setup % SUITES]) == 1 && SSL_set_tlsext_max_fragment_length(t.client, fragment) == 1);
 	SSL_set_bio(t.client, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
 	SSL_set_msg_callback(t.client, watch);
 	while (result == TLS_MORE) {
 		deliver();
-		(void)SSL_connect(t.client);
+		(void)(dials ? SSL_accept : SSL_connect)(t.client);
 		collect();
 		t.server->io = (struct tls_io){ .in = t.to_server.data, .in_n = t.to_server.len };
 		result = tls_handshake(t.server, &t.to_client, NULL);
 		t.to_server.len = 0;
 	}
 	ck_assert(result == TLS_OK && tls_can_detach(t.server));
+	if (!dials)
+		return;
+	deliver();
+	ck_assert_int_eq(SSL_accept(t.client), 1);
+	collect();
+	ck_assert_uint_gt(t.to_server.len, 0);
 }
 
 static void
-begin(int suite)
+begin(int setup)
 {
-	begin_with(suite, TLSEXT_max_fragment_length_DISABLED);
+	begin_with(setup, TLSEXT_max_fragment_length_DISABLED);
 }
 
 static void
@@ -112,6 +122,7 @@ end(void)
 static struct tls *
 successor(void)
 {
+	const struct tls_layer *l = t.server->layer;
 	struct image_tls r = { .suite = 0 };
 	struct err e = { .text = "" };
 	struct tls *next;
@@ -120,6 +131,9 @@ successor(void)
 		ck_assert_int_eq(tls_detach(t.server, &t.to_client), 0);
 	tls_layer_pack(t.server->layer, &r);
 	ck_assert_msg((next = tls_inherit(&r, &e)) != NULL, "%s", e.text);
+	if (l->is_client)
+		ck_assert_int_eq(tls_layer_unpack_client(next->layer,
+		    &(struct image_tls_dial){ .ticket_head = l->ticket_head, .ticket_left = l->ticket_left }, &e), 0);
 	return (next);
 }
 
@@ -267,7 +281,7 @@ START_TEST(all_sizes_pass_through_many_hand_overs)
 		ck_assert_ptr_null(t.server->layer->buffer);
 	}
 	ck_assert(t.updates == 1 && SSL_SESSION_is_resumable(SSL_get_session(t.client)));
-	ck_assert(strcmp(tls_version(t.server), "1.3") == 0 && strcmp(tls_cipher(t.server), suite_names[_i]) == 0);
+	ck_assert(strcmp(tls_version(t.server), "1.3") == 0 && strcmp(tls_cipher(t.server), suite_names[_i % SUITES]) == 0);
 	ck_assert_int_eq(SSL_shutdown(t.client), 0);
 	collect();
 	ck_assert_int_eq(server_reads(t.to_server.len, 100), TLS_OVER);
@@ -293,8 +307,8 @@ START_TEST(input_is_cut_at_every_byte)
 		begin(_i);
 		for (int round = 0; round < 2; round++) {
 			client_says_script();
-			n = t.to_server.len;
-			ck_assert_int_eq(server_reads(at, 100), TLS_MORE);
+			n = MAX(n, t.to_server.len);
+			ck_assert_int_eq(server_reads(MIN(at, t.to_server.len), 100), TLS_MORE);
 			hand_over();
 			hand_over();
 			server_hears(STR("one two"), 100);
@@ -458,6 +472,36 @@ START_TEST(a_key_update_comes_in_two_parts)
 }
 END_TEST
 
+/* Two tickets and a KeyUpdate are cut into two records at every byte.  OpenSSL reads them in round 0. */
+#define TICKET "\4\0\0\21" "\0\0\1\0" "aged" "\1n" "\0\3abc" "\0\0"
+START_TEST(tickets_come_in_parts)
+{
+	const struct str all = STR(TICKET TICKET "\x18\0\0\1\0");
+	struct tls_secret s;
+
+	begin(_i);
+	converse(10, 100);
+	s = clients_secret();
+	for (int round = 0; round < 2; round++) {
+		for (size_t at = 1; at < all.n; at++) {
+			put_sealed(&s, SSL3_RT_HANDSHAKE, (struct str){ all.p, at }, &t.to_server);
+			server_hears(STR_NONE, 100);
+			if (round == 1)
+				hand_over();
+			else if (at < sizeof(TICKET) - 1)
+				ck_assert_int_eq(tls_detach(t.server, &t.to_client), -1);
+			put_sealed(&s, SSL3_RT_HANDSHAKE, (struct str){ all.p + at, all.n - at }, &t.to_server);
+			ck_assert(tls_secret_update(&s));
+			put_sealed(&s, SSL3_RT_APPLICATION_DATA, STR("x"), &t.to_server);
+			server_hears(STR("x"), 100);
+		}
+		hand_over();
+	}
+	tls_secret_wipe(&s);
+	end();
+}
+END_TEST
+
 /* ---- odd and bad input ---- */
 
 /* clang-format off */
@@ -485,6 +529,8 @@ static const struct odd {
 	{ "a long alert", .inner = { TEXT("\1\0\0\x15") }, .result = TLS_FAILED, .alert = SSL_AD_DECODE_ERROR },
 	{ "an empty handshake record", .inner = { TEXT("\x16") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
 	{ "a ClientHello", .inner = { TEXT("\1\0\0\0\x16") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
+	{ "data within a ticket", .inner = { TEXT("\4\0\0\21\0\x16"), TEXT("a\x17") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
+	{ "a CertificateRequest", .inner = { TEXT("\15\0\0\3\0\0\0\x16") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
 	{ "an unknown request", .inner = { TEXT("\x18\0\0\1\2\x16") }, .result = TLS_FAILED, .alert = SSL_AD_ILLEGAL_PARAMETER },
 	{ "more behind a KeyUpdate", .inner = { TEXT("\x18\0\0\1\0\x18\x16") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
 	{ "data within a KeyUpdate", .inner = { TEXT("\x18\0\0\1\x16"), TEXT("a\x17") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
@@ -518,16 +564,18 @@ put_odd(const struct odd *odd)
 /* OpenSSL gives the same result and data.  Its choice of alert differs between releases. */
 START_TEST(odd_input_ends_as_with_openssl)
 {
-	const struct odd *odd = &odds[_i / SUITES];
+	const struct odd *odd = &odds[_i / SETUPS];
 	struct buf expected = BUF_INIT(DATA_MAX);
 
-	begin(_i % SUITES);
+	begin(_i % SETUPS);
+	converse(1, 100);
 	put_odd(odd);
 	ck_assert_msg(server_reads(t.to_server.len, DATA_MAX) == odd->result, "OpenSSL: %s", odd->name);
 	ck_assert_int_eq(buf_add_str(&expected, buf_str(&t.heard)), 0);
 	end();
-	begin(_i % SUITES);
+	begin(_i % SETUPS);
 	hand_over();
+	converse(1, 100);
 	put_odd(odd);
 	ck_assert_msg(server_reads(t.to_server.len, DATA_MAX) == odd->result && str_eq(buf_str(&t.heard), buf_str(&expected)), "%s", odd->name);
 	(void)client_reads_on();
@@ -573,7 +621,8 @@ make_contexts(void)
 	struct tls_options *o = tls_options_new(NULL);
 
 	ck_assert(o != NULL && tls_library_begin(NULL) == 0);
-	ck_assert((context = tls_context_new(o, NULL)) != NULL && (client_context = SSL_CTX_new(TLS_client_method())) != NULL);
+	o->insecure = true;
+	ck_assert((context = tls_context_new(o, NULL)) != NULL && (client_context = SSL_CTX_new(TLS_method())) != NULL);
 	tls_options_free(o);
 	own = test_pair_make("/CN=localhost", NULL, NULL);
 	for (size_t i = 0; i < DATA_MAX; i++)
@@ -591,14 +640,15 @@ free_contexts(void)
 UNIT_MAIN("tls_layer",
     tcase_add_unchecked_fixture(tc, make_contexts, free_contexts);
     tcase_add_loop_test(tc, records_equal_those_of_openssl, 0, SUITES);
-    tcase_add_loop_test(tc, all_sizes_pass_through_many_hand_overs, 0, SUITES);
-    tcase_add_loop_test(tc, input_is_cut_at_every_byte, 0, SUITES);
+    tcase_add_loop_test(tc, all_sizes_pass_through_many_hand_overs, 0, SETUPS);
+    tcase_add_loop_test(tc, input_is_cut_at_every_byte, 0, SUITES + 1);
     tcase_add_test(tc, the_layer_follows_records_in_parts);
-    tcase_add_loop_test(tc, keys_are_updated_from_either_side, 0, SUITES);
+    tcase_add_loop_test(tc, keys_are_updated_from_either_side, 0, SETUPS);
     tcase_add_loop_test(tc, a_worn_key_is_replaced_after_a_hand_over, 0, SUITES);
     tcase_add_loop_test(tc, short_records_stay_short, 0, SUITES);
-    tcase_add_loop_test(tc, a_successor_seals_nothing_before_it_serves, 0, SUITES);
+    tcase_add_loop_test(tc, a_successor_seals_nothing_before_it_serves, 0, SETUPS);
     tcase_add_loop_test(tc, a_wrong_note_leaves_it_with_openssl, 0, 2 * SUITES);
     tcase_add_loop_test(tc, a_key_update_comes_in_two_parts, 1, 5);
-    tcase_add_loop_test(tc, odd_input_ends_as_with_openssl, 0, sizeof(odds) / sizeof(odds[0]) * SUITES);
+    tcase_add_loop_test(tc, tickets_come_in_parts, SUITES, SETUPS);
+    tcase_add_loop_test(tc, odd_input_ends_as_with_openssl, 0, sizeof(odds) / sizeof(odds[0]) * (size_t)SETUPS);
     tcase_add_loop_test(tc, a_changed_or_repeated_record_yields_nothing, 0, SUITES);)

@@ -1,0 +1,200 @@
+#include "config.h"
+
+#include "natsd-front/leaf/leaf_image.h"
+
+#include "natsd-front/auth/grants.h"
+#include "natsd-front/conn/auth_image.h"
+#include "natsd-front/conn/auth_jwt.h"
+#include "natsd-front/conn/throttle.h"
+#include "natsd-front/leaf/leaf.h"
+#include "natsd-front/leaf/ticket.h"
+#include "natsd-front/link/link_image.h"
+
+/* ---- packing ---- */
+
+/* A leaf node keeps its login and permissions when its user changes, but the successor knows only the present user. */
+static bool
+has_same_user(const struct leaf *l)
+{
+	const struct conn *c = l->link.conn;
+	const struct settings *s = c->worker->settings;
+	const struct auth_user *u = c->user;
+	uint64_t proof;
+	struct str account;
+
+	if (auth_jwt_login(c) == NULL) {
+		if (!auth_would_pass(c, &u, &proof) || proof != l->proof_digest)
+			return (false);
+		if ((account = leaf_configured_account(s, u)).n != 0)
+			u = NULL;
+		else
+			account = str_of(s->accounts[u != NULL ? u->said->account : 0].account->name);
+		if (!str_eq(account, str_of(c->account->name)))
+			return (false);
+	}
+	return (leaf_user_digest(u) == l->user_digest);
+}
+
+bool
+leaf_is_keepable(const struct conn *c)
+{
+	const struct leaf *l = leaf_of(c);
+
+	return (c->state == CONN_OPEN && (l->is_dialled ? leaf_transport_is_keepable(l) : has_same_user(l)));
+}
+
+void
+leaf_pack(const struct conn *c, struct image_out *out)
+{
+	const struct leaf *l = leaf_of(c);
+
+	link_pack(c, IMAGE_KIND_LEAF, out);
+	if (l->is_dialled)
+		remote_pack(l->remote, out);
+	else
+		auth_pack(c, out);
+	image_put_leaf(out, &(struct image_leaf){ .account = c->account->id, .statement = buf_str(&l->statement),
+	    .name = str_of(c->labels->name), .domain = str_of(l->domain), .remote_account = str_of(l->remote_account),
+	    .loop_subject = str_of(l->home->loop_subject), .compression = (uint8_t)l->compression,
+	    .max_payload = l->peer_max_payload, .takes_large = l->peer_takes_large, .largest_sent = l->largest_sent,
+	    .next_ticket = l->tickets.next, .redeemed_end = l->tickets.redeemed_end, .redeemed = ticket_redeemed(l) });
+	ticket_pack_keys(l, out);
+	throttle_pack(c, out);
+	link_pack_subs(c, out);
+	grants_pack(c->grants, out);
+	conn_pack_input(c, out);
+}
+
+/* ---- unpacking ---- */
+
+int
+leaf_inherit(struct conn *c, struct err *e)
+{
+	bool is_dialled = (c->flags & CONN_DIALLED) != 0;
+
+	if (c->worker->shared->leaves == NULL || (is_dialled ? leaves_of(c->worker) == NULL : c->worker->settings->o.leaf_port == 0))
+		return (err_set(e, "this server or worker has no such leaf connections"));
+	if (leaf_new(c) == NULL)
+		return (err_set(e, "no memory"));
+	leaf_of(c)->is_dialled = is_dialled;
+	c->parser.connect_only = !is_dialled;
+	return (0);
+}
+
+static int
+on_login(struct leaf *l, const struct image_login *r, struct err *e)
+{
+	if (l->is_dialled || r->state != IMAGE_LOGIN_PASSED || (r->admitted_jwt.n != 0 && leaf_worker(l)->settings->leaf_users != NULL))
+		return (err_set(e, "it does not fit its connection"));
+	l->phase = LEAF_LOGIN;
+	return (auth_unpack(l->link.conn, r, e));
+}
+
+/* These two return false if the statement cannot be read, or the connection is closing. */
+static bool
+greet_accepted(struct leaf *l, const struct image_leaf *r)
+{
+	char why[JSON_RECORD_WHY_MAX];
+
+	leaf_note_proof(l);
+	return (leaf_connect_read(r->statement, &l->greeting->connect, &l->greeting->arena, why) == 0 &&
+	    leaf_keep_statement(l, r->statement) && leaf_take_connect(l) && leaf_permit_accepted(l));
+}
+
+/* A hub without info_on_connect has made no statement. */
+static bool
+greet_dialled(struct leaf *l, const struct image_leaf *r)
+{
+	struct leaf_greeting *g = l->greeting;
+	struct link_info info = { .import = NULL };
+	char why[JSON_RECORD_WHY_MAX];
+
+	g->domain = r->domain;
+	return ((r->statement.n == 0 || link_parse_info(r->statement, &info, &g->arena, why) == 0) &&
+	    leaf_take_names(l, r->name, arena_str(&g->arena, str_of(l->link.cluster))) &&
+	    leaf_take_remote(l, r->remote_account) && leaf_permit_dialled(l, &info));
+}
+
+/* Other servers hold the account's loop subject, so its first connection brings that along. */
+static bool
+join(struct leaf *l, struct str loop_subject)
+{
+	struct leaf_account *home = leaf_account_of(l);
+
+	if (home == NULL)
+		return (false);
+	if (LIST_EMPTY(&home->leaves))
+		str_terminate(home->loop_subject, sizeof(home->loop_subject), loop_subject);
+	return (leaf_within_limit(l) && link_inherited_open(&l->link) && leaf_join(l, home));
+}
+
+static int
+on_leaf(struct leaf *l, const struct image_leaf *r, struct err *e)
+{
+	bool joined;
+
+	if (l->phase != (l->is_dialled ? LEAF_ADMISSION : LEAF_LOGIN) || r->compression > COMPRESSION_AUTO ||
+	    (r->compression >= COMPRESSION_UNCOMPRESSED) != (l->link.conn->s2 != NULL) || r->largest_sent > UINT32_MAX ||
+	    !str_starts(r->loop_subject, STR(LEAF_LOOP_PREFIX)) || !parser_is_word(r->loop_subject))
+		return (err_set(e, "it does not fit its connection"));
+	leaf_set_timing(l);
+	if (!(l->is_dialled ? greet_dialled(l, r) : greet_accepted(l, r)))
+		return (leaf_is_closing(l) ? 0 : err_set(e, "its statement cannot be read"));
+	if (l->link.conn->account->id != r->account)
+		return (err_set(e, "its connection belongs to another account"));
+	l->compression = (enum compression)r->compression;
+	l->peer_max_payload = r->max_payload;
+	l->peer_takes_large = r->takes_large;
+	l->largest_sent = (size_t)r->largest_sent;
+	links_lock(l->all->links);
+	joined = join(l, r->loop_subject);
+	links_unlock(l->all->links);
+	return (joined ? ticket_unpack(l, r, e) : 0);
+}
+
+/* As in a reload, it stays although a limit or the hub's permissions have shrunk.  Each message still passes the link's filter. */
+static int
+on_sub(struct leaf *l, const struct image_remote_sub *r, struct err *e)
+{
+	struct link_sub s;
+
+	if (link_unpack_sub(&l->link, r, 0, &s, e) != 0)
+		return (-1);
+	if (memchr(s.key.p, '\r', s.key.n) != NULL || str_eq(s.subject, str_of(l->home->loop_subject)) ||
+	    (!l->is_dialled && leaf_denies_sub(l, s.subject)))
+		return (err_set(e, "no leaf connection could have made it"));
+	links_lock(l->all->links);
+	if (!link_filter_fences(l->link.filter, s.subject))
+		link_apply_sub(&l->link, l->link.conn->account, &s);
+	links_unlock(l->all->links);
+	return (0);
+}
+
+int
+leaf_unpack(struct conn *c, const struct image_record *r, struct err *e)
+{
+	bool greets = r->type == IMAGE_LOGIN || r->type == IMAGE_REMOTE || r->type == IMAGE_LEAF;
+	struct leaf *l = leaf_of(c);
+
+	if (c->listener != LISTENER_LEAF || greets == leaf_is_established(c))
+		return (err_set(e, "its connection lacks an earlier record"));
+	switch ((unsigned)r->type) {
+	case IMAGE_LOGIN:
+		return (on_login(l, &r->login, e));
+	case IMAGE_REMOTE:
+		return (remote_unpack(l, &r->remote, e));
+	case IMAGE_LEAF:
+		return (on_leaf(l, &r->leaf, e));
+	case IMAGE_TICKET_KEY:
+		return (ticket_unpack_key(l, &r->ticket_key, e));
+	case IMAGE_THROTTLE:
+		throttle_unpack(c, &r->throttle);
+		return (0);
+	case IMAGE_REMOTE_SUB:
+		return (on_sub(l, &r->remote_sub, e));
+	case IMAGE_GRANT:
+		return (grants_unpack(&c->grants, c->permit, &r->grant) == 0 ? 0 : err_set(e, "no memory"));
+	default:
+		return (err_set(e, "a leaf connection has none"));
+	}
+}
