@@ -16,16 +16,19 @@
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
+#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/import/crossing.h"
 #include "natsd-front/import/import.h"
 #include "natsd-front/import/replies.h"
 #include "natsd-front/leaf/leaves.h"
+#include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/links.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/monitor/closed.h"
 #include "natsd-front/monitor/snapshot.h"
+#include "natsd-front/request/census.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/role/early.h"
@@ -273,4 +276,35 @@ assembly_worker_free(struct worker *w)
 	conn_io_free(&w->io);
 	conn_ws_room_free(w->ws_room);
 	free(w);
+}
+
+int
+assembly_links_new(struct worker *w, struct err *e)
+{
+	const struct options *o = &w->settings->o;
+	struct shared *sh = w->shared;
+
+	if (!options_have_links(o))
+		return (0);
+	sh->links = links_new(w, e);
+	if (sh->links == NULL)
+		return (-1);
+	interest_swap_imports(w, NULL, NULL, w->settings->imports);
+	if (o->cluster_port != 0 && (sh->cluster = cluster_new(w, e)) == NULL)
+		return (-1);
+	if (o->gateway_port != 0 && (sh->gateways = gateways_new(sh->links, e)) == NULL)
+		return (-1);
+	sh->leaves = o->leaf.given ? leaves_new(w, e) : NULL;
+	return (o->leaf.given && sh->leaves == NULL ? -1 : 0);
+}
+
+void
+assembly_links_free(struct shared *sh)
+{
+	leaves_free(sh->leaves);
+	gateways_free(sh->gateways);
+	cluster_free(sh->cluster);
+	census_free(sh->census);
+	conns_events_free(sh->conns_events);
+	links_free(sh->links);
 }

@@ -18,4 +18,9 @@ struct worker *assembly_worker_new(struct shared *, unsigned index, const struct
     struct err *);
 void assembly_worker_free(struct worker *); /* after its thread ended */
 
+/* assembly_links_new - the kinds of link that the settings of ROUTE_WORKER ask for, after shared->sub_log.  0; -1: the reason.
+ * assembly_links_free - before the workers, also after that failure.  It includes the census. */
+int assembly_links_new(struct worker *, struct err *);
+void assembly_links_free(struct shared *);
+
 #endif

@@ -13,14 +13,11 @@
 #include "common/base/resident.h"
 #include "common/options/tls_options.h"
 #include "natsd-front/deliver/sequencer.h"
-#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/import/import.h"
-#include "natsd-front/leaf/leaves.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/loop/gather.h"
-#include "natsd-front/route/cluster.h"
 #include "natsd-front/worker/helpers.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/monitor/press.h"
@@ -28,7 +25,6 @@
 #include "natsd-front/request/request.h"
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/account/sub_log.h"
-#include "natsd-front/link/interest_set.h"
 #include "natsd-front/request/census.h"
 #include "natsd-front/request/conns_event.h"
 
@@ -361,19 +357,7 @@ front_make(struct front *f, struct err *e)
 		return (-1);
 	if (n > 1 && o->gather)
 		make_gather(f);
-	if (options_have_links(o)) {
-		f->shared->links = links_new(f->threads[ROUTE_WORKER].worker, e);
-		if (f->shared->links == NULL)
-			return (-1);
-	}
-	interest_swap_imports(f->threads[ROUTE_WORKER].worker, NULL, NULL, f->settings->imports);
-	if (o->cluster_port != 0 &&
-	    (f->shared->cluster = cluster_new(f->threads[ROUTE_WORKER].worker, e)) == NULL)
-		return (-1);
-	if (o->gateway_port != 0 && (f->shared->gateways = gateways_new(f->shared->links, e)) == NULL)
-		return (-1);
-	f->shared->leaves = o->leaf.given ? leaves_new(f->threads[ROUTE_WORKER].worker, e) : NULL;
-	if (o->leaf.given && f->shared->leaves == NULL)
+	if (assembly_links_new(f->threads[ROUTE_WORKER].worker, e) != 0)
 		return (-1);
 	if (!f->parcel.is_given)
 		front_tell_peers(f);
@@ -485,14 +469,8 @@ front_free(struct front *f)
 	free_event(f->ctl_event);
 	if (f->base != NULL)
 		event_base_free(f->base);
-	if (f->shared != NULL) {
-		leaves_free(f->shared->leaves);
-		gateways_free(f->shared->gateways);
-		cluster_free(f->shared->cluster);
-		census_free(f->shared->census);
-		conns_events_free(f->shared->conns_events);
-		links_free(f->shared->links);
-	}
+	if (f->shared != NULL)
+		assembly_links_free(f->shared);
 	if (f->threads != NULL && f->threads[0].worker != NULL)
 		gather_free(f->threads[0].worker->gather);
 	for (i = 0; f->shared != NULL && i < f->shared->nworkers; i++) {

@@ -1,5 +1,5 @@
 /*
- * An unencrypted image, as a compromised front may leave it.  A fresh worker with two users and rings to natsd-js
+ * An unencrypted image, as a compromised front may leave it.  A fresh worker with two users, links and rings to natsd-js
  * unpacks it, serves what it has accepted for two turns, and packs that again.
  */
 #include "config.h"
@@ -12,11 +12,15 @@
 
 #include "common/options/access.h"
 #include "common/ring/shm.h"
+#include "natsd-front/account/sub_log.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/gateway/gateways.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/loop/unpack.h"
+#include "natsd-front/request/census.h"
+#include "natsd-front/route/cluster.h"
 #include "natsd-front/worker/helpers.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -55,6 +59,9 @@ make_settings(void)
 		must(options_init(&o, &e) == 0 && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
 		add_user(o.access, "alice", "pw");
 		add_user(o.access, "hashed", "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW");
+		o.cluster_port = o.gateway_port = 1;
+		free(o.gateway_host);
+		must((o.gateway_host = strdup("127.0.0.1")) != NULL);
 		must(options_encode(&o, ROLE_FRONT, &encoded, &n, &e) == 0);
 		options_free(&o);
 	}
@@ -121,11 +128,26 @@ inherit(struct worker *w, const uint8_t *data, size_t size)
 		must(pack_worker_bytes(w) > 0);
 	}
 	conn_close_all(w, REASON_READ_ERROR);
+	cluster_stop(w);
+	gateways_stop(gateways_of(w));
 	pack_settle(w->shared);
 	while (clients.n > 0)
 		close(clients.fds[--clients.n]);
 	ring_detach(rings[0][PEER_JS].to);
 	ring_detach(rings[0][PEER_JS].from);
+}
+
+/* No address of an image is dialled: the event loop never runs, and nobody answers a request for a socket. */
+static void
+make_links(struct worker *w)
+{
+	struct shared *sh = w->shared;
+	struct err e;
+
+	sh->sub_log = sub_log_new(&e);
+	must(sh->sub_log != NULL && assembly_links_new(w, &e) == 0);
+	sh->links->may_not_connect = true;
+	must((sh->census = census_new(w, true)) != NULL);
 }
 
 int
@@ -144,10 +166,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	must(link_make(&main_end, &sh->pub[0].bell, &w->main, &sh->pub[0].bell, LOCAL_RING_BYTES_MAIN, &e) == 0);
 	must((w->qsbr = qsbr_register(sh->qsbr)) != NULL);
 	sh->last_cid = CLIENTS_MAX;
+	make_links(w);
 	inherit(w, data, size);
 	turn_asleep(w);
 	qsbr_unregister(w->qsbr);
 	helpers_stop(sh->helpers);
+	assembly_links_free(sh);
 	assembly_worker_free(w);
 	link_free(&main_end);
 	doorbell_close(&sh->pub[0].bell);

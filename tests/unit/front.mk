@@ -7,7 +7,8 @@ FRONT_TESTS = \
 	tests/unit/natsd-front/test_rate_limit \
 	tests/unit/natsd-front/test_front_parts \
 	tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_seating \
-	tests/unit/natsd-front/test_front_allocs tests/unit/natsd-front/test_stall tests/unit/natsd-front/test_image
+	tests/unit/natsd-front/test_front_allocs tests/unit/natsd-front/test_stall tests/unit/natsd-front/test_image \
+	tests/unit/natsd-front/test_link_image
 check_PROGRAMS += $(FRONT_TESTS)
 TESTS += $(FRONT_TESTS)
 FRONT_TEST_LIBS = natsd-front/libfront.a $(TEST_LIBS) $(JANSSON_LIBS) $(CRYPT_LIBS) $(LIBSSL_LIBS)
@@ -25,6 +26,8 @@ tests_unit_natsd_front_test_worker_SOURCES = tests/unit/natsd-front/test_worker.
 tests_unit_natsd_front_test_worker_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_image_SOURCES = tests/unit/natsd-front/test_image.c tests/unit/natsd-front/tls_client.c $(FRONT_RIG)
 tests_unit_natsd_front_test_image_LDADD = $(FRONT_TEST_LIBS)
+tests_unit_natsd_front_test_link_image_SOURCES = tests/unit/natsd-front/test_link_image.c $(FRONT_RIG)
+tests_unit_natsd_front_test_link_image_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_gather_SOURCES = tests/unit/natsd-front/test_gather.c $(FRONT_RIG)
 tests_unit_natsd_front_test_gather_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_stall_SOURCES = tests/unit/natsd-front/test_stall.c $(FRONT_RIG)

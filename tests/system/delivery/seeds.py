@@ -5,7 +5,7 @@
 	NATSD_SEEDS=N	so many seeds; without it, as many as fit into 10 s (long form: 1,000)
 	NATSD_SECONDS=N	as many as fit into that time
 
-The case `mixed` replaces some servers with nats-server.  The front of a single server is replaced at random; `new_fronts` has only those.
+The case `mixed` replaces some servers with nats-server.  Fronts are replaced at random; `new_fronts` has only single servers.
 """
 
 import itertools

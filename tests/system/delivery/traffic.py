@@ -2,7 +2,6 @@
 
 import contextlib
 import random
-import re
 from concurrent.futures import ThreadPoolExecutor, wait
 
 from harness import Failure, Unmet, mqtt, true, wait_until
@@ -97,16 +96,7 @@ class Traffic:
 		self.read()
 		for _ in range(2):  # a link that comes up during the first announces its marks and older subscriptions in any order
 			self.network.settle()
-		with ThreadPoolExecutor(1) as pool:
-			restarts = []
-			for _ in range(ROUNDS):
-				if self.may_replace_front() and self.restart_chance.random() < 0.4:
-					restarts.append(pool.submit(restart_front, self.network.servers[self.plan.sites[0]]))
-				if restarts:  # so that the rounds meet all of its steps
-					wait([restarts[-1]], self.restart_chance.random() * 0.03)
-				self.play_round()
-		for restart in restarts:
-			true(re.fullmatch(r"kept \d+ client connections", restart.result()), restart.result())
+		self.play_rounds()
 		with contextlib.suppress(Unmet):  # the model names what is missing
 			wait_until(lambda: self.read() or not self.model.owed, "all messages", slowing_to=0.1)
 		self.network.settle()
@@ -116,9 +106,24 @@ class Traffic:
 		for actor in self.actors:
 			actor.link.close()
 
-	def may_replace_front(self):
-		"""A server with links or MQTT clients would close connections."""
-		return len(self.plan.sites) == 1 and not self.plan.sites[0].foreign and not self.plan.sites[0].mqtt
+	def play_rounds(self):
+		"""Meanwhile fronts are replaced, also on several servers at once."""
+		sites, chance, restarts = [site for site in self.plan.sites if self.may_replace_front(site)], self.restart_chance, []
+		with contextlib.ExitStack() as stack:
+			pools = {site: stack.enter_context(ThreadPoolExecutor(1)) for site in sites}
+			for _ in range(ROUNDS):
+				if sites and chance.random() < 0.4:
+					site = chance.choice(sites)
+					restarts.append(pools[site].submit(restart_front, self.network.servers[site]))
+				if restarts:  # so that the rounds meet all of its steps
+					wait([restarts[-1]], chance.random() * 0.03)
+				self.play_round()
+		for restart in restarts:
+			true(restart.result().startswith("kept"), restart.result())
+
+	def may_replace_front(self, site):
+		"""A server with leaf connections or MQTT clients would close connections."""
+		return not (site.foreign or site.mqtt or site.hub or any(site in other.uplinks("A") for other in self.plan.sites))
 
 	def read(self):
 		for actor in self.actors:

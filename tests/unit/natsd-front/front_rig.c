@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "common/options/access.h"
+#include "natsd-front/account/sub_log.h"
 #include "natsd-front/client/client.h"
+#include "natsd-front/link/links.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/turn.h"
 #include "tests/unit/natsd-front/front_rig.h"
@@ -34,6 +36,17 @@ make_settings(void (*change)(struct options *))
 	free(p);
 	options_free(&o);
 	return (s);
+}
+
+/* Nothing is dialled, since nobody answers the requests for sockets. */
+static void
+make_links(struct rig *r)
+{
+	struct err e = { .text = "" };
+
+	r->shared->sub_log = sub_log_new(&e);
+	ck_assert_msg(r->shared->sub_log != NULL && assembly_links_new(r->workers[ROUTE_WORKER], &e) == 0, "%s", e.text);
+	r->shared->links->may_not_connect = true;
 }
 
 static void
@@ -61,6 +74,8 @@ rig_make(struct rig *r, unsigned n, void (*change)(struct options *))
 		for (j = i + 1; j < n; j++)
 			ck_assert_int_eq(worker_link(r->workers[i], r->workers[j], &e), 0);
 	}
+	if (options_have_links(&r->settings->o))
+		make_links(r);
 }
 
 static void
@@ -165,6 +180,7 @@ rig_stop(struct rig *r)
 	do
 		helpers_stop(r->shared->helpers); /* on a busy machine once is not enough */
 	while (helpers_stuck(r->shared->helpers));
+	assembly_links_free(r->shared);
 	gather_free(r->workers[0]->gather);
 	for (i = 0; i < r->n; i++) {
 		assembly_worker_free(r->workers[i]);
