@@ -47,6 +47,21 @@ add_user(struct access *a, const char *name, const char *password)
 	a->has_users = true;
 }
 
+static void
+add_leaves(struct options *o)
+{
+	struct leaf_remote *r = arena_get(&o->leaf.arena, 2 * sizeof(*r));
+
+	must(r != NULL);
+	r[0] = r[1] = (struct leaf_remote){ .urls = STR("nats://127.0.0.1:1\n"), .account = STR("$G"), .compression = STR("off") };
+	r[1].urls = STR("wss://127.0.0.1:1\n");
+	must((r[1].tls = tls_options_new(NULL)) != NULL && (o->leaf.default_tls = tls_options_new(NULL)) != NULL);
+	r[1].tls->insecure = o->leaf.given = true;
+	o->leaf.remotes = r;
+	o->leaf.nremotes = 2;
+	o->leaf_port = 1;
+}
+
 static struct settings *
 make_settings(void)
 {
@@ -59,6 +74,7 @@ make_settings(void)
 		must(options_init(&o, &e) == 0 && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
 		add_user(o.access, "alice", "pw");
 		add_user(o.access, "hashed", "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW");
+		add_leaves(&o);
 		o.cluster_port = o.gateway_port = 1;
 		free(o.gateway_host);
 		must((o.gateway_host = strdup("127.0.0.1")) != NULL);

@@ -5,14 +5,17 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/options/access.h"
 #include "natsd-front/gateway/gateway.h"
 #include "natsd-front/link/compression.h"
 #include "natsd-front/loop/unpack.h"
 #include "tests/unit/natsd-front/front_rig.h"
+#include "tests/unit/natsd-front/tls_client.h"
 #include "tests/unit/unit.h"
 
 #define FIRST_VERSION 3
@@ -209,34 +212,40 @@ finish(struct rig *r)
 }
 
 static FILE *
-open_stored(unsigned version, const char *mode)
+open_stored(const char *name, unsigned version, const char *mode)
 {
 	const char *top = getenv("srcdir");
 	char path[4096];
 	FILE *f;
 
-	ck_assert_int_gt(snprintf(path, sizeof(path), "%s/tests/fuzz/corpus/image/links-%u", top != NULL ? top : ".", version), 0);
+	ck_assert_int_gt(snprintf(path, sizeof(path), "%s/tests/fuzz/corpus/image/%s-%u", top != NULL ? top : ".", name, version), 0);
 	ck_assert_msg((f = fopen(path, mode)) != NULL, "%s", path);
 	return (f);
 }
 
 /* As in test_image. */
-START_TEST(this_version_is_stored)
+static void
+compare_with_stored(const char *name)
 {
 	char written[IMAGE_MAX], stored[IMAGE_MAX];
 	FILE *f;
 	ssize_t n;
 
-	put_sample();
 	ck_assert_int_gt(n = pread(fileno(t.file), written, sizeof(written), 0), 0);
 	if (getenv("NATSD_WRITE_IMAGE") != NULL) {
-		f = open_stored(IMAGE_VERSION, "wbx");
+		f = open_stored(name, IMAGE_VERSION, "wbx");
 		ck_assert(fwrite(written, (size_t)n, 1, f) == 1 && fclose(f) == 0);
 	}
-	f = open_stored(IMAGE_VERSION, "rb");
+	f = open_stored(name, IMAGE_VERSION, "rb");
 	ck_assert_int_eq(pread(fileno(f), stored, sizeof(stored), 0), n);
 	ck_assert_mem_eq(stored, written, (size_t)n);
 	ck_assert(fclose(f) == 0 && fclose(t.file) == 0);
+}
+
+START_TEST(this_version_is_stored)
+{
+	put_sample();
+	compare_with_stored("links");
 }
 END_TEST
 
@@ -246,7 +255,7 @@ START_TEST(a_stored_image_is_served)
 	struct rig r;
 
 	memset(&t, 0, sizeof(t));
-	t.file = open_stored((unsigned)_i, "rb");
+	t.file = open_stored("links", (unsigned)_i, "rb");
 	serve(&r);
 	ck_assert(recv(t.ends[COMPRESSED], packed, 2, MSG_WAITALL) == 2 && memcmp(packed, "..", 2) == 0);
 	rig_expect(t.ends[CLIENT], "MSG a 1 0\r\n\r\n");
@@ -383,6 +392,188 @@ START_TEST(nonsense_refuses_the_image)
 }
 END_TEST
 
+/* ---- leaf nodes ---- */
+
+#define KEY "0123456789abcdef0123456789abcdef"
+#define LEAF_OF(json) .account = ACCOUNT_GLOBAL, .statement = TEXT(json), .loop_subject = TEXT("$LDS.x"), .next_ticket = 9
+
+static struct test_pair authority; /* without one, the second remote is insecure */
+
+/* fuzz_image has the same user and remotes. */
+static void
+with_leaves(struct options *o)
+{
+	struct leaf_remote *r = arena_get(&o->leaf.arena, 2 * sizeof(*r));
+	struct access_user *u = access_add_user(o->access, NULL);
+
+	linked(o);
+	ck_assert(r != NULL && u != NULL);
+	ck_assert(access_str(o->access, &u->name, STR("alice"), NULL) == 0 && access_str(o->access, &u->password, STR("pw"), NULL) == 0);
+	r[0] = r[1] = (struct leaf_remote){ .urls = STR("nats://127.0.0.1:1\n"), .account = STR("$G"), .compression = STR("off") };
+	r[1].urls = STR("wss://127.0.0.1:1\n");
+	r[1].ignore_discovered = true;
+	ck_assert((r[1].tls = tls_options_new(NULL)) != NULL && (o->leaf.default_tls = tls_options_new(NULL)) != NULL);
+	r[1].tls->insecure = authority.cert == NULL;
+	r[1].tls->ca_pem = authority.cert != NULL ? test_pair_cert_pem(&authority) : NULL;
+	o->access->has_users = o->leaf.given = true;
+	o->leaf.remotes = r;
+	o->leaf.nremotes = 2;
+	o->leaf_port = 1;
+}
+
+static void
+put_accepted_leaf(void)
+{
+	put_conn(IMAGE_KIND_LEAF, LISTENER_LEAF);
+	put_link();
+	image_put_login(&t.out, &(struct image_login){ .state = IMAGE_LOGIN_PASSED, .user = STR("alice"), .pass = STR("pw") });
+	image_put_leaf(&t.out, &(struct image_leaf){ LEAF_OF("{\"deny_pub\":[\"unwanted\"],\"server_id\":\"L\",\"natsd_trails\":true}") });
+}
+
+/* certs may be NULL. */
+static void
+put_encrypted_leaf(const char *name, const struct image_certs *certs)
+{
+	put_conn(IMAGE_KIND_LEAF, IMAGE_DIALLED);
+	image_put_tls(&t.out, &(struct image_tls){ .suite = 0x1301, .fragment_max = 512, .read_secret = STR(KEY), .write_secret = STR(KEY) });
+	image_put_tls_dial(&t.out, &(struct image_tls_dial){ str_of(name), 4, 100 });
+	if (certs != NULL)
+		image_put_certs(&t.out, certs);
+	image_put_ws(&t.out, &(struct image_ws){ .deflate = true });
+	put_link();
+	image_put_remote(&t.out, &(struct image_remote){ .index = 1, .address = STR("127.0.0.1:1") });
+	image_put_leaf(&t.out, &(struct image_leaf){ LEAF_OF("") });
+}
+
+/* Each record of leaf connections at least once.  The first key has expired. */
+START_TEST(this_version_of_leaves_is_stored)
+{
+	begin();
+	put_accepted_leaf();
+	image_put_ticket_key(&t.out, &(struct image_ticket_key){ STR(KEY), 2, mono_add_ms(NOW, -10000) });
+	image_put_ticket_key(&t.out, &(struct image_ticket_key){ STR(KEY), 9, mono_add_ms(NOW, 30000) });
+	image_put_input(&t.out, &(struct image_input){ .verb = STR("lmsg "), .rest = STR("denied 1\r\n") });
+	put_conn(IMAGE_KIND_LEAF, IMAGE_DIALLED);
+	put_link();
+	image_put_remote(&t.out, &(struct image_remote){ .address = STR("127.0.0.1:2"), .discovered = STR("127.0.0.1:2\n") });
+	image_put_leaf(&t.out, &(struct image_leaf){ LEAF_OF("{\"export\":{\"deny\":[\"denied\"]}}"), .name = STR("hub"), .domain = STR("d"),
+	    .remote_account = STR("R") });
+	image_put_remote_sub(&t.out, &(struct image_remote_sub){ .key = STR("*"), .weight = 1 });
+	put_encrypted_leaf("127.0.0.1", NULL);
+	end();
+	compare_with_stored("leaves");
+}
+END_TEST
+
+/* A job of group q, as a front of version 3 has sealed it.  The subject has three bytes. */
+static void
+return_job(uint8_t serial, uint8_t account, const char *subject)
+{
+	const uint8_t contents[] = { account, 0, 0, 0, 0, 3, 0, (uint8_t)subject[0], (uint8_t)subject[1], (uint8_t)subject[2],
+		0, 0, 0, 0, 1, 0, 'q', 0, 0, 0, 0 };
+	uint8_t ticket[9 + sizeof(contents) + crypto_aead_chacha20poly1305_ABYTES] = { 1, serial };
+	char text[2 * sizeof(ticket)];
+
+	crypto_aead_chacha20poly1305_encrypt(ticket + 9, NULL, contents, sizeof(contents), NULL, 0, NULL, ticket + 1, (const uint8_t *)KEY);
+	rig_send(t.ends[0], "LMSG job | q $NATSD.RETURN.");
+	rig_send(t.ends[0], sodium_bin2base64(text, sizeof(text), ticket, sizeof(ticket), sodium_base64_VARIANT_URLSAFE_NO_PADDING));
+	rig_send(t.ends[0], " 0\r\n\r\n");
+}
+
+START_TEST(stored_leaves_are_served)
+{
+	struct rig r;
+	int client;
+
+	memset(&t, 0, sizeof(t));
+	t.file = open_stored("leaves", (unsigned)_i, "rb");
+	rig_start_prepared(&r, 1, with_leaves, inherit);
+	ck_assert_msg(t.result == 0, "%s", t.why.text);
+	rig_send(t.ends[0], "x\r\nLMSG a 0\r\n\r\n");
+	rig_expect(t.ends[1], "LMSG a 0\r\n\r\n");
+	client = t.ends[t.nends++] = rig_connect(&r, 0, "{\"verbose\":false,\"user\":\"alice\",\"pass\":\"pw\"}");
+	rig_send(client, "SUB * q 1\r\n");
+	rig_sync(client);
+	return_job(1, ACCOUNT_GLOBAL, "old");
+	return_job(9, ACCOUNT_GLOBAL, "new");
+	return_job(2, 200, "who");
+	return_job(3, ACCOUNT_GLOBAL, "a\nb");
+	return_job(4, ACCOUNT_GLOBAL, "job");
+	rig_expect(client, "MSG job 1 0\r\n\r\n");
+	finish(&r);
+}
+END_TEST
+
+/* Each follows an accepted leaf connection. */
+static const struct {
+	enum image_kind kind; /* 0: the record belongs to that one */
+	uint8_t listener;
+	struct image_record record;
+	const char *why;
+} leaf_nonsense[] = {
+	{ ACCEPTED(LEAF), { IMAGE_LEAF, .leaf = { LEAF_OF("{}") } }, "LEAF: it does not fit" },
+	{ DIALLED(LEAF), { IMAGE_LEAF, .leaf = { LEAF_OF("{}") } }, "LEAF: it does not fit" },
+	{ ACCEPTED(LEAF), { IMAGE_LOGIN, .login = { IMAGE_LOGIN_PASSED, .user = TEXT("alice") } }, "link 2 cannot be kept" },
+	{ ACCEPTED(LEAF), { IMAGE_LOGIN, .login = { IMAGE_LOGIN_OPEN } }, "LOGIN: it does not fit" },
+	{ ACCEPTED(LEAF), { IMAGE_REMOTE, .remote = { .address = TEXT("127.0.0.1:1") } }, "no such remote" },
+	{ ACCEPTED(LEAF), { IMAGE_REMOTE_SUB, .remote_sub = { .key = TEXT(">"), .weight = 1 } }, "lacks an earlier record" },
+	{ IMAGE_KIND_LEAF, LISTENER_WEBSOCKET, { IMAGE_LOGIN, .login = { IMAGE_LOGIN_PASSED } }, "lacks an earlier record" },
+	{ DIALLED(LEAF), { IMAGE_REMOTE, .remote = { .index = 2 } }, "no such remote" },
+	{ DIALLED(LEAF), { IMAGE_REMOTE, .remote = { .index = 1, .address = TEXT("127.0.0.1:1") } }, "would not have made" },
+	{ DIALLED(LEAF), { IMAGE_TLS_DIAL, .tls_dial = { TEXT("a") } }, "TLS_DIAL: it does not fit" },
+	{ 0, 0, { IMAGE_REMOTE_SUB, .remote_sub = { .key = TEXT("unwanted"), .weight = 1 } }, "could have made it" },
+	{ 0, 0, { IMAGE_TICKET_KEY, .ticket_key = { TEXT(KEY), 10 } }, "TICKET_KEY: it is invalid" },
+};
+
+START_TEST(nonsense_about_leaves_refuses_the_image)
+{
+	struct rig r;
+
+	begin();
+	put_accepted_leaf();
+	if (leaf_nonsense[_i].kind != 0)
+		put_conn(leaf_nonsense[_i].kind, leaf_nonsense[_i].listener);
+	image_put(&t.out, leaf_nonsense[_i].record.type, &leaf_nonsense[_i].record.server);
+	end();
+	rig_start_prepared(&r, 1, with_leaves, inherit);
+	ck_assert_msg(t.result == -1 && strstr(t.why.text, leaf_nonsense[_i].why) != NULL, "%s", t.why.text);
+	finish(&r);
+}
+END_TEST
+
+/* Only the audit refutes the second and the third. */
+enum { HONEST, SELF_MADE, OF_ANOTHER_HOST, ANOTHER_HOST_CLAIMED, NO_CERTIFICATE, FORGERIES };
+
+START_TEST(the_certificate_of_a_hub_is_checked_again)
+{
+	uint8_t anchor[32], *der = NULL;
+	struct image_certs certs = { .anchor = { (const char *)anchor, sizeof(anchor) }, .expires_s = INT64_MAX };
+	struct test_pair hub;
+	struct rig r;
+
+	authority = test_pair_make("/CN=ca", NULL, NULL);
+	hub = test_pair_make("/CN=hub", _i >= OF_ANOTHER_HOST ? "DNS:other" : "IP:127.0.0.1", _i == SELF_MADE ? NULL : &authority);
+	ck_assert_int_eq(X509_digest(authority.cert, EVP_sha256(), anchor, NULL), 1);
+	certs.shown.n = (size_t)i2d_X509(hub.cert, &der);
+	certs.shown.p = (const char *)der;
+	begin();
+	put_encrypted_leaf(_i == ANOTHER_HOST_CLAIMED ? "other" : "127.0.0.1", _i == NO_CERTIFICATE ? NULL : &certs);
+	end();
+	rig_start_prepared(&r, 1, with_leaves, inherit);
+	ck_assert_msg((t.result == 0) == (_i < ANOTHER_HOST_CLAIMED), "%s", t.why.text);
+	while (r.shared->auditors != 0)
+		(void)usleep(1000);
+	t.ends[t.nends++] = rig_connect(&r, 0, "{\"verbose\":false,\"user\":\"alice\",\"pass\":\"pw\"}");
+	rig_sync(t.ends[1]); /* the turn of the verdict has ended */
+	ck_assert_uint_eq(r.shared->pub[0].leaf_conns, _i == HONEST);
+	finish(&r);
+	OPENSSL_free(der);
+	test_pair_free(&hub);
+	test_pair_free(&authority);
+	authority.cert = NULL;
+}
+END_TEST
+
 UNIT_MAIN("link_image",
     (void)signal(SIGPIPE, SIG_IGN);
     tcase_add_test(tc, this_version_is_stored);
@@ -390,4 +581,8 @@ UNIT_MAIN("link_image",
     tcase_add_loop_test(tc, only_the_difference_is_announced, 0, sizeof(differences) / sizeof(differences[0]));
     tcase_add_test(tc, a_wrong_password_closes_a_route_when_its_hash_is_done);
     tcase_add_test(tc, exports_apply_to_inherited_subscriptions);
+    tcase_add_test(tc, this_version_of_leaves_is_stored);
+    tcase_add_loop_test(tc, stored_leaves_are_served, FIRST_VERSION, IMAGE_VERSION + 1);
+    tcase_add_loop_test(tc, nonsense_about_leaves_refuses_the_image, 0, sizeof(leaf_nonsense) / sizeof(leaf_nonsense[0]));
+    tcase_add_loop_test(tc, the_certificate_of_a_hub_is_checked_again, 0, FORGERIES);
     tcase_add_loop_test(tc, nonsense_refuses_the_image, 0, sizeof(nonsense) / sizeof(nonsense[0]));)
