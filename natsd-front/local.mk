@@ -125,6 +125,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/role/interest.c natsd-front/role/interest.h natsd-front/role/watch.c natsd-front/role/watch.h \
 	natsd-front/mqtt/agent.c natsd-front/mqtt/agent.h \
 	natsd-front/mqtt/bridge.c natsd-front/mqtt/bridge.h \
+	natsd-front/mqtt/broker_image.c natsd-front/mqtt/broker_image.h \
 	natsd-front/mqtt/choice.c natsd-front/mqtt/choice.h \
 	natsd-front/mqtt/client.c natsd-front/mqtt/client.h \
 	natsd-front/mqtt/codec/envelope.c natsd-front/mqtt/codec/envelope.h \
@@ -146,6 +147,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/filter.c natsd-front/mqtt/core/filter.h \
 	natsd-front/mqtt/core/flapper.c natsd-front/mqtt/core/flapper.h \
 	natsd-front/mqtt/core/flight.c natsd-front/mqtt/core/flight.h \
+	natsd-front/mqtt/core/handover.c natsd-front/mqtt/core/handover.h \
+	natsd-front/mqtt/core/inherit.c natsd-front/mqtt/core/inherit.h \
 	natsd-front/mqtt/core/ledger.c natsd-front/mqtt/core/ledger.h \
 	natsd-front/mqtt/core/legacy.c natsd-front/mqtt/core/legacy.h \
 	natsd-front/mqtt/core/message.c natsd-front/mqtt/core/message.h \

@@ -267,7 +267,7 @@ check_line_again(struct conn *c)
 int
 conn_unpack_input(struct conn *c, const struct image_input *r, struct err *e)
 {
-	if (parser_resume(&c->parser, r->verb) != 0)
+	if ((c->kind->ops == NULL && r->verb.n > 0) || parser_resume(&c->parser, r->verb) != 0)
 		return (err_set(e, "no permitted operation begins like that"));
 	if (conn_held_append(c, r->rest) != 0)
 		return (err_set(e, "no memory"));

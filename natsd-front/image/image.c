@@ -105,6 +105,34 @@ static const struct field reply_path_fields[] = { F(reply_path, worker), F(reply
 static const struct field census_fields[] = { F(census, secret) };
 static const struct field report_fields[] = { F(report, server_id), F(report, account), F(report, heard),
 	F(report, conns), F(report, leafs) };
+static const struct field mqtt_fields[] = { F(mqtt, home_key) };
+static const struct field mqtt_request_fields[] = { F(mqtt_request, worker), F(mqtt_request, account), F(mqtt_request, subject),
+	F(mqtt_request, reply), F(mqtt_request, headers), F(mqtt_request, payload) };
+static const struct field mqtt_tenant_fields[] = { F(mqtt_tenant, worker), F(mqtt_tenant, account) };
+static const struct field mqtt_session_fields[] = { F(mqtt_session, client_id), F(mqtt_session, seq), F(mqtt_session, owner),
+	F(mqtt_session, issued), F(mqtt_session, left_ms), F(mqtt_session, expiry_s), F(mqtt_session, amendments),
+	F(mqtt_session, ledger_token), F(mqtt_session, taken_over), F(mqtt_session, last_id), F(mqtt_session, amendable),
+	F(mqtt_session, dirty), F(mqtt_session, will_stored), F(mqtt_session, backlog_stored), F(mqtt_session, has_releases),
+	F(mqtt_session, ledger_exists), F(mqtt_session, ledger_dirty) };
+static const struct field mqtt_will_fields[] = { F(mqtt_will, flags), F(mqtt_will, topic), F(mqtt_will, properties),
+	F(mqtt_will, payload), F(mqtt_will, subject), F(mqtt_will, user) };
+static const struct field mqtt_filter_fields[] = { F(mqtt_filter, key), F(mqtt_filter, options), F(mqtt_filter, identifier),
+	F(mqtt_filter, is_started) };
+static const struct field mqtt_consumer_fields[] = { F(mqtt_consumer, filter), F(mqtt_consumer, part), F(mqtt_consumer, name),
+	F(mqtt_consumer, deliver_subject), F(mqtt_consumer, ack_wait_ns), F(mqtt_consumer, max_ack_pending) };
+static const struct field mqtt_backlog_fields[] = { F(mqtt_backlog, filter), F(mqtt_backlog, part), F(mqtt_backlog, next),
+	F(mqtt_backlog, last) };
+static const struct field mqtt_live_fields[] = { F(mqtt_live, fingerprint) };
+static const struct field mqtt_flight_fields[] = { F(mqtt_flight, filter), F(mqtt_flight, part), F(mqtt_flight, queue),
+	F(mqtt_flight, qos), F(mqtt_flight, id), F(mqtt_flight, seq), F(mqtt_flight, ack_subject), F(mqtt_flight, release_subject),
+	F(mqtt_flight, packet), F(mqtt_flight, refetched), F(mqtt_flight, sent_at), F(mqtt_flight, renewed),
+	F(mqtt_flight, expires_ms), F(mqtt_flight, is_listed), F(mqtt_flight, is_stored), F(mqtt_flight, is_retained),
+	F(mqtt_flight, released), F(mqtt_flight, confirming), F(mqtt_flight, release_sent), F(mqtt_flight, restored) };
+static const struct field mqtt_device_fields[] = { F(mqtt_device, client_id), F(mqtt_device, keep_alive_s),
+	F(mqtt_device, receive_max), F(mqtt_device, packet_max), F(mqtt_device, v5), F(mqtt_device, is_traced),
+	F(mqtt_device, peer_has_closed), F(mqtt_device, is_fetching), F(mqtt_device, deferred) };
+static const struct field mqtt_alias_fields[] = { F(mqtt_alias, number), F(mqtt_alias, topic) };
+static const struct field mqtt_staged_fields[] = { F(mqtt_staged, id) };
 static const struct field reply_fields[] = { F(reply, id), F(reply, export_id), F(reply, requester),
 	F(reply, responder), F(reply, original), F(reply, threshold_ns), F(reply, deadline), F(reply, singleton),
 	F(reply, api_timeout), F(reply, exporter), F(reply, service), F(reply, arrived), F(reply, sent_wall_ns),

@@ -30,6 +30,16 @@
 	R(CLUSTER,	cluster,	31, NONE, 5, false) \
 	R(TARGET,	target,		32, NONE, 6, true) \
 	R(NEIGHBOUR,	neighbour,	34, NONE, 7, true) \
+	R(MQTT,		mqtt,		50, NONE, 20, true) \
+	R(MQTT_REQUEST,	mqtt_request,	51, MQTT, 1, true) \
+	R(MQTT_TENANT,	mqtt_tenant,	52, MQTT, 1, true) \
+	R(MQTT_SESSION,	mqtt_session,	53, MQTT, 1, true) \
+	R(MQTT_WILL,	mqtt_will,	54, MQTT, 1, true) \
+	R(MQTT_FILTER,	mqtt_filter,	55, MQTT, 1, true) \
+	R(MQTT_CONSUMER, mqtt_consumer,	56, MQTT, 1, true) \
+	R(MQTT_BACKLOG,	mqtt_backlog,	57, MQTT, 1, true) \
+	R(MQTT_LIVE,	mqtt_live,	58, MQTT, 1, true) \
+	R(MQTT_FLIGHT,	mqtt_flight,	59, MQTT, 1, true) \
 	R(CONN,		conn,		5,  NONE, 20, true) \
 	R(OUTPUT,	output,		6,  CONN, 1, true) \
 	R(BODY,		body,		7,  CONN, 1, true) \
@@ -41,6 +51,9 @@
 	R(WS,		ws,		9,  CONN, 6, false) \
 	R(CLIENT,	client,		10, CONN, 7, false) \
 	R(LINK,		link,		28, CONN, 7, false) \
+	R(MQTT_DEVICE,	mqtt_device,	60, CONN, 7, true) \
+	R(MQTT_ALIAS,	mqtt_alias,	61, CONN, 7, true) \
+	R(MQTT_STAGED,	mqtt_staged,	62, CONN, 7, true) \
 	R(LOGIN,	login,		11, CONN, 8, false) \
 	R(REMOTE,	remote,		41, CONN, 8, false) \
 	R(LEAF,		leaf,		42, CONN, 9, false) \
@@ -331,6 +344,93 @@ struct image_report { /* of another server */
 	struct str server_id, account; /* the latter may be empty */
 	struct mono heard;
 	uint32_t conns, leafs;
+};
+
+/* ---- MQTT, since version 3; mqtt/core/state.h explains the fields ---- */
+
+struct image_mqtt {
+	struct str home_key; /* gives each client ID its worker */
+};
+
+struct image_mqtt_request { /* queued, in the server's name: an acknowledgement, a Will, a store for an import */
+	uint32_t worker, account;
+	struct str subject, reply, headers, payload;
+};
+
+struct image_mqtt_tenant { /* its sessions follow */
+	uint32_t worker, account;
+};
+
+struct image_mqtt_session { /* the records up to MQTT_FLIGHT belong to the last one */
+	struct str client_id;
+	uint64_t seq, owner;
+	int64_t issued, left_ms; /* left_ms 0: it had a device */
+	uint32_t expiry_s, amendments, ledger_token;
+	struct mono taken_over;
+	uint16_t last_id;
+	bool amendable, dirty, will_stored, backlog_stored, has_releases, ledger_exists, ledger_dirty;
+};
+
+struct image_mqtt_will {
+	uint8_t flags;
+	struct str topic, properties, payload;
+	struct str subject, user; /* only used if the device is gone; no subject: it is not published then */
+};
+
+struct image_mqtt_filter {
+	struct str key;
+	uint8_t options;
+	uint32_t identifier;
+	bool is_started;
+};
+
+struct image_mqtt_consumer {
+	struct str filter; /* its key */
+	uint8_t part;
+	struct str name, deliver_subject;
+	int64_t ack_wait_ns;
+	uint16_t max_ack_pending;
+};
+
+struct image_mqtt_backlog { /* retained messages that are owed */
+	struct str filter;
+	uint8_t part;
+	uint64_t next, last;
+};
+
+struct image_mqtt_live { /* a retained message that came live while they were fetched */
+	uint64_t fingerprint;
+};
+
+enum image_mqtt_queue { IMAGE_MQTT_SENT, IMAGE_MQTT_WAITING, IMAGE_MQTT_HELD, IMAGE_MQTT_DORMANT };
+
+struct image_mqtt_flight {
+	struct str filter; /* empty: it has none */
+	uint8_t part, queue, qos;
+	uint16_t id;
+	uint64_t seq;
+	struct str ack_subject, release_subject, packet;
+	struct mono refetched, sent_at, renewed;
+	int64_t expires_ms;
+	bool is_listed, is_stored; /* in the ledger */
+	bool is_retained, released, confirming, release_sent, restored;
+};
+
+struct image_mqtt_device { /* a part of a CONN, like the next two */
+	struct str client_id; /* empty: its CONNECT is still to be read */
+	uint16_t keep_alive_s, receive_max;
+	uint32_t packet_max;
+	bool v5, is_traced, peer_has_closed, is_fetching;
+	struct str deferred;
+};
+
+struct image_mqtt_alias {
+	uint16_t number;
+	struct str topic;
+};
+
+struct image_mqtt_staged { /* a QoS 2 message that awaits its PUBREL */
+	uint16_t id;
 };
 
 /* ---- an open request between accounts ---- */

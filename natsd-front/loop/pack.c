@@ -18,6 +18,7 @@
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/loop/counters.h"
 #include "natsd-front/loop/order.h"
+#include "natsd-front/mqtt/broker_image.h"
 #include "natsd-front/request/census.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/role/peer_image.h"
@@ -55,6 +56,7 @@ take_quiet_turn(struct worker *w)
 	if (w->awaited == NULL)
 		sequencer_flush(w);
 	cluster_turn(w);
+	(void)mqtt_close_unsettled(w);
 	own_msg_send(w);
 	msg_trace_send(w);
 	if (w->shared->links != NULL)
@@ -99,6 +101,8 @@ pack_settle(struct shared *sh)
 		for (unsigned i = 0; i < sh->nworkers; i++)
 			settled = settled && is_settled(sh->pub[i].worker);
 	}
+	for (unsigned i = 0; i < sh->nworkers; i++)
+		mqtt_halt(sh->pub[i].worker);
 }
 
 /* ---- records ---- */
@@ -178,9 +182,12 @@ pack_rest(struct shared *sh, struct image_out *out, struct pack_sockets *sockets
 	pack_rates(&sh->pub[0].worker->settings->rates, out);
 	cluster_pack(sh->cluster, out);
 	gateways_pack(sh->gateways, out);
-	for (enum pass pass = 0; pass < PASSES; pass++)
+	for (enum pass pass = 0; pass < PASSES; pass++) {
+		if (pass == PASS_CLIENTS) /* the brokers subscribe too */
+			mqtt_pack(sh, out);
 		for (unsigned i = 0; i < sh->nworkers; i++)
 			pack_conns(sh->pub[i].worker, pass, out, sockets);
+	}
 	for (unsigned i = 0; i < sh->nworkers; i++)
 		reply_paths_pack(sh->pub[i].worker, out);
 	census_pack(sh->census, out);
@@ -203,6 +210,7 @@ pack_worker_bytes(const struct worker *w)
 		pack_conns(w, pass, &out, NULL);
 	reply_paths_pack(w, &out);
 	census_pack(w->index == ROUTE_WORKER ? w->shared->census : NULL, &out);
+	mqtt_pack_broker(w, &out);
 	peers_pack(w, &out);
 	(void)image_out_end(&out, NULL);
 	return (out.bytes);

@@ -12,6 +12,7 @@
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/pack.h"
+#include "natsd-front/mqtt/broker_image.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/peer_image.h"
@@ -315,8 +316,10 @@ retire_enter(struct worker *w, const struct local_retire *m)
 		close_greeting_links(w);
 	if (m->step == RETIRE_REQUESTS)
 		choose(w, m->quota);
-	if (m->step == RETIRE_REQUESTS && m->quota == RETIRE_ALL && w->mqtt != NULL)
+	if (m->step == RETIRE_REQUESTS && !m->keeps && w->mqtt != NULL)
 		mqtt_stop(w);
+	if (m->step == RETIRE_DEVICES)
+		mqtt_retire(w);
 	if (m->step == RETIRE_INPUT)
 		pause_all(w);
 }
@@ -337,6 +340,8 @@ is_done(struct worker *w)
 		return (output_is_done(w));
 	case RETIRE_DETACH:
 		return (detach_some(w));
+	case RETIRE_DEVICES:
+		return (mqtt_is_settled(w));
 	case RETIRE_INPUT:
 		return (peer_pause_is_announced(w));
 	case RETIRE_NOT:
@@ -354,13 +359,17 @@ retire_turn(struct worker *w)
 		return;
 	r->look_at = mono_add_ms(w->now, LOOK_EVERY_MS);
 	if (!is_done(w)) {
-		if (r->step == RETIRE_DETACH || is_within(w, r->began, r->step == RETIRE_REQUESTS ? REQUESTS_MS : OUTPUT_MS))
+		bool awaits_js = r->step == RETIRE_REQUESTS || r->step == RETIRE_DEVICES;
+
+		if (r->step == RETIRE_DETACH || is_within(w, r->began, awaits_js ? REQUESTS_MS : OUTPUT_MS))
 			return;
-		if (r->step == RETIRE_REQUESTS)
+		if (awaits_js)
 			log_warn("Timed out waiting for JetStream; some requests will get no reply");
 	}
 	if (r->step == RETIRE_OUTPUT)
 		drop_output(w);
+	if (r->step == RETIRE_DEVICES)
+		r->chosen += mqtt_close_unsettled(w);
 	r->look_at = (struct mono){ 0 };
 	if (r->step == RETIRE_COUNT)
 		tell_count(w);

@@ -469,7 +469,7 @@ turn_loop(void *arg)
 		gather_turn(w->gather);
 	}
 	gather_end(w->gather);
-	if (w->mqtt != NULL)
+	if (w->mqtt != NULL && !w->shared->halting)
 		mqtt_free(w);
 	snapshot_forget(w);
 	tls_library_thread_end();

@@ -22,6 +22,8 @@
 #include "natsd-front/leaf/leaf_image.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/loop/counters.h"
+#include "natsd-front/mqtt/broker_image.h"
+#include "natsd-front/mqtt/client.h"
 #include "natsd-front/request/census.h"
 #include "natsd-front/role/peer_image.h"
 #include "natsd-front/role/watch.h"
@@ -120,6 +122,7 @@ static const struct heir {
 	int (*part)(struct conn *, const struct image_record *, struct err *); /* those that on_conn_part() does not know */
 } heirs[IMAGE_KIND_MQTT + 1] = {
 	[IMAGE_KIND_CLIENT] = { &client_kind, BY(CLIENT) | BY(WEBSOCKET) | BY(UNIX), .part = on_client_part },
+	[IMAGE_KIND_MQTT] = { &mqtt_kind, BY(MQTT) | BY(WEBSOCKET), .part = mqtt_client_unpack },
 	[IMAGE_KIND_ROUTE] = { &route_kind, BY(ROUTE) | DIALLED, LISTENER_ROUTE, route_inherit, route_unpack },
 	[IMAGE_KIND_GATEWAY] = { &gateway_kind, BY(GATEWAY) | DIALLED, LISTENER_GATEWAY, gateway_inherit, gateway_unpack },
 	[IMAGE_KIND_LEAF] = { &leaf_kind, BY(LEAF) | BY(WEBSOCKET) | DIALLED, LISTENER_LEAF, leaf_inherit, leaf_unpack },
@@ -163,7 +166,7 @@ finish_conn(struct unpack *u, struct err *e)
 {
 	struct conn *c = u->conn;
 
-	if (conn_unpack_end(c, &u->counted, e) != 0)
+	if (conn_unpack_end(c, &u->counted, e) != 0 || (c->kind == &mqtt_kind && mqtt_client_unpack_end(c, e) != 0))
 		return (-1);
 	u->conn = NULL;
 	if (c->state == CONN_CLOSING)
@@ -271,6 +274,8 @@ on_whole(struct unpack *u, const struct image_record *r, struct err *e)
 		return (cluster_unpack(sh->cluster, r, e));
 	case IMAGE_NEIGHBOUR:
 		return (gateways_unpack(sh->gateways, &r->neighbour, e));
+	case IMAGE_MQTT:
+		return (mqtt_unpack(sh, &u->tenant, r, e));
 	case IMAGE_CONN:
 		return (on_conn(u, &r->conn, e));
 	case IMAGE_REPLY_PATH:
@@ -302,6 +307,8 @@ on_record(struct unpack *u, const struct image_record *r, struct err *e)
 		return (on_body(u, r->body.bytes, e));
 	if (image_owner(r->type) == IMAGE_CONN)
 		return (u->conn == NULL || u->conn->state == CONN_CLOSING ? 0 : on_conn_part(u, u->conn, r, e));
+	if (image_owner(r->type) == IMAGE_MQTT)
+		return (mqtt_unpack(u->shared, &u->tenant, r, e));
 	if (image_owner(r->type) == IMAGE_PEER)
 		return (u->peer == NULL ? 0 : peer_unpack_part(u->peer, r, e));
 	return (u->conn != NULL && finish_conn(u, e) != 0 ? -1 : on_whole(u, r, e));
@@ -326,6 +333,7 @@ serve(struct worker *w)
 {
 	w->now = mono_now();
 	w->reloading = false;
+	mqtt_continue(w);
 	begin_all(&w->server_conns);
 	begin_all(&w->conns);
 	audit_begin(w);

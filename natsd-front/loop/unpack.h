@@ -29,6 +29,7 @@ struct unpack { /* zero it, and set the first four */
 	struct conn *conn;	   /* whose parts follow; NULL: they are ignored */
 	struct image_conn counted; /* its record, without the texts */
 	struct peer *peer;	   /* likewise */
+	struct mqtt_tenant *tenant; /* likewise */
 	struct unpack_body *bodies;
 	uint32_t nbodies, bodies_room;
 };

@@ -9,13 +9,18 @@
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/auth/grants.h"
 #include "natsd-front/conn/auth.h"
+#include "natsd-front/conn/auth_image.h"
+#include "natsd-front/conn/conn_image.h"
 #include "natsd-front/conn/move.h"
 #include "natsd-front/conn/throttle.h"
+#include "natsd-front/conn/trace.h"
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/mqtt/agent.h"
 #include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/handover.h"
+#include "natsd-front/mqtt/core/inherit.h"
 #include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/mqtt/terms.h"
 
@@ -75,7 +80,7 @@ mqtt_client_pause(struct mqtt_device *d, bool pauses)
 {
 	struct conn *c = mqtt_conn(d);
 
-	if (pauses) {
+	if (pauses || d->broker->retiring) {
 		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
 		return;
 	}
@@ -257,6 +262,7 @@ on_connect(struct mqtt_device *d, const struct mqtt_packet *p)
 
 	client_of(c)->keep_alive_s = p->connect.keep_alive_s;
 	c->flags |= CONN_CONNECTED;
+	c->parser.connect_only = false;
 	if (keep_client_id(c, p->connect.client_id) != 0 || keep_credentials(c, &p->connect) != 0 ||
 	    mqtt_device_connect(d, p) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "its CONNECT");
@@ -371,7 +377,11 @@ feed(struct conn *c, const uint8_t *data, size_t n, enum parser_end *end)
 {
 	size_t used = 0, step = 1;
 
-	(void)mqtt_enter(c->worker);
+	if (mqtt_enter(c->worker)->retiring) {
+		mqtt_client_pause(c->mqtt, true);
+		*end = PARSER_PAUSED;
+		return (0);
+	}
 	c->wants = 0;
 	c->active_in = c->worker->now;
 	c->last_wall_ns = c->worker->wall_ns;
@@ -385,23 +395,110 @@ feed(struct conn *c, const uint8_t *data, size_t n, enum parser_end *end)
 	return (used);
 }
 
-/* ---- the kind ---- */
+/* ---- opening, and passing to the next front ---- */
 
-static void
-on_opened(struct conn *c)
+/* 0; -1: no memory. */
+static int
+make_device(struct conn *c)
 {
 	struct mqtt_client *client = malloc(sizeof(*client));
 
-	if (client == NULL) {
-		conn_no_memory(c, REASON_READ_ERROR, "its opening");
-		return;
-	}
+	if (client == NULL)
+		return (-1);
 	*client = (struct mqtt_client){ .conn = c,
 		.device = { .broker = &c->worker->mqtt->broker, .number = c->cid } };
 	c->mqtt = &client->device;
 	c->parser.connect_only = true; /* a reload does not judge it before its CONNECT */
-	auth_expect(c);
+	return (0);
 }
+
+static void
+on_opened(struct conn *c)
+{
+	if (make_device(c) != 0)
+		conn_no_memory(c, REASON_READ_ERROR, "its opening");
+	else
+		auth_expect(c);
+}
+
+/* A connection that is about to move to its home has no device, and still holds its CONNECT. */
+static void
+pack(const struct conn *c, struct image_out *out)
+{
+	static const struct mqtt_client fresh;
+	const struct mqtt_client *client = c->mqtt != NULL ? client_of(c) : &fresh;
+
+	conn_pack(c, IMAGE_KIND_MQTT, out);
+	mqtt_device_pack(&client->device, (struct image_mqtt_device){ .keep_alive_s = client->keep_alive_s,
+	    .is_traced = (c->flags & CONN_TRACED) != 0 }, &(struct mqtt_packer){ mqtt_put_record, out });
+	if (client->device.accepted) {
+		auth_pack(c, out);
+		throttle_pack(c, out);
+		grants_pack(c->grants, out);
+	}
+	conn_pack_input(c, out);
+}
+
+static int
+unpack_device(struct conn *c, const struct image_mqtt_device *r, struct err *e)
+{
+	bool has_connected = r->client_id.n > 0;
+
+	if (c->worker->mqtt == NULL || c->mqtt != NULL || conn_awaits_upgrade(c))
+		return (err_set(e, "it does not fit its connection"));
+	if (has_connected && (!mqtt_is_client_id(r->client_id, r->v5) || !mqtt_is_home(mqtt_enter(c->worker), r->client_id)))
+		return (err_set(e, "it is invalid"));
+	c->listener = LISTENER_MQTT;
+	if (make_device(c) != 0 || (has_connected && keep_client_id(c, r->client_id) != 0))
+		return (err_set(e, "no memory"));
+	if (has_connected)
+		c->flags |= CONN_CONNECTED;
+	else
+		c->ping_at = (struct mono){ 0 };
+	client_of(c)->keep_alive_s = r->keep_alive_s;
+	trace_this(c, r->is_traced);
+	return (mqtt_device_unpack(c->mqtt, IMAGE_MQTT_DEVICE, r, e));
+}
+
+int
+mqtt_client_unpack(struct conn *c, const struct image_record *r, struct err *e)
+{
+	if (r->type == IMAGE_MQTT_DEVICE)
+		return (unpack_device(c, &r->mqtt_device, e));
+	if (c->mqtt == NULL || !c->mqtt->accepted)
+		return (err_set(e, "its device has not connected"));
+	switch ((unsigned)r->type) {
+	case IMAGE_MQTT_ALIAS:
+	case IMAGE_MQTT_STAGED:
+		return (mqtt_device_unpack(c->mqtt, r->type, &r->mqtt_alias, e));
+	case IMAGE_LOGIN:
+		return (auth_unpack(c, &r->login, e));
+	case IMAGE_THROTTLE:
+		throttle_unpack(c, &r->throttle);
+		return (0);
+	case IMAGE_GRANT:
+		return (grants_unpack(&c->grants, c->permit, &r->grant) == 0 ? 0 : err_set(e, "no memory"));
+	default:
+		return (err_set(e, "a device has none"));
+	}
+}
+
+int
+mqtt_client_unpack_end(struct conn *c, struct err *e)
+{
+	struct mqtt_tenant *t;
+
+	if (c->state == CONN_CLOSING)
+		return (0);
+	if (c->mqtt == NULL || c->mqtt->accepted != auth_is_admitted(c))
+		return (err_set(e, "the connection before it lacks its device or its login"));
+	if (!c->mqtt->accepted)
+		return (0);
+	mqtt_identify(c->mqtt);
+	return ((t = mqtt_tenant_in(c->worker, c->account)) == NULL ? err_set(e, "no memory") : mqtt_device_claim(c->mqtt, t, e));
+}
+
+/* ---- the kind ---- */
 
 static ssize_t
 on_message(struct delivery *d, struct sub *sub)
@@ -508,4 +605,5 @@ const struct conn_kind mqtt_kind = {
 	.peer_closed = on_peer_closed,
 	.lame_duck = nothing,
 	.end = on_end,
+	.pack = pack,
 };

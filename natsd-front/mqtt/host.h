@@ -5,6 +5,7 @@
 #define FRONT_MQTT_HOST_H
 
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/image/image.h"
 #include "natsd-front/mqtt/core/core.h"
 
 struct mqtt_host {
@@ -64,6 +65,13 @@ static inline struct conn *
 mqtt_conn(const struct mqtt_device *d)
 {
 	return (((const struct mqtt_client *)d)->conn);
+}
+
+/* mqtt_put_record - for a struct mqtt_packer whose ctx is a struct image_out. */
+static inline void
+mqtt_put_record(void *out, enum image_type type, const void *fields)
+{
+	image_put(out, type, fields);
 }
 
 #endif

@@ -20,7 +20,7 @@ mqtt_start(struct worker *w)
 {
 	struct mqtt_host *h;
 
-	if (w->settings->o.mqtt_port == 0)
+	if (w->settings->o.mqtt_port == 0 || w->mqtt != NULL)
 		return (0);
 	if ((w->mqtt = h = calloc(1, sizeof(*h))) == NULL)
 		return (-1);

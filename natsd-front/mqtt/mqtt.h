@@ -1,5 +1,5 @@
 /*
- * mqtt - MQTT 3.1.1 and 5.0 clients; with mqtt_kind, this is all that the rest of the front uses.
+ * mqtt - MQTT 3.1.1 and 5.0 clients; with client.h and broker_image.h, this is all that the rest of the front uses.
  *
  * Each worker has a broker, and a client moves to the one that has its session (docs/internals/ownership.md).
  */
@@ -9,7 +9,7 @@
 #include "common/base/mono.h"
 #include "natsd-front/mqtt/client.h"
 
-/* mqtt_start - before a worker's first turn; makes worker->mqtt if the server has MQTT.  0; -1.
+/* mqtt_start - before a worker's first turn; makes worker->mqtt if the server has MQTT, unless an image has.  0; -1.
  * The other functions need that. */
 int mqtt_start(struct worker *);
 

@@ -2,13 +2,13 @@
 
 #include "natsd-front/mqtt/siblings.h"
 
+#include <sodium.h>
 #include <stdlib.h>
-
-#include "common/base/keyed_hash.h"
 
 #define PATIENCE_NS (5 * NS_PER_S) /* with a broker whose queue never empties */
 
 struct mqtt_siblings {
+	uint8_t home_key[crypto_shorthash_KEYBYTES];
 	pthread_mutex_t lock;
 	struct id_table tallies;	 /* int64_t, none of them 0 */
 	_Atomic size_t queued;		 /* mqtt_queued_bytes() of all */
@@ -20,8 +20,10 @@ mqtt_siblings_new(unsigned nworkers)
 {
 	struct mqtt_siblings *all = calloc(1, sizeof(*all) + nworkers * sizeof(all->unsent_since[0]));
 
-	if (all != NULL)
-		pthread_mutex_init(&all->lock, NULL);
+	if (all == NULL)
+		return (NULL);
+	crypto_shorthash_keygen(all->home_key);
+	pthread_mutex_init(&all->lock, NULL);
 	return (all);
 }
 
@@ -78,8 +80,25 @@ unsigned
 mqtt_home(const struct worker *w, struct str id)
 {
 	char hash[NAME_HASH_CHARS + 1];
+	uint64_t n;
 
-	return ((unsigned)(keyed_hash(name_hash(id, hash)) % w->shared->nworkers));
+	(void)crypto_shorthash((uint8_t *)&n, (const uint8_t *)name_hash(id, hash).p, NAME_HASH_CHARS, w->shared->mqtt_siblings->home_key);
+	return ((unsigned)(n % w->shared->nworkers));
+}
+
+struct str
+mqtt_home_key(const struct mqtt_siblings *all)
+{
+	return ((struct str){ (const char *)all->home_key, sizeof(all->home_key) });
+}
+
+int
+mqtt_set_home_key(struct mqtt_siblings *all, struct str key)
+{
+	if (key.n != sizeof(all->home_key))
+		return (-1);
+	memcpy(all->home_key, key.p, key.n);
+	return (0);
 }
 
 bool

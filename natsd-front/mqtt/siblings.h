@@ -12,6 +12,10 @@ void mqtt_siblings_free(struct mqtt_siblings *);	    /* NULL is fine */
 /* mqtt_home - the worker that has the session of this client ID, in every account. */
 unsigned mqtt_home(const struct worker *, struct str id);
 
+/* The key of that choice passes to the next front, which sets it before its workers run.  0; -1: its length is wrong. */
+struct str mqtt_home_key(const struct mqtt_siblings *);
+int mqtt_set_home_key(struct mqtt_siblings *, struct str);
+
 /* mqtt_siblings_update - after mqtt_broker_flush(): tells them what is still queued, and learns the same. */
 void mqtt_siblings_update(struct worker *);
 

@@ -86,7 +86,7 @@ enum local_type {
 };
 
 /* The steps by which a front makes way for its successor, in their order (docs/internals/restart-front.md). */
-enum retire_step { RETIRE_NOT, RETIRE_COUNT, RETIRE_REQUESTS, RETIRE_REPLIES, RETIRE_OUTPUT, RETIRE_DETACH, RETIRE_INPUT };
+enum retire_step { RETIRE_NOT, RETIRE_COUNT, RETIRE_REQUESTS, RETIRE_REPLIES, RETIRE_OUTPUT, RETIRE_DETACH, RETIRE_DEVICES, RETIRE_INPUT };
 
 #define RETIRE_ALL UINT32_MAX
 

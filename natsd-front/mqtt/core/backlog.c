@@ -37,12 +37,13 @@ mqtt_backlog_drop(struct mqtt_part *p)
 
 /* ---- live messages ---- */
 
-/* With the publisher's QoS. */
+/* With the publisher's QoS.  Images hold these numbers. */
 static uint64_t
 fingerprint(const struct mqtt_part *p, const struct mqtt_message *m)
 {
-	return (XXH3_64bits_withSeed(m->payload.p, m->payload.n,
-	    XXH3_64bits_withSeed(m->subject.p, m->subject.n, (uintptr_t)p + MQTT_QOS(m->flags))));
+	uint64_t seed = XXH3_64bits_withSeed(p->key, strlen(p->key), MQTT_QOS(m->flags));
+
+	return (XXH3_64bits_withSeed(m->payload.p, m->payload.n, XXH3_64bits_withSeed(m->subject.p, m->subject.n, seed)));
 }
 
 void
@@ -51,7 +52,7 @@ mqtt_backlog_note_live(const struct mqtt_part *p, const struct mqtt_message *m)
 	struct mqtt_session *s = p->filter->session;
 
 	if ((m->flags & MQTT_RETAIN) != 0 && s->fetch != NULL)
-		(void)id_table_put(&s->live, fingerprint(p, m), s);
+		(void)mqtt_set_add(&s->live, fingerprint(p, m));
 }
 
 bool

@@ -79,7 +79,7 @@ mqtt_tenant_review_users(struct mqtt_tenant *t)
 void
 mqtt_tenant_review_session(struct mqtt_tenant *t, const char *id)
 {
-	if (!t->broker->stopping)
+	if (!t->broker->stopping && !t->broker->retiring)
 		mqtt_session_review(t, id);
 }
 
@@ -160,7 +160,8 @@ mqtt_broker_run(struct mqtt_broker *b)
 	if (b->has_peers && !b->hears_peers)
 		meet_peers(b);
 	mqtt_requests_finish(b, on_finished);
-	wheel_run(b->timers, b->now, mqtt_session_timer, NULL);
+	if (!b->retiring)
+		wheel_run(b->timers, b->now, mqtt_session_timer, NULL);
 }
 
 void
@@ -174,7 +175,7 @@ mqtt_broker_due(const struct mqtt_broker *b)
 {
 	struct mono when = mqtt_requests_due(b), timer;
 
-	return (wheel_next(b->timers, &timer) && (when.ns == 0 || mono_before(timer, when)) ? timer : when);
+	return (!b->retiring && wheel_next(b->timers, &timer) && (when.ns == 0 || mono_before(timer, when)) ? timer : when);
 }
 
 bool
@@ -286,7 +287,8 @@ void
 mqtt_device_end(struct mqtt_device *d)
 {
 	mqtt_session_leave(d);
-	id_table_remove(&d->broker->devices, d->number);
+	if (id_table_get(&d->broker->devices, d->number) == d) /* an image may repeat a number */
+		id_table_remove(&d->broker->devices, d->number);
 	mqtt_publisher_end(d);
 	mqtt_will_free(d->will);
 	buf_free(&d->deferred);

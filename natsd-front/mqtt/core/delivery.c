@@ -92,6 +92,7 @@ on_acknowledged(const struct mqtt_call *call, const struct mqtt_reply *r)
 		mqtt_refuse(d, MQTT_FAILED, "unable to acknowledge a QoS 2 delivery");
 		return;
 	}
+	f->confirming = false;
 	mqtt_flight_forget_ack_subject(f);
 	send_release(d->session, f);
 }
@@ -102,12 +103,13 @@ static void
 release(struct mqtt_session *s, struct mqtt_flight *f)
 {
 	mark_released(s, f);
-	if (f->ack_subject == NULL || f->part == NULL)
+	f->confirming = f->ack_subject != NULL && f->part != NULL;
+	if (!f->confirming)
 		send_release(s, f);
 	else
 		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = str_of(f->ack_subject) },
 		    &(struct mqtt_call){ .done = on_acknowledged, .device = s->device->number,
-		    .tag = f->id, .seq = f->seq, .confirms = true, .repeatable = true });
+		    .tag = f->id, .seq = f->seq, .confirms = true, .repeatable = true, .resumable = true });
 }
 
 /* Its message has expired, is gone, or is no longer wanted. */
@@ -225,7 +227,7 @@ static void
 refetch_retained(struct mqtt_session *s, uint64_t seq)
 {
 	mqtt_api(s->tenant, "STREAM.MSG.GET.", MQTT_RETAINED, mqtt_object_of(s->tenant, "seq", seq),
-	    &(struct mqtt_call){ .done = on_refetched, .device = s->device->number, .seq = seq });
+	    &(struct mqtt_call){ .done = on_refetched, .device = s->device->number, .seq = seq, .resumable = true });
 }
 
 /* False: the message is on its way.  True: it has not come, so it was deleted from the stream;
@@ -571,4 +573,14 @@ mqtt_deliveries_review(struct mqtt_session *s)
 		review(s, f);
 	MQTT_FOREACH_FLIGHT(f, &s->held)
 		review(s, f);
+}
+
+void
+mqtt_deliveries_continue(struct mqtt_session *s)
+{
+	MQTT_FOREACH_FLIGHT(f, &s->sent)
+		if (f->confirming && !f->release_sent)
+			release(s, f);
+	mqtt_deliveries_review(s);
+	mqtt_deliveries_launch(s);
 }

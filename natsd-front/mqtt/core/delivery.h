@@ -36,4 +36,7 @@ void mqtt_deliveries_launch(struct mqtt_session *);
 void mqtt_deliveries_resume(struct mqtt_session *);
 void mqtt_deliveries_review(struct mqtt_session *);
 
+/* mqtt_deliveries_continue - after a hand-over: makes the resumable calls again. */
+void mqtt_deliveries_continue(struct mqtt_session *);
+
 #endif

@@ -218,3 +218,10 @@ mqtt_fetch_end(struct mqtt_session *s)
 	free(s->fetch);
 	s->fetch = NULL;
 }
+
+void
+mqtt_fetch_interrupt(struct mqtt_session *s)
+{
+	if (s->fetch != NULL)
+		drop_consumer(s);
+}

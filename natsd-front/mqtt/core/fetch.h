@@ -18,4 +18,7 @@ int mqtt_fetch_begin(struct mqtt_session *);
 bool mqtt_fetch_step(struct mqtt_session *);
 void mqtt_fetch_end(struct mqtt_session *);
 
+/* mqtt_fetch_interrupt - between two steps: deletes the temporary consumer, if there is one. */
+void mqtt_fetch_interrupt(struct mqtt_session *);
+
 #endif

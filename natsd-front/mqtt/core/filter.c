@@ -69,6 +69,23 @@ add_consumer(struct mqtt_part *p)
 	return (0);
 }
 
+static bool
+is_name(struct str name, const char *prefix, unsigned tokens)
+{
+	return (name.n > 0 && name.n < MQTT_NAME_MAX && str_starts(name, str_of(prefix)) &&
+	    subject_is_plain(name) && subject_tokens(name) == tokens);
+}
+
+bool
+mqtt_consumer_rename(struct mqtt_part *p, struct str name, struct str deliver_subject)
+{
+	if (is_shared(p) || !is_name(name, "", 1) || !is_name(deliver_subject, MQTT_DELIVER_PREFIX, 3))
+		return (false);
+	str_terminate(p->consumer.name, MQTT_NAME_MAX, name);
+	str_terminate(p->consumer.deliver_subject, MQTT_NAME_MAX, deliver_subject);
+	return (true);
+}
+
 static void
 drop_consumer(struct mqtt_part *p, bool erase)
 {
@@ -391,6 +408,17 @@ mqtt_filters_resume(struct mqtt_session *s)
 	}
 	if (starved)
 		mqtt_starve(s->device, "a subscription");
+}
+
+bool
+mqtt_filters_continue(struct mqtt_session *s)
+{
+	struct mqtt_filter *f;
+
+	NAME_LIST_FOREACH(f, &s->filters)
+		if (f->was_started && mqtt_filter_start(f) != MQTT_OK)
+			return (false);
+	return (listen_to(s, &s->releases, false) == 0);
 }
 
 void

@@ -43,4 +43,10 @@ void mqtt_filters_review(struct mqtt_session *); /* after a change of permission
 /* mqtt_releases_name - the consumer of PUBRELs, which exists from the first QoS 2 filter on. */
 void mqtt_releases_name(struct mqtt_session *);
 
+/* mqtt_consumer_rename - to the names that it had before.  False: they are invalid, or it is shared. */
+bool mqtt_consumer_rename(struct mqtt_part *, struct str name, struct str deliver_subject);
+
+/* mqtt_filters_continue - after a hand-over: starts those that were started.  False: one is refused. */
+bool mqtt_filters_continue(struct mqtt_session *);
+
 #endif

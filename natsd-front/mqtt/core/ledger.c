@@ -48,7 +48,7 @@ write_version(struct mqtt_session *s, struct mqtt_call call)
 	if (rc == 0)
 		mqtt_send(s->tenant, &(struct mqtt_request){ .subject = subject_of(s, subject),
 		    .payload = buf_str(&text) }, &call);
-	else
+	else if (s->device != NULL)
 		mqtt_starve(s->device, "its packet identifiers");
 	s->ledger.exists = true;
 	buf_free(&text);
@@ -72,7 +72,7 @@ mqtt_ledger_flush(struct mqtt_session *s)
 {
 	if (!s->ledger.dirty || s->ledger.writing)
 		return;
-	write_version(s, (struct mqtt_call){ .done = on_flushed, .device = s->device->number });
+	write_version(s, (struct mqtt_call){ .done = on_flushed, .device = s->device->number, .resumable = true });
 	s->ledger.dirty = false;
 	s->ledger.writing = true;
 }
@@ -91,7 +91,7 @@ mqtt_ledger_suspend(struct mqtt_session *s)
 {
 	s->ledger.dirty |= s->ledger.writing;
 	s->ledger.writing = false;
-	if (s->ledger.dirty && s->device->accepted && !s->foreign && !s->failed)
+	if (s->ledger.dirty && (s->device == NULL || s->device->accepted) && !s->foreign && !s->failed)
 		write_version(s, (struct mqtt_call){ .done = on_suspended, .session = s });
 }
 

@@ -377,7 +377,7 @@ stage(const struct passage *r, uint16_t id)
 	}
 	headers = headers_of(r, STAGED_SUBJECT, r->m.subject);
 	call = call_for(r, on_staged);
-	if (headers.p == NULL || id_table_put(&r->device->staged, id, r->device) != 0)
+	if (headers.p == NULL || mqtt_set_add(&r->device->staged, id) != 0)
 		return (-1);
 	if (mqtt_fits(r->device, headers.n + r->m.payload.n, 0))
 		mqtt_send(r->tenant, &(struct mqtt_request){ STR(MQTT_STAGED_PREFIX),

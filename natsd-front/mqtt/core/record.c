@@ -381,13 +381,6 @@ mqtt_record_owner(const struct mqtt_tenant *t, struct json_value record)
 	return (key_of(mqtt_json_text(t, record, "owner")));
 }
 
-static bool
-is_name(struct str name, const char *prefix, unsigned tokens)
-{
-	return (name.n > 0 && name.n < MQTT_NAME_MAX && str_starts(name, str_of(prefix)) &&
-	    subject_is_plain(name) && subject_tokens(name) == tokens);
-}
-
 static void
 load_consumer(struct mqtt_part *p, struct json_value config)
 {
@@ -395,9 +388,7 @@ load_consumer(struct mqtt_part *p, struct json_value config)
 	struct str subject = mqtt_json_text(p->filter->session->tenant, config, "deliver_subject");
 	uint64_t pending = mqtt_json_number(config, "max_ack_pending");
 
-	if (!p->filter->shared && is_name(name, "", 1) && is_name(subject, MQTT_DELIVER_PREFIX, 3)) {
-		str_terminate(p->consumer.name, MQTT_NAME_MAX, name);
-		str_terminate(p->consumer.deliver_subject, MQTT_NAME_MAX, subject);
+	if (mqtt_consumer_rename(p, name, subject)) {
 		p->consumer.ack_wait_ns = (int64_t)mqtt_json_number(config, "ack_wait");
 		if (pending <= UINT16_MAX)
 			p->consumer.max_ack_pending = (uint16_t)pending;

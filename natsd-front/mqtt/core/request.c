@@ -375,7 +375,7 @@ mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt
 void
 mqtt_post(struct mqtt_broker *b, struct account *account, const struct mqtt_request *r)
 {
-	enqueue(b, account, r, STR_NONE, 0);
+	enqueue(b, account, r, r->reply, 0);
 }
 
 void
@@ -435,19 +435,27 @@ mqtt_delete(struct mqtt_tenant *t, const char *stream, uint64_t seq, const struc
 
 /* ---- sending ---- */
 
+static struct msg
+message_in(const uint8_t *record, struct queued *q)
+{
+	struct msg m = { .source = MSG_FROM_ACCOUNT, .joined = true };
+
+	memcpy(q, record, sizeof(*q));
+	m.subject = (struct str){ (const char *)record + sizeof(*q), q->subject_n };
+	m.line = (struct str){ m.subject.p + m.subject.n, q->line_n };
+	m.reply = (struct str){ m.line.p + 1, q->reply_n };
+	m.body = (struct str){ m.line.p + m.line.n, q->body_n };
+	m.hdr = (uint32_t)q->headers_n;
+	return (m);
+}
+
 /* mapper: the tenant whose mappings apply, which can lead to another domain; or NULL. */
 static enum mqtt_outcome
 attempt(struct mqtt_broker *b, const uint8_t *record, struct mqtt_tenant *mapper)
 {
-	struct msg m = { .source = MSG_FROM_ACCOUNT, .joined = true };
 	struct queued q;
+	struct msg m = message_in(record, &q);
 
-	memcpy(&q, record, sizeof(q));
-	m.subject = (struct str){ (const char *)record + sizeof(q), q.subject_n };
-	m.line = (struct str){ m.subject.p + m.subject.n, q.line_n };
-	m.reply = (struct str){ m.line.p + 1, q.reply_n };
-	m.body = (struct str){ m.line.p + m.line.n, q.body_n };
-	m.hdr = (uint32_t)q.headers_n;
 	if (mapper != NULL && (m.subject = mqtt_tenant_map(mapper, m.subject)).n == 0)
 		return (MQTT_REACHED_NOBODY);
 	return (b->env->publish(b, q.account, &m, mono_before(b->now, q.deadline)));
@@ -584,4 +592,28 @@ mqtt_requests_due(const struct mqtt_broker *b)
 	if ((b->kept_bytes > 0 || b->brief_waits > 0) && mono_before(b->retry_at, oldest->deadline))
 		return (b->retry_at);
 	return (oldest->deadline);
+}
+
+static void
+show(const struct mqtt_broker *b, const uint8_t *record, mqtt_request_fn *fn, void *ctx)
+{
+	struct queued q;
+	struct msg m = message_in(record, &q);
+	const struct mqtt_call *call = id_table_get(&b->calls, q.call);
+
+	fn(ctx, q.account, &(struct mqtt_request){ .subject = call != NULL ? mqtt_tenant_map(call->tenant, m.subject) : m.subject,
+	    .reply = m.reply, .headers = { m.body.p, m.hdr }, .payload = { m.body.p + m.hdr, m.body.n - m.hdr } });
+}
+
+/* The stores that wait for a stream leader are older than the outbox. */
+void
+mqtt_requests_each(const struct mqtt_broker *b, mqtt_request_fn *fn, void *ctx)
+{
+	const struct mqtt_call *call;
+
+	TAILQ_FOREACH(call, &b->calls_by_age, link)
+		if (call->kept != NULL && !call->repeatable)
+			show(b, call->kept, fn, ctx);
+	for (size_t at = 0; at < b->outbox.len; at += record_size(b->outbox.data + at))
+		show(b, b->outbox.data + at, fn, ctx);
 }

@@ -102,6 +102,18 @@ is_will_due(const struct mqtt_session *s)
 }
 
 static void
+suspend(struct mqtt_session *s)
+{
+	mqtt_filters_suspend(s);
+	mqtt_flights_suspend(s);
+	mqtt_ledger_suspend(s);
+	wheel_stop(s->tenant->broker->timers, &s->timer);
+	if (s->left_ms == 0)
+		s->left_ms = mqtt_now_ms(s->tenant);
+	s->due = true;
+}
+
+static void
 detach(struct mqtt_session *s)
 {
 	struct mqtt_device *d = s->device;
@@ -111,14 +123,8 @@ detach(struct mqtt_session *s)
 		s->dirty |= d->expiry_s != MQTT_NEVER || s->expiry_s != MQTT_NEVER || s->will_stored;
 		s->expiry_s = d->expiry_s;
 	}
-	mqtt_filters_suspend(s);
-	mqtt_flights_suspend(s);
-	mqtt_ledger_suspend(s);
-	wheel_stop(s->tenant->broker->timers, &s->timer);
+	suspend(s);
 	s->dirty |= d->accepted && (s->amendable || mqtt_backlog_is_unsaved(s));
-	if (s->left_ms == 0)
-		s->left_ms = mqtt_now_ms(s->tenant);
-	s->due = true;
 	s->device = NULL;
 	d->session = NULL;
 }
@@ -193,6 +199,13 @@ erase(struct mqtt_session *s)
 	s->seq = 0;
 }
 
+/* To the broker of the next front, since no other event waits. */
+static bool
+may_leave_work(const struct mqtt_session *s)
+{
+	return (s->tenant->broker->retiring && s->waiter == NULL && s->eviction == NULL && s->peer_seq <= s->seq);
+}
+
 static enum mqtt_state
 step_idle(struct mqtt_session *s)
 {
@@ -202,6 +215,10 @@ step_idle(struct mqtt_session *s)
 	if (s->seq != 0 && !is_expired(s) && mqtt_owner_is_gone(s->tenant, s->owner, s->issued))
 		expire_now(s, "its user was removed or revoked");
 	if (is_will_due(s) && must_claim_will(s)) {
+		if (may_leave_work(s)) { /* the answer to a claim might come too late for this broker */
+			set_timer(s);
+			return (MQTT_SETTLED);
+		}
 		s->will_claim = s->seq;
 		mqtt_record_save(s);
 		return (MQTT_CLAIMING_WILL);
@@ -536,6 +553,13 @@ step_for_event(const struct mqtt_session *s)
 	return (NULL);
 }
 
+/* Fetching lasts as long as the device takes to read, so the next broker does the rest. */
+static bool
+leaves_backlog(const struct mqtt_session *s)
+{
+	return (may_leave_work(s) && s->fetch != NULL && s->device != NULL);
+}
+
 /* What follows when the calls of the present state are answered. */
 static step_fn *
 next_step(const struct mqtt_session *s)
@@ -562,7 +586,7 @@ next_step(const struct mqtt_session *s)
 	case MQTT_CONFIRMING:
 		return (step_acknowledge);
 	case MQTT_FETCHING:
-		return (step_fetch);
+		return (leaves_backlog(s) ? NULL : step_fetch);
 	case MQTT_SAVING_BACKLOG:
 		return (step_backlog_saved);
 	case MQTT_CLAIMING_WILL:
@@ -683,5 +707,43 @@ mqtt_session_timer(struct wheel_timer *timer, void *unused)
 	} else {
 		s->review_due = true;
 	}
+	mqtt_session_proceed(s);
+}
+
+/* ---- from the broker of the previous front ---- */
+
+struct mqtt_session *
+mqtt_session_inherit(struct mqtt_tenant *t, struct str id)
+{
+	char *text = t->broker->subject;
+
+	str_terminate(text, MQTT_SUBJECT_MAX, id);
+	return (find_or_make(t, text));
+}
+
+static void
+continue_with_device(struct mqtt_session *s)
+{
+	if (s->device->deferring && mqtt_change_continue(s))
+		s->state = MQTT_FETCHING;
+	mqtt_deliveries_continue(s);
+	mqtt_share_renew(s);
+	s->backlog_due = true;
+}
+
+void
+mqtt_session_continue(struct mqtt_session *s)
+{
+	mqtt_will_drop_forbidden(s);
+	if (s->device != NULL) {
+		continue_with_device(s);
+	} else if (s->left_ms == 0) { /* its device was not kept */
+		suspend(s);
+		s->dirty = true;
+	} else {
+		set_timer(s);
+	}
+	if (s->fetch == NULL)
+		id_table_free(&s->live);
 	mqtt_session_proceed(s);
 }

@@ -42,4 +42,9 @@ bool mqtt_owner_is_gone(struct mqtt_tenant *, uint64_t owner, int64_t issued);
 
 void mqtt_sessions_free(struct mqtt_tenant *);
 
+/* For inherit.h.  mqtt_session_inherit - an empty one, for a valid client ID that has none.  NULL: no memory.
+ * mqtt_session_continue - an event, once all is unpacked. */
+struct mqtt_session *mqtt_session_inherit(struct mqtt_tenant *, struct str id);
+void mqtt_session_continue(struct mqtt_session *);
+
 #endif

@@ -46,6 +46,7 @@ struct mqtt_broker { /* one thread of a server */
 	size_t queued_elsewhere; /* mqtt_queued_bytes() of its siblings */
 	bool has_peers; /* other servers may hold the streams, or use them too */
 	bool stopping;
+	bool retiring; /* handover.h */
 
 	SLIST_HEAD(, mqtt_tenant) tenants;
 	struct id_table devices; /* those that have joined, by number */
@@ -88,6 +89,7 @@ struct mqtt_tenant { /* one account */
 	const char *name;
 	struct id_table sessions; /* by the hash of the client ID */
 	struct id_table shares;	  /* share.c: members at this broker */
+	SLIST_HEAD(, mqtt_session) inherited; /* inherit.c: not yet continued, the latest first */
 	struct mqtt_inbox replies;
 	struct mqtt_inbox saves; /* JetStream's replies to every server that saves a session */
 
@@ -181,6 +183,7 @@ struct mqtt_part { /* filter.h */
 struct mqtt_filter {
 	struct mqtt_session *session;
 	bool shared;
+	bool was_started; /* by the broker that handed it over */
 	uint32_t identifier;
 	uint8_t options, nparts;
 	struct mqtt_part parts[];
@@ -205,6 +208,7 @@ struct mqtt_flight { /* flight.h */
 	uint16_t id;	 /* 0: none yet */
 	uint8_t qos;
 	bool released;
+	bool confirming; /* its PUBREL waits until JetStream has confirmed the acknowledgement */
 	bool release_sent; /* on this connection */
 	bool restored;	   /* from the ledger, so its PUBREC may have gone to another process */
 };
@@ -242,6 +246,7 @@ struct mqtt_session {
 	struct mqtt_tenant *tenant;
 	struct mqtt_device *device, *waiter; /* each may be NULL */
 	struct mono taken_over;
+	SLIST_ENTRY(mqtt_session) inherited;
 
 	enum mqtt_state state; /* only session.c sets it */
 	uint32_t calls;	       /* the state lasts until they are answered */
@@ -315,6 +320,19 @@ static inline bool
 mqtt_has_company(const struct mqtt_tenant *t)
 {
 	return (t->broker->has_peers || t->broker->siblings > 0);
+}
+
+/* A table as a set of numbers other than 0, which can be listed.  mqtt_set_add - 0; -1: no memory.  mqtt_set_next - 0: the end. */
+static inline int
+mqtt_set_add(struct id_table *set, uintptr_t n)
+{
+	return (n == 0 ? 0 : id_table_put(set, n, (void *)n)); /* NOLINT(performance-no-int-to-ptr) */
+}
+
+static inline uintptr_t
+mqtt_set_next(const struct id_table *set, size_t *cursor)
+{
+	return ((uintptr_t)id_table_next(set, cursor));
 }
 
 /* mqtt_queued_bytes - of the requests that wait for JetStream. */

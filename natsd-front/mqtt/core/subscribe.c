@@ -135,7 +135,13 @@ mqtt_change_resume(struct mqtt_session *s)
 		if (MQTT_MAX_QOS(p->filter->options) == 0)
 			mqtt_backlog_drop(p);
 	}
-	return (!TAILQ_EMPTY(&s->backlogs) && change_begin(s->device, MQTT_SUBSCRIBE, 0, 0) != NULL);
+	return (!TAILQ_EMPTY(&s->backlogs) && mqtt_change_continue(s));
+}
+
+bool
+mqtt_change_continue(struct mqtt_session *s)
+{
+	return (change_begin(s->device, MQTT_SUBSCRIBE, 0, 0) != NULL);
 }
 
 /* ---- filters ---- */

@@ -17,6 +17,9 @@
 bool mqtt_change_begin(struct mqtt_device *, struct mqtt_packet *);
 bool mqtt_change_resume(struct mqtt_session *);
 
+/* mqtt_change_continue - the last stage begins, with the backlog as it is.  False: as for mqtt_change_begin(). */
+bool mqtt_change_continue(struct mqtt_session *);
+
 /* mqtt_change_measure - the new filters are owed their retained messages.  If that is session state,
  * it looks up whether there are any. */
 void mqtt_change_measure(struct mqtt_session *);

@@ -37,7 +37,7 @@ on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 	struct json_value record;
 	struct str id;
 
-	if (call->seq != call->tenant->sweeps)
+	if (call->seq != call->tenant->sweeps || call->tenant->broker->retiring)
 		return;
 	record = mqtt_stored_json(call->tenant, r->json, &seq);
 	id = mqtt_json_text(call->tenant, record, "id");

@@ -32,22 +32,28 @@ copy_of(struct str s)
 	return (s.n > 0 ? strndup(s.p, s.n) : NULL);
 }
 
+/* NULL: no memory. */
+static struct mqtt_will *
+will_new(const struct mqtt_publish *p)
+{
+	size_t size = p->topic.n + p->properties.n + p->payload.n;
+	struct mqtt_will *will = calloc(1, sizeof(*will) + size);
+	struct wr text;
+
+	if (will == NULL)
+		return (NULL);
+	text = wr_of(will->text, size);
+	will->publish.flags = p->flags;
+	will->publish.topic = append(&text, p->topic);
+	will->publish.properties = append(&text, p->properties);
+	will->publish.payload = append(&text, p->payload);
+	return (will);
+}
+
 int
 mqtt_will_keep(struct mqtt_device *d, const struct mqtt_publish *p)
 {
-	size_t size = p->topic.n + p->properties.n + p->payload.n;
-	struct wr text;
-
-	if (p->topic.n == 0)
-		return (0);
-	if ((d->will = calloc(1, sizeof(*d->will) + size)) == NULL)
-		return (-1);
-	text = wr_of(d->will->text, size);
-	d->will->publish.flags = p->flags;
-	d->will->publish.topic = append(&text, p->topic);
-	d->will->publish.properties = append(&text, p->properties);
-	d->will->publish.payload = append(&text, p->payload);
-	return (0);
+	return (p->topic.n == 0 || (d->will = will_new(p)) != NULL ? 0 : -1);
 }
 
 void
@@ -186,4 +192,42 @@ mqtt_will_load(struct mqtt_session *s, struct json_value record)
 	if (text.full || !is_valid(&s->will->publish, str_of(s->will->subject)))
 		mqtt_will_end(s, false);
 	return (0);
+}
+
+/* ---- in an image ---- */
+
+bool
+mqtt_will_pack(const struct mqtt_session *s, struct image_mqtt_will *r)
+{
+	const struct mqtt_will *will = s->device != NULL ? s->device->will : s->will;
+
+	if (will == NULL)
+		return (false);
+	*r = (struct image_mqtt_will){ .flags = (uint8_t)will->publish.flags, .topic = will->publish.topic,
+		.properties = will->publish.properties, .payload = will->publish.payload, .user = str_of(will->user) };
+	if (will->subject != NULL && (s->device == NULL || mqtt_permits(s->device, MQTT_MAY_PUBLISH, str_of(will->subject))))
+		r->subject = str_of(will->subject);
+	return (true);
+}
+
+/* A Will that was loaded from a record has no topic, and its session no device. */
+int
+mqtt_will_unpack(struct mqtt_session *s, const struct image_mqtt_will *r, struct err *e)
+{
+	const struct mqtt_publish p = { r->flags & (MQTT_DUP - 1), r->topic, r->properties, r->payload };
+
+	if (s->will != NULL || MQTT_QOS(p.flags) == 3 || mqtt_properties_check(p.properties, MQTT_IN_WILL) != MQTT_OK ||
+	    (s->left_ms == 0 && (p.topic.n > UINT16_MAX || mqtt_topic_fault(p.topic, false) != NULL)))
+		return (err_set(e, "it is invalid"));
+	if ((s->will = will_new(&p)) == NULL || (is_valid(&p, r->subject) && (s->will->subject = copy_of(r->subject)) == NULL) ||
+	    (r->user.n > 0 && (s->will->user = copy_of(r->user)) == NULL))
+		return (err_set(e, "no memory"));
+	return (0);
+}
+
+void
+mqtt_will_drop_forbidden(struct mqtt_session *s)
+{
+	if (s->will != NULL && s->will->subject == NULL)
+		mqtt_will_end(s, false);
 }

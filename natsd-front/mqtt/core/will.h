@@ -8,6 +8,7 @@
 #ifndef FRONT_MQTT_CORE_WILL_H
 #define FRONT_MQTT_CORE_WILL_H
 
+#include "natsd-front/image/records.h"
 #include "natsd-front/mqtt/core/request.h"
 
 /* mqtt_will_keep - copies the Will of a CONNECT, if it has one.  0; -1: no memory. */
@@ -28,5 +29,14 @@ uint32_t mqtt_will_delay(const struct mqtt_will *); /* seconds */
  * 0; -1: no memory. */
 void mqtt_will_save(struct mqtt_session *, struct json_out *);
 int mqtt_will_load(struct mqtt_session *, struct json_value record);
+
+/*
+ * mqtt_will_pack - that of the device, or else of the session.  False: there is none.
+ * mqtt_will_unpack - into the session, where the device takes it from.  0; -1: the reason.
+ * mqtt_will_drop_forbidden - one that is left there although its device could not publish it.
+ */
+bool mqtt_will_pack(const struct mqtt_session *, struct image_mqtt_will *);
+int mqtt_will_unpack(struct mqtt_session *, const struct image_mqtt_will *, struct err *);
+void mqtt_will_drop_forbidden(struct mqtt_session *);
 
 #endif

@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Closed, Server, Skip, becomes, certs, equal, main, mqtt, seconds, test, true
+from harness import LONG, Closed, Server, Skip, becomes, certs, equal, main, seconds, test, true
 from harness.build import need_kill_points
 from harness.cluster import frozen
 from harness.deaths import KILLED
@@ -275,16 +275,12 @@ def what_waits_for_natsd_js_is_stored_once(server):
 
 # ---- what is closed ----
 
-@test(workers=WORKERS, config=TLS + mqtt.config(), natsd_only=True)
-def closes_and_counts_tls_1_2_and_mqtt(server):
-	watcher, secure = subscriber(server, "will"), login(server, TlsClient, ctx=TLS_1_2)
-	device = mqtt.Device(server, "d", will=mqtt.Message("will", "gone", qos=1, retain=True))
-	equal(restart_front(server), "kept 1 client connection; closed 2 that cannot be handed over")
+@test(workers=WORKERS, config=TLS, natsd_only=True)
+def closes_and_counts_tls_1_2(server):
+	plain, secure = login(server), login(server, TlsClient, ctx=TLS_1_2)
+	equal(restart_front(server), "kept 1 client connection; closed 1 that cannot be handed over")
 	secure.until_eof()
-	device.link.until_eof()
-	equal(payloads(watcher), [b"gone"])
-	mqtt.Device(server, "later").offer("will", "back", qos=1)
-	equal(watcher.msg().payload, b"back")
+	plain.flush()
 
 
 @test(config=WS, natsd_only=True)
@@ -383,7 +379,7 @@ def old_front_dies(place, go_on):
 	return case
 
 
-for point in (*(f"retire step@{n}" for n in range(1, 7)), "settled@1", "sockets sent@1", "sockets sent@2", "packed@1"):
+for point in (*(f"retire step@{n}" for n in range(1, 8)), "settled@1", "sockets sent@1", "sockets sent@2", "packed@1"):
 	add("the_old_front_dies_at_" + point.replace(" ", "_").replace("@", "_"), old_front_dies(point, point == "packed@1"), server=False, natsd_only=True)
 
 
