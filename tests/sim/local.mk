@@ -29,7 +29,8 @@ endif
 check_PROGRAMS += tests/sim/mqtt/test_mqtt
 TESTS += tests/sim/mqtt/test_mqtt
 tests_sim_mqtt_test_mqtt_SOURCES = tests/sim/mqtt/test_mqtt.c tests/sim/mqtt/sim.h tests/sim/mqtt/sim.c \
-	tests/sim/mqtt/server.c tests/sim/mqtt/jetstream.c tests/sim/mqtt/client.c tests/sim/mqtt/chaos.c
+	tests/sim/mqtt/server.c tests/sim/mqtt/jetstream.c tests/sim/mqtt/client.c tests/sim/mqtt/chaos.c \
+	tests/sim/mqtt/parcel.c
 tests_sim_mqtt_test_mqtt_LDADD = $(CHECK_LIBS) natsd-front/libfront.a $(COMMON_LIBS) $(JANSSON_LIBS)
 
 include tests/sim/cluster/local.mk

@@ -5,7 +5,7 @@
 #define STEPS 400
 #define ORPHANS_MS 4000000 /* until the search for consumers that no session names has come round */
 
-enum fault { FAULT_DROP, FAULT_TAKEOVER, FAULT_LEAVE, FAULT_RESTART, FAULT_CRASH, FAULT_CUT, FAULTS };
+enum fault { FAULT_DROP, FAULT_TAKEOVER, FAULT_LEAVE, FAULT_HAND_OVER, FAULT_RESTART, FAULT_CRASH, FAULT_CUT, FAULTS };
 
 static void
 cast(struct sim *sim)
@@ -15,8 +15,11 @@ cast(struct sim *sim)
 	bool has_group = sim_below(sim, 3) == 0;
 
 	sim->latency = sim_below(sim, 2) == 0 ? 3 : 20;
-	FOR_SERVERS(s, sim)
+	FOR_SERVERS(s, sim) {
 		s->options.mqtt_max_ack_pending = max_ack_pending;
+		if (sim->calm)
+			s->broker->max_pending = 1u << 20; /* a message that is fetched again has the DUP flag */
+	}
 	FOR_CLIENTS(c, sim) {
 		c->v5 = sim_below(sim, 3) > 0;
 		c->shares = has_group && c->number >= SIM_CLIENTS / 2;
@@ -39,6 +42,9 @@ inject(struct sim *sim, enum fault fault, struct sim_client *c, struct sim_serve
 		break;
 	case FAULT_LEAVE:
 		client_disconnect(c);
+		break;
+	case FAULT_HAND_OVER:
+		server_hand_over(s);
 		break;
 	case FAULT_RESTART:
 		server_stop(s);
@@ -92,7 +98,7 @@ static void
 check_prompt(struct sim *sim)
 {
 	FOR_CLIENTS(c, sim)
-		if (!c->shares && !c->raced && !sim->lossy)
+		if ((!c->shares || sim->calm) && !c->raced && !sim->lossy)
 			client_check_complete(c);
 }
 
@@ -129,6 +135,9 @@ end_sessions(struct sim *sim)
 		sim_run(sim, 2000);
 		sim_check(sim, c->conn == NULL, "an eviction closes the connection");
 	}
+	/* A server that has missed a move still counts the session as a member, and leaves the group's consumer to that search. */
+	if (sim->lossy && sim->count > 1 && jetstream_consumers(sim->jetstream, false) > 0)
+		sim_run(sim, ORPHANS_MS);
 	sim_check(sim, sim->evictions[MQTT_NO_SESSION] + sim->evictions[MQTT_EVICTION_FAILED] == 0,
 	    "evictions succeed");
 	sim_check(sim, jetstream_messages(sim->jetstream, "$MQTT_sess") +
@@ -138,18 +147,20 @@ end_sessions(struct sim *sim)
 }
 
 void
-chaos_run(uint64_t seed)
+chaos_run(uint64_t seed, bool calm)
 {
 	struct sim *sim = sim_new(seed, 1 + (unsigned)(seed % SIM_SERVERS));
-	unsigned faults = sim_below(sim, 1u << FAULTS);
+	unsigned faults = calm ? 1u << FAULT_HAND_OVER : sim_below(sim, 1u << FAULTS);
 
+	sim->calm = calm;
 	cast(sim);
 	for (unsigned i = 0; i < STEPS; i++)
 		step(sim, faults);
-	heal(sim, SIM_ACK_WAIT_MS / 2);
+	heal(sim, SIM_ACK_WAIT_MS * 2 / 3);
 	check_prompt(sim);
 	heal(sim, ORPHANS_MS);
 	check_complete(sim);
+	sim->calm = false;
 	end_sessions(sim);
 	sim_free(sim);
 }

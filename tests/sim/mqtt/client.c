@@ -212,6 +212,7 @@ note_value(struct sim_client *c, const struct sim_client *p, unsigned value, uns
 	    "a message of QoS 2 arrives once");
 	sim_check(c->sim, c->shares || c->raced || c->sim->lossy || copies > 0 || !is_owed ||
 	    value > c->from[p->number].highest, "messages first arrive in the order of their publisher");
+	sim_check(c->sim, !c->sim->calm || copies == 0, "a hand-over repeats no message");
 	c->from[p->number].copies[value] = 1;
 	if (value > c->from[p->number].highest)
 		c->from[p->number].highest = value;
@@ -233,6 +234,8 @@ on_publish(struct sim_client *c, unsigned flags, struct rd *in)
 	    "only what was published arrives, with the lower QoS");
 	sim_check(c->sim, !c->v5 || id_table_get(&c->unacknowledged, id) == NULL || qos == 1,
 	    "5.0 repeats a packet only after a reconnect");
+	sim_check(c->sim, !c->sim->calm || ((flags & MQTT_DUP) == 0 && id_table_get(&c->unreleased, id) == NULL),
+	    "a hand-over causes no DUP");
 	if (qos == 2 && id_table_put(&c->unacknowledged, id, c) != 0)
 		abort();
 	sim_check(c->sim, c->unacknowledged.count <= c->receive_max, "Receive Maximum holds");
@@ -251,6 +254,7 @@ static void
 on_pubrel(struct sim_client *c, unsigned id)
 {
 	sim_trace(c->sim, "%s receives PUBREL %u", c->id, id);
+	sim_check(c->sim, !c->sim->calm || id_table_get(&c->unreleased, id) != NULL, "a hand-over repeats no PUBREL");
 	id_table_remove(&c->unreleased, id);
 	id_table_remove(&c->unacknowledged, id);
 	send_ack(c, MQTT_PUBCOMP, id);
@@ -283,6 +287,7 @@ client_read(struct sim_conn *conn, struct str bytes)
 {
 	struct sim_client *c = conn->client;
 
+	sim_check(c->sim, !c->sim->calm || bytes.n > 0, "a hand-over closes no connection");
 	if (conn == c->conn && bytes.n == 0)
 		go_offline(c);
 	for (struct rd all = rd_of(bytes.p, bytes.n); conn == c->conn && rd_left(&all) > 0;) {
@@ -328,6 +333,7 @@ client_observe(struct sim *sim, const struct sim_message *stored)
 			sim_check(sim, c->last_stored_by <= number,
 			    "a Will precedes the next connection's messages");
 		}
+		sim_check(sim, !sim->calm || value != 0, "a hand-over causes no Will");
 		conn->wills += value == 0;
 	}
 }
@@ -347,6 +353,7 @@ client_check_complete(const struct sim_client *c)
 {
 	for (unsigned value = 1; value <= c->last_sent; value++)
 		sim_check(c->sim, c->sent[value].done, "every message is acknowledged in the end");
+	sim_check(c->sim, !c->sim->calm || c->unreleased.count == 0, "every PUBREC gets its PUBREL");
 	if (!c->subscribed)
 		return;
 	FOR_CLIENTS(p, c->sim) {

@@ -2,10 +2,13 @@
 #include "config.h"
 
 #include "common/subject/subject.h"
+#include "natsd-front/mqtt/core/handover.h"
+#include "natsd-front/mqtt/core/inherit.h"
 #include "tests/sim/mqtt/sim.h"
 
 #define WALL_MS 1700000000000
 #define STOP_MS 3000
+#define PAUSE_MS 100
 #define DISCOVER_MS 60000
 
 static struct sim_conn *
@@ -347,7 +350,7 @@ on_connect(struct sim_conn *c, const struct mqtt_packet *p)
 static void
 feed(struct sim_conn *c)
 {
-	while (c->input.len > 0 && !c->paused && !c->closing) {
+	while (c->input.len > 0 && !c->paused && !c->closing && !c->server->broker->retiring) {
 		struct mqtt_packet p = { .v5 = c->client->v5 };
 		struct err why;
 
@@ -381,9 +384,32 @@ serve(struct sim_conn *c)
 	sim_transmit(c, true, STR_NONE, 0);
 }
 
-#define FOR_CONNS(c, s) \
-	for (struct sim_conn *(c) = LIST_FIRST(&(s)->sim->conns); (c) != NULL; (c) = LIST_NEXT(c, link)) \
-		if ((c)->server == (s) && !(c)->ended)
+static void
+make_broker(struct sim_server *s, size_t max_pending)
+{
+	s->broker = sim_alloc(sizeof(*s->broker));
+	s->broker->env = &env;
+	s->broker->ctx = s;
+	s->broker->options = &s->options;
+	s->broker->max_pending = max_pending;
+	s->broker->has_peers = s->sim->count > 1;
+	s->ntallies = 0;
+	s->dying = false;
+	s->discover_at = s->sim->now + 200;
+	(void)server_enter(s);
+	if (mqtt_broker_init(s->broker) != 0 ||
+	    (s->tenant = mqtt_tenant_new(s->broker, NULL, "A", s)) == NULL)
+		abort();
+}
+
+static void
+free_broker(struct sim_server *s)
+{
+	mqtt_broker_free(s->broker);
+	sim_check(s->sim, LIST_EMPTY(&s->subs), "a broker leaves no subscription behind");
+	free(s->broker);
+	s->broker = NULL;
+}
 
 static void
 go_down(struct sim_server *s)
@@ -394,27 +420,86 @@ go_down(struct sim_server *s)
 		c->closing = true;
 		serve(c);
 	}
-	mqtt_broker_free(s->broker);
-	sim_check(s->sim, LIST_EMPTY(&s->subs), "a broker leaves no subscription behind");
-	free(s->broker);
-	s->broker = NULL;
+	free_broker(s);
 	s->epoch++;
 }
+
+/* ---- a hand-over ---- */
+
+static void
+close_unsettled(struct sim_server *s)
+{
+	(void)mqtt_broker_close_unsettled(s->broker);
+	FOR_CONNS(c, s) {
+		c->closing |= c->connected && !c->device.accepted;
+		serve(c);
+	}
+}
+
+/* What the old broker does after packing reaches nobody, as if its process had ended. */
+static void
+replace_broker(struct sim_server *s)
+{
+	size_t max_pending = s->broker->max_pending;
+
+	sim_trace(s->sim, "%s is handed over", s->name);
+	close_unsettled(s);
+	mqtt_broker_halt(s->broker);
+	parcel_pack(s);
+	FOR_CONNS(c, s) {
+		mqtt_device_end(&c->device);
+		c->paused = false;
+		c->closing = !s->sim->calm && sim_below(s->sim, 16) == 0;
+	}
+	free_broker(s);
+	make_broker(s, max_pending);
+	parcel_unpack(s);
+	mqtt_broker_continue(s->broker);
+	s->paused_until = s->sim->now + sim_below(s->sim, PAUSE_MS);
+}
+
+/* Deliveries go on arriving between the two steps, while other workers would settle. */
+static void
+retire(struct sim_server *s)
+{
+	if (s->settle_by != 0 && (s->settle_by <= s->sim->now || mqtt_broker_is_settled(s->broker))) {
+		close_unsettled(s);
+		s->settle_by = 0;
+		s->pack_at = s->sim->now + sim_below(s->sim, 2 * s->sim->latency);
+	}
+	if (s->settle_by == 0 && s->pack_at <= s->sim->now)
+		replace_broker(s);
+}
+
+void
+server_hand_over(struct sim_server *s)
+{
+	if (s->broker == NULL || s->broker->stopping || s->broker->retiring)
+		return;
+	sim_trace(s->sim, "%s retires", s->name);
+	s->broker->retiring = true;
+	s->settle_by = s->sim->now + STOP_MS;
+}
+
+/* ---- turns ---- */
 
 void
 server_turn(struct sim_server *s)
 {
-	if (s->broker == NULL)
+	if (s->broker == NULL || s->paused_until > s->sim->now)
 		return;
 	(void)server_enter(s);
 	mqtt_broker_run(s->broker);
-	if (s->discover_at <= s->sim->now && !s->broker->stopping) {
+	if (s->discover_at <= s->sim->now && !s->broker->stopping && !s->broker->retiring) {
 		mqtt_tenant_discover(s->tenant);
 		s->discover_at = s->sim->now + (s->sim->now < DISCOVER_MS ? s->sim->now : DISCOVER_MS);
 	}
 	FOR_CONNS(c, s)
 		serve(c);
-	mqtt_broker_flush(s->broker);
+	if (s->broker->retiring && !s->broker->stopping)
+		retire(s);
+	if (s->paused_until <= s->sim->now)
+		mqtt_broker_flush(s->broker);
 	if (s->broker->stopping && (s->stop_by <= s->sim->now || mqtt_broker_is_drained(s->broker)))
 		go_down(s);
 }
@@ -427,6 +512,8 @@ server_due(const struct sim_server *s)
 
 	if (s->broker == NULL)
 		return (INT64_MAX);
+	if (s->broker->retiring || s->paused_until > s->sim->now)
+		return (s->sim->now);
 	at = s->broker->stopping ? s->stop_by : s->discover_at;
 	due = mqtt_broker_due(s->broker);
 	if (due.ns != 0 && due.ns / NS_PER_MS < at)
@@ -448,19 +535,7 @@ server_start(struct sim_server *s)
 	if (s->broker != NULL)
 		return;
 	sim_trace(s->sim, "%s starts", s->name);
-	s->broker = sim_alloc(sizeof(*s->broker));
-	s->broker->env = &env;
-	s->broker->ctx = s;
-	s->broker->options = &s->options;
-	s->broker->max_pending = 1 + sim_below(s->sim, 2000); /* so that some flights keep no copy */
-	s->broker->has_peers = s->sim->count > 1;
-	s->ntallies = 0;
-	s->dying = false;
-	s->discover_at = s->sim->now + 200;
-	(void)server_enter(s);
-	if (mqtt_broker_init(s->broker) != 0 ||
-	    (s->tenant = mqtt_tenant_new(s->broker, NULL, "A", s)) == NULL)
-		abort();
+	make_broker(s, 1 + sim_below(s->sim, 2000)); /* so that some flights keep no copy */
 }
 
 void

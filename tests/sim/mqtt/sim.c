@@ -179,6 +179,17 @@ earlier(int64_t a, int64_t b)
 	return (a < b ? a : b);
 }
 
+/* The first that has arrived, and is not on a link to a paused server; NULL: none. */
+static struct sim_packet *
+next_arrival(const struct sim *sim)
+{
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): TAILQ_REMOVE moves the head */
+	for (struct sim_packet *p = TAILQ_FIRST(&sim->packets); p != NULL && p->at <= sim->now; p = TAILQ_NEXT(p, link))
+		if (p->conn != NULL || p->to == SIM_JETSTREAM || sim->servers[p->to].paused_until <= sim->now)
+			return (p);
+	return (NULL);
+}
+
 void
 sim_run(struct sim *sim, int64_t ms)
 {
@@ -186,8 +197,7 @@ sim_run(struct sim *sim, int64_t ms)
 	    sim->now = next > sim->now ? next : sim->now + 1) {
 		struct sim_packet *p;
 
-		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): TAILQ_REMOVE moves the head */
-		while ((p = TAILQ_FIRST(&sim->packets)) != NULL && p->at <= sim->now) {
+		while ((p = next_arrival(sim)) != NULL) {
 			TAILQ_REMOVE(&sim->packets, p, link);
 			arrive(sim, p);
 			free(p);

@@ -61,6 +61,9 @@ struct sim_server {
 	uint64_t epoch;	    /* messages to it from an earlier one are lost */
 	int64_t cut_until;  /* with peers it has no links; without, natsd-js is away */
 	int64_t stop_by, discover_at;
+	int64_t settle_by; /* of a hand-over: devices that still wait are closed then; 0: that is over */
+	int64_t pack_at;
+	int64_t paused_until; /* afterwards; all that is sent to it waits */
 	bool dying; /* its output goes nowhere */
 };
 
@@ -99,6 +102,7 @@ struct sim {
 	unsigned count;	  /* of servers */
 	unsigned latency; /* at most so many ms */
 	bool lossy;	  /* a link was cut */
+	bool calm; /* hand-overs are its only faults, and no client may notice them */
 	struct sim_server servers[SIM_SERVERS];
 	struct sim_client clients[SIM_CLIENTS];
 	struct sim_jetstream *jetstream;
@@ -111,6 +115,9 @@ struct sim {
 
 #define FOR_SERVERS(s, sim) \
 	for (struct sim_server *(s) = (sim)->servers; (s) < (sim)->servers + (sim)->count; (s)++)
+#define FOR_CONNS(c, s) \
+	for (struct sim_conn *(c) = LIST_FIRST(&(s)->sim->conns); (c) != NULL; (c) = LIST_NEXT(c, link)) \
+		if ((c)->server == (s) && !(c)->ended)
 #define FOR_CLIENTS(c, sim) \
 	for (struct sim_client *(c) = (sim)->clients; (c) < (sim)->clients + SIM_CLIENTS; (c)++)
 
@@ -135,6 +142,7 @@ void sim_transmit(struct sim_conn *, bool to_client, struct str bytes, int64_t d
 void server_start(struct sim_server *);
 void server_stop(struct sim_server *); /* it is down within 3 s */
 void server_crash(struct sim_server *);
+void server_hand_over(struct sim_server *); /* to a new broker, once this one has settled */
 void server_cut(struct sim_server *, int64_t ms);
 bool server_is_linked(const struct sim_server *);
 struct mqtt_tenant *server_enter(struct sim_server *); /* for an input */
@@ -142,6 +150,11 @@ void server_turn(struct sim_server *);
 int64_t server_due(const struct sim_server *);
 void server_receive(struct sim_server *, const struct sim_message *);
 void server_read(struct sim_conn *, struct str bytes);
+
+/* parcel.c: the broker and its devices in a real image.  parcel_unpack - into a fresh broker; a connection that is
+ * closing stands for one whose login is refused. */
+void parcel_pack(const struct sim_server *);
+void parcel_unpack(struct sim_server *);
 
 /* jetstream.c */
 struct sim_jetstream *jetstream_new(struct sim *);
@@ -163,6 +176,6 @@ void client_observe(struct sim *, const struct sim_message *stored);
 void client_check_complete(const struct sim_client *);
 
 /* chaos.c: random faults and traffic; then, with all faults healed, completeness. */
-void chaos_run(uint64_t seed);
+void chaos_run(uint64_t seed, bool calm);
 
 #endif

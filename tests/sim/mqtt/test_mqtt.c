@@ -15,14 +15,15 @@ setting(const char *name, int base, uint64_t otherwise)
 	return (text == NULL ? otherwise : strtoull(text, NULL, base));
 }
 
+/* With any faults, and then with hand-overs alone. */
 START_TEST(random_histories)
 {
 	uint64_t first = setting("NATSD_SEED", 16, 0);
-	uint64_t count = setting("NATSD_SIM_SEEDS", 10, 150 / unit_step(5));
+	uint64_t count = setting("NATSD_SIM_SEEDS", 10, (_i == 0 ? 150 : 60) / unit_step(5));
 
 	printf("random_histories: %" PRIu64 " from NATSD_SEED=%" PRIx64 "\n", count, first);
 	for (uint64_t i = 0; i < count; i++)
-		chaos_run(first + i);
+		chaos_run(first + i, _i == 1);
 }
 END_TEST
 
@@ -107,5 +108,5 @@ UNIT_MAIN("mqtt",
 	suite_add_tcase(suite, tc);
 	tc = tcase_create("random");
 	tcase_set_timeout(tc, UNIT_SECONDS);
-	tcase_add_test(tc, random_histories);
+	tcase_add_loop_test(tc, random_histories, 0, 2);
 )
