@@ -10,4 +10,4 @@ MQTT_SYSTEM_TESTS = \
 	tests/system/mqtt/libraries.py
 TESTS += $(MQTT_SYSTEM_TESTS)
 dist_check_SCRIPTS += $(MQTT_SYSTEM_TESTS)
-EXTRA_DIST += tests/system/mqtt/paho_client.py tests/system/mqtt/client.cjs
+EXTRA_DIST += tests/system/mqtt/paho_client.py tests/system/mqtt/paho_counter.py tests/system/mqtt/client.cjs
