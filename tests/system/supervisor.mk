@@ -16,6 +16,7 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/front_logins.py \
 	tests/system/supervisor/front_mqtt.py \
 	tests/system/supervisor/front_load.py \
+	tests/system/supervisor/front_links.py \
 	tests/system/supervisor/front_parcel.py \
 	tests/system/supervisor/front_leaves.py tests/system/supervisor/front_cluster.py \
 	tests/system/supervisor/front_tls.py \

@@ -122,8 +122,8 @@ class Traffic:
 			true(restart.result().startswith("kept"), restart.result())
 
 	def may_replace_front(self, site):
-		"""A server with leaf connections or MQTT clients would close connections."""
-		return not (site.foreign or site.mqtt or site.hub or any(site in other.uplinks("A") for other in self.plan.sites))
+		"""A server with MQTT clients would close connections."""
+		return not (site.foreign or site.mqtt)
 
 	def read(self):
 		for actor in self.actors:
