@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "common/base/keyed_hash.h"
+#include "common/subject/subject.h"
 #include "common/text/base64.h"
 #include "common/text/header.h"
 #include "natsd-front/conn/server_link.h"
@@ -332,10 +332,11 @@ trail_take(struct delivery *d, const struct sub *outlet)
 
 /* ---- echo ---- */
 
+/* The hash has no key, since the job may return to the next front. */
 uint64_t
 trail_no_echo(const struct conn *c)
 {
-	return (keyed_hash(str_of(c->worker->settings->o.server_id)) + c->cid);
+	return (subject_hash(str_of(c->worker->settings->o.server_id)) + c->cid);
 }
 
 uint64_t

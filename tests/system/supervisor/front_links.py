@@ -382,6 +382,19 @@ def an_open_request_keeps_its_prefix(server):
 	becomes(attempt, [f"RMSG $G {reply} 0", f"RMSG $G far {reply_prefix('A', client.info['server_id'])}own 0"], 30)
 
 
+@test(config=ALONE, natsd_only=True)
+def a_job_that_returns_still_knows_its_publisher(server):
+	client, route = Client(server, HEADERS | {"echo": False}), peer(server, natsd_trails=True)
+	route.send("RS+ $G a q 1\r\n")
+	route.flush()
+	client.send("SUB a q 1\r\nPUB a 0\r\n\r\n")
+	route.until(b"RMSG ")
+	job = route.line().decode()
+	hand_over(server)
+	route.send(f"RMSG {job}\r\n\r\nRMSG $G a | q 5\r\nother\r\n")
+	equal(client.msg().payload, b"other")
+
+
 @test(config=gateways.config() + ACCOUNTS, http=True, natsd_only=True)
 def an_optimistic_gateway(server):
 	into, out = both_ways(server, gateway_iom=False)
@@ -451,7 +464,7 @@ def a_front_dies(place, is_new, go_on):
 	return case
 
 
-for point in (*(f"retire step@{n}" for n in range(1, 7)), "settled@1", "sockets sent@1", "packed@1", "socket taken", "unpacked", "serving"):
+for point in (*(f"retire step@{n}" for n in range(1, 8)), "settled@1", "sockets sent@1", "packed@1", "socket taken", "unpacked", "serving"):
 	add(f"the_{'old' if '@' in point else 'new'}_front_dies_at_{point.replace(' ', '_').replace('@', '_')}",
 	    a_front_dies(point, "@" not in point, point in ("packed@1", "socket taken", "unpacked")), server=False, natsd_only=True)
 

@@ -4,8 +4,10 @@
 import contextlib
 import json
 import os
+import ssl
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import LONG, SOURCE, Server, Skip, certs, equal, main, test
@@ -30,12 +32,14 @@ from harness.installation import hand_over, restart_front
 from harness.nkeys import Key
 from harness.operate import JS, contains
 from harness.runner import add
+from harness.topology import route_port
 from harness.wire import QUIET, Client
-from harness.wire_tls import TlsClient
+from harness.wire_tls import TlsClient, context
 from harness.wire_ws import WsClient, frame, ws_config
 
 # Runs the front behind a relay of its control socket.  It changes the descriptors of the old front's SOCKETS (42).
 # At PACKED (43) it saves the image of the PARCEL (41) as `image`, and makes the replacements that `edits` lists.
+# RETIRING (39) waits for the end of the FIFO `hold`, if there is one.
 RELAY = """
 import json, os, select, socket, subprocess, sys
 here = os.path.dirname(sys.argv[0])
@@ -63,6 +67,8 @@ while True:
 	if not data:
 		break
 	sent = fds
+	if data[0] == 39 and os.path.exists(here + "/hold"):
+		open(here + "/hold").read()
 	if data[0] == 41:
 		image, key = os.dup(fds[0]), data[-32:]
 	if data[0] == 43:
@@ -115,6 +121,30 @@ for title, others, said in (("a_socket_pair", "[others[0].fileno(), fds[1]]", "k
                             ("a_pipe", "[os.pipe()[0], fds[1]]", "kept 1 client connection; closed 1 that the new"),
                             ("too_many_sockets", "fds * 2", "the hand-over failed")):
 	add(f"a_parcel_with_{title}", with_other_descriptors(others, said), server=False, natsd_only=True)
+
+
+# ---- links that the count has missed ----
+
+def a_late_route(version, outcome):
+	def case():
+		authority = certs.Authority()
+		cert = authority.issue("route")
+		tls = f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{authority.cert}", timeout: 30 }}'
+		with relayed(f'cluster {{ name: c, listen: "127.0.0.1:-1", {tls} }}') as (server, top), ThreadPoolExecutor(1) as pool:
+			client, route = login(server), TlsClient(route_port(server), {"cluster": "c"}, first=True, ctx=context(cert, version))
+			os.mkfifo(top / "hold")
+			said = pool.submit(restart_front, server)
+			with open(top / "hold", "wb"):
+				route.send('INFO {"server_id":"x"}\r\n')
+				route.flush()
+			contains(said.result(), outcome)
+			for each in (client, route):
+				(each.flush if "kept" in outcome else each.until_eof)()
+	return case
+
+
+add("a_late_route_is_kept", a_late_route(ssl.TLSVersion.TLSv1_3, "kept 1 client connection and 1"), server=False, natsd_only=True)
+add("a_late_route_with_tls_1_2_drops_the_parcel", a_late_route(ssl.TLSVersion.TLSv1_2, "the hand-over failed"), server=False, natsd_only=True)
 
 
 # ---- forged logins ----
