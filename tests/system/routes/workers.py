@@ -206,7 +206,7 @@ def a_reload_during_the_login_revokes_the_password(server):
 def a_restart_of_the_front_counts_each_route_once(server):
 	(pool, system), c = join(server), login(server)
 	c.flush()
-	equal(restart_front(server).split(";")[0], f"closed 1 client connection and {POOL + 1} connections to other servers")
+	equal(restart_front(server, "reset-front"), f"closed 1 client connection and {POOL + 1} connections to other servers")
 	for connection in (c, system, *pool):
 		connection.until_eof()
 
