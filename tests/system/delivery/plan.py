@@ -66,7 +66,7 @@ class Party:
 
 
 class Plan:
-	"""mixed: some servers are nats-servers.  single: there is one server, without MQTT.
+	"""mixed: some servers are nats-servers.  single: there is one server.
 
 	stream	B imports these subjects of A, under `prefix`
 	service	B's `ask.*` leads to A's `svc.*`
@@ -91,7 +91,7 @@ class Plan:
 		self.mapping = self.place_mapping(one_sided=not mixed and self.stream != ">")
 		for site in self.sites:
 			site.foreign = mixed and pick([True, False])
-			site.mqtt = self.is_alone(site) and not site.foreign and not single and pick([True, False])
+			site.mqtt = self.is_alone(site) and not site.foreign and pick([True, False])
 		self.mixed = any(site.foreign for site in self.sites)
 		self.calm = self.mixed and pick([True, False])  # no member leaves or refuses
 		self.parties = [self.subscriber() for _ in range(self.chance.randint(4, 14))]

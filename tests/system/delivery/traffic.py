@@ -108,7 +108,9 @@ class Traffic:
 
 	def play_rounds(self):
 		"""Meanwhile fronts are replaced, also on several servers at once."""
-		sites, chance, restarts = [site for site in self.plan.sites if self.may_replace_front(site)], self.restart_chance, []
+		sites, chance, restarts = [site for site in self.plan.sites if not site.foreign], self.restart_chance, []
+		if len(self.plan.sites) > 1 and chance.random() < 0.4:  # undisturbed rounds follow each other more closely
+			sites = []
 		with contextlib.ExitStack() as stack:
 			pools = {site: stack.enter_context(ThreadPoolExecutor(1)) for site in sites}
 			for _ in range(ROUNDS):
@@ -120,10 +122,6 @@ class Traffic:
 				self.play_round()
 		for restart in restarts:
 			true(restart.result().startswith("kept"), restart.result())
-
-	def may_replace_front(self, site):
-		"""A server with MQTT clients would close connections."""
-		return not (site.foreign or site.mqtt)
 
 	def read(self):
 		for actor in self.actors:
