@@ -19,6 +19,7 @@
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/loop/unpack.h"
+#include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/request/census.h"
 #include "natsd-front/route/cluster.h"
 #include "natsd-front/worker/helpers.h"
@@ -72,6 +73,7 @@ make_settings(void)
 
 	if (encoded == NULL) {
 		must(options_init(&o, &e) == 0 && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+		o.mqtt_port = 1;
 		add_user(o.access, "alice", "pw");
 		add_user(o.access, "hashed", "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW");
 		add_leaves(&o);
@@ -146,6 +148,9 @@ inherit(struct worker *w, const uint8_t *data, size_t size)
 	conn_close_all(w, REASON_READ_ERROR);
 	cluster_stop(w);
 	gateways_stop(gateways_of(w));
+	pack_settle(w->shared);
+	if (w->mqtt != NULL)
+		mqtt_free(w);
 	pack_settle(w->shared);
 	while (clients.n > 0)
 		close(clients.fds[--clients.n]);

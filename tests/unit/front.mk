@@ -4,7 +4,7 @@ FRONT_TESTS = \
 	tests/unit/natsd-front/test_connect_json \
 	tests/unit/natsd-front/test_out \
 	tests/unit/natsd-front/test_permit \
-	tests/unit/natsd-front/test_rate_limit \
+	tests/unit/natsd-front/test_rate_limit tests/unit/natsd-front/test_mqtt_image \
 	tests/unit/natsd-front/test_front_parts \
 	tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_seating \
 	tests/unit/natsd-front/test_front_allocs tests/unit/natsd-front/test_stall tests/unit/natsd-front/test_image \
@@ -30,6 +30,8 @@ tests_unit_natsd_front_test_link_image_SOURCES = tests/unit/natsd-front/test_lin
 tests_unit_natsd_front_test_link_image_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_gather_SOURCES = tests/unit/natsd-front/test_gather.c $(FRONT_RIG)
 tests_unit_natsd_front_test_gather_LDADD = $(FRONT_TEST_LIBS)
+tests_unit_natsd_front_test_mqtt_image_SOURCES = tests/unit/natsd-front/test_mqtt_image.c $(FRONT_RIG)
+tests_unit_natsd_front_test_mqtt_image_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_stall_SOURCES = tests/unit/natsd-front/test_stall.c $(FRONT_RIG)
 tests_unit_natsd_front_test_stall_LDADD = $(FRONT_TEST_LIBS)
 tests_unit_natsd_front_test_seating_SOURCES = tests/unit/natsd-front/test_seating.c

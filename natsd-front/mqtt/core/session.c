@@ -721,9 +721,12 @@ mqtt_session_inherit(struct mqtt_tenant *t, struct str id)
 	return (find_or_make(t, text));
 }
 
+/* A device that was refused has no subscriptions, so a review would acknowledge the messages that wait for it. */
 static void
 continue_with_device(struct mqtt_session *s)
 {
+	if (mqtt_is_closing(s->device))
+		return;
 	if (s->device->deferring && mqtt_change_continue(s))
 		s->state = MQTT_FETCHING;
 	mqtt_deliveries_continue(s);

@@ -10,7 +10,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, SOURCE, Server, Skip, certs, equal, main, test
+from harness import LONG, SOURCE, Server, Skip, certs, equal, main, mqtt, test
 from harness.build import need_kill_points
 from harness.claims import (
 	OTHER_USER,
@@ -171,6 +171,22 @@ def forged_user_jwts():
 		for client in (thief, *others):
 			ends(client)
 		honest.flush()
+
+
+@test(server=False, natsd_only=True)
+def a_refused_device_leaves_its_will_and_keeps_its_session():
+	users = f'authorization {{ users: [{{ user: w, password: "{HASH}" }}, {{ user: d, password: right }}] }}'
+	returning = {"user": "d", "password": "right", "clean": False, "properties": [(mqtt.SESSION_EXPIRY, 600)]}
+	with relayed(mqtt.config(rest=users)) as (server, top):
+		watcher = mqtt.Device(server, user="w", password="pw").subscribe("will", 1)
+		device = mqtt.Device(server, "d", True, will=mqtt.Message("will", "gone", 1), **returning).subscribe("t", 2)
+		watcher.publish("t", "x", 2)
+		unacknowledged = device.message()
+		equal(forge(server, top, ("d\5\0\0\0right", "d\5\0\0\0wrong")), "kept 1 client connection; closed 1 that the new natsd-front refused")
+		device.closed(0x87)
+		watcher.expect("will", "gone", 1)
+		equal(mqtt.Device(server, "d", True, **returning).message(), unacknowledged._replace(dup=True))
+		watcher.silent()
 
 
 @test(server=False, natsd_only=True)
