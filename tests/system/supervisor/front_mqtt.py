@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Closed, Server, Skip, certs, equal, main, mqtt, seconds, test, true, wait_until
+from harness import LONG, Closed, Server, Skip, certs, claims, equal, main, mqtt, seconds, test, true, wait_until
 from harness.build import need_kill_points
 from harness.cluster import frozen
 from harness.deaths import KILLED
@@ -308,6 +308,22 @@ def imports_and_what_a_reload_has_left(server):
 			progress()
 	muted.publish("x", "", 1)
 	muted.silent()
+
+
+@test(config=CONFIG + claims.config(claims.account(claims.A, limits=claims.JETSTREAM)), workers=(2,), natsd_only=True)
+def a_bearer_jwt_keeps_its_permissions_and_its_right_to_respond(server):
+	def login(**rights):
+		return Device(server, v5=True, user="any", password=claims.user(claims.A, bearer_token=True, **rights))
+
+	asker, service = login().subscribe("answer", 1), login(pub={"allow": ["nothing"]}, resp={"max": 1, "ttl": 600 * 10**9}).subscribe("ask", 1)
+	asker.publish("ask", "", 1, properties=[(mqtt.RESPONSE_TOPIC, "answer")])
+	service.expect("ask")
+	hand_over(server, 2)
+	server.wait_log("Finished verifying the logins")
+	service.publish("answer", "once", 1)
+	service.offer("answer", "twice", 1)
+	service.acked(PUBACK, code=0x87)
+	asker.expect("answer", "once")
 
 
 # ---- what is closed ----
