@@ -79,6 +79,25 @@ def a_long_stream_is_repaired_from_an_early_message(c):
 	equal(base64.b64decode(c.js.api("STREAM.MSG.GET.S", {"seq": 2001})["message"]["data"]), b"the damaged one")
 
 
+@shared.case(natsd_only=True, long=True)
+def followers_keep_their_copies_while_the_leader_is_behind_them(c):
+	"""They compare the second slice a second after the first, and by then only they have applied a deletion in it."""
+	questions = c.watch("$JSC.DIGEST.*", user="SYS")
+	c.js.stream(allow_direct=True)
+	c.js.fill(4096)
+	c.js.store("s.b")
+	leader, *followers = c.hosts()
+	repairs = [node.settled_log().count("differs from its leader") for node in followers]
+	questions.next()
+	leader.stall_disk(True)
+	c.js.post("$JS.API.STREAM.PURGE.S", {"filter": "s.b"}, reply="unused")
+	becomes(lambda: [node.copy_of()["messages"] for node in followers], [4096, 4096], PATIENCE)
+	eventually(lambda: c.js.group().get("leader", leader.name) != leader.name, "another leader")
+	leader.stall_disk(False)
+	c.recover()
+	equal([node.settled_log().count("differs from its leader") for node in followers], repairs)
+
+
 @case
 def damaged_meta_snapshots_of_a_minority_7556(c):
 	c.js.stream(num_replicas=5, description="Zq8Xw3Vj")
