@@ -379,7 +379,7 @@ def an_open_request_keeps_its_prefix(server):
 		client.pub("far", reply="own")
 		client.flush()
 		return lines(out)
-	becomes(attempt, [f"RMSG $G {reply} 0", f"RMSG $G far {reply_prefix('A', client.info['server_id'])}own 0"], 30)
+	becomes(attempt, [f"RMSG $G {reply} 0", f"RMSG $G far {reply_prefix('A', client.info['server_id'])}own 0"], 15)
 
 
 @test(config=ALONE, natsd_only=True)
