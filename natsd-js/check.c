@@ -75,7 +75,8 @@ check_signals(struct lane *l, unsigned coming)
 void
 jetstream_check_signals(const struct jetstream *js)
 {
-	unsigned coming = js->events & WAIT_READ; /* from the reader thread */
+	/* The reader thread signals when its call returns.  Until then a repeated read may find its bytes in the page cache. */
+	unsigned coming = bounded_reads_are_stuck() ? WAIT_READ : js->events & WAIT_READ;
 	struct lane *l;
 
 	for (unsigned i = 0; i < STORAGES; i++)
