@@ -148,6 +148,19 @@ begin_on(struct cluster *cl, const struct assignment *stream, struct assignment 
 	return (true);
 }
 
+/* Any other first leader would have to fetch the messages, and give way at once. */
+static bool
+place_restored(struct cluster *cl, const struct assignment *stream, struct assignment *as)
+{
+	uint64_t receiver = membership_preferred(&stream->group);
+
+	if (!consumer_place(cl, stream, as))
+		return (false);
+	if (peers_has(&as->group.peers, receiver))
+		as->group.preferred = receiver;
+	return (true);
+}
+
 /* A consumer that came with a restored stream.  With a "host", its state is not in the request. */
 static void
 take_consumer(struct request *rq, void *cluster)
@@ -166,7 +179,7 @@ take_consumer(struct request *rq, void *cluster)
 		.config = pick_object(body, "config"), .state = pick_object(body, "state") };
 	as.consumer = pick_str(body, "consumer", &as.memory);
 	if (as.config.n > 0 && (as.consumer_config = assignment_consumer_config(&as, &why)) != NULL &&
-	    js_name_valid(as.consumer) && consumer_place(cluster, stream, &as) &&
+	    js_name_valid(as.consumer) && place_restored(cluster, stream, &as) &&
 	    (host == 0 || begin_on(cluster, stream, &as, host)))
 		meta_propose(cluster, OP_ASSIGN_CONSUMER, &as);
 	consumer_config_free(as.consumer_config);

@@ -240,6 +240,19 @@ def a_restored_stream_that_is_not_loaded_fails_the_health_check(c):
 	reload(node, node.text)
 
 
+@case(natsd_only=True, long=True)
+def restored_consumers_are_first_led_by_the_server_that_has_the_messages(c):
+	names = [f"C{i}" for i in range(8)]
+	c.js.stream()
+	for name in names:
+		c.js.consumer(name)
+	backup = c.js.backup()
+	c.js.api("STREAM.DELETE.S")
+	true("error" not in c.js.restore(*backup), "the restore")
+	receiver = c.hosts()[0]
+	equal({c.hosts("S." + name)[0] for name in names}, {receiver})
+
+
 @case(natsd_only=True)
 def a_new_stream_survives_the_refusal_of_a_server_that_has_hosted_it(c):
 	"""A reload can take the account from a host that has voted, and has not heard of the leader yet."""
