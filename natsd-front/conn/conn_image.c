@@ -26,11 +26,14 @@ conn_is_link(const struct conn *c)
 	return (c->listener == LISTENER_LEAF || (c->flags & CONN_SERVER) != 0);
 }
 
-/* One that was chosen for closing during its WebSocket upgrade stays chosen. */
+/*
+ * One that was chosen for closing during its WebSocket upgrade stays chosen.  A gateway pings while its password is still
+ * being checked, and the successor would presume that password.
+ */
 bool
 conn_is_established_link(const struct conn *c)
 {
-	return (c->link != NULL && c->link->pinging && (c->flags & CONN_RETIRING) == 0);
+	return (c->link != NULL && c->link->pinging && (c->flags & (CONN_RETIRING | CONN_PENDING)) == 0);
 }
 
 static bool
@@ -79,12 +82,19 @@ missing(const struct conn *c, struct wall now)
 	return (peer->expires_s > now.ns / NS_PER_S && tls_context_has_anchor(terms.context, peer->anchor) ? NULL : "a valid certificate");
 }
 
+/* A link that stays in the middle of a KeyUpdate would otherwise close all connections after the commit point. */
+static bool
+is_ready_link(const struct conn *c)
+{
+	return (conn_is_established_link(c) && (c->tls == NULL || !tls_is_amid_message(c->tls)));
+}
+
 bool
 conn_is_keepable(const struct conn *c)
 {
 	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) &&
 	    (c->flags & CONN_RETIRING) == 0 && (c->tls == NULL || tls_can_detach(c->tls)) &&
-	    (!conn_is_link(c) || conn_is_established_link(c)) && c->tunnel == NULL &&
+	    (!conn_is_link(c) || is_ready_link(c)) && c->tunnel == NULL &&
 	    missing(c, c->worker->retire.counted_at) == NULL && (c->kind->is_keepable == NULL || c->kind->is_keepable(c)));
 }
 

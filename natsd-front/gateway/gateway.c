@@ -148,6 +148,7 @@ const struct conn_kind gateway_kind = {
 	.slow = link_count_slow,
 	.end = end,
 	.pack = gateway_pack,
+	.is_keepable = gateway_is_keepable,
 	.dial_terms = remote_tls_terms,
 };
 

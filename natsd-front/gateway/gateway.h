@@ -133,6 +133,7 @@ void gateway_each_account(struct gateway *, void (*)(struct gateway *, struct ac
 
 void gateway_greet(struct conn *);
 bool gateway_check_pins(struct gateway *); /* false: it is closed for its certificate */
+bool gateway_is_keepable(const struct conn *);
 void gateway_on_connect(struct server_link *, struct str json);
 void gateway_on_info(struct server_link *, const struct link_info *);
 

@@ -32,19 +32,34 @@ gateway_greet(struct conn *c)
 		gateway_send_info(g);
 }
 
+/* Its URLs lie in the buffer. */
+static struct link_login
+login_of(const struct options *o, struct buf *urls)
+{
+	for (size_t i = 0; i < o->gateways.n; i++)
+		(void)buf_add_str(urls, str_of(o->gateways.at[i].urls));
+	return ((struct link_login){ str_of(o->gateway_user), str_of(o->gateway_password), buf_str(urls) });
+}
+
 static bool
 log_in(struct gateway *g, const struct link_info *connect)
 {
-	const struct options *o = gateways_options(g->all);
-	struct link_login login = { .user = str_of(o->gateway_user),
-		.password = str_of(o->gateway_password) };
 	struct buf urls = BUF_INIT(INT32_MAX);
-	bool allowed;
+	struct link_login login = login_of(gateways_options(g->all), &urls);
+	bool allowed = link_log_in(&g->link, &login, connect);
 
-	for (size_t i = 0; i < o->gateways.n; i++)
-		(void)buf_add_str(&urls, str_of(o->gateways.at[i].urls));
-	login.known_urls = buf_str(&urls);
-	allowed = link_log_in(&g->link, &login, connect);
+	buf_free(&urls);
+	return (allowed);
+}
+
+bool
+gateway_is_keepable(const struct conn *c)
+{
+	const struct gateway *g = (const struct gateway *)c->link;
+	struct buf urls = BUF_INIT(INT32_MAX);
+	struct link_login login = login_of(gateways_options(g->all), &urls);
+	bool allowed = link_would_log_in(c, &login, buf_str(&g->connect));
+
 	buf_free(&urls);
 	return (allowed);
 }

@@ -302,6 +302,7 @@ bool leaf_transport_is_keepable(const struct leaf *);
 bool leaf_permit_accepted(struct leaf *);
 bool leaf_permit_dialled(struct leaf *, const struct link_info *);
 void leaf_permit_again(struct leaf *, const struct link_info *); /* a later INFO of the hub */
+bool leaf_fence_is_current(const struct leaf *); /* a new connection would get the same JetStream fence */
 void leaf_write_permissions(const struct leaf *, struct json_out *);
 uint64_t leaf_user_digest(const struct auth_user *); /* NULL: nobody of a list */
 bool leaf_may_announce(const struct leaf *, const struct permit *receive, struct str subject,

@@ -3,6 +3,7 @@
 #include "natsd-front/leaf/leaf_image.h"
 
 #include "natsd-front/auth/grants.h"
+#include "natsd-front/base/cluster_name.h"
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/conn/throttle.h"
@@ -35,12 +36,17 @@ has_same_user(const struct leaf *l)
 	return (leaf_user_digest(u) == l->user_digest);
 }
 
+/* Neither side would repeat the interest that a former fence has held back.  A cluster that is renamed keeps its leaf nodes. */
 bool
 leaf_is_keepable(const struct conn *c)
 {
 	const struct leaf *l = leaf_of(c);
 
-	return (c->state == CONN_OPEN && (l->is_dialled ? leaf_transport_is_keepable(l) : has_same_user(l)));
+	if (c->state != CONN_OPEN || !leaf_fence_is_current(l))
+		return (false);
+	if (l->is_dialled)
+		return (leaf_transport_is_keepable(l));
+	return (has_same_user(l) && (l->link.cluster[0] == '\0' || !str_eq(str_of(l->link.cluster), cluster_name(leaf_options(l)))));
 }
 
 void

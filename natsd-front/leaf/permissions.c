@@ -120,24 +120,25 @@ direction_end(struct direction *d)
 
 /* Within one domain, API requests and Raft cross in the system account, as they do on routes. */
 static enum js_fence
-system_fence(struct leaf *l, bool domains_differ)
+system_fence(const struct options *o, struct str domain)
 {
-	const struct options *o = leaf_options(l);
 	bool has_empty_default = strstr(o->default_js_domain, "\t\n") != NULL;
 	bool takes_part = o->jetstream ? o->js_cluster_size > 0
 	    : o->js_domain[0] != '\0' || str_eq_any_case(str_of(o->js_extension_hint), "will_extend");
-	struct conn *c = l->link.conn;
 
-	if (takes_part && !domains_differ && !has_empty_default) {
-		log_info("Extending JetStream domain \"%s\" as System Account connected from server %s",
-		    o->js_domain, l->link.name);
-		return (JS_FENCE_NONE);
-	}
-	conn_log(c, LOG_LVL_INFO, "System account connected from %s", l->link.name);
-	conn_log(c, LOG_LVL_INFO, "JetStream not extended%s", domains_differ ? ", domains differ" : "");
-	if (l->remote != NULL)
-		peer_leaf_news(c->worker, c->account, FRAME_ACCOUNT_OWN_DOMAIN);
-	return (JS_FENCE_SERVERS_TOO);
+	return (takes_part && str_eq(str_of(o->js_domain), domain) && !has_empty_default ? JS_FENCE_NONE : JS_FENCE_SERVERS_TOO);
+}
+
+/* `domain` is the other server's.  An empty default_js_domain lets an account use the JetStream of the other side as its own. */
+static enum js_fence
+fence_for(const struct leaf *l, struct str domain)
+{
+	const struct account *a = l->link.conn->account;
+	struct str fallback = options_default_domain(leaf_options(l), str_of(a->name));
+
+	if (a->id == ACCOUNT_SYSTEM)
+		return (system_fence(leaf_options(l), domain));
+	return (fallback.p != NULL && fallback.n == 0 ? JS_FENCE_RAFT : JS_FENCE_CLIENTS);
 }
 
 static bool
@@ -151,39 +152,59 @@ maps_js_api(const struct access_account *account)
 
 /* Only a spoke can tell: a hub does not know whether its leaf nodes use its MQTT streams. */
 static bool
-has_own_mqtt_state(const struct leaf *l)
+has_own_mqtt_state(const struct leaf *l, struct str domain)
 {
 	const struct options *o = leaf_options(l);
+	const struct conn *c = l->link.conn;
 
-	return (leaf_is_spoke(l) && l->greeting->domain.n > 0 && o->jetstream && o->mqtt_port != 0 &&
-	    o->mqtt_js_domain[0] == '\0' && !maps_js_api(l->link.conn->limits->said));
+	return (leaf_is_spoke(l) && domain.n > 0 && !str_eq(str_of(o->js_domain), domain) && o->jetstream && o->mqtt_port != 0 &&
+	    o->mqtt_js_domain[0] == '\0' && !maps_js_api(c->limits->said) && options_default_domain(o, str_of(c->account->name)).p == NULL);
 }
 
-/* An empty default_js_domain lets an account use the JetStream of the other side as its own. */
+bool
+leaf_fence_is_current(const struct leaf *l)
+{
+	const struct link_filter *f = l->link.filter;
+
+	return (f->fence == fence_for(l, str_of(l->domain)) && f->fences_mqtt == has_own_mqtt_state(l, str_of(l->domain)));
+}
+
+static void
+report_fence(const struct leaf *l, enum js_fence fence, bool domains_differ)
+{
+	const struct options *o = leaf_options(l);
+	char ours[QUOTE_TEXT_MAX], theirs[QUOTE_TEXT_MAX];
+	struct conn *c = l->link.conn;
+
+	if (fence == JS_FENCE_NONE) {
+		log_info("Extending JetStream domain \"%s\" as System Account connected from server %s",
+		    o->js_domain, l->link.name);
+	} else if (fence == JS_FENCE_SERVERS_TOO) {
+		conn_log(c, LOG_LVL_INFO, "System account connected from %s", l->link.name);
+		conn_log(c, LOG_LVL_INFO, "JetStream not extended%s", domains_differ ? ", domains differ" : "");
+		if (l->remote != NULL)
+			peer_leaf_news(c->worker, c->account, FRAME_ACCOUNT_OWN_DOMAIN);
+	} else if (fence == JS_FENCE_CLIENTS && domains_differ) {
+		conn_log(c, LOG_LVL_INFO, "JetStream using domains: local %s, remote %s",
+		    quote(str_of(o->js_domain), ours), quote(l->greeting->domain, theirs));
+	}
+}
+
 static bool
 make_filter(struct leaf *l)
 {
 	const struct options *o = leaf_options(l);
 	struct conn *c = l->link.conn;
-	struct str fallback = options_default_domain(o, str_of(c->account->name));
 	bool differ = !str_eq(str_of(o->js_domain), l->greeting->domain);
-	char ours[QUOTE_TEXT_MAX], theirs[QUOTE_TEXT_MAX];
-	enum js_fence fence = JS_FENCE_CLIENTS;
+	enum js_fence fence = fence_for(l, l->greeting->domain);
 
-	if (c->account->id == ACCOUNT_SYSTEM) {
-		fence = system_fence(l, differ);
-	} else if (fallback.p != NULL && fallback.n == 0) {
-		fence = JS_FENCE_RAFT;
-	} else if (differ) {
-		conn_log(c, LOG_LVL_INFO, "JetStream using domains: local %s, remote %s",
-		    quote(str_of(o->js_domain), ours), quote(l->greeting->domain, theirs));
-	}
+	report_fence(l, fence, differ);
 	l->link.filter = link_filter_new(fence,
 	    o->jetstream && differ && fence >= JS_FENCE_CLIENTS ? o->js_domain : "");
 	if (l->link.filter == NULL)
 		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
 	else
-		l->link.filter->fences_mqtt = differ && fallback.p == NULL && has_own_mqtt_state(l);
+		l->link.filter->fences_mqtt = has_own_mqtt_state(l, l->greeting->domain);
 	return (l->link.filter != NULL);
 }
 

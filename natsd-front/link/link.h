@@ -150,4 +150,7 @@ struct link_login {
  * An inherited link is read meanwhile, like a client during its audit. */
 bool link_log_in(struct server_link *, const struct link_login *, const struct link_info *);
 
+/* link_would_log_in - it is dialled, or link_log_in() would take this CONNECT now.  A reload does not repeat every login. */
+bool link_would_log_in(const struct conn *, const struct link_login *, struct str connect);
+
 #endif

@@ -131,8 +131,9 @@ names_known_host(const struct cert_identity *id, struct str urls)
 	return (false);
 }
 
+/* needs_hash is set if the password must also fit the bcrypt hash. */
 static bool
-may_log_in(struct conn *c, const struct link_login *login, const struct link_info *connect)
+may_log_in(const struct conn *c, const struct link_login *login, const struct link_info *connect, bool *needs_hash)
 {
 	const struct tls_options *tls = conn_listener(c)->o.tls;
 	const struct tls_peer *peer = c->tls != NULL ? c->tls->peer : NULL;
@@ -144,15 +145,31 @@ may_log_in(struct conn *c, const struct link_login *login, const struct link_inf
 			(tls->known_urls && names_known_host(&peer->identity, login->known_urls))));
 	if (login->user.n == 0)
 		return (true);
-	if (bcrypt_is(login->password))
-		return (user && check_hash(c, login->password, connect->pass));
-	return (secret_equal(connect->pass, login->password) && user);
+	*needs_hash = bcrypt_is(login->password);
+	return ((*needs_hash || secret_equal(connect->pass, login->password)) && user);
+}
+
+bool
+link_would_log_in(const struct conn *c, const struct link_login *login, struct str connect)
+{
+	struct arena arena = ARENA_INIT;
+	char why[JSON_RECORD_WHY_MAX];
+	struct link_info info;
+	bool unused, passes;
+
+	if ((c->flags & CONN_DIALLED) != 0)
+		return (true);
+	passes = link_parse_info(connect, &info, &arena, why) == 0 && may_log_in(c, login, &info, &unused);
+	arena_free(&arena);
+	return (passes);
 }
 
 bool
 link_log_in(struct server_link *l, const struct link_login *login, const struct link_info *connect)
 {
-	if (!may_log_in(l->conn, login, connect)) {
+	bool needs_hash = false;
+
+	if (!may_log_in(l->conn, login, connect, &needs_hash) || (needs_hash && !check_hash(l->conn, login->password, connect->pass))) {
 		refuse(l->conn);
 		return (false);
 	}

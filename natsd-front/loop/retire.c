@@ -10,6 +10,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_image.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/link/link.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/mqtt/broker_image.h"
@@ -22,6 +23,7 @@
 #define SILENT_MS 100 /* a client that does not log in, or takes no output, is awaited so long */
 #define REQUESTS_MS 3000
 #define OUTPUT_MS 1000
+#define BACKLOG_MS 3000
 #define DETACHES_PER_TURN 128
 /* These end without any input from clients, and soon. */
 #define SHORT_PAUSES (CONN_PAUSE_RING | CONN_PAUSE_ORDER | CONN_PAUSE_ROLE | CONN_PAUSE_MARK)
@@ -291,6 +293,34 @@ detach_some(struct worker *w)
 	return (r->next_slot >= all_slots(w));
 }
 
+/* natsd-raft's request for patience may stand in its unsent output, which would not move during the pause. */
+static bool
+may_hold_back_raft(const struct conn *c)
+{
+	return (c != NULL && c->waits_write && conn_is_established_link(c) && c->worker->settings->o.js_cluster_size > 0 &&
+	    (c->listener != LISTENER_LEAF || c->account->id == ACCOUNT_SYSTEM));
+}
+
+static void
+probe_backlogs(const struct worker *w)
+{
+	for (uint32_t i = 0; i < all_slots(w); i++)
+		if (may_hold_back_raft(conn_at(w, i)))
+			link_ping_since(conn_at(w, i)->link, w->now.ns);
+}
+
+static bool
+awaits_backlog(const struct worker *w)
+{
+	for (uint32_t i = 0; i < all_slots(w); i++) {
+		const struct conn *c = conn_at(w, i);
+
+		if (may_hold_back_raft(c) && c->link->pings.len > 0 && c->link->pinged < w->retire.began.ns)
+			return (is_within(w, w->retire.began, BACKLOG_MS));
+	}
+	return (false);
+}
+
 static void
 pause_all(struct worker *w)
 {
@@ -318,6 +348,10 @@ retire_enter(struct worker *w, const struct local_retire *m)
 		choose(w, m->quota);
 	if (m->step == RETIRE_REQUESTS && !m->keeps && w->mqtt != NULL)
 		mqtt_stop(w);
+	if (m->step == RETIRE_REPLIES && m->keeps)
+		peer_announce_pause(w);
+	if (m->step == RETIRE_DETACH)
+		probe_backlogs(w);
 	if (m->step == RETIRE_DEVICES)
 		mqtt_retire(w);
 	if (m->step == RETIRE_INPUT)
@@ -335,11 +369,11 @@ is_done(struct worker *w)
 	case RETIRE_REQUESTS:
 		return (requests_are_done(w) && !w->congested);
 	case RETIRE_REPLIES:
-		return (!w->congested);
+		return (!w->congested && (!w->retire.keeps || peer_pause_is_announced(w)));
 	case RETIRE_OUTPUT:
 		return (output_is_done(w));
 	case RETIRE_DETACH:
-		return (detach_some(w));
+		return (detach_some(w) && !awaits_backlog(w));
 	case RETIRE_DEVICES:
 		return (mqtt_is_settled(w));
 	case RETIRE_INPUT:

@@ -128,12 +128,18 @@ static const struct heir {
 	[IMAGE_KIND_LEAF] = { &leaf_kind, BY(LEAF) | BY(WEBSOCKET) | DIALLED, LISTENER_LEAF, leaf_inherit, leaf_unpack },
 };
 
-/* A login that has expired during the pause would have ended its link anyway. */
+/* The JWT of its user, account or operator no longer holds.  Such a link could not return, so it ends alone, as at any expiry. */
+static bool
+has_outlived_jwt(const struct conn *c)
+{
+	return (c->reason == REASON_MISSING_ACCOUNT || (c->reason == REASON_AUTH_FAILURE && c->jwt != NULL));
+}
+
 static int
-refuse(struct unpack *u, enum reason why, struct err *e)
+refuse(struct unpack *u, enum reason why, bool ends_alone, struct err *e)
 {
 	u->refused++;
-	if ((heirs[u->counted.kind].origins & DIALLED) == 0 || why == REASON_AUTH_EXPIRED)
+	if ((heirs[u->counted.kind].origins & DIALLED) == 0 || ends_alone)
 		return (0);
 	return (err_set(e, "link %llu cannot be kept: %s", (unsigned long long)u->counted.cid, reason_text(why)));
 }
@@ -154,7 +160,7 @@ on_conn(struct unpack *u, const struct image_conn *r, struct err *e)
 		return (err_set(e, "it is invalid"));
 	u->counted = *r;
 	if ((taken = u->take_socket(u->ctx, origin, &a, e)) != 1)
-		return (taken == 0 ? refuse(u, REASON_WRONG_PORT, e) : -1);
+		return (taken == 0 ? refuse(u, REASON_WRONG_PORT, false, e) : -1);
 	if ((u->conn = conn_unpack(w, a, r, e)) == NULL)
 		return (-1);
 	return (heir->begin != NULL ? heir->begin(u->conn, e) : 0);
@@ -170,7 +176,7 @@ finish_conn(struct unpack *u, struct err *e)
 		return (-1);
 	u->conn = NULL;
 	if (c->state == CONN_CLOSING)
-		return (refuse(u, (enum reason)c->reason, e));
+		return (refuse(u, (enum reason)c->reason, has_outlived_jwt(c), e));
 	u->kept++;
 	u->kept_links += conn_is_link(c);
 	return (0);

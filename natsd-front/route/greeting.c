@@ -233,12 +233,24 @@ agree_on_name(struct route *r, const struct link_info *info)
 	return (true);
 }
 
+static struct link_login
+login_of(const struct options *o)
+{
+	return ((struct link_login){ str_of(o->cluster_user), str_of(o->cluster_password), str_of(o->cluster_routes) });
+}
+
+bool
+route_is_keepable(const struct conn *c)
+{
+	struct link_login login = login_of(&c->worker->settings->o);
+
+	return (link_would_log_in(c, &login, buf_str(&((const struct route *)c->link)->connect)));
+}
+
 static void
 log_in(struct server_link *l, const struct link_info *connect)
 {
-	const struct options *o = &l->conn->worker->settings->o;
-	struct link_login login = { str_of(o->cluster_user), str_of(o->cluster_password),
-		str_of(o->cluster_routes) };
+	struct link_login login = login_of(&l->conn->worker->settings->o);
 
 	(void)link_log_in(l, &login, connect);
 }

@@ -266,6 +266,7 @@ const struct conn_kind route_kind = {
 	.departs = route_departs,
 	.end = end,
 	.pack = route_pack,
+	.is_keepable = route_is_keepable,
 };
 
 struct route *

@@ -250,6 +250,7 @@ void route_take_news(struct route *, const struct link_info *); /* an INFO after
 void route_on_connect(struct server_link *, struct str json);
 void route_on_info(struct server_link *, const struct link_info *);
 void route_check_login(struct route *); /* again */
+bool route_is_keepable(const struct conn *);
 
 /* ---- announce.c ---- */
 

@@ -49,6 +49,12 @@ tls_can_detach(const struct tls *t)
 	return (t->established && t->layer != NULL && t->layer->in.suite != NULL && t->layer->out.suite != NULL);
 }
 
+bool
+tls_is_amid_message(const struct tls *t)
+{
+	return (t->ssl != NULL && t->layer->update_bytes != 0);
+}
+
 /* ---- leaving it ---- */
 
 static bool
@@ -90,7 +96,7 @@ tls_detach(struct tls *t, struct buf *out)
 	struct tls_secret ours;
 	bool ok;
 
-	if (!tls_can_detach(t) || l->update_bytes != 0 || SSL_pending(t->ssl) > 0)
+	if (!tls_can_detach(t) || tls_is_amid_message(t) || SSL_pending(t->ssl) > 0)
 		return (-1);
 	ours = l->out;
 	ok = say_last_record(t, out) && out->len > at &&

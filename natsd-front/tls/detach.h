@@ -20,6 +20,9 @@ void tls_follow_message(struct tls_layer *, bool is_ours, int type, struct str m
 /* tls_can_detach - it is established, and has been followed.  That stays true when it is detached. */
 bool tls_can_detach(const struct tls *);
 
+/* tls_is_amid_message - of one that can: OpenSSL holds a part of a KeyUpdate or ticket, so it cannot at this moment. */
+bool tls_is_amid_message(const struct tls *);
+
 /*
  * tls_detach - frees the SSL object.  What it appends to `out` must be sent in either case.  0; -1: OpenSSL goes on,
  * because the peer is in the middle of a KeyUpdate or ticket, there is no memory, or the last record was not as expected.

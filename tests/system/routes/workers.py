@@ -3,8 +3,9 @@
 
 import json
 import select
+from concurrent.futures import ThreadPoolExecutor
 
-from harness import becomes, equal, gateways, main, test, true, wait_until
+from harness import LONG, becomes, equal, gateways, main, test, true, wait_until
 from harness.installation import restart_front
 from harness.operate import reload
 from harness.topology import ALONE, login, peer, route_socket
@@ -54,6 +55,29 @@ def a_reply_is_parsed_behind_the_subscriptions_before_it(server):
 		c.msg()
 		c.send(f"PUB stream.{i} 0\r\n\r\nPUB s.0.0 0\r\n\r\n")
 		true(b"RMSG A stream.%d " % i in route.until(b"RMSG A s.0.0 "), "the message that follows the reply")
+
+
+@case()
+def both_orders_hold_through_restarts_of_the_front(server):
+	pool, system = join(server)
+	system.send("RS+ ask\r\n")
+	system.flush()
+	route, c, i = pool[SLOT_OF_A], login(server), 0
+	c.sub("done")
+	c.flush()
+	with ThreadPoolExecutor(1) as threads:
+		replies = threads.submit(lambda: [restart_front(server) for _ in range(60 if LONG else 6)])
+		while not replies.done():
+			route.send("RS+ A s\r\nRS- A s\r\n" * CROWD + f"RS+ A s\r\nRS+ A stream.{i}\r\n")
+			system.send("RMSG done 0\r\n\r\n")
+			c.msg()
+			c.send(f"PUB stream.{i} 0\r\n\r\nPUB s 0\r\n\r\n")
+			true(b"RMSG A stream.%d " % i in route.until(b"RMSG A s "), "the message that follows the reply")
+			c.send(f"SUB inbox.{i} i{i}\r\nPUB ask 0\r\n\r\n")
+			system.until(b"HMSG ask ")
+			true(b"RS+ A inbox.%d\r\n" % i in arrived(route), "the subscription before the request")
+			i += 1
+	equal(set(replies.result()), {f"kept 1 client connection and {POOL + 1} connections to other servers"})
 
 
 @case()

@@ -12,6 +12,8 @@ from harness import LONG, Skip, equal, kill_quietly, main, test, true
 from harness.cluster import META, Cluster, eventually
 from harness.installation import restart_front
 from harness.operate import contains
+from harness.topology import peer
+from harness.web import page
 
 PAUSE = 3.4 if LONG else 1.6  # seconds; unannounced, 1.1 cause an election
 
@@ -91,6 +93,34 @@ def each_front_is_replaced_under_load():
 		for node in c.servers * (10 if LONG else 1):
 			replace(node)
 			advance()
+
+
+@test(server=False, natsd_only=True)
+def the_request_for_patience_passes_a_backlog_before_the_pause():
+	"""The test is a further server that listens to the pulses, and reads nothing until the first such request is out."""
+	def await_request(route):
+		route.until((25).to_bytes(8, "little") + b"n0\r\n")  # the end of a pulse with PATIENCE_RESTART
+
+	with Cluster(2) as c, ThreadPoolExecutor(1) as pool:
+		node = c.servers[0]
+		slow, quick, publisher = peer(node, "slow"), peer(node, "quick"), c.connect(node)
+		slow.send("RS+ A flood\r\n")
+		for route in (slow, quick):
+			route.send("RS+ SYS $NRG.N.>\r\n")
+			route.flush()
+		while not any(route["pending_size"] > 1 << 20 for route in page(node, "routez")["routes"]):
+			publisher.pub("flood", bytes(1 << 20))
+			publisher.flush()
+		reply = pool.submit(restart_front, node)
+		await_request(quick)
+		os.kill(node.pid, signal.SIGSTOP)  # so no successor starts
+		try:
+			time.sleep(0.2)  # for a front that does not wait to end
+			await_request(slow)
+		finally:
+			os.kill(node.pid, signal.SIGCONT)
+		slow.flush()
+		contains(reply.result(), " and 4 connections to other servers")
 
 
 @test(server=False, natsd_only=True)

@@ -6,6 +6,7 @@ import os
 import random
 import ssl
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import LONG, Skip, add, claims, equal, main, test, true, wait_until
@@ -30,6 +31,7 @@ from harness.leaves import (
 	start,
 )
 from harness.operate import contains, reload
+from harness.topology import ALONE, peer
 from harness.web import page, raftz
 from harness.wire import parse_msgs
 from harness.wire_ws import ws_config
@@ -331,6 +333,40 @@ def limits_and_revocations_of_an_account_hold():
 		claims.push(hub, account(2, 3, revocations={"*": claims.ISSUED + 1}))
 		first.until_eof()
 		dialled.flush()
+
+
+@test(server=False, natsd_only=True)
+def a_leaf_connection_with_an_expired_jwt_is_closed_alone():
+	"""Only a successor notices the end of the operator's JWT, as it does that of a user's during the pause."""
+	end, far = claims.soon(), RawHub()
+	text = claims.config(claims.account(claims.A), exp=end) + block(remote(far, f"account: {claims.A.public}"), listen=True)
+	with start(text + ALONE) as hub:
+		dialled, accepted, route = far.accept().greet().admit(), signed(hub, jwt=claims.user(claims.A)), peer(hub)
+		accepted.tell("LS+ a")
+		wait_until(lambda: time.time() > end + 1, "the expiry")
+		contains(restart_front(hub), "kept 0 client connections and 1 connection to another server")
+		for link in (dialled, accepted):
+			link.until_eof()
+		route.until(f"RS- {claims.A.public} a\r\n".encode())
+
+
+@test(server=False, natsd_only=True)
+def a_leaf_node_whose_cluster_name_the_hub_has_taken_is_not_kept():
+	text = users() + 'cluster { name: first, listen: "127.0.0.1:-1" }'
+	with start(text) as hub, raw_leaf(hub, "A", cluster="second"):
+		reload(hub, text.replace("first", "second"))
+		is_closed_instead(hub)
+
+
+@test(server=False, natsd_only=True)
+def a_fence_that_a_reload_has_outdated_is_not_kept():
+	"""With the mapping, MQTT's state is the hub's.  Neither side would repeat the interest that the fence has held back."""
+	hub = RawHub()
+	text = jetstream("s", "s") + 'mqtt { listen: "127.0.0.1:-1" }\n' + block(remote(hub, "account: A"))
+	with start(text) as spoke, hub.accept().greet(domain="h").admit(domain="h"):
+		hand_over(spoke)
+		reload(spoke, text.replace("jetstream: on", 'jetstream: on, mappings { "$JS.API.>": "$JS.h.API.>" }'))
+		is_closed_instead(spoke)
 
 
 @test(config=users(), natsd_only=True)

@@ -2,6 +2,8 @@
 """Routes and gateways stay connected through --signal restart-front."""
 
 import contextlib
+import ctypes.util
+import hmac
 import json
 import os
 import random
@@ -9,12 +11,14 @@ import signal
 import ssl
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from harness import LONG, Skip, becomes, certs, claims, equal, gateways, main, test, topology, true, wait_until
 from harness.build import need_kill_points
 from harness.deaths import KILLED
 from harness.gateways import SuperCluster, both_ways, inbound, outbound, reply_prefix
 from harness.installation import command, installed, program, restart_front
+from harness.leaves import reserved_port
 from harness.operate import contains, reload
 from harness.runner import add
 from harness.storage import s2
@@ -25,13 +29,14 @@ from harness.wire_tls import TlsClient, context
 
 ROUNDS = 20 if LONG else 1
 ROUTES_A_SERVER = 4  # the pool, and that of the system account
+SLOW_HASH = "$2a$14$" + "." * 53  # takes about a second, and fits no password
 BOTH = ALONE + gateways.config("c")
 
 
-def tls():
+def tls(more=""):
 	authority = certs.Authority()
 	cert = authority.issue("localhost", san="DNS:localhost,IP:127.0.0.1")
-	return f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{authority.cert}", timeout: 30 }}', cert
+	return f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{authority.cert}", timeout: 30\n{more} }}', cert
 
 
 def hand_over(server):
@@ -436,6 +441,75 @@ def a_route_with_tls_1_2_closes_all():
 		contains(restart_front(server), "closed 1 client connection and 2 connections to other servers; no client is kept")
 		for link in (client, *some):
 			link.until_eof()
+
+
+@test(config=gateways.config(more=f'authorization {{ user: g, password: "{SLOW_HASH}", timeout: 100 }}'), http=True, natsd_only=True)
+def a_gateway_whose_password_is_being_checked_is_only_closed(server):
+	client = gateways.login(server)
+	client.sub("a")
+	client.flush()
+	stranger = Client(gateways.gateway_port(server), {"gateway": "B", "user": "g", "pass": "wrong"})
+	stranger.send(gateways.info(gateway="B", server_id="x") + "RMSG $G a 0\r\n\r\n")
+	said = restart_front(server)
+	stranger.until_eof()
+	client.silent()
+	true(said.startswith("kept 1 client") and "server" not in said, said)
+
+
+def holds_up_an_upgrade(server, files):
+	files.install()
+	contains(command(server, "upgrade")[1], "would replace natsd-front, and close 1 connection to another server")
+
+
+@test(server=False, natsd_only=True)
+def an_upgrade_spares_a_link_whose_url_is_no_longer_known():
+	block, cert = tls("verify_cert_and_check_known_urls: true")
+	with reserved_port() as nowhere:
+		url = f"nats://localhost:{nowhere.getsockname()[1]}"
+		for text, port, greeting in (
+			(f'cluster {{ name: c, listen: "127.0.0.1:-1", routes: ["{url}"], {block} }}', route_port, {"cluster": "c"}),
+			(gateways.config(more=block, B=url), gateways.gateway_port, {"gateway": "B"}),
+		):
+			with installed(text, workers=4, http=True) as (server, files):
+				link = TlsClient(port(server), greeting, first=True, cert=cert)
+				link.send(gateways.info(server_id="x", route_pool_size=3, **greeting))
+				link.flush()
+				hand_over(server)
+				reload(server, text.replace("//localhost", "//127.0.0.1"))
+				holds_up_an_upgrade(server, files)
+				link.flush()
+
+
+def seal(secret, number, inner):
+	"""A record of TLS_AES_128_GCM_SHA256 or TLS_AES_256_GCM_SHA384."""
+	def expand(label, n):
+		return hmac.digest(secret, bytes([0, n, 6 + len(label)]) + b"tls13 " + label + b"\0\1", f"sha{8 * len(secret)}")[:n]
+	lib, key = ctypes.CDLL(ctypes.util.find_library("crypto")), expand(b"key", len(secret) - 16)
+	lib.EVP_CIPHER_CTX_new.restype = lib.EVP_get_cipherbyname.restype = ctypes.c_void_p
+	ctx, cipher = map(ctypes.c_void_p, (lib.EVP_CIPHER_CTX_new(), lib.EVP_get_cipherbyname(b"aes-%d-gcm" % (8 * len(key)))))
+	head, iv, n = bytes([23, 3, 3, 0, len(inner) + 16]), expand(b"iv", 12), ctypes.byref(ctypes.c_int())
+	body, tag = ctypes.create_string_buffer(len(inner)), ctypes.create_string_buffer(16)
+	lib.EVP_EncryptInit(ctx, cipher, key, iv[:-1] + bytes([iv[-1] ^ number]))
+	lib.EVP_EncryptUpdate(ctx, None, n, head, len(head))
+	lib.EVP_EncryptUpdate(ctx, body, n, inner, len(inner))
+	lib.EVP_EncryptFinal(ctx, tag, n)
+	lib.EVP_CIPHER_CTX_ctrl(ctx, 0x10, 16, tag)  # EVP_CTRL_AEAD_GET_TAG
+	return head + body.raw + tag.raw
+
+
+@test(server=False, natsd_only=True)
+def an_upgrade_spares_a_link_amid_a_key_update():
+	block, cert = tls()
+	with installed(gateways.config(more=block), http=True) as (server, files):
+		ctx, keys = context(cert), Path(server.dir, "keys")
+		ctx.keylog_filename = keys
+		link = TlsClient(gateways.gateway_port(server), first=True, ctx=ctx)
+		if "AES" not in link.socket.cipher()[0]:
+			raise Skip("another cipher")
+		secret = bytes.fromhex(keys.read_text().split("CLIENT_TRAFFIC_SECRET_0")[1].split()[1])
+		os.write(link.socket.fileno(), seal(secret, 0, b'CONNECT {"gateway":"B"}\r\nPING\r\n\x17') + seal(secret, 1, b"\x18\0\x16"))
+		link.until(b"PONG\r\n")
+		holds_up_an_upgrade(server, files)
 
 
 def a_front_dies(place, is_new, go_on):
