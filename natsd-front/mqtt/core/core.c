@@ -66,6 +66,7 @@ void
 mqtt_tenant_discover(struct mqtt_tenant *t)
 {
 	mqtt_sweep(t);
+	mqtt_sweep_members(t);
 	mqtt_orphans_sweep(t);
 }
 

@@ -1,4 +1,4 @@
-/* The tag of each call is the next sequence, and its seq the number of its sweep. */
+/* The tag of each call of a sweep is the next sequence, and its seq the number of its sweep. */
 #include "config.h"
 
 #include "natsd-front/mqtt/core/sweep.h"
@@ -66,4 +66,31 @@ mqtt_sweep(struct mqtt_tenant *t)
 	t->swept = true;
 	t->sweeps++;
 	sweep_from(t, 1);
+}
+
+/* ---- absent members; the tag is the key of the session ---- */
+
+/* A review that fails would forget the member, so only a changed record leads to one. */
+static void
+on_compared(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	const struct mqtt_broker *b = call->tenant->broker;
+	const struct mqtt_session *s = id_table_get(&call->tenant->sessions, call->tag);
+
+	if (s != NULL && !b->stopping && !b->retiring &&
+	    (r->code == MQTT_JS_NO_MESSAGE || mqtt_json_number(pick(r->json, "message"), "seq") > s->seq))
+		mqtt_session_review(call->tenant, s->id);
+}
+
+void
+mqtt_sweep_members(struct mqtt_tenant *t)
+{
+	const struct mqtt_session *s;
+
+	if (!mqtt_has_peers(t) || t->shares.count == 0)
+		return;
+	for (size_t at = 0; (s = id_table_next(&t->sessions, &at)) != NULL;)
+		if (s->shared > 0 && s->device == NULL)
+			mqtt_sessions_get(t, s->hash, "", &(struct mqtt_call){ .done = on_compared,
+			    .tag = mqtt_hash_key(str_of(s->id)), .background = true });
 }

@@ -12,4 +12,8 @@
 /* mqtt_sweep - unless t->swept.  A sweep that is under way starts over. */
 void mqtt_sweep(struct mqtt_tenant *);
 
+/* mqtt_sweep_members - finds the absent members of shared subscriptions whose move to another server this one has missed.
+ * Each would keep its group's consumer from being deleted. */
+void mqtt_sweep_members(struct mqtt_tenant *);
+
 #endif

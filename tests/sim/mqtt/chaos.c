@@ -93,10 +93,22 @@ heal(struct sim *sim, int64_t ms)
 	}
 }
 
+/* With a Receive Maximum of 1, each message of QoS 2 takes four round trips, and the longest backlogs outlast the healing. */
+static bool
+is_still_receiving(const struct sim_client *c)
+{
+	return (c->receive_max == 1 && c->sim->now - c->read_at < 10 * (int64_t)c->sim->latency);
+}
+
 /* Only a group, and a delivery that a link or a race has lost, may have to wait for ack_wait. */
 static void
 check_prompt(struct sim *sim)
 {
+	int64_t limit = sim->now + SIM_ACK_WAIT_MS / 6;
+
+	FOR_CLIENTS(c, sim)
+		while (is_still_receiving(c) && sim->now < limit)
+			sim_run(sim, sim->latency);
 	FOR_CLIENTS(c, sim)
 		if ((!c->shares || sim->calm) && !c->raced && !sim->lossy)
 			client_check_complete(c);
@@ -135,9 +147,6 @@ end_sessions(struct sim *sim)
 		sim_run(sim, 2000);
 		sim_check(sim, c->conn == NULL, "an eviction closes the connection");
 	}
-	/* A server that has missed a move still counts the session as a member, and leaves the group's consumer to that search. */
-	if (sim->lossy && sim->count > 1 && jetstream_consumers(sim->jetstream, false) > 0)
-		sim_run(sim, ORPHANS_MS);
 	sim_check(sim, sim->evictions[MQTT_NO_SESSION] + sim->evictions[MQTT_EVICTION_FAILED] == 0,
 	    "evictions succeed");
 	sim_check(sim, jetstream_messages(sim->jetstream, "$MQTT_sess") +
@@ -156,7 +165,7 @@ chaos_run(uint64_t seed, bool calm)
 	cast(sim);
 	for (unsigned i = 0; i < STEPS; i++)
 		step(sim, faults);
-	heal(sim, SIM_ACK_WAIT_MS * 2 / 3);
+	heal(sim, SIM_ACK_WAIT_MS / 2);
 	check_prompt(sim);
 	heal(sim, ORPHANS_MS);
 	check_complete(sim);

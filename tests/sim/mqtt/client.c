@@ -288,6 +288,7 @@ client_read(struct sim_conn *conn, struct str bytes)
 	struct sim_client *c = conn->client;
 
 	sim_check(c->sim, !c->sim->calm || bytes.n > 0, "a hand-over closes no connection");
+	c->read_at = c->sim->now;
 	if (conn == c->conn && bytes.n == 0)
 		go_offline(c);
 	for (struct rd all = rd_of(bytes.p, bytes.n); conn == c->conn && rd_left(&all) > 0;) {

@@ -76,6 +76,7 @@ struct sim_client {
 	uint16_t receive_max;
 	uint32_t will_delay_s;
 	struct sim_conn *conn; /* NULL: it has none */
+	int64_t read_at;       /* its last packet */
 	bool raced; /* two servers had its CONNECT at once, so the older may have won */
 	bool online, has_session, wants_subscription, subscribed;
 
