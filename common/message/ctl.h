@@ -171,7 +171,9 @@ struct ctl_retiring {
 	bool is_early;	   /* it holds messages until natsd-js has started, which no image can */
 	uint32_t image_version;
 	uint64_t image_bytes; /* for the connections and rings as they are now */
-	uint32_t keepable_links; /* from front version 3 on: the links that an image can hold */
+	/* From front version 3 on. */
+	uint32_t keepable_links;  /* the links that an image can hold */
+	bool has_stalled_devices; /* JetStream does not answer for MQTT clients that are counted as keepable */
 };
 /*
  * The hand-over of connections, from front version 2 on (docs/internals/restart-front.md):

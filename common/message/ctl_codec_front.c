@@ -58,6 +58,7 @@ put_retiring(struct wr *out, const struct ctl_retiring *m)
 {
 	put_retiring_2(out, m);
 	wr_u32(out, m->keepable_links);
+	wr_u8(out, m->has_stalled_devices);
 }
 
 static bool
@@ -71,6 +72,7 @@ get_retiring(struct rd *in, struct ctl_retiring *m)
 	m->image_version = rd_u32(in);
 	m->image_bytes = rd_u64(in);
 	m->keepable_links = rd_u32(in);
+	m->has_stalled_devices = rd_u8(in) != 0;
 	return ((uint64_t)m->clients + m->links + m->opening <= INT32_MAX && /* each has a descriptor */
 	    m->keepable <= m->clients && m->keepable_links <= m->links && m->image_bytes <= INT64_MAX);
 }

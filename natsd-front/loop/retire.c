@@ -241,7 +241,8 @@ drop_output(struct worker *w)
 static void
 tell_count(struct worker *w)
 {
-	struct ctl_retiring n = { .is_early = w->early != NULL, .image_bytes = pack_worker_bytes(w) };
+	struct ctl_retiring n = { .is_early = w->early != NULL, .has_stalled_devices = mqtt_is_stalled(w),
+		.image_bytes = pack_worker_bytes(w) };
 
 	n.links = n.keepable_links = cluster_count_routes(cluster_of(w));
 	for (uint32_t i = 0; i < all_slots(w); i++) {
@@ -342,6 +343,8 @@ retire_enter(struct worker *w, const struct local_retire *m)
 		.counted_at = m->step == RETIRE_COUNT ? wall_now() : w->retire.counted_at };
 	if (m->step != RETIRE_NOT)
 		w->retire.look_at = w->now;
+	if (m->step == RETIRE_COUNT)
+		mqtt_probe(w);
 	if (m->step == RETIRE_REQUESTS && m->keeps)
 		close_greeting_links(w);
 	if (m->step == RETIRE_REQUESTS)
@@ -365,7 +368,7 @@ is_done(struct worker *w)
 	worker_publish(w);
 	switch (w->retire.step) {
 	case RETIRE_COUNT:
-		return (w->early == NULL && !any_client(w, is_logging_in) && !any_link_greets(w));
+		return (w->early == NULL && !any_client(w, is_logging_in) && !any_link_greets(w) && !mqtt_is_stalled(w));
 	case RETIRE_REQUESTS:
 		return (requests_are_done(w) && !w->congested);
 	case RETIRE_REPLIES:

@@ -8,6 +8,21 @@
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/mqtt/siblings.h"
 
+/* ---- the count ---- */
+
+void
+mqtt_probe(struct worker *w)
+{
+	if (w->mqtt != NULL)
+		mqtt_broker_probe(mqtt_enter(w));
+}
+
+bool
+mqtt_is_stalled(const struct worker *w)
+{
+	return (w->mqtt != NULL && mqtt_broker_is_stalled(&w->mqtt->broker));
+}
+
 /* ---- settling ---- */
 
 /* NULL: the slot holds no open device between its CONNECT and its CONNACK. */
@@ -129,16 +144,16 @@ start_brokers(struct shared *sh, const struct image_mqtt *r, struct err *e)
 	return (0);
 }
 
-/* Tenants and requests outlive an account that a reload has removed; theirs are ignored. */
+/* *t NULL: its records are ignored.  They outlive an account that a reload has removed, and the system account has no streams. */
 static int
-on_tenant(struct shared *sh, struct mqtt_tenant **current, const struct image_mqtt_tenant *r, struct err *e)
+find_tenant(struct shared *sh, uint32_t worker, uint32_t id, struct mqtt_tenant **t, struct err *e)
 {
-	struct account *account = accounts_get(&sh->accounts, r->account);
+	struct account *account = id == ACCOUNT_SYSTEM ? NULL : accounts_get(&sh->accounts, id);
 
-	*current = NULL;
-	if (r->worker >= sh->nworkers)
+	*t = NULL;
+	if (worker >= sh->nworkers)
 		return (err_set(e, "it is invalid"));
-	if (account != NULL && (*current = mqtt_tenant_in(sh->pub[r->worker].worker, account)) == NULL)
+	if (account != NULL && (*t = mqtt_tenant_in(sh->pub[worker].worker, account)) == NULL)
 		return (err_set(e, "no memory"));
 	return (0);
 }
@@ -146,12 +161,12 @@ on_tenant(struct shared *sh, struct mqtt_tenant **current, const struct image_mq
 static int
 on_request(struct shared *sh, const struct image_mqtt_request *r, struct err *e)
 {
-	struct account *account = accounts_get(&sh->accounts, r->account);
+	struct mqtt_tenant *t;
 
-	if (r->worker >= sh->nworkers)
-		return (err_set(e, "it is invalid"));
-	if (account != NULL)
-		mqtt_request_unpack(mqtt_enter(sh->pub[r->worker].worker), account, r);
+	if (find_tenant(sh, r->worker, r->account, &t, e) != 0)
+		return (-1);
+	if (t != NULL)
+		mqtt_request_unpack(t, r);
 	return (0);
 }
 
@@ -161,7 +176,7 @@ mqtt_unpack(struct shared *sh, struct mqtt_tenant **current, const struct image_
 	if (r->type == IMAGE_MQTT)
 		return (start_brokers(sh, &r->mqtt, e));
 	if (r->type == IMAGE_MQTT_TENANT)
-		return (on_tenant(sh, current, &r->mqtt_tenant, e));
+		return (find_tenant(sh, r->mqtt_tenant.worker, r->mqtt_tenant.account, current, e));
 	if (r->type == IMAGE_MQTT_REQUEST)
 		return (on_request(sh, &r->mqtt_request, e));
 	return (*current == NULL ? 0 : mqtt_tenant_unpack(*current, r->type, &r->mqtt_session, e));

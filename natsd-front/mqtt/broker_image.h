@@ -13,12 +13,15 @@ struct worker;
 
 /*
  * The old front, in this order:
+ * mqtt_probe, mqtt_is_stalled - for the count; see core/handover.h.
  * mqtt_retire - no packet of a device is acted on any more.
  * mqtt_is_settled - all logins and requests that were under way have ended.
  * mqtt_close_unsettled - acts on the replies that have come, closes the devices that an image cannot hold, and
  * returns their number.  It has to follow the last delivery.
  * mqtt_halt - when those have ended.
  */
+void mqtt_probe(struct worker *);
+bool mqtt_is_stalled(const struct worker *);
 void mqtt_retire(struct worker *);
 bool mqtt_is_settled(const struct worker *);
 uint32_t mqtt_close_unsettled(struct worker *);

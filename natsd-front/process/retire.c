@@ -66,6 +66,7 @@ retire_counted(struct front *f, const struct ctl_retiring *part)
 	sum->keepable += part->keepable;
 	sum->keepable_links += part->keepable_links;
 	sum->is_early |= part->is_early;
+	sum->has_stalled_devices |= part->has_stalled_devices;
 	sum->image_bytes += part->image_bytes;
 	if (--f->retire.busy > 0)
 		return;

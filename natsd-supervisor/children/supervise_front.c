@@ -163,7 +163,8 @@ links_enforce_ocsp(const struct options *o)
 static bool
 could_close_any(const struct front_change *c, const struct options *o)
 {
-	return (clients_to_close(c) + links_to_close(c) > 0 || (c->counts.links > 0 && links_enforce_ocsp(o)) ||
+	return (clients_to_close(c) + links_to_close(c) > 0 || c->counts.has_stalled_devices ||
+	    (c->counts.links > 0 && links_enforce_ocsp(o)) ||
 	    (c->counts.keepable > 0 && (enforces_ocsp(o->tls) || enforces_ocsp(o->ws_tls) || enforces_ocsp(o->mqtt_tls))));
 }
 
@@ -381,7 +382,9 @@ supervise_front_outcome(const struct supervise *s, struct buf *text)
 	uint32_t all = c->counts.clients + c->counts.opening;
 
 	if (c->fate == FRONT_STAYS && clients_to_close(c) + links_to_close(c) == 0)
-		(void)buf_addf(text, "--signal restart-front would replace natsd-front, and close each connection that fails a new OCSP check");
+		(void)buf_addf(text, "--signal restart-front would replace natsd-front, and close each %s",
+		    c->counts.has_stalled_devices ? "MQTT client that waits for JetStream, which does not answer" :
+		    "connection that fails a new OCSP check");
 	else if (c->fate == FRONT_STAYS)
 		add_closed(text, "--signal restart-front would replace natsd-front, and close", clients_to_close(c), links_to_close(c), c);
 	else if (c->fate == FRONT_UNCOUNTED && c->counts.image_version != 0)

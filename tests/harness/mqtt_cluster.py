@@ -45,10 +45,10 @@ def hub_server(binary=None, rest=""):
 
 
 @contextlib.contextmanager
-def leaf_of(hub, options="js_domain: hub", rest="", login=""):
+def leaf_of(hub, options="js_domain: hub", rest="", login="", binary=None):
 	port = re.search(r"leafnode connections on \S+:(\d+)", hub.log()).group(1)
 	with Server(f"""server_name: leaf, mqtt {{ listen: "127.0.0.1:-1", {PATIENT}, {options} }}
 	    leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://{login}127.0.0.1:{port}" }}] }}
-	    {rest}""", http=True) as leaf:
+	    {rest}""", binary=binary, http=True) as leaf:
 		wait_until(lambda: page(hub, "leafz")["leafs"] and page(leaf, "leafz")["leafs"], "the leaf node", every=0.02)
 		yield leaf

@@ -4,7 +4,44 @@
 
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/fetch.h"
+#include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/will.h"
+
+/* ---- the count ---- */
+
+static bool
+has_device(const struct mqtt_tenant *t)
+{
+	const struct mqtt_session *s;
+
+	for (size_t at = 0; (s = id_table_next(&t->sessions, &at)) != NULL;)
+		if (s->device != NULL && s->device->accepted)
+			return (true);
+	return (false);
+}
+
+/* Any answer will do, so it asks for a record that does not exist. */
+void
+mqtt_broker_probe(struct mqtt_broker *b)
+{
+	struct mqtt_tenant *t;
+
+	SLIST_FOREACH(t, &b->tenants, link)
+		if (has_device(t))
+			mqtt_sessions_get(t, "probe", "", &(struct mqtt_call){ .resumable = true });
+	b->last_probe = b->last_call;
+}
+
+bool
+mqtt_broker_is_stalled(const struct mqtt_broker *b)
+{
+	const struct mqtt_call *call;
+
+	TAILQ_FOREACH(call, &b->calls_by_age, link)
+		if (!call->background)
+			return (call->id <= b->last_probe && b->devices.count > 0);
+	return (false);
+}
 
 /* ---- settling ---- */
 

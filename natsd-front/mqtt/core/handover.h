@@ -17,6 +17,14 @@ struct mqtt_packer {
 };
 
 /*
+ * These tell beforehand whether the broker would settle; it goes on serving meanwhile.
+ * mqtt_broker_probe - asks JetStream a question for each account with a device, since an idle one may publish at any moment.
+ * mqtt_broker_is_stalled - it has devices, and such a question or an earlier request is still open.
+ */
+void mqtt_broker_probe(struct mqtt_broker *);
+bool mqtt_broker_is_stalled(const struct mqtt_broker *);
+
+/*
  * mqtt_broker_is_settled - nothing waits for a reply that the next broker could not do without.
  * mqtt_broker_close_unsettled - closes the devices that do wait for one, and returns their number.
  * mqtt_broker_halt - after the last input, when those have ended.  Sessions that still wait are left to the

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "natsd-front/base/reserved.h"
 #include "natsd-front/mqtt/core/backlog.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/filter.h"
@@ -328,13 +329,26 @@ mqtt_device_claim(struct mqtt_device *d, struct mqtt_tenant *t, struct err *e)
 
 /* ---- the broker ---- */
 
-void
-mqtt_request_unpack(struct mqtt_broker *b, struct account *account, const struct image_mqtt_request *r)
+/* Of the broker's own calls to JetStream's API, only these matter without their replies.  A device may make any, unless it is isolated. */
+static bool
+is_worth_sending(const struct mqtt_tenant *t, struct str subject)
 {
-	if (r->subject.n == 0 || !is_word(r->subject) || !is_word(r->reply))
+	static const char *const changes[] = { "STREAM.MSG.DELETE.$MQTT_", "STREAM.PURGE.$MQTT_", "CONSUMER.DELETE.$MQTT_",
+		"CONSUMER.DURABLE.CREATE.$MQTT_" };
+
+	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++)
+		if (str_starts(reserved_js_request(subject), str_of(changes[i])))
+			return (true);
+	return (!reserved_js(subject) || is_ack_subject(subject) || !mqtt_options(t)->mqtt_isolation);
+}
+
+void
+mqtt_request_unpack(struct mqtt_tenant *t, const struct image_mqtt_request *r)
+{
+	if (r->subject.n == 0 || !is_word(r->subject) || !is_word(r->reply) || !is_worth_sending(t, r->subject))
 		return;
-	b->env->retaining(b); /* it may be a retained message */
-	mqtt_post(b, account, &(struct mqtt_request){ .subject = r->subject, .reply = r->reply, .headers = r->headers, .payload = r->payload });
+	t->broker->env->retaining(t->broker); /* it may be a retained message */
+	mqtt_send_inherited(t, &(struct mqtt_request){ .subject = r->subject, .reply = r->reply, .headers = r->headers, .payload = r->payload });
 }
 
 /* The sweep finds the sessions that had not settled, and repeats one that the hand-over has cut short. */

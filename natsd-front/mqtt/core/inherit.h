@@ -20,8 +20,8 @@ int mqtt_tenant_unpack(struct mqtt_tenant *, enum image_type, const void *fields
 int mqtt_device_unpack(struct mqtt_device *, enum image_type, const void *fields, struct err *);
 int mqtt_device_claim(struct mqtt_device *, struct mqtt_tenant *, struct err *);
 
-/* mqtt_request_unpack - queues it, unless nobody could have published it. */
-void mqtt_request_unpack(struct mqtt_broker *, struct account *, const struct image_mqtt_request *);
+/* mqtt_request_unpack - queues it, unless it is needless, or neither a broker nor a device could have published it. */
+void mqtt_request_unpack(struct mqtt_tenant *, const struct image_mqtt_request *);
 
 /* mqtt_broker_continue - before any other input, also after a failure. */
 void mqtt_broker_continue(struct mqtt_broker *);

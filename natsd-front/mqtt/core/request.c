@@ -372,10 +372,27 @@ mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt
 	    id != 0 ? reply_subject(t->broker, call, id, text) : r->reply, id);
 }
 
+/* The reply subject keeps all but its number, since peers listen for those of saves.  A flight repeats its own acknowledgement. */
+void
+mqtt_send_inherited(struct mqtt_tenant *t, const struct mqtt_request *r)
+{
+	char text[2 * REPLY_MAX], *number;
+	uint64_t id;
+
+	if (!str_starts(r->reply, STR(MQTT_REPLIES)) || r->reply.n >= REPLY_MAX || str_starts(r->subject, STR("$JS.ACK."))) {
+		mqtt_send(t, r, NULL);
+		return;
+	}
+	id = begin_call(t, &(struct mqtt_call){ .resumable = true });
+	str_terminate(text, sizeof(text), r->reply);
+	number = strrchr(text, '.') + 1;
+	enqueue(t->broker, t->account, r, (struct str){ text, (size_t)(number - text) + num_put_u64(number, id) }, id);
+}
+
 void
 mqtt_post(struct mqtt_broker *b, struct account *account, const struct mqtt_request *r)
 {
-	enqueue(b, account, r, r->reply, 0);
+	enqueue(b, account, r, STR_NONE, 0);
 }
 
 void
@@ -595,14 +612,13 @@ mqtt_requests_due(const struct mqtt_broker *b)
 }
 
 static void
-show(const struct mqtt_broker *b, const uint8_t *record, mqtt_request_fn *fn, void *ctx)
+show(const uint8_t *record, mqtt_request_fn *fn, void *ctx)
 {
 	struct queued q;
 	struct msg m = message_in(record, &q);
-	const struct mqtt_call *call = id_table_get(&b->calls, q.call);
 
-	fn(ctx, q.account, &(struct mqtt_request){ .subject = call != NULL ? mqtt_tenant_map(call->tenant, m.subject) : m.subject,
-	    .reply = m.reply, .headers = { m.body.p, m.hdr }, .payload = { m.body.p + m.hdr, m.body.n - m.hdr } });
+	fn(ctx, q.account, &(struct mqtt_request){ .subject = m.subject, .reply = m.reply,
+	    .headers = { m.body.p, m.hdr }, .payload = { m.body.p + m.hdr, m.body.n - m.hdr } });
 }
 
 /* The stores that wait for a stream leader are older than the outbox. */
@@ -613,7 +629,7 @@ mqtt_requests_each(const struct mqtt_broker *b, mqtt_request_fn *fn, void *ctx)
 
 	TAILQ_FOREACH(call, &b->calls_by_age, link)
 		if (call->kept != NULL && !call->repeatable)
-			show(b, call->kept, fn, ctx);
+			show(call->kept, fn, ctx);
 	for (size_t at = 0; at < b->outbox.len; at += record_size(b->outbox.data + at))
-		show(b, b->outbox.data + at, fn, ctx);
+		show(b->outbox.data + at, fn, ctx);
 }

@@ -49,7 +49,7 @@ struct mqtt_call {
 	bool delayed;	 /* with peers, it is sent a moment later */
 	bool brief;	 /* mqtt_wait: only until the queue has been looked at, 50 ms at most */
 	bool background; /* a shutdown does not wait for it */
-	bool resumable; /* a hand-over does not, since the next broker makes it again */
+	bool resumable; /* a hand-over does not, since the next broker makes it again if need be */
 
 	struct mqtt_tenant *tenant;
 	uint64_t id;
@@ -67,7 +67,11 @@ struct mqtt_request {
 /* mqtt_send - call NULL: no reply is wanted. */
 void mqtt_send(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
 
-/* mqtt_post - the same without a call, in any account. */
+/* mqtt_send_inherited - one that mqtt_requests_each() has shown in the previous front.  If it had a call, it gets one
+ * whose reply leads nowhere, and so goes on waiting for a stream leader. */
+void mqtt_send_inherited(struct mqtt_tenant *, const struct mqtt_request *);
+
+/* mqtt_post - without a reply, in any account. */
 void mqtt_post(struct mqtt_broker *, struct account *, const struct mqtt_request *);
 
 /* mqtt_wake - from inside a delivery: the session proceeds after it. */
@@ -120,7 +124,7 @@ void mqtt_requests_flush(struct mqtt_broker *);
 struct mono mqtt_requests_due(const struct mqtt_broker *);
 bool mqtt_requests_are_drained(const struct mqtt_broker *);
 
-/* mqtt_requests_each - those that are queued, in order, with the subjects that they would be sent to. */
+/* mqtt_requests_each - those that are queued, in order. */
 typedef void mqtt_request_fn(void *ctx, const struct account *, const struct mqtt_request *);
 void mqtt_requests_each(const struct mqtt_broker *, mqtt_request_fn *, void *ctx);
 

@@ -63,6 +63,7 @@ struct mqtt_broker { /* one thread of a server */
 	struct id_table calls;
 	TAILQ_HEAD(, mqtt_call) calls_by_age;
 	uint64_t last_call;
+	uint64_t last_probe; /* handover.c: last_call after mqtt_broker_probe() */
 	bool blocked;	   /* the first request waits for natsd-js */
 	size_t kept_bytes; /* of the requests that may be sent again */
 	size_t brief_waits;

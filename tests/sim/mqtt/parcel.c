@@ -69,7 +69,7 @@ parcel_unpack(struct sim_server *s)
 
 	while (rc == 0 && r.type != IMAGE_END && (rc = image_get(&in, &r, &e)) == 0) {
 		if (r.type == IMAGE_MQTT_REQUEST)
-			mqtt_request_unpack(s->broker, NULL, &r.mqtt_request);
+			mqtt_request_unpack(s->tenant, &r.mqtt_request);
 		else if (image_owner(r.type) == IMAGE_MQTT)
 			rc = mqtt_tenant_unpack(s->tenant, r.type, &r.mqtt_session, &e);
 		else if (r.type == IMAGE_CONN)

@@ -101,7 +101,54 @@ START_TEST(a_crash_after_suback_keeps_the_retained_message)
 }
 END_TEST
 
+START_TEST(a_missed_move_leaves_no_member_behind)
+{
+	struct sim *sim = sim_new(0, 2);
+	struct sim_client *mover = sim->clients, *last = sim->clients + 1;
+
+	for (struct sim_client *c = mover; c <= last; c++) {
+		c->v5 = false;
+		c->shares = true;
+		(void)connect_to_first(c);
+		client_subscribe(c);
+		sim_run(sim, 500);
+	}
+	client_disconnect(mover);
+	sim_run(sim, 500);
+	server_cut(sim->servers, 1000);
+	mqtt_tenant_evict(server_enter(sim->servers + 1), mover->id, sim);
+	sim_run(sim, 60000);
+	ck_assert_uint_eq(jetstream_consumers(sim->jetstream, false), 1);
+	mqtt_tenant_evict(server_enter(sim->servers), last->id, sim);
+	sim_run(sim, 500);
+	ck_assert_uint_eq(jetstream_consumers(sim->jetstream, false), 0);
+	sim_free(sim);
+}
+END_TEST
+
+/* With 3.1.1 its store waits for JetStream, and with 5.0 its claim. */
+START_TEST(a_will_that_waits_through_a_hand_over_is_stored_once)
+{
+	struct sim *sim = sim_new(0, 2);
+	struct sim_client *c = sim->clients;
+	const struct sim_conn *conn;
+
+	c->v5 = _i == 1;
+	(void)connect_to_first(c);
+	conn = c->conn;
+	server_cut(sim->servers, 4000);
+	client_drop(c);
+	sim_run(sim, 100);
+	server_hand_over(sim->servers);
+	sim_run(sim, 60000);
+	ck_assert_uint_eq(conn->wills, 1);
+	sim_free(sim);
+}
+END_TEST
+
 UNIT_MAIN("mqtt",
+	tcase_add_test(tc, a_missed_move_leaves_no_member_behind);
+	tcase_add_loop_test(tc, a_will_that_waits_through_a_hand_over_is_stored_once, 0, 2);
 	tcase_add_test(tc, a_flapper_waits_up_to_30_seconds_and_is_forgotten_after_60);
 	tcase_add_loop_test(tc, a_live_message_does_not_replace_the_retained_one, 0, 16);
 	tcase_add_loop_test(tc, a_crash_after_suback_keeps_the_retained_message, 0, 4);

@@ -5,6 +5,7 @@ import contextlib
 import resource
 import ssl
 import subprocess
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -13,7 +14,7 @@ from harness import LONG, Closed, Server, Skip, certs, claims, equal, main, mqtt
 from harness.build import need_kill_points
 from harness.cluster import frozen
 from harness.deaths import KILLED
-from harness.installation import command, hand_over, installed, program, restart_front
+from harness.installation import BUILD, Installation, command, hand_over, installed, program, replaced, restart_front
 from harness.mqtt import PUBACK, PUBCOMP, PUBREC, PUBREL, Device, Message, packet, string, u16
 from harness.mqtt_cluster import PATIENT, cluster, hub_server, leaf_of
 from harness.operate import contains, reload
@@ -23,15 +24,16 @@ from harness.wire import Client
 from harness.wire_tls import context
 from harness.wire_ws import WsClient, request, ws_config
 
-CERT = certs.Authority().issue("server", san="IP:127.0.0.1,DNS:localhost")
+CA = certs.Authority()
+CERT = CA.issue("server", san="IP:127.0.0.1,DNS:localhost")
 TLS = f'tls {{ cert_file: "{CERT.cert}", key_file: "{CERT.key}", timeout: {seconds(20)} }}'
 SLOW_ACKS = 'ack_wait: "10m"'  # so that no repetition hides a loss
 CONFIG = mqtt.config(f"{PATIENT}, {SLOW_ACKS}")
 LASTING = {"clean": False, "properties": [(mqtt.SESSION_EXPIRY, 600)]}
 WILL = Message("will", "gone", 1)
-ROUNDS = 30 if LONG else 3
+ROUNDS = 30 if LONG else 2
 WINDOW = 8
-case = test(config=CONFIG, workers=(1, 8) if LONG else (8,), natsd_only=True)
+case = test(config=CONFIG, workers=(1, 8) if LONG else (3,), natsd_only=True)
 
 
 def need_long():
@@ -157,6 +159,7 @@ add("numbered_messages_from_tcp_to_secure_websocket", numbered(mqtt.dial, secure
 
 @case
 def unchanged_paho(server):
+	need_long()
 	if not Path("/usr/lib/python3/dist-packages/paho").exists():
 		raise Skip("paho is not installed")
 	with subprocess.Popen(["/usr/bin/python3", "-I", Path(__file__).parents[1] / "mqtt/paho_counter.py", str(mqtt.port(server)), str(seconds(30))],
@@ -324,6 +327,92 @@ def a_bearer_jwt_keeps_its_permissions_and_its_right_to_respond(server):
 	service.offer("answer", "twice", 1)
 	service.acked(PUBACK, code=0x87)
 	asker.expect("answer", "once")
+
+
+@test(workers=(2,), natsd_only=True, config=mqtt.config(
+	f'{PATIENT}, {TLS[:-1]}, ca_file: "{CA.cert}", verify_and_map: true }}',
+	'authorization { users: [{ user: "CN=server", permissions: { publish: t } }] }'))
+def a_certificate_keeps_its_user(server):
+	d = Device(server, v5=True, link=encrypted(server, cert=CERT)).subscribe("t", 1)
+	hand_over(server, 1)
+	server.wait_log("Finished verifying the logins")
+	d.offer("other", "", 1)
+	d.acked(PUBACK, code=0x87)
+	d.publish("t", "x")
+	d.expect("t", "x")
+
+
+@test(workers=(2,), natsd_only=True, config=CONFIG + f"""
+	accounts {{ AUTH {{ users: [{{ user: auth, password: p }}] }}, APP {{ jetstream: enabled }} }}
+	authorization {{ timeout: {seconds(60)}, auth_callout {{ issuer: {claims.A.public}, account: AUTH, auth_users: [auth] }} }}""")
+def a_callout_is_not_asked_again(server):
+	service = claims.login(server, **{"user": "auth", "pass": "p"})
+	service.sub("$SYS.REQ.USER.AUTH")
+	service.flush()
+	d = Device(server, "d", True, code=None, user="someone", **LASTING)
+	question = service.msg()
+	asked = claims.payload_of(question.payload.decode())
+	key = asked["nats"]["user_nkey"]
+	jwt = claims.user(claims.A, key=key, aud="APP", name="known", pub={"allow": ["t"]})
+	service.pub(question.reply, claims.token("authorization_response", key, claims.A, {"aud": asked["iss"], "jwt": jwt}))
+	d.take(mqtt.CONNACK)
+	d.subscribe("t", 1)
+	hand_over(server, 2)
+	server.wait_log("Finished verifying the logins")
+	d.offer("other", "", 1)
+	d.acked(PUBACK, code=0x87)
+	d.publish("t", "x")
+	d.expect("t", "x")
+	equal(service.flush(), b"")
+
+
+@test(config=CONFIG + "natsd { rate_limits: [{ account: '$G', msgs: 20 }] }", workers=(2,), natsd_only=True)
+def a_rate_limit_keeps_the_last_words_of_a_device(server):
+	"""Its DISCONNECT waits behind its messages, and its socket is closed."""
+	need_long()
+	s, p, began = Device(server).subscribe("+", 1), Device(server, will=WILL), time.monotonic()
+	for n in range(80):
+		p.offer("t", str(n))
+	p.send(packet(mqtt.DISCONNECT))
+	p.link.close()
+	for n in range(80):
+		s.expect("t", str(n))
+		if n in (25, 40):
+			restart_front(server)
+	true(time.monotonic() - began > 2.5, "the debt was forgiven")
+	Device(server).publish("end", "", 1)
+	s.expect("end")
+
+
+# ---- upgrades ----
+
+def upgrade_under_traffic(server, pair):
+	"""On a busy machine JetStream may answer too late for the first attempt."""
+	before = server.roles()
+	with traffic([pair]) as progress:
+		wait_until(lambda: "kept 2 client connections" in restart_front(server, "upgrade"), "the upgrade", 60)
+		progress()
+	true("front" in replaced(server, before), "the front has stayed")
+
+
+@test(server=False, natsd_only=True)
+def an_upgrade_of_all_programs():
+	need_long()
+	with installed(CONFIG, workers=2) as (server, files):
+		files.install()
+		upgrade_under_traffic(server, Pair("p", 2, True, (mqtt.dial(server), mqtt.dial(server))))
+
+
+@test(server=False, natsd_only=True)
+def an_upgrade_leaves_the_front_while_jetstream_does_not_answer():
+	with tempfile.TemporaryDirectory(dir=BUILD) as root, hub_server() as hub, \
+	     leaf_of(hub, binary=str((files := Installation(root)).path("supervisor"))) as leaf:
+		files.replace("front", program("front"))
+		before, pair = leaf.roles(), Pair("p", 2, True, (mqtt.dial(leaf), mqtt.dial(leaf)))
+		with frozen(hub, "js"):
+			contains(command(leaf, "upgrade")[1], "would replace natsd-front, and close each MQTT client that waits for JetStream")
+		true("front" not in replaced(leaf, before), "the front was replaced")
+		upgrade_under_traffic(leaf, pair)
 
 
 # ---- what is closed ----

@@ -84,7 +84,8 @@ static const struct ctl_dial_ask full_dial_ask = { .token = 7, .port = 7422,
 	.address = STR("twenty bytes of text") };
 static const struct ctl_dial full_dial = { .token = 7, .error = 111 };
 static const struct ctl_retire full_retire = { .cancel = 1 };
-static const struct ctl_retiring full_retiring = { .clients = 60, .links = 8, .opening = 1, .keepable = 50, .keepable_links = 7, .image_version = 1 };
+static const struct ctl_retiring full_retiring = { .clients = 60, .links = 8, .opening = 1, .keepable = 50, .keepable_links = 7, .image_version = 1,
+	.has_stalled_devices = true };
 static const struct ctl_fit full_fit = { .image_version = 1 };
 static const struct ctl_parcel full_parcel = { .sockets = 50, .key = STR("thirty-two bytes that form a key") };
 static const struct ctl_packed full_packed = { .closed = 11 };

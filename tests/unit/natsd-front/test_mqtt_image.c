@@ -11,6 +11,8 @@
 
 #include "common/options/access.h"
 #include "natsd-front/loop/unpack.h"
+#include "natsd-front/mqtt/core/request.h"
+#include "natsd-front/mqtt/host.h"
 #include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/unit.h"
 
@@ -66,6 +68,7 @@ static struct {
 	unsigned nclients;
 	int result;
 	uint32_t refused;
+	bool is_queued;
 	struct err why;
 } t;
 
@@ -222,6 +225,44 @@ START_TEST(a_refused_device_leaves_its_will)
 END_TEST
 
 static const struct {
+	uint32_t account;
+	struct str subject;
+	bool is_sent;
+} requests[] = {
+	{ ACCOUNT_GLOBAL, TEXT("will.late"), true },
+	{ ACCOUNT_GLOBAL, TEXT("$JS.hub.API.CONSUMER.DELETE.$MQTT_msgs.c"), true },
+	{ ACCOUNT_GLOBAL, TEXT("$JS.API.STREAM.PURGE.ORDERS"), false },
+	{ ACCOUNT_SYSTEM, TEXT("$SYS.REQ.SERVER.PING"), false },
+};
+
+static void
+note_request(void *ctx, const struct account *account, const struct mqtt_request *r)
+{
+	(void)ctx, (void)account;
+	t.is_queued |= str_eq(r->payload, STR("marked"));
+}
+
+static void
+inherit_and_look(struct rig *r)
+{
+	inherit(r);
+	t.is_queued = false;
+	mqtt_requests_each(&r->shared->pub[0].worker->mqtt->broker, note_request, NULL);
+}
+
+START_TEST(a_request_must_be_one_of_mqtt)
+{
+	struct rig r;
+
+	write_sample(REQUEST, &(struct image_record){ IMAGE_MQTT_REQUEST,
+	    .mqtt_request = { .account = requests[_i].account, .subject = requests[_i].subject, .payload = TEXT("marked") } });
+	rig_start_prepared(&r, 1, options, inherit_and_look);
+	ck_assert(t.result == 0 && t.is_queued == requests[_i].is_sent);
+	finish(&r);
+}
+END_TEST
+
+static const struct {
 	enum place place;
 	struct image_record record;
 	const char *why; /* NULL: that record is invalid */
@@ -276,4 +317,5 @@ UNIT_MAIN("mqtt_image",
     tcase_add_test(tc, this_version_is_stored);
     tcase_add_loop_test(tc, a_stored_image_is_served, FIRST_VERSION, IMAGE_VERSION + 1);
     tcase_add_loop_test(tc, a_refused_device_leaves_its_will, 0, 2);
+    tcase_add_loop_test(tc, a_request_must_be_one_of_mqtt, 0, sizeof(requests) / sizeof(requests[0]));
     tcase_add_loop_test(tc, nonsense_refuses_the_image, 0, sizeof(nonsense) / sizeof(nonsense[0]));)
