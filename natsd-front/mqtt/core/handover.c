@@ -4,6 +4,7 @@
 
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/fetch.h"
+#include "natsd-front/mqtt/core/record.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/will.h"
 
@@ -94,6 +95,15 @@ is_kept(const struct mqtt_session *s)
 	return (s->device != NULL || (s->calls == 0 && s->loaded && !s->foreign && s->left_ms != 0));
 }
 
+/* An open claim may have been lost, and the next sweep would find the Will again.  Of two such saves only one succeeds. */
+static void
+give_up(struct mqtt_session *s)
+{
+	mqtt_will_end(s, !s->will_stored || s->will_claim != 0);
+	if (s->will_claim != 0 && s->will_claim == s->seq)
+		mqtt_record_save(s);
+}
+
 void
 mqtt_broker_halt(struct mqtt_broker *b)
 {
@@ -104,7 +114,7 @@ mqtt_broker_halt(struct mqtt_broker *b)
 		for (size_t at = 0; (s = id_table_next(&t->sessions, &at)) != NULL;) {
 			mqtt_fetch_interrupt(s);
 			if (!is_kept(s))
-				mqtt_will_end(s, !s->will_stored || s->will_claim != 0);
+				give_up(s);
 		}
 }
 

@@ -126,18 +126,20 @@ START_TEST(a_missed_move_leaves_no_member_behind)
 }
 END_TEST
 
-/* With 3.1.1 its store waits for JetStream, and with 5.0 its claim. */
+/* With 3.1.1 its store waits for JetStream, and with 5.0 its claim; the third time, the claim is lost on its way. */
 START_TEST(a_will_that_waits_through_a_hand_over_is_stored_once)
 {
 	struct sim *sim = sim_new(0, 2);
 	struct sim_client *c = sim->clients;
 	const struct sim_conn *conn;
 
-	c->v5 = _i == 1;
+	c->v5 = _i > 0;
 	(void)connect_to_first(c);
 	conn = c->conn;
-	server_cut(sim->servers, 4000);
 	client_drop(c);
+	while (_i == 2 && !conn->ended)
+		sim_run(sim, 1);
+	server_cut(sim->servers, 4000);
 	sim_run(sim, 100);
 	server_hand_over(sim->servers);
 	sim_run(sim, 60000);
@@ -148,7 +150,7 @@ END_TEST
 
 UNIT_MAIN("mqtt",
 	tcase_add_test(tc, a_missed_move_leaves_no_member_behind);
-	tcase_add_loop_test(tc, a_will_that_waits_through_a_hand_over_is_stored_once, 0, 2);
+	tcase_add_loop_test(tc, a_will_that_waits_through_a_hand_over_is_stored_once, 0, 3);
 	tcase_add_test(tc, a_flapper_waits_up_to_30_seconds_and_is_forgotten_after_60);
 	tcase_add_loop_test(tc, a_live_message_does_not_replace_the_retained_one, 0, 16);
 	tcase_add_loop_test(tc, a_crash_after_suback_keeps_the_retained_message, 0, 4);

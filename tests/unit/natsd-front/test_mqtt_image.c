@@ -225,14 +225,14 @@ START_TEST(a_refused_device_leaves_its_will)
 END_TEST
 
 static const struct {
-	uint32_t account;
 	struct str subject;
+	uint32_t account;
 	bool is_sent;
 } requests[] = {
-	{ ACCOUNT_GLOBAL, TEXT("will.late"), true },
-	{ ACCOUNT_GLOBAL, TEXT("$JS.hub.API.CONSUMER.DELETE.$MQTT_msgs.c"), true },
-	{ ACCOUNT_GLOBAL, TEXT("$JS.API.STREAM.PURGE.ORDERS"), false },
-	{ ACCOUNT_SYSTEM, TEXT("$SYS.REQ.SERVER.PING"), false },
+	{ TEXT("will.late"), ACCOUNT_GLOBAL, true },
+	{ TEXT("$JS.hub.API.CONSUMER.DELETE.$MQTT_msgs.c"), ACCOUNT_GLOBAL, true },
+	{ TEXT("$JS.API.STREAM.PURGE.ORDERS"), ACCOUNT_GLOBAL, false },
+	{ TEXT("$SYS.REQ.SERVER.PING"), ACCOUNT_SYSTEM, false },
 };
 
 static void
