@@ -128,6 +128,14 @@ count_death(uint64_t key, enum work work, bool fault, int64_t now)
 	s->kills += work != WORK_REQUEST;
 }
 
+static void
+forget_kills_in_loading(uint64_t except)
+{
+	for (struct suspect *s = shared->suspects; s < shared->suspects + shared->count; s++)
+		if (s->work == WORK_LOAD && s->key != except && !is_guilty(s))
+			s->kills = 0;
+}
+
 void
 blame_attach(void *memory, bool after_fault, uint32_t life)
 {
@@ -140,7 +148,10 @@ blame_attach(void *memory, bool after_fault, uint32_t life)
 	for (uint32_t i = shared->count; i-- > 0;)
 		if (!is_guilty(&shared->suspects[i]) && now - shared->suspects[i].died_at > BLAME_WINDOW_NS)
 			drop(&shared->suspects[i]);
-	if ((in_work = atomic_exchange(&shared->in_work, 0)) != 0)
+	in_work = atomic_exchange(&shared->in_work, 0);
+	if ((in_work & ~BLAME_KEY_MASK) != WORK_LOAD)
+		forget_kills_in_loading(in_work & BLAME_KEY_MASK);
+	if (in_work != 0)
 		count_death(in_work & BLAME_KEY_MASK, (enum work)(in_work & ~BLAME_KEY_MASK), after_fault, now);
 }
 

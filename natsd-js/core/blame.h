@@ -8,7 +8,8 @@
  *	a fault signal or the watchdog	twice within ten minutes, or four times in requests, since each
  *					request is refused by itself after two (common/ring/ring.h)
  *	any other cause			three times, without a change to the asset in between; a slice of a
- *					purge, a sweep, an expiry or a catch-up is a change
+ *					purge, a sweep, an expiry or a catch-up is a change.  Deaths while loading it
+ *					are forgotten once a process ends in neither loading nor its work
  *
  * The asset is then offline until it is deleted, natsd-js is restarted on request, or the server is.
  * The hub's thread only.  Before blame_attach nothing is noted and nothing is blamed.

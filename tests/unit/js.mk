@@ -36,6 +36,11 @@ tests_unit_natsd_js_test_loss_match_SOURCES = tests/unit/natsd-js/test_loss_matc
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_loss_match_LDADD = $(JETSTREAM_LIBS) $(STORE_TEST_LIBS)
 
+check_PROGRAMS += tests/unit/natsd-js/test_blame
+TESTS += tests/unit/natsd-js/test_blame
+tests_unit_natsd_js_test_blame_SOURCES = tests/unit/natsd-js/test_blame.c
+tests_unit_natsd_js_test_blame_LDADD = $(JETSTREAM_LIBS) $(STORE_TEST_LIBS)
+
 check_PROGRAMS += tests/unit/natsd-js/test_sync
 TESTS += tests/unit/natsd-js/test_sync
 tests_unit_natsd_js_test_sync_SOURCES = tests/unit/natsd-js/test_sync.c
