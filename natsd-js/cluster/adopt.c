@@ -234,13 +234,14 @@ register_if_stray(struct js_consumer *c)
 	c->js->cluster->control->strays_await_stream |= js_stream_is_busy(c->stream);
 }
 
-/* A pass that is under way may be beyond a new one; the next will find that. */
+/* A pass that is under way may be beyond a new one, so another follows it. */
 void
 host_register_strays(struct cluster *cl)
 {
-	cl->control->strays_await_stream = false;
-	cl->control->has_strays = pass_is_running(cl, PASS_STRAYS);
-	if (!cl->control->has_strays)
+	cl->control->strays_await_stream = cl->control->has_strays = false;
+	if (pass_is_running(cl, PASS_STRAYS))
+		cl->control->passes[PASS_STRAYS].ops.end = host_register_strays;
+	else
 		pass_begin(cl, PASS_STRAYS, (struct pass_ops){ .consumer = register_if_stray });
 }
 
