@@ -647,7 +647,8 @@ await_consumer_assignments(struct replica *r)
 }
 
 /* A copy that has served alone first stores that it has a group.  After a crash it would otherwise
- * serve alone again, and give out sequences that the log has used. */
+ * serve alone again, and give out sequences that the log has used.  Only the process that stores this knows that the
+ * group is new: a copy that is loaded as LOGGING_PARTIAL may have had a log, and lost it. */
 static enum result
 join(struct replica *r, const struct membership *m, bool created, bool has_served)
 {
@@ -670,7 +671,7 @@ join(struct replica *r, const struct membership *m, bool created, bool has_serve
 	if (is_joining(r, m, created))
 		options = GROUP_JOINING;
 	else if (created || r->logging == LOGGING_PARTIAL)
-		options = GROUP_NEW | (preferred ? GROUP_PREFERRED : 0);
+		options = (created || r->joined_commit != 0 ? GROUP_NEW : 0) | (preferred ? GROUP_PREFERRED : 0);
 	else if (is_unseen(r, m))
 		options = GROUP_NEW;
 	open_group(r, &m->peers, options);

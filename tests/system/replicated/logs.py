@@ -166,4 +166,34 @@ def a_copy_whose_move_is_in_no_log_is_removed(c):
 	set_policy(c, "")
 
 
+@case(natsd_only=True, long=True)
+def a_member_that_loses_its_log_twice_stays_in_doubt(c):
+	def logged(text):
+		return sum(node.log().count(text) for node in (victim, stale))
+
+	leader, victim, stale = c.servers
+	elected, stalled = "new leader for stream 'A > S'", "'A > S' has NO quorum"
+	c.js.stream()
+	c.elect(leader)
+	c.js.store("s.a")
+	c.agreed_state()
+	stale.finish()
+	c.js.store("s.a", body="acknowledged")
+	victim.finish()
+	leader.finish()
+	leader.configure(leader.text.replace("jetstream: on", "jetstream: off"))  # it votes only in the meta group
+	c.start(leader, stale)
+	elections = logged(elected)
+	for loss in 1, 2:
+		shutil.rmtree(victim.data / "natsd-raft")
+		stalls = victim.log().count(stalled)
+		c.start(victim)
+		eventually(lambda n=stalls: victim.log().count(stalled) > n or logged(elected) > elections, "a stall or a leader")
+		equal(logged(elected), elections, f"elections after loss {loss}")
+		victim.finish()
+	reload(leader, leader.text)
+	c.recover()
+	becomes(lambda: c.agreed_messages().get(2), "acknowledged")
+
+
 shared.main()
