@@ -142,6 +142,7 @@ struct block_list { /* of one stream */
 	uint32_t last_number; /* numbers are never used again */
 	struct gone_block *gone;
 	uint32_t gone_count, gone_room;
+	struct seqset replayed; /* numbers of the files from which the replay has taken payloads */
 	struct erasure *erasures;
 	uint32_t erasure_count, erasure_room;
 	struct seqset removed;	     /* used, gone, and in the span of no block */

@@ -123,7 +123,8 @@ blocks_cut_gone(struct stream *s, struct blocks_job *j)
 	for (uint32_t i = 0; i < s->blocks->gone_count; i++) {
 		if (s->blocks->gone[i].held)
 			continue; /* the state says it, the file stays as long as a snapshot needs it */
-		j->gone[j->gone_count++] = s->blocks->gone[i];
+		j->gone[j->gone_count] = s->blocks->gone[i];
+		j->gone[j->gone_count++].emptied &= !seqset_has(&s->blocks->replayed, s->blocks->gone[i].number);
 		store_handles_drop(s->store, s->uid, s->blocks->gone[i].number);
 	}
 	return (0);

@@ -264,6 +264,7 @@ block_list_free(struct stream *s)
 	free(s->blocks->list);
 	free(s->blocks->gone);
 	free(s->blocks->erasures);
+	seqset_free(&s->blocks->replayed);
 	seqset_free(&s->blocks->removed);
 	seqset_free(&s->blocks->removed_fresh);
 }

@@ -48,12 +48,15 @@ void blocks_order(struct stream *);
 
 /*
  * blocks_use_number - new blocks get higher numbers.
+ * blocks_keep_payloads - the journal names payloads in that file.  The replay puts them into other blocks, but the file
+ *   has their only durable copy.  So it is not written again, and stays until a checkpoint succeeds, even if its block is emptied.
  * block_found_strays - the block's file has messages that no state names.  NULL is fine.
  * block_found_file - a file has the block's number.  A new block will replace it.
  * gone_found_file - returns whether that file is of a block that is gone.
  * gone_keep_found - forgets the gone blocks that need nothing more.
  */
 void blocks_use_number(struct stream *, uint32_t number);
+int blocks_keep_payloads(struct stream *, uint32_t number);
 void block_found_strays(struct block *);
 void block_found_file(struct block *);
 bool gone_found_file(struct stream *, uint32_t number);

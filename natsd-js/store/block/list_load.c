@@ -109,6 +109,14 @@ blocks_use_number(struct stream *s, uint32_t number)
 		s->blocks->last_number = number;
 }
 
+int
+blocks_keep_payloads(struct stream *s, uint32_t number)
+{
+	blocks_use_number(s, number);
+	block_break(block_numbered(s, number));
+	return (seqset_add(&s->blocks->replayed, number, number));
+}
+
 void
 block_found_strays(struct block *b)
 {

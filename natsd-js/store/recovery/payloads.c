@@ -136,14 +136,6 @@ large_holds(struct store *store, const struct journal_entry *e)
 
 /* ---- replaying ---- */
 
-/* The block file has the only copy, so nothing is written there until the messages have moved. */
-static void
-keep_block(struct stream *s, uint32_t number)
-{
-	blocks_use_number(s, number);
-	block_break(block_numbered(s, number));
-}
-
 int
 replay_large(struct stream *s, const struct journal_entry *e, struct err *err)
 {
@@ -157,7 +149,8 @@ replay_large(struct stream *s, const struct journal_entry *e, struct err *err)
 		    s->uid);
 		return (0);
 	}
-	keep_block(s, h.number);
+	if (blocks_keep_payloads(s, h.number) != 0)
+		return (err_set(err, "out of memory"));
 	if (h.seq <= s->last_seq)
 		return (0);
 	data = large_load(s->store, s->uid, &h, &r, err);
@@ -199,8 +192,8 @@ replay_series(struct stream *s, const struct journal_entry *e, struct err *err)
 		store_report(s->store, true, "stream %016" PRIx64 ": a series of messages has no place", s->uid);
 		return (0);
 	}
-	if (x.whole.n == 0)
-		keep_block(s, x.number);
+	if (x.whole.n == 0 && blocks_keep_payloads(s, x.number) != 0)
+		return (err_set(err, "out of memory"));
 	if (x.last <= s->last_seq)
 		return (0);
 	if ((state = series_read(s, &x, &b, err)) == SERIES_UNREADABLE)

@@ -674,7 +674,40 @@ START_TEST(large_ones_beside_checkpoints)
 }
 END_TEST
 
+/* A replay puts the large message into a new block.  The old block is emptied during that replay, or after it. */
+START_TEST(a_full_disk_keeps_the_file_of_a_replayed_one)
+{
+	struct disk *d = any_disk(64u << 20);
+	struct store *store = open_store(d);
+	struct stream *s = make(store, "S");
+
+	ck_assert(put(s, 1, SMALL) == RESULT_OK);
+	checkpoint(store);
+	ck_assert(put(s, 2, LARGE) == RESULT_OK);
+	for (int life = 0; life < 2; life++) {
+		if (life == _i)
+			ck_assert(stream_remove(s, 1, NULL) == RESULT_OK);
+		wait(store);
+		if (life == 1) {
+			any_disk_set_capacity(d, 1);
+			ck_assert(store_checkpoint(store, NULL) != RESULT_OK);
+		}
+		store_abandon(store);
+		any_disk_set_capacity(d, 64u << 20);
+		store = open_store(d);
+		ck_assert_msg(reports == 0, "%s", last_report);
+		s = find(store, "S");
+		ck_assert(is_there(s, 2, LARGE));
+	}
+	checkpoint(store);
+	ck_assert(!is_there(s, 1, SMALL) && is_there(s, 2, LARGE));
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_large",
+    tcase_add_loop_test(tc, a_full_disk_keeps_the_file_of_a_replayed_one, 0, 2);
     if (!store_is_coded()) tcase_add_test(tc, only_the_head_is_journalled);
     tcase_add_test(tc, larger_than_the_journal);
     tcase_add_test(tc, memory_is_bounded);
