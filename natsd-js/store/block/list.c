@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "natsd-js/store/block/large.h"
 #include "natsd-js/store/block/list.h"
 #include "natsd-js/store/block/pin.h"
 
@@ -31,13 +32,14 @@ removed_add(struct stream *s, uint64_t first, uint64_t last)
 	seqset_add(&s->blocks->removed_fresh, first, last);
 }
 
+/* Payloads on their way may share the commit of this removal, which would pass for torn without their file. */
 static void
 block_gone(struct stream *s, struct block *b)
 {
 	if (b->last >= b->first)
 		removed_add(s, b->first, b->last);
 	if (block_has_file(b) && stream_gone_add(s, b->number, b->has_strays) == 0)
-		s->blocks->gone[s->blocks->gone_count - 1].emptied = !b->has_strays;
+		s->blocks->gone[s->blocks->gone_count - 1].emptied = !b->has_strays && !extent_on_way(b);
 	block_free(s->store, b);
 }
 

@@ -706,7 +706,36 @@ START_TEST(a_full_disk_keeps_the_file_of_a_replayed_one)
 }
 END_TEST
 
+/* Without the payload, the last commit would pass for torn, and take another stream's message along. */
+START_TEST(a_full_disk_keeps_the_file_of_one_purged_in_its_commit)
+{
+	struct disk *d = any_disk(64u << 20);
+	struct store *store = open_store(d);
+	struct stream *s = make(store, "S"), *other = make(store, "T");
+	uint64_t purged;
+
+	for (uint64_t seq = 1; seq <= 5; seq++) { /* two blocks */
+		checkpoint(store);
+		ck_assert(put(s, seq, LARGE) == RESULT_OK);
+	}
+	ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK);
+	ck_assert(put(other, 1, SMALL) == RESULT_OK);
+	wait(store);
+	any_disk_set_capacity(d, 1);
+	ck_assert(store_checkpoint(store, NULL) != RESULT_OK);
+	store_abandon(store);
+	any_disk_set_capacity(d, 64u << 20);
+	store = open_store(d);
+	ck_assert(is_there(find(store, "T"), 1, SMALL));
+	ck_assert_uint_eq(stream_last_seq(find(store, "S")), 5);
+	ck_assert_uint_eq(stream_lost(find(store, "S")), 0);
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_large",
+    tcase_add_test(tc, a_full_disk_keeps_the_file_of_one_purged_in_its_commit);
     tcase_add_loop_test(tc, a_full_disk_keeps_the_file_of_a_replayed_one, 0, 2);
     if (!store_is_coded()) tcase_add_test(tc, only_the_head_is_journalled);
     tcase_add_test(tc, larger_than_the_journal);
