@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three servers bear a mixed, checked load with restarts, and need no more memory, descriptors or disk at its end.
+"""Three servers bear a mixed, checked load with restarts and changes of key, and need no more memory, descriptors or disk at its end.
 
 It lasts NATSD_SOAK_MINUTES, by default 60.  The first server is never restarted, since a restart would hide a leak.
 Each round makes streams of its own, and also passes messages through bounded ones that stay.
@@ -17,7 +17,8 @@ from pathlib import Path
 from harness import becomes, equal, main, test, tree, true
 from harness.cluster import META, PATIENCE, SEED, Cluster, Node, Session, chance
 from harness.jetstream import SECOND, has
-from harness.web import get
+from harness.operate import reload
+from harness.web import get, page
 from harness.workload import Workload
 
 MINUTES = float(os.environ.get("NATSD_SOAK_MINUTES", "60"))
@@ -26,6 +27,18 @@ KEYS, JOBS, EVENTS, BLOBS = 2000, 500, 2000, 20  # in each round
 # The last quarter of the rounds may exceed the second by this much.  The first one fills caches and limits.
 SLACK = {"memory": 8 * MIB, "descriptors": 4, "disk": 32 * MIB}
 ASSETS = META, "KEYS", "JOBS", "JOBS.WORKER", "EVENTS", "COPY", "BLOBS"
+keys = {}  # of each server that has one
+
+
+def change_key(node):
+	"""The server's first key encrypts what was plain."""
+	old, keys[node] = keys.get(node), f"key{chance.getrandbits(64):x}"
+	config = node.text.replace("store_dir: data", f"store_dir: data, key: {keys[node]}")
+	reload(node, config.replace("store_dir: data", f"store_dir: data, prev_key: {old}") if old else config)
+	becomes(lambda: page(node, "jsz?natsd=1").get("key_rotation", {}).get("state"), "done", 2 * PATIENCE)
+	reload(node, config)
+
+
 RESTARTS = (
 	Node.finish,
 	Node.crash,
@@ -33,6 +46,8 @@ RESTARTS = (
 	lambda node: node.kill_role("js"),
 	lambda node: node.kill_role("raft"),
 	lambda node: node.kill_role("front"),
+	lambda node: node.restart_role("front"),
+	change_key,
 )
 
 
