@@ -32,14 +32,21 @@ removed_add(struct stream *s, uint64_t first, uint64_t last)
 	seqset_add(&s->blocks->removed_fresh, first, last);
 }
 
-/* Payloads on their way may share the commit of this removal, which would pass for torn without their file. */
+/* A commit passes for torn without the file of its payloads, until a later one calls it durable.  The commit of a
+ * removal does that for the earlier ones, unless the journal is synced at intervals. */
+static bool
+proves_commit(const struct block *b)
+{
+	return (b->stream->store->options.journal.policy == JOURNAL_INTERVAL ? b->extent_count > 0 : extent_on_way(b));
+}
+
 static void
 block_gone(struct stream *s, struct block *b)
 {
 	if (b->last >= b->first)
 		removed_add(s, b->first, b->last);
 	if (block_has_file(b) && stream_gone_add(s, b->number, b->has_strays) == 0)
-		s->blocks->gone[s->blocks->gone_count - 1].emptied = !b->has_strays && !extent_on_way(b);
+		s->blocks->gone[s->blocks->gone_count - 1].emptied = !b->has_strays && !proves_commit(b);
 	block_free(s->store, b);
 }
 

@@ -734,7 +734,50 @@ START_TEST(a_full_disk_keeps_the_file_of_one_purged_in_its_commit)
 }
 END_TEST
 
+static void
+run_turn(struct store *store)
+{
+	store_submit(store);
+	(void)store_run(store);
+	store_turn(store, mono_now());
+}
+
+/* With an interval that holds for each commit since the last sync.  The crash comes _i turns after the disk is full. */
+START_TEST(a_full_disk_keeps_the_file_of_one_purged_before_its_sync)
+{
+	struct disk *d = any_disk(64u << 20);
+	struct store_options o = options();
+	struct stream *s, *other;
+	struct store *store;
+	uint64_t purged;
+
+	o.journal.policy = JOURNAL_INTERVAL;
+	store = open_as(d, &o);
+	s = make(store, "S");
+	other = make(store, "T");
+	for (uint64_t seq = 1; seq <= 5; seq++) {
+		checkpoint(store);
+		ck_assert(put(s, seq, LARGE) == RESULT_OK);
+	}
+	run_turn(store);
+	(void)store_done(store);
+	ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK && put(other, 1, SMALL) == RESULT_OK);
+	run_turn(store);
+	any_disk_set_capacity(d, 1);
+	(void)store_cut_soon(store);
+	for (int i = 0; i < _i; i++)
+		run_turn(store);
+	store_abandon(store);
+	any_disk_set_capacity(d, 64u << 20);
+	store = open_as(d, &o);
+	ck_assert(is_there(find(store, "T"), 1, SMALL));
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_large",
+    tcase_add_loop_test(tc, a_full_disk_keeps_the_file_of_one_purged_before_its_sync, 1, 7);
     tcase_add_test(tc, a_full_disk_keeps_the_file_of_one_purged_in_its_commit);
     tcase_add_loop_test(tc, a_full_disk_keeps_the_file_of_a_replayed_one, 0, 2);
     if (!store_is_coded()) tcase_add_test(tc, only_the_head_is_journalled);
