@@ -447,6 +447,15 @@ configure_consumer(struct js_consumer **c, struct js_stream *s, const struct ass
 	return (0);
 }
 
+/* The assignment is no news to this server, so the consumer may have had a state that is lost. */
+static bool
+may_have_served(const struct asset *a)
+{
+	int64_t created = a->applied->created;
+
+	return (!a->created && !a->unseen && (created <= a->cluster->started_wall || created == a->settled_creation));
+}
+
 static enum result
 host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 {
@@ -462,6 +471,10 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 		replica_new(s, c)->unannounced = a->created;
 		replica_lead_from(c->replica, s->js->now);
 		c->replica->start = is_new && a->applied->state.n == 0 ? START_OPEN : START_CHOSEN;
+		if (replica_lacks_start(c->replica) && may_have_served(a)) {
+			c->begins_anew = true;
+			consumer_changed(c, 0);
+		}
 		host_restore_consumer(c, a->applied);
 	}
 	return (follow(c->replica, a));
@@ -505,6 +518,7 @@ finish(struct asset *a)
 	struct replica *r = asset_replica(a);
 
 	a->unsettled = a->with_consumers = a->created = a->unseen = a->restoring = false;
+	a->settled_creation = a->applied == NULL ? 0 : a->applied->created;
 	if (a->retry_at <= a->cluster->js->now)
 		a->retry_at = 0;
 	walk_reset(&a->unsettling);

@@ -137,6 +137,7 @@ struct js_consumer {
 	uint64_t news_next;	      /* the first of the stream's news that it has not had */
 
 	struct progress progress; /* stored, and in its log */
+	bool begins_anew;	  /* stored: an earlier copy may have served, so its deliver policy applies as of created_wall */
 
 	/* Derived from that, the configuration and the stream. */
 	struct lasts lasts;

@@ -27,7 +27,7 @@
 #define REWRITE_CHUNKS 32u /* in one turn */
 #define CHUNK_STEPS 8u
 #define FORGET_STEPS 64u /* of one chunk */
-#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 6 * 8)
+#define CURSOR_BYTES (11 * 8 + 2 + NAME_LONG + 6 * 8 + 1)
 #define BACKLOG_LONG 1024u /* sequences */
 #define PULL_BYTES (8 * 8 + 2 + 2 + NAME_LONG + 2) /* and the reply subject */
 
@@ -170,7 +170,7 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 		(uint64_t)c->acked_wall, c->pin.id[0] == '\0' ? 0 : epoch_of(c->stream),
 		(uint64_t)c->pin.since_wall, (uint64_t)c->pin.until };
 	struct wr out = wr_of(bytes, CURSOR_BYTES);
-	bool has_tail = c->progress.settled_from != 0 || c->progress.key_seed != 0;
+	bool has_tail = c->progress.settled_from != 0 || c->progress.key_seed != 0 || c->begins_anew;
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++)
 		wr_u64(&out, numbers[i]);
@@ -181,8 +181,10 @@ cursor_encode(const struct js_consumer *c, char bytes[CURSOR_BYTES])
 		wr_bytes(&out, (uint64_t[4]){ 0 }, sizeof(uint64_t[4]));
 	if (has_tail)
 		wr_u64(&out, c->progress.settled_from);
-	if (c->progress.key_seed != 0)
+	if (c->progress.key_seed != 0 || c->begins_anew)
 		wr_u64(&out, c->progress.key_seed);
+	if (c->begins_anew)
+		wr_u8(&out, 1);
 	return (written(bytes, &out));
 }
 
@@ -210,6 +212,7 @@ cursor_decode(struct js_consumer *c, uint64_t number, struct rd *in)
 	count_decode(c, in);
 	c->progress.settled_from = rd_u64(in);
 	c->progress.key_seed = rd_u64(in);
+	c->begins_anew = rd_u8(in) != 0;
 	return (true);
 }
 

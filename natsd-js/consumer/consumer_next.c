@@ -209,6 +209,18 @@ is_filtered(const struct js_consumer *c)
 	return (n > 0);
 }
 
+/* The last sequence that the deliver policy takes for the past.  After an error nothing is past. */
+static uint64_t
+end_of_past(struct js_consumer *c)
+{
+	uint64_t seq;
+	struct err err;
+
+	if (!c->begins_anew)
+		return (stream_last_seq(c->stream->stored));
+	return (STORE_TRY(stream_at_time(c->stream->stored, c->created_wall, &seq, &err)) == RESULT_OK ? seq - 1 : 0);
+}
+
 /* These set *seq unless they are unfinished.  After an error the consumer starts at the first message. */
 static enum result
 find_start_time(struct js_consumer *c, uint64_t last, uint64_t *seq)
@@ -242,6 +254,21 @@ find_last(struct js_consumer *c, uint64_t last, uint64_t *seq)
 }
 
 static enum result
+find_last_of_past(struct js_consumer *c, uint64_t *seq)
+{
+	struct stream_lasts found = { .seqs = NULL };
+	struct err err;
+	enum result r;
+
+	if ((*seq = end_of_past(c)) == 0 || !is_filtered(c))
+		return (RESULT_OK);
+	r = STORE_TRY(stream_lasts(filter_of(c), *seq, SIZE_MAX, &found, &err));
+	*seq = r == RESULT_OK && found.count > 0 ? found.seqs[found.count - 1] : 0;
+	free(found.seqs);
+	return (r);
+}
+
+static enum result
 find_first_listed(struct js_consumer *c, uint64_t last, uint64_t *seq)
 {
 	enum result r = count_slice(c);
@@ -266,13 +293,13 @@ consumer_find_start(struct js_consumer *c)
 	enum result r = RESULT_OK;
 
 	if (c->config->deliver_policy == DELIVER_LAST)
-		r = STORE_TRY(find_last(c, last, &seq));
+		r = c->begins_anew ? find_last_of_past(c, &seq) : STORE_TRY(find_last(c, last, &seq));
 	else if (c->config->deliver_policy == DELIVER_NEW)
-		seq = last + 1;
+		seq = end_of_past(c) + 1;
 	else if (c->config->deliver_policy == DELIVER_BY_START_TIME)
 		r = STORE_TRY(find_start_time(c, last, &seq));
 	else if (c->progress.lasts_until != 0)
-		r = find_first_listed(c, last, &seq);
+		r = find_first_listed(c, c->begins_anew ? c->progress.lasts_until : last, &seq);
 	if (is_unfinished(r))
 		return (r);
 	rest_filter(c);
@@ -288,7 +315,7 @@ consumer_seek(struct js_consumer *c, uint64_t seq)
 	bool listed = c->config->deliver_policy == DELIVER_LAST_PER_SUBJECT &&
 	    c->stream->config->max_msgs_per_subject != 1;
 
-	set_lasts(c, listed ? stream_last_seq(c->stream->stored) : 0);
+	set_lasts(c, !listed ? 0 : seq == 0 ? end_of_past(c) : stream_last_seq(c->stream->stored));
 	consumer_recount(c);
 	if (c->order != NULL)
 		consumer_order_forget(c);

@@ -231,4 +231,24 @@ def a_majority_replays_large_entries_after_the_death_of_all(c):
 	true(c.js.texts() == bodies, "the messages differ")
 
 
+@case(natsd_only=True, long=True)
+def a_consumer_that_loses_its_memory_starts_as_of_its_creation(c):
+	owed = {"new": [5, 6, 7], "last": [3, 5, 6, 7], "last_per_subject": [2, 3, 5, 6, 7]}
+	c.js.stream(storage="memory")
+	for subject in ("s.a", "s.a", "s.b", "s.c"):
+		c.js.store(subject)
+	for policy in owed:
+		c.js.consumer(policy, num_replicas=1, deliver_policy=policy, filter_subjects=["s.a", "s.b"])
+	c.js.fill(3)
+	c.agreed_state()
+	for node in {c.leader("S." + policy) for policy in owed}:
+		node.finish()
+		c.recover()
+		c.agreed_state()
+	for policy, expected in owed.items():
+		c.leader("S." + policy)
+		equal(c.js.progress(policy)["num_pending"], len(expected))
+		equal(seqs(c.js.fetch(len(expected), policy)), expected)
+
+
 shared.main()

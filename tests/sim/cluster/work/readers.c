@@ -33,7 +33,7 @@ struct reader {
 	int64_t filtered_at;  /* when the last change of them was confirmed */
 	uint64_t first_seq; /* it delivers nothing below */
 	int64_t owes_since; /* it delivers all messages that were sent from then on */
-	int64_t began_at, paused_until;
+	int64_t began_at, reset_at, paused_until;
 
 	/* The last delivery, and the last first one. */
 	uint64_t number, seq;
@@ -225,6 +225,7 @@ reset(struct reader *r)
 		return;
 	}
 	r->consumer = consumer_add(&r->stream->history, r->consumer);
+	r->reset_at = now();
 	r->first_seq = seq;
 	r->seq = seq - 1;
 	r->number = 0;
@@ -273,6 +274,14 @@ may_start_early(const struct reader *r, const struct message *m)
 	    (r->start == FROM_TIME && is_troubled_since(r, WRONG_CLOCK, 0)));
 }
 
+/* A memory consumer without replicas loses its acknowledgements and resets with its server's memory. */
+static bool
+may_have_forgotten(const struct reader *r, int64_t time)
+{
+	return (time != 0 && r->stream->in_memory && r->consumer->is_alone && is_troubled(r->stream->history.scope, 0,
+	    TAKES_MEMORY, time, now()));
+}
+
 static void
 check_settings(const struct reader *r, const struct request *rq, const struct delivery *d)
 {
@@ -281,8 +290,10 @@ check_settings(const struct reader *r, const struct request *rq, const struct de
 	const char *name = r->stream->name, *what = text_of("%s delivers m%u to #%u", r->name, m->number, rq->number);
 
 	JUDGE(RULE_DELIVERY, name, (keys >> m->key & 1) == 0, "%s, which no filter matches", what);
-	JUDGE(RULE_DELIVERY, name, m->seq < r->first_seq, "%s, which lies before its first sequence", what);
-	JUDGE(RULE_REDELIVERED, name, r->finished_at[m->seq] != 0 && r->finished_at[m->seq] < rq->sent_at,
+	JUDGE_UNLESS(may_have_forgotten(r, r->reset_at), RULE_DELIVERY, name, m->seq < r->first_seq,
+	    "%s, which lies before its first sequence", what);
+	JUDGE_UNLESS(may_have_forgotten(r, r->finished_at[m->seq]), RULE_REDELIVERED, name,
+	    r->finished_at[m->seq] != 0 && r->finished_at[m->seq] < rq->sent_at,
 	    "%s, whose acknowledgement was confirmed", what);
 	if ((r->start == FROM_NEW || r->start == FROM_TIME) && r->filtered_at == 0)
 		JUDGE_UNLESS(may_start_early(r, m), RULE_DELIVERY, name,
