@@ -10,7 +10,7 @@ from harness.cluster import META, PATIENCE, Cluster, Shared, entry_items, eventu
 from harness.operate import reload
 from harness.web import raftz
 
-ITEM_NORMAL, OP_MESSAGE, OP_DELETE_RANGE = 0, 4, 15
+ITEM_NORMAL, ITEM_REMOVE_PEER, OP_MESSAGE, OP_DELETE_RANGE = 0, 4, 4, 15
 shared = Shared(volatile=True)
 case = shared.case
 
@@ -194,6 +194,34 @@ def a_member_that_loses_its_log_twice_stays_in_doubt(c):
 	reload(leader, leader.text)
 	c.recover()
 	becomes(lambda: c.agreed_messages().get(2), "acknowledged")
+
+
+def lose_the_log_while_scaling_down(c, crash):
+	"""The leader reports a removal 50 ms after its commit.  A crash that comes later must end the same way."""
+	c.js.stream(storage="memory", num_replicas=2)
+	c.js.fill(3)
+	leader, other = c.hosts(count=2)
+	log = c.watch("$NRG.AE." + c.group("S")["raft_group"], "SYS", on=other)
+	c.js.send_request("$JS.API.STREAM.UPDATE.S", c.js.api("STREAM.INFO.S")["config"] | {"num_replicas": 1})
+	while ITEM_REMOVE_PEER not in dict(entry_items(entry := next_append(log))):
+		pass
+	while positions(next_append(log))[0] <= positions(entry)[1]:
+		pass
+	crash(leader)
+	c.recover()
+	equal(c.hosts(count=1), [leader])
+	c.js.store("s.a")
+
+
+@case(natsd_only=True, long=True)
+def a_memory_stream_scales_down_through_a_crash_of_its_last_member(c):
+	lose_the_log_while_scaling_down(c, lambda node: node.crash())
+
+
+@case(natsd_only=True, long=True)
+def a_memory_stream_scales_down_through_a_crash_of_natsd_raft(c):
+	lose_the_log_while_scaling_down(c, lambda node: node.kill_role("raft"))
+	equal(c.js.state()["messages"], 4)
 
 
 shared.main()
