@@ -1,6 +1,6 @@
 /*
  * STREAM.SNAPSHOT.  In a cluster the stream's leader first collects the state of each consumer from that
- * consumer's leader; if one does not answer, the backup is refused.
+ * consumer's leader; if one that still exists does not answer, the backup is refused.
  */
 #include "config.h"
 
@@ -32,7 +32,7 @@ struct collection {
 	bool listed;
 	struct name_walk listing; /* at the last name that was listed */
 	size_t asked;		  /* the place of the round of questions that is under way */
-	struct { /* the search for consumers of this server that were deleted since they were listed */
+	struct { /* the search for consumers that were deleted since they were listed */
 		uint64_t stream_id, deletions; /* when the last one began */
 		bool running;
 		bool frozen; /* the stream is, until the next slice */
@@ -171,6 +171,16 @@ take_state(struct request *rq, void *collection)
 		awaited_answer(x->awaited);
 }
 
+/* Replies name a consumer by its place, so a deleted one stays in the list, without an entry, until drop_deleted. */
+static void
+mark_deleted(struct collection *x, struct backup_consumer *c)
+{
+	c->first = NULL;
+	c->complete = true;
+	x->missing--;
+	x->check.deletions = UINT64_MAX; /* forces the search, since this server may have had no replica of it */
+}
+
 static enum result
 ask_missing(struct collection *x, const struct api_call *c)
 {
@@ -183,13 +193,17 @@ ask_missing(struct collection *x, const struct api_call *c)
 		if (steps_spent())
 			return (RESULT_AGAIN);
 		steps_take(is_missing(next) ? ASK_STEPS : 1);
-		if (is_missing(next) && !next->arriving && (a = call_asset(c, next->name)) != NULL)
+		if (!is_missing(next))
+			continue;
+		if ((a = call_asset(c, next->name)) == NULL && call_asset(c, STR_NONE) != NULL)
+			mark_deleted(x, next);
+		else if (a != NULL && !next->arriving)
 			call_send(&x->awaited->call, asset_info_subject(a, subject), x->asked,
 			    STR("{\"saved\":true,\"pieces\":true}"));
 		next->arriving = false;
 	}
 	x->asked = 0;
-	return (RESULT_OK);
+	return (x->missing > 0 ? RESULT_OK : RESULT_AGAIN);
 }
 
 static const char *
@@ -233,7 +247,7 @@ drop_deleted(struct collection *x, struct js_stream *s)
 		const struct backup_consumer *c = &x->consumers[x->check.at];
 
 		steps_take(CHECK_STEPS);
-		if (c->remote || js_consumer_find(s, c->name) != NULL)
+		if (c->remote ? c->first != NULL : js_consumer_find(s, c->name) != NULL)
 			x->consumers[x->check.kept++] = *c;
 	}
 	if (!(x->check.running = x->check.at < x->count))

@@ -227,6 +227,27 @@ def a_backup_is_refused_if_its_server_steps_down_while_it_asks_for_consumers(c):
 	c.js.backup()
 
 
+@case(natsd_only=True, long=True)
+def a_backup_omits_a_consumer_that_is_deleted_before_it_answers(c):
+	c.js.stream()
+	c.js.consumer(num_replicas=1)
+	c.js.api("CONSUMER.CREATE.S.D", {"stream_name": "S", "config": {"durable_name": "D"}})
+	host = c.leader("S.C")
+	leader, other = c.others(host)
+	c.elect(leader, META, "S")
+	c.elect(other, "S.D")
+	js = c.connect(leader)
+	with frozen(host, "js"):
+		chunks, reply = ask_for_backup(js)
+		js.api("STREAM.INFO.S")  # the backup has now listed the consumers
+		js.post("$JS.API.CONSUMER.DELETE.S.C", reply="unused")
+		backup = js.download(chunks, js.checked(reply.next().json))
+	js.api("STREAM.DELETE.S")
+	await_no_stream(c)
+	js.checked(js.restore(*backup))
+	becomes(lambda: js.api("CONSUMER.NAMES.S")["consumers"], ["D"])
+
+
 def backup_and_delete(c):
 	c.js.stream()
 	c.js.fill(5)
