@@ -144,6 +144,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/replica_diagnosis.c \
 	natsd-js/replica/replica_info.c \
 	natsd-js/replica/replica_keep.c \
+	natsd-js/replica/revival.c \
 	natsd-js/replica/roll_call.c \
 	natsd-js/replica/stream_apply.c \
 	natsd-js/replica/stream_log.c \

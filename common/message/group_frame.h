@@ -69,7 +69,7 @@ enum group_verb {
 	GROUP_ADD_PEER,
 	GROUP_REMOVE_PEER,
 	GROUP_EVICT,  /* data: peer ids; of a managed group without a leader.  index: 1 if no other server is assigned */
-	GROUP_JOINED, /* the meta layer counts this server as a member: GROUP_JOINING ends */
+	GROUP_JOINED, /* data: the assigned peers, which count until a log names the members.  GROUP_JOINING ends */
 	GROUP_RESCUE, /* index: the quorum for the next five minutes */
 	GROUP_RESIZE, /* index: the expected size of a meta group that does not know all peers yet */
 
@@ -161,7 +161,7 @@ enum group_state { /* bits */
 	GROUP_LEARNER = 4, /* this server is not among the members */
 	GROUP_RESCUED = 8,
 	GROUP_FAILED = 16,   /* its log cannot be written or read ... */
-	GROUP_DIVERGED = 32, /* ... or contradicts the leader's */
+	GROUP_DIVERGED = 32, /* ... or contradicts the leader's.  Without GROUP_FAILED, the next OPEN discards it */
 	GROUP_IN_DOUBT = 64, /* it may have lost entries that it acknowledged */
 	GROUP_WANTS_SNAPSHOT = 128, /* the log has used up its credit, or begins with a leader's snapshot */
 	GROUP_CONGESTED = 256,	    /* a log that the leader needs has no credit, so new messages should wait ... */

@@ -151,6 +151,7 @@ void
 group_reassign(struct group *g, uint32_t traffic_account, const struct peers *peers, bool joined)
 {
 	struct group_opening *o = &g->opening;
+	char ids[PEERS_BYTES];
 
 	if (o->traffic_account != traffic_account) {
 		o->traffic_account = traffic_account;
@@ -161,7 +162,7 @@ group_reassign(struct group *g, uint32_t traffic_account, const struct peers *pe
 	o->size = peers->n;
 	if (joined) {
 		o->options &= ~(uint32_t)GROUP_JOINING;
-		group_command(g, GROUP_JOINED, 0, STR_NONE);
+		group_command(g, GROUP_JOINED, 0, peers_encode(peers, ids));
 	}
 }
 
@@ -455,6 +456,11 @@ take_status(struct group *g, const struct frame_group *f)
 
 	if (group_status_decode(f->data, &st) != 0)
 		fatal("natsd-raft sent a malformed status");
+	if ((st.state & (GROUP_DIVERGED | GROUP_FAILED)) == GROUP_DIVERGED) { /* the members have begun a new log */
+		take_new_id(g);
+		send_open(g);
+		return;
+	}
 	if ((new_term = st.leader != g->status.leader || st.term != g->status.term))
 		end_term(g, st.leader);
 	if (!g->known && st.last < g->received) { /* the log was lost, and comes from its start */

@@ -150,9 +150,8 @@ ask(struct replica *r, const struct assignment *as, uint64_t index)
 	c->leader = r->group.status.leader;
 }
 
-/* Without another member, the missing messages are lost for good. */
-static enum result
-give_up(struct replica *r, uint64_t last)
+enum result
+catchup_give_up(struct replica *r, uint64_t last)
 {
 	log_error("JetStream " REPLICA_FMT " has lost its messages %" PRIu64 " to %" PRIu64,
 	    REPLICA_ARG(r), stream_last_seq(r->stream->stored) + 1, last);
@@ -170,8 +169,8 @@ fetch(struct replica *r, uint64_t index)
 		return (RESULT_OK);
 	if (as == NULL)
 		return (WAIT_PEER);
-	if (as->group.peers.n == 1 && st->size == 1)
-		return (give_up(r, c->goal.last_seq));
+	if ((as->group.peers.n == 1 && st->size == 1) || (as->group.memory && fitness_has_fetched_most(r, &as->group.peers)))
+		return (catchup_give_up(r, c->goal.last_seq));
 	if (st->leader != 0 && !group_is_elected(&r->group) &&
 	    (st->leader != c->leader || r->stream->js->now >= c->ask_at))
 		ask(r, as, index);

@@ -58,11 +58,8 @@ static enum result
 ask_members(struct replica *r)
 {
 	struct peers members = group_peers(&r->group, PEER_MEMBER), counted;
-	const struct roll_call *call;
+	const struct roll_call *call = roll_call_poll_members(r);
 
-	if (r->roll_call != NULL && r->roll_call->term != r->group.status.term)
-		roll_call_end(&r->roll_call);
-	call = roll_call_poll(&r->roll_call, r, 1); /* members that are behind answer too */
 	if (call->assigned > r->cluster->meta.applied.index || (!r->cluster->current && census_last_assigned(r) == 0))
 		return (RESULT_ERROR);
 	counted = r->cluster->current ? call->present : call->counted;

@@ -368,6 +368,23 @@ is_vacant(const struct group *g)
 	return (g->known && g->status.leader == 0 && g->js->now - g->leader_changed_at > VACANCY_NS);
 }
 
+/* A member that is only unreconciled may have the messages in its log, and has been elected by then. */
+bool
+fitness_has_fetched_most(const struct replica *r, const struct peers *assigned)
+{
+	uint64_t self = r->cluster->self, last = stream_last_seq(r->stream->stored);
+
+	if (r->group.status.leader != 0 || r->stream->js->now - r->group.leader_changed_at < 2 * LAST_RESORT_NS)
+		return (false);
+	PEERS_FOREACH(id, assigned) {
+		struct fitness_report report = fitness_of_peer(asset_of(r), id);
+
+		if (id != self && (report.state != FITNESS_CATCHING_UP || report.last_seq + (id < self) > last))
+			return (false);
+	}
+	return (true);
+}
+
 /* A copy that applies nothing may have the only log that can win.  It is then elected only to pass that log on.
  * Between two copies that are only unreconciled, that would just restart their wait for a better leader. */
 static bool

@@ -19,6 +19,9 @@ struct replica;
 /* fitness_of - at this moment; also of a stream without peers.  *reason, if asked for, is borrowed from the stream. */
 enum fitness fitness_of(const struct js_stream *, const char **reason);
 
+/* fitness_has_fetched_most - all these servers catch up without a leader, and this one has come furthest. */
+bool fitness_has_fetched_most(const struct replica *, const struct peers *);
+
 /* fitness_may_lead - by the stage of a stream's replica. */
 bool fitness_may_lead(const struct replica *);
 

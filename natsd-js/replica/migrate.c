@@ -309,31 +309,17 @@ drive(struct step *x)
 }
 
 /* An operator has removed so many servers that the others cannot elect a leader.  Or the last member has lost its log,
- * and took its peers from an assignment that they have left since. */
+ * and begun a new one with a server that was about to leave. */
 static void
 evict(const struct step *x)
 {
 	struct peers gone = peers_without(&x->desired->removed, &x->assigned->peers);
 	char ids[PEERS_BYTES];
 
-	if (x->r->group.status.last == 0 && x->r->cluster->was_current && x->assigned->peers.n == 1 &&
-	    peers_equal(&x->assigned->peers, &x->desired->peers))
+	if (x->r->cluster->was_current && x->assigned->peers.n == 1 && peers_equal(&x->assigned->peers, &x->desired->peers))
 		gone = peers_without(&x->members, &x->assigned->peers);
 	if (gone.n > 0 && x->r->cluster->meta.status.leader != 0)
 		group_command(&x->r->group, GROUP_EVICT, x->assigned->peers.n == 1, peers_encode(&gone, ids));
-}
-
-/* The last member may have lost a log in memory before it reported this server's removal.  It would then wait for
- * the vote of this server, which has the longer log but cannot campaign. */
-static bool
-must_report_own_removal(const struct step *x)
-{
-	const struct group *g = &x->r->group;
-
-	return (g->status.leader == 0 && (g->opening.options & GROUP_VOLATILE) != 0 &&
-	    (g->status.state & (GROUP_LEARNER | GROUP_CHANGING | GROUP_IN_DOUBT)) == GROUP_LEARNER &&
-	    x->members.n == 1 && x->assigned->peers.n == 2 && peers_equal(&x->members, &x->desired->peers) &&
-	    peers_equal(&x->desired->members, &x->assigned->peers));
 }
 
 /* A meta leader of nats-server 2.14 moves a stream by giving it more peers than replicas. */
@@ -360,15 +346,12 @@ migration_tend(struct replica *r)
 	replica_due(r, r->stream->js->now + CHECK_NS);
 	if (r->group.status.leader == 0)
 		evict(&x);
-	if (r->duty != DUTY_LEAD && !must_report_own_removal(&x))
+	if (r->duty != DUTY_LEAD)
 		return;
 	if (r->migration == NULL)
 		r->migration = must_alloc(sizeof(*r->migration));
 	x.m = r->migration;
-	if (r->duty == DUTY_LEAD)
-		drive(&x);
-	else
-		(void)report(&x, "meta_peers", &x.members, false, "reporting membership to meta leader");
+	drive(&x);
 }
 
 void

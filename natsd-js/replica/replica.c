@@ -384,6 +384,8 @@ replica_lose_log(struct group *g)
 	r->logging = LOGGING_PARTIAL;
 	if (r->consumer == NULL) {
 		r->log.noted_term = 0; /* terms may begin anew */
+		if (sync_is_fetching(r->log.stage))
+			replica_sync(r, SYNC_REOPENED);
 	} else {
 		ledger_cancel_decoding(&r->ledger);
 		r->ledger.replaying = true;
@@ -413,7 +415,7 @@ replica_group_changed(struct replica *r)
 	fitness_review(r);
 	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
 	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) &&
-	    (r->consumer != NULL || fitness_may_lead(r)) && is_prepared(r, consumer_start) &&
+	    (r->consumer != NULL || fitness_may_lead(r)) && is_prepared(r, r->consumer != NULL ? consumer_start : revival_advance) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)

@@ -25,6 +25,7 @@
  *	fitness.h		whether the copy can do its job; refetch.c: its repair
  *	replica_check.c		its invariants
  *	letters.h		dead letters, from a consumer's leader to that of their target
+ *	revival.c		a memory stream whose members have all lost its log
  *	roll_call.c		which members answer now
  *	census.c		whether they know consumers that this server does not
  *	migrate.c		walks the group to the members that the meta leader wants
@@ -353,6 +354,7 @@ void consumer_start_is_logged(struct replica *);
 enum result catchup_to_snapshot(struct replica *, const struct log_item *);
 enum result catchup_to_sequence(struct replica *, uint64_t seq, uint64_t index);
 enum result catchup_remove(struct js_stream *, uint64_t below, struct buf *ranges, size_t *next_range);
+enum result catchup_give_up(struct replica *, uint64_t last); /* no member has the messages up to that one */
 void catchup_cancel(struct replica *);
 
 void catchup_take_request(struct request *, void *replica);
@@ -394,6 +396,11 @@ bool census_knows_consumers(const struct replica *); /* no other member has conf
 uint64_t census_last_assigned(const struct replica *);
 void census_tend(struct replica *, bool repeat); /* repeat: even if the members have agreed in this term */
 
+/* ---- revival.c ---- */
+
+enum result revival_advance(struct replica *);		  /* before an elected replica serves */
+uint64_t revival_last_used(const struct replica *stream); /* by its messages or consumers; 0 unless it has lost its log */
+
 /* ---- roll_call.c ---- */
 
 struct roll_call {
@@ -404,12 +411,15 @@ struct roll_call {
 	struct peers counted; /* those that have said `assigned` */
 	uint64_t term;	      /* of the stream's group, when it began */
 	uint64_t last_seq, applied, assigned; /* of the stream, its log and census_last_assigned: the highest answers */
+	uint64_t used;			      /* likewise, of revival_last_used */
+	uint64_t fullest, fullest_seq;	      /* the peer with the highest last_seq, of those that say `used` and can lead */
 	struct call question;
 };
 
 /* roll_call_poll - the answers of the stream's servers that have followed the meta log up to that index.  The replica's
  * assignment is applied.  Its timer fires for each answer, and when it is time to poll again. */
 const struct roll_call *roll_call_poll(struct roll_call **, struct replica *, uint64_t meta_index);
+const struct roll_call *roll_call_poll_members(struct replica *stream); /* in this term, also those that are behind */
 void roll_call_end(struct roll_call **); /* also of none */
 bool roll_call_may_answer(const struct replica *stream, struct json_value question);
 

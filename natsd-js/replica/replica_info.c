@@ -206,11 +206,15 @@ take_info_request(struct request *rq, void *replica)
 	if (r->consumer != NULL) {
 		consumer_info_write(&j, r->consumer, CONFIG_WITH_VERSIONS);
 	} else if (pick_u64(question, "meta_index") != 0) {
+		uint64_t used = pick(question, "consumer").kind == JSON_STRING ? 0 : revival_last_used(r);
+
 		if (!roll_call_may_answer(r, question))
 			return;
 		write_peer(&j, "peer", r->cluster->self);
 		json_ku64(&j, "applied", r->group.applied.index);
 		json_ku64_oe(&j, "assigned", census_last_assigned(r));
+		json_ku64_oe(&j, "used", used);
+		json_kbool_oe(&j, "can_lead", used > 0 && !(r->group.opening.options & GROUP_OBSERVER));
 		json_key(&j, "state");
 		json_object_begin(&j);
 		json_ku64(&j, "last_seq", stream_last_seq(r->stream->stored));

@@ -30,6 +30,11 @@ take_answer(struct request *rq, void *roll_call)
 		call->applied = pick_u64(body, "applied");
 	if (pick_u64(body, "assigned") != 0)
 		peers_add(&call->counted, peer);
+	if (pick_bool(body, "can_lead") && last_seq > call->fullest_seq) {
+		call->fullest = peer;
+		call->fullest_seq = last_seq;
+	}
+	call->used = MAX(call->used, pick_u64(body, "used"));
 	call->assigned = MAX(call->assigned, pick_u64(body, "assigned"));
 	peers_add(&call->present, peer != 0 ? peer : r->stream->replica->group.status.leader);
 	replica_due(r, rq->js->now);
@@ -66,6 +71,14 @@ roll_call_poll(struct roll_call **call, struct replica *r, uint64_t meta_index)
 		ask(*call);
 	replica_due(r, (*call)->ask_at);
 	return (*call);
+}
+
+const struct roll_call *
+roll_call_poll_members(struct replica *r)
+{
+	if (r->roll_call != NULL && r->roll_call->term != r->group.status.term)
+		roll_call_end(&r->roll_call);
+	return (roll_call_poll(&r->roll_call, r, 1));
 }
 
 void

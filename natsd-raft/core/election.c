@@ -62,17 +62,28 @@ raft_awaits_log(const struct raft *g)
 
 /* Until its removal is committed, a server may be the only one whose log can win. */
 static bool
-may_campaign(const struct raft *g)
+log_can_win(const struct raft *g)
 {
 	struct wire_members committed;
 
-	if (g->mode.observer || g->diverged || g->log.last.index < g->floor ||
-	    g->term >= WIRE_NUMBER_MAX || raft_awaits_log(g))
+	if (g->log.last.index < g->floor)
 		return (false);
 	if (g->self->member || members_incomplete(g))
 		return (true);
 	(void)members_at(g, g->commit, &committed);
 	return (wire_members_has(&committed, g->host->id));
+}
+
+bool
+raft_log_is_expendable(const struct raft *g)
+{
+	return (g->mode.in_memory && g->log.last.index > 0 && !log_can_win(g));
+}
+
+static bool
+may_campaign(const struct raft *g)
+{
+	return (!g->mode.observer && !g->diverged && g->term < WIRE_NUMBER_MAX && !raft_awaits_log(g) && log_can_win(g));
 }
 
 static int64_t
@@ -334,6 +345,7 @@ election_ballot(struct raft *g, const struct raft_message *m)
 {
 	struct wire_vote v = { .from = g->host->id };
 	uint8_t bytes[WIRE_VOTE_BYTES];
+	bool pre_vote = wire_reply_is(m->reply, CHANNEL_PRE_VOTE), native = pre_vote || wire_reply_is(m->reply, CHANNEL_VOTE), yields;
 	struct wire_ballot b;
 
 	if (wire_ballot_decode(m->payload, &b) != 0 || b.candidate == g->host->id)
@@ -342,15 +354,18 @@ election_ballot(struct raft *g, const struct raft_message *m)
 		note_log_elsewhere(g);
 	if (raft_awaits_log(g) && b.last.index == 0)
 		return;
-	if (wire_reply_is(m->reply, CHANNEL_PRE_VOTE))
+	if ((yields = native && b.last.index == 0 && raft_log_is_expendable(g)))
+		b.last = g->log.last;
+	if (pre_vote)
 		v.flags = grant_pre_vote(g, &b) ? VOTE_PRE | VOTE_GRANTED : VOTE_PRE;
 	else if (grant_vote(g, &b))
 		v.flags = VOTE_GRANTED;
-	if (g->doubt || (v.flags == 0 && g->log.last.index == 0))
+	g->diverged = yields && v.flags == VOTE_GRANTED; /* the pre-vote has shown that no member has a log */
+	if (g->doubt || yields || (v.flags == 0 && g->log.last.index == 0))
 		v.flags |= VOTE_EMPTY;
-	if ((v.flags & VOTE_PRE) != 0 && g->log.last.index > 0)
+	if (pre_vote && g->log.last.index > 0)
 		v.flags |= VOTE_HAS_LOG;
-	if (((v.flags & VOTE_PRE) != 0 || wire_reply_is(m->reply, CHANNEL_VOTE)) && covers_loss(g, &b))
+	if (native && !yields && covers_loss(g, &b))
 		v.flags |= VOTE_COVERED;
 	v.term = g->term;
 	host_send_synced(g, m->reply, STR_NONE, wire_vote_encode(bytes, &v));

@@ -302,15 +302,11 @@ raft_remove(struct raft *g, uint64_t id)
 }
 
 void
-raft_join(struct raft *g)
+raft_assign(struct raft *g, const struct wire_members *m)
 {
-	struct wire_members m;
-
-	if (g->log.last.index > 0)
+	if (g->log.last.index > 0 || !g->doubt || m->count == 0)
 		return;
-	members_now(g, &m);
-	wire_members_add(&m, g->host->id);
-	members_set(g, &m);
+	members_set(g, m);
 	raft_touch(g);
 }
 

@@ -307,7 +307,12 @@ void raft_forget_reads(struct raft *);
 
 const char *raft_add(struct raft *, uint64_t id);
 const char *raft_remove(struct raft *, uint64_t id);
-void raft_join(struct raft *); /* a learner whose log is still empty becomes a member */
+void raft_assign(struct raft *, const struct wire_members *); /* for a server in doubt whose log is still empty */
+
+/* raft_log_is_expendable - it is in memory and cannot win, as a learner's.  Such a server votes for an empty log as if it had none.
+ * It has then `diverged`, and its owner creates the group anew. */
+bool raft_log_is_expendable(const struct raft *);
+
 void raft_campaign(struct raft *);
 void raft_transfer(struct raft *, uint64_t preferred); /* 0: to any member */
 void raft_resign(struct raft *);		       /* the same, without waiting for the proposals in flight */

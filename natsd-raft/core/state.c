@@ -195,7 +195,7 @@ raft_forget(struct raft *g)
 	snapshot_drop(g);
 	compaction_forget(g);
 	g->doubt = true;
-	g->suspended = false;
+	g->suspended = g->diverged = false;
 }
 
 void

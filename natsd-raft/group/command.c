@@ -18,8 +18,14 @@ static struct stored_group *
 find_or_create(struct groups *gs, const struct group_open *o)
 {
 	bool joining = (o->options & GROUP_JOINING) != 0;
+	const struct stored_group *old = raft_store_find(gs->store, o->name);
 	struct wire_members members;
 
+	if (old != NULL && old->raft->diverged && raft_log_is_expendable(old->raft)) {
+		raft_stop(old->raft);
+		raft_forget(old->raft);
+		joining = true; /* its copy may be older than the candidate's */
+	}
 	read_ids(o->peers, &members);
 	if (joining)
 		wire_members_remove(&members, gs->host->id);
@@ -200,20 +206,20 @@ change_members(struct raft *raft, const struct frame_group *f)
 {
 	uint32_t number = f->index <= GROUP_PEERS_MAX ? (uint32_t)f->index : GROUP_PEERS_MAX;
 	struct wire_id_text id = wire_id_text(f->index);
-	struct wire_members gone;
+	struct wire_members peers;
 
+	read_ids(f->data, &peers);
 	switch (f->verb) {
 	case GROUP_ADD_PEER:
 		return (raft_add(raft, wire_id(str_of(id.text))));
 	case GROUP_REMOVE_PEER:
 		return (raft_remove(raft, f->index));
 	case GROUP_EVICT:
-		read_ids(f->data, &gone);
-		return (raft_evict(raft, &gone, f->index != 0));
+		return (raft_evict(raft, &peers, f->index != 0));
 	case GROUP_RESCUE:
 		return (raft_rescue(raft, number));
 	case GROUP_JOINED:
-		raft_join(raft);
+		raft_assign(raft, &peers);
 		return (NULL);
 	case GROUP_RESIZE:
 		raft_resize(raft, number);

@@ -236,7 +236,7 @@ void
 report_group(struct groups *gs, struct group *g, bool status_due)
 {
 	note_election(gs, g);
-	if (g->raft->diverged && !g->failed)
+	if (g->raft->diverged && !g->failed && !raft_log_is_expendable(g->raft))
 		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
 		    "with them, so keep its store_dir and see docs/troubleshooting.md");
 	if (has_room(gs)) {

@@ -1,0 +1,62 @@
+/*
+ * When all members of a memory stream have lost its log, any of them can be elected, although others may still have
+ * messages or consumers.  So the first leader of the new log asks the members.  It hands over to the one with the most
+ * recent messages, and otherwise continues behind every sequence that a copy or a consumer remembers.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include "natsd-js/replica/replica.h"
+
+#define PATIENCE_NS (3 * NS_PER_S)
+
+/* A natsd leader begins its term with a note. */
+static bool
+lacks_history(const struct replica *r)
+{
+	return ((r->group.opening.options & GROUP_VOLATILE) != 0 && r->log.noted_term == 0);
+}
+
+/* A consumer that waits for its start sequence has seen no message. */
+uint64_t
+revival_last_used(const struct replica *r)
+{
+	const struct js_consumer *c;
+	uint64_t last = stream_last_seq(r->stream->stored);
+
+	if (!lacks_history(r))
+		return (0);
+	NAME_LIST_FOREACH(c, &r->stream->consumers) {
+		uint64_t next = MAX(c->progress.next_seq, c->replica == NULL ? 0 : c->replica->ledger.progress.next_seq);
+
+		if (next > c->config->opt_start_seq)
+			last = MAX(last, next - 1);
+	}
+	return (last);
+}
+
+enum result
+revival_advance(struct replica *r)
+{
+	struct group *g = &r->group;
+	const struct roll_call *call;
+	struct peers members;
+	uint64_t used;
+
+	if (r->duty == DUTY_LEAD || !lacks_history(r) || g->status.term == 1 || asset_of(r) == NULL)
+		return (RESULT_OK);
+	members = group_peers(g, PEER_MEMBER | PEER_LIVE);
+	call = roll_call_poll_members(r);
+	if (!peers_within(&members, &call->present) && g->js->now < g->leader_changed_at + PATIENCE_NS)
+		return (WAIT_PEER);
+	if (call->fullest_seq > stream_last_seq(r->stream->stored) && peers_has(&members, call->fullest)) {
+		group_command(g, GROUP_STEP_DOWN, call->fullest, STR_NONE);
+		return (WAIT_PEER);
+	}
+	used = revival_last_used(r);
+	if ((used = MAX(used, call->used)) <= stream_last_seq(r->stream->stored) || r->stream->config->mirror != NULL)
+		return (RESULT_OK);
+	r->logging = LOGGING_PARTIAL; /* its snapshot makes the others remove what it lacks */
+	return (catchup_give_up(r, used));
+}
