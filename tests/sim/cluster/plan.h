@@ -68,6 +68,7 @@
 	F(SLOW_COPY, "slow-copy", 15)		/* a catch-up takes a round trip for each message */ \
 	F(REOPEN, "reopen", 35)			/* each natsd-js restarts before the audit */ \
 	F(LATE_DIRECT, "late-direct", 0)	/* allow_direct comes after the faults, so followers hear of commits in batches */ \
+	F(AMNESIA, "amnesia", 0)		/* as the only feature: a memory stream is scaled while any servers crash */ \
 	F(REST, "rest", 0)			/* no program takes thousands of turns without waiting */ \
 	F(HEAP, "heap", 6)			/* memory returns to its start */
 /* clang-format on */

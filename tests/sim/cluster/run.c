@@ -172,6 +172,10 @@ course(void *unused)
 	(void)unused;
 	for (unsigned i = 0; i < cluster.servers; i++)
 		server_start(&servers[i]);
+	if (plan.features == UINT64_C(1) << FEATURE_AMNESIA) {
+		amnesia_check();
+		trace_end();
+	}
 	leftovers_note_start();
 	streams_create();
 

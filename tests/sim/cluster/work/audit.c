@@ -35,7 +35,7 @@ check_histories(bool at_end)
 }
 
 /* If safety is violated too, that is the better report. */
-static void
+void
 await(struct client *c, struct stream *s, condition *holds, enum rule rule, int64_t patience_ns)
 {
 	int64_t deadline = now() + patience_ns;

@@ -16,6 +16,7 @@
  *	script.c	fixed dialogues, for the other settings and requests
  *	bulk.c		many subjects, ids or consumers
  *	neighbour.c	one account's flood beside another's requests
+ *	amnesia.c	a memory stream that is scaled while it may lose all copies
  *	stranded.c	clients of a server that is cut off
  *	clients.c	the mix of these
  *	healing.c	when the cluster is whole again
@@ -336,7 +337,7 @@ void copies_restore(void);
 void op_empty_copy(struct client *, struct stream *);
 condition copy_is_complete;
 
-/* ---- counter.c, timetable.c, backup.c, script.c, neighbour.c ---- */
+/* ---- counter.c, timetable.c, backup.c, script.c, neighbour.c, amnesia.c ---- */
 
 void op_count(struct client *, struct stream *);
 condition counter_adds_up;
@@ -356,6 +357,7 @@ void scripts_begin_durable(void);
 void scripts_finish_durable(void);
 
 void neighbour_check(void);
+void amnesia_check(void);
 
 /* ---- limits.c ---- */
 
@@ -423,6 +425,9 @@ const char *stream_is_whole(struct client *, const struct stream *, const struct
 condition has_equal_copies, has_equal_consumers;
 
 /* ---- audit.c ---- */
+
+/* await - violates the rule unless the condition comes to hold within that time. */
+void await(struct client *, struct stream *, condition *, enum rule, int64_t patience_ns);
 
 void audit_await_recovery(void);
 

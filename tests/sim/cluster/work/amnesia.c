@@ -1,0 +1,147 @@
+/*
+ * Any servers lose their memory, or their logs in memory, while a memory stream and its consumer are scaled.
+ *
+ * That may lose all messages, which the model cannot describe.  So this stream stays outside the model: it must
+ * become whole without an operator, its copies must agree, and its consumer must deliver the next message.
+ */
+#include "config.h"
+
+#include <inttypes.h>
+
+#include "tests/sim/cluster/work/work.h"
+
+#define ROUNDS 6u
+
+static unsigned published;
+
+static const char *
+config_of(const struct stream *s)
+{
+	return (json_of("{'name':'%s','storage':'memory','allow_direct':true,'num_replicas':%u}", s->name, s->replicas));
+}
+
+static const char *
+is_created(struct client *c, struct stream *s)
+{
+	const char *consumer = json_of("{'stream_name':'%s','config':{'durable_name':'" CONSUMER "','ack_policy':'none'}}", s->name);
+
+	return (succeeded(api_ask(c, s, "STREAM.CREATE", config_of(s))) && succeeded(api_ask(c, s, "CONSUMER.CREATE", consumer)) ?
+	    NULL : "the creation fails");
+}
+
+static const char *
+is_whole(struct client *c, struct stream *s)
+{
+	const char *wrong = stream_is_whole(c, s, api_ask(c, s, "STREAM.INFO", ""));
+
+	return (wrong != NULL ? wrong : servers_are_healthy());
+}
+
+static const char *
+takes_message(struct client *c, struct stream *s)
+{
+	const struct reply *ack = request_next(client_send(c, s->name, s->name, "", str_of(text_of("%u", ++published))), SECONDS);
+
+	if (!succeeded(ack))
+		return ("a publish fails");
+	s->highest_seq = reply_number(ack, "seq");
+	return (NULL);
+}
+
+static const char *
+delivers_last_message(struct client *c, struct stream *s)
+{
+	struct request *pull = api_send(c, s, "CONSUMER.MSG.NEXT", json_of("{'batch':100,'no_wait':true}"));
+	const struct reply *r;
+
+	while (succeeded(r = request_next(pull, SECONDS)))
+		if (str_eq(r->packet->payload, str_of(text_of("%u", published))))
+			return (NULL);
+	return ("the consumer does not deliver the last message");
+}
+
+/* A server with a copy answers its own clients.  Each payload is unique. */
+static const char *
+copies_agree(struct client *c, struct stream *s)
+{
+	for (uint64_t seq = 1; seq <= s->highest_seq; seq++) {
+		const struct reply *first = NULL, *r;
+
+		for (struct server *x = servers; x < servers + cluster.servers; x++) {
+			client_connect(c, x);
+			r = api_ask(c, s, "DIRECT.GET", json_of("{'seq':%" PRIu64 "}", seq));
+			if (r != NULL && r->status == STATUS_NO_RESPONDERS)
+				continue;
+			if (r == NULL || (first != NULL && !str_eq(first->packet->payload, r->packet->payload)))
+				return (text_of("%s has another message %" PRIu64, x->label, seq));
+			first = r;
+		}
+		if (first == NULL)
+			return ("no copy answers");
+	}
+	return (NULL);
+}
+
+static void
+crash_some(struct dice *dice, bool only_raft)
+{
+	for (struct server *x = servers; x < servers + cluster.servers; x++) {
+		if (dice_percent(dice, 50))
+			continue;
+		if (only_raft || dice_percent(dice, 20))
+			program_kill(&x->programs[RAFT]);
+		else
+			server_kill(x);
+	}
+	for (struct server *x = servers; x < servers + cluster.servers; x++)
+		if (!x->up) {
+			fiber_sleep(dice_scale(dice, 10 * MS, 3 * SECONDS));
+			server_start(x);
+		}
+}
+
+static void
+scale_through_crashes(struct client *c, struct stream *s, struct dice *dice)
+{
+	bool only_raft = dice_percent(dice, 40);
+	uint64_t before;
+
+	s->replicas = (unsigned)dice_between(dice, 1, cluster.servers);
+	(void)api_send(c, s, "STREAM.UPDATE", config_of(s));
+	do {
+		fiber_sleep(dice_scale(dice, 20 * MS, SECONDS));
+		if (dice_percent(dice, 50))
+			(void)takes_message(c, s);
+		crash_some(dice, only_raft);
+	} while (dice_percent(dice, 25));
+	before = s->highest_seq;
+	await(c, s, is_whole, RULE_RECOVERY, RECOVERY_NS);
+	await(c, s, takes_message, RULE_PROGRESS, PROGRESS_NS);
+	await(c, s, delivers_last_message, RULE_SKIPPED, PROGRESS_NS);
+	await(c, s, copies_agree, RULE_REPLICAS, PROGRESS_NS);
+	JUDGE(RULE_LOST, s->name, only_raft && (s->highest_seq <= before ||
+	    !succeeded(api_ask(c, s, "STREAM.MSG.GET", json_of("{'seq':%" PRIu64 "}", before)))),
+	    "message %" PRIu64 " is lost, although no natsd-js has ended", before);
+}
+
+static void
+judge_warning(const struct program *p, struct str line)
+{
+	if (strstr(text_of(STR_FMT, STR_ARG(line)), "has lost its messages") == NULL)
+		judge_log(p, line);
+}
+
+void
+amnesia_check(void)
+{
+	struct dice dice = dice_for(plan.seed, "amnesia", 0);
+	struct stream s = { .name = "AMNESIA", .account = FIRST_CLIENT_ACCOUNT, .has_consumer = true, .replicas = 1 };
+	struct client *c = client_new("amnesia", s.account);
+
+	cluster.has_warned = judge_warning;
+	c->stays_local = true;
+	await(c, &s, is_created, RULE_PROGRESS, PROGRESS_NS);
+	await(c, &s, takes_message, RULE_PROGRESS, PROGRESS_NS);
+	for (unsigned i = 0; i < ROUNDS; i++)
+		scale_through_crashes(c, &s, &dice);
+}
