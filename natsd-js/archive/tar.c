@@ -86,7 +86,8 @@ load_meta(struct tar *t, struct str body, struct err *err)
 	if (config == NULL)
 		return (err_set(err, "meta.inf is damaged"));
 	t->has_meta = str_eq(config->name, l->config->name);
-	l->created = saved_created(body);
+	if (l->created == 0)
+		l->created = saved_created(body);
 	stream_config_free(config);
 	return (t->has_meta ? 0 : err_set(err, "stream names do not match"));
 }

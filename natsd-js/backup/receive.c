@@ -388,6 +388,15 @@ restore_fail(const struct js_account *a, struct str name, const char *why)
 		fail(x, API_STREAM_RESTORE, why);
 }
 
+void
+restore_set_created(const struct js_account *a, struct str name, int64_t created)
+{
+	struct receiver *x = find_running(a, name);
+
+	if (x != NULL)
+		x->loader.created = created;
+}
+
 /* ---- the request ---- */
 
 static struct receiver *

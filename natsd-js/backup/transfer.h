@@ -72,6 +72,9 @@ struct str restore_token(struct str object);
 bool restore_is_running(const struct js_account *, struct str stream);
 void restore_fail(const struct js_account *, struct str stream, const char *why);
 
+/* restore_set_created - gives the stream the creation time of its assignment, by which an offline copy is recognised. */
+void restore_set_created(const struct js_account *, struct str stream, int64_t created);
+
 /* backup_begin - the handler of STREAM.SNAPSHOT.  If it succeeds it takes the consumers over, and leaves them empty. */
 struct backup_consumers;
 int backup_begin(struct api_call *, struct backup_consumers *);

@@ -28,6 +28,7 @@ begin_restore(struct asset *a, struct js_account *account)
 	    STR_ARG(resume)));
 	asked.body = buf_str(&body);
 	begun = answer_requester(account, js_memory_lane(account->js), &asked, NULL, NULL);
+	restore_set_created(account, a->name, a->applied->created);
 	buf_free(&body);
 	return (begun);
 }

@@ -49,6 +49,7 @@ struct control {
 	struct cluster *cluster;
 	uint64_t replay_end; /* the meta log's commit index at the start; UINT64_MAX: not known yet */
 	uint64_t intact_end; /* the last index then; UINT64_MAX: entries or votes may have been lost */
+	uint64_t history_end; /* an earlier run may have applied the entries up to here; UINT64_MAX: it refetches a lost log */
 	struct log_position unanswered_from; /* where the last process stopped; index UINT64_MAX: not known */
 	uint64_t logged_leader;
 	char *meta_failure;

@@ -264,15 +264,30 @@ configure_stream(struct js_stream **s, struct js_account *account, const struct 
 	return (0);
 }
 
-/* This server was to receive the backup, has kept its disk, and lacks the stream. */
+/* An assignment still says so long after its restore has ended. */
 static bool
-was_being_restored(const struct asset *a)
+is_receiver(const struct asset *a)
 {
-	const struct assignment *as = a->applied;
+	return (a->applied->state.n > 0 && membership_preferred(&a->applied->group) == a->cluster->self);
+}
+
+/* The previous natsd-js of this run has left no stream.  A copy that goes later says nothing about the restore. */
+static bool
+restore_was_interrupted(const struct asset *a)
+{
+	int64_t created = a->applied->created;
+
+	return (hub_life(a->cluster->js->hub) > 1 && created > a->cluster->started_wall && created != a->settled_creation);
+}
+
+/* This server lacks the stream, although it seems to have kept its storage since the assignment. */
+static bool
+may_be_unrestored(const struct asset *a)
+{
 	uint64_t intact_end = a->cluster->control->intact_end;
 
-	return (as->state.n > 0 && !as->group.memory && membership_preferred(&as->group) == a->cluster->self &&
-	    intact_end != UINT64_MAX && a->index <= intact_end);
+	return (a->applied->created > a->cluster->started_wall ||
+	    (!a->applied->group.memory && intact_end != UINT64_MAX && a->index <= intact_end));
 }
 
 static enum result
@@ -291,8 +306,7 @@ create_stream(struct asset *a, struct js_account *account)
 	/* An assignment that the meta log has overtaken must not take publishes meanwhile. */
 	if (!a->created && (a->cluster->meta.status.state & GROUP_CATCHING_UP))
 		return (WAIT_PEER);
-	if (as->state.n > 0 && membership_preferred(&as->group) == a->cluster->self &&
-	    (a->created || as->created > a->cluster->started_wall))
+	if (is_receiver(a) && (a->created || restore_was_interrupted(a)))
 		return (host_restore(a, account));
 	if (unsettle_consumers(a) != RESULT_OK)
 		return (RESULT_AGAIN);
@@ -302,7 +316,7 @@ create_stream(struct asset *a, struct js_account *account)
 		return (fail(a, &why));
 	replica_new(s, NULL)->unannounced = a->created && as->state.n == 0;
 	replica_lead_from(s->replica, s->js->now);
-	s->replica->unrestored = was_being_restored(a);
+	s->replica->unrestored = is_receiver(a) && may_be_unrestored(a);
 	return (follow(s->replica, a));
 }
 
@@ -447,15 +461,6 @@ configure_consumer(struct js_consumer **c, struct js_stream *s, const struct ass
 	return (0);
 }
 
-/* The assignment is no news to this server, so the consumer may have had a state that is lost. */
-static bool
-may_have_served(const struct asset *a)
-{
-	int64_t created = a->applied->created;
-
-	return (!a->created && !a->unseen && (created <= a->cluster->started_wall || created == a->settled_creation));
-}
-
 static enum result
 host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 {
@@ -471,7 +476,7 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 		replica_new(s, c)->unannounced = a->created;
 		replica_lead_from(c->replica, s->js->now);
 		c->replica->start = is_new && a->applied->state.n == 0 ? START_OPEN : START_CHOSEN;
-		if (replica_lacks_start(c->replica) && may_have_served(a)) {
+		if (replica_lacks_start(c->replica) && !a->created) { /* it may have had a state that is lost */
 			c->begins_anew = true;
 			consumer_changed(c, 0);
 		}

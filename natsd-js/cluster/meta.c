@@ -191,10 +191,13 @@ apply_assignment(struct asset *a, struct assignment *as, bool live)
 		    a->parent == NULL ? "" : " > ", as->consumer.p, as->unsupported);
 	asked = a->applied == NULL || !str_eq(a->applied->requester.reply, as->requester.reply);
 	if (a->applied == NULL) {
-		a->created = live && (a->cluster->was_current || as->created > a->cluster->started_wall);
+		a->created = live && (a->cluster->was_current ||
+		    (a->cluster->meta_index > a->cluster->control->history_end && as->created > a->cluster->started_wall));
 		a->unseen = a->cluster->meta_index > a->cluster->control->intact_end;
 	} else if (a->parent == NULL) {
 		keep_founder(&as->group, &a->applied->group);
+	} else if (!asset_is_here(a)) {
+		a->created = false; /* the consumer has begun on other servers */
 	}
 	replace(a, as);
 	if (live && asked && asset_is_here(a) && (a->parent != NULL || as->state.n == 0))
@@ -413,9 +416,12 @@ changed(struct group *g)
 	if (cl->control->replay_end == UINT64_MAX && g->known) {
 		cl->control->replay_end = g->status.commit;
 		cl->control->intact_end = g->status.last;
+		cl->control->history_end = hub_life(cl->js->hub) == 1 ? g->status.last : 0;
 	}
 	if (g->status.state & GROUP_IN_DOUBT)
 		cl->control->intact_end = UINT64_MAX;
+	if (cl->control->intact_end == UINT64_MAX && (g->status.state & GROUP_CATCHING_UP))
+		cl->control->history_end = UINT64_MAX;
 	cl->recovered |= g->applied.index >= cl->control->replay_end;
 	if (g->status.leader != cl->control->logged_leader && node_of(cl, g->status.leader)->name.n > 0) {
 		log_info("JetStream cluster new metadata leader: %s", node_of(cl, g->status.leader)->name.p);

@@ -311,7 +311,7 @@ is_only_member(const struct replica *r)
 static bool
 abandons_restore(struct replica *r)
 {
-	struct asset *a = r->unrestored ? asset_of(r) : NULL;
+	struct asset *a = r->unrestored && stream_last_seq(r->stream->stored) == 0 ? asset_of(r) : NULL;
 
 	if (a != NULL && a->applied != NULL && a->applied->state.n > 0) {
 		(void)asset_abandon_restore(a);
@@ -413,7 +413,7 @@ replica_group_changed(struct replica *r)
 	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || is_only_member(r)));
 
 	fitness_review(r);
-	r->unrestored &= g->status.leader == 0 || group_is_elected(g);
+	r->unrestored = r->unrestored && (g->status.leader == 0 || group_is_elected(g)) && !sync_is_fetching(r->log.stage);
 	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) &&
 	    (r->consumer != NULL || fitness_may_lead(r)) && is_prepared(r, r->consumer != NULL ? consumer_start : revival_advance) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead))

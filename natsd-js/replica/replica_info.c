@@ -168,7 +168,7 @@ replica_fault(const struct replica *r)
 	if (ignoring_member(r) != 0)
 		return ("one of its servers does not support its natsd.* settings");
 	if (r->created > r->cluster->started_wall && g->js->wall - r->created < NEW_GRACE_NS && r->failure == NULL &&
-	    !(g->status.state & GROUP_FAILED))
+	    r->created - g->js->wall < NEW_GRACE_NS && !(g->status.state & GROUP_FAILED))
 		return (NULL);
 	if (!replica_has_log(r))
 		return (r->consumer == NULL && r->duty == DUTY_FOLLOW && r->stream->offline == NULL ? "stream not served" : NULL);

@@ -106,6 +106,14 @@ tests/system/programs/change_list.so: tests/system/programs/change_list.c
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) -D_GNU_SOURCE $(LIBEVENT_CFLAGS) -shared -fPIC -Wall \
 	    -o $@ $(srcdir)/tests/system/programs/change_list.c -ldl
 
+# Preloaded by replicated/lost_copies.py.
+check_DATA += tests/system/replicated/early_clock.so
+EXTRA_DIST += tests/system/replicated/early_clock.c
+CLEANFILES += tests/system/replicated/early_clock.so
+tests/system/replicated/early_clock.so: tests/system/replicated/early_clock.c
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) -D_GNU_SOURCE -shared -fPIC -Wall \
+	    -o $@ $(srcdir)/tests/system/replicated/early_clock.c -ldl
+
 # Fetches the official clients from their registries into ./clients; without it their tests skip.
 clients:
 	$(srcdir)/tests/system/clients/install clients

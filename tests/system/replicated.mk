@@ -10,7 +10,7 @@ REPLICATED_TESTS = \
 	tests/system/replicated/fitness.py \
 	tests/system/replicated/jepsen.py \
 	tests/system/replicated/kinds.py \
-	tests/system/replicated/logs.py \
+	tests/system/replicated/logs.py tests/system/replicated/lost_copies.py \
 	tests/system/replicated/readiness.py \
 	tests/system/replicated/small_members.py \
 	tests/system/replicated/recovery.py \

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""A server that lacks its copy must not take an old assignment for a new one."""
+
+from pathlib import Path
+
+from harness import LONG, Skip, add, becomes, build_dir, equal, main, true
+from harness.build import need_kill_points, need_no_sanitizer
+from harness.cluster import META, PATIENCE, Cluster, eventually
+from harness.operate import reload, under
+from harness.web import raftz
+
+
+def case(long=True, **options):
+	def declare(function):
+		def run():
+			if long and not LONG:
+				raise Skip("only with NATSD_LONG")
+			with Cluster(**options) as c:
+				function(c)
+		add(function.__name__, run, server=False, natsd_only=True)
+	return declare
+
+
+def set_clock_back(node):
+	need_kill_points()
+	need_no_sanitizer()
+	library = Path(build_dir(), "tests/system/replicated/early_clock.so")
+	true(library.exists(), f"not built: {library}")
+	under(node, "env", f"LD_PRELOAD={library}", f"NATSD_JS_WRAPPER=/usr/bin/env LD_PRELOAD={library}")
+
+
+def without_account(node):
+	return node.text.replace("jetstream: on", "jetstream: off")
+
+
+def restore(c, **config):
+	"""Returns the server that has received the backup."""
+	c.js.stream(**config)
+	c.js.fill(5)
+	backup = c.js.backup()
+	c.js.api("STREAM.DELETE.S")
+	c.js.checked(c.js.restore(*backup))
+	c.agreed_state()
+	return c.leader()
+
+
+def await_all_copies(c):
+	becomes(lambda: [(node.copy_of() or {}).get("messages") for node in c.servers], [5] * 3, PATIENCE)
+	equal(c.js.publish("s.a")["seq"], 6)
+
+
+@case(long=False)
+def a_restored_memory_stream_survives_its_receivers_loss_of_the_account(c):
+	receiver = restore(c, storage="memory")
+	receiver.restart_role("js")
+	reload(receiver, without_account(receiver))
+	becomes(receiver.copy_of, None, PATIENCE)
+	reload(receiver, receiver.text)
+	await_all_copies(c)
+
+
+@case()
+def a_restored_stream_survives_its_receivers_new_disk_and_early_clock(c):
+	receiver = restore(c)
+	receiver.finish()
+	receiver.wipe()
+	set_clock_back(receiver)
+	c.start(receiver)
+	await_all_copies(c)
+
+
+@case()
+def a_receiver_that_loses_its_state_file_fetches_the_stream_again(c):
+	receiver = restore(c)
+	receiver.finish()
+	state, = receiver.data.glob("natsd/streams/*/state")
+	state.write_bytes(b"")
+	c.start(receiver)
+	await_all_copies(c)
+
+
+@case()
+def a_member_with_a_new_disk_and_an_early_clock_is_in_doubt(c):
+	def elections():
+		return sum(node.log().count("new leader for stream 'A > S'") for node in (victim, stale))
+
+	leader, victim, stale = c.servers
+	c.js.stream()
+	c.elect(leader)
+	c.js.store("s.a")
+	c.agreed_state()
+	stale.finish()
+	c.js.store("s.a", body="acknowledged")
+	victim.finish()
+	leader.finish()
+	leader.configure(without_account(leader))  # it votes only in the meta group
+	victim.wipe()
+	set_clock_back(victim)
+	earlier = elections()
+	c.start(leader, stale, victim)
+	eventually(lambda: "'A > S' has NO quorum" in victim.log() or elections() > earlier, "a stall or a leader")
+	equal(elections(), earlier)
+	true(victim.health() != "ok", "an empty copy is healthy")
+	reload(leader, leader.text)
+	c.recover()
+	equal(c.js.texts(), ["", "acknowledged"])
+
+
+@case()
+def a_memory_consumer_skips_nothing_after_a_start_with_an_early_clock(c):
+	c.js.stream(storage="memory")
+	c.js.consumer(num_replicas=1, deliver_policy="new")
+	c.js.fill(3)
+	c.agreed_state()
+	host = c.leader("S.C")
+	host.finish()
+	set_clock_back(host)
+	c.recover()
+	equal(c.js.progress()["num_pending"], 3)
+
+
+@case(size=5, relayed=True, jetstream="meta_compact: 4")
+def a_reassigned_consumer_skips_nothing_on_a_server_that_missed_its_creation(c):
+	def meta_log():
+		return raftz(kept, "acc=SYS")["SYS"][META]["wal"]
+
+	c.js.stream()
+	removed, kept, late = sorted(c.hosts(), key=str)
+	c.elect(kept, META, "S")
+	c.split([late])
+	config = {"ack_policy": "explicit", "num_replicas": 1, "mem_storage": True, "deliver_policy": "new"}
+	names = [name for name in map("C{}".format, range(40)) if c.js.attempt(  # those on `late` get no reply
+		"$JS.API.CONSUMER.CREATE.S." + name, {"stream_name": "S", "config": config | {"durable_name": name}}, timeout=0.1)]
+	c.js.fill(3)
+	c.js.api("STREAM.PEER.REMOVE.S", {"peer": removed.name})
+	end = meta_log()["last_seq"]
+	eventually(lambda: c.js.stream("T", num_replicas=1, placement={"tags": [kept.name]}) and
+	           c.js.api("STREAM.DELETE.T") and meta_log()["first_seq"] > end, "a snapshot")
+	c.recover()
+	becomes(lambda: {c.js.progress(name)["num_pending"] for name in names}, {3}, PATIENCE)
+
+
+main()
