@@ -71,7 +71,6 @@ struct asset {
 	uint64_t index;		     /* in the meta log, of its last change */
 	uint64_t consumers_index;    /* likewise, of the last change of one of its consumers */
 	int64_t changed_at;
-	int64_t settled_creation; /* `created` of the assignment that this process has last followed */
 	struct share share;
 	unsigned expiries; /* requests for its deletion that this server has sent */
 	int64_t retry_at;  /* this server could not host it, and tries again then; 0: it could */

@@ -33,12 +33,11 @@ begin_restore(struct asset *a, struct js_account *account)
 	return (begun);
 }
 
-/* The asset stays unsettled meanwhile, so consumers that are created wait for the stream.  A restore that
- * an earlier process began has ended with it. */
+/* The asset stays unsettled meanwhile, so consumers that are created wait for the stream. */
 enum result
 host_restore(struct asset *a, struct js_account *account)
 {
-	if (a->restoring || !a->created)
+	if (a->restoring)
 		return (!restore_is_running(account, a->name) && asset_abandon_restore(a) ? RESULT_OK : WAIT_PEER);
 	a->restoring = begin_restore(a, account);
 	a->expiries = 0;

@@ -271,15 +271,6 @@ is_receiver(const struct asset *a)
 	return (a->applied->state.n > 0 && membership_preferred(&a->applied->group) == a->cluster->self);
 }
 
-/* The previous natsd-js of this run has left no stream.  A copy that goes later says nothing about the restore. */
-static bool
-restore_was_interrupted(const struct asset *a)
-{
-	int64_t created = a->applied->created;
-
-	return (hub_life(a->cluster->js->hub) > 1 && created > a->cluster->started_wall && created != a->settled_creation);
-}
-
 /* This server lacks the stream, although it seems to have kept its storage since the assignment. */
 static bool
 may_be_unrestored(const struct asset *a)
@@ -306,7 +297,7 @@ create_stream(struct asset *a, struct js_account *account)
 	/* An assignment that the meta log has overtaken must not take publishes meanwhile. */
 	if (!a->created && (a->cluster->meta.status.state & GROUP_CATCHING_UP))
 		return (WAIT_PEER);
-	if (is_receiver(a) && (a->created || restore_was_interrupted(a)))
+	if (is_receiver(a) && a->created)
 		return (host_restore(a, account));
 	if (unsettle_consumers(a) != RESULT_OK)
 		return (RESULT_AGAIN);
@@ -523,7 +514,6 @@ finish(struct asset *a)
 	struct replica *r = asset_replica(a);
 
 	a->unsettled = a->with_consumers = a->created = a->unseen = a->restoring = false;
-	a->settled_creation = a->applied == NULL ? 0 : a->applied->created;
 	if (a->retry_at <= a->cluster->js->now)
 		a->retry_at = 0;
 	walk_reset(&a->unsettling);

@@ -414,8 +414,8 @@ replica_group_changed(struct replica *r)
 
 	fitness_review(r);
 	r->unrestored = r->unrestored && (g->status.leader == 0 || group_is_elected(g)) && !sync_is_fetching(r->log.stage);
-	if (g->leading && r->failure == NULL && !abandons_restore(r) && !awaits_founder(r) &&
-	    (r->consumer != NULL || fitness_may_lead(r)) && is_prepared(r, r->consumer != NULL ? consumer_start : revival_advance) &&
+	if (g->leading && r->failure == NULL && !awaits_founder(r) && (r->consumer != NULL || fitness_may_lead(r)) &&
+	    is_prepared(r, r->consumer != NULL ? consumer_start : revival_advance) && !abandons_restore(r) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)

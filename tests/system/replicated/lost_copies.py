@@ -60,6 +60,15 @@ def a_restored_memory_stream_survives_its_receivers_loss_of_the_account(c):
 
 
 @case()
+def a_restored_memory_stream_survives_the_return_of_its_account_to_a_new_process(c):
+	receiver = restore(c, storage="memory")
+	reload(receiver, without_account(receiver))
+	becomes(receiver.copy_of, None, PATIENCE)
+	reload(receiver, receiver.text + "natsd { write_cache: 8MB }\n")  # which restarts JetStream
+	await_all_copies(c)
+
+
+@case()
 def a_restored_stream_survives_its_receivers_new_disk_and_early_clock(c):
 	receiver = restore(c)
 	receiver.finish()
