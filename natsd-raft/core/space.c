@@ -137,13 +137,11 @@ space_lacking(const struct raft *g)
 void
 space_freed(struct raft *g)
 {
-	struct raft_peer *leader = members_find(g, g->leader);
-
 	if (!g->said_overfull || raft_exhausted(g) != RESOURCE_NONE)
 		return;
 	g->said_overfull = false;
-	if (g->role == RAFT_FOLLOWER && leader != NULL)
-		remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_WAKE });
+	if (g->role == RAFT_FOLLOWER)
+		remote_signal(g, members_find(g, g->leader), (struct wire_signal){ .type = SIGNAL_WAKE });
 }
 
 /* The leader's owner limits its own proposals. */

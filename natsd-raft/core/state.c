@@ -71,9 +71,9 @@ raft_create(struct raft *g, const struct wire_members *members, bool doubt)
 /* ---- writing ---- */
 
 static struct str
-encode_state(struct raft *g, uint8_t to[STATE_BYTES])
+encode_state(struct raft *g)
 {
-	struct wr out = wr_of(to, STATE_BYTES);
+	struct wr out = host_scratch(g->host, STATE_BYTES);
 
 	g->saved_commit = g->commit;
 	wr_u64(&out, g->term);
@@ -82,7 +82,7 @@ encode_state(struct raft *g, uint8_t to[STATE_BYTES])
 	wr_u64(&out, g->floor);
 	wr_u8(&out, (uint8_t)((g->doubt ? STATE_DOUBT : 0) | (g->suspended ? STATE_SUSPENDED : 0) |
 	    (g->doubt && !g->term_unsure ? STATE_TERM_SURE : 0) | (g->incomplete ? STATE_INCOMPLETE : 0)));
-	return (bytes_of(to, STATE_BYTES));
+	return (bytes_of(out.start, STATE_BYTES));
 }
 
 static void
@@ -94,18 +94,14 @@ write_unawaited(struct raft *g, uint16_t type, struct str record)
 void
 state_write(struct raft *g)
 {
-	uint8_t bytes[STATE_BYTES];
-
-	(void)host_write(g, RAFT_RECORD_STATE, encode_state(g, bytes));
+	(void)host_write(g, RAFT_RECORD_STATE, encode_state(g));
 }
 
 void
 state_write_commit(struct raft *g)
 {
-	uint8_t bytes[STATE_BYTES];
-
 	if (g->commit > g->saved_commit)
-		write_unawaited(g, RAFT_RECORD_STATE, encode_state(g, bytes));
+		write_unawaited(g, RAFT_RECORD_STATE, encode_state(g));
 }
 
 void
@@ -113,14 +109,13 @@ raft_save(struct raft *g)
 {
 	const struct raft_snapshot *s = g->snapshot;
 	const struct raft_entry *e;
-	uint8_t bytes[STATE_BYTES];
 
 	if (s != NULL) {
 		write_unawaited(g, RAFT_RECORD_SNAPSHOT, bytes_of(s->bytes, s->size));
 		for (uint64_t i = s->at.index + 1; (e = raft_entry(g, i)) != NULL; i++)
 			write_unawaited(g, RAFT_RECORD_ENTRY, bytes_of(e->bytes, e->size));
 	}
-	write_unawaited(g, RAFT_RECORD_STATE, encode_state(g, bytes));
+	write_unawaited(g, RAFT_RECORD_STATE, encode_state(g));
 }
 
 /* ---- restoring ---- */

@@ -39,11 +39,8 @@ best_member(const struct raft *g)
 static void
 hand_over(struct raft *g, const struct raft_peer *to)
 {
-	if (to != NULL) {
-		struct wire_id_text id = wire_id_text(to->id);
-
-		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(id.text) });
-	}
+	if (to != NULL)
+		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(wire_id_text(to->id).text) });
 	election_follow(g, g->term);
 }
 

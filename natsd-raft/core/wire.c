@@ -30,15 +30,14 @@ is_base62(char c)
 uint64_t
 wire_id(struct str text)
 {
-	uint64_t id;
+	struct rd in = rd_of(text.p, text.n);
 
 	if (text.n != PEER_ID_BYTES)
 		return (0);
 	for (size_t i = 0; i < text.n; i++)
 		if (!is_base62(text.p[i]))
 			return (0);
-	memcpy(&id, text.p, sizeof(id));
-	return (le64toh(id));
+	return (rd_u64(&in));
 }
 
 struct wire_id_text

@@ -7,9 +7,7 @@
 static void
 put_id(struct json_out *j, const char *key, uint64_t id)
 {
-	struct wire_id_text t = wire_id_text(id);
-
-	json_kstr_oe(j, key, str_of(t.text));
+	json_kstr_oe(j, key, str_of(wire_id_text(id).text));
 }
 
 static void
