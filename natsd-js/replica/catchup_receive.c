@@ -179,11 +179,12 @@ fetch(struct replica *r, uint64_t index)
 
 /* ---- the whole ---- */
 
-static void
+static struct stream_summary *
 begin(struct replica *r)
 {
 	r->log.catchup = must_alloc(sizeof(*r->log.catchup));
 	r->log.catchup->goal.deleted = r->log.catchup->note = BUF_UNBOUNDED;
+	return (&r->log.catchup->goal);
 }
 
 static void
@@ -246,10 +247,8 @@ enum result
 catchup_to_snapshot(struct replica *r, const struct log_item *item)
 {
 	if (r->log.catchup == NULL) {
-		struct stream_summary *goal;
+		struct stream_summary *goal = begin(r);
 
-		begin(r);
-		goal = &r->log.catchup->goal;
 		if (stream_summary_decode(item->bytes, goal) != 0) {
 			catchup_cancel(r);
 			replica_fail(r, "corrupt stream snapshot detected");
@@ -274,8 +273,7 @@ enum result
 catchup_to_sequence(struct replica *r, uint64_t seq, uint64_t index)
 {
 	if (r->log.catchup == NULL) {
-		begin(r);
-		r->log.catchup->goal.last_seq = seq;
+		begin(r)->last_seq = seq;
 		r->log.catchup->goal.failed = r->log.failed;
 		lack_messages(r);
 	}

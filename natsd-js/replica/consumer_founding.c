@@ -45,6 +45,7 @@ copy_deliveries(struct founding *f, struct js_consumer *c, struct deliveries *op
 enum result
 founding_advance(struct replica *r)
 {
+	struct deliveries *open = r->ledger.started ? &r->ledger.progress.open : &r->consumer->progress.open;
 	struct founding *f;
 
 	if (r->founding == NULL)
@@ -52,9 +53,8 @@ founding_advance(struct replica *r)
 	f = r->founding;
 	if (f->encoded)
 		return (RESULT_OK);
-	f->copied = f->copied || copy_deliveries(f, r->consumer,
-	    r->ledger.started ? &r->ledger.progress.open : &r->consumer->progress.open) == RESULT_OK;
-	if (!f->copied || ledger_encode(&f->state, js_clocks(r->stream->js), &f->snapshot) != RESULT_OK)
+	if ((f->snapshot.len == 0 && copy_deliveries(f, r->consumer, open) != RESULT_OK) ||
+	    ledger_encode(&f->state, js_clocks(r->stream->js), &f->snapshot) != RESULT_OK)
 		return (RESULT_AGAIN);
 	f->encoded = true;
 	steps_take_bytes(f->state.progress.open.room * sizeof(struct delivery));

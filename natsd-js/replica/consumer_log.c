@@ -233,13 +233,9 @@ needs_snapshot(const struct replica *r)
 enum result
 consumer_log_prepare_lead(struct replica *r)
 {
-	uint64_t phase;
-	enum result result;
+	uint64_t phase = steps_begin_item();
+	enum result result = needs_snapshot(r) ? founding_advance(r) : RESULT_OK;
 
-	if (r->duty == DUTY_LEAD)
-		return (RESULT_OK);
-	phase = steps_begin_item();
-	result = needs_snapshot(r) ? founding_advance(r) : RESULT_OK;
 	if (result == RESULT_OK && r->ledger.started)
 		result = copy_ledger(r);
 	steps_end_item(phase);

@@ -96,6 +96,7 @@ delete_group(struct replica *r)
 	r->group.applied = (struct log_position){ .index = 0 };
 	if (r->consumer == NULL)
 		r->log.failed = r->log.noted_term = r->log.census_term = r->log.configured = 0;
+	replica_set_logging(r, LOGGING_NONE);
 }
 
 void
@@ -104,7 +105,6 @@ replica_delete(struct replica *r, bool announce)
 	if (!announce)
 		replica_set_duty(r, DUTY_FOLLOW);
 	delete_group(r);
-	replica_set_logging(r, LOGGING_NONE);
 	if (r->consumer != NULL)
 		replica_forget(r);
 }
@@ -416,7 +416,7 @@ replica_group_changed(struct replica *r)
 	r->unrestored = r->unrestored && (g->status.leader == 0 || group_is_elected(g)) && !sync_is_fetching(r->log.stage);
 	if (g->leading && r->failure == NULL && !awaits_founder(r) && (r->consumer != NULL || fitness_may_lead(r)) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_start : revival_advance) && !abandons_restore(r) &&
-	    is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead))
+	    (r->duty == DUTY_LEAD || is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead)))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);
@@ -693,7 +693,6 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 			return (result);
 		replica_lead_from(r, r->duty == DUTY_FOLLOW ? r->stream->js->now : r->group.took_over_at);
 		delete_group(r);
-		replica_set_logging(r, LOGGING_NONE);
 	}
 	r->departure = DEPARTURE_NONE;
 	r->left_commit = 0;

@@ -249,12 +249,12 @@ bool replica_is_leaderless(const struct replica *);
 void replicas_load(struct js_stream *);
 enum result replicas_load_consumers(struct js_stream *, struct stream_keys_cursor *);
 void replica_changed(struct replica *); /* it is written with the commit */
-void replica_forget(struct replica *);
+void replica_forget(struct replica *consumer);
 
 /* ---- replica_info.c ---- */
 
 void replica_listen(struct replica *); /* subscribes as its duty and configuration ask */
-void replica_write_cluster(struct json_out *, const struct replica *);
+void replica_write_cluster(struct json_out *, const struct js_stream *, const struct js_consumer *);
 void replica_advise(const struct replica *, bool elected); /* else: the quorum is lost */
 const char *replica_log_fault(const struct replica *);	   /* why its group has GROUP_FAILED */
 const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
@@ -330,8 +330,8 @@ void saving_stop(struct replica *);
 struct founding {
 	struct ledger state;
 	uint64_t from; /* the next delivery to be copied into that */
-	bool copied, encoded;
-	struct buf snapshot;
+	bool encoded;
+	struct buf snapshot; /* empty until all deliveries are copied */
 	/* What has changed since it began. */
 	struct buf lost; /* struct position: deliveries that were copied */
 	bool moved;

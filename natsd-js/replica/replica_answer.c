@@ -13,18 +13,18 @@
 #define CUT_OFF_NS (1500 * NS_PER_MS) /* for a server to notice that it has lost the meta leader */
 
 static int
-write_stream(struct api_call *c, void *stream)
+write_stream(struct api_call *c, void *replica)
 {
-	stream_info_write(c->j, stream, INFO_VERSIONS | INFO_CLUSTER, NULL);
+	stream_info_write(c->j, ((struct replica *)replica)->stream, INFO_VERSIONS | INFO_CLUSTER, NULL);
 	json_kbool_oe(c->j, "did_create", str_starts(c->rq->msg.subject, STR("$JS.API.STREAM.CREATE.")));
 	return (0);
 }
 
 /* A mirror or source that asks again has lost what it did not acknowledge. */
 static int
-write_consumer(struct api_call *call, void *consumer)
+write_consumer(struct api_call *call, void *replica)
 {
-	struct js_consumer *c = consumer;
+	struct js_consumer *c = ((struct replica *)replica)->consumer;
 
 	if (c->config->sourcing && c->progress.delivered.number > 0 && consumer_propose_reset(c, 0, &call->why) != 0)
 		return (-1);
@@ -100,10 +100,7 @@ answers_send(struct replica *r)
 		announce(r);
 	r->unannounced = false;
 	for (; (x = STAILQ_FIRST(&a->answers)) != NULL; answers_drop_first(a))
-		if (leads && r->consumer == NULL)
+		if (leads)
 			(void)answer_requester(r->stream->account, r->stream->lane, &x->requester,
-			    write_stream, r->stream);
-		else if (leads)
-			(void)answer_requester(r->stream->account, r->stream->lane, &x->requester,
-			    write_consumer, r->consumer);
+			    r->consumer == NULL ? write_stream : write_consumer, r);
 }

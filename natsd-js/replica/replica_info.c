@@ -87,8 +87,12 @@ write_group(struct json_out *j, const struct replica *r, const struct assignment
 }
 
 void
-replica_write_cluster(struct json_out *j, const struct replica *r)
+replica_write_cluster(struct json_out *j, const struct js_stream *s, const struct js_consumer *c)
 {
+	const struct replica *r = c == NULL ? s->replica : c->replica;
+
+	if (r == NULL)
+		return;
 	json_key(j, "cluster");
 	json_object_begin(j);
 	json_kstr_oe(j, "name", cluster_name(r->cluster));

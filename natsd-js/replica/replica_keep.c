@@ -90,8 +90,7 @@ replica_forget(struct replica *r)
 {
 	lane_clean(r->stream->lane, &r->dirty);
 	(void)put(r, STR_NONE);
-	if (r->consumer != NULL)
-		(void)consumer_flush_start_label(r->consumer, false);
+	(void)consumer_flush_start_label(r->consumer, false);
 }
 
 static bool
@@ -112,13 +111,12 @@ load(void *stream, struct str consumer, struct str value)
 	r->assigned = rd_u64(&in);
 	epoch = rd_u64(&in);
 	failed = rd_u64(&in);
-	if (c == NULL)
-		r->log.failed = failed;
 	r->group.applied.index = rd_u64(&in);
 	r->group.applied.items = rd_u32(&in);
 	flags = rd_u8(&in);
 	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
 	if (c == NULL) {
+		r->log.failed = failed;
 		r->log.stage = (flags & STATE_UNRECONCILED) != 0 ? SYNC_IDS : SYNC_BACKLOG;
 		r->log.replaying = (flags & STATE_REPLAYING) != 0;
 		r->log.noted_term = rd_u64(&in);

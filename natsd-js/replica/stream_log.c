@@ -292,8 +292,6 @@ read_for_term(const struct replica *r)
 enum result
 stream_log_prepare_lead(struct replica *r)
 {
-	if (r->duty == DUTY_LEAD)
-		return (RESULT_OK);
 	bounded_reads_begin();
 	STEPS_UNIT(read_for_term(r));
 	return (store_tried(RESULT_OK));
@@ -383,13 +381,6 @@ describe(const struct js_stream *s)
 }
 
 static void
-write_info(struct json_out *j, const struct js_stream *s, const struct js_consumer *c)
-{
-	if (c == NULL || c->replica != NULL)
-		replica_write_cluster(j, c == NULL ? s->replica : c->replica);
-}
-
-static void
 free_replica(struct js_stream *s)
 {
 	replica_free(s->replica);
@@ -408,7 +399,7 @@ const struct stream_log_ops replica_stream_log = {
 	.touches = touches,
 	.defers = defers,
 	.describe = describe,
-	.write_info = write_info,
+	.write_info = replica_write_cluster,
 	.diagnose = replica_diagnose,
 	.free = free_replica,
 };

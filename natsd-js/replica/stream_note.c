@@ -91,9 +91,7 @@ propose_note(struct replica *r, struct note n)
 	json_object_begin(&j);
 	write_note(&j, s, r->log.last_proposed, n);
 	json_object_end(&j);
-	json_object_end(&j);
-	must(json_end(&j));
-	group_propose_bytes(&r->group, ITEM_NORMAL, buf_str(&item));
+	group_propose_bytes(&r->group, ITEM_NORMAL, call_body_end(&j));
 	buf_free(&item);
 }
 
@@ -297,9 +295,7 @@ note_summarize(struct replica *r, struct stream_summary *to, struct buf *memory)
 	    .meta_index = r->log.configured });
 	json_ku64_oe(&j, "term", r->log.noted_term);
 	STEPS_UNIT(receipts_write(&j, r));
-	json_object_end(&j);
-	must(json_end(&j) | source_position_encode(memory, &(struct source_position){ SNAPSHOT_SOURCE,
-	    buf_str(&text), 1 }));
+	must(source_position_encode(memory, &(struct source_position){ SNAPSHOT_SOURCE, call_body_end(&j), 1 }));
 	to->source_count++;
 	to->sources = buf_str(memory);
 	buf_free(&text);
