@@ -7,15 +7,16 @@
 
 #include <sys/param.h>
 
+#include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/replica.h"
 
 #define PATIENCE_NS (3 * NS_PER_S)
 
-/* A natsd leader begins its term with a note. */
+/* A natsd leader begins its term with a note.  A nats-server writes none, so beside one their absence shows no loss. */
 static bool
 lacks_history(const struct replica *r)
 {
-	return ((r->group.opening.options & GROUP_VOLATILE) != 0 && r->log.noted_term == 0);
+	return ((r->group.opening.options & GROUP_VOLATILE) != 0 && r->log.noted_term == 0 && support_plain_host(asset_of(r)) == 0);
 }
 
 /* A consumer that waits for its start sequence has seen no message. */

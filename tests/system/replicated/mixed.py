@@ -425,6 +425,19 @@ def order_key_beside_nats_server():
 
 
 @case
+def a_memory_stream_that_is_taken_over_from_nats_server_skips_no_sequence():
+	with cluster("dds") as c:
+		c.js.stream(storage="memory")
+		c.js.consumer()
+		c.elect(c.servers[2])
+		c.js.fill(3)
+		c.js.api("CONSUMER.RESET.S.C", {"seq": 1000})
+		c.agreed_state("S.C")
+		c.elect(c.servers[0])
+		equal(c.js.publish("s.a")["seq"], 4)
+
+
+@case
 def each_leader_is_killed_and_cut_off():
 	for kinds in "dss", "dds":
 		with cluster(kinds, relayed=True) as c:
