@@ -4,6 +4,7 @@
 import contextlib
 import http.server
 import random
+import shutil
 import signal
 import threading
 
@@ -87,6 +88,24 @@ def a_stream_without_a_complete_copy_is_rescued():
 		eventually(lambda: c.js.ask("STREAM.PEER.REMOVE.S", {"peer": other.name}).get("success"), "the peer's removal")
 		kept.wait_log("has lost its messages 1 to 5", timeout=PATIENCE)
 		equal(c.js.publish("s.a")["seq"], 6)
+
+
+@test(server=False, natsd_only=True, long=True)
+def the_only_member_keeps_its_messages_after_losing_its_log():
+	with Cluster() as c:
+		first = alone_with_messages(c)
+		with unable_to_fetch(*c.others(first)):
+			learners = grow(c)
+			first.finish()
+		shutil.rmtree(first.data / "natsd-raft")
+		c.start(first)
+		first.wait_log("'A > S' has NO quorum", timeout=PATIENCE)
+		first.finish()
+		for node in learners:
+			eventually(lambda n=node: c.js.ask("STREAM.PEER.REMOVE.S", {"peer": n.name}).get("success"), "the peer's removal")
+		c.recover()
+		c.js.store("s.a")
+		has(c.js.state(), messages=6)
 
 
 @test(server=False, natsd_only=True)
