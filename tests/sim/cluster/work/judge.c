@@ -95,7 +95,7 @@ judge_majority(const struct request *rq, const char *what)
 {
 	const struct stream *s = stream_of(rq);
 
-	if (s != NULL && !s->was_alone && rq->via != NULL)
+	if (s != NULL && !s->was_alone && rq->via != NULL && rq->via->up) /* else the reply has come through another server */
 		JUDGE(RULE_MINORITY, s->name, router_cut_off_since(rq->via->index) < rq->sent_at,
 		    "%s has been cut off since %.6f, and gives #%u, sent at %.6f, %s", rq->via->label,
 		    seconds_of(router_cut_off_since(rq->via->index)), rq->number, seconds_of(rq->sent_at), what);
