@@ -35,6 +35,8 @@ is_wanted(const struct replica *r)
 {
 	const struct cluster *cl = r->cluster;
 
+	if (r->duty != DUTY_LEAD && r->group.leading) /* a revival may be using the roll call */
+		return (false);
 	if (r->duty == DUTY_LEAD && r->stream->config->retention == RETENTION_INTEREST)
 		return (!cl->current || !census_knows_consumers(r));
 	return (!cl->was_current && cl->meta.status.leader == 0 && r->group.status.leader != 0 && r->log.consumers > 0);

@@ -14,6 +14,7 @@
 #define CHECK_NS     (200 * NS_PER_MS)
 #define REPEAT_NS    CHECK_NS	     /* of an unchanged report */
 #define ROLL_CALL_NS NS_PER_S
+#define SETTLE_NS    (10 * NS_PER_S)
 
 struct migration {
 	const char *type, *description; /* of what it waits for */
@@ -308,15 +309,16 @@ drive(struct step *x)
 	}
 }
 
-/* An operator has removed so many servers that the others cannot elect a leader.  Or the last member has lost its log,
- * and begun a new one with a server that was about to leave. */
+/* An operator has removed so many servers that the others cannot elect a leader.  Or they have lost a log in memory, and
+ * begun a new one with a server that was about to leave.  After SETTLE_NS, a current meta log knows every member's assignment. */
 static void
 evict(const struct step *x)
 {
 	struct peers gone = peers_without(&x->desired->removed, &x->assigned->peers);
 	char ids[PEERS_BYTES];
 
-	if (x->r->cluster->was_current && x->assigned->peers.n == 1 && peers_equal(&x->assigned->peers, &x->desired->peers))
+	if (x->assigned->memory && x->r->cluster->current && peers_within(&x->assigned->peers, &x->members) &&
+	    x->r->stream->js->now - x->r->group.leader_changed_at >= SETTLE_NS)
 		gone = peers_without(&x->members, &x->assigned->peers);
 	if (gone.n > 0 && x->r->cluster->meta.status.leader != 0)
 		group_command(&x->r->group, GROUP_EVICT, x->assigned->peers.n == 1, peers_encode(&gone, ids));
