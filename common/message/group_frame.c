@@ -1,6 +1,44 @@
 #include "config.h"
 
+#include "common/crypto/name_hash.h"
 #include "common/message/group_frame.h"
+
+static bool
+is_base62(char c)
+{
+	return ((c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z'));
+}
+
+uint64_t
+peer_of_name(struct str server_name)
+{
+	char hash[NAME_HASH_CHARS + 1];
+
+	return (peer_of_text(name_hash(server_name, hash)));
+}
+
+uint64_t
+peer_of_text(struct str text)
+{
+	struct rd in = rd_of(text.p, text.n);
+
+	if (text.n != PEER_ID_BYTES)
+		return (0);
+	for (size_t i = 0; i < text.n; i++)
+		if (!is_base62(text.p[i]))
+			return (0);
+	return (rd_u64(&in));
+}
+
+struct peer_text
+peer_text(uint64_t id)
+{
+	struct peer_text t = { "" };
+
+	id = htole64(id);
+	memcpy(t.text, &id, sizeof(id));
+	return (t);
+}
 
 bool
 group_item_next(struct rd *in, unsigned *type, struct str *bytes)

@@ -32,6 +32,20 @@
  * 0 is nobody. */
 #define PEER_ID_BYTES 8u
 
+struct peer_text {
+	char text[PEER_ID_BYTES + 1];
+};
+
+uint64_t peer_of_name(struct str server_name);
+uint64_t peer_of_text(struct str); /* 0: it is no peer id.  Any other is safe in a subject */
+struct peer_text peer_text(uint64_t); /* empty for 0 */
+
+static inline unsigned
+majority_of(unsigned members)
+{
+	return (members / 2 + 1);
+}
+
 enum group_verb {
 	/* ---- from natsd-js ---- */
 	/*

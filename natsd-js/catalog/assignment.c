@@ -40,22 +40,18 @@ pick_peers(struct json_value object, const char *name)
 void
 write_peer(struct json_out *j, const char *key, uint64_t id)
 {
-	char text[PEER_ID_BYTES];
-
-	json_kstr_oe(j, key, peer_text(id, text));
+	json_kstr_oe(j, key, str_of(peer_text(id).text));
 }
 
 void
 write_peers(struct json_out *j, const char *key, const struct peers *set)
 {
-	char text[PEER_ID_BYTES];
-
 	if (set->n == 0)
 		return;
 	json_key(j, key);
 	json_array_begin(j);
 	PEERS_FOREACH(id, set)
-		json_str(j, peer_text(id, text));
+		json_str(j, str_of(peer_text(id).text));
 	json_array_end(j);
 }
 

@@ -336,11 +336,11 @@ static void
 write_name(struct json_out *j, const struct cluster *cl, uint64_t id)
 {
 	struct str name = node_of(cl, id)->name;
-	char text[64], peer[PEER_ID_BYTES];
+	char text[64];
 
 	if (name.n == 0) {
 		(void)snprintf(text, sizeof(text), "Server name unknown at this time (peerID: %.8s)",
-		    peer_text(id, peer).p);
+		    peer_text(id).text);
 		name = str_of(text);
 	}
 	json_kstr(j, "name", name);

@@ -44,14 +44,14 @@ static int
 check_hosts(const struct asset *stream, const char *setting, bool or_unknown, struct api_failure *why)
 {
 	uint64_t id = plain_host(stream, or_unknown);
-	char peer[PEER_ID_BYTES];
+	struct peer_text peer = peer_text(id);
 	const struct node *n;
 
 	if (id == 0)
 		return (0);
 	n = node_of(stream->cluster, id);
 	return (api_failf(why, API_CONSUMER_CREATE, "%s is not %s by server " STR_FMT " of stream %s", setting,
-	    n->plain ? "supported" : "known to be supported", STR_ARG(n->name.n > 0 ? n->name : peer_text(id, peer)),
+	    n->plain ? "supported" : "known to be supported", STR_ARG(n->name.n > 0 ? n->name : str_of(peer.text)),
 	    stream->name.p));
 }
 

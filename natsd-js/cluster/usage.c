@@ -147,7 +147,7 @@ take_usage(struct request *rq, void *cluster)
 static void
 publish(struct cluster *cl, const struct js_account *a, const struct usage *u)
 {
-	char bytes[USAGE_BYTES], subject[CALL_SUBJECT_MAX], id[PEER_ID_BYTES], text[2];
+	char bytes[USAGE_BYTES], subject[CALL_SUBJECT_MAX], text[2];
 	unsigned first = js_account_tier(a, 1), last = js_account_tier(a, JS_REPLICAS_MAX);
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
@@ -164,7 +164,7 @@ publish(struct cluster *cl, const struct js_account *a, const struct usage *u)
 		wr_u64(&out, name.n);
 		wr_bytes(&out, name.p, name.n);
 	}
-	(void)snprintf(subject, sizeof(subject), "$JSC.ARU.%s.%.8s", a->name.p, peer_text(cl->self, id).p);
+	(void)snprintf(subject, sizeof(subject), "$JSC.ARU.%s.%.8s", a->name.p, peer_text(cl->self).text);
 	call_publish(cl->js, str_of(subject), STR_NONE, (struct str){ bytes, wr_len(&out) });
 }
 

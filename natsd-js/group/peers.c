@@ -3,32 +3,6 @@
 #include "natsd-js/group/peers.h"
 #include "natsd-js/serve/names.h"
 
-uint64_t
-peer_of_name(struct str server_name)
-{
-	char hash[NAME_SHORT];
-
-	name_hash(server_name, hash);
-	return (peer_of_text(str_of(hash)));
-}
-
-uint64_t
-peer_of_text(struct str text)
-{
-	struct rd in = rd_of(text.p, text.n);
-
-	return (text.n == PEER_ID_BYTES ? rd_u64(&in) : 0);
-}
-
-struct str
-peer_text(uint64_t id, char text[PEER_ID_BYTES])
-{
-	struct wr out = wr_of(text, PEER_ID_BYTES);
-
-	wr_u64(&out, id);
-	return ((struct str){ text, id == 0 ? 0 : PEER_ID_BYTES });
-}
-
 bool
 peers_has(const struct peers *set, uint64_t wanted)
 {
@@ -66,7 +40,7 @@ struct str
 peers_encode(const struct peers *set, char ids[PEERS_BYTES])
 {
 	for (size_t i = 0; i < set->n; i++)
-		(void)peer_text(set->id[i], ids + i * PEER_ID_BYTES);
+		memcpy(ids + i * PEER_ID_BYTES, peer_text(set->id[i]).text, PEER_ID_BYTES);
 	return ((struct str){ ids, (size_t)set->n * PEER_ID_BYTES });
 }
 

@@ -18,10 +18,6 @@ struct peers { /* zeroed: empty */
 	for (uint64_t var##_i = 0, var; var##_i < (set)->n && ((var) = (set)->id[var##_i]) != 0;   \
 	     var##_i++)
 
-uint64_t peer_of_name(struct str server_name);
-uint64_t peer_of_text(struct str); /* 0: it is no peer id */
-struct str peer_text(uint64_t, char text[PEER_ID_BYTES]); /* empty for 0 */
-
 bool peers_has(const struct peers *, uint64_t);
 void peers_add(struct peers *, uint64_t); /* at the end, unless it is there or the set is full */
 void peers_remove(struct peers *, uint64_t);
@@ -35,11 +31,5 @@ struct peers peers_without(const struct peers *, const struct peers *);
 
 bool peers_within(const struct peers *part, const struct peers *whole);
 bool peers_equal(const struct peers *, const struct peers *); /* in any order */
-
-static inline unsigned
-majority_of(unsigned n)
-{
-	return (n / 2 + 1);
-}
 
 #endif

@@ -2,7 +2,6 @@
 #include "config.h"
 
 #include "common/base/killpoint.h"
-#include "common/crypto/name_hash.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define HELD_MAX ((size_t)16 << 20) /* further messages are lost, as on a network */
@@ -35,11 +34,10 @@ struct raft_host *
 raft_host_new(const struct raft_env *env, void *ctx, struct str name, uint64_t seed, int64_t now)
 {
 	struct raft_host *h = must_alloc(sizeof(*h));
-	char id[NAME_HASH_CHARS + 1];
 
 	*h = (struct raft_host){ .env = env, .ctx = ctx, .name = name, .random = seed, .now = now,
 		.held = BUF_INIT(HELD_MAX), .scratch = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };
-	h->id = wire_id(name_hash(name, id));
+	h->id = peer_of_name(name);
 	TAILQ_INIT(&h->touched);
 	TAILQ_INIT(&h->unsynced);
 	h->timers = must_have(wheel_new(mono_of(now)));

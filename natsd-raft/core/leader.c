@@ -207,7 +207,7 @@ leader_forwarded(struct raft *g, enum wire_channel channel, const struct raft_me
 	if (g->role != RAFT_LEADER || g->commit < g->term_start)
 		return;
 	if (channel == CHANNEL_REMOVE)
-		accepted = raft_remove(g, wire_id(m->payload)) == NULL;
+		accepted = raft_remove(g, peer_of_text(m->payload)) == NULL;
 	else
 		accepted = raft_propose(g, &(struct wire_item){ ITEM_NORMAL, m->payload }) != 0;
 	if (accepted)

@@ -113,16 +113,10 @@ raft_is_current(const struct raft *g, const struct raft_peer *p)
 
 /* ---- quorums ---- */
 
-static uint32_t
-majority(const struct raft *g)
-{
-	return (g->size / 2 + 1);
-}
-
 uint32_t
 raft_quorum(const struct raft *g)
 {
-	return (g->host->now < g->rescue_until ? MIN(g->rescue_quorum, majority(g)) : majority(g));
+	return (g->host->now < g->rescue_until ? MIN(g->rescue_quorum, majority_of(g->size)) : majority_of(g->size));
 }
 
 bool
@@ -145,7 +139,7 @@ members_agree(const struct raft *g, support_fn *support, uint64_t argument)
 		full += s == SUPPORT_FULL;
 		any += s != SUPPORT_NONE;
 	}
-	return (full >= quorum || any >= (quorum < majority(g) ? quorum : g->size));
+	return (full >= quorum || any >= (quorum < majority_of(g->size) ? quorum : g->size));
 }
 
 /* ---- following the log ---- */
@@ -170,7 +164,7 @@ members_set(struct raft *g, const struct wire_members *m)
 		p->member = wire_members_has(m, p->id);
 	g->members = m->count;
 	g->size = MAX(MAX(m->size, m->count), 1);
-	if (majority(g) <= g->rescue_quorum)
+	if (majority_of(g->size) <= g->rescue_quorum)
 		g->rescue_until = 0;
 }
 
@@ -182,10 +176,10 @@ apply_item(struct wire_members *m, const struct wire_item *item)
 	if (item->type == ITEM_MEMBERS && wire_members_decode(item->data, &listed) == 0) {
 		*m = listed;
 	} else if (item->type == ITEM_ADD_PEER) {
-		wire_members_add(m, wire_id(item->data));
+		wire_members_add(m, peer_of_text(item->data));
 		m->size = m->count;
 	} else if (item->type == ITEM_REMOVE_PEER) {
-		wire_members_remove(m, wire_id(item->data));
+		wire_members_remove(m, peer_of_text(item->data));
 		m->size = m->count;
 	}
 }
@@ -229,7 +223,7 @@ members_appended(struct raft *g, const struct raft_entry *e)
 	for (struct rd in = items_of(e); wire_item_next(&in, &item);) {
 		apply_item(&m, &item);
 		if (item.type == ITEM_REMOVE_PEER &&
-		    (p = members_find(g, wire_id(item.data))) != NULL)
+		    (p = members_find(g, peer_of_text(item.data))) != NULL)
 			p->removed = g->host->now;
 	}
 	members_set(g, &m);
@@ -269,7 +263,7 @@ change_refusal(const struct raft *g)
 static const char *
 change(struct raft *g, unsigned type, uint64_t id)
 {
-	struct wire_id_text t = wire_id_text(id);
+	struct peer_text t = peer_text(id);
 	const char *refusal = change_refusal(g);
 
 	if (refusal == NULL)
@@ -356,7 +350,7 @@ raft_evict(struct raft *g, const struct wire_members *gone, bool heir)
 	wire_members_remove(&m, g->host->id);
 	for (uint32_t i = 0; i < gone->count; i++)
 		wire_members_remove(&m, gone->ids[i]);
-	if (m.count >= majority(g))
+	if (m.count >= majority_of(g->size))
 		return ("raft: remaining peers could still reach quorum");
 	if (g->self->member && m.count + 1 == g->members)
 		return ("raft: peer not found");

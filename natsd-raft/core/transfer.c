@@ -40,7 +40,7 @@ static void
 hand_over(struct raft *g, const struct raft_peer *to)
 {
 	if (to != NULL)
-		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(wire_id_text(to->id).text) });
+		leader_append(g, &(struct wire_item){ ITEM_TRANSFER, str_of(peer_text(to->id).text) });
 	election_follow(g, g->term);
 }
 
@@ -90,6 +90,6 @@ transfer_received(struct raft *g, const struct wire_append *a)
 		return;
 	election_follow(g, g->term);
 	g->election.foreign_from = 0;
-	if (wire_id(item.data) == g->host->id)
+	if (peer_of_text(item.data) == g->host->id)
 		election_start(g);
 }

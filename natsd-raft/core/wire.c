@@ -4,6 +4,7 @@
 
 #include "common/base/num.h"
 #include "common/base/varint.h"
+#include "common/crypto/name_hash.h"
 
 #define PREFIX "$NRG."
 
@@ -21,40 +22,11 @@ static const char *const classes[] = {
 	[CHANNEL_SIGNAL] = "N",
 };
 
-static bool
-is_base62(char c)
-{
-	return ((c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z'));
-}
-
-uint64_t
-wire_id(struct str text)
-{
-	struct rd in = rd_of(text.p, text.n);
-
-	if (text.n != PEER_ID_BYTES)
-		return (0);
-	for (size_t i = 0; i < text.n; i++)
-		if (!is_base62(text.p[i]))
-			return (0);
-	return (rd_u64(&in));
-}
-
-struct wire_id_text
-wire_id_text(uint64_t id)
-{
-	struct wire_id_text t = { "" };
-
-	id = htole64(id);
-	memcpy(t.text, &id, sizeof(id));
-	return (t);
-}
-
 bool
 wire_group_valid(struct str name)
 {
 	for (size_t i = 0; i < name.n; i++)
-		if (!is_base62(name.p[i]) && name.p[i] != '-' && name.p[i] != '_')
+		if (name.p[i] == '\0' || strchr(NAME_HASH_DIGITS "-_", name.p[i]) == NULL)
 			return (false);
 	return (name.n > 0 && name.n <= GROUP_NAME_MAX);
 }
@@ -62,7 +34,7 @@ wire_group_valid(struct str name)
 static uint64_t
 rd_id(struct rd *in)
 {
-	uint64_t id = wire_id(rd_bytes(in, PEER_ID_BYTES));
+	uint64_t id = peer_of_text(rd_bytes(in, PEER_ID_BYTES));
 
 	in->short_ |= id == 0;
 	return (id);
@@ -120,7 +92,7 @@ wire_append_decode(struct str bytes, struct wire_append *a)
 	struct rd in = rd_of(bytes.p, bytes.n);
 	struct wire_item item;
 
-	a->leader = wire_id(rd_bytes(&in, PEER_ID_BYTES));
+	a->leader = peer_of_text(rd_bytes(&in, PEER_ID_BYTES));
 	a->term = rd_number(&in);
 	a->commit = rd_number(&in);
 	a->previous = rd_point(&in);
@@ -323,7 +295,7 @@ wire_subject_decode(struct str text, struct wire_subject *s)
 	*s = (struct wire_subject){ .channel = (enum wire_channel)channel, .group = text };
 	if (channel < CHANNEL_ACK)
 		return (0);
-	s->server = wire_id(str_cut(&text, '.'));
+	s->server = peer_of_text(str_cut(&text, '.'));
 	s->group = str_cut(&text, '.');
 	return (s->server == 0 ? -1 : num_parse_u64(text, 0, UINT64_MAX, &s->token));
 }

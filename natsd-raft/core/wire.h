@@ -2,8 +2,7 @@
  * wire - the messages between the members of a group: nats-server's, and the signals that only
  * natsd servers exchange.  docs/internals/raft.md lists the subjects.
  *
- * Integers are little endian.  A server id is the 8 characters of name_hash(), held as the integer
- * of those bytes; 0 is no server.  Decoders return 0 or -1, borrow from their input and accept only
+ * Integers are little endian.  Decoders return 0 or -1, borrow from their input and accept only
  * ids that are safe in a subject, and terms and indexes that cannot overflow.
  */
 #ifndef RAFT_CORE_WIRE_H
@@ -14,12 +13,6 @@
 #define WIRE_SUBJECT_MAX 160u /* with the terminator */
 #define WIRE_NUMBER_MAX (UINT64_C(1) << 62) /* of a term or an index */
 
-struct wire_id_text {
-	char text[PEER_ID_BYTES + 1];
-};
-
-uint64_t wire_id(struct str); /* 0: not an id */
-struct wire_id_text wire_id_text(uint64_t);
 bool wire_group_valid(struct str name);
 
 /* A place in a log.  Two logs that share one are equal up to it. */

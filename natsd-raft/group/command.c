@@ -10,7 +10,7 @@ read_ids(struct str ids, struct wire_members *m)
 {
 	m->count = 0;
 	for (size_t at = 0; at + PEER_ID_BYTES <= ids.n; at += PEER_ID_BYTES)
-		wire_members_add(m, wire_id((struct str){ ids.p + at, PEER_ID_BYTES }));
+		wire_members_add(m, peer_of_text((struct str){ ids.p + at, PEER_ID_BYTES }));
 	m->size = m->count;
 }
 
@@ -205,13 +205,13 @@ static const char *
 change_members(struct raft *raft, const struct frame_group *f)
 {
 	uint32_t number = f->index <= GROUP_PEERS_MAX ? (uint32_t)f->index : GROUP_PEERS_MAX;
-	struct wire_id_text id = wire_id_text(f->index);
+	struct peer_text id = peer_text(f->index);
 	struct wire_members peers;
 
 	read_ids(f->data, &peers);
 	switch (f->verb) {
 	case GROUP_ADD_PEER:
-		return (raft_add(raft, wire_id(str_of(id.text))));
+		return (raft_add(raft, peer_of_text(str_of(id.text))));
 	case GROUP_REMOVE_PEER:
 		return (raft_remove(raft, f->index));
 	case GROUP_EVICT:

@@ -48,7 +48,7 @@ groups_listen(struct groups *gs, const struct group *g, uint32_t account)
 		return;
 	if ((*inboxes & bit) == 0) {
 		*inboxes |= bit;
-		snprintf(subject, sizeof(subject), "$NRG.*.%s.>", wire_id_text(gs->host->id).text);
+		snprintf(subject, sizeof(subject), "$NRG.*.%s.>", peer_text(gs->host->id).text);
 		hub_subscribe(gs->hub, account, SID_INBOX + account, str_of(subject), STR_NONE);
 	}
 	snprintf(subject, sizeof(subject), "$NRG.*.%s", g->raft->name);

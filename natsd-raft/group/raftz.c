@@ -7,7 +7,7 @@
 static void
 put_id(struct json_out *j, const char *key, uint64_t id)
 {
-	json_kstr_oe(j, key, str_of(wire_id_text(id).text));
+	json_kstr_oe(j, key, str_of(peer_text(id).text));
 }
 
 static void
@@ -31,7 +31,7 @@ put_peer(struct json_out *j, const struct raft *r, const struct raft_peer *p)
 	int64_t heard = raft_heard(r, p), age_ns = (r->host->now - heard) * NS_PER_MS;
 	char text[DURATION_TEXT_MAX];
 
-	json_key(j, wire_id_text(p->id).text);
+	json_key(j, peer_text(p->id).text);
 	json_object_begin(j);
 	json_kstr(j, "name", str_of(p->remote->name));
 	json_kbool(j, "known", p->member);

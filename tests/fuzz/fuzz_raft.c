@@ -97,7 +97,7 @@ run_step(struct raft *g, unsigned step, struct str bytes)
 	else if (kind == STEP_READ)
 		raft_read(g, 1);
 	else
-		raft_transfer(g, wire_id(bytes));
+		raft_transfer(g, peer_of_text(bytes));
 	(void)raft_flush(g->host);
 }
 
@@ -108,7 +108,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint64_t position = 0;
 	struct raft_host *host = raft_host_new(&env, &position, STR("n1"), 1, 1);
 	struct wire_members members = { 3, 3,
-		{ host->id, wire_id(STR("44jzkV9D")), wire_id(STR("BXScrY9i")) } };
+		{ host->id, peer_of_text(STR("44jzkV9D")), peer_of_text(STR("BXScrY9i")) } };
 	struct raft *g = raft_new(host, STR("G"), NULL);
 
 	raft_create(g, &members, false);

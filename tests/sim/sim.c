@@ -262,7 +262,7 @@ sim_new(uint64_t seed, unsigned count)
 		*s = (struct sim_server){ .sim = sim, .number = i, .name = { 'n', (char)('0' + i) },
 			.clock_offset = 1 + sim_below(sim, 1000000), .due = NEVER, .sync_at = NEVER,
 			.disk = BUF_INIT(1u << 30) };
-		s->id = wire_id(name_hash(str_of(s->name), id));
+		s->id = peer_of_text(name_hash(str_of(s->name), id));
 	}
 	return (sim);
 }

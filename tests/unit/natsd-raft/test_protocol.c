@@ -86,7 +86,7 @@ setup(void)
 {
 	static const struct raft_env env = { on_send, on_write, on_changed, NULL };
 	struct wire_members members = {
-	    3, 3, {wire_id(STR(N1)), wire_id(STR(N2)), wire_id(STR(N3))}};
+	    3, 3, {peer_of_text(STR(N1)), peer_of_text(STR(N2)), peer_of_text(STR(N3))}};
 
 	group = raft_new(raft_host_new(&env, NULL, STR("n1"), 1, 1000), STR("G"), NULL);
 	raft_create(group, &members, false);
