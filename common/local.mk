@@ -29,6 +29,7 @@ common_libcommon_a_SOURCES = \
 	common/journal/journal.h common/journal/journal_priv.h common/journal/journal.c common/journal/journal_format.c \
 	common/journal/journal_ahead.c common/journal/journal_coded.c common/journal/journal_open.c common/journal/journal_repair.c common/journal/journal_scan.c common/journal/journal_segment.c common/journal/journal_status.c common/journal/journal_thread.c \
 	common/journal/journal_witness.c \
+	common/base/allocator.h common/base/mix.h \
 	common/base/pool.h common/base/pool.c common/base/arena.h common/base/arena.c \
 	common/base/array.h common/base/array.c common/base/heap.h common/base/heap.c \
 	common/base/zone.h common/base/zone.c common/base/zone_files.c \

@@ -2,17 +2,13 @@
 
 #include "common/hub/echo_answer.h"
 #include "common/base/killpoint.h"
-#include "common/base/log.h"
 #include "natsd-raft/echo.h"
 
 static void
 echo_catalogue(void *ctx, struct hub *h)
 {
 	(void)ctx;
-	if (!hub_dev(h))
-		return;
-	hub_subscribe(h, ACCOUNT_GLOBAL, 1, STR(ECHO_SUBJECT), STR_NONE);
-	hub_subscribe(h, ACCOUNT_SYSTEM, 2, STR(ECHO_SUBJECT), STR_NONE);
+	echo_subscribe(h, STR(ECHO_SUBJECT));
 }
 
 static void
@@ -32,9 +28,7 @@ echo_message(void *ctx, struct hub *h, const struct hub_request *rq)
 		KILL_POINT("raft: verdict, answer");
 	} else
 		ec->replayed++;
-	if (echo_answer(h, rq, ROLE_RAFT, verdict) != 0)
-		log_warn("an echo found no room in the ring back and was not sent");
-	hub_done(rq->link, rq->at, rq->end);
+	echo_answer(h, rq, ROLE_RAFT, verdict);
 }
 
 static void

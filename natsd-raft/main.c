@@ -4,11 +4,7 @@
  */
 #include "config.h"
 
-#include <stdlib.h>
-#ifdef __GLIBC__
-#include <malloc.h>
-#endif
-
+#include "common/base/allocator.h"
 #include "common/crypto/library.h"
 #include "natsd-raft/echo.h"
 #include "natsd-raft/group/groups.h"
@@ -50,12 +46,10 @@ service_turn(void *ctx, struct hub *h)
 	(void)h;
 	if (s->groups.store == NULL)
 		return (-1);
-#ifdef __GLIBC__
 	if (s->groups.host->now >= s->trim_at) {
 		s->trim_at = s->groups.host->now + TRIM_MS;
 		(void)malloc_trim(0);
 	}
-#endif
 	return (groups_turn(&s->groups));
 }
 
@@ -85,10 +79,8 @@ static const struct hub_role service_role = {
 static void
 keep_freed_pages(void)
 {
-#ifdef __GLIBC__
 	(void)mallopt(M_MMAP_THRESHOLD, 2 << 20);
 	(void)mallopt(M_TRIM_THRESHOLD, 32 << 20);
-#endif
 }
 
 int

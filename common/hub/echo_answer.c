@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/log.h"
 #include "common/hub/echo_answer.h"
 
 static const char *
@@ -50,8 +51,8 @@ server_json(struct json_out *j, struct hub *h)
 	json_object_end(j);
 }
 
-int
-echo_answer(struct hub *h, const struct hub_request *rq, enum role role, uint64_t verdict)
+static int
+publish_answer(struct hub *h, const struct hub_request *rq, enum role role, uint64_t verdict)
 {
 	struct buf body = BUF_INIT(FRAME_MESSAGE_MAX);
 	struct frame_pub pub = { .account = rq->msg.account,
@@ -80,4 +81,21 @@ echo_answer(struct hub *h, const struct hub_request *rq, enum role role, uint64_
 		rc = hub_publish(rq->link, &pub);
 	buf_free(&body);
 	return (rc);
+}
+
+void
+echo_answer(struct hub *h, const struct hub_request *rq, enum role role, uint64_t verdict)
+{
+	if (publish_answer(h, rq, role, verdict) != 0)
+		log_warn("an echo found no room in the ring back and was not sent");
+	hub_done(rq->link, rq->at, rq->end);
+}
+
+void
+echo_subscribe(struct hub *h, struct str subject)
+{
+	if (!hub_dev(h))
+		return;
+	hub_subscribe(h, ACCOUNT_GLOBAL, 1, subject, STR_NONE);
+	hub_subscribe(h, ACCOUNT_SYSTEM, 2, subject, STR_NONE);
 }

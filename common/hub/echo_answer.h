@@ -7,8 +7,10 @@
 
 #include "common/hub/hub.h"
 
-/* echo_answer - publishes the answer to rq, when it has a reply subject; rq->verdict says what was
- * decided.  -1: the list of the ring back is at its bound, nothing was said. */
-int echo_answer(struct hub *, const struct hub_request *rq, enum role role, uint64_t verdict);
+/* echo_subscribe - in the global and the system account, if the development roles are on. */
+void echo_subscribe(struct hub *, struct str subject);
+
+/* echo_answer - publishes the verdict if rq has a reply subject, and ends the request. */
+void echo_answer(struct hub *, const struct hub_request *rq, enum role role, uint64_t verdict);
 
 #endif

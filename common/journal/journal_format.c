@@ -7,6 +7,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/cursor.h"
+#include "common/base/mix.h"
 #include "common/journal/journal_priv.h"
 
 #define SEGMENT_MAGIC "NATSDJNL"
@@ -14,14 +15,6 @@
 #define COMMIT_MAGIC 0x544d434au /* "JCMT" */
 #define HEAD_BYTES 64u
 #define HEAD_COPY 256u
-
-static uint64_t
-mix(uint64_t z)
-{
-	z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-	z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
-	return (z ^ z >> 31);
-}
 
 /* A key that no other place of this or another journal has; 0 means none. */
 uint64_t

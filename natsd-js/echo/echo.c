@@ -54,10 +54,7 @@ static void
 echo_catalogue(void *ctx, struct hub *h)
 {
 	(void)ctx;
-	if (!hub_dev(h))
-		return;
-	hub_subscribe(h, ACCOUNT_GLOBAL, 1, STR(ECHO_SUBJECT), STR_NONE);
-	hub_subscribe(h, ACCOUNT_SYSTEM, 2, STR(ECHO_SUBJECT), STR_NONE);
+	echo_subscribe(h, STR(ECHO_SUBJECT));
 }
 
 /* At or below the mark it was applied in an earlier life: the file knows what came of it. */
@@ -100,9 +97,7 @@ echo_message(void *ctx, struct hub *h, const struct hub_request *rq)
 		hub_verdict(rq->link, rq->at, verdict);
 		KILL_POINT("js: verdict, answer");
 	}
-	if (echo_answer(h, rq, ROLE_JS, verdict) != 0)
-		log_warn("an echo found no room in the ring back and was not sent");
-	hub_done(rq->link, rq->at, rq->end);
+	echo_answer(h, rq, ROLE_JS, verdict);
 }
 
 static void

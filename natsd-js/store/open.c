@@ -6,14 +6,12 @@
 
 #include <assert.h>
 #include <errno.h>
-#ifdef __GLIBC__
-#include <malloc.h>
-#endif
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/allocator.h"
 #include "common/base/mono.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
@@ -193,11 +191,9 @@ store_start(struct store_shared *shared, struct err *err)
 static void
 heap_settle(void)
 {
-#ifdef __GLIBC__
 	(void)mallopt(M_MMAP_THRESHOLD, 256 << 10);
 	(void)mallopt(M_TRIM_THRESHOLD, 1 << 20);
 	(void)mallopt(M_MXFAST, 0); /* or one later call merges all freed subjects, for tens of milliseconds */
-#endif
 }
 
 struct store *

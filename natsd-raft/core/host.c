@@ -2,6 +2,7 @@
 #include "config.h"
 
 #include "common/base/killpoint.h"
+#include "common/base/mix.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define HELD_MAX ((size_t)16 << 20) /* further messages are lost, as on a network */
@@ -17,11 +18,8 @@ host_scratch(struct raft_host *h, size_t n)
 uint64_t
 host_token(struct raft_host *h)
 {
-	uint64_t z = h->random += UINT64_C(0x9e3779b97f4a7c15);
-
-	z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-	z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
-	return (((z ^ z >> 31) >> 17) + 1);
+	h->random += UINT64_C(0x9e3779b97f4a7c15);
+	return ((mix(h->random) >> 17) + 1);
 }
 
 static struct mono

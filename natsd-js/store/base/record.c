@@ -7,17 +7,10 @@
 
 #include "common/base/checksum.h"
 #include "common/base/cursor.h"
+#include "common/base/mix.h"
 #include "natsd-js/store/base/record.h"
 
 #define RESYNC_FACTOR 64u
-
-static uint64_t
-mix(uint64_t z)
-{
-	z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-	z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
-	return (z ^ z >> 31);
-}
 
 uint64_t
 record_place(uint64_t uid, enum record_file file, uint32_t number, uint64_t offset)

@@ -5,10 +5,8 @@
 
 #include <sys/param.h>
 
-#ifdef __GLIBC__
-#include <malloc.h>
-#endif
 
+#include "common/base/allocator.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/reclaim/reclaim.h"
@@ -17,10 +15,6 @@
 #define REVIEW_MS 1000
 #define RETURNED_LEAST (UINT64_C(1) << 20) /* bytes, and so many parts of the peak: */
 #define RETURNED_PARTS 8u
-
-#ifndef __GLIBC__
-#define malloc_trim(keep) 0 /* other allocators return free pages by themselves */
-#endif
 
 /* The most since the last look.  What is being freed in slices belongs to no stream any more, and counts as it did. */
 static uint64_t
