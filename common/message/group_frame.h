@@ -142,6 +142,13 @@ int group_pieces_add(struct buf *, uint64_t offset, struct str piece);
 enum group_item_type { ITEM_NORMAL = 0, ITEM_ADD_PEER = 3, ITEM_REMOVE_PEER = 4, ITEM_SNAPSHOT = 6 };
 #define GROUP_ITEM_HEAD 5u
 
+static inline void
+group_item_head(struct wr *out, unsigned type, size_t bytes)
+{
+	wr_u32(out, (uint32_t)bytes + 1);
+	wr_u8(out, (uint8_t)type);
+}
+
 /* group_item_next - false: the end, or a malformed item, which makes the cursor short. */
 bool group_item_next(struct rd *, unsigned *type, struct str *bytes);
 

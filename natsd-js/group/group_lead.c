@@ -96,8 +96,7 @@ group_propose(struct group *g, enum group_item_type type, size_t bytes)
 	if (g->unsent >= FRAME_BYTES)
 		group_send_unsent(g);
 	out = push_counted(g, &g->pending, GROUP_ITEM_HEAD + bytes);
-	wr_u32(&out, (uint32_t)bytes + 1);
-	wr_u8(&out, (uint8_t)type);
+	group_item_head(&out, type, bytes);
 	g->proposed++;
 	g->awaited++;
 	g->unsent += GROUP_ITEM_HEAD + bytes;

@@ -205,7 +205,7 @@ members_at(const struct raft *g, uint64_t index, struct wire_members *m)
 
 		if (!e->control)
 			continue;
-		for (struct rd in = items_of(e); wire_item_next(&in, &item);)
+		for (struct rd in = items_of(e); group_item_next(&in, &item.type, &item.data);)
 			apply_item(m, &item);
 		changed = i;
 	}
@@ -220,7 +220,7 @@ members_appended(struct raft *g, const struct raft_entry *e)
 	struct raft_peer *p;
 
 	members_now(g, &m);
-	for (struct rd in = items_of(e); wire_item_next(&in, &item);) {
+	for (struct rd in = items_of(e); group_item_next(&in, &item.type, &item.data);) {
 		apply_item(&m, &item);
 		if (item.type == ITEM_REMOVE_PEER &&
 		    (p = members_find(g, peer_of_text(item.data))) != NULL)

@@ -140,8 +140,8 @@ snapshot_receive(const struct wire_append *a, struct raft_snapshot **s)
 	struct wire_item data, members;
 
 	*s = NULL;
-	if (a->count != 2 || !wire_item_next(&in, &data) || data.type != ITEM_SNAPSHOT ||
-	    !wire_item_next(&in, &members) || members.type != ITEM_MEMBERS)
+	if (a->count != 2 || !group_item_next(&in, &data.type, &data.data) || data.type != ITEM_SNAPSHOT ||
+	    !group_item_next(&in, &members.type, &members.data) || members.type != ITEM_MEMBERS)
 		return (false);
 	*s = new_if_valid(a->previous, members.data, data.data);
 	return (true);

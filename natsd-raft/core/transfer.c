@@ -86,7 +86,7 @@ transfer_received(struct raft *g, const struct wire_append *a)
 	struct rd in = rd_of(a->items.p, a->items.n);
 	struct wire_item item;
 
-	if (!wire_item_next(&in, &item) || item.type != ITEM_TRANSFER)
+	if (!group_item_next(&in, &item.type, &item.data) || item.type != ITEM_TRANSFER)
 		return;
 	election_follow(g, g->term);
 	g->election.foreign_from = 0;

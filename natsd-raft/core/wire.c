@@ -72,17 +72,10 @@ written(const struct wr *out)
 
 /* ---- appends ---- */
 
-bool
-wire_item_next(struct rd *items, struct wire_item *item)
-{
-	return (group_item_next(items, &item->type, &item->data));
-}
-
 void
 wire_item_encode(struct wr *out, const struct wire_item *item)
 {
-	wr_u32(out, (uint32_t)item->data.n + 1);
-	wr_u8(out, (uint8_t)item->type);
+	group_item_head(out, item->type, item->data.n);
 	wr_bytes(out, item->data.p, item->data.n);
 }
 
@@ -101,7 +94,7 @@ wire_append_decode(struct str bytes, struct wire_append *a)
 	if (in.short_)
 		return (-1);
 	for (unsigned i = 0; i < a->count; i++) {
-		if (!wire_item_next(&in, &item))
+		if (!group_item_next(&in, &item.type, &item.data))
 			return (-1);
 		a->control |= item.type >= ITEM_MEMBERS && item.type <= ITEM_TRANSFER;
 	}

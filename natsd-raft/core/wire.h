@@ -44,7 +44,6 @@ struct wire_append {
 
 int wire_append_decode(struct str, struct wire_append *);
 void wire_append_head(struct wr *, const struct wire_append *); /* up to and including count */
-bool wire_item_next(struct rd *items, struct wire_item *);	/* false: the end, or malformed */
 void wire_item_encode(struct wr *, const struct wire_item *);
 
 /* ---- the reply to an append ---- */

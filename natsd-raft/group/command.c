@@ -193,7 +193,7 @@ propose(struct raft *raft, struct str items, bool unawaited)
 {
 	struct wire_item item;
 
-	for (struct rd in = rd_of(items.p, items.n); wire_item_next(&in, &item);)
+	for (struct rd in = rd_of(items.p, items.n); group_item_next(&in, &item.type, &item.data);)
 		if (item.type == ITEM_NORMAL && unawaited)
 			(void)raft_propose_unawaited(raft, &item);
 		else if (item.type == ITEM_NORMAL || item.type == ITEM_SNAPSHOT)

@@ -183,8 +183,7 @@ send_snapshot(struct groups *gs, struct group *g, const struct raft_snapshot *s)
 	char head[GROUP_ITEM_HEAD];
 	struct wr out = wr_of(head, sizeof(head));
 
-	wr_u32(&out, (uint32_t)s->data.n + 1);
-	wr_u8(&out, ITEM_SNAPSHOT);
+	group_item_head(&out, ITEM_SNAPSHOT, s->data.n);
 	send_committed(gs, g, s->at, (struct str){ head, sizeof(head) }, s->data);
 }
 

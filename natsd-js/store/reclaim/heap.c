@@ -5,7 +5,6 @@
 
 #include <sys/param.h>
 
-
 #include "common/base/allocator.h"
 #include "natsd-js/store/change/small.h"
 #include "natsd-js/store/commit/commit.h"
