@@ -55,6 +55,10 @@ def with_mounts(server, script, *wrapper):
 
 
 def memory_limit(size):
-	"""A script for with_mounts: the server finds that limit in its control group, but nothing enforces it."""
+	"""A script for with_mounts: the server finds that limit in its control group.
+
+	The kernel enforces it only if $NATSD_CGROUP names a group of version 2, in which each server then gets its own."""
+	if parent := os.environ.get("NATSD_CGROUP"):
+		return f"mkdir {parent}/$$; echo {size} >{parent}/$$/memory.max; echo $$ >{parent}/$$/cgroup.procs"
 	return "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory; " \
 		f"echo {size} | tee memory.max >memory/memory.limit_in_bytes; cd - >/dev/null"
