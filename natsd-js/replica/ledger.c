@@ -9,6 +9,7 @@
 #define PULLS_MAX     65536u
 #define PART_BYTES    ((size_t)8 * VARINT_MAX)
 #define ACKED_PART    256u /* deliveries */
+#define DRIFT_NS      (10 * NS_PER_MS) /* between the two clocks, or a time from a snapshot would lose a second in the next */
 #define TRAILER_MAGIC  UINT64_C(0x31622d647374616e) /* "natsd-b1" */
 
 struct change {
@@ -405,7 +406,7 @@ encode_delivery(const struct ledger *l, const struct delivery *d, struct buf *to
 	struct wr out = room_in(to);
 
 	if (l->writing.stage == LEDGER_PENDING) {
-		int64_t time = later(d->at, l->writing.began.wall - l->writing.began.now);
+		int64_t time = later(d->at, l->writing.began.wall - l->writing.began.now + DRIFT_NS);
 
 		wr_uvarint(&out, d->seq - l->progress.floor.seq);
 		wr_uvarint(&out, d->number - l->progress.floor.number);

@@ -265,6 +265,20 @@ START_TEST(a_delay_does_not_depend_on_the_leaders_clock)
 }
 END_TEST
 
+START_TEST(a_time_loses_no_second_from_snapshot_to_snapshot)
+{
+	struct ledger l = { .started = false };
+	struct buf snapshot = BUF_UNBOUNDED;
+
+	ck_assert_int_eq(waits_from(&l, clocks.wall, 0, true), 0);
+	ck_assert(ledger_encode(&l, (struct clocks){ clocks.wall, clocks.now + NS_PER_US }, &snapshot) == RESULT_OK);
+	ck_assert_int_eq(ledger_decode(&l, clocks, buf_str(&snapshot)), 0);
+	ck_assert_int_eq(deliveries_find(&l.progress.open, 1)->at, clocks.now);
+	buf_free(&snapshot);
+	ledger_free(&l);
+}
+END_TEST
+
 START_TEST(a_consumer_log_leads_to_its_snapshot)
 {
 	const struct consumer_config config = { .ack_policy = ACK_EXPLICIT };
@@ -432,4 +446,5 @@ UNIT_MAIN("replication", tcase_add_test(tc, a_snapshot_is_written_and_read_in_sl
     tcase_add_test(tc, a_gap_of_a_mirror_is_a_range);
     tcase_add_test(tc, stream_snapshots_of_both_versions);
     tcase_add_test(tc, a_delay_does_not_depend_on_the_leaders_clock);
+    tcase_add_test(tc, a_time_loses_no_second_from_snapshot_to_snapshot);
     tcase_add_test(tc, a_consumer_log_leads_to_its_snapshot);)
