@@ -350,7 +350,8 @@ void block_name(char name[BLOCK_NAME_BYTES], uint32_t number);
 int block_file_read(struct block *, void *, size_t n, uint32_t at);
 const uint8_t *block_bytes(struct block *, uint32_t offset, size_t n, size_t want, size_t *have,
     struct err *);
-/* block_read - the record of a live message, checked; borrowed. */
+/* block_read - the record of a live message, checked; borrowed.  With RESULT_DAMAGED, its `bytes` are what the block
+ * counts for all its messages that do not verify. */
 enum result block_read(struct block *, uint64_t seq, struct record *, struct err *);
 /* read_is_late - RESULT_ERROR.  After a bounded read has timed out the call will be repeated, so it must neither
  * draw conclusions nor move on, even if another read has found the bytes. */

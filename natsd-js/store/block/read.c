@@ -567,7 +567,9 @@ walk(struct block *b, uint32_t offset, size_t want, uint64_t seq, struct record 
 #define SOUGHT_MOST 64u	     /* then it costs less to read where all of them are */
 
 struct seeking {
+	const struct block *b;
 	uint64_t seq;
+	uint64_t intact; /* the counted bytes of the live messages that verify */
 	uint32_t offset;
 };
 
@@ -578,6 +580,9 @@ seek_record(void *arg, const struct record *r, uint32_t offset)
 
 	if (r->type == RECORD_MESSAGE && r->seq == k->seq)
 		k->offset = offset;
+	if (r->type == RECORD_MESSAGE && r->seq >= k->b->first && r->seq <= k->b->last &&
+	    !block_dead(k->b, (uint32_t)(r->seq - k->b->first)))
+		k->intact += stream_counts_record(k->b->stream, r);
 	return (0);
 }
 
@@ -718,12 +723,15 @@ read_once(struct block *b, uint64_t seq, struct record *r, struct err *err)
 static enum result
 read_slowly(struct block *b, uint64_t seq, struct record *r, struct err *err)
 {
-	struct seeking k = { .seq = seq };
+	struct seeking k = { .b = b, .seq = seq };
 	enum result result = block_scan(b, seek_record, &k, NULL, err);
 
 	if (result != RESULT_OK)
 		return (result);
-	return (k.offset == 0 ? RESULT_DAMAGED : walk(b, k.offset, WINDOW_FIRST, seq, r, err));
+	result = k.offset == 0 ? RESULT_DAMAGED : walk(b, k.offset, WINDOW_FIRST, seq, r, err);
+	if (result == RESULT_DAMAGED)
+		r->bytes = b->bytes > k.intact ? (uint32_t)(b->bytes - k.intact) : 0;
+	return (result);
 }
 
 enum result

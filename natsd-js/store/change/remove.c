@@ -35,10 +35,9 @@ stream_sum_out(struct stream *s, struct subject_sum *sum, uint64_t seq)
 }
 
 static void
-drop_message(struct block *b, uint32_t number, const struct record *r)
+drop_message(struct block *b, uint32_t number, const struct record *r, uint64_t bytes)
 {
 	struct stream *s = b->stream;
-	uint64_t bytes = r == NULL ? 0 : stream_counts_record(s, r);
 	bool missed = r == NULL || recount_is_deferred(s);
 	struct subject_sum *sum = NULL;
 
@@ -91,7 +90,10 @@ drop_within(struct block *b, uint32_t from, uint32_t to, uint64_t *done, struct 
 			result = sum_prepare(b->stream, r.subject, err);
 		if (result != RESULT_OK && result != RESULT_DAMAGED)
 			break;
-		drop_message(b, n, result == RESULT_OK ? &r : NULL);
+		if (result == RESULT_OK)
+			drop_message(b, n, &r, stream_counts_record(b->stream, &r));
+		else /* max_bytes must not evict others for it until the recount */
+			drop_message(b, n, NULL, r.bytes);
 		block_kill(b, n);
 		/* Each further damaged message would cost a scan of the block. */
 		if (result == RESULT_DAMAGED && !b->stream->store->replaying && block_live_next(b, n + 1) <= to)

@@ -458,7 +458,40 @@ START_TEST(a_removal_ends_a_loss_for_good)
 }
 END_TEST
 
+static void
+flip_first_time(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	uint64_t time = htole64(1001);
+	uint8_t *at = strstr(path, "00000001.blk") == NULL ? NULL : memmem(data, n, &time, sizeof(time));
+
+	if (at != NULL) {
+		*at ^= 1;
+		*(bool *)arg = true;
+	}
+}
+
+START_TEST(a_damaged_message_frees_its_bytes_for_the_limit)
+{
+	struct disk *d = base(true);
+	struct store *store;
+	struct stream *s;
+	struct err err;
+	bool flipped = false;
+
+	store = open_store(d, &err); /* first, or its recount would find the damage */
+	if (!store_is_coded())
+		any_disk_each(d, flip_first_time, &flipped);
+	ck_assert(flipped || store_is_coded());
+	s = stream_find(store, STR("A"), STR("S"));
+	ck_assert(stream_enforce(s, &(struct stream_limits){ .max_bytes = stream_bytes(s) - 1 }, NULL, &err) == RESULT_OK);
+	ck_assert_uint_eq(stream_first_seq(s), 2);
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 UNIT_MAIN("store_damage",
+    tcase_add_test(tc, a_damaged_message_frees_its_bytes_for_the_limit);
     tcase_add_test(tc, a_loss_outlives_a_restart_and_fails_the_reads_across_it);
     tcase_add_loop_test(tc, a_removal_ends_a_loss_for_good, 0, 4);
     tcase_add_test(tc, new_journal_goes_on_behind_the_states);
