@@ -13,6 +13,7 @@
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/failover.h"
 #include "natsd-js/dispatch/parallel.h"
+#include "natsd-js/fault_log.h"
 #include "natsd-js/jetstream.h"
 #include "natsd-js/monitor.h"
 #include "natsd-js/serve/queue.h"
@@ -382,6 +383,7 @@ jetstream_turn(struct jetstream *js)
 		events |= lane_events(*l);
 	}
 	wake_waiters(js, lanes, events);
+	fault_log_turn(js);
 	for (l = lanes; *l != NULL; l++)
 		due = earlier_of(due, lane_due(*l, js->now));
 	if (js->queues_due > 0)

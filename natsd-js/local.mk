@@ -115,6 +115,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/group/op.c natsd-js/group/op.h \
 	natsd-js/group/peers.c natsd-js/group/peers.h \
 	natsd-js/check.c natsd-js/check.h \
+	natsd-js/fault_log.c natsd-js/fault_log.h \
 	natsd-js/jetstream.c natsd-js/jetstream.h \
 	natsd-js/monitor.c natsd-js/monitor.h \
 	natsd-js/reload.c natsd-js/reload.h \

@@ -95,6 +95,10 @@ struct jetstream {
 		int64_t until, other_until; /* of that account, and of the one before */
 	} light;
 
+	struct { /* fault_log.c */
+		unsigned present; /* a bit for each fault */
+		int64_t due;
+	} fault_log;
 	struct report *report; /* monitor.c: the one in work */
 	unsigned turns;
 

@@ -127,6 +127,12 @@ js_account_may_reserve(const struct js_account *a, const struct stream_config *c
 	return (reserve(others->reserved[c->storage], (uint64_t)bytes, account_limit(limits, c->storage), c->storage, why));
 }
 
+bool
+js_exceeds_limit(const struct jetstream *js, enum storage storage)
+{
+	return (!fits(js->lanes[storage]->used_bytes, 0, server_limit(js, storage)));
+}
+
 /* A tier's limit is for one replica; without tiers, all replicas count. */
 int
 js_account_may_store(const struct js_account *a, const struct stream_config *c, uint64_t bytes,
@@ -136,7 +142,7 @@ js_account_may_store(const struct js_account *a, const struct stream_config *c, 
 	unsigned tier = js_account_tier(a, c->num_replicas);
 	int64_t limit = account_limit(limits, c->storage), used;
 
-	if (!fits(a->js->lanes[c->storage]->used_bytes, 0, server_limit(a->js, c->storage)))
+	if (js_exceeds_limit(a->js, c->storage))
 		return (api_fail(why, API_INSUFFICIENT_RESOURCES, NULL, NULL));
 	if (!limits->exists)
 		return (api_fail(why, API_NO_LIMITS, NULL, NULL));

@@ -35,6 +35,9 @@ int js_server_may_reserve_beside(const struct jetstream *, const struct stream_c
 int js_account_may_store(const struct js_account *, const struct stream_config *, uint64_t bytes,
     struct api_failure *);
 
+/* js_exceeds_limit - the server's streams of that storage hold more than its limit, and take no messages. */
+bool js_exceeds_limit(const struct jetstream *, enum storage);
+
 /* js_account_has_space - storing `bytes` more reaches neither limit. */
 bool js_account_has_space(const struct js_account *, enum storage, uint64_t bytes);
 

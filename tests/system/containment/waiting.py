@@ -143,7 +143,9 @@ def other_streams_and_the_api_go_on_beside_a_stalled_disk():
 		equal(len(b.api("STREAM.LIST")["streams"]), 2)
 		has(b.api("INFO"), streams=2)
 		wait_until(lambda: "does not complete its writes" in health(a.server).get("error", ""), "health", 30, every=0.2)
+		a.server.wait_log("[ERR] JetStream disk does not complete its writes")
 		disk.set_stalled(False)
+		a.server.wait_log("JetStream disk completes its writes again")
 		stored, created, listed = (m.json for m in acks.take(3))
 		equal((stored["seq"], created["did_create"], listed["total"]), (1, True, 2))
 		becomes(lambda: health(a.server)["status"], "ok")
@@ -191,6 +193,7 @@ def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 		wait_until(lambda: "does not complete its reads" in health(a.server).get("error", ""), "health")
 		turn_the_ring(b)
 		equal(page(a.server, "jsz?streams=1")["streams"], 2)
+		a.server.wait_log("[ERR] JetStream disk does not complete its reads")
 		disk.set_stalled(False)
 		equal(base64.b64decode(got.next().json["message"]["data"]).decode(), bodies[1])
 		for inbox in pulled, batch, lasts:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from harness import Server, Skip, becomes, equal, main, proc_stat, test, true, wait_until
 from harness.deaths import FATAL
-from harness.jetstream import JetStream
+from harness.jetstream import JetStream, code
 from harness.operate import JS, contains, refuses_to_start, reload, run, under, with_mounts
 from harness.web import page
 
@@ -363,6 +363,19 @@ def lame_duck_keeps_jetstream(server):
 		server.wait_log("Entering lame duck mode")
 		equal(s.publish("S")["seq"], 1)
 	server.signal(signal.SIGINT)
+
+
+@test(config="jetstream { store_dir: data, max_file_store: 1MB, max_memory_store: 1MB }", natsd_only=True)
+def an_exceeded_limit_is_logged_once(server):
+	with JetStream(server) as js:
+		for storage in "file", "memory":
+			js.stream(storage.upper(), storage=storage)
+			equal([code(js.publish(storage + ".a", bytes(600000))) for _ in range(4)][2:], [10023] * 2)
+		for storage in "file", "memory":
+			server.wait_log(f"[ERR] JetStream {storage} resource limits exceeded for server")
+			js.api("STREAM.PURGE." + storage.upper())
+			server.wait_log(f"JetStream is within max_{storage}_store again")
+	equal(server.settled_log().count("resource limits exceeded"), 2)
 
 
 main()
