@@ -9,4 +9,5 @@ natsd_js_store_natsd_store_SOURCES += natsd-js/tool/import_unused_openbsd.c
 else
 natsd_js_store_natsd_store_SOURCES += natsd-js/tool/import_unused_linux.c
 endif
+nodist_natsd_js_store_natsd_store_SOURCES = commit.c
 natsd_js_store_natsd_store_LDADD = $(JETSTREAM_LIBS) $(COMMON_LIBS)

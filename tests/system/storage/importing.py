@@ -281,9 +281,16 @@ def an_import_is_not_continued_from_a_changed_source():
 
 @test(server=False, natsd_only=True)
 def help_is_no_error():
-	true(tool("-v").stdout.startswith("natsd: v"), "-v names no version")
 	done = tool("--help")
 	equal((done.returncode, done.stdout.startswith("usage: ")), (0, True))
+
+
+@test(natsd_only=True)
+def names_the_release_and_commit_as_the_server_does(server):
+	shown = subprocess.check_output([server.binary, "-v"], text=True)
+	wanted = [line for line in shown.splitlines() if line.startswith(("natsd: v", "commit: "))]
+	true(wanted, "the server names no release")
+	equal(tool("-v").stdout.splitlines(), wanted)
 
 
 main()
