@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "natsd-supervisor/config/earlier_blocks.h"
+#include "natsd-supervisor/config/jetstream_rules.h"
 #include "natsd-supervisor/config/leaf.h"
 #include "natsd-supervisor/config/reload_diff.h"
 #include "natsd-supervisor/reload.h"
@@ -41,7 +42,9 @@ check_next(const struct server *s, struct options *next, struct err *e)
 
 	if (reload_check(s, next, e) == 0)
 		return (check_log_file(&s->options, next, e));
-	return (reload_diff_check(&s->options, next, &s->cli, &refusal) != 0 && strcmp(refusal.text, e->text) == 0 ? 0 : -1);
+	if (reload_diff_check(&s->options, next, &s->cli, &refusal) == 0 || strcmp(refusal.text, e->text) != 0)
+		return (-1);
+	return (jetstream_check_restart(&s->options, next, e));
 }
 
 /* The parser puts text of the file in single quotes, and the loader names a wrong value after "got". */

@@ -248,6 +248,16 @@ jetstream_check_reload(const struct options *old, const struct options *next, st
 	return (next->jetstream ? err_set(e, NOT_RELOADED "jetstream storage dir") : 0);
 }
 
+int
+jetstream_check_restart(const struct options *old, const struct options *next, struct err *e)
+{
+	if (!old->jetstream || !next->jetstream || old->js_key[0] == '\0' || strcmp(old->store_dir, next->store_dir) != 0)
+		return (0);
+	if (strcmp(old->js_key, next->js_key) == 0 || strcmp(old->js_key, next->js_prev_key) == 0)
+		return (0);
+	return (err_set(e, "the store would not open, even after a restart: give the running key as prev_key or prev_key_file"));
+}
+
 /* ---- log lines ---- */
 
 static const char *

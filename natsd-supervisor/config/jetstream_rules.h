@@ -17,6 +17,9 @@ int jetstream_check(const struct options *, struct err *);
 int jetstream_check_reload(const struct options *old, const struct options *next, struct err *);
 void jetstream_log_reload(const struct options *old, const struct options *next);
 
+/* jetstream_check_restart - whether `next` has the key to open the running store.  0; -1. */
+int jetstream_check_restart(const struct options *old, const struct options *next, struct err *);
+
 /* jetstream_log_banner - the start-up lines, from options with resolved limits and directory. */
 void jetstream_log_banner(const struct options *);
 

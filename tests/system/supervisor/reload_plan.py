@@ -153,11 +153,16 @@ def a_key_file_has_the_effect_of_its_key(server):
 	for name, key in (("one", "one"), ("two", SECRET)):
 		Path(server.dir, name).write_text(key)
 	reload(server, JS + "natsd { key_file: one }")
-	equal([c[3] for c in listed(plan(server, JS + "natsd { key_file: two }"))], ["needs_restart"])
+	for config in JS + "natsd { key_file: two }", JS, JS + "server_name: other":
+		found = plan(server, config)
+		equal(found["outcome"], "fails")
+		contains(found["error"], "give the running key as prev_key")
 	found = plan(server, JS + "natsd { key_file: two, prev_key_file: one }")
 	equal({c["setting"]: c["effect"] for c in found["changes"]}, {"natsd.key_file": "restarts_jetstream", "natsd.prev_key_file": "live"})
 	Path(server.dir, "one").write_text(SECRET)
-	equal(listed(plan(server, JS + "natsd { key_file: one }")), [("jetstream.key", "changed", None, "needs_restart")])
+	Path(server.dir, "old").write_text("one")
+	changes = listed(plan(server, JS + "natsd { key_file: one, prev_key_file: old }"))
+	true(("jetstream.key", "changed", None, "restarts_jetstream") in changes, changes)
 
 
 @test(config="leafnodes { listen: '127.0.0.1:-1' }", natsd_only=True, http=True)
