@@ -115,7 +115,7 @@ adopt_if_assigned(struct js_stream *s)
 		refetch_adopt(a);
 	if (s->replica == NULL && s->offline == NULL && (a == NULL || !host_adopt(a, s)))
 		log_warn("JetStream stream " STREAM_FMT " is from outside the cluster, and is not served "
-		    "until it is created with one replica on this server", STREAM_ARG(s));
+		    "until the cluster assigns it to this server, as it does when it is created here with one replica", STREAM_ARG(s));
 }
 
 /* The meta log may have deleted some of them while they were not loaded. */

@@ -307,7 +307,7 @@ inspect(char *argv[], const struct coding_keys *keys)
 	options.in_place = true;
 	tool.store = store_open(disk, &options, &err);
 	if (tool.store == NULL) {
-		fprintf(stderr, "natsd-store: %s: %s\n", argv[2], err.text);
+		fprintf(stderr, "natsd-store: %s: %s%s\n", argv[2], err.text, err.sys == EKEYREJECTED ? "; name its file with -k" : "");
 		disk_free(disk);
 		return (EXIT_FAILURE);
 	}

@@ -481,7 +481,7 @@ state_load(struct stream *s, int folder, struct dropped_batch *dropped, struct e
 	}
 	free(data);
 	if (result == 0 && !e.point)
-		return (err_set(err, "state: no point of it stands"));
+		return (err_set(err, "its state file is damaged"));
 	s->files->state_bytes = s->files->state_live = points.end;
 	s->files->smalls_peak = s->smalls->live_bytes;
 	*dropped = points.last;
