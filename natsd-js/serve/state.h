@@ -27,6 +27,12 @@ js_slice_steps(const struct options *o)
 	return (KILLPOINT_BUILD ? STEPS_SLICE / 20 : STEPS_SLICE);
 }
 
+#define LOGGED_FAULTS 4
+struct logged_fault { /* see fault_log.h */
+	bool is_present;       /* according to the log */
+	int64_t differs_since; /* monotonic; 0: the log is right */
+};
+
 struct jetstream {
 	struct hub *hub;
 	const struct options *options; /* follows reloads */
@@ -95,10 +101,8 @@ struct jetstream {
 		int64_t until, other_until; /* of that account, and of the one before */
 	} light;
 
-	struct { /* fault_log.c */
-		unsigned present; /* a bit for each fault */
-		int64_t due;
-	} fault_log;
+	struct logged_fault logged_faults[LOGGED_FAULTS];
+	int64_t fault_log_due;
 	struct report *report; /* monitor.c: the one in work */
 	unsigned turns;
 

@@ -512,6 +512,8 @@ watch(struct supervise *s, struct supervised *sd)
 
 	if (c->pid == 0 || (c->role == ROLE_FRONT && c->state == CHILD_STOPPING)) /* its restart has a deadline */
 		return;
+	if (c->killed_for[0] != '\0') /* it cannot die while it waits for a hanging disk */
+		return;
 	if (c->state == CHILD_STARTING)
 		most *= STARTING_SILENT;
 	if (++c->silent == 2)

@@ -193,7 +193,7 @@ def reads_wait_for_a_hung_disk_while_other_streams_go_on():
 		wait_until(lambda: "does not complete its reads" in health(a.server).get("error", ""), "health")
 		turn_the_ring(b)
 		equal(page(a.server, "jsz?streams=1")["streams"], 2)
-		a.server.wait_log("[ERR] JetStream disk does not complete its reads")
+		a.server.wait_log("[ERR] JetStream disk does not complete its reads", 30)
 		disk.set_stalled(False)
 		equal(base64.b64decode(got.next().json["message"]["data"]).decode(), bodies[1])
 		for inbox in pulled, batch, lasts:

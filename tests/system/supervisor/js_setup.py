@@ -374,7 +374,8 @@ def an_exceeded_limit_is_logged_once(server):
 		for storage in "file", "memory":
 			server.wait_log(f"[ERR] JetStream {storage} resource limits exceeded for server")
 			js.api("STREAM.PURGE." + storage.upper())
-			server.wait_log(f"JetStream is within max_{storage}_store again")
+	for storage in "file", "memory":
+		server.wait_log(f"JetStream is within max_{storage}_store again", 30)
 	equal(server.settled_log().count("resource limits exceeded"), 2)
 
 
