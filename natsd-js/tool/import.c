@@ -126,7 +126,7 @@ visit_account(void *arg, const char *folder, const char *name, struct err *err)
 /* ---- the new store, in the working directory ---- */
 
 static int
-fill_store(struct import *im, const char *source, struct err *err)
+fill_store(struct import *im, const char *source, const char *into, struct err *err)
 {
 	struct store_options o = store_options_default();
 	int fd = open(UNFINISHED, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), result = -1;
@@ -142,6 +142,8 @@ fill_store(struct import *im, const char *source, struct err *err)
 	o.reserve = 0;
 	o.journal.first_bytes = 256u << 10; /* messages bypass the journal */
 	im->store = store_open(disk, &o, err);
+	if (im->store == NULL && err->sys == EKEYREJECTED)
+		(void)err_set(err, "an earlier run used another key; remove %s/" UNFINISHED " and run the command again", into);
 	if (im->store != NULL && import_each(source, visit_account, im, err) == 0)
 		result = store_close(im->store, err);
 	else
@@ -247,7 +249,7 @@ import_all(struct import *im, const struct import_request *rq, const char *home,
 	im->has_peers = old.clustered && !rq->replicated;
 	origin = (struct foreign_origin){ .fingerprint = old.fingerprint, .from_peers = im->has_peers };
 	name_source(&origin, source, rq->into);
-	if (prepare(home, err) != 0 || begin_or_continue(home, &origin, err) != 0 || fill_store(im, source, err) != 0 ||
+	if (prepare(home, err) != 0 || begin_or_continue(home, &origin, err) != 0 || fill_store(im, source, home, err) != 0 ||
 	    check_unchanged(source, &old, err) != 0)
 		return (-1);
 	if (im->failed > 0)

@@ -79,6 +79,7 @@ def an_unfinished_import_is_continued():
 		args = [old / "store", "--into", store_of(server).parent, *key_flag(server, "new")]
 		true("$G > S: NOT IMPORTED: it is encrypted" in run_import(1, *args), "the missing key is not named")
 		true(not store_of(server).exists(), "a server could start on half an import")
+		contains(run_import(1, *args[:3], *key_flag(server, "secret")), "an earlier run used another key; remove ")
 		true("B > S: imported by an earlier run" in run_import(0, *args, *key_flag(server, "secret")), "started anew")
 		true("exists already" in run_import(1, *args), "an existing store is not refused")
 		server.start()
