@@ -173,3 +173,18 @@ ttl_parse(struct str text, int64_t *ns)
 		return (-1);
 	return (0);
 }
+
+bool
+headers_purge_key(struct str block)
+{
+	return (str_eq(header_get(block, STR("KV-Operation")), STR("PURGE")));
+}
+
+struct filter
+headers_purge_filter(const struct store_message *m, struct str subject)
+{
+	bool as_filter = subject_has_wildcard(subject) && (m->logged || headers_purge_key(m->headers)) &&
+	    header_get(m->headers, STR(LITERAL_HEADER)).n == 0;
+
+	return (as_filter ? filter_parse(subject) : filter_only(subject));
+}

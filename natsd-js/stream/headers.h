@@ -6,6 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/json/json_when.h"
+#include "common/subject/filter.h"
 
 /* H(member, name behind "Nats-") */
 #define JS_HEADER_LIST(H)                                                                          \
@@ -49,6 +50,9 @@ struct js_headers { /* borrowed from the block; p is NULL where a header is abse
 /* headers_read - in one pass.  Names are compared exactly, and the first occurrence counts. */
 void headers_read(struct js_headers *, struct str block);
 
+/* headers_purge_key - the message is a purge in a key-value store.  A key has no token `*` or `>`, so clients mean those as wildcards. */
+bool headers_purge_key(struct str block);
+
 /*
  * A changed copy in the arena.  A block that has no header left is empty.
  * headers_without - without the status, and the lines that begin with a prefix of the NULL-terminated
@@ -67,6 +71,9 @@ struct str headers_end(struct buf *);
 /* headers_add_place - Nats-Stream, Nats-Subject, Nats-Sequence and Nats-Time-Stamp. */
 struct store_message;
 void headers_add_place(struct buf *, struct str stream, const struct store_message *);
+
+/* headers_purge_filter - what the message removes as a roll-up of `subject`, or as the end of its schedule. */
+struct filter headers_purge_filter(const struct store_message *, struct str subject);
 
 /* time_text - ns since the epoch as RFC 3339 in UTC. */
 struct str time_text(int64_t ns, char text[JSON_WHEN_MAX]);

@@ -31,8 +31,7 @@ struct markers {
 static bool
 is_marker(const struct store_message *m)
 {
-	return (header_get(m->headers, STR("Nats-Marker-Reason")).n > 0 ||
-	    str_eq(header_get(m->headers, STR("KV-Operation")), STR("PURGE")));
+	return (header_get(m->headers, STR("Nats-Marker-Reason")).n > 0 || headers_purge_key(m->headers));
 }
 
 /*

@@ -215,9 +215,7 @@ republish(const struct js_stream *s, const struct proposed_message *pm)
 static void
 purge_subject(struct js_stream *s, const struct store_message *m, struct str subject)
 {
-	bool as_filter = m->logged && subject_has_wildcard(subject) && header_get(m->headers, STR(LITERAL_HEADER)).n == 0;
-
-	task_purge(s, &(struct proposed_purge){ .filter = as_filter ? filter_parse(subject) : filter_only(subject), .below = m->seq });
+	task_purge(s, &(struct proposed_purge){ .filter = headers_purge_filter(m, subject), .below = m->seq });
 }
 
 void

@@ -270,7 +270,8 @@ check_literal_purge(struct publish *p)
 	struct proposed_message *pm = &p->proposed;
 
 	if (!stream_is_replicated(p->stream) ||
-	    !((pm->rollup == ROLLUP_SUBJECT && subject_has_wildcard(pm->m.subject)) || subject_has_wildcard(pm->ends_schedule)))
+	    !((pm->rollup == ROLLUP_SUBJECT && subject_has_wildcard(pm->m.subject)) || subject_has_wildcard(pm->ends_schedule)) ||
+	    headers_purge_key(pm->m.headers))
 		return (0);
 	if (p->stream->js->purges_literally) {
 		pm->m.headers = headers_with(&p->memory, pm->m.headers, LITERAL_HEADER, STR("1"));

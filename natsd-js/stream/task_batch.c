@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/text/header.h"
+#include "natsd-js/stream/headers.h"
 #include "natsd-js/stream/task_priv.h"
 
 #define MESSAGE_STEPS 4u
@@ -45,9 +46,9 @@ purge_for(struct js_stream *s, const struct store_message *m)
 	bool done = true;
 
 	if (str_eq(header_get(m->headers, STR("Nats-Schedule-Next")), STR("purge")))
-		done = task_purge_ahead(s, filter_only(header_get(m->headers, STR("Nats-Scheduler"))), m->seq);
+		done = task_purge_ahead(s, headers_purge_filter(m, header_get(m->headers, STR("Nats-Scheduler"))), m->seq);
 	if (is_word(roll_up, "sub") || is_word(roll_up, "all"))
-		done &= task_purge_ahead(s, is_word(roll_up, "all") ? FILTER_ALL : filter_only(m->subject), m->seq);
+		done &= task_purge_ahead(s, is_word(roll_up, "all") ? FILTER_ALL : headers_purge_filter(m, m->subject), m->seq);
 	return (done);
 }
 

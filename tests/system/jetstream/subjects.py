@@ -36,6 +36,15 @@ def a_roll_up_replaces_only_its_own_subject(js):
 	equal(js.fetch()[0].seq, 1)
 
 
+@scenario()
+def a_purge_of_keys_takes_wildcards(js):
+	"""As kv.purge("a.*") of nats.py sends it."""
+	js.stream(allow_rollup_hdrs=True)
+	js.store("s.a.1", "s.b", "s.a.2")
+	js.store("s.a.*", headers={"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
+	equal(subjects(js), ["s.b", "s.a.*"])
+
+
 @scenario(natsd_only=True)
 def an_expected_sequence_is_that_of_its_own_subject(js):
 	js.stream()

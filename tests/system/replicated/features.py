@@ -351,6 +351,15 @@ def a_roll_up_of_a_wildcard_token_replaces_only_its_own_subject(c):
 
 
 @case()
+def a_purge_of_keys_takes_wildcards_on_all_replicas(c):
+	c.js.stream(allow_rollup_hdrs=True)
+	c.js.store("s.a.1", "s.b", "s.a.2")
+	c.js.store("s.a.*", headers={"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
+	holds(c, 2)
+	equal(list(c.agreed_messages()), [2, 4])
+
+
+@case()
 def large_deliveries_that_waited_for_a_commit_leave_in_slices(c):
 	"""A build with kill points aborts otherwise."""
 	c.js.stream()
