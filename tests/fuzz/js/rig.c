@@ -74,7 +74,8 @@ wrap_lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_
 static void
 on_log(enum log_level level, int64_t wall_ns, const char *line, void *arg)
 {
-	bool is_finding = level == LOG_LVL_FATAL || (level == LOG_LVL_ERROR && strstr(line, "out of storage") == NULL);
+	bool is_full = strstr(line, "out of storage") != NULL || strstr(line, "resource limits exceeded for server") != NULL;
+	bool is_finding = level == LOG_LVL_FATAL || (level == LOG_LVL_ERROR && !is_full);
 
 	(void)wall_ns;
 	(void)arg;
