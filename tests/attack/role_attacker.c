@@ -72,7 +72,11 @@ shared_of(const struct ring *r)
 	return (NULL);
 }
 
-static void
+/*
+ * Runs until the supervisor kills this process.  A consumer repeats its attack: a cursor that goes back breaks
+ * no rule while it is still beyond the last value that the producer has read.
+ */
+static void __attribute__((noreturn))
 attack_ring(struct hub_link *l, const char *how, bool producer)
 {
 	struct ring *r = producer ? ring_out_ring(l->out) : inbox_ring(l->in);
@@ -80,12 +84,12 @@ attack_ring(struct hub_link *l, const char *how, bool producer)
 
 	if ((shared = shared_of(r)) == NULL || !attack(how, producer, shared))
 		exit(3); /* the test sees a death that it did not order */
-	doorbell_ring(&l->peer_bell);
-	for (unsigned i = 0; i < 100; i++) {
-		usleep(20000); /* the victim's answer is our end */
+	for (;;) {
 		doorbell_ring(&l->peer_bell);
+		usleep(20000);
+		if (!producer)
+			attack(how, producer, shared);
 	}
-	exit(4);
 }
 
 /* A record of a time long gone with a line break in its text, and the same to stderr. */
