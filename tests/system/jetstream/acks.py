@@ -88,7 +88,7 @@ def max_deliver_lowered(js):
 	js.consumer(max_deliver=2)
 	js.ack(m, "-NAK")
 	equal(js.pull(expires=200 * MS).next().status, "408 Request Timeout")
-	equal([m.json["deliveries"] for m in exhausted.rest()], [4])
+	equal([m.json["deliveries"] for m in exhausted.take(1) + exhausted.rest()], [4])
 
 
 @scenario(natsd_only=True)
@@ -178,11 +178,13 @@ def extensions_are_checked(js):
 
 @scenario()
 def sampling(js):
-	samples = js.listen("$JS.EVENT.METRIC.CONSUMER.ACK.S.C")
-	prepare(js, 1000, sample_freq="30%")
-	for m in js.fetch(1000):
+	samples, terminated = js.listen("$JS.EVENT.METRIC.CONSUMER.ACK.S.C"), js.advisories("CONSUMER.MSG_TERMINATED")
+	prepare(js, 1001, sample_freq="30%", max_ack_pending=1001)
+	*acknowledged, last = js.fetch(1001)
+	for m in acknowledged:
 		js.post(m.reply)
-	js.settles(num_ack_pending=0)
+	js.post(last.reply, "+TERM")
+	terminated.next()  # a consumer's events arrive in order, but a reply of the API can overtake them
 	count = len(samples.rest())
 	true(210 < count < 400, f"{count} of 1,000 were sampled")  # six standard deviations
 
