@@ -230,6 +230,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/out.c natsd-front/base/out.h \
 	natsd-front/deliver/own_msg.c natsd-front/deliver/own_msg.h \
 	natsd-front/deliver/sequencer.c natsd-front/deliver/sequencer.h \
+	natsd-front/role/oversize.c natsd-front/role/oversize.h \
 	natsd-front/role/peer.c natsd-front/role/peer.h \
 	natsd-front/role/early.c natsd-front/role/early.h \
 	natsd-front/role/peer_rules.c natsd-front/role/peer_rules.h \

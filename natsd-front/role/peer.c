@@ -20,6 +20,7 @@
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/role/early.h"
+#include "natsd-front/role/oversize.h"
 #include "natsd-front/role/peer.h"
 #include "natsd-front/role/peer_rules.h"
 #include "natsd-front/role/watch.h"
@@ -356,8 +357,10 @@ peer_take_msg(struct delivery *d, struct sub *s)
 			f.tail.client = client_event_requester(w,
 			    &(struct requester){ .conn = publisher, .details = true }, &p->scratch);
 	}
-	if (frame_send_msg(p->to, &f, &p->sent_at) != 0)
+	if (frame_send_msg(p->to, &f, &p->sent_at) != 0) {
+		oversize_log(p, s->account, &f);
 		return (false);
+	}
 	peer_sent(w, p);
 	return (true);
 }

@@ -17,6 +17,7 @@
 #include "common/base/role.h"
 #include "natsd-front/role/answered.h"
 #include "natsd-front/base/msg.h"
+#include "natsd-front/base/seldom.h"
 #include "natsd-front/role/dry_run.h"
 #include "natsd-front/worker/worker.h"
 
@@ -42,6 +43,7 @@ struct peer {
 	uint64_t sent_at;    /* position of the last request; UINT64_MAX: it is still listed */
 	uint64_t barrier;    /* the position that peer_caught_up waits for; 0: none */
 	uint64_t pause_at;   /* position of the notice of a pause; UINT64_MAX: it is listed */
+	struct seldom oversize_logged;
 	uint32_t reserve_used[PEER_RESERVE_SHARES]; /* bytes listed beyond the limit, by account id */
 	uint32_t life, state; /* as the supervisor says: enum ctl_peer_state */
 	bool ready;	     /* up, and its ring has room */

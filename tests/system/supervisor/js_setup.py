@@ -379,4 +379,15 @@ def an_exceeded_limit_is_logged_once(server):
 	equal(server.settled_log().count("resource limits exceeded"), 2)
 
 
+@test(config=JS + "natsd { ring_bytes: 2MiB }", natsd_only=True)
+def a_message_that_exceeds_the_ring_is_logged_once(server):
+	reload(server, JS + "natsd { ring_bytes: 2MiB }\nmax_payload: 4MB")
+	with JetStream(server) as js:
+		js.stream()
+		equal([js.request("s.a", bytes(3 << 20)).status[:3] for _ in range(3)], ["503"] * 3)
+		js.store("s.a")
+	server.wait_log('A message of 3145728 bytes on "s.a" in account $G is too large for natsd-js')
+	equal(server.settled_log().count("set natsd.ring_bytes above that size and restart"), 1)
+
+
 main()
