@@ -291,9 +291,14 @@ read_config(struct stream *stored, struct err *err)
 	return (NULL);
 }
 
+/* Each text that quotes the reason says that the stream is offline, so the store's own word for that is left out. */
 static void
 set_offline(struct js_stream *s, const char *why)
 {
+	struct str prefix = STR("offline: ");
+
+	if (str_starts(str_of(why), prefix))
+		why += prefix.n;
 	log_error("stream " STREAM_FMT " is offline: %s", STREAM_ARG(s), why);
 	s->offline = must_have(strdup(why));
 	s->config = must_alloc(sizeof(*s->config));

@@ -143,7 +143,8 @@ def an_unreadable_stream_is_offline_and_untouched(server):
 	before = contents(folder)
 	server.start()
 	with JetStream(server) as js:
-		true("offline" in js.ask("STREAM.INFO.BAD")["error"]["description"], "not offline")
+		equal(js.ask("STREAM.INFO.BAD")["error"]["description"].count("offline"), 1)
+		true("offline: offline" not in server.settled_log(), "the log repeats a word")
 		only_bad_is_named(server, js)
 		becomes(lambda: cached_bytes(server), 0, 10, what="a checkpoint")
 		true(contents(folder) == before, "its files were changed")
