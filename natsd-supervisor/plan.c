@@ -122,6 +122,25 @@ on_answered(void *ctx, const char *why)
 	p->done(p->ctx);
 }
 
+static bool
+changes_keys_of_store(const struct options *old, const struct options *next)
+{
+	return (old->jetstream && next->jetstream && strcmp(old->store_dir, next->store_dir) == 0 &&
+	    (options_change_key(old, next) || strcmp(old->js_prev_key, next->js_prev_key) != 0));
+}
+
+/* Only natsd-js knows whether a rotation still needs the previous key.  It is offered the running options with the new keys. */
+static int
+ask_about_keys(struct plan *p, struct err *e)
+{
+	struct options borrowed = *supervise_options(p->server->supervise);
+
+	borrowed.js_key = p->next.js_key;
+	borrowed.js_prev_key = p->next.js_prev_key;
+	borrowed.js_cipher = p->next.js_cipher;
+	return (supervise_plan(p->server->supervise, &borrowed, NULL, on_answered, p, e));
+}
+
 /* The programs cannot take options that need a restart, and a reload would then affect nobody. */
 static int
 compare_and_ask(struct plan *p, const struct options *resolved, struct err *e)
@@ -136,6 +155,8 @@ compare_and_ask(struct plan *p, const struct options *resolved, struct err *e)
 		return (err_set(e, "out of memory"));
 	if (p->changes.worst != CHANGE_NEEDS_RESTART)
 		return (supervise_plan(s->supervise, resolved, &p->impact, on_answered, p, e));
+	if (changes_keys_of_store(&s->options, &p->next))
+		return (ask_about_keys(p, e));
 	on_answered(p, "");
 	return (0);
 }

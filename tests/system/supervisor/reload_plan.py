@@ -8,10 +8,11 @@ import random
 import signal
 import socket
 import subprocess
+import tempfile
 from pathlib import Path
 
-from harness import Server, becomes, equal, main, seconds, test, true, wait_until
-from harness.jetstream import JetStream
+from harness import Server, becomes, build_dir, equal, main, seconds, test, true, volatile_disk, wait_until
+from harness.jetstream import JetStream, settings
 from harness.operate import JS, contains, reload, run
 from harness.option_samples import OWN_VALUES, TLS, TRUST, USERS, VALUES, configuration, rows
 from harness.web import page
@@ -163,6 +164,33 @@ def a_key_file_has_the_effect_of_its_key(server):
 	Path(server.dir, "old").write_text("one")
 	changes = listed(plan(server, JS + "natsd { key_file: one, prev_key_file: old }"))
 	true(("jetstream.key", "changed", None, "restarts_jetstream") in changes, changes)
+
+
+@test(server=False, natsd_only=True)
+def no_restart_is_advised_without_a_key_that_a_rotation_needs():
+	with (
+		tempfile.TemporaryDirectory() as top,
+		Server(settings("key: old"), start=False, binary=volatile_disk.install(build_dir(), top)) as server,
+	):
+		disk = volatile_disk.VolatileDisk(server.dir)
+		server.start()
+		with JetStream(server) as js:
+			js.stream()
+			js.store("s.a", headers={"Nats-Msg-Id": "1"})
+		server.finish()
+		server.configure(settings("key: new, prev_key: old"))
+		disk.set_faults(volatile_disk.READING_HANGS, ".ids")
+		server.start()
+		for keys in "key: new", "key: new, prev_key: wrong", "key: newer, prev_key: new":
+			found = plan(server, settings(keys, "server_name: other"))
+			equal((found["outcome"], found.get("error")), ("fails", "the keys cannot change until the key rotation is done"))
+		equal(plan(server, settings("key: new, prev_key: old", "server_name: other"))["outcome"], "needs_restart")
+		disk.set_faults(0)
+		equal(plan_after_rotation(server, settings("key: new", "server_name: other"))["outcome"], "needs_restart")
+		server.finish()
+		server.start()
+		with JetStream(server) as js:
+			equal(js.state()["messages"], 1)
 
 
 @test(config="leafnodes { listen: '127.0.0.1:-1' }", natsd_only=True, http=True)
