@@ -6,6 +6,7 @@ import fcntl
 import os
 import signal
 import socket
+import time
 from pathlib import Path
 
 from harness import LONG, Server, Skip, becomes, equal, gone, main, seconds, test, true, wait_until
@@ -151,6 +152,25 @@ def a_frozen_store_does_not_keep_the_clients_at_a_shutdown():
 					true(late.connect_ex(("127.0.0.1", server.port)) != 0, "the port is open")
 				equal(server.process.poll(), None)
 		equal(server.stop(), 0)
+
+
+@test(server=False, natsd_only=True)
+def the_kill_of_a_process_that_cannot_die_is_logged_once():
+	if not LONG:
+		raise Skip("waits for the watchdog")
+	with Server(JS, start=False) as server, volume(Path(server.dir, "data"), 128, "ext4") as data:
+		server.start()
+		with JetStream(server) as s:
+			s.stream()
+			js = server.role("js")
+			with frozen(data):
+				s.post("s.a")
+				server.wait_log("disk does not complete its writes", 30)
+				os.kill(js, signal.SIGSTOP)
+				server.wait_log("natsd-js does not answer and is killed", 60)
+				time.sleep(3)  # the watchdog looks each second
+				equal(server.settled_log().count("does not answer and is killed"), 1)
+			server.wait_log("natsd-js is back")
 
 
 main()
