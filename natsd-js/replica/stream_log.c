@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "common/base/keyed_hash.h"
+#include "common/subject/subject.h"
 #include "natsd-js/catalog/support.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/account_limits.h"
@@ -214,7 +215,7 @@ propose_message(struct replica *r, const struct proposed_message *pm)
 	touch(r, KEY_SUBJECT, pm->m.subject);
 	touch(r, KEY_SUBJECT, pm->ends_schedule);
 	touch(r, KEY_ID, pm->id);
-	if (pm->rollup == ROLLUP_ALL)
+	if (pm->rollup == ROLLUP_ALL || (pm->rollup == ROLLUP_SUBJECT && subject_has_wildcard(pm->m.subject)))
 		r->log.barrier = r->group.proposed;
 }
 

@@ -360,6 +360,17 @@ def a_purge_of_keys_takes_wildcards_on_all_replicas(c):
 
 
 @case()
+def an_expected_sequence_sees_a_purge_of_keys_in_flight(c):
+	c.js.stream(allow_rollup_hdrs=True)
+	c.js.store("s.a.1", headers={"Nats-Expected-Last-Subject-Sequence": 0})
+	acks = c.js.listen()
+	for _ in range(20):
+		c.js.post("s.a.*", "", {"KV-Operation": "PURGE", "Nats-Rollup": "sub"}, acks.subject)
+		c.js.post("s.a.1", "", {"Nats-Expected-Last-Subject-Sequence": 0}, acks.subject)
+		equal([code(m.json) for m in acks.take(2)], [None, None])
+
+
+@case()
 def large_deliveries_that_waited_for_a_commit_leave_in_slices(c):
 	"""A build with kill points aborts otherwise."""
 	c.js.stream()
