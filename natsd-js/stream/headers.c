@@ -183,8 +183,8 @@ headers_purge_key(struct str block)
 struct filter
 headers_purge_filter(const struct store_message *m, struct str subject)
 {
-	bool as_filter = subject_has_wildcard(subject) && (m->logged || headers_purge_key(m->headers)) &&
-	    header_get(m->headers, STR(LITERAL_HEADER)).n == 0;
+	bool as_filter = subject_has_wildcard(subject) &&
+	    (headers_purge_key(m->headers) || (m->logged && header_get(m->headers, STR(LITERAL_HEADER)).n == 0));
 
 	return (as_filter ? filter_parse(subject) : filter_only(subject));
 }

@@ -66,6 +66,12 @@ def roll_ups_of_wildcard_tokens_leave_the_replicas_equal(c):
 	for node in ours, other:
 		c.elect(node, "S")
 		equal(list(c.js.messages()), [3])
+	c.elect(ours, "S")
+	c.js.store("s.a")
+	c.js.store("s.*", headers={"KV-Operation": "PURGE", "Nats-Rollup": "sub", "Natsd-Literal-Subject": "1"})
+	for node in ours, other:
+		c.elect(node, "S")
+		equal(list(c.js.messages()), [5])
 
 
 @case
