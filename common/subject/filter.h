@@ -71,7 +71,7 @@ filter_takes(struct filter f, struct str subject)
 	return (f.exact ? str_eq(f.text, subject) : f.text.n == 0 || subject_matches(subject, f.text));
 }
 
-/* filter_covers - the first takes every subject that the second does. */
+/* filter_covers - the first takes every subject that the second does.  A `>` before its last token is no wildcard. */
 static inline bool
 filter_covers(struct filter f, struct filter part)
 {
@@ -79,7 +79,7 @@ filter_covers(struct filter f, struct filter part)
 		return (filter_takes(f, part.text));
 	if (f.exact)
 		return (filter_is_literal(part) && str_eq(f.text, part.text));
-	return (f.text.n == 0 || subject_subset(part.text.n == 0 ? STR(">") : part.text, f.text));
+	return (f.text.n == 0 || (subject_subset(part.text.n == 0 ? STR(">") : part.text, f.text) && subject_valid_sub(f.text)));
 }
 
 #endif

@@ -46,6 +46,17 @@ def a_purge_of_keys_takes_wildcards(js):
 
 
 @scenario(natsd_only=True)
+def a_purge_takes_no_inner_token_for_a_full_wildcard(js):
+	js.stream(allow_rollup_hdrs=True)
+	js.store("s.a.1", "s.b")
+	js.consumer(filter_subject="s.a.*")
+	equal(js.api("STREAM.PURGE.S", {"filter": "s.>.1"})["purged"], 0)
+	js.store("s.>.1", headers={"KV-Operation": "PURGE", "Nats-Rollup": "sub"})
+	equal(subjects(js), ["s.a.1", "s.b", "s.>.1"])
+	equal(js.fetch()[0].seq, 1)
+
+
+@scenario(natsd_only=True)
 def an_expected_sequence_is_that_of_its_own_subject(js):
 	js.stream()
 	js.store("s.a")
