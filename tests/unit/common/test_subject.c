@@ -3,6 +3,7 @@
 #include <check.h>
 #include <stdlib.h>
 
+#include "common/subject/filter.h"
 #include "common/subject/subject.h"
 #include "tests/unit/unit.h"
 
@@ -166,6 +167,45 @@ START_TEST(test_pairs)
 }
 END_TEST
 
+#define KINDS_OF_TOKEN 5u
+#define TEXTS_OF_3_TOKENS (5u + 25u + 125u)
+#define TEXTS_OF_4_TOKENS (TEXTS_OF_3_TOKENS + 625u)
+
+/* All texts of some tokens, the shortest first.  Most are not valid, but clients can send them. */
+static struct str
+nth_text(unsigned n, char to[static 8])
+{
+	static const char tokens[KINDS_OF_TOKEN] = { 'a', 'b', '*', '>', '\0' };
+	size_t length = 0;
+
+	for (n++; n > 0; n = (n - 1) / KINDS_OF_TOKEN) {
+		if (tokens[(n - 1) % KINDS_OF_TOKEN] != '\0')
+			to[length++] = tokens[(n - 1) % KINDS_OF_TOKEN];
+		to[length++] = '.';
+	}
+	return ((struct str){ to, length - 1 });
+}
+
+/* A purge removes all that its filter covers, without looking at the subjects. */
+START_TEST(test_covers)
+{
+	char texts[3][8];
+	struct filter f = filter_parse(nth_text((unsigned)_i, texts[0]));
+
+	for (unsigned p = 0; p < TEXTS_OF_3_TOKENS; p++) {
+		struct filter part = filter_parse(nth_text(p, texts[1]));
+
+		for (unsigned n = 0; n < TEXTS_OF_4_TOKENS && filter_covers(f, part); n++) {
+			struct str subject = nth_text(n, texts[2]);
+
+			if (subject_matches(subject, STR(">")) && filter_takes(part, subject) && !filter_takes(f, subject))
+				ck_abort_msg(STR_FMT " covers " STR_FMT " but does not take " STR_FMT,
+				    STR_ARG(f.text), STR_ARG(part.text), STR_ARG(subject));
+		}
+	}
+}
+END_TEST
+
 START_TEST(test_tokens)
 {
 	struct subject_iter it = subject_iter(STR("a..bc."));
@@ -208,6 +248,7 @@ main(void)
 	tcase_add_loop_test(tc, test_matches, 0, ROWS(matches));
 	tcase_add_test(tc, test_plain);
 	tcase_add_loop_test(tc, test_pairs, 0, ROWS(pairs));
+	tcase_add_loop_test(tc, test_covers, 0, TEXTS_OF_3_TOKENS);
 	tcase_add_test(tc, test_tokens);
 	tcase_add_test(tc, test_first_hash);
 	srunner_run_all(runner, CK_ENV);
