@@ -98,7 +98,7 @@ check-long:
 	NATSD_LONG=1 $(srcdir)/contrib/debian lint
 	$(srcdir)/tests/mutants/run
 	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/suites/run || test $$? = 77
-check-release: all
+check-release: check-programs
 	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/release/run
 .PHONY: check-release
 # That the deliberate faults still fit the tree is looked at each time.
