@@ -644,7 +644,8 @@ segments_settle(struct scan *s, unsigned used)
 			(void)segment_blank_fill(j, g, NULL); /* else one file less */
 		} else if (g->state == SEGMENT_FULL) {
 			g->last = i + 1 < used ? void_from(j, i, used) - 1 : j->number;
-			if (g->last <= s->released)
+			/* Only the newest may say what is released, so it stays until a new commit says that too. */
+			if (g->last <= s->released && (i + 1 < used || g->last == 0))
 				g->state = SEGMENT_FREE;
 			else if (j->options.policy != JOURNAL_NONE &&
 			    disk_sync(j->disk, g->handle) != 0)

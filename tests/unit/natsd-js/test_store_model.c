@@ -393,6 +393,13 @@ START_TEST(power_cut_in_the_erasure_of_an_id)
 }
 END_TEST
 
+/* A torn commit has released all others, and a new key has the journal wiped before the next commit. */
+START_TEST(power_cut_in_the_wipe_of_a_released_journal)
+{
+	cuts_run((struct seed){ .state = 0x885ff0994ddd03f7 }, 0x885ff0994ddd03f7);
+}
+END_TEST
+
 struct away {
 	uint64_t seed;
 	unsigned images;
@@ -633,6 +640,7 @@ add_tests(TCase *tc)
 	tcase_add_loop_test(tc, power_cuts, 0, 2);
 	unit_rows(tc, power_cuts_again, found_once);
 	tcase_add_test(tc, power_cut_in_the_erasure_of_an_id);
+	tcase_add_test(tc, power_cut_in_the_wipe_of_a_released_journal);
 	tcase_add_test(tc, unlinked_blocks_stay_away);
 	tcase_add_loop_test(tc, every_call_fails_once, 0, 2 * KINDS);
 	tcase_add_loop_test(tc, power_goes_after_a_kill, 0, 2 * DEATHS);
