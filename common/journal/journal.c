@@ -530,13 +530,25 @@ interval_sync(struct journal *j, struct err *err)
 	return (0);
 }
 
+/* The commits before the failed one are synced first, since no later sync covers a broken segment. */
+static int
+write_failed(struct journal *j, struct err *err)
+{
+	int error = errno;
+
+	if (j->options.policy == JOURNAL_INTERVAL && interval_sync(j, err) != 0)
+		return (-1); /* the segment is broken already, or a copy will replace it */
+	errno = error;
+	return (broken(j, "write", err));
+}
+
 /* Makes the active segment one that takes n bytes more. */
 static int
 make_room(struct journal *j, uint64_t n, struct err *err)
 {
 	struct segment *s = j->active;
 
-	if (s != NULL && s->state == SEGMENT_ACTIVE && s->bytes - j->at >= n)
+	if (s != NULL && s->state == SEGMENT_ACTIVE && j->repair == NULL && s->bytes - j->at >= n)
 		return (0);
 	/* A segment is durable before the next one begins, so that survivors are a prefix. */
 	if (j->options.policy == JOURNAL_INTERVAL && interval_sync(j, err) != 0)
@@ -557,7 +569,7 @@ batch_commit(struct journal *j, struct err *err)
 	head.released = atomic_load(&j->released);
 	link = j->record_link;
 	if (commit_write(j, &head, &link) != 0)
-		return (broken(j, "write", err));
+		return (write_failed(j, err));
 	if (j->options.policy == JOURNAL_DURABLE && disk_sync(j->disk, j->active->handle) != 0)
 		return (broken(j, "sync", err));
 	j->active->head_due = false;

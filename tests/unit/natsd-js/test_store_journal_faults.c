@@ -224,6 +224,53 @@ START_TEST(a_failed_sync_with_interval_heals)
 }
 END_TEST
 
+/* false: there was no n-th call. */
+static bool
+interval_fault_run(enum fault what, uint64_t nth, bool for_good)
+{
+	const struct journal_options o = { .segment_bytes = SEGMENT, .segments = 8,
+		.policy = JOURNAL_INTERVAL, .interval_ns = INT64_MAX };
+	struct explorer x = { .options = &o, .durable = true, .random = 3, .seed = 3 * nth };
+	struct disk *d = any_disk(1 << 24), *faulty = disk_faulty(d);
+	struct found f;
+	struct journal *j = open_journal(faulty, &o, &f);
+	struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+	bool hit = false;
+
+	disk_faulty_plan(faulty, &(struct fault_plan){ .what = what, .error = EIO, .kinds = FAULT_CHANGES, .nth = nth,
+	    .for_good = for_good });
+	for (unsigned k = 0; k < 12; k++) {
+		ck_assert_int_eq(put(w, x.sent++), 0);
+		(void)journal_submit(w);
+		if (k % 4 == 3)
+			journal_want_commit(j);
+		run_all(j);
+		if (!hit && disk_faulty_hit(faulty)) {
+			hit = true;
+			disk_faulty_plan(faulty, &(struct fault_plan){ .nth = 0 });
+			run_all(j);
+		}
+		ck_assert_uint_eq(journal_done(w), k + 1);
+		x.acked = journal_synced(j) >= journal_done_commit(w, k + 1) ? x.sent : x.acked;
+		cut(&x, d);
+	}
+	journal_free(j);
+	disk_free(faulty);
+	disk_free(d);
+	return (hit);
+}
+
+/* _i: bit 0, the fault lasts for a while; bit 1, a write takes effect in half. */
+START_TEST(with_interval_what_counts_as_synced_survives_any_fault)
+{
+	uint64_t nth = 1;
+
+	while (interval_fault_run((_i & 2) != 0 ? FAULT_HALF_ERROR : FAULT_SYNC_LOST, nth, (_i & 1) != 0))
+		nth++;
+	ck_assert_uint_gt(nth, 12);
+}
+END_TEST
+
 /* Lives that each end in a cut, and whose next starts from what it left. */
 START_TEST(cut_after_cut)
 {
@@ -551,6 +598,7 @@ add_tests(TCase *tc)
 	tcase_add_test(tc, cuts_of_a_long_log);
 	tcase_add_test(tc, cuts_with_interval_leave_a_prefix);
 	tcase_add_loop_test(tc, a_failed_sync_with_interval_heals, 0, 2);
+	tcase_add_loop_test(tc, with_interval_what_counts_as_synced_survives_any_fault, 0, 4);
 	tcase_add_test(tc, cut_after_cut);
 	tcase_add_test(tc, broken_segments_leave_room_for_the_commits_in_flight);
 	unit_rows(tc, every_call_fails_once, faults);
