@@ -20,6 +20,12 @@ store_is_coded(void)
 	return (getenv("NATSD_CODING") != NULL);
 }
 
+static inline bool
+store_is_packed(void)
+{
+	return (store_is_coded() && strcmp(getenv("NATSD_CODING"), "aes") != 0);
+}
+
 /* Each life with another key wipes the journal, and makes more files than the disk in memory has. */
 static inline bool
 store_coding_changes(void)
@@ -46,7 +52,7 @@ store_test_coding(struct store_options *o)
 		return;
 	keys = (struct coding_keys){ .cipher = CIPHER_NONE };
 	o->keys = &keys;
-	o->packed = strcmp(coding, "aes") != 0;
+	o->packed = store_is_packed();
 	if (strcmp(coding, "aes") == 0)
 		keys.cipher = CIPHER_AES;
 	else if (strcmp(coding, "chacha") == 0)

@@ -12,6 +12,7 @@
 #include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/journal_rig.h"
+#include "tests/unit/natsd-js/store_coding.h"
 #include "tests/unit/unit.h"
 
 START_TEST(comes_back)
@@ -418,7 +419,8 @@ START_TEST(a_commit_outgrows_a_segment)
 	journal_submit(w);
 	run_all(j);
 	ck_assert_int_eq(disk_space(d, DISK_ROOT, &space), 0);
-	if (any_disk_cuts()) /* only a disk in memory has that capacity */
+	/* Only a disk in memory has that capacity, and a compressed commit leaves room for the next in its segment. */
+	if (any_disk_cuts() && !store_is_packed())
 		ck_assert_int_eq(space > (uint64_t)SEGMENT * 10, _i);
 	journal_free(j);
 	j = open_journal(d, &journal_small, &f);
