@@ -247,7 +247,6 @@ unsigned journal_faults(const struct journal *);
 uint64_t journal_wipe(struct journal *);
 uint64_t journal_wiped(const struct journal *);
 bool journal_wiping(const struct journal *);
-bool journal_had_other_key(const struct journal *); /* when it was opened */
 void journal_want_commit(struct journal *);
 void journal_trim(struct journal *);
 void journal_be_frugal(struct journal *, bool);

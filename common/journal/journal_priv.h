@@ -115,7 +115,6 @@ struct journal {
 	int dir;
 	struct journal_options options;
 	struct journal_coding coding; /* of whoever runs journal_run(), and of opening */
-	bool had_other_key;	      /* a commit that opening has read had another key than the present one, or none */
 	uint64_t id;
 	struct segment *segments; /* moves when a file is added */
 	unsigned segment_count;	  /* entries that are or were in use */

@@ -573,7 +573,6 @@ commit_visit(struct scan *s, const struct segment *g, uint64_t at, const struct 
 		return (err_sys(s->err, "journal commit %" PRIu64 " is sealed with key %016" PRIx64
 		    ", which was not given", c->number, c->key));
 	}
-	s->j->had_other_key |= (c->key == 0 ? 1 : c->key) != coding_keys_id(&s->j->coding.keys);
 	if (c->number > s->durable && !(commit_is_whole(s, g, at, c) && commit_holds(s, g, at, c))) {
 		torn(s, g, at, c->bytes);
 		return (0);
@@ -644,7 +643,7 @@ segments_settle(struct scan *s, unsigned used)
 			(void)segment_blank_fill(j, g, NULL); /* else one file less */
 		} else if (g->state == SEGMENT_FULL) {
 			g->last = i + 1 < used ? void_from(j, i, used) - 1 : j->number;
-			/* Only the newest may say what is released, so it stays until a new commit says that too. */
+			/* Only the newest may record the release, so it stays until a new commit does, if there was any commit. */
 			if (g->last <= s->released && (i + 1 < used || g->last == 0))
 				g->state = SEGMENT_FREE;
 			else if (j->options.policy != JOURNAL_NONE &&

@@ -69,12 +69,6 @@ journal_wiped(const struct journal *j)
 }
 
 bool
-journal_had_other_key(const struct journal *j)
-{
-	return (j->had_other_key);
-}
-
-bool
 journal_wiping(const struct journal *j)
 {
 	return (atomic_load(&j->wiped) != atomic_load(&j->wipe));

@@ -332,7 +332,8 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 		return (NULL);
 	}
 	s->options.keys = NULL;
-	if (journal_had_other_key(s->spool.journal))
+	/* After a crash, free segments can hold records without the current key, and the replay does not read those. */
+	if (options->keys != NULL && options->keys->count > 0)
 		(void)journal_wipe(s->spool.journal);
 	begin_writing(s, suspended);
 	return (s);

@@ -292,6 +292,58 @@ START_TEST(the_log_is_encrypted)
 }
 END_TEST
 
+/* Traffic until the store reports that all of its files have the current key. */
+static void
+finish_encryption(void)
+{
+	struct raft *g = found(server, "G");
+
+	raft_start(g, (struct raft_mode){ .open = false });
+	settle();
+	for (unsigned i = 0; i < 20 && raft_store_has_other_key(server.store); i++)
+		append(g, STR("later"));
+	ck_assert(!raft_store_has_other_key(server.store));
+}
+
+struct kills {
+	struct disk *disks[200];
+	unsigned count;
+};
+
+static void
+keep_copy(void *arg, struct disk *d)
+{
+	struct kills *kills = arg;
+
+	ck_assert_uint_lt(kills->count, sizeof(kills->disks) / sizeof(kills->disks[0]));
+	kills->disks[kills->count++] = disk_memory_copy(d);
+}
+
+START_TEST(a_kill_in_the_first_encryption_leaves_no_plaintext)
+{
+	struct kills kills = { .count = 0 };
+	struct raft *g = start("G", false);
+
+	for (unsigned i = 0; i < 20; i++) /* more commits than the restart writes over them */
+		append(g, STR("secret"));
+	close_server(server);
+	ck_assert_int_eq(coding_keys_configure(&keys, "aes", "key", "", NULL), 0);
+	disk_memory_on_change(disk, keep_copy, &kills);
+	server = open_on(disk);
+	finish_encryption();
+	disk_memory_on_change(disk, NULL, NULL);
+	ck_assert_uint_gt(kills.count, 4);
+	for (unsigned i = 0; i < kills.count; i++) {
+		close_server(server);
+		disk_free(disk);
+		server = open_on(disk = kills.disks[i]);
+		finish_encryption();
+		ck_assert_msg(damage_secrets() == 0, "kill %u of %u leaves plaintext", i, kills.count);
+		expect_entry(found(server, "G"), 2, STR("secret"));
+	}
+}
+END_TEST
+
 START_TEST(a_suspension_counts_once_and_in_one_run)
 {
 	struct raft *file = start("file", false), *memory = start("memory", true);
@@ -390,6 +442,7 @@ UNIT_MAIN("log",
 	tcase_add_test(tc, damage_leaves_a_prefix_in_doubt);
 	tcase_add_test(tc, damage_of_the_last_commit_is_no_torn_write);
 	tcase_add_test(tc, the_log_is_encrypted);
+	tcase_add_test(tc, a_kill_in_the_first_encryption_leaves_no_plaintext);
 	tcase_add_loop_test(tc, a_suspension_counts_once_and_in_one_run, 0, 2);
 	tcase_add_loop_test(tc, version_1_opens, 0, 2);
 )
