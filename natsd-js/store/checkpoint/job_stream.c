@@ -165,6 +165,12 @@ replaced_do(struct disk *disk, struct stream_job *j, struct err *err)
 	    job_ids_unlink(disk, j->job.folder, &j->ids, err) != 0 ? -1 : 0);
 }
 
+static int
+removals_sync(struct disk *disk, struct stream_job *j, struct err *err)
+{
+	return (disk_sync(disk, j->job.folder) == 0 ? 0 : err_sys(err, "sync the folder"));
+}
+
 static enum result
 states_do(struct disk *disk, struct job_group *g)
 {
@@ -183,6 +189,9 @@ states_do(struct disk *disk, struct job_group *g)
 		disk_close(disk, j->state_handle);
 	each(disk, g, state_name_sync);
 	each(disk, g, replaced_do);
+	/* After a rotation is complete, no power cut may bring back a file with the previous key or none. */
+	if (atomic_load(&g->at->store->shared->coding.rotating))
+		each(disk, g, removals_sync);
 	return (RESULT_OK);
 }
 

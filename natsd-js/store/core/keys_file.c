@@ -39,7 +39,7 @@ keys_load(struct store *store)
 	version = rd_u32(&in);
 	count = rd_u32(&in);
 	cipher = rd_u32(&in);
-	(void)rd_u32(&in);
+	c->rotating = rd_u32(&in) != 0;
 	c->last = (enum cipher)cipher;
 	c->count = 0;
 	for (uint32_t i = 0; i < count && i < STORE_KEYS; i++)
@@ -61,7 +61,7 @@ keys_save(struct store *store, struct err *err)
 	wr_u32(&out, KEYS_VERSION);
 	wr_u32(&out, c->count);
 	wr_u32(&out, store->shared->keys.cipher);
-	wr_u32(&out, 0);
+	wr_u32(&out, c->rotating);
 	for (unsigned i = 0; i < c->count; i++)
 		wr_u64(&out, c->ids[i]);
 	wr_u64(&out, XXH3_64bits(bytes, wr_len(&out)));
@@ -110,6 +110,7 @@ struct looking {
 	int dir;
 	uint64_t ids[STORE_KEYS]; /* found */
 	unsigned count;
+	bool unsealed; /* some data of streams has no key */
 	int error; /* errno; 0 */
 };
 
@@ -125,13 +126,32 @@ found(struct looking *x, uint64_t id)
 		x->error = E2BIG;
 }
 
+/* It is not empty, and of a kind that an encrypted store seals. */
+static bool
+holds_stream_data(const struct looking *x, const char *name)
+{
+	struct disk *disk = x->store->below;
+	struct str s = str_of(name);
+	uint64_t bytes;
+	int handle;
+	bool holds;
+
+	if (!str_ends(s, STR(".blk")) && !str_ends(s, STR(".ids")) && !str_eq(s, STR("state")) &&
+	    !str_eq(s, STR("catalogue")))
+		return (false);
+	handle = disk_open(disk, x->dir, name, DISK_READ);
+	holds = handle < 0 ? errno != ENOENT : disk_size(disk, handle, &bytes) != 0 || bytes > 0;
+	disk_close(disk, handle);
+	return (holds);
+}
+
 static bool
 look_at(void *arg, const char *name, bool is_dir)
 {
 	struct looking *x = arg;
 	struct disk *disk = x->store->below;
 	struct looking inner = *x;
-	uint64_t id;
+	uint64_t id = 0;
 	int coded;
 
 	/* What was set aside is not needed, and the old keys are needed only by other files. */
@@ -151,6 +171,8 @@ look_at(void *arg, const char *name, bool is_dir)
 			x->error = errno;
 		else if (coded > 0)
 			found(x, id);
+		if (coded >= 0 && id == 0 && !x->unsealed)
+			x->unsealed = holds_stream_data(x, name);
 	}
 	return (x->error == 0);
 }
@@ -197,6 +219,7 @@ files_look(struct store *store, struct err *err)
 		return (err_sys(err, "look for the keys of the store's files"));
 	memcpy(c->ids, x.ids, sizeof(c->ids));
 	c->count = x.count;
+	c->unsealed = x.unsealed;
 	return (0);
 }
 
@@ -332,7 +355,8 @@ store_coding_open(struct store *store, struct err *err)
 	c->changed = sealed ? c->last != store->shared->keys.cipher || c->count == 0 || c->ids[0] != id :
 	    c->last != CIPHER_NONE;
 	/* A crash at the end of a rotation can leave the old keys behind when `keys` names them no more. */
-	c->rotating = !store->options.read_only && (kept || has_old_keys(store) || (c->changed && !is_new(store)));
+	c->rotating = !store->options.read_only &&
+	    (c->rotating || kept || has_old_keys(store) || (c->changed && !is_new(store)));
 	if (!store->options.read_only && (c->changed || (store->options.packed && !c->packs))) {
 		if (keys_name(store, id, err) != 0)
 			return (-1);
@@ -344,7 +368,7 @@ store_coding_open(struct store *store, struct err *err)
 		disk_coded_look(store->disk);
 	/* A later start within a rotation writes nothing here, since the disk may be full. */
 	save = c->rotating && sealed && has_old_keys(store) && (c->changed || !kept);
-	c->changed |= has_old_keys(store);
+	c->changed |= c->rotating;
 	return (save ? previous_save(store, err) : 0);
 }
 
@@ -359,12 +383,14 @@ keys_forget_old(struct store *store)
 	pthread_mutex_lock(&store->shared->lock);
 	memcpy(ids, c->ids, sizeof(ids));
 	count = c->count;
-	done = files_look(store, NULL) == 0 && !has_old_keys(store) &&
+	c->rotating = false;
+	done = files_look(store, NULL) == 0 && !has_old_keys(store) && (current_id(store) == 0 || !c->unsealed) &&
 	    keys_name(store, current_id(store), NULL) == 0 &&
 	    (disk_unlink(store->disk, store->top, PREVIOUS) == 0 || errno == ENOENT);
 	if (!done) {
 		memcpy(c->ids, ids, sizeof(ids));
 		c->count = count;
+		c->rotating = true;
 	}
 	pthread_mutex_unlock(&store->shared->lock);
 	return (done);

@@ -10,7 +10,8 @@
 #include "natsd-js/store/core/owner.h"
 
 /* store_coding_open - checks that all keys are there, once the store is locked and before anything changes.
- * keys_forget_old - ends a rotation.  false: some file still has an old key, or cannot be read.  Takes the lock. */
+ * keys_forget_old - ends a rotation.  false: some file still has an old key, lacks the current one, or cannot be
+ *	read.  Takes the lock. */
 int store_coding_open(struct store *, struct err *);
 bool keys_forget_old(struct store *);
 

@@ -50,7 +50,8 @@ struct store_coding { /* what `keys` says */
 	enum cipher last; /* of the life before */
 	atomic_bool packs; /* files may be coded */
 	bool changed; /* what is written from now on is coded in another way than some files */
-	bool rotating; /* Opening has found a change of key that is not complete. */
+	bool unsealed; /* The last look at the files found data of streams without a key. */
+	atomic_bool rotating; /* A change of key is not complete. */
 };
 
 /*

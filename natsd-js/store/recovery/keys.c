@@ -49,7 +49,7 @@ store_coding_settle(struct store *store)
 struct forgetting {
 	struct errand errand;
 	struct store *store;
-	bool done; /* false: some file still has an old key, or cannot be looked at */
+	bool done; /* false: some file still has an old key or none, or cannot be looked at */
 };
 
 static enum result

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "natsd-js/store/store.h"
+#include "tests/support/disk_faulty.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/natsd-js/store_dir.h"
 #include "tests/unit/unit.h"
@@ -448,6 +449,97 @@ START_TEST(the_file_of_old_keys_goes)
 }
 END_TEST
 
+/* The store reports the rotation as complete within five minutes of its own clock. */
+static bool
+rotation_completes(struct store *store)
+{
+	struct mono now = mono_now();
+
+	for (unsigned i = 0; i < 300 && store_rotation(store).needs_previous; i++) {
+		now = mono_add_ms(now, 1000);
+		store_turn(store, now);
+		(void)store_wait(store, NULL);
+		(void)store_run(store);
+	}
+	return (!store_rotation(store).needs_previous);
+}
+
+struct leftover {
+	uint64_t key_id; /* of the key "one" */
+	uint64_t nth;
+};
+
+static void
+no_leftover(void *arg, const char *path, uint8_t *data, size_t n)
+{
+	const struct leftover *x = arg;
+
+	if (memmem(data, n, "MARK", 4) != NULL || memmem(data, n, &x->key_id, sizeof(x->key_id)) != NULL)
+		ck_abort_msg("call %u: %s is readable without the new key", (unsigned)x->nth, path);
+}
+
+static const struct interruption {
+	const char *previous;
+	enum fault fault;
+	bool power_cut;
+} interruptions[] = {
+	{ NULL, FAULT_DIE, false }, { NULL, FAULT_DIE, true }, { NULL, FAULT_ERROR, false },
+	{ "one", FAULT_DIE, false }, { "one", FAULT_DIE, true }, { "one", FAULT_ERROR, false },
+};
+
+/* false: the rotation has no n-th call. */
+static bool
+rotate_with_fault(struct disk *before, const struct interruption *row, struct leftover *x)
+{
+	struct disk *below = any_disk_copy(before), *d = disk_faulty(below), *after;
+	struct choice c = choice_seed(x->nth);
+	struct store *store;
+	bool hit;
+
+	disk_faulty_plan(d, &(struct fault_plan){ .what = row->fault, .error = EIO, .nth = x->nth,
+	    .kinds = row->fault == FAULT_DIE ? FAULT_CHANGES : FAULT_ALL_CALLS });
+	store = open_with(d, CIPHER_AES, "two", row->previous, NULL);
+	if (store != NULL && rotation_completes(store))
+		any_disk_each(below, no_leftover, x);
+	hit = disk_faulty_hit(d);
+	after = row->power_cut ? any_disk_image(below, &c) : any_disk_copy(below);
+	if (store != NULL)
+		store_abandon(store);
+	store = must_open(after, CIPHER_AES, "two", row->previous);
+	ck_assert_msg(rotation_completes(store), "call %u: the rotation does not end", (unsigned)x->nth);
+	any_disk_each(after, no_leftover, x);
+	must_have(store, MESSAGES);
+	store_abandon(store);
+	disk_free(after);
+	disk_free(d);
+	disk_free(below);
+	return (hit);
+}
+
+/* Whichever call of a rotation fails or is the last, it is complete only when all data needs the new key. */
+START_TEST(an_interrupted_rotation_leaves_nothing_behind)
+{
+	const struct interruption *row = &interruptions[_i];
+	struct coding_keys keys = { .cipher = CIPHER_AES };
+	struct disk *d = any_disk(64u << 20);
+	struct leftover x = { .nth = 1 };
+	struct store *store;
+
+	index_dir[0] = '\0';
+	care_rate = 1u << 20;
+	ck_assert_int_eq(coding_keys_add(&keys, STR("one"), NULL), 0);
+	x.key_id = coding_keys_id(&keys);
+	store = must_open(d, row->previous == NULL ? CIPHER_NONE : CIPHER_AES, row->previous, NULL);
+	fill(store, 0, MESSAGES);
+	ck_assert_int_eq(store_close(store, NULL), 0);
+	while (rotate_with_fault(d, row, &x))
+		x.nth++;
+	ck_assert_uint_gt(x.nth, 40);
+	care_rate = 0;
+	disk_free(d);
+}
+END_TEST
+
 struct flip {
 	size_t at, seen;
 	bool done;
@@ -577,5 +669,6 @@ UNIT_MAIN("store_sealed",
     tcase_add_test(tc, codings_follow_each_other);
     tcase_add_loop_test(tc, the_file_of_old_keys_goes, 0, 2);
     tcase_add_test(tc, old_keys_are_needed_no_more);
+    unit_rows(tc, an_interrupted_rotation_leaves_nothing_behind, interruptions);
     tcase_add_test(tc, a_flip_brings_nothing_back);
     tcase_add_test(tc, erased_is_gone);)
