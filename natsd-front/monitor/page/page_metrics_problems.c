@@ -193,7 +193,7 @@ survey_jetstream(struct survey *s, struct json_value report)
 static uint64_t
 missing_routes(const struct facts *f)
 {
-	uint64_t configured = 0, reached = 1 + (f->workers->nparts > 0 ? f->workers->parts[ROUTE_WORKER].other_servers : 0u);
+	uint64_t configured = 0, reached = 1 + (f->workers->nparts > 0 ? facts_routed_servers(f) : 0u);
 
 	for (struct str urls = str_of(f->o->cluster_routes); str_cut(&urls, '\n').n > 0;)
 		configured++;

@@ -15,6 +15,7 @@ from pathlib import Path
 from harness import SOURCE, Skip, becomes, equal, main, test, true, wait_until
 from harness.certs import Authority
 from harness.cluster import PATIENCE, Cluster
+from harness.gateways import SuperCluster, login
 from harness.jetstream import JetStream, settings
 from harness.operate import reload
 from harness.runner import LONG
@@ -105,6 +106,32 @@ def faults_of_a_cluster_show_and_end():
 			with fault:
 				becomes(lambda expected=expected, witnesses=witnesses: expected - shown(witnesses), set(), PATIENCE)
 			becomes(lambda expected=expected: expected & shown(c.servers), set(), PATIENCE)
+
+
+def known_servers(server):
+	with login(server, "S") as c:
+		c.sub("inbox")
+		c.pub(f"$SYS.REQ.SERVER.{c.info['server_id']}.STATSZ", reply="inbox")
+		return json.loads(c.msg().payload)["statsz"]["active_servers"]
+
+
+@test(server=False, natsd_only=True)
+def only_a_route_counts_for_a_configured_route():
+	"""The server knows the other cluster's servers too, and remembers a crashed one for minutes."""
+	missing = 'natsd_problems{cause="route_missing"}'
+	system = "accounts { S { users: [{user: S, password: p}] } }\nsystem_account: S"
+	with SuperCluster(system) as net, socket.socket() as absent, socket.socket() as also_absent:
+		absent.bind(("127.0.0.1", 0))
+		also_absent.bind(("127.0.0.1", 0))
+		mate = net.add("A", routed=True)
+		net.add("B")
+		server = net.add("A")
+		more = "".join(f'"nats://127.0.0.1:{each.getsockname()[1]}", ' for each in (absent, also_absent))
+		reload(server, server.text.replace("routes: [", "routes: [" + more))
+		becomes(lambda: known_servers(server), 3)
+		equal(metric(server, missing), 1)
+		mate.kill()
+		becomes(lambda: metric(server, missing), 2)
 
 
 @test(config=settings("max_memory_store: 1MB"), natsd_only=True, http=True)
