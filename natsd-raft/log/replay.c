@@ -88,6 +88,14 @@ restore_takeovers(struct replay *r, uint16_t type, struct rd *in)
 	r->last_type = type;
 }
 
+/* The field behind the time in a suspension; earlier releases do not write it. */
+static uint64_t
+wiped_key_id(struct rd in)
+{
+	(void)rd_u64(&in);
+	return (rd_u64(&in));
+}
+
 static int
 on_record(void *arg, const struct journal_entry *record, struct err *e)
 {
@@ -99,6 +107,7 @@ on_record(void *arg, const struct journal_entry *record, struct err *e)
 
 	r->suspended =
 	    record->type == RECORD_SUSPENDED && rd_u64(&in) == r->store->options.server_run;
+	r->store->wiped_key_id = r->suspended ? wiped_key_id(in) : 0;
 	restore_takeovers(r, record->type, &in);
 	if (record->type == RECORD_STARTED && rd_u64(&in) > STORE_VERSION)
 		return (err_set(e, "it was written by a newer natsd; install that version again"));

@@ -333,7 +333,8 @@ raft_store_open(struct disk *disk, struct raft_host *host, const struct raft_sto
 	}
 	s->options.keys = NULL;
 	/* After a crash, free segments can hold records without the current key, and the replay does not read those. */
-	if (options->keys != NULL && options->keys->count > 0)
+	s->key_id = options->keys != NULL && options->keys->count > 0 ? coding_keys_id(options->keys) : 0;
+	if (s->key_id != 0 && s->key_id != s->wiped_key_id)
 		(void)journal_wipe(s->spool.journal);
 	begin_writing(s, suspended);
 	return (s);
@@ -349,7 +350,7 @@ static void
 suspend(struct raft_store *s)
 {
 	struct stored_group *g;
-	uint64_t latest = 0;
+	uint64_t latest = 0, wiped_key_id = raft_store_has_other_key(s) ? 0 : s->key_id;
 
 	s->suspending = true;
 	for (size_t at = 0; (g = id_table_next(&s->by_key, &at)) != NULL;)
@@ -362,7 +363,7 @@ suspend(struct raft_store *s)
 			write_mark(s, RECORD_TAKEOVER, (uint64_t[]){ htole64(s->options.server_run), htole64(g->key), htole64(time) }, 3);
 		latest = time > latest ? time : latest;
 	}
-	write_mark(s, RECORD_SUSPENDED, (uint64_t[]){ htole64(s->options.server_run), htole64(latest) }, 2);
+	write_mark(s, RECORD_SUSPENDED, (uint64_t[]){ htole64(s->options.server_run), htole64(latest), htole64(wiped_key_id) }, 3);
 }
 
 void

@@ -33,6 +33,8 @@ struct raft_store {
 	struct id_table by_key;
 	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
 	bool suspending;
+	uint64_t key_id;       /* of the records that are written now; 0: no key is configured */
+	uint64_t wiped_key_id; /* The replayed suspension says that the files hold no other key; 0: unknown. */
 	int64_t review_at; /* of the journal's size */
 	uint64_t reviewed; /* the position then */
 

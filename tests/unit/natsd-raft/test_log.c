@@ -344,6 +344,31 @@ START_TEST(a_kill_in_the_first_encryption_leaves_no_plaintext)
 }
 END_TEST
 
+static void
+restart_with(const char *key, const char *previous)
+{
+	raft_store_stop(server.store, true);
+	coding_keys_wipe(&keys);
+	ck_assert_int_eq(coding_keys_configure(&keys, "aes", key, previous, NULL), 0);
+	reopen();
+}
+
+START_TEST(an_orderly_restart_wipes_only_for_another_key)
+{
+	append(start("G", false), STR("secret"));
+	restart_with("key", "");
+	ck_assert(raft_store_has_other_key(server.store));
+	restart_with("key", ""); /* before the wipe has ended */
+	ck_assert(raft_store_has_other_key(server.store));
+	finish_encryption();
+	ck_assert_uint_eq(damage_secrets(), 0);
+	restart_with("key", "");
+	ck_assert(!raft_store_has_other_key(server.store));
+	restart_with("other", "key");
+	ck_assert(raft_store_has_other_key(server.store));
+}
+END_TEST
+
 START_TEST(a_suspension_counts_once_and_in_one_run)
 {
 	struct raft *file = start("file", false), *memory = start("memory", true);
@@ -443,6 +468,7 @@ UNIT_MAIN("log",
 	tcase_add_test(tc, damage_of_the_last_commit_is_no_torn_write);
 	tcase_add_test(tc, the_log_is_encrypted);
 	tcase_add_test(tc, a_kill_in_the_first_encryption_leaves_no_plaintext);
+	tcase_add_test(tc, an_orderly_restart_wipes_only_for_another_key);
 	tcase_add_loop_test(tc, a_suspension_counts_once_and_in_one_run, 0, 2);
 	tcase_add_loop_test(tc, version_1_opens, 0, 2);
 )
