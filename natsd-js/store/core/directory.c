@@ -198,6 +198,29 @@ open_index(const struct store *store, unsigned owner, char name[static INDEX_NAM
 	return (disk_open(store->below, store->top, name, DISK_DIR));
 }
 
+static bool
+note_file(void *found, const char *name, bool is_dir)
+{
+	(void)name;
+	*(bool *)found |= !is_dir;
+	return (true);
+}
+
+bool
+directory_has_index_files(const struct store *store, unsigned owner)
+{
+	char name[INDEX_NAME_BYTES];
+	int folder = open_index(store, owner, name);
+	bool found = false;
+
+	if (folder < 0)
+		return (errno != ENOENT && errno != ENOTDIR);
+	if (disk_list(store->below, folder, note_file, &found) != 0)
+		found = true;
+	disk_close(store->below, folder);
+	return (found);
+}
+
 static unsigned
 earlier_owners(const struct store *store)
 {

@@ -22,4 +22,7 @@ int directory_open_journal(struct store_shared *, const struct journal_options *
 int directory_open_writer(struct store *, struct err *);
 void directory_free(struct store_shared *);
 
+/* directory_has_index_files - the index folder of this owner, who need not exist, has files or cannot be read.  Any thread. */
+bool directory_has_index_files(const struct store *, unsigned owner);
+
 #endif

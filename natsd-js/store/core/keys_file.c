@@ -383,9 +383,9 @@ keys_forget_old(struct store *store)
 	pthread_mutex_lock(&store->shared->lock);
 	memcpy(ids, c->ids, sizeof(ids));
 	count = c->count;
-	c->rotating = false;
-	done = files_look(store, NULL) == 0 && !has_old_keys(store) && (current_id(store) == 0 || !c->unsealed) &&
-	    keys_name(store, current_id(store), NULL) == 0 &&
+	done = files_look(store, NULL) == 0 && !has_old_keys(store) && (current_id(store) == 0 || !c->unsealed);
+	c->rotating = !done; /* not before: a file that is removed during the search needs its removal synced */
+	done = done && keys_name(store, current_id(store), NULL) == 0 &&
 	    (disk_unlink(store->disk, store->top, PREVIOUS) == 0 || errno == ENOENT);
 	if (!done) {
 		memcpy(c->ids, ids, sizeof(ids));

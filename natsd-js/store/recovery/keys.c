@@ -8,6 +8,7 @@
 
 #include "natsd-js/store/block/block.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
+#include "natsd-js/store/core/directory.h"
 #include "natsd-js/store/core/keys_file.h"
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/reclaim/reclaim.h"
@@ -52,12 +53,23 @@ struct forgetting {
 	bool done; /* false: some file still has an old key or none, or cannot be looked at */
 };
 
+/* Opening an index removes its files of other keys.  One that is not open may have any. */
+static bool
+has_unopened_index(const struct store *store)
+{
+	for (unsigned i = 0; i < STORE_OWNERS_MAX; i++)
+		if ((i >= store->shared->count || store_index_error(store->shared->owners[i])[0] != '\0') &&
+		    directory_has_index_files(store, i))
+			return (true);
+	return (false);
+}
+
 static enum result
 old_keys_forget(struct errand *errand)
 {
 	struct forgetting *x = (struct forgetting *)errand;
 
-	x->done = keys_forget_old(x->store);
+	x->done = !has_unopened_index(x->store) && keys_forget_old(x->store);
 	return (RESULT_OK);
 }
 

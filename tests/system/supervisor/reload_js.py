@@ -135,6 +135,30 @@ def the_key_rotates(server):
 		equal(js.texts(), [PAYLOAD] * count)
 
 
+@test(config=settings(), natsd_only=True, http=True, workers=(2,))
+def an_index_that_cannot_be_removed_holds_up_the_encryption(server):
+	def readable():
+		return holding(server.dir, "data/**/*", b"readable_subject")
+
+	with JetStream(server) as js:
+		js.stream()
+		js.publish("s.readable_subject", PAYLOAD)
+	equal(server.stop(), 0)
+	indexes = list(Path(server.dir, "data/natsd").glob("index*"))
+	for index in indexes:
+		index.chmod(0o500)
+	server.configure(settings("key: one"))
+	server.start()
+	server.wait_log("key rotation has rewritten", 60) # the first report of progress, after 10 s
+	true(readable(), "the index was removed")
+	equal(rotation(server), "running")
+	for index in indexes:
+		index.chmod(0o700)
+	server.restart_role("js")
+	becomes(lambda: rotation(server), "done", 60)
+	equal(list(readable()), [])
+
+
 @test(server=False, natsd_only=True)
 def keys_come_from_files():
 	with Server(settings(other="natsd { key_file: k }"), start=False, http=True) as server:
