@@ -171,14 +171,40 @@ for name in ("tmpfs", "ext4", "xfs", "btrfs"):
 
 
 def use_up_journal(server, js):
-	"""Another program takes each byte that becomes free."""
+	"""Until a pull is refused.  Another program takes each byte that becomes free.
+
+	The last pull that is accepted may find no room for its delivery, and then waits.
+	"""
+	inbox = js.listen()
 	for number in range(20000):
 		if number % 20 == 0:
 			fill(server)
-		if not (reply := js.fetch()[0].reply):
-			break
-		js.pub(reply, b"+ACK")
-	print(f"# {number} deliveries")
+		js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", {"batch": 1}, reply=inbox.subject)
+		js.api("CONSUMER.INFO.S.C") # each round gets a commit of its own
+		replies = [m.reply for m in inbox.take(len(inbox.queue))]
+		if not all(replies):
+			print(f"# {number} pulls")
+			return
+		for reply in replies:
+			js.pub(reply, b"+ACK")
+	true(False, "no pull was refused")
+
+
+@test(server=False, natsd_only=True)
+def a_waiting_pull_outlasts_a_used_up_journal():
+	with file_server(start=False) as server, volume(store_of(server).parent, 32):
+		server.start()
+		with JetStream(server) as js:
+			js.stream()
+			js.consumer()
+			js.fill(20000)
+			js.consumer("D", max_ack_pending=1, ack_wait=SECOND // 10)
+			waiting = js.pull(100000, "D")
+			use_up_journal(server, js)
+			equal(js.api("CONSUMER.INFO.S.D")["num_waiting"], 1)
+			waiting.rest()
+			fill(server).unlink()
+			true(all(m.reply for m in waiting.take(3)), "the pull has ended")
 
 
 def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
