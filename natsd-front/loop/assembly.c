@@ -226,6 +226,13 @@ discard_unread(struct ring *r)
 	}
 }
 
+static void
+discard_unsent(void *unused, const struct ring_rec *rec)
+{
+	(void)unused;
+	deliver_discard(rec);
+}
+
 void
 assembly_worker_free(struct worker *w)
 {
@@ -238,6 +245,8 @@ assembly_worker_free(struct worker *w)
 	audit_free(w->audit);
 	for (i = 0; w->links != NULL && i < w->shared->nworkers; i++) {
 		discard_unread(w->links[i].from);
+		if (w->links[i].to != NULL)
+			ring_out_each_listed(w->links[i].to, discard_unsent, NULL);
 		link_free(&w->links[i]);
 	}
 	link_free(&w->main);
