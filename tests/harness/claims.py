@@ -1,6 +1,7 @@
 """claims - JWTs, and clients that log in with them, for the tests of operator mode."""
 
 import base64
+import itertools
 import json
 import subprocess
 import tempfile
@@ -17,6 +18,7 @@ ACCOUNT_LIMITS = dict(UNLIMITED, imports=-1, exports=-1, wildcards=True, conn=-1
 JETSTREAM = {"mem_storage": -1, "disk_storage": -1, "streams": -1, "consumer": -1}
 ISSUED = int(time.time()) - 100
 VIOLATION = "Authorization Violation"
+_requests = itertools.count(1)
 
 
 def soon():
@@ -94,7 +96,8 @@ def refuses(*args, **options):
 
 
 def request(c, subject, body=b""):
-	inbox = f"inbox.{c.sid}"
+	"""Each request has its own inbox: a second server's late reply must not answer the next request of any connection."""
+	inbox = f"inbox.{next(_requests)}"
 	c.sub(inbox)
 	c.pub(subject, json.dumps(body) if isinstance(body, dict) else body, inbox)
 	return c.msg().payload
