@@ -181,12 +181,13 @@ def use_up_journal(server, js):
 			fill(server)
 		js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", {"batch": 1}, reply=inbox.subject)
 		js.api("CONSUMER.INFO.S.C") # each round gets a commit of its own
-		replies = [m.reply for m in inbox.take(len(inbox.queue))]
-		if not all(replies):
+		answers = inbox.take(len(inbox.queue))
+		if refusals := {m.status for m in answers if not m.reply}:
 			print(f"# {number} pulls")
+			equal(refusals, {"503"})
 			return
-		for reply in replies:
-			js.pub(reply, b"+ACK")
+		for m in answers:
+			js.pub(m.reply, b"+ACK")
 	true(False, "no pull was refused")
 
 
