@@ -96,7 +96,7 @@ def refuses(*args, **options):
 
 
 def request(c, subject, body=b""):
-	"""Each request has its own inbox: a second server's late reply must not answer the next request of any connection."""
+	"""The payload of the connection's next message.  The inbox is unique, so no late reply reaches another connection."""
 	inbox = f"inbox.{next(_requests)}"
 	c.sub(inbox)
 	c.pub(subject, json.dumps(body) if isinstance(body, dict) else body, inbox)

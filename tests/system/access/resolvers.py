@@ -328,7 +328,6 @@ def system_user_reaches_the_domain():
 		system = login(server, user(SYS))
 		for name in ("first", "second"):
 			push(server, account(SYS, name=name))
-			system.flush()  # its earlier inbox also got the reply to the push
 			equal(ask(system, "$JS.hub.API.INFO")["error"]["err_code"], 10039)
 
 

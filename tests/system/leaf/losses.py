@@ -58,7 +58,6 @@ def source_with_a_named_consumer():
 	"""The leaf node may publish to the deliver subject, but not to the stream's own."""
 	with start(domain("hub") + listener() + USERS) as hub, start(domain("leaf") + block(remote(hub, login="l:p@"))) as leaf:
 		centre, site = client(hub, "c"), client(leaf)
-		site.sid = 1 << 20
 		settle(centre, site)
 		create(site, "EVENTS", retention="workqueue")
 		ask(site, "$JS.API.CONSUMER.CREATE.EVENTS.sync", {"stream_name": "EVENTS", "config": {
@@ -76,7 +75,6 @@ def mirror_resumes_with_its_link():
 	"""The hub's restart ends the consumer.  Its silence would be noticed only after 10 s."""
 	with start(domain("hub") + listener()) as hub, start(domain("leaf") + block(remote(hub))) as leaf:
 		site, number = client(leaf), port(hub)
-		site.sid = 1 << 20
 		create(client(hub), "S")
 		create(site, "M", mirror={"name": "S", "external": {"api": "$JS.hub.API"}})
 		ask(client(hub), "S", "first")
@@ -214,7 +212,6 @@ def check_large_replies(hub_binary, leaf_binary, deliverable):
 	with start(limit + domain("hub") + listener(), hub_binary) as hub, \
 	     start(limit + domain("leaf") + block(remote(hub)), leaf_binary) as leaf:
 		link, ends = leafs(hub, 1)[0]["id"], {"hub": client(hub), "leaf": client(leaf)}
-		ends["leaf"].sid = 1 << 20  # so that the inboxes differ
 		for (near, owner), guest, binary in zip(ends.items(), reversed(ends.values()), (hub_binary, leaf_binary)):
 			if binary:
 				continue

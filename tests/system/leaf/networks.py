@@ -94,7 +94,6 @@ def domains(hub_binary=None, spoke_binary=None):
 	with (start(jetstream("hub") + listener(), hub_binary) as hub,
 	      start(jetstream("edge") + block(remote(hub, "account: A", "A:p@")), spoke_binary) as edge):
 		h, e = client(hub, "A"), client(edge, "A")
-		h.sid = 1 << 20  # so that their inboxes differ
 		h.sub("$KV.>")
 		settle(h, e)
 		e.pub("$KV.bucket.key")
@@ -128,7 +127,6 @@ def empty_default_domain(hub_binary=None, spoke_binary=None):
 		link = accounts("A") + block(remote(hub, "account: A", "A:p@"))
 		with start('default_js_domain { A: "" }\n' + link, spoke_binary) as edge, start(link, spoke_binary) as fenced:
 			h, e, f = client(hub, "A"), client(edge, "A"), client(fenced, "A")
-			h.sid, f.sid = 1 << 20, 2 << 20  # so that their inboxes differ
 			settle(h, e, f)
 			ask(e, "$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["s"], "storage": "memory"})
 			ask(e, "$JS.API.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C"}})

@@ -231,7 +231,6 @@ def set_up(owner, centre, site):
 
 def run(net, hub, edge, leaf, rng):
 	owner, centre, site = client(hub, "O"), client(hub, "A"), client(leaf)
-	site.sid = 1 << 20  # so that the inboxes differ
 	set_up(owner, centre, site)
 	talkers = [Talker(hub, "t/down", user="A"), Talker(leaf, "t/up")]
 	wait_until(lambda: [t.work() for t in talkers] and all(("t/open", t.topic) in talkers[0].heard & talkers[1].heard

@@ -170,7 +170,6 @@ def streams(c, prefix="$JS"):
 def jetstream_domains_stay_apart():
 	with start(jetstream("h", "h") + listener()) as hub, start(jetstream("s", "s") + both_accounts(hub)) as spoke:
 		ends = client(hub, "A"), client(spoke, "A")
-		ends[1].sid = 1000  # it names the inboxes
 		for c, name in zip(ends, "HS"):
 			claims.ask(c, f"$JS.API.STREAM.CREATE.{name}", {"name": name})
 		settle(*ends)

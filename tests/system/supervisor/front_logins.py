@@ -3,7 +3,6 @@
 
 import contextlib
 import http.server
-import itertools
 import os
 import tempfile
 import threading
@@ -39,7 +38,6 @@ from harness.wire import HEADERS, Client
 from harness.wire_ws import WsClient, ws_config
 
 HASH = "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW"  # of "pw"
-INBOXES = itertools.count(100, 2)
 PROXY = Key("proxy")
 AUDITED = "Finished verifying the logins"
 WORKERS = (1, 4) if LONG else (4,)
@@ -51,7 +49,6 @@ def password(name, word="pw"):
 
 
 def identity(client):
-	client.sid = next(INBOXES)  # ask() names its inbox after that
 	data = ask(client, "$SYS.REQ.USER.INFO")["data"]
 	return data["account"], data["user"], may_publish(client, "no")
 
