@@ -1,5 +1,5 @@
 # The simulator of a JetStream cluster.  Its shim needs Linux with glibc, and cannot share a program with a sanitizer.
-EXTRA_DIST += tests/sim/cluster/README.md tests/sim/cluster/check tests/sim/cluster/coverage
+EXTRA_DIST += tests/sim/cluster/README.md tests/sim/cluster/check tests/sim/cluster/pinned tests/sim/cluster/coverage
 if GLIBC_HEAP
 if !SANITIZED
 check_PROGRAMS += tests/sim/cluster/simulate tests/sim/cluster/natsd-js tests/sim/cluster/natsd-raft
@@ -36,7 +36,7 @@ tests_sim_cluster_natsd_raft_LDADD = $(natsd_raft_natsd_raft_LDADD)
 
 tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/rings.c \
 	tests/sim/cluster/main.c tests/sim/cluster/plan.h tests/sim/cluster/plan.c \
-	tests/sim/cluster/run.c tests/sim/cluster/shrink.c \
+	tests/sim/cluster/run.c tests/sim/cluster/shrink.c tests/sim/cluster/jobs.h tests/sim/cluster/jobs.c \
 	tests/sim/cluster/model/model.h tests/sim/cluster/model/check.c \
 	tests/sim/cluster/model/history.c tests/sim/cluster/model/consumer.h tests/sim/cluster/model/consumer.c \
 	tests/sim/cluster/model/trouble.h tests/sim/cluster/model/trouble.c tests/sim/cluster/world/rules.h \

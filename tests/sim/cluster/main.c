@@ -3,23 +3,21 @@
  */
 #include "config.h"
 
-#include <sys/personality.h>
-#include <sys/prctl.h>
+#include <sys/param.h>
 
 #include <inttypes.h>
 #include <libgen.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "common/base/num.h"
+#include "tests/sim/cluster/jobs.h"
 #include "tests/sim/cluster/plan.h"
 
 struct campaign {
 	const char *command, *programs;
 	uint64_t seed, seeds;
-	uint64_t real_seconds; /* after which no further seed begins */
+	uint64_t jobs; /* seeds that run at the same time */
 	bool survey; /* a failing seed gets one line, and the next one follows */
 	bool tally;  /* the judgements of each rule are printed in the end */
 	bool twice;  /* each seed runs twice, and fails only if its histories differ */
@@ -47,7 +45,7 @@ parse_words(struct campaign *c)
 			c->twice = true;
 		} else if (!take_number(*word, STR("seed="), &c->seed) &&
 		    !take_number(*word, STR("seeds="), &c->seeds) &&
-		    !take_number(*word, STR("for="), &c->real_seconds) && !plan_is_word(*word)) {
+		    !take_number(*word, STR("jobs="), &c->jobs) && !plan_is_word(*word)) {
 			fprintf(stderr,
 			    "simulate: cannot use \"%s\"; see tests/sim/cluster/README.md\n",
 			    *word);
@@ -57,25 +55,10 @@ parse_words(struct campaign *c)
 	return (true);
 }
 
-/* The baton passes fastest on one processor, and if a thread that is woken preempts nobody. */
 static void
-prepare_process(void)
+explain(const struct campaign *c, uint64_t seed, enum rule violated)
 {
-	int processor = sched_getcpu();
-	cpu_set_t set;
-
-	CPU_ZERO(&set);
-	CPU_SET((size_t)(processor < 0 ? 0 : processor), &set);
-	(void)sched_setaffinity(0, sizeof(set), &set);
-	(void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){ 0 });
-	(void)personality(ADDR_NO_RANDOMIZE);
-	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-}
-
-static void
-explain(const struct campaign *c, const struct plan *failed, const struct verdict *first)
-{
-	struct plan small = plan_shrink(*failed, first->rule, c->programs);
+	struct plan small = plan_shrink(plan_make(seed, c->words), violated, c->programs);
 	struct verdict v = plan_run(&small, c->programs);
 
 	small.trace.level = TRACE_EVENTS;
@@ -112,48 +95,71 @@ print_tallies(const struct verdict *total, uint64_t off)
 	}
 }
 
+static struct seed_result
+run_seed(const void *campaign, uint64_t seed)
+{
+	const struct campaign *c = campaign;
+	struct plan p = plan_make(seed, c->words);
+	struct seed_result r = { .verdict = plan_run(&p, c->programs) };
+
+	r.has_two_histories = c->twice && plan_run(&p, c->programs).digest != r.verdict.digest;
+	return (r);
+}
+
 static bool
-passes(const struct campaign *c, uint64_t seed, struct verdict *total)
+passes(const struct campaign *c, uint64_t seed, const struct seed_result *r)
 {
 	struct plan p = plan_make(seed, c->words);
-	struct verdict v = plan_run(&p, c->programs);
+	const struct verdict *v = &r->verdict;
 
-	add_up(total, &v);
-	if (c->twice && plan_run(&p, c->programs).digest != v.digest) {
+	if (r->has_two_histories) {
 		printf("seed %" PRIu64 " has two histories\n\t%s\n", seed, plan_words(&p));
 		return (false);
 	}
-	if (v.rule == RULE_NONE || (p.off & RULE_BIT(v.rule)) != 0 || c->twice)
+	if (v->rule == RULE_NONE || (p.off & RULE_BIT(v->rule)) != 0 || c->twice)
 		return (true);
-	printf("seed %" PRIu64 " fails, %s%s%s: %s\n\t%s\n", seed, rule_name(v.rule),
-	    v.topic[0] != '\0' ? " in " : "", v.topic, v.text, plan_words(&p));
-	if (!c->survey && p.trace.level == TRACE_NOTHING)
-		explain(c, &p, &v);
+	printf("seed %" PRIu64 " fails, %s%s%s: %s\n\t%s\n", seed, rule_name(v->rule),
+	    v->topic[0] != '\0' ? " in " : "", v->topic, v->text, plan_words(&p));
 	return (false);
+}
+
+static bool
+run_campaign(const struct campaign *c)
+{
+	struct plan first = plan_make(c->seed, c->words);
+	bool is_traced = first.trace.level != TRACE_NOTHING;
+	struct jobs jobs = { .run = run_seed, .context = c, .first_seed = c->seed, .seeds = c->seeds,
+		.count = is_traced ? 1 : (unsigned)MAX(1, MIN(MIN(c->jobs, c->seeds), JOBS_MAX)) };
+	struct verdict total = { .digest = 0 };
+	struct seed_result last;
+	uint64_t done = 0, failed = 0;
+
+	jobs_begin(&jobs);
+	while (done < c->seeds && (failed == 0 || c->survey)) {
+		last = jobs_next(&jobs);
+		add_up(&total, &last.verdict);
+		failed += !passes(c, c->seed + done++, &last);
+	}
+	jobs_end(&jobs);
+	if (failed > 0 && !c->survey && !c->twice && !is_traced)
+		explain(c, c->seed + done - 1, last.verdict.rule);
+	if (c->tally)
+		print_tallies(&total, first.off);
+	printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " ended by a rule that is off: %" PRIu64 " requests and %" PRIu64
+	    " steps in %" PRId64 " virtual seconds, digest %016" PRIx64 "\n", done, failed,
+	    c->twice ? 0 : done - failed - ended_by[RULE_NONE], total.requests, total.steps, total.virtual_ns / 1000000000, total.digest);
+	return (failed == 0);
 }
 
 int
 main(int argc, char *argv[])
 {
-	struct campaign c = { .command = argv[0], .seed = 1, .seeds = 1,
-		.real_seconds = UINT32_MAX, .words = argv + (argc > 0) };
+	struct campaign c = { .command = argv[0], .seed = 1, .seeds = 1, .jobs = 1, .words = argv + (argc > 0) };
 	char *self = realpath("/proc/self/exe", NULL);
-	struct verdict total = { .digest = 0 };
-	uint64_t done = 0, failed = 0;
-	time_t start = time(NULL);
 
 	if (self == NULL || !parse_words(&c))
 		return (2);
 	c.programs = dirname(self);
 	setlinebuf(stdout);
-	prepare_process();
-	while (done < c.seeds && (failed == 0 || c.survey) &&
-	    time(NULL) - start < (time_t)c.real_seconds)
-		failed += !passes(&c, c.seed + done++, &total);
-	if (c.tally)
-		print_tallies(&total, plan_make(c.seed, c.words).off);
-	printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " ended by a rule that is off: %" PRIu64 " requests and %" PRIu64
-	    " steps in %" PRId64 " virtual seconds, digest %016" PRIx64 "\n", done, failed,
-	    c.twice ? 0 : done - failed - ended_by[RULE_NONE], total.requests, total.steps, total.virtual_ns / 1000000000, total.digest);
-	return (failed > 0);
+	return (run_campaign(&c) ? 0 : 1);
 }
