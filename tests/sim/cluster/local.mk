@@ -7,7 +7,7 @@ TESTS += tests/sim/cluster/check
 endif
 endif
 
-SIM_LOCKSTEP = tests/sim/cluster/shim/chance.h \
+SIM_LOCKSTEP = tests/sim/cluster/shim/chance.h tests/sim/cluster/shim/sighting.h \
 	tests/sim/cluster/shim/lockstep.h tests/sim/cluster/shim/lockstep.c
 SIM_LOCKSTEP_WRAPS = -Wl,--wrap=doorbell_make,--wrap=doorbell_ring,--wrap=doorbell_clear,--wrap=close
 
@@ -30,8 +30,9 @@ tests_sim_cluster_natsd_js_LDFLAGS = $(AM_LDFLAGS) $(SIM_SHIM_WRAPS) -Wl,--wrap=
 	-Wl,--wrap=steps_use_clock
 tests_sim_cluster_natsd_js_LDADD = $(natsd_js_natsd_js_LDADD)
 
-tests_sim_cluster_natsd_raft_SOURCES = $(natsd_raft_natsd_raft_SOURCES) $(SIM_SHIM)
-tests_sim_cluster_natsd_raft_LDFLAGS = $(AM_LDFLAGS) $(SIM_SHIM_WRAPS)
+tests_sim_cluster_natsd_raft_SOURCES = $(natsd_raft_natsd_raft_SOURCES) $(SIM_SHIM) tests/sim/cluster/shim/raft.c
+tests_sim_cluster_natsd_raft_LDFLAGS = $(AM_LDFLAGS) $(SIM_SHIM_WRAPS) \
+	-Wl,--wrap=raft_host_new,--wrap=raft_read,--wrap=raft_evict,--wrap=raft_rescue,--wrap=raft_store_delete
 tests_sim_cluster_natsd_raft_LDADD = $(natsd_raft_natsd_raft_LDADD)
 
 tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/rings.c \
@@ -39,6 +40,7 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/run.c tests/sim/cluster/shrink.c tests/sim/cluster/jobs.h tests/sim/cluster/jobs.c \
 	tests/sim/cluster/model/model.h tests/sim/cluster/model/check.c \
 	tests/sim/cluster/model/history.c tests/sim/cluster/model/consumer.h tests/sim/cluster/model/consumer.c \
+	tests/sim/cluster/model/consensus.h tests/sim/cluster/model/consensus.c \
 	tests/sim/cluster/model/trouble.h tests/sim/cluster/model/trouble.c tests/sim/cluster/world/rules.h \
 	tests/sim/cluster/work/subjects.c tests/sim/cluster/work/recognise.c tests/sim/cluster/work/judge.c \
 	tests/sim/cluster/work/limits.c tests/sim/cluster/work/stranded.c tests/sim/cluster/work/healing.c \

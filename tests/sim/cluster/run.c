@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "tests/sim/cluster/model/consensus.h"
 #include "tests/sim/cluster/plan.h"
 #include "tests/sim/cluster/work/faults.h"
 #include "tests/sim/cluster/work/work.h"
@@ -213,6 +214,15 @@ course(void *unused)
 	trace_end();
 }
 
+static void
+stepped(unsigned process)
+{
+	for (unsigned i = 0; i < lockstep->sighting_count; i++)
+		consensus_judge(&lockstep->sightings[i]);
+	lockstep->sighting_count = 0;
+	program_stepped(process);
+}
+
 /* A thread that waits without the shim stops a run for good.  A busy machine only slows it down. */
 static void
 end_if_stuck(int signal_number)
@@ -262,7 +272,7 @@ plan_run(const struct plan *p, const char *programs)
 		(void)alarm(STANDSTILL_SECONDS);
 		build_world(programs, folder);
 		fiber_start(course, NULL);
-		schedule_run(program_stepped);
+		schedule_run(stepped);
 	}
 	if (waitpid(pid, &status, 0) != pid || status != 0)
 		*shared = (struct verdict){ .rule = RULE_SIMULATOR,

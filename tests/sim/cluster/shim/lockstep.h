@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "tests/sim/cluster/shim/chance.h"
+#include "tests/sim/cluster/shim/sighting.h"
 
 #define LOCKSTEP_FD 5 /* in a program, at its start */
 
@@ -92,6 +93,7 @@ struct unsynced {
 struct machine {
 	int64_t wall_offset_ns; /* of its clock from virtual time */
 	int64_t sync_ns;	/* of a healthy disk */
+	uint64_t raft_id;	/* of its last natsd-raft */
 	int64_t volume_bytes, free_bytes, free_inodes;
 	unsigned unsynced_count;
 	size_t before_used;
@@ -126,6 +128,8 @@ struct lockstep {
 	struct task tasks[TASKS_MAX];
 	struct process processes[SERVERS_MAX * PROGRAMS_EACH];
 	struct machine machines[SERVERS_MAX];
+	unsigned sighting_count; /* the simulator takes them in each of its turns */
+	struct sighting sightings[SIGHTINGS_MAX];
 };
 
 extern struct lockstep *lockstep;

@@ -62,6 +62,11 @@
 	R(FAILOVER, "failover")		/* it takes more than FAILOVER_NS after a lasting fault has begun */ \
 	R(RECOVERY, "recovery")		/* the cluster does not become whole after its faults */ \
 	R(NEIGHBOUR, "neighbour")	/* a request takes more than NEIGHBOUR_NS beside another account's flood */ \
+	/* Raft, across the servers (model/consensus.h) */ \
+	R(LEADERS, "leaders")		/* a term has two, or one without a majority of votes */ \
+	R(LOGS, "logs")			/* two entries differ that are committed at one index, or have the same term too */ \
+	R(COMMIT, "commit")		/* a majority, a later leader or a member that counts again lacks a committed entry */ \
+	R(READ_INDEX, "read-index")	/* a leader confirms a read that misses an earlier commit */ \
 	/* programs */ \
 	R(CRASH, "crash")		/* a program ends unasked, or breaks an invariant or a ring */ \
 	R(SPINS, "spins")		/* a program never waits */ \
@@ -77,6 +82,7 @@
 enum rule { RULE_NONE, RULE_LIST(RULE_ENUM) RULES };
 #undef RULE_ENUM
 
+_Static_assert(RULES <= 64, "a set of rules has a bit for each");
 #define RULE_BIT(rule) (UINT64_C(1) << (rule))
 
 struct tally {
