@@ -23,10 +23,11 @@ overflow_defers(const struct js_stream *s)
 	return (true);
 }
 
+/* Each message of a work queue or an interest stream is still owed to a consumer. */
 static bool
 discards_old(const struct js_stream *s)
 {
-	return (room_applies(s) && !s->limits.discard_new);
+	return (room_applies(s) && !s->limits.discard_new && s->config->retention == RETENTION_LIMITS);
 }
 
 static bool

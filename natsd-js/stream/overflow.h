@@ -1,5 +1,5 @@
 /*
- * overflow - streams with `discard: old` that fill the disk before they reach max_bytes.
+ * overflow - streams with limits retention and `discard: old` that fill the disk before they reach max_bytes.
  *
  * Limits and admission count bytes as nats-server does, and small messages take more than that.  So when the store lacks room and a
  * message waits, streams whose real bytes exceed max_bytes give up their oldest messages.  They give up no more than that

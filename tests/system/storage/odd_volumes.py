@@ -145,6 +145,24 @@ for name, messages in ("plain", 500000), ("ids", 200000), ("subjects", 400000):
 	    lambda kind=name, count=messages: small_messages_go_on_at_the_largest_limit(kind, count), server=False, natsd_only=True)
 
 
+def a_full_disk_takes_no_message_from(**config):
+	"""Another program has most of the volume from the start, so that few messages outgrow the rest."""
+	with server_on(32) as (js, folder):
+		(folder / "earlier").write_bytes(bytes(24 * MIB))
+		js.restart()
+		limit = next(size for size in range(8 * MIB, 0, -MIB // 8) if "error" not in js.try_stream(max_bytes=size, **config))
+		count = limit // 56 // 2000 * 2000
+		send_small(js, 0, count, "plain")
+		with open(folder / "filler", "wb", buffering=0) as filler:
+			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1], 10023, every=0.06)
+		equal(js.state()["first_seq"], 1)
+
+
+for name, policy in ("discard_new", {"discard": "new"}), ("a_work_queue", {"retention": "workqueue"}):
+	add(f"a_full_disk_takes_no_message_from_{name}", lambda config=policy: a_full_disk_takes_no_message_from(**config),
+	    server=False, natsd_only=True)
+
+
 @test(server=False, natsd_only=True)
 def compressed_messages_go_on_at_the_largest_limit():
 	with server_on(32) as (js, _):
