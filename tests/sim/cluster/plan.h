@@ -59,6 +59,7 @@
 	F(SETTLED, "settled", 25)		/* each request is answered beside a lasting fault */ \
 	F(BYTES, "bytes", 25)			/* max_bytes */ \
 	F(AGE, "age", 40)			/* max_age, with TTLs and without ids */ \
+	F(DISCARD_NEW, "discard-new", 35)	/* also per subject */ \
 	F(AT_LIMITS, "at-limits", 20)		/* a full stream with markers, schedules and batches */ \
 	F(ACK_LIMIT, "ack-limit", 35)		/* a small max_ack_pending */ \
 	F(BACKOFF, "backoff", 30) \

@@ -122,14 +122,16 @@ derive_removable(struct message *m)
 	if (m->ttl_ns > 0)
 		m->removable_at = MIN(m->sent_at + m->ttl_ns,
 		    MAX(m->sent_at + m->ttl_ns - CLOCK_ERROR_MAX_NS, first_trouble(h->scope, 0, WRONG_CLOCK, m->sent_at)));
-	if (h->max_messages > 0)
+	if (h->may_evict_early)
+		m->removable_at = MIN(m->removable_at, first_trouble(h->scope, 0, CAUSES_EVICTIONS, m->sent_at));
+	if (h->max_messages > 0 && h->discard == DISCARD_OLD)
 		m->removable_at = MIN(m->removable_at, followed_at(m, ANY_KEY, h->max_messages));
-	if (h->max_bytes > 0)
+	if (h->max_bytes > 0 && h->discard == DISCARD_OLD)
 		m->removable_at = MIN(m->removable_at, displaced_at(m));
 	m->expirable_at = m->removable_at;
 	for (const struct removal *r = h->removals; r != NULL; r = r->next)
 		m->removable_at = MIN(m->removable_at, removable_by(r, m));
-	if (h->max_per_key > 0)
+	if (h->max_per_key > 0 && h->discard != DISCARD_NEW_PER_KEY)
 		m->replaceable_at = followed_at(m, m->key, h->max_per_key);
 	EACH_MESSAGE(later, h)
 		if (later->rolls_up && later->key == m->key && may_follow(later, m))
@@ -147,7 +149,7 @@ gone_by(struct message *m, int64_t time, const char *why, unsigned number)
 	m->why_gone = text_of("%s%u", why, number);
 }
 
-/* A limit of n removes m once n later messages are there at the same time. */
+/* Under any discard policy, m is gone once n later messages are there at the same time. */
 static void
 apply_limit(struct message *m, uint32_t key, unsigned n)
 {
@@ -360,6 +362,38 @@ check_fast_batch(const struct message *m, bool is_complete)
 	    "%s was confirmed with its batch", describe(m));
 }
 
+/* ---- refused messages ---- */
+
+static bool
+may_exceed(const struct message *m)
+{
+	const struct history *h = m->history;
+	uint64_t count = 1, of_key = 1, bytes = m->size;
+
+	EACH_MESSAGE(x, h) {
+		bool is_beside = x->batch != NULL && x->batch == m->batch;
+
+		if (x->sent_at > m->exceeds_at || x->gone_by < m->sent_at || (is_refused(x) && !is_beside))
+			continue;
+		count++;
+		of_key += x->key == m->key;
+		bytes += x->size;
+	}
+	if (m->exceeds == MAX_PER_KEY)
+		return (h->discard == DISCARD_NEW_PER_KEY && (of_key > h->max_per_key || m->batch != NULL));
+	if (m->exceeds == MAX_BYTES)
+		return (h->discard != DISCARD_OLD && h->max_bytes > 0 && bytes > h->max_bytes);
+	return (h->discard != DISCARD_OLD && h->max_messages > 0 && count > h->max_messages);
+}
+
+/* A message whose removal has to wait for the disk still counts. */
+static void
+check_exceeding(const struct message *m)
+{
+	JUDGE_UNLESS(is_troubled(m->history->scope, 0, CAUSES_ERRORS, m->sent_at, m->exceeds_at), RULE_DECLINED, m->history->name,
+	    !may_exceed(m), "%s is refused at %.6f for a limit that it cannot exceed", describe(m), seconds_of(m->exceeds_at));
+}
+
 void
 history_check(struct history *h, bool is_complete)
 {
@@ -377,6 +411,9 @@ history_check(struct history *h, bool is_complete)
 	EACH_MESSAGE(m, h)
 		if (m->stored_before != NULL)
 			check_fast_batch(m, is_complete);
+	EACH_MESSAGE(m, h)
+		if (m->exceeds != NO_LIMIT)
+			check_exceeding(m);
 	for (const struct reading *r = h->readings; r != NULL; r = r->next)
 		check_found(h, r, "#");
 	for (const struct consumer *c = h->consumers; c != NULL; c = c->next)

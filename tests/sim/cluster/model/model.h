@@ -28,6 +28,16 @@
 #define ANY_KEY UINT32_MAX
 #define NO_SEQ UINT64_MAX
 
+/* What a stream does with a message that would exceed a limit. */
+enum discard {
+	DISCARD_OLD,
+	DISCARD_NEW,	     /* it refuses it, but max_per_key still removes the oldest of the key */
+	DISCARD_NEW_PER_KEY, /* it always refuses it */
+	DISCARDS,
+};
+
+enum limit { NO_LIMIT, MAX_MESSAGES, MAX_BYTES, MAX_PER_KEY };
+
 struct message {
 	struct message *next; /* of its stream, in the order in which they were first sent */
 	struct history *history;
@@ -43,6 +53,8 @@ struct message {
 	struct message *stored_before;	      /* the next of its fast batch, if both are confirmed */
 	unsigned attempts, refusals;
 	int64_t sent_at;
+	enum limit exceeds; /* as a refusal has said ... */
+	int64_t exceeds_at; /* ... then */
 
 	uint64_t seq;		 /* 0: unknown */
 	int64_t stored_by;	 /* when it was first seen or acknowledged */
@@ -102,7 +114,9 @@ struct reading {
 struct history {
 	const char *name;
 	struct scope *scope;
-	unsigned max_messages, max_per_key, max_bytes; /* the oldest ones go; 0: no limit */
+	unsigned max_messages, max_per_key, max_bytes; /* 0: no limit */
+	enum discard discard;
+	bool may_evict_early; /* any message, during a trouble that CAUSES_EVICTIONS */
 	struct message *messages, *last_message;
 	struct removal *removals;
 	struct reading *readings;

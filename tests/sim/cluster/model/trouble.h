@@ -21,8 +21,9 @@ enum harm {
 	HOLDS_MESSAGES = 1 << 5, /* a route may bring them seconds later */
 	TAKES_SPACE = 1 << 6,
 	DAMAGES_DATA = 1 << 7,
+	CAUSES_EVICTIONS = 1 << 8, /* in the streams that may evict early */
 
-	ANY_HARM = (1 << 8) - 1,
+	ANY_HARM = (1 << 9) - 1,
 };
 
 /* Sets of servers have a bit for each, and one for the leadership of the meta group. */

@@ -13,6 +13,8 @@
 #define RETRY_NS (500 * MS)
 #define SETTLED_OPERATIONS 6u
 #define QUIET_PULLS 4u
+#define PROBES_MAX 16u
+#define SMALL_PROBE_BYTES 20u
 
 struct job {
 	void (*run)(struct client *, struct stream *);
@@ -115,15 +117,32 @@ audit_await_recovery(void)
 
 /* ---- progress ---- */
 
+/* A stream that discards new messages may be full, and keeps as much as it can for the audit.  NULL: no acknowledgement. */
+static struct message *
+publish_probe(struct client *c, struct stream *s)
+{
+	for (unsigned attempt = 0; attempt < PROBES_MAX; attempt++) {
+		struct message *probe = message_new(s, message_plain(c, s->keys + AUDIT_KEY));
+
+		if (s->history.discard != DISCARD_OLD)
+			probe->bytes = MIN(probe->bytes, SMALL_PROBE_BYTES);
+		if (planned(FEATURE_TTL) && !s->has_consumer && s->max_age_ns == 0)
+			probe->ttl_ns = SECONDS;
+		if (publish(c, s, probe))
+			return (probe);
+		if (probe->exceeds == NO_LIMIT || !make_room(c, s, probe))
+			break;
+	}
+	return (NULL);
+}
+
 /* Older messages prove nothing, since the consumer's own server may have had them already. */
 static const char *
 serves(struct client *c, struct stream *s)
 {
-	struct message *probe = message_new(s, message_plain(c, s->keys + AUDIT_KEY)), *found;
+	struct message *probe = publish_probe(c, s), *found;
 
-	if (planned(FEATURE_TTL) && !s->has_consumer && s->max_age_ns == 0)
-		probe->ttl_ns = SECONDS;
-	if (!publish(c, s, probe))
+	if (probe == NULL)
 		return ("a publish is not acknowledged");
 	while (s->has_consumer && probe->deliveries == 0)
 		if (consume(c, s, true) == 0)
@@ -376,4 +395,5 @@ audit_contents(void)
 		fiber_sleep(TTL_MAX_NS + 3 * SECONDS);
 	for_each_stream(compare_copies);
 	check_histories(true);
+	outgrown_check();
 }

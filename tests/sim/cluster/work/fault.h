@@ -74,6 +74,11 @@ void flap_routes(struct fault *);
 void late_route(struct fault *);
 void step_clock(struct fault *);
 
+/* ---- sides.c, outgrow.c ---- */
+
+void change_sides(struct fault *);
+void outgrow_disk(struct fault *);
+
 /* ---- disks.c ---- */
 
 void slow_disk(struct fault *);

@@ -33,6 +33,8 @@ static const struct fault_kind kinds[] = {
 	{ "isolate", isolate, NEEDS_CLUSTER | CAN_LAST | DELAYS_ROUTES },
 	{ "cut-route", cut_route, NEEDS_CLUSTER | CAN_LAST },
 	{ "one-way", one_way, NEEDS_CLUSTER | CAN_LAST | DELAYS_ROUTES },
+	{ "change-sides", change_sides, NEEDS_CLUSTER | LOSES_MEMORY },
+	{ "change-sides-wiped", change_sides, DAMAGES_FILES },
 	{ "slow-routes", slow_routes, NEEDS_CLUSTER | DELAYS_ROUTES },
 	{ "slow-disk", slow_disk, 0 },
 	{ "hung-disk", hang_disk, CAN_LAST | LOSES_MEMORY },
@@ -40,6 +42,7 @@ static const struct fault_kind kinds[] = {
 	{ "failed-writes", fail_writes, CAN_LAST },
 	{ "failed-syncs", fail_syncs, CAN_LAST },
 	{ "full-disk", fill_disk, CAN_LAST | FILLS_DISK },
+	{ "outgrown-disk", outgrow_disk, FILLS_DISK | LEAVES_ONLY_ROOM },
 	{ "flipped-bit", flip_bit, NEEDS_CLUSTER | DESTROYS_COPY },
 	{ "damaged-block", damage_block, DAMAGES_FILES },
 	{ "damaged-state", damage_state, DAMAGES_FILES },
@@ -122,6 +125,8 @@ harms_of(const struct fault_kind *k)
 		harms |= HOLDS_MESSAGES;
 	if ((k->traits & FILLS_DISK) != 0)
 		harms |= TAKES_SPACE;
+	if ((k->traits & LEAVES_ONLY_ROOM) != 0)
+		harms |= CAUSES_EVICTIONS;
 	if ((k->traits & (DESTROYS_COPY | LOOKS_LIKE_DAMAGE)) != 0 && k->run != remove_peer)
 		harms |= DAMAGES_DATA;
 	return (harms);

@@ -25,6 +25,7 @@ enum fault_trait {
 	DELAYS_ROUTES = 4096,
 	FILLS_DISK = 8192,
 	LOOKS_LIKE_DAMAGE = 16384, /* a replica fetches again what it cannot read */
+	LEAVES_ONLY_ROOM = 32768,  /* that max_bytes has reserved, so streams can outgrow the disk */
 };
 
 /* fault_name - of each kind; NULL behind the last. */

@@ -13,12 +13,11 @@
 #define BURST_MAX 40
 #define PAYLOAD_MAX 600
 #define ERROR_TOO_LARGE 10054u
-#define ERROR_STORE_FAILED 10077u /* also for a limit under discard: new */
 
 struct limited {
 	struct client *client;
 	struct stream *stream;
-	bool discards_new, has_schedules;
+	bool has_schedules;
 	int64_t max_age_ns, max_message;
 };
 
@@ -44,11 +43,12 @@ create(struct limited *l)
 	l->max_message = choose_limit(&dice, 20, 40, PAYLOAD_MAX);
 	l->max_age_ns = choose_limit(&dice, 75, 1, 2) * SECONDS;
 	marker_ns = l->max_age_ns == 0 ? 0 : choose_limit(&dice, 70, 1, 2) * SECONDS;
-	l->discards_new = dice_percent(&dice, 50);
-	l->has_schedules = !l->discards_new && dice_percent(&dice, 60);
-	basics.settings = text_of("'discard':'%s','max_msg_size':%" PRId64 ",'max_age':%" PRId64 ",'subject_delete_marker_ttl':%" PRId64
+	if (dice_percent(&dice, 50))
+		basics.history.discard = basics.history.max_per_key > 0 && dice_percent(&dice, 35) ? DISCARD_NEW_PER_KEY : DISCARD_NEW;
+	l->has_schedules = basics.history.discard == DISCARD_OLD && dice_percent(&dice, 60);
+	basics.settings = text_of("'max_msg_size':%" PRId64 ",'max_age':%" PRId64 ",'subject_delete_marker_ttl':%" PRId64
 	    ",'allow_msg_schedules':%s,'allow_msg_ttl':true,'allow_rollup_hdrs':true,'allow_atomic':true",
-	    l->discards_new ? "new" : "old", l->max_message, l->max_age_ns, marker_ns, l->has_schedules ? "true" : "false");
+	    l->max_message, l->max_age_ns, marker_ns, l->has_schedules ? "true" : "false");
 	l->client = client_new("limited", basics.account);
 	l->stream = stream_add(&basics);
 	stream_create(l->stream);
@@ -104,7 +104,8 @@ push(const struct limited *l)
 		while (last == NULL || --count > 0)
 			last = put(l, any_subject(l), "");
 	r = request_next(last, PATIENCE_NS);
-	if (r != NULL && (r->error != ERROR_STORE_FAILED || !l->discards_new) && (r->error != ERROR_TOO_LARGE || l->max_message == 0))
+	if (r != NULL && (r->error != ERROR_STORE_FAILED || l->stream->history.discard == DISCARD_OLD) &&
+	    (r->error != ERROR_TOO_LARGE || l->max_message == 0))
 		judge_error(r);
 }
 

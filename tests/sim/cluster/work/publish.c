@@ -141,6 +141,22 @@ may_be_wrong(const struct message *m, const struct reply *r)
 	    text_of("wrong last sequence: %" PRIu64, expected)) != 0);
 }
 
+/* The model judges such a refusal. */
+static bool
+note_exceeded_limit(struct message *m, const struct reply *r)
+{
+	static const char *const texts[] = { [MAX_MESSAGES] = "maximum messages exceeded", [MAX_BYTES] = "maximum bytes exceeded",
+		[MAX_PER_KEY] = "maximum messages per subject exceeded" };
+
+	for (enum limit limit = MAX_MESSAGES; limit <= MAX_PER_KEY && r->error == ERROR_STORE_FAILED; limit++)
+		if (strcmp(reply_text(r, "error.description"), texts[limit]) == 0) {
+			m->exceeds = limit;
+			m->exceeds_at = now();
+			return (true);
+		}
+	return (false);
+}
+
 static void
 take_acknowledgement(struct request *rq, const struct reply *r)
 {
@@ -149,7 +165,7 @@ take_acknowledgement(struct request *rq, const struct reply *r)
 	check_confirmed_once(rq);
 	if (succeeded(r) && reply_number(r, "seq") != 0)
 		message_has_seq(m, reply_number(r, "seq"), rq->number);
-	if (r->error != ERROR_WRONG_SEQUENCE || !may_be_wrong(m, r))
+	if (!note_exceeded_limit(m, r) && (r->error != ERROR_WRONG_SEQUENCE || !may_be_wrong(m, r)))
 		judge_error(r);
 	if (r->error == ERROR_WRONG_SEQUENCE || (succeeded(r) && reply_member(r, "duplicate") == NULL))
 		judge_majority(rq, succeeded(r) ? "an acknowledgement" : "a refusal of its expected sequence");
@@ -364,7 +380,7 @@ finds_no_message(const struct reply *r)
 	return (r->error == ERROR_NO_SEQUENCE || strcmp(text, "no message found") == 0 || strcmp(text, "stream store EOF") == 0);
 }
 
-static void
+static bool
 remove_messages(struct client *c, struct stream *s, const char *operation, const char *body,
     const struct removal *removal)
 {
@@ -374,6 +390,25 @@ remove_messages(struct client *c, struct stream *s, const char *operation, const
 	(void)request_next(rq, PATIENCE_NS);
 	if (!removal->is_exact || (rq->first != NULL && !finds_no_message(rq->first)))
 		judge_error(rq->first);
+	return (succeeded(rq->first));
+}
+
+bool
+make_room(struct client *c, struct stream *s, const struct message *refused)
+{
+	struct removal r = { .key = refused->key, .last_seq = NO_SEQ };
+	const char *body = json_of("{'filter':'%s'}", stream_subject(s, refused->key));
+	struct message *oldest;
+
+	if (refused->exceeds != MAX_PER_KEY) {
+		if (!read_next(c, s, 1, &oldest))
+			return (false);
+		if (oldest == NULL)
+			return (true);
+		r = (struct removal){ .key = ANY_KEY, .last_seq = oldest->seq };
+		body = json_of("{'seq':%" PRIu64 "}", oldest->seq + 1);
+	}
+	return (remove_messages(c, s, "STREAM.PURGE", body, &r));
 }
 
 void
@@ -391,7 +426,7 @@ op_purge(struct client *c, struct stream *s)
 		r.keep = (unsigned)dice_scale(&c->dice, 1, 20);
 	if (bound == 2)
 		r.last_seq = 1 + dice_next(&c->dice) % (s->highest_seq + 1);
-	remove_messages(c, s, "STREAM.PURGE",
+	(void)remove_messages(c, s, "STREAM.PURGE",
 	    text_of("{\"filter\":\"%s\",\"keep\":%u,\"seq\":%" PRIu64 "}", filter, r.keep,
 	    r.last_seq + 1), &r);
 }
@@ -410,7 +445,7 @@ op_delete(struct client *c, struct stream *s)
 		return;
 	if (planned(FEATURE_IDS))
 		erases = m != NULL && !may_repeat(m);
-	remove_messages(c, s, "STREAM.MSG.DELETE", text_of("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", seq, erases ? "false" : "true"),
+	(void)remove_messages(c, s, "STREAM.MSG.DELETE", text_of("{\"seq\":%" PRIu64 ",\"no_erase\":%s}", seq, erases ? "false" : "true"),
 	    &(struct removal){ .key = ANY_KEY, .first_seq = seq, .last_seq = seq,
 	    .is_exact = true, .erases = erases });
 }

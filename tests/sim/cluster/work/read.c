@@ -242,13 +242,20 @@ end_of_batch(const struct stream *s, const struct message *m, const struct reply
 	return (m->seq);
 }
 
-/* One that a client has seen with its time; NULL.  Under a wrong clock, times say nothing about sequences. */
+/* After a wrong clock, times say nothing about sequences. */
+static bool
+has_ordered_times(const struct stream *s)
+{
+	return (!is_troubled(s->history.scope, 0, WRONG_CLOCK, 0, now()));
+}
+
+/* A message that a client has seen with its time; NULL. */
 static const struct message *
 choose_bound(struct client *c, const struct stream *s)
 {
 	const struct message *m = history_find(&s->history, choose_seq(c, s));
 
-	return (m == NULL || m->time == 0 || faults_include(SETS_CLOCK) ? NULL : m);
+	return (m == NULL || m->time == 0 ? NULL : m);
 }
 
 void
@@ -258,7 +265,7 @@ op_get_by_time(struct client *c, struct stream *s)
 	struct reading r = { .key = ANY_KEY, .last_seq = NO_SEQ };
 	struct stored m;
 
-	if (from == NULL || !get(c, s, json_of("{'start_time':'%s'}", wall_text(from->time)), &r, &m))
+	if (from == NULL || !get(c, s, json_of("{'start_time':'%s'}", wall_text(from->time)), &r, &m) || !has_ordered_times(s))
 		return;
 	JUDGE(RULE_CORRUPT, s->name, m.seq != 0 && m.time < from->time, "#%u shows m%u, which is older than it asked for", r.request,
 	    r.found->number);
@@ -280,7 +287,7 @@ void
 op_multi_get(struct client *c, struct stream *s)
 {
 	const struct message *m, *bound = dice_percent(&c->dice, 30) ? choose_bound(c, s) : NULL;
-	bool by_time = dice_percent(&c->dice, 50), complete = true;
+	bool by_time = dice_percent(&c->dice, 50) && !faults_include(SETS_CLOCK), complete = true;
 	struct request *rq = api_send(c, s, "DIRECT.GET",
 	    json_of("{'multi_last':['%s']%s}", stream_subject(s, ANY_KEY), bound_text(bound, by_time)));
 	struct reading reading = { .request = rq->number, .rule = RULE_SNAPSHOT, .last_seq = bound == NULL ? NO_SEQ : bound->seq,

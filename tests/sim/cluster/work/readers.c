@@ -1,6 +1,7 @@
 /*
  * Readers: a client with a consumer of its own, whose settings are random.  It reads, updates, pauses and
  * resets that consumer, and replaces it now and then, or when the outcome of a reset is unknown.
+ * Beside the puller there are idle readers, which read nothing before the audit.
  */
 #include "config.h"
 
@@ -15,6 +16,7 @@
 #define WAIT_NS (200 * MS)
 #define FILTER_ALL UINT64_MAX
 #define STATUS_CONTROL 100u
+#define IDLERS 3u
 
 enum start { FROM_FIRST, FROM_SEQUENCE, FROM_TIME, FROM_NEW, FROM_LAST, FROM_LAST_OF_EACH, STARTS };
 enum acks { ACKS_EXPLICIT, ACKS_ALL, ACKS_NONE };
@@ -24,7 +26,7 @@ struct reader {
 	struct stream *stream; /* NULL: it has no consumer */
 	const char *name, *settings, *filters;
 	struct consumer *consumer; /* its deliveries since its creation or reset */
-	bool is_pushed, exists;
+	bool is_pushed, is_in_memory, exists;
 	bool may_return; /* a request that creates or updates it is unanswered */
 	enum start start;
 	enum acks acks;
@@ -44,7 +46,7 @@ struct reader {
 	int64_t finished_at[SEQS_MAX]; /* when its acknowledgement was confirmed; 0 */
 };
 
-static struct reader puller, pusher;
+static struct reader puller, pusher, idlers[IDLERS];
 
 static struct request *
 send_api(const struct reader *r, const char *verb, const char *body)
@@ -87,7 +89,7 @@ choose_start(struct reader *r, struct dice *dice)
 	static const char *const names[] = { "all", "by_start_sequence", "by_start_time", "new", "last",
 		"last_per_subject" };
 
-	r->start = dice_percent(dice, 30) ? FROM_FIRST : dice_below(dice, STARTS);
+	r->start = dice_percent(dice, 30) ? FROM_FIRST : dice_percent(dice, 30) ? FROM_NEW : dice_below(dice, STARTS);
 	add_setting(r, 100, text_of("'deliver_policy':'%s'", names[r->start]));
 	if (r->start == FROM_SEQUENCE) {
 		r->first_seq = 1 + dice_next(dice) % (r->stream->highest_seq + 1);
@@ -112,6 +114,20 @@ choose_filters(struct reader *r, struct dice *dice)
 		if ((r->keys >> key & 1) != 0)
 			list = text_of("%s,'%s'", list, stream_subject(r->stream, key));
 	r->filters = text_of("'filter_subjects':['%s'%s]", stream_subject(r->stream, r->keys == FILTER_ALL ? ANY_KEY : 0), list);
+}
+
+/* A single server forgets a memory consumer altogether.  In a cluster it begins anew, also if all its replicas have forgotten it. */
+static void
+choose_storage(struct reader *r, struct dice *dice)
+{
+	bool may_be_lost = faults_include(LOSES_MEMORY) && !r->stream->in_memory;
+
+	r->is_in_memory = r->stream->in_memory;
+	if (!dice_percent(dice, planned(FEATURE_MEMORY) ? 70 : 20) || (may_be_lost && cluster.servers == 1))
+		return;
+	add_setting(r, 100, "'mem_storage':true");
+	r->is_in_memory = true;
+	r->consumer->is_alone |= may_be_lost;
 }
 
 static void
@@ -175,7 +191,7 @@ begin(struct reader *r, struct client *c, struct stream *s)
 	}
 	timing.name = r->name;
 	r->consumer = consumer_add(&s->history, &timing);
-	add_setting(r, faults_include(LOSES_MEMORY) ? 0 : 30, "'mem_storage':true");
+	choose_storage(r, &c->dice);
 	if (r->is_pushed)
 		choose_delivery(r, &c->dice);
 	if (!(r->exists = configure(r)))
@@ -235,15 +251,37 @@ reset(struct reader *r)
 
 /* ---- deliveries ---- */
 
-static void
-note_gap(const struct reader *r, const struct request *rq, uint64_t seq)
+static bool
+is_troubled_since(const struct reader *r, unsigned harms, int64_t time)
 {
-	struct reading gap = { .request = rq->number, .rule = RULE_SKIPPED, .first_seq = r->seq + 1,
+	return (is_troubled(r->stream->history.scope, ALL_SERVERS, harms, time, now()));
+}
+
+/* The consumer has passed over the sequences from first_seq to just before seq. */
+static void
+note_gap(const struct reader *r, const struct request *rq, uint64_t first_seq, uint64_t seq)
+{
+	struct reading gap = { .request = rq->number, .rule = RULE_SKIPPED, .first_seq = first_seq,
 		.last_seq = seq - 1, .may_be_stale = true, .stored_up_to = seq, .sent_at = rq->sent_at };
 
 	for (gap.key = 0; gap.key < r->stream->keys + EXTRA_KEYS && seq > gap.first_seq; gap.key++)
 		if ((r->keys >> gap.key & 1) != 0)
 			history_add_reading(&r->stream->history, &gap);
+}
+
+/* The delivery with the number 1 shows where the consumer has begun, also if it has lost its state and begun anew. */
+static void
+check_start(const struct reader *r, const struct request *rq, const struct delivery *d)
+{
+	uint64_t first_owed = d->message->seq;
+
+	if (d->number != 1 || r->reset_at != 0 || r->filtered_at != 0 || r->start == FROM_LAST_OF_EACH ||
+	    (r->start > FROM_SEQUENCE && is_troubled_since(r, WRONG_CLOCK, 0)))
+		return;
+	for (const struct message *m = r->stream->history.messages; m != NULL; m = m->next)
+		if (m->seq >= r->first_seq && m->sent_at >= r->owes_since)
+			first_owed = MIN(first_owed, m->seq);
+	note_gap(r, rq, first_owed, d->message->seq);
 }
 
 static void
@@ -255,15 +293,9 @@ check_order(struct reader *r, const struct request *rq, const struct message *m,
 	if (ack_token(ack, ACK_COUNT) > 1 || m->seq <= r->seq)
 		return;
 	if (r->knows_seq)
-		note_gap(r, rq, m->seq);
+		note_gap(r, rq, r->seq + 1, m->seq);
 	r->seq = m->seq;
 	r->knows_seq = (r->start != FROM_LAST_OF_EACH && r->filtered_at == 0) || m->sent_at > r->owes_since;
-}
-
-static bool
-is_troubled_since(const struct reader *r, unsigned harms, int64_t time)
-{
-	return (is_troubled(r->stream->history.scope, ALL_SERVERS, harms, time, now()));
 }
 
 /* A replica that is behind may choose an earlier start.  A start by time is at the first message that bears a later one. */
@@ -278,7 +310,7 @@ may_start_early(const struct reader *r, const struct message *m)
 static bool
 may_have_forgotten(const struct reader *r, int64_t time)
 {
-	return (time != 0 && r->stream->in_memory && r->consumer->is_alone && is_troubled(r->stream->history.scope, 0,
+	return (time != 0 && r->is_in_memory && r->consumer->is_alone && is_troubled(r->stream->history.scope, 0,
 	    TAKES_MEMORY, time, now()));
 }
 
@@ -303,7 +335,10 @@ check_settings(const struct reader *r, const struct request *rq, const struct de
 		    now() < r->paused_until, "%s during a pause", what);
 }
 
-/* Under ack_policy all, a client acknowledges also what has been lost on the way to it. */
+/*
+ * Under ack_policy all, a client acknowledges also what has been lost on the way to it.  As in nats-server, a consumer
+ * that has begun anew does not confirm the acknowledgement of a message that it has not yet delivered again.
+ */
 static void
 answer(struct reader *r, struct delivery *d, const char *subject, bool reliably)
 {
@@ -315,7 +350,7 @@ answer(struct reader *r, struct delivery *d, const char *subject, bool reliably)
 		return;
 	}
 	memset(&r->seen[from], true, seq + 1 - from);
-	if (reliably || dice_percent(&c->dice, 70))
+	if (reliably || may_have_forgotten(r, d->arrived_at) || dice_percent(&c->dice, 70))
 		client_tell(c, r->stream->name, subject, dice_percent(&c->dice, 10) ? "+TERM" : "");
 	else if (succeeded(request_next(client_send(c, r->stream->name, subject, "", STR("+ACK")), PATIENCE_NS)))
 		while (from <= seq)
@@ -331,6 +366,7 @@ take(struct reader *r, const struct reply *reply, bool reliably)
 	if (m->seq >= SEQS_MAX)
 		return;
 	check_settings(r, reply->request, d);
+	check_start(r, reply->request, d);
 	check_order(r, reply->request, m, reply->packet->reply);
 	r->seen[m->seq] = true;
 	if (r->acks != ACKS_NONE)
@@ -398,6 +434,10 @@ work(struct reader *r, struct client *c, struct stream *s)
 void
 op_pull_reader(struct client *c, struct stream *s)
 {
+	static unsigned idle_count;
+
+	if (idle_count < IDLERS)
+		begin(&idlers[idle_count++], c, s);
 	work(&puller, c, s);
 }
 
@@ -444,5 +484,7 @@ readers_have_all(struct client *c, struct stream *s)
 	const char *wrong = puller.stream == s ? has_all(&puller) : NULL;
 
 	(void)c;
+	for (struct reader *r = idlers; r < idlers + IDLERS && wrong == NULL; r++)
+		wrong = r->stream == s ? has_all(r) : NULL;
 	return (wrong == NULL && pusher.stream == s ? has_all(&pusher) : wrong);
 }

@@ -110,16 +110,18 @@ static const char *
 stream_config(const struct stream *s)
 {
 	bool is_full = s->refuses && strcmp(s->retention, "limits") == 0;
+	enum discard discard = is_full ? DISCARD_NEW : s->history.discard;
 	const char *subjects = (s->kind & (MIRROR | SOURCED)) != 0 ? "" :
 	    text_of("'%s'", stream_subject(s, ANY_KEY));
 	const char *settings = s->settings != NULL ? s->settings :
 	    "'allow_rollup_hdrs':true,'allow_msg_ttl':true,'allow_atomic':true,'allow_batched':true";
 
 	return (json_of("{'name':'%s','subjects':[%s],'num_replicas':%u,'retention':'%s',"
-	    "'storage':'%s','max_msgs':%u,'max_msgs_per_subject':%u,'discard':'%s','compression':'%s',"
+	    "'storage':'%s','max_msgs':%u,'max_msgs_per_subject':%u,'discard':'%s',%s'compression':'%s',"
 	    "'max_bytes':%u,'max_age':%" PRId64 ",'duplicate_window':%" PRId64 ",'allow_direct':%s,%s}", s->name, subjects, s->replicas,
 	    s->retention, s->in_memory ? "memory" : "file", is_full ? 1 : s->history.max_messages,
-	    s->history.max_per_key, is_full ? "new" : "old", s->compressed ? "s2" : "none", s->history.max_bytes,
+	    s->history.max_per_key, discard == DISCARD_OLD ? "old" : "new",
+	    discard == DISCARD_NEW_PER_KEY ? "'discard_new_per_subject':true," : "", s->compressed ? "s2" : "none", s->history.max_bytes,
 	    s->max_age_ns, (s->kind & (SOURCED | AD_HOC)) != 0 || s->max_age_ns > 0 ? 0 : DUPLICATE_WINDOW_NS,
 	    s->lacks_direct ? "false" : "true", settings));
 }
@@ -199,6 +201,13 @@ stream_take_letters(struct client *c, struct stream *s)
 
 /* ---- which there are ---- */
 
+/* The only excuse for a message that is gone because a disk is full (docs/internals/storage-rules.md). */
+static bool
+may_evict_early(const struct stream *s)
+{
+	return (s->history.max_bytes > 0 && s->history.discard == DISCARD_OLD && !s->in_memory && strcmp(s->retention, "limits") == 0);
+}
+
 struct stream *
 stream_add(const struct stream *given)
 {
@@ -215,7 +224,7 @@ stream_add(const struct stream *given)
 	s->highest_seq = 0;
 	s->history = (struct history){ .name = s->name, .max_messages = given->history.max_messages,
 		.max_per_key = given->history.max_per_key, .max_bytes = given->history.max_bytes,
-		.scope = allocate(sizeof(struct scope)) };
+		.discard = given->history.discard, .may_evict_early = may_evict_early(given), .scope = allocate(sizeof(struct scope)) };
 	*s->history.scope = (struct scope){ .account = s->account, .servers = cluster.servers == 1 };
 	streams = s;
 	return (s);
@@ -256,6 +265,24 @@ stream_basics(const char *name, enum stream_kind kind, struct dice *dice)
 	return (s);
 }
 
+/* percent: of such streams that get each limit of the run.  No fault has a say in this. */
+static void
+choose_limits(struct stream *s, unsigned percent)
+{
+	struct dice dice = dice_for(plan.seed, s->name, 2);
+	struct history *h = &s->history;
+
+	if (planned(FEATURE_DISCARD_NEW))
+		h->discard = dice_percent(&dice, 35) ? DISCARD_NEW_PER_KEY : DISCARD_NEW;
+	if (h->discard == DISCARD_NEW_PER_KEY && h->max_per_key == 0)
+		h->max_per_key = (unsigned)dice_scale(&dice, 1, 32);
+	if (planned(FEATURE_LIMITS) && dice_percent(&dice, percent))
+		h->max_messages = (unsigned)dice_scale(&dice, h->discard == DISCARD_OLD ? 2 : 8, 100);
+	if (planned(FEATURE_BYTES) && dice_percent(&dice, percent))
+		h->max_bytes = planned(FEATURE_LARGE) ? (unsigned)dice_between(&dice, 170000, 300000) :
+		    (unsigned)dice_scale(&dice, 8000, 64000);
+}
+
 static void
 add_log(const char *name, bool is_private)
 {
@@ -264,11 +291,7 @@ add_log(const char *name, bool is_private)
 
 	s.is_private = is_private;
 	s.has_consumer = dice_percent(&dice, 50) && !is_private;
-	if (planned(FEATURE_LIMITS))
-		s.history.max_messages = (unsigned)dice_scale(&dice, 2, 100);
-	if (planned(FEATURE_BYTES))
-		s.history.max_bytes = planned(FEATURE_LARGE) ? (unsigned)dice_between(&dice, 170000, 300000) :
-		    (unsigned)dice_scale(&dice, 8000, 64000);
+	choose_limits(&s, 100);
 	if (planned(FEATURE_AGE) && planned(FEATURE_TTL) && !planned(FEATURE_IDS))
 		s.max_age_ns = dice_between(&dice, TTL_MAX_NS / 2, TTL_MAX_NS);
 	(void)stream_add(&s);
@@ -281,6 +304,7 @@ add_bucket(void)
 	struct stream s = stream_basics("KV", BUCKET, &dice);
 
 	s.history.max_per_key = (unsigned)dice_scale(&dice, 1, 4);
+	choose_limits(&s, 50);
 	(void)stream_add(&s);
 }
 
@@ -293,6 +317,7 @@ add_queue(void)
 	s.retention = dice_percent(&dice, 70) ? "workqueue" : "interest";
 	s.has_consumer = true;
 	s.orders_keys = planned(FEATURE_ORDER);
+	choose_limits(&s, 60);
 	if (planned(FEATURE_LETTERS)) {
 		letters.name = "DEAD";
 		letters.kind = LETTERS;

@@ -12,6 +12,7 @@
  *	copies.c	dead letters, mirrors and sources
  *	counter.c, timetable.c, backup.c	counters; schedules; backups and restores
  *	limits.c	a stream at its limits
+ *	outgrow.c	a stream that fills its disk
  *	inspect.c	lists, infos and monitoring reports
  *	script.c	fixed dialogues, for the other settings and requests
  *	bulk.c		many subjects, ids or consumers
@@ -59,6 +60,7 @@ enum {
 	ERROR_NO_SEQUENCE = 10043,
 	ERROR_NO_STREAM = 10059,
 	ERROR_WRONG_SEQUENCE = 10071,
+	ERROR_STORE_FAILED = 10077, /* also for a limit under discard: new */
 };
 
 enum stream_kind {
@@ -265,6 +267,9 @@ void op_fast_batch(struct client *, struct stream *);
 void op_purge(struct client *, struct stream *);
 void op_delete(struct client *, struct stream *);
 
+/* make_room - purges the key of a message that has exceeded a limit, or the oldest message.  false: that has failed. */
+bool make_room(struct client *, struct stream *, const struct message *refused);
+
 /* judge_late_success - for on_reply: a request that was refused must not succeed later. */
 void judge_late_success(struct request *, const struct reply *);
 
@@ -337,7 +342,7 @@ void copies_restore(void);
 void op_empty_copy(struct client *, struct stream *);
 condition copy_is_complete;
 
-/* ---- counter.c, timetable.c, backup.c, script.c, neighbour.c, amnesia.c ---- */
+/* ---- counter.c, timetable.c, backup.c, script.c, neighbour.c, amnesia.c, outgrow.c ---- */
 
 void op_count(struct client *, struct stream *);
 condition counter_adds_up;
@@ -358,6 +363,9 @@ void scripts_finish_durable(void);
 
 void neighbour_check(void);
 void amnesia_check(void);
+
+/* outgrown_check - the stream of the fault "outgrown-disk" has kept its messages. */
+void outgrown_check(void);
 
 /* ---- limits.c ---- */
 
