@@ -52,7 +52,7 @@ segment_name_parse(const char *name, uint32_t *slot)
 	return (strcmp(name + 8, ".jnl") == 0);
 }
 
-/* Its file goes when there has to be another. */
+/* Its file stays until a larger spare exists: another program may take the space that its removal frees. */
 static bool
 is_too_small(const struct journal *j, const struct segment *s)
 {
@@ -296,12 +296,10 @@ segment_grow(struct journal *j, unsigned extra, struct err *err)
 	unsigned files = 0;
 
 	for (unsigned i = 0; i < j->segment_count; i++) {
-		if (is_too_small(j, &j->segments[i]))
-			segment_forget(j, &j->segments[i]);
 		if (j->segments[i].state == SEGMENT_NONE)
 			none = &j->segments[i];
 		else
-			files++;
+			files += !is_too_small(j, &j->segments[i]);
 	}
 	if (files >= j->options.segments + extra) {
 		errno = ENOSPC;
@@ -363,6 +361,16 @@ forget_broken(struct journal *j)
 		}
 }
 
+static void
+forget_too_small(struct journal *j)
+{
+	for (struct segment *s = j->segments; s < j->segments + j->segment_count; s++)
+		if (is_too_small(j, s)) {
+			segment_forget(j, s);
+			segment_count_free(j);
+		}
+}
+
 /* Writes one piece of a spare segment's zeros.  false: none is wanted. */
 static bool
 fill_piece(struct journal *j, struct segment *s)
@@ -386,8 +394,10 @@ segment_prepare(struct journal *j)
 	bool made;
 
 	forget_broken(j);
-	if (has_spares(j))
+	if (has_spares(j)) {
+		forget_too_small(j);
 		return (fill_piece(j, segment_free_one(j)));
+	}
 	if (j->no_room)
 		j->size = segment_size_for(j, 0);
 	made = segment_grow(j, 0, NULL) != NULL;
@@ -431,12 +441,26 @@ has_two_left(const struct journal *j, unsigned ended_early)
 	return (journal_free_segments(j) >= 2 || (!j->no_room && used + 2 <= j->options.segments + ended_early));
 }
 
+/* A full disk may have or take a smaller one.  Only then do the spares that cannot hold the commit give up their space. */
+static struct segment *
+find_or_make(struct journal *j, uint32_t least, unsigned extra, struct err *err)
+{
+	struct segment *s;
+
+	if ((s = segment_free_one(j)) != NULL || (s = segment_grow(j, extra, err)) != NULL || !j->no_room)
+		return (s);
+	j->size = least;
+	if ((s = segment_free_one(j)) != NULL)
+		return (s);
+	forget_too_small(j);
+	return (segment_grow(j, extra, err));
+}
+
 /* The last free segment is for a commit that says what was released: else that could never be said
  * and the journal were full for good. */
 static struct segment *
-segment_take(struct journal *j, struct err *err)
+segment_take(struct journal *j, uint32_t least, struct err *err)
 {
-	struct segment *s;
 	unsigned ended_early;
 
 	forget_broken(j);
@@ -452,8 +476,7 @@ segment_take(struct journal *j, struct err *err)
 			*err = j->no_room_why;
 		return (NULL);
 	}
-	s = segment_free_one(j);
-	return (s == NULL ? segment_grow(j, ended_early + JOURNAL_EXTRA_SEGMENTS, err) : s);
+	return (find_or_make(j, least, ended_early + JOURNAL_EXTRA_SEGMENTS, err));
 }
 
 uint32_t
@@ -498,18 +521,14 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 
 	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE) {
 		j->active->state = SEGMENT_FULL;
-		j->size = segment_size_for(j, (uint64_t)j->size + !j->no_room);
+		j->size = segment_size_for(j, (uint64_t)j->size + 1);
 		j->shrinking = false;
 	}
 	if (least < bytes)
 		least = (uint32_t)bytes; /* for this commit alone */
-	if (j->size < least)
+	if (j->size < least || j->no_room)
 		j->size = least;
-	s = segment_take(j, err);
-	if (s == NULL && j->no_room && j->size > least) { /* a full disk may take a small one */
-		j->size = least;
-		s = segment_take(j, err);
-	}
+	s = segment_take(j, least, err);
 	j->size = segment_size_for(j, j->size);
 	if (s == NULL)
 		return (-1);
@@ -622,8 +641,10 @@ segment_shrink(struct journal *j)
 		return (false);
 	j->size = small;
 	j->shrinking = true;
+	/* Neither a spare nor the active one is given up for a file that does not exist yet. */
+	while (count_segments(j, small, small, true) < SPARE_SEGMENTS && segment_grow(j, 0, NULL) != NULL)
+		;
 	forget_oversized(j);
-	/* The active one is left only for a file that exists. */
 	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE && j->active->bytes > small &&
 	    j->active->last != 0 &&
 	    (count_segments(j, small, small, true) > 0 || segment_grow(j, 0, NULL) != NULL))

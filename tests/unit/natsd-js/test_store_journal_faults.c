@@ -419,6 +419,71 @@ START_TEST(broken_segments_leave_room_for_the_commits_in_flight)
 }
 END_TEST
 
+/* ---- a disk on which freed space goes to another program ---- */
+
+static const struct journal_options growing = { .segment_bytes = 16 * SEGMENT, .first_bytes = SEGMENT, .segments = 8,
+	.policy = JOURNAL_DURABLE };
+static const struct fault_plan no_new_file = { .what = FAULT_ERROR, .error = ENOSPC, .kinds = 1u << DISK_CALL_RENAME,
+	.nth = 1, .for_good = true };
+
+static void
+commit_record(struct journal *j, struct journal_writer *w, uint32_t i)
+{
+	uint64_t ticket;
+
+	ck_assert_int_eq(put(w, i), 0);
+	ticket = journal_submit(w);
+	run_all(j);
+	ck_assert_uint_eq(journal_done(w), ticket);
+}
+
+/* A writer stops at two free segments, and then needs room for the removal that cures the disk. */
+START_TEST(growth_on_a_full_disk_fails_no_commit)
+{
+	struct disk *below = any_disk(1 << 24), *d = disk_faulty(below);
+	struct found f;
+	struct journal *j = open_journal(d, &growing, &f);
+	struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+	uint32_t n = 0;
+
+	while (n < 1 + 40 * (uint32_t)_i)
+		commit_record(j, w, n++);
+	disk_faulty_plan(d, &no_new_file);
+	while (journal_free_segments(j) >= 2)
+		commit_record(j, w, n++);
+	commit_record(j, w, n++);
+	journal_free(j);
+	j = open_journal(below, &growing, &f);
+	ck_assert_uint_eq(f.count, n);
+	journal_free(j);
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
+START_TEST(shrinking_on_a_full_disk_keeps_the_spares)
+{
+	struct disk *below = any_disk(1 << 24), *d = disk_faulty(below);
+	struct found f;
+	struct journal *j = open_journal(d, &growing, &f);
+	struct journal_writer *w = journal_writer_new(j, &DOORBELL_NONE);
+	uint64_t bytes;
+
+	for (uint32_t n = 0; journal_bytes(j) < 4 * (uint64_t)SEGMENT; n++)
+		commit_record(j, w, n);
+	bytes = journal_bytes(j);
+	disk_faulty_plan(d, &no_new_file);
+	for (int quiet_periods = 0; quiet_periods < 2; quiet_periods++) {
+		journal_trim(j);
+		run_all(j);
+	}
+	ck_assert_uint_eq(journal_bytes(j), bytes);
+	journal_free(j);
+	disk_free(d);
+	disk_free(below);
+}
+END_TEST
+
 /* ---- damage ---- */
 
 #define DAMAGE_RECORDS 24u
@@ -601,6 +666,8 @@ add_tests(TCase *tc)
 	tcase_add_loop_test(tc, with_interval_what_counts_as_synced_survives_any_fault, 0, 4);
 	tcase_add_test(tc, cut_after_cut);
 	tcase_add_test(tc, broken_segments_leave_room_for_the_commits_in_flight);
+	tcase_add_loop_test(tc, growth_on_a_full_disk_fails_no_commit, 0, 6);
+	tcase_add_test(tc, shrinking_on_a_full_disk_keeps_the_spares);
 	unit_rows(tc, every_call_fails_once, faults);
 	if (!store_is_coded())
 		tcase_add_test(tc, one_bit_costs_one_record);
