@@ -41,7 +41,8 @@ common_libcommon_a_SOURCES = \
 	common/ring/shm.h common/ring/shm_object.h common/ring/shm.c \
 	common/base/keyed_hash.h common/base/keyed_hash.c common/base/tree.h common/base/tree.c \
 	common/ring/doorbell.h common/ring/doorbell.c \
-	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_death.c \
+	common/ring/ring.h common/ring/ring_shared.h common/ring/ring.c common/ring/ring_make.c \
+	common/ring/ring_death.c \
 	common/ring/ring_out.h common/ring/ring_out.c \
 	common/ring/ring_merge.h common/ring/ring_merge.c \
 	common/ring/inbox.h common/ring/inbox.c \

@@ -151,6 +151,10 @@ bool hub_is_held(const struct hub_link *);
 struct hub_link *hub_sibling(struct hub *);
 int hub_send_group(struct hub *, const struct frame_group *);
 
+/* hub_set_notice, hub_notice - ring_set_notice() for the sibling, and its own last one; 0: none. */
+void hub_set_notice(struct hub *, int64_t);
+int64_t hub_notice(struct hub *);
+
 /* hub_watch - is there a subscription to exactly that subject, in that queue group or, without one, in none?
  * role->heard() hears it now, and whenever it changes.  Each front has to be asked: in catalogue().
  * -1: the question could not be sent, which is logged. */

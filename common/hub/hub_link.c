@@ -294,6 +294,23 @@ hub_send_group(struct hub *h, const struct frame_group *f)
 }
 
 void
+hub_set_notice(struct hub *h, int64_t notice)
+{
+	struct hub_link *l = hub_sibling(h);
+
+	if (l != NULL)
+		ring_set_notice(ring_out_ring(l->out), notice);
+}
+
+int64_t
+hub_notice(struct hub *h)
+{
+	struct hub_link *l = hub_sibling(h);
+
+	return (l == NULL ? 0 : ring_notice(inbox_ring(l->in)));
+}
+
+void
 hub_verdict(struct hub_link *l, uint64_t at, uint64_t verdict)
 {
 	if (at < inbox_released(l->in))

@@ -15,6 +15,9 @@
  * `id` names a group in all frames after its OPEN; a frame with an unknown id is dropped.  Each OPEN
  * of a name replaces the id that it had.  Ids stay valid across a restart of natsd-js.
  *
+ * A client can hear of a new leader, and its request reach natsd-js, before the STATUS does.  So before any other server
+ * can know of an election that it has won, natsd-raft makes the time of that election the notice of its ring (hub_set_notice).
+ *
  * An upgrade replaces one process after the other, so no layout changes.  Unknown verbs and bits are ignored.
  */
 #ifndef COMMON_MESSAGE_GROUP_FRAME_H
@@ -105,8 +108,9 @@ enum group_verb {
 	 */
 	GROUP_COMMITTED,
 	GROUP_READ_OK,
-	/* About once a second, without an id.  data: for each server, its peer id u64 and when anything
-	 * last came from it, i64 of the monotonic clock. */
+	/* About once a second, and after each election that this server wins; without an id.  data: for each server, its
+	 * peer id u64 and when anything last came from it, i64 of the monotonic clock.  index: the time on that clock up to
+	 * which STATUS has reported all such elections; 0 from releases up to 1.1.0. */
 	GROUP_CONTACTS,
 
 	/* ---- more from natsd-js ---- */

@@ -262,6 +262,18 @@ ring_promise(struct ring *r, bool more)
 		atomic_store_explicit(&r->shared->promised, r->tail + more, memory_order_release);
 }
 
+void
+ring_set_notice(struct ring *r, int64_t notice)
+{
+	atomic_store_explicit(&r->shared->notice, notice, memory_order_release);
+}
+
+int64_t
+ring_notice(const struct ring *r)
+{
+	return (atomic_load_explicit(&r->shared->notice, memory_order_acquire));
+}
+
 bool
 ring_is_drained(const struct ring *r)
 {
@@ -550,33 +562,7 @@ ring_poisoned(const struct ring *r, uint64_t at)
 	    (at | RING_WORKING));
 }
 
-/* ---- making, attaching ---- */
-
-static bool
-size_is_possible(uint64_t size)
-{
-	return (size >= RING_BYTES_MIN && size <= RING_BYTES_MAX && (size & (size - 1)) == 0);
-}
-
-int
-ring_make(uint32_t bytes, uint64_t serial, struct err *err)
-{
-	struct ring_shared *shared;
-	int fd;
-
-	assert(size_is_possible(bytes));
-	if ((fd = shm_make("natsd-ring", RING_HEAD_BYTES + (size_t)bytes, err)) == -1)
-		return (-1);
-	if ((shared = shm_map_ring(fd, RING_HEAD_BYTES, bytes, err)) == NULL) {
-		close(fd);
-		return (-1);
-	}
-	shared->size = bytes;
-	shared->serial = serial;
-	shared->stamp = RING_STAMP;
-	shm_unmap_ring(shared, RING_HEAD_BYTES, bytes);
-	return (fd);
-}
+/* ---- attaching ---- */
 
 static void
 mapping_drop(struct mapping *m)
@@ -599,7 +585,7 @@ mapping_new(int fd, struct err *err)
 		return (NULL);
 	}
 	size = (uint64_t)st.st_size - RING_HEAD_BYTES;
-	if (st.st_size < (off_t)RING_HEAD_BYTES || !size_is_possible(size)) {
+	if (st.st_size < (off_t)RING_HEAD_BYTES || !ring_size_is_possible(size)) {
 		err_set(err, "%jd bytes are no ring", (intmax_t)st.st_size);
 		return (NULL);
 	}

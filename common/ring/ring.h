@@ -140,6 +140,9 @@ void ring_set_stamp(struct ring *, uint64_t stamp);
  * `more` that further ones wait for room.  See ring_merge.h. */
 void ring_promise(struct ring *, bool more);
 
+/* ring_set_notice - a number that overtakes all records, also those that wait for room.  Its meaning is the caller's. */
+void ring_set_notice(struct ring *, int64_t);
+
 /* ring_publish - all committed records become visible; rings the bell of a consumer asleep.  Costs
  * a full barrier: once a batch. */
 void ring_publish(struct ring *);
@@ -188,6 +191,9 @@ int ring_take(struct ring *, struct buf *scratch, struct ring_rec *);
  */
 enum ring_front { RING_EMPTY, RING_PROMISED, RING_HAS_RECORD };
 enum ring_front ring_front(struct ring *, uint64_t *stamp);
+
+/* ring_notice - the producer's last ring_set_notice(), unchecked; 0: there was none. */
+int64_t ring_notice(const struct ring *);
 
 /* ring_reread - a record that was read and is not released, borrowed: the other side may have changed
  * it since.  false: there is none at that position. */

@@ -1,5 +1,5 @@
 /*
- * ring_shared - the layout of a ring's memory: for ring.c, ring_death.c and the tests that attack
+ * ring_shared - the layout of a ring's memory: for ring.c, ring_make.c, ring_death.c and the tests that attack
  * it; everybody else goes through ring.h.
  *
  * Each line has one writer, but for the two flags, which one side raises and the other takes down.
@@ -35,6 +35,7 @@ struct ring_shared {
 	_Atomic uint64_t skip_from;
 	_Atomic uint64_t skip_to;
 	_Atomic uint64_t promised; /* above `write`: records will follow */
+	_Atomic int64_t notice;	   /* see ring_set_notice */
 
 	/* the consumer's */
 	_Alignas(RING_LINE) _Atomic uint64_t read;
@@ -68,6 +69,12 @@ struct ring_record_head {
 static_assert(sizeof(struct ring_record_head) == RING_RECORD_HEAD, "no padding");
 static_assert(BYTE_ORDER == LITTLE_ENDIAN,
     "ring heads are in host order; both ends of a ring run on one machine");
+
+static inline bool
+ring_size_is_possible(uint64_t size)
+{
+	return (size >= RING_BYTES_MIN && size <= RING_BYTES_MAX && (size & (size - 1)) == 0);
+}
 
 /* Cuts the first eight bytes of a head, loaded at once, into its fields. */
 static inline void

@@ -43,8 +43,9 @@ struct str cluster_client(const struct request *); /* as JSON */
 int cluster_admit(struct api_call *, enum responder);
 /* cluster_confirm_refusal - the refusal of a change waits until a majority has confirmed the leader that decided it. */
 void cluster_confirm_refusal(struct api_call *);
-/* cluster_is_responder - no other server would handle the call, so this one may refuse it unseen. */
-bool cluster_is_responder(const struct api_call *, enum responder);
+/* cluster_screen_refusal - the call was refused unseen.  That stands only if no other server would handle it.  Otherwise this
+ * server is silent or, if it may be the new leader, leaves the outcome open. */
+void cluster_screen_refusal(struct api_call *, enum responder);
 
 /* ---- the handlers ---- */
 

@@ -312,9 +312,10 @@ fail_with(struct api_call *c, void *why)
 {
 	const struct row *row = c->rq->route;
 
-	c->silent = is_forwarded(c->rq) && !cluster_is_responder(c, row->responder);
 	c->why = *(struct api_failure *)why;
 	c->not_run = true;
+	if (is_forwarded(c->rq))
+		cluster_screen_refusal(c, row->responder);
 	return (-1);
 }
 

@@ -63,6 +63,14 @@ cluster_client(const struct request *rq)
 	return (client.kind == JSON_OBJECT ? client.text : rq->msg.tail.client);
 }
 
+/* The others may already name this server as the leader.  If a request has no time of arrival, only the order of reading
+ * shows that it may be older than an election, so it must not wait for one. */
+static bool
+may_lead(const struct request *rq, const struct group *g)
+{
+	return (group_is_elected(g) || (g->id != 0 && !rq->untimed && groups_lack_election(rq->js)));
+}
+
 /* In operator mode the meta leader may never have seen the account. */
 void
 cluster_take_unknown(struct request *rq)
@@ -70,7 +78,7 @@ cluster_take_unknown(struct request *rq)
 	struct cluster *cl = rq->js->cluster;
 	struct arena memory = ARENA_INIT;
 
-	if (rq->waits_since == 0 && cl->leading &&
+	if (rq->waits_since == 0 && may_lead(rq, &cl->meta) &&
 	    js_account_want(rq->js, requester_account(client_of(rq), &memory)))
 		rq->waits_since = rq->js->now;
 	if (rq->waits_since != 0 && rq->js->now - rq->waits_since < ACCOUNT_NS)
@@ -87,14 +95,26 @@ stay_silent(struct api_call *c)
 	return (-1);
 }
 
+/* No other server answers for a group that this one leads.  g may be NULL. */
 static int
-wait_a_moment(struct api_call *c)
+give_up(struct api_call *c, const struct group *g)
 {
-	if (c->rq->waits_since == 0)
-		c->rq->waits_since = c->js->now;
-	if (c->js->now - c->rq->waits_since < RECOVERY_NS)
-		c->rq->result = WAIT_PEER;
-	return (stay_silent(c));
+	return (g != NULL && may_lead(c->rq, g) ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) : stay_silent(c));
+}
+
+/* false: it has waited long enough. */
+static bool
+defer(struct request *rq)
+{
+	if (rq->waits_since == 0)
+		rq->waits_since = rq->js->now;
+	return (rq->js->now - rq->waits_since < RECOVERY_NS && request_defer(rq, WAIT_PEER));
+}
+
+static int
+wait_a_moment(struct api_call *c, const struct group *g)
+{
+	return (defer(c->rq) ? stay_silent(c) : give_up(c, g));
 }
 
 /* A read does no harm if it runs twice. */
@@ -113,16 +133,21 @@ was_sent_before(const struct request *rq, int64_t time)
 	    node_local_time(rq->js->cluster, origin_of(rq), reading) < time);
 }
 
+enum addressee { FOR_THIS_LEADER, FOR_PREDECESSOR, FOR_EITHER };
+
 /* A change belongs to the server that led when it was sent.  Only natsd tells that time; a route tells a bound.
  * r NULL: it is for the meta leader. */
-static bool
-was_for_predecessor(const struct request *rq, const struct replica *r)
+static enum addressee
+addressee_of(const struct request *rq, const struct replica *r)
 {
 	int64_t took_over_at = r != NULL ? r->took_over_at : rq->js->cluster->meta.took_over_at;
 	int64_t since = r != NULL ? r->leads_since : took_over_at;
 
-	return (is_change(rq) && (request_predates(rq, since) || request_may_predate(rq, took_over_at) ||
-	    was_sent_before(rq, since) || repeats_was_served(rq)));
+	if (!is_change(rq))
+		return (FOR_THIS_LEADER);
+	if (request_predates(rq, since) || was_sent_before(rq, since) || repeats_was_served(rq))
+		return (FOR_PREDECESSOR);
+	return (request_may_predate(rq, took_over_at) ? FOR_EITHER : FOR_THIS_LEADER);
 }
 
 /* Otherwise a deposed leader could refuse a change that its successor then runs. */
@@ -135,11 +160,16 @@ cluster_confirm_refusal(struct api_call *c)
 	c->rq->gate = &c->authority->gate;
 }
 
+/* The client of a change that may be for either leader may have heard of this one, and then no other server replies. */
 static int
-drop_stale(struct api_call *c)
+screen_stale(struct api_call *c, const struct replica *r)
 {
+	enum addressee addressee = addressee_of(c->rq, r);
+
+	if (addressee == FOR_THIS_LEADER)
+		return (0);
 	request_count_stale(c->rq);
-	return (stay_silent(c));
+	return (addressee == FOR_EITHER ? refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL) : stay_silent(c));
 }
 
 /*
@@ -157,19 +187,28 @@ refuse_leaderless(struct api_call *c, const struct group *g)
 	return (refuse_later(c, API_CLUSTER_NOT_AVAIL, NULL));
 }
 
+/* Returns 0 if this server is the meta leader to which the request belongs, and is in office. */
+static int
+check_meta_leader(struct api_call *c)
+{
+	struct cluster *cl = c->js->cluster;
+
+	if (!may_lead(c->rq, &cl->meta))
+		return (meta_is_leaderless(cl) ? refuse_leaderless(c, &cl->meta) : stay_silent(c));
+	if (group_is_elected(&cl->meta) && screen_stale(c, NULL) != 0)
+		return (-1);
+	return (cl->leading ? 0 : wait_a_moment(c, &cl->meta));
+}
+
 static int
 as_meta_leader(struct api_call *c, bool placing)
 {
 	struct cluster *cl = c->js->cluster;
 
-	if (meta_is_leaderless(cl))
-		return (refuse_leaderless(c, &cl->meta));
-	if (!group_is_elected(&cl->meta))
-		return (stay_silent(c));
-	if (was_for_predecessor(c->rq, NULL))
-		return (drop_stale(c));
-	if (!cl->leading || group_admit(&cl->meta, ADMIT_BULK) != RESULT_OK || tally_is_behind(cl) || (placing && !nodes_are_known(cl)))
-		return (wait_a_moment(c));
+	if (check_meta_leader(c) != 0)
+		return (-1);
+	if (group_admit(&cl->meta, ADMIT_BULK) != RESULT_OK || tally_is_behind(cl) || (placing && !nodes_are_known(cl)))
+		return (wait_a_moment(c, &cl->meta));
 	c->rq->lane = js_memory_lane(c->js);
 	c->directory = &meta_directory;
 	c->authority = &cl->meta;
@@ -185,10 +224,8 @@ refuse_missing(struct api_call *c, const struct asset *a)
 	enum api_error error = stream == NULL || stream->applied == NULL ? API_STREAM_NOT_FOUND :
 	    API_CONSUMER_NOT_FOUND;
 
-	if (!cl->leading)
-		return (meta_is_leaderless(cl) ? refuse_leaderless(c, &cl->meta) : stay_silent(c));
-	if (was_for_predecessor(c->rq, NULL))
-		return (drop_stale(c));
+	if (check_meta_leader(c) != 0)
+		return (-1);
 	c->authority = &cl->meta;
 	if (api_check_call(c) != 0)
 		return (-1);
@@ -201,9 +238,10 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 	bool diagnoses = info && diagnosis_is_asked(c->rq);
 	struct cluster *cl = c->js->cluster;
 
-	if (r != NULL && (group_is_elected(&r->group) || (!replica_has_log(r) && cl->current)) && r->failure == NULL) {
-		(void)wait_a_moment(c);
-		return (diagnoses && !request_is_deferred(c->rq) ? diagnosis_stand_by(c, true) : -1);
+	if (r != NULL && (may_lead(c->rq, &r->group) || (!replica_has_log(r) && cl->current)) && r->failure == NULL) {
+		if (defer(c->rq))
+			return (stay_silent(c));
+		return (diagnoses ? diagnosis_stand_by(c, true) : give_up(c, &r->group));
 	}
 	if (r != NULL && replica_is_leaderless(r))
 		return (info && a->parent == NULL ? 0 : refuse_leaderless(c, &r->group));
@@ -212,6 +250,8 @@ as_follower(struct api_call *c, const struct asset *a, const struct replica *r, 
 		return (0);
 	if (diagnoses)
 		return (diagnosis_stand_by(c, r != NULL));
+	if (r != NULL && group_is_elected(&r->group))
+		return (give_up(c, &r->group));
 	if (cl->leading && asset_is_offline(a))
 		return (refuse_later(c, a->parent == NULL ? API_STREAM_OFFLINE : API_CONSUMER_OFFLINE, NULL));
 	if (!meta_is_leaderless(cl) || (r != NULL && r->group.status.leader != 0))
@@ -236,8 +276,8 @@ as_asset_leader(struct api_call *c, struct str consumer, enum responder responde
 		return (refuse_later(c, API_CONSUMER_OFFLINE_REASON, r->consumer->offline));
 	if (r == NULL || r->duty != DUTY_LEAD)
 		return (as_follower(c, a, r, responder == ASSET_INFO));
-	if (was_for_predecessor(c->rq, r))
-		return (drop_stale(c));
+	if (screen_stale(c, r) != 0)
+		return (-1);
 	c->authority = &r->group;
 	if (replica_has_log(r) && responder == ASSET_READER) {
 		group_confirm_read(&r->group);
@@ -273,7 +313,30 @@ as_restore_placer(struct api_call *c)
 		return (receiver != 0 && node_is_in_contact(cl, receiver) ? stay_silent(c) : as_meta_leader(c, true));
 	if (restore_is_resumable(c, token))
 		return (0);
-	return (a->created && !a->restoring ? wait_a_moment(c) : api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED));
+	return (a->created && !a->restoring ? wait_a_moment(c, NULL) : api_refuse(c, API_STREAM_NAME_EXIST_RESTORE_FAILED));
+}
+
+/* The stream or consumer whose leader answers; NULL: the meta leader does. */
+static const struct asset *
+responsible_asset(const struct api_call *c, enum responder responder)
+{
+	const struct asset *a = NULL;
+
+	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
+		a = call_asset(c, STR_NONE);
+	else if (responder == ASSET_LEADER || responder == ASSET_READER || responder == ASSET_INFO)
+		a = call_asset(c, c->consumer);
+	return (a == NULL || a->applied == NULL ? NULL : a);
+}
+
+/* NULL: this server is no member. */
+static const struct group *
+responsible_group(const struct api_call *c, enum responder responder)
+{
+	const struct asset *a = responsible_asset(c, responder);
+	const struct replica *r = a == NULL ? NULL : asset_replica(a);
+
+	return (a == NULL ? &c->js->cluster->meta : r == NULL ? NULL : &r->group);
 }
 
 int
@@ -284,7 +347,7 @@ cluster_admit(struct api_call *c, enum responder responder)
 	if (responder == SUBSCRIBER || cl->removed)
 		return (stay_silent(c));
 	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || meta_is_applying(cl))
-		return (wait_a_moment(c));
+		return (wait_a_moment(c, responsible_group(c, responder)));
 	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
 		return (as_asset_leader(c, STR_NONE, ASSET_LEADER));
 	if (responder == RESTORE_PLACER)
@@ -294,21 +357,20 @@ cluster_admit(struct api_call *c, enum responder responder)
 	return (responder == EVERY_SERVER ? 0 : as_asset_leader(c, c->consumer, responder));
 }
 
-bool
-cluster_is_responder(const struct api_call *c, enum responder responder)
+void
+cluster_screen_refusal(struct api_call *c, enum responder responder)
 {
 	const struct cluster *cl = c->js->cluster;
-	const struct asset *a = NULL;
-	const struct replica *r;
+	const struct asset *a = responsible_asset(c, responder);
+	const struct replica *r = a == NULL ? NULL : asset_replica(a);
+	const struct group *g = responsible_group(c, responder);
+	enum addressee addressee = FOR_PREDECESSOR;
 
-	if (responder == SUBSCRIBER)
-		return (false);
-	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
-		a = call_asset(c, STR_NONE);
-	else if (responder == ASSET_LEADER || responder == ASSET_READER || responder == ASSET_INFO)
-		a = call_asset(c, c->consumer);
-	if (a == NULL || a->applied == NULL)
-		return (cl->leading && !was_for_predecessor(c->rq, NULL));
-	r = asset_replica(a);
-	return (r != NULL && r->duty == DUTY_LEAD && !was_for_predecessor(c->rq, r));
+	if (a == NULL ? cl->leading : r != NULL && r->duty == DUTY_LEAD)
+		addressee = addressee_of(c->rq, r);
+	else if (g != NULL && !cl->removed && may_lead(c->rq, g))
+		addressee = FOR_EITHER;
+	c->silent = responder == SUBSCRIBER || addressee == FOR_PREDECESSOR;
+	if (addressee == FOR_EITHER)
+		(void)api_refuse(c, API_CLUSTER_NOT_AVAIL);
 }

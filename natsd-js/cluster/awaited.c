@@ -134,6 +134,7 @@ static int
 write_refusal(struct api_call *c, void *why)
 {
 	c->why = *(const struct api_failure *)why;
+	c->not_run = c->why.error == API_CLUSTER_NOT_AVAIL;
 	return (-1);
 }
 

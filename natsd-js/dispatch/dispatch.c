@@ -250,7 +250,8 @@ request_arrived(struct jetstream *js, const struct hub_request *from)
 		hub_done(from->link, from->at, from->end);
 		return;
 	}
-	if (!js->standalone && rq.msg.tail.arrived == 0)
+	rq.untimed = !js->standalone && rq.msg.tail.arrived == 0;
+	if (rq.untimed)
 		rq.msg.tail.arrived = failover_arrival(&rq);
 	request_route(&rq);
 	e = rq.endpoint;

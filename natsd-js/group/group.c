@@ -544,6 +544,8 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 
 	if (f->verb == GROUP_READY)
 		take_ready(js, f->life);
+	if (f->verb == GROUP_CONTACTS)
+		js->groups->reported_at = (int64_t)f->index;
 	if (f->verb == GROUP_MEASURES) {
 		js->groups->log_budget = MAX(f->index / LOG_BUDGET_PART, LOG_BUDGET_LEAST);
 		js->groups->key_id = f->term;
@@ -562,6 +564,12 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 }
 
 /* ---- questions ---- */
+
+bool
+groups_lack_election(const struct jetstream *js)
+{
+	return (js->groups->reported_at != 0 && hub_notice(js->hub) > js->groups->reported_at);
+}
 
 bool
 group_is_elected(const struct group *g)

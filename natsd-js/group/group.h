@@ -55,6 +55,7 @@ struct groups { /* all of this server */
 	uint64_t log_budget; /* the part of natsd-raft's budget that logs take before they are compacted */
 	uint64_t key_id;     /* of all files of natsd-raft; 0: they have several, or it has not said */
 	uint64_t in_flight;  /* bytes in `pending` and `held` of all groups */
+	int64_t reported_at; /* each election that this server has won before is known here; 0: natsd-raft has not said */
 	int64_t prune_at;    /* natsd-raft may have missed the deletion of a group; else TIMER_NEVER */
 	void (*elected)(const struct group *); /* any of them has a new leader */
 };
@@ -151,6 +152,9 @@ void group_reassign(struct group *, uint32_t traffic_account, const struct peers
 
 void group_command(struct group *, enum group_verb, uint64_t index, struct str data);
 void group_take_frame(struct jetstream *, const struct frame_group *);
+
+/* groups_lack_election - natsd-raft has won the election of some group, and its status has yet to be read. */
+bool groups_lack_election(const struct jetstream *);
 
 /* group_is_elected - this server is the leader, though perhaps not ready.
  * group_is_current - it has a leader, and has caught up with it. */

@@ -51,6 +51,7 @@ struct request {
 	int64_t waits_since;  /* for a leader or an account, which may never come; 0: it does not */
 	uint64_t awaited;     /* the proposal that a list or a get waits for; 0: none yet */
 	bool poisoned;	      /* it has ended natsd-js before */
+	bool untimed;	      /* its natsd-front notes no arrivals, so msg.tail.arrived may be too late */
 	bool slow;	      /* it has yielded */
 	bool searches;	      /* it has yielded, and is a get of messages */
 	uint64_t progress;    /* see request_save_progress */

@@ -25,6 +25,8 @@ leader_begin(struct raft *g)
 	g->election.attempts = 0;
 	g->lead.first_round = g->lead.round = host_token(g->host);
 	g->lead.commit = (struct raft_telling){ .shown = g->commit };
+	if (g->host->env->elected != NULL)
+		g->host->env->elected(g->host->ctx, g);
 	if (g->doubt)
 		follower_end_doubt(g);
 	members_now(g, &members);

@@ -44,6 +44,8 @@ struct raft_env {
 	void (*changed)(void *ctx, struct raft *);
 	/* read - the result of raft_read(). */
 	void (*read)(void *ctx, struct raft *, uint64_t token, uint64_t index);
+	/* elected - this server begins to lead, and has sent no message of its term yet.  May be NULL. */
+	void (*elected)(void *ctx, struct raft *);
 };
 
 struct raft_host {

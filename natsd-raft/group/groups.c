@@ -107,7 +107,13 @@ on_read(void *ctx, struct raft *raft, uint64_t token, uint64_t index)
 	group_of(raft)->read_term = raft->term;
 }
 
-static const struct raft_env env = { on_send, raft_store_write, on_changed, on_read };
+static void
+on_elected(void *ctx, struct raft *raft)
+{
+	report_election(ctx, group_of(raft));
+}
+
+static const struct raft_env env = { on_send, raft_store_write, on_changed, on_read, on_elected };
 
 /* ---- the hub's calls ---- */
 

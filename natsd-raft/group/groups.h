@@ -95,6 +95,7 @@ void group_free(struct group *);
 /* report.c */
 void report_ready(struct groups *);
 int report_frame(struct groups *, struct frame_group);
+void report_election(struct groups *, struct group *); /* before the new leader's first message */
 void report_group(struct groups *, struct group *, bool status_due);
 void report_forget(struct groups *, struct group *);
 int64_t report_turn(struct groups *); /* returns when it is next due */

@@ -217,24 +217,25 @@ ping_routes(struct groups *gs, int64_t time)
 }
 
 /* No other server has led between two consecutive terms.  A group that starts as the leader has kept its term. */
-static void
-note_election(struct groups *gs, struct group *g)
+void
+report_election(struct groups *gs, struct group *g)
 {
-	if (g->raft->role != RAFT_LEADER)
-		return;
+	int64_t now = mono_now().ns;
+
 	if (g->raft->term > g->led_term + 1 && g->reported.term != 0)
-		stored_of(g)->took_over_at = mono_now().ns;
-	ping_routes(gs, stored_of(g)->took_over_at);
-	if (g->led_term != g->raft->term)
-		gs->contacts_at = 0; /* natsd-js needs the other servers' clocks for its first requests */
+		stored_of(g)->took_over_at = now;
 	g->led_term = g->raft->term;
+	hub_set_notice(gs->hub, now);
+	ping_routes(gs, stored_of(g)->took_over_at);
+	gs->contacts_at = 0; /* the first requests wait for CONTACTS, and need the other servers' clocks */
 }
 
 /* A new term is reported before its entries; a leader's resignation after those it committed. */
 void
 report_group(struct groups *gs, struct group *g, bool status_due)
 {
-	note_election(gs, g);
+	if (g->raft->role == RAFT_LEADER) /* there may have been no front at the election */
+		ping_routes(gs, stored_of(g)->took_over_at);
 	if (g->raft->diverged && !g->failed && !raft_log_is_expendable(g->raft))
 		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
 		    "with them, so keep its store_dir and see docs/troubleshooting.md");
@@ -269,10 +270,11 @@ send_contacts(struct groups *gs)
 		wr_u64(&offsets, (uint64_t)r->offset.least);
 		wr_u64(&offsets, (uint64_t)r->offset.estimate);
 	}
-	(void)report_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .data = { contacts, wr_len(&heard) } });
 	(void)report_frame(gs, (struct frame_group){ .verb = GROUP_MEASURES, .index = raft_budget(gs->host),
 	    .term = raft_store_has_other_key(gs->store) ? 0 : gs->key_id,
 	    .data = { measures, wr_len(&offsets) } });
+	(void)report_frame(gs, (struct frame_group){ .verb = GROUP_CONTACTS, .index = (uint64_t)mono_now().ns,
+	    .data = { contacts, wr_len(&heard) } });
 }
 
 int64_t

@@ -104,7 +104,7 @@ run_step(struct raft *g, unsigned step, struct str bytes)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const struct raft_env env = { on_send, on_write, on_changed, on_read };
+	static const struct raft_env env = { on_send, on_write, on_changed, on_read, NULL };
 	uint64_t position = 0;
 	struct raft_host *host = raft_host_new(&env, &position, STR("n1"), 1, 1);
 	struct wire_members members = { 3, 3,

@@ -86,7 +86,7 @@ disk_replay(struct sim_server *s)
 
 /* ---- servers ---- */
 
-static const struct raft_env env = { network_send, disk_append, oracle_changed, oracle_read };
+static const struct raft_env env = { network_send, disk_append, oracle_changed, oracle_read, NULL };
 
 static void
 create_group(struct sim_server *s)

@@ -299,6 +299,7 @@ bool hub_is_behind(const struct hub *h) { return (front.fed < front.count); }
 bool hub_flush(struct hub *h) { return (true); }
 
 struct hub_link *hub_sibling(struct hub *h) { return (NULL); }
+int64_t hub_notice(struct hub *h) { return (0); }
 void hub_tell_impact(struct hub *h, const struct ctl_impact *m) {}
 bool hub_is_held(const struct hub_link *link) { return (false); }
 bool hub_restarting(const struct hub *h) { return (false); }

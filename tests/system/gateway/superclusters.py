@@ -189,12 +189,6 @@ def a_cluster_shares_its_gateways():
 		equal(json.loads(into.line())["gateway_urls"], [f"127.0.0.1:{gateway_port(first)}"])
 
 
-def leads_one_follower(server):
-	"""A follower can name the meta leader before the leader's own natsd-js knows of the election and takes requests."""
-	meta = page(server, "jsz").get("meta_cluster", {})
-	return meta.get("leader") == page(server, "varz")["server_name"] and len(meta.get("replicas", ())) == 1
-
-
 @test(server=False, natsd_only=True)
 def jetstream_metrics_and_a_killed_front():
 	with SuperCluster(ACCOUNTS) as net:
@@ -210,7 +204,8 @@ def jetstream_metrics_and_a_killed_front():
 
 		def bound():
 			return ask("$JS.API.CONSUMER.INFO.T.push").get("push_bound")
-		wait_until(lambda: any(map(leads_one_follower, net.servers)), "a meta leader", 30, 0.05)
+		wait_until(lambda: any(len(page(s, "jsz").get("meta_cluster", {}).get("replicas", ())) == 1 and
+		                       page(s, "jsz")["meta_cluster"].get("leader") for s in net.servers), "a meta leader", 30, 0.05)
 		stream = {"name": "T", "subjects": ["t.>"], "storage": "memory", "placement": {"cluster": "A"}}
 		wait_until(lambda: "error" not in ask("$JS.API.STREAM.CREATE.T", stream), "the stream", every=0.05)
 		for name, more in (("pull", {}), ("push", {"deliver_subject": "pushed"})):

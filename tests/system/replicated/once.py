@@ -4,8 +4,8 @@
 import re
 import time
 
-from harness import LONG, Skip, equal, test, true
-from harness.cluster import META, Cluster, Shared, eventually, frozen
+from harness import LONG, Skip, equal, seconds, test, true
+from harness.cluster import META, Cluster, Shared, eventually, frozen, verb_for
 from harness.jetstream import becomes, code, seqs
 from harness.operate import refuses_to_start, reload
 from harness.web import raftz
@@ -17,10 +17,9 @@ case = shared.case
 def queue_up(js):
 	"""A frozen natsd-js will learn of an election before it reaches the requests behind these."""
 	replies = js.listen()
-	for _ in range(30):  # on a busy machine, one burst would delay the leader's heartbeats beyond an election's timeout
-		for _ in range(50):
-			js.post("$JS.API.STREAM.NAMES", reply=replies.subject)
-		replies.take(50)
+	for _ in range(1500):
+		js.post("$JS.API.STREAM.NAMES", reply=replies.subject)
+	replies.take(1500)
 
 
 def hand_over(js, subject, node, account, group):
@@ -120,6 +119,55 @@ def a_lagging_meta_leader_repeats_no_deletion(c):
 	c.recover()
 	js.stream("LATER", **config)
 	equal(js.state()["messages"], 10)
+
+
+def ask_a_lagging_successor(c, asset, *verbs):
+	"""The replies to requests that its natsd-js finds together with the news of its election."""
+	leader, laggard, _ = c.servers
+	c.elect(leader, META, "S")
+	c.hosts()
+	js = c.connect(laggard)
+	election = (c.system, "SYS", META) if asset == META else (c.js, "A", js.group()["raft_group"])
+	with frozen(laggard, "js"):
+		hand_over(election[0], "$JS.API." + verb_for(asset, "LEADER.STEPDOWN"), laggard, *election[1:])
+		waits = [c.connect(laggard).send_request("$JS.API." + verb) for verb in verbs]
+		for session in c.sessions[-len(verbs):]:
+			session.flush()
+	replies = [wait(seconds(10)) for wait in waits]
+	true(all(replies), f"the replies to {verbs} are {replies}")
+	return [m.json for m in replies]
+
+
+@case(natsd_only=True)
+def a_lagging_successor_serves_what_came_after_its_election(c):
+	c.js.stream()
+	c.js.fill(3)
+	info, purge = ask_a_lagging_successor(c, "S", "STREAM.INFO.S", "STREAM.PURGE.S")
+	equal((info["cluster"]["leader"], purge.get("purged")), ("n1", 3))
+
+
+@case(natsd_only=True)
+def a_lagging_meta_leader_serves_what_came_after_its_election(c):
+	c.js.stream()
+	missing, deletion = ask_a_lagging_successor(c, META, "STREAM.INFO.T", "STREAM.DELETE.S")
+	equal((code(missing), deletion.get("success")), (10059, True))
+
+
+@test(server=False, natsd_only=True)
+def a_new_leader_refuses_a_change_of_uncertain_age():
+	"""Without the PONG of its route, the request might be one that the previous leader has refused."""
+	with Cluster(relayed=True) as c:
+		leader, successor, _ = c.servers
+		js = c.connect(leader)
+		js.stream()
+		js.fill(3)
+		c.elect(leader)
+		c.hosts()
+		for node in c.servers:
+			node.relay.forward = lambda sink, data: sink.sendall(data.replace(b"PONG\r\n", b""))
+		c.elect(successor)
+		reply = js.attempt("$JS.API.STREAM.PURGE.S", timeout=seconds(10))
+		equal((reply and code(reply.json), js.state()["messages"]), (10008, 3))
 
 
 @case(natsd_only=True)

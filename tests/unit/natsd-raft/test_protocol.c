@@ -84,7 +84,7 @@ expect(const char *subject, struct str payload)
 static void
 setup(void)
 {
-	static const struct raft_env env = { on_send, on_write, on_changed, NULL };
+	static const struct raft_env env = { on_send, on_write, on_changed, NULL, NULL };
 	struct wire_members members = {
 	    3, 3, {peer_of_text(STR(N1)), peer_of_text(STR(N2)), peer_of_text(STR(N3))}};
 
