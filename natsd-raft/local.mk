@@ -14,6 +14,7 @@ RAFT_LIBS = natsd-raft/libraft.a $(COMMON_LIBS)
 natsdexec_PROGRAMS += natsd-raft/natsd-raft
 natsd_raft_natsd_raft_SOURCES = natsd-raft/main.c natsd-raft/echo.h natsd-raft/echo.c \
 	natsd-raft/group/groups.h natsd-raft/group/groups.c \
+	natsd-raft/group/vouch.h natsd-raft/group/vouch.c \
 	natsd-raft/group/command.c natsd-raft/group/report.c natsd-raft/group/raftz.c
 natsd_raft_natsd_raft_LDFLAGS = $(OPTIMISED_LINK)
 natsd_raft_natsd_raft_LDADD = $(RAFT_LIBS)

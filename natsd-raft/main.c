@@ -8,6 +8,7 @@
 #include "common/crypto/library.h"
 #include "natsd-raft/echo.h"
 #include "natsd-raft/group/groups.h"
+#include "natsd-raft/group/vouch.h"
 
 #define TRIM_MS 10000
 
@@ -89,6 +90,7 @@ main(void)
 	struct service service = { 0 };
 
 	service.groups.hub = hub_new(&service_role, &service);
+	service.groups.vouched = vouch_open();
 	crypto_begin();
 	keep_freed_pages();
 	hub_confine(service.groups.hub);

@@ -87,7 +87,7 @@ raft_heard(const struct raft *g, const struct raft_peer *p)
 {
 	if (p == g->self)
 		return (g->host->now);
-	if (g->asleep && (g->role == RAFT_LEADER || p->id == g->leader))
+	if (p->id == g->leader ? g->asleep || p->remote->vouched : g->asleep && g->role == RAFT_LEADER)
 		return (MAX(p->heard, p->remote->heard));
 	return (p->heard);
 }

@@ -87,6 +87,7 @@ struct raft_remote { /* another server, shared by all groups that know it */
 	uint64_t sent, received; /* serial numbers of signals */
 	int64_t heard;
 	unsigned patience; /* pulse periods left; 0: it is down, or not natsd */
+	bool vouched;	   /* it is known to run and to be reachable, however late its pulse; the caller may set it */
 	unsigned references;
 	struct { /* of our clock to its clock, in ns */
 		int64_t least, most; /* by its last pulse */

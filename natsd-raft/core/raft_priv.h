@@ -50,7 +50,7 @@ struct str host_subject(const struct raft *, enum wire_channel, uint64_t token,
 struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
 void remote_release(struct raft_host *, struct raft_remote *);
 bool remote_is_up(const struct raft_peer *); /* it is natsd, and its pulse arrives */
-bool remote_is_excused(const struct raft *, const struct raft_peer *); /* it or this server has announced a pause; NULL: no */
+bool remote_is_excused(const struct raft *, const struct raft_peer *); /* it is vouched for, or either has announced a pause; NULL: no */
 void remote_heard(struct raft_host *, struct raft_remote *);
 void remote_pulse(struct raft_host *);
 void remote_receive(struct raft_host *, const struct wire_signal *);

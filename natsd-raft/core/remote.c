@@ -47,7 +47,8 @@ remote_is_up(const struct raft_peer *p)
 bool
 remote_is_excused(const struct raft *g, const struct raft_peer *p)
 {
-	return (p != NULL && p->remote != NULL && MAX(g->host->patience, p->remote->patience) > PATIENCE);
+	return (p != NULL && p->remote != NULL &&
+	    (p->remote->vouched || MAX(g->host->patience, p->remote->patience) > PATIENCE));
 }
 
 static void
@@ -131,6 +132,8 @@ remote_pulse(struct raft_host *h)
 		h->patience--;
 	for (size_t at = 0; (r = id_table_next(&h->remotes, &at)) != NULL;) {
 		send_pulse(h, r);
+		if (r->vouched && r->patience > 0)
+			remote_heard(h, r);
 		if (h->patience <= PATIENCE && r->patience > 0 && --r->patience == 0)
 			alert_groups(h, r);
 		mixed |= r->patience == 0;

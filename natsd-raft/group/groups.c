@@ -7,6 +7,7 @@
 #include "common/message/front_pause.h"
 #include "common/message/server_clock.h"
 #include "natsd-raft/group/groups.h"
+#include "natsd-raft/group/vouch.h"
 
 #define SEGMENT_BYTES (4u << 20)
 #define GENERATION_BYTES ((uint64_t)32 << 20)
@@ -219,6 +220,7 @@ groups_turn(struct groups *gs)
 	measure_space(gs);
 	check_fitness(gs);
 	check_reopening(gs);
+	vouch_review(gs->vouched, gs->host);
 	core_due = raft_flush(gs->host);
 	report_due = report_turn(gs);
 	(void)hub_flush(gs->hub); /* the followers' way to their disks is longer than ours */
@@ -337,5 +339,5 @@ groups_close(void *groups, struct hub *hub)
 	id_table_free(&gs->by_id);
 	disk_free(gs->disk);
 	free(gs->server_name);
-	*gs = (struct groups){ .hub = hub };
+	*gs = (struct groups){ .hub = hub, .vouched = gs->vouched };
 }

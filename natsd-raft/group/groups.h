@@ -46,6 +46,7 @@ struct groups { /* the caller zeroes it and sets `hub` */
 	struct raft_host *host;
 	struct raft_store *store; /* NULL: JetStream is not clustered */
 	char *server_name;
+	int vouched; /* the file of vouch.h; the caller sets it */
 	TAILQ_HEAD(, group) all, deferred;
 	struct id_table by_id;
 	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* bits: accounts with our reply subscription */

@@ -122,6 +122,7 @@ static const struct inherited {
 	unsigned roles;
 } inherited[] = {
 	{ "TZ", CTL_CHILDREN }, /* pages show local times */
+	{ "NATSD_TEST_VOUCHED", ROLE_RAFT }, /* natsd-raft/group/vouch.h */
 	{ "HTTP_PROXY", ROLE_LOOKUP },
 	{ "HTTPS_PROXY", ROLE_LOOKUP },
 	{ "NO_PROXY", ROLE_LOOKUP },

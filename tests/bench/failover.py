@@ -64,6 +64,7 @@ def cut(c):
 	"""Between the leaders of the stream and of the consumer."""
 	_, a, b = c.servers
 	c.elect(a, "S.C")
+	c.disturb(nodes=[a, b])
 	a.relay.block([b.id])
 	b.relay.block([a.id])
 	yield

@@ -4,7 +4,10 @@ An asset is named "S" (a stream), "S.C" (a consumer) or META.  NATSD_SEED repeat
 
 A calm cluster must answer each request at the first attempt.  Requests are repeated only while the test has disturbed
 it, since an election or a lost server may lose them (docs/internals/replication-rules.md).  Nodes and sessions report the faults and
-moves that they cause; for any other fault a test calls Cluster.disturb().
+moves that they cause; for any other fault a test calls Node.disturb() or Cluster.disturb().
+
+The harness vouches for each node that the test has not disturbed since recover().  Such nodes never take each other for dead,
+however slow the machine is; a disturbed one is judged by natsd's own time limits.
 """
 
 import base64
@@ -135,6 +138,8 @@ class Session(JetStream):
 			since = self.cluster and self.cluster.calm_since
 			wait = send()
 			while (m := wait(patience)) is None and not self.is_excused(since):
+				if self.cluster and time.monotonic() > end:
+					self.cluster.check_elections(self.user, what)
 				before(end, f"no reply to {what}")
 			if m and not is_refusal(m):
 				return m
@@ -274,7 +279,7 @@ class Node(Server):
 
 	def disturb(self):
 		if self.cluster:
-			self.cluster.disturb()
+			self.cluster.disturb(nodes=[self])
 
 	def start(self, wait=True):
 		self.disturb()
@@ -363,6 +368,20 @@ class Node(Server):
 		             for c in stream.get("consumer_detail", []) if c["name"] == consumer), None)
 
 
+class Vouched:
+	"""The list of natsd-raft/group/vouch.h."""
+
+	def __init__(self, file):
+		self.file, self.nodes, self.lock = file, set(), threading.Lock()
+		os.fchmod(file.fileno(), 0o644)
+
+	def change(self, add=(), remove=()):
+		with self.lock:
+			if (nodes := self.nodes.union(add).difference(remove)) != self.nodes:
+				self.nodes = nodes
+				os.pwrite(self.file.fileno(), "".join(f"\n{node.name}\n" for node in nodes).encode() + bytes(1), 0)
+
+
 class Cluster(topology.Cluster):
 	"""Node i is called n<i>, and has the tags n<i> and zone:<i modulo 3>."""
 
@@ -374,6 +393,7 @@ class Cluster(topology.Cluster):
 		self.sessions, self.admins = [], {}
 		self.calm_since, self.disturbances, self.layouts, self.calm_terms = None, {"fault"}, {}, {}
 		self.probes, self.probing = {}, threading.Lock()
+		self.vouched = Vouched(self.enter_context(tempfile.NamedTemporaryFile(prefix="natsd-vouched-")))  # noqa: SIM115
 
 	def __enter__(self):
 		with contextlib.ExitStack() as on_failure:
@@ -422,10 +442,17 @@ class Cluster(topology.Cluster):
 
 	# ---- disturbances ----
 
-	def disturb(self, kind="fault"):
-		"""From now on requests may be lost.  A "fault" lasts until recover(), a "move" until the case ends."""
+	def disturb(self, kind="fault", nodes=()):
+		"""From now on requests may be lost.  A "fault" strikes these nodes or all, and lasts until recover().  A "move"
+		lasts until the case ends."""
 		self.disturbances.add(kind)
 		self.calm_since = None
+		if kind == "fault":
+			self.use_default_timing(*nodes)
+
+	def use_default_timing(self, *nodes):
+		"""Until recover(), these nodes or all count as down when their pulses are late, as they do for users."""
+		self.vouched.change(remove=nodes or self.servers)
 
 	def was_disturbed(self, since):
 		"""since: an earlier calm_since."""
@@ -497,10 +524,10 @@ class Cluster(topology.Cluster):
 		        for groups in raftz(node, query).values() for pair in groups.items()]
 
 	def check_elections(self, account, what):
-		"""A starved machine can cause an election.  Then a refusal is a time-out, and no wrong result."""
+		"""Names the cause, if an election has cost a request to a calm cluster its answer."""
 		if names := {name for name, group in self.raft_groups(account)
 		             if group["term"] > self.calm_terms.get(name, 1) or not group.get("leader")}:
-			raise Timeout(f"no answer to {what}, beside an election of {', '.join(names)} that the test did not cause")
+			raise Failure(f"no answer to {what}, beside an election of {', '.join(sorted(names))} that the test did not ask for")
 
 	# ---- nodes and clients ----
 
@@ -548,7 +575,7 @@ class Cluster(topology.Cluster):
 		for node in nodes:
 			for stale in Path(node.dir).glob("*.ports"):  # of a killed server, whose pid may come again
 				stale.unlink()
-			node.cluster = self
+			node.cluster, node._env["NATSD_TEST_VOUCHED"] = self, self.vouched.file.name
 			node.start(wait=False)
 		for node in nodes:
 			node.wait_ready()
@@ -572,6 +599,7 @@ class Cluster(topology.Cluster):
 		for node in self.servers:
 			becomes(node.health, "ok", PATIENCE)
 		self.hosts(META, len(self.servers))
+		self.vouched.change(add=self.servers)
 		self.calm("fault")
 
 	def cut_power(self, *nodes):

@@ -19,6 +19,7 @@ def restart_under_load(c, role):
 	for storage in LOAD_STORAGES:
 		load = Workload(c, nodes=c.servers[:2], strict=True, pause=0.005, storage=storage)
 		c.elect(node, META, "S", "S.C")
+		c.use_default_timing(node)
 		with load:
 			terms = node.terms()
 			for _ in range(2):

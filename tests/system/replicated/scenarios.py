@@ -33,8 +33,6 @@ SINGLE = {
 }
 # Only with NATSD_LONG: they keep three servers busy for seconds, or need an idle machine.
 HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "stream_pages", "inactive_short_threshold")
-# These get another cluster.  On a busy machine their groups delay heartbeats, and an election may cost any request its reply.
-CROWDED = ("thousand_consumers",)
 
 
 class Replicated(JetStream):
@@ -106,9 +104,9 @@ def one_cluster(scenarios):
 			print(*(f"# {n}: {line}" for n in c.servers for line in n.log().splitlines() if "[INF]" not in line), sep="\n")
 
 
-troupe, crowded = Troupe(one_cluster, at_once=8), Troupe(one_cluster, at_once=1)
+troupe = Troupe(one_cluster, at_once=8)
 for name in FILES:
 	for s in borrow(SOURCE / f"tests/system/jetstream/{name}.py"):
 		if s.config is None and s.name not in SINGLE and (LONG or s.name not in HEAVY):
-			(crowded if s.name in CROWDED else troupe).add(s, natsd_only=True)
+			troupe.add(s, natsd_only=True)
 main()

@@ -61,6 +61,7 @@ def load(c):
 	c.exchange_fresh_marks(c.js)
 	clients, stop = [Client(c, c.servers[i - 2], f"S{i}") for i in range(3)], threading.Event()
 	terms = [node.terms() for node in c.servers]
+	c.use_default_timing()
 	with ThreadPoolExecutor(3) as pool:
 		runs = [pool.submit(client.run, stop) for client in clients]
 		try:

@@ -317,6 +317,24 @@ START_TEST(committed_entries_are_never_cut)
 }
 END_TEST
 
+START_TEST(a_vouched_leader_is_not_given_up)
+{
+	struct raft_remote *leader;
+
+	receive("$NRG.AE.G", "", STR(APPEND(N2, "\5", "\0", "\0", "\0", "\1") MEMBERS "\0"));
+	leader = id_table_get(&group->host->remotes, group->leader);
+	leader->vouched = true;
+	for (int i = 0; i < 100; i++)
+		pass(200);
+	ck_assert_uint_eq(group->leader, leader->id);
+	leader->vouched = false;
+	for (int i = 0; i < 5 && group->leader != 0; i++)
+		pass(200);
+	ck_assert_uint_eq(group->leader, 0);
+	sent_seen = sent_count; /* its pre-vote may have begun */
+}
+END_TEST
+
 UNIT_MAIN("protocol",
 	tcase_add_checked_fixture(tc, setup, teardown);
 	tcase_add_test(tc, election_heartbeats_and_transfer);
@@ -331,4 +349,5 @@ UNIT_MAIN("protocol",
 	tcase_add_test(tc, a_leader_serves_catch_ups_and_snapshots);
 	tcase_add_test(tc, a_slow_disk_bounds_what_a_follower_takes);
 	tcase_add_test(tc, committed_entries_are_never_cut);
+	tcase_add_test(tc, a_vouched_leader_is_not_given_up);
 )

@@ -1,0 +1,19 @@
+/*
+ * vouch - lets a test tell a slow server from a dead one, which no time limit can on an overloaded machine.
+ *
+ * NATSD_TEST_VOUCHED names a file that lists the servers to which the test has done no harm, each with a newline before
+ * and after its name.  While this server and another are both listed, silence does not make the other count as down.
+ * Without the variable nothing is read.  The hub's thread.
+ */
+#ifndef RAFT_GROUP_VOUCH_H
+#define RAFT_GROUP_VOUCH_H
+
+#include "natsd-raft/core/raft.h"
+
+/* vouch_open - before the sandbox.  The file's descriptor; -1: there is none. */
+int vouch_open(void);
+
+/* vouch_review - before raft_flush().  Reads the file whenever a pulse is due, and sets `vouched` of each remote. */
+void vouch_review(int file, struct raft_host *);
+
+#endif
