@@ -67,10 +67,11 @@ request_route(struct request *rq)
 		e->owner.ops->route(rq);
 }
 
+/* Another subscription may still answer, as the API does the deletion of a stream that captures "$JS.>". */
 static void
 answer_without_endpoint(const struct request *rq)
 {
-	if (rq->js->standalone || !failover_has_copies(rq))
+	if (rq->js->standalone ? (rq->msg.flags & FRAME_MSG_SHARED) == 0 : !failover_has_copies(rq))
 		request_no_responders(rq);
 }
 
