@@ -482,6 +482,11 @@ write_asset(struct cluster *cl, const struct asset *a)
 		json_object_end(j);
 		return;
 	}
+	/* After a crash, this server would otherwise serve an empty stream in place of the one that it was restoring. */
+	if (a->unsettled && a->applied->state.n > 0) {
+		json_key(j, "restore_state");
+		json_raw(j, a->applied->state);
+	}
 	json_key(j, "Consumers");
 	json_array_begin(j);
 	cl->control->writing.in_stream = true;
