@@ -330,3 +330,9 @@ consensus_leader(const char *group)
 
 	return (term_of(g, g->led_term)->leader);
 }
+
+void
+consensus_forget(void)
+{
+	groups = NULL;
+}

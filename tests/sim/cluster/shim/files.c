@@ -26,22 +26,22 @@
 #define DESCRIPTORS_MAX 4096
 #define HUNG_POLL_NS (100 * NS_PER_MS)
 
-enum kind { NOT_ON_DISK, ORDINARY, BLOCK };
-
 static uint8_t kinds[DESCRIPTORS_MAX];
 
 ssize_t real_pread(int, void *, size_t, off_t) __asm__("__real_pread");
 
-static enum kind
+static enum file_kind
 kind_of(int fd)
 {
 	return (fd >= 0 && fd < DESCRIPTORS_MAX ? kinds[fd] : NOT_ON_DISK);
 }
 
-static enum kind
+static enum file_kind
 kind_of_name(const char *name)
 {
-	return (str_ends(str_of(name), STR(".blk")) ? BLOCK : ORDINARY);
+	if (str_ends(str_of(name), STR(".ids")) || str_ends(str_of(name), STR(".spill")))
+		return (IDS_FILE);
+	return (str_ends(str_of(name), STR(".blk")) ? BLOCK_FILE : str_ends(str_of(name), STR("state")) ? STATE_FILE : ORDINARY_FILE);
 }
 
 static int
@@ -55,7 +55,7 @@ fail(int error)
 
 /* Lets a call take about that long.  false: it fails. */
 static bool
-perform(enum kind kind, enum disk_failure call, int64_t ns)
+perform(enum file_kind kind, enum disk_failure call, int64_t ns)
 {
 	const struct disk_faults *f = &own_process->faults;
 
@@ -63,7 +63,7 @@ perform(enum kind kind, enum disk_failure call, int64_t ns)
 		shim_sleep(dice_between(&own_process->dice, ns / 2, ns * 3 / 2));
 	while (f->hung)
 		shim_sleep(HUNG_POLL_NS);
-	return ((f->failing & call) == 0 || (f->blocks_only && kind != BLOCK) ||
+	return ((f->failing & call) == 0 || (f->only != 0 && kind != f->only) ||
 	    !dice_percent(&own_process->dice, f->percent));
 }
 
@@ -75,7 +75,7 @@ perform_read(int fd)
 }
 
 static bool
-perform_write(enum kind kind)
+perform_write(enum file_kind kind)
 {
 	return (perform(kind, FAIL_WRITES, dice_percent(&own_process->dice, 10) ? NS_PER_US : 0));
 }
@@ -202,7 +202,7 @@ WRAP(int, closedir, (DIR *dir))
 
 WRAP(int, mkdirat, (int dir, const char *name, mode_t mode))
 {
-	if (!perform_write(ORDINARY))
+	if (!perform_write(ORDINARY_FILE))
 		return (fail(EIO));
 	return (take_inode(dir, name) ? real_mkdirat(dir, name, mode) : fail(ENOSPC));
 }
@@ -289,7 +289,7 @@ WRAP(int, fallocate, (int fd, int mode, off_t at, off_t bytes))
 {
 	if (kind_of(fd) == NOT_ON_DISK)
 		return (real_fallocate(fd, mode, at, bytes));
-	return (wrap_ftruncate(fd, at + bytes));
+	return (own_process->faults.cannot_allocate ? fail(EOPNOTSUPP) : wrap_ftruncate(fd, at + bytes));
 }
 
 /* Whether the real file system takes O_DIRECT must not matter. */
@@ -334,7 +334,7 @@ WRAP(int, fstatvfs, (int fd, struct statvfs *st))
 {
 	(void)fd;
 	*st = (struct statvfs){ .f_frsize = 1, .f_blocks = (fsblkcnt_t)own_machine->volume_bytes,
-		.f_bavail = (fsblkcnt_t)MAX(0, own_machine->free_bytes), .f_files = VOLUME_INODES,
+		.f_bavail = (fsblkcnt_t)MAX(0, own_machine->free_bytes + own_machine->beyond_quota), .f_files = VOLUME_INODES,
 		.f_ffree = (fsfilcnt_t)own_machine->free_inodes, .f_favail = (fsfilcnt_t)own_machine->free_inodes };
 	return (0);
 }

@@ -51,13 +51,16 @@ enum disk_failure {
 	FAIL_SYNCS = 4,
 };
 
+enum file_kind { NOT_ON_DISK, ORDINARY_FILE, BLOCK_FILE, STATE_FILE, IDS_FILE };
+
 /* How the disk treats one program. */
 struct disk_faults {
 	int64_t delay_ns; /* of each sync, and of each read that misses the cache */
 	bool hung;	  /* no call returns */
 	unsigned failing; /* enum disk_failure: these fail with EIO ... */
 	unsigned percent; /* ... so often */
-	bool blocks_only; /* ... and only on the block files of streams */
+	enum file_kind only; /* ... and only on such files of streams, unless that is 0 */
+	bool cannot_allocate; /* it sets no space aside */
 };
 
 struct heap {
@@ -95,6 +98,7 @@ struct machine {
 	int64_t sync_ns;	/* of a healthy disk */
 	uint64_t raft_id;	/* of its last natsd-raft */
 	int64_t volume_bytes, free_bytes, free_inodes;
+	int64_t beyond_quota; /* bytes that it shows as free beside those */
 	unsigned unsynced_count;
 	size_t before_used;
 	struct unsynced unsynced[UNSYNCED_MAX];

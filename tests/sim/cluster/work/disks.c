@@ -53,12 +53,12 @@ static void
 fail_disk(struct fault *f, unsigned failing)
 {
 	struct disk_faults faults = { .failing = failing,
-	    .blocks_only = dice_percent(&f->dice, 50) };
+	    .only = dice_percent(&f->dice, 50) ? BLOCK_FILE : 0 };
 
 	faults.percent = f->lasts || dice_percent(&f->dice, 50) ?
 	    100 : (unsigned)dice_scale(&f->dice, 5, 60);
 	disturb_disk(f, faults, text_of("%u%% of %s", faults.percent,
-	    faults.blocks_only ? "blocks" : "all"));
+	    faults.only != 0 ? "blocks" : "all"));
 }
 
 void

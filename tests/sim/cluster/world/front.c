@@ -21,7 +21,7 @@
 #include "tests/sim/cluster/world/trace.h"
 
 #define SUBSCRIPTIONS_MAX 1024u
-#define WATCHES_MAX 1024u
+#define WATCHES_MAX 8192u
 #define BACKLOG_BYTES ((size_t)128 << 20)
 #define REPORT_FIRST_NS (250 * MS)
 #define REPORT_NS (10 * SECONDS)
@@ -62,6 +62,7 @@ struct front {
 	unsigned watch_count;
 	uint64_t changes;
 	const char *reply_prefix; /* of API requests that were passed to the system account */
+	const char *traced;
 	int64_t report_ns;
 };
 
@@ -116,6 +117,10 @@ pass_to_program(const struct subscription *s, const struct packet *m)
 		f.flags |= FRAME_MSG_REPLY_HEARD;
 	if (!p->program->seems_up && m->source != FROM_JS)
 		f.flags |= FRAME_MSG_KEPT;
+	if (cluster.servers == 1 && str_starts(m->subject, STR("$JS.")) && router_matches(s->server, s->account, m->subject) > 1)
+		f.flags |= FRAME_MSG_SHARED; /* only a single server asks */
+	if (m->is_dry_run)
+		f.flags |= FRAME_MSG_DRY_RUN;
 	if (p->program->role == ROLE_JS && cluster.servers > 1) {
 		f.tail.arrived = now();
 		f.tail.pinged = m->source == FROM_ROUTE ? m->pinged : 0;
@@ -191,7 +196,7 @@ report(struct server *s, struct str subject, bool with_stats)
 	char *server = text_of("{\"name\":\"%s\",\"id\":\"%s\",\"cluster\":\"sim\","
 	    "\"jetstream\":true,\"feature_flags\":{\"js_snapshot_sources\":true},"
 	    "\"tags\":[\"any\",\"zone:%s\"],\"flags\":%" PRIu64 "}", o->server_name, o->server_id,
-	    s->label, CAPABLE_OF_ALL);
+	    s->label, CAPABLE_OF_ALL & ~s->incapable);
 	char *stats = text_of("{\"server\":%s,\"statsz\":{\"jetstream\":{\"stats\":{},"
 	    "\"config\":{\"max_memory\":%" PRId64 ",\"max_storage\":%" PRId64 "}}}}", server,
 	    o->js_max_memory, o->js_max_store);
@@ -306,11 +311,17 @@ on_unwatch(struct front *f, struct peer *p, struct rd *in)
 
 /* ---- monitoring ---- */
 
+struct ring_out *
+front_ring(const struct program *p)
+{
+	return (p->server->front->peers[p->role == ROLE_JS ? JS : RAFT].to);
+}
+
 const char *
-front_report(struct server *s, uint32_t parts, int64_t patience_ns)
+front_ask(struct program *p, const struct frame_query *query, int64_t patience_ns)
 {
 	struct page *page = allocate(sizeof(*page));
-	struct front *f = s->front;
+	struct front *f = p->server->front;
 	int64_t deadline;
 
 	while (f->pages != NULL && !f->pages->is_complete && now() < f->pages->deadline)
@@ -320,12 +331,37 @@ front_report(struct server *s, uint32_t parts, int64_t patience_ns)
 	deadline = now() + patience_ns;
 	*page = (struct page){ f->pages, f->pages == NULL ? 1 : f->pages->token + 1, deadline, "", false };
 	f->pages = page;
-	(void)frame_send_status_ask(f->peers[JS].to, &(struct frame_status_ask){ .token = page->token,
-	    .until_ns = (uint64_t)deadline, .query = { .parts = parts, .limit = ACCOUNT_IDS } }, NULL);
-	(void)ring_out_flush(f->peers[JS].to);
+	(void)frame_send_status_ask(front_ring(p), &(struct frame_status_ask){ .token = page->token,
+	    .until_ns = (uint64_t)deadline, .query = *query }, NULL);
+	(void)ring_out_flush(front_ring(p));
 	while (!page->is_complete && now() < deadline)
 		fiber_sleep(5 * MS);
 	return (page->is_complete ? page->text : NULL);
+}
+
+const char *
+front_report(struct server *s, uint32_t parts, int64_t patience_ns)
+{
+	return (front_ask(&s->programs[JS], &(struct frame_query){ .parts = parts, .limit = ACCOUNT_IDS }, patience_ns));
+}
+
+const char *
+front_last_traced(struct server *s)
+{
+	const char *text = s->front->traced;
+
+	s->front->traced = NULL;
+	return (text);
+}
+
+static void
+on_traced(struct front *f, struct peer *p, struct rd *in)
+{
+	struct frame_traced t;
+
+	(void)p;
+	need(frame_traced_decode(in, &t) == 0, "take a TRACED");
+	f->traced = text_of(STR_FMT " " STR_FMT " " STR_FMT, STR_ARG(t.stream), STR_ARG(t.subject), STR_ARG(t.error));
 }
 
 static void
@@ -471,7 +507,7 @@ on_frame(struct front *f, struct peer *p, const struct ring_rec *frame)
 	static void (*const handlers[])(struct front *, struct peer *, struct rd *) = {
 		[FRAME_HELLO] = on_hello, [FRAME_SUB] = on_sub, [FRAME_UNSUB] = on_unsub,
 		[FRAME_SYNCED] = on_synced, [FRAME_PUB] = on_pub, [FRAME_WATCH] = on_watch,
-		[FRAME_UNWATCH] = on_unwatch, [FRAME_STATUS] = on_status,
+		[FRAME_UNWATCH] = on_unwatch, [FRAME_STATUS] = on_status, [FRAME_TRACED] = on_traced,
 	};
 	struct rd in = rd_of(frame->data, frame->len);
 

@@ -136,13 +136,15 @@ program_start(struct program *p)
 	struct server *s = p->server;
 	struct ctl_hello hello = { .stamp = CTL_STAMP, .role = p->role, .front_threads = 1,
 		.natsd_life = dice_for(cluster.seed, s->label, s->starts).state,
-		.after_fault = p->after_fault };
+		.after_fault = p->after_fault, .dev_roles = cluster.has_echoes,
+		.kill_spec = p->kill_spec == NULL ? STR_NONE : str_of(p->kill_spec) };
 	int files = volume_open(p);
 
 	spawn(p);
 	p->state = PROGRAM_STARTING;
 	p->started_at = now();
 	p->announced_reopening = false;
+	p->kill_spec = NULL;
 	p->silent_ticks = 0;
 	sent(p, ctl_send_hello(p->ctl, &hello, &err));
 	hand_config(p);
@@ -187,6 +189,8 @@ judge_exit(const struct program *p, int status)
 	bool may_reopen = p->announced_reopening && p->server->had_failed_reads;
 	bool may_fail = p->state == PROGRAM_STARTING && p->server->had_disk_fault;
 
+	if (p->may_die && (WIFSIGNALED(status) ? WTERMSIG(status) == SIGKILL : p->state == PROGRAM_STARTING))
+		return;
 	if (WIFSIGNALED(status))
 		violation(RULE_CRASH, NULL, "natsd-%s of %s died of signal %d", name_of(p), p->server->label, WTERMSIG(status));
 	JUDGE_UNLESS(status == 0 ? may_reopen : may_fail, RULE_CRASH, NULL, status != 0 || !p->stopping,
@@ -276,6 +280,23 @@ program_reload(struct program *p)
 	sent(p, ctl_send_config_use(p->ctl, &use, &err));
 }
 
+const char *
+program_offer(struct program *p, int64_t patience_ns)
+{
+	struct ctl_config_drop drop = { (uint32_t)++p->server->options.generation };
+	int64_t deadline = now() + patience_ns;
+	const char *answer;
+
+	p->offer_answer = "";
+	hand_config(p);
+	while (strchr(p->offer_answer, '\n') == NULL && now() < deadline)
+		fiber_sleep(5 * MS);
+	answer = strchr(p->offer_answer, '\n') == NULL ? NULL : p->offer_answer;
+	p->offer_answer = NULL;
+	sent(p, ctl_send_config_drop(p->ctl, &drop, &err));
+	return (answer);
+}
+
 void
 program_meet_front(struct program *p)
 {
@@ -335,9 +356,25 @@ read_log(struct program *p)
 		trace_bytes(text.p, text.n);
 		trace(NULL, "%s %s logs: %.*s", p->server->label, name_of(p),
 		    (int)n - LOG_RECORD_HEAD, record + LOG_RECORD_HEAD);
+		if (cluster.has_logged != NULL)
+			cluster.has_logged(p, text);
 		if (record[0] >= LOG_LVL_WARN)
 			cluster.has_warned(p, text);
 	}
+}
+
+/* A line feed ends the answer. */
+static void
+note_offer_answer(struct program *p, struct ctl_msg *m)
+{
+	struct ctl_config_valid valid;
+	struct ctl_impact impact;
+
+	if (m->type == CTL_IMPACT && ctl_get_impact(m, &impact) == 0)
+		p->offer_answer = text_of("%s[" STR_FMT ":%u] ", p->offer_answer, STR_ARG(impact.name), (unsigned)impact.count);
+	if (m->type == CTL_CONFIG_VALID && ctl_get_config_valid(m, &valid) == 0)
+		p->offer_answer = text_of("%s%s " STR_FMT "\n", p->offer_answer, valid.why.n > 0 ? "refused:" : "accepted",
+		    STR_ARG(valid.why));
 }
 
 static void
@@ -352,7 +389,9 @@ read_control(struct program *p)
 		if (m.type == CTL_PEER_FAULT)
 			violation(RULE_CRASH, NULL, "natsd-%s of %s reports a broken ring", name_of(p),
 			    p->server->label);
-		if (m.type == CTL_CONFIG_VALID && ctl_get_config_valid(&m, &valid) == 0)
+		if (p->offer_answer != NULL)
+			note_offer_answer(p, &m);
+		else if (m.type == CTL_CONFIG_VALID && ctl_get_config_valid(&m, &valid) == 0)
 			JUDGE(RULE_RELOAD, NULL, valid.why.n > 0, "natsd-%s of %s refuses: " STR_FMT, name_of(p),
 			    p->server->label, STR_ARG(valid.why));
 		if (m.type == CTL_DRAINED && ctl_get_drained(&m, &drained) == 0)

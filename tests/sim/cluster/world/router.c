@@ -145,6 +145,17 @@ router_has(unsigned server, uint32_t account, struct str subject, struct str que
 	return (false);
 }
 
+unsigned
+router_matches(unsigned server, uint32_t account, struct str subject)
+{
+	const struct interest *in = &nodes[server].interest[account];
+	unsigned count = 0;
+
+	for (unsigned i = 0; i < in->count; i++)
+		count += matches(in->list[i], subject);
+	return (count);
+}
+
 /* ---- routes ---- */
 
 static void

@@ -19,6 +19,7 @@ struct packet {
 	uint32_t account;
 	enum source source;
 	bool stays_local; /* it takes no route */
+	bool is_dry_run;  /* for a message trace */
 	struct str subject, reply, headers, payload;
 	int64_t pinged;	  /* from a route: as in a frame's tail */
 	struct str to; /* decides who gets it; empty: the subject does */
@@ -61,6 +62,9 @@ void router_ping(unsigned server);
  * of one to just that subject in that queue group. */
 bool router_has(unsigned server, uint32_t account, struct str subject, struct str queue,
     bool exact);
+
+/* router_matches - how many subscriptions that the server knows of match the subject. */
+unsigned router_matches(unsigned server, uint32_t account, struct str subject);
 
 /* router_server_up - its routes open.
  * router_server_down - its subscriptions end.  With `silently` the other servers learn that only

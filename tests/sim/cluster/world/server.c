@@ -29,7 +29,7 @@ need(bool success)
 const char *
 account_name(uint32_t account)
 {
-	static const char *const names[] = { "", "$G", "$SYS", "A", "B", "C" };
+	static const char *const names[] = { "", "$G", "$SYS", "A", "B", "C", "D" };
 
 	return (names[account]);
 }

@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "common/message/ctl.h"
+#include "common/message/frame.h"
 #include "common/options/options.h"
 #include "tests/sim/cluster/world/router.h"
 
@@ -35,6 +36,9 @@ struct program {
 	bool seems_up; /* to the front, which is not told of an orderly restart */
 	bool stopping, restarting, after_fault;
 	bool announced_reopening; /* of a stream that it could not read */
+	bool may_die;		  /* by itself: it may fail to start, or meet a kill point */
+	const char *kill_spec;	  /* for its next life (common/base/killpoint.h); NULL */
+	const char *offer_answer; /* see program_offer */
 	unsigned silent_ticks, short_lives;
 	int64_t started_at, start_at;
 	int64_t hindered_at; /* when a fault was last seen to pause or slow it, or its disk */
@@ -48,6 +52,7 @@ struct server {
 	bool is_lame;	     /* it is in lame duck mode, and takes no new clients */
 	bool had_disk_fault; /* so its programs may exit with an error, until the recovery */
 	bool had_failed_reads;
+	uint64_t incapable; /* of these, as it tells the others (common/message/capability.h) */
 	unsigned index, starts;
 	unsigned front_life; /* counts on through the starts of the server */
 	int accounts, memory_store, outbox;
@@ -65,9 +70,11 @@ struct cluster_setup {
 	const char *folder;   /* for the stores */
 	int lockstep_fd;
 	bool must_rest; /* a program that never waits violates "spins" */
+	bool has_echoes; /* as with --dev-roles */
 	int64_t volume_bytes, sync_ns;
 	void (*configure)(struct options *, unsigned start); /* at each start of a server, from 1 */
 	void (*has_warned)(const struct program *, struct str line);
+	void (*has_logged)(const struct program *, struct str line); /* at any level; may be NULL */
 	void (*has_copy)(const struct server *, struct str account, struct str stream); /* in a cluster */
 };
 
@@ -113,6 +120,8 @@ void program_kill(struct program *); /* it is restarted if its server is up */
 void program_stop(struct program *, bool restart);
 void program_stepped(unsigned process);
 void program_reload(struct program *);
+/* program_offer - has it check the options and drop them.  Its impacts and its refusal as text; NULL: no answer came. */
+const char *program_offer(struct program *, int64_t patience_ns);
 void program_meet_front(struct program *); /* gives it new rings, for the successor of a dead front */
 
 /* ---- front.c ---- */
@@ -138,12 +147,24 @@ bool front_holds_back(const struct server *, struct str subject);
 /* front_report - asks natsd-js as a monitoring page does, one at a time, and waits.  NULL: no answer came. */
 const char *front_report(struct server *, uint32_t parts, int64_t patience_ns);
 
+/* front_ask - the same for any query, to either program. */
+const char *front_ask(struct program *, const struct frame_query *, int64_t patience_ns);
+
+/* front_ring - to the program.  The caller flushes what it writes. */
+struct ring_out *front_ring(const struct program *);
+
+/* front_last_traced - the answer to the last dry run, as "STREAM SUBJECT ERROR"; NULL: none since the last call. */
+const char *front_last_traced(struct server *);
+
 unsigned front_subscriptions(const struct program *);
 
 /* fronts_reconciliations - how often a member has asked its leader for ids or gaps, behind a catch-up. */
 unsigned fronts_reconciliations(void);
 
 /* ---- volume.c ---- */
+
+/* volume_path - of a file or folder below the store directory of a program. */
+const char *volume_path(const struct program *, const char *name);
 
 enum damage { DAMAGE_BIT, DAMAGE_ZEROED_END, DAMAGE_TRUNCATED, DAMAGE_MISSING, DAMAGES };
 

@@ -61,6 +61,12 @@ volume_open(const struct program *p)
 	return (open(folder_of(p), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 }
 
+const char *
+volume_path(const struct program *p, const char *name)
+{
+	return (text_of("%s/%s", folder_of(p), name));
+}
+
 /* ---- listing ---- */
 
 static int
