@@ -58,6 +58,9 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/work/script_list.c tests/sim/cluster/work/timetable.c \
 	tests/sim/cluster/work/fault.h tests/sim/cluster/work/operator.c tests/sim/cluster/work/bulk.c \
 	tests/sim/cluster/work/faults.h tests/sim/cluster/work/faults.c \
+	tests/sim/cluster/drill/drills.h tests/sim/cluster/drill/drills.c \
+	tests/sim/cluster/drill/drill.h tests/sim/cluster/drill/ask.c tests/sim/cluster/drill/stage.c \
+	tests/sim/cluster/drill/recorded.c \
 	tests/sim/cluster/world/client.h tests/sim/cluster/world/client.c \
 	tests/sim/cluster/world/router.h tests/sim/cluster/world/router.c \
 	tests/sim/cluster/world/schedule.h tests/sim/cluster/world/schedule.c \
@@ -68,4 +71,9 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 tests_sim_cluster_simulate_LDFLAGS = $(AM_LDFLAGS) $(SIM_LOCKSTEP_WRAPS)
 tests_sim_cluster_simulate_LDADD = $(COMMON_LIBS) $(JANSSON_LIBS)
 EXTRA_tests_sim_cluster_simulate_DEPENDENCIES = tests/sim/cluster/natsd-js$(EXEEXT) \
-	tests/sim/cluster/natsd-raft$(EXEEXT)
+	tests/sim/cluster/natsd-raft$(EXEEXT) tests/sim/cluster/recorded
+
+# The simulator finds nats-server's recorded answers beside itself.
+tests/sim/cluster/recorded:
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && rm -f $@ && ln -s '$(abs_top_srcdir)/tests/js' $@
+CLEANFILES += tests/sim/cluster/recorded

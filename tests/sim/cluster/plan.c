@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "common/base/num.h"
+#include "tests/sim/cluster/drill/drills.h"
 #include "tests/sim/cluster/plan.h"
 #include "tests/sim/cluster/work/faults.h"
 
@@ -36,6 +37,7 @@ static const struct setting settings[] = {
 	{ "faults", offsetof(struct plan, faults), 0, 0, fault_name },
 	{ "lasting", offsetof(struct plan, lasting), 0, 0, fault_name },
 	{ "second", offsetof(struct plan, second), 0, 0, fault_name },
+	{ "drills", offsetof(struct plan, drills), 0, 0, drill_name },
 	{ "off", offsetof(struct plan, off), 0, 0, rule_name },
 	{ "skip", offsetof(struct plan, skip), 0, UINT32_MAX, NULL },
 };
@@ -169,6 +171,7 @@ plan_make(uint64_t seed, char *const *words)
 	p.faults = choose_set(seed, fault_name, 0, (unsigned)dice_scale(&dice, 4, 45));
 	p.lasting = choose_set(seed, fault_name, 1, 15);
 	p.second = dice_percent(&dice, 15) ? faults_with(IS_ORDERLY) : choose_set(seed, fault_name, UINT32_MAX, 2);
+	p.drills = drills_of_seed(seed);
 	for (; *words != NULL; words++)
 		(void)apply_word(&p, *words);
 	return (p);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "tests/sim/cluster/drill/drills.h"
 #include "tests/sim/cluster/model/consensus.h"
 #include "tests/sim/cluster/plan.h"
 #include "tests/sim/cluster/work/faults.h"
@@ -211,6 +212,7 @@ course(void *unused)
 	trace(NULL, "---- deletion");
 	streams_delete();
 	leftovers_check();
+	drills_run();
 	trace_end();
 }
 

@@ -1,0 +1,159 @@
+/*
+ * drill - what the drills are written with.
+ *
+ * A drill gets new servers with empty disks, and nothing happens there that it does not do itself.  So each
+ * reply is known, and any other violates the rule "script".  The seed still chooses the speeds, the
+ * tiny sizes, the leaders, and the servers to which the clients connect.
+ *
+ * In all texts ' stands for ".  In headers | ends a line.  A result is stated as words, such as "10059 stream !consumer":
+ * a number in front is its err_code or status, and without one it is a success.  Its text contains each further
+ * word, and none of those behind "!".  In a word, ~ stands for a blank.
+ */
+#ifndef SIM_CLUSTER_DRILL_H
+#define SIM_CLUSTER_DRILL_H
+
+#include "common/message/account_table.h"
+#include "tests/sim/cluster/work/work.h"
+
+#define S "000000000" /* behind a number of seconds */
+#define KIB ((int64_t)1 << 10)
+#define MIB ((int64_t)1 << 20)
+#define DRILL_ACCOUNT FIRST_CLIENT_ACCOUNT /* named "A" */
+#define ONE_OR_THREE 2u			  /* servers, as the seed chooses */
+
+/* clang-format off */
+/* Each drill: its function, its name, and the servers that run at its start. */
+#define DRILL_LIST(D) \
+	/* recorded.c */ \
+	D(replay_stream_configs, "stream-configs", 1) \
+	D(replay_consumer_configs, "consumer-configs", 1) \
+	D(replay_streams, "stream-talk", 0) \
+	D(replay_consumers, "consumer-talk", 0) \
+	D(replay_reads, "read-talk", 0) \
+	D(replay_deliveries, "delivery-talk", 0)
+/* clang-format on */
+
+#define DRILL_DECLARE(function, name, servers) void function(void);
+DRILL_LIST(DRILL_DECLARE)
+#undef DRILL_DECLARE
+
+struct drill {
+	const char *name;
+	struct dice dice;
+	struct client *user, *admin; /* in DRILL_ACCOUNT, and in the system account */
+	void (*adjust)(struct options *); /* at each start of a server, after the seed's choices; may be NULL */
+	bool has_damage;		  /* so the logs may report some */
+	const char *log;		  /* the lines of all programs, each behind the label of its server */
+};
+
+extern struct drill drill;
+
+/* ---- ask.c: requests, and their judgement ---- */
+
+/* confirm - judges a condition.  confirm_text - a text, which may be NULL, by those words. */
+void confirm(bool holds, const char *what);
+void confirm_text(const char *what, const char *text, const char *words);
+bool text_shows(const char *text, const char *words);
+
+/* send_as - does not wait.  expect_next - the next reply to that request. */
+struct request *send_as(struct client *, const char *subject, const char *headers, const char *body);
+const struct reply *expect_next(struct request *, const char *result);
+
+/* expect_none - no further reply comes within that time from now. */
+void expect_none(struct request *, int64_t ns);
+
+/* expect - sends it once.  expect_soon - again and again, until it has that result. */
+const struct reply *expect(struct client *, const char *subject, const char *headers, const char *body, const char *result);
+const struct reply *expect_soon(struct client *, const char *subject, const char *headers, const char *body, const char *result);
+
+/* These ask "$JS.API.<verb>", as the user or the admin. */
+const struct reply *api(const char *verb, const char *body, const char *result);
+const struct reply *api_soon(const char *verb, const char *body, const char *result);
+const struct reply *admin_api(const char *verb, const char *body, const char *result);
+const struct reply *admin_api_soon(const char *verb, const char *body, const char *result);
+
+/* The stream "X" has the subjects "X.>", unless its settings name others.  settings: JSON members, or empty.
+ * create and add_consumer wait until all replicas are current. */
+const char *stream_json(const char *stream, const char *settings);
+void create(const char *stream, const char *settings);
+void update(const char *stream, const char *settings, const char *result);
+void await_replicas(const char *stream);
+
+/* Consumers are durable, and wait ten minutes for explicit acknowledgements. */
+const struct reply *configure_consumer(const char *stream, const char *name, const char *settings, const char *result);
+void add_consumer(const char *stream, const char *name, const char *settings);
+
+/* put - publishes it, and expects that sequence.  Its payload is "p" and the sequence. */
+void put(const char *subject, const char *headers, uint64_t seq);
+void put_fails(const char *subject, const char *headers, const char *result);
+
+/* A row of publishes, which get the sequences from `first` on.  The subject ends in the sequence modulo `keys`. */
+struct row_of_puts {
+	const char *prefix;
+	uint64_t first;
+	unsigned count, keys;
+	int64_t bytes; /* of each payload, at least */
+	bool has_ids;  /* the id is the sequence */
+};
+
+void put_row(struct row_of_puts);
+
+/* padded - a payload of so many bytes, which begins with the text and does not compress. */
+const char *padded(const char *text, int64_t bytes);
+
+/* has, lacks - by a get.  state_soon - the stream's info comes to show that. */
+void has(const char *stream, uint64_t seq);
+void lacks(const char *stream, uint64_t seq);
+const struct reply *state_soon(const char *stream, const char *result);
+
+/* next - pulls that message.  pull - so many, and returns the last.  acknowledge - and expects the confirmation. */
+const struct reply *next(const char *stream, const char *consumer, uint64_t seq);
+const struct reply *pull(const char *stream, const char *consumer, unsigned count);
+void acknowledge(const struct reply *delivery, const char *body);
+
+/* listen_to - a new client of the account.  hear - its next message. */
+struct client *listen_to(uint32_t account, const char *subject);
+const struct reply *hear(struct client *, const char *result);
+
+/* ---- stage.c: the servers ---- */
+
+/* stage_clear - ends all servers, empties their disks, and forgets what a drill has arranged. */
+void stage_clear(void);
+
+/* stage_start - so many servers, as a cluster if there are several, and waits until they serve.  stage_stop - in order. */
+void stage_start(unsigned count);
+void stage_stop(void);
+
+/* usual_sizes - for servers that start later, the product's own sizes in place of the seed's tiny ones. */
+void usual_sizes(void);
+
+/* Each of these returns when natsd-js is up again.  start - of a server that is down. */
+void start(struct server *);
+void restart(struct server *);
+void crash(struct server *);
+void await_ready(struct server *);
+
+/* await_checkpoint - long enough for one to have written all changes so far. */
+void await_checkpoint(void);
+
+/* js_path - of a file in the store of that server's natsd-js. */
+const char *js_path(const struct server *, const char *name);
+
+/* await_log - until a line has those words.  It forgets that line and all before it. */
+void await_log(const char *words);
+
+/* await_report - until natsd-js answers such a query with those words. */
+void await_report(struct server *, uint32_t parts, const char *words);
+
+/* leader_of - "STREAM.INFO.X" or "CONSUMER.INFO.X.C".  other_than - a running server; either may be NULL. */
+struct server *leader_of(const char *info_verb);
+struct server *meta_leader(void);
+struct server *other_than(const struct server *, const struct server *);
+
+/* change_leader - "STREAM" and "X", or "CONSUMER" and "X.C".  It returns when that has a new leader. */
+void change_leader(const char *kind, const char *name);
+
+/* on_server - the placement of a stream with one replica there, as a setting. */
+const char *on_server(const struct server *);
+
+#endif
