@@ -30,7 +30,22 @@
 	D(replay_streams, "stream-talk", 0) \
 	D(replay_consumers, "consumer-talk", 0) \
 	D(replay_reads, "read-talk", 0) \
-	D(replay_deliveries, "delivery-talk", 0)
+	D(replay_deliveries, "delivery-talk", 0) \
+	/* requests.c */ \
+	D(refuse_api_requests, "refusals", ONE_OR_THREE) \
+	D(refuse_publishes, "bad-publishes", ONE_OR_THREE) \
+	D(use_atomic_batches, "atomic-batches", ONE_OR_THREE) \
+	D(use_fast_batches, "fast-batches", ONE_OR_THREE) \
+	D(use_schedules, "schedules", 1) \
+	D(diagnose_consumers, "diagnoses", 1) \
+	/* origins.c */ \
+	D(source_counters, "sourced-counters", 1) \
+	D(source_with_settings, "source-settings", 1) \
+	D(source_from_mock, "mock-origin", 0) \
+	/* transfers.c */ \
+	D(fail_backups, "failed-backups", 0) \
+	D(fail_restores, "failed-restores", ONE_OR_THREE) \
+	D(back_up_many_consumers, "large-backup", 0)
 /* clang-format on */
 
 #define DRILL_DECLARE(function, name, servers) void function(void);
