@@ -45,7 +45,28 @@
 	/* transfers.c */ \
 	D(fail_backups, "failed-backups", 0) \
 	D(fail_restores, "failed-restores", ONE_OR_THREE) \
-	D(back_up_many_consumers, "large-backup", 0)
+	D(back_up_many_consumers, "large-backup", 0) \
+	/* process.c */ \
+	D(echo_once, "echoes", 0) \
+	D(blame_assets, "blame", 1) \
+	D(blame_in_cluster, "cluster-blame", 3) \
+	D(check_reloads, "reloads", 1) \
+	D(limit_by_tiers, "tiers", 0) \
+	D(limit_queues, "queues", 0) \
+	D(serve_front, "front-requests", 3) \
+	/* members.c */ \
+	D(adopt_orphans, "orphans", 1) \
+	D(miss_deletions, "tombstones", 0) \
+	D(rescue_cluster, "rescue", 3) \
+	D(remove_live_server, "removal", 3) \
+	D(place_assets, "placements", 0) \
+	D(host_many_consumers, "many-replicas", 0) \
+	D(join_with_old_stores, "old-stores", 3) \
+	D(lose_all_memory, "amnesia", 0) \
+	/* foreign.c */ \
+	D(apply_foreign_assignments, "foreign-assignments", 3) \
+	D(apply_foreign_entries, "foreign-entries", 3) \
+	D(serve_beside_plain_server, "plain-member", 0)
 /* clang-format on */
 
 #define DRILL_DECLARE(function, name, servers) void function(void);

@@ -1,0 +1,302 @@
+/*
+ * Drills of what operators seldom do to a cluster: orphans, rescues, removals and placements.
+ */
+#include "config.h"
+
+#include <unistd.h>
+
+#include "tests/sim/cluster/drill/drill.h"
+
+#define R3 "'num_replicas':3"
+
+static const char *
+peer_json(const struct server *s)
+{
+	return (text_of("{'peer':'%s'}", s->name));
+}
+
+/* Every server answers. */
+static void
+list_orphans(const struct server *s, const char *words)
+{
+	struct request *rq = send_as(drill.admin, "$JS.API.NATSD.ORPHAN.LIST", "", "");
+	const struct reply *r;
+
+	while (strcmp(reply_text(r = expect_next(rq, ""), "server"), s->name) != 0)
+		continue;
+	confirm_text("the list of orphans", r->packet->payload.p, words);
+}
+
+/* ---- orphans ---- */
+
+static void
+delete_orphan(const char *stream, const char *result)
+{
+	(void)admin_api("NATSD.ORPHAN.DELETE", text_of("{'server':'n1','account':'A','stream':'%s'}", stream), result);
+}
+
+/* The streams of a single server are orphans when it has joined a cluster. */
+void
+adopt_orphans(void)
+{
+	create("X", "");
+	create("Y", "'max_bytes':5000");
+	add_consumer("X", "C", "");
+	put_row((struct row_of_puts){ "X", 1, 3, 1, 0, false });
+	acknowledge(next("X", "C", 1), "+ACK");
+	stage_stop();
+	stage_start(3);
+	await_log("from~outside~the~cluster");
+	(void)api("STREAM.INFO.X", "", "10059");
+	list_orphans(servers, "'stream':'X','messages':3, 'reserved_bytes':5000");
+	(void)api("STREAM.CREATE.Y", stream_json("Y", "'num_replicas':1,'storage':'memory','placement':{'tags':['zone:n2']}"), "");
+	(void)admin_api("NATSD.ORPHAN.DELETE", "{}", "10003");
+	delete_orphan("Y", "'success':true");
+	delete_orphan("Y", "10059");
+	create("X", on_server(servers));
+	(void)api_soon("CONSUMER.INFO.X.C", "", "'num_pending':2");
+	fiber_sleep(STALE_NS);
+	(void)next("X", "C", 2);
+	list_orphans(servers, "'orphans':[]");
+}
+
+static void
+compact_often(struct options *o)
+{
+	o->js_meta_compact = 1;
+}
+
+/* A server without its Raft log learns from the tombstones of the others what has been deleted meanwhile. */
+void
+miss_deletions(void)
+{
+	struct server *s = &servers[2];
+
+	drill.adjust = compact_often;
+	drill.has_damage = true;
+	stage_start(3);
+	create("X", R3);
+	create("Y", R3);
+	add_consumer("Y", "C", "");
+	put("X.a", "", 1);
+	put("Y.a", "", 1);
+	server_stop(s);
+	(void)api_soon("STREAM.NAMES", "", "");
+	(void)api_soon("STREAM.DELETE.X", "", "");
+	(void)api_soon("CONSUMER.DELETE.Y.C", "", "");
+	await_checkpoint();
+	create("Z", "");
+	await_checkpoint();
+	volume_remove_tree(volume_path(&s->programs[RAFT], "."));
+	start(s);
+	await_log("n3 X orphaned~copy~is~removed");
+	await_replicas("Y");
+	await_report(s, QUERY_TOTALS, "'streams':1, 'consumers':0, 'messages':1,");
+}
+
+/* ---- lost and removed servers ---- */
+
+static void
+diagnose_without_majority(const char *cause)
+{
+	(void)api_soon("CONSUMER.INFO.X.C", "{'natsd_diagnose':true}", text_of("10008 %s", cause));
+}
+
+/* One server of three is left for good. */
+void
+rescue_cluster(void)
+{
+	struct server *left = &servers[dice_below(&drill.dice, 3)];
+
+	create("X", R3);
+	add_consumer("X", "C", "");
+	put("X.a", "", 1);
+	fiber_sleep(STALE_NS);
+	(void)admin_api("META.RESCUE", "{'quorum_needed':9}", "10224 between");
+	for (struct server *s = servers; s < servers + 3; s++)
+		if (s != left)
+			server_kill(s);
+	diagnose_without_majority("no_quorum");
+	(void)admin_api_soon("META.RESCUE", "{'quorum_needed':1}", "'prev_quorum':2 'new_quorum':1");
+	await_report(left, QUERY_STATS, "'meta_leader':true 'rescue':true");
+	for (struct server *s = servers; s < servers + 3; s++)
+		if (s != left)
+			(void)admin_api_soon("SERVER.REMOVE", peer_json(s), "");
+	(void)api_soon("STREAM.MSG.GET.X", "{'seq':1}", "");
+	(void)expect_soon(drill.user, "X.a", "Nats-Msg-Id: 2|", "p2", "'seq':2");
+	create("Y", "");
+}
+
+/* A server with the only copy of a stream is removed only after its evacuation, and then serves nothing. */
+void
+remove_live_server(void)
+{
+	struct server *s = other_than(meta_leader(), NULL);
+	struct client *advisories = listen_to(ACCOUNT_SYSTEM, "$JS.EVENT.ADVISORY.SERVER.REMOVED");
+
+	create("X", on_server(s));
+	create("WIDE", R3);
+	put("X.a", "", 1);
+	update("X", "", "");
+	await_replicas("X");
+	s = leader_of("STREAM.INFO.X");
+	(void)api("STREAM.PEER.REMOVE.X", peer_json(s), "10075 last~complete~copy");
+	(void)admin_api("SERVER.REMOVE", peer_json(s), "10075 last~complete~copy");
+	(void)admin_api("SERVER.EVACUATE", "{'peer':'nobody'}", "10044");
+	(void)admin_api("SERVER.EVACUATE", peer_json(s), "");
+	(void)state_soon("X", text_of("'leader' !'%s' !'desired'", s->name));
+	(void)admin_api_soon("SERVER.REMOVE", peer_json(s), "");
+	(void)hear(advisories, text_of("'server':'%s'", s->name));
+	await_report(s, QUERY_STATS, "'removed':true");
+	client_connect(drill.user, other_than(s, NULL));
+	(void)api_soon("STREAM.MSG.GET.X", "{'seq':1}", "");
+}
+
+/* ---- placements ---- */
+
+static void
+choose_successors(void)
+{
+	const struct server *wanted = other_than(leader_of("STREAM.INFO.X"), NULL);
+
+	(void)api("STREAM.LEADER.STEPDOWN.X", "{'placement':{'tags':['none']}}", "10005");
+	(void)api("STREAM.LEADER.STEPDOWN.X", text_of("{'placement':{'cluster':'sim','tags':['zone:%s']}}", wanted->label), "");
+	(void)state_soon("X", text_of("'leader':'%s'", wanted->name));
+	(void)api("STREAM.PEER.REMOVE.X", "{'peer':''}", "10003");
+	(void)api("STREAM.PEER.REMOVE.NONE", "{'peer':'n1'}", "10059");
+	(void)api("STREAM.CANCEL_MOVE.NONE", "", "10059");
+	(void)admin_api("ACCOUNT.STREAM.MOVE.NOBODY.X", "{'server':'n1'}", "10035");
+}
+
+static void
+move_by_placement(void)
+{
+	create("Y", on_server(servers));
+	add_consumer("Y", "C", "");
+	put("Y.a", "", 1);
+	update("Y", text_of("%s,'num_replicas':2", on_server(servers + 1)), "10123");
+	update("Y", "'placement':{'tags':['none']}", "10005");
+	update("Y", on_server(servers + 1), "");
+	(void)state_soon("Y", "'leader':'n2' 'messages':1, !'desired'");
+	update("Y", text_of("%s,'max_bytes':999000000000", on_server(servers + 1)), "10047");
+	(void)api("STREAM.CREATE.HUGE", stream_json("HUGE", "'max_bytes':999000000000"), "10005 insufficient~storage");
+	(void)api_soon("CONSUMER.INFO.Y.C", "", "'leader':'n2' 'num_pending':1");
+}
+
+static void
+move_consumers(void)
+{
+	const struct server *host;
+
+	add_consumer("X", "ONE", "'num_replicas':1");
+	host = leader_of("CONSUMER.INFO.X.ONE");
+	(void)api("CONSUMER.PEER.EVACUATE.X.ONE", peer_json(host), "");
+	(void)api_soon("CONSUMER.INFO.X.ONE", "", text_of("'leader' !'%s' !'desired'", host->name));
+	(void)api("CONSUMER.PEER.REMOVE.X.ONE", peer_json(leader_of("CONSUMER.INFO.X.ONE")), "");
+	(void)api_soon("CONSUMER.INFO.X.ONE", "", "'leader' !'desired'");
+}
+
+/* The meta group, X and its consumer C are the three. */
+static void
+reach_ha_limit(void)
+{
+	add_consumer("X", "C", "");
+	(void)api_soon("STREAM.CREATE.MORE", stream_json("MORE", R3), "10005");
+	(void)configure_consumer("X", "D", "", "10023");
+	(void)configure_consumer("X", "ONE", R3, "10023");
+	update("Y", text_of("%s," R3, on_server(servers + 1)), "10023");
+}
+
+static void
+allow_few_groups(struct options *o)
+{
+	o->js_max_ha_assets = 2;
+}
+
+void
+place_assets(void)
+{
+	drill.adjust = allow_few_groups;
+	stage_start(3);
+	create("X", R3);
+	(void)api("STREAM.CREATE.X", stream_json("X", R3), "");
+	choose_successors();
+	move_by_placement();
+	move_consumers();
+	reach_ha_limit();
+}
+
+/* ---- more consumers than the catalog visits at once ---- */
+
+#define CONSUMERS 20u
+
+static void
+use_short_slices(struct options *o)
+{
+	o->js_slice_steps = 20;
+	o->js_meta_compact = 5;
+}
+
+static void
+await_consumers(const char *words)
+{
+	(void)api_soon("CONSUMER.LIST.X", "", text_of("'total':%u, !'desired' !'missing' !'current':false %s", CONSUMERS, words));
+}
+
+void
+host_many_consumers(void)
+{
+	drill.adjust = use_short_slices;
+	stage_start(3);
+	create("X", "'retention':'interest'");
+	for (unsigned i = 0; i < CONSUMERS; i++)
+		(void)configure_consumer("X", text_of("C%u", i), "", "");
+	put("X.a", "", 1);
+	(void)api("STREAM.SNAPSHOT.X", "{'deliver_subject':'nobody'}", "'consumer_count':20");
+	update("X", "'retention':'interest'," R3, "");
+	await_replicas("X");
+	await_consumers("'replicas' !'num_pending':0");
+	crash(meta_leader());
+	await_consumers("'replicas' !'num_pending':0");
+	(void)api_soon("STREAM.UPDATE.X", stream_json("X", "'retention':'interest'"), "");
+	(void)admin_api_soon("ACCOUNT.PURGE.A", "", "");
+	for (struct server *s = servers; s < servers + 3; s++)
+		await_report(s, QUERY_TOTALS, "'streams':0, 'consumers':0,");
+}
+
+/* ---- stores that do not name their server, as before 1.0.0 ---- */
+
+static void
+start_unnamed(struct server *s, const char *name)
+{
+	server_stop(s);
+	confirm(unlink(js_path(s, "server")) == 0, "the store names its server");
+	s->name = name;
+	start(s);
+}
+
+void
+join_with_old_stores(void)
+{
+	create("X", R3);
+	put("X.a", "", 1);
+	start_unnamed(&servers[1], "n2");
+	await_replicas("X");
+	confirm(access(js_path(&servers[1], "server"), F_OK) == 0, "a member that has joined records its name");
+	start_unnamed(&servers[2], "stranger");
+	await_log("n3 does~not~join");
+	await_report(&servers[2], QUERY_HEALTH, "another~server_name");
+	server_stop(&servers[2]);
+	servers[2].name = "n3";
+	start(&servers[2]);
+	await_replicas("X");
+	await_report(&servers[2], QUERY_TOTALS, "'messages':1,");
+}
+
+void
+lose_all_memory(void)
+{
+	usual_sizes();
+	stage_start(3);
+	amnesia_check();
+}
