@@ -63,7 +63,8 @@ tests_sim_cluster_simulate_SOURCES = $(SIM_LOCKSTEP) natsd-supervisor/children/r
 	tests/sim/cluster/drill/recorded.c tests/sim/cluster/drill/requests.c \
 	tests/sim/cluster/drill/origins.c tests/sim/cluster/drill/transfers.c \
 	tests/sim/cluster/drill/process.c tests/sim/cluster/drill/members.c \
-	tests/sim/cluster/drill/foreign.c \
+	tests/sim/cluster/drill/foreign.c tests/sim/cluster/drill/stores.c \
+	tests/sim/cluster/drill/volumes.c tests/sim/cluster/drill/crowds.c \
 	tests/sim/cluster/world/client.h tests/sim/cluster/world/client.c \
 	tests/sim/cluster/world/router.h tests/sim/cluster/world/router.c \
 	tests/sim/cluster/world/schedule.h tests/sim/cluster/world/schedule.c \

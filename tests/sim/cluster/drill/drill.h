@@ -66,7 +66,25 @@
 	/* foreign.c */ \
 	D(apply_foreign_assignments, "foreign-assignments", 3) \
 	D(apply_foreign_entries, "foreign-entries", 3) \
-	D(serve_beside_plain_server, "plain-member", 0)
+	D(serve_beside_plain_server, "plain-member", 0) \
+	/* stores.c */ \
+	D(damage_catalogue, "catalogue", 0) \
+	D(lose_keys, "keys", 0) \
+	D(damage_index, "damaged-index", 0) \
+	D(lose_messages, "lost-messages", 0) \
+	D(damage_ids, "damaged-ids", 0) \
+	/* volumes.c */ \
+	D(open_unreadable_stream, "unreadable", 0) \
+	D(keep_stuck_stream, "stuck", 0) \
+	D(meet_quota, "quota", 0) \
+	D(use_up_journal, "used-up-journal", 0) \
+	D(evict_early, "eviction", 0) \
+	/* crowds.c */ \
+	D(search_many_blocks, "many-blocks", 0) \
+	D(count_many_subjects, "many-subjects", 0) \
+	D(keep_many_pulls, "many-pulls", 1) \
+	D(serve_many_consumers, "many-consumers", 0) \
+	D(set_clock_back_often, "many-clock-steps", 1)
 /* clang-format on */
 
 #define DRILL_DECLARE(function, name, servers) void function(void);

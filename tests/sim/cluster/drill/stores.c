@@ -1,0 +1,331 @@
+/*
+ * Drills in which a single server finds its files damaged, missing or foreign.
+ */
+#include "config.h"
+
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <fcntl.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "tests/sim/cluster/drill/drill.h"
+
+/* ---- files ---- */
+
+/* The paths that match a pattern in the store, in order. */
+static glob_t
+files_like(const char *pattern)
+{
+	glob_t found = { .gl_pathc = 0 };
+
+	confirm(glob(js_path(servers, pattern), 0, NULL, &found) == 0, text_of("the store has %s", pattern)); /* NOLINT(concurrency-mt-unsafe) */
+	return (found);
+}
+
+static void
+write_at(const char *path, int64_t at, struct str bytes)
+{
+	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+	confirm(pwrite(fd, bytes.p, bytes.n, at) == (ssize_t)bytes.n, text_of("%s can be written", path));
+	close(fd);
+}
+
+/* Overwrites each place of those files that has the text.  How many there were. */
+static unsigned
+spoil_text(const char *pattern, const char *text)
+{
+	glob_t found = files_like(pattern);
+	unsigned count = 0;
+
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		int fd = open(found.gl_pathv[i], O_RDONLY | O_CLOEXEC);
+		size_t size = (size_t)lseek(fd, 0, SEEK_END);
+		char *bytes = allocate(size + 1), *end = bytes + size;
+
+		confirm(pread(fd, bytes, size, 0) == (ssize_t)size, "a file can be read");
+		for (char *at = bytes; (at = memmem(at, (size_t)(end - at), text, strlen(text))) != NULL; at++, count++)
+			write_at(found.gl_pathv[i], at - bytes + (int64_t)strlen(text) - 1, STR("#"));
+		close(fd);
+	}
+	return (count);
+}
+
+static void
+spoil_each(const char *pattern, int64_t at)
+{
+	glob_t found = files_like(pattern);
+
+	for (size_t i = 0; i < found.gl_pathc; i++)
+		write_at(found.gl_pathv[i], at, STR("damage"));
+}
+
+static void
+without_key(struct options *o)
+{
+	if (option_set_string(o, options_row("js_key"), STR(""), NULL) != 0 ||
+	    option_set_string(o, options_row("js_prev_key"), STR(""), NULL) != 0)
+		lockstep_fail("no memory");
+}
+
+/* ---- the catalogue, and what it does not know ---- */
+
+static void
+start_with_both_streams(const char *logged)
+{
+	start(servers);
+	await_log(logged);
+	has("X", 2);
+	has("Y", 1);
+	server_stop(servers);
+}
+
+static void
+add_foreign_files(void)
+{
+	glob_t folders = files_like("streams/*");
+
+	for (size_t i = 0; i < folders.gl_pathc; i++) {
+		write_at(text_of("%s/00000070.blk", folders.gl_pathv[i]), 0, str_of(padded("no block", 200)));
+		write_at(text_of("%s/00000071.blk", folders.gl_pathv[i]), 199, (struct str){ "", 1 });
+	}
+}
+
+void
+damage_catalogue(void)
+{
+	drill.adjust = without_key;
+	drill.has_damage = true;
+	stage_start(1);
+	create("X", "");
+	create("Y", "");
+	put_row((struct row_of_puts){ "X", 1, 2, 1, 0, false });
+	put("Y.a", "", 1);
+	server_stop(servers);
+	spoil_each("catalogue", 20);
+	start_with_both_streams("catalogue");
+	(void)files_like("quarantine/catalogue.*");
+	confirm(mkdir(js_path(servers, "streams/00000000000000aa"), 0700) == 0, "a folder can be made");
+	start_with_both_streams("00000000000000aa in~quarantine");
+	spoil_each("mark", 2);
+	start_with_both_streams("mark damaged");
+	add_foreign_files();
+	start_with_both_streams("00000070");
+}
+
+/* ---- keys and locks ---- */
+
+static void
+with_key(struct options *o)
+{
+	without_key(o);
+	if (option_set_string(o, options_row("js_key"), STR("the right one"), NULL) != 0)
+		lockstep_fail("no memory");
+	o->js_threads = dice_between(&drill.dice, 1, 3);
+}
+
+static void
+fail_to_start(const char *logged)
+{
+	servers->programs[JS].may_die = true;
+	server_start(servers);
+	await_log(logged);
+	confirm(!server_is_ready(servers), "natsd-js does not start");
+	server_kill(servers);
+	servers->programs[JS].may_die = false;
+}
+
+static void
+start_with_message(void)
+{
+	drill.adjust = with_key;
+	start(servers);
+	(void)api_soon("STREAM.MSG.GET.X", "{'last_by_subj':'X.a'}", "'seq':1,");
+	server_stop(servers);
+}
+
+/* A refused start changes nothing, and the file that names the keys can be made again. */
+void
+lose_keys(void)
+{
+	int lock;
+
+	drill.adjust = with_key;
+	stage_start(1);
+	create("X", "");
+	put("X.a", "", 1);
+	server_stop(servers);
+	drill.adjust = without_key;
+	fail_to_start("key");
+	start_with_message();
+	confirm(unlink(js_path(servers, "keys")) == 0, "the store names its keys");
+	drill.adjust = without_key;
+	fail_to_start("key");
+	start_with_message();
+	spoil_each("keys", 12);
+	start_with_message();
+	lock = open(js_path(servers, "lock"), O_RDONLY | O_CLOEXEC);
+	confirm(flock(lock, LOCK_EX | LOCK_NB) == 0, "the store can be locked");
+	fail_to_start("in~use~by");
+	close(lock);
+	start_with_message();
+}
+
+/* ---- the index of subjects ---- */
+
+#define INDEXED 600u
+
+static void
+find_subjects(void)
+{
+	for (unsigned seq = 1; seq < INDEXED; seq += INDEXED / 7)
+		(void)api_soon("STREAM.MSG.GET.X", text_of("{'last_by_subj':'X.subject.%u'}", seq), text_of("'seq':%u,", seq));
+	(void)api_soon("STREAM.INFO.X", "{'subjects_filter':'X.>'}", text_of("'total':%u,", INDEXED));
+}
+
+/* Whether the subjects are in runs or in the base depends on the size of that. */
+void
+damage_index(void)
+{
+	bool has_runs = dice_percent(&drill.dice, 50);
+
+	usual_sizes();
+	lockstep->tuning.index_base = has_runs ? 256 : 0;
+	drill.adjust = without_key;
+	drill.has_damage = true;
+	stage_start(1);
+	create("X", "");
+	put_row((struct row_of_puts){ "X.subject", 1, INDEXED, INDEXED + 1, 0, false });
+	server_stop(servers);
+	confirm(spoil_text(has_runs ? "index/*.run" : "index/data.mdb", "X.subject.") > 0, "the index has the subjects");
+	start(servers);
+	find_subjects();
+	await_checkpoint();
+	find_subjects();
+	server_stop(servers);
+	write_at(js_path(servers, "index/data.mdb"), 0, str_of(padded("no index", 8 * KIB)));
+	start(servers);
+	find_subjects();
+}
+
+/* ---- lost messages ---- */
+
+#define KEYS 10u
+
+static void
+lose(unsigned seq)
+{
+	confirm(spoil_text("streams/*/*.blk", text_of("p%u~", seq)) == 1, "a block has the message");
+}
+
+/* Each of 191 to 200 is the last of its subject. */
+static void
+read_around_losses(void)
+{
+	(void)api("STREAM.MSG.GET.X", "{'seq':195}", "10051");
+	(void)api("STREAM.MSG.GET.X", "{'last_by_subj':'X.5'}", "10051");
+	(void)api("STREAM.MSG.GET.X", "{'last_by_subj':'X.7'}", "'seq':197,");
+	(void)api("STREAM.MSG.GET.X", "{'seq':51}", "10051");
+	(void)api("STREAM.MSG.GET.X", "{'seq':52}", "10051");
+	(void)api("STREAM.MSG.GET.X", "{'seq':53}", "10051");
+	(void)api("STREAM.INFO.X", "", "'lost':{'msgs':[51,52,53, 195]");
+	put_fails("X.5", "Nats-Expected-Last-Subject-Sequence: 195|", "10077");
+	add_consumer("X", "C", "'deliver_policy':'by_start_sequence','opt_start_seq':49");
+	(void)next("X", "C", 49);
+	(void)next("X", "C", 54);
+	await_report(servers, QUERY_HEALTH | QUERY_PAST_LOSSES, "lost");
+}
+
+static void
+end_losses(void)
+{
+	(void)api("STREAM.MSG.DELETE.X", "{'seq':52,'no_erase':true}", "");
+	(void)api("STREAM.INFO.X", "", "'lost':{'msgs':[51,53, 195]");
+	(void)api("STREAM.PURGE.X", "{'filter':'X.0'}", "");
+	(void)api("STREAM.PURGE.X", "{'filter':'X.5'}", "");
+	(void)api("STREAM.MSG.GET.X", "{'last_by_subj':'X.5'}", "10037");
+	(void)api("STREAM.PURGE.X", "{'seq':196}", "");
+	(void)api("STREAM.INFO.X", "", "'messages':4, !'lost'");
+}
+
+void
+lose_messages(void)
+{
+	static const unsigned lost[] = { 51, 52, 53, 195 };
+
+	usual_sizes();
+	lockstep->tuning.block_bytes = dice_percent(&drill.dice, 50) ? 0 : 8 * KIB;
+	drill.adjust = without_key;
+	drill.has_damage = true;
+	stage_start(1);
+	create("X", "");
+	put_row((struct row_of_puts){ "X", 1, 200, KEYS, 20, false });
+	await_checkpoint();
+	(void)api("STREAM.MSG.GET.X", "{'seq':2,'next_by_subj':'X.1'}", "'seq':11,");
+	for (unsigned i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
+		lose(lost[i]);
+	lose(120);
+	(void)api("STREAM.PURGE.X", "{'filter':'X.0','seq':130}", "");
+	restart(servers);
+	read_around_losses();
+	restart(servers);
+	end_losses();
+}
+
+/* ---- message ids ---- */
+
+#define IDS 3000u
+
+static void
+repeat_id(unsigned id, const char *result)
+{
+	(void)expect_soon(drill.user, "X.again", text_of("Nats-Msg-Id: %u|", id), "again", result);
+}
+
+static void
+repeat_ids(void)
+{
+	for (unsigned id = 1; id < IDS; id += IDS / 5)
+		repeat_id(id, text_of("'seq':%u, duplicate", id));
+}
+
+static void
+fail_on_ids(unsigned failing)
+{
+	*disk_faults_of(&servers->programs[JS]) = (struct disk_faults){ .failing = failing, .percent = 100, .only = IDS_FILE };
+}
+
+/* The ids exceed their memory, so most of them are in tables on the disk, which can be made again from their log. */
+void
+damage_ids(void)
+{
+	usual_sizes();
+	lockstep->tuning.id_cache = 16 * KIB;
+	drill.adjust = without_key;
+	drill.has_damage = true;
+	stage_start(1);
+	create("X", "'duplicate_window':60" S);
+	put_row((struct row_of_puts){ "X", 1, IDS, 1, 0, true });
+	await_checkpoint();
+	repeat_ids();
+	for (int64_t at = 100; at < 16 * KIB; at += KIB)
+		spoil_each("streams/*/*.spill", at);
+	repeat_ids();
+	await_checkpoint();
+	fail_on_ids(FAIL_READS);
+	put_fails("X.a", "Nats-Msg-Id: 7|", "10077");
+	fail_on_ids(0);
+	repeat_ids();
+	server_stop(servers);
+	spoil_each("streams/*/*.ids", 100);
+	start(servers);
+	repeat_id(IDS, "duplicate");
+	await_log("ids do~not~verify");
+	fiber_sleep(70 * SECONDS);
+	repeat_id(IDS, "!duplicate");
+	await_checkpoint();
+}

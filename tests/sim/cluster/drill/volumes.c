@@ -1,0 +1,210 @@
+/*
+ * Drills in which the disk of a single server fails or is full for longer, or more exactly, than a random fault has it.
+ */
+#include "config.h"
+
+#include "tests/sim/cluster/drill/drill.h"
+
+static void
+fail_on(enum file_kind kind, unsigned failing)
+{
+	*disk_faults_of(&servers->programs[JS]) = (struct disk_faults){ .failing = failing, .percent = 100, .only = kind };
+	servers->had_failed_reads |= (failing & FAIL_READS) != 0;
+}
+
+static void
+start_on_volume(int64_t bytes)
+{
+	usual_sizes();
+	machine_of(servers)->volume_bytes = machine_of(servers)->free_bytes = bytes;
+	stage_start(1);
+}
+
+/* ---- files that cannot be read or written ---- */
+
+static void
+open_without_state(void)
+{
+	fail_on(STATE_FILE, FAIL_READS);
+	crash(servers);
+	(void)state_soon("X", "10194");
+	(void)api("STREAM.SNAPSHOT.X", "{'deliver_subject':'nobody'}", "10194");
+	fiber_sleep(2 * SECONDS);
+	fail_on(STATE_FILE, 0);
+	await_log("Restarting~natsd-js");
+	(void)state_soon("X", "'messages':21,");
+}
+
+static void
+read_without_blocks(void)
+{
+	struct request *lowering;
+
+	restart(servers);
+	add_consumer("X", "C", "");
+	fail_on(BLOCK_FILE, FAIL_READS);
+	(void)api("STREAM.MSG.GET.X", "{'seq':3}", "10051");
+	(void)api("STREAM.PURGE.X", "{'filter':'X.1'}", "10051");
+	lowering = send_as(drill.user, "$JS.API.STREAM.UPDATE.X", "", stream_json("X", "'max_msgs_per_subject':2"));
+	fiber_sleep(STALE_NS);
+	put_fails("X.1", "", "10077");
+	(void)api("STREAM.MSG.DELETE.X", "{'seq':21}", "10057");
+	fail_on(BLOCK_FILE, 0);
+	(void)expect_next(lowering, "");
+	(void)state_soon("X", "'messages':7,");
+	(void)next("X", "C", 15);
+}
+
+/* The stream has changes in the journal, which must wait there while it is offline. */
+void
+open_unreadable_stream(void)
+{
+	usual_sizes();
+	lockstep->tuning.block_bytes = 2 * KIB;
+	drill.has_damage = true;
+	stage_start(1);
+	create("X", "");
+	put_row((struct row_of_puts){ "X", 1, 20, 3, 300, false });
+	await_checkpoint();
+	put("X.a", "", 21);
+	open_without_state();
+	read_without_blocks();
+}
+
+/* An erasure makes the journal give up what it has of the stuck stream, which is then kept in files of its own. */
+void
+keep_stuck_stream(void)
+{
+	usual_sizes();
+	stage_start(1);
+	create("X", "");
+	create("Y", "");
+	put_row((struct row_of_puts){ "X", 1, 5, 3, 0, true });
+	put_row((struct row_of_puts){ "Y", 1, 2, 3, 0, false });
+	await_checkpoint();
+	fail_on(BLOCK_FILE, FAIL_WRITES);
+	put_row((struct row_of_puts){ "X", 6, 5, 3, 0, true });
+	await_report(servers, QUERY_HEALTH, "'stream':'X'");
+	await_checkpoint();
+	for (unsigned seq = 1; seq <= 2; seq++) {
+		(void)api("STREAM.MSG.DELETE.X", text_of("{'seq':%u,'no_erase':true}", seq), "");
+		(void)send_as(drill.user, "$JS.API.STREAM.MSG.DELETE.Y", "", text_of("{'seq':%u}", seq));
+		await_checkpoint();
+	}
+	crash(servers);
+	has("X", 10);
+	lacks("X", 2);
+	fail_on(BLOCK_FILE, 0);
+	(void)expect_soon(drill.user, "X.a", "Nats-Msg-Id: 11|", "p11", "'seq':11");
+	await_checkpoint();
+	restart(servers);
+	(void)state_soon("X", "'messages':9,");
+}
+
+/* ---- a lack of space ---- */
+
+static void
+publish_until(const char *subject, int64_t bytes, const char *result)
+{
+	const char *payload = padded("filler", bytes);
+	const struct reply *r;
+	unsigned count = 0;
+
+	while (succeeded(r = request_next(send_as(drill.user, subject, "", payload), PROGRESS_NS)) && ++count < 1000)
+		fiber_sleep(50 * MS);
+	confirm_text("a publish", r == NULL ? NULL : r->packet->payload.p, result);
+}
+
+/* The file system shows free space that it does not give, and cannot set any aside. */
+void
+meet_quota(void)
+{
+	struct machine *m = machine_of(servers);
+
+	disk_faults_of(&servers->programs[JS])->cannot_allocate = true;
+	start_on_volume(64 * MIB);
+	create("X", "");
+	put("X.a", "", 1);
+	await_checkpoint();
+	m->beyond_quota = m->free_bytes;
+	m->free_bytes = 0;
+	publish_until("X.a", 100 * KIB, "'error'");
+	await_checkpoint();
+	has("X", 1);
+	m->free_bytes += m->beyond_quota;
+	m->beyond_quota = 0;
+	(void)expect_soon(drill.user, "X.last", "Nats-Msg-Id: last|", "last", "");
+	restart(servers);
+	(void)api("STREAM.MSG.GET.X", "{'last_by_subj':'X.last'}", "");
+}
+
+static bool takes_all;
+
+static void
+take_each_byte(void *unused)
+{
+	(void)unused;
+	for (; takes_all; fiber_sleep(MS / 4))
+		machine_of(servers)->free_bytes = 0;
+}
+
+/* Each update of the consumer is a large record. */
+static void
+fill_journal(void)
+{
+	struct request *rq;
+	unsigned count = 0;
+
+	do
+		rq = send_as(drill.user, "$JS.API.CONSUMER.CREATE.X.C", "", text_of("{'stream_name':'X','config':{'durable_name':'C',"
+		    "'metadata':{'a':'%0*u'}}}", 60000, count));
+	while (succeeded(request_next(rq, PATIENCE_NS)) && ++count < 1000);
+	confirm(count < 1000, "the journal fills up");
+}
+
+/* While another program takes every free byte, removals and expiry go on. */
+void
+use_up_journal(void)
+{
+	start_on_volume(32 * MIB);
+	create("X", "");
+	create("AGED", "'max_age':8" S);
+	put_row((struct row_of_puts){ "X", 1, 30, 3, 0, false });
+	put_row((struct row_of_puts){ "AGED", 1, 5, 3, 0, false });
+	await_checkpoint();
+	takes_all = true;
+	fiber_start(take_each_byte, NULL);
+	fill_journal();
+	publish_until("X.a", 0, "'code':503");
+	(void)api("STREAM.MSG.DELETE.X", "{'seq':5,'no_erase':true}", "");
+	(void)api("STREAM.PURGE.X", "{'filter':'X.1'}", "'purged':10");
+	(void)state_soon("AGED", "'messages':0,");
+	(void)api("STREAM.PURGE.X", "{'seq':10}", "");
+	takes_all = false;
+	fiber_sleep(MS);
+	machine_of(servers)->free_bytes = 24 * MIB;
+	(void)expect_soon(drill.user, "X.a", "Nats-Msg-Id: 31|", "p31", "'seq':31");
+	crash(servers);
+	(void)state_soon("X", "'messages':15,");
+	(void)state_soon("AGED", "'messages':0,");
+}
+
+/* Messages take more of the disk than they count, so a stream fills it below its max_bytes, and removes old ones early. */
+void
+evict_early(void)
+{
+	const char *subject = text_of("X.%0*u", 200, 0);
+	uint64_t seq = 1;
+	int64_t limit = 16 * MIB;
+
+	start_on_volume(16 * MIB);
+	while (!succeeded(request_next(send_as(drill.user, "$JS.API.STREAM.CREATE.X", "",
+	    stream_json("X", text_of("'max_bytes':%d", (int)limit))), PATIENCE_NS)) && limit > MIB)
+		limit -= limit / 16;
+	for (; strstr(drill.log, "removes old messages") == NULL && seq < 40000; seq += 500)
+		put_row((struct row_of_puts){ subject, seq, 500, UINT32_MAX, 0, true });
+	await_log("removes~old~messages");
+	put_row((struct row_of_puts){ subject, seq, 500, UINT32_MAX, 0, true });
+	lacks("X", 1);
+	has("X", seq);
+}
