@@ -325,8 +325,7 @@ def arguments():
 	parser.add_argument("-j", "--jobs", type=int, default=6)
 	parser.add_argument("-w", "--workers", default=",".join(map(str, WORKERS)))
 	parser.add_argument("--cuts", default="all" if harness.LONG else str(SAMPLE))
-	parser.add_argument("--seed", default=os.environ.get("NATSD_SEED") or
-	                    str(int.from_bytes(os.urandom(4), "big")))
+	parser.add_argument("--seed", default=str(harness.SEED))
 	parser.add_argument("names", nargs="*")
 	args = parser.parse_args()
 	args.workers = [int(w) for w in args.workers.split(",")]

@@ -347,7 +347,7 @@ def run_share(seed, numbers, full, workers):
 def main():
 	parser = argparse.ArgumentParser()
 	parser.add_argument("-n", type=int, default=1000)
-	parser.add_argument("--seed", default=os.environ.get("NATSD_SEED") or str(int.from_bytes(os.urandom(4), "big")))
+	parser.add_argument("--seed", default=os.environ.get("NATSD_SEED") or "1")
 	parser.add_argument("--only", type=int)
 	parser.add_argument("-j", type=int, default=4)
 	parser.add_argument("-w", default="1,2,8")

@@ -32,13 +32,14 @@ from harness.checks import (
 )
 from harness.machine import Bystander, contention, in_time
 from harness.processes import children, gone, kill_quietly, proc_stat, read_text, tree
-from harness.runner import LONG, WORKERS, add, main, test
+from harness.runner import LONG, SEED, WORKERS, add, main, test
 from harness.server import SOURCE, Server, build_dir, is_peer, server_binary
 from harness.waiting import becomes, wait_until
 
 __all__ = [
 	"LONG",
 	"REFUSALS",
+	"SEED",
 	"SOURCE",
 	"TIMEOUTS",
 	"WORKERS",

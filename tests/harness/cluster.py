@@ -1,6 +1,6 @@
 """A JetStream cluster on loopback, of which any node may be a nats-server.
 
-An asset is named "S" (a stream), "S.C" (a consumer) or META.  NATSD_SEED repeats the random choices.
+An asset is named "S" (a stream), "S.C" (a consumer) or META.
 
 A calm cluster must answer each request at the first attempt.  Requests are repeated only while the test has disturbed
 it, since an election or a lost server may lose them (docs/internals/replication-rules.md).  Nodes and sessions report the faults and
@@ -29,6 +29,7 @@ from pathlib import Path
 
 from harness import (
 	LONG,
+	SEED,
 	Closed,
 	Failure,
 	Server,
@@ -58,7 +59,6 @@ from harness.wire import QUIET, Client
 META = "_meta_"
 PATIENCE = 30
 LOAD_STORAGES = ("file", "memory") if LONG else ("file",)
-SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 ACCOUNTS = """accounts {
 	A { users: [{user: A, pass: A}], jetstream: on }
 	LIMITED { users: [{user: LIMITED, pass: LIMITED}], jetstream: {max_file: 100000, max_streams: 2, max_consumers: 1} }
@@ -727,7 +727,6 @@ class Shared(contextlib.ExitStack):
 			def run():
 				if long and not LONG:
 					raise Skip("only with NATSD_LONG")
-				print(f"# seed {SEED}")
 				chance.seed(SEED)
 				self.play(function)
 			add(function.__name__, run, server=False, natsd_only=natsd_only)

@@ -10,6 +10,7 @@ import argparse
 import contextlib
 import faulthandler
 import os
+import random
 import signal
 import sys
 import threading
@@ -22,6 +23,8 @@ from harness.server import Server, is_peer, server_binary
 
 WORKERS = (1, 2, 8)
 LONG = bool(os.environ.get("NATSD_LONG"))
+# All random choices follow from it.  It is fixed, so that a commit has one result; .ci/full draws others.
+SEED = int(os.environ.get("NATSD_SEED") or 1)
 # A run of many minutes always meets some pause, so it is not repeated.
 REPEATS = 0 if os.environ.get("NATSD_FAULT_MINUTES") else 2
 # A case that blocks without a deadline ends its file, and the log gets the stacks of all threads.
@@ -76,6 +79,7 @@ class Case:
 
 	@_failures_of_threads()
 	def run(self, workers):
+		random.seed(f"{SEED} {self.name} {workers}")
 		if self.natsd_only and is_peer():
 			raise Skip("only for natsd")
 		if self.peer_only and not is_peer():
@@ -175,7 +179,7 @@ def main():
 	counts = {"pass": 0, "fail": 0, "skip": 0}
 	runs = [(case, w) for case in _cases for w in case.variants()
 	        if not args.names or any(n in case.name for n in args.names)]
-	print(f"1..{len(runs)}", flush=True)
+	print(f"1..{len(runs)}\n# NATSD_SEED={SEED}", flush=True)
 	for number, (case, workers) in enumerate(runs, 1):
 		if LIMITED:
 			faulthandler.dump_traceback_later(seconds(HUNG_S), exit=True)

@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 from harness import becomes, equal, main, test, tree, true
-from harness.cluster import META, PATIENCE, SEED, Cluster, Node, Session, chance
+from harness.cluster import META, PATIENCE, Cluster, Node, Session, chance
 from harness.jetstream import SECOND, has
 from harness.operate import reload
 from harness.web import get, page
@@ -120,7 +120,6 @@ def growth(node, samples):
 
 @test(server=False, natsd_only=True)
 def usage_stays_flat():
-	print(f"# NATSD_SEED={SEED}")
 	end = time.monotonic() + 60 * MINUTES
 	with Cluster() as c:
 		samples = {node: [] for node in c.servers}

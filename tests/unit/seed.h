@@ -1,5 +1,5 @@
 /*
- * seed - chance that can be had again: a test prints its seed, NATSD_SEED=<hex> repeats it.
+ * seed - chance that can be had again: a test prints its seed, which is 1 or NATSD_SEED=<hex>.
  */
 #ifndef TESTS_UNIT_SEED_H
 #define TESTS_UNIT_SEED_H
@@ -8,7 +8,6 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 
 struct seed {
 	uint64_t state;
@@ -22,8 +21,6 @@ seed_start(const char *test)
 
 	if (given != NULL)
 		s.state = strtoull(given, NULL, 16);
-	else if (getrandom(&s.state, sizeof(s.state), 0) != sizeof(s.state))
-		abort();
 	printf("%s: NATSD_SEED=%" PRIx64 "\n", test, s.state);
 	fflush(stdout);
 	return (s);

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 from collections import Counter
 
-from harness import Server, becomes, equal, main, seconds, server_binary, test, true, wait_until
+from harness import SEED, Server, becomes, equal, main, seconds, server_binary, test, true, wait_until
 from harness.operate import reload
 from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
@@ -458,9 +458,7 @@ def check_borders(server, imports, denied):
 
 @test(workers=WORKERS, server=False)
 def random_borders(workers):
-	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-	print(f"# NATSD_SEED={seed}", flush=True)
-	rng = random.Random(seed)
+	rng = random.Random(SEED)
 	for _ in range(int(os.environ.get("NATSD_ROUNDS", "5"))):
 		imports = list(random_imports(rng))
 		denied = {name: random_filter(rng, rng.random() < 0.5) for name in NAMES}

@@ -5,11 +5,10 @@ Random rules are compared, through the wire, with a reference that looks at ever
 faults.md); NATSD_SEED=<number> repeats one.  The numbers in names are those of the client checklist.
 """
 
-import os
 import random
 import time
 
-from harness import Server, equal, main, test, true, wait_until
+from harness import SEED, Server, equal, main, test, true, wait_until
 from harness.operate import reload
 from harness.wire import HEADERS, Client, parse_msgs
 
@@ -392,9 +391,7 @@ class Chance(random.Random):
 
 
 def chance():
-	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-	print("# NATSD_SEED=%d" % seed, flush=True)
-	return Chance(seed)
+	return Chance(SEED)
 
 
 def check_publish(r, rules, c, hears):

@@ -5,14 +5,13 @@ import contextlib
 import functools
 import itertools
 import json
-import os
 import random
 import re
 import signal
 import ssl
 import time
 
-from harness import REFUSALS, Failure, Server, becomes, equal, main, read_text, seconds, test, true, wait_until
+from harness import REFUSALS, SEED, Failure, Server, becomes, equal, main, read_text, seconds, test, true, wait_until
 from harness.certs import Authority
 from harness.nkeys import Key
 from harness.operate import contains, refuses_to_start, reload
@@ -60,9 +59,7 @@ def tls_block(name="web", options=""):
 
 
 def seeded():
-	seed = int(os.environ.get("NATSD_SEED") or random.getrandbits(32))
-	print(f"# NATSD_SEED={seed}")
-	return random.Random(seed)
+	return random.Random(SEED)
 
 
 def status_of(server, headers, tls=None):

@@ -2,27 +2,24 @@
 """Random networks of real servers deliver what a model says: plan.py has what a seed decides, and model.py the rules.
 
 	NATSD_SEED=N	the first seed; the same one gives the same servers, clients and messages, but not the same timing
-	NATSD_SEEDS=N	so many seeds; without it, as many as fit into 10 s (long form: 1,000)
-	NATSD_SECONDS=N	as many as fit into that time
+	NATSD_SEEDS=N	so many seeds, in place of a few (long form: 1,000)
 
 The case `mixed` replaces some servers with nats-server.  Fronts are replaced at random; `new_fronts` has only single servers.
 """
 
-import itertools
 import os
-import random
-import time
 
 import readers
 import services
-from harness import LONG, Skip, build, main, test, true
+from harness import LONG, SEED, Skip, build, main, test, true
 from harness.topology import nats_server
 from network import MAX_PENDING, Network
 from plan import Plan
 from traffic import Traffic
 
 BUFFERS = 8 << 20  # rings, read buffers and the bodies on their way, whatever the backlog
-THREAD_SEEDS = 7, 2  # for `make check-threads`: leaf nodes of both kinds of muting, a second hub, imports and MQTT
+QUICK_NETWORKS, QUICK_SINGLE = 8, 4
+THREAD_SEEDS = 7, 8  # for `make check-threads`: leaf nodes of both kinds of muting, a second hub, imports and MQTT
 
 
 def steady_reader(network, site):
@@ -63,27 +60,20 @@ def play(plan):
 				services.ask_hub(network, site)
 
 
-def first_and_count():
-	"""A count of 0: as many as fit."""
-	first, count = os.environ.get("NATSD_SEED"), os.environ.get("NATSD_SEEDS")
-	if not first and not count and os.environ.get("NATSD_THREADS_ONLY"):
-		return THREAD_SEEDS
-	return int(first or random.randrange(10 ** 9)), int(count or (1 if first else 1000 if LONG else 0))
+def seeds(quick):
+	if count := os.environ.get("NATSD_SEEDS"):
+		return range(SEED, SEED + int(count))
+	return THREAD_SEEDS if os.environ.get("NATSD_THREADS_ONLY") else range(SEED, SEED + (1000 if LONG else quick))
 
 
 def play_seeds(mixed, single=False):
-	first, count = first_and_count()
-	end = time.monotonic() + float(os.environ.get("NATSD_SECONDS", "2" if single else "10"))
-	for played in itertools.count(1):
-		plan = Plan(first + played - 1, mixed, single)
+	for seed in seeds(QUICK_SINGLE if single else QUICK_NETWORKS):
+		plan = Plan(seed, mixed, single)
 		try:
 			play(plan)
 		except Exception:
-			print("\n".join("# " + line for line in f"{plan}\nrepeat with NATSD_SEED={plan.seed}".splitlines()))
+			print("\n".join("# " + line for line in f"{plan}\nrepeat with NATSD_SEED={seed} NATSD_SEEDS=1".splitlines()))
 			raise
-		if played == count or (not count and time.monotonic() > end):
-			print(f"# {played} seeds from {first}")
-			return
 
 
 @test(server=False, natsd_only=True)

@@ -9,7 +9,7 @@ import json
 import os
 import random
 
-from harness import LONG, Server, is_peer, main, test
+from harness import LONG, SEED, Server, is_peer, main, test
 from harness.gateways import SuperCluster, config, gateway_port
 from harness.topology import ACCOUNTS, Relay, check_traffic, nats_server, route_port
 from harness.web import page
@@ -84,9 +84,7 @@ def check_network(chance, binaries, clusters, leaves):
 
 
 def check_networks(binaries):
-	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-	print(f"# NATSD_SEED={seed}")
-	chance = random.Random(seed)
+	chance = random.Random(SEED)
 	check_network(chance, binaries, "XXY", chance.randint(1, 2))
 	for size in range(2, 8) if LONG else ():
 		leaves = chance.randint(0, size // 2)

@@ -7,21 +7,19 @@ import random
 import signal
 import time
 
-from harness import LONG, Server, Skip, becomes, equal, gone, kill_quietly, main, proc_stat, test, tree, wait_until
+from harness import LONG, SEED, Server, Skip, becomes, equal, gone, kill_quietly, main, proc_stat, test, tree, wait_until
 from harness.build import need_kill_points
 from harness.deaths import KILLED
 from harness.jetstream import MS, STORAGES, JetStream, code, dead_letters, from_now, has, in_batch, schedule, settings
 from harness.scenario import scenario
 from harness.web import page
 
-SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 KILLS = 100 if LONG else 6
 MANY = 60000  # messages whose removal takes many slices
 
 
 def rounds(js):
 	"""Kills natsd-js a moment after each pass of the caller's loop."""
-	print(f"# NATSD_SEED={SEED}\n", end="", flush=True)
 	chance = random.Random(SEED)
 	for n in range(KILLS):
 		yield n

@@ -4,16 +4,14 @@
 With NATSD_JS_THREADS=4 in the environment, the other system tests run on four threads too.
 """
 
-import os
 import random
 import time
 
-from harness import LONG, equal, main, true
+from harness import LONG, SEED, equal, main, true
 from harness.jetstream import MS, STORAGES, becomes, code, dead_letters, has, settings
 from harness.scenario import scenario
 from harness.web import page
 
-SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 NAMES = [f"S{n}" for n in range(8)]
 
 
@@ -31,7 +29,6 @@ def burst(js, numbers, reply=""):
 
 @scenario(threads(4), natsd_only=True)
 def once_and_in_order_across_kills(js):
-	print(f"# NATSD_SEED={SEED}\n", end="", flush=True)
 	chance, acks, pushed = random.Random(SEED), js.listen(), {}
 	for n, name in enumerate(NAMES):
 		js.stream(name, storage=STORAGES[n % 2], retention="interest")

@@ -19,6 +19,7 @@ import time
 
 from harness import (
 	LONG,
+	SEED,
 	Server,
 	add,
 	gone,
@@ -36,7 +37,6 @@ from harness.model.copies import Copies
 from harness.model.driver import Driver
 from harness.model.requests import KINDS
 
-SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 KILLS = int(os.environ.get("NATSD_KILLS") or (1000 if LONG else 30))
 WITHOUT = os.environ.get("NATSD_WITHOUT", "").split(",")
 KILLS_PER_POINT = 20 if LONG else 1
@@ -72,7 +72,7 @@ def crash_and_start(server):
 @contextlib.contextmanager
 def checked_server(label, env=None):
 	"""A driver for a new server, whose state is compared at the end, before and after a crash."""
-	print(f"# NATSD_SEED={SEED}: {label}", flush=True)
+	print(f"# {label}", flush=True)
 	kinds = [kind for kind in KINDS if kind.send.__name__ not in WITHOUT]
 	with (
 		Server(workers=2, args=("-js", "-sd", "store"), env=env) as server,

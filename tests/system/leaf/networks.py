@@ -11,7 +11,7 @@ import random
 import signal
 from collections import Counter
 
-from harness import add, becomes, equal, main, test, true, wait_until
+from harness import SEED, add, becomes, equal, main, test, true, wait_until
 from harness.claims import ask
 from harness.leaves import (
 	RawHub,
@@ -65,9 +65,7 @@ def random_traffic(servers, rng):
 
 def tree(other=None):
 	"""A hub cluster, a leaf cluster with one connection to each of its servers, and a leaf node behind that."""
-	seed = int(os.environ.get("NATSD_SEED", random.randrange(1 << 32)))
-	print(f"# seed {seed}")
-	rng, servers = random.Random(seed), []
+	rng, servers = random.Random(SEED), []
 	with contextlib.ExitStack() as stack:
 		def join(config):
 			servers.append(stack.enter_context(start(config, rng.choice((None, other)))))

@@ -8,12 +8,11 @@ leaf connection.  The site is a leaf node with a restricted user.  NATSD_LONG=1 
 """
 
 import contextlib
-import os
 import random
 import select
 import time
 
-from harness import LONG, Closed, add, before, equal, main, seconds, true, wait_until
+from harness import LONG, SEED, Closed, add, before, equal, main, seconds, true, wait_until
 from harness.certs import Authority
 from harness.claims import ask
 from harness.leaves import block, client, listener, port, start
@@ -270,11 +269,9 @@ def run(net, hub, edge, leaf, rng):
 
 
 def outages(join, secure):
-	seed = int(os.environ.get("NATSD_SEED", random.randrange(1 << 32)))
-	print(f"# NATSD_SEED={seed}")
 	with Network(secure) as net:
 		hub, edge = join(net)
-		run(net, hub, edge, net.site(edge), random.Random(seed))
+		run(net, hub, edge, net.site(edge), random.Random(SEED))
 
 
 for way, uses_tls in ((Network.by_leaf, False), (Network.by_leaf, True), (Network.by_gateway, True), (Network.by_gateway, False))[:3 + LONG]:

@@ -12,7 +12,7 @@ import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import equal, main, test, wait_until
+from harness import SEED, equal, main, test, wait_until
 from harness.mqtt import (
 	DISCONNECT,
 	MESSAGE_EXPIRY,
@@ -139,15 +139,13 @@ def subscribe(server, d, rng, qos):
 
 @test(config=settings(), http=True, natsd_only=True)
 def guarantees_hold_under_churn(server):
-	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-	print(f"# NATSD_SEED={seed}", flush=True)
-	rng, done, killed = random.Random(seed), threading.Event(), None
+	rng, done, killed = random.Random(SEED), threading.Event(), None
 	publishers = {qos: resume(server, f"pub{qos}", rng) for qos in (1, 2)}
 	with ThreadPoolExecutor(3) as pool, contextlib.ExitStack() as stack:
 		stack.callback(done.set)
 		jobs = [pool.submit(subscribe, server, resume(server, f"sub{qos}", rng).subscribe(f"t{qos}", qos),
-		                    random.Random(seed + qos), qos) for qos in publishers]
-		jobs.append(pool.submit(churn, server, random.Random(seed + 3), done))
+		                    random.Random(SEED + qos), qos) for qos in publishers]
+		jobs.append(pool.submit(churn, server, random.Random(SEED + 3), done))
 		for n in range(ROUNDS):
 			for qos, d in publishers.items():
 				publishers[qos] = publish_batch(server, d, rng, qos, n * BATCH)

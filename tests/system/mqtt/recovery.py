@@ -9,7 +9,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import becomes, equal, main, test, wait_until
+from harness import SEED, becomes, equal, main, test, wait_until
 from harness.mqtt import (
 	PUBACK,
 	PUBCOMP,
@@ -189,9 +189,7 @@ def sessions_expire_after_a_front_crash(server):
 
 @test(config=PLAIN, natsd_only=True)
 def devices_vanish_at_any_step(server):
-	seed = int(os.environ.get("NATSD_SEED", random.randrange(1 << 32)))
-	print(f"# seed {seed}")
-	rng, devices = random.Random(seed), []
+	rng, devices = random.Random(SEED), []
 	topics = [string(t) for t in ("t", "t/#", "$share/g/t")]
 	packets = [packet(SUBSCRIBE, b"\0\1\0" + t + bytes([qos])) for t in topics for qos in range(3)]
 	packets += [packet(UNSUBSCRIBE, b"\0\1\0" + t) for t in topics]

@@ -14,8 +14,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Failure, Unmet, equal, main, test, true
-from harness.cluster import LOST_SERVER, META, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of, verb_for
+from harness import SEED, Failure, Unmet, equal, main, test, true
+from harness.cluster import LOST_SERVER, META, PATIENCE, Cluster, Session, chance, eventually, text_of, verb_for
 from harness.jetstream import SECOND, becomes, code
 from harness.web import page, raftz
 
@@ -238,7 +238,6 @@ def check_contents(c, s):
 
 @test(server=False, natsd_only=True)
 def changes_survive_faults():
-	print(f"# seed {SEED}")
 	end = time.monotonic() + 60 * MINUTES
 	with Compacting(SERVERS, relayed=True, volatile=True) as c, ThreadPoolExecutor() as pool:
 		streams = [establish(c, Stream(f"S{i}", retention)) for i, retention in enumerate(RETENTIONS)]

@@ -12,7 +12,7 @@ import signal
 import time
 
 from harness import equal, main, test, true
-from harness.cluster import SEED, Cluster, chance
+from harness.cluster import Cluster, chance
 from harness.workload import Workload, porcupine
 
 MINUTES = float(os.environ.get("NATSD_FAULT_MINUTES", "0"))
@@ -120,7 +120,6 @@ def the_checker_objects_to_wrong_histories():
 
 @test(server=False, natsd_only=True)
 def histories_are_linearizable():
-	print(f"# seed {SEED}")
 	end = time.monotonic() + 60 * MINUTES
 	with Cluster(SERVERS, relayed=True, volatile=True) as c:
 		play_round(c, chance.sample(FAULTS, len(FAULTS)))

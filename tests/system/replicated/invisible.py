@@ -15,8 +15,8 @@ import os
 import sys
 from pathlib import Path
 
-from harness import Failure, add, equal, main
-from harness.cluster import PATIENCE, SEED
+from harness import SEED, Failure, add, equal, main
+from harness.cluster import PATIENCE
 from harness.scripts.known_scripts import SCRIPTS
 from harness.scripts.script import EVENTS, random_script, shrink
 from harness.scripts.stage import Replicated, Single, copies_on, expect_copies

@@ -15,8 +15,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import equal, main, test, true
-from harness.cluster import LOST_SERVER, PATIENCE, SEED, Cluster, Session, chance, eventually, text_of
+from harness import SEED, equal, main, test, true
+from harness.cluster import LOST_SERVER, PATIENCE, Cluster, Session, chance, eventually, text_of
 from harness.jetstream import SECOND, becomes, in_batch
 from harness.topology import nats_server
 
@@ -154,7 +154,6 @@ def check(c, traffic):
 
 @test(server=False, natsd_only=True)
 def every_kind_of_stream_survives_faults():
-	print(f"# seed {SEED}")
 	end = time.monotonic() + 60 * MINUTES
 	with Compacting(binaries=[nats_server() if kind == "s" else None for kind in KINDS]) as c, ThreadPoolExecutor() as pool:
 		for name, config in (STREAMS | COPIES).items():

@@ -8,7 +8,7 @@ import contextlib
 import os
 
 from harness import LONG, Skip, equal, main, server_binary, test, true
-from harness.cluster import META, SEED, Cluster, Session, eventually
+from harness.cluster import META, Cluster, Session, eventually
 from harness.jetstream import SECOND, becomes, code, dead_letters, has, in_batch, seqs
 from harness.scripts.stage import copies_on
 from harness.topology import nats_server
@@ -35,7 +35,6 @@ def cluster(kinds, **options):
 	"""One letter for each node: d is natsd, s is nats-server."""
 	if not LONG:
 		raise Skip("only with NATSD_LONG")
-	print(f"# seed {SEED}")
 	return MixedCluster(binaries=[nats_server() if kind == "s" else None for kind in kinds], **options)
 
 

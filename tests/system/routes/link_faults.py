@@ -14,7 +14,7 @@ import tempfile
 import threading
 import time
 
-from harness import Skip, add, becomes, equal, main, seconds, test, true, wait_until
+from harness import SEED, Skip, add, becomes, equal, main, seconds, test, true, wait_until
 from harness.claims import ask
 from harness.leaves import RawLink, listener, port, raw_leaf, start
 from harness.topology import ALONE, Cluster, Relay, check_traffic, hang_up, login, nats_server, peer, remotes
@@ -181,9 +181,7 @@ class RoughRelay(Relay):
 
 
 def rough_network(other):
-	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-	print(f"# NATSD_SEED={seed}")
-	chance, resets = random.Random(seed), threading.Event()
+	chance, resets = random.Random(SEED), threading.Event()
 	with Cluster(relayed=True) as cluster:
 		cluster.make_relay = lambda: RoughRelay(random.Random(chance.random()), resets)
 		for binary in (None, other, None):

@@ -15,14 +15,13 @@ import tempfile
 import types
 from pathlib import Path
 
-from harness import build_dir, equal, gone, main, test, true, wait_until
+from harness import SEED, build_dir, equal, gone, main, test, true, wait_until
 from harness.deaths import KILLED
 from harness.jetstream import JetStream
 from harness.model.driver import Driver
 from harness.model.requests import KINDS
 from harness.storage import crash, create, file_server, store_of
 
-SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 CUTS = int(os.environ.get("NATSD_CUTS") or 15)
 
 
@@ -76,7 +75,6 @@ def cut_everything(driver):
 
 @test(server=False, natsd_only=True)
 def nothing_acknowledged_is_lost():
-	print(f"# NATSD_SEED={SEED}", flush=True)
 	with programs() as binary, file_server(binary=binary) as server, contextlib.closing(Driver(server, SEED, KINDS)) as driver:
 		with JetStream(server) as js:
 			create(js, "TRIGGER")
@@ -93,7 +91,6 @@ def nothing_acknowledged_is_lost():
 @test(server=False, natsd_only=True)
 def overwritten_keys_survive_cuts_during_compaction():
 	"""A small write cache makes every batch begin a checkpoint, with its compaction."""
-	print(f"# NATSD_SEED={SEED}", flush=True)
 	rng, values = random.Random(SEED), {}
 	with programs() as binary, file_server("}\nnatsd { write_cache: 2MB", binary=binary) as server, JetStream(server) as js:
 		create(js, "KV", max_msgs_per_subject=1)
@@ -141,7 +138,6 @@ PROMISES = {
 
 @test(server=False, natsd_only=True)
 def only_deliveries_leave_before_their_sync():
-	print(f"# NATSD_SEED={SEED}", flush=True)
 	with programs() as binary, file_server(binary=binary) as server:
 		driver = types.SimpleNamespace(server=server, rng=random.Random(SEED), note=lambda _: None)
 		for name, (request, holds) in PROMISES.items():

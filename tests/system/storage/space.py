@@ -6,14 +6,13 @@ import os
 import random
 from pathlib import Path
 
-from harness import LONG, add, becomes, equal, kill_quietly, main, test, true, wait_until
+from harness import LONG, SEED, add, becomes, equal, kill_quietly, main, test, true, wait_until
 from harness.build import need_linux
 from harness.jetstream import JetStream
 from harness.storage import create, file_server, store_of
 from harness.volumes import SmallCluster, real_bytes, volume
 from harness.web import health, page
 
-SEED = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
 ROUNDS = 2000 if LONG else 100
 MIB = 1 << 20
 
@@ -22,7 +21,6 @@ class Workload:
 	"""Overwrites, purges, acknowledgements and limits on a few MiB of live messages."""
 
 	def __init__(self, js, storage):
-		print(f"# NATSD_SEED={SEED}", flush=True)
 		self.js, self.rng, self.values = js, random.Random(SEED), {}
 		create(js, "KV", storage=storage, max_msgs_per_subject=1)
 		create(js, "RING", storage=storage, max_bytes=self.rng.choice((65536, MIB)))
@@ -137,7 +135,6 @@ def the_largest_stream_that_is_accepted_rotates():
 @test(server=False, natsd_only=True)
 def a_bucket_of_two_thirds_of_the_volume_takes_overwrites():
 	"""Twice its live bytes would not fit."""
-	print(f"# NATSD_SEED={SEED}", flush=True)
 	rng, keys = random.Random(SEED), 44 * MIB // 50000
 	with file_server(start=False) as server, volume(store_of(server).parent, 64):
 		server.start()

@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness import Server, becomes, build_dir, equal, main, seconds, test, true, volatile_disk, wait_until
+from harness import SEED, Server, becomes, build_dir, equal, main, seconds, test, true, volatile_disk, wait_until
 from harness.jetstream import JetStream, settings
 from harness.operate import JS, contains, reload, run
 from harness.option_samples import OWN_VALUES, TLS, TRUST, USERS, VALUES, configuration, rows
@@ -217,9 +217,7 @@ def random_accounts(rng):
 
 @test(workers=(1, 8), natsd_only=True, http=True)
 def predicts_closed_connections_and_removed_subscriptions(server):
-	seed = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-	print(f"# seed {seed}")
-	rng = random.Random(seed)
+	rng = random.Random(SEED)
 	base = {"accounts": {name: {"users": [{"user": f"u{n}", "password": "p"} for n in range(i, 12, 3)]} for i, name in enumerate("ABC")}}
 	for limit in (None, None, None, "account", "server", "subscriptions"):
 		reload(server, json.dumps(base))

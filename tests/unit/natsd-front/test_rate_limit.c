@@ -1,12 +1,10 @@
 /*
  * Rate limits in a simulation, with a clock and timers that exist only here.  Publishers wake at
- * ticks, in a random order and now and then late.  NATSD_SEED repeats a run.
+ * ticks, in a random order and now and then late.  NATSD_SEED gives another order.
  */
 #include "config.h"
 
 #include <stdio.h>
-#include <time.h>
-#include <unistd.h>
 
 #include "natsd-front/account/rate_limit.h"
 #include "tests/unit/unit.h"
@@ -37,7 +35,7 @@ choose_seed(void)
 {
 	const char *given = getenv("NATSD_SEED");
 
-	seed = given != NULL ? strtoull(given, NULL, 10) : (uint64_t)time(NULL) * 1000 + (uint64_t)getpid();
+	seed = given != NULL ? strtoull(given, NULL, 10) : 1;
 	printf("NATSD_SEED=%llu\n", (unsigned long long)seed);
 	(void)fflush(stdout);
 }

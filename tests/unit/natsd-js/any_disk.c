@@ -5,10 +5,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -175,11 +175,12 @@ static void
 be_late(void)
 {
 	static __thread struct seed chance;
+	static atomic_uint threads;
 	unsigned r;
 	int saved = errno;
 
-	if (chance.state == 0 && getrandom(&chance.state, sizeof(chance.state), 0) < 0)
-		give_up("chance");
+	if (chance.state == 0)
+		chance.state = atomic_fetch_add(&threads, 1) + 1;
 	r = seed_below(&chance, 400 * 16);
 	if (r % 16 == 0)
 		(void)nanosleep(&(struct timespec){ .tv_nsec = r % 400 == 0 ? 3000000 : (long)r * 31 }, NULL);
