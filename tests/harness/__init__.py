@@ -32,7 +32,7 @@ from harness.checks import (
 )
 from harness.machine import Bystander, contention, in_time
 from harness.processes import children, gone, kill_quietly, proc_stat, read_text, tree
-from harness.runner import LONG, SEED, WORKERS, add, main, test
+from harness.runner import LONG, SEED, WORKERS, add, main, need_long, test
 from harness.server import SOURCE, Server, build_dir, is_peer, server_binary
 from harness.waiting import becomes, wait_until
 
@@ -64,6 +64,7 @@ __all__ = [
 	"is_peer",
 	"kill_quietly",
 	"main",
+	"need_long",
 	"proc_stat",
 	"read_text",
 	"refused",

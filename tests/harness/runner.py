@@ -18,6 +18,8 @@ import time
 import traceback
 
 from harness.checks import TIMEOUTS, Closed, Failure, Skip, seconds
+from harness.deaths import watched
+from harness.evidence import evidence
 from harness.machine import Bystander
 from harness.server import Server, is_peer, server_binary
 
@@ -108,6 +110,12 @@ def add(name, function, **kw):
 	test(**kw)(function)
 
 
+def need_long():
+	"""For a case that takes a minute, needs an idle machine or a nats-server, or repeats another one at a larger size."""
+	if not LONG:
+		raise Skip("only with NATSD_LONG")
+
+
 def is_only_late(error):
 	"""It is a time-out, and not one of the clean-up after a wrong result."""
 	if not isinstance(error, TIMEOUTS):
@@ -139,6 +147,7 @@ def announce_repeat(label, pause, timeout):
 def _run_one(case, workers, number):
 	label = case.name + ("" if workers is None else f" workers={workers}")
 	begin = time.monotonic()
+	evidence.begin(label)
 	try:
 		repeating_timeouts(lambda: case.run(workers), label)
 	except Skip as why:
@@ -153,6 +162,8 @@ def _run_one(case, workers, number):
 				text += f"\nafter {e.__context__!r}"
 		else:
 			text = traceback.format_exc()
+		if logs := evidence.keep(list(watched)):
+			text += f"\nthe servers' logs are in {logs}"
 		print(f"not ok {number} - {label}")
 		print("\n".join("# " + line for line in text.splitlines()), flush=True)
 		return "fail"

@@ -10,14 +10,17 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 
 from harness.checks import Failure, Skip, Timeout, equal, seconds
 from harness.deaths import Deaths, Excuse, watched
+from harness.evidence import evidence
 from harness.processes import children, gone, kill_quietly, read_text, tree
 from harness.waiting import wait_until
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
+TMPFS, TMPFS_ROOM = "/dev/shm", 3 << 30
 
 
 def build_dir():
@@ -27,6 +30,14 @@ def build_dir():
 def server_binary():
 	return os.path.abspath(os.environ.get("NATSD_SERVER") or
 	                       os.path.join(build_dir(), "natsd-supervisor", "natsd-supervisor"))
+
+
+def place_for_servers():
+	"""A tmpfs, where no sync waits for the other tests.  None is the usual folder, for the tests of storage and the long form."""
+	about_disks = pathlib.Path(sys.argv[0]).resolve().parent.name == "storage" or os.environ.get("NATSD_LONG")
+	if about_disks or not os.access(TMPFS, os.W_OK) or shutil.disk_usage(TMPFS).free < TMPFS_ROOM:
+		return None
+	return TMPFS
 
 
 _peers = {}
@@ -57,7 +68,7 @@ class Server:
 		self.binary = binary or server_binary()
 		self.peer = is_peer(self.binary)
 		self.workers = None if self.peer or workers is None else int(os.environ.get("NATSD_ALL_WORKERS") or workers)
-		self.dir = tempfile.mkdtemp(prefix="natsd-test-")
+		self.dir = tempfile.mkdtemp(prefix="natsd-test-", dir=place_for_servers())
 		os.chmod(self.dir, 0o755)
 		self.log_path = os.path.join(self.dir, "log")
 		self.err_path = os.path.join(self.dir, "stderr")
@@ -216,9 +227,16 @@ class Server:
 		equal(self.process.wait(seconds(timeout)), 1, "exit status")
 		self.deaths.gave_up()
 
-	def _evidence(self):
+	def _outputs(self):
 		paths = [*sorted(glob.glob(self.log_path + "*")), self.err_path]  # with rotated logs
-		lines = [line for path in paths if os.path.isfile(path) for line in read_text(path).splitlines()]  # no named pipe
+		return [path for path in paths if os.path.isfile(path)]  # no named pipe
+
+	def own_files(self):
+		"""Its logs and its configuration."""
+		return [*self._outputs(), *filter(os.path.isfile, [self.conf_path])]
+
+	def _evidence(self):
+		lines = [line for path in self._outputs() for line in read_text(path).splitlines()]
 		return lines, self.process and self.process.poll(), self.leaks_at_exit
 
 	def complaints(self):
@@ -241,6 +259,7 @@ class Server:
 				kill_quietly(pid)
 		watched.discard(self)
 		found = self.complaints()
+		evidence.copy(self)
 		if os.environ.get("NATSD_KEEP"):
 			print("# kept: %s" % self.dir)
 		else:
