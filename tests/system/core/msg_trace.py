@@ -4,21 +4,17 @@
 The numbers in names are those of the client checklist.
 """
 
-import glob
 import gzip
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
-import tempfile
 
-from harness import Skip, equal, main, test, true
+from harness import Failure, Skip, build_dir, equal, main, seconds, test, true
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
 
 ALL = (1, 2, 8)
-HERE = os.path.dirname(os.path.abspath(__file__))
 
 CONFIG = """
 system_account: SYS
@@ -379,22 +375,12 @@ def sampling(server):
 
 
 def unsnappy(data):
-	go = shutil.which("go")
-	mods = go and subprocess.run([go, "env", "GOMODCACHE"], capture_output=True, text=True, timeout=60,
-	                             check=False).stdout.strip()
-	found = sorted(glob.glob(os.path.join(mods or "/nonexistent", "github.com", "klauspost", "compress@v*")))
-	if not found:
-		raise Skip("no Go, or no klauspost/compress")
-	with tempfile.TemporaryDirectory() as folder:
-		shutil.copy(os.path.join(HERE, "unsnappy", "main.go"), folder)
-		with open(os.path.join(folder, "go.mod"), "w") as f:
-			f.write("module unsnappy\n\ngo 1.21\n\nrequire github.com/klauspost/compress v1.0.0\n\n"
-			        "replace github.com/klauspost/compress => %s\n" % found[-1])
-		env = dict(os.environ, GOFLAGS="-mod=mod", GOPROXY="off", GOTOOLCHAIN="local")
-		done = subprocess.run([go, "run", "."], input=data, capture_output=True, cwd=folder, env=env, timeout=300,
-		                      check=False)
-		equal((done.returncode, done.stderr), (0, b""), "s2 reader")
-		return done.stdout
+	program = os.path.join(os.environ.get("NATSD_CLIENTS_DIR") or os.path.join(build_dir(), "clients"), "unsnappy")
+	if not os.path.exists(program):
+		raise (Failure if "go" in os.environ.get("NATSD_CLIENTS", "").split(",") else Skip)("unsnappy is not installed")
+	done = subprocess.run([program], input=data, capture_output=True, timeout=seconds(60), check=False)
+	equal((done.returncode, done.stderr), (0, b""), "s2 reader")
+	return done.stdout
 
 
 def packed(server, *asked):
