@@ -9,7 +9,7 @@ import signal
 import tempfile
 import time
 
-from harness import LONG, Skip, becomes, claims, equal, main, proc_stat, read_text, test, true, wait_until
+from harness import becomes, claims, equal, main, need_long, proc_stat, read_text, test, true, wait_until
 from harness.claims import ask
 from harness.jetstream import JetStream
 from harness.leaves import (
@@ -128,6 +128,7 @@ def a_source_asks_again_for_a_lost_delivery():
 def a_domain_is_announced_when_its_jetstream_serves():
 	"""A request that crossed the link earlier would be dropped, and a mirror would repeat its own only after 5 s."""
 	with start(domain("hub") + listener()) as hub, start(domain("leaf") + block(remote(hub))) as leaf:
+		leaf.wait_log("JetStream using domains")
 		js = hub.role("js")
 		os.kill(js, signal.SIGSTOP)
 		becomes(lambda: proc_stat(js)[0], "T", 10, what="natsd-js to halt")
@@ -304,8 +305,7 @@ def a_mirror_outlasts_a_slow_link():
 					sink.sendall(data)
 					time.sleep(len(data) / 60000)
 
-	if not LONG:
-		raise Skip("needs NATSD_LONG")
+	need_long()
 	with start(domain("hub") + listener("compression: off")) as hub, contextlib.closing(SlowRelay()) as relay:
 		relay.target, owner = port(hub), client(hub)
 		create(owner, "S")
