@@ -33,7 +33,6 @@ from harness import (
 	Closed,
 	Failure,
 	Server,
-	Skip,
 	Timeout,
 	Unmet,
 	add,
@@ -46,6 +45,7 @@ from harness import (
 	is_peer,
 	kill_quietly,
 	main,
+	need_long,
 	seconds,
 	topology,
 	tree,
@@ -725,8 +725,8 @@ class Shared(contextlib.ExitStack):
 	def case(self, natsd_only=False, long=False):
 		def declare(function):
 			def run():
-				if long and not LONG:
-					raise Skip("only with NATSD_LONG")
+				if long:
+					need_long()
 				chance.seed(SEED)
 				self.play(function)
 			add(function.__name__, run, server=False, natsd_only=natsd_only)

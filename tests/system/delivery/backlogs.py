@@ -4,7 +4,7 @@
 import re
 
 import readers
-from harness import LONG, Server, Skip, add, becomes, build, main, test, true
+from harness import LONG, Server, add, becomes, build, main, need_long, test, true
 from harness.leaves import listener, raw_leaf
 from harness.topology import Cluster, login
 from harness.web import page
@@ -35,8 +35,7 @@ add("steady_reader_of_many_publishers_and_subjects",
 @test(workers=(1, 8), server=False, natsd_only=True)
 def publishers_share_the_pace_of_a_steady_reader(workers):
 	"""Each is slower than the reader while it is held.  One message from each fits between the gate and the limit."""
-	if not LONG:
-		raise Skip("only in the long form")
+	need_long()
 	steady_reader(workers, 60000, 160 * MIB, 25e6, 16)
 	steady_reader(workers, MIB, 160 * MIB, 25e6, 14)
 

@@ -11,7 +11,7 @@ import os
 
 import readers
 import services
-from harness import LONG, SEED, Skip, build, main, test, true
+from harness import LONG, SEED, build, main, need_long, test, true
 from harness.topology import nats_server
 from network import MAX_PENDING, Network
 from plan import Plan
@@ -88,8 +88,7 @@ def new_fronts():
 
 @test(server=False, natsd_only=True)
 def mixed():
-	if not LONG:
-		raise Skip("only in the long form")
+	need_long()
 	nats_server()
 	play_seeds(mixed=True)
 

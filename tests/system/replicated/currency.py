@@ -227,7 +227,7 @@ def a_backup_is_refused_if_its_server_steps_down_while_it_asks_for_consumers(c):
 	c.js.backup()
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def a_backup_omits_a_consumer_that_is_deleted_before_it_answers(c):
 	c.js.stream()
 	c.js.consumer(num_replicas=1)

@@ -8,7 +8,7 @@ import tempfile
 import time
 from datetime import datetime
 
-from harness import LONG, Server, Skip, build_dir, equal, main, seconds, test, true, volatile_disk
+from harness import LONG, Server, Skip, build_dir, equal, main, need_long, seconds, test, true, volatile_disk
 from harness.cluster import ACCOUNTS, META, Cluster
 from harness.deaths import ABORTED
 from harness.jetstream import SECOND, JetStream, becomes, code, dead_letters, from_now, has, settings
@@ -552,8 +552,6 @@ def servers_that_are_away():
 
 @test(server=False, natsd_only=True)
 def a_request_that_the_last_leader_took_along():
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
 	with Cluster() as c:
 		c.js.stream()
 		c.js.consumer()
@@ -569,8 +567,7 @@ def a_request_that_the_last_leader_took_along():
 
 @test(server=False, natsd_only=True)
 def a_nats_server_refuses_the_request():
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
+	need_long()
 	with Cluster(binaries=[None, None, nats_server()]) as c:
 		ours, _, peer = c.servers
 		js = c.connect(peer)

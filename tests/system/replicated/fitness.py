@@ -113,7 +113,7 @@ def only_the_losses_that_all_copies_share_are_passed_over(c):
 	equal(list(c.agreed_messages()), [1, 2, 4, 6])
 
 
-@shared.case(natsd_only=True, long=True)
+@shared.case(natsd_only=True)
 def a_loss_below_many_shared_ones_is_repaired(c):
 	runs = 1100  # more than one report lists
 	fill(c)

@@ -231,7 +231,7 @@ def text_in_an_acknowledgement_stops_a_catch_up(c):
 	becomes(lambda: lag(c), None, timeout=4)
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def a_catch_up_without_acknowledgements_is_given_up(c):
 	began = time.monotonic()
 	begin_catch_up(c)

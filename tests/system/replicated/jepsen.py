@@ -79,7 +79,7 @@ def a_long_stream_is_repaired_from_an_early_message(c):
 	equal(base64.b64decode(c.js.api("STREAM.MSG.GET.S", {"seq": 2001})["message"]["data"]), b"the damaged one")
 
 
-@shared.case(natsd_only=True, long=True)
+@shared.case(natsd_only=True)
 def followers_keep_their_copies_while_the_leader_is_behind_them(c):
 	"""They compare the second slice a second after the first, and by then only they have applied a deletion in it."""
 	questions = c.watch("$JSC.DIGEST.*", user="SYS")

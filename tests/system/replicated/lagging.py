@@ -299,7 +299,7 @@ def a_pull_request_waits_for_the_catch_up_of_its_server(c):
 	true(time.monotonic() - began < seconds(10), "a stalled catch-up begins anew")
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def the_log_stays_bounded_during_a_long_catch_up(c):
 	with stalled_catch_up(c) as late:
 		group = c.group("S")["raft_group"]

@@ -166,7 +166,7 @@ def a_copy_whose_move_is_in_no_log_is_removed(c):
 	set_policy(c, "")
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def a_member_that_loses_its_log_twice_stays_in_doubt(c):
 	def logged(text):
 		return sum(node.log().count(text) for node in (victim, stale))
@@ -213,12 +213,12 @@ def lose_the_log_while_scaling_down(c, crash):
 	c.js.store("s.a")
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def a_memory_stream_scales_down_through_a_crash_of_its_last_member(c):
 	lose_the_log_while_scaling_down(c, lambda node: node.crash())
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def a_memory_stream_scales_down_through_a_crash_of_natsd_raft(c):
 	lose_the_log_while_scaling_down(c, lambda node: node.kill_role("raft"))
 	equal(c.js.state()["messages"], 4)

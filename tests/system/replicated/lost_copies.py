@@ -3,18 +3,16 @@
 
 from pathlib import Path
 
-from harness import LONG, Skip, add, becomes, build_dir, equal, main, true
+from harness import add, becomes, build_dir, equal, main, true
 from harness.build import need_kill_points, need_no_sanitizer
 from harness.cluster import META, PATIENCE, Cluster, eventually
 from harness.operate import reload, under
 from harness.web import raftz
 
 
-def case(long=True, **options):
+def case(**options):
 	def declare(function):
 		def run():
-			if long and not LONG:
-				raise Skip("only with NATSD_LONG")
 			with Cluster(**options) as c:
 				function(c)
 		add(function.__name__, run, server=False, natsd_only=True)
@@ -49,7 +47,7 @@ def await_all_copies(c):
 	equal(c.js.publish("s.a")["seq"], 6)
 
 
-@case(long=False)
+@case()
 def a_restored_memory_stream_survives_its_receivers_loss_of_the_account(c):
 	receiver = restore(c, storage="memory")
 	receiver.restart_role("js")

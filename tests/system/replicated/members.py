@@ -90,7 +90,7 @@ def a_stream_without_a_complete_copy_is_rescued():
 		equal(c.js.publish("s.a")["seq"], 6)
 
 
-@test(server=False, natsd_only=True, long=True)
+@test(server=False, natsd_only=True)
 def the_only_member_keeps_its_messages_after_losing_its_log():
 	with Cluster() as c:
 		first = alone_with_messages(c)
@@ -259,7 +259,7 @@ def a_restored_stream_that_is_not_loaded_fails_the_health_check(c):
 	reload(node, node.text)
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def restored_consumers_are_first_led_by_the_server_that_has_the_messages(c):
 	names = [f"C{i}" for i in range(8)]
 	c.js.stream()

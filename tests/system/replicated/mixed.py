@@ -7,7 +7,7 @@ Some need NATSD_OLD instead, the natsd-supervisor of an earlier release.
 import contextlib
 import os
 
-from harness import LONG, Skip, equal, main, server_binary, test, true
+from harness import Skip, equal, main, need_long, server_binary, test, true
 from harness.cluster import META, Cluster, Session, eventually
 from harness.jetstream import SECOND, becomes, code, dead_letters, has, in_batch, seqs
 from harness.scripts.stage import copies_on
@@ -33,8 +33,7 @@ class MixedCluster(Cluster):
 
 def cluster(kinds, **options):
 	"""One letter for each node: d is natsd, s is nats-server."""
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
+	need_long()
 	return MixedCluster(binaries=[nats_server() if kind == "s" else None for kind in kinds], **options)
 
 

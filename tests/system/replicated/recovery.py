@@ -35,7 +35,7 @@ def restart_js_loses_no_request_and_causes_no_election(c):
 	restart_under_load(c, "js")
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def a_follower_stays_subscribed_to_direct_gets_through_restart_js(c):
 	"""A get that crossed the route while the subscription was withdrawn would have no reply."""
 	c.js.stream(allow_direct=True)
@@ -105,7 +105,7 @@ def each_server_is_emptied_in_turn(c):
 	load.check()
 
 
-@case(long=True)
+@case()
 def a_server_returns_with_an_older_copy_of_its_store(c):
 	node = c.servers[2]
 	with Workload(c, nodes=c.servers[:1], pause=0.1) as load:
@@ -232,7 +232,7 @@ def a_majority_replays_large_entries_after_the_death_of_all(c):
 	true(c.js.texts() == bodies, "the messages differ")
 
 
-@case(natsd_only=True, long=True)
+@case(natsd_only=True)
 def a_consumer_that_loses_its_memory_starts_as_of_its_creation(c):
 	owed = {"new": [5, 6, 7], "last": [3, 5, 6, 7], "last_per_subject": [2, 3, 5, 6, 7]}
 	c.js.stream(storage="memory")

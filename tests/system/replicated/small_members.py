@@ -8,7 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Skip, becomes, build, equal, main, test, tree, true, wait_until
+from harness import LONG, becomes, build, equal, main, need_long, test, tree, true, wait_until
 from harness.build import need_no_sanitizer
 from harness.cluster import Cluster, frozen
 from harness.jetstream import SECOND, code
@@ -248,8 +248,7 @@ def kept_logs_share_one_budget():
 @test(server=False, natsd_only=True)
 def bursts_fit_beside_full_memory_streams():
 	need_no_sanitizer()
-	if not LONG:
-		raise Skip("needs NATSD_LONG")
+	need_long()
 	for limit in 128 * MIB, 256 * MIB:
 		with SmallCluster(limit) as c, ThreadPoolExecutor() as pool:
 			c.lead_streams("ABCDEFGHIJ", max_bytes=50 * MIB)

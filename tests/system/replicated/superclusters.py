@@ -3,7 +3,7 @@
 
 import json
 
-from harness import LONG, Server, Skip, equal, test
+from harness import LONG, Server, equal, need_long, test
 from harness.cluster import ACCOUNTS, META, Cluster, Node, Shared
 from harness.jetstream import becomes, code, dead_letters, has
 from harness.topology import nats_server
@@ -118,8 +118,7 @@ def the_meta_leadership_crosses_gateways(c):
 
 @test(server=False, natsd_only=True)
 def nats_server_takes_part():
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
+	need_long()
 	for kinds in "dddsss", "sddssd":
 		with Shared(SuperCluster, binaries=[nats_server() if kind == "s" else None for kind in kinds]) as mixed:
 			for function in (streams_are_placed_near_the_client_or_as_asked, deliveries_keep_their_subjects_across_links,

@@ -11,7 +11,7 @@ import signal
 import tempfile
 import time
 
-from harness import LONG, Skip, add, becomes, certs, claims, equal, main, ocsp_responder, test, true, wait_until
+from harness import LONG, add, becomes, certs, claims, equal, main, need_long, ocsp_responder, test, true, wait_until
 from harness.operate import reload
 from harness.topology import ACCOUNTS, ALONE, Cluster, check_traffic, config, login, nats_server, peer, remotes
 from harness.web import page
@@ -395,8 +395,7 @@ def periodic_events(server):
 def a_killed_server_is_forgotten(cluster, binaries):
 	def active():
 		return claims.ask(login(b, "S"), f"$SYS.REQ.SERVER.{b.id}.STATSZ")["statsz"]["active_servers"]
-	if not LONG:
-		raise Skip("takes minutes; set NATSD_LONG")
+	need_long()
 	a, b = join(cluster, binaries)
 	becomes(active, 2, 10, every=0.1, what="both servers")
 	a.cleanup()

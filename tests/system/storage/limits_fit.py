@@ -2,8 +2,7 @@
 """Random histories of streams on a small volume, judged by two rules.
 
 Streams that were admitted take all their messages, and none gives up a message for another program.
-$NATSD_SEED repeats a history, and $NATSD_SEEDS says how many run; a history takes some seconds, so none runs without
-those or $NATSD_LONG.
+$NATSD_SEED names the first history, and $NATSD_SEEDS says how many run.
 """
 
 import os
@@ -11,7 +10,7 @@ import random
 import shutil
 from dataclasses import dataclass
 
-from harness import LONG, Server, Skip, becomes, equal, main, test, true
+from harness import LONG, SEED, Server, becomes, equal, main, test, true
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import settings, store_of
 from harness.volumes import volume
@@ -138,7 +137,7 @@ def another_program_evicts_nothing(js, rng, folder):
 
 
 def run_history(seed):
-	print(f"# NATSD_SEED={seed}")
+	print(f"# NATSD_SEED={seed} NATSD_SEEDS=1")
 	rng = random.Random(seed)
 	text = settings("max_file_store: 1G") + f"\nnatsd {{ js_threads: {rng.choice([1, 1, 8])} }}"
 	with Server(text, workers=1, start=False) as server, volume(store_of(server).parent, VOLUME_MIB) as folder:
@@ -149,11 +148,7 @@ def run_history(seed):
 
 @test(server=False, natsd_only=True)
 def limits_fit_and_nothing_is_evicted_for_others():
-	count = int(os.environ.get("NATSD_SEEDS") or (1 if "NATSD_SEED" in os.environ else 10 if LONG else 0))
-	if count == 0:
-		raise Skip("only with NATSD_LONG")
-	first = int(os.environ.get("NATSD_SEED") or random.randrange(1 << 32))
-	for seed in range(first, first + count):
+	for seed in range(SEED, SEED + int(os.environ.get("NATSD_SEEDS") or (10 if LONG else 1))):
 		run_history(seed)
 
 

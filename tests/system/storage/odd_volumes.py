@@ -9,7 +9,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness import LONG, Server, Skip, add, becomes, equal, main, test, true
+from harness import Server, add, becomes, equal, main, need_long, test, true
 from harness.cluster import Cluster, frozen
 from harness.files import matching
 from harness.jetstream import SECOND, JetStream, code
@@ -30,11 +30,6 @@ def server_on(mib, options=None, other=""):
 		server.start()
 		with JetStream(server) as js:
 			yield js, folder
-
-
-def only_if_long():
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
 
 
 def thread_states(pid):
@@ -173,7 +168,7 @@ def compressed_messages_go_on_at_the_largest_limit():
 
 @test(server=False, natsd_only=True)
 def updates_go_on_in_a_bucket_at_the_largest_limit():
-	only_if_long()
+	need_long()
 	with server_on(32) as (js, _):
 		largest_limit(js, max_msgs_per_subject=1)
 		send_small(js, 0, 900000, "updates")
@@ -207,7 +202,6 @@ def a_backup_that_fills_the_disk_is_ended():
 
 @test(server=False, natsd_only=True)
 def small_messages_go_on_beside_a_slow_backup():
-	only_if_long()
 	with server_on(32) as (js, _):
 		limit = largest_limit(js)
 		send_small(js, 0, 400000, "plain")
@@ -231,7 +225,6 @@ def no_backup_is_ended_for_another_program():
 
 @test(server=False, natsd_only=True)
 def evictions_do_not_empty_a_stream_whose_index_is_as_large_as_its_messages():
-	only_if_long()
 	with server_on(48) as (js, _):
 		js.stream(max_bytes=37 * MIB)
 		for first in range(0, 400000, 2000):
@@ -266,7 +259,7 @@ def overflowing_cluster(sizes, limit=16 * MIB):
 
 
 def small_messages_go_on_in_a_cluster(sizes):
-	only_if_long()
+	need_long()
 	with overflowing_cluster(sizes) as cluster:
 		send_small(cluster.js, 0, 400000, "subjects")
 		true(cluster.js.state()["bytes"] > 4 * MIB, "too little is left")
@@ -281,7 +274,7 @@ for name, volumes in {"equal_volumes": (32, 32, 32), "smaller_followers": (200, 
 @test(server=False, natsd_only=True)
 def the_raft_log_leaves_the_largest_limit_its_room():
 	"""The logs of the followers take a quarter of their volumes while the stream is small."""
-	only_if_long()
+	need_long()
 	with overflowing_cluster((200, 32, 32), 20 * MIB) as cluster:
 		send_small(cluster.js, 0, 460000, "plain")
 
@@ -301,7 +294,6 @@ def smaller_followers_do_not_stop_their_stream():
 
 @test(server=False, natsd_only=True)
 def nothing_is_evicted_for_a_follower_that_has_missed_a_higher_limit():
-	only_if_long()
 	with UnevenCluster((200, 200, 32)) as cluster:
 		leader, _, follower = cluster.servers
 		cluster.js.stream(max_bytes=15 * MIB)
@@ -353,7 +345,6 @@ def nothing_is_evicted_for_a_program_that_takes_the_last_room_slowly():
 
 @test(server=False, natsd_only=True)
 def nothing_is_evicted_after_a_limit_was_raised_above_small_messages():
-	only_if_long()
 	with server_on(32) as (js, folder):
 		js.stream(max_bytes=8 * MIB)
 		send_small(js, 0, 160000, "subjects")
@@ -367,7 +358,6 @@ def nothing_is_evicted_after_a_limit_was_raised_above_small_messages():
 
 @test(server=False, natsd_only=True)
 def small_messages_go_on_after_their_admission_beside_compressed_ones():
-	only_if_long()
 	with server_on(32) as (js, _):
 		js.stream("A", max_bytes=8 * MIB, compression="s2")
 		js.pipeline([("a.a", bytes(4000))] * 2200)
@@ -379,7 +369,6 @@ def small_messages_go_on_after_their_admission_beside_compressed_ones():
 
 @test(server=False, natsd_only=True)
 def small_messages_go_on_after_their_admission_beside_a_stream_without_a_limit():
-	only_if_long()
 	with server_on(32) as (js, _):
 		js.stream("U")
 		js.pipeline([("u.a", bytes(4000))] * 2000)
@@ -391,7 +380,6 @@ def small_messages_go_on_after_their_admission_beside_a_stream_without_a_limit()
 
 @test(server=False, natsd_only=True)
 def eight_threads_do_not_use_up_a_small_journal():
-	only_if_long()
 	with server_on(32, other="natsd { js_threads: 8 }") as (js, _):
 		for n in range(24):
 			js.stream(f"U{n}", max_msgs=2, compression="s2" if n % 2 else "none")
@@ -412,7 +400,6 @@ def the_files_of_a_restore_do_not_count_against_its_limit():
 
 @test(server=False, natsd_only=True)
 def nothing_is_evicted_from_a_compressed_stream_after_the_volume_has_gained_room():
-	only_if_long()
 	with server_on(32) as (js, folder):
 		(folder / "earlier").write_bytes(bytes(12 * MIB))
 		js.stream(max_bytes=10 * MIB, compression="s2")
@@ -430,7 +417,6 @@ def nothing_is_evicted_from_a_compressed_stream_after_the_volume_has_gained_room
 @test(server=False, natsd_only=True)
 def nothing_is_evicted_by_an_old_measure_of_compressed_blocks():
 	"""The disk is nearly full while the stream has only random bytes, and again when it has grown by zeros."""
-	only_if_long()
 
 	def leave_free(size):
 		(folder / "filler").write_bytes(bytes(shutil.disk_usage(folder).free - size))

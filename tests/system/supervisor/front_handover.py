@@ -223,6 +223,20 @@ def a_request_between_accounts_gets_its_response(server):
 	equal(json.loads(events.msg().payload)["client"]["id"], late.info["client_id"], "the first event")
 
 
+@test(workers=WORKERS, config=SERVICES.replace("allow_responses: true", "allow_responses: { max: 3 }"), natsd_only=True)
+def responses_count_against_their_limit_across_fronts(server):
+	service, asker = subscriber(server, "ask", **as_user("service")), subscriber(server, "inbox", **as_user("a"))
+	asker.pub("ask", b"?", "inbox")
+	reply = service.msg().reply
+	for body in b"1", b"2", b"3":
+		service.pub(reply, body)
+		equal(asker.msg().payload, body)
+		hand_over(server, 2)
+	service.pub(reply, b"4")
+	contains(service.flush().decode(), "Permissions Violation")
+	equal(payloads(asker), [])
+
+
 @test(workers=WORKERS, config=SERVICES, natsd_only=True)
 def every_system_request_is_answered(server):
 	asker, numbers = subscriber(server, "inbox", **as_user("sys")), []
@@ -387,8 +401,6 @@ def new_front_dies(place, visit, go_on, both=False):
 	def case():
 		"""Only the new executable has a kill point of that name, or else the previous one too, which then starts without the parcel."""
 		need_kill_points()
-		if not LONG and place not in ("unpacked", "serving"):
-			raise Skip("only in the long form")
 		name = place if both else place.upper()
 		with installed(JS, workers=2, env={"NATSD_KILL": f"front: {name}@{visit}*"}) as (server, files), Witnesses(server) as witnesses:
 			server.may_die("front", KILLED, times=2 if both else 1)

@@ -190,8 +190,6 @@ def an_extended_domain_has_no_election():
 		meta = page(hub, "jsz").get("meta_cluster", {})
 		return meta.get("leader") == "h" and [r["current"] and not r.get("offline") for r in meta.get("replicas", [])] == [True]
 
-	if not LONG:
-		raise Skip("only with NATSD_LONG")
 	nowhere = reserved_port()
 	cluster = f'cluster {{ name: c, listen: "127.0.0.1:-1", routes: ["nats://127.0.0.1:{nowhere.getsockname()[1]}"] }}\n'
 	with (start(jetstream("h", "d") + cluster + listener()) as hub,

@@ -13,7 +13,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Skip, becomes, certs, claims, equal, gateways, main, test, topology, true, wait_until
+from harness import LONG, Skip, becomes, certs, claims, equal, gateways, main, need_long, test, topology, true, wait_until
 from harness.build import need_kill_points
 from harness.deaths import KILLED
 from harness.gateways import SuperCluster, both_ways, inbound, outbound, reply_prefix
@@ -215,8 +215,7 @@ def accounts_of_an_operator():
 
 @test(server=False, natsd_only=True)
 def much_interest_on_both_sides():
-	if not LONG:
-		raise Skip("only in the long form")
+	need_long()
 	with Cluster() as net, ThreadPoolExecutor(1) as pool:
 		net.add([net.add()])
 		clients, pause = [login(server) for server in net.servers], 0
@@ -516,8 +515,6 @@ def a_front_dies(place, is_new, go_on):
 	def case():
 		"""Only the new executable has a kill point in capitals."""
 		need_kill_points()
-		if not LONG and place not in ("settled@1", "unpacked"):
-			raise Skip("only in the long form")
 		name = place.upper() if is_new else place
 		with installed(BOTH, workers=4, http=True, env={"NATSD_KILL": f"front: {name}" + "@1*" * is_new}) as (server, files):
 			client, route, (into, out) = gateways.login(server), peer(server, route_pool_size=3), both_ways(server)

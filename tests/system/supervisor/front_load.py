@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Skip, certs, equal, main, seconds, test, true, wait_until
+from harness import LONG, Skip, certs, equal, main, need_long, seconds, test, true, wait_until
 from harness.build import SANITIZED
 from harness.installation import hand_over, restart_front
 from harness.jetstream import JetStream
@@ -137,8 +137,7 @@ def no_reconnect_gap_or_duplicate(server):
       "authorization { users: [{ user: u }] }\nno_auth_user: u", natsd_only=True)
 def the_others_are_closed_at_a_pace_and_can_return_at_once(server):
 	"""They wait in the listener's backlog, or beyond it repeat their SYN.  A kept client is served meanwhile, and sees when they go."""
-	if not LONG:
-		raise Skip("only in the long form")
+	need_long()
 	count, old = 5000, context(version=ssl.TLSVersion.TLSv1_2)
 	need_descriptors(2 * count)
 	closed = [TlsClient(server, QUIET, ctx=old, timeout=60) for _ in range(count)]

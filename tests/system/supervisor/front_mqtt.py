@@ -10,7 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Closed, Server, Skip, certs, claims, equal, main, mqtt, seconds, test, true, wait_until
+from harness import LONG, Closed, Server, Skip, certs, claims, equal, main, mqtt, need_long, seconds, test, true, wait_until
 from harness.build import need_kill_points
 from harness.cluster import frozen
 from harness.deaths import KILLED
@@ -34,11 +34,6 @@ WILL = Message("will", "gone", 1)
 ROUNDS = 30 if LONG else 2
 WINDOW = 8
 case = test(config=CONFIG, workers=(1, 8) if LONG else (3,), natsd_only=True)
-
-
-def need_long():
-	if not LONG:
-		raise Skip("only in the long form")
 
 
 def encrypted(server, **options):
@@ -159,7 +154,6 @@ add("numbered_messages_from_tcp_to_secure_websocket", numbered(mqtt.dial, secure
 
 @case
 def unchanged_paho(server):
-	need_long()
 	if not Path("/usr/lib/python3/dist-packages/paho").exists():
 		raise Skip("paho is not installed")
 	with subprocess.Popen(["/usr/bin/python3", "-I", Path(__file__).parents[1] / "mqtt/paho_counter.py", str(mqtt.port(server)), str(seconds(30))],
@@ -369,7 +363,6 @@ def a_callout_is_not_asked_again(server):
 @test(config=CONFIG + "natsd { rate_limits: [{ account: '$G', msgs: 20 }] }", workers=(2,), natsd_only=True)
 def a_rate_limit_keeps_the_last_words_of_a_device(server):
 	"""Its DISCONNECT waits behind its messages, and its socket is closed."""
-	need_long()
 	s, p, began = Device(server).subscribe("+", 1), Device(server, will=WILL), time.monotonic()
 	for n in range(80):
 		p.offer("t", str(n))
@@ -397,7 +390,6 @@ def upgrade_under_traffic(server, pair):
 
 @test(server=False, natsd_only=True)
 def an_upgrade_of_all_programs():
-	need_long()
 	with installed(CONFIG, workers=2) as (server, files):
 		files.install()
 		upgrade_under_traffic(server, Pair("p", 2, True, (mqtt.dial(server), mqtt.dial(server))))
@@ -461,8 +453,6 @@ def survive(server, go_on):
 def old_front_dies(place):
 	def run():
 		need_kill_points()
-		if place != "settled@1":
-			need_long()
 		with Server(CONFIG, workers=2, env={"NATSD_KILL": f"front: {place}"}) as server:
 			server.may_die("front", KILLED)
 			survive(server, place == "packed@1")
@@ -473,8 +463,6 @@ def new_front_dies(place):
 	def run():
 		"""Only the new executable has a kill point of that name."""
 		need_kill_points()
-		if place != "unpacked":
-			need_long()
 		with installed(CONFIG, workers=2, env={"NATSD_KILL": f"front: {place.upper()}@1*"}) as (server, files):
 			server.may_die("front", KILLED)
 			files.replace("front", program("front").replace(f"front: {place}\0".encode(), f"front: {place.upper()}\0".encode()))
@@ -540,7 +528,6 @@ def in_a_cluster():
 
 @test(server=False, natsd_only=True)
 def behind_a_leaf_node():
-	need_long()
 	with hub_server() as hub, leaf_of(hub) as leaf:
 		numbered_between(hub, leaf)
 		sessions_move(hub, leaf)

@@ -10,7 +10,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, SOURCE, Server, Skip, certs, equal, main, mqtt, test
+from harness import SOURCE, Server, Skip, certs, equal, main, mqtt, test
 from harness.build import need_kill_points
 from harness.claims import (
 	OTHER_USER,
@@ -98,16 +98,10 @@ def relayed(text="", descriptors="fds"):
 			yield server, top
 
 
-def need_long():
-	if not LONG:
-		raise Skip("only in the long form")
-
-
 # ---- other descriptors ----
 
 def with_other_descriptors(change, outcome):
 	def case():
-		need_long()
 		with relayed(descriptors=change) as (server, _):
 			first, second = login(server), login(server)
 			contains(restart_front(server), outcome)

@@ -12,7 +12,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Closed, Server, Skip, becomes, equal, leaves, main, mqtt, seconds, test, true, wait_until
+from harness import LONG, Closed, Server, Skip, becomes, equal, leaves, main, mqtt, need_long, seconds, test, true, wait_until
 from harness.build import SANITIZED, need_kill_points, need_linux
 from harness.cluster import Cluster, frozen
 from harness.deaths import KILLED
@@ -385,15 +385,10 @@ def a_front_that_does_not_fit_holds_up_no_upgrade():
 
 # ---- times, which a loaded machine cannot keep ----
 
-def long_form_only():
-	if not LONG:
-		raise Skip("only in the long form")
-
-
 @test(config=JS, natsd_only=True)
 def a_client_is_back_within_200_ms(server):
 	"""Every second time beside a subscriber that reads nothing."""
-	long_form_only()
+	need_long()
 	gaps = []
 	for n in range(20):
 		client, stuck = login(server), login(server)
@@ -414,7 +409,7 @@ def a_client_is_back_within_200_ms(server):
 
 @test(server=False, natsd_only=True)
 def a_cluster_has_no_election():
-	long_form_only()
+	need_long()
 	with Cluster() as c:
 		c.js.stream()
 		c.js.consumer()
@@ -431,7 +426,7 @@ def a_cluster_has_no_election():
 
 @test(workers=(1, 4), natsd_only=True)
 def a_backlog_gets_out_and_a_stuck_subscriber_holds_up_nothing(server):
-	long_form_only()
+	need_long()
 	reader, stuck, publisher = login(server), login(server), login(server)
 	for client in (reader, stuck):
 		client.sub("big")
@@ -448,7 +443,7 @@ def a_backlog_gets_out_and_a_stuck_subscriber_holds_up_nothing(server):
 @test(natsd_only=True)
 def output_in_the_kernel_reaches_a_client_that_goes_on_sending(server):
 	"""Input to a closed socket resets the connection."""
-	long_form_only()
+	need_long()
 	need_linux("the unsent bytes of a socket")
 	reader, publisher, count = login(server, rcvbuf=16384, auto_pong=False), login(server), 0
 	reader.sub("big")
@@ -468,7 +463,7 @@ def output_in_the_kernel_reaches_a_client_that_goes_on_sending(server):
 
 @test(server=False, natsd_only=True)
 def an_upgrade_leaves_a_silent_front_alone():
-	long_form_only()
+	need_long()
 	with installed("") as (server, files):
 		before = server.roles()
 		files.install()
@@ -483,7 +478,7 @@ def an_upgrade_leaves_a_silent_front_alone():
 
 @test(http=True, natsd_only=True)
 def no_page_is_cut_off(server):
-	long_form_only()
+	need_long()
 	with meanwhile(lambda: [restart(server) for _ in range(30)]) as restarts:
 		while not restarts.done():
 			page(server, "varz")
@@ -492,7 +487,7 @@ def no_page_is_cut_off(server):
 
 @test(natsd_only=True)
 def an_old_front_that_hangs_is_killed(server):
-	long_form_only()
+	need_long()
 	old = server.signal_role("front", signal.SIGSTOP)
 	contains(restart(server), "before it had counted")
 	wait_until(lambda: gone(old), "the end of the old front")
@@ -524,7 +519,7 @@ finally:
 @test(server=False, natsd_only=True)
 def an_old_front_that_holds_up_a_reload_is_killed():
 	"""It answers the watchdog.  An upgrade must leave it alone."""
-	long_form_only()
+	need_long()
 	with tempfile.NamedTemporaryFile("w") as relay:
 		print(NEVER_RELOADS, file=relay, flush=True)
 		with installed("", env={"NATSD_FRONT_WRAPPER": f"{sys.executable} {relay.name}"}) as (server, files), login(server) as client:

@@ -7,7 +7,7 @@ import socket
 import ssl
 import time
 
-from harness import LONG, Server, Skip, becomes, certs, equal, main, seconds, test, true, wait_until
+from harness import Server, becomes, certs, equal, main, seconds, test, true, wait_until
 from harness.build import need_kill_points
 from harness.claims import A, ends, payload_of, token, user
 from harness.deaths import KILLED
@@ -214,8 +214,6 @@ def goes_on_or_ends(clients, publisher, go_on):
 def a_front_dies(place, is_new, go_on):
 	def case():
 		need_kill_points()
-		if not LONG and place != "unpacked":
-			raise Skip("only in the long form")
 		name = place.upper() if is_new else place
 		with installed(tls() + 'write_deadline: "100s"', env={"NATSD_KILL": f"front: {name}" + ("@1*" if is_new else "")}) as (server, files):
 			clients, publisher = with_backlog(server)
@@ -296,8 +294,6 @@ def the_count_knows_whom_a_reload_has_outdated():
 
 @test(server=False, natsd_only=True)
 def the_count_knows_an_expired_certificate():
-	if not LONG:
-		raise Skip("only in the long form")
 	with installed(tls("verify: true")) as (server, files):
 		life = 3 + seconds(2)
 		honest, expiring = login(server, JOE), login(server, certs.make("short", CA, end=life))

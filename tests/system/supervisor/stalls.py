@@ -9,7 +9,7 @@ import socket
 import time
 from pathlib import Path
 
-from harness import LONG, Server, Skip, becomes, equal, gone, main, seconds, test, true, wait_until
+from harness import Server, Skip, becomes, equal, gone, main, seconds, test, true, wait_until
 from harness.jetstream import JetStream
 from harness.operate import JS, contains
 from harness.volumes import volume
@@ -123,8 +123,6 @@ def credentials_that_do_not_arrive():
 
 @test(server=False, natsd_only=True)
 def a_shutdown_does_not_wait_for_ever():
-	if not LONG:
-		raise Skip("takes five seconds")
 	with Server() as server:
 		replace_with_pipe(server.conf_path)
 		server.signal(signal.SIGHUP)
@@ -136,8 +134,6 @@ def a_shutdown_does_not_wait_for_ever():
 
 @test(server=False, natsd_only=True)
 def a_frozen_store_does_not_keep_the_clients_at_a_shutdown():
-	if not LONG:
-		raise Skip("takes six seconds")
 	with Server(JS, start=False) as server, volume(Path(server.dir, "data"), 128, "ext4") as data:
 		server.start()
 		with JetStream(server) as s:
@@ -156,8 +152,6 @@ def a_frozen_store_does_not_keep_the_clients_at_a_shutdown():
 
 @test(server=False, natsd_only=True)
 def the_kill_of_a_process_that_cannot_die_is_logged_once():
-	if not LONG:
-		raise Skip("waits for the watchdog")
 	with Server(JS, start=False) as server, volume(Path(server.dir, "data"), 128, "ext4") as data:
 		server.start()
 		with JetStream(server) as s:
