@@ -384,8 +384,6 @@ class Witnesses(contextlib.AbstractContextManager):
 def old_front_dies(place, go_on):
 	def case():
 		need_kill_points()
-		if not LONG and place not in ("sockets sent@1", "packed@1"):
-			raise Skip("only in the long form")
 		with Server(JS, workers=2, env={"NATSD_KILL": f"front: {place}"}) as server, Witnesses(server) as witnesses:
 			server.may_die("front", KILLED)
 			contains(restart_front(server), "kept 66" if go_on else "the hand-over failed")
