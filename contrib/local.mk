@@ -1,6 +1,6 @@
 EXTRA_DIST += contrib/debian contrib/deb contrib/natsd.service.in contrib/natsd.rc \
 	contrib/openbsd contrib/natsd.login \
-	contrib/container.md contrib/image Containerfile .dockerignore .ci/run .clang-format
+	contrib/container.md contrib/image Containerfile .dockerignore .ci/full .ci/run .ci/steps .clang-format
 
 bashcompletiondir = $(datadir)/bash-completion/completions
 dist_bashcompletion_DATA = contrib/completion/natsd-supervisor contrib/completion/nats-server \

@@ -40,18 +40,50 @@ dist_check_SCRIPTS += $(HOUSE_TESTS) tests/tools/jitter
 CONFORMANCE_LOG = tests/check-conformance.log
 $(CONFORMANCE_LOG): $(filter-out $(CONFORMANCE_LOG),$(TEST_LOGS))
 
-# The tests that kill a role at a named place need a build with --enable-killpoints.
-KILL_TESTS = $(SYSTEM_KILL_TESTS) tests/system/containment/work.py tests/system/containment/crash_loops.py \
-	tests/system/replicated/work.py
+# The seeds that have failed in .ci/full.
+TESTS += tests/check-pinned
+dist_check_SCRIPTS += tests/check-pinned
+EXTRA_DIST += tests/pinned
+
+# The parts of `check` that `contrib/debian test` runs side by side.  The rest, HOUSE_TESTS and CI_TESTS, is left to .ci/run.
+CI_TESTS = $(SYSTEM_KILL_TESTS) tests/system/storage/odd_volumes.py tests/check-pinned
+SERVER_TESTS = $(filter-out $(CI_TESTS),$(filter %.py,$(TESTS)))
+OTHER_TESTS = $(filter-out %.py $(CI_TESTS) $(HOUSE_TESTS),$(TESTS))
+CORES = $$(getconf _NPROCESSORS_ONLN)
+RUN_BUILT = $(MAKE) $(AM_MAKEFLAGS) check-TESTS check_PROGRAMS= check_LIBRARIES= TEST_SUITE_LOG=$@.log
+SYSTEM_HELPERS = $(filter tests/system/% tests/tools/% tests/attack/% tests/bench/load%,$(check_PROGRAMS))
+system-programs: all-am $(SYSTEM_HELPERS) $(check_DATA)
+check-servers:
+	+$(RUN_BUILT) TESTS="$(SERVER_TESTS)"
+check-others: $(check_PROGRAMS) $(check_LIBRARIES)
+	+$(RUN_BUILT) TESTS="$(OTHER_TESTS)"
+# System tests wait several times as long as they work, so many run at once.  The others get the processor time that is left.
+check-side-by-side: system-programs
+	nice -n 19 $(MAKE) $(AM_MAKEFLAGS) -j$(CORES) check-others & trap "kill $$!" INT TERM; \
+	$(MAKE) $(AM_MAKEFLAGS) -j$$((5 * $(CORES))) check-servers; status=$$?; wait $$! && exit $$status
+count-tests:
+	@echo $(words $(SERVER_TESTS) $(OTHER_TESTS))
+# .ci/run gives check-conformance the logs of several trees.
+check-house: all-am tests/tools/list_options$(EXEEXT)
+	+$(RUN_BUILT) TESTS="$(filter-out tests/check-conformance,$(HOUSE_TESTS))"
+.PHONY: system-programs check-servers check-others check-side-by-side count-tests check-house
+
+# For a build with --enable-killpoints: also each file with a case that needs one, or that checks the work of each turn there.
+KILL_TESTS = tests/system/storage/odd_volumes.py $(filter-out %/odd_volumes.py,$(CI_TESTS)) \
+	tests/system/containment/work.py tests/system/containment/crash_loops.py tests/system/jetstream/crashes.py \
+	tests/system/replicated/work.py tests/system/replicated/letters.py tests/system/replicated/lost_copies.py \
+	tests/system/supervisor/front_handover.py tests/system/supervisor/front_links.py tests/system/supervisor/front_mqtt.py \
+	tests/system/supervisor/front_parcel.py tests/system/supervisor/front_restart.py tests/system/supervisor/front_tls.py
 THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_snapshot tests/unit/common/test_ring tests/unit/common/test_inbox tests/unit/common/test_qsbr tests/unit/common/test_trie \
 	tests/unit/common/test_trie_cache tests/unit/common/test_err_log tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_tls \
 	tests/unit/common/test_bounded_read tests/system/jetstream/threads.py \
 	tests/system/core/protocol.py tests/system/core/deliver.py tests/system/core/limits.py \
 	tests/system/gateway/topologies.py tests/system/leaf/spread.py tests/system/delivery/seeds.py \
 	tests/system/leaf/workers.py tests/system/routes/workers.py tests/system/mqtt/workers.py tests/system/tls/tls.py tests/system/kills/random_kills.py
-kill-programs: all-am $(ATTACKERS) $(check_DATA) $(filter %/load,$(BENCHMARKS))
+kill-programs: system-programs $(filter tests/sim/cluster/%,$(check_PROGRAMS)) \
+	$(filter $(check_PROGRAMS),$(shell grep -v '^\#' $(srcdir)/tests/pinned))
 check-kills: kill-programs
-	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(KILL_TESTS)"
+	+$(RUN_BUILT) TESTS="$(KILL_TESTS)"
 # What has threads, for a build with --enable-tsan.
 check-threads: thread-programs
 	NATSD_THREADS_ONLY=1 $(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(THREAD_TESTS)"
@@ -67,37 +99,33 @@ QUICK_SYSTEM_TESTS = tests/system/replicated/groups.py tests/system/kills/random
 	tests/system/access/permissions.py tests/system/access/callout.py tests/system/tls/tls_keys.py \
 	tests/system/monitor/pages.py tests/system/supervisor/reload.py tests/system/supervisor/js_restart.py
 QUICK_UNIT_TESTS = $(filter $(check_PROGRAMS),$(TESTS))
-QUICK_RUN = NATSD_QUICK=1 NATSD_WORKERS=2 $(MAKE) $(AM_MAKEFLAGS) -j$$((3 * $$(getconf _NPROCESSORS_ONLN))) check-TESTS
+QUICK_RUN = NATSD_QUICK=1 NATSD_WORKERS=2 $(MAKE) $(AM_MAKEFLAGS) -j$$((3 * $(CORES))) check-TESTS
+QUICK_TESTS = $(firstword $(STORE_TESTS)) $(QUICK_SYSTEM_TESTS) $(filter-out $(firstword $(STORE_TESTS)),$(QUICK_UNIT_TESTS))
 check-quick: check-programs
-	$(QUICK_RUN) TESTS="$(firstword $(STORE_TESTS)) $(QUICK_SYSTEM_TESTS) $(filter-out $(firstword $(STORE_TESTS)),$(QUICK_UNIT_TESTS))"
-# The same system tests where every worker has its own thread, as on a busy server, and beside them a minute of random networks.
+	$(QUICK_RUN) TESTS="$(QUICK_TESTS)"
+# For a build with --enable-asan and --enable-killpoints.
+check-sanitized: check-programs
+	$(QUICK_RUN) TESTS="$(QUICK_TESTS) tests/system/programs/leaks.py tests/system/kills/model.py"
+.PHONY: check-sanitized
+# The quick system tests where every worker has its own thread, as on a busy server, and beside them random networks.
 check-workers: all-am tests/system/storage/natsd-js$(EXEEXT)
-	NATSD_ALL_WORKERS=8 NATSD_SECONDS=60 $(QUICK_RUN) TESTS="tests/system/delivery/seeds.py $(QUICK_SYSTEM_TESTS)"
+	NATSD_ALL_WORKERS=8 NATSD_SEEDS=60 $(QUICK_RUN) TESTS="tests/system/delivery/seeds.py $(QUICK_SYSTEM_TESTS)" check_PROGRAMS= check_LIBRARIES=
 .PHONY: check-workers
 # For a build with link-time optimisation, as in the package.
 check-optimised: all-am tests/system/storage/natsd-js$(EXEEXT)
-	$(QUICK_RUN) TESTS="$(QUICK_SYSTEM_TESTS) tests/check-hardening"
+	$(QUICK_RUN) TESTS="$(QUICK_SYSTEM_TESTS) tests/check-hardening" check_PROGRAMS= check_LIBRARIES=
 # For a build with --enable-openbsd-stand-ins.
 STAND_IN_TESTS = $(QUICK_SYSTEM_TESTS) tests/system/core/rate_limits.py tests/system/supervisor/selftest.py
 stand-in-programs: all-am tests/system/storage/natsd-js$(EXEEXT) tests/tools/failing_js$(EXEEXT)
 check-stand-ins: stand-in-programs
 	$(QUICK_RUN) TESTS="$(STAND_IN_TESTS)" check_PROGRAMS= check_LIBRARIES=
-# All system tests, with the programs that they use.
-SYSTEM_HELPERS = $(filter tests/system/% tests/tools/% tests/attack/% tests/bench/load%,$(check_PROGRAMS))
-check-system: all-am $(SYSTEM_HELPERS) $(check_DATA)
-	$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(filter %.py,$(TESTS))" check_PROGRAMS= check_LIBRARIES=
+check-system: system-programs
+	+$(RUN_BUILT) TESTS="$(filter %.py,$(TESTS))"
 .PHONY: stand-in-programs check-stand-ins check-system
 EXTRA_DIST += tests/support/openbsd/include tests/support/openbsd/commands tests/support/openbsd/rc.subr
-# Everything, with the long form of what has one, and deliberate faults that must be noticed.
+# The steps of .ci/full that take longest.  It has its own trees.
 check-long:
-	NATSD_LONG=1 NATSD_WORKERS=1,2,8 $(MAKE) $(AM_MAKEFLAGS) check
-	$(MKDIR_P) stand-ins && cd stand-ins && '$(abs_top_srcdir)/configure' -q --enable-openbsd-stand-ins --enable-killpoints --disable-lto
-	$(MAKE) $(AM_MAKEFLAGS) -C stand-ins check-system
-	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/check-openbsd-scripts || test $$? = 77
-	$(srcdir)/tests/check-debian-13 || test $$? = 77
-	NATSD_LONG=1 $(srcdir)/contrib/debian lint
-	$(srcdir)/tests/mutants/run
-	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/suites/run || test $$? = 77
+	env -u MAKEFLAGS -u MAKELEVEL -u NATSD_BUILD $(srcdir)/.ci/full long stand-ins debian-13 analyser mutants suites
 check-release: check-programs
 	NATSD_BUILD='$(abs_builddir)' $(srcdir)/tests/release/run
 .PHONY: check-release

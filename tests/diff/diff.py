@@ -311,7 +311,7 @@ def check(book, names, args, live):
 	failed = report(verdicts, waiting)
 	for text in troubles:
 		print("# " + text.replace("\n", "\n# "))
-	print("# seed %s; %d scenarios wait for their feature" % (args.seed, len(waiting)))
+	print("# NATSD_SEED=%s\n# %d scenarios wait for their feature" % (args.seed, len(waiting)))
 	return failed + len(troubles)
 
 

@@ -90,7 +90,7 @@ dist_check_SCRIPTS += $(SYSTEM_TESTS) $(SYSTEM_KILL_TESTS)
 EXTRA_DIST += tests/system/clients/browser.py
 EXTRA_DIST += tests/system/harness_self/made_up.py
 EXTRA_DIST += tests/system/monitor/status_page.py
-EXTRA_DIST += tests/system/clients tests/system/core/unsnappy tests/system/monitor/event_fields.expected tests/system/core/log_texts.expected
+EXTRA_DIST += tests/system/clients tests/system/monitor/event_fields.expected tests/system/core/log_texts.expected
 
 # Preloaded into natsd-front by per_message.py.
 check_DATA = tests/system/programs/count_calls.so
@@ -137,4 +137,4 @@ include tests/system/delivery.mk
 include tests/system/mqtt.mk
 
 # It looks at the outcome of the tests that the tables name.
-EXTRA_DIST += tests/conformance tests/harness tests/run tests/totals
+EXTRA_DIST += tests/conformance tests/harness tests/progress tests/run tests/totals
