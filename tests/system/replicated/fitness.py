@@ -134,7 +134,8 @@ def a_loss_below_many_shared_ones_is_repaired(c):
 		c.js.pull(1000, no_wait=True)
 		return c.js.ask("CONSUMER.INFO.S.C").get("num_ack_pending")
 	becomes(delivered, 1000, PATIENCE)
-	becomes(lambda: [node.copy_of()["messages"] for node in c.servers], [len(TEXTS) + runs + 1] * 3, PATIENCE)
+	# The repair first has the leader read each run of intact messages, in a round trip of its own.
+	becomes(lambda: [node.copy_of()["messages"] for node in c.servers], [len(TEXTS) + runs + 1] * 3, PATIENCE + runs / 10)
 	c.js.api("STREAM.PURGE.S")
 
 
