@@ -45,31 +45,35 @@ TESTS += tests/check-pinned
 dist_check_SCRIPTS += tests/check-pinned
 EXTRA_DIST += tests/pinned
 
-# The parts of `check` that `contrib/debian test` runs side by side.  The rest, HOUSE_TESTS and CI_TESTS, is left to .ci/run.
-CI_TESTS = $(SYSTEM_KILL_TESTS) tests/system/storage/odd_volumes.py tests/check-pinned
-SERVER_TESTS = $(filter-out $(CI_TESTS),$(filter %.py,$(TESTS)))
-OTHER_TESTS = $(filter-out %.py $(CI_TESTS) $(HOUSE_TESTS),$(TESTS))
+# `check` in three parts.  `contrib/debian test` runs the first two side by side, and .ci/run the heavy rest.
+HEAVY_TESTS = tests/system/containment/waiting.py tests/system/replicated/fitness.py tests/system/replicated/currency.py \
+	tests/system/replicated/small_members.py tests/system/storage/space.py tests/system/supervisor/machines.py \
+	tests/system/replicated/scenarios.py tests/system/containment/work.py \
+	tests/unit/natsd-js/test_store_model tests/unit/store_disks tests/unit/store_codings
+# .ci/run runs these only in its build with kill points.
+KILL_ONLY_TESTS = tests/system/storage/odd_volumes.py $(SYSTEM_KILL_TESTS) tests/check-pinned
+FIRST_TESTS = $(filter-out $(HEAVY_TESTS) $(HOUSE_TESTS) $(KILL_ONLY_TESTS),$(TESTS))
 CORES = $$(getconf _NPROCESSORS_ONLN)
 RUN_BUILT = $(MAKE) $(AM_MAKEFLAGS) check-TESTS check_PROGRAMS= check_LIBRARIES= TEST_SUITE_LOG=$@.log
 SYSTEM_HELPERS = $(filter tests/system/% tests/tools/% tests/attack/% tests/bench/load%,$(check_PROGRAMS))
 system-programs: all-am $(SYSTEM_HELPERS) $(check_DATA)
 check-servers:
-	+$(RUN_BUILT) TESTS="$(SERVER_TESTS)"
+	+$(RUN_BUILT) TESTS="$(filter %.py,$(FIRST_TESTS))"
 check-others: $(check_PROGRAMS) $(check_LIBRARIES)
-	+$(RUN_BUILT) TESTS="$(OTHER_TESTS)"
+	+$(RUN_BUILT) TESTS="$(filter-out %.py,$(FIRST_TESTS))"
 # System tests wait several times as long as they work, so many run at once.  The others get the processor time that is left.
 check-side-by-side: system-programs
 	nice -n 19 $(MAKE) $(AM_MAKEFLAGS) -j$(CORES) check-others & trap "kill $$!" INT TERM; \
 	$(MAKE) $(AM_MAKEFLAGS) -j$$((5 * $(CORES))) check-servers; status=$$?; wait $$! && exit $$status
 count-tests:
-	@echo $(words $(SERVER_TESTS) $(OTHER_TESTS))
+	@echo $(words $(FIRST_TESTS))
 # .ci/run gives check-conformance the logs of several trees.
-check-house: all-am tests/tools/list_options$(EXEEXT)
-	+$(RUN_BUILT) TESTS="$(filter-out tests/check-conformance,$(HOUSE_TESTS))"
-.PHONY: system-programs check-servers check-others check-side-by-side count-tests check-house
+check-heavy: check-programs
+	+$(RUN_BUILT) TESTS="$(HEAVY_TESTS) $(filter-out tests/check-conformance,$(HOUSE_TESTS))"
+.PHONY: system-programs check-servers check-others check-side-by-side count-tests check-heavy
 
 # For a build with --enable-killpoints: also each file with a case that needs one, or that checks the work of each turn there.
-KILL_TESTS = tests/system/storage/odd_volumes.py $(filter-out %/odd_volumes.py,$(CI_TESTS)) \
+KILL_TESTS = $(KILL_ONLY_TESTS) \
 	tests/system/containment/work.py tests/system/containment/crash_loops.py tests/system/jetstream/crashes.py \
 	tests/system/replicated/work.py tests/system/replicated/letters.py tests/system/replicated/lost_copies.py \
 	tests/system/supervisor/front_handover.py tests/system/supervisor/front_links.py tests/system/supervisor/front_mqtt.py \
