@@ -208,6 +208,7 @@ def log_levels_change_at_once_14_5(server):
 
 
 BUSY, BUSY_BYTES, IDLE_KEEPS = 1000, 60000, 4096
+WORKER_KEEPS = 4 << 20  # GIVE_BACK_BYTES of natsd-front/base/blob.c: so much of the burst's 120 MB may stay with malloc
 
 
 def resident(server):
@@ -233,7 +234,8 @@ def who_was_busy_and_is_idle_keeps_no_buffer_5_10(server):
 	for c in clients:
 		equal(len(c.msg().payload), BUSY_BYTES)
 		c.flush()
-	wait_until(lambda: resident(server) < before + BUSY * IDLE_KEEPS, "what was lent to be given back", 20)
+	wait_until(lambda: resident(server) < before + BUSY * IDLE_KEEPS + server.workers * WORKER_KEEPS,
+	           "what was lent to be given back", 20)
 
 
 FORM = re.compile(r"\[\d+\] (\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6} )?\[(INF|DBG|TRC|WRN|ERR)\] ")
