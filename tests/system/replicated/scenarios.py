@@ -18,6 +18,7 @@ SINGLE = {
 	"exhausted_stays_if_its_letter_is_refused": "in a cluster the target may have another storage",
 	"a_purge_follows_earlier_reads": "any replica answers a direct get",
 	"a_new_push_consumer_is_bound_in_its_first_info": "an info does not wait for the meta leader's decision",
+	"stream_pages": "as in nats-server, a cluster's page behind the end has no total",
 	"audit_events": "the log does not carry the body of a purge",
 	"advisories": "elections are announced too",
 	"refused_configurations": "it expects replicas to be refused",
@@ -32,7 +33,7 @@ SINGLE = {
 	"direct_consumers": "the stream's leader does not know the consumers of other servers",
 }
 # Only with NATSD_LONG: they keep three servers busy for seconds, or need an idle machine.
-HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "stream_pages", "inactive_short_threshold")
+HEAVY = ("atomic_megabytes", "atomic_rollup_of_many", "subject_pages", "inactive_short_threshold")
 
 
 class Replicated(JetStream):
