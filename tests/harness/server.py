@@ -61,14 +61,15 @@ class Server:
 	env	more of the environment
 	dev_roles	natsd-js and natsd-raft run too (natsd only)
 	port	-1 picks a free one
+	on_disk	its directory is not in /dev/shm
 	"""
 
 	def __init__(self, config="", workers=None, args=(), env=None, dev_roles=False, port=-1,
-	             http=False, binary=None, start=True):
+	             http=False, binary=None, start=True, on_disk=False):
 		self.binary = binary or server_binary()
 		self.peer = is_peer(self.binary)
 		self.workers = None if self.peer or workers is None else int(os.environ.get("NATSD_ALL_WORKERS") or workers)
-		self.dir = tempfile.mkdtemp(prefix="natsd-test-", dir=place_for_servers())
+		self.dir = tempfile.mkdtemp(prefix="natsd-test-", dir=None if on_disk else place_for_servers())
 		os.chmod(self.dir, 0o755)
 		self.log_path = os.path.join(self.dir, "log")
 		self.err_path = os.path.join(self.dir, "stderr")

@@ -252,7 +252,7 @@ def as_any_single_uid(server):
 	equal(server.stop(), 0)
 
 
-@test(start=False, natsd_only=True, dev_roles=True)
+@test(start=False, natsd_only=True, dev_roles=True, on_disk=True)
 def in_a_container(server):
 	"""All of it at once: process 1, a uid that nobody knows, a read-only root, 64 MiB of /dev/shm."""
 	if os.geteuid() != 0 or shutil.which("setpriv") is None:

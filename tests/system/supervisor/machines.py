@@ -94,7 +94,7 @@ def read_only_file_system(server):
 	refuses_to_start(server, "make it writable or choose another store_dir")
 
 
-@test(config=JS, start=False, http=True, natsd_only=True, args=("-D",))
+@test(config=JS, start=False, http=True, natsd_only=True, args=("-D",), on_disk=True)
 def small_shared_memory(server):
 	"""Docker's default: memory streams are not confined to /dev/shm."""
 	need_linux("shared memory outside a file system")
