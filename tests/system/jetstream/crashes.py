@@ -7,7 +7,21 @@ import random
 import signal
 import time
 
-from harness import LONG, SEED, Server, Skip, becomes, equal, gone, kill_quietly, main, proc_stat, test, tree, wait_until
+from harness import (
+	LONG,
+	SEED,
+	Server,
+	Skip,
+	becomes,
+	equal,
+	gone,
+	kill_quietly,
+	main,
+	proc_stat,
+	test,
+	tree,
+	wait_until,
+)
 from harness.build import need_kill_points
 from harness.deaths import KILLED
 from harness.jetstream import MS, STORAGES, JetStream, code, dead_letters, from_now, has, in_batch, schedule, settings

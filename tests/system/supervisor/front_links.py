@@ -13,7 +13,21 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Skip, becomes, certs, claims, equal, gateways, main, need_long, test, topology, true, wait_until
+from harness import (
+	LONG,
+	Skip,
+	becomes,
+	certs,
+	claims,
+	equal,
+	gateways,
+	main,
+	need_long,
+	test,
+	topology,
+	true,
+	wait_until,
+)
 from harness.build import need_kill_points
 from harness.deaths import KILLED
 from harness.gateways import SuperCluster, both_ways, inbound, outbound, reply_prefix

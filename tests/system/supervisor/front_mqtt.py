@@ -10,7 +10,22 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Closed, Server, Skip, certs, claims, equal, main, mqtt, need_long, seconds, test, true, wait_until
+from harness import (
+	LONG,
+	Closed,
+	Server,
+	Skip,
+	certs,
+	claims,
+	equal,
+	main,
+	mqtt,
+	need_long,
+	seconds,
+	test,
+	true,
+	wait_until,
+)
 from harness.build import need_kill_points
 from harness.cluster import frozen
 from harness.deaths import KILLED

@@ -12,7 +12,22 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import LONG, Closed, Server, Skip, becomes, equal, leaves, main, mqtt, need_long, seconds, test, true, wait_until
+from harness import (
+	LONG,
+	Closed,
+	Server,
+	Skip,
+	becomes,
+	equal,
+	leaves,
+	main,
+	mqtt,
+	need_long,
+	seconds,
+	test,
+	true,
+	wait_until,
+)
 from harness.build import SANITIZED, need_kill_points, need_linux
 from harness.cluster import Cluster, frozen
 from harness.deaths import KILLED
