@@ -65,7 +65,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/checkpoint/job.c natsd-js/store/checkpoint/job.h \
 	natsd-js/store/checkpoint/job_stream.c natsd-js/store/checkpoint/keep_file.c natsd-js/store/checkpoint/reserve.c \
 	natsd-js/store/checkpoint/state_file.c natsd-js/store/checkpoint/submit.c \
-	natsd-js/store/recovery/catalogue_load.c natsd-js/store/recovery/deferred.c natsd-js/store/recovery/keys.c \
+	natsd-js/store/recovery/catalogue_load.c natsd-js/store/recovery/keys.c \
 	natsd-js/store/recovery/revival.c \
 	natsd-js/store/recovery/payloads.c \
 	natsd-js/store/recovery/recover.c natsd-js/store/recovery/recovery.h natsd-js/store/recovery/streams.c \

@@ -116,13 +116,9 @@ files_read(struct store *store)
 	struct err why;
 
 	store_sums_open(store);
-	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
-		/* With another coding all of them go to new files. */
-		if (store->options.later && !s->hidden && store->id != 0 && !store->shared->coding.changed)
-			stream_defer(s, true);
-		if (!s->hidden && !stream_is_unread(s) && stream_recover(s, &why) != 0)
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
+		if (!s->hidden && stream_recover(s, &why) != 0)
 			store_report(store, true, "stream %016" PRIx64 ": %s", s->uid, s->fence);
-	}
 	store_replays(store, true);
 }
 
@@ -133,8 +129,7 @@ owner_settle(struct store *store)
 	store_forget_hidden(store);
 	catalogue_settle(store);
 	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (!stream_is_unread(s))
-			stream_settle(s);
+		stream_settle(s);
 	store_coding_settle(store);
 	checkpoint_start_clock(store, mono_now());
 	/* Of one with nothing to write nobody would hear what it needs of the journal. */
@@ -174,9 +169,6 @@ store_start(struct store_shared *shared, struct err *err)
 	/* A checkpoint of one, which may come now, writes what all of them say. */
 	if (catalogue_begin(shared) != 0)
 		return (err_set(err, "out of memory"));
-	for (unsigned i = 0; i < shared->count; i++)
-		if (later_begin(shared->owners[i]) != 0)
-			return (err_set(err, "out of memory"));
 	catalogue_strays(first);
 	segments_regain(shared);
 	if (first->options.opening != NULL)
@@ -243,9 +235,6 @@ store_close(struct store *store, struct err *err)
 	struct err why = { .sys = 0 };
 
 	for (unsigned i = 0; i < shared->count; i++) {
-		/* Which ones were used last is of interest to the next life. */
-		if (shared->owners[i]->options.later)
-			store_touch_catalogue(shared->owners[i]);
 		do {
 			one = store_checkpoint(shared->owners[i], result == RESULT_OK ? &why : NULL);
 		} while (one == RESULT_OK && index_waits(shared->owners[i]));

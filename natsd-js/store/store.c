@@ -84,12 +84,9 @@ store_replayed_refusal(const struct store *store)
 void
 stream_each(struct store *store, bool (*fn)(void *, struct stream *), void *arg)
 {
-	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
-		if (stream_is_unread(s))
-			stream_read(s);
+	for (struct stream *s = store->all; s != NULL; s = s->next_all)
 		if (!s->hidden && !fn(arg, s))
 			return;
-	}
 }
 
 void

@@ -71,10 +71,6 @@ struct store_options {
 	/* With a cipher all that is written is sealed with the first key; files of the others can be
 	 * read.  Copied; NULL: none. */
 	const struct coding_keys *keys;
-	/* Of the streams only those that the journal speaks of are read before store_open returns; the
-	 * others when stream_find() or stream_each() give them out, or behind the turns of their owners,
-	 * the one that was used last first.  false: all of them before. */
-	bool later;
 	void *carry;		 /* for store_carry: zeroed, or as an earlier process left it; NULL: none */
 	size_t carry_bytes;
 	bool read_only;		 /* only looking: no call may change anything (natsd-store) */
@@ -83,7 +79,7 @@ struct store_options {
 	void (*report)(void *arg, bool damage, const char *text);
 	/* The journal or the files of a stream have begun to fail; their recovery goes to `report`.  May be NULL. */
 	void (*fault)(void *arg, const char *text);
-	/* Which stream is in work while the store is opened, or read later, 0 at the end: what is noted
+	/* Which stream is in work while the store is opened, 0 at the end: what is noted
 	 * of it outlives a process that this stream ends.  Of several owners each calls it, from its
 	 * thread.  NULL: nobody wants to know. */
 	void (*opening)(void *arg, uint64_t uid);

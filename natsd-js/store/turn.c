@@ -126,7 +126,6 @@ store_tend(struct store *store, struct mono now)
 	/* A checkpoint that is due needs the slice first: other streams wait for it. */
 	if (store->subjects->recounting)
 		recount_tend(store, checkpoint_is_due(store, now));
-	later_turn(store);
 	store_sums_verify(store);
 	compaction_tend(store, now);
 	store_rekey(store, now);

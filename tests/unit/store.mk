@@ -18,7 +18,7 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_ids tests/unit/natsd-js/test_store_find tests/unit/natsd-js/test_store_read tests/unit/natsd-js/test_store_memory \
 	tests/unit/natsd-js/test_store_open_commit \
 	tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_stuck tests/unit/natsd-js/test_store_full \
-	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_later tests/unit/natsd-js/test_store_sums \
+	tests/unit/natsd-js/test_store_kill tests/unit/natsd-js/test_store_limits tests/unit/natsd-js/test_store_sums \
 	tests/unit/natsd-js/test_store_slices tests/unit/natsd-js/test_store_costs \
 	tests/unit/natsd-js/test_store_clock tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
 	tests/unit/natsd-js/test_store_space tests/unit/natsd-js/test_store_rebuild tests/unit/natsd-js/test_store_reports \
@@ -80,9 +80,6 @@ tests_unit_natsd_js_test_store_full_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_kill_SOURCES = tests/unit/natsd-js/test_store_kill.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_store_kill_LDADD = $(STORE_TEST_LIBS)
-tests_unit_natsd_js_test_store_later_SOURCES = tests/unit/natsd-js/test_store_later.c \
-	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
-tests_unit_natsd_js_test_store_later_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_reports_SOURCES = tests/unit/natsd-js/test_store_reports.c tests/unit/natsd-js/store_dir.h \
 	tests/unit/natsd-js/store_rig.h tests/unit/natsd-js/store_rig.c
 tests_unit_natsd_js_test_store_reports_LDADD = $(STORE_TEST_LIBS)

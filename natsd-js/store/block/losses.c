@@ -41,8 +41,7 @@ losses_add(struct stream *s, uint64_t first, uint64_t last)
 	if (l->outlook == LOSSES_GIVEN_UP)
 		l->outlook = LOSSES_AWAIT_REPAIR;
 	stream_count_fault(s);
-	if (!stream_is_unread(s))
-		stream_touch(s);
+	stream_touch(s);
 }
 
 static void

@@ -79,11 +79,11 @@ catalogue_forget(struct stream *s)
 	free(s->files->said);
 }
 
-/* Of one whose files cannot be read, or were not yet, it goes on saying what it said. */
+/* Of one whose files cannot be read, it goes on saying what it said. */
 static struct catalogue_entry
 entry_of(struct stream *s)
 {
-	bool known = !stream_is_offline(s) && !stream_is_unread(s);
+	bool known = !stream_is_offline(s);
 	struct catalogue_entry x = { .what = kind_of(s), .used = known ? s->last_time : s->files->used, .e = { .uid = s->uid, .created = s->created,
 		.account = s->account, .name = s->name } };
 

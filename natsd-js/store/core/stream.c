@@ -50,7 +50,6 @@ stream_touch(struct stream *s)
 {
 	if (s->dirty)
 		return;
-	assert(!stream_is_unread(s)); /* what is not known must not be written */
 	s->dirty = true;
 	s->dirty_since = s->store->cuts_begun;
 	s->next_dirty = s->store->dirty;
@@ -139,12 +138,6 @@ stream_writes_fail(struct stream *s, enum stream_writes next)
 {
 	assert(next != WRITES_GOOD);
 	s->writes = next;
-}
-
-void
-stream_defer(struct stream *s, bool unread)
-{
-	s->state = unread ? STREAM_UNREAD : STREAM_ONLINE;
 }
 
 void

@@ -11,7 +11,6 @@
 
 enum stream_readiness {
 	STREAM_ONLINE,
-	STREAM_UNREAD,	/* only its entry in the catalogue is known so far */
 	STREAM_OFFLINE, /* its files could not be read, and are left alone */
 };
 
@@ -77,12 +76,6 @@ static inline bool
 stream_is_offline(const struct stream *s)
 {
 	return (s->state == STREAM_OFFLINE);
-}
-
-static inline bool
-stream_is_unread(const struct stream *s)
-{
-	return (s->state == STREAM_UNREAD);
 }
 
 static inline bool
@@ -179,11 +172,9 @@ void stream_cut_done(struct stream *);
 void stream_written(struct stream *, uint64_t commit);
 void stream_writes_fail(struct stream *, enum stream_writes next);
 
-/* stream_defer - opening leaves the files for later, or now reads them.
- * stream_found_folder - opening has learnt this about the folder.
+/* stream_found_folder - opening has learnt this about the folder.
  * stream_found_point - opening has read all changes up to this commit from files.
  * stream_go_offline - opening has failed for this reason. */
-void stream_defer(struct stream *, bool unread);
 void stream_found_folder(struct stream *, enum stream_folder folder);
 void stream_found_point(struct stream *, uint64_t commit);
 void stream_go_offline(struct stream *, const struct err *err);

@@ -36,8 +36,6 @@ next_block(struct store *store, struct rekey *r)
 	struct stream *s = store_by_uid(store, r->uid);
 	uint32_t i;
 
-	if (s != NULL && stream_is_unread(s))
-		return (NULL);
 	i = s == NULL ? 0 : block_find_index(s, r->seq);
 	if (s != NULL && i < s->blocks->count && !stream_is_stuck(s))
 		return (s->blocks->list[i]);

@@ -32,7 +32,7 @@ store_coding_settle(struct store *store)
 	for (struct stream *s = store->all; s != NULL; s = s->next_all) {
 		struct block *b = block_last(s);
 
-		if (stream_is_offline(s) || s->hidden || stream_is_unread(s))
+		if (stream_is_offline(s) || s->hidden)
 			continue;
 		stream_renew_state(s);
 		if (b != NULL && !block_is_new(b))

@@ -123,8 +123,6 @@ large_holds(struct store *store, const struct journal_entry *e)
 	struct large_head h;
 	struct series x;
 
-	if (s != NULL && stream_is_unread(s))
-		stream_read(s);
 	/* What is in the files of a stream by now, or was in those of one that has gone, is not
 	 * where it was. */
 	if (s == NULL || stream_is_offline(s) || e->commit <= s->point_commit)

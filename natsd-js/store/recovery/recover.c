@@ -595,8 +595,6 @@ store_replay(struct store *store, const struct journal_entry *e, struct err *err
 		mark_replay(store, e);
 		return (0);
 	}
-	if (s != NULL && stream_is_unread(s))
-		stream_read(s);
 	if (e->type == STORE_J_CREATE)
 		return (replay_create(store, e, err));
 	if (e->type == STORE_J_RESTORE ||
@@ -666,8 +664,6 @@ replay_kept(void *arg, const struct journal_entry *e, struct err *err)
 	/* One that the catalogue does not know was deleted since, unless that had to be made again. */
 	if (s == NULL && store->id != 0)
 		return (0);
-	if (s != NULL && stream_is_unread(s))
-		stream_read(s);
 	if (e->type != 0)
 		return (store_replay(store, e, err));
 	if (s == NULL || stream_is_offline(s) || e->commit <= s->point_commit)
@@ -715,5 +711,4 @@ void
 recovery_free(struct store *store)
 {
 	seqset_free(&store->recovery->twins);
-	free(store->recovery->later);
 }

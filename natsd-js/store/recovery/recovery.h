@@ -8,11 +8,6 @@
 #include "natsd-js/store/base/seqset.h"
 #include "natsd-js/store/core/stream.h"
 
-struct later_stream { /* one that is still to be read */
-	uint64_t uid;
-	int64_t used;
-};
-
 struct revival {
 	bool wanted; /* a stream may be offline */
 	struct mono at;
@@ -21,8 +16,6 @@ struct revival {
 
 struct recovery {
 	struct revival revival;
-	struct later_stream *later; /* the next one is the last */
-	uint32_t later_count;
 	struct seqset twins; /* the uids of folders whose streams have the name of another */
 	bool rotating; /* The first owner has yet to report the end of a key rotation. */
 	struct mono report_at;
@@ -67,13 +60,6 @@ void store_rotation_tend(struct store *, struct mono now);
  * store_forget_hidden - opening: what was not ended goes. */
 int restore_replay(struct store *, struct stream *, const struct journal_entry *, struct err *);
 void store_forget_hidden(struct store *);
-
-/* deferred.c */
-/* later_begin - the store is open: which are left?  -1: no memory.  later_turn - some of them.
- * stream_read - one that is unread; also while the store is opened: the journal speaks of it. */
-int later_begin(struct store *);
-void later_turn(struct store *);
-void stream_read(struct stream *);
 
 /* revival.c */
 void revival_tend(struct store *, struct mono now);

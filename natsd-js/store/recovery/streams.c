@@ -45,11 +45,7 @@ stream_alloc(void)
 struct stream *
 stream_find(struct store *store, struct str account, struct str name)
 {
-	struct stream *s = store_by_name(store, account, name);
-
-	if (s != NULL && stream_is_unread(s))
-		stream_read(s);
-	return (s);
+	return (store_by_name(store, account, name));
 }
 
 struct stream *

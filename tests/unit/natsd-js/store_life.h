@@ -20,7 +20,6 @@ struct life {
 	unsigned key;	 /* with which comes what is sealed; the others are known, too */
 	unsigned owners;
 	unsigned scale;	 /* of blocks and segments */
-	bool later;	 /* streams are read when the store is open */
 	struct coding_keys keys;
 };
 
@@ -41,7 +40,6 @@ life_next(struct life *l)
 		l->owners = seed_below(&l->seed, 2) == 0 ? 1 : 1 + seed_below(&l->seed, 4);
 		l->scale = seed_below(&l->seed, 3);
 	}
-	l->later = seed_below(&l->seed, 2) == 0;
 	l->keys = (struct coding_keys){ .cipher = l->cipher };
 	for (unsigned i = 0; i < CODING_KEYS_MAX; i++)
 		store_coding_key(&l->keys, names[(l->key + i) % CODING_KEYS_MAX]);
@@ -66,7 +64,6 @@ life_options(const struct life *l, struct store_options *o)
 	o->keys = &l->keys;
 	o->packed = l->packed;
 	o->owners = l->owners;
-	o->later = l->later;
 	/* Each has its part of them. */
 	o->write_cache *= l->owners;
 	o->read_cache *= l->owners;
@@ -98,8 +95,8 @@ static inline void
 life_print(const struct life *l)
 {
 	if (l->varies)
-		printf("cipher %d, packed %d, key %u, owners %u, scale %u, later %d\n", l->cipher,
-		    l->packed, l->key, l->owners, l->scale, l->later);
+		printf("cipher %d, packed %d, key %u, owners %u, scale %u\n", l->cipher,
+		    l->packed, l->key, l->owners, l->scale);
 }
 
 #endif

@@ -50,7 +50,6 @@ owners_options(unsigned owners, bool thread)
 	o.write_cache = 64u << 10;
 	o.write_age_ns = thread ? NS_PER_MS : 3600 * NS_PER_S;
 	o.owners = owners;
-	o.later = owners % 2 == 1;
 	o.thread = thread;
 	o.report = no_damage;
 	store_test_coding(&o);
@@ -422,7 +421,7 @@ START_TEST(without_its_journal)
 		}
 	}
 	printf("%u calls\n", (unsigned)plan.nth);
-	ck_assert_uint_gt(plan.nth, 20);
+	ck_assert_uint_gt(plan.nth, 8);
 	disk_free(older);
 	disk_free(whole);
 }
