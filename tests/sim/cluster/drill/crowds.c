@@ -8,12 +8,6 @@
 #include "tests/sim/cluster/drill/drill.h"
 
 static void
-use_short_slices(struct options *o)
-{
-	o->js_slice_steps = 100;
-}
-
-static void
 remove_message(uint64_t seq)
 {
 	(void)api("STREAM.MSG.DELETE.X", text_of("{'seq':%" PRIu64 ",'no_erase':true}", seq), "");
@@ -87,7 +81,7 @@ count_many_subjects(void)
 	usual_sizes();
 	lockstep->tuning.subject_cache = 64 * KIB;
 	lockstep->tuning.block_bytes = 256 * KIB;
-	lockstep->tuning.recount_at_open = dice_percent(&drill.dice, 50) ? 1 : SUBJECTS * 2;
+	lockstep->tuning.recount_at_open = drill.is_second_form ? 1 : SUBJECTS * 2;
 	stage_start(1);
 	create("X", "'allow_direct':true");
 	put("X.other", "", 1);
@@ -118,7 +112,7 @@ keep_many_pulls(void)
 {
 	struct request *first = NULL, *rq;
 
-	create("X", dice_percent(&drill.dice, 50) ? "'storage':'memory'" : "");
+	create("X", drill.is_second_form ? "'storage':'memory'" : "");
 	add_consumer("X", "C", "'max_waiting':9999");
 	for (unsigned i = 0; i < PULLS; i++) {
 		rq = send_as(drill.user, "$JS.API.CONSUMER.MSG.NEXT.X.C", "", "1");
@@ -168,6 +162,75 @@ serve_many_consumers(void)
 	await_pending("C58", 3);
 	(void)api("STREAM.PURGE.X", "", "'purged':3");
 	await_pending("C58", 0);
+}
+
+/* ---- deliveries ---- */
+
+#define DELIVERIES 800u
+
+/* All but the last are given up, and one acknowledgement then settles them. */
+static void
+acknowledge_exhausted(void)
+{
+	const struct reply *last;
+
+	add_consumer("X", "SPENT", "'ack_policy':'all','max_deliver':1,'ack_wait':1" S);
+	(void)pull("X", "SPENT", DELIVERIES - 1);
+	(void)api_soon("CONSUMER.INFO.X.SPENT", "", "'num_ack_pending':0,");
+	last = next("X", "SPENT", DELIVERIES);
+	acknowledge(last, "+ACK");
+	(void)api_soon("CONSUMER.INFO.X.SPENT", "", "'num_ack_pending':0, 'num_redelivered':0,");
+}
+
+/* The target of the dead letters takes none yet, and an acknowledgement of all must not pass over them. */
+static void
+acknowledge_around_letters(void)
+{
+	const struct reply *first;
+
+	create("DEAD", text_of("'num_replicas':%u,'discard':'new','max_msgs':1", cluster.servers));
+	put("DEAD.a", "", 1);
+	add_consumer("X", "LETTERS", "'ack_policy':'all','max_deliver':1,"
+	    "'metadata':{'natsd.max_deliver_policy':'dead_letter','natsd.dead_letter':'DEAD.a'}");
+	(void)next("X", "LETTERS", 1);
+	first = next("X", "LETTERS", 2);
+	acknowledge(first, "-NAK");
+	acknowledge(pull("X", "LETTERS", 3), "+ACK");
+	(void)api_soon("CONSUMER.INFO.X.LETTERS", "", "'num_ack_pending':1,");
+	update("DEAD", text_of("'num_replicas':%u", cluster.servers), "");
+	(void)state_soon("DEAD", "'messages':2,");
+}
+
+/* Each acknowledgement puts a bookmark between the open deliveries of many later keys. */
+static void
+hold_many_keys(void)
+{
+	const struct reply *r;
+
+	create("KEYS", text_of("'num_replicas':%u", cluster.servers));
+	put_row((struct row_of_puts){ "KEYS.a", 1, DELIVERIES / 2, DELIVERIES, 0, false });
+	put_row((struct row_of_puts){ "KEYS.hot", DELIVERIES / 2 + 1, 20, 1, 0, false });
+	put_row((struct row_of_puts){ "KEYS.b", DELIVERIES / 2 + 21, DELIVERIES / 2, DELIVERIES, 0, false });
+	add_consumer("KEYS", "C", "'metadata':{'natsd.order_key':'2,3'}");
+	r = pull("KEYS", "C", DELIVERIES / 2 + 1);
+	(void)pull("KEYS", "C", DELIVERIES / 2);
+	for (unsigned seq = DELIVERIES / 2 + 2; seq <= DELIVERIES / 2 + 20; seq++) {
+		acknowledge(r, "+ACK");
+		r = next("KEYS", "C", seq);
+	}
+}
+
+void
+settle_many_deliveries(void)
+{
+	drill.adjust = use_short_slices;
+	stage_start(drill.is_second_form ? 3 : 1);
+	create("X", text_of("'num_replicas':%u", cluster.servers));
+	put_row((struct row_of_puts){ "X", 1, DELIVERIES, 5, 0, false });
+	acknowledge_exhausted();
+	acknowledge_around_letters();
+	hold_many_keys();
+	await_checkpoint(); /* the followers compare their messages meanwhile */
 }
 
 /* ---- steps of the clock ---- */

@@ -12,6 +12,8 @@
 #ifndef SIM_CLUSTER_DRILL_H
 #define SIM_CLUSTER_DRILL_H
 
+#include <glob.h>
+
 #include "common/message/account_table.h"
 #include "tests/sim/cluster/work/work.h"
 
@@ -19,7 +21,7 @@
 #define KIB ((int64_t)1 << 10)
 #define MIB ((int64_t)1 << 20)
 #define DRILL_ACCOUNT FIRST_CLIENT_ACCOUNT /* named "A" */
-#define ONE_OR_THREE 2u			  /* servers, as the seed chooses */
+#define ONE_OR_THREE 2u			  /* servers, in the first and the second form */
 
 /* clang-format off */
 /* Each drill: its function, its name, and the servers that run at its start. */
@@ -33,8 +35,9 @@
 	D(replay_deliveries, "delivery-talk", 0) \
 	/* requests.c */ \
 	D(refuse_api_requests, "refusals", ONE_OR_THREE) \
+	D(refuse_settings, "bad-settings", 0) \
 	D(refuse_publishes, "bad-publishes", ONE_OR_THREE) \
-	D(use_atomic_batches, "atomic-batches", ONE_OR_THREE) \
+	D(use_atomic_batches, "atomic-batches", 0) \
 	D(use_fast_batches, "fast-batches", ONE_OR_THREE) \
 	D(use_schedules, "schedules", 1) \
 	D(diagnose_consumers, "diagnoses", 1) \
@@ -48,6 +51,7 @@
 	D(back_up_many_consumers, "large-backup", 0) \
 	/* process.c */ \
 	D(echo_once, "echoes", 0) \
+	D(die_at_kill_points, "kill-points", 1) \
 	D(blame_assets, "blame", 1) \
 	D(blame_in_cluster, "cluster-blame", 3) \
 	D(check_reloads, "reloads", 1) \
@@ -62,28 +66,38 @@
 	D(place_assets, "placements", 0) \
 	D(host_many_consumers, "many-replicas", 0) \
 	D(join_with_old_stores, "old-stores", 3) \
+	D(return_with_old_log, "old-log", 3) \
 	D(lose_all_memory, "amnesia", 0) \
 	/* foreign.c */ \
 	D(apply_foreign_assignments, "foreign-assignments", 3) \
 	D(apply_foreign_entries, "foreign-entries", 3) \
 	D(serve_beside_plain_server, "plain-member", 0) \
+	D(follow_plain_leader, "plain-leader", 0) \
+	D(speak_like_nats_server, "plain-raft", 0) \
+	D(meet_core_server, "core-server", 0) \
 	/* stores.c */ \
 	D(damage_catalogue, "catalogue", 0) \
 	D(lose_keys, "keys", 0) \
 	D(damage_index, "damaged-index", 0) \
 	D(lose_messages, "lost-messages", 0) \
+	D(lose_files, "lost-files", 0) \
 	D(damage_ids, "damaged-ids", 0) \
 	/* volumes.c */ \
 	D(open_unreadable_stream, "unreadable", 0) \
 	D(keep_stuck_stream, "stuck", 0) \
+	D(store_large_messages, "large-messages", 0) \
 	D(meet_quota, "quota", 0) \
 	D(use_up_journal, "used-up-journal", 0) \
+	/* pressure.c */ \
 	D(evict_early, "eviction", 0) \
+	D(outrun_follower, "outrun-follower", 0) \
+	D(fill_raft_log, "full-log", 0) \
 	/* crowds.c */ \
 	D(search_many_blocks, "many-blocks", 0) \
 	D(count_many_subjects, "many-subjects", 0) \
 	D(keep_many_pulls, "many-pulls", 1) \
 	D(serve_many_consumers, "many-consumers", 0) \
+	D(settle_many_deliveries, "many-deliveries", 0) \
 	D(set_clock_back_often, "many-clock-steps", 1)
 /* clang-format on */
 
@@ -94,6 +108,7 @@ DRILL_LIST(DRILL_DECLARE)
 struct drill {
 	const char *name;
 	struct dice dice;
+	bool is_second_form; /* of a drill that has two; they alternate from each of its seeds to the next */
 	struct client *user, *admin; /* in DRILL_ACCOUNT, and in the system account */
 	void (*adjust)(struct options *); /* at each start of a server, after the seed's choices; may be NULL */
 	bool has_damage;		  /* so the logs may report some */
@@ -181,6 +196,10 @@ void stage_stop(void);
 /* usual_sizes - for servers that start later, the product's own sizes in place of the seed's tiny ones. */
 void usual_sizes(void);
 
+/* Two ways to adjust options: turns of 20 steps; no encryption, so that a drill finds its texts in the files. */
+void use_short_slices(struct options *);
+void without_key(struct options *);
+
 /* Each of these returns when natsd-js is up again.  start - of a server that is down. */
 void start(struct server *);
 void restart(struct server *);
@@ -209,5 +228,16 @@ void change_leader(const char *kind, const char *name);
 
 /* on_server - the placement of a stream with one replica there, as a setting. */
 const char *on_server(const struct server *);
+
+/* ---- files.c: patterns name files below the store of that server's natsd-js, and must match some ---- */
+
+glob_t files_like(const struct server *, const char *pattern);
+void write_at(const char *path, int64_t at, struct str bytes);
+
+/* spoil_text - changes each place that has the text, and returns their number.  spoil_behind - a byte so far behind each.
+ * spoil_each - some bytes of each file. */
+unsigned spoil_behind(const struct server *, const char *pattern, struct str text, int64_t distance);
+unsigned spoil_text(const struct server *, const char *pattern, const char *text);
+void spoil_each(const struct server *, const char *pattern, int64_t at);
 
 #endif

@@ -12,7 +12,8 @@ struct row {
 #define DRILL_ROW(function, name, servers) { function, name, servers },
 static const struct row rows[] = { DRILL_LIST(DRILL_ROW) { NULL, NULL, 0 } };
 
-_Static_assert(sizeof(rows) / sizeof(rows[0]) <= 64 + 1, "a set has a bit for each drill");
+#define DRILLS (sizeof(rows) / sizeof(rows[0]) - 1)
+_Static_assert(DRILLS <= 64, "a set has a bit for each drill");
 
 struct drill drill;
 
@@ -22,22 +23,11 @@ drill_name(unsigned number)
 	return (rows[number].name);
 }
 
-/* The drill that draws highest, so that a new one changes the choice of few seeds. */
+/* Seeds take the drills in turn, so a few hundred of them run each several times. */
 uint64_t
 drills_of_seed(uint64_t seed)
 {
-	uint64_t highest = 0, set = 0;
-
-	for (unsigned i = 0; rows[i].name != NULL; i++) {
-		struct dice dice = dice_for(seed, rows[i].name, 0);
-		uint64_t drawn = dice_next(&dice);
-
-		if (drawn >= highest) {
-			highest = drawn;
-			set = UINT64_C(1) << i;
-		}
-	}
-	return (set);
+	return (UINT64_C(1) << seed % DRILLS);
 }
 
 void
@@ -48,11 +38,12 @@ drills_run(void)
 			continue;
 		trace(NULL, "---- the drill %s", row->name);
 		drill = (struct drill){ .name = row->name, .dice = dice_for(plan.seed, row->name, 1), .log = "",
+			.is_second_form = (plan.seed / DRILLS + plan.seed % DRILLS) % 2 == 1,
 			.user = client_new(text_of("user-%s", row->name), DRILL_ACCOUNT),
 			.admin = client_new(text_of("admin-%s", row->name), ACCOUNT_SYSTEM) };
 		stage_clear();
 		if (row->servers == ONE_OR_THREE)
-			stage_start(dice_percent(&drill.dice, 50) ? 1 : 3);
+			stage_start(drill.is_second_form ? 3 : 1);
 		else if (row->servers > 0)
 			stage_start(row->servers);
 		row->run();

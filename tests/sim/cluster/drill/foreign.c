@@ -17,7 +17,7 @@
 #define ENTRY_BYTES 1024u
 
 enum {
-	ASSIGN_STREAM = 0, ASSIGN_CONSUMER = 1, MESSAGE = 4, PURGE = 5, PACKED_CONSUMER = 9, SKIP = 10,
+	ASSIGN_STREAM = 0, ASSIGN_CONSUMER = 1, MESSAGE = 4, PURGE = 5, ACKED = 8, PACKED_CONSUMER = 9, SKIP = 10,
 	PACKED_MESSAGE = 14, DELETE_RANGE = 15, BATCH_MESSAGE = 16, UNKNOWN = 99,
 };
 
@@ -51,6 +51,8 @@ group_of(const char *info_verb)
 }
 
 /* ---- the meta log ---- */
+
+#define GOOD "'name':'GOOD','ack_policy':'explicit','ack_wait':600" S ",'max_deliver':-1,'max_waiting':9"
 
 /* asset: its members beside those that all assignments have. */
 static const char *
@@ -94,8 +96,9 @@ assign_unsupported_streams(void)
 static void
 assign_consumers(void)
 {
-	assign_consumer("GOOD", "'name':'GOOD','ack_policy':'explicit'");
+	assign_consumer("GOOD", GOOD);
 	(void)api_soon("CONSUMER.INFO.X.GOOD", "", "'num_pending':1");
+	fiber_sleep(STALE_NS);
 	assign_consumer("ODD", "'durable_name':'ODD','ack_policy':'never'");
 	assign_consumer("LOOP", "'durable_name':'LOOP','deliver_subject':'$JS.API.INFO'");
 	(void)api_soon("CONSUMER.INFO.X.ODD", "", "10195 never ack_policy");
@@ -103,6 +106,16 @@ assign_consumers(void)
 	(void)api("CONSUMER.LIST.X", "", "'offline':{'LOOP' 'ODD'");
 	(void)api("CONSUMER.PAUSE.X.ODD", "", "10195");
 	(void)api("CONSUMER.DELETE.X.ODD", "", "");
+}
+
+/* A nats-server as the meta leader lets an update change natsd.order_key. */
+static void
+change_order_key(void)
+{
+	acknowledge(next("X", "GOOD", 1), "+WPI");
+	assign_consumer("GOOD", GOOD ",'inactive_threshold':600" S ",'metadata':{'natsd.order_key':'2'}");
+	await_log("GOOD goes~back~to~its~ack~floor");
+	(void)next("X", "GOOD", 1);
 }
 
 static void
@@ -122,6 +135,7 @@ apply_foreign_assignments(void)
 	put("X.a", "", 1);
 	assign_unsupported_streams();
 	assign_consumers();
+	change_order_key();
 	assign_to_unknown_account();
 	forward_json("_meta_", ASSIGN_CONSUMER, "{'name':'no account'}");
 	await_log("passes~over~a~malformed~assignment");
@@ -212,6 +226,21 @@ forward_skip(const char *group)
 	(void)next("X", "C", 4);
 }
 
+/* natsd would log this acknowledgement in parts.  700 is 0xbc 0x05 as a varint. */
+static void
+forward_ack_of_all(void)
+{
+	create("Y", R3);
+	put_row((struct row_of_puts){ "Y", 1, 700, 1, 0, false });
+	add_consumer("Y", "C", "'ack_policy':'all','max_deliver':1,'ack_wait':1" S);
+	(void)pull("Y", "C", 699);
+	(void)api_soon("CONSUMER.INFO.Y.C", "", "'num_ack_pending':0,");
+	(void)next("Y", "C", 700);
+	forward(group_of("CONSUMER.INFO.Y.C"), with_op(ACKED, STR("\xbc\x05\xbc\x05")));
+	change_leader("CONSUMER", "Y.C");
+	(void)api_soon("CONSUMER.INFO.Y.C", "", "'ack_floor':{'consumer_seq':700,'stream_seq':700 'num_redelivered':0,");
+}
+
 void
 apply_foreign_entries(void)
 {
@@ -225,6 +254,7 @@ apply_foreign_entries(void)
 	check_copies();
 	change_leader("STREAM", "X");
 	put("X.a", "", 8);
+	forward_ack_of_all();
 	forward_skip(consumer = group_of("CONSUMER.INFO.X.C"));
 	forward_json(consumer, UNKNOWN, "");
 	await_report(servers, QUERY_HEALTH, "unknown~consumer~entry~op~type:~99");
@@ -265,6 +295,7 @@ refuse_extensions(void)
 	(void)configure_consumer("X", "NEW", ORDERED, "10012 natsd.order_key n3");
 	(void)configure_consumer("NEAR", "NEW", LETTERS_TO_DEAD, "10012 natsd.dead_letter n3");
 	update("NEAR", R3, "10005");
+	put_fails("X.*", "Nats-Rollup: sub|", "10111 wildcard");
 }
 
 static void
@@ -283,7 +314,7 @@ void
 serve_beside_plain_server(void)
 {
 	stage_start(3);
-	create("X", R3);
+	create("X", R3 ",'allow_rollup_hdrs':true");
 	create("DEAD", R3);
 	create("NEAR", on_server(servers));
 	add_consumer("X", "KEYS", ORDERED);
@@ -300,4 +331,120 @@ serve_beside_plain_server(void)
 	restart_with(&servers[2], 0);
 	(void)state_soon("DEAD", "'messages':1,");
 	(void)api_soon("CONSUMER.MSG.NEXT.X.KEYS", "{'batch':1,'expires':100000000}", "p1");
+}
+
+static void
+compact_logs_often(struct options *o)
+{
+	without_key(o);
+	o->raft_compact_count = 2;
+}
+
+/* The leader does not tell which ids and gaps a member has missed, so the member does without them. */
+static void
+catch_up_without_reconciling(struct server *s)
+{
+	server_stop(s);
+	client_connect(drill.user, servers);
+	put_row((struct row_of_puts){ "X", 4, 20, 2, 20, false });
+	await_checkpoint();
+	start(s);
+	await_report(s, QUERY_TOTALS, "'messages':23,");
+	await_replicas("X");
+}
+
+/* The other members do not report their fitness, so a damaged one asks them. */
+static void
+repair_from_plain_leader(struct server *s)
+{
+	drill.has_damage = true;
+	await_checkpoint();
+	confirm(spoil_text(s, "streams/*/*.blk", "p10~") > 0, "a block has the message");
+	client_connect(drill.user, s);
+	drill.user->stays_local = true;
+	restart(s);
+	(void)api_soon("DIRECT.GET.X", "{'seq':10}", "p10");
+	await_replicas("X");
+}
+
+void
+follow_plain_leader(void)
+{
+	usual_sizes();
+	drill.adjust = compact_logs_often;
+	servers[0].incapable = servers[1].incapable = CAPABLE_OF_ALL & ~CAPABLE_OF_JETSTREAM;
+	stage_start(3);
+	create("X", R3 ",'allow_direct':true");
+	lead_from("STREAM", "X", servers);
+	put_row((struct row_of_puts){ "X", 1, 3, 2, 20, false });
+	catch_up_without_reconciling(&servers[2]);
+	repair_from_plain_leader(&servers[2]);
+}
+
+/* ---- members that take each other for nats-servers ---- */
+
+static void
+put_soon(unsigned first, unsigned last)
+{
+	for (unsigned seq = first; seq <= last; seq++)
+		(void)expect_soon(drill.user, "X.a", text_of("Nats-Msg-Id: %u|", seq), "p", text_of("'seq':%u", seq));
+}
+
+static void
+miss_messages(struct server *s, unsigned first, unsigned last, bool loses_disk)
+{
+	server_kill(s);
+	if (loses_disk)
+		volume_wipe(s);
+	put_soon(first, last);
+	fiber_sleep(last - first > 2 ? 3 * SECONDS : 0);
+	start(s);
+	await_report(s, QUERY_TOTALS, text_of("'messages':%u,", last));
+	await_replicas("X");
+}
+
+static void
+compact_logs_at_ten(struct options *o)
+{
+	o->raft_compact_count = 10;
+}
+
+/* A follower catches up from the log, and then from a snapshot; the leader dies; a member loses its disk. */
+void
+speak_like_nats_server(void)
+{
+	usual_sizes();
+	drill.adjust = compact_logs_at_ten;
+	cluster.hides_natsd = true;
+	stage_start(3);
+	create("X", R3);
+	add_consumer("X", "C", "");
+	miss_messages(other_than(leader_of("STREAM.INFO.X"), meta_leader()), 1, 2, false);
+	miss_messages(other_than(leader_of("STREAM.INFO.X"), meta_leader()), 3, 30, false);
+	miss_messages(leader_of("STREAM.INFO.X"), 31, 32, false);
+	miss_messages(other_than(leader_of("STREAM.INFO.X"), meta_leader()), 33, 34, true);
+	(void)api_soon("CONSUMER.INFO.X.C", "", "'num_pending':34, !'current':false");
+}
+
+/* ---- a server without JetStream ---- */
+
+static void
+count_four_routes(struct options *o)
+{
+	o->js_cluster_size = 4;
+}
+
+/* The size of the meta group follows from the routes, until a server reports that it has no JetStream. */
+void
+meet_core_server(void)
+{
+	drill.adjust = count_four_routes;
+	cluster.servers = 3;
+	for (struct server *s = servers; s < servers + cluster.servers; s++)
+		start(s);
+	fiber_sleep(SECONDS);
+	await_report(servers, QUERY_STATS, "'cluster_size':4, !'leader'");
+	client_tell(drill.admin, NULL, "$SYS.SERVER.CORE.STATSZ", json_of("{'server':{'name':'core','id':'CORE','cluster':'sim'}}"));
+	await_report(servers, QUERY_STATS, "'cluster_size':3, 'quorum_needed':2,");
+	(void)api_soon("STREAM.CREATE.X", stream_json("X", R3), "");
 }

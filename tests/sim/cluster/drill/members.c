@@ -3,6 +3,7 @@
  */
 #include "config.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 #include "tests/sim/cluster/drill/drill.h"
@@ -194,6 +195,8 @@ move_consumers(void)
 	(void)api_soon("CONSUMER.INFO.X.ONE", "", text_of("'leader' !'%s' !'desired'", host->name));
 	(void)api("CONSUMER.PEER.REMOVE.X.ONE", peer_json(leader_of("CONSUMER.INFO.X.ONE")), "");
 	(void)api_soon("CONSUMER.INFO.X.ONE", "", "'leader' !'desired'");
+	add_consumer("X", "BRIEF", "'num_replicas':1,'inactive_threshold':1" S);
+	(void)api_soon("CONSUMER.INFO.X.BRIEF", "", "10014");
 }
 
 /* The meta group, X and its consumer C are the three. */
@@ -231,7 +234,7 @@ place_assets(void)
 #define CONSUMERS 20u
 
 static void
-use_short_slices(struct options *o)
+compact_in_short_slices(struct options *o)
 {
 	o->js_slice_steps = 20;
 	o->js_meta_compact = 5;
@@ -246,7 +249,7 @@ await_consumers(const char *words)
 void
 host_many_consumers(void)
 {
-	drill.adjust = use_short_slices;
+	drill.adjust = compact_in_short_slices;
 	stage_start(3);
 	create("X", "'retention':'interest'");
 	for (unsigned i = 0; i < CONSUMERS; i++)
@@ -291,6 +294,34 @@ join_with_old_stores(void)
 	start(&servers[2]);
 	await_replicas("X");
 	await_report(&servers[2], QUERY_TOTALS, "'messages':1,");
+}
+
+/* ---- a Raft log from an earlier time ---- */
+
+/* An empty store takes the place of the Raft log of n3 for a while.  Then its old log returns, which its streams are ahead of. */
+void
+return_with_old_log(void)
+{
+	struct server *s = &servers[2];
+	const char *log = volume_path(&s->programs[RAFT], ""), *aside = js_path(s, "../old-raft");
+
+	drill.has_damage = true;
+	create("X", R3);
+	put("X.a", "", 1);
+	server_stop(s);
+	confirm(rename(log, aside) == 0, "the log can be set aside");
+	start(s);
+	for (unsigned seq = 2; seq <= 5; seq++)
+		(void)expect_soon(drill.user, "X.a", text_of("Nats-Msg-Id: %u|", seq), "p", text_of("'seq':%u", seq));
+	await_report(s, QUERY_TOTALS, "'messages':5,");
+	await_checkpoint();
+	server_stop(s);
+	volume_remove_tree(log);
+	confirm(rename(aside, log) == 0, "the old log can return");
+	start(s);
+	await_log("n3 Raft~log~has~lost~its~end");
+	(void)expect_soon(drill.user, "X.a", "Nats-Msg-Id: 6|", "p", "'seq':6");
+	await_report(s, QUERY_TOTALS, "'messages':6,");
 }
 
 void

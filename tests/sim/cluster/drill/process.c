@@ -18,14 +18,26 @@ echo(const char *role, unsigned sequence)
 	    text_of("'payload':'e%u' 'sequence':%u,", sequence, sequence));
 }
 
-/* The next life of the program dies at that kill point. */
+/* So many lives of the program die when they first pass that kill point. */
 static void
-arm(struct program *p, const char *point)
+arm(struct program *p, const char *point, unsigned lives)
 {
 	p->may_die = true;
 	p->kill_spec = text_of("%s@1", point);
+	p->armed_lives = lives;
+	p->short_lives = 0;
 	program_kill(p);
 	await_ready(p->server);
+}
+
+/* A request that has ended three lives is set aside. */
+static void
+poison(const char *role, struct program *p, const char *point)
+{
+	if (!KILLPOINT_BUILD)
+		return;
+	arm(p, point, 3);
+	(void)expect(drill.admin, text_of("$SYS.REQ.DEV.ECHO.%s", role), "", "poison", "'verdict':'error'");
 }
 
 /* Wherever natsd-js dies, each echo is stored once. */
@@ -41,14 +53,44 @@ echo_once(void)
 		server_kill(&servers[i]);
 	fiber_sleep(STALE_NS);
 	for (unsigned i = 0; i < ECHOES; i++) {
-		arm(&servers->programs[JS], points[i]);
+		arm(&servers->programs[JS], points[i], 1);
 		echo("JS", i + 1);
 	}
 	await_report(servers, 0, "'last_sequence':3");
-	arm(raft, "raft: verdict, answer");
+	arm(raft, "raft: verdict, answer", 1);
 	echo("RAFT", 1);
 	confirm_text("the status of natsd-raft", front_ask(raft, &(struct frame_query){ .parts = 0 }, PATIENCE_NS),
 	    KILLPOINT_BUILD ? "'applied':0 'replayed':1" : "'applied':1");
+	poison("JS", &servers->programs[JS], "js: before effect");
+	poison("RAFT", raft, "raft: before effect");
+}
+
+/* ---- kill points ---- */
+
+/* The next process finds the point of the commit or its output, and answers the request once. */
+void
+die_at_kill_points(void)
+{
+	static const char *const points[] = { "js: decided", "js: applied", "js: before commit", "js: submitted", "js: committed", "js: sent" };
+	struct program *js = &servers->programs[JS];
+	uint64_t seq = 0;
+
+	create("X", drill.is_second_form ? "'storage':'memory'" : "");
+	add_consumer("X", "C", "");
+	for (unsigned i = 0; i < sizeof(points) / sizeof(points[0]); i++) {
+		struct request *rq;
+
+		arm(js, points[i], 1);
+		rq = send_as(drill.user, "X.a", "", "once");
+		(void)expect_next(rq, text_of("'seq':%u}", (unsigned)++seq));
+		arm(js, points[i], 1);
+		(void)expect(drill.user, text_of("$JS.API.STREAM.CREATE.S%u", i), text_of("Nats-Request-Id: %u|", i),
+		    stream_json(text_of("S%u", i), ""), "'did_create':true");
+		arm(js, i % 2 == 0 ? "js: before carry" : "js: carried", 1);
+		(void)next("X", "C", seq);
+		expect_none(rq, 0);
+	}
+	(void)api_soon("CONSUMER.INFO.X.C", "", "'num_ack_pending':6, 'num_redelivered':0,");
 }
 
 /* ---- assets that keep ending natsd-js (natsd-js/core/blame.h) ---- */
@@ -93,6 +135,19 @@ blame_request(void)
 	put_fails(SERVER ".a", "", "10023");
 }
 
+/* One death makes a stream a suspect, which a change and a deletion end. */
+static void
+acquit_suspects(void)
+{
+	const char *name = text_of("kill-report-%u", servers->programs[JS].life);
+
+	create(name, "");
+	(void)front_report(servers, QUERY_ACCOUNTS | QUERY_STREAMS, STALE_NS);
+	await_ready(servers);
+	put(text_of("%s.a", name), "", 1);
+	(void)api(text_of("STREAM.DELETE.%s", name), "", "");
+}
+
 void
 blame_assets(void)
 {
@@ -100,6 +155,7 @@ blame_assets(void)
 		return;
 	servers->programs[JS].may_die = true;
 	create("X", "");
+	acquit_suspects();
 	blame_stream();
 	blame_consumer();
 	put("X.a", "", 1);

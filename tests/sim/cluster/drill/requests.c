@@ -92,6 +92,72 @@ refuse_api_requests(void)
 	(void)state_soon("X", "'messages':3, 'consumer_count':4");
 }
 
+/* ---- settings that the records lack ---- */
+
+static void
+refuse_stream(const char *settings, const char *result)
+{
+	(void)api("STREAM.CREATE.Y", stream_json("Y", settings), result);
+}
+
+static void
+refuse_stream_settings(void)
+{
+	refuse_stream("", "10113");
+	refuse_stream("'max_bytes':2000000", "10122");
+	refuse_stream("'max_bytes':9,'duplicate_window':61" S, "10052 server~limit");
+	refuse_stream("'max_bytes':9,'pedantic':true", "10157");
+	refuse_stream(text_of("'metadata':{'a':'%s'}", repeated('m', 140000)), "10052 metadata");
+	refuse_stream("'max_bytes':9,'sources':[{'name':'X','filter_subject':'a..b'}]", "10145");
+	refuse_stream("'max_bytes':9,'sources':[{'name':'X'},{'name':'FAR','external':{'api':'far','deliver':'X'}}]", "10022");
+	refuse_stream("'max_bytes':9,'sources':[{'name':'X','subject_transforms':[{'src':'a','dest':'b'}]},"
+	    "{'name':'X','subject_transforms':[{'src':'a','dest':'b'}]}]", "10140");
+	(void)api(text_of("STREAM.CREATE.%s", repeated('n', 256)), stream_json(repeated('n', 256), ""), "10052 too~long");
+}
+
+static void
+refuse_extensions(void)
+{
+	static const char *const rows[][2] = {
+		{ "'metadata':{'natsd.order_key':'2,2'}", "different~token~positions" },
+		{ "'metadata':{'natsd.order_key':'2'},'ack_policy':'all'", "needs~ack_policy~explicit" },
+		{ "'metadata':{'natsd.order_key':'2'},'deliver_policy':'last_per_subject','filter_subject':'X.*'", "last_per_subject" },
+		{ "'metadata':{'natsd.order_key':'2'},'replay_policy':'original'", "replay_policy" },
+		{ "'metadata':{'natsd.max_deliver_policy':'burn'}", "drop~or~dead_letter" },
+		{ "'metadata':{'natsd.max_deliver_policy':'drop'}", "needs~max_deliver" },
+		{ "'metadata':{'natsd.max_deliver_policy':'dead_letter'},'max_deliver':1", "need~each~other" },
+		{ "'metadata':{'natsd.max_deliver_policy':'dead_letter','natsd.dead_letter':'a.*'},'max_deliver':1", "literal~subject" },
+	};
+
+	for (unsigned i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		(void)configure_consumer("X", "C", rows[i][0], text_of("10012 %s", rows[i][1]));
+}
+
+static void
+set_server_limits(struct options *o)
+{
+	o->js_duplicate_window = 60 * SECONDS;
+	o->js_max_request_batch = 10;
+}
+
+void
+refuse_settings(void)
+{
+	drill.adjust = set_server_limits;
+	stage_start(1);
+	server_limits(servers, DRILL_ACCOUNT)->tiers[0].max_bytes_required = true;
+	server_limits(servers, DRILL_ACCOUNT)->tiers[0].store_max_stream_bytes = MIB;
+	server_reload(servers);
+	(void)api_soon("INFO", "", "'max_bytes_required':true");
+	(void)api("STREAM.CREATE.X", stream_json("X", "'max_bytes':9999"), "'duplicate_window':60" S);
+	refuse_stream_settings();
+	refuse_extensions();
+	(void)configure_consumer("X", "C", "'max_batch':11", "10125");
+	(void)configure_consumer("X", "C", text_of("'metadata':{'a':'%s'}", repeated('m', 140000)), "10135");
+	(void)api("CONSUMER.CREATE.X.C", "{'stream_name':'X','config':{'durable_name':'C'},'pedantic':true}", "10157");
+	(void)configure_consumer("X", "C", "", "'max_batch':10");
+}
+
 /* ---- publishes ---- */
 
 static void
@@ -188,12 +254,12 @@ refuse_atomic_batches(void)
 static void
 roll_up_in_batch(void)
 {
-	put_row((struct row_of_puts){ "X", 1, 600, 2, 0, false });
-	stage("X.0", "h", 1, "Nats-Rollup: sub|Nats-Required-Api-Level: 2|");
+	put_row((struct row_of_puts){ "X", 1, 4500, 10, 0, false });
+	stage("X.0", "h", 1, "Nats-Rollup: all|Nats-Required-Api-Level: 2|");
 	stage("X.1", "h", 2, "Nats-Rollup: SUB|");
 	stage("X.2", "h", 3, "");
-	put("X.3", part("h", 4, "Nats-Rollup: sub|" COMMIT), 604);
-	(void)state_soon("X", "'messages':4, 'first_seq':601,");
+	put("X.3", part("h", 4, "Nats-Rollup: sub|" COMMIT), 4504);
+	(void)state_soon("X", "'messages':4, 'first_seq':4501,");
 }
 
 static void
@@ -209,6 +275,8 @@ count_in_batch(void)
 void
 use_atomic_batches(void)
 {
+	drill.adjust = use_short_slices;
+	stage_start(drill.is_second_form ? 3 : 1);
 	create("PLAIN", "");
 	put_fails("PLAIN.a", part("a", 1, ""), "10174");
 	create("X", text_of("%s,'allow_atomic':true,'allow_rollup_hdrs':true,'max_msgs_per_subject':500", all_replicas()));

@@ -41,6 +41,20 @@ usual_sizes(void)
 	lockstep->tuning = (struct tuning){ .preempt_permille = tuning_of_seed.preempt_permille, .step_ns = tuning_of_seed.step_ns };
 }
 
+void
+use_short_slices(struct options *o)
+{
+	o->js_slice_steps = 20;
+}
+
+void
+without_key(struct options *o)
+{
+	if (option_set_string(o, options_row("js_key"), STR(""), NULL) != 0 ||
+	    option_set_string(o, options_row("js_prev_key"), STR(""), NULL) != 0)
+		lockstep_fail("no memory");
+}
+
 static void
 note_line(const struct program *p, struct str line)
 {
@@ -104,6 +118,7 @@ clear_server(struct server *s)
 		if (s->programs[i].server == NULL)
 			program_init(&s->programs[i], s, i);
 		s->programs[i].may_die = false;
+		s->programs[i].armed_lives = 0;
 		*disk_faults_of(&s->programs[i]) = (struct disk_faults){ .hung = false };
 	}
 	machine_of(s)->wall_offset_ns = WALL_ORIGIN - TIME_ORIGIN;

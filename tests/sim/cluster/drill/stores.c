@@ -7,70 +7,11 @@
 #include <sys/stat.h>
 
 #include <fcntl.h>
-#include <glob.h>
-#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "tests/sim/cluster/drill/drill.h"
-
-/* ---- files ---- */
-
-/* The paths that match a pattern in the store, in order. */
-static glob_t
-files_like(const char *pattern)
-{
-	glob_t found = { .gl_pathc = 0 };
-
-	confirm(glob(js_path(servers, pattern), 0, NULL, &found) == 0, text_of("the store has %s", pattern)); /* NOLINT(concurrency-mt-unsafe) */
-	return (found);
-}
-
-static void
-write_at(const char *path, int64_t at, struct str bytes)
-{
-	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-
-	confirm(pwrite(fd, bytes.p, bytes.n, at) == (ssize_t)bytes.n, text_of("%s can be written", path));
-	close(fd);
-}
-
-/* Overwrites each place of those files that has the text.  How many there were. */
-static unsigned
-spoil_text(const char *pattern, const char *text)
-{
-	glob_t found = files_like(pattern);
-	unsigned count = 0;
-
-	for (size_t i = 0; i < found.gl_pathc; i++) {
-		int fd = open(found.gl_pathv[i], O_RDONLY | O_CLOEXEC);
-		size_t size = (size_t)lseek(fd, 0, SEEK_END);
-		char *bytes = allocate(size + 1), *end = bytes + size;
-
-		confirm(pread(fd, bytes, size, 0) == (ssize_t)size, "a file can be read");
-		for (char *at = bytes; (at = memmem(at, (size_t)(end - at), text, strlen(text))) != NULL; at++, count++)
-			write_at(found.gl_pathv[i], at - bytes + (int64_t)strlen(text) - 1, STR("#"));
-		close(fd);
-	}
-	return (count);
-}
-
-static void
-spoil_each(const char *pattern, int64_t at)
-{
-	glob_t found = files_like(pattern);
-
-	for (size_t i = 0; i < found.gl_pathc; i++)
-		write_at(found.gl_pathv[i], at, STR("damage"));
-}
-
-static void
-without_key(struct options *o)
-{
-	if (option_set_string(o, options_row("js_key"), STR(""), NULL) != 0 ||
-	    option_set_string(o, options_row("js_prev_key"), STR(""), NULL) != 0)
-		lockstep_fail("no memory");
-}
 
 /* ---- the catalogue, and what it does not know ---- */
 
@@ -87,7 +28,7 @@ start_with_both_streams(const char *logged)
 static void
 add_foreign_files(void)
 {
-	glob_t folders = files_like("streams/*");
+	glob_t folders = files_like(servers, "streams/*");
 
 	for (size_t i = 0; i < folders.gl_pathc; i++) {
 		write_at(text_of("%s/00000070.blk", folders.gl_pathv[i]), 0, str_of(padded("no block", 200)));
@@ -106,12 +47,12 @@ damage_catalogue(void)
 	put_row((struct row_of_puts){ "X", 1, 2, 1, 0, false });
 	put("Y.a", "", 1);
 	server_stop(servers);
-	spoil_each("catalogue", 20);
+	spoil_each(servers, "catalogue", 20);
 	start_with_both_streams("catalogue");
-	(void)files_like("quarantine/catalogue.*");
+	(void)files_like(servers, "quarantine/catalogue.*");
 	confirm(mkdir(js_path(servers, "streams/00000000000000aa"), 0700) == 0, "a folder can be made");
 	start_with_both_streams("00000000000000aa in~quarantine");
-	spoil_each("mark", 2);
+	spoil_each(servers, "mark", 2);
 	start_with_both_streams("mark damaged");
 	add_foreign_files();
 	start_with_both_streams("00000070");
@@ -166,7 +107,7 @@ lose_keys(void)
 	drill.adjust = without_key;
 	fail_to_start("key");
 	start_with_message();
-	spoil_each("keys", 12);
+	spoil_each(servers, "keys", 12);
 	start_with_message();
 	lock = open(js_path(servers, "lock"), O_RDONLY | O_CLOEXEC);
 	confirm(flock(lock, LOCK_EX | LOCK_NB) == 0, "the store can be locked");
@@ -187,11 +128,37 @@ find_subjects(void)
 	(void)api_soon("STREAM.INFO.X", "{'subjects_filter':'X.>'}", text_of("'total':%u,", INDEXED));
 }
 
+/* The key of the stream's point in the base begins with its uid, and the sums of that point follow it. */
+static void
+spoil_point(void)
+{
+	uint64_t uid = strtoull(strrchr(files_like(servers, "streams/*").gl_pathv[0], '/') + 1, NULL, 16);
+	char key[sizeof(uid)];
+
+	for (unsigned i = 0; i < sizeof(key); i++)
+		key[i] = (char)(uid >> (56 - 8 * i));
+	confirm(spoil_behind(servers, "index/data.mdb", (struct str){ key, sizeof(key) }, 4) > 0, "the base has the stream");
+}
+
+/* The subjects cannot be counted again while the blocks cannot be read. */
+static void
+recount_without_blocks(void)
+{
+	volume_remove_tree(js_path(servers, "index"));
+	lockstep->tuning.recount_at_open = 1;
+	*disk_faults_of(&servers->programs[JS]) = (struct disk_faults){ .failing = FAIL_READS, .percent = 100, .only = BLOCK_FILE };
+	servers->had_failed_reads = true;
+	start(servers);
+	(void)api("STREAM.MSG.GET.X", "{'last_by_subj':'X.subject.1'}", "10051");
+	*disk_faults_of(&servers->programs[JS]) = (struct disk_faults){ .failing = 0 };
+	find_subjects();
+}
+
 /* Whether the subjects are in runs or in the base depends on the size of that. */
 void
 damage_index(void)
 {
-	bool has_runs = dice_percent(&drill.dice, 50);
+	bool has_runs = drill.is_second_form;
 
 	usual_sizes();
 	lockstep->tuning.index_base = has_runs ? 256 : 0;
@@ -201,7 +168,7 @@ damage_index(void)
 	create("X", "");
 	put_row((struct row_of_puts){ "X.subject", 1, INDEXED, INDEXED + 1, 0, false });
 	server_stop(servers);
-	confirm(spoil_text(has_runs ? "index/*.run" : "index/data.mdb", "X.subject.") > 0, "the index has the subjects");
+	confirm(spoil_text(servers, has_runs ? "index/*.run" : "index/data.mdb", "X.subject.") > 0, "the index has the subjects");
 	start(servers);
 	find_subjects();
 	await_checkpoint();
@@ -210,6 +177,15 @@ damage_index(void)
 	write_at(js_path(servers, "index/data.mdb"), 0, str_of(padded("no index", 8 * KIB)));
 	start(servers);
 	find_subjects();
+	await_checkpoint();
+	if (!has_runs)
+		spoil_point();
+	put("X.subject.0", "", INDEXED + 1);
+	(void)api("STREAM.MSG.DELETE.X", text_of("{'seq':%u,'no_erase':true}", INDEXED + 1), "");
+	await_checkpoint();
+	find_subjects();
+	server_stop(servers);
+	recount_without_blocks();
 }
 
 /* ---- lost messages ---- */
@@ -219,7 +195,7 @@ damage_index(void)
 static void
 lose(unsigned seq)
 {
-	confirm(spoil_text("streams/*/*.blk", text_of("p%u~", seq)) == 1, "a block has the message");
+	confirm(spoil_text(servers, "streams/*/*.blk", text_of("p%u~", seq)) == 1, "a block has the message");
 }
 
 /* Each of 191 to 200 is the last of its subject. */
@@ -258,7 +234,7 @@ lose_messages(void)
 	static const unsigned lost[] = { 51, 52, 53, 195 };
 
 	usual_sizes();
-	lockstep->tuning.block_bytes = dice_percent(&drill.dice, 50) ? 0 : 8 * KIB;
+	lockstep->tuning.block_bytes = drill.is_second_form ? 0 : 8 * KIB;
 	drill.adjust = without_key;
 	drill.has_damage = true;
 	stage_start(1);
@@ -269,11 +245,81 @@ lose_messages(void)
 	for (unsigned i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
 		lose(lost[i]);
 	lose(120);
+	lose(141);
+	(void)api("STREAM.MSG.DELETE.X", "{'seq':141}", "");
 	(void)api("STREAM.PURGE.X", "{'filter':'X.0','seq':130}", "");
 	restart(servers);
 	read_around_losses();
 	restart(servers);
 	end_losses();
+}
+
+/* ---- a missing block, and a damaged journal ---- */
+
+static void
+lose_block(void)
+{
+	server_stop(servers);
+	confirm(unlink(files_like(servers, "streams/*/*.blk").gl_pathv[1]) == 0, "the stream has a second block");
+	start(servers);
+	(void)api("STREAM.MSG.GET.X", "{'seq':10}", "10051");
+	(void)state_soon("X", "'lost' 'last_seq':30,");
+	has("X", 1);
+	has("X", 30);
+}
+
+/* Each of these messages is a commit of its own, and none is in a block yet. */
+static void
+lose_commit(void)
+{
+	for (unsigned seq = 31; seq <= 35; seq++)
+		put_row((struct row_of_puts){ "X", seq, 1, 1, 20, false });
+	create("YOUNG", "");
+	server_kill(servers);
+	confirm(spoil_text(servers, "journal/*.jnl", "p33~") > 0, "the journal has the message");
+	start(servers);
+	await_log("journal");
+	has("X", 32);
+	(void)api("STREAM.MSG.GET.X", "{'seq':33}", "10051");
+	has("X", 35);
+	put("X.a", "", 36);
+	put("YOUNG.a", "", 1);
+}
+
+/* The files know commits with numbers that a new journal could give out again. */
+static void
+lose_journal(void)
+{
+	server_stop(servers);
+	volume_remove_tree(js_path(servers, "journal"));
+	start(servers);
+	put("X.a", "", 37);
+	crash(servers);
+	has("X", 37);
+}
+
+static void
+checkpoint_seldom(struct options *o)
+{
+	without_key(o);
+	o->write_cache_age = 60 * SECONDS;
+}
+
+void
+lose_files(void)
+{
+	usual_sizes();
+	lockstep->tuning.block_bytes = 2 * KIB;
+	drill.adjust = checkpoint_seldom;
+	drill.has_damage = true;
+	stage_start(1);
+	create("X", "");
+	put_row((struct row_of_puts){ "X", 1, 30, 3, 250, false });
+	lose_block();
+	await_checkpoint();
+	restart(servers);
+	lose_commit();
+	lose_journal();
 }
 
 /* ---- message ids ---- */
@@ -299,6 +345,19 @@ fail_on_ids(unsigned failing)
 	*disk_faults_of(&servers->programs[JS]) = (struct disk_faults){ .failing = failing, .percent = 100, .only = IDS_FILE };
 }
 
+/* The id of an erased message is known until natsd-js restarts, and the others in its file stay. */
+static void
+erase_ids(void)
+{
+	(void)api("STREAM.MSG.DELETE.X", text_of("{'seq':%u}", IDS - 1), "");
+	repeat_id(IDS - 1, "duplicate");
+	restart(servers);
+	fail_on_ids(FAIL_READS);
+	put_fails("X.a", "Nats-Msg-Id: 7|", "10077");
+	fail_on_ids(0);
+	repeat_ids();
+}
+
 /* The ids exceed their memory, so most of them are in tables on the disk, which can be made again from their log. */
 void
 damage_ids(void)
@@ -313,18 +372,23 @@ damage_ids(void)
 	await_checkpoint();
 	repeat_ids();
 	for (int64_t at = 100; at < 16 * KIB; at += KIB)
-		spoil_each("streams/*/*.spill", at);
+		spoil_each(servers, "streams/*/*.spill", at);
 	repeat_ids();
 	await_checkpoint();
 	fail_on_ids(FAIL_READS);
 	put_fails("X.a", "Nats-Msg-Id: 7|", "10077");
 	fail_on_ids(0);
 	repeat_ids();
+	erase_ids();
 	server_stop(servers);
-	spoil_each("streams/*/*.ids", 100);
+	spoil_each(servers, "streams/*/*.ids", 100);
 	start(servers);
 	repeat_id(IDS, "duplicate");
 	await_log("ids do~not~verify");
+	server_stop(servers);
+	confirm(unlink(files_like(servers, "streams/*/*.ids").gl_pathv[0]) == 0, "the ids have a file");
+	start(servers);
+	repeat_id(1, "!duplicate");
 	fiber_sleep(70 * SECONDS);
 	repeat_id(IDS, "!duplicate");
 	await_checkpoint();

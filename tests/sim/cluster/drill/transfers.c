@@ -200,6 +200,7 @@ collide_with_restore(const struct archive *a)
 	send_chunks(subject, a, 0, a->bytes.len);
 	if (cluster.servers > 1) {
 		delete_stream("X");
+		await_log("Restore ended the~stream~was~deleted");
 		return;
 	}
 	create("Y", "'subjects':['X.a']");
@@ -212,13 +213,11 @@ collide_with_restore(const struct archive *a)
 	delete_stream("X");
 }
 
-/* A snapshot may have replaced the restore's entry in the meta log by then. */
+/* In a cluster, a snapshot has replaced the restore's entry in the meta log by then. */
 static void
 crash_in_restore(const struct archive *a)
 {
-	bool compacts = dice_percent(&drill.dice, 50);
-
-	for (struct server *s = servers; compacts && s < servers + cluster.servers; s++) {
+	for (struct server *s = servers; s < servers + cluster.servers; s++) {
 		s->options.js_meta_compact = 1;
 		server_reload(s);
 	}
@@ -245,10 +244,18 @@ fail_restores(void)
 
 /* ---- many consumers, and many deliveries ---- */
 
+/* A nats-server answers the question for a consumer's state with its info. */
 static void
-use_short_slices(struct options *o)
+answer_with_info(const char *consumer)
 {
-	o->js_slice_steps = 20;
+	struct client *host = listen_to(ACCOUNT_SYSTEM, text_of("$JSC.CI.A.X.%s", consumer));
+	struct request *rq = send_as(drill.user, "$JS.API.STREAM.SNAPSHOT.X", "", "{'deliver_subject':'nobody'}");
+
+	client_tell(host, NULL, hear(host, "'saved':true")->packet->reply.p,
+	    json_of("{'config':{'durable_name':'%s'},'delivered':{'stream_seq':1},'ack_floor':{'stream_seq':1}}", consumer));
+	(void)expect_next(rq, "'consumer_count'");
+	client_disconnect(host);
+	fiber_sleep(STALE_NS);
 }
 
 /* The backup waits for a consumer whose only server is away, and goes on if that consumer is deleted. */
@@ -267,6 +274,7 @@ miss_consumer(void)
 	server_stop(host);
 	(void)api_soon("STREAM.NAMES", "", "");
 	(void)api("STREAM.SNAPSHOT.X", "{'deliver_subject':'nobody'}", "10064 ALONE");
+	answer_with_info(text_of("ALONE%u", count));
 	rq = send_as(drill.user, "$JS.API.STREAM.SNAPSHOT.X", "", "{'deliver_subject':'nobody'}");
 	fiber_sleep(STALE_NS);
 	(void)send_as(drill.user, text_of("$JS.API.CONSUMER.DELETE.X.ALONE%u", count), "", "");

@@ -101,6 +101,40 @@ keep_stuck_stream(void)
 	(void)state_soon("X", "'messages':9,");
 }
 
+/* ---- large messages ---- */
+
+static void
+sync_each_second(struct options *o)
+{
+	o->js_sync_interval = SECONDS;
+	o->max_payload = 2 * MIB;
+}
+
+/* The first is too large for the journal of a small volume, and the block of the second cannot be synced. */
+void
+store_large_messages(void)
+{
+	drill.adjust = sync_each_second;
+	start_on_volume(16 * MIB);
+	create("X", "");
+	put_row((struct row_of_puts){ "X", 1, 1, 1, 1500 * KIB, false });
+	await_checkpoint();
+	fail_on(BLOCK_FILE, FAIL_SYNCS);
+	put_row((struct row_of_puts){ "X", 2, 1, 1, 300 * KIB, false });
+	await_report(servers, QUERY_HEALTH, "'stream':'X'");
+	fail_on(BLOCK_FILE, 0);
+	(void)expect_soon(drill.user, "X.a", "Nats-Msg-Id: 3|", "p3", "'seq':3");
+	await_checkpoint();
+	fail_on(0, FAIL_WRITES);
+	(void)send_as(drill.user, "X.a", "", "never written");
+	await_report(servers, QUERY_HEALTH, "input/output");
+	server_stop(servers);
+	fail_on(0, 0);
+	start(servers);
+	(void)state_soon("X", "'messages':3,");
+	has("X", 2);
+}
+
 /* ---- a lack of space ---- */
 
 static void
@@ -187,24 +221,4 @@ use_up_journal(void)
 	crash(servers);
 	(void)state_soon("X", "'messages':15,");
 	(void)state_soon("AGED", "'messages':0,");
-}
-
-/* Messages take more of the disk than they count, so a stream fills it below its max_bytes, and removes old ones early. */
-void
-evict_early(void)
-{
-	const char *subject = text_of("X.%0*u", 200, 0);
-	uint64_t seq = 1;
-	int64_t limit = 16 * MIB;
-
-	start_on_volume(16 * MIB);
-	while (!succeeded(request_next(send_as(drill.user, "$JS.API.STREAM.CREATE.X", "",
-	    stream_json("X", text_of("'max_bytes':%d", (int)limit))), PATIENCE_NS)) && limit > MIB)
-		limit -= limit / 16;
-	for (; strstr(drill.log, "removes old messages") == NULL && seq < 40000; seq += 500)
-		put_row((struct row_of_puts){ subject, seq, 500, UINT32_MAX, 0, true });
-	await_log("removes~old~messages");
-	put_row((struct row_of_puts){ subject, seq, 500, UINT32_MAX, 0, true });
-	lacks("X", 1);
-	has("X", seq);
 }

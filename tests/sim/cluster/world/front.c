@@ -474,6 +474,19 @@ is_repeated(struct peer *p, uint64_t serial)
 	return (repeated);
 }
 
+/* natsd-raft knows its like by their signals, and by the form of their reply subjects.  false: the message is dropped. */
+static bool
+disguise(struct packet *m)
+{
+	const struct str mask = STR(".plain");
+
+	if (m->reply.n > 0)
+		m->reply = str_of(text_of(STR_FMT STR_FMT, STR_ARG(m->reply), STR_ARG(mask)));
+	if (str_ends(m->subject, mask))
+		m->subject.n -= mask.n;
+	return (!str_starts(m->subject, STR("$NRG.N.")));
+}
+
 static void
 on_pub(struct front *f, struct peer *p, struct rd *in)
 {
@@ -488,6 +501,8 @@ on_pub(struct front *f, struct peer *p, struct rd *in)
 	m = (struct packet){ .account = pub.account, .subject = pub.subject, .reply = pub.reply,
 		.source = p->program->role == ROLE_JS ? FROM_JS : FROM_SYSTEM,
 		.headers = pub.headers, .payload = pub.payload, .to = pub.tail.to };
+	if (cluster.hides_natsd && p->program->role == ROLE_RAFT && !disguise(&m))
+		return;
 	if (trace_level() == TRACE_MESSAGES)
 		trace(NULL, "%s %s publishes " STR_FMT " (%zu bytes) " STR_FMT, f->server->label,
 		    role_name(p->program->role), STR_ARG(m.subject), m.payload.n,

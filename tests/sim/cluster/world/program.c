@@ -137,14 +137,14 @@ program_start(struct program *p)
 	struct ctl_hello hello = { .stamp = CTL_STAMP, .role = p->role, .front_threads = 1,
 		.natsd_life = dice_for(cluster.seed, s->label, s->starts).state,
 		.after_fault = p->after_fault, .dev_roles = cluster.has_echoes,
-		.kill_spec = p->kill_spec == NULL ? STR_NONE : str_of(p->kill_spec) };
+		.kill_spec = p->armed_lives == 0 ? STR_NONE : str_of(p->kill_spec) };
 	int files = volume_open(p);
 
 	spawn(p);
 	p->state = PROGRAM_STARTING;
 	p->started_at = now();
 	p->announced_reopening = false;
-	p->kill_spec = NULL;
+	p->armed_lives -= p->armed_lives > 0;
 	p->silent_ticks = 0;
 	sent(p, ctl_send_hello(p->ctl, &hello, &err));
 	hand_config(p);

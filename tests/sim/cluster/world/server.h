@@ -37,7 +37,8 @@ struct program {
 	bool stopping, restarting, after_fault;
 	bool announced_reopening; /* of a stream that it could not read */
 	bool may_die;		  /* by itself: it may fail to start, or meet a kill point */
-	const char *kill_spec;	  /* for its next life (common/base/killpoint.h); NULL */
+	const char *kill_spec;	  /* see common/base/killpoint.h */
+	unsigned armed_lives;	  /* so many of its next ones get that */
 	const char *offer_answer; /* see program_offer */
 	unsigned silent_ticks, short_lives;
 	int64_t started_at, start_at;
@@ -70,6 +71,7 @@ struct cluster_setup {
 	const char *folder;   /* for the stores */
 	int lockstep_fd;
 	bool must_rest; /* a program that never waits violates "spins" */
+	bool hides_natsd; /* the natsd-raft of each server takes the others for nats-servers */
 	bool has_echoes; /* as with --dev-roles */
 	int64_t volume_bytes, sync_ns;
 	void (*configure)(struct options *, unsigned start); /* at each start of a server, from 1 */
