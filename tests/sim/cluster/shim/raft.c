@@ -143,7 +143,10 @@ WRAP(struct raft_host *, raft_host_new, (const struct raft_env *env, void *ctx, 
 	struct raft_host *h;
 
 	product = env;
-	watched = (struct raft_env){ .send = env->send, .write = on_write, .changed = on_changed, .read = on_read };
+	watched = *env;
+	watched.write = on_write;
+	watched.changed = on_changed;
+	watched.read = on_read;
 	h = real_raft_host_new(&watched, ctx, name, seed, now);
 	own_machine->raft_id = h->id;
 	return (h);
