@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A server that lacks its copy must not take an old assignment for a new one."""
 
+import signal
 from pathlib import Path
 
 from harness import add, becomes, build_dir, equal, main, true
@@ -145,6 +146,23 @@ def a_reassigned_consumer_skips_nothing_on_a_server_that_missed_its_creation(c):
 	           c.js.api("STREAM.DELETE.T") and meta_log()["first_seq"] > end, "a snapshot")
 	c.recover()
 	becomes(lambda: {c.js.progress(name)["num_pending"] for name in names}, {3}, PATIENCE)
+
+
+@case()
+def an_empty_copy_does_not_lead_beside_a_full_one_when_all_logs_are_lost(c):
+	"""Any member can win such an election, so there are several streams."""
+	keeper, *emptied = c.servers
+	names = [f"S{n}" for n in range(8)]
+	for name in names:
+		c.js.stream(name, storage="memory")
+		c.js.fill(3, name.lower() + ".a")
+		c.agreed_state(name)
+	keeper.signal_role("raft", signal.SIGSTOP)
+	for node in emptied:
+		node.crash()
+	keeper.kill_role("raft")
+	c.recover()
+	equal([c.agreed_state(name)["messages"] for name in names], [3] * len(names))
 
 
 main()
