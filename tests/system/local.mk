@@ -72,6 +72,7 @@ SYSTEM_TESTS = \
 	tests/system/core/slow.py \
 	tests/system/harness_self/crashes.py \
 	tests/system/harness_self/elections.py \
+	tests/system/harness_self/pins.py \
 	tests/system/harness_self/repeats.py \
 	tests/system/core/gather.py
 # Those that need a build with --enable-killpoints, in whole or in part.
