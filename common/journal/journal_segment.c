@@ -288,7 +288,22 @@ table_extend(struct journal *j)
 	return (&table[j->segment_count++]);
 }
 
-/* A file more, if the options allow one. */
+/* Writers count each spare as room for a commit, so the files must not outnumber the segments that may be in use. */
+static void
+forget_replaced(struct journal *j)
+{
+	unsigned files = 0;
+
+	for (unsigned i = 0; i < j->segment_count; i++)
+		files += j->segments[i].state != SEGMENT_NONE;
+	for (unsigned i = 0; i < j->segment_count && files > j->options.segments; i++)
+		if (is_too_small(j, &j->segments[i])) {
+			segment_forget(j, &j->segments[i]);
+			files--;
+		}
+}
+
+/* A file more, if the options allow one; or one in place of a spare that is too small. */
 static struct segment *
 segment_grow(struct journal *j, unsigned extra, struct err *err)
 {
@@ -314,6 +329,8 @@ segment_grow(struct journal *j, unsigned extra, struct err *err)
 	atomic_fetch_add(&j->segments_refused, j->no_room);
 	if (j->no_room && err != NULL)
 		*err = j->no_room_why;
+	if (!j->no_room)
+		forget_replaced(j);
 	return (j->no_room ? NULL : none);
 }
 
