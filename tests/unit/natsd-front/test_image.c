@@ -678,11 +678,11 @@ static const struct {
 	struct image_record record;
 	const char *why;
 } nonsense[] = {
-	{ IMAGE_LOGIN_AWAITED, { IMAGE_SUB, .sub = { { "1", 1 }, { ">", 1 } } }, "SUB: its connection has not logged in" },
-	{ IMAGE_LOGIN_OPEN, { IMAGE_SUB, .sub = { { "1", 1 }, { ">", 1 } } }, "SUB: its connection has not logged in" },
-	{ IMAGE_LOGIN_AWAITED, { IMAGE_INPUT, .input = { { "pub ", 4 } } }, "INPUT: no permitted operation begins like that" },
-	{ IMAGE_LOGIN_PASSED, { IMAGE_INPUT, .input = { { "ping\n", 5 } } }, "INPUT: no permitted operation begins like that" },
-	{ IMAGE_LOGIN_PASSED, { IMAGE_SUB, .sub = { { "1", 1 }, { "a\nb", 3 } } }, "SUB: it is invalid" },
+	{ IMAGE_LOGIN_AWAITED, { IMAGE_SUB, .sub = { .sid = { "1", 1 }, .subject = { ">", 1 } } }, "SUB: its connection has not logged in" },
+	{ IMAGE_LOGIN_OPEN, { IMAGE_SUB, .sub = { .sid = { "1", 1 }, .subject = { ">", 1 } } }, "SUB: its connection has not logged in" },
+	{ IMAGE_LOGIN_AWAITED, { IMAGE_INPUT, .input = { .verb = { "pub ", 4 } } }, "INPUT: no permitted operation begins like that" },
+	{ IMAGE_LOGIN_PASSED, { IMAGE_INPUT, .input = { .verb = { "ping\n", 5 } } }, "INPUT: no permitted operation begins like that" },
+	{ IMAGE_LOGIN_PASSED, { IMAGE_SUB, .sub = { .sid = { "1", 1 }, .subject = { "a\nb", 3 } } }, "SUB: it is invalid" },
 	{ IMAGE_LOGIN_PASSED, { IMAGE_LOGIN, .login = { 0 } }, "LOGIN is out of order" },
 	{ IMAGE_LOGIN_PASSED, { IMAGE_WS_INPUT, .ws_input = { 0 } }, "WS_INPUT: its connection has no WebSocket" },
 	{ IMAGE_LOGIN_PASSED, { IMAGE_CONN, .conn = { .kind = IMAGE_KIND_CLIENT, .listener = LISTENER_ROUTE, .cid = 2 } }, "CONN: it is invalid" },

@@ -345,7 +345,7 @@ END_TEST
 
 #define ACCEPTED(what) IMAGE_KIND_##what, LISTENER_##what
 #define DIALLED(what) IMAGE_KIND_##what, IMAGE_DIALLED
-#define GREETING(info) { IMAGE_ROUTE, .route = { TEXT("{\"server_id\":" info "}"), TEXT(LOGIN) } }
+#define GREETING(id) { IMAGE_ROUTE, .route = { .info = TEXT("{\"server_id\":" id "}"), .connect = TEXT(LOGIN) } }
 
 /* Each follows an honest route to server x. */
 static const struct {
@@ -359,7 +359,7 @@ static const struct {
 	{ ACCEPTED(ROUTE), GREETING("\"x\""), "it has no place" },
 	{ ACCEPTED(ROUTE), GREETING("\"z\",\"route_account\":\"$G\""), "it has no place" },
 	{ ACCEPTED(ROUTE), GREETING("\"\""), "its INFO is invalid" },
-	{ ACCEPTED(ROUTE), { IMAGE_INPUT, .input = { TEXT("rmsg ") } }, "lacks its greeting" },
+	{ ACCEPTED(ROUTE), { IMAGE_INPUT, .input = { .verb = TEXT("rmsg ") } }, "lacks its greeting" },
 	{ ACCEPTED(ROUTE), { IMAGE_REMOTE_SUB, .remote_sub = { .key = TEXT("$G >"), .weight = 1 } }, "REMOTE_SUB: it is invalid" },
 	{ ACCEPTED(ROUTE), { IMAGE_S2, .s2 = { .packed = 1 } }, "S2: it does not fit" },
 	{ ACCEPTED(ROUTE), { IMAGE_WS, .ws = { 0 } }, "WS: it does not fit" },
@@ -370,7 +370,7 @@ static const struct {
 	{ DIALLED(CLIENT), { IMAGE_CLIENT, .client = { 0 } }, "CONN: it is invalid" },
 	{ IMAGE_KIND_ROUTE, LISTENER_CLIENT, GREETING("\"z\""), "CONN: it is invalid" },
 	{ ACCEPTED(CLIENT), { IMAGE_LINK, .link = { .pinged = 0 } }, "LINK: it is invalid" },
-	{ 0, 0, { IMAGE_SUB, .sub = { TEXT("1"), TEXT(">") } }, "a route has none" },
+	{ 0, 0, { IMAGE_SUB, .sub = { .sid = TEXT("1"), .subject = TEXT(">") } }, "a route has none" },
 	{ 0, 0, { IMAGE_REMOTE_SUB, .remote_sub = { .key = TEXT("$G a q\nPING"), .weight = 1 } }, "REMOTE_SUB: it is invalid" },
 	{ 0, 0, { IMAGE_ANNOUNCED, .announced = { .source = INTEREST_SOURCES, .count = 1 } }, "ANNOUNCED: it is invalid" },
 	{ 0, 0, { IMAGE_REPLY_PATH, .reply_path = { .outlet_worker = 1 } }, "REPLY_PATH: it is invalid" },
@@ -514,15 +514,15 @@ static const struct {
 	{ ACCEPTED(LEAF), { IMAGE_LEAF, .leaf = { LEAF_OF("{}") } }, "LEAF: it does not fit" },
 	{ DIALLED(LEAF), { IMAGE_LEAF, .leaf = { LEAF_OF("{}") } }, "LEAF: it does not fit" },
 	{ ACCEPTED(LEAF), { IMAGE_LOGIN, .login = { IMAGE_LOGIN_PASSED, .user = TEXT("alice") } }, "link 2 cannot be kept" },
-	{ ACCEPTED(LEAF), { IMAGE_LOGIN, .login = { IMAGE_LOGIN_OPEN } }, "LOGIN: it does not fit" },
+	{ ACCEPTED(LEAF), { IMAGE_LOGIN, .login = { .state = IMAGE_LOGIN_OPEN } }, "LOGIN: it does not fit" },
 	{ ACCEPTED(LEAF), { IMAGE_REMOTE, .remote = { .address = TEXT("127.0.0.1:1") } }, "no such remote" },
 	{ ACCEPTED(LEAF), { IMAGE_REMOTE_SUB, .remote_sub = { .key = TEXT(">"), .weight = 1 } }, "lacks an earlier record" },
-	{ IMAGE_KIND_LEAF, LISTENER_WEBSOCKET, { IMAGE_LOGIN, .login = { IMAGE_LOGIN_PASSED } }, "lacks an earlier record" },
+	{ IMAGE_KIND_LEAF, LISTENER_WEBSOCKET, { IMAGE_LOGIN, .login = { .state = IMAGE_LOGIN_PASSED } }, "lacks an earlier record" },
 	{ DIALLED(LEAF), { IMAGE_REMOTE, .remote = { .index = 2 } }, "no such remote" },
 	{ DIALLED(LEAF), { IMAGE_REMOTE, .remote = { .index = 1, .address = TEXT("127.0.0.1:1") } }, "would not have made" },
-	{ DIALLED(LEAF), { IMAGE_TLS_DIAL, .tls_dial = { TEXT("a") } }, "TLS_DIAL: it does not fit" },
+	{ DIALLED(LEAF), { IMAGE_TLS_DIAL, .tls_dial = { .name = TEXT("a") } }, "TLS_DIAL: it does not fit" },
 	{ 0, 0, { IMAGE_REMOTE_SUB, .remote_sub = { .key = TEXT("unwanted"), .weight = 1 } }, "could have made it" },
-	{ 0, 0, { IMAGE_TICKET_KEY, .ticket_key = { TEXT(KEY), 10 } }, "TICKET_KEY: it is invalid" },
+	{ 0, 0, { IMAGE_TICKET_KEY, .ticket_key = { .key = TEXT(KEY), .end = 10 } }, "TICKET_KEY: it is invalid" },
 };
 
 START_TEST(nonsense_about_leaves_refuses_the_image)
