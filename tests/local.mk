@@ -59,7 +59,7 @@ SYSTEM_HELPERS = $(filter tests/system/% tests/tools/% tests/attack/% tests/benc
 system-programs: all-am $(SYSTEM_HELPERS) $(check_DATA)
 check-servers:
 	+$(RUN_BUILT) TESTS="$(filter %.py,$(FIRST_TESTS))"
-check-others: $(check_PROGRAMS) $(check_LIBRARIES)
+check-others: $(filter-out $(BENCHMARKS) $(HEAVY_TESTS),$(check_PROGRAMS))
 	+$(RUN_BUILT) TESTS="$(filter-out %.py,$(FIRST_TESTS))"
 # System tests wait several times as long as they work, so many run at once.  The others get the processor time that is left.
 check-side-by-side: system-programs

@@ -119,7 +119,7 @@ tests/system/replicated/early_clock.so: tests/system/replicated/early_clock.c
 
 # Fetches the official clients from their registries into ./clients; without it their tests skip.
 clients:
-	$(srcdir)/tests/system/clients/install clients
+	NATSD_CLIENTS=cli $(srcdir)/tests/system/clients/install clients
 clean-local-clients:
 	rm -rf clients
 # Apart from `make check`, since it needs Chromium.
