@@ -61,9 +61,9 @@ check-servers:
 	+$(RUN_BUILT) TESTS="$(filter %.py,$(FIRST_TESTS))"
 check-others: $(filter-out $(BENCHMARKS) $(HEAVY_TESTS),$(check_PROGRAMS))
 	+$(RUN_BUILT) TESTS="$(filter-out %.py,$(FIRST_TESTS))"
-# System tests wait several times as long as they work, so many run at once.  The others get the processor time that is left.
+# System tests wait several times as long as they work, so many run at once.  The others are built and run meanwhile.
 check-side-by-side: system-programs
-	nice -n 19 $(MAKE) $(AM_MAKEFLAGS) -j$(CORES) check-others & trap "kill $$!" INT TERM; \
+	$(MAKE) $(AM_MAKEFLAGS) -j$(CORES) check-others & trap "kill $$!" INT TERM; \
 	$(MAKE) $(AM_MAKEFLAGS) -j$$((5 * $(CORES))) check-servers; status=$$?; wait $$! && exit $$status
 count-tests:
 	@echo $(words $(FIRST_TESTS))
