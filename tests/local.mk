@@ -112,11 +112,11 @@ check-sanitized: check-programs
 	$(QUICK_RUN) TESTS="$(QUICK_TESTS) tests/system/programs/leaks.py tests/system/kills/model.py"
 .PHONY: check-sanitized
 # The quick system tests where every worker has its own thread, as on a busy server, and beside them random networks.
-check-workers: all-am tests/system/storage/natsd-js$(EXEEXT)
+check-workers: system-programs
 	NATSD_ALL_WORKERS=8 NATSD_SEEDS=60 $(QUICK_RUN) TESTS="tests/system/delivery/seeds.py $(QUICK_SYSTEM_TESTS)" check_PROGRAMS= check_LIBRARIES=
 .PHONY: check-workers
 # For a build with link-time optimisation, as in the package.
-check-optimised: all-am tests/system/storage/natsd-js$(EXEEXT)
+check-optimised: system-programs
 	$(QUICK_RUN) TESTS="$(QUICK_SYSTEM_TESTS) tests/check-hardening" check_PROGRAMS= check_LIBRARIES=
 # For a build with --enable-openbsd-stand-ins.
 STAND_IN_TESTS = $(QUICK_SYSTEM_TESTS) tests/system/core/rate_limits.py tests/system/supervisor/selftest.py
