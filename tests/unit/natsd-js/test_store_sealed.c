@@ -124,13 +124,26 @@ must_have(struct store *store, unsigned n)
 	ck_assert(stream_get(s, STR("MARKkey"), &value) == RESULT_OK && str_eq(value, STR("MARKvalue")));
 }
 
+/* Whole marks: the tests search so much ciphertext that it would hold the four letters alone by chance. */
+static bool
+has_mark(const uint8_t *data, size_t n)
+{
+	static const char *const marks[] = { "MARKaccount", "MARKname", "MARKheaders", "MARK.a", "MARKsubject", "MARKid",
+		"MARKpayload", "MARKkey", "MARKvalue" };
+
+	for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
+		if (memmem(data, n, marks[i], strlen(marks[i])) != NULL)
+			return (true);
+	return (false);
+}
+
 static void
 no_mark(void *arg, const char *path, uint8_t *data, size_t n)
 {
 	unsigned *files = arg;
 
 	(*files)++;
-	if (memmem(data, n, "MARK", 4) != NULL)
+	if (has_mark(data, n))
 		ck_abort_msg("%s can be read", path);
 }
 
@@ -161,7 +174,7 @@ index_has_mark(void)
 	}
 	globfree(&found);
 	ck_assert_uint_gt(n, 4096); /* A run without subjects is smaller. */
-	return (memmem(data, n, "MARK", 4) != NULL);
+	return (has_mark(data, n));
 }
 
 START_TEST(nothing_can_be_read)
@@ -474,7 +487,7 @@ no_leftover(void *arg, const char *path, uint8_t *data, size_t n)
 {
 	const struct leftover *x = arg;
 
-	if (memmem(data, n, "MARK", 4) != NULL || memmem(data, n, &x->key_id, sizeof(x->key_id)) != NULL)
+	if (has_mark(data, n) || memmem(data, n, &x->key_id, sizeof(x->key_id)) != NULL)
 		ck_abort_msg("call %u: %s is readable without the new key", (unsigned)x->nth, path);
 }
 
