@@ -207,9 +207,10 @@ check_copies(void)
 	for (struct server *s = servers; s < servers + cluster.servers; s++) {
 		client_connect(drill.user, s);
 		drill.user->stays_local = true;
+		/* The last message comes first: a copy that lags also lacks the purged one. */
+		(void)api_soon("DIRECT.GET.X", "{'seq':5,'next_by_subj':'>'}", "plain Sequence:~7");
 		(void)api_soon("DIRECT.GET.X", "{'seq':1}", "404");
 		(void)api("DIRECT.GET.X", "{'seq':4}", "packed");
-		(void)api("DIRECT.GET.X", "{'seq':5,'next_by_subj':'>'}", "plain Sequence:~7");
 	}
 }
 
