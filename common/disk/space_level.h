@@ -1,0 +1,45 @@
+/*
+ * space_level - the one rule for a disk that fills up, for natsd-js and natsd-raft.
+ *
+ * Measurements give a level, and a table of level by kind of write says whether that write goes on, waits or is refused.
+ * Both functions are pure.  docs/internals/storage-rules.md has the same table for operators.
+ */
+#ifndef NATSD_COMMON_DISK_SPACE_LEVEL_H
+#define NATSD_COMMON_DISK_SPACE_LEVEL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct space_gauge { /* in bytes */
+	uint64_t free;	       /* of the file system */
+	uint64_t ample;	       /* With less of that, derived data and garbage are cleared away sooner. */
+	uint64_t margin;       /* Messages must leave so much of it. */
+	uint64_t reserve;      /* that the program's own files can still take */
+	uint64_t for_removals; /* Of both together, everything else must leave so much. */
+	bool is_clearing;      /* Removed data is about to give its space back. */
+};
+
+enum space_level { /* rising */
+	LEVEL_ROOMY,
+	LEVEL_TIGHT,
+	LEVEL_CLEARING, /* full, but not for long */
+	LEVEL_FULL,
+	LEVEL_EXHAUSTED,
+};
+#define SPACE_LEVELS ((unsigned)LEVEL_EXHAUSTED + 1)
+
+enum space_use {
+	USE_MESSAGE,  /* a new message or stream */
+	USE_UPKEEP,   /* work that takes space and can be put off, such as writing message ids to files */
+	USE_REQUEST,  /* a request that adds state, such as a pull, an acknowledgement or a new consumer */
+	USE_PROGRESS, /* the same where no client waits for a reply: a delivery, a new consumer on a replica, or a follower's catch-up */
+	USE_REMOVAL,  /* a purge, deletion, expiry or change of limits */
+};
+#define SPACE_USES ((unsigned)USE_REMOVAL + 1)
+
+enum space_rule { SPACE_GO, SPACE_WAIT, SPACE_REFUSE };
+
+enum space_level space_level(const struct space_gauge *);
+enum space_rule space_rule(enum space_level, enum space_use);
+
+#endif
