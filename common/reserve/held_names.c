@@ -1,0 +1,327 @@
+/*
+ * Opening, making, removing and renaming, where the reserve holds a file or the file system has refused.
+ *
+ * A change of names that concerns the table is one commit of it.  The real files follow afterwards, while the table hides them.
+ */
+#include "config.h"
+
+#include <string.h>
+
+#include "common/reserve/reserve_priv.h"
+
+static bool
+has_kind(const struct held_file *f, enum held_kind kind)
+{
+	return (f != NULL && f->kind == kind);
+}
+
+static bool
+is_in_held_folder(struct reserve *r, const struct reserve_path *path)
+{
+	struct reserve_path folder = *path;
+	char *slash = strrchr(folder.text, '/');
+
+	if (slash == NULL)
+		return (false);
+	*slash = '\0';
+	return (has_kind(held_find(r, &folder), HELD_FOLDER));
+}
+
+/* A call on the disk below has just failed to make that name. */
+static bool
+needs_reserve(struct reserve *r, const struct reserve_path *path)
+{
+	return (is_lack_of_space(errno) || (errno == ENOENT && is_in_held_folder(r, path)));
+}
+
+static bool
+holds_beneath(struct reserve *r, const struct reserve_path *folder)
+{
+	const struct held_file *f;
+
+	TAILQ_FOREACH(f, &r->files, link)
+		if (held_is_listed(f) && reserve_path_beneath(&f->path, folder) != NULL)
+			return (true);
+	return (false);
+}
+
+/* For its open handles, before it loses its name. */
+static int
+keep_real_open(struct reserve *r, struct held_file *f)
+{
+	bool failed;
+
+	held_enter(r, f);
+	failed = !f->is_folder && (f->kind == HELD_NOTHING || f->kind == HELD_PAGES) && held_real(r, f) < 0 && errno != ENOENT;
+	held_leave(r, f);
+	return (failed ? -1 : 0);
+}
+
+/* The path is about to lose its file.  Open handles keep theirs.  1: there are some. */
+static int
+vacate(struct reserve *r, const struct reserve_path *path)
+{
+	struct held_file *f = held_find(r, path);
+
+	if (f != NULL && keep_real_open(r, f) != 0)
+		return (-1);
+	if (f != NULL)
+		held_unname(r, f);
+	return (handles_move(r, path, NULL));
+}
+
+/* The caller uses the result, and commits. */
+static struct held_file *
+list_new(struct reserve *r, const struct reserve_path *path, enum held_kind kind)
+{
+	struct held_file *f = held_use(r, path);
+
+	if (f == NULL)
+		return (NULL);
+	f->kind = kind;
+	f->is_folder = kind == HELD_FOLDER;
+	r->is_table_outdated = true;
+	return (f);
+}
+
+/* The next sync commits it. */
+static int
+make_in_reserve(struct reserve *r, const struct reserve_path *path, enum held_kind kind)
+{
+	struct held_file *f;
+
+	if (reserve_begin_use(r) != 0 || (has_kind(f = held_find(r, path), HELD_REMOVED) && drain_removed(r, f, false) != 0))
+		return (-1);
+	if ((f = list_new(r, path, kind)) == NULL)
+		return (-1);
+	held_leave(r, f);
+	return (table_commit_soon(r));
+}
+
+/* ---- opening and making ---- */
+
+/* Any open file would do: the handle only has to be unique. */
+static int
+open_stand_in(struct reserve *r)
+{
+	return (disk_open(r->below, r->top, RESERVE_FILE_IN_USE, DISK_READ));
+}
+
+static int
+open_listed(struct reserve *r, const struct held_file *f, enum disk_open how)
+{
+	if (f->kind == HELD_REMOVED && !disk_open_creates(how))
+		return (fail_with(ENOENT));
+	if (f->kind == HELD_REMOVED) {
+		struct reserve_path path = f->path;
+
+		return (make_in_reserve(r, &path, HELD_WHOLE) != 0 ? -1 : open_stand_in(r));
+	}
+	if (disk_open_creates(how))
+		return (fail_with(EEXIST));
+	if ((how == DISK_DIR) != (f->kind == HELD_FOLDER))
+		return (fail_with(how == DISK_DIR ? ENOTDIR : EISDIR));
+	return (open_stand_in(r));
+}
+
+static int
+open_unlisted(struct reserve *r, const struct reserve_path *path, enum disk_open how)
+{
+	int handle = real_open(r, path, how);
+
+	if (handle >= 0 || !disk_open_creates(how) || !needs_reserve(r, path))
+		return (handle);
+	return (make_in_reserve(r, path, HELD_WHOLE) != 0 ? -1 : open_stand_in(r));
+}
+
+int
+names_open(struct reserve *r, const struct reserve_path *path, enum disk_open how)
+{
+	const struct held_file *f = held_find(r, path);
+	int handle = held_is_listed(f) ? open_listed(r, f, how) : open_unlisted(r, path, how);
+
+	if (handle < 0 || handle_add(r, handle, path, NULL) == 0)
+		return (handle);
+	disk_close(r->below, handle);
+	return (-1);
+}
+
+int
+names_mkdir(struct reserve *r, const struct reserve_path *path)
+{
+	const struct held_file *f = held_find(r, path);
+	const char *name;
+	int parent, result;
+
+	if (held_is_listed(f))
+		return (f->kind == HELD_REMOVED ? make_in_reserve(r, path, HELD_FOLDER) : fail_with(EEXIST));
+	parent = real_parent(r, path, false, &name);
+	result = parent < 0 ? -1 : disk_mkdir(r->below, parent, name);
+	real_parent_close(r, parent);
+	return (result != 0 && needs_reserve(r, path) ? make_in_reserve(r, path, HELD_FOLDER) : result);
+}
+
+/* ---- removing ---- */
+
+static int
+unlink_real(struct reserve *r, const struct reserve_path *path, bool is_dir)
+{
+	const char *name;
+	int parent = real_parent(r, path, false, &name);
+	int result = parent < 0 ? -1 : r->below->ops->unlink(r->below, parent, name, is_dir);
+
+	real_parent_close(r, parent);
+	return (result);
+}
+
+static bool
+is_worth_reusing(struct reserve *r, const struct reserve_path *path)
+{
+	int handle = drain_target(r, UINT64_MAX) == NULL || table_room(r) == 0 ? -1 : real_open(r, path, DISK_WRITE);
+	uint64_t bytes;
+	bool is_worth = handle >= 0 && disk_size(r->below, handle, &bytes) == 0 && drain_target(r, bytes) != NULL;
+
+	disk_close(r->below, handle);
+	return (is_worth);
+}
+
+/* The real file stays hidden if it cannot be removed now. */
+static int
+remove_by_table(struct reserve *r, const struct reserve_path *path, bool may_reuse)
+{
+	struct held_file *removed = list_new(r, path, HELD_REMOVED);
+
+	if (removed == NULL)
+		return (-1);
+	(void)drain_removed(r, removed, may_reuse);
+	held_leave(r, removed);
+	return (0);
+}
+
+static int
+remove_folder(struct reserve *r, const struct reserve_path *path)
+{
+	struct held_file *f = held_find(r, path);
+
+	if (held_is_listed(f) && f->kind != HELD_FOLDER)
+		return (fail_with(f->kind == HELD_REMOVED ? ENOENT : ENOTDIR));
+	if (holds_beneath(r, path))
+		return (fail_with(ENOTEMPTY));
+	if (unlink_real(r, path, true) != 0 && (errno != ENOENT || !held_is_listed(f)))
+		return (-1);
+	(void)handles_move(r, path, NULL);
+	if (f != NULL)
+		held_unname(r, f);
+	(void)table_commit(r);
+	return (0);
+}
+
+int
+names_unlink(struct reserve *r, const struct reserve_path *path, bool is_dir)
+{
+	const struct held_file *f = held_find(r, path);
+	bool is_listed = held_is_listed(f);
+	int is_open;
+
+	if (is_dir)
+		return (remove_folder(r, path));
+	if (has_kind(f, HELD_REMOVED) || has_kind(f, HELD_FOLDER))
+		return (fail_with(f->kind == HELD_REMOVED ? ENOENT : EISDIR));
+	if ((is_open = vacate(r, path)) < 0)
+		return (-1);
+	if (is_listed || (is_open == 0 && is_worth_reusing(r, path)))
+		return (remove_by_table(r, path, is_open == 0));
+	return (unlink_real(r, path, false));
+}
+
+/* ---- renaming ---- */
+
+/* Held files that hold nothing follow their real ones.  Those of the target go on for their open handles. */
+static void
+follow_rename(struct reserve *r, const struct reserve_path *from, const struct reserve_path *to)
+{
+	struct held_file *f = held_find(r, to);
+	struct reserve_path moved;
+
+	if (f != NULL)
+		held_unname(r, f);
+	TAILQ_FOREACH(f, &r->files, link)
+		if (f->has_name && reserve_path_move(&moved, &f->path, from, to))
+			held_rename(r, f, &moved);
+	(void)handles_move(r, to, NULL);
+	(void)handles_move(r, from, to);
+}
+
+static int
+rename_real(struct reserve *r, const struct reserve_path *from, const struct reserve_path *to)
+{
+	struct held_file *target = held_find(r, to);
+	const char *from_name, *to_name = NULL;
+	int from_parent = real_parent(r, from, false, &from_name), result = -1;
+	int to_parent = from_parent < 0 ? -1 : real_parent(r, to, false, &to_name);
+
+	if (to_parent >= 0 && (target == NULL || keep_real_open(r, target) == 0))
+		result = disk_rename(r->below, from_parent, from_name, to_parent, to_name);
+	real_parent_close(r, from_parent);
+	real_parent_close(r, to_parent);
+	if (result == 0)
+		follow_rename(r, from, to);
+	return (result);
+}
+
+/* Afterwards it does not depend on its real file. */
+static int
+take_whole(struct reserve *r, struct held_file *f)
+{
+	uint64_t size;
+
+	if (f->kind == HELD_WHOLE)
+		return (0);
+	if ((f->kind == HELD_NOTHING && held_real(r, f) < 0) || held_size(r, f, &size) != 0 || held_take_pages(r, f, 0, size) != 0)
+		return (-1);
+	f->size = size;
+	f->kind = HELD_WHOLE;
+	r->is_table_outdated = true;
+	return (0);
+}
+
+/* The real file that it replaces usually has the space for it. */
+static int
+rename_in_table(struct reserve *r, struct held_file *f, const struct reserve_path *to)
+{
+	struct reserve_path from = f->path;
+	int was_open;
+
+	if (take_whole(r, f) != 0 || (was_open = vacate(r, to)) < 0)
+		return (-1);
+	held_replace_real(r, f, -1);
+	held_rename(r, f, to);
+	(void)handles_move(r, &from, to);
+	if (remove_by_table(r, &from, false) != 0)
+		return (-1);
+	if (is_guard_path(r, to) || table_commit(r) != 0)
+		return (0);
+	if (was_open == 0 || unlink_real(r, to, false) == 0)
+		(void)drain_one(r, f);
+	return (0);
+}
+
+int
+names_rename(struct reserve *r, const struct reserve_path *from, const struct reserve_path *to)
+{
+	struct held_file *f = held_find(r, from);
+	int result;
+
+	if (has_kind(f, HELD_REMOVED))
+		return (fail_with(ENOENT));
+	if (has_kind(f, HELD_FOLDER) || has_kind(held_find(r, to), HELD_FOLDER) || holds_beneath(r, from))
+		return (fail_with(ENOSPC));
+	if (!held_is_listed(f) && !held_is_listed(held_find(r, to)) &&
+	    ((result = rename_real(r, from, to)) == 0 || !needs_reserve(r, to)))
+		return (result);
+	if (reserve_begin_use(r) != 0 || (f = held_use(r, from)) == NULL)
+		return (-1);
+	result = rename_in_table(r, f, to);
+	held_leave(r, f);
+	return (result);
+}
