@@ -145,6 +145,24 @@ ids_over(const struct ids *ids)
 	return (n);
 }
 
+uint64_t
+ids_log_bytes(const struct ids *ids, uint32_t from)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t i = from; i < ids->file_count; i++)
+		bytes += ids->files[i].bytes;
+	return (bytes);
+}
+
+void
+ids_drop_files(struct ids *ids, uint32_t files)
+{
+	ids->file_count -= files;
+	memmove(ids->files, ids->files + files, ids->file_count * sizeof(*ids->files));
+	ids->changed |= files > 0;
+}
+
 void
 ids_drop(struct ids *ids, uint32_t parts)
 {

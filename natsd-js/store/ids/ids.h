@@ -107,6 +107,7 @@ struct ids {
 	bool changed; /* the state file says something else */
 	bool rotate;  /* the last file has ids from the future, so its last_time must not rise */
 	bool renew;   /* a file failed: what it should hold goes to another one */
+	bool sheds;   /* that copy leaves out the ids of removed messages */
 	struct ids_copy copy;
 	bool is_writing;
 	bool alone; /* and there will be no other file */
@@ -151,6 +152,11 @@ ids_filter_word(const struct id_part *p, struct id_key key)
 /* ids_over - how many of the oldest parts hold only ids that are over.  ids_drop - frees so many. */
 uint32_t ids_over(const struct ids *);
 void ids_drop(struct ids *, uint32_t parts);
+
+/* ids_log_bytes - of its files from that index on.  ids_drop_files - so many of the oldest; the next checkpoint removes them. */
+uint64_t ids_log_bytes(const struct ids *, uint32_t from);
+void ids_drop_files(struct ids *, uint32_t files);
+
 void ids_free(struct ids *, struct discarded **);
 
 void id_list_free(struct id_list *);

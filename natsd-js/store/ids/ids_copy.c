@@ -1,5 +1,5 @@
 /*
- * After a failed write or a change of key, a stream's log of message ids moves to one new file.  Its
+ * After a failed write, a change of key or on a full disk, a stream's log of message ids moves to one new file.  Its
  * records are copied in slices before the checkpoint that writes the file.  If one of them does not
  * verify, the ids are encoded from their tables instead.  The checkpoint waits for a read that is late.
  */
@@ -52,15 +52,20 @@ copy_record(struct stream *s, int handle, const struct id_file *from)
 
 	if (read_record(s, handle, from, &r) != 0)
 		return (-1);
+	c->offset += (uint32_t)record_padded(r.bytes);
+	r.seq = stream_ids_sift(s, s->store->ids->scratch.data + RECORD_HEAD, (uint32_t)(r.payload.n / IDS_ENTRY_BYTES),
+	    ids_log_bytes(s->ids, c->from) - c->offset);
+	r.payload.n = (size_t)r.seq * IDS_ENTRY_BYTES;
+	steps_take(32 + 3 * r.bytes / STEPS_BYTES);
+	if (r.seq == 0)
+		return (0);
 	n = record_length(&r);
 	if (n == 0 || (to = buf_room(&c->bytes, n)) == NULL)
 		return (-1);
 	r.link = 0;
 	record_encode(to, record_place(s->uid, RECORD_IN_IDS, c->to.number, c->to.bytes), &r);
 	c->bytes.len += n;
-	c->offset += (uint32_t)n;
 	c->to.bytes += (uint32_t)n;
-	steps_take(32 + 3 * n / STEPS_BYTES);
 	return (0);
 }
 

@@ -210,7 +210,7 @@ spills_end(struct errand *errand, struct store *store)
 static bool
 must_spill(const struct store *store, uint64_t bytes)
 {
-	return (store->ids->bytes > bytes && !store->options.read_only && !store_is_full(store) &&
+	return (store->ids->bytes > bytes && !store->options.read_only && store_rule(store, USE_UPKEEP) == SPACE_GO &&
 	    mono_diff_ns(mono_now(), store->ids->spill_at) >= 0);
 }
 

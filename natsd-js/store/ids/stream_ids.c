@@ -18,6 +18,7 @@
 
 #define FILE_BYTES (4u << 20)	   /* before another one is begun, */
 #define FILE_BYTES_MAX (256u << 20) /* also when it is not old enough */
+#define FILE_BYTES_LEAST (256u << 10)
 #define FILES_OF_WINDOW 8
 #define STATE_FILE 28u
 #define UNLINK_MAX 4096u
@@ -333,16 +334,14 @@ files_drop(struct ids *ids)
 
 	while (over < ids->file_count && file_is_over(ids, &ids->files[over]))
 		over++;
-	if (over == 0)
-		return;
-	ids->file_count -= over;
-	memmove(ids->files, ids->files + over, ids->file_count * sizeof(*ids->files));
-	ids->changed = true;
+	ids_drop_files(ids, over);
 }
 
+/* The last file stays a small part of the log, so that a full disk can drop the others. */
 static bool
-wants_new_file(const struct ids *ids)
+wants_new_file(const struct stream *s)
 {
+	const struct ids *ids = s->ids;
 	const struct id_file *f;
 
 	if (ids->file_count == 0)
@@ -350,9 +349,11 @@ wants_new_file(const struct ids *ids)
 	f = &ids->files[ids->file_count - 1];
 	if (ids->file_count == IDS_FILES)
 		return (false);
-	return (ids->rotate || f->bytes > FILE_BYTES_MAX || (f->bytes > FILE_BYTES &&
-	    ids->window != IDS_NOT_SAID &&
-	    ids->now - f->first_time > ids->window / FILES_OF_WINDOW));
+	if (ids->rotate || f->bytes > FILE_BYTES_MAX)
+		return (true);
+	if (f->bytes > MAX(s->store->options.block_bytes / 2, FILE_BYTES_LEAST) && 3 * (uint64_t)f->bytes > ids_log_bytes(ids, 0))
+		return (true);
+	return (f->bytes > FILE_BYTES && ids->window != IDS_NOT_SAID && ids->now - f->first_time > ids->window / FILES_OF_WINDOW);
 }
 
 /* Everything that is in no file, as one list. */
@@ -471,7 +472,7 @@ cut_log(struct stream *s, struct ids_job *j)
 	bounded_reads_begin();
 	whole = ids->renew && stream_ids_list(s, &all, NULL) == RESULT_OK;
 	(void)bounded_reads_end();
-	j->is_new = ids->renew || wants_new_file(ids);
+	j->is_new = ids->renew || wants_new_file(s);
 	ids->rotate = false;
 	if (j->is_new)
 		ids->writing = (struct id_file){ .number = ++ids->last_file,
@@ -573,7 +574,7 @@ stream_ids_landed(struct stream *s, const struct ids_job *j, bool failed)
 	}
 	if (!j->wanted)
 		return;
-	ids->renew = false;
+	ids->renew = ids->sheds = false;
 	if (ids->alone)
 		ids->file_count = 0;
 	if (j->is_new && ids->file_count < IDS_FILES)

@@ -11,6 +11,7 @@
 struct store_ids {
 	uint64_t bytes;	      /* that the tables of all streams take */
 	struct mono spill_at; /* after a failure none is moved to a file before */
+	struct mono shed_at;  /* the first owner's: no stream is searched for ids to shed before */
 	struct buf scratch;   /* holds the record that a copy has read last */
 	bool spill_failing;
 	bool dropped; /* some stream may have files of parts that are gone */
@@ -83,6 +84,15 @@ int stream_ids_encode(struct stream *, const struct id_list *, struct id_file *,
 enum result store_ids_stage(struct store *);
 void store_ids_free(struct store *);
 void ids_copy_forget(struct ids *);
+
+/* ids_shed.c */
+/*
+ * stream_ids_file_bytes - about what its ids take of the disk.
+ * stream_ids_sift - for a copy of the log: moves the entries that stay to the front, and returns how many those are.  So many
+ *	bytes of the log follow them.
+ */
+uint64_t stream_ids_file_bytes(const struct stream *);
+uint32_t stream_ids_sift(struct stream *, uint8_t *entries, uint32_t count, uint64_t newer_bytes);
 
 /* ids_spill.c */
 /*

@@ -1,5 +1,7 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/change/change.h"
 #include "natsd-js/store/commit/space.h"
@@ -87,18 +89,28 @@ allowed_bytes(const struct block *b, bool tight)
 uint64_t
 compaction_leaves(const struct block *b)
 {
-	uint64_t allowed = allowed_bytes(b, true);
+	return (b->live == block_numbers(b) ? b->len : MIN(b->len, live_bytes(b)));
+}
 
-	return (b->len < allowed ? b->len : allowed);
+/* The allowance has to cover the tombstones of small messages, and so can hide much garbage.  On a full disk that counts. */
+static bool
+is_worth_rewriting(const struct block *b)
+{
+	uint64_t records = block_numbers(b) - b->omitted, least = MAX(b->len / STORE_TIGHT_PART, SLACK_LEAST);
+
+	return (store_level(b->stream->store) >= LEVEL_CLEARING && records > b->live &&
+	    b->len * (records - b->live) / records >= least && b->len - compaction_leaves(b) >= least);
 }
 
 static bool
 exceeds_bound(const struct stream *s)
 {
 	uint64_t taken = 0, allowed = 0;
-	bool tight = space_is_tight(s->store);
+	bool tight = store_level(s->store) >= LEVEL_TIGHT;
 
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		if (is_worth_rewriting(s->blocks->list[i]))
+			return (true);
 		taken += s->blocks->list[i]->len;
 		allowed += allowed_bytes(s->blocks->list[i], tight);
 	}
@@ -110,13 +122,13 @@ exceeds_bound(const struct stream *s)
 static struct block *
 sparsest(const struct stream *s, uint32_t last_block)
 {
-	bool tight = space_is_tight(s->store);
+	bool tight = store_level(s->store) >= LEVEL_TIGHT;
 	struct block *best = NULL;
 	double best_ratio = 1;
 
 	for (uint32_t i = 0; i < s->blocks->count; i++) {
 		struct block *b = s->blocks->list[i];
-		double ratio = (double)b->len / (double)(allowed_bytes(b, tight) + 2);
+		double ratio = (double)b->len / (double)((is_worth_rewriting(b) ? compaction_leaves(b) : allowed_bytes(b, tight)) + 2);
 
 		if (ratio > best_ratio && b->number <= last_block && b->pins == 0 &&
 		    !b->broken && !extent_on_way(b)) {
@@ -139,7 +151,7 @@ afford(struct store *store, uint64_t bytes)
 
 	if (bytes == 0)
 		return (true);
-	if (pass->budget == 0 || !space_allows(store, bytes))
+	if (pass->budget == 0 || !space_allows(store, bytes, true))
 		return (false);
 	pass->budget -= bytes < pass->budget ? bytes : pass->budget;
 	return (true);
@@ -244,30 +256,27 @@ compaction_stage(struct store *store)
 	/* A rewrite frees at least what it moves, so moving as much as was written keeps pace. */
 	if (pass->cut != store->cuts_begun + 1)
 		*pass = (struct compaction_pass){ .cut = store->cuts_begun + 1,
-			.budget = store->blocks->tail_bytes > cache ? store->blocks->tail_bytes : cache };
+			.budget = MIN(MAX(store->blocks->tail_bytes, cache), space_cache_bytes(store)) };
 	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
 		if (s->compaction->cut != pass->cut && (is_unfinished(compact(s)) || slice_is_over(began)))
 			return (RESULT_AGAIN);
 	return (RESULT_OK);
 }
 
-/* Without room for the copy of a block, the garbage would stay for good. */
-void
-compaction_request(struct store *store)
+/* Asks for a checkpoint if a stream exceeds its bound, and the copy of its sparsest block fits. */
+static void
+request_pass(struct store *store)
 {
-	bool has_room = space_allows(store, store->options.block_bytes);
+	bool has_room = space_allows(store, store->options.block_bytes, true);
 
 	for (struct stream *s = store->all; s != NULL && store->options.care_rate > 0; s = s->next_all) {
 		const struct block *b;
 
 		if (has_room && s->compaction->packed_share == 0 && may_compact(s) && footprint_to_measure(s) > 0)
 			stream_touch(s);
-		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || (b = sparsest(s, UINT32_MAX)) == NULL)
+		if (s->blocks->count == 0 || !may_compact(s) || !exceeds_bound(s) || (b = sparsest(s, UINT32_MAX)) == NULL ||
+		    ((!has_room || needed_bytes(b) > store->options.block_bytes) && !space_allows(store, needed_bytes(b), true)))
 			continue;
-		if ((!has_room || needed_bytes(b) > store->options.block_bytes) && !space_allows(store, needed_bytes(b))) {
-			space_lend_reserve(store, needed_bytes(b));
-			continue;
-		}
 		stream_touch(s);
 		(void)store_cut_soon(store);
 	}
@@ -277,10 +286,10 @@ compaction_request(struct store *store)
 void
 compaction_tend(struct store *store, struct mono now)
 {
-	if (!space_is_tight(store) || checkpoint_runs(store) || mono_diff_ns(now, store->reclaim->tight_at) < 0)
+	if (store_level(store) < LEVEL_TIGHT || checkpoint_runs(store) || mono_diff_ns(now, store->reclaim->tight_at) < 0)
 		return;
 	store->reclaim->tight_at = mono_add_ms(now, TIGHT_MS);
-	STEPS_UNIT(compaction_request(store));
+	STEPS_UNIT(request_pass(store));
 }
 
 void

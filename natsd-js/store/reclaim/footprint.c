@@ -6,23 +6,12 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/reserve/reserve.h"
 #include "natsd-js/store/block/pin.h"
 #include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/ids/stream_ids.h"
 #include "natsd-js/store/reclaim/reclaim.h"
 #include "natsd-js/store/subject/stream_sums.h"
-
-static uint64_t
-ids_bytes(const struct ids *ids)
-{
-	uint64_t bytes = ((uint64_t)ids->fresh.count + ids->flight.count) * IDS_ENTRY_BYTES;
-
-	for (uint32_t i = 0; i < ids->file_count; i++)
-		bytes += ids->files[i].bytes;
-	for (uint32_t i = 0; i < ids->part_count; i++)
-		bytes += ids->parts[i].file != 0 ? (uint64_t)ids->parts[i].size * IDS_ENTRY_BYTES : 0;
-	return (bytes);
-}
 
 static bool
 may_be_packed(const struct stream *s)
@@ -37,17 +26,28 @@ file_bytes_of(const struct stream *s, uint64_t plain)
 }
 
 uint64_t
-stream_real_bytes(const struct stream *s)
+stream_block_bytes(const struct stream *s)
 {
-	const struct subject_cache *c = s->store->subjects;
-	uint64_t bytes = s->ids == NULL ? 0 : ids_bytes(s->ids), live = 0;
+	uint64_t live = 0;
 
-	if (c->index != NULL && !c->renewing)
-		bytes += sums_stream_bytes(c->index, s->uid, true);
 	steps_take(1 + s->blocks->count / 16);
 	for (uint32_t i = 0; i < s->blocks->count; i++)
 		live += compaction_leaves(s->blocks->list[i]);
-	return (bytes + file_bytes_of(s, live));
+	return (file_bytes_of(s, live));
+}
+
+static uint64_t
+index_bytes(const struct stream *s, bool with_copy)
+{
+	const struct subject_cache *c = s->store->subjects;
+
+	return (c->index == NULL || c->renewing ? 0 : sums_stream_bytes(c->index, s->uid, with_copy));
+}
+
+uint64_t
+stream_real_bytes(const struct stream *s)
+{
+	return (stream_block_bytes(s) + stream_ids_file_bytes(s) + index_bytes(s, true));
 }
 
 static uint64_t
@@ -102,9 +102,7 @@ all_block_bytes(const struct stream *s)
 uint64_t
 footprint_to_measure(const struct stream *s)
 {
-	bool is_wanted = space_is_tight(s->store) || space_cramps_index(s->store) || s->store->reclaim->measure_cut != 0;
-
-	return (is_wanted && may_be_packed(s) ? all_block_bytes(s) : 0);
+	return (store_level(s->store) >= LEVEL_TIGHT && may_be_packed(s) ? all_block_bytes(s) : 0);
 }
 
 uint64_t
@@ -117,42 +115,31 @@ footprint_cut(struct stream *s)
 	return (bytes);
 }
 
-void
-footprint_order(struct store *store)
+static void
+add_stream(struct store_usage *u, const struct stream *s)
 {
-	bool is_needed = store_has_files_to_delete(store);
+	uint64_t plain = all_block_bytes(s), ids = stream_ids_file_bytes(s), index = index_bytes(s, false);
+	uint64_t blocks = s->compaction->packed_share > 0 ? file_bytes_of(s, plain) : plain;
 
-	if (store->reclaim->measure_cut != 0)
-		return;
-	for (struct stream *s = store->all; s != NULL; s = s->next_all)
-		if (may_be_packed(s) && s->compaction->packed_share == 0 && s->blocks->count > 0 && s->writes == WRITES_GOOD &&
-		    !stream_is_offline(s)) {
-			stream_touch(s);
-			is_needed = true;
-		}
-	if (is_needed)
-		store->reclaim->measure_cut = store_cut_soon(store);
+	u->blocks += blocks;
+	u->ids += ids;
+	u->index += index;
+	if (blocks + ids + index > u->largest_bytes && !s->hidden) {
+		u->largest_bytes = blocks + ids + index;
+		u->largest_account = s->account;
+		u->largest_name = s->name;
+	}
 }
 
-void
-footprint_end_order(struct store *store)
+struct store_usage
+store_usage(const struct store *any)
 {
-	store->reclaim->measure_cut = 0;
-}
+	struct store_usage u = { .journal = journal_bytes(any->journal), .reserve = reserve_status(any->below).bytes };
 
-uint64_t
-stream_file_bytes(const struct stream *s)
-{
-	const struct subject_cache *c = s->store->subjects;
-	uint64_t bytes = ghost_bytes(s);
-
-	steps_take(1 + s->blocks->count / 16);
-	for (uint32_t i = 0; i < s->blocks->count; i++)
-		bytes += written_bytes(s->blocks->list[i]);
-	bytes = file_bytes_of(s, bytes);
-	if (c->index != NULL && !c->renewing)
-		bytes += sums_stream_bytes(c->index, s->uid, false);
-	return (bytes + (s->ids == NULL ? 0 : ids_bytes(s->ids)));
+	for (unsigned i = 0; i < any->shared->count; i++)
+		for (const struct stream *s = any->shared->owners[i]->all; s != NULL; s = s->next_all)
+			add_stream(&u, s);
+	return (u);
 }
 
 struct measuring {

@@ -46,7 +46,6 @@ struct store_reclaim {
 	struct rekey rekey;
 	struct mono tight_at; /* when streams are next held to the bound of a nearly full disk */
 	struct compaction_pass pass;
-	uint64_t measure_cut; /* that footprint_order has asked for; 0: none */
 	struct mono scrub_at; /* of the scrub's last step */
 	uint64_t scrub_uid, scrub_seq; /* where it goes on */
 };
@@ -54,26 +53,21 @@ struct store_reclaim {
 /*
  * compaction_stage - a slice of the pass.
  * compaction_landed - the stream's checkpoint has succeeded; asks for another one if work is left.
- * compaction_request - asks for a checkpoint, or for the reserve, if a stream exceeds its bound.
- * compaction_leaves - the bytes of the block that stay even on a nearly full disk.
+ * compaction_leaves - about the bytes that the block would take without its removed messages.
  * compaction_run - how many small neighbours from blocks[at] on can become one block: 0, or at least 2.
  *	*bytes, which that reads, are at most those of one block.
  */
 enum result compaction_stage(struct store *);
 void compaction_landed(struct stream *);
-void compaction_request(struct store *);
 uint64_t compaction_leaves(const struct block *);
 uint32_t compaction_run(const struct stream *, uint32_t at, uint64_t *bytes);
 
 /*
- * A checkpoint measures the files of a compressed stream when room is getting short, or on order.
- * footprint_order - asks for a checkpoint, once, if stream_file_bytes or the free space needs one to be right.
+ * A checkpoint measures the files of a compressed stream when room is getting short.
  * footprint_to_measure - the bytes of its blocks before compression.  0: it would not be measured.
  * footprint_cut - the same, at the cut.  A stream that is not measured loses its earlier measure.
  * footprint_measure - on the checkpoint's thread: the bytes of their files.  0: unknown.
  */
-void footprint_order(struct store *);
-void footprint_end_order(struct store *);
 uint64_t footprint_cut(struct stream *);
 uint64_t footprint_to_measure(const struct stream *);
 uint64_t footprint_measure(struct disk *below, int folder);

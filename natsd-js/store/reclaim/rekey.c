@@ -66,7 +66,7 @@ step(struct store *store, struct rekey *r)
 			r->seq = b->last + 1 > r->seq ? b->last + 1 : r->seq + 1;
 			continue;
 		}
-		if (!space_allows(store, bytes))
+		if (!space_allows(store, bytes, false))
 			break;
 		r->seq = b->last + 1;
 		if (block_rewrite(b, NULL) == 0)

@@ -66,6 +66,7 @@ blocks_rewrite(struct stream *s, uint32_t at, uint32_t count, struct err *err)
 		return (err_set(err, "out of memory"));
 	for (uint32_t i = at; i < at + count && result == 0; i++)
 		result = move_block(&m, s->blocks->list[i], err);
+	block_mark_compact(m.to);
 	if (result == 0 && blocks_replace(s, at, count, m.to) != 0)
 		result = err_set(err, "out of memory");
 	if (result != 0)
