@@ -12,30 +12,37 @@
 
 #define PREVIOUS "keys.previous"
 #define KEYS_MAGIC "NATSDKEY"
-#define KEYS_VERSION 1u
+#define KEYS_FORMAT_AT 8u
+#define FORMAT_OF_OVERFLOW UINT32_MAX
 #define KEYS_HEAD 24u
 #define KEYS_BYTES (KEYS_HEAD + 8u * STORE_KEYS + 8u)
 
-/* ENOENT: there is no such file; EINVAL: it is damaged; ENOTSUP: it is of a later format. */
+static bool
+verifies(const uint8_t *p, size_t n)
+{
+	struct rd check = rd_of(p + (n < 8 ? 0 : n - 8), n < 8 ? 0 : 8);
+
+	return (n >= KEYS_HEAD + 8 && memcmp(p, KEYS_MAGIC, 8) == 0 && rd_u64(&check) == XXH3_64bits(p, n - 8));
+}
+
+/* ENOENT: there is no such file; EINVAL: it is damaged; ENOTSUP: it is of a later format; ENODATA: it is a refusal. */
 static int
 keys_load(struct store *store)
 {
 	struct store_coding *c = &store->shared->coding;
 	uint32_t version, count, cipher;
-	struct rd in, check;
+	struct rd in;
 	size_t n;
 	uint8_t *p = disk_load(store->below, store->top, "keys", KEYS_BYTES, &n);
 
 	if (p == NULL)
 		return (-1);
-	in = rd_of(p, n);
-	check = rd_of(p + (n < 8 ? 0 : n - 8), n < 8 ? 0 : 8);
-	if (n < KEYS_HEAD + 8 || memcmp(rd_bytes(&in, 8).p, KEYS_MAGIC, 8) != 0 ||
-	    rd_u64(&check) != XXH3_64bits(p, n - 8)) {
+	if (!verifies(p, n)) {
 		free(p);
 		errno = EINVAL;
 		return (-1);
 	}
+	in = rd_of(p + KEYS_FORMAT_AT, n - KEYS_FORMAT_AT);
 	version = rd_u32(&in);
 	count = rd_u32(&in);
 	cipher = rd_u32(&in);
@@ -46,8 +53,11 @@ keys_load(struct store *store)
 		c->ids[c->count++] = rd_u64(&in);
 	n = rd_left(&in);
 	free(p);
-	errno = version > KEYS_VERSION ? ENOTSUP : EINVAL;
-	return (version == KEYS_VERSION && n == 8 ? 0 : -1);
+	errno = version == FORMAT_OF_OVERFLOW ? ENODATA : version > STORE_FORMAT_LATEST ? ENOTSUP : EINVAL;
+	if (version < STORE_FORMAT_FIRST || version > STORE_FORMAT_LATEST || n != 8)
+		return (-1);
+	c->format = version;
+	return (0);
 }
 
 static int
@@ -58,7 +68,7 @@ keys_save(struct store *store, struct err *err)
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
 	wr_bytes(&out, KEYS_MAGIC, 8);
-	wr_u32(&out, KEYS_VERSION);
+	wr_u32(&out, c->format);
 	wr_u32(&out, c->count);
 	wr_u32(&out, store->shared->keys.cipher);
 	wr_u32(&out, c->rotating);
@@ -66,6 +76,19 @@ keys_save(struct store *store, struct err *err)
 		wr_u64(&out, c->ids[i]);
 	wr_u64(&out, XXH3_64bits(bytes, wr_len(&out)));
 	return (disk_replace(store->below, store->top, "keys", bytes, wr_len(&out), err));
+}
+
+struct str
+keys_refusal(uint8_t bytes[static 32])
+{
+	struct wr out = wr_of(bytes, KEYS_HEAD + 8);
+
+	wr_bytes(&out, KEYS_MAGIC, 8);
+	wr_u32(&out, FORMAT_OF_OVERFLOW);
+	for (unsigned i = 0; i < 3; i++)
+		wr_u32(&out, 0);
+	wr_u64(&out, XXH3_64bits(bytes, KEYS_HEAD));
+	return ((struct str){ .p = (const char *)bytes, .n = wr_len(&out) });
 }
 
 static int
@@ -100,6 +123,44 @@ keys_allow_packing(struct store *store, struct err *err)
 		atomic_store(&shared->coding.packs, true);
 	}
 	pthread_mutex_unlock(&shared->lock);
+	return (result);
+}
+
+/* The file lies within one sector, so it is overwritten in one piece, and that takes no space. */
+static int
+format_overwrite(struct store *store, int handle, enum store_format format)
+{
+	uint8_t bytes[KEYS_BYTES];
+	ssize_t n = disk_read(store->below, handle, bytes, sizeof(bytes), 0);
+	struct wr out = wr_of(bytes + KEYS_FORMAT_AT, sizeof(uint32_t));
+
+	if (n < 0)
+		return (-1);
+	if (!verifies(bytes, (size_t)n)) {
+		errno = EBADMSG;
+		return (-1);
+	}
+	wr_u32(&out, format);
+	out = wr_of(bytes + n - 8, 8);
+	wr_u64(&out, XXH3_64bits(bytes, (size_t)n - 8));
+	if (disk_write_all(store->below, handle, bytes, (size_t)n, 0) != 0)
+		return (-1);
+	/* An earlier process may have replaced the file without syncing its name. */
+	return (disk_sync(store->below, handle) == 0 ? disk_sync(store->below, store->top) : -1);
+}
+
+int
+keys_set_format(struct store *store, enum store_format format, struct err *err)
+{
+	int handle, result = 0;
+
+	pthread_mutex_lock(&store->shared->lock);
+	store->shared->coding.format = format;
+	handle = disk_open(store->below, store->top, "keys", DISK_WRITE);
+	if (handle < 0 || format_overwrite(store, handle, format) != 0)
+		result = err_sys(err, "write format %u into the file keys", (unsigned)format);
+	disk_close(store->below, handle);
+	pthread_mutex_unlock(&store->shared->lock);
 	return (result);
 }
 
@@ -331,8 +392,12 @@ store_coding_open(struct store *store, struct err *err)
 	int error = errno;
 	bool kept;
 
+	if (!there)
+		c->format = STORE_FORMAT_FIRST;
 	if (sealed && store->shared->keys.count == 0)
 		return (err_set(err, "the store is to be encrypted, but no key was given"));
+	if (!there && error == ENODATA)
+		return (err_set(err, "the file overflow is missing, which held parts of the store while its disk was full"));
 	if (!there && error == ENOTSUP)
 		return (err_set(err, "the store was written by a later release of natsd, in a "
 		    "format that this one cannot read"));

@@ -401,7 +401,7 @@ stream_settle(struct stream *s)
 	spills_remove(&x, folder);
 	disk_close(s->store->disk, folder);
 	free(x.list);
-	space_count_blocks(s);
+	space_count_files(s, s->files->state_live);
 }
 
 /* ---- the journal ---- */
@@ -558,10 +558,7 @@ replay_change(struct stream *s, const struct journal_entry *e, struct err *err)
 	case STORE_J_ID:
 		result = replay_id(s, &in);
 		break;
-	case STORE_J_SHOW:
-		break; /* which its files know */
-	default:
-		store_report(s->store, true, "the journal has a record of type %u", e->type);
+	default: /* a SHOW, which its files know */
 		break;
 	}
 	return (result == 0 ? 0 : err_set(err, "out of memory"));
@@ -583,12 +580,39 @@ replay_failure(struct store *store, const struct journal_entry *e)
 	return (false);
 }
 
+static bool
+is_known_type(enum store_journal type)
+{
+	switch (type) {
+	case STORE_J_MESSAGE:
+	case STORE_J_REMOVE:
+	case STORE_J_ADVANCE:
+	case STORE_J_MARK:
+	case STORE_J_SMALL:
+	case STORE_J_CREATE:
+	case STORE_J_DELETE:
+	case STORE_J_CUT:
+	case STORE_J_ERASE:
+	case STORE_J_LARGE:
+	case STORE_J_FAILED:
+	case STORE_J_SERIES:
+	case STORE_J_RESTORE:
+	case STORE_J_SHOW:
+	case STORE_J_ID:
+		return (true);
+	}
+	return (false);
+}
+
 int
 store_replay(struct store *store, const struct journal_entry *e, struct err *err)
 {
 	struct stream *s = store_by_uid(store, e->owner);
 	struct err why = { .sys = 0 };
 
+	if (!is_known_type((enum store_journal)e->type))
+		return (err_set(err, "the store was written by a later release of natsd: its journal has "
+		    "a record of type %u", e->type));
 	if (replay_failure(store, e))
 		return (0);
 	if (e->type == STORE_J_MARK) {

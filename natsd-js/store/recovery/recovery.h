@@ -55,6 +55,12 @@ void store_coding_settle(struct store *);
 /* store_rotation_tend - in each turn: reports how far a change of key is, and forgets the old keys at its end. */
 void store_rotation_tend(struct store *, struct mono now);
 
+/* format.c */
+/* format_tend - in each turn: raises the store's format once this owner wants to write series.
+ * format_lower - at the end, when the files of all streams hold everything.  0; -1. */
+void format_tend(struct store *);
+int format_lower(struct store *, struct err *);
+
 /* restore.c */
 /* restore_replay - what the journal says of it: it began, or (s) it is all there.
  * store_forget_hidden - opening: what was not ended goes. */

@@ -10,13 +10,16 @@
 import os
 import sys
 import tarfile
+import tempfile
 import time
 from pathlib import Path
 
-from harness import Skip, equal, main, test, true
+from harness import Skip, build_dir, equal, main, server_binary, test, true, wait_until
 from harness.cluster import META, Cluster
+from harness.installation import command, install_build
 from harness.jetstream import becomes, dead_letters, has, seqs
 from harness.letter_rounds import NEVER, send_round, store_letter
+from harness.operate import refuses_to_start
 from harness.storage import contents, marks
 
 SAMPLES = Path(__file__).resolve().parent / "data"
@@ -25,6 +28,7 @@ KEYED = {"C": 3, "ALONE": 1}  # consumers, and their replicas
 MARKS = ["KEYED order_key", "LETTERS cluster_letters"]
 START_MARK = "natsd.features.ID consumer_task"
 SERIES = {seq: f"<{seq}>".ljust(100, ".") for seq in range(1, 601)}  # payloads; the stream keeps the last 500
+FEW_CHECKPOINTS = "}\nnatsd { write_cache: 2MB, write_cache_age: 1h"
 
 
 def restart(c):
@@ -78,14 +82,30 @@ def record_extensions(path):
 		crash_and_save(c, path)
 
 
+def formats(c):
+	return [(node.data / "natsd/keys").read_bytes()[8] for node in c.servers]
+
+
+def send_series(c):
+	"""Another stream raises the format first.  Ids and removals stand between the messages of S."""
+	def is_raised():
+		c.js.fill(300, "first.a", size=100)
+		return formats(c) == [2] * 3
+
+	c.js.stream("FIRST", max_msgs=1)
+	wait_until(is_raised, "format 2")
+	for seq, text in SERIES.items():
+		c.js.post("s.a", text, {"Nats-Msg-Id": str(seq)})
+	becomes(lambda: c.js.state("S")["last_seq"], len(SERIES))
+	c.agreed_state()
+
+
 def record_series(path):
-	"""Ids and removals stand between the messages.  A later commit shows that theirs are durable."""
-	with Cluster(jetstream="}\nnatsd { write_cache: 2MB, write_cache_age: 1h") as c:
+	"""A later commit shows that those of the series are durable."""
+	with Cluster(jetstream=FEW_CHECKPOINTS) as c:
 		c.js.stream(max_msgs=500, duplicate_window=CENTURY)
 		restart(c)
-		for seq, text in SERIES.items():
-			c.js.post("s.a", text, {"Nats-Msg-Id": str(seq)})
-		c.js.reaches("S", 500)
+		send_series(c)
 		time.sleep(1)
 		c.js.stream("LATER")
 		time.sleep(1)
@@ -167,13 +187,53 @@ def order_keys_and_receipts_open():
 		equal([send_round(c, meta_index=NEVER + origin)[1] for origin in (0, 1)], [[5], [6]])
 
 
-@test(server=False, natsd_only=True)
-def series_are_replayed():
-	with Restored("series.tar.xz") as c:
-		equal(c.agreed_messages(), dict(list(SERIES.items())[100:]))
+def check_series(c):
+	equal(c.agreed_messages(), dict(list(SERIES.items())[100:]))
+
+
+def replay_series(sample, store_format):
+	with Restored(sample) as c:
+		equal(formats(c), [store_format] * 3)
+		check_series(c)
 		has(c.js.publish("s.a", "", {"Nats-Msg-Id": "550"}), seq=550, duplicate=True)
 		# Replication would make up for a replay that has lost them.
 		equal([line for node in c.servers for line in node.settled_log().splitlines() if " lost" in line and "store:" in line], [])
+
+
+@test(server=False, natsd_only=True)
+def series_are_replayed():
+	"""The format stays, so that a failed upgrade can fall back to the release that wrote them."""
+	replay_series("series.tar.xz", 1)
+
+
+@test(server=False, natsd_only=True)
+def format_2_opens():
+	replay_series("format2.tar.xz", 2)
+
+
+@test(server=False, natsd_only=True)
+def only_a_crash_leaves_format_2():
+	with Cluster(jetstream=FEW_CHECKPOINTS) as c:
+		crashed, stopped, restarted = c.servers
+		c.js.stream(max_msgs=500)
+		equal(formats(c), [1] * 3)
+		send_series(c)
+		restarted.disturb()
+		equal(command(restarted, "restart-js")[0], 0)
+		crashed.crash()
+		stopped.finish()
+		equal(formats(c), [2, 1, 1])
+		c.recover()
+		check_series(c)
+		crashed.finish()
+		equal(formats(c)[0], 1)
+		c.recover()
+
+
+def earlier_release():
+	if not (old := os.environ.get("NATSD_OLD")):
+		raise Skip("no NATSD_OLD")
+	return old
 
 
 class RestoredAndStopped(Restored):
@@ -187,10 +247,47 @@ class RestoredAndStopped(Restored):
 @test(server=False, natsd_only=True)
 def an_earlier_release_has_the_series_after_one_start_and_stop():
 	"""Each server is started alone, so no replication helps."""
-	if not os.environ.get("NATSD_OLD"):
-		raise Skip("no NATSD_OLD")
+	earlier_release()
 	with RestoredAndStopped("series.tar.xz") as c:
-		equal(c.agreed_messages(), dict(list(SERIES.items())[100:]))
+		check_series(c)
+
+
+@test(server=False, natsd_only=True)
+def an_earlier_release_refuses_a_crashed_member_until_it_is_stopped():
+	old = earlier_release()
+	with Cluster(jetstream=FEW_CHECKPOINTS) as c:
+		c.js.stream(max_msgs=500)
+		send_series(c)
+		for node in c.servers:
+			node.crash()
+		for node in c.servers:
+			before, node.binary = contents(node.data / "natsd"), old
+			refuses_to_start(node, "written by a later release of natsd")
+			true(contents(node.data / "natsd") == before, "the store was changed")
+			node.binary = server_binary()
+			node.start()
+			node.replace(old, wipe=False)
+		c.recover()
+		check_series(c)
+
+
+@test(server=False, natsd_only=True)
+def an_earlier_release_takes_over_from_a_running_member():
+	old = earlier_release()
+	with tempfile.TemporaryDirectory(dir=build_dir()) as root, \
+	     Cluster(binaries=[install_build(old, root)] * 3, jetstream=FEW_CHECKPOINTS) as c:
+		def upgrade_to(supervisor):
+			install_build(supervisor, root)
+			for node in c.servers:
+				node.disturb()
+				status, output = command(node, "upgrade")
+				equal(status, 0, output)
+
+		c.js.stream(max_msgs=500)
+		upgrade_to(server_binary())
+		send_series(c)
+		upgrade_to(old)
+		check_series(c)
 
 
 @test(server=False, natsd_only=True)
