@@ -288,6 +288,18 @@ take_first_subject(void *subject, struct str key, struct str value)
 	return (false);
 }
 
+void
+schedules_erase(struct js_stream *s, uint64_t seq)
+{
+	struct str subject = STR_NONE;
+	char key[SMALL_KEY_MAX];
+	struct schedule *e;
+
+	(void)stream_keys_from(s->stored, key_of(seq, key), NULL, take_first_subject, &subject);
+	if (subject.n > 0 && (e = find(s, subject)) != NULL && e->seq == seq)
+		cancel(e);
+}
+
 /* Cancels the schedules below the first message: a purge of all names no subjects. */
 static void
 prune(struct timer *t)

@@ -32,6 +32,8 @@ enum result schedules_complete_detached(struct stream *, struct err *);
 /* For a stream with schedules: a message was stored; one is about to go. */
 void schedules_see(struct js_stream *, const struct store_message *);
 void schedules_lose(struct js_stream *, uint64_t seq, struct str subject);
+/* schedules_erase - the message was erased.  If it is a schedule, its subject leaves the small state in this commit. */
+void schedules_erase(struct js_stream *, uint64_t seq);
 
 void schedules_configure(struct js_stream *); /* loads them, once the stream allows them */
 /* schedules_follow - the stream is a copy of one that was served until that time. */

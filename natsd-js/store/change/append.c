@@ -175,13 +175,19 @@ append_whole(struct stream *s, struct record *r, size_t n, bool id, bool promise
 	return (RESULT_OK);
 }
 
-/* Replaying single records from a coded file would be slow, and a disk that fails is left to the checkpoints. */
+/* Replaying single records from a coded file would be slow. */
+static bool
+bundles_are_plain(const struct stream *s)
+{
+	return (!stream_packed(s) && s->store->shared->keys.cipher == CIPHER_NONE);
+}
+
+/* A disk that fails is left to the checkpoints. */
 static bool
 takes_bundles(const struct stream *s, const struct store_message *m)
 {
-	return ((m->logged || (!m->journalled && !s->store->options.in_memory)) && !stream_packed(s) &&
-	    s->store->shared->keys.cipher == CIPHER_NONE && s->writes == WRITES_GOOD && !s->store->cut_failed &&
-	    !store_is_full(s->store));
+	return ((m->logged || (!m->journalled && !s->store->options.in_memory)) && bundles_are_plain(s) &&
+	    s->writes == WRITES_GOOD && !s->store->cut_failed && store_rule(s->store, USE_UPKEEP) == SPACE_GO);
 }
 
 /* The journal takes the message until a checkpoint has made the stream's folder, and when space is short. */
@@ -237,7 +243,7 @@ stream_append(struct stream *s, struct store_message *m, struct err *err)
 		result = append_whole(s, &r, n, id, promised, err);
 	if (result != RESULT_OK)
 		return (result);
-	bundle_allow_series(s, m->logged);
+	bundle_allow_series(s, m->logged && bundles_are_plain(s));
 	if (id)
 		stream_ids_put(s, m->id, r.seq, r.time);
 	stream_check_ends(s);

@@ -20,9 +20,6 @@ struct stream_removal {
 	enum removal why; /* of the removal that is under way */
 	bool limit_missed; /* a subject could not be counted, so it may be above its limit */
 	bool ttl_ignored;
-	bool unrecorded; /* stream_expire_unrecorded is at work */
-	uint64_t unrecorded_count, saved_count; /* messages that it has removed; of those, how many the files know of */
-	uint64_t last_unrecorded; /* the sequence of the last one */
 	int64_t max_age;  /* ns; 0: none */
 	struct aging aging; /* of the first period of its timeline, whose oldest message is read when needed */
 	int64_t expires;  /* wall clock: when something may be due; 0: never */
@@ -50,24 +47,6 @@ int stream_replay_advance(struct stream *, struct str record); /* with the losse
 int stream_apply_cut(struct stream *, uint64_t last, uint64_t *done, struct err *);
 /* stream_remove_range - first <= last <= last_seq; journal and memory. */
 enum result stream_remove_range(struct stream *, uint64_t first, uint64_t last, struct err *);
-/* stream_remove_unrecorded - a live message, with a record only if one is needed.
- * stream_has_unrecorded - neither the journal nor the files know of some removals.
- * stream_needs_record - a checkpoint cannot save them yet: only a point with a new commit shows that the index is outdated.
- * removals_record - before a cut.  Records one of them for each such stream, if the journal has room.
- * removals_saved - the files know of the first so many. */
-enum result stream_remove_unrecorded(struct stream *, uint64_t seq, struct err *);
-static inline bool
-stream_has_unrecorded(const struct stream *s)
-{
-	return (s->removal->saved_count < s->removal->unrecorded_count);
-}
-static inline bool
-stream_needs_record(const struct stream *s)
-{
-	return (stream_has_unrecorded(s) && !s->point_moves);
-}
-void removals_record(struct store *);
-void removals_saved(struct stream *, uint64_t count);
 /* removal_part - messages that a bulk removal takes between two looks at the steps; outside a turn, all. */
 uint64_t removal_part(const struct stream *);
 uint64_t removal_part_at(struct stream *, uint64_t seq); /* fewer where the messages are large */

@@ -190,10 +190,9 @@ expire_one(struct expiring *x, const struct store_message *m, enum removal why)
 		return (RESULT_OK);
 	}
 	s->removal->why = why;
-	result = s->removal->unrecorded ? stream_remove_unrecorded(s, seq, x->err) : stream_remove_range(s, seq, seq, x->err);
+	result = stream_remove_range(s, seq, seq, x->err);
 	s->removal->why = REMOVAL_ASKED;
-	x->refused = s->removal->unrecorded && result == WAIT_ROOM; /* It holds up no message that needs no record. */
-	return (x->refused ? RESULT_OK : result);
+	return (result);
 }
 
 /* From the oldest message on; those that never expire are passed over, and those at the beginning only once. */
@@ -401,17 +400,6 @@ stream_expire_at(struct stream *s, int64_t now,
 	if (!is_unfinished(result))
 		expiry_forget(s);
 	expires_again(s, is_unfinished(result) ? now : now + SPACING_NS);
-	return (result);
-}
-
-enum result
-stream_expire_unrecorded(struct stream *s, int64_t now, struct err *err)
-{
-	enum result result;
-
-	s->removal->unrecorded = true;
-	result = stream_expire(s, now, NULL, NULL, err);
-	s->removal->unrecorded = false;
 	return (result);
 }
 

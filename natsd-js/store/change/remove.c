@@ -12,6 +12,7 @@
 
 #include "common/base/cursor.h"
 #include "natsd-js/store/change/change.h"
+#include "natsd-js/store/change/residue.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/find.h"
 #include "natsd-js/store/ids/stream_ids.h"
@@ -210,6 +211,7 @@ stream_apply_cut(struct stream *s, uint64_t last, uint64_t *done, struct err *er
 		return (err_set(err, "out of memory"));
 	purge_forget(s);
 	expiry_forget(s);
+	residue_journal(s, last + 1); /* other messages get these sequences */
 	stream_void_filters(s);
 	if (stream_apply_remove(s, last + 1, s->last_seq, done, err) != 0 ||
 	    stream_ids_truncate(s, last) != 0)
@@ -277,82 +279,24 @@ passes_losses(const struct stream *s, uint64_t first)
 	    first == stream_first_live(s));
 }
 
-/* The sequences of the block that has this one, if there may be unrecorded removals among them. */
-static struct seqrange
-span_at(struct stream *s, uint64_t seq)
-{
-	const struct block *b = stream_has_unrecorded(s) ? block_find(s, seq) : NULL;
-
-	return (b == NULL ? (struct seqrange){ seq, seq } : (struct seqrange){ b->first, b->last });
-}
-
-static bool
-is_emptied(struct stream *s, struct seqrange span)
-{
-	const struct block *b = span.first == span.last ? NULL : block_find(s, span.first);
-
-	return (span.first < span.last && (b == NULL || b->live == 0));
-}
-
-/* The file of an emptied block may go before a checkpoint, so the record then covers that whole block. */
-static enum result
-remove_recorded(struct stream *s, uint8_t *p, uint64_t first, uint64_t last, struct err *err)
-{
-	struct seqrange low = span_at(s, first), high = span_at(s, last);
-	uint64_t done;
-	int result = stream_apply_remove(s, first, last, &done, err);
-
-	if (result == 0)
-		stream_check_ends(s);
-	put_range(s, p, is_emptied(s, low) ? low.first : first, result != 0 ? done - 1 : is_emptied(s, high) ? high.last : last);
-	return (result_of(result));
-}
-
 enum result
 stream_remove_range(struct stream *s, uint64_t first, uint64_t last, struct err *err)
 {
 	enum result result;
+	uint64_t done;
 	uint8_t *p;
 
 	assert(first <= last && last <= s->last_seq);
 	if (passes_losses(s, first))
 		first = stream_first_held(s);
 	p = store_begin(s, RANGE_BYTES, false, &result, err);
-	return (p == NULL ? result : remove_recorded(s, p, first, last, err));
-}
-
-enum result
-stream_remove_unrecorded(struct stream *s, uint64_t seq, struct err *err)
-{
-	enum result result;
-	uint8_t *p = NULL;
-	uint64_t done;
-
-	stream_before_change(s);
-	if (block_find(s, seq)->live == 1 && (p = store_begin_exhausted(s, RANGE_BYTES, &result, err)) == NULL)
+	if (p == NULL)
 		return (result);
-	s->removal->unrecorded_count++;
-	s->removal->last_unrecorded = seq;
-	(void)store_cut_soon(s->store);
-	return (p != NULL ? remove_recorded(s, p, seq, seq, err) : result_of(stream_apply_remove(s, seq, seq, &done, err)));
-}
-
-void
-removals_record(struct store *store)
-{
-	enum result result;
-	uint8_t *p;
-
-	for (struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
-		if (stream_needs_record(s) && store_spares_last_segment(store) &&
-		    (p = store_begin_exhausted(s, RANGE_BYTES, &result, NULL)) != NULL)
-			put_range(s, p, s->removal->last_unrecorded, s->removal->last_unrecorded);
-}
-
-void
-removals_saved(struct stream *s, uint64_t count)
-{
-	s->removal->saved_count = count;
+	result = result_of(stream_apply_remove(s, first, last, &done, err));
+	if (result == RESULT_OK)
+		stream_check_ends(s);
+	put_range(s, p, first, result == RESULT_OK ? last : done - 1);
+	return (result);
 }
 
 /* RESULT_NONE: no message has this sequence. */
@@ -465,7 +409,6 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 	const struct subject_sum *sum = NULL;
 	struct str key = STR_NONE;
 	char room[SUMS_KEY_MAX];
-	struct seqrange span = span_at(s, seq);
 	bool may_be_last;
 
 	if (result != RESULT_OK && result != RESULT_DAMAGED)
@@ -480,12 +423,10 @@ stream_erase(struct stream *s, uint64_t seq, uint64_t *cut, struct err *err)
 	/* The place of a damaged record is not known, so it can only be removed. */
 	result = result == RESULT_DAMAGED ? stream_remove(s, seq, err) : put_sequence(s, STORE_J_ERASE, seq, err);
 	if (result == RESULT_OK) {
-		stream_renew_state(s); /* The state file is a log, in which replaced values stay. */
+		residue_erase(s, seq);
 		stream_ids_erase(s, seq);
 		if (may_be_last)
 			stream_sums_erase(s, key);
-		if (is_emptied(s, span))
-			(void)stream_remove_range(s, span.first, span.last, NULL);
 	}
 	if (result == RESULT_OK || !bounded_reads_are_late()) /* or each attempt would cause a checkpoint */
 		*cut = store_cut_soon(s->store);

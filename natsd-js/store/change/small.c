@@ -116,6 +116,12 @@ is_held(const struct smalls *all, const struct small *m)
 	return (all->hold != NULL && m->born != all->holds);
 }
 
+static bool
+is_written(const struct smalls *all, const struct small *m)
+{
+	return (m->place < all->changed_from);
+}
+
 static void
 take_out(struct smalls *all, struct small *m)
 {
@@ -137,6 +143,8 @@ small_set(struct stream *s, struct str key, struct str value)
 	struct small *old = find(&all->live, key), *m = old;
 
 	steps_take(KEY_STEPS);
+	if (old != NULL && is_written(all, old))
+		residue_add_small(s, key, old->value);
 	if (old == NULL || old->value.n != value.n || is_held(all, old)) {
 		if (ARRAY_RESERVE(all->list, all->room, all->count + 1) != 0 ||
 		    (m = malloc(sizeof(*m) + key.n + value.n)) == NULL)
@@ -166,6 +174,8 @@ small_unset(struct stream *s, struct str key)
 	steps_take(KEY_STEPS);
 	if (m == NULL)
 		return;
+	/* The record of the removal has the key in any case. */
+	residue_add_small(s, key, is_written(s->smalls, m) ? m->value : STR_NONE);
 	tree_remove(&s->smalls->live, &key, by_key);
 	tree_add(&s->smalls->gone, &m->node, &key, by_key);
 	list_as_gone(s->smalls, m);
@@ -225,6 +235,7 @@ small_free(struct stream *s)
 	small_written(s);
 	drop_tree(s, &s->smalls->live);
 	free(s->smalls->list);
+	seqset_free(&s->smalls->residue.seqs);
 	if (s->smalls->hold != NULL)
 		s->smalls->hold->of = NULL;
 }
@@ -290,6 +301,7 @@ journal_small(struct stream *s, struct str key, struct str value, struct err *er
 	out = wr_of(p, n);
 	wr_str16(&out, key);
 	wr_bytes(&out, value.p, value.n);
+	residue_journal_small(s, key, value);
 	if (small_is_listed(key))
 		store_touch_catalogue(s->store);
 	return (RESULT_OK);

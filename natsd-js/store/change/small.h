@@ -6,6 +6,7 @@
 
 #include "common/base/tree.h"
 #include "natsd-js/store/base/record.h"
+#include "natsd-js/store/change/residue.h"
 #include "natsd-js/store/core/stream.h"
 
 struct small {
@@ -31,6 +32,7 @@ struct smalls {
 	size_t live_bytes, changed_bytes; /* of records; the latter with those that are gone */
 	struct small_hold *hold;	  /* NULL: none */
 	uint32_t holds;			  /* so far */
+	struct residue residue;
 };
 
 /* small_is_listed - the catalogue says it, too. */

@@ -247,6 +247,15 @@ put_copy(struct state_out *o)
 			put_entry(o, s->blocks->list[i], s->blocks->list[i]->number, ENTRY_THERE);
 }
 
+/* The pattern of an earlier point may be the subject of a message. */
+void
+state_follow_pattern(struct stream *s)
+{
+	if (s->files->pattern_version != s->sums->pattern.version)
+		residue_add(s, STORE_QUOTES_ANY);
+	s->files->pattern_version = s->sums->pattern.version;
+}
+
 int
 state_encode(struct stream *s, struct stream_job *j)
 {
@@ -258,6 +267,9 @@ state_encode(struct stream *s, struct stream_job *j)
 		.base = whole ? 0 : s->files->state_bytes };
 
 	s->files->state_serial++; /* another one than that of the batch before */
+	/* A file that has grown by live values would not shrink by being written anew. */
+	if (s->smalls->live_bytes > s->files->smalls_peak)
+		s->files->state_live += COPIES * (s->smalls->live_bytes - s->files->smalls_peak);
 	if (whole || s->smalls->live_bytes > s->files->smalls_peak)
 		s->files->smalls_peak = s->smalls->live_bytes;
 	j->state = BUF_INIT(STATE_MAX);
@@ -396,6 +408,7 @@ apply(struct entries *e, const struct record *r, struct err *err)
 
 struct points {
 	size_t end, last_end; /* of what counts; of the batch before the last */
+	size_t first_end;     /* of the first batch, with which the file was written anew */
 	uint8_t serial;
 	unsigned copies, whole; /* of the last batch */
 	unsigned damaged;	/* copies of those before it */
@@ -422,6 +435,8 @@ point_add(struct points *x, const struct record *r, size_t end, int64_t before)
 	x->copies++;
 	x->whole += before == records;
 	x->end = end;
+	if (x->last_end == 0)
+		x->first_end = end;
 }
 
 /*
@@ -482,10 +497,12 @@ state_load(struct stream *s, int folder, struct dropped_batch *dropped, struct e
 	free(data);
 	if (result == 0 && !e.point)
 		return (err_set(err, "its state file is damaged"));
-	s->files->state_bytes = s->files->state_live = points.end;
+	s->files->state_bytes = points.end;
+	s->files->state_live = points.first_end;
 	s->files->smalls_peak = s->smalls->live_bytes;
 	*dropped = points.last;
 	small_written(s);
+	residue_add(s, STORE_QUOTES_ANY);
 	blocks_order(s);
 	if (points.damaged >= COPIES)
 		losses_add_removals(s);

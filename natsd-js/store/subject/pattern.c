@@ -82,6 +82,8 @@ pattern_set(struct pattern *p, struct str text)
 {
 	if (text.n == 0 || text.n > sizeof(p->text))
 		text = STR(">");
+	if (str_eq(text, pattern_text(p)))
+		return;
 	memcpy(p->text, text.p, text.n);
 	p->len = (uint8_t)text.n;
 	p->open = (text.p[text.n - 1] == '*' || text.p[text.n - 1] == '>') &&

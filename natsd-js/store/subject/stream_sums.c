@@ -685,8 +685,9 @@ tidying_end(struct errand *errand, struct store *store)
 	free(errand);
 }
 
-bool
-store_sums_are_merging(const struct store *store)
+/* Urgent tidying would give back space. */
+static bool
+is_merging(const struct store *store)
 {
 	const struct subject_cache *c = store->subjects;
 
@@ -699,7 +700,7 @@ store_sums_tidying(struct store *store, struct mono now, bool urgent)
 	struct subject_cache *c = store->subjects;
 	struct tidying *x;
 
-	c->tidying |= urgent && store_sums_are_merging(store);
+	c->tidying |= urgent && is_merging(store);
 	if (c->index == NULL || c->recounting || (!c->tidying && mono_before(now, c->tidy_at)))
 		return (NULL);
 	c->tidy_at = mono_add_ms(now, TIDY_MS);

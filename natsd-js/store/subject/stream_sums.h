@@ -102,7 +102,6 @@ void store_sums_tend(struct store *); /* in each turn: a slice of that */
 /* store_sums_renewal - between two checkpoints: the errand that replaces a worn index; NULL: none. */
 struct errand *store_sums_renewal(struct store *);
 struct errand *store_sums_tidying(struct store *, struct mono now, bool urgent); /* likewise, that drops its void keys */
-bool store_sums_are_merging(const struct store *); /* Urgent errands of that kind would give back space. */
 /* store_sums_stage - before a checkpoint: encodes dirty sums for it, until few are left. */
 enum result store_sums_stage(struct store *);
 void stream_sums_clear(struct stream *); /* none are in memory, and the index's are void */

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -21,6 +22,7 @@
 #define KEY_HEAD 9u    /* The uid and the tag take these bytes. */
 #define PAIR_BYTES 96u /* A pair takes about so much more in a page than in a batch. */
 #define WORDS_MAX 4u
+#define SPARE_PAGES 16u /* of a change, for LMDB's own lists */
 #define FILTER_WORDS 2048u
 
 /* LMDB reads through a mapping, so it must also write there if the mapping misses write(2). */
@@ -43,6 +45,7 @@ struct sums_base {
 	MDB_env *env;
 	int fd;
 	size_t page_bytes, bytes, published_bytes;
+	size_t allocated_bytes; /* with MDB_WRITEMAP: up to here the sparse file has no hole */
 	uint64_t head[WORDS_MAX];
 	struct base_view views[BASE_USERS];
 	void *watched; /* A mapping of the file that is never touched; it shows which pages are in memory. */
@@ -263,21 +266,53 @@ struct change {
 	uint64_t head[WORDS_MAX];
 };
 
-static int
-change_begin(struct sums_base *b, struct change *c)
-{
-	c->view = b->views[BASE_WRITER];
-	c->view.txn = NULL;
-	memcpy(c->head, b->head, sizeof(c->head));
-	return (b->is_worn ? MDB_PANIC : mdb_txn_begin(b->env, NULL, 0, &c->view.txn));
-}
-
 static size_t
 used_bytes(const struct sums_base *b)
 {
 	MDB_envinfo info;
 
 	return (mdb_env_info(b->env, &info) == 0 ? (info.me_last_pgno + 1) * b->page_bytes : 0);
+}
+
+/* On a full disk, a write to a hole through the mapping would raise SIGBUS. */
+static int
+allocate_ahead(struct sums_base *b, size_t bytes)
+{
+	static const char zeros[4096];
+	size_t end = COHERENT_MMAP ? 0 : MIN(used_bytes(b) + bytes + SPARE_PAGES * b->page_bytes, MAP_BYTES);
+
+	b->allocated_bytes = MAX(b->allocated_bytes, used_bytes(b));
+	while (b->allocated_bytes < end) {
+		ssize_t n = pwrite(b->fd, zeros, MIN(sizeof(zeros), end - b->allocated_bytes), (off_t)b->allocated_bytes);
+
+		if (n <= 0)
+			return (n < 0 ? errno : ENOSPC);
+		b->allocated_bytes += (size_t)n;
+	}
+	return (0);
+}
+
+static size_t
+table_bytes(const struct base_view *v, MDB_dbi table)
+{
+	MDB_stat st;
+
+	return (mdb_stat(v->txn, table, &st) == 0 ? (st.ms_branch_pages + st.ms_leaf_pages) * v->base->page_bytes : 0);
+}
+
+/* A change may copy every page, and leave the pages of what it adds half empty. */
+static int
+change_begin(struct sums_base *b, struct change *c, size_t added_bytes)
+{
+	struct base_view *v = &c->view;
+	int error;
+
+	*v = b->views[BASE_WRITER];
+	v->txn = NULL;
+	memcpy(c->head, b->head, sizeof(c->head));
+	if ((error = b->is_worn ? MDB_PANIC : mdb_txn_begin(b->env, NULL, 0, &v->txn)) != 0 || COHERENT_MMAP)
+		return (error);
+	return (allocate_ahead(b, 2 * (table_bytes(v, v->points) + table_bytes(v, v->sums) + added_bytes)));
 }
 
 static bool
@@ -371,28 +406,33 @@ put_batch(struct change *c, const struct sums_batch *batch)
 	return (error != 0 ? error : mdb_put(c->view.txn, c->view.points, &key, &value, 0));
 }
 
+static size_t
+batch_bytes(const struct sums_batch *batches, unsigned n)
+{
+	size_t bytes = 0;
+
+	for (unsigned i = 0; i < n; i++)
+		if (batches[i].sums != NULL)
+			bytes += batches[i].sums->len + PAIR_BYTES * pair_count(batches[i].sums);
+	return (bytes);
+}
+
 bool
 base_fits(struct sums_base *b, const struct sums_batch *batches, unsigned n, size_t bytes)
 {
-	size_t added = 0;
-	MDB_stat st;
+	const struct base_view *v = &b->views[BASE_WRITER];
+	size_t added = batch_bytes(batches, n);
 
-	if (mdb_stat(b->views[BASE_WRITER].txn, b->views[BASE_WRITER].points, &st) == 0 &&
-	    (size_t)n * PAIR_BYTES + (st.ms_branch_pages + st.ms_leaf_pages) * b->page_bytes > POINTS_BYTES_MAX)
+	if ((size_t)n * PAIR_BYTES + table_bytes(v, v->points) > POINTS_BYTES_MAX)
 		return (false);
-	for (unsigned i = 0; i < n; i++)
-		if (batches[i].sums != NULL)
-			added += batches[i].sums->len + PAIR_BYTES * pair_count(batches[i].sums);
-	if (added == 0 || mdb_stat(b->views[BASE_WRITER].txn, b->views[BASE_WRITER].sums, &st) != 0)
-		return (true);
-	return (added + (st.ms_branch_pages + st.ms_leaf_pages) * b->page_bytes <= bytes);
+	return (added == 0 || added + table_bytes(v, v->sums) <= bytes);
 }
 
 int
 base_write(struct sums_base *b, const struct sums_batch *batches, unsigned n, struct err *err)
 {
 	struct change c;
-	int error = change_begin(b, &c);
+	int error = change_begin(b, &c, COHERENT_MMAP ? 0 : batch_bytes(batches, n) + (size_t)n * PAIR_BYTES);
 
 	for (unsigned i = 0; i < n && error == 0; i++)
 		error = put_batch(&c, &batches[i]);
@@ -417,7 +457,7 @@ int
 base_empty(struct sums_base *b, uint64_t run, struct err *err)
 {
 	struct change c;
-	int error = change_begin(b, &c);
+	int error = change_begin(b, &c, 0);
 
 	if (error == 0)
 		error = mdb_drop(c.view.txn, c.view.sums, 0);
@@ -521,9 +561,10 @@ static int
 open_tables(struct sums_base *b)
 {
 	struct base_view v = { .base = b };
-	int error = mdb_txn_begin(b->env, NULL, 0, &v.txn);
+	bool is_new = used_bytes(b) <= 2 * b->page_bytes;
+	int error = is_new ? allocate_ahead(b, 0) : 0;
 
-	if (error == 0 && (error = mdb_dbi_open(v.txn, NULL, 0, &v.points)) == 0 &&
+	if (error == 0 && (error = mdb_txn_begin(b->env, NULL, 0, &v.txn)) == 0 && (error = mdb_dbi_open(v.txn, NULL, 0, &v.points)) == 0 &&
 	    (error = mdb_dbi_open(v.txn, "fresh", MDB_CREATE, &v.sums)) == 0)
 		error = mdb_txn_commit(v.txn);
 	else
@@ -544,6 +585,7 @@ close_file(struct sums_base *b)
 	memset(b->views, 0, sizeof(b->views));
 	memset(b->head, 0, sizeof(b->head));
 	b->env = NULL;
+	b->allocated_bytes = 0;
 	b->is_worn = true;
 }
 
