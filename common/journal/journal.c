@@ -576,7 +576,6 @@ batch_commit(struct journal *j, struct err *err)
 	j->active->last = j->number = head.number;
 	j->last_records = head.records;
 	j->at += journal_pad(head.bytes, JOURNAL_SECTOR);
-	atomic_store_explicit(&j->rest, j->active->bytes - j->at, memory_order_relaxed);
 	j->written += journal_pad(head.bytes, JOURNAL_SECTOR);
 	j->usual_bytes = (7 * j->usual_bytes + head.bytes) / 8;
 	j->record_link = link;
@@ -685,6 +684,10 @@ journal_run(struct journal *j)
 	    (j->batch_parts == 0 && atomic_load(&j->failed));
 	struct err err;
 
+	if (!j->runs_here && atomic_load_explicit(&j->upkeep, memory_order_relaxed) && atomic_exchange(&j->upkeep, false)) {
+		j->options.upkeep(j->options.upkeep_arg);
+		ring_all(j);
+	}
 	if (j->repair != NULL && interval_sync(j, &err) != 0)
 		return (failed(j, &err));
 	if (j->batch_written) {

@@ -49,6 +49,7 @@
 #define JOURNAL_STAGES 8u /* of one writer, filling or on their way */
 #define JOURNAL_RETRY_MS 100
 #define JOURNAL_RECORD_HEAD 32u
+#define JOURNAL_WITNESS "synced" /* the file of options.witnessed */
 
 enum journal_policy {
 	JOURNAL_DURABLE,  /* done when synced */
@@ -73,6 +74,8 @@ struct journal_options {
 	/* With a cipher commits are sealed.  Copied; NULL: none.  One that is needed and was sealed
 	 * with another key fails the opening, with EKEYREJECTED, and nothing was changed. */
 	const struct coding_keys *keys;
+	void (*upkeep)(void *arg); /* see journal_want_upkeep; may be NULL */
+	void *upkeep_arg;
 };
 
 struct journal_entry { /* borrowed, for the length of the call */
@@ -219,11 +222,9 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
 /*
  * journal_synced - commits up to this one are synced (JOURNAL_NONE: written).
  * journal_free_segments - how many more segments can be filled before something must be released.
- * journal_rest - bytes that the last commit has left of its segment.
- * journal_segments_refused - how often a segment could not be made, also if a smaller one has then served.
- * journal_is_starved - no segment can be made, and no release would free one.
  * journal_use_last - while this is set, any commit may take the last free segment, which is otherwise kept for one
  *	that records a release.  That one then gets a file beyond options.segments.
+ * journal_leave_free - it goes back to its smallest segments if a larger one would leave less free space than that.
  * journal_bytes - of its files.  journal_faults - how many writes and syncs have failed, hidden or not.
  * journal_wipe - whatever is in the segments now is overwritten with zeros as soon as no writer needs it:
  *	something in them must not be read any more.  The number of this wish.
@@ -234,14 +235,14 @@ uint64_t journal_done_commit(const struct journal_writer *, uint64_t ticket);
  * journal_trim - if less than the smallest segment was written since the last call, the journal goes
  *	back to that size, and removes larger segments as they become free.
  * journal_be_frugal - while this is set, it removes its free segments but for a few, however much is written.
+ * journal_want_upkeep - the sync thread calls options.upkeep before its next commit, for other work that waits for the disk,
+ *	and then rings the writers' bells.
  * journal_error - false: all is well; true: commits fail, with the reason.
  */
 uint64_t journal_synced(const struct journal *);
 unsigned journal_free_segments(const struct journal *);
-uint64_t journal_rest(const struct journal *);
-unsigned journal_segments_refused(const struct journal *);
-bool journal_is_starved(const struct journal *);
 void journal_use_last(struct journal *, bool);
+void journal_leave_free(struct journal *, uint64_t bytes);
 uint64_t journal_bytes(const struct journal *);
 unsigned journal_faults(const struct journal *);
 uint64_t journal_wipe(struct journal *);
@@ -250,6 +251,7 @@ bool journal_wiping(const struct journal *);
 void journal_want_commit(struct journal *);
 void journal_trim(struct journal *);
 void journal_be_frugal(struct journal *, bool);
+void journal_want_upkeep(struct journal *);
 bool journal_error(struct journal *, struct err *);
 
 #endif

@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "common/base/waiter.h"
 #include "common/journal/journal.h"
 
 #define JOURNAL_SECTOR 512u
@@ -145,10 +146,9 @@ struct journal {
 	uint64_t groups_taken;	 /* ... and that are in a batch, or done */
 	_Atomic uint64_t released, synced;
 	_Atomic unsigned free_segments, faults;
-	_Atomic uint64_t rest; /* see journal_rest */
 	_Atomic uint64_t bytes;
-	_Atomic bool mark, trim, frugal, starved, use_last;
-	_Atomic unsigned segments_refused;
+	_Atomic uint64_t leave_free;
+	_Atomic bool mark, trim, frugal, use_last, upkeep;
 	_Atomic uint64_t wipe, wiped; /* wishes: the last one; up to which all are done */
 	uint64_t wipe_seen;	      /* the last one that the segments know */
 	pthread_mutex_t error_lock; /* of error */
@@ -162,6 +162,7 @@ struct journal {
 	bool running;
 	pthread_t thread;
 	struct doorbell bell;
+	struct waiter waiter;
 	_Atomic bool asleep, stop;
 	_Atomic bool timed;   /* it wakes up by itself, soon enough for what may be left to do */
 	_Atomic bool at_work; /* of whoever runs journal_run() when there is a thread */

@@ -64,11 +64,9 @@ segment_count_free(struct journal *j)
 {
 	unsigned files = 0, free_files = 0;
 	uint64_t bytes = 0;
-	bool releasable = false;
 
 	for (unsigned i = 0; i < j->segment_count; i++) {
 		bytes += j->segments[i].state != SEGMENT_NONE ? j->segments[i].bytes : 0;
-		releasable |= j->segments[i].state == SEGMENT_FULL;
 		if (is_too_small(j, &j->segments[i]))
 			continue;
 		files += j->segments[i].state != SEGMENT_NONE;
@@ -77,7 +75,6 @@ segment_count_free(struct journal *j)
 	if (files < j->options.segments && !j->no_room)
 		free_files += j->options.segments - files;
 	atomic_store(&j->free_segments, free_files);
-	atomic_store(&j->starved, j->no_room && !releasable);
 	atomic_store(&j->bytes, bytes);
 }
 
@@ -146,15 +143,18 @@ wants_zeros(const struct journal *j)
 	return (j->options.policy == JOURNAL_DURABLE && j->usual_bytes < LARGE_COMMIT);
 }
 
-/* Gives a new file its space.  A large one gets its zeros later, between commits. */
+/*
+ * Gives a new file its space.  A large one gets its zeros later, between commits.
+ * One that is needed is written even if it cannot be allocated, since a disk with a reserve then takes it.
+ */
 static int
-provide(const struct journal *j, int handle, uint64_t bytes, uint64_t *unwritten)
+provide(const struct journal *j, int handle, uint64_t bytes, bool is_needed, uint64_t *unwritten)
 {
 	*unwritten = 0;
 	if (wants_zeros(j) && bytes <= FILL_BYTES)
 		return (fill(j, handle, bytes));
 	if (disk_allocate(j->disk, handle, bytes) != 0)
-		return (errno == ENOTSUP ? fill(j, handle, bytes) : -1);
+		return (errno == ENOTSUP || (is_needed && (errno == ENOSPC || errno == EDQUOT)) ? fill(j, handle, bytes) : -1);
 	*unwritten = bytes;
 	return (disk_sync(j->disk, handle));
 }
@@ -218,7 +218,7 @@ segment_forget(struct journal *j, struct segment *s)
 
 /* It gets its name when it is filled: a segment without its bytes is damage, not an accident of ours. */
 static int
-segment_make(struct journal *j, struct segment *s, struct err *err)
+segment_make(struct journal *j, struct segment *s, bool is_needed, struct err *err)
 {
 	char name[JOURNAL_NAME_BYTES], fresh[JOURNAL_NAME_BYTES];
 	uint32_t slot = slot_unused(j);
@@ -232,7 +232,7 @@ segment_make(struct journal *j, struct segment *s, struct err *err)
 	handle = disk_open(j->disk, j->dir, fresh, DISK_CREATE);
 	if (handle < 0)
 		return (err_sys(err, "create journal segment %s", fresh));
-	if (provide(j, handle, j->size, &unwritten) != 0 ||
+	if (provide(j, handle, j->size, is_needed, &unwritten) != 0 ||
 	    disk_rename(j->disk, j->dir, fresh, j->dir, name) != 0 ||
 	    disk_sync(j->disk, j->dir) != 0) {
 		err_sys(err, "fill journal segment %s", name);
@@ -303,10 +303,23 @@ forget_replaced(struct journal *j)
 		}
 }
 
-/* A file more, if the options allow one; or one in place of a spare that is too small. */
-static struct segment *
-segment_grow(struct journal *j, unsigned extra, struct err *err)
+/* The owner's margin is meant for segments of the smallest size. */
+static bool
+disk_has_room(const struct journal *j)
 {
+	uint64_t room, margin = j->size > segment_size_for(j, 0) ? atomic_load(&j->leave_free) : 0;
+
+	return (disk_space(j->disk, j->dir, &room) != 0 || room >= j->size + margin);
+}
+
+/*
+ * A file more, if the options allow one; or one in place of a spare that is too small.  On a full disk it is only tried if it
+ * `is_needed`, and the journal then makes do with as few as it can.
+ */
+static struct segment *
+segment_grow(struct journal *j, unsigned extra, bool is_needed, struct err *err)
+{
+	bool is_made;
 	struct segment *none = NULL;
 	unsigned files = 0;
 
@@ -325,13 +338,16 @@ segment_grow(struct journal *j, unsigned extra, struct err *err)
 		err_sys(err, "add a journal segment");
 		return (NULL);
 	}
-	j->no_room = segment_make(j, none, &j->no_room_why) != 0;
-	atomic_fetch_add(&j->segments_refused, j->no_room);
-	if (j->no_room && err != NULL)
+	j->no_room = !disk_has_room(j);
+	errno = ENOSPC;
+	err_sys(&j->no_room_why, "add a journal segment");
+	is_made = (!j->no_room || is_needed) && segment_make(j, none, is_needed, &j->no_room_why) == 0;
+	j->no_room |= !is_made;
+	if (!is_made && err != NULL)
 		*err = j->no_room_why;
-	if (!j->no_room)
+	if (is_made)
 		forget_replaced(j);
-	return (j->no_room ? NULL : none);
+	return (is_made ? none : NULL);
 }
 
 static struct segment *
@@ -362,7 +378,7 @@ has_spares(struct journal *j)
 	if (segment_free_one(j) == NULL)
 		return (false);
 	if (j->no_room)
-		return (journal_free_segments(j) >= 2);
+		return (journal_free_segments(j) >= SPARE_SEGMENTS);
 	return (j->size != j->options.first_bytes || j->options.policy == JOURNAL_NONE ||
 	    count_segments(j, j->size, UINT64_MAX, true) >= MIN(SPARE_SEGMENTS, journal_free_segments(j)));
 }
@@ -417,7 +433,7 @@ segment_prepare(struct journal *j)
 	}
 	if (j->no_room)
 		j->size = segment_size_for(j, 0);
-	made = segment_grow(j, 0, NULL) != NULL;
+	made = segment_grow(j, 0, j->size == segment_size_for(j, 0), NULL) != NULL;
 	segment_count_free(j);
 	return (made);
 }
@@ -464,13 +480,13 @@ find_or_make(struct journal *j, uint32_t least, unsigned extra, struct err *err)
 {
 	struct segment *s;
 
-	if ((s = segment_free_one(j)) != NULL || (s = segment_grow(j, extra, err)) != NULL || !j->no_room)
+	if ((s = segment_free_one(j)) != NULL || (s = segment_grow(j, extra, false, err)) != NULL || !j->no_room)
 		return (s);
 	j->size = least;
-	if ((s = segment_free_one(j)) != NULL)
+	if ((s = segment_free_one(j)) != NULL || (s = segment_grow(j, extra, true, err)) != NULL)
 		return (s);
 	forget_too_small(j);
-	return (segment_grow(j, extra, err));
+	return (segment_grow(j, extra, true, err));
 }
 
 /* The last free segment is for a commit that says what was released: else that could never be said
@@ -483,7 +499,7 @@ segment_take(struct journal *j, uint32_t least, struct err *err)
 	forget_broken(j);
 	ended_early = count_ended_early(j);
 	if (j->no_room)
-		(void)segment_grow(j, ended_early, NULL);
+		(void)segment_grow(j, ended_early, journal_free_segments(j) < SPARE_SEGMENTS, NULL);
 	segment_count_free(j);
 	if (!has_two_left(j, ended_early) && !frees_another(j) && !atomic_load(&j->use_last)) {
 		errno = ENOSPC;
@@ -541,7 +557,7 @@ segment_next(struct journal *j, uint64_t first, uint64_t n, struct err *err)
 		j->size = segment_size_for(j, (uint64_t)j->size + 1);
 		j->shrinking = false;
 	}
-	if (least < bytes)
+	if (least < bytes || (j->no_room && bytes > segment_size_for(j, 0)))
 		least = (uint32_t)bytes; /* for this commit alone */
 	if (j->size < least || j->no_room)
 		j->size = least;
@@ -659,12 +675,12 @@ segment_shrink(struct journal *j)
 	j->size = small;
 	j->shrinking = true;
 	/* Neither a spare nor the active one is given up for a file that does not exist yet. */
-	while (count_segments(j, small, small, true) < SPARE_SEGMENTS && segment_grow(j, 0, NULL) != NULL)
+	while (count_segments(j, small, small, true) < SPARE_SEGMENTS && segment_grow(j, 0, false, NULL) != NULL)
 		;
 	forget_oversized(j);
 	if (j->active != NULL && j->active->state == SEGMENT_ACTIVE && j->active->bytes > small &&
 	    j->active->last != 0 &&
-	    (count_segments(j, small, small, true) > 0 || segment_grow(j, 0, NULL) != NULL))
+	    (count_segments(j, small, small, true) > 0 || segment_grow(j, 0, false, NULL) != NULL))
 		j->active->state = SEGMENT_FULL;
 	segment_count_free(j);
 	return (!j->no_room);

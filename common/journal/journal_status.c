@@ -17,28 +17,16 @@ journal_free_segments(const struct journal *j)
 	return (atomic_load_explicit(&j->free_segments, memory_order_relaxed));
 }
 
-uint64_t
-journal_rest(const struct journal *j)
-{
-	return (atomic_load_explicit(&j->rest, memory_order_relaxed));
-}
-
-unsigned
-journal_segments_refused(const struct journal *j)
-{
-	return (atomic_load(&j->segments_refused));
-}
-
-bool
-journal_is_starved(const struct journal *j)
-{
-	return (atomic_load(&j->starved));
-}
-
 void
 journal_use_last(struct journal *j, bool use)
 {
 	atomic_store(&j->use_last, use);
+}
+
+void
+journal_leave_free(struct journal *j, uint64_t bytes)
+{
+	atomic_store(&j->leave_free, bytes);
 }
 
 uint64_t
@@ -85,6 +73,13 @@ void
 journal_trim(struct journal *j)
 {
 	atomic_store(&j->trim, true);
+	journal_wake(j);
+}
+
+void
+journal_want_upkeep(struct journal *j)
+{
+	atomic_store(&j->upkeep, true);
 	journal_wake(j);
 }
 

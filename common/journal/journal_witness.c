@@ -12,7 +12,6 @@
 #include "common/base/cursor.h"
 #include "common/journal/journal_priv.h"
 
-#define WITNESS_NAME "synced"
 #define WITNESS_BYTES 16u
 
 static uint64_t
@@ -28,9 +27,9 @@ witness_read(struct journal *j, struct err *err)
 	struct rd in = rd_of(bytes, sizeof(bytes));
 	uint64_t commit;
 
-	j->witness = disk_open(j->disk, j->dir, WITNESS_NAME, DISK_WRITE);
+	j->witness = disk_open(j->disk, j->dir, JOURNAL_WITNESS, DISK_WRITE);
 	if (j->witness < 0 || disk_read_all(j->disk, j->witness, bytes, sizeof(bytes), 0) != 0)
-		return (errno == ENOENT || errno == ENODATA ? 0 : err_sys(err, "read the file " WITNESS_NAME));
+		return (errno == ENOENT || errno == ENODATA ? 0 : err_sys(err, "read the file " JOURNAL_WITNESS));
 	commit = rd_u64(&in);
 	if (rd_u64(&in) == check_of(commit))
 		j->options.known = commit;
@@ -43,8 +42,8 @@ witness_write(struct journal *j)
 	uint8_t bytes[WITNESS_BYTES];
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
-	if (j->witness < 0 && (j->witness = disk_open(j->disk, j->dir, WITNESS_NAME, DISK_CREATE)) < 0 && errno == EEXIST)
-		j->witness = disk_open(j->disk, j->dir, WITNESS_NAME, DISK_WRITE);
+	if (j->witness < 0 && (j->witness = disk_open(j->disk, j->dir, JOURNAL_WITNESS, DISK_CREATE)) < 0 && errno == EEXIST)
+		j->witness = disk_open(j->disk, j->dir, JOURNAL_WITNESS, DISK_WRITE);
 	wr_u64(&out, j->number);
 	wr_u64(&out, check_of(j->number));
 	if (j->witness >= 0)

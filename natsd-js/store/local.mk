@@ -49,12 +49,13 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/commit/carry.c natsd-js/store/commit/carry.h \
 	natsd-js/store/commit/commit.c natsd-js/store/commit/commit.h natsd-js/store/commit/keep.c \
 	natsd-js/store/commit/keep.h natsd-js/store/commit/mark.c natsd-js/store/commit/room.c \
-	natsd-js/store/commit/space.c natsd-js/store/commit/space.h \
+	natsd-js/store/commit/space.c natsd-js/store/commit/sizes.c natsd-js/store/commit/space.h \
 	natsd-js/store/ids/ids.c natsd-js/store/ids/ids.h natsd-js/store/ids/ids_copy.c \
-	natsd-js/store/ids/ids_file.c natsd-js/store/ids/ids_spill.c natsd-js/store/ids/ids_transfer.c natsd-js/store/ids/stream_ids.c \
+	natsd-js/store/ids/ids_file.c natsd-js/store/ids/ids_spill.c natsd-js/store/ids/ids_shed.c natsd-js/store/ids/ids_transfer.c natsd-js/store/ids/stream_ids.c \
 	natsd-js/store/ids/stream_ids.h \
 	natsd-js/store/change/append.c natsd-js/store/change/change.h natsd-js/store/change/expire.c \
 	natsd-js/store/change/limits.c natsd-js/store/change/purge.c natsd-js/store/change/remove.c \
+	natsd-js/store/change/residue.c natsd-js/store/change/residue.h \
 	natsd-js/store/change/small.c natsd-js/store/change/small.h \
 	natsd-js/store/reclaim/compaction.c natsd-js/store/reclaim/reclaim.h natsd-js/store/reclaim/rekey.c natsd-js/store/reclaim/rewrite.c \
 	natsd-js/store/reclaim/scrub.c natsd-js/store/reclaim/heap.c natsd-js/store/reclaim/footprint.c \
@@ -66,7 +67,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/checkpoint/job_stream.c natsd-js/store/checkpoint/keep_file.c natsd-js/store/checkpoint/reserve.c \
 	natsd-js/store/checkpoint/state_file.c natsd-js/store/checkpoint/submit.c \
 	natsd-js/store/recovery/catalogue_load.c natsd-js/store/recovery/keys.c \
-	natsd-js/store/recovery/revival.c \
+	natsd-js/store/recovery/format.c natsd-js/store/recovery/revival.c \
 	natsd-js/store/recovery/payloads.c \
 	natsd-js/store/recovery/recover.c natsd-js/store/recovery/recovery.h natsd-js/store/recovery/streams.c \
 	natsd-js/store/transfer/restore.c natsd-js/store/transfer/snapshot.c

@@ -13,6 +13,7 @@
 
 #include "common/base/allocator.h"
 #include "common/base/mono.h"
+#include "common/reserve/reserve.h"
 #include "natsd-js/store/block/large.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
@@ -97,6 +98,8 @@ journal_begin_life(struct store_shared *shared, struct err *err)
 		return (-1);
 	options.known = commit_known(shared, options.known);
 	options.read_only = first->options.read_only;
+	options.upkeep = space_upkeep;
+	options.upkeep_arg = first;
 	if (directory_open_journal(shared, &options, &from, err) != 0)
 		return (-1);
 	options.id = first->id;
@@ -157,7 +160,6 @@ store_start(struct store_shared *shared, struct err *err)
 
 	if (directory_open(first, err) != 0)
 		return (-1);
-	space_open(first);
 	if (catalogue_find(first, err) != 0)
 		return (-1);
 	for (unsigned i = 0; i < shared->count; i++)
@@ -240,10 +242,13 @@ store_close(struct store *store, struct err *err)
 		} while (one == RESULT_OK && index_waits(shared->owners[i]));
 		result = result == RESULT_OK ? one : result;
 	}
-	if (result == RESULT_OK)
+	if (result == RESULT_OK) {
 		journal_settle(store->journal);
-	else if (err != NULL)
+		result = result_of(format_lower(store, &why));
+	}
+	if (result != RESULT_OK && err != NULL)
 		*err = why;
+	(void)reserve_drain(store->below, NULL); /* an earlier release opens the store only without it */
 	store_abandon(store);
 	return (result == RESULT_OK ? 0 : -1);
 }

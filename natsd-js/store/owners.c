@@ -54,7 +54,7 @@ owners_new(struct disk *below, const struct store_options *options)
 	for (unsigned i = 0; shared != NULL && i < count && i < STORE_OWNERS_MAX; i++) {
 		struct store *store = owner_alloc();
 
-		if (store == NULL || directory_add_owner(shared, store, below, options, count) != 0) {
+		if (store == NULL || directory_add_owner(shared, store, options, count) != 0) {
 			owners_free(shared);
 			return (NULL);
 		}

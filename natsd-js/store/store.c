@@ -89,6 +89,12 @@ stream_each(struct store *store, bool (*fn)(void *, struct stream *), void *arg)
 			return;
 }
 
+uint32_t
+store_stream_count(const struct store *store)
+{
+	return (store->stream_count);
+}
+
 void
 stream_state(struct stream *s, struct stream_state *st)
 {

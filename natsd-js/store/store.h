@@ -30,8 +30,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/buf.h"
 #include "common/base/result.h"
 #include "common/disk/disk.h"
+#include "common/disk/space_level.h"
 #include "common/ring/doorbell.h"
 #include "common/base/err.h"
 #include "common/disk/disk_wait.h"
@@ -52,8 +54,8 @@ struct store_options {
 				  * twice as many, changes are refused as busy until it has ended */
 	int64_t write_age_ns;	 /* between two checkpoints, while anything changes */
 	uint64_t headroom;	 /* free bytes that messages leave to another writer on the same disk */
-	uint64_t reserve;	 /* bytes of the disk that are held for removals and state, for when
-				  * it is full; 0: none, and nobody looks whether it is */
+	uint64_t reserve;	 /* the most bytes of the reserve that cover the write cache (commit/space.h);
+				  * 0: there is none, and nobody looks whether the disk is full */
 	uint64_t read_cache;	 /* bytes for what is remembered of blocks that were searched */
 	uint64_t care_rate;	 /* bytes a second for the background scan; 0: none, and no compaction */
 	int64_t scrub_ns;	 /* a block is not scrubbed sooner after its last scrub or message */
@@ -84,6 +86,8 @@ struct store_options {
 	 * thread.  NULL: nobody wants to know. */
 	void (*opening)(void *arg, uint64_t uid);
 	void *arg;
+	/* The sequence of the message whose bytes a key or value of the small state may repeat.  NULL: any. */
+	uint64_t (*quotes)(struct str key, struct str value);
 	/* Streams that have ended the process twice: they stay offline, and their files are left alone. */
 	const uint64_t *closed;
 	unsigned closed_count;
@@ -116,10 +120,12 @@ store_tried(enum result result)
  *	(EKEYREJECTED): then nothing was changed.  NULL.
  * store_close - checkpoints what can be, and frees.  store_abandon - frees, as a crash would; the
  *	only one for a store that was opened read-only.
+ * store_bars_earlier_releases - it has a format that they refuse, until store_close succeeds.
  */
 struct store *store_open(struct disk *, const struct store_options *, struct err *);
 int store_close(struct store *, struct err *);
 void store_abandon(struct store *);
+bool store_bars_earlier_releases(const struct store *);
 
 /*
  * Several owners.  The streams of one directory may be spread over threads: each has a `struct store` of its
@@ -170,46 +176,41 @@ void store_process_ends(void);
 bool stream_should_pause(struct stream *);
 bool stream_ids_are_stalled(const struct stream *, struct mono since);
 
-/* store_is_full - it refuses messages until the disk has more free space. */
+/*
+ * A disk that fills up (common/disk/space_level.h).  The store refuses messages by itself; its user asks about all other writes.
+ * store_level, store_rule - any thread.  WAIT_ROOM tells of a change.
+ * store_is_full - messages wait or are refused.
+ * store_expect_space - the caller has removed messages of so many bytes, whose space comes back only with a later checkpoint.
+ *	From 1 MiB on, a full store is LEVEL_CLEARING until it has room, and for two seconds at most.  stream_delete calls it by itself.
+ * store_shortfall - the bytes that a full store lacks for messages.
+ * store_breathing_room - so many more, a few blocks, let it work for a while.
+ */
+#define STORE_BREATHING_BLOCKS 4u
+enum space_level store_level(const struct store *);
+enum space_rule store_rule(const struct store *, enum space_use);
 bool store_is_full(const struct store *);
-
-/*
- * The space of a deleted or purged stream comes back only with a later checkpoint.
- * store_expect_space - the caller has purged messages.  stream_delete calls it by itself.
- * store_awaits_space - the store is full, but may not be for long.  New messages and streams should wait for WAIT_ROOM,
- *	which comes within two seconds.
- */
 void store_expect_space(struct store *, uint64_t bytes);
-bool store_awaits_space(const struct store *);
-
-/*
- * For a caller that can remove messages to make room.
- * store_lacks_room - one more block would fill it, or the copy of its index that removals lead to would not fit.
- * store_shortfall - the bytes that it lacks for both.  0: space is expected, or it has got its answer since it last looked.
- * store_breathing_room - so many more let it work for a while.
- * store_answer_shortfall - true: space is on its way, so store_makes_room holds until the next look.
- * store_makes_room - that, or store_awaits_space.  WAIT_ROOM ends it.
- * store_is_merging - a merge of the index takes space that it will give back.  Not while owners run on their threads.
- * store_is_reclaiming - likewise: a checkpoint or compaction is about to free the space of removed messages.  It asks for those.
- */
-bool store_lacks_room(const struct store *);
-bool store_makes_room(const struct store *);
 uint64_t store_shortfall(const struct store *);
 uint64_t store_breathing_room(const struct store *);
-void store_answer_shortfall(struct store *, bool returning);
-bool store_is_merging(const struct store *);
-bool store_is_reclaiming(struct store *);
 
-/* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need.
- * store_overhead_to_come - those were sized by the free space at its start.  They would need so much more after a start with
- *	that much room. */
+/*
+ * These two visit the streams of all owners, so none of those may be at work on its thread.
+ * store_shed_ids - on a full disk: forgets the oldest ids of removed messages in the stream that has the most, and returns that
+ *	stream.  NULL: they are too few to be worth it; unless that `spares_messages`, they have to be twice the shortfall.
+ * store_usage - about what its files take.
+ */
+struct store_usage {
+	uint64_t blocks, ids, index, journal, reserve;
+	struct str largest_account, largest_name; /* of the stream that takes the most; borrowed */
+	uint64_t largest_bytes;
+};
+
+struct stream *store_shed_ids(struct store *, bool spares_messages);
+struct store_usage store_usage(const struct store *);
+
+/* store_room - free bytes of its disk, less what journal, reserve and write cache may still come to need. */
 #define STORE_ROOM_UNKNOWN (UINT64_MAX / 2)
 uint64_t store_room(const struct store *);
-uint64_t store_overhead_to_come(const struct store *, uint64_t room);
-
-/* store_measure - store_room and stream_file_bytes are right in this turn.  WAIT_ROOM: a checkpoint has to measure or delete
- *	files first.  Not while owners run on their threads. */
-enum result store_measure(struct store *);
 
 /* store_index_error - why its subject index did not open, so that all subjects stay in memory; otherwise empty. */
 const char *store_index_error(const struct store *);
@@ -244,6 +245,14 @@ uint64_t store_marked(const struct store *, uint64_t life);
  */
 bool store_carry(struct store *, uint64_t life, uint64_t position);
 
+/*
+ * store_staged - a position in the owner's open commit.
+ * stream_copy_keys - appends the owner's changes since then, each as str16 key and str32 value (empty: it was unset).
+ *	false: one of them is not a key of this stream, or there is no memory.
+ */
+size_t store_staged(const struct store *);
+bool stream_copy_keys(struct stream *, size_t from, struct buf *to);
+
 /* store_wants_submit - the open commit has so much to write to a block that waiting would only delay later output. */
 bool store_wants_submit(const struct store *);
 
@@ -269,10 +278,11 @@ size_t store_commit_max(const struct store *);
 
 /* store_events - the events of result.h that have happened since `seen`, which it updates.  The caller sees to commits. */
 struct store_seen {
-	uint64_t phases, wipes, large_bytes;
+	uint64_t phases, wipes, large_bytes, cache_bytes;
 	unsigned phase; /* of the checkpoint; 0: none runs */
 	unsigned segments, recounts;
-	bool awaits_space, makes_room, exhausted, failing;
+	enum space_level level;
+	bool failing;
 };
 unsigned store_events(const struct store *, struct store_seen *seen);
 
@@ -281,21 +291,6 @@ bool store_prepares_checkpoint(const struct store *, struct mono now);
 
 /* store_wipe_due - true: an erasure waits for a checkpoint, which no turn begins before *at. */
 bool store_wipe_due(const struct store *, struct mono *at);
-
-/* store_glance_at_space - before a message of that size.  A commit that outgrows the journal's spare segments could not be
- * written if another program has just filled the disk, so this notices that ahead of the next turn. */
-void store_glance_at_space(struct store *, size_t bytes);
-
-/*
- * store_is_exhausted - the disk is full, the reserve is spent, and the journal waits for a checkpoint
- *	that fails or would not help: only a removal can bring room back.
- * store_admit_removal - then in place of store_has_room: it gets the rest of the current segment.
- * store_admits_small_removal - that rest also has room for removals that free no block.  They leave the last free segment to
- *	those that do.
- */
-bool store_is_exhausted(const struct store *);
-bool store_admit_removal(struct store *);
-bool store_admits_small_removal(const struct store *);
 
 /*
  * store_turn - once a turn of the owner, and at least each 100 ms: begins a checkpoint when the
@@ -333,6 +328,7 @@ struct stream *stream_find(struct store *, struct str account, struct str name);
 enum result stream_delete(struct stream *, struct err *);
 /* stream_each - all streams, in no order; return false to stop.  fn may not create or delete. */
 void stream_each(struct store *, bool (*fn)(void *, struct stream *), void *arg);
+uint32_t store_stream_count(const struct store *); /* those, and the hidden ones of restores */
 
 uint64_t stream_uid(const struct stream *);
 struct str stream_account(const struct stream *);
@@ -371,10 +367,11 @@ struct store_rotation store_rotation(const struct store *first_owner);
 /* store_wants_reopening - a stream of this owner is offline after a failed read, and all its files can be read now. */
 bool store_wants_reopening(struct store *);
 
-/* Tombstones are numbers other than 0 that stand for deleted streams.  The catalogue keeps the last STORE_TOMBSTONES,
+/* Tombstones are odd numbers that stand for deleted or moved streams.  The catalogue keeps the last STORE_TOMBSTONES,
  * from the next checkpoint on.  Of the first owner only. */
-#define STORE_TOMBSTONES 512u
+#define STORE_TOMBSTONES 1024u
 uint64_t store_add_tombstone(struct store *, uint64_t); /* a new one; it is durable when store_cuts reaches the result */
+uint64_t store_remove_tombstone(struct store *, uint64_t); /* likewise */
 bool store_has_tombstone(const struct store *, uint64_t);
 
 /* stream_compress - its blocks are compressed from the next one on; for this life of the store.
@@ -442,15 +439,15 @@ uint64_t stream_first_seq(const struct stream *);
 uint64_t stream_last_seq(const struct stream *);
 int64_t stream_highest_time(const struct stream *); /* also of messages from before the clock was set back */
 
-/* stream_real_bytes - about what its compacted blocks, its ids and its part of the index take of the disk, with the room
- *	for merging that.  Compressed blocks count as nothing until they are measured, when room is getting short.
- * stream_file_bytes - about what it takes of the disk now, with its garbage and without that room; see store_measure.
+/* stream_block_bytes - about what its blocks take of the disk without their removed messages.  Compressed ones count as nothing until
+ *	they are measured, when room is getting short.
+ * stream_real_bytes - the same with its ids and its part of the index, and the room for merging that.
  * stream_pinned_garbage - the bytes that stay only for snapshots.
  * stream_release_garbage - ends its snapshots, so that a checkpoint frees those bytes.
- * stream_oldest_end - the messages below this sequence take about so many real bytes.  The last one is never among them.
+ * stream_oldest_end - the messages below this sequence take about so many of its block bytes.  The last one is never among them.
  *	It reads one block at most. */
+uint64_t stream_block_bytes(const struct stream *);
 uint64_t stream_real_bytes(const struct stream *);
-uint64_t stream_file_bytes(const struct stream *);
 uint64_t stream_pinned_garbage(const struct stream *);
 void stream_release_garbage(struct stream *);
 uint64_t stream_oldest_end(struct stream *, uint64_t bytes);
@@ -523,7 +520,7 @@ enum result stream_remove(struct stream *, uint64_t seq, struct err *);
 
 /*
  * stream_erase - removes it, and its bytes are overwritten: in its block, and in the journal.  The state
- *	file is written anew, its id leaves the log of ids but stays known, and its subject leaves the index if it has no other message.  The
+ *	file is written anew if it may have some, its id leaves the log of ids but stays known, and its subject leaves the index if it has no other message.  The
  *	removal is durable with its ticket, the erasure when stream_is_erased(*cut).
  * stream_resume_erasure - for one that an earlier life has not seen to its end; returns the cut.  The subject is not
  *	known any more, so the whole index is written anew.
@@ -615,9 +612,6 @@ enum result stream_expire_at(struct stream *, int64_t time,
     bool (*may)(void *, const struct store_message *, enum removal, bool last), void *arg,
     struct err *);
 
-/* stream_expire_unrecorded - stream_expire for an exhausted store.  The journal hears only of the blocks that are emptied, and
- * the next checkpoint of the rest.  After a crash those messages are back, and expire again. */
-enum result stream_expire_unrecorded(struct stream *, int64_t now, struct err *);
 
 /* stream_ignore_ttl - the messages' own `expires` do not count; set before stream_max_age.
  * stream_expiry_is_due - stream_expire has work at `now`; exact, unlike store_due's timers. */
@@ -749,6 +743,8 @@ enum result stream_digest(struct stream *, uint64_t first, uint64_t last, uint64
 
 #define SMALL_KEY_MAX 512u
 #define SMALL_VALUE_MAX (4u << 20)
+#define STORE_QUOTES_NONE 0u /* from options.quotes */
+#define STORE_QUOTES_ANY UINT64_MAX
 
 /* stream_put - durable with its ticket, in one commit with the messages of the turn.  WAIT_ROOM as
  * above.  stream_get - borrowed; RESULT_ERROR: the stream is offline.  stream_unset - the key is gone. */

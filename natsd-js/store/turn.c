@@ -25,14 +25,11 @@ store_events(const struct store *store, struct store_seen *seen)
 	bool room;
 
 	*seen = (struct store_seen){ store->phases, journal_wiped(store->journal),
-		store->shared->owners[0]->blocks->all_large_bytes, store->phase, journal_free_segments(store->journal),
-		store->subjects->recounts_ended, store_awaits_space(store), store_makes_room(store), store_is_exhausted(store),
-		journal_error(store->journal, NULL) };
+		store->shared->owners[0]->blocks->all_large_bytes, space_cache_bytes(store), store->phase, journal_free_segments(store->journal),
+		store->subjects->recounts_ended, store_level(store), journal_error(store->journal, NULL) };
 	room = seen->phases != was.phases || seen->wipes != was.wipes || seen->large_bytes < was.large_bytes ||
-	    seen->segments > was.segments || (was.awaits_space && !seen->awaits_space) ||
-	    (was.makes_room && !seen->makes_room) || seen->failing != was.failing;
-	/* On an exhausted store, removals get the rest of the journal and overtake tasks. */
-	return ((room ? WAIT_ROOM : 0u) | (seen->exhausted != was.exhausted ? WAIT_ROOM | WAIT_STREAM : 0u) |
+	    seen->cache_bytes > was.cache_bytes || seen->segments > was.segments || seen->level != was.level || seen->failing != was.failing;
+	return ((room ? WAIT_ROOM : 0u) |
 	    (seen->recounts != was.recounts ? WAIT_READ | WAIT_STREAM : 0u));
 }
 
@@ -57,60 +54,11 @@ stream_ids_are_stalled(const struct stream *s, struct mono since)
 	return (checkpoint_writes(s->store) && mono_before(s->store->checkpoint->sent_at, since) && stream_ids_wait(s));
 }
 
-bool
-store_is_merging(const struct store *any)
-{
-	for (unsigned i = 0; i < any->shared->count; i++)
-		if (store_sums_are_merging(any->shared->owners[i]) && !any->shared->owners[i]->cut_failed)
-			return (true);
-	return (false);
-}
-
-static bool
-reclaims(struct store *store)
-{
-	if (store->cut_failed)
-		return (false);
-	if (checkpoint_runs(store))
-		return (true);
-	STEPS_UNIT(compaction_request(store));
-	if (store_has_files_to_delete(store))
-		(void)store_cut_soon(store);
-	return (store->commit->space.wanted || (store->cut_wanted && store_is_dirty(store)));
-}
-
-bool
-store_is_reclaiming(struct store *any)
-{
-	for (unsigned i = any->shared->count; i-- > 0;) /* The first one lends the reserve to the others. */
-		if (reclaims(any->shared->owners[i]))
-			return (!journal_error(any->journal, NULL));
-	return (false);
-}
-
-enum result
-store_measure(struct store *any)
-{
-	bool waits = false;
-
-	for (unsigned i = 0; i < any->shared->count; i++) {
-		struct store *store = any->shared->owners[i];
-
-		footprint_order(store);
-		waits |= store_cuts(store) < store->reclaim->measure_cut && !store->cut_failed &&
-		    (checkpoint_runs(store) || store_is_dirty(store));
-	}
-	if (waits)
-		return (WAIT_ROOM);
-	for (unsigned i = 0; i < any->shared->count; i++)
-		footprint_end_order(any->shared->owners[i]);
-	return (RESULT_OK);
-}
-
 void
 store_tend(struct store *store, struct mono now)
 {
 	checkpoint_tend(store, now);
+	format_tend(store);
 	store_watch_journal(store);
 	if (store->subjects->fetched > SUMS_FETCHED_MAX)
 		store_sums_trim(store);

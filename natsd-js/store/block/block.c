@@ -223,6 +223,30 @@ block_reserve(struct block *b, uint32_t number)
 }
 
 int
+block_fit_steps(struct block *b)
+{
+	uint32_t numbers = block_numbers(b), room = numbers / BLOCK_STEP + 1;
+
+	assert(b->steps == NULL);
+	if (numbers >= BLOCK_NUMBERS_MAX || (b->steps = calloc(room, sizeof(*b->steps))) == NULL)
+		return (-1);
+	b->steps_room = room;
+	return (0);
+}
+
+int
+block_fit_dead(struct block *b)
+{
+	uint32_t words = block_numbers(b) / 64 + 1;
+
+	assert(b->dead == NULL);
+	if ((b->dead = calloc(words, sizeof(*b->dead))) == NULL)
+		return (-1);
+	b->dead_words = words;
+	return (0);
+}
+
+int
 block_prepare(struct block *b, uint64_t seq)
 {
 	if (block_reserve(b, (uint32_t)(seq - b->first)) != 0)
@@ -272,6 +296,12 @@ block_kill(struct block *b, uint32_t number)
 {
 	b->dead[number / 64] |= UINT64_C(1) << number % 64;
 	b->changed = true;
+}
+
+void
+block_mark_compact(struct block *b)
+{
+	b->omitted = block_numbers(b) - b->live;
 }
 
 int

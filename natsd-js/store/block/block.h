@@ -56,6 +56,7 @@ struct block {
 	int64_t last_time;
 	uint64_t bytes;	     /* of the live messages, as nats-server counts */
 	uint32_t live, head; /* live messages; numbers below head are dead */
+	uint32_t omitted;    /* dead numbers that a rewrite has left out; not stored */
 	bool sealed;	     /* nothing is appended any more */
 	bool broken;	     /* a write or sync of its file failed: it is never written again */
 	bool changed;	     /* since the state file was written */
@@ -192,6 +193,8 @@ struct block_cache { /* of one owner */
 	uint64_t awaited_ticket;		/* of the last commit in which a publisher waits for a busy stream */
 	unsigned awaited_streams;		/* so many have bundles in it */
 	uint64_t bundles_from;			/* the first ticket that may have bundles again */
+	/* Series are written only once the store's format says so (recovery/format.c). */
+	enum { SERIES_UNWANTED, SERIES_WANTED, SERIES_REQUESTED, SERIES_ALLOWED } series;
 
 	void (*on_loss)(struct stream *, uint64_t seq); /* the subject index has to count again */
 };
@@ -223,6 +226,13 @@ struct block *block_find(const struct stream *, uint64_t seq);	/* whose span has
 bool block_has_file(const struct block *); /* or will have one, with the job on its way */
 /* block_reserve - number and all below may be put or killed without memory.  -1: none. */
 int block_reserve(struct block *, uint32_t number);
+/* block_fit_steps, block_fit_dead - the empty table for exactly the span of a block that is being loaded, and
+ * has none yet.  Growing one would round its size up, to as much as twice that.  -1: no memory. */
+int block_fit_steps(struct block *);
+int block_fit_dead(struct block *);
+/* block_mark_compact - it was written without its dead messages. */
+void block_mark_compact(struct block *);
+
 /* block_pass_over - the sequences between the block's last one and `seq` are dead.  -1: no memory.
  * block_prepare - does that, and makes room for block_put.
  * block_put - counts the message at this offset, with the hash of its subject, as the block's last one. */

@@ -95,7 +95,27 @@ bundle_open(const struct block *b, size_t bytes)
 void
 bundle_allow_series(struct stream *s, bool allowed)
 {
-	s->blocks->inflow.in_series = allowed;
+	struct block_cache *cache = s->store->blocks;
+	struct inflow *in = &s->blocks->inflow;
+
+	in->in_series = allowed && cache->series == SERIES_ALLOWED;
+	if (allowed && cache->series == SERIES_UNWANTED && in->bytes >= bundle_bytes(s->store) / 2)
+		cache->series = SERIES_WANTED;
+}
+
+bool
+series_take_wish(struct store *store)
+{
+	if (store->blocks->series != SERIES_WANTED)
+		return (false);
+	store->blocks->series = SERIES_REQUESTED;
+	return (true);
+}
+
+void
+series_allow(struct store *store)
+{
+	store->blocks->series = SERIES_ALLOWED;
 }
 
 /* ---- where they lie ---- */

@@ -2,7 +2,7 @@
  * large - records that go to their place in a block file at once, while the journal holds only their
  * heads (FORMAT, sections 2 and 3): a large message, or a bundle of adjacent messages of a busy stream.
  * Messages that another log has share two heads, however small they are: one for the *series* of all but the last,
- * and one for the last.  A release that knows no series thus sees which sequences it lacks.
+ * and one for the last.
  *
  * The owner gives them their place and hangs their bytes on the heads in the journal; the sync thread
  * writes and syncs them ahead of the commit.  If that fails, the commit takes the whole records, and their bytes
@@ -60,11 +60,16 @@ struct large_head { /* what the journal has of one */
  * bundle_count - the open commit gets a message.  awaited: its publisher waits for that commit.  true: it is worth
  *	a bundle.  Beside a waiting publisher that gains nothing from them, the next few commits have no bundles.
  * bundle_open - the block's bundle in the open commit, if it has room for so many bytes; NULL.
- * bundle_allow_series - whether the stream's next message may be replayed together with its last one. */
+ * bundle_allow_series - whether the stream's next message may be replayed together with its last one.  The
+ *	owner's first busy stream only asks for the format that series need. */
 size_t bundle_bytes(const struct store *);
 bool bundle_count(struct stream *, size_t bytes, bool awaited);
 struct large *bundle_open(const struct block *, size_t bytes);
 void bundle_allow_series(struct stream *, bool);
+
+/* series_take_wish - true once, after such a stream has asked.  series_allow - the store has that format. */
+bool series_take_wish(struct store *);
+void series_allow(struct store *);
 
 /* extent_reserve - room for one more; -1: no memory.
  * large_place - adds the record at the end of the block, and its head to the journal, where store_begin has room.

@@ -115,7 +115,7 @@ say_steps(struct saying *x)
 {
 	uint32_t numbers = block_numbers(x->b);
 
-	if (block_reserve(&x->fresh, numbers) != 0)
+	if (block_fit_steps(&x->fresh) != 0)
 		return (-1);
 	for (uint32_t i = 0; i <= numbers / BLOCK_STEP; i++)
 		x->fresh.steps[i] = contents_step(x->contents, i);
@@ -130,7 +130,7 @@ say_pairs(struct saying *x)
 	struct wr out;
 	struct rd in;
 
-	if (block_kill_reserve(&x->fresh, block_numbers(x->b), 0) != 0)
+	if (block_fit_dead(&x->fresh) != 0)
 		return (-1);
 	for (uint32_t i = 0; i < x->contents->pairs; i++) {
 		contents_pair(x->contents, i, &first, &count);
@@ -272,8 +272,7 @@ block_learn(struct block *b, struct err *err)
 		return (RESULT_OK);
 	k.fresh = (struct block){ .stream = b->stream, .first = b->first, .last = b->last };
 	k.there = calloc(block_numbers(b) / 64 + 1, sizeof(*k.there));
-	if (k.there == NULL || block_kill_reserve(&k.fresh, block_numbers(b), 0) != 0 ||
-	    block_reserve(&k.fresh, block_numbers(b)) != 0) {
+	if (k.there == NULL || block_fit_dead(&k.fresh) != 0 || block_fit_steps(&k.fresh) != 0) {
 		result = store_no_memory(err);
 		gaps = 0;
 	} else {
@@ -326,7 +325,7 @@ block_steps(struct block *b, struct err *err)
 
 	if (block_is_placed(b) || (block_contents(b) != NULL && block_is_placed(b)))
 		return (RESULT_OK);
-	if (block_reserve(&fresh, block_numbers(b)) != 0)
+	if (block_fit_steps(&fresh) != 0)
 		return (store_no_memory(err));
 	result = block_scan(b, step_record, &fresh, NULL, err);
 	if (result == RESULT_OK)

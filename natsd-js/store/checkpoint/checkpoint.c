@@ -35,7 +35,6 @@
 void
 cut_error(struct store *store, const struct err *err)
 {
-	space_failed(store, err);
 	if (!store->cut_failed)
 		store->checkpoint->err = *err;
 	store_cut_fails(store);
@@ -87,7 +86,6 @@ cut_begin(struct store *store, struct mono now)
 	bool failing = store->cut_failed || store->commit->stuck_count > 0;
 	struct steps_held held = steps_hold();
 
-	removals_record(store);
 	store_submit(store);
 	journal_barrier(store->writer);
 	store_cut_begin(store, cut_one);
@@ -134,6 +132,17 @@ cut_send(struct store *store)
 	store_enter_phase(store, CHECKPOINT_WRITING);
 }
 
+/* A state file that has shrunk leaves more of the reserve to consumers. */
+static void
+recount_states(struct store *store)
+{
+	uint64_t largest = 0;
+
+	for (const struct stream *s = store->all; s != NULL; s = s->next_all)
+		largest = MAX(largest, s->files->state_bytes);
+	space_count_states(store, largest);
+}
+
 static void
 cut_end(struct store *store, struct mono now)
 {
@@ -142,6 +151,8 @@ cut_end(struct store *store, struct mono now)
 	store_enter_phase(store, CHECKPOINT_IDLE);
 	if (aside)
 		return;
+	if (store_is_full(store))
+		recount_states(store);
 	checkpoint_errand(store, store_sums_renewal(store));
 	store_sums_trim(store);
 	if (store->cut_failed) {
@@ -151,6 +162,7 @@ cut_end(struct store *store, struct mono now)
 	}
 	store->checkpoint->retry_at = mono_add_ms(now, store->checkpoint->futile ? FUTILE_MS : 0);
 	store->checkpoint->cuts = store->cuts_begun;
+	space_cut_ended(store);
 	if (store->checkpoint->stuck_records == STUCK_RECORDS_HELD)
 		return;
 	journal_release(store->writer, store->checkpoint->commit);
@@ -209,13 +221,22 @@ burst_has_ended(const struct store *store, struct mono now)
 }
 
 static bool
+has_files_to_delete(const struct store *store)
+{
+	for (const struct stream *s = store->dirty; s != NULL; s = s->next_dirty)
+		if (s->blocks->gone_count > 0)
+			return (true);
+	return (store->dead != NULL);
+}
+
+static bool
 only_expiries(const struct store *store)
 {
 	const struct store_commit *c = store->commit;
 
 	return (c->expiry_bytes > 0 && c->expiry_bytes == c->loose_bytes &&
 	    store->blocks->tail_bytes + store->blocks->large_heads == 0 && !store->catalogue_dirty &&
-	    !store_has_files_to_delete(store));
+	    !has_files_to_delete(store));
 }
 
 /* An erasure waits for the commits that share its segment, even empty ones or another owner's. */
@@ -236,7 +257,7 @@ interval(const struct store *store, struct mono now)
 	if (awaits_wipe(store))
 		return (WIPE_MS * NS_PER_MS);
 	/* Only a checkpoint frees the space of what was removed; any other one takes space. */
-	if (store_is_full(store) && store_has_files_to_delete(store))
+	if (store_is_full(store) && (has_files_to_delete(store) || space_awaits_cut(store)))
 		return (MIN(usual, FULL_MS * NS_PER_MS));
 	/* A few expiries in each of many blocks would cost a sync of every one, so more of them are gathered. */
 	return (only_expiries(store) ? EXPIRY_AGES * usual : usual);
@@ -245,8 +266,7 @@ interval(const struct store *store, struct mono now)
 static bool
 is_half_full(const struct store *store)
 {
-	return (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads > store->options.write_cache ||
-	    journal_is_half_full(store));
+	return (commit_waiting_bytes(store) > store->options.write_cache || commit_exceeds_cover(store, 2) || journal_is_half_full(store));
 }
 
 static bool
@@ -343,15 +363,13 @@ spill_begin(struct store *store, struct mono now)
 void
 checkpoint_tend_aside(struct store *store, struct mono now)
 {
-	if (store_is_full(store) && checkpoint_is_due(store, now))
-		space_precede_checkpoint(store);
 	checkpoint_errand(store, reserve_errand(store, now));
 	if (!checkpoint_runs(store) && store->commit->stuck_count > 0 &&
 	    mono_diff_ns(now, store->checkpoint->probe_at) >= 0)
 		checkpoint_errand(store, probes_errand(store, now, false));
 	spill_begin(store, now);
 	if (!checkpoint_runs(store) && !wants(store, now))
-		checkpoint_errand(store, store_sums_tidying(store, now, space_cramps_index(store)));
+		checkpoint_errand(store, store_sums_tidying(store, now, store_level(store) >= LEVEL_TIGHT));
 	if (checkpoint_runs(store))
 		cut_go_on(store, now);
 }
@@ -435,10 +453,6 @@ store_checkpoint(struct store *store, struct err *err)
 	struct steps_held held = steps_hold();
 	enum result result = checkpoint(store, err);
 
-	if (result == RESULT_OK && space_hurry_trial(store)) {
-		checkpoint_errand(store, reserve_errand(store, mono_now()));
-		result = cut_wait(store, err);
-	}
 	steps_release(held);
 	return (result);
 }

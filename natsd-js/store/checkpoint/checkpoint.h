@@ -31,7 +31,7 @@ struct checkpoint {
 	struct mono sent_at;	 /* when the thread got its errands */
 	enum stuck_records stuck_records;
 	bool futile;	   /* streams are stuck, and nothing was committed since the one before */
-	bool erasing;	   /* it has erasures, so the journal is wiped behind it */
+	bool erasing;	   /* it erases what the journal may have, so that is wiped behind it */
 	struct err err;	   /* of its first failure */
 
 	bool catalogue_failing; /* as it was last reported */
@@ -59,8 +59,9 @@ struct stream_files {
 	unsigned failures; /* jobs in a row */
 	struct mono probe_at;
 	uint8_t state_serial;		  /* of the state file's last batch */
-	uint64_t state_bytes, state_live; /* its size, and that when it was last written anew */
+	uint64_t state_bytes, state_live; /* its size, and that when last written anew, plus live growth */
 	uint64_t smalls_peak;		  /* the most bytes of small state since then */
+	uint32_t pattern_version;	  /* in its last point */
 
 	/* As the catalogue had them at opening. */
 	char *said; /* the subjects; NULL: none */
@@ -72,7 +73,7 @@ struct stream_files {
  * checkpoint_is_due - none runs, one is wanted, and the journal works.
  * checkpoint_begin - a slice of the preparation of one that is due, and at last its cut.
  * checkpoint_tend - in each turn: takes the running one a step further.
- * checkpoint_tend_aside - in each turn: probes stuck streams, changes the reserve and spills ids, between checkpoints.
+ * checkpoint_tend_aside - in each turn: probes stuck streams, drains the reserve and spills ids, between checkpoints.
  * checkpoint_errand - while none runs: the thread takes the errand, if there is one.
  * cut_error - the running checkpoint has failed.
  * checkpoint_track - before each submit.
@@ -115,6 +116,7 @@ void stream_failed(struct stream *, const struct err *, struct mono now);
 /* state_file.c */
 /* state_encode - the batch of this checkpoint, behind what the job's state holds; -1: no memory.
  * state_seal - its points say the commit.  state_fill - its gaps, as part of the job. */
+void state_follow_pattern(struct stream *); /* before state_encode */
 int state_encode(struct stream *, struct stream_job *);
 void state_seal(struct stream_job *, uint64_t commit);
 enum result state_fill(struct stream_job *);

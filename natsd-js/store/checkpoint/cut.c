@@ -87,11 +87,6 @@ cut_stream(struct stream *s, struct err *err)
 {
 	struct stream_job *j;
 
-	if (stream_needs_record(s)) {
-		errno = ENOSPC;
-		err_sys(err, "journal");
-		return (NULL);
-	}
 	if (cut_mend(s, err) != 0)
 		return (NULL);
 	j = job_new(s, sizeof(*j));
@@ -100,8 +95,9 @@ cut_stream(struct stream *s, struct err *err)
 		return (NULL);
 	}
 	j->state_handle = -1;
+	state_follow_pattern(s);
 	if (blocks_cut(s, &j->job.blocks) != 0 || stream_ids_cut(s, &j->ids) != 0 || state_encode(s, j) != 0 ||
-	    stream_sums_cut(s, &j->sums, s->files->resync ? 0 : s->point_commit, !stream_has_unrecorded(s)) != 0) {
+	    stream_sums_cut(s, &j->sums, s->files->resync ? 0 : s->point_commit, true) != 0) {
 		blocks_cut_undo(s, &j->job.blocks);
 		stream_renew_state(s);
 		recount_request(s);
@@ -110,16 +106,16 @@ cut_stream(struct stream *s, struct err *err)
 		err_set(err, "out of memory");
 		return (NULL);
 	}
-	s->store->checkpoint->erasing |= j->job.blocks.erasure_count > 0;
+	s->store->checkpoint->erasing |= residue_cut(s, j->state_whole, j->job.blocks.erasure_count > 0);
 	j->commit = cut_commit(s);
 	j->plain_bytes = footprint_cut(s);
-	j->unrecorded_count = s->removal->unrecorded_count;
 	/* What was unlinked stays away from now on: a state that is written anew does not know it. */
 	j->sync_folder = (j->ids.wanted && j->ids.is_new) || s->files->resync ||
 	    (j->state_whole && s->files->state_bytes > 0);
 	if (j->state_whole)
 		s->files->state_live = j->state.len;
 	s->files->state_bytes = j->state_at + j->state.len;
+	space_count_files(s, s->files->state_bytes);
 	s->files->resync = false;
 	s->job = j;
 	blocks_cut_done(s);
@@ -144,9 +140,6 @@ stream_landed(struct store *store, struct stream_job *j, bool index_failed)
 	if (!j->job.failed) {
 		s->files->failures = 0;
 		keep_done(s);
-		if (stream_has_unrecorded(s))
-			stream_touch(s); /* The index gets its commit with the next checkpoint. */
-		removals_saved(s, j->unrecorded_count);
 		stream_written(s, j->commit);
 		footprint_landed(s, j->plain_bytes, j->file_bytes);
 		compaction_landed(s);
@@ -154,6 +147,7 @@ stream_landed(struct store *store, struct stream_job *j, bool index_failed)
 	}
 	/* What the state file holds is not known: it is written anew. */
 	stream_renew_state(s);
+	residue_journal(s, STORE_QUOTES_ANY);
 	s->files->resync = true;
 	if (j->commit != s->point_commit)
 		stream_move_point(s);

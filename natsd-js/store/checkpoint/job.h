@@ -58,7 +58,6 @@ struct stream_job {
 	struct small_batch smalls; /* ... these, into gaps of state */
 	size_t smalls_at[JOB_POINTS];
 	uint32_t smalls_link[JOB_POINTS]; /* of the record before the gap */
-	uint64_t unrecorded_count; /* of the stream, at the cut */
 	uint64_t plain_bytes, file_bytes; /* of its blocks, if they are measured */
 	struct sums_job sums;
 	struct ids_job ids;

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "common/reserve/reserve.h"
 #include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/keep.h"
 
@@ -60,12 +61,13 @@ probe_file(struct disk *disk, int folder, struct err *err)
 }
 
 static int
-probe_run(struct disk *disk, const struct probe *p, struct err *err)
+probe_run(const struct job_place *at, const struct probe *p, struct err *err)
 {
+	struct disk *disk = at->disk;
 	uint64_t space;
 
 	/* What the system does not tell is found out by the checkpoint. */
-	if (disk_space(disk, p->job.folder, &space) == 0 && space < p->bytes) {
+	if (disk_space(disk, p->job.folder, &space) == 0 && space + reserve_status(at->below).free < p->bytes) {
 		errno = ENOSPC;
 		return (err_sys(err, "write %" PRIu64 " bytes", p->bytes));
 	}
@@ -79,7 +81,7 @@ probes_run(struct errand *errand)
 
 	job_group_open(g);
 	for (struct job *j = g->jobs; j != NULL; j = j->next)
-		j->failed = j->failed || probe_run(g->at->disk, (struct probe *)j, &j->err) != 0;
+		j->failed = j->failed || probe_run(g->at, (struct probe *)j, &j->err) != 0;
 	job_group_close(g);
 	return (RESULT_OK);
 }

@@ -97,9 +97,7 @@ large_failed(struct store *store, const struct large *l)
 	stream_before_change(s);
 	if (l->is_bundle && l->block != NULL && !l->block->broken)
 		store_report(store, false, "stream %016" PRIx64 ": a block is replaced: %s", s->uid, l->err.text);
-	if (l->is_bundle) /* the journal has had room for it, so a single failure stops no stream */
-		space_failed(store, &l->err);
-	else
+	if (!l->is_bundle) /* the journal has had room for a bundle, so a single failure stops no stream */
 		stream_fence(s, &l->err);
 	large_void_job(s, &l->err);
 	block_break(l->block);

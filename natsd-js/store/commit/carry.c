@@ -94,6 +94,33 @@ store_carry(struct store *first, uint64_t life, uint64_t position)
 	return (true);
 }
 
+size_t
+store_staged(const struct store *store)
+{
+	return (journal_staged(store->writer));
+}
+
+bool
+stream_copy_keys(struct stream *s, size_t from, struct buf *to)
+{
+	struct journal_entry e;
+
+	while (journal_staged_next(s->store->writer, &from, &e)) {
+		struct rd in = rd_of(e.payload.p, e.payload.n);
+		size_t bytes = e.payload.n + sizeof(uint32_t);
+		struct wr out;
+		void *room;
+
+		if (e.type != STORE_J_SMALL || e.owner != s->uid || (room = buf_room(to, bytes)) == NULL)
+			return (false);
+		out = wr_of(room, bytes);
+		wr_str16(&out, rd_str16(&in));
+		wr_str32(&out, rd_bytes(&in, rd_left(&in)));
+		to->len += bytes;
+	}
+	return (true);
+}
+
 /* ---- in the next process ---- */
 
 bool

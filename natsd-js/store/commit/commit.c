@@ -33,7 +33,7 @@ stream_admits_change(struct stream *s, bool data, struct err *err)
 		err_set(err, "%s", s->fence);
 		return (stream_is_offline(s) ? RESULT_ERROR : RESULT_FULL);
 	}
-	return ((data && space_is_full(s->store, err)) || keep_is_full(s, err) ? RESULT_FULL : RESULT_OK);
+	return ((data && space_refuses(s->store, err)) || keep_is_full(s, err) ? RESULT_FULL : RESULT_OK);
 }
 
 static uint8_t *

@@ -8,6 +8,9 @@
 #include "natsd-js/store/commit/space.h"
 #include "natsd-js/store/core/stream.h"
 
+#define STATE_COPIES 2u	    /* of each change in a state file */
+#define RESERVE_SEGMENTS 2u /* of the journal: for the commits before a checkpoint, and to record its release */
+
 struct store_mark {
 	uint64_t life, position;
 };
@@ -44,8 +47,6 @@ struct store_commit {
 /* store_begin - room in the journal for n bytes; `data`: messages, which leave a reserve to
  * removals and state.  NULL: *result says why. */
 uint8_t *store_begin(struct stream *, size_t n, bool data, enum result *, struct err *);
-uint8_t *store_begin_exhausted(struct stream *, size_t n, enum result *, struct err *); /* for a removal that nobody has admitted */
-bool store_spares_last_segment(const struct store *); /* A small record leaves it to the removal that makes room. */
 void store_end(struct stream *, enum store_journal, size_t n);
 void store_count_expiry(struct store *, size_t n); /* The record just ended removes messages by their TTL. */
 /* store_begin_delete - the same for the deletion of the stream, which no state of it refuses. */
@@ -64,9 +65,13 @@ store_is_dirty(const struct store *store)
 
 /* room.c */
 /* stream_must_wait - a soft limit refuses the next change.
- * store_slice_step - counts one step of a bulk removal; RESULT_AGAIN: its slice is over. */
+ * store_slice_step - counts one step of a bulk removal; RESULT_AGAIN: its slice is over.
+ * commit_waiting_bytes - what the next checkpoint has to write, by which it is due.
+ * commit_exceeds_cover - that is more than one such part of what the reserve covers. */
 #define SLICE_STEPS 4096u
 size_t store_record_max(const struct store *); /* a larger message cannot go through the journal */
+uint64_t commit_waiting_bytes(const struct store *);
+bool commit_exceeds_cover(const struct store *, unsigned part);
 bool stream_must_wait(struct stream *);
 enum result store_slice_step(struct store *, unsigned *steps, struct err *);
 

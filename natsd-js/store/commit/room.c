@@ -13,23 +13,37 @@
 #include "natsd-js/store/commit/keep.h"
 #include "natsd-js/store/subject/stream_sums.h"
 
-#define RESERVE_SEGMENTS 2u /* for the commits before a checkpoint, and to record its release */
-#define REST_LEAST (32u << 10) /* of a segment, for the commit in flight and a slice of removals */
 #define BEHIND_LEAST (1u << 20) /* fewer unwritten bytes are never waited for */
 #define SLICE_REMOVALS_ROOM 64u /* for which the slack has room */
 #define SLICE_REMOVALS_LEAST 8u /* however few steps are left */
 
-/*
- * Twice the write cache waits for a checkpoint, which can be expected to succeed.  Payloads that were written
- * first count too, since a restart reads them into memory.
- */
+/* Payloads that were written first count too, since a restart reads them into memory. */
+uint64_t
+commit_waiting_bytes(const struct store *store)
+{
+	return (keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads);
+}
+
+bool
+commit_exceeds_cover(const struct store *store, unsigned part)
+{
+	return (keep_waits(store) + STATE_COPIES * store->commit->loose_bytes > space_cache_bytes(store) / part);
+}
+
+/* Twice the write cache, or more than the reserve covers, waits for a checkpoint, which can be expected to succeed. */
 static bool
 is_behind(const struct store *store)
 {
-	uint64_t waits = keep_waits(store) + store->commit->loose_bytes + store->blocks->large_heads;
+	uint64_t waits = commit_waiting_bytes(store);
 
-	return (!store->cut_failed && waits > BEHIND_LEAST &&
-	    waits / 2 > store->options.write_cache);
+	return (!store->cut_failed && ((waits > BEHIND_LEAST && waits / 2 > store->options.write_cache) || commit_exceeds_cover(store, 1)));
+}
+
+/* On an exhausted disk no checkpoint may ever free a segment, so the removals that still go on get the last ones. */
+static bool
+lacks_segments(const struct store *store, uint64_t needed)
+{
+	return (journal_free_segments(store->journal) < needed && store_level(store) != LEVEL_EXHAUSTED);
 }
 
 bool
@@ -42,8 +56,7 @@ stream_must_wait(struct stream *s)
 		store->commit->sums_over |= sums;
 		return (false);
 	}
-	return (sums || is_behind(store) ||
-	    journal_free_segments(store->journal) < RESERVE_SEGMENTS);
+	return (sums || is_behind(store) || lacks_segments(store, RESERVE_SEGMENTS));
 }
 
 /* Segments may be smaller than this, where a larger commit gets one of its own. */
@@ -140,7 +153,7 @@ has_room(struct store *store, size_t bytes)
 	    is_behind(store) || (store->commit->sums_over && store_is_dirty(store)))
 		return (false);
 	needed = RESERVE_SEGMENTS + segments_needed(store, staged); /* first, since a commit that ends meanwhile takes one */
-	if (journal_free_segments(store->journal) < needed)
+	if (lacks_segments(store, needed))
 		return (false);
 	if (bytes > store->options.large_bytes && large_waits(store))
 		return (false);
@@ -157,54 +170,6 @@ store_has_room(struct store *store, size_t bytes)
 		return (false);
 	store->commit->room_promised = true;
 	return (true);
-}
-
-bool
-store_is_exhausted(const struct store *store)
-{
-	if (journal_free_segments(store->journal) >= RESERVE_SEGMENTS ||
-	    store->shared->owners[0]->commit->space.held > 0)
-		return (false);
-	return (journal_is_starved(store->journal) ||
-	    (store_is_full(store) && (store->cut_failed || store->shared->owners[0]->commit->totals.stuck > 0)));
-}
-
-bool
-store_admit_removal(struct store *store)
-{
-	if (journal_room(store->writer) < slack(store) || fills_segment(store, 0))
-		return (false);
-	store->commit->room_promised = true;
-	return (true);
-}
-
-bool
-store_spares_last_segment(const struct store *store)
-{
-	return (journal_free_segments(store->journal) >= RESERVE_SEGMENTS ||
-	    journal_rest(store->journal) >= REST_LEAST + journal_staged(store->writer));
-}
-
-bool
-store_admits_small_removal(const struct store *store)
-{
-	return (journal_free_segments(store->journal) > 0 && store_spares_last_segment(store));
-}
-
-/* The promise ends with the record, or the state that waits for room would take the rest of the journal. */
-uint8_t *
-store_begin_exhausted(struct stream *s, size_t n, enum result *result, struct err *err)
-{
-	struct store *store = s->store;
-	bool promised = store->commit->room_promised;
-	uint8_t *p = NULL;
-
-	*result = WAIT_ROOM;
-	if (!journal_error(store->journal, NULL) &&
-	    (journal_free_segments(store->journal) > 0 || journal_rest(store->journal) >= REST_LEAST) && store_admit_removal(store))
-		p = store_begin(s, n, false, result, err);
-	store->commit->room_promised = promised;
-	return (p);
 }
 
 enum result

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/disk/disk_coded.h"
+#include "common/reserve/reserve.h"
 #include "natsd-js/store/core/directory.h"
 #include "natsd-js/store/core/keys_file.h"
 
@@ -23,7 +24,8 @@ directory_new(struct disk *below, const struct store_options *options)
 	pthread_mutex_init(&shared->lock, NULL);
 	if (options->keys != NULL)
 		shared->keys = *options->keys;
-	shared->disk = disk_coded(below, &shared->keys);
+	shared->below = reserve_new(below);
+	shared->disk = shared->below == NULL ? NULL : disk_coded(shared->below, &shared->keys);
 	if (shared->disk != NULL)
 		return (shared);
 	directory_free(shared);
@@ -57,12 +59,11 @@ options_divide(struct store *store, unsigned i, unsigned count)
 }
 
 int
-directory_add_owner(struct store_shared *shared, struct store *store, struct disk *below,
-    const struct store_options *options, unsigned count)
+directory_add_owner(struct store_shared *shared, struct store *store, const struct store_options *options, unsigned count)
 {
 	store->shared = shared;
 	store->disk = shared->disk;
-	store->below = below;
+	store->below = shared->below;
 	store->options = *options;
 	store->options.keys = store->options.journal.keys = &shared->keys;
 	store->options.journal.packed |= options->packed;
@@ -97,6 +98,7 @@ directory_free(struct store_shared *shared)
 	for (unsigned i = 0; i < shared->count; i++)
 		owner_free(shared->owners[i]);
 	disk_free(shared->disk);
+	disk_free(shared->below);
 	coding_keys_wipe(&shared->keys);
 	pthread_mutex_destroy(&shared->lock);
 	free(shared);
@@ -129,6 +131,16 @@ refuse_theirs(struct store *store, struct err *err)
 }
 
 static int
+open_reserve(struct store *store, struct err *err)
+{
+	struct reserve_options options = { .read_only = store->options.read_only, .guard = KEYS_FILE,
+		.keeps_unsynced = store->options.journal.policy == JOURNAL_INTERVAL };
+
+	options.refusal = keys_refusal(store->shared->refusal);
+	return (store->options.in_memory ? 0 : reserve_open(store->below, store->top, &options, err));
+}
+
+static int
 lock_take(struct store *store, struct err *err)
 {
 	struct disk *disk = store->below;
@@ -150,7 +162,7 @@ lock_take(struct store *store, struct err *err)
 		return (err_set(err, "the store is in use by %.60s",
 		    holder[0] == '\0' ? "another process" : holder));
 	}
-	if (store_coding_open(store, err) != 0)
+	if (open_reserve(store, err) != 0 || store_coding_open(store, err) != 0)
 		return (-1);
 	if (store->options.read_only)
 		return (0);

@@ -13,8 +13,7 @@
  * directory_identify - the catalogue has this id.  Without a catalogue, the journal gives one.
  */
 struct store_shared *directory_new(struct disk *below, const struct store_options *);
-int directory_add_owner(struct store_shared *, struct store *, struct disk *below, const struct store_options *,
-    unsigned count);
+int directory_add_owner(struct store_shared *, struct store *, const struct store_options *, unsigned count);
 int directory_open(struct store *first, struct err *);
 void directory_identify(struct store_shared *, uint64_t id);
 int directory_open_journal(struct store_shared *, const struct journal_options *, const struct journal_replay *,

@@ -257,6 +257,17 @@ store_has_tombstone(const struct store *store, uint64_t tombstone)
 	return (false);
 }
 
+/* An even number keeps its place in the ring. */
+uint64_t
+store_remove_tombstone(struct store *store, uint64_t tombstone)
+{
+	for (unsigned i = 0; i < STORE_TOMBSTONES; i++)
+		if (store->tombstones[i] == tombstone)
+			store->tombstones[i] = tombstone ^ 1;
+	store->catalogue_dirty = true;
+	return (store->cuts_begun + 1);
+}
+
 uint64_t
 store_add_tombstone(struct store *store, uint64_t tombstone)
 {

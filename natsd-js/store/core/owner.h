@@ -43,8 +43,15 @@ struct dead_stream { /* a deleted stream whose folder is still there */
 	bool kept;  /* it counts among kept_streams until that catalogue is durable */
 };
 
+enum store_format {
+	STORE_FORMAT_FIRST = 1,
+	STORE_FORMAT_SERIES, /* the journal may hold series, which release 1.0.0 would skip */
+	STORE_FORMAT_LATEST = STORE_FORMAT_SERIES,
+};
+
 #define STORE_KEYS 32u
 struct store_coding { /* what `keys` says */
+	_Atomic uint32_t format; /* an enum store_format; after a failed write, the file's may be lower */
 	uint64_t ids[STORE_KEYS]; /* of keys that may have sealed files, 0: files may be compressed */
 	unsigned count;
 	enum cipher last; /* of the life before */
@@ -62,7 +69,8 @@ struct store_coding { /* what `keys` says */
 struct store_shared {
 	struct store *owners[STORE_OWNERS_MAX];
 	unsigned count;
-	struct disk *disk; /* of all of them */
+	struct disk *disk, *below; /* of all of them */
+	uint8_t refusal[32]; /* for the reserve; see keys_refusal */
 	struct coding_keys keys;
 	pthread_mutex_t lock; /* of coding, and of files that the threads of the jobs share */
 	struct store_coding coding;
@@ -92,7 +100,7 @@ struct store {
 	char *index_path;     /* of an owner but the first */
 	struct doorbell bell; /* ours, when there is a thread and the owner has none */
 	struct disk *disk;    /* codes files, over `below` */
-	struct disk *below;   /* the caller's: for the journal, which codes by itself, and the lock */
+	struct disk *below;   /* the caller's with the reserve: for the journal, which codes by itself, and the lock */
 	int top, streams_dir, journal_dir, lock;
 	uint64_t id;
 	struct journal *journal;

@@ -115,9 +115,9 @@ restore_ready(struct restore *r, struct err *err)
 		err_set(err, "%s", s->fence);
 		return (RESULT_FULL);
 	}
-	if (space_is_full(s->store, err))
+	if (space_refuses(s->store, err))
 		return (RESULT_FULL);
-	if (keep_waits(s->store) <= s->store->options.write_cache && !stream_sums_wait(s))
+	if (keep_waits(s->store) <= s->store->options.write_cache && !commit_exceeds_cover(s->store, 1) && !stream_sums_wait(s))
 		return (RESULT_OK);
 	(void)store_cut_soon(s->store);
 	err_set(err, "the store waits for a checkpoint");

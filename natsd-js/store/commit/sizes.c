@@ -1,0 +1,100 @@
+/*
+ * The sizes of journal, write cache, blocks and reserve, and how they follow a small volume.
+ */
+#include "config.h"
+
+#include <sys/param.h>
+
+#include "natsd-js/store/commit/commit.h"
+
+#define SMALL_VOLUME (UINT64_C(2) << 30) /* a quarter of it holds the default journal, reserve and cache */
+#define SMALL_SEGMENTS 8u
+
+static uint64_t
+clamp(uint64_t n, uint64_t low, uint64_t high)
+{
+	return (MIN(MAX(n, low), high));
+}
+
+struct store_options
+store_options_default(void)
+{
+	return ((struct store_options){
+	    .journal = { .segment_bytes = 16u << 20, .segments = 16,
+		.policy = JOURNAL_DURABLE, .interval_ns = 2 * 60 * NS_PER_S },
+	    .block_bytes = 8u << 20, .large_bytes = 64u << 10, .write_cache = 64u << 20, .write_age_ns = 2 * NS_PER_S,
+	    .reserve = UINT64_MAX,
+	    .read_cache = 16u << 20, .subject_cache = 16u << 20, .id_cache = 256u << 20, .care_rate = 8u << 20,
+	    .unread_least = 4096, .recount_at_open = UINT64_MAX, .thread = true,
+	    .done = DOORBELL_NONE });
+}
+
+void
+store_options_fit(struct store_options *o, uint64_t bytes)
+{
+	if (bytes >= SMALL_VOLUME)
+		return;
+	o->journal.segment_bytes = journal_segment_for(bytes / 128, o->journal.segment_bytes);
+	o->journal.segments = (uint32_t)clamp(bytes / 16 / o->journal.segment_bytes, SMALL_SEGMENTS,
+	    o->journal.segments);
+	o->write_cache = clamp(bytes / 64, 1u << 20, o->write_cache);
+	o->block_bytes = (uint32_t)clamp(bytes / 128, 1u << 20, o->block_bytes);
+	o->reserve = clamp(bytes / 48, 1u << 20, o->reserve);
+}
+
+/* The journal takes at most half of it; the rest is for the write cache, and for garbage in blocks. */
+void
+store_options_fit_memory(struct store_options *o, uint64_t overhead)
+{
+	o->journal.segments = SMALL_SEGMENTS;
+	o->journal.segment_bytes = journal_segment_for(overhead / 2 / SMALL_SEGMENTS, o->journal.segment_bytes);
+	o->write_cache = clamp(overhead / 8, JOURNAL_SEGMENT_MIN, o->write_cache);
+	o->block_bytes = (uint32_t)clamp(overhead / 8, JOURNAL_SEGMENT_MIN, o->block_bytes);
+	o->reserve = 1; /* the space is watched, but none is held */
+}
+
+static uint64_t
+journal_bytes_most(const struct store_options *o)
+{
+	return ((uint64_t)o->journal.segments * o->journal.segment_bytes);
+}
+
+/* A checkpoint begins when half of the journal is used, however large the write cache is. */
+uint64_t
+sizes_cover_most(const struct store *store)
+{
+	const struct store_options *o = &store->options;
+
+	return (MIN(MIN(o->reserve, journal_bytes_most(o) / 2), 2 * o->write_cache * store->shared->count + o->journal.segment_bytes));
+}
+
+uint64_t
+sizes_covered(const struct store *store, uint64_t cover)
+{
+	return (cover - MIN(cover / 2, store->options.journal.segment_bytes));
+}
+
+/* A quarter of a block is for tombstones, the catalogue and other small files. */
+uint64_t
+sizes_removals(const struct store *store, uint64_t copy)
+{
+	const struct store_options *o = &store->options;
+	uint64_t segment = o->journal.first_bytes != 0 ? o->journal.first_bytes : o->journal.segment_bytes;
+
+	return (RESERVE_SEGMENTS * segment + MIN(o->block_bytes / 4, STORE_SLACK_BYTES) + copy);
+}
+
+uint64_t
+sizes_margin(const struct store *store)
+{
+	return (MIN(sizes_removals(store, store->options.block_bytes), sizes_cover_most(store)));
+}
+
+uint64_t
+sizes_overhead(const struct store *store)
+{
+	uint64_t cover = sizes_cover_most(store);
+
+	return (journal_bytes_most(&store->options) + sizes_removals(store, store->options.block_bytes) + cover +
+	    sizes_covered(store, cover) + sizes_margin(store));
+}
