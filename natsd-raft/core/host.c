@@ -104,6 +104,8 @@ raft_flush(struct raft_host *h)
 
 	if (h->now >= h->pulse_at)
 		remote_pulse(h);
+	if (h->open_group != NULL)
+		history_announce(h->open_group);
 	wheel_run(h->timers, mono_of(h->now), on_timer, NULL);
 	while ((g = TAILQ_FIRST(&h->touched)) != NULL) {
 		entries_synced(g);
@@ -241,6 +243,8 @@ receive_signal(struct raft *g, const struct wire_signal *s)
 		leader_wake(g);
 	else if (s->type == SIGNAL_WAKE && g->election.token != 0)
 		election_timeout(g); /* the sender has just started and missed our pre-vote */
+	else if (s->type == SIGNAL_LINEAGE && from != g->self)
+		lineage_compare(g, s);
 	if (from == NULL || from == g->self || s->term != g->term)
 		return;
 	if (g->role == RAFT_LEADER && s->type == SIGNAL_CHUNK_ASK)
@@ -266,6 +270,9 @@ dispatch(struct raft *g, const struct wire_subject *to, const struct raft_messag
 	case CHANNEL_PROPOSE:
 	case CHANNEL_REMOVE:
 		leader_forwarded(g, to->channel, m);
+		break;
+	case CHANNEL_CREDENTIALS:
+		history_take_announcement(g, m);
 		break;
 	case CHANNEL_ACK:
 		leader_ack(g, to->token, m);

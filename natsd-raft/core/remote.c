@@ -10,6 +10,7 @@
 #include "common/message/server_clock.h"
 #include "natsd-raft/core/raft_priv.h"
 
+#define NO_GROUP STR("~") /* no group has this name */
 #define PULSE_MS 200
 /* Patience is counted in our own pulses, so that a pause of this process makes no other server look dead. */
 #define PATIENCE_RESTART 25u
@@ -86,10 +87,12 @@ send_pulse(struct raft_host *h, struct raft_remote *r)
 	struct wire_signal pulse = { .type = SIGNAL_PULSE, .value = h->patience, .data = h->name,
 		.index = (uint64_t)h->clock, .term = (uint64_t)(SERVER_CLOCK_MAX + r->offset.most) };
 
-	send_signal(h, r, STR("~"), &pulse); /* no group has this name */
+	if (space_is_full(h))
+		send_signal(h, r, NO_GROUP, &(struct wire_signal){ .type = SIGNAL_FULL });
+	send_signal(h, r, NO_GROUP, &pulse);
 }
 
-/* The server went down, came up, or some of its signals were lost. */
+/* The server went down or came up, some of its signals were lost, or its disk has filled or has room again. */
 static void
 alert_groups(struct raft_host *h, const struct raft_remote *r)
 {
@@ -186,7 +189,10 @@ remote_receive(struct raft_host *h, const struct wire_signal *s)
 		r->patience = (unsigned)MIN(s->value, PATIENCE_RESTART);
 		str_terminate(r->name, sizeof(r->name), s->data);
 		compare_clocks(h, r, s);
+		steady &= r->is_full == r->said_full;
+		r->is_full = r->said_full;
 	}
+	r->said_full = s->type == SIGNAL_FULL;
 	if (!steady || r->patience == 0)
 		alert_groups(h, r);
 }

@@ -10,10 +10,14 @@
  *	a follower	tells its leader, and ignores entries before the resource itself runs out;
  *	a leader	admits no new messages while it needs such a follower, or its own log cannot shrink.
  *
+ * A server whose disk is full says so with its pulse, and counts as overfull in all groups.  Otherwise a leader would append
+ * messages that its majority cannot take, and they would hold up every later entry, including that of a purge.
+ *
  * The log must not take the space that an owner with a full disk needs to recover, nor that for a purge's entry.
  */
 #include "config.h"
 
+#include "common/disk/space_level.h"
 #include "natsd-raft/core/raft_priv.h"
 
 #define FREE_PART 8u /* for all logs; the journal may hold each entry several times */
@@ -78,19 +82,31 @@ is_short_of_memory(const struct raft *g)
 	return (g->log.bytes > RAFT_LOG_LIMIT || (g->log.bytes > credit(g, RESOURCE_MEMORY) && g->host->log_bytes > most));
 }
 
-/* The free space does not show what is still to be written, and commits may leave half of a segment unused. */
+/*
+ * Whether a write may begin that has to leave so much free space.  That does not show what is still to be written, and commits may
+ * leave half of a segment unused.  A new generation of the journal, as at each start, copies all logs.
+ */
 static bool
-has_free(const struct raft_host *h, uint64_t bytes)
+disk_takes(const struct raft_host *h, enum space_use use, uint64_t margin)
 {
-	return (h->free_bytes >= bytes + 2 * (h->written - MIN(h->free_as_of, h->written)));
+	uint64_t unwritten = 2 * (h->written - MIN(h->free_as_of, h->written));
+	struct space_gauge gauge = { .free = h->free_bytes, .reserve = h->reserve_bytes, .margin = margin + unwritten,
+		.for_removals = h->log_bytes + unwritten };
+
+	return (space_rule(space_level(&gauge), use) == SPACE_GO);
 }
 
-/* A new generation of the journal, as at each start, copies all logs. */
+bool
+space_is_full(const struct raft_host *h)
+{
+	return (!disk_takes(h, USE_MESSAGE, h->spared_bytes / 3));
+}
+
 static bool
 is_short_of_space(const struct raft *g)
 {
 	return (is_short_of_memory(g) ||
-	    (raft_exhausted(g) == RESOURCE_DISK && !has_free(g->host, g->host->spared_bytes + g->host->log_bytes)));
+	    (raft_exhausted(g) == RESOURCE_DISK && !disk_takes(g->host, USE_MESSAGE, g->host->spared_bytes + g->host->log_bytes)));
 }
 
 static bool
@@ -99,12 +115,14 @@ awaits_snapshot(const struct raft *g)
 	return (g->leader_commit > g->log.last.index && is_within(g, g->leader_commit_at, SNAPSHOT_WAIT_MS));
 }
 
-/* The journal writes in order, so an entry that does not fit would block the snapshot that frees this log's space. */
+/* The journal writes in order, so an entry that does not fit would block the snapshot that frees this log's space.
+ * A short log goes on catching up into the reserve, since the entry of a purge may follow. */
 static bool
 would_block_journal(const struct raft *g, const struct wire_append *a)
 {
-	return (a->items.n > REMOVAL_BYTES && g->log.bytes > g->host->spared_bytes &&
-	    !has_free(g->host, g->host->spared_bytes / 3 + a->items.n));
+	enum space_use use = a->items.n <= REMOVAL_BYTES ? USE_REMOVAL : g->log.bytes > g->host->spared_bytes ? USE_MESSAGE : USE_PROGRESS;
+
+	return (!disk_takes(g->host, use, g->host->spared_bytes / 3 + a->items.n));
 }
 
 bool
@@ -144,12 +162,18 @@ space_freed(struct raft *g)
 		remote_signal(g, members_find(g, g->leader), (struct wire_signal){ .type = SIGNAL_WAKE });
 }
 
+static enum raft_resource
+lack_of(const struct raft *g, const struct raft_peer *p)
+{
+	return (!g->mode.in_memory && remote_is_up(p) && p->remote->is_full ? RESOURCE_DISK : p->lacks);
+}
+
 /* The leader's owner limits its own proposals. */
 static enum raft_support
 has_space(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 {
 	(void)unused;
-	return (p == g->self || (p->lacks == RESOURCE_NONE && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
+	return (p == g->self || (lack_of(g, p) == RESOURCE_NONE && raft_is_current(g, p)) ? SUPPORT_FULL : SUPPORT_NONE);
 }
 
 static struct raft_shortage
@@ -160,8 +184,8 @@ find_shortage(const struct raft *g)
 	if (is_short_of_memory(g))
 		return ((struct raft_shortage){ RESOURCE_MEMORY, g->self->id });
 	FOR_PEERS(p, g)
-		if (p->member && p->lacks != RESOURCE_NONE && !members_agree(g, has_space, 0))
-			return ((struct raft_shortage){ p->lacks, p->id });
+		if (p->member && lack_of(g, p) != RESOURCE_NONE && !members_agree(g, has_space, 0))
+			return ((struct raft_shortage){ lack_of(g, p), p->id });
 	return ((struct raft_shortage){ RESOURCE_NONE, 0 });
 }
 

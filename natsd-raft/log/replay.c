@@ -150,7 +150,8 @@ store_replay(struct raft_store *s, struct disk *disk, bool *suspended, struct er
 		.segments = JOURNAL_SEGMENTS_MAX,
 		.policy = JOURNAL_DURABLE,
 		.witnessed = true,
-		.keys = s->options.keys };
+		.keys = s->options.keys,
+		.upkeep = log_reserve_work, .upkeep_arg = &s->reserve };
 	struct replay r = { .store = s, .record = BUF_INIT(2 * RAFT_SNAPSHOT_MAX) };
 	struct journal_replay replay = { .apply = on_record, .report = on_report, .arg = &r };
 	struct journal *j = journal_open(disk, DISK_ROOT, &options, &replay, e);

@@ -4,6 +4,7 @@
 
 #include <poll.h>
 
+#include "common/reserve/reserve.h"
 #include "natsd-raft/log/store_priv.h"
 
 #define WAIT_MS 2000
@@ -175,6 +176,13 @@ crowds_disk(const struct raft_store *s)
 	return (journal_bytes(s->spool.journal) > s->host->free_bytes / 2);
 }
 
+/* The reserve's pages come back when the segments of the earlier generation are removed. */
+static bool
+has_room_for_images(const struct raft_store *s)
+{
+	return (s->host->free_bytes > held_bytes(s) + s->host->spared_bytes / 2 || s->host->reserve_bytes > held_bytes(s) + 2 * QUIET_BYTES);
+}
+
 /*
  * Images are at most a third of what is written, or half on a crowded disk, and are put off while they would only copy a log that has grown.
  * Just after a compaction they may be nearly free, and an early generation keeps the journal short.
@@ -186,8 +194,7 @@ generation_is_due(const struct raft_store *s)
 	uint64_t commits = journal_synced(s->spool.journal) - s->generation.releases;
 	uint64_t bytes = s->spool.written - s->generation.start + commits * DISK_SECTOR;
 
-	if (crowds_disk(s) && s->host->free_bytes > held_bytes(s) + s->host->spared_bytes / 2 &&
-	    bytes >= s->options.segment_bytes + 2 * held_bytes(s))
+	if (crowds_disk(s) && has_room_for_images(s) && bytes >= MIN(s->options.segment_bytes, MAX(s->host->free_bytes, QUIET_BYTES)) + 2 * held_bytes(s))
 		return (true);
 	return (bytes >= MAX(s->options.generation_bytes, 3 * MAX(s->generation.image_bytes, held_bytes(s) / 2)) ||
 	    bytes >= MAX(s->options.generation_bytes / 16, 10 * held_bytes(s)));
@@ -241,6 +248,8 @@ raft_store_submit(struct raft_store *s)
 		s->review_at = s->host->now + REVIEW_MS;
 		journal_trim(s->spool.journal);
 	}
+	if (log_reserve_wants_work(&s->reserve, held_bytes(s), s->host->free_bytes, s->host->now))
+		journal_want_upkeep(s->spool.journal);
 	journal_be_frugal(s->spool.journal, crowds_disk(s));
 	if (s->generation.complete && (generation_is_due(s) || (review && is_oversized(s))))
 		begin_generation(s);
@@ -257,6 +266,20 @@ uint64_t
 raft_store_synced(struct raft_store *s)
 {
 	return (spool_synced(&s->spool));
+}
+
+void
+raft_store_measure(struct raft_store *s)
+{
+	if (disk_space(s->reserve.disk, DISK_ROOT, &s->host->free_bytes) != 0)
+		s->host->free_bytes = UINT64_MAX;
+	s->host->reserve_bytes = reserve_status(s->reserve.disk).free;
+}
+
+bool
+raft_store_uses_reserve(struct raft_store *s)
+{
+	return (reserve_status(s->reserve.disk).used > 0);
 }
 
 bool
@@ -307,7 +330,7 @@ static int
 open_journal(struct raft_store *s, struct disk *disk, bool *suspended, struct err *e)
 {
 	const struct doorbell *bell = s->options.bell;
-	struct journal *j = store_replay(s, disk, suspended, e);
+	struct journal *j = log_reserve_open(&s->reserve, disk, e) != 0 ? NULL : store_replay(s, s->reserve.disk, suspended, e);
 
 	if (j == NULL)
 		return (-1);
@@ -377,6 +400,7 @@ raft_store_stop(struct raft_store *s, bool restart)
 	if (!s->generation.complete && !lacks_images(s))
 		continue_generation(s);
 	journal_settle(s->spool.journal);
+	(void)reserve_drain(s->reserve.disk, NULL);
 }
 
 void
@@ -388,5 +412,6 @@ raft_store_free(struct raft_store *s)
 		store_group_free(g);
 	id_table_free(&s->by_key);
 	spool_free(&s->spool);
+	log_reserve_free(&s->reserve);
 	free(s);
 }

@@ -2,6 +2,7 @@
 #ifndef RAFT_LOG_STORE_PRIV_H
 #define RAFT_LOG_STORE_PRIV_H
 
+#include "natsd-raft/log/log_reserve.h"
 #include "natsd-raft/log/store.h"
 
 #define STORE_VERSION 1u
@@ -29,6 +30,7 @@ uint64_t spool_synced(struct spool *);
 struct raft_store {
 	struct raft_host *host;
 	struct raft_store_options options;
+	struct log_reserve reserve;
 	struct spool spool;
 	struct id_table by_key;
 	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
