@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "common/base/num.h"
 #include "common/disk/disk_shm.h"
+#include "common/message/group_frame.h"
 #include "natsd-js/stream/account_limits.h"
 
 #define OVERSHOOT_PART 8u /* of its limit, by which the publishes in flight may take a server beyond it */
@@ -76,10 +77,11 @@ reserve(uint64_t reserved, uint64_t bytes, int64_t limit, enum storage storage, 
 	    API_STORAGE_RESOURCES_EXCEEDED, NULL, NULL));
 }
 
+/* What natsd-raft has taken already for its reserve is part of its share. */
 int64_t
 js_volume_limit(const struct jetstream *js, uint64_t used)
 {
-	uint64_t bytes = store_room(js->lanes[STORAGE_FILE]->store) + used;
+	uint64_t bytes = store_room(js->lanes[STORAGE_FILE]->store) + used + (js->standalone ? 0 : GROUP_RESERVE_BYTES);
 
 	bytes -= bytes / (STORE_TIGHT_PART + 1);
 	return ((int64_t)(bytes - (js->standalone ? 0 : MIN(bytes / RAFT_LOG_SHARE, RAFT_LOG_BYTES))));

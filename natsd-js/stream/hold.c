@@ -74,7 +74,7 @@ removal_awaits_readers(struct request *rq)
 {
 	const struct js_stream *s = rq->stream;
 
-	if (s->requests.slow.count > 0 && !lane_is_exhausted(s->lane))
+	if (s->requests.slow.count > 0)
 		return (request_defer(rq, WAIT_STREAM));
 	return (consumers_are_delivering(s) && request_defer(rq, RESULT_AGAIN));
 }

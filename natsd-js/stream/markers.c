@@ -16,7 +16,6 @@
 
 #define MARKERS_TURN 1000u
 #define MARKER_STEPS 16u
-#define EXHAUSTED_NS (250 * NS_PER_MS) /* between two rounds of expiry on an exhausted lane */
 #define NOT_CURRENT_NS (250 * NS_PER_MS) /* until a replica looks again whether it may expire */
 
 struct markers {
@@ -103,30 +102,11 @@ markers_expire_at(struct js_stream *s, int64_t time)
 	return (s->log->status(s).expires_alone || !removal_may_succeed_later(s, &err) ? RESULT_OK : removal_await_disk(s));
 }
 
-static bool
-expires_unrecorded(struct js_stream *s)
-{
-	return (s->offline == NULL && lane_is_exhausted(s->lane) && stream_expiry_is_due(s->stored, s->js->wall) &&
-	    !stream_is_replicated(s) && s->log->status(s).expires_alone && tasks_admit_removal(s) && !tasks_block_limits(s) &&
-	    !s->news_full && s->frozen == 0);
-}
-
-static enum result
-expire_unrecorded(struct js_stream *s)
-{
-	struct err err;
-	enum result r = STORE_TRY(stream_expire_unrecorded(s->stored, s->js->wall, &err));
-
-	js_stream_changed(s);
-	return (is_unfinished(r) ? r : RESULT_OK);
-}
-
-/* The timers of an exhausted lane fire too while its journal fails. */
 static enum result
 expire_alone(struct js_stream *s)
 {
 	enum result result = js_stream_is_busy(s) || tasks_block_limits(s) ? WAIT_STREAM :
-	    expires_unrecorded(s) ? expire_unrecorded(s) : markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall));
+	    markers_expire_at(s, stream_expiry_time(s->stored, s->js->wall));
 
 	js_stream_resume(s, &s->expiry, result);
 	return (result);
@@ -169,34 +149,4 @@ markers_catch_up(struct js_stream *s)
 	if (!stream_expiry_is_due(s->stored, s->js->wall))
 		return (RESULT_OK);
 	return (result == RESULT_OK ? RESULT_AGAIN : result);
-}
-
-/* ---- on an exhausted lane ---- */
-
-static void
-expire_exhausted(struct timer *timer)
-{
-	struct jetstream *js = OWNER_OF(timer, struct jetstream, exhausted_expiry);
-	struct js_account *a;
-	struct js_stream *s;
-
-	NAME_LIST_FOREACH(a, &js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams) {
-			if (!expires_unrecorded(s))
-				continue;
-			js_stream_at_work(s, WORK_TIMER);
-			if (expire_unrecorded(s) == RESULT_AGAIN || steps_spent()) {
-				timer_advance(&js_memory_lane(js)->background, timer, js->now + 1);
-				return;
-			}
-		}
-}
-
-void
-markers_watch_exhaustion(struct jetstream *js)
-{
-	if (js->lanes[STORAGE_FILE] == NULL || !lane_is_exhausted(js->lanes[STORAGE_FILE]))
-		return;
-	js->exhausted_expiry.fire = expire_exhausted;
-	timer_advance(&js_memory_lane(js)->background, &js->exhausted_expiry, js->now + EXHAUSTED_NS);
 }

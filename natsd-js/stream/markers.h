@@ -13,8 +13,4 @@ enum result markers_expire_at(struct js_stream *, int64_t time);
 /* markers_catch_up - before a request, which must not see expired messages. */
 enum result markers_catch_up(struct js_stream *);
 
-/* markers_watch_exhaustion - in each turn.  The timers of an exhausted lane do not fire, so its streams without replicas then
- * expire their messages by one timer of the memory lane, without markers and without the journal. */
-void markers_watch_exhaustion(struct jetstream *);
-
 #endif

@@ -4,30 +4,16 @@
 
 #include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/proposal.h"
-#include "natsd-js/stream/room.h"
 
-static uint64_t
-demand_of(const struct js_stream *s)
-{
-	return (stream_real_bytes(s->stored) + stream_pinned_garbage(s->stored));
-}
-
-bool
-overflow_defers(const struct js_stream *s)
-{
-	if (!room_applies(s) || !store_lacks_room(s->lane->store))
-		return (false);
-	if (store_shortfall(s->lane->store) == 0)
-		return (store_makes_room(s->lane->store));
-	s->js->awaits_overflow = true;
-	return (true);
-}
+#define JUDGE_NS (50 * NS_PER_MS) /* between two attempts for one stream, since each visits its blocks */
+#define WARN_NS (600 * NS_PER_S)  /* between two lines of the log about one stream's ids */
 
 /* Each message of a work queue or an interest stream is still owed to a consumer. */
 static bool
 discards_old(const struct js_stream *s)
 {
-	return (room_applies(s) && !s->limits.discard_new && s->config->retention == RETENTION_LIMITS);
+	return (s->offline == NULL && s->lane->index == STORAGE_FILE && s->limits.max_bytes > 0 && !s->limits.discard_new &&
+	    s->config->retention == RETENTION_LIMITS);
 }
 
 static bool
@@ -52,44 +38,25 @@ is_evicting(const struct js_stream *s)
 	    (js_stream_is_busy(s) || log_is_in_flight(s->log->status(s), s->eviction.proposal) || asks_leader(s)));
 }
 
-/* Otherwise something else has filled the disk. */
-static bool
-has_outgrown_room(const struct js_stream *s, uint64_t demand)
-{
-	uint64_t room = room_applies(s) ? room_of(s) : 0;
-
-	return (room > 0 && demand >= room);
-}
+/* ---- evicting ---- */
 
 static bool
-may_evict(const struct js_stream *s, uint64_t demand)
-{
-	return (discards_old(s) && has_outgrown_room(s, demand) && !js_stream_is_busy(s) && (evicts_by_itself(s) || asks_leader(s)));
-}
-
-/* What its messages can give back of the bytes by which it exceeds max_bytes. */
-static uint64_t
-excess_of(const struct js_stream *s, uint64_t demand)
-{
-	uint64_t real = may_evict(s, demand) ? stream_real_bytes(s->stored) : 0;
-
-	return (real > s->limits.max_bytes ? MIN(real - s->limits.max_bytes, stream_bytes(s->stored)) : 0);
-}
-
-static void
 purge_below(struct js_stream *s, uint64_t below, const char *disk)
 {
 	struct proposal p = { .kind = PROPOSE_PURGE, .time = s->js->wall, .stream = s, .purge.what.below = below };
 	struct api_failure why;
 
-	if (propose(&p, &why) != 0)
-		return;
+	s->eviction.below = below;
+	if (propose(&p, &why) != 0) {
+		s->eviction.below = 0;
+		return (false);
+	}
 	if (!s->has_overflowed)
 		log_warn("stream " STREAM_FMT " removes old messages before it reaches max_bytes: they take more than that of %s, "
 		    "which is full", STREAM_ARG(s), disk);
 	s->has_overflowed = true;
-	s->eviction.below = below;
 	s->eviction.proposal = s->log->status(s).proposed;
+	return (true);
 }
 
 bool
@@ -99,11 +66,32 @@ overflow_evict_for_follower(struct js_stream *s, uint64_t below, uint64_t limit)
 		return (false);
 	if (below > stream_first_seq(s->stored) && below <= stream_last_seq(s->stored) && evicts_by_itself(s) &&
 	    !is_evicting(s) && !js_stream_is_busy(s) && lane_has_room(s->lane, 0))
-		purge_below(s, below, "a follower's disk");
+		(void)purge_below(s, below, "a follower's disk");
 	return (true);
 }
 
-/* false: it has nothing to give. */
+void
+overflow_count(struct js_stream *s, uint64_t below, uint64_t messages)
+{
+	if (below != s->eviction.below || messages == 0)
+		return;
+	s->eviction.at = s->js->now;
+	s->js->evicted_messages += messages;
+}
+
+/* The bytes by which its blocks exceed max_bytes; 0 unless it may evict them now, and they would make room. */
+static uint64_t
+evictable_bytes(const struct js_stream *s, uint64_t shortfall)
+{
+	uint64_t blocks, excess;
+
+	if (!discards_old(s) || is_evicting(s) || js_stream_is_busy(s) || !(evicts_by_itself(s) || asks_leader(s)))
+		return (0);
+	blocks = stream_block_bytes(s->stored);
+	excess = blocks - MIN(blocks, s->limits.max_bytes);
+	return (excess >= shortfall ? excess : 0);
+}
+
 static bool
 evict(struct js_stream *s, uint64_t bytes)
 {
@@ -111,129 +99,73 @@ evict(struct js_stream *s, uint64_t bytes)
 
 	bounded_reads_begin();
 	below = stream_oldest_end(s->stored, bytes);
-	if (bounded_reads_end())
-		return (true);
-	if (below <= stream_first_seq(s->stored))
+	if (bounded_reads_end() || below <= stream_first_seq(s->stored))
 		return (false);
-	if (asks_leader(s)) {
-		s->eviction.below = below;
-		s->eviction.limit = s->limits.max_bytes;
-		s->log->ask_to_evict(s);
-	} else {
-		purge_below(s, below, "the disk");
+	if (!asks_leader(s))
+		return (purge_below(s, below, "the disk"));
+	s->eviction.below = below;
+	s->eviction.limit = s->limits.max_bytes;
+	s->log->ask_to_evict(s);
+	return (true);
+}
+
+/* ---- in their order ---- */
+
+static bool
+shed_ids(struct lane *files, bool spares_messages)
+{
+	struct stream *stored = store_shed_ids(files->store, spares_messages);
+	struct js_stream *s = stored == NULL ? NULL : stream_told_arg(stored);
+
+	if (s != NULL && (s->ids_shed_at == 0 || s->js->now - s->ids_shed_at >= WARN_NS)) {
+		s->ids_shed_at = s->js->now;
+		log_warn("the duplicate window of stream " STREAM_FMT " is shortened: the disk is full, so it forgets the oldest ids "
+		    "of messages that are already removed", STREAM_ARG(s));
 	}
-	return (s->eviction.below == below);
+	return (stored != NULL);
 }
 
-static uint64_t
-all_excess(const struct jetstream *js, uint64_t demand)
-{
-	const struct js_account *a;
-	const struct js_stream *s;
-	uint64_t bytes = 0;
-
-	NAME_LIST_FOREACH(a, &js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams)
-			bytes += excess_of(s, demand);
-	return (bytes);
-}
-
-/* false: none of them has evicted. */
+/* Messages stop within a block of the margin, so a larger shortfall is another program's doing. */
 static bool
-evict_all(struct jetstream *js, uint64_t demand, uint64_t wanted)
+end_backups(struct js_stream *s, uint64_t shortfall)
 {
-	const struct js_account *a;
-	struct js_stream *s;
-	bool evicted = false;
+	uint64_t block = store_breathing_room(s->lane->store) / STORE_BREATHING_BLOCKS;
 
-	NAME_LIST_FOREACH(a, &js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams) {
-			uint64_t bytes = wanted == 0 || (evicted && steps_spent()) ? 0 : excess_of(s, demand);
-
-			if (bytes == 0 || !lane_has_room(s->lane, 0) || !evict(s, MIN(bytes, wanted)))
-				continue;
-			wanted -= MIN(bytes, wanted);
-			evicted = true;
-		}
-	return (evicted);
-}
-
-/* Those of one stream.  A backup that holds less stays, since it may be faster than the eviction.  false: none was ended. */
-static bool
-end_backups(const struct jetstream *js, uint64_t demand, uint64_t wanted)
-{
-	const struct js_account *a;
-	const struct js_stream *s;
-
-	NAME_LIST_FOREACH(a, &js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams)
-			if (has_outgrown_room(s, demand) && stream_pinned_garbage(s->stored) >= wanted) {
-				stream_release_garbage(s->stored);
-				return (true);
-			}
-	return (false);
+	if (shortfall >= block || stream_pinned_garbage(s->stored) < block)
+		return (false);
+	stream_release_garbage(s->stored);
+	return (true);
 }
 
 static bool
-any_is_evicting(const struct jetstream *js)
+give_way(struct js_stream *s)
 {
-	const struct js_account *a;
-	const struct js_stream *s;
+	uint64_t shortfall = store_shortfall(s->lane->store), excess = evictable_bytes(s, shortfall);
 
-	NAME_LIST_FOREACH(a, &js->accounts)
-		NAME_LIST_FOREACH(s, &a->streams)
-			if (is_evicting(s))
-				return (true);
-	return (false);
+	return (shed_ids(s->lane, excess > 0) || end_backups(s, shortfall) ||
+	    (excess > 0 && evict(s, MIN(excess, shortfall + store_breathing_room(s->lane->store)))));
 }
 
-/* Other removals than evictions are not waited for, since their space may go to whatever has filled the disk. */
-static bool
-is_space_returning(const struct jetstream *js, struct store *store, bool was)
+enum result
+overflow_make_room(struct js_stream *s)
 {
-	bool evicting;
+	struct store *store = s->lane->store;
+	bool gives_way;
 
-	STEPS_UNIT(evicting = any_is_evicting(js));
-	return (evicting || ((was || store_is_full(store)) && store_is_merging(store)) || (was && store_is_reclaiming(store)));
-}
-
-/* RESULT_OK: the store should look again.  RESULT_NONE: evicting would not make room. */
-static enum result
-relieve(struct jetstream *js, struct lane *files)
-{
-	uint64_t shortfall = store_shortfall(files->store), excess;
-	bool was = js->space_was_returning;
-	uint64_t demand;
-
-	/* The store may have looked before the last of that space was free. */
-	if ((js->space_was_returning = is_space_returning(js, files->store, was)) || was)
+	if (store_rule(store, USE_MESSAGE) != SPACE_REFUSE)
+		return (store_is_full(store) ? WAIT_ROOM : RESULT_OK);
+	if (s->lane->index != STORAGE_FILE || s->offline != NULL || s->lane->failure != NULL || s->js->now < s->eviction.judge_at)
 		return (RESULT_OK);
-	STEPS_UNIT(demand = room_sum(js, demand_of); js->space_was_returning = end_backups(js, demand, shortfall));
-	if (js->space_was_returning)
-		return (RESULT_OK);
-	STEPS_UNIT(excess = all_excess(js, demand));
-	if (excess < shortfall)
-		return (RESULT_NONE);
-	if (!lane_has_room(files, 0))
+	if (s->lane->forked) /* shedding ids visits the streams of all owners */
+		return (RESULT_AGAIN);
+	if (!lane_has_room(s->lane, 0))
 		return (WAIT_ROOM);
-	steps_begin_slice();
-	js->space_was_returning = evict_all(js, demand, shortfall + store_breathing_room(files->store));
-	return (js->space_was_returning ? RESULT_OK : RESULT_NONE);
-}
-
-void
-overflow_turn(struct jetstream *js)
-{
-	struct lane *files = js->lanes[STORAGE_FILE];
-	enum result result;
-
-	if (!js->awaits_overflow)
-		return;
-	if (store_shortfall(files->store) > 0) {
-		if (is_unfinished(result = relieve(js, files)))
-			return;
-		store_answer_shortfall(files->store, result == RESULT_OK);
-	}
-	js->awaits_overflow = false;
-	js_signal(js, WAIT_ROOM);
+	STEPS_UNIT(gives_way = give_way(s));
+	if (gives_way)
+		store_expect_space(store, UINT64_MAX);
+	if (store_rule(store, USE_MESSAGE) == SPACE_WAIT)
+		return (WAIT_ROOM);
+	s->eviction.judge_at = s->js->now + JUDGE_NS;
+	s->js->has_refused_message = true;
+	return (RESULT_OK);
 }

@@ -1,28 +1,28 @@
 /*
- * overflow - streams with limits retention and `discard: old` that fill the disk before they reach max_bytes.
+ * overflow - what gives way when a message arrives for a full disk.
  *
- * Limits and admission count bytes as nats-server does, and small messages take more than that.  So when the store lacks room and a
- * message waits, streams whose real bytes exceed max_bytes give up their oldest messages.  They give up no more than that
- * excess, and nothing unless it suffices to make room.  A stream without max_bytes was promised no room, so its messages evict nothing.
+ * First go the oldest ids of removed messages, of any stream.  Then only the stream that receives the message gives something up:
  *
- * A stream evicts only if the streams with a limit have taken its room (room.h) by themselves.
+ *	a backup	that keeps its removed messages on the disk is ended, if they are what the store lacks;
+ *	its messages	are *evicted*, the oldest first, if it has limits retention and `discard: old`, and its own blocks take more than
+ *			max_bytes.  Limits count bytes as nats-server does, and small messages take more than that.  It loses no more than
+ *			that excess, and nothing unless the excess would make room.
  *
- * A backup keeps removed messages on the disk.  One that keeps as much as the store lacks is ended, before anything more is evicted.
- *
- * A follower decides by its own disk, and asks its leader to remove the messages on all replicas.
+ * Otherwise the message is refused.  A follower decides by its own disk, and asks its leader to remove the messages on all replicas.
  */
 #ifndef NATSD_JS_STREAM_OVERFLOW_H
 #define NATSD_JS_STREAM_OVERFLOW_H
 
 #include "natsd-js/stream/js_stream.h"
 
-/* overflow_defers - true: a message for this stream should wait for WAIT_ROOM, until the turn has decided.  Any owner's thread.
- * overflow_turn - decides, if a message waits. */
-bool overflow_defers(const struct js_stream *);
-void overflow_turn(struct jetstream *);
+/* overflow_make_room - before a message for this stream.  Unfinished: it should wait.  RESULT_OK: the store takes or refuses it. */
+enum result overflow_make_room(struct js_stream *);
 
 /* overflow_evict_for_follower - a follower has asked for this.  It asks again until the messages are gone.
  * false: that is in vain, since the stream evicts nothing, or has another max_bytes than the follower has judged by. */
 bool overflow_evict_for_follower(struct js_stream *, uint64_t below, uint64_t limit);
+
+/* overflow_count - a purge without a filter has removed so many messages below that sequence.  It counts if it is an eviction. */
+void overflow_count(struct js_stream *, uint64_t below, uint64_t messages);
 
 #endif

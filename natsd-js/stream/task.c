@@ -5,9 +5,11 @@
 #include <sys/param.h>
 
 #include "natsd-js/api/stored_feature.h"
+#include "natsd-js/schedule/schedule.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/stream_info.h"
+#include "natsd-js/stream/overflow.h"
 #include "natsd-js/stream/task_priv.h"
 
 #define TASKS_KEY STR("tasks")
@@ -52,6 +54,8 @@ purge_messages(struct js_stream *s, struct task *t, struct err *err)
 	else
 		r = stream_purge_keep(s->stored, t->keep, &purged, err);
 	t->purged += purged;
+	if (filter_is_any(t->filter) && t->seq > 0)
+		overflow_count(s, t->seq, purged);
 	store_expect_space(s->lane->store, bytes - stream_bytes(s->stored));
 	if (r == RESULT_OK && !filter_is_any(t->filter) && t->keep == 0 && (t->seq == 0 || t->seq > stream_last_seq(s->stored)))
 		r = message_track_purge(s->stored, t->filter, err);
@@ -257,6 +261,17 @@ task_decode(struct rd *in, struct task *t, uint64_t epoch)
 	return (!in->short_);
 }
 
+bool
+tasks_may_quote(struct str stored)
+{
+	struct task t;
+
+	for (struct rd in = rd_of(stored.p, stored.n); task_decode(&in, &t, 0);)
+		if (t.kind != TASK_ERASE && t.filter.text.n + t.request.reply.n + t.request.payload.n > 0)
+			return (true);
+	return (false);
+}
+
 /* An earlier release drops a task of a kind that it does not know. */
 static enum stored_feature
 feature_of(enum task_kind kind)
@@ -433,7 +448,7 @@ block_first(struct js_stream *s)
 
 /* One slice of the first task.  RESULT_OK: it has left the queue. */
 static enum result
-advance(struct js_stream *s)
+advance_first(struct js_stream *s)
 {
 	struct task *t = STAILQ_FIRST(&s->tasks);
 	struct err err = { .sys = 0 };
@@ -452,21 +467,16 @@ advance(struct js_stream *s)
 	return (is_unfinished(r) ? r : RESULT_OK);
 }
 
-/* Other tasks could use up the rest of the journal before they have freed a block. */
-static bool
-frees_whole_blocks(const struct task *t)
-{
-	return (t->kind == TASK_PURGE && filter_is_any(t->filter) && !t->followers.listed);
-}
-
-static bool
-waits_for_space(const struct js_stream *s)
+static enum result
+advance(struct js_stream *s)
 {
 	const struct task *t = STAILQ_FIRST(&s->tasks);
+	const struct js_consumer *c = t->kind == TASK_START ? js_consumer_find(s, t->filter.text) : NULL;
+	struct stream_bypass bypass = consumer_begin_bypass(c);
+	enum result result = advance_first(s);
 
-	if (!lane_is_exhausted(s->lane) || frees_whole_blocks(t) || t->kind == TASK_ERASE)
-		return (false);
-	return (t->kind != TASK_PURGE || !js_stream_takes_small_removal(s));
+	js_stream_end_bypass(bypass);
+	return (result);
 }
 
 bool
@@ -474,8 +484,7 @@ tasks_admit_removal(const struct js_stream *s)
 {
 	if ((STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s)) || s->hold.active)
 		return (!js_stream_is_busy(s));
-	return (s->repair_from == 0 && s->loading == NULL && !stream_is_recounting(s->stored) &&
-	    (js_stream_is_blocked(s) || waits_for_space(s)));
+	return (s->repair_from == 0 && s->loading == NULL && !stream_is_recounting(s->stored) && js_stream_is_blocked(s));
 }
 
 /* Each commit stores the whole list, so short tasks share one. */
@@ -488,7 +497,7 @@ advance_all(struct js_stream *s)
 		return (WAIT_STREAM);
 	if (js_stream_is_blocked(s) || STAILQ_EMPTY(&s->tasks))
 		return (RESULT_OK);
-	if (stream_should_pause(s->stored) || waits_for_space(s))
+	if (stream_should_pause(s->stored))
 		return (WAIT_ROOM);
 	while ((result = advance(s)) == RESULT_OK && !STAILQ_EMPTY(&s->tasks) && !js_stream_is_blocked(s) &&
 	    (result = lane_may_go_on(s->lane)) == RESULT_OK)
@@ -527,7 +536,7 @@ task_enqueue(struct js_stream *s, const struct task *from)
 	t->filter.text = must_copy(&t->memory, from->filter.text);
 	keep_request(t, from->request);
 	/* The limits must not evict for messages that a roll-up of the same batch removes. */
-	if (t->overtakes || (s->batch_bytes > 0 && t->kind == TASK_PURGE) || (frees_whole_blocks(t) && lane_is_exhausted(s->lane)))
+	if (t->overtakes || (s->batch_bytes > 0 && t->kind == TASK_PURGE))
 		STAILQ_INSERT_HEAD(&s->tasks, t, link);
 	else
 		STAILQ_INSERT_TAIL(&s->tasks, t, link);
@@ -760,5 +769,7 @@ removal_apply(struct proposal *p)
 	if (!p->removal.erase)
 		return;
 	message_erase_id(p->stream, p->removal.seq);
+	if (p->stream->schedules != NULL)
+		schedules_erase(p->stream, p->removal.seq);
 	task_enqueue(p->stream, &(struct task){ .kind = TASK_ERASE, .seq = p->removal.cut, .keep = p->removal.seq });
 }

@@ -40,8 +40,8 @@ bool task_defers_reply(struct api_call *);
 /* removal_defers_reply - the same, or the replicated log has taken the proposal, and replies. */
 bool removal_defers_reply(struct api_call *);
 
-/* tasks_admit_removal - the stream is not busy, or only with tasks that wait for space on an exhausted lane, or
- * are blocked.  Reads, a purge without a filter and its deletion overtake those. */
+/* tasks_admit_removal - the stream is not busy, or only with tasks that are blocked.
+ * Reads, a purge without a filter and its deletion overtake those. */
 bool tasks_admit_removal(const struct js_stream *);
 
 /*
@@ -68,6 +68,9 @@ size_t tasks_purge_bytes(const struct proposed_message *);
 
 /* tasks_store_cleanup - a stream from elsewhere applies its limits and retention when it is loaded. */
 enum result tasks_store_cleanup(struct stream *, const struct stream_config *, struct err *);
+
+/* tasks_may_quote - a stored list has a filter, or a request other than that of an erasure. */
+bool tasks_may_quote(struct str stored);
 
 void tasks_load(struct js_stream *);
 void tasks_drop_filter(struct js_stream *);
