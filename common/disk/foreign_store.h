@@ -13,6 +13,9 @@
 
 #define FOREIGN_STORE_NAME "jetstream"	  /* in a store_dir */
 #define FOREIGN_ORIGIN_NAME "natsd.origin" /* likewise */
+/* Empty files in natsd's store: */
+#define FOREIGN_FETCHED_NAME "fetched"	 /* the member has got its streams from the peers */
+#define FOREIGN_LEFT_OUT_NAME "left-out" /* the import has not taken all of the source */
 #define FOREIGN_NAMES_MAX 200u
 
 struct foreign_list {

@@ -41,6 +41,32 @@ import_report(const struct import *im, const char *fmt, ...)
 	print_line(line);
 }
 
+void
+import_tell(const char *fmt, ...)
+{
+	char line[PATH_MAX + ERR_TEXT_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(line, sizeof(line), fmt, ap);
+	va_end(ap);
+	print_line(line);
+}
+
+/* The mark is made at once, since a run that continues this one does not read the stream again. */
+void
+import_leave_out(struct import *im, const char *what)
+{
+	int fd = open(UNFINISHED "/" FOREIGN_LEFT_OUT_NAME, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+	if (fd == -1)
+		im->mark_error = errno;
+	else
+		close(fd);
+	import_report(im, "LEFT OUT: %s", what);
+	im->losses++;
+}
+
 const char *
 import_path(char out[PATH_MAX], const char *folder, const char *name)
 {
@@ -103,8 +129,7 @@ visit_template(void *arg, const char *folder, const char *name, struct err *err)
 	(void)folder;
 	(void)err;
 	im->name = name;
-	import_report(im, "LEFT OUT: a stream template, which nats-server 2.15 has dropped too");
-	im->losses++;
+	import_leave_out(im, "a stream template, which nats-server 2.15 has dropped too");
 	return (0);
 }
 
@@ -252,6 +277,8 @@ import_all(struct import *im, const struct import_request *rq, const char *home,
 	if (prepare(home, err) != 0 || begin_or_continue(home, &origin, err) != 0 || fill_store(im, source, home, err) != 0 ||
 	    check_unchanged(source, &old, err) != 0)
 		return (-1);
+	if ((errno = im->mark_error) != 0)
+		return (err_sys(err, "record that parts are left out; remove %s/" UNFINISHED " and run the command again", home));
 	if (im->failed > 0)
 		return (err_set(err, "%u of %u streams were not imported; remove the cause and run "
 		    "the command again, or do without them by renaming %s/" UNFINISHED " to "

@@ -35,7 +35,10 @@ int import_run(const struct import_request *);
 /* import_check_origin - fails if the source of the store's import has changed.  Gives up root.  The exit status. */
 int import_check_origin(const char *store_dir);
 
-/* ---- between the files import*.c ---- */
+/* remove_source_run - removes nats-server's files in `from`, if natsd has all their data in `into`.  The exit status. */
+int remove_source_run(const struct import_request *);
+
+/* ---- between the files of the tool ---- */
 
 struct import {
 	struct store *store;
@@ -43,6 +46,7 @@ struct import {
 	const char *account, *name; /* of the stream in work */
 	bool has_peers;		    /* replicated streams are left to them */
 	unsigned streams, failed, left_to_peers;
+	int mark_error;	 /* errno: the new store could not be marked for its losses */
 	unsigned losses; /* parts of imported streams that were left out */
 };
 
@@ -52,6 +56,12 @@ int import_stream(struct import *, const char *folder, struct err *);
 void import_report(const struct import *, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* import_tell - a line about anything else. */
+void import_tell(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+
+/* import_leave_out - reports a part that is not imported, and marks the new store as lacking some. */
+void import_leave_out(struct import *, const char *what);
+
 /* import_path - joins two paths.  One that is too long becomes empty, and so cannot be opened. */
 const char *import_path(char out[PATH_MAX], const char *folder, const char *name);
 
@@ -59,6 +69,15 @@ const char *import_path(char out[PATH_MAX], const char *folder, const char *name
  * fn fails.  A missing folder is empty.  0, -1. */
 typedef int import_visit(void *arg, const char *folder, const char *name, struct err *);
 int import_each(const char *folder, import_visit *, void *arg, struct err *);
+
+struct import_known { /* a name in a directory of nats-server */
+	const char *pattern;		   /* for fnmatch; NULL ends a table */
+	const struct import_known *inside; /* NULL: it is a file */
+	bool is_skipped;		   /* the import's check does not look inside */
+};
+
+extern const struct import_known import_account_files[];
+const struct import_known *import_find(const struct import_known *table, const char *name); /* or NULL */
 
 /*
  * Each file of the source must be one that the import reads or knows to be unimportant.  These check

@@ -10,55 +10,74 @@
 
 #include "natsd-js/tool/import.h"
 
-struct known {
-	const char *pattern;	    /* for fnmatch; NULL ends a table */
-	const struct known *inside; /* of a directory whose entries are checked */
-};
+#define FILE_NAMED(pattern) { pattern, NULL, false }
+#define END FILE_NAMED(NULL)
+#define META_FILES                                                                                 \
+	FILE_NAMED("meta.inf"), FILE_NAMED("meta.sum"), FILE_NAMED("meta.key"),                    \
+	FILE_NAMED("meta.*.new") /* an interrupted update */
 
 /* Names with .tmp, and blocks with .new, were being written; the files without the suffix count. */
-static const struct known in_consumer[] = {
-	{ "meta.inf", NULL }, { "meta.sum", NULL }, { "meta.key", NULL },
-	{ "meta.*.new", NULL }, /* an interrupted update */
-	{ "o.dat", NULL },
-	{ "*.tmp", NULL },
-	{ NULL, NULL },
+static const struct import_known in_consumer[] = { META_FILES, FILE_NAMED("o.dat"), FILE_NAMED("*.tmp"), END };
+static const struct import_known in_consumers[] = { { "*", in_consumer, false }, END };
+
+static const struct import_known in_messages[] = {
+	FILE_NAMED("[1-9]*.blk"), FILE_NAMED("[1-9]*.key"),
+	FILE_NAMED("[1-9]*.idx"), /* deletions, until 2.9 */
+	FILE_NAMED("index.db"),	  /* deletions, since 2.10 */
+	FILE_NAMED("sched.db"),
+	FILE_NAMED("[1-9]*.fss"), /* not read: subjects, which the messages have too */
+	FILE_NAMED("thw.db"),	  /* not read: expiry times, likewise */
+	FILE_NAMED("[1-9]*.new"), FILE_NAMED("*.tmp"),
+	END,
 };
 
-static const struct known in_consumers[] = { { "*", in_consumer }, { NULL, NULL } };
+/* A stream, an open batch, a restore and a Raft log are stored alike. */
+#define STORE_FILES                                                                                \
+	META_FILES, FILE_NAMED("sources.db"), FILE_NAMED("*.tmp"),                                 \
+	{ "msgs", in_messages, false },                                                            \
+	{ "__new_msgs__", in_messages, false }, /* what an interrupted purge leaves */             \
+	{ "__msgs__", in_messages, true },	/* what it removes */                              \
+	{ "obs", in_consumers, false }
 
-static const struct known in_messages[] = {
-	{ "[1-9]*.blk", NULL }, { "[1-9]*.key", NULL },
-	{ "[1-9]*.idx", NULL }, /* deletions, until 2.9 */
-	{ "index.db", NULL },	/* deletions, since 2.10 */
-	{ "sched.db", NULL },
-	{ "[1-9]*.fss", NULL }, /* not read: subjects, which the messages have too */
-	{ "thw.db", NULL },	/* not read: expiry times, likewise */
-	{ "[1-9]*.new", NULL }, { "*.tmp", NULL },
-	{ NULL, NULL },
+static const struct import_known in_store[] = { STORE_FILES, END };
+static const struct import_known in_stores[] = { { "*", in_store, false }, END };
+
+static const struct import_known in_stream[] = {
+	STORE_FILES,
+	{ "batches", in_stores, true }, /* each is reported */
+	END,
 };
 
-static const struct known in_stream[] = {
-	{ "meta.inf", NULL }, { "meta.sum", NULL }, { "meta.key", NULL }, { "meta.*.new", NULL },
-	{ "sources.db", NULL },
-	{ "msgs", in_messages },
-	{ "__new_msgs__", in_messages }, /* what an interrupted purge leaves */
-	{ "__msgs__", NULL },		 /* not read: what it removes */
-	{ "obs", in_consumers },
-	{ "batches", NULL }, /* each is reported */
-	{ "*.tmp", NULL },
-	{ NULL, NULL },
+static const struct import_known in_streams[] = { { "*", in_stream, false }, END };
+static const struct import_known in_snapshots[] = { FILE_NAMED("snap.*"), END };
+
+static const struct import_known in_log[] = {
+	STORE_FILES,
+	FILE_NAMED("tav.idx"), FILE_NAMED("peers.idx"), FILE_NAMED("commit.idx"),
+	{ "snapshots", in_snapshots, false },
+	END,
 };
 
-static const struct known in_account[] = {
-	{ "streams", NULL },
-	{ "templates", NULL },	   /* each is reported */
-	{ "_js_", NULL },	   /* not read: the Raft logs of a cluster */
-	{ "__snapshots__", NULL }, /* not read: restores that were under way */
-	{ NULL, NULL },
+static const struct import_known in_logs[] = { { "*", in_log, false }, END };
+
+const struct import_known import_account_files[] = {
+	{ "streams", in_streams, true },      /* each is checked when it is imported */
+	{ "templates", in_stores, true },     /* each is reported */
+	{ "_js_", in_logs, true },	      /* not read: the Raft logs of a cluster */
+	{ "__snapshots__", in_stores, true }, /* not read: restores that were under way */
+	END,
 };
+
+const struct import_known *
+import_find(const struct import_known *table, const char *name)
+{
+	while (table->pattern != NULL && fnmatch(table->pattern, name, 0) != 0)
+		table++;
+	return (table->pattern == NULL ? NULL : table);
+}
 
 struct check {
-	const struct known *table;
+	const struct import_known *table;
 	size_t top_bytes; /* of the path that messages leave out */
 };
 
@@ -66,24 +85,22 @@ static int
 visit(void *arg, const char *folder, const char *name, struct err *err)
 {
 	struct check c = *(const struct check *)arg;
-	const struct known *k = c.table;
+	const struct import_known *k = import_find(c.table, name);
 	char path[PATH_MAX];
 
-	while (k->pattern != NULL && fnmatch(k->pattern, name, 0) != 0)
-		k++;
 	if (import_path(path, folder, name)[0] == '\0')
 		return (err_set(err, "a path is too long"));
-	if (k->pattern == NULL)
+	if (k == NULL)
 		return (err_set(err, "%s is no file of nats-server 2.9 to 2.15; move it away if it "
 		    "does not matter", path + c.top_bytes));
 	c.table = k->inside;
-	return (k->inside == NULL ? 0 : import_each(path, visit, &c, err));
+	return (k->inside == NULL || k->is_skipped ? 0 : import_each(path, visit, &c, err));
 }
 
 int
 import_check_account(const char *folder, struct err *err)
 {
-	return (import_each(folder, visit, &(struct check){ in_account, 0 }, err));
+	return (import_each(folder, visit, &(struct check){ import_account_files, 0 }, err));
 }
 
 int

@@ -32,8 +32,7 @@ struct source {
 static void
 left_out(struct source *s, const struct err *err)
 {
-	import_report(s->im, "LEFT OUT: %s", err->text);
-	s->im->losses++;
+	import_leave_out(s->im, err->text);
 }
 
 /* ---- files ---- */

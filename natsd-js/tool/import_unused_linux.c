@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/base/path.h"
+#include "common/disk/store_home.h"
 #include "natsd-js/tool/import.h"
 
 #define COMMAND_MAX 16384u
@@ -37,6 +38,8 @@ visit_descriptor(void *arg, const char *folder, const char *name, struct err *er
 	if (n <= (ssize_t)prefix || memcmp(target, s->source, prefix) != 0 || target[prefix] != '/')
 		return (0);
 	target[n] = '\0';
+	if (str_starts(str_of(target + prefix), STR("/" STORE_HOME_NAME "/")))
+		return (0); /* natsd's own */
 	/* The mode of the link tells a writer from, say, a backup.  In another container the same
 	 * path is another file. */
 	s->found |= lstat(path, &link) == 0 && (link.st_mode & S_IWUSR) != 0 &&

@@ -3,7 +3,7 @@ dist_man_MANS += natsd-js/tool/natsd-store.8
 sbin_PROGRAMS += natsd-js/store/natsd-store
 natsd_js_store_natsd_store_SOURCES = natsd-js/tool/natsd-store.c natsd-js/tool/import.h \
 	natsd-js/tool/import.c natsd-js/tool/import_files.c natsd-js/tool/import_stream.c \
-	natsd-js/tool/import_command.c natsd-js/tool/origin.c
+	natsd-js/tool/import_command.c natsd-js/tool/origin.c natsd-js/tool/remove_source.c
 if HAVE_KINFO
 natsd_js_store_natsd_store_SOURCES += natsd-js/tool/import_unused_openbsd.c
 else

@@ -7,6 +7,7 @@
  *	natsd-store dump <dir> <account> <stream>	every message, a line of head and then its bytes
  *	natsd-store import <dir> [--into <dir>] [--cipher aes|chacha] [--replicated]
  *	natsd-store origin <dir>		exit 1: the source of its import has changed
+ *	natsd-store remove-source <dir> [--into <dir>]	removes nats-server's files after a switch
  *
  * -k file: a key that its files may be sealed with; once for each key there is.
  *
@@ -203,6 +204,7 @@ print_usage(FILE *to)
 	    "       natsd-store [-k key_file]... dump <store_dir> <account> <stream>\n"
 	    "       natsd-store [-k key_file]... import <store_dir> [--into <store_dir>]\n"
 	    "                   [--cipher aes|chacha] [--replicated]\n"
+	    "       natsd-store remove-source <store_dir> [--into <store_dir>]\n"
 	    "       natsd-store -v\n");
 }
 
@@ -265,12 +267,10 @@ key_load(struct tool_keys *keys, const char *path)
 		err_sys(&err, "%s", path);
 	else if (n > (ssize_t)KEY_FILE_MAX)
 		err_set(&err, "%s: more than %u bytes are no key", path, KEY_FILE_MAX);
-	else {
-		while (n > 0 && (bytes[n - 1] == '\n' || bytes[n - 1] == '\r'))
-			n--;
-		keys->text[keys->coding.count] = (struct str){ bytes, (size_t)n };
+	else if (coding_key_of_file((struct str){ bytes, (size_t)n }, &keys->text[keys->coding.count], &err) != 0)
+		err_wrap(&err, "key file %s", path);
+	else
 		result = coding_keys_add(&keys->coding, keys->text[keys->coding.count], &err);
-	}
 	if (fd >= 0)
 		close(fd);
 	if (result != 0)
@@ -319,8 +319,17 @@ inspect(char *argv[], const struct coding_keys *keys)
 	return (status == EXIT_SUCCESS && tool.damaged > 0 ? EXIT_DAMAGE : status);
 }
 
+static const struct import_request *
+from(struct import_request *rq, const char *store_dir)
+{
+	rq->from = store_dir;
+	if (rq->into == NULL)
+		rq->into = store_dir;
+	return (rq);
+}
+
 static int
-import(const char *from, struct import_request *rq, const char *cipher, struct tool_keys *keys)
+import(const struct import_request *rq, const char *cipher, struct tool_keys *keys)
 {
 	bool aes = cipher != NULL && strcmp(cipher, "aes") == 0;
 
@@ -328,9 +337,6 @@ import(const char *from, struct import_request *rq, const char *cipher, struct t
 		return (usage());
 	if (keys->coding.count > 0)
 		keys->coding.cipher = aes ? CIPHER_AES : CIPHER_CHACHA;
-	rq->from = from;
-	if (rq->into == NULL)
-		rq->into = from;
 	return (import_run(rq));
 }
 
@@ -365,7 +371,9 @@ main(int argc, char *argv[])
 	argc -= optind - 1;
 	argv += optind - 1;
 	if (argc == 3 && strcmp(argv[1], "import") == 0)
-		return (import(argv[2], &rq, cipher, &keys));
+		return (import(from(&rq, argv[2]), cipher, &keys));
+	if (argc == 3 && strcmp(argv[1], "remove-source") == 0 && !rq.replicated && cipher == NULL)
+		return (remove_source_run(from(&rq, argv[2])));
 	if (argc == 3 && strcmp(argv[1], "origin") == 0 && optind == 1)
 		return (import_check_origin(argv[2]));
 	if (!is_use(argc, argv) || rq.into != NULL || rq.replicated || cipher != NULL)

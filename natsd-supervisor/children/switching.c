@@ -25,7 +25,7 @@ replace_member(struct start *s, const char *source)
 	log_info("Replacing a nats-server of this cluster: the replicated streams in \"%s\" are "
 	    "fetched from its peers", source);
 	log_info("JetStream waits for a peer that has the cluster's data; switch one server at a "
-	    "time, and remove that directory afterwards");
+	    "time. When the switch is final, \"natsd-store remove-source\" frees nats-server's space");
 }
 
 /* natsd has no store here yet. */
@@ -66,8 +66,8 @@ check_source(struct start *s, const struct foreign_origin *origin, const char *s
 	struct foreign_store old;
 
 	if (foreign_store_survey(source, &old, e) != 0) {
-		log_warn("Cannot tell whether nats-server has run since the import: %s; remove that "
-		    "directory or \"%s\" when the switch is final", e->text, s->origin_file);
+		log_warn("Cannot tell whether nats-server has run since the import: %s; run "
+		    "\"natsd-store remove-source\" when the switch is final", e->text);
 		s->replaces = origin->from_peers && s->clustered;
 		return (0);
 	}

@@ -15,6 +15,7 @@ from harness import build_dir, equal, main, seconds, test, true
 from harness.cluster import META, Cluster
 from harness.jetstream import becomes
 from harness.operate import contains, refuses_to_start
+from harness.storage import tool
 from harness.web import raftz
 
 VOLUME = Path(__file__).parent / "data/member.tar.xz"
@@ -81,6 +82,30 @@ def replicated_streams_come_from_the_peers_and_the_others_from_the_import():
 
 
 @case
+def the_source_goes_only_when_the_member_has_its_streams():
+	with Cluster() as c:
+		c.js.stream()
+		c.js.fill(5)
+		member = c.servers[2]
+		put_old_volume(member, without="ONE")
+		(member.data / "jetstream").rename(volume := Path(member.dir, "volume"))
+		(member.data / "jetstream").symlink_to(volume)
+		for node in c.servers[:2]:
+			node.finish()
+		c.start(member)
+		contains(member.log(), "natsd-store remove-source")
+		contains(tool("remove-source", member.data).stderr, "nothing was removed: natsd has not fetched")
+		c.recover()
+		member.wait_log("has fetched the streams")
+		done = tool("remove-source", member.data)
+		equal((done.returncode, [path.name for path in volume.iterdir()]), (0, ["natsd.store"]), done.stderr)
+		member.finish()
+		c.recover()
+		equal(c.agreed_state()["messages"], 5)
+		equal(tool("remove-source", member.data).stdout, "0 files of nats-server removed\n")
+
+
+@case
 def members_that_switch_together_do_not_found_an_empty_cluster():
 	with Cluster() as c:
 		for node in c.servers:
@@ -90,6 +115,7 @@ def members_that_switch_together_do_not_found_an_empty_cluster():
 			becomes(lambda node=node: c.is_linked(node), True)
 			becomes(lambda node=node: raftz(node).get("SYS", {}).get(META, {}).get("observer"), True)
 			true(node.health() != "ok", "it is healthy without its streams")
+			contains(tool("remove-source", node.data).stderr, "natsd has not fetched")
 
 
 @case

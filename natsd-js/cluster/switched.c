@@ -1,0 +1,60 @@
+/*
+ * A member that has replaced a nats-server records once that it has fetched its streams.  Until
+ * then, natsd-store does not remove that server's files, which may be the only copy.
+ */
+#include "config.h"
+
+#include "common/disk/disk_wait.h"
+#include "common/disk/foreign_store.h"
+#include "natsd-js/cluster/host.h"
+#include "natsd-js/replica/replica.h"
+
+/* /healthz overlooks a stream that is not served here because it is new or unsupported, and one that is being restored. */
+static bool
+is_fetched(const struct asset *a)
+{
+	if (a->parent == NULL && asset_is_here(a) && (asset_replica(a) == NULL || asset_replica(a)->awaits_restore))
+		return (false);
+	return (report_asset_fault(a) == NULL);
+}
+
+/* A slice of the walk.  true: it has passed all assets. */
+static bool
+all_are_fetched(struct cluster *cl, struct name_walk *walk)
+{
+	while (!steps_spent()) {
+		if (!catalog_walk(cl, walk))
+			return (true);
+		if (walk->depth > 1 && !is_fetched(walk->item[walk->depth - 1])) {
+			walk->depth = 0; /* the next one begins again */
+			break;
+		}
+	}
+	return (false);
+}
+
+static void
+record(struct disk *disk)
+{
+	struct err err;
+
+	if (disk_replace(disk, DISK_ROOT, FOREIGN_FETCHED_NAME, "", 0, &err) == 0)
+		log_info("JetStream has fetched the streams of the nats-server that it replaces");
+	else
+		log_warn("JetStream cannot record that it has fetched its streams: %s", err.text);
+}
+
+void
+switched_tend(struct cluster *cl)
+{
+	struct control *c = cl->control;
+
+	if (!cl->js->options->js_replaces || c->switched.is_recorded)
+		return;
+	if (report_meta_fault(cl) != NULL) {
+		c->switched.walk.depth = 0;
+	} else if (all_are_fetched(cl, &c->switched.walk)) {
+		c->switched.is_recorded = true;
+		DISK_WAIT("once after a switch", record(cl->js->lanes[STORAGE_FILE]->disk));
+	}
+}
