@@ -29,24 +29,26 @@ def enter_namespace():
 CAN_MOUNT = enter_namespace()
 
 
-def mount_image(folder, kind, mib):
+def mount_image(folder, kind, mib, mkfs_options, image_dir):
 	mkfs = shutil.which(f"mkfs.{kind}", path=os.environ["PATH"] + ":/usr/sbin:/sbin")
 	if mkfs is None:
 		raise Skip(f"mkfs.{kind} is not installed")
-	with tempfile.NamedTemporaryFile() as image:
+	with tempfile.NamedTemporaryFile(dir=image_dir) as image:
 		image.truncate(max(mib, LEAST_MIB.get(kind, 0)) << 20)
-		subprocess.run([mkfs, "-q", *(("-m", "0") if kind == "ext4" else ()), image.name], check=True, capture_output=True)
+		options = mkfs_options or (("-m", "0") if kind == "ext4" else ())
+		subprocess.run([mkfs, "-q", *options, image.name], check=True, capture_output=True)
 		if subprocess.run(["mount", "-o", "loop", image.name, folder], check=False, capture_output=True).returncode != 0:
 			raise Skip(f"no {kind} image can be mounted")
 
 
 @contextlib.contextmanager
-def volume(folder, mib, kind="tmpfs"):
+def volume(folder, mib, kind="tmpfs", mkfs_options=(), image_dir=None):
+	"""Without mkfs_options, an ext4 reserves no blocks for root."""
 	folder.mkdir(exist_ok=True)
 	if not CAN_MOUNT:
 		raise Skip("no file system can be mounted")
 	if kind != "tmpfs":
-		mount_image(folder, kind, mib)
+		mount_image(folder, kind, mib, mkfs_options, image_dir)
 	elif LIBC.mount(b"natsd", bytes(folder), b"tmpfs", 0, b"size=%dm" % mib) != 0:
 		raise Skip("no tmpfs can be mounted")
 	try:
