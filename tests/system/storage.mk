@@ -1,12 +1,15 @@
 # The store through the running server.
 STORAGE_TESTS = tests/system/storage/full_disk.py tests/system/storage/space.py \
-	tests/system/storage/backup.py tests/system/storage/importing.py \
-	tests/system/storage/power_cut.py tests/system/storage/files.py \
+	tests/system/storage/backup.py tests/system/storage/importing.py tests/system/storage/remove_source.py \
+	tests/system/storage/power_cut.py tests/system/storage/files.py tests/system/storage/erasure.py \
 	tests/system/storage/releases.py tests/system/storage/long_requests.py \
-	tests/system/storage/large.py tests/system/storage/limits_fit.py tests/system/storage/odd_volumes.py
+	tests/system/storage/large.py tests/system/storage/limits_fit.py tests/system/storage/odd_volumes.py \
+	tests/system/storage/filled_volumes.py
 TESTS += $(STORAGE_TESTS)
 dist_check_SCRIPTS += $(STORAGE_TESTS)
-EXTRA_DIST += tests/system/storage/make_data.py tests/system/storage/data
+EXTRA_DIST += tests/system/storage/make_data.py tests/system/storage/data \
+	tests/system/storage/filled_clients.py tests/system/storage/filled_model.py \
+	tests/system/storage/filled_plan.py tests/system/storage/filled_site.py
 check_PROGRAMS += tests/system/storage/natsd-js
 tests_system_storage_natsd_js_SOURCES = $(natsd_js_natsd_js_SOURCES) \
 	tests/system/storage/power_cut_disk.c

@@ -22,10 +22,15 @@ STORE_TESTS = tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_stor
 	tests/unit/natsd-js/test_store_slices tests/unit/natsd-js/test_store_costs \
 	tests/unit/natsd-js/test_store_clock tests/unit/natsd-js/test_store_room tests/unit/natsd-js/test_store_upkeep \
 	tests/unit/natsd-js/test_store_space tests/unit/natsd-js/test_store_rebuild tests/unit/natsd-js/test_store_reports \
-	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed
+	tests/unit/natsd-js/test_store_coding tests/unit/natsd-js/test_store_coded tests/unit/natsd-js/test_store_sealed \
+	tests/unit/common/test_reserve tests/unit/common/test_space_level
 check_PROGRAMS += $(STORE_TESTS)
 TESTS += $(STORE_TESTS)
 
+tests_unit_common_test_reserve_SOURCES = tests/unit/common/test_reserve.c tests/unit/seed.h
+tests_unit_common_test_reserve_LDADD = $(STORE_TEST_LIBS)
+tests_unit_common_test_space_level_SOURCES = tests/unit/common/test_space_level.c
+tests_unit_common_test_space_level_LDADD = $(TEST_LIBS)
 tests_unit_natsd_js_test_store_disk_SOURCES = tests/unit/natsd-js/test_store_disk.c
 tests_unit_natsd_js_test_store_disk_LDADD = $(STORE_TEST_LIBS)
 tests_unit_natsd_js_test_store_direct_SOURCES = tests/unit/natsd-js/test_store_direct.c tests/unit/seed.h \
@@ -125,6 +130,10 @@ tests_fuzz_replay_store_files_SOURCES = tests/fuzz/fuzz_store_files.c tests/fuzz
 tests_fuzz_replay_store_files_LDADD = natsd-js/store/libstore.a $(STORE_LIBS) tests/libdisktest.a $(COMMON_LIBS)
 TESTS += tests/fuzz/replay_store_files
 
+check_PROGRAMS += tests/fuzz/replay_reserve
+tests_fuzz_replay_reserve_SOURCES = tests/fuzz/fuzz_reserve.c tests/fuzz/fuzz.h tests/fuzz/replay.c
+tests_fuzz_replay_reserve_LDADD = tests/libdisktest.a $(COMMON_LIBS)
+TESTS += tests/fuzz/replay_reserve
 check_PROGRAMS += tests/fuzz/replay_coded
 tests_fuzz_replay_coded_SOURCES = tests/fuzz/fuzz_coded.c tests/fuzz/fuzz.h tests/fuzz/replay.c
 tests_fuzz_replay_coded_LDADD = tests/libdisktest.a $(COMMON_LIBS)
@@ -140,6 +149,10 @@ noinst_PROGRAMS += tests/fuzz/fuzz_sums_run
 tests_fuzz_fuzz_sums_run_SOURCES = tests/fuzz/fuzz_sums_run.c tests/fuzz/fuzz.h
 tests_fuzz_fuzz_sums_run_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
 tests_fuzz_fuzz_sums_run_LDADD = $(tests_fuzz_replay_sums_run_LDADD)
+noinst_PROGRAMS += tests/fuzz/fuzz_reserve
+tests_fuzz_fuzz_reserve_SOURCES = tests/fuzz/fuzz_reserve.c tests/fuzz/fuzz.h
+tests_fuzz_fuzz_reserve_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)
+tests_fuzz_fuzz_reserve_LDADD = tests/libdisktest.a $(COMMON_LIBS)
 noinst_PROGRAMS += tests/fuzz/fuzz_coded
 tests_fuzz_fuzz_coded_SOURCES = tests/fuzz/fuzz_coded.c tests/fuzz/fuzz.h
 tests_fuzz_fuzz_coded_LDFLAGS = $(AM_LDFLAGS) $(FUZZ_FLAGS)

@@ -149,12 +149,12 @@ MUTANTS = [
      'if (disk_unlink(store->disk, store->top, "catalogue") != 0)', [FAULTS]),
     ("one stream's error is everybody's", "natsd-js/store/checkpoint/probe.c", "\tstream_fence(s, err);\n\ts->files->probe_at",
      "\tfor (struct stream *o = s->store->all; o != NULL; o = o->next_all)\n\t\tstream_fence(o, err);\n\ts->files->probe_at", [FAULTS]),
-    ("half a removal is not in the journal", "natsd-js/store/change/remove.c", "result != 0 ? done - 1 :", "result != 0 ? 0 :", [MODEL]),
+    ("half a removal is not in the journal", "natsd-js/store/change/remove.c", "result == RESULT_OK ? last : done - 1", "result == RESULT_OK ? last : 0", [MODEL]),
 ]
 MEMORY, READ, FIND = "test_store_memory", "test_store_read", "test_store_find"
 MUTANTS += [
     ("sums wait without end", "natsd-js/store/subject/stream_sums.c", "unwritten >= most / 4 * quarters);", "false && unwritten >= most / 4 * quarters);", [MEMORY]),
-    ("bytes wait without end", "natsd-js/store/commit/room.c", "waits / 2 > store->options.write_cache);", "waits / 2000 > store->options.write_cache);", [MEMORY]),
+    ("bytes wait without end", "natsd-js/store/commit/room.c", "waits / 2 > store->options.write_cache)", "waits / 2000 > store->options.write_cache)", [MEMORY]),
     ("sums are never given up", "natsd-js/store/subject/stream_sums.c", "\tif (total <= most)\n\t\treturn;", "\treturn;", [MEMORY]),
     ("indexes of blocks are never given up", "natsd-js/store/block/hashes.c", "if (bytes > store->options.read_cache && b != newest)", "if (false && b != newest)", [MEMORY]),
     ("what is known goes before it is in the file", "natsd-js/store/block/block.c", "\t    b->synced == b->len && b->flight == NULL && b->kept.len", "\t    b->kept.len", [READ]),
@@ -209,9 +209,9 @@ MUTANTS += [
     ("what had files begins anew", "natsd-js/store/recovery/recover.c", "\tif (stream_is_young(s))\n\t\tfiles_are_gone(s);\n\tif (stream_is_offline(s)) {", "\tif (stream_is_offline(s)) {", [STUCK]),
     ("nobody looks whether it can be written", "natsd-js/store/checkpoint/probe.c",
      "\t\t\tstream_unstick(s);\n", "", [STUCK]),
-    ("the reserve is not given up", "natsd-js/store/commit/space.c", "if (x->wanted && x->held > ", "if (false && x->held > ", [FULL]),
-    ("a full disk takes messages", "natsd-js/store/commit/commit.c", "(data && space_is_full(s->store, err)) || ", "", [FULL]),
-    ("once full, always full", "natsd-js/store/commit/space.c", "bool was_full = is_full(x);", "bool was_full = is_full(x); if (was_full) return;", [FULL]),
+    ("the reserve takes no writes", "common/reserve/reserve.c", "!is_lack_of_space(errno) || r->bytes == 0 :", "true :", [FULL]),
+    ("a full disk takes messages", "natsd-js/store/commit/commit.c", "(data && space_refuses(s->store, err)) || ", "", [FULL]),
+    ("once full, always full", "natsd-js/store/commit/space.c", "x->level = space_level(g);", "x->level = was_full ? x->level : space_level(g);", [FULL]),
     ("segments that cannot be made count as free", "common/journal/journal_segment.c", "if (files < j->options.segments && !j->no_room)", "if (files < j->options.segments)", [FULL, *JOURNAL]),
     ("commits are counted from 1 again", "natsd-js/store/open.c", "known = s->point_commit > known ? s->point_commit : known;", "(void)s;", [DAMAGE]),
 ]

@@ -613,6 +613,40 @@ def kept(variant):
 	return case
 
 
+def a_kept_overflow_opens_whole_and_becomes_the_reserve():
+	"""It holds pages of a block, of state files and of the journal."""
+	with file_server(start=False) as server:
+		expected = unpack("overflow", server.dir)
+		equal(tool("verify", store_of(server).parent).returncode, 0)
+		hand_over(server)
+		server.start()
+		with JetStream(server) as js:
+			check_sample(js, expected)
+			equal(describe(js, "T"), expected["T"])
+			becomes(lambda: [(store_of(server) / name).exists() for name in ("overflow", "reserve")], [False, True])
+		crash(server)
+		server.start()
+		with JetStream(server) as js:
+			check_sample(js, expected)
+			equal(describe(js, "T"), expected["T"])
+			check_sample_goes_on(js)
+
+
+def a_store_that_has_lost_its_overflow_is_refused():
+	with file_server(start=False) as server:
+		unpack("overflow", server.dir)
+		(store_of(server) / "overflow").unlink()
+		hand_over(server)
+		before = contents(store_of(server))
+		true(tool("verify", store_of(server).parent).returncode != 0, "natsd-store accepts it")
+		server.start(wait=False)
+		server.gives_up()
+		true("the file overflow is missing" in server.log(), "the cause is not named")
+		equal(contents(store_of(server)), before)
+
+
+for case in (a_kept_overflow_opens_whole_and_becomes_the_reserve, a_store_that_has_lost_its_overflow_is_refused):
+	add(case.__name__, case, server=False, natsd_only=True)
 for name in ("plain", "compressed", "aes", "chacha"):
 	add(f"format_1_{name}", kept(name), server=False, natsd_only=True)
 main()

@@ -133,6 +133,19 @@ def small_purges_delay_no_refusal():
 		within(10, lambda: [(js.api("STREAM.PURGE.S", {"seq": seq}), js.publish("S.x")) for seq in range(2, 20)], "refusals")
 
 
+@test(server=False, natsd_only=True)
+def the_parts_of_a_batch_are_refused_like_any_message():
+	with small_server() as server, JetStream(server) as js:
+		create(js, "S", allow_atomic=True)
+		wait_until((store_of(server) / "reserve").exists, "the reserve")
+		fill(server)
+		publish_until_refused(js, "S.x", b"x")
+		for batch in range(10):
+			headers = {"Nats-Batch-Id": f"b{batch}", "Nats-Batch-Sequence": "1"}
+			equal(js.publish("S.x", bytes(900000), headers=headers)["error"]["err_code"], 10023)
+		js.api("STREAM.DELETE.S")
+
+
 def removals_cure_it(kind, reserve):
 	with small_server(kind) as server:
 		server.may_die("js", DISK_FAULT, ANY_NUMBER)
@@ -170,61 +183,87 @@ for name in ("tmpfs", "ext4", "xfs", "btrfs"):
 		    lambda kind=name, reserve=held: removals_cure_it(kind, reserve), server=False, natsd_only=True)
 
 
-def use_up_journal(server, js):
-	"""Until a pull is refused.  Another program takes each byte that becomes free.
+def use_up_reserve(server, js):
+	"""Until a pull is refused.  Another program takes each byte that becomes free, and no delivery of C is acknowledged.
 
-	The last pull that is accepted may find no room for its delivery, and then waits.
+	The last pull that is accepted may find no room for its deliveries, and then waits.
 	"""
-	inbox = js.listen()
-	for number in range(20000):
-		if number % 20 == 0:
-			fill(server)
-		js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", {"batch": 1}, reply=inbox.subject)
+	inbox, replies = js.listen(), []
+	for number in range(5000):
+		fill(server)
+		js.post("$JS.API.CONSUMER.MSG.NEXT.S.C", {"batch": 200, "no_wait": True}, reply=inbox.subject)
 		js.api("CONSUMER.INFO.S.C") # each round gets a commit of its own
 		answers = inbox.take(len(inbox.queue))
-		if refusals := {m.status for m in answers if not m.reply}:
+		replies += [m.reply for m in answers if m.reply]
+		if "503" in {m.status for m in answers}:
 			print(f"# {number} pulls")
-			equal(refusals, {"503"})
+			for n, reply in enumerate(replies):  # neither may take what is left for removals
+				js.post(reply, "+WPI" if n % 2 else "+ACK")
+			fill(server)
 			return
-		for m in answers:
-			js.pub(m.reply, b"+ACK")
 	true(False, "no pull was refused")
 
 
+def hoard(js):
+	"""A consumer C of S whose state can outgrow the reserve."""
+	js.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
+	js.fill(60000)
+
+
 @test(server=False, natsd_only=True)
-def a_waiting_pull_outlasts_a_used_up_journal():
+def a_work_queue_is_drained_while_another_program_takes_every_byte():
+	with file_server(start=False) as server, volume(store_of(server).parent, 32):
+		server.start()
+		with JetStream(server) as js:
+			js.stream(retention="workqueue")
+			js.consumer()
+			js.pipeline([("s.a", bytes(4000))] * 2000)
+			for number in range(2000):
+				if number % 20 == 0:
+					fill(server)
+				equal(js.request(js.fetch()[0].reply, b"+ACK").header, b"")
+			equal(js.state()["messages"], 0)
+
+
+@test(server=False, natsd_only=True)
+def a_waiting_pull_outlasts_a_used_up_reserve():
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
 		with JetStream(server) as js:
 			js.stream()
-			js.consumer()
-			js.fill(20000)
+			hoard(js)
 			js.consumer("D", max_ack_pending=1, ack_wait=SECOND // 10)
 			waiting = js.pull(100000, "D")
-			use_up_journal(server, js)
+			use_up_reserve(server, js)
 			equal(js.api("CONSUMER.INFO.S.D")["num_waiting"], 1)
 			waiting.rest()
 			fill(server).unlink()
 			true(all(m.reply for m in waiting.take(3)), "the pull has ended")
 
 
-def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
+def a_removal_cures_a_reserve_that_consumers_used_up(verb, restarts=0):
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
 		with JetStream(server) as js:
 			create(js, "S")
 			create(js, "T")
-			js.consumer()
-			js.pipeline([("S.x", b"x")] * 20000 + [("T.x", bytes(50000))] * 200)
+			js.consumer(max_ack_pending=-1, ack_wait=3600 * SECOND)
+			js.pipeline([("S.x", b"x")] * 60000 + [("T.x", bytes(50000))] * 200)
 			js.store("S.y", "S.y")
 			wait_until(lambda: real_bytes(store_of(server), ".blk") > 10.5e6, "the blocks")
-			use_up_journal(server, js)
+			use_up_reserve(server, js)
 			js.api("STREAM.MSG.DELETE.S", {"seq": 20000, "no_erase": True})
 			equal(js.api("STREAM.PURGE.S", {"filter": "S.y"})["purged"], 2)
-		if restarts:
+			fill(server)
+			js.api("STREAM.UPDATE.S", js.api("STREAM.INFO.S")["config"] | {"max_msgs": 70000})
+			if verb == "DELETE":
+				js.api("CONSUMER.DELETE.S.C")
+		for number in range(restarts):
 			crash(server)
 			fill(server)
 			server.start()
+			with JetStream(server) as js:
+				js.api("STREAM.MSG.DELETE.S", {"seq": 100 + number, "no_erase": True})
 		with JetStream(server) as js:
 			equal(js.get("S", 1), b"x")
 			wait_until(lambda: "error" not in js.ask(f"STREAM.{verb}.T"), verb, every=0.1)
@@ -232,15 +271,15 @@ def a_removal_cures_a_journal_that_consumers_used_up(verb, restarts=False):
 
 
 for name in ("PURGE", "DELETE"):
-	add(f"{name.lower()}_cures_a_journal_that_consumers_used_up",
-	    lambda verb=name: a_removal_cures_a_journal_that_consumers_used_up(verb), server=False, natsd_only=True)
-add("purge_cures_a_used_up_journal_after_a_restart",
-    lambda: a_removal_cures_a_journal_that_consumers_used_up("PURGE", True), server=False, natsd_only=True)
+	add(f"{name.lower()}_cures_a_reserve_that_consumers_used_up",
+	    lambda verb=name: a_removal_cures_a_reserve_that_consumers_used_up(verb), server=False, natsd_only=True)
+add("purge_cures_a_used_up_reserve_after_restarts",
+    lambda: a_removal_cures_a_reserve_that_consumers_used_up("PURGE", 6), server=False, natsd_only=True)
 
 
 @test(server=False, natsd_only=True)
-def keys_expire_when_the_journal_is_used_up():
-	"""A record for each key would not fit.  Every hundredth stays, so that no block becomes free."""
+def keys_expire_when_the_reserve_is_used_up():
+	"""Every hundredth stays, so that no block becomes free."""
 	def is_as_expected(js):
 		js.reaches("T", 200)
 		equal((js.state("T")["num_subjects"], js.get("T", 2)), (200, None))
@@ -248,8 +287,7 @@ def keys_expire_when_the_journal_is_used_up():
 		server.start()
 		with JetStream(server) as js:
 			js.stream()
-			js.consumer()
-			js.fill(20000)
+			hoard(js)
 			js.stream("U")
 			js.store("u.a")
 			js.stream("T", allow_msg_ttl=True, subject_delete_marker_ttl=SECOND)
@@ -260,7 +298,7 @@ def keys_expire_when_the_journal_is_used_up():
 				                for n in range(first + 1, first + 100)))
 			js.fetch(10, stream="T")
 			js.restart()
-			use_up_journal(server, js)
+			use_up_reserve(server, js)
 			print(f"# {js.state('T')['messages']} keys are left")
 			is_as_expected(js)
 		crash(server)
@@ -268,7 +306,7 @@ def keys_expire_when_the_journal_is_used_up():
 		server.start()
 		with JetStream(server) as js:
 			is_as_expected(js)
-			js.ask("STREAM.PURGE.U")  # takes the journal's last segment, unless that is gone already
+			js.api("STREAM.PURGE.U")
 		crash(server)
 		fill(server)
 		server.start()
@@ -282,7 +320,7 @@ def keys_expire_when_the_journal_is_used_up():
 
 
 @test(server=False, natsd_only=True)
-def a_whole_purge_overtakes_a_filtered_one_that_used_up_the_journal():
+def a_purge_of_more_scattered_messages_than_the_journal_holds_succeeds():
 	with file_server(start=False) as server, volume(store_of(server).parent, 32):
 		server.start()
 		with JetStream(server) as js, Client(server, HEADERS) as other:
@@ -292,13 +330,10 @@ def a_whole_purge_overtakes_a_filtered_one_that_used_up_the_journal():
 				other.flush()
 				js.publish("T.c")
 			wait_until(lambda: real_bytes(store_of(server), ".blk") > 9e6, "the blocks")
-			for _ in range(20):
-				fill(server)
-				js.publish("T.c")
-				time.sleep(0.06)  # the store gives up its reserve in parts
-			other.pub("$JS.API.STREAM.PURGE.T", b'{"filter": "T.a"}', "unused")
-			other.flush()
-			js.api("STREAM.PURGE.T")
+			inbox = js.listen()
+			js.post("$JS.API.STREAM.PURGE.T", {"filter": "T.a"}, reply=inbox.subject)
+			equal(wait_until(lambda: fill(server) and js.poll(inbox, 0.005), "the purge", 60).json["purged"], 150000)
+			fill(server).unlink()
 			wait_until(lambda: "error" not in js.publish("T.c"), "publishing again", 10, 0.05)
 
 
@@ -333,6 +368,15 @@ def fill_node(node):
 	fill_folder(node.data)
 
 
+def fill_until_noticed(nodes):
+	"""Idle journals shrink, so that space is taken too.  All have to notice, since a leader may hand over to one that has not."""
+	def step():
+		for node in nodes:
+			fill_node(node)
+		return all("write error" in str(health(node)) for node in nodes)
+	wait_until(step, "full servers")
+
+
 @test(server=False, natsd_only=True)
 def a_purge_cures_a_follower_that_alone_is_full():
 	with SmallCluster() as cluster:
@@ -342,8 +386,7 @@ def a_purge_cures_a_follower_that_alone_is_full():
 			js.store("s.a", body="x" * 400000)
 		follower = cluster.others(cluster.leader())[0]
 		wait_until(lambda: real_bytes(follower.data, ".blk") > 23e6, "the blocks")
-		fill_node(follower)
-		wait_until(lambda: "write error" in str(health(follower)), "a full follower")
+		fill_until_noticed([follower])
 		for _ in range(5):
 			js.store("s.a", body="y" * 400000)
 		equal(js.api("STREAM.PURGE.S", {"keep": 7})["purged"], 58)
@@ -361,9 +404,7 @@ def a_purge_cures_the_full_disks_of_all_replicas():
 			js.store("s.a", body="x" * 400000)
 		for node in cluster.servers:
 			wait_until(lambda node=node: sum(f.st_size for f in matching(node.data, "**/*.blk").values()) > 23e6, "the blocks")
-			fill_node(node)
-		for node in cluster.servers:  # the leader may hand over to one that has not noticed yet
-			wait_until(lambda node=node: "write error" in str(health(node)), "a full server")
+		fill_until_noticed(cluster.servers)
 		equal(js.publish("s.a", "refused")["error"]["err_code"], 10023)
 		equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 59)
 		wait_until(lambda: "error" not in js.publish("s.a", "after"), "publishing again")
@@ -380,9 +421,7 @@ def reads_and_deletions_go_on_when_all_disks_are_full():
 			js.store("s.a", body="x" * 400000)
 		for node in cluster.servers:
 			wait_until(lambda node=node: real_bytes(node.data, ".blk") > 23e6, "the blocks")
-			fill_node(node)
-		for node in cluster.servers:
-			wait_until(lambda node=node: "write error" in str(health(node)), "a full server")
+		fill_until_noticed(cluster.servers)
 		equal(len(js.request("$JS.API.DIRECT.GET.S", {"seq": 1}).payload), 400000)
 		js.api("STREAM.MSG.GET.S", {"seq": 2})
 		js.api("STREAM.MSG.DELETE.S", {"seq": 2})
@@ -409,8 +448,7 @@ def messages_in_flight_when_all_disks_fill_do_not_stop_the_purge():
 			js.api("STREAM.INFO.S")
 			for node in cluster.servers:
 				fill_node(node)
-			for node in cluster.servers:
-				node.wait_log("the disk is full")
+			wait_until(lambda: all("the disk is full" in node.log() or fill_node(node) for node in cluster.servers), "full servers")
 		if time.monotonic() - began < 0.3:  # too short for an election, after which replies may be missing
 			stored = [reply for reply in inbox.take(20) if "error" not in reply.json]
 			equal(js.api("STREAM.PURGE.S", {"keep": 1})["purged"], 49 + len(stored))
@@ -628,7 +666,7 @@ def a_removal_cures_replicas_whose_journals_consumers_used_up(verb, body):
 		equal(js.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["seq"], 1)
 		js.api(f"STREAM.{verb}.T", body)
 		wait_until(lambda: all(health(node) == {"status": "ok"} for node in cluster.servers), "health", 20)
-		js.store("s.a")
+		wait_until(lambda: "error" not in js.publish("s.a"), "publishing again")  # the leader learns of the room with a pulse
 
 
 for name, request in ("PURGE", {"keep": 10}), ("DELETE", ""):

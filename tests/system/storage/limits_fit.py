@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Random histories of streams on a small volume, judged by two rules.
 
-Streams that were admitted take all their messages, and none gives up a message for another program.
+Streams that were admitted take all their messages, and when another program fills the volume, only the one that receives
+a publish can give up any, as far as its blocks exceed its limit.
 $NATSD_SEED names the first history, and $NATSD_SEEDS says how many run.
 """
 
@@ -121,7 +122,7 @@ def admitted_streams_go_on(js, rng, _folder):
 	print(f"# {js.server.settled_log().count('removes old messages')} have evicted")
 
 
-def another_program_evicts_nothing(js, rng, folder):
+def another_program_costs_no_idle_stream(js, rng, folder):
 	(folder / "earlier").write_bytes(bytes(rng.choice([0, 14]) * MIB))
 	streams = build(js, rng, rng.randint(3, 6) * MIB)
 	(folder / "earlier").unlink()
@@ -129,11 +130,12 @@ def another_program_evicts_nothing(js, rng, folder):
 	print(f"# filling the disk beside {streams}")
 	fill(js, rng, [(stream, stream.limit) for stream in streams])
 	js.restart()
-	earlier = js.server.settled_log().count("removes old messages")
+	before = {stream.name: js.state(stream.name)["bytes"] for stream in streams}
 	with open(folder / "filler", "wb", buffering=0) as filler:
 		filler.write(bytes(max(0, shutil.disk_usage(folder).free - 9 * MIB)))
 		becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s0.a")))[1], 10023, every=0.03)
-	equal(js.server.settled_log().count("removes old messages"), earlier, "evictions")
+	equal([js.state(stream.name)["bytes"] for stream in streams[1:]], [before[stream.name] for stream in streams[1:]])
+	true(js.state("S0")["bytes"] > before["S0"] // 2, "S0 has lost more than its excess")
 
 
 def run_history(seed):
@@ -143,7 +145,7 @@ def run_history(seed):
 	with Server(text, workers=1, start=False) as server, volume(store_of(server).parent, VOLUME_MIB) as folder:
 		server.start()
 		with JetStream(server) as js:
-			rng.choice([admitted_streams_go_on, admitted_streams_go_on, another_program_evicts_nothing])(js, rng, folder)
+			rng.choice([admitted_streams_go_on, admitted_streams_go_on, another_program_costs_no_idle_stream])(js, rng, folder)
 
 
 @test(server=False, natsd_only=True)

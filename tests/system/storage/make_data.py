@@ -3,6 +3,7 @@
 
 usage: make_data.py format1 NATSD_SUPERVISOR | make_data.py nats-VERSION NATS_SERVER
        make_data.py history-VERSION NATS_SERVER CURRENT_NATS_SERVER
+       make_data.py overflow NATSD_SUPERVISOR
 
 A history holds a store that one release wrote, and what the current release serves from it.
 """
@@ -15,9 +16,10 @@ import tarfile
 import time
 from pathlib import Path
 
-from harness import history
+from harness import history, true
 from harness.jetstream import JetStream
-from harness.storage import DATA, crash, describe, file_server, fill_sample
+from harness.storage import DATA, crash, describe, file_server, fill_sample, settings, store_of
+from harness.volumes import fill_folder, volume
 
 VARIANTS = {
 	"plain": ("", {}),
@@ -63,6 +65,42 @@ def make(path, binary, variant):
 				archive.add(member, member.name, filter=tidy)
 
 
+def move_journal_to_overflow(js, overflow):
+	"""Updates the stream until the journal has had to begin a segment in the reserve."""
+	config = js.api("STREAM.INFO.S")["config"]
+	for number in range(2000):
+		text = f"update {number} " + "." * 4000
+		js.api("STREAM.UPDATE.S", config | {"description": text})
+		if (data := overflow.read_bytes()).count(b"journal/") and text.encode() in data:
+			return
+	true(False, "the journal stays out of the reserve")
+
+
+def make_overflow(path, binary):
+	"""The files of stream T are first written after the disk has filled, and the last removal from S stays in the journal."""
+	with file_server(binary=binary, start=False) as server, volume(Path(server.dir, "store"), 32) as store:
+		server.configure(settings() + "\nnatsd { write_cache_age: 1h }")
+		server.start()
+		with JetStream(server) as js:
+			fill_sample(js)
+			js.stream("T")
+			js.fill(20, "t.a")
+		fill_folder(store)
+		server.stop()
+		fill_folder(store)
+		server.start()
+		with JetStream(server) as js:
+			move_journal_to_overflow(js, store_of(server) / "overflow")
+			js.api("STREAM.MSG.DELETE.S", {"seq": 99, "no_erase": True})
+			expected = {**describe(js), "T": describe(js, "T")}
+		crash(server)
+		(store / "filler").unlink()
+		Path(server.dir, "expected.json").write_text(json.dumps(expected))
+		with tarfile.open(path, "w:xz") as archive:
+			for name in ("store", "expected.json"):
+				archive.add(Path(server.dir, name), name, filter=tidy)
+
+
 def make_history(path, version, binary, current, variant):
 	with file_server(VARIANTS[variant][0], binary=binary) as server:
 		folder = Path(server.dir)
@@ -99,6 +137,10 @@ def main():
 		make_histories(*sys.argv[1:])
 		return
 	prefix, binary = sys.argv[1:]
+	if prefix == "overflow":
+		if not (path := DATA / "overflow.tar.xz").exists():
+			make_overflow(path, os.path.abspath(binary))
+		return
 	for variant in VARIANTS:
 		path = DATA / f"{prefix}-{variant}.tar.xz"
 		if not path.exists() and (variant != "killed" or prefix.startswith("nats-")):

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import os
 import random
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -15,7 +16,7 @@ from harness.files import matching
 from harness.jetstream import SECOND, JetStream, code
 from harness.storage import contents, settings, store_of
 from harness.volumes import fill_folder, real_bytes, volume
-from harness.web import health
+from harness.web import health, metric
 
 MIB = 1 << 20
 
@@ -104,8 +105,8 @@ def largest_limit(js, **config):
 	return next(mib * MIB for mib in range(32, 0, -1) if "error" not in js.try_stream(max_bytes=mib * MIB, **config))
 
 
-def send_small(js, first, count, kind, subject="s.a"):
-	"""None may be refused."""
+def send_small(js, first, count, kind, subject="s.a", until_refused=False):
+	"""None may be refused, unless that is awaited."""
 	inbox = js.listen()
 	for start in range(first, first + count, 2000):
 		numbers = range(start, start + 2000)
@@ -122,22 +123,92 @@ def send_small(js, first, count, kind, subject="s.a"):
 			                 for _ in numbers))
 		else:
 			js.send("".join(f"PUB s.{n if kind == 'subjects' else 'a'} {inbox.subject} 20\r\n{n:020}\r\n" for n in numbers))
-		equal([reply.text for reply in inbox.take(len(numbers)) if "error" in reply.text][:1], [])
+		refusals = [reply.json for reply in inbox.take(len(numbers)) if "error" in reply.text]
+		if until_refused and refusals:
+			equal(code(refusals[0]), 10023)
+			return
+		equal(refusals[:1], [])
+	true(not until_refused, "no message was refused")
 
 
-def small_messages_go_on_at_the_largest_limit(kind, count):
+def evicted(js):
+	return metric(js.server, "natsd_jetstream_evicted_messages_total")
+
+
+def has_lost_only_its_excess(js, limit):
+	"""A record takes at most 30 bytes more than its message counts."""
+	state = js.state()
+	true(state["first_seq"] == 1 or state["bytes"] + 30 * state["messages"] > limit, f"too little is left: {state}")
+
+
+@test(server=False, natsd_only=True)
+def small_messages_go_on_at_the_largest_limit():
 	with server_on(32) as (js, _):
 		limit = largest_limit(js)
 		true(limit >= 22 * MIB, f"only {limit} bytes are admitted")
-		send_small(js, 0, count, kind)
+		equal(metric(js.server, 'natsd_problems{cause="early_eviction"}'), 0)
+		send_small(js, 0, 500000, "plain")
 		js.server.wait_log("removes old messages before it reaches max_bytes")
-		true(js.state()["bytes"] > limit / 3, f"too little is left: {js.state()}")
+		has_lost_only_its_excess(js, limit)
+		equal((evicted(js), metric(js.server, 'natsd_problems{cause="early_eviction"}')), (js.state()["first_seq"] - 1, 1))
 		true("the disk is full" not in js.server.settled_log(), "a fault was reported")
 
 
-for name, messages in ("plain", 500000), ("ids", 200000), ("subjects", 400000):
-	add(f"small_messages_go_on_at_the_largest_limit_{name}",
-	    lambda kind=name, count=messages: small_messages_go_on_at_the_largest_limit(kind, count), server=False, natsd_only=True)
+def messages_are_not_evicted_for_derived_data(kind, largest_part, **config):
+	"""The ids of stored messages and the subject index count against no limit, so the disk fills.  A lower limit cures that."""
+	with server_on(32) as (js, _):
+		limit = largest_limit(js, **config)
+		send_small(js, 0, 600000, kind, until_refused=True)
+		has_lost_only_its_excess(js, limit)
+		js.server.wait_log("the disk is full. Its store takes")
+		true(float(re.search(largest_part + r" ([0-9.]+),", js.server.log())[1]) > 2, "the log does not name what takes the space")
+		js.stream(verb="UPDATE", max_bytes=limit // 4, **config)
+		becomes(lambda: code(js.publish("s.a")), None)
+
+
+for name, arguments in {"ids": ("ids", "message ids"), "subjects": ("subjects", "subject index"),
+                        "long_subjects": ("even_halves", "subject index")}.items():
+	add(f"messages_are_not_evicted_for_{name}", lambda given=arguments: messages_are_not_evicted_for_derived_data(*given),
+	    server=False, natsd_only=True)
+add("compressed_messages_are_not_evicted_for_subjects",
+    lambda: messages_are_not_evicted_for_derived_data("random", "subject index", compression="s2"), server=False, natsd_only=True)
+
+
+def ids_of_removed_messages_go_first(keeps_first):
+	"""The duplicate window outlasts the test, and the ids of all messages would not fit.  The idle stream is in excess of its limit."""
+	with server_on(32) as (js, folder):
+		js.stream("IDLE", max_bytes=MIB)
+		js.fill(40000, "idle.a")
+		idle = js.state("IDLE")
+		js.stream(max_bytes=8 * MIB, max_msgs_per_subject=5000, duplicate_window=3600 * SECOND)
+		if keeps_first:
+			js.store("s.first")
+		(folder / "other").write_bytes(bytes(16 * MIB))
+		send_small(js, 0, 400000, "ids")
+		js.server.wait_log("the duplicate window of stream '$G > S' is shortened")
+		js.restart()
+		equal((js.state()["messages"], js.state("IDLE"), evicted(js)), (5000 + keeps_first, idle, 0))
+		for number, is_known in (395000, True), (399999, True), (0, False):
+			equal(js.publish("s.b", headers={"Nats-Msg-Id": f"{number:07}"}).get("duplicate", False), is_known)
+
+
+for name, choice in ("", False), ("_behind_an_old_one", True):
+	add(f"ids_of_removed_messages_go_first{name}", lambda keeps=choice: ids_of_removed_messages_go_first(keeps), server=False, natsd_only=True)
+
+
+@test(server=False, natsd_only=True)
+def no_id_is_forgotten_in_vain():
+	"""Another program has filled the disk, which lacks more than the ids would free."""
+	with server_on(256) as (js, folder):
+		js.stream(duplicate_window=3600 * SECOND)
+		send_small(js, 0, 40000, "ids")
+		js.api("STREAM.PURGE.S")
+		js.restart()
+		filler = fill_folder(folder)
+		becomes(lambda: code(js.publish("s.a")), 10023)
+		filler.unlink()
+		js.restart()
+		becomes(lambda: js.publish("s.a", headers={"Nats-Msg-Id": f"{0:07}"})["seq"], 1)
 
 
 def a_full_disk_takes_no_message_from(**config):
@@ -159,18 +230,10 @@ for name, policy in ("discard_new", {"discard": "new"}), ("a_work_queue", {"rete
 
 
 @test(server=False, natsd_only=True)
-def compressed_messages_go_on_at_the_largest_limit():
-	with server_on(32) as (js, _):
-		largest_limit(js, compression="s2")
-		send_small(js, 0, 180000, "random")
-		js.server.wait_log("removes old messages before it reaches max_bytes")
-
-
-@test(server=False, natsd_only=True)
-def updates_go_on_in_a_bucket_at_the_largest_limit():
+def updates_go_on_in_a_bucket_that_leaves_room_for_its_index():
 	need_long()
 	with server_on(32) as (js, _):
-		largest_limit(js, max_msgs_per_subject=1)
+		js.stream(max_bytes=8 * MIB, max_msgs_per_subject=1)
 		send_small(js, 0, 900000, "updates")
 
 
@@ -224,14 +287,9 @@ def no_backup_is_ended_for_another_program():
 
 
 @test(server=False, natsd_only=True)
-def evictions_do_not_empty_a_stream_whose_index_is_as_large_as_its_messages():
+def a_volume_of_48_mib_admits_37():
 	with server_on(48) as (js, _):
 		js.stream(max_bytes=37 * MIB)
-		for first in range(0, 400000, 2000):
-			send_small(js, first, 2000, "even_halves")
-			state = js.state()
-			true(state["first_seq"] == 1 or state["bytes"] > 8 * MIB, f"too little is left: {state}")
-		true(js.state()["first_seq"] > 1, "nothing was evicted")
 
 
 class UnevenCluster(Cluster):
@@ -246,7 +304,7 @@ class UnevenCluster(Cluster):
 
 
 @contextlib.contextmanager
-def overflowing_cluster(sizes, limit=16 * MIB):
+def overflowing_cluster(sizes, limit=20 * MIB):
 	"""The first server leads S."""
 	with UnevenCluster(sizes) as cluster:
 		cluster.js.stream(max_bytes=limit)
@@ -261,8 +319,8 @@ def overflowing_cluster(sizes, limit=16 * MIB):
 def small_messages_go_on_in_a_cluster(sizes):
 	need_long()
 	with overflowing_cluster(sizes) as cluster:
-		send_small(cluster.js, 0, 400000, "subjects")
-		true(cluster.js.state()["bytes"] > 4 * MIB, "too little is left")
+		send_small(cluster.js, 0, 460000, "plain")
+		has_lost_only_its_excess(cluster.js, 20 * MIB)
 
 
 for name, volumes in {"equal_volumes": (32, 32, 32), "smaller_followers": (200, 32, 32), "a_smaller_follower": (200, 200, 32),
@@ -272,24 +330,33 @@ for name, volumes in {"equal_volumes": (32, 32, 32), "smaller_followers": (200, 
 
 
 @test(server=False, natsd_only=True)
-def the_raft_log_leaves_the_largest_limit_its_room():
-	"""The logs of the followers take a quarter of their volumes while the stream is small."""
-	need_long()
-	with overflowing_cluster((200, 32, 32), 20 * MIB) as cluster:
-		send_small(cluster.js, 0, 460000, "plain")
+def large_messages_reach_the_largest_limit_of_small_volumes():
+	with UnevenCluster((32, 32, 32)) as cluster:
+		cluster.js.stream(max_bytes=20 * MIB)
+		for _ in range(1000):
+			cluster.js.store("s.a", body="x" * 50000)
+		true(cluster.agreed_state()["bytes"] > 19 * MIB, "the stream is below its limit")
 
 
 @test(server=False, natsd_only=True)
 def smaller_followers_do_not_stop_their_stream():
-	"""Long subjects fill the index.  A leader refuses messages while followers are slow, so only progress is judged here."""
-	with overflowing_cluster((200, 32, 32)) as cluster, JetStream(cluster.servers[0], "A") as js:
-		inbox, numbers = js.listen(), itertools.count()
+	"""Another program slowly takes the room that the stream has left them."""
+	with overflowing_cluster((200, 32, 32), 4 * MIB) as cluster:
+		leader, *followers = cluster.servers
+		js = cluster.connect(leader)
 
-		def stored_after_a_burst():
-			js.send("".join(f"PUB s.{next(numbers)}.{'x' * 200} {inbox.subject} 0\r\n\r\n" for _ in range(1000)))
-			return sum("error" not in reply.text for reply in inbox.take(1000)) > 0
-		while js.state()["last_seq"] < 80000:
-			becomes(stored_after_a_burst, True, what="a stored message")
+		def take_room_and_publish():
+			for node in followers:
+				with open(node.data / "other", "ab") as other:
+					other.write(bytes(max(MIB // 16, shutil.disk_usage(node.data).free - 8 * MIB)))
+			js.store("s.a")
+			return evicted(js) > 0
+		js.send("PUB s.a 0\r\n\r\n" * 120000)
+		js.reaches("S", 120000)
+		cluster.agreed_state()
+		becomes(take_room_and_publish, True, every=0.1, what="an eviction")
+		js.store("s.a")
+		has_lost_only_its_excess(js, 4 * MIB)
 
 
 @test(server=False, natsd_only=True)
@@ -324,36 +391,23 @@ def nothing_is_evicted_for_another_program():
 
 
 @test(server=False, natsd_only=True)
-def nothing_is_evicted_for_a_program_that_takes_the_last_room_slowly():
-	"""S takes 5 MiB more than its limit, which would make up for what is missing.  Q is nearly empty, but has its ids."""
+def a_program_that_takes_the_last_room_slowly_costs_only_the_excess_of_the_receiving_stream():
+	"""The blocks of both streams take about half as much again as their limits."""
 	with server_on(64) as (js, folder):
 		js.stream(max_bytes=10 * MIB)
 		js.fill(320000)
-		js.stream("Q", max_bytes=MIB)
-		send_small(js, 0, 50000, "ids", "q.a")
-		js.api("STREAM.PURGE.Q", {"keep": 10})
+		js.stream("IDLE", max_bytes=4 * MIB)
+		js.fill(130000, "idle.a")
+		idle = js.state("IDLE")
 		js.restart()
 		with open(folder / "filler", "wb", buffering=0) as filler:
-			filler.write(bytes(shutil.disk_usage(folder).free - 12 * MIB))
-			count = js.state()["messages"]
-			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1] or js.state()["messages"] < count - 100,
-			        10023, every=0.06)
+			filler.write(bytes(shutil.disk_usage(folder).free - 4 * MIB))
+			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1], 10023, every=0.06)
+		true(evicted(js) > 0, "nothing was evicted")
 		js.restart()
 		js.publish("s.a")
-		true(js.state()["messages"] > count - 100, "messages were evicted after the restart")
-
-
-@test(server=False, natsd_only=True)
-def nothing_is_evicted_after_a_limit_was_raised_above_small_messages():
-	with server_on(32) as (js, folder):
-		js.stream(max_bytes=8 * MIB)
-		send_small(js, 0, 160000, "subjects")
-		js.restart()
-		js.stream(verb="UPDATE", max_bytes=8 * MIB + 1)
-		count = js.state()["messages"]
-		with open(folder / "filler", "wb", buffering=0) as filler:
-			becomes(lambda: (filler.write(bytes(MIB // 8)), code(js.publish("s.a")))[1], 10023, every=0.03)
-		true(js.state()["messages"] > count - 300, "messages were evicted")
+		has_lost_only_its_excess(js, 10 * MIB)
+		equal(js.state("IDLE"), idle)
 
 
 @test(server=False, natsd_only=True)
@@ -364,7 +418,7 @@ def small_messages_go_on_after_their_admission_beside_compressed_ones():
 		js.restart()
 		js.stream(max_bytes=15 * MIB)
 		send_small(js, 0, 300000, "ids")
-		js.server.wait_log("removes old messages before it reaches max_bytes")
+		js.server.wait_log("is shortened: the disk is full")
 
 
 @test(server=False, natsd_only=True)

@@ -155,11 +155,10 @@ def compaction_gets_the_reserve_when_garbage_has_filled_the_volume():
 			for key in [*range(keys), *range(0, keys, 3)]:
 				wait_until(lambda key=key: "error" not in js.publish(f"KV.{key}", bytes(50000)), "room")
 			becomes(lambda: page(server, "/jsz?natsd=1")["write_cache_bytes"], 0, 10, what="a checkpoint")
-			before = server.log().count("the disk is full")
 			with contextlib.suppress(OSError), (top / "filler").open("wb", buffering=0) as filler:
 				free = os.statvfs(top)
 				filler.write(bytes(free.f_bavail * free.f_frsize - 200000))
-			wait_until(lambda: js.state("KV") and server.log().count("the disk is full") > before, "the store to notice")
+			wait_until(lambda: js.state("KV") and os.statvfs(top).f_bavail * free.f_frsize > 2 * MIB, "the space of the garbage")
 			for key in range(1, 150, 3):
 				wait_until(lambda key=key: "error" not in js.publish(f"KV.{key}", bytes(50000)), "room")
 			equal(js.state("KV")["messages"], keys)

@@ -492,3 +492,12 @@ any_disk_set_capacity(struct disk *disk, uint64_t bytes)
 	if (d != NULL)
 		d->capacity = bytes;
 }
+
+void
+any_disk_remove_reserve(struct disk *disk)
+{
+	int top = disk_open(disk, DISK_ROOT, "natsd", DISK_DIR);
+
+	(void)disk_unlink(disk, top, "reserve");
+	disk_close(disk, top);
+}

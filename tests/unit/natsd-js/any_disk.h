@@ -30,4 +30,7 @@ void any_disk_set_capacity(struct disk *, uint64_t bytes);
 /* any_disk_cuts - do images differ in what a power cut left? */
 bool any_disk_cuts(void);
 
+/* any_disk_remove_reserve - of the store on it, so that a write fails when the disk is full. */
+void any_disk_remove_reserve(struct disk *);
+
 #endif

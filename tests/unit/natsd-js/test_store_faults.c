@@ -641,6 +641,7 @@ open_roomy(struct disk *d)
 
 	o.journal.segment_bytes = 1u << 20;
 	o.block_bytes = 4u << 20;
+	o.reserve = 0; /* it would have to grow first, in turns */
 	store_test_coding(&o);
 	store = store_open(d, &o, &err);
 	if (store == NULL)

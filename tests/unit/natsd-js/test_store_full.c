@@ -250,7 +250,7 @@ run_until_idle(struct store *store)
 		;
 }
 
-/* No checkpoint can give it a second free segment, so requests must not wait for one. */
+/* It has no reserve.  No checkpoint can give it a second free segment, so a removal must not wait for one. */
 START_TEST(a_journal_of_two_segments_is_exhausted)
 {
 	struct disk *d = any_disk(3 * rig_options().journal.segment_bytes - 1);
@@ -261,17 +261,15 @@ START_TEST(a_journal_of_two_segments_is_exhausted)
 		ck_assert_uint_ne(rig_put(store, s), 0);
 		run_until_idle(store);
 	}
-	ck_assert(!store_is_exhausted(store));
 	rig_checkpoint(store);
 	run_until_idle(store);
-	for (unsigned i = 1; i <= 3; i++) /* the reserve is given up */
-		store_turn(store, mono_add_ms(mono_now(), 100 * i));
-	ck_assert(!store_has_room(store, 0));
-	ck_assert(store_is_exhausted(store));
-	ck_assert(store_admit_removal(store));
+	store_turn(store, mono_add_ms(mono_now(), 100));
+	ck_assert_int_eq(store_level(store), LEVEL_EXHAUSTED);
+	ck_assert(store_has_room(store, 0) && stream_remove(s, 1, NULL) == RESULT_OK && store_wait(store, NULL) == RESULT_OK);
 	any_disk_set_capacity(d, CAPACITY);
 	run_until_idle(store);
-	ck_assert(store_has_room(store, 0) && !store_is_exhausted(store));
+	store_turn(store, mono_add_ms(mono_now(), 200));
+	ck_assert(store_has_room(store, 0) && !store_is_full(store));
 	store_abandon(store);
 	disk_free(d);
 }

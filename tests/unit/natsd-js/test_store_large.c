@@ -278,6 +278,15 @@ END_TEST
 
 /* ---- what cannot be written ---- */
 
+static struct store *
+open_without_reserve(struct disk *d)
+{
+	struct store_options o = options();
+
+	o.reserve = 0;
+	return (open_as(d, &o));
+}
+
 /* The block fails in a commit with another stream's change.  _i: its writing, its sync. */
 START_TEST(one_that_fails_goes_to_the_journal_faults_48_49)
 {
@@ -285,7 +294,7 @@ START_TEST(one_that_fails_goes_to_the_journal_faults_48_49)
 	struct fault_plan plan = { .what = FAULT_ERROR, .error = _i == 0 ? ENOSPC : EIO, .nth = 1,
 		.kinds = 1u << (_i == 0 ? DISK_CALL_WRITE : DISK_CALL_SYNC) };
 	const struct fault_plan none = { .what = FAULT_NONE };
-	struct store *store = open_store(d), *crashed;
+	struct store *store = open_without_reserve(d), *crashed;
 	struct stream *s = make(store, "S"), *other = make(store, "other");
 	struct stream_state st;
 
@@ -689,6 +698,7 @@ START_TEST(a_full_disk_keeps_the_file_of_a_replayed_one)
 			ck_assert(stream_remove(s, 1, NULL) == RESULT_OK);
 		wait(store);
 		if (life == 1) {
+			any_disk_remove_reserve(d);
 			any_disk_set_capacity(d, 1);
 			ck_assert(store_checkpoint(store, NULL) != RESULT_OK);
 		}
@@ -721,6 +731,7 @@ START_TEST(a_full_disk_keeps_the_file_of_one_purged_in_its_commit)
 	ck_assert(stream_purge_all(s, &purged, NULL) == RESULT_OK);
 	ck_assert(put(other, 1, SMALL) == RESULT_OK);
 	wait(store);
+	any_disk_remove_reserve(d);
 	any_disk_set_capacity(d, 1);
 	ck_assert(store_checkpoint(store, NULL) != RESULT_OK);
 	store_abandon(store);

@@ -244,6 +244,7 @@ START_TEST(gives_back_what_nobody_uses)
 	snprintf(dir, sizeof(dir), STORE_DIR_ON_DISK); /* what is mapped of a file in memory would count */
 	ck_assert_ptr_nonnull(mkdtemp(dir));
 	d = store_dir_open(dir);
+	o.reserve = 0; /* it would have to grow first, in turns */
 	store_test_coding(&o);
 	store = store_open(d, &o, NULL);
 	ck_assert(stream_create(store, &c, &s, NULL) == RESULT_OK);

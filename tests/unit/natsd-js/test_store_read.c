@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "natsd-js/store/block/block.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/any_disk.h"
 #include "tests/unit/seed.h"
@@ -209,6 +210,34 @@ short_one(uint64_t seq)
 	return (100);
 }
 
+/* Both a full block, which has contents, and the last one, which is scanned. */
+START_TEST(a_loaded_block_has_tables_of_its_size)
+{
+	struct disk *d = any_disk(64u << 20);
+	struct store *store = open_store(d, 256u << 10);
+	struct stream *s;
+	struct err err;
+
+	fill(store, 3000, short_one);
+	for (uint64_t seq = 2; seq <= 3000; seq += 2)
+		remove_one(store, seq);
+	must(store_checkpoint(store, &err), &err);
+	store_abandon(store);
+	store = open_store(d, 256u << 10);
+	s = the_stream(store);
+	ck_assert_uint_eq(s->blocks->count, 2);
+	for (uint32_t i = 0; i < s->blocks->count; i++) {
+		struct block *b = s->blocks->list[i];
+
+		must(block_know(b, &err), &err);
+		ck_assert_uint_eq(b->steps_room, block_numbers(b) / BLOCK_STEP + 1);
+		ck_assert_uint_eq(b->dead_words, block_numbers(b) / 64 + 1);
+	}
+	store_abandon(store);
+	disk_free(d);
+}
+END_TEST
+
 static unsigned
 count(struct stream *s, struct str filter)
 {
@@ -361,6 +390,7 @@ END_TEST
 UNIT_MAIN("store_read",
     tcase_add_test(tc, messages_at_random);
     tcase_add_test(tc, written_behind_what_was_not_read);
+    tcase_add_test(tc, a_loaded_block_has_tables_of_its_size);
     tcase_add_test(tc, contents_that_changed_are_not_believed);
     tcase_add_test(tc, removed_while_it_is_written);
     tcase_add_test(tc, noted_for_a_part_only);

@@ -345,6 +345,7 @@ START_TEST(full_disk_heals_faults_50)
 	fill(1, &m, memory);
 	ck_assert(stream_append(s, &m, &err) == RESULT_OK);
 	ck_assert(store_wait(store, &err) == RESULT_OK);
+	any_disk_remove_reserve(d);
 	any_disk_set_capacity(d, 0);
 	ck_assert(store_checkpoint(store, &err) == RESULT_FULL);
 	ck_assert_int_eq(err.sys, ENOSPC);

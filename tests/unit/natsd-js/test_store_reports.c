@@ -302,6 +302,23 @@ files_set_aside(void)
 	return (n);
 }
 
+/* No single life doubles the file. */
+START_TEST(restarts_do_not_keep_the_state_file_from_being_rewritten)
+{
+	static const char value[4096] = "x";
+
+	begin(false);
+	for (unsigned life = 0; life < 30; life++) {
+		ck_assert(stream_put(s, STR("key"), (struct str){ value, sizeof(value) }, NULL) == RESULT_OK);
+		close_store();
+		open_store(false);
+		ck_assert(has_small() && rig_load(s, MESSAGES));
+		ck_assert_uint_lt(state_bytes(), 100u << 10); /* the slack of 64 KiB, and a few batches */
+	}
+	end();
+}
+END_TEST
+
 /* Without a point that verifies, only the index knows of the batch. */
 START_TEST(a_lost_last_batch_is_reported_once)
 {
@@ -540,6 +557,7 @@ UNIT_MAIN("store_reports",
     tcase_add_test(tc, a_late_read_is_no_fault);
     tcase_add_loop_test(tc, a_lack_of_resources_is_no_fault, 0, 5);
     tcase_add_loop_test(tc, the_retry_waits_for_a_file_that_was_taken_away, 0, 2);
+    tcase_add_test(tc, restarts_do_not_keep_the_state_file_from_being_rewritten);
     tcase_add_loop_test(tc, a_lost_last_batch_is_reported_once, 0, 3);
     tcase_add_test(tc, the_index_counts_no_message_of_an_earlier_lost_batch);
     tcase_add_loop_test(tc, an_earlier_lost_batch_without_messages_is_reported_once, 0, 2);

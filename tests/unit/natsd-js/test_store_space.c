@@ -337,14 +337,14 @@ START_TEST(journal_and_reserve_follow_the_traffic)
 	options.journal.policy = _i == 0 ? JOURNAL_DURABLE : JOURNAL_INTERVAL;
 	begin();
 	pass_seconds(1);
-	ck_assert_uint_eq(usage("reserve").bytes, SPACE_RESERVE_SMALL);
+	ck_assert(usage("reserve").bytes > 2 * MIB && usage("reserve").bytes < 3 * MIB);
 	append_megabytes(5);
 	pass_seconds(8);
 	ck_assert_uint_ge(usage(".jnl").bytes, 2 * MIB);
-	ck_assert_uint_eq(usage("reserve").bytes, 8 * MIB);
+	ck_assert(usage("reserve").bytes > 8 * MIB && usage("reserve").bytes < 9 * MIB);
 	pass_seconds(40);
 	ck_assert_uint_le(usage(".jnl").bytes, 4 * JOURNAL_SEGMENT_MIN);
-	ck_assert_uint_eq(usage("reserve").bytes, SPACE_RESERVE_SMALL);
+	ck_assert(usage("reserve").bytes > 2 * MIB && usage("reserve").bytes < 3 * MIB);
 	append_megabytes(1);
 	last = stream_last_seq(stream);
 	store_abandon(store);

@@ -7,6 +7,7 @@
 #include <xxhash.h>
 #include <zstd.h>
 
+#include "natsd-js/store/checkpoint/checkpoint.h"
 #include "natsd-js/store/commit/commit.h"
 #include "natsd-js/store/find/filter.h"
 #include "natsd-js/store/find/walk.h"
@@ -316,8 +317,23 @@ START_TEST(the_reserve_cannot_be_compressed)
 }
 END_TEST
 
-START_TEST(commits_go_on_while_the_reserve_changes_before_the_first_checkpoint)
+static enum result
+run_nothing(struct errand *errand)
 {
+	(void)errand;
+	return (RESULT_OK);
+}
+
+static void
+end_nothing(struct errand *errand, struct store *owner)
+{
+	(void)errand;
+	(void)owner;
+}
+
+START_TEST(commits_go_on_during_an_errand_before_the_first_checkpoint)
+{
+	struct errand errand = { .run = run_nothing, .end = end_nothing };
 	struct store_options o = rig_options();
 	unsigned count = 0;
 
@@ -328,10 +344,9 @@ START_TEST(commits_go_on_while_the_reserve_changes_before_the_first_checkpoint)
 	disk = store_dir_open(dir);
 	ck_assert_ptr_nonnull(store = store_open(disk, &o, NULL));
 	rig_make(store, "S");
-	for (; store->phase != CHECKPOINT_ASIDE; count++) {
-		store->commit->space.wanted = true;
-		if (count > JOURNAL_STAGES)
-			store_tend(store, mono_add_ns(mono_now(), count * NS_PER_S));
+	for (; count < 3 * JOURNAL_STAGES; count++) {
+		if (count == JOURNAL_STAGES + 1)
+			checkpoint_errand(store, &errand);
 		add_keys(count, count + 1);
 		ck_assert(store_wait(store, NULL) == RESULT_OK);
 	}
@@ -349,7 +364,7 @@ raise_version(void *arg, const char *path, uint8_t *data, size_t n)
 	(void)arg;
 	if (strcmp(path, "natsd/keys") != 0)
 		return;
-	data[8]++;
+	data[8] = 3;
 	out = wr_of(data + n - 8, 8);
 	wr_u64(&out, XXH3_64bits(data, n - 8));
 }
@@ -375,5 +390,5 @@ UNIT_MAIN("store_upkeep",
     tcase_add_test(tc, the_index_is_written_again_after_its_meta_page_failed);
     tcase_add_test(tc, quarantine_needs_no_rename_between_folders);
     tcase_add_test(tc, the_reserve_cannot_be_compressed);
-    tcase_add_test(tc, commits_go_on_while_the_reserve_changes_before_the_first_checkpoint);
+    tcase_add_test(tc, commits_go_on_during_an_errand_before_the_first_checkpoint);
     tcase_add_test(tc, a_later_format_is_refused);)
