@@ -30,6 +30,7 @@
 #define GROUP_PEERS_MAX	   1024u
 #define GROUP_ID_LIFE_SHIFT 44 /* above it, a group's id has the number of the natsd-js process */
 #define GROUP_CREDIT_BYTES ((uint64_t)1 << 20)
+#define GROUP_RESERVE_BYTES ((uint64_t)2 << 20) /* that natsd-raft keeps at least for a full disk */
 
 /* A peer id is the hash of a server's name: its eight characters, read as a little-endian number.
  * 0 is nobody. */
@@ -130,6 +131,14 @@ enum group_verb {
 	 * have that key, else 0.  data: for each server, its peer id u64,
 	 * and a lower bound and the estimate of the offset to its clock, i64 each (server_clock.h). */
 	GROUP_MEASURES,
+
+	/* From natsd-js: the meta group assigns no stream as of the applied `index`.  Such a group gives way to another history. */
+	GROUP_VACANT,
+	/* From natsd-raft, about once a second: a meta group was founded apart.  index: its leader, or 0; term: 1 if it has streams;
+	 * data: its members. */
+	GROUP_OTHER_HISTORY,
+	/* From natsd-raft, before a leader's snapshot of this `index`: that leader's log is proven to continue the one that was here. */
+	GROUP_CONTINUED,
 };
 
 static inline size_t
@@ -192,6 +201,7 @@ enum group_state { /* bits */
 	GROUP_CONGESTED = 256,	    /* a log that the leader needs has no credit, so new messages should wait ... */
 	GROUP_REFUSES = 512,	    /* ... or, when that has lasted, be refused */
 	GROUP_LACKS_MEMORY = 1024,  /* that credit is of memory, not of disk space */
+	GROUP_LEAVING = 2048,	    /* the server is shutting down, so its owner is to answer its clients and send STEP_DOWN */
 };
 
 enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */

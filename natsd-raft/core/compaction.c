@@ -68,6 +68,8 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 void
 compaction_take_foreign(struct raft *g, struct raft_snapshot *s)
 {
+	if (g->kinship.term == g->term)
+		g->kinship.snapshot = s->at.index;
 	if (!g->incomplete && s->at.index > newest_index(g)) {
 		g->incomplete = true;
 		state_write(g);

@@ -77,7 +77,7 @@ log_can_win(const struct raft *g)
 bool
 raft_log_is_expendable(const struct raft *g)
 {
-	return (g->mode.in_memory && g->log.last.index > 0 && !log_can_win(g));
+	return (g->history.abandoned || (g->mode.in_memory && g->log.last.index > 0 && !log_can_win(g)));
 }
 
 static bool
@@ -102,7 +102,7 @@ ask(struct raft *g, enum wire_channel replies, uint64_t term)
 	uint8_t bytes[WIRE_BALLOT_BYTES];
 
 	host_send_synced(g, host_subject(g, CHANNEL_BALLOT, 0, subject),
-	    host_subject(g, replies, g->election.token, reply), wire_ballot_encode(bytes, &ballot));
+	    host_subject(g, replies, history_ballot_token(g), reply), wire_ballot_encode(bytes, &ballot));
 }
 
 static enum raft_support
@@ -110,7 +110,7 @@ voted(const struct raft *g, const struct raft_peer *p, uint64_t channel)
 {
 	if (p == g->self)
 		return (g->doubt ? SUPPORT_DOUBTFUL : SUPPORT_FULL);
-	return (channel == CHANNEL_PRE_VOTE ? p->pre_vote : p->vote);
+	return (p->refutes ? SUPPORT_NONE : channel == CHANNEL_PRE_VOTE ? p->pre_vote : p->vote);
 }
 
 /* The size of a new open group is a guess, so empty servers may agree while others have its log. */
@@ -248,7 +248,7 @@ election_pre_vote(struct raft *g, uint64_t token, const struct raft_message *m)
 	struct raft_peer *p;
 	struct wire_vote v;
 
-	if (token == 0 || token != g->election.token || (p = voter(g, m, &v)) == NULL)
+	if (g->election.token == 0 || token != history_ballot_token(g) || (p = voter(g, m, &v)) == NULL)
 		return;
 	p->pre_vote = (v.flags & VOTE_PRE) != 0 ? support_of(g, &v) : presumed_support(g, &v);
 	if (has_won_pre_vote(g))
@@ -282,6 +282,8 @@ election_vote(struct raft *g, const struct raft_message *m)
 static bool
 is_up_to_date(const struct raft *g, struct wire_point last)
 {
+	if (g->mode.has_lineage && last.index < g->commit)
+		return (false);
 	if (last.term != g->log.last.term)
 		return (last.term > g->log.last.term);
 	return (last.index >= g->log.last.index);
@@ -348,7 +350,8 @@ election_ballot(struct raft *g, const struct raft_message *m)
 	bool pre_vote = wire_reply_is(m->reply, CHANNEL_PRE_VOTE), native = pre_vote || wire_reply_is(m->reply, CHANNEL_VOTE), yields;
 	struct wire_ballot b;
 
-	if (wire_ballot_decode(m->payload, &b) != 0 || b.candidate == g->host->id)
+	if (wire_ballot_decode(m->payload, &b) != 0 || b.candidate == g->host->id ||
+	    (g->mode.open && !history_admits_ballot(g, &b, m->reply)))
 		return;
 	if (b.last.index > 0)
 		note_log_elsewhere(g);
@@ -367,6 +370,8 @@ election_ballot(struct raft *g, const struct raft_message *m)
 		v.flags |= VOTE_HAS_LOG;
 	if (native && !yields && covers_loss(g, &b))
 		v.flags |= VOTE_COVERED;
+	if (native && (v.flags & VOTE_GRANTED) != 0)
+		lineage_tell(g, members_find(g, b.candidate));
 	v.term = g->term;
 	host_send_synced(g, m->reply, STR_NONE, wire_vote_encode(bytes, &v));
 }

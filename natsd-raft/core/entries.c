@@ -36,12 +36,12 @@ entries_term(const struct raft *g, uint64_t index)
 	return (e == NULL ? g->log.base.term : e->term);
 }
 
-/* What a snapshot covers is committed, and so the same in every leader's log. */
+/* What a snapshot covers is committed, and so the same in every leader's log.  A later term there is of another history. */
 bool
 entries_have(const struct raft *g, struct wire_point at)
 {
 	if (at.index <= g->snapshot->at.index)
-		return (true);
+		return (at.index == 0 || at.term <= g->snapshot->at.term);
 	return (at.index <= g->log.last.index && entries_term(g, at.index) == at.term);
 }
 

@@ -49,15 +49,30 @@ contradicts_commit(const struct raft *g, struct wire_point at)
 	return (at.index <= g->commit && !entries_have(g, at));
 }
 
+static void
+diverge(struct raft *g)
+{
+	g->diverged = true;
+	election_follow(g, g->term);
+}
+
+/* Servers that start from older disks can elect a leader for a term that has had one. */
+static bool
+holds_other_entry(const struct raft *g, const struct wire_append *a)
+{
+	const struct raft_entry *e = a->count == 0 ? NULL : raft_entry(g, a->previous.index + 1);
+
+	return (e != NULL && e->term == a->term && !str_eq(raft_entry_items(e), a->items));
+}
+
 /* Whether our log now equals the leader's up to the end of this append. */
 static bool
 store(struct raft *g, const struct wire_append *a)
 {
 	struct wire_point end = end_of(a);
 
-	if (contradicts_commit(g, a->previous) || contradicts_commit(g, end)) {
-		g->diverged = true;
-		election_follow(g, g->term);
+	if (contradicts_commit(g, a->previous) || contradicts_commit(g, end) || holds_other_entry(g, a)) {
+		diverge(g);
 		return (false);
 	}
 	if (!entries_have(g, a->previous))
@@ -205,7 +220,7 @@ follower_snapshot(struct raft *g, const struct raft_message *m)
 /* ---- broadcasts ---- */
 
 static void
-follow(struct raft *g, const struct wire_append *a)
+follow(struct raft *g, const struct raft_peer *leader, const struct wire_append *a)
 {
 	if (a->sender_term > g->term || a->leader != g->leader) {
 		election_follow(g, a->sender_term);
@@ -213,6 +228,9 @@ follow(struct raft *g, const struct wire_append *a)
 		g->leader_since = g->host->now;
 		g->term_start = end_of(a).index;
 		g->election.attempts = 0;
+		FOR_PEERS(p, g)
+			p->refutes = false;
+		lineage_tell(g, leader); /* ahead of a request to catch up, so the answer precedes a snapshot */
 	}
 	if (g->vote != g->leader) { /* after a loss it tells whose entries we had, and no vote is left */
 		g->vote = g->leader;
@@ -246,7 +264,7 @@ follower_append(struct raft *g, const struct raft_message *m)
 	struct raft_peer *leader;
 	struct wire_append a;
 
-	if (wire_append_decode(m->payload, &a) != 0)
+	if (wire_append_decode(m->payload, &a) != 0 || (g->mode.open && !history_admits_append(g, &a)))
 		return;
 	if (a.sender_term < g->term) {
 		acknowledge(g, m->reply, (struct wire_point){ g->term, g->log.last.index }, 0);
@@ -256,7 +274,7 @@ follower_append(struct raft *g, const struct raft_message *m)
 		return;
 	if (native)
 		remote_heard(g->host, leader->remote);
-	follow(g, &a);
+	follow(g, leader, &a);
 	if (lag < MIN(LAG_UNKNOWN, a.commit))
 		compaction_secure(g, a.commit - lag);
 	if (g->host->written > g->host->synced + MAX(g->host->memory_budget / UNSYNCED_PART, UNSYNCED_LEAST))
@@ -270,6 +288,11 @@ follower_append(struct raft *g, const struct raft_message *m)
 	if (!store(g, &a)) {
 		if (!g->diverged && m->reply.n > 0 && !catchup_is_running(g, leader, native))
 			ask_catchup(g, &a, m->reply);
+		return;
+	}
+	if (end_of(&a).index < g->commit) { /* it is late, or the leader lacks committed entries */
+		if (native)
+			remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_END_ASK, .value = g->commit });
 		return;
 	}
 	follower_end_catchup(g);
@@ -330,10 +353,18 @@ follower_signal(struct raft *g, struct raft_peer *leader, const struct wire_sign
 			follower_end_doubt(g);
 		break;
 	case SIGNAL_END:
-		if (s->value == g->loss.token && g->loss.end.term != s->term) {
+		if (s->index < s->value && s->value <= g->commit) {
+			diverge(g);
+		} else if (s->value == g->loss.token && g->loss.end.term != s->term) {
 			g->loss.end = (struct wire_point){ s->term, s->index };
 			end_doubt_if_refilled(g, leader);
 		}
+		break;
+	case SIGNAL_KIN:
+		g->kinship.term = g->term;
+		break;
+	case SIGNAL_FORKED:
+		diverge(g);
 		break;
 	case SIGNAL_CHUNK:
 		snapshot_chunk(g, leader, s);

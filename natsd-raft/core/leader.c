@@ -36,6 +36,9 @@ leader_begin(struct raft *g)
 			wire_members_add(&members, p->id);
 	}
 	members.size = MAX(members.size, members.count);
+	if (g->mode.open && g->log.last.index == 0)
+		members.history = history_draw(g);
+	lineage_extend(g, &members.lineage);
 	host_arm(g, HEARTBEAT_MS, 0);
 	members_announce(g, &members);
 }
@@ -93,6 +96,8 @@ broadcast(struct raft *g, struct str append, bool want_acks)
 	uint64_t commit = g->lead.commit.shown, lag = MIN(commit - MIN(g->secured, commit), LAG_UNKNOWN);
 	char subject[WIRE_SUBJECT_MAX], reply[WIRE_SUBJECT_MAX];
 
+	if (g->mode.open)
+		append = history_sign(g, append);
 	host_send(g, host_subject(g, CHANNEL_APPEND, 0, subject),
 	    want_acks || lag > 0 ? host_subject(g, CHANNEL_ACK, lag << ROUND_BITS | g->lead.round, reply) : STR_NONE, append);
 	g->lead.commit.sent = commit;
@@ -279,8 +284,10 @@ leader_flush(struct raft *g)
 	/* A new entry would wait for the sync in progress, so it may as well grow until then. */
 	if (g->log.durable == g->log.last.index || g->lead.successor != 0)
 		leader_seal(g);
-	if (g->mode.open)
+	if (g->mode.open) {
 		admit_newcomers(g);
+		history_review(g);
+	}
 	if (raft_quorum(g) == 1) /* no reply or sync may follow */
 		advance_commit(g);
 	if (g->lead.heartbeat_due || g->lead.commit.shown > g->lead.commit.sent)
@@ -370,7 +377,8 @@ is_reachable(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 static bool
 may_sleep(const struct raft *g)
 {
-	if (g->lead.busy || g->lead.commit.sent != g->log.last.index || g->lead.successor != 0)
+	if (g->lead.busy || g->lead.commit.sent != g->log.last.index || g->lead.successor != 0 ||
+	    is_within(g, g->lead.congested_at, RAFT_CONGESTION_MS))
 		return (false);
 	FOR_PEERS(p, g)
 		if (p != g->self && (!p->member || p->lacks != RESOURCE_NONE || p->match != g->commit ||

@@ -148,6 +148,8 @@ void
 members_now(const struct raft *g, struct wire_members *m)
 {
 	m->size = g->size;
+	m->history = g->history.id;
+	m->lineage = g->lineage;
 	m->count = 0;
 	FOR_PEERS(p, g)
 		if (p->member)
@@ -163,6 +165,8 @@ members_set(struct raft *g, const struct wire_members *m)
 	FOR_PEERS(p, g)
 		p->member = wire_members_has(m, p->id);
 	g->members = m->count;
+	g->history.id = m->history;
+	g->lineage = m->lineage;
 	g->size = MAX(MAX(m->size, m->count), 1);
 	if (majority_of(g->size) <= g->rescue_quorum)
 		g->rescue_until = 0;

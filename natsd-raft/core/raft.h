@@ -22,6 +22,7 @@
 #include "natsd-raft/core/wire.h"
 
 #define RAFT_SNAPSHOT_MAX ((size_t)1 << 30)
+#define RAFT_CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */
 #define RAFT_LOG_LIMIT ((size_t)128 << 20)     /* the highest credit of one log */
 #define RAFT_MEMORY_BUDGET (4 * RAFT_LOG_LIMIT) /* of all */
 
@@ -46,6 +47,8 @@ struct raft_env {
 	void (*read)(void *ctx, struct raft *, uint64_t token, uint64_t index);
 	/* elected - this server begins to lead, and has sent no message of its term yet.  May be NULL. */
 	void (*elected)(void *ctx, struct raft *);
+	/* foreign - a heartbeat of an open group's namesake, which was founded apart.  leader 0: it has none.  May be NULL. */
+	void (*foreign)(void *ctx, struct raft *, uint64_t leader, const struct wire_credentials *);
 };
 
 struct raft_host {
@@ -54,9 +57,11 @@ struct raft_host {
 	uint64_t id;
 	struct str name;
 	uint32_t account; /* of signals: that of the open group */
+	struct raft *open_group; /* NULL: none has started */
 	bool mixed;	  /* some server is down or not natsd */
 	uint64_t random;
 	int64_t now; /* all times are milliseconds above 0; the caller keeps it up to date */
+	uint64_t reserve_bytes; /* likewise: that the log can still write on a full disk */
 	int64_t clock; /* the same moment on the server's clock (server_clock.h); the caller keeps it up to date */
 	int64_t pulse_at;
 	unsigned patience; /* that its pulses ask for; 0: it is shutting down */
@@ -88,6 +93,8 @@ struct raft_remote { /* another server, shared by all groups that know it */
 	int64_t heard;
 	unsigned patience; /* pulse periods left; 0: it is down, or not natsd */
 	bool vouched;	   /* it is known to run and to be reachable, however late its pulse; the caller may set it */
+	bool said_full;	   /* since its last pulse */
+	bool is_full;	   /* its disk, as of its last pulse */
 	unsigned references;
 	struct { /* of our clock to its clock, in ns */
 		int64_t least, most; /* by its last pulse */
@@ -105,6 +112,7 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	int64_t heard, removed;	    /* when; 0: never */
 	enum raft_support pre_vote, vote;
 	bool member;
+	bool refutes; /* it has committed an entry that this candidate lacks */
 
 	/* Kept by the leader, for its term. */
 	bool doubt;
@@ -155,7 +163,18 @@ struct raft_mode {
 	bool observer;	/* votes and stores, but does not campaign */
 	bool successor; /* the group has a log somewhere: an empty one gets no vote, not even our own */
 	bool in_memory; /* its entries take no space on the disk */
+	bool has_lineage; /* its leaders record their terms, so that a fork is found after a compaction too */
 	uint32_t account; /* of its messages */
+};
+
+struct raft_history { /* of an open group; see history.c */
+	uint64_t id;	    /* as of the last entry; 0: none */
+	uint64_t vacant_at; /* the owner has no assets as of this index */
+	uint64_t leader_id; /* from the leader's last broadcast, like the next */
+	bool leader_has_assets;
+	bool abandoned; /* it has no assets, and gives way to another history */
+	int64_t announced, reported;
+	int64_t foreign_heard, foreign_since; /* the leader of another; since when without a leader of our own */
 };
 
 struct raft {
@@ -187,6 +206,12 @@ struct raft {
 	uint64_t change_index; /* of the last entry that set it */
 	uint32_t rescue_quorum;
 	int64_t rescue_until;
+	struct raft_history history;
+	struct wire_lineage lineage;
+	struct {
+		uint64_t term;	   /* whose leader has confirmed that its log continues ours; 0: none */
+		uint64_t snapshot; /* index of the last one that such a leader has sent */
+	} kinship;
 
 	enum raft_role role;
 	uint64_t leader;
@@ -313,7 +338,7 @@ const char *raft_remove(struct raft *, uint64_t id);
 void raft_assign(struct raft *, const struct wire_members *); /* for a server in doubt whose log is still empty */
 
 /* raft_log_is_expendable - it is in memory and cannot win, as a learner's.  Such a server votes for an empty log as if it had none.
- * It has then `diverged`, and its owner creates the group anew. */
+ * It has then `diverged`, and its owner creates the group anew.  So it is with an abandoned history. */
 bool raft_log_is_expendable(const struct raft *);
 
 void raft_campaign(struct raft *);
@@ -323,6 +348,10 @@ void raft_resign(struct raft *);		       /* the same, without waiting for the pr
 /* raft_compact - data is the durable state at a committed index.  The log up to it is dropped as soon as no member
  * can lose a needed copy of a message by that snapshot; compaction.c has the rule. */
 void raft_compact(struct raft *, uint64_t index, struct str data);
+
+/* raft_vacate - the state of an open group at this applied index has no assets.  Without later entries, the group gives way to
+ * a namesake that was founded apart. */
+void raft_vacate(struct raft *, uint64_t index);
 
 /* raft_resize - corrects the guessed size of an open group. */
 void raft_resize(struct raft *, uint32_t size);

@@ -86,6 +86,21 @@ void members_announce(struct raft *, const struct wire_members *);
 void members_prune(struct raft *);
 void members_free(struct raft *);
 
+/* history.c, for open groups */
+uint64_t history_draw(struct raft *); /* a new identity */
+void history_review(struct raft *);   /* the leader gives the log one, if it has none and that is safe */
+struct str history_sign(struct raft *, struct str append); /* with the credentials; in the host's scratch */
+void history_announce(struct raft *); /* if that is due */
+void history_take_announcement(struct raft *, const struct raft_message *);
+uint64_t history_ballot_token(const struct raft *);	   /* any group's */
+bool history_admits_ballot(const struct raft *, const struct wire_ballot *, struct str reply);
+bool history_admits_append(struct raft *, const struct wire_append *);
+
+/* lineage.c */
+void lineage_extend(struct raft *, struct wire_lineage *); /* by the term that this leader begins */
+void lineage_tell(struct raft *, const struct raft_peer *); /* a candidate or leader; NULL is fine */
+void lineage_compare(struct raft *, const struct wire_signal *);
+
 /* election.c */
 void election_follow(struct raft *, uint64_t term); /* as a follower without a leader */
 void election_leader_lost(struct raft *);
@@ -170,6 +185,7 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 bool space_skips(struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
 bool space_refuses(const struct raft *, const struct wire_append *); /* the same for an entry of a catch-up */
 enum raft_resource space_lacking(const struct raft *); /* a follower asks its leader not to rely on it for new messages */
+bool space_is_full(const struct raft_host *); /* its disk has no room for new messages, however short its logs are */
 bool space_is_half_used(const struct raft *); /* of its credit */
 void space_freed(struct raft *);  /* after a compaction */
 void space_review(struct raft *); /* the leader looks for a shortage */

@@ -37,6 +37,8 @@ detach(struct raft *g)
 		id_table_remove(&g->host->groups, raft_key(str_of(g->name)));
 	if (g->touched)
 		TAILQ_REMOVE(&g->host->touched, g, touched_link);
+	if (g->host->open_group == g)
+		g->host->open_group = NULL;
 	g->started = g->touched = false;
 	wheel_stop(g->host->timers, &g->timer);
 }
@@ -190,7 +192,10 @@ raft_forget(struct raft *g)
 	snapshot_drop(g);
 	compaction_forget(g);
 	g->doubt = true;
-	g->suspended = g->diverged = false;
+	g->term_unsure |= g->history.abandoned; /* its terms were those of another history */
+	g->history = (struct raft_history){ .id = 0 };
+	g->kinship.term = g->kinship.snapshot = 0;
+	g->suspended = g->diverged = g->log_elsewhere = false;
 }
 
 void
@@ -241,8 +246,10 @@ raft_start(struct raft *g, struct raft_mode mode)
 	g->started = true;
 	g->suspended = false;
 	g->mode = mode;
-	if (mode.open)
+	if (mode.open) {
 		g->host->account = mode.account;
+		g->host->open_group = g;
+	}
 	g->election.foreign_from = g->host->now + ELECTION_MS;
 	g->loss.term = g->term;
 	g->loss.leader = g->vote;

@@ -13,6 +13,7 @@ static const char *const classes[] = {
 	[CHANNEL_BALLOT] = "V",
 	[CHANNEL_PROPOSE] = "P",
 	[CHANNEL_REMOVE] = "RP",
+	[CHANNEL_CREDENTIALS] = "H",
 	[CHANNEL_ACK] = "R",
 	[CHANNEL_VOTE] = "VR",
 	[CHANNEL_PRE_VOTE] = "PV",
@@ -103,6 +104,7 @@ wire_append_decode(struct str bytes, struct wire_append *a)
 	a->sender_term = rd_uvarint(&in);
 	if (a->sender_term == 0 || in.short_)
 		a->sender_term = a->term;
+	a->trailer = rd_bytes(&in, rd_left(&in));
 	return (a->sender_term > WIRE_NUMBER_MAX || a->sender_term < a->term ? -1 : 0);
 }
 
@@ -213,6 +215,29 @@ wire_members_remove(struct wire_members *m, uint64_t id)
 			m->ids[i] = m->ids[--m->count];
 }
 
+/* A malformed one is empty. */
+static void
+rd_lineage(struct rd *in, struct wire_lineage *l)
+{
+	uint32_t count = rd_u8(in);
+
+	for (uint32_t i = 0; i < count && i < WIRE_LINEAGE_MAX; i++) {
+		l->terms[i].index = rd_number(in);
+		l->terms[i].nonce = rd_u32(in);
+	}
+	l->count = in->short_ || count > WIRE_LINEAGE_MAX ? 0 : count;
+}
+
+static void
+wr_lineage(struct wr *out, const struct wire_lineage *l)
+{
+	wr_u8(out, (uint8_t)l->count);
+	for (uint32_t i = 0; i < l->count; i++) {
+		wr_u64(out, l->terms[i].index);
+		wr_u32(out, l->terms[i].nonce);
+	}
+}
+
 int
 wire_members_decode(struct str bytes, struct wire_members *m)
 {
@@ -220,12 +245,18 @@ wire_members_decode(struct str bytes, struct wire_members *m)
 	uint32_t count;
 
 	m->count = 0;
+	m->history = m->lineage.count = 0;
 	m->size = rd_u32(&in);
 	if ((count = rd_u32(&in)) > GROUP_PEERS_MAX)
 		return (-1);
 	for (uint32_t i = 0; i < count; i++)
 		wire_members_add(m, rd_id(&in));
-	return (in.short_ ? -1 : 0);
+	if (in.short_)
+		return (-1);
+	(void)rd_u16(&in);
+	m->history = rd_u64(&in);
+	rd_lineage(&in, &m->lineage);
+	return (0);
 }
 
 struct str
@@ -238,7 +269,30 @@ wire_members_encode(uint8_t to[WIRE_MEMBERS_BYTES], const struct wire_members *m
 	for (uint32_t i = 0; i < m->count; i++)
 		wr_u64(&out, m->ids[i]);
 	wr_u16(&out, 0); /* nats-server's domain extension state, which receivers ignore */
+	if (m->history != 0 || m->lineage.count > 0) {
+		wr_u64(&out, m->history);
+		wr_lineage(&out, &m->lineage);
+	}
 	return (written(&out));
+}
+
+int
+wire_credentials_decode(struct str bytes, struct wire_credentials *c)
+{
+	struct rd in = rd_of(bytes.p, bytes.n);
+
+	c->has_assets = (rd_u8(&in) & 1) != 0;
+	return (wire_members_decode(rd_bytes(&in, rd_left(&in)), &c->members));
+}
+
+void
+wire_credentials_encode(struct wr *out, const struct wire_credentials *c)
+{
+	uint8_t bytes[WIRE_MEMBERS_BYTES];
+	struct str members = wire_members_encode(bytes, &c->members);
+
+	wr_u8(out, c->has_assets ? 1 : 0);
+	wr_bytes(out, members.p, members.n);
 }
 
 /* ---- signals ---- */

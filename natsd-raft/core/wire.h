@@ -39,6 +39,7 @@ struct wire_append {
 	uint16_t count;
 	struct str items;
 	uint64_t sender_term; /* a varint behind the items, where 0 stands for `term` */
+	struct str trailer;   /* behind that; nats-server and earlier releases ignore it */
 	bool control;	      /* an item concerns membership or leadership */
 };
 
@@ -100,12 +101,24 @@ struct str wire_vote_encode(uint8_t to[WIRE_VOTE_BYTES], const struct wire_vote 
 
 /* ---- membership: nats-server's "peer state" ---- */
 
-#define WIRE_MEMBERS_BYTES (10u + GROUP_PEERS_MAX * PEER_ID_BYTES)
+#define WIRE_LINEAGE_MAX 8u
+#define WIRE_MEMBERS_BYTES (19u + 12u * WIRE_LINEAGE_MAX + GROUP_PEERS_MAX * PEER_ID_BYTES)
+
+struct wire_lineage { /* the most recent terms, oldest first */
+	uint32_t count;
+	struct wire_term_start {
+		uint64_t index;
+		uint32_t nonce;
+	} terms[WIRE_LINEAGE_MAX];
+};
 
 struct wire_members {
 	uint32_t size; /* above count while the meta group has not met all its servers */
 	uint32_t count;
 	uint64_t ids[GROUP_PEERS_MAX];
+	/* nats-server and releases up to 1.1.0 ignore these. */
+	uint64_t history; /* the identity of an open group; 0: none */
+	struct wire_lineage lineage;
 };
 
 int wire_members_decode(struct str, struct wire_members *);
@@ -113,6 +126,18 @@ struct str wire_members_encode(uint8_t to[WIRE_MEMBERS_BYTES], const struct wire
 bool wire_members_has(const struct wire_members *, uint64_t id);
 void wire_members_add(struct wire_members *, uint64_t id);    /* leaves size alone */
 void wire_members_remove(struct wire_members *, uint64_t id); /* likewise */
+
+/* ---- the trailer of an open group's broadcasts ---- */
+
+#define WIRE_CREDENTIALS_BYTES (1u + WIRE_MEMBERS_BYTES)
+
+struct wire_credentials {
+	bool has_assets; /* the log may assign a stream */
+	struct wire_members members;
+};
+
+int wire_credentials_decode(struct str, struct wire_credentials *);
+void wire_credentials_encode(struct wr *, const struct wire_credentials *);
 
 /* ---- signals; unknown types are ignored ---- */
 
@@ -129,8 +154,12 @@ enum {
 	SIGNAL_VOUCH = 6,     /* leader: a log that reaches index lacks nothing */
 	SIGNAL_CHUNK = 7,     /* leader: data is part of snapshot index, at offset value */
 	SIGNAL_CHUNK_ASK = 8, /* follower: continue snapshot index at offset value */
-	SIGNAL_END_ASK = 9,   /* follower: where does the log end?  value: a token */
+	SIGNAL_END_ASK = 9,   /* follower: where does the log end?  value: a token, or its commit index */
 	SIGNAL_END = 10,      /* leader: at index, as of the question with the token value */
+	SIGNAL_LINEAGE = 11,  /* follower or voter: index is committed, in the term with the nonce value, or 0 */
+	SIGNAL_FORKED = 12,   /* leader: its own log has another term there */
+	SIGNAL_KIN = 13,      /* leader of an open group: it has the same */
+	SIGNAL_FULL = 14,     /* before each pulse, while the sender's disk has no room for new messages */
 };
 
 struct wire_signal {
@@ -152,6 +181,7 @@ enum wire_channel {
 	CHANNEL_BALLOT,
 	CHANNEL_PROPOSE,
 	CHANNEL_REMOVE,
+	CHANNEL_CREDENTIALS, /* only natsd's */
 	/* $NRG.<class>.<server>.<group>.<token>; nats-server uses them only to reply to */
 	CHANNEL_ACK,
 	CHANNEL_VOTE,

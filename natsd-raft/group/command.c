@@ -9,6 +9,7 @@ static void
 read_ids(struct str ids, struct wire_members *m)
 {
 	m->count = 0;
+	m->history = m->lineage.count = 0;
 	for (size_t at = 0; at + PEER_ID_BYTES <= ids.n; at += PEER_ID_BYTES)
 		wire_members_add(m, peer_of_text((struct str){ ids.p + at, PEER_ID_BYTES }));
 	m->size = m->count;
@@ -22,9 +23,12 @@ find_or_create(struct groups *gs, const struct group_open *o)
 	struct wire_members members;
 
 	if (old != NULL && old->raft->diverged && raft_log_is_expendable(old->raft)) {
+		if (old->raft->history.abandoned)
+			log_info("JetStream has no streams, and joins a cluster that was founded apart from its own");
+		else
+			joining = true; /* its copy may be older than the candidate's */
 		raft_stop(old->raft);
 		raft_forget(old->raft);
-		joining = true; /* its copy may be older than the candidate's */
 	}
 	read_ids(o->peers, &members);
 	if (joining)
@@ -66,9 +70,10 @@ static void
 run(struct groups *gs, struct group *g, const struct group_open *o)
 {
 	struct raft_mode mode = { .open = (o->options & GROUP_MANAGED) == 0,
-		.observer = g->observer || gs->standing_by, .in_memory = stored_of(g)->in_memory,
+		.observer = g->observer || gs->standing_by || gs->leaving != LEAVING_NO, .in_memory = stored_of(g)->in_memory,
 		.successor = (o->options & GROUP_SUCCESSOR) != 0, .account = o->traffic_account };
 
+	mode.has_lineage = !mode.in_memory;
 	if (g->raft->started && g->raft->mode.account != mode.account)
 		groups_unlisten(gs, g);
 	if (g->raft->mode.account != mode.account)
@@ -255,6 +260,9 @@ command(struct groups *gs, struct group *g, const struct frame_group *f)
 	case GROUP_COMPACT:
 		raft_compact(g->raft, f->index, f->data.n > 0 ? f->data : buf_str(&g->state));
 		buf_free(&g->state);
+		break;
+	case GROUP_VACANT:
+		raft_vacate(g->raft, f->index);
 		break;
 	case GROUP_OBSERVE:
 		g->observer = f->index != 0;

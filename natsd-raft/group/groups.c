@@ -15,6 +15,7 @@
 #define WINDOW_BYTES ((uint64_t)8 << 20)
 #define WINDOW_MEMORY_PARTS 128u
 #define SPARED_SEGMENTS 6u /* natsd-js needs about so much to rewrite a block */
+#define STEP_DOWN_MS 1200 /* that natsd-js has for its groups when the server leaves */
 #define SPACE_MS 100
 #define SPACE_PART 64u /* of the free space may be written until it is measured again */
 #define VOLUME_MIN ((uint64_t)32 << 20) /* a fuller disk gets no smaller sizes */
@@ -114,7 +115,13 @@ on_elected(void *ctx, struct raft *raft)
 	report_election(ctx, group_of(raft));
 }
 
-static const struct raft_env env = { on_send, raft_store_write, on_changed, on_read, on_elected };
+static void
+on_foreign(void *ctx, struct raft *raft, uint64_t leader, const struct wire_credentials *c)
+{
+	report_other_history(ctx, group_of(raft), leader, c);
+}
+
+static const struct raft_env env = { on_send, raft_store_write, on_changed, on_read, on_elected, on_foreign };
 
 /* ---- the hub's calls ---- */
 
@@ -134,12 +141,19 @@ groups_message(struct groups *gs, const struct hub_request *rq)
 	hub_done(rq->link, rq->at, rq->end);
 }
 
+bool
+groups_awaits_step_down(const struct groups *gs, const struct group *g)
+{
+	return (gs->leaving == LEAVING_BY_OWNERS && g->raft->role == RAFT_LEADER && !g->raft->mode.open);
+}
+
 void
 groups_apply_mode(const struct groups *gs, struct group *g)
 {
 	struct raft_mode mode = g->raft->mode;
 
-	mode.observer = g->observer || g->failed || gs->standing_by;
+	mode.observer = g->observer || g->failed || gs->standing_by ||
+	    (gs->leaving != LEAVING_NO && !groups_awaits_step_down(gs, g));
 	raft_set_mode(g->raft, mode);
 }
 
@@ -172,7 +186,25 @@ disk_hangs(struct groups *gs, struct err *e)
 	return (true);
 }
 
-/* A server that is leaving, or cannot apply or store entries, leaves the leading to others. */
+/* natsd-js first answers its clients, and then hands over the groups that it leads. */
+static void
+check_leaving(struct groups *gs)
+{
+	enum leaving before = gs->leaving;
+	struct group *g;
+
+	if (gs->leaving == LEAVING_NO && (hub_lame_duck(gs->hub) || hub_shuts_down(gs->hub))) {
+		gs->leaving = LEAVING_BY_OWNERS;
+		gs->leaving_since = gs->host->now;
+	}
+	if (gs->leaving == LEAVING_BY_OWNERS && (gs->host->now - gs->leaving_since >= STEP_DOWN_MS || hub_has_ended(gs->hub, ROLE_JS)))
+		gs->leaving = LEAVING_AT_ONCE;
+	if (gs->leaving != before)
+		TAILQ_FOREACH(g, &gs->all, link)
+			groups_apply_mode(gs, g);
+}
+
+/* A server that cannot apply or store entries leaves the leading to others. */
 static void
 check_fitness(struct groups *gs)
 {
@@ -182,7 +214,7 @@ check_fitness(struct groups *gs)
 
 	if (hub_js_is_up(gs->hub))
 		gs->js_seen = gs->host->now;
-	stand_by = failed || gs->host->patience == 0 || hub_lame_duck(gs->hub) || gs->host->now - gs->js_seen > JS_AWAY_MS;
+	stand_by = failed || gs->host->now - gs->js_seen > JS_AWAY_MS;
 	if (failed == gs->host->disk_failed && stand_by == gs->standing_by)
 		return;
 	if (failed && !gs->host->disk_failed)
@@ -200,12 +232,12 @@ measure_space(struct groups *gs)
 {
 	struct raft_host *h = gs->host;
 
-	if (h->now - gs->space_at < SPACE_MS && h->synced - h->free_as_of <= h->free_bytes / SPACE_PART)
+	if (h->now - gs->space_at < SPACE_MS && h->synced - h->free_as_of <= h->free_bytes / SPACE_PART &&
+	    !raft_store_uses_reserve(gs->store))
 		return;
 	gs->space_at = h->now;
 	h->free_as_of = h->synced;
-	if (disk_space(gs->disk, DISK_ROOT, &h->free_bytes) != 0)
-		h->free_bytes = UINT64_MAX;
+	raft_store_measure(gs->store);
 }
 
 int
@@ -219,6 +251,7 @@ groups_turn(struct groups *gs)
 	raft_synced(gs->host, raft_store_synced(gs->store));
 	measure_space(gs);
 	check_fitness(gs);
+	check_leaving(gs);
 	check_reopening(gs);
 	vouch_review(gs->vouched, gs->host);
 	core_due = raft_flush(gs->host);
@@ -300,10 +333,16 @@ groups_await_successors(void *groups)
 		return (false);
 	if (gs->host->patience > 0) {
 		groups_read_clock(gs);
+		check_leaving(gs);
 		TAILQ_FOREACH(g, &gs->all, link)
+			if (groups_awaits_step_down(gs, g) && g->raft->lead.successor == 0)
+				return (true);
+		gs->leaving = LEAVING_AT_ONCE;
+		TAILQ_FOREACH(g, &gs->all, link) {
 			raft_resign(g->raft);
+			groups_apply_mode(gs, g);
+		}
 		raft_host_leave(gs->host, false);
-		check_fitness(gs);
 	}
 	TAILQ_FOREACH(g, &gs->all, link)
 		if (raft_may_elect_another(g->raft))

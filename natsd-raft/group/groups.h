@@ -40,6 +40,12 @@ stored_of(const struct group *g)
 	return (g->raft->owner);
 }
 
+enum leaving { /* in lame duck mode or at a shutdown.  No group campaigns then */
+	LEAVING_NO,
+	LEAVING_BY_OWNERS, /* natsd-js is asked to step down */
+	LEAVING_AT_ONCE,
+};
+
 struct groups { /* the caller zeroes it and sets `hub` */
 	struct hub *hub;
 	struct disk *disk;
@@ -65,6 +71,8 @@ struct groups { /* the caller zeroes it and sets `hub` */
 	bool announced;	 /* READY was sent */
 	bool blocked;	 /* the ring to natsd-js was full */
 	bool standing_by; /* no group may lead */
+	enum leaving leaving;
+	int64_t leaving_since;
 };
 
 static inline struct group *
@@ -88,6 +96,7 @@ int groups_turn(struct groups *); /* as turn() of struct hub_role */
 void groups_read_clock(struct groups *);
 void groups_listen(struct groups *, const struct group *, uint32_t account);
 void groups_unlisten(struct groups *, const struct group *);
+bool groups_awaits_step_down(const struct groups *, const struct group *); /* its status has GROUP_LEAVING */
 void groups_apply_mode(const struct groups *, struct group *);
 
 /* command.c */
@@ -97,6 +106,7 @@ void group_free(struct group *);
 void report_ready(struct groups *);
 int report_frame(struct groups *, struct frame_group);
 void report_election(struct groups *, struct group *); /* before the new leader's first message */
+void report_other_history(struct groups *, const struct group *, uint64_t leader, const struct wire_credentials *);
 void report_group(struct groups *, struct group *, bool status_due);
 void report_forget(struct groups *, struct group *);
 int64_t report_turn(struct groups *); /* returns when it is next due */

@@ -6,7 +6,6 @@
 #include "common/base/checksum.h"
 #include "natsd-raft/group/groups.h"
 
-#define CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */
 #define STATUS_MS 100
 #define CONTACTS_MS 1000
 #define CONTACT_BYTES 16u
@@ -62,6 +61,12 @@ fail(struct groups *gs, struct group *g, const char *why)
 
 /* ---- STATUS ---- */
 
+static bool
+is_contradicted(const struct raft *r)
+{
+	return (r->diverged && !raft_log_is_expendable(r));
+}
+
 static uint32_t
 state_of(const struct groups *gs, const struct group *g)
 {
@@ -76,7 +81,7 @@ state_of(const struct groups *gs, const struct group *g)
 		state |= GROUP_LEARNER;
 	if (r->host->now < r->rescue_until)
 		state |= GROUP_RESCUED;
-	if (g->failed || gs->host->disk_failed)
+	if (g->failed || gs->host->disk_failed || is_contradicted(r))
 		state |= GROUP_FAILED;
 	if (r->diverged)
 		state |= GROUP_DIVERGED;
@@ -85,9 +90,11 @@ state_of(const struct groups *gs, const struct group *g)
 	if (raft_wants_snapshot(r))
 		state |= GROUP_WANTS_SNAPSHOT;
 	if (r->lead.congested_at != 0)
-		state |= r->host->now - r->lead.congested_at < CONGESTION_MS ? GROUP_CONGESTED : GROUP_REFUSES;
+		state |= r->host->now - r->lead.congested_at < RAFT_CONGESTION_MS ? GROUP_CONGESTED : GROUP_REFUSES;
 	if (r->lead.shortage.resource == RESOURCE_MEMORY)
 		state |= GROUP_LACKS_MEMORY;
+	if (groups_awaits_step_down(gs, g))
+		state |= GROUP_LEAVING;
 	return (state);
 }
 
@@ -183,6 +190,8 @@ send_snapshot(struct groups *gs, struct group *g, const struct raft_snapshot *s)
 	char head[GROUP_ITEM_HEAD];
 	struct wr out = wr_of(head, sizeof(head));
 
+	if (s->at.index == g->raft->kinship.snapshot)
+		(void)report_frame(gs, (struct frame_group){ .verb = GROUP_CONTINUED, .id = g->id, .index = s->at.index });
 	group_item_head(&out, ITEM_SNAPSHOT, s->data.n);
 	send_committed(gs, g, s->at, (struct str){ head, sizeof(head) }, s->data);
 }
@@ -230,21 +239,38 @@ report_election(struct groups *gs, struct group *g)
 	gs->contacts_at = 0; /* the first requests wait for CONTACTS, and need the other servers' clocks */
 }
 
+/* It is repeated with each heartbeat, so one may be dropped. */
+void
+report_other_history(struct groups *gs, const struct group *g, uint64_t leader, const struct wire_credentials *c)
+{
+	char ids[GROUP_PEERS_MAX * PEER_ID_BYTES];
+	struct wr out = wr_of(ids, sizeof(ids));
+
+	for (uint32_t i = 0; i < c->members.count; i++)
+		wr_u64(&out, c->members.ids[i]);
+	if (has_room(gs))
+		(void)report_frame(gs, (struct frame_group){ .verb = GROUP_OTHER_HISTORY, .id = g->id, .index = leader,
+		    .term = c->has_assets ? 1 : 0, .data = { ids, wr_len(&out) } });
+}
+
 /* A new term is reported before its entries; a leader's resignation after those it committed. */
 void
 report_group(struct groups *gs, struct group *g, bool status_due)
 {
+	if (gs->leaving != LEAVING_NO && g->raft->role != RAFT_LEADER && !g->raft->mode.observer) /* it has handed over */
+		groups_apply_mode(gs, g);
 	if (g->raft->role == RAFT_LEADER) /* there may have been no front at the election */
 		ping_routes(gs, stored_of(g)->took_over_at);
-	if (g->raft->diverged && !g->failed && !raft_log_is_expendable(g->raft))
-		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
-		    "with them, so keep its store_dir and see docs/troubleshooting.md");
 	if (has_room(gs)) {
 		if (g->reported.all == 0 || g->reported.term != g->raft->term)
 			send_status(gs, g, true);
 		deliver(gs, g);
 		send_status(gs, g, status_due);
 	}
+	/* natsd-js first gets all that is committed here, since no other member may have it. */
+	if (is_contradicted(g->raft) && !g->failed && g->delivered >= raft_applicable(g->raft))
+		fail(gs, g, "the leader's log contradicts committed entries; this copy may be the only one "
+		    "with them, so keep its store_dir and see docs/troubleshooting.md");
 	if (gs->blocked) {
 		defer(gs, g);
 	} else if (g->read_term != 0) {

@@ -104,11 +104,11 @@ run_step(struct raft *g, unsigned step, struct str bytes)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const struct raft_env env = { on_send, on_write, on_changed, on_read, NULL };
+	static const struct raft_env env = { on_send, on_write, on_changed, on_read, NULL, NULL };
 	uint64_t position = 0;
 	struct raft_host *host = raft_host_new(&env, &position, STR("n1"), 1, 1);
-	struct wire_members members = { 3, 3,
-		{ host->id, peer_of_text(STR("44jzkV9D")), peer_of_text(STR("BXScrY9i")) } };
+	struct wire_members members = { .size = 3, .count = 3,
+		.ids = { host->id, peer_of_text(STR("44jzkV9D")), peer_of_text(STR("BXScrY9i")) } };
 	struct raft *g = raft_new(host, STR("G"), NULL);
 
 	raft_create(g, &members, false);

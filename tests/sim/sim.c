@@ -86,7 +86,7 @@ disk_replay(struct sim_server *s)
 
 /* ---- servers ---- */
 
-static const struct raft_env env = { network_send, disk_append, oracle_changed, oracle_read, NULL };
+static const struct raft_env env = { network_send, disk_append, oracle_changed, oracle_read, NULL, NULL };
 
 static void
 create_group(struct sim_server *s)
@@ -123,7 +123,7 @@ sim_start(struct sim_server *s)
 	s->checked = s->disk.len = 0;
 	raft_save(s->raft);
 	s->synced = s->disk.len;
-	raft_start(sim_enter(s), (struct raft_mode){ .open = sim->open });
+	raft_start(sim_enter(s), (struct raft_mode){ .open = sim->open, .has_lineage = true });
 }
 
 void

@@ -373,6 +373,8 @@ START_TEST(a_leader_that_may_not_compact_is_congested_until_the_member_is_comple
 {
 	depend_on_an_incomplete_member(_i);
 	propose_four_megabytes();
+	sim_run(sim, 100); /* until the last entry is committed */
+	ck_assert_uint_eq(raft_applicable(leader->raft), leader->raft->log.last.index);
 	sim_compact(leader);
 	sim_run(sim, 1000);
 	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
@@ -385,6 +387,27 @@ START_TEST(a_leader_that_may_not_compact_is_congested_until_the_member_is_comple
 	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
 	ck_assert_uint_eq(leader->raft->log.bytes, 0);
 	ck_assert_uint_eq(second->raft->log.bytes, 0);
+}
+END_TEST
+
+START_TEST(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full)
+{
+	start_three(_i);
+	sim_run(sim, 5000);
+	FOR_SERVERS(s, sim)
+		s->host->spared_bytes = 3 << 20;
+	second->host->free_bytes = 0;
+	sim_run(sim, 500);
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
+	third->host->free_bytes = 0;
+	sim_run(sim, 500);
+	ck_assert_int_ne(leader->raft->lead.congested_at, 0);
+	sim_run(sim, 10000);
+	ck_assert(leader->raft->asleep);
+	ck_assert_int_ne(leader->raft->lead.congested_at, 0);
+	second->host->free_bytes = UINT64_MAX;
+	sim_run(sim, 500);
+	ck_assert_int_eq(leader->raft->lead.congested_at, 0);
 }
 END_TEST
 
@@ -726,6 +749,7 @@ UNIT_MAIN("sim",
 	SCRIPT(a_needed_follower_keeps_room_for_a_snapshot);
 	SCRIPT(no_snapshot_replaces_the_only_other_copy);
 	SCRIPT(a_leader_that_may_not_compact_is_congested_until_the_member_is_complete);
+	SCRIPT(an_idle_leader_admits_no_message_while_the_disks_of_its_majority_are_full);
 	SCRIPT(two_full_followers_do_not_both_get_the_snapshot_that_they_ask_for);
 	SCRIPT(complete_followers_keep_their_long_logs_and_hold_the_leader_back);
 	SCRIPT(new_members_that_still_fetch_do_not_hold_the_leader_back);

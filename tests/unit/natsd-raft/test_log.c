@@ -41,7 +41,7 @@ on_changed(void *ctx, struct raft *g)
 static struct server
 open_on(struct disk *d)
 {
-	static const struct raft_env env = { on_send, raft_store_write, on_changed, NULL, NULL };
+	static const struct raft_env env = { on_send, raft_store_write, on_changed, NULL, NULL, NULL };
 	struct raft_store_options options = { .keys = &keys, .server_run = server_run,
 		.segment_bytes = JOURNAL_SEGMENT_MIN, .generation_bytes = 32768 };
 	struct server s = { .host = raft_host_new(&env, NULL, STR("n1"), 1, 1) };
@@ -89,7 +89,7 @@ found(struct server s, const char *name)
 static struct raft *
 start(const char *name, bool in_memory)
 {
-	struct wire_members members = { 1, 1, { server.host->id } };
+	struct wire_members members = { .size = 1, .count = 1, .ids = { server.host->id } };
 	struct raft *g =
 	    raft_store_create(server.store, str_of(name), &members, false, in_memory)->raft;
 

@@ -84,9 +84,9 @@ expect(const char *subject, struct str payload)
 static void
 setup(void)
 {
-	static const struct raft_env env = { on_send, on_write, on_changed, NULL, NULL };
+	static const struct raft_env env = { on_send, on_write, on_changed, NULL, NULL, NULL };
 	struct wire_members members = {
-	    3, 3, {peer_of_text(STR(N1)), peer_of_text(STR(N2)), peer_of_text(STR(N3))}};
+	    .size = 3, .count = 3, .ids = {peer_of_text(STR(N1)), peer_of_text(STR(N2)), peer_of_text(STR(N3))}};
 
 	group = raft_new(raft_host_new(&env, NULL, STR("n1"), 1, 1000), STR("G"), NULL);
 	raft_create(group, &members, false);
@@ -317,6 +317,55 @@ START_TEST(committed_entries_are_never_cut)
 }
 END_TEST
 
+/* Entries 1 and 2 of term 5 are committed. */
+static void
+follow_to_second_entry(void)
+{
+	follow();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\2", "\5", "\1", "\1") ITEM_X));
+	expect(INBOX, STR(ACK("\5", "\2", N1, "\1")));
+}
+
+START_TEST(a_later_term_below_the_snapshot_is_not_confirmed)
+{
+	follow_to_second_entry();
+	group->secured = 2;
+	raft_compact(group, 2, STR("s"));
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N3, "\6", "\1", "\5", "\1", "\1") ITEM_X));
+	ck_assert(group->diverged);
+}
+END_TEST
+
+START_TEST(another_entry_of_the_same_term_is_not_confirmed)
+{
+	follow_to_second_entry();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\1", "\5", "\1", "\1") "\2\0\0\0\0y\0"));
+	ck_assert(group->diverged);
+}
+END_TEST
+
+static void
+hear_of_end(uint64_t index, uint64_t asked_at)
+{
+	char bytes[WIRE_SIGNAL_HEAD];
+	struct wr out = wr_of(bytes, sizeof(bytes));
+
+	wire_signal_encode(&out, &(struct wire_signal){ .type = SIGNAL_END, .from = peer_of_text(STR(N2)), .term = 5,
+	    .index = index, .value = asked_at });
+	receive("$NRG.N." N1 ".G.0", "", (struct str){ bytes, wr_len(&out) });
+}
+
+START_TEST(a_leader_whose_log_ends_below_the_commit_is_not_followed)
+{
+	follow_to_second_entry();
+	receive("$NRG.AE.G", INBOX, STR(APPEND(N2, "\5", "\1", "\5", "\1", "\0") "\0"));
+	hear_of_end(2, 2);
+	ck_assert(!group->diverged);
+	hear_of_end(1, 2);
+	ck_assert(group->diverged);
+}
+END_TEST
+
 START_TEST(a_vouched_leader_is_not_given_up)
 {
 	struct raft_remote *leader;
@@ -349,5 +398,8 @@ UNIT_MAIN("protocol",
 	tcase_add_test(tc, a_leader_serves_catch_ups_and_snapshots);
 	tcase_add_test(tc, a_slow_disk_bounds_what_a_follower_takes);
 	tcase_add_test(tc, committed_entries_are_never_cut);
+	tcase_add_test(tc, a_later_term_below_the_snapshot_is_not_confirmed);
+	tcase_add_test(tc, another_entry_of_the_same_term_is_not_confirmed);
+	tcase_add_test(tc, a_leader_whose_log_ends_below_the_commit_is_not_followed);
 	tcase_add_test(tc, a_vouched_leader_is_not_given_up);
 )
