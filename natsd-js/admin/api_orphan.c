@@ -27,14 +27,6 @@ check_current(struct api_call *c)
 	return (cl->was_current && cl->current ? 0 : api_refuse(c, API_CLUSTER_NOT_AVAIL));
 }
 
-static bool
-is_orphan(const struct js_stream *s)
-{
-	const struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
-
-	return (a == NULL || (asset_is_settled(a) && (s->replica == NULL || !asset_is_here(a))));
-}
-
 static void
 write_orphan(struct json_out *j, const struct js_stream *s)
 {
@@ -55,14 +47,14 @@ write_orphans(struct json_out *j, const struct jetstream *js)
 
 	NAME_LIST_FOREACH(a, &js->accounts)
 		NAME_LIST_FOREACH(s, &a->streams)
-			if (is_orphan(s))
+			if (orphans_include(s))
 				write_orphan(j, s);
 }
 
 int
 api_orphan_list(struct api_call *c)
 {
-	if (check_current(c) != 0)
+	if (!(c->js->cluster->meta.status.state & GROUP_DIVERGED) && check_current(c) != 0) /* else by its own catalogue */
 		return (-1);
 	json_kstr(c->j, "server", js_server_name(c->js));
 	json_key(c->j, "orphans");
@@ -84,7 +76,7 @@ delete_named(struct api_call *c, const struct named *named)
 		return (-1);
 	if (s == NULL)
 		return (api_refuse(c, API_STREAM_NOT_FOUND));
-	if (!is_orphan(s))
+	if (!orphans_include(s))
 		return (api_fail(&c->why, API_STREAM_DELETE, "the stream is assigned, and no orphan", NULL));
 	if (!request_claims(c->rq, s->lane) ||
 	    request_defer(c->rq, js_stream_is_busy(s) ? WAIT_STREAM : consumers_shed(s, false)) ||

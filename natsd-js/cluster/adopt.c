@@ -89,12 +89,20 @@ host_restore_consumer(struct js_consumer *c, const struct assignment *as)
 /* ---- adopting ---- */
 
 bool
+host_may_adopt(const struct asset *a, const struct js_stream *s)
+{
+	const struct assignment *as = a->applied;
+
+	return (as != NULL && s->offline == NULL && membership_preferred(&as->group) == a->cluster->self &&
+	    (as->group.peers.n == 1 || as->state.n > 0) && as->group.memory == (s->lane->index == STORAGE_MEMORY));
+}
+
+bool
 host_adopt(struct asset *a, struct js_stream *s)
 {
 	const struct assignment *as = a->applied;
 
-	if (as == NULL || s->offline != NULL || membership_preferred(&as->group) != a->cluster->self ||
-	    (as->group.peers.n > 1 && as->state.n == 0))
+	if (!host_may_adopt(a, s))
 		return (false);
 	replica_set_duty(replica_new(s, NULL), DUTY_LEAD);
 	s->replica->assigned = a->index;
@@ -110,7 +118,7 @@ adopt_if_assigned(struct js_stream *s)
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
 
 	s->js->cluster->control->has_strays = true;
-	s->js->cluster->control->has_orphans |= s->js->cluster->was_current; /* it, or one of its consumers */
+	orphans_review_in(s->js->cluster, 0); /* it may be one, or have such a consumer */
 	if (a != NULL)
 		refetch_adopt(a);
 	if (s->replica == NULL && s->offline == NULL && (a == NULL || !host_adopt(a, s)))
@@ -123,7 +131,7 @@ static enum result
 load_consumer_replicas(struct js_stream *s, struct stream_keys_cursor *cursor)
 {
 	if (s->replica != NULL)
-		s->js->cluster->control->has_orphans |= s->js->cluster->was_current;
+		orphans_review_in(s->js->cluster, 0);
 	return (replicas_load_consumers(s, cursor));
 }
 
@@ -136,6 +144,8 @@ host_load_stream(struct js_account *a, struct lane *lane, struct stream *stored)
 		backups_end_interrupted(s);
 	if (s != NULL && !a->js->standalone)
 		STEPS_UNIT(replicas_load(s); adopt_if_assigned(s));
+	else if (s != NULL)
+		replicas_load_alone(s);
 	blame_nobody();
 	return (s);
 }
@@ -224,7 +234,8 @@ host_is_spreading(const struct js_consumer *c)
 static void
 register_if_stray(struct js_consumer *c)
 {
-	if (c->stream->replica == NULL || (c->stream->loading == NULL && (c->replica != NULL || c->config->direct)))
+	if (c->stream->replica == NULL || !replica_is_assigned(c->stream->replica) ||
+	    (c->stream->loading == NULL && (c->replica != NULL || c->config->direct)))
 		return;
 	if (!js_stream_is_busy(c->stream)) { /* it may be new, and search for its start */
 		steps_take(REGISTER_STEPS);
@@ -243,48 +254,6 @@ host_register_strays(struct cluster *cl)
 		cl->control->passes[PASS_STRAYS].ops.end = host_register_strays;
 	else
 		pass_begin(cl, PASS_STRAYS, (struct pass_ops){ .consumer = register_if_stray });
-}
-
-/* ---- orphans ---- */
-
-/* Its stream shows that the meta log is the one that created it, so a compacted entry removed it. */
-bool
-host_remove_consumer(const struct replica *r)
-{
-	const struct replica *owner = r->stream->replica;
-	const struct assignment *stream = replica_assignment(owner);
-	struct asset *a;
-
-	if (r->consumer == NULL || stream == NULL || r->assigned > r->cluster->meta_index ||
-	    !assignment_is(stream, owner->created, owner->name))
-		return (false);
-	a = asset_get(r->cluster, &(struct assignment){ .account = stream->account,
-	    .stream = stream->stream, .consumer = r->consumer->name });
-	asset_set_removed(a, true);
-	asset_unsettle(a);
-	return (true);
-}
-
-static void
-retire_if_orphaned(struct replica *r)
-{
-	const struct asset *a = asset_of(r);
-
-	if (!r->cluster->removed && a != NULL && asset_is_settled(a) && asset_is_here(a))
-		replica_confirm(r);
-	if (!r->cluster->removed && (a != NULL || host_remove_consumer(r)))
-		return;
-	if (!r->cluster->removed)
-		log_warn("Detected orphaned " REPLICA_FMT ": it has no assignment, and its data is kept",
-		    REPLICA_ARG(r));
-	r->cluster->control->has_orphans = true;
-	replica_retire(r);
-}
-
-void
-host_retire_orphans(struct cluster *cl)
-{
-	pass_begin(cl, PASS_ORPHANS, (struct pass_ops){ .replica = retire_if_orphaned });
 }
 
 /* ---- logs without an owner ---- */

@@ -4,6 +4,8 @@
  */
 #include "config.h"
 
+#include <inttypes.h>
+
 #include "natsd-js/catalog/answer.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/cluster/host.h"
@@ -112,7 +114,7 @@ may_change(struct js_stream *s, const struct assignment *as)
 {
 	if (as != NULL)
 		return (js_stream_ready(s, 2 * as->config.n));
-	return (!tasks_admit_removal(s) ? WAIT_STREAM : lane_admits_removal(s->lane) ? RESULT_OK : WAIT_ROOM);
+	return (!tasks_admit_removal(s) ? WAIT_STREAM : lane_room(s->lane, 0));
 }
 
 /* It has followed entries that the replay has not reached yet. */
@@ -127,33 +129,12 @@ is_ahead(const struct replica *r, const struct asset *a)
 
 /* A group that was founded without this server's copy may have gone another way. */
 static bool
-is_obsolete(const struct replica *r, const struct asset *a)
+is_assigned(const struct replica *r, const struct asset *a)
 {
 	const struct assignment *as = a->applied;
 
-	if (as == NULL)
-		return (a->removed);
-	return (!asset_is_here(a) || !assignment_is(as, r->created, r->name) ||
-	    (strcmp(as->group.name, r->name) != 0 &&
-	    membership_preferred(&as->group) != a->cluster->self));
-}
-
-/* Only a copy that was assigned to this server can have been moved away.  Any other is in a store that does not
- * record the name under which it was written (identity.h). */
-static bool
-is_of_another_name(const struct replica *r, const struct asset *stream)
-{
-	const struct assignment *as = stream->applied;
-
-	return (r != NULL && r->assigned != 0 && r->log.member != stream->cluster->self && as != NULL &&
-	    !asset_is_here(stream) && assignment_is(as, r->created, r->name));
-}
-
-static void
-check_deletion(const struct asset *a)
-{
-	asset_require(a, a->cluster->recovered && !meta_is_applying(a->cluster) && (a->removed || a->applied != NULL),
-	    "only a committed entry deletes a copy");
+	return (as != NULL && asset_is_here(a) && assignment_is(as, r->created, r->name) &&
+	    (strcmp(as->group.name, r->name) == 0 || membership_preferred(&as->group) == a->cluster->self));
 }
 
 static enum result
@@ -203,9 +184,22 @@ follow(struct replica *r, struct asset *a)
 
 /* ---- streams ---- */
 
-/* Only the leader of a stream that ceases to exist tells of it. */
+/* Each copy of a stream that the cluster deletes ends here.  `reason` is a tombstone's verdict, an operator's request
+ * or a repair. */
 static int
-delete_stream(struct js_stream *s, bool announce, struct api_failure *why)
+delete_copy(struct js_stream *s, const char *reason, struct api_failure *why)
+{
+	int rc;
+
+	log_info("JetStream deletes its copy of stream " STREAM_FMT " with %" PRIu64 " message(s): %s", STREAM_ARG(s),
+	    stream_messages(s->stored), reason);
+	STEPS_UNIT(rc = propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
+	return (rc);
+}
+
+/* Only the leader of a stream that ceases to exist tells of it. */
+static void
+erase_logs(struct js_stream *s, bool announce)
 {
 	struct js_consumer *c;
 
@@ -213,19 +207,17 @@ delete_stream(struct js_stream *s, bool announce, struct api_failure *why)
 		consumer_erase_log(c, announce);
 	if (s->replica != NULL)
 		replica_delete(s->replica, announce);
-	return (propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, why));
 }
 
 int
 host_delete_orphan(struct js_stream *s, struct api_failure *why)
 {
 	struct asset *a = asset_find(s->js->cluster, s->account->name, s->name, STR_NONE);
-	int rc;
 
 	if (a != NULL)
 		asset_unsettle(a); /* the orphan has kept this server from hosting it */
-	STEPS_UNIT(rc = delete_stream(s, false, why));
-	return (rc);
+	STEPS_UNIT(erase_logs(s, false));
+	return (delete_copy(s, "it is an orphan, and an operator has asked for that", why));
 }
 
 /* Other streams may not have followed their lowered limits or their removal here yet.  That is no reason to refuse. */
@@ -308,6 +300,7 @@ create_stream(struct asset *a, struct js_account *account)
 	replica_new(s, NULL)->unannounced = a->created && as->state.n == 0;
 	replica_lead_from(s->replica, s->js->now);
 	s->replica->unrestored = is_receiver(a) && may_be_unrestored(a);
+	s->replica->awaits_restore = a->created && as->state.n > 0 && !is_receiver(a);
 	return (follow(s->replica, a));
 }
 
@@ -316,7 +309,8 @@ static bool
 is_half_created(const struct js_stream *s, const struct assignment *as)
 {
 	return (s->replica == NULL && s->offline == NULL && as->group.peers.n > 1 && as->state.n == 0 &&
-	    stream_created(s->stored) == as->created && stream_messages(s->stored) == 0 && s->consumers.count == 0);
+	    stream_created(s->stored) == as->created && s->consumers.count == 0 &&
+	    (stream_last_seq(s->stored) == 0 || stream_last_seq(s->stored) < s->config->first_seq));
 }
 
 static enum result
@@ -328,9 +322,9 @@ update_stream(struct asset *a, struct js_stream *s)
 
 	if (is_half_created(s, a->applied))
 		replica_lead_from(replica_new(s, NULL), s->js->now);
-	if (s->replica == NULL && !host_adopt(a, s)) {
+	if (s->replica == NULL ? !host_adopt(a, s) : !replica_is_assigned(s->replica)) {
 		api_fail(&why, API_STREAM_CREATE,
-		    "a server holds a stream of that name from outside the cluster", NULL);
+		    "a server holds an orphan of that name: adopt it with one replica there, or delete it", NULL);
 		return (fail(a, &why));
 	}
 	noted = note_orders_config(s->replica);
@@ -358,8 +352,8 @@ await_account(struct asset *a)
 static bool
 ends_failed_repair(struct js_stream *s, const struct asset *a)
 {
-	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS && is_obsolete(s->replica, a) &&
-	    lane_admits_removal(s->lane));
+	return (s->replica != NULL && s->replica->log.stage == SYNC_CUT_FAILS && !is_assigned(s->replica, a) &&
+	    lane_has_room(s->lane, 0));
 }
 
 /* Its logs stay, with their votes.  The next round creates the stream again. */
@@ -367,21 +361,67 @@ static enum result
 discard_offline(struct asset *a, struct js_stream *s)
 {
 	struct api_failure why;
-	int rc;
 
 	log_warn("JetStream stream " STREAM_FMT " is offline here, and is fetched again from its leader", STREAM_ARG(s));
 	replica_sync(s->replica, SYNC_FAILED); /* unless the copy is gone in a moment */
-	STEPS_UNIT(rc = propose(&(struct proposal){ .kind = PROPOSE_STREAM_DELETE, .stream = s }, &why));
-	return (rc == 0 ? RESULT_AGAIN : fail(a, &why));
+	return (delete_copy(s, "its leader has read all that replaces it", &why) == 0 ? RESULT_AGAIN : fail(a, &why));
+}
+
+static enum result
+bury(struct asset *a, struct js_stream *s, const char *verdict)
+{
+	struct js_account *account = s->account;
+	struct api_failure why;
+	enum result result;
+
+	if (s->lane->failure != NULL)
+		return (WAIT_ROOM);
+	if ((result = consumers_shed(s, a->removed)) != RESULT_OK)
+		return (result);
+	STEPS_UNIT(erase_logs(s, a->removed));
+	if (delete_copy(s, verdict, &why) != 0)
+		return (fail(a, &why));
+	return (asset_is_here(a) ? create_stream(a, account) : RESULT_OK);
+}
+
+/* The stream's replica does not follow the asset. */
+static enum result
+settle_unassigned(struct asset *a, struct js_stream *s)
+{
+	struct replica *r = s->replica;
+	const char *verdict;
+	enum result result;
+
+	if (r->log.tenure == TENURE_ENDING)
+		return ((result = orphans_release(s)) == RESULT_OK ? RESULT_AGAIN : result);
+	if ((verdict = tombstones_verdict(r)) != NULL)
+		return (bury(a, s, verdict));
+	orphans_suspect(r);
+	if (!asset_is_here(a))
+		return (RESULT_OK);
+	if (orphans_may_adopt(a, s)) {
+		replica_set_tenure(r, TENURE_ENDING);
+		return (RESULT_AGAIN);
+	}
+	return (r->log.tenure == TENURE_UNCLEAR ? WAIT_PEER : update_stream(a, s));
+}
+
+/* A current meta log that has not reached the copy's last assignment, and lacks the stream, is of another history. */
+static bool
+awaits_replay(const struct replica *r, const struct asset *a)
+{
+	const struct cluster *cl = a->cluster;
+
+	return (r != NULL && replica_is_assigned(r) && is_ahead(r, a) &&
+	    (!cl->was_current || !group_is_current(&cl->meta) ||
+	    (a->applied != NULL && assignment_is(a->applied, r->created, r->name))));
 }
 
 static enum result
 settle_stream(struct asset *a)
 {
 	struct js_account *account = asset_account(a);
-	struct api_failure why;
 	struct js_stream *s;
-	int rc;
 	enum result result;
 
 	if (a->with_consumers && unsettle_consumers(a) != RESULT_OK)
@@ -390,33 +430,24 @@ settle_stream(struct asset *a)
 		return (WAIT_STREAM);
 	if (account == NULL || !account->loaded)
 		return (asset_is_here(a) ? await_account(a) : RESULT_OK);
-	if ((s = js_stream_find(account, a->name)) != NULL)
-		js_stream_at_work(s, WORK_APPLY);
-	if (s != NULL && is_ahead(s->replica, a))
+	if ((s = js_stream_find(account, a->name)) == NULL)
+		return (asset_is_here(a) ? create_stream(a, account) : RESULT_OK);
+	js_stream_at_work(s, WORK_APPLY);
+	if (awaits_replay(s->replica, a))
 		return (WAIT_PEER);
-	if (s != NULL && (result = may_change(s, a->applied)) != RESULT_OK && !ends_failed_repair(s, a))
+	if ((result = may_change(s, a->applied)) != RESULT_OK && !ends_failed_repair(s, a))
 		return (result);
-	if (s != NULL && is_of_another_name(s->replica, a)) {
-		replica_fail(s->replica, "it belongs to another server_name, and its data is kept");
-		replica_retire(s->replica);
-		return (RESULT_OK);
-	}
-	if (s != NULL && s->replica != NULL && is_obsolete(s->replica, a)) {
-		if (s->lane->failure != NULL)
-			return (WAIT_ROOM);
-		check_deletion(a);
-		if ((result = consumers_shed(s, a->removed)) != RESULT_OK)
-			return (result);
-		STEPS_UNIT(rc = delete_stream(s, a->removed, &why));
-		if (rc != 0)
-			return (fail(a, &why));
-		s = NULL;
-	}
+	if (s->replica != NULL && (s->replica->log.tenure == TENURE_ENDING || !is_assigned(s->replica, a)))
+		return (settle_unassigned(a, s));
 	if (!asset_is_here(a))
 		return (RESULT_OK);
-	if (s != NULL && s->replica != NULL && refetch_discards(s->replica, a))
-		return (discard_offline(a, s));
-	return (s == NULL ? create_stream(a, account) : update_stream(a, s));
+	if (s->replica != NULL && !replica_is_assigned(s->replica)) {
+		replica_set_tenure(s->replica, TENURE_ASSIGNED);
+		a->with_consumers = true;
+		walk_reset(&a->unsettling);
+		return (RESULT_AGAIN);
+	}
+	return (s->replica != NULL && refetch_discards(s->replica, a) ? discard_offline(a, s) : update_stream(a, s));
 }
 
 /* ---- consumers ---- */
@@ -476,6 +507,15 @@ host_consumer(struct asset *a, struct js_stream *s, struct js_consumer *c)
 	return (follow(c->replica, a));
 }
 
+/* The stream follows its assignment, so the catalogue is of the history that has made its consumers. */
+static bool
+is_obsolete(const struct js_consumer *c, const struct asset *a)
+{
+	if (a->applied == NULL)
+		return (c->replica != NULL && a->removed);
+	return (c->replica != NULL ? !is_assigned(c->replica, a) : !asset_is_here(a) || c->config->direct);
+}
+
 static enum result
 settle_consumer(struct asset *a)
 {
@@ -486,19 +526,20 @@ settle_consumer(struct asset *a)
 
 	if (a->parent->unsettled)
 		return (WAIT_PEER);
-	if (of_stream == NULL || of_stream->stream->offline != NULL || is_of_another_name(of_stream, a->parent))
+	if (of_stream == NULL || of_stream->stream->offline != NULL)
 		return (RESULT_OK);
 	if ((c = js_consumer_find(of_stream->stream, a->name)) != NULL)
 		consumer_at_work(c, WORK_APPLY);
 	if ((result = may_change(of_stream->stream, a->applied)) != RESULT_OK)
 		return (result);
+	if (c == NULL && a->applied != NULL && asset_is_here(a) && lane_withholds(of_stream->stream->lane, USE_PROGRESS))
+		return (WAIT_ROOM);
 	if (c != NULL && is_ahead(c->replica, a))
 		return (WAIT_PEER);
-	if (c != NULL && (c->replica != NULL ? is_obsolete(c->replica, a) :
-	    a->applied != NULL && (!asset_is_here(a) || c->config->direct))) {
+	if (c != NULL && is_obsolete(c, a)) {
 		if (c->stream->lane->failure != NULL)
 			return (WAIT_ROOM);
-		check_deletion(a);
+		asset_require(a, a->cluster->recovered && !meta_is_applying(a->cluster), "only a committed entry deletes a consumer");
 		if (delete_consumer(c, a, &why) != 0)
 			return (fail(a, &why));
 		c = NULL;
@@ -563,6 +604,34 @@ await_next_round(struct cluster *cl, bool took_turns)
 		timer_wait(&js_memory_lane(cl->js)->timers, &cl->settle_timer, cl->settle_events, cl->js->now);
 }
 
+/* The stream of a consumer that is volatile before and after it follows its assignment; otherwise NULL. */
+static struct js_stream *
+stream_of_volatile(const struct asset *a)
+{
+	const struct replica *of_stream = a->parent == NULL ? NULL : asset_replica(a->parent);
+	const struct js_consumer *c = of_stream == NULL ? NULL : js_consumer_find(of_stream->stream, a->name);
+	const struct assignment *as = a->applied;
+
+	if (of_stream == NULL || (c == NULL ? as == NULL : !consumer_is_volatile(c)) ||
+	    (as != NULL && (as->unsupported != NULL || as->group.peers.n > 1 || as->group.desired.set ||
+	    !consumer_config_is_volatile(as->consumer_config))))
+		return (NULL);
+	return (of_stream->stream);
+}
+
+/* RESULT_AGAIN: the asset is still the first. */
+static enum result
+settle(struct cluster *cl, struct asset *a)
+{
+	struct stream_bypass bypass = js_stream_begin_bypass(stream_of_volatile(a));
+	enum result result = a->parent == NULL ? settle_stream(a) : settle_consumer(a);
+
+	if (result != RESULT_AGAIN)
+		requeue(cl, a, result);
+	js_stream_end_bypass(bypass);
+	return (result);
+}
+
 /* The assets take turns until all that are left have to wait. */
 void
 host_settle(struct timer *t)
@@ -579,8 +648,7 @@ host_settle(struct timer *t)
 	timer_stop(&js_memory_lane(cl->js)->timers, t); /* The meta log calls this too, and may end what the timer waits for. */
 	result = unsettle_changed_catalogs(cl);
 	while (result == RESULT_OK && (a = TAILQ_FIRST(&cl->unsettled)) != cl->first_waiting &&
-	    (result = a->parent == NULL ? settle_stream(a) : settle_consumer(a)) != RESULT_AGAIN) {
-		requeue(cl, a, result);
+	    (result = settle(cl, a)) != RESULT_AGAIN) {
 		blame_nobody();
 		result = lane_may_go_on(js_memory_lane(cl->js));
 	}

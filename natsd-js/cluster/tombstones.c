@@ -1,24 +1,54 @@
-/*
- * A snapshot of the meta log does not tell a deleted stream from one whose assignment the cluster has lost, so a copy
- * that it lacks is kept as an orphan.  Each server therefore remembers the last deletions that it has applied.  A
- * server with an orphan asks the others, and deletes it if one of them has its tombstone.
- */
 #include "config.h"
+
+#include "natsd-js/cluster/tombstones.h"
 
 #include <xxhash.h>
 
 #include "common/json/pick.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/cluster.h"
 #include "natsd-js/replica/replica.h"
 
 #define TOMBSTONE_SUBJECT "$JSC.TOMBSTONE"
+#define RECENT_MAX 65536u
+#define EVIDENCE_MAX 3u
 
-/* A restored backup has the creation time of its original, and another group. */
+struct evidence { /* the tombstones of which any one would end a copy */
+	unsigned n;
+	struct {
+		uint64_t tombstone;
+		const char *verdict;
+	} list[EVIDENCE_MAX];
+};
+
+/* ---- the numbers, which are stored and sent: natsd-js/store/FORMAT defines them ---- */
+
 static uint64_t
-tombstone_of(int64_t created, const char *group)
+hash_of(struct str text, uint64_t seed)
 {
-	return (XXH3_64bits_withSeed(group, strlen(group), (uint64_t)created) | 1);
+	return (XXH3_64bits_withSeed(text.p, text.n, seed) | 1);
 }
+
+/* It also covers a copy that has missed a change of the group's name. */
+static uint64_t
+deletion_of(struct str account, struct str stream, int64_t created)
+{
+	return (hash_of(stream, hash_of(account, (uint64_t)created)));
+}
+
+/* Releases up to 1.1.0 know a deletion only in this form. */
+static uint64_t
+end_of_group(const char *group, int64_t created)
+{
+	return (hash_of(str_of(group), (uint64_t)created));
+}
+
+static uint64_t
+departure_of(const char *group, int64_t created, uint64_t peer)
+{
+	return (hash_of(str_of(peer_text(peer).text), end_of_group(group, created)));
+}
+
+/* ---- the set ---- */
 
 static struct store *
 store_of(const struct cluster *cl)
@@ -26,41 +56,172 @@ store_of(const struct cluster *cl)
 	return (cl->js->lanes[STORAGE_FILE]->store);
 }
 
-/* Only a checkpoint stores the tombstone, so the meta log is not compacted before that. */
-void
-tombstones_add(const struct asset *stream)
+static bool
+holds(const struct cluster *cl, uint64_t tombstone)
 {
-	uint64_t tombstone = tombstone_of(stream->applied->created, stream->applied->group.name);
-	struct cluster *cl = stream->cluster;
-
-	if (store_has_tombstone(store_of(cl), tombstone))
-		return;
-	cl->control->tombstones_cut = store_add_tombstone(store_of(cl), tombstone);
+	return (id_table_get(&cl->control->tombstones.recent, tombstone) != NULL ||
+	    store_has_tombstone(store_of(cl), tombstone));
 }
 
-static bool
-is_orphan(const struct replica *r)
+/* Only a checkpoint stores the tombstone, so the meta log is not compacted before that. */
+static void
+record(struct cluster *cl, uint64_t tombstone)
 {
-	return (r != NULL && r->consumer == NULL && replica_assignment(r) == NULL);
+	struct tombstones *all = &cl->control->tombstones;
+	struct wr out;
+
+	if (holds(cl, tombstone))
+		return;
+	if (fifo_size(&all->order) == RECENT_MAX * sizeof(tombstone)) {
+		struct rd in = fifo_peek(&all->order);
+
+		id_table_remove(&all->recent, rd_u64(&in));
+		fifo_drop_to(&all->order, &in);
+	}
+	must(id_table_put(&all->recent, tombstone, all));
+	out = fifo_push(&all->order, sizeof(tombstone));
+	wr_u64(&out, tombstone);
+	all->cut = store_add_tombstone(store_of(cl), tombstone);
 }
 
 static void
-remove_orphan(const struct replica *r)
+withdraw(struct cluster *cl, uint64_t tombstone)
 {
-	struct asset *a = asset_get(r->cluster, &(struct assignment){ .account = r->stream->account->name,
-	    .stream = r->stream->name });
+	if (!holds(cl, tombstone))
+		return;
+	id_table_remove(&cl->control->tombstones.recent, tombstone);
+	cl->control->tombstones.cut = store_remove_tombstone(store_of(cl), tombstone);
+}
 
-	if (!a->removed)
-		log_info("JetStream " REPLICA_FMT " was deleted, and its orphaned copy is removed", REPLICA_ARG(r));
-	asset_set_removed(a, true);
-	asset_unsettle(a);
+/* ---- committed entries ---- */
+
+/* An update by an older nats-server may change the creation time, which the copy here may not have followed. */
+void
+tombstones_record_deletion(const struct asset *stream)
+{
+	const struct assignment *as = stream->applied;
+	const struct replica *r = asset_replica(stream);
+
+	record(stream->cluster, deletion_of(as->account, as->stream, as->created));
+	record(stream->cluster, end_of_group(as->group.name, as->created));
+	if (r != NULL && assignment_is(as, r->created, r->name))
+		record(stream->cluster, deletion_of(as->account, as->stream, r->created));
+}
+
+/*
+ * Whether the servers that stay have all that the group has committed.  A migration drops a server
+ * only then.  An operator may give up any, but each commit is on a majority of the complete copies.
+ */
+static bool
+keeps_all_commits(const struct membership *before, const struct membership *after)
+{
+	const struct peers *complete = before->desired.members.n > 0 ? &before->desired.members : &before->peers;
+	struct peers leaving = peers_without(complete, &after->peers);
+
+	if (peers_common(&before->peers, &after->peers).n == 0)
+		return (false);
+	return (peers_common(&leaving, &after->desired.removed).n == 0 ||
+	    complete->n - leaving.n >= after->desired.removed.n);
+}
+
+/* A rescue gives up one server after the other, and only its last step shows that the first ones were needed. */
+void
+tombstones_record_change(const struct asset *stream, const struct assignment *next)
+{
+	const struct assignment *as = stream->applied;
+	struct peers gone = peers_without(&as->group.peers, &next->group.peers);
+	bool is_complete = keeps_all_commits(&as->group, &next->group);
+
+	if (gone.n > 0 && !is_complete)
+		gone = peers_union(&gone, &as->group.desired.removed);
+	PEERS_FOREACH(id, &gone)
+		(is_complete ? record : withdraw)(stream->cluster, departure_of(as->group.name, as->created, id));
+}
+
+void
+tombstones_record_arrivals(const struct asset *stream, const struct assignment *next)
+{
+	struct peers arrived = peers_without(&next->group.peers, &stream->applied->group.peers);
+
+	PEERS_FOREACH(id, &arrived)
+		withdraw(stream->cluster, departure_of(next->group.name, next->created, id));
+}
+
+/* ---- judging a copy ---- */
+
+/* A server may have left a group and joined it again, so a departure counts only beside the stream's present
+ * assignment.  It names a server, and a store from before 1.0.0 may have been written under another name. */
+static bool
+may_have_departed(const struct replica *r)
+{
+	const struct cluster *cl = r->cluster;
+	const struct asset *a = asset_find(cl, r->stream->account->name, r->stream->name, STR_NONE);
+
+	return (a != NULL && a->applied != NULL && assignment_is(a->applied, r->created, r->name) &&
+	    group_is_current(&cl->meta) && (r->log.member == cl->self || r->assigned == 0));
+}
+
+static struct evidence
+evidence_for(const struct replica *r)
+{
+	static const char deleted[] = "the stream was deleted";
+
+	return ((struct evidence){ may_have_departed(r) ? EVIDENCE_MAX : EVIDENCE_MAX - 1, {
+	    { deletion_of(r->stream->account->name, r->stream->name, r->created), deleted },
+	    { end_of_group(r->name, r->created), deleted },
+	    { departure_of(r->name, r->created, r->cluster->self), "it has moved to other servers" } } });
+}
+
+/* A departure says nothing of what the other servers hold today, and a deletion nothing of another history. */
+const char *
+tombstones_verdict(const struct replica *r)
+{
+	struct evidence e = evidence_for(r);
+
+	for (unsigned i = 0; i < e.n; i++)
+		if (holds(r->cluster, e.list[i].tombstone) && (i < EVIDENCE_MAX - 1 ? !replica_is_untied(r) : successor_has_all(r)))
+			return (e.list[i].verdict);
+	return (NULL);
+}
+
+/* ---- asking the other servers ---- */
+
+void
+tombstones_ask(struct replica *r)
+{
+	struct evidence e = evidence_for(r);
+	struct cluster *cl = r->cluster;
+	struct json_out j;
+
+	for (unsigned i = 0; i < e.n; i++) {
+		call_body_begin(cl->js, &j);
+		json_kstr(&j, "account", r->stream->account->name);
+		json_kstr(&j, "stream", r->stream->name);
+		json_ku64(&j, "tombstone", e.list[i].tombstone);
+		call_send(&cl->control->tombstones.question, STR(TOMBSTONE_SUBJECT), 0, call_body_end(&j));
+	}
+	if (e.n == EVIDENCE_MAX)
+		successor_ask(r);
 }
 
 static void
 take_question(struct request *rq, void *cluster)
 {
-	if (store_has_tombstone(store_of(cluster), pick_u64(pick_document(rq->msg.payload), "tombstone")))
+	if (holds(cluster, pick_u64(pick_document(rq->msg.payload), "tombstone")))
 		request_reply(rq, STR_NONE, rq->msg.payload);
+}
+
+static void
+take_evidence(const struct replica *r, uint64_t tombstone)
+{
+	struct assignment names = { .account = r->stream->account->name, .stream = r->stream->name };
+	struct evidence e = evidence_for(r);
+
+	for (unsigned i = 0; i < e.n; i++)
+		if (e.list[i].tombstone == tombstone) {
+			record(r->cluster, tombstone);
+			asset_unsettle(asset_get(r->cluster, &names));
+		}
 }
 
 static void
@@ -73,41 +234,8 @@ take_answer(struct request *rq, void *unused)
 
 	(void)unused;
 	arena_free(&memory);
-	if (s != NULL && is_orphan(s->replica) &&
-	    tombstone_of(s->replica->created, s->replica->name) == pick_u64(body, "tombstone"))
-		remove_orphan(s->replica);
-}
-
-static void
-ask_if_orphaned(struct replica *r)
-{
-	uint64_t tombstone = tombstone_of(r->created, r->name);
-	struct cluster *cl = r->cluster;
-	struct json_out j;
-
-	if (r->consumer != NULL && asset_of(r) == NULL)
-		(void)host_remove_consumer(r);
-	if (!is_orphan(r))
-		return;
-	cl->control->has_orphans = true;
-	if (store_has_tombstone(store_of(cl), tombstone)) {
-		remove_orphan(r);
-		return;
-	}
-	call_body_begin(cl->js, &j);
-	json_kstr(&j, "account", r->stream->account->name);
-	json_kstr(&j, "stream", r->stream->name);
-	json_ku64(&j, "tombstone", tombstone);
-	call_send(&cl->control->tombstone_call, STR(TOMBSTONE_SUBJECT), 0, call_body_end(&j));
-}
-
-void
-tombstones_ask(struct cluster *cl)
-{
-	if (!cl->control->has_orphans || pass_is_running(cl, PASS_ORPHANS))
-		return;
-	cl->control->has_orphans = false;
-	pass_begin(cl, PASS_ORPHANS, (struct pass_ops){ .replica = ask_if_orphaned });
+	if (s != NULL && s->replica != NULL && !replica_is_assigned(s->replica))
+		take_evidence(s->replica, pick_u64(body, "tombstone"));
 }
 
 void
@@ -116,5 +244,12 @@ tombstones_start(struct cluster *cl)
 	static const struct endpoint_ops questions = CALL_ENDPOINT(take_question);
 
 	call_listen(cl->js, &cl->endpoints, &questions, cl, TOMBSTONE_SUBJECT);
-	call_begin(&cl->control->tombstone_call, cl->js, take_answer, NULL);
+	call_begin(&cl->control->tombstones.question, cl->js, take_answer, NULL);
+}
+
+void
+tombstones_free(struct cluster *cl)
+{
+	id_table_free(&cl->control->tombstones.recent);
+	fifo_free(&cl->control->tombstones.order);
 }

@@ -1,0 +1,44 @@
+/*
+ * tombstones - the only evidence on which a server deletes its copy of a stream.
+ *
+ * A snapshot of the meta log by itself cannot tell a deleted stream from one that its history never had: the
+ * Raft state may have been removed, restored from an older disk, or be another cluster's.  So only
+ * a committed entry leaves a tombstone, or a snapshot that is proven to continue this server's log.
+ * A tombstone is a number that stands for one of two facts about one stream:
+ *
+ *	deletion	the stream was deleted
+ *	departure	its group has dropped one server.  That copy goes once the leader shows that it has all
+ *
+ * Every server keeps those of all streams, and confirms them to a server that has missed the entry.
+ */
+#ifndef NATSD_JS_CLUSTER_TOMBSTONES_H
+#define NATSD_JS_CLUSTER_TOMBSTONES_H
+
+#include "natsd-js/catalog/catalog.h"
+
+struct replica;
+
+struct tombstones {
+	struct id_table recent; /* more than the store keeps, but only for the life of this process */
+	struct fifo order;	/* the same as u64, the oldest first */
+	uint64_t cut;		/* the checkpoint that stores the last one */
+	struct call question;
+};
+
+void tombstones_start(struct cluster *);
+void tombstones_free(struct cluster *);
+
+/* A committed entry is about to remove the stream's assignment, or to replace it by `next`. */
+void tombstones_record_deletion(const struct asset *stream);
+void tombstones_record_change(const struct asset *stream, const struct assignment *next);
+
+/* tombstones_record_arrivals - also for a snapshot.  The departure of a server that joins again says nothing of its new copy. */
+void tombstones_record_arrivals(const struct asset *stream, const struct assignment *next);
+
+/* tombstones_verdict - why a stream's replica that follows no assignment may be deleted, as text
+ * for the log.  NULL: this server has no evidence.
+ * tombstones_ask - the other servers for it.  An answer unsettles the asset of that name. */
+const char *tombstones_verdict(const struct replica *);
+void tombstones_ask(struct replica *);
+
+#endif
