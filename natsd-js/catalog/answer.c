@@ -48,11 +48,12 @@ answers_send_deletions(struct asset *a)
 {
 	struct jetstream *js = a->cluster->js;
 	struct js_account *account = asset_account(a);
+	const struct js_stream *s = account == NULL || a->parent == NULL ? NULL : js_stream_find(account, a->parent->name);
 	const struct answer *x;
 
 	for (; (x = STAILQ_FIRST(&a->answers)) != NULL && x->deletion; answers_drop_first(a))
 		if (account != NULL)
-			(void)answer_requester(account, js->lanes[STORAGE_FILE], &x->requester,
+			(void)answer_requester(account, s != NULL ? s->lane : js->lanes[STORAGE_FILE], &x->requester,
 			    api_succeed, NULL);
 }
 

@@ -87,8 +87,9 @@ struct asset {
 	struct name_walk *unsettling; /* ... as far as this walk has come */
 	bool created;	/* by an entry that was committed while this process ran */
 	bool unseen;	/* by an entry beyond the intact meta log of its start, so it never was a member */
+	bool was_evacuated; /* from this server before its start, and its assignment still excludes it */
 	bool restoring; /* this process has begun to receive its backup */
-	bool removed;	/* by a committed entry: nothing else deletes data */
+	bool removed;	/* by an entry or a snapshot, since it was last settled */
 	TAILQ_ENTRY(asset) link;
 	STAILQ_HEAD(, answer) answers;
 };
@@ -111,6 +112,8 @@ struct cluster {
 	uint64_t currency; /* counts the changes of `current` */
 	bool loaded_direct_follower; /* It answers direct gets, but subscribes only once it knows that it is current. */
 	bool removed; /* from the meta group, by an operator */
+	bool is_forked; /* Its meta log contradicts the leader's, so any of its copies may be of a stream that was replaced. */
+	bool began_without_log; /* its meta log was empty at the start */
 
 	struct name_list catalogs;
 	struct id_table tallies; /* by server */

@@ -7,10 +7,13 @@
 #include "common/message/server_clock.h"
 #include "natsd-js/catalog/nodes.h"
 
+#define LAGGING_ENTRIES 1000 /* a smaller lag is normal under load */
+#define LAGGING_SILENCE_NS (5 * NS_PER_S) /* a leader hears from each follower every second */
 #define SILENCE_NS (150 * NS_PER_S) /* after which a server is offline */
 #define DELAY_MAX_NS (3600 * NS_PER_S) /* of a message on a route that stays connected */
 #define CONTACT_NS (3 * NS_PER_S)
 #define SURVEY_NS  NS_PER_S
+#define INTRODUCTION_NS (1800 * NS_PER_MS) /* in which natsd-raft would have named a server as foreign */
 #define NODES_MAX  65536u
 
 static struct node *
@@ -21,6 +24,7 @@ node_get(struct cluster *cl, uint64_t id)
 	if (n == NULL && cl->nodes.count < NODES_MAX) {
 		n = must_alloc(sizeof(*n));
 		n->id = id;
+		n->met_at = cl->js->now;
 		must(id_table_put(&cl->nodes, id, n));
 	}
 	return (n);
@@ -42,6 +46,44 @@ nodes_add_name(struct cluster *cl, struct str name)
 
 	if (n != NULL && n->name.n == 0)
 		n->name = must_copy(&n->memory, name);
+}
+
+void
+nodes_mark_foreign(struct cluster *cl, uint64_t id, bool by_leader)
+{
+	struct node *n = id == cl->self ? NULL : node_get(cl, id);
+
+	if (n == NULL)
+		return;
+	n->foreign = true;
+	if (by_leader && (group_peer(&cl->meta, id)->state & PEER_MEMBER)) /* one that joins later is served at once */
+		n->claimed_until = cl->js->now + CONTACT_NS;
+}
+
+void
+nodes_clear_foreign(struct cluster *cl)
+{
+	struct node *n;
+
+	for (size_t at = 0; (n = id_table_next(&cl->nodes, &at)) != NULL;) {
+		n->foreign = false;
+		n->claimed_until = 0;
+	}
+}
+
+/* The mark outlasts an outage of that meta group, but not the server's joining this one, or its running without JetStream. */
+enum allegiance
+node_allegiance(struct cluster *cl, uint64_t id)
+{
+	const struct node *n = id == cl->self ? NULL : node_get(cl, id);
+
+	if (n == NULL)
+		return (ALLEGIANCE_OURS);
+	if (cl->js->now < n->claimed_until)
+		return (ALLEGIANCE_FOREIGN);
+	if ((n->heard_at != 0 && !n->jetstream) || (group_peer(&cl->meta, id)->state & PEER_MEMBER))
+		return (ALLEGIANCE_OURS);
+	return (n->foreign ? ALLEGIANCE_FOREIGN : cl->js->now - n->met_at < INTRODUCTION_NS ? ALLEGIANCE_OPEN : ALLEGIANCE_OURS);
 }
 
 /* ---- events ---- */
@@ -115,6 +157,8 @@ take_statsz(struct request *rq, void *cluster)
 		return;
 	cl->repair_due |= !n->described && pick_bool(server, "jetstream");
 	cl->has_new_names |= n->name.n == 0;
+	if (n->heard_at == 0)
+		js_signal(cl->js, WAIT_PEER); /* its allegiance may be clear now */
 	describe(n, server, pick(pick(event, "statsz"), "jetstream"));
 	n->heard_at = cl->js->now;
 	track_literal_purges(cl);
@@ -283,6 +327,14 @@ node_is_in_contact(const struct cluster *cl, uint64_t id)
 }
 
 bool
+node_is_leaving(const struct cluster *cl, uint64_t id)
+{
+	const struct node *n = node_of(cl, id);
+
+	return (n->left && !n->stopped && cl->js->now - n->heard_at < SILENCE_NS);
+}
+
+bool
 node_may_be_running(const struct cluster *cl, uint64_t id)
 {
 	return (id == cl->self || (!node_of(cl, id)->stopped &&
@@ -332,8 +384,8 @@ nodes_sort(const struct cluster *cl, uint64_t *ids, unsigned n)
 	}
 }
 
-static void
-write_name(struct json_out *j, const struct cluster *cl, uint64_t id)
+void
+node_write_name(struct json_out *j, const struct cluster *cl, uint64_t id)
 {
 	struct str name = node_of(cl, id)->name;
 	char text[64];
@@ -354,7 +406,7 @@ nodes_write_names(struct json_out *j, const struct cluster *cl, struct peers set
 	json_array_begin(j);
 	PEERS_FOREACH(id, &set) {
 		json_object_begin(j);
-		write_name(j, cl, id);
+		node_write_name(j, cl, id);
 		json_kbool_oe(j, "offline", !node_is_online(cl, id));
 		write_peer(j, "peer", id);
 		json_object_end(j);
@@ -373,17 +425,34 @@ silence_of(const struct cluster *cl, const struct group_peer *p)
 	return (at == 0 ? 0 : mono_now().ns - at);
 }
 
+static uint64_t
+lag_of(const struct group *g, const struct group_peer *p, uint64_t copy_lag)
+{
+	if (copy_lag > 0)
+		return (copy_lag);
+	return (group_is_elected(g) && g->status.commit > p->match ? g->status.commit - p->match : 0);
+}
+
+bool
+node_lags(const struct group *g, uint64_t id, uint64_t copy_lag)
+{
+	const struct group_peer *p = group_peer(g, id);
+	uint64_t lag = lag_of(g, p, copy_lag);
+
+	return (group_is_elected(g) && (lag >= LAGGING_ENTRIES ||
+	    ((lag > 0 || !(p->state & PEER_CURRENT)) && silence_of(g->js->cluster, p) > LAGGING_SILENCE_NS)));
+}
+
 void
 node_write_replica(struct json_out *j, const struct group *g, uint64_t id, uint64_t copy_lag)
 {
 	const struct cluster *cl = g->js->cluster;
 	const struct group_peer *p = group_peer(g, id);
 	bool leads = group_is_elected(g), online = node_is_online(cl, id);
-	uint64_t lag = leads && g->status.commit > p->match ? g->status.commit - p->match : 0;
+	uint64_t lag = lag_of(g, p, copy_lag);
 
-	lag = copy_lag > 0 ? copy_lag : lag;
 	json_object_begin(j);
-	write_name(j, cl, id);
+	node_write_name(j, cl, id);
 	json_kbool(j, "current", lag == 0 &&
 	    (id == cl->self || (online && (p->state & (leads ? PEER_CURRENT : PEER_LIVE)))));
 	json_kbool_oe(j, "offline", !online);

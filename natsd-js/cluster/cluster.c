@@ -52,24 +52,13 @@ watch_fitness(struct cluster *cl)
 		faults += store_faults(owner);
 	cl->misses_meta_leader = misses_meta_leader(cl);
 	cl->fitness_due |= faults != cl->control->store_faults || files->failure != NULL || store_is_full(files->store) ||
-	    lane_is_exhausted(files) || lane_is_stalled(files, cl->js->now) || bounded_reads_are_stuck() ||
+	    lane_is_stalled(files, cl->js->now) || bounded_reads_are_stuck() ||
 	    cl->misses_meta_leader;
 	cl->control->store_faults = faults;
 	if (!cl->fitness_due || pass_is_running(cl, PASS_FITNESS))
 		return;
 	cl->fitness_due = false;
 	pass_begin(cl, PASS_FITNESS, (struct pass_ops){ .replica = fitness_tend });
-}
-
-/* An exhausted lane fires no timers, but the logs have to go on up to the purge or deletion that frees space. */
-static void
-apply_while_exhausted(struct cluster *cl)
-{
-	if (!lane_is_exhausted(cl->meta.lane))
-		return;
-	timer_fire_if_due(&cl->meta.lane->timers, &cl->meta.apply_timer, cl->js->now);
-	if (!pass_is_running(cl, PASS_EXHAUSTED))
-		pass_begin(cl, PASS_EXHAUSTED, (struct pass_ops){ .replica = replica_fire_timers });
 }
 
 static void
@@ -107,18 +96,22 @@ on_tick(struct timer *t)
 	nodes_tick(cl);
 	if (cl->has_new_names)
 		STEPS_UNIT(handover_save(cl, false));
-	apply_while_exhausted(cl);
 	watch_fitness(cl);
+	switched_tend(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 0)
 		resign_if_stuck(cl);
 	if (cl->control->ticks % TICKS_PER_SECOND == 2)
 		do_without_meta_leader(cl);
+	if (cl->control->has_tied_streams)
+		orphans_untie_unserved(cl);
 	if (cl->control->has_strays && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_register_strays(cl);
 	if (cl->control->has_retries && cl->control->ticks % TICKS_PER_SECOND == 0)
 		host_retry(cl);
-	if (cl->control->ticks % (uint64_t)(5 * TICKS_PER_SECOND) == 0)
-		tombstones_ask(cl);
+	if (cl->was_current && cl->js->now >= cl->control->orphans_at && !pass_is_running(cl, PASS_ORPHANS))
+		orphans_review(cl);
+	if (cl->control->has_returned && cl->control->ticks % TICKS_PER_SECOND == 0)
+		repair_offer_return(cl);
 	if (cl->js->now >= cl->groups.prune_at)
 		host_prune_groups(cl);
 	if (cl->repair_due && cl->leading && nodes_are_known(cl) && !(cl->meta.status.state & GROUP_CHANGING)) {
@@ -138,7 +131,7 @@ cluster_new(struct jetstream *js)
 		.calls.body = BUF_UNBOUNDED, .started_at = js->now, .started_wall = js->options->start_wall_ns,
 		.settle_timer.fire = host_settle, .text = BUF_UNBOUNDED, .unpacked = BUF_UNBOUNDED };
 	*cl->control = (struct control){ .cluster = cl, .replay_end = UINT64_MAX, .intact_end = UINT64_MAX,
-		.tick.fire = on_tick, .kept_logs = BUF_UNBOUNDED };
+		.orphans_at = TIMER_NEVER, .tick.fire = on_tick, .kept_logs = BUF_UNBOUNDED };
 	js->groups = &cl->groups;
 	js->calls = &cl->calls;
 	group_init(&cl->meta, js);
@@ -194,6 +187,7 @@ cluster_free(struct cluster *cl)
 	buf_free(&cl->unpacked);
 	buf_free(&cl->control->kept_logs);
 	meta_free(cl);
+	tombstones_free(cl);
 	free(cl->control);
 	free(cl);
 }
@@ -218,10 +212,44 @@ cluster_owes_output(const struct cluster *cl)
 }
 
 void
+cluster_leave(struct cluster *cl)
+{
+	if (cl->control->leaves_by != 0)
+		return;
+	cl->control->leaves_by = cl->js->now + NS_PER_S;
+	pass_begin(cl, PASS_LEAVE, (struct pass_ops){ .replica = replica_leave });
+}
+
+static bool
+is_answering(const struct replica *r)
+{
+	return (r->step_down == STEP_DOWN_WITHDRAWING || r->step_down == STEP_DOWN_DRAINING);
+}
+
+bool
+cluster_is_leaving(const struct cluster *cl)
+{
+	const struct jetstream *js = cl->js;
+	struct group *g;
+
+	if (pass_is_running(cl, PASS_LEAVE) ||
+	    (js->now < cl->control->leaves_by && (withdrawal_is_pending(js, js->withdrawal) || js->queue_count > 0)))
+		return (true);
+	if (hub_has_ended(js->hub, ROLE_RAFT))
+		return (false);
+	TAILQ_FOREACH(g, &cl->groups.list, link)
+		if (g != &cl->meta && is_answering(OWNER_OF(g, struct replica, group)))
+			return (true);
+	return (false);
+}
+
+void
 cluster_take_frame(struct cluster *cl, const struct frame_group *f)
 {
 	if (cl->js->has_unproven_name && f->id == cl->meta.id && (f->verb == GROUP_STATUS || f->verb == GROUP_FOREIGN))
 		meta_judge_name(cl, f->verb == GROUP_FOREIGN);
+	if (f->verb == GROUP_OTHER_HISTORY && f->id == cl->meta.id)
+		foreign_take_report(cl, f);
 	if (f->verb == GROUP_CONTACTS)
 		nodes_take_contacts(cl, f->data);
 	if (f->verb == GROUP_MEASURES)

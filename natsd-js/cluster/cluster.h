@@ -12,6 +12,8 @@
  *	handover.c	what the next natsd-js has to know
  *	usage.c		what an account uses over all servers
  *	report.c	monitoring and health
+ *	switched.c	records that a successor of a nats-server has its streams
+ *	foreign.c	a connected cluster that was founded apart
  *	denials.c	tells a consumer's leader of deliveries that permissions deny
  */
 #ifndef NATSD_JS_CLUSTER_CLUSTER_H
@@ -19,13 +21,14 @@
 
 #include "natsd-js/catalog/nodes.h"
 #include "natsd-js/cluster/listing.h"
+#include "natsd-js/cluster/tombstones.h"
 
 struct js_consumer;
 struct replica;
 
 enum pass_kind {
-	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_EXHAUSTED, PASS_FITNESS, PASS_STRAYS, PASS_LOGS,
-	PASS_USAGE, PASS_RETRY, PASS_CENSUS, PASS_KINDS
+	PASS_REPAIR, PASS_PROPOSALS, PASS_CONSUMERS, PASS_ORPHANS, PASS_FITNESS, PASS_STRAYS, PASS_LOGS,
+	PASS_USAGE, PASS_RETRY, PASS_CENSUS, PASS_RETURN, PASS_LEAVE, PASS_KINDS
 };
 
 struct pass_ops { /* one of the first four is set */
@@ -44,6 +47,14 @@ struct pass {
 	struct timer timer;
 };
 
+struct foreign {
+	int64_t since, heard_at; /* its meta leader; 0: never */
+	uint64_t leader;	 /* 0 until it is logged */
+	bool was_observer;	 /* before it met that group */
+	uint64_t vacant_index;	 /* of the last GROUP_VACANT ... */
+	uint32_t vacant_life;	 /* ... and the natsd-raft that got it */
+};
+
 /* The state of this folder. */
 struct control {
 	struct cluster *cluster;
@@ -53,10 +64,14 @@ struct control {
 	struct log_position unanswered_from; /* where the last process stopped; index UINT64_MAX: not known */
 	uint64_t logged_leader;
 	char *meta_failure;
+	bool has_lost_log; /* so the catalogue may have assets that the present one never had */
 	bool has_retries; /* an asset has `retry_at` */
-	struct call tombstone_call;
-	uint64_t tombstones_cut; /* the checkpoint that stores the last tombstone */
-	bool has_orphans;
+	struct tombstones tombstones;
+	struct foreign foreign;
+	int64_t orphans_at; /* when orphans_review is due */
+	bool has_returned; /* an asset has `was_evacuated` */
+	int64_t leaves_by; /* at a shutdown: until then it waits for requests on their way; else 0 */
+	bool has_tied_streams; /* the meta log is lost, and streams of accounts that are not served may lack the mark for that */
 	bool has_strays; /* consumers that came with a restored stream have no assignment yet */
 	bool strays_await_stream; /* which is busy: they are registered when it is settled */
 	struct endpoint *leader_endpoints;
@@ -76,6 +91,10 @@ struct control {
 		struct buf reply;
 		struct timer timer;
 	} denial;
+	struct { /* see switched.c */
+		struct name_walk walk;
+		bool is_recorded;
+	} switched;
 
 	struct {		       /* a snapshot of the meta group that is being written ... */
 		struct buf text;       /* its JSON, as far as it is written */
@@ -107,6 +126,8 @@ void cluster_free(struct cluster *);
 /* cluster_owes_output - replies, deliveries or new groups are about to be ready, and only this process knows them. */
 bool cluster_owes_output(const struct cluster *);
 
+void cluster_leave(struct cluster *); /* in each turn of a shutdown: its streams and consumers take no new requests */
+bool cluster_is_leaving(const struct cluster *); /* one of them may still owe a reply */
 void cluster_take_frame(struct cluster *, const struct frame_group *); /* from natsd-raft */
 
 /* ---- meta.c ---- */
@@ -150,14 +171,25 @@ struct account_figures usage_figures(struct js_account *, unsigned tier); /* 0: 
 
 void report_meta(struct json_out *, struct cluster *);
 void report_meta_replicas(struct json_out *, struct cluster *);
+bool report_is_orphan(const struct js_stream *);
+unsigned report_missing_replicas(const struct js_stream *);
+void report_copy(struct json_out *, const struct js_stream *); /* whether it is an orphan, or has too few replicas */
 const char *report_meta_fault(const struct cluster *); /* NULL: healthy */
 const char *report_asset_fault(const struct asset *);
+bool report_is_joining(const struct asset *); /* its fault is only that a scaling or move fills this copy of the stream */
 
 /* ---- denials.c ---- */
 
 void denials_start(struct cluster *);
 void denials_stop(struct cluster *);
 void denials_forward(struct cluster *, struct js_account *, struct str reply); /* of the delivery */
+
+/* ---- foreign.c ---- */
+
+void foreign_report_vacancy(struct cluster *); /* after the meta log was applied */
+void foreign_take_report(struct cluster *, const struct frame_group *);
+void foreign_forget(struct cluster *); /* the meta log begins anew */
+struct str foreign_leader(const struct cluster *); /* its name; empty: no such cluster is connected */
 
 /* ---- leaf_link.c ---- */
 

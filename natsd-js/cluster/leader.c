@@ -132,6 +132,16 @@ take_failed_restore(struct request *rq, void *cluster)
 		propose_removal_of(cluster, as);
 }
 
+static void
+take_return(struct request *rq, void *cluster)
+{
+	struct json_value body = pick_document(rq->msg.payload);
+	struct asset *a = asset_named_in(cluster, body, false);
+
+	if (a != NULL)
+		repair_readmit(a, pick_peer(body, "peer"));
+}
+
 /* The consumer begins on the server that has its state, and is scaled up to its placement.  false: it cannot. */
 static bool
 begin_on(struct cluster *cl, const struct assignment *stream, struct assignment *as, uint64_t host)
@@ -195,6 +205,7 @@ leader_begin(struct cluster *cl)
 					 failures = CALL_ENDPOINT(take_failure),
 					 expiries = CALL_ENDPOINT(take_expiry),
 					 restores = CALL_ENDPOINT(take_failed_restore),
+					 returns = CALL_ENDPOINT(take_return),
 					 consumers = CALL_ENDPOINT(take_consumer);
 	struct endpoint **list = &cl->control->leader_endpoints;
 	struct advisory a;
@@ -205,6 +216,7 @@ leader_begin(struct cluster *cl)
 	call_listen(cl->js, list, &consumers, cl, CONSUMER_ASSIGNMENT "CREATE");
 	call_listen(cl->js, list, &consumers, cl, CONSUMER_ASSIGNMENT "ADOPT");
 	call_listen(cl->js, list, &restores, cl, STREAM_ASSIGNMENT "ABANDON");
+	call_listen(cl->js, list, &returns, cl, STREAM_ASSIGNMENT "RETURN");
 	cl->repair_due = true;
 	cl->unknown_since = 0;
 	nodes_survey(cl);

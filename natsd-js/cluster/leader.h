@@ -91,4 +91,9 @@ bool is_meta_member(const struct cluster *, uint64_t id);
 /* repair_assets - replaces removed servers, and fills up short streams. */
 void repair_assets(struct cluster *);
 
+/* An evacuation excludes a server from the streams that it leaves short, until that server has restarted.
+ * repair_offer_return - any server tells the meta leader of that.  repair_readmit - the meta leader's part. */
+void repair_offer_return(struct cluster *);
+void repair_readmit(struct asset *stream, uint64_t peer);
+
 #endif

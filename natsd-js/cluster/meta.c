@@ -89,9 +89,23 @@ drop_unused_log(const struct asset *a, const struct assignment *next)
 		group_delete(a->cluster->js, str_of(a->applied->group.name));
 }
 
+/* What this server finds in the meta log when it first catches up has happened before its start. */
+static void
+track_evacuation(struct asset *a, const struct assignment *next)
+{
+	struct cluster *cl = a->cluster;
+
+	a->was_evacuated = next != NULL && peers_has(&next->group.excluded, cl->self) &&
+	    (a->was_evacuated || (!cl->was_current && hub_life(cl->js->hub) == 1));
+	cl->control->has_returned |= a->was_evacuated;
+}
+
 static void
 replace(struct asset *a, struct assignment *as)
 {
+	if (a->parent == NULL && a->applied != NULL && as != NULL)
+		tombstones_record_arrivals(a, as);
+	track_evacuation(a, as);
 	drop_unused_log(a, as);
 	if (as == NULL && a->applied != NULL)
 		asset_set_removed(a, true);
@@ -128,9 +142,6 @@ remove_consumers(struct asset *a)
 static void
 remove_asset(struct asset *a)
 {
-	/* A log that was lost is applied again from its start, where the later streams are missing and not deleted. */
-	if (a->parent == NULL && a->applied != NULL && a->cluster->meta_index >= a->index)
-		tombstones_add(a);
 	host_cancel_restore(a);
 	a->retry_at = 0;
 	replace(a, NULL);
@@ -154,10 +165,22 @@ answers_deletion(const struct asset *a)
 	    group_is_elected(&r->group)));
 }
 
+/* An entry says something about a stream only if it names that very one.  A log that was lost is applied again
+ * from its start, where it meets the assignments of later entries. */
+static bool
+continues_stream(const struct asset *a, const struct assignment *entry)
+{
+	return (a->parent == NULL && a->applied != NULL && !is_superseded(a, entry) && a->cluster->meta_index >= a->index);
+}
+
 /* A removal counts only for the consumer that it was proposed for. */
 static void
 apply_removal(struct asset *a, struct assignment *as)
 {
+	if (continues_stream(a, as)) {
+		orphans_spare(a);
+		tombstones_record_deletion(a);
+	}
 	if (a->applied != NULL && (a->parent == NULL || !is_superseded(a, as))) {
 		if (handover_owes_reply(a->cluster) && answers_deletion(a))
 			answers_add(a, &as->requester, true);
@@ -238,6 +261,8 @@ apply_op(struct cluster *cl, struct str body, struct err *err)
 	}
 	/* The meta leader records its own entries too, since a host sends their replies. */
 	repeats_record_served(cl->js, as->requester.subject, as->requester.reply);
+	if (!is_removal(op) && continues_stream(a, as))
+		tombstones_record_change(a, as);
 	if (is_removal(op))
 		apply_removal(a, as);
 	else if (a->parent != NULL ? a->parent->applied != NULL : op == OP_ASSIGN_STREAM || a->applied != NULL)
@@ -258,10 +283,14 @@ reset_snapshot(struct cluster *cl, uint64_t index)
 	cl->control->applying.index = index;
 }
 
-/* A stream is queued, and so settled, before its consumers. */
+/* A stream is queued, and so settled, before its consumers.  In one history, only its deletion can have ended it. */
 static void
 begin_ending(struct asset *a, struct assignment *successor)
 {
+	if (a->parent == NULL && a->cluster->meta.continued_to == a->cluster->meta_index && !a->cluster->control->has_lost_log) {
+		orphans_spare(a);
+		tombstones_record_deletion(a);
+	}
 	asset_unsettle(a);
 	a->cluster->control->applying.ending = a;
 	a->cluster->control->applying.successor = successor;
@@ -355,7 +384,7 @@ leave(struct cluster *cl)
 	advisory_domain(&a);
 	advisory_publish(&a, js_memory_lane(js), js->system, "$JS.EVENT.ADVISORY.SERVER.REMOVED");
 	cl->removed = true;
-	host_retire_orphans(cl);
+	orphans_review(cl);
 	group_delete(js, META_GROUP);
 }
 
@@ -416,8 +445,12 @@ changed(struct group *g)
 	if (cl->control->replay_end == UINT64_MAX && g->known) {
 		cl->control->replay_end = g->status.commit;
 		cl->control->intact_end = g->status.last;
+		if ((cl->began_without_log = g->status.last == 0))
+			orphans_mark_untied(cl);
 		cl->control->history_end = hub_life(cl->js->hub) == 1 ? g->status.last : 0;
 	}
+	if ((g->status.state & GROUP_DIVERGED) && !cl->is_forked)
+		cl->is_forked = cl->fitness_due = true;
 	if (g->status.state & GROUP_IN_DOUBT)
 		cl->control->intact_end = UINT64_MAX;
 	if (cl->control->intact_end == UINT64_MAX && (g->status.state & GROUP_CATCHING_UP))
@@ -439,8 +472,9 @@ changed(struct group *g)
 	}
 	if (!cl->was_current && group_is_current(g) && g->applied.index >= g->status.last) {
 		cl->was_current = true;
-		host_retire_orphans(cl);
+		orphans_review(cl);
 	}
+	foreign_report_vacancy(cl);
 }
 
 /* The snapshot that comes next may have the same index, but other bytes. */
@@ -450,6 +484,10 @@ lose_log(struct group *g)
 	struct cluster *cl = OWNER_OF(g, struct cluster, meta);
 
 	reset_snapshot(cl, cl->control->applying.index);
+	cl->control->has_lost_log = true;
+	cl->fitness_due |= cl->is_forked;
+	cl->is_forked = false;
+	foreign_forget(cl);
 }
 
 /* ---- snapshots ---- */
@@ -537,7 +575,7 @@ snapshot(struct group *g, struct buf *out)
 	if (more > 0)
 		return (RESULT_AGAIN);
 	buf_free(text);
-	g->compaction.cut = cl->control->tombstones_cut;
+	g->compaction.cut = cl->control->tombstones.cut;
 	return (RESULT_OK);
 }
 

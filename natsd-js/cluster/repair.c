@@ -123,3 +123,41 @@ repair_assets(struct cluster *cl)
 {
 	pass_begin(cl, PASS_REPAIR, (struct pass_ops){ .asset = repair });
 }
+
+/* ---- an evacuated server has restarted ---- */
+
+static void
+offer_return(struct asset *a)
+{
+	struct cluster *cl = a->cluster;
+	struct json_out j;
+
+	cl->control->has_returned |= a->was_evacuated;
+	if (!a->was_evacuated || a->applied->group.desired.set)
+		return;
+	call_body_begin(cl->js, &j);
+	write_asset_names(&j, a);
+	write_peer(&j, "peer", cl->self);
+	call_publish(cl->js, STR(STREAM_ASSIGNMENT "RETURN"), STR_NONE, call_body_end(&j));
+}
+
+void
+repair_offer_return(struct cluster *cl)
+{
+	if (!cl->was_current || pass_is_running(cl, PASS_RETURN))
+		return;
+	cl->control->has_returned = false;
+	pass_begin(cl, PASS_RETURN, (struct pass_ops){ .asset = offer_return });
+}
+
+void
+repair_readmit(struct asset *a, uint64_t peer)
+{
+	struct assignment as = *asset_latest(a);
+
+	if (as.unsupported != NULL || as.group.desired.set || !peers_has(&as.group.excluded, peer))
+		return;
+	peers_remove(&as.group.excluded, peer);
+	meta_propose(a->cluster, OP_ASSIGN_STREAM, &as);
+	repair(a);
+}

@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/cluster/cluster.h"
+#include "natsd-js/cluster/host.h"
 #include "natsd-js/replica/replica.h"
 
 #define NEW_GRACE_NS (5 * NS_PER_S)
@@ -36,6 +36,7 @@ report_meta(struct json_out *j, struct cluster *cl)
 
 	json_kbool_oe(j, "removed", cl->removed);
 	json_kbool_oe(j, "meta_leader", cl->leading);
+	json_kstr_oe(j, "foreign_meta_leader", foreign_leader(cl));
 	if (cl->removed)
 		return;
 	json_key(j, "meta");
@@ -58,6 +59,35 @@ report_meta(struct json_out *j, struct cluster *cl)
 	json_object_end(j);
 }
 
+bool
+report_is_orphan(const struct js_stream *s)
+{
+	const struct cluster *cl = s->js->cluster;
+
+	return (cl->was_current && !meta_is_applying(cl) && orphans_include(s));
+}
+
+/* Servers that a migration is about to add are not missing. */
+unsigned
+report_missing_replicas(const struct js_stream *s)
+{
+	const struct asset *a = s->replica == NULL ? NULL : asset_of(s->replica);
+	unsigned wanted, placed;
+
+	if (a == NULL || a->applied == NULL)
+		return (0);
+	wanted = asset_replicas(a, a->applied);
+	placed = membership_target(&a->applied->group)->n;
+	return (wanted > placed ? wanted - placed : 0);
+}
+
+void
+report_copy(struct json_out *j, const struct js_stream *s)
+{
+	json_kbool_oe(j, "orphan", report_is_orphan(s));
+	json_ku64_oe(j, "missing_replicas", report_missing_replicas(s));
+}
+
 const char *
 report_meta_fault(const struct cluster *cl)
 {
@@ -77,21 +107,54 @@ report_meta_fault(const struct cluster *cl)
 	    "JetStream is not current with the meta leader");
 }
 
+static bool
+is_being_restored(const struct asset *a)
+{
+	const struct asset *stream = a->parent != NULL ? a->parent : a;
+	const struct replica *r = asset_replica(stream);
+
+	if (r == NULL)
+		return (stream->restoring);
+	return (r->awaits_restore && r->failure == NULL && !(r->group.status.state & (GROUP_DIVERGED | GROUP_FAILED)));
+}
+
+/* An operator has deleted the account, or has taken JetStream from it. */
+static bool
+is_withdrawn(const struct js_account *account)
+{
+	return (account != NULL && !account->limits.enabled && js_account_has_jwt(account));
+}
+
 const char *
 report_asset_fault(const struct asset *a)
 {
 	const struct replica *r = asset_replica(a);
+	const struct js_account *account = asset_account(a);
 	const struct cluster *cl = a->cluster;
 	const char *blamed;
 
-	if (!asset_is_here(a) || a->applied->unsupported != NULL)
+	if (!asset_is_here(a) || a->applied->unsupported != NULL || is_being_restored(a) || is_withdrawn(account))
 		return (NULL);
 	if (r != NULL)
 		return (replica_fault(r));
+	if (account != NULL && js_stream_find(account, a->name) != NULL && a->parent == NULL && !a->unsettled)
+		return ("this server holds an orphan of that name; see docs/replication.md, Orphans");
 	/* natsd-js died of it before its creation was durable. */
 	if (a->parent == NULL && (blamed = blame_reason(blame_key(blame_key(0, a->catalog->name), a->name))) != NULL)
 		return (blamed);
-	if (a->restoring || (a->created && cl->js->now - a->changed_at < NEW_GRACE_NS))
+	if (a->created && cl->js->now - a->changed_at < NEW_GRACE_NS)
 		return (NULL);
 	return (a->parent == NULL ? "stream not found" : "consumer not found");
+}
+
+bool
+report_is_joining(const struct asset *a)
+{
+	const struct asset *stream = a->parent != NULL ? a->parent : a;
+	const struct replica *r = asset_replica(stream), *own = asset_replica(a);
+	const char *reason;
+
+	return (r != NULL && own != NULL && own->failure == NULL && stream->applied != NULL &&
+	    r->group.status.leader != 0 && fitness_of(r->stream, &reason) == FITNESS_CATCHING_UP &&
+	    stream->applied->group.desired.set);
 }
