@@ -3,14 +3,15 @@
 #include <sys/param.h>
 
 #include "common/json/pick.h"
+#include "natsd-js/replica/candidacy.h"
 #include "natsd-js/replica/replica.h"
 
 #define REPORT_LIFE_NS (5 * LAG_REPORT_NS / 2)
 #define ELECTION_NS (1500 * NS_PER_MS) /* that a change of leader may take */
 #define VACANCY_NS (3 * NS_PER_S)
 #define LAST_RESORT_NS (4 * NS_PER_S) /* after which no reconciled member is expected to be elected */
-#define STAND_IN_MIN_NS (2 * NS_PER_S)
-#define STAND_IN_MAX_NS (60 * NS_PER_S)
+#define PASSED_OVER_MIN_NS (2 * NS_PER_S)
+#define PASSED_OVER_MAX_NS (60 * NS_PER_S)
 
 static const struct {
 	const char *name;    /* in reports */
@@ -98,6 +99,8 @@ judge_applying(const struct replica *r)
 {
 	if (r->failure != NULL)
 		return (verdict_of(FITNESS_STOPPED, r->failure));
+	if (!replica_is_assigned(r))
+		return (verdict_of(FITNESS_STOPPED, "it is not assigned to this server"));
 	if (sync_is_cutting(r->log.stage))
 		return (verdict_of(FITNESS_UNDER_REPAIR, "stream under repair"));
 	if (!fitness_may_lead(r))
@@ -261,17 +264,31 @@ fitness_of_peer(const struct asset *stream, uint64_t peer)
 	return ((struct fitness_report){ .peer = peer, .state = FITNESS_FIT });
 }
 
+/* Without a leader, every member that runs is unfit and reports. */
+static uint64_t
+fullest_last_seq(const struct replica *r)
+{
+	const struct asset *a = asset_of(r);
+	uint64_t last = stream_last_seq(r->stream->stored);
+
+	if (r->group.status.leader == 0 && a != NULL && a->applied != NULL)
+		PEERS_FOREACH(id, &a->applied->group.peers)
+			last = MAX(last, fitness_of_peer(a, id).last_seq);
+	return (last);
+}
+
 uint64_t
 fitness_lag(const struct replica *r, uint64_t peer)
 {
 	struct fitness_report report = fitness_of_peer(asset_of(r), peer);
-	uint64_t last = stream_last_seq(r->stream->stored);
+	uint64_t last = fullest_last_seq(r), behind;
 
 	if (peer == r->cluster->self)
-		return (lacks_entries(r->log.standing.state));
-	if (!lacks_entries(report.state))
-		return (0);
-	return (last > report.last_seq ? last - report.last_seq : 1);
+		report = (struct fitness_report){ .state = r->log.standing.state, .last_seq = stream_last_seq(r->stream->stored) };
+	behind = last - MIN(report.last_seq, last);
+	if (r->group.status.leader == 0 && report.state != FITNESS_FIT)
+		return (behind + lacks_entries(report.state));
+	return (lacks_entries(report.state) ? MAX(behind, 1) : 0);
 }
 
 /* ---- comparing copies ---- */
@@ -298,7 +315,7 @@ has_better_copy(const struct replica *copy, uint64_t peer)
 
 /* Until natsd-raft has named the members, one of them is taken to be better. */
 static bool
-gives_way(const struct replica *r)
+is_outranked(const struct replica *r)
 {
 	const struct replica *copy = r->stream->replica;
 	struct peers others;
@@ -385,52 +402,54 @@ fitness_has_fetched_most(const struct replica *r, const struct peers *assigned)
 	return (true);
 }
 
-/* A copy that applies nothing may have the only log that can win.  It is then elected only to pass that log on.
- * Between two copies that are only unreconciled, that would just restart their wait for a better leader. */
-static bool
-must_relay_log(const struct replica *r)
+static enum claim
+claim_of(const struct replica *r)
 {
-	bool cannot_lead = replica_rules(r)->candidacy == CANDIDACY_NONE || r->failure != NULL;
+	const struct assignment *as = r->logging == LOGGING_PARTIAL ? replica_assignment(r) : NULL;
+	struct claimant c = { .state = r->log.standing.state, .candidacy = CANDIDACY_NONE };
 
-	return (is_vacant(&r->group) && !r->stream->account->isolated && (cannot_lead || !fitness_may_lead(r)) &&
-	    another_can_lead(r, cannot_lead));
+	if (r->stream->account->isolated)
+		return (CLAIM_NONE);
+	if (r->consumer != NULL)
+		return (r->failure != NULL || !replica_is_assigned(r) ? CLAIM_NONE : CLAIM_IMPAIRED);
+	if (r->failure == NULL)
+		c.candidacy = fitness_may_lead(r) ? CANDIDACY_FULL : replica_rules(r)->candidacy;
+	c.is_founder = as != NULL && membership_founder(&as->group) == r->cluster->self;
+	return (candidacy_claim(c));
 }
 
-/* A better copy may be unable to win, because its log is shorter or its natsd-js is away. */
-static bool
-stands_in(struct replica *r)
+/* A better copy that has left a vacancy is passed over for a while, and twice as long each time. */
+static void
+track_rival(struct rival *x, bool exists, bool has_left_vacancy, int64_t now)
 {
-	struct stand_in *x = &r->stand_in;
-	int64_t now = r->stream->js->now;
-
-	if (is_vacant(&r->group)) {
-		if (now >= x->until)
-			x->span = MIN(MAX(2 * x->span, STAND_IN_MIN_NS), STAND_IN_MAX_NS);
-		x->until = now + x->span;
+	if (!exists) {
+		*x = (struct rival){ .passed_over_until = 0 };
+	} else if (has_left_vacancy) {
+		if (now >= x->passed_over_until)
+			x->span = MIN(MAX(2 * x->span, PASSED_OVER_MIN_NS), PASSED_OVER_MAX_NS);
+		x->passed_over_until = now + x->span;
 	}
-	return (now < x->until);
+}
+
+static enum contest
+contest_of(const struct replica *r, bool outranked)
+{
+	if (!is_vacant(&r->group))
+		return (outranked && r->stream->js->now >= r->rival.passed_over_until ? CONTEST_OUTRANKED : CONTEST_UNRIVALLED);
+	if (another_can_lead(r, false))
+		return (CONTEST_VACANT);
+	return (another_can_lead(r, true) ? CONTEST_VACANT_UNRECONCILED : CONTEST_VACANT_ALONE);
 }
 
 static void
-set_candidacy(struct replica *r, bool unable, bool yields)
+take_stance(struct replica *r, bool outranked)
 {
-	bool observes = unable || r->stream->account->isolated, abstains = (yields && !stands_in(r)) || observes;
+	enum claim claim = r->cluster->is_forked ? CLAIM_NONE : claim_of(r);
+	enum stance stance;
 
-	if (!yields)
-		r->stand_in = (struct stand_in){ .until = 0 };
-	group_observe(&r->group, observes, abstains && (r->consumer != NULL || !must_relay_log(r)));
-}
-
-/* Raft itself keeps a copy that is behind or cut off from leading its stream, and needs it to campaign.
- * No other member can lead before the founder has logged its messages. */
-static bool
-must_campaign(const struct replica *r)
-{
-	const struct assignment *as = r->logging == LOGGING_PARTIAL ? replica_assignment(r) : NULL;
-	enum fitness state = r->log.standing.state;
-
-	return (state == FITNESS_BEHIND || state == FITNESS_CUT_OFF ||
-	    (state <= FITNESS_DAMAGED && as != NULL && membership_founder(&as->group) == r->cluster->self));
+	track_rival(&r->rival, outranked && claim != CLAIM_FULL, is_vacant(&r->group), r->stream->js->now);
+	stance = candidacy_stance(claim, contest_of(r, outranked));
+	group_observe(&r->group, stance == STANCE_RELAY || stance == STANCE_OBSERVER, stance == STANCE_YIELDING || stance == STANCE_OBSERVER);
 }
 
 static void
@@ -439,17 +458,17 @@ review_copy(struct replica *r)
 	enum fitness state = replica_has_log(r) ? fitness_of(r->stream, NULL) : FITNESS_FIT;
 	struct standing *st = &r->log.standing;
 	unsigned gets_before = st->direct_gets;
-	bool awaited_repair = stream_awaits_repair(r->stream->stored), yields;
+	bool awaited_repair = stream_awaits_repair(r->stream->stored), outranked;
 
-	r->cluster->fitness_due |= state != FITNESS_FIT || st->state != FITNESS_FIT;
+	r->cluster->fitness_due |= replica_is_assigned(r) && (state != FITNESS_FIT || st->state != FITNESS_FIT);
 	update_standing(st, state, r->stream->js->now);
 	stream_set_outlook(r->stream->stored, !replica_has_log(r) ? LOSSES_FINAL :
 	    stream_lost(r->stream->stored) > 0 && fitness_last_repairable(r) == 0 ? LOSSES_GIVEN_UP : LOSSES_AWAIT_REPAIR);
 	if (awaited_repair && !stream_awaits_repair(r->stream->stored))
 		js_signal(r->stream->js, WAIT_PEER); /* a new consumer may choose its start */
-	yields = gives_way(r);
-	set_candidacy(r, st->state >= FITNESS_CATCHING_UP, yields && !must_campaign(r));
-	st->direct_gets = is_outnumbered(r) ? GETS_NONE : yields ? GETS_AS_LEADER : GETS_ANSWERED;
+	outranked = is_outranked(r);
+	take_stance(r, outranked);
+	st->direct_gets = r->cluster->is_forked || is_outnumbered(r) ? GETS_NONE : outranked ? GETS_AS_LEADER : GETS_ANSWERED;
 	if (st->direct_gets != gets_before)
 		replica_listen(r);
 }
@@ -460,7 +479,7 @@ fitness_review(struct replica *r)
 	if (r->consumer == NULL)
 		review_copy(r);
 	else
-		set_candidacy(r, r->failure != NULL, gives_way(r));
+		take_stance(r, is_outranked(r));
 }
 
 /* Updates and new consumers pass through the queue of the meta leader's own copy, which may hold them up or refuse them. */
@@ -469,9 +488,9 @@ resign_meta_if_stuck(const struct replica *r)
 {
 	struct group *meta = &r->cluster->meta;
 	const struct js_stream *s = r->stream;
-	bool refuses = s->replica->log.stage == SYNC_CUT_FAILS || s->lane->failure != NULL || lane_is_exhausted(s->lane);
+	bool refuses = s->replica->log.stage == SYNC_CUT_FAILS || s->lane->failure != NULL || lane_withholds(s->lane, USE_REQUEST);
 
-	if (gives_way(r) && (s->requests.parked.count > 0 || refuses) && group_is_elected(meta) &&
+	if (is_outranked(r) && (s->requests.parked.count > 0 || refuses) && group_is_elected(meta) &&
 	    s->js->now - MAX(meta->leader_changed_at, r->log.standing.fit_at) > LANE_STALLED_NS)
 		group_command(meta, GROUP_STEP_DOWN, 0, STR_NONE);
 }
@@ -483,7 +502,7 @@ fitness_tend(struct replica *r)
 	const struct standing *st = &r->log.standing;
 
 	fitness_review(r);
-	if (r->consumer != NULL || r->stream->js->now < st->report_at)
+	if (r->consumer != NULL || !replica_is_assigned(r) || r->stream->js->now < st->report_at)
 		return;
 	if (st->state != FITNESS_FIT || st->reported_lag)
 		send_report(r);

@@ -5,7 +5,7 @@
  * An unfit copy reports its state to the other servers each second, so the meta leader places no consumer on it.
  * While a better copy is in contact, it *gives way*: it neither leads nor campaigns for the stream and its consumers,
  * and answers no direct get.  Without a better one it serves as far as it can.  A member that reports nothing counts as fit,
- * so a copy that is cut off from a majority answers no direct get either.
+ * so a copy that is cut off from a majority answers no direct get either.  candidacy.h has the table of who may lead.
  */
 #ifndef NATSD_JS_REPLICA_FITNESS_H
 #define NATSD_JS_REPLICA_FITNESS_H
@@ -45,8 +45,8 @@ struct standing { /* of a stream's replica */
 	struct call poll; /* of the members that do not report their losses */
 };
 
-struct stand_in { /* a replica that would give way leads for a while, because no better member was elected */
-	int64_t until, span;
+struct rival { /* a better copy */
+	int64_t passed_over_until, span; /* it was not elected, so this replica may lead meanwhile */
 };
 
 /* fitness_review - draws the consequences for a stream's replica or, after that, for a consumer's.
@@ -57,7 +57,8 @@ void fitness_tend(struct replica *);
 void fitness_take_report(struct request *, void *cluster);
 struct fitness_report fitness_of_peer(const struct asset *stream, uint64_t peer); /* the asset may be NULL */
 
-/* fitness_lag - the messages that a member's copy is behind by its own report.  At least 1 while it lacks any entry. */
+/* fitness_lag - the messages that a member's copy is behind by its own report: behind this one or, without a leader, behind the
+ * fullest.  At least 1 while it lacks any entry. */
 uint64_t fitness_lag(const struct replica *stream, uint64_t peer);
 
 /* fitness_last_repairable - the highest lost sequence that another member may hold; 0: none. */

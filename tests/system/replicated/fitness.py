@@ -2,6 +2,7 @@
 """A copy that has lost messages, its state or the end of its log decides nothing, and is repaired from the others."""
 
 import os
+from pathlib import Path
 
 from harness import equal, true
 from harness.cluster import PATIENCE, Shared, eventually, frozen
@@ -343,7 +344,7 @@ def a_log_that_ends_before_the_store_is_in_doubt(c):
 	victim.crash()
 	leader.crash()
 	(victim.data / "natsd-raft/synced").unlink()  # as a power cut may leave it
-	for path in victim.data.glob("natsd-raft/*"):
+	for path in filter(Path.is_file, victim.data.glob("natsd-raft/*")):
 		data = path.read_bytes()
 		if (at := data.find(b"<acknowledged>")) >= 0:
 			path.write_bytes(data[:at - at % 4096].ljust(len(data), b"\0"))
