@@ -1,9 +1,12 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include "common/base/checksum.h"
 #include "common/subject/subject.h"
 #include "natsd-js/serve/account.h"
 
+#define WITHDRAWAL_NS (250 * NS_PER_MS) /* a frozen server confirms none, and clients try a refused publish for twice as long */
 #define ENDPOINT_STEPS 4u
 #define SUBJECT_MAX (FRAME_SUBJECT_MAX - 64) /* leaves room for the rest of the frame */
 
@@ -96,6 +99,36 @@ endpoints_close(struct endpoint **list)
 	}
 }
 
+/* A number is a time on the monotonic clock, so the numbers also rise from one process to the next. */
+uint64_t
+endpoints_withdraw(const struct endpoint *list)
+{
+	struct jetstream *js = list == NULL ? NULL : list->owner.account->js;
+
+	if (js == NULL || !js->announced || !js->front_withdraws)
+		return (0);
+	for (const struct endpoint *e = list; e != NULL; e = e->next) {
+		js->withdrawal = MAX(js->withdrawal + 1, (uint64_t)js->now);
+		lane_unsubscribe(lane_of(&e->owner),
+		    &(struct frame_unsub){ .account = e->owner.account->id, .sid = e->sid, .tail.serial = js->withdrawal });
+	}
+	return (js->withdrawal);
+}
+
+bool
+withdrawal_is_pending(const struct jetstream *js, uint64_t number)
+{
+	return (number > js->withdrawal_confirmed && js->now < (int64_t)number + WITHDRAWAL_NS);
+}
+
+void
+endpoints_renew(const struct endpoint *list)
+{
+	for (const struct endpoint *e = list; e != NULL && e->owner.account->js->announced; e = e->next)
+		lane_subscribe(lane_of(&e->owner),
+		    &(struct frame_sub){ .account = e->owner.account->id, .sid = e->sid, .subject = e->subject, .queue = e->owner.queue });
+}
+
 /* A watch shows nothing to clients, so it does not wait for a commit. */
 static void
 watch_send(struct jetstream *js, struct watch *w)
@@ -157,6 +190,8 @@ watch_report(struct jetstream *js, const struct frame_heard *f)
 {
 	struct watch *w = id_table_get(&js->watches, f->id);
 
+	if (f->id == FRAME_HEARD_WITHDRAWN)
+		js->withdrawal_confirmed = MAX(js->withdrawal_confirmed, f->change);
 	if (w == NULL || f->change <= w->change)
 		return;
 	w->change = f->change;

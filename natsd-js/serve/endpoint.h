@@ -52,6 +52,16 @@ struct endpoint {
 void endpoint_open(struct endpoint **list, const struct endpoint_owner *, struct str subject);
 void endpoints_close(struct endpoint **list);
 
+/*
+ * endpoints_withdraw - clients no longer find these subscriptions, but the messages on their way still arrive.
+ *	Returns the number of the withdrawal.  0: nothing was withdrawn, as with the front of an earlier release.
+ * withdrawal_is_pending - a route may still bring such messages, and is waited for.
+ * endpoints_renew - undoes a withdrawal.
+ */
+uint64_t endpoints_withdraw(const struct endpoint *list);
+bool withdrawal_is_pending(const struct jetstream *, uint64_t number);
+void endpoints_renew(const struct endpoint *list);
+
 struct watch { /* a member of its owner, who sets `changed` */
 	void (*changed)(struct watch *, bool interest);
 	uint64_t id;	 /* 0: not begun */

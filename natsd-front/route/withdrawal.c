@@ -1,0 +1,88 @@
+/*
+ * Tells natsd-js when no more messages are on their way to the subscriptions that it has withdrawn.
+ *
+ * Each route is pinged behind the end of our interest.  Its server sends nothing for that interest after the PONG.
+ * One round of pings runs at a time, and covers all withdrawals up to its beginning.  It has no deadline; natsd-js has one.
+ */
+#include "config.h"
+
+#include "natsd-front/role/peer.h"
+#include "natsd-front/route/route.h"
+
+/* ---- ROUTE_WORKER ---- */
+
+void
+cluster_confirm_withdrawal(struct cluster *cl, uint64_t number)
+{
+	if (cl == NULL)
+		return;
+	cluster_books(cl)->withdrawal_asked = number;
+	route_wake(cl->w, ROUTE_WORKER);
+}
+
+static bool
+awaits_pong(const struct cluster *cl)
+{
+	const struct route *r;
+
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+		if (route_has(r, POST_CONFIRM) && !route_has(r, POST_CLOSED))
+			return (true);
+	return (false);
+}
+
+static void
+begin_round(struct cluster *cl)
+{
+	struct route *r;
+
+	cluster_books(cl)->withdrawal_pinged = cluster_books(cl)->withdrawal_asked;
+	cluster_books(cl)->withdrawal_asked = 0;
+	interest_update(cl->w);
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+		if (route_facts(r)->member != NULL)
+			route_post(r, cl->w, POST_CONFIRM);
+	route_wake(cl->w, ROUTE_WORKER); /* there may be no route */
+}
+
+static void
+end_round(struct cluster *cl)
+{
+	struct frame_heard confirmed = { .account = ACCOUNT_SYSTEM, .id = FRAME_HEARD_WITHDRAWN,
+		.change = cluster_books(cl)->withdrawal_pinged };
+
+	cluster_books(cl)->withdrawal_pinged = 0;
+	cl->w->hooks->drain(cl->w); /* With the new stamp, natsd-js takes the other workers' messages first. */
+	peer_send_heard(cl->w, &confirmed);
+}
+
+void
+withdrawal_turn(struct cluster *cl)
+{
+	if (cluster_books(cl)->withdrawal_pinged != 0 && !awaits_pong(cl))
+		end_round(cl);
+	if (cluster_books(cl)->withdrawal_pinged == 0 && cluster_books(cl)->withdrawal_asked != 0)
+		begin_round(cl);
+}
+
+/* ---- the route's worker ---- */
+
+void
+withdrawal_ping(struct route *r)
+{
+	if (route_own(r)->confirm_ping.ns == 0)
+		route_own(r)->confirm_ping = link_send_ping(route_link(r), STR("PING\r\n"));
+}
+
+void
+withdrawal_take_pong(struct route *r)
+{
+	struct worker *w = route_conn(r)->worker;
+
+	if (route_own(r)->confirm_ping.ns == 0 || route_link(r)->pinged < route_own(r)->confirm_ping.ns)
+		return;
+	route_own(r)->confirm_ping.ns = 0;
+	worker_publish(w);
+	r->post &= ~(unsigned)POST_CONFIRM;
+	route_wake(w, ROUTE_WORKER);
+}

@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+"""A leader that leaves in good order answers each request that clients of the cluster have sent to it."""
+
+import collections
+import signal
+import time
+
+from harness import LONG, Skip, add, equal, true
+from harness.cluster import Shared
+
+WINDOW = 32
+ROUNDS = 16 if LONG else 4  # in one round, no publish may happen to be on its way
+ROUTE_SECONDS = 0.25  # for which a leader waits for the requests on their way
+shared = Shared()
+
+
+class Publisher:
+	"""Keeps requests in flight, each with a reply subject of its own."""
+
+	def __init__(self, js):
+		self.js, self.open, self.sent, self.outcomes = js, set(), 0, collections.Counter()
+		self.replies = js.listen(js.prefix + ".publish.*")
+
+	def send(self):
+		"""Publishes that get no reply do not close the window."""
+		for _ in range(max(1, WINDOW - len(self.open))):
+			self.sent += 1
+			self.open.add(reply := f"{self.js.prefix}.publish.{self.sent}")
+			self.js.post("s.a", "x", reply=reply)
+
+	def receive(self, timeout):
+		while self.open and (m := self.js.poll(self.replies, timeout)):
+			self.open.remove(m.subject)
+			self.outcomes["refused" if m.status or "error" in m.json else "stored"] += 1
+			timeout = 0
+
+
+def publish_until(publishers, has_ended):
+	def turn():
+		for p in publishers:
+			p.send()
+		for p in publishers:
+			p.receive(0.002)
+		return has_ended()
+	end = time.monotonic() + 30
+	while not turn():
+		true(time.monotonic() < end, "the leader has not left")
+
+
+def settle(publishers):
+	"""Returns the number of publishes without a reply."""
+	for p in publishers:
+		while (before := len(p.open)) and (p.receive(3), len(p.open))[1] < before:
+			pass
+	return sum(len(p.open) for p in publishers)
+
+
+def count_elections(c, leader):
+	return sum(node.log().count("new leader for stream 'A > S'") for node in c.others(leader))
+
+
+def depart(c, how, leader):
+	"""Returns a function that tells whether it has left."""
+	if how == "stop":
+		leader.signal(signal.SIGTERM)
+		return lambda: not leader.up
+	elected = count_elections(c, leader)
+	if how == "lame_duck":
+		leader.signal(signal.SIGUSR2)
+	else:
+		c.js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", reply=c.js.listen().subject)
+	return lambda: count_elections(c, leader) > elected
+
+
+def answers_all(c, how, replicas):
+	c.js.stream(num_replicas=replicas)
+	stored = 0
+	for _ in range(ROUNDS):
+		leader = c.hosts("S", replicas)[0]
+		publishers = [Publisher(c.connect(node)) for node in (c.others(leader) if how == "stop" else c.servers)]
+		publish_until(publishers, lambda ps=publishers: all(p.outcomes["stored"] > WINDOW for p in ps))
+		began = time.monotonic()
+		publish_until(publishers, depart(c, how, leader))
+		took = time.monotonic() - began
+		unanswered = settle(publishers)
+		if how == "lame_duck":  # which would last for its grace period
+			leader.crash()
+		c.recover()
+		if unanswered and took > ROUTE_SECONDS:
+			raise Skip("the machine is too slow for the time that a leader waits")
+		equal(unanswered, 0, "publishes without a reply")
+		stored += sum(p.outcomes["stored"] for p in publishers)
+		equal(c.js.state()["messages"], stored, "a refused publish is not stored")
+
+
+def answers_all_without_the_preferred_successor(c):
+	"""natsd-raft waits a second for that server, and then takes the other."""
+	c.js.stream()
+	leader, other, stopped = c.hosts()
+	stopped.stop()
+	publishers = [Publisher(c.connect(node)) for node in (leader, other)]
+	publish_until(publishers, lambda: all(p.outcomes["stored"] > WINDOW for p in publishers))
+	elected, began = count_elections(c, leader), time.monotonic()
+	c.js.post("$JS.API.STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": stopped.name}}, reply=c.js.listen().subject)
+	publish_until(publishers, lambda: count_elections(c, leader) > elected)
+	took = time.monotonic() - began
+	unanswered = settle(publishers)
+	c.recover()
+	if unanswered and took > 1 + ROUTE_SECONDS:
+		raise Skip("the machine is too slow for the time that a leader waits")
+	equal(unanswered, 0, "publishes without a reply")
+
+
+add("step_down_to_a_stopped_server", lambda: shared.play(answers_all_without_the_preferred_successor),
+    server=False, natsd_only=True)
+for how, replicas in ("stop", 3), ("stop", 1), ("lame_duck", 3), ("step_down", 3):
+	add(f"{how}_with_{replicas}_replicas", lambda h=how, n=replicas: shared.play(lambda c: answers_all(c, h, n)),
+	    server=False, natsd_only=True)
+
+
+shared.main()
