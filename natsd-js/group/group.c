@@ -448,6 +448,22 @@ track_leader(struct group *g, const struct frame_group *f)
 	}
 }
 
+/* The log is lost.  The one that comes instead may be of another history, so a snapshot that is not sent yet must not cut it. */
+static void
+expect_log_from_start(struct group *g)
+{
+	fifo_free(&g->committed);
+	g->applied = (struct log_position){ .index = 0 };
+	g->received = g->item_offset = 0;
+	g->next_is_own = false;
+	g->led_term = 0; /* its entries have had their replies */
+	if (g->compaction.index != 0)
+		buf_free(&g->compaction.state);
+	g->compaction.index = 0;
+	if (g->ops->lost != NULL)
+		g->ops->lost(g);
+}
+
 static void
 take_status(struct group *g, const struct frame_group *f)
 {
@@ -457,21 +473,15 @@ take_status(struct group *g, const struct frame_group *f)
 	if (group_status_decode(f->data, &st) != 0)
 		fatal("natsd-raft sent a malformed status");
 	if ((st.state & (GROUP_DIVERGED | GROUP_FAILED)) == GROUP_DIVERGED) { /* the members have begun a new log */
+		expect_log_from_start(g);
 		take_new_id(g);
 		send_open(g);
 		return;
 	}
 	if ((new_term = st.leader != g->status.leader || st.term != g->status.term))
 		end_term(g, st.leader);
-	if (!g->known && st.last < g->received) { /* the log was lost, and comes from its start */
-		fifo_free(&g->committed);
-		g->applied = (struct log_position){ .index = 0 };
-		g->received = g->item_offset = 0;
-		g->next_is_own = false;
-		g->led_term = 0; /* its entries have had their replies */
-		if (g->ops->lost != NULL)
-			g->ops->lost(g);
-	}
+	if (!g->known && st.last < g->received)
+		expect_log_from_start(g);
 	if (new_term || !g->known || (g->status.state & GROUP_CATCHING_UP))
 		g->ready = st.leader == g->js->groups->self ? st.last : st.commit;
 	g->ready = MAX(g->ready, st.snapshot); /* an incomplete member takes the leader's without a catch-up of the log */
@@ -558,6 +568,8 @@ group_take_frame(struct jetstream *js, const struct frame_group *f)
 		must(group_pieces_add(&g->pieces, f->index, f->data));
 	else if (f->verb == GROUP_STATUS)
 		take_status(g, f);
+	else if (f->verb == GROUP_CONTINUED)
+		g->continued_to = f->index;
 	else if (f->verb == GROUP_READ_OK && f->index > g->reads_confirmed)
 		g->reads_confirmed = f->index;
 	group_wake(g);

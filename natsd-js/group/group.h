@@ -117,6 +117,7 @@ struct group {
 	struct dirty dirty;
 	struct fifo held; /* output: proposed u64, reads_asked u64, PUB frame str32 */
 	uint64_t reads_asked, reads_confirmed;
+	uint64_t continued_to; /* index of the last snapshot that is proven to continue the log here */
 
 	struct {
 		uint64_t entries, bytes; /* applied since the last snapshot */

@@ -4,6 +4,7 @@
  * A follower walks its stream in slices and asks the leader for the digest of each; nats-server does
  * not answer.  Removals reach two members at different times, so a difference counts only when both
  * digests stay the same for three rounds, in which each has applied what the other had.  The stream is then fetched again from that slice on (refetch.c).
+ * If the two have different messages under one of its sequences, the copy is set aside instead.
  * A leader that differs from a majority hands over.
  *
  * Under a leader that orders expiry and configuration in the log, the comparison begins at the lower of
@@ -13,6 +14,7 @@
 
 #include <sys/param.h>
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "common/json/pick.h"
@@ -38,6 +40,7 @@ struct audit {
 	uint64_t difference;  /* of the two digests */
 	uint64_t seen_at;     /* this member's applied index when it first saw that */
 	unsigned rounds;      /* in which it was seen */
+	uint64_t examined;    /* up to here, a differing slice was compared message by message */
 	unsigned agreeing;    /* followers with this digest, itself included, in the last round */
 	struct call call;
 	int64_t room_at;      /* when a full follower asks again */
@@ -63,6 +66,17 @@ digest_of(const struct replica *r, uint64_t first, uint64_t last, enum result *r
 	return (*result == RESULT_OK ? digest : 0);
 }
 
+/* 0: the stream has no such message, or *result is unfinished. */
+static int64_t
+time_of(const struct replica *r, uint64_t seq, enum result *result)
+{
+	struct store_message m;
+	struct err err;
+
+	*result = STORE_TRY(stream_load(r->stream->stored, seq, &m, &err));
+	return (*result == RESULT_OK ? m.time : 0);
+}
+
 void
 audit_ask(const struct replica *r, const struct call *call, uint64_t first, uint64_t last, struct json_out *body)
 {
@@ -84,6 +98,7 @@ audit_take_request(struct request *rq, void *replica)
 	struct replica *r = replica;
 	struct json_out j;
 	enum result result;
+	int64_t time;
 	bool evicts;
 
 	if (last - first >= SLICE_MAX || last > stream_last_seq(r->stream->stored))
@@ -99,6 +114,9 @@ audit_take_request(struct request *rq, void *replica)
 	digest = digest_of(r, first, last, &result);
 	if (result != RESULT_OK || (stream_lost(r->stream->stored) > 0 && !pick_bool(body, "verify"))) /* its limits may have kept others */
 		return;
+	time = pick_bool(body, "time") ? time_of(r, last, &result) : 0;
+	if (is_unfinished(result))
+		return;
 	evicts = overflow_evict_for_follower(r->stream, pick_u64(body, "evict_below"), pick_u64(body, "max_bytes"));
 	call_body_begin(r->cluster->js, &j);
 	json_ku64(&j, "digest", digest);
@@ -107,6 +125,7 @@ audit_take_request(struct request *rq, void *replica)
 	json_ku64(&j, "messages", stream_messages(r->stream->stored));
 	json_ku64(&j, "applied", js_stream_is_busy(r->stream) ? 0 : r->group.applied.index); /* a removal may be unfinished */
 	json_kbool_oe(&j, "evicts", evicts);
+	json_ku64_oe(&j, "time", (uint64_t)time);
 	request_reply(rq, STR_NONE, call_body_end(&j));
 }
 
@@ -201,7 +220,49 @@ ask(struct replica *r, struct audit *a)
 	json_kbool_oe(&j, "outvoted", a->rounds >= CONFIRMATIONS);
 	a->rounds %= CONFIRMATIONS;
 	a->agreeing = 0;
+	a->examined = 0;
 	audit_ask(r, &a->call, a->first, a->last, &j);
+}
+
+/* Its time tells a message from any other, while copies of it may differ by a transform that they applied at different
+ * moments.  Releases up to 1.1.0 do not say it. */
+static void
+take_time(struct request *rq, void *replica)
+{
+	uint64_t seq = call_part(rq), theirs = pick_u64(pick_document(rq->msg.payload), "time");
+	struct replica *r = replica;
+	struct audit *a = r->log.audit;
+	enum result result;
+	uint64_t own = (uint64_t)time_of(r, seq, &result);
+	struct err why;
+
+	if (is_unfinished(result) || !replica_may_set_aside(r))
+		return;
+	if (own != 0 && theirs != 0 && own != theirs) {
+		(void)err_set(&why, "the two have different messages under sequence %" PRIu64, seq);
+		replica_set_aside(r, why.text);
+		return;
+	}
+	a->examined = seq;
+	replica_due(r, a->at = rq->js->now);
+}
+
+static void
+resolve_difference(struct replica *r, struct audit *a, int64_t now)
+{
+	uint64_t seq = MAX(a->first, a->examined + 1);
+	struct json_out j;
+
+	if (seq > a->last || !replica_may_set_aside(r)) {
+		r->log.missed_head = a->first < stream_first_seq(r->stream->stored) ? a->first : 0;
+		refetch_begin(r, a->first);
+		return;
+	}
+	call_begin(&a->call, r->stream->js, take_time, r);
+	call_body_begin(r->cluster->js, &j);
+	json_kbool(&j, "time", true);
+	audit_ask(r, &a->call, seq, seq, &j);
+	replica_due(r, a->at = now + STEP_NS);
 }
 
 static void
@@ -249,7 +310,7 @@ take_removals(struct request *rq, void *replica)
 	a->eviction = pick_bool(body, "evicts") ? LEADER_EVICTS : LEADER_DECLINES;
 	if (a->eviction == LEADER_EVICTS && stream_first_seq(s->stored) < s->eviction.below)
 		replica_due(replica, a->room_at = s->js->now + EVICTION_NS);
-	if (js_stream_is_busy(s) || !lane_admits_removal(s->lane))
+	if (js_stream_is_busy(s) || !lane_has_room(s->lane, 0))
 		return;
 	follow_gaps(replica, body);
 	if (below <= stream_first_seq(s->stored))
@@ -309,7 +370,7 @@ audit_tend(struct replica *r)
 		a->at = earlier_of(a->at, now + STEP_NS);
 	if (r->duty == DUTY_LEAD)
 		return;
-	if (!store_lacks_room(r->stream->lane->store)) {
+	if (!store_is_full(r->stream->lane->store)) {
 		r->stream->eviction.below = MIN(r->stream->eviction.below, stream_first_seq(r->stream->stored));
 		a->eviction = LEADER_EVICTS;
 	}
@@ -321,9 +382,10 @@ audit_tend(struct replica *r)
 	} else if (js_stream_is_busy(r->stream)) { /* as after a loss, while its sums are rebuilt */
 		replica_due(r, now + STEP_NS);
 	} else if (group_is_current(&r->group) && !sync_is_fetching(r->log.stage)) {
+		if (a->term != r->group.status.term)
+			a->rounds = 0; /* the next leader may agree, or give no digests */
 		if (a->rounds >= CONFIRMATIONS && a->agreeing < r->group.status.quorum) {
-			r->log.missed_head = a->first < stream_first_seq(r->stream->stored) ? a->first : 0;
-			refetch_begin(r, a->first);
+			resolve_difference(r, a, now);
 			return;
 		}
 		step(r, a, now);

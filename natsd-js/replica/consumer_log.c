@@ -220,7 +220,7 @@ copy_ledger(struct replica *r)
 {
 	enum result result = ledger_copy(&r->ledger);
 
-	return (result == RESULT_OK && r->consumer->rewrite != NULL && !lane_is_exhausted(r->stream->lane) ? WAIT_STREAM : result);
+	return (result == RESULT_OK && r->consumer->rewrite != NULL ? WAIT_STREAM : result);
 }
 
 /* For all that the consumer did before it had this log. */
@@ -461,6 +461,7 @@ status(struct js_consumer *c)
 {
 	struct replica *r = c->replica;
 	struct ledger *l = &r->ledger;
+	bool trails = c->stream->replica->duty != DUTY_LEAD;
 
 	if (!consumer_is_replicated(c))
 		return ((struct consumer_log_status){ &c->progress, c->progress.settled_from,
@@ -468,7 +469,8 @@ status(struct js_consumer *c)
 	/* A follower that leaves its group has taken the ledger over, and is about to lose it. */
 	return ((struct consumer_log_status){ &l->progress, committed_settled_from(c), .replaying = l->replaying,
 	    .provisional = !l->started || (l->bounded && l->filters_hash != c->filters_hash), .pauses = r->parks,
-	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0 });
+	    .followed = c->standby && l->started && r->departure != DEPARTURE_HAS_LEDGER && r->left_commit == 0,
+	    .proposed = trails ? r->group.proposed : 0, .confirmed = trails ? r->group.confirmed : 0 });
 }
 
 static bool

@@ -14,6 +14,7 @@ struct reconciliation {
 	struct call call; /* open while a reply is awaited ... */
 	uint64_t term;	  /* ... from the leader of this term */
 	int64_t ask_at, patience;
+	uint64_t asked, answered; /* numbers of requests: the last one; the one whose gaps are being received */
 
 	struct id_cursor cursor;
 	uint64_t process; /* of the leader that has made the cursor */
@@ -61,12 +62,16 @@ take_reply(struct request *rq, void *replica)
 	struct reconciliation *x = r->log.reconciliation;
 
 	steps_take_bytes(rq->msg.payload.n);
+	if (call_part(rq) != x->answered) /* the pieces of two lists do not fit together */
+		x->gaps.listed = 0;
+	x->answered = call_part(rq);
 	if ((r->log.stage == SYNC_IDS ? take_ids : take_gaps)(r, x, rq->msg.payload) != 0)
 		return;
 	x->ask_at = rq->js->now + x->patience;
 	group_wake(&r->group);
 }
 
+/* A request may wait long behind the leader's publishes, so its reply still counts after a repetition. */
 static void
 ask(struct replica *r, struct reconciliation *x)
 {
@@ -78,10 +83,10 @@ ask(struct replica *r, struct reconciliation *x)
 		x->patience = PATIENCE_FIRST_NS;
 	else if (call_is_open(&x->call))
 		x->patience = earlier_of(2 * x->patience, PATIENCE_MOST_NS);
+	if (x->term != r->group.status.term || !call_is_open(&x->call))
+		call_begin(&x->call, js, take_reply, r);
 	x->term = r->group.status.term;
 	x->ask_at = js->now + x->patience;
-	x->gaps.listed = 0;
-	call_begin(&x->call, js, take_reply, r);
 	call_body_begin(js, &j);
 	json_ku64(&j, "term", x->term);
 	json_kbool(&j, "gaps", r->log.stage != SYNC_IDS);
@@ -92,7 +97,7 @@ ask(struct replica *r, struct reconciliation *x)
 	json_ku64(&j, "end", x->cursor.end);
 	json_ku64(&j, "slot", x->cursor.slot);
 	(void)snprintf(subject, sizeof(subject), RECONCILE_SUBJECT, r->name);
-	call_send(&x->call, str_of(subject), 0, call_body_end(&j));
+	call_send(&x->call, str_of(subject), ++x->asked, call_body_end(&j));
 }
 
 /* ---- changing the copy ---- */

@@ -58,7 +58,7 @@ refetch_resume(struct replica *r, uint64_t from)
 		return;
 	log_warn("JetStream " REPLICA_FMT " continues its repair from sequence %" PRIu64, REPLICA_ARG(r), from);
 	r->stream->repair_from = from;
-	r->log.stage = sync_next(r->log.stage, SYNC_DIFFERS);
+	replica_sync(r, SYNC_DIFFERS);
 	replica_due(r, r->stream->js->now);
 }
 
@@ -129,7 +129,8 @@ refetch_adopt(const struct asset *a)
 		replica_new(s, NULL)->created = a->applied->created;
 		replica_set_logging(s->replica, LOGGING_WHOLE);
 	}
-	if (s->replica != NULL && s->replica->assigned == 0 && s->replica->created == a->applied->created)
+	if (s->replica != NULL && s->replica->assigned == 0 && s->replica->created == a->applied->created &&
+	    (asset_is_here(a) || s->replica->name[0] == '\0'))
 		memcpy(s->replica->name, a->applied->group.name, sizeof(s->replica->name));
 }
 

@@ -13,6 +13,7 @@
 #define ELECTION_NS	 (10 * NS_PER_S) /* that a group is given for its first election */
 #define QUORUM_LOST_NS	 (5 * NS_PER_S)
 #define QUORUM_ADVICE_NS (20 * NS_PER_S)
+#define RELEASE_STEPS	 64u
 
 static void on_timer(struct timer *);
 
@@ -54,7 +55,7 @@ close_group(struct replica *r)
 	group_close(&r->group);
 	r->awaits_log = false;
 	r->departure = DEPARTURE_NONE;
-	r->step_down = STEP_DOWN_NONE;
+	step_down_end(r);
 	r->left_commit = 0;
 	free(r->failure);
 	r->failure = NULL;
@@ -66,6 +67,8 @@ replica_free(struct replica *r)
 	if (r->stream->js->announced) /* else natsd-js is restarting, and will lead on */
 		group_observe(&r->group, true, true);
 	close_group(r);
+	if (r->consumer == NULL)
+		walk_reset(&r->log.released);
 	letters_stop(r);
 	saving_stop(r);
 	receipts_free(r);
@@ -94,9 +97,11 @@ delete_group(struct replica *r)
 	if (replica_has_log(r))
 		group_delete(r->stream->js, str_of(r->name));
 	r->group.applied = (struct log_position){ .index = 0 };
-	if (r->consumer == NULL)
-		r->log.failed = r->log.noted_term = r->log.census_term = r->log.configured = 0;
 	replica_set_logging(r, LOGGING_NONE);
+	if (r->consumer != NULL)
+		return;
+	r->log.failed = r->log.noted_term = r->log.census_term = r->log.configured = 0;
+	replica_sync(r, SYNC_REOPENED);
 }
 
 void
@@ -106,7 +111,7 @@ replica_delete(struct replica *r, bool announce)
 		replica_set_duty(r, DUTY_FOLLOW);
 	delete_group(r);
 	if (r->consumer != NULL)
-		replica_forget(r);
+		(void)replica_forget(r);
 }
 
 void
@@ -120,6 +125,8 @@ replica_retire(struct replica *r)
 struct asset *
 asset_of(const struct replica *r)
 {
+	if (!replica_is_assigned(r))
+		return (NULL);
 	return (asset_find(r->cluster, r->stream->account->name, r->stream->name,
 	    r->consumer == NULL ? STR_NONE : r->consumer->name));
 }
@@ -132,7 +139,8 @@ asset_replica(const struct asset *a)
 	const struct js_stream *s;
 
 	if (account == NULL ||
-	    (s = js_stream_find(account, (a->parent == NULL ? a : a->parent)->name)) == NULL)
+	    (s = js_stream_find(account, (a->parent == NULL ? a : a->parent)->name)) == NULL ||
+	    s->replica == NULL || !replica_is_assigned(s->replica))
 		return (NULL);
 	if (a->parent == NULL)
 		return (s->replica);
@@ -163,7 +171,7 @@ replica_update_parking(struct replica *r)
 {
 	bool parks = r->duty == DUTY_RESUME ||
 	    (r->consumer == NULL && r->log.batch.complete && !sync_is_fetching(r->log.stage)) ||
-	    (r->duty == DUTY_LEAD && (r->awaits_log || r->departure != DEPARTURE_NONE || r->step_down != STEP_DOWN_NONE ||
+	    (r->duty == DUTY_LEAD && (r->awaits_log || r->departure != DEPARTURE_NONE || r->step_down >= STEP_DOWN_DRAINING ||
 	    note_config_is_in_flight(r)));
 
 	r->stream->replica->log.parking += (uint32_t)parks - r->parks;
@@ -254,7 +262,6 @@ replica_set_duty(struct replica *r, enum duty duty)
 	if (duty == DUTY_LEAD && !(before == DUTY_RESUME && r->logging == LOGGING_PARTIAL))
 		replica_lead_from(r, r->group.took_over_at);
 	r->awaits_log = false;
-	r->step_down = STEP_DOWN_NONE;
 	if (r->departure == DEPARTURE_HAS_LEDGER)
 		r->departure = DEPARTURE_DRAINING;
 	r->resume_until = r->stream->js->now + RESUME_NS;
@@ -269,6 +276,7 @@ replica_set_duty(struct replica *r, enum duty duty)
 		receipts_void_tickets(r);
 		js_stream_set_standby(r->stream, duty == DUTY_FOLLOW);
 	}
+	step_down_end(r);
 	replica_listen(r);
 	replica_update_parking(r);
 	migration_free(r);
@@ -278,16 +286,6 @@ replica_set_duty(struct replica *r, enum duty duty)
 	replica_due(r, r->stream->js->now);
 	if (duty == DUTY_LEAD)
 		begin_term(r, before);
-}
-
-void
-replica_step_down(struct replica *r, uint64_t successor)
-{
-	r->step_down = successor == r->cluster->self ? STEP_DOWN_OFFERED : STEP_DOWN_DRAINING;
-	r->successor = successor;
-	r->resume_until = r->stream->js->now + NS_PER_S;
-	replica_update_parking(r);
-	replica_due(r, r->stream->js->now);
 }
 
 bool
@@ -357,8 +355,8 @@ is_prepared(struct replica *r, enum result (*prepare)(struct replica *))
 static void
 lead_alone(struct replica *r)
 {
-	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || abandons_restore(r) ||
-	    !is_prepared(r, consumer_start))
+	if (r->duty == DUTY_LEAD || r->failure != NULL || !r->confirmed || !replica_is_assigned(r) ||
+	    abandons_restore(r) || !is_prepared(r, consumer_start))
 		return;
 	replica_set_duty(r, DUTY_LEAD);
 	if (r->consumer == NULL)
@@ -367,9 +365,19 @@ lead_alone(struct replica *r)
 		retention_review(r->stream);
 }
 
+static void
+tie_to_meta_log(struct replica *r)
+{
+	if (r->consumer != NULL || !replica_is_untied(r))
+		return;
+	r->log.was_untied = r->log.was_loaded = false;
+	replica_changed(r);
+}
+
 void
 replica_confirm(struct replica *r)
 {
+	tie_to_meta_log(r);
 	r->confirmed = true;
 	if (!replica_has_log(r))
 		lead_alone(r);
@@ -413,13 +421,20 @@ replica_group_changed(struct replica *r)
 	    (g->status.leader == 0 && (!g->known || r->logging == LOGGING_PARTIAL || is_only_member(r)));
 
 	fitness_review(r);
+	/* A member is current with the founder's first entry, which comes before the snapshot of the restored stream. */
+	if (r->awaits_restore && group_is_current(g) && !sync_is_fetching(r->log.stage) &&
+	    (r->log.configured != 0 || r->log.noted_term != 0 || stream_last_seq(r->stream->stored) > 0))
+		r->awaits_restore = false;
 	r->unrestored = r->unrestored && (g->status.leader == 0 || group_is_elected(g)) && !sync_is_fetching(r->log.stage);
-	if (g->leading && r->failure == NULL && !awaits_founder(r) && (r->consumer != NULL || fitness_may_lead(r)) &&
+	if (g->leading && r->failure == NULL && replica_is_assigned(r) && !awaits_founder(r) &&
+	    (r->consumer != NULL || fitness_may_lead(r)) &&
 	    is_prepared(r, r->consumer != NULL ? consumer_start : revival_advance) && !abandons_restore(r) &&
 	    (r->duty == DUTY_LEAD || is_prepared(r, r->consumer != NULL ? consumer_log_prepare_lead : stream_log_prepare_lead)))
 		replica_set_duty(r, DUTY_LEAD);
 	else if (r->duty == DUTY_LEAD || !expected)
 		replica_set_duty(r, DUTY_FOLLOW);
+	if ((g->status.state & GROUP_LEAVING) && r->step_down == STEP_DOWN_NONE)
+		replica_step_down(r, 0);
 	r->awaits_log = false;
 	replica_update_parking(r);
 	if (r->consumer == NULL)
@@ -441,21 +456,6 @@ replica_due(struct replica *r, int64_t at)
 	timer_advance(&r->stream->lane->timers, &r->timer, at);
 }
 
-/* What is in flight is answered first.  If the transfer fails, the leader serves again. */
-static void
-tend_step_down(struct replica *r, int64_t now)
-{
-	if (r->step_down == STEP_DOWN_DRAINING && (group_is_drained(&r->group) || now >= r->resume_until)) {
-		group_command(&r->group, GROUP_STEP_DOWN, r->successor, STR_NONE);
-		r->step_down = STEP_DOWN_OFFERED;
-		r->resume_until = now + NS_PER_S;
-	}
-	if (now >= r->resume_until)
-		r->step_down = STEP_DOWN_NONE;
-	replica_update_parking(r);
-	replica_due(r, r->resume_until);
-}
-
 static void
 tend_quorum(struct replica *r, int64_t now)
 {
@@ -472,9 +472,8 @@ tend_quorum(struct replica *r, int64_t now)
 }
 
 static void
-on_timer(struct timer *t)
+tend(struct replica *r)
 {
-	struct replica *r = OWNER_OF(t, struct replica, timer);
 	int64_t now = r->stream->js->now;
 
 	replica_at_work(r, WORK_TIMER);
@@ -490,10 +489,10 @@ on_timer(struct timer *t)
 	else if (r->group.leading && r->duty != DUTY_LEAD)
 		replica_group_changed(r);
 	answers_send(r);
-	if (!r->group.known || r->cluster->removed)
+	if (!r->group.known || r->cluster->removed || !replica_is_assigned(r))
 		return;
 	if (r->step_down != STEP_DOWN_NONE)
-		tend_step_down(r, now);
+		step_down_tend(r);
 	if (r->group.status.leader == 0)
 		tend_quorum(r, now);
 	migration_tend(r);
@@ -504,16 +503,14 @@ on_timer(struct timer *t)
 	}
 }
 
-void
-replica_fire_timers(struct replica *r)
+static void
+on_timer(struct timer *t)
 {
-	struct lane *lane = r->stream->lane;
+	struct replica *r = OWNER_OF(t, struct replica, timer);
+	struct stream_bypass bypass = consumer_begin_bypass(r->consumer);
 
-	if (!lane_is_exhausted(lane))
-		return;
-	timer_fire_if_due(&lane->timers, &r->group.apply_timer, r->stream->js->now);
-	timer_fire_if_due(&lane->timers, &r->timer, r->stream->js->now);
-	blame_nobody();
+	tend(r);
+	js_stream_end_bypass(bypass);
 }
 
 /* ---- following the assignment ---- */
@@ -553,6 +550,7 @@ replica_replay(struct replica *r)
 	peers_add(&members, r->cluster->self);
 	replica_set_duty(r, DUTY_FOLLOW);
 	close_group(r);
+	replica_sync(r, SYNC_REOPENED);
 	r->log.failed = 0;
 	replica_changed(r);
 	open_group(r, &members, 0);
@@ -593,6 +591,37 @@ drain(struct replica *r)
 		lane_hurry(lane);
 	}
 	return (lane->durable >= r->left_commit ? RESULT_OK : WAIT_ROOM);
+}
+
+/* A consumer's ledger is only in its log, which may not have been opened since the start. */
+static enum result
+leave_group(struct replica *r)
+{
+	const struct group *g = &r->group;
+	enum result result;
+
+	if (g->id == 0)
+		open_group(r, &(struct peers){ 1, { r->cluster->self } }, GROUP_OBSERVER);
+	if (r->consumer != NULL && r->failure == NULL && g->applied.index < g->status.commit &&
+	    !(g->status.state & (GROUP_LEARNER | GROUP_FAILED)))
+		return (WAIT_PEER);
+	if ((result = drain(r)) == RESULT_OK)
+		delete_group(r);
+	return (result);
+}
+
+enum result
+replica_release(struct replica *r)
+{
+	enum result result;
+
+	steps_take(RELEASE_STEPS);
+	replica_withdraw(r);
+	if ((replica_has_log(r) && (result = leave_group(r)) != RESULT_OK) ||
+	    (result = lane_room(r->stream->lane, 0)) != RESULT_OK || (result = replica_forget(r)) != RESULT_OK)
+		return (result);
+	replica_free(r);
+	return (RESULT_OK);
 }
 
 static bool
@@ -702,6 +731,8 @@ replica_assign(struct replica *r, const struct assignment *as, bool created)
 		replica_changed(r);
 	}
 	memcpy(r->name, m->name, sizeof(r->name));
+	if (r->cluster->was_current)
+		tie_to_meta_log(r);
 	r->confirmed |= created || r->cluster->was_current || r->duty != DUTY_FOLLOW;
 	if (!logged) {
 		if (r->duty == DUTY_RESUME)

@@ -8,6 +8,8 @@
  *	consumer	changes at once on the leader, whose output waits for the commit.
  *
  *	replica.c		leading and following; joining and leaving a group
+ *	step_down.c		giving up the lead without leaving a request unanswered
+ *	tenure.c		leaving service as an orphan
  *	replica_keep.c		its state in the store
  *	replica_info.c		the member "cluster" of info; requests of other servers; health
  *	replica_diagnosis.c	why its group keeps a consumer or source from working
@@ -65,11 +67,14 @@ enum departure { /* from a group */
 	DEPARTURE_HAS_LEDGER, /* a consumer has also taken the committed state as its own */
 };
 
-enum step_down {
-	STEP_DOWN_NONE,
-	STEP_DOWN_DRAINING, /* the proposals in flight are answered first */
-	STEP_DOWN_OFFERED,  /* natsd-raft has been told the successor */
+enum tenure { /* of a stream's copy, with its consumers */
+	TENURE_ASSIGNED, /* or not judged yet */
+	TENURE_UNCLEAR,	 /* it follows no assignment, and the other servers are asked for its tombstone */
+	TENURE_ORPHAN,	 /* none has answered */
+	TENURE_ENDING,	 /* it gives up its groups and its identity, and stays as a stream from outside the cluster */
 };
+
+enum step_down { STEP_DOWN_NONE, STEP_DOWN_WITHDRAWING, STEP_DOWN_DRAINING, STEP_DOWN_OFFERED }; /* step_down.c */
 
 struct refetch { /* before a repair begins */
 	struct call call;
@@ -89,6 +94,10 @@ struct stream_log {
 	bool replaying;	     /* the store is ahead of the log position */
 	uint64_t replay_next; /* then the first sequence that the log has not given out yet; 0: not known */
 
+	enum tenure tenure;
+	bool was_loaded, was_untied; /* for replica_is_untied */
+	unsigned inquiries;	    /* for its tombstone, while the meta log was current */
+	struct name_walk *released; /* over the consumers, in TENURE_ENDING */
 	uint64_t missed_head; /* the leader has this sequence, although this member's own snapshot begins later; 0: none */
 
 	/* Of the leader. */
@@ -112,6 +121,10 @@ struct stream_log {
 	struct audit *audit;
 	struct standing standing;
 	struct refetch refetch;
+	struct {
+		struct call call;
+		uint64_t has_up_to; /* a sequence of this copy, since it has left its group */
+	} successor;
 	struct stream_summary summary; /* of a snapshot that is being taken ... */
 	uint64_t summarized;	       /* ... up to this sequence */
 	bool summarizing;
@@ -141,14 +154,16 @@ struct replica {
 	enum duty duty;
 	enum departure departure;
 	enum step_down step_down;
+	uint64_t withdrawal; /* of its subscriptions, while it steps down; 0: none */
 	int64_t resume_until;
 	int64_t leads_since; /* monotonic; see replica_lead_from */
 	int64_t took_over_at; /* its group's at that time, also once it has left the group */
-	struct stand_in stand_in;
+	struct rival rival;
 	bool parks;	    /* it is counted in its stream's `parking` */
 	bool confirmed;	    /* its assignment is known to have held after the server's start */
 	bool awaits_log;    /* a request depends on proposals in flight */
 	bool unrestored;    /* its restore may have ended with the server: only a peer could have the messages */
+	bool awaits_restore; /* another server restores the stream, and this copy has not been current yet */
 	bool held_back;	    /* the log has said that a member would ignore a setting of the consumer */
 	bool unannounced;   /* its creation has had no advisory */
 	uint64_t successor, joined_commit, left_commit;
@@ -178,6 +193,13 @@ static inline bool
 replica_has_log(const struct replica *r)
 {
 	return (r->logging != LOGGING_NONE);
+}
+
+/* replica_is_assigned - false: it serves nothing, and an asset of its name is not its own. */
+static inline bool
+replica_is_assigned(const struct replica *r)
+{
+	return (r->stream->replica->log.tenure == TENURE_ASSIGNED);
 }
 
 static inline bool
@@ -210,8 +232,26 @@ void replica_free(struct replica *);   /* its log and stored state stay */
 void replica_delete(struct replica *, bool announce);
 void replica_retire(struct replica *); /* it stops taking part; its messages stay */
 
-struct asset *asset_of(const struct replica *);	     /* NULL: the catalogue has none */
-struct replica *asset_replica(const struct asset *); /* NULL: this server has none */
+/* replica_set_tenure - of a stream's.  replica_withdraw - draws the consequences of that for one of its consumers.
+ * replica_release - frees one that is not assigned, with its log and its stored state.  A consumer keeps what its
+ * log has committed. */
+void replica_set_tenure(struct replica *, enum tenure);
+void replica_withdraw(struct replica *);
+enum result replica_release(struct replica *);
+
+/* successor_ask - the leader of a stream that this copy has left.  A good answer unsettles the asset.
+ * successor_write_time - that leader's part of it.  false: it has to be asked again. */
+void successor_ask(struct replica *);
+bool successor_has_all(const struct replica *);
+bool successor_write_time(struct json_out *, const struct replica *, uint64_t seq);
+
+/* replica_may_set_aside - it is a stream's, in files.  A stream in memory may go on from any copy.
+ * replica_set_aside - such a copy is of another history than its leader's, and becomes an orphan for good. */
+bool replica_may_set_aside(const struct replica *);
+void replica_set_aside(struct replica *, const char *why);
+
+struct asset *asset_of(const struct replica *);	     /* NULL: the catalogue has none, or it is not assigned */
+struct replica *asset_replica(const struct asset *); /* NULL: this server has none that is assigned */
 
 /* replica_assign - follows its assignment.  created: the asset is new. */
 enum result replica_assign(struct replica *, const struct assignment *, bool created);
@@ -222,10 +262,8 @@ void replica_unsettle(struct replica *); /* it follows its assignment again soon
 void replica_lead_from(struct replica *, int64_t at);
 void replica_set_duty(struct replica *, enum duty);
 void replica_set_logging(struct replica *, enum logging);
-void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
 void replica_due(struct replica *, int64_t at);
 void replica_resume(struct replica *, enum result); /* timer_resume() for the same timer */
-void replica_fire_timers(struct replica *); /* those that an exhausted lane holds back */
 void replica_update_parking(struct replica *);
 void replica_group_changed(struct replica *);
 void replica_confirm(struct replica *); /* the meta log is current, and has its assignment */
@@ -242,14 +280,29 @@ enum result replica_reject(struct replica *, unsigned op); /* the same for a mal
 /* replica_is_leaderless - its group has no leader, and has had time to elect one. */
 bool replica_is_leaderless(const struct replica *);
 
+/* ---- step_down.c ---- */
+
+void replica_step_down(struct replica *, uint64_t successor); /* 0: any */
+void step_down_tend(struct replica *);			      /* from its timer */
+void step_down_end(struct replica *);			      /* if it still leads, clients find it again */
+
+/* replica_leave - at a shutdown: a leader steps down, and a copy without peers withdraws its subscriptions. */
+void replica_leave(struct replica *);
+
 /* ---- replica_keep.c ---- */
 
 /* replicas_load - the stream's own, and those of its consumers unless these are still being loaded.
  * replicas_load_consumers - a slice of the latter. */
 void replicas_load(struct js_stream *);
 enum result replicas_load_consumers(struct js_stream *, struct stream_keys_cursor *);
+/* replicas_load_alone - on a single server.  A replicated stream stops being a replica with its first change. */
+void replicas_load_alone(struct js_stream *);
+/* replica_is_untied - the meta log that assigned this copy is lost, and no other has confirmed it.  The copy may have
+ * taken messages in a history without its stream's deletion, as after a restore of old disks. */
+bool replica_is_untied(const struct replica *);
+enum result replica_untie_stored(struct stream *); /* stores that mark for a stream that is not loaded, if it is a replica */
 void replica_changed(struct replica *); /* it is written with the commit */
-void replica_forget(struct replica *consumer);
+enum result replica_forget(struct replica *);
 
 /* ---- replica_info.c ---- */
 
@@ -257,6 +310,8 @@ void replica_listen(struct replica *); /* subscribes as its duty and configurati
 void replica_write_cluster(struct json_out *, const struct js_stream *, const struct js_consumer *);
 void replica_advise(const struct replica *, bool elected); /* else: the quorum is lost */
 const char *replica_log_fault(const struct replica *);	   /* why its group has GROUP_FAILED */
+/* replica_peer_lags - the leader finds that member silent, or far behind without being sent what it lacks. */
+bool replica_peer_lags(const struct replica *, uint64_t peer);
 const char *replica_fault(const struct replica *);	   /* NULL: it is healthy */
 
 /* replica_is_held_back - its consumer must not deliver, since a member would ignore a setting.  This is logged once. */

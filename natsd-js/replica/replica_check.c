@@ -35,7 +35,7 @@ check_copy(const struct replica *r, const struct js_stream *s)
 	HOLDS(r->duty == DUTY_LEAD || LIST_EMPTY(&r->log.senders));
 	HOLDS(!r->log.batch.complete || r->log.batch.count > 0);
 	HOLDS(r->log.consumers <= s->consumers.count);
-	HOLDS(r->log.standing.state != FITNESS_FIT || r->log.standing.direct_gets == GETS_ANSWERED);
+	HOLDS(r->log.standing.state != FITNESS_FIT || r->cluster->is_forked || r->log.standing.direct_gets == GETS_ANSWERED);
 	HOLDS(r->log.standing.state != FITNESS_FIT || r->group.observer || !(r->group.opening.options & GROUP_OBSERVER));
 	HOLDS(stream_last_lost(s->stored) <= stream_last_seq(s->stored));
 }

@@ -29,6 +29,14 @@ lag_of_copy(const struct replica *r, uint64_t peer)
 	return (r->consumer != NULL ? 0 : MAX(catchup_lag(r, peer), fitness_lag(r, peer)));
 }
 
+bool
+replica_peer_lags(const struct replica *r, uint64_t peer)
+{
+	bool is_being_filled = r->consumer == NULL && catchup_lag(r, peer) > 0 && node_is_in_contact(r->cluster, peer);
+
+	return (!is_being_filled && node_lags(&r->group, peer, lag_of_copy(r, peer)));
+}
+
 static void
 write_replicas(struct json_out *j, const struct replica *r, const struct assignment *as)
 {
@@ -229,6 +237,8 @@ take_info_request(struct request *rq, void *replica)
 		json_kbool_oe(&j, "catching_up", !replica_rules(r)->complete);
 		stream_info_write_state(&j, r->stream, NULL);
 	} else if (r->duty != DUTY_FOLLOW || replica_is_leaderless(r)) {
+		if (pick_u64(question, "time_of") != 0 && !successor_write_time(&j, r, pick_u64(question, "time_of")))
+			return;
 		stream_info_write(&j, r->stream, INFO_CLUSTER, NULL);
 	} else {
 		return;
@@ -287,7 +297,7 @@ replica_listen(struct replica *r)
 	struct endpoint *before = r->endpoints;
 
 	r->endpoints = NULL;
-	if (r->consumer == NULL && r->stream->offline == NULL && !r->cluster->removed)
+	if (r->consumer == NULL && r->stream->offline == NULL && !r->cluster->removed && replica_is_assigned(r))
 		listen_as_stream(r);
 	else if (r->consumer != NULL && r->duty != DUTY_FOLLOW)
 		call_listen(r->cluster->js, &r->endpoints, &info_requests, r, "$JSC.CI.%s.%s.%s",

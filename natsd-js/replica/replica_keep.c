@@ -9,7 +9,9 @@
 
 #define KEY_PREFIX  STR("replica/")
 #define LOAD_STEPS  64u
-#define STATE_BYTES (10 * 8 + 4 + 1 + 2 + GROUP_NAME_MAX)
+#define FLAGS_OFFSET (5 * 8 + 4)
+#define STREAM_FIELDS_BYTES (5 * 8) /* between the name and the mark of an untied copy */
+#define STATE_BYTES (10 * 8 + 4 + 2 + 2 + GROUP_NAME_MAX)
 
 enum { STATE_LOGGED = 1, STATE_UNLOGGED = 2, STATE_UNSTARTED = 4, STATE_REPLAYING = 64, STATE_UNRECONCILED = 128 };
 
@@ -41,6 +43,12 @@ restarts_unreconciled(const struct replica *r)
 	    (replica_rules(r)->unreconciled || (replica_has_log(r) && stream_lost_removals(r->stream->stored))));
 }
 
+bool
+replica_is_untied(const struct replica *r)
+{
+	return (r->log.was_untied || (r->log.was_loaded && r->cluster->began_without_log));
+}
+
 static enum result
 flush(struct dirty *d)
 {
@@ -66,6 +74,7 @@ flush(struct dirty *d)
 		wr_u64(&out, r->stream->repair_from);
 		wr_u64(&out, r->log.member);
 		wr_u64(&out, r->log.replay_next);
+		wr_u8(&out, replica_is_untied(r));
 	}
 	if (r->consumer == NULL && r->stream->offline == NULL &&
 	    js_stream_flush_label(r->stream, STORED_REPAIR, r->stream->repair_from != 0) != RESULT_OK)
@@ -79,18 +88,23 @@ flush(struct dirty *d)
 void
 replica_changed(struct replica *r)
 {
+	if (r->consumer != NULL && r->consumer->config->mem_storage)
+		js_stream_bar_bypass(r->stream);
 	if (r->dirty.listed)
 		return;
 	r->dirty.flush = flush;
 	lane_dirty(r->stream->lane, &r->dirty, STATE_BYTES + STORE_CHANGE_BYTES);
 }
 
-void
+enum result
 replica_forget(struct replica *r)
 {
+	enum result result;
+
 	lane_clean(r->stream->lane, &r->dirty);
-	(void)put(r, STR_NONE);
-	(void)consumer_flush_start_label(r->consumer, false);
+	if ((result = put(r, STR_NONE)) != RESULT_OK || r->consumer == NULL)
+		return (result);
+	return (consumer_flush_start_label(r->consumer, false));
 }
 
 static bool
@@ -117,13 +131,16 @@ load(void *stream, struct str consumer, struct str value)
 	str_terminate(r->name, sizeof(r->name), rd_str16(&in));
 	if (c == NULL) {
 		r->log.failed = failed;
-		r->log.stage = (flags & STATE_UNRECONCILED) != 0 ? SYNC_IDS : SYNC_BACKLOG;
+		if ((flags & STATE_UNRECONCILED) != 0)
+			replica_sync(r, SYNC_LACKS_REMOVALS);
 		r->log.replaying = (flags & STATE_REPLAYING) != 0;
 		r->log.noted_term = rd_u64(&in);
 		r->log.configured = rd_u64(&in);
 		refetch_resume(r, rd_u64(&in));
 		r->log.member = rd_u64(&in);
 		r->log.replay_next = rd_u64(&in);
+		r->log.was_untied = rd_u8(&in) != 0;
+		r->log.was_loaded = true;
 	}
 	r->start = (flags & STATE_UNSTARTED) ? START_OPEN : START_CHOSEN;
 	if ((flags & STATE_LOGGED) && r->name[0] != '\0')
@@ -133,6 +150,8 @@ load(void *stream, struct str consumer, struct str value)
 	if (c == NULL && r->duty == DUTY_FOLLOW && (s->config->allow_direct || s->config->mirror_direct))
 		r->cluster->loaded_direct_follower = true;
 	lane_clean(s->lane, &r->dirty); /* the store has this already */
+	if (c == NULL && !r->log.was_untied && replica_is_untied(r))
+		replica_changed(r);
 	return (true);
 }
 
@@ -159,4 +178,65 @@ replicas_load(struct js_stream *s)
 	}
 	if (s->loading == NULL)
 		js_stream_read_keys(s, KEY_PREFIX, load_of_consumer, s);
+}
+
+/* The fields that an earlier release has not written are 0. */
+enum result
+replica_untie_stored(struct stream *stored)
+{
+	char bytes[STATE_BYTES] = { 0 };
+	struct str value;
+	struct err err;
+	struct rd in;
+	size_t at;
+
+	if (stream_get(stored, KEY_PREFIX, &value) != RESULT_OK || value.n > sizeof(bytes))
+		return (RESULT_OK);
+	in = rd_of(value.p, value.n);
+	(void)rd_bytes(&in, FLAGS_OFFSET + 1);
+	at = FLAGS_OFFSET + 1 + 2 + rd_str16(&in).n + STREAM_FIELDS_BYTES;
+	memcpy(bytes, value.p, value.n);
+	if (in.short_ || at >= sizeof(bytes) || bytes[at] != 0)
+		return (RESULT_OK);
+	bytes[at] = 1;
+	return (stream_put(stored, KEY_PREFIX, (struct str){ bytes, at + 1 }, &err));
+}
+
+/* ---- on a single server ---- */
+
+static bool
+keep_none(void *unused, struct str key, struct str value)
+{
+	(void)unused;
+	(void)key;
+	(void)value;
+	return (false);
+}
+
+/* The cluster may give the same sequences to other messages.  Without its replica, the stream is an orphan there. */
+static enum result
+leave_cluster(struct js_stream *s)
+{
+	enum result result = js_stream_flush(s, KEY_PREFIX, STR_NONE);
+
+	if (result != RESULT_OK)
+		return (result);
+	STEPS_UNIT(js_stream_read_keys(s, KEY_PREFIX, keep_none, NULL));
+	log_warn("JetStream stream " STREAM_FMT " is changed outside its cluster, and is no longer a replica",
+	    STREAM_ARG(s));
+	s->before_write = NULL;
+	return (RESULT_OK);
+}
+
+void
+replicas_load_alone(struct js_stream *s)
+{
+	struct str value;
+
+	if (s->offline != NULL || stream_get(s->stored, KEY_PREFIX, &value) != RESULT_OK || value.n <= FLAGS_OFFSET ||
+	    !(value.p[FLAGS_OFFSET] & STATE_LOGGED))
+		return;
+	log_warn("JetStream stream " STREAM_FMT " is a replica of a cluster, and may lack its latest messages. If it is "
+	    "changed here, it is an orphan when this server returns to the cluster; see docs/replication.md", STREAM_ARG(s));
+	s->before_write = leave_cluster;
 }

@@ -1,7 +1,8 @@
 /*
  * Committed items of a stream's log become the proposals that a single server applies.
  *
- * Messages carry their sequence, so one that is stored already is passed over.  An item that cannot be
+ * Messages carry their sequence, so one that is stored already is passed over.  Another message
+ * under that sequence shows another history, and the copy is set aside.  An item that cannot be
  * stored is never skipped: the replica waits at it, and gives up the leadership.
  */
 #include "config.h"
@@ -36,8 +37,8 @@ stream_store_copy(struct replica *r, const struct op_message *m, uint64_t seq, b
 		return (result);
 	/* If all disks are full, the last leader has to store what it proposed, so that it can lead for the purge. */
 	copy.promised = r->group.leading || seq <= r->log.last_proposed;
-	if (!copy.promised && overflow_defers(s))
-		return (WAIT_ROOM);
+	if (!copy.promised && is_unfinished(result = overflow_make_room(s)))
+		return (result);
 	publish_begin(&p, s, from_log ? FROM_LOG : FROM_CATCH_UP, &copy);
 	bounded_reads_begin();
 	publish_derive(&p, from_log && !(m->flags & MESSAGE_VERBATIM) && m->drawn.n == 0);
@@ -76,6 +77,25 @@ acknowledge(struct replica *r, const struct op_message *m, uint64_t seq)
 	arena_free(&memory);
 }
 
+/* A nats-server may count the entries without a sequence differently, so only a natsd's sequences are sure. */
+static enum result
+check_replay(struct replica *r, const struct op_message *m, uint64_t seq)
+{
+	struct store_message stored;
+	enum result result;
+	struct err err;
+
+	if (r->log.replay_next == 0 || !note_orders_config(r) || !replica_may_set_aside(r))
+		return (RESULT_OK);
+	if ((result = STORE_TRY(stream_load(r->stream->stored, seq, &stored, &err))) != RESULT_OK)
+		return (is_unfinished(result) ? result : RESULT_OK);
+	if (stored.time == m->time)
+		return (RESULT_OK);
+	(void)err_set(&err, "the two have different messages under sequence %" PRIu64, seq);
+	replica_set_aside(r, err.text);
+	return (RESULT_ERROR);
+}
+
 static enum result
 apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 {
@@ -88,7 +108,7 @@ apply_message(struct replica *r, const struct op_message *m, uint64_t index)
 	r->log.replaying = m->number < r->log.failed || seq < last;
 	r->log.replay_next = m->number < r->log.failed ? 0 : seq + 1;
 	if (r->log.replaying || seq == last)
-		return (RESULT_OK);
+		return (check_replay(r, m, seq));
 	if ((sync_is_fetching(r->log.stage) || (seq > last + 1 && s->config->mirror == NULL)) &&
 	    ((result = catchup_to_sequence(r, seq - 1, index)) != RESULT_OK || (result = reconcile_advance(r)) != RESULT_OK))
 		return (result);
@@ -259,7 +279,7 @@ may_remove_now(const struct js_stream *s, const struct proposal *p, const struct
 
 	if (overtakes ? !tasks_admit_removal(s) : js_stream_is_busy(s))
 		return (WAIT_STREAM);
-	if (!lane_admits_removal(s->lane))
+	if (!lane_has_room(s->lane, 0))
 		return (WAIT_ROOM);
 	return (consumers_are_delivering(s) && asked->client.n > 0 ? RESULT_AGAIN : RESULT_OK);
 }
@@ -289,6 +309,8 @@ apply_removal(struct replica *r, unsigned op, struct json_value body, struct are
 	if (is_unfinished(done.p.result))
 		return (done.p.result);
 	replica_fail(r, done.result == 0 ? NULL : stream_fenced(s->stored));
+	if (op == OP_PURGE && r->log.replay_next != 0 && done.p.purge.what.below > r->log.replay_next) /* it may pass over sequences */
+		r->log.replay_next = done.p.purge.what.below;
 	if (op == OP_PURGE && done.result == 0 && r->group.leading && done.p.purge.what.keep > 0 &&
 	    (done.p.purge.purged > 0 || done.p.purge.unfinished)) {
 		struct wr out = fifo_push(&r->log.purges, 4 + done.p.purge.what.filter.text.n);
@@ -352,7 +374,7 @@ apply(struct group *g, const struct log_item *item)
 	unsigned op = item->type == ITEM_NORMAL ? op_cut(&body) : OP_NONE;
 	enum result result;
 
-	if (r->cluster->removed || r->stream->offline != NULL)
+	if (r->cluster->removed || r->stream->offline != NULL || !replica_is_assigned(r))
 		return (RESULT_ERROR);
 	if (sync_is_cutting(r->log.stage))
 		return (WAIT_STREAM);
@@ -372,14 +394,39 @@ apply(struct group *g, const struct log_item *item)
 	return (result);
 }
 
+/* A follower stores only what is committed, so the whole log of a natsd leader reaches its last sequence. */
+static bool
+exceeds_log(const struct replica *r)
+{
+	const struct group *g = &r->group;
+
+	return (r->log.replaying && r->log.replay_next != 0 && stream_last_seq(r->stream->stored) >= r->log.replay_next &&
+	    r->logging == LOGGING_WHOLE && r->log.noted_term == g->status.term && r->log.batch.count == 0 &&
+	    group_is_current(g) && !group_is_elected(g) && g->applied.index >= g->status.last);
+}
+
+static void
+check_history(struct replica *r)
+{
+	const struct group *g = &r->group;
+
+	if (!replica_may_set_aside(r))
+		return;
+	if ((g->status.state & GROUP_DIVERGED) && g->applied.index >= g->status.commit)
+		replica_set_aside(r, "the leader's log lacks entries that are committed here");
+	else if (exceeds_log(r))
+		replica_set_aside(r, "it holds messages that the leader's log has not given out");
+}
+
 static void
 changed(struct group *g)
 {
 	struct replica *r = OWNER_OF(g, struct replica, group);
 
+	check_history(r);
 	stream_log_forget_applied(r);
 	log_ends_of_purges(r);
-	if (g->applied.index > 0 && r->stream->offline == NULL && !sync_is_cutting(r->log.stage))
+	if (g->applied.index > 0 && r->stream->offline == NULL && replica_is_assigned(r) && !sync_is_cutting(r->log.stage))
 		group_resume(g, reconcile_advance(r)); /* the log may have no further item */
 	replica_group_changed(r);
 	if (r->log.stage == SYNC_BACKLOG && group_is_current(g))
@@ -469,6 +516,7 @@ stream_log_free(struct replica *r)
 	audit_free(r);
 	call_cancel(&r->log.standing.poll);
 	call_cancel(&r->log.refetch.call);
+	call_cancel(&r->log.successor.call);
 	r->log.refetch.from = 0;
 	end_batch(r);
 	walk_reset(&r->log.assigned);
@@ -477,6 +525,5 @@ stream_log_free(struct replica *r)
 	fifo_free(&r->log.purges);
 	r->log.last_proposed = r->log.barrier = r->log.config_note = r->log.expiry_note = 0;
 	buf_free(&r->log.summary.deleted);
-	r->log.stage = sync_next(r->log.stage, SYNC_REOPENED);
 	r->log.replaying = r->log.summarizing = false;
 }

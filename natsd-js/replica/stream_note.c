@@ -259,7 +259,7 @@ note_apply(struct replica *r, struct json_value note, uint64_t term, bool own)
 	if (stream_last_seq(s->stored) <= pick_u64(note, "last_seq")) {
 		if (js_stream_is_busy(s))
 			return (WAIT_STREAM);
-		if (!(lane_is_exhausted(s->lane) ? lane_admits_removal(s->lane) : lane_has_room(s->lane, 2 * note.text.n)))
+		if (!lane_has_room(s->lane, 2 * note.text.n))
 			return (WAIT_ROOM);
 		if (config.n > 0 && !apply_config(r, config))
 			return (RESULT_ERROR);

@@ -33,7 +33,7 @@ enum sync_event {
 	SYNC_REOPENED,	     /* its group, so only what is stored remains */
 	SYNC_GOT_SNAPSHOT,   /* and has all its messages */
 	SYNC_LACKS_MESSAGES, /* before a snapshot or an entry */
-	SYNC_LACKS_REMOVALS, /* damage has destroyed their record */
+	SYNC_LACKS_REMOVALS, /* damage has destroyed their record, or it was stored as unreconciled */
 	SYNC_LACKS_ROOM,     /* its disk is full, and the leader has removed messages that it still holds */
 	SYNC_DIFFERS,	     /* by its digest or by a loss, and the leader has all from there on */
 	SYNC_UNREADABLE,     /* as a whole, and the leader has all */

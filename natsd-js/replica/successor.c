@@ -1,0 +1,74 @@
+/*
+ * A copy that has left its group asks the stream's present leader whether that has all its messages.
+ *
+ * The question is a request for the stream's info, which every kind of server answers.  A natsd after 1.1.0 adds the time of
+ * the copy's last message, which tells it from another history's under the same sequence.
+ */
+#include "config.h"
+
+#include "common/json/pick.h"
+#include "natsd-js/replica/replica.h"
+
+/* 0: there is no such message, or it cannot be read. */
+static int64_t
+time_of(const struct js_stream *s, uint64_t seq, enum result *result)
+{
+	struct store_message m;
+	struct err err;
+
+	*result = s->offline != NULL ? RESULT_NONE : STORE_TRY(stream_load(s->stored, seq, &m, &err));
+	return (*result == RESULT_OK ? m.time : 0);
+}
+
+bool
+successor_write_time(struct json_out *j, const struct replica *r, uint64_t seq)
+{
+	enum result result;
+	int64_t time = time_of(r->stream, seq, &result);
+
+	json_ku64_oe(j, "natsd_time", (uint64_t)time);
+	return (!is_unfinished(result));
+}
+
+static void
+take_info(struct request *rq, void *replica)
+{
+	struct json_value info = pick_document(rq->msg.payload);
+	uint64_t theirs = pick_u64(info, "natsd_time"), seq = call_part(rq);
+	struct replica *r = replica;
+	struct asset *a = asset_find(r->cluster, r->stream->account->name, r->stream->name, STR_NONE);
+	enum result result;
+	uint64_t own = (uint64_t)time_of(r->stream, seq, &result);
+
+	if (a == NULL || is_unfinished(result) || pick(pick(info, "cluster"), "leader").kind != JSON_STRING ||
+	    pick_u64(pick(info, "state"), "last_seq") < seq || (own != 0 && theirs != 0 && own != theirs))
+		return;
+	r->log.successor.has_up_to = seq;
+	asset_unsettle(a);
+}
+
+void
+successor_ask(struct replica *r)
+{
+	const struct asset *a = asset_find(r->cluster, r->stream->account->name, r->stream->name, STR_NONE);
+	uint64_t last = stream_last_seq(r->stream->stored);
+	struct call *call = &r->log.successor.call;
+	char subject[CALL_SUBJECT_MAX];
+	struct json_out j;
+
+	if (a == NULL || successor_has_all(r))
+		return;
+	if (!call_is_open(call))
+		call_begin(call, r->stream->js, take_info, r);
+	call_body_begin(r->stream->js, &j);
+	json_ku64(&j, "time_of", last);
+	call_send(call, asset_info_subject(a, subject), last, call_body_end(&j));
+}
+
+bool
+successor_has_all(const struct replica *r)
+{
+	const struct js_stream *s = r->stream;
+
+	return ((s->offline == NULL && stream_messages(s->stored) == 0) || r->log.successor.has_up_to >= stream_last_seq(s->stored));
+}

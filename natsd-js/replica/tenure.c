@@ -1,0 +1,51 @@
+/*
+ * A copy leaves service when it follows no assignment, or is of another history than its leader's.
+ * ../cluster/orphans.c decides what becomes of it.
+ */
+#include "config.h"
+
+#include "natsd-js/replica/replica.h"
+
+void
+replica_withdraw(struct replica *r)
+{
+	replica_set_duty(r, DUTY_FOLLOW);
+	roll_call_end(&r->roll_call);
+	migration_free(r);
+	fitness_review(r);
+	replica_listen(r);
+}
+
+void
+replica_set_tenure(struct replica *r, enum tenure tenure)
+{
+	r->log.tenure = tenure;
+	if (tenure == TENURE_ASSIGNED) {
+		call_cancel(&r->log.successor.call);
+		r->log.successor.has_up_to = 0;
+		group_wake(&r->group);
+	} else {
+		replica_withdraw(r);
+	}
+}
+
+bool
+replica_may_set_aside(const struct replica *r)
+{
+	return (r->consumer == NULL && r->stream->lane->index == STORAGE_FILE && r->stream->offline == NULL &&
+	    replica_is_assigned(r));
+}
+
+void
+replica_set_aside(struct replica *r, const char *why)
+{
+	struct asset *a = asset_get(r->cluster, &(struct assignment){ .account = r->stream->account->name,
+	    .stream = r->stream->name });
+
+	log_error("JetStream " REPLICA_FMT " is set aside as an orphan, since its history is not its leader's: %s. "
+	    "Its data is kept; see docs/replication.md, Orphans", REPLICA_ARG(r), why);
+	if (a->applied != NULL)
+		a->applied->state = STR_NONE; /* the receiver of a restore would adopt it again */
+	replica_set_tenure(r, TENURE_ENDING);
+	asset_unsettle(a);
+}
