@@ -220,7 +220,8 @@ static void
 stepped(unsigned process)
 {
 	for (unsigned i = 0; i < lockstep->sighting_count; i++)
-		consensus_judge(&lockstep->sightings[i]);
+		if (!cluster.has_forks)
+			consensus_judge(&lockstep->sightings[i]);
 	lockstep->sighting_count = 0;
 	program_stepped(process);
 }

@@ -68,6 +68,9 @@
 	D(join_with_old_stores, "old-stores", 3) \
 	D(return_with_old_log, "old-log", 3) \
 	D(lose_all_memory, "amnesia", 0) \
+	D(orphan_replicas, "orphaned-replicas", 0) \
+	/* errors.c */ \
+	D(err_as_operator, "erring-operator", 0) \
 	/* foreign.c */ \
 	D(apply_foreign_assignments, "foreign-assignments", 3) \
 	D(apply_foreign_entries, "foreign-entries", 3) \

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "tests/sim/cluster/drill/drill.h"
+#include "tests/sim/cluster/model/consensus.h"
 
 #define R3 "'num_replicas':3"
 
@@ -67,11 +68,15 @@ compact_often(struct options *o)
 	o->js_meta_compact = 1;
 }
 
-/* A server without its Raft log learns from the tombstones of the others what has been deleted meanwhile. */
+/*
+ * A server that has missed more elections than a snapshot lists learns from the tombstones of the others what has been deleted
+ * meanwhile.  Without its Raft log it cannot tie them to its copies, and keeps those.
+ */
 void
 miss_deletions(void)
 {
 	struct server *s = &servers[2];
+	bool loses_log = dice_percent(&drill.dice, 50);
 
 	drill.adjust = compact_often;
 	drill.has_damage = true;
@@ -82,17 +87,115 @@ miss_deletions(void)
 	put("X.a", "", 1);
 	put("Y.a", "", 1);
 	server_stop(s);
+	for (unsigned elections = 0; elections < 9 && !loses_log; elections++) {
+		(void)api_soon("STREAM.NAMES", "", "");
+		fiber_sleep(STALE_NS);
+		(void)admin_api("META.LEADER.STEPDOWN", "", "'success':true");
+		fiber_sleep(STALE_NS);
+	}
 	(void)api_soon("STREAM.NAMES", "", "");
 	(void)api_soon("STREAM.DELETE.X", "", "");
 	(void)api_soon("CONSUMER.DELETE.Y.C", "", "");
 	await_checkpoint();
 	create("Z", "");
 	await_checkpoint();
-	volume_remove_tree(volume_path(&s->programs[RAFT], "."));
+	if (loses_log)
+		volume_remove_tree(volume_path(&s->programs[RAFT], "."));
 	start(s);
-	await_log("n3 X orphaned~copy~is~removed");
+	await_log(loses_log ? "n3 Detected~orphaned X" : "n3 deletes~its~copy X was~deleted");
 	await_replicas("Y");
-	await_report(s, QUERY_TOTALS, "'streams':1, 'consumers':0, 'messages':1,");
+	await_report(s, QUERY_TOTALS, loses_log ? "'streams':2, 'consumers':0, 'messages':2," : "'streams':1, 'consumers':0, 'messages':1,");
+}
+
+/* All Raft state is removed.  No namesake deletes a copy, and any of them can be adopted. */
+static void
+adopt_replica(void)
+{
+	struct server *host = &servers[dice_below(&drill.dice, 3)];
+
+	create("X", R3);
+	add_consumer("X", "C", "");
+	put_row((struct row_of_puts){ "X", 1, 3, 1, 0, false });
+	fiber_sleep(STALE_NS);
+	stage_stop();
+	for (const struct server *s = servers; s < servers + 3; s++)
+		volume_remove_tree(volume_path(&s->programs[RAFT], "."));
+	consensus_forget();
+	stage_start(3);
+	(void)api("STREAM.CREATE.X", stream_json("X", R3), "10049 orphan");
+	(void)api_soon("STREAM.INFO.X", "", "10059");
+	create("X", on_server(host));
+	(void)api_soon("CONSUMER.INFO.X.C", "", "'num_pending':3");
+	restart(host);
+	(void)next("X", "C", 1);
+	put("X.a", "", 4);
+	(void)api("STREAM.DELETE.X", "", "");
+	await_checkpoint();
+	for (const struct server *s = servers; s < servers + 3; s++)
+		list_orphans(s, s == host ? "'orphans':[]" : "'stream':'X','messages':3,");
+}
+
+/* The only copy of a stream is given up while its server is down.  It outlasts the empty successor. */
+static void
+adopt_given_up_copy(void)
+{
+	struct server *host = other_than(meta_leader(), NULL);
+
+	(void)api_soon("STREAM.CREATE.Y", stream_json("Y", on_server(host)), "");
+	add_consumer("Y", "C", "");
+	put_row((struct row_of_puts){ "Y", 1, 3, 1, 0, false });
+	acknowledge(next("Y", "C", 1), "+ACK");
+	update("Y", "", "");
+	server_stop(host);
+	(void)api_soon("STREAM.PEER.REMOVE.Y", peer_json(host), "");
+	(void)state_soon("Y", "'messages':0,");
+	start(host);
+	await_log(text_of("%s orphaned~stream Y", host->label));
+	(void)api("STREAM.DELETE.Y", "", "");
+	(void)api_soon("STREAM.CREATE.Y", stream_json("Y", on_server(host)), "");
+	(void)api_soon("CONSUMER.INFO.Y.C", "", "'num_pending':2");
+}
+
+#define LATER_DELETIONS 520u /* more than a store keeps the tombstones of */
+
+/* A server is away while one of its replicas moves, and while another is deleted after it has got a new group. */
+static void
+miss_move_and_deletion(void)
+{
+	struct server *away;
+
+	create("MOVED", R3);
+	create("GONE", "'num_replicas':4");
+	away = leader_of("STREAM.INFO.MOVED");
+	server_stop(away);
+	(void)api_soon("STREAM.PEER.REMOVE.MOVED", peer_json(away), "");
+	(void)api_soon("STREAM.UPDATE.GONE", stream_json("GONE", ""), "");
+	(void)state_soon("GONE", "'leader' !'desired' !'replicas'");
+	(void)api("STREAM.DELETE.GONE", "", "");
+	for (unsigned i = 0; i < LATER_DELETIONS; i++) {
+		(void)api("STREAM.CREATE.BRIEF", stream_json("BRIEF", "'storage':'memory'"), "");
+		(void)api("STREAM.DELETE.BRIEF", "", "");
+	}
+	await_checkpoint();
+	create("Z", on_server(other_than(NULL, NULL)));
+	await_checkpoint();
+	start(away);
+	await_report(away, QUERY_TOTALS, "'streams':0,");
+	confirm_text("the log", drill.log, "has~moved was~deleted !orphan");
+}
+
+void
+orphan_replicas(void)
+{
+	drill.adjust = compact_often;
+	drill.has_damage = true;
+	stage_start(drill.is_second_form ? 4 : 3);
+	if (drill.is_second_form) {
+		miss_move_and_deletion();
+		adopt_given_up_copy();
+	} else {
+		adopt_replica();
+	}
 }
 
 /* ---- lost and removed servers ---- */
@@ -128,12 +231,32 @@ rescue_cluster(void)
 	create("Y", "");
 }
 
+/* The stream WIDE has no spare server.  Only a start of the whole server ends its evacuation. */
+static void
+take_back_after_restart(struct server *s)
+{
+	uint32_t parts = QUERY_ACCOUNTS | QUERY_STREAMS | QUERY_DIAGNOSIS;
+	struct server *other = other_than(s, NULL);
+
+	await_report(s, QUERY_TOTALS, "'streams':0,");
+	restart(s);
+	await_checkpoint();
+	await_report(other, parts, "'missing_replicas':1");
+	server_stop(s);
+	start(s);
+	await_report(other, parts, "'WIDE' !missing_replicas");
+	(void)state_soon("WIDE", text_of("'%s' !'desired'", s->name));
+	await_report(s, QUERY_TOTALS, "'streams':1,");
+	(void)admin_api_soon("SERVER.EVACUATE", peer_json(s), "");
+	await_report(s, QUERY_TOTALS, "'streams':0,");
+}
+
 /* A server with the only copy of a stream is removed only after its evacuation, and then serves nothing. */
 void
 remove_live_server(void)
 {
 	struct server *s = other_than(meta_leader(), NULL);
-	struct client *advisories = listen_to(ACCOUNT_SYSTEM, "$JS.EVENT.ADVISORY.SERVER.REMOVED");
+	struct client *advisories;
 
 	create("X", on_server(s));
 	create("WIDE", R3);
@@ -146,6 +269,8 @@ remove_live_server(void)
 	(void)admin_api("SERVER.EVACUATE", "{'peer':'nobody'}", "10044");
 	(void)admin_api("SERVER.EVACUATE", peer_json(s), "");
 	(void)state_soon("X", text_of("'leader' !'%s' !'desired'", s->name));
+	take_back_after_restart(s);
+	advisories = listen_to(ACCOUNT_SYSTEM, "$JS.EVENT.ADVISORY.SERVER.REMOVED");
 	(void)admin_api_soon("SERVER.REMOVE", peer_json(s), "");
 	(void)hear(advisories, text_of("'server':'%s'", s->name));
 	await_report(s, QUERY_STATS, "'removed':true");

@@ -5,45 +5,41 @@
 
 #include "tests/sim/cluster/drill/drill.h"
 
-#define ROW 500u
-#define MESSAGES_MAX 40000u
+#define MESSAGES 40000u /* Their excess must outweigh a new segment of the Raft log. */
+#define MESSAGE_BYTES 40u /* as max_bytes counts them, at most; they take a quarter more */
+#define SCARCE_BYTES (4 * MIB)
+#define STEP_BYTES (32 * KIB)
 
 /* ---- early eviction ---- */
 
-static int
-largest_limit(const struct server *small)
-{
-	int limit = 16 * MIB;
-
-	while (limit > MIB && !succeeded(request_next(send_as(drill.user, "$JS.API.STREAM.CREATE.TRIAL", "",
-	    stream_json("TRIAL", text_of("'max_bytes':%d,%s", limit, on_server(small)))), PROGRESS_NS)))
-		limit -= limit / 16;
-	(void)api("STREAM.DELETE.TRIAL", "", "");
-	await_checkpoint();
-	return (limit);
-}
-
-/* Messages take more of the disk than they count, so the stream fills it below its max_bytes, and removes old ones early.
+/* Messages take more of the disk than they count, so the stream removes old ones early when another program takes the rest.
  * In the second form, that is the disk of a follower. */
 void
 evict_early(void)
 {
 	struct server *small = drill.is_second_form ? &servers[2] : servers;
-	const char *subject = text_of("X.%0*u", 200, 0);
-	uint64_t seq = 1;
+	int64_t *free_bytes = &machine_of(small)->free_bytes;
+	uint64_t seq = MESSAGES + 1;
 
 	usual_sizes();
-	machine_of(small)->volume_bytes = machine_of(small)->free_bytes = 16 * MIB;
+	machine_of(small)->volume_bytes = *free_bytes = 32 * MIB;
 	stage_start(drill.is_second_form ? 3 : 1);
-	create("X", text_of("'max_bytes':%d,'num_replicas':%u", largest_limit(small), cluster.servers));
+	create("X", text_of("'max_bytes':%u,'num_replicas':%u", (MESSAGES + 200) * MESSAGE_BYTES, cluster.servers));
 	if (cluster.servers > 1 && leader_of("STREAM.INFO.X") == small)
 		change_leader("STREAM", "X");
-	for (; strstr(drill.log, "removes old messages") == NULL && seq < MESSAGES_MAX; seq += ROW)
-		put_row((struct row_of_puts){ subject, seq, ROW, UINT32_MAX, 0, true });
+	put_row((struct row_of_puts){ "X", 1, MESSAGES, 1, 0, false });
+	await_checkpoint();
+	has("X", 1);
+	*free_bytes = SCARCE_BYTES;
+	for (; strstr(drill.log, "removes old messages") == NULL && *free_bytes > STEP_BYTES; seq++) {
+		*free_bytes -= STEP_BYTES;
+		fiber_sleep(60 * MS);
+		put_row((struct row_of_puts){ "X", seq, 1, 1, 0, false });
+	}
 	await_log("removes~old~messages");
-	put_row((struct row_of_puts){ subject, seq, ROW, UINT32_MAX, 0, true });
+	put_row((struct row_of_puts){ "X", seq, 1, 1, 0, false });
 	lacks("X", 1);
-	has("X", seq);
+	has("X", MESSAGES / 2);
 	await_replicas("X");
 }
 

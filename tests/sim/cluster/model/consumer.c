@@ -254,12 +254,19 @@ new_message_owed(const struct consumer *c, int64_t since, int64_t until)
 	return (NULL);
 }
 
+/* The deliveries that a fault has lost count for max_deliver too. */
+static bool
+may_be_exhausted_unseen(const struct consumer *c, const struct delivery *d, int64_t time)
+{
+	return (c->max_deliver != 0 && has_excuse(c, LOSES_REPLIES, d->arrived_at, time));
+}
+
 static const struct delivery *
 redelivery_owed(const struct consumer *c, int64_t since, int64_t until)
 {
 	EACH_DELIVERY(d, c)
 		if (d->arrived_at <= since && (d->later == NULL || d->later->arrived_at > until) &&
-		    latest_after(c, d) <= since && !may_be_finished(c, first_of_message(d), until))
+		    latest_after(c, d) <= since && !may_be_finished(c, first_of_message(d), until) && !may_be_exhausted_unseen(c, d, since))
 			return (d);
 	return (NULL);
 }

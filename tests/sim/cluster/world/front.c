@@ -124,6 +124,7 @@ pass_to_program(const struct subscription *s, const struct packet *m)
 	if (p->program->role == ROLE_JS && cluster.servers > 1) {
 		f.tail.arrived = now();
 		f.tail.pinged = m->source == FROM_ROUTE ? m->pinged : 0;
+		f.tail.withdraws = true;
 	}
 	if (frame_send_msg(p->to, &f, NULL) != 0)
 		return (false);
@@ -396,7 +397,10 @@ unsubscribe(struct peer *p, struct subscription **at)
 	*at = p->subscriptions[--p->count];
 }
 
-/* Each copy of a stream listens for info requests on "$JSC.SI.<account>.<stream>". */
+/*
+ * Each copy of a stream listens for info requests on "$JSC.SI.<account>.<stream>".  A subscription that
+ * outlasts a restart counts again, since the stream may have been deleted and created anew meanwhile.
+ */
 static void
 note_copy(const struct front *f, struct str subject)
 {
@@ -415,6 +419,7 @@ on_sub(struct front *f, struct peer *p, struct rd *in)
 	struct frame_sub s;
 
 	need(frame_sub_decode(in, &s) == 0 && p->count < SUBSCRIPTIONS_MAX, "take a SUB");
+	note_copy(f, s.subject);
 	known = find_subscription(p, s.account, s.sid);
 	if (known != NULL && str_eq((*known)->subject, s.subject) &&
 	    str_eq((*known)->queue, s.queue)) {
@@ -423,7 +428,6 @@ on_sub(struct front *f, struct peer *p, struct rd *in)
 	}
 	if (known != NULL)
 		unsubscribe(p, known);
-	note_copy(f, s.subject);
 	p->subscriptions[p->count++] = router_subscribe(f->server->index,
 	    &(struct subscription){ .account = s.account, .subject = s.subject, .queue = s.queue,
 		.take = pass_to_program, .owner = p, .sid = s.sid, .life = p->life });
@@ -439,6 +443,11 @@ on_unsub(struct front *f, struct peer *p, struct rd *in)
 	need(frame_unsub_decode(in, &u) == 0, "take an UNSUB");
 	if ((known = find_subscription(p, u.account, u.sid)) != NULL)
 		unsubscribe(p, known);
+	if (u.tail.serial == 0)
+		return;
+	/* A withdrawal is confirmed at once, and the requests on their way are lost. */
+	(void)frame_send_heard(p->to, &(struct frame_heard){ .account = u.account, .id = FRAME_HEARD_WITHDRAWN, .change = u.tail.serial }, NULL);
+	(void)ring_out_flush(p->to);
 }
 
 static void

@@ -24,6 +24,7 @@
 	R(RETURNED, "returned")		/* a reading shows a message that must have been removed */ \
 	R(REPLICAS, "replicas")		/* the copies of a stream differ in the end */ \
 	R(REPAIRED, "repaired")		/* a program reports damage, or a copy that differs, which no fault has caused */ \
+	R(KEPT, "kept")			/* after an operator's errors, a message is neither served nor in a named orphan */ \
 	R(LIMIT, "limit")		/* a stream at rest exceeds a limit */ \
 	R(EXPIRY, "expiry")		/* a stream that has met its limits keeps messages beyond their age */ \
 	/* reads */ \

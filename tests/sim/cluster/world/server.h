@@ -72,6 +72,7 @@ struct cluster_setup {
 	int lockstep_fd;
 	bool must_rest; /* a program that never waits violates "spins" */
 	bool hides_natsd; /* the natsd-raft of each server takes the others for nats-servers */
+	bool has_forks;	  /* an operator lets histories fork or meet, so the rules of Raft do not hold across servers */
 	bool has_echoes; /* as with --dev-roles */
 	int64_t volume_bytes, sync_ns;
 	void (*configure)(struct options *, unsigned start); /* at each start of a server, from 1 */
@@ -192,5 +193,6 @@ void volume_wipe(struct server *);
 int64_t volume_usage(const struct program *, const char *folder, const char **example);
 
 void volume_remove_tree(const char *path);
+void volume_copy_tree(const char *from, const char *to); /* which it replaces */
 
 #endif

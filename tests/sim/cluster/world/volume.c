@@ -276,6 +276,49 @@ volume_remove_tree(const char *path)
 	(void)nftw(path, remove_entry, OPEN_FOLDERS, FTW_DEPTH | FTW_PHYS);
 }
 
+static struct {
+	size_t from_length;
+	const char *to;
+} copying;
+
+/* Journals are mostly zeros, which stay holes. */
+static void
+copy_file(const char *from, const char *to, int64_t size)
+{
+	static const uint8_t zeros[DISK_PAGE];
+	int in = open(from, O_RDONLY | O_CLOEXEC), out = open(to, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	uint8_t page[DISK_PAGE];
+	ssize_t n;
+
+	need(in != -1 && out != -1 && ftruncate(out, size) == 0);
+	for (int64_t at = 0; (n = read(in, page, sizeof(page))) > 0; at += n)
+		need(memcmp(page, zeros, (size_t)n) == 0 || pwrite(out, page, (size_t)n, at) == n);
+	close(in);
+	close(out);
+}
+
+static int
+copy_entry(const char *path, const struct stat *st, int type, struct FTW *place)
+{
+	const char *to = text_of("%s%s", copying.to, path + copying.from_length);
+
+	(void)place;
+	if (type == FTW_D)
+		need(mkdir(to, 0700) == 0);
+	else
+		copy_file(path, to, st->st_size);
+	return (0);
+}
+
+void
+volume_copy_tree(const char *from, const char *to)
+{
+	volume_remove_tree(to);
+	copying.from_length = strlen(from);
+	copying.to = to;
+	(void)nftw(from, copy_entry, OPEN_FOLDERS, FTW_PHYS);
+}
+
 void
 volume_wipe(struct server *s)
 {
