@@ -2,9 +2,12 @@
 REPLICATED_TESTS = \
 	tests/system/replicated/churn.py \
 	tests/system/replicated/currency.py \
+	tests/system/replicated/departures.py \
 	tests/system/replicated/diagnosis.py \
 	tests/system/replicated/faults.py \
 	tests/system/replicated/formats.py \
+	tests/system/replicated/forks.py \
+	tests/system/replicated/histories.py \
 	tests/system/replicated/invisible.py \
 	tests/system/replicated/letters.py \
 	tests/system/replicated/fitness.py \

@@ -63,13 +63,21 @@ def an_absent_replica_does_not_expire_by_an_old_limit(c):
 
 @case(natsd_only=True)
 def the_audit_restores_lost_first_messages(c):
+	"""Acknowledgements remove them from one copy of a work queue, which stays a replica."""
+	def work_off(alone):
+		for name, count in ("S", 2), ("T", 5):
+			for message in alone.fetch(count, stream=name):
+				alone.ack(message)
+			becomes(lambda name=name: alone.state(name)["messages"], 5 - count)
 	js, node = c.js, c.servers[2]
 	for name in "ST":
-		js.stream(name)
+		js.stream(name, retention="workqueue")
 		js.fill(5, name.lower() + ".a")
+		js.consumer(stream=name)
 		c.elect(c.servers[0], name)
 		c.agreed_state(name)
-	run_alone(node, lambda alone: (alone.api("STREAM.PURGE.S", {"seq": 3}), alone.api("STREAM.PURGE.T")))
+		c.hosts(name + ".C")
+	run_alone(node, work_off)
 	c.recover()
 	for name in "ST":
 		has(c.agreed_state(name), messages=5, first_seq=1)

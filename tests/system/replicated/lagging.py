@@ -300,6 +300,26 @@ def a_pull_request_waits_for_the_catch_up_of_its_server(c):
 
 
 @case(natsd_only=True)
+def a_pull_without_waiting_takes_what_a_follower_has_just_been_told(c):
+	"""The pull and the news of the last commit race to the follower.  Only a route that lags behind a whole commit may lose."""
+	c.js.stream()
+	c.js.consumer()
+	c.elect(c.servers[0], "S")
+	c.elect(c.servers[1], "S.C")
+	js, short = c.connect(c.servers[0]), 0
+	for _ in range(60):
+		for _ in range(3):
+			js.request("s.a", "x")
+		answers = js.pull(10, no_wait=True)
+		taken = next(n for n in range(4) if answers.next().status)
+		answers.close()
+		if taken < 3:
+			short += 1
+			js.fetch(3 - taken)
+	true(short <= 2, f"{short} of 60 pulls missed an acknowledged message")
+
+
+@case(natsd_only=True)
 def the_log_stays_bounded_during_a_long_catch_up(c):
 	with stalled_catch_up(c) as late:
 		group = c.group("S")["raft_group"]

@@ -139,10 +139,11 @@ def a_copy_whose_deletion_is_in_no_log_is_removed(c):
 	c.js.stream()
 	c.hosts()
 	victim.finish()
+	for _ in range(9):  # more elections than a snapshot lists, so that it proves nothing
+		c.change_leader(META)
 	c.js.api("STREAM.DELETE.S")
 	eventually(lambda: all(raftz(node, "acc=SYS")["SYS"][META]["wal"]["messages"] == 0 for node in c.others()), "snapshots")
 	c.cut_power(*c.others())
-	shutil.rmtree(victim.data / "natsd-raft")
 	c.recover()
 	eventually(lambda: not any(victim.data.glob("natsd/streams/*")), "the copy to go")
 	set_policy(c, "")

@@ -2,6 +2,7 @@
 """/healthz and "current" tell operators that the next server may be restarted, so a copy that is behind shows neither."""
 
 import json
+import re
 import shutil
 import time
 
@@ -189,6 +190,27 @@ def followers_that_only_asked_for_room_elect_a_leader_at_once():
 		c.js.store("s.a", body="after")
 		c.recover()
 		equal(list(c.agreed_messages().values()), ["first", "last", "after"])
+
+
+@case
+def a_follower_is_reconciled_by_replies_that_come_after_its_next_request():
+	def answer_the_request_before(sink, data):
+		def exchange(request):
+			inboxes.append(request[2])
+			return request[1] + inboxes[-2]
+		sink.sendall(re.sub(rb"(\$JSC\.RECONCILE\.\S+ (?:\+ )?)(\$JSC\.R\.\S+)", exchange, data))
+	inboxes = [b"nobody"]
+	with Cluster(relayed=True) as c:
+		leader, _, late = begin(c)
+		late.finish()
+		c.js.store("s.a", body="missed")
+		c.compact("S")
+		for node in c.servers:
+			node.relay.forward = answer_the_request_before
+		c.start(late)
+		becomes(late.health, "ok", PATIENCE)
+		true(len(inboxes) > 4, inboxes)
+		equal(late.copy_of(), leader.copy_of())
 
 
 @case

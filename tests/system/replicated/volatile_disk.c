@@ -56,7 +56,7 @@ bool real_news_prefetch(struct js_stream *) __asm__("__real_news_prefetch") __at
 bool late_news_prefetch(struct js_stream *) __asm__("__wrap_news_prefetch");
 
 enum { STALLED_SYNCS = 1, STALLED_READS, STALLED_LARGE_READS, STALLED_FAULTS, STALLED_OPENS, STALLED_WITHOUT_NOWAIT,
-	STALLED_ONLY_LARGE_READS };
+	STALLED_ONLY_LARGE_READS, STALLED_STORE_SYNCS };
 enum { CREATION_HANGS = 1, READING_HANGS = 2, REMOVAL_HANGS = 4, WRITING_FAILS = 8, INDEX_FAILS = 16, LOADS_WAIT = 32,
 	READING_FAILS = 64 };
 enum { UNFINISHED, OVERWRITTEN, EXTENDED, SYNCED };
@@ -146,6 +146,8 @@ stalls_syncs(void)
 {
 	uint32_t how = undo->stalled;
 
+	if (how == STALLED_STORE_SYNCS)
+		return (real_store_open != NULL); /* natsd-raft has none */
 	return (how != 0 && how != STALLED_ONLY_LARGE_READS);
 }
 
@@ -165,6 +167,7 @@ recorded_fdatasync(int fd)
 	return (0);
 }
 
+/* On the stand-ins for OpenBSD, memory streams are in an unlinked file that may be on the same device. */
 static bool
 stalls_read(int fd, size_t n)
 {
@@ -173,7 +176,7 @@ stalls_read(int fd, size_t n)
 
 	return ((how == STALLED_READS || how == STALLED_WITHOUT_NOWAIT ||
 	    ((how == STALLED_LARGE_READS || how == STALLED_ONLY_LARGE_READS) && n > LARGE_READ)) &&
-	    fstat(fd, &st) == 0 && st.st_dev == device);
+	    fstat(fd, &st) == 0 && st.st_dev == device && st.st_nlink > 0);
 }
 
 ssize_t
