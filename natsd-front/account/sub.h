@@ -18,6 +18,7 @@
 #include "common/subject/trie.h"
 #include "natsd-front/auth/permit_cache.h"
 #include "natsd-front/base/slots.h"
+#include "natsd-front/image/members.h"
 
 struct account;
 struct conn;
@@ -46,6 +47,7 @@ enum interest_source {
 /* What a publisher on another worker has to know of a subscription's connection. */
 enum sub_trait {
 	SUB_SURE = 1, /* no permissions are asked for its deliveries */
+	SUB_WITHDRAWN = 2, /* SUB_ROLE: it takes no messages of this server's clients (struct frame_unsub) */
 };
 
 /* A queue member's permissions, where they deny some of its subjects: publishers of any worker try that member last. */
@@ -54,46 +56,44 @@ struct sub_denials {
 	struct permit *permit;
 };
 
-struct sub {
-	struct trie_sub node; /* first: the trie's */
-	struct qsbr_head retire;
-	struct account *account;
-	struct conn *conn;    /* SUB_CONN; only its worker follows it */
-	struct handle handle; /* SUB_CONN: among the subscriptions of its worker */
-	union {
-		uint64_t role_sid; /* SUB_ROLE: the role's own id of it; else: which service or import */
-		uint64_t number;   /* SUB_CONN: among all that its connection ever made */
-		void *owner;	   /* SUB_CONN of MQTT: what it belongs to */
-		size_t origin_n;   /* INTEREST_ROUTED_LEAF: bytes of the leaf's cluster name */
-		const _Atomic int64_t *rank; /* INTEREST_GATEWAY: that of its link */
-		const struct link_filter *filter; /* INTEREST_LEAF and _HUB: likewise */
-	};
-	union {
-		struct sub_denials *_Atomic denials; /* SUB_CONN; written by the owner; may be NULL */
-		const struct server_link *link;	     /* SUB_REMOTE; conn/server_link.h says who may follow it */
-	};
-	uint64_t delivered;   /* owner only */
-	_Atomic uint64_t max; /* written by the owner; 0: none */
+struct sub MEMBERS(
+	DERIVED(struct trie_sub node) /* first: the trie's */
+	TRANSIENT(struct qsbr_head retire)
+	DERIVED(struct account *account)
+	DERIVED(struct conn *conn) /* SUB_CONN; only its worker follows it */
+	DERIVED(struct handle handle) /* SUB_CONN: among the subscriptions of its worker */
+	UNION(
+		/* SUB_ROLE: the role's own id of it; else: which service or import */
+		KEPT(uint64_t role_sid, interest.sid)
+		KEPT(uint64_t number, sub.number) /* SUB_CONN: among all that its connection ever made */
+		DERIVED(void *owner) /* SUB_CONN of MQTT: what it belongs to */
+		KEPT(size_t origin_n, remote_sub.origin) /* INTEREST_ROUTED_LEAF: bytes of the leaf's cluster name */
+		DERIVED(const _Atomic int64_t *rank) /* INTEREST_GATEWAY: that of its link */
+		DERIVED(const struct link_filter *filter) /* INTEREST_LEAF and _HUB: likewise */
+	)
+	UNION(
+		DERIVED(struct sub_denials *_Atomic denials) /* SUB_CONN; written by the owner; may be NULL */
+		DERIVED(const struct server_link *link) /* SUB_REMOTE; conn/server_link.h says who may follow it */
+	)
+	KEPT(uint64_t delivered, sub.delivered) /* owner only */
+	KEPT(_Atomic uint64_t max, sub.max) /* written by the owner; 0: none */
 	/*
 	 * With a max: deliveries that publishers of any worker have laid claim to, so that they
 	 * know at once whether it still takes one.  The owner's `delivered` decides: what was on
 	 * its way when max was set is not in here.
 	 */
-	union {
-		_Atomic uint64_t claimed;
-		_Atomic uint64_t weight; /* SUB_REMOTE: members of the queue group there */
-	};
-	uint32_t sid_hash;
-	uint16_t worker;
-	_Atomic uint8_t traits; /* enum sub_trait; written by the owner */
-	bool announced;	 /* to other servers; owner only */
-	_Atomic bool held; /* a queue member that is chosen last (throttle.h); written by the owner */
-	uint8_t kind;
-	uint8_t source; /* enum interest_source */
-	uint8_t role; /* SUB_ROLE: index of the role (peer.h) */
-	uint32_t sid_n, subject_n, queue_n;
-	char text[]; /* sid, subject, queue, origin */
-};
+	DERIVED(_Atomic uint64_t claimed)
+	DERIVED(uint32_t sid_hash)
+	DERIVED(uint16_t worker)
+	DERIVED(_Atomic uint8_t traits) /* enum sub_trait; written by the owner */
+	DERIVED(bool announced) /* to other servers; owner only */
+	TRANSIENT(_Atomic bool held) /* a queue member that is chosen last (throttle.h); written by the owner */
+	DERIVED(uint8_t kind)
+	DERIVED(uint8_t source) /* enum interest_source */
+	KEPT(uint8_t role, interest.role) /* SUB_ROLE: index of the role (peer.h) */
+	DERIVED(uint32_t sid_n, subject_n, queue_n)
+	KEPT(char text[], sub.subject) /* sid, subject, queue, origin */
+);
 
 /* sub_claim - one delivery; false: it is at its limit.  Any worker. */
 static inline bool
@@ -143,7 +143,7 @@ sub_traits(const struct sub *s)
 static inline uint64_t
 sub_weight(const struct sub *s)
 {
-	return (s->kind == SUB_REMOTE ? atomic_load_explicit(&s->weight, memory_order_relaxed) : 1);
+	return (1 + (uint64_t)atomic_load_explicit(&s->node.extra_weight, memory_order_relaxed));
 }
 
 /* sub_new - memory and texts; the caller fills the rest.  NULL: no memory. */

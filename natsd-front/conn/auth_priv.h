@@ -6,22 +6,26 @@
 #include "natsd-front/auth/auth_decide.h"
 #include "natsd-front/auth/connect_json.h"
 #include "natsd-front/conn/auth.h"
+#include "natsd-front/image/members.h"
 
 #define NONCE_BYTES 11
 #define NONCE_TEXT BASE64_URL_TEXT(NONCE_BYTES)
 
-struct auth {
-	struct connect_options said;
-	struct json_text uid_user;  /* whom its uid made it; empty: nobody */
-	const struct auth_job *job; /* under way; NULL: none */
-	bool connecting;	    /* CONNECT is not done with */
-	bool has_signed;	    /* let in as an nkey user */
-	char nonce[NONCE_TEXT];	    /* "": none */
-	char proxy[NKEY_PUBLIC_TEXT]; /* key of the trusted proxy; "": none that is known */
-};
+struct auth MEMBERS(
+	KEPT(struct connect_options said, login)
+	DERIVED(struct json_text uid_user) /* whom its uid made it; empty: nobody */
+	TRANSIENT(const struct auth_job *job) /* under way; NULL: none */
+	KEPT(bool connecting, login.state) /* CONNECT is not done with */
+	DERIVED(bool has_signed) /* let in as an nkey user */
+	KEPT(char nonce[NONCE_TEXT], login.nonce) /* "": none */
+	KEPT(char proxy[NKEY_PUBLIC_TEXT], login.proxy) /* key of the trusted proxy; "": none that is known */
+);
 
 /* auth_decision_of - what the settings in use say of its credentials. */
 void auth_decision_of(const struct conn *, struct auth_decision *);
+
+/* auth_is_presumable - that decision admits it without an auth callout, if a hash or signature passes. */
+bool auth_is_presumable(const struct conn *, struct auth_decision *);
 
 /*
  * For an inherited connection with a struct auth; both may refuse it.

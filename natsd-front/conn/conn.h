@@ -22,6 +22,7 @@
 #include "common/base/wheel.h"
 #include "natsd-front/conn/kind.h"
 #include "natsd-front/conn/parser.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/worker/local.h"
 #include "natsd-front/base/out.h"
 #include "natsd-front/base/reasons.h"
@@ -52,127 +53,138 @@ enum conn_pause {
 #define CONN_ROLE_WAIT_MS 2000
 
 /* What CONNECT said, and what happened so far. */
-enum conn_flag {
-	CONN_VERBOSE = 1u << 0,
-	CONN_PEDANTIC = 1u << 1,
-	CONN_ECHO = 1u << 2,
-	CONN_HEADERS_WANTED = 1u << 3,
-	CONN_HEADERS = 1u << 4, /* wanted, and the server has them */
-	CONN_NO_RESPONDERS = 1u << 5,
-	CONN_CONNECTED = 1u << 6,     /* CONNECT was received */
-	CONN_FIRST_PONG = 1u << 7,    /* INFO after the first PING was considered */
-	CONN_RTT_STARTED = 1u << 8,
-	CONN_DIRTY = 1u << 9,	      /* in worker->dirty */
-	CONN_SLOW = 1u << 10,	      /* slow consumer, kept by policy retry */
-	CONN_GATED = 1u << 11,	      /* above the stall gate */
-	CONN_LABELLED = 1u << 13,     /* the log prefix was extended */
-	CONN_LINGER = 1u << 14,	      /* closing, with output that should still get out */
-	CONN_TLS_WANTED = 1u << 15,
-	CONN_TRUSTED = 1u << 16, /* since its last PONG: sent to who may turn out to be gone */
-	CONN_COUNTED = 1u << 17, /* among the connections of its account */
-	CONN_SUBS_OVER = 1u << 18, /* has more subscriptions than it may: goes at due_at */
-	CONN_TLS_READY = 1u << 19, /* the handshake is over: tls is the worker's alone */
-	CONN_TLS_FIRST = 1u << 20, /* it came before INFO */
-	CONN_TLS_OVER = 1u << 21,  /* the client said that it ends */
-	CONN_TRACED = 1u << 22,	   /* though others may not be (trace_this) */
-	CONN_LEFTOVER = 1u << 23,  /* its peer has closed, and its input waits (throttle.h) */
-	CONN_HOLDS_OUTPUT = 1u << 24, /* conn_hold_output() */
-	CONN_NEAR_GATE = 1u << 25, /* above settings->stall_near, and counted in its worker's near_gate */
-	CONN_PENDING = 1u << 26,   /* a server that has not logged in (pending_links.h) */
-	CONN_RETIRING = 1u << 27,  /* it is not read, and will be closed for the next front (loop/retire.h) */
-	CONN_FLUSH_LAST = 1u << 28, /* in a turn, after the others */
-	CONN_FENCED = 1u << 29,	   /* its input has waited for a fence (route/fence.c); the next read clears this */
-	CONN_DIALLED = 1u << 30,   /* this server has opened it */
-	CONN_SERVER = 1u << 12,	   /* its handle is one of worker->server_conns */
-};
+enum conn_flag FLAGS(
+	KEPT(CONN_VERBOSE = 1u << 0, client.verbose)
+	KEPT(CONN_PEDANTIC = 1u << 1, client.pedantic)
+	KEPT(CONN_ECHO = 1u << 2, client.echo)
+	KEPT(CONN_HEADERS_WANTED = 1u << 3, client.headers)
+	KEPT(CONN_HEADERS = 1u << 4, link.headers) /* wanted, and the server has them */
+	KEPT(CONN_NO_RESPONDERS = 1u << 5, client.no_responders)
+	KEPT(CONN_CONNECTED = 1u << 6, client.has_connected) /* CONNECT was received */
+	KEPT(CONN_FIRST_PONG = 1u << 7, client.has_pinged) /* INFO after the first PING was considered */
+	KEPT(CONN_RTT_STARTED = 1u << 8, client.was_pinged)
+	TRANSIENT(CONN_DIRTY = 1u << 9) /* in worker->dirty */
+	TRANSIENT(CONN_SLOW = 1u << 10) /* slow consumer, kept by policy retry */
+	DERIVED(CONN_GATED = 1u << 11) /* above the stall gate */
+	KEPT(CONN_LABELLED = 1u << 13, client.is_labelled) /* the log prefix was extended */
+	TRANSIENT(CONN_LINGER = 1u << 14) /* closing, with output that should still get out */
+	KEPT(CONN_TLS_WANTED = 1u << 15, client.tls_required)
+	TRANSIENT(CONN_TRUSTED = 1u << 16) /* since its last PONG: sent to who may turn out to be gone */
+	DERIVED(CONN_COUNTED = 1u << 17) /* among the connections of its account */
+	TRANSIENT(CONN_SUBS_OVER = 1u << 18) /* has more subscriptions than it may: goes at due_at */
+	DERIVED(CONN_TLS_READY = 1u << 19) /* the handshake is over: tls is the worker's alone */
+	KEPT(CONN_TLS_FIRST = 1u << 20, tls.is_first) /* it came before INFO */
+	KEPT(CONN_TLS_OVER = 1u << 21, tls.peer_has_ended) /* the client said that it ends */
+	KEPT(CONN_TRACED = 1u << 22, client.is_traced) /* though others may not be (trace_this) */
+	/* its peer has closed, and its input waits (throttle.h) */
+	KEPT(CONN_LEFTOVER = 1u << 23, throttle.peer_has_closed)
+	TRANSIENT(CONN_HOLDS_OUTPUT = 1u << 24) /* conn_hold_output() */
+	DERIVED(CONN_NEAR_GATE = 1u << 25) /* above settings->stall_near, and counted in its worker's near_gate */
+	TRANSIENT(CONN_PENDING = 1u << 26) /* a server that has not logged in (pending_links.h) */
+	TRANSIENT(CONN_RETIRING = 1u << 27) /* it is not read, and will be closed for the next front (loop/retire.h) */
+	DERIVED(CONN_FLUSH_LAST = 1u << 28) /* in a turn, after the others */
+	/* its input has waited for a fence (route/fence.c); the next read clears this */
+	TRANSIENT(CONN_FENCED = 1u << 29)
+	KEPT(CONN_DIALLED = 1u << 30, conn.listener) /* this server has opened it */
+	DERIVED(CONN_SERVER = 1u << 12) /* its handle is one of worker->server_conns */
+);
 
-struct conn_labels { /* of CONNECT, one malloc each; NULL: none */
-	char *name, *lang, *version;
-	char *client_id; /* MQTT */
-	char *text; /* behind the connection's address in the log */
-};
+struct conn_labels MEMBERS( /* of CONNECT, one malloc each; NULL: none */
+	KEPT(char *name, client.name)
+	KEPT(char *lang, client.lang)
+	KEPT(char *version, client.version)
+	KEPT(char *client_id, mqtt_device.client_id) /* MQTT */
+	KEPT(char *text, client.label) /* behind the connection's address in the log */
+);
 
-struct conn_proxied { /* whom a proxy connects for */
-	uint8_t family;
-	uint16_t port;
-	uint8_t addr[16];
-};
+struct conn_proxied MEMBERS( /* whom a proxy connects for */
+	KEPT(uint8_t family, conn.proxied_address)
+	KEPT(uint16_t port, conn.proxied_port)
+	KEPT(uint8_t addr[16], conn.proxied_address)
+);
 
-struct conn {
-	struct event ev;
-	const struct conn_kind *kind;
-	struct worker *worker;
-	struct account *account;
-	const struct permit *permit; /* what its user may; NULL: everything */
-	const struct account_settings *limits; /* of its account; these two, and user, belong to */
-	const struct auth_user *user;	       /* worker->settings.  NULL: nobody of a list */
-	struct auth *auth;   /* what it said of itself; NULL: nothing */
-	struct auth_jwt *jwt; /* NULL, or the owner of permit, limits and user (auth_jwt.h) */
-	struct grants *grants; /* NULL: none needed yet */
-	struct throttle *throttle; /* NULL: no rate limit applies */
-	struct handle handle;
-	uint64_t cid;
-	int fd;
-	uint32_t flags;
-	uint8_t state;
-	uint8_t paused;	 /* enum conn_pause bits */
-	uint8_t reason;	 /* enum reason, from conn_close on */
-	uint8_t protocol;
-	uint8_t listener; /* enum listener_id */
-	uint8_t family;
-	bool waits_write; /* EV_WRITE is armed */
-	uint16_t port;
-	uint16_t moves_to; /* in worker->moving: the worker that gets it */
-	uint8_t addr[16];
-	uint32_t uid; /* of the peer, on LISTENER_UNIX */
+struct conn MEMBERS(
+	DERIVED(struct event ev)
+	KEPT(const struct conn_kind *kind, conn.kind)
+	KEPT(struct worker *worker, conn.worker)
+	DERIVED(struct account *account)
+	DERIVED(const struct permit *permit) /* what its user may; NULL: everything */
+	DERIVED(const struct account_settings *limits) /* of its account; these two, and user, belong to */
+	DERIVED(const struct auth_user *user) /* worker->settings.  NULL: nobody of a list */
+	KEPT(struct auth *auth, login) /* what it said of itself; NULL: nothing */
+	KEPT(struct auth_jwt *jwt, login.admitted_jwt) /* NULL, or the owner of permit, limits and user (auth_jwt.h) */
+	KEPT(struct grants *grants, grant) /* NULL: none needed yet */
+	KEPT(struct throttle *throttle, throttle) /* NULL: no rate limit applies */
+	DERIVED(struct handle handle)
+	KEPT(uint64_t cid, conn.cid)
+	DERIVED(int fd)
+	KEPT(uint32_t flags, client)
+	KEPT(uint8_t state, login.state)
+	TRANSIENT(uint8_t paused) /* enum conn_pause bits */
+	TRANSIENT(uint8_t reason) /* enum reason, from conn_close on */
+	KEPT(uint8_t protocol, client.protocol)
+	KEPT(uint8_t listener, conn.listener) /* enum listener_id */
+	KEPT(uint8_t family, conn.address)
+	TRANSIENT(bool waits_write) /* EV_WRITE is armed */
+	KEPT(uint16_t port, conn.port)
+	TRANSIENT(uint16_t moves_to) /* in worker->moving: the worker that gets it */
+	KEPT(uint8_t addr[16], conn.address)
+	DERIVED(uint32_t uid) /* of the peer, on LISTENER_UNIX */
 
-	struct tls *tls;	 /* NULL: plain.  A helper has it during the handshake */
-	struct tls *tunnel;	 /* NULL, or the TLS to a proxy that carries the one above */
-	struct conn_ws *ws;	 /* NULL: no WebSocket, or not upgraded yet */
-	struct mqtt_device *mqtt; /* NULL: another protocol */
-	struct opening *opening; /* NULL: it is open */
-	struct conn_proxied *proxied; /* NULL: nobody; the log names the socket's address still */
+	KEPT(struct tls *tls, tls) /* NULL: plain.  A helper has it during the handshake */
+	TRANSIENT(struct tls *tunnel) /* NULL, or the TLS to a proxy that carries the one above */
+	KEPT(struct conn_ws *ws, ws) /* NULL: no WebSocket, or not upgraded yet */
+	KEPT(struct mqtt_device *mqtt, mqtt_device) /* NULL: another protocol */
+	TRANSIENT(struct opening *opening) /* NULL: it is open */
+	/* NULL: nobody; the log names the socket's address still */
+	KEPT(struct conn_proxied *proxied, conn.proxied_address)
 
-	struct parser parser;
-	uint32_t wants;	   /* like parser_wants(), for a kind with its own parser */
-	uint32_t last_read; /* bytes, as an estimate of the next read */
-	struct blob *held; /* input read but not consumed */
-	size_t held_at, held_end;
+	KEPT(struct parser parser, input)
+	DERIVED(uint32_t wants) /* like parser_wants(), for a kind with its own parser */
+	TRANSIENT(uint32_t last_read) /* bytes, as an estimate of the next read */
+	KEPT(struct blob *held, input.rest) /* input read but not consumed */
+	DERIVED(size_t held_at, held_end)
 
-	struct out out;
-	size_t out_ready;  /* with CONN_HOLDS_OUTPUT: of out.pending, the bytes before the hold */
-	size_t batch_left; /* bytes of the write in work; its deadline is write_by */
-	size_t batch_bytes;    /* of them when it began */
-	uint32_t batch_chunks; /* likewise */
-	struct mono write_by;
-	struct mono blocked_at; /* the last write that left output waiting; another follows when the socket has room */
+	KEPT(struct out out, output)
+	TRANSIENT(size_t out_ready) /* with CONN_HOLDS_OUTPUT: of out.pending, the bytes before the hold */
+	TRANSIENT(size_t batch_left) /* bytes of the write in work; its deadline is write_by */
+	TRANSIENT(size_t batch_bytes) /* of them when it began */
+	TRANSIENT(uint32_t batch_chunks) /* likewise */
+	TRANSIENT(struct mono write_by)
 
-	struct wheel_timer timer; /* at the earliest of ping_at, due_at, write_by and throttle_wake() */
-	struct mono ping_at;
-	struct mono due_at; /* end of its patience for authentication, or of itself; 0: none */
-	struct mono started, rtt_from, active_in; /* active_in: PING, messages, subscriptions */
-	int64_t rtt_ns;
-	int64_t start_wall_ns, last_wall_ns;
-	uint32_t patience_epoch;  /* worker->role_epoch in which it waited in vain */
-	bool waited_for_role;	  /* its next message goes, even if others have filled the ring again */
-	struct mono wait_until; /* of PAUSE_ROLE */
-	uint64_t mark_open;	/* weight of its marks that is not back */
-	uint32_t mark_number;
-	uint32_t holds;		/* reasons for PAUSE_STALL */
-	uint32_t pings_out;
-	int32_t max_payload;
+	DERIVED(struct wheel_timer timer) /* at the earliest of ping_at, due_at, write_by and throttle_wake() */
+	KEPT(struct mono ping_at, conn.ping_at)
+	DERIVED(struct mono due_at) /* end of its patience for authentication, or of itself; 0: none */
+	KEPT(struct mono started, conn.started)
+	KEPT(struct mono rtt_from, conn.rtt_from)
+	KEPT(struct mono active_in, conn.active_in) /* PING, messages, subscriptions */
+	KEPT(int64_t rtt_ns, conn.rtt_ns)
+	KEPT(int64_t start_wall_ns, conn.start_wall_ns)
+	KEPT(int64_t last_wall_ns, conn.last_wall_ns)
+	TRANSIENT(uint32_t patience_epoch) /* worker->role_epoch in which it waited in vain */
+	TRANSIENT(bool waited_for_role) /* its next message goes, even if others have filled the ring again */
+	TRANSIENT(struct mono wait_until) /* of PAUSE_ROLE */
+	TRANSIENT(uint64_t mark_open) /* weight of its marks that is not back */
+	TRANSIENT(uint32_t mark_number)
+	TRANSIENT(uint32_t holds) /* reasons for PAUSE_STALL */
+	KEPT(uint32_t pings_out, conn.pings_out)
+	DERIVED(int32_t max_payload)
 
-	uint64_t in_msgs, in_bytes, out_msgs, out_bytes, stalls;
-	struct id_table subs;
-	uint64_t subs_made; /* ever */
-	struct handle leaving; /* the subscription that goes when its marks are back (confirm.h) */
-	struct conn_labels *labels;
-	struct server_link *link; /* NULL: the other end is no server */
-	struct conn_s2 *s2;	  /* NULL: not compressed */
+	KEPT(uint64_t in_msgs, conn.in_msgs)
+	KEPT(uint64_t in_bytes, conn.in_bytes)
+	KEPT(uint64_t out_msgs, conn.out_msgs)
+	KEPT(uint64_t out_bytes, conn.out_bytes)
+	KEPT(uint64_t stalls, conn.stalls)
+	KEPT(struct id_table subs, sub)
+	KEPT(uint64_t subs_made, client.subs_made) /* ever */
+	TRANSIENT(struct handle leaving) /* the subscription that goes when its marks are back (confirm.h) */
+	KEPT(struct conn_labels *labels, client)
+	KEPT(struct server_link *link, link) /* NULL: the other end is no server */
+	KEPT(struct conn_s2 *s2, s2) /* NULL: not compressed */
 
-	struct conn *dirty_next;
-	struct conn *next, **at; /* in closing, resume or one of the wait lists */
-};
+	TRANSIENT(struct conn *dirty_next)
+	TRANSIENT(struct conn *next, **at) /* in closing, resume or one of the wait lists */
+);
 
 static inline const struct listener_settings *
 conn_listener(const struct conn *c)

@@ -8,18 +8,20 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_s2.h"
 #include "natsd-front/conn/conn_tls.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/tls/tls.h"
 
 #define BATCH_BYTES ((size_t)128 << 10) /* of plain output in one chunk */
 
-struct conn_s2 {
-	enum s2_level level;
-	size_t packed;	   /* bytes at the front of c->out that are compressed */
-	size_t stands_for; /* their size before */
-	struct s2_reader reader;
-	struct buf in, plain;
-	struct str undecoded, untaken; /* the ends of those two */
-};
+struct conn_s2 MEMBERS(
+	KEPT(enum s2_level level, s2.level)
+	KEPT(size_t packed, s2.packed) /* bytes at the front of c->out that are compressed */
+	KEPT(size_t stands_for, s2.stands_for) /* their size before */
+	KEPT(struct s2_reader reader, s2.has_begun)
+	DERIVED(struct buf in, plain)
+	KEPT(struct str undecoded, s2.undecoded) /* the end of `in` */
+	KEPT(struct str untaken, s2.decoded) /* the end of `plain` */
+);
 
 /* NULL: no memory. */
 static struct conn_s2 *

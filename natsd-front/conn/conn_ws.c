@@ -12,6 +12,7 @@
 #include "natsd-front/conn/conn_s2.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/conn/pending_links.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/tls/detach.h"
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/websocket/reader.h"
@@ -30,19 +31,20 @@ struct conn_ws_room {
 
 enum close_frame { CLOSE_NOT_DUE, CLOSE_DUE, CLOSE_SENT };
 
-struct conn_ws {
-	struct ws_reader reader;
-	struct str input;  /* not yet decoded; in the worker's buffer, or in kept */
-	char *kept;
-	enum ws_event end; /* WS_EVENT_NONE while frames may follow */
+struct conn_ws MEMBERS(
+	KEPT(struct ws_reader reader, ws_input)
+	KEPT(struct str input, ws_input.frames) /* not yet decoded; in the worker's buffer, or in kept */
+	DERIVED(char *kept)
+	KEPT(enum ws_event end, ws_input.end) /* WS_EVENT_NONE while frames may follow */
 
-	size_t framed; /* bytes at the front of c->out that are ready for the wire */
-	bool masks;    /* we are the client */
-	struct buf pongs;
-	enum close_frame close; /* its payload is reader.control */
+	KEPT(size_t framed, ws.framed) /* bytes at the front of c->out that are ready for the wire */
+	KEPT(bool masks, ws.unmasked) /* we are the client */
+	KEPT(struct buf pongs, ws.pongs)
+	TRANSIENT(enum close_frame close) /* its payload is reader.control */
 
-	char *cookies[WS_COOKIES], *forwarded_for;
-};
+	KEPT(char *cookies[WS_COOKIES], ws.jwt_cookie)
+	KEPT(char *forwarded_for, ws.forwarded_for)
+);
 
 static struct conn_ws_room *
 room_of(struct worker *w)

@@ -654,7 +654,11 @@ static enum parser_next
 phase_skip(struct feed *f)
 {
 	const uint8_t *lf = memchr(f->at, '\n', feed_left(f));
+	enum parser_next next = PARSER_GO;
 
+	for (; f->p->remark == 0 && f->at < (lf != NULL ? lf : f->end); f->at++)
+		if (*f->at > ' ')
+			f->p->remark = (char)*f->at;
 	if (lf == NULL) {
 		f->at = f->end;
 		return (PARSER_GO);
@@ -662,10 +666,11 @@ phase_skip(struct feed *f)
 	f->at = lf + 1;
 	f->p->phase = PHASE_START;
 	if (f->p->verb == VERB_PING)
-		return (f->ops->op_ping(f->ctx));
-	if (f->p->verb == VERB_PONG)
-		return (f->ops->op_pong(f->ctx));
-	return (PARSER_GO);
+		next = f->ops->op_ping(f->ctx);
+	else if (f->p->verb == VERB_PONG)
+		next = f->ops->op_pong(f->ctx);
+	f->p->remark = 0;
+	return (next);
 }
 
 /* True when the phase can do something with what is there. */

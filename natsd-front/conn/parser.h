@@ -24,6 +24,7 @@
 #include <stdint.h>
 
 #include "common/base/str.h"
+#include "natsd-front/image/members.h"
 
 /* What an operation tells the parser to do next. */
 enum parser_next {
@@ -91,22 +92,23 @@ struct parser_ops {
 	void (*op_fault)(void *, const struct parser_trouble *);
 };
 
-struct parser {
-	uint8_t phase;	     /* enum parser_phase */
-	uint8_t verb;	     /* enum parser_verb, from BLANKS on */
-	uint8_t verb_at;     /* letters seen in START */
-	bool connect_only;   /* set by the owner: nothing but CONNECT is taken now */
-	bool info_too;	     /* likewise: or INFO */
-	uint32_t candidates; /* verbs that begin with those letters */
-	uint32_t allowed;    /* verbs of this kind of connection */
-	uint32_t line_max;   /* max_control_line; set by the owner at any time between calls */
-	uint32_t connect_max; /* likewise max_connect_line; at first the same */
-	uint32_t scanned;    /* bytes of the argument known to hold no LF */
+struct parser MEMBERS(
+	KEPT(uint8_t phase, input.verb) /* enum parser_phase */
+	KEPT(uint8_t verb, input.verb) /* enum parser_verb, from BLANKS on */
+	KEPT(uint8_t verb_at, input.verb) /* letters seen in START */
+	KEPT(bool connect_only, login.state) /* set by the owner: nothing but CONNECT is taken now */
+	TRANSIENT(bool info_too) /* likewise: or INFO */
+	TRANSIENT(char remark) /* in op_ping: the first letter of what stands behind the verb; 0: nothing */
+	DERIVED(uint32_t candidates) /* verbs that begin with those letters */
+	DERIVED(uint32_t allowed) /* verbs of this kind of connection */
+	DERIVED(uint32_t line_max) /* max_control_line; set by the owner at any time between calls */
+	DERIVED(uint32_t connect_max) /* likewise max_connect_line; at first the same */
+	DERIVED(uint32_t scanned) /* bytes of the argument known to hold no LF */
 	/* PAYLOAD: where things lie behind the argument's begin */
-	uint32_t subject_n, reply_at, reply_n, hdr_at, hdr_n, size_at, size_n;
-	uint32_t subject_at, body_at, hdr, size;
-	bool canonical;
-};
+	DERIVED(uint32_t subject_n, reply_at, reply_n, hdr_at, hdr_n, size_at, size_n)
+	DERIVED(uint32_t subject_at, body_at, hdr, size)
+	DERIVED(bool canonical)
+);
 
 enum parser_kind { PARSER_CLIENT, PARSER_ROUTE, PARSER_GATEWAY, PARSER_LEAF };
 

@@ -13,20 +13,21 @@
 #include "natsd-front/conn/auth.h"
 #include "natsd-front/conn/auth_bind.h"
 #include "natsd-front/conn/auth_jwt.h"
+#include "natsd-front/image/members.h"
 
 #define PEER_CHECK_MS 100 /* how often the socket of a held connection is asked whether its peer has closed */
 
-struct throttle {
-	struct rate_publisher publisher;
-	uint32_t bytes; /* of the message that is held */
-	bool admitted;	/* the next message has been charged */
-	bool write_failed;
-	struct mono wake;     /* the next attempt, or the end of contending; 0: neither */
-	struct mono held_at;  /* start of the wait for that attempt; 0: it is not held */
-	struct mono released; /* end of the last wait; 0: there was none */
-	struct mono peer_checked;
-	int64_t held_ns;
-};
+struct throttle MEMBERS(
+	DERIVED(struct rate_publisher publisher)
+	TRANSIENT(uint32_t bytes) /* of the message that is held */
+	KEPT(bool admitted, throttle.is_charged) /* the next message has been charged */
+	KEPT(bool write_failed, throttle.peer_has_closed)
+	TRANSIENT(struct mono wake) /* the next attempt, or the end of contending; 0: neither */
+	TRANSIENT(struct mono held_at) /* start of the wait for that attempt; 0: it is not held */
+	DERIVED(struct mono released) /* end of the last wait; 0: there was none */
+	TRANSIENT(struct mono peer_checked)
+	KEPT(int64_t held_ns, throttle.held_ns)
+);
 
 /* ---- holding ---- */
 

@@ -23,143 +23,35 @@
 #define SIGNED_MAX (INT64_C(1) << 62)
 #define NO_TIME INT64_MIN
 
-enum field_kind { FIELD_BOOL, FIELD_U8, FIELD_U16, FIELD_U32, FIELD_U64, FIELD_I64, FIELD_TIME, FIELD_TEXT };
-
-struct field {
-	enum field_kind kind;
-	size_t at;
-};
-
 /* clang-format off */
-#define F(name, member) { _Generic(((struct image_##name *)NULL)->member, bool: FIELD_BOOL, uint8_t: FIELD_U8, \
-	uint16_t: FIELD_U16, uint32_t: FIELD_U32, uint64_t: FIELD_U64, int64_t: FIELD_I64, struct mono: FIELD_TIME, \
-	struct str: FIELD_TEXT), offsetof(struct image_##name, member) }
-static const struct field server_fields[] = { F(server, workers), F(server, last_stamp), F(server, last_heard),
-	F(server, last_event), F(server, pinned_account_fails) };
-static const struct field account_fields[] = { F(account, name), F(account, token), F(account, is_bootstrapped),
-	F(account, has_streams) };
-static const struct field counter_fields[] = { F(counter, worker), F(counter, account), F(counter, name),
-	F(counter, value) };
-static const struct field rate_fields[] = { F(rate, of_account), F(rate, name), F(rate, msgs_paid_off),
-	F(rate, bytes_paid_off), F(rate, held_us) };
-static const struct field conn_fields[] = { F(conn, kind), F(conn, listener), F(conn, worker), F(conn, cid),
-	F(conn, address), F(conn, proxied_address), F(conn, port), F(conn, proxied_port), F(conn, started),
-	F(conn, active_in), F(conn, ping_at), F(conn, rtt_from), F(conn, start_wall_ns), F(conn, last_wall_ns),
-	F(conn, rtt_ns), F(conn, pings_out), F(conn, in_msgs), F(conn, in_bytes), F(conn, out_msgs), F(conn, out_bytes),
-	F(conn, stalls) };
-static const struct field output_fields[] = { F(output, bytes) };
-static const struct field body_fields[] = { F(body, bytes) };
-static const struct field share_fields[] = { F(share, body), F(share, at), F(share, n) };
-static const struct field tls_fields[] = { F(tls, suite), F(tls, fragment_max), F(tls, read_secret), F(tls, write_secret),
-	F(tls, read_number), F(tls, write_number), F(tls, partial), F(tls, update_bytes), F(tls, owes_update),
-	F(tls, is_first), F(tls, peer_has_ended), F(tls, unsent), F(tls, unsent_plain) };
-static const struct field certs_fields[] = { F(certs, shown), F(certs, issuers), F(certs, anchor), F(certs, expires_s) };
-static const struct field ws_fields[] = { F(ws, deflate), F(ws, unmasked), F(ws, small_frames), F(ws, framed),
-	F(ws, pongs), F(ws, forwarded_for), F(ws, jwt_cookie), F(ws, user_cookie), F(ws, pass_cookie),
-	F(ws, token_cookie) };
-static const struct field client_fields[] = { F(client, verbose), F(client, pedantic), F(client, echo),
-	F(client, headers), F(client, no_responders), F(client, tls_required), F(client, has_connected),
-	F(client, has_pinged), F(client, was_pinged), F(client, is_labelled), F(client, is_traced), F(client, protocol),
-	F(client, name), F(client, lang), F(client, version), F(client, label), F(client, subs_made) };
-static const struct field login_fields[] = { F(login, state), F(login, account), F(login, nonce), F(login, proxy),
-	F(login, user), F(login, pass), F(login, token), F(login, jwt), F(login, nkey), F(login, sig),
-	F(login, proxy_sig), F(login, name), F(login, lang), F(login, version), F(login, named_account),
-	F(login, new_account), F(login, protocol), F(login, admitted_jwt), F(login, callout_account) };
-static const struct field throttle_fields[] = { F(throttle, held_ns), F(throttle, is_charged),
-	F(throttle, peer_has_closed) };
-static const struct field sub_fields[] = { F(sub, sid), F(sub, subject), F(sub, queue), F(sub, number),
-	F(sub, delivered), F(sub, max) };
-static const struct field grant_fields[] = { F(grant, reply), F(grant, since), F(grant, answers) };
-static const struct field input_fields[] = { F(input, verb), F(input, rest), F(input, line_is_checked) };
-static const struct field ws_input_fields[] = { F(ws_input, end), F(ws_input, in_message), F(ws_input, inflates),
-	F(ws_input, head), F(ws_input, control), F(ws_input, deflated), F(ws_input, done), F(ws_input, announced),
-	F(ws_input, inflated), F(ws_input, frames) };
-static const struct field s2_fields[] = { F(s2, level), F(s2, packed), F(s2, stands_for), F(s2, has_begun),
-	F(s2, decoded), F(s2, undecoded) };
-static const struct field link_fields[] = { F(link, name), F(link, cluster), F(link, stop), F(link, zone),
-	F(link, headers), F(link, traces), F(link, outlet_slot), F(link, outlet_life), F(link, pinged), F(link, pings) };
-static const struct field remote_sub_fields[] = { F(remote_sub, origin), F(remote_sub, key), F(remote_sub, weight) };
-static const struct field announced_fields[] = { F(announced, account), F(announced, origin), F(announced, subject),
-	F(announced, queue), F(announced, source), F(announced, count) };
-static const struct field cluster_fields[] = { F(cluster, name), F(cluster, is_generated), F(cluster, dedicated) };
-static const struct field target_fields[] = { F(target, number), F(target, address), F(target, user),
-	F(target, server_id), F(target, is_configured), F(target, gossip), F(target, addresses) };
-static const struct field route_fields[] = { F(route, info), F(route, connect), F(route, target),
-	F(route, compression), F(route, first_worker) };
-static const struct field neighbour_fields[] = { F(neighbour, name), F(neighbour, discovered), F(neighbour, rtt_ns),
-	F(neighbour, was_connected) };
-static const struct field gateway_fields[] = { F(gateway, cluster), F(gateway, address), F(gateway, connect),
-	F(gateway, server_id), F(gateway, is_registered), F(gateway, is_optimistic) };
-static const struct field mode_fields[] = { F(mode, account), F(mode, mode), F(mode, is_declined) };
-static const struct field tls_dial_fields[] = { F(tls_dial, name), F(tls_dial, ticket_head),
-	F(tls_dial, ticket_left) };
-static const struct field remote_fields[] = { F(remote, index), F(remote, url_index), F(remote, turn),
-	F(remote, address), F(remote, discovered), F(remote, tls_required) };
-static const struct field leaf_fields[] = { F(leaf, account), F(leaf, statement), F(leaf, name), F(leaf, domain),
-	F(leaf, remote_account), F(leaf, loop_subject), F(leaf, compression), F(leaf, max_payload), F(leaf, takes_large),
-	F(leaf, largest_sent), F(leaf, next_ticket), F(leaf, redeemed_end), F(leaf, redeemed) };
-static const struct field ticket_key_fields[] = { F(ticket_key, key), F(ticket_key, end), F(ticket_key, until) };
-static const struct field reply_path_fields[] = { F(reply_path, worker), F(reply_path, account), F(reply_path, seed),
-	F(reply_path, key), F(reply_path, until), F(reply_path, prefix), F(reply_path, outlet_worker),
-	F(reply_path, outlet_slot), F(reply_path, outlet_life) };
-static const struct field census_fields[] = { F(census, secret) };
-static const struct field report_fields[] = { F(report, server_id), F(report, account), F(report, heard),
-	F(report, conns), F(report, leafs) };
-static const struct field mqtt_fields[] = { F(mqtt, home_key) };
-static const struct field mqtt_request_fields[] = { F(mqtt_request, worker), F(mqtt_request, account), F(mqtt_request, subject),
-	F(mqtt_request, reply), F(mqtt_request, headers), F(mqtt_request, payload) };
-static const struct field mqtt_tenant_fields[] = { F(mqtt_tenant, worker), F(mqtt_tenant, account) };
-static const struct field mqtt_session_fields[] = { F(mqtt_session, client_id), F(mqtt_session, seq), F(mqtt_session, owner),
-	F(mqtt_session, issued), F(mqtt_session, left_ms), F(mqtt_session, expiry_s), F(mqtt_session, amendments),
-	F(mqtt_session, ledger_token), F(mqtt_session, taken_over), F(mqtt_session, last_id), F(mqtt_session, amendable),
-	F(mqtt_session, dirty), F(mqtt_session, will_stored), F(mqtt_session, backlog_stored), F(mqtt_session, has_releases),
-	F(mqtt_session, ledger_exists), F(mqtt_session, ledger_dirty) };
-static const struct field mqtt_will_fields[] = { F(mqtt_will, flags), F(mqtt_will, topic), F(mqtt_will, properties),
-	F(mqtt_will, payload), F(mqtt_will, subject), F(mqtt_will, user) };
-static const struct field mqtt_filter_fields[] = { F(mqtt_filter, key), F(mqtt_filter, options), F(mqtt_filter, identifier),
-	F(mqtt_filter, is_started) };
-static const struct field mqtt_consumer_fields[] = { F(mqtt_consumer, filter), F(mqtt_consumer, part), F(mqtt_consumer, name),
-	F(mqtt_consumer, deliver_subject), F(mqtt_consumer, ack_wait_ns), F(mqtt_consumer, max_ack_pending) };
-static const struct field mqtt_backlog_fields[] = { F(mqtt_backlog, filter), F(mqtt_backlog, part), F(mqtt_backlog, next),
-	F(mqtt_backlog, last) };
-static const struct field mqtt_live_fields[] = { F(mqtt_live, fingerprint) };
-static const struct field mqtt_flight_fields[] = { F(mqtt_flight, filter), F(mqtt_flight, part), F(mqtt_flight, queue),
-	F(mqtt_flight, qos), F(mqtt_flight, id), F(mqtt_flight, seq), F(mqtt_flight, ack_subject), F(mqtt_flight, release_subject),
-	F(mqtt_flight, packet), F(mqtt_flight, refetched), F(mqtt_flight, sent_at), F(mqtt_flight, renewed),
-	F(mqtt_flight, expires_ms), F(mqtt_flight, is_listed), F(mqtt_flight, is_stored), F(mqtt_flight, is_retained),
-	F(mqtt_flight, released), F(mqtt_flight, confirming), F(mqtt_flight, release_sent), F(mqtt_flight, restored) };
-static const struct field mqtt_device_fields[] = { F(mqtt_device, client_id), F(mqtt_device, keep_alive_s),
-	F(mqtt_device, receive_max), F(mqtt_device, packet_max), F(mqtt_device, v5), F(mqtt_device, is_traced),
-	F(mqtt_device, peer_has_closed), F(mqtt_device, is_fetching), F(mqtt_device, deferred) };
-static const struct field mqtt_alias_fields[] = { F(mqtt_alias, number), F(mqtt_alias, topic) };
-static const struct field mqtt_staged_fields[] = { F(mqtt_staged, id) };
-static const struct field reply_fields[] = { F(reply, id), F(reply, export_id), F(reply, requester),
-	F(reply, responder), F(reply, original), F(reply, threshold_ns), F(reply, deadline), F(reply, singleton),
-	F(reply, api_timeout), F(reply, exporter), F(reply, service), F(reply, arrived), F(reply, sent_wall_ns),
-	F(reply, rtt_ns), F(reply, results), F(reply, requester_json), F(reply, headers_json) };
-static const struct field interest_fields[] = { F(interest, role), F(interest, worker), F(interest, account),
-	F(interest, life), F(interest, sid), F(interest, subject), F(interest, queue) };
-static const struct field watch_fields[] = { F(watch, account), F(watch, life), F(watch, id), F(watch, subject),
-	F(watch, queue), F(watch, matching), F(watch, heard) };
-static const struct field peer_fields[] = { F(peer, role), F(peer, worker), F(peer, to_serial), F(peer, from_serial),
-	F(peer, hello_life), F(peer, sent_at), F(peer, dry_runs), F(peer, cut_type), F(peer, cut) };
-static const struct field serial_fields[] = { F(serial, serial) };
-static const struct field answered_fields[] = { F(answered, position) };
-static const struct field listed_fields[] = { F(listed, type), F(listed, flags), F(listed, stamp), F(listed, bytes) };
-static const struct field end_fields[] = { F(end, conns) };
-#undef F
+#define KIND_OF(type) _Generic((type *)NULL, bool *: FIELD_BOOL, uint8_t *: FIELD_U8, uint16_t *: FIELD_U16, \
+	uint32_t *: FIELD_U32, uint64_t *: FIELD_U64, int64_t *: FIELD_I64, struct mono *: FIELD_TIME, struct str *: FIELD_TEXT)
+#define SINCE(version, type, name) { #name, KIND_OF(type), version, offsetof(this_record, name), sizeof(type) },
+#define FIELD(type, name) SINCE(0, type, name)
+#define RECORD(name, ...)							\
+	static const struct image_field *					\
+	name##_fields(void)							\
+	{									\
+		typedef struct image_##name this_record;			\
+		static const struct image_field all[] = { __VA_ARGS__ { NULL, FIELD_BOOL, 0, 0, 0 } };	\
+										\
+		return (all);							\
+	}
+#include "natsd-front/image/record_list.h"
+#undef RECORD
+#undef FIELD
+#undef SINCE
 /* clang-format on */
 
 static const struct row {
 	const char *name; /* NULL: there is no such record */
-	const struct field *fields;
-	size_t nfields;
+	const struct image_field *(*fields)(void);
 	enum image_type owner;
 	unsigned rank;
 	bool repeats;
 } rows[] = {
 #define ROW(NAME, name, code, owner, rank, repeats) \
-	[code] = { #NAME, name##_fields, sizeof(name##_fields) / sizeof(struct field), IMAGE_##owner, rank, repeats },
+	[code] = { #NAME, name##_fields, IMAGE_##owner, rank, repeats },
 	IMAGE_RECORDS(ROW)
 #undef ROW
 };
@@ -171,6 +63,12 @@ const char *
 image_name(enum image_type type)
 {
 	return (rows[type].name);
+}
+
+const struct image_field *
+image_fields(enum image_type type)
+{
+	return (rows[type].fields());
 }
 
 enum image_type
@@ -232,7 +130,7 @@ put_number(struct image_out *out, uint64_t value, size_t bytes)
 }
 
 static uint64_t
-number_of(const struct image_out *out, enum field_kind kind, const void *field)
+number_of(const struct image_out *out, enum image_field_kind kind, const void *field)
 {
 	const struct mono *time = field;
 
@@ -259,16 +157,16 @@ number_of(const struct image_out *out, enum field_kind kind, const void *field)
 void
 image_put(struct image_out *out, enum image_type type, const void *fields)
 {
-	const struct field *first = rows[type].fields, *end = first + rows[type].nfields;
+	const struct image_field *first = image_fields(type);
 	uint64_t length = 0;
 
-	for (const struct field *f = first; f < end; f++)
+	for (const struct image_field *f = first; f->name != NULL; f++)
 		length += field_bytes[f->kind] + (f->kind == FIELD_TEXT ? number_of(out, f->kind, (const char *)fields + f->at) : 0);
 	if (length > RECORD_MAX && out->error == 0)
 		out->error = EMSGSIZE;
 	put_number(out, type, sizeof(uint16_t));
 	put_number(out, length, sizeof(uint32_t));
-	for (const struct field *f = first; f < end; f++) {
+	for (const struct image_field *f = first; f->name != NULL; f++) {
 		const void *field = (const char *)fields + f->at;
 		const struct str *text = field;
 
@@ -394,7 +292,7 @@ time_of(const struct image_in *in, int64_t distance)
 }
 
 static void
-get_field(const struct image_in *in, struct rd *bytes, enum field_kind kind, void *field)
+get_field(const struct image_in *in, struct rd *bytes, enum image_field_kind kind, void *field)
 {
 	switch (kind) {
 	case FIELD_BOOL:
@@ -468,8 +366,14 @@ image_get(struct image_in *in, struct image_record *record, struct err *e)
 		return (err_set(e, "%s is out of order", row->name));
 	if (take(in, length, &bytes, e) != 0)
 		return (-1);
-	for (const struct field *f = row->fields; f < row->fields + row->nfields; f++)
-		get_field(in, &bytes, f->kind, (char *)record + offsetof(struct image_record, server) + f->at);
+	for (const struct image_field *f = row->fields(); f->name != NULL; f++) {
+		void *field = (char *)record + offsetof(struct image_record, server) + f->at;
+
+		if (f->since <= in->version)
+			get_field(in, &bytes, f->kind, field);
+		else
+			memset(field, 0, f->size);
+	}
 	return (rd_end(&bytes) == 0 ? 0 : err_set(e, "%s has a wrong length", row->name));
 }
 

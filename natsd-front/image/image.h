@@ -2,7 +2,7 @@
  * image - writes and reads the state that a front leaves to its successor.
  *
  *	| "natsdimg" | version u32 | record ... | END |
- *	a record: | type u16 | length u32 | its fields, in the order of the table in image.c |
+ *	a record: | type u16 | length u32 | its fields, in the order of record_list.h |
  *
  * Numbers are little endian, and a text has a length u32.  The whole is encrypted with ChaCha20, because
  * shared memory passes through a disk on OpenBSD.  Both sides stream, so neither holds a second copy.
@@ -21,14 +21,16 @@
 #define IMAGE_KEY_BYTES 32u
 #define IMAGE_BUFFER_BYTES 65536u
 
-struct image_record {
-	enum image_type type;
-	union {
-#define IMAGE_MEMBER(NAME, name, ...) struct image_##name name;
-		IMAGE_RECORDS(IMAGE_MEMBER)
-#undef IMAGE_MEMBER
-	};
+enum image_field_kind { FIELD_BOOL, FIELD_U8, FIELD_U16, FIELD_U32, FIELD_U64, FIELD_I64, FIELD_TIME, FIELD_TEXT };
+
+struct image_field {
+	const char *name; /* NULL: the record has no more */
+	enum image_field_kind kind;
+	uint32_t since; /* the first version that has it; 0: that of its record */
+	size_t at, size; /* in the record's structure */
 };
+
+const struct image_field *image_fields(enum image_type);
 
 /* ---- writing ---- */
 

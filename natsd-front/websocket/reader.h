@@ -9,6 +9,7 @@
 #ifndef FRONT_WEBSOCKET_READER_H
 #define FRONT_WEBSOCKET_READER_H
 
+#include "natsd-front/image/members.h"
 #include "natsd-front/websocket/codec.h"
 #include "natsd-front/websocket/frame.h"
 
@@ -20,22 +21,25 @@ enum ws_event {
 };
 
 /* Zero it and set the first four members. */
-struct ws_reader {
-	struct ws_codec *codec;
-	struct ws_mode mode;
-	uint64_t inflated_max; /* bytes of one compressed message */
-	bool is_resumable;     /* ws_reader_position may be called */
+struct ws_reader MEMBERS(
+	DERIVED(struct ws_codec *codec)
+	KEPT(struct ws_mode mode, ws)
+	DERIVED(uint64_t inflated_max) /* bytes of one compressed message */
+	DERIVED(bool is_resumable) /* ws_reader_position may be called */
 
-	struct ws_control control;
-	bool has_output; /* ws_read may produce more without input */
+	KEPT(struct ws_control control, ws_input.control)
+	DERIVED(bool has_output) /* ws_read may produce more without input */
 
-	uint8_t head[WS_HEAD_MAX], head_n;
-	bool in_frame, in_message;
-	uint64_t length, done; /* of the frame's payload */
-	z_stream *inflater;    /* NULL: the message is not compressed */
-	uint64_t compressed;   /* bytes of the message so far */
-	struct buf deflated;   /* what the inflater has consumed in earlier calls */
-};
+	KEPT(uint8_t head[WS_HEAD_MAX], ws_input.head)
+	DERIVED(uint8_t head_n)
+	DERIVED(bool in_frame)
+	KEPT(bool in_message, ws_input.in_message)
+	DERIVED(uint64_t length)
+	KEPT(uint64_t done, ws_input.done) /* of the frame's payload */
+	KEPT(z_stream *inflater, ws_input.inflates) /* NULL: the message is not compressed */
+	KEPT(uint64_t compressed, ws_input.announced) /* bytes of the message so far */
+	KEPT(struct buf deflated, ws_input.deflated) /* what the inflater has consumed in earlier calls */
+);
 
 struct ws_output {
 	uint8_t *p;
