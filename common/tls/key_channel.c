@@ -94,8 +94,11 @@ await_reply(int fd, uint64_t number, struct key_reply *reply)
 
 	while ((left_ms = (overdue ? WAIT_MS / 100 : WAIT_MS) -
 	    mono_diff_ns(mono_now(), start) / NS_PER_MS) > 0) {
-		if (poll(&readable, 1, (int)left_ms) != 1 ||
-		    (n = recv(fd, reply, sizeof(*reply), 0)) < (ssize_t)sizeof(reply->number))
+		if (poll(&readable, 1, (int)left_ms) != 1)
+			continue;
+		if ((n = recv(fd, reply, sizeof(*reply), 0)) <= 0 && (readable.revents & POLLHUP) != 0)
+			return (0); /* no further keeper follows */
+		if (n < (ssize_t)sizeof(reply->number))
 			continue;
 		overdue = false;
 		if (reply->number == number)

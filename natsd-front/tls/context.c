@@ -34,7 +34,9 @@ struct tls_context {
 	SSL_CTX *ssl[TLS_USES];
 	struct tls_tickets *tickets[TLS_USES];
 	STACK_OF(X509) *anchors; /* of ca_file, when clients or servers are verified */
-	uint8_t (*anchor_hashes)[TLS_HASH_BYTES];
+	struct anchor_hashes {
+		uint8_t id[TLS_HASH_BYTES], whole[TLS_HASH_BYTES];
+	} *anchor_hashes;
 	bool verifies_clients;
 	struct own *own; /* in the order of the file */
 	size_t nown;
@@ -318,18 +320,27 @@ bool
 tls_context_has_anchor(const struct tls_context *t, const uint8_t *hash)
 {
 	for (int i = 0; i < sk_X509_num(tls_context_server_anchors(t)); i++)
-		if (memcmp(t->anchor_hashes[i], hash, TLS_HASH_BYTES) == 0)
+		if (memcmp(t->anchor_hashes[i].id, hash, TLS_HASH_BYTES) == 0)
 			return (true);
 	return (false);
+}
+
+void
+tls_context_rename_anchor(const struct tls_context *t, uint8_t *hash)
+{
+	for (int i = 0; i < sk_X509_num(tls_context_server_anchors(t)); i++)
+		if (memcmp(t->anchor_hashes[i].whole, hash, TLS_HASH_BYTES) == 0)
+			memcpy(hash, t->anchor_hashes[i].id, TLS_HASH_BYTES);
 }
 
 static int
 hash_anchors(struct tls_context *t)
 {
-	if ((t->anchor_hashes = calloc((size_t)sk_X509_num(t->anchors) + 1, TLS_HASH_BYTES)) == NULL)
+	if ((t->anchor_hashes = calloc((size_t)sk_X509_num(t->anchors) + 1, sizeof(*t->anchor_hashes))) == NULL)
 		return (-1);
 	for (int i = 0; i < sk_X509_num(t->anchors); i++)
-		if (X509_digest(sk_X509_value(t->anchors, i), EVP_sha256(), t->anchor_hashes[i], NULL) != 1)
+		if (X509_digest(sk_X509_value(t->anchors, i), EVP_sha256(), t->anchor_hashes[i].whole, NULL) != 1 ||
+		    tls_anchor_id(sk_X509_value(t->anchors, i), t->anchor_hashes[i].id) != 0)
 			return (-1);
 	return (0);
 }

@@ -37,10 +37,12 @@ X509 *tls_context_cert(const struct tls_context *, size_t i);
 
 /* tls_context_anchors - the authorities for clients' certificates.  NULL: it asks for none, or there is no context.
  * tls_context_server_anchors - those for servers that we dial.  NULL: none, or no context.
- * tls_context_has_anchor - one of them has this SHA-256. */
+ * tls_context_has_anchor - one of them has this tls_anchor_id().
+ * tls_context_rename_anchor - release 1.1.0 names one by its SHA-256, which this replaces by that id. */
 const struct stack_st_X509 *tls_context_anchors(const struct tls_context *);
 const struct stack_st_X509 *tls_context_server_anchors(const struct tls_context *);
 bool tls_context_has_anchor(const struct tls_context *, const uint8_t *hash);
+void tls_context_rename_anchor(const struct tls_context *, uint8_t *hash);
 
 /* tls_context_staple - the OCSP response for it from now on: the one thing that changes.  0; -1. */
 int tls_context_staple(struct tls_context *, size_t i, struct str der);

@@ -8,39 +8,61 @@
 
 #include "natsd-front/tls/layer.h"
 
+#define PROBE_MAX 256U /* bytes: a KeyUpdate that is owed, and a record with one byte */
+
 /* ---- following OpenSSL ---- */
 
-/* OpenSSL logs a secret when it begins to use it, and the server's first. */
+/* OpenSSL logs a secret of TLS 1.3 when it begins to use it. */
 void
 tls_follow_secret(const SSL *ssl, const char *line)
 {
-	struct tls *t = tls_of(ssl);
-	bool is_client = !SSL_is_server(ssl);
-	struct tls_secret secret = { .suite = NULL };
+	struct tls_layer *l = tls_of(ssl)->layer;
 
-	if (t->layer != NULL) {
-		(void)tls_secret_read(is_client ? &t->layer->out : &t->layer->in, ssl, line, STR("CLIENT_TRAFFIC_SECRET_0"));
-	} else if (tls_secret_read(&secret, ssl, line, STR("SERVER_TRAFFIC_SECRET_0")) && (t->layer = calloc(1, sizeof(*t->layer))) != NULL) {
-		*(is_client ? &t->layer->in : &t->layer->out) = secret;
-		t->layer->is_client = is_client;
-	}
-	tls_secret_wipe(&secret);
+	if (l != NULL && !tls_secret_read(l->is_client ? &l->out : &l->in, ssl, line, STR("CLIENT_TRAFFIC_SECRET_0")))
+		(void)tls_secret_read(l->is_client ? &l->in : &l->out, ssl, line, STR("SERVER_TRAFFIC_SECRET_0"));
 }
 
 /* OpenSSL reports the inner type of each record, and after it each handshake message that the record completes. */
-void
-tls_follow_message(struct tls_layer *l, bool is_ours, int type, struct str message)
+static void
+follow_1_3(struct tls_layer *l, bool is_ours, int type, uint8_t first)
 {
 	struct tls_secret *secret = is_ours ? &l->out : &l->in;
 
-	if (message.n == 0 || (type != SSL3_RT_INNER_CONTENT_TYPE && type != SSL3_RT_HANDSHAKE))
+	if (secret->suite == NULL || (type != SSL3_RT_INNER_CONTENT_TYPE && type != SSL3_RT_HANDSHAKE))
 		return;
 	if (type == SSL3_RT_INNER_CONTENT_TYPE)
 		secret->number++;
-	else if (message.p[0] == SSL3_MT_KEY_UPDATE)
+	else if (first == SSL3_MT_KEY_UPDATE)
 		(void)tls_secret_update(secret);
 	if (!is_ours) /* OpenSSL does not tell how many bytes it has */
-		l->update_bytes = type == SSL3_RT_INNER_CONTENT_TYPE && message.p[0] == SSL3_RT_HANDSHAKE;
+		l->update_bytes = type == SSL3_RT_INNER_CONTENT_TYPE && first == SSL3_RT_HANDSHAKE;
+}
+
+/* In TLS 1.2 the numbers begin after ChangeCipherSpec.  OpenSSL reports a head before it has the record's body. */
+void
+tls_follow_message(struct tls *t, bool is_ours, int type, struct str message)
+{
+	struct tls_secret *secret = is_ours ? &t->layer->out : &t->layer->in;
+
+	if (message.n == 0)
+		return;
+	if (SSL_version(t->ssl) != TLS1_2_VERSION)
+		follow_1_3(t->layer, is_ours, type, (uint8_t)message.p[0]);
+	else if (type == SSL3_RT_HEADER)
+		secret->number = message.p[0] == SSL3_RT_CHANGE_CIPHER_SPEC ? 0 : secret->number + 1;
+}
+
+void
+tls_follow_established(struct tls *t)
+{
+	struct tls_layer *l = t->layer;
+
+	if (SSL_version(t->ssl) == TLS1_2_VERSION)
+		(void)tls_secrets_derive(l->is_client ? &l->out : &l->in, l->is_client ? &l->in : &l->out, t->ssl);
+	if (l->in.suite != NULL && l->out.suite != NULL)
+		return;
+	tls_layer_free(l);
+	t->layer = NULL;
 }
 
 bool
@@ -52,32 +74,41 @@ tls_can_detach(const struct tls *t)
 bool
 tls_is_amid_message(const struct tls *t)
 {
-	return (t->ssl != NULL && t->layer->update_bytes != 0);
+	return (t->ssl != NULL && (t->layer->update_bytes != 0 || SSL_is_init_finished(t->ssl) != 1));
 }
 
 /* ---- leaving it ---- */
 
-static bool
-say_last_record(struct tls *t, struct buf *out)
+/* The first record that OpenSSL seals for a write of one byte, in `room`.  Empty: it has failed. */
+static struct str
+seal_probe(struct tls *t, struct buf *room)
 {
 	bool ok;
 
-	t->io.out = out;
-	ok = SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1 && SSL_do_handshake(t->ssl) == 1;
+	t->io.out = room;
+	ok = SSL_write(t->ssl, "", 1) == 1;
 	t->io.out = NULL;
 	ERR_clear_error();
-	return (ok);
+	if (!ok || room->len < TLS_RECORD_HEAD || room->len < tls_record_bytes(room->data))
+		return (STR_NONE);
+	return ((struct str){ (const char *)room->data, tls_record_bytes(room->data) });
 }
 
-/* If all that OpenSSL has written is a KeyUpdate under this secret, it has sealed nothing with the next. */
+/* OpenSSL has used up a number that the peer still expects, so it must never seal again. */
 static bool
-is_key_update(struct tls_secret *s, struct str written)
+take_over_sealing(struct tls *t)
 {
-	const struct str expected = TLS_KEY_UPDATE;
-	uint8_t inner[TLS_SEALED_EXTRA];
+	struct tls_layer *l = t->layer;
+	struct buf room = BUF_INIT(PROBE_MAX);
 
-	return (written.n == expected.n + TLS_SEALED_EXTRA && tls_record_open(s, written, inner) &&
-	    memcmp(inner, expected.p, expected.n) == 0 && inner[expected.n] == SSL3_RT_HANDSHAKE);
+	SSL_set_msg_callback(t->ssl, NULL); /* the layer must not count the probe */
+	l->may_seal = tls_secret_continue(&l->out, seal_probe(t, &room));
+	SSL_free(t->ssl);
+	t->ssl = NULL;
+	if (room.len > 0)
+		explicit_bzero(room.data, room.len);
+	buf_free(&room);
+	return (l->may_seal);
 }
 
 static uint16_t
@@ -89,27 +120,17 @@ fragment_max(const SSL *ssl)
 }
 
 int
-tls_detach(struct tls *t, struct buf *out)
+tls_detach(struct tls *t)
 {
 	struct tls_layer *l = t->layer;
-	size_t at = out->len;
-	struct tls_secret ours;
-	bool ok;
 
 	if (!tls_can_detach(t) || tls_is_amid_message(t) || SSL_pending(t->ssl) > 0)
 		return (-1);
-	ours = l->out;
-	ok = say_last_record(t, out) && out->len > at &&
-	    is_key_update(&ours, (struct str){ (const char *)out->data + at, out->len - at }) && tls_secret_update(&ours);
-	if (ok) {
-		l->fragment_max = fragment_max(t->ssl);
-		SSL_free(t->ssl);
-		t->ssl = NULL;
-		l->out = ours;
-		l->may_seal = true;
-	}
-	tls_secret_wipe(&ours);
-	return (ok ? 0 : -1);
+	l->fragment_max = fragment_max(t->ssl);
+	l->owes_update = SSL_get_key_update_type(t->ssl) != SSL_KEY_UPDATE_NONE;
+	if (l->in.suite->is_1_2 && l->partial >= TLS_RECORD_HEAD)
+		l->in.number--; /* the incomplete record was counted by its head */
+	return (take_over_sealing(t) ? 0 : -1);
 }
 
 /* ---- in the next front ---- */
@@ -127,6 +148,7 @@ tls_inherit(const struct image_tls *r, struct err *e)
 		free(t);
 		return (NULL);
 	}
+	t->key_wear = r->key_wear;
 	t->established = true;
 	return (t);
 }

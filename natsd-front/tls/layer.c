@@ -31,19 +31,23 @@ tls_layer_free(struct tls_layer *l)
 static bool
 put_record(struct tls_layer *l, uint8_t type, struct str content, struct buf *out)
 {
-	uint8_t *record = l->may_seal ? buf_room(out, content.n + TLS_SEALED_EXTRA) : NULL;
+	uint8_t *record;
+	size_t n;
 
-	if (record == NULL || !tls_record_seal(&l->out, type, content, record))
+	if (!l->may_seal || l->out.suite == NULL)
 		return (false);
-	out->len += content.n + TLS_SEALED_EXTRA;
+	n = content.n + tls_record_extra(l->out.suite);
+	if ((record = buf_room(out, n)) == NULL || !tls_record_seal(&l->out, type, content, record))
+		return (false);
+	out->len += n;
 	return (true);
 }
 
 /* The KeyUpdate is the last record of its key. */
 static bool
-update_if_due(struct tls_layer *l, struct buf *out)
+update_if_owed(struct tls_layer *l, struct buf *out)
 {
-	if (!l->owes_update && l->out.number < TLS_RECORDS_PER_KEY - 1)
+	if (!l->owes_update)
 		return (true);
 	l->owes_update = false;
 	return (put_record(l, SSL3_RT_HANDSHAKE, TLS_KEY_UPDATE, out) && tls_secret_update(&l->out));
@@ -53,7 +57,7 @@ int
 tls_layer_seal(struct tls_layer *l, struct str data, struct buf *out)
 {
 	for (size_t at = 0; at < data.n; at += l->fragment_max)
-		if (!update_if_due(l, out) ||
+		if (!update_if_owed(l, out) ||
 		    !put_record(l, SSL3_RT_APPLICATION_DATA, (struct str){ data.p + at, MIN(data.n - at, l->fragment_max) }, out))
 			return (-1);
 	return (0);
@@ -99,21 +103,22 @@ release_buffer(struct tls_layer *l)
 	l->buffer = NULL;
 }
 
-static size_t
-record_bytes(const uint8_t *head)
-{
-	return (TLS_RECORD_HEAD + ((size_t)head[3] << 8 | head[4]));
-}
-
-/* The alert that this head deserves, or 0. */
+/* The alert that this head deserves, or 0.  Only TLS 1.2 shows a record's type in it, and heeds its version. */
 static uint8_t
-head_fault(const uint8_t *head)
+head_fault(const struct tls_layer *l, const uint8_t *head)
 {
-	if (head[0] != SSL3_RT_APPLICATION_DATA)
+	const struct tls_suite *suite = l->in.suite;
+
+	if (suite == NULL)
+		return (SSL_AD_INTERNAL_ERROR);
+	if (head[0] != SSL3_RT_APPLICATION_DATA &&
+	    (!suite->is_1_2 || (head[0] != SSL3_RT_ALERT && head[0] != SSL3_RT_HANDSHAKE)))
 		return (SSL_AD_UNEXPECTED_MESSAGE);
-	if (record_bytes(head) < TLS_SEALED_EXTRA)
+	if (suite->is_1_2 && (head[1] << 8 | head[2]) != TLS1_2_VERSION)
+		return (SSL_AD_PROTOCOL_VERSION);
+	if (tls_record_bytes(head) < tls_record_extra(suite))
 		return (SSL_AD_BAD_RECORD_MAC);
-	return (record_bytes(head) > WIRE_MAX ? SSL_AD_RECORD_OVERFLOW : 0);
+	return (tls_record_bytes(head) > WIRE_MAX ? SSL_AD_RECORD_OVERFLOW : 0);
 }
 
 static struct str
@@ -143,17 +148,17 @@ next_record(struct tls_layer *l, struct tls_io *io, struct str *record)
 {
 	if (io->in_n == 0)
 		return (TLS_MORE);
-	if (l->partial == 0 && io->in_n >= TLS_RECORD_HEAD && head_fault(io->in) == 0 && io->in_n >= record_bytes(io->in)) {
-		*record = take_input(io, record_bytes(io->in));
+	if (l->partial == 0 && io->in_n >= TLS_RECORD_HEAD && head_fault(l, io->in) == 0 && io->in_n >= tls_record_bytes(io->in)) {
+		*record = take_input(io, tls_record_bytes(io->in));
 		return (TLS_OK);
 	}
 	if (!take_buffer(l))
 		return (fail(l, SSL_AD_INTERNAL_ERROR));
 	if (!fill_buffer(l, io, TLS_RECORD_HEAD))
 		return (TLS_MORE);
-	if (head_fault(l->buffer) != 0)
-		return (fail(l, head_fault(l->buffer)));
-	if (!fill_buffer(l, io, record_bytes(l->buffer)))
+	if (head_fault(l, l->buffer) != 0)
+		return (fail(l, head_fault(l, l->buffer)));
+	if (!fill_buffer(l, io, tls_record_bytes(l->buffer)))
 		return (TLS_MORE);
 	*record = (struct str){ (const char *)l->buffer, l->partial };
 	l->partial = 0;
@@ -167,8 +172,8 @@ tls_layer_skip(struct tls_layer *l, const uint8_t *p, size_t n)
 	enum tls_result result;
 	struct str record;
 
-	if (l->partial >= TLS_RECORD_HEAD && record_bytes(l->buffer) - l->partial <= n) { /* its end need not be copied */
-		(void)take_input(&io, record_bytes(l->buffer) - l->partial);
+	if (l->partial >= TLS_RECORD_HEAD && tls_record_bytes(l->buffer) - l->partial <= n) { /* its end need not be copied */
+		(void)take_input(&io, tls_record_bytes(l->buffer) - l->partial);
 		l->partial = 0;
 	}
 	do
@@ -228,16 +233,22 @@ on_handshake(struct tls_layer *l, struct str part)
 	return (rest.n == 0 && part.n > 0 ? TLS_OK : on_key_update(l, rest));
 }
 
-/* The level means nothing in TLS 1.3. */
+/* The level means nothing in TLS 1.3, which has two warnings.  natsd never asks for a renegotiation. */
+static bool
+is_warning(const struct tls_layer *l, uint8_t level, uint8_t description)
+{
+	if (l->in.suite->is_1_2)
+		return (level == SSL3_AL_WARNING && description != SSL_AD_NO_RENEGOTIATION);
+	return (description == SSL_AD_USER_CANCELLED || description == SSL_AD_CLOSE_NOTIFY);
+}
+
 static enum tls_result
 on_alert(struct tls_layer *l, struct str alert)
 {
 	if (alert.n != 2)
 		return (fail(l, SSL_AD_DECODE_ERROR));
-	if (alert.p[1] == SSL_AD_USER_CANCELLED)
-		return (TLS_OK);
-	if (alert.p[1] == SSL_AD_CLOSE_NOTIFY)
-		return (TLS_OVER);
+	if (is_warning(l, (uint8_t)alert.p[0], (uint8_t)alert.p[1]))
+		return (alert.p[1] == SSL_AD_CLOSE_NOTIFY ? TLS_OVER : TLS_OK);
 	l->may_seal = false;
 	return (TLS_FAILED);
 }
@@ -256,7 +267,7 @@ on_content(struct tls_layer *l, uint8_t type, struct str content)
 	}
 	if (++l->idle_records > TLS_IDLE_RECORDS_MAX)
 		return (fail(l, SSL_AD_UNEXPECTED_MESSAGE));
-	if (type == SSL3_RT_HANDSHAKE)
+	if (type == SSL3_RT_HANDSHAKE && !l->in.suite->is_1_2)
 		return (on_handshake(l, content));
 	if (type == SSL3_RT_ALERT)
 		return (on_alert(l, content));
@@ -269,17 +280,20 @@ open_record(struct tls_layer *l, struct tls_io *io, uint8_t *to, size_t room)
 {
 	struct str record;
 	enum tls_result result = next_record(l, io, &record);
-	size_t n;
+	size_t inner_at, n;
 
 	if (result != TLS_OK)
 		return (result);
-	if ((n = record.n - TLS_RECORD_HEAD - TLS_TAG_BYTES) > room) {
+	inner_at = TLS_RECORD_HEAD + l->in.suite->explicit_bytes;
+	if ((n = record.n - inner_at - TLS_TAG_BYTES) > room) {
 		if (!take_buffer(l))
 			return (fail(l, SSL_AD_INTERNAL_ERROR));
-		to = l->buffer + TLS_RECORD_HEAD;
+		to = l->buffer + inner_at;
 	}
 	if (!tls_record_open(&l->in, record, to))
 		return (fail(l, SSL_AD_BAD_RECORD_MAC));
+	if (l->in.suite->is_1_2)
+		return (on_content(l, (uint8_t)record.p[0], (struct str){ (const char *)to, n }));
 	while (n > 0 && to[n - 1] == 0)
 		n--;
 	return (n == 0 ? fail(l, SSL_AD_UNEXPECTED_MESSAGE) : on_content(l, to[n - 1], (struct str){ (const char *)to, n - 1 }));
@@ -353,7 +367,8 @@ take_fields(struct tls_layer *l, const struct image_tls *r, struct err *e)
 {
 	if (!take_secret(&l->in, r->suite, r->read_secret, r->read_number) ||
 	    !take_secret(&l->out, r->suite, r->write_secret, r->write_number) || r->fragment_max < FRAGMENT_MIN ||
-	    r->fragment_max > TLS_RECORD_BYTES || r->update_bytes >= TLS_KEY_UPDATE.n)
+	    r->fragment_max > TLS_RECORD_BYTES || r->update_bytes >= TLS_KEY_UPDATE.n ||
+	    (l->in.suite->is_1_2 && (r->update_bytes != 0 || r->owes_update)))
 		return (err_set(e, "it is invalid"));
 	if (tls_layer_skip(l, (const uint8_t *)r->partial.p, r->partial.n) != 0 || l->partial != r->partial.n)
 		return (err_set(e, "its input is no incomplete record, or there is no memory"));
@@ -377,7 +392,7 @@ tls_layer_unpack(const struct image_tls *r, struct err *e)
 int
 tls_layer_unpack_client(struct tls_layer *l, const struct image_tls_dial *r, struct err *e)
 {
-	if (r->ticket_head > MESSAGE_HEAD || (r->ticket_head > 0 && l->update_bytes > 0) ||
+	if (r->ticket_head > MESSAGE_HEAD || (r->ticket_head > 0 && (l->update_bytes > 0 || l->in.suite->is_1_2)) ||
 	    r->ticket_left >> 8 * (MAX(r->ticket_head, 1) - 1) != 0)
 		return (err_set(e, "it is invalid"));
 	l->is_client = true;

@@ -1,34 +1,37 @@
 /*
- * layer - natsd's own record layer, for a TLS 1.3 connection that has left OpenSSL (detach.h).  No I/O.
+ * layer - natsd's own record layer, for a connection that has left OpenSSL (detach.h).  No I/O.
  *
- * It knows application data, alerts and KeyUpdate, and as a client skips session tickets.  Anything else ends the connection with a fatal alert.
+ * It knows application data and alerts.  In TLS 1.3 it also knows KeyUpdate, and as a client skips session tickets.
+ * Anything else, such as a renegotiation of TLS 1.2, ends the connection with a fatal alert.
  * A zeroed layer is empty.  It belongs to the thread of its struct tls.
  */
 #ifndef FRONT_TLS_LAYER_H
 #define FRONT_TLS_LAYER_H
 
-#include "natsd-front/image/records.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/tls/record.h"
 #include "natsd-front/tls/tls.h"
 
 #define TLS_KEY_UPDATE STR("\x18\0\0\1\0") /* the message that asks for no update in return */
 
-struct tls_layer {
-	struct tls_secret in, out;
-	uint8_t *buffer;  /* for one record; NULL while the next two are empty */
-	size_t partial;	  /* bytes of an incomplete record in it */
-	struct str plain; /* opened in it, and not yet taken */
-	enum tls_result end; /* of the input; TLS_OK: none yet */
-	uint16_t fragment_max; /* bytes of content in a record of ours */
-	uint8_t update_bytes;  /* that have come of an incomplete KeyUpdate */
-	uint8_t ticket_head;   /* likewise of the head of an incomplete NewSessionTicket */
-	uint32_t ticket_left;  /* bytes of its body; within the head, the first digits of that number */
-	bool is_client;
-	uint8_t idle_records;  /* in a row, without data */
-	uint8_t fault;	       /* the alert that answers TLS_FAILED; 0: none */
-	bool owes_update;      /* before its next data */
-	bool may_seal;	       /* not while OpenSSL or another front may use `out`, and not after an alert */
-};
+struct tls_layer MEMBERS(
+	KEPT(struct tls_secret in, tls.read_secret)
+	KEPT(struct tls_secret out, tls.write_secret)
+	KEPT(uint8_t *buffer, tls.partial) /* for one record; NULL while the next two are empty */
+	KEPT(size_t partial, tls.partial) /* bytes of an incomplete record in it */
+	TRANSIENT(struct str plain) /* opened in it, and not yet taken */
+	TRANSIENT(enum tls_result end) /* of the input; TLS_OK: none yet */
+	KEPT(uint16_t fragment_max, tls.fragment_max) /* bytes of content in a record of ours */
+	KEPT(uint8_t update_bytes, tls.update_bytes) /* that have come of an incomplete KeyUpdate */
+	KEPT(uint8_t ticket_head, tls_dial.ticket_head) /* likewise of the head of an incomplete NewSessionTicket */
+	/* bytes of its body; within the head, the first digits of that number */
+	KEPT(uint32_t ticket_left, tls_dial.ticket_left)
+	KEPT(bool is_client, tls_dial)
+	TRANSIENT(uint8_t idle_records) /* in a row, without data */
+	TRANSIENT(uint8_t fault) /* the alert that answers TLS_FAILED; 0: none */
+	KEPT(bool owes_update, tls.owes_update) /* before its next data */
+	TRANSIENT(bool may_seal) /* not while OpenSSL or another front may use `out`, and not after an alert */
+);
 
 void tls_layer_free(struct tls_layer *); /* wipes it; NULL is fine */
 

@@ -72,6 +72,19 @@ add_der(struct buf *to, const X509 *cert)
 	return (rc);
 }
 
+int
+tls_anchor_id(X509 *anchor, uint8_t id[TLS_HASH_BYTES])
+{
+	uint8_t parts[2][TLS_HASH_BYTES];
+	bool ok;
+
+	if (X509_check_ca(anchor) == 0)
+		return (X509_digest(anchor, EVP_sha256(), id, NULL) == 1 ? 0 : -1);
+	ok = X509_NAME_digest(X509_get_subject_name(anchor), EVP_sha256(), parts[0], NULL) == 1 &&
+	    X509_pubkey_digest(anchor, EVP_sha256(), parts[1], NULL) == 1;
+	return (ok && EVP_Digest(parts, sizeof(parts), id, NULL, EVP_sha256(), NULL) == 1 ? 0 : -1);
+}
+
 /* | expires_s | anchor | issuers |.  A path that would make the ticket too large is left out. */
 int
 tls_peer_note(SSL *ssl, const STACK_OF(X509) *path, int64_t seconds_left, bool may_resume)
@@ -80,7 +93,7 @@ tls_peer_note(SSL *ssl, const STACK_OF(X509) *path, int64_t seconds_left, bool m
 	struct buf note = BUF_INIT(NOTE_MAX);
 	int last = sk_X509_num(path) - 1, rc;
 	uint8_t anchor[TLS_HASH_BYTES];
-	bool fits = X509_digest(sk_X509_value(path, last), EVP_sha256(), anchor, NULL) == 1 &&
+	bool fits = tls_anchor_id(sk_X509_value(path, last), anchor) == 0 &&
 	    buf_add(&note, &expires_s, sizeof(expires_s)) == 0 && buf_add(&note, anchor, sizeof(anchor)) == 0;
 
 	for (int i = 1; fits && i < last; i++)
@@ -228,28 +241,14 @@ tls_peer_unpack(const struct image_certs *r)
 	return (p);
 }
 
-static int
-verify_server(X509 *leaf, STACK_OF(X509) *issuers, const char *name, const STACK_OF(X509) *anchors, STACK_OF(X509) **path)
-{
-	X509_STORE_CTX *store = X509_STORE_CTX_new();
-	int error = X509_V_ERR_OUT_OF_MEM;
-
-	if (store != NULL && X509_STORE_CTX_init(store, NULL, leaf, issuers) == 1)
-		error = tls_chain_verify_server(store, anchors, name, path);
-	X509_STORE_CTX_free(store);
-	return (error);
-}
-
 int
 tls_peer_verify(struct str leaf, struct str issuers, const char *server, const STACK_OF(X509) *anchors, STACK_OF(X509) **path)
 {
 	STACK_OF(X509) *first = parse_all(leaf, NULL), *others = parse_all(issuers, NULL);
 	int error = X509_V_ERR_CERT_REJECTED;
-	int64_t seconds_left;
 
 	if (sk_X509_num(first) == 1 && others != NULL)
-		error = server != NULL ? verify_server(sk_X509_value(first, 0), others, server, anchors, path)
-		    : tls_chain_verify(sk_X509_value(first, 0), others, anchors, false, &seconds_left, path);
+		error = tls_chain_verify_again(sk_X509_value(first, 0), others, anchors, server, path);
 	sk_X509_pop_free(first, X509_free);
 	sk_X509_pop_free(others, X509_free);
 	return (error);

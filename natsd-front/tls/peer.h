@@ -13,7 +13,7 @@
 #include "common/options/tls_options.h"
 #include "natsd-front/auth/cert.h"
 #include "common/base/buf.h"
-#include "natsd-front/image/records.h"
+#include "natsd-front/image/members.h"
 
 #define TLS_HASH_BYTES 32u
 
@@ -25,17 +25,22 @@ struct tls_cert {
 struct stack_st_X509;
 struct tls_peer_block;
 
-struct tls_peer {
-	struct cert_identity identity; /* of the leaf */
-	struct tls_cert *certs;	       /* leaf first */
-	size_t ncerts;
-	struct str shown, leaf; /* the DER of certs, one behind the other; that of the first */
+struct tls_peer MEMBERS(
+	DERIVED(struct cert_identity identity) /* of the leaf */
+	DERIVED(struct tls_cert *certs) /* leaf first */
+	DERIVED(size_t ncerts)
+	KEPT(struct str shown, certs.shown) /* the DER of certs, one behind the other */
+	DERIVED(struct str leaf) /* that of the first */
 	/* Of the path by which the leaf was verified; zero if that is not known: */
-	struct str issuers; /* the DER of what lies between leaf and anchor */
-	uint8_t anchor[TLS_HASH_BYTES];
-	int64_t expires_s;	       /* when its first certificate does, since the epoch */
-	struct tls_peer_block *blocks; /* all memory of the above */
-};
+	KEPT(struct str issuers, certs.issuers) /* the DER of what lies between leaf and anchor */
+	KEPT(uint8_t anchor[TLS_HASH_BYTES], certs.anchor) /* tls_anchor_id() */
+	KEPT(int64_t expires_s, certs.expires_s) /* when its first certificate does, since the epoch */
+	DERIVED(struct tls_peer_block *blocks) /* all memory of the above */
+);
+
+/* tls_anchor_id - a hash of an authority's name and key, which its renewal keeps; of any other
+ * certificate in ca_file, a hash of the whole.  0; -1: no memory. */
+int tls_anchor_id(X509 *, uint8_t id[TLS_HASH_BYTES]);
 
 /* tls_peer_note - puts the peer's verified path into its session, since a resumed one knows only the leaf.  0; -1: no memory. */
 int tls_peer_note(SSL *, const struct stack_st_X509 *path, int64_t seconds_left, bool may_resume);
@@ -49,8 +54,7 @@ void tls_peer_free(struct tls_peer *); /* NULL is fine */
 struct image_certs tls_peer_pack(const struct tls_peer *);
 struct tls_peer *tls_peer_unpack(const struct image_certs *);
 
-/* tls_peer_verify - tls_chain_verify for a leaf and its issuers in DER, with the same results.  Any thread.
- * `server` is the name that a server's leaf must bear; NULL: it is a client's. */
+/* tls_peer_verify - tls_chain_verify_again for a leaf and its issuers in DER.  Any thread. */
 int tls_peer_verify(struct str leaf, struct str issuers, const char *server, const struct stack_st_X509 *anchors,
     struct stack_st_X509 **path);
 

@@ -15,6 +15,7 @@
 #define RECORD_ALERT 21u
 #define RECORD_HANDSHAKE 22u
 #define VERSION_MAJOR_END 0x10u
+#define RECORD_WEAR_BYTES 32u /* the cipher's blocks for a record's end and its tag */
 
 static void on_message(int write, int version, int type, const void *p, size_t n, SSL *ssl,
     void *arg);
@@ -29,17 +30,20 @@ tls_new(const struct tls_context *context, enum tls_use use)
 		return (NULL);
 	t->ssl = SSL_new(tls_context_ssl(context, use));
 	bio = tls_bio_new(&t->io);
-	if (t->ssl == NULL || bio == NULL || (use == TLS_DIAL && (t->dial_staple = dial_staple_new()) == NULL)) {
+	if (t->ssl == NULL || bio == NULL || (use == TLS_DIAL && (t->dial_staple = dial_staple_new()) == NULL) ||
+	    (use != TLS_MONITOR && (t->layer = calloc(1, sizeof(*t->layer))) == NULL)) {
 		BIO_free(bio);
 		tls_free(t, NULL);
 		ERR_clear_error();
 		return (NULL);
 	}
 	SSL_set_bio(t->ssl, bio, bio);
-	if (use == TLS_DIAL)
+	if (use == TLS_DIAL) {
 		SSL_set_connect_state(t->ssl);
-	else
+		t->layer->is_client = true;
+	} else {
 		SSL_set_accept_state(t->ssl);
+	}
 	SSL_set_msg_callback(t->ssl, on_message);
 	SSL_set_msg_callback_arg(t->ssl, t);
 	SSL_set_app_data(t->ssl, t);
@@ -93,7 +97,7 @@ on_message(int write, int version, int type, const void *p, size_t n, SSL *ssl, 
 	if (t->dial_staple != NULL && type == SSL3_RT_HANDSHAKE)
 		dial_staple_note(t->dial_staple, write, (struct str){ p, n });
 	if (t->layer != NULL)
-		tls_follow_message(t->layer, write, type, (struct str){ p, n });
+		tls_follow_message(t, write, type, (struct str){ p, n });
 	if (write || !t->established || type != SSL3_RT_HANDSHAKE)
 		return;
 	if (++t->idle_records <= TLS_IDLE_RECORDS_MAX)
@@ -115,6 +119,8 @@ finish_handshake(struct tls *t, struct buf *out, size_t flight_at, struct err *e
 	t->established = t->dial_staple == NULL || dial_staple_apply(t->dial_staple, t->ssl, out, flight_at, e) == 0;
 	dial_staple_free(t->dial_staple);
 	t->dial_staple = NULL;
+	if (t->layer != NULL)
+		tls_follow_established(t);
 	return (t->established ? TLS_OK : TLS_FAILED);
 }
 
@@ -189,13 +195,40 @@ tls_holds(const struct tls *t)
 	return (t->io.in_n != 0 || (t->ssl == NULL ? t->layer->plain.n > 0 : SSL_pending(t->ssl) > 0));
 }
 
-/* TLS 1.2 has no way to change keys but renegotiation, which is off. */
-static void
-count_record(struct tls *t)
+static bool
+is_1_3(const struct tls *t)
 {
-	if (++t->records_sealed >= TLS_RECORDS_PER_KEY && SSL_version(t->ssl) == TLS1_3_VERSION &&
-	    SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
-		t->records_sealed = 0;
+	if (t->ssl != NULL)
+		return (SSL_version(t->ssl) == TLS1_3_VERSION);
+	return (t->layer->in.suite == NULL || !t->layer->in.suite->is_1_2);
+}
+
+static bool
+is_chacha(const struct tls *t)
+{
+	if (t->ssl != NULL)
+		return (SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(t->ssl)) == NID_chacha20_poly1305);
+	return (t->layer->out.suite != NULL && t->layer->out.suite->cipher == EVP_chacha20_poly1305);
+}
+
+/*
+ * The only KeyUpdate that the peer has not asked for, at the same place with and without a hand-over.
+ * Some libraries cannot take one, so small records count as little as they wear the key.
+ * ChaCha20 has no limit that could be reached.  TLS 1.2 has no way to change keys but renegotiation, which is off.
+ */
+static void
+wear_key(struct tls *t, size_t n)
+{
+	if (t->key_wear < TLS_BYTES_PER_KEY) {
+		t->key_wear += n + RECORD_WEAR_BYTES;
+	} else if (!is_1_3(t) || is_chacha(t)) {
+		t->key_wear = 0;
+	} else if (t->ssl == NULL) {
+		t->layer->owes_update = true;
+		t->key_wear = 0;
+	} else if (SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1) {
+		t->key_wear = 0;
+	}
 }
 
 /* Each write makes one record, and the client may have asked for short ones. */
@@ -205,14 +238,13 @@ tls_seal(struct tls *t, const uint8_t *p, size_t n, struct buf *out)
 	size_t done;
 
 	assert(n <= TLS_RECORD_BYTES);
+	wear_key(t, n);
 	if (t->ssl == NULL)
 		return (tls_layer_seal(t->layer, (struct str){ (const char *)p, n }, out));
 	t->io.out = out;
-	for (; n > 0; p += done, n -= done) {
-		count_record(t);
+	for (; n > 0; p += done, n -= done)
 		if (SSL_write_ex(t->ssl, p, n, &done) != 1)
 			break;
-	}
 	t->io.out = NULL;
 	if (n == 0)
 		return (0);
@@ -238,7 +270,7 @@ tls_say_end(struct tls *t, struct buf *out)
 const char *
 tls_version(const struct tls *t)
 {
-	return (t->ssl == NULL || SSL_version(t->ssl) == TLS1_3_VERSION ? "1.3" : "1.2");
+	return (is_1_3(t) ? "1.3" : "1.2");
 }
 
 const char *

@@ -22,6 +22,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "natsd-front/base/blob.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/tls/bio.h"
 #include "natsd-front/tls/context.h"
 #include "natsd-front/tls/peer.h"
@@ -33,7 +34,7 @@
 #define TLS_BATCH_BYTES 61440u	    /* of plaintext, for one write */
 #define TLS_BATCH_SEALED (TLS_BATCH_BYTES + 4 * TLS_RECORD_OVERHEAD) /* fits a large blob */
 #define TLS_IDLE_RECORDS_MAX 16u    /* messages of the protocol itself without data between them */
-#define TLS_RECORDS_PER_KEY (1u << 23) /* a third of the limit of AES-GCM (RFC 8446, 5.5) */
+#define TLS_BYTES_PER_KEY (UINT64_C(1) << 37) /* a third of the limit of AES-GCM (RFC 8446, 5.5) */
 
 enum tls_result {
 	TLS_OK,
@@ -42,23 +43,23 @@ enum tls_result {
 	TLS_FAILED,
 };
 
-struct tls {
-	SSL *ssl;		 /* NULL: it is detached */
-	struct tls_layer *layer; /* of a TLS 1.3 connection, unless it is for monitoring; else NULL */
-	struct tls_io io;
-	char *unverified;      /* certificates that failed, for the log; NULL: none */
-	char *expected_name;   /* TLS_DIAL: of the server */
-	struct dial_staple *dial_staple; /* TLS_DIAL, until it is established */
-	struct tls_peer *peer; /* NULL: the client showed no certificate */
-	struct stack_st_X509 *path; /* its verified chain; NULL: none, or resumed or inherited */
-	struct blob *unsent;   /* sealed, not yet written */
-	size_t unsent_at, unsent_end;
-	size_t sealed; /* bytes of plaintext that the unsent rest stands for */
-	uint32_t records_sealed; /* with the current key */
-	uint8_t idle_records;
-	bool established;
-	bool flooded; /* too many of them */
-};
+struct tls MEMBERS(
+	TRANSIENT(SSL *ssl) /* NULL: it is detached */
+	KEPT(struct tls_layer *layer, tls) /* NULL: it is for monitoring, or only OpenSSL knows its suite */
+	TRANSIENT(struct tls_io io)
+	TRANSIENT(char *unverified) /* certificates that failed, for the log; NULL: none */
+	KEPT(char *expected_name, tls_dial.name) /* TLS_DIAL: of the server */
+	TRANSIENT(struct dial_staple *dial_staple) /* TLS_DIAL, until it is established */
+	KEPT(struct tls_peer *peer, certs) /* NULL: the client showed no certificate */
+	DERIVED(struct stack_st_X509 *path) /* its verified chain; NULL: none, or resumed or inherited */
+	KEPT(struct blob *unsent, tls.unsent) /* sealed, not yet written */
+	DERIVED(size_t unsent_at, unsent_end)
+	KEPT(size_t sealed, tls.unsent_plain) /* bytes of plaintext that the unsent rest stands for */
+	KEPT(uint64_t key_wear, tls.key_wear) /* bytes towards TLS_BYTES_PER_KEY */
+	TRANSIENT(uint8_t idle_records)
+	DERIVED(bool established)
+	TRANSIENT(bool flooded) /* too many of them */
+);
 
 struct tls *tls_new(const struct tls_context *, enum tls_use); /* NULL: no memory */
 void tls_free(struct tls *, struct blob_store *here); /* here: of blob_drop; NULL is fine */
