@@ -3,7 +3,7 @@
  *
  *	| suite u8 | cut u8 | room u8 | piece ... |	a piece: | kind u8 | length u16 | bytes |
  *
- * With the highest bit of `suite`, the layer is that of a client.
+ * With the highest bit of `suite`, the layer is that of a client.  With the next, it speaks TLS 1.2.
  * A layer that reads all at once must agree with one that reads `cut` bytes at a time and is handed over after each read.
  */
 #include "config.h"
@@ -58,7 +58,7 @@ put_piece(struct tls_secret *s, enum piece kind, struct str bytes, struct buf *w
 {
 	static char inner[2 * TLS_RECORD_BYTES];
 	size_t at = kind == PIECE_LONG ? TLS_RECORD_BYTES - 4 : 0, n = at + MIN(bytes.n, TLS_RECORD_BYTES);
-	uint8_t *record = buf_room(wire, n + TLS_SEALED_EXTRA);
+	uint8_t *record = buf_room(wire, n + tls_record_extra(s->suite));
 
 	if (kind == PIECE_RAW || bytes.n == 0 || record == NULL) {
 		(void)buf_add_str(wire, bytes);
@@ -67,8 +67,8 @@ put_piece(struct tls_secret *s, enum piece kind, struct str bytes, struct buf *w
 	memset(inner, 'x', at);
 	memcpy(inner + at, bytes.p, n - at);
 	must(tls_record_seal(s, (uint8_t)inner[n - 1], (struct str){ inner, n - 1 }, record));
-	wire->len += n - 1 + TLS_SEALED_EXTRA;
-	must(kind != PIECE_LAST_OF_KEY || tls_secret_update(s));
+	wire->len += n - 1 + tls_record_extra(s->suite);
+	must(kind != PIECE_LAST_OF_KEY || s->suite->is_1_2 || tls_secret_update(s));
 }
 
 /* An image starts the count of idle records anew. */
@@ -115,9 +115,10 @@ read_all(const struct tls_suite *suite, bool is_client, const struct buf *wire, 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+	static const uint16_t suites[2][3] = { { 0x1301, 0x1302, 0x1303 }, { 0xc02b, 0xc02c, 0xcca9 } };
 	struct rd in = rd_of(data, size);
 	uint8_t setup = rd_u8(&in);
-	const struct tls_suite *suite = tls_suite_find((uint16_t)(0x1301 + setup % 3));
+	const struct tls_suite *suite = tls_suite_find(suites[setup >> 6 & 1][setup % 3]);
 	size_t cut = rd_u8(&in) + 1U, room = rd_u8(&in) + 1U;
 	struct tls_layer *peer = first_layer(suite);
 	struct buf wire = BUF_INIT(WIRE_MAX);

@@ -7,6 +7,8 @@ import time
 from harness import Closed
 from harness.wire import Client
 
+CBC = "ECDHE-ECDSA-AES128-SHA:ECDHE-RSA-AES128-SHA"
+
 
 def context(cert=None, version=None, ciphers=None):
 	ctx = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -19,6 +21,11 @@ def context(cert=None, version=None, ciphers=None):
 	if ciphers:
 		ctx.set_ciphers(ciphers)
 	return ctx
+
+
+def cbc_context(cert=None):
+	"""TLS 1.2 with a suite that no hand-over keeps."""
+	return context(cert, ssl.TLSVersion.TLSv1_2, CBC)
 
 
 class TlsClient(Client):

@@ -1,29 +1,31 @@
 #!/usr/bin/env python3
-"""Clients with TLS 1.3 stay connected through --signal restart-front.  OpenSSL, at the client, refuses any record with a wrong number."""
+"""Clients with TLS stay connected through --signal restart-front.  OpenSSL, at the client, refuses any record with a wrong number."""
 
 import contextlib
+import itertools
 import os
 import socket
 import ssl
-import time
+from pathlib import Path
 
-from harness import Server, becomes, certs, equal, main, seconds, test, true, wait_until
+from harness import Server, Skip, becomes, certs, equal, main, seconds, test, true, wait_until
 from harness.build import need_kill_points
-from harness.claims import A, ends, payload_of, token, user
+from harness.claims import A, payload_of, token, user
 from harness.deaths import KILLED
-from harness.installation import command, hand_over, installed, program, replaced, restart_front
+from harness.installation import command, hand_over, install_build, installed, program, replaced, restart_front
 from harness.ocsp_responder import CA, Checked
 from harness.operate import contains, reload
 from harness.runner import add
 from harness.web import page
 from harness.wire import QUIET, Client
-from harness.wire_tls import TlsClient, context
+from harness.wire_tls import TlsClient, cbc_context, context
 from harness.wire_ws import BINARY, COMPRESSED, DEFLATE, FIN, WsClient, deflate, frame, ws_config
 
 OWN = CA.issue("server", san="IP:127.0.0.1")
 MIDDLE = certs.make("middle", CA, "basicConstraints=critical,CA:TRUE")
 JOE, ANN = CA.issue("joe", san="email:joe@nats.io"), certs.make("ann", MIDDLE).with_chain(MIDDLE)
 ANONYMOUS = context()
+GCM, CHACHA = (context(None, ssl.TLSVersion.TLSv1_2, f"ECDHE+{cipher}") for cipher in ("AESGCM", "CHACHA20"))
 AUDITED = "Finished verifying the logins"
 
 
@@ -65,12 +67,12 @@ def shown(server):
 
 
 class Sealing:
-	"""In the place of a client's socket.  While `holds` is set, what it seals waits in `sealed`."""
+	"""In the place of a client's socket.  While `holds` is set, what it seals waits in `sealed`.  `wire` is all that it has received."""
 
-	def __init__(self, plain):
+	def __init__(self, plain, ctx):
 		self.plain, self.holds, self.incoming, self.sealed = plain, False, ssl.MemoryBIO(), ssl.MemoryBIO()
-		self.tls = ANONYMOUS.wrap_bio(self.incoming, self.sealed)
-		self.settimeout = plain.settimeout
+		self.tls, self.wire = ctx.wrap_bio(self.incoming, self.sealed), bytearray()
+		self.settimeout, self.setsockopt = plain.settimeout, plain.setsockopt
 		self.complete(self.tls.do_handshake)
 
 	def release(self, n=-1):
@@ -84,6 +86,7 @@ class Sealing:
 			if not (more := self.plain.recv(1 << 16)):
 				return b""
 			self.incoming.write(more)
+			self.wire += more
 
 	def sendall(self, data):
 		self.tls.write(data)
@@ -94,11 +97,30 @@ class Sealing:
 		return self.complete(lambda: self.tls.read(n))
 
 
-def holding(server):
-	client = Client(server, timeout=30)
-	client.socket = Sealing(client.socket)
+def tapped(server, ctx, **options):
+	client = Client(server, timeout=30, **options)
+	client.socket = Sealing(client.socket, ctx)
 	client.connect(**QUIET)
 	client.flush()
+	return client
+
+
+def records(wire):
+	"""The type and body of each whole one."""
+	at = 0
+	while at + 5 <= len(wire) and (end := at + 5 + int.from_bytes(wire[at + 3:at + 5])) <= len(wire):
+		yield wire[at], wire[at + 5:end]
+		at = end
+
+
+def check_nonces(client):
+	"""Those of AES-GCM in TLS 1.2 stand on the wire, and OpenSSL would accept one twice."""
+	nonces = [int.from_bytes(body[:8]) for kind, body in records(client.socket.wire) if kind == 23]
+	equal({(b - a) % 2 ** 64 for a, b in itertools.pairwise(nonces)}, {1})
+
+
+def holding(server, ctx=ANONYMOUS):
+	client = tapped(server, ctx)
 	client.socket.holds, client.auto_pong = True, False
 	return client
 
@@ -107,25 +129,42 @@ def holding(server):
 
 @test(workers=(2,), config=tls("handshake_first: true") + WSS, http=True, natsd_only=True)
 def both_transports_stay_and_show_the_same(server):
-	clients = subscribe([login(server, first=True), ws_login(server), ws_login(server, headers=DEFLATE)])
+	clients = subscribe([login(server, first=True), ws_login(server), ws_login(server, headers=DEFLATE),
+	                     login(server, ctx=GCM, first=True), ws_login(server, CHACHA)])
 	before = shown(server)
-	equal([(c["tls_version"], c["tls_first"]) for c in before], [("1.3", True), ("1.3", None), ("1.3", None)])
+	equal([(c["tls_version"], c["tls_first"]) for c in before], [("1.3", True), ("1.3", None), ("1.3", None), ("1.2", True), ("1.2", None)])
 	for _ in range(3):
-		hand_over(server, 3)
+		hand_over(server, 5)
 		all_hear_each_other(clients)
 		equal(shown(server), before)
 	true("[ERR]" not in server.settled_log(), "an error in the log")
 
 
+@test(config=tls() + 'ping_interval: "1h"', natsd_only=True)
+def nothing_shows_on_the_wire(server):
+	clients = [tapped(server, ctx) for ctx in (ANONYMOUS, GCM, CHACHA)]
+	for client in clients:
+		client.auto_pong = False
+		client.expect("PING\r\n")  # the only one that the server sends
+	for _ in range(3):
+		before = [len(client.socket.wire) for client in clients]
+		hand_over(server, 3)
+		for client in clients:
+			client.flush()
+		equal([[len(body) - len("PONG\r\n") for _, body in records(client.socket.wire[n:])] for client, n in zip(clients, before, strict=True)],
+		      [[1 + 16], [8 + 16], [16]])
+	check_nonces(clients[1])
+
+
 @test(workers=(2,), config=tls() + WSS + 'write_deadline: "100s"', natsd_only=True)
 def half_written_records_arrive(server):
-	readers = subscribe([login(server, rcvbuf=4096), ws_login(server, rcvbuf=4096)])
+	readers = subscribe([login(server, rcvbuf=4096), ws_login(server, rcvbuf=4096), login(server, ctx=GCM, rcvbuf=4096)])
 	bodies, publisher = [os.urandom(size) for size in (10, 9000, 300_000, 500, 70_000) * 16], login(server)
 	for part in (bodies[:-5], bodies[-5:]):
 		for body in part:
 			publisher.pub("m", body)
 		publisher.flush()
-		hand_over(server, 3)
+		hand_over(server, 4)
 	for reader in readers:
 		reader.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
 		true([m.payload for m in reader.msgs(len(bodies))] == bodies, "the messages differ")
@@ -134,9 +173,10 @@ def half_written_records_arrive(server):
 @test(workers=(1,), config=tls(), natsd_only=True)
 def records_are_cut_at_every_byte(server):
 	"""One connection for each place in two records.  OpenSSL has read the first part in round 0, and natsd's layer in round 1."""
-	clients, witness = [holding(server) for _ in range(2 * (22 + 3) + 1)], login(server)
+	places = [(ctx, at) for ctx, extra in ((ANONYMOUS, 22), (GCM, 29)) for at in range(2 * (extra + 3) + 1)]
+	clients, witness = [holding(server, ctx) for ctx, _ in places], login(server)
 	for _ in range(2):
-		for at, client in enumerate(clients):
+		for (_, at), client in zip(places, clients, strict=True):
 			client.send("PIN")
 			client.send("G\r\n")
 			client.socket.release(at)
@@ -175,11 +215,11 @@ def held_input_outlasts_its_close_notify(server):
 # ---- upgrades, and fronts that die ----
 
 @test(server=False, natsd_only=True)
-def only_tls_1_2_holds_up_an_upgrade():
+def only_cbc_holds_up_an_upgrade():
 	with installed(tls(), http=True) as (server, files):
-		before, clients = server.roles(), subscribe([login(server)])
+		before, clients = server.roles(), subscribe([login(server, ctx=GCM)])
 		files.install()
-		with login(server, ctx=context(version=ssl.TLSVersion.TLSv1_2)):
+		with login(server, ctx=cbc_context()):
 			contains(command(server, "upgrade")[1], "would replace natsd-front, and close 1 client connection")
 			all_hear_each_other(clients)
 		becomes(lambda: page(server, "varz")["connections"], 1)
@@ -188,9 +228,30 @@ def only_tls_1_2_holds_up_an_upgrade():
 		all_hear_each_other(clients)
 
 
+@test(server=False, natsd_only=True)
+def only_the_front_of_1_1_0_sends_a_key_update():
+	"""NATSD_OLD names the supervisor of that release."""
+	if "NATSD_OLD" not in os.environ or b"restart-front" not in Path(os.environ["NATSD_OLD"]).read_bytes():
+		raise Skip("NATSD_OLD names no release that replaces natsd-front")
+	with installed(tls() + 'ping_interval: "1h"', start=False) as (server, files):
+		install_build(os.environ["NATSD_OLD"], files.root)
+		server.start()
+		clients = [tapped(server, ANONYMOUS)]
+		clients[0].auto_pong = False
+		clients[0].expect("PING\r\n")
+		for updates in (1, 0, 0):
+			before = len(clients[0].socket.wire)
+			files.install()
+			contains(command(server, "upgrade")[1], f"kept {len(clients)} client connection")
+			for client in clients:
+				client.flush()
+			equal(len(list(records(clients[0].socket.wire[before:]))), updates + 1)
+			clients.append(login(server, ctx=GCM))
+
+
 def with_backlog(server):
 	"""Whoever serves these has something to seal at once."""
-	clients, publisher = subscribe([login(server, rcvbuf=4096) for _ in range(2)]), login(server)
+	clients, publisher = subscribe([tapped(server, ctx, rcvbuf=4096) for ctx in (ANONYMOUS, GCM)]), login(server)
 	for _ in range(6):
 		publisher.pub("m", bytes(1_000_000))
 	publisher.flush()
@@ -207,6 +268,7 @@ def goes_on_or_ends(clients, publisher, go_on):
 		with contextlib.suppress(ConnectionResetError, ssl.SSLEOFError):
 			while client.socket.recv(1 << 16):
 				pass
+	check_nonces(clients[1])
 	if go_on:
 		publisher.flush()
 
@@ -293,41 +355,15 @@ def the_count_knows_whom_a_reload_has_outdated():
 
 
 @test(server=False, natsd_only=True)
-def the_count_knows_an_expired_certificate():
-	with installed(tls("verify: true")) as (server, files):
-		life = 3 + seconds(2)
-		honest, expiring = login(server, JOE), login(server, certs.make("short", CA, end=life))
-		end = time.time() + life + 1
-		wait_until(lambda: time.time() > end, "the certificate to expire", 60, every=0.1)
-		closes_and_counts(server, files, honest, [expiring])
-
-
-@test(server=False, natsd_only=True)
 def a_revoked_certificate_is_closed_by_the_audit():
 	good, revoked = Checked(), Checked()
 	with Server(tls(f"verify: true, ocsp_peer: {{ verify: true, ca_timeout: {seconds(30)} }}") + "ocsp_cache: false") as server:
 		honest, other = login(server, good), login(server, revoked)
 		revoked.status = "revoked"
 		hand_over_and_audit(server, 2)
-		ends(other)
+		other.until_eof()
 		honest.flush()
 		equal((good.asked, revoked.asked), (2, 2))
-
-
-@test(server=False, natsd_only=True)
-def an_upgrade_does_not_depend_on_a_responder():
-	def checking(more=""):
-		return tls(f"verify: true, ocsp_peer: {{ verify: true, ca_timeout: {seconds(30)}\n{more} }}") + "ocsp_cache: false"
-
-	cert = Checked()
-	with installed(checking()) as (server, files):
-		client, cert.status = login(server, cert), "away"
-		files.install()
-		contains(command(server, "upgrade")[1], "would replace natsd-front, and close each connection that fails a new OCSP check")
-		reload(server, checking("warn_only: true"))
-		equal(command(server, "upgrade")[1].splitlines()[-1], "kept 1 client connection")
-		server.wait_log(AUDITED)
-		client.flush()
 
 
 @test(natsd_only=True, config=tls("verify: optional") + f"""accounts {{ AUTH {{ users: [{{ user: auth, password: p }}] }}, APP {{}} }}

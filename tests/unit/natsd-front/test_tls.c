@@ -147,7 +147,7 @@ static const int versions[] = { TLS1_2_VERSION, TLS1_3_VERSION };
 static int
 wear_out_key(struct conn *c)
 {
-	c->tls->records_sealed = TLS_RECORDS_PER_KEY - 1;
+	c->tls->key_wear = TLS_BYTES_PER_KEY;
 	return (0);
 }
 

@@ -1,9 +1,10 @@
-/* natsd's record layer against OpenSSL, on memory, for each cipher suite of TLS 1.3 and in both roles. */
+/* natsd's record layer against OpenSSL, on memory, for each cipher suite that it knows and in both roles. */
 #include "config.h"
 
 #include <sys/param.h>
 
 #include <openssl/err.h>
+#include <openssl/rsa.h>
 #include <string.h>
 
 #include "natsd-front/tls/detach.h"
@@ -12,13 +13,33 @@
 #include "tests/unit/natsd-front/tls_client.h"
 #include "tests/unit/unit.h"
 
-#define SUITES 3
-#define SETUPS (2 * SUITES) /* from SUITES on, natsd has dialled */
+/* A setup is twice the index of a suite, plus 1 if natsd has dialled. */
+#define SUITES_1_3 3
+#define SUITES_EC 6 /* each kind of record comes once among these; the others have RSA keys */
+#define SUITES 11
+#define SETUPS_1_3 (2 * SUITES_1_3)
+#define SETUPS_EC (2 * SUITES_EC)
+#define SETUPS (2 * SUITES)
+#define CBC_SETUP SETUPS
 #define DATA_MAX 100000U
 
-static const char *const suite_names[SUITES] = { "TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256" };
+static const char *const suite_names[SUITES + 1] = {
+	"TLS_AES_128_GCM_SHA256",
+	"TLS_AES_256_GCM_SHA384",
+	"TLS_CHACHA20_POLY1305_SHA256",
+	"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+	"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+	"TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
+	"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+	"TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
+	"TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
+	"TLS_RSA_WITH_AES_128_GCM_SHA256",
+	"TLS_RSA_WITH_AES_256_GCM_SHA384",
+	"TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
+};
 
-static struct test_pair own;
+static struct test_pair own, own_rsa;
+static SSL_SESSION *resumed; /* by the next handshake; NULL: none */
 static struct tls_context *context;
 static SSL_CTX *client_context;
 static char pattern[DATA_MAX];
@@ -31,6 +52,8 @@ static struct {
 	struct buf heard;		 /* by the server */
 	int updates, alert;		 /* that the client has read; -1: no alert */
 	size_t longest;			 /* record that it has read */
+	const struct tls_suite *suite;	 /* NULL: the handshake goes on */
+	uint64_t nonce;			 /* the explicit one of the next record to the client; 0: any */
 } t;
 
 static void
@@ -60,19 +83,47 @@ collect(void)
 	ck_assert_int_eq(BIO_reset(SSL_get_wbio(t.client)), 1);
 }
 
+/* OpenSSL accepts any explicit nonce, also one that it has seen before. */
+static void
+check_nonces(void)
+{
+	uint64_t nonce;
+
+	for (size_t at = 0; at < t.to_client.len; at += tls_record_bytes(t.to_client.data + at)) {
+		memcpy(&nonce, t.to_client.data + at + TLS_RECORD_HEAD, sizeof(nonce));
+		ck_assert(t.nonce == 0 || be64toh(nonce) == t.nonce);
+		t.nonce = be64toh(nonce) + 1;
+	}
+}
+
 static void
 deliver(void)
 {
+	if (t.suite != NULL && t.suite->explicit_bytes != 0)
+		check_nonces();
 	if (t.to_client.len > 0)
 		ck_assert_int_gt(BIO_write(SSL_get_rbio(t.client), t.to_client.data, (int)t.to_client.len), 0);
 	t.to_client.len = 0;
 }
 
-/* The tickets are not delivered yet.  fragment: a TLSEXT_max_fragment_length. */
+static void
+offer_only(int setup)
+{
+	const char *name = suite_names[setup / 2];
+
+	if (setup < SETUPS_1_3)
+		ck_assert_int_eq(SSL_set_ciphersuites(t.client, name), 1);
+	else
+		ck_assert(SSL_set_max_proto_version(t.client, TLS1_2_VERSION) == 1 &&
+		    SSL_set_cipher_list(t.client, OPENSSL_cipher_name(name)) == 1);
+}
+
+/* The tickets of TLS 1.3 are not delivered yet.  fragment: a TLSEXT_max_fragment_length. */
 static void
 begin_with(int setup, uint8_t fragment)
 {
-	bool dials = setup >= SUITES;
+	const struct test_pair *pair = setup < SETUPS_EC ? &own : &own_rsa;
+	bool dials = setup % 2 == 1;
 	SSL *accepting;
 	enum tls_result result = TLS_MORE;
 
@@ -81,8 +132,9 @@ begin_with(int setup, uint8_t fragment)
 	t.alert = -1;
 	ck_assert((t.server = tls_new(context, dials ? TLS_DIAL : TLS_CLIENTS)) != NULL && (t.client = SSL_new(client_context)) != NULL);
 	accepting = dials ? t.client : t.server->ssl;
-	ck_assert(SSL_use_certificate(accepting, own.cert) == 1 && SSL_use_PrivateKey(accepting, own.key) == 1);
-	ck_assert(SSL_set_ciphersuites(t.client, suite_names[setup % SUITES]) == 1 && SSL_set_tlsext_max_fragment_length(t.client, fragment) == 1);
+	ck_assert(SSL_use_certificate(accepting, pair->cert) == 1 && SSL_use_PrivateKey(accepting, pair->key) == 1);
+	ck_assert(SSL_set_tlsext_max_fragment_length(t.client, fragment) == 1 && SSL_set_session(t.client, resumed) == 1);
+	offer_only(setup);
 	SSL_set_bio(t.client, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
 	SSL_set_msg_callback(t.client, watch);
 	while (result == TLS_MORE) {
@@ -93,13 +145,14 @@ begin_with(int setup, uint8_t fragment)
 		result = tls_handshake(t.server, &t.to_client, NULL);
 		t.to_server.len = 0;
 	}
-	ck_assert(result == TLS_OK && tls_can_detach(t.server));
-	if (!dials)
-		return;
-	deliver();
-	ck_assert_int_eq(SSL_accept(t.client), 1);
-	collect();
-	ck_assert_uint_gt(t.to_server.len, 0);
+	ck_assert(result == TLS_OK && tls_can_detach(t.server) == (setup < CBC_SETUP));
+	if (dials || setup >= SETUPS_1_3) {
+		deliver();
+		ck_assert_int_eq(SSL_do_handshake(t.client), 1);
+		collect();
+		ck_assert((t.to_server.len > 0) == (setup < SETUPS_1_3));
+	}
+	t.suite = setup < CBC_SETUP ? t.server->layer->in.suite : NULL;
 }
 
 static void
@@ -128,8 +181,9 @@ successor(void)
 	struct tls *next;
 
 	if (t.server->ssl != NULL)
-		ck_assert_int_eq(tls_detach(t.server, &t.to_client), 0);
+		ck_assert_int_eq(tls_detach(t.server), 0);
 	tls_layer_pack(t.server->layer, &r);
+	r.key_wear = t.server->key_wear;
 	ck_assert_msg((next = tls_inherit(&r, &e)) != NULL, "%s", e.text);
 	if (l->is_client)
 		ck_assert_int_eq(tls_layer_unpack_client(next->layer,
@@ -238,8 +292,10 @@ clients_secret(void)
 static void
 put_sealed(struct tls_secret *s, uint8_t type, struct str content, struct buf *out)
 {
-	ck_assert(tls_record_seal(s, type, content, buf_room(out, content.n + TLS_SEALED_EXTRA)));
-	out->len += content.n + TLS_SEALED_EXTRA;
+	size_t n = content.n + tls_record_extra(s->suite);
+
+	ck_assert(tls_record_seal(s, type, content, buf_room(out, n)));
+	out->len += n;
 }
 
 /* ---- valid input ---- */
@@ -250,13 +306,16 @@ START_TEST(records_equal_those_of_openssl)
 	struct tls_secret s;
 
 	begin(_i);
+	server_hears(STR_NONE, 100);
 	s = clients_secret();
 	for (size_t i = 1; i < 700; i++) { /* beyond one byte of the number */
 		struct str data = { pattern, i % 100 == 0 ? TLS_RECORD_BYTES : i };
 
 		client_says(data);
+		if (i == 1)
+			ck_assert(tls_secret_continue(&s, buf_str(&t.to_server)));
 		put_sealed(&s, SSL3_RT_APPLICATION_DATA, data, &ours);
-		if (i % 300 != 0)
+		if (i % 300 != 0 || t.suite->is_1_2)
 			continue;
 		client_updates(SSL_KEY_UPDATE_NOT_REQUESTED);
 		put_sealed(&s, SSL3_RT_HANDSHAKE, TLS_KEY_UPDATE, &ours);
@@ -280,8 +339,9 @@ START_TEST(all_sizes_pass_through_many_hand_overs)
 			converse(sizes[i], rooms[r]);
 		ck_assert_ptr_null(t.server->layer->buffer);
 	}
-	ck_assert(t.updates == 1 && SSL_SESSION_is_resumable(SSL_get_session(t.client)));
-	ck_assert(strcmp(tls_version(t.server), "1.3") == 0 && strcmp(tls_cipher(t.server), suite_names[_i % SUITES]) == 0);
+	ck_assert(t.updates == 0 && (t.suite->is_1_2 || SSL_SESSION_is_resumable(SSL_get_session(t.client))));
+	ck_assert(strcmp(tls_version(t.server), _i < SETUPS_1_3 ? "1.3" : "1.2") == 0);
+	ck_assert_str_eq(tls_cipher(t.server), suite_names[_i / 2]);
 	ck_assert_int_eq(SSL_shutdown(t.client), 0);
 	collect();
 	ck_assert_int_eq(server_reads(t.to_server.len, 100), TLS_OVER);
@@ -296,7 +356,8 @@ static void
 client_says_script(void)
 {
 	client_says(STR("one "));
-	client_updates(SSL_KEY_UPDATE_REQUESTED);
+	if (!t.suite->is_1_2)
+		client_updates(SSL_KEY_UPDATE_REQUESTED);
 	client_says(STR("two"));
 }
 
@@ -314,7 +375,7 @@ START_TEST(input_is_cut_at_every_byte)
 			server_hears(STR("one two"), 100);
 			t.updates = 0;
 			converse(10, 100);
-			ck_assert_int_ge(t.updates, 1);
+			ck_assert_int_eq(t.updates, !t.suite->is_1_2);
 		}
 		end();
 	}
@@ -353,53 +414,81 @@ START_TEST(keys_are_updated_from_either_side)
 		converse(10, 100);
 		converse(10, 100);
 		ck_assert(round == 0 ? t.updates >= 1 : t.updates == 1); /* OpenSSL may answer each request */
-		t.updates = 0;
-		if (round == 0)
-			t.server->records_sealed = TLS_RECORDS_PER_KEY - 1;
-		converse(10, 100);
-		ck_assert_int_eq(t.updates, round == 0);
 		hand_over();
 	}
 	end();
 }
 END_TEST
 
-/* OpenSSL cannot skip to that number, so a copy of the secret reads. */
-START_TEST(a_worn_key_is_replaced_after_a_hand_over)
+/* The key is worn out by the second of four writes.  The hand-over comes before each of them, or never. */
+START_TEST(a_worn_key_is_replaced_at_the_same_place)
 {
-	uint8_t inner[TLS_SEALED_EXTRA];
-	struct tls_secret s;
-	const char *at;
+	for (int place = 0; place <= 4; place++) {
+		begin(_i);
+		t.server->key_wear = TLS_BYTES_PER_KEY - 1500;
+		for (int i = 0; i < 4; i++) {
+			if (i == place)
+				hand_over();
+			converse(1000, 100);
+			ck_assert_int_eq(t.updates, i >= 2 && !t.suite->is_1_2 && t.suite->cipher != EVP_chacha20_poly1305);
+		}
+		end();
+	}
+}
+END_TEST
 
+/* The answer waits for the next data, as OpenSSL's does. */
+START_TEST(an_owed_update_is_handed_over)
+{
 	begin(_i);
+	converse(10, 100);
+	client_updates(SSL_KEY_UPDATE_REQUESTED);
+	server_hears(STR_NONE, 100);
 	hand_over();
-	t.server->layer->out.number = TLS_RECORDS_PER_KEY - 2;
-	s = t.server->layer->out;
-	t.to_client.len = 0;
-	for (int i = 0; i < 2; i++) {
+	hand_over();
+	ck_assert_uint_eq(t.to_client.len, 0);
+	converse(10, 100);
+	ck_assert_int_eq(t.updates, 1);
+	end();
+}
+END_TEST
+
+/* In a resumed handshake of TLS 1.2, the server's ChangeCipherSpec comes first. */
+START_TEST(a_resumed_session_is_handed_over)
+{
+	begin(2 * _i);
+	converse(10, 100);
+	resumed = SSL_SESSION_dup(SSL_get_session(t.client));
+	end();
+	begin(2 * _i);
+	SSL_SESSION_free(resumed);
+	resumed = NULL;
+	ck_assert_int_eq(SSL_session_reused(t.client), 1);
+	for (int round = 0; round < 2; round++) {
+		converse(10, 100);
 		hand_over();
-		server_says(5);
 	}
-	at = (const char *)t.to_client.data;
-	for (int i = 0; i < 3; i++, at += 5 + TLS_SEALED_EXTRA) {
-		ck_assert(tls_record_open(&s, (struct str){ at, 5 + TLS_SEALED_EXTRA }, inner));
-		ck_assert_mem_eq(inner, i == 1 ? TLS_KEY_UPDATE.p : pattern, 5);
-		if (i == 1)
-			ck_assert(s.number == TLS_RECORDS_PER_KEY && tls_secret_update(&s));
-	}
-	tls_secret_wipe(&s);
+	end();
+}
+END_TEST
+
+START_TEST(cbc_stays_with_openssl)
+{
+	begin(CBC_SETUP + _i);
+	ck_assert_int_eq(tls_detach(t.server), -1);
+	converse(DATA_MAX, 100);
 	end();
 }
 END_TEST
 
 START_TEST(short_records_stay_short)
 {
-	begin_with(_i, TLSEXT_max_fragment_length_512);
+	begin_with(2 * _i, TLSEXT_max_fragment_length_512);
 	hand_over();
 	converse(1, 100);
 	t.longest = 0;
 	converse(5000, 65536);
-	ck_assert_uint_eq(t.longest, 512 + 1 + TLS_TAG_BYTES);
+	ck_assert_uint_eq(t.longest, 512 + tls_record_extra(t.suite) - TLS_RECORD_HEAD);
 	end();
 }
 END_TEST
@@ -428,17 +517,36 @@ START_TEST(a_successor_seals_nothing_before_it_serves)
 }
 END_TEST
 
-/* The layer has missed a record, or a key update, of OpenSSL. */
-START_TEST(a_wrong_note_leaves_it_with_openssl)
+/* The layer has missed a record of OpenSSL, has counted one too many, or has another secret. */
+START_TEST(after_a_wrong_note_nothing_is_sealed)
 {
-	begin(_i % SUITES);
-	if (_i < SUITES)
-		t.server->layer->out.number--;
-	else
-		ck_assert(tls_secret_update(&t.server->layer->out));
-	ck_assert_int_eq(tls_detach(t.server, &t.to_client), -1);
-	ck_assert(t.server->ssl != NULL && !t.server->layer->may_seal);
-	converse(10, 100);
+	for (int fault = 0; fault < 3; fault++) {
+		begin(_i);
+		converse(10, 100);
+		if (fault < 2)
+			t.server->layer->out.number += fault == 0 ? UINT64_MAX : 1;
+		else
+			t.server->layer->out.bytes[0] ^= 1;
+		ck_assert(tls_detach(t.server) == -1 && !tls_can_detach(t.server));
+		ck_assert_int_eq(tls_seal(t.server, (const uint8_t *)pattern, 1, &t.to_client), -1);
+		tls_say_end(t.server, &t.to_client);
+		ck_assert(t.to_client.len == 0 && ERR_peek_error() == 0);
+		end();
+	}
+}
+END_TEST
+
+/* OpenSSL refuses it with a warning, which most clients take for the end. */
+START_TEST(a_renegotiation_ends_the_connection)
+{
+	begin(_i);
+	hand_over();
+	ck_assert_int_eq(SSL_renegotiate(t.client), 1);
+	(void)SSL_do_handshake(t.client);
+	collect();
+	ck_assert_int_eq(server_reads(t.to_server.len, 100), TLS_FAILED);
+	(void)client_reads_on();
+	ck_assert_int_eq(t.alert, SSL_AD_UNEXPECTED_MESSAGE);
 	end();
 }
 END_TEST
@@ -455,7 +563,7 @@ START_TEST(a_key_update_comes_in_two_parts)
 		put_sealed(&s, SSL3_RT_HANDSHAKE, (struct str){ message.p, (size_t)_i }, &t.to_server);
 		server_hears(STR_NONE, 100);
 		if (round == 0)
-			ck_assert_int_eq(tls_detach(t.server, &t.to_client), -1);
+			ck_assert_int_eq(tls_detach(t.server), -1);
 		else
 			hand_over();
 		put_sealed(&s, SSL3_RT_HANDSHAKE, (struct str){ message.p + _i, message.n - (size_t)_i }, &t.to_server);
@@ -479,7 +587,7 @@ START_TEST(tickets_come_in_parts)
 	const struct str all = STR(TICKET TICKET "\x18\0\0\1\0");
 	struct tls_secret s;
 
-	begin(_i);
+	begin(2 * _i + 1);
 	converse(10, 100);
 	s = clients_secret();
 	for (int round = 0; round < 2; round++) {
@@ -489,7 +597,7 @@ START_TEST(tickets_come_in_parts)
 			if (round == 1)
 				hand_over();
 			else if (at < sizeof(TICKET) - 1)
-				ck_assert_int_eq(tls_detach(t.server, &t.to_client), -1);
+				ck_assert_int_eq(tls_detach(t.server), -1);
 			put_sealed(&s, SSL3_RT_HANDSHAKE, (struct str){ all.p + at, all.n - at }, &t.to_server);
 			ck_assert(tls_secret_update(&s));
 			put_sealed(&s, SSL3_RT_APPLICATION_DATA, STR("x"), &t.to_server);
@@ -539,6 +647,26 @@ static const struct odd {
 	{ "plain text", .raw = TEXT("PING\r\n"), .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
 	{ "only a tag", .raw = TEXT("\x17\3\3\0\20" "0123456789abcdef"), .result = TLS_FAILED, .alert = SSL_AD_BAD_RECORD_MAC },
 	{ "the largest length", .raw = TEXT("\x17\3\3\xff\xff"), .result = TLS_FAILED, .alert = SSL_AD_RECORD_OVERFLOW },
+}, odds_1_2[] = {
+	{ "zeros at the end", .inner = { TEXT("a\0\0\x17") }, .result = TLS_MORE, .alert = -1 },
+	{ "a full record", .filler = 16384, .inner = { TEXT("\x17") }, .result = TLS_MORE, .alert = -1 },
+	{ "empty records", .inner = { TEXT("\x17") }, .repeats = 15, .result = TLS_MORE, .alert = -1 },
+	{ "a warning", .inner = { TEXT("\1\x70\x15"), TEXT("a\x17") }, .result = TLS_MORE, .alert = -1 },
+	{ "data after close_notify", .inner = { TEXT("\1\0\x15"), TEXT("a\x17") }, .result = TLS_OVER, .alert = -1 },
+	{ "a fatal close_notify", .inner = { TEXT("\2\0\x15") }, .result = TLS_FAILED, .alert = -1 },
+	{ "a fatal user_canceled", .inner = { TEXT("\2\x5a\x15"), TEXT("a\x17") }, .result = TLS_FAILED, .alert = -1 },
+	{ "an unknown level", .inner = { TEXT("\3\x5a\x15"), TEXT("a\x17") }, .result = TLS_FAILED, .alert = -1 },
+	{ "no_renegotiation", .inner = { TEXT("\1\x64\x15"), TEXT("a\x17") }, .result = TLS_FAILED, .alert = -1 },
+	{ "a long alert", .inner = { TEXT("\1\0\0\x15") }, .result = TLS_FAILED, .alert = SSL_AD_DECODE_ERROR },
+	{ "too many warnings", .inner = { TEXT("\1\x70\x15") }, .repeats = 40, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
+	{ "too many empty records", .inner = { TEXT("\x17") }, .repeats = 40, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
+	{ "too much content", .filler = 16385, .inner = { TEXT("\x17") }, .result = TLS_FAILED, .alert = SSL_AD_RECORD_OVERFLOW },
+	{ "change_cipher_spec", .inner = { TEXT("\1\x14") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
+	{ "a KeyUpdate", .inner = { TEXT("\x18\0\0\1\0\x16") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
+	{ "a ticket", .inner = { TEXT("\4\0\0\6\0\0\0\0\0\0\x16") }, .result = TLS_FAILED, .alert = SSL_AD_UNEXPECTED_MESSAGE },
+	{ "a plain alert", .raw = TEXT("\x15\3\3\0\2\1\0"), .result = TLS_FAILED, .alert = SSL_AD_BAD_RECORD_MAC },
+	{ "another version", .raw = TEXT("\x17\3\1\0\30"), .result = TLS_FAILED, .alert = SSL_AD_PROTOCOL_VERSION },
+	{ "the largest length", .raw = TEXT("\x17\3\3\xff\xff"), .result = TLS_FAILED, .alert = SSL_AD_RECORD_OVERFLOW },
 };
 /* clang-format on */
 
@@ -562,18 +690,18 @@ put_odd(const struct odd *odd)
 }
 
 /* OpenSSL gives the same result and data.  Its choice of alert differs between releases. */
-START_TEST(odd_input_ends_as_with_openssl)
+static void
+compare_with_openssl(const struct odd *odd, int setup)
 {
-	const struct odd *odd = &odds[_i / SETUPS];
 	struct buf expected = BUF_INIT(DATA_MAX);
 
-	begin(_i % SETUPS);
+	begin(setup);
 	converse(1, 100);
 	put_odd(odd);
 	ck_assert_msg(server_reads(t.to_server.len, DATA_MAX) == odd->result, "OpenSSL: %s", odd->name);
 	ck_assert_int_eq(buf_add_str(&expected, buf_str(&t.heard)), 0);
 	end();
-	begin(_i % SETUPS);
+	begin(setup);
 	hand_over();
 	converse(1, 100);
 	put_odd(odd);
@@ -584,6 +712,16 @@ START_TEST(odd_input_ends_as_with_openssl)
 	buf_free(&expected);
 	end();
 }
+
+START_TEST(odd_input_ends_as_with_openssl)
+{
+	if (_i < SETUPS_1_3)
+		for (size_t i = 0; i < sizeof(odds) / sizeof(odds[0]); i++)
+			compare_with_openssl(&odds[i], _i);
+	else
+		for (size_t i = 0; i < sizeof(odds_1_2) / sizeof(odds_1_2[0]); i++)
+			compare_with_openssl(&odds_1_2[i], _i);
+}
 END_TEST
 
 /* A longer length waits for more, which then comes.  The last round repeats the record instead. */
@@ -592,7 +730,7 @@ START_TEST(a_changed_or_repeated_record_yields_nothing)
 	struct buf record = BUF_INIT(100);
 	struct tls *before;
 
-	begin(_i);
+	begin(2 * _i);
 	hand_over();
 	before = t.server;
 	client_says(STR("data"));
@@ -621,10 +759,13 @@ make_contexts(void)
 	struct tls_options *o = tls_options_new(NULL);
 
 	ck_assert(o != NULL && tls_library_begin(NULL) == 0);
+	ck_assert_int_eq(tls_string(&o->ciphers, "AESGCM:CHACHA20:AES128", NULL), 0);
 	o->insecure = true;
 	ck_assert((context = tls_context_new(o, NULL)) != NULL && (client_context = SSL_CTX_new(TLS_method())) != NULL);
 	tls_options_free(o);
 	own = test_pair_make("/CN=localhost", NULL, NULL);
+	own_rsa = (struct test_pair){ .cert = X509_dup(own.cert), .key = EVP_RSA_gen(2048) };
+	ck_assert(X509_set_pubkey(own_rsa.cert, own_rsa.key) == 1 && X509_sign(own_rsa.cert, own_rsa.key, EVP_sha256()) > 0);
 	for (size_t i = 0; i < DATA_MAX; i++)
 		pattern[i] = (char)(i % 251 + i / 4096);
 }
@@ -633,22 +774,27 @@ static void
 free_contexts(void)
 {
 	test_pair_free(&own);
+	test_pair_free(&own_rsa);
 	SSL_CTX_free(client_context);
 	tls_context_release(context);
 }
 
 UNIT_MAIN("tls_layer",
     tcase_add_unchecked_fixture(tc, make_contexts, free_contexts);
-    tcase_add_loop_test(tc, records_equal_those_of_openssl, 0, SUITES);
+    tcase_add_loop_test(tc, records_equal_those_of_openssl, 0, SETUPS);
     tcase_add_loop_test(tc, all_sizes_pass_through_many_hand_overs, 0, SETUPS);
-    tcase_add_loop_test(tc, input_is_cut_at_every_byte, 0, SUITES + 1);
-    tcase_add_test(tc, the_layer_follows_records_in_parts);
-    tcase_add_loop_test(tc, keys_are_updated_from_either_side, 0, SETUPS);
-    tcase_add_loop_test(tc, a_worn_key_is_replaced_after_a_hand_over, 0, SUITES);
-    tcase_add_loop_test(tc, short_records_stay_short, 0, SUITES);
-    tcase_add_loop_test(tc, a_successor_seals_nothing_before_it_serves, 0, SETUPS);
-    tcase_add_loop_test(tc, a_wrong_note_leaves_it_with_openssl, 0, 2 * SUITES);
+    tcase_add_loop_test(tc, input_is_cut_at_every_byte, 0, SETUPS_EC);
+    tcase_add_loop_test(tc, the_layer_follows_records_in_parts, 0, SETUPS_EC);
+    tcase_add_loop_test(tc, keys_are_updated_from_either_side, 0, SETUPS_1_3);
+    tcase_add_loop_test(tc, a_worn_key_is_replaced_at_the_same_place, 0, SETUPS_EC);
+    tcase_add_loop_test(tc, an_owed_update_is_handed_over, 0, SETUPS_1_3);
+    tcase_add_loop_test(tc, a_resumed_session_is_handed_over, 0, SUITES_EC);
+    tcase_add_loop_test(tc, cbc_stays_with_openssl, 0, 2);
+    tcase_add_loop_test(tc, short_records_stay_short, 0, SUITES_EC);
+    tcase_add_loop_test(tc, a_successor_seals_nothing_before_it_serves, 0, SETUPS_EC);
+    tcase_add_loop_test(tc, after_a_wrong_note_nothing_is_sealed, 0, SETUPS_EC);
+    tcase_add_loop_test(tc, a_renegotiation_ends_the_connection, SETUPS_1_3, SETUPS_EC);
     tcase_add_loop_test(tc, a_key_update_comes_in_two_parts, 1, 5);
-    tcase_add_loop_test(tc, tickets_come_in_parts, SUITES, SETUPS);
-    tcase_add_loop_test(tc, odd_input_ends_as_with_openssl, 0, sizeof(odds) / sizeof(odds[0]) * (size_t)SETUPS);
-    tcase_add_loop_test(tc, a_changed_or_repeated_record_yields_nothing, 0, SUITES);)
+    tcase_add_loop_test(tc, tickets_come_in_parts, 0, SUITES_1_3);
+    tcase_add_loop_test(tc, odd_input_ends_as_with_openssl, 0, SETUPS_EC);
+    tcase_add_loop_test(tc, a_changed_or_repeated_record_yields_nothing, 0, SUITES_EC);)
