@@ -91,12 +91,12 @@ is_trusted_now(const struct trust *t, struct str key)
 }
 
 int
-trust_account(const struct trust *t, struct str name, struct str token, struct jwt *jwt,
-    struct arena *arena, struct err *e)
+trust_account(const struct trust *t, enum trust_time when, struct str name, struct str token,
+    struct jwt *jwt, struct arena *arena, struct err *e)
 {
 	if (jwt_decode(jwt, token, JWT_ACCOUNT, arena, e) != 0 || trust_check_algorithm(t, jwt, e) != 0)
 		return (-1);
-	if (!is_trusted_now(t, jwt->issuer))
+	if (when == TRUST_NOW ? !is_trusted_now(t, jwt->issuer) : trust_issuer(t, jwt->issuer) == NULL)
 		return (err_set(e, "account JWT issuer is not trusted"));
 	if (!nkey_is(jwt->subject, NKEY_ACCOUNT))
 		return (err_set(e, "invalid public key"));

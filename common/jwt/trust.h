@@ -40,12 +40,15 @@ int trust_check_operator(const struct operator_claims *, struct err *);
 /* trust_check_algorithm - against allowed_algorithms.  0; -1. */
 int trust_check_algorithm(const struct trust *, const struct jwt *, struct err *);
 
+/* When the operator's JWT must be valid.  What was accepted earlier stays when that expires. */
+enum trust_time { TRUST_NOW, TRUST_EARLIER };
+
 /*
- * trust_account - decodes an account JWT that a currently valid operator has signed.  Its own times
- * and its body are not examined.  name: the account it must be for; empty: any.  0; -1.
+ * trust_account - decodes an account JWT that a trusted operator has signed.  Its own times and its
+ * body are not examined.  name: the account it must be for; empty: any.  0; -1.
  */
-int trust_account(const struct trust *, struct str name, struct str token, struct jwt *,
-    struct arena *, struct err *);
+int trust_account(const struct trust *, enum trust_time, struct str name, struct str token,
+    struct jwt *, struct arena *, struct err *);
 
 /*
  * trust_deletion - decodes a request to delete accounts and checks that the server may obey it.

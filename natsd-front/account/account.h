@@ -16,6 +16,7 @@
 #include "common/base/qsbr.h"
 #include "common/message/account_table.h"
 #include "common/subject/trie.h"
+#include "natsd-front/base/hold_credit.h"
 
 /* How long the sampled requests of one exported service took.  It outlives reloads. */
 struct export_latency {
@@ -39,6 +40,7 @@ struct account {
 	_Atomic uint64_t slow_minute; /* slow_event.c: second in which it began, slow consumers since */
 	_Atomic uint32_t leafs; /* the established leaf connections among those */
 	uint32_t leaf_news; /* the last of peer_leaf_news(); ROUTE_WORKER only */
+	struct hold_credit leaf_holds; /* for the pauses of all its leaf connections */
 	_Atomic int64_t remote_conns, remote_leafs; /* on other servers */
 	_Atomic uint64_t gateway_subs; /* in the trie, but not in monitoring's count */
 	atomic_bool conns_event_due;

@@ -22,8 +22,8 @@ claimed_alloc(void)
 }
 
 struct claimed *
-claimed_new(const struct settings *s, struct str name, struct str token, bool *invalid,
-    struct err *e)
+claimed_new(const struct settings *s, enum trust_time when, struct str name, struct str token,
+    bool *invalid, struct err *e)
 {
 	struct claimed *c = claimed_alloc();
 
@@ -33,7 +33,7 @@ claimed_new(const struct settings *s, struct str name, struct str token, bool *i
 		return (NULL);
 	}
 	token = arena_str(&c->arena, token);
-	if (trust_account(s->trust, name, token, &c->claims.jwt, &c->arena, e) == 0) {
+	if (trust_account(s->trust, when, name, token, &c->claims.jwt, &c->arena, e) == 0) {
 		if (account_claims_read(&c->claims, &c->arena, e) == 0)
 			return (c);
 		*invalid = true;

@@ -27,8 +27,8 @@ struct claimed {
  * NULL: the reason; *invalid then says whether the token was trusted, but its claims are invalid.
  * claimed_bootstrap - for a system account whose JWT is not available yet: no limits, no token.
  */
-struct claimed *claimed_new(const struct settings *, struct str name, struct str token,
-    bool *invalid, struct err *);
+struct claimed *claimed_new(const struct settings *, enum trust_time, struct str name,
+    struct str token, bool *invalid, struct err *);
 struct claimed *claimed_bootstrap(const struct settings *);
 
 /* claimed_compile - its exports and mappings.  -1: a mapping is invalid, and left out. */

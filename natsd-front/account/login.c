@@ -31,6 +31,7 @@ login_read(struct str token, bool verify, struct err *e)
 	str_terminate(l->key, sizeof(l->key), jwt->subject);
 	str_terminate(l->issuer, sizeof(l->issuer), jwt->issuer);
 	l->name = name;
+	l->is_inherited = !verify;
 	return (l);
 }
 
@@ -99,7 +100,7 @@ check_issuer(struct login *l, const struct settings *s, const struct claimed *c,
 	const struct operator_claims *op = claimed_operator(c, s);
 	const struct claim_signer *signer = claimed_signer(c, s, l->user.jwt.issuer);
 
-	if (op == NULL || jwt_check_time(&op->jwt, jwt_now(), NULL) != 0)
+	if (op == NULL || (!l->is_inherited && jwt_check_time(&op->jwt, jwt_now(), NULL) != 0))
 		return (err_set(e, "Account JWT not signed by trusted operator"));
 	if (signer == NULL || !str_eq(jwt_account(&l->user.jwt), c->claims.jwt.subject))
 		return (err_set(e, "User JWT issuer \"%s\" is not known", l->issuer));
@@ -224,6 +225,7 @@ set_permissions(struct login_terms *t, const struct login *l, const struct setti
 		return (0);
 	if (convert(&t->permissions, &p, &t->arena) != 0)
 		return (err_set(e, "out of memory"));
+	t->granted = t->permissions;
 	if (has_callout)
 		access_deny_callout(&t->permissions,
 		    a != NULL && strs_has(a->auth_users, l->user.jwt.subject));

@@ -17,6 +17,7 @@ struct login {
 	const char *name;
 	bool signed_nonce; /* the client has proved that it holds the key */
 	bool by_callout;
+	bool is_inherited; /* an earlier front has admitted it, so its operator may have expired */
 	uint32_t callout_account; /* with by_callout: the number of the service's account */
 	/* From login_admit() on: */
 	bool bearer;
@@ -46,6 +47,7 @@ struct login_terms {
 	struct claimed *claimed; /* held; NULL in a configured account */
 	struct access_user said;
 	struct access_permissions permissions;
+	struct access_permissions granted; /* the same without the denials for an auth callout */
 	struct permit *permit;
 	struct arena arena;
 };

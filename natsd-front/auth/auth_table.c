@@ -114,9 +114,23 @@ add_user(struct auth_table *t, size_t i, struct err *e)
 	t->n = i + 1;
 	if (said->account >= t->access->naccounts)
 		return (err_set(e, "user of an account that is not there"));
-	if (t->dns != NULL && !u->is_nkey)
-		t->dns[i] = dn_parse(u->name);
 	return (permit_of(t, i, e));
+}
+
+/* Backwards, so that each chain has the order of the configuration. */
+static int
+index_dns(struct auth_table *t, struct err *e)
+{
+	for (size_t i = t->n; i-- > 0;) {
+		struct auth_user *u = &t->users[i];
+
+		if (u->is_nkey || (u->dn = dn_parse(u->name)) == NULL)
+			continue;
+		u->next_by_dn = id_table_get(&t->by_dn, dn_hash(u->dn));
+		if (id_table_put(&t->by_dn, dn_hash(u->dn), u) != 0)
+			return (err_set(e, "no memory for users"));
+	}
+	return (0);
 }
 
 static int
@@ -127,14 +141,12 @@ add_users(struct auth_table *t, bool certificates, struct err *e)
 	if (n == 0)
 		return (0);
 	t->users = calloc(n, sizeof(*t->users));
-	if (certificates)
-		t->dns = calloc(n, sizeof(*t->dns));
-	if (t->users == NULL || (certificates && t->dns == NULL))
+	if (t->users == NULL)
 		return (err_set(e, "no memory for %zu users", n));
 	for (i = 0; i < n; i++)
 		if (add_user(t, i, e) != 0)
 			return (-1);
-	return (0);
+	return (certificates ? index_dns(t, e) : 0);
 }
 
 static int
@@ -222,12 +234,12 @@ auth_table_free(struct auth_table *t)
 
 	if (t == NULL)
 		return;
-	for (i = 0; t->dns != NULL && i < t->n; i++)
-		dn_free(t->dns[i]);
+	for (i = 0; i < t->n; i++)
+		dn_free(t->users[i].dn);
 	for (i = 0; i < t->npermits; i++)
 		permit_free(t->permits[i]);
 	permit_free(t->single_permit);
-	free(t->dns);
+	id_table_free(&t->by_dn);
 	free(t->permits);
 	free(t->users);
 	id_table_free(&t->by_name);

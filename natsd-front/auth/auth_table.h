@@ -28,6 +28,8 @@ struct auth_user {
 	bool hashed;			/* the password is a bcrypt hash */
 	uint8_t key[NKEY_KEY_BYTES];	/* of an nkey */
 	const struct permit *permit;	/* NULL: everything */
+	struct dn *dn;			/* its name as that of a certificate; NULL: none, or not asked for */
+	const struct auth_user *next_by_dn; /* with the same dn_hash() */
 };
 
 struct auth_proxy { /* a trusted one */
@@ -53,7 +55,7 @@ struct auth_table {
 	size_t n;
 	struct permit **permits; /* of all users, each once */
 	size_t npermits, permits_room;
-	struct dn **dns;	 /* [n]: names that are those of certificates; NULL: not asked for */
+	struct id_table by_dn; /* by dn_hash(): the first of the users that have a dn */
 	struct id_table by_name; /* the users */
 };
 

@@ -165,13 +165,11 @@ static const struct auth_user *
 by_name(const struct cert_identity *id, const struct auth_table *t, unsigned type,
     bool (*equal)(const struct dn *, const struct cert_identity *))
 {
-	size_t i;
+	const struct auth_user *u = id_table_get(&t->by_dn, dn_hash_subject(id));
 
-	for (i = 0; i < t->n && t->dns != NULL; i++)
-		if (t->dns[i] != NULL && auth_user_allows(&t->users[i], type) &&
-		    equal(t->dns[i], id))
-			return (&t->users[i]);
-	return (NULL);
+	while (u != NULL && !(auth_user_allows(u, type) && equal(u->dn, id)))
+		u = u->next_by_dn;
+	return (u);
 }
 
 const struct auth_user *

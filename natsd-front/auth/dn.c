@@ -1,9 +1,12 @@
 #include "config.h"
 
+#include <sys/param.h>
+
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/keyed_hash.h"
 #include "common/base/num.h"
 #include "natsd-front/auth/dn.h"
 
@@ -257,4 +260,41 @@ dn_equal_unordered(const struct dn *dn, const struct cert_identity *id)
 	}
 	free(taken);
 	return (all);
+}
+
+/* ---- hashes: each RDN adds that of one of its values, so neither order nor repetition counts ---- */
+
+uint64_t
+dn_hash(const struct dn *dn)
+{
+	uint64_t sum = 0, highest = 0;
+
+	for (const struct dn_attr *a = dn->attrs; a < dn->attrs + dn->nattrs; a++) {
+		uint64_t hash = keyed_hash((struct str){ dn->bytes + a->at, a->n });
+
+		highest = MAX(highest, hash);
+		if (a->last) {
+			sum += highest;
+			highest = 0;
+		}
+	}
+	return (sum);
+}
+
+uint64_t
+dn_hash_subject(const struct cert_identity *id)
+{
+	uint64_t sum = 0;
+
+	for (size_t i = 0; i < id->nrdns; i++) {
+		uint64_t highest = 0;
+
+		for (size_t j = 0; j < id->rdns[i].n; j++) {
+			uint64_t hash = keyed_hash(id->rdns[i].at[j].value);
+
+			highest = MAX(highest, hash);
+		}
+		sum += highest;
+	}
+	return (sum);
 }

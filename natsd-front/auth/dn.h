@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "natsd-front/auth/cert.h"
 
@@ -21,5 +22,9 @@ bool dn_equal(const struct dn *, const struct cert_identity *);
 
 /* dn_equal_unordered - the same parts, in any order. */
 bool dn_equal_unordered(const struct dn *, const struct cert_identity *);
+
+/* dn_hash, dn_hash_subject - a name and a subject that are equal in either way have the same. */
+uint64_t dn_hash(const struct dn *);
+uint64_t dn_hash_subject(const struct cert_identity *);
 
 #endif

@@ -10,6 +10,7 @@
 #include "common/subject/subject.h"
 #include "common/base/keyed_hash.h"
 #include "natsd-front/base/reserved.h"
+#include "natsd-front/image/members.h"
 
 #define PRUNE_EVERY_NS (1000 * NS_PER_MS)
 #define PRUNE_EVERY 4096u /* replies kept since */
@@ -21,13 +22,13 @@ struct reply {
 	char text[];
 };
 
-struct grants {
-	bool filters;
-	struct id_table replies;
-	size_t peak; /* of their number, at a pruning */
-	uint32_t since_prune;
-	int64_t pruned_ns;
-};
+struct grants MEMBERS(
+	DERIVED(bool filters)
+	KEPT(struct id_table replies, grant)
+	TRANSIENT(size_t peak) /* of their number, at a pruning */
+	TRANSIENT(uint32_t since_prune)
+	TRANSIENT(int64_t pruned_ns)
+);
 
 static struct grants *
 grants_get(struct grants **g)

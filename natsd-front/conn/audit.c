@@ -89,13 +89,14 @@ audit_conn(const struct worker *w)
 	return (slots_find(w->audit->present.is_server ? &w->server_conns : &w->conns, w->audit->present.conn));
 }
 
+/* Some client libraries give up for good at -ERR, though a new handshake may succeed. */
 static void
-fail(struct conn *c)
+fail(struct conn *c, enum proof_kind kind)
 {
 	if (c == NULL || c->state == CONN_CLOSING)
 		return;
 	conn_log(c, LOG_LVL_WARN, "The login that the previous natsd-front handed over could not be verified");
-	if ((c->flags & (CONN_SERVER | CONN_DIALLED)) != 0)
+	if (kind == PROOF_CERTIFICATE)
 		conn_close(c, REASON_TLS_HANDSHAKE);
 	else
 		auth_refuse(c);
@@ -106,7 +107,7 @@ on_result(struct worker *w, struct handle conn, bool passed)
 {
 	(void)conn;
 	if (!passed)
-		fail(audit_conn(w));
+		fail(audit_conn(w), w->audit->present.kind);
 	else if (w->audit->password != 0)
 		(void)id_table_put(&w->audit->passed, w->audit->password, w->audit);
 	next_proof(w);
@@ -211,7 +212,7 @@ next_proof(struct worker *w)
 		if (asked == ASKED)
 			return;
 		if (asked == IMPOSSIBLE)
-			fail(c);
+			fail(c, p.kind);
 	}
 	audit_free(a);
 	w->audit = NULL;

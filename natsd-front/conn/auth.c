@@ -761,14 +761,20 @@ auth_decision_of(const struct conn *c, struct auth_decision *d)
 	decide(c, c->worker->settings, d);
 }
 
+bool
+auth_is_presumable(const struct conn *c, struct auth_decision *d)
+{
+	auth_decision_of(c, d);
+	return ((d->verdict == AUTH_ACCEPT || d->verdict == AUTH_BCRYPT || d->verdict == AUTH_NKEY) &&
+	    !is_delegated(c, c->worker->settings, d->user, true));
+}
+
 void
 auth_presume(struct conn *c)
 {
 	struct auth_decision d;
 
-	auth_decision_of(c, &d);
-	if ((d.verdict != AUTH_ACCEPT && d.verdict != AUTH_BCRYPT && d.verdict != AUTH_NKEY) ||
-	    is_delegated(c, c->worker->settings, d.user, true) || take_user(c, &d) != 0)
+	if (!auth_is_presumable(c, &d) || take_user(c, &d) != 0)
 		auth_refuse(c);
 	else if (auth_bind(c, d.user))
 		c->auth->has_signed = d.user != NULL && d.user->is_nkey && !d.by_uid;

@@ -26,13 +26,11 @@ bool
 auth_would_pass(const struct conn *c, const struct auth_user **user, uint64_t *proof)
 {
 	struct auth_decision d;
-	bool is_slow;
+	bool passes = auth_is_presumable(c, &d);
 
-	auth_decision_of(c, &d);
-	is_slow = d.verdict == AUTH_BCRYPT || d.verdict == AUTH_NKEY;
 	*user = d.user;
-	*proof = is_slow ? keyed_hash(d.proof) : 0;
-	return (is_slow || d.verdict == AUTH_ACCEPT);
+	*proof = passes && d.verdict != AUTH_ACCEPT ? keyed_hash(d.proof) : 0;
+	return (passes);
 }
 
 static enum image_login_state
@@ -41,6 +39,21 @@ state_of(const struct conn *c)
 	if (!auth_is_admitted(c))
 		return (is_connecting(c) ? IMAGE_LOGIN_OPEN : IMAGE_LOGIN_AWAITED);
 	return (c->state == CONN_AUTHENTICATING ? IMAGE_LOGIN_RECHECKED : IMAGE_LOGIN_PASSED);
+}
+
+/* A leaf node is bound to its account later, and its kind checks that. */
+bool
+auth_still_holds(const struct conn *c)
+{
+	const struct settings *s = c->worker->settings;
+	struct auth_decision d;
+
+	if (auth_is_admitted(c) && auth_jwt_login(c) != NULL)
+		return (auth_jwt_has_issuer(auth_jwt_login(c), &s->o));
+	if (state_of(c) != IMAGE_LOGIN_PASSED)
+		return (true);
+	return (auth_is_presumable(c, &d) &&
+	    (c->link != NULL || s->accounts[d.user != NULL ? d.user->said->account : 0].account == c->account));
 }
 
 static struct str

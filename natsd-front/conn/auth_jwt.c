@@ -366,24 +366,12 @@ auth_jwt_connect(struct conn *c)
 
 /* ---- inherited connections ---- */
 
-/* A user from a callout signs no nonce, so an image must not be able to pass any user off as one. */
-static bool
-callout_may_issue(struct worker *w, const struct login *l)
+/* With operators, the account's claims say who may issue a user, and every change of them is reviewed. */
+bool
+auth_jwt_has_issuer(const struct login *l, const struct options *o)
 {
-	const struct options *o = &w->settings->o;
-	const struct account *service = accounts_get(&w->shared->accounts, l->callout_account);
-	struct str target = jwt_account(&l->user.jwt);
-	struct claimed *claimed;
-	bool may;
-
-	if (!options_operator_mode(o))
-		return (o->callout_issuer[0] != '\0' && strcmp(l->issuer, o->callout_issuer) == 0 && l->user.jwt.issuer_account.n == 0);
-	if (service == NULL || (claimed = claimed_of(&w->shared->accounts, service)) == NULL)
-		return (false);
-	may = claimed->claims.auth_users.n > 0 && (str_eq(target, str_of(service->name)) ||
-	    strs_has(claimed->claims.allowed_accounts, target) || strs_has(claimed->claims.allowed_accounts, STR("*")));
-	claimed_release(claimed);
-	return (may);
+	return (options_operator_mode(o) || (l->by_callout && o->callout_issuer[0] != '\0' &&
+	    strcmp(l->issuer, o->callout_issuer) == 0 && l->user.jwt.issuer_account.n == 0));
 }
 
 /* Takes the login over. */
@@ -392,7 +380,7 @@ admit_presumed(struct conn *c, struct login *l)
 {
 	struct login_terms *terms = NULL;
 
-	if (l->by_callout ? !callout_may_issue(c->worker, l) : !options_operator_mode(&c->worker->settings->o))
+	if (!auth_jwt_has_issuer(l, &c->worker->settings->o))
 		refuse(c, REASON_AUTH_FAILURE, "Nobody may issue its user JWT");
 	else
 		terms = examine(c, l);
@@ -401,11 +389,7 @@ admit_presumed(struct conn *c, struct login *l)
 		return;
 	}
 	*c->jwt = (struct auth_jwt){ .login = l, .terms = terms };
-	if (!auth_bind_to(c, &terms->limits, &terms->user))
-		return;
-	if (needs_callout(c))
-		refuse(c, REASON_AUTH_FAILURE, "Its account requires an auth callout");
-	else
+	if (auth_bind_to(c, &terms->limits, &terms->user))
 		set_expiry(c);
 }
 

@@ -12,6 +12,7 @@
 
 #include "natsd-front/account/login.h"
 #include "natsd-front/conn/conn.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/worker/errand.h"
 #include "natsd-front/conn/auth.h"
 
@@ -22,15 +23,15 @@ struct login_job {
 	struct err why;
 };
 
-struct auth_jwt { /* conn->jwt */
-	struct login *login; /* these two are NULL until it is admitted */
-	struct login_terms *terms;
-	const struct login_job *job; /* under way; NULL: none */
-	uint64_t parked;	     /* key of that job while it awaits a callout's reply; 0 */
-	struct account *callout;     /* where a callout is under way or has failed; NULL: nowhere */
-	struct account *named;	     /* by a JWT that was refused; NULL: none that is known */
-	char *refusal;		     /* why it has failed */
-};
+struct auth_jwt MEMBERS( /* conn->jwt */
+	KEPT(struct login *login, login.admitted_jwt) /* these two are NULL until it is admitted */
+	DERIVED(struct login_terms *terms)
+	TRANSIENT(const struct login_job *job) /* under way; NULL: none */
+	TRANSIENT(uint64_t parked) /* key of that job while it awaits a callout's reply; 0 */
+	TRANSIENT(struct account *callout) /* where a callout is under way or has failed; NULL: nowhere */
+	TRANSIENT(struct account *named) /* by a JWT that was refused; NULL: none that is known */
+	TRANSIENT(char *refusal) /* why it has failed */
+);
 
 /* auth_jwt_connect - decides in operator mode.  The connection then waits, or is closed. */
 void auth_jwt_connect(struct conn *);
@@ -56,9 +57,11 @@ void auth_jwt_late(struct conn *);
 /*
  * For an inherited connection (auth_image.h).
  * auth_jwt_presume - admits or refuses it by the token's claims, without an event and without any signature.
+ * auth_jwt_has_issuer - the options still name whoever issued that user.
  * auth_jwt_verify - has a helper check those signatures, and calls done() on the worker.  False: it will not.
  */
 void auth_jwt_presume(struct conn *, struct str token, uint32_t callout_account);
+bool auth_jwt_has_issuer(const struct login *, const struct options *);
 bool auth_jwt_verify(struct conn *, void (*done)(struct worker *, struct handle conn, bool passed));
 
 /* ---- steps that the auth callout shares ---- */

@@ -55,11 +55,7 @@ check_revocation(struct cert_audit *a, struct worker *w)
 	if (a->hs.result != TLS_OK || !a->ocsp.verify || a->hs.ocsp.verify)
 		return (false);
 	a->hs.ocsp = a->ocsp;
-	if (local_say(&w->main, LOCAL_OCSP, &m, sizeof(m)))
-		return (true);
-	a->hs.result = TLS_FAILED;
-	err_set(&a->hs.why, "too many OCSP checks wait");
-	return (false);
+	return (local_say(&w->main, LOCAL_OCSP, &m, sizeof(m)));
 }
 
 static void
@@ -98,6 +94,7 @@ cert_audit_start(const struct conn *c, void (*done)(struct worker *, struct hand
 		.is_never_refused = true, .work = verify_chain, .done = on_back, .drop = drop };
 	a->hs.context = tls_context_hold(terms.context);
 	a->hs.kind = c->kind->name;
+	a->hs.is_past = true;
 	a->ocsp = terms.options->ocsp_peer;
 	a->done = done;
 	a->leaf = copy_to(a->der, peer->leaf);

@@ -1,7 +1,7 @@
 /*
  * cert_audit - the audit's proof for the client certificate of an inherited connection (audit.h): the checks of a
- * handshake, except that the client signs nothing.  A helper verifies the chain, and with ocsp_peer the main thread
- * then checks revocation.
+ * handshake, except that the client signs nothing and that dates do not count.  A helper verifies the chain, and with
+ * ocsp_peer the main thread then looks for a revocation.
  */
 #ifndef FRONT_CONN_CERT_AUDIT_H
 #define FRONT_CONN_CERT_AUDIT_H

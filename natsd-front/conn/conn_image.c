@@ -62,40 +62,61 @@ needs_tls(const struct conn *c)
 	return (conn_is_link(c) || c->ws != NULL ? conn_tls_terms(c).options != NULL : opening_needs_tls(c));
 }
 
-/* What its listener or remote would miss at that time, as far as that shows without a signature.  NULL: nothing. */
-static const char *
-missing(const struct conn *c, struct wall now)
+/* What its listener or remote requires now, as far as that shows without a signature. */
+static enum keeping
+judge_tls(const struct conn *c)
 {
 	struct tls_terms terms = conn_tls_terms(c);
 	const struct tls_peer *peer = c->tls != NULL ? c->tls->peer : NULL;
 
 	if (c->tls == NULL) /* a client certificate may be the only login */
-		return (needs_tls(c) ? "TLS" : NULL);
+		return (needs_tls(c) ? UNKEPT_PLAIN : KEEP_IT);
 	if (terms.options == NULL)
-		return (NULL);
+		return (KEEP_IT);
 	if (terms.options->npins != 0 && !tls_peer_pinned(peer, terms.options))
-		return ("a pinned certificate");
+		return (UNKEPT_PIN);
 	if (is_dialled(c) ? terms.options->insecure : tls_context_anchors(terms.context) == NULL)
-		return (NULL);
+		return (KEEP_IT);
 	if (peer == NULL)
-		return (is_dialled(c) || terms.options->verify ? "a certificate" : NULL);
-	return (peer->expires_s > now.ns / NS_PER_S && tls_context_has_anchor(terms.context, peer->anchor) ? NULL : "a valid certificate");
+		return (is_dialled(c) || terms.options->verify ? UNKEPT_NO_CERTIFICATE : KEEP_IT);
+	return (tls_context_has_anchor(terms.context, peer->anchor) ? KEEP_IT : UNKEPT_AUTHORITY);
+}
+
+static bool
+is_established(const struct conn *c)
+{
+	return ((c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) && (c->flags & CONN_RETIRING) == 0 &&
+	    (!conn_is_link(c) || conn_is_established_link(c)));
 }
 
 /* A link that stays in the middle of a KeyUpdate would otherwise close all connections after the commit point. */
-static bool
-is_ready_link(const struct conn *c)
+enum keeping
+conn_keeping(const struct conn *c)
 {
-	return (conn_is_established_link(c) && (c->tls == NULL || !tls_is_amid_message(c->tls)));
+	enum keeping why;
+
+	if (c->kind->pack == NULL || !is_established(c))
+		return (UNKEPT_UNFINISHED);
+	if (c->tunnel != NULL)
+		return (UNKEPT_TLS_PROXY);
+	if (c->tls != NULL && !tls_can_detach(c->tls))
+		return (UNKEPT_CIPHER);
+	if (c->tls != NULL && conn_is_link(c) && tls_is_amid_message(c->tls))
+		return (UNKEPT_KEY_UPDATE);
+	if ((why = judge_tls(c)) != KEEP_IT)
+		return (why);
+	if ((c->flags & (CONN_SERVER | CONN_DIALLED)) == 0 && !auth_still_holds(c))
+		return (UNKEPT_LOGIN);
+	return (c->kind->keeping != NULL ? c->kind->keeping(c) : KEEP_IT);
 }
 
-bool
-conn_is_keepable(const struct conn *c)
+void
+conn_log_unkept(const struct conn *c, enum keeping why)
 {
-	return (c->kind->pack != NULL && (c->state == CONN_OPEN || c->state == CONN_AUTHENTICATING) &&
-	    (c->flags & CONN_RETIRING) == 0 && (c->tls == NULL || tls_can_detach(c->tls)) &&
-	    (!conn_is_link(c) || is_ready_link(c)) && c->tunnel == NULL &&
-	    missing(c, c->worker->retire.counted_at) == NULL && (c->kind->is_keepable == NULL || c->kind->is_keepable(c)));
+	bool is_named = c->link != NULL && c->link->name[0] != '\0';
+
+	conn_log(c, LOG_LVL_WARN, "This connection cannot be handed over: %s%s%s", keeping_text(why),
+	    is_named ? " - Remote: " : "", is_named ? c->link->name : "");
 }
 
 /* ---- packing ---- */
@@ -217,15 +238,18 @@ conn_unpack(struct worker *w, struct local_adopt a, const struct image_conn *r, 
 	return (take_proxied(c, r) == 0 ? c : NULL);
 }
 
+/* An honest front has decided likewise before the commit point, with the same options. */
 static void
-check_tls(struct conn *c)
+close_unless_kept(struct conn *c)
 {
-	const char *what = missing(c, wall_now());
+	enum keeping why;
 
-	if (what == NULL)
+	if (c->tls != NULL && c->tls->peer != NULL)
+		tls_context_rename_anchor(conn_tls_terms(c).context, c->tls->peer->anchor);
+	if ((why = conn_keeping(c)) == KEEP_IT)
 		return;
-	conn_log(c, LOG_LVL_WARN, "A connection that was handed over lacks %s, which its listener requires", what);
-	conn_close(c, REASON_TLS_HANDSHAKE);
+	conn_log_unkept(c, why);
+	conn_close(c, why >= UNKEPT_LOGIN ? REASON_AUTH_FAILURE : REASON_TLS_HANDSHAKE);
 }
 
 /* The counters are set after the login, since they count for its account. */
@@ -243,7 +267,7 @@ conn_unpack_end(struct conn *c, const struct image_conn *r, struct err *e)
 		return (err_set(e, "the link before it lacks its greeting"));
 	if (is_dialled(c) && c->tls != NULL && c->tls->expected_name == NULL)
 		return (err_set(e, "the link before it lacks the name of its server"));
-	check_tls(c);
+	close_unless_kept(c);
 	if (c->state == CONN_CLOSING)
 		return (0);
 	if (conn_awaits_upgrade(c))

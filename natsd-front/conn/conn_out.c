@@ -357,7 +357,6 @@ conn_after_write(struct conn *c, int error)
 		conn_all_written(c);
 		return;
 	}
-	c->blocked_at = c->worker->now;
 	if (!c->waits_write) {
 		c->waits_write = true;
 		conn_arm(c);
@@ -407,10 +406,15 @@ conn_write_late(struct conn *c)
 {
 	const struct settings *s = c->worker->settings;
 	bool nothing = c->batch_left == c->batch_bytes;
+	struct mono after_pause = mono_add_ns(link_paused_until(c->link), write_deadline(c));
 	char deadline[TEXT_DURATION_MAX];
 
 	if (c->state == CONN_CLOSING) {
 		conn_forget_output(c);
+		return;
+	}
+	if (link_paused_until(c->link).ns != 0 && mono_before(c->worker->now, after_pause)) {
+		c->write_by = after_pause;
 		return;
 	}
 	if (c->state == CONN_OPENING) {

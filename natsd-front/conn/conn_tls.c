@@ -387,20 +387,10 @@ conn_tls_hang_up(struct conn *c)
 
 /* ---- in an image ---- */
 
-/* OpenSSL's last record is written like other output, whose failure spares input that waits for a rate limit. */
 int
 conn_tls_detach(struct conn *c)
 {
-	struct conn_tls_room *room;
-	int rc;
-
-	if (c->tls == NULL || c->tls->ssl == NULL)
-		return (0);
-	if ((room = room_of(&c->worker->io)) == NULL)
-		return (-1);
-	rc = tls_detach(c->tls, &room->sealed);
-	conn_mark_dirty(c);
-	return (keep_unsent(c, room->sealed.data, room->sealed.len) == 0 ? rc : -1);
+	return (c->tls == NULL || c->tls->ssl == NULL ? 0 : tls_detach(c->tls));
 }
 
 void
@@ -413,6 +403,7 @@ conn_tls_pack(const struct conn *c, struct image_out *out)
 		return;
 	assert(t->ssl == NULL || out->fd == -1);
 	tls_layer_pack(t->layer, &r);
+	r.key_wear = t->key_wear;
 	if (t->unsent != NULL) {
 		r.unsent = (struct str){ (const char *)t->unsent->data + t->unsent_at, t->unsent_end - t->unsent_at };
 		r.unsent_plain = t->sealed;

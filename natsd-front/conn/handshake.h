@@ -28,6 +28,7 @@ struct tls_handshake {
 	struct err why;
 	struct tls_ocsp_peer ocsp; /* zero until it is sent to ocsp/peer_check.h */
 	const char *kind;	   /* of the connection, for the events of that check */
+	bool is_past;		   /* the connection is inherited, so only a revocation fails that check */
 	bool busy;
 	bool begun; /* the first bytes were looked at */
 };

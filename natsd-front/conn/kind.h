@@ -11,6 +11,7 @@
 
 #include <sys/types.h>
 
+#include "natsd-front/base/keeping.h"
 #include "natsd-front/base/msg.h"
 #include "natsd-front/conn/parser.h"
 
@@ -65,7 +66,7 @@ struct conn_kind {
 
 	/* Writes its records for the next front, and changes nothing.  NULL: this kind is closed instead. */
 	void (*pack)(const struct conn *, struct image_out *);
-	bool (*is_keepable)(const struct conn *); /* the last word of conn_is_keepable(); may be NULL */
+	enum keeping (*keeping)(const struct conn *); /* the last word of conn_keeping(); may be NULL */
 	/* What a dialled one would be dialled with now.  NULL: the TLS of its kind's listener. */
 	struct tls_terms (*dial_terms)(const struct conn *);
 };

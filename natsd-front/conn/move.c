@@ -76,6 +76,7 @@ send_one(struct conn *c)
 		conn_no_memory(c, REASON_READ_ERROR, "its move to another worker");
 		return;
 	}
+	w->shared->moves_begun++;
 	detach(c, m.conn);
 	(void)settings_hold(m.settings);
 	if (is_route(m.conn)) {
@@ -129,6 +130,7 @@ conn_arrive(struct worker *w, const struct local_move *m)
 	struct conn *c = pool_get(w->conn_pool);
 	struct handle handle = c != NULL ? slots_add(slots_for(w, m->conn), c) : HANDLE_NONE;
 
+	w->shared->moves_ended++;
 	if (handle.life == 0) {
 		if (c != NULL)
 			pool_put(w->conn_pool, c);

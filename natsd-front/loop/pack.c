@@ -36,7 +36,7 @@ end_waits(struct worker *w)
 {
 	for (unsigned i = 0; i < PEER_COUNT; i++)
 		if (w->peers[i] != NULL)
-			dry_run_answer(&w->peers[i]->dry_runs, w, &(struct frame_traced){ .token = w->peers[i]->dry_runs.asked });
+			dry_runs_end(&w->peers[i]->dry_runs, w);
 	for (uint32_t i = 0; i < w->conns.size; i++) {
 		struct conn *c = slots_at(&w->conns, i);
 
@@ -151,7 +151,7 @@ pack_conns(const struct worker *w, enum pass pass, struct image_out *out, struct
 
 		if (c == NULL || pass_of(c) != pass)
 			continue;
-		if (!conn_is_keepable(c)) {
+		if (conn_keeping(c) != KEEP_IT) {
 			if (conn_is_established_link(c))
 				out->error = ECONNABORTED;
 			continue;

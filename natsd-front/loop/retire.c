@@ -11,6 +11,7 @@
 #include "natsd-front/conn/conn_image.h"
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/link/link.h"
+#include "natsd-front/link/pause.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/mqtt/broker_image.h"
@@ -25,6 +26,7 @@
 #define OUTPUT_MS 1000
 #define BACKLOG_MS 3000
 #define DETACHES_PER_TURN 128
+#define UNKEPT_LOGGED 3 /* connections, for each reason and worker */
 /* These end without any input from clients, and soon. */
 #define SHORT_PAUSES (CONN_PAUSE_RING | CONN_PAUSE_ORDER | CONN_PAUSE_ROLE | CONN_PAUSE_MARK)
 
@@ -123,7 +125,7 @@ choose(struct worker *w, uint32_t quota)
 	for (uint32_t i = 0; i < w->conns.size && r->chosen < quota; i++) {
 		struct conn *c = client_at(w, i);
 
-		if (c == NULL || (r->keeps && conn_is_keepable(c)))
+		if (c == NULL || (r->keeps && conn_keeping(c) == KEEP_IT))
 			continue;
 		c->flags |= CONN_RETIRING;
 		r->chosen++;
@@ -136,7 +138,9 @@ choose(struct worker *w, uint32_t quota)
 static bool
 holds_input(const struct conn *c)
 {
-	return (is_chosen(c) && c->at != NULL && (c->paused & ~(unsigned)SHORT_PAUSES) == 0);
+	unsigned soon = peer_has_ended(c->worker, PEER_JS) ? SHORT_PAUSES & ~CONN_PAUSE_ROLE : SHORT_PAUSES;
+
+	return (is_chosen(c) && c->at != NULL && (c->paused & ~soon) == 0);
 }
 
 /* Other servers go on sending requests, so the ring need not become empty. */
@@ -146,7 +150,7 @@ js_has_finished(struct worker *w)
 	struct peer *js = w->peers[PEER_JS];
 	struct ring *to;
 
-	if (js == NULL || js->faulty)
+	if (js == NULL || js->faulty || peer_has_ended(w, PEER_JS))
 		return (true);
 	to = ring_out_ring(js->to);
 	if (w->retire.last_request == UINT64_MAX)
@@ -237,29 +241,40 @@ drop_output(struct worker *w)
 
 /* ---- the count and the pause ---- */
 
+static bool
+counts_as_kept(const struct conn *c, struct local_counted *count)
+{
+	enum keeping why = conn_keeping(c);
+
+	if (count->verdicts[why]++ < UNKEPT_LOGGED && why != KEEP_IT)
+		conn_log_unkept(c, why);
+	return (why == KEEP_IT);
+}
+
 /* A route may be between two workers.  So ROUTE_WORKER counts all as keepable, and each worker subtracts its own that are not. */
 static void
 tell_count(struct worker *w)
 {
-	struct ctl_retiring n = { .is_early = w->early != NULL, .has_stalled_devices = mqtt_is_stalled(w),
-		.image_bytes = pack_worker_bytes(w) };
+	struct local_counted count = { .totals = { .is_early = w->early != NULL,
+		.has_stalled_devices = mqtt_is_stalled(w), .image_bytes = pack_worker_bytes(w) } };
+	struct ctl_retiring *n = &count.totals;
 
-	n.links = n.keepable_links = cluster_count_routes(cluster_of(w));
+	n->links = n->keepable_links = cluster_count_routes(cluster_of(w));
 	for (uint32_t i = 0; i < all_slots(w); i++) {
 		const struct conn *c = conn_at(w, i);
 
 		if (c == NULL)
 			continue;
 		if (c->state == CONN_OPENING || is_greeting(c)) {
-			n.opening++;
+			n->opening++;
 		} else if (c->listener == LISTENER_ROUTE) {
-			n.keepable_links -= !conn_is_keepable(c);
+			n->keepable_links -= !counts_as_kept(c, &count);
 		} else {
-			*(conn_is_link(c) ? &n.links : &n.clients) += 1;
-			*(conn_is_link(c) ? &n.keepable_links : &n.keepable) += conn_is_keepable(c);
+			*(conn_is_link(c) ? &n->links : &n->clients) += 1;
+			*(conn_is_link(c) ? &n->keepable_links : &n->keepable) += counts_as_kept(c, &count);
 		}
 	}
-	worker_say_main(w, LOCAL_COUNTED, &n, sizeof(n));
+	worker_say_main(w, LOCAL_COUNTED, &count, sizeof(count));
 }
 
 /* What cannot be kept by now has only just come from another worker, or cannot leave OpenSSL at this moment. */
@@ -268,7 +283,7 @@ keep_or_close(struct conn *c)
 {
 	if (c == NULL || c->state == CONN_CLOSING)
 		return (false);
-	if (conn_is_keepable(c) && conn_tls_detach(c) == 0)
+	if (conn_keeping(c) == KEEP_IT && conn_tls_detach(c) == 0)
 		return (true);
 	if (conn_is_established_link(c)) {
 		conn_log(c, LOG_LVL_WARN, "This link cannot be handed over, so all connections will be closed");
@@ -294,20 +309,30 @@ detach_some(struct worker *w)
 	return (r->next_slot >= all_slots(w));
 }
 
-/* natsd-raft's request for patience may stand in its unsent output, which would not move during the pause. */
 static bool
-may_hold_back_raft(const struct conn *c)
+carries_raft(const struct conn *c)
 {
-	return (c != NULL && c->waits_write && conn_is_established_link(c) && c->worker->settings->o.js_cluster_size > 0 &&
-	    (c->listener != LISTENER_LEAF || c->account->id == ACCOUNT_SYSTEM));
+	return (c->worker->settings->o.js_cluster_size > 0 && (c->listener != LISTENER_LEAF || c->account->id == ACCOUNT_SYSTEM));
+}
+
+/* Unsent output would not move during the pause.  Its announcement, or natsd-raft's request for patience, may stand there. */
+static bool
+may_hold_back_notice(const struct conn *c)
+{
+	return (c != NULL && c->waits_write && conn_is_established_link(c) && (link_knows_trails(c->link) || carries_raft(c)));
 }
 
 static void
-probe_backlogs(const struct worker *w)
+announce_on_links(const struct worker *w)
 {
-	for (uint32_t i = 0; i < all_slots(w); i++)
-		if (may_hold_back_raft(conn_at(w, i)))
-			link_ping_since(conn_at(w, i)->link, w->now.ns);
+	for (uint32_t i = 0; i < all_slots(w); i++) {
+		const struct conn *c = conn_at(w, i);
+
+		if (c != NULL && conn_is_established_link(c))
+			link_pause_announce(c->link);
+		if (may_hold_back_notice(c))
+			link_ping_since(c->link, w->now.ns);
+	}
 }
 
 static bool
@@ -316,7 +341,7 @@ awaits_backlog(const struct worker *w)
 	for (uint32_t i = 0; i < all_slots(w); i++) {
 		const struct conn *c = conn_at(w, i);
 
-		if (may_hold_back_raft(c) && c->link->pings.len > 0 && c->link->pinged < w->retire.began.ns)
+		if (may_hold_back_notice(c) && c->link->pings.len > 0 && c->link->pinged < w->retire.began.ns)
 			return (is_within(w, w->retire.began, BACKLOG_MS));
 	}
 	return (false);
@@ -339,8 +364,7 @@ retire_enter(struct worker *w, const struct local_retire *m)
 	if (w->retire.step == RETIRE_COUNT && w->retire.look_at.ns != 0) /* it is cancelled, but the main thread expects an answer */
 		tell_count(w);
 	w->retire = (struct retirement){ .step = m->step, .keeps = m->keeps, .began = w->now, .last_request = UINT64_MAX,
-		.has_lost_link = w->retire.has_lost_link,
-		.counted_at = m->step == RETIRE_COUNT ? wall_now() : w->retire.counted_at };
+		.has_lost_link = w->retire.has_lost_link };
 	if (m->step != RETIRE_NOT)
 		w->retire.look_at = w->now;
 	if (m->step == RETIRE_COUNT)
@@ -354,7 +378,7 @@ retire_enter(struct worker *w, const struct local_retire *m)
 	if (m->step == RETIRE_REPLIES && m->keeps)
 		peer_announce_pause(w);
 	if (m->step == RETIRE_DETACH)
-		probe_backlogs(w);
+		announce_on_links(w);
 	if (m->step == RETIRE_DEVICES)
 		mqtt_retire(w);
 	if (m->step == RETIRE_INPUT)
@@ -378,7 +402,7 @@ is_done(struct worker *w)
 	case RETIRE_DETACH:
 		return (detach_some(w) && !awaits_backlog(w));
 	case RETIRE_DEVICES:
-		return (mqtt_is_settled(w));
+		return (mqtt_is_settled(w) || peer_js_has_ended_everywhere(w));
 	case RETIRE_INPUT:
 		return (peer_pause_is_announced(w));
 	case RETIRE_NOT:

@@ -21,6 +21,7 @@
 #include "natsd-front/import/replies.h"
 #include "natsd-front/leaf/leaf_image.h"
 #include "natsd-front/link/interest_set.h"
+#include "natsd-front/link/pause.h"
 #include "natsd-front/loop/counters.h"
 #include "natsd-front/mqtt/broker_image.h"
 #include "natsd-front/mqtt/client.h"
@@ -329,9 +330,15 @@ unpack_record(struct unpack *u, const struct image_record *r, struct err *e)
 static void
 begin_all(const struct slots *conns)
 {
-	for (uint32_t i = 0; i < conns->size; i++)
-		if (slots_at(conns, i) != NULL)
-			conn_inherited_begin(slots_at(conns, i));
+	for (uint32_t i = 0; i < conns->size; i++) {
+		struct conn *c = slots_at(conns, i);
+
+		if (c == NULL)
+			continue;
+		conn_inherited_begin(c);
+		if (c->link != NULL && c->state != CONN_CLOSING)
+			link_pause_end(c->link);
+	}
 }
 
 static void

@@ -139,13 +139,22 @@ on_drop(struct helper_job *job)
 
 /* ---- one chain ---- */
 
+static bool
+is_excused(const struct check *k, const struct ocsp_result *r)
+{
+	const struct tls_ocsp_peer *o = &k->hs->ocsp;
+	bool is_revoked = r->failure == NULL ? r->answer.status == V_OCSP_CERTSTATUS_REVOKED : k->was_revoked;
+
+	return (o->warn_only || (!is_revoked && (k->hs->is_past || (!r->reached && o->allow_unreachable))));
+}
+
 /* Either moves on to the next certificate, or sets the reason. */
 static void
 judge(struct check *k, const struct ocsp_result *r)
 {
 	const struct tls_ocsp_peer *o = &k->hs->ocsp;
 	const char *problem = r->failure;
-	bool excused = o->warn_only || (!r->reached && o->allow_unreachable && !k->was_revoked);
+	bool excused = is_excused(k, r);
 	char name[ERR_TEXT_MAX];
 
 	if (problem == NULL && r->answer.status == V_OCSP_CERTSTATUS_REVOKED)

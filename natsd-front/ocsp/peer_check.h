@@ -3,7 +3,7 @@
  *
  * It is the last step of a handshake.  The worker sends the handshake to the main thread
  * (LOCAL_OCSP), which consults its cache and the responders, and returns it like a helper.  The audit of an
- * inherited connection does the same (conn/cert_audit.h).
+ * inherited connection does the same (conn/cert_audit.h), but fails only if a revocation is known.
  */
 #ifndef FRONT_OCSP_PEER_CHECK_H
 #define FRONT_OCSP_PEER_CHECK_H

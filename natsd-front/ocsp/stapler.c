@@ -32,6 +32,7 @@ struct staple {
 	struct event *timer;
 	struct ocsp_query *query;
 	bool only_dials; /* of a gateway entry: the server runs without it */
+	bool has_failed; /* an attempt to get it */
 };
 
 struct stapler {
@@ -83,7 +84,7 @@ on_report(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	for (const struct staple *s = all->staples; s != NULL && !failed; s = s->next)
-		if (s->der.len == 0 && !s->only_dials)
+		if (s->der.len == 0 && !s->only_dials && !s->has_failed)
 			return;
 	if (all->reported)
 		return;
@@ -111,13 +112,20 @@ renew_later(struct staple *s, int64_t most_s)
 	return (ms * NS_PER_MS);
 }
 
+static bool
+is_serving(const struct stapler *all)
+{
+	return (all->reported || all->setup.is_successor);
+}
+
 static void
 fail(struct staple *s, const char *why)
 {
 	char text[DURATION_TEXT_MAX];
 
 	duration_print(renew_later(s, RETRY_S), text);
-	if (s->stapler->reported || s->only_dials)
+	s->has_failed = true;
+	if (is_serving(s->stapler) || s->only_dials)
 		log_error("Bad OCSP status update for certificate '%s': %s, trying again in %s", s->file,
 		    why, text);
 	else
@@ -134,7 +142,7 @@ not_good(struct staple *s)
 	log_error("Received OCSP status for certificate '%s': %s", s->file, status);
 	if (s->only_dials || (all->o->ocsp != STAPLE_ALWAYS && all->o->ocsp != STAPLE_MUST))
 		return;
-	if (all->reported)
+	if (is_serving(all))
 		all->setup.revoked(all->setup.ctx);
 	else
 		err_set(&all->failure, "found existing OCSP status for certificate at '%s': %s", s->file,

@@ -18,6 +18,9 @@ struct stapler_setup {
 	void (*ready)(void *ctx, const char *failure);
 	void (*revoked)(void *ctx); /* later, in the modes `must` and `always` */
 	void *ctx;
+	/* The server is running already.  So a staple that cannot be had is logged like one that cannot be
+	 * renewed, and `ready` reports no failure. */
+	bool is_successor;
 };
 
 /* stapler_new - the settings must outlive it.  NULL: the reason. */

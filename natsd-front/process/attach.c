@@ -78,6 +78,7 @@ on_config(struct front *f, struct ctl_msg *m, struct err *e)
 		return (-1);
 	status_set_settings(f->status, f->settings);
 	options_set_log(&f->settings->o);
+	options_set_polling(&f->settings->o);
 	return (0);
 }
 
@@ -279,6 +280,7 @@ attach_one(struct front *f, struct ctl_msg *m, struct err *e)
 	case CTL_PACKED:
 	case CTL_ADOPTED:
 	case CTL_SERVE:
+	case CTL_TAKEN:
 	case CTL_STOP:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:

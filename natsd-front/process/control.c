@@ -23,6 +23,7 @@ on_ping(struct front *f, struct ctl_msg *m)
 
 	if (ctl_get_ping(m, &p) != 0)
 		fatal("broken PING");
+	log_flush();
 	if (f->monitor != NULL && !monitor_turns(f->monitor, mono_now()))
 		return; /* no answer: a thread hangs */
 	n.number = p.number;
@@ -114,7 +115,7 @@ on_usage(struct front *f, struct ctl_msg *m)
 {
 	struct ctl_usage u;
 
-	if ((f->supervisor_version == 0 ? ctl_get_usage_0(m, &u) : ctl_get_usage(m, &u)) != 0)
+	if (ctl_get_usage_of(f->supervisor_version, m, &u) != 0)
 		fatal("broken USAGE");
 	status_usage_came(f->status, &u);
 }
@@ -268,6 +269,7 @@ front_obey(struct front *f, struct ctl_msg *m)
 	case CTL_PACKED:
 	case CTL_ADOPTED:
 	case CTL_SERVE:
+	case CTL_TAKEN:
 	case CTL_STOPPED:
 	case CTL_USAGE_ASK:
 	case CTL_PROBED:
@@ -362,7 +364,7 @@ said(struct front *f, unsigned worker, const struct ring_rec *rec)
 	struct local_session session;
 	struct local_peer_state st;
 	struct local_number n;
-	struct ctl_retiring count;
+	struct local_counted count;
 	uint32_t chosen;
 
 	switch (rec->type) {

@@ -14,11 +14,13 @@
 #include "common/options/tls_options.h"
 #include "natsd-front/deliver/sequencer.h"
 #include "natsd-front/import/import.h"
+#include "natsd-front/link/links.h"
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/process/front.h"
 #include "natsd-front/loop/gather.h"
 #include "natsd-front/worker/helpers.h"
+#include "natsd-front/monitor/problem/problem_log.h"
 #include "natsd-front/monitor/monitor.h"
 #include "natsd-front/monitor/press.h"
 #include "natsd-front/role/peer.h"
@@ -29,6 +31,7 @@
 #include "natsd-front/request/conns_event.h"
 
 #define SYNCED_WAIT_MS 250 /* clients are let in by then, whoever is not ready */
+#define CONFIRM_LINKS_MS 3000 /* READY waits so long for inherited links to answer */
 #define STARTED_MS 200 /* then nothing of the start is needed any more */
 #define HELPERS_MOST 16 /* threads of a class */
 
@@ -141,10 +144,25 @@ on_ctl(evutil_socket_t fd, short what, void *arg)
 	arm_ctl_write(f);
 }
 
+/* It ends a hand-over, whose reply names the links that were lost. */
+static void
+say_ready(evutil_socket_t fd, short what, void *arg)
+{
+	struct front *f = arg;
+	const struct links *links = f->shared->links;
+
+	(void)fd;
+	(void)what;
+	if (links != NULL && links->unconfirmed > 0 && mono_before(mono_now(), f->ready_by) &&
+	    event_base_once(f->base, -1, EV_TIMEOUT, say_ready, f, &(struct timeval){ .tv_usec = 1000 }) == 0)
+		return;
+	ctl_send_ready(f->ctl, &(struct ctl_ready){ .lost_links = links != NULL ? links->lost : 0 }, NULL);
+	arm_ctl_write(f);
+}
+
 void
 front_open(struct front *f)
 {
-	struct ctl_ready ready = { 0 };
 	struct err e;
 
 	if (!f->waits_synced || f->shared->lacks_staples || f->waits_ocsp_cache || f->waits_resolver ||
@@ -155,8 +173,8 @@ front_open(struct front *f)
 	event_del(f->synced_event);
 	if (accept_begin(f, &e) != 0)
 		fatal("natsd-front: %s", e.text);
-	ctl_send_ready(f->ctl, &ready, NULL);
-	arm_ctl_write(f);
+	f->ready_by = mono_add_ms(mono_now(), CONFIRM_LINKS_MS);
+	say_ready(-1, 0, f);
 }
 
 static void
@@ -253,7 +271,8 @@ static int
 make_press(struct front *f, struct err *e)
 {
 	f->press = f->shared->press = press_new(f->shared, f->status);
-	return (f->press == NULL ? err_set(e, "no memory for pages") : 0);
+	f->shared->problem_log = problem_log_new(f->shared);
+	return (f->press == NULL || f->shared->problem_log == NULL ? err_set(e, "no memory for pages") : 0);
 }
 
 /* Slow jobs take no more than half of the processors, so that workers go on. */
@@ -287,7 +306,7 @@ static int
 make_resolver(struct front *f, struct err *e)
 {
 	struct resolver_setup setup = { .base = f->base, .http = f->http, .shared = f->shared, .ctx = f,
-		.restarted = f->hello.cid_base > 0, .updates = f->updates,
+		.restarted = f->hello.cid_base > 0, .updates = f->updates, .js = &f->peers[PEER_JS],
 		.tell_workers = resolver_tells, .ready = resolver_ready };
 	const struct options *o = &f->settings->o;
 
@@ -339,11 +358,6 @@ front_make(struct front *f, struct err *e)
 		f->shared->tls_rate.most = o->tls->rate_limit;
 	if (make_accounts(f, e) != 0 || make_helpers(f, e) != 0 || make_press(f, e) != 0)
 		return (-1);
-	/*
-	 * Polling must not take the time of who is waited for: with two processors the other one is
-	 * the client's, and each worker may need one.
-	 */
-	f->shared->may_spin = o->processors > 2 && o->processors > (int64_t)n;
 	if (doorbell_make(&f->bell, e) != 0 || main_events(f, e) != 0)
 		return (-1);
 	status_main_bell(f->status, &f->bell);

@@ -50,6 +50,8 @@ struct front_retirement { /* retire.c */
 	unsigned busy;		   /* workers that have not finished that step */
 	unsigned counts_owed;	   /* RETIRE messages without an answer */
 	struct ctl_retiring count; /* the last one, or the one under way */
+	uint32_t verdicts[KEEPINGS]; /* of that count */
+	uint32_t moves_ended;	   /* shared->moves_ended when it began */
 	struct event *look;	   /* for what the main thread waits for itself */
 	struct mono committed, round_began, step_began;
 	bool is_last_round;
@@ -102,6 +104,7 @@ struct front {
 	bool waits_synced;    /* clients are let in after SYNCED, or 250 ms */
 	unsigned synced;      /* roles that said it, as bits */
 	struct event *synced_event;
+	struct mono ready_by; /* READY waits no longer for inherited links */
 
 	enum front_lame lame;
 	struct event *lame_event;
@@ -196,7 +199,7 @@ void accept_settings(struct front *);
 
 /* ---- retire.c ---- */
 void retire_asked(struct front *, struct ctl_msg *); /* RETIRE */
-void retire_counted(struct front *, const struct ctl_retiring *); /* by one worker */
+void retire_counted(struct front *, const struct local_counted *); /* by one worker */
 void retire_begin(struct front *); /* STOP with `restart` */
 void retire_step_done(struct front *, uint32_t chosen); /* by one worker */
 

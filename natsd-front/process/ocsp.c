@@ -31,7 +31,7 @@ on_cache(void *arg)
 {
 	struct front *f = arg;
 	struct stapler_setup setup = { .net = { f->base, f->http }, .ready = on_first_staples,
-		.cache = &f->ocsp_cache, .revoked = on_revoked, .ctx = f };
+		.cache = &f->ocsp_cache, .revoked = on_revoked, .ctx = f, .is_successor = f->shared->restarted };
 	struct err e;
 
 	if (f->shared->lacks_staples && f->stapler == NULL &&

@@ -20,12 +20,15 @@
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/role/peer.h"
 
+#define REPORT_EVERY_MS 500
+
 struct adoption {
 	struct front *front;
 	struct unpack unpack;
 	struct ctl_msg sockets; /* the last SOCKETS */
 	int used;		/* of its descriptors */
 	uint32_t taken;		/* in all */
+	struct mono report_at;	/* that the work goes on */
 };
 
 /* The kept clients go with the server if that stops now. */
@@ -133,6 +136,8 @@ take_socket(void *ctx, enum listener_id id, struct local_adopt *a, struct err *e
 	if (ad->used == ad->sockets.nfds) {
 		if (await(ad->front, CTL_SOCKETS, &ad->sockets, e) != 0)
 			return (-1);
+		if (ad->front->supervisor_version >= 4 && ctl_send_taken(ad->front->ctl, &(struct ctl_taken){ 0 }, e) != 0)
+			return (-1);
 		ad->used = 0;
 	}
 	a->fd = ad->sockets.fds[ad->used++];
@@ -170,6 +175,18 @@ put_accounts_in_service(struct front *f)
 	} while (!workers_have_heard_all(f));
 }
 
+/* The supervisor's deadline then begins anew: the previous executable would only repeat this work. */
+static void
+report_progress(struct adoption *ad)
+{
+	struct mono now = mono_now();
+
+	if (mono_before(now, ad->report_at))
+		return;
+	ad->report_at = mono_add_ms(now, REPORT_EVERY_MS);
+	(void)ctl_send_pong(ad->front->ctl, &(struct ctl_pong){ .number = 0 }, NULL);
+}
+
 static int
 read_records(struct adoption *ad, struct image_in *in, struct err *e)
 {
@@ -181,6 +198,7 @@ read_records(struct adoption *ad, struct image_in *in, struct err *e)
 
 		if (image_get(in, &r, e) != 0)
 			return (-1);
+		report_progress(ad);
 		if (r.type == IMAGE_ACCOUNT && f->resolver != NULL) {
 			resolver_unpack(f->resolver, &r.account);
 			continue;

@@ -46,7 +46,9 @@ static int
 await_room(struct ctl *ctl, struct err *e)
 {
 	do {
-		if (poll(&(struct pollfd){ .fd = ctl_fd(ctl), .events = POLLOUT }, 1, -1) == -1 && errno != EINTR)
+		struct pollfd room = { .fd = ctl_fd(ctl), .events = POLLOUT };
+
+		if ((ctl_is_crowded(ctl) ? poll(NULL, 0, CTL_CROWDED_MS) : poll(&room, 1, -1)) == -1 && errno != EINTR)
 			return (err_sys(e, "poll"));
 		if (ctl_flush(ctl, e) != 0)
 			return (-1);
@@ -54,11 +56,29 @@ await_room(struct ctl *ctl, struct err *e)
 	return (0);
 }
 
+/* Other messages no longer concern this front: the supervisor tells its successor what that needs. */
 static int
-send_sockets(struct ctl *ctl, const struct pack_sockets *sockets, struct err *e)
+await_taken(struct front *f, struct err *e)
+{
+	struct ctl_msg m;
+
+	do {
+		if (front_await(f, &m, e) != 0)
+			return (-1);
+		ctl_msg_close(&m);
+	} while (m.type != CTL_TAKEN);
+	return (0);
+}
+
+/* An earlier supervisor does not answer, so only the kernel's refusals slow this down. */
+static int
+send_sockets(struct front *f, const struct pack_sockets *sockets, struct err *e)
 {
 	for (uint32_t at = 0; at < sockets->n; at += CTL_FDS_MAX) {
-		if (await_room(ctl, e) != 0 || ctl_send_sockets(ctl, sockets->at + at, (int)MIN(sockets->n - at, CTL_FDS_MAX), e) != 0)
+		bool is_window_full = f->supervisor_version >= 4 && at / CTL_FDS_MAX >= CTL_SOCKETS_WINDOW;
+
+		if (await_room(f->ctl, e) != 0 || (is_window_full && await_taken(f, e) != 0) ||
+		    ctl_send_sockets(f->ctl, sockets->at + at, (int)MIN(sockets->n - at, CTL_FDS_MAX), e) != 0)
 			return (-1);
 		KILL_POINT("front: sockets sent");
 	}
@@ -74,7 +94,7 @@ parcel_pack(struct front *f, struct err *e)
 	front_hear(f);
 	pack_settle(f->shared);
 	KILL_POINT("front: settled");
-	rc = write_image(f, &sockets, e) != 0 ? -1 : send_sockets(f->ctl, &sockets, e);
+	rc = write_image(f, &sockets, e) != 0 ? -1 : send_sockets(f, &sockets, e);
 	free(sockets.at);
 	if (rc != 0 || ctl_send_packed(f->ctl, &(struct ctl_packed){ .closed = f->retire.closed }, e) != 0 || await_room(f->ctl, e) != 0)
 		return (-1);

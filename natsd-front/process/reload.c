@@ -225,6 +225,7 @@ reload_use(struct front *f, uint32_t generation)
 	f->next = NULL;
 	status_set_settings(f->status, f->settings);
 	options_set_log(&f->settings->o);
+	options_set_polling(&f->settings->o);
 	accept_settings(f);
 	front_ocsp_use(f);
 	if (front_begin_sub_log(f, &e) != 0)

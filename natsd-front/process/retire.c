@@ -32,7 +32,9 @@ static void
 begin_count(struct front *f)
 {
 	f->retire.count = (struct ctl_retiring){ .image_version = IMAGE_VERSION };
+	memset(f->retire.verdicts, 0, sizeof(f->retire.verdicts));
 	f->retire.busy = f->shared->nworkers;
+	f->retire.moves_ended = f->shared->moves_ended;
 	tell_step(f, RETIRE_COUNT, 0);
 	if (f->retire.step == RETIRE_NOT)
 		tell_step(f, RETIRE_NOT, 0);
@@ -54,12 +56,32 @@ retire_asked(struct front *f, struct ctl_msg *m)
 		begin_count(f);
 }
 
+/* The reasons travel as text, so that a new one needs no new supervisor.  The log has them under any supervisor. */
+static void
+send_count(const struct front *f)
+{
+	struct ctl_retiring count = f->retire.count;
+	struct buf text = BUF_INIT(CTL_TEXT_MAX);
+
+	for (enum keeping why = KEEP_IT + 1; why < KEEPINGS; why++)
+		if (f->retire.verdicts[why] > 0)
+			(void)buf_addf(&text, "%s%s: %u", text.len > 0 ? ", " : "", keeping_text(why), f->retire.verdicts[why]);
+	count.reasons = buf_str(&text);
+	if (text.len > 0)
+		log_warn("Connections that cannot be handed over: " STR_FMT, STR_ARG(count.reasons));
+	(void)ctl_send_retiring_to(f->supervisor_version, f->ctl, &count, NULL);
+	buf_free(&text);
+}
+
 /* Each RETIRE gets a count of its own.  Nothing is accepted or dialled any more, so the last one stays true. */
 void
-retire_counted(struct front *f, const struct ctl_retiring *part)
+retire_counted(struct front *f, const struct local_counted *counted)
 {
+	const struct ctl_retiring *part = &counted->totals;
 	struct ctl_retiring *sum = &f->retire.count;
 
+	for (enum keeping why = 0; why < KEEPINGS; why++)
+		f->retire.verdicts[why] += counted->verdicts[why];
 	sum->clients += part->clients;
 	sum->links += part->links;
 	sum->opening += part->opening;
@@ -70,10 +92,11 @@ retire_counted(struct front *f, const struct ctl_retiring *part)
 	sum->image_bytes += part->image_bytes;
 	if (--f->retire.busy > 0)
 		return;
+	sum->opening += f->shared->moves_begun - f->retire.moves_ended; /* both workers may have missed such a connection */
 	if (sum->keepable_links > sum->links) /* below zero, by a route that was registered during the count */
 		sum->keepable_links = 0;
 	sum->image_bytes += parcel_bytes(f);
-	(void)(f->supervisor_version >= 3 ? ctl_send_retiring : f->supervisor_version == 2 ? ctl_send_retiring_2 : ctl_send_retiring_1)(f->ctl, sum, NULL);
+	send_count(f);
 	KILL_POINT("front: retire counted");
 	if (--f->retire.counts_owed > 0)
 		begin_count(f);

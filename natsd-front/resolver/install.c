@@ -143,13 +143,16 @@ uninstall(struct entry *e)
 		replace(e, NULL);
 }
 
-/* An expired JWT cannot bring an account into service, but it can take one out. */
+/*
+ * An expired JWT admits no login.  It can replace another one, and it lets JetStream keep the
+ * account's streams and replicas running, as they were when the JWT expired.
+ */
 static int
 check_successor(const struct entry *e, const struct jwt *next, struct err *err)
 {
 	const struct claimed *present = entry_claimed(e);
 
-	if ((present == NULL || next->not_before > jwt_now()) &&
+	if (((present == NULL && !e->has_streams) || next->not_before > jwt_now()) &&
 	    jwt_check_time(next, jwt_now(), err) != 0)
 		return (-1);
 	return (trust_check_newer(e->resolver->settings->trust, next,
@@ -160,6 +163,7 @@ int
 install_token(struct entry *e, struct str token, struct err *err)
 {
 	const struct claimed *present = entry_claimed(e);
+	enum trust_time when = present == NULL && e->inherited ? TRUST_EARLIER : TRUST_NOW;
 	struct claimed *c;
 	bool invalid;
 
@@ -167,7 +171,7 @@ install_token(struct entry *e, struct str token, struct err *err)
 		token = updates_latest(e, token);
 	if (present != NULL && str_eq(present->claims.jwt.token, token))
 		return (0);
-	if ((c = claimed_new(e->resolver->settings, str_of(e->name), token, &invalid, err)) == NULL)
+	if ((c = claimed_new(e->resolver->settings, when, str_of(e->name), token, &invalid, err)) == NULL)
 		return (-1);
 	if (check_successor(e, &c->claims.jwt, err) != 0 ||
 	    (present != NULL && updates_note(e, token, err) != 0)) {
@@ -213,7 +217,7 @@ want_for_jetstream(struct resolver *r, struct str name)
 {
 	struct entry *e = load_want(r, name);
 
-	if (e == NULL || r->o->js_cluster_size != 0)
+	if (e == NULL)
 		return;
 	e->has_streams = true;
 	if (e->lacks_storage)

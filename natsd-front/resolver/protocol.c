@@ -136,7 +136,7 @@ serve_update(struct resolver *r, struct errand *errand)
 	struct err why;
 	bool invalid;
 	struct claimed *c =
-	    claimed_new(r->settings, errand->account, str_trim(errand->body), &invalid, &why);
+	    claimed_new(r->settings, TRUST_NOW, errand->account, str_trim(errand->body), &invalid, &why);
 
 	if (c == NULL)
 		refuse_update(r, errand, invalid, why.text);

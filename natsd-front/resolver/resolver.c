@@ -87,7 +87,8 @@ entry_tell_workers(struct entry *e, enum local_type type, struct local_account m
 bool
 entry_is_loading(const struct entry *e)
 {
-	return (e->wanted || e->fetching || mono_before(mono_now(), e->js_until));
+	return (e->wanted || e->fetching ||
+	    (mono_before(mono_now(), e->js_until) && !ctl_peer_has_ended(e->resolver->setup.js->state)));
 }
 
 static void
@@ -196,10 +197,14 @@ on_tick(evutil_socket_t fd, short what, void *arg)
 static void
 want_known(struct account *a, void *resolver)
 {
-	struct entry *e = load_want(resolver, str_of(a->name));
+	struct resolver *r = resolver;
+	struct entry *e = load_want(r, str_of(a->name));
+	struct access_jetstream limits;
 
-	if (e != NULL)
-		link_again(e); /* a reload may have changed whom the operators trust */
+	if (e == NULL)
+		return;
+	e->has_streams |= account_table_limits(r->setup.shared->accounts.table, a->id, &limits) && limits.enabled;
+	link_again(e); /* a reload may have changed whom the operators trust */
 }
 
 void

@@ -22,6 +22,7 @@ struct resolver_setup {
 	struct lookup_link *http; /* for the URL resolver */
 	struct shared *shared;
 	struct update_log *updates; /* CTL_STORE_UPDATES, mapped; NULL with a directory */
+	const struct local_peer_state *js; /* as the main thread knows it */
 	bool restarted; /* an earlier front has served clients: an unreachable URL is not fatal */
 	void (*tell_workers)(void *ctx, enum local_type, const void *, uint32_t n);
 	void (*ready)(void *ctx); /* the stored JWTs are read; again after a reload */

@@ -11,13 +11,15 @@ resolver_pack(const struct resolver *r, struct image_out *out)
 
 	NAME_LIST_FOREACH(e, &r->entries) {
 		const struct claimed *c = entry_claimed(e);
+		bool has_expired = c != NULL && claimed_expired(c);
+		bool has_streams = e->has_streams || (has_expired && c->claims.account.jetstream.enabled);
 
-		if (c != NULL && claimed_expired(c))
+		if (has_expired && !has_streams)
 			c = NULL;
-		if (c != NULL || e->has_streams || e->wanted || e->fetching)
+		if (c != NULL || has_streams || e->wanted || e->fetching)
 			image_put_account(out, &(struct image_account){ .name = str_of(e->name),
 			    .token = c != NULL ? c->claims.jwt.token : STR_NONE,
-			    .is_bootstrapped = c != NULL && c->claims.jwt.token.n == 0, .has_streams = e->has_streams });
+			    .is_bootstrapped = c != NULL && c->claims.jwt.token.n == 0, .has_streams = has_streams });
 	}
 }
 
@@ -30,12 +32,13 @@ resolver_unpack(struct resolver *r, const struct image_account *a)
 	if (e == NULL)
 		return;
 	e->has_streams = a->has_streams;
+	e->inherited = !a->is_bootstrapped && a->token.n > 0;
 	if (a->is_bootstrapped)
 		load_bootstrap(e);
-	else if (a->token.n > 0 && install_token(e, a->token, &why) != 0)
+	if (e->inherited && install_token(e, a->token, &why) != 0) {
 		log_warn("Account [%s]: the JWT that was handed over is not used: %s", e->name, why.text);
-	else
-		e->inherited = a->token.n > 0;
+		e->inherited = false;
+	}
 	e->js_until = (struct mono){ 0 }; /* natsd-js has its limits from the previous front */
 }
 

@@ -33,7 +33,7 @@ struct entry {
 	bool busy;
 
 	char *token, *deletion; /* stored; NULL: none */
-	int64_t expires;	/* of the token */
+	int64_t expires;	/* when the token leaves the store; 0: never */
 	char *update;		/* see updates.c; NULL: none */
 	struct mono used;
 	bool stale;	   /* not seen by the scan under way */
@@ -48,7 +48,7 @@ struct entry {
 	unsigned reviews;	 /* that workers have not finished */
 	struct buf cids;	 /* uint64_t: its connections, if they are too many */
 	struct mono js_until;	 /* waits for natsd-js until then */
-	bool has_streams;	 /* in the store of a single server, as natsd-js has reported */
+	bool has_streams;	 /* natsd-js has asked for it because of its streams, or serves it already */
 	bool lacks_storage;	 /* it has no JetStream because its limits were refused */
 
 	struct links *links, *retired;

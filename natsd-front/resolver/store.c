@@ -33,12 +33,24 @@ set_text(char **to, struct str text)
 	*to = text.n == 0 ? NULL : strndup(text.p, text.n);
 }
 
+/* A JWT that enables JetStream stays when it has expired, since the account's streams need it after a restart. */
+static int64_t
+removal_time(struct str token)
+{
+	struct arena arena = ARENA_INIT;
+	struct account_claims claims = { .jwt.expires = 0 };
+	int64_t at = jwt_parse(&claims.jwt, token, JWT_ACCOUNT, &arena, NULL) == 0 ? claims.jwt.expires : 0;
+
+	if (at != 0 && account_claims_read(&claims, &arena, NULL) == 0 && claims.account.jetstream.enabled)
+		at = 0;
+	arena_free(&arena);
+	return (at);
+}
+
 static void
 set_token(struct entry *e, struct str token)
 {
 	struct resolver *r = e->resolver;
-	struct arena arena = ARENA_INIT;
-	struct jwt jwt;
 
 	e->stale = false;
 	e->used = mono_now();
@@ -54,8 +66,7 @@ set_token(struct entry *e, struct str token)
 		return;
 	toggle_hash(r, str_of(e->token));
 	r->stored++;
-	e->expires = jwt_parse(&jwt, token, JWT_ACCOUNT, &arena, NULL) == 0 ? jwt.expires : 0;
-	arena_free(&arena);
+	e->expires = removal_time(token);
 	if (e->account != NULL || e->imported || e->fetching)
 		install_stored(e);
 }
@@ -174,7 +185,7 @@ store_merge(struct entry *e, struct str token, store_done *done)
 		done(e, NULL, NULL);
 		return;
 	}
-	c = claimed_new(e->resolver->settings, str_of(e->name), token, &invalid, &why);
+	c = claimed_new(e->resolver->settings, TRUST_NOW, str_of(e->name), token, &invalid, &why);
 	if (c != NULL && is_newer(e, &c->claims.jwt))
 		store_save(e, &c->claims.jwt, done, NULL);
 	else
@@ -211,7 +222,7 @@ preload_problem(const struct entry *e)
 		return ("removed");
 	if (str_eq(str_of(e->token), e->account->claimed->claims.jwt.token))
 		return (NULL);
-	c = claimed_new(e->resolver->settings, str_of(e->name), str_of(e->token), &invalid, NULL);
+	c = claimed_new(e->resolver->settings, TRUST_NOW, str_of(e->name), str_of(e->token), &invalid, NULL);
 	valid = c != NULL;
 	claimed_release(c);
 	return (valid ? NULL : "bad claims");

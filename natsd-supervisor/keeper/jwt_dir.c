@@ -59,7 +59,7 @@ save(const struct jwt_dir *d, const struct keep_msg *m, struct arena *arena, str
 	struct str stored, deletion;
 	struct jwt jwt;
 
-	if (trust_account(d->trust, m->account, m->text, &jwt, arena, e) != 0 ||
+	if (trust_account(d->trust, TRUST_NOW, m->account, m->text, &jwt, arena, e) != 0 ||
 	    read_file(d, name_of(m->account, LIVE), &stored, arena, e) != 0 ||
 	    read_file(d, name_of(m->account, DELETED), &deletion, arena, e) != 0 ||
 	    trust_check_newer(d->trust, &jwt, stored, deletion, e) != 0)

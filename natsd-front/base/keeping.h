@@ -1,0 +1,28 @@
+/*
+ * keeping - whether a connection can be handed to the next front, and if not, why.
+ *
+ * conn_keeping() in conn/conn_image.h decides.
+ */
+#ifndef FRONT_BASE_KEEPING_H
+#define FRONT_BASE_KEEPING_H
+
+enum keeping {
+	KEEP_IT,
+	UNKEPT_UNFINISHED, /* it is opening or closing */
+	UNKEPT_CIPHER,
+	UNKEPT_KEY_UPDATE,
+	UNKEPT_TLS_PROXY,
+	UNKEPT_PLAIN,
+	UNKEPT_NO_CERTIFICATE,
+	UNKEPT_PIN,
+	UNKEPT_AUTHORITY,
+	UNKEPT_LOGIN, /* this and the following are not about TLS */
+	UNKEPT_LEAF_PERMISSIONS,
+	UNKEPT_LEAF_SETTINGS,
+	KEEPINGS
+};
+
+/* keeping_text - a phrase for the operator, such as "removed authority".  Static. */
+const char *keeping_text(enum keeping);
+
+#endif
