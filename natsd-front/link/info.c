@@ -64,6 +64,8 @@ static const struct json_field fields[] = {
 	{ KEY(info_on_connect, BOOL) },
 	{ KEY(acc_is_sys, BOOL) },
 	{ KEY(natsd_trails, BOOL) },
+	{ KEY(natsd_short_tickets, BOOL) },
+	{ KEY(natsd_line_max, INT) },
 	{ KEY(import, RECORD), .record = &link_subjects_record },
 	{ KEY(export, RECORD), .record = &link_subjects_record },
 };

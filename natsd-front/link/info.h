@@ -29,7 +29,8 @@ struct link_info { /* by key; absent texts are empty */
 	uint64_t client_id;
 	bool headers, auth_required, tls_required, tls_verify, jetstream, cluster_dynamic, ldm;
 	bool lnoc, lnocu, ln, gateway_nrp, gateway_iom, connect_info, info_on_connect, acc_is_sys;
-	bool natsd_trails;
+	bool natsd_trails, natsd_short_tickets;
+	int64_t natsd_line_max; /* bytes of a line that it accepts on a leaf connection */
 };
 
 /* link_parse_info - the result lies in the JSON and the arena.  0; -1: `why` has the reason. */

@@ -8,6 +8,7 @@
 #include "natsd-front/conn/pending_links.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/link.h"
+#include "natsd-front/link/pause.h"
 
 #define LINE_FACTOR 16u /* times max_control_line */
 #define PUT_BYTES 4096u
@@ -112,6 +113,7 @@ op_ping(void *ctx)
 {
 	struct conn *c = ctx;
 
+	link_pause_hear(c->link, c->parser.remark);
 	interest_update(c->worker);
 	conn_put(c, "PONG\r\n", 6);
 	return (next(c));
@@ -134,6 +136,7 @@ op_pong(void *ctx)
 	struct conn *c = ctx;
 
 	note_answer(c->link);
+	link_pause_answered(c->link);
 	if (c->pings_out != 0)
 		c->rtt_ns = mono_diff_ns(mono_now(), c->rtt_from);
 	c->pings_out = 0;
@@ -231,15 +234,15 @@ link_start_pings(struct server_link *l)
 	wake_in(l->conn, ping_interval(l) < NS_PER_S ? ping_interval(l) : NS_PER_S);
 }
 
-static struct mono
-send_ping(struct server_link *l)
+struct mono
+link_send_ping(struct server_link *l, struct str line)
 {
 	struct mono now = mono_now();
 
 	if (buf_add(&l->pings, &now.ns, sizeof(now.ns)) != 0)
 		conn_no_memory(l->conn, REASON_WRITE_ERROR, "a ping");
 	else
-		conn_put(l->conn, "PING\r\n", 6);
+		conn_put(l->conn, line.p, line.n);
 	return (now);
 }
 
@@ -247,7 +250,7 @@ void
 link_ping(struct server_link *l)
 {
 	l->conn->pings_out++;
-	l->conn->rtt_from = send_ping(l);
+	l->conn->rtt_from = link_send_ping(l, STR("PING\r\n"));
 }
 
 void
@@ -258,7 +261,7 @@ link_ping_since(struct server_link *l, int64_t time)
 	if (l->pings.len > 0)
 		memcpy(&last, l->pings.data + l->pings.len - sizeof(last), sizeof(last));
 	if (l->pinging && last < time)
-		(void)send_ping(l);
+		(void)link_send_ping(l, STR("PING\r\n"));
 }
 
 void
@@ -268,6 +271,8 @@ link_ping_due(struct conn *c)
 
 	if (c->parser.connect_only) {
 		link_refuse(l, REASON_AUTH_TIMEOUT, "Authentication Timeout");
+	} else if (l->pinging && mono_before(c->worker->now, l->paused_until)) {
+		wake_in(c, ping_interval(l));
 	} else if (!l->pinging || c->pings_out >= ping_max(l)) {
 		c->worker->stats.stale_conns++;
 		c->worker->stats.linked[c->kind->source].stale++;
@@ -373,6 +378,7 @@ link_end(struct server_link *l, const char *host)
 	conn_log(c, LOG_LVL_INFO, "%s connection closed: %s%s%s%s%s", c->kind->name,
 	    reason_text(c->reason), named ? " - Remote: " : "", l->name,
 	    host != NULL ? host_label : "", host != NULL ? host : "");
+	link_pause_closed(l);
 	link_shut(l);
 	buf_free(&l->pings);
 	c->link = NULL;

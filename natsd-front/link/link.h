@@ -56,6 +56,7 @@ void link_deadline(struct server_link *, int64_t ns);
 void link_start_pings(struct server_link *);
 void link_ping(struct server_link *); /* now */
 void link_ping_since(struct server_link *, int64_t time); /* unless one has left since; it does not count for ping_max */
+struct mono link_send_ping(struct server_link *, struct str line); /* nor does this one; returns its time */
 void link_ping_due(struct conn *);
 void link_count_slow(struct conn *); /* for conn_kind.slow */
 
@@ -120,7 +121,7 @@ bool link_deliver(struct server_link *, struct account *, struct link_msg *);
 /* link_read_queues - the groups and marks of a message, as link_read_msg() reads them.  False: the link is closing. */
 bool link_read_queues(struct server_link *, struct str words, struct link_msg *);
 
-/* link_put_reply - the reply subject as a link carries it, like way_back_put(). */
+/* link_put_reply - the reply subject as a link carries it, in place of the buffer's content.  0; -1: no memory. */
 int link_put_reply(struct buf *, const struct msg *);
 
 /* It stands among the queue groups, where other servers ignore it. */
@@ -131,6 +132,8 @@ struct link_form {
 	struct str origin, account; /* may be empty; an origin makes it the LMSG of routes */
 	struct str reply_prefix;
 	struct str ticket; /* on a leaf connection; may be empty */
+	uint32_t line_max; /* bytes; 0: what this server accepts */
+	bool is_ticket_short; /* it follows the "+" or "|", without a mark */
 	bool large; /* a server has made it, and it may exceed max_payload */
 };
 
