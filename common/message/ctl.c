@@ -48,6 +48,7 @@ struct ctl {
 	uint32_t life;
 	struct kept *kept, **kept_end;
 	unsigned nkept;
+	bool is_crowded;
 	uint8_t in[HEAD_BYTES + PAYLOAD_MAX];
 };
 
@@ -253,7 +254,7 @@ ctl_msg_close(struct ctl_msg *msg)
 
 /* 1: gone; 0: the socket takes nothing now; -1. */
 static int
-packet_send(const struct ctl *ctl, const void *bytes, size_t n, const int *fds, int nfds,
+packet_send(struct ctl *ctl, const void *bytes, size_t n, const int *fds, int nfds,
     struct err *err)
 {
 	union {
@@ -277,7 +278,8 @@ packet_send(const struct ctl *ctl, const void *bytes, size_t n, const int *fds, 
 	do
 		sent = sendmsg(ctl->fd, &hdr, MSG_DONTWAIT | MSG_NOSIGNAL);
 	while (sent == -1 && errno == EINTR);
-	if (sent == -1 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS))
+	ctl->is_crowded = sent == -1 && (errno == EMFILE || errno == ETOOMANYREFS); /* OpenBSD's word, and Linux's */
+	if (sent == -1 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS || ctl->is_crowded))
 		return (0);
 	if (sent == -1)
 		return (err_sys(err, "control socket of %s", role_name(ctl->other)));
@@ -358,4 +360,10 @@ bool
 ctl_wants_write(const struct ctl *ctl)
 {
 	return (ctl->kept != NULL);
+}
+
+bool
+ctl_is_crowded(const struct ctl *ctl)
+{
+	return (ctl->kept != NULL && ctl->is_crowded);
 }

@@ -53,7 +53,7 @@
  */
 #define CTL_VERSION 12u
 #define CTL_STAMP (0x6e000000u | CTL_VERSION << 16 | FRAME_VERSION << 8 | RING_VERSION)
-#define CTL_FRONT_VERSION 3u
+#define CTL_FRONT_VERSION 4u
 #define CTL_FRONT_OLDEST 0u
 #define CTL_FRONT_STAMP (CTL_STAMP + (CTL_FRONT_VERSION << 24))
 
@@ -126,12 +126,13 @@ enum ctl_store {
 
 struct ctl_store_msg { uint32_t kind; }; /* fd: see enum ctl_store */
 struct ctl_go { uint32_t unused; };
-struct ctl_ready { uint32_t unused; };
+struct ctl_ready { uint32_t lost_links; /* of a front: kept, but ended during the pause */ };
 struct ctl_ping { uint64_t number; };
 struct ctl_pong { uint64_t number; uint64_t useful; /* records released, answers served */ };
 struct ctl_config_valid { uint32_t generation; struct str why; /* empty: it can be used */ };
 /* Precedes CONFIG_VALID if the options have `is_plan`, which an earlier release refuses: whom they would affect. */
-enum ctl_impact_kind { IMPACT_CLOSED, IMPACT_RECHECKED, IMPACT_SUBSCRIPTIONS, IMPACT_STREAMS, IMPACT_KINDS };
+enum ctl_impact_kind { IMPACT_CLOSED, IMPACT_RECHECKED, IMPACT_SUBSCRIPTIONS, IMPACT_STREAMS, IMPACT_MEMORY_STREAMS,
+	IMPACT_KINDS };
 #define CTL_IMPACT_NAMES_MAX 1000 /* messages with a name, for one plan */
 struct ctl_impact { uint32_t kind; uint64_t count; struct str name; /* of a stream, after its account and a blank; or empty */ };
 struct ctl_config_use { uint32_t generation; };
@@ -142,9 +143,16 @@ enum ctl_peer_state {
 	CTL_PEER_STARTING = 1,
 	CTL_PEER_UP,
 	CTL_PEER_GONE,
-	CTL_PEER_WAITING,
+	CTL_PEER_WAITING, /* for its next start, which does not follow at once */
 	CTL_PEER_OFF, /* it will not come back: drop its rings and its subscriptions */
 };
+
+/* ctl_peer_has_ended - no process of it runs or starts, so nothing may wait for its answer. */
+static inline bool
+ctl_peer_has_ended(uint32_t state)
+{
+	return (state == CTL_PEER_GONE || state == CTL_PEER_WAITING || state == CTL_PEER_OFF);
+}
 
 struct ctl_peer {
 	uint32_t role;
@@ -174,19 +182,25 @@ struct ctl_retiring {
 	/* From front version 3 on. */
 	uint32_t keepable_links;  /* the links that an image can hold */
 	bool has_stalled_devices; /* JetStream does not answer for MQTT clients that are counted as keepable */
+	/* From front version 4 on. */
+	struct str reasons; /* why the others cannot be kept, with counts, for the operator */
 };
 /*
  * The hand-over of connections, from front version 2 on (docs/internals/restart-front.md):
  *
  *	the trial	PING -> FIT
  *	the old front	PARCEL STOP -> SOCKETS* PACKED STOPPED
- *	its successor	PARCEL GO SOCKETS* -> ADOPTED; SERVE -> READY
+ *	its successor	PARCEL GO SOCKETS* -> PONG* ADOPTED; SERVE -> READY
+ *
+ * From front version 4 on, each SOCKETS is answered with TAKEN, and at most CTL_SOCKETS_WINDOW are unanswered.
  */
+#define CTL_SOCKETS_WINDOW 4u /* OpenBSD allows 703 descriptors in flight on the whole machine */
 #define CTL_PARCEL_KEY_BYTES 32u
 #define CTL_CLOSES_PER_SECOND 2000u /* of the connections that a hand-over cannot keep */
 struct ctl_fit { uint32_t image_version; };
 struct ctl_parcel { uint32_t sockets; /* that will follow */ struct str key; }; /* fd: the memory of the image */
 struct ctl_sockets { uint32_t unused; };					/* fds: in the order of the image */
+struct ctl_taken { uint32_t unused; };
 struct ctl_packed { uint32_t closed; /* connections */ };
 struct ctl_adopted { uint32_t kept, refused, kept_links; /* among the kept, from front version 3 on */ };
 struct ctl_serve { uint32_t unused; };
@@ -201,7 +215,9 @@ struct ctl_usage { /* of all processes of this natsd; a jailed front cannot read
 	uint64_t cpu_ns;
 	uint64_t disk_bytes, disk_free_bytes; /* of the file system of file streams; 0, 0: none */
 	uint64_t log_dropped; /* lines that the log could not take, since the start */
-	bool reload_failed;   /* the last one */
+	bool reload_failed;   /* the last one; from front version 1 on */
+	uint32_t outdated;    /* the set of roles that do not run the installed executable; from version 4 on */
+	bool gave_up_memory_streams; /* since the last reload; from version 4 on */
 };
 
 struct ctl_reload_ask { uint64_t token; }; /* the file again, as SIGHUP would have it */
@@ -260,6 +276,11 @@ void ctl_msg_close(struct ctl_msg *); /* closes descriptors nobody took (set fds
 int ctl_flush(struct ctl *, struct err *);
 bool ctl_wants_write(const struct ctl *);
 
+/* ctl_is_crowded - the kernel has refused the first kept message, since too many descriptors are in flight
+ * on the machine.  The socket is writable all the same, so try again after CTL_CROWDED_MS. */
+#define CTL_CROWDED_MS 5
+bool ctl_is_crowded(const struct ctl *);
+
 const char *ctl_name(uint16_t type); /* "HELLO"; "?" for what is no message */
 
 /* ctl_send - what the typed ones below are made of: n bytes of payload, nfds descriptors. */
@@ -278,9 +299,8 @@ int ctl_send_creds(struct ctl *, const struct ctl_creds *, int fd, struct err *)
 int ctl_send_dial(struct ctl *, const struct ctl_dial *, int fd, struct err *);
 int ctl_send_parcel(struct ctl *, const struct ctl_parcel *, int fd, struct err *);
 int ctl_send_sockets(struct ctl *, const int *fds, int nfds, struct err *);
-int ctl_send_retiring_1(struct ctl *, const struct ctl_retiring *, struct err *); /* to a supervisor of front version 1 */
-int ctl_send_retiring_2(struct ctl *, const struct ctl_retiring *, struct err *); /* of version 2, as is the next */
-int ctl_send_adopted_2(struct ctl *, const struct ctl_adopted *, struct err *);
+int ctl_send_retiring_to(int front_version, struct ctl *, const struct ctl_retiring *, struct err *);
+int ctl_send_adopted_2(struct ctl *, const struct ctl_adopted *, struct err *); /* to a supervisor of front version 2 */
 #define CTL_SEND_PLAIN(name) int ctl_send_##name(struct ctl *, const struct ctl_##name *, struct err *)
 CTL_SEND_PLAIN(go);
 CTL_SEND_PLAIN(ready);
@@ -306,6 +326,7 @@ CTL_SEND_PLAIN(fit);
 CTL_SEND_PLAIN(packed);
 CTL_SEND_PLAIN(adopted);
 CTL_SEND_PLAIN(serve);
+CTL_SEND_PLAIN(taken);
 CTL_SEND_PLAIN(stop);
 CTL_SEND_PLAIN(stopped);
 CTL_SEND_PLAIN(usage_ask);
@@ -356,11 +377,12 @@ CTL_GET(sockets);
 CTL_GET(packed);
 CTL_GET(adopted);
 CTL_GET(serve);
+CTL_GET(taken);
 CTL_GET(stop);
 CTL_GET(stopped);
 CTL_GET(usage_ask);
 CTL_GET(usage);
-int ctl_get_usage_0(struct ctl_msg *, struct ctl_usage *); /* from a supervisor of front version 0 */
+int ctl_get_usage_of(int front_version, struct ctl_msg *, struct ctl_usage *);
 CTL_GET(reload_ask);
 CTL_GET(reloaded);
 CTL_GET(probe);

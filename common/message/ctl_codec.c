@@ -38,7 +38,6 @@ is_child(uint32_t role)
 	}
 UNUSED(ACCOUNTS, accounts)
 UNUSED(GO, go)
-UNUSED(READY, ready)
 UNUSED(LAME_DUCK, lame_duck)
 UNUSED(LAME_DONE, lame_done)
 UNUSED(MQTT_STOP, mqtt_stop)
@@ -46,9 +45,9 @@ UNUSED(MQTT_STOPPED, mqtt_stopped)
 UNUSED(LOOKUP_ASK, lookup_ask)
 UNUSED(STOPPED, stopped)
 UNUSED(SERVE, serve)
+UNUSED(TAKEN, taken)
 #undef UNUSED
 PLAIN(GO, go)
-PLAIN(READY, ready)
 PLAIN(LAME_DUCK, lame_duck)
 PLAIN(LAME_DONE, lame_done)
 PLAIN(MQTT_STOP, mqtt_stop)
@@ -56,6 +55,7 @@ PLAIN(MQTT_STOPPED, mqtt_stopped)
 PLAIN(LOOKUP_ASK, lookup_ask)
 PLAIN(STOPPED, stopped)
 PLAIN(SERVE, serve)
+PLAIN(TAKEN, taken)
 GETTER(accounts, ctl_accounts)
 
 /* ---- STOP ---- */
@@ -535,10 +535,12 @@ put_usage(struct wr *out, const struct ctl_usage *m)
 	wr_u64(out, m->disk_bytes);
 	wr_u64(out, m->disk_free_bytes);
 	wr_u8(out, m->reload_failed);
+	wr_u32(out, m->outdated);
+	wr_u8(out, m->gave_up_memory_streams);
 }
 
 static bool
-get_usage_0(struct rd *in, struct ctl_usage *m)
+read_usage(int front_version, struct rd *in, struct ctl_usage *m)
 {
 	m->token = rd_u64(in);
 	m->cpu_permille = rd_u64(in);
@@ -547,18 +549,24 @@ get_usage_0(struct rd *in, struct ctl_usage *m)
 	m->log_dropped = rd_u64(in);
 	m->disk_bytes = rd_u64(in);
 	m->disk_free_bytes = rd_u64(in);
-	m->reload_failed = false;
+	m->reload_failed = front_version >= 1 && rd_u8(in) != 0;
+	m->outdated = front_version >= 4 ? rd_u32(in) : 0;
+	m->gave_up_memory_streams = front_version >= 4 && rd_u8(in) != 0;
 	return (true);
 }
 
-GETTER(usage_0, ctl_usage)
+int
+ctl_get_usage_of(int front_version, struct ctl_msg *msg, struct ctl_usage *m)
+{
+	struct rd in = msg->body;
+
+	return (read_usage(front_version, &in, m) && rd_end(&in) == 0 ? 0 : -1);
+}
 
 static bool
 get_usage(struct rd *in, struct ctl_usage *m)
 {
-	(void)get_usage_0(in, m);
-	m->reload_failed = rd_u8(in) != 0;
-	return (true);
+	return (read_usage(CTL_FRONT_VERSION, in, m));
 }
 
 PLAIN(USAGE, usage)

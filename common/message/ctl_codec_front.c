@@ -20,45 +20,40 @@ get_retire(struct rd *in, struct ctl_retire *m)
 
 PLAIN(RETIRE, retire)
 
-int
-ctl_send_retiring_1(struct ctl *ctl, const struct ctl_retiring *m, struct err *err)
-{
-	uint8_t bytes[2 * sizeof(uint32_t)];
-	struct wr out = wr_of(bytes, sizeof(bytes));
-
-	wr_u32(&out, m->clients + m->opening);
-	wr_u32(&out, m->links);
-	return (send_payload(ctl, CTL_RETIRING, &out, NULL, 0, err));
-}
-
 static void
-put_retiring_2(struct wr *out, const struct ctl_retiring *m)
+write_retiring(int front_version, struct wr *out, const struct ctl_retiring *m)
 {
-	wr_u32(out, m->clients);
+	wr_u32(out, m->clients + (front_version < 2 ? m->opening : 0));
 	wr_u32(out, m->links);
-	wr_u32(out, m->opening);
-	wr_u32(out, m->keepable);
-	wr_u8(out, m->is_early);
-	wr_u32(out, m->image_version);
-	wr_u64(out, m->image_bytes);
+	if (front_version >= 2) {
+		wr_u32(out, m->opening);
+		wr_u32(out, m->keepable);
+		wr_u8(out, m->is_early);
+		wr_u32(out, m->image_version);
+		wr_u64(out, m->image_bytes);
+	}
+	if (front_version >= 3) {
+		wr_u32(out, m->keepable_links);
+		wr_u8(out, m->has_stalled_devices);
+	}
+	if (front_version >= 4)
+		wr_str16(out, m->reasons);
 }
 
 int
-ctl_send_retiring_2(struct ctl *ctl, const struct ctl_retiring *m, struct err *err)
+ctl_send_retiring_to(int front_version, struct ctl *ctl, const struct ctl_retiring *m, struct err *err)
 {
-	uint8_t bytes[sizeof(*m)];
+	uint8_t bytes[BUFFER_BYTES];
 	struct wr out = wr_of(bytes, sizeof(bytes));
 
-	put_retiring_2(&out, m);
+	write_retiring(front_version, &out, m);
 	return (send_payload(ctl, CTL_RETIRING, &out, NULL, 0, err));
 }
 
 static void
 put_retiring(struct wr *out, const struct ctl_retiring *m)
 {
-	put_retiring_2(out, m);
-	wr_u32(out, m->keepable_links);
-	wr_u8(out, m->has_stalled_devices);
+	write_retiring(CTL_FRONT_VERSION, out, m);
 }
 
 static bool
@@ -73,12 +68,13 @@ get_retiring(struct rd *in, struct ctl_retiring *m)
 	m->image_bytes = rd_u64(in);
 	m->keepable_links = rd_u32(in);
 	m->has_stalled_devices = rd_u8(in) != 0;
+	m->reasons = rd_str16(in);
 	return ((uint64_t)m->clients + m->links + m->opening <= INT32_MAX && /* each has a descriptor */
 	    m->keepable <= m->clients && m->keepable_links <= m->links && m->image_bytes <= INT64_MAX);
 }
 PLAIN(RETIRING, retiring)
 
-/* ---- FIT, PARCEL, SOCKETS, PACKED, ADOPTED ---- */
+/* ---- READY, FIT, PARCEL, SOCKETS, PACKED, ADOPTED ---- */
 
 #define ONE_NUMBER(NAME, name, member)					\
 	static void							\
@@ -94,6 +90,7 @@ PLAIN(RETIRING, retiring)
 		return (true);						\
 	}								\
 	PLAIN(NAME, name)
+ONE_NUMBER(READY, ready, lost_links)
 ONE_NUMBER(FIT, fit, image_version)
 ONE_NUMBER(PACKED, packed, closed)
 #undef ONE_NUMBER

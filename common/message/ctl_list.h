@@ -53,13 +53,14 @@
 	C(DIAL,		dial,	       36,   SUPERVISOR,	 16,		      1)	\
 	C(IMPACT,	impact,	       37,   FRONT | JS,	 16 + CTL_TEXT_MAX,   0)	\
 	C(RETIRE,	retire,	       38,   SUPERVISOR,	 8,		      0)	\
-	C(RETIRING,	retiring,      39,   FRONT,		 40,		      0)	\
+	C(RETIRING,	retiring,      39,   FRONT,		 48 + CTL_TEXT_MAX,   0)	\
 	C(FIT,		fit,	       40,   FRONT,		 8,		      0)	\
 	C(PARCEL,	parcel,	       41,   SUPERVISOR,	 48,		      1)	\
 	C(SOCKETS,	sockets,       42,   SUPERVISOR | FRONT, 8,		      CTL_FDS_MAX) \
 	C(PACKED,	packed,	       43,   FRONT,		 8,		      0)	\
 	C(ADOPTED,	adopted,       44,   FRONT,		 16,		      0)	\
-	C(SERVE,	serve,	       45,   SUPERVISOR,	 8,		      0)
+	C(SERVE,	serve,	       45,   SUPERVISOR,	 8,		      0)	\
+	C(TAKEN,	taken,	       46,   SUPERVISOR | FRONT, 8,		      0)
 /* clang-format on */
 
 #endif

@@ -217,6 +217,8 @@ handover(struct supervise *s, struct supervised *sd, struct err *e)
 		return (-1);
 	if (sd->child.role == ROLE_JS && give_store(s, sd, e) != 0)
 		return (-1);
+	if (sd->child.role == ROLE_JS && s->children[SUPERVISE_RAFT].wanted)
+		handover_peer(sd, &s->children[SUPERVISE_RAFT]);
 	if (sd->child.role == ROLE_RAFT && give_logs(s, sd, e) != 0)
 		return (-1);
 	if (sd->child.role == ROLE_FRONT)

@@ -77,7 +77,7 @@ void
 parcel_release(struct parcel *p)
 {
 	p->state = PARCEL_GIVING;
-	p->given = 0;
+	p->given = p->unanswered = 0;
 }
 
 void
@@ -90,13 +90,24 @@ parcel_recall(struct parcel *p)
 int
 parcel_give(struct parcel *p, struct ctl *ctl, struct err *e)
 {
-	while (p->state == PARCEL_GIVING && p->given < p->n && !ctl_wants_write(ctl)) {
+	while (p->state == PARCEL_GIVING && p->given < p->n && p->unanswered < CTL_SOCKETS_WINDOW &&
+	    !ctl_wants_write(ctl)) {
 		uint32_t n = MIN(p->n - p->given, CTL_FDS_MAX);
 
 		if (ctl_send_sockets(ctl, p->sockets + p->given, (int)n, e) != 0)
 			return (-1);
 		p->given += n;
+		p->unanswered++;
 	}
+	return (0);
+}
+
+int
+parcel_taken(struct parcel *p)
+{
+	if (p->state != PARCEL_GIVING || p->unanswered == 0)
+		return (-1);
+	p->unanswered--;
 	return (0);
 }
 

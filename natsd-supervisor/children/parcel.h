@@ -17,6 +17,7 @@ struct parcel {
 	int image;
 	int *sockets;
 	uint32_t n, most, given;
+	unsigned unanswered; /* of the SOCKETS that the successor was sent */
 	uint8_t key[CTL_PARCEL_KEY_BYTES];
 };
 
@@ -35,10 +36,12 @@ int parcel_take(struct parcel *, struct ctl_msg *);
 int parcel_seal(struct parcel *);
 
 /* parcel_release - a successor has had its GO.  parcel_recall - it has ended without SERVE.
- * parcel_give - in between, as many SOCKETS as the channel takes now.  0; -1. */
+ * parcel_give - in between, as many SOCKETS as the channel and CTL_SOCKETS_WINDOW allow now.  0; -1.
+ * parcel_taken - on its TAKEN.  0; -1: it broke the rules. */
 void parcel_release(struct parcel *);
 void parcel_recall(struct parcel *);
 int parcel_give(struct parcel *, struct ctl *, struct err *);
+int parcel_taken(struct parcel *);
 
 void parcel_drop(struct parcel *);
 

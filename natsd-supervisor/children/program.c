@@ -9,7 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/log.h"
 #include "common/base/path.h"
 #include "common/base/str.h"
 #include "natsd-supervisor/platform/process.h"
@@ -177,14 +176,13 @@ program_started_as(const char *argv0, const struct program *own, char path[PATH_
 }
 
 /* A link named nats-server may have been turned to another server, which must not be run. */
-void
+bool
 program_follow(const char *started_as, const struct program *own, char path[PATH_MAX])
 {
 	char real[PATH_MAX];
 
-	if (realpath(started_as, real) != NULL && strcmp(path_base(real), path_base(own->path)) == 0)
-		snprintf(path, PATH_MAX, "%s", real);
-	else
-		log_warn("%s no longer leads to a %s, so the programs of %s are used", started_as,
-		    path_base(own->path), path);
+	if (realpath(started_as, real) == NULL || strcmp(path_base(real), path_base(own->path)) != 0)
+		return (false);
+	snprintf(path, PATH_MAX, "%s", real);
+	return (true);
 }

@@ -40,9 +40,9 @@ int program_open_own(struct program *, struct err *);
  * if argv0 does not lead to it. */
 void program_started_as(const char *argv0, const struct program *own, char path[PATH_MAX]);
 
-/* program_follow - the supervisor to which that path leads now.  If to none, `path` stays as it
+/* program_follow - the supervisor to which that path leads now.  False: to none; `path` stays as it
  * is, so that a broken link does not undo an upgrade. */
-void program_follow(const char *started_as, const struct program *own, char path[PATH_MAX]);
+bool program_follow(const char *started_as, const struct program *own, char path[PATH_MAX]);
 
 /* program_is_beside - whether a role's executable was found by its place relative to `own`. */
 bool program_is_beside(enum role, const char *own);

@@ -32,6 +32,8 @@ supervise_tell_front(struct supervise *s, const struct supervised *about)
 	handover_peer(&s->children[SUPERVISE_FRONT], about);
 	if (about->child.role == ROLE_JS) /* natsd-raft does not lead for long without it */
 		handover_peer(&s->children[SUPERVISE_RAFT], about);
+	if (about->child.role == ROLE_RAFT) /* natsd-js waits for it before a restart */
+		handover_peer(&s->children[SUPERVISE_JS], about);
 }
 
 /* js and raft need to know of the front's lives: its rings belong to them. */
@@ -91,7 +93,9 @@ supervise_flush(struct supervised *sd)
 		return; /* a broken socket shows on the reading side */
 	if (sd->child.role == ROLE_FRONT && parcel_give(&sd->owner->parcel, sd->child.ctl, &e) != 0)
 		child_kill_after(&sd->child, &e);
-	if (ctl_wants_write(sd->child.ctl) && sd->writable != NULL)
+	if (ctl_is_crowded(sd->child.ctl) && sd->uncrowded != NULL)
+		event_add(sd->uncrowded, &(struct timeval){ .tv_usec = CTL_CROWDED_MS * 1000L });
+	else if (ctl_wants_write(sd->child.ctl) && sd->writable != NULL)
 		event_add(sd->writable, NULL);
 }
 
@@ -104,7 +108,9 @@ drop_events(struct supervised *sd)
 		event_free(sd->readable);
 	if (sd->writable != NULL)
 		event_free(sd->writable);
-	sd->readable = sd->writable = NULL;
+	if (sd->uncrowded != NULL)
+		event_free(sd->uncrowded);
+	sd->readable = sd->writable = sd->uncrowded = NULL;
 }
 
 static int
@@ -114,7 +120,8 @@ make_events(struct supervise *s, struct supervised *sd, struct err *e)
 
 	sd->readable = event_new(s->setup.base, fd, EV_READ | EV_PERSIST, on_readable, sd);
 	sd->writable = event_new(s->setup.base, fd, EV_WRITE, on_writable, sd);
-	if (sd->readable == NULL || sd->writable == NULL || event_add(sd->readable, NULL) != 0)
+	sd->uncrowded = evtimer_new(s->setup.base, on_writable, sd);
+	if (sd->readable == NULL || sd->writable == NULL || sd->uncrowded == NULL || event_add(sd->readable, NULL) != 0)
 		return (err_set(e, "no memory"));
 	return (0);
 }
@@ -409,6 +416,7 @@ give_up_memory_streams(struct supervise *s, struct supervised *sd, int status)
 	}
 	log_error("All memory streams are given up: natsd-js is killed again and again, probably for lack of memory; "
 	    "lower max_memory_store");
+	*s->setup.gave_up_memory_streams = true;
 	sd->starved_lives = 0;
 	sd->child.wait_until = mono_now();
 }
@@ -429,6 +437,8 @@ bury(struct supervise *s, struct supervised *sd, int status)
 	sd->child.after_fault = died_by_fault(sd, status);
 	child_buried(&sd->child, status, asked);
 	tell_lost(s, sd);
+	if (s->stopping)
+		stop_tell_end(s, sd);
 	if (restarts_itself && sd->wanted && !s->stopping)
 		supervise_start_soon(s, sd);
 	if (asked || !sd->wanted) {
@@ -460,8 +470,8 @@ bury(struct supervise *s, struct supervised *sd, int status)
 		renew_rings_of(s, sd);
 	else if (has_rings(sd))
 		rings_death(s->rings, sd->child.role, died_by_fault(sd, status));
-	supervise_tell_front(s, sd);
 	start_waiting(s);
+	supervise_tell_front(s, sd); /* WAITING ends the waits for it, so a successor that starts at once comes first */
 }
 
 void

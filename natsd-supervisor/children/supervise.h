@@ -34,6 +34,7 @@ struct supervise_setup {
 	int monitor_listener;		 /* borrowed; -1: none */
 	const char *argv0;		 /* borrowed */
 	const bool *reload_failed;	 /* borrowed; for monitoring */
+	bool *gave_up_memory_streams;	 /* likewise; set here, and cleared by a reload */
 	uint32_t front_threads;
 	bool dev_roles;
 	bool selftest; /* all programs run, and log the outcomes of their harmless probes */
@@ -107,6 +108,9 @@ void supervise_front_outcome(const struct supervise *, struct buf *text);
 
 /* supervise_front_was_stopped - the restart that has just ended passed its commit point, so a failure has an outcome too. */
 bool supervise_front_was_stopped(const struct supervise *);
+
+/* supervise_front_was_spared - the upgrade that has just ended left the front alone, for its connections. */
+bool supervise_front_was_spared(const struct supervise *);
 
 /* supervise_outdated - lists the running programs whose executable is not the one that the last
  * upgrade found installed. */

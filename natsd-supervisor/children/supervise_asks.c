@@ -2,6 +2,7 @@
 #include "config.h"
 
 #include <fcntl.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/base/cursor.h"
@@ -11,6 +12,66 @@
 #include "natsd-supervisor/platform/usage.h"
 
 #define CREDS_WAITING_BYTES ((size_t)16 << 20)
+#define SURVEY_EVERY_MS 1000
+
+/* ---- outdated programs ---- */
+
+static void
+survey_installed(void *ctx)
+{
+	struct supervise *s = ctx;
+	struct installed_survey *v = &s->survey;
+
+	(void)program_follow(s->started_as, &s->own, v->installation);
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		v->found[i] = program_installed(s->children[i].child.role, v->installation);
+}
+
+static void
+on_surveyed(void *ctx)
+{
+	struct installed_survey *v = &((struct supervise *)ctx)->survey;
+
+	memcpy(v->known, v->found, sizeof(v->known));
+}
+
+/* No answer waits for it.  During a restart, another chore may be writing `installation`. */
+static void
+begin_survey(struct supervise *s)
+{
+	struct installed_survey *v = &s->survey;
+
+	if (v->chore.busy || s->restart.step != RESTART_IDLE || mono_before(mono_now(), v->next_at))
+		return;
+	v->next_at = mono_add_ms(mono_now(), SURVEY_EVERY_MS);
+	memcpy(v->installation, s->installation, sizeof(v->installation));
+	chore_start(s->setup.chores, &v->chore, survey_installed, on_surveyed, s);
+}
+
+void
+usage_note_installed(struct supervise *s)
+{
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		s->survey.known[i] = s->children[i].installed;
+}
+
+static bool
+is_outdated(const struct program *running, struct file_id installed)
+{
+	return (installed.ino != 0 && !file_id_equal(running->id, installed));
+}
+
+/* The keeper's executable is the supervisor's. */
+static uint32_t
+outdated_roles(const struct supervise *s)
+{
+	uint32_t roles = is_outdated(&s->own, s->survey.known[SUPERVISE_KEEPER]) ? ROLE_SUPERVISOR : 0;
+
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		if (s->children[i].wanted && is_outdated(&s->children[i].program, s->survey.known[i]))
+			roles |= s->children[i].child.role;
+	return (roles);
+}
 
 /* ---- processor, memory and disk ---- */
 
@@ -75,6 +136,8 @@ usage_answer(struct supervise *s)
 		m.disk_free_bytes = s->space.known[1];
 	}
 	m.reload_failed = *s->setup.reload_failed;
+	m.gave_up_memory_streams = *s->setup.gave_up_memory_streams;
+	m.outdated = outdated_roles(s);
 	m.log_dropped = logserver_dropped(s->setup.log);
 	if (ctl_send_usage(front->child.ctl, &m, &e) != 0)
 		log_warn("usage: %s", e.text);
@@ -107,6 +170,7 @@ usage_asked(struct supervise *s, uint64_t token)
 	const struct storage *st = s->setup.storage;
 	struct disk_space *d = &s->space;
 
+	begin_survey(s);
 	d->token = token;
 	d->life = s->children[SUPERVISE_FRONT].child.life;
 	if (!d->chore.busy && st != NULL && st->files != -1 &&

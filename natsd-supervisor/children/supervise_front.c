@@ -15,7 +15,6 @@
 
 #include <unistd.h>
 
-#include "common/options/tls_options.h"
 #include "common/ring/shm.h"
 #include "natsd-supervisor/children/memory_limit.h"
 #include "natsd-supervisor/children/supervise_priv.h"
@@ -142,30 +141,9 @@ commit(struct supervise *s)
 }
 
 static bool
-enforces_ocsp(const struct tls_options *tls)
+could_close_any(const struct front_change *c)
 {
-	return (tls != NULL && tls->ocsp_peer.verify && !tls->ocsp_peer.warn_only);
-}
-
-static bool
-links_enforce_ocsp(const struct options *o)
-{
-	for (uint32_t i = 0; i < o->leaf.nremotes; i++)
-		if (enforces_ocsp(o->leaf.remotes[i].tls))
-			return (true);
-	for (size_t i = 0; i < o->gateways.n; i++)
-		if (enforces_ocsp(o->gateways.at[i].tls))
-			return (true);
-	return (enforces_ocsp(o->cluster_tls) || enforces_ocsp(o->gateway_tls) || enforces_ocsp(o->leaf_tls) || enforces_ocsp(o->ws_tls));
-}
-
-/* A successor checks kept certificates again, so a responder that is down would close every such connection. */
-static bool
-could_close_any(const struct front_change *c, const struct options *o)
-{
-	return (clients_to_close(c) + links_to_close(c) > 0 || c->counts.has_stalled_devices ||
-	    (c->counts.links > 0 && links_enforce_ocsp(o)) ||
-	    (c->counts.keepable > 0 && (enforces_ocsp(o->tls) || enforces_ocsp(o->ws_tls) || enforces_ocsp(o->mqtt_tls))));
+	return (clients_to_close(c) + links_to_close(c) > 0 || c->counts.has_stalled_devices);
 }
 
 /* False: the restart has ended. */
@@ -178,7 +156,7 @@ may_go_on(struct supervise *s)
 		restart_finish(s, r->why.text);
 		return (false);
 	}
-	if (r->kind == RESTART_OF_ALL && could_close_any(&r->front, &s->options)) {
+	if (r->kind == RESTART_OF_ALL && could_close_any(&r->front)) {
 		r->front.fate = FRONT_STAYS;
 		restart_finish(s, "");
 		return (false);
@@ -251,6 +229,18 @@ find_obstacle(struct supervise *s)
 		err_set(&c->obstacle, "memory is still being reserved for an earlier attempt");
 }
 
+/* The text goes to the operator's terminal. */
+static void
+take_counts(struct front_change *c, const struct ctl_retiring *counts)
+{
+	str_terminate(c->reasons, sizeof(c->reasons), counts->reasons);
+	for (char *p = c->reasons; *p != '\0'; p++)
+		if (*p < ' ' || *p > '~')
+			*p = '?';
+	c->counts = *counts;
+	c->counts.reasons = STR_NONE;
+}
+
 int
 front_counted(struct supervise *s, const struct ctl_retiring *counts)
 {
@@ -261,7 +251,7 @@ front_counted(struct supervise *s, const struct ctl_retiring *counts)
 		return (-1);
 	if (--front_of(s)->owed_counts > 0 || s->restart.step != RESTART_COUNT)
 		return (0); /* that question was cancelled */
-	c->counts = *counts;
+	take_counts(c, counts);
 	if (could_keep)
 		find_obstacle(s);
 	if (!may_go_on(s))
@@ -294,6 +284,13 @@ front_inherits(struct supervise *s)
 {
 	parcel_release(&s->parcel);
 	set_deadline(s, patience_ms());
+}
+
+void
+front_progresses(struct supervise *s, const struct supervised *sd)
+{
+	if (sd == front_of(s) && s->parcel.state == PARCEL_GIVING)
+		set_deadline(s, patience_ms());
 }
 
 /* The copies are closed after SERVE, since clients are waiting. */
@@ -372,6 +369,10 @@ add_kept(struct buf *text, const struct front_change *c)
 		(void)buf_addf(text, "; closed %u that cannot be handed over", c->closed);
 	if (c->adopted.refused > 0)
 		(void)buf_addf(text, "; closed %u that the new natsd-front refused", c->adopted.refused);
+	if (c->lost_links > 0) {
+		add_links(text, "; lost ", c->lost_links);
+		(void)buf_addf(text, " during the pause, so subscribers may have missed messages");
+	}
 }
 
 void
@@ -382,9 +383,8 @@ supervise_front_outcome(const struct supervise *s, struct buf *text)
 	uint32_t all = c->counts.clients + c->counts.opening;
 
 	if (c->fate == FRONT_STAYS && clients_to_close(c) + links_to_close(c) == 0)
-		(void)buf_addf(text, "--signal restart-front would replace natsd-front, and close each %s",
-		    c->counts.has_stalled_devices ? "MQTT client that waits for JetStream, which does not answer" :
-		    "connection that fails a new OCSP check");
+		(void)buf_addf(text, "--signal restart-front would replace natsd-front, and close each "
+		    "MQTT client that waits for JetStream, which does not answer");
 	else if (c->fate == FRONT_STAYS)
 		add_closed(text, "--signal restart-front would replace natsd-front, and close", clients_to_close(c), links_to_close(c), c);
 	else if (c->fate == FRONT_UNCOUNTED && c->counts.image_version != 0)
@@ -395,6 +395,8 @@ supervise_front_outcome(const struct supervise *s, struct buf *text)
 		add_kept(text, c);
 	else if (c->fate == FRONT_HANDING || r->kind == RESTART_OF_FRONT)
 		add_closed(text, "closed", all, c->counts.links, c);
+	if (c->reasons[0] != '\0' && (c->fate == FRONT_STAYS || is_obstructed(c)) && text->len > 0)
+		(void)buf_addf(text, " (%s)", c->reasons);
 	if (c->fate == FRONT_HANDING)
 		(void)buf_addf(text, "; the hand-over failed, so output may be lost");
 	if (r->kind != RESTART_OF_FRONT)
@@ -410,4 +412,10 @@ bool
 supervise_front_was_stopped(const struct supervise *s)
 {
 	return (s->restart.front.fate >= FRONT_CLOSING);
+}
+
+bool
+supervise_front_was_spared(const struct supervise *s)
+{
+	return (s->restart.front.fate == FRONT_STAYS);
 }

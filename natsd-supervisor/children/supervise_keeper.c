@@ -122,6 +122,13 @@ keeper_parts_make(struct supervise *s, struct err *e)
 }
 
 void
+keeper_hang_up(const struct keeper_parts *k)
+{
+	for (unsigned i = 0; i < k->nchannels; i++)
+		(void)shutdown(k->channels[i][1], SHUT_RDWR);
+}
+
+void
 keeper_parts_free(struct keeper_parts *k)
 {
 	close_fd(&k->jwt_dir);

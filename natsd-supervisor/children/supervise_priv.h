@@ -26,6 +26,7 @@ struct supervised {
 	struct child child;
 	struct supervise *owner;
 	struct event *readable, *writable;
+	struct event *uncrowded; /* a timer; see ctl_is_crowded() */
 	struct program program;
 	struct program spare; /* in a restart: the new executable until it runs, then the previous one */
 	struct file_id installed; /* at the start, or at the last restart */
@@ -61,10 +62,12 @@ struct front_change {
 	bool is_reset;	     /* nothing is handed over */
 	uint32_t image_version; /* of the new executable */
 	enum { FRONT_UNASKED, FRONT_UNCOUNTED, FRONT_STAYS, FRONT_CLOSING, FRONT_CLOSED, FRONT_HANDING, FRONT_ADOPTED } fate;
-	struct ctl_retiring counts;
+	struct ctl_retiring counts; /* without its text, which is in `reasons` */
+	char reasons[ERR_TEXT_MAX];
 	struct err obstacle; /* why no client can be kept, though an image could hold some; empty: there is none */
 	uint32_t closed;     /* by a front that has packed */
 	struct ctl_adopted adopted;
+	uint32_t lost_links; /* among those */
 };
 
 /* The memory for an image is taken before the commit, so that an upgrade can decline for lack of it. */
@@ -142,6 +145,14 @@ struct disk_space {
 	uint32_t life;			/* of that front */
 };
 
+/* Which executables are installed, for monitoring.  An upgrade looks for itself. */
+struct installed_survey {
+	struct chore chore;
+	char installation[PATH_MAX];
+	struct file_id found[SUPERVISE_CHILDREN], known[SUPERVISE_CHILDREN]; /* the first are the chore's */
+	struct mono next_at;
+};
+
 /* The credentials files that the front has asked for. */
 struct creds_asks {
 	struct chore chore;
@@ -184,6 +195,7 @@ struct supervise {
 	uint32_t ring_life; /* rises when the front's rings are made anew; natsd-js and natsd-raft take it for the front's life */
 	struct store_opening store;
 	struct disk_space space;
+	struct installed_survey survey;
 	struct creds_asks creds;
 
 	enum reload_step reload;
@@ -227,6 +239,7 @@ void lookup_parts_free(struct lookup_parts *);
 bool keeper_wanted(const struct options *);
 int keeper_parts_make(struct supervise *, struct err *);
 void keeper_parts_free(struct keeper_parts *);
+void keeper_hang_up(const struct keeper_parts *); /* no keeper will answer the front's calls any more */
 /* keeper_handover - the end of the handover to the keeper or the front, GO included. */
 int keeper_handover(struct supervise *, struct supervised *, struct err *);
 /* keeper_open_ocsp - the directories for these options; those that stay are shared with the parts.
@@ -263,6 +276,7 @@ int front_packed(struct supervise *, const struct ctl_packed *);
 int front_adopted(struct supervise *, const struct ctl_adopted *);
 void front_stopped(struct supervise *, const struct supervised *); /* it has said STOPPED */
 void front_inherits(struct supervise *); /* a successor has had the parcel's PARCEL and its GO */
+void front_progresses(struct supervise *, const struct supervised *); /* it has said so unasked */
 void restart_overdue(evutil_socket_t, short, void *supervise);
 bool restart_holds_front(const struct supervise *); /* a reload has to wait */
 
@@ -270,11 +284,14 @@ bool restart_holds_front(const struct supervise *); /* a reload has to wait */
 void stop_ask(struct supervised *, bool restart); /* sends STOP */
 void stop_hubs(struct supervise *);
 void stop_next(struct supervise *); /* during a shutdown: after an exit or the front's PONG */
+/* stop_tell_end - that program has ended and gets no successor, so nobody is to wait for it. */
+void stop_tell_end(struct supervise *, const struct supervised *);
 void stop_overdue(evutil_socket_t, short, void *supervise);
 
 /* supervise_asks.c: questions of the front that need the disk. */
 void usage_asked(struct supervise *, uint64_t token);
 void usage_answer(struct supervise *); /* the waiting question, if any, with what is known */
+void usage_note_installed(struct supervise *); /* a restart has just looked at the executables */
 uint64_t usage_resident_bytes(const struct supervise *); /* of all programs and the memory streams */
 void creds_asked(struct supervise *, struct str file);
 

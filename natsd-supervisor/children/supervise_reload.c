@@ -437,7 +437,7 @@ supervise_plan(struct supervise *s, const struct options *next, struct impact *i
 {
 	if (begin(s, RELOAD_PLAN, next, done, ctx, e) != 0)
 		return (-1);
-	s->next.is_plan = true;
+	s->next.is_plan = s->next.plan_counts_memory = true;
 	s->impact = impact;
 	offer(s, &s->children[SUPERVISE_FRONT]);
 	offer(s, &s->children[SUPERVISE_JS]);

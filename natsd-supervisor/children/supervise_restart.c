@@ -16,6 +16,7 @@
 
 #include <unistd.h>
 
+#include "common/base/path.h"
 #include "natsd-supervisor/children/supervise_priv.h"
 
 static void proceed(struct supervise *);
@@ -294,7 +295,9 @@ open_programs(void *ctx)
 	struct restart *r = &s->restart;
 	bool failed = false;
 
-	program_follow(s->started_as, &s->own, s->installation);
+	if (!program_follow(s->started_as, &s->own, s->installation))
+		log_warn("%s no longer leads to a %s, so the programs of %s are used", s->started_as,
+		    path_base(s->own.path), s->installation);
 	log_info("Using the programs that are installed with %s", s->installation);
 	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++) {
 		struct supervised *sd = &s->children[i];
@@ -315,6 +318,7 @@ on_programs_opened(void *ctx)
 {
 	struct supervise *s = ctx;
 
+	usage_note_installed(s);
 	if (s->stopping)
 		restart_finish(s, "the server is shutting down");
 	else if (s->restart.why.text[0] != '\0')

@@ -59,6 +59,8 @@ on_ready(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 			supervise_tell_front(s, &s->children[i]);
 	if (sd->child.role == ROLE_FRONT)
 		supervise_tell_hubs(s);
+	if (sd->child.role == ROLE_FRONT)
+		s->restart.front.lost_links = m.lost_links;
 	reload_ready(s, sd);
 	restart_ready(s, sd);
 	if (s->setup.selftest || (s->setup.probe && has_rings(sd)))
@@ -74,8 +76,10 @@ on_pong(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 
 	if (ctl_get_pong(msg, &m) != 0)
 		return (-1);
-	if (m.number == 0) /* not asked for: long work goes on */
+	if (m.number == 0) { /* not asked for: long work goes on */
 		sd->child.silent = 0;
+		front_progresses(s, sd);
+	}
 	/* A busy one may answer when it is asked again already: it lives all the same. */
 	if (m.number <= sd->child.pong || m.number > sd->child.ping)
 		return (0);
@@ -226,13 +230,25 @@ on_retiring(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 	return (ctl_get_retiring(msg, &m) != 0 ? -1 : front_counted(s, &m));
 }
 
+/* The front does not wait for the last answers, so it may be gone. */
 static int
 on_sockets(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
 {
 	struct ctl_sockets m;
 
+	if (ctl_get_sockets(msg, &m) != 0 || parcel_take(&s->parcel, msg) != 0)
+		return (-1);
+	(void)ctl_send_taken(sd->child.ctl, &(struct ctl_taken){ 0 }, NULL);
+	return (0);
+}
+
+static int
+on_taken(struct supervise *s, struct supervised *sd, struct ctl_msg *msg)
+{
+	struct ctl_taken m;
+
 	(void)sd;
-	return (ctl_get_sockets(msg, &m) != 0 ? -1 : parcel_take(&s->parcel, msg));
+	return (ctl_get_taken(msg, &m) != 0 ? -1 : parcel_taken(&s->parcel));
 }
 
 static int
@@ -331,6 +347,7 @@ supervise_said(struct supervise *s, struct supervised *sd, struct ctl_msg *m)
 		[CTL_DIAL_ASK] = on_dial_ask,
 		[CTL_RETIRING] = on_retiring,
 		[CTL_SOCKETS] = on_sockets,
+		[CTL_TAKEN] = on_taken,
 		[CTL_PACKED] = on_packed,
 		[CTL_ADOPTED] = on_adopted,
 		[CTL_STOPPED] = on_stopped,

@@ -71,6 +71,17 @@ stop_ask(struct supervised *sd, bool restart)
 }
 
 void
+stop_tell_end(struct supervise *s, const struct supervised *sd)
+{
+	if (sd->child.role == ROLE_FRONT)
+		supervise_tell_hubs(s);
+	else if (sd->child.role == ROLE_KEEPER)
+		keeper_hang_up(&s->keeper);
+	else if (has_rings(sd))
+		supervise_tell_front(s, sd);
+}
+
+void
 stop_next(struct supervise *s)
 {
 	struct supervised *front = &s->children[SUPERVISE_FRONT], *js = &s->children[SUPERVISE_JS];
@@ -93,7 +104,6 @@ stop_next(struct supervise *s)
 		stop_ask(&s->children[SUPERVISE_LOOKUP], false);
 	} else if (js->child.state == CHILD_GONE && js->wanted && s->stop_ping == 0) {
 		log_info("JetStream Shutdown");
-		supervise_tell_front(s, js);
 		supervise_ping(s, front);
 		s->stop_ping = front->child.ping;
 	} else {
@@ -120,6 +130,9 @@ supervise_stop(struct supervise *s)
 	if (s->stopping)
 		return;
 	s->stopping = true;
+	for (unsigned i = 0; i < SUPERVISE_CHILDREN; i++)
+		if (s->children[i].wanted && s->children[i].child.pid == 0)
+			stop_tell_end(s, &s->children[i]);
 	s->awaits_mqtt = s->options.mqtt_port != 0 && front->child.state == CHILD_UP &&
 	    front->child.ctl != NULL &&
 	    ctl_send_mqtt_stop(front->child.ctl, &(struct ctl_mqtt_stop){ 0 }, &e) == 0;

@@ -65,6 +65,7 @@ static const struct { /* NOLINT(clang-analyzer-optin.performance.Padding): this 
 	{ STDIO, "sendto", 1, { IS(4, 0) } },
 	{ STDIO, "ioctl", 1, { IS(1, FIONREAD) } },
 	{ STDIO, "ioctl", 1, { IS(1, FIONBIO) } },
+	{ SENDFD, "ioctl", 1, { IS(1, TIOCOUTQ) } }, /* only for rights.c */
 	{ STDIO, "getsockopt setsockopt", 2, { IS(1, SOL_SOCKET), IS(2, SO_ERROR) } },
 	{ STDIO, "getsockopt setsockopt", 2, { IS(1, SOL_SOCKET), IS(2, SO_RCVBUF) } },
 	{ STDIO, "getsockopt setsockopt", 2, { IS(1, IPPROTO_TCP), IS(2, TCP_NODELAY) } },
@@ -149,7 +150,7 @@ ssize_t
 sendmsg(int fd, const struct msghdr *message, int flags)
 {
 	if (pledged == 0 || (pledged & SENDFD) != 0 || message->msg_controllen == 0)
-		return (syscall(SYS_sendmsg, fd, message, flags));
+		return (openbsd_send_rights(fd, message, flags));
 	if ((pledged & ERROR) == 0)
 		abort();
 	errno = ENOSYS;

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -62,7 +63,7 @@ static const struct ctl_ring full_ring = { .from = ROLE_JS, .to = ROLE_FRONT, .t
 static const struct ctl_accounts full_accounts;
 static const struct ctl_store_msg full_store = { .kind = CTL_STORE_VOLATILE };
 static const struct ctl_go full_go;
-static const struct ctl_ready full_ready;
+static const struct ctl_ready full_ready = { .lost_links = 2 };
 static const struct ctl_ping full_ping = { .number = 11 };
 static const struct ctl_pong full_pong = { .number = 11, .useful = 12 };
 static const struct ctl_config_valid full_config_valid = { .generation = 2,
@@ -85,17 +86,18 @@ static const struct ctl_dial_ask full_dial_ask = { .token = 7, .port = 7422,
 static const struct ctl_dial full_dial = { .token = 7, .error = 111 };
 static const struct ctl_retire full_retire = { .cancel = 1 };
 static const struct ctl_retiring full_retiring = { .clients = 60, .links = 8, .opening = 1, .keepable = 50, .keepable_links = 7, .image_version = 1,
-	.has_stalled_devices = true };
+	.has_stalled_devices = true, .reasons = STR("https proxy: 1") };
 static const struct ctl_fit full_fit = { .image_version = 1 };
 static const struct ctl_parcel full_parcel = { .sockets = 50, .key = STR("thirty-two bytes that form a key") };
 static const struct ctl_packed full_packed = { .closed = 11 };
 static const struct ctl_adopted full_adopted = { .kept = 49, .kept_links = 7, .refused = 1 };
 static const struct ctl_serve full_serve;
+static const struct ctl_taken full_taken;
 static const struct ctl_stop full_stop;
 static const struct ctl_stopped full_stopped;
 static const struct ctl_usage_ask full_usage_ask = { .token = 5 };
 static const struct ctl_usage full_usage = { .token = 5, .cpu_permille = 1500, .rss_bytes = 1 << 20,
-	.cpu_ns = 99, .log_dropped = 7, .disk_bytes = 20, .disk_free_bytes = 3 };
+	.cpu_ns = 99, .log_dropped = 7, .disk_bytes = 20, .disk_free_bytes = 3, .outdated = ROLE_FRONT };
 static const struct ctl_impact full_impact = { .kind = IMPACT_STREAMS, .count = 3, .name = STR("A S") };
 static const struct ctl_reload_ask full_reload_ask = { .token = 6 };
 static const struct ctl_reloaded full_reloaded = { .token = 6, .why = STR("line 3") };
@@ -162,6 +164,7 @@ send_example(struct ctl *ctl, uint16_t type, int fd, struct err *err)
 	SEND_PLAIN(PACKED, packed)
 	SEND_PLAIN(ADOPTED, adopted)
 	SEND_PLAIN(SERVE, serve)
+	SEND_PLAIN(TAKEN, taken)
 	SEND_PLAIN(STOP, stop)
 	SEND_PLAIN(STOPPED, stopped)
 	SEND_PLAIN(USAGE_ASK, usage_ask)
@@ -208,6 +211,7 @@ union any_msg {
 	struct ctl_packed packed;
 	struct ctl_adopted adopted;
 	struct ctl_serve serve;
+	struct ctl_taken taken;
 	struct ctl_stop stop;
 	struct ctl_stopped stopped;
 	struct ctl_usage_ask usage_ask;
@@ -539,6 +543,38 @@ START_TEST(kept_in_order)
 }
 END_TEST
 
+/* Linux refuses more descriptors in flight than a process may have open, unless that is privileged. */
+START_TEST(a_crowded_kernel_only_delays_descriptors)
+{
+	const struct rlimit few = { 200, 200 };
+	int fds[CTL_FDS_MAX];
+	unsigned sent = 0;
+	struct line line;
+	struct ctl_msg m;
+
+	line_open(&line);
+	line_greet(&line);
+	for (int i = 0; i < CTL_FDS_MAX; i++)
+		fds[i] = STDERR_FILENO;
+	ck_assert(setrlimit(RLIMIT_NOFILE, &few) == 0 && (geteuid() != 0 || seteuid(65534) == 0));
+	for (; !ctl_wants_write(line.parent); sent++)
+		ck_assert_msg(ctl_send_sockets(line.parent, fds, CTL_FDS_MAX, &line.err) == 0, "%s", line.err.text);
+#ifdef __linux__
+	ck_assert(sent <= 5 && ctl_is_crowded(line.parent));
+#endif
+	while (sent > 0) {
+		ck_assert_int_eq(ctl_flush(line.parent, &line.err), 0);
+		if (ctl_recv(line.child, &m, &line.err) == 1) {
+			ck_assert(m.type == CTL_SOCKETS && m.nfds == CTL_FDS_MAX);
+			ctl_msg_close(&m);
+			sent--;
+		}
+	}
+	ck_assert(!ctl_wants_write(line.parent) && !ctl_is_crowded(line.parent) && seteuid(getuid()) == 0);
+	line_close(&line);
+}
+END_TEST
+
 START_TEST(kept_up_to_a_bound)
 {
 	struct line line;
@@ -626,6 +662,7 @@ UNIT_MAIN("ctl, account_table",
     tcase_add_test(tc, last_message_of_an_end_with_unread_input_arrives);
     tcase_add_test(tc, too_long_a_text_is_cut);
     tcase_add_test(tc, kept_in_order);
+    tcase_add_test(tc, a_crowded_kernel_only_delays_descriptors);
     tcase_add_test(tc, kept_up_to_a_bound);
     tcase_add_test(tc, accounts);
     tcase_add_test(tc, accounts_of_a_liar);)
