@@ -3,12 +3,13 @@
 import contextlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-from harness import Server, Skip, build_dir, equal, seconds
+from harness import Server, Skip, build_dir, equal, seconds, true
 
 BUILD = Path(build_dir())
 SOURCE = Path(__file__).resolve().parents[2]
@@ -54,6 +55,16 @@ def installed(config, **options):
 			yield server, files
 
 
+def install_build(supervisor, root):
+	"""The programs of that build tree take the place of those in `root`."""
+	for file in Path(supervisor).parents[1].glob("natsd-*/natsd-*"):
+		if file.name == file.parent.name:
+			(target := Path(root, file.name, file.name)).parent.mkdir(exist_ok=True)
+			target.unlink(missing_ok=True)
+			shutil.copy(file, target)
+	return str(Path(root, "natsd-supervisor/natsd-supervisor"))
+
+
 def program(role):
 	return (BUILD / f"natsd-{role}/natsd-{role}").read_bytes()
 
@@ -77,6 +88,21 @@ def command(server, request):
 	done = subprocess.run([server.binary, "--signal", f"{request}={server.pid}"], capture_output=True, text=True, check=False,
 	                      timeout=seconds(60))
 	return done.returncode, (done.stdout + done.stderr).strip()
+
+
+def upgrade(server, files, roles=PROGRAMS):
+	"""Installs these programs anew, and runs --signal upgrade.  Returns the reply's line about the connections."""
+	for role in roles:
+		files.replace(role, program(role))
+	status, output = command(server, "upgrade")
+	equal(status, 0, output)
+	return output.splitlines()[-1]
+
+
+def upgrade_keeping_all(server, roles=PROGRAMS):
+	"""For a server that has its Installation in `files`."""
+	said = upgrade(server, server.files, roles)
+	true(said.startswith("kept") and "closed" not in said and "lost" not in said, said)
 
 
 def replaced(server, before):

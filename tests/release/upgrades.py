@@ -4,13 +4,12 @@
 import functools
 import itertools
 import os
-import shutil
 import subprocess
 import tempfile
-from pathlib import Path
 
 from harness import Server, add, build_dir, equal, main, server_binary, test
 from harness.cluster import META, Cluster
+from harness.installation import install_build
 from harness.jetstream import JetStream
 from harness.storage import check_sample, check_sample_goes_on, crash, describe, file_server, fill_sample
 from harness.workload import Workload
@@ -74,21 +73,11 @@ def a_crashed_cluster_is_upgraded_at_once():
 		load.check()
 
 
-def install(supervisor, root):
-	"""The programs of that build tree take the place of those in `root`."""
-	for program in Path(supervisor).parents[1].glob("natsd-*/natsd-*"):
-		if program.name == program.parent.name:
-			(target := Path(root, program.name, program.name)).parent.mkdir(exist_ok=True)
-			target.unlink(missing_ok=True)
-			shutil.copy(program, target)
-	return str(Path(root, "natsd-supervisor/natsd-supervisor"))
-
-
 def a_running_cluster_is_upgraded_by_a_signal():
 	"""natsd-js and natsd-raft of two releases meet, and then run under the earlier supervisor and front."""
-	with tempfile.TemporaryDirectory(dir=build_dir()) as root, Cluster(binaries=[install(OLD, root)] * 3) as c:
+	with tempfile.TemporaryDirectory(dir=build_dir()) as root, Cluster(binaries=[install_build(OLD, root)] * 3) as c:
 		with Workload(c) as load:
-			supervisor = install(server_binary(), root)
+			supervisor = install_build(server_binary(), root)
 			for node in c.servers:
 				load.advance()
 				node.disturb()

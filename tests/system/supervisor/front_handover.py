@@ -6,28 +6,27 @@ import json
 import os
 import signal
 import socket
-import ssl
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import LONG, Closed, Server, Skip, becomes, certs, equal, main, seconds, test, true
-from harness.build import need_kill_points
+from harness.build import need_kill_points, need_no_sanitizer
 from harness.cluster import frozen
 from harness.deaths import KILLED
-from harness.installation import OLD, command, hand_over, installed, program, replaced, restart_front
+from harness.installation import BUILD, OLD, command, hand_over, installed, program, replaced, restart_front
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, reload, under
 from harness.runner import add
 from harness.web import page
 from harness.wire import HEADERS, QUIET, Client, parse_msgs
-from harness.wire_tls import TlsClient, context
+from harness.wire_tls import TlsClient, cbc_context
 from harness.wire_ws import BINARY, COMPRESSED, DEFLATE, FIN, WsClient, close_payload, deflate, frame, ws_config
 
 CERT = certs.Authority().issue("server", san="IP:127.0.0.1")
 TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.key}", timeout: {seconds(10)} }}\n'
 WS = ws_config("compression: true")
-TLS_1_2 = context(version=ssl.TLSVersion.TLSv1_2)
+TLS_CBC = cbc_context()
 WS_PING, WS_CLOSE = 9, 8
 WORKERS = (1, 4) if LONG else (4,)
 
@@ -290,8 +289,8 @@ def what_waits_for_natsd_js_is_stored_once(server):
 # ---- what is closed ----
 
 @test(workers=WORKERS, config=TLS, natsd_only=True)
-def closes_and_counts_tls_1_2(server):
-	plain, secure = login(server), login(server, TlsClient, ctx=TLS_1_2)
+def closes_and_counts_tls_1_2_with_cbc(server):
+	plain, secure = login(server), login(server, TlsClient, ctx=TLS_CBC)
 	equal(restart_front(server), "kept 1 client connection; closed 1 that cannot be handed over")
 	secure.until_eof()
 	plain.flush()
@@ -312,7 +311,7 @@ def an_upgrade_replaces_the_front_unless_that_closes_a_client():
 	with installed(TLS + WS, http=True) as (server, files), login(server) as client:
 		before, opening = server.roles(), WsClient(server, upgrade=False)
 		files.install()
-		with login(server, TlsClient, ctx=TLS_1_2) as secure:
+		with login(server, TlsClient, ctx=TLS_CBC) as secure:
 			contains(command(server, "upgrade")[1], "would replace natsd-front, and close 1 client connection")
 			secure.flush()
 		equal(replaced(server, before), ["keeper"])
@@ -420,7 +419,7 @@ add("both_executables_die_of_the_parcel", new_front_dies("unpacked", 1, False, b
 
 def signal_after_the_commit(server, number):
 	"""The old front waits for natsd-js to answer the client that it closes.  What the command prints."""
-	secure = login(server, TlsClient, ctx=TLS_1_2)
+	secure = login(server, TlsClient, ctx=TLS_CBC)
 	with JetStream(server) as s, ThreadPoolExecutor(1) as pool:
 		s.stream("M", subjects=["M"], storage="memory")
 		with frozen(server, "js"):
@@ -447,6 +446,31 @@ def lame_duck_mode_waits_for_it(server):
 	client.flush()
 	server.signal(signal.SIGINT)
 	server.process.wait(seconds(60))
+
+
+def on_a_crowded_machine(earlier_supervisor):
+	"""That of 1.1.0, which NATSD_OLD names, would give up at a refusal, so only the front gets those then."""
+	def case():
+		need_kill_points()
+		need_no_sanitizer()
+		if earlier_supervisor and b"restart-front" not in Path(os.environ.get("NATSD_OLD", os.devnull)).read_bytes():
+			raise Skip("NATSD_OLD names no release that replaces natsd-front")
+		library = BUILD / "tests/system/supervisor/crowded.so"
+		true(library.exists(), f"not built: {library}")
+		env = {"NATSD_FRONT_WRAPPER": f"/usr/bin/env LD_PRELOAD={library}"} | ({} if earlier_supervisor else {"LD_PRELOAD": str(library)})
+		with installed("", env=env, start=False) as (server, files):
+			if earlier_supervisor:
+				files.replace("supervisor", Path(os.environ["NATSD_OLD"]).read_bytes())
+			server.start()
+			clients = [login(server) for _ in range(400)]
+			hand_over(server, len(clients))
+			for client in clients:
+				client.flush()
+	return case
+
+
+add("refused_descriptors_are_sent_again", on_a_crowded_machine(False), server=False, natsd_only=True)
+add("refused_descriptors_are_sent_again_to_1_1_0", on_a_crowded_machine(True), server=False, natsd_only=True)
 
 
 @test(server=False, natsd_only=True)

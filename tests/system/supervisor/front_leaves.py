@@ -34,6 +34,7 @@ from harness.operate import contains, reload
 from harness.topology import ALONE, peer
 from harness.web import page, raftz
 from harness.wire import parse_msgs
+from harness.wire_tls import CBC
 from harness.wire_ws import ws_config
 
 AUDITED = "Finished verifying the logins"
@@ -50,10 +51,11 @@ def hand_over(server, links=1, audit=False):
 		server.wait_log(AUDITED, count=audits + 1)
 
 
-def is_closed_instead(server):
+def is_closed_instead(server, why=""):
 	with client(server, "A") as c:
 		c.flush()
-		contains(restart_front(server), "no client is kept, since a connection to another server cannot be handed over")
+		contains(restart_front(server), "no client is kept, since a connection to another server cannot be handed over, "
+		         f"and they would miss its messages ({why}")
 		c.until_eof()
 
 
@@ -333,18 +335,38 @@ def limits_and_revocations_of_an_account_hold():
 
 
 @test(server=False, natsd_only=True)
-def a_leaf_connection_with_an_expired_jwt_is_closed_alone():
-	"""Only a successor notices the end of the operator's JWT, as it does that of a user's during the pause."""
+def a_callout_that_comes_or_goes_keeps_leaf_nodes():
+	"""It denies its own subjects to the account's users, which the successor enforces."""
+	def change(age, **more):
+		claims.push(hub, claims.account(claims.A, iat=claims.ISSUED + age, **more))
+		leaf.flush()
+
+	callout = {"auth_users": [claims.OTHER_USER.public]}
+	with start(claims.config(claims.account(claims.A)) + listener()) as hub:
+		leaf = signed(hub, jwt=claims.user(claims.A))
+		leaf.tell("LS+ a", "LS+ $SYS.REQ.USER.AUTH")
+		change(1, authorization=callout)
+		hand_over(hub)
+		equal(leafs(hub, 1)[0]["subscriptions_list"], ["a"])
+		change(2)
+		hand_over(hub)
+		change(3, authorization=callout, default_permissions={"pub": {"deny": ["b"]}})
+		equal(restart_front(hub), "closed 1 connection to another server")
+		hub.wait_log("leaf node's permissions changed")
+
+
+@test(server=False, natsd_only=True)
+def leaf_connections_outlast_their_operators_jwt():
 	end, far = claims.soon(), RawHub()
 	text = claims.config(claims.account(claims.A), exp=end) + block(remote(far, f"account: {claims.A.public}"), listen=True)
 	with start(text + ALONE) as hub:
 		dialled, accepted, route = far.accept().greet().admit(), signed(hub, jwt=claims.user(claims.A)), peer(hub)
 		accepted.tell("LS+ a")
 		wait_until(lambda: time.time() > end + 1, "the expiry")
-		contains(restart_front(hub), "kept 0 client connections and 1 connection to another server")
+		hand_over(hub, 3, audit=True)
 		for link in (dialled, accepted):
-			link.until_eof()
-		route.until(f"RS- {claims.A.public} a\r\n".encode())
+			link.flush()
+		true(f"RS- {claims.A.public} a\r\n".encode() not in route.flush(), "the interest was withdrawn")
 
 
 @test(server=False, natsd_only=True)
@@ -368,23 +390,24 @@ def a_fence_that_a_reload_has_outdated_is_not_kept():
 
 @test(config=users(), natsd_only=True)
 def a_login_that_a_reload_has_outdated_is_not_kept(hub):
-	for config in (users("publish: other"), users(password="new"), users(password=BCRYPT)):
+	for config, why in ((users("publish: other"), "leaf node's permissions"), (users(password="new"), "login"), (users(password=BCRYPT), "login")):
 		reload(hub, users())
 		leaf = raw_leaf(hub, "l")
 		reload(hub, config)
 		leaf.flush()
-		is_closed_instead(hub)
+		is_closed_instead(hub, why)
 
 
 @test(server=False, natsd_only=True)
-def an_upgrade_keeps_a_leaf_node_unless_ocsp_is_enforced():
-	for options, roles in (("", ["front"]), ("ocsp_peer: true", [])):
+def an_upgrade_keeps_a_leaf_node_with_a_certificate():
+	for options in ("", "ocsp_peer: true"):
 		config = accounts("A") + listener(tls(f"verify_and_map: true\n{options}") + 'authorization { users: [{user: "CN=a", account: A}] }')
 		with installed(config, http=True) as (hub, files), start(block(remote(hub, tls()))):
 			before, pids = shown(hub, 1), hub.roles()
 			files.install()
-			contains(command(hub, "upgrade")[1], "kept 0 client connections and 1 connection to" if roles else "fails a new OCSP check")
-			equal([role for role in replaced(hub, pids) if role == "front"], roles)
+			contains(command(hub, "upgrade")[1], "kept 0 client connections and 1 connection to")
+			equal([role for role in replaced(hub, pids) if role == "front"], ["front"])
+			hub.wait_log(AUDITED)
 			hand_over(hub, audit=True)
 			equal(shown(hub, 1), before)
 
@@ -424,10 +447,11 @@ def the_certificate_of_a_hub_is_judged_again():
 
 
 @test(server=False, natsd_only=True)
-def tls_1_2_and_a_tls_proxy_close_everything():
+def cbc_and_a_tls_proxy_close_everything():
 	old, context = RawHub(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 	context.load_cert_chain(CERT.cert, CERT.key)
 	context.maximum_version = ssl.TLSVersion.TLSv1_2
+	context.set_ciphers(CBC)
 	with start(accounts("A") + block(remote(old, tls("handshake_first: true")))) as spoke:
 		link = old.accept()
 		link.socket = context.wrap_socket(link.socket, server_side=True)

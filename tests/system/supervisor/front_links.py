@@ -8,7 +8,6 @@ import json
 import os
 import random
 import signal
-import ssl
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -39,7 +38,7 @@ from harness.storage import s2
 from harness.topology import ACCOUNTS, ALONE, Cluster, check_traffic, login, nats_server, peer, route_port
 from harness.web import page
 from harness.wire import HEADERS, Client, parse_msgs
-from harness.wire_tls import TlsClient, context
+from harness.wire_tls import TlsClient, cbc_context, context
 
 ROUNDS = 20 if LONG else 1
 ROUTES_A_SERVER = 4  # the pool, and that of the system account
@@ -439,11 +438,11 @@ def a_route_in_its_greeting_is_only_closed(server):
 
 
 @test(server=False, natsd_only=True)
-def a_route_with_tls_1_2_closes_all():
+def a_route_with_cbc_closes_all():
 	block, cert = tls()
 	with installed(f'cluster {{ name: c, listen: "127.0.0.1:-1", {block} }}', workers=4) as (server, files):
-		some = [TlsClient(route_port(server), {"cluster": "c"}, first=True, ctx=context(cert, version))
-		        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)]
+		some = [TlsClient(route_port(server), {"cluster": "c"}, first=True, ctx=ctx)
+		        for ctx in (cbc_context(cert), context(cert))]
 		for i, link in enumerate(some):
 			link.send(gateways.info(server_id=f"x{i}", route_pool_size=3))
 			link.flush()

@@ -17,7 +17,7 @@ from harness.installation import hand_over, restart_front
 from harness.jetstream import JetStream
 from harness.operate import JS
 from harness.wire import QUIET, Client
-from harness.wire_tls import TlsClient, context
+from harness.wire_tls import TlsClient, cbc_context, context
 
 CERT = certs.Authority().issue("server", san="IP:127.0.0.1")
 TLS = f'allow_non_tls: true\ntls {{ cert_file: "{CERT.cert}", key_file: "{CERT.key}", timeout: {seconds(30)} }}\n'
@@ -60,7 +60,7 @@ class Ring:
 	def serve(self, i, go_on):
 		client = self.clients[i]
 		client.socket.settimeout(0)
-		with contextlib.suppress(ssl.SSLWantReadError):  # a KeyUpdate brings no data
+		with contextlib.suppress(ssl.SSLWantReadError):  # a part of a record brings no data
 			client.buffer += client.socket.recv(1 << 14) or b"closed\r\n"
 		client.socket.settimeout(seconds(60))
 		while client.buffer:
@@ -138,7 +138,7 @@ def no_reconnect_gap_or_duplicate(server):
 def the_others_are_closed_at_a_pace_and_can_return_at_once(server):
 	"""They wait in the listener's backlog, or beyond it repeat their SYN.  A kept client is served meanwhile, and sees when they go."""
 	need_long()
-	count, old = 5000, context(version=ssl.TLSVersion.TLSv1_2)
+	count, old = 5000, cbc_context()
 	need_descriptors(2 * count)
 	closed = [TlsClient(server, QUIET, ctx=old, timeout=60) for _ in range(count)]
 	watcher = Client(server, QUIET | {"user": "s", "pass": "p"}, timeout=60)
@@ -155,6 +155,17 @@ def the_others_are_closed_at_a_pace_and_can_return_at_once(server):
 	true(times[3999] - times[0] > 1.5, "too fast")
 	for client in back:
 		client.read_info()
+
+
+@test(config=CALM, natsd_only=True)
+def more_sockets_move_than_openbsd_allows_in_flight(server):
+	count = 1500
+	need_descriptors(count)
+	clients = [Client(server, QUIET, timeout=60) for _ in range(count)]
+	for _ in range(3):
+		hand_over(server, count)
+		for client in clients:
+			client.flush()
 
 
 main()

@@ -36,7 +36,7 @@ from harness.operate import contains, reload
 from harness.runner import add
 from harness.web import page
 from harness.wire import Client
-from harness.wire_tls import context
+from harness.wire_tls import CBC, context
 from harness.wire_ws import WsClient, request, ws_config
 
 CA = certs.Authority()
@@ -425,9 +425,9 @@ def an_upgrade_leaves_the_front_while_jetstream_does_not_answer():
 # ---- what is closed ----
 
 @test(config=mqtt.config(f"{PATIENT}, {TLS}"), workers=(2,), natsd_only=True)
-def a_device_with_tls_1_2_leaves_its_will(server):
+def a_device_with_cbc_leaves_its_will(server):
 	watcher = Device(server, link=encrypted(server)).subscribe("will", 1)
-	old = Device(server, link=encrypted(server, version=ssl.TLSVersion.TLSv1_2), will=WILL)
+	old = Device(server, link=encrypted(server, version=ssl.TLSVersion.TLSv1_2, ciphers=CBC), will=WILL)
 	equal(restart_front(server), "kept 1 client connection; closed 1 that cannot be handed over")
 	old.link.until_eof()
 	watcher.expect("will", "gone", 1)

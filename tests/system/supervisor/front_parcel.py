@@ -4,7 +4,6 @@
 import contextlib
 import json
 import os
-import ssl
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -34,7 +33,7 @@ from harness.operate import JS, contains
 from harness.runner import add
 from harness.topology import route_port
 from harness.wire import QUIET, Client
-from harness.wire_tls import TlsClient, context
+from harness.wire_tls import TlsClient, cbc_context, context
 from harness.wire_ws import WsClient, frame, ws_config
 
 # Runs the front behind a relay of its control socket.  It changes the descriptors of the old front's SOCKETS (42).
@@ -119,13 +118,13 @@ for title, others, said in (("a_socket_pair", "[others[0].fileno(), fds[1]]", "k
 
 # ---- links that the count has missed ----
 
-def a_late_route(version, outcome):
+def a_late_route(make_context, outcome):
 	def case():
 		authority = certs.Authority()
 		cert = authority.issue("route")
 		tls = f'tls {{ cert_file: "{cert.cert}", key_file: "{cert.key}", ca_file: "{authority.cert}", timeout: 30 }}'
 		with relayed(f'cluster {{ name: c, listen: "127.0.0.1:-1", {tls} }}') as (server, top), ThreadPoolExecutor(1) as pool:
-			client, route = login(server), TlsClient(route_port(server), {"cluster": "c"}, first=True, ctx=context(cert, version))
+			client, route = login(server), TlsClient(route_port(server), {"cluster": "c"}, first=True, ctx=make_context(cert))
 			os.mkfifo(top / "hold")
 			said = pool.submit(restart_front, server)
 			with open(top / "hold", "wb"):
@@ -137,8 +136,8 @@ def a_late_route(version, outcome):
 	return case
 
 
-add("a_late_route_is_kept", a_late_route(ssl.TLSVersion.TLSv1_3, "kept 1 client connection and 1"), server=False, natsd_only=True)
-add("a_late_route_with_tls_1_2_drops_the_parcel", a_late_route(ssl.TLSVersion.TLSv1_2, "the hand-over failed"), server=False, natsd_only=True)
+add("a_late_route_is_kept", a_late_route(context, "kept 1 client connection and 1"), server=False, natsd_only=True)
+add("a_late_route_with_cbc_drops_the_parcel", a_late_route(cbc_context, "the hand-over failed"), server=False, natsd_only=True)
 
 
 # ---- forged logins ----

@@ -535,6 +535,7 @@ finally:
 def an_old_front_that_holds_up_a_reload_is_killed():
 	"""It answers the watchdog.  An upgrade must leave it alone."""
 	need_long()
+	need_kill_points()
 	with tempfile.NamedTemporaryFile("w") as relay:
 		print(NEVER_RELOADS, file=relay, flush=True)
 		with installed("", env={"NATSD_FRONT_WRAPPER": f"{sys.executable} {relay.name}"}) as (server, files), login(server) as client:

@@ -13,6 +13,7 @@ import time
 
 from harness import REFUSALS, Server, becomes, certs, equal, main, seconds, test, true, wait_until
 from harness.claims import rejection
+from harness.installation import command, hand_over
 from harness.ocsp_responder import CA, Checked, openssl
 from harness.operate import reload
 from harness.web import page
@@ -32,6 +33,8 @@ class ShortLived(Checked):
 	"""Its answers last a few seconds, which openssl(1) cannot express."""
 
 	def response(self, request):
+		if self.status == "away":
+			return b""
 		now, end = (der(0x18, time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + t)).encode())
 		            for t in (0, seconds(2) + 1))
 		signer = der(0x30, der(0x31, der(0x30, bytes.fromhex("0603550403"), der(0x0c, b"natsd test ca"))))
@@ -83,6 +86,22 @@ def no_start_without_a_good_staple():
 			server.gives_up()
 		finally:
 			server.cleanup()
+
+
+@test(server=False, natsd_only=True)
+def a_successor_serves_without_a_staple():
+	cert = ShortLived()
+	with Server(tls(cert) + "ocsp { mode: always }") as server:
+		client, cert.status = TlsClient(server, QUIET, first=True), "away"
+		client.flush()
+		end = time.time() + seconds(2) + 2
+		wait_until(lambda: time.time() > end, "the staple's expiry", 30, every=0.1)
+		hand_over(server, 1)
+		client.flush()
+		equal(staple(server), None)
+		cert.status = "revoked"
+		command(server, "restart-front")
+		equal(server.process.wait(seconds(20)), 0)
 
 
 @test(server=False, natsd_only=True)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/text/base64.h"
 #include "common/crypto/nkey.h"
@@ -321,6 +322,42 @@ START_TEST(cert_users)
 }
 END_TEST
 
+static int64_t
+cpu_ns_to_find_bob(unsigned others)
+{
+	static const struct cert_identity id = { SUBJECT(subject_bob) };
+	struct access *a = new_access();
+	char (*names)[64] = calloc(others + 1, sizeof(*names));
+	struct auth_table *t;
+	unsigned found = 0;
+	clock_t began;
+
+	for (unsigned i = 0; i < others; i++) {
+		snprintf(names[i], sizeof(names[i]), "CN=%u,OU=a+OU=b,O=Syn\\, Inc,C=US", i);
+		add(a, names[i], "");
+	}
+	add(a, "C=US,CN=bob,OU=a+OU=b,O=Syn\\, Inc", "");
+	add(a, "CN=bob,OU=b+OU=a,O=Syn\\, Inc,C=US", "");
+	add(a, "CN=bob,OU=a+OU=b,O=Syn\\, Inc,C=US", "");
+	t = table(a, true);
+	began = clock();
+	for (unsigned i = 0; i < 20000; i++)
+		found += cert_user(&id, t, ACCESS_STANDARD) == &t->users[others + 1];
+	began = clock() - began;
+	ck_assert_uint_eq(found, 20000);
+	auth_table_free(t);
+	access_free(a);
+	free(names);
+	return (began * (1000000000 / CLOCKS_PER_SEC));
+}
+
+/* A hand-over looks each client up several times during its pause.  The first with the same order wins. */
+START_TEST(many_cert_users)
+{
+	ck_assert_int_lt(cpu_ns_to_find_bob(10000), 10 * cpu_ns_to_find_bob(0) + 50000000);
+}
+END_TEST
+
 START_TEST(tables)
 {
 	struct access *a = new_access();
@@ -626,6 +663,7 @@ UNIT_MAIN("auth",
     tcase_add_test(tc, dn_texts);
     tcase_add_test(tc, cert_texts);
     tcase_add_test(tc, cert_users);
+    tcase_add_test(tc, many_cert_users);
     tcase_add_test(tc, tables);
     tcase_add_test(tc, permits_are_shared);
     tcase_add_test(tc, decisions);

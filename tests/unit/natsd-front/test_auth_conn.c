@@ -20,8 +20,8 @@
 #define NKEY "UBO2MQV67TQTVIRV3XFTEZOACM4WLOCMCDMAWN5QVN5PI2N6JHTVDRON"
 #define SEED "SUAP277QP7U4JMFFPVZHLJYEQJ2UHOTYVEIZJYAWRJXQLP4FRSEHYZJJOU"
 #define OVER "-ERR 'Authorization Violation'\r\n"
-#define FLAGS "\"verbose\":false,\"pedantic\":false,\"protocol\":1"
-#define AS(user, pass) "{" FLAGS ",\"user\":\"" user "\",\"pass\":\"" pass "\"}"
+#define CONNECT_FLAGS "\"verbose\":false,\"pedantic\":false,\"protocol\":1"
+#define AS(user, pass) "{" CONNECT_FLAGS ",\"user\":\"" user "\",\"pass\":\"" pass "\"}"
 
 static struct access_user *
 add(struct access *a, uint32_t account, const char *name, const char *password)
@@ -102,9 +102,9 @@ static const char *const accepted[][2] = {
 	{ AS("gina", "pw"), "$G" }, { AS("sys", "pw"), "$SYS" },
 };
 static const char *const refused[] = {
-	"{" FLAGS "}", AS("alice", "x"), AS("alice", ""), AS("hash", "x"), AS("hash", HASH4),
-	AS("carol", "pw"), "{" FLAGS ",\"auth_token\":\"pw\"}", "{" FLAGS ",\"nkey\":\"" NKEY "\"}",
-	"{" FLAGS ",\"user\":\"alice\",\"pass\":\"pw\",\"account\":\"A\"}",
+	"{" CONNECT_FLAGS "}", AS("alice", "x"), AS("alice", ""), AS("hash", "x"), AS("hash", HASH4),
+	AS("carol", "pw"), "{" CONNECT_FLAGS ",\"auth_token\":\"pw\"}", "{" CONNECT_FLAGS ",\"nkey\":\"" NKEY "\"}",
+	"{" CONNECT_FLAGS ",\"user\":\"alice\",\"pass\":\"pw\",\"account\":\"A\"}",
 };
 
 START_TEST(who_may_and_who_may_not)
@@ -149,7 +149,7 @@ connect_nkey(struct rig *r, unsigned worker, bool good)
 	ck_assert_ptr_eq(strchr(nonce, '"'), nonce + 15);
 	ck_assert_int_eq(nkey_sign(seed, (struct str){ nonce, good ? 15 : 14 }, sig), 0);
 	base64_encode_url(sig, sizeof(sig), sig_text);
-	rig_send(fd, "CONNECT {" FLAGS ",\"nkey\":\"" NKEY "\",\"sig\":\"");
+	rig_send(fd, "CONNECT {" CONNECT_FLAGS ",\"nkey\":\"" NKEY "\",\"sig\":\"");
 	rig_send(fd, sig_text);
 	rig_send(fd, "\"}\r\n");
 	return (fd);
@@ -274,7 +274,7 @@ START_TEST(no_auth_user)
 	bob = rig_connect(&r, 0, AS("bob", "pw"));
 	rig_send(bob, "SUB x 1\r\n");
 	expect_account(bob, "B");
-	fd = rig_connect(&r, r.n - 1, "{" FLAGS "}");
+	fd = rig_connect(&r, r.n - 1, "{" CONNECT_FLAGS "}");
 	expect_account(fd, "B");
 	close(fd);
 	fd = connect_raw(&r, 1); /* no CONNECT at all */
@@ -283,7 +283,7 @@ START_TEST(no_auth_user)
 	rig_expect(fd, "+OK\r\n");
 	rig_sync(fd);
 	close(fd);
-	fd = rig_connect(&r, r.n - 1, "{" FLAGS ",\"pass\":\"x\"}");
+	fd = rig_connect(&r, r.n - 1, "{" CONNECT_FLAGS ",\"pass\":\"x\"}");
 	expect_over(fd, OVER);
 	close(bob);
 	rig_stop(&r);
@@ -416,7 +416,7 @@ START_TEST(reload_users)
 	expect_over(gina, NULL);
 	expect_over(key, NULL);
 	expect_over(waiting, NULL);
-	alice = rig_connect(&r, 0, "{" FLAGS "}");
+	alice = rig_connect(&r, 0, "{" CONNECT_FLAGS "}");
 	expect_account(alice, "$G");
 	rig_reload(&r, users);
 	expect_over(alice, OVER);
@@ -567,8 +567,8 @@ START_TEST(reload_to_a_hash)
 	int fd, said;
 
 	rig_start(&r, (unsigned)_i, NULL);
-	fd = rig_connect(&r, 0, "{" FLAGS "}");
-	said = rig_connect(&r, 0, "{" FLAGS ",\"auth_token\":\"pw\"}");
+	fd = rig_connect(&r, 0, "{" CONNECT_FLAGS "}");
+	said = rig_connect(&r, 0, "{" CONNECT_FLAGS ",\"auth_token\":\"pw\"}");
 	expect_account(fd, "$G");
 	expect_account(said, "$G");
 	rig_reload(&r, hashed_token);
@@ -586,12 +586,12 @@ START_TEST(reload_to_no_auth_user)
 	int fd;
 
 	rig_start(&r, (unsigned)_i, NULL);
-	fd = rig_connect(&r, 0, "{" FLAGS "}");
+	fd = rig_connect(&r, 0, "{" CONNECT_FLAGS "}");
 	rig_send(fd, "SUB x 1\r\n");
 	expect_account(fd, "$G");
 	rig_reload(&r, with_no_auth);
 	expect_over(fd, NULL);
-	fd = rig_connect(&r, 0, "{" FLAGS "}");
+	fd = rig_connect(&r, 0, "{" CONNECT_FLAGS "}");
 	expect_account(fd, "B");
 	rig_reload(&r, users); /* it is bob still, who said no password but his */
 	rig_sync(fd);
