@@ -18,9 +18,11 @@
 #include <string.h>
 
 #include "common/base/cursor.h"
+#include "common/message/ctl.h"
 #include "common/message/lookup.h"
 #include "common/ring/ring_out.h"
 #include "natsd-front/base/blob.h"
+#include "natsd-front/base/keeping.h"
 #include "natsd-front/base/msg.h"
 #include "natsd-front/base/slots.h"
 #include "natsd-front/worker/shared.h"
@@ -54,7 +56,7 @@ enum local_type {
 	LOCAL_PEER_STATE,
 	LOCAL_PEER_RINGS,
 	LOCAL_RETIRE,  /* a struct local_retire */
-	LOCAL_COUNTED, /* to main, for RETIRE_COUNT: a struct ctl_retiring */
+	LOCAL_COUNTED, /* to main, for RETIRE_COUNT: a struct local_counted */
 	LOCAL_RETIRED, /* to main: a later step is done; a uint32_t, the connections that it chose to close */
 	LOCAL_HALT,    /* the thread ends with this turn and closes nothing; the answer is LOCAL_STOPPED */
 	LOCAL_STOP,
@@ -94,6 +96,11 @@ struct local_retire {
 	enum retire_step step;
 	bool keeps;	/* the connections that an image can hold stay open */
 	uint32_t quota; /* for RETIRE_REQUESTS: how many of the others this round closes, or RETIRE_ALL */
+};
+
+struct local_counted {
+	struct ctl_retiring totals;
+	uint32_t verdicts[KEEPINGS]; /* about its established connections */
 };
 
 struct local_creds {

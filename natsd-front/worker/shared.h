@@ -77,6 +77,7 @@ struct shared {
 	struct gateways *gateways; /* NULL: none */
 	struct census *census;	 /* NULL, like the next, without a system account */
 	struct conns_events *conns_events;
+	struct problem_log *problem_log;
 	_Atomic uint32_t other_servers; /* that the census knows */
 	struct leaves *_Atomic leaves; /* NULL: no leafnodes block */
 	struct pending_links *pending_links;
@@ -87,6 +88,7 @@ struct shared {
 	_Atomic size_t errand_bytes; /* of the messages that wait for the resolver */
 	_Atomic uint64_t pinned_account_fails;
 	_Atomic uint64_t requests_begun, requests_ended; /* that the server answers itself; a hand-over waits for them */
+	_Atomic uint32_t moves_begun, moves_ended; /* of connections between workers (conn/move.h) */
 	_Atomic unsigned auditors; /* workers that have an audit (conn/audit.h) */
 	atomic_bool halting;	   /* the workers have been sent LOCAL_HALT */
 	uint64_t token_base;	   /* of STATUS_ASK: above those of earlier fronts, whose answers may still be in a ring */
@@ -97,8 +99,6 @@ struct shared {
 	int64_t start_mono_ns;
 	struct tls_rate tls_rate; /* of handshakes with clients */
 	_Atomic uint32_t unpinned; /* connections closed in the reload under way, for their pins */
-	atomic_bool spinning;	/* some worker polls instead of sleeping */
-	bool may_spin;		/* there are processors to spare */
 	_Atomic int64_t seldom_logged_ns[SHARED_SELDOM]; /* by text and account: conn_log_seldom */
 	_Atomic uint64_t stamps; /* the last one drawn (loop/order.h); far from the fields read often */
 };

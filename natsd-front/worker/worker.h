@@ -14,6 +14,7 @@
 #include "common/message/frame.h"
 #include "common/ring/ring_out.h"
 #include "common/subject/trie_cache.h"
+#include "common/base/waiter.h"
 #include "common/base/wheel.h"
 #include "natsd-front/worker/local.h"
 #include "natsd-front/base/out.h"
@@ -67,7 +68,6 @@ struct worker_stats { /* written by the worker only */
 struct retirement { /* loop/retire.h */
 	enum retire_step step;
 	bool keeps;	     /* as in struct local_retire */
-	struct wall counted_at; /* certificates are judged by this time, so that the count stays true */
 	bool has_lost_link;  /* an established one could not be kept, so no connection may be */
 	uint32_t chosen;     /* connections that this step has chosen to close */
 	uint32_t next_slot;  /* of RETIRE_DETACH */
@@ -111,8 +111,10 @@ struct worker_hooks {
 	struct outlet (*outlet_towards)(struct worker *, const struct account *, const char *prefix); /* of that server */
 	bool (*follow_prefix)(struct worker *, struct account *, const struct msg *); /* OUTLET_OF_PREFIX */
 	void (*ping_routes)(struct worker *, int64_t time); /* cluster_ping() */
+	void (*confirm_withdrawal)(struct worker *, uint64_t number); /* cluster_confirm_withdrawal() */
 	void (*conn_closed)(struct conn *);
 	void (*role_status)(struct worker *, unsigned role, const struct frame_status *);
+	void (*role_ended)(struct worker *, unsigned role);
 	void (*delivery_denied)(struct worker *, const struct account *, struct str reply); /* role/peer.h */
 	bool (*mqtt_imported)(const struct delivery *origin, const struct delivery *arrival);
 	void (*task_done)(struct worker *, void *task, int result); /* snapshot_task_done() */
@@ -191,14 +193,13 @@ struct worker {
 	int64_t wall_offset_ns;		/* wall clock less monotonic clock, as of this second */
 	struct mono tick_at;		/* when tick_event is due; 0: not set */
 	struct mono second;		/* of the last once-a-second work */
-	struct mono busy_at;		/* last turn that had work */
 	uint32_t role_epoch;		/* grows when roles_unready becomes true */
 	uint32_t rung;			/* how often the bell was heard */
-	uint32_t spin_us;		/* how long it pays to poll */
 	uint64_t random;		/* xorshift state */
 	struct blob *feeding;		/* the parser works in this blob; NULL: in read_buf */
 	size_t feed_old;		/* of what it works on, bytes that an earlier read brought */
-	struct mono slept;		/* when it went to sleep last; 0: it did not */
+	struct waiter waiter;		/* of its own thread */
+	uint64_t msgs_at_wait;		/* in and out, when the thread that runs it last waited */
 	struct mono stop_by;		/* while stopping: no later than this */
 	struct retirement retire;
 	uint32_t subs_left;		/* lines of WORKER_SUBS_A_TURN that may still be taken */
@@ -209,7 +210,7 @@ struct worker {
 	bool roles_unready;		/* natsd-js or natsd-raft is away or its ring is full */
 	bool congested;			/* a list to a ring is not empty: read no sockets */
 	bool worked;			/* something happened in this turn */
-	bool rings_spoke;		/* this turn began with records */
+	bool asked;			/* since that wait, it has routed a message with a reply subject */
 	bool lame, stopping, stopped;
 	bool reloading; /* its connections are looked at under new settings */
 	uint64_t dropped_told, overrun_told, unstored_told; /* how much of these the log has reported */
