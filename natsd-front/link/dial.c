@@ -109,7 +109,7 @@ static void
 stop_asking(struct dial *d)
 {
 	if (d->token != 0)
-		id_table_remove(&d->links->asking, d->token);
+		id_table_remove(&links_books(d->links)->asking, d->token);
 	d->token = 0;
 }
 
@@ -124,9 +124,9 @@ on_unanswered(struct dial *d, short what)
 static int
 ask_supervisor(struct dial *d, const uint8_t *address)
 {
-	struct local_dial ask = { .token = ++d->links->last_id, .port = d->port };
+	struct local_dial ask = { .token = ++links_books(d->links)->last_id, .port = d->port };
 
-	if (id_table_put(&d->links->asking, ask.token, d) != 0)
+	if (id_table_put(&links_books(d->links)->asking, ask.token, d) != 0)
 		return (ENOMEM);
 	d->token = ask.token;
 	memcpy(ask.address, address, sizeof(ask.address));
@@ -138,7 +138,7 @@ ask_supervisor(struct dial *d, const uint8_t *address)
 void
 dial_take_socket(struct links *all, const struct local_dial *m)
 {
-	struct dial *d = id_table_get(&all->asking, m->token);
+	struct dial *d = id_table_get(&links_books(all)->asking, m->token);
 
 	if (d == NULL) {
 		close(m->fd);
@@ -160,7 +160,7 @@ connect_to(struct dial *d, const uint8_t *address)
 	(void)lookup_address_decode(&to, address, d->port);
 	d->socket = (struct local_adopt){ .fd = -1 };
 	local_adopt_address(&d->socket, &to.any);
-	if (d->links->may_not_connect)
+	if (links_books(d->links)->may_not_connect)
 		return (ask_supervisor(d, address));
 	fd = lookup_address_connect(address, d->port, &error);
 	return (await_connection(d, fd, error));
@@ -182,12 +182,11 @@ take_random(struct dial *d, uint8_t out[LOOKUP_ADDRESS_BYTES])
 static void
 try_next(struct dial *d, int error)
 {
-	uint8_t address[LOOKUP_ADDRESS_BYTES];
 	struct err e;
 
 	while (d->untried.len > 0) {
-		take_random(d, address);
-		if ((error = connect_to(d, address)) == 0)
+		take_random(d, d->address);
+		if ((error = connect_to(d, d->address)) == 0)
 			return;
 	}
 	errno = error;
@@ -209,10 +208,15 @@ static void
 after_lookup(struct dial *d, short what)
 {
 	struct err failure = d->lookup_failure;
+	bool is_needless = false;
 
 	(void)what;
-	if (failure.text[0] != '\0')
-		finish(d, NULL, failure.text);
+	if (d->resolved != NULL && d->untried.len > 0) {
+		d->resolved(d);
+		is_needless = d->untried.len == 0;
+	}
+	if (failure.text[0] != '\0' || is_needless)
+		finish(d, NULL, is_needless ? NULL : failure.text);
 	else
 		try_next(d, ENOMEM);
 }
@@ -257,7 +261,7 @@ on_due(struct dial *d, short what)
 	} else if (parse_address(d->host, address)) {
 		keep_addresses(d, (struct str){ (const char *)address, sizeof(address) });
 		try_next(d, ENOMEM);
-	} else if ((d->lookup = lookup_start(d->links->hosts, &rq, &e)) == NULL) {
+	} else if ((d->lookup = lookup_start(links_books(d->links)->hosts, &rq, &e)) == NULL) {
 		finish(d, NULL, e.text);
 	}
 }

@@ -14,6 +14,7 @@ struct dial {
 	 * called from within dial_start(), and may start or free the dial. */
 	void (*done)(struct dial *, const struct local_adopt *socket, const char *why);
 	bool (*wanted)(struct dial *); /* optional, after the delay; false ends the attempt */
+	void (*resolved)(struct dial *); /* optional; may shorten `untried`.  If it leaves nothing, `why` is NULL too */
 	int64_t timeout_ms;	       /* for each address; 0: a second */
 
 	struct links *links;
@@ -22,6 +23,7 @@ struct dial {
 	struct lookup *lookup; /* NULL: none under way */
 	struct err lookup_failure;
 	struct buf untried;    /* encoded addresses */
+	uint8_t address[LOOKUP_ADDRESS_BYTES]; /* tried last */
 	struct local_adopt socket;
 	uint64_t token; /* of the socket that the supervisor has been asked for; 0: none */
 	bool connecting;

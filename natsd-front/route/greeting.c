@@ -49,12 +49,12 @@ send_connect(struct route *r)
 	json_kbool(j, "echo", true);
 	json_kbool(j, "verbose", false);
 	json_kbool(j, "pedantic", false);
-	json_kstr_oe(j, "user", str_of(r->target->url.user));
-	json_kstr_oe(j, "pass", str_of(r->target->url.password));
+	json_kstr_oe(j, "user", str_of(route_books(r)->target->url.user));
+	json_kstr_oe(j, "pass", str_of(route_books(r)->target->url.password));
 	json_kbool(j, "tls_required", o->cluster_tls != NULL);
 	json_kstr(j, "name", str_of(o->server_id));
 	write_traits(j, o);
-	link_line_send(&line, &r->link, "CONNECT");
+	link_line_send(&line, route_link(r), "CONNECT");
 }
 
 static void
@@ -93,12 +93,13 @@ write_handshake(struct json_out *j, const struct route *r)
 	char nonce[NONCE_LENGTH];
 
 	json_kstr(j, "nonce", cluster_random_text(r->cluster, nonce, sizeof(nonce)));
-	json_kstr(j, "compression", str_of(compression_name(r->negotiated ? r->compression : own)));
-	json_ku64_oe(j, "route_pool_idx", (uint64_t)r->place.slot);
-	if (r->place.dedicated != NULL)
-		json_kstr(j, "route_account", str_of(r->place.dedicated->name));
-	if (r->target != NULL)
-		json_ku64_oe(j, "gossip_mode", r->target->gossip);
+	json_kstr(j, "compression", str_of(compression_name(route_books(r)->negotiated
+	    ? route_own(r)->compression : own)));
+	json_ku64_oe(j, "route_pool_idx", (uint64_t)route_facts(r)->place.slot);
+	if (route_facts(r)->place.dedicated != NULL)
+		json_kstr(j, "route_account", str_of(route_facts(r)->place.dedicated->name));
+	if (route_books(r)->target != NULL)
+		json_ku64_oe(j, "gossip_mode", route_books(r)->target->gossip);
 }
 
 void
@@ -109,13 +110,22 @@ route_send_info(struct route *r, bool handshake)
 
 	write_server(j, cluster_options(r->cluster));
 	urls_write_own(r->cluster, j);
-	json_kbool_oe(j, "ldm", r->cluster->lame);
+	json_kbool_oe(j, "ldm", cluster_books(r->cluster)->lame);
 	if (handshake)
 		write_handshake(j, r);
-	for (const struct cluster_observer *o = r->cluster->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_books(r->cluster)->observers; o != NULL; o = o->next)
 		if (o->write_info != NULL)
 			o->write_info(o->ctx, j);
 	route_send_line(r, &line);
+}
+
+/* A frozen server accepts connections, and must not keep a name's other addresses waiting until it is found stale. */
+static bool
+must_answer_soon(const struct route *r)
+{
+	const struct target *t = route_books(r)->target;
+
+	return (t != NULL ? t->sightings.n > 1 : cluster_options(r->cluster)->cluster_user[0] != '\0');
 }
 
 /* With a pool or compression, the INFO of the side that dials depends on that of the other. */
@@ -125,13 +135,13 @@ route_greet(struct conn *c)
 	struct route *r = (struct route *)c->link;
 	const struct options *o = cluster_options(r->cluster);
 
-	if (r->target != NULL)
+	if (route_books(r)->target != NULL)
 		send_connect(r);
-	else if (o->cluster_user[0] != '\0')
-		link_deadline(&r->link, o->cluster_auth_timeout);
-	r->info_sent = r->target == NULL ||
+	if (must_answer_soon(r))
+		link_deadline(route_link(r), o->cluster_auth_timeout);
+	route_books(r)->info_sent = route_books(r)->target == NULL ||
 	    (o->cluster_pool_size < 0 && compression_mode(o->cluster_compression) <= COMPRESSION_OFF);
-	if (r->info_sent)
+	if (route_books(r)->info_sent)
 		route_send_info(r, true);
 }
 
@@ -151,12 +161,12 @@ route_send_dedication(struct route *r, struct str account, struct str request)
 static void
 introduce_to(const struct cluster_server *to, const struct route *fresh, const struct link_info *info)
 {
-	enum gossip gossip = fresh->target != NULL ? GOSSIP_DEFAULT : GOSSIP_DISABLED;
+	enum gossip gossip = route_books(fresh)->target != NULL ? GOSSIP_DEFAULT : GOSSIP_DISABLED;
 	char ip[CONN_IP_MAX];
 	struct link_line line;
 	struct json_out *j = link_line_begin(&line);
 
-	if (fresh->target != NULL ? fresh->target->configured
+	if (route_books(fresh)->target != NULL ? route_books(fresh)->target->configured
 				  : targets_reach(fresh->cluster, to->id, true))
 		gossip = GOSSIP_OVERRIDE;
 	json_kstr(j, "server_id", info->server_id);
@@ -165,9 +175,9 @@ introduce_to(const struct cluster_server *to, const struct route *fresh, const s
 	json_ki64(j, "port", info->port);
 	json_kbool_oe(j, "auth_required", info->auth_required);
 	json_ku64_oe(j, "gossip_mode", gossip);
-	if (fresh->place.dedicated != NULL)
-		json_kstr(j, "route_account", str_of(fresh->place.dedicated->name));
-	conn_ip(fresh->link.conn, ip);
+	if (route_facts(fresh)->place.dedicated != NULL)
+		json_kstr(j, "route_account", str_of(route_facts(fresh)->place.dedicated->name));
+	conn_ip(route_conn(fresh), ip);
 	if (info->ip.n != 0)
 		json_kstr(j, "ip", info->ip);
 	else
@@ -179,14 +189,15 @@ introduce_to(const struct cluster_server *to, const struct route *fresh, const s
 void
 route_introduce(const struct route *fresh, const struct link_info *info)
 {
-	const struct target *t = fresh->target;
+	const struct target *t = route_books(fresh)->target;
 
 	if (info->gossip_mode == GOSSIP_DISABLED ||
 	    (t != NULL && !t->configured && t->gossip != GOSSIP_OVERRIDE))
 		return;
-	for (const struct cluster_server *s = fresh->cluster->members; s != NULL; s = s->next)
-		if (s != &fresh->member->server &&
-		    (fresh->place.dedicated == NULL || ((const struct member *)s)->pool_size != 0))
+	for (const struct cluster_server *s = cluster_roster(fresh->cluster)->members; s != NULL; s = s->next)
+		if (s != &route_facts(fresh)->member->server &&
+		    (route_facts(fresh)->place.dedicated == NULL ||
+		    member_roster((const struct member *)s)->pool_size != 0))
 			introduce_to(s, fresh, info);
 }
 
@@ -195,16 +206,16 @@ route_introduce(const struct route *fresh, const struct link_info *info)
 static void
 take_traits(struct route *r, const struct link_info *info)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 
 	c->flags = info->headers ? c->flags | CONN_HEADERS : c->flags & ~(uint32_t)CONN_HEADERS;
-	r->link.takes_headers = info->headers;
-	r->reads_unnamed = info->ln;
-	r->reads_origins = info->ln || info->lnoc;
-	r->reads_origin_in_unsub = info->ln || info->lnocu;
-	r->link.traces = info->proto >= LINK_PROTOCOL_LEVEL;
+	route_link(r)->takes_headers = info->headers;
+	route_facts_to_set(r)->reads_unnamed = info->ln;
+	route_facts_to_set(r)->reads_origins = info->ln || info->lnoc;
+	route_facts_to_set(r)->reads_origin_in_unsub = info->ln || info->lnocu;
+	route_link(r)->traces = info->proto >= LINK_PROTOCOL_LEVEL;
 	if (info->natsd_trails)
-		(void)name_hash(info->server_id, r->link.stop);
+		(void)name_hash(info->server_id, route_link(r)->stop);
 }
 
 bool
@@ -225,10 +236,10 @@ agree_on_name(struct route *r, const struct link_info *info)
 
 	if (order == 0)
 		return (true);
-	if (r->member != NULL || !cluster_name_is_generated(o) || (info->cluster_dynamic && order > 0) ||
+	if (route_facts(r)->member != NULL || !cluster_name_is_generated(o) || (info->cluster_dynamic && order > 0) ||
 	    !route_is_cluster_name(info->cluster))
 		return (false);
-	if (info->cluster.n != 0 && (r->link.conn->paused & CONN_PAUSE_AUTH) == 0)
+	if (info->cluster.n != 0 && (route_conn(r)->paused & CONN_PAUSE_AUTH) == 0)
 		cluster_rename(r, info->cluster, info->cluster_dynamic);
 	return (true);
 }
@@ -239,12 +250,13 @@ login_of(const struct options *o)
 	return ((struct link_login){ str_of(o->cluster_user), str_of(o->cluster_password), str_of(o->cluster_routes) });
 }
 
-bool
-route_is_keepable(const struct conn *c)
+enum keeping
+route_keeping(const struct conn *c)
 {
 	struct link_login login = login_of(&c->worker->settings->o);
 
-	return (link_would_log_in(c, &login, buf_str(&((const struct route *)c->link)->connect)));
+	return (link_would_log_in(c, &login, buf_str(&route_own((const struct route *)c->link)->connect))
+	    ? KEEP_IT : UNKEPT_LOGIN);
 }
 
 static void
@@ -258,8 +270,8 @@ log_in(struct server_link *l, const struct link_info *connect)
 void
 route_check_login(struct route *r)
 {
-	if (r->connect.len != 0 && r->link.conn->state == CONN_OPEN)
-		link_read_info(&r->link, buf_str(&r->connect), log_in);
+	if (route_own(r)->connect.len != 0 && route_conn(r)->state == CONN_OPEN)
+		link_read_info(route_link(r), buf_str(&route_own(r)->connect), log_in);
 }
 
 static void
@@ -284,7 +296,7 @@ take_connect(struct server_link *l, const struct link_info *connect)
 		    "\" does not match \"%s\"", STR_ARG(connect->cluster), cluster_name(o).p);
 	if (!l->conn->parser.connect_only)
 		return;
-	if (buf_add_str(&r->connect, connect->json) != 0)
+	if (buf_add_str(&route_own(r)->connect, connect->json) != 0)
 		conn_no_memory(l->conn, REASON_READ_ERROR, "a route");
 	l->conn->parser.connect_only = false;
 	take_traits(r, connect);
@@ -303,16 +315,16 @@ negotiate(struct route *r, struct str remote)
 {
 	const char *own = cluster_options(r->cluster)->cluster_compression;
 
-	if (r->negotiated)
+	if (route_books(r)->negotiated)
 		return (true);
-	r->negotiated = true;
-	r->compression = compression_agree(&r->link, own, remote);
-	if (r->compression < COMPRESSION_UNCOMPRESSED)
+	route_books(r)->negotiated = true;
+	route_own(r)->compression = compression_agree(route_link(r), own, remote);
+	if (route_own(r)->compression < COMPRESSION_UNCOMPRESSED)
 		return (true);
-	if (r->target != NULL)
+	if (route_books(r)->target != NULL)
 		route_send_info(r, true);
-	compression_apply(&r->link, own, r->compression);
-	if (r->target == NULL)
+	compression_apply(route_link(r), own, route_own(r)->compression);
+	if (route_books(r)->target == NULL)
 		route_send_info(r, true);
 	return (false);
 }
@@ -320,10 +332,10 @@ negotiate(struct route *r, struct str remote)
 static void
 take_exports(struct route *r, const struct link_info *info)
 {
-	struct permit *old = r->exports;
+	struct permit *old = route_books(r)->exports;
 
-	permissions_print(&r->permissions, info);
-	if (permissions_compile(info->export, false, &r->exports) != 0)
+	permissions_print(&route_books(r)->permissions, info);
+	if (permissions_compile(info->export, false, &route_books(r)->exports) != 0)
 		route_close(r, r->cluster->w, REASON_PROTOCOL);
 	else if (old != NULL)
 		announce_exports(r, old);
@@ -334,21 +346,22 @@ static void
 take_first_info(struct route *r, const struct link_info *info)
 {
 	const struct options *o = cluster_options(r->cluster);
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 
-	str_terminate(r->id, sizeof(r->id), info->server_id);
-	str_terminate(r->link.name, sizeof(r->link.name), info->server_name);
-	if (r->target != NULL)
-		memcpy(r->target->id, r->id, sizeof(r->id));
-	if (info->server_id.n == 0 || !str_eq(str_of(r->id), info->server_id) ||
+	str_terminate(route_facts_to_set(r)->id, sizeof(route_facts(r)->id), info->server_id);
+	str_terminate(route_link(r)->name, sizeof(route_link(r)->name), info->server_name);
+	targets_route_answered(r);
+	if (route_books(r)->target != NULL)
+		link_deadline(route_link(r), 0);
+	if (info->server_id.n == 0 || !str_eq(str_of(route_facts(r)->id), info->server_id) ||
 	    info->server_name.n + info->host.n + info->ip.n > (size_t)3 * LINK_NAME_MAX) {
 		conn_close(c, REASON_PROTOCOL);
-	} else if (strcmp(r->id, o->server_id) == 0) {
+	} else if (strcmp(route_facts(r)->id, o->server_id) == 0) {
 		conn_close(c, REASON_DUPLICATE_ROUTE);
 	} else if (info->cluster.n != 0 && !agree_on_name(r, info)) {
 		conn_close(c, REASON_CLUSTER_NAME);
-	} else if (r->target == NULL && str_eq(info->server_name, own_name(o))) {
-		conn_log(c, LOG_LVL_ERROR, "Remote server has a duplicate name: \"%s\"", r->link.name);
+	} else if (route_books(r)->target == NULL && str_eq(info->server_name, own_name(o))) {
+		conn_log(c, LOG_LVL_ERROR, "Remote server has a duplicate name: \"%s\"", route_link(r)->name);
 		conn_close(c, REASON_DUPLICATE_NAME);
 	} else if (negotiate(r, info->compression)) {
 		take_traits(r, info);
@@ -364,7 +377,8 @@ take_dedication(struct route *r, const struct link_info *info)
 	struct str name = info->route_account;
 
 	if (name.n != 0 && cluster_dedicate(r->cluster, name) == NULL)
-		log_error("rid:%llu - Error looking up account \"" STR_FMT "\"", (unsigned long long)r->rid, STR_ARG(name));
+		log_error("rid:%llu - Error looking up account \"" STR_FMT "\"",
+		    (unsigned long long)route_facts(r)->rid, STR_ARG(name));
 	else if (name.n != 0)
 		route_send_dedication(r, STR_NONE, info->route_acc_add_reqid);
 	targets_wake(r->cluster);
@@ -373,7 +387,7 @@ take_dedication(struct route *r, const struct link_info *info)
 static void
 take_gateway_news(const struct cluster *cl, const struct link_info *info)
 {
-	for (const struct cluster_observer *o = cl->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_books(cl)->observers; o != NULL; o = o->next)
 		if (o->gateway_info != NULL) {
 			o->gateway_info(o->ctx, info);
 			return;
@@ -389,11 +403,11 @@ route_take_news(struct route *r, const struct link_info *info)
 		take_gateway_news(r->cluster, info);
 	} else if (info->route_acc_add_reqid.n != 0) {
 		take_dedication(r, info);
-	} else if (!str_eq(info->server_id, str_of(r->id))) {
+	} else if (!str_eq(info->server_id, str_of(route_facts(r)->id))) {
 		targets_discover(r->cluster, info);
 	} else {
-		peer_event_of_server(r->cluster->w, r->link.name, "UPDATE");
-		urls_take(r->member, info);
+		peer_event_of_server(r->cluster->w, route_facts(r)->member->server.name, "UPDATE");
+		urls_take(route_facts(r)->member, info);
 		take_exports(r, info);
 	}
 }
@@ -403,7 +417,7 @@ route_on_info(struct server_link *l, const struct link_info *info)
 {
 	struct route *r = (struct route *)l;
 
-	if (r->member == NULL)
+	if (route_facts(r)->member == NULL)
 		take_first_info(r, info);
 	else if (str_eq(info->cluster, STR("_")))
 		conn_close(l->conn, REASON_CLUSTER_NAME);

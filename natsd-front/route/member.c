@@ -36,7 +36,7 @@ cluster_size(const struct cluster *cl)
 struct member *
 member_find(const struct cluster *cl, struct str id)
 {
-	struct cluster_server *s = cl->members;
+	struct cluster_server *s = cluster_roster(cl)->members;
 
 	while (s != NULL && !str_eq(str_of(s->id), id))
 		s = s->next;
@@ -48,8 +48,9 @@ member_route_at(const struct member *m, struct route_place place)
 {
 	struct route *r;
 
-	LIST_FOREACH(r, &m->routes, in_member)
-		if (r->place.dedicated == place.dedicated && r->place.slot == place.slot && !route_has(r, POST_CLOSED))
+	LIST_FOREACH(r, &member_roster(m)->routes, in_member)
+		if (route_facts(r)->place.dedicated == place.dedicated &&
+		    route_facts(r)->place.slot == place.slot && !route_has(r, POST_CLOSED))
 			break;
 	return (r);
 }
@@ -68,11 +69,11 @@ fnv1a(const char *name)
 struct route *
 member_route_for(const struct member *m, const struct account *a)
 {
-	int64_t size = m->cluster->pool_size;
+	int64_t size = cluster_roster(m->cluster)->pool_size;
 	struct route_place place = { NULL, 0 };
 
-	if (m->pool_size != 0 && size > 0 &&
-	    (place.dedicated = id_table_get(&m->cluster->dedicated, a->id)) == NULL)
+	if (member_roster(m)->pool_size != 0 && size > 0 &&
+	    (place.dedicated = id_table_get(&cluster_roster(m->cluster)->dedicated, a->id)) == NULL)
 		place.slot = fnv1a(a->name) % size;
 	return (member_route_at(m, place));
 }
@@ -82,7 +83,7 @@ member_any_route(const struct member *m)
 {
 	struct route *r = member_route_at(m, (struct route_place){ NULL, 0 });
 
-	return (r != NULL ? r : LIST_FIRST(&m->routes));
+	return (r != NULL ? r : LIST_FIRST(&member_roster(m)->routes));
 }
 
 bool
@@ -90,7 +91,7 @@ member_has_post(const struct member *m, unsigned post)
 {
 	const struct route *r;
 
-	LIST_FOREACH(r, &m->routes, in_member)
+	LIST_FOREACH(r, &member_roster(m)->routes, in_member)
 		if (route_has(r, post) && !route_has(r, POST_CLOSED))
 			return (true);
 	return (false);
@@ -99,10 +100,10 @@ member_has_post(const struct member *m, unsigned post)
 struct outlet
 cluster_outlet_to(const struct cluster *cl, const char *hash, const struct account *a)
 {
-	const struct member *m = cl != NULL ? id_table_get(&cl->by_hash, key_of_hash(hash)) : NULL;
+	const struct member *m = cl != NULL ? id_table_get(&cluster_books(cl)->by_hash, key_of_hash(hash)) : NULL;
 	const struct route *r = m != NULL ? member_route_for(m, a) : NULL;
 
-	return (r != NULL && r->is_served ? r->link.id : OUTLET_NONE);
+	return (r != NULL ? route_outlet(r) : OUTLET_NONE);
 }
 
 static int64_t
@@ -118,16 +119,16 @@ slots(const struct cluster *cl, int64_t their_size)
 bool
 member_lacks(const struct member *m, uint64_t turn, struct route_place *found)
 {
-	const struct id_table *dedicated = &m->cluster->dedicated;
+	const struct id_table *dedicated = &cluster_roster(m->cluster)->dedicated;
 	struct account *a;
 
 	*found = (struct route_place){ NULL, 0 };
-	for (; found->slot < slots(m->cluster, m->pool_size); found->slot++)
+	for (; found->slot < slots(m->cluster, member_roster(m)->pool_size); found->slot++)
 		if (member_route_at(m, *found) == NULL)
 			return (true);
 	found->slot = 0;
 	turn %= dedicated->count + 1;
-	for (size_t at = 0; m->pool_size != 0 && (a = id_table_next(dedicated, &at)) != NULL;) {
+	for (size_t at = 0; member_roster(m)->pool_size != 0 && (a = id_table_next(dedicated, &at)) != NULL;) {
 		if (member_route_at(m, (struct route_place){ a, 0 }) != NULL)
 			continue;
 		found->dedicated = a;
@@ -142,7 +143,7 @@ member_lacks(const struct member *m, uint64_t turn, struct route_place *found)
 static void
 tell_observers(const struct member *m, bool joined)
 {
-	for (const struct cluster_observer *o = m->cluster->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_books(m->cluster)->observers; o != NULL; o = o->next)
 		if (o->server_changed != NULL)
 			o->server_changed(o->ctx, &m->server, joined);
 }
@@ -155,20 +156,23 @@ member_new(struct cluster *cl, const struct link_info *info, int64_t pool_size)
 
 	if (m == NULL)
 		return (NULL);
-	*m = (struct member){ .server.next = cl->members, .cluster = cl, .pool_size = pool_size, .first_worker = cl->next_worker,
-		.urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } };
+	*m = (struct member){ .server.next = cluster_roster(cl)->members, .cluster = cl,
+		.unchecked_roster.pool_size = pool_size,
+		.unchecked_books = { .first_worker = cluster_books(cl)->next_worker,
+		    .urls = { BUF_INIT(ROUTE_URLS_MAX), BUF_INIT(ROUTE_URLS_MAX) } } };
 	str_terminate(s->id, sizeof(s->id), info->server_id);
 	str_terminate(s->name, sizeof(s->name), info->server_name);
 	str_terminate(s->gateway_url, sizeof(s->gateway_url), info->gateway_url);
 	if (info->leafnode_urls.n != 0)
 		str_terminate(s->leaf_url, sizeof(s->leaf_url), info->leafnode_urls.list[0]);
-	if (id_table_put(&cl->by_hash, key_of_server(s), s) != 0) {
+	if (id_table_put(&cluster_books(cl)->by_hash, key_of_server(s), s) != 0) {
 		free(m);
 		return (NULL);
 	}
-	cl->next_worker = (cl->next_worker + (unsigned)slots(cl, pool_size)) % cl->w->shared->nworkers;
+	cluster_books(cl)->next_worker = (cluster_books(cl)->next_worker + (unsigned)slots(cl,
+	    pool_size)) % cl->w->shared->nworkers;
 	links_lock(cl->links);
-	cl->members = s;
+	cluster_roster_to_change(cl)->members = s;
 	links_unlock(cl->links);
 	cl->nmembers++;
 	return (m);
@@ -180,13 +184,14 @@ accept_dedicated(struct route *r, struct str name, int64_t pool_size)
 	struct account *a = links_account(r->cluster->w, name);
 
 	if (pool_size == 0)
-		link_refuse(&r->link, REASON_PROTOCOL, "Not possible to have a dedicated route for "
+		link_refuse(route_link(r), REASON_PROTOCOL, "Not possible to have a dedicated route for "
 		    "account \"" STR_FMT "\" between those servers", STR_ARG(name));
 	else if (a == NULL)
-		link_refuse(&r->link, REASON_MISSING_ACCOUNT,
+		link_refuse(route_link(r), REASON_MISSING_ACCOUNT,
 		    "Unable to lookup account \"" STR_FMT "\": account missing", STR_ARG(name));
-	else if ((r->place.dedicated = id_table_get(&r->cluster->dedicated, a->id)) == NULL)
-		link_refuse(&r->link, REASON_PROTOCOL, "No route for account \"%s\"", a->name);
+	else if ((route_facts_to_set(r)->place.dedicated =
+	    id_table_get(&cluster_roster(r->cluster)->dedicated, a->id)) == NULL)
+		link_refuse(route_link(r), REASON_PROTOCOL, "No route for account \"%s\"", a->name);
 }
 
 /* The side that dialled chooses. */
@@ -196,27 +201,28 @@ find_place(struct route *r, const struct member *m, const struct link_info *info
 	long long slot = info->route_pool_idx;
 	bool needed = true;
 
-	if (slot != 0 && (r->target != NULL || pool_size == 0))
-		link_refuse(&r->link, REASON_PROTOCOL,
+	if (slot != 0 && (route_books(r)->target != NULL || pool_size == 0))
+		link_refuse(route_link(r), REASON_PROTOCOL,
 		    "Route pool index should not be set but is set to %lld", slot);
 	else if (slot < 0 || slot >= slots(r->cluster, pool_size) || pool_size > POOL_MAX)
-		link_refuse(&r->link, REASON_PROTOCOL,
+		link_refuse(route_link(r), REASON_PROTOCOL,
 		    "Invalid route pool index: %lld - pool size is %lld", slot, (long long)pool_size);
-	else if (r->target != NULL)
-		needed = m == NULL || member_lacks(m, (uint64_t)r->target->failures, &r->place);
+	else if (route_books(r)->target != NULL)
+		needed = m == NULL || member_lacks(m, (uint64_t)route_books(r)->target->failures,
+		    &route_facts_to_set(r)->place);
 	else if (info->route_account.n != 0)
 		accept_dedicated(r, info->route_account, pool_size);
 	else
-		r->place.slot = slot;
-	if (!needed || (m != NULL && member_route_at(m, r->place) != NULL))
-		conn_close(r->link.conn, REASON_DUPLICATE_ROUTE);
-	return (r->link.conn->state != CONN_CLOSING);
+		route_facts_to_set(r)->place.slot = slot;
+	if (!needed || (m != NULL && member_route_at(m, route_facts(r)->place) != NULL))
+		conn_close(route_conn(r), REASON_DUPLICATE_ROUTE);
+	return (route_conn(r)->state != CONN_CLOSING);
 }
 
 static bool
 is_system_route(const struct route *r)
 {
-	return (r->place.dedicated != NULL && r->place.dedicated->id == ACCOUNT_SYSTEM);
+	return (route_facts(r)->place.dedicated != NULL && route_facts(r)->place.dedicated->id == ACCOUNT_SYSTEM);
 }
 
 /*
@@ -227,26 +233,28 @@ is_system_route(const struct route *r)
 static unsigned
 worker_for(const struct route *r)
 {
-	const struct member *m = r->member;
+	const struct route_facts *f = route_facts(r);
+	int64_t pool_size = member_roster(f->member)->pool_size;
 	unsigned workers = r->cluster->w->shared->nworkers;
-	int64_t place = r->place.dedicated != NULL ? slots(r->cluster, m->pool_size) + r->place.dedicated->id : r->place.slot;
+	int64_t place = f->place.dedicated != NULL ? slots(r->cluster, pool_size) + f->place.dedicated->id
+	    : f->place.slot;
 
-	if (workers < SPREAD_WORKERS_LEAST || m->pool_size == 0 || is_system_route(r) || r->link.conn->subs.count != 0)
+	if (workers < SPREAD_WORKERS_LEAST || pool_size == 0 || is_system_route(r) || route_conn(r)->subs.count != 0)
 		return (ROUTE_WORKER);
-	return ((m->first_worker + (unsigned)place) % workers);
+	return ((member_books(f->member)->first_worker + (unsigned)place) % workers);
 }
 
 /* No change of interest may come between the route's entry in the list and the walk. */
 static void
 start_announcing(struct route *r)
 {
-	struct member *m = r->member;
+	struct member *m = route_facts(r)->member;
 	unsigned worker = worker_for(r);
 
 	links_lock(r->cluster->links);
-	LIST_INSERT_HEAD(&m->routes, r, in_member);
+	LIST_INSERT_HEAD(&member_roster_to_change(m)->routes, r, in_member);
 	if (worker != ROUTE_WORKER) {
-		m->is_spread = true;
+		member_books(m)->is_spread = true;
 		route_move(r, worker);
 	}
 	announce_all(r);
@@ -256,18 +264,19 @@ start_announcing(struct route *r)
 static void
 start_traffic(struct route *r, const struct link_info *info, bool first)
 {
-	r->pings_at_once = r->target != NULL && r->member->pool_size != 0;
-	link_start_pings(&r->link);
-	if (!r->info_sent)
+	route_own(r)->pings_at_once = route_books(r)->target != NULL &&
+	    member_roster(route_facts(r)->member)->pool_size != 0;
+	link_start_pings(route_link(r));
+	if (!route_books(r)->info_sent)
 		route_send_info(r, true);
-	if (r->place.dedicated != NULL)
+	if (route_facts(r)->place.dedicated != NULL)
 		route_forget_pooled(r);
 	start_announcing(r);
 	if (first) {
-		urls_take(r->member, info);
-		tell_observers(r->member, true);
+		urls_take(route_facts(r)->member, info);
+		tell_observers(route_facts(r)->member, true);
 	}
-	if (first || r->place.slot == 0)
+	if (first || route_facts(r)->place.slot == 0)
 		route_introduce(r, info);
 	if (r->worker == ROUTE_WORKER)
 		route_begin_traffic(r);
@@ -277,7 +286,7 @@ static void
 set_pool_size(struct member *m, int64_t size)
 {
 	links_lock(m->cluster->links);
-	m->pool_size = size;
+	member_roster_to_change(m)->pool_size = size;
 	links_unlock(m->cluster->links);
 }
 
@@ -295,18 +304,18 @@ member_register(struct route *r, const struct link_info *info)
 	if (!find_place(r, m, info, pool_size))
 		return;
 	if (first && (m = member_new(cl, info, pool_size)) == NULL) {
-		conn_no_memory(r->link.conn, REASON_READ_ERROR, "a route");
+		conn_no_memory(route_conn(r), REASON_READ_ERROR, "a route");
 		return;
 	}
 	if (first && pooled && pool_size != cluster_options(cl)->cluster_pool_size)
-		conn_log(r->link.conn, LOG_LVL_WARN, "Route pool sizes differ, using %lld connections",
+		conn_log(route_conn(r), LOG_LVL_WARN, "Route pool sizes differ, using %lld connections",
 		    (long long)slots(cl, pool_size));
 	interest_update(cl->w);
-	m->grown = cl->w->now;
-	r->member = m;
+	member_books(m)->grown = cl->w->now;
+	route_facts_to_set(r)->member = m;
 	/* The reply that a stream exists must not overtake its subscriptions on the other routes; see also fence.c. */
 	if (is_system_route(r))
-		r->link.conn->flags |= CONN_FLUSH_LAST;
+		route_conn(r)->flags |= CONN_FLUSH_LAST;
 	start_traffic(r, info, first);
 }
 
@@ -315,12 +324,14 @@ static bool
 inherit_place(struct route *r, const struct member *m, const struct link_info *info)
 {
 	const struct account *a = info->route_account.n != 0 ? links_account(r->cluster->w, info->route_account) : NULL;
+	struct route_place place = { a != NULL ? id_table_get(&cluster_roster(r->cluster)->dedicated, a->id) : NULL,
+		info->route_pool_idx };
 
-	r->place = (struct route_place){ a != NULL ? id_table_get(&r->cluster->dedicated, a->id) : NULL, info->route_pool_idx };
-	return ((r->place.dedicated != NULL) == (info->route_account.n != 0) && r->place.slot >= 0 &&
-	    r->place.slot < (r->place.dedicated != NULL ? 1 : slots(r->cluster, POOL_MAX)) &&
+	route_facts_to_set(r)->place = place;
+	return ((place.dedicated != NULL) == (info->route_account.n != 0) && place.slot >= 0 &&
+	    place.slot < (place.dedicated != NULL ? 1 : slots(r->cluster, POOL_MAX)) &&
 	    info->route_pool_size >= 0 && info->route_pool_size <= POOL_MAX &&
-	    (!is_system_route(r) || r->worker == ROUTE_WORKER) && (m == NULL || member_route_at(m, r->place) == NULL));
+	    (!is_system_route(r) || r->worker == ROUTE_WORKER) && (m == NULL || member_route_at(m, place) == NULL));
 }
 
 /* The observers have no links yet, since routes come first in an image. */
@@ -334,12 +345,12 @@ member_inherit(struct route *r, const struct link_info *info, unsigned first_wor
 		return (err_set(e, "it has no place"));
 	if (first && (m = member_new(r->cluster, info, info->route_pool_size)) == NULL)
 		return (err_set(e, "no memory"));
-	m->first_worker = first_worker;
-	m->is_spread |= r->worker != ROUTE_WORKER;
-	r->member = m;
-	LIST_INSERT_HEAD(&m->routes, r, in_member);
+	member_books(m)->first_worker = first_worker;
+	member_books(m)->is_spread |= r->worker != ROUTE_WORKER;
+	route_facts_to_set(r)->member = m;
+	LIST_INSERT_HEAD(&member_roster_to_change(m)->routes, r, in_member);
 	if (is_system_route(r))
-		r->link.conn->flags |= CONN_FLUSH_LAST;
+		route_conn(r)->flags |= CONN_FLUSH_LAST;
 	if (first) {
 		urls_take(m, info);
 		tell_observers(m, true);
@@ -351,7 +362,7 @@ void
 member_free(struct member *m)
 {
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		buf_free(&m->urls[i]);
+		buf_free(&member_books(m)->urls[i]);
 	free(m);
 }
 
@@ -359,21 +370,22 @@ void
 member_leave(struct route *r)
 {
 	struct cluster *cl = r->cluster;
-	struct cluster_server **at = &cl->members;
-	struct member *m = r->member;
+	struct member *m = route_facts(r)->member;
+	struct cluster_server **at;
 
+	links_lock(cl->links);
+	at = &cluster_roster_to_change(cl)->members;
 	while (*at != &m->server)
 		at = &(*at)->next;
-	links_lock(cl->links);
-	LIST_REMOVE(r, in_member);
-	if (LIST_EMPTY(&m->routes))
+	LIST_REMOVE(route_to_unlist(r), in_member);
+	if (LIST_EMPTY(&member_roster(m)->routes))
 		*at = m->server.next;
 	links_unlock(cl->links);
-	if (!LIST_EMPTY(&m->routes))
+	if (!LIST_EMPTY(&member_roster(m)->routes))
 		return;
 	cl->nmembers--;
-	id_table_remove(&cl->by_hash, key_of_server(&m->server));
-	peer_event_of_server(cl->w, r->link.name, "SHUTDOWN");
+	id_table_remove(&cluster_books(cl)->by_hash, key_of_server(&m->server));
+	peer_event_of_server(cl->w, route_link(r)->name, "SHUTDOWN");
 	tell_observers(m, false);
 	urls_update(cl);
 	member_free(m);

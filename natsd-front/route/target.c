@@ -1,6 +1,9 @@
 /* The addresses that this server dials: configured ones for ever, discovered ones until they fail. */
 #include "config.h"
 
+#include <sys/socket.h>
+
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -10,6 +13,90 @@
 #define YIELD_MS 300   /* for the other server to complete a pool that it has begun */
 #define QUICK_RETRIES 3
 #define TARGETS_MAX 1024 /* beyond these, introductions are ignored */
+
+enum need { NEED_NONE, NEED_FIRST_ROUTE, NEED_MORE_ROUTES };
+
+static bool
+is_address(const char *host)
+{
+	return (strchr(host, ':') != NULL || host[strspn(host, "0123456789.")] == '\0');
+}
+
+static enum need
+need_of(const struct cluster *cl, const char *id)
+{
+	const struct member *m = member_find(cl, str_of(id));
+	struct route_place place;
+
+	if (m != NULL)
+		return (member_lacks(m, 0, &place) ? NEED_MORE_ROUTES : NEED_NONE);
+	return (str_eq(str_of(id), str_of(cluster_options(cl)->server_id)) ? NEED_NONE : NEED_FIRST_ROUTE);
+}
+
+/* The greatest of any address. */
+static enum need
+need_behind(const struct target *t)
+{
+	enum need most = NEED_NONE;
+
+	for (size_t i = 0; i < t->sightings.n; i++) {
+		enum need need = need_of(t->cluster, t->sightings.at[i].id);
+
+		most = need > most ? need : most;
+	}
+	return (most);
+}
+
+/* Behind a load balancer, one address leads to several servers. */
+static bool
+has_begun_a_pool(const struct target *t)
+{
+	const struct route *r;
+
+	LIST_FOREACH(r, &cluster_roster(t->cluster)->routes, in_cluster)
+		if (route_books(r)->target == t && route_facts(r)->member != NULL &&
+		    need_of(t->cluster, route_facts(r)->id) != NEED_NONE)
+			return (true);
+	return (false);
+}
+
+/* A load balancer that has led to this server may lead to another one next time. */
+static bool
+seeks_behind_balancer(const struct target *t)
+{
+	return (t->is_balanced && cluster_roster(t->cluster)->members == NULL);
+}
+
+/* A name that leads only to this server may get further addresses, so it is looked up until there is some route. */
+static bool
+is_needed(const struct target *t)
+{
+	if (has_begun_a_pool(t) || seeks_behind_balancer(t) ||
+	    (cluster_roster(t->cluster)->members == NULL && !is_address(t->url.host)))
+		return (true);
+	if (t->sightings.n == 0)
+		return (t->dial.addresses > 1 || need_of(t->cluster, t->id) != NEED_NONE);
+	return (need_behind(t) != NEED_NONE);
+}
+
+/* Pools that are begun come first while that works, since each silent address takes a second. */
+static void
+on_resolved(struct dial *d)
+{
+	struct target *t = (struct target *)d;
+	enum need least = NEED_FIRST_ROUTE;
+
+	sightings_follow(&t->sightings, buf_str(&d->untried));
+	if (t->sightings.n == 0 || seeks_behind_balancer(t) ||
+	    (need_behind(t) != NEED_MORE_ROUTES && has_begun_a_pool(t)))
+		return;
+	if (t->failures == 0 && need_behind(t) == NEED_MORE_ROUTES)
+		least = NEED_MORE_ROUTES;
+	d->untried.len = 0;
+	for (const struct sighting *s = t->sightings.at; s < t->sightings.at + t->sightings.n; s++)
+		if (need_of(t->cluster, s->id) >= least)
+			(void)buf_add(&d->untried, s->address, sizeof(s->address)); /* into the room that it had */
+}
 
 static void
 dial_in(struct target *t, int64_t ms)
@@ -29,6 +116,7 @@ target_free(struct target *t)
 {
 	dial_cancel(&t->dial);
 	LIST_REMOVE(t, entry);
+	sightings_free(&t->sightings);
 	explicit_bzero(&t->url, sizeof(t->url));
 	free(t);
 }
@@ -39,9 +127,17 @@ retry(struct target *t)
 	const struct options *o = cluster_options(t->cluster);
 
 	if (t->configured || t->routes != 0 || t->failures <= o->cluster_connect_retries)
-		dial_after(t, dial_retry_ms(t->failures, o->cluster_connect_backoff) - JITTER_MS);
+		dial_after(t, dial_retry_ms(t->failures, o->cluster_connect_backoff || seeks_behind_balancer(t)) - JITTER_MS);
 	else
 		target_free(t);
+}
+
+/* As "localhost" has, for a server that listens only to IPv4. */
+static bool
+has_dead_addresses(const struct target *t)
+{
+	return (t->sightings.n > 1 && member_find(t->cluster, str_of(t->id)) != NULL &&
+	    need_behind(t) != NEED_MORE_ROUTES);
 }
 
 static void
@@ -57,25 +153,13 @@ on_dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 	}
 	t->failures++;
 	link_url_address(address, &t->url);
-	if (why != NULL && dial_reports(cluster_options(t->cluster), t->failures, t->id[0] != '\0'))
+	if (why != NULL && !has_dead_addresses(t) && dial_reports(cluster_options(t->cluster), t->failures, t->id[0] != '\0'))
 		log_error("Error trying to connect to route (attempt %lld): %s: %s",
 		    (long long)t->failures, address, why);
 	else if (why != NULL)
 		log_debug("Error trying to connect to route (attempt %lld): %s: %s",
 		    (long long)t->failures, address, why);
 	retry(t);
-}
-
-/* One name may stand for this server and for others; it is tried until there is some route. */
-static bool
-is_needed(const struct target *t)
-{
-	const struct member *m = member_find(t->cluster, str_of(t->id));
-	struct route_place place;
-
-	if (strcmp(t->id, cluster_options(t->cluster)->server_id) == 0)
-		return (t->dial.addresses > 1 && t->cluster->members == NULL);
-	return (m == NULL || member_lacks(m, 0, &place));
 }
 
 static bool
@@ -85,8 +169,8 @@ on_due(struct dial *d)
 	const struct member *m = member_find(t->cluster, str_of(t->id));
 
 	t->dialling = is_needed(t);
-	if (!t->dialling || m == NULL || LIST_FIRST(&m->routes)->target == t ||
-	    mono_diff_ns(t->cluster->w->now, m->grown) >= YIELD_MS * NS_PER_MS)
+	if (!t->dialling || m == NULL || route_books(LIST_FIRST(&member_roster(m)->routes))->target == t ||
+	    mono_diff_ns(t->cluster->w->now, member_books(m)->grown) >= YIELD_MS * NS_PER_MS)
 		return (t->dialling);
 	dial_after(t, 0);
 	return (false);
@@ -101,9 +185,9 @@ target_new(struct cluster *cl, const struct server_url *url)
 		log_error("No memory for a route to %s", url->host);
 		return (NULL);
 	}
-	*t = (struct target){ .dial = { .done = on_dialled, .wanted = on_due }, .cluster = cl,
-		.url = *url, .number = ++cl->last_target };
-	LIST_INSERT_HEAD(&cl->targets, t, entry);
+	*t = (struct target){ .dial = { .done = on_dialled, .wanted = on_due, .resolved = on_resolved },
+		.cluster = cl, .url = *url, .number = ++cluster_books(cl)->last_target };
+	LIST_INSERT_HEAD(&cluster_books(cl)->targets, t, entry);
 	dial_in(t, 0);
 	return (t);
 }
@@ -114,7 +198,7 @@ is_worth_adding(const struct cluster *cl, struct str id, const struct server_url
 	const struct target *t;
 	unsigned n = 0;
 
-	LIST_FOREACH(t, &cl->targets, entry) {
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry) {
 		bool there = t->url.port == url->port && strcasecmp(t->url.host, url->host) == 0;
 
 		if (++n == TARGETS_MAX ||
@@ -132,7 +216,7 @@ borrow_zone(const struct cluster *cl, struct server_url *url)
 
 	if (strncasecmp(url->host, "fe80:", strlen("fe80:")) != 0)
 		return;
-	LIST_FOREACH(t, &cl->targets, entry)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
 		if (t->configured && t->url.zone[0] != '\0')
 			memcpy(url->zone, t->url.zone, sizeof(url->zone));
 }
@@ -169,17 +253,53 @@ targets_wake(struct cluster *cl)
 {
 	struct target *t;
 
-	LIST_FOREACH(t, &cl->targets, entry)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
 		if (!t->dialling && t->opening == NULL && !t->removed && is_needed(t))
 			dial_after(t, 0);
+}
+
+static bool
+is_loopback(const union lookup_address *a)
+{
+	if (a->any.sa_family == AF_INET6)
+		return (IN6_IS_ADDR_LOOPBACK(&a->v6.sin6_addr));
+	return (ntohl(a->v4.sin_addr.s_addr) >> 24 == INADDR_LOOPBACK >> 24);
+}
+
+/* A connection to an address of this machine comes from that address, or from loopback. */
+static bool
+has_dialled_own_listener(const struct target *t, const struct route *r)
+{
+	uint8_t source[LOOKUP_ADDRESS_BYTES];
+	union lookup_address own = { .v6 = { .sin6_family = AF_UNSPEC } };
+	socklen_t n = sizeof(own);
+
+	if (t->url.port != cluster_options(t->cluster)->cluster_port)
+		return (false);
+	return (getsockname(route_facts(r)->fd, &own.any, &n) != 0 || !lookup_address_encode(source, &own.any) ||
+	    is_loopback(&own) || memcmp(source, t->dial.address, sizeof(source)) == 0);
+}
+
+void
+targets_route_answered(struct route *r)
+{
+	struct target *t = route_books(r)->target;
+
+	if (t == NULL)
+		return;
+	memcpy(t->id, route_facts(r)->id, sizeof(route_facts(r)->id));
+	if (t->opening == r && t->configured && strcmp(t->id, cluster_options(t->cluster)->server_id) == 0)
+		t->is_balanced = !has_dialled_own_listener(t, r);
+	if (t->opening == r && sightings_note(&t->sightings, t->dial.address, route_facts(r)->id) && t->sightings.n > 1)
+		t->failures = 0;
 }
 
 void
 targets_route_works(struct route *r)
 {
-	struct target *t = r->target;
+	struct target *t = route_books(r)->target;
 
-	if (t == NULL || t->opening != r || r->member == NULL || t->removed)
+	if (t == NULL || t->opening != r || route_facts(r)->member == NULL || t->removed)
 		return;
 	t->opening = NULL;
 	t->failures = 0;
@@ -190,10 +310,10 @@ targets_route_works(struct route *r)
 static void
 opening_failed(struct target *t, const struct route *r)
 {
-	enum reason why = r->post.ended_for;
-	bool collided = why == REASON_DUPLICATE_ROUTE || why == REASON_CLUSTER_NAME || r->renamed ||
+	enum reason why = r->ended_for;
+	bool collided = why == REASON_DUPLICATE_ROUTE || why == REASON_CLUSTER_NAME || route_books(r)->renamed ||
 	    (why == REASON_TLS_HANDSHAKE && target_tls_name(t) != t->url.host) ||
-	    (r->link.pinging && why != REASON_PARSE_ERROR);
+	    (route_link(r)->pinging && why != REASON_PARSE_ERROR);
 
 	t->opening = NULL;
 	if (!is_needed(t))
@@ -207,7 +327,7 @@ opening_failed(struct target *t, const struct route *r)
 void
 targets_route_ended(struct route *r)
 {
-	struct target *t = r->target;
+	struct target *t = route_books(r)->target;
 
 	if (t != NULL && --t->routes == 0 && t->removed)
 		target_free(t);
@@ -235,8 +355,8 @@ remove_target(struct target *t)
 
 	t->removed = true;
 	dial_cancel(&t->dial);
-	LIST_FOREACH(r, &t->cluster->routes, in_cluster)
-		if (r->target == t)
+	LIST_FOREACH(r, &cluster_roster(t->cluster)->routes, in_cluster)
+		if (route_books(r)->target == t)
 			route_close(r, t->cluster->w, REASON_ROUTE_REMOVED);
 	if (t->routes == 0)
 		target_free(t);
@@ -247,7 +367,7 @@ keep_or_add(struct cluster *cl, const struct server_url *url)
 {
 	struct target *t;
 
-	LIST_FOREACH(t, &cl->targets, entry)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
 		if (!t->removed && memcmp(&t->url, url, sizeof(*url)) == 0)
 			break;
 	if (t != NULL || (t = target_new(cl, url)) != NULL)
@@ -260,7 +380,7 @@ targets_configure(struct cluster *cl)
 	struct str urls = str_of(cluster_options(cl)->cluster_routes);
 	struct server_url url;
 
-	for (struct target *t = LIST_FIRST(&cl->targets), *next; t != NULL; t = next) {
+	for (struct target *t = LIST_FIRST(&cluster_books(cl)->targets), *next; t != NULL; t = next) {
 		next = LIST_NEXT(t, entry);
 		if (t->configured && !is_listed(urls, &t->url))
 			remove_target(t);
@@ -275,16 +395,24 @@ targets_reach(const struct cluster *cl, const char *id, bool configured_only)
 {
 	const struct target *t;
 
-	LIST_FOREACH(t, &cl->targets, entry)
-		if ((t->configured || !configured_only) && strcmp(t->id, id) == 0)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
+		if ((t->configured || !configured_only) && (strcmp(t->id, id) == 0 || sightings_include(&t->sightings, id)))
 			return (true);
 	return (false);
 }
 
-static bool
-is_address(const char *host)
+/* An address of a name at which nobody has ever answered is no loss, while another one leads to a server. */
+const char *
+target_lost_server(const struct target *t)
 {
-	return (strchr(host, ':') != NULL || host[strspn(host, "0123456789.")] == '\0');
+	bool has_answer = false;
+
+	for (const struct sighting *s = t->sightings.at; s < t->sightings.at + t->sightings.n; s++) {
+		if (s->id[0] != '\0' && need_of(t->cluster, s->id) == NEED_FIRST_ROUTE)
+			return (s->id);
+		has_answer |= s->id[0] != '\0';
+	}
+	return (has_answer || need_of(t->cluster, t->id) != NEED_FIRST_ROUTE ? NULL : t->id);
 }
 
 /* A server that is known by its address may have a certificate for the name of a configured one. */
@@ -296,7 +424,7 @@ target_tls_name(const struct target *t)
 
 	if (!is_address(name) || t->failures % 2 != 0)
 		return (name);
-	LIST_FOREACH(other, &t->cluster->targets, entry)
+	LIST_FOREACH(other, &cluster_books(t->cluster)->targets, entry)
 		if (other->configured && !is_address(other->url.host))
 			name = other->url.host;
 	return (name);
@@ -305,7 +433,7 @@ target_tls_name(const struct target *t)
 void
 targets_free(struct cluster *cl)
 {
-	for (struct target *t = LIST_FIRST(&cl->targets), *next; t != NULL; t = next) {
+	for (struct target *t = LIST_FIRST(&cluster_books(cl)->targets), *next; t != NULL; t = next) {
 		next = LIST_NEXT(t, entry);
 		target_free(t);
 	}
@@ -319,7 +447,7 @@ targets_pack(const struct cluster *cl, struct image_out *out)
 	char address[LINK_ADDRESS_MAX];
 	const struct target *t;
 
-	LIST_FOREACH(t, &cl->targets, entry)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
 		if (!t->removed)
 			image_put_target(out, &(struct image_target){ .number = t->number, .address = str_of(link_url_address(address, &t->url)),
 			    .user = str_of(t->url.user), .server_id = str_of(t->id), .is_configured = t->configured,
@@ -332,7 +460,7 @@ find_configured(const struct cluster *cl, const struct image_target *r)
 	char address[LINK_ADDRESS_MAX];
 	struct target *t;
 
-	LIST_FOREACH(t, &cl->targets, entry)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
 		if (t->configured && t->former_number == 0 && str_eq(r->user, str_of(t->url.user)) &&
 		    str_eq(r->address, str_of(link_url_address(address, &t->url))))
 			break;
@@ -346,7 +474,7 @@ discover_again(struct cluster *cl, const struct image_target *r)
 	struct target *t;
 	unsigned n = 0;
 
-	LIST_FOREACH(t, &cl->targets, entry)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
 		n += !t->configured;
 	if (n >= TARGETS_MAX || link_unpack_address(r->address, &url) != 0 || (t = target_new(cl, &url)) == NULL)
 		return (NULL);
@@ -377,7 +505,7 @@ targets_inherited(const struct cluster *cl, uint64_t number)
 {
 	struct target *t;
 
-	LIST_FOREACH(t, &cl->targets, entry)
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry)
 		if (number != 0 && t->former_number == number)
 			break;
 	return (t);

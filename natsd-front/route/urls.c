@@ -41,23 +41,30 @@ add_own(const struct cluster *cl, enum listener_id id, struct buf *list)
 		add_once(list, str_of(link_address(url, str_cut(&hosts, '\n'), port)));
 }
 
+static struct cluster_urls *
+lock_urls(struct cluster *cl)
+{
+	pthread_mutex_lock(&cl->urls_lock);
+	return (&cl->unchecked_urls);
+}
+
 bool
 urls_collect(struct cluster *cl)
 {
 	bool changed = false, advertise = !cluster_options(cl)->cluster_no_advertise;
+	struct cluster_urls *urls = lock_urls(cl);
 
-	pthread_mutex_lock(&cl->urls_lock);
 	for (enum listener_id id = 0; id < ROUTE_URL_KINDS; id++) {
 		struct buf all = BUF_INIT(ROUTE_URLS_MAX);
 
 		if (advertise)
 			add_own(cl, id, &all);
-		cl->own_bytes[id] = all.len;
-		for (const struct cluster_server *s = cl->members; advertise && s != NULL; s = s->next)
-			add_all(&all, &((const struct member *)s)->urls[id]);
-		changed |= !str_eq(buf_str(&all), buf_str(&cl->urls[id]));
-		buf_free(&cl->urls[id]);
-		cl->urls[id] = all;
+		urls->own_bytes[id] = all.len;
+		for (const struct cluster_server *s = cluster_roster(cl)->members; advertise && s != NULL; s = s->next)
+			add_all(&all, &member_books((const struct member *)s)->urls[id]);
+		changed |= !str_eq(buf_str(&all), buf_str(&urls->lists[id]));
+		buf_free(&urls->lists[id]);
+		urls->lists[id] = all;
 	}
 	pthread_mutex_unlock(&cl->urls_lock);
 	return (changed);
@@ -66,7 +73,7 @@ urls_collect(struct cluster *cl)
 void
 urls_update(struct cluster *cl)
 {
-	if (!urls_collect(cl) || cl->w->stopping || cl->lame || cl->links->is_inheriting)
+	if (!urls_collect(cl) || cl->w->stopping || cluster_books(cl)->lame || cl->links->is_inheriting)
 		return;
 	worker_say_main(cl->w, LOCAL_URLS, NULL, 0);
 	link_flush(&cl->w->main); /* routes end after the turn has done that */
@@ -78,9 +85,9 @@ urls_take(struct member *m, const struct link_info *info)
 	const struct json_strs *told[] = { &info->connect_urls, &info->ws_connect_urls };
 
 	for (unsigned k = 0; k < ROUTE_URL_KINDS; k++) {
-		m->urls[k].len = 0;
+		member_books(m)->urls[k].len = 0;
 		for (unsigned i = 0; !info->ldm && i < told[k]->n; i++)
-			(void)buf_addf(&m->urls[k], STR_FMT "\n", STR_ARG(told[k]->list[i]));
+			(void)buf_addf(&member_books(m)->urls[k], STR_FMT "\n", STR_ARG(told[k]->list[i]));
 	}
 	urls_update(m->cluster);
 }
@@ -101,24 +108,25 @@ void
 urls_write_own(const struct cluster *cl, struct json_out *j)
 {
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		write_part(j, keys[i], &cl->urls[i], 0, cl->own_bytes[i]);
+		write_part(j, keys[i], &cluster_urls(cl)->lists[i], 0, cluster_urls(cl)->own_bytes[i]);
 }
 
 void
 urls_write_member(const struct member *m, struct json_out *j)
 {
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		write_part(j, keys[i], &m->urls[i], 0, m->urls[i].len);
+		write_part(j, keys[i], &member_books(m)->urls[i], 0, member_books(m)->urls[i].len);
 }
 
 void
 cluster_write_urls(struct cluster *cl, struct json_out *j, const char *key, enum listener_id id,
     bool with_own)
 {
+	const struct cluster_urls *urls;
+
 	if (cl == NULL || id >= ROUTE_URL_KINDS)
 		return;
-	pthread_mutex_lock(&cl->urls_lock);
-	write_part(j, key, &cl->urls[id], with_own ? 0 : cl->own_bytes[id],
-	    cl->urls[id].len);
+	urls = lock_urls(cl);
+	write_part(j, key, &urls->lists[id], with_own ? 0 : urls->own_bytes[id], urls->lists[id].len);
 	pthread_mutex_unlock(&cl->urls_lock);
 }
