@@ -48,7 +48,7 @@ static void
 on_msg_line(struct server_link *l, const struct parser_pub *p)
 {
 	(void)p;
-	if (((struct gateway *)l)->remote == NULL)
+	if (gateway_of(l)->remote == NULL)
 		return;
 	conn_log(l->conn, LOG_LVL_ERROR, "Received RMSG from gateway on outbound connection");
 	conn_close(l->conn, REASON_PROTOCOL);
@@ -57,7 +57,7 @@ on_msg_line(struct server_link *l, const struct parser_pub *p)
 static void
 on_msg(struct server_link *l, const struct parser_pub *p)
 {
-	struct gateway *g = (struct gateway *)l;
+	struct gateway *g = gateway_of(l);
 	struct link_msg m;
 	struct account *a;
 
@@ -72,7 +72,7 @@ on_msg(struct server_link *l, const struct parser_pub *p)
 static ssize_t
 write_msg(struct delivery *d, struct sub *outlet)
 {
-	struct gateway *g = (struct gateway *)outlet->conn->link;
+	struct gateway *g = gateway_of(outlet->conn->link);
 	struct link_form form = { .verb = "RMSG", .account = str_of(d->account->name) };
 
 	if (g->optimistic && !wanted_despite_refusals(g, d))
@@ -85,7 +85,7 @@ write_msg(struct delivery *d, struct sub *outlet)
 static void
 on_pong(struct server_link *l)
 {
-	struct remote_cluster *r = ((struct gateway *)l)->remote;
+	struct remote_cluster *r = gateway_of(l)->remote;
 
 	if (r == NULL || l->conn->rtt_ns == 0 || l->conn->rtt_ns == r->rtt_ns)
 		return;
@@ -103,7 +103,7 @@ address_of(const struct remote_cluster *r, char out[LINK_ADDRESS_MAX])
 static void
 end(struct conn *c)
 {
-	struct gateway *g = (struct gateway *)c->link;
+	struct gateway *g = gateway_of(c->link);
 	char address[LINK_ADDRESS_MAX];
 	struct gateway_account *ga;
 
@@ -148,7 +148,7 @@ const struct conn_kind gateway_kind = {
 	.slow = link_count_slow,
 	.end = end,
 	.pack = gateway_pack,
-	.is_keepable = gateway_is_keepable,
+	.keeping = gateway_keeping,
 	.dial_terms = remote_tls_terms,
 };
 
@@ -217,7 +217,7 @@ gateway_new(struct gateways *all, const struct local_adopt *socket, struct remot
 		free(g);
 		return (false);
 	}
-	LIST_INSERT_HEAD(&all->conns, g, entry);
+	LIST_INSERT_HEAD(&gateways_own(all)->conns, g, entry);
 	if (r != NULL)
 		begin_outbound(g, r);
 	else
@@ -234,6 +234,6 @@ gateway_inherit(struct conn *c, struct err *e)
 	if (g == NULL)
 		return (err_set(e, "its worker has no gateways, or no memory"));
 	link_attach(&g->link, &link_kind, c);
-	LIST_INSERT_HEAD(&all->conns, g, entry);
+	LIST_INSERT_HEAD(&gateways_own(all)->conns, g, entry);
 	return (0);
 }

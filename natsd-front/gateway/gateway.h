@@ -1,5 +1,6 @@
 /*
- * gateway - what the files of this folder share, and what monitoring reads.  ROUTE_WORKER only.
+ * gateway - what the files of this folder share, and what monitoring reads.  All connections and clusters are
+ * ROUTE_WORKER's, and the two ways to them check that: gateways_own() and gateway_of().
  *
  *	outbound			inbound
  *			<-- INFO
@@ -23,6 +24,7 @@
 #include "natsd-front/gateway/gateway_image.h"
 #include "natsd-front/gateway/gateways.h"
 #include "natsd-front/gateway/prefix_cache.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/link/dial.h"
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/route/cluster.h"
@@ -36,13 +38,13 @@ enum gateway_command { GATEWAY_GOSSIP = 1, GATEWAY_SUBS_START, GATEWAY_SUBS_COMP
 enum gateway_mode { MODE_OPTIMISTIC, MODE_TRANSITIONING, MODE_INTEREST_ONLY };
 
 /* An account on one connection.  This server need not know it. */
-struct gateway_account {
-	enum gateway_mode mode;
-	bool declined;		 /* by A- */
-	struct id_table unwanted; /* outbound and optimistic: the subjects turned down by RS- */
-	struct id_table waiting;	 /* outbound: subscriptions, while the account is unknown here */
-	char name[];
-};
+struct gateway_account MEMBERS(
+	KEPT(enum gateway_mode mode, mode.mode)
+	KEPT(bool declined, mode.is_declined) /* by A- */
+	KEPT(struct id_table unwanted, remote_sub) /* outbound and optimistic: the subjects turned down by RS- */
+	KEPT(struct id_table waiting, remote_sub) /* outbound: subscriptions, while the account is unknown here */
+	KEPT(char name[], mode.account)
+);
 
 /* Another cluster.  It stays until the end, because other workers read its round-trip time. */
 struct remote_cluster {
@@ -59,17 +61,18 @@ struct remote_cluster {
 	char hash[NAME_HASH_CHARS + 1], name[LINK_NAME_MAX];
 };
 
-struct gateway {
-	struct server_link link; /* first */
-	LIST_ENTRY(gateway) entry;
-	struct gateways *all;
-	struct remote_cluster *remote; /* NULL: inbound */
-	struct name_list accounts;     /* struct gateway_account */
-	struct buf connect;	       /* inbound: its JSON, which the next front checks again */
-	bool registered;
-	bool optimistic;			    /* the mode in which accounts begin */
-	char name[LINK_NAME_MAX], id[ROUTE_ID_MAX]; /* of the other cluster and server */
-};
+struct gateway MEMBERS(
+	KEPT(struct server_link link, link) /* first */
+	DERIVED(LIST_ENTRY(gateway) entry)
+	DERIVED(struct gateways *all)
+	KEPT(struct remote_cluster *remote, gateway.cluster) /* NULL: inbound */
+	KEPT(struct name_list accounts, mode) /* struct gateway_account */
+	KEPT(struct buf connect, gateway.connect) /* inbound: its JSON, which the next front checks again */
+	KEPT(bool registered, gateway.is_registered)
+	KEPT(bool optimistic, gateway.is_optimistic) /* the mode in which accounts begin */
+	KEPT(char name[LINK_NAME_MAX], gateway.cluster) /* of the other cluster */
+	KEPT(char id[ROUTE_ID_MAX], gateway.server_id) /* of the other server */
+);
 
 struct recent_subs { /* of the last REPLY_PATH_MS */
 	struct id_table by_account;
@@ -77,23 +80,32 @@ struct recent_subs { /* of the last REPLY_PATH_MS */
 	struct mono all_until; /* all subscriptions count as new until then */
 };
 
-struct gateways {
-	struct links *links;
+struct gateways_own {
 	LIST_HEAD(, gateway) conns;
 	struct name_list remotes; /* struct remote_cluster */
-	struct interest_observer interest;
-	struct cluster_observer routes;
 	struct recent_subs recent;
 	struct prefix_cache prefixes;
+};
+
+struct gateways {
+	struct gateways_own unchecked_own;
+
+	/* Set when it is made. */
+	struct links *links;
+	struct interest_observer interest;
+	struct cluster_observer routes;
 	int64_t port;					       /* as advertised */
 	char host[SERVER_URL_PART_MAX], url[LINK_ADDRESS_MAX]; /* likewise */
 	char reply_prefix[REPLY_PREFIX_BYTES + 1];
 };
 
+#define gateways_own(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_own)
+#define gateway_of(link) OWNED(owner_is(ROUTE_WORKER), *(struct gateway *)(link))
+
 static inline const struct options *
 gateways_options(const struct gateways *all)
 {
-	return (&all->links->w->settings->o);
+	return (&OWNED(owner_is(ROUTE_WORKER), *all->links->w)->settings->o);
 }
 
 static inline const struct cluster_server *
@@ -133,7 +145,7 @@ void gateway_each_account(struct gateway *, void (*)(struct gateway *, struct ac
 
 void gateway_greet(struct conn *);
 bool gateway_check_pins(struct gateway *); /* false: it is closed for its certificate */
-bool gateway_is_keepable(const struct conn *);
+enum keeping gateway_keeping(const struct conn *);
 void gateway_on_connect(struct server_link *, struct str json);
 void gateway_on_info(struct server_link *, const struct link_info *);
 

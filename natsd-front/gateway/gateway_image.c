@@ -11,7 +11,7 @@ gateways_pack(const struct gateways *all, struct image_out *out)
 
 	if (all == NULL)
 		return;
-	NAME_LIST_FOREACH(r, &all->remotes)
+	NAME_LIST_FOREACH(r, &gateways_own(all)->remotes)
 		if (!r->forgotten || r->outbound != NULL)
 			image_put_neighbour(out, &(struct image_neighbour){ .name = str_of(r->name), .discovered = buf_str(&r->discovered),
 			    .rtt_ns = r->rtt_ns, .was_connected = r->was_connected });
@@ -37,7 +37,7 @@ gateways_serve(struct gateways *all)
 {
 	if (all == NULL)
 		return;
-	all->recent.all_until = mono_add_ms(mono_now(), REPLY_PATH_MS);
+	gateways_own(all)->recent.all_until = mono_add_ms(mono_now(), REPLY_PATH_MS);
 	gateways_rank(all);
 }
 
@@ -46,7 +46,7 @@ gateways_serve(struct gateways *all)
 void
 gateway_pack(const struct conn *c, struct image_out *out)
 {
-	const struct gateway *g = (const struct gateway *)c->link;
+	const struct gateway *g = gateway_of(c->link);
 	const struct gateway_account *ga;
 	char address[LINK_ADDRESS_MAX];
 
@@ -65,7 +65,7 @@ gateway_pack(const struct conn *c, struct image_out *out)
 static int
 unpack_outbound(struct gateway *g, const struct image_gateway *record, struct err *e)
 {
-	struct remote_cluster *r = name_list_find(&g->all->remotes, record->cluster);
+	struct remote_cluster *r = name_list_find(&gateways_own(g->all)->remotes, record->cluster);
 
 	if (r == NULL || r->outbound != NULL || !record->is_registered || link_unpack_address(record->address, &r->url) != 0)
 		return (err_set(e, "this server does not dial its cluster"));
@@ -75,6 +75,20 @@ unpack_outbound(struct gateway *g, const struct image_gateway *record, struct er
 	if (link_inherited_open(&g->link))
 		gateway_each_account(g, wanted_add_account);
 	return (0);
+}
+
+/* A CONNECT starts the pings, but those of an inherited connection go on. */
+static void
+repeat_connect(struct gateway *g, struct str connect)
+{
+	struct conn *c = g->link.conn;
+	struct mono ping_at = c->ping_at;
+	int64_t pinged = g->link.pinged;
+
+	c->parser.connect_only = true;
+	gateway_on_connect(&g->link, connect);
+	c->ping_at = ping_at;
+	g->link.pinged = pinged;
 }
 
 static int
@@ -91,8 +105,7 @@ unpack_greeting(struct gateway *g, const struct image_gateway *record, struct er
 		return (0);
 	if ((c->flags & CONN_DIALLED) != 0)
 		return (unpack_outbound(g, record, e));
-	c->parser.connect_only = true;
-	gateway_on_connect(&g->link, record->connect);
+	repeat_connect(g, record->connect);
 	return (0);
 }
 
@@ -116,7 +129,7 @@ unpack_mode(struct gateway *g, const struct image_mode *record, struct err *e)
 int
 gateway_unpack(struct conn *c, const struct image_record *record, struct err *e)
 {
-	struct gateway *g = (struct gateway *)c->link;
+	struct gateway *g = gateway_of(c->link);
 	struct link_sub line;
 
 	if (record->type == IMAGE_GATEWAY)

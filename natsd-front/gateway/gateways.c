@@ -22,7 +22,7 @@ on_server_changed(void *ctx, const struct cluster_server *server, bool joined)
 	const struct gateways *all = ctx;
 	struct gateway *g;
 
-	LIST_FOREACH(g, &all->conns, entry) {
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry) {
 		if (gateway_is_inbound(g) && server->gateway_url[0] != '\0')
 			gateway_send_info(g);
 		if (gateway_is_up(g) && g->remote != NULL && joined)
@@ -54,14 +54,14 @@ by_distance(const void *a, const void *b)
 void
 gateways_rank(struct gateways *all)
 {
-	struct name_entry *sorted = calloc(all->remotes.count + 1u, sizeof(*sorted));
+	struct name_entry *sorted = calloc(gateways_own(all)->remotes.count + 1u, sizeof(*sorted));
 	struct buf names = BUF_INIT(CLUSTER_NEIGHBOURS_MAX);
 	struct remote_cluster *r;
 	size_t n = 0;
 
 	if (sorted == NULL)
 		return;
-	NAME_LIST_FOREACH(r, &all->remotes)
+	NAME_LIST_FOREACH(r, &gateways_own(all)->remotes)
 		if (gateway_is_up(r->outbound))
 			sorted[n++] = (struct name_entry){ str_of(r->name), r };
 	qsort(sorted, n, sizeof(*sorted), by_distance);
@@ -155,7 +155,7 @@ gateways_add_account(struct gateways *all, struct account *a)
 
 	if (all == NULL)
 		return;
-	LIST_FOREACH(g, &all->conns, entry)
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry)
 		add_account(g, a);
 }
 
@@ -166,7 +166,7 @@ gateways_reload(struct gateways *all, const struct settings *old)
 
 	if (all == NULL)
 		return;
-	LIST_FOREACH(g, &all->conns, entry) {
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry) {
 		if (!gateway_check_pins(g))
 			atomic_fetch_add(&all->links->w->shared->unpinned, 1);
 		gateway_each_account(g, add_account);
@@ -181,7 +181,7 @@ gateways_stop(struct gateways *all)
 
 	if (all == NULL)
 		return;
-	LIST_FOREACH(g, &all->conns, entry)
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry)
 		conn_close(g->link.conn, REASON_SHUTDOWN);
 }
 
@@ -192,6 +192,6 @@ gateways_report_subs(struct gateways *all)
 
 	if (all == NULL)
 		return;
-	LIST_FOREACH(g, &all->conns, entry)
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry)
 		link_report_subs(&g->link);
 }

@@ -20,14 +20,21 @@ gateway_check_pins(struct gateway *g)
 	return (false);
 }
 
+/* A frozen server accepts connections, and must not keep a name's other addresses waiting until it is found stale. */
+static bool
+must_answer_soon(const struct gateway *g)
+{
+	return (g->remote == NULL || g->remote->dial.addresses > 1);
+}
+
 void
 gateway_greet(struct conn *c)
 {
-	struct gateway *g = (struct gateway *)c->link;
+	struct gateway *g = gateway_of(c->link);
 
 	if (!gateway_check_pins(g))
 		return;
-	link_deadline(&g->link, g->remote == NULL ? conn_listener(c)->o.auth_timeout_ns : 0);
+	link_deadline(&g->link, must_answer_soon(g) ? conn_listener(c)->o.auth_timeout_ns : 0);
 	if (g->remote == NULL)
 		gateway_send_info(g);
 }
@@ -52,22 +59,22 @@ log_in(struct gateway *g, const struct link_info *connect)
 	return (allowed);
 }
 
-bool
-gateway_is_keepable(const struct conn *c)
+enum keeping
+gateway_keeping(const struct conn *c)
 {
-	const struct gateway *g = (const struct gateway *)c->link;
+	const struct gateway *g = gateway_of(c->link);
 	struct buf urls = BUF_INIT(INT32_MAX);
 	struct link_login login = login_of(gateways_options(g->all), &urls);
 	bool allowed = link_would_log_in(c, &login, buf_str(&g->connect));
 
 	buf_free(&urls);
-	return (allowed);
+	return (allowed ? KEEP_IT : UNKEPT_LOGIN);
 }
 
 static void
 take_connect(struct server_link *l, const struct link_info *connect)
 {
-	struct gateway *g = (struct gateway *)l;
+	struct gateway *g = gateway_of(l);
 	const struct options *o = gateways_options(g->all);
 	char quoted[QUOTE_TEXT_MAX];
 
@@ -144,7 +151,7 @@ open_inbound(struct gateway *g, const struct link_info *info)
 
 	gateway_each_account(g, offer_queues);
 	remote_clusters_discover(g->all, str_of(g->name), &info->gateway_urls);
-	NAME_LIST_FOREACH(r, &g->all->remotes)
+	NAME_LIST_FOREACH(r, &gateways_own(g->all)->remotes)
 		if (!r->forgotten && strcmp(r->name, g->name) != 0)
 			gateway_send_gossip(&g->link, r);
 	gateway_each_account(g, offer_account);
@@ -212,7 +219,7 @@ take_outbound_info(struct gateway *g, const struct link_info *info)
 void
 gateway_on_info(struct server_link *l, const struct link_info *info)
 {
-	struct gateway *g = (struct gateway *)l;
+	struct gateway *g = gateway_of(l);
 
 	if (g->remote != NULL)
 		take_outbound_info(g, info);

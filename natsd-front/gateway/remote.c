@@ -128,7 +128,7 @@ struct tls_terms
 remote_tls_terms(const struct conn *c)
 {
 	const struct settings *s = c->worker->settings;
-	const struct gateway_remote *entry = entry_of(((const struct gateway *)c->link)->remote);
+	const struct gateway_remote *entry = entry_of(gateway_of(c->link)->remote);
 
 	if (entry != NULL && entry->tls != NULL)
 		return ((struct tls_terms){ .context = s->gateway_tls[entry - s->o.gateways.at], .options = entry->tls });
@@ -203,7 +203,7 @@ is_worth_retrying(const struct remote_cluster *r)
 {
 	const struct gateway *g;
 
-	LIST_FOREACH(g, &r->all->conns, entry)
+	LIST_FOREACH(g, &gateways_own(r->all)->conns, entry)
 		if (gateway_is_inbound(g) && strcmp(g->name, r->name) == 0)
 			return (true);
 	return (r->configured || r->failures <= gateways_options(r->all)->gateway_connect_retries);
@@ -273,7 +273,7 @@ remote_new(struct gateways *all, struct str name)
 {
 	struct remote_cluster *r;
 
-	if (all->remotes.count >= GATEWAY_REMOTES_MAX || (r = calloc(1, sizeof(*r))) == NULL)
+	if (gateways_own(all)->remotes.count >= GATEWAY_REMOTES_MAX || (r = calloc(1, sizeof(*r))) == NULL)
 		return (NULL);
 	r->all = all;
 	r->dial.done = on_dialled;
@@ -282,7 +282,7 @@ remote_new(struct gateways *all, struct str name)
 	r->forgotten = true;
 	str_terminate(r->name, sizeof(r->name), name);
 	name_hash(name, r->hash);
-	if (name_list_add(&all->remotes, str_of(r->name), r) == 0)
+	if (name_list_add(&gateways_own(all)->remotes, str_of(r->name), r) == 0)
 		return (r);
 	free(r);
 	return (NULL);
@@ -291,7 +291,7 @@ remote_new(struct gateways *all, struct str name)
 struct remote_cluster *
 remote_clusters_find(const struct gateways *all, struct str name)
 {
-	struct remote_cluster *r = name_list_find(&all->remotes, name);
+	struct remote_cluster *r = name_list_find(&gateways_own(all)->remotes, name);
 
 	return (r != NULL && !r->forgotten ? r : NULL);
 }
@@ -301,7 +301,7 @@ static struct remote_cluster *
 admit(struct gateways *all, struct str name)
 {
 	const struct options *o = gateways_options(all);
-	struct remote_cluster *r = name_list_find(&all->remotes, name);
+	struct remote_cluster *r = name_list_find(&gateways_own(all)->remotes, name);
 
 	if (!gateway_name_valid(name) || str_eq(name, str_of(o->gateway_name)) ||
 	    ((r == NULL || !r->configured) && o->gateway_reject_unknown))
@@ -349,7 +349,7 @@ remote_clusters_configure(struct gateways *all)
 
 	for (size_t i = 0; i < o->gateways.n; i++) {
 		struct str name = str_of(o->gateways.at[i].name);
-		struct remote_cluster *r = name_list_find(&all->remotes, name);
+		struct remote_cluster *r = name_list_find(&gateways_own(all)->remotes, name);
 
 		if (str_eq(name, str_of(o->gateway_name)))
 			continue;
@@ -405,7 +405,7 @@ remove_cluster(struct remote_cluster *r)
 	r->configured = false;
 	dial_anew(r);
 	forget(r);
-	LIST_FOREACH(g, &r->all->conns, entry)
+	LIST_FOREACH(g, &gateways_own(r->all)->conns, entry)
 		if (gateway_is_inbound(g) && strcmp(g->name, r->name) == 0)
 			conn_close(g->link.conn, REASON_ROUTE_REMOVED);
 }
@@ -415,7 +415,7 @@ remote_clusters_reload(struct gateways *all, const struct options *old)
 {
 	struct remote_cluster *r;
 
-	NAME_LIST_FOREACH(r, &all->remotes) {
+	NAME_LIST_FOREACH(r, &gateways_own(all)->remotes) {
 		const struct gateway_remote *before = gateway_remotes_find(&old->gateways, str_of(r->name)), *entry = entry_of(r);
 
 		if (entry == NULL && r->configured)
@@ -433,10 +433,10 @@ remote_clusters_free(struct gateways *all)
 {
 	struct remote_cluster *r;
 
-	NAME_LIST_FOREACH(r, &all->remotes) {
+	NAME_LIST_FOREACH(r, &gateways_own(all)->remotes) {
 		dial_cancel(&r->dial);
 		buf_free(&r->discovered);
 		free(r);
 	}
-	name_list_free(&all->remotes);
+	name_list_free(&gateways_own(all)->remotes);
 }

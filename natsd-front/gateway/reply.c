@@ -49,10 +49,10 @@ void
 reply_note_subscription(struct gateways *all, const struct interest_key *k)
 {
 	struct mono now = all->links->w->now, until = mono_add_ms(now, REPLY_PATH_MS);
-	struct recent_account *a = recent_of(&all->recent, k->account);
+	struct recent_account *a = recent_of(&gateways_own(all)->recent, k->account);
 	struct recent_sub *s;
 
-	expire(&all->recent, now);
+	expire(&gateways_own(all)->recent, now);
 	if (a == NULL)
 		return;
 	s = a->count < GATEWAY_RECENT_MAX ? calloc(1, sizeof(*s)) : NULL;
@@ -64,7 +64,7 @@ reply_note_subscription(struct gateways *all, const struct interest_key *k)
 	s->account = a;
 	s->until = until;
 	a->count++;
-	TAILQ_INSERT_TAIL(&all->recent.by_age, s, link);
+	TAILQ_INSERT_TAIL(&gateways_own(all)->recent.by_age, s, link);
 }
 
 /* An acknowledgement may come back through an import, where nats-server would keep the prefix. */
@@ -76,9 +76,10 @@ reply_prefix_for(struct gateways *all, const struct delivery *d)
 	if (str_starts(d->msg->reply, STR("$JS.ACK.")))
 		return (STR_NONE);
 	interest_update(d->w);
-	expire(&all->recent, d->w->now);
-	a = id_table_get(&all->recent.by_account, d->account->id);
-	if (mono_before(d->w->now, all->recent.all_until) || (a != NULL && (mono_before(d->w->now, a->overflow_until) ||
+	expire(&gateways_own(all)->recent, d->w->now);
+	a = id_table_get(&gateways_own(all)->recent.by_account, d->account->id);
+	if (mono_before(d->w->now, gateways_own(all)->recent.all_until) ||
+	    (a != NULL && (mono_before(d->w->now, a->overflow_until) ||
 	    filter_tree_first(&a->tree, d->msg->reply) != NULL)))
 		return ((struct str){ all->reply_prefix, REPLY_PREFIX_BYTES });
 	return (STR_NONE);
@@ -89,14 +90,14 @@ static const struct remote_cluster *
 cluster_in(struct gateways *all, const char *prefix)
 {
 	struct mono now = all->links->w->now;
-	struct str name = prefix_cache_get(&all->prefixes, prefix, now);
+	struct str name = prefix_cache_get(&gateways_own(all)->prefixes, prefix, now);
 	const struct remote_cluster *r;
 
 	if (name.n > 0)
-		return (name_list_find(&all->remotes, name));
-	NAME_LIST_FOREACH(r, &all->remotes) {
+		return (name_list_find(&gateways_own(all)->remotes, name));
+	NAME_LIST_FOREACH(r, &gateways_own(all)->remotes) {
 		if (memcmp(r->hash, prefix + REPLY_CLUSTER_AT, REPLY_HASH_BYTES) == 0) {
-			prefix_cache_put(&all->prefixes, prefix, str_of(r->name), now);
+			prefix_cache_put(&gateways_own(all)->prefixes, prefix, str_of(r->name), now);
 			return (r);
 		}
 	}
@@ -164,13 +165,13 @@ follow_prefix(struct worker *w, struct account *a, const struct msg *m)
 struct mono
 gateways_due(const struct gateways *all)
 {
-	return (prefix_cache_due(&all->prefixes));
+	return (prefix_cache_due(&gateways_own(all)->prefixes));
 }
 
 void
 gateways_prune(struct gateways *all)
 {
-	prefix_cache_prune(&all->prefixes, all->links->w->now);
+	prefix_cache_prune(&gateways_own(all)->prefixes, all->links->w->now);
 }
 
 void
@@ -183,7 +184,7 @@ reply_begin(struct gateways *all)
 	name_hash(str_of(o->gateway_name), cluster);
 	name_hash(str_of(o->server_id), server);
 	snprintf(all->reply_prefix, sizeof(all->reply_prefix), "_GR_.%.6s.%.6s.", cluster, server);
-	TAILQ_INIT(&all->recent.by_age);
+	TAILQ_INIT(&gateways_own(all)->recent.by_age);
 	all->links->gateway_hooks = &hooks;
 }
 
@@ -192,9 +193,9 @@ reply_end(struct gateways *all)
 {
 	struct recent_account *a;
 
-	expire(&all->recent, (struct mono){ INT64_MAX });
-	prefix_cache_prune(&all->prefixes, (struct mono){ INT64_MAX });
-	for (size_t at = 0; (a = id_table_next(&all->recent.by_account, &at)) != NULL;)
+	expire(&gateways_own(all)->recent, (struct mono){ INT64_MAX });
+	prefix_cache_prune(&gateways_own(all)->prefixes, (struct mono){ INT64_MAX });
+	for (size_t at = 0; (a = id_table_next(&gateways_own(all)->recent.by_account, &at)) != NULL;)
 		free(a);
-	id_table_free(&all->recent.by_account);
+	id_table_free(&gateways_own(all)->recent.by_account);
 }

@@ -162,7 +162,7 @@ take_subject_line(struct gateway *g, const struct link_sub *line)
 void
 wanted_on_interest(struct server_link *l, bool added, struct str text)
 {
-	struct gateway *g = (struct gateway *)l;
+	struct gateway *g = gateway_of(l);
 	bool of_account = parser_letter(&l->conn->parser) == 'a';
 	struct link_sub line;
 

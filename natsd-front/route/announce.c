@@ -16,15 +16,16 @@ struct pass { /* over the interest of the accounts that a route carries */
 bool
 route_shows_origin(const struct route *r, struct str origin)
 {
-	return (origin.n != 0 && (str_eq(origin, STR("_")) ? r->reads_unnamed : r->reads_origins));
+	return (origin.n != 0 && (str_eq(origin, STR("_")) ? route_facts(r)->reads_unnamed
+	    : route_facts(r)->reads_origins));
 }
 
 static uint64_t
 weight_without_origin(const struct route *r, const struct interest_counts *all, uint64_t unnamed)
 {
-	if (r->reads_unnamed)
+	if (route_facts(r)->reads_unnamed)
 		return (all->by[INTEREST_LOCAL]);
-	return (all->by[INTEREST_LOCAL] + (r->reads_origins ? unnamed : all->by[INTEREST_LEAF]));
+	return (all->by[INTEREST_LOCAL] + (route_facts(r)->reads_origins ? unnamed : all->by[INTEREST_LEAF]));
 }
 
 static void
@@ -33,9 +34,9 @@ write_line(struct route *r, const struct worker *by, const struct interest_key *
 	struct link_sub line = { .subject = k->subject, .queue = k->queue, .weight = weight };
 	bool of_leaf = route_shows_origin(r, k->origin);
 
-	if (of_leaf && (weight != 0 || r->reads_origin_in_unsub))
+	if (of_leaf && (weight != 0 || route_facts(r)->reads_origin_in_unsub))
 		line.origin = k->origin;
-	if (r->place.dedicated == NULL)
+	if (route_facts(r)->place.dedicated == NULL)
 		line.account_name = str_of(k->account->name);
 	route_send_sub(r, by, of_leaf ? "LS" : "RS", &line);
 }
@@ -48,7 +49,7 @@ announce_change(void *cluster, const struct interest_change *c)
 
 	if (!permissions_import(cl->permits->imports, c->key.subject))
 		return;
-	for (const struct cluster_server *s = cl->members; s != NULL; s = s->next) {
+	for (const struct cluster_server *s = cluster_roster(cl)->members; s != NULL; s = s->next) {
 		struct route *r = member_route_for((const struct member *)s, c->key.account);
 		uint64_t weight;
 
@@ -81,7 +82,7 @@ pass_account(struct account *a, void *arg)
 {
 	struct pass *p = arg;
 
-	if (member_route_for(p->route->member, a) == p->route)
+	if (member_route_for(route_facts(p->route)->member, a) == p->route)
 		interest_walk(p->route->cluster->links, a, pass_entry, p);
 }
 
@@ -106,7 +107,7 @@ if_import_changed(const struct pass *p, struct str subject)
 static int
 if_newly_exported(const struct pass *p, struct str subject)
 {
-	return (if_imported(p, subject) && permissions_export(p->route->exports, subject) &&
+	return (if_imported(p, subject) && permissions_export(route_books(p->route)->exports, subject) &&
 	    !permissions_export(p->old, subject));
 }
 

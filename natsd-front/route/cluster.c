@@ -21,7 +21,7 @@ static void
 name_changed(struct cluster *cl)
 {
 	log_info("Cluster name updated to %s", cluster_name(cluster_options(cl)).p);
-	for (const struct cluster_observer *o = cl->observers; o != NULL; o = o->next)
+	for (const struct cluster_observer *o = cluster_books(cl)->observers; o != NULL; o = o->next)
 		if (o->renamed != NULL)
 			o->renamed(o->ctx);
 }
@@ -32,8 +32,8 @@ cluster_rename(struct route *by, struct str name, bool generated)
 	struct route *r;
 
 	cluster_name_adopt(name, generated);
-	by->renamed = true;
-	LIST_FOREACH(r, &by->cluster->routes, in_cluster)
+	route_books(by)->renamed = true;
+	LIST_FOREACH(r, &cluster_roster(by->cluster)->routes, in_cluster)
 		if (r != by)
 			route_close(r, r->cluster->w, REASON_CLUSTER_NAME);
 	name_changed(by->cluster);
@@ -47,7 +47,7 @@ cluster_dedicate(struct cluster *cl, struct str name)
 	struct account *a = links_account_for_interest(cl->w, name);
 
 	links_lock(cl->links);
-	if (a != NULL && id_table_put(&cl->dedicated, a->id, a) != 0)
+	if (a != NULL && id_table_put(&cluster_roster_to_change(cl)->dedicated, a->id, a) != 0)
 		a = NULL;
 	links_unlock(cl->links);
 	return (a);
@@ -65,13 +65,14 @@ is_dedicated_in(const struct options *o, struct str name)
 static void
 add_dedicated(struct cluster *cl, struct str name)
 {
-	size_t before = cl->dedicated.count;
+	size_t before = cluster_roster(cl)->dedicated.count;
 	char text[GENERATED_LENGTH];
 
 	if (cluster_dedicate(cl, name) == NULL)
 		log_error("Unable to lookup account \"" STR_FMT "\" for its route", STR_ARG(name));
-	for (const struct cluster_server *s = cl->members; s != NULL; s = s->next)
-		if (cl->dedicated.count != before && ((const struct member *)s)->pool_size != 0)
+	for (const struct cluster_server *s = cluster_roster(cl)->members; s != NULL; s = s->next)
+		if (cluster_roster(cl)->dedicated.count != before &&
+		    member_roster((const struct member *)s)->pool_size != 0)
 			route_send_dedication(member_any_route((const struct member *)s), name,
 			    cluster_random_text(cl, text, sizeof(text)));
 }
@@ -95,11 +96,11 @@ remove_dedicated(struct cluster *cl, struct account *a)
 	if (a == NULL || a->id == ACCOUNT_SYSTEM)
 		return;
 	links_lock(cl->links);
-	id_table_remove(&cl->dedicated, a->id);
-	LIST_FOREACH(r, &cl->routes, in_cluster)
-		if (r->place.dedicated == a)
+	id_table_remove(&cluster_roster_to_change(cl)->dedicated, a->id);
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+		if (route_facts(r)->place.dedicated == a)
 			route_close(r, cl->w, REASON_ROUTE_REMOVED);
-		else if (r->member != NULL)
+		else if (route_facts(r)->member != NULL)
 			announce_account(r, a);
 	links_unlock(cl->links);
 }
@@ -130,8 +131,8 @@ cluster_new(struct worker *w, struct err *e)
 	cl->w = w;
 	cl->permits = permits;
 	cl->links = w->shared->links;
-	cl->pool_size = o->cluster_pool_size;
-	cl->next_worker = ROUTE_WORKER + 1;
+	cluster_roster_to_change(cl)->pool_size = o->cluster_pool_size;
+	cluster_books(cl)->next_worker = ROUTE_WORKER + 1;
 	cl->interest = (struct interest_observer){ .changed = announce_change, .collect = route_collect, .ctx = cl,
 		.sources = INTEREST_BIT(INTEREST_LOCAL) | INTEREST_BIT(INTEREST_LEAF) };
 	interest_observe(cl->links, &cl->interest);
@@ -152,11 +153,11 @@ cluster_new(struct worker *w, struct err *e)
 static void
 free_routes(struct cluster *cl)
 {
-	for (struct route *r = LIST_FIRST(&cl->routes), *next; r != NULL; r = next) {
+	for (struct route *r = LIST_FIRST(&cluster_roster(cl)->routes), *next; r != NULL; r = next) {
 		next = LIST_NEXT(r, in_cluster);
 		route_free(r);
 	}
-	for (struct cluster_server *s = cl->members, *next; s != NULL; s = next) {
+	for (struct cluster_server *s = cluster_roster(cl)->members, *next; s != NULL; s = next) {
 		next = s->next;
 		member_free((struct member *)s);
 	}
@@ -170,10 +171,10 @@ cluster_free(struct cluster *cl)
 	free_routes(cl);
 	targets_free(cl);
 	permissions_free(&cl->permits->retire);
-	id_table_free(&cl->by_hash);
-	id_table_free(&cl->dedicated);
+	id_table_free(&cluster_books(cl)->by_hash);
+	id_table_free(&cluster_roster_to_change(cl)->dedicated);
 	for (unsigned i = 0; i < ROUTE_URL_KINDS; i++)
-		buf_free(&cl->urls[i]);
+		buf_free(&cl->unchecked_urls.lists[i]);
 	pthread_mutex_destroy(&cl->urls_lock);
 	free(cl);
 }
@@ -183,8 +184,8 @@ cluster_observe(struct cluster *cl, struct cluster_observer *o)
 {
 	if (cl == NULL)
 		return;
-	o->next = cl->observers;
-	cl->observers = o;
+	o->next = cluster_books(cl)->observers;
+	cluster_books(cl)->observers = o;
 }
 
 struct cluster *
@@ -196,7 +197,7 @@ cluster_of(const struct worker *w)
 const struct cluster_server *
 cluster_servers(const struct cluster *cl)
 {
-	return (cl != NULL ? cl->members : NULL);
+	return (cl != NULL ? cluster_roster(cl)->members : NULL);
 }
 
 void
@@ -213,8 +214,8 @@ cluster_lame_duck(struct cluster *cl)
 {
 	if (cl == NULL)
 		return;
-	cl->lame = true;
-	for (const struct cluster_server *s = cl->members; s != NULL; s = s->next)
+	cluster_books(cl)->lame = true;
+	for (const struct cluster_server *s = cluster_roster(cl)->members; s != NULL; s = s->next)
 		route_send_info(member_any_route((const struct member *)s), false);
 }
 
@@ -225,7 +226,7 @@ cluster_ping(struct cluster *cl, int64_t time)
 
 	if (cl == NULL)
 		return;
-	LIST_FOREACH(r, &cl->routes, in_cluster)
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
 		route_ping_since(r, time);
 }
 
@@ -236,7 +237,7 @@ cluster_report_subs(struct cluster *cl)
 
 	if (cl == NULL)
 		return;
-	LIST_FOREACH(r, &cl->routes, in_cluster)
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
 		route_post(r, cl->w, POST_REVIEW);
 }
 
@@ -252,7 +253,7 @@ cluster_stop(struct worker *w)
 	struct route *r;
 
 	for (uint32_t at = 0; (r = route_next_of(w, &at)) != NULL;)
-		conn_close(r->link.conn, REASON_SHUTDOWN);
+		conn_close(route_conn(r), REASON_SHUTDOWN);
 }
 
 /* ---- reload ---- */
@@ -269,8 +270,8 @@ reload_permissions(struct cluster *cl)
 	}
 	links_lock(cl->links);
 	cl->permits = fresh;
-	LIST_FOREACH(r, &cl->routes, in_cluster) {
-		if (r->member == NULL) { /* it may have been sent the old ones */
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster) {
+		if (route_facts(r)->member == NULL) { /* it may have been sent the old ones */
 			route_close(r, cl->w, REASON_ROUTE_REMOVED);
 			continue;
 		}
@@ -288,9 +289,9 @@ reload_pool(struct cluster *cl)
 	struct route *r;
 
 	links_lock(cl->links);
-	cl->pool_size = cluster_options(cl)->cluster_pool_size;
-	LIST_FOREACH(r, &cl->routes, in_cluster)
-		if (r->place.dedicated == NULL)
+	cluster_roster_to_change(cl)->pool_size = cluster_options(cl)->cluster_pool_size;
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+		if (route_facts(r)->place.dedicated == NULL)
 			route_close(r, cl->w, REASON_ROUTE_REMOVED);
 	links_unlock(cl->links);
 }
@@ -304,7 +305,7 @@ reload_cluster(struct cluster *cl, const struct settings *old)
 		cluster_name_adopt(cluster_name(&old->o), cluster_name_is_generated(&old->o));
 	else if (!str_eq(cluster_name(&old->o), str_of(o->cluster_name)))
 		name_changed(cl);
-	if (o->cluster_pool_size != cl->pool_size)
+	if (o->cluster_pool_size != cluster_roster(cl)->pool_size)
 		reload_pool(cl);
 	if (strcmp(o->cluster_permissions, old->o.cluster_permissions) != 0)
 		reload_permissions(cl);

@@ -27,6 +27,12 @@ struct route_report { /* a copy for monitoring */
 	bool first; /* of the routes to its server */
 };
 
+/* A server to which this one should have routes, and lacks some or all. */
+struct route_gap {
+	char where[LINK_ADDRESS_MAX]; /* a configured address; or the name of a server that has some routes */
+	char id[ROUTE_ID_MAX];	      /* of the server that was last seen there; may be empty */
+};
+
 /* Another server to which there is at least one route. */
 struct cluster_server {
 	struct cluster_server *next;
@@ -84,7 +90,11 @@ struct cluster *cluster_of(const struct worker *);
 void cluster_accept(struct cluster *, const struct local_adopt *);
 void cluster_lame_duck(struct cluster *);
 void cluster_ping(struct cluster *, int64_t time); /* link_ping_since() for each route */
+void cluster_confirm_withdrawal(struct cluster *, uint64_t number); /* to natsd-js, in a later turn (struct frame_unsub) */
 void cluster_report_subs(struct cluster *);	   /* link_report_subs() for each route */
+
+/* cluster_gaps - appends a struct route_gap for each such server.  0; -1: no memory. */
+int cluster_gaps(const struct cluster *, struct buf *);
 
 const struct cluster_server *cluster_servers(const struct cluster *);
 void cluster_send_info(const struct cluster_server *, struct link_line *); /* on any route, and frees the line */

@@ -19,26 +19,27 @@
 static bool
 needs_fence(const struct route *r, struct str subject)
 {
-	return ((r->link.conn->flags & CONN_FLUSH_LAST) != 0 && r->member->is_spread && !str_starts(subject, STR("$NRG.")));
+	return ((route_conn(r)->flags & CONN_FLUSH_LAST) != 0 &&
+	    member_books(route_facts(r)->member)->is_spread && !str_starts(subject, STR("$NRG.")));
 }
 
 static void
 want_fence(struct route *r)
 {
-	r->fence.is_wanted = true;
+	route_own(r)->fence.is_wanted = true;
 	links_room(r->cluster->w)->routes_are_due = true;
 }
 
 void
 fence_hold_output(struct route *r, struct str subject)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 
 	if (!needs_fence(r, subject))
 		return;
 	conn_hold_output(c);
-	if (r->fence.output_bytes == SIZE_MAX)
-		r->fence.output_bytes = conn_held_output(c);
+	if (route_own(r)->fence.output_bytes == SIZE_MAX)
+		route_own(r)->fence.output_bytes = conn_held_output(c);
 	want_fence(r);
 }
 
@@ -50,7 +51,7 @@ fence_holds_input(struct server_link *l, const struct parser_pub *p)
 	if (!needs_fence(r, p->subject) || (l->conn->flags & CONN_FENCED) != 0)
 		return (false);
 	conn_pause(l->conn, CONN_PAUSE_SESSION, (struct mono){ 0 });
-	r->fence.input_waits = true;
+	route_own(r)->fence.input_waits = true;
 	want_fence(r);
 	return (true);
 }
@@ -64,7 +65,8 @@ has_unread_input(struct route *r)
 	char byte;
 
 	links_lock(r->cluster->links); /* route_ended() takes it between POST_CLOSED and the end of the socket */
-	has_input = !route_has(r, POST_CLOSED) && (recv(r->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != -1 || errno != EAGAIN);
+	has_input = !route_has(r, POST_CLOSED) &&
+	    (recv(route_facts(r)->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) != -1 || errno != EAGAIN);
 	links_unlock(r->cluster->links);
 	return (has_input);
 }
@@ -91,24 +93,25 @@ is_idle(struct route *r, bool with_input)
 static void
 set_fence(struct route *system)
 {
+	struct fence *fence = &route_own(system)->fence;
 	struct worker *w = system->cluster->w;
 	struct route *r;
 
-	system->fence = (struct fence){ .is_set = true, .output_bytes = SIZE_MAX, .covers_input = system->fence.input_waits };
+	*fence = (struct fence){ .is_set = true, .output_bytes = SIZE_MAX, .covers_input = fence->input_waits };
 	worker_publish(w);
-	LIST_FOREACH(r, &system->member->routes, in_member)
-		if (r->worker != ROUTE_WORKER && !is_idle(r, system->fence.covers_input))
+	LIST_FOREACH(r, &member_roster(route_facts(system)->member)->routes, in_member)
+		if (r->worker != ROUTE_WORKER && !is_idle(r, fence->covers_input))
 			route_post(r, w, POST_FENCE);
 }
 
 static void
 lift_fence(struct route *r)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 
-	r->fence.is_set = false;
-	conn_release_output(c, r->fence.output_bytes);
-	if (!r->fence.covers_input || r->cluster->is_pausing)
+	route_own(r)->fence.is_set = false;
+	conn_release_output(c, route_own(r)->fence.output_bytes);
+	if (!route_own(r)->fence.covers_input || r->cluster->is_pausing)
 		return;
 	c->flags |= CONN_FENCED;
 	conn_resume(c, CONN_PAUSE_SESSION);
@@ -118,7 +121,7 @@ lift_fence(struct route *r)
 static void
 lift_if_passed(struct route *r)
 {
-	if (r->fence.is_set && !member_has_post(r->member, POST_FENCE))
+	if (route_own(r)->fence.is_set && !member_has_post(route_facts(r)->member, POST_FENCE))
 		lift_fence(r);
 }
 
@@ -128,7 +131,7 @@ lift_if_passed(struct route *r)
 static void
 parse_ahead(struct route *r)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 
 	c->worker->subs_left = WORKER_SUBS_A_TURN;
 	c->worker->receivers_left = WORKER_RECEIVERS_A_TURN;
@@ -137,8 +140,8 @@ parse_ahead(struct route *r)
 		conn_arm(c);
 		conn_input_resume(c);
 	}
-	if (!r->fence.has_read && c->at == NULL) {
-		r->fence.has_read = true;
+	if (!route_own(r)->fence.has_read && c->at == NULL) {
+		route_own(r)->fence.has_read = true;
 		conn_input_now(c);
 	}
 }
@@ -154,7 +157,7 @@ has_backlog(const struct conn *c)
 static void
 try_to_pass(struct route *r)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 	struct worker *w = c->worker;
 
 	parse_ahead(r);
@@ -168,20 +171,20 @@ try_to_pass(struct route *r)
 	worker_publish(w);
 	if (!c->waits_write)
 		conn_flush(c);
-	r->fence.has_read = false;
-	r->post.bits &= ~(unsigned)POST_FENCE;
+	route_own(r)->fence.has_read = false;
+	r->post &= ~(unsigned)POST_FENCE;
 	route_wake(w, ROUTE_WORKER);
 }
 
 void
 fence_turn(struct route *r)
 {
-	if (r->link.conn->state == CONN_CLOSING)
+	if (route_conn(r)->state == CONN_CLOSING)
 		return;
 	if (route_has(r, POST_FENCE))
 		try_to_pass(r);
 	lift_if_passed(r);
-	if (r->fence.is_wanted && !r->fence.is_set) {
+	if (route_own(r)->fence.is_wanted && !route_own(r)->fence.is_set) {
 		set_fence(r);
 		lift_if_passed(r);
 	}

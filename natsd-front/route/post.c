@@ -21,7 +21,7 @@ route_wake(const struct worker *by, unsigned worker)
 void
 route_post(struct route *r, const struct worker *by, unsigned post)
 {
-	r->post.bits |= post;
+	r->post |= post;
 	route_wake(by, (post & POST_FOR_CLUSTER) != 0 ? ROUTE_WORKER : r->worker);
 }
 
@@ -30,11 +30,11 @@ route_close(struct route *r, const struct worker *by, enum reason why)
 {
 	links_lock(r->cluster->links);
 	if (!route_has(r, POST_CLOSED)) {
-		r->post.verdict = why;
+		r->verdict = why;
 		route_post(r, by, POST_CLOSED);
 	}
 	if (route_is_served_by(r, by))
-		conn_close(r->link.conn, why);
+		conn_close(route_conn(r), why);
 	links_unlock(r->cluster->links);
 }
 
@@ -42,7 +42,7 @@ static void
 close_for_memory(struct route *r, const struct worker *by)
 {
 	if (!route_has(r, POST_CLOSED))
-		log_error("rid:%llu - no memory for its output", (unsigned long long)r->rid);
+		log_error("rid:%llu - no memory for its output", (unsigned long long)route_facts(r)->rid);
 	route_close(r, by, REASON_WRITE_ERROR);
 }
 
@@ -57,13 +57,13 @@ may_write_now(const struct route *r, const struct worker *by)
 static char *
 line_room(struct route *r, const struct worker *by, size_t n)
 {
-	char *room = route_has(r, POST_CLOSED) ? NULL : (char *)buf_room(&r->post.lines, n);
+	char *room = route_has(r, POST_CLOSED) ? NULL : (char *)buf_room(&route_mail(r)->lines, n);
 
 	if (room == NULL) {
 		close_for_memory(r, by);
 		return (NULL);
 	}
-	r->post.bits |= POST_LINES;
+	r->post |= POST_LINES;
 	links_wake(by, r->worker);
 	return (room);
 }
@@ -74,11 +74,11 @@ route_send_sub(struct route *r, const struct worker *by, const char *verb, const
 	char *room;
 
 	if (may_write_now(r, by))
-		link_write_sub(&r->link, verb, s);
-	else if (link_sub_bytes(s) > r->line_max)
+		link_write_sub(route_link(r), verb, s);
+	else if (link_sub_bytes(s) > route_facts(r)->line_max)
 		route_post(r, by, POST_TOO_LONG);
 	else if ((room = line_room(r, by, link_sub_bytes(s))) != NULL)
-		r->post.lines.len += link_format_sub(room, verb, s);
+		route_mail(r)->lines.len += link_format_sub(room, verb, s);
 }
 
 static void
@@ -87,10 +87,10 @@ send_text(struct route *r, struct str text)
 	char *room;
 
 	if (may_write_now(r, r->cluster->w)) {
-		link_put(&r->link, text);
+		link_put(route_link(r), text);
 	} else if ((room = line_room(r, r->cluster->w, text.n)) != NULL) {
 		memcpy(room, text.p, text.n);
-		r->post.lines.len += text.n;
+		route_mail(r)->lines.len += text.n;
 	}
 }
 
@@ -117,13 +117,13 @@ route_ping_since(struct route *r, int64_t time)
 	const struct worker *w = r->cluster->w;
 
 	if (route_is_served_by(r, w)) {
-		link_ping_since(&r->link, time);
+		link_ping_since(route_link(r), time);
 		return;
 	}
 	links_lock(r->cluster->links);
-	if (time > r->post.ping_since)
-		r->post.ping_since = time;
-	r->post.bits |= POST_LINES;
+	if (time > route_mail(r)->ping_since)
+		route_mail(r)->ping_since = time;
+	r->post |= POST_LINES;
 	links_wake(w, r->worker);
 	links_unlock(r->cluster->links);
 }
@@ -138,7 +138,7 @@ static void
 post_forget(struct route *r, struct account *a)
 {
 	links_lock(r->cluster->links);
-	if (buf_add(&r->post.forgotten, &a->id, sizeof(a->id)) != 0)
+	if (buf_add(&route_mail(r)->forgotten, &a->id, sizeof(a->id)) != 0)
 		close_for_memory(r, r->cluster->w);
 	else
 		route_post(r, r->cluster->w, POST_FORGET);
@@ -149,9 +149,9 @@ post_forget(struct route *r, struct account *a)
 static void
 wait_for_cluster(struct route *r, unsigned post)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 
-	r->is_waiting = true;
+	route_own(r)->is_waiting = true;
 	conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
 	route_post(r, c->worker, POST_WAITS | post);
 }
@@ -162,13 +162,13 @@ route_forget_pooled(struct route *dedicated)
 {
 	struct route *r;
 
-	LIST_FOREACH(r, &dedicated->member->routes, in_member) {
-		if (r->place.dedicated != NULL)
+	LIST_FOREACH(r, &member_roster(route_facts(dedicated)->member)->routes, in_member) {
+		if (route_facts(r)->place.dedicated != NULL)
 			continue;
 		if (route_is_served_by(r, r->cluster->w)) {
-			link_drop_subs(&r->link, is_in_account, dedicated->place.dedicated);
+			link_drop_subs(route_link(r), is_in_account, route_facts(dedicated)->place.dedicated);
 		} else {
-			post_forget(r, dedicated->place.dedicated);
+			post_forget(r, route_facts(dedicated)->place.dedicated);
 			wait_for_cluster(dedicated, 0);
 		}
 	}
@@ -177,8 +177,8 @@ route_forget_pooled(struct route *dedicated)
 void
 route_pass_info(struct route *r, struct str json)
 {
-	if (buf_add_str(&r->post.info, json) != 0)
-		conn_no_memory(r->link.conn, REASON_READ_ERROR, "its INFO");
+	if (buf_add_str(route_news(r), json) != 0)
+		conn_no_memory(route_conn(r), REASON_READ_ERROR, "its INFO");
 	else
 		wait_for_cluster(r, POST_INFO);
 }
@@ -189,7 +189,7 @@ route_pass_info(struct route *r, struct str json)
 static bool
 take(struct route *r, unsigned post)
 {
-	return (route_has(r, post) && (atomic_fetch_and(&r->post.bits, ~post) & post) != 0);
+	return (route_has(r, post) && (atomic_fetch_and(&r->post, ~post) & post) != 0);
 }
 
 static void
@@ -212,17 +212,17 @@ send_lines(struct route *r)
 	if (!route_has(r, POST_LINES))
 		return;
 	links_lock(r->cluster->links);
-	lines = r->post.lines;
-	ping_since = r->post.ping_since;
-	r->post.lines = BUF_INIT(lines.max);
-	r->post.ping_since = 0;
+	lines = route_mail(r)->lines;
+	ping_since = route_mail(r)->ping_since;
+	route_mail(r)->lines = BUF_INIT(lines.max);
+	route_mail(r)->ping_since = 0;
 	(void)take(r, POST_LINES);
 	links_unlock(r->cluster->links);
 	if (ping_since != 0)
-		link_ping_since(&r->link, ping_since);
+		link_ping_since(route_link(r), ping_since);
 	if (log_traces())
-		trace_subs(r->link.conn, buf_str(&lines));
-	link_put(&r->link, buf_str(&lines));
+		trace_subs(route_conn(r), buf_str(&lines));
+	link_put(route_link(r), buf_str(&lines));
 	buf_free(&lines);
 }
 
@@ -240,15 +240,16 @@ route_collect(void *cluster, struct worker *w)
 static void
 forget_accounts(struct route *r, struct worker *w)
 {
-	struct buf *list = &r->post.forgotten;
+	struct buf *list;
 	uint32_t id;
 
 	links_lock(r->cluster->links);
+	list = &route_mail(r)->forgotten;
 	while (list->len > 0) {
 		memcpy(&id, list->data, sizeof(id));
 		buf_drop_front(list, sizeof(id));
 		links_unlock(r->cluster->links);
-		link_drop_subs(&r->link, is_in_account, accounts_get(&w->shared->accounts, id));
+		link_drop_subs(route_link(r), is_in_account, accounts_get(&w->shared->accounts, id));
 		links_lock(r->cluster->links);
 	}
 	buf_free(list);
@@ -260,19 +261,22 @@ forget_accounts(struct route *r, struct worker *w)
 static void
 obey(struct route *r, struct worker *w)
 {
-	struct conn *c = r->link.conn;
+	bool confirms = route_has(r, POST_CONFIRM); /* read first, so that the lines before it are sent */
+	struct conn *c = route_conn(r);
 
 	send_lines(r);
+	if (confirms)
+		withdrawal_ping(r);
 	if (route_has(r, POST_CLOSED))
-		conn_close(c, r->post.verdict);
+		conn_close(c, r->verdict);
 	if (take(r, POST_TOO_LONG))
-		link_warn_of_long_sub(&r->link);
+		link_warn_of_long_sub(route_link(r));
 	if (take(r, POST_REVIEW))
 		route_review_subs(r);
 	if (route_has(r, POST_FORGET))
 		forget_accounts(r, w);
-	if (r->is_waiting && !route_has(r, POST_WAITS)) {
-		r->is_waiting = false;
+	if (route_own(r)->is_waiting && !route_has(r, POST_WAITS)) {
+		route_own(r)->is_waiting = false;
 		conn_resume(c, CONN_PAUSE_SESSION);
 		(void)conn_input_in_order(c);
 	}
@@ -284,10 +288,10 @@ obey(struct route *r, struct worker *w)
 void
 route_move(struct route *r, unsigned to)
 {
-	link_shut(&r->link);
+	link_shut(route_link(r));
 	r->is_served = false;
 	r->worker = to;
-	conn_move(r->link.conn, to);
+	conn_move(route_conn(r), to);
 }
 
 void
@@ -295,9 +299,10 @@ route_departs(struct worker *w, const struct local_move *m)
 {
 	struct route *r = (struct route *)m->conn->link;
 
-	r->link.conn = NULL;
+	route_conn(r) = NULL;
+	r->holder = OWNER_NOBODY;
 	links_lock(r->cluster->links);
-	r->post.arrival = *m;
+	route_mail(r)->arrival = *m;
 	links_unlock(r->cluster->links);
 	route_wake(w, m->to);
 	links_ring(w);
@@ -310,10 +315,10 @@ take_arrival(struct cluster *cl, const struct worker *w, struct local_move *m)
 	struct route *r;
 
 	links_lock(cl->links);
-	LIST_FOREACH(r, &cl->routes, in_cluster)
-		if (r->post.arrival.conn != NULL && r->worker == w->index) {
-			*m = r->post.arrival;
-			r->post.arrival.conn = NULL;
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+		if (route_mail(r)->arrival.conn != NULL && r->worker == w->index) {
+			*m = route_mail(r)->arrival;
+			route_mail(r)->arrival.conn = NULL;
 			break;
 		}
 	links_unlock(cl->links);
@@ -326,14 +331,15 @@ settle(struct route *r, struct conn *c, const struct settings *former)
 {
 	struct worker *w = c->worker;
 
-	r->link.conn = c;
-	(void)link_open(&r->link);
+	r->holder = w->index;
+	route_conn(r) = c;
+	(void)link_open(route_link(r));
 	r->is_served = true;
 	if (former != w->settings)
 		route_reload(r, &former->o);
 	if (w->stopping)
 		conn_close(c, REASON_SHUTDOWN);
-	if (r->is_waiting)
+	if (route_own(r)->is_waiting)
 		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
 	send_lines(r);
 	route_begin_traffic(r);
@@ -365,19 +371,19 @@ take_info(struct route *r)
 	char why[JSON_RECORD_WHY_MAX];
 	struct link_info info;
 
-	if (link_parse_info(buf_str(&r->post.info), &info, &arena, why) == 0)
+	if (link_parse_info(buf_str(route_news(r)), &info, &arena, why) == 0)
 		route_take_news(r, &info);
 	else
 		close_for_memory(r, r->cluster->w); /* its own worker could parse it */
 	arena_free(&arena);
-	buf_free(&r->post.info);
+	buf_free(route_news(r));
 	(void)take(r, POST_INFO);
 }
 
 static void
 attend(struct route *r)
 {
-	unsigned post = r->post.bits;
+	unsigned post = r->post;
 
 	if (take(r, POST_WORKS))
 		targets_route_works(r);
@@ -385,7 +391,7 @@ attend(struct route *r)
 		take_info(r);
 	if ((post & POST_ENDED) != 0) {
 		route_remove(r);
-	} else if ((post & POST_WAITS) != 0 && !member_has_post(r->member, POST_FORGET)) {
+	} else if ((post & POST_WAITS) != 0 && !member_has_post(route_facts(r)->member, POST_FORGET)) {
 		(void)take(r, POST_WAITS);
 		route_wake(r->cluster->w, r->worker);
 	}
@@ -410,10 +416,11 @@ cluster_turn(struct worker *w)
 	links_room(w)->routes_are_due = false;
 	links_room(w)->routes_are_fenced = false;
 	if (w == cl->w) {
-		for (r = LIST_FIRST(&cl->routes); r != NULL; r = next) {
+		for (r = LIST_FIRST(&cluster_roster(cl)->routes); r != NULL; r = next) {
 			next = LIST_NEXT(r, in_cluster);
 			attend(r);
 		}
+		withdrawal_turn(cl);
 	} else {
 		receive_routes(cl, w);
 	}

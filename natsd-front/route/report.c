@@ -21,18 +21,18 @@ list_subs(struct buf *out, const struct id_table *subs)
 static int
 report_traffic(struct route_report *to, const struct route *r, bool subs)
 {
-	const struct conn *c = r->link.conn;
+	const struct conn *c = route_conn(r);
 
 	*to = (struct route_report){ .rid = c->cid, .port = c->port, .rtt_ns = c->rtt_ns,
 		.in_msgs = c->in_msgs, .in_bytes = c->in_bytes,
 		.out_msgs = c->out_msgs, .out_bytes = c->out_bytes,
 		.pending = c->out.pending, .subs = c->subs.count,
 		.start_wall_ns = c->start_wall_ns, .last_wall_ns = c->last_wall_ns,
-		.account = r->place.dedicated != NULL ? r->place.dedicated->name : NULL,
-		.compression = compression_name(compression_in_use(&r->link, r->compression)),
+		.account = route_facts(r)->place.dedicated != NULL ? route_facts(r)->place.dedicated->name : NULL,
+		.compression = compression_name(compression_in_use(route_link(r), route_own(r)->compression)),
 		.subscriptions = BUF_INIT(INT32_MAX) };
-	memcpy(to->id, r->id, sizeof(to->id));
-	memcpy(to->name, r->link.name, sizeof(to->name));
+	memcpy(to->id, route_facts(r)->id, sizeof(to->id));
+	memcpy(to->name, route_link(r)->name, sizeof(to->name));
 	conn_ip(c, to->ip);
 	return (subs ? list_subs(&to->subscriptions, &c->subs) : 0);
 }
@@ -43,7 +43,7 @@ report_own(struct worker *w, bool subs, struct route_report *out, uint32_t *n)
 	const struct route *r;
 
 	for (uint32_t at = 0; (r = route_next_of(w, &at)) != NULL;)
-		if (r->member != NULL && report_traffic(&out[(*n)++], r, subs) != 0)
+		if (route_facts(r)->member != NULL && report_traffic(&out[(*n)++], r, subs) != 0)
 			return (-1);
 	return (0);
 }
@@ -53,11 +53,11 @@ report_one(struct route_report *to, const struct route *r, bool subs)
 {
 	if (route_is_served_by(r, r->cluster->w) && report_traffic(to, r, subs) != 0)
 		return (-1);
-	to->rid = r->rid;
-	to->solicited = targets_reach(r->cluster, r->id, false);
-	to->configured = targets_reach(r->cluster, r->id, true);
+	to->rid = route_facts(r)->rid;
+	to->solicited = targets_reach(r->cluster, route_facts(r)->id, false);
+	to->configured = targets_reach(r->cluster, route_facts(r)->id, true);
 	to->permissions = BUF_INIT(INT32_MAX);
-	return (buf_add_str(&to->permissions, buf_str(&r->permissions)));
+	return (buf_add_str(&to->permissions, buf_str(&route_books(r)->permissions)));
 }
 
 static int
@@ -65,8 +65,9 @@ report_all(const struct cluster *cl, bool subs, struct route_report *out, uint32
 {
 	const struct route *r;
 
-	LIST_FOREACH(r, &cl->routes, in_cluster)
-		if (r->member != NULL && !route_has(r, POST_CLOSED) && report_one(&out[(*n)++], r, subs) != 0)
+	LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+		if (route_facts(r)->member != NULL && !route_has(r, POST_CLOSED) &&
+		    report_one(&out[(*n)++], r, subs) != 0)
 			return (-1);
 	return (0);
 }
@@ -140,6 +141,43 @@ cluster_report_free(struct route_report *all, uint32_t n)
 	free(all);
 }
 
+/* Several URLs may lead to one server. */
+static int
+add_gap(struct buf *gaps, const char *where, const char *id)
+{
+	const struct route_gap *all = (const void *)gaps->data;
+	struct route_gap gap = { .where = "" };
+
+	for (size_t i = 0; id[0] != '\0' && i < gaps->len / sizeof(gap); i++)
+		if (strcmp(all[i].id, id) == 0)
+			return (0);
+	str_terminate(gap.where, sizeof(gap.where), str_of(where));
+	str_terminate(gap.id, sizeof(gap.id), str_of(id));
+	return (buf_add(gaps, &gap, sizeof(gap)));
+}
+
+/* A server that was only discovered is not missed, since nothing says that it should come back. */
+int
+cluster_gaps(const struct cluster *cl, struct buf *gaps)
+{
+	char address[LINK_ADDRESS_MAX];
+	struct route_place place;
+	const struct target *t;
+
+	if (cl == NULL)
+		return (0);
+	LIST_FOREACH(t, &cluster_books(cl)->targets, entry) {
+		const char *id = t->configured && !t->removed ? target_lost_server(t) : NULL;
+
+		if (id != NULL && add_gap(gaps, link_url_address(address, &t->url), id) != 0)
+			return (-1);
+	}
+	for (const struct cluster_server *s = cluster_servers(cl); s != NULL; s = s->next)
+		if (member_lacks((const struct member *)s, 0, &place) && add_gap(gaps, s->name, s->id) != 0)
+			return (-1);
+	return (0);
+}
+
 uint32_t
 cluster_outlets(struct worker *w)
 {
@@ -147,6 +185,6 @@ cluster_outlets(struct worker *w)
 	uint32_t n = 0;
 
 	for (uint32_t at = 0; (r = route_next_of(w, &at)) != NULL;)
-		n += r->link.outlet != NULL;
+		n += route_link(r)->outlet != NULL;
 	return (n);
 }

@@ -15,8 +15,8 @@
 static unsigned
 words_of(const struct route *r)
 {
-	return ((parser_letter(&r->link.conn->parser) == 'l' ? LINK_ORIGIN : 0u) |
-	    (r->place.dedicated == NULL ? LINK_ACCOUNT : 0u));
+	return ((parser_letter(&route_conn(r)->parser) == 'l' ? LINK_ORIGIN : 0u) |
+	    (route_facts(r)->place.dedicated == NULL ? LINK_ACCOUNT : 0u));
 }
 
 /*
@@ -39,12 +39,12 @@ route_account_for_interest(struct worker *w, struct str name)
 void
 route_take_sub(struct route *r, const struct link_sub *line)
 {
-	struct account *a = r->place.dedicated;
+	struct account *a = route_facts(r)->place.dedicated;
 
 	if (a == NULL && line->weight != 0)
-		a = route_account_for_interest(r->link.conn->worker, line->account_name);
+		a = route_account_for_interest(route_conn(r)->worker, line->account_name);
 	if (permissions_export(r->cluster->permits->exports, line->subject))
-		link_apply_sub(&r->link, a, line);
+		link_apply_sub(route_link(r), a, line);
 }
 
 static void
@@ -52,7 +52,7 @@ on_interest(struct server_link *l, bool added, struct str text)
 {
 	struct route *r = (struct route *)l;
 	unsigned words = words_of(r);
-	bool any_origin = (words & LINK_ORIGIN) != 0 && !r->reads_origin_in_unsub;
+	bool any_origin = (words & LINK_ORIGIN) != 0 && !route_facts(r)->reads_origin_in_unsub;
 	struct link_sub line;
 
 	if (parser_letter(&l->conn->parser) == 'a' ||
@@ -82,7 +82,7 @@ static void
 on_msg(struct server_link *l, const struct parser_pub *p)
 {
 	struct route *r = (struct route *)l;
-	struct account *a = r->place.dedicated;
+	struct account *a = route_facts(r)->place.dedicated;
 	struct link_msg m;
 
 	if (!link_read_msg(l, p, words_of(r), &m))
@@ -106,10 +106,10 @@ write_msg(struct delivery *d, struct sub *outlet)
 	}
 	if (from != NULL && route_shows_origin(r, from->cluster))
 		form.origin = from->cluster;
-	if (r->place.dedicated == NULL)
+	if (route_facts(r)->place.dedicated == NULL)
 		form.account = str_of(d->account->name);
 	fence_hold_output(r, msg_to(d->msg));
-	return (link_write_msg(&r->link, d, &form));
+	return (link_write_msg(route_link(r), d, &form));
 }
 
 static void
@@ -117,18 +117,19 @@ on_pong(struct server_link *l)
 {
 	struct route *r = (struct route *)l;
 
-	compression_apply(l, route_options(r)->cluster_compression, r->compression);
-	if (r->member == NULL || r->has_answered)
+	compression_apply(l, route_options(r)->cluster_compression, route_own(r)->compression);
+	withdrawal_take_pong(r);
+	if (route_facts(r)->member == NULL || route_own(r)->has_answered)
 		return;
-	r->has_answered = true;
+	route_own(r)->has_answered = true;
 	route_post(r, l->conn->worker, POST_WORKS);
 }
 
 void
 route_begin_traffic(struct route *r)
 {
-	if (r->pings_at_once)
-		link_ping(&r->link);
+	if (route_own(r)->pings_at_once)
+		link_ping(route_link(r));
 }
 
 /* ---- reloads ---- */
@@ -142,14 +143,14 @@ is_not_exported(const struct sub *s, void *exports)
 void
 route_review_subs(struct route *r)
 {
-	link_drop_subs(&r->link, is_not_exported, r->cluster->permits->exports);
-	link_report_subs(&r->link);
+	link_drop_subs(route_link(r), is_not_exported, r->cluster->permits->exports);
+	link_report_subs(route_link(r));
 }
 
 static void
 set_timing(struct route *r, const struct options *o)
 {
-	r->link.timing = (struct link_timing){ o->cluster_ping_interval, o->cluster_ping_max,
+	route_link(r)->timing = (struct link_timing){ o->cluster_ping_interval, o->cluster_ping_max,
 		o->cluster_write_deadline, o->cluster_write_timeout == POLICY_CLOSE };
 }
 
@@ -157,7 +158,7 @@ void
 route_reload(struct route *r, const struct options *old)
 {
 	const struct options *o = route_options(r);
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 
 	set_timing(r, o);
 	if (strcmp(o->cluster_user, old->cluster_user) != 0 ||
@@ -167,34 +168,39 @@ route_reload(struct route *r, const struct options *old)
 	if (o->cluster_tls != NULL && o->cluster_tls->npins != 0 &&
 	    (c->flags & CONN_TLS_READY) != 0 && !tls_peer_pinned(c->tls->peer, o->cluster_tls))
 		conn_close(c, REASON_TLS_HANDSHAKE);
-	if (o->cluster_pool_size != old->cluster_pool_size && r->place.dedicated == NULL)
+	if (o->cluster_pool_size != old->cluster_pool_size && route_facts(r)->place.dedicated == NULL)
 		conn_close(c, REASON_ROUTE_REMOVED);
 	if (strcmp(o->cluster_compression, old->cluster_compression) == 0)
 		return;
-	if (r->member != NULL)
-		r->compression = compression_reload(&r->link, o->cluster_compression, r->compression);
+	if (route_facts(r)->member != NULL)
+		route_own(r)->compression = compression_reload(route_link(r), o->cluster_compression,
+		    route_own(r)->compression);
 	else
 		conn_close(c, REASON_CLIENT_CLOSED);
 }
 
 /* ---- the end ---- */
 
+/* Nobody else can reach it any more. */
 void
 route_free(struct route *r)
 {
-	if (r->post.arrival.conn != NULL) {
-		conn_move_drop(&r->post.arrival);
-		settings_release(r->post.arrival.settings);
+	struct route_own *own = &r->unchecked_own;
+	struct route_mail *mail = &r->unchecked_mail;
+
+	if (mail->arrival.conn != NULL) {
+		conn_move_drop(&mail->arrival);
+		settings_release(mail->arrival.settings);
 	}
-	permit_free(r->exports);
-	if (r->connect.len != 0)
-		explicit_bzero(r->connect.data, r->connect.len);
-	buf_free(&r->connect);
-	buf_free(&r->permissions);
-	buf_free(&r->link.pings);
-	buf_free(&r->post.info);
-	buf_free(&r->post.lines);
-	buf_free(&r->post.forgotten);
+	buf_free(&mail->lines);
+	buf_free(&mail->forgotten);
+	if (own->connect.len != 0)
+		explicit_bzero(own->connect.data, own->connect.len);
+	buf_free(&own->connect);
+	buf_free(&own->link.pings);
+	permit_free(r->unchecked_books.exports);
+	buf_free(&r->unchecked_books.permissions);
+	buf_free(&r->unchecked_news);
 	free(r);
 }
 
@@ -210,9 +216,9 @@ route_remove(struct route *r)
 	struct cluster *cl = r->cluster;
 
 	links_lock(cl->links);
-	LIST_REMOVE(r, in_cluster);
+	LIST_REMOVE(route_to_unlist(r), in_cluster);
 	links_unlock(cl->links);
-	if (r->member != NULL)
+	if (route_facts(r)->member != NULL)
 		member_leave(r);
 	targets_route_ended(r);
 	qsbr_retire(cl->w->shared->qsbr, &r->retire, free_retired);
@@ -222,7 +228,8 @@ void
 route_ended(struct route *r, const struct worker *w, enum reason why)
 {
 	r->is_served = false;
-	r->post.ended_for = why;
+	r->holder = ROUTE_WORKER;
+	r->ended_for = why;
 	route_post(r, w, POST_CLOSED | POST_ENDED);
 }
 
@@ -233,9 +240,9 @@ end(struct conn *c)
 
 	if (r == NULL) /* route_inherit() has failed */
 		return;
-	link_end(&r->link, r->dialled[0] != '\0' ? r->dialled : NULL);
-	if (r->member != NULL)
-		peer_event_route_ended(&r->link);
+	link_end(route_link(r), route_facts(r)->dialled[0] != '\0' ? route_facts(r)->dialled : NULL);
+	if (route_facts(r)->member != NULL)
+		peer_event_route_ended(route_link(r));
 	route_ended(r, c->worker, (enum reason)c->reason);
 	if (c->worker->index == ROUTE_WORKER)
 		route_remove(r);
@@ -266,7 +273,7 @@ const struct conn_kind route_kind = {
 	.departs = route_departs,
 	.end = end,
 	.pack = route_pack,
-	.is_keepable = route_is_keepable,
+	.keeping = route_keeping,
 };
 
 struct route *
@@ -284,31 +291,33 @@ route_next_of(const struct worker *w, uint32_t *at)
 static void
 begin(struct route *r)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 	const struct listener_settings *l = conn_listener(c);
 
-	if (r->target != NULL)
-		conn_log(c, LOG_LVL_INFO, "Route connection created (%s)", r->dialled);
+	if (route_books(r)->target != NULL)
+		conn_log(c, LOG_LVL_INFO, "Route connection created (%s)", route_facts(r)->dialled);
 	else
 		conn_log(c, LOG_LVL_INFO, "Route connection created");
 	if (l->tls == NULL)
 		route_greet(c);
 	else
 		opening_start_tls(c, l->tls, l->o.tls,
-		    r->target != NULL ? target_tls_name(r->target) : NULL);
+		    route_books(r)->target != NULL ? target_tls_name(route_books(r)->target) : NULL);
 }
 
 /* NULL: no memory. */
 static struct route *
 allocate(struct cluster *cl, struct target *t, unsigned worker)
 {
+	const struct buf empty = BUF_INIT(INT32_MAX);
 	struct route *r = malloc(sizeof(*r));
 
 	if (r == NULL)
 		return (NULL);
-	*r = (struct route){ .link.source = INTEREST_ROUTE, .cluster = cl, .target = t, .worker = worker, .is_served = true,
-		.post = { .info = BUF_INIT(INT32_MAX), .lines = BUF_INIT(INT32_MAX), .forgotten = BUF_INIT(INT32_MAX) },
-		.connect = BUF_INIT(INT32_MAX), .permissions = BUF_INIT(INT32_MAX) };
+	*r = (struct route){ .cluster = cl, .worker = worker, .holder = worker, .is_served = true,
+		.unchecked_own = { .link.source = INTEREST_ROUTE, .connect = empty },
+		.unchecked_books = { .target = t, .permissions = empty },
+		.unchecked_mail = { .lines = empty, .forgotten = empty }, .unchecked_news = empty };
 	set_timing(r, cluster_options(cl));
 	return (r);
 }
@@ -316,11 +325,11 @@ allocate(struct cluster *cl, struct target *t, unsigned worker)
 static void
 enlist(struct route *r)
 {
-	r->rid = r->link.conn->cid;
-	r->fd = r->link.conn->fd;
-	r->line_max = r->link.conn->parser.line_max;
+	route_facts_to_set(r)->rid = route_conn(r)->cid;
+	route_facts_to_set(r)->fd = route_conn(r)->fd;
+	route_facts_to_set(r)->line_max = route_conn(r)->parser.line_max;
 	links_lock(r->cluster->links);
-	LIST_INSERT_HEAD(&r->cluster->routes, r, in_cluster);
+	LIST_INSERT_HEAD(&cluster_roster_to_change(r->cluster)->routes, r, in_cluster);
 	links_unlock(r->cluster->links);
 }
 
@@ -335,15 +344,15 @@ route_new(struct cluster *cl, const struct local_adopt *socket, struct target *t
 		return (NULL);
 	}
 	if (t != NULL)
-		link_url_address(r->dialled, &t->url);
+		link_url_address(route_facts_to_set(r)->dialled, &t->url);
 	a.kind = &route_kind;
 	a.listener = LISTENER_ROUTE;
-	if (!link_adopt(cl->links, &r->link, &link_kind, &a, t == NULL)) {
+	if (!link_adopt(cl->links, route_link(r), &link_kind, &a, t == NULL)) {
 		free(r);
 		return (NULL);
 	}
 	enlist(r);
-	if (link_open(&r->link))
+	if (link_open(route_link(r)))
 		begin(r);
 	return (r);
 }
@@ -356,7 +365,7 @@ route_inherit(struct conn *c, struct err *e)
 
 	if (r == NULL)
 		return (err_set(e, "this server has no cluster, or no memory"));
-	link_attach(&r->link, &link_kind, c);
+	link_attach(route_link(r), &link_kind, c);
 	enlist(r);
 	return (0);
 }

@@ -18,8 +18,8 @@ cluster_count_routes(const struct cluster *cl)
 	uint32_t n = 0;
 
 	if (cl != NULL)
-		LIST_FOREACH(r, &cl->routes, in_cluster)
-			n += r->member != NULL && !route_has(r, POST_CLOSED);
+		LIST_FOREACH(r, &cluster_roster(cl)->routes, in_cluster)
+			n += route_facts(r)->member != NULL && !route_has(r, POST_CLOSED);
 	return (n);
 }
 
@@ -31,7 +31,7 @@ cluster_pack(const struct cluster *cl, struct image_out *out)
 
 	if (cl == NULL)
 		return;
-	for (size_t at = 0; (a = id_table_next(&cl->dedicated, &at)) != NULL;)
+	for (size_t at = 0; (a = id_table_next(&cluster_roster(cl)->dedicated, &at)) != NULL;)
 		if (buf_addf(&names, "%s\n", a->name) != 0)
 			out->error = ENOMEM;
 	image_put_cluster(out, &(struct image_cluster){ .name = cluster_name(cluster_options(cl)),
@@ -68,9 +68,9 @@ cluster_unpack(struct cluster *cl, const struct image_record *r, struct err *e)
 static void
 write_info(struct json_out *j, const struct route *r)
 {
-	const struct member *m = r->member;
+	const struct member *m = route_facts(r)->member;
 
-	json_kstr(j, "server_id", str_of(r->id));
+	json_kstr(j, "server_id", str_of(route_facts(r)->id));
 	json_kstr(j, "server_name", str_of(m->server.name));
 	json_kstr_oe(j, "gateway_url", str_of(m->server.gateway_url));
 	json_key(j, "leafnode_urls");
@@ -78,14 +78,14 @@ write_info(struct json_out *j, const struct route *r)
 	json_str(j, str_of(m->server.leaf_url));
 	json_array_end(j);
 	urls_write_member(m, j);
-	json_kbool(j, "ln", r->reads_unnamed);
-	json_kbool(j, "lnoc", r->reads_origins);
-	json_kbool(j, "lnocu", r->reads_origin_in_unsub);
-	json_ki64(j, "route_pool_size", m->pool_size);
-	json_ki64(j, "route_pool_idx", r->place.slot);
-	if (r->place.dedicated != NULL)
-		json_kstr(j, "route_account", str_of(r->place.dedicated->name));
-	cluster_write_permissions(j, buf_str(&r->permissions));
+	json_kbool(j, "ln", route_facts(r)->reads_unnamed);
+	json_kbool(j, "lnoc", route_facts(r)->reads_origins);
+	json_kbool(j, "lnocu", route_facts(r)->reads_origin_in_unsub);
+	json_ki64(j, "route_pool_size", member_roster(m)->pool_size);
+	json_ki64(j, "route_pool_idx", route_facts(r)->place.slot);
+	if (route_facts(r)->place.dedicated != NULL)
+		json_kstr(j, "route_account", str_of(route_facts(r)->place.dedicated->name));
+	cluster_write_permissions(j, buf_str(&route_books(r)->permissions));
 }
 
 static void
@@ -97,9 +97,10 @@ pack_greeting(const struct route *r, struct image_out *out)
 	write_info(link_line_begin(&line), r);
 	if ((info = link_line_end(&line)).n == 0)
 		out->error = ENOMEM;
-	image_put_route(out, &(struct image_route){ .info = info, .connect = buf_str(&r->connect),
-	    .target = r->target != NULL ? r->target->number : 0, .compression = (uint8_t)r->compression,
-	    .first_worker = r->member->first_worker });
+	image_put_route(out, &(struct image_route){ .info = info, .connect = buf_str(&route_own(r)->connect),
+	    .target = route_books(r)->target != NULL ? route_books(r)->target->number : 0,
+	    .compression = (uint8_t)route_own(r)->compression,
+	    .first_worker = member_books(route_facts(r)->member)->first_worker });
 	buf_free(&line.text);
 }
 
@@ -121,14 +122,14 @@ route_pack(const struct conn *c, struct image_out *out)
 static int
 take_origin(struct route *r, const struct image_route *record, struct err *e)
 {
-	if ((r->link.conn->flags & CONN_DIALLED) != 0) {
-		if ((r->target = targets_inherited(r->cluster, record->target)) == NULL)
+	if ((route_conn(r)->flags & CONN_DIALLED) != 0) {
+		if ((route_books(r)->target = targets_inherited(r->cluster, record->target)) == NULL)
 			return (err_set(e, "this server does not dial its address"));
-		r->target->routes++;
-		link_url_address(r->dialled, &r->target->url);
+		route_books(r)->target->routes++;
+		link_url_address(route_facts_to_set(r)->dialled, &route_books(r)->target->url);
 		return (0);
 	}
-	if (record->connect.n == 0 || buf_add_str(&r->connect, record->connect) != 0)
+	if (record->connect.n == 0 || buf_add_str(&route_own(r)->connect, record->connect) != 0)
 		return (err_set(e, "it lacks its CONNECT, or there is no memory"));
 	route_check_login(r);
 	return (0);
@@ -137,14 +138,15 @@ take_origin(struct route *r, const struct image_route *record, struct err *e)
 static int
 take_info(struct route *r, const struct link_info *info, unsigned first_worker, struct err *e)
 {
-	str_terminate(r->id, sizeof(r->id), info->server_id);
-	r->reads_unnamed = info->ln;
-	r->reads_origins = info->lnoc;
-	r->reads_origin_in_unsub = info->lnocu;
-	r->negotiated = r->info_sent = r->has_answered = true;
-	permissions_print(&r->permissions, info);
-	if (info->server_id.n == 0 || !str_eq(str_of(r->id), info->server_id) || strcmp(r->id, route_options(r)->server_id) == 0 ||
-	    permissions_compile(info->export, false, &r->exports) != 0)
+	str_terminate(route_facts_to_set(r)->id, sizeof(route_facts(r)->id), info->server_id);
+	route_facts_to_set(r)->reads_unnamed = info->ln;
+	route_facts_to_set(r)->reads_origins = info->lnoc;
+	route_facts_to_set(r)->reads_origin_in_unsub = info->lnocu;
+	route_books(r)->negotiated = route_books(r)->info_sent = route_own(r)->has_answered = true;
+	permissions_print(&route_books(r)->permissions, info);
+	if (info->server_id.n == 0 || !str_eq(str_of(route_facts(r)->id), info->server_id) ||
+	    strcmp(route_facts(r)->id, route_options(r)->server_id) == 0 ||
+	    permissions_compile(info->export, false, &route_books(r)->exports) != 0)
 		return (err_set(e, "its INFO is invalid"));
 	return (member_inherit(r, info, first_worker, e));
 }
@@ -152,7 +154,7 @@ take_info(struct route *r, const struct link_info *info, unsigned first_worker, 
 static int
 unpack_greeting(struct route *r, const struct image_route *record, struct err *e)
 {
-	struct conn *c = r->link.conn;
+	struct conn *c = route_conn(r);
 	struct arena arena = ARENA_INIT;
 	char why[JSON_RECORD_WHY_MAX];
 	struct link_info info;
@@ -160,10 +162,10 @@ unpack_greeting(struct route *r, const struct image_route *record, struct err *e
 
 	if (record->compression > COMPRESSION_AUTO || (record->compression >= COMPRESSION_UNCOMPRESSED) != (c->s2 != NULL))
 		return (err_set(e, "it does not fit its connection"));
-	r->compression = (enum compression)record->compression;
+	route_own(r)->compression = (enum compression)record->compression;
 	if (take_origin(r, record, e) != 0)
 		return (-1);
-	if (c->state == CONN_CLOSING || !link_inherited_open(&r->link))
+	if (c->state == CONN_CLOSING || !link_inherited_open(route_link(r)))
 		return (0);
 	rc = link_parse_info(record->info, &info, &arena, why) == 0 ? take_info(r, &info, record->first_worker, e) : err_set(e, "%s", why);
 	arena_free(&arena);
@@ -180,9 +182,10 @@ route_unpack(struct conn *c, const struct image_record *record, struct err *e)
 		return (unpack_greeting(r, &record->route, e));
 	if (record->type != IMAGE_REMOTE_SUB)
 		return (err_set(e, "a route has none"));
-	if (link_unpack_sub(&r->link, &record->remote_sub, LINK_ORIGIN | (r->place.dedicated == NULL ? LINK_ACCOUNT : 0U), &line, e) != 0)
+	if (link_unpack_sub(route_link(r), &record->remote_sub,
+	    LINK_ORIGIN | (route_facts(r)->place.dedicated == NULL ? LINK_ACCOUNT : 0U), &line, e) != 0)
 		return (-1);
-	line.any_origin = line.origin.n != 0 && !r->reads_origin_in_unsub;
+	line.any_origin = line.origin.n != 0 && !route_facts(r)->reads_origin_in_unsub;
 	route_take_sub(r, &line);
 	return (0);
 }

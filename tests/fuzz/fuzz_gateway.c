@@ -16,7 +16,7 @@ open_gateway(struct gateways *all, struct remote_cluster *r, int *far_end)
 	struct local_adopt socket = rig_socket(far_end);
 
 	must(gateway_new(all, &socket, r));
-	return (LIST_FIRST(&all->conns)->link.conn);
+	return (LIST_FIRST(&gateways_own(all)->conns)->link.conn);
 }
 
 int
@@ -39,6 +39,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	rig_close(sides[1], far_ends[1]);
 	close(far_ends[0]);
 	remote_clusters_free(sh->gateways);
-	must(rig_subscriptions() == 0 && LIST_EMPTY(&sh->gateways->conns));
+	must(rig_subscriptions() == 0 && LIST_EMPTY(&gateways_own(sh->gateways)->conns));
 	return (0);
 }

@@ -19,8 +19,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	cluster_name_adopt(STR("c"), true);
 	must((r = route_new(w->shared->cluster, &socket, NULL)) != NULL);
-	rig_feed(r->link.conn, far_end, (struct str){ (const char *)data, size });
-	rig_close(r->link.conn, far_end);
+	rig_feed(route_conn(r), far_end, (struct str){ (const char *)data, size });
+	rig_close(route_conn(r), far_end);
 	targets_free(w->shared->cluster);
 	must(rig_subscriptions() == 0 && cluster_servers(w->shared->cluster) == NULL);
 	return (0);
