@@ -280,3 +280,16 @@ coder_open(struct coder *c, const struct file_key *key, struct str place, const 
 	memcpy(out, in, n);
 	return (0);
 }
+
+int
+coding_key_of_file(struct str text, struct str *key, struct err *e)
+{
+	if (str_starts(text, STR("\xef\xbb\xbf")))
+		text = (struct str){ text.p + 3, text.n - 3 };
+	while (str_ends(text, STR("\n")) || str_ends(text, STR("\r")))
+		text.n--;
+	*key = text;
+	if (text.n == 0 || memchr(text.p, '\0', text.n) != NULL)
+		return (err_set(e, "it must hold the key as one line of UTF-8 text"));
+	return (0);
+}

@@ -57,6 +57,10 @@ const struct coding_key *coding_keys_find(const struct coding_keys *, uint64_t i
 uint64_t coding_keys_id(const struct coding_keys *); /* of the one that seals; 1: none does */
 void coding_keys_wipe(struct coding_keys *);
 
+/* coding_key_of_file - the key in the text of a key file, without the byte order mark and the line
+ * ends that an editor may have added.  0; -1: the file is empty, or is not UTF-8 text. */
+int coding_key_of_file(struct str text, struct str *key, struct err *);
+
 /* coding_keys_configure - from the JetStream options; either key may be "".  0; -1 with a reason. */
 int coding_keys_configure(struct coding_keys *, const char *cipher, const char *key,
     const char *previous, struct err *);

@@ -7,62 +7,96 @@
 #include <stdlib.h>
 
 #include "common/subject/mapping.h"
+#include "common/text/header.h"
+#include "natsd-front/account/request_info.h"
 #include "natsd-front/deliver/trail.h"
 #include "natsd-front/deliver/way_back.h"
+#include "natsd-front/leaf/seal.h"
 
-#define HEAD_BYTES (1 + 8) /* depth and serial */
-#define TAG_BYTES crypto_aead_chacha20poly1305_ABYTES
 #define WINDOW ((uint64_t)1 << 18) /* a job may return after so many later ones were sent, and one of them has returned */
 #define LINE_PART 4		   /* a ticket takes at most this part of a line's limit */
+#define SPARING_NOTES_BYTES ((size_t)4 << 20) /* of a connection's young notes that only shorten their tickets */
 #define FORMER_KEYS_MAX 16u
 #define FORMER_KEY_MS 30000
 #define SERIAL_MAX (UINT64_C(1) << 62) /* in an image, so that none wraps */
 
 struct former_key {
-	uint8_t key[crypto_aead_chacha20poly1305_KEYBYTES];
+	uint8_t key[SEAL_KEY_BYTES];
 	uint64_t end; /* behind its last serial */
 	struct mono until;
 };
 
-enum { TICKET_IMPORTED = 1, TICKET_SHOWS_DENIED = 2 };
+static size_t
+noted(const struct leaf *l)
+{
+	return (leaf_own(l)->tickets.notes.bytes.len);
+}
 
-/* What is sealed, in this order. */
-struct contents {
-	uint32_t account;
-	uint8_t flags;
-	struct str subject, reply, headers;
-	struct str words; /* the groups and marks that were sent */
-	struct str cluster, way_back; /* of its msg_origin */
-};
+/* Follows each change of the notes, which had `before` bytes.  The sum wraps where they have shrunk. */
+static void
+count_notes(const struct leaf *l, size_t before)
+{
+	if (noted(l) != before)
+		atomic_fetch_add_explicit(&leaf_shown(l)->home->noted, noted(l) - before, memory_order_relaxed);
+}
 
 void
 ticket_begin(struct leaf *l)
 {
 	const struct options *o = leaf_options(l);
-	const char *peer = l->link.cluster[0] != '\0' ? l->link.cluster : link_knows_trails(&l->link) ? l->link.stop : l->link.name;
+	const char *peer = leaf_peer(l)->cluster[0] != '\0' ? leaf_peer(l)->cluster
+	    : link_knows_trails(leaf_link(l)) ? leaf_peer(l)->stop : leaf_peer(l)->name;
 	char name[LINK_NAME_MAX + 1 + NAME_HASH_CHARS], cluster[NAME_HASH_CHARS + 1], server[NAME_HASH_CHARS + 1];
 
-	snprintf(name, sizeof(name), "%s %s", peer, name_hash(str_of(l->link.conn->account->name), server).p);
-	(void)name_hash(str_of(name), l->link.zone);
-	snprintf(l->tickets.entry, sizeof(l->tickets.entry), "_GR_.%.*s.%.*s.", (int)REPLY_HASH_BYTES,
+	snprintf(name, sizeof(name), "%s %s", peer, name_hash(str_of(leaf_conn(l)->account->name), server).p);
+	(void)name_hash(str_of(name), leaf_peer_to_change(l)->zone);
+	snprintf(leaf_own(l)->tickets.entry, sizeof(leaf_own(l)->tickets.entry), "_GR_.%.*s.%.*s.", (int)REPLY_HASH_BYTES,
 	    name_hash(str_of(o->gateway_name), cluster).p, (int)REPLY_HASH_BYTES, name_hash(str_of(o->server_id), server).p);
-	randombytes_buf(l->tickets.key, sizeof(l->tickets.key));
+	randombytes_buf(leaf_own(l)->tickets.key, sizeof(leaf_own(l)->tickets.key));
 }
 
 void
 ticket_end(struct leaf *l)
 {
-	if (l->tickets.former != NULL)
-		sodium_memzero(l->tickets.former, FORMER_KEYS_MAX * sizeof(*l->tickets.former));
-	free(l->tickets.former);
-	free(l->tickets.redeemed);
-	sodium_memzero(&l->tickets, sizeof(l->tickets));
+	size_t before = noted(l);
+
+	if (leaf_own(l)->tickets.former != NULL)
+		sodium_memzero(leaf_own(l)->tickets.former, FORMER_KEYS_MAX * sizeof(*leaf_own(l)->tickets.former));
+	free(leaf_own(l)->tickets.former);
+	free(leaf_own(l)->tickets.redeemed);
+	notes_free(&leaf_own(l)->tickets.notes);
+	count_notes(l, before);
+	sodium_memzero(&leaf_own(l)->tickets, sizeof(leaf_own(l)->tickets));
+}
+
+void
+ticket_age(struct leaf *l)
+{
+	size_t before = noted(l);
+
+	notes_age(&leaf_own(l)->tickets.notes, (struct mono){ leaf_link(l)->pinged }, leaf_worker(l)->now);
+	count_notes(l, before);
 }
 
 static struct str
 payload_of(const struct msg *m)
 {
 	return ((struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
+}
+
+/*
+ * Other servers put their own account into Nats-Request-Info.  So the headers are sealed and checked with an empty one.
+ * They then lie in `room`, which stays empty if there is no such header.  False: no memory.
+ */
+static bool
+blank_requester(struct str *headers, struct buf *room)
+{
+	if (header_get(*headers, LEAF_REQUEST_INFO).p == NULL)
+		return (true);
+	if (leaf_bind_request_info(room, *headers, STR("")) != 0)
+		return (false);
+	*headers = buf_str(room);
+	return (true);
 }
 
 /* ---- sending a job ---- */
@@ -74,55 +108,101 @@ hides_members(const struct leaf *l)
 	const struct shared *sh = leaf_worker(l)->shared;
 
 	if (!leaf_is_spoke(l))
-		return (l->link.isolated);
-	return (l->link.isolated || sh->cluster != NULL || sh->gateways != NULL || l->home->spokes > 1);
+		return (leaf_peer(l)->isolated);
+	return (leaf_peer(l)->isolated || sh->cluster != NULL || sh->gateways != NULL || leaf_shown(l)->home->spokes > 1);
 }
 
 static bool
 needs_ticket(const struct leaf *l, const struct delivery *d)
 {
-	const struct mappings *mappings = l->link.conn->limits->mappings;
+	const struct mappings *mappings = leaf_conn(l)->limits->mappings;
 
-	return (d->exported != NULL || (d->msg->origin != NULL && d->msg->origin->way_back.n != 0) || l->receive != NULL ||
+	return (d->exported != NULL || (d->msg->origin != NULL && d->msg->origin->way_back.n != 0) ||
+	    leaf_shown(l)->receive != NULL ||
 	    (mappings != NULL && mappings_match(mappings, msg_to(d->msg))) || hides_members(l));
 }
 
-static int
-write_contents(const struct delivery *d, struct buf *to)
+static struct str
+headers_of(const struct msg *m)
+{
+	return ((struct str){ m->body.p, m->hdr });
+}
+
+static struct seal_job
+job_of(const struct delivery *d, struct str reply)
 {
 	static const struct msg_origin here;
 	const struct delivery *first = d->exported != NULL ? d->exported : d;
-	const struct msg *m = first->msg;
-	const struct msg_origin *from = m->origin != NULL ? m->origin : &here;
-	uint8_t numbers[4 + 1];
-	struct wr out = wr_of(numbers, sizeof(numbers));
+	const struct msg_origin *from = first->msg->origin != NULL ? first->msg->origin : &here;
 
-	wr_u32(&out, first->account->id);
-	wr_u8(&out, (first != d ? TICKET_IMPORTED : 0) | (from->shows_denied ? TICKET_SHOWS_DENIED : 0));
-	return (buf_add(to, numbers, sizeof(numbers)) != 0 || way_back_put(to, msg_to(m)) != 0 || link_put_reply(to, m) != 0 ||
-	    way_back_put(to, (struct str){ m->body.p, m->hdr }) != 0 || way_back_put(to, d->queues) != 0 ||
-	    way_back_put(to, from->cluster) != 0 || way_back_put(to, from->way_back) != 0 ? -1 : 0);
+	return ((struct seal_job){ .account = first != d ? first->account->id : 0, .shows_denied = from->shows_denied,
+	    .subject = msg_to(first->msg), .reply = reply, .headers = headers_of(first->msg), .words = d->queues,
+	    .cluster = from->cluster, .way_back = from->way_back });
 }
 
-/* The serial is the nonce.  Each group has a serial of its own, so the next ticket's is greater by at least their number. */
+/* Whether the message can show the job's headers.  If so, it notes the requester, which is blanked. */
+static bool
+shows_headers(const struct leaf *l, struct seal_job *job)
+{
+	const struct account *a;
+
+	if (!leaf_peer(l)->takes_headers || !seal_can_carry(job->headers))
+		return (false);
+	if (header_get(job->headers, LEAF_REQUEST_INFO).p == NULL)
+		return (true);
+	if ((a = request_info_account(&leaf_worker(l)->shared->accounts, job->headers, false)) != NULL)
+		job->requester = a->id;
+	return (job->requester != 0);
+}
+
+/* The size that the young notes may reach before those of the whole account have `most` bytes. */
+static size_t
+young_max(const struct leaf *l, size_t most)
+{
+	size_t all = atomic_load_explicit(&leaf_shown(l)->home->noted, memory_order_relaxed);
+
+	return (noted(l) - leaf_own(l)->tickets.notes.old_bytes + (all < most ? most - all : 0));
+}
+
+/* One message can leave a note on each connection of the account, so they share their space. */
+static struct seal_space
+space_of(struct leaf *l)
+{
+	size_t most = leaf_worker(l)->settings->max_pending, sparing = young_max(l, most / 2);
+
+	return ((struct seal_space){ .notes = &leaf_own(l)->tickets.notes, .ticket_max = leaf_line_max(l) / LINE_PART,
+	    .sparing_max = sparing < SPARING_NOTES_BYTES ? sparing : SPARING_NOTES_BYTES, .notes_max = young_max(l, most) });
+}
+
+/* A stream import changes only the subject, and drops a prefix of the reply. */
+static bool
+write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
+{
+	struct leaf_tickets *t = &leaf_own(l)->tickets;
+	struct link_room *room = links_room(leaf_worker(l));
+	struct seal_carrier sent = { .subject = msg_to(d->msg), .payload = payload_of(d->msg) };
+	struct seal_job job;
+
+	if (link_put_reply(&room->sealed_reply, d->exported != NULL ? d->exported->msg : d->msg) != 0)
+		return (false);
+	job = job_of(d, buf_str(&room->sealed_reply));
+	sent.reply = job.reply;
+	sent.headers = shows_headers(l, &job) ? job.headers : STR_NONE;
+	return (blank_requester(&sent.headers, &room->sealed_headers) &&
+	    seal_write((struct seal_key){ t->key, t->next }, depth, &job, &sent, space_of(l), ticket) == 0);
+}
+
+/* Each group has a serial of its own, so the next ticket's is greater by at least their number. */
 static bool
 seal(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
 {
-	struct str payload = payload_of(d->msg);
-	uint8_t head[HEAD_BYTES];
-	struct wr out = wr_of(head, sizeof(head));
+	size_t before = noted(l);
 
-	wr_u8(&out, depth);
-	wr_u64(&out, l->tickets.next);
-	ticket->len = 0;
-	if (buf_add(ticket, head, sizeof(head)) != 0 || write_contents(d, ticket) != 0 || buf_room(ticket, TAG_BYTES) == NULL ||
-	    ticket->len > l->link.conn->parser.line_max / LINE_PART)
+	if (!write_ticket(l, d, depth, ticket))
 		return (false);
-	crypto_aead_chacha20poly1305_encrypt(ticket->data + HEAD_BYTES, NULL, ticket->data + HEAD_BYTES, ticket->len - HEAD_BYTES,
-	    (const uint8_t *)payload.p, payload.n, NULL, head + 1, l->tickets.key);
-	ticket->len += TAG_BYTES;
+	count_notes(l, before);
 	for (struct str words = d->queues; words.n > 0; (void)str_cut(&words, ' '))
-		l->tickets.next++;
+		leaf_own(l)->tickets.next++;
 	return (true);
 }
 
@@ -133,7 +213,7 @@ ticket_issue(struct leaf *l, const struct delivery *d, struct str *ticket)
 	struct way_back way;
 
 	*ticket = STR_NONE;
-	if (!link_knows_trails(&l->link) || d->returns || !needs_ticket(l, d))
+	if (!link_knows_trails(leaf_link(l)) || d->returns || !needs_ticket(l, d))
 		return (true);
 	if (d->msg->origin == NULL || !way_back_read(d->msg->origin->way_back, &way))
 		way.depth = 0;
@@ -148,11 +228,11 @@ ticket_issue(struct leaf *l, const struct delivery *d, struct str *ticket)
 static bool
 needs_way_back(const struct leaf *l, const struct link_msg *m)
 {
-	const struct link_filter *filter = l->link.filter;
+	const struct link_filter *filter = leaf_peer(l)->filter;
 
 	if (m->origin.unmapped.n != 0)
 		return (true);
-	return (m->origin.nqueues != 0 && link_knows_trails(&l->link) && (m->ticket.n != 0 ||
+	return (m->origin.nqueues != 0 && link_knows_trails(leaf_link(l)) && (m->ticket.n != 0 ||
 	    (filter->permit != NULL && !link_filter_passes(filter, leaf_worker(l)->permits, m->received_as, STR_NONE))));
 }
 
@@ -164,8 +244,10 @@ ticket_note_way_back(struct leaf *l, struct link_msg *m)
 
 	if (!needs_way_back(l, m))
 		return;
-	way = (struct way_back){ .zone = str_of(l->link.zone), .entry = str_of(l->tickets.entry), .outlet = l->link.id,
-		.subject = m->received_as, .groups = link_knows_trails(&l->link) ? m->groups : STR_NONE, .ticket = m->ticket,
+	way = (struct way_back){ .zone = str_of(leaf_peer(l)->zone),
+		.entry = str_of(leaf_own(l)->tickets.entry), .outlet = leaf_link(l)->id,
+		.subject = m->received_as, .groups = link_knows_trails(leaf_link(l)) ? m->groups : STR_NONE,
+		.ticket = m->ticket,
 		.depth = m->ticket.n != 0 ? (uint8_t)m->ticket.p[0] : 1, .trail = m->ticket.n != 0 ? STR_NONE : m->origin.trail };
 	if (way_back_write(&way, scratch) != 0)
 		return;
@@ -180,7 +262,7 @@ ticket_note_way_back(struct leaf *l, struct link_msg *m)
 static const uint8_t *
 key_for(const struct leaf *l, uint64_t serial)
 {
-	const struct leaf_tickets *t = &l->tickets;
+	const struct leaf_tickets *t = &leaf_own(l)->tickets;
 
 	for (uint32_t i = 0; i < t->nformer; i++)
 		if (serial < t->former[i].end)
@@ -196,41 +278,51 @@ fits_a_line(struct str s)
 
 /* What an earlier front has sealed is as hostile as its image. */
 static bool
-is_well_formed(const struct leaf *l, const struct contents *c)
+is_well_formed(const struct leaf *l, const struct seal_job *c)
 {
-	const struct account *a = accounts_get(&leaf_worker(l)->shared->accounts, c->account);
-
-	return (a != NULL && (a == l->home->account || (c->flags & TICKET_IMPORTED) != 0) && c->subject.n > 0 &&
+	return ((c->account == 0 || accounts_get(&leaf_worker(l)->shared->accounts, c->account) != NULL) && c->subject.n > 0 &&
 	    parser_is_word(c->subject) && parser_is_word(c->reply) && parser_is_word(c->cluster) && c->cluster.n < LINK_NAME_MAX &&
 	    fits_a_line(c->words));
 }
 
-/* The contents lie in `plain`. */
+/* False: it has expired, or was never drawn. */
 static bool
-unseal(const struct leaf *l, const struct link_msg *m, struct buf *plain, uint64_t *serial, struct contents *c)
+find_key(const struct leaf *l, uint64_t serial, struct seal_key *k)
 {
-	struct str payload = payload_of(&m->msg);
-	const uint8_t *ticket = (const uint8_t *)m->ticket.p, *key;
-	struct rd in;
+	*k = (struct seal_key){ serial < leaf_own(l)->tickets.next ? key_for(l, serial) : NULL, serial };
+	return (k->key != NULL);
+}
 
-	if (m->ticket.n < HEAD_BYTES + TAG_BYTES)
+struct opening { /* holds the texts of a job that has returned, beside its message */
+	struct buf blanked, plain[2], headers;
+};
+
+static bool
+restore_requester(const struct leaf *l, struct seal_job *job, struct buf *room)
+{
+	const struct account *a = accounts_get(&leaf_worker(l)->shared->accounts, job->requester);
+
+	if (a == NULL || leaf_bind_request_info(room, job->headers, str_of(a->name)) != 0)
 		return (false);
-	in = rd_of(ticket + 1, HEAD_BYTES - 1);
-	*serial = rd_u64(&in);
-	if ((key = key_for(l, *serial)) == NULL || buf_room(plain, m->ticket.n) == NULL ||
-	    crypto_aead_chacha20poly1305_decrypt(plain->data, NULL, NULL, ticket + HEAD_BYTES, m->ticket.n - HEAD_BYTES,
-		(const uint8_t *)payload.p, payload.n, ticket + 1, key) != 0)
+	job->headers = buf_str(room);
+	return (true);
+}
+
+static bool
+unseal(const struct leaf *l, const struct link_msg *m, struct opening *o, struct seal_key *k, struct seal_job *job)
+{
+	const struct leaf_tickets *t = &leaf_own(l)->tickets;
+	struct seal_carrier returned = { .subject = m->msg.subject, .reply = m->msg.reply,
+		.headers = headers_of(&m->msg), .payload = payload_of(&m->msg), .group = m->origin.queues[0] };
+
+	if (m->ticket.n == 0 || !blank_requester(&returned.headers, &o->blanked))
 		return (false);
-	in = rd_of(plain->data, m->ticket.n - HEAD_BYTES - TAG_BYTES);
-	c->account = rd_u32(&in);
-	c->flags = rd_u8(&in);
-	c->subject = rd_str16(&in);
-	c->reply = rd_str16(&in);
-	c->headers = rd_str16(&in);
-	c->words = rd_str16(&in);
-	c->cluster = rd_str16(&in);
-	c->way_back = rd_str16(&in);
-	return (rd_end(&in) == 0 && (key == l->tickets.key || is_well_formed(l, c)));
+	if (find_key(l, seal_serial(m->ticket, t->next), k) && seal_open(*k, m->ticket, &returned, &t->notes, o->plain, job))
+		return ((k->key == t->key || is_well_formed(l, job)) &&
+		    (job->requester == 0 || restore_requester(l, job, &o->headers)));
+	return (find_key(l, seal_former_serial(m->ticket), k) && k->key != t->key &&
+	    seal_open_former(*k, m->ticket, returned.payload, leaf_shown(l)->home->account->id, o->plain, job) &&
+	    is_well_formed(l, job));
 }
 
 /* False: it was used before, or is too old to tell. */
@@ -252,25 +344,27 @@ use_serial(struct leaf_tickets *t, uint64_t serial)
 }
 
 static void
-search_on(struct leaf *l, struct str group, const struct contents *c, struct str payload)
+search_on(struct leaf *l, struct str group, const struct seal_job *c, struct str payload)
 {
 	struct worker *w = leaf_worker(l);
 	struct link_msg m = { .msg = { .source = MSG_FROM_LEAF, .subject = c->subject, .origin = &m.origin },
-		.origin = { .link = &l->link, .cluster = c->cluster }, .received_as = c->subject };
+		.origin = { .link = leaf_link(l), .cluster = c->cluster }, .received_as = c->subject };
 	struct buf trail = BUF_INIT(INT32_MAX);
 
-	if (!link_read_queues(&l->link, c->words, &m) ||
-	    trail_close(&trail, m.origin.trail, (c->flags & TICKET_IMPORTED) != 0 ? l->link.zone : l->link.stop) != 0 ||
+	if (!link_read_queues(leaf_link(l), c->words, &m) ||
+	    trail_close(&trail, m.origin.trail, c->account != 0 ? leaf_peer(l)->zone : leaf_peer(l)->stop) != 0 ||
 	    msg_compose(&m.msg, w->mem.blobs, c->reply, c->headers, payload) != 0) {
 		delivery_lost(w, NULL);
 	} else {
+		m.returns = true;
 		m.msg.joined = false;
 		m.origin.queues = &group;
 		m.origin.nqueues = 1;
 		m.origin.trail = buf_str(&trail);
 		m.origin.way_back = c->way_back;
-		m.origin.shows_denied = (c->flags & TICKET_SHOWS_DENIED) != 0;
-		(void)link_deliver(&l->link, accounts_get(&w->shared->accounts, c->account), &m);
+		m.origin.shows_denied = c->shows_denied;
+		(void)link_deliver(leaf_link(l),
+		    c->account != 0 ? accounts_get(&w->shared->accounts, c->account) : leaf_shown(l)->home->account, &m);
 		blob_drop(w->mem.blobs, m.msg.blob);
 	}
 	buf_free(&trail);
@@ -279,16 +373,21 @@ search_on(struct leaf *l, struct str group, const struct contents *c, struct str
 bool
 ticket_redeem(struct leaf *l, struct link_msg *m)
 {
-	struct buf plain = BUF_INIT(INT32_MAX);
-	struct contents c;
-	uint64_t serial;
+	const struct buf empty = BUF_INIT(INT32_MAX);
+	struct opening o = { empty, { empty, empty }, empty };
+	struct seal_job c;
+	struct seal_key k;
 	int place;
-	bool good = m->origin.nqueues == 1 && unseal(l, m, &plain, &serial, &c) &&
-	    (place = way_back_place(c.words, m->origin.queues[0])) >= 0 && use_serial(&l->tickets, serial + (uint64_t)place);
+	bool good = m->origin.nqueues == 1 && unseal(l, m, &o, &k, &c) &&
+	    (place = way_back_place(c.words, m->origin.queues[0])) >= 0 &&
+	    use_serial(&leaf_own(l)->tickets, k.serial + (uint64_t)place);
 
 	if (good)
 		search_on(l, m->origin.queues[0], &c, payload_of(&m->msg));
-	buf_free(&plain);
+	buf_free(&o.blanked);
+	buf_free(&o.plain[0]);
+	buf_free(&o.plain[1]);
+	buf_free(&o.headers);
 	return (good);
 }
 
@@ -297,15 +396,18 @@ ticket_redeem(struct leaf *l, struct link_msg *m)
 struct str
 ticket_redeemed(const struct leaf *l)
 {
-	return ((struct str){ (const char *)l->tickets.redeemed, l->tickets.redeemed != NULL ? WINDOW / 8 : 0 });
+	return ((struct str){ (const char *)leaf_own(l)->tickets.redeemed,
+	    leaf_own(l)->tickets.redeemed != NULL ? WINDOW / 8 : 0 });
 }
 
 void
-ticket_pack_keys(const struct leaf *l, struct image_out *out)
+ticket_pack(const struct leaf *l, struct image_out *out)
 {
-	const struct leaf_tickets *t = &l->tickets;
+	const struct leaf_tickets *t = &leaf_own(l)->tickets;
 	struct mono now = leaf_worker(l)->now;
 
+	if (t->notes.first + t->notes.bytes.len != 0)
+		image_put_ticket_notes(out, &(struct image_ticket_notes){ t->notes.first, buf_str(&t->notes.bytes) });
 	for (uint32_t i = t->nformer == FORMER_KEYS_MAX; i < t->nformer; i++)
 		if (mono_before(now, t->former[i].until))
 			image_put_ticket_key(out, &(struct image_ticket_key){ .key = { (const char *)t->former[i].key, sizeof(t->key) },
@@ -318,7 +420,7 @@ ticket_pack_keys(const struct leaf *l, struct image_out *out)
 int
 ticket_unpack(struct leaf *l, const struct image_leaf *r, struct err *e)
 {
-	struct leaf_tickets *t = &l->tickets;
+	struct leaf_tickets *t = &leaf_own(l)->tickets;
 
 	if (r->next_ticket > SERIAL_MAX || r->redeemed_end > SERIAL_MAX || (r->redeemed.n != 0 && r->redeemed.n != WINDOW / 8))
 		return (err_set(e, "its tickets are invalid"));
@@ -333,10 +435,21 @@ ticket_unpack(struct leaf *l, const struct image_leaf *r, struct err *e)
 }
 
 int
+ticket_unpack_notes(struct leaf *l, const struct image_ticket_notes *r, struct err *e)
+{
+	if (r->first > SERIAL_MAX)
+		return (err_set(e, "it is invalid"));
+	if (notes_inherit(&leaf_own(l)->tickets.notes, r->first, r->bytes, leaf_worker(l)->now) != 0)
+		return (err_set(e, "no memory"));
+	count_notes(l, 0);
+	return (0);
+}
+
+int
 ticket_unpack_key(struct leaf *l, const struct image_ticket_key *r, struct err *e)
 {
 	struct mono latest = mono_add_ms(leaf_worker(l)->now, FORMER_KEY_MS);
-	struct leaf_tickets *t = &l->tickets;
+	struct leaf_tickets *t = &leaf_own(l)->tickets;
 
 	if (t->nformer == FORMER_KEYS_MAX || r->key.n != sizeof(t->key) || r->end > t->first)
 		return (err_set(e, "it is invalid"));
