@@ -40,7 +40,7 @@ leaf_account_is_ready(struct leaves *all, struct str name)
 	struct claimed *c;
 	bool ready;
 
-	if (!needs_claims(all->w->settings, name))
+	if (!needs_claims(leaves_settings(all), name))
 		return (true);
 	c = valid_claims(all->w, name);
 	ready = c != NULL && (c->account->in_service || c->account->id == ACCOUNT_SYSTEM);
@@ -88,11 +88,11 @@ claimed_limits(struct leaf *l, struct str name)
 		(void)leaf_account_load(leaf_worker(l), name);
 		return (NULL);
 	}
-	claimed_release(l->claimed);
-	l->claimed = c;
-	l->claimed_limits = (struct account_settings){ .account = c->account, .mappings = c->mappings };
-	account_settings_limit(&l->claimed_limits, &c->claims.account, leaf_worker(l)->settings);
-	return (&l->claimed_limits);
+	claimed_release(leaf_own(l)->claimed);
+	leaf_own(l)->claimed = c;
+	leaf_own(l)->claimed_limits = (struct account_settings){ .account = c->account, .mappings = c->mappings };
+	account_settings_limit(&leaf_own(l)->claimed_limits, &c->claims.account, leaf_worker(l)->settings);
+	return (&leaf_own(l)->claimed_limits);
 }
 
 bool
@@ -103,18 +103,18 @@ leaf_bind(struct leaf *l, struct str name)
 	    needs_claims(s, name) ? claimed_limits(l, name) : settings_account(s, name);
 
 	if (limits == NULL)
-		conn_close(l->link.conn, REASON_MISSING_ACCOUNT);
-	else if (l->home != NULL)
-		auth_rebind(l->link.conn, limits, NULL);
+		conn_close(leaf_conn(l), REASON_MISSING_ACCOUNT);
+	else if (leaf_shown(l)->home != NULL)
+		auth_rebind(leaf_conn(l), limits, NULL);
 	else
-		(void)auth_bind_to(l->link.conn, limits, NULL);
+		(void)auth_bind_to(leaf_conn(l), limits, NULL);
 	return (!leaf_is_closing(l));
 }
 
 static void
 refuse_surplus(struct leaf *l)
 {
-	link_refuse(&l->link, REASON_MAX_ACCOUNT_CONNECTIONS,
+	link_refuse(leaf_link(l), REASON_MAX_ACCOUNT_CONNECTIONS,
 	    "maximum account active connections exceeded");
 }
 
@@ -123,16 +123,16 @@ bool
 leaf_within_limit(struct leaf *l)
 {
 	struct leaf_account *home = leaf_account_of(l);
-	int64_t room = l->link.conn->limits->said->max_leafs;
+	int64_t room = leaf_conn(l)->limits->said->max_leafs;
 	const struct leaf *older;
 
 	if (home == NULL)
 		return (false);
-	if ((home->max_leafs = room) < 0)
+	if ((leaf_roster(home)->max_leafs = room) < 0)
 		return (true);
-	if (l->home == NULL)
+	if (leaf_shown(l)->home == NULL)
 		room -= home->account->remote_leafs;
-	older = l->home != NULL ? LIST_NEXT(l, in_account) : LIST_FIRST(&home->leaves);
+	older = leaf_shown(l)->home != NULL ? LIST_NEXT(l, in_account) : LIST_FIRST(&leaf_roster(home)->leaves);
 	for (; older != NULL; older = LIST_NEXT(older, in_account))
 		room -= !leaf_has_left(older, leaf_worker(l));
 	if (room <= 0)
@@ -146,12 +146,12 @@ dismiss_surplus(const struct leaf_account *home, const struct worker *w)
 	int64_t total = home->account->leafs + home->account->remote_leafs;
 	struct leaf *l;
 
-	if (home->max_leafs < 0 || total <= home->max_leafs)
+	if (leaf_roster(home)->max_leafs < 0 || total <= leaf_roster(home)->max_leafs)
 		return;
-	LIST_FOREACH(l, &home->leaves, in_account)
+	LIST_FOREACH(l, &leaf_roster(home)->leaves, in_account)
 		total -= leaf_has_left(l, w);
-	LIST_FOREACH(l, &home->leaves, in_account)
-		if (!leaf_has_left(l, w) && total-- > home->max_leafs)
+	LIST_FOREACH(l, &leaf_roster(home)->leaves, in_account)
+		if (!leaf_has_left(l, w) && total-- > leaf_roster(home)->max_leafs)
 			leaf_dismiss(l, w, refuse_surplus);
 }
 
@@ -163,7 +163,7 @@ leaves_close_surplus(struct leaves *all, const struct account *a)
 	if (all == NULL)
 		return;
 	links_lock(all->links);
-	if ((home = id_table_get(&all->accounts, a->id)) != NULL)
+	if ((home = id_table_get(&leaves_shared(all)->accounts, a->id)) != NULL)
 		dismiss_surplus(home, all->w);
 	links_unlock(all->links);
 }

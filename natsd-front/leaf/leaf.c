@@ -24,7 +24,7 @@ static bool
 keep_text(struct leaf *l, char **to, struct str text)
 {
 	if (text.n != 0 && (*to = strndup(text.p, text.n)) == NULL)
-		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its names");
+		conn_no_memory(leaf_conn(l), REASON_READ_ERROR, "its names");
 	return (!leaf_is_closing(l));
 }
 
@@ -32,18 +32,18 @@ keep_text(struct leaf *l, char **to, struct str text)
 static void
 forget_statement(struct leaf *l)
 {
-	if (l->statement.len > 0)
-		explicit_bzero(l->statement.data, l->statement.len);
-	buf_free(&l->statement);
+	if (leaf_own(l)->statement.len > 0)
+		explicit_bzero(leaf_own(l)->statement.data, leaf_own(l)->statement.len);
+	buf_free(&leaf_own(l)->statement);
 }
 
 bool
 leaf_keep_statement(struct leaf *l, struct str json)
 {
 	forget_statement(l);
-	l->statement = BUF_INIT(json.n);
-	if (json.n > 0 && buf_add_str(&l->statement, json) != 0)
-		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its greeting");
+	leaf_own(l)->statement = BUF_INIT(json.n);
+	if (json.n > 0 && buf_add_str(&leaf_own(l)->statement, json) != 0)
+		conn_no_memory(leaf_conn(l), REASON_READ_ERROR, "its greeting");
 	return (!leaf_is_closing(l));
 }
 
@@ -53,36 +53,36 @@ leaf_take_names(struct leaf *l, struct str server, struct str cluster)
 	const char *fault = leaf_cluster_fault(cluster);
 
 	if (fault != NULL) {
-		link_refuse(&l->link, REASON_PROTOCOL, "%s", fault);
+		link_refuse(leaf_link(l), REASON_PROTOCOL, "%s", fault);
 		return (false);
 	}
-	str_terminate(l->link.name, sizeof(l->link.name), server);
-	str_terminate(l->link.cluster, sizeof(l->link.cluster), cluster);
-	return (keep_text(l, &l->link.conn->labels->name, server) &&
-	    keep_text(l, &l->link.conn->labels->version, l->greeting->connect.version));
+	str_terminate(leaf_peer_to_change(l)->name, sizeof(leaf_peer(l)->name), server);
+	str_terminate(leaf_peer_to_change(l)->cluster, sizeof(leaf_peer(l)->cluster), cluster);
+	return (keep_text(l, &leaf_conn(l)->labels->name, server) &&
+	    keep_text(l, &leaf_conn(l)->labels->version, leaf_own(l)->greeting->connect.version));
 }
 
 bool
 leaf_take_remote_account(struct leaf *l, struct str name)
 {
-	return (keep_text(l, &l->remote_account, name));
+	return (keep_text(l, &leaf_shown_to_change(l)->remote_account, name));
 }
 
 void
 leaf_take_abilities(struct leaf *l, bool headers, int64_t protocol)
 {
 	if (headers && leaf_worker(l)->settings->headers)
-		l->link.conn->flags |= CONN_HEADERS;
-	l->link.takes_headers = (l->link.conn->flags & CONN_HEADERS) != 0;
-	l->link.traces = protocol >= LINK_PROTOCOL_LEVEL;
+		leaf_conn(l)->flags |= CONN_HEADERS;
+	leaf_peer_to_change(l)->takes_headers = (leaf_conn(l)->flags & CONN_HEADERS) != 0;
+	leaf_peer_to_change(l)->traces = protocol >= LINK_PROTOCOL_LEVEL;
 }
 
 const char *
 leaf_own_compression(const struct leaf *l)
 {
-	if (conn_ws_deflates(l->link.conn))
+	if (conn_ws_deflates(leaf_conn(l)))
 		return ("off");
-	return (l->remote != NULL ? l->remote->config->compression.p
+	return (leaf_own(l)->remote != NULL ? leaf_own(l)->remote->config->compression.p
 				  : leaf_options(l)->leaf_compression);
 }
 
@@ -93,9 +93,9 @@ on_info(struct server_link *link, const struct link_info *info)
 {
 	struct leaf *l = (struct leaf *)link;
 
-	if (l->remote != NULL)
+	if (leaf_own(l)->remote != NULL)
 		leaf_on_hub_info(l, info);
-	else if (l->phase == LEAF_CONNECT)
+	else if (leaf_own(l)->phase == LEAF_CONNECT)
 		leaf_on_peer_info(l, info);
 	else if (leaf_cluster_fault(info->cluster) != NULL)
 		link_refuse(link, REASON_PROTOCOL, "%s", leaf_cluster_fault(info->cluster));
@@ -106,8 +106,10 @@ on_pong(struct server_link *link)
 {
 	struct leaf *l = (struct leaf *)link;
 
-	if (l->phase == LEAF_ESTABLISHED)
-		compression_apply(link, leaf_own_compression(l), l->compression);
+	if (leaf_own(l)->phase != LEAF_ESTABLISHED)
+		return;
+	ticket_age(l);
+	compression_apply(link, leaf_own_compression(l), leaf_own(l)->compression);
 }
 
 void
@@ -115,18 +117,18 @@ leaf_loop_detected(struct leaf *l)
 {
 	char quoted[QUOTE_TEXT_MAX];
 
-	if (l->remote != NULL)
-		l->remote->penalty_s = LEAF_PENALTY_S;
-	link_refuse(&l->link, REASON_PROTOCOL,
+	if (leaf_own(l)->remote != NULL)
+		leaf_own(l)->remote->penalty_s = LEAF_PENALTY_S;
+	link_refuse(leaf_link(l), REASON_PROTOCOL,
 	    "Loop detected for leafnode account=%s. Delaying attempt to reconnect for %ds",
-	    quote(str_of(l->link.conn->account->name), quoted), LEAF_PENALTY_S);
+	    quote(str_of(leaf_conn(l)->account->name), quoted), LEAF_PENALTY_S);
 }
 
 static void
 penalize(struct leaf *l, const char *cause, int seconds)
 {
-	l->remote->penalty_s = seconds;
-	conn_log(l->link.conn, LOG_LVL_ERROR,
+	leaf_own(l)->remote->penalty_s = seconds;
+	conn_log(leaf_conn(l), LOG_LVL_ERROR,
 	    "Leafnode connection dropped %s. Delaying attempt to reconnect for %ds", cause, seconds);
 }
 
@@ -145,9 +147,9 @@ on_error(struct server_link *link, struct str text)
 		leaf_loop_detected(l);
 	else if (mentions(text, "Maximum Payload Violation"))
 		leaf_learn_limit(l);
-	else if (l->remote != NULL && mentions(text, LEAF_SAME_CLUSTER))
+	else if (leaf_own(l)->remote != NULL && mentions(text, LEAF_SAME_CLUSTER))
 		penalize(l, "with same cluster name error", LEAF_PENALTY_S);
-	else if (l->remote != NULL && mentions(text, LEAF_TOO_OLD))
+	else if (leaf_own(l)->remote != NULL && mentions(text, LEAF_TOO_OLD))
 		penalize(l, "due to minimum version requirement", VERSION_PENALTY_S);
 }
 
@@ -169,26 +171,29 @@ leaf_set_timing(struct leaf *l)
 {
 	const struct options *o = leaf_options(l);
 
-	l->link.timing = (struct link_timing){ .ping_interval_ns = o->leaf_ping_interval,
+	leaf_link(l)->timing = (struct link_timing){ .ping_interval_ns = o->leaf_ping_interval,
 		.ping_max = o->leaf_ping_max, .write_deadline_ns = o->leaf_write_deadline,
 		.close_when_late = o->leaf_write_timeout == POLICY_CLOSE };
-	if (l->link.conn->ws != NULL && o->ws_ping_interval > 0)
-		l->link.timing.ping_interval_ns = o->ws_ping_interval;
+	if (leaf_conn(l)->ws != NULL && o->ws_ping_interval > 0)
+		leaf_link(l)->timing.ping_interval_ns = o->ws_ping_interval;
 }
 
 struct leaf *
 leaf_new(struct conn *c)
 {
 	struct leaf *l = calloc(1, sizeof(*l));
+	struct leaf_greeting *greeting;
 
 	if (l == NULL || (c->labels = calloc(1, sizeof(*c->labels))) == NULL ||
-	    (l->greeting = calloc(1, sizeof(*l->greeting))) == NULL) {
+	    (greeting = calloc(1, sizeof(*greeting))) == NULL) {
 		free(l);
 		conn_no_memory(c, REASON_READ_ERROR, "a leaf node");
 		return (NULL);
 	}
 	l->all = c->worker->shared->leaves;
-	link_attach(&l->link, &link_kind, c);
+	l->worker = c->worker->index;
+	leaf_own(l)->greeting = greeting;
+	link_attach(leaf_link(l), &link_kind, c);
 	leaf_set_timing(l);
 	c->worker->shared->pub[c->worker->index].leaf_conns++;
 	return (l);
@@ -197,11 +202,11 @@ leaf_new(struct conn *c)
 static void
 forget_greeting(struct leaf *l)
 {
-	if (l->greeting == NULL)
+	if (leaf_own(l)->greeting == NULL)
 		return;
-	arena_free(&l->greeting->arena);
-	free(l->greeting);
-	l->greeting = NULL;
+	arena_free(&leaf_own(l)->greeting->arena);
+	free(leaf_own(l)->greeting);
+	leaf_own(l)->greeting = NULL;
 }
 
 /* Permissions stay those of the greeting, whatever happens to the user. */
@@ -209,7 +214,7 @@ static void
 restore_permit(struct conn *c, const struct permit *from)
 {
 	(void)from;
-	c->permit = c->link == NULL || leaf_trusts_hub(leaf_of(c)) ? NULL : leaf_of(c)->receive;
+	c->permit = c->link == NULL || leaf_trusts_hub(leaf_of(c)) ? NULL : leaf_shown(leaf_of(c))->receive;
 }
 
 /* The list begins with the newest.  Inherited connections come in the order of their workers instead. */
@@ -218,23 +223,23 @@ enter_list(struct leaf *l, struct leaf_account *home)
 {
 	struct leaf *newer = NULL, *other;
 
-	LIST_FOREACH(other, &home->leaves, in_account) {
-		if (!l->all->links->is_inheriting || other->link.conn->cid < l->link.conn->cid)
+	LIST_FOREACH(other, &leaf_roster(home)->leaves, in_account) {
+		if (!l->all->links->is_inheriting || leaf_shown_conn(other)->cid < leaf_conn(l)->cid)
 			break;
 		newer = other;
 	}
 	if (newer != NULL)
 		LIST_INSERT_AFTER(newer, l, in_account);
 	else
-		LIST_INSERT_HEAD(&home->leaves, l, in_account);
+		LIST_INSERT_HEAD(&leaf_roster(home)->leaves, l, in_account);
 }
 
 bool
 leaf_join(struct leaf *l, struct leaf_account *home)
 {
-	struct conn *c = l->link.conn;
+	struct conn *c = leaf_conn(l);
 
-	if (!keep_text(l, &l->domain, l->greeting->domain))
+	if (!keep_text(l, &leaf_own(l)->domain, leaf_own(l)->greeting->domain))
 		return (false);
 	forget_greeting(l);
 	ticket_begin(l);
@@ -242,12 +247,12 @@ leaf_join(struct leaf *l, struct leaf_account *home)
 	leaf_announce_mappings(l, home);
 	interest_update(c->worker);
 	enter_list(l, home);
-	l->home = home;
-	l->phase = LEAF_ESTABLISHED;
+	leaf_shown_to_change(l)->home = home;
+	leaf_own(l)->phase = LEAF_ESTABLISHED;
 	leaf_recall_limit(l);
 	c->account->leafs++;
 	c->worker->leafs++;
-	home->mapped[c->worker->index].leaves++;
+	leaf_mapped(home, c->worker)->leaves++;
 	home->spokes += leaf_is_spoke(l);
 	c->worker->hooks->conns_changed(c->worker, c->account);
 	return (true);
@@ -257,15 +262,15 @@ void
 leaf_establish(struct leaf *l)
 {
 	struct leaf_account *home = leaf_account_of(l);
-	struct conn *c = l->link.conn;
+	struct conn *c = leaf_conn(l);
 
-	if (home == NULL || leaf_is_closing(l) || !link_open(&l->link) || !leaf_join(l, home))
+	if (home == NULL || leaf_is_closing(l) || !link_open(leaf_link(l)) || !leaf_join(l, home))
 		return;
 	if (c->worker->shared->gateways != NULL && !leaf_is_spoke(l))
 		event_leaf_connect(c->worker, c->account->name);
 	leaf_announce_all(l);
-	link_start_pings(&l->link);
-	peer_event(&l->link, "LEAF");
+	link_start_pings(leaf_link(l));
+	peer_event(leaf_link(l), "LEAF");
 }
 
 /* It stays in its account's list until its interest is gone, which a successor would take for a loop. */
@@ -273,11 +278,11 @@ static void
 leave_account(struct leaf *l, struct worker *w)
 {
 	links_lock(l->all->links);
-	LIST_REMOVE(l, in_account);
-	l->home->spokes -= leaf_is_spoke(l);
-	l->home->account->leafs--;
-	if (--l->home->mapped[w->index].leaves == 0)
-		leaf_withdraw_mappings(w, l->home);
+	LIST_REMOVE(leaf_to_unlist(l), in_account);
+	leaf_shown(l)->home->spokes -= leaf_is_spoke(l);
+	leaf_shown(l)->home->account->leafs--;
+	if (--leaf_mapped(leaf_shown(l)->home, w)->leaves == 0)
+		leaf_withdraw_mappings(w, leaf_shown(l)->home);
 	links_unlock(l->all->links);
 	w->leafs--;
 }
@@ -296,23 +301,23 @@ end(struct conn *c)
 	if (l == NULL) /* its TLS handshake was to come first */
 		return;
 	client_event_end(c);
-	if (l->phase == LEAF_PROXY_TLS && c->reason == REASON_TLS_HANDSHAKE)
+	if (leaf_own(l)->phase == LEAF_PROXY_TLS && c->reason == REASON_TLS_HANDSHAKE)
 		conn_log(c, LOG_LVL_ERROR, "proxy TLS handshake failed");
-	if (l->home != NULL)
+	if (leaf_shown(l)->home != NULL)
 		leaf_post_end(l);
 	c->worker->shared->pub[c->worker->index].leaf_conns--;
-	link_end(&l->link, l->remote != NULL ? l->remote->address : NULL);
-	if (l->home != NULL)
+	link_end(leaf_link(l), leaf_own(l)->remote != NULL ? leaf_own(l)->remote->address : NULL);
+	if (leaf_shown(l)->home != NULL)
 		leave_account(l, c->worker);
-	if (l->remote != NULL)
-		remote_lost(l->remote);
-	link_filter_retire(c->worker->shared->qsbr, l->link.filter);
+	if (leaf_own(l)->remote != NULL)
+		remote_lost(leaf_own(l)->remote);
+	link_filter_retire(c->worker->shared->qsbr, leaf_peer(l)->filter);
 	forget_greeting(l);
-	permit_free(l->receive);
-	claimed_release(l->claimed);
+	permit_free(leaf_shown(l)->receive);
+	claimed_release(leaf_own(l)->claimed);
 	ticket_end(l);
-	free(l->remote_account);
-	free(l->domain);
+	free(leaf_shown(l)->remote_account);
+	free(leaf_own(l)->domain);
 	forget_statement(l);
 	qsbr_retire(c->worker->shared->qsbr, &l->retire, leaf_free);
 	c->permit = NULL;
@@ -325,7 +330,7 @@ opened(struct conn *c)
 {
 	if (c->state == CONN_CLOSING)
 		return;
-	if (leaf_of(c)->remote != NULL)
+	if (leaf_own(leaf_of(c))->remote != NULL)
 		leaf_tls_done(leaf_of(c));
 	else
 		link_deadline(c->link, conn_listener(c)->o.auth_timeout_ns);
@@ -336,7 +341,7 @@ static void
 check_user(struct conn *c)
 {
 	if (!leaf_is_established(c) || !c->worker->settings->o.leaf_reauth ||
-	    leaf_user_digest(c->user) == leaf_of(c)->user_digest)
+	    leaf_user_digest(c->user) == leaf_own(leaf_of(c))->user_digest)
 		return;
 	conn_log(c, LOG_LVL_INFO, "The permissions of the leaf node's user have changed");
 	conn_close(c, REASON_CLIENT_CLOSED);
@@ -347,7 +352,7 @@ leaf_note_proof(struct leaf *l)
 {
 	const struct auth_user *unused;
 
-	(void)auth_would_pass(l->link.conn, &unused, &l->proof_digest);
+	(void)auth_would_pass(leaf_conn(l), &unused, &leaf_own(l)->proof_digest);
 }
 
 static void
@@ -366,7 +371,7 @@ reloaded(struct conn *c)
 
 	if (l == NULL)
 		return;
-	if (l->phase == LEAF_SUCCESSION) /* its login is no longer valid */
+	if (leaf_own(l)->phase == LEAF_SUCCESSION) /* its login is no longer valid */
 		conn_close(c, REASON_CLIENT_CLOSED);
 	if (c->state == CONN_CLOSING || !leaf_is_established(c))
 		return;
@@ -376,7 +381,7 @@ reloaded(struct conn *c)
 		return;
 	links_lock(l->all->links);
 	if (leaf_within_limit(l))
-		leaf_announce_mappings(l, l->home);
+		leaf_announce_mappings(l, leaf_shown(l)->home);
 	links_unlock(l->all->links);
 }
 
@@ -397,7 +402,7 @@ never_refuse(struct conn *c)
 static void
 ping_due(struct conn *c)
 {
-	enum leaf_phase phase = leaf_of(c)->phase;
+	enum leaf_phase phase = leaf_own(leaf_of(c))->phase;
 
 	if (phase == LEAF_SUCCESSION) {
 		leaf_admit(leaf_of(c));
@@ -424,7 +429,7 @@ slow(struct conn *c)
 	.greet = leaf_greet, .refuse = never_refuse, .opened = opened,                             \
 	.authenticated = authenticated, .connected = leaf_logged_in, .write_msg = leaf_write_msg,  \
 	.ping_due = ping_due, .slow = slow, .permit_moved = restore_permit, .reloaded = reloaded,  \
-	.lame_duck = lame_duck, .end = end, .is_keepable = leaf_is_keepable, .pack = leaf_pack,    \
+	.lame_duck = lame_duck, .end = end, .keeping = leaf_keeping, .pack = leaf_pack,            \
 	.dial_terms = leaf_dial_terms
 
 const struct conn_kind leaf_kind = { KIND };

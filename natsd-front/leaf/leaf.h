@@ -9,8 +9,7 @@
  * The end that accepted is the hub and the other the spoke, unless the remote says `hub: true`.
  * Only an established connection carries interest and messages.
  *
- * Under links_lock(), any worker may use struct leaf_account and the connections in its list: their post, and, unless
- * leaf_has_left(), their names, `receive` and subscriptions.  Their own worker changes those only under the lock.
+ * Each structure has a part for each owner (base/owner.h).  Its other members are atomic, or set when it is made.
  */
 #ifndef FRONT_LEAF_LEAF_H
 #define FRONT_LEAF_LEAF_H
@@ -19,7 +18,9 @@
 
 #include "natsd-front/auth/link_filter.h"
 #include "natsd-front/image/image.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/leaf/leaves.h"
+#include "natsd-front/leaf/notes.h"
 #include "natsd-front/leaf/wire.h"
 #include "natsd-front/link/compression.h"
 #include "natsd-front/link/dial.h"
@@ -61,15 +62,17 @@ struct leaf_greeting {
 	struct ws_offer offer;
 };
 
-struct leaf_tickets { /* ticket.c */
-	uint8_t key[32];
-	struct former_key *former; /* those of earlier fronts, oldest first */
-	uint32_t nformer;
-	uint64_t first, next;  /* serials of `key` */
-	uint64_t redeemed_end; /* behind the greatest serial that has returned */
-	uint8_t *redeemed;     /* bits, for the serials before that; NULL: none yet */
-	char entry[REPLY_PREFIX_BYTES + 1];
-};
+struct leaf_tickets MEMBERS( /* ticket.c */
+	KEPT(uint8_t key[32], ticket_key.key)
+	KEPT(struct former_key *former, ticket_key) /* those of earlier fronts, oldest first */
+	DERIVED(uint32_t nformer)
+	DERIVED(uint64_t first) /* with the next, the serials of `key` */
+	KEPT(uint64_t next, leaf.next_ticket)
+	KEPT(uint64_t redeemed_end, leaf.redeemed_end) /* behind the greatest serial that has returned */
+	KEPT(uint8_t *redeemed, leaf.redeemed) /* bits, for the serials before that; NULL: none yet */
+	KEPT(struct notes notes, ticket_notes)
+	DERIVED(char entry[REPLY_PREFIX_BYTES + 1])
+);
 
 struct leaf;
 typedef void leaf_fn(struct leaf *);
@@ -82,33 +85,67 @@ struct leaf_post { /* post.c */
 	struct buf subs;  /* to announce */
 };
 
-struct leaf {
-	struct server_link link; /* first */
-	struct qsbr_head retire;
-	struct leaf_post post;
-	struct leaves *all;
-	LIST_ENTRY(leaf) in_account;
-	struct leaf_account *home;	/* NULL unless it is established */
-	struct leaf_greeting *greeting; /* NULL once it is */
-	struct remote *remote;		/* NULL: it was accepted, or is closing */
-	bool is_dialled;
-	enum leaf_phase phase;
-	enum compression compression;
-	char *remote_account; /* NULL: not named */
-	char *domain;	      /* of the other server's JetStream; NULL: none */
-	struct buf statement; /* for the next front: its CONNECT, or the hub's last INFO with permissions */
-	int64_t peer_max_payload; /* 0: not told */
-	bool peer_takes_large;	  /* it knows LINK_LARGE_MARK */
-	size_t largest_sent;	  /* bytes of a message */
+/* Its worker's. */
+struct leaf_own MEMBERS(
+	KEPT(struct server_link link, link) /* first; see leaf_peer() */
+	TRANSIENT(struct leaf_greeting *greeting) /* NULL once it is established */
+	KEPT(struct remote *remote, remote) /* NULL: it was accepted, or is closing */
+	DERIVED(enum leaf_phase phase)
+	KEPT(enum compression compression, leaf.compression)
+	KEPT(char *domain, leaf.domain) /* of the other server's JetStream; NULL: none */
+	/* for the next front: its CONNECT, or the hub's last INFO with permissions */
+	KEPT(struct buf statement, leaf.statement)
+	KEPT(int64_t peer_max_payload, leaf.max_payload) /* 0: not told */
+	KEPT(bool peer_takes_large, leaf.takes_large) /* it knows LINK_LARGE_MARK */
+	KEPT(size_t largest_sent, leaf.largest_sent) /* bytes of a message */
 
-	struct claimed *claimed; /* held if the account has a JWT and the user has none */
-	struct account_settings claimed_limits;
+	DERIVED(struct claimed *claimed) /* held if the account has a JWT and the user has none */
+	DERIVED(struct account_settings claimed_limits)
 
-	struct permit *receive;	  /* NULL: everything */
-	struct leaf_tickets tickets;
-	uint64_t user_digest;	  /* of the permissions that an accepted one was told */
-	uint64_t proof_digest;	  /* of the hash or key that its credentials have fitted */
-};
+	DERIVED(bool takes_short_tickets) /* as its statement says */
+	DERIVED(int64_t peer_line_max) /* likewise; 0: not told */
+	KEPT(struct leaf_tickets tickets, ticket_key)
+	DERIVED(uint64_t user_digest) /* of the permissions that an accepted one was told */
+	DERIVED(uint64_t granted_digest) /* leaf_granted_digest() at that time */
+	DERIVED(uint64_t proof_digest) /* of the hash or key that its credentials have fitted */
+);
+
+/* Other workers read these under the lock, so its worker takes that to change them once it is established. */
+struct leaf_shown MEMBERS(
+	DERIVED(struct leaf_account *home) /* NULL unless it is established */
+	KEPT(bool is_dialled, conn.listener)
+	KEPT(char *remote_account, leaf.remote_account) /* NULL: not named */
+	DERIVED(struct permit *receive) /* NULL: everything */
+);
+
+struct leaf MEMBERS(
+	KEPT(struct leaf_own unchecked_own, link) /* first */
+	KEPT(struct leaf_shown unchecked_shown, leaf.remote_account)
+	TRANSIENT(struct leaf_post unchecked_post) /* under the lock */
+	DERIVED(LIST_ENTRY(leaf) in_account) /* belongs to the account's roster */
+	TRANSIENT(struct qsbr_head retire)
+	DERIVED(struct leaves *all)
+	KEPT(unsigned worker, conn.worker)
+);
+
+#define leaf_own(l) OWNED(owner_is((l)->worker), (l)->unchecked_own)
+#define leaf_link(l) (&leaf_own(l)->link)
+#define leaf_conn(l) (leaf_own(l)->link.conn)
+#define leaf_post(l) OWNED(owner_has_lock(), (l)->unchecked_post)
+#define leaf_to_unlist(l) OWNED(owner_has_lock(), *(l))
+
+#define LEAF_MAY_CHANGE(l) (owner_is((l)->worker) && ((l)->unchecked_shown.home == NULL || owner_has_lock()))
+#define leaf_shown(l) OWNED_SHOWN((l)->worker, (l)->unchecked_shown)
+#define leaf_shown_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_shown)
+
+/* The same rule holds for what its link says of the other server: names, source, isolation and filter. */
+#define leaf_peer(l) OWNED_SHOWN((l)->worker, (l)->unchecked_own.link)
+#define leaf_peer_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_own.link)
+
+/* And for its connection's cid, start and subscriptions, but only until leaf_has_left(). */
+#define leaf_shown_conn(l) \
+	OWNED_CONST(owner_is((l)->worker) || (owner_has_lock() && (l)->unchecked_post.verdict == NULL), \
+	    *(l)->unchecked_own.link.conn)
 
 /* Workers take on new mappings at different times, so each counts those that it knows into the interest set. */
 struct leaf_mappings {
@@ -116,15 +153,23 @@ struct leaf_mappings {
 	struct buf sources; /* one per line; none without a connection */
 };
 
+struct leaf_roster { /* under the lock */
+	LIST_HEAD(, leaf) leaves;
+	int64_t max_leafs; /* as its connections last saw it */
+};
+
 /* An account that has had a leaf connection. */
 struct leaf_account {
 	struct account *account;
-	LIST_HEAD(, leaf) leaves;
-	int64_t max_leafs;	 /* as its connections last saw it */
-	_Atomic unsigned spokes; /* among those */
+	struct leaf_roster unchecked_roster;
+	_Atomic unsigned spokes; /* among its connections */
+	_Atomic size_t noted;	 /* bytes in the notes of all its connections (ticket.c) */
 	char loop_subject[sizeof(LEAF_LOOP_PREFIX) + LEAF_LOOP_CHARS];
-	struct leaf_mappings mapped[]; /* by worker */
+	struct leaf_mappings unchecked_mapped[]; /* by worker */
 };
+
+#define leaf_roster(home) OWNED(owner_has_lock(), (home)->unchecked_roster)
+#define leaf_mapped(home, w) OWNED(owner_is((w)->index), (home)->unchecked_mapped[(w)->index])
 
 /* A configured remote that is not disabled. */
 struct remote {
@@ -154,26 +199,34 @@ struct learned_limit {
 	struct mono until;
 };
 
+struct leaves_books { /* ROUTE_WORKER's */
+	struct id_table remotes; /* by their index in the configuration, plus one */
+	struct tls_context *default_tls;
+	bool stopped;
+};
+
+struct leaves_shared { /* under the lock */
+	struct id_table accounts; /* struct leaf_account, by account number */
+	struct buf other_urls;	  /* of the cluster's other servers, one per line */
+	struct buf sid;		  /* scratch */
+	struct learned_limit learned[LEAF_LEARNED_MAX]; /* by peer; the newer of two takes the place */
+	LIST_HEAD(, leaf) posted[SHARED_WORKERS_MAX];	/* by worker: those that have post */
+};
+
 struct leaves {
 	struct worker *w; /* ROUTE_WORKER */
 	struct links *links;
 	char host[SERVER_URL_PART_MAX], address[LINK_ADDRESS_MAX]; /* advertised */
 	int64_t port;
-
-	/* ROUTE_WORKER only */
-	struct id_table remotes; /* by their index in the configuration, plus one */
-	struct tls_context *default_tls;
 	struct interest_observer interest;
 	struct cluster_observer cluster;
-	bool stopped;
-
-	/* Under the lock */
-	struct id_table accounts; /* struct leaf_account, by account number */
-	struct buf other_urls;	  /* of the cluster's other servers, one per line */
-	struct buf sid;		  /* scratch */
-	struct learned_limit learned[LEAF_LEARNED_MAX]; /* by peer; the newer of two takes the place */
-	LIST_HEAD(, leaf) posted[]; /* by worker: those that have post */
+	struct leaves_books unchecked_books;
+	struct leaves_shared unchecked_shared;
 };
+
+#define leaves_books(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_books)
+#define leaves_shared(all) OWNED(owner_has_lock(), (all)->unchecked_shared)
+#define leaves_settings(all) (OWNED(owner_is(ROUTE_WORKER), *(all)->w)->settings)
 
 static inline struct leaf *
 leaf_of(const struct conn *c)
@@ -184,33 +237,33 @@ leaf_of(const struct conn *c)
 static inline bool
 leaf_is_spoke(const struct leaf *l)
 {
-	return (l->link.source == INTEREST_HUB);
+	return (leaf_peer(l)->source == INTEREST_HUB);
 }
 
 /* An accepted leaf node may call itself a hub, but stays bound by the permissions of its user. */
 static inline bool
 leaf_trusts_hub(const struct leaf *l)
 {
-	return (leaf_is_spoke(l) && l->remote != NULL);
+	return (leaf_is_spoke(l) && leaf_own(l)->remote != NULL);
 }
 
 static inline bool
 leaf_is_closing(const struct leaf *l)
 {
-	return (l->link.conn->state == CONN_CLOSING);
+	return (leaf_conn(l)->state == CONN_CLOSING);
 }
 
 static inline struct worker *
 leaf_worker(const struct leaf *l)
 {
-	return (l->link.conn->worker);
+	return (leaf_conn(l)->worker);
 }
 
 /* leaf_has_left - an established one is closing, as far as this worker can know.  Under the lock. */
 static inline bool
 leaf_has_left(const struct leaf *l, const struct worker *w)
 {
-	return (l->post.verdict != NULL || (l->link.id.worker == w->index && leaf_is_closing(l)));
+	return (leaf_post(l)->verdict != NULL || (l->worker == w->index && leaf_is_closing(l)));
 }
 
 static inline const struct options *
@@ -295,7 +348,7 @@ void leaf_on_hub_info(struct leaf *, const struct link_info *);
 void leaf_answer_first_info(struct leaf *);
 bool leaf_take_remote(struct leaf *, struct str remote_account); /* binds it, and applies its remote's options */
 struct tls_terms leaf_dial_terms(const struct conn *);
-bool leaf_transport_is_keepable(const struct leaf *);
+enum keeping leaf_transport_keeping(const struct leaf *);
 
 /* ---- permissions.c ---- */
 
@@ -305,6 +358,7 @@ void leaf_permit_again(struct leaf *, const struct link_info *); /* a later INFO
 bool leaf_fence_is_current(const struct leaf *); /* a new connection would get the same JetStream fence */
 void leaf_write_permissions(const struct leaf *, struct json_out *);
 uint64_t leaf_user_digest(const struct auth_user *); /* NULL: nobody of a list */
+uint64_t leaf_granted_digest(const struct conn *, const struct auth_user *); /* without an account JWT's callout */
 bool leaf_may_announce(const struct leaf *, const struct permit *receive, struct str subject,
     struct str queue);
 bool leaf_may_receive(struct leaf *, struct str subject);
@@ -325,6 +379,7 @@ bool leaf_denies_sub(const struct leaf *, struct str subject);
 void leaf_on_interest(struct server_link *, bool added, struct str line);
 void leaf_on_msg_line(struct server_link *, const struct parser_pub *);
 void leaf_on_msg(struct server_link *, const struct parser_pub *);
+uint32_t leaf_line_max(const struct leaf *); /* bytes that both servers accept, as far as that is known */
 ssize_t leaf_write_msg(struct delivery *, struct sub *outlet);
 
 /* leaf_learn_limit - the other server has refused one of the messages for its size.

@@ -14,39 +14,43 @@
 /* ---- packing ---- */
 
 /* A leaf node keeps its login and permissions when its user changes, but the successor knows only the present user. */
-static bool
-has_same_user(const struct leaf *l)
+static enum keeping
+judge_user(const struct leaf *l)
 {
-	const struct conn *c = l->link.conn;
+	const struct conn *c = leaf_conn(l);
 	const struct settings *s = c->worker->settings;
 	const struct auth_user *u = c->user;
 	uint64_t proof;
 	struct str account;
 
 	if (auth_jwt_login(c) == NULL) {
-		if (!auth_would_pass(c, &u, &proof) || proof != l->proof_digest)
-			return (false);
+		if (!auth_would_pass(c, &u, &proof) || proof != leaf_own(l)->proof_digest)
+			return (UNKEPT_LOGIN);
 		if ((account = leaf_configured_account(s, u)).n != 0)
 			u = NULL;
 		else
 			account = str_of(s->accounts[u != NULL ? u->said->account : 0].account->name);
 		if (!str_eq(account, str_of(c->account->name)))
-			return (false);
+			return (UNKEPT_LOGIN);
 	}
-	return (leaf_user_digest(u) == l->user_digest);
+	return (leaf_granted_digest(c, u) == leaf_own(l)->granted_digest ? KEEP_IT : UNKEPT_LEAF_PERMISSIONS);
 }
 
 /* Neither side would repeat the interest that a former fence has held back.  A cluster that is renamed keeps its leaf nodes. */
-bool
-leaf_is_keepable(const struct conn *c)
+enum keeping
+leaf_keeping(const struct conn *c)
 {
 	const struct leaf *l = leaf_of(c);
 
-	if (c->state != CONN_OPEN || !leaf_fence_is_current(l))
-		return (false);
-	if (l->is_dialled)
-		return (leaf_transport_is_keepable(l));
-	return (has_same_user(l) && (l->link.cluster[0] == '\0' || !str_eq(str_of(l->link.cluster), cluster_name(leaf_options(l)))));
+	if (c->state != CONN_OPEN) /* a reload has its login checked again */
+		return (UNKEPT_LOGIN);
+	if (!leaf_fence_is_current(l))
+		return (UNKEPT_LEAF_SETTINGS);
+	if (leaf_shown(l)->is_dialled)
+		return (leaf_transport_keeping(l));
+	if (leaf_peer(l)->cluster[0] != '\0' && str_eq(str_of(leaf_peer(l)->cluster), cluster_name(leaf_options(l))))
+		return (UNKEPT_LEAF_SETTINGS);
+	return (judge_user(l));
 }
 
 void
@@ -55,16 +59,20 @@ leaf_pack(const struct conn *c, struct image_out *out)
 	const struct leaf *l = leaf_of(c);
 
 	link_pack(c, IMAGE_KIND_LEAF, out);
-	if (l->is_dialled)
-		remote_pack(l->remote, out);
+	if (leaf_shown(l)->is_dialled)
+		remote_pack(leaf_own(l)->remote, out);
 	else
 		auth_pack(c, out);
-	image_put_leaf(out, &(struct image_leaf){ .account = c->account->id, .statement = buf_str(&l->statement),
-	    .name = str_of(c->labels->name), .domain = str_of(l->domain), .remote_account = str_of(l->remote_account),
-	    .loop_subject = str_of(l->home->loop_subject), .compression = (uint8_t)l->compression,
-	    .max_payload = l->peer_max_payload, .takes_large = l->peer_takes_large, .largest_sent = l->largest_sent,
-	    .next_ticket = l->tickets.next, .redeemed_end = l->tickets.redeemed_end, .redeemed = ticket_redeemed(l) });
-	ticket_pack_keys(l, out);
+	image_put_leaf(out, &(struct image_leaf){ .account = c->account->id,
+	    .statement = buf_str(&leaf_own(l)->statement),
+	    .name = str_of(c->labels->name), .domain = str_of(leaf_own(l)->domain),
+	    .remote_account = str_of(leaf_shown(l)->remote_account),
+	    .loop_subject = str_of(leaf_shown(l)->home->loop_subject), .compression = (uint8_t)leaf_own(l)->compression,
+	    .max_payload = leaf_own(l)->peer_max_payload, .takes_large = leaf_own(l)->peer_takes_large,
+	    .largest_sent = leaf_own(l)->largest_sent,
+	    .next_ticket = leaf_own(l)->tickets.next, .redeemed_end = leaf_own(l)->tickets.redeemed_end,
+	    .redeemed = ticket_redeemed(l) });
+	ticket_pack(l, out);
 	throttle_pack(c, out);
 	link_pack_subs(c, out);
 	grants_pack(c->grants, out);
@@ -82,7 +90,7 @@ leaf_inherit(struct conn *c, struct err *e)
 		return (err_set(e, "this server or worker has no such leaf connections"));
 	if (leaf_new(c) == NULL)
 		return (err_set(e, "no memory"));
-	leaf_of(c)->is_dialled = is_dialled;
+	leaf_shown_to_change(leaf_of(c))->is_dialled = is_dialled;
 	c->parser.connect_only = !is_dialled;
 	return (0);
 }
@@ -90,10 +98,11 @@ leaf_inherit(struct conn *c, struct err *e)
 static int
 on_login(struct leaf *l, const struct image_login *r, struct err *e)
 {
-	if (l->is_dialled || r->state != IMAGE_LOGIN_PASSED || (r->admitted_jwt.n != 0 && leaf_worker(l)->settings->leaf_users != NULL))
+	if (leaf_shown(l)->is_dialled || r->state != IMAGE_LOGIN_PASSED ||
+	    (r->admitted_jwt.n != 0 && leaf_worker(l)->settings->leaf_users != NULL))
 		return (err_set(e, "it does not fit its connection"));
-	l->phase = LEAF_LOGIN;
-	return (auth_unpack(l->link.conn, r, e));
+	leaf_own(l)->phase = LEAF_LOGIN;
+	return (auth_unpack(leaf_conn(l), r, e));
 }
 
 /* These two return false if the statement cannot be read, or the connection is closing. */
@@ -103,7 +112,8 @@ greet_accepted(struct leaf *l, const struct image_leaf *r)
 	char why[JSON_RECORD_WHY_MAX];
 
 	leaf_note_proof(l);
-	return (leaf_connect_read(r->statement, &l->greeting->connect, &l->greeting->arena, why) == 0 &&
+	return (leaf_connect_read(r->statement, &leaf_own(l)->greeting->connect, &leaf_own(l)->greeting->arena,
+	    why) == 0 &&
 	    leaf_keep_statement(l, r->statement) && leaf_take_connect(l) && leaf_permit_accepted(l));
 }
 
@@ -111,13 +121,16 @@ greet_accepted(struct leaf *l, const struct image_leaf *r)
 static bool
 greet_dialled(struct leaf *l, const struct image_leaf *r)
 {
-	struct leaf_greeting *g = l->greeting;
+	struct leaf_greeting *g = leaf_own(l)->greeting;
 	struct link_info info = { .import = NULL };
 	char why[JSON_RECORD_WHY_MAX];
 
 	g->domain = r->domain;
-	return ((r->statement.n == 0 || link_parse_info(r->statement, &info, &g->arena, why) == 0) &&
-	    leaf_take_names(l, r->name, arena_str(&g->arena, str_of(l->link.cluster))) &&
+	if (r->statement.n != 0 && link_parse_info(r->statement, &info, &g->arena, why) != 0)
+		return (false);
+	leaf_own(l)->takes_short_tickets = info.natsd_short_tickets;
+	leaf_own(l)->peer_line_max = info.natsd_line_max;
+	return (leaf_take_names(l, r->name, arena_str(&g->arena, str_of(leaf_peer(l)->cluster))) &&
 	    leaf_take_remote(l, r->remote_account) && leaf_permit_dialled(l, &info));
 }
 
@@ -129,9 +142,9 @@ join(struct leaf *l, struct str loop_subject)
 
 	if (home == NULL)
 		return (false);
-	if (LIST_EMPTY(&home->leaves))
+	if (LIST_EMPTY(&leaf_roster(home)->leaves))
 		str_terminate(home->loop_subject, sizeof(home->loop_subject), loop_subject);
-	return (leaf_within_limit(l) && link_inherited_open(&l->link) && leaf_join(l, home));
+	return (leaf_within_limit(l) && link_inherited_open(leaf_link(l)) && leaf_join(l, home));
 }
 
 static int
@@ -139,19 +152,20 @@ on_leaf(struct leaf *l, const struct image_leaf *r, struct err *e)
 {
 	bool joined;
 
-	if (l->phase != (l->is_dialled ? LEAF_ADMISSION : LEAF_LOGIN) || r->compression > COMPRESSION_AUTO ||
-	    (r->compression >= COMPRESSION_UNCOMPRESSED) != (l->link.conn->s2 != NULL) || r->largest_sent > UINT32_MAX ||
+	if (leaf_own(l)->phase != (leaf_shown(l)->is_dialled ? LEAF_ADMISSION : LEAF_LOGIN) ||
+	    r->compression > COMPRESSION_AUTO ||
+	    (r->compression >= COMPRESSION_UNCOMPRESSED) != (leaf_conn(l)->s2 != NULL) || r->largest_sent > UINT32_MAX ||
 	    !str_starts(r->loop_subject, STR(LEAF_LOOP_PREFIX)) || !parser_is_word(r->loop_subject))
 		return (err_set(e, "it does not fit its connection"));
 	leaf_set_timing(l);
-	if (!(l->is_dialled ? greet_dialled(l, r) : greet_accepted(l, r)))
+	if (!(leaf_shown(l)->is_dialled ? greet_dialled(l, r) : greet_accepted(l, r)))
 		return (leaf_is_closing(l) ? 0 : err_set(e, "its statement cannot be read"));
-	if (l->link.conn->account->id != r->account)
+	if (leaf_conn(l)->account->id != r->account)
 		return (err_set(e, "its connection belongs to another account"));
-	l->compression = (enum compression)r->compression;
-	l->peer_max_payload = r->max_payload;
-	l->peer_takes_large = r->takes_large;
-	l->largest_sent = (size_t)r->largest_sent;
+	leaf_own(l)->compression = (enum compression)r->compression;
+	leaf_own(l)->peer_max_payload = r->max_payload;
+	leaf_own(l)->peer_takes_large = r->takes_large;
+	leaf_own(l)->largest_sent = (size_t)r->largest_sent;
 	links_lock(l->all->links);
 	joined = join(l, r->loop_subject);
 	links_unlock(l->all->links);
@@ -163,15 +177,18 @@ static int
 on_sub(struct leaf *l, const struct image_remote_sub *r, struct err *e)
 {
 	struct link_sub s;
+	bool is_denied;
 
-	if (link_unpack_sub(&l->link, r, 0, &s, e) != 0)
+	if (link_unpack_sub(leaf_link(l), r, 0, &s, e) != 0)
 		return (-1);
-	if (memchr(s.key.p, '\r', s.key.n) != NULL || str_eq(s.subject, str_of(l->home->loop_subject)) ||
-	    (!l->is_dialled && leaf_denies_sub(l, s.subject)))
+	is_denied = !leaf_shown(l)->is_dialled && leaf_denies_sub(l, s.subject);
+	if (is_denied && leaf_own(l)->user_digest != leaf_own(l)->granted_digest) /* by an auth callout, which may have come after the login */
+		return (0);
+	if (is_denied || memchr(s.key.p, '\r', s.key.n) != NULL || str_eq(s.subject, str_of(leaf_shown(l)->home->loop_subject)))
 		return (err_set(e, "no leaf connection could have made it"));
 	links_lock(l->all->links);
-	if (!link_filter_fences(l->link.filter, s.subject))
-		link_apply_sub(&l->link, l->link.conn->account, &s);
+	if (!link_filter_fences(leaf_peer(l)->filter, s.subject))
+		link_apply_sub(leaf_link(l), leaf_conn(l)->account, &s);
 	links_unlock(l->all->links);
 	return (0);
 }
@@ -191,6 +208,8 @@ leaf_unpack(struct conn *c, const struct image_record *r, struct err *e)
 		return (remote_unpack(l, &r->remote, e));
 	case IMAGE_LEAF:
 		return (on_leaf(l, &r->leaf, e));
+	case IMAGE_TICKET_NOTES:
+		return (ticket_unpack_notes(l, &r->ticket_notes, e));
 	case IMAGE_TICKET_KEY:
 		return (ticket_unpack_key(l, &r->ticket_key, e));
 	case IMAGE_THROTTLE:

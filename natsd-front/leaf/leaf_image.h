@@ -12,7 +12,7 @@
 #include "natsd-front/leaf/leaves.h"
 
 /* For struct conn_kind. */
-bool leaf_is_keepable(const struct conn *);
+enum keeping leaf_keeping(const struct conn *);
 void leaf_pack(const struct conn *, struct image_out *);
 
 /* leaf_inherit - after CONN.  leaf_unpack - one of its parts; that may close it.  0; -1: the reason. */

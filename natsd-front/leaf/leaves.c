@@ -23,7 +23,7 @@ each_established(struct worker *w, leaf_fn *fn)
 static void
 find_own_address(struct leaves *all)
 {
-	const struct options *o = &all->w->settings->o;
+	const struct options *o = &leaves_settings(all)->o;
 	struct str host = str_of(o->leaf_host);
 	struct str interfaces = buf_str(&all->links->interfaces);
 
@@ -65,7 +65,7 @@ leaf_write_urls(const struct leaf *l, struct json_out *j)
 
 	cluster_write_urls(leaf_worker(l)->shared->cluster, j, "ws_connect_urls", LISTENER_WEBSOCKET, true);
 	links_lock(all->links);
-	write_url_list(all, leaf_options(l), j, buf_str(&all->other_urls));
+	write_url_list(all, leaf_options(l), j, buf_str(&leaves_shared(all)->other_urls));
 	links_unlock(all->links);
 }
 
@@ -74,8 +74,8 @@ write_route_info(void *ctx, struct json_out *j)
 {
 	const struct leaves *all = ctx;
 
-	if (is_advertised(&all->w->settings->o))
-		write_url_list(all, &all->w->settings->o, j, STR_NONE);
+	if (is_advertised(&leaves_settings(all)->o))
+		write_url_list(all, &leaves_settings(all)->o, j, STR_NONE);
 }
 
 /* Several servers may advertise one load balancer. */
@@ -91,10 +91,10 @@ namesake(const struct cluster_server *from, const struct cluster_server *s)
 static void
 list_other_urls(struct leaves *all)
 {
-	all->other_urls.len = 0;
+	leaves_shared(all)->other_urls.len = 0;
 	for (const struct cluster_server *s = cluster_servers(cluster_of(all->w)); s != NULL; s = s->next)
 		if (s->leaf_url[0] != '\0' && namesake(s->next, s) == NULL)
-			(void)buf_addf(&all->other_urls, "%s\n", s->leaf_url);
+			(void)buf_addf(&leaves_shared(all)->other_urls, "%s\n", s->leaf_url);
 }
 
 static void
@@ -109,8 +109,8 @@ server_changed(void *ctx, const struct cluster_server *s, bool joined)
 		return;
 	links_lock(all->links);
 	list_other_urls(all);
-	for (size_t at = 0; (home = id_table_next(&all->accounts, &at)) != NULL;)
-		LIST_FOREACH(l, &home->leaves, in_account)
+	for (size_t at = 0; (home = id_table_next(&leaves_shared(all)->accounts, &at)) != NULL;)
+		LIST_FOREACH(l, &leaf_roster(home)->leaves, in_account)
 			leaf_post_urls(l, all->w);
 	links_unlock(all->links);
 }
@@ -122,9 +122,9 @@ cluster_renamed(void *ctx)
 	struct leaves *all = ctx;
 	struct remote *r;
 
-	for (size_t at = 0; (r = id_table_next(&all->remotes, &at)) != NULL;)
-		if (r->leaf != NULL && r->leaf->phase >= LEAF_ADMISSION)
-			conn_close(r->leaf->link.conn, REASON_CLUSTER_NAME);
+	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
+		if (r->leaf != NULL && leaf_own(r->leaf)->phase >= LEAF_ADMISSION)
+			conn_close(leaf_conn(r->leaf), REASON_CLUSTER_NAME);
 }
 
 /* ---- start, reload, end ---- */
@@ -132,19 +132,22 @@ cluster_renamed(void *ctx)
 struct leaves *
 leaves_new(struct worker *w, struct err *e)
 {
-	struct leaves *all = calloc(1, sizeof(*all) + w->shared->nworkers * sizeof(all->posted[0]));
+	struct leaves *all = calloc(1, sizeof(*all));
 
 	if (all == NULL) {
 		err_set(e, "no memory for leaf nodes");
 		return (NULL);
 	}
-	*all = (struct leaves){ .w = w, .links = w->shared->links, .sid = BUF_INIT(UINT32_MAX), .other_urls = BUF_INIT(UINT32_MAX),
+	*all = (struct leaves){ .w = w, .links = w->shared->links,
+		.unchecked_shared = { .sid = BUF_INIT(UINT32_MAX), .other_urls = BUF_INIT(UINT32_MAX) },
 		.interest = { .sources = INTEREST_BIT(INTEREST_SOURCES) - 1,
 		    .changed = leaf_interest_changed, .collect = leaf_post_collect, .ctx = all },
 		.cluster = { .write_info = write_route_info, .server_changed = server_changed,
 		    .renamed = cluster_renamed, .ctx = all } };
 	find_own_address(all);
+	links_lock(all->links);
 	list_other_urls(all);
+	links_unlock(all->links);
 	interest_observe(w->shared->links, &all->interest);
 	cluster_report_subs(cluster_of(w));
 	gateways_report_subs(gateways_of(w));
@@ -162,15 +165,16 @@ leaves_of(const struct worker *w)
 static void
 reload_compression(struct leaf *l)
 {
-	if (!l->is_dialled)
-		l->compression = compression_reload(&l->link, leaf_own_compression(l), l->compression);
+	if (!leaf_shown(l)->is_dialled)
+		leaf_own(l)->compression = compression_reload(leaf_link(l), leaf_own_compression(l),
+		    leaf_own(l)->compression);
 }
 
 /* The two sides have agreed at their greeting on what JetStream traffic may cross. */
 static void
 greet_anew(struct leaf *l)
 {
-	conn_close(l->link.conn, REASON_CLIENT_CLOSED);
+	conn_close(leaf_conn(l), REASON_CLIENT_CLOSED);
 }
 
 void
@@ -188,7 +192,7 @@ static void
 announce_mappings(struct leaf *l)
 {
 	links_lock(l->all->links);
-	leaf_announce_mappings(l, l->home);
+	leaf_announce_mappings(l, leaf_shown(l)->home);
 	links_unlock(l->all->links);
 }
 
@@ -207,8 +211,8 @@ leaves_stop(struct leaves *all)
 
 	if (all == NULL)
 		return;
-	all->stopped = true;
-	for (size_t at = 0; (r = id_table_next(&all->remotes, &at)) != NULL;)
+	leaves_books(all)->stopped = true;
+	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
 		dial_cancel(&r->dial);
 }
 
@@ -220,11 +224,11 @@ leaves_free(struct leaves *all)
 	if (all == NULL)
 		return;
 	remotes_free(all);
-	for (size_t at = 0; (home = id_table_next(&all->accounts, &at)) != NULL;)
+	for (size_t at = 0; (home = id_table_next(&leaves_shared(all)->accounts, &at)) != NULL;)
 		free(home);
-	id_table_free(&all->accounts);
-	buf_free(&all->sid);
-	buf_free(&all->other_urls);
+	id_table_free(&leaves_shared(all)->accounts);
+	buf_free(&leaves_shared(all)->sid);
+	buf_free(&leaves_shared(all)->other_urls);
 	free(all);
 }
 
@@ -233,23 +237,23 @@ leaves_free(struct leaves *all)
 bool
 leaf_is_established(const struct conn *c)
 {
-	return (c->listener == LISTENER_LEAF && c->link != NULL && leaf_of(c)->home != NULL);
+	return (c->listener == LISTENER_LEAF && c->link != NULL && leaf_shown(leaf_of(c))->home != NULL);
 }
 
 struct leaf_report *
 leaf_report(const struct conn *c)
 {
 	const struct leaf *l = leaf_of(c);
-	size_t cluster_bytes = strlen(l->link.cluster) + 1;
+	size_t cluster_bytes = strlen(leaf_peer(l)->cluster) + 1;
 	struct leaf_report *r = malloc(sizeof(*r) + cluster_bytes);
 
 	if (r == NULL)
 		return (NULL);
 	*r = (struct leaf_report){ .remote = UINT32_MAX, .spoke = leaf_is_spoke(l),
-		.compression = compression_name(compression_in_use(&l->link, l->compression)),
-		.isolated = l->link.isolated, .websocket = c->ws != NULL };
-	if (l->remote != NULL)
-		r->remote = (uint32_t)(l->remote->config - leaf_options(l)->leaf.remotes);
-	memcpy(r->cluster, l->link.cluster, cluster_bytes);
+		.compression = compression_name(compression_in_use(leaf_link(l), leaf_own(l)->compression)),
+		.isolated = leaf_peer(l)->isolated, .websocket = c->ws != NULL };
+	if (leaf_own(l)->remote != NULL)
+		r->remote = (uint32_t)(leaf_own(l)->remote->config - leaf_options(l)->leaf.remotes);
+	memcpy(r->cluster, leaf_peer(l)->cluster, cluster_bytes);
 	return (r);
 }

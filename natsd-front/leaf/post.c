@@ -12,25 +12,25 @@ struct posted_sub { /* followed by subject and queue; not aligned */
 static void
 notify(struct leaf *l, const struct worker *by)
 {
-	if (!l->post.is_listed)
-		LIST_INSERT_HEAD(&l->all->posted[l->link.id.worker], l, post.entry);
-	l->post.is_listed = true;
-	links_wake(by, l->link.id.worker);
+	if (!leaf_post(l)->is_listed)
+		LIST_INSERT_HEAD(&leaves_shared(l->all)->posted[l->worker], l, unchecked_post.entry);
+	leaf_post(l)->is_listed = true;
+	links_wake(by, l->worker);
 }
 
 void
 leaf_dismiss(struct leaf *l, const struct worker *by, leaf_fn *verdict)
 {
-	if (l->post.verdict != NULL)
+	if (leaf_post(l)->verdict != NULL)
 		return;
-	l->post.verdict = verdict;
+	leaf_post(l)->verdict = verdict;
 	notify(l, by);
 }
 
 void
 leaf_close_for_memory(struct leaf *l)
 {
-	conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "the subscriptions to announce to it");
+	conn_no_memory(leaf_conn(l), REASON_WRITE_ERROR, "the subscriptions to announce to it");
 }
 
 void
@@ -41,11 +41,11 @@ leaf_post_sub(struct leaf *l, const struct worker *by, struct str subject, struc
 	uint8_t *room;
 	struct wr out;
 
-	if (l->post.verdict != NULL)
+	if (leaf_post(l)->verdict != NULL)
 		return;
-	if (l->post.subs.len == 0)
-		l->post.subs = BUF_INIT(SUBS_BYTES_MAX);
-	if ((room = buf_room(&l->post.subs, n)) == NULL) {
+	if (leaf_post(l)->subs.len == 0)
+		leaf_post(l)->subs = BUF_INIT(SUBS_BYTES_MAX);
+	if ((room = buf_room(&leaf_post(l)->subs, n)) == NULL) {
 		leaf_dismiss(l, by, leaf_close_for_memory);
 		return;
 	}
@@ -53,16 +53,16 @@ leaf_post_sub(struct leaf *l, const struct worker *by, struct str subject, struc
 	wr_bytes(&out, &head, sizeof(head));
 	wr_bytes(&out, subject.p, subject.n);
 	wr_bytes(&out, queue.p, queue.n);
-	l->post.subs.len += n;
+	leaf_post(l)->subs.len += n;
 	notify(l, by);
 }
 
 void
 leaf_post_urls(struct leaf *l, const struct worker *by)
 {
-	if (l->post.verdict != NULL)
+	if (leaf_post(l)->verdict != NULL)
 		return;
-	l->post.urls = true;
+	leaf_post(l)->urls = true;
 	notify(l, by);
 }
 
@@ -72,11 +72,11 @@ leaf_post_urls(struct leaf *l, const struct worker *by)
 static struct leaf_post
 take(struct leaf *l)
 {
-	struct leaf_post post = l->post;
+	struct leaf_post post = *leaf_post(l);
 
-	if (l->post.is_listed)
-		LIST_REMOVE(l, post.entry);
-	l->post = (struct leaf_post){ .verdict = post.verdict };
+	if (leaf_post(l)->is_listed)
+		LIST_REMOVE(leaf_to_unlist(l), unchecked_post.entry);
+	*leaf_post(l) = (struct leaf_post){ .verdict = post.verdict };
 	return (post);
 }
 
@@ -90,7 +90,7 @@ announce(struct leaf *l, struct rd in)
 		local_read(&in, &head, sizeof(head));
 		line = (struct link_sub){ .weight = head.weight, .subject = rd_bytes(&in, head.subject_n) };
 		line.queue = rd_bytes(&in, head.queue_n);
-		link_write_sub(&l->link, "LS", &line);
+		link_write_sub(leaf_link(l), "LS", &line);
 	}
 }
 
@@ -114,9 +114,9 @@ leaf_post_collect(void *leaves, struct worker *w)
 	struct leaf *l;
 
 	links_lock(all->links);
-	while ((l = LIST_FIRST(&all->posted[w->index])) != NULL) {
-		LIST_REMOVE(l, post.entry);
-		LIST_INSERT_HEAD(&due, l, post.entry);
+	while ((l = LIST_FIRST(&leaves_shared(all)->posted[w->index])) != NULL) {
+		LIST_REMOVE(leaf_to_unlist(l), unchecked_post.entry);
+		LIST_INSERT_HEAD(&due, l, unchecked_post.entry);
 	}
 	while ((l = LIST_FIRST(&due)) != NULL) {
 		struct leaf_post post = take(l);
@@ -142,7 +142,7 @@ leaf_post_end(struct leaf *l)
 
 	links_lock(l->all->links);
 	post = take(l);
-	l->post.verdict = has_ended;
+	leaf_post(l)->verdict = has_ended;
 	links_unlock(l->all->links);
 	buf_free(&post.subs);
 }

@@ -146,7 +146,7 @@ attempt(struct remote *r, int64_t delay_ms)
 	const struct server_url *first_hop = &r->url;
 	struct server_url proxy;
 
-	if (r->all->stopped)
+	if (leaves_books(r->all)->stopped)
 		return;
 	choose_url(r);
 	if (r->config->proxy_url.n != 0 && server_url_parse(r->config->proxy_url, &proxy, NULL) == 0)
@@ -158,7 +158,7 @@ attempt(struct remote *r, int64_t delay_ms)
 static int64_t
 reconnect_ms(const struct remote *r)
 {
-	return (r->all->w->settings->o.leaf_reconnect / NS_PER_MS + 1);
+	return (leaves_settings(r->all)->o.leaf_reconnect / NS_PER_MS + 1);
 }
 
 /* With jetstream_cluster_migrate, a server that is cut off leaves leading to the others. */
@@ -276,7 +276,7 @@ leaves_take_credentials(struct leaves *all, const struct local_creds *m)
 	if (shm_read_all(m->fd, CREDS_BYTES_MAX, &data, &n, &e) != 0)
 		log_error("Error reading LeafNode Remote Credentials: %s", e.text);
 	(void)close(m->fd);
-	for (size_t at = 0; all != NULL && (r = id_table_next(&all->remotes, &at)) != NULL;)
+	for (size_t at = 0; all != NULL && (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
 		if (r->creds_state == CREDS_AWAITED && subject_hash(r->config->credentials) == m->file)
 			resume_with(r, (struct str){ (const char *)data, n });
 	if (data != NULL)
@@ -289,7 +289,7 @@ remotes_account_loaded(struct leaves *all, struct str name)
 {
 	struct remote *r;
 
-	for (size_t at = 0; (r = id_table_next(&all->remotes, &at)) != NULL;) {
+	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;) {
 		if (!r->awaits_account || !str_eq(r->config->account, name))
 			continue;
 		r->awaits_account = false;
@@ -322,8 +322,8 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 	tell_jetstream(r, FRAME_ACCOUNT_LINKED);
 	r->failures = 0;
 	r->was_connected = true;
-	r->leaf->remote = r;
-	r->leaf->is_dialled = true;
+	leaf_own(r->leaf)->remote = r;
+	leaf_shown_to_change(r->leaf)->is_dialled = true;
 	conn_log(c, LOG_LVL_INFO, "Leafnode connection created for account: %s (%s)",
 	    r->config->account.p, r->address);
 	leaf_transport_begin(r->leaf);
@@ -334,7 +334,7 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 void
 remote_pack(const struct remote *r, struct image_out *out)
 {
-	image_put_remote(out, &(struct image_remote){ .index = (uint32_t)(r->config - r->all->w->settings->o.leaf.remotes),
+	image_put_remote(out, &(struct image_remote){ .index = (uint32_t)(r->config - leaves_settings(r->all)->o.leaf.remotes),
 	    .url_index = r->url_index, .turn = r->turn, .address = str_of(r->address), .discovered = buf_str(&r->discovered),
 	    .tls_required = r->tls_required });
 }
@@ -355,22 +355,23 @@ take_address(struct remote *r, struct str address, const struct tls *tls)
 int
 remote_unpack(struct leaf *l, const struct image_remote *from, struct err *e)
 {
-	struct remote *r = l->is_dialled ? id_table_get(&l->all->remotes, (uint64_t)from->index + 1) : NULL;
+	struct remote *r = leaf_shown(l)->is_dialled
+	    ? id_table_get(&leaves_books(l->all)->remotes, (uint64_t)from->index + 1) : NULL;
 
 	if (r == NULL || r->leaf != NULL || from->url_index >= count_lines(r->config->urls))
 		return (err_set(e, "there is no such remote, or it has a connection"));
 	dial_cancel(&r->dial);
 	r->leaf = l;
-	l->remote = r;
+	leaf_own(l)->remote = r;
 	r->was_connected = true;
 	r->tls_required = from->tls_required;
 	r->url_index = from->url_index;
 	r->turn = from->turn;
 	for (struct str rest = from->discovered; rest.n > 0 && !r->config->ignore_discovered;)
 		add_discovered(r, str_cut(&rest, '\n'));
-	if (!take_address(r, from->address, l->link.conn->tls) || !leaf_transport_is_keepable(l))
+	if (!take_address(r, from->address, leaf_conn(l)->tls) || leaf_transport_keeping(l) != KEEP_IT)
 		return (err_set(e, "its remote would not have made this connection"));
-	l->phase = LEAF_ADMISSION;
+	leaf_own(l)->phase = LEAF_ADMISSION;
 	return (0);
 }
 
@@ -387,8 +388,8 @@ static void
 remote_free(struct remote *r)
 {
 	if (r->leaf != NULL) {
-		r->leaf->remote = NULL;
-		conn_close(r->leaf->link.conn, REASON_CLIENT_CLOSED);
+		leaf_own(r->leaf)->remote = NULL;
+		conn_close(leaf_conn(r->leaf), REASON_CLIENT_CLOSED);
 	}
 	dial_cancel(&r->dial);
 	forget_tls(&r->tls);
@@ -404,7 +405,7 @@ add(struct leaves *all, uint64_t id, const struct leaf_remote *config)
 {
 	struct remote *r = malloc(sizeof(*r));
 
-	if (r == NULL || id_table_put(&all->remotes, id, r) != 0) {
+	if (r == NULL || id_table_put(&leaves_books(all)->remotes, id, r) != 0) {
 		log_error("no memory for a leaf node remote");
 		free(r);
 		return;
@@ -424,7 +425,7 @@ keep_or_free(struct remote *r, const struct leaf_options *o)
 	struct leaf *l = r->leaf;
 
 	if (config == NULL || config->disabled ||
-	    id_table_put(&r->all->remotes, (uint64_t)(config - o->remotes) + 1, r) != 0) {
+	    id_table_put(&leaves_books(r->all)->remotes, (uint64_t)(config - o->remotes) + 1, r) != 0) {
 		tell_jetstream(r, FRAME_ACCOUNT_LINKED);
 		remote_free(r);
 		return;
@@ -432,24 +433,25 @@ keep_or_free(struct remote *r, const struct leaf_options *o)
 	r->config = config;
 	forget_tls(&r->tls);
 	forget_tls(&r->proxy_tls);
-	if (l != NULL && l->home != NULL && !str_eq(old->compression, config->compression))
-		l->compression = compression_reload(&l->link, leaf_own_compression(l), l->compression);
+	if (l != NULL && leaf_shown(l)->home != NULL && !str_eq(old->compression, config->compression))
+		leaf_own(l)->compression = compression_reload(leaf_link(l), leaf_own_compression(l),
+		    leaf_own(l)->compression);
 }
 
 void
 remotes_configure(struct leaves *all)
 {
-	const struct leaf_options *o = &all->w->settings->o.leaf;
-	struct id_table former = all->remotes;
+	const struct leaf_options *o = &leaves_settings(all)->o.leaf;
+	struct id_table former = leaves_books(all)->remotes;
 	struct remote *r;
 
-	forget_tls(&all->default_tls);
-	all->remotes = (struct id_table){ .count = 0 };
+	forget_tls(&leaves_books(all)->default_tls);
+	leaves_books(all)->remotes = (struct id_table){ .count = 0 };
 	for (size_t at = 0; (r = id_table_next(&former, &at)) != NULL;)
 		keep_or_free(r, o);
 	id_table_free(&former);
 	for (uint32_t i = 0; i < o->nremotes; i++)
-		if (!o->remotes[i].disabled && id_table_get(&all->remotes, i + 1) == NULL)
+		if (!o->remotes[i].disabled && id_table_get(&leaves_books(all)->remotes, i + 1) == NULL)
 			add(all, i + 1, &o->remotes[i]);
 }
 
@@ -458,8 +460,8 @@ remotes_free(struct leaves *all)
 {
 	struct remote *r;
 
-	for (size_t at = 0; (r = id_table_next(&all->remotes, &at)) != NULL;)
+	for (size_t at = 0; (r = id_table_next(&leaves_books(all)->remotes, &at)) != NULL;)
 		remote_free(r);
-	id_table_free(&all->remotes);
-	forget_tls(&all->default_tls);
+	id_table_free(&leaves_books(all)->remotes);
+	forget_tls(&leaves_books(all)->default_tls);
 }
