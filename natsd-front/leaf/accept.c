@@ -17,7 +17,7 @@ begin_info(struct leaf *l, struct link_line *line)
 {
 	const struct options *o = leaf_options(l);
 	struct json_out *j = link_line_begin(line);
-	const struct tls_options *tls = l->link.conn->ws == NULL ? o->leaf_tls : NULL;
+	const struct tls_options *tls = leaf_conn(l)->ws == NULL ? o->leaf_tls : NULL;
 
 	json_kstr(j, "server_id", str_of(o->server_id));
 	json_kstr(j, "server_name", str_of(o->server_name[0] != '\0' ? o->server_name : o->server_id));
@@ -33,13 +33,15 @@ begin_info(struct leaf *l, struct link_line *line)
 	json_ki64(j, "max_payload", o->max_payload);
 	json_kbool_oe(j, "jetstream", o->jetstream);
 	json_kstr(j, "ip", str_of(l->all->address));
-	json_ku64(j, "client_id", l->link.conn->cid);
+	json_ku64(j, "client_id", leaf_conn(l)->cid);
 	if (o->cluster_port == 0 || !cluster_name_is_generated(o))
 		json_kstr_oe(j, "cluster", cluster_name(o));
 	json_kstr_oe(j, "domain", str_of(o->js_domain));
 	json_ku64(j, "api_lvl", OPTIONS_API_LEVEL);
 	json_kbool(j, "info_on_connect", true);
 	json_kbool(j, "natsd_trails", true);
+	json_kbool(j, "natsd_short_tickets", true);
+	json_ki64(j, "natsd_line_max", leaf_conn(l)->parser.line_max);
 	leaf_write_urls(l, j);
 	return (j);
 }
@@ -50,16 +52,16 @@ send_challenge(struct leaf *l, enum compression offer)
 	struct link_line line;
 	struct json_out *j = begin_info(l, &line);
 
-	json_kstr(j, "nonce", auth_nonce(l->link.conn));
-	if (offer != COMPRESSION_UNSUPPORTED && !conn_ws_deflates(l->link.conn))
+	json_kstr(j, "nonce", auth_nonce(leaf_conn(l)));
+	if (offer != COMPRESSION_UNSUPPORTED && !conn_ws_deflates(leaf_conn(l)))
 		json_kstr(j, "compression", str_of(compression_name(offer)));
-	link_line_send(&line, &l->link, "INFO");
+	link_line_send(&line, leaf_link(l), "INFO");
 }
 
 static void
 send_admission(struct leaf *l)
 {
-	const struct account *a = l->link.conn->account;
+	const struct account *a = leaf_conn(l)->account;
 	struct link_line line;
 	struct json_out *j = begin_info(l, &line);
 
@@ -67,7 +69,7 @@ send_admission(struct leaf *l)
 	json_kstr(j, "remote_account", str_of(a->name));
 	json_kbool_oe(j, "acc_is_sys", a->id == ACCOUNT_SYSTEM);
 	leaf_write_permissions(l, j);
-	link_line_send(&line, &l->link, "INFO");
+	link_line_send(&line, leaf_link(l), "INFO");
 }
 
 void
@@ -75,10 +77,10 @@ leaf_send_urls(struct leaf *l)
 {
 	struct link_line line;
 
-	if (l->remote != NULL)
+	if (leaf_own(l)->remote != NULL)
 		return;
 	(void)begin_info(l, &line);
-	link_line_send(&line, &l->link, "INFO");
+	link_line_send(&line, leaf_link(l), "INFO");
 }
 
 void
@@ -102,12 +104,12 @@ leaf_on_peer_info(struct leaf *l, const struct link_info *info)
 {
 	const char *own = leaf_own_compression(l);
 
-	l->link.conn->parser.info_too = false;
-	l->compression = compression_agree(&l->link, own, info->compression);
-	if (l->compression < COMPRESSION_UNCOMPRESSED || leaf_is_closing(l))
+	leaf_conn(l)->parser.info_too = false;
+	leaf_own(l)->compression = compression_agree(leaf_link(l), own, info->compression);
+	if (leaf_own(l)->compression < COMPRESSION_UNCOMPRESSED || leaf_is_closing(l))
 		return;
-	compression_apply(&l->link, own, l->compression);
-	send_challenge(l, l->compression);
+	compression_apply(leaf_link(l), own, leaf_own(l)->compression);
+	send_challenge(l, leaf_own(l)->compression);
 }
 
 /* ---- CONNECT ---- */
@@ -120,14 +122,14 @@ leaf_on_connect(struct server_link *link, struct str json)
 	char why[CONNECT_WHY_MAX] = "unexpected CONNECT";
 	struct conn *c = link->conn;
 
-	if (l->phase != LEAF_CONNECT || connect_json_read(json, &login, why) != 0 ||
-	    leaf_connect_read(json, &l->greeting->connect, &l->greeting->arena, why) != 0) {
+	if (leaf_own(l)->phase != LEAF_CONNECT || connect_json_read(json, &login, why) != 0 ||
+	    leaf_connect_read(json, &leaf_own(l)->greeting->connect, &leaf_own(l)->greeting->arena, why) != 0) {
 		conn_log(c, LOG_LVL_ERROR, "%s", why);
 		conn_close(c, REASON_PROTOCOL);
 	} else if (auth_keep(c, &login) != 0) {
 		conn_no_memory(c, REASON_READ_ERROR, "its credentials");
 	} else if (leaf_keep_statement(l, json)) {
-		l->phase = LEAF_LOGIN;
+		leaf_own(l)->phase = LEAF_LOGIN;
 		c->parser.connect_only = false;
 		link_deadline(link, 0);
 		if (auth_connect(c) == AUTH_DONE)
@@ -152,7 +154,7 @@ leaf_configured_account(const struct settings *s, const struct auth_user *u)
 static bool
 bind_account(struct leaf *l)
 {
-	struct str account = leaf_configured_account(leaf_worker(l)->settings, l->link.conn->user);
+	struct str account = leaf_configured_account(leaf_worker(l)->settings, leaf_conn(l)->user);
 
 	return (account.n == 0 || leaf_bind(l, account));
 }
@@ -164,19 +166,19 @@ check_peer(struct leaf *l, const struct leaf_connect *peer)
 	char quoted[QUOTE_TEXT_MAX];
 
 	if (peer->lang.n != 0) {
-		link_refuse(&l->link, REASON_WRONG_PORT, "attempted to connect to leaf node port");
+		link_refuse(leaf_link(l), REASON_WRONG_PORT, "attempted to connect to leaf node port");
 	} else if (peer->cluster.n != 0 && str_eq(peer->cluster, cluster_name(o))) {
-		link_refuse(&l->link, REASON_SAME_CLUSTER, LEAF_SAME_CLUSTER);
+		link_refuse(leaf_link(l), REASON_SAME_CLUSTER, LEAF_SAME_CLUSTER);
 	} else if (peer->gateway.n != 0) {
-		link_refuse(&l->link, REASON_WRONG_GATEWAY,
+		link_refuse(leaf_link(l), REASON_WRONG_GATEWAY,
 		    "Rejecting connection from gateway %s on the leafnode port",
 		    quote(peer->gateway, quoted));
 	} else if (leaf_version(peer->version) < leaf_version(str_of(o->leaf_min_version))) {
 		send_admission(l);
-		link_refuse(&l->link, REASON_MIN_VERSION, LEAF_TOO_OLD " %s",
+		link_refuse(leaf_link(l), REASON_MIN_VERSION, LEAF_TOO_OLD " %s",
 		    quote(str_of(o->leaf_min_version), quoted));
 	} else if (leaf_worker(l)->lame || leaf_worker(l)->stopping) {
-		conn_close(l->link.conn, REASON_SHUTDOWN);
+		conn_close(leaf_conn(l), REASON_SHUTDOWN);
 	}
 	return (!leaf_is_closing(l));
 }
@@ -184,7 +186,7 @@ check_peer(struct leaf *l, const struct leaf_connect *peer)
 static void
 refuse_replaced(struct leaf *l)
 {
-	link_refuse(&l->link, REASON_DUPLICATE_LEAF, "%s", reason_text(REASON_DUPLICATE_LEAF));
+	link_refuse(leaf_link(l), REASON_DUPLICATE_LEAF, "%s", reason_text(REASON_DUPLICATE_LEAF));
 }
 
 /* True: the same server still has a connection, which is about to end. */
@@ -195,16 +197,16 @@ replace_former(struct leaf *l)
 	bool found = false;
 	struct leaf *old;
 
-	if (home == NULL || l->link.name[0] == '\0' || l->remote_account == NULL)
+	if (home == NULL || leaf_peer(l)->name[0] == '\0' || leaf_shown(l)->remote_account == NULL)
 		return (false);
-	LIST_FOREACH(old, &home->leaves, in_account) {
-		if (old->is_dialled || strcmp(old->link.name, l->link.name) != 0 ||
-		    strcmp(old->link.cluster, l->link.cluster) != 0 ||
-		    !str_eq(str_of(old->remote_account), str_of(l->remote_account)))
+	LIST_FOREACH(old, &leaf_roster(home)->leaves, in_account) {
+		if (leaf_shown(old)->is_dialled || strcmp(leaf_peer(old)->name, leaf_peer(l)->name) != 0 ||
+		    strcmp(leaf_peer(old)->cluster, leaf_peer(l)->cluster) != 0 ||
+		    !str_eq(str_of(leaf_shown(old)->remote_account), str_of(leaf_shown(l)->remote_account)))
 			continue;
 		found = true;
-		if (old->post.verdict == NULL)
-			conn_log(l->link.conn, LOG_LVL_WARN, "Replacing connection from same server");
+		if (leaf_post(old)->verdict == NULL)
+			conn_log(leaf_conn(l), LOG_LVL_WARN, "Replacing connection from same server");
 		leaf_dismiss(old, leaf_worker(l), refuse_replaced);
 	}
 	return (found);
@@ -217,13 +219,13 @@ replace_former(struct leaf *l)
 void
 leaf_admit(struct leaf *l)
 {
-	struct conn *c = l->link.conn;
+	struct conn *c = leaf_conn(l);
 
 	links_lock(l->all->links);
 	if (replace_former(l)) {
-		l->phase = LEAF_SUCCESSION;
+		leaf_own(l)->phase = LEAF_SUCCESSION;
 		conn_pause(c, CONN_PAUSE_SESSION, (struct mono){ 0 });
-		link_deadline(&l->link, NS_PER_MS);
+		link_deadline(leaf_link(l), NS_PER_MS);
 	} else if (leaf_within_limit(l) && leaf_permit_accepted(l)) {
 		if (c->worker->settings->leaf_users == NULL)
 			client_event_connect(c);
@@ -237,21 +239,23 @@ leaf_admit(struct leaf *l)
 bool
 leaf_take_connect(struct leaf *l)
 {
-	const struct leaf_connect *peer = &l->greeting->connect;
+	const struct leaf_connect *peer = &leaf_own(l)->greeting->connect;
 
 	if (!bind_account(l) || !leaf_take_names(l, peer->name, peer->cluster) ||
 	    !leaf_take_remote_account(l, peer->remote_account) || !check_peer(l, peer))
 		return (false);
 	leaf_take_abilities(l, peer->headers, peer->protocol);
-	l->link.source = peer->is_hub ? INTEREST_HUB : INTEREST_LEAF;
-	l->link.isolated = peer->isolate || leaf_options(l)->leaf_isolate;
-	l->peer_max_payload = peer->natsd_max_payload;
-	l->peer_takes_large = peer->natsd_max_payload > 0;
+	leaf_peer_to_change(l)->source = peer->is_hub ? INTEREST_HUB : INTEREST_LEAF;
+	leaf_peer_to_change(l)->isolated = peer->isolate || leaf_options(l)->leaf_isolate;
+	leaf_own(l)->peer_max_payload = peer->natsd_max_payload;
+	leaf_own(l)->peer_takes_large = peer->natsd_max_payload > 0;
+	leaf_own(l)->takes_short_tickets = peer->natsd_short_tickets;
+	leaf_own(l)->peer_line_max = peer->natsd_line_max;
 	if (peer->natsd_trails)
-		(void)name_hash(peer->server_id, l->link.stop);
-	l->greeting->domain = peer->domain;
-	if (l->compression == COMPRESSION_UNSUPPORTED && str_eq(peer->compress_mode, STR("off")))
-		l->compression = COMPRESSION_OFF;
+		(void)name_hash(peer->server_id, leaf_peer_to_change(l)->stop);
+	leaf_own(l)->greeting->domain = peer->domain;
+	if (leaf_own(l)->compression == COMPRESSION_UNSUPPORTED && str_eq(peer->compress_mode, STR("off")))
+		leaf_own(l)->compression = COMPRESSION_OFF;
 	return (true);
 }
 

@@ -23,20 +23,20 @@
 struct leaf_account *
 leaf_account_of(struct leaf *l)
 {
-	struct account *a = l->link.conn->account;
-	struct leaf_account *home = id_table_get(&l->all->accounts, a->id);
-	size_t size = sizeof(*home) + leaf_worker(l)->shared->nworkers * sizeof(home->mapped[0]);
+	struct account *a = leaf_conn(l)->account;
+	struct leaf_account *home = id_table_get(&leaves_shared(l->all)->accounts, a->id);
+	size_t size = sizeof(*home) + leaf_worker(l)->shared->nworkers * sizeof(struct leaf_mappings);
 	uint8_t chance[LEAF_LOOP_CHARS];
 
 	if (home != NULL)
 		return (home);
 	if (getrandom(chance, sizeof(chance), 0) != sizeof(chance) ||
-	    (home = calloc(1, size)) == NULL || id_table_put(&l->all->accounts, a->id, home) != 0) {
+	    (home = calloc(1, size)) == NULL || id_table_put(&leaves_shared(l->all)->accounts, a->id, home) != 0) {
 		free(home);
-		conn_no_memory(l->link.conn, REASON_READ_ERROR, "its account");
+		conn_no_memory(leaf_conn(l), REASON_READ_ERROR, "its account");
 		return (NULL);
 	}
-	*home = (struct leaf_account){ .account = a, .max_leafs = -1, .loop_subject = LEAF_LOOP_PREFIX };
+	*home = (struct leaf_account){ .account = a, .unchecked_roster.max_leafs = -1, .loop_subject = LEAF_LOOP_PREFIX };
 	for (size_t i = 0; i < sizeof(chance); i++)
 		home->loop_subject[strlen(LEAF_LOOP_PREFIX) + i] =
 		    NAME_HASH_DIGITS[chance[i] % strlen(NAME_HASH_DIGITS)];
@@ -49,22 +49,22 @@ visible_sources(const struct leaf *l, struct str subject)
 {
 	bool narrow = leaf_is_spoke(l) && !str_starts(subject, STR(LEAF_LOOP_PREFIX));
 
-	return ((narrow ? SPOKE_SOURCES : ALL_SOURCES) & ~(l->link.isolated ? LEAF_SOURCES : 0));
+	return ((narrow ? SPOKE_SOURCES : ALL_SOURCES) & ~(leaf_peer(l)->isolated ? LEAF_SOURCES : 0));
 }
 
 static uint64_t
 connection_share(struct leaf *l, const struct worker *by, const struct interest_key *key)
 {
-	struct buf *sid = &l->all->sid;
+	struct buf *sid = &leaves_shared(l->all)->sid;
 	const struct sub *s;
 
 	if (key->queue.n == 0)
-		return (sub_map_find(&l->link.conn->subs, key->subject) != NULL);
+		return (sub_map_find(&leaf_shown_conn(l)->subs, key->subject) != NULL);
 	sid->len = 0;
 	if (buf_addf(sid, STR_FMT " " STR_FMT, STR_ARG(key->subject), STR_ARG(key->queue)) != 0)
 		leaf_dismiss(l, by, leaf_close_for_memory);
-	s = sub_map_find(&l->link.conn->subs, buf_str(sid));
-	return (s == NULL ? 0 : atomic_load_explicit(&s->weight, memory_order_relaxed));
+	s = sub_map_find(&leaf_shown_conn(l)->subs, buf_str(sid));
+	return (s == NULL ? 0 : sub_weight(s));
 }
 
 static uint64_t
@@ -72,9 +72,9 @@ own_share(struct leaf *l, const struct worker *by, struct interest_key key, unsi
 {
 	struct interest_counts counts;
 
-	if (l->link.cluster[0] == '\0')
-		return ((sources & INTEREST_BIT(l->link.source)) != 0 ? connection_share(l, by, &key) : 0);
-	key.origin = str_of(l->link.cluster);
+	if (leaf_peer(l)->cluster[0] == '\0')
+		return ((sources & INTEREST_BIT(leaf_peer(l)->source)) != 0 ? connection_share(l, by, &key) : 0);
+	key.origin = str_of(leaf_peer(l)->cluster);
 	counts = interest_get(l->all->links, &key);
 	return (interest_sum(&counts, sources));
 }
@@ -82,7 +82,7 @@ own_share(struct leaf *l, const struct worker *by, struct interest_key key, unsi
 static void
 announce(struct leaf *l, const struct worker *by, struct str subject, struct str queue, uint64_t weight)
 {
-	if (leaf_may_announce(l, l->receive, subject, queue))
+	if (leaf_may_announce(l, leaf_shown(l)->receive, subject, queue))
 		leaf_post_sub(l, by, subject, queue, weight);
 }
 
@@ -91,8 +91,8 @@ announce(struct leaf *l, const struct worker *by, struct str subject, struct str
 static bool
 is_own_change(const struct leaf *l, const struct interest_change *change)
 {
-	return (change->link == &l->link ||
-	    (change->key.origin.n != 0 && str_eq(change->key.origin, str_of(l->link.cluster))));
+	return (change->link == leaf_peer(l) ||
+	    (change->key.origin.n != 0 && str_eq(change->key.origin, str_of(leaf_peer(l)->cluster))));
 }
 
 /* shared: other leaf nodes than the one that changed may hold some of the interest. */
@@ -114,7 +114,7 @@ void
 leaf_interest_changed(void *ctx, const struct interest_change *change)
 {
 	struct leaves *all = ctx;
-	struct leaf_account *home = id_table_get(&all->accounts, change->key.account->id);
+	struct leaf_account *home = id_table_get(&leaves_shared(all)->accounts, change->key.account->id);
 	uint64_t of_leaves = interest_sum(&change->all, LEAF_SOURCES);
 	struct leaf *l;
 
@@ -122,7 +122,7 @@ leaf_interest_changed(void *ctx, const struct interest_change *change)
 		return;
 	if ((INTEREST_BIT(change->source) & LEAF_SOURCES) != 0 && change->delta > 0)
 		of_leaves -= (uint64_t)change->delta;
-	LIST_FOREACH(l, &home->leaves, in_account)
+	LIST_FOREACH(l, &leaf_roster(home)->leaves, in_account)
 		announce_change(l, change, of_leaves != 0);
 }
 
@@ -157,19 +157,20 @@ offer_js_api(struct leaf *l)
 	const struct options *o = leaf_options(l);
 	const struct str api = STR("$JS.API.>");
 
-	if (!leaf_is_spoke(l) && l->link.filter->fence == JS_FENCE_CLIENTS && (o->jetstream || imports_forward_api(o)) &&
-	    (l->receive == NULL || permit_publish_some(l->receive, api)))
+	if (!leaf_is_spoke(l) && leaf_peer(l)->filter->fence == JS_FENCE_CLIENTS &&
+	    (o->jetstream || imports_forward_api(o)) &&
+	    (leaf_shown(l)->receive == NULL || permit_publish_some(leaf_shown(l)->receive, api)))
 		leaf_post_sub(l, leaf_worker(l), api, STR_NONE, 1);
 }
 
 void
 leaf_announce_all(struct leaf *l)
 {
-	announce(l, leaf_worker(l), str_of(l->home->loop_subject), STR_NONE, 1);
+	announce(l, leaf_worker(l), str_of(leaf_shown(l)->home->loop_subject), STR_NONE, 1);
 	if (leaf_worker(l)->shared->gateways != NULL)
 		announce(l, leaf_worker(l), STR("_GR_.>"), STR_NONE, 1);
 	offer_js_api(l);
-	interest_walk(l->all->links, l->home->account, announce_entry, l);
+	interest_walk(l->all->links, leaf_shown(l)->home->account, announce_entry, l);
 }
 
 /* ---- new permissions ---- */
@@ -184,7 +185,7 @@ review_entry(void *ctx, const struct interest_key *key, const struct interest_co
 {
 	const struct review *r = ctx;
 	struct leaf *l = r->leaf;
-	bool allowed = leaf_may_announce(l, l->receive, key->subject, key->queue);
+	bool allowed = leaf_may_announce(l, leaf_shown(l)->receive, key->subject, key->queue);
 	uint64_t weight = visible_weight(l, key, counts);
 
 	if (weight != 0 && allowed != leaf_may_announce(l, r->former, key->subject, key->queue))
@@ -194,7 +195,7 @@ review_entry(void *ctx, const struct interest_key *key, const struct interest_co
 void
 leaf_announce_difference(struct leaf *l, const struct permit *former_receive)
 {
-	interest_walk(l->all->links, l->home->account, review_entry,
+	interest_walk(l->all->links, leaf_shown(l)->home->account, review_entry,
 	    &(struct review){ l, former_receive });
 }
 
@@ -222,7 +223,7 @@ takes_messages(const struct leaf *l, struct str source)
 static void
 replace_sources(struct worker *w, struct leaf_account *home, struct buf sources)
 {
-	struct buf *counted = &home->mapped[w->index].sources;
+	struct buf *counted = &leaf_mapped(home, w)->sources;
 
 	if (!str_eq(buf_str(&sources), buf_str(counted))) {
 		count_sources(w, home->account, buf_str(&sources), 1);
@@ -235,13 +236,13 @@ replace_sources(struct worker *w, struct leaf_account *home, struct buf sources)
 void
 leaf_announce_mappings(struct leaf *l, struct leaf_account *home)
 {
-	const struct access_account *config = l->link.conn->limits->said;
+	const struct access_account *config = leaf_conn(l)->limits->said;
 	struct buf sources = BUF_INIT(MAPPED_BYTES_MAX);
 
 	for (size_t i = 0; i < config->nmappings; i++)
 		if (takes_messages(l, config->mappings[i].source) &&
 		    buf_addf(&sources, STR_FMT "\n", STR_ARG(config->mappings[i].source)) != 0)
-			conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "its account's mappings");
+			conn_no_memory(leaf_conn(l), REASON_WRITE_ERROR, "its account's mappings");
 	replace_sources(leaf_worker(l), home, sources);
 }
 

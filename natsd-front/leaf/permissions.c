@@ -12,6 +12,7 @@
 #include "common/subject/subject.h"
 #include "common/text/quote.h"
 #include "natsd-front/auth/grants.h"
+#include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/leaf/leaf.h"
 #include "natsd-front/role/peer.h"
 
@@ -80,9 +81,9 @@ static void
 add_remote_denial(struct direction *d, struct str entry)
 {
 	struct leaf *l = d->leaf;
-	struct str here = str_of(l->link.conn->account->name), there = str_of(l->remote_account);
-	struct hashed_accounts names = { .own = l->remote != NULL ? here : there,
-		.leaf_remote = l->remote != NULL ? there : here };
+	struct str here = str_of(leaf_conn(l)->account->name), there = str_of(leaf_shown(l)->remote_account);
+	struct hashed_accounts names = { .own = leaf_own(l)->remote != NULL ? here : there,
+		.leaf_remote = leaf_own(l)->remote != NULL ? there : here };
 	struct buf text = BUF_INIT(ACCESS_STRING_MAX);
 
 	d->failed |= sharing_expand_into(&text, entry, &names, &d->why) != 0;
@@ -110,7 +111,7 @@ direction_end(struct direction *d)
 	take_list(&p->sub_deny, &d->queue_deny);
 	if (d->failed || ((p->pub_allow.given || p->pub_deny.given || p->sub_deny.given) &&
 			     (permit = permit_new(p, &d->why)) == NULL))
-		link_refuse(&d->leaf->link, REASON_PROTOCOL, "%s", d->why.text);
+		link_refuse(leaf_link(d->leaf), REASON_PROTOCOL, "%s", d->why.text);
 	buf_free(&d->allow);
 	buf_free(&d->deny);
 	buf_free(&d->queue_deny);
@@ -133,7 +134,7 @@ system_fence(const struct options *o, struct str domain)
 static enum js_fence
 fence_for(const struct leaf *l, struct str domain)
 {
-	const struct account *a = l->link.conn->account;
+	const struct account *a = leaf_conn(l)->account;
 	struct str fallback = options_default_domain(leaf_options(l), str_of(a->name));
 
 	if (a->id == ACCOUNT_SYSTEM)
@@ -155,7 +156,7 @@ static bool
 has_own_mqtt_state(const struct leaf *l, struct str domain)
 {
 	const struct options *o = leaf_options(l);
-	const struct conn *c = l->link.conn;
+	const struct conn *c = leaf_conn(l);
 
 	return (leaf_is_spoke(l) && domain.n > 0 && !str_eq(str_of(o->js_domain), domain) && o->jetstream && o->mqtt_port != 0 &&
 	    o->mqtt_js_domain[0] == '\0' && !maps_js_api(c->limits->said) && options_default_domain(o, str_of(c->account->name)).p == NULL);
@@ -164,9 +165,10 @@ has_own_mqtt_state(const struct leaf *l, struct str domain)
 bool
 leaf_fence_is_current(const struct leaf *l)
 {
-	const struct link_filter *f = l->link.filter;
+	const struct link_filter *f = leaf_peer(l)->filter;
 
-	return (f->fence == fence_for(l, str_of(l->domain)) && f->fences_mqtt == has_own_mqtt_state(l, str_of(l->domain)));
+	return (f->fence == fence_for(l, str_of(leaf_own(l)->domain)) &&
+	    f->fences_mqtt == has_own_mqtt_state(l, str_of(leaf_own(l)->domain)));
 }
 
 static void
@@ -174,19 +176,19 @@ report_fence(const struct leaf *l, enum js_fence fence, bool domains_differ)
 {
 	const struct options *o = leaf_options(l);
 	char ours[QUOTE_TEXT_MAX], theirs[QUOTE_TEXT_MAX];
-	struct conn *c = l->link.conn;
+	struct conn *c = leaf_conn(l);
 
 	if (fence == JS_FENCE_NONE) {
 		log_info("Extending JetStream domain \"%s\" as System Account connected from server %s",
-		    o->js_domain, l->link.name);
+		    o->js_domain, leaf_peer(l)->name);
 	} else if (fence == JS_FENCE_SERVERS_TOO) {
-		conn_log(c, LOG_LVL_INFO, "System account connected from %s", l->link.name);
+		conn_log(c, LOG_LVL_INFO, "System account connected from %s", leaf_peer(l)->name);
 		conn_log(c, LOG_LVL_INFO, "JetStream not extended%s", domains_differ ? ", domains differ" : "");
-		if (l->remote != NULL)
+		if (leaf_own(l)->remote != NULL)
 			peer_leaf_news(c->worker, c->account, FRAME_ACCOUNT_OWN_DOMAIN);
 	} else if (fence == JS_FENCE_CLIENTS && domains_differ) {
 		conn_log(c, LOG_LVL_INFO, "JetStream using domains: local %s, remote %s",
-		    quote(str_of(o->js_domain), ours), quote(l->greeting->domain, theirs));
+		    quote(str_of(o->js_domain), ours), quote(leaf_own(l)->greeting->domain, theirs));
 	}
 }
 
@@ -194,18 +196,18 @@ static bool
 make_filter(struct leaf *l)
 {
 	const struct options *o = leaf_options(l);
-	struct conn *c = l->link.conn;
-	bool differ = !str_eq(str_of(o->js_domain), l->greeting->domain);
-	enum js_fence fence = fence_for(l, l->greeting->domain);
+	struct conn *c = leaf_conn(l);
+	bool differ = !str_eq(str_of(o->js_domain), leaf_own(l)->greeting->domain);
+	enum js_fence fence = fence_for(l, leaf_own(l)->greeting->domain);
 
 	report_fence(l, fence, differ);
-	l->link.filter = link_filter_new(fence,
+	leaf_peer_to_change(l)->filter = link_filter_new(fence,
 	    o->jetstream && differ && fence >= JS_FENCE_CLIENTS ? o->js_domain : "");
-	if (l->link.filter == NULL)
+	if (leaf_peer(l)->filter == NULL)
 		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
 	else
-		l->link.filter->fences_mqtt = has_own_mqtt_state(l, l->greeting->domain);
-	return (l->link.filter != NULL);
+		leaf_peer(l)->filter->fences_mqtt = has_own_mqtt_state(l, leaf_own(l)->greeting->domain);
+	return (leaf_peer(l)->filter != NULL);
 }
 
 static const struct access_permissions *
@@ -219,8 +221,8 @@ user_permissions(const struct auth_user *u)
 bool
 leaf_permit_accepted(struct leaf *l)
 {
-	const struct access_permissions *user = user_permissions(l->link.conn->user);
-	const struct json_strs *unwanted = &l->greeting->connect.deny_pub;
+	const struct access_permissions *user = user_permissions(leaf_conn(l)->user);
+	const struct json_strs *unwanted = &leaf_own(l)->greeting->connect.deny_pub;
 	struct direction out = direction_begin(l), in = direction_begin(l);
 
 	if (!make_filter(l))
@@ -232,9 +234,10 @@ leaf_permit_accepted(struct leaf *l)
 	in.lists.responses = user->responses;
 	in.lists.responses_max = user->responses_max;
 	in.lists.responses_ttl_ns = user->responses_ttl_ns;
-	l->link.filter->permit = direction_end(&out);
-	l->receive = direction_end(&in);
-	l->user_digest = leaf_user_digest(l->link.conn->user);
+	leaf_peer(l)->filter->permit = direction_end(&out);
+	leaf_shown_to_change(l)->receive = direction_end(&in);
+	leaf_own(l)->user_digest = leaf_user_digest(leaf_conn(l)->user);
+	leaf_own(l)->granted_digest = leaf_granted_digest(leaf_conn(l), leaf_conn(l)->user);
 	return (!leaf_is_closing(l));
 }
 
@@ -254,23 +257,23 @@ leaf_permit_dialled(struct leaf *l, const struct link_info *info)
 {
 	if (!make_filter(l))
 		return (false);
-	l->link.filter->permit = dialled_direction(l, info->export, l->remote->config->deny_exports);
-	l->receive = dialled_direction(l, info->import, l->remote->config->deny_imports);
+	leaf_peer(l)->filter->permit = dialled_direction(l, info->export, leaf_own(l)->remote->config->deny_exports);
+	leaf_shown_to_change(l)->receive = dialled_direction(l, info->import, leaf_own(l)->remote->config->deny_imports);
 	return (leaf_keep_statement(l, info->json));
 }
 
 void
 leaf_permit_again(struct leaf *l, const struct link_info *info)
 {
-	const struct leaf_remote *config = l->remote->config;
-	struct permit *former = l->receive;
-	struct conn *c = l->link.conn;
+	const struct leaf_remote *config = leaf_own(l)->remote->config;
+	struct permit *former = leaf_shown(l)->receive;
+	struct conn *c = leaf_conn(l);
 
-	if (link_filter_replace(c->worker->shared->qsbr, l->link.filter,
+	if (link_filter_replace(c->worker->shared->qsbr, leaf_peer(l)->filter,
 		dialled_direction(l, info->export, config->deny_exports)) != 0)
 		conn_no_memory(c, REASON_READ_ERROR, "its permissions");
 	links_lock(l->all->links);
-	l->receive = dialled_direction(l, info->import, config->deny_imports);
+	leaf_shown_to_change(l)->receive = dialled_direction(l, info->import, config->deny_imports);
 	c->kind->permit_moved(c, former);
 	leaf_announce_difference(l, former);
 	links_unlock(l->all->links);
@@ -322,13 +325,12 @@ write_permissions(const struct access_permissions *p, struct json_out *j)
 void
 leaf_write_permissions(const struct leaf *l, struct json_out *j)
 {
-	write_permissions(user_permissions(l->link.conn->user), j);
+	write_permissions(user_permissions(leaf_conn(l)->user), j);
 }
 
-uint64_t
-leaf_user_digest(const struct auth_user *u)
+static uint64_t
+digest_of(const struct access_permissions *p)
 {
-	const struct access_permissions *p = user_permissions(u);
 	struct link_line line;
 	struct json_out *j = link_line_begin(&line);
 	uint64_t digest;
@@ -339,6 +341,18 @@ leaf_user_digest(const struct auth_user *u)
 	digest = subject_hash(buf_str(&line.text));
 	buf_free(&line.text);
 	return (digest);
+}
+
+uint64_t
+leaf_user_digest(const struct auth_user *u)
+{
+	return (digest_of(user_permissions(u)));
+}
+
+uint64_t
+leaf_granted_digest(const struct conn *c, const struct auth_user *u)
+{
+	return (u != NULL && auth_jwt_login(c) != NULL ? digest_of(&c->jwt->terms->granted) : leaf_user_digest(u));
 }
 
 /* ---- decisions ---- */
@@ -354,7 +368,7 @@ bool
 leaf_may_announce(const struct leaf *l, const struct permit *receive, struct str subject,
     struct str queue)
 {
-	if (link_filter_fences(l->link.filter, subject))
+	if (link_filter_fences(leaf_peer(l)->filter, subject))
 		return (false);
 	return (receive == NULL || leaf_is_control_subject(subject) ||
 	    (permit_publish_some(receive, subject) && permit_subscribe(receive, subject, queue)));
@@ -365,13 +379,13 @@ bool
 leaf_may_receive(struct leaf *l, struct str on_wire)
 {
 	struct str subject = link_filter_subject(on_wire);
-	struct conn *c = l->link.conn;
+	struct conn *c = leaf_conn(l);
 	struct worker *w = c->worker;
 
-	if (leaf_is_spoke(l) && link_filter_fences(l->link.filter, subject))
+	if (leaf_is_spoke(l) && link_filter_fences(leaf_peer(l)->filter, subject))
 		return (false);
-	if (l->receive == NULL || str_starts(subject, STR("_R_.")) ||
+	if (leaf_shown(l)->receive == NULL || str_starts(subject, STR("_R_.")) ||
 	    (leaf_trusts_hub(l) && subject.n != on_wire.n))
 		return (true);
-	return (grants_publish(c->grants, l->receive, w->permits, subject, w->now));
+	return (grants_publish(c->grants, leaf_shown(l)->receive, w->permits, subject, w->now));
 }

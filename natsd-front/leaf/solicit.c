@@ -20,10 +20,10 @@ closes_a_loop(struct leaf *l)
 	const struct leaf_account *home = leaf_account_of(l);
 	const struct leaf *other;
 
-	if (home == NULL || l->link.cluster[0] == '\0' || !leaf_is_spoke(l))
+	if (home == NULL || leaf_peer(l)->cluster[0] == '\0' || !leaf_is_spoke(l))
 		return (false);
-	LIST_FOREACH(other, &home->leaves, in_account)
-		if (!leaf_is_spoke(other) && strcmp(other->link.cluster, l->link.cluster) == 0)
+	LIST_FOREACH(other, &leaf_roster(home)->leaves, in_account)
+		if (!leaf_is_spoke(other) && strcmp(leaf_peer(other)->cluster, leaf_peer(l)->cluster) == 0)
 			return (true);
 	return (false);
 }
@@ -37,27 +37,29 @@ establish(struct leaf *l, const struct link_info *info)
 		leaf_loop_detected(l);
 		return;
 	}
-	client_event_connect(l->link.conn);
+	client_event_connect(leaf_conn(l));
 	leaf_establish(l);
 }
 
 bool
 leaf_take_remote(struct leaf *l, struct str remote_account)
 {
-	const struct leaf_remote *config = l->remote->config;
+	const struct leaf_remote *config = leaf_own(l)->remote->config;
 
-	l->link.source = config->hub ? INTEREST_LEAF : INTEREST_HUB;
-	l->link.isolated = config->isolate || leaf_options(l)->leaf_isolate;
+	leaf_peer_to_change(l)->source = config->hub ? INTEREST_LEAF : INTEREST_HUB;
+	leaf_peer_to_change(l)->isolated = config->isolate || leaf_options(l)->leaf_isolate;
 	return (leaf_bind(l, config->account) && leaf_take_remote_account(l, remote_account));
 }
 
 static void
 on_admission(struct leaf *l, const struct link_info *info)
 {
-	l->peer_max_payload = info->max_payload;
-	l->peer_takes_large = info->go.n == 0; /* only nats-server names a release of Go */
+	leaf_own(l)->peer_max_payload = info->max_payload;
+	leaf_own(l)->peer_takes_large = info->go.n == 0; /* only nats-server names a release of Go */
+	leaf_own(l)->takes_short_tickets = info->natsd_short_tickets;
+	leaf_own(l)->peer_line_max = info->natsd_line_max;
 	if (info->natsd_trails)
-		(void)name_hash(info->server_id, l->link.stop);
+		(void)name_hash(info->server_id, leaf_peer_to_change(l)->stop);
 	if (!leaf_take_remote(l, info->remote_account))
 		return;
 	links_lock(l->all->links);
@@ -93,12 +95,12 @@ static void
 send_connect(struct leaf *l)
 {
 	const struct options *o = leaf_options(l);
-	const struct remote *r = l->remote;
+	const struct remote *r = leaf_own(l)->remote;
 	struct link_line line;
 	struct json_out *j = link_line_begin(&line);
 
 	json_kstr(j, "version", STR(NATS_VERSION));
-	write_signature(j, r, l->greeting->nonce);
+	write_signature(j, r, leaf_own(l)->greeting->nonce);
 	json_kstr_oe(j, "user", str_of(r->url.user));
 	json_kstr_oe(j, "pass", str_of(r->url.password));
 	if (r->url.password[0] == '\0')
@@ -109,26 +111,28 @@ send_connect(struct leaf *l)
 	json_kbool_oe(j, "is_hub", r->config->hub);
 	json_kstr_oe(j, "cluster", cluster_name(o));
 	json_kbool_oe(j, "headers", !o->no_header_support);
-	json_kbool_oe(j, "jetstream", l->link.conn->limits->said->jetstream.enabled);
+	json_kbool_oe(j, "jetstream", leaf_conn(l)->limits->said->jetstream.enabled);
 	server_info_list(j, "deny_pub", r->config->deny_imports.p);
 	json_kbool_oe(j, "isolate", r->config->request_isolation);
 	json_kstr(j, "compress_mode",
-	    str_of(compression_name(compression_in_use(&l->link, l->compression))));
+	    str_of(compression_name(compression_in_use(leaf_link(l), leaf_own(l)->compression))));
 	json_kstr(j, "remote_account", r->config->account);
 	json_ku64(j, "protocol", LINK_PROTOCOL_LEVEL);
 	json_ki64(j, "natsd_max_payload", o->max_payload);
 	json_kbool(j, "natsd_trails", true);
-	link_line_send(&line, &l->link, "CONNECT");
+	json_kbool(j, "natsd_short_tickets", true);
+	json_ki64(j, "natsd_line_max", leaf_conn(l)->parser.line_max);
+	link_line_send(&line, leaf_link(l), "CONNECT");
 }
 
 static void
 log_in(struct leaf *l)
 {
-	if (!leaf_bind(l, l->remote->config->account))
+	if (!leaf_bind(l, leaf_own(l)->remote->config->account))
 		return;
 	send_connect(l);
-	l->phase = LEAF_ADMISSION;
-	if (!l->greeting->info_on_connect)
+	leaf_own(l)->phase = LEAF_ADMISSION;
+	if (!leaf_own(l)->greeting->info_on_connect)
 		on_admission(l, &(struct link_info){ .connect_info = true });
 }
 
@@ -141,28 +145,28 @@ leaf_answer_first_info(struct leaf *l)
 	struct link_line line;
 	struct json_out *j;
 
-	link_deadline(&l->link, ADMISSION_NS);
-	l->compression = conn_ws_deflates(l->link.conn)
-	    ? COMPRESSION_OFF : compression_agree(&l->link, own, l->greeting->compression);
-	if (l->compression < COMPRESSION_UNCOMPRESSED) {
+	link_deadline(leaf_link(l), ADMISSION_NS);
+	leaf_own(l)->compression = conn_ws_deflates(leaf_conn(l))
+	    ? COMPRESSION_OFF : compression_agree(leaf_link(l), own, leaf_own(l)->greeting->compression);
+	if (leaf_own(l)->compression < COMPRESSION_UNCOMPRESSED) {
 		log_in(l);
 		return;
 	}
 	j = link_line_begin(&line);
-	json_ku64(j, "client_id", l->link.conn->cid);
-	json_kstr(j, "compression", str_of(compression_name(l->compression)));
-	link_line_send(&line, &l->link, "INFO");
-	compression_apply(&l->link, own, l->compression);
-	l->phase = LEAF_COMPRESSED_INFO;
+	json_ku64(j, "client_id", leaf_conn(l)->cid);
+	json_kstr(j, "compression", str_of(compression_name(leaf_own(l)->compression)));
+	link_line_send(&line, leaf_link(l), "INFO");
+	compression_apply(leaf_link(l), own, leaf_own(l)->compression);
+	leaf_own(l)->phase = LEAF_COMPRESSED_INFO;
 }
 
 /* A hub that has asked for TLS once never gets a login without it. */
 static bool
 needs_tls(struct leaf *l, const struct link_info *info)
 {
-	struct remote *r = l->remote;
+	struct remote *r = leaf_own(l)->remote;
 
-	if (l->greeting->encrypted || l->link.conn->ws != NULL)
+	if (leaf_own(l)->greeting->encrypted || leaf_conn(l)->ws != NULL)
 		return (false);
 	r->tls_required |= info->tls_required;
 	return (r->tls_required || r->config->tls != NULL ||
@@ -172,9 +176,9 @@ needs_tls(struct leaf *l, const struct link_info *info)
 static void
 on_first_info(struct leaf *l, const struct link_info *info)
 {
-	const struct leaf_remote *config = l->remote->config;
-	struct leaf_greeting *g = l->greeting;
-	struct conn *c = l->link.conn;
+	const struct leaf_remote *config = leaf_own(l)->remote->config;
+	struct leaf_greeting *g = leaf_own(l)->greeting;
+	struct conn *c = leaf_conn(l);
 
 	if (info->client_id == 0 || (!info->info_on_connect && info->leafnode_urls.n == 0)) {
 		conn_log(c, LOG_LVL_ERROR, "attempted to connect to wrong port");
@@ -190,7 +194,7 @@ on_first_info(struct leaf *l, const struct link_info *info)
 	g->domain = arena_str(&g->arena, info->domain);
 	g->info_on_connect = info->info_on_connect;
 	if (!needs_tls(l, info)) {
-		remote_discover(l->remote, info);
+		remote_discover(leaf_own(l)->remote, info);
 		leaf_answer_first_info(l);
 	} else if (config->proxy_url.n != 0 && config->tls == NULL) {
 		conn_log(c, LOG_LVL_ERROR, "TLS configuration mismatch: Hub requires TLS, and a remote "
@@ -205,15 +209,15 @@ on_first_info(struct leaf *l, const struct link_info *info)
 void
 leaf_on_hub_info(struct leaf *l, const struct link_info *info)
 {
-	if (l->phase == LEAF_FIRST_INFO) {
+	if (leaf_own(l)->phase == LEAF_FIRST_INFO) {
 		on_first_info(l, info);
 		return;
 	}
-	remote_discover(l->remote, info);
-	if (l->phase == LEAF_COMPRESSED_INFO)
+	remote_discover(leaf_own(l)->remote, info);
+	if (leaf_own(l)->phase == LEAF_COMPRESSED_INFO)
 		log_in(l);
-	else if (l->phase == LEAF_ADMISSION && (info->connect_info || info->remote_account.n != 0))
+	else if (leaf_own(l)->phase == LEAF_ADMISSION && (info->connect_info || info->remote_account.n != 0))
 		on_admission(l, info);
-	else if (l->phase == LEAF_ESTABLISHED && (info->import != NULL || info->export != NULL))
+	else if (leaf_own(l)->phase == LEAF_ESTABLISHED && (info->import != NULL || info->export != NULL))
 		leaf_permit_again(l, info);
 }

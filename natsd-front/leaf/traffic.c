@@ -20,9 +20,9 @@
 static bool
 require_established(struct leaf *l)
 {
-	if (l->home == NULL)
-		link_refuse(&l->link, REASON_PROTOCOL, "Authorization Violation");
-	return (l->home != NULL);
+	if (leaf_shown(l)->home == NULL)
+		link_refuse(leaf_link(l), REASON_PROTOCOL, "Authorization Violation");
+	return (leaf_shown(l)->home != NULL);
 }
 
 /* A spoke was told the rules, but a hub does not know a spoke's. */
@@ -33,12 +33,12 @@ violation(struct leaf *l, const char *action, struct str subject)
 
 	if (leaf_is_spoke(l))
 		return;
-	if (l->remote != NULL)
-		l->remote->penalty_s = LEAF_PENALTY_S;
-	conn_errf(l->link.conn, "Permissions Violation for %s to %s", action, quote(subject, quoted));
-	conn_log(l->link.conn, LOG_LVL_ERROR, "%s Violation on %s - Check other side configuration",
+	if (leaf_own(l)->remote != NULL)
+		leaf_own(l)->remote->penalty_s = LEAF_PENALTY_S;
+	conn_errf(leaf_conn(l), "Permissions Violation for %s to %s", action, quote(subject, quoted));
+	conn_log(leaf_conn(l), LOG_LVL_ERROR, "%s Violation on %s - Check other side configuration",
 	    action, quoted);
-	conn_close(l->link.conn, REASON_PROTOCOL);
+	conn_close(leaf_conn(l), REASON_PROTOCOL);
 }
 
 /* nats-server and clients read a carriage return as a blank, so they would see other words. */
@@ -57,16 +57,16 @@ can_be_passed_on(struct conn *c, struct str words)
 static struct leaf *
 other_announcer(const struct leaf *l, struct str subject)
 {
-	struct interest_key key = { .account = l->home->account, .subject = subject };
+	struct interest_key key = { .account = leaf_shown(l)->home->account, .subject = subject };
 	struct interest_counts counts = interest_get(l->all->links, &key);
 	struct leaf *other;
 
-	if (counts.by[INTEREST_LEAF] + counts.by[INTEREST_HUB] == 0 || l->link.isolated)
+	if (counts.by[INTEREST_LEAF] + counts.by[INTEREST_HUB] == 0 || leaf_peer(l)->isolated)
 		return (NULL);
-	LIST_FOREACH(other, &l->home->leaves, in_account)
-		if (other != l && !other->link.isolated && !leaf_has_left(other, leaf_worker(l)) &&
-		    (l->link.cluster[0] == '\0' || strcmp(l->link.cluster, other->link.cluster) != 0) &&
-		    sub_map_find(&other->link.conn->subs, subject) != NULL)
+	LIST_FOREACH(other, &leaf_roster(leaf_shown(l)->home)->leaves, in_account)
+		if (other != l && !leaf_peer(other)->isolated && !leaf_has_left(other, leaf_worker(l)) &&
+		    (leaf_peer(l)->cluster[0] == '\0' || strcmp(leaf_peer(l)->cluster, leaf_peer(other)->cluster) != 0) &&
+		    sub_map_find(&leaf_shown_conn(other)->subs, subject) != NULL)
 			return (other);
 	return (NULL);
 }
@@ -82,21 +82,21 @@ break_loop(struct leaf *l, struct str subject)
 
 	if (other == NULL)
 		return;
-	newer = other->link.conn->cid > l->link.conn->cid ? other : l;
-	if (mono_diff_ns(leaf_worker(l)->now, newer->link.conn->started) > NEW_LINK_NS)
+	newer = leaf_shown_conn(other)->cid > leaf_conn(l)->cid ? other : l;
+	if (mono_diff_ns(leaf_worker(l)->now, leaf_shown_conn(newer)->started) > NEW_LINK_NS)
 		return;
 	if (newer == other) {
 		leaf_dismiss(other, leaf_worker(l), leaf_loop_detected);
 		return;
 	}
 	leaf_loop_detected(l);
-	link_drop_subs(&l->link, NULL, NULL);
+	link_drop_subs(leaf_link(l), NULL, NULL);
 }
 
 bool
 leaf_denies_sub(const struct leaf *l, struct str subject)
 {
-	const struct permit *permit = l->link.filter->permit;
+	const struct permit *permit = leaf_peer(l)->filter->permit;
 
 	return (permit != NULL && !subject_has_wildcard(subject) && !leaf_is_control_subject(subject) &&
 	    !permit_publish(permit, subject));
@@ -105,13 +105,13 @@ leaf_denies_sub(const struct leaf *l, struct str subject)
 static bool
 may_subscribe(struct leaf *l, const struct link_sub *s)
 {
-	struct conn *c = l->link.conn;
+	struct conn *c = leaf_conn(l);
 
 	if (str_starts(s->subject, STR(LEAF_LOOP_PREFIX)))
 		break_loop(l, s->subject);
 	if (leaf_is_closing(l))
 		return (false);
-	if (str_eq(s->subject, str_of(l->home->loop_subject))) {
+	if (str_eq(s->subject, str_of(leaf_shown(l)->home->loop_subject))) {
 		leaf_loop_detected(l);
 	} else if (leaf_denies_sub(l, s->subject)) {
 		violation(l, "Subscription", s->subject);
@@ -119,7 +119,7 @@ may_subscribe(struct leaf *l, const struct link_sub *s)
 		conn_log_seldom(c, LOG_LVL_ERROR, "maximum subscriptions exceeded");
 		conn_err(c, "maximum subscriptions exceeded");
 	} else {
-		return (!link_filter_fences(l->link.filter, s->subject));
+		return (!link_filter_fences(leaf_peer(l)->filter, s->subject));
 	}
 	return (false);
 }
@@ -229,12 +229,12 @@ static void
 deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
 {
 	struct buf body = BUF_INIT(INT32_MAX);
-	struct conn *c = l->link.conn;
+	struct conn *c = leaf_conn(l);
 
 	if (set_requester(&arrived->msg, c->account->name, &body) != 0)
 		delivery_lost(c->worker, c);
 	else
-		(void)link_deliver(&l->link, c->account, arrived);
+		(void)link_deliver(leaf_link(l), c->account, arrived);
 	buf_free(&body);
 }
 
@@ -243,8 +243,8 @@ deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
 static bool
 is_denied_content(const struct leaf *l, struct str content)
 {
-	return (content.n != 0 && l->receive != NULL &&
-	    !permit_cache_publish(leaf_worker(l)->permits, l->receive, content));
+	return (content.n != 0 && leaf_shown(l)->receive != NULL &&
+	    !permit_cache_publish(leaf_worker(l)->permits, leaf_shown(l)->receive, content));
 }
 
 /* A consumer's delivery carries its stream subject behind an '@' in the reply subject. */
@@ -265,7 +265,7 @@ reason_to_discard(const struct leaf *l, const struct msg *m, struct str words)
 	/* nats-server and clients read a carriage return as a blank. */
 	if (memchr(words.p, '\r', words.n) != NULL)
 		return (DISCARD_UNFIT_FOR_LINK);
-	if (l->link.conn->account->id != ACCOUNT_SYSTEM &&
+	if (leaf_conn(l)->account->id != ACCOUNT_SYSTEM &&
 	    str_starts(link_filter_subject(m->subject), STR("$NRG.")))
 		return (DISCARD_FOREIGN_RAFT);
 	/* The response would be a JetStream request with the responder's permissions. */
@@ -292,14 +292,15 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 	why = reason_to_discard(l, &m.msg, p->subject);
 	if (why != DISCARD_UNFIT_FOR_LINK && !leaf_may_receive(l, m.msg.subject)) {
 		discard(c->worker, DISCARD_LINK_DENIED, c->account, m.msg.subject);
-		violation(l, "Publish", m.msg.subject);
+		if (m.origin.trail.n == 0) /* or else it is a job that returns, and has got no ticket from us */
+			violation(l, "Publish", m.msg.subject);
 		return;
 	}
 	if (why != DISCARD_REASONS) {
 		discard(c->worker, why, c->account, m.msg.subject);
 		return;
 	}
-	m.origin.shows_denied |= l->receive != NULL && shows_denied_subject(l, m.msg.reply);
+	m.origin.shows_denied |= leaf_shown(l)->receive != NULL && shows_denied_subject(l, m.msg.reply);
 	if (c->limits->mappings != NULL && !map_subject(c, &m))
 		return;
 	ticket_note_way_back(l, &m);
@@ -317,15 +318,16 @@ static const struct link_form plain = { .verb = "LMSG" };
 static const struct leaf *
 link_to_same_hub(const struct leaf *l, const struct account *a)
 {
-	const struct leaf_account *home = id_table_get(&l->all->accounts, a->id);
+	const struct leaf_account *home = id_table_get(&leaves_shared(l->all)->accounts, a->id);
 	const struct leaf *other;
 
 	if (home == NULL)
 		return (NULL);
-	LIST_FOREACH(other, &home->leaves, in_account)
-		if (other->is_dialled && other->remote != NULL && other->remote_account != NULL &&
-		    strcmp(other->link.cluster, l->link.cluster) == 0 &&
-		    (l->link.cluster[0] != '\0' || strcmp(other->link.name, l->link.name) == 0))
+	LIST_FOREACH(other, &leaf_roster(home)->leaves, in_account)
+		if (leaf_shown(other)->is_dialled && leaf_own(other)->remote != NULL &&
+		    leaf_shown(other)->remote_account != NULL &&
+		    strcmp(leaf_peer(other)->cluster, leaf_peer(l)->cluster) == 0 &&
+		    (leaf_peer(l)->cluster[0] != '\0' || strcmp(leaf_peer(other)->name, leaf_peer(l)->name) == 0))
 			break;
 	return (other);
 }
@@ -343,7 +345,8 @@ requester_at_hub(const struct leaf *l, const struct msg *m)
 	links_lock(l->all->links);
 	other = link_to_same_hub(l, a); /* it is dialled too, and so this worker's */
 	links_unlock(l->all->links);
-	return (other != NULL && strcmp(other->remote_account, a->name) != 0 ? other->remote_account : NULL);
+	return (other != NULL && strcmp(leaf_shown(other)->remote_account, a->name) != 0
+	    ? leaf_shown(other)->remote_account : NULL);
 }
 
 static ssize_t
@@ -358,7 +361,7 @@ write_as_account(struct leaf *l, const struct delivery *d, const char *account,
 	if (set_requester(&m, account, &body) != 0)
 		delivery_lost(d->w, d->publisher);
 	else
-		size = link_write_msg(&l->link, &copy, form);
+		size = link_write_msg(leaf_link(l), &copy, form);
 	if (copy.blob != NULL)
 		blob_drop(d->w->mem.blobs, copy.blob);
 	buf_free(&body);
@@ -369,15 +372,24 @@ write_as_account(struct leaf *l, const struct delivery *d, const char *account,
 static uint64_t
 peer_limit(const struct leaf *l)
 {
-	int64_t told = l->peer_max_payload;
+	int64_t told = leaf_own(l)->peer_max_payload;
 
 	return ((uint64_t)(told > 0 && told <= INT32_MAX ? told : leaf_options(l)->max_payload));
+}
+
+uint32_t
+leaf_line_max(const struct leaf *l)
+{
+	int64_t told = leaf_own(l)->peer_line_max;
+	uint32_t own = leaf_conn(l)->parser.line_max;
+
+	return (told > 0 && told < own ? (uint32_t)told : own);
 }
 
 static uint64_t
 peer_key(const struct leaf *l)
 {
-	return (keyed_hash(str_of(l->link.name)) + l->home->account->id);
+	return (keyed_hash(str_of(leaf_peer(l)->name)) + leaf_shown(l)->home->account->id);
 }
 
 void
@@ -385,26 +397,27 @@ leaf_learn_limit(struct leaf *l)
 {
 	uint64_t key;
 
-	if (l->home == NULL || l->peer_takes_large || l->largest_sent < 2)
+	if (leaf_shown(l)->home == NULL || leaf_own(l)->peer_takes_large || leaf_own(l)->largest_sent < 2)
 		return;
 	key = peer_key(l);
 	links_lock(l->all->links);
-	l->all->learned[key % LEAF_LEARNED_MAX] = (struct learned_limit){ .peer = key,
-		.max_payload = (int64_t)l->largest_sent - 1, .until = mono_add_ns(leaf_worker(l)->now, LEARNED_NS) };
+	leaves_shared(l->all)->learned[key % LEAF_LEARNED_MAX] = (struct learned_limit){ .peer = key,
+		.max_payload = (int64_t)leaf_own(l)->largest_sent - 1,
+		.until = mono_add_ns(leaf_worker(l)->now, LEARNED_NS) };
 	links_unlock(l->all->links);
-	conn_log(l->link.conn, LOG_LVL_WARN, "The other server has a smaller max_payload; "
-	    "its next connection gets no message of %zu bytes or more", l->largest_sent);
+	conn_log(leaf_conn(l), LOG_LVL_WARN, "The other server has a smaller max_payload; "
+	    "its next connection gets no message of %zu bytes or more", leaf_own(l)->largest_sent);
 }
 
 void
 leaf_recall_limit(struct leaf *l)
 {
 	uint64_t key = peer_key(l);
-	const struct learned_limit *known = &l->all->learned[key % LEAF_LEARNED_MAX];
+	const struct learned_limit *known = &leaves_shared(l->all)->learned[key % LEAF_LEARNED_MAX];
 
-	if (known->peer == key && !l->peer_takes_large && mono_before(leaf_worker(l)->now, known->until) &&
+	if (known->peer == key && !leaf_own(l)->peer_takes_large && mono_before(leaf_worker(l)->now, known->until) &&
 	    (uint64_t)known->max_payload < peer_limit(l))
-		l->peer_max_payload = known->max_payload;
+		leaf_own(l)->peer_max_payload = known->max_payload;
 }
 
 /* No client could have published more than our own limit.  A delivery may have come by a route. */
@@ -416,10 +429,12 @@ is_made_by_a_server(const struct leaf *l, const struct msg *m)
 	    m->body.n > (uint64_t)leaf_options(l)->max_payload);
 }
 
+/* A job may have gained a header before it returns. */
 static bool
-can_be_marked_large(const struct leaf *l, const struct msg *m)
+can_be_marked_large(const struct leaf *l, const struct delivery *d)
 {
-	return (l->peer_takes_large && m->body.n <= large_limit(peer_limit(l)) && is_made_by_a_server(l, m));
+	return (leaf_own(l)->peer_takes_large && d->msg->body.n <= large_limit(peer_limit(l)) &&
+	    (d->returns || is_made_by_a_server(l, d->msg)));
 }
 
 static bool
@@ -441,7 +456,7 @@ refuse_reply(struct leaf *l, const struct delivery *d)
 		.body = { error, sizeof(error) - sizeof("\r\n") } };
 	struct delivery copy = { .w = d->w, .account = d->account, .msg = &m, .queues = d->queues };
 
-	return (link_write_msg(&l->link, &copy, &plain));
+	return (link_write_msg(leaf_link(l), &copy, &plain));
 }
 
 /* The other server would close the connection for it.  A consumer's delivery stays unacknowledged,
@@ -457,22 +472,23 @@ ssize_t
 leaf_write_msg(struct delivery *d, struct sub *outlet)
 {
 	struct leaf *l = leaf_of(outlet->conn);
-	struct link_form form = plain;
+	struct link_form form = { .verb = plain.verb, .line_max = leaf_line_max(l),
+		.is_ticket_short = leaf_own(l)->takes_short_tickets };
 	const char *account;
 
 	if (d->msg->body.n > peer_limit(l)) {
-		if (!can_be_marked_large(l, d->msg))
+		if (!can_be_marked_large(l, d))
 			return (refuse_large(l, d));
 		form.large = true;
 	}
 	/* A search that went on without a ticket could circle. */
 	if (d->queues.n != 0 && !ticket_issue(l, d, &form.ticket) && d->search != NULL)
 		return (-1);
-	if (d->msg->body.n > l->largest_sent)
-		l->largest_sent = d->msg->body.n;
-	if (l->remote != NULL && d->msg->hdr != 0 &&
+	if (d->msg->body.n > leaf_own(l)->largest_sent)
+		leaf_own(l)->largest_sent = d->msg->body.n;
+	if (leaf_own(l)->remote != NULL && d->msg->hdr != 0 &&
 	    (d->msg->reply.n != 0 || d->account->id == ACCOUNT_SYSTEM) &&
 	    (account = requester_at_hub(l, d->msg)) != NULL)
 		return (write_as_account(l, d, account, &form));
-	return (link_write_msg(&l->link, d, &form));
+	return (link_write_msg(leaf_link(l), d, &form));
 }

@@ -14,17 +14,17 @@
 static void
 fail(struct leaf *l, enum reason reason, const char *what, struct str why)
 {
-	conn_log(l->link.conn, LOG_LVL_ERROR, "%s: " STR_FMT, what, STR_ARG(why));
-	conn_close(l->link.conn, reason);
+	conn_log(leaf_conn(l), LOG_LVL_ERROR, "%s: " STR_FMT, what, STR_ARG(why));
+	conn_close(leaf_conn(l), reason);
 }
 
 static void
 wait_for(struct leaf *l, enum leaf_phase phase, int64_t ns)
 {
-	l->phase = phase;
-	l->link.conn->kind = phase == LEAF_FIRST_INFO ? &leaf_kind : &leaf_http_kind;
-	l->greeting->head_seen = l->greeting->head_end = 0;
-	link_deadline(&l->link, ns);
+	leaf_own(l)->phase = phase;
+	leaf_conn(l)->kind = phase == LEAF_FIRST_INFO ? &leaf_kind : &leaf_http_kind;
+	leaf_own(l)->greeting->head_seen = leaf_own(l)->greeting->head_end = 0;
+	link_deadline(leaf_link(l), ns);
 }
 
 /* made: 0 if the request is whole. */
@@ -32,9 +32,9 @@ static void
 send_request(struct leaf *l, struct buf *request, int made)
 {
 	if (made == 0)
-		link_put(&l->link, buf_str(request));
+		link_put(leaf_link(l), buf_str(request));
 	else
-		conn_no_memory(l->link.conn, REASON_WRITE_ERROR, "an HTTP request");
+		conn_no_memory(leaf_conn(l), REASON_WRITE_ERROR, "an HTTP request");
 	buf_free(request);
 }
 
@@ -50,9 +50,9 @@ http_host(const struct remote *r, char out[LINK_ADDRESS_MAX])
 static void
 after_tls(struct leaf *l)
 {
-	const struct leaf_remote *config = l->remote->config;
-	struct ws_offer *offer = &l->greeting->offer;
-	struct server_url_parts url = remote_url_parts(l->remote);
+	const struct leaf_remote *config = leaf_own(l)->remote->config;
+	struct ws_offer *offer = &leaf_own(l)->greeting->offer;
+	struct server_url_parts url = remote_url_parts(leaf_own(l)->remote);
 	struct buf request = BUF_INIT(REQUEST_MAX);
 	char host[LINK_ADDRESS_MAX];
 
@@ -63,16 +63,16 @@ after_tls(struct leaf *l)
 	offer->mode = (struct ws_mode){ .deflate = config->ws_compression,
 		.unmasked = config->ws_no_masking };
 	send_request(l, &request,
-	    ws_leaf_request(offer, http_host(l->remote, host), url.path, url.query, &request));
+	    ws_leaf_request(offer, http_host(leaf_own(l)->remote, host), url.path, url.query, &request));
 	wait_for(l, LEAF_UPGRADE_RESPONSE, config->first_info_timeout);
 }
 
 static void
 after_proxy(struct leaf *l)
 {
-	const struct leaf_remote *config = l->remote->config;
+	const struct leaf_remote *config = leaf_own(l)->remote->config;
 
-	if (str_eq(remote_url_parts(l->remote).scheme, STR("wss")) ||
+	if (str_eq(remote_url_parts(leaf_own(l)->remote).scheme, STR("wss")) ||
 	    (config->tls != NULL && (config->tls->first || leaf_url_is_websocket(config->urls))))
 		leaf_start_tls(l, LEAF_FIRST_TLS);
 	else
@@ -98,7 +98,7 @@ add_proxy_login(struct buf *request, const struct leaf_remote *config)
 static void
 ask_proxy(struct leaf *l)
 {
-	const struct remote *r = l->remote;
+	const struct remote *r = leaf_own(l)->remote;
 	struct buf request = BUF_INIT(REQUEST_MAX);
 	int rc = buf_addf(&request, "CONNECT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: natsd\r\n",
 	    r->address, r->address);
@@ -111,7 +111,7 @@ ask_proxy(struct leaf *l)
 void
 leaf_transport_begin(struct leaf *l)
 {
-	struct str proxy = l->remote->config->proxy_url;
+	struct str proxy = leaf_own(l)->remote->config->proxy_url;
 
 	if (str_starts(proxy, STR("https:")))
 		leaf_start_tls(l, LEAF_PROXY_TLS);
@@ -131,8 +131,8 @@ terms_of(struct remote *r, bool to_proxy, struct err *e)
 	struct tls_context **context = to_proxy ? &r->proxy_tls : &r->tls;
 
 	if (options == NULL) {
-		options = r->all->w->settings->o.leaf.default_tls;
-		context = &r->all->default_tls;
+		options = leaves_settings(r->all)->o.leaf.default_tls;
+		context = &leaves_books(r->all)->default_tls;
 	}
 	if (*context == NULL)
 		*context = tls_context_new(options, e);
@@ -142,21 +142,21 @@ terms_of(struct remote *r, bool to_proxy, struct err *e)
 void
 leaf_start_tls(struct leaf *l, enum leaf_phase phase)
 {
-	struct remote *r = l->remote;
+	struct remote *r = leaf_own(l)->remote;
 	bool to_proxy = phase == LEAF_PROXY_TLS;
 	struct server_url proxy;
 	struct err e;
 	struct tls_terms terms = terms_of(r, to_proxy, &e);
 
-	conn_log(l->link.conn, LOG_LVL_DEBUG, "Starting TLS leafnode client handshake");
-	l->phase = phase;
+	conn_log(leaf_conn(l), LOG_LVL_DEBUG, "Starting TLS leafnode client handshake");
+	leaf_own(l)->phase = phase;
 	if (terms.context == NULL ||
 	    (to_proxy && server_url_parse(r->config->proxy_url, &proxy, &e) != 0)) {
 		fail(l, REASON_TLS_HANDSHAKE, "TLS leafnode handshake error", str_of(e.text));
 		return;
 	}
-	if (conn_tls_nest(l->link.conn))
-		opening_start_tls(l->link.conn, terms.context, terms.options, to_proxy ? proxy.host : r->tls_name);
+	if (conn_tls_nest(leaf_conn(l)))
+		opening_start_tls(leaf_conn(l), terms.context, terms.options, to_proxy ? proxy.host : r->tls_name);
 }
 
 /* The pinned certificates of the leaf port hold for hubs too. */
@@ -165,13 +165,13 @@ is_unpinned(const struct leaf *l)
 {
 	const struct tls_options *port = leaf_options(l)->leaf_tls;
 
-	return (port != NULL && port->npins != 0 && !tls_peer_pinned(l->link.conn->tls->peer, port));
+	return (port != NULL && port->npins != 0 && !tls_peer_pinned(leaf_conn(l)->tls->peer, port));
 }
 
 struct tls_terms
 leaf_dial_terms(const struct conn *c)
 {
-	struct remote *r = leaf_of(c)->remote;
+	struct remote *r = leaf_own(leaf_of(c))->remote;
 	struct str scheme = remote_url_parts(r).scheme;
 	struct err unused; /* without a context, no certificate passes */
 
@@ -181,28 +181,31 @@ leaf_dial_terms(const struct conn *c)
 }
 
 /* An image holds one layer of TLS, which is judged as the hub's. */
-bool
-leaf_transport_is_keepable(const struct leaf *l)
+enum keeping
+leaf_transport_keeping(const struct leaf *l)
 {
-	const struct leaf_remote *config = l->remote->config;
-	const struct conn *c = l->link.conn;
+	const struct leaf_remote *config = leaf_own(l)->remote->config;
+	const struct conn *c = leaf_conn(l);
 
-	return (!str_starts(config->proxy_url, STR("https:")) && (c->ws != NULL) == leaf_url_is_websocket(config->urls) &&
-	    (c->tls == NULL || !is_unpinned(l)));
+	if (str_starts(config->proxy_url, STR("https:")))
+		return (UNKEPT_TLS_PROXY);
+	if ((c->ws != NULL) != leaf_url_is_websocket(config->urls))
+		return (UNKEPT_LEAF_SETTINGS);
+	return (c->tls != NULL && is_unpinned(l) ? UNKEPT_PIN : KEEP_IT);
 }
 
 void
 leaf_tls_done(struct leaf *l)
 {
-	if (l->phase == LEAF_PROXY_TLS) {
+	if (leaf_own(l)->phase == LEAF_PROXY_TLS) {
 		ask_proxy(l);
 		return;
 	}
-	l->greeting->encrypted = true;
+	leaf_own(l)->greeting->encrypted = true;
 	if (is_unpinned(l))
 		fail(l, REASON_TLS_HANDSHAKE, "TLS leafnode handshake error",
 		    STR("certificate not pinned"));
-	else if (l->phase == LEAF_FIRST_TLS)
+	else if (leaf_own(l)->phase == LEAF_FIRST_TLS)
 		after_tls(l);
 	else
 		leaf_answer_first_info(l);
@@ -225,14 +228,14 @@ on_proxy_response(struct leaf *l, struct str head)
 static size_t
 on_upgrade_response(struct leaf *l, struct str head, struct str frames)
 {
-	struct ws_offer *offer = &l->greeting->offer;
+	struct ws_offer *offer = &leaf_own(l)->greeting->offer;
 	const char *why = ws_check_response(offer, head);
 
 	if (why != NULL) {
 		fail(l, REASON_READ_ERROR, "Error soliciting websocket connection", str_of(why));
 	} else {
-		conn_ws_begin_client(l->link.conn, offer->mode, frames);
-		wait_for(l, LEAF_FIRST_INFO, l->remote->config->first_info_timeout);
+		conn_ws_begin_client(leaf_conn(l), offer->mode, frames);
+		wait_for(l, LEAF_FIRST_INFO, leaf_own(l)->remote->config->first_info_timeout);
 	}
 	return (head.n + frames.n);
 }
@@ -245,11 +248,11 @@ size_t
 leaf_feed_http(struct conn *c, const uint8_t *p, size_t n, enum parser_end *end)
 {
 	struct leaf *l = leaf_of(c);
-	struct leaf_greeting *g = l->greeting;
+	struct leaf_greeting *g = leaf_own(l)->greeting;
 	struct str head = { (const char *)p, g->head_end };
 
 	*end = PARSER_PAUSED;
-	if (head.n != 0 && l->phase == LEAF_PROXY_RESPONSE)
+	if (head.n != 0 && leaf_own(l)->phase == LEAF_PROXY_RESPONSE)
 		return (on_proxy_response(l, head));
 	if (head.n != 0)
 		return (on_upgrade_response(l, head, (struct str){ head.p + head.n, n - head.n }));

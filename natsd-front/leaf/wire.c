@@ -14,7 +14,7 @@ static const struct json_field fields[] = {
 	FIELD(domain, STR), FIELD(gateway, STR), FIELD(remote_account, STR),
 	FIELD(compress_mode, STR), FIELD(deny_pub, STRS), FIELD(protocol, INT), FIELD(is_hub, BOOL),
 	FIELD(headers, BOOL), FIELD(isolate, BOOL), FIELD(natsd_max_payload, INT), FIELD(server_id, STR),
-	FIELD(natsd_trails, BOOL),
+	FIELD(natsd_trails, BOOL), FIELD(natsd_short_tickets, BOOL), FIELD(natsd_line_max, INT),
 };
 static const struct json_record record = JSON_RECORD("leafConnectInfo", fields);
 

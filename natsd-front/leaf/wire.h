@@ -13,7 +13,8 @@ struct leaf_connect { /* without the credentials, which are read like a client's
 	struct str version, name, lang, cluster, domain, gateway, remote_account, compress_mode, server_id;
 	struct json_strs deny_pub;
 	int64_t protocol, natsd_max_payload;
-	bool is_hub, headers, isolate, natsd_trails;
+	bool is_hub, headers, isolate, natsd_trails, natsd_short_tickets;
+	int64_t natsd_line_max;
 };
 
 /* leaf_connect_read - into a zeroed struct.  0; -1. */

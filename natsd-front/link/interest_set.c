@@ -128,7 +128,7 @@ adjust(uint64_t *count, int64_t delta)
 static struct interest_counts
 count(struct links *all, const struct interest_key *k, const struct interest_change *c, bool direct)
 {
-	struct id_table *set = make_set(&all->sets, k->account);
+	struct id_table *set = make_set(&links_interest(all)->sets, k->account);
 	struct entry *e = set != NULL ? make_entry(set, k) : NULL;
 	struct interest_counts after = { { 0 } };
 
@@ -170,7 +170,7 @@ defer(struct links *all, const struct interest_change *c)
 {
 	const struct str texts[] = { { (const char *)c, sizeof(*c) }, c->key.origin, c->key.subject, c->key.queue };
 	size_t n = texts[0].n + texts[1].n + texts[2].n + texts[3].n;
-	uint8_t *room = buf_room(&all->deferred, n);
+	uint8_t *room = buf_room(&links_interest(all)->deferred, n);
 	struct wr out;
 
 	if (room == NULL) {
@@ -180,7 +180,7 @@ defer(struct links *all, const struct interest_change *c)
 	out = wr_of(room, n);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		wr_bytes(&out, texts[i].p, texts[i].n);
-	all->deferred.len += n;
+	links_interest(all)->deferred.len += n;
 	links_wake(c->by, ROUTE_WORKER);
 }
 
@@ -189,9 +189,10 @@ tell_deferred(struct links *all)
 {
 	struct interest_change c;
 
-	if (all->deferred.len == 0)
+	if (links_interest(all)->deferred.len == 0)
 		return;
-	for (struct rd in = rd_of(all->deferred.data, all->deferred.len); rd_left(&in) > 0 && !all->w->stopping;) {
+	for (struct rd in = rd_of(links_interest(all)->deferred.data, links_interest(all)->deferred.len);
+	    rd_left(&in) > 0 && !all->w->stopping;) {
 		local_read(&in, &c, sizeof(c));
 		c.key.origin = rd_bytes(&in, c.key.origin.n);
 		c.key.subject = rd_bytes(&in, c.key.subject.n);
@@ -199,7 +200,7 @@ tell_deferred(struct links *all)
 		c.link = NULL;
 		tell(all, &c, false);
 	}
-	buf_free(&all->deferred);
+	buf_free(&links_interest(all)->deferred);
 }
 
 static void
@@ -274,7 +275,7 @@ add_to_exporters(struct links *all, const struct imports *imports, const struct 
 static void
 count_streams(struct links *all, struct account *a, const struct imports *imports, int64_t sign)
 {
-	const struct id_table *set = a != NULL ? id_table_get(&all->sets, a->id) : NULL;
+	const struct id_table *set = a != NULL ? id_table_get(&links_interest(all)->sets, a->id) : NULL;
 	const struct entry *e;
 
 	if (set == NULL || !imports_have_streams(imports, a))
@@ -322,7 +323,7 @@ interest_swap_imports(struct worker *w, struct account *importer, const struct i
 	links_lock(all);
 	count_imports(all, importer, to, 1);
 	count_imports(all, importer, from, -1);
-	*(importer != NULL ? &all->claimed_imports[importer->id] : &all->imports) = to;
+	*(importer != NULL ? &links_interest(all)->claimed_imports[importer->id] : &links_interest(all)->imports) = to;
 	links_unlock(all);
 }
 
@@ -346,7 +347,8 @@ interest_add(struct links *all, struct interest_change *c)
 		return;
 	links_lock(all);
 	apply(all, c, direct);
-	imports = all->claimed_imports != NULL ? all->claimed_imports[c->key.account->id] : all->imports;
+	imports = links_interest(all)->claimed_imports != NULL
+	    ? links_interest(all)->claimed_imports[c->key.account->id] : links_interest(all)->imports;
 	if (direct && imports != NULL)
 		add_to_exporters(all, imports, c);
 	links_unlock(all);
@@ -370,7 +372,8 @@ read_record(struct worker *w, struct rd *in)
 static void
 apply_records(struct links *all, struct worker *w)
 {
-	struct rd in = rd_of(all->batch.data + all->batch_at, all->batch.len - all->batch_at);
+	struct rd in = rd_of(links_interest(all)->batch.data + links_interest(all)->batch_at,
+	    links_interest(all)->batch.len - links_interest(all)->batch_at);
 	struct interest_change run = read_record(w, &in);
 
 	for (unsigned changes = 1; rd_left(&in) > 0 && changes < RECORDS_A_HOLD;) {
@@ -385,25 +388,25 @@ apply_records(struct links *all, struct worker *w)
 		}
 	}
 	interest_add(all, &run);
-	all->batch_at = all->batch.len - rd_left(&in);
+	links_interest(all)->batch_at = links_interest(all)->batch.len - rd_left(&in);
 }
 
 /* False: all batches up to that number are applied. */
 static bool
 apply_some(struct links *all, struct worker *w, uint64_t last)
 {
-	if (all->batches > last || (all->batches == last && !all->applying))
+	if (links_interest(all)->batches > last || (links_interest(all)->batches == last && !all->applying))
 		return (false);
 	if (!all->applying) {
 		all->applying = true;
-		all->batch = sub_log_take(w->shared->sub_log);
-		all->batch_at = 0;
-		all->batches++;
+		links_interest(all)->batch = sub_log_take(w->shared->sub_log);
+		links_interest(all)->batch_at = 0;
+		links_interest(all)->batches++;
 	}
-	if (all->batch_at < all->batch.len)
+	if (links_interest(all)->batch_at < links_interest(all)->batch.len)
 		apply_records(all, w);
-	if (all->batch_at == all->batch.len) {
-		buf_free(&all->batch);
+	if (links_interest(all)->batch_at == links_interest(all)->batch.len) {
+		buf_free(&links_interest(all)->batch);
 		all->applying = false;
 	}
 	return (true);
@@ -415,7 +418,7 @@ apply_log(struct links *all, struct worker *w)
 	uint64_t last;
 
 	links_lock(all);
-	last = all->batches + w->shared->sub_log->waiting;
+	last = links_interest(all)->batches + w->shared->sub_log->waiting;
 	while (apply_some(all, w, last)) {
 		if (!all->applying)
 			continue;
@@ -446,7 +449,7 @@ interest_walk(struct links *all, struct account *a,
 	const struct entry *e;
 
 	links_lock(all);
-	set = id_table_get(&all->sets, a->id);
+	set = id_table_get(&links_interest(all)->sets, a->id);
 	for (size_t at = 0; set != NULL && (e = id_table_next(set, &at)) != NULL;)
 		for (; e != NULL; e = e->next) {
 			struct interest_key key = key_of(a, e);
@@ -469,7 +472,7 @@ counts_in(const struct id_table *sets, const struct interest_key *k)
 struct interest_counts
 interest_get(struct links *all, const struct interest_key *k)
 {
-	return (counts_in(&all->sets, k));
+	return (counts_in(&links_interest(all)->sets, k));
 }
 
 uint64_t
@@ -493,10 +496,10 @@ interest_sum(const struct interest_counts *counts, unsigned sources)
 int
 interest_set_init(struct links *all)
 {
-	all->deferred = BUF_INIT(INT32_MAX);
+	all->unchecked_interest.deferred = BUF_INIT(INT32_MAX);
 	if (all->w->claimed_imports == NULL)
 		return (0);
-	return ((all->claimed_imports = calloc(ACCOUNTS_MAX, sizeof(struct imports *))) == NULL ? -1 : 0);
+	return ((all->unchecked_interest.claimed_imports = calloc(ACCOUNTS_MAX, sizeof(struct imports *))) == NULL ? -1 : 0);
 }
 
 static void
@@ -520,11 +523,11 @@ free_sets(struct id_table *sets)
 void
 interest_set_free(struct links *all)
 {
-	free_sets(&all->sets);
+	free_sets(&all->unchecked_interest.sets);
 	free_sets(&all->former);
-	buf_free(&all->batch);
-	buf_free(&all->deferred);
-	free(all->claimed_imports);
+	buf_free(&all->unchecked_interest.batch);
+	buf_free(&all->unchecked_interest.deferred);
+	free(all->unchecked_interest.claimed_imports);
 }
 
 /* ---- through a hand-over ---- */
@@ -566,7 +569,7 @@ void
 interest_set_pack(struct links *all, struct image_out *out)
 {
 	links_lock(all);
-	each_count(all, &all->sets, pack_count, out);
+	each_count(all, &links_interest(all)->sets, pack_count, out);
 	links_unlock(all);
 }
 
@@ -622,9 +625,9 @@ undo(void *difference, struct interest_change *c)
 	struct difference *d = difference;
 
 	if (c->key.origin.n != 0)
-		must_adjust(&d->all->sets, &c->key, c->source, -d->sign * c->delta);
+		must_adjust(&links_interest(d->all)->sets, &c->key, c->source, -d->sign * c->delta);
 	c->key.origin = STR_NONE;
-	must_adjust(&d->all->sets, &c->key, c->source, -d->sign * c->delta);
+	must_adjust(&links_interest(d->all)->sets, &c->key, c->source, -d->sign * c->delta);
 }
 
 static void
@@ -641,11 +644,11 @@ void
 interest_set_serve(struct links *all)
 {
 	struct difference gained = { .all = all, .other = &all->former, .sign = 1 };
-	struct difference lost = { .all = all, .other = &all->sets, .sign = -1 };
+	struct difference lost = { .all = all, .other = &links_interest(all)->sets, .sign = -1 };
 
 	apply_log(all, all->w);
 	links_lock(all);
-	each_count(all, &all->sets, note_surplus, &gained);
+	each_count(all, &links_interest(all)->sets, note_surplus, &gained);
 	each_count(all, &all->former, note_surplus, &lost);
 	each_count(all, &gained.surplus, undo, &gained);
 	each_count(all, &lost.surplus, undo, &lost);

@@ -86,7 +86,8 @@ make_rooms(struct links *all)
 		return (-1);
 	for (unsigned i = 0; i < n; i++)
 		all->rooms[i] = (struct link_room){ .queues = empty, .offered = empty, .arrived_ticket = empty,
-			.way_back = empty, .ticket = empty };
+			.way_back = empty, .ticket = empty, .sealed_reply = empty, .sealed_headers = empty,
+			.sent_way_back = empty };
 	return (0);
 }
 
@@ -99,6 +100,9 @@ free_rooms(struct links *all)
 		buf_free(&all->rooms[i].arrived_ticket);
 		buf_free(&all->rooms[i].way_back);
 		buf_free(&all->rooms[i].ticket);
+		buf_free(&all->rooms[i].sealed_reply);
+		buf_free(&all->rooms[i].sealed_headers);
+		buf_free(&all->rooms[i].sent_way_back);
 	}
 	free(all->rooms);
 }
@@ -125,10 +129,11 @@ links_new(struct worker *w, struct err *e)
 	all->w = w;
 	make_lock(all);
 	find_interfaces(&all->interfaces);
-	all->log_event =
+	links_books(all)->log_event =
 	    event_new(w->base, w->shared->sub_log->bell.wait, EV_READ | EV_PERSIST, on_log, all);
-	if (make_rooms(all) != 0 || interest_set_init(all) != 0 || all->log_event == NULL || event_add(all->log_event, NULL) != 0 ||
-	    (all->hosts = lookup_link_new(w->base, ask_for_lookup, w)) == NULL) {
+	if (make_rooms(all) != 0 || interest_set_init(all) != 0 || links_books(all)->log_event == NULL ||
+	    event_add(links_books(all)->log_event, NULL) != 0 ||
+	    (links_books(all)->hosts = lookup_link_new(w->base, ask_for_lookup, w)) == NULL) {
 		links_free(all);
 		return (NULL);
 	}
@@ -140,11 +145,11 @@ links_free(struct links *all)
 {
 	if (all == NULL)
 		return;
-	lookup_link_free(all->hosts);
-	if (all->log_event != NULL)
-		event_free(all->log_event);
+	lookup_link_free(links_books(all)->hosts);
+	if (links_books(all)->log_event != NULL)
+		event_free(links_books(all)->log_event);
 	interest_set_free(all);
-	id_table_free(&all->asking);
+	id_table_free(&links_books(all)->asking);
 	buf_free(&all->interfaces);
 	free_rooms(all);
 	pthread_mutex_destroy(&all->lock);
@@ -155,11 +160,13 @@ void
 links_lock(struct links *all)
 {
 	pthread_mutex_lock(&all->lock);
+	owner_note_lock(1);
 }
 
 void
 links_unlock(struct links *all)
 {
+	owner_note_lock(-1);
 	pthread_mutex_unlock(&all->lock);
 }
 

@@ -12,6 +12,7 @@
 
 #include "common/base/id_table.h"
 #include "common/text/server_url.h"
+#include "natsd-front/base/owner.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/net/lookup_link.h"
 
@@ -32,8 +33,25 @@ struct link_room { /* of one worker */
 	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
 	struct buf queues;		   /* of the message being delivered: an array of struct str */
 	struct buf offered, arrived_ticket, way_back; /* of the same message */
-	struct buf ticket;			      /* of the one being sent */
+	struct buf ticket, sealed_reply, sealed_headers, sent_way_back; /* of the one being sent */
 	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
+};
+
+struct links_books { /* ROUTE_WORKER's */
+	struct event *log_event;
+	struct lookup_link *hosts;
+	uint64_t last_id;      /* of a request in `asking` */
+	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
+	struct id_table asking; /* dial.c: those that wait for its socket, by token */
+};
+
+struct links_interest { /* interest_set.c, under the lock */
+	struct id_table sets; /* by account number */
+	const struct imports *imports, **claimed_imports; /* those of ROUTE_WORKER, which the set follows */
+	struct buf batch;    /* taken from the sub_log */
+	size_t batch_at;     /* what is applied of it */
+	uint64_t batches;    /* how many were taken */
+	struct buf deferred; /* changes that the observers on ROUTE_WORKER have not seen */
 };
 
 struct links {
@@ -45,25 +63,17 @@ struct links {
 
 	bool is_inheriting;	/* an image is being unpacked, so no worker runs and the links are told nothing */
 	struct id_table former; /* meanwhile: like `sets`, what the previous front had told them */
+	atomic_uint unconfirmed, lost; /* inherited links (pause.h) */
 
-	/* ROUTE_WORKER only */
-	struct event *log_event;
-	struct lookup_link *hosts;
-	uint64_t last_id;      /* of a request in `asking` */
-	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
-	struct id_table asking; /* dial.c: those that wait for its socket, by token */
-
-	/* interest_set.c */
 	struct interest_observer *_Atomic observers;
 	atomic_uint observed; /* the sources of all observers */
-	pthread_mutex_t lock; /* guards the rest */
-	struct id_table sets; /* by account number */
-	const struct imports *imports, **claimed_imports; /* those of ROUTE_WORKER, which the set follows */
-	struct buf batch;    /* taken from the sub_log */
-	size_t batch_at;     /* what is applied of it */
-	uint64_t batches;    /* how many were taken */
-	struct buf deferred; /* changes that the observers on ROUTE_WORKER have not seen */
+	pthread_mutex_t lock;
+	struct links_books unchecked_books;
+	struct links_interest unchecked_interest;
 };
+
+#define links_books(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_books)
+#define links_interest(all) OWNED(owner_has_lock(), (all)->unchecked_interest)
 
 /* links_new - before the sandbox and the threads, or on its worker.  NULL: the reason.
  * links_free - after routes, leaf nodes and gateways, and before the worker.  NULL is fine. */

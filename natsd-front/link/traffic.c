@@ -107,7 +107,8 @@ subscribe(struct server_link *l, struct account *a, const struct link_sub *line,
 		s->rank = l->rank;
 	else if (sub_is_of_leaf(s))
 		s->filter = l->filter;
-	atomic_init(&s->weight, line->weight);
+	s->node.place = (uint8_t)remote_place(s);
+	atomic_init(&s->node.extra_weight, (uint32_t)line->weight - 1);
 	if (trie_insert(a->trie, &s->node, sub_subject(s), sub_queue(s)) != 0) {
 		sub_map_remove(&c->subs, s);
 		sub_free(s);
@@ -129,9 +130,19 @@ unsubscribe(struct server_link *l, struct sub *s)
 	if (s->source == INTEREST_GATEWAY)
 		s->account->gateway_subs--;
 	trie_remove(s->account->trie, &s->node);
-	report(l, s, -(int64_t)s->weight);
+	report(l, s, -(int64_t)sub_weight(s));
 	w->hooks->interest_changed(w, s->account, sub_subject(s), false);
 	sub_retire(w->shared->qsbr, s);
+}
+
+static void
+reweigh(const struct server_link *l, struct sub *s, uint64_t weight)
+{
+	int64_t delta = (int64_t)(weight - sub_weight(s));
+
+	if (delta != 0)
+		trie_reweigh(s->account->trie, &s->node, (uint32_t)weight - 1);
+	report(l, s, delta);
 }
 
 /* A line feed, which no key holds, separates an origin from the key.  Empty: no memory. */
@@ -162,7 +173,7 @@ link_apply_sub(struct server_link *l, struct account *a, const struct link_sub *
 	else if (s != NULL && line->weight == 0)
 		unsubscribe(l, s);
 	else if (s != NULL)
-		report(l, s, (int64_t)(line->weight - atomic_exchange(&s->weight, line->weight)));
+		reweigh(l, s, line->weight);
 	else if (line->weight != 0 && !subject_valid_sub(line->subject))
 		conn_err(c, "Invalid Subscription");
 	else if (sid.n == 0 || (line->weight != 0 && a != NULL && !subscribe(l, a, line, sid)))
@@ -178,7 +189,7 @@ link_report_subs(struct server_link *l)
 	l->reported |= missing;
 	for (size_t at = 0; missing != 0 && (s = id_table_next(&l->conn->subs, &at)) != NULL;)
 		if ((missing & INTEREST_BIT(s->source)) != 0)
-			report(l, s, (int64_t)s->weight);
+			report(l, s, (int64_t)sub_weight(s));
 }
 
 void
@@ -242,17 +253,18 @@ link_write_sub(struct server_link *l, const char *verb, const struct link_sub *s
 /* ---- messages ---- */
 
 /* "subject", "subject reply", "subject + reply queue..." or "subject | queue...".  What is left of
- * the words are the queue groups. */
+ * the words are the queue groups.  *ticket gets any text that follows the "+" or "|" in its word. */
 static bool
-read_subjects(struct msg *m, struct str *words)
+read_subjects(struct msg *m, struct str *words, struct str *ticket)
 {
 	m->subject = parser_word(words);
 	m->reply = parser_word(words);
-	if (words->n == 0)
-		return (m->subject.n != 0);
-	if (str_eq(m->reply, STR("+")))
+	if (words->n == 0 || m->reply.n == 0)
+		return (m->subject.n != 0 && words->n == 0);
+	*ticket = (struct str){ m->reply.p + 1, m->reply.n - 1 };
+	if (m->reply.p[0] == '+')
 		m->reply = parser_word(words);
-	else if (str_eq(m->reply, STR("|")))
+	else if (m->reply.p[0] == '|')
 		m->reply.n = 0;
 	else
 		return (false);
@@ -344,7 +356,7 @@ count_received(struct conn *c, const struct parser_pub *p)
 bool
 link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words, struct link_msg *m)
 {
-	struct str rest = p->subject;
+	struct str rest = p->subject, ticket = STR_NONE;
 	struct conn *c = l->conn;
 
 	m->msg = (struct msg){ .source = c->kind->source, .body = p->body, .hdr = p->hdr,
@@ -352,12 +364,13 @@ link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words,
 	m->origin = (struct msg_origin){ .link = l };
 	m->origin.cluster = (words & LINK_ORIGIN) != 0 ? parser_word(&rest) : leaf_cluster(l);
 	m->account_name = (words & LINK_ACCOUNT) != 0 ? parser_word(&rest) : STR_NONE;
-	if (!read_subjects(&m->msg, &rest)) {
+	if (!read_subjects(&m->msg, &rest, &ticket) || (ticket.n != 0 && !(is_leaf(l) && link_knows_trails(l)))) {
 		conn_close(c, REASON_PROTOCOL);
 		return (false);
 	}
 	m->received_as = m->msg.subject;
-	m->groups = m->ticket = STR_NONE;
+	m->groups = STR_NONE;
+	m->ticket = ticket.n != 0 ? decode_mark(ticket, &links_room(c->worker)->arrived_ticket) : STR_NONE;
 	m->returns = false;
 	count_received(c, p);
 	return (rest.n == 0 || link_read_queues(l, rest, m));
@@ -437,7 +450,7 @@ deliver_traced(struct conn *c, struct account *a, struct link_msg *arrived)
 	bool taken;
 
 	if (msg_trace_begin(c, a, (struct str){ m->body.p, m->hdr }, received_as, (uint32_t)m->body.n,
-		&m->trace) == MSG_TRACE_DROP)
+		arrived->returns, &m->trace) == MSG_TRACE_DROP)
 		return (true);
 	if (c->kind->source == MSG_FROM_LEAF && !str_eq(received_as, msg_to(m)))
 		msg_trace_mapped(m->trace, msg_to(m));
@@ -489,37 +502,51 @@ put_reply(char *p, const struct msg *m, struct str prefix)
 int
 link_put_reply(struct buf *to, const struct msg *m)
 {
-	char *length = (char *)buf_room(to, 2 + REPLY_PREFIX_BYTES + m->reply.n + 1 + m->subject.n);
-	struct wr out;
-	size_t n;
+	char *blank;
 
-	if (length == NULL)
+	to->len = 0;
+	if ((blank = (char *)buf_room(to, 1 + REPLY_PREFIX_BYTES + m->reply.n + 1 + m->subject.n)) == NULL)
 		return (-1);
-	/* The length overwrites the blank before the word. */
-	n = m->reply.n == 0 ? 0 : (size_t)(put_reply(length + 1, m, STR_NONE) - (length + 2));
-	out = wr_of(length, 2);
-	wr_u16(&out, (uint16_t)n);
-	to->len += 2 + n;
-	return (n > UINT16_MAX ? -1 : 0);
+	to->len = (size_t)(put_reply(blank, m, STR_NONE) - blank);
+	if (to->len != 0)
+		buf_drop_front(to, 1);
+	return (0);
+}
+
+/* Empty: the way back needs none, or there is no memory. */
+static struct str
+with_headers(struct worker *w, struct str way_back, struct str headers)
+{
+	struct buf *room = &links_room(w)->sent_way_back;
+	struct way_back way;
+
+	if (!way_back_read(way_back, &way) || way.ticket.n == 0)
+		return (STR_NONE);
+	way.headers = headers;
+	return (way_back_write(&way, room) == 0 ? buf_str(room) : STR_NONE);
 }
 
 /* What lets a job return: a ticket on a leaf connection, and else its way back.  May be empty. */
 static struct str
-means_of_return(const struct server_link *l, const struct delivery *d, const struct link_form *f)
+means_of_return(const struct server_link *l, const struct delivery *d, const struct link_form *f, struct str dropped)
 {
 	const struct msg_origin *from = d->msg->origin;
+	size_t most = l->conn->parser.line_max / 2;
+	struct str whole;
 
 	if (d->queues.n == 0 || from == NULL || is_leaf(l) || !link_knows_trails(l))
 		return (f->ticket);
-	return (from->way_back.n <= l->conn->parser.line_max / 2 ? from->way_back : STR_NONE);
+	whole = dropped.n != 0 ? with_headers(d->w, from->way_back, dropped) : STR_NONE;
+	if (whole.n != 0 && whole.n <= most)
+		return (whole);
+	return (from->way_back.n <= most ? from->way_back : STR_NONE);
 }
 
 static char *
-put_means_of_return(char *p, const struct link_form *f, struct str means)
+put_base64(char *p, struct str bytes)
 {
-	p = put_word(p, f->ticket.n != 0 ? STR(WAY_TICKET_MARK) : STR(WAY_BACK_MARK));
-	base64_encode_url((const uint8_t *)means.p, means.n, p);
-	return (p + BASE64_URL_TEXT(means.n) - 1);
+	base64_encode_url((const uint8_t *)bytes.p, bytes.n, p);
+	return (p + BASE64_URL_TEXT(bytes.n) - 1);
 }
 
 static char *
@@ -532,9 +559,11 @@ put_line(char *p, const struct delivery *d, const struct link_form *f, struct st
 	p = put_word(put_word(put_word(p, f->origin), f->account), msg_to(d->msg));
 	if (d->queues.n != 0 || marked || f->large)
 		p = put_word(p, d->msg->reply.n != 0 ? STR("+") : STR("|"));
+	if (means.n != 0 && f->is_ticket_short)
+		p = put_base64(p, means);
 	p = put_word(put_reply(p, d->msg, f->reply_prefix), d->queues);
-	if (means.n != 0)
-		p = put_means_of_return(p, f, means);
+	if (means.n != 0 && !f->is_ticket_short)
+		p = put_base64(put_word(p, f->ticket.n != 0 ? STR(WAY_TICKET_MARK) : STR(WAY_BACK_MARK)), means);
 	if (marked)
 		p = put_word(p, STR(DENIED_MARK));
 	if (f->large)
@@ -550,14 +579,14 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 	const struct msg *m = d->msg;
 	struct conn *c = l->conn;
 	size_t skipped = (c->flags & CONN_HEADERS) != 0 ? 0 : m->hdr, size = m->body.n - skipped;
-	struct str means = means_of_return(l, d, f);
+	struct str means = means_of_return(l, d, f, (struct str){ m->body.p, skipped });
 	size_t line_max = sizeof("HMSG    + @  " DENIED_MARK LINK_LARGE_MARK) + f->origin.n +
 	    f->account.n + m->subject.n + m->to.n + REPLY_PREFIX_BYTES + m->reply.n + MSG_LINE_MAX(d->queues.n) +
 	    (means.n == 0 ? 0 : sizeof(WAY_TICKET_MARK) + BASE64_URL_TEXT(means.n));
 	bool shared = size >= MSG_SHARE_MIN && delivery_share(d);
 	char *start, *p;
 
-	if (line_max > c->parser.line_max) { /* the other server would close the link */
+	if (line_max > (f->line_max != 0 ? f->line_max : c->parser.line_max)) { /* the other server would close the link */
 		discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m->subject);
 		return (-1);
 	}
