@@ -161,6 +161,15 @@ trie_remove(struct trie *t, struct trie_sub *sub)
 	pthread_mutex_unlock(&t->lock);
 }
 
+void
+trie_reweigh(struct trie *t, struct trie_sub *sub, uint32_t extra_weight)
+{
+	pthread_mutex_lock(&t->lock);
+	atomic_store_explicit(&sub->extra_weight, extra_weight, memory_order_relaxed);
+	bump(t, sub->node);
+	pthread_mutex_unlock(&t->lock);
+}
+
 int
 trie_match(struct trie *t, struct str subject, struct trie_result *out)
 {
@@ -185,6 +194,7 @@ trie_result_free(struct trie_result *r)
 {
 	free(r->subs);
 	free(r->queues);
+	free(r->sums);
 	free(r->found);
 	*r = (struct trie_result){ .subs = NULL };
 }
@@ -612,6 +622,42 @@ compare_groups(const void *a, const void *b)
 	return (memcmp(x->p, y->p, x->n));
 }
 
+static void
+swap_subs(struct trie_sub **subs, uint32_t a, uint32_t b)
+{
+	struct trie_sub *was = subs[a];
+
+	subs[a] = subs[b];
+	subs[b] = was;
+}
+
+static void
+place_members(struct trie_sub **members, struct trie_queue *q)
+{
+	uint32_t end = 0;
+
+	for (unsigned place = 0; place < TRIE_PLACES; place++) {
+		for (uint32_t i = end; i < q->n; i++)
+			if (members[i]->place == place)
+				swap_subs(members, i, end++);
+		q->ends[place] = end;
+	}
+}
+
+static int
+sum_weights(struct trie_result *out)
+{
+	uint64_t sum = 0;
+
+	if (out->total > out->plain && ARRAY_RESERVE(out->sums, out->sums_size, out->total - out->plain) != 0)
+		return (-1);
+	for (uint32_t i = out->plain; i < out->total; i++) {
+		sum += 1 + (uint64_t)atomic_load_explicit(&out->subs[i]->extra_weight, memory_order_relaxed);
+		out->sums[i - out->plain] = sum;
+	}
+	return (0);
+}
+
 /* Names are unique within one node; sorting brings equal ones of several nodes together. */
 static int
 join_groups(struct trie_result *out, bool several_nodes)
@@ -636,7 +682,9 @@ join_groups(struct trie_result *out, bool several_nodes)
 			queue = NULL;
 		}
 	}
-	return (0);
+	for (i = 0; i < out->nqueues; i++)
+		place_members(out->subs + out->queues[i].first, &out->queues[i]);
+	return (sum_weights(out));
 }
 
 /*

@@ -32,6 +32,8 @@ struct trie;
 struct trie_node;
 struct trie_group;
 
+#define TRIE_PLACES 5 /* a match sorts the members of a group by place, so that a reader can draw from some */
+
 /* Embedded first in whatever subscribes.  Written by the trie only, under its mutex.  One that was
  * removed may stand in a reader's hand: it is not inserted again before its grace period is over. */
 struct trie_sub {
@@ -39,7 +41,9 @@ struct trie_sub {
 	struct trie_sub *prev;
 	struct trie_node *node;	  /* NULL: not in a trie */
 	struct trie_group *group; /* NULL: a plain subscription */
-	uint32_t weight;	  /* of a remote queue subscription; local ones 1 */
+	/* The subscriber sets these before trie_insert: */
+	_Atomic uint32_t extra_weight; /* a member counts for one more than this */
+	uint8_t place;		       /* below TRIE_PLACES */
 };
 
 /* A match.  Arrays belong to the result; the subscriptions in them are borrowed (see qsbr). */
@@ -47,6 +51,7 @@ struct trie_queue {
 	struct str name; /* borrowed from the trie */
 	uint32_t first;	 /* members are subs[first .. first + n) of the result */
 	uint32_t n;
+	uint32_t ends[TRIE_PLACES]; /* how many of them have that place or a lower one */
 };
 
 struct trie_result {
@@ -55,7 +60,8 @@ struct trie_result {
 	uint32_t total;
 	struct trie_queue *queues;
 	uint32_t nqueues;
-	uint32_t subs_size, queues_size; /* allocated */
+	uint64_t *sums; /* [total - plain]: the weight of each member, with all before it in `subs` */
+	uint32_t subs_size, queues_size, sums_size; /* allocated */
 
 	struct trie_group **found; /* scratch of trie_match: groups before they are joined */
 	uint32_t nfound, found_size;
@@ -77,6 +83,9 @@ void trie_free(struct trie *);	      /* all subscriptions were removed; no reade
 int trie_insert(struct trie *, struct trie_sub *, struct str subject, struct str queue);
 void trie_remove(struct trie *, struct trie_sub *);
 
+/* trie_reweigh - changes extra_weight of one that is in the trie, for later matches.  Any thread. */
+void trie_reweigh(struct trie *, struct trie_sub *, uint32_t extra_weight);
+
 /*
  * trie_match - all that a literal subject reaches, into `out`, whose arrays are reused and grown.
  * Same-named groups of several nodes are joined.  A subject with an empty token reaches nothing.
@@ -84,6 +93,13 @@ void trie_remove(struct trie *, struct trie_sub *);
  */
 int trie_match(struct trie *, struct str subject, struct trie_result *out);
 void trie_result_free(struct trie_result *);
+
+/* trie_weight_before - of the members in subs[plain .. at). */
+static inline uint64_t
+trie_weight_before(const struct trie_result *r, uint32_t at)
+{
+	return (at > r->plain ? r->sums[at - r->plain - 1] : 0);
+}
 
 /* trie_has - whether anything at all would match: no allocation.  Reader, online. */
 bool trie_has(struct trie *, struct str subject);

@@ -17,7 +17,7 @@ _Static_assert(RESULT_SUBS_MAX * sizeof(void *) * 4 <= HELD_BYTES_MAX,
     "a few of the largest results fit");
 
 /*
- * One block an entry: this, then the subscriptions, the queues, the subject.
+ * One block an entry: this, then the sums, the subscriptions, the queues, the subject.
  */
 struct entry {
 	uint64_t hash;
@@ -317,7 +317,7 @@ fits(const struct trie_result *r, struct str subject)
 static size_t
 block_bytes(const struct trie_result *r, struct str subject)
 {
-	return (sizeof(struct entry) + r->total * sizeof(*r->subs) +
+	return (sizeof(struct entry) + (r->total - r->plain) * sizeof(*r->sums) + r->total * sizeof(*r->subs) +
 	    r->nqueues * sizeof(*r->queues) + subject.n);
 }
 
@@ -388,17 +388,21 @@ place(struct trie_cache *c, struct set *set, uint64_t hash, size_t bytes)
 static void
 fill(struct entry *e, const struct trie_result *r, struct str subject)
 {
-	struct trie_sub **subs = (struct trie_sub **)(e + 1);
+	uint32_t members = r->total - r->plain;
+	uint64_t *sums = (uint64_t *)(e + 1);
+	struct trie_sub **subs = (struct trie_sub **)(sums + members);
 	struct trie_queue *queues = (struct trie_queue *)(subs + r->total);
 	char *text = (char *)(queues + r->nqueues);
 
+	if (members > 0)
+		memcpy(sums, r->sums, members * sizeof(*sums));
 	if (r->total > 0)
 		memcpy(subs, r->subs, r->total * sizeof(*subs));
 	if (r->nqueues > 0)
 		memcpy(queues, r->queues, r->nqueues * sizeof(*queues));
 	memcpy(text, subject.p, subject.n);
 	e->result = (struct trie_result){ .subs = subs, .plain = r->plain, .total = r->total,
-	    .queues = queues, .nqueues = r->nqueues };
+	    .queues = queues, .nqueues = r->nqueues, .sums = sums };
 	e->subject = text;
 	e->subject_n = (uint16_t)subject.n;
 }

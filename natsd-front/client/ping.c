@@ -75,7 +75,7 @@ client_ping_due(struct conn *c)
 	int64_t interval = conn_listener(c)->o.ping_interval_ns;
 
 	conn_log(c, LOG_LVL_DEBUG, "Client Ping Timer");
-	if (throttle_held_within(c, interval)) {
+	if (throttle_held_within(c, interval) || (c->paused & CONN_PAUSE_STALL) != 0) {
 		/* Its PONG would wait behind its messages, and a PING resets a socket that was closed. */
 		c->pings_out = 0;
 		ping_again(c, c->worker->now, interval);

@@ -268,7 +268,7 @@ publish_asked(struct conn *c, const struct parser_pub *sent, const struct parser
 	struct str headers = { sent->body.p, sent->hdr };
 	struct msg_trace *t;
 	enum msg_trace_start start =
-	    msg_trace_begin(c, c->account, headers, sent->subject, sent->size, &t);
+	    msg_trace_begin(c, c->account, headers, sent->subject, sent->size, false, &t);
 
 	if (start == MSG_TRACE_DROP)
 		return;

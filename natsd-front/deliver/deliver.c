@@ -236,6 +236,7 @@ deliver(struct worker *w, struct account *a, const struct msg *m, struct conn *p
 	}
 	if (r->total == 0)
 		return (DELIVER_NOBODY);
+	w->asked |= m->reply.n != 0;
 	delivery_begin(&d, w, a, m, publisher);
 	taken = deliver_plain(&d, r);
 	for (uint32_t i = 0; i < r->nqueues && !d.meets_import; i++)

@@ -105,6 +105,16 @@ remote_tier(const struct sub *s)
 	return (RANK(sub_is_of_leaf(s) ? TIER_LEAF : TIER_ROUTED_LEAF, 0));
 }
 
+enum place
+remote_place(const struct sub *s)
+{
+	if (s->source == INTEREST_ROUTE)
+		return (PLACE_ROUTE);
+	if (s->source == INTEREST_GATEWAY)
+		return (PLACE_GATEWAY);
+	return (sub_is_of_leaf(s) ? PLACE_LEAF : PLACE_ROUTED_LEAF);
+}
+
 uint64_t
 remote_rank(const struct delivery *d, const struct sub *s)
 {

@@ -198,7 +198,7 @@ external_dest(const struct conn *c, struct account *account, struct str *dest, c
 
 static enum msg_trace_start
 begin(struct conn *c, struct account *a, struct trace_request *r, struct str subject, uint32_t size,
-    struct msg_trace **t)
+    bool was_permitted, struct msg_trace **t)
 {
 	struct str dest = r->dest;
 	enum msg_trace_start start;
@@ -219,7 +219,7 @@ begin(struct conn *c, struct account *a, struct trace_request *r, struct str sub
 		    "Destination %s is not valid, won't be able to trace events", quoted);
 		return (r->only ? MSG_TRACE_DROP : MSG_TRACE_NOT);
 	}
-	if (!may_trace_to(c, a, dest)) {
+	if (!was_permitted && !may_trace_to(c, a, dest)) {
 		if ((c->flags & CONN_SERVER) == 0)
 			conn_errf(c, "Permissions Violation for Publish to %s", quoted);
 		conn_log(c, LOG_LVL_ERROR, "Publish Violation - Subject %s", quoted);
@@ -235,7 +235,7 @@ begin(struct conn *c, struct account *a, struct trace_request *r, struct str sub
 
 enum msg_trace_start
 msg_trace_begin(struct conn *c, struct account *a, struct str headers, struct str subject,
-    uint32_t size, struct msg_trace **t)
+    uint32_t size, bool was_permitted, struct msg_trace **t)
 {
 	struct trace_request r;
 	enum msg_trace_start start = MSG_TRACE_NOT;
@@ -243,7 +243,7 @@ msg_trace_begin(struct conn *c, struct account *a, struct str headers, struct st
 	*t = NULL;
 	switch (trace_request_read(&r, headers)) {
 	case 1:
-		start = begin(c, a, &r, subject, size, t);
+		start = begin(c, a, &r, subject, size, was_permitted, t);
 		break;
 	case -1:
 		conn_log(c, LOG_LVL_ERROR, "No memory to trace a message");
@@ -263,7 +263,7 @@ msg_trace_refused(struct conn *c, struct str headers, struct str subject, uint32
 
 	if (!trace_request_likely(headers))
 		return;
-	msg_trace_begin(c, c->account, headers, subject, size, &t);
+	msg_trace_begin(c, c->account, headers, subject, size, false, &t);
 	msg_trace_ingress_error(t, why);
 	msg_trace_done(c->worker, t);
 }

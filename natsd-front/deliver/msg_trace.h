@@ -36,9 +36,10 @@ enum msg_trace_start {
 };
 
 /* msg_trace_begin - a message with these headers; size: headers and payload.  Says to the
- * client and the log what is to be said. */
+ * client and the log what is to be said.  was_permitted: the connection only returns the message,
+ * so its own permissions do not count. */
 enum msg_trace_start msg_trace_begin(struct conn *, struct account *, struct str headers,
-    struct str subject, uint32_t size, struct msg_trace **t);
+    struct str subject, uint32_t size, bool was_permitted, struct msg_trace **t);
 
 /* msg_trace_refused - a message that is refused before it is whole; headers: what of them is there.
  * Its event says why. */

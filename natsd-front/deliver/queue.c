@@ -10,6 +10,11 @@
 #include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
+#define MEMBERS_A_DRAW 4u /* so that draws in vain cost less than ranking all members */
+#define CLAIM_RANKED_MAX 16u /* links; of more, one is taken as a sample */
+
+_Static_assert(PLACE_GATEWAY < TRIE_PLACES, "a match knows each place");
+
 struct group {
 	const struct trie_result *match;
 	const struct trie_queue *queue;
@@ -162,24 +167,113 @@ offer_by_rank(struct delivery *d, const struct group *g, const struct sub *tried
 	return (result);
 }
 
-/* Without links, a random member is nearly always of the best rank, so a large group costs no more than a small one. */
+struct span { /* of a group's members */
+	uint32_t from, to;
+	uint64_t rank; /* no member has a better one */
+};
+
+/* The members that come first, unless they cannot have the job.  Empty: all lie behind gateways, which have one each. */
+static struct span
+best_span(const struct delivery *d, const struct group *g)
+{
+	const uint32_t *ends = g->queue->ends;
+	uint32_t local = ends[PLACE_LOCAL];
+	bool uses_routes = ends[PLACE_ROUTE] > local && remote_is_on_path(d, member(g, local));
+
+	if (local > 0 || uses_routes)
+		return ((struct span){ 0, uses_routes ? ends[PLACE_ROUTE] : local, RANK(TIER_CLUSTER, 0) });
+	if (ends[PLACE_LEAF] > ends[PLACE_ROUTE])
+		return ((struct span){ ends[PLACE_ROUTE], ends[PLACE_LEAF], RANK(TIER_LEAF, 0) });
+	return ((struct span){ ends[PLACE_LEAF], ends[PLACE_ROUTED_LEAF], RANK(TIER_ROUTED_LEAF, 0) });
+}
+
+static uint64_t
+weight_before(const struct group *g, uint32_t i)
+{
+	return (trie_weight_before(g->match, g->queue->first + i));
+}
+
+/* By weight.  The span is not empty. */
+static struct sub *
+draw_in(struct worker *w, const struct group *g, struct span s)
+{
+	uint64_t before = weight_before(g, s.from), weight = weight_before(g, s.to) - before;
+	uint32_t drawn = worker_random(w, weight < UINT32_MAX ? (uint32_t)weight : UINT32_MAX);
+
+	if (weight == s.to - s.from)
+		return (member(g, s.from + drawn));
+	while (s.to - s.from > 1) {
+		uint32_t middle = s.from + (s.to - s.from) / 2;
+
+		if (weight_before(g, middle) > before + drawn)
+			s.to = middle;
+		else
+			s.from = middle;
+	}
+	return (member(g, s.from));
+}
+
+/*
+ * A random member of the best span is nearly always of its rank, so a large group costs no more than a small one.
+ * Drawing again after one that is not leaves the others their shares.  NULL: all members have to be ranked.
+ */
+static struct sub *
+guess_member(const struct delivery *d, const struct group *g)
+{
+	struct span span;
+
+	if (d->search != NULL || d->msg->far)
+		return (NULL);
+	span = best_span(d, g);
+	for (uint32_t draws = (span.to - span.from + MEMBERS_A_DRAW - 1) / MEMBERS_A_DRAW; draws > 0; draws--) {
+		struct sub *s = draw_in(d->w, g, span);
+
+		if (rank_of(d, g, s) == span.rank)
+			return (s);
+	}
+	return (NULL);
+}
+
 enum offer
 queue_offer(struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
 {
 	const struct group g = { r, q };
-	struct sub *first = NULL;
+	struct sub *first = guess_member(d, &g);
 	enum offer result;
 
 	if (d->search != NULL && d->search->round == ROUND_LINKS)
 		trail_note_members(d, r, q);
-	if (d->search == NULL && d->w->shared->links == NULL) {
-		first = member(&g, worker_random(d->w, q->n));
-		if (first->kind == SUB_REMOTE || local_rank(d, first) != RANK(TIER_CLUSTER, 0))
-			first = NULL;
-		else if ((result = offer_to(d, first)) != OFFER_REFUSED)
-			return (result);
-	}
+	if (first != NULL && (result = offer_to(d, first)) != OFFER_REFUSED)
+		return (result);
 	return (offer_by_rank(d, &g, first));
+}
+
+/*
+ * The members in the cluster are taken to be of the best rank, and so are those on many links if one of them is.
+ * In a search the ranks change with each round, so all members count.
+ */
+struct queue_claim
+queue_claim_of(const struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
+{
+	const struct group g = { r, q };
+	struct queue_claim best = { RANK_NEVER, 0 };
+	struct span span;
+
+	if (d->search != NULL)
+		return ((struct queue_claim){ RANK(TIER_CLUSTER, 0), q->n });
+	span = best_span(d, &g);
+	if (span.rank == RANK(TIER_CLUSTER, 0) ||
+	    (span.to - span.from > CLAIM_RANKED_MAX && guess_member(d, &g) != NULL))
+		best = (struct queue_claim){ span.rank, weight_before(&g, span.to) - weight_before(&g, span.from) };
+	for (uint32_t i = best.weight == 0 || d->msg->far ? q->ends[PLACE_ROUTE] : q->n; i < q->n; i++) {
+		uint64_t rank = rank_of(d, &g, member(&g, i));
+
+		if (rank < best.rank)
+			best = (struct queue_claim){ rank, 0 };
+		if (rank == best.rank)
+			best.weight += sub_weight(member(&g, i));
+	}
+	return (best);
 }
 
 /* ---- the rounds ---- */

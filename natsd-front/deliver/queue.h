@@ -46,6 +46,9 @@ enum tier {
 #define RANK(tier, order) ((uint64_t)(tier) << 56 | ((uint64_t)(order) & (UINT64_MAX >> 8)))
 #define RANK_NEVER UINT64_MAX
 
+/* Where a member stands in a match (trie_sub.place): by the best tier that it can have. */
+enum place { PLACE_LOCAL, PLACE_ROUTE, PLACE_LEAF, PLACE_ROUTED_LEAF, PLACE_GATEWAY };
+
 enum offer { OFFER_REFUSED, OFFER_TAKEN, OFFER_AWAY /* it stands in the fan, for another worker */ };
 
 /* queue_is_served - false if the message is not for this group: another server has served it, or a search is for another. */
@@ -60,6 +63,12 @@ enum offer queue_choose(struct delivery *, struct str name, enum offer (*offer)(
     const void *ctx);
 enum offer queue_choose_in(struct delivery *, const struct trie_result *, const struct trie_queue *);
 enum offer queue_offer(struct delivery *, const struct trie_result *, const struct trie_queue *);
+
+/* For the choice between the accounts in which a group has members: their best rank, and the weight of those that have it. */
+struct queue_claim {
+	uint64_t rank, weight;
+};
+struct queue_claim queue_claim_of(const struct delivery *, const struct trie_result *, const struct trie_queue *);
 
 /*
  * queue_search - runs a search for each of these groups, which have blanks between.  The delivery is that in the exporting
@@ -78,8 +87,10 @@ bool queue_search_unoffered(struct worker *, struct account *, const struct msg 
 /* remote_rank - for the first choice. */
 uint64_t remote_rank(const struct delivery *, const struct sub *);
 
-/* remote_tier - by the kind of link alone.  remote_is_on_path, remote_is_permitted - the message may go there. */
+/* remote_tier, remote_place - by the kind of link alone.
+ * remote_is_on_path, remote_is_permitted - the message may go there. */
 uint64_t remote_tier(const struct sub *);
+enum place remote_place(const struct sub *);
 bool remote_is_on_path(const struct delivery *, const struct sub *);
 bool remote_is_permitted(const struct delivery *, const struct sub *);
 

@@ -6,19 +6,19 @@
 
 #include "common/base/array.h"
 #include "natsd-front/base/text.h"
+#include "natsd-front/conn/server_link.h"
 
 #define MESSAGE_NS (2 * NS_PER_MS)
 #define READ_NS (10 * NS_PER_MS) /* for WORKER_READ_BYTES */
-#define STUCK_NS NS_PER_S
+#define CATCH_UP_NS (10 * NS_PER_S) /* after a link's pause, its publishers send what they have gathered */
 #define NOTABLE_NS (5 * NS_PER_MS) /* a stall that is worth a line in the log */
 
 struct hold {
 	struct local_source publisher;
-	struct handle receiver; /* the subscription that it waits for; HANDLE_NONE: none */
+	struct handle receiver; /* its subscription with the longest backlog; HANDLE_NONE: none */
 	struct mono since;
 	uint64_t messages, bytes; /* that have met a receiver above the gate */
 	uint32_t pauses;	  /* its part of the publisher's conn->holds; 0: not announced yet */
-	uint32_t sharers;	  /* publishers that waited for its receiver when it began, itself included; 0: not counted yet */
 	bool holds_itself;	  /* a publisher of this worker, which is paused for another one at the end of the turn */
 };
 
@@ -163,28 +163,37 @@ gated_receiver(const struct worker *w, const struct hold *h)
 	return (s != NULL && s->conn->state != CONN_CLOSING && (s->conn->flags & CONN_GATED) != 0 ? s->conn : NULL);
 }
 
+/*
+ * Until when the receiver's announced pause holds its publishers; in the past: it does not.
+ * A leaf node can open any number of connections, so those of an account share their credit.
+ */
 static struct mono
-stuck_at(const struct conn *c)
+held_for_pause(const struct conn *c)
 {
-	return (mono_add_ns(c->blocked_at, STUCK_NS));
+	struct mono now = c->worker->now, end = link_paused_until(c->link);
+
+	if (end.ns == 0 || !mono_before(now, mono_add_ns(end, CATCH_UP_NS)))
+		return (end);
+	return (hold_credit_draw(c->listener == LISTENER_LEAF ? &c->account->leaf_holds : &c->link->holds, now));
 }
 
-/* Of several receivers, a publisher waits for the one with the longest backlog among those that still read. */
+static bool
+is_paused(const struct conn *c)
+{
+	return (mono_before(c->worker->now, held_for_pause(c)));
+}
+
 static bool
 needs_more_time(const struct conn *c, const struct conn *other)
 {
-	struct mono now = c->worker->now;
-	bool reads = mono_before(now, stuck_at(c));
-
-	if (other == NULL)
-		return (true);
-	return (reads != mono_before(now, stuck_at(other)) ? reads : c->out.pending > other->out.pending);
+	return (is_paused(c) != is_paused(other) ? is_paused(c) : c->out.pending > other->out.pending);
 }
 
 void
 stall_publisher(struct delivery *d, struct sub *sub)
 {
 	struct worker *w = d->w;
+	const struct conn *other;
 	struct hold *h;
 
 	if (d->msg->source != MSG_FROM_CLIENT || w->settings->o.no_fast_producer_stall)
@@ -193,7 +202,7 @@ stall_publisher(struct delivery *d, struct sub *sub)
 	w->stats.stalled++;
 	if (d->source.conn.life == 0 || (h = hold_of(w, d->source)) == NULL)
 		return;
-	if (needs_more_time(sub->conn, gated_receiver(w, h)))
+	if ((other = gated_receiver(w, h)) == NULL || needs_more_time(sub->conn, other))
 		h->receiver = sub->handle;
 	if (d->stalled)
 		return;
@@ -220,32 +229,23 @@ stall_count_in(struct worker *w, const struct local_msg *head)
 		w->stats.dropped++;
 }
 
-static int64_t
-between(int64_t least, int64_t n, int64_t most)
-{
-	return (n < least ? least : n > most ? most : n);
-}
-
-/* No hold is for more bytes than fit between the gate and the limit. */
+/*
+ * A hold that a publisher on another worker gets late covers more than one read.
+ * nats-server counts a batch of output until all of it is written, so a receiver that stays at the gate
+ * has to read at least twice as fast as its held publishers send.  Half the time has the same effect.
+ */
 static struct mono
-deadline(const struct settings *s, const struct hold *h, const struct conn *receiver)
+deadline(const struct hold *h, const struct conn *receiver)
 {
-	int64_t bytes = between(0, (int64_t)(h->bytes * h->sharers), (int64_t)(s->max_pending - s->stall_gate));
+	struct mono pause = held_for_pause(receiver), from = mono_before(h->since, pause) ? pause : h->since;
+	uint64_t bytes = h->bytes > WORKER_READ_BYTES ? h->bytes : WORKER_READ_BYTES;
+	int64_t by_reads = (int64_t)bytes * READ_NS / WORKER_READ_BYTES;
 	int64_t by_messages = (int64_t)h->messages * MESSAGE_NS;
-	int64_t longest = between(between(0, by_messages, READ_NS), bytes * READ_NS / WORKER_READ_BYTES, INT64_MAX);
-	int64_t shortest = between(0, by_messages, longest);
+	int64_t ns = by_messages < by_reads ? by_messages : by_reads;
 
-	return (mono_add_ns(h->since, between(shortest, mono_diff_ns(stuck_at(receiver), h->since), longest)));
-}
-
-static uint32_t
-count_waiting(const struct worker *w, size_t nholds, const struct conn *receiver)
-{
-	uint32_t n = 0;
-
-	for (size_t i = 0; receiver != NULL && i < nholds; i++)
-		n += gated_receiver(w, &w->holds[i]) == receiver;
-	return (n);
+	if (mono_before(receiver->worker->now, pause))
+		return (pause);
+	return (mono_add_ns(from, receiver->batch_bytes > receiver->worker->settings->max_pending / 2 ? ns / 2 : ns));
 }
 
 /* False: the hold is over. */
@@ -253,10 +253,13 @@ static bool
 keep(struct worker *w, struct hold *h)
 {
 	const struct conn *receiver = gated_receiver(w, h);
-	struct mono until = receiver != NULL ? deadline(w->settings, h, receiver) : w->now;
+	struct mono until = receiver != NULL ? deadline(h, receiver) : w->now;
 	struct local_hold end = { .pauses = h->pauses, .timed_out = receiver != NULL,
 		.stalled_ns = mono_diff_ns(receiver != NULL ? until : w->now, h->since) };
 
+	if (receiver != NULL && !mono_before(w->now, until))
+		conn_log_seldom(receiver, LOG_LVL_WARN,
+		    "Slow receiver stalls its publishers: %zu bytes pending", receiver->out.pending);
 	if (mono_before(w->now, until))
 		announce(w, h);
 	else if (h->pauses == 0 || tell(w, h->publisher, LOCAL_RELEASE, end))
@@ -277,8 +280,6 @@ stall_run(struct worker *w)
 	for (struct hold *h = w->holds; h < w->holds + w->nholds; h++) {
 		if (h->holds_itself)
 			pause_unless_released(w, h);
-		if (h->sharers == 0)
-			h->sharers = 1 + count_waiting(w, kept, gated_receiver(w, h));
 		if (keep(w, h))
 			w->holds[kept++] = *h;
 	}

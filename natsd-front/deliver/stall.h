@@ -3,11 +3,10 @@
  *
  * The receiver's worker decides, because only it knows the backlog.  When a client's message leaves a receiver above the
  * stall gate, that worker puts a hold on the publisher, wherever the publisher is.  The hold ends when the receiver is below
- * the gate or gone, and otherwise after a time that grows with the messages that caused it:
- *
- *	the receiver's socket takes bytes	10 ms for each 64 KiB, which is what nats-server allows small messages,
- *						times the number of publishers that wait for it
- *	it has taken none for a second		no more than 2 ms for each message
+ * the gate or gone, and otherwise after nats-server's time: 2 ms for each message, but at most 10 ms for each read.
+ * That time is halved once the receiver begins a batch of output with over half of max_pending waiting.
+ * A receiver that is slower than its publishers even then reaches max_pending, and is closed.
+ * While the server of a link pauses (link/pause.h), and while the link catches up afterwards, only base/hold_credit.h limits that time.
  *
  * A hold takes time to reach another worker, so a publisher also holds itself, and the receiving worker ends that hold like
  * its own.  It does so

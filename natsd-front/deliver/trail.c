@@ -264,13 +264,19 @@ send_back(struct delivery *d, const struct way_back *way, const struct server_li
 {
 	struct buf *words = begin_words(d);
 	struct msg m = *d->msg;
+	struct str payload = { m.body.p + m.hdr, m.body.n - m.hdr };
+	bool taken;
 
-	if (words == NULL || (way->ticket.n != 0 ? add_ticket(words, way->ticket) : add_trail(d, way->trail, to, words)) != 0) {
+	if (words == NULL || (way->ticket.n != 0 ? add_ticket(words, way->ticket) : add_trail(d, way->trail, to, words)) != 0 ||
+	    (way->headers.n != 0 && msg_compose(&m, d->w->mem.blobs, m.reply, way->headers, payload) != 0)) {
 		delivery_lost(d->w, d->publisher);
 		return (false);
 	}
 	msg_set_to(&m, way->subject);
-	return (make_hop(d, &m, to, true));
+	taken = make_hop(d, &m, to, true);
+	if (way->headers.n != 0)
+		blob_drop(d->w->mem.blobs, m.blob);
+	return (taken);
 }
 
 /* NULL: it has ended. */

@@ -6,18 +6,21 @@
 #include "common/crypto/name_hash.h"
 #include "natsd-front/base/reply_path.h"
 
-int
-way_back_put(struct buf *to, struct str text)
+/* For rd_str16(). */
+static int
+put_text(struct buf *to, struct str text)
 {
 	uint8_t length[2] = { (uint8_t)text.n, (uint8_t)(text.n >> 8) };
 
 	return (text.n > UINT16_MAX || buf_add(to, length, sizeof(length)) != 0 || (text.n != 0 && buf_add_str(to, text) != 0) ? -1 : 0);
 }
 
+/* The trail and the headers share the last text.  Release 1.1.0 passes it on, and ignores it if there is a ticket. */
 int
 way_back_write(const struct way_back *way, struct buf *to)
 {
-	const struct str texts[] = { way->zone, way->entry, way->subject, way->groups, way->ticket, way->trail };
+	const struct str texts[] = { way->zone, way->entry, way->subject, way->groups, way->ticket,
+		way->ticket.n != 0 ? way->headers : way->trail };
 	uint8_t numbers[4 + 4 + 1 + 1];
 	struct wr out = wr_of(numbers, sizeof(numbers));
 
@@ -29,7 +32,7 @@ way_back_write(const struct way_back *way, struct buf *to)
 	if (buf_add(to, numbers, sizeof(numbers)) != 0)
 		return (-1);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		if (way_back_put(to, texts[i]) != 0)
+		if (put_text(to, texts[i]) != 0)
 			return (-1);
 	return (0);
 }
@@ -37,6 +40,7 @@ way_back_write(const struct way_back *way, struct buf *to)
 bool
 way_back_read(struct str bytes, struct way_back *way)
 {
+	struct str last;
 	struct rd in;
 
 	if (bytes.n == 0)
@@ -51,7 +55,9 @@ way_back_read(struct str bytes, struct way_back *way)
 	way->subject = rd_str16(&in);
 	way->groups = rd_str16(&in);
 	way->ticket = rd_str16(&in);
-	way->trail = rd_str16(&in);
+	last = rd_str16(&in);
+	way->trail = way->ticket.n == 0 ? last : STR_NONE;
+	way->headers = way->ticket.n != 0 ? last : STR_NONE;
 	return (rd_end(&in) == 0 && way->zone.n == NAME_HASH_CHARS && way->entry.n == REPLY_PREFIX_BYTES && way->subject.n != 0);
 }
 

@@ -16,7 +16,7 @@
 #include "natsd-front/base/slots.h"
 
 #define WAY_BACK_MARK "$NATSD.WAY."	 /* on routes and gateways: then msg_origin.way_back, in base64 */
-#define WAY_TICKET_MARK "$NATSD.TICKET." /* on a leaf connection: then a ticket, likewise */
+#define WAY_TICKET_MARK "$NATSD.TICKET." /* on a leaf connection: then a ticket, likewise; see leaf/ticket.h */
 #define WAY_RETURN_MARK "$NATSD.RETURN." /* the same ticket, on a job that returns */
 #define WAY_BACK_DEPTH_MAX 8u
 
@@ -29,6 +29,7 @@ struct way_back {
 	struct str groups;    /* that the sender chose this connection for, with blanks between; only they return */
 	struct str ticket;    /* may be empty */
 	struct str trail;     /* without a ticket: as it came */
+	struct str headers;   /* with one: those that a link has dropped, since the ticket is not good without them */
 };
 
 /* way_back_write - replaces the buffer's content.  0; -1: no memory, or too long. */
@@ -36,9 +37,6 @@ int way_back_write(const struct way_back *, struct buf *);
 
 /* way_back_read - its texts lie in the bytes.  False: they are empty or malformed. */
 bool way_back_read(struct str bytes, struct way_back *);
-
-/* way_back_put - appends a text behind its length, for rd_str16().  0; -1. */
-int way_back_put(struct buf *, struct str);
 
 /* way_back_place - of a group among names with blanks between; -1: it is not there. */
 int way_back_place(struct str names, struct str group);

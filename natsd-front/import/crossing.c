@@ -39,7 +39,7 @@ struct leg {
 struct step {
 	const struct import *import; /* of a group: the stream that leads to it; NULL: none */
 	struct str queue;
-	uint32_t members;
+	struct queue_claim claim;
 	uint32_t place; /* in its match, unless subscriptions have changed since */
 };
 
@@ -66,11 +66,11 @@ push(struct delivery *d, struct step step)
 }
 
 static void
-push_groups(struct delivery *d, const struct trie_result *r, const struct import *via)
+push_groups(struct delivery *d, const struct trie_result *r)
 {
 	for (uint32_t i = 0; i < r->nqueues; i++)
 		if (queue_is_served(d, r->queues[i].name))
-			push(d, (struct step){ via, r->queues[i].name, r->queues[i].n, i });
+			push(d, (struct step){ d->via, r->queues[i].name, queue_claim_of(d, r, &r->queues[i]), i });
 }
 
 static const struct trie_result *
@@ -181,7 +181,7 @@ stream_to_plain(struct delivery *from, const struct import *im)
 
 	leg_through(&l, from, im);
 	r = match(&l.d);
-	push_groups(from, r, im);
+	push_groups(&l.d, r);
 	for (uint32_t i = 0; l.msg.trace != NULL && i < r->plain; i++) {
 		if (((const struct sub *)r->subs[i])->kind == SUB_IMPORT)
 			continue;
@@ -200,7 +200,7 @@ stream_to_search(struct delivery *from, const struct import *im)
 	struct leg l;
 
 	leg_through(&l, from, im);
-	push_groups(from, match(&l.d), im);
+	push_groups(&l.d, match(&l.d));
 	leg_end(&l);
 }
 
@@ -251,29 +251,36 @@ struct namesakes {
 	size_t n;
 };
 
-/* To one of the groups of one name; all their members have the same chance. */
+/* To one of the groups of one name, which are sorted by rank.  All their members of the best rank have the same chance. */
 static enum offer
 to_one_of(struct delivery *d, const void *ctx)
 {
 	const struct namesakes *all = ctx;
-	uint32_t members = 0;
+	uint64_t sum = 0;
 	size_t chosen = 0;
 
-	for (size_t i = 0; i < all->n; i++) {
-		members += all->groups[i].members;
-		if (worker_random(d->w, members) < all->groups[i].members)
+	for (size_t i = 0; i < all->n && all->groups[i].claim.rank == all->groups[0].claim.rank; i++) {
+		uint64_t weight = all->groups[i].claim.weight;
+
+		sum += weight;
+		if (i > 0 && weight > 0 && worker_random(d->w, sum < UINT32_MAX ? (uint32_t)sum : UINT32_MAX) < weight)
 			chosen = i;
 	}
+	if (offer(d, &all->groups[chosen]))
+		return (OFFER_TAKEN);
 	for (size_t i = 0; i < all->n; i++)
-		if (offer(d, &all->groups[(chosen + i) % all->n]))
+		if (i != chosen && offer(d, &all->groups[i]))
 			return (OFFER_TAKEN);
 	return (OFFER_REFUSED);
 }
 
 static int
-by_queue(const void *a, const void *b)
+by_queue_and_rank(const void *a, const void *b)
 {
-	return (str_cmp(((const struct step *)a)->queue, ((const struct step *)b)->queue));
+	const struct step *x = a, *y = b;
+	int order = str_cmp(x->queue, y->queue);
+
+	return (order != 0 ? order : (x->claim.rank > y->claim.rank) - (x->claim.rank < y->claim.rank));
 }
 
 static bool
@@ -281,7 +288,7 @@ to_groups(struct delivery *d, struct step *groups, size_t n)
 {
 	bool taken = false;
 
-	qsort(groups, n, sizeof(*groups), by_queue);
+	qsort(groups, n, sizeof(*groups), by_queue_and_rank);
 	for (size_t first = 0, end = 0; first < n; first = end) {
 		while (end < n && str_eq(groups[end].queue, groups[first].queue))
 			end++;
@@ -574,7 +581,7 @@ follow(struct delivery *d, const struct trie_result *r, const struct hop *before
 		if ((im = import_of(w, (const struct sub *)r->subs[i])) != NULL)
 			push(d, (struct step){ .import = im });
 	groups = steps(w);
-	push_groups(d, r, NULL);
+	push_groups(d, r);
 	for (size_t i = first; i < groups; i++) {
 		im = step_at(w, i)->import;
 		if (d->search != NULL && im->kind == IMPORT_STREAM)

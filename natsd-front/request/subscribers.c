@@ -40,7 +40,7 @@ count_sub(struct trie_sub *node, void *arg)
 	if (subject_has_wildcard(c->subject))
 		c->n += subject_subset(sub_subject(s), c->subject);
 	else if (subject_matches(c->subject, sub_subject(s)))
-		c->n += s->kind == SUB_REMOTE ? s->weight : 1;
+		c->n += sub_weight(s);
 }
 
 static struct counting

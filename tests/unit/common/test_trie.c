@@ -72,6 +72,34 @@ START_TEST(test_plain_and_wildcards)
 }
 END_TEST
 
+START_TEST(test_members_are_sorted_by_place_and_weighed)
+{
+	struct trie_sub subs[] = { { .place = 4, .extra_weight = 99 }, { .place = 0 }, { .place = 2, .extra_weight = 9 },
+		{ .place = 0 } };
+	static const uint32_t ends[TRIE_PLACES] = { 2, 2, 3, 3, 4 };
+	struct qsbr *q = qsbr_new();
+	struct trie *t = trie_new(q);
+	struct trie_result r = { .subs = NULL };
+	uint64_t generation;
+
+	for (unsigned i = 0; i < 4; i++)
+		ck_assert_int_eq(trie_insert(t, &subs[i], i % 2 == 0 ? STR("a.b") : STR("a.*"), STR("work")), 0);
+	generation = trie_generation(t, subject_first_hash(STR("a.b")));
+	trie_reweigh(t, &subs[2], 19);
+	ck_assert_uint_gt(trie_generation(t, subject_first_hash(STR("a.b"))), generation);
+	ck_assert_int_eq(trie_match(t, STR("a.b"), &r), 0);
+	ck_assert_mem_eq(r.queues[0].ends, ends, sizeof(ends));
+	ck_assert(r.subs[2] == &subs[2] && r.subs[3] == &subs[0]);
+	ck_assert(trie_weight_before(&r, 0) == 0 && trie_weight_before(&r, 2) == 2);
+	ck_assert(trie_weight_before(&r, 3) == 22 && trie_weight_before(&r, 4) == 122);
+	for (unsigned i = 0; i < 4; i++)
+		trie_remove(t, &subs[i]);
+	trie_result_free(&r);
+	trie_free(t);
+	qsbr_free(q);
+}
+END_TEST
+
 START_TEST(test_groups_of_several_nodes_are_joined)
 {
 	struct qsbr *q = qsbr_new();
@@ -475,6 +503,7 @@ add_tests(TCase *tc)
 		return;
 	tcase_add_test(tc, test_plain_and_wildcards);
 	tcase_add_test(tc, test_groups_of_several_nodes_are_joined);
+	tcase_add_test(tc, test_members_are_sorted_by_place_and_weighed);
 	tcase_add_test(tc, test_generations);
 	tcase_add_test(tc, test_a_subject_as_deep_as_a_line_can_be);
 	tcase_add_test(tc, test_random_against_the_slow_answer);

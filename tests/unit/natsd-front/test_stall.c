@@ -190,9 +190,31 @@ START_TEST(test_window_opens_again)
 }
 END_TEST
 
+/* A second link that draws at the same time costs nothing. */
+START_TEST(pauses_hold_for_a_sixth_of_the_time)
+{
+	struct hold_credit credit = { 0 };
+	int64_t held_ms = 0, first_refusal_ms = 0;
+
+	for (int64_t ms = 0; ms < 660000; ms++) {
+		struct mono now = { (ms + 1) * NS_PER_MS }, until = hold_credit_draw(&credit, now);
+
+		(void)hold_credit_draw(&credit, now);
+		if (!mono_before(now, until) && first_refusal_ms == 0)
+			first_refusal_ms = ms;
+		held_ms += mono_before(now, until);
+		if (ms == 60000)
+			held_ms = 0;
+	}
+	ck_assert_int_eq(first_refusal_ms / 1000, 12);
+	ck_assert_int_eq((held_ms + 500) / 1000, 100);
+}
+END_TEST
+
 UNIT_MAIN("stall",
     signal(SIGPIPE, SIG_IGN);
     tcase_add_test(tc, test_publisher_waits_for_a_late_worker);
+    tcase_add_test(tc, pauses_hold_for_a_sixth_of_the_time);
     tcase_add_loop_test(tc, test_no_window_beyond_the_gate, 0, 2);
     tcase_add_test(tc, test_window_stays_open_for_other_receivers);
     tcase_add_loop_test(tc, test_window_opens_again, 0, 2);)
