@@ -16,7 +16,6 @@
 #define RETRY_MS 50	/* after a request reached nobody */
 #define SILENCE_MS 1000 /* before a repeatable call is repeated */
 #define DELAY_MS 250
-#define PURGE "STREAM.PURGE."
 #define SHORT_ACK_TOKENS 9u /* $JS.ACK.<stream>.<consumer>.<attempt>.<seq>.<number>.<time>.<pending> */
 #define REPLY_MAX 64
 #define KEPT_BYTES (1u << 20) /* of an empty queue */
@@ -70,6 +69,8 @@ static void
 call_free(struct mqtt_call *call)
 {
 	drop_kept(call);
+	mqtt_resend_forget(call->tenant->broker, &call->sent);
+	mqtt_overwrite_end(call->tenant->broker, &call->overwrite, false);
 	call->tenant->broker->brief_waits -= call->brief;
 	mqtt_context_release(call->context);
 	free(call);
@@ -152,10 +153,10 @@ mqtt_delivery_of(struct str reply, struct mqtt_delivery *out)
 
 /* Without memory for the reply its call times out. */
 static void
-queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
+add_reply(struct buf *queue, uint64_t id, struct str text)
 {
 	size_t size = sizeof(uint64_t) + sizeof(uint32_t) + text.n;
-	uint8_t *room = buf_room(&b->inbox, size);
+	uint8_t *room = buf_room(queue, size);
 	struct wr out;
 
 	if (room == NULL)
@@ -163,7 +164,13 @@ queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
 	out = wr_of(room, size);
 	wr_u64(&out, id);
 	wr_str32(&out, text);
-	b->inbox.len += size;
+	queue->len += size;
+}
+
+static void
+queue_reply(struct mqtt_broker *b, uint64_t id, struct str text)
+{
+	add_reply(&b->inbox, id, text);
 }
 
 void
@@ -228,7 +235,43 @@ is_foreign_ack(struct mqtt_tenant *t, struct str text)
 		text = (struct str){ at + key.n, text.n - (size_t)(at - text.p) - key.n };
 		domain = str_cut(&text, '"');
 	}
-	return (!str_eq(domain, mqtt_sessions_domain(t)) && mqtt_domain_is_certain(t));
+	return (!str_eq(domain, mqtt_acks_domain(t)) && mqtt_domain_is_certain(t));
+}
+
+/* An error leaves the name as it was. */
+static void
+on_domain(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_tenant *t = call->tenant;
+
+	if (r->error == NULL) {
+		free(t->domain);
+		t->domain = strdup(mqtt_json_text(t, r->json, "domain").p);
+	}
+	t->domain_state = MQTT_DOMAIN_KNOWN;
+	t->broker->has_new_domain = true;
+}
+
+void
+mqtt_ask_domain(struct mqtt_tenant *t)
+{
+	size_t calls = t->broker->calls.count;
+
+	if (t->domain_state != MQTT_DOMAIN_ASSUMED)
+		return;
+	mqtt_api(t, "STREAM.INFO.", "$MQTT_sess", MQTT_NO_BODY,
+	    &(struct mqtt_call){ .done = on_domain, .background = true });
+	if (t->broker->calls.count != calls)
+		t->domain_state = MQTT_DOMAIN_ASKED;
+}
+
+/* The acknowledgement is judged again when JetStream has named its domain. */
+static void
+set_aside(struct mqtt_tenant *t, uint64_t id, struct str text)
+{
+	mqtt_ask_domain(t);
+	if (t->domain_state == MQTT_DOMAIN_ASKED)
+		add_reply(&t->broker->unplaced, id, text);
 }
 
 static void
@@ -238,13 +281,20 @@ finish(struct mqtt_broker *b, uint64_t id, struct str text, void (*finished)(con
 	struct mqtt_reply r;
 	struct err why;
 
-	if (call == NULL || is_foreign_ack(call->tenant, text))
+	if (call == NULL)
 		return;
+	if (is_foreign_ack(call->tenant, text)) {
+		set_aside(call->tenant, id, text);
+		return;
+	}
 	r = parse_reply(call, text, &why);
-	if (r.code == MQTT_JS_NO_LEADER && call->kept != NULL)
+	if (r.code == MQTT_JS_NO_LEADER && (call->kept != NULL || call->sent.record != NULL))
+		return;
+	if (call->resendable && !mqtt_resend_settles(mqtt_call_device(call), &call->sent, r.error == NULL))
 		return;
 	id_table_remove(&b->calls, id);
 	TAILQ_REMOVE(&b->calls_by_age, call, link);
+	mqtt_overwrite_end(b, &call->overwrite, r.error == NULL);
 	if (call->done != NULL)
 		call->done(call, &r);
 	if (call->session != NULL && b->scratch.failed)
@@ -277,6 +327,11 @@ mqtt_requests_finish(struct mqtt_broker *b, void (*finished)(const struct mqtt_c
 		}
 		consume(&b->inbox, b->inbox.len);
 	}
+	if (b->has_new_domain && b->unplaced.len > 0) {
+		(void)buf_add_str(&b->inbox, buf_str(&b->unplaced));
+		buf_free(&b->unplaced);
+	}
+	b->has_new_domain = false;
 }
 
 /* ---- requests ---- */
@@ -372,10 +427,49 @@ mqtt_send(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt
 	    id != 0 ? reply_subject(t->broker, call, id, text) : r->reply, id);
 }
 
+/* The call's id is the number of its version, so the reply subject carries that to the next front. */
+static struct mqtt_overwrite
+new_version(struct mqtt_tenant *t, const struct mqtt_request *r)
+{
+	struct mqtt_version version = t->broker->env->retaining(t, mqtt_join(t, r->prefix, r->subject));
+
+	t->broker->last_call = version.number - 1;
+	if (t->broker->scratch.failed) /* its topic is unknown */
+		version.number = 0;
+	return ((struct mqtt_overwrite){ .version = version });
+}
+
+void
+mqtt_send_retained(struct mqtt_tenant *t, const struct mqtt_request *r, const struct mqtt_call *wanted)
+{
+	struct mqtt_call call = *wanted;
+
+	call.overwrite = new_version(t, r);
+	mqtt_send(t, r, &call);
+}
+
+/* Keeps the message's rank among those of the previous front, below all that follow. */
+static struct mqtt_overwrite
+inherit_version(struct mqtt_tenant *t, const struct mqtt_request *r, struct str former_id)
+{
+	struct mqtt_overwrite o;
+	uint64_t former = 0;
+
+	(void)num_parse_u64(former_id, 1, INT64_MAX, &former);
+	if (former > t->broker->last_call)
+		t->broker->last_call = former;
+	o = new_version(t, r);
+	if (former != 0 && o.version.number != 0)
+		o.version.number = former;
+	mqtt_overwrite_waits(t->broker, &o);
+	return (o);
+}
+
 /* The reply subject keeps all but its number, since peers listen for those of saves.  A flight repeats its own acknowledgement. */
 void
-mqtt_send_inherited(struct mqtt_tenant *t, const struct mqtt_request *r)
+mqtt_send_inherited(struct mqtt_tenant *t, const struct mqtt_request *r, bool is_retained)
 {
+	struct mqtt_call call = { .resumable = true };
 	char text[2 * REPLY_MAX], *number;
 	uint64_t id;
 
@@ -383,9 +477,12 @@ mqtt_send_inherited(struct mqtt_tenant *t, const struct mqtt_request *r)
 		mqtt_send(t, r, NULL);
 		return;
 	}
-	id = begin_call(t, &(struct mqtt_call){ .resumable = true });
 	str_terminate(text, sizeof(text), r->reply);
 	number = strrchr(text, '.') + 1;
+	if (is_retained)
+		call.overwrite = inherit_version(t, r, str_of(number));
+	if ((id = begin_call(t, &call)) == 0)
+		mqtt_overwrite_end(t->broker, &call.overwrite, false);
 	enqueue(t->broker, t->account, r, (struct str){ text, (size_t)(number - text) + num_put_u64(number, id) }, id);
 }
 
@@ -403,7 +500,7 @@ mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, struct 
 	struct str domain = mqtt_api_domain(t);
 	char prefix[512];
 
-	call.repeatable = strcmp(operation, PURGE) != 0 && call.take == NULL;
+	call.repeatable = strcmp(operation, MQTT_PURGE) != 0 && call.take == NULL;
 	(void)snprintf(prefix, sizeof(prefix), "$JS." STR_FMT "%sAPI.%s", STR_ARG(domain),
 	    domain.n > 0 ? "." : "", operation);
 	/* An empty body must not stand in: a purge without its filter removes everything. */
@@ -412,42 +509,6 @@ mqtt_api(struct mqtt_tenant *t, const char *operation, const char *name, struct 
 		    .payload = body }, &call);
 	else
 		(void)begin_call(t, &call);
-}
-
-void
-mqtt_get_last(struct mqtt_tenant *t, const char *stream, struct str prefix, struct str subject,
-    const struct mqtt_call *call)
-{
-	json_kstr(mqtt_object_begin(t), "last_by_subj", mqtt_join(t, prefix, subject));
-	mqtt_api(t, "STREAM.MSG.GET.", stream, mqtt_object_end(t), call);
-}
-
-void
-mqtt_get_next(struct mqtt_tenant *t, const char *stream, const char *filter, uint64_t from_seq,
-    const struct mqtt_call *call)
-{
-	struct json_out *j = mqtt_object_begin(t);
-
-	json_ku64(j, "seq", from_seq);
-	json_kstr(j, "next_by_subj", str_of(filter));
-	mqtt_api(t, "STREAM.MSG.GET.", stream, mqtt_object_end(t), call);
-}
-
-void
-mqtt_purge(struct mqtt_tenant *t, const char *stream, struct str filter, const struct mqtt_call *call)
-{
-	json_kstr(mqtt_object_begin(t), "filter", filter);
-	mqtt_api(t, PURGE, stream, mqtt_object_end(t), call);
-}
-
-void
-mqtt_delete(struct mqtt_tenant *t, const char *stream, uint64_t seq, const struct mqtt_call *call)
-{
-	struct json_out *j = mqtt_object_begin(t);
-
-	json_ku64(j, "seq", seq);
-	json_kbool(j, "no_erase", true);
-	mqtt_api(t, "STREAM.MSG.DELETE.", stream, mqtt_object_end(t), call);
 }
 
 /* ---- sending ---- */
@@ -494,12 +555,45 @@ keep(struct mqtt_call *call, const uint8_t *record, int64_t wait_ms)
 		call->tenant->held++;
 }
 
+/* False: it is a retained message that a newer one has replaced, or that is kept until another is answered. */
+static bool
+has_its_turn(struct mqtt_call *call, const uint8_t *record)
+{
+	enum mqtt_turn turn = mqtt_overwrite_begin(call->tenant->broker, &call->overwrite);
+
+	if (turn == MQTT_TURN_WAIT)
+		keep(call, record, 0);
+	if (turn == MQTT_TURN_REPLACED) {
+		drop_kept(call);
+		call->confirms = true;
+		queue_reply(call->tenant->broker, call->id, STR(""));
+	}
+	return (turn == MQTT_TURN_SEND);
+}
+
+static enum mqtt_outcome
+attempt_call(struct mqtt_call *call, const uint8_t *record)
+{
+	enum mqtt_outcome outcome = attempt(call->tenant->broker, record, call->tenant);
+
+	if (outcome != MQTT_SENT)
+		mqtt_overwrite_unsent(call->tenant->broker, &call->overwrite);
+	return (outcome);
+}
+
 /* This and the next two return false if the request has to wait. */
 static bool
 send_and_keep(struct mqtt_call *call, const uint8_t *record)
 {
-	enum mqtt_outcome outcome = attempt(call->tenant->broker, record, call->tenant);
+	enum mqtt_outcome outcome;
 
+	if (!has_its_turn(call, record))
+		return (true);
+	if ((outcome = attempt_call(call, record)) == MQTT_SENT && call->resendable) {
+		mqtt_resend_note(call->tenant->broker, &call->sent, record, record_size(record));
+		if (call->seq == 0) /* a message of QoS 2 has an id, and would not be stored again */
+			mqtt_resend_rank(mqtt_call_device(call), &call->sent);
+	}
 	if (outcome == MQTT_REACHED_NOBODY)
 		keep(call, record, 0);
 	else if (outcome == MQTT_SENT && call->repeatable)
@@ -532,10 +626,36 @@ send_one(struct mqtt_broker *b, const uint8_t *record)
 	call = id_table_get(&b->calls, q.call);
 	if (call != NULL && mqtt_has_peers(call->tenant))
 		return (send_among_peers(call, record));
-	outcome = attempt(b, record, call != NULL ? call->tenant : NULL);
+	if (call != NULL && !has_its_turn(call, record))
+		return (true);
+	outcome = call != NULL ? attempt_call(call, record) : attempt(b, record, NULL);
 	if (outcome == MQTT_REACHED_NOBODY && call != NULL)
 		queue_reply(b, q.call, FAILURE("JetStream is not available"));
 	return (outcome != MQTT_MUST_WAIT);
+}
+
+static void
+on_leader_known(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	if (r->error == NULL)
+		mqtt_resend_take_info(call->tenant, r->json);
+}
+
+/* A device that has left may have sent newer messages on its next connection. */
+static void
+resend_if_due(struct mqtt_call *call)
+{
+	struct mqtt_device *d = mqtt_call_device(call);
+	enum mqtt_resend_step step;
+
+	if (call->device != 0 && d == NULL)
+		return;
+	step = mqtt_resend_step(call->tenant, d, &call->sent);
+	if (step == MQTT_RESEND_ASK)
+		mqtt_api(call->tenant, "STREAM.INFO.", "$MQTT_msgs", MQTT_NO_BODY,
+		    &(struct mqtt_call){ .done = on_leader_known, .background = true, .resumable = true });
+	else if (step == MQTT_RESEND_NOW && attempt_call(call, call->sent.record) == MQTT_SENT)
+		mqtt_resend_done(call->tenant->broker, d, &call->sent);
 }
 
 static void
@@ -553,6 +673,8 @@ retry(struct mqtt_broker *b)
 		else if (call->kept != NULL && !mono_before(now, call->retry_at) &&
 		    !send_and_keep(call, call->kept))
 			break;
+		else
+			resend_if_due(call);
 	}
 }
 
@@ -585,13 +707,34 @@ mqtt_requests_are_drained(const struct mqtt_broker *b)
 	return (b->outbox.len == 0);
 }
 
+static void
+note_waiting(struct mqtt_broker *b)
+{
+	struct mqtt_call *call;
+
+	TAILQ_FOREACH_REVERSE(call, &b->calls_by_age, mqtt_calls, link) {
+		if (call->id <= b->last_waiting)
+			break;
+		mqtt_overwrite_waits(b, &call->overwrite);
+	}
+	b->last_waiting = b->last_call;
+}
+
+static bool
+needs_retries(const struct mqtt_broker *b)
+{
+	return (b->kept_bytes > 0 || b->sent_bytes > 0 || b->brief_waits > 0);
+}
+
 void
 mqtt_requests_flush(struct mqtt_broker *b)
 {
-	if (b->kept_bytes > 0 || b->brief_waits > 0)
+	if (needs_retries(b))
 		retry(b);
 	if (b->outbox.len > 0)
 		send_outbox(b);
+	if (b->blocked || b->kept_bytes > 0)
+		note_waiting(b);
 	arena_free(&b->scratch);
 }
 
@@ -606,7 +749,7 @@ mqtt_requests_due(const struct mqtt_broker *b)
 		return (mono_add_ms(b->now, 1));
 	if (oldest == NULL)
 		return ((struct mono){ 0 });
-	if ((b->kept_bytes > 0 || b->brief_waits > 0) && mono_before(b->retry_at, oldest->deadline))
+	if (needs_retries(b) && mono_before(b->retry_at, oldest->deadline))
 		return (b->retry_at);
 	return (oldest->deadline);
 }

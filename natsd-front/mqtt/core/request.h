@@ -11,8 +11,11 @@
 #define FRONT_MQTT_CORE_REQUEST_H
 
 #include "natsd-front/mqtt/core/document.h"
+#include "natsd-front/mqtt/core/overwrite.h"
+#include "natsd-front/mqtt/core/resend.h"
 
 #define MQTT_REPLIES "$MQTT.JSA."
+#define MQTT_PURGE "STREAM.PURGE." /* the one operation of mqtt_api that is not repeated */
 
 enum mqtt_js_error {
 	MQTT_JS_NO_LEADER = 10008,
@@ -46,6 +49,7 @@ struct mqtt_call {
 	bool confirms;	 /* an empty reply means success */
 	bool saves;	 /* it saves `session`, which other servers learn from the reply */
 	bool repeatable; /* it does no harm if executed twice; mqtt_api sets this */
+	bool resendable; /* a store in $MQTT_msgs that may be executed twice after a change of leader (resend.h) */
 	bool delayed;	 /* with peers, it is sent a moment later */
 	bool brief;	 /* mqtt_wait: only until the queue has been looked at, 50 ms at most */
 	bool background; /* a shutdown does not wait for it */
@@ -54,7 +58,9 @@ struct mqtt_call {
 	struct mqtt_tenant *tenant;
 	uint64_t id;
 	struct mono deadline, retry_at;
+	struct mqtt_overwrite overwrite;
 	uint8_t *kept; /* the request, if it may be sent again */
+	struct mqtt_sent sent; /* of a resendable call */
 	TAILQ_ENTRY(mqtt_call) link;
 };
 
@@ -67,9 +73,12 @@ struct mqtt_request {
 /* mqtt_send - call NULL: no reply is wanted. */
 void mqtt_send(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
 
+/* mqtt_send_retained - a store in $MQTT_rmsgs.  It succeeds with an empty reply if a newer one has replaced it. */
+void mqtt_send_retained(struct mqtt_tenant *, const struct mqtt_request *, const struct mqtt_call *);
+
 /* mqtt_send_inherited - one that mqtt_requests_each() has shown in the previous front.  If it had a call, it gets one
  * whose reply leads nowhere, and so goes on waiting for a stream leader. */
-void mqtt_send_inherited(struct mqtt_tenant *, const struct mqtt_request *);
+void mqtt_send_inherited(struct mqtt_tenant *, const struct mqtt_request *, bool is_retained);
 
 /* mqtt_post - without a reply, in any account. */
 void mqtt_post(struct mqtt_broker *, struct account *, const struct mqtt_request *);
@@ -87,12 +96,8 @@ struct mqtt_device *mqtt_call_device(const struct mqtt_call *);
 void mqtt_api(struct mqtt_tenant *, const char *operation, const char *name, struct str body,
     const struct mqtt_call *);
 
-void mqtt_get_last(struct mqtt_tenant *, const char *stream, struct str prefix, struct str subject,
-    const struct mqtt_call *);
-void mqtt_get_next(struct mqtt_tenant *, const char *stream, const char *filter, uint64_t from_seq,
-    const struct mqtt_call *);
-void mqtt_purge(struct mqtt_tenant *, const char *stream, struct str filter, const struct mqtt_call *);
-void mqtt_delete(struct mqtt_tenant *, const char *stream, uint64_t seq, const struct mqtt_call *);
+/* mqtt_ask_domain - for mqtt_acks_domain(), unless JetStream has named it or is being asked. */
+void mqtt_ask_domain(struct mqtt_tenant *);
 
 struct mqtt_stored { /* the message in a reply to STREAM.MSG.GET */
 	uint64_t seq;

@@ -19,6 +19,7 @@
 #include "common/json/json_out.h"
 #include "common/options/options.h"
 #include "natsd-front/base/msg.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/mqtt/codec/packet.h"
 #include "natsd-front/mqtt/codec/topic.h"
 
@@ -57,15 +58,19 @@ struct mqtt_broker { /* one thread of a server */
 
 	/* request.c */
 	struct buf outbox, inbox;
+	struct buf unplaced; /* acknowledgements, as in the inbox, that wait for a tenant's domain */
+	bool has_new_domain;
 	struct arena scratch; /* document.h, like the next two */
 	struct buf object;
 	struct json_out writer;
 	struct id_table calls;
-	TAILQ_HEAD(, mqtt_call) calls_by_age;
+	TAILQ_HEAD(mqtt_calls, mqtt_call) calls_by_age;
 	uint64_t last_call;
+	uint64_t last_waiting; /* last_call when overwrite.h was last told of the requests that wait */
 	uint64_t last_probe; /* handover.c: last_call after mqtt_broker_probe() */
 	bool blocked;	   /* the first request waits for natsd-js */
 	size_t kept_bytes; /* of the requests that may be sent again */
+	size_t sent_bytes; /* resend.c: of its copies */
 	size_t brief_waits;
 	struct mono retry_at;
 
@@ -82,6 +87,8 @@ struct mqtt_inbox {
 	void *sub; /* the environment's; NULL: closed */
 };
 
+enum mqtt_domain_state { MQTT_DOMAIN_ASSUMED, MQTT_DOMAIN_ASKED, MQTT_DOMAIN_KNOWN };
+
 struct mqtt_tenant { /* one account */
 	SLIST_ENTRY(mqtt_tenant) link;
 	struct mqtt_broker *broker;
@@ -94,50 +101,63 @@ struct mqtt_tenant { /* one account */
 	struct mqtt_inbox replies;
 	struct mqtt_inbox saves; /* JetStream's replies to every server that saves a session */
 
+	/* request.c: the domain that JetStream names for the streams; NULL: as configured */
+	char *domain;
+	enum mqtt_domain_state domain_state;
+
 	/* flapper.c */
 	struct id_table flappers;
 	TAILQ_HEAD(, mqtt_flapper) flappers_by_age;
+
+	/* resend.c: when $MQTT_msgs got its leader, if that was asked; the earliest time to ask again */
+	struct mono leader_since, asks_leader_at;
 
 	size_t held;		/* request.c: stores that wait for a stream leader */
 	size_t fetches;		/* fetch.c: sessions that are fetching retained messages */
 	uint64_t sweeps;	/* sweep.c: how many have begun */
 	struct mono orphans_at; /* orphans.c: of the next search; 0: now */
 	bool has_streams, swept;
+	bool has_doubt;		  /* doubt.h: until one of its sweeps is complete */
 	bool sweep_due;		  /* a CONNECT has found the streams */
 	bool reads_records;	  /* it sweeps for its siblings too */
 	bool keeps_retain_flag;	  /* some subscription asked for Retain As Published */
 };
 
-struct mqtt_device {
+struct mqtt_device MEMBERS(
 	/* The caller sets these before mqtt_device_join(). */
-	struct mqtt_broker *broker;
-	uint64_t number; /* never used twice; not 0 */
-	const char *id;	 /* the client ID; borrowed */
-	uint64_t user;	 /* mqtt_hash_key() of its name; 0: anonymous */
-	int64_t issued;	 /* Unix time of its user's JWT; 0: it has none */
-	bool v5;
+	DERIVED(struct mqtt_broker *broker)
+	DERIVED(uint64_t number) /* never used twice; not 0 */
+	KEPT(const char *id, mqtt_device.client_id) /* the client ID; borrowed */
+	DERIVED(uint64_t user) /* mqtt_hash_key() of its name; 0: anonymous */
+	DERIVED(int64_t issued) /* Unix time of its user's JWT; 0: it has none */
+	KEPT(bool v5, mqtt_device.v5)
 
-	struct mqtt_session *session; /* that it has or waits for; NULL: none */
-	struct mqtt_will *will;	      /* NULL: none */
-	bool clean_start, assigned_id;
-	bool accepted;	 /* CONNACK was sent */
-	bool left;	 /* by a DISCONNECT that discards the Will */
-	bool peer_closed; /* only its remaining input is still read */
-	bool replaced;	 /* by another connection with its client ID */
-	uint8_t refusal; /* enum mqtt_code for its last packet; 0: it follows from how it ended */
-	uint16_t receive_max;
-	uint32_t expiry_s, packet_max;
+	KEPT(struct mqtt_session *session, mqtt_session) /* that it has or waits for; NULL: none */
+	KEPT(struct mqtt_will *will, mqtt_will) /* NULL: none */
+	TRANSIENT(bool clean_start, assigned_id)
+	KEPT(bool accepted, mqtt_device.client_id) /* CONNACK was sent */
+	TRANSIENT(bool left) /* by a DISCONNECT that discards the Will */
+	KEPT(bool peer_closed, mqtt_device.peer_has_closed) /* only its remaining input is still read */
+	TRANSIENT(bool replaced) /* by another connection with its client ID */
+	TRANSIENT(uint8_t refusal) /* enum mqtt_code for its last packet; 0: it follows from how it ended */
+	KEPT(uint16_t receive_max, mqtt_device.receive_max)
+	KEPT(uint32_t expiry_s, mqtt_session.expiry_s)
+	KEPT(uint32_t packet_max, mqtt_device.packet_max)
 
 	/* publish.c */
-	struct mqtt_ack *acks; /* a ring of MQTT_WINDOW; NULL while it is empty */
-	uint32_t first_ack, end_ack;
-	struct id_table staged; /* identifiers of QoS 2 messages that await their PUBREL */
-	char **aliases;		/* [MQTT_ALIASES], or NULL */
+	TRANSIENT(struct mqtt_ack *acks) /* a ring of MQTT_WINDOW; NULL while it is empty */
+	TRANSIENT(uint32_t first_ack, end_ack)
+	KEPT(struct id_table staged, mqtt_staged) /* identifiers of QoS 2 messages that await their PUBREL */
+	KEPT(char **aliases, mqtt_alias) /* [MQTT_ALIASES], or NULL */
+
+	/* resend.c: its messages of QoS 1 that were sent to $MQTT_msgs, and those that are settled */
+	TRANSIENT(uint64_t stores_sent, stores_settled)
+	TRANSIENT(struct mono resent_at)
 
 	/* While retained messages are fetched, newer ones of QoS 0 wait here. */
-	bool deferring;
-	struct buf deferred;
-};
+	KEPT(bool deferring, mqtt_device.is_fetching)
+	KEPT(struct buf deferred, mqtt_device.deferred)
+);
 
 struct mqtt_message {
 	unsigned flags; /* of PUBLISH */
@@ -152,75 +172,82 @@ struct mqtt_encoded { /* a PUBLISH */
 	size_t id_at; /* where the packet identifier belongs */
 };
 
-struct mqtt_consumer {
-	char name[MQTT_NAME_MAX]; /* "": there is none */
-	char deliver_subject[MQTT_NAME_MAX];
-	int64_t ack_wait_ns; /* these two as at its creation */
-	uint16_t max_ack_pending;
-	struct mqtt_inbox inbox;
-};
+struct mqtt_consumer MEMBERS(
+	KEPT(char name[MQTT_NAME_MAX], mqtt_consumer.name) /* "": there is none */
+	KEPT(char deliver_subject[MQTT_NAME_MAX], mqtt_consumer.deliver_subject)
+	KEPT(int64_t ack_wait_ns, mqtt_consumer.ack_wait_ns) /* these two as at its creation */
+	KEPT(uint16_t max_ack_pending, mqtt_consumer.max_ack_pending)
+	DERIVED(struct mqtt_inbox inbox)
+);
 
-struct mqtt_backlog { /* backlog.h: the sequences in $MQTT_rmsgs that a part is still owed */
-	TAILQ_ENTRY(mqtt_part) link;
-	uint64_t next; /* 0: none, and the part is not in its session's list */
-	uint64_t last; /* 0: not known yet */
-};
+struct mqtt_backlog MEMBERS( /* backlog.h: the sequences in $MQTT_rmsgs that a part is still owed */
+	DERIVED(TAILQ_ENTRY(mqtt_part) link)
+	KEPT(uint64_t next, mqtt_backlog.next) /* 0: none, and the part is not in its session's list */
+	KEPT(uint64_t last, mqtt_backlog.last) /* 0: not known yet */
+);
 
-struct mqtt_part { /* filter.h */
-	struct mqtt_filter *filter;
-	char *key;
-	struct str subject; /* in key */
-	void *live;	    /* the environment's subscription; NULL: no device, or not permitted */
-	struct mqtt_consumer consumer;
-	struct id_table flights; /* by stream sequence */
-	struct mqtt_backlog backlog;
-	uint32_t retained_flights;
-	LIST_ENTRY(mqtt_part) member; /* share.h, like the next */
-	struct mqtt_inbox presence;
-	struct mqtt_inbox relay; /* relay.h */
-	bool announced;		 /* to peers, since it last began to listen */
-};
+struct mqtt_part MEMBERS( /* filter.h */
+	DERIVED(struct mqtt_filter *filter)
+	KEPT(char *key, mqtt_filter.key)
+	DERIVED(struct str subject) /* in key */
+	DERIVED(void *live) /* the environment's subscription; NULL: no device, or not permitted */
+	KEPT(struct mqtt_consumer consumer, mqtt_consumer)
+	KEPT(struct id_table flights, mqtt_flight) /* by stream sequence */
+	KEPT(struct mqtt_backlog backlog, mqtt_backlog)
+	DERIVED(uint32_t retained_flights)
+	DERIVED(LIST_ENTRY(mqtt_part) member) /* share.h, like the next */
+	DERIVED(struct mqtt_inbox presence)
+	DERIVED(struct mqtt_inbox relay) /* relay.h */
+	TRANSIENT(bool announced) /* to peers, since it last began to listen */
+);
 
-struct mqtt_filter {
-	struct mqtt_session *session;
-	bool shared;
-	bool was_started; /* by the broker that handed it over */
-	uint32_t identifier;
-	uint8_t options, nparts;
-	struct mqtt_part parts[];
-};
+struct mqtt_filter MEMBERS(
+	DERIVED(struct mqtt_session *session)
+	DERIVED(bool shared)
+	KEPT(bool was_started, mqtt_filter.is_started) /* by the broker that handed it over */
+	KEPT(uint32_t identifier, mqtt_filter.identifier)
+	KEPT(uint8_t options, mqtt_filter.options)
+	DERIVED(uint8_t nparts)
+	KEPT(struct mqtt_part parts[], mqtt_filter.key)
+);
 
 TAILQ_HEAD(mqtt_flights, mqtt_flight);
 
-struct mqtt_flight { /* flight.h */
-	TAILQ_ENTRY(mqtt_flight) link, ledger_link;
-	struct mqtt_flights *queue;	/* of the session: held, waiting, sent or dormant */
-	struct mqtt_part *part;		/* NULL: no consumer repeats the message */
-	struct mqtt_part *retained_for; /* NULL: it is no retained message, or no longer owed */
-	uint64_t seq;
-	char *ack_subject;	    /* of the message; NULL: it needs no acknowledgement any more */
-	char *release_subject;	    /* of the stored PUBREL; NULL: that has not arrived */
-	struct mqtt_encoded packet; /* a copy while it waits, if memory allows */
-	struct mono refetched;	    /* when it was requested again for lack of a copy; 0: not yet */
-	struct mono sent_at;
-	struct mono renewed; /* of a shared subscription: when its ack_wait last began */
-	int64_t expires_ms;
-	uint64_t listed; /* the first version of the ledger that holds it; 0: none */
-	uint16_t id;	 /* 0: none yet */
-	uint8_t qos;
-	bool released;
-	bool confirming; /* its PUBREL waits until JetStream has confirmed the acknowledgement */
-	bool release_sent; /* on this connection */
-	bool restored;	   /* from the ledger, so its PUBREC may have gone to another process */
-};
+struct mqtt_flight MEMBERS( /* flight.h */
+	DERIVED(TAILQ_ENTRY(mqtt_flight) link, ledger_link)
+	KEPT(struct mqtt_flights *queue, mqtt_flight.queue) /* of the session: held, waiting, sent or dormant */
+	KEPT(struct mqtt_part *part, mqtt_flight.filter) /* NULL: no consumer repeats the message */
+	/* NULL: it is no retained message, or no longer owed */
+	KEPT(struct mqtt_part *retained_for, mqtt_flight.is_retained)
+	KEPT(uint64_t seq, mqtt_flight.seq)
+	/* of the message; NULL: it needs no acknowledgement any more */
+	KEPT(char *ack_subject, mqtt_flight.ack_subject)
+	KEPT(char *release_subject, mqtt_flight.release_subject) /* of the stored PUBREL; NULL: that has not arrived */
+	KEPT(struct mqtt_encoded packet, mqtt_flight.packet) /* a copy while it waits, if memory allows */
+	/* when it was requested again for lack of a copy; 0: not yet */
+	KEPT(struct mono refetched, mqtt_flight.refetched)
+	KEPT(struct mono sent_at, mqtt_flight.sent_at)
+	KEPT(struct mono renewed, mqtt_flight.renewed) /* of a shared subscription: when its ack_wait last began */
+	KEPT(int64_t expires_ms, mqtt_flight.expires_ms)
+	KEPT(uint64_t listed, mqtt_flight.is_listed) /* the first version of the ledger that holds it; 0: none */
+	KEPT(uint16_t id, mqtt_flight.id) /* 0: none yet */
+	KEPT(uint8_t qos, mqtt_flight.qos)
+	KEPT(bool released, mqtt_flight.released)
+	/* its PUBREL waits until JetStream has confirmed the acknowledgement */
+	KEPT(bool confirming, mqtt_flight.confirming)
+	KEPT(bool release_sent, mqtt_flight.release_sent) /* on this connection */
+	KEPT(bool restored, mqtt_flight.restored) /* from the ledger, so its PUBREC may have gone to another process */
+);
 
-struct mqtt_ledger { /* ledger.h */
-	struct mqtt_flights flights;
-	uint64_t written, stored; /* versions */
-	uint32_t token;		  /* ties it to the record; 0: the session has none */
-	uint32_t count;
-	bool exists, dirty, writing;
-};
+struct mqtt_ledger MEMBERS( /* ledger.h */
+	KEPT(struct mqtt_flights flights, mqtt_flight.is_listed)
+	DERIVED(uint64_t written, stored) /* versions */
+	KEPT(uint32_t token, mqtt_session.ledger_token) /* ties it to the record; 0: the session has none */
+	DERIVED(uint32_t count)
+	KEPT(bool exists, mqtt_session.ledger_exists)
+	KEPT(bool dirty, mqtt_session.ledger_dirty)
+	KEPT(bool writing, mqtt_session.ledger_dirty)
+);
 
 /* What a session waits for.  session.h draws the transitions. */
 enum mqtt_state {
@@ -242,67 +269,75 @@ enum mqtt_state {
 	MQTT_EVICTING,
 };
 
-struct mqtt_session {
-	struct wheel_timer timer; /* first: for the Will and expiry; with a device, for deliveries */
-	struct mqtt_tenant *tenant;
-	struct mqtt_device *device, *waiter; /* each may be NULL */
-	struct mono taken_over;
-	SLIST_ENTRY(mqtt_session) inherited;
+struct mqtt_session MEMBERS(
+	DERIVED(struct wheel_timer timer) /* first: for the Will and expiry; with a device, for deliveries */
+	KEPT(struct mqtt_tenant *tenant, mqtt_tenant)
+	DERIVED(struct mqtt_device *device) /* may be NULL, like the next */
+	TRANSIENT(struct mqtt_device *waiter)
+	KEPT(struct mono taken_over, mqtt_session.taken_over)
+	DERIVED(SLIST_ENTRY(mqtt_session) inherited)
 
-	enum mqtt_state state; /* only session.c sets it */
-	uint32_t calls;	       /* the state lasts until they are answered */
-	struct mqtt_change *change; /* the SUBSCRIBE or UNSUBSCRIBE in work */
+	TRANSIENT(enum mqtt_state state) /* only session.c sets it */
+	TRANSIENT(uint32_t calls) /* the state lasts until they are answered */
+	TRANSIENT(struct mqtt_change *change) /* the SUBSCRIBE or UNSUBSCRIBE in work */
 
 	/* Events that wait for the state to end. */
-	bool failed;	  /* the work ends, and the record is read again */
-	bool forestalled; /* another server saved the record before this one did */
-	bool review_due;  /* the timer fired without a device, or a sweep found the record */
-	bool due;	  /* the device left, or the record was reviewed */
-	bool backlog_due;
-	void *eviction;	   /* the environment's token; NULL: nobody asked for one */
-	uint64_t peer_seq; /* of the last record that another server was seen to save */
+	TRANSIENT(bool failed) /* the work ends, and the record is read again */
+	TRANSIENT(bool forestalled) /* another server saved the record before this one did */
+	TRANSIENT(bool review_due) /* the timer fired without a device, or a sweep found the record */
+	TRANSIENT(bool due) /* the device left, or the record was reviewed */
+	TRANSIENT(bool backlog_due)
+	TRANSIENT(void *eviction) /* the environment's token; NULL: nobody asked for one */
+	TRANSIENT(uint64_t peer_seq) /* of the last record that another server was seen to save */
 
-	uint8_t conflicts; /* saves of this CONNECT that were forestalled */
-	uint8_t evictions; /* devices and records that this eviction has ended */
-	bool loaded, dirty, resumed, will_stored;
-	bool foreign; /* another server saved the record that was loaded */
+	TRANSIENT(uint32_t doubts) /* doubt.h: one for each review, until it has no call left */
+	TRANSIENT(uint8_t conflicts) /* saves of this CONNECT that were forestalled */
+	TRANSIENT(uint8_t evictions) /* devices and records that this eviction has ended */
+	DERIVED(bool loaded)
+	KEPT(bool dirty, mqtt_session.dirty)
+	TRANSIENT(bool resumed)
+	KEPT(bool will_stored, mqtt_session.will_stored)
+	TRANSIENT(bool foreign) /* another server saved the record that was loaded */
 
-	uint64_t seq;	   /* of the record; 0: there is none */
-	uint64_t owner;	   /* as mqtt_device.user */
-	int64_t issued;	   /* likewise */
-	uint32_t expiry_s; /* 0: it ends with its connection */
-	int64_t left_ms;   /* Unix time of the disconnect; 0 while connected */
-	struct name_list filters;
-	uint32_t consumers, shared; /* of the filters: all, and those of shared subscriptions */
-	struct mqtt_consumer releases;
-	struct mqtt_will *will; /* of a device that is gone */
-	uint64_t will_claim;	/* the record that is being replaced to publish it; 0: none */
-	bool no_local;		/* some filter asked for it */
+	KEPT(uint64_t seq, mqtt_session.seq) /* of the record; 0: there is none */
+	KEPT(uint64_t owner, mqtt_session.owner) /* as mqtt_device.user */
+	KEPT(int64_t issued, mqtt_session.issued) /* likewise */
+	KEPT(uint32_t expiry_s, mqtt_session.expiry_s) /* 0: it ends with its connection */
+	KEPT(int64_t left_ms, mqtt_session.left_ms) /* Unix time of the disconnect; 0 while connected */
+	KEPT(struct name_list filters, mqtt_filter)
+	DERIVED(uint32_t consumers, shared) /* of the filters: all, and those of shared subscriptions */
+	KEPT(struct mqtt_consumer releases, mqtt_session.has_releases)
+	KEPT(struct mqtt_will *will, mqtt_will) /* of a device that is gone */
+	TRANSIENT(uint64_t will_claim) /* the record that is being replaced to publish it; 0: none */
+	DERIVED(bool no_local) /* some filter asked for it */
 
 	/* amend.c */
-	void (*amended)(struct mqtt_session *, const struct mqtt_context *record);
-	uint32_t amendments;
-	bool amendable;
+	TRANSIENT(void (*amended)(struct mqtt_session *, const struct mqtt_context *record))
+	KEPT(uint32_t amendments, mqtt_session.amendments)
+	KEPT(bool amendable, mqtt_session.amendable)
 
 	/* backlog.c, fetch.c */
-	TAILQ_HEAD(, mqtt_part) backlogs;
-	struct id_table live;	  /* fingerprints of the retained messages that came live */
-	struct mqtt_fetch *fetch; /* NULL: none is being fetched */
-	bool backlog_changed, backlog_stored;
+	KEPT(TAILQ_HEAD(, mqtt_part) backlogs, mqtt_backlog)
+	KEPT(struct id_table live, mqtt_live) /* fingerprints of the retained messages that came live */
+	TRANSIENT(struct mqtt_fetch *fetch) /* NULL: none is being fetched */
+	DERIVED(bool backlog_changed)
+	KEPT(bool backlog_stored, mqtt_session.backlog_stored)
 
 	/* flight.c */
-	struct mqtt_flights sent, waiting, dormant;
-	struct mqtt_flights held; /* behind retained messages that are being fetched */
-	uint32_t retained_flights;
-	struct mqtt_ledger ledger;
-	struct id_table flights; /* by packet identifier */
-	size_t waiting_bytes;
-	uint32_t in_flight; /* the length of `sent` */
-	uint16_t last_id;
+	KEPT(struct mqtt_flights sent, mqtt_flight)
+	KEPT(struct mqtt_flights waiting, mqtt_flight)
+	KEPT(struct mqtt_flights dormant, mqtt_flight)
+	KEPT(struct mqtt_flights held, mqtt_flight) /* behind retained messages that are being fetched */
+	DERIVED(uint32_t retained_flights)
+	KEPT(struct mqtt_ledger ledger, mqtt_session.ledger_token)
+	DERIVED(struct id_table flights) /* by packet identifier */
+	DERIVED(size_t waiting_bytes)
+	DERIVED(uint32_t in_flight) /* the length of `sent` */
+	KEPT(uint16_t last_id, mqtt_session.last_id)
 
-	char hash[NAME_HASH_CHARS + 1];
-	char id[];
-};
+	DERIVED(char hash[NAME_HASH_CHARS + 1])
+	KEPT(char id[], mqtt_session.client_id)
+);
 
 static inline const struct options *
 mqtt_options(const struct mqtt_tenant *t)

@@ -1,0 +1,91 @@
+#include "config.h"
+
+#include "natsd-front/mqtt/core/resend.h"
+
+#include <stdlib.h>
+
+#define COPIES_MAX (16u << 20) /* bytes, for one broker */
+#define SILENCE_MS 1000
+#define ASK_EVERY_MS 500
+#define STALE_INTEREST_MS 250 /* after an election, for which a route may still lead to the former leader */
+
+void
+mqtt_resend_note(struct mqtt_broker *b, struct mqtt_sent *sent, const uint8_t *record, size_t size)
+{
+	sent->at = b->now;
+	if (sent->record != NULL || size > COPIES_MAX - b->sent_bytes || (sent->record = malloc(size)) == NULL)
+		return;
+	memcpy(sent->record, record, size);
+	sent->size = size;
+	b->sent_bytes += size;
+}
+
+void
+mqtt_resend_forget(struct mqtt_broker *b, struct mqtt_sent *sent)
+{
+	b->sent_bytes -= sent->size;
+	free(sent->record);
+	*sent = (struct mqtt_sent){ .record = NULL };
+}
+
+void
+mqtt_resend_rank(struct mqtt_device *d, struct mqtt_sent *sent)
+{
+	if (d != NULL)
+		sent->rank = ++d->stores_sent;
+}
+
+bool
+mqtt_resend_settles(struct mqtt_device *d, struct mqtt_sent *sent, bool is_stored)
+{
+	if (d == NULL || sent->rank == 0)
+		return (true);
+	sent->has_overtaken = is_stored && sent->rank > d->stores_settled + 1;
+	if (!sent->has_overtaken)
+		d->stores_settled++;
+	return (!sent->has_overtaken);
+}
+
+/* An earlier one has just been sent again, or has been answered after all. */
+static bool
+has_to_follow(const struct mqtt_device *d, const struct mqtt_sent *sent)
+{
+	return (d != NULL && sent->rank != 0 && (d->resent_at.ns == d->broker->now.ns ||
+	    (sent->has_overtaken && sent->rank == d->stores_settled + 1)));
+}
+
+enum mqtt_resend_step
+mqtt_resend_step(struct mqtt_tenant *t, const struct mqtt_device *d, const struct mqtt_sent *sent)
+{
+	struct mono now = t->broker->now;
+
+	if (sent->record != NULL && has_to_follow(d, sent))
+		return (MQTT_RESEND_NOW);
+	if (sent->record == NULL || mono_before(now, mono_add_ms(sent->at, SILENCE_MS)))
+		return (MQTT_RESEND_WAIT);
+	if (t->leader_since.ns != 0 && mono_before(sent->at, mono_add_ms(t->leader_since, STALE_INTEREST_MS)))
+		return (MQTT_RESEND_NOW);
+	if (mono_before(now, t->asks_leader_at))
+		return (MQTT_RESEND_WAIT);
+	t->asks_leader_at = mono_add_ms(now, ASK_EVERY_MS);
+	return (MQTT_RESEND_ASK);
+}
+
+void
+mqtt_resend_done(const struct mqtt_broker *b, struct mqtt_device *d, struct mqtt_sent *sent)
+{
+	sent->at = b->now;
+	sent->has_overtaken = false;
+	if (d != NULL && sent->rank != 0)
+		d->resent_at = b->now;
+}
+
+/* Both times are by the leader's clock, so only their difference counts. */
+void
+mqtt_resend_take_info(struct mqtt_tenant *t, struct json_value info)
+{
+	int64_t since = pick_time(pick(info, "cluster"), "leader_since"), now = pick_time(info, "ts");
+
+	if (since > 0 && now >= since)
+		t->leader_since = mono_add_ns(t->broker->now, since - now);
+}
