@@ -6,6 +6,7 @@
 
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/image/image.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/mqtt/core/core.h"
 
 struct mqtt_host {
@@ -33,13 +34,13 @@ struct mqtt_agent { /* of an account that has had an MQTT client; the ctx of its
 	bool has_users;
 };
 
-struct mqtt_client {
-	struct mqtt_device device; /* first */
-	struct conn *conn;
-	uint16_t keep_alive_s;
-	bool flapping; /* it is closed when its timer fires */
-	bool delayed;  /* it joins its session when its timer fires */
-};
+struct mqtt_client MEMBERS(
+	KEPT(struct mqtt_device device, mqtt_device) /* first */
+	DERIVED(struct conn *conn)
+	KEPT(uint16_t keep_alive_s, mqtt_device.keep_alive_s)
+	TRANSIENT(bool flapping) /* it is closed when its timer fires */
+	TRANSIENT(bool delayed) /* it joins its session when its timer fires */
+);
 
 /* mqtt_enter - the worker's broker, ready for an input. */
 static inline struct mqtt_broker *

@@ -10,6 +10,7 @@
 #include "natsd-front/mqtt/codec/headers.h"
 #include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/mqtt/terms.h"
+#include "natsd-front/role/peer.h"
 
 /* The search for sessions is repeated at doubling intervals, since streams appear one by one. */
 #define DISCOVER_FIRST_MS 200
@@ -105,7 +106,8 @@ mqtt_send_requests(struct worker *w)
 
 	mqtt_broker_flush(b);
 	mqtt_siblings_update(w);
-	if (b->stopping && !w->mqtt->stopped && w->closing.head == NULL && mqtt_broker_is_drained(b)) {
+	if (b->stopping && !w->mqtt->stopped && w->closing.head == NULL &&
+	    (mqtt_broker_is_drained(b) || peer_js_has_ended_everywhere(w))) {
 		w->mqtt->stopped = true;
 		worker_say_main(w, LOCAL_MQTT_STOPPED, NULL, 0);
 	}

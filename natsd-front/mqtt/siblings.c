@@ -8,9 +8,12 @@
 #define PATIENCE_NS (5 * NS_PER_S) /* with a broker whose queue never empties */
 
 struct mqtt_siblings {
-	uint8_t home_key[crypto_shorthash_KEYBYTES];
+	uint8_t home_key[crypto_shorthash_KEYBYTES], topic_key[crypto_shorthash_KEYBYTES];
 	pthread_mutex_t lock;
 	struct id_table tallies;	 /* int64_t, none of them 0 */
+	struct id_table contests;	 /* core/overwrite.c; under the lock, like the tallies */
+	atomic_bool has_contests;
+	_Atomic uint64_t last_version;	 /* the number of the latest retained message */
 	_Atomic size_t queued;		 /* mqtt_queued_bytes() of all */
 	_Atomic int64_t unsent_since[]; /* by worker: when it queued its oldest retained message; 0: it has none */
 };
@@ -23,6 +26,7 @@ mqtt_siblings_new(unsigned nworkers)
 	if (all == NULL)
 		return (NULL);
 	crypto_shorthash_keygen(all->home_key);
+	crypto_shorthash_keygen(all->topic_key);
 	pthread_mutex_init(&all->lock, NULL);
 	return (all);
 }
@@ -37,8 +41,15 @@ mqtt_siblings_free(struct mqtt_siblings *all)
 	for (size_t at = 0; (sum = id_table_next(&all->tallies, &at)) != NULL;)
 		free(sum);
 	id_table_free(&all->tallies);
+	id_table_free(&all->contests);
 	pthread_mutex_destroy(&all->lock);
 	free(all);
+}
+
+static uint64_t
+in_account(const struct mqtt_tenant *t, uint64_t key)
+{
+	return (key ^ t->account->id * UINT64_C(0x9e3779b97f4a7c15));
 }
 
 /* ---- tallies ---- */
@@ -68,7 +79,7 @@ mqtt_siblings_tally(const struct mqtt_tenant *t, uint64_t key, int64_t delta)
 	int64_t sum;
 
 	pthread_mutex_lock(&all->lock);
-	sum = add(&all->tallies, key ^ t->account->id * UINT64_C(0x9e3779b97f4a7c15), delta);
+	sum = add(&all->tallies, in_account(t, key), delta);
 	pthread_mutex_unlock(&all->lock);
 	return (sum);
 }
@@ -121,19 +132,55 @@ mqtt_pass_review(struct mqtt_tenant *t, const char *id)
 
 /* ---- queued requests ---- */
 
+struct id_table *
+mqtt_lock_contests(struct mqtt_broker *b, bool always)
+{
+	struct mqtt_siblings *all = mqtt_worker(b)->shared->mqtt_siblings;
+
+	if (!always && !atomic_load(&all->has_contests))
+		return (NULL);
+	pthread_mutex_lock(&all->lock);
+	return (&all->contests);
+}
+
+void
+mqtt_unlock_contests(struct mqtt_broker *b)
+{
+	struct mqtt_siblings *all = mqtt_worker(b)->shared->mqtt_siblings;
+
+	atomic_store(&all->has_contests, all->contests.count > 0);
+	pthread_mutex_unlock(&all->lock);
+}
+
+static struct mqtt_version
+next_version(struct mqtt_siblings *all, const struct mqtt_tenant *t, struct str subject)
+{
+	uint64_t last = atomic_load(&all->last_version), floor = t->broker->last_call;
+	struct mqtt_version v;
+
+	do
+		v.number = (last > floor ? last : floor) + 1;
+	while (!atomic_compare_exchange_weak(&all->last_version, &last, v.number));
+	(void)crypto_shorthash((uint8_t *)&v.topic, (const uint8_t *)subject.p, subject.n, all->topic_key);
+	v.topic = in_account(t, v.topic) | 1;
+	return (v);
+}
+
 /*
  * A publisher notes its message and then matches it, and a subscriber subscribes and then reads the notes.
  * So the message finds the subscription, or the subscriber finds the note.
  */
-void
-mqtt_retaining(struct mqtt_broker *b)
+struct mqtt_version
+mqtt_retaining(struct mqtt_tenant *t, struct str subject)
 {
+	struct mqtt_broker *b = t->broker;
 	struct worker *w = mqtt_worker(b);
 
 	if (!w->mqtt->retaining && b->siblings > 0) {
 		w->mqtt->retaining = true;
 		atomic_store(&w->shared->mqtt_siblings->unsent_since[w->index], w->now.ns);
 	}
+	return (next_version(w->shared->mqtt_siblings, t, subject));
 }
 
 void

@@ -6,6 +6,7 @@
 
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define FILTERS_MIN 16u /* a smaller record costs no more than an amendment */
 #define SUBJECT_MAX (MQTT_SESSIONS_PREFIX_MAX + NAME_HASH_CHARS + 32)

@@ -7,6 +7,7 @@
 
 #include "natsd-front/mqtt/core/delivery.h"
 #include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/doubt.h"
 #include "natsd-front/mqtt/core/filter.h"
 #include "natsd-front/mqtt/core/flapper.h"
 #include "natsd-front/mqtt/core/orphans.h"
@@ -28,6 +29,7 @@ tenant_free(struct mqtt_tenant *t)
 	mqtt_inbox_close(t, &t->saves);
 	id_table_free(&t->shares);
 	mqtt_flappers_free(t);
+	free(t->domain);
 	free(t);
 }
 
@@ -51,12 +53,13 @@ mqtt_tenant_new(struct mqtt_broker *b, struct account *account, const char *name
 		.saves = { .take = mqtt_record_saved_elsewhere, .ctx = t } };
 	TAILQ_INIT(&t->flappers_by_age);
 	(void)snprintf(replies, sizeof(replies), MQTT_REPLIES "%s.>", b->name);
-	if (mqtt_inbox_open(t, &t->replies, str_of(replies), STR_NONE) != 0 || hear_peers(t) != 0) {
+	if (mqtt_inbox_open(t, &t->replies, str_of(replies), STR_NONE) != 0 || hear_peers(t) != 0 ||
+	    mqtt_doubts_init(t) != 0) {
 		tenant_free(t);
 		return (NULL);
 	}
 	/* The first broker finds streams by itself, but only those whose subscriptions it can see. */
-	t->reads_records = mqtt_tally(t, MQTT_TALLY_TENANTS, 1) <= 1 || b->index == 0;
+	t->reads_records = t->has_doubt || b->index == 0;
 	t->swept = !t->reads_records;
 	SLIST_INSERT_HEAD(&b->tenants, t, link);
 	return (t);
@@ -100,7 +103,7 @@ mqtt_broker_init(struct mqtt_broker *b)
 {
 	char place[sizeof(b->node) + sizeof(" 4294967295")];
 
-	b->outbox = b->inbox = b->lines = b->headers = MQTT_BUF;
+	b->outbox = b->inbox = b->unplaced = b->lines = b->headers = MQTT_BUF;
 	b->packet = b->properties = b->stamped = MQTT_BUF;
 	b->retry_at = b->now;
 	b->last_call = (uint64_t)b->wall_ns; /* above those of an earlier process */
@@ -114,8 +117,8 @@ mqtt_broker_init(struct mqtt_broker *b)
 void
 mqtt_broker_free(struct mqtt_broker *b)
 {
-	struct buf *const bufs[] = { &b->outbox, &b->inbox, &b->lines, &b->headers, &b->packet,
-		&b->properties, &b->stamped };
+	struct buf *const bufs[] = { &b->outbox, &b->inbox, &b->unplaced, &b->lines, &b->headers,
+		&b->packet, &b->properties, &b->stamped };
 	struct mqtt_tenant *t;
 
 	mqtt_requests_cancel(b);

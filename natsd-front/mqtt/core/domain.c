@@ -22,6 +22,12 @@ mqtt_sessions_domain(const struct mqtt_tenant *t)
 	return (str_of(mqtt_options(t)->js_domain));
 }
 
+struct str
+mqtt_acks_domain(const struct mqtt_tenant *t)
+{
+	return (t->domain != NULL ? str_of(t->domain) : mqtt_sessions_domain(t));
+}
+
 bool
 mqtt_domain_is_certain(struct mqtt_tenant *t)
 {

@@ -50,8 +50,13 @@ enum mqtt_count {
 
 /* Keys of env->tally.  Any other is the mqtt_hash_key() of a shared consumer. */
 enum mqtt_tally {
-	MQTT_TALLY_TENANTS = 1,
+	MQTT_TALLY_TENANTS = 1, /* doubt.c */
 	MQTT_TALLY_LEGACY, /* not 0: there may be sessions in nats-server's old format */
+};
+
+struct mqtt_version { /* of a retained message */
+	uint64_t topic;	 /* stands for its account and subject; not 0 */
+	uint64_t number; /* above those of earlier ones on this server, and above its broker's last_call */
 };
 
 enum mqtt_outcome { MQTT_MUST_WAIT, MQTT_REACHED_NOBODY, MQTT_SENT };
@@ -100,13 +105,16 @@ struct mqtt_env {
 	 *	not fall below that.  -1: no memory, which only an addition to 0 can need.
 	 * is_home - this broker has the session of that client ID.
 	 * pass_review - has the one that does call mqtt_tenant_review_session().  0; -1: no memory.
-	 * retaining - a retained message is about to be queued for JetStream.
+	 * retaining - a retained message is about to be queued for JetStream, on that subject.
+	 * lock_contests - the table of overwrite.c.  NULL, and no lock: it is empty, and `always` is false.
 	 * follows_retained - requests from now on reach JetStream behind the retained messages that were
 	 *	queued anywhere before *since.  It sets that to the present if it is 0. */
 	int64_t (*tally)(const struct mqtt_tenant *, uint64_t key, int64_t delta);
 	bool (*is_home)(const struct mqtt_broker *, struct str id);
 	int (*pass_review)(struct mqtt_tenant *, const char *id);
-	void (*retaining)(struct mqtt_broker *);
+	struct mqtt_version (*retaining)(struct mqtt_tenant *, struct str subject);
+	struct id_table *(*lock_contests)(struct mqtt_broker *, bool always);
+	void (*unlock_contests)(struct mqtt_broker *);
 	bool (*follows_retained)(struct mqtt_broker *, struct mono *since);
 
 	/* The server.  servers - in its cluster; 0: it has none.

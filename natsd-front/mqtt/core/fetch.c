@@ -12,6 +12,7 @@
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/retained.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define SINGLES 16u /* messages that cost less than making a consumer */
 #define BATCH 8192u /* each pull costs natsd-js a commit */

@@ -7,9 +7,11 @@
 #include "natsd-front/base/reserved.h"
 #include "natsd-front/mqtt/core/backlog.h"
 #include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/filter.h"
 #include "natsd-front/mqtt/core/flight.h"
 #include "natsd-front/mqtt/core/session.h"
+#include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/sweep.h"
 #include "natsd-front/mqtt/core/will.h"
 
@@ -347,8 +349,8 @@ mqtt_request_unpack(struct mqtt_tenant *t, const struct image_mqtt_request *r)
 {
 	if (r->subject.n == 0 || !is_word(r->subject) || !is_word(r->reply) || !is_worth_sending(t, r->subject))
 		return;
-	t->broker->env->retaining(t->broker); /* it may be a retained message */
-	mqtt_send_inherited(t, &(struct mqtt_request){ .subject = r->subject, .reply = r->reply, .headers = r->headers, .payload = r->payload });
+	mqtt_send_inherited(t, &(struct mqtt_request){ .subject = r->subject, .reply = r->reply, .headers = r->headers, .payload = r->payload },
+	    str_starts(r->subject, STR(MQTT_RETAINED_PREFIX)));
 }
 
 /* The sweep finds the sessions that had not settled, and repeats one that the hand-over has cut short. */
@@ -363,6 +365,8 @@ mqtt_broker_continue(struct mqtt_broker *b)
 			SLIST_REMOVE_HEAD(&t->inherited, inherited);
 			mqtt_session_continue(s);
 		}
+		if (mqtt_has_peers(t) && mqtt_api_domain(t).n > 0) /* a peer's save may be the first acknowledgement */
+			mqtt_ask_domain(t);
 		mqtt_sweep(t);
 	}
 }

@@ -9,6 +9,7 @@
 #include "natsd-front/mqtt/core/flight.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define SUFFIX ".ids"
 #define LEDGER_SUBJECT_MAX (MQTT_SESSIONS_PREFIX_MAX + NAME_HASH_CHARS + sizeof(SUFFIX))

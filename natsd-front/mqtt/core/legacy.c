@@ -7,6 +7,7 @@
 #include "common/subject/subject.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define IF_ABSENT STR("NATS/1.0\r\nNats-Expected-Last-Subject-Sequence:0\r\n\r\n")
 

@@ -8,6 +8,7 @@
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define SWEEP_NS (3600 * NS_PER_S)
 #define THEN(call, step, number) \

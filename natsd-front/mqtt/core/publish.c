@@ -17,6 +17,7 @@
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/retained.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define OUTBOX_BYTES ((size_t)4 << 20) /* of a server; above this a device has one packet in work at a time */
 #define HEADERS_BEGIN "NATS/1.0\r\nNmqtt-Pub:"
@@ -212,8 +213,8 @@ headers_of(const struct passage *r, struct str name, struct str value)
 static void
 on_cleared(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->error == NULL &&
-	    str_eq(mqtt_json_text(call->tenant, r->json, "domain"), mqtt_sessions_domain(call->tenant)))
+	if (r->error == NULL && mqtt_json_number(r->json, "seq") != 0 &&
+	    str_eq(mqtt_json_text(call->tenant, r->json, "domain"), mqtt_acks_domain(call->tenant)))
 		mqtt_retained_delete(call->tenant, mqtt_json_number(r->json, "seq"));
 	settle(call, r->error);
 }
@@ -274,6 +275,7 @@ store(struct passage r)
 
 	r.stored = true;
 	call.seq = r.staged_seq;
+	call.resendable = r.staged_seq != 0 || MQTT_QOS(r.m.flags) == 1; /* a released one has an id */
 	headers = r.staged_seq != 0 ? headers_with_id(&r) : headers_of(&r, STR_NONE, STR_NONE);
 	if (headers.p != NULL && mqtt_has_peers(r.tenant))
 		headers = headers_with_shares(&r);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define SPAN 32u /* sequences that get a NAK before the consumer's next message is looked up */
 

@@ -17,6 +17,7 @@
 #include "natsd-front/mqtt/core/ledger.h"
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/will.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define CONFLICTS_MAX 3
 
@@ -334,7 +335,7 @@ mqtt_record_saved_elsewhere(void *tenant, const struct msg *m)
 		return;
 	ack = pick_document((struct str){ m->body.p + m->hdr, m->body.n - m->hdr });
 	if (pick(ack, "error").kind == JSON_NULL && mqtt_json_number(ack, "seq") > s->peer_seq &&
-	    str_eq(mqtt_json_text(t, ack, "domain"), mqtt_sessions_domain(t))) {
+	    str_eq(mqtt_json_text(t, ack, "domain"), mqtt_acks_domain(t))) {
 		s->peer_seq = mqtt_json_number(ack, "seq");
 		mqtt_wake(s);
 	}

@@ -11,6 +11,7 @@
 #include "natsd-front/mqtt/codec/headers.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 static int
 make_headers(const struct mqtt_broker *b, const struct mqtt_message *m, struct buf *out)
@@ -38,8 +39,7 @@ mqtt_retain(struct mqtt_tenant *t, const char *prefix, const struct mqtt_message
 	headers->len = 0;
 	if (make_headers(t->broker, m, headers) != 0)
 		return (-1);
-	t->broker->env->retaining(t->broker);
-	mqtt_send(t, &(struct mqtt_request){ str_of(prefix), m->subject,
+	mqtt_send_retained(t, &(struct mqtt_request){ str_of(prefix), m->subject,
 	    .headers = buf_str(headers), .payload = m->payload }, call);
 	return (0);
 }

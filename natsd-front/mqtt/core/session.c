@@ -9,6 +9,7 @@
 #include "natsd-front/mqtt/core/backlog.h"
 #include "natsd-front/mqtt/core/delivery.h"
 #include "natsd-front/mqtt/core/device.h"
+#include "natsd-front/mqtt/core/doubt.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/fetch.h"
 #include "natsd-front/mqtt/core/filter.h"
@@ -23,6 +24,7 @@
 #include "natsd-front/mqtt/core/streams.h"
 #include "natsd-front/mqtt/core/subscribe.h"
 #include "natsd-front/mqtt/core/will.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define REVIEW_MS 1000 /* after a failure, until a record that has to expire is read again */
 #define EVICTIONS_MAX 4
@@ -284,6 +286,8 @@ step_failed(struct mqtt_session *s)
 {
 	struct mqtt_broker *b = s->tenant->broker;
 
+	if (s->shared > 0 || s->doubts > 0)
+		mqtt_doubt_until_swept(s->tenant);
 	(void)settle_will(s);
 	if (s->device != NULL)
 		detach(s);
@@ -604,6 +608,10 @@ mqtt_session_proceed(struct mqtt_session *s)
 
 	while (s->calls == 0 && (step = next_step(s)) != NULL)
 		s->state = step(s);
+	if (s->calls == 0) {
+		mqtt_doubts_add(s->tenant, -(int64_t)s->doubts);
+		s->doubts = 0;
+	}
 	if (s->calls == 0 && s->device == NULL && !wheel_is_set(&s->timer) && s->shared == 0 &&
 	    TAILQ_EMPTY(&s->dormant)) {
 		id_table_remove(&s->tenant->sessions, mqtt_hash_key(str_of(s->id)));
@@ -676,8 +684,12 @@ mqtt_session_review(struct mqtt_tenant *t, const char *id)
 {
 	struct mqtt_session *s = find_or_make(t, id);
 
-	if (s == NULL)
+	if (s == NULL) {
+		mqtt_doubt_until_swept(t);
+		mqtt_doubts_add(t, -1);
 		return;
+	}
+	s->doubts++;
 	s->review_due = true;
 	mqtt_session_proceed(s);
 }

@@ -28,7 +28,8 @@
 
 /* The events; each may free the session.  core.h describes those that it passes on.
  * mqtt_session_proceed - after one of its calls has ended.
- * mqtt_session_review - loads a session, which then ends if its time has come or its user is gone. */
+ * mqtt_session_review - loads a session, which then ends if its time has come or its user is gone.
+ *	It takes over one doubt (doubt.h) from the caller. */
 bool mqtt_session_join(struct mqtt_tenant *, struct mqtt_device *);
 bool mqtt_session_change(struct mqtt_device *, struct mqtt_packet *);
 void mqtt_session_leave(struct mqtt_device *);

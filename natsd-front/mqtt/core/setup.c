@@ -105,6 +105,8 @@ on_info(const struct mqtt_call *call, const struct mqtt_reply *r)
 void
 mqtt_streams_ensure(struct mqtt_session *s)
 {
+	if (s->tenant->domain_state == MQTT_DOMAIN_KNOWN) /* the streams may have moved */
+		s->tenant->domain_state = MQTT_DOMAIN_ASSUMED;
 	for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++)
 		mqtt_api(s->tenant, "STREAM.INFO.", streams[i].name, MQTT_NO_BODY,
 		    &(struct mqtt_call){ .done = on_info, .session = s, .tag = i });

@@ -8,13 +8,18 @@
 #include "common/text/header.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/domain.h"
+#include "natsd-front/mqtt/core/doubt.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define QUEUE_MAX (MQTT_NAME_MAX + 1 + NAME_HASH_CHARS)
 #define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
+#define DOUBT_WAITS 1200u /* brief ones: about a minute.  Then the consumer is left to orphans.h */
 #define DELETION (INT64_C(1) << 32) /* in the tally of a consumer, above the number of its members */
+
+enum standing { GROUP_IN_USE, GROUP_IN_DOUBT, GROUP_EMPTY };
 
 static const char *
 member_subject(const struct mqtt_tenant *t, const char *consumer, const char *member,
@@ -158,10 +163,40 @@ on_deleted(const struct mqtt_call *call, const struct mqtt_reply *r)
 	find_member(call, on_second_search);
 }
 
+static void on_doubts_waited(const struct mqtt_call *, const struct mqtt_reply *);
+
+/* No session waits for this, since its own review may be among the doubts. */
+static void
+outlast_doubts(struct mqtt_tenant *t, struct mqtt_context *config, uint64_t waits)
+{
+	if (config != NULL && waits < DOUBT_WAITS)
+		mqtt_wait(t, &(struct mqtt_call){ .done = on_doubts_waited, .context = config,
+		    .tag = waits, .brief = true, .background = true });
+}
+
+/*
+ * Adds to the group's tally, and tells what the sum proves.  A session is counted before its doubt
+ * ends, and doubted before it is forgotten, so the doubts are read on both sides of the tally.
+ */
+static enum standing
+count_members(const struct mqtt_tenant *t, const char *consumer, int64_t delta)
+{
+	bool had_doubts = mqtt_has_doubts(t);
+
+	if (tally(t, consumer, delta) % DELETION != 0)
+		return (GROUP_IN_USE);
+	return (had_doubts || mqtt_has_doubts(t) ? GROUP_IN_DOUBT : GROUP_EMPTY);
+}
+
+/* A member that joined before the server had peers has no message of its own. */
 static void
 on_first_search(const struct mqtt_call *call, const struct mqtt_reply *r)
 {
-	if (r->code == MQTT_JS_NO_MESSAGE && tally(call->tenant, consumer_of(call), 0) == 0)
+	enum standing standing = count_members(call->tenant, consumer_of(call), 0);
+
+	if (r->code == MQTT_JS_NO_MESSAGE && standing == GROUP_IN_DOUBT)
+		outlast_doubts(call->tenant, call->context, 0);
+	else if (r->code == MQTT_JS_NO_MESSAGE && standing == GROUP_EMPTY)
 		mqtt_consumer_delete(call->tenant, MQTT_MESSAGES, consumer_of(call),
 		    &(struct mqtt_call){ .done = on_deleted, .session = call->session,
 		    .context = call->context });
@@ -193,20 +228,54 @@ on_deletion_over(const struct mqtt_call *call, const struct mqtt_reply *r)
 	(void)mqtt_tally(call->tenant, call->tag, -DELETION);
 }
 
-/* Without peers.  One step counts the member out and the deletion in, so that a later member sees it.  True: it was the last. */
+/* Without peers.  One step adds to the members and counts the deletion in, so that a later member sees it. */
+static enum standing
+delete_if_empty(struct mqtt_tenant *t, struct mqtt_session *s, const char *consumer, int64_t delta)
+{
+	enum standing standing = count_members(t, consumer, DELETION + delta);
+	size_t calls = t->broker->calls.count;
+
+	if (standing == GROUP_EMPTY)
+		mqtt_consumer_delete(t, MQTT_MESSAGES, consumer, &(struct mqtt_call){
+		    .done = on_deletion_over, .session = s, .tag = mqtt_hash_key(str_of(consumer)) });
+	if (t->broker->calls.count == calls)
+		(void)tally(t, consumer, -DELETION);
+	return (standing);
+}
+
+/* Counting a member in first gives delete_if_empty() a tally that needs no memory. */
+static void
+on_doubts_waited(const struct mqtt_call *call, const struct mqtt_reply *r)
+{
+	struct mqtt_tenant *t = call->tenant;
+	const char *consumer = consumer_of(call);
+	enum standing standing = count_members(t, consumer, 0);
+
+	(void)r;
+	if (t->broker->stopping || t->broker->retiring)
+		return;
+	if (standing == GROUP_EMPTY && mqtt_has_peers(t))
+		find_member(call, on_first_search);
+	else if (standing == GROUP_EMPTY && tally(t, consumer, 1) > 0)
+		standing = delete_if_empty(t, NULL, consumer, -1);
+	if (standing == GROUP_IN_DOUBT)
+		outlast_doubts(t, call->context, call->tag + 1);
+}
+
+/* Without peers.  True: the consumer is being deleted. */
 static bool
 leave_for_good(const struct mqtt_part *p)
 {
 	struct mqtt_session *s = p->filter->session;
-	bool last = tally(s->tenant, p->consumer.name, DELETION - 1) % DELETION == 0;
-	uint32_t calls = s->calls;
+	enum standing standing = delete_if_empty(s->tenant, s, p->consumer.name, -1);
 
-	if (last)
-		mqtt_consumer_delete(s->tenant, MQTT_MESSAGES, p->consumer.name, &(struct mqtt_call){
-		    .done = on_deletion_over, .session = s, .tag = mqtt_hash_key(str_of(p->consumer.name)) });
-	if (s->calls == calls)
-		(void)tally(s->tenant, p->consumer.name, -DELETION);
-	return (last);
+	if (standing == GROUP_IN_DOUBT) {
+		struct mqtt_context *config = mqtt_context_new(mqtt_config(s, p));
+
+		outlast_doubts(s->tenant, config, 0);
+		mqtt_context_release(config);
+	}
+	return (standing == GROUP_EMPTY);
 }
 
 bool

@@ -2,7 +2,8 @@
  * share - the members of a shared subscription, whose consumer lasts as long as there is one.
  *
  * Each broker lists its own sessions, and those of a server share a count (env->tally).  With peers, each member also has an empty
- * message on "$MQTT.sess.[<domain>.]<consumer>.<session hash>".
+ * message on "$MQTT.sess.[<domain>.]<consumer>.<session hash>".  The consumer is not deleted while the count is in
+ * doubt (doubt.h).
  *
  * Every domain with MQTT streams stores a message, and has its own consumer for the group.  So the
  * publisher's server chooses one domain for each group, and names it in the header Nmqtt-Share.  It

@@ -6,6 +6,7 @@
 
 #include "natsd-front/mqtt/core/domain.h"
 #include "natsd-front/mqtt/core/env.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define ACK_WAIT_NS (30 * NS_PER_S)
 #define MAX_ACK_PENDING 1024

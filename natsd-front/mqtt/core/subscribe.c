@@ -15,6 +15,7 @@
 #include "natsd-front/mqtt/core/record.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 #define FILTERS_MAX 4096 /* of one SUBSCRIBE, whose requests all other devices wait behind */
 

@@ -3,11 +3,13 @@
 
 #include "natsd-front/mqtt/core/sweep.h"
 
+#include "natsd-front/mqtt/core/doubt.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/record.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/session.h"
 #include "natsd-front/mqtt/core/streams.h"
+#include "natsd-front/mqtt/core/stream_api.h"
 
 static void sweep_from(struct mqtt_tenant *, uint64_t seq);
 
@@ -24,10 +26,24 @@ needs_review(struct mqtt_tenant *t, struct json_value record)
 static void
 review(struct mqtt_tenant *t, struct str id)
 {
-	if (t->broker->env->is_home(t->broker, id))
+	mqtt_doubts_add(t, 1);
+	if (t->broker->env->is_home(t->broker, id)) {
 		mqtt_session_review(t, id.p);
-	else if (t->broker->env->pass_review(t, id.p) != 0)
-		t->swept = false;
+	} else if (t->broker->env->pass_review(t, id.p) != 0) {
+		mqtt_doubt_until_swept(t);
+		mqtt_doubts_add(t, -1);
+	}
+}
+
+/* After any failure since it began, the next CONNECT or search for streams starts over. */
+static void
+end_sweep(struct mqtt_tenant *t, bool has_read_all)
+{
+	t->swept &= has_read_all;
+	if (!t->swept || !t->has_doubt)
+		return;
+	t->has_doubt = false;
+	mqtt_doubts_add(t, -1);
 }
 
 static void
@@ -45,8 +61,8 @@ on_swept(const struct mqtt_call *call, const struct mqtt_reply *r)
 		review(call->tenant, id);
 	if (seq >= call->tag && !call->tenant->broker->scratch.failed)
 		sweep_from(call->tenant, seq + 1);
-	else if (r->code != MQTT_JS_NO_MESSAGE)
-		call->tenant->swept = false; /* the next CONNECT starts over */
+	else
+		end_sweep(call->tenant, r->code == MQTT_JS_NO_MESSAGE);
 }
 
 static void
@@ -79,7 +95,7 @@ on_compared(const struct mqtt_call *call, const struct mqtt_reply *r)
 
 	if (s != NULL && !b->stopping && !b->retiring &&
 	    (r->code == MQTT_JS_NO_MESSAGE || mqtt_json_number(pick(r->json, "message"), "seq") > s->seq))
-		mqtt_session_review(call->tenant, s->id);
+		review(call->tenant, str_of(s->id));
 }
 
 void

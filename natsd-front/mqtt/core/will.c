@@ -7,16 +7,17 @@
 #include "common/subject/subject.h"
 #include "common/text/base64.h"
 #include "natsd-front/base/reserved.h"
+#include "natsd-front/image/members.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/publish.h"
 
-struct mqtt_will {
-	struct mqtt_publish publish; /* in text */
-	char *subject;		     /* mapped; NULL: not permitted */
-	char *user;
-	char text[];
-};
+struct mqtt_will MEMBERS(
+	KEPT(struct mqtt_publish publish, mqtt_will) /* in text */
+	KEPT(char *subject, mqtt_will.subject) /* mapped; NULL: not permitted */
+	KEPT(char *user, mqtt_will.user)
+	KEPT(char text[], mqtt_will.payload)
+);
 
 static struct str
 append(struct wr *text, struct str s)

@@ -253,8 +253,21 @@ is_home(const struct mqtt_broker *b, struct str id)
 	return (true);
 }
 
+static struct mqtt_version
+retaining(struct mqtt_tenant *t, struct str subject)
+{
+	return ((struct mqtt_version){ mqtt_hash_key(subject), t->broker->last_call + 1 });
+}
+
+static struct id_table *
+lock_contests(struct mqtt_broker *b, bool always)
+{
+	(void)always;
+	return (&((struct sim_server *)b->ctx)->contests);
+}
+
 static void
-retaining(struct mqtt_broker *b)
+unlock_contests(struct mqtt_broker *b)
 {
 	(void)b;
 }
@@ -273,6 +286,7 @@ static const struct mqtt_env env = { .link = link_of, .write = put, .accept = ac
 	.must_wait = must_wait, .deliver = deliver, .choose_shares = choose_shares,
 	.list_queues = list_queues, .publish = publish,
 	.tally = tally, .is_home = is_home, .retaining = retaining, .follows_retained = follows_retained,
+	.lock_contests = lock_contests, .unlock_contests = unlock_contests,
 	.servers = servers, .random = fill_random, .count = count, .log = log_line, .evicted = evicted };
 
 /* ---- inputs ---- */
@@ -407,6 +421,8 @@ free_broker(struct sim_server *s)
 {
 	mqtt_broker_free(s->broker);
 	sim_check(s->sim, LIST_EMPTY(&s->subs), "a broker leaves no subscription behind");
+	sim_check(s->sim, s->contests.count == 0, "a broker leaves no contest behind");
+	id_table_free(&s->contests);
 	free(s->broker);
 	s->broker = NULL;
 }

@@ -209,7 +209,7 @@ sim_run(struct sim *sim, int64_t ms)
 		}
 		next = earlier(next, jetstream_turn(sim->jetstream));
 		if ((p = TAILQ_FIRST(&sim->packets)) != NULL)
-			next = earlier(next, p->at);
+			next = earlier(next, p->at); /* NOLINT(clang-analyzer-unix.Malloc): as in next_arrival */
 	}
 }
 

@@ -55,6 +55,7 @@ struct sim_server {
 	struct mqtt_broker *broker; /* NULL: it is down */
 	struct sim_tally tallies[SIM_TALLIES_MAX];
 	size_t ntallies;
+	struct id_table contests;
 	struct mqtt_tenant *tenant;
 	LIST_HEAD(, sim_sub) subs;
 	struct options options;

@@ -136,6 +136,51 @@ def three_servers():
 		bystander.silent()
 
 
+def leader_of_messages(server):
+	streams = (s for account in page(server, "jsz?streams=1")["account_details"] for s in account.get("stream_detail", []))
+	return next(s["cluster"].get("leader") for s in streams if s["name"] == "$MQTT_msgs")
+
+
+@test(server=False, natsd_only=True)
+def a_message_to_a_leader_that_fails_is_sent_again():
+	with cluster(None, None, None) as servers:
+		Device(servers[0]).leave()
+		name = wait_until(lambda: leader_of_messages(servers[0]), "a leader")
+		leader, stays, _ = sorted(servers, key=lambda s: page(s, "varz")["server_name"] != name)
+		display, sensor = Device(stays, "display", clean=False).subscribe("heat", 1), Device(stays)
+		sensor.publish("heat", "first", 1)
+		display.expect("heat", "first", 1)
+		os.kill(leader.roles()["front"], signal.SIGSTOP)
+		sent = sensor.offer("heat", "second", 1)
+		wait_until(lambda: leader_of_messages(stays) not in (None, name), "another leader", 30)
+		leader.kill()
+		sensor.acked(PUBACK, sent.id)
+		becomes(lambda: display.message().payload, "second", 30)
+
+
+@test(server=False, natsd_only=True)
+def later_messages_follow_one_that_is_sent_again():
+	with cluster(None, None, None) as servers:
+		Device(servers[0]).leave()
+		name = wait_until(lambda: leader_of_messages(servers[0]), "a leader")
+		leader, stays, _ = sorted(servers, key=lambda s: page(s, "varz")["server_name"] != name)
+		display, sensor, sent = Device(stays, "display", clean=False).subscribe("heat", 1), Device(stays), []
+
+		def offer():
+			sent.append(sensor.offer("heat", str(len(sent)), 1, id=len(sent) + 1))
+			return leader_of_messages(stays) not in (None, name)
+		os.kill(leader.roles()["front"], signal.SIGSTOP)
+		wait_until(offer, "another leader", 30, every=0.05)
+		offer()
+		leader.kill()
+		for m in sent:
+			sensor.acked(PUBACK, m.id)
+		sensor.publish("heat", "end", 1)
+		received = list(iter(lambda: display.finish(display.message()).payload, "end"))
+		last_copies = list(dict.fromkeys(reversed(received)))[::-1]
+		equal(last_copies, [m.payload for m in sent])
+
+
 @test(server=False, natsd_only=True)
 def mixed_cluster():
 	with cluster(nats_server(), None, nats_server()) as (a, b, _):
