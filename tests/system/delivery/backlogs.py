@@ -2,9 +2,10 @@
 """Slow receivers: they slow their publishers on any worker, and keep little more memory than counts as pending."""
 
 import re
+import time
 
 import readers
-from harness import LONG, Server, add, becomes, build, main, need_long, test, true
+from harness import LONG, Server, add, becomes, build, main, test, true, wait_until
 from harness.leaves import listener, raw_leaf
 from harness.topology import Cluster, login
 from harness.web import page
@@ -25,24 +26,62 @@ def steady_reader(workers, size, total, rate, publishers=1, subjects=1, config="
 
 add("steady_reader_of_small_messages", lambda workers: steady_reader(workers, 500, 130 * MIB, 40e6),
     workers=(1, 8), server=False)
-add("steady_reader_of_large_messages", lambda workers: steady_reader(workers, MIB, (500 if LONG else 200) * MIB, 150e6),
+add("steady_reader_of_large_messages", lambda workers: steady_reader(workers, 33000, (500 if LONG else 130) * MIB, 70e6),
     workers=(1, 8), server=False, natsd_only=True)
 add("steady_reader_of_many_publishers_and_subjects",
-    lambda workers: steady_reader(workers, MIB, 64 * MIB, 100e6, 3, 64, "max_pending: 16MB"),
+    lambda workers: steady_reader(workers, 4000, 48 * MIB, 80e6, 3, 64, "max_pending: 16MB"),
     workers=(1, 8), server=False, natsd_only=True)
 
 
-@test(workers=(1, 8), server=False, natsd_only=True)
-def publishers_share_the_pace_of_a_steady_reader(workers):
-	"""Each is slower than the reader while it is held.  One message from each fits between the gate and the limit."""
-	need_long()
-	steady_reader(workers, 60000, 160 * MIB, 25e6, 16)
-	steady_reader(workers, MIB, 160 * MIB, 25e6, 14)
+@test(workers=(1, 8), http=True, config="write_deadline: 120s\nmax_pending: 16MB", natsd_only=True)
+def slow_reader_is_named_and_closed(server):
+	reader = Client(server, dict(QUIET, name="watcher"), rcvbuf=65536)
+	readers.read_too_slowly(server, [Client(server, QUIET) for _ in range(16)], reader, 1000, 16 * MIB)
+	true(re.search(r'"watcher".* Slow receiver stalls its publishers', server.settled_log()), "the log names it")
+
+
+@test(workers=(1, 8), http=True, config="write_deadline: 120s\nmax_pending: 16MB\ndebug: true", natsd_only=True)
+def reader_that_stays_at_the_gate_gets_half_the_time(server):
+	"""It reads just enough to end its first batch, so the next one begins at the gate."""
+	reader, publisher = Client(server, QUIET, rcvbuf=4096), Client(server, QUIET)
+	reader.sub("bulk")
+	reader.flush()
+
+	def publish_until_held(duration):
+		def is_held():
+			publisher.send(readers.pub(b"bulk", 100000))
+			publisher.flush()
+			return readers.pending(server) > 12 * MIB and f"fast producer stall ({duration})" in server.settled_log()
+		wait_until(is_held, f"a hold of {duration}", 15, every=0)
+
+	publish_until_held("2ms")
+	true("stall (1ms)" not in server.settled_log(), "a first pause gets the whole time")
+	reader.bytes(3 * MIB)
+	publish_until_held("1ms")
+
+
+@test(workers=(1, 2, 8), http=True, config="write_deadline: 120s\nmax_pending: 16MB", natsd_only=True)
+def a_hold_ends_between_the_steps_of_a_coarse_clock(server):
+	"""Holds of 2 ms follow each other.  By a clock with steps of 4 ms, each would take 4 ms."""
+	reader, publisher = Client(server, QUIET, rcvbuf=4096), Client(server, QUIET)
+	reader.sub("bulk")
+	reader.flush()
+	while readers.pending(server) < 13 * MIB:
+		publisher.send(readers.pub(b"bulk", 100000))
+		publisher.flush()
+
+	def hold():
+		began = time.monotonic()
+		publisher.send(readers.pub(b"bulk", 1) + b"PING\r\n")
+		publisher.until(b"PONG\r\n")
+		return time.monotonic() - began
+
+	wait_until(lambda: all(0.0015 < hold() < 0.003 for _ in range(5)), "five holds of 2 ms in a row", 20, every=0)
 
 
 @test(workers=(1, 8), http=True, config="write_deadline: 120s\ndebug: true", natsd_only=True)
-def stalled_reader_holds_its_publisher_for_a_second(server):
-	"""The 16 messages between the gate and the limit would wait 160 ms each for a subscriber that reads."""
+def a_large_message_waits_for_two_milliseconds(server):
+	"""About 16 messages fit between the gate and the limit."""
 	stalled, publisher = Client(server, QUIET, rcvbuf=4096), Client(server, QUIET)
 	stalled.sub("bulk")
 	stalled.flush()
@@ -51,7 +90,7 @@ def stalled_reader_holds_its_publisher_for_a_second(server):
 	publisher.flush()
 	becomes(lambda: page(server, "varz")["slow_consumers"], 1)
 	waits = [float(ms) for ms in re.findall(r"fast producer stall \(([\d.]+)ms\)", server.settled_log())]
-	true(waits and sum(waits) < 1500, f"the publisher waited {waits} ms")
+	true(waits and sum(waits) <= 2 * 20, f"the publisher waited {waits} ms")
 
 
 def check_growth(cluster, first, second, waiting):

@@ -4,7 +4,9 @@ import contextlib
 import itertools
 import json
 import pathlib
+import random
 
+import names
 from harness import Server, leaves, mqtt, wait_until
 from harness.gateways import gateway_port
 from harness.topology import Cluster, nats_server
@@ -45,11 +47,27 @@ class Network(contextlib.ExitStack):
 	def __init__(self, plan):
 		super().__init__()
 		self.plan, self.servers, self.markers = plan, {}, []
+		self.named = plan.named and names.unshare() is not None
+		listed = names.addresses(len(plan.sites)) if self.named else itertools.repeat("127.0.0.1")
+		self.addresses = dict(zip(plan.sites, listed, strict=False))
+		self.route_port = self.enter_context(leaves.reserved_port()).getsockname()[1]
+
+	def host(self, site):
+		"""As a URL names it.  Only this server of those behind the name has the port of its gateway or leaf listener."""
+		return f"{site.cluster}.test" if self.named else "127.0.0.1"
+
+	def launch(self, site):
+		server = self.enter_context(Server(self.config(site), http=True, binary=nats_server() if site.foreign else None, start=False))
+		if self.named:
+			hosts = {self.host(s): [self.addresses[m] for m in self.plan.members(s.cluster)] for s in self.plan.sites}
+			names.start(server, hosts, random.Random(f"{self.plan.seed} {site.name}"))
+		else:
+			server.start()
+		return server
 
 	def start(self):
 		for site in self.plan.sites:
-			binary = nats_server() if site.foreign else None
-			server = self.servers[site] = self.enter_context(Server(self.config(site), http=True, binary=binary))
+			server = self.servers[site] = self.launch(site)
 			server.id = page(server, "varz")["server_id"]
 		for name in {site.cluster for site in self.plan.sites}:
 			if len(members := self.plan.members(name)) > 1:
@@ -64,37 +82,42 @@ class Network(contextlib.ExitStack):
 		self.markers.append([self.login(site, account) for site in sites if account in site.accounts])
 
 	def config(self, site):
-		plan, anywhere = self.plan, "127.0.0.1:-1"
+		plan, anywhere = self.plan, f"{self.addresses[site]}:-1"
 		options = {"server_name": site.name, "accounts": accounts(plan, site), "system_account": "S",
 		           "max_pending": MAX_PENDING, "write_deadline": "60s", "leafnodes": {"reconnect": "50ms"}}
 		first, *others = plan.members(site.cluster)
-		if others:
+		if others and self.named:
+			options["cluster"] = {"name": site.cluster, "listen": f"{self.addresses[site]}:{self.route_port}",
+			                      "routes": [f"nats://{self.host(site)}:{self.route_port}"]}
+		elif others:
 			seeds = [] if site is first else json.loads(pathlib.Path(self.servers[first].ports_path).read_text())["cluster"]
 			options["cluster"] = {"name": site.cluster, "listen": anywhere, "routes": seeds}
 		if site.zone == HUBS and len(plan.hub_clusters()) > 1:
-			known = {s.cluster: server for s, server in self.servers.items() if s.cluster != site.cluster}
+			known = {s.cluster: s for s in self.servers if s.cluster != site.cluster}
 			options["gateway"] = {"name": site.cluster, "listen": anywhere, "gateways": [
-				{"name": name, "url": f"nats://127.0.0.1:{gateway_port(server)}"} for name, server in known.items()]}
+				{"name": name, "url": f"nats://{self.host(s)}:{gateway_port(self.servers[s])}"} for name, s in known.items()]}
 		if any(site in other.uplinks("A") for other in plan.sites):
 			options["leafnodes"]["listen"] = anywhere
 		if site.hub:
 			options["leafnodes"]["remotes"] = [self.remote(site, hub, name) for name in "AB" for hub in site.uplinks(name)]
 		if site.mqtt:
 			options["jetstream"] = {"store_dir": "data", "domain": site.name}
-			options["mqtt"] = {"listen": anywhere}
+			options["mqtt"] = {"listen": "127.0.0.1:-1"}
 		if site.borrows_jetstream():
 			options["default_js_domain"] = {"A": ""}
+		if not site.headers:
+			options["no_header_support"] = True
 		if not site.foreign:
 			options["natsd"] = {"front_threads": site.workers, "gather": False}
 		return "".join(f"{key}: {json.dumps(value)}\n" for key, value in options.items())
 
 	def remote(self, site, hub, account):
 		user = f"{account}-muted" if site.muted == "user" else f"{account}-all"
-		return {"account": account, "url": f"nats://{user}:p@127.0.0.1:{leaves.port(self.servers[hub])}",
+		return {"account": account, "url": f"nats://{user}:p@{self.host(hub)}:{leaves.port(self.servers[hub])}",
 		        **({"deny_exports": MUTED} if site.muted == "deny_exports" else {})}
 
 	def login(self, site, account, user="all", rcvbuf=None, **options):
-		connect = {**HEADERS, "user": f"{account}-{user}", "pass": "p", **options}
+		connect = {**(HEADERS if site.headers else {"verbose": False}), "user": f"{account}-{user}", "pass": "p", **options}
 		return self.enter_context(Client(self.servers[site], connect, rcvbuf=rcvbuf))
 
 	def device(self, site, account, user):

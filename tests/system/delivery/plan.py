@@ -11,7 +11,7 @@ import random
 SERVERS_MAX = 6
 # What each user may not receive, and may not publish.
 USERS = {"all": ([], []), "no0": (["*.0", "in.*.0"], ["*.2"]), "no1": (["*.1", "in.*.1"], [])}
-MUTED = ["jobs.*", "in.jobs.*", "svc.*"]  # what a muted leaf node may not send to its hubs
+MUTED = ["jobs.*", "in.jobs.*", "svc.*", "trace.of.hubs"]  # what a muted leaf node may not send to its hubs
 HUBS = "hubs"  # the zone of all hub clusters
 
 
@@ -28,6 +28,7 @@ class Site:
 	muted: str = ""               # by its "user" at the hub, or by its own "deny_exports"
 	foreign: bool = False         # it is a nats-server
 	mqtt: bool = False            # and JetStream, in a domain of its name
+	headers: bool = True          # or else it has no_header_support
 
 	def uplinks(self, account):
 		return [hub for hub in (self.hub, self.second) if hub and account in self.accounts and account in hub.accounts]
@@ -36,7 +37,7 @@ class Site:
 		hubs = " and ".join(hub.name for hub in self.uplinks("A"))
 		return ", ".join(filter(None, [f"{self.name}: " + ("nats-server" if self.foreign else f"{self.workers} workers"),
 		                               f"accounts {self.accounts}", hubs and f"leaf node of {hubs}",
-		                               self.muted and f"muted by {self.muted}"]))
+		                               self.muted and f"muted by {self.muted}", not self.headers and "no headers"]))
 
 	def is_below(self, top):
 		return self is top or any(hub.is_below(top) for hub in self.uplinks("A"))
@@ -71,7 +72,9 @@ class Plan:
 	stream	B imports these subjects of A, under `prefix`
 	service	B's `ask.*` leads to A's `svc.*`
 	mapping	the zones in which A maps `old.*` to `jobs.*`
-	burden	"stalled" or "steady": after the numbered messages, such a reader gets megabytes
+	burden	"stalled", "steady" or "slow": after the numbered messages, such a reader gets megabytes
+	named	links are configured with one name for all servers of a cluster
+	padding	lengthens the names of NATS clients' groups
 	"""
 
 	def __init__(self, seed, mixed=False, single=False):
@@ -81,7 +84,8 @@ class Plan:
 		if self.stream == ">":
 			self.prefix = "in."
 		self.service = self.stream != ">" and pick([True, False])
-		self.burden = pick(["stalled", "steady"] + [None] * 10)
+		self.burden = pick(["stalled", "steady", "slow"] + [None] * 9)
+		self.named = not mixed and seed % 3 == 0
 		self.sites = []
 		self.place_servers()
 		if single:
@@ -98,9 +102,11 @@ class Plan:
 		self.parties += [Party(*self.seat(), publishes=True) for _ in range(3)]
 		if self.stream == ">":  # it would also see what the servers tell each other
 			self.parties.append(Party(self.sites[0], "B", "all", filter="in.>"))
+		self.enlarge_jobs(random.Random(f"{seed} sizes"))
 
 	def __str__(self):
-		lines = [f"seed {self.seed}: stream {self.stream} as {self.prefix!r}, service {self.service}, mapping {self.mapping}"]
+		lines = [f"seed {self.seed}: stream {self.stream} as {self.prefix!r}, service {self.service}, mapping {self.mapping}",
+		         f"burden {self.burden}, named {self.named}, padding {self.padding}"]
 		return "\n".join(lines + [str(each) for each in self.sites + self.parties])
 
 	# ---- servers ----
@@ -150,6 +156,13 @@ class Plan:
 		zones = sorted({site.zone for site in self.sites})
 		single = [[zone] for zone in zones if zone == HUBS or len(self.members(zone)) == 1]
 		return self.chance.choice([[], zones] + [self.chance.choice(single)] * (2 if one_sided else 0))
+
+	def enlarge_jobs(self, chance):
+		"""A job that returns needs more than its message shows: the names of its groups, and headers that a link has dropped."""
+		self.padding = chance.choice([0, 0, 40, 3500])
+		for site in self.sites:
+			if site.hub and self.is_alone(site) and not (self.mixed or site.mqtt or site.borrows_jetstream()):
+				site.headers = chance.choice([True, False])
 
 	# ---- clients ----
 

@@ -132,6 +132,39 @@ def known_denial_needs_no_second_message(server):
 			equal((sent.count(b"MSG A "), sent.count(b" | workers 4\r\n"), arrived(denied)), (JOBS, JOBS, 0))
 
 
+IMPORT = """accounts { A { users: [{user: A, password: p}], exports: [{stream: "jobs.*"}] }
+	B { users: [{user: B, password: p}], imports: [{stream: {account: A, subject: "jobs.*"}}] } }
+"""
+
+
+@test(config=IMPORT + ALONE + listener(), natsd_only=True)
+def ranks_and_weights_hold_across_an_import(server):
+	"""The only local member is in the importing account, and the others are announced in the exporting one."""
+	local, leaf = subscriber(server, "B"), raw_leaf(server, "A")
+	leaf.tell("LS+ jobs.* workers 5")
+	publish(server)
+	equal(arrived(local), JOBS, "jobs of the local member, beside a leaf node")
+	route = peer(server)
+	route.send("RS+ A jobs.* workers 99\r\n")
+	route.flush()
+	publish(server)
+	true((share := arrived(local)) < JOBS // 5, f"one member of 100 got {share} jobs of {JOBS}")
+
+
+@test(config=IMPORT + listener(), natsd_only=True)
+def many_leaf_nodes_are_drawn_by_their_present_weights(server):
+	"""A light one gets a job once in 50 million draws."""
+	leaves = [raw_leaf(server, "AB"[n % 2], name=f"L{n}", server_id=f"L{n}") for n in range(40)]
+	for leaf in leaves:
+		leaf.tell("LS+ jobs.* workers 1")
+	for heavy in (leaves[0], leaves[17], leaves[38]):
+		heavy.tell("LS+ jobs.* workers 999999999")
+		publish(server)
+		for _ in range(JOBS - 2):
+			heavy.until(b"same\r\n")
+		heavy.tell("LS+ jobs.* workers 1")
+
+
 @test(server=False, natsd_only=True)
 def group_cannot_pose_as_a_trail():
 	with Cluster() as cluster:

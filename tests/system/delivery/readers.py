@@ -1,4 +1,4 @@
-"""readers - a subscriber that reads steadily, and one that stops, under megabytes from one publisher."""
+"""readers - subscribers under megabytes: one that reads steadily, one that is too slow, and one that stops."""
 
 import contextlib
 import re
@@ -14,6 +14,11 @@ AHEAD = 512 << 10  # bytes that a publisher sends beyond what the server has rea
 
 def pub(subject, size):
 	return b"PUB %s %d\r\n%s\r\n" % (subject, size, bytes(size))
+
+
+def held_rate(size):
+	"""Bytes a second that a lasting reader must take of each publisher: twice what nats-server's holds let through."""
+	return 2 * max(size / 0.002, 65536 / 0.01)
 
 
 def read_steadily(publishers, reader, size, total, rate, subjects=1):
@@ -54,6 +59,32 @@ def read_steadily(publishers, reader, size, total, rate, subjects=1):
 			unanswered[link] -= data.count(b"O")  # a PONG may come in pieces, and the server's PING has no O
 		for link in writable:
 			unsent[link] = unsent[link][link.send(unsent[link]):]
+
+
+def read_too_slowly(server, publishers, reader, size, max_pending):
+	"""The reader takes 10 MB a second, which is a fraction of what held publishers send.  It must be closed, instead of
+	holding them to its rate.  Its time passes only while the test waits for the server, so a busy machine does not help it."""
+	reader.sub("bulk")
+	reader.flush()
+	batch = pub(b"bulk", size) * max(1, 65536 // size)
+	unsent, allowed, received = {p.socket: memoryview(batch) for p in publishers}, 0, 0
+	for link in unsent:
+		link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
+	with contextlib.suppress(ConnectionResetError):
+		while True:
+			began = time.monotonic()
+			readable, writable, _ = select.select([reader.socket] * (received < allowed), unsent, [], 0.002)
+			allowed += 10e6 * min(time.monotonic() - began, 0.004) + sum(len(batch) for _ in writable) / 50
+			if readable and not (data := reader.socket.recv(1 << 16)):
+				break
+			received += len(data) if readable else 0
+			true(received < 2 * max_pending, f"a slow reader holds {len(publishers)} publishers of {size} bytes to its rate")
+			for link in writable:
+				unsent[link] = unsent[link][link.send(unsent[link], socket.MSG_DONTWAIT):] or memoryview(batch)
+	for p in publishers:
+		p.send(bytes(unsent[p.socket]))
+		p.flush()
+	true(page(server, "varz")["slow_consumers"] > 0, "the reader was closed as a slow consumer")
 
 
 def front_memory(server):

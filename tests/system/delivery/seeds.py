@@ -5,14 +5,18 @@
 	NATSD_SEEDS=N	so many seeds, in place of a few (long form: 1,000)
 
 The case `mixed` replaces some servers with nats-server.  Fronts are replaced at random; `new_fronts` has only single servers.
+`one_name` and `stored_state` have networks of their own, in names.py and restarts.py.
 """
 
 import os
 
+import names
 import readers
+import restarts
 import services
 from harness import LONG, SEED, build, main, need_long, test, true
 from harness.topology import nats_server
+from harness.web import page
 from network import MAX_PENDING, Network
 from plan import Plan
 from traffic import Traffic
@@ -25,8 +29,15 @@ THREAD_SEEDS = 7, 8  # for `make check-threads`: leaf nodes of both kinds of mut
 def steady_reader(network, site):
 	pick = network.plan.chance.choice
 	reader, publishers = network.login(site, "A", rcvbuf=65536), [network.login(site, "A") for _ in range(pick([1, 1, 3]))]
-	size = pick([500, 4000, 33000, 1 << 20])
-	readers.read_steadily(publishers, reader, size, 3 * MAX_PENDING, 100e6 if size == 1 << 20 else 40e6, pick([1, 1000]))
+	size = pick([500, 4000, 16000])
+	rate = max(40e6, 2 * len(publishers) * readers.held_rate(size))
+	readers.read_steadily(publishers, reader, size, 3 * MAX_PENDING, rate, pick([1, 1000]))
+
+
+def slow_reader(network, site):
+	pick = network.plan.chance.choice
+	reader, publishers = network.login(site, "A", rcvbuf=65536), [network.login(site, "A") for _ in range(pick([12, 30]))]
+	readers.read_too_slowly(network.servers[site], publishers, reader, pick([100, 1000, 33000]), MAX_PENDING)
 
 
 def stalled_reader(network, site):
@@ -51,6 +62,8 @@ def play(plan):
 		site = plan.chance.choice(plan.sites)
 		if plan.burden == "steady" and not site.foreign:
 			steady_reader(network, site)
+		if plan.burden == "slow" and not site.foreign:
+			slow_reader(network, site)
 		if plan.burden == "stalled" and not site.foreign and not build.SANITIZED:
 			stalled_reader(network, site)
 		for site in plan.sites:
@@ -84,6 +97,50 @@ def alone():
 @test(server=False, natsd_only=True)
 def new_fronts():
 	play_seeds(mixed=False, single=True)
+
+
+def each_seed(scenario, quick):
+	for seed in seeds(quick):
+		try:
+			scenario(seed)
+		except Exception:
+			print(f"# repeat with NATSD_SEED={seed} NATSD_SEEDS=1")
+			raise
+
+
+@test(server=False, natsd_only=True)
+def one_name():
+	each_seed(names.form_cluster, 3)
+
+
+@test(server=False, natsd_only=True)
+def route_passes_a_frozen_server():
+	names.pass_a_frozen_server("cluster { name: c, listen: ADDRESS, routes: [URL], authorization { timeout: 0.5 } }",
+	                           "cluster { name: c, listen: ADDRESS }",
+	                           lambda server: page(server, "routez")["num_routes"] == names.POOL)
+
+
+@test(server=False, natsd_only=True)
+def gateway_passes_a_frozen_server():
+	names.pass_a_frozen_server("gateway { name: a, listen: ADDRESS, gateways: [{name: b, url: URL}], authorization { timeout: 0.5 } }",
+	                           "gateway { name: b, listen: ADDRESS }",
+	                           lambda server: page(server, "gatewayz")["outbound_gateways"].get("b", {}).get("connection", {}).get("name"))
+
+
+@test(server=False, natsd_only=True)
+def route_passes_itself_behind_a_balancer():
+	for host in ("localhost", "127.0.0.1"):
+		names.pass_itself(host)
+
+
+@test(server=False, natsd_only=True)
+def own_listener_is_not_taken_for_a_balancer():
+	names.dial_own_listener()
+
+
+@test(server=False, natsd_only=True)
+def stored_state():
+	each_seed(restarts.play, 4)
 
 
 @test(server=False, natsd_only=True)

@@ -7,9 +7,14 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from harness import Failure, Unmet, mqtt, true, wait_until
 from harness.installation import restart_front
 from model import Model
+from plan import HUBS
 
 ROUNDS = 24
 SIZES = [0] * 200 + [3000, 9000, 70000]
+REPLIES = [b""] * 20 + [b"in.a.box", b"in.a@b.box", b"in.a." + b"long" * 900]
+FIELDS = [b"Kind: plain", b"Token: " + b"t" * 20000, b"Nats-Trace-Dest: trace.of.job", b"Nats-Trace-Hop: 7",
+          b'Nats-Request-Info: {"acc":"A"}', b"Nats-Request-Info: " + b"no JSON" * 600]
+ENDINGS = [b"\r\n\r\n"] * 3 + [b"\r\n", b"", b"\r\n\r\nmore"]
 
 
 class Actor:
@@ -32,13 +37,26 @@ class NatsActor(Actor):
 		self.link = self.network.login(party.site, party.account, party.user, echo=party.echo)
 
 	def subscribe(self):
-		self.link.sub(self.party.filter, self.party.group)
+		group = self.party.group
+		self.link.sub(self.party.filter, group and group + "g" * self.network.plan.padding)
 
 	def unsubscribe(self):
 		self.link.unsub(self.link.sid)
 
 	def publish(self, messages):
-		self.link.send(b"".join(b"PUB %s %d\r\n%s\r\n" % (subject.encode(), len(body), body) for subject, body in messages))
+		self.link.send(b"".join(self.frame(subject, body) for subject, body in messages))
+
+	def frame(self, subject, body):
+		"""Some messages have a reply, or headers of any size, which may be malformed."""
+		plan = self.network.plan
+		chance = random.Random(b"%d %s" % (plan.seed, body[:9]))
+		words = b"%s %s" % (subject.encode(), chance.choice(REPLIES))
+		if plan.mixed or not self.party.site.headers or chance.random() < 0.8:
+			return b"PUB %s %d\r\n%s\r\n" % (words, len(body), body)
+		block = b"\r\n".join([b"NATS/1.0", *chance.sample(FIELDS, chance.randint(1, 3))]) + chance.choice(ENDINGS)
+		if self.party.site.zone == HUBS and not any(site.second for site in plan.sites):  # it only travels away from the hubs
+			block = block.replace(b"trace.of.job", b"trace.of.hubs")
+		return b"HPUB %s %d %d\r\n%s%s\r\n" % (words, len(block), len(block) + len(body), block, body)
 
 	def read(self):
 		"""All that the server has for it so far."""
