@@ -198,3 +198,14 @@ facts_clients(const struct facts *f)
 
 	return (all > leafs ? all - leafs : 0);
 }
+
+bool
+facts_has_expired(const struct facts *f, struct str account)
+{
+	const struct account *a = f->live_accounts == NULL ? NULL : accounts_find(f->live_accounts, account);
+	struct claimed *c = a == NULL ? NULL : claimed_of(f->live_accounts, a);
+	bool has_expired = c != NULL && claimed_expired(c);
+
+	claimed_release(c);
+	return (has_expired);
+}

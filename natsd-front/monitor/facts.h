@@ -56,10 +56,12 @@ struct facts {
 	const struct options *o;	 /* its options */
 	struct wall now;
 	bool listening; /* for clients */
+	bool is_lame_duck;
 	struct status_role roles[STATUS_ROLES];
 	struct ctl_usage usage; /* of the last time that the supervisor answered */
 	struct facts_account *accounts; /* those of the configuration, in its order; when needed */
 	size_t naccounts;
+	struct accounts *live_accounts; /* only for facts_has_expired() */
 	uint64_t pinned_account_fails;
 	struct cluster *cluster; /* NULL: none.  Only for cluster_write_urls() */
 	const struct ocsp_cache_stats *ocsp_cache;
@@ -94,6 +96,9 @@ void facts_forget(struct facts *);
 /* facts_account_named - NULL: there is none.  facts_is_system - whether that is the system account. */
 const struct facts_account *facts_account_named(const struct facts *, struct str name);
 bool facts_is_system(const struct facts *, const struct facts_account *);
+
+/* facts_has_expired - whether an account of that name is in service with a JWT that has expired. */
+bool facts_has_expired(const struct facts *, struct str account);
 
 /* facts_account_tag - the name in its JWT, or else its name. */
 struct str facts_account_tag(const struct facts_account *);

@@ -66,7 +66,9 @@ facts_gather(struct facts *f, const struct facts_source *from, const struct fact
 	f->now = wall_now();
 	f->settings = status_settings(from->status);
 	f->o = &f->settings->o;
+	f->live_accounts = &from->shared->accounts;
 	f->listening = status_listening(from->status);
+	f->is_lame_duck = status_is_lame_duck(from->status);
 	for (i = 0; i < STATUS_ROLES; i++)
 		status_role(from->status, i, &f->roles[i]);
 	if (needs->accounts && gather_accounts(f, from->shared, e) != 0)

@@ -46,6 +46,8 @@ struct snapshot_ask {
 	_Atomic bool part_done[];	    /* [nparts]: that part of `to` is complete */
 };
 
+static struct snapshot_ask worker_has_ended; /* stands in its pub->ask from then on */
+
 static void
 ask_unref(struct snapshot_ask *ask)
 {
@@ -181,6 +183,9 @@ fill_counts(struct worker *w, const struct snapshot_ask *ask, struct snapshot_pa
 	if (cluster_report(w, (ask->what & SNAPSHOT_ROUTE_SUBS) != 0, &part->routes,
 		&part->nroutes) != 0)
 		return (-1);
+	part->route_gaps = BUF_INIT(INT32_MAX);
+	if (cluster_gaps(cluster_of(w), &part->route_gaps) != 0)
+		return (-1);
 	part->subs = w->subs.used - cluster_outlets(w) - part->leafs;
 	if (gateways_of(w) != NULL && fill_gateways(w, ask, part) != 0)
 		return (-1);
@@ -208,6 +213,16 @@ role_asked(const struct snapshot_ask *ask)
 	return (ask->query.parts == QUERY_RAFTZ ? PEER_RAFT : PEER_JS);
 }
 
+static void
+end_roles_ask(struct worker *w)
+{
+	if (w->roles_ask == NULL)
+		return;
+	role_done(w->roles_ask);
+	ask_unref(w->roles_ask);
+	w->roles_ask = NULL;
+}
+
 /* Worker 0 asks the role and keeps the ask for the reply. */
 static void
 ask_roles(struct worker *w, struct snapshot_ask *ask)
@@ -215,12 +230,12 @@ ask_roles(struct worker *w, struct snapshot_ask *ask)
 	struct frame_status_ask frame = { .token = ask->token, .until_ns = (uint64_t)ask->until.ns,
 		.query = ask->query };
 
-	if (peer_ask_status(w, role_asked(ask), &frame))
-		worker_publish(w);
-	else
+	end_roles_ask(w);
+	if (!peer_ask_status(w, role_asked(ask), &frame)) {
 		role_done(ask);
-	if (w->roles_ask != NULL)
-		ask_unref(w->roles_ask);
+		return;
+	}
+	worker_publish(w);
 	atomic_fetch_add(&ask->refs, 1);
 	w->roles_ask = ask;
 }
@@ -326,23 +341,39 @@ snapshot_status(struct worker *w, unsigned role, const struct frame_status *f)
 		atomic_store(&ask->report, (char *)ask->pieces.data);
 		ask->pieces = BUF_INIT(0);
 	}
-	role_done(ask);
-	w->roles_ask = NULL;
-	ask_unref(ask);
+	end_roles_ask(w);
+}
+
+void
+snapshot_role_ended(struct worker *w, unsigned role)
+{
+	if (w->roles_ask != NULL && role == role_asked(w->roles_ask))
+		end_roles_ask(w);
+}
+
+/* For a worker that ends before it has begun with the ask. */
+static void
+decline(unsigned worker, struct snapshot_ask *ask)
+{
+	if (worker == 0)
+		atomic_store(&ask->roles_left, 0);
+	atomic_fetch_sub(&ask->left, 1);
+	doorbell_ring(&ask->done);
 }
 
 void
 snapshot_forget(struct worker *w)
 {
-	struct snapshot_ask *ask = atomic_exchange(&w->shared->pub[w->index].ask, NULL);
+	struct snapshot_ask *ask = atomic_exchange(&w->shared->pub[w->index].ask, &worker_has_ended);
 
-	if (ask != NULL)
+	if (ask != NULL) {
+		decline(w->index, ask);
 		ask_unref(ask);
+	}
 	if (w->copying != NULL)
-		ask_unref(w->copying);
-	if (w->roles_ask != NULL)
-		ask_unref(w->roles_ask);
-	w->copying = w->roles_ask = NULL;
+		answered(w, w->copying, false);
+	w->copying = NULL;
+	end_roles_ask(w);
 }
 
 /* ---- the monitor's side ---- */
@@ -389,6 +420,8 @@ ask_send(struct shared *sh, struct snapshot_ask *ask)
 		atomic_fetch_add(&ask->refs, 1);
 		if (!atomic_compare_exchange_strong(&sh->pub[i].ask, &none, ask)) {
 			atomic_fetch_sub(&ask->refs, 1);
+			if (none == &worker_has_ended)
+				decline(i, ask);
 			continue;
 		}
 		doorbell_ring(&sh->pub[i].bell);
@@ -523,6 +556,7 @@ snapshot_free(struct snapshot *s)
 			snapshot_conn_clear(&s->parts[i].conns[j]);
 		free(s->parts[i].conns);
 		cluster_report_free(s->parts[i].routes, s->parts[i].nroutes);
+		buf_free(&s->parts[i].route_gaps);
 		snapshot_gateways_free(s->parts[i].gateways);
 		free(s->parts[i].tallies);
 		free(s->parts[i].caches);

@@ -87,6 +87,7 @@ struct snapshot_part { /* of one worker */
 	uint64_t reply_paths;
 	struct route_report *routes; /* of ROUTE_WORKER: those of all workers */
 	uint32_t nroutes, other_servers;
+	struct buf route_gaps; /* of ROUTE_WORKER: struct route_gap */
 	uint32_t conns_open; /* as many as are in conns, if all were asked for */
 	uint32_t leafs;	     /* among them */
 	uint32_t subs;
@@ -151,11 +152,14 @@ void snapshot_conn_clear(struct snapshot_conn *);
 void snapshot_answer(struct worker *);
 void snapshot_obey(struct worker *);
 
-/* snapshot_forget - the worker ends: questions it holds are given back. */
+/* snapshot_forget - the worker ends: nobody waits for its answer to a question, now or later. */
 void snapshot_forget(struct worker *);
 
 /* snapshot_status - a role's STATUS frame arrived at this worker.  NULL: the role has a new process, which
  * finds a question that was not begun in its inbox, but does not finish the report of the last one. */
 void snapshot_status(struct worker *, unsigned role, const struct frame_status *);
+
+/* snapshot_role_ended - the role has exited and no other process starts at once, so nobody waits for its report. */
+void snapshot_role_ended(struct worker *, unsigned role);
 
 #endif

@@ -85,19 +85,19 @@ fill(struct snapshot_gateways *s, const struct gateways *all, bool with_interest
 	const struct gateway *g;
 	size_t n = 1;
 
-	LIST_FOREACH(g, &all->conns, entry)
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry)
 		n += gateway_is_up(g);
 	s->host = arena_str(&s->arena, str_of(all->host));
 	s->port = all->port;
-	s->reply_prefixes = all->prefixes.by_hash.count;
+	s->reply_prefixes = gateways_own(all)->prefixes.by_hash.count;
 	s->conns = arena_get(&s->arena, n * sizeof(*s->conns));
-	s->clusters = arena_get(&s->arena, (all->remotes.count + 1u) * sizeof(*s->clusters));
+	s->clusters = arena_get(&s->arena, (gateways_own(all)->remotes.count + 1u) * sizeof(*s->clusters));
 	if (s->conns == NULL || s->clusters == NULL)
 		return (false);
-	LIST_FOREACH(g, &all->conns, entry)
+	LIST_FOREACH(g, &gateways_own(all)->conns, entry)
 		if (gateway_is_up(g) && !copy_conn(s, g, with_interest))
 			return (false);
-	NAME_LIST_FOREACH(r, &all->remotes)
+	NAME_LIST_FOREACH(r, &gateways_own(all)->remotes)
 		if (!r->forgotten && !copy_cluster(s, r))
 			return (false);
 	qsort(s->conns, s->nconns, sizeof(*s->conns), by_name);

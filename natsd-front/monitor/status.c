@@ -17,7 +17,7 @@ struct status {
 	pthread_cond_t came; /* usage */
 	struct status_role roles[STATUS_ROLES];
 	const struct settings *settings; /* held */
-	bool listening, over;
+	bool listening, has_listened, over;
 	uint64_t asked, sent; /* tokens: wanted by the monitor, passed on by main */
 	struct ctl_usage usage;
 	uint64_t reload_asked, reload_sent, reload_said; /* likewise */
@@ -108,6 +108,7 @@ status_set_listening(struct status *s, bool listening)
 {
 	pthread_mutex_lock(&s->lock);
 	s->listening = listening;
+	s->has_listened |= listening;
 	pthread_mutex_unlock(&s->lock);
 }
 
@@ -195,6 +196,17 @@ status_listening(struct status *s)
 	listening = s->listening;
 	pthread_mutex_unlock(&s->lock);
 	return (listening);
+}
+
+bool
+status_is_lame_duck(struct status *s)
+{
+	bool is_lame_duck;
+
+	pthread_mutex_lock(&s->lock);
+	is_lame_duck = s->has_listened && !s->listening;
+	pthread_mutex_unlock(&s->lock);
+	return (is_lame_duck);
 }
 
 int

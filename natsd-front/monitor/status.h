@@ -70,6 +70,7 @@ void status_main_bell(struct status *, const struct doorbell *);
 
 void status_role(struct status *, unsigned index, struct status_role *);
 bool status_listening(struct status *);
+bool status_is_lame_duck(struct status *); /* it has closed its listeners */
 
 /* status_usage - processor and memory of all processes; waits at most timeout_ms.  0; -1: no
  * answer. */

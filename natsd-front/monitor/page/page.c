@@ -28,6 +28,7 @@ static const struct {
 	{ "/ipqueuesz", &page_ipqueuesz },
 	{ "/debug/vars", &page_debug_vars },
 	{ "/metrics", &page_metrics },
+	{ "/problemz", &page_problemz },
 };
 
 const struct page *
@@ -118,6 +119,17 @@ role_json(struct json_out *j, const char *name, const struct status_role *r)
 	json_object_end(j);
 }
 
+static void
+outdated_json(struct json_out *j, uint32_t roles)
+{
+	json_key(j, "outdated");
+	json_array_begin(j);
+	for (unsigned role = ROLE_SUPERVISOR; role <= ROLE_LOOKUP; role <<= 1)
+		if ((roles & role) != 0)
+			json_str(j, str_of(role_name((enum role)role)));
+	json_array_end(j);
+}
+
 bool
 page_natsd_begin(struct json_out *j, const struct page_call *call, const struct facts *f)
 {
@@ -137,6 +149,8 @@ page_natsd_begin(struct json_out *j, const struct page_call *call, const struct 
 		json_ku64(j, "disk_bytes", f->usage.disk_bytes);
 		json_ku64(j, "disk_free_bytes", f->usage.disk_free_bytes);
 	}
+	if (f->usage.token != 0 && f->usage.outdated != 0)
+		outdated_json(j, f->usage.outdated);
 	if (call->page == &page_gatewayz)
 		page_gateways_states(j, f);
 	json_key(j, "roles");

@@ -36,6 +36,7 @@ struct page_subsz { /* 8.1 */
 
 struct page_healthz { /* 12.1 */
 	bool details, js_enabled_only, js_server_only, js_meta_only, operators_valid, leaf_remotes;
+	bool overlooks_joining; /* a copy that a scaling or move fills; no request can set this */
 	char *account, *stream, *consumer;
 };
 
@@ -58,6 +59,7 @@ struct page_metrics {
 	int64_t limit; /* at most so many of them */
 };
 
+struct json_value;
 struct page;
 
 struct page_call {
@@ -84,6 +86,7 @@ struct page_call {
 	bool unused; /* of accstatz */
 	bool all;    /* of ipqueuesz */
 	char *queues;
+	struct survey *survey; /* of page_survey: filled in place of a text; borrowed */
 };
 
 enum page_kind { PAGE_JSON, PAGE_HTML, PAGE_METRICS, PAGE_EXPVAR };
@@ -106,9 +109,11 @@ struct page {
 
 extern const struct page page_root, page_varz, page_connz, page_subsz, page_accountz, page_accstatz,
     page_healthz, page_metrics, page_routez, page_gatewayz, page_leafz, page_jsz, page_raftz,
-    page_ipqueuesz, page_debug_vars;
+    page_ipqueuesz, page_debug_vars, page_problemz;
 /* The CONNS event of one account; or for each chosen one its name, a zero byte, and a line. */
 extern const struct page page_account_conns;
+/* Not a page to be read: it fills page_call.survey, without the hints about accounts. */
+extern const struct page page_survey;
 /* For messages only: STATSZ, IDZ, an account alone, a number. */
 extern const struct page page_statsz, page_idz, page_account, page_subscribers, page_profilez,
     page_account_jsz;
@@ -139,6 +144,12 @@ page_indent(const struct page_call *call, unsigned blanks)
 
 /* page_health_status - the status that /healthz would give: "ok", "error" or "unavailable". */
 const char *page_health_status(const struct page_healthz *, const struct facts *);
+
+/* page_health_check - 0: /healthz would pass; -1: its error. */
+int page_health_check(const struct page_healthz *, const struct facts *, struct err *);
+
+/* page_health_counts - whether a fault in natsd-js's report fails the check.  The server need not serve an expired account. */
+bool page_health_counts(const struct page_healthz *, const struct facts *, struct json_value fault);
 
 /* page_natsd - natsd's own key, when it is asked for.  page_natsd_begin - true: it is left open. */
 bool page_natsd_begin(struct json_out *, const struct page_call *, const struct facts *);

@@ -218,17 +218,6 @@ const struct page page_gatewayz = {
 	.build = gatewayz_build,
 };
 
-uint64_t
-page_gateways_down(const struct facts *f)
-{
-	const struct snapshot_gateways *all = gateways(f);
-	uint64_t n = 0;
-
-	for (uint32_t i = 0; i < all->nclusters; i++)
-		n += str_eq(str_of(all->clusters[i].state), STR("connected")) ? 0 : 1;
-	return (n);
-}
-
 void
 page_gateways_states(struct json_out *j, const struct facts *f)
 {

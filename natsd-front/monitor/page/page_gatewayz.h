@@ -10,7 +10,6 @@
 void page_gateways_varz(struct json_out *, const struct facts *);   /* the key "gateway" */
 void page_gateways_statsz(struct json_out *, const struct facts *); /* "gateways", if any */
 void page_gateways_states(struct json_out *, const struct facts *); /* likewise, below "natsd" */
-uint64_t page_gateways_down(const struct facts *); /* clusters without an outbound link */
 void page_gateways_metrics(struct metrics *, const struct facts *);
 
 #endif

@@ -134,6 +134,40 @@ judge_names(const struct page_healthz *h, const struct facts *f)
 	return (v);
 }
 
+bool
+page_health_counts(const struct page_healthz *h, const struct facts *f, struct json_value fault)
+{
+	char *account = js_text(pick(fault, "account"));
+	bool has_expired = facts_has_expired(f, str_of(account));
+
+	free(account);
+	return (!has_expired && !(h->overlooks_joining && pick_bool(fault, "is_joining")));
+}
+
+static bool
+next_fault(const struct page_healthz *h, const struct facts *f, struct json_value faults, size_t *at,
+    struct json_value *fault)
+{
+	while (pick_next(faults, at, fault))
+		if (page_health_counts(h, f, *fault))
+			return (true);
+	return (false);
+}
+
+/* As in nats-server, a cluster looks for the names first, and quotes the account differently. */
+static struct verdict
+judge_expired(const struct page_healthz *h, const struct facts *f)
+{
+	struct verdict v = judge_names(h, f);
+	char quote = f->o->js_cluster_size > 0 ? '"' : '\'';
+
+	if (f->o->js_cluster_size > 0 && v.type != NULL)
+		return (v);
+	v = (struct verdict){ .code = 503, .type = "ACCOUNT", .account = h->account };
+	snprintf(v.error, sizeof(v.error), "JetStream account %c%s%c is expired", quote, h->account, quote);
+	return (v);
+}
+
 static struct verdict
 judge_streams(const struct page_healthz *h, const struct facts *f)
 {
@@ -150,7 +184,9 @@ judge_streams(const struct page_healthz *h, const struct facts *f)
 	}
 	if (h->js_meta_only && f->o->js_cluster_size > 0)
 		return (verdict(200, NULL, ""));
-	if (!pick_next(faults, &at, &first))
+	if (h->account != NULL && facts_has_expired(f, str_of(h->account)))
+		return (judge_expired(h, f));
+	if (!next_fault(h, f, faults, &at, &first))
 		return (judge_names(h, f));
 	error = js_text(pick_path(first, "error"));
 	v = verdict(503, "STREAM", error != NULL ? error : JS_UNAVAILABLE);
@@ -217,19 +253,27 @@ page_health_status(const struct page_healthz *h, const struct facts *f)
 	return (status_of(&v, h->details));
 }
 
+int
+page_health_check(const struct page_healthz *h, const struct facts *f, struct err *e)
+{
+	struct verdict v = judge(h, f);
+
+	return (v.type == NULL ? 0 : err_set(e, "%s", v.error));
+}
+
 /* ---- the page ---- */
 
 static void
-tell(const struct verdict *v, bool details)
+tell(const struct verdict *v, const struct page_healthz *h, const struct facts *f)
 {
 	char quoted[sizeof(v->error)];
 	struct json_value fault;
 	size_t n = v->missing_remotes;
 
-	for (size_t at = 0; pick_next(v->faults, &at, &fault);)
+	for (size_t at = 0; next_fault(h, f, v->faults, &at, &fault);)
 		n++;
 	quote_into(quoted, sizeof(quoted), str_of(v->error));
-	if (details)
+	if (h->details)
 		log_warn("Healthcheck failed: %zu errors", n == 0 ? 1 : n);
 	else
 		log_warn("Healthcheck failed: %s", quoted);
@@ -248,17 +292,20 @@ write_error(struct json_out *j, const struct verdict *v, const char *error)
 }
 
 static void
-write_errors(struct json_out *j, const struct verdict *v, const struct facts *f)
+write_errors(struct json_out *j, const struct verdict *v, const struct page_healthz *h, const struct facts *f)
 {
+	struct json_value fault;
 	struct err why;
 
-	if (v->faults.kind == JSON_ARRAY) {
-		js_copy(j, "errors", v->faults);
-		return;
-	}
 	json_key(j, "errors");
 	json_array_begin(j);
-	if (v->missing_remotes == 0)
+	if (v->faults.kind == JSON_ARRAY)
+		for (size_t at = 0; next_fault(h, f, v->faults, &at, &fault);) {
+			json_object_begin(j);
+			js_copy_members(j, fault);
+			json_object_end(j);
+		}
+	else if (v->missing_remotes == 0)
 		write_error(j, v, v->error);
 	else
 		for (uint32_t at = 0; page_leaf_next_missing(f, &at, &why);)
@@ -274,7 +321,7 @@ healthz_build(struct page_call *call, const struct facts *f, struct buf *out)
 
 	call->status = v.code;
 	if (v.type != NULL)
-		tell(&v, call->healthz.details);
+		tell(&v, &call->healthz, f);
 	json_begin(&j, out, 0);
 	json_object_begin(&j);
 	json_kstr(&j, "status", str_of(status_of(&v, call->healthz.details)));
@@ -283,7 +330,7 @@ healthz_build(struct page_call *call, const struct facts *f, struct buf *out)
 	if (!call->healthz.details)
 		json_kstr_oe(&j, "error", str_of(v.error));
 	else if (v.type != NULL)
-		write_errors(&j, &v, f);
+		write_errors(&j, &v, &call->healthz, f);
 	page_natsd(&j, call, f);
 	json_object_end(&j);
 	return (json_end(&j));

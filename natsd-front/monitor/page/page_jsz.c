@@ -188,6 +188,9 @@ build_enabled(struct page_call *call, const struct facts *f, struct buf *out)
 		js_copy(&j, "write_cache_bytes", pick_path(report, "write_cache_bytes"));
 		js_copy(&j, "key_rotation", pick_path(report, "key_rotation"));
 		js_copy(&j, "index_error", pick_path(report, "index_error"));
+		js_copy(&j, "evicted_messages", pick_path(report, "evicted_messages"));
+		js_copy(&j, "evicting_stream", pick_path(report, "evicting_stream"));
+		js_copy(&j, "foreign_meta_leader", pick_path(report, "foreign_meta_leader"));
 		js_copy(&j, "immovable", pick_path(report, "immovable"));
 		js_copy(&j, "threads", pick_path(report, "threads"));
 		js_copy(&j, "parallel_runs", pick_path(report, "parallel_runs"));

@@ -17,6 +17,7 @@
 #include "natsd-front/monitor/page/page_gatewayz.h"
 #include "natsd-front/monitor/page/page_leafz.h"
 #include "natsd-front/monitor/page/page_metrics.h"
+#include "natsd-front/monitor/problem/survey.h"
 #include "natsd-front/conn/tally.h"
 
 #define DEPTH_MAX 8u /* of objects in a page */
@@ -44,7 +45,7 @@ parse_jsz(struct params *p, struct page_metrics *o)
 		const char *name;
 		uint32_t parts;
 	} levels[] = {
-		{ "server", QUERY_STATS | QUERY_TOTALS | QUERY_HEALTH },
+		{ "server", SURVEY_QUERY },
 		{ "accounts", QUERY_ACCOUNTS },
 		{ "streams", QUERY_STREAMS | QUERY_CONFIG | QUERY_DIAGNOSIS },
 		{ "consumers", QUERY_CONSUMERS | QUERY_LATENCY },

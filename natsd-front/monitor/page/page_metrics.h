@@ -19,7 +19,7 @@ void page_metrics_jsz(struct metrics *, const struct facts *);
 /* page_metrics_natsd - what only natsd has. */
 void page_metrics_natsd(struct metrics *, const struct facts *);
 
-/* page_metrics_problems - what the status page lists as problems and as held up. */
+/* page_metrics_problems - the findings of a survey, and what is held up. */
 void page_metrics_problems(struct metrics *, const struct facts *);
 
 #endif

@@ -254,6 +254,9 @@ jetstream(struct metrics *m, const struct facts *f)
 	family(m, "jetstream_stale_requests_total", METRICS_COUNTER, "kept for too long during a restart, and dropped");
 	metrics_sample(m);
 	metrics_u64(m, figure(pick_path(js_report(f), "stale")));
+	family(m, "jetstream_evicted_messages_total", METRICS_COUNTER, "removed below max_bytes because the disk was full");
+	metrics_sample(m);
+	metrics_u64(m, figure(pick_path(js_report(f), "evicted_messages")));
 	family(m, "jetstream_key_rotation_running", METRICS_GAUGE, "1 until no file needs another key than the configured one");
 	metrics_sample(m);
 	metrics_u64(m, str_eq(pick_path(js_report(f), "key_rotation.state").text, STR("\"running\"")));
@@ -281,6 +284,9 @@ page_metrics_natsd(struct metrics *m, const struct facts *f)
 	family(m, "reload_failed", METRICS_GAUGE, "1 if the last reload was refused");
 	metrics_sample(m);
 	metrics_u64(m, f->usage.reload_failed);
+	family(m, "supervisor_outdated", METRICS_GAUGE, "1 if another supervisor is installed");
+	metrics_sample(m);
+	metrics_u64(m, (f->usage.outdated & ROLE_SUPERVISOR) != 0);
 	disk(m, f);
 	certificates(m, f);
 	rings(m, f);
