@@ -171,6 +171,92 @@ read_options(struct jetstream *js)
 	}
 }
 
+/* ---- streams without an account ---- */
+
+struct unserved {
+	struct jetstream *js;
+	bool (*fn)(void *, struct stream *);
+	void *arg;
+};
+
+static bool
+pass_if_unserved(void *arg, struct stream *stored)
+{
+	const struct unserved *u = arg;
+	const struct js_account *a = name_list_find(&u->js->accounts, stream_account(stored));
+
+	return ((a != NULL && (a->limits.enabled || a->loading != NULL)) || u->fn(u->arg, stored));
+}
+
+/* It spares the walk through the stores. */
+static bool
+all_are_loaded(const struct jetstream *js)
+{
+	const struct js_account *a;
+	const struct lane *l;
+	uint64_t loaded = 0, stored = 0;
+
+	NAME_LIST_FOREACH(a, &js->accounts)
+		loaded += a->streams.count;
+	for (unsigned i = 0; i < STORAGES; i++)
+		LANE_FOREACH(l, js->lanes[i])
+			stored += store_stream_count(l->store);
+	return (loaded == stored);
+}
+
+static void
+each_unserved_stream(struct jetstream *js, bool (*fn)(void *, struct stream *), void *arg)
+{
+	struct unserved u = { js, fn, arg };
+	const struct lane *l;
+
+	if (all_are_loaded(js))
+		return;
+	for (unsigned i = 0; i < STORAGES; i++)
+		LANE_FOREACH(l, js->lanes[i])
+			stream_each(l->store, pass_if_unserved, &u);
+}
+
+struct unserved_names {
+	struct str at[16]; /* borrowed from the store */
+	size_t n;
+};
+
+static bool
+collect_name(void *arg, struct stream *stored)
+{
+	struct unserved_names *names = arg;
+
+	for (size_t i = 0; i < names->n; i++)
+		if (str_eq(names->at[i], stream_account(stored)))
+			return (true);
+	if (names->n == sizeof(names->at) / sizeof(names->at[0]))
+		return (false);
+	names->at[names->n++] = stream_account(stored);
+	return (true);
+}
+
+void
+js_accounts_each_unserved(struct jetstream *js, void (*fn)(void *, struct str), void *arg)
+{
+	struct unserved_names names = { .n = 0 };
+
+	each_unserved_stream(js, collect_name, &names);
+	for (size_t i = 0; i < names.n; i++)
+		fn(arg, names.at[i]);
+}
+
+static bool
+warn_of_unserved(void *arg, struct stream *stored)
+{
+	(void)arg;
+	if (nkey_is(stream_account(stored), NKEY_ACCOUNT)) /* its JWT arrives later */
+		return (true);
+	log_warn("JetStream does not serve the stored stream '" STR_FMT " > " STR_FMT "': that account is not "
+	    "configured, or has no JetStream", STR_ARG(stream_account(stored)), STR_ARG(stream_name(stored)));
+	return (true);
+}
+
 /* ---- loading at the start ---- */
 
 struct source_lane {
@@ -241,6 +327,8 @@ js_accounts_configure(struct jetstream *js)
 		load_later(js, NULL);
 	NAME_LIST_FOREACH(a, &js->accounts)
 		a->loaded = a->limits.enabled && a->loading == NULL;
+	if (js->turns == 0)
+		each_unserved_stream(js, warn_of_unserved, NULL);
 }
 
 /* ---- loading at a reload or a login ---- */

@@ -17,4 +17,7 @@ void js_account_update(struct jetstream *, uint32_t id);
 /* js_accounts_want - asks the front for the JWTs of accounts whose stored streams are not served. */
 void js_accounts_want(struct jetstream *);
 
+/* js_accounts_each_unserved - the names of up to 16 accounts that have stored streams, but are neither served nor being loaded. */
+void js_accounts_each_unserved(struct jetstream *, void (*fn)(void *, struct str name), void *arg);
+
 #endif

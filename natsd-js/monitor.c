@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/histogram.h"
+#include "natsd-js/accounts.h"
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/cluster/cluster.h"
 #include "natsd-js/consumer/consumer.h"
@@ -12,10 +13,12 @@
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/stream_info.h"
+#include "natsd-js/trouble.h"
 
 #define FAULT_TEXT_MAX (2 * QUERY_NAME_MAX + ERR_TEXT_MAX + 64)
 
 #define COUNT_PATIENCE_NS (4 * NS_PER_S) /* then a page shows the last known num_pending */
+#define EVICTION_SHOWN_NS (3600 * NS_PER_S) /* as a problem */
 #define CONSUMER_ARRAYS 3u /* of a stream: ordinary consumers, direct ones, and their Raft groups */
 
 /* An array that is left out, with its key, unless it gets an element. */
@@ -42,6 +45,9 @@ struct report {
 
 	struct stats stats;
 	uint64_t streams, consumers, streams_led, consumers_led, messages, bytes;
+	char evicting[FAULT_TEXT_MAX]; /* the stream with the latest recent eviction; empty: none */
+	int64_t evicted_at;
+	char unknown_account[ACCOUNT_NAME_MAX + 1]; /* the last one among the faults */
 	struct list list; /* of the stage: faults, immovable assets or accounts */
 
 	uint32_t rank;		 /* among the enabled accounts */
@@ -50,6 +56,8 @@ struct report {
 	unsigned array;		 /* of the open stream, which one is being written */
 	struct list consumer_list;
 	struct name_walk consumer_walk;
+
+	struct trouble trouble;
 };
 
 static void
@@ -124,6 +132,10 @@ add_stream(struct report *r, const struct js_stream *s)
 	r->consumers_led += s->consumers_led;
 	r->messages += stream_messages(s->stored);
 	r->bytes += s->used_bytes;
+	if (s->eviction.at > r->evicted_at && r->js->now - s->eviction.at < EVICTION_SHOWN_NS) {
+		r->evicted_at = s->eviction.at;
+		snprintf(r->evicting, sizeof(r->evicting), STREAM_FMT, STREAM_ARG(s));
+	}
 }
 
 static enum result
@@ -180,6 +192,8 @@ write_totals(struct report *r)
 	json_ku64(j, "waiting", js->parked);
 	json_ku64(j, "refused", js->refused);
 	json_ku64(j, "stale", js->stale);
+	json_ku64(j, "evicted_messages", js->evicted_messages);
+	json_kstr_oe(j, "evicting_stream", str_of(r->evicting));
 	LANE_FOREACH(l, js->lanes[STORAGE_FILE]) {
 		cached += store_cached_bytes(l->store);
 		if (index_error.n == 0)
@@ -267,6 +281,8 @@ begin_stream(struct report *r, struct js_stream *s)
 	json_kstr(j, "name", s->name);
 	json_ktime(j, "created", (struct wall){ .ns = s->log->describe(s).created }, false);
 	s->log->write_info(j, s, NULL);
+	if ((r->query->parts & QUERY_DIAGNOSIS) && r->js->cluster != NULL)
+		report_copy(j, s);
 	if (r->query->parts & QUERY_CONFIG) {
 		json_key(j, "config");
 		stream_config_write(j, s->config, false);
@@ -431,14 +447,38 @@ check_consumer(struct list *faults, const struct js_consumer *c)
 	json_object_end(faults->j);
 }
 
+/* Once for an account, however many streams it has. */
 static void
-check_asset(struct list *faults, const struct asset *a)
+write_unknown_account(struct report *r, struct str name)
 {
+	char text[FAULT_TEXT_MAX];
+
+	if (str_eq(name, str_of(r->unknown_account)))
+		return;
+	snprintf(r->unknown_account, sizeof(r->unknown_account), STR_FMT, STR_ARG(name));
+	snprintf(text, sizeof(text), r->js->cluster != NULL ? "JetStream can not lookup account \"%s\": account missing" :
+	    "JetStream account '%s' could not be resolved", r->unknown_account);
+	list_begin_object(&r->list);
+	json_kstr(r->j, "type", STR("ACCOUNT"));
+	json_kstr(r->j, "account", name);
+	json_kstr(r->j, "error", str_of(text));
+	json_object_end(r->j);
+}
+
+static void
+check_asset(struct report *r, const struct asset *a)
+{
+	const struct js_account *account = asset_account(a);
 	const char *why = report_asset_fault(a);
 	char text[FAULT_TEXT_MAX + QUERY_NAME_MAX];
+	struct list *faults = &r->list;
 
 	if (why == NULL)
 		return;
+	if (account == NULL || !account->configured) {
+		write_unknown_account(r, a->catalog->name);
+		return;
+	}
 	if (a->parent == NULL)
 		snprintf(text, sizeof(text), "JetStream stream '%s > %s' is not current: %s",
 		    a->catalog->name.p, a->name.p, why);
@@ -448,6 +488,7 @@ check_asset(struct list *faults, const struct asset *a)
 	list_begin_object(faults);
 	json_kstr(faults->j, "type", a->parent == NULL ? STR("STREAM") : STR("CONSUMER"));
 	write_asset_names(faults->j, a);
+	json_kbool_oe(faults->j, "is_joining", (r->query->parts & QUERY_TROUBLE) != 0 && report_is_joining(a));
 	json_kstr(faults->j, "error", str_of(text));
 	json_object_end(faults->j);
 }
@@ -472,6 +513,25 @@ write_health(struct report *r)
 		json_kstr_oe(r->j, "meta_fault", str_of(report_meta_fault(r->js->cluster)));
 	json_kbool(r->j, "stream_found", s != NULL);
 	json_kbool(r->j, "consumer_found", s != NULL && js_consumer_find(s, r->query->consumer) != NULL);
+	return (RESULT_OK);
+}
+
+static void
+check_stored_account(void *report, struct str name)
+{
+	struct report *r = report;
+	const struct js_account *a = name_list_find(&r->js->accounts, name);
+
+	if ((a == NULL || !a->configured) && (r->query->account.n == 0 || str_eq(r->query->account, name)))
+		write_unknown_account(r, name);
+}
+
+/* In a cluster, the assignments say what this server should serve. */
+static enum result
+check_accounts(struct report *r)
+{
+	if (r->js->cluster == NULL)
+		STEPS_UNIT(js_accounts_each_unserved(r->js, check_stored_account, r));
 	return (RESULT_OK);
 }
 
@@ -503,7 +563,7 @@ check_assets(struct report *r)
 		if (r->js->cluster == NULL || !catalog_walk(r->js->cluster, &r->walk))
 			return (RESULT_OK);
 		if (is_asked_for(r) && r->walk.depth > 1)
-			check_asset(&r->list, r->walk.item[r->walk.depth - 1]);
+			check_asset(r, r->walk.item[r->walk.depth - 1]);
 	}
 	return (RESULT_AGAIN);
 }
@@ -532,6 +592,12 @@ write_immovable(struct report *r)
 	return (RESULT_AGAIN);
 }
 
+static enum result
+write_trouble(struct report *r)
+{
+	return (trouble_write(&r->trouble, r->js, r->j));
+}
+
 /* ---- the stages ---- */
 
 /* The details come last, so that the front finds the rest without passing over them. */
@@ -545,8 +611,10 @@ static const struct stage {
 	{ QUERY_TOTALS, write_totals, NULL },
 	{ QUERY_TOTALS, write_immovable, "immovable" },
 	{ QUERY_HEALTH, write_health, NULL },
+	{ QUERY_HEALTH, check_accounts, "faults" },
 	{ QUERY_HEALTH, check_streams, "faults" },
 	{ QUERY_HEALTH, check_assets, "faults" },
+	{ QUERY_TROUBLE, write_trouble, NULL },
 	{ QUERY_ACCOUNTS, write_accounts, "account_details" },
 	{ 0, NULL, NULL },
 };
@@ -570,8 +638,10 @@ jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_
 	enum result result = RESULT_OK;
 
 	parallel_settle(js);
-	if (first)
+	if (first) {
+		trouble_free(&r->trouble);
 		*r = (struct report){ .js = js, .query = q, .j = j, .begun_at = mono_now().ns };
+	}
 	while (stages[r->stage].write != NULL &&
 	    (!(q->parts & stages[r->stage].parts) || (result = stages[r->stage].write(r)) == RESULT_OK)) {
 		r->stage++;
@@ -584,5 +654,7 @@ jetstream_report(struct jetstream *js, const struct frame_query *q, struct json_
 void
 jetstream_report_free(struct jetstream *js)
 {
+	if (js->report != NULL)
+		trouble_free(&js->report->trouble);
 	free(js->report);
 }

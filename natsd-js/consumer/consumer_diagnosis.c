@@ -12,6 +12,7 @@
 #include "natsd-js/stream/diagnosis.h"
 
 #define DENIAL_NS (500 * NS_PER_MS) /* for which the denials of later deliveries may still be on their way */
+#define ANSWER_NS (30 * NS_PER_S)   /* in place of ack_wait, for a consumer without one */
 #define BACKLOG_TEXT_MAX 96
 #define PULLS_SEEN 512u
 #define DELIVERIES_SEEN 512u
@@ -370,17 +371,44 @@ add_refused_letters(const struct js_consumer *c, struct diagnosis *d)
 	    other.reason, letters.reason);
 }
 
+static void
+explain(struct js_consumer *c, struct diagnosis *d)
+{
+	if (!is_out_of_service(c, d) && !is_paused(c, d) && !is_busy(c, d) && !is_denied(c, d)) {
+		if (undelivered(c) == 0)
+			explain_idleness(c, d);
+		else
+			explain_backlog(c, d);
+	}
+	add_refused_letters(c, d);
+}
+
 void
 consumer_write_diagnosis(struct json_out *j, struct js_consumer *c)
 {
 	struct diagnosis d;
 
-	if (!is_out_of_service(c, &d) && !is_paused(c, &d) && !is_busy(c, &d) && !is_denied(c, &d)) {
-		if (undelivered(c) == 0)
-			explain_idleness(c, &d);
-		else
-			explain_backlog(c, &d);
-	}
-	add_refused_letters(c, &d);
+	explain(c, &d);
 	diagnosis_write(j, &d);
+}
+
+/* A busy consumer meets its limits all the time.  It is stuck once its client's answer is overdue. */
+static bool
+expects_answer(const struct js_consumer *c, const struct diagnosis *d)
+{
+	int64_t patience = c->config->ack_wait > 0 ? c->config->ack_wait : ANSWER_NS;
+
+	if (d->cause == CAUSE_DEAD_LETTER)
+		return (!has_refused_letters(c));
+	if (d->cause == CAUSE_NO_SUBSCRIBER && str_starts(c->stream->name, STR("$MQTT_"))) /* its device sleeps */
+		return (true);
+	return ((d->cause == CAUSE_MAX_ACK_PENDING || d->cause == CAUSE_FLOW_CONTROL || d->cause == CAUSE_NO_PULL) &&
+	    d->since_wall != 0 && c->js->wall - d->since_wall < patience);
+}
+
+bool
+consumer_is_stuck(struct js_consumer *c, struct diagnosis *d)
+{
+	explain(c, d);
+	return (diagnosis_state(d) == READER_STUCK && !expects_answer(c, d));
 }

@@ -141,11 +141,17 @@ explain_progress(const struct source *src, struct diagnosis *d)
 }
 
 void
+source_diagnose(const struct source *src, struct diagnosis *d)
+{
+	if (!is_out_of_service(src->stream, d) && !is_silent(src, d) && !has_failed(src, d) && !is_refused(src, d))
+		explain_progress(src, d);
+}
+
+void
 source_write_diagnosis(struct json_out *j, const struct source *src)
 {
 	struct diagnosis d;
 
-	if (!is_out_of_service(src->stream, &d) && !is_silent(src, &d) && !has_failed(src, &d) && !is_refused(src, &d))
-		explain_progress(src, &d);
+	source_diagnose(src, &d);
 	diagnosis_write(j, &d);
 }

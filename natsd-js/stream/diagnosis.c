@@ -13,9 +13,9 @@
 
 static const struct {
 	const char *code;
-	bool held_up;
+	enum reader_state state;
 } causes[] = {
-#define CAUSE_ROW(NAME, code, held_up) { code, held_up },
+#define CAUSE_ROW(NAME, code, state) { code, READER_##state },
 	CAUSE_LIST(CAUSE_ROW)
 #undef CAUSE_ROW
 };
@@ -34,6 +34,12 @@ diagnose(struct diagnosis *d, enum cause cause, int64_t since_wall, const char *
 	return (true);
 }
 
+enum reader_state
+diagnosis_state(const struct diagnosis *d)
+{
+	return (causes[d->cause].state);
+}
+
 void
 diagnosis_write(struct json_out *j, const struct diagnosis *d)
 {
@@ -43,7 +49,7 @@ diagnosis_write(struct json_out *j, const struct diagnosis *d)
 	json_kstr(j, "reason", str_of(d->reason));
 	if (d->since_wall != 0)
 		json_ktime(j, "since", (struct wall){ .ns = d->since_wall }, false);
-	json_kbool_oe(j, "held_up", causes[d->cause].held_up);
+	json_kbool_oe(j, "held_up", diagnosis_state(d) != READER_FINE);
 	json_object_end(j);
 }
 

@@ -15,46 +15,53 @@
 
 #include "natsd-js/stream/js_stream.h"
 
-/* The codes are stable, and described in docs/troubleshooting.md.  true: the status page lists it as held up. */
+/* The status page lists all as held up that are not fine. */
+enum reader_state {
+	READER_FINE,
+	READER_WAITS, /* as it may in a healthy system: for its client, or for a message that matches */
+	READER_STUCK, /* an operator has to act */
+};
+
+/* The codes are stable, and described in docs/troubleshooting.md. */
 #define CAUSE_LIST(C)						\
-	C(OFFLINE, "offline", true)				\
-	C(NO_QUORUM, "no_quorum", true)				\
-	C(STREAM_NO_QUORUM, "stream_no_quorum", true)		\
-	C(UNSUPPORTED, "unsupported", true)			\
-	C(FOLLOWER, "follower", false)				\
-	C(CATCHING_UP, "catching_up", true)			\
-	C(DISK_FULL, "disk_full", true)				\
-	C(DISK_STALLED, "disk_stalled", true)			\
-	C(DISK_ERROR, "disk_error", true)			\
-	C(PAUSED, "paused", true)				\
-	C(BUSY, "busy", false)					\
-	C(PERMISSION_DENIED, "permission_denied", true)		\
-	C(KEYS_IN_USE, "order_key", true)			\
-	C(NO_SUBSCRIBER, "no_subscriber", true)			\
-	C(FLOW_CONTROL, "flow_control", true)			\
-	C(MAX_ACK_PENDING, "max_ack_pending", true)		\
-	C(MAX_BYTES, "max_bytes_too_small", true)		\
-	C(PULL_REFUSED, "pull_refused", true)			\
-	C(NO_PULL, "no_pull", true)				\
-	C(PINNED, "pinned_elsewhere", true)			\
-	C(OVERFLOW, "below_overflow", true)			\
-	C(RATE_LIMIT, "rate_limit", false)			\
-	C(REPLAY, "replay_timing", false)			\
-	C(DELIVERING, "delivering", false)			\
-	C(DEAD_LETTER, "dead_letter_waits", true)		\
-	C(AWAITING_ACK, "awaiting_ack", false)			\
-	C(EXHAUSTED, "deliveries_used_up", true)		\
-	C(FILTER_MISMATCH, "filter_cannot_match", true)		\
-	C(FUTURE_START, "start_in_future", true)		\
-	C(STREAM_EMPTY, "stream_empty", false)			\
-	C(NO_MATCH, "filter_matches_nothing", true)		\
-	C(CAUGHT_UP, "caught_up", false)			\
-	C(ORIGIN_MISSING, "origin_missing", true)		\
-	C(ORIGIN_UNREACHABLE, "origin_unreachable", true)	\
-	C(ORIGIN_REFUSES, "origin_refuses", true)		\
-	C(DESTINATION_REFUSES, "destination_refuses", true)	\
-	C(STARTING, "starting", false)				\
-	C(COPYING, "copying", false)
+	C(OFFLINE, "offline", STUCK)				\
+	C(NO_QUORUM, "no_quorum", STUCK)			\
+	C(STREAM_NO_QUORUM, "stream_no_quorum", STUCK)		\
+	C(UNSUPPORTED, "unsupported", STUCK)			\
+	C(FOLLOWER, "follower", FINE)				\
+	C(CATCHING_UP, "catching_up", WAITS)			\
+	C(DISK_FULL, "disk_full", STUCK)			\
+	C(DISK_STALLED, "disk_stalled", STUCK)			\
+	C(DISK_ERROR, "disk_error", STUCK)			\
+	C(PAUSED, "paused", WAITS)				\
+	C(BUSY, "busy", FINE)					\
+	C(PERMISSION_DENIED, "permission_denied", STUCK)	\
+	C(KEYS_IN_USE, "order_key", WAITS)			\
+	C(NO_SUBSCRIBER, "no_subscriber", STUCK)		\
+	C(FLOW_CONTROL, "flow_control", STUCK)			\
+	C(MAX_ACK_PENDING, "max_ack_pending", STUCK)		\
+	C(MAX_BYTES, "max_bytes_too_small", STUCK)		\
+	C(PULL_REFUSED, "pull_refused", STUCK)			\
+	C(NO_PULL, "no_pull", STUCK)				\
+	C(PINNED, "pinned_elsewhere", WAITS)			\
+	C(OVERFLOW, "below_overflow", WAITS)			\
+	C(RATE_LIMIT, "rate_limit", FINE)			\
+	C(REPLAY, "replay_timing", FINE)			\
+	C(DELIVERING, "delivering", FINE)			\
+	C(DEAD_LETTER, "dead_letter_waits", STUCK)		\
+	C(AWAITING_ACK, "awaiting_ack", FINE)			\
+	C(EXHAUSTED, "deliveries_used_up", WAITS)		\
+	C(FILTER_MISMATCH, "filter_cannot_match", WAITS)	\
+	C(FUTURE_START, "start_in_future", WAITS)		\
+	C(STREAM_EMPTY, "stream_empty", FINE)			\
+	C(NO_MATCH, "filter_matches_nothing", WAITS)		\
+	C(CAUGHT_UP, "caught_up", FINE)				\
+	C(ORIGIN_MISSING, "origin_missing", STUCK)		\
+	C(ORIGIN_UNREACHABLE, "origin_unreachable", STUCK)	\
+	C(ORIGIN_REFUSES, "origin_refuses", STUCK)		\
+	C(DESTINATION_REFUSES, "destination_refuses", STUCK)	\
+	C(STARTING, "starting", FINE)				\
+	C(COPYING, "copying", FINE)
 
 #define CAUSE_ENUM(NAME, ...) CAUSE_##NAME,
 enum cause { CAUSE_LIST(CAUSE_ENUM) };
@@ -70,6 +77,7 @@ struct diagnosis {
 bool diagnose(struct diagnosis *, enum cause, int64_t since_wall, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
+enum reader_state diagnosis_state(const struct diagnosis *);
 void diagnosis_write(struct json_out *, const struct diagnosis *); /* the member "natsd" */
 
 /* For reasons: "1 message", "2 messages". */
