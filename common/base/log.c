@@ -206,11 +206,14 @@ log_bytes(enum log_level level, const char *text, size_t n)
 /* ---- repeats ---- */
 
 #define SITES 512u /* more than a program has; the last one takes any excess */
+#define EXAMPLE_MAX 120
 
 struct site {
 	const void *key;
 	int64_t paid_until; /* each line moves it on by a second */
-	uint64_t left_out;
+	uint64_t left_out;  /* since the last log_flush */
+	enum log_level level;
+	char example[EXAMPLE_MAX]; /* the beginning of its last line that was written */
 };
 
 static struct site *sites; /* under sink.lock; NULL: no bound */
@@ -223,9 +226,9 @@ log_bound_repeats(void)
 	sites = all;
 }
 
-/* false: this line is left out.  Otherwise *left_out is the number of those before it. */
-static bool
-admit(const void *key, uint64_t *left_out)
+/* NULL: this line is left out. */
+static struct site *
+admit(const void *key)
 {
 	int64_t now = mono_now().ns;
 	struct site *s = sites;
@@ -237,10 +240,47 @@ admit(const void *key, uint64_t *left_out)
 	s->key = key;
 	if ((admitted = s->paid_until <= now + (LOG_BURST - 1) * NS_PER_S))
 		s->paid_until = (s->paid_until > now ? s->paid_until : now) + NS_PER_S;
-	*left_out = s->left_out;
-	s->left_out = admitted ? 0 : s->left_out + 1;
+	else
+		s->left_out++;
 	pthread_mutex_unlock(&sink.lock);
-	return (admitted);
+	return (admitted ? s : NULL);
+}
+
+static void
+keep_example(struct site *s, enum log_level level, const char *text)
+{
+	pthread_mutex_lock(&sink.lock);
+	s->level = level;
+	(void)snprintf(s->example, sizeof(s->example), "%s", text);
+	pthread_mutex_unlock(&sink.lock);
+}
+
+/* false: no call in the source has used that site, or any later one. */
+static bool
+report_left_out(struct site *s)
+{
+	char line[EXAMPLE_MAX + 64];
+	struct site taken;
+
+	pthread_mutex_lock(&sink.lock);
+	taken = *s;
+	s->left_out = 0;
+	pthread_mutex_unlock(&sink.lock);
+	if (taken.left_out > 0) {
+		(void)snprintf(line, sizeof(line), "%llu similar lines were left out after \"%s\"",
+		    (unsigned long long)taken.left_out, taken.example);
+		log_bytes(taken.level, line, strlen(line));
+	}
+	return (taken.key != NULL);
+}
+
+void
+log_flush(void)
+{
+	for (unsigned i = 0; sites != NULL && i < SITES && report_left_out(&sites[i]); i++)
+		continue;
+	if (sink.fd != -1)
+		tell_dropped(wall_now().ns);
 }
 
 static bool
@@ -254,14 +294,14 @@ is_bounded(enum log_level level)
 bool
 log_format(enum log_level level, const void *site, char *text, size_t size, const char *fmt, va_list ap)
 {
-	uint64_t left_out = 0;
+	struct site *s = NULL;
 
-	if (is_bounded(level) && !admit(site, &left_out))
+	if (is_bounded(level) && (s = admit(site)) == NULL)
 		return (false);
 	if (vsnprintf(text, size, fmt, ap) < 0)
 		text[0] = '\0';
-	if (left_out > 0)
-		(void)snprintf(text + strlen(text), size - strlen(text), " (%llu similar lines were left out)", (unsigned long long)left_out);
+	if (s != NULL)
+		keep_example(s, level, text);
 	return (true);
 }
 

@@ -74,11 +74,14 @@ void log_trace_some(bool more);
 size_t log_escape(char *to, const char *text, size_t len);
 
 /*
- * log_bound_repeats - from now on one call in the source writes LOG_BURST lines, and then one a second.  Its next line says
- *	how many were left out.  Debug, trace and fatal lines are exempt.  Before a second thread exists.
+ * log_bound_repeats - from now on one call in the source writes LOG_BURST lines, and then one a second.
+ *	Debug, trace and fatal lines are exempt.  Before a second thread exists.
+ * log_flush - logs how many lines were left out or dropped since the last call.  A program calls it
+ *	once a second, and before it exits.
  */
 #define LOG_BURST 1000
 void log_bound_repeats(void);
+void log_flush(void);
 
 /* log_format - makes the text of a line, for a caller of log_bytes.  `site` stands for the call in the source.  false: it is left out. */
 bool log_format(enum log_level, const void *site, char *text, size_t size, const char *fmt, va_list)

@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -186,6 +187,7 @@ START_TEST(log_bounds_the_repeats_of_each_line)
 {
 	struct seen seen = { 0 };
 	struct mono began = mono_now();
+	char count[80];
 
 	log_to_function(see, &seen);
 	log_bound_repeats();
@@ -193,8 +195,14 @@ START_TEST(log_bounds_the_repeats_of_each_line)
 		log_warn("again %u", i);
 	ck_assert_uint_ge(seen.lines, LOG_BURST);
 	ck_assert_int_le(seen.lines, LOG_BURST + 1 + mono_diff_ns(mono_now(), began) / NS_PER_S);
+	(void)snprintf(count, sizeof(count), "%u similar lines were left out after \"again ", 3 * LOG_BURST - seen.lines);
 	log_warn("another");
 	ck_assert_str_eq(seen.line, "another");
+	log_flush();
+	ck_assert_mem_eq(seen.line, count, strlen(count));
+	seen.lines = 0;
+	log_flush();
+	ck_assert_uint_eq(seen.lines, 0);
 }
 END_TEST
 
