@@ -63,7 +63,7 @@ keeps_jetstream(const struct js_account *a, const struct options *next)
 	for (size_t i = 0; next->jetstream && i < access->naccounts; i++)
 		if (str_eq(access->accounts[i].name, a->name))
 			return (access->accounts[i].jetstream.enabled);
-	return (next->jetstream && options_operator_mode(next));
+	return (next->jetstream && js_account_has_jwt(a));
 }
 
 void
@@ -72,12 +72,13 @@ reload_tell_impact(const struct jetstream *js, const struct options *next)
 	const struct js_account *a;
 	const struct js_stream *h;
 	char name[CTL_TEXT_MAX];
-	uint64_t n = 0;
+	uint64_t n = 0, in_memory = 0;
 
 	NAME_LIST_FOREACH(a, &js->accounts) {
 		if (!a->limits.enabled || name_list_last(&a->streams) == NULL || keeps_jetstream(a, next))
 			continue;
 		NAME_LIST_FOREACH(h, &a->streams) {
+			in_memory += h->lane->index == STORAGE_MEMORY;
 			if (n++ >= CTL_IMPACT_NAMES_MAX)
 				continue;
 			snprintf(name, sizeof(name), STR_FMT " " STR_FMT, STR_ARG(a->name), STR_ARG(h->name));
@@ -85,6 +86,8 @@ reload_tell_impact(const struct jetstream *js, const struct options *next)
 		}
 	}
 	hub_tell_impact(js->hub, &(struct ctl_impact){ .kind = IMPACT_STREAMS, .count = n });
+	if (next->plan_counts_memory)
+		hub_tell_impact(js->hub, &(struct ctl_impact){ .kind = IMPACT_MEMORY_STREAMS, .count = in_memory });
 }
 
 void

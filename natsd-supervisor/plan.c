@@ -8,6 +8,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "natsd-supervisor/config/earlier_blocks.h"
@@ -62,6 +63,33 @@ add_without_values(struct buf *out, struct str line)
 	    (int)(end - rest), rest, got != NULL ? " got " WITHHELD : "");
 }
 
+/* The sentence is the lexer's own, except for a character or two in quotes.  Punctuation there is the mistake, and is shown. */
+static void
+add_syntax_error(struct buf *out, struct str sentence)
+{
+	while (sentence.n > 0) {
+		const char *end = sentence.p[0] == '\'' ? memchr(sentence.p + 1, '\'', MIN(sentence.n - 1, 5)) : NULL;
+		size_t n = end == NULL ? 1 : (size_t)(end + 1 - sentence.p);
+		bool is_value = n > 2 && !ispunct((unsigned char)sentence.p[1]);
+
+		(void)buf_add_str(out, is_value ? STR(WITHHELD) : (struct str){ sentence.p, n });
+		sentence = (struct str){ sentence.p + n, sentence.n - n };
+	}
+	(void)buf_add(out, "\n", 1);
+}
+
+/* The parser stops at its first error, which may quote several lines. */
+static void
+add_parse_error(struct buf *out, const struct conf_failure *at, struct str text)
+{
+	if (at->place.text[0] != '\0')
+		(void)buf_addf(out, "%s: ", at->place.text);
+	if (at->syntax.text[0] != '\0')
+		add_syntax_error(out, str_of(at->syntax.text));
+	else
+		add_without_values(out, at->place.text[0] != '\0' ? str_of(at->reason.text) : text);
+}
+
 /* Many errors repeat a seed that stands in the place of a public key. */
 static void
 overwrite_seeds(struct buf *text)
@@ -80,12 +108,12 @@ withhold_values(struct report *r)
 	struct buf errors = r->errors;
 	struct str lines = buf_str(&errors);
 
-	overwrite_seeds(&errors);
 	r->errors = BUF_INIT(errors.max);
-	if (r->tree == NULL && lines.n > 0) /* one error of the parser, which may quote several lines */
-		add_without_values(&r->errors, lines);
+	if (r->tree == NULL && lines.n > 0)
+		add_parse_error(&r->errors, &r->failure, lines);
 	while (r->tree != NULL && lines.n > 0)
 		add_without_values(&r->errors, str_cut(&lines, '\n'));
+	overwrite_seeds(&r->errors);
 	buf_free(&errors);
 }
 
@@ -185,6 +213,7 @@ plan_begin(struct plan *p, struct server *s, void (*done)(void *ctx), void *ctx)
 	if (!reload_hold(s))
 		return (false);
 	*p = (struct plan){ .server = s, .done = done, .ctx = ctx, .report = REPORT_INIT,
+		.had_jetstream = s->options.jetstream,
 		.impact.streams = BUF_INIT((size_t)CTL_IMPACT_NAMES_MAX * (CTL_TEXT_MAX + 1)) };
 	chore_start(s->chores, &p->chore, read_files, on_files_read, p);
 	return (true);

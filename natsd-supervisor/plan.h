@@ -20,6 +20,7 @@ struct plan {
 	struct chore chore;
 	struct report report; /* its errors: the reload would fail, whatever the changes are */
 	struct options next;
+	bool had_jetstream; /* in the running options */
 	bool is_loaded;
 	struct changes changes;
 	struct impact impact;

@@ -24,7 +24,8 @@ static const struct {
 } impacts[] = { [IMPACT_CLOSED] = { "connections that close", "connections_closed" },
 	[IMPACT_RECHECKED] = { "connections that are checked again", "connections_rechecked" },
 	[IMPACT_SUBSCRIPTIONS] = { "subscriptions that are removed", "subscriptions_removed" },
-	[IMPACT_STREAMS] = { "streams that lose their account", "streams_orphaned" } };
+	[IMPACT_STREAMS] = { "streams that lose their account", "streams_orphaned" },
+	[IMPACT_MEMORY_STREAMS] = { NULL, "memory_streams_destroyed" } }; /* the outcome names them */
 
 int
 plan_status(const struct plan *p)
@@ -62,14 +63,34 @@ printable(const char *text, char *out, size_t size)
 	return ((struct str){ out + 1, n - 2 });
 }
 
+/* For the exit status and in JSON, turning JetStream on or off counts as a restart of it. */
+static const char *
+effect_text(const struct plan *p, enum change_effect effect)
+{
+	if (effect != CHANGE_RESTARTS_JS || p->next.jetstream == p->had_jetstream)
+		return (effects[effect].text);
+	return (p->had_jetstream ? "stops JetStream" : "starts JetStream");
+}
+
 static int
-write_change(const struct change *c, struct buf *out)
+write_outcome(const struct plan *p, struct buf *out)
+{
+	uint64_t lost = would_reload(p) ? p->impact.counts[IMPACT_MEMORY_STREAMS] : 0;
+	int rc = buf_addf(out, "outcome: %s", p->changes.n == 0 ? "no change" : effect_text(p, p->changes.worst));
+
+	if (lost > 0)
+		rc |= buf_addf(out, ", and destroys %" PRIu64 " memory stream%s", lost, lost == 1 ? "" : "s");
+	return (rc | buf_addf(out, " (%s)\n", p->next.config_digest));
+}
+
+static int
+write_change(const struct plan *p, const struct change *c, struct buf *out)
 {
 	char text[2 * ERR_TEXT_MAX];
 	struct str setting = printable(c->setting, text, sizeof(text));
 	int rc = c->place.file == NULL ? 0 : buf_addf(out, "%s:%u: ", c->place.file, c->place.line);
 
-	rc |= buf_addf(out, STR_FMT " %s: %s\n", STR_ARG(setting), edits[c->edit], effects[c->effect].text);
+	rc |= buf_addf(out, STR_FMT " %s: %s\n", STR_ARG(setting), edits[c->edit], effect_text(p, c->effect));
 	return (rc | (c->reason == NULL ? 0 : buf_addf(out, "\t%s\n", c->reason)));
 }
 
@@ -81,20 +102,18 @@ write_text(const struct plan *p, struct buf *out)
 	int rc = 0;
 
 	for (size_t i = 0; i < p->changes.n; i++)
-		rc |= write_change(&p->changes.at[i], out);
+		rc |= write_change(p, &p->changes.at[i], out);
 	while (errors.n > 0) {
 		struct str line = str_cut(&errors, '\n');
 
 		rc |= buf_addf(out, "the reload would fail: " STR_FMT "\n", STR_ARG(line));
 	}
 	for (size_t i = 0; would_reload(p) && i < IMPACT_KINDS; i++)
-		rc |= buf_addf(out, "%s: %" PRIu64 "\n", impacts[i].text, p->impact.counts[i]);
+		if (impacts[i].text != NULL)
+			rc |= buf_addf(out, "%s: %" PRIu64 "\n", impacts[i].text, p->impact.counts[i]);
 	while (would_reload(p) && next_stream(&names, &account, &stream))
 		rc |= buf_addf(out, "\t%s in account %s\n", quote(stream, first), quote(account, second));
-	if (p->report.errors.len > 0)
-		return (rc);
-	return (rc | buf_addf(out, "outcome: %s (%s)\n", p->changes.n == 0 ? "no change" : effects[p->changes.worst].text,
-	    p->next.config_digest));
+	return (p->report.errors.len > 0 ? rc : rc | write_outcome(p, out));
 }
 
 /* ---- JSON ---- */

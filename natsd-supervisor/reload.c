@@ -11,6 +11,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/mono.h"
+#include "natsd-supervisor/children/cgroup.h"
 #include "natsd-supervisor/config/cautions.h"
 #include "natsd-supervisor/config/earlier_blocks.h"
 #include "natsd-supervisor/config/jetstream_rules.h"
@@ -81,6 +82,8 @@ reload_check(const struct server *s, struct options *next, struct err *e)
 	next->processors = s->options.processors;
 	if (next->front_threads == 0)
 		next->front_threads = s->options.front_threads;
+	next->can_poll =
+	    cgroup_can_poll(s->cores, s->quota, (uint64_t)next->front_threads, next->jetstream);
 	if (options_check(next, e) != 0 || reload_diff_check(&s->options, next, &s->cli, e) != 0)
 		return (-1);
 	if (access_check_system(next, e) != 0)
@@ -168,6 +171,7 @@ on_done(void *ctx, const char *why)
 		finish(s);
 		return;
 	}
+	s->gave_up_memory_streams = false;
 	s->options = s->next;
 	memset(&s->next, 0, sizeof(s->next));
 	buf_free(&s->ignored);

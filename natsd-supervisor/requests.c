@@ -254,7 +254,9 @@ report_upgrade(struct requests *r, const char *why, bool front_was_stopped)
 		    "restarted: " STR_FMT, UPGRADE_REASON_MAX, why, success ? "" : "; ",
 		    STR_ARG(buf_str(&names)));
 	buf_free(&names);
-	if (success)
+	if (success && supervise_front_was_spared(r->server->supervise))
+		log_warn("Upgraded in part; %s", text);
+	else if (success)
 		log_info("Upgraded; %s", text);
 	else
 		log_error("Failed to upgrade: %s", text);

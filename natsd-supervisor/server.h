@@ -35,6 +35,7 @@ struct server {
 	struct options next;	/* offered by the reload under way */
 	bool reloading;		/* `options` stay as they are, so a chore may read them */
 	bool reload_again, reload_awaits_files, reload_failed;
+	bool gave_up_memory_streams; /* since the last reload */
 	struct reading {	/* the first step of a reload; it also fills `next` */
 		struct chore chore;
 		struct report report;
@@ -45,6 +46,7 @@ struct server {
 	char reload_why[CTL_TEXT_MAX]; /* it failed */
 	uint32_t generation; /* of the last configuration offered */
 	int64_t start_wall_ns;
+	uint64_t cores, quota; /* at the start; the quota is as in children/cgroup.h */
 	struct buf cautions; /* about the configuration file, until there is a log */
 	struct buf ignored, earlier_socket; /* of the report on the running configuration */
 	struct conf *tree;		    /* likewise; NULL: no file */

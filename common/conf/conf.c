@@ -35,6 +35,7 @@ struct conf {
 	struct conf_value *root;
 	struct err warning; /* the first; its text is empty without one */
 	struct conf_repeats repeats;
+	struct conf_failure *failure; /* while it is parsed; may be NULL */
 };
 
 /* An open map or array. */
@@ -612,6 +613,19 @@ note_lookalike(struct parser *p, struct str text, const struct conf_token *tok)
 		err_set(&p->conf->warning, "%s:%u:%u: %s", p->file, tok->line, tok->column, why);
 }
 
+static void
+note_failure(const struct parser *p, const struct conf_token *tok)
+{
+	struct conf_failure *f = p->conf->failure;
+
+	if (f == NULL || p->file == NULL || f->place.text[0] != '\0')
+		return;
+	err_set(&f->place, "%s:%u", p->file, tok->line);
+	f->reason = *p->err;
+	if (tok->kind == CONF_TOKEN_ERROR)
+		err_set(&f->syntax, STR_FMT, STR_ARG(tok->text));
+}
+
 /* All of a text into the map that is open; NULL with the reason. */
 static struct conf_value *
 parse_text(struct parser *p, struct str text)
@@ -632,8 +646,10 @@ parse_text(struct parser *p, struct str text)
 		/* a lone '}' may close a file that an open '{' began: JSON */
 		after_key = tok.kind == CONF_TOKEN_KEY && !str_eq(tok.text, STR("}"));
 		note_lookalike(p, text, &tok);
-		if (take_token(p, &tok) != 0)
+		if (take_token(p, &tok) != 0) {
+			note_failure(p, &tok);
 			goto out;
+		}
 	}
 	if (after_key) {
 		err_set(p->err, "config is invalid (%s:%u:%u)", p->file == NULL ? "" : p->file, tok.line,
@@ -683,6 +699,12 @@ parser_free(struct parser *p)
 struct conf *
 conf_parse_file(const char *path, const struct conf_reader *reader, struct err *e)
 {
+	return (conf_parse_file_locating(path, reader, NULL, e));
+}
+
+struct conf *
+conf_parse_file_locating(const char *path, const struct conf_reader *reader, struct conf_failure *failure, struct err *e)
+{
 	struct conf *c = calloc(1, sizeof(*c));
 	struct parser *p = c == NULL ? NULL : parser_new(NULL, c, e);
 	struct err own;
@@ -695,7 +717,9 @@ conf_parse_file(const char *path, const struct conf_reader *reader, struct err *
 	p->reader = reader;
 	p->at_top = true;
 	p->err = e == NULL ? &own : e;
+	c->failure = failure;
 	c->root = parse_file(p, path);
+	c->failure = NULL;
 	if (c->root == NULL && conf_warning(c) != NULL)
 		err_wrap(p->err, "%s", conf_warning(c));
 	parser_free(p);

@@ -73,13 +73,22 @@ struct conf_reader {
 };
 extern const struct conf_reader conf_reader_files;
 
+struct conf_failure { /* of the innermost file; each text is empty if it does not apply */
+	struct err place;  /* file:line */
+	struct err reason; /* without the chain of includes */
+	struct err syntax; /* the lexer's sentence, which quotes at most two characters of the file */
+};
+
 /*
+ * conf_parse_file_locating - as conf_parse_file, and also says where it has failed.
  * conf_parse_file - the tree; NULL with nats-server's words (config.md 1.10).
  * conf_parse_text - the same for text that is already here; name stands in positions, and includes
  * are relative to its folder.
  * Variables that no key answers come from the environment of the process.
  */
 struct conf *conf_parse_file(const char *path, const struct conf_reader *, struct err *);
+struct conf *conf_parse_file_locating(const char *path, const struct conf_reader *, struct conf_failure *,
+    struct err *);
 struct conf *conf_parse_text(struct str text, const char *name, const struct conf_reader *,
     struct err *);
 void conf_free(struct conf *);

@@ -14,7 +14,7 @@ struct tls_expiry {
 	struct str block; /* "tls", "cluster.tls", ... */
 	struct str kind;  /* "certificate" or "ca" */
 	struct str file;
-	int64_t at_s; /* since the epoch; the earliest of the certificates in the file */
+	int64_t at_s; /* since the epoch; the earliest in a chain, or the last of the authorities that are needed */
 };
 
 /* tls_expiry_next - takes the first line off *rest.  False: there is none. */

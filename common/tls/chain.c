@@ -17,6 +17,7 @@ struct search {
 	const STACK_OF(X509) *shown, *anchors;
 	STACK_OF(X509) *path; /* the leaf first; borrowed certificates */
 	uint32_t usage;
+	bool ignores_dates;
 	int tried;
 	int error; /* why the last candidate failed */
 };
@@ -95,9 +96,9 @@ is_valid(struct search *s, X509 *cert, bool anchor)
 		if (X509_EXTENSION_get_critical(X509_get_ext(cert, i)) &&
 		    !is_understood(X509_EXTENSION_get_object(X509_get_ext(cert, i))))
 			return (fail(s, X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION));
-	if (begins != -1 && begins != 0) /* -2: the time is malformed */
+	if (!s->ignores_dates && begins != -1 && begins != 0) /* -2: the time is malformed */
 		return (fail(s, X509_V_ERR_CERT_NOT_YET_VALID));
-	if (ASN1_TIME_cmp_time_t(X509_get0_notAfter(cert), now) <= 0)
+	if (!s->ignores_dates && ASN1_TIME_cmp_time_t(X509_get0_notAfter(cert), now) <= 0)
 		return (fail(s, X509_V_ERR_CERT_HAS_EXPIRED));
 	if ((X509_get_extended_key_usage(cert) & (s->usage | XKU_ANYEKU)) == 0)
 		return (fail(s, X509_V_ERR_INVALID_PURPOSE));
@@ -248,7 +249,7 @@ tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *
     bool of_server, int64_t *seconds_left, STACK_OF(X509) **path)
 {
 	struct search s = { .shown = shown, .anchors = anchors, .path = sk_X509_new_null(),
-		.usage = of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT,
+		.usage = of_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT, .ignores_dates = seconds_left == NULL,
 		.error = X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT };
 
 	ERR_set_mark(); /* a candidate that fails is no error of the handshake */
@@ -257,7 +258,8 @@ tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *
 	} else if (is_valid(&s, leaf, false) && (contains(anchors, leaf) || complete_path(&s))) {
 		*path = X509_chain_up_ref(s.path);
 		s.error = *path != NULL ? X509_V_OK : X509_V_ERR_OUT_OF_MEM;
-		*seconds_left = time_left(s.path);
+		if (seconds_left != NULL)
+			*seconds_left = time_left(s.path);
 	}
 	ERR_pop_to_mark();
 	sk_X509_free(s.path);
@@ -284,4 +286,13 @@ tls_chain_verify_server(X509_STORE_CTX *store, const STACK_OF(X509) *anchors, co
 		return (X509_V_ERR_HOSTNAME_MISMATCH);
 	return (tls_chain_verify(cert, X509_STORE_CTX_get0_untrusted(store), anchors, true,
 	    &seconds_left, path));
+}
+
+int
+tls_chain_verify_again(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
+    const char *server, STACK_OF(X509) **path)
+{
+	if (server != NULL && !bears_name(leaf, server))
+		return (X509_V_ERR_HOSTNAME_MISMATCH);
+	return (tls_chain_verify(leaf, shown, anchors, server != NULL, NULL, path));
 }

@@ -28,7 +28,7 @@
  * tls_chain_verify - `shown` is what the client sent.  X509_V_OK, and *seconds_left tells when the
  * first certificate of the path expires; else an X509_V_ERR_* code.  Any thread.
  * On success *path, from the leaf to the anchor, is the caller's.  A chain `of_server` must allow
- * server authentication instead.
+ * server authentication instead.  Without `seconds_left`, no date is examined.
  */
 int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
     bool of_server, int64_t *seconds_left, STACK_OF(X509) **path);
@@ -39,5 +39,13 @@ int tls_chain_verify(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X50
  */
 int tls_chain_verify_server(X509_STORE_CTX *, const STACK_OF(X509) *anchors, const char *name,
     STACK_OF(X509) **path);
+
+/*
+ * tls_chain_verify_again - for a connection whose handshake is past: either of the above, without
+ * the dates, since no connection ends when its certificate expires.  `server` is the name that a
+ * server's leaf must bear; NULL: the leaf is a client's.
+ */
+int tls_chain_verify_again(X509 *leaf, const STACK_OF(X509) *shown, const STACK_OF(X509) *anchors,
+    const char *server, STACK_OF(X509) **path);
 
 #endif

@@ -210,6 +210,8 @@ check_keys(const struct options *old, const struct options *next, struct err *e)
 	if (!options_change_key(old, next))
 		return (next->js_prev_key[0] == '\0' || strcmp(old->js_prev_key, next->js_prev_key) == 0 ? 0 :
 		    err_set(e, NOT_RELOADED "JetStreamOldKey"));
+	if (next->js_key[0] == '\0' && old->js_key[0] != '\0')
+		return (err_set(e, NOT_RELOADED "JetStreamKey: a reload does not turn encryption off"));
 	if (strcmp(old->js_key, next->js_prev_key) == 0)
 		return (0);
 	if (strcmp(old->js_key, next->js_key) != 0)
@@ -325,6 +327,8 @@ jetstream_log_banner(const struct options *o)
 		log_info("  Encryption:      %s", cipher_name(o));
 	log_info("  API Level:       %u", OPTIONS_API_LEVEL);
 	log_info("-------------------------------------------");
+	if (o->js_key[0] == '\0' && o->js_prev_key[0] != '\0')
+		log_warn("JetStream has a previous key but no key: stored messages are decrypted, and new ones are not encrypted");
 	if (o->js_sync_interval > 0 && o->js_cluster_size > 0)
 		log_info("sync_interval applies to streams with one replica; replicated streams sync before they acknowledge");
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/crypto/coding.h"
 #include "common/options/access.h"
 #include "common/text/duration.h"
 #include "natsd-supervisor/config/access_resolve.h"
@@ -111,15 +112,13 @@ begin_access(struct options *o, struct err *e)
 	return (0);
 }
 
-/* An editor may have added a byte order mark and line ends. */
+/* A second line is more likely a comment or a mistake than a part of the key. */
 static int
 set_key_from(struct options *o, const struct option_row *key, struct str text, struct err *e)
 {
-	if (str_starts(text, STR("\xef\xbb\xbf")))
-		text = (struct str){ text.p + 3, text.n - 3 };
-	while (str_ends(text, STR("\n")) || str_ends(text, STR("\r")))
-		text.n--;
-	if (text.n == 0 || memchr(text.p, '\0', text.n) != NULL || memchr(text.p, '\n', text.n) != NULL)
+	if (coding_key_of_file(text, &text, e) != 0)
+		return (-1);
+	if (memchr(text.p, '\n', text.n) != NULL)
 		return (err_set(e, "it must hold the key as one line of UTF-8 text"));
 	return (option_set_string(o, key, text, e));
 }
@@ -211,7 +210,7 @@ options_load(struct options *o, const struct cli *cli, const char *guest, bool r
 
 	if (cli->config == NULL)
 		return (load(o, &from, report));
-	if ((from.conf = conf_parse_file(cli->config, &conf_reader_files, &e)) == NULL) {
+	if ((from.conf = conf_parse_file_locating(cli->config, &conf_reader_files, &report->failure, &e)) == NULL) {
 		*o = (struct options){ 0 };
 		report_error(report, e.text);
 		return (-1);

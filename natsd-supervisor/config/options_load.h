@@ -23,6 +23,7 @@ struct report {
 	bool socket_ignored;
 
 	struct conf *tree; /* NULL: no file was parsed */
+	struct conf_failure failure; /* of the parser */
 };
 
 #define REPORT_INIT ((struct report){ .warnings = BUF_INIT(1u << 20), .errors = BUF_INIT(1u << 20), \

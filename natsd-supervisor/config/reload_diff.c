@@ -401,6 +401,7 @@ check_row(const struct option_row *r, const struct options *old, const struct op
 		break;
 	case OPTION_RELOAD_LIVE:
 	case OPTION_RELOAD_RESTART:
+	case OPTION_RELOAD_FOUND:
 		break;
 	}
 	return (0);

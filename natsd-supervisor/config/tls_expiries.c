@@ -32,11 +32,35 @@ is_listed(const struct list *l, const char *block, const char *kind, const char 
 	return (false);
 }
 
-static int
-add(struct list *l, const char *block, const char *kind, const char *file, const char *pem)
+static int64_t
+chain_until(const char *pem)
 {
-	char shown[FILE_SHOWN_MAX + 1];
 	struct tls_dates dates;
+
+	(void)tls_files_dates(pem, &dates); /* a start accepts a chain with malformed members */
+	return (dates.earliest_until_s);
+}
+
+/* A bundle such as the system's always has some roots that have expired, and that nobody needs. */
+static int64_t
+authorities_until(const struct tls_options *t)
+{
+	int64_t earliest = tls_files_authorities_until(t->ca_pem, t->cert_pem);
+
+	for (size_t i = 0; i < t->nmore; i++) {
+		int64_t until = tls_files_authorities_until(t->ca_pem, t->more[i].cert_pem);
+
+		earliest = until < earliest ? until : earliest;
+	}
+	return (earliest);
+}
+
+/* trusting: the block whose authorities the file holds; NULL: it holds a chain. */
+static int
+add(struct list *l, const char *block, const char *file, const char *pem, const struct tls_options *trusting)
+{
+	const char *kind = trusting != NULL ? "ca" : "certificate";
+	char shown[FILE_SHOWN_MAX + 1];
 	size_t n;
 
 	if (file == NULL || pem == NULL || l->n == FILES_MAX)
@@ -48,21 +72,20 @@ add(struct list *l, const char *block, const char *kind, const char *file, const
 			*c = '?';
 	if (is_listed(l, block, kind, shown))
 		return (0);
-	(void)tls_files_dates(pem, &dates); /* a start accepts a chain with malformed members */
 	l->n++;
 	return (buf_addf(&l->lines, "%s\t%s\t%s\t%lld\n", block, kind, shown,
-	    (long long)dates.earliest_until_s));
+	    (long long)(trusting != NULL ? authorities_until(trusting) : chain_until(pem))));
 }
 
 static int
 add_block(struct tls_options *t, const char *name, void *list)
 {
-	if (add(list, name, "certificate", t->cert_file, t->cert_pem) != 0)
+	if (add(list, name, t->cert_file, t->cert_pem, NULL) != 0)
 		return (-1);
 	for (size_t i = 0; i < t->nmore; i++)
-		if (add(list, name, "certificate", t->more[i].cert_file, t->more[i].cert_pem) != 0)
+		if (add(list, name, t->more[i].cert_file, t->more[i].cert_pem, NULL) != 0)
 			return (-1);
-	return (add(list, name, "ca", t->ca_file, t->ca_pem));
+	return (add(list, name, t->ca_file, t->ca_pem, t));
 }
 
 int

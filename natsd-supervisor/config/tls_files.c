@@ -11,6 +11,7 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -513,6 +514,102 @@ tls_files_dates(const char *pem, struct tls_dates *d)
 	}
 	BIO_free(in);
 	return (rc);
+}
+
+/* Leaves out what does not parse.  NULL: no memory. */
+static STACK_OF(X509) *
+parse_all(const char *pem)
+{
+	BIO *in = BIO_new_mem_buf(pem, -1);
+	STACK_OF(X509) *all = sk_X509_new_null();
+
+	for (struct pem p; in != NULL && all != NULL && pem_next(in, &p); pem_free(&p)) {
+		X509 *cert = parse_certificate(&p);
+
+		if (cert != NULL && sk_X509_push(all, cert) == 0)
+			X509_free(cert);
+	}
+	BIO_free(in);
+	return (all);
+}
+
+static bool
+has_issued_any(X509 *authority, STACK_OF(X509) *chain)
+{
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		if (X509_check_issued(authority, sk_X509_value(chain, i)) == X509_V_OK)
+			return (true);
+	return (false);
+}
+
+static bool
+is_renewed(X509 *authority, STACK_OF(X509) *all)
+{
+	for (int i = 0; i < sk_X509_num(all); i++) {
+		X509 *other = sk_X509_value(all, i);
+
+		if (X509_subject_name_cmp(authority, other) == 0 &&
+		    seconds_of(X509_get0_notAfter(other)) > seconds_of(X509_get0_notAfter(authority)))
+			return (true);
+	}
+	return (false);
+}
+
+static bool
+is_among(X509 *authority, const char *bundle)
+{
+	BIO *out = BIO_new(BIO_s_mem());
+	struct err why;
+	char *pem = out != NULL && PEM_write_bio_X509(out, authority) > 0 ? text_of(out, &why) : NULL;
+	bool is_found = pem != NULL && strstr(bundle, pem) != NULL;
+
+	free(pem);
+	BIO_free(out);
+	return (is_found);
+}
+
+/* The next expiry before `until` of an authority that the operator has added, since peers may depend on it. */
+static int64_t
+next_private_expiry(STACK_OF(X509) *authorities, int64_t until)
+{
+	int64_t now = time(NULL);
+	char *system = NULL;
+	struct err why;
+
+	for (int i = 0; i < sk_X509_num(authorities); i++) {
+		X509 *authority = sk_X509_value(authorities, i);
+		int64_t at = seconds_of(X509_get0_notAfter(authority));
+
+		if (at < now || at >= until || is_renewed(authority, authorities))
+			continue;
+		if (system == NULL)
+			system = tls_files_system_unchecked(&why);
+		if (system == NULL || !is_among(authority, system))
+			until = at;
+	}
+	free(system);
+	return (until);
+}
+
+int64_t
+tls_files_authorities_until(const char *bundle, const char *chain)
+{
+	STACK_OF(X509) *authorities = parse_all(bundle), *own = parse_all(chain != NULL ? chain : "");
+	int64_t any_until = 0, issuer_until = 0, useful_until;
+
+	for (int i = 0; i < sk_X509_num(authorities); i++) {
+		X509 *authority = sk_X509_value(authorities, i);
+		int64_t until = seconds_of(X509_get0_notAfter(authority));
+
+		if (until > any_until)
+			any_until = until;
+		if (until > issuer_until && has_issued_any(authority, own))
+			issuer_until = until;
+	}
+	useful_until = next_private_expiry(authorities, issuer_until != 0 ? issuer_until : any_until);
+	sk_X509_pop_free(authorities, X509_free);
+	sk_X509_pop_free(own, X509_free);
+	return (useful_until);
 }
 
 /* ---- the system's authorities ---- */

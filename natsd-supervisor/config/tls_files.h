@@ -40,6 +40,13 @@ struct tls_dates { /* seconds since the epoch */
 /* tls_files_dates - of the certificates in a PEM text.  0; -1: some did not parse, and are left out. */
 int tls_files_dates(const char *pem, struct tls_dates *);
 
+/*
+ * tls_files_authorities_until - how long a bundle of authorities is of use: until the last expiry among those that have
+ * issued a certificate of the chain, or among all if none has.  It ends sooner with an authority that is still valid,
+ * is not renewed in the bundle, and is not one of the system's.  chain may be NULL.  Seconds since the epoch; 0: it has none.
+ */
+int64_t tls_files_authorities_until(const char *bundle, const char *chain);
+
 /* tls_files_system - those of the system, malloc'ed, yours; "" where there are none.  NULL: no
  * memory. */
 char *tls_files_system(struct err *);

@@ -5,11 +5,12 @@ import contextlib
 import itertools
 import os
 import signal
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import Server, becomes, equal, main, test, true
+from harness import Server, becomes, build_dir, equal, main, test, true
 from harness.cluster import PATIENCE, Cluster
 from harness.deaths import FATAL
 from harness.files import holding, matching
@@ -135,6 +136,21 @@ def the_key_rotates(server):
 		equal(js.texts(), [PAYLOAD] * count)
 
 
+@test(config=settings("key: one"), natsd_only=True, http=True)
+def only_a_start_decrypts_and_it_warns(server):
+	with JetStream(server) as js:
+		js.stream()
+		js.publish("s.a", PAYLOAD)
+	reload(server, settings("prev_key: one"), "a reload does not turn encryption off")
+	equal(run(server, "--signal", f"reload-plan={server.pid}")[0], 3)
+	equal((server.stop(), readable_files(server)), (0, []))
+	server.start()
+	server.wait_log("[WRN] JetStream has a previous key but no key")
+	becomes(lambda: rotation(server), "done", 60)
+	reload(server, settings())
+	true(readable_files(server), "the store is still encrypted")
+
+
 @test(config=settings(), natsd_only=True, http=True, workers=(2,))
 def an_index_that_cannot_be_removed_holds_up_the_encryption(server):
 	def readable():
@@ -177,6 +193,11 @@ def keys_come_from_files():
 		becomes(lambda: rotation(server), "done", 60)
 		reload(server, settings("key: two", "natsd { key_file: k }"), "jetstream.key is set too")
 		equal(server.stop(), 0)
+		for text, status in (b"\xef\xbb\xbftwo\r\n", 0), (b"two", 0), ("two".encode("utf-16"), 1):
+			key.write_bytes(text)
+			done = subprocess.run([Path(build_dir(), "natsd-js/store/natsd-store"), "-k", key, "verify", Path(server.dir, "data")],
+			                      capture_output=True, text=True, check=False)
+			equal((done.returncode, "UTF-8" in done.stderr), (status, status != 0), done.stderr)
 		server.configure(settings("key: two"))
 		server.start()
 		with JetStream(server) as js:

@@ -11,8 +11,21 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness import SEED, Server, becomes, build_dir, equal, main, seconds, test, true, volatile_disk, wait_until
-from harness.jetstream import JetStream, settings
+from harness import (
+	SEED,
+	Server,
+	becomes,
+	build_dir,
+	claims,
+	equal,
+	main,
+	seconds,
+	test,
+	true,
+	volatile_disk,
+	wait_until,
+)
+from harness.jetstream import JetStream, has, settings
 from harness.operate import JS, contains, reload, run
 from harness.option_samples import OWN_VALUES, TLS, TRUST, USERS, VALUES, configuration, rows
 from harness.web import page
@@ -77,10 +90,12 @@ def compare_options(base, chosen):
 			if found["outcome"] != done or (done != "fails" and worst != done):
 				wrong.append((key, done, found))
 			if done in ("live", "restarts_jetstream"):
-				back = configuration(base | ({"jetstream.prev_key": value} if key == "jetstream.key" else {}))
-				for config in dict.fromkeys((back, configuration(base))):
-					predicted = plan_after_rotation(server, config)["outcome"]
-					equal(predicted, outcome_of_reload(server), f"the way back from {key}")
+				if key == "jetstream.key": # only a start decrypts
+					server.configure(configuration(base | {"jetstream.prev_key": value}))
+					server.stop()
+					server.start()
+				predicted = plan_after_rotation(server, configuration(base))["outcome"]
+				equal(predicted, outcome_of_reload(server), f"the way back from {key}")
 	equal(wrong, [])
 
 
@@ -147,6 +162,35 @@ def withholds_seeds_and_misplaced_values(server):
 	                      (f"accounts {{ A {{ nkey: {seed} }} }}", "S" + "x" * 57),
 	                      (f"authorization {{ users: [{SECRET}] }}", "map/struct, got [REDACTED]")):
 		contains(plan(server, config)["error"], error)
+
+
+@test(natsd_only=True)
+def shows_syntax_errors_with_their_place(server):
+	Path(server.dir, "more.conf").write_text("\n\nx: [1 }\n")
+	for config, error in (("debug: true\n: 1", "natsd.conf:2: Unexpected key separator ':'"),
+	                      ("include more.conf", "more.conf:3: Expected an array value terminator"),
+	                      (f'\nx {{ password: "a"{SECRET} }}', "natsd.conf:2: Expected a map value terminator"),
+	                      (f'\nx {{ password: "a"{SECRET} }}', "but got [REDACTED] instead"),
+	                      ("\n\nmax_payload: 99999999999999999999", "natsd.conf:3: integer [REDACTED] is out of the range")):
+		contains(plan(server, config)["error"], error)
+
+
+@test(config=JS + claims.config(claims.account(claims.A, limits=claims.JETSTREAM)), natsd_only=True)
+def an_account_with_a_jwt_keeps_its_streams(server):
+	with claims.login(server, claims.user(claims.A)) as client:
+		equal(claims.ask(client, "$JS.API.STREAM.CREATE.M", {"name": "M", "storage": "memory"}).get("error"), None)
+	has(plan(server), streams_orphaned=0, memory_streams_destroyed=0)
+
+
+@test(config=JS, natsd_only=True)
+def the_outcome_names_memory_streams_that_end(server):
+	with JetStream(server) as js:
+		js.stream("F")
+		js.stream("M", storage="memory")
+	for config, lost, outcome in ((JS + "accounts { A { jetstream: on } }", 1, "live, and destroys 1 memory stream"),
+	                              ("", 1, "stops JetStream, and destroys 1 memory stream"), (JS + "debug: true", 0, "live")):
+		equal(plan(server, config)["memory_streams_destroyed"], lost)
+		contains(ask(server, "reload-plan")[1], f"outcome: {outcome} (sha256:")
 
 
 @test(config="jetstream { store_dir: data, key: one }", natsd_only=True)
