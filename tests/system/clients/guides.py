@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of docs/securing.md and docs/cluster.md, as typed.
+"""The commands of docs/securing.md, docs/cluster.md and docs/recovery.md, as typed.
 
 Each machine has its own network, host name, /etc and /var/lib, and no way out.  `ssh` enters those namespaces, and `systemctl`
 runs the server.  Any failure to set that up ends the test before the guide begins.
@@ -28,7 +28,7 @@ TOOLS = {
 		log=$(mktemp "$home/log.XXXX")
 		setsid -f flock -o "$home/running" sh -c 'echo $$ >"$0"; exec "$SERVER" -c /etc/natsd.conf' "$home/server" </dev/null >"$log" 2>&1
 		until grep -q 'Server is ready' "$log"; do
-			if grep -q '^nats-server: \\|FTL' "$log"; then exit 1; fi
+			if grep -q '^nats-server: \\|\\[FTL]' "$log"; then exit 1; fi
 			sleep 0.1
 		done''',
 	"nats-server": 'exec "$SERVER" "$@"',
@@ -51,9 +51,12 @@ USERS = {"root": 0, "_natsd": 991, "_natsjs": 992, "_natsraft": 993, "_natskeep"
 ISOLATED = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc"]
 
 
-def commands(page):
+def commands(page, section=None):
 	"""bash -e ignores the status of a command after "!"."""
-	text = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", Path(SOURCE, "docs", page).read_text()))
+	text = Path(SOURCE, "docs", page).read_text()
+	if section is not None:
+		text = text.split(f"\n## {section}\n")[1].split("\n## ")[0]
+	text = "".join(re.findall(r"(?ms)^```sh\n(.*?)^```$", text))
 	return re.sub(r"(?m)^(! .*)", r"\1 || exit 1", text)
 
 
@@ -75,7 +78,7 @@ def install_tools(folder):
 		(folder / name).chmod(0o755)
 
 
-def follow(page, count):
+def follow(script, count):
 	probe = "ip link add switch type bridge && ip link add port type veth peer name eth0 && curl -V && openssl version"
 	if os.geteuid() != 0 or subprocess.run([*ISOLATED, "sh", "-c", probe], capture_output=True, check=False).returncode != 0:
 		raise Skip("needs root, ip, curl and network namespaces")
@@ -86,7 +89,7 @@ def follow(page, count):
 		install_tools(world / "bin")
 		for i in range(1, count + 1):
 			make_machine(world / f"n{i}", count)
-		(world / "guide").write_text(commands(page))
+		(world / "guide").write_text(script)
 		env = {key: value for key, value in os.environ.items() if key.endswith("SAN_OPTIONS")} | {
 			"PATH": f"{world}/bin:/usr/sbin:/usr/bin", "WORLD": folder, "HOME": folder, "SERVER": os.path.abspath(server_binary()),
 			"NATS_TIMEOUT": f"{seconds(30)}s"}
@@ -100,12 +103,92 @@ def follow(page, count):
 
 @test(server=False, natsd_only=True)
 def securing_a_server():
-	follow("securing.md", 1)
+	follow(commands("securing.md"), 1)
 
 
 @test(server=False, natsd_only=True)
 def a_cluster_on_three_machines():
-	follow("cluster.md", 3)
+	follow(commands("cluster.md"), 3)
+
+
+def recover(section, damage, check, count=3):
+	"""The recipe runs on the cluster of the guide, whose certificate names all machines."""
+	names = ",".join(f"DNS:n{i}" for i in range(1, count + 1))
+	cluster = commands("cluster.md", "Set it up").replace("DNS:n1,DNS:n2,DNS:n3", names) + """
+		has() { until $1 request --raw '$JS.API.'$2 '' | grep "$3"; do sleep 1; done; }
+		app stream rm ORDERS --force
+		app stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults
+		app publish --jetstream orders.new first
+		"""
+	follow(cluster + damage + commands("recovery.md", section) + check, count)
+
+
+@test(server=False, natsd_only=True)
+def a_majority_is_lost_for_good():
+	recover("A majority is lost for good", """
+		until curl -fs http://127.0.0.1:8222/jsz | grep -E '"messages": ?1'; do sleep 0.2; done
+		for n in n2 n3; do ssh $n 'systemctl stop natsd && rm -r /var/lib/natsd/*'; done
+		""", """
+		app publish --jetstream orders.new second
+		has app STREAM.INFO.ORDERS '"messages":2,'
+		""")
+
+
+@test(server=False, natsd_only=True)
+def all_servers_are_restored_from_snapshots_of_different_ages():
+	recover("Restore all servers from volume snapshots", """
+		stored=1
+		for n in n1 n3 n2; do
+			app stream add BEFORE_$n --subjects $n --replicas 3 --defaults
+			app publish --jetstream orders.new "before the snapshot of $n"
+			stored=$((stored + 1))
+			until ssh $n curl -fs http://127.0.0.1:8222/jsz | grep -E '"messages": ?'$stored; do sleep 0.2; done
+			ssh $n 'systemctl stop natsd && cp -a /var/lib/natsd /var/lib/snapshot && systemctl restart natsd'
+			for each in n1 n2 n3; do wait_for $each; done
+		done
+		app publish --jetstream orders.new 'in no snapshot'
+		for n in n1 n2 n3; do ssh $n 'systemctl stop natsd && rm -r /var/lib/natsd && mv /var/lib/snapshot /var/lib/natsd'; done
+		""", """
+		[ "$(admin request --raw --replies 3 '$JS.API.NATSD.ORPHAN.LIST' '' | grep -c '"orphans":..}')" = 3 ]
+		app stream get ORDERS 4 | grep 'before the snapshot of n2'
+		app stream info BEFORE_n2
+		app publish --jetstream orders.new afterwards
+		for n in n1 n2 n3; do
+			until ssh $n curl -fs http://127.0.0.1:8222/jsz | grep -E '"messages": ?5'; do sleep 0.2; done
+		done
+		""")
+
+
+@test(server=False, natsd_only=True)
+def two_clusters_become_one():
+	recover("Make two clusters one", """
+		for n in n4 n5; do
+			tar -C /etc -c natsd | ssh $n tar -C /etc -x
+			ssh $n "sed -i -e s/east/west/ -e 's|routes: .*|routes: [\\"nats://n4:6222\\", \\"nats://n5:6222\\"]|' /etc/natsd/shared.conf"
+			printf 'server_name: %s\\ninclude natsd/shared.conf\\n' $n | ssh $n 'cat >/etc/natsd.conf && systemctl restart natsd'
+		done
+		for n in n4 n5; do wait_for $n; done
+		app --server tls://n4 stream add PARCELS --subjects parcels --replicas 2 --defaults
+		app --server tls://n4 consumer add PARCELS VAN --pull --defaults
+		gateway() {
+			echo "gateway { name: $2, port: 7222, gateways: [{ name: $3, url: \\"nats://$4:7222\\" }] }" | ssh $1 'cat >>/etc/natsd.conf'
+			ssh $1 'systemctl stop natsd && systemctl restart natsd'
+		}
+		for n in n1 n2 n3; do gateway $n east west n4; done
+		for n in n4 n5; do gateway $n west east n1; done
+		for n in n1 n2 n3 n4 n5; do
+			wait_for $n
+			until ssh $n curl -fs http://127.0.0.1:8222/metrics | grep 'cause="foreign_cluster"} 1'; do sleep 0.5; done
+			grep -q 'does not merge' $WORLD/$n/log.*
+		done
+		app --server tls://n4 publish --jetstream parcels 'while apart'
+		[ "$(app stream ls --names) $(app --server tls://n4 stream ls --names)" = 'ORDERS PARCELS' ]
+		""", """
+		has app STREAM.INFO.PARCELS '"messages":1,.*"name":"west"'
+		has app CONSUMER.INFO.PARCELS.VAN '"num_pending":1'
+		has west STREAM.INFO.ORDERS '"messages":1,'
+		until curl -fs http://127.0.0.1:8222/metrics | grep 'cause="foreign_cluster"} 0'; do sleep 0.5; done
+		""", 5)
 
 
 main()
