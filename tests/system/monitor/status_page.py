@@ -14,6 +14,7 @@ from harness.chromium import chromium_command
 from harness.cluster import META, Cluster, eventually
 from harness.jetstream import JetStream
 from harness.operate import JS, contains, under
+from harness.problems import PROBLEMS
 from harness.web import page
 from harness.wire import Client
 
@@ -37,9 +38,9 @@ def table(document, name):
 	        for row in section.split("<tr>")[2:]]
 
 
-def problems(document):
-	section = document.split('<section id="problems"')[1].split("</section>")[0]
-	return [html.unescape(text) for text in re.findall(r"<li>([^<]*)</li>", section)]
+def problems(document, name="problems"):
+	section = document.split(f'<section id="{name}"')[1].split("</section>")[0]
+	return [html.unescape(text) for text in re.findall(r"<li>([^<]*)<", section)]
 
 
 def shows(server, *texts):
@@ -67,6 +68,7 @@ def figures_and_hostile_names(server):
 	equal(table(document, "streams"), [["<img", "$G", "3", "93 B", "1", "3"]])
 	equal(table(document, "consumers"), [["&lt;", "<img", "$G", "3", "0", "0"]])
 	equal([row[:4] for row in table(document, "held")], [["Consumer &lt;", "<img", "$G", "no_pull"]])
+	equal(problems(document, "hints"), ["The consumer '$G > <img > &lt;' waits. No pull is waiting, with 3 messages to deliver."])
 	equal(sorted(row[1] for row in table(document, "connections")), ["", MARKUP])
 	true(re.search(r'id="in-line"[^>]* points="0,[\d.]+ [\d.]+,', document), "the chart has no line")
 
@@ -94,6 +96,7 @@ def peers_below_a_base_path():
 			wait_until(lambda: page(near, "/a/b/routez")["num_routes"], "the route")
 			document = render(near, "/a/b")
 	equal([row[:2] for row in table(document, "peers")], [["far", "cluster"]])
+	true(re.fullmatch(r"(\d{1,3}|(?=.{3,4} )\d+\.\d+) [\xb5m]?s", table(document, "peers")[0][3]), table(document, "peers"))
 	equal(table(document, "streams"), [])
 	true('class="stale"' not in document, document)
 
@@ -107,14 +110,15 @@ def dead_peers_and_missing_leaders():
 		equal(problems(render(first)), [])
 		third.crash()
 		for viewer in (first, second):
-			document = shows(viewer, "Server n2 is offline; Raft groups that lack it: 2")
+			document = shows(viewer, "The JetStream server n2 is offline. That affects 2 Raft groups of this server.")
+			contains(document, PROBLEMS["replica_offline"].cure)
 			contains(document, "n2 (offline)")
-			equal([row[0] for row in table(document, "peers")][-1], "n2 (lost)")
+			equal(sum(row[0].endswith(" (lost)") for row in table(document, "peers")), 1)
 			contains(document, ">degraded<")
 		second.crash()
-		document = shows(first, "There is no leader for the JetStream cluster and stream A > S")
+		document = shows(first, "There is no leader for the JetStream cluster", "There is no leader for stream 'A > S'",
+		                 "server n1 is offline", "server n2 is offline")
 		contains(document, 'class="bad" data-heading="Leader">none<')
-		equal([line.split(";")[0] for line in problems(document)[:-1]], ["Server n1 is offline", "Server n2 is offline"])
 		first.kill_role("js")
 		true("name unknown" not in shows(first, "is offline").split("<script>")[0], "a server without a name")
 
@@ -128,15 +132,30 @@ def a_replica_that_lags():
 		js = c.connect(c.servers[0])
 		for n in range(1100):
 			js.store("s.a", body=str(n))
-		shows(c.servers[0], "Server n2 is ", "behind in ", "stream A > S.")
+		shows(c.servers[0], "server n2 is silent or far behind")
 		c.servers[2].signal_all(signal.SIGCONT)
+
+
+@test(config=JS, http=True, natsd_only=True)
+def a_stalled_jetstream_hides_nothing_else(server):
+	"""The supervisor is stopped too, or its watchdog would end the stall."""
+	for pid in (pids := (server.pid, server.role("js"))):
+		os.kill(pid, signal.SIGSTOP)
+	try:
+		document = shows(server, "The health check fails. JetStream system temporarily unavailable")
+	finally:
+		for pid in reversed(pids):
+			os.kill(pid, signal.SIGCONT)
+	contains(document, ">unavailable<")
+	contains(document, '<section id="streams" class="stale"')
+	true(["natsd-front", "up", "0", ""] in table(document, "processes"), document)
 
 
 @test(server=False, natsd_only=True)
 def an_expired_certificate():
 	old = certs.make("old", None, start=-7200, end=-3600)
 	with Server(f"tls {{ cert_file: '{old.cert}', key_file: '{old.key}' }}", http=True) as server:
-		contains(shows(server, "cert.pem expired on 20"), ">degraded<")
+		contains(shows(server, "cert.pem has expired. It was valid until 20"), ">degraded<")
 
 
 @test(config='natsd { rate_limits: [{account: "$G", bytes: 1}] }', http=True, natsd_only=True)
@@ -162,7 +181,7 @@ def a_nearly_full_disk(server):
 	under(server, "unshare", "-m", "sh", "-c",
 	      'mkdir data && mount -t tmpfs -o size=200m tmpfs data && fallocate -l 181m data/ballast && exec "$0" "$@"')
 	server.start()
-	shows(server, "The disk is 9")
+	shows(server, "Less than a tenth of the disk is free. 18")
 
 
 @test(config=JS, http=True, natsd_only=True)
