@@ -77,6 +77,7 @@ main(void)
 	if (front_start(&f, &e) != 0)
 		fatal("natsd-front: %s", e.text);
 	status = front_run(&f);
+	log_flush();
 	if (front_abandons_helpers(&f))
 		_exit(status); /* without what libraries do at exit, too */
 	front_free(&f);

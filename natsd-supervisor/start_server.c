@@ -70,19 +70,24 @@ set_limits(void)
 	(void)setrlimit(RLIMIT_NOFILE, &limit); /* the soft one stays, then: fewer connections */
 }
 
-/* All programs size their threads by this number: only the supervisor can read the quota. */
-static int64_t
-usable_processors(void)
-{
-	uint64_t quota = cgroup_processors(CGROUP_MEMBERSHIP, CGROUP_ROOT), cores = cores_usable();
-
-	return ((int64_t)(quota < cores ? quota : cores));
-}
-
 static int64_t
 default_threads(const struct options *o)
 {
 	return (cgroup_workers(o->processors, o->jetstream ? cgroup_memory(CGROUP_MEMBERSHIP, CGROUP_ROOT) : UINT64_MAX));
+}
+
+/* All programs size their threads by these numbers: only the supervisor can read the quota. */
+static void
+count_processors(struct server *s)
+{
+	struct options *o = &s->options;
+
+	s->cores = cores_usable();
+	s->quota = cgroup_quota(CGROUP_MEMBERSHIP, CGROUP_ROOT);
+	o->processors = (int64_t)cgroup_processors(s->cores, s->quota);
+	if (o->front_threads == 0)
+		o->front_threads = default_threads(o);
+	o->can_poll = cgroup_can_poll(s->cores, s->quota, (uint64_t)o->front_threads, o->jetstream);
 }
 
 /* While there is nobody to act on them, signals wait: they neither end us half started nor half
@@ -116,9 +121,7 @@ start_process(struct server *s)
 		s->listeners[i] = LISTENER_NONE;
 	s->monitor = LISTENER_NONE;
 	s->storage = STORAGE_CLOSED;
-	s->options.processors = usable_processors();
-	if (s->options.front_threads == 0)
-		s->options.front_threads = default_threads(&s->options);
+	count_processors(s);
 	if ((s->base = event_base_new()) == NULL)
 		fatal("event loop: out of memory");
 	if ((s->chores = chores_new(s->base, &e)) == NULL)
@@ -198,6 +201,8 @@ log_banner(const struct server *s)
 	cautions_inert(o, cautions_log);
 	cautions_certificates(o, cautions_log);
 	log_debug("Usable processors: %lld", (long long)o->processors);
+	if (o->busy_poll && !o->can_poll)
+		log_debug("Threads do not poll: there is one processor, or too low a CPU quota");
 	if (access_warns(o))
 		log_warn("Plaintext passwords detected, use nkeys or bcrypt");
 	if (s->cli.config != NULL)
@@ -537,6 +542,7 @@ start_children(struct server *s)
 		.argv0 = s->argv0,
 		.front_threads = (uint32_t)s->options.front_threads,
 		.reload_failed = &s->reload_failed,
+		.gave_up_memory_streams = &s->gave_up_memory_streams,
 		.dev_roles = s->cli.dev_roles,
 		.selftest = s->cli.selftest,
 		.on_ready = on_ready,

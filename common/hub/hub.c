@@ -30,12 +30,21 @@ static const struct timeval one_second = { .tv_sec = 1 };
 
 /* ---- events: they only say that a turn is due ---- */
 
+static struct hub *
+note_event(void *arg)
+{
+	struct hub *h = arg;
+
+	h->woken = true;
+	return (h);
+}
+
 static void
 on_ctl(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
 	(void)what;
-	hub_ctl_read(arg);
+	hub_ctl_read(note_event(arg));
 }
 
 static void
@@ -43,13 +52,13 @@ on_ctl_writable(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
 	(void)what;
-	hub_ctl_flush(arg);
+	hub_ctl_flush(note_event(arg));
 }
 
 static void
 on_bell(evutil_socket_t fd, short what, void *arg)
 {
-	struct hub *h = arg;
+	struct hub *h = note_event(arg);
 
 	(void)fd;
 	(void)what;
@@ -60,7 +69,7 @@ on_bell(evutil_socket_t fd, short what, void *arg)
 static void
 on_tick(evutil_socket_t fd, short what, void *arg)
 {
-	struct hub *h = arg;
+	struct hub *h = note_event(arg);
 	struct hub_link *l;
 
 	(void)fd;
@@ -77,7 +86,7 @@ on_soon(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
 	(void)what;
-	(void)arg;
+	(void)note_event(arg);
 }
 
 static void
@@ -199,19 +208,20 @@ work(struct hub *h)
 	return (more);
 }
 
-/* Sleeping takes no processor time, so one reading of the clock for each turn is enough. */
+/* One reading of the clock for each turn is enough: sleep takes no time, and polling is taken off. */
 static void
 measure_turn(struct hub_turns *t)
 {
 	struct timespec ts;
-	int64_t ns;
+	int64_t ns, polled_ns = t->polled_ns;
 
+	t->polled_ns = 0;
 	if (clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts) != 0)
 		return;
 	ns = ts.tv_sec * NS_PER_S + ts.tv_nsec - t->clock_ns;
 	if ((t->clock_ns += ns) == ns)
 		return; /* the start is no turn */
-	durations_add(&t->cpu, ns);
+	durations_add(&t->cpu, ns > polled_ns ? ns - polled_ns : 0);
 }
 
 /* true: it has waited for the disk, and the role has yet to see the result. */
@@ -224,6 +234,38 @@ work_and_commit(struct hub *h)
 	hub_ctl_flush(h);
 	DISK_WAIT("the deputy covers it", waited = hub_run_adopted(h));
 	return (waited);
+}
+
+static bool
+look_for_events(void *arg, bool block)
+{
+	struct hub *h = arg;
+
+	h->woken = false;
+	event_base_loop(h->base, block ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
+	return (h->woken);
+}
+
+/* An unfinished request waits for a sync or for another program. */
+static bool
+expects_answer(const struct hub *h)
+{
+	const struct hub_link *l;
+
+	TAILQ_FOREACH(l, &h->links, entry)
+		if (l->in != NULL && inbox_open(l->in) > 0)
+			return (true);
+	return (false);
+}
+
+static void
+await_events(struct hub *h)
+{
+	struct waiter_work done = { .messages = h->taken - h->taken_at_wait,
+		.expects_answer = expects_answer(h) };
+
+	h->taken_at_wait = h->taken;
+	h->turns.polled_ns += waiter_await(&h->waiter, done, look_for_events, h);
 }
 
 void
@@ -239,7 +281,10 @@ hub_turn(struct hub *h)
 		waited = work_and_commit(h); /* the reply leaves before the event loop is asked */
 	if (h->stopping) /* the deputy has taken the order */
 		return;
-	event_base_loop(h->base, !waited && hub_may_sleep(h) ? EVLOOP_ONCE : EVLOOP_NONBLOCK);
+	if (!waited && hub_may_sleep(h))
+		await_events(h);
+	else
+		(void)look_for_events(h, false);
 	TAILQ_FOREACH(l, &h->links, entry)
 		hub_link_wake(l);
 }
@@ -249,8 +294,9 @@ linger(struct hub *h)
 {
 	struct mono until = mono_add_ms(mono_now(), LINGER_MS);
 
-	while (h->role->lingers(h->ctx) && mono_before(mono_now(), until)) {
+	while (h->role->lingers(h->ctx) && !hub_has_ended(h, ROLE_FRONT) && mono_before(mono_now(), until)) {
 		(void)poll(NULL, 0, 1);
+		hub_ctl_read_ends(h);
 		(void)work(h);
 	}
 }
@@ -297,6 +343,7 @@ hub_run(struct hub *h)
 	(void)disk_waits_ban(false);
 	finish(h);
 	ctl_send_stopped(h->ctl, &stopped, &e);
+	log_flush();
 	leaks_search(h);
 	return (0);
 }

@@ -79,7 +79,7 @@ struct hub_role {
 	/* report - add the keys that the query of a monitoring page asks for.  If unfinished, it goes on
 	 * in the next turn, unless the query is dropped or a new one begins (`first`).  May be NULL. */
 	enum result (*report)(void *ctx, const struct frame_query *, struct json_out *, bool first);
-	/* lingers - after the order to stop, the turns go on while this is true, for at most two seconds.  May be NULL. */
+	/* lingers - after the order to stop, the turns go on while this is true and the front runs, for at most two seconds.  May be NULL. */
 	bool (*lingers)(void *ctx);
 	/* stop - after the last turn.  May be NULL. */
 	void (*stop)(void *ctx, struct hub *);
@@ -107,9 +107,13 @@ bool hub_dev(const struct hub *); /* --dev-roles */
 uint64_t hub_server_life(const struct hub *); /* random; new at each start of the supervisor */
 bool hub_restarting(const struct hub *);      /* stopping for a restart of this process alone */
 void hub_restart(struct hub *);		      /* natsd-js stops so after this turn, without being asked */
+bool hub_shuts_down(const struct hub *);      /* stopping with the whole server */
 bool hub_lame_duck(const struct hub *);	      /* known to natsd-raft only, as is the next */
 bool hub_is_behind(const struct hub *);	      /* the latest turn has left input in the rings */
 bool hub_js_is_up(const struct hub *);
+
+/* hub_has_ended - no process of that role runs or starts, so it is not to be waited for. */
+bool hub_has_ended(const struct hub *, enum role other);
 bool hub_after_fault(const struct hub *); /* a fault signal or the watchdog ended the last process */
 
 /* hub_progress - tells the watchdog that long work outside the turns goes on.  Cheap. */

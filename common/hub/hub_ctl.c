@@ -57,6 +57,7 @@ use_options(struct hub *h, struct options *o)
 	h->options = *o;
 	h->has_options = true;
 	options_set_log(o);
+	options_set_polling(o);
 }
 
 /* The first configuration is used at once; a later one is kept until everybody has agreed. */
@@ -210,18 +211,32 @@ on_ping(struct hub *h, struct ctl_msg *m)
 
 	if (ctl_get_ping(m, &c) != 0)
 		broken(m);
+	log_flush();
 	answer = (struct ctl_pong){ .number = c.number, .useful = h->useful };
 	if (ctl_send_pong(h->ctl, &answer, &e) != 0)
 		fatal("control: %s", e.text);
 }
 
-static void
-on_peer(struct hub *h, struct ctl_msg *m)
+/* A hub that stops takes no rings of a new front, so for it the front stays lost. */
+static struct ctl_peer
+note_peer(struct hub *h, struct ctl_msg *m)
 {
 	struct ctl_peer c;
 
 	if (ctl_get_peer(m, &c) != 0)
 		broken(m);
+	if (ctl_peer_has_ended(c.state))
+		h->ended |= c.role;
+	else if (c.role != ROLE_FRONT || !h->stopping)
+		h->ended &= ~c.role;
+	return (c);
+}
+
+static void
+on_peer(struct hub *h, struct ctl_msg *m)
+{
+	struct ctl_peer c = note_peer(h, m);
+
 	if (c.role == ROLE_JS)
 		h->js_up = c.state == CTL_PEER_UP;
 	/* Only the front's rings change with its life; the sibling's outlive it. */
@@ -296,6 +311,7 @@ handle(struct hub *h, struct ctl_msg *m)
 	case CTL_PACKED:
 	case CTL_ADOPTED:
 	case CTL_SERVE:
+	case CTL_TAKEN:
 	case CTL_PEER_FAULT:
 	case CTL_LAME_DONE:
 	case CTL_MQTT_STOP:
@@ -364,6 +380,22 @@ hub_ctl_read(struct hub *h)
 }
 
 void
+hub_ctl_read_ends(struct hub *h)
+{
+	struct ctl_msg m;
+	struct err e;
+	int rc;
+
+	while ((rc = ctl_recv(h->ctl, &m, &e)) == 1) {
+		if (m.type == CTL_PEER)
+			(void)note_peer(h, &m);
+		ctl_msg_close(&m);
+	}
+	if (rc < 0) /* the other programs end with the supervisor */
+		h->ended = CTL_CHILDREN;
+}
+
+void
 hub_ctl_flush(struct hub *h)
 {
 	struct err e;
@@ -402,6 +434,12 @@ hub_server_life(const struct hub *h)
 }
 
 bool
+hub_shuts_down(const struct hub *h)
+{
+	return (h->stopping && !h->restarting);
+}
+
+bool
 hub_lame_duck(const struct hub *h)
 {
 	return (h->lame_duck);
@@ -411,6 +449,12 @@ bool
 hub_js_is_up(const struct hub *h)
 {
 	return (h->js_up);
+}
+
+bool
+hub_has_ended(const struct hub *h, enum role other)
+{
+	return ((h->ended & other) != 0);
 }
 
 void

@@ -11,6 +11,7 @@
 #include "common/message/ctl.h"
 #include "common/base/id_table.h"
 #include "common/base/mono.h"
+#include "common/base/waiter.h"
 #include "common/hub/durations.h"
 #include "common/hub/hub.h"
 #include "common/hub/spill.h"
@@ -60,6 +61,7 @@ TAILQ_HEAD(hub_links, hub_link);
 struct hub_turns { /* processor time of the hub's thread */
 	struct durations cpu;
 	int64_t clock_ns; /* at the end of the last turn */
+	int64_t polled_ns; /* since then */
 };
 
 struct hub_deputy {
@@ -91,6 +93,7 @@ struct hub {
 	struct account_table *accounts;
 	int store, file_store, outbox_memory;
 	bool restarting, lame_duck, js_up;
+	uint32_t ended; /* the roles of hub_has_ended() */
 	uint64_t natsd_life;
 	bool dev;
 	bool has_options, running, stopping;
@@ -105,6 +108,9 @@ struct hub {
 	struct hub_turns turns;
 	struct hub_deputy deputy;
 	uint64_t taken; /* records, of all links */
+	struct waiter waiter;
+	uint64_t taken_at_wait;
+	bool woken; /* an event has occurred in this look */
 	struct hub_query *query; /* in work; NULL: none */
 
 	struct spill spill;
@@ -155,6 +161,7 @@ bool hub_may_sleep(struct hub *); /* tells the rings; false: input can be taken 
 /* hub_ctl.c */
 void hub_ctl_handover(struct hub *); /* until GO */
 void hub_ctl_read(struct hub *);
+void hub_ctl_read_ends(struct hub *); /* after STOP: heeds only which programs have ended */
 void hub_ctl_flush(struct hub *);
 
 #endif

@@ -1,7 +1,4 @@
-/*
- * The sync thread: runs while there is something to do, else sleeps until its bell rings.  It does not
- * look for work before it sleeps: on a machine that has others to run that costs more than to be woken.
- */
+/* The sync thread: runs while there is something to do, else waits until its bell rings. */
 #include "config.h"
 
 #include <errno.h>
@@ -34,7 +31,7 @@ wants_quiet_mark(const struct journal *j)
 static bool
 work_waits(struct journal *j)
 {
-	if (atomic_load(&j->stop) || atomic_load(&j->mark) || atomic_load(&j->trim))
+	if (atomic_load(&j->stop) || atomic_load(&j->mark) || atomic_load(&j->trim) || atomic_load(&j->upkeep))
 		return (true);
 	for (struct journal_writer *w = j->writers; w != NULL; w = w->next)
 		if (atomic_load(&w->submitted) > w->taken)
@@ -66,10 +63,34 @@ sleep_ms(const struct journal *j, enum journal_ran ran, bool quiet)
 	return (ms > 3600000 ? 3600000 : (int)ms);
 }
 
-static void
-sleep_until_rung(struct journal *j, enum journal_ran ran)
+struct bell_wait {
+	struct pollfd fd;
+	int ms;
+	bool timed_out;
+};
+
+static bool
+look_at_bell(void *arg, bool block)
 {
-	struct pollfd fd = { .fd = j->bell.wait, .events = POLLIN };
+	struct bell_wait *b = arg;
+
+	b->timed_out = poll(&b->fd, 1, block ? b->ms : 0) == 0;
+	return (!b->timed_out);
+}
+
+/* True: the time is over, and nobody has rung. */
+static bool
+await_bell(struct journal *j, int ms, uint32_t records)
+{
+	struct bell_wait b = { .fd = { .fd = j->bell.wait, .events = POLLIN }, .ms = ms };
+
+	(void)waiter_await(&j->waiter, (struct waiter_work){ .messages = records }, look_at_bell, &b);
+	return (b.timed_out);
+}
+
+static void
+sleep_until_rung(struct journal *j, enum journal_ran ran, uint32_t records)
+{
 	uint64_t synced = journal_synced(j);
 	bool quiet = ran == JOURNAL_IDLE && wants_quiet_mark(j);
 	int ms = sleep_ms(j, ran, quiet);
@@ -80,7 +101,7 @@ sleep_until_rung(struct journal *j, enum journal_ran ran)
 		atomic_store(&j->asleep, false);
 		return;
 	}
-	if (!atomic_load(&j->stop) && poll(&fd, 1, ms) == 0 && quiet &&
+	if (!atomic_load(&j->stop) && await_bell(j, ms, records) && quiet &&
 	    journal_synced(j) == synced)
 		atomic_store(&j->mark, true);
 	atomic_store(&j->asleep, false);
@@ -136,6 +157,7 @@ run(void *arg)
 {
 	struct journal *j = arg;
 	enum journal_ran ran;
+	uint32_t records;
 	bool much;
 
 	while (!atomic_load(&j->stop)) {
@@ -145,9 +167,10 @@ run(void *arg)
 		}
 		ran = journal_run(j);
 		much = much_comes(j);
+		records = j->last_records;
 		atomic_store(&j->at_work, false);
 		if (ran != JOURNAL_RAN)
-			sleep_until_rung(j, ran);
+			sleep_until_rung(j, ran, records);
 		else if (much && LET_COME_NS > 0)
 			(void)nanosleep(&(struct timespec){ .tv_nsec = LET_COME_NS }, NULL);
 	}

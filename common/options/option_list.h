@@ -11,7 +11,8 @@
  *  roles	who is told (role.h bits; the supervisor always knows)
  *  reload	LIVE (a reload changes it), NO (a change refuses the reload),
  *		RESTART (a reload changes it by a restart of natsd-js),
- *		RULE (reload_diff.c knows which changes refuse it)
+ *		RULE (reload_diff.c knows which changes refuse it),
+ *		FOUND (the supervisor finds it out; a program that does not know it may ignore it)
  *  name	nats-server's internal name, which stands in its refusal text
  *  text	one line about it; natsd.conf(5) is compared with the keys by make check
  *
@@ -241,6 +242,8 @@
 	O(front_threads,          INT,    "natsd.front_threads",                    0,                 0,                128,        FRONT,             NO,   "natsd.front_threads", "worker threads of natsd-front")         \
 	O(processors,             INT,    "",                                       1,                 1,                INT32_MAX,  FRONT | JS,        NO,   "natsd.processors", "usable at the start, by affinity and quota") \
 	O(gather,                 BOOL,   "natsd.gather",                           1,                 0,                1,          FRONT,             NO,   "natsd.gather", "workers share a thread while one is enough")      \
+	O(busy_poll,              BOOL,   "natsd.busy_poll",                        1,                 0,                1,          FRONT | JS | RAFT, LIVE, "natsd.busy_poll", "threads poll briefly before they sleep, while that pays") \
+	O(can_poll,               BOOL,   "",                                       0,                 0,                1,          FRONT | JS | RAFT, FOUND, "natsd.can_poll", "the processors and the CPU quota leave room for polling") \
 	O(log_min,                LEVEL,  "natsd.log_min",                          LOG_LVL_INFO,      LOG_LVL_INFO,     LOG_LVL_ERROR, FRONT | JS | RAFT, LIVE, "natsd.log_min", "least level that is logged")                   \
 	O(ring_bytes,             SIZE,   "natsd.ring_bytes",                       67108864,          65536,            1073741824, FRONT | JS | RAFT, NO,   "natsd.ring_bytes", "bytes of a ring between two programs")                \
 	O(js_threads,             INT,    "natsd.js_threads",                       0,                 0,                8,          JS,                RESTART, "natsd.js_threads", "threads that own streams; at most 1 in a cluster") \
@@ -253,6 +256,7 @@
 	O(write_cache,            SIZE,   "natsd.write_cache",                      67108864,          0,                INT64_MAX,  JS,                RESTART, "natsd.write_cache", "bytes of recent writes kept in memory") \
 	O(write_cache_age,        DUR,    "natsd.write_cache_age",                  2 * OPTION_NS_S,   0,                INT64_MAX,  JS,                RESTART, "natsd.write_cache_age", "time for which recent writes stay in memory") \
 	O(is_plan,                BOOL,   "",                                       0,                 0,                1,          FRONT | JS,        LIVE, "Plan", "these options are only tried, for reload-plan") \
+	O(plan_counts_memory,     BOOL,   "",                                       0,                 0,                1,          JS,                LIVE, "Plan", "the supervisor knows IMPACT_MEMORY_STREAMS, unlike that of 1.1.0") \
 	O(js_key_file,            STR,    "natsd.key_file",                         "",                0,                4000,       0,                 LIVE, "natsd.key_file", "holds jetstream.key") \
 	O(js_prev_key_file,       STR,    "natsd.prev_key_file",                    "",                0,                4000,       0,                 LIVE, "natsd.prev_key_file", "holds jetstream.prev_key") \
 	O(api_forward_timeout,    DUR,    "natsd.api_forward_timeout",              0,                 0,                3600 * OPTION_NS_S, FRONT,    LIVE, "natsd.api_forward_timeout", "after which an unanswered JetStream request fails") \

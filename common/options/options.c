@@ -9,6 +9,7 @@
 #include "common/options/access.h"
 #include "common/base/cursor.h"
 #include "common/base/log.h"
+#include "common/base/waiter.h"
 #include "common/options/positional.h"
 #include "common/options/tls_options.h"
 #include "common/ring/shm.h"
@@ -65,6 +66,12 @@ void
 options_set_log(const struct options *o)
 {
 	log_set_levels((enum log_level)o->log_min, o->debug, o->trace);
+}
+
+void
+options_set_polling(const struct options *o)
+{
+	waiter_allow_polling(o->busy_poll && o->can_poll);
 }
 
 /* ---- one value ---- */
@@ -375,7 +382,7 @@ fail:
 
 enum {
 	VALUE_STRING = 1,
-	VALUE_SET = 2,	    /* it is not the sender's default */
+	VALUE_SET = 2,	    /* the operator has changed it from the sender's default */
 	VALUE_WITHHELD = 4, /* it is for other roles, so only the name is told */
 };
 
@@ -391,6 +398,7 @@ encode_row(struct wr *out, const struct options *o, const struct option_row *r, 
 	bool string = option_is_string(r), told = (r->roles & role) != 0;
 	bool set = string ? strcmp(option_string(o, r), r->string) != 0 : option_number(o, r) != r->number;
 
+	set &= r->reload != OPTION_RELOAD_FOUND;
 	if (!told && !set)
 		return;
 	wr_str16(out, str_of(r->field));

@@ -95,6 +95,9 @@ int options_read(struct options *, int fd, struct err *);
 /* options_set_log - from now on this process logs the levels that they ask for. */
 void options_set_log(const struct options *);
 
+/* options_set_polling - from now on the threads of this process poll only if they allow it. */
+void options_set_polling(const struct options *);
+
 /* options_list_has - whether an option of type TAGS has this entry. */
 bool options_list_has(const char *lines, struct str);
 
@@ -128,6 +131,7 @@ enum option_reload {
 	OPTION_RELOAD_NO,
 	OPTION_RELOAD_RESTART,
 	OPTION_RELOAD_RULE,
+	OPTION_RELOAD_FOUND,
 };
 
 struct option_row { /* the columns of option_list.h */

@@ -26,6 +26,7 @@
 #include "natsd-front/loop/assembly.h"
 #include "natsd-front/loop/order.h"
 #include "natsd-front/loop/turn.h"
+#include "natsd-front/monitor/problem/problem_log.h"
 #include "natsd-front/monitor/closed.h"
 #include "natsd-front/monitor/snapshot.h"
 #include "natsd-front/request/census.h"
@@ -90,6 +91,12 @@ ping_routes(struct worker *w, int64_t time)
 	cluster_ping(cluster_of(w), time);
 }
 
+static void
+confirm_withdrawal(struct worker *w, uint64_t number)
+{
+	cluster_confirm_withdrawal(cluster_of(w), number);
+}
+
 static const struct worker_hooks hooks = {
 	.enter = turn_enter,
 	.drain = order_input,
@@ -101,8 +108,10 @@ static const struct worker_hooks hooks = {
 	.outlet_towards = outlet_towards,
 	.follow_prefix = follow_prefix,
 	.ping_routes = ping_routes,
+	.confirm_withdrawal = confirm_withdrawal,
 	.conn_closed = record_closed,
 	.role_status = snapshot_status,
+	.role_ended = snapshot_role_ended,
 	.delivery_denied = peer_tell_denial,
 	.mqtt_imported = mqtt_imported,
 	.task_done = snapshot_task_done,
@@ -315,5 +324,6 @@ assembly_links_free(struct shared *sh)
 	cluster_free(sh->cluster);
 	census_free(sh->census);
 	conns_events_free(sh->conns_events);
+	problem_log_free(sh->problem_log);
 	links_free(sh->links);
 }

@@ -312,6 +312,39 @@ gather_turn(struct gather *ga)
 	window(ga);
 }
 
+bool
+gather_has_holds(const struct gather *ga)
+{
+	for (unsigned i = 1; ga != NULL && ga->here != 0 && i < ga->n; i++)
+		if (ga->guests[i].here && ga->guests[i].w->nholds != 0)
+			return (true);
+	return (false);
+}
+
+static void
+take_traffic(struct worker *w, struct waiter_work *sum)
+{
+	uint64_t msgs = w->stats.in_msgs + w->stats.out_msgs;
+
+	sum->messages += msgs - w->msgs_at_wait;
+	sum->expects_answer |= w->asked;
+	w->msgs_at_wait = msgs;
+	w->asked = false;
+}
+
+struct waiter_work
+gather_take_traffic(struct worker *w)
+{
+	const struct gather *ga = w->gather;
+	struct waiter_work sum = { 0 };
+
+	take_traffic(w, &sum);
+	for (unsigned i = 1; ga != NULL && ga->here != 0 && i < ga->n; i++)
+		if (ga->guests[i].here)
+			take_traffic(ga->guests[i].w, &sum);
+	return (sum);
+}
+
 struct mono
 gather_next(struct gather *ga)
 {

@@ -24,6 +24,7 @@
 #include <stdbool.h>
 
 #include "common/base/mono.h"
+#include "common/base/waiter.h"
 #include "natsd-front/loop/seating.h"
 
 struct gather;
@@ -56,6 +57,10 @@ bool gather_sleep(struct gather *);
 void gather_turn(struct gather *);
 /* gather_next - when the host has to be awake for a guest, or to look around; 0: never. */
 struct mono gather_next(struct gather *);
+/* gather_has_holds - a guest holds a publisher (deliver/stall.h). */
+bool gather_has_holds(const struct gather *);
+/* gather_take_traffic - what a worker, and its guests if it has any, did since the last call. */
+struct waiter_work gather_take_traffic(struct worker *);
 /* gather_end - all sit on their own threads, for good. */
 void gather_end(struct gather *);
 

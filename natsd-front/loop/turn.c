@@ -1,8 +1,10 @@
 #include "config.h"
 
 #include <event2/event.h>
+#include <poll.h>
 #include <stdlib.h>
 
+#include "natsd-front/base/owner.h"
 #include "natsd-front/conn/move.h"
 #include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
@@ -27,9 +29,6 @@
 #include "natsd-front/worker/worker.h"
 #include "natsd-front/mqtt/mqtt.h"
 
-#define SPIN_MOST_US 20
-#define SPIN_STEP_US 8
-#define SPIN_QUIET_NS NS_PER_S	/* after this long without work nobody spins */
 #define REST_SECONDS 3		/* seconds after work in which memory is given back */
 #define ROLE_POLL_MS WHEEL_TICK_MS
 #define BELL_CLEAR_EVERY 256	/* a bell that is a pipe must not get full */
@@ -105,6 +104,7 @@ turn_asleep(struct worker *w)
 void
 turn_enter(struct worker *w)
 {
+	owner_note_turn(w->index);
 	if (w->in_turn)
 		return;
 	if (!w->online)
@@ -119,7 +119,6 @@ turn_enter(struct worker *w)
 	w->wall_ns = w->now.ns + w->wall_offset_ns;
 	turn_hear_main(w);
 	order_turn(w);
-	w->rings_spoke = w->worked;
 }
 
 static void
@@ -238,13 +237,13 @@ turn_leave(struct worker *w)
 	if (w->worked) {
 		atomic_store_explicit(&w->shared->pub[w->index].useful,
 		    w->stats.in_msgs + w->stats.out_msgs, memory_order_relaxed);
-		w->busy_at = w->now;
 		w->rest_due = REST_SECONDS;
 	}
 	second_work(w);
 	qsbr_quiescent(w->qsbr);
 	qsbr_reclaim(w->shared->qsbr);
 	w->in_turn = false;
+	owner_note_turn(OWNER_NOBODY);
 }
 
 /* ---- waiting ---- */
@@ -327,47 +326,6 @@ on_bell(evutil_socket_t fd, short what, void *arg)
 	w->rung++;
 }
 
-/*
- * How long it would have paid to poll is learned from how long the last sleeps were, if a ring
- * ended them: sockets are not polled.
- */
-static void
-learn_from_sleep(struct worker *w)
-{
-	int64_t ns;
-
-	if (w->slept.ns == 0)
-		return;
-	ns = mono_diff_ns(w->now, w->slept);
-	w->slept = (struct mono){ 0 };
-	if (ns < SPIN_MOST_US * NS_PER_US && w->rings_spoke)
-		w->spin_us = w->spin_us + SPIN_STEP_US > SPIN_MOST_US ? SPIN_MOST_US
-								      : w->spin_us + SPIN_STEP_US;
-	else
-		w->spin_us /= 2;
-}
-
-/* Polls the rings a little.  True: something is there. */
-static bool
-spin(struct worker *w)
-{
-	struct mono until;
-	bool found = false;
-	bool none = false;
-
-	if (w->spin_us == 0 || mono_diff_ns(w->now, w->busy_at) > SPIN_QUIET_NS ||
-	    !w->shared->may_spin ||
-	    !atomic_compare_exchange_strong(&w->shared->spinning, &none, true))
-		return (false);
-	until = mono_add_ns(mono_now(), w->spin_us * NS_PER_US);
-	while (!found && mono_before(mono_now(), until))
-		found = !each_ring(w, ring_is_empty);
-	atomic_store(&w->shared->spinning, false);
-	if (!found)
-		w->spin_us /= 2;
-	return (found);
-}
-
 /* Something that no ring tells of. */
 static bool
 has_duty(const struct worker *w)
@@ -407,7 +365,7 @@ turn_may_sleep(struct worker *w)
 static bool
 may_sleep(struct worker *w)
 {
-	if (has_duty(w) || spin(w) || !turn_may_sleep(w))
+	if (has_duty(w) || !turn_may_sleep(w))
 		return (false);
 	if (gather_sleep(w->gather))
 		return (true);
@@ -415,16 +373,49 @@ may_sleep(struct worker *w)
 	return (false);
 }
 
+/*
+ * The event loop's clock moves in steps of up to 10 ms, which would prolong a hold of 5 ms (deliver/stall.h) by more than half.
+ * So its end is awaited outside of the loop.  False: none is near.
+ */
+static bool
+await_end_of_hold(const struct worker *w)
+{
+	int64_t ns;
+
+	if ((w->nholds == 0 && !gather_has_holds(w->gather)) || w->base_fd == -1 || w->tick_at.ns == 0 ||
+	    (ns = mono_diff_ns(w->tick_at, mono_now())) > WHEEL_TICK_MS * NS_PER_MS)
+		return (false);
+	if (ns > 0)
+		(void)ppoll(&(struct pollfd){ .fd = w->base_fd, .events = POLLIN }, 1, &(struct timespec){ .tv_nsec = ns }, NULL);
+	return (true);
+}
+
+/*
+ * Polling only asks the loop's descriptor, so each wait runs the loop once, and a turn follows every
+ * callback.  A loop without a descriptor (base_fd.h) sleeps at once.
+ */
+static bool
+look_for_events(void *arg, bool block)
+{
+	struct worker *w = arg;
+	struct pollfd loop = { .fd = w->base_fd, .events = POLLIN };
+
+	if (!block && loop.fd != -1 && poll(&loop, 1, 0) == 0)
+		return (false);
+	event_base_loop(w->base, await_end_of_hold(w) ? EVLOOP_ONCE | EVLOOP_NONBLOCK : EVLOOP_ONCE);
+	return (true);
+}
+
+/* For the seating, time spent polling is idle time too. */
 static void
 sleep_until_event(struct worker *w)
 {
 	struct worker_public *pub = &w->shared->pub[w->index];
 	struct mono begin = mono_now(), end;
 
-	w->slept = begin;
 	atomic_store_explicit(&pub->asleep_since, begin.ns, memory_order_relaxed);
 	turn_asleep(w);
-	event_base_loop(w->base, EVLOOP_ONCE);
+	(void)waiter_await(&w->waiter, gather_take_traffic(w), look_for_events, w);
 	end = w->in_turn ? w->now : mono_now();
 	atomic_store_explicit(&pub->asleep_since, 0, memory_order_relaxed);
 	atomic_store_explicit(&pub->slept_ns,
@@ -435,6 +426,7 @@ sleep_until_event(struct worker *w)
 static void
 turn_wait(struct worker *w)
 {
+	owner_note_turn(w->index);
 	arm_tick(w);
 	if (may_sleep(w))
 		sleep_until_event(w);
@@ -447,7 +439,6 @@ void
 turn_take(struct worker *w)
 {
 	turn_enter(w);
-	learn_from_sleep(w);
 	turn_leave(w);
 }
 
@@ -460,6 +451,7 @@ turn_loop(void *arg)
 	if (w->qsbr == NULL || mqtt_start(w) != 0)
 		fatal("no memory for worker %u", w->index);
 	tls_library_thread_begin();
+	owner_note_thread(1);
 	turn_take(w);
 	while (!w->stopped) {
 		if (gather_asked(&w->shared->pub[w->index]) && !w->stopping)
@@ -472,6 +464,7 @@ turn_loop(void *arg)
 	if (w->mqtt != NULL && !w->shared->halting)
 		mqtt_free(w);
 	snapshot_forget(w);
+	owner_note_thread(-1);
 	tls_library_thread_end();
 	turn_asleep(w);
 	qsbr_unregister(w->qsbr);

@@ -8,7 +8,7 @@
  *			parse, route, deliver
  *	turn_leave	timers; connections that may go on; publish rings; write to sockets; close;
  *			snapshots; quiescent
- *	turn_wait	spin a little, or declare sleep on all rings, go offline, wait
+ *	turn_wait	declare sleep on all rings, go offline, poll or sleep (common/base/waiter.h)
  *
  * Which thread has the turn: that of the worker, or that of worker 0 for as long as it has time (gather.h).
  *

@@ -19,6 +19,7 @@
 #include "natsd-front/loop/forecast.h"
 #include "natsd-front/loop/retire.h"
 #include "natsd-front/loop/turn.h"
+#include "natsd-front/monitor/problem/problem_log.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/role/early.h"
 #include "natsd-front/role/peer.h"
@@ -73,7 +74,7 @@ begin_links(struct worker *w)
 	if ((links = links_new(w, &e)) == NULL || interest_announce(sh->interest, sh) != 0 ||
 	    census_listen(sh->census) != 0)
 		fatal("no memory for links to other servers");
-	links->may_not_connect = true;
+	links_books(links)->may_not_connect = true;
 	sh->links = links;
 	interest_swap_imports(w, NULL, NULL, w->settings->imports);
 	for (uint32_t id = 1; w->claimed_imports != NULL && id <= sh->accounts.highest; id++)
@@ -285,6 +286,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		return;
 	case LOCAL_TURN:
 		worker_say_main(w, LOCAL_TURNED, &m.number, sizeof(m.number));
+		problem_log_tick(w);
 		return;
 	case LOCAL_PEER_STATE:
 		peer_state(w, &m.state);
@@ -299,7 +301,7 @@ worker_from_main(struct worker *w, const struct ring_rec *rec)
 		peer_fresh_rings(w, &m.rings);
 		return;
 	case LOCAL_LOOKUP_SOCKET:
-		lookup_link_connect(w->shared->links->hosts, m.fd);
+		lookup_link_connect(links_books(w->shared->links)->hosts, m.fd);
 		return;
 	case LOCAL_CREDS:
 		leaves_take_credentials(leaves_of(w), &m.creds);

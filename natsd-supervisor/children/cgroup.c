@@ -55,24 +55,24 @@ memory_v2(const char *dir)
 }
 
 static uint64_t
-whole_processors(uint64_t quota, uint64_t period)
+thousandths(uint64_t quota, uint64_t period)
 {
 	if (quota == NO_LIMIT || period == NO_LIMIT || quota == 0 || period == 0)
 		return (NO_LIMIT);
-	return ((quota + period - 1) / period);
+	return (MAX(MIN(quota, NO_LIMIT / CGROUP_PROCESSOR) * CGROUP_PROCESSOR / period, 1));
 }
 
 static uint64_t
 processors_v1(const char *dir)
 {
-	return (whole_processors(read_number(dir, "cpu.cfs_quota_us", 0),
+	return (thousandths(read_number(dir, "cpu.cfs_quota_us", 0),
 	    read_number(dir, "cpu.cfs_period_us", 0)));
 }
 
 static uint64_t
 processors_v2(const char *dir)
 {
-	return (whole_processors(read_number(dir, "cpu.max", 0), read_number(dir, "cpu.max", 1)));
+	return (thousandths(read_number(dir, "cpu.max", 0), read_number(dir, "cpu.max", 1)));
 }
 
 /* ---- all groups ---- */
@@ -138,10 +138,26 @@ cgroup_memory(const char *membership, const char *root)
 }
 
 uint64_t
-cgroup_processors(const char *membership, const char *root)
+cgroup_quota(const char *membership, const char *root)
 {
 	return (least_limit(membership, root,
 	    &(struct controller){ "cpu", processors_v1, processors_v2 }));
+}
+
+uint64_t
+cgroup_processors(uint64_t cores, uint64_t quota)
+{
+	return (quota >= cores * CGROUP_PROCESSOR ? cores : howmany(quota, CGROUP_PROCESSOR));
+}
+
+#define JETSTREAM_POLLERS 4 /* the hubs and sync threads of natsd-js and natsd-raft */
+
+bool
+cgroup_can_poll(uint64_t cores, uint64_t quota, uint64_t workers, bool jetstream)
+{
+	uint64_t pollers = workers + (jetstream ? JETSTREAM_POLLERS : 0);
+
+	return (cores > 1 && quota >= MIN(cores, pollers + 1) * CGROUP_PROCESSOR);
 }
 
 #define WORKERS_MOST 128

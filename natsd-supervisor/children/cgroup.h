@@ -1,22 +1,33 @@
 /*
  * cgroup - the limits that control groups (version 1 or 2) put on this server.
  *
- * Each function gives the least limit of the groups that the file `membership` names and of their
- * ancestors, in the hierarchies below `root`.  UINT64_MAX: there is none.
+ * cgroup_memory and cgroup_quota give the least limit of the groups that the file `membership`
+ * names and of their ancestors, in the hierarchies below `root`.  UINT64_MAX: there is none.
  */
 #ifndef SUPERVISOR_CGROUP_H
 #define SUPERVISOR_CGROUP_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define CGROUP_MEMBERSHIP "/proc/self/cgroup"
 #define CGROUP_ROOT "/sys/fs/cgroup"
+#define CGROUP_PROCESSOR UINT64_C(1000) /* the quota of one whole processor */
 
 /* cgroup_memory - bytes. */
 uint64_t cgroup_memory(const char *membership, const char *root);
 
-/* cgroup_processors - the quota of processor time, rounded up to whole processors. */
-uint64_t cgroup_processors(const char *membership, const char *root);
+/* cgroup_quota - processor time, in thousandths of a processor. */
+uint64_t cgroup_quota(const char *membership, const char *root);
+
+/* cgroup_processors - how many of the cores a quota lets us use, rounded up. */
+uint64_t cgroup_processors(uint64_t cores, uint64_t quota);
+
+/*
+ * cgroup_can_poll - whether threads may poll (common/base/waiter.h).  That takes two cores, and a
+ * quota that covers all cores, or else a processor for each thread that can poll and one more.
+ */
+bool cgroup_can_poll(uint64_t cores, uint64_t quota, uint64_t workers, bool jetstream);
 
 /* cgroup_workers - how many workers natsd-front gets by default under such limits. */
 int64_t cgroup_workers(int64_t processors, uint64_t memory);

@@ -43,6 +43,7 @@ class JetStream:
 			**{style: partial(self.consume, style) for style in CONSUMERS},
 			"keyed": self.order_per_key,
 			"kv": self.key_value,
+			"keys": self.list_keys,
 			"latency": self.core_latency,
 			"idle": self.idle_memory,
 			"start": self.start,
@@ -132,6 +133,24 @@ class JetStream:
 		figures = self.medians(sample, slow=True)
 		for verb in ("put", "get"):
 			self.speed_rows(f"key-value {verb}, {keys:,} keys", figures, 2, prefix=verb)
+
+	def list_keys(self):
+		config = {"name": "C", "ack_policy": "none", "deliver_policy": "last_per_subject", "filter_subject": "S.>",
+		          "mem_storage": True}
+
+		def listing(client):
+			began = time.perf_counter()
+			client.ask(f"{API}.CONSUMER.CREATE.S.C", {"stream_name": "S", "config": config})
+			client.ask(f"{API}.CONSUMER.MSG.NEXT.S.C")
+			client.ask(f"{API}.CONSUMER.DELETE.S.C")
+			return (time.perf_counter() - began) * 1e6
+
+		def sample(server):
+			server.client.ask(*stream("S", "file", **BUCKET))
+			server.fill(1)
+			yield "p50_us", statistics.median(listing(server.client) for _ in range(1000 // self.divisor))
+		natsd, peer = self.medians(sample)
+		self.ratio_row("listing a bucket of one key, p50 us", natsd["p50_us"], peer.get("p50_us"))
 
 	def p99_under_load(self, server, disturb=None):
 		"""p99 of core requests beside a steady JetStream publisher, and the rate that this reached."""

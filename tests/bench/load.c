@@ -52,7 +52,7 @@ usage(void)
 	      "  -F count    requests under way in each pair (1)\n"
 	      "  -c count    idle connections (10000)\n"
 	      "  -k count    keys to put or get (1)\n"
-	      "  -R count    puts or gets per second (no limit)\n"
+	      "  -R count    puts, gets or requests per second (no limit)\n"
 	      "  -n count    messages to publish, rounded up to whole writes\n"
 	      "  -t ms       or the time to publish for (1000)\n"
 	      "  -w ms       warm up before (0)\n"

@@ -27,7 +27,7 @@ struct load_plan {
 	unsigned in_flight;   /* requests of each pair */
 	unsigned connections; /* idle ones */
 	unsigned keys;	      /* subjects of the stream */
-	unsigned rate;	      /* JetStream requests per second; 0: no limit */
+	unsigned rate;	      /* requests per second; 0: no limit */
 	uint64_t messages;    /* published in all; 0: as many as fit into `ms` */
 	int64_t ms;
 	int64_t warm_ms;

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "tests/bench/load.h"
 #include "tests/bench/load_conn.h"
@@ -171,6 +172,31 @@ request_phase(struct run *run, uint64_t messages, int64_t ms, struct err *e)
 	return (0);
 }
 
+/* Single requests at the plan's rate; those that are late follow each other at once. */
+static int
+paced_phase(struct run *run, int64_t ms, struct err *e)
+{
+	int64_t gap_ns = NS_PER_S / run->plan->rate;
+	struct mono due = mono_now(), until = mono_add_ms(due, ms);
+
+	for (; mono_before(due, until); due = mono_add_ns(due, gap_ns)) {
+		struct timespec at = { .tv_sec = due.ns / NS_PER_S, .tv_nsec = due.ns % NS_PER_S };
+
+		(void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &at, NULL);
+		if (request_phase(run, 1, 0, e) != 0)
+			return (-1);
+	}
+	return (0);
+}
+
+static int
+run_phase(struct run *run, uint64_t messages, int64_t ms, struct err *e)
+{
+	if (run->plan->rate != 0 && messages == 0)
+		return (paced_phase(run, ms, e));
+	return (request_phase(run, messages, ms, e));
+}
+
 static int
 requester_open(struct run *run, struct pair *p, unsigned number, struct err *e)
 {
@@ -319,7 +345,7 @@ request_measure(struct run *run, struct load_result *r, struct err *e)
 	int64_t cpu;
 
 	load_await_routes(plan);
-	if (plan->warm_ms > 0 && request_phase(run, 0, plan->warm_ms, e) != 0)
+	if (plan->warm_ms > 0 && run_phase(run, 0, plan->warm_ms, e) != 0)
 		return (err_wrap(e, "warming up"));
 	if (load_wait(plan, e) != 0)
 		return (-1);
@@ -327,7 +353,7 @@ request_measure(struct run *run, struct load_result *r, struct err *e)
 	before = answered(run);
 	cpu = load_cpu_ns();
 	start = mono_now();
-	if (request_phase(run, plan->messages, plan->ms, e) != 0)
+	if (run_phase(run, plan->messages, plan->ms, e) != 0)
 		return (-1);
 	r->ns = mono_diff_ns(mono_now(), start);
 	r->cpu_ns = load_cpu_ns() - cpu;

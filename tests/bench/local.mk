@@ -23,5 +23,6 @@ dist_check_SCRIPTS += tests/bench/run tests/bench/callgrind tests/bench/server.p
 	tests/bench/js_growth.py tests/bench/js_server.py tests/bench/accounts.py tests/bench/cluster.py tests/bench/leaves.py tests/bench/jwt_rows.py tests/bench/chart.py
 EXTRA_DIST += tests/bench/callgrind.tsv tests/bench/replicated.py tests/bench/mqtt.py tests/bench/space.py
 EXTRA_DIST += tests/bench/workloads.py tests/bench/rate_rows.py tests/bench/failover.py tests/bench/cores.py
+EXTRA_DIST += tests/bench/waiting.py
 EXTRA_DIST += tests/bench/large.py tests/bench/large_data.py tests/bench/large_growth.py \
 	tests/bench/large_probe.py tests/bench/large_site.py

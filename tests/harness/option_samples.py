@@ -57,7 +57,7 @@ NEEDS = {
 def rows():
 	"""The type, the first key and the column `reload` of each option that has a key."""
 	table = Path(SOURCE, "common/options/option_list.h").read_text()
-	found = re.findall(r'(?m)^\tO\(\w+,\s*(\w+),\s*"([^"|]*).*?\b(LIVE|NO|RESTART|RULE),', table)
+	found = re.findall(r'(?m)^\tO\(\w+,\s*(\w+),\s*"([^"|]*).*?\b(LIVE|NO|RESTART|RULE|FOUND),', table)
 	equal(len(found), len(re.findall(r"(?m)^\s*O\(", table)), "rows that were understood")
 	return [row for row in found if row[1]]
 

@@ -9,6 +9,7 @@ from harness.build import need_linux
 from harness.wire import QUIET, Client
 
 ROUNDS = 300
+SLEEPING = "natsd { busy_poll: false }"  # a thread that polls would not be counted
 
 
 def switches(server):
@@ -34,13 +35,13 @@ def busy_threads(server):
 	return sum(after[tid] - before.get(tid, 0) >= ROUNDS // 8 for tid in after)
 
 
-@test(workers=(2,), natsd_only=True)
+@test(workers=(2,), config=SLEEPING, natsd_only=True)
 def share_a_thread(server):
 	need_linux("threads that workers share")
 	equal(busy_threads(server), 1)
 
 
-@test(workers=(8,), natsd_only=True)
+@test(workers=(8,), config=SLEEPING, natsd_only=True)
 def each_on_its_own_when_told(server):
 	true(busy_threads(server) > 1, "one thread did it all")
 

@@ -145,6 +145,30 @@ START_TEST(a_set_option_is_never_lost)
 }
 END_TEST
 
+/* The row is renamed, as if the program were of a release before it. */
+START_TEST(a_finding_of_the_supervisor_may_be_unknown)
+{
+	struct options o, got;
+	uint8_t *p, *name;
+	size_t n;
+
+	ck_assert_int_eq(options_init(&o, NULL), 0);
+	ck_assert(!o.can_poll);
+	o.can_poll = true;
+	ck_assert_int_eq(options_encode(&o, ROLE_RAFT, &p, &n, NULL), 0);
+	ck_assert_ptr_nonnull(name = memmem(p, n, "can_poll", 8));
+	for (int known = 0; known < 2; known++) {
+		*name = known ? 'c' : 'x';
+		ck_assert_int_eq(options_init(&got, NULL), 0);
+		ck_assert_int_eq(options_decode(&got, p, n, NULL), 0);
+		ck_assert_int_eq(got.can_poll, known);
+		options_free(&got);
+	}
+	free(p);
+	options_free(&o);
+}
+END_TEST
+
 /* What running supervisors send.  A program that cannot read one of these breaks their upgrade. */
 static const char *const samples[] = { "positional-js", "positional-raft", "positional-keeper",
 	"positional-lookup", "named-js", "named-raft", "named-keeper", "named-lookup" };
@@ -251,6 +275,7 @@ END_TEST
 UNIT_MAIN("options", tcase_add_test(tc, defaults_are_in_bounds);
     tcase_add_test(tc, each_role_gets_its_share);
     tcase_add_test(tc, short_long_and_wild_are_refused);
+    tcase_add_test(tc, a_finding_of_the_supervisor_may_be_unknown);
     tcase_add_loop_test(tc, a_set_option_is_never_lost, 0, 2);
     unit_rows(tc, earlier_supervisors_are_understood, samples);
     tcase_add_test(tc, copies_are_equal_and_apart);
