@@ -2,6 +2,7 @@
 
 #include "common/base/checksum.h"
 #include "common/subject/subject.h"
+#include "natsd-js/api/consumer_extension.h"
 #include "natsd-js/consumer/consumer_order.h"
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/retention.h"
@@ -87,6 +88,13 @@ bool
 consumer_overlaps(const struct js_consumer *c, struct str filter)
 {
 	return (has_filter(c, filter, subject_collide));
+}
+
+/* A dead letter is a message of another stream. */
+bool
+consumer_config_is_volatile(const struct consumer_config *config)
+{
+	return (config->mem_storage && consumer_exhaust_policy(config) != EXHAUST_DEAD_LETTER);
 }
 
 uint64_t
@@ -199,7 +207,7 @@ consumers_shed(struct js_stream *s, bool announce)
 	while (s->consumers.count > SHED_ABOVE) {
 		struct js_consumer *c = name_list_last(&s->consumers);
 
-		if ((result = lane_admits_removal(s->lane) ? lane_may_go_on(js_memory_lane(s->js)) : WAIT_ROOM) != RESULT_OK)
+		if ((result = lane_has_room(s->lane, 0) ? lane_may_go_on(js_memory_lane(s->js)) : WAIT_ROOM) != RESULT_OK)
 			return (result);
 		steps_take(SHED_STEPS);
 		consumer_catch_up_at_once(c);

@@ -42,6 +42,7 @@ struct pull {
 	uint64_t id, turn;	  /* tickets: from its arrival, and from when it last queued up */
 	int64_t batch, max_bytes; /* that it still takes; 0 bytes: any number */
 	int64_t expires;
+	uint64_t ends_after; /* no_wait: the log's `proposed` when it first found no message left */
 	int64_t heartbeat, heartbeat_at;
 	int64_t min_pending, min_ack_pending; /* overflow groups; 0: no condition */
 	unsigned priority;		      /* the lowest is served first */
@@ -201,6 +202,24 @@ static inline bool
 consumer_is_replicated(const struct js_consumer *c)
 {
 	return (c->gate != NULL);
+}
+
+/*
+ * consumer_is_volatile - all that it changes dies with this server.
+ * consumer_begin_bypass - js_stream_begin_bypass for work on it, if it is volatile.  It may be NULL.
+ */
+bool consumer_config_is_volatile(const struct consumer_config *);
+
+static inline bool
+consumer_is_volatile(const struct js_consumer *c)
+{
+	return (c->config->mem_storage && !consumer_is_replicated(c) && consumer_config_is_volatile(c->config));
+}
+
+static inline struct stream_bypass
+consumer_begin_bypass(const struct js_consumer *c)
+{
+	return (js_stream_begin_bypass(c != NULL && consumer_is_volatile(c) ? c->stream : NULL));
 }
 
 static inline bool
@@ -563,6 +582,10 @@ void consumer_reply_created(struct api_call *, struct js_consumer *); /* or upda
 /* ---- consumer_diagnosis.c ---- */
 
 void consumer_write_diagnosis(struct json_out *, struct js_consumer *); /* the member "natsd", after its info */
+
+/* consumer_is_stuck - whether an operator has to act.  It fills the diagnosis in either way, and counts no messages for it. */
+struct diagnosis;
+bool consumer_is_stuck(struct js_consumer *, struct diagnosis *);
 void consumer_track_denial(struct js_consumer *, const struct ack_subject *); /* permissions have dropped that delivery */
 
 #endif

@@ -18,6 +18,8 @@
 static void
 send_out(const struct js_consumer *c, struct frame_pub *pub)
 {
+	if (consumer_is_volatile(c)) /* a heartbeat changes nothing, but must stay ahead of later deliveries */
+		js_stream_bar_bypass(c->stream);
 	if (c->gate != NULL)
 		c->gate->publish(c->gate, pub);
 	else
@@ -185,6 +187,10 @@ consumer_serve(struct js_consumer *c)
 	for (unsigned n = 0; push ? consumer_push_ready(c) : c->waiting > 0; n++) {
 		if (n == TURN_MESSAGES || (n > 0 && steps_spent()) || !lane_has_room(c->stream->lane, 0))
 			return (end_slice(c, from));
+		if (lane_withholds(c->stream->lane, USE_PROGRESS)) {
+			consumer_resume(c, WAIT_ROOM);
+			return (WAIT_ROOM);
+		}
 		if (!c->log->has_room(c)) {
 			consumer_resume(c, WAIT_PEER);
 			return (WAIT_PEER);

@@ -106,12 +106,10 @@ consumers_see(struct js_stream *s, uint64_t seq, struct str subject)
 	return (arrival.passed);
 }
 
-/* The timers of an exhausted lane wait for the removal. */
 bool
 consumers_are_delivering(const struct js_stream *s)
 {
-	return ((timers_next(&s->lane->timers) <= s->delivers_at || news_is_outstanding(s)) &&
-	    !lane_is_exhausted(s->lane));
+	return (timers_next(&s->lane->timers) <= s->delivers_at || news_is_outstanding(s));
 }
 
 /* ---- removals ---- */

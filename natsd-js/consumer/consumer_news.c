@@ -45,14 +45,14 @@ news_is_outstanding(const struct js_stream *s)
 
 /* ---- one consumer ---- */
 
-/* A full or failing disk must not keep reads and purges waiting. */
+/* A failing disk must not keep reads and purges waiting. */
 static bool
 has_room_for(struct js_consumer *c, const struct stream_change *change)
 {
 	struct lane *lane = c->stream->lane;
 
 	return (change->arrives || deliveries_within(&c->progress.open, change->first, change->last) == NULL ||
-	    lane_has_room(lane, 0) || lane_is_exhausted(lane) || lane->failure != NULL);
+	    lane_has_room(lane, 0) || lane->failure != NULL);
 }
 
 static const struct stream_change *

@@ -142,6 +142,7 @@ static void
 on_count(struct timer *t)
 {
 	struct js_consumer *c = OWNER_OF(t, struct js_consumer, count_timer);
+	struct stream_bypass bypass;
 	enum result result;
 
 	consumer_at_work(c, WORK_TIMER);
@@ -151,7 +152,9 @@ on_count(struct timer *t)
 			consumer_wake(c);
 		return;
 	}
+	bypass = consumer_begin_bypass(c);
 	consumer_keep_count(c);
+	js_stream_end_bypass(bypass);
 	consumer_wake(c);
 }
 

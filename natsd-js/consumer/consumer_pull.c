@@ -164,6 +164,29 @@ keep_waiting(struct js_consumer *c, struct pull *p)
 	return (earlier_of(p->expires, p->heartbeat_at));
 }
 
+/*
+ * A follower's copy gets a message a moment after its publisher has the acknowledgement.  The status could not leave
+ * before the request's deliveries are committed, so a no_wait request takes what arrives until then.
+ */
+static bool
+awaits_commit(struct js_consumer *c, struct pull *p)
+{
+	struct consumer_log_status log = c->log->status(c);
+
+	if (p->ends_after == 0)
+		p->ends_after = log.proposed;
+	return (p->served && log.confirmed < p->ends_after && p->ends_after <= log.proposed);
+}
+
+static void
+end_no_wait(struct js_consumer *c, struct pull *p)
+{
+	if (awaits_commit(c, p))
+		consumer_resume(c, WAIT_PEER);
+	else
+		end(p, "404 No Messages", false);
+}
+
 void
 consumer_tend_pulls(struct js_consumer *c, bool at_end)
 {
@@ -177,7 +200,7 @@ consumer_tend_pulls(struct js_consumer *c, bool at_end)
 			end(p, "408 Request Timeout", true);
 		else if ((at_end || p->heartbeat_at <= c->js->now) && p->no_wait &&
 		    (p->expires == TIMER_NEVER || p->served))
-			end(p, "404 No Messages", false);
+			end_no_wait(c, p);
 		else
 			due = earlier_of(due, keep_waiting(c, p));
 	}

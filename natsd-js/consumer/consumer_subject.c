@@ -72,7 +72,12 @@ listen_on(struct js_consumer *c, struct str prefix, char wildcard, const struct 
 static void
 route(struct request *rq)
 {
+	const struct js_consumer *c = rq->endpoint->owner.consumer;
+
 	rq->kind = REQUEST_LOCAL;
+	/* Unconfirmed acknowledgements are cheaper when they share a commit. */
+	if (consumer_is_volatile(c) && (c->config->ack_policy == ACK_NONE || rq->msg.reply.n > 0))
+		rq->kind |= REQUEST_VOLATILE;
 }
 
 void

@@ -107,9 +107,8 @@ prepare_turn(struct js_consumer *c)
 }
 
 static void
-on_timer(struct timer *t)
+tend(struct js_consumer *c)
 {
-	struct js_consumer *c = OWNER_OF(t, struct js_consumer, timer);
 	enum result result;
 
 	if (c->standby)
@@ -134,6 +133,16 @@ on_timer(struct timer *t)
 	else
 		STEPS_UNIT(consumer_tend_pulls(c, result == RESULT_NONE && !c->limited));
 	tend_inactivity(c); /* last: it may free the consumer */
+}
+
+static void
+on_timer(struct timer *t)
+{
+	struct js_consumer *c = OWNER_OF(t, struct js_consumer, timer);
+	struct stream_bypass bypass = consumer_begin_bypass(c);
+
+	tend(c);
+	js_stream_end_bypass(bypass);
 }
 
 void

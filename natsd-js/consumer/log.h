@@ -38,6 +38,7 @@ struct consumer_log_status {
 	bool provisional;      /* the log lacks the consumer's first sequence, or a change of its filters */
 	bool followed;	       /* the consumer is a follower, whose own progress is outdated */
 	bool pauses;	       /* the leadership changes, so the consumer waits with WAIT_PEER */
+	uint64_t proposed, confirmed; /* its items in the log, if it reads a follower's copy of its stream; else 0 */
 };
 
 struct consumer_log_ops {

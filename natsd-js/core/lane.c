@@ -67,7 +67,7 @@ lane_open(struct hub *hub, unsigned index, struct disk *disk, struct store_optio
 
 	for (unsigned i = 0; i < owners; i++) {
 		l[i] = (struct lane){ .hub = hub, .index = index, .owner = i, .owners = owners,
-			.first = l, .open = 2, .durable = 1, .threaded = options.thread };
+			.first = l, .open = 2, .durable = 1, .part = 2, .part_safe = 1, .threaded = options.thread };
 		l[i].scratch = l[i].pinned = l[i].held = BUF_UNBOUNDED;
 		TAILQ_INIT(&l[i].dirty);
 	}
@@ -136,12 +136,6 @@ lane_has_room(struct lane *l, size_t bytes)
 	return (lane_backlog(l) < l->first->backlog_max && store_has_room(l->store, dirty + bytes));
 }
 
-bool
-lane_admits_removal(struct lane *l)
-{
-	return (lane_has_room(l, 0) || (lane_is_exhausted(l) && store_admit_removal(l->store)));
-}
-
 void
 lane_dirty(struct lane *l, struct dirty *d, size_t bytes)
 {
@@ -190,7 +184,7 @@ static void
 fire(struct lane *l, struct timers *timers, int64_t now)
 {
 	while (timers_next(timers) <= now && !steps_spent() &&
-	    (timers == &l->background ? lane_admits_removal(l) : lane_has_room(l, 0)) &&
+	    lane_has_room(l, 0) &&
 	    (!l->forked || timers_next_is_local(timers))) {
 		uint64_t phase = steps_begin_item();
 
@@ -288,6 +282,27 @@ lane_flush_all(struct lane *first)
 	return (all_flushed(first));
 }
 
+/* No client waits for the open commit, but readers may be waiting for the hub. */
+static bool
+is_only_bypassed(const struct lane *l)
+{
+	return (l->bypassed == l->open && l->outbox.end == l->outbox.committed);
+}
+
+static void
+track_bypasses(struct lane *first)
+{
+	struct lane *l;
+
+	LANE_FOREACH(l, first) {
+		if (l->has_bypassed) {
+			first->memory_end = first->memory->outbox.end;
+			first->bypassed = store_changed(first->store) ? first->open : 0;
+		}
+		l->has_bypassed = false;
+	}
+}
+
 static void
 commit_here(void *store)
 {
@@ -308,7 +323,8 @@ submit(struct lane *l)
 		KILL_POINT("js: before commit");
 	}
 	l->in_flight.waits_for_disk = changed && l->threaded;
-	if (l->in_flight.waits_for_disk && store_is_light(l->store) && hub_adopt(l->hub, commit_here, l->store))
+	if (l->in_flight.waits_for_disk && !is_only_bypassed(l) && store_is_light(l->store) &&
+	    hub_adopt(l->hub, commit_here, l->store))
 		(void)store_submit_quietly(l->store);
 	else
 		(void)store_submit(l->store);
@@ -317,6 +333,8 @@ submit(struct lane *l)
 		l->events |= WAIT_ROOM;
 	/* State that overflowed this commit holds the output back until the next. */
 	l->in_flight.outbox_end = all_flushed(l) ? l->outbox.end : l->outbox.committed;
+	l->in_flight.part = all_flushed(l) ? l->part : l->part_safe;
+	l->part++;
 	l->in_flight.awaited |= changed || l->in_flight.outbox_end > l->outbox.committed;
 	l->flush_waits = !changed && !all_flushed(l);
 	l->carried = false;
@@ -341,6 +359,9 @@ track_durable(struct lane *l, int64_t now)
 		hub_wait_ended(l->hub);
 		durations_add(&l->commit_times, now - l->in_flight.since);
 	}
+	if (l->memory != NULL) /* a bypass at that very time may have followed the submit */
+		memos_advance(&l->memory->copies, l->in_flight.since - 1);
+	l->part_safe = l->in_flight.part;
 	l->durable = l->in_flight.number;
 	l->in_flight.number = 0;
 	if (l->in_flight.awaited)
@@ -385,7 +406,10 @@ may_stay_open(struct lane *first, int64_t now)
 static bool
 may_wait(struct lane *l, int64_t now)
 {
-	return ((l->lazy || l->carried) && l->outbox.end == l->outbox.committed && may_stay_open(l, now));
+	if (lane_is_overtaken(l))
+		return (true);
+	return ((l->lazy || l->carried || l->bypassed == l->open) && l->outbox.end == l->outbox.committed &&
+	    may_stay_open(l, now));
 }
 
 /* false: the open commit has to be submitted. */
@@ -401,6 +425,7 @@ carry(struct lane *l, int64_t now)
 		return (false);
 	KILL_POINT("js: carried");
 	outbox_commit(&l->outbox, l->outbox.end);
+	l->part_safe = l->part++;
 	l->carried = true;
 	return (true);
 }
@@ -426,6 +451,7 @@ track_duration(struct lane *l, int64_t ns)
 void
 lane_commit(struct lane *l, int64_t now)
 {
+	track_bypasses(l);
 	if (l->in_flight.number != 0 && !l->threaded)
 		(void)store_run(l->store); /* it failed before */
 	else if (l->in_flight.number != 0 && store_all_done(l->store))
@@ -472,7 +498,7 @@ wants_submit(struct lane *first, int64_t now)
 int64_t
 lane_due(struct lane *first, int64_t now)
 {
-	int64_t at = first->carried ? first->submit_at : now + STORE_TURN_NS;
+	int64_t at = first->carried && !lane_is_overtaken(first) ? first->submit_at : now + STORE_TURN_NS;
 	struct lane *l;
 
 	if (wants_submit(first, now))
@@ -499,13 +525,15 @@ lane_close(struct lane *l, bool checkpoint)
 	struct err err;
 	bool good;
 
+	track_bypasses(l);
 	do {
 		submit(l);
 		good = store_wait(l->store, &err) == RESULT_OK;
 		track_durable(l, l->in_flight.since);
 	} while (good && !all_flushed(l) && checkpoint_all(l, &err));
 	lane_send(l);
-	if (good && checkpoint) {
+	/* The next natsd-js may be of an earlier release. */
+	if (good && (checkpoint || store_bars_earlier_releases(l->store))) {
 		good = store_close(l->store, &err) == 0;
 		l->store = NULL;
 	}

@@ -18,6 +18,9 @@
  * File streams and memory streams have a lane each, so that the latter never wait for a disk.  A
  * lane has one commit in flight; what arrives meanwhile is the next.
  *
+ * Work on state that dies with the server can *bypass* the commits of the file store, if all earlier work on its stream
+ * has been sent.  Its output then takes the memory lane, with a copy of its records that counts if natsd-js dies.
+ *
  * A store with several owners has a lane for each.  They share the first one's outbox and its commits.
  * All run on the hub's thread, except between lane_fork and lane_join.
  */
@@ -40,6 +43,14 @@ struct dirty {
 	TAILQ_ENTRY(dirty) link;
 	enum result (*flush)(struct dirty *); /* WAIT_ROOM: the rest goes into the next commit */
 	bool listed;
+};
+
+/* The work that may bypass the commits, and the lane as it was before. */
+struct bypass {
+	bool active, cancelled;
+	struct dirty start; /* what is listed behind it is of this work */
+	size_t held, staged, dirty_bytes;
+	bool promises;
 };
 
 struct lane {
@@ -68,7 +79,9 @@ struct lane {
 	uint64_t entries;	    /* of output: a measure of its load */
 	bool promises;		    /* some of it may leave only after a sync */
 	bool forked;
-	struct buf held; /* its output while it is forked */
+	bool has_bypassed; /* since the last lane_commit */
+	struct buf held; /* its output while it is forked, or while that may bypass */
+	struct bypass bypass;
 
 	/* Commits are numbered: the one being filled, the last durable one, the last one sent. */
 	uint64_t open, durable, sent;
@@ -77,7 +90,7 @@ struct lane {
 	struct disk *disk;
 	struct {
 		uint64_t number; /* 0: none */
-		uint64_t outbox_end;
+		uint64_t outbox_end, part;
 		int64_t since;
 		bool awaited; /* it is not empty, or was hurried */
 		bool waits_for_disk;
@@ -95,7 +108,14 @@ struct lane {
 	int64_t trim_at;
 	bool lazy;    /* changes without output are durable in a replicated log */
 	bool carried; /* the open commit was */
-	int64_t submit_at; /* in both cases it may stay open until then */
+	uint64_t bypassed; /* the last commit that was */
+	int64_t submit_at; /* in these three cases it may stay open until then */
+
+	/* A part ends with each submit or carry: the open one, the last that outlives natsd-js, the last one sent. */
+	uint64_t part, part_safe, part_sent;
+	struct lane *memory; /* of the file store: the lane that a bypass takes */
+	uint64_t memory_end; /* until that has sent its outbox up to here, this one neither commits nor sends */
+	struct memos copies; /* of the memory lane: the records of bypasses */
 
 	uint64_t used_bytes, reserved_bytes; /* of all its streams; kept by them */
 };
@@ -118,7 +138,8 @@ struct lane *lane_of_name(const struct lane *, struct str account, struct str na
 struct lane *lane_open(struct hub *, unsigned index, struct disk *, struct store_options,
     void *memory, size_t bytes, struct err *);
 
-/* lane_close - commits, sends and frees.  checkpoint: the next start has no journal to replay.
+/* lane_close - commits, sends and frees.  checkpoint: the next start has no journal to replay.  That is
+ *	also so if the store would otherwise bar earlier releases.
  * lane_abandon - instead of that, drops the open commit with its output, as a crash does. */
 void lane_close(struct lane *, bool checkpoint);
 void lane_abandon(struct lane *);
@@ -140,15 +161,12 @@ lane_may_go_on(struct lane *l)
 	return (steps_spent() ? RESULT_AGAIN : lane_room(l, 0));
 }
 
-/* lane_is_exhausted - a full disk has left the journal so little that the lane has no room until space is freed.
- * lane_admits_removal - lane_has_room for work that may free it.  Of the timers, only those in the background fire. */
+/* lane_withholds - a full disk holds up or refuses that kind of write. */
 static inline bool
-lane_is_exhausted(const struct lane *l)
+lane_withholds(const struct lane *l, enum space_use use)
 {
-	return (l->threaded && store_is_exhausted(l->store));
+	return (store_rule(l->store, use) != SPACE_GO);
 }
-
-bool lane_admits_removal(struct lane *);
 
 /* lane_dirty - flush it with this commit; `bytes` more will be written.  lane_clean - do not. */
 void lane_dirty(struct lane *, struct dirty *, size_t bytes);
@@ -210,6 +228,33 @@ lane_backlog(const struct lane *l)
 	return (l->first->outbox.end - l->first->outbox.released + l->held.len * l->owners);
 }
 
+/* ---- bypassing the commits of the file store (lane_bypass.c) ---- */
+
+/* lane_use_bypass - before the streams are loaded: restores the changes that the file store has lost with an earlier process. */
+void lane_use_bypass(struct lane *files, struct lane *memory);
+
+/*
+ * lane_begin_bypass - before work on one stream, whose last other work was in `part`.  false: it takes the usual way.
+ * lane_cancel_bypass - the work turns out to promise something that outlives the server.  Harmless outside a bypass.
+ * lane_end_bypass - after true from the first.  false: the work has taken the usual way after all, as it does
+ *	when it has changed more than the keys of that stream.
+ */
+bool lane_begin_bypass(struct lane *, uint64_t part);
+bool lane_end_bypass(struct lane *, struct stream *, int64_t now);
+
+static inline void
+lane_cancel_bypass(struct lane *l)
+{
+	l->bypass.cancelled = true;
+}
+
+/* lane_is_overtaken - the output of a bypass has not left yet.  Later work of the first lane may depend on it. */
+static inline bool
+lane_is_overtaken(const struct lane *first)
+{
+	return (first->memory != NULL && first->memory->outbox.released < first->memory_end);
+}
+
 /* ---- output, all on one ring and so in order (lane_output.c) ---- */
 
 void lane_publish(struct lane *, struct frame_pub *); /* sets its serial */
@@ -233,5 +278,15 @@ void lane_progress(struct lane *, const struct hub_place *, uint64_t number);
 void lane_recover_output(struct lane *);
 void lane_release_held(struct lane *);
 void lane_send(struct lane *);
+
+/*
+ * For lane_bypass.c.
+ * lane_pass_held - what is held from that byte on becomes output of the other lane.
+ * lane_memo_copy - as lane_memo, for `copies`.
+ * lane_read_unsent_copies - those of an earlier process.  Returns the position behind the last; 0: there is none.
+ */
+void lane_pass_held(struct lane *, size_t from, struct lane *to);
+void lane_memo_copy(struct lane *, struct str copy);
+uint64_t lane_read_unsent_copies(struct lane *, memo_reader *read, void *arg);
 
 #endif

@@ -25,6 +25,9 @@ struct progress {
 	uint64_t verdict;
 };
 
+/* It begins the ENTRY_MEMO of a bypass, which an earlier release so takes for an expired one. */
+#define COPY_TAG STR("\0\0\0\0\0\0\0\0")
+
 #define HELD_KEPT_BYTES ((size_t)1 << 20)
 #define RESERVE_BYTES ((size_t)32 << 20) /* of the outbox, for entries that may not be dropped */
 
@@ -44,7 +47,7 @@ reserve(struct lane *l, uint16_t type, size_t bytes)
 	l->entries++;
 	l->promises |= type != ENTRY_FINISHED;
 	steps_take_bytes(bytes);
-	if (!l->forked)
+	if (!l->forked && !l->bypass.active)
 		return (outbox_append(&l->first->outbox, type, bytes));
 	at = must_have(buf_room(&l->held, sizeof(head) + bytes));
 	l->held.len += sizeof(head) + bytes;
@@ -148,14 +151,23 @@ lane_memo(struct lane *l, struct str memo)
 }
 
 void
-lane_release_held(struct lane *l)
+lane_memo_copy(struct lane *l, struct str copy)
+{
+	struct wr out = append(l, ENTRY_MEMO, COPY_TAG.n + copy.n);
+
+	wr_bytes(&out, COPY_TAG.p, COPY_TAG.n);
+	wr_bytes(&out, copy.p, copy.n);
+}
+
+static void
+append_held(struct lane *l, uint8_t *held, size_t bytes)
 {
 	struct held_head head;
 
-	for (size_t at = 0; at < l->held.len; at += sizeof(head) + head.bytes) {
-		uint8_t *body = l->held.data + at + sizeof(head);
+	for (size_t at = 0; at < bytes; at += sizeof(head) + head.bytes) {
+		uint8_t *body = held + at + sizeof(head);
 
-		memcpy(&head, l->held.data + at, sizeof(head));
+		memcpy(&head, held + at, sizeof(head));
 		if (head.type == FRAME_PUB) {
 			if (!message_fits(l, head.bytes))
 				continue;
@@ -163,9 +175,24 @@ lane_release_held(struct lane *l)
 		}
 		memcpy(outbox_append(&l->first->outbox, head.type, head.bytes), body, head.bytes);
 	}
-	l->held.len = 0;
-	if (l->held.size > HELD_KEPT_BYTES)
+}
+
+void
+lane_pass_held(struct lane *l, size_t from, struct lane *to)
+{
+	if (l->held.len > from && to->forked)
+		must(buf_add(&to->held, l->held.data + from, l->held.len - from));
+	else if (l->held.len > from)
+		append_held(to, l->held.data + from, l->held.len - from);
+	l->held.len = from;
+	if (from == 0 && l->held.size > HELD_KEPT_BYTES)
 		buf_free(&l->held);
+}
+
+void
+lane_release_held(struct lane *l)
+{
+	lane_pass_held(l, 0, l);
 }
 
 /* ---- sending ---- */
@@ -192,6 +219,31 @@ lane_recover_output(struct lane *l)
 	}
 }
 
+/* Empty: the entry is of another kind. */
+static struct str
+copy_in(const struct outbox_entry *entry)
+{
+	if (entry->type != ENTRY_MEMO || !str_starts(entry->body, COPY_TAG))
+		return (STR_NONE);
+	return ((struct str){ entry->body.p + COPY_TAG.n, entry->body.n - COPY_TAG.n });
+}
+
+uint64_t
+lane_read_unsent_copies(struct lane *l, memo_reader *read, void *arg)
+{
+	struct outbox_entry entry;
+	uint64_t end = 0;
+
+	for (uint64_t at = l->send_at; at < l->recovered_end;) {
+		at = outbox_read(&l->outbox, at, &entry);
+		if (copy_in(&entry).n > 0) {
+			read(arg, copy_in(&entry));
+			end = at;
+		}
+	}
+	return (end);
+}
+
 void
 lane_use_memos(struct lane *l, struct memos *memos, memo_reader *read, void *arg)
 {
@@ -200,7 +252,7 @@ lane_use_memos(struct lane *l, struct memos *memos, memo_reader *read, void *arg
 	l->memos = memos;
 	for (uint64_t at = l->send_at; at < l->recovered_end;) {
 		at = outbox_read(&l->outbox, at, &entry);
-		if (entry.type == ENTRY_MEMO)
+		if (entry.type == ENTRY_MEMO && copy_in(&entry).n == 0)
 			read(arg, entry.body);
 	}
 }
@@ -235,7 +287,9 @@ send_entry(struct lane *l)
 		if (l->send_at >= l->recovered_end)
 			keep_progress(l, (const void *)entry.body.p);
 	} else if (entry.type == ENTRY_MEMO) {
-		if (l->memos != NULL)
+		if (copy_in(&entry).n > 0 && l->copies.disk != NULL)
+			memos_add(&l->copies, copy_in(&entry));
+		else if (l->memos != NULL)
 			memos_add(l->memos, entry.body);
 	} else if (entry.type != ENTRY_CONDITION && wanted &&
 	    (link = entry.type == FRAME_GROUP ? hub_sibling(l->hub) : hub_front(l->hub, 0)) != NULL) {
@@ -252,6 +306,8 @@ send_entry(struct lane *l)
 void
 lane_send(struct lane *l)
 {
+	if (lane_is_overtaken(l))
+		return;
 	while (l->outbox.released < l->outbox.committed) {
 		while (l->send_at < l->outbox.committed && send_entry(l))
 			;
@@ -262,4 +318,5 @@ lane_send(struct lane *l)
 		l->events |= WAIT_ROOM;
 	}
 	l->sent = l->durable;
+	l->part_sent = l->part_safe;
 }

@@ -184,15 +184,6 @@ timers_fire(struct timers *all, int64_t now)
 }
 
 void
-timer_fire_if_due(struct timers *timers, struct timer *t, int64_t now)
-{
-	if (t->place == 0 || t->at > now)
-		return;
-	timer_stop(timers, t);
-	t->fire(t);
-}
-
-void
 timers_free(struct timers *all)
 {
 	heap_free(&all->heap);

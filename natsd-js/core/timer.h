@@ -100,7 +100,6 @@ int64_t timers_next(const struct timers *);
 bool timers_next_is_local(const struct timers *);
 unsigned timers_fire(struct timers *, int64_t now);
 const struct timer *timers_first(const struct timers *);
-void timer_fire_if_due(struct timers *, struct timer *, int64_t now); /* ahead of earlier ones */
 void timers_free(struct timers *);
 
 #endif

@@ -12,6 +12,8 @@
 #include "natsd-js/stream/publish.h"
 #include "natsd-js/stream/task.h"
 
+#define ROOM_PATIENCE_NS (4 * NS_PER_S) /* clients give up after 5 s */
+
 /* A reply that shows only durable state takes the memory lane, where it waits for no sync. */
 static struct lane *
 lane_for(const struct request *rq)
@@ -104,17 +106,14 @@ request_refuse(struct request *rq, enum api_error error, const char *text)
 	request_drop_lookup(rq);
 }
 
+/* A message is left to its stream, whose error for a full disk is another. */
 static bool
-is_exhausted(const struct request *rq)
+lacks_space(const struct request *rq)
 {
-	return (lane_is_exhausted(rq->gate != NULL && rq->stream != NULL ? rq->stream->lane : rq->lane));
-}
+	const struct lane *lane = rq->gate != NULL && rq->stream != NULL ? rq->stream->lane : rq->lane;
 
-static bool
-runs_if_exhausted(const struct request *rq)
-{
-	return ((rq->kind & (REQUEST_FREES | REQUEST_READS)) ||
-	    ((rq->kind & REQUEST_REMOVES) && rq->stream != NULL && js_stream_takes_small_removal(rq->stream)));
+	return (!(rq->kind & (REQUEST_READS | REQUEST_INGEST)) &&
+	    lane_withholds(lane, (rq->kind & (REQUEST_FREES | REQUEST_REMOVES)) ? USE_REMOVAL : USE_REQUEST));
 }
 
 static bool
@@ -131,7 +130,7 @@ refusal_of(const struct request *rq)
 		return (rq->lane->failure);
 	if (rq->stream != NULL && repair_fails(rq->stream) && !(rq->kind & REQUEST_FREES))
 		return ("this replica cannot be repaired");
-	return (is_exhausted(rq) && !runs_if_exhausted(rq) ? "the disk is full" : NULL);
+	return (lacks_space(rq) ? "the disk is full" : NULL);
 }
 
 static bool
@@ -141,10 +140,18 @@ is_busy_for(const struct request *rq)
 	    !((rq->kind & (REQUEST_FREES | REQUEST_READS)) && tasks_admit_removal(rq->stream)));
 }
 
+/* Each removal may make room for only a few of the publishes that wait.  The store refuses the others. */
+static enum result
+make_room(const struct request *rq)
+{
+	return (rq->parked_at != 0 && rq->js->now - rq->parked_at >= ROOM_PATIENCE_NS ? RESULT_OK : overflow_make_room(rq->stream));
+}
+
 static enum result
 admit(struct request *rq)
 {
 	struct js_stream *s = rq->stream;
+	enum result room = WAIT_ROOM;
 
 	rq->lane = lane_for(rq);
 	rq->refusal = refusal_of(rq);
@@ -155,43 +162,27 @@ admit(struct request *rq)
 			return (WAIT_STREAM);
 		if (s->replica != NULL && s->replica->log.parking > 0)
 			return (WAIT_PEER);
-		if (rq->gate != NULL && !lane_admits_removal(s->lane))
+		if (rq->gate != NULL && !lane_has_room(s->lane, 0))
 			return (WAIT_ROOM);
 	}
 	if (s != NULL && (rq->kind & REQUEST_INGEST)) {
 		if (message_last_waits(s))
 			return (WAIT_READ);
-		store_glance_at_space(s->lane->store, request_size(rq));
-		if ((!hold_is_own(rq) && overflow_defers(s)) || stream_should_pause(s->stored) ||
-		    store_awaits_space(s->lane->store) || share_is_spent(rq))
+		if (hold_is_own(rq) ? store_rule(s->lane->store, USE_MESSAGE) == SPACE_WAIT : is_unfinished(room = make_room(rq)))
+			return (room);
+		if (stream_should_pause(s->stored) || share_is_spent(rq))
 			return (WAIT_ROOM);
 	}
 	if (s == NULL && rq->account != NULL && rq->account->loading)
 		return (WAIT_STREAM);
-	if (lane_is_exhausted(rq->lane) && runs_if_exhausted(rq))
-		return (lane_admits_removal(rq->lane) ? RESULT_OK : WAIT_ROOM);
 	return (lane_room(rq->lane, request_size(rq)));
 }
 
 static enum result
-run(struct request *rq)
+take(struct request *rq)
 {
 	const struct endpoint *e = rq->endpoint;
-	enum result screened = rq->js->standalone ? RESULT_OK : failover_screen(rq);
 
-	if (screened != RESULT_OK)
-		return (screened == RESULT_NONE ? drop_stale(rq) : screened);
-	if ((rq->stream != NULL && !rq->poisoned && request_defer(rq, markers_catch_up(rq->stream))) ||
-	    request_defer(rq, admit(rq)))
-		return (rq->result);
-	if (rq->poisoned) {
-		request_refuse(rq, API_INSUFFICIENT_RESOURCES, NULL);
-		return (RESULT_OK);
-	}
-	if (rq->refusal != NULL) {
-		request_refuse(rq, API_STREAM_STORE_FAILED, rq->refusal);
-		return (RESULT_OK);
-	}
 	if (rq->stream != NULL && rq->lane == rq->stream->lane)
 		js_stream_touch(rq->stream);
 	if (e == NULL)
@@ -208,6 +199,37 @@ run(struct request *rq)
 		lane_finish(rq->lane, &rq->place);
 	request_drop_lookup(rq);
 	return (RESULT_OK);
+}
+
+static enum result
+take_volatile(struct request *rq)
+{
+	struct stream_bypass bypass = js_stream_begin_bypass(rq->stream);
+	enum result result = take(rq);
+
+	js_stream_end_bypass(bypass);
+	return (result);
+}
+
+static enum result
+run(struct request *rq)
+{
+	enum result screened = rq->js->standalone ? RESULT_OK : failover_screen(rq);
+
+	if (screened != RESULT_OK)
+		return (screened == RESULT_NONE ? drop_stale(rq) : screened);
+	if ((rq->stream != NULL && !rq->poisoned && request_defer(rq, markers_catch_up(rq->stream))) ||
+	    request_defer(rq, admit(rq)))
+		return (rq->result);
+	if (rq->poisoned) {
+		request_refuse(rq, API_INSUFFICIENT_RESOURCES, NULL);
+		return (RESULT_OK);
+	}
+	if (rq->refusal != NULL) {
+		request_refuse(rq, API_STREAM_STORE_FAILED, rq->refusal);
+		return (RESULT_OK);
+	}
+	return ((rq->kind & REQUEST_VOLATILE) ? take_volatile(rq) : take(rq));
 }
 
 bool

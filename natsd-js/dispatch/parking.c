@@ -129,6 +129,7 @@ request_park(struct request *rq)
 	}
 	p = must_have(malloc(sizeof(*p) + request_size(rq)));
 	request_copy(&p->rq, rq, (char *)(p + 1));
+	p->rq.parked_at = rq->js->now;
 	push(q, p, false);
 	if (rq->stream != NULL && q == &rq->stream->account->requests.parked)
 		rq->stream->parked_with_account = q->taken + q->count;
