@@ -129,13 +129,19 @@ def damage(server, key, first=1):
 	name, token = key.split(".")
 	in_run = f"{name}[.](\3{token}|{token}\3)".encode() + bytes([first, 2 - first])
 	entry = re.compile(in_base + b"|" + in_run)
+	true(overwrite(server, entry), f"the index has {key}")
+	while overwrite(server, entry):  # the checkpoint after another stream's recount may have copied the page meanwhile
+		pass
+
+
+def overwrite(server, entry):
 	found = 0
 	for path in matching(server.dir, "**/index*/**/*"):
 		with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:
-			for match in entry.finditer(file.read()):
+			for match in entry.finditer(file.read().rstrip(b"\0") + bytes(8)):  # a sparse base ends in 128 MiB of zeros
 				file.seek(match.end() - 1)
 				found += file.write(b"\x07")
-	true(found, f"the index has {key}")
+	return found
 
 
 def recounts(server):

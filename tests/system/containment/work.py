@@ -495,7 +495,7 @@ def many_consumers_of_a_memory_stream_outlive_crashes_around_a_checkpoint(js):
 		equal(distinct(js, 2500), {(seq, 0, 0, 0)})
 
 
-@scenario(settings(other="natsd { js_slice_steps: 500 }"), natsd_only=True)
+@scenario(settings("limits { batch { timeout: 1h } }", "natsd { js_slice_steps: 500 }"), natsd_only=True)
 def a_large_atomic_batch_reaches_its_consumers_in_slices(js):
 	js.stream(allow_atomic=True, max_msgs=900)
 	names = make_consumers(js, 120, ack_policy="none")

@@ -12,7 +12,7 @@
 static bool is_full;
 
 __typeof__(js_stream_flush) real_flush __asm__("__real_js_stream_flush"), wrap_flush __asm__("__wrap_js_stream_flush");
-__typeof__(store_is_exhausted) wrap_is_exhausted __asm__("__wrap_store_is_exhausted");
+__typeof__(store_rule) wrap_rule __asm__("__wrap_store_rule");
 
 enum result
 wrap_flush(struct js_stream *s, struct str key, struct str value)
@@ -20,11 +20,11 @@ wrap_flush(struct js_stream *s, struct str key, struct str value)
 	return (is_full ? WAIT_ROOM : real_flush(s, key, value));
 }
 
-bool
-wrap_is_exhausted(const struct store *store)
+enum space_rule
+wrap_rule(const struct store *store, enum space_use use)
 {
 	(void)store;
-	return (is_full);
+	return (space_rule(is_full ? LEVEL_EXHAUSTED : LEVEL_ROOMY, use));
 }
 
 static void
@@ -68,7 +68,7 @@ START_TEST(output_leaves_at_a_restart_only_with_its_state)
 	bool refuses = _i != 0;
 
 	lane_publish(lane, &(struct frame_pub){ .account = ACCOUNT_GLOBAL, .subject = STR("_INBOX.a"), .reply = SENT });
-	lane->threaded = is_full = refuses; /* only a lane with threads counts as exhausted */
+	is_full = refuses;
 	rig_restart(RIG_RESTART_JS);
 	is_full = false;
 	rig_settle();

@@ -7,9 +7,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "tests/support/disk_faulty.h"
 #include "tests/support/disk_memory.h"
+#include "natsd-js/store/core/owner.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/store_rig.h"
 #include "tests/unit/seed.h"
@@ -219,7 +221,7 @@ world_commit(struct world *w)
 	w->durable = w->now;
 }
 
-/* The stream is busy enough for bundles. */
+/* The stream is busy enough for bundles, and the store has the format for series. */
 static void
 world_begin(struct world *w)
 {
@@ -231,6 +233,7 @@ world_begin(struct world *w)
 	for (unsigned i = 0; i < 4; i++)
 		append(w, 2000);
 	world_commit(w);
+	store_tend(w->store, mono_now());
 	rig_checkpoint(w->store);
 }
 
@@ -373,6 +376,162 @@ START_TEST(damage_in_a_series_costs_one_message)
 }
 END_TEST
 
+/* ---- the format ---- */
+
+static void
+note_format(void *format, const char *path, uint8_t *data, size_t n)
+{
+	if (strcmp(path, "natsd/keys") == 0 && n > 8)
+		*(unsigned *)format = data[8];
+}
+
+static unsigned
+format_of(struct disk *memory)
+{
+	unsigned format = 0;
+
+	disk_memory_each(memory, note_format, &format);
+	return (format);
+}
+
+static int
+note_series(void *found, const struct journal_entry *e, struct err *err)
+{
+	(void)err;
+	*(bool *)found |= e->type == STORE_J_SERIES;
+	return (0);
+}
+
+static bool
+replays_series(struct disk *d)
+{
+	struct journal_options o = rig_options().journal;
+	int top = disk_open(d, DISK_ROOT, "natsd", DISK_DIR), dir = disk_open(d, top, "journal", DISK_DIR);
+	bool found = false;
+	struct journal *j;
+
+	o.read_only = true;
+	j = journal_open(d, dir, &o, &(struct journal_replay){ .apply = note_series, .arg = &found }, NULL);
+	ck_assert_ptr_nonnull(j);
+	journal_free(j);
+	disk_close(d, dir);
+	disk_close(d, top);
+	return (found);
+}
+
+static void
+close_and_open(struct world *w)
+{
+	world_commit(w);
+	ck_assert_int_eq(store_close(w->store, NULL), 0);
+	ck_assert_uint_eq(format_of(w->below), 1);
+	w->store = open_store(w->disk, false);
+}
+
+static void
+commit_small_ones(struct world *w)
+{
+	append(w, 1900);
+	append(w, 1900);
+	for (unsigned i = 0; i < SERIES; i++)
+		append(w, 100 + i);
+	world_commit(w);
+	store_tend(w->store, mono_now());
+}
+
+/* 1: the disk has no space left.  2: the stream's files cannot be written. */
+START_TEST(the_format_bars_earlier_releases_until_the_files_have_all_series)
+{
+	static struct world w;
+
+	commit_a_series(&w);
+	world_commit(&w);
+	cut_power(&w);
+	ck_assert(replays_series(w.below));
+	ck_assert_uint_eq(format_of(w.below), 2);
+	if (_i == 1) {
+		uint64_t left;
+
+		rig_checkpoint(w.store);
+		ck_assert_int_eq(disk_space(w.below, DISK_ROOT, &left), 0);
+		disk_memory_set_capacity(w.below, DISK_BYTES - left);
+	} else if (_i == 2) {
+		disk_faulty_plan(w.disk, &(struct fault_plan){ .what = FAULT_ERROR, .error = EIO, .nth = 1,
+		    .kinds = 1u << DISK_CALL_RENAME | 1u << DISK_CALL_SYNC, .for_good = true });
+	}
+	ck_assert_int_eq(store_close(w.store, NULL), _i == 2 ? -1 : 0);
+	if (_i == 1) { /* The series is in the reserve until the disk has room. */
+		ck_assert_uint_gt(format_of(w.below), 2);
+		disk_memory_set_capacity(w.below, DISK_BYTES);
+		ck_assert_int_eq(store_close(open_store(w.disk, false), NULL), 0);
+	}
+	ck_assert_uint_eq(format_of(w.below), _i == 2 ? 2 : 1);
+	w.store = NULL;
+	cut_power(&w);
+	ck_assert_uint_eq(format_of(w.below), _i == 2 ? 2 : 1);
+	world_end(&w);
+}
+END_TEST
+
+/* 0: nothing fails; 1: writing the format does; 2: its sync. */
+START_TEST(no_series_is_written_before_its_format)
+{
+	static struct world w;
+
+	world_begin(&w);
+	close_and_open(&w);
+	append(&w, 100);
+	world_commit(&w);
+	store_tend(w.store, mono_now());
+	ck_assert_uint_eq(format_of(w.below), 1); /* a quiet stream needs no series */
+	append(&w, 2900);
+	append(&w, 2900);
+	world_commit(&w);
+	disk_faulty_plan(w.disk, &(struct fault_plan){ .what = FAULT_SYNC_LOST, .error = EIO, .nth = _i > 0,
+	    .kinds = 1u << (_i == 1 ? DISK_CALL_WRITE : DISK_CALL_SYNC) });
+	store_tend(w.store, mono_now());
+	ck_assert(disk_faulty_hit(w.disk) == (_i > 0));
+	for (unsigned i = 0; i < 4; i++)
+		commit_small_ones(&w);
+	ck_assert(replays_series(w.below) == (_i == 0));
+	cut_power(&w);
+	world_end(&w);
+}
+END_TEST
+
+static void
+add_to_digest(void *digest, const char *path, uint8_t *data, size_t n)
+{
+	*(uint64_t *)digest += XXH3_64bits_withSeed(data, n, XXH3_64bits(path, strlen(path)));
+}
+
+/* 0: it is of a stream; 1: of none. */
+START_TEST(an_unknown_record_of_the_journal_is_refused)
+{
+	static struct world w;
+	struct store_options o;
+	uint64_t before = 0, after = 0;
+	struct err err;
+
+	commit_a_series(&w);
+	world_commit(&w);
+	o = w.store->options;
+	o.keys = o.journal.keys = NULL;
+	ck_assert_ptr_nonnull(journal_begin(w.store->writer, 0));
+	journal_end(w.store->writer, 99, _i == 0 ? stream_uid(rig_find(w.store, "S")) : 0, 0);
+	commit(w.store);
+	store_abandon(w.store);
+	disk_memory_each(w.below, add_to_digest, &before);
+	ck_assert_ptr_null(w.store = store_open(w.disk, &o, &err));
+	ck_assert_ptr_nonnull(strstr(err.text, "a later release of natsd: its journal has a record of type 99"));
+	disk_memory_each(w.below, add_to_digest, &after);
+	ck_assert_uint_eq(after, before);
+	world_end(&w);
+}
+END_TEST
+
+/* ---- random steps ---- */
+
 static void
 check_a_cut(void *world, struct disk *d)
 {
@@ -384,6 +543,7 @@ check_a_cut(void *world, struct disk *d)
 	if (seed_below(&w->seed, 8) != 0)
 		return;
 	image = image_of(w);
+	ck_assert(format_of(image) == 2 || !replays_series(image));
 	store = open_store(image, false);
 	ck_assert_msg(rig_damage == 0, "%s", rig_report);
 	ck_assert(holds(store, &w->durable) || holds(store, &w->now));
@@ -436,6 +596,8 @@ random_step(struct world *w)
 		move_end(w);
 	} else if (what < 70) {
 		remove_one(w);
+	} else if (what < 71) {
+		close_and_open(w);
 	} else if (what < 90) {
 		store_tend(w->store, mono_now());
 	} else if (what < 91) {
@@ -570,6 +732,9 @@ UNIT_MAIN("store_open_commit",
     tcase_add_loop_test(tc, a_payload_skips_the_journal_unless_its_block_fails, 0, 3);
     tcase_add_loop_test(tc, small_messages_of_a_log_skip_the_journal, 0, 2);
     tcase_add_loop_test(tc, damage_in_a_series_costs_one_message, 0, 2);
+    tcase_add_loop_test(tc, the_format_bars_earlier_releases_until_the_files_have_all_series, 0, 3);
+    tcase_add_loop_test(tc, no_series_is_written_before_its_format, 0, 3);
+    tcase_add_loop_test(tc, an_unknown_record_of_the_journal_is_refused, 0, 2);
     tcase_add_test(tc, a_submitted_bundle_takes_no_more);
     tcase_add_test(tc, bundles_pause_while_a_publisher_waits);
     tcase_add_loop_test(tc, payloads_wait_when_no_checkpoint_follows, 0, 2);
