@@ -11,6 +11,7 @@ common_libcommon_a_SOURCES = \
 	common/base/mono.h common/base/mono.c common/base/clock_guard.h common/base/clock_guard.c \
 	common/base/checksum.h \
 	common/base/crew.h common/base/crew.c \
+	common/base/waiter.h common/base/waiter.c \
 	common/base/id_table.h common/base/id_table_sweep.h \
 	common/base/id_table.c common/base/name_list.h common/base/name_list.c \
 	common/base/histogram.h common/base/histogram.c \
@@ -19,6 +20,10 @@ common_libcommon_a_SOURCES = \
 	common/base/buf.h common/base/buf.c \
 	common/disk/disk.h common/disk/disk.c common/disk/direct.h common/disk/direct.c \
 	common/disk/disk_posix.c common/disk/disk_shm.h common/disk/disk_shm.c \
+	common/disk/space_level.h common/disk/space_level.c \
+	common/reserve/reserve.h common/reserve/reserve_priv.h common/reserve/reserve.c common/reserve/reserve_file.c \
+	common/reserve/locks.c common/reserve/table.c common/reserve/drain.c common/reserve/real_paths.c \
+	common/reserve/held_files.c common/reserve/held_names.c common/reserve/held_pages.c \
 	common/disk/bounded_read.h common/disk/bounded_read.c \
 	common/disk/disk_wait.h common/disk/disk_wait.c \
 	common/disk/file_map.h common/disk/file_map.c common/disk/residency.h common/disk/residency.c \
@@ -102,7 +107,7 @@ if STAND_INS
 AM_CPPFLAGS += -isystem $(top_srcdir)/tests/support/openbsd/include -DSLEEPS_TAKE_A_TICK
 common_libcommon_a_SOURCES += tests/support/openbsd/stand_ins.h tests/support/openbsd/kqueue.c tests/support/openbsd/tick.c \
 	tests/support/openbsd/pledge.c tests/support/openbsd/unveil.c tests/support/openbsd/sandbox.c tests/support/openbsd/shm.c \
-	tests/support/openbsd/sysctl.c
+	tests/support/openbsd/sysctl.c tests/support/openbsd/rights.c
 else
 common_libcommon_a_SOURCES += common/ring/shm_linux.c
 common_libcommon_a_SOURCES += common/sandbox/sandbox_linux.c common/sandbox/sandbox_calls.h common/sandbox/sandbox_calls.c

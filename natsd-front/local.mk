@@ -4,6 +4,7 @@ noinst_LIBRARIES += natsd-front/libfront.a
 natsd_front_libfront_a_SOURCES = \
 	natsd-front/process/accept.c \
 	natsd-front/process/announce.c \
+	natsd-front/role/admission.c natsd-front/role/admission.h \
 	natsd-front/role/answered.c natsd-front/role/answered.h \
 	natsd-front/process/turns.c natsd-front/process/turns.h \
 	natsd-front/process/attach.c \
@@ -77,6 +78,8 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/leaf/accept.c \
 	natsd-front/leaf/binding.c \
 	natsd-front/leaf/interest.c \
+	natsd-front/leaf/notes.c natsd-front/leaf/notes.h \
+	natsd-front/leaf/seal.c natsd-front/leaf/seal.h \
 	natsd-front/leaf/ticket.c natsd-front/leaf/leaf_image.c natsd-front/leaf/leaf_image.h natsd-front/leaf/ticket.h \
 	natsd-front/leaf/leaf.c \
 	natsd-front/leaf/leaf.h \
@@ -112,7 +115,9 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/route/report.c \
 	natsd-front/route/route.c \
 	natsd-front/route/route.h \
+	natsd-front/route/sightings.c natsd-front/route/sightings.h \
 	natsd-front/route/target.c \
+	natsd-front/route/withdrawal.c \
 	natsd-front/route/urls.c \
 	natsd-front/event/event.c natsd-front/event/event.h \
 	natsd-front/process/front.c natsd-front/process/front.h \
@@ -142,6 +147,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/device.c natsd-front/mqtt/core/device.h \
 	natsd-front/mqtt/core/document.c natsd-front/mqtt/core/document.h \
 	natsd-front/mqtt/core/domain.c natsd-front/mqtt/core/domain.h \
+	natsd-front/mqtt/core/doubt.c natsd-front/mqtt/core/doubt.h \
 	natsd-front/mqtt/core/env.c natsd-front/mqtt/core/env.h \
 	natsd-front/mqtt/core/fetch.c natsd-front/mqtt/core/fetch.h \
 	natsd-front/mqtt/core/filter.c natsd-front/mqtt/core/filter.h \
@@ -153,10 +159,13 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/legacy.c natsd-front/mqtt/core/legacy.h \
 	natsd-front/mqtt/core/message.c natsd-front/mqtt/core/message.h \
 	natsd-front/mqtt/core/orphans.c natsd-front/mqtt/core/orphans.h \
+	natsd-front/mqtt/core/overwrite.c natsd-front/mqtt/core/overwrite.h \
 	natsd-front/mqtt/core/publish.c natsd-front/mqtt/core/publish.h \
 	natsd-front/mqtt/core/recall.c natsd-front/mqtt/core/recall.h \
 	natsd-front/mqtt/core/record.c natsd-front/mqtt/core/record.h \
 	natsd-front/mqtt/core/request.c natsd-front/mqtt/core/request.h \
+	natsd-front/mqtt/core/resend.c natsd-front/mqtt/core/resend.h \
+	natsd-front/mqtt/core/stream_api.c natsd-front/mqtt/core/stream_api.h \
 	natsd-front/mqtt/core/retained.c natsd-front/mqtt/core/retained.h \
 	natsd-front/mqtt/core/session.c natsd-front/mqtt/core/session.h \
 	natsd-front/mqtt/core/setup.c natsd-front/mqtt/core/setup.h \
@@ -171,13 +180,17 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/mqtt.c natsd-front/mqtt/mqtt.h \
 	natsd-front/mqtt/siblings.c natsd-front/mqtt/siblings.h \
 	natsd-front/mqtt/terms.c natsd-front/mqtt/terms.h \
-	natsd-front/image/image.c natsd-front/image/image.h natsd-front/image/records.h \
+	natsd-front/image/image.c natsd-front/image/image.h natsd-front/image/records.h natsd-front/image/record_list.h \
+	natsd-front/image/members.h \
 	natsd-front/conn/parser_resume.c natsd-front/conn/parser_verbs.h \
+	natsd-front/base/hold_credit.c natsd-front/base/hold_credit.h \
+	natsd-front/base/keeping.c natsd-front/base/keeping.h \
 	natsd-front/conn/conn_image.c natsd-front/conn/conn_image.h \
 	natsd-front/conn/auth_image.c natsd-front/conn/auth_image.h natsd-front/conn/auth_priv.h \
 	natsd-front/conn/audit.c natsd-front/conn/audit.h \
 	natsd-front/conn/cert_audit.c natsd-front/conn/cert_audit.h \
 	natsd-front/link/link_image.c natsd-front/link/link_image.h \
+	natsd-front/link/pause.c natsd-front/link/pause.h \
 	natsd-front/route/route_image.c natsd-front/route/route_image.h \
 	natsd-front/gateway/gateway_image.c natsd-front/gateway/gateway_image.h \
 	natsd-front/client/client_image.c natsd-front/client/client_image.h \
@@ -215,12 +228,16 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/monitor/page/page_metrics_connz.c \
 	natsd-front/monitor/page/page_metrics_natsd.c \
 	natsd-front/monitor/page/page_metrics_problems.c \
+	natsd-front/monitor/page/page_problemz.c \
 	natsd-front/monitor/page/page_raftz.c \
 	natsd-front/monitor/page/page_root.c \
 	natsd-front/monitor/page/page_routez.c \
 	natsd-front/monitor/page/page_subsz.c \
 	natsd-front/monitor/page/page_varz.c \
 	natsd-front/monitor/page/params.h natsd-front/monitor/page/params.c \
+	natsd-front/monitor/problem/problem_list.h \
+	natsd-front/monitor/problem/problem_log.h natsd-front/monitor/problem/problem_log.c \
+	natsd-front/monitor/problem/survey.h natsd-front/monitor/problem/survey.c \
 	natsd-front/monitor/press.h natsd-front/monitor/press.c \
 	natsd-front/base/msg.c natsd-front/base/msg.h natsd-front/deliver/msg_trace.c natsd-front/deliver/msg_trace.h \
 	natsd-front/deliver/reply_paths.c \
@@ -237,6 +254,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/auth/link_filter.c natsd-front/auth/link_filter.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
 	natsd-front/conn/proxy_header.c natsd-front/conn/proxy_header.h \
+	natsd-front/base/owner.c natsd-front/base/owner.h \
 	natsd-front/base/reasons.c natsd-front/base/reasons.h \
 	natsd-front/request/answer.c natsd-front/request/answer.h \
 	natsd-front/request/fill.c natsd-front/request/fill.h \

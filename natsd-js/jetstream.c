@@ -20,7 +20,7 @@
 #include "natsd-js/serve/repeats.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/markers.h"
-#include "natsd-js/stream/overflow.h"
+#include "natsd-js/stream/quotes.h"
 #include "natsd-js/stream/task.h"
 
 #define FIRST_SEGMENT_BYTES (256u << 10)
@@ -52,6 +52,7 @@ open_lane(struct jetstream *js, enum storage storage, struct disk *disk, struct 
 	o.read_cache = MIN(o.read_cache, o.id_cache / 4);
 	o.scrub_ns = 3600 * NS_PER_S;
 	o.recount_at_open = 10000;
+	o.quotes = quotes_of;
 	o.journal.commit_bytes = 128u << 20; /* an ordinary commit and the largest atomic batch, which may grow when it is decided */
 	o.journal.first_bytes = MIN(FIRST_SEGMENT_BYTES, o.journal.segment_bytes);
 	js->lanes[storage] =
@@ -106,7 +107,7 @@ open_files(struct jetstream *js, const struct jetstream_storage *storage, struct
 	o.done = *hub_bell(js->hub);
 	if (disk_space(storage->files, DISK_ROOT, &space) == 0) {
 		store_options_fit(&o, MAX(space, VOLUME_MIN));
-		o.headroom = js->standalone ? 0 : MIN(MAX(space, VOLUME_MIN) / LOG_HEADROOM_PART, LOG_HEADROOM_MAX);
+		o.headroom = js->standalone ? 0 : MIN(MAX(space, VOLUME_MIN) / LOG_HEADROOM_PART, LOG_HEADROOM_MAX) - GROUP_RESERVE_BYTES;
 	}
 	if (rc == 0)
 		rc = identity_check(storage->files, js->options, &identity, err);
@@ -151,6 +152,8 @@ jetstream_open(struct hub *hub, const struct jetstream_storage *storage, struct 
 		bounded_reads_notify(on_slow_read, js);
 		parallel_start(js);
 		repeats_load(js);
+		if (js->lanes[STORAGE_FILE] != NULL)
+			lane_use_bypass(js->lanes[STORAGE_FILE], js->lanes[STORAGE_MEMORY]);
 		read_clocks(js);
 		if (!js->standalone)
 			cluster_new(js);
@@ -181,7 +184,7 @@ jetstream_close(struct jetstream *js, bool shutdown)
 			NAME_LIST_FOREACH(s, &a->streams)
 				consumers_shut_down(s);
 	/* Unloading forgets the state for which a full disk has no room, so the output that depends on it must not leave. */
-	if (files != NULL && lane_is_exhausted(files))
+	if (files != NULL && lane_withholds(files, USE_REQUEST))
 		STEPS_UNIT(is_flushed = lane_flush_all(files));
 	if (js->cluster != NULL)
 		cluster_stop(js->cluster);
@@ -265,6 +268,8 @@ jetstream_message(struct jetstream *js, const struct hub_request *rq)
 {
 	if (js->clocks_stale)
 		read_clocks(js);
+	if (rq->msg.tail.withdraws)
+		js->front_withdraws = true;
 	request_arrived(js, rq);
 }
 
@@ -367,8 +372,6 @@ jetstream_turn(struct jetstream *js)
 	repeats_expire(js, js->now);
 	steps_begin_slice();
 	requests_resume(js);
-	overflow_turn(js);
-	markers_watch_exhaustion(js);
 	for (l = lanes; *l != NULL; l++) {
 		fire_timers(js, *l, find_expiries);
 		fire_timers(js, *l, lane_fire_timers);

@@ -59,7 +59,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/adopt.c \
 	natsd-js/cluster/awaited.c natsd-js/cluster/awaited.h \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
-	natsd-js/cluster/denials.c \
+	natsd-js/cluster/denials.c natsd-js/cluster/foreign.c \
 	natsd-js/cluster/desired.c \
 	natsd-js/cluster/handover.c \
 	natsd-js/cluster/identity.c natsd-js/cluster/identity.h \
@@ -68,11 +68,12 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/cluster/leaf_link.c \
 	natsd-js/cluster/listing.c natsd-js/cluster/listing.h \
 	natsd-js/cluster/meta.c \
+	natsd-js/cluster/orphans.c \
 	natsd-js/cluster/pass.c \
 	natsd-js/cluster/placement.c \
 	natsd-js/cluster/repair.c \
-	natsd-js/cluster/report.c \
-	natsd-js/cluster/tombstones.c \
+	natsd-js/cluster/report.c natsd-js/cluster/switched.c \
+	natsd-js/cluster/tombstones.c natsd-js/cluster/tombstones.h \
 	natsd-js/cluster/usage.c \
 	natsd-js/consumer/consumer.c natsd-js/consumer/consumer.h \
 	natsd-js/consumer/consumer_ack.c \
@@ -100,6 +101,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/core/blame.c natsd-js/core/blame.h \
 	natsd-js/core/fifo.h \
 	natsd-js/core/lane.c natsd-js/core/lane.h \
+	natsd-js/core/lane_bypass.c \
 	natsd-js/core/lane_output.c \
 	natsd-js/core/memos.c natsd-js/core/memos.h \
 	natsd-js/core/outbox.c natsd-js/core/outbox.h \
@@ -118,6 +120,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/fault_log.c natsd-js/fault_log.h \
 	natsd-js/jetstream.c natsd-js/jetstream.h \
 	natsd-js/monitor.c natsd-js/monitor.h \
+	natsd-js/trouble.c natsd-js/trouble.h \
 	natsd-js/reload.c natsd-js/reload.h \
 	natsd-js/replica/audit.c \
 	natsd-js/replica/fitness.c natsd-js/replica/fitness.h \
@@ -138,6 +141,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/migrate.c \
 	natsd-js/replica/receipts.c \
 	natsd-js/replica/reconcile.c natsd-js/replica/sync.h natsd-js/replica/sync.c \
+	natsd-js/replica/candidacy.h natsd-js/replica/candidacy.c \
 	natsd-js/replica/reconcile.h \
 	natsd-js/replica/reconcile_send.c \
 	natsd-js/replica/replica.c natsd-js/replica/replica.h \
@@ -147,9 +151,11 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/replica_keep.c \
 	natsd-js/replica/revival.c \
 	natsd-js/replica/roll_call.c \
+	natsd-js/replica/step_down.c \
 	natsd-js/replica/stream_apply.c \
 	natsd-js/replica/stream_log.c \
 	natsd-js/replica/stream_note.c \
+	natsd-js/replica/successor.c natsd-js/replica/tenure.c \
 	natsd-js/schedule/pattern.c natsd-js/schedule/pattern.h \
 	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
 	natsd-js/schedule/schedule_check.c \
@@ -179,13 +185,13 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/js_stream.c natsd-js/stream/js_stream.h \
 	natsd-js/stream/log.c natsd-js/stream/log.h \
 	natsd-js/stream/markers.c natsd-js/stream/markers.h natsd-js/stream/overflow.c natsd-js/stream/overflow.h \
-	natsd-js/stream/room.c natsd-js/stream/room.h \
 	natsd-js/stream/message.c \
 	natsd-js/stream/message_get.c natsd-js/stream/message_get.h \
 	natsd-js/stream/proposal.c natsd-js/stream/proposal.h \
 	natsd-js/stream/publish.c natsd-js/stream/publish.h \
 	natsd-js/stream/retention.c natsd-js/stream/retention.h \
 	natsd-js/stream/stream_info.c natsd-js/stream/stream_info.h \
+	natsd-js/stream/quotes.c natsd-js/stream/quotes.h \
 	natsd-js/stream/task.c natsd-js/stream/task.h natsd-js/stream/task_priv.h natsd-js/stream/task_batch.c natsd-js/stream/task_blocked.c
 
 dist_man_MANS += natsd-js/natsd-js.8

@@ -220,9 +220,10 @@ service_turn(void *ctx, struct hub *h)
 	struct service *s = ctx;
 	int sleep_ms;
 
-	(void)h;
 	if (s->jetstream == NULL)
 		return (-1);
+	if (s->jetstream->cluster != NULL && hub_shuts_down(h))
+		cluster_leave(s->jetstream->cluster);
 	sleep_ms = jetstream_turn(s->jetstream);
 	reopen_if_wanted(s);
 	return (sleep_ms);
@@ -270,8 +271,11 @@ service_owes_output(void *ctx)
 {
 	const struct jetstream *js = ((struct service *)ctx)->jetstream;
 
+	if (js != NULL && js->cluster != NULL && hub_shuts_down(js->hub))
+		return (cluster_is_leaving(js->cluster));
 	return (js != NULL && hub_restarting(js->hub) &&
-	    (holds_owe_output(js) || (js->cluster != NULL && cluster_owes_output(js->cluster))));
+	    (holds_owe_output(js) ||
+		(js->cluster != NULL && !hub_has_ended(js->hub, ROLE_RAFT) && cluster_owes_output(js->cluster))));
 }
 
 static void

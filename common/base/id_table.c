@@ -1,5 +1,6 @@
 #include "config.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/id_table_sweep.h"
@@ -230,9 +231,11 @@ grow(struct id_table *t, uint64_t id)
 		return (-1);
 	}
 	span = span_of(t, old);
+	assert(span >= (split ? 2 : 1));
 	entries = t->depth == 0 ? &t->only : t->parts + entry_of(t, id) / span * span;
 	for (size_t i = 0; i < span; i++)
 		entries[i] = i < span / 2 ? low : high;
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each half of the span holds one of the new parts */
 	for (size_t i = 0; i < slots; i++)
 		if (old->slots[i].item != NULL)
 			place(t, old->slots[i]);

@@ -58,7 +58,7 @@ frame_may(enum role from, enum role to, uint16_t type, uint32_t len, struct err 
 /* ---- the tail ---- */
 
 enum tail_tag { TAIL_INGRESS = 1, TAIL_CID = 2, TAIL_CLIENT = 3, TAIL_TO = 4, TAIL_SERIAL = 5, TAIL_ARRIVED = 6,
-	TAIL_PINGED = 7 };
+	TAIL_PINGED = 7, TAIL_WITHDRAWS = 8 };
 
 #define TAIL_HEAD 4u
 #define TAIL_INGRESS_BYTES 24u
@@ -87,7 +87,7 @@ tail_size(const struct frame_tail *tail)
 		n += TAIL_HEAD + TAIL_TIME_BYTES;
 	if (tail->pinged != 0)
 		n += TAIL_HEAD + TAIL_TIME_BYTES;
-	return (n);
+	return (n + (tail->withdraws ? TAIL_HEAD : 0));
 }
 
 static inline void
@@ -129,6 +129,8 @@ tail_encode(struct wr *out, const struct frame_tail *tail)
 		tail_field(out, TAIL_PINGED, TAIL_TIME_BYTES);
 		wr_u64(out, (uint64_t)tail->pinged);
 	}
+	if (tail->withdraws)
+		tail_field(out, TAIL_WITHDRAWS, 0);
 }
 
 static int
@@ -162,6 +164,9 @@ tail_known(struct frame_tail *tail, uint8_t tag, struct str value)
 	case TAIL_PINGED:
 		tail->pinged = (int64_t)rd_u64(&in);
 		return (tail->pinged >= 0 ? rd_end(&in) : -1);
+	case TAIL_WITHDRAWS:
+		tail->withdraws = true;
+		return (rd_end(&in));
 	default:
 		return (0); /* of a later build */
 	}

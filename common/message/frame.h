@@ -10,7 +10,7 @@
  *	| tag u8 | 0 u8 | len u16 | len bytes |
  * A tag that is not known is skipped; 0 or one that comes twice is an error.
  *	1 ingress: life u64, ring u64, position u64	2 cid: u64	3 client: text	4 to: a subject
- *	5 serial: u64
+ *	5 serial: u64	6 arrived: u64	7 pinged: u64	8 withdraws: empty
  */
 #ifndef COMMON_FRAME_H
 #define COMMON_FRAME_H
@@ -52,12 +52,13 @@ struct frame_tail {
 	bool has_cid; /* MSG: the client connection it came from, 0 for an internal one */
 	uint64_t cid;
 	struct str client; /* MSG, JetStream API requests: the client as JSON; else STR_NONE */
-	uint64_t serial;   /* PUB: see FRAME_LANES; a dry run: its token; 0: none */
+	uint64_t serial;   /* PUB: see FRAME_LANES; a dry run: its token; UNSUB: see there; 0: none */
 	struct str to;	   /* PUB: who listens here gets it, and sees the frame's subject; STR_NONE: the same */
 	int64_t arrived;   /* MSG to natsd-js in a cluster: when the front took it, monotonic ns; 0: not said */
 	/* Monotonic ns; 0: not said.  Such a MSG from a route: the other server sent it later, since it had answered a PING
 	 * of that time.  PUB: the front is to ping each route that it has not pinged since. */
 	int64_t pinged;
+	bool withdraws; /* MSG of the system account to natsd-js in a cluster: this front can withdraw subscriptions (UNSUB) */
 };
 
 struct frame_hello { /* first on every fresh ring and at the begin of every life */
@@ -76,6 +77,11 @@ struct frame_sub { /* interest in a subject, in one account */
 	struct frame_tail tail;
 };
 
+/*
+ * With a serial number, which rises, the subscription is only *withdrawn*: this server's clients and other servers no longer
+ * find it, but it takes what links still bring, until a plain UNSUB removes it or a SUB renews it.  When no route has more
+ * such messages, a HEARD with the id FRAME_HEARD_WITHDRAWN has that number, or a later one, in `change`.
+ */
 struct frame_unsub {
 	uint32_t account;
 	uint64_t sid;
@@ -140,6 +146,7 @@ enum frame_query_part {
 	QUERY_PAST_LOSSES = 1 << 8, /* among the faults, losses before a stream's first message */
 	QUERY_LATENCY = 1 << 9,	    /* "delivery_latency" in consumers that sample */
 	QUERY_DIAGNOSIS = 1 << 10,  /* "natsd" in consumers, mirrors and sources */
+	QUERY_TROUBLE = 1 << 11,    /* "trouble" (natsd-js/trouble.h) */
 	QUERY_GROUPS = 1 << 14,	    /* the names of the groups, in streams */
 	QUERY_LED = 1 << 15,	    /* only the streams that this server leads */
 	QUERY_RAFTZ = 1 << 20, /* alone, and to natsd-raft: "raftz", with `stream` naming a group */
@@ -202,6 +209,8 @@ struct frame_unwatch {
 	uint64_t id;
 	struct frame_tail tail;
 };
+
+#define FRAME_HEARD_WITHDRAWN 0u /* the id of no watch; see struct frame_unsub */
 
 struct frame_heard {
 	uint32_t account;

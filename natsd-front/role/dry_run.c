@@ -27,8 +27,14 @@ dry_run_answer(struct dry_runs *runs, struct worker *w, const struct frame_trace
 }
 
 void
+dry_runs_end(struct dry_runs *runs, struct worker *w)
+{
+	dry_run_answer(runs, w, &(struct frame_traced){ .token = runs->asked });
+}
+
+void
 dry_runs_free(struct dry_runs *runs)
 {
-	dry_run_answer(runs, NULL, &(struct frame_traced){ .token = runs->asked });
+	dry_runs_end(runs, NULL);
 	id_table_free(&runs->traces);
 }

@@ -24,6 +24,7 @@ void dry_run_ask(struct dry_runs *, struct ring_out *, const struct frame_msg *,
 /* dry_run_answer - completes that trace and all older ones.  A repeated reply is ignored. */
 void dry_run_answer(struct dry_runs *, struct worker *, const struct frame_traced *);
 
+void dry_runs_end(struct dry_runs *, struct worker *); /* the waiting traces go without their streams */
 void dry_runs_free(struct dry_runs *); /* the waiting traces are dropped */
 
 #endif

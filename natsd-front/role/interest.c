@@ -108,7 +108,7 @@ renew(struct shared *sh, struct entry *e, struct str subject, struct str queue)
 {
 	struct sub *s;
 
-	if (str_eq(sub_subject(e->sub), subject) && str_eq(sub_queue(e->sub), queue))
+	if (str_eq(sub_subject(e->sub), subject) && str_eq(sub_queue(e->sub), queue) && !(e->sub->traits & SUB_WITHDRAWN))
 		return (0);
 	s = role_sub(sh, e->key.role, e->sub->account, e->key.sid, subject, queue);
 	if (s == NULL)
@@ -162,7 +162,7 @@ interest_announce(struct interest *in, struct shared *sh)
 
 	pthread_mutex_lock(&in->lock);
 	for (size_t at = 0; (e = id_table_next(&in->entries, &at)) != NULL;)
-		ok &= e->sub->announced || sub_log_add(sh->sub_log, e->sub);
+		ok &= e->sub->announced || (e->sub->traits & SUB_WITHDRAWN) || sub_log_add(sh->sub_log, e->sub);
 	pthread_mutex_unlock(&in->lock);
 	return (ok ? 0 : -1);
 }
@@ -181,6 +181,20 @@ interest_unsub(struct interest *in, struct shared *sh, unsigned role, struct acc
 	}
 	pthread_mutex_unlock(&in->lock);
 	return (subject);
+}
+
+void
+interest_withdraw(struct interest *in, struct shared *sh, unsigned role, const struct account *a, uint64_t sid)
+{
+	struct entry *e;
+
+	pthread_mutex_lock(&in->lock);
+	if ((e = find(in, role, a->id, sid)) != NULL) {
+		sub_log_remove(sh->sub_log, e->sub);
+		e->sub->announced = false;
+		e->sub->traits |= SUB_WITHDRAWN;
+	}
+	pthread_mutex_unlock(&in->lock);
 }
 
 void

@@ -32,6 +32,8 @@ int interest_sub(struct interest *, struct shared *, unsigned role, unsigned rin
 /* interest_unsub - returns its subject, valid for the worker's turn; empty: there was none. */
 struct str interest_unsub(struct interest *, struct shared *, unsigned role, struct account *,
     uint64_t sid);
+/* interest_withdraw - other servers learn of its end, but it stays in the trie, as SUB_WITHDRAWN. */
+void interest_withdraw(struct interest *, struct shared *, unsigned role, const struct account *, uint64_t sid);
 void interest_synced(struct interest *, struct shared *, unsigned role, unsigned ring,
     uint64_t life);
 

@@ -17,6 +17,7 @@
 #include "natsd-front/deliver/fan.h"
 #include "natsd-front/deliver/own_msg.h"
 #include "natsd-front/event/client_event.h"
+#include "natsd-front/role/admission.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/deliver/msg_trace.h"
 #include "natsd-front/role/early.h"
@@ -25,9 +26,6 @@
 #include "natsd-front/role/peer_rules.h"
 #include "natsd-front/role/watch.h"
 
-#define LINK_BUFFER_BYTES ((size_t)128 << 20) /* nats-server's default for max_buffered_size */
-#define RESERVE_BYTES ((size_t)64 << 20) /* beyond that; an account gets an eighth, and shuts no other out */
-#define RECORD_OVERHEAD_BYTES 128u
 #define PEER_LIST_MAX (LINK_BUFFER_BYTES + RESERVE_BYTES + ((size_t)96 << 20)) /* and the largest message */
 #define PEER_DRAIN_FRAMES 1024		 /* of one role in one turn */
 
@@ -172,6 +170,10 @@ peer_state(struct worker *w, const struct local_peer_state *st)
 		return;
 	w->peers[i]->life = st->life;
 	w->peers[i]->state = st->state;
+	if (ctl_peer_has_ended(st->state)) {
+		dry_runs_end(&w->peers[i]->dry_runs, w);
+		w->hooks->role_ended(w, (unsigned)i);
+	}
 	if (st->state == CTL_PEER_OFF)
 		peer_remove(w, (unsigned)i);
 	peers_look(w);
@@ -221,86 +223,24 @@ peer_sent(struct worker *w, struct peer *p)
 		peers_look(w);
 }
 
-/* It must not take effect long after its client has given up, so it is not kept for an absent role. */
-static bool
-is_api_request(const struct peer *p, struct str subject)
-{
-	return (p->index != PEER_JS || reserved_js_request(subject).n != 0 || str_starts(subject, STR("$SYS.")));
-}
-
 bool
 peer_must_wait(struct worker *w, const struct sub *s, struct str subject)
 {
 	struct peer *p = w->peers[s->role];
 
 	return (!peer_ready(w, s->role) &&
-	    (p == NULL || w->early != NULL || is_api_request(p, subject) || !has_room(p)));
-}
-
-static void
-refuse_link_message(struct worker *w, struct account *a, const struct msg *m)
-{
-	struct buf body = BUF_INIT(256);
-
-	if (m->reply.n == 0 || a->id == ACCOUNT_SYSTEM || str_starts(m->reply, STR("$JS.")))
-		return;
-	if (buf_add_str(&body, STR("{\"error\":{\"code\":429,\"err_code\":10167,\"description\":"
-	    "\"too many requests\"},\"stream\":\"\",\"seq\":0}\r\n")) == 0)
-		own_msg_later(w, a, m->reply, &body);
-}
-
-static bool
-takes_room(const struct options *o, struct peer *p, const struct account *a, const struct msg *m)
-{
-	uint32_t *used = &p->reserve_used[a->id % PEER_RESERVE_SHARES];
-	size_t listed = ring_out_listed_bytes(p->to);
-	uint64_t buffer = options_budget(o, LINK_BUFFER_BYTES, 16), reserve = options_budget(o, RESERVE_BYTES, 32);
-
-	if (p->faulty || p->index != PEER_JS)
-		return (!p->faulty && listed == 0);
-	if (listed <= buffer / 2)
-		*used = 0;
-	if (listed <= buffer)
-		return (true);
-	if (listed > buffer + reserve || *used >= reserve / 8)
-		return (false);
-	*used += (uint32_t)(m->subject.n + m->body.n + RECORD_OVERHEAD_BYTES);
-	return (true);
-}
-
-/* For a role that is not ready: it is away, or its ring is nearly full. */
-static bool
-admits(struct worker *w, struct peer *p, struct account *a, const struct msg *m)
-{
-	/* natsd-js publishes, also to itself, before the supervisor has told us that it is up. */
-	bool of_client = m->origin == NULL && !(p->index == PEER_JS && m->source == MSG_FROM_JETSTREAM);
-
-	if (of_client && p->index == PEER_JS && w->early != NULL)
-		return (false); /* early.c has a copy */
-	if (of_client && p->state != CTL_PEER_UP && is_api_request(p, m->subject))
-		return (false);
-	if (takes_room(&w->settings->o, p, a, m))
-		return (true);
-	if (m->origin == NULL) {
-		w->stats.unstored++;
-		return (false);
-	}
-	w->stats.overrun++;
-	if (p->index == PEER_JS)
-		refuse_link_message(w, a, m);
-	return (false);
+	    (p == NULL || w->early != NULL || admission_is_api_request(p, subject) || !has_room(p)));
 }
 
 /* False: only the trace was to go.  A stored message does not ask for a trace again. */
 static bool
 send_trace(struct worker *w, struct peer *p, struct frame_msg *f, struct msg_trace *t)
 {
-	if (p->index == PEER_JS && !str_starts(f->subject, STR("$JS.")) &&
-	    !str_starts(f->subject, STR("$SYS."))) {
-		dry_run_ask(&p->dry_runs, p->to, f, t);
+	if (p->index == PEER_JS && !str_starts(f->subject, STR("$JS.")) && !str_starts(f->subject, STR("$SYS."))) {
+		if (!ctl_peer_has_ended(p->state))
+			dry_run_ask(&p->dry_runs, p->to, f, t);
 		peer_sent(w, p);
-		if (header_set(&p->scratch, f->headers, STR("Nats-Trace-Dest"),
-			STR("trace disabled")) == 0)
+		if (header_set(&p->scratch, f->headers, STR("Nats-Trace-Dest"), STR("trace disabled")) == 0)
 			f->headers = buf_str(&p->scratch);
 	}
 	return (!msg_trace_only(t));
@@ -329,10 +269,12 @@ peer_take_msg(struct delivery *d, struct sub *s)
 		.reply = m->reply,
 		.headers = { m->body.p, m->hdr },
 		.payload = { m->body.p + m->hdr, m->body.n - m->hdr },
-		.tail = { .has_cid = true, .arrived = is_timed ? mono_now().ns : 0 },
+		.tail = { .has_cid = true, .arrived = is_timed ? mono_now().ns : 0,
+		    .withdraws = is_timed && s->account->id == ACCOUNT_SYSTEM },
 	};
 
-	if (p == NULL || (!p->ready && !admits(w, p, s->account, m)))
+	if (p == NULL || ((sub_traits(s) & SUB_WITHDRAWN) && admission_is_of_client(p, m)) ||
+	    (!p->ready && !admission_grants(w, p, s->account, m)))
 		return (false);
 	if (s->role == PEER_RAFT && m->source == MSG_FROM_SYSTEM) /* its own broadcast */
 		return (false);
@@ -424,8 +366,7 @@ peer_ask_status(struct worker *w, unsigned index, const struct frame_status_ask 
 {
 	struct peer *p = w->peers[index];
 
-	if (p == NULL || p->faulty || (p->state != CTL_PEER_UP && p->state != CTL_PEER_STARTING) ||
-	    frame_send_status_ask(p->to, ask, NULL) != 0)
+	if (p == NULL || p->faulty || ctl_peer_has_ended(p->state) || frame_send_status_ask(p->to, ask, NULL) != 0)
 		return (false);
 	peer_sent(w, p);
 	return (true);
@@ -512,6 +453,11 @@ on_unsub(struct worker *w, struct peer *p, struct rd *in, struct err *e)
 	a = accounts_get(&w->shared->accounts, f.account);
 	if (a == NULL)
 		return (err_set(e, "UNSUB in account %u, which does not exist", f.account));
+	if (f.tail.serial != 0) {
+		interest_withdraw(w->shared->interest, w->shared, p->index, a, f.sid);
+		w->hooks->confirm_withdrawal(w, f.tail.serial);
+		return (0);
+	}
 	subject = interest_unsub(w->shared->interest, w->shared, p->index, a, f.sid);
 	if (subject.n > 0)
 		w->hooks->interest_changed(w, a, subject, false);

@@ -64,6 +64,20 @@ peer_ready(const struct worker *w, unsigned index)
 	return (w->peers[index] != NULL && w->peers[index]->ready);
 }
 
+/* peer_has_ended - it is configured, but no process of it runs or starts. */
+static inline bool
+peer_has_ended(const struct worker *w, unsigned index)
+{
+	return (w->peers[index] != NULL && ctl_peer_has_ended(w->peers[index]->state));
+}
+
+/* peer_js_has_ended_everywhere - and no link could lead to another JetStream. */
+static inline bool
+peer_js_has_ended_everywhere(const struct worker *w)
+{
+	return (peer_has_ended(w, PEER_JS) && w->shared->links == NULL);
+}
+
 static inline bool
 peers_are_up(const struct worker *w)
 {

@@ -54,7 +54,7 @@ static const struct row rows[] = {
 	RAW("DIRECT.GET.", OPEN, REQUEST_READS | REQUEST_LOCAL, get_directly),
 	ROW("INFO", NONE, SURVEY, META_LEADER, api_account_info, "account_info", NULL),
 	ROW("STREAM.CREATE.", STREAM, CHANGE, PLACING_LEADER, api_stream_create, "stream_create", NULL),
-	ROW("STREAM.UPDATE.", STREAM, CHANGE, PLACING_LEADER, api_stream_update, "stream_update", NULL),
+	ROW("STREAM.UPDATE.", STREAM, CHANGE | REQUEST_REMOVES, PLACING_LEADER, api_stream_update, "stream_update", NULL),
 	ROW("STREAM.INFO.", STREAM, INFO, ASSET_INFO, api_stream_info, "stream_info", NO_PAGE),
 	ROW("STREAM.DELETE.", STREAM, CHANGE | REQUEST_FREES, META_LEADER, api_stream_delete, "stream_delete", NULL),
 	ROW("STREAM.PURGE.", STREAM, CHANGE | REQUEST_FREES, ASSET_LEADER, api_stream_purge,
@@ -70,7 +70,7 @@ static const struct row rows[] = {
 	ROW("CONSUMER.DURABLE.CREATE.", CONSUMER, CHANGE, CONSUMER_PLACER, api_consumer_create,
 	    "consumer_create", NULL),
 	ROW("CONSUMER.INFO.", CONSUMER, INFO, ASSET_INFO, api_consumer_info, "consumer_info", NULL),
-	ROW("CONSUMER.DELETE.", CONSUMER, CHANGE, META_LEADER, api_consumer_delete, "consumer_delete", NULL),
+	ROW("CONSUMER.DELETE.", CONSUMER, CHANGE | REQUEST_REMOVES, META_LEADER, api_consumer_delete, "consumer_delete", NULL),
 	ROW("CONSUMER.PAUSE.", CONSUMER, CHANGE, META_LEADER, api_consumer_pause,
 	    "consumer_pause", "\"paused\":false,\"pause_until\":\"0001-01-01T00:00:00Z\""),
 	ROW("CONSUMER.UNPIN.", CONSUMER, CHANGE, ASSET_LEADER, api_consumer_unpin, "consumer_unpin", NULL),
@@ -82,7 +82,7 @@ static const struct row rows[] = {
 	ROW("STREAM.SNAPSHOT.", STREAM, CHANGE, ASSET_LEADER, api_stream_snapshot, "stream_snapshot", NULL),
 	ROW("STREAM.RESTORE.", STREAM, CHANGE, RESTORE_PLACER, api_stream_restore,
 	    "stream_restore", "\"deliver_subject\":\"\""),
-	ROW("ACCOUNT.PURGE.", STREAM, CHANGE | REQUEST_ACCOUNT | SYSTEM, META_LEADER, api_account_purge,
+	ROW("ACCOUNT.PURGE.", STREAM, CHANGE | REQUEST_REMOVES | REQUEST_ACCOUNT | SYSTEM, META_LEADER, api_account_purge,
 	    "account_purge", NULL),
 	ROW("CONSUMER.LEADER.STEPDOWN.", CONSUMER, MEMBERS, ASSET_LEADER, api_step_down,
 	    "consumer_leader_stepdown", NULL),
@@ -96,7 +96,7 @@ static const struct row rows[] = {
 	ROW("META.LEADER.STEPDOWN", NONE, OPERATOR, PLACING_LEADER, api_step_down, "meta_leader_stepdown", NULL),
 	ROW("META.RESCUE", NONE, OPERATOR, EVERY_SERVER, api_rescue, "meta_rescue", NULL),
 	ROW("NATSD.ORPHAN.LIST", NONE, OPERATOR, EVERY_SERVER, api_orphan_list, "natsd_orphan_list", NULL),
-	ROW("NATSD.ORPHAN.DELETE", NONE, OPERATOR, EVERY_SERVER, api_orphan_delete, "natsd_orphan_delete", NULL),
+	ROW("NATSD.ORPHAN.DELETE", NONE, OPERATOR | REQUEST_REMOVES, EVERY_SERVER, api_orphan_delete, "natsd_orphan_delete", NULL),
 	ROW("SERVER.REMOVE", NONE, OPERATOR, PLACING_LEADER, api_server_remove, "meta_server_remove", NULL),
 	ROW("SERVER.EVACUATE", NONE, OPERATOR, PLACING_LEADER, api_server_evacuate, "meta_server_evacuate", NULL),
 	ROW("ACCOUNT.STREAM.MOVE.", CONSUMER, CHANGE | ADMIN | UNKNOWN, PLACING_LEADER, api_stream_move,
@@ -147,6 +147,19 @@ names_fit(const struct row *row, struct str stream, struct str rest)
 	return (true);
 }
 
+/* The configuration of a new consumer is not read yet.  In a cluster the request to delete one changes no store. */
+static bool
+may_be_volatile(const struct request *rq, const struct row *row, struct str consumer)
+{
+	const struct js_consumer *c;
+
+	if (row->handle == api_consumer_create || (row->handle == api_consumer_delete && is_forwarded(rq)))
+		return (true);
+	if (rq->stream == NULL || (row->handle != pull && row->handle != api_consumer_info && row->handle != api_consumer_delete))
+		return (false);
+	return ((c = js_consumer_find(rq->stream, consumer)) != NULL && consumer_is_volatile(c));
+}
+
 static void
 route(struct request *rq)
 {
@@ -175,6 +188,8 @@ route(struct request *rq)
 			rq->stream = filter_tree_first(&rq->account->direct_mirrors, stream);
 		else if (row->responder == ASSET_INFO)
 			diagnosis_route(rq);
+		if (may_be_volatile(rq, row, rest))
+			rq->kind |= REQUEST_VOLATILE;
 		return;
 	}
 }

@@ -193,10 +193,8 @@ purge(struct api_call *c, const struct purge *asked)
 		return (api_refuse(c, API_STREAM_SEALED));
 	if (p.stream->config->deny_purge)
 		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "stream purge not permitted", NULL));
-	if (!filter_is_any(p.purge.what.filter) && !js_stream_takes_small_removal(p.stream))
-		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without a filter", NULL));
 	if (asked->keep > 0 && js_stream_is_busy(p.stream))
-		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "the disk is full: purge without keep", NULL));
+		return (api_fail(&c->why, API_STREAM_PURGE_FAILED, "an earlier removal waits for the disk: purge without keep", NULL));
 	if (removal_awaits_readers(c->rq))
 		return (0);
 	if (asked->seq != 1 && propose(&p, &c->why) != 0)

@@ -253,6 +253,8 @@ loaded_awaits_count(struct api_call *c, struct js_consumer *o)
 static int
 reply_consumer(struct api_call *c, struct js_consumer *o)
 {
+	if (o != NULL && !consumer_is_volatile(o))
+		lane_cancel_bypass(o->stream->lane);
 	if (o == NULL || loaded_awaits_count(c, o))
 		return (-1);
 	consumer_reply_created(c, o);

@@ -38,6 +38,14 @@ origin_of(const struct request *rq)
 	return (origin);
 }
 
+static enum allegiance
+allegiance_of(const struct request *rq)
+{
+	uint64_t origin = origin_of(rq);
+
+	return (origin == peer_of_name(STR_NONE) ? ALLEGIANCE_OURS : node_allegiance(rq->js->cluster, origin));
+}
+
 bool
 cluster_identify(struct request *rq)
 {
@@ -150,11 +158,21 @@ addressee_of(const struct request *rq, const struct replica *r)
 	return (request_may_predate(rq, took_over_at) ? FOR_EITHER : FOR_THIS_LEADER);
 }
 
+static bool
+majority_has_shut_down(const struct group *g)
+{
+	unsigned running = 0;
+
+	for (unsigned i = 0; i < g->peer_count; i++)
+		running += (g->peers[i].state & PEER_MEMBER) != 0 && !node_of(g->js->cluster, g->peers[i].id)->stopped;
+	return (running < g->status.quorum && g->peer_count >= g->status.size);
+}
+
 /* Otherwise a deposed leader could refuse a change that its successor then runs. */
 void
 cluster_confirm_refusal(struct api_call *c)
 {
-	if (c->authority == NULL || !c->authority->leading || !is_change(c->rq))
+	if (c->authority == NULL || !c->authority->leading || !is_change(c->rq) || majority_has_shut_down(c->authority))
 		return;
 	group_confirm_read(c->authority);
 	c->rq->gate = &c->authority->gate;
@@ -343,9 +361,13 @@ int
 cluster_admit(struct api_call *c, enum responder responder)
 {
 	const struct cluster *cl = c->js->cluster;
+	enum allegiance allegiance = allegiance_of(c->rq);
 
-	if (responder == SUBSCRIBER || cl->removed)
+	if (responder == SUBSCRIBER || cl->removed || allegiance == ALLEGIANCE_FOREIGN ||
+	    (cl->is_forked && responder != EVERY_SERVER))
 		return (stay_silent(c));
+	if (allegiance == ALLEGIANCE_OPEN && is_change(c->rq))
+		return (wait_a_moment(c, NULL));
 	if ((!cl->recovered && c->js->now - cl->started_at < RECOVERY_NS) || meta_is_applying(cl))
 		return (wait_a_moment(c, responsible_group(c, responder)));
 	if (responder == CONSUMER_PLACER && is_direct_consumer(c))
@@ -366,9 +388,11 @@ cluster_screen_refusal(struct api_call *c, enum responder responder)
 	const struct group *g = responsible_group(c, responder);
 	enum addressee addressee = FOR_PREDECESSOR;
 
-	if (a == NULL ? cl->leading : r != NULL && r->duty == DUTY_LEAD)
+	if (allegiance_of(c->rq) == ALLEGIANCE_FOREIGN)
+		addressee = FOR_PREDECESSOR;
+	else if (a == NULL ? cl->leading : r != NULL && r->duty == DUTY_LEAD)
 		addressee = addressee_of(c->rq, r);
-	else if (g != NULL && !cl->removed && may_lead(c->rq, g))
+	else if (g != NULL && !cl->removed && !cl->is_forked && may_lead(c->rq, g))
 		addressee = FOR_EITHER;
 	c->silent = responder == SUBSCRIBER || addressee == FOR_PREDECESSOR;
 	if (addressee == FOR_EITHER)

@@ -137,6 +137,10 @@ admit(struct publish *p, struct batch *b, uint64_t seq)
 		(void)publish_refuse(p, API_ATOMIC_PUBLISH_INCOMPLETE_BATCH);
 		return (abandon(b, "incomplete"));
 	}
+	if (lane_withholds(p->stream->lane, USE_MESSAGE)) { /* it would be staged as state, which a full disk still takes */
+		(void)publish_refuse(p, API_INSUFFICIENT_RESOURCES);
+		return (abandon(b, "incomplete"));
+	}
 	if (check_count(p, seq - eob) != 0 || (!eob && check_bytes(p, b) != 0))
 		return (abandon(b, "large"));
 	if (p->h->batch_commit.p == NULL && atomic_check_memory(p, atomic_staged_size(&p->proposed.m)) != 0)

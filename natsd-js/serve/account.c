@@ -4,6 +4,14 @@
 #include "natsd-js/serve/account.h"
 
 bool
+js_account_has_jwt(const struct js_account *a)
+{
+	struct access_jetstream limits;
+
+	return (account_table_limits(hub_accounts(a->js->hub), a->id, &limits));
+}
+
+bool
 js_account_want(struct jetstream *js, struct str name)
 {
 	const struct js_account *a = name_list_find(&js->accounts, name);

@@ -75,6 +75,9 @@ js_account_limits(const struct js_account *a, int64_t replicas)
 	return (&a->limits.tiers[a->limits.tiered ? js_account_tier(a, replicas) - 1 : 0]);
 }
 
+/* js_account_has_jwt - a JWT gives its limits, or gave them until it was deleted.  The options of natsd-js name no operator. */
+bool js_account_has_jwt(const struct js_account *);
+
 /* js_account_want - asks the front for that account's JWT.  false: it has none to ask for. */
 bool js_account_want(struct jetstream *, struct str name);
 

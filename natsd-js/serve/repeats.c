@@ -142,7 +142,7 @@ read_memo(void *arg, struct str memo)
 void
 repeats_load(struct jetstream *js)
 {
-	js->memos.disk = js->lanes[STORAGE_MEMORY]->disk;
+	js->memos = (struct memos){ .disk = js->lanes[STORAGE_MEMORY]->disk, .file = "notes" };
 	memos_load(&js->memos, read_memo, js);
 	for (unsigned i = 0; i < STORAGES; i++)
 		if (js->lanes[i] != NULL)

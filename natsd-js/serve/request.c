@@ -119,7 +119,7 @@ request_claims(struct request *rq, struct lane *lane)
 bool
 request_claims_space(struct request *rq, struct lane *lane)
 {
-	return (request_claims(rq, lane) && !request_defer(rq, store_awaits_space(lane->store) ? WAIT_ROOM : RESULT_OK));
+	return (request_claims(rq, lane) && !request_defer(rq, store_rule(lane->store, USE_MESSAGE) == SPACE_WAIT ? WAIT_ROOM : RESULT_OK));
 }
 
 /* ---- slow reads ---- */

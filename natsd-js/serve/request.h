@@ -22,11 +22,12 @@ enum request_kind {	  /* bits */
 	REQUEST_INGEST = 16, /* when parked, counts against max_buffered_msgs and _size */
 	REQUEST_LOCAL = 32,  /* touches only its stream, so it may run in a fork (dispatch/parallel.h) */
 	REQUEST_CLUSTER = 64, /* from another server: it overtakes parked requests */
-	REQUEST_FREES = 128,  /* gives disk space back, so it runs when the store is exhausted */
+	REQUEST_FREES = 128,  /* a purge or deletion of a stream: USE_REMOVAL, and it overtakes blocked tasks */
 	REQUEST_URGENT = 0x10000, /* it overtakes parked requests, and its reply waits for no disk */
 	REQUEST_MOVES = 0x20000,  /* beside REQUEST_READS: it changes no store, but a leader or the members */
 	REQUEST_LISTS = 0x40000,  /* it lists streams or consumers, and has to show each change that was answered */
-	REQUEST_REMOVES = 0x80000, /* one message; it runs when the store is exhausted, as long as the journal has room for such */
+	REQUEST_REMOVES = 0x80000, /* any other USE_REMOVAL (common/disk/space_level.h) */
+	REQUEST_VOLATILE = 0x100000, /* it concerns a volatile consumer, unless its take() calls lane_cancel_bypass */
 };
 
 /* Output that waits for a replicated log, and is dropped if this server stops leading it. */
@@ -49,6 +50,7 @@ struct request {
 	struct hub_place place;
 	struct frame_msg msg; /* borrowed */
 	int64_t waits_since;  /* for a leader or an account, which may never come; 0: it does not */
+	int64_t parked_at;    /* for the first time; 0: never */
 	uint64_t awaited;     /* the proposal that a list or a get waits for; 0: none yet */
 	bool poisoned;	      /* it has ended natsd-js before */
 	bool untimed;	      /* its natsd-front notes no arrivals, so msg.tail.arrived may be too late */

@@ -27,7 +27,7 @@ js_slice_steps(const struct options *o)
 	return (KILLPOINT_BUILD ? STEPS_SLICE / 20 : STEPS_SLICE);
 }
 
-#define LOGGED_FAULTS 4
+#define LOGGED_FAULTS 6
 struct logged_fault { /* see fault_log.h */
 	bool is_present;       /* according to the log */
 	int64_t differs_since; /* monotonic; 0: the log is right */
@@ -56,11 +56,7 @@ struct jetstream {
 	_Atomic unsigned events; /* see js_signal */
 	bool purges_literally;	 /* all servers of the cluster are known to understand LITERAL_HEADER (stream/headers.h) */
 	struct timer disk_retry; /* see disk_retry_soon */
-	struct timer exhausted_expiry; /* see markers_watch_exhaustion */
 	int64_t serves_since; /* monotonic: when this process had opened its stores */
-	struct timer room_survey; /* see stream/room.h */
-	int64_t room_surveyed_at;
-	uint64_t least_spare; /* of store_room, since a survey measured the store; 0: the next one does */
 	int64_t loaded_at;    /* monotonic: when a stream last finished loading */
 
 	struct name_list accounts;	/* struct js_account, with and without JetStream */
@@ -71,14 +67,16 @@ struct jetstream {
 	struct repeats *repeats;	/* NULL: no reply is kept */
 	struct memos memos;		/* the same, for the next natsd-js */
 	_Atomic int64_t full_advised_at; /* when a full store was last reported */
-	_Atomic bool awaits_overflow;	 /* a message does (stream/overflow.h) */
-	bool space_was_returning;	 /* when that was last decided */
+	_Atomic bool has_refused_message; /* for a full disk, in this turn */
+	_Atomic uint64_t evicted_messages; /* of all streams, below their max_bytes (stream/overflow.h) */
 
 	struct id_table endpoints, watches;
 	TAILQ_HEAD(, endpoint) endpoint_list; /* the oldest first */
 	LIST_HEAD(, watch) watch_list;	      /* the newest first */
 	struct endpoint *next_endpoint;	      /* that a new front has yet to get; NULL: it has all */
 	struct watch *next_watch;	      /* likewise */
+	uint64_t withdrawal, withdrawal_confirmed; /* the numbers of the last ones (endpoints_withdraw) */
+	bool front_withdraws;
 	uint64_t watch_count;
 	pthread_mutex_t watch_lock; /* owners begin and end watches in a fork */
 	bool announced; /* the front has the catalogue or is getting it, and is told of each change */

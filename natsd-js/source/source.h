@@ -119,6 +119,8 @@ void source_set_lag(struct source *, uint64_t messages);
 void source_set_error(struct source *, struct str json);
 void source_fail(struct source *, enum api_error, const char *text);
 enum result source_search(struct source *); /* one slice */
+struct diagnosis;
+void source_diagnose(const struct source *, struct diagnosis *);
 void source_write_diagnosis(struct json_out *, const struct source *); /* the member "natsd" */
 
 void source_on_timer(struct timer *);

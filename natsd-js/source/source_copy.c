@@ -131,9 +131,7 @@ store_copy(struct source *src, struct request *rq, const struct ack_subject *of)
 	}
 	publish_begin(&p, src->stream, src->mirror ? FROM_MIRROR : FROM_SOURCE, &m);
 	p.rq = rq;
-	if (overflow_defers(src->stream) || store_awaits_space(src->stream->lane->store))
-		r = WAIT_ROOM;
-	else
+	if (!is_unfinished(r = overflow_make_room(src->stream)))
 		r = src->stream->log->defers(&p) ? WAIT_PEER : publish_now(&p);
 	if (!request_defer(rq, r) && r != RESULT_OK)
 		track_refusal(src, of->seq, p.why.text);

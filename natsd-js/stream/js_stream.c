@@ -13,7 +13,6 @@
 #include "natsd-js/stream/advisory.h"
 #include "natsd-js/stream/message_get.h"
 #include "natsd-js/stream/retention.h"
-#include "natsd-js/stream/room.h"
 #include "natsd-js/stream/task.h"
 
 #define WAIT_ANY (WAIT_ROOM | WAIT_READ | WAIT_STREAM | WAIT_PEER)
@@ -148,7 +147,6 @@ js_stream_store_config(struct stream *stored, const struct stream_config *c, str
 static void
 recount(struct js_stream *s)
 {
-	js_stream_touch(s);
 	if (!s->lane->forked)
 		count_bytes(s, stream_bytes(s->stored));
 	else if (!s->uncounted)
@@ -157,8 +155,8 @@ recount(struct js_stream *s)
 }
 
 /* A stream that changes between two deaths is not what keeps natsd-js from working. */
-void
-js_stream_changed(struct js_stream *s)
+static void
+track_change(struct js_stream *s)
 {
 	if (s->suspect && !s->lane->forked) {
 		blame_changed(s->blame);
@@ -168,13 +166,47 @@ js_stream_changed(struct js_stream *s)
 }
 
 void
+js_stream_changed(struct js_stream *s)
+{
+	js_stream_touch(s);
+	track_change(s);
+}
+
+/* Under any other retention a consumer decides which messages stay, and that outlives the server. */
+struct stream_bypass
+js_stream_begin_bypass(struct js_stream *s)
+{
+	if (s == NULL || s->offline != NULL || s->config->retention != RETENTION_LIMITS || stream_fenced(s->stored) != NULL ||
+	    !lane_begin_bypass(s->lane, s->part))
+		return ((struct stream_bypass){ .stream = NULL });
+	return ((struct stream_bypass){ s, s->commit, s->part });
+}
+
+void
+js_stream_end_bypass(struct stream_bypass before)
+{
+	struct js_stream *s = before.stream;
+	bool passed;
+
+	if (s == NULL)
+		return;
+	STEPS_UNIT(passed = lane_end_bypass(s->lane, s->stored, s->js->now));
+	if (passed) {
+		s->commit = before.commit;
+		s->part = before.part;
+	} else {
+		js_stream_bar_bypass(s);
+	}
+}
+
+void
 js_streams_count_changed(struct jetstream *js)
 {
 	struct js_stream *s;
 
 	for (unsigned i = 0; i < CREW_MAX; i++) {
 		SLIST_FOREACH(s, &js->uncounted[i], changed)
-			js_stream_changed(s);
+			track_change(s);
 		SLIST_INIT(&js->uncounted[i]);
 	}
 }
@@ -328,7 +360,7 @@ complete_load(struct js_stream *s)
 	tasks_load(s);
 	news_load(s);
 	batches_load(s);
-	room_watch(s);
+	js_stream_touch(s);
 	recount(s);
 	if (s->retention_waited)
 		retention_review(s);
@@ -384,6 +416,7 @@ load_rest_later(struct js_stream *s, const struct consumers_loading *so_far)
 {
 	begin_loading(s);
 	s->loading->consumers = *so_far;
+	js_stream_touch(s);
 	recount(s);
 	timer_resume(&js_memory_lane(s->js)->background, &s->loading->timer, RESULT_AGAIN, s->js->now);
 }
@@ -485,7 +518,6 @@ track_catalogue(const struct js_stream *s)
 void
 js_stream_restored(struct js_stream *s)
 {
-	room_track_limit(s, 0);
 	track_catalogue(s);
 	advise_stream(s, ACTION_CREATE);
 }
@@ -520,7 +552,6 @@ js_stream_apply_create(struct proposal *p)
 	p->stream = js_stream_new(a, js_account_lane(a, p->setup.config), p->setup.stored);
 	set_config(p->stream, p->setup.config);
 	configure_store(p->stream);
-	room_track_limit(p->stream, 0);
 	track_catalogue(p->stream);
 	advise_stream(p->stream, ACTION_CREATE);
 }
@@ -540,11 +571,9 @@ js_stream_apply_update(struct proposal *p)
 {
 	struct js_stream *s = p->stream;
 	bool new_retention = s->config->retention != p->setup.config->retention;
-	uint64_t old_limit = s->limits.max_bytes;
 
 	set_config(s, p->setup.config);
 	configure_store(s);
-	room_track_limit(s, old_limit);
 	track_catalogue(s);
 	task_enforce_limits(s, NULL);
 	if (new_retention)
@@ -590,6 +619,8 @@ js_stream_flush(struct js_stream *s, struct str key, struct str value)
 	enum result r = value.n > 0 ? stream_put(s->stored, key, value, &err) :
 					    stream_unset(s->stored, key, &err);
 
+	if (r == RESULT_OK)
+		js_stream_bar_bypass(s);
 	if (r == RESULT_OK || r == RESULT_NONE)
 		return (RESULT_OK);
 	if (is_unfinished(r) || store_failure(s->lane->store) != NULL)

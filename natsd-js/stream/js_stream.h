@@ -46,6 +46,7 @@ struct js_stream {
 
 	/* Of the work in progress.  Only tasks, open batches and schedules are stored. */
 	uint64_t commit;     /* of its lane: the last one that concerns this stream */
+	uint64_t part;	     /* likewise (core/lane.h), which a bypass must not overtake */
 	struct first_stored {
 		uint64_t commit, seq;
 	} first_stored[2];   /* in the open commit and the one in flight, at their numbers modulo 2 */
@@ -62,6 +63,7 @@ struct js_stream {
 
 	/* Its log. */
 	const struct stream_log_ops *log;
+	enum result (*before_write)(struct js_stream *); /* a message, removal or update, which needs RESULT_OK; usually NULL */
 	struct replica *replica;  /* the state behind that table, if it is assigned */
 	struct gate *gate;	  /* NULL: it is not replicated */
 	uint64_t repair_from;	  /* not 0: the messages from there on are being removed, and will come back */
@@ -88,14 +90,16 @@ struct js_stream {
 	bool suspect; /* a death counts against it */
 	bool has_refused_own; /* a message of the server, which the log has said */
 	bool has_overflowed;  /* likewise: it has evicted below max_bytes (overflow.h) */
-	bool awaits_room;     /* the next survey replaces the record of its room (room.h) */
 	bool purging; /* what the store removes now is part of a purge */
 
 	struct {
 		uint64_t below;	   /* the sequence, also of one that a follower has asked for; 0: none yet */
 		uint64_t proposal; /* its number in the log */
 		uint64_t limit;	   /* the max_bytes by which a follower has judged */
+		int64_t at;	   /* when it removed some; monotonic */
+		int64_t judge_at;  /* no message causes another before */
 	} eviction; /* the last one below max_bytes (overflow.h) */
+	int64_t ids_shed_at; /* when the log last said that a full disk shortens its duplicate window; 0: never */
 
 	struct name_list batches[2]; /* batch/batch.h: the open ones of each kind */
 	size_t batch_bytes;	     /* while an atomic batch is stored: the room its rest needs */
@@ -176,13 +180,6 @@ js_stream_ready(struct js_stream *s, size_t bytes)
 	return (js_stream_is_busy(s) ? WAIT_STREAM : lane_room(s->lane, bytes));
 }
 
-/* js_stream_takes_small_removal - one that may free no block.  A replica could stop at it, ahead of the purge that makes room. */
-static inline bool
-js_stream_takes_small_removal(const struct js_stream *s)
-{
-	return (!lane_is_exhausted(s->lane) || (!stream_is_replicated(s) && store_admits_small_removal(s->lane->store)));
-}
-
 /* js_stream_resume - timer_resume() for a timer of its lane. */
 static inline void
 js_stream_resume(struct js_stream *s, struct timer *t, enum result r)
@@ -198,11 +195,30 @@ js_stream_is_stalled(const struct js_stream *s)
 	    (s->stored != NULL && stream_ids_are_stalled(s->stored, (struct mono){ s->js->now - LANE_STALLED_NS })));
 }
 
+/*
+ * js_stream_begin_bypass - before work that changes only volatile consumers, and so need not wait for the file
+ *	store.  The stream may be NULL.  js_stream_end_bypass - after that work, which must not delete the stream.
+ * js_stream_bar_bypass - no later work bypasses what is in the open commit by now.
+ */
+struct stream_bypass {
+	struct js_stream *stream; /* NULL: the work takes the usual way */
+	uint64_t commit, part;
+};
+struct stream_bypass js_stream_begin_bypass(struct js_stream *);
+void js_stream_end_bypass(struct stream_bypass);
+
+static inline void
+js_stream_bar_bypass(struct js_stream *s)
+{
+	s->part = s->lane->first->part;
+}
+
 /* js_stream_touch - reads of the stream wait for the open commit.
  * js_stream_changed - the same, and its bytes are counted anew. */
 static inline void
 js_stream_touch(struct js_stream *s)
 {
+	js_stream_bar_bypass(s);
 	if (s->commit == s->lane->open)
 		return;
 	s->commit = s->lane->open;

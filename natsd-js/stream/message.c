@@ -178,7 +178,7 @@ store(struct stream *stored, struct proposed_message *pm, struct err *err)
 int
 message_record(struct proposal *p, struct api_failure *why)
 {
-	struct err err = { .text = "the journal has no room" };
+	struct err err;
 	enum result r = store(p->stream->stored, p->message, &err);
 
 	if (r == RESULT_OK)

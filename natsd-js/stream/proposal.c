@@ -27,6 +27,19 @@ track_change(const struct proposal *p)
 	js_stream_changed(p->stream);
 }
 
+static int
+prepare_write(struct proposal *p, struct api_failure *why)
+{
+	enum result result;
+
+	if (p->stream == NULL || p->stream->before_write == NULL ||
+	    (p->kind != PROPOSE_MESSAGE && p->kind != PROPOSE_REMOVE && p->kind != PROPOSE_PURGE && p->kind != PROPOSE_STREAM_UPDATE) ||
+	    (result = p->stream->before_write(p->stream)) == RESULT_OK)
+		return (0);
+	p->result = result;
+	return (api_fail(why, API_STREAM_STORE_FAILED, "the journal has no room", NULL));
+}
+
 int
 propose(struct proposal *p, struct api_failure *why)
 {
@@ -35,7 +48,7 @@ propose(struct proposal *p, struct api_failure *why)
 	if (!p->committed && p->stream != NULL && stream_is_replicated(p->stream) &&
 	    (p->kind == PROPOSE_MESSAGE || p->kind == PROPOSE_REMOVE || p->kind == PROPOSE_PURGE))
 		return (p->stream->log->propose(p, why));
-	if (steps[p->kind].record(p, why) != 0)
+	if (prepare_write(p, why) != 0 || steps[p->kind].record(p, why) != 0)
 		return (-1);
 	if (p->consumer != NULL)
 		p->consumer->log->record(p->consumer, &(struct consumer_event){ EVENT_PROPOSAL, .proposal = p });

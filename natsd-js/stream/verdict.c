@@ -33,13 +33,11 @@ struct verdict
 verdict_on_writing(const struct js_stream *s)
 {
 	const char *fenced = s->lane->failure != NULL ? s->lane->failure : stream_fenced(s->stored);
-	bool exhausted = lane_is_exhausted(s->lane);
 	struct verdict v = verdict_of(fenced != NULL ? FITNESS_FENCED : FITNESS_FIT, fenced);
 
-	if (fenced == NULL && (exhausted ||
-	    (s->lane->index == STORAGE_FILE && store_is_full(s->lane->store) && !store_awaits_space(s->lane->store))))
+	if (fenced == NULL && s->lane->index == STORAGE_FILE && store_rule(s->lane->store, USE_MESSAGE) == SPACE_REFUSE)
 		v = verdict_of(FITNESS_FULL, "the disk is full");
-	v.records_nothing = exhausted || s->lane->failure != NULL;
+	v.records_nothing = lane_withholds(s->lane, USE_PROGRESS) || s->lane->failure != NULL;
 	return (v);
 }
 
