@@ -28,7 +28,7 @@ else
 SANITIZED_WORD = no
 endif
 HOUSE_TESTS = tests/check-configure tests/check-docs tests/check-hardening \
-	tests/check-tidy tests/check-state tests/check-options tests/check-conformance tests/check-mutants
+	tests/check-tidy tests/check-state tests/check-members tests/check-options tests/check-problems tests/check-conformance tests/check-mutants
 if !SANITIZED
 TESTS += $(HOUSE_TESTS)
 endif
@@ -48,7 +48,7 @@ EXTRA_DIST += tests/pinned
 # `check` in three parts.  `contrib/debian test` runs the first two side by side, and .ci/run the heavy rest.
 HEAVY_TESTS = tests/system/containment/waiting.py tests/system/replicated/fitness.py tests/system/replicated/currency.py \
 	tests/system/replicated/small_members.py tests/system/storage/space.py tests/system/supervisor/machines.py \
-	tests/system/replicated/scenarios.py tests/system/containment/work.py \
+	tests/system/replicated/scenarios.py tests/system/containment/work.py tests/system/replicated/forks.py \
 	tests/unit/natsd-js/test_store_model tests/unit/store_disks tests/unit/store_codings
 # .ci/run runs these only in its build with kill points.
 KILL_ONLY_TESTS = tests/system/storage/odd_volumes.py $(SYSTEM_KILL_TESTS) tests/check-pinned
@@ -77,10 +77,11 @@ KILL_TESTS = $(KILL_ONLY_TESTS) \
 	tests/system/containment/work.py tests/system/containment/crash_loops.py tests/system/jetstream/crashes.py \
 	tests/system/replicated/work.py tests/system/replicated/letters.py tests/system/replicated/lost_copies.py \
 	tests/system/supervisor/front_handover.py tests/system/supervisor/front_links.py tests/system/supervisor/front_mqtt.py \
-	tests/system/supervisor/front_parcel.py tests/system/supervisor/front_restart.py tests/system/supervisor/front_tls.py
+	tests/system/supervisor/front_parcel.py tests/system/supervisor/front_restart.py tests/system/supervisor/front_tls.py \
+	tests/system/supervisor/front_pause.py
 THREAD_TESTS = tests/unit/natsd-js/test_store_journal tests/unit/natsd-js/test_store_owners tests/unit/natsd-js/test_store_model tests/unit/natsd-js/test_store_snapshot tests/unit/common/test_ring tests/unit/common/test_inbox tests/unit/common/test_qsbr tests/unit/common/test_trie \
 	tests/unit/common/test_trie_cache tests/unit/common/test_err_log tests/unit/natsd-front/test_worker tests/unit/natsd-front/test_order tests/unit/natsd-front/test_gather tests/unit/natsd-front/test_tls \
-	tests/unit/common/test_bounded_read tests/system/jetstream/threads.py \
+	tests/unit/common/test_bounded_read tests/unit/common/test_reserve tests/system/jetstream/threads.py \
 	tests/system/core/protocol.py tests/system/core/deliver.py tests/system/core/limits.py \
 	tests/system/gateway/topologies.py tests/system/leaf/spread.py tests/system/delivery/seeds.py \
 	tests/system/leaf/workers.py tests/system/routes/workers.py tests/system/mqtt/workers.py tests/system/tls/tls.py tests/system/kills/random_kills.py
@@ -88,6 +89,20 @@ kill-programs: system-programs $(filter tests/sim/cluster/%,$(check_PROGRAMS)) \
 	$(filter $(check_PROGRAMS),$(shell grep -v '^\#' $(srcdir)/tests/pinned))
 check-kills: kill-programs
 	+$(RUN_BUILT) TESTS="$(KILL_TESTS)"
+# The long forms of these files judge times that only an idle machine keeps, so they run first, one at a time.
+IDLE_TESTS = tests/system/monitor/year.py tests/system/replicated/diagnosis.py tests/system/replicated/scenarios.py \
+	tests/system/supervisor/front_links.py tests/system/supervisor/front_load.py \
+	tests/system/supervisor/front_mqtt.py tests/system/supervisor/front_restart.py
+RUN_LONG = NATSD_LONG=1 $(RUN_BUILT) -j1 TESTS="$(filter $(IDLE_TESTS),$1)"; status=$$?; \
+	NATSD_LONG=1 $(RUN_BUILT) TESTS="$(filter-out $(IDLE_TESTS),$1)" && exit $$status
+check-long-forms: check-programs
+	+$(call RUN_LONG,$(TESTS))
+check-long-kills: kill-programs
+	+$(call RUN_LONG,$(KILL_TESTS))
+# These need the program prometheus.
+check-alerts: system-programs
+	+$(call RUN_LONG,tests/system/monitor/year.py tests/system/monitor/alerts.py)
+.PHONY: check-long-forms check-long-kills check-alerts
 # What has threads, for a build with --enable-tsan.
 check-threads: thread-programs
 	NATSD_THREADS_ONLY=1 $(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(THREAD_TESTS)"
@@ -119,7 +134,8 @@ check-workers: system-programs
 check-optimised: system-programs
 	$(QUICK_RUN) TESTS="$(QUICK_SYSTEM_TESTS) tests/check-hardening" check_PROGRAMS= check_LIBRARIES=
 # For a build with --enable-openbsd-stand-ins.
-STAND_IN_TESTS = $(QUICK_SYSTEM_TESTS) tests/system/core/rate_limits.py tests/system/supervisor/selftest.py
+STAND_IN_TESTS = $(QUICK_SYSTEM_TESTS) tests/system/core/rate_limits.py tests/system/supervisor/selftest.py \
+	tests/system/supervisor/front_load.py
 stand-in-programs: all-am tests/system/storage/natsd-js$(EXEEXT) tests/tools/failing_js$(EXEEXT)
 check-stand-ins: stand-in-programs
 	$(QUICK_RUN) TESTS="$(STAND_IN_TESTS)" check_PROGRAMS= check_LIBRARIES=

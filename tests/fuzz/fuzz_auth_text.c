@@ -97,6 +97,7 @@ names(struct str s)
 
 	if (dn != NULL) {
 		must(dn_equal_unordered(dn, &id) || !dn_equal(dn, &id));
+		must(dn_hash(dn) == dn_hash_subject(&id) || !dn_equal_unordered(dn, &id));
 		must(dn_equal_unordered(dn, &known) || !dn_equal(dn, &known));
 		dn_free(dn);
 	}
@@ -107,7 +108,7 @@ names(struct str s)
 	if (n == SIZE_MAX || s.n == 0 || memchr(s.p, '=', s.n) != NULL)
 		return;
 	own = dn_parse((struct str){ text, n });
-	must(own != NULL && dn_equal(own, &id));
+	must(own != NULL && dn_equal(own, &id) && dn_hash(own) == dn_hash_subject(&id));
 	dn_free(own);
 }
 

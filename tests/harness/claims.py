@@ -57,6 +57,12 @@ def user(of, by=None, key=USER, scoped=False, **body):
 	return token("user", key, by or of, body if scoped else {**UNLIMITED, **body})
 
 
+def credentials(jwt, key=USER):
+	"""The text of a credentials file."""
+	return (f"-----BEGIN NATS USER JWT-----\n{jwt}\n------END NATS USER JWT------\n\n"
+	        f"-----BEGIN USER NKEY SEED-----\n{key.seed}\n------END USER NKEY SEED------\n")
+
+
 def scope(key, **template):
 	return {"kind": "user_scope", "key": key.public, "role": "role", "template": {**UNLIMITED, **template}}
 

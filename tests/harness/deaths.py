@@ -15,6 +15,7 @@ from harness.processes import proc_stat, program_name
 
 SUPERVISOR = "supervisor"
 ANY_NUMBER = math.inf
+START_TIME = 19  # its place in proc_stat()
 # Causes: patterns for the start of the reason that the supervisor logs.
 KILLED = f"killed by signal {signal.SIGKILL:d} "
 ABORTED = f"killed by signal {signal.SIGABRT:d} "
@@ -54,15 +55,17 @@ class Deaths:
 
 	def __init__(self):
 		self.declared = []  # for all runs
-		self.of_run = {}  # by pid, for signals
+		self.of_run = {}  # for signals, by pid and start time: a long run uses a pid again
 		self.judged = collections.Counter()  # the lines of earlier runs
 		self.found = []  # the complaints about earlier runs
 
 	def signalled(self, pid, role, cause):
-		if earlier := self.of_run.get(pid):
+		stat = proc_stat(pid)
+		process = (pid, stat and stat[START_TIME])
+		if earlier := self.of_run.get(process):
 			earlier.cause += "|" + cause
 		else:
-			self.of_run[pid] = Excuse(role, cause)
+			self.of_run[process] = Excuse(role, cause)
 
 	def gave_up(self):
 		"""The supervisor was expected to end with status 1, perhaps because a program cannot start.  No signal is excused."""

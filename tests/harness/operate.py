@@ -26,7 +26,7 @@ def reload(server, config=None, expected="Reloaded server configuration"):
 		return re.search(r"(Reloaded|Failed to reload) server conf", text) and text.endswith("\n") and text
 	text = wait_until(logged, "the end of the reload")
 	contains(text, expected)
-	return text
+	return re.sub(r"(?m)^.*\] Problem \w+.*\n", "", text)  # the survey of problems logs at its own times
 
 
 def run(server, *args):

@@ -32,12 +32,15 @@ def server_binary():
 	                       os.path.join(build_dir(), "natsd-supervisor", "natsd-supervisor"))
 
 
+def tmpfs():
+	"""A folder where no sync waits for the other tests, or None."""
+	return TMPFS if os.access(TMPFS, os.W_OK) and shutil.disk_usage(TMPFS).free >= TMPFS_ROOM else None
+
+
 def place_for_servers():
-	"""A tmpfs, where no sync waits for the other tests.  None is the usual folder, for the tests of storage and the long form."""
+	"""None is the usual folder, for the tests of storage and the long form."""
 	about_disks = pathlib.Path(sys.argv[0]).resolve().parent.name == "storage" or os.environ.get("NATSD_LONG")
-	if about_disks or not os.access(TMPFS, os.W_OK) or shutil.disk_usage(TMPFS).free < TMPFS_ROOM:
-		return None
-	return TMPFS
+	return None if about_disks else tmpfs()
 
 
 _peers = {}

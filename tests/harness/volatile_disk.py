@@ -8,6 +8,7 @@ from pathlib import Path
 HEAD, RECORD = struct.Struct("QQ40x"), struct.Struct("IIQQ512s")
 OVERWRITTEN, EXTENDED, SYNCED = 1, 2, 3
 READS, LARGE_READS, FAULTS, OPENS, READS_WITHOUT_NOWAIT, ONLY_LARGE_READS = 2, 3, 4, 5, 6, 7
+STORE_SYNCS = 8
 CREATION_HANGS, READING_HANGS, REMOVAL_HANGS, WRITING_FAILS, INDEX_FAILS, LOADS_WAIT, READING_FAILS = 1, 2, 4, 8, 16, 32, 64
 LOG_BYTES = 1 << 31  # sparse
 
@@ -38,6 +39,7 @@ class VolatileDisk:
 		"""True: syncs hang.  One of the constants: such calls do, too, and find nothing cached.
 
 		READS includes FAULTS, with which no mapped page counts as resident.  With ONLY_LARGE_READS, syncs go on.
+		With STORE_SYNCS, those of natsd-raft do.
 		"""
 		with self.log.open("r+b") as log:
 			os.pwrite(log.fileno(), bytes([stalled]), 4)

@@ -117,6 +117,14 @@ tests/system/replicated/early_clock.so: tests/system/replicated/early_clock.c
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) -D_GNU_SOURCE -shared -fPIC -Wall \
 	    -o $@ $(srcdir)/tests/system/replicated/early_clock.c -ldl
 
+# Preloaded by supervisor/front_handover.py.
+check_DATA += tests/system/supervisor/crowded.so
+EXTRA_DIST += tests/system/supervisor/crowded.c
+CLEANFILES += tests/system/supervisor/crowded.so
+tests/system/supervisor/crowded.so: tests/system/supervisor/crowded.c
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && $(CC) -D_GNU_SOURCE -shared -fPIC -Wall \
+	    -o $@ $(srcdir)/tests/system/supervisor/crowded.c
+
 # Fetches the official clients from their registries into ./clients; without it their tests skip.
 clients:
 	NATSD_CLIENTS=cli $(srcdir)/tests/system/clients/install clients

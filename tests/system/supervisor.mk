@@ -19,12 +19,14 @@ SUPERVISOR_TESTS = \
 	tests/system/supervisor/front_links.py \
 	tests/system/supervisor/front_parcel.py \
 	tests/system/supervisor/front_leaves.py tests/system/supervisor/front_cluster.py \
-	tests/system/supervisor/front_tls.py \
+	tests/system/supervisor/front_tls.py tests/system/supervisor/front_libraries.py \
+	tests/system/supervisor/front_ageing.py tests/system/supervisor/front_pause.py \
 	tests/system/supervisor/js_setup.py \
 	tests/system/supervisor/js_restart.py \
 	tests/system/supervisor/selftest.py \
 	tests/system/supervisor/stalls.py \
 	tests/system/supervisor/upgrade.py \
+	tests/system/supervisor/waits.py \
 	tests/system/monitor/js_monitor.py \
 	tests/system/supervisor/machines.py \
 	tests/system/supervisor/life.py

@@ -15,7 +15,7 @@ tests_unit_natsd_js_test_js_core_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)
 JS_TESTS += tests/unit/natsd-js/test_js_flush
 tests_unit_natsd_js_test_js_flush_SOURCES = tests/unit/natsd-js/test_js_flush.c tests/fuzz/js/front.c tests/fuzz/js/rig.c \
 	tests/support/disk_memory.c tests/support/disk_memory_image.c
-tests_unit_natsd_js_test_js_flush_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=lane_open,--wrap=js_stream_flush,--wrap=store_is_exhausted
+tests_unit_natsd_js_test_js_flush_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=lane_open,--wrap=js_stream_flush,--wrap=store_rule
 tests_unit_natsd_js_test_js_flush_LDADD = $(JETSTREAM_LIBS) $(TEST_LIBS)
 JS_TESTS += tests/unit/natsd-js/test_containment
 tests_unit_natsd_js_test_containment_SOURCES = tests/unit/natsd-js/test_containment.c
@@ -45,6 +45,11 @@ check_PROGRAMS += tests/unit/natsd-js/test_sync
 TESTS += tests/unit/natsd-js/test_sync
 tests_unit_natsd_js_test_sync_SOURCES = tests/unit/natsd-js/test_sync.c
 tests_unit_natsd_js_test_sync_LDADD = $(JETSTREAM_LIBS) $(STORE_TEST_LIBS)
+
+check_PROGRAMS += tests/unit/natsd-js/test_candidacy
+TESTS += tests/unit/natsd-js/test_candidacy
+tests_unit_natsd_js_test_candidacy_SOURCES = tests/unit/natsd-js/test_candidacy.c
+tests_unit_natsd_js_test_candidacy_LDADD = $(JETSTREAM_LIBS) $(STORE_TEST_LIBS)
 
 check_PROGRAMS += tests/unit/natsd-js/test_replication
 TESTS += tests/unit/natsd-js/test_replication

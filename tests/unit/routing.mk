@@ -4,6 +4,7 @@ ROUTING_TESTS = \
 	tests/unit/common/test_qsbr \
 	tests/unit/common/test_trie \
 	tests/unit/common/test_trie_cache \
+	tests/unit/common/test_waiter \
 	tests/unit/common/test_wheel \
 	tests/unit/common/test_header \
 	tests/unit/common/test_transform \
@@ -19,6 +20,8 @@ tests_unit_common_test_trie_SOURCES = tests/unit/common/test_trie.c tests/unit/s
 tests_unit_common_test_trie_LDADD = $(TEST_LIBS)
 tests_unit_common_test_trie_cache_SOURCES = tests/unit/common/test_trie_cache.c tests/unit/seed.h
 tests_unit_common_test_trie_cache_LDADD = $(TEST_LIBS)
+tests_unit_common_test_waiter_SOURCES = tests/unit/common/test_waiter.c tests/unit/seed.h
+tests_unit_common_test_waiter_LDADD = $(TEST_LIBS)
 tests_unit_common_test_wheel_SOURCES = tests/unit/common/test_wheel.c tests/unit/seed.h
 tests_unit_common_test_wheel_LDADD = $(TEST_LIBS)
 tests_unit_common_test_header_SOURCES = tests/unit/common/test_header.c

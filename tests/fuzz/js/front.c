@@ -302,6 +302,7 @@ struct hub_link *hub_sibling(struct hub *h) { return (NULL); }
 int64_t hub_notice(struct hub *h) { return (0); }
 void hub_tell_impact(struct hub *h, const struct ctl_impact *m) {}
 bool hub_is_held(const struct hub_link *link) { return (false); }
+bool hub_has_ended(const struct hub *h, enum role other) { return (false); }
 bool hub_restarting(const struct hub *h) { return (false); }
 bool hub_after_fault(const struct hub *h) { return (false); }
 bool hub_adopt(struct hub *h, void (*fn)(void *), void *arg) { return (false); }

@@ -400,7 +400,9 @@ def ack(link, consumer):
 
 @kind(6, Consumer, lambda consumer: consumer.pending)
 def nak(link, consumer, seq=None):
-	seq = seq or link.rng.choice(list(consumer.pending))
+	"""A push consumer sorts its waiting redeliveries when it finds a subscriber, as after a restart.  So they rise."""
+	lowest = max(consumer.redeliveries, default=0) if consumer.push else 0
+	seq = seq or link.rng.choice([pending for pending in consumer.pending if pending >= lowest])
 	send_ack(link, consumer, seq, b"-NAK")
 	consumer.advise("MSG_NAKED", stream_seq=seq, deliveries=consumer.pending[seq].count)
 	if seq not in consumer.redeliveries:

@@ -5,6 +5,7 @@ The numbers in the names of the cases are those of the client checklist (docs: t
 """
 
 import json
+import re
 import statistics
 import time
 
@@ -94,6 +95,17 @@ def refusals(server):
 	server.wait_log(' - authentication error - Token "[REDACTED]"')
 	server.wait_log(' - authentication error - Nkey "%s"' % OTHER_KEY.public)
 	true('"pw"' not in server.settled_log() and "no\"" not in server.log(), "no password in the log")
+
+
+@test(config=ACCOUNTS, natsd_only=True)
+def failed_logins_that_the_log_leaves_out_are_counted(server):
+	def accounted_for():
+		log = server.log()
+		return log.count(" - authentication error") + sum(map(int, re.findall(r'(\d+) similar lines .*"authentication error', log)))
+	for _ in range(1200):
+		refused(server, user="nobody")
+	becomes(accounted_for, 1200)
+	true("similar lines" in server.log(), "the log has left out no line")
 
 
 @test(workers=ALL, config=ACCOUNTS)

@@ -435,12 +435,15 @@ def subscribe_all(r, rules, c):
 
 
 def check_delivery(r, users, root):
-	"""users: [(connection, rules, subscriptions)].  Plain ones are sure; of a group, one that may."""
-	sent = []
+	"""users: [(connection, rules, subscriptions)].  Plain ones are sure; of a group, one that may.
+
+	Returns how many deliveries to plain subscriptions were denied."""
+	sent, denied = [], 0
 	for i in range(80):
 		subject = r.subject(False)
 		may = [(u, sid, q) for u, (_, rules, subs) in enumerate(users) for s, q, sid in subs
 		       if heard(subject, s) and not ref_denied(rules, subject, q)]
+		denied += sum(heard(subject, s) and ref_denied(rules, subject, q) for _, rules, subs in users for s, q, _ in subs if not q)
 		groups = {q for _, _, q in may if q}
 		sent.append((subject, [(u, sid) for u, sid, q in may if not q], {q: [(u, sid) for u, sid, q2 in may if q2 == q]
 		                                                               for q in groups}))
@@ -465,6 +468,7 @@ def check_delivery(r, users, root):
 			equal(len(taken), 1, "group %s of %s: %r" % (name, subject, taken))
 			left.remove(taken[0])
 		equal(left, [], "delivered although it may not: " + subject)
+	return denied
 
 
 @test(workers=ALL, server=False)
@@ -489,8 +493,10 @@ def all_refuse(workers):
 
 @test(workers=ALL, server=False)
 def random_rules_t_perm(workers):
-	r = chance()
-	for _ in range(3):
+	"""Few rules deny what an accepted subscription matches, so it goes on until one has."""
+	r, rounds, denied = chance(), 0, 0
+	while rounds < 3 or not denied:
+		rounds += 1
 		rules = {"u%d" % i: r.rules() for i in range(10)}
 		with Server(account(rules, 'mappings { "m.>": ">" }'), workers=workers) as server:
 			root, hears = as_user(server), as_user(server)
@@ -506,7 +512,7 @@ def random_rules_t_perm(workers):
 			hears.unsub(sid)
 			hears.flush()  # with events of traces that were late
 			users = [(c, rule, subscribe_all(r, rule, c)) for c, rule in users]
-			check_delivery(r, users, root)
+			denied += check_delivery(r, users, root)
 
 
 main()

@@ -162,7 +162,9 @@ def answered(client):
 	return bool(select.select([client], [], [], 0)[0])
 
 
-FILES = 80
+def file_limit(server):
+	"""Each worker needs some descriptors of its own."""
+	return 60 + 10 * server.workers
 
 
 @test(server=False, workers=(1, 2), natsd_only=True)
@@ -170,7 +172,7 @@ def descriptors_run_out_faults_80(workers):
 	"""What is connected goes on; who comes waits, and is served when others leave; no role dies, and the log tells."""
 	server = Server(workers=workers, dev_roles=True, start=False)
 	command = server.command()
-	server.command = lambda: ["sh", "-c", 'ulimit -n %d; exec "$@"' % FILES, "sh", *command]
+	server.command = lambda: ["sh", "-c", 'ulimit -n %d; exec "$@"' % file_limit(server), "sh", *command]
 	with server:
 		server.start()
 		roles = server.roles()
@@ -185,7 +187,7 @@ def descriptors_run_out_faults_80(workers):
 
 
 def all_that_wait_are_served(server, friend):
-	waiting = [socket.create_connection(("127.0.0.1", server.port)) for _ in range(3 * FILES)]
+	waiting = [socket.create_connection(("127.0.0.1", server.port)) for _ in range(3 * file_limit(server))]
 	server.wait_log("Temporary Client Accept Error(Too many open files), sleeping")
 	served = wait_until(lambda: [s for s in waiting if answered(s)], "those for whom there is room")
 	true(len(served) < len(waiting), "all are served: nothing ran out")

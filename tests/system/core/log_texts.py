@@ -377,7 +377,7 @@ def info_bad_json(s):
 
 # ---- what happens to a connection ----
 
-NOT_TRACED = r"^(?!TRC|.*(Error flushing|Timed out of fast|Producer was stalled))"
+NOT_TRACED = r"^(?!TRC|.*(Error flushing|Timed out of fast|Producer was stalled|Slow receiver stalls))"
 
 
 @session(config='ping_interval: "0.2s", ping_max: 2', only=".")

@@ -143,12 +143,14 @@ def stopped_jetstream_never_holds_a_link():
 			link.send((burst(200) + "LMSG core 0\r\n\r\n") * 20)
 			c.msgs(20)
 			equal(dropped(server), 0)
+			server.signal(signal.SIGSTOP)  # on a busy machine its watchdog would kill natsd-js meanwhile
 			for _ in range(150):  # beyond the 136 MiB that are kept
 				link.send(f"LMSG S 1000000\r\n{'x' * 1000000}\r\n")
 			link.send("LMSG core 0\r\n\r\n")
 			c.msg()
 		finally:
 			os.kill(js, signal.SIGCONT)
+			server.signal(signal.SIGCONT)
 		server.wait_log("JetStream is not keeping up: dropped ")
 		lost = dropped(server)
 		true(6 < lost < 14, f"{lost} are dropped")

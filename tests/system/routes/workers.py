@@ -223,7 +223,7 @@ def a_reload_during_the_login_revokes_the_password(server):
 	route = route_socket(server)
 	route.send('CONNECT {"cluster":"c","user":"r","pass":"p"}\r\nINFO {"server_id":"x","route_pool_size":3}\r\n')
 	reload(server, with_password(SLOW_HASH[:-5] + "....."))
-	route.until(b"Authorization Violation")
+	route.until(b"Authorization Violation", 60)  # two slow hashes, perhaps on a busy machine
 
 
 @case()

@@ -21,6 +21,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 from harness import (Failure, Skip, add, build_dir, children, equal, gone, main,
                    proc_stat, read_text, seconds, test, true, wait_until)
 from harness.build import need_linux
+from harness.web import Web
 from harness.wire import HEADERS, QUIET, Client
 
 
@@ -192,6 +193,7 @@ def wait_listening(server):
 def threads_follow_the_affinity(server):
 	wrapped(server, "taskset", "-c", str(min(os.sched_getaffinity(0))))
 	server.wait_log("Usable processors: 1\n")
+	server.wait_log("Threads do not poll")
 	wait_listening(server)
 
 
@@ -544,6 +546,21 @@ def users_are_made_by_the_command_it_names(server):
 	server.start(wait=False)
 	true(b"INFO " in info(wait_listening(server)), "INFO")
 	equal(server.stop(), 0)
+
+
+@test(config="jetstream { store_dir: data }", workers=(1, 8), http=True, natsd_only=True)
+def a_stop_waits_for_no_program_that_has_ended(server):
+	"""A page has asked natsd-js, which ends without an answer.  The page would wait 2 s for it, and 1 s for the workers."""
+	web = Web(server)
+	server.signal_role("js", signal.SIGSTOP)
+	web.socket.sendall(b"GET /varz HTTP/1.1\r\nHost: h\r\n\r\n")
+	server.signal(signal.SIGTERM)
+	server.wait_log("Initiating JetStream Shutdown")
+	server.signal_role("js", signal.SIGKILL)
+	began = time.monotonic()
+	server.process.wait(seconds(30))
+	took = time.monotonic() - began
+	true(took < seconds(1.5), f"the stop took {took:.1f} s")
 
 
 main()

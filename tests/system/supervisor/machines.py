@@ -453,4 +453,15 @@ def lame_duck_asks_systemd_for_time(server):
 		equal(server.process.wait(seconds(20)), 0)
 
 
+@test(start=False, natsd_only=True, args=("-D",))
+def a_low_cpu_quota_forbids_polling(server):
+	"""The quota is one and a half processors, which counts as two for the number of threads."""
+	with_mounts(server, "mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir cpu; "
+	            "echo 150000 100000 >cpu.max; echo 150000 >cpu/cpu.cfs_quota_us; "
+	            "echo 100000 >cpu/cpu.cfs_period_us; cd - >/dev/null")
+	server.start()
+	server.wait_log(f"Usable processors: {min(2, len(os.sched_getaffinity(0)))}\n")
+	server.wait_log("Threads do not poll")
+
+
 main()

@@ -194,6 +194,7 @@ UNBUILT = (
 OWN = (
     ("natsd { front_threads: 2 }", None),
     ("natsd { gather: false }", None),
+    ("natsd { busy_poll: false }", None),
     ("natsd { ring_bytes: 1MiB }", None),
     ("natsd { upgrade_front: false }", None),
     ("natsd { tls_watch: true }", None),

@@ -15,7 +15,7 @@
 
 /* ---- queue groups ---- */
 
-#define MEMBERS 4
+#define QUEUE_MEMBERS 4
 #define QUEUE_MESSAGES 4000
 
 /* How many lines that begin with "MSG " stand before the PONG. */
@@ -38,11 +38,11 @@ START_TEST(test_queue_choice_is_uniform)
 {
 	unsigned workers = (unsigned)_i, i, n, all = 0;
 	struct rig r;
-	int pub, fds[MEMBERS];
+	int pub, fds[QUEUE_MEMBERS];
 
 	rig_start(&r, workers, NULL);
 	pub = rig_connect(&r, 0, QUIET);
-	for (i = 0; i < MEMBERS; i++) {
+	for (i = 0; i < QUEUE_MEMBERS; i++) {
 		fds[i] = rig_connect(&r, i % workers, QUIET);
 		rig_send(fds[i], "SUB work q 1\r\n");
 		rig_sync(fds[i]);
@@ -50,11 +50,11 @@ START_TEST(test_queue_choice_is_uniform)
 	for (i = 0; i < QUEUE_MESSAGES; i++)
 		rig_send(pub, "PUB work 0\r\n\r\n");
 	rig_sync(pub);
-	for (i = 0; i < MEMBERS; i++) {
+	for (i = 0; i < QUEUE_MEMBERS; i++) {
 		n = count_messages(fds[i]);
 		/* Six standard deviations of a fair choice. */
-		ck_assert_uint_gt(n, QUEUE_MESSAGES / MEMBERS - 165);
-		ck_assert_uint_lt(n, QUEUE_MESSAGES / MEMBERS + 165);
+		ck_assert_uint_gt(n, QUEUE_MESSAGES / QUEUE_MEMBERS - 165);
+		ck_assert_uint_lt(n, QUEUE_MESSAGES / QUEUE_MEMBERS + 165);
 		all += n;
 		close(fds[i]);
 	}
@@ -119,13 +119,13 @@ START_TEST(test_large_payloads_are_shared)
 	unsigned workers = (unsigned)_i, i, turn;
 	char *payload = malloc(LARGE);
 	struct rig r;
-	int pub, fds[MEMBERS];
+	int pub, fds[QUEUE_MEMBERS];
 
 	for (i = 0; i < LARGE; i++)
 		payload[i] = (char)(i * 31 + i / 977);
 	rig_start(&r, workers, NULL);
 	pub = rig_connect(&r, 0, QUIET);
-	for (i = 0; i < MEMBERS; i++) {
+	for (i = 0; i < QUEUE_MEMBERS; i++) {
 		fds[i] = rig_connect(&r, i % workers, i == 0 ? "{\"verbose\":false}" : QUIET);
 		rig_send(fds[i], "SUB big 1\r\n");
 		rig_sync(fds[i]);
@@ -137,7 +137,7 @@ START_TEST(test_large_payloads_are_shared)
 		expect_large(fds[0], "MSG big 1 300000\r\n", payload);
 	}
 	free(payload);
-	for (i = 0; i < MEMBERS; i++)
+	for (i = 0; i < QUEUE_MEMBERS; i++)
 		close(fds[i]);
 	close(pub);
 	rig_stop(&r);
