@@ -19,6 +19,7 @@ dist_doc_DATA = \
 	docs/performance.md \
 	docs/performance.svg \
 	docs/rate-limits.md \
+	docs/recovery.md \
 	docs/replication.md \
 	docs/routes.md \
 	docs/securing.md \
@@ -42,5 +43,4 @@ dist_internals_DATA = \
 	docs/internals/store.md \
 	docs/internals/ownership.md \
 	docs/internals/restart-front.md \
-	docs/internals/write-once.md \
 	docs/internals/supervisor.md
