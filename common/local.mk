@@ -18,7 +18,7 @@ common_libcommon_a_SOURCES = \
 	common/subject/filter.h common/subject/filter_tree.h common/subject/filter_tree.c \
 	common/base/cursor.h \
 	common/base/buf.h common/base/buf.c \
-	common/disk/disk.h common/disk/disk.c common/disk/direct.h common/disk/direct.c \
+	common/disk/disk.h common/disk/disk.c common/disk/direct_io.h common/disk/direct_io.c \
 	common/disk/disk_posix.c common/disk/disk_shm.h common/disk/disk_shm.c \
 	common/disk/space_level.h common/disk/space_level.c \
 	common/reserve/reserve.h common/reserve/reserve_priv.h common/reserve/reserve.c common/reserve/reserve_file.c \

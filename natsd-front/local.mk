@@ -104,7 +104,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/gateway/prefix_cache.c natsd-front/gateway/prefix_cache.h \
 	natsd-front/gateway/reply.c \
 	natsd-front/gateway/wanted.c \
-	natsd-front/route/announce.c \
+	natsd-front/route/announce_interest.c \
 	natsd-front/route/cluster.c \
 	natsd-front/route/cluster.h \
 	natsd-front/route/fence.c \
@@ -150,19 +150,19 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/mqtt/core/doubt.c natsd-front/mqtt/core/doubt.h \
 	natsd-front/mqtt/core/env.c natsd-front/mqtt/core/env.h \
 	natsd-front/mqtt/core/fetch.c natsd-front/mqtt/core/fetch.h \
-	natsd-front/mqtt/core/filter.c natsd-front/mqtt/core/filter.h \
+	natsd-front/mqtt/core/topic_filter.c natsd-front/mqtt/core/topic_filter.h \
 	natsd-front/mqtt/core/flapper.c natsd-front/mqtt/core/flapper.h \
 	natsd-front/mqtt/core/flight.c natsd-front/mqtt/core/flight.h \
-	natsd-front/mqtt/core/handover.c natsd-front/mqtt/core/handover.h \
+	natsd-front/mqtt/core/broker_pack.c natsd-front/mqtt/core/broker_pack.h \
 	natsd-front/mqtt/core/inherit.c natsd-front/mqtt/core/inherit.h \
-	natsd-front/mqtt/core/ledger.c natsd-front/mqtt/core/ledger.h \
+	natsd-front/mqtt/core/qos2_ledger.c natsd-front/mqtt/core/qos2_ledger.h \
 	natsd-front/mqtt/core/legacy.c natsd-front/mqtt/core/legacy.h \
 	natsd-front/mqtt/core/message.c natsd-front/mqtt/core/message.h \
-	natsd-front/mqtt/core/orphans.c natsd-front/mqtt/core/orphans.h \
+	natsd-front/mqtt/core/orphan_consumers.c natsd-front/mqtt/core/orphan_consumers.h \
 	natsd-front/mqtt/core/overwrite.c natsd-front/mqtt/core/overwrite.h \
 	natsd-front/mqtt/core/publish.c natsd-front/mqtt/core/publish.h \
 	natsd-front/mqtt/core/recall.c natsd-front/mqtt/core/recall.h \
-	natsd-front/mqtt/core/record.c natsd-front/mqtt/core/record.h \
+	natsd-front/mqtt/core/session_record.c natsd-front/mqtt/core/session_record.h \
 	natsd-front/mqtt/core/request.c natsd-front/mqtt/core/request.h \
 	natsd-front/mqtt/core/resend.c natsd-front/mqtt/core/resend.h \
 	natsd-front/mqtt/core/stream_api.c natsd-front/mqtt/core/stream_api.h \
@@ -187,7 +187,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/keeping.c natsd-front/base/keeping.h \
 	natsd-front/conn/conn_image.c natsd-front/conn/conn_image.h \
 	natsd-front/conn/auth_image.c natsd-front/conn/auth_image.h natsd-front/conn/auth_priv.h \
-	natsd-front/conn/audit.c natsd-front/conn/audit.h \
+	natsd-front/conn/login_audit.c natsd-front/conn/login_audit.h \
 	natsd-front/conn/cert_audit.c natsd-front/conn/cert_audit.h \
 	natsd-front/link/link_image.c natsd-front/link/link_image.h \
 	natsd-front/link/pause.c natsd-front/link/pause.h \
@@ -254,14 +254,14 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/auth/link_filter.c natsd-front/auth/link_filter.h \
 	natsd-front/auth/permit.c natsd-front/auth/permit.h natsd-front/auth/permit_cache.c natsd-front/auth/permit_cache.h \
 	natsd-front/conn/proxy_header.c natsd-front/conn/proxy_header.h \
-	natsd-front/base/owner.c natsd-front/base/owner.h \
+	natsd-front/base/owner_check.c natsd-front/base/owner_check.h \
 	natsd-front/base/reasons.c natsd-front/base/reasons.h \
 	natsd-front/request/answer.c natsd-front/request/answer.h \
 	natsd-front/request/fill.c natsd-front/request/fill.h \
 	natsd-front/request/options.c natsd-front/request/order.c \
 	natsd-front/request/request.c natsd-front/request/request.h \
 	natsd-front/request/service.c natsd-front/request/service.h \
-	natsd-front/request/census.c natsd-front/request/census.h \
+	natsd-front/request/server_reports.c natsd-front/request/server_reports.h \
 	natsd-front/request/surplus.c natsd-front/request/surplus.h \
 	natsd-front/request/conns_event.c natsd-front/request/conns_event.h \
 	natsd-front/import/latency_remote.c \
@@ -275,7 +275,7 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/account/rate_limit.c natsd-front/account/rate_limit.h \
 	natsd-front/worker/shared.c natsd-front/worker/shared.h \
 	natsd-front/base/reply_path.h \
-	natsd-front/base/reserve.c natsd-front/base/reserve.h \
+	natsd-front/base/fd_reserve.c natsd-front/base/fd_reserve.h \
 	natsd-front/base/seldom.h \
 	natsd-front/base/slots.c natsd-front/base/slots.h \
 	natsd-front/event/peer_event.c natsd-front/event/peer_event.h \
@@ -296,13 +296,13 @@ natsd_front_libfront_a_SOURCES = \
 	natsd-front/base/reserved.h \
 	natsd-front/client/write.c natsd-front/conn/kind.h \
 	natsd-front/loop/assembly.c natsd-front/loop/assembly.h \
-	natsd-front/loop/order.c natsd-front/loop/order.h \
+	natsd-front/loop/causal_order.c natsd-front/loop/causal_order.h \
 	natsd-front/loop/turn.c natsd-front/loop/turn.h \
 	natsd-front/account/sub.c natsd-front/account/sub.h \
 	natsd-front/conn/tally.c natsd-front/conn/tally.h \
 	natsd-front/base/text.c natsd-front/base/text.h \
 	natsd-front/tls/bio.c natsd-front/tls/bio.h \
-	natsd-front/tls/ticket.c natsd-front/tls/ticket.h \
+	natsd-front/tls/session_ticket.c natsd-front/tls/session_ticket.h \
 	natsd-front/tls/context.c natsd-front/tls/context.h \
 	natsd-front/conn/handshake.c natsd-front/conn/handshake.h \
 	natsd-front/tls/alert.c natsd-front/tls/alert.h \
@@ -371,8 +371,8 @@ natsd_front_libfront_a_SOURCES += \
 	natsd-front/resolver/install.c \
 	natsd-front/resolver/updates.c \
 	natsd-front/resolver/keeper_link.c \
-	natsd-front/resolver/link.c \
-	natsd-front/resolver/load.c \
+	natsd-front/resolver/import_link.c \
+	natsd-front/resolver/jwt_load.c \
 	natsd-front/resolver/protocol.c \
 	natsd-front/resolver/resolver.c natsd-front/resolver/resolver.h \
 	natsd-front/resolver/resolver_priv.h \

@@ -7,7 +7,7 @@
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/core/fifo.h"
 #include "natsd-js/stream/proposal.h"
 

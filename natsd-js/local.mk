@@ -28,17 +28,17 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/admin/meta_consumer.c \
 	natsd-js/admin/meta_list.c \
 	natsd-js/admin/meta_stream.c \
-	natsd-js/admin/route.c \
+	natsd-js/admin/api_routing.c \
 	natsd-js/archive/blocks.c natsd-js/archive/blocks.h \
 	natsd-js/archive/decrypt.c natsd-js/archive/decrypt.h \
 	natsd-js/archive/highway.c natsd-js/archive/highway.h \
-	natsd-js/archive/loader.c natsd-js/archive/loader.h \
+	natsd-js/archive/stream_loader.c natsd-js/archive/stream_loader.h \
 	natsd-js/archive/natsarc.c natsd-js/archive/natsarc.h \
 	natsd-js/archive/saved_consumer.c natsd-js/archive/saved_consumer.h \
 	natsd-js/archive/saved_progress.c natsd-js/archive/saved_progress.h \
 	natsd-js/archive/saved_state.c \
 	natsd-js/archive/tar.c natsd-js/archive/tar.h \
-	natsd-js/archive/unpack.c natsd-js/archive/unpack.h \
+	natsd-js/archive/unpack_backup.c natsd-js/archive/unpack_backup.h \
 	natsd-js/backup/consumers.c natsd-js/backup/consumers.h \
 	natsd-js/backup/receive.c \
 	natsd-js/backup/send.c \
@@ -54,16 +54,16 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/catalog/location.c natsd-js/catalog/location.h \
 	natsd-js/catalog/nodes.c natsd-js/catalog/nodes.h \
 	natsd-js/catalog/support.c natsd-js/catalog/support.h \
-	natsd-js/catalog/tally.c natsd-js/catalog/tally.h \
+	natsd-js/catalog/assignment_tally.c natsd-js/catalog/assignment_tally.h \
 	natsd-js/catalog/visit.c natsd-js/catalog/visit.h \
 	natsd-js/cluster/adopt.c \
 	natsd-js/cluster/awaited.c natsd-js/cluster/awaited.h \
 	natsd-js/cluster/cluster.c natsd-js/cluster/cluster.h \
 	natsd-js/cluster/denials.c natsd-js/cluster/foreign.c \
 	natsd-js/cluster/desired.c \
-	natsd-js/cluster/handover.c \
-	natsd-js/cluster/identity.c natsd-js/cluster/identity.h \
-	natsd-js/cluster/host.c natsd-js/cluster/host.h \
+	natsd-js/cluster/restart_state.c \
+	natsd-js/cluster/member_identity.c natsd-js/cluster/member_identity.h \
+	natsd-js/cluster/hosting.c natsd-js/cluster/hosting.h \
 	natsd-js/cluster/leader.c natsd-js/cluster/leader.h \
 	natsd-js/cluster/leaf_link.c \
 	natsd-js/cluster/listing.c natsd-js/cluster/listing.h \
@@ -94,7 +94,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/consumer/consumer_subject.c \
 	natsd-js/consumer/consumer_timer.c \
 	natsd-js/consumer/deliveries.c natsd-js/consumer/deliveries.h \
-	natsd-js/consumer/log.c natsd-js/consumer/log.h \
+	natsd-js/consumer/progress_log.c natsd-js/consumer/progress_log.h \
 	natsd-js/consumer/order_keys.c natsd-js/consumer/order_keys.h \
 	natsd-js/consumer/progress.c natsd-js/consumer/progress.h \
 	natsd-js/consumer/progress_check.c \
@@ -110,8 +110,8 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/dispatch/failover.c natsd-js/dispatch/failover.h \
 	natsd-js/dispatch/parallel.c natsd-js/dispatch/parallel.h \
 	natsd-js/dispatch/parking.c \
-	natsd-js/dispatch/share.h natsd-js/dispatch/share.c \
-	natsd-js/group/call.c natsd-js/group/call.h \
+	natsd-js/dispatch/commit_share.h natsd-js/dispatch/commit_share.c \
+	natsd-js/group/server_call.c natsd-js/group/server_call.h \
 	natsd-js/group/group.c natsd-js/group/group.h \
 	natsd-js/group/group_lead.c \
 	natsd-js/group/op.c natsd-js/group/op.h \
@@ -122,14 +122,14 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/monitor.c natsd-js/monitor.h \
 	natsd-js/trouble.c natsd-js/trouble.h \
 	natsd-js/reload.c natsd-js/reload.h \
-	natsd-js/replica/audit.c \
+	natsd-js/replica/copy_audit.c \
 	natsd-js/replica/fitness.c natsd-js/replica/fitness.h \
 	natsd-js/replica/loss_match.c natsd-js/replica/loss_match.h \
 	natsd-js/replica/refetch.c \
 	natsd-js/replica/replica_check.c \
 	natsd-js/replica/catchup_receive.c \
 	natsd-js/replica/catchup_send.c \
-	natsd-js/replica/census.c \
+	natsd-js/replica/consumer_sets.c \
 	natsd-js/replica/consumer_founding.c \
 	natsd-js/replica/consumer_log.c \
 	natsd-js/replica/consumer_saving.c \
@@ -149,21 +149,21 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/replica/replica_diagnosis.c \
 	natsd-js/replica/replica_info.c \
 	natsd-js/replica/replica_keep.c \
-	natsd-js/replica/revival.c \
+	natsd-js/replica/log_revival.c \
 	natsd-js/replica/roll_call.c \
 	natsd-js/replica/step_down.c \
 	natsd-js/replica/stream_apply.c \
 	natsd-js/replica/stream_log.c \
 	natsd-js/replica/stream_note.c \
 	natsd-js/replica/successor.c natsd-js/replica/tenure.c \
-	natsd-js/schedule/pattern.c natsd-js/schedule/pattern.h \
+	natsd-js/schedule/schedule_pattern.c natsd-js/schedule/schedule_pattern.h \
 	natsd-js/schedule/schedule.c natsd-js/schedule/schedule.h \
 	natsd-js/schedule/schedule_check.c \
 	natsd-js/serve/account.c natsd-js/serve/account.h \
 	natsd-js/serve/api_call.c natsd-js/serve/api_call.h \
 	natsd-js/serve/endpoint.c natsd-js/serve/endpoint.h \
 	natsd-js/serve/names.c natsd-js/serve/names.h \
-	natsd-js/serve/queue.c natsd-js/serve/queue.h \
+	natsd-js/serve/request_queue.c natsd-js/serve/request_queue.h \
 	natsd-js/serve/repeats.c natsd-js/serve/repeats.h \
 	natsd-js/serve/request.c natsd-js/serve/request.h \
 	natsd-js/serve/state.h \
@@ -183,7 +183,7 @@ natsd_js_libjetstream_a_SOURCES = \
 	natsd-js/stream/hold.c natsd-js/stream/hold.h \
 	natsd-js/stream/ingest.c \
 	natsd-js/stream/js_stream.c natsd-js/stream/js_stream.h \
-	natsd-js/stream/log.c natsd-js/stream/log.h \
+	natsd-js/stream/change_log.c natsd-js/stream/change_log.h \
 	natsd-js/stream/markers.c natsd-js/stream/markers.h natsd-js/stream/overflow.c natsd-js/stream/overflow.h \
 	natsd-js/stream/message.c \
 	natsd-js/stream/message_get.c natsd-js/stream/message_get.h \

@@ -202,7 +202,7 @@ set_request(struct transfer *t, const struct lookup_msg *rq)
 	    (rq->data.n == 0 || set_post(t, rq->data)));
 }
 
-/* A name that fails for both kinds of address may resolve for one; see host.c. */
+/* A name that fails for both kinds of address may resolve for one; see host_name.c. */
 static CURLcode
 perform(struct transfer *t)
 {

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "common/ring/doorbell.h"
-#include "natsd-lookup/host.h"
+#include "natsd-lookup/host_name.h"
 #include "natsd-lookup/http.h"
 #include "natsd-lookup/jobs.h"
 

@@ -1,7 +1,7 @@
 natsdexec_PROGRAMS += natsd-lookup/natsd-lookup
 natsd_lookup_natsd_lookup_SOURCES = natsd-lookup/main.c \
 	natsd-lookup/control.h natsd-lookup/control.c \
-	natsd-lookup/host.h natsd-lookup/host.c \
+	natsd-lookup/host_name.h natsd-lookup/host_name.c \
 	natsd-lookup/http.h natsd-lookup/http.c \
 	natsd-lookup/https.h natsd-lookup/https.c \
 	natsd-lookup/jobs.h natsd-lookup/jobs.c \

@@ -16,7 +16,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/disk/direct.h"
+#include "common/disk/direct_io.h"
 #include "common/disk/disk.h"
 #include "common/disk/disk_wait.h"
 

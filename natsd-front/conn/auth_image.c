@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/keyed_hash.h"
-#include "natsd-front/conn/audit.h"
+#include "natsd-front/conn/login_audit.h"
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/conn/auth_priv.h"
 #include "natsd-front/conn/conn.h"

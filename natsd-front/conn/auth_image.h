@@ -1,6 +1,6 @@
 /*
  * auth_image - a login in an image.  It holds the credentials and no permission, and the next front finds the user again.
- * Hashes and signatures would take too long for that moment, so they are left to the audit (audit.h).
+ * Hashes and signatures would take too long for that moment, so they are left to the audit (login_audit.h).
  */
 #ifndef FRONT_CONN_AUTH_IMAGE_H
 #define FRONT_CONN_AUTH_IMAGE_H

@@ -1,4 +1,4 @@
-/* auth_priv - shared by auth.c, auth_image.c and audit.c, nobody else. */
+/* auth_priv - shared by auth.c, auth_image.c and login_audit.c, nobody else. */
 #ifndef FRONT_CONN_AUTH_PRIV_H
 #define FRONT_CONN_AUTH_PRIV_H
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "natsd-front/conn/audit.h"
+#include "natsd-front/conn/login_audit.h"
 #include "natsd-front/conn/conn_image.h"
 #include "natsd-front/conn/handshake.h"
 

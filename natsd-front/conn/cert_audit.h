@@ -1,5 +1,5 @@
 /*
- * cert_audit - the audit's proof for the client certificate of an inherited connection (audit.h): the checks of a
+ * cert_audit - the audit's proof for the client certificate of an inherited connection (login_audit.h): the checks of a
  * handshake, except that the client signs nothing and that dates do not count.  A helper verifies the chain, and with
  * ocsp_peer the main thread then looks for a revocation.
  */

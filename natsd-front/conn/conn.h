@@ -45,7 +45,7 @@ enum conn_pause {
 	CONN_PAUSE_STALL = 4, /* it published to a slow receiver (deliver/stall.h) */
 	CONN_PAUSE_AUTH = 8,
 	CONN_PAUSE_MARK = 16, /* its PONG waits for other workers (confirm.h) */
-	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/order.h) */
+	CONN_PAUSE_ORDER = 32, /* older messages of another worker come first (loop/causal_order.h) */
 	CONN_PAUSE_SESSION = 64, /* it moves to another worker or front; MQTT waits for JetStream, a link for other connections */
 	CONN_PAUSE_RATE = 128, /* it is over a rate limit (throttle.h) */
 };

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "natsd-front/conn/audit.h"
+#include "natsd-front/conn/login_audit.h"
 #include "natsd-front/conn/auth_image.h"
 #include "natsd-front/conn/conn_input.h"
 #include "natsd-front/conn/conn_s2.h"

@@ -3,7 +3,7 @@
  *
  * Any thread writes such a message with server_info(), which leaves the number open.  The message
  * gets its number together with its place in one queue, and is compressed afterwards, outside the
- * lock.  ROUTE_WORKER publishes the queue, and treats it like other input (loop/order.h): it notes
+ * lock.  ROUTE_WORKER publishes the queue, and treats it like other input (loop/causal_order.h): it notes
  * what is there, catches up with the other workers, and then publishes what it has noted.
  */
 #ifndef FRONT_DELIVER_SEQUENCER_H

@@ -9,7 +9,7 @@
  * The end that accepted is the hub and the other the spoke, unless the remote says `hub: true`.
  * Only an established connection carries interest and messages.
  *
- * Each structure has a part for each owner (base/owner.h).  Its other members are atomic, or set when it is made.
+ * Each structure has a part for each owner (base/owner_check.h).  Its other members are atomic, or set when it is made.
  */
 #ifndef FRONT_LEAF_LEAF_H
 #define FRONT_LEAF_LEAF_H

@@ -12,7 +12,7 @@
 
 #include "common/base/id_table.h"
 #include "common/text/server_url.h"
-#include "natsd-front/base/owner.h"
+#include "natsd-front/base/owner_check.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/net/lookup_link.h"
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "natsd-front/auth/permit_cache.h"
-#include "natsd-front/conn/audit.h"
+#include "natsd-front/conn/login_audit.h"
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/conn/conn_ws.h"
 #include "natsd-front/conn/pending_links.h"
@@ -24,12 +24,12 @@
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/links.h"
 #include "natsd-front/loop/assembly.h"
-#include "natsd-front/loop/order.h"
+#include "natsd-front/loop/causal_order.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/monitor/problem/problem_log.h"
 #include "natsd-front/monitor/closed.h"
 #include "natsd-front/monitor/snapshot.h"
-#include "natsd-front/request/census.h"
+#include "natsd-front/request/server_reports.h"
 #include "natsd-front/request/request.h"
 #include "natsd-front/role/interest.h"
 #include "natsd-front/role/early.h"

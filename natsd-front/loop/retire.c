@@ -12,7 +12,7 @@
 #include "natsd-front/conn/conn_tls.h"
 #include "natsd-front/link/link.h"
 #include "natsd-front/link/pause.h"
-#include "natsd-front/loop/order.h"
+#include "natsd-front/loop/causal_order.h"
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/mqtt/broker_image.h"
 #include "natsd-front/mqtt/mqtt.h"

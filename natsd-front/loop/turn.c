@@ -4,7 +4,7 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#include "natsd-front/base/owner.h"
+#include "natsd-front/base/owner_check.h"
 #include "natsd-front/conn/move.h"
 #include "natsd-front/deliver/reply_paths.h"
 #include "natsd-front/deliver/sequencer.h"
@@ -15,7 +15,7 @@
 #include "natsd-front/conn/conn.h"
 #include "natsd-front/deliver/deliver.h"
 #include "natsd-front/loop/gather.h"
-#include "natsd-front/loop/order.h"
+#include "natsd-front/loop/causal_order.h"
 #include "natsd-front/loop/retire.h"
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/worker/helpers.h"

@@ -4,7 +4,7 @@
  * A turn of a worker:
  *
  *	turn_enter	online; rings awake; what other workers and main said; what roles said
- *	conn_on_event	per ready socket: read once; catch up with the other workers (order.h);
+ *	conn_on_event	per ready socket: read once; catch up with the other workers (causal_order.h);
  *			parse, route, deliver
  *	turn_leave	timers; connections that may go on; publish rings; write to sockets; close;
  *			snapshots; quiescent

@@ -29,7 +29,7 @@
 #include "natsd-front/tls/tls.h"
 #include "natsd-front/conn/auth_jwt.h"
 #include "natsd-front/link/interest_set.h"
-#include "natsd-front/request/census.h"
+#include "natsd-front/request/server_reports.h"
 
 #define STOP_LINGER_MS 100 /* for the output of connections that are closed at the end */
 

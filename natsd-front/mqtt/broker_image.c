@@ -3,7 +3,7 @@
 #include "natsd-front/mqtt/broker_image.h"
 
 #include "natsd-front/mqtt/agent.h"
-#include "natsd-front/mqtt/core/handover.h"
+#include "natsd-front/mqtt/core/broker_pack.h"
 #include "natsd-front/mqtt/core/inherit.h"
 #include "natsd-front/mqtt/mqtt.h"
 #include "natsd-front/mqtt/siblings.h"

@@ -13,7 +13,7 @@ struct worker;
 
 /*
  * The old front, in this order:
- * mqtt_probe, mqtt_is_stalled - for the count; see core/handover.h.
+ * mqtt_probe, mqtt_is_stalled - for the count; see core/broker_pack.h.
  * mqtt_retire - no packet of a device is acted on any more.
  * mqtt_is_settled - all logins and requests that were under way have ended.
  * mqtt_close_unsettled - acts on the replies that have come, closes the devices that an image cannot hold, and

@@ -19,7 +19,7 @@
 #include "natsd-front/event/slow_event.h"
 #include "natsd-front/mqtt/agent.h"
 #include "natsd-front/mqtt/core/device.h"
-#include "natsd-front/mqtt/core/handover.h"
+#include "natsd-front/mqtt/core/broker_pack.h"
 #include "natsd-front/mqtt/core/inherit.h"
 #include "natsd-front/mqtt/siblings.h"
 #include "natsd-front/mqtt/terms.h"

@@ -12,7 +12,7 @@
 
 #include "common/base/log.h"
 #include "natsd-front/base/peer_uid.h"
-#include "natsd-front/base/reserve.h"
+#include "natsd-front/base/fd_reserve.h"
 #include "natsd-front/client/client.h"
 #include "natsd-front/conn/move.h"
 #include "natsd-front/leaf/leaves.h"

@@ -27,7 +27,7 @@
 #include "natsd-front/request/request.h"
 #include "natsd-front/resolver/resolver.h"
 #include "natsd-front/account/sub_log.h"
-#include "natsd-front/request/census.h"
+#include "natsd-front/request/server_reports.h"
 #include "natsd-front/request/conns_event.h"
 
 #define SYNCED_WAIT_MS 250 /* clients are let in by then, whoever is not ready */

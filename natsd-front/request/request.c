@@ -19,7 +19,7 @@
 #include "natsd-front/account/settings.h"
 #include "natsd-front/request/callout.h"
 #include "natsd-front/request/claims.h"
-#include "natsd-front/request/census.h"
+#include "natsd-front/request/server_reports.h"
 
 #define SUBJECT_MAX 256 /* of the table, with an id in it */
 #define BODY_MAX 65536u	/* bytes, with headers: HELPER_PAGES_MAX of them may wait */

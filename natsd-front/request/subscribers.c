@@ -12,7 +12,7 @@
 #include "natsd-front/event/event.h"
 #include "natsd-front/monitor/page/page.h"
 #include "natsd-front/monitor/press.h"
-#include "natsd-front/request/census.h"
+#include "natsd-front/request/server_reports.h"
 #include "natsd-front/request/fill.h"
 #include "natsd-front/request/service.h"
 #include "natsd-front/request/subscribers.h"

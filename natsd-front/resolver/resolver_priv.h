@@ -2,9 +2,9 @@
  * resolver_priv - shared by the files of resolver/.
  *
  *	resolver.c	start, reload, timers, and the list of entries with work under way
- *	load.c		finding an account's JWT
+ *	jwt_load.c		finding an account's JWT
  *	install.c	putting it into effect on the workers and in natsd-js
- *	link.c		its imports
+ *	import_link.c		its imports
  *	store.c		the stored JWTs and deletions
  *	updates.c	updated JWTs that outlive the process without a directory
  *	resolver_image.c	the JWTs in service, for the next front
@@ -105,7 +105,7 @@ entry_claimed(const struct entry *e)
 	return (e == NULL || e->account == NULL ? NULL : e->account->claimed);
 }
 
-/* load.c */
+/* jwt_load.c */
 struct entry *load_want(struct resolver *, struct str name); /* NULL as for entry_get */
 void load_step(struct entry *);
 void load_bootstrap(struct entry *); /* if it is the system account, and has no JWT */
@@ -118,7 +118,7 @@ int install(struct entry *, struct claimed *, struct err *); /* takes the refere
 void install_stored(struct entry *);			     /* logs a failure */
 void uninstall(struct entry *);
 
-/* link.c */
+/* import_link.c */
 void link_claims_changed(struct entry *);
 void link_again(struct entry *);
 void link_step(struct entry *);

@@ -7,7 +7,7 @@
  *
  * ROUTE_WORKER greets every route and keeps the members and targets, so functions run there unless they say otherwise.
  * Once registered, a route may move to another worker, which then has its connection; the two leave each other post.
- * Each structure has a part for each owner (base/owner.h).  Its other members are atomic, or set when it is made.
+ * Each structure has a part for each owner (base/owner_check.h).  Its other members are atomic, or set when it is made.
  */
 #ifndef FRONT_ROUTE_ROUTE_H
 #define FRONT_ROUTE_ROUTE_H
@@ -321,7 +321,7 @@ void route_on_info(struct server_link *, const struct link_info *);
 void route_check_login(struct route *); /* again */
 enum keeping route_keeping(const struct conn *);
 
-/* ---- announce.c ---- */
+/* ---- announce_interest.c ---- */
 
 /* Any worker. */
 bool route_shows_origin(const struct route *, struct str leaf_cluster);

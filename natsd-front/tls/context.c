@@ -17,7 +17,7 @@
 #include "natsd-front/tls/dial_staple.h"
 #include "natsd-front/tls/key.h"
 #include "natsd-front/tls/library.h"
-#include "natsd-front/tls/ticket.h"
+#include "natsd-front/tls/session_ticket.h"
 #include "natsd-front/tls/why.h"
 #include "natsd-front/tls/tls.h"
 

@@ -17,7 +17,7 @@
 #include "common/base/cursor.h"
 #include "common/tls/chain.h"
 #include "natsd-front/tls/peer.h"
-#include "natsd-front/tls/ticket.h"
+#include "natsd-front/tls/session_ticket.h"
 
 #define SUBJECT_MAX 8192u
 #define CHAIN_MAX 16

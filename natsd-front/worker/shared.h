@@ -89,7 +89,7 @@ struct shared {
 	_Atomic uint64_t pinned_account_fails;
 	_Atomic uint64_t requests_begun, requests_ended; /* that the server answers itself; a hand-over waits for them */
 	_Atomic uint32_t moves_begun, moves_ended; /* of connections between workers (conn/move.h) */
-	_Atomic unsigned auditors; /* workers that have an audit (conn/audit.h) */
+	_Atomic unsigned auditors; /* workers that have an audit (conn/login_audit.h) */
 	atomic_bool halting;	   /* the workers have been sent LOCAL_HALT */
 	uint64_t token_base;	   /* of STATUS_ASK: above those of earlier fronts, whose answers may still be in a ring */
 	struct ocsp_cache_stats ocsp_cache;
@@ -100,7 +100,7 @@ struct shared {
 	struct tls_rate tls_rate; /* of handshakes with clients */
 	_Atomic uint32_t unpinned; /* connections closed in the reload under way, for their pins */
 	_Atomic int64_t seldom_logged_ns[SHARED_SELDOM]; /* by text and account: conn_log_seldom */
-	_Atomic uint64_t stamps; /* the last one drawn (loop/order.h); far from the fields read often */
+	_Atomic uint64_t stamps; /* the last one drawn (loop/causal_order.h); far from the fields read often */
 };
 
 /* shared_new - with accounts $G and $SYS.  NULL: no memory. */

@@ -138,12 +138,12 @@ struct worker {
 	struct ring_out *to_role[PEER_COUNT]; /* owned by peers[] */
 	struct peer *peers[PEER_COUNT];	/* NULL: that role does not run */
 	struct ring **inbound;		/* [nworkers]: links[].from, for ring_merge() */
-	uint64_t stamp;			/* of the records it writes (loop/order.h) */
+	uint64_t stamp;			/* of the records it writes (loop/causal_order.h) */
 	struct ring *awaited;		/* input waits for a promised record there; NULL: none */
 
 	struct mqtt_host *mqtt;		/* mqtt/mqtt.h; NULL: the server has no MQTT */
 	struct early *early;		/* role/early.h */
-	struct audit *audit;		/* conn/audit.h; NULL: none is under way */
+	struct audit *audit;		/* conn/login_audit.h; NULL: none is under way */
 	struct reply_paths *reply_paths; /* deliver/reply_paths.h; NULL: none */
 	struct slots conns, subs;
 	struct slots server_conns; /* of conn_adopt_server() */

@@ -2,7 +2,7 @@
  * admin - the requests under $JS.API.
  *
  *	api.c		the table of requests; their checks, counting and audit events
- *	route.c		which server of a cluster answers
+ *	api_routing.c		which server of a cluster answers
  *	api_*.c		the handlers (serve/api_call.h), which decide through directory.h
  *	loaded.c	the directory of a single server; meta*.c: that of the meta leader
  */
@@ -19,7 +19,7 @@ extern const struct api_service api_service;
 
 int api_check_call(struct api_call *); /* its API level and its account */
 
-/* ---- route.c ---- */
+/* ---- api_routing.c ---- */
 
 enum responder {
 	SUBSCRIBER, /* the stream or consumer subscribes to it by itself */

@@ -6,7 +6,7 @@
 
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/api/api_fields.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/consumer/consumer.h"
 

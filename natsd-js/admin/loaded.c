@@ -8,7 +8,7 @@
 #include "natsd-js/admin/admin.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/catalog/support.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/stream_info.h"
 #include "natsd-js/stream/task.h"

@@ -16,7 +16,7 @@
 #define NATSD_JS_ARCHIVE_BLOCKS_H
 
 #include "natsd-js/archive/highway.h"
-#include "natsd-js/archive/loader.h"
+#include "natsd-js/archive/stream_loader.h"
 #include "natsd-js/store/base/seqset.h"
 
 #define BLOCKS_FILE_MAX ((size_t)256 << 20) /* of a block or of the index */

@@ -9,7 +9,7 @@
 #ifndef NATSD_JS_ARCHIVE_NATSARC_H
 #define NATSD_JS_ARCHIVE_NATSARC_H
 
-#include "natsd-js/archive/loader.h"
+#include "natsd-js/archive/stream_loader.h"
 
 #define NATSARC_MAGIC STR("NATSARC1")
 #define NATSARC_STATE STR("state.json")

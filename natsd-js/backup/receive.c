@@ -9,7 +9,7 @@
 
 #include "common/json/json_in.h"
 #include "common/json/pick.h"
-#include "natsd-js/archive/unpack.h"
+#include "natsd-js/archive/unpack_backup.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/stream/account_limits.h"

@@ -2,7 +2,7 @@
  * catalog - what this server knows of the cluster, as data: its streams and consumers ("assets") with their
  * assignments.  It is kept in memory, and rebuilt from the meta log at each start.
  *
- *	assignment.h	one assignment; tally.h: sums and indexes over all
+ *	assignment.h	one assignment; assignment_tally.h: sums and indexes over all
  *	location.h	where the consumers of a stream are
  *	visit.h		work on all consumers of a stream
  *	nodes.h		the servers
@@ -13,9 +13,9 @@
 #define NATSD_JS_CATALOG_CATALOG_H
 
 #include "natsd-js/catalog/assignment.h"
-#include "natsd-js/catalog/tally.h"
+#include "natsd-js/catalog/assignment_tally.h"
 #include "natsd-js/catalog/visit.h"
-#include "natsd-js/group/call.h"
+#include "natsd-js/group/server_call.h"
 #include "natsd-js/group/group.h"
 #include "natsd-js/group/op.h"
 
@@ -32,7 +32,7 @@ struct catalog { /* the assets of one account */
 	bool changed;		 /* its account has: all its assets have to be unsettled ... */
 	struct name_walk *unsettling; /* ... as far as this walk has come */
 	SLIST_ENTRY(catalog) link;
-	/* Kept by tally.h. */
+	/* Kept by assignment_tally.h. */
 	struct tally tallies[1 + JS_REPLICAS_MAX];
 	struct filter_tree subjects;
 	struct filter_tree subjectless; /* the other streams, by their names */
@@ -55,7 +55,7 @@ struct asset {
 	struct name_list listed; /* those that are applied, but the direct ones */
 	uint64_t listed_after;	 /* number of this meta leader's last proposal for one of them */
 	uint32_t applied_consumers;
-	uint32_t public_consumers;  /* kept by tally.h: all but those of mirrors and sources ... */
+	uint32_t public_consumers;  /* kept by assignment_tally.h: all but those of mirrors and sources ... */
 	struct filter_tree filters; /* ... and, in a work queue, their filters */
 	struct id_table hosted;	    /* likewise: the tallies of all its consumers, by server */
 	uint32_t extended_consumers; /* likewise: those with a setting that consumer_natsd_only() names */

@@ -7,7 +7,7 @@
 #include "common/s2/s2.h"
 #include "natsd-js/backup/transfer.h"
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
 
 #define REGISTER_STEPS 100u

@@ -5,7 +5,7 @@
 
 #include "common/disk/bounded_read.h"
 #include "natsd-js/cluster/awaited.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
 

@@ -4,12 +4,12 @@
  * All servers are in the meta group, whose log assigns each stream and consumer to some of them.
  *
  *	request --> every server --> the meta leader checks, places and proposes     (leader.h)
- *	commit  --> every server applies (meta.c) --> its hosts follow (host.h, ../replica/)
+ *	commit  --> every server applies (meta.c) --> its hosts follow (hosting.h, ../replica/)
  *		--> the asset's leader answers
  *
  *	cluster.c	start and end
  *	listing.h	reads the meta group's snapshot
- *	handover.c	what the next natsd-js has to know
+ *	restart_state.c	what the next natsd-js has to know
  *	usage.c		what an account uses over all servers
  *	report.c	monitoring and health
  *	switched.c	records that a successor of a nats-server has its streams
@@ -142,7 +142,7 @@ void meta_propose(struct cluster *, enum op, const struct assignment *); /* conf
 bool meta_is_leaderless(const struct cluster *);
 bool meta_is_applying(const struct cluster *); /* an item in slices: nothing is hosted or answered */
 
-/* ---- handover.c ---- */
+/* ---- restart_state.c ---- */
 
 void handover_load(struct cluster *);
 void handover_save(struct cluster *, bool stops);

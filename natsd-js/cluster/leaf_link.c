@@ -2,7 +2,7 @@
 #include "config.h"
 
 #include "natsd-js/cluster/cluster.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/consumer/consumer.h"
 #include "natsd-js/replica/replica.h"
 

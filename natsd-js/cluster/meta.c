@@ -1,5 +1,5 @@
 /*
- * The state machine of the meta group.  It changes only the catalogue; host.c follows that.
+ * The state machine of the meta group.  It changes only the catalogue; hosting.c follows that.
  */
 #include "config.h"
 
@@ -10,8 +10,8 @@
 #include "common/s2/s2.h"
 #include "natsd-js/catalog/answer.h"
 #include "natsd-js/cluster/awaited.h"
-#include "natsd-js/cluster/host.h"
-#include "natsd-js/cluster/identity.h"
+#include "natsd-js/cluster/hosting.h"
+#include "natsd-js/cluster/member_identity.h"
 #include "natsd-js/cluster/leader.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/serve/repeats.h"

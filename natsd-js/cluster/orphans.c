@@ -4,7 +4,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
 
 #define INQUIRIES 2u		   /* that stay without an answer before a copy is called an orphan */

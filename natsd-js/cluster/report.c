@@ -3,7 +3,7 @@
  */
 #include "config.h"
 
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
 
 #define NEW_GRACE_NS (5 * NS_PER_S)

@@ -6,7 +6,7 @@
 
 #include "common/disk/disk_wait.h"
 #include "common/disk/foreign_store.h"
-#include "natsd-js/cluster/host.h"
+#include "natsd-js/cluster/hosting.h"
 #include "natsd-js/replica/replica.h"
 
 /* /healthz overlooks a stream that is not served here because it is new or unsupported, and one that is being restored. */

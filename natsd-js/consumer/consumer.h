@@ -14,7 +14,7 @@
  *	consumer_subject.c	its subscriptions and reply subjects
  *	consumer_keep.c		its state in the store
  *	consumer_info.c		its JSON; consumer_diagnosis.c: why it delivers nothing
- *	progress.h		the rules of its positions; log.h: where they are logged
+ *	progress.h		the rules of its positions; progress_log.h: where they are logged
  *
  * Times are nanoseconds of the monotonic clock unless they say "wall".
  */
@@ -24,7 +24,7 @@
 #include "common/base/histogram.h"
 #include "common/base/sort.h"
 #include "natsd-js/api/ack_subject.h"
-#include "natsd-js/consumer/log.h"
+#include "natsd-js/consumer/progress_log.h"
 #include "natsd-js/stream/proposal.h"
 
 struct publish;

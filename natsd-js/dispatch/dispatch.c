@@ -4,7 +4,7 @@
 #include "natsd-js/dispatch/dispatch.h"
 #include "natsd-js/dispatch/failover.h"
 #include "natsd-js/dispatch/parallel.h"
-#include "natsd-js/dispatch/share.h"
+#include "natsd-js/dispatch/commit_share.h"
 #include "natsd-js/replica/replica.h"
 #include "natsd-js/stream/hold.h"
 #include "natsd-js/stream/markers.h"

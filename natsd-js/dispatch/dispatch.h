@@ -4,7 +4,7 @@
  *	dispatch.c	routes a request by its subscription, and runs it
  *	parking.c	parks those that cannot run yet, and resumes them
  *	failover.h	finds those that another server may have served
- *	share.h		holds back the publishes of a busy account
+ *	commit_share.h		holds back the publishes of a busy account
  *	parallel.h	runs those of different owners side by side
  */
 #ifndef NATSD_JS_DISPATCH_DISPATCH_H

@@ -2,7 +2,7 @@
  * failover - the rules for requests that cross a change of leader, or a restart of natsd-js, in a cluster.
  *
  * While natsd-js is away or behind, the front keeps its subscriptions, and so a copy of each request that a new leader
- * serves.  Such a copy is *stale*, and must not run when this server leads again.  admin/route.c applies that rule to
+ * serves.  Such a copy is *stale*, and must not run when this server leads again.  admin/api_routing.c applies that rule to
  * the API.  None of these functions is for a single server.
  */
 #ifndef NATSD_JS_DISPATCH_FAILOVER_H

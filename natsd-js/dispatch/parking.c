@@ -9,7 +9,7 @@
 #include "common/hub/spill.h"
 #include "common/message/ctl.h"
 #include "natsd-js/dispatch/dispatch.h"
-#include "natsd-js/serve/queue.h"
+#include "natsd-js/serve/request_queue.h"
 #include "natsd-js/stream/advisory.h"
 
 #define BUFFERED_DEFAULT ((uint64_t)128 << 20) /* nats-server's max_buffered_size */

@@ -23,13 +23,13 @@
  *	sync.h			the stages in which a copy becomes equal to its leader's
  *	catchup_receive.c	messages that the log no longer has; catchup_send.c: the leader's end
  *	reconcile.h		what a copy that has fetched messages still needs to equal the others
- *	audit.c			compares digests with the leader
+ *	copy_audit.c			compares digests with the leader
  *	fitness.h		whether the copy can do its job; refetch.c: its repair
  *	replica_check.c		its invariants
  *	letters.h		dead letters, from a consumer's leader to that of their target
- *	revival.c		a memory stream whose members have all lost its log
+ *	log_revival.c		a memory stream whose members have all lost its log
  *	roll_call.c		which members answer now
- *	census.c		whether they know consumers that this server does not
+ *	consumer_sets.c		whether they know consumers that this server does not
  *	migrate.c		walks the group to the members that the meta leader wants
  */
 #ifndef NATSD_JS_REPLICA_REPLICA_H
@@ -416,7 +416,7 @@ void catchup_take_request(struct request *, void *replica);
 void catchup_stop_sending(struct replica *);
 uint64_t catchup_lag(const struct replica *, uint64_t peer); /* messages still to be sent */
 
-/* ---- audit.c ---- */
+/* ---- copy_audit.c ---- */
 
 void audit_tend(struct replica *);
 /* audit_ask - for a digest; it ends the body.  The part of the replies is `last`. */
@@ -445,13 +445,13 @@ void refetch_adopt(const struct asset *);
 
 void replica_check(const struct replica *); /* builds with kill points check more */
 
-/* ---- census.c, for the replica of a stream ---- */
+/* ---- consumer_sets.c, for the replica of a stream ---- */
 
 bool census_knows_consumers(const struct replica *); /* no other member has confirmed one that is unknown here */
 uint64_t census_last_assigned(const struct replica *);
 void census_tend(struct replica *, bool repeat); /* repeat: even if the members have agreed in this term */
 
-/* ---- revival.c ---- */
+/* ---- log_revival.c ---- */
 
 enum result revival_advance(struct replica *);		  /* before an elected replica serves */
 uint64_t revival_last_used(const struct replica *stream); /* by its messages or consumers; 0 unless it has lost its log */

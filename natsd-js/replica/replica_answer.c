@@ -48,7 +48,7 @@ announce(const struct replica *r)
 /*
  * The leader of an interest stream drops what no consumer that it knows wants, so it must know this one
  * before a client does.  So must the members that could lead next, unless they know that they are behind.
- * A majority must in any case, since those can vouch for a later leader (census.c).
+ * A majority must in any case, since those can vouch for a later leader (consumer_sets.c).
  * The reply counts from this server's copy, so that must have the removals which a new filter has caused.
  */
 static bool

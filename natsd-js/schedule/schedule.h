@@ -7,7 +7,7 @@
 #ifndef NATSD_JS_SCHEDULE_SCHEDULE_H
 #define NATSD_JS_SCHEDULE_SCHEDULE_H
 
-#include "natsd-js/schedule/pattern.h"
+#include "natsd-js/schedule/schedule_pattern.h"
 #include "natsd-js/stream/publish.h"
 
 /* schedule_check - the scheduling headers of a message (schedule_check.c).  0; -1: p->why. */

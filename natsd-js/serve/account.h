@@ -42,7 +42,7 @@ struct js_account {
 	/* Commits of the file lane: the last to change one of its streams, and which of them exist. */
 	_Atomic uint64_t commit;
 	uint64_t catalogue_commit;
-	struct { /* dispatch/share.h */
+	struct { /* dispatch/commit_share.h */
 		uint64_t commit, bytes;
 		int64_t began, heavy_until;
 	} share;

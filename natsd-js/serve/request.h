@@ -68,7 +68,7 @@ struct request {
 	struct lane *lane;
 	const char *refusal; /* why the lane does not take it; NULL */
 	struct gate *gate;   /* of its replies; may be NULL */
-	bool crowds; /* a publish of a busy account beside a quiet one (dispatch/share.h) */
+	bool crowds; /* a publish of a busy account beside a quiet one (dispatch/commit_share.h) */
 	enum result result; /* RESULT_OK, or unfinished: the request is *deferred* */
 	bool adopted; /* its take() has left the reply and lane_finish() to somebody else */
 };

@@ -44,7 +44,7 @@ struct jetstream {
 	bool standalone;	       /* it is a single server; else the next three are set */
 	struct cluster *cluster;       /* catalog/catalog.h */
 	struct groups *groups;	       /* group/group.h */
-	struct calls *calls;	       /* group/call.h */
+	struct calls *calls;	       /* group/server_call.h */
 	const struct api_service *api; /* serve/api_call.h */
 	struct parallel *parallel;     /* NULL: one thread owns all streams */
 	uint64_t forks;		       /* how often the owners ran side by side */
@@ -94,7 +94,7 @@ struct jetstream {
 	uint64_t stale;			/* dropped, because another server may have served them */
 	uint64_t refused;		/* because their queue was full */
 	int64_t refusal_logged_at;
-	struct { /* the last account that has published little (dispatch/share.h) */
+	struct { /* the last account that has published little (dispatch/commit_share.h) */
 		uint32_t account;
 		int64_t until, other_until; /* of that account, and of the one before */
 	} light;

@@ -5,8 +5,8 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/open.c natsd-js/store/owners.c natsd-js/store/owners.h \
 	natsd-js/store/restore.h natsd-js/store/snapshot.h natsd-js/store/store.c \
 	natsd-js/store/store.h natsd-js/store/turn.c \
-	natsd-js/store/base/discard.c \
-	natsd-js/store/base/discard.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \
+	natsd-js/store/base/deferred_free.c \
+	natsd-js/store/base/deferred_free.h natsd-js/store/subject/pattern.c natsd-js/store/subject/pattern.h \
 	natsd-js/store/base/record.c natsd-js/store/base/record.h natsd-js/store/base/seqset.c \
 	natsd-js/store/base/seqset.h \
 	natsd-js/store/core/directory.h \
@@ -41,7 +41,7 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/subject/sums_prune.c natsd-js/store/subject/sums_prune.h \
 	natsd-js/store/subject/sums_scan.c natsd-js/store/subject/sums_scan.h \
 	natsd-js/store/subject/sums_priv.h natsd-js/store/subject/sums_write.c \
-	natsd-js/store/find/census.c natsd-js/store/find/census.h natsd-js/store/find/digest.c \
+	natsd-js/store/find/subject_census.c natsd-js/store/find/subject_census.h natsd-js/store/find/digest.c \
 	natsd-js/store/find/filter.c natsd-js/store/find/filter.h natsd-js/store/find/find.c \
 	natsd-js/store/find/find.h natsd-js/store/find/find_count.c natsd-js/store/find/find_lasts.c \
 	natsd-js/store/find/find_list.c natsd-js/store/find/find_next.c natsd-js/store/find/find_page.c \
@@ -58,16 +58,16 @@ natsd_js_store_libstore_a_SOURCES = \
 	natsd-js/store/change/residue.c natsd-js/store/change/residue.h \
 	natsd-js/store/change/small.c natsd-js/store/change/small.h \
 	natsd-js/store/reclaim/compaction.c natsd-js/store/reclaim/reclaim.h natsd-js/store/reclaim/rekey.c natsd-js/store/reclaim/rewrite.c \
-	natsd-js/store/reclaim/scrub.c natsd-js/store/reclaim/heap.c natsd-js/store/reclaim/footprint.c \
+	natsd-js/store/reclaim/scrub.c natsd-js/store/reclaim/malloc_trim.c natsd-js/store/reclaim/footprint.c \
 	natsd-js/store/checkpoint/cut_store.c \
 	natsd-js/store/checkpoint/probe.c \
 	natsd-js/store/checkpoint/catalogue.c natsd-js/store/checkpoint/checkpoint.c natsd-js/store/checkpoint/checkpoint.h \
 	natsd-js/store/checkpoint/cut.c \
 	natsd-js/store/checkpoint/job.c natsd-js/store/checkpoint/job.h \
-	natsd-js/store/checkpoint/job_stream.c natsd-js/store/checkpoint/keep_file.c natsd-js/store/checkpoint/reserve.c \
+	natsd-js/store/checkpoint/job_stream.c natsd-js/store/checkpoint/keep_file.c natsd-js/store/checkpoint/reserve_job.c \
 	natsd-js/store/checkpoint/state_file.c natsd-js/store/checkpoint/submit.c \
 	natsd-js/store/recovery/catalogue_load.c natsd-js/store/recovery/keys.c \
-	natsd-js/store/recovery/format.c natsd-js/store/recovery/revival.c \
+	natsd-js/store/recovery/format.c natsd-js/store/recovery/offline_probe.c \
 	natsd-js/store/recovery/payloads.c \
 	natsd-js/store/recovery/recover.c natsd-js/store/recovery/recovery.h natsd-js/store/recovery/streams.c \
 	natsd-js/store/transfer/restore.c natsd-js/store/transfer/snapshot.c

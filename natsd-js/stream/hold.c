@@ -1,7 +1,7 @@
 #include "config.h"
 
 #include "natsd-js/consumer/consumer.h"
-#include "natsd-js/serve/queue.h"
+#include "natsd-js/serve/request_queue.h"
 #include "natsd-js/stream/hold.h"
 
 #define SERIES_NS (40 * NS_PER_MS)	     /* of holds in a row, after which there is a ... */

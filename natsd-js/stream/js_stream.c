@@ -7,7 +7,7 @@
 #include "natsd-js/api/stored_feature.h"
 #include "natsd-js/batch/batch.h"
 #include "natsd-js/schedule/schedule.h"
-#include "natsd-js/serve/queue.h"
+#include "natsd-js/serve/request_queue.h"
 #include "natsd-js/source/source.h"
 #include "natsd-js/stream/account_limits.h"
 #include "natsd-js/stream/advisory.h"

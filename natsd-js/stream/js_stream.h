@@ -7,7 +7,7 @@
 
 #include "common/subject/transform.h"
 #include "natsd-js/serve/api_call.h"
-#include "natsd-js/stream/log.h"
+#include "natsd-js/stream/change_log.h"
 
 /* For the log. */
 #define STREAM_FMT "'%s > %s'"

@@ -7,7 +7,7 @@
 
 #include "common/conf/conf.h"
 #include "common/disk/foreign_store.h"
-#include "natsd-js/tool/import.h"
+#include "natsd-js/tool/import_store.h"
 
 struct search {
 	const struct import_process *process;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "natsd-js/tool/import.h"
+#include "natsd-js/tool/import_store.h"
 
 #define FILE_NAMED(pattern) { pattern, NULL, false }
 #define END FILE_NAMED(NULL)

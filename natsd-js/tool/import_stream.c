@@ -13,7 +13,7 @@
 #include "natsd-js/api/api_level.h"
 #include "natsd-js/archive/blocks.h"
 #include "natsd-js/archive/decrypt.h"
-#include "natsd-js/tool/import.h"
+#include "natsd-js/tool/import_store.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 #define OWNER_MAX (3 * NAME_MAX + 16)

@@ -13,7 +13,7 @@
 
 #include "common/base/path.h"
 #include "common/disk/store_home.h"
-#include "natsd-js/tool/import.h"
+#include "natsd-js/tool/import_store.h"
 
 #define COMMAND_MAX 16384u
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/kinfo_openbsd.h"
-#include "natsd-js/tool/import.h"
+#include "natsd-js/tool/import_store.h"
 
 #define COMMAND_MAX 16384u
 

@@ -27,7 +27,7 @@
 #include "common/base/version.h"
 #include "common/crypto/library.h"
 #include "common/disk/store_home.h"
-#include "natsd-js/tool/import.h"
+#include "natsd-js/tool/import_store.h"
 
 struct tool {
 	struct store *store;

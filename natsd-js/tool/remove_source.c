@@ -17,7 +17,7 @@
 
 #include "common/disk/store_home.h"
 #include "common/options/options.h"
-#include "natsd-js/tool/import.h"
+#include "natsd-js/tool/import_store.h"
 
 #define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 #define BEGUN_NAME FOREIGN_ORIGIN_NAME ".removing"

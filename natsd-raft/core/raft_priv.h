@@ -46,7 +46,7 @@ void host_send_synced(struct raft *, struct str subject, struct str reply, struc
 struct str host_subject(const struct raft *, enum wire_channel, uint64_t token,
     char to[WIRE_SUBJECT_MAX]);
 
-/* remote.c */
+/* pulse.c */
 struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
 void remote_release(struct raft_host *, struct raft_remote *);
 bool remote_is_up(const struct raft_peer *); /* it is natsd, and its pulse arrives */
@@ -133,11 +133,11 @@ void leader_ack(struct raft *, uint64_t token, const struct raft_message *);
 void leader_forwarded(struct raft *, enum wire_channel, const struct raft_message *);
 enum raft_support leader_weight(const struct raft *, const struct raft_peer *);
 
-/* transfer.c */
+/* lead_transfer.c */
 void transfer_continue(struct raft *);
 void transfer_received(struct raft *, const struct wire_append *);
 
-/* confirm.c */
+/* confirm_lead.c */
 void confirm_doubt(struct raft *, struct raft_peer *);
 void confirm_flush(struct raft *);
 

@@ -102,7 +102,7 @@ void groups_apply_mode(const struct groups *, struct group *);
 /* command.c */
 void group_free(struct group *);
 
-/* report.c */
+/* report_frames.c */
 void report_ready(struct groups *);
 int report_frame(struct groups *, struct frame_group);
 void report_election(struct groups *, struct group *); /* before the new leader's first message */

@@ -12,7 +12,7 @@
 #include "tests/support/disk_memory.h"
 #include "natsd-js/archive/blocks.h"
 #include "natsd-js/archive/decrypt.h"
-#include "natsd-js/archive/unpack.h"
+#include "natsd-js/archive/unpack_backup.h"
 #include "tests/fuzz/fuzz.h"
 
 #define PIECE 700u

@@ -20,7 +20,7 @@
 #include "natsd-front/loop/turn.h"
 #include "natsd-front/loop/unpack.h"
 #include "natsd-front/mqtt/mqtt.h"
-#include "natsd-front/request/census.h"
+#include "natsd-front/request/server_reports.h"
 #include "natsd-front/route/cluster.h"
 #include "natsd-front/worker/helpers.h"
 #include "tests/fuzz/fuzz.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/mono.h"
-#include "natsd-js/schedule/pattern.h"
+#include "natsd-js/schedule/schedule_pattern.h"
 #include "natsd-js/stream/headers.h"
 #include "tests/fuzz/fuzz.h"
 

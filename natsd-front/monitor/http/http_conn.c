@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "natsd-front/base/reserve.h"
+#include "natsd-front/base/fd_reserve.h"
 #include "natsd-front/monitor/http/http_chunks.h"
 #include "natsd-front/monitor/http/http_conn.h"
 #include "natsd-front/monitor/http/http_tls.h"

@@ -2,7 +2,7 @@
  * backlog - the retained messages that a session is owed.
  *
  * A part is owed a range of sequences in $MQTT_rmsgs.  It ends at the last match at the time of the
- * SUBSCRIBE: later ones arrive live.  Above QoS 0 the backlog is session state (record.h).
+ * SUBSCRIBE: later ones arrive live.  Above QoS 0 the backlog is session state (session_record.h).
  *
  * Live messages are held back while it is fetched.  If one of them set a retained message, that is
  * left out, since it would overtake the older ones.

@@ -13,7 +13,7 @@
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/env.h"
 #include "natsd-front/mqtt/core/flight.h"
-#include "natsd-front/mqtt/core/ledger.h"
+#include "natsd-front/mqtt/core/qos2_ledger.h"
 #include "natsd-front/mqtt/core/message.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/retained.h"

@@ -8,7 +8,7 @@
 #include "natsd-front/mqtt/core/backlog.h"
 #include "natsd-front/mqtt/core/device.h"
 #include "natsd-front/mqtt/core/domain.h"
-#include "natsd-front/mqtt/core/filter.h"
+#include "natsd-front/mqtt/core/topic_filter.h"
 #include "natsd-front/mqtt/core/flight.h"
 #include "natsd-front/mqtt/core/session.h"
 #include "natsd-front/mqtt/core/streams.h"

@@ -1,5 +1,5 @@
 /*
- * inherit - builds a broker's state from the records of handover.h, which are hostile input.
+ * inherit - builds a broker's state from the records of broker_pack.h, which are hostile input.
  *
  * Sessions come first, and each device then claims its own.  One that nobody claims has lost its device, so its
  * Will is due.  Nothing is written or published before mqtt_broker_continue().

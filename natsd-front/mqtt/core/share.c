@@ -16,7 +16,7 @@
 
 #define QUEUE_MAX (MQTT_NAME_MAX + 1 + NAME_HASH_CHARS)
 #define MEMBER_MAX (MQTT_SESSIONS_PREFIX_MAX + MQTT_NAME_MAX + NAME_HASH_CHARS + 1)
-#define DOUBT_WAITS 1200u /* brief ones: about a minute.  Then the consumer is left to orphans.h */
+#define DOUBT_WAITS 1200u /* brief ones: about a minute.  Then the consumer is left to orphan_consumers.h */
 #define DELETION (INT64_C(1) << 32) /* in the tally of a consumer, above the number of its members */
 
 enum standing { GROUP_IN_USE, GROUP_IN_DOUBT, GROUP_EMPTY };

@@ -47,7 +47,7 @@ struct mqtt_broker { /* one thread of a server */
 	size_t queued_elsewhere; /* mqtt_queued_bytes() of its siblings */
 	bool has_peers; /* other servers may hold the streams, or use them too */
 	bool stopping;
-	bool retiring; /* handover.h */
+	bool retiring; /* broker_pack.h */
 
 	SLIST_HEAD(, mqtt_tenant) tenants;
 	struct id_table devices; /* those that have joined, by number */
@@ -67,7 +67,7 @@ struct mqtt_broker { /* one thread of a server */
 	TAILQ_HEAD(mqtt_calls, mqtt_call) calls_by_age;
 	uint64_t last_call;
 	uint64_t last_waiting; /* last_call when overwrite.h was last told of the requests that wait */
-	uint64_t last_probe; /* handover.c: last_call after mqtt_broker_probe() */
+	uint64_t last_probe; /* broker_pack.c: last_call after mqtt_broker_probe() */
 	bool blocked;	   /* the first request waits for natsd-js */
 	size_t kept_bytes; /* of the requests that may be sent again */
 	size_t sent_bytes; /* resend.c: of its copies */
@@ -115,7 +115,7 @@ struct mqtt_tenant { /* one account */
 	size_t held;		/* request.c: stores that wait for a stream leader */
 	size_t fetches;		/* fetch.c: sessions that are fetching retained messages */
 	uint64_t sweeps;	/* sweep.c: how many have begun */
-	struct mono orphans_at; /* orphans.c: of the next search; 0: now */
+	struct mono orphans_at; /* orphan_consumers.c: of the next search; 0: now */
 	bool has_streams, swept;
 	bool has_doubt;		  /* doubt.h: until one of its sweeps is complete */
 	bool sweep_due;		  /* a CONNECT has found the streams */
@@ -186,7 +186,7 @@ struct mqtt_backlog MEMBERS( /* backlog.h: the sequences in $MQTT_rmsgs that a p
 	KEPT(uint64_t last, mqtt_backlog.last) /* 0: not known yet */
 );
 
-struct mqtt_part MEMBERS( /* filter.h */
+struct mqtt_part MEMBERS( /* topic_filter.h */
 	DERIVED(struct mqtt_filter *filter)
 	KEPT(char *key, mqtt_filter.key)
 	DERIVED(struct str subject) /* in key */
@@ -239,7 +239,7 @@ struct mqtt_flight MEMBERS( /* flight.h */
 	KEPT(bool restored, mqtt_flight.restored) /* from the ledger, so its PUBREC may have gone to another process */
 );
 
-struct mqtt_ledger MEMBERS( /* ledger.h */
+struct mqtt_ledger MEMBERS( /* qos2_ledger.h */
 	KEPT(struct mqtt_flights flights, mqtt_flight.is_listed)
 	DERIVED(uint64_t written, stored) /* versions */
 	KEPT(uint32_t token, mqtt_session.ledger_token) /* ties it to the record; 0: the session has none */

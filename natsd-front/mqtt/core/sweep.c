@@ -5,7 +5,7 @@
 
 #include "natsd-front/mqtt/core/doubt.h"
 #include "natsd-front/mqtt/core/env.h"
-#include "natsd-front/mqtt/core/record.h"
+#include "natsd-front/mqtt/core/session_record.h"
 #include "natsd-front/mqtt/core/request.h"
 #include "natsd-front/mqtt/core/session.h"
 #include "natsd-front/mqtt/core/streams.h"

@@ -108,7 +108,7 @@ void cut_seal(struct store *);
 /* cut_store.c */
 void cut_store(struct store *); /* adds the checkpoint's last errand, if one is needed */
 
-/* reserve.c, probe.c: each returns NULL if there is nothing to do. */
+/* reserve_job.c, probe.c: each returns NULL if there is nothing to do. */
 struct errand *reserve_errand(struct store *, struct mono now);
 struct errand *probes_errand(struct store *, struct mono now, bool all); /* all: also those that are not due */
 void stream_failed(struct stream *, const struct err *, struct mono now);

@@ -16,7 +16,7 @@
 #include "common/base/cursor.h"
 #include "common/base/keyed_hash.h"
 #include "common/base/steps.h"
-#include "natsd-js/store/base/discard.h"
+#include "natsd-js/store/base/deferred_free.h"
 #include "natsd-js/store/store.h"
 
 enum store_journal { /* types of the journal's records */

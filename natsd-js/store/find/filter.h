@@ -10,7 +10,7 @@
 #define NATSD_JS_STORE_FIND_FILTER_H
 
 #include "natsd-js/store/block/block.h"
-#include "natsd-js/store/find/census.h"
+#include "natsd-js/store/find/subject_census.h"
 #include "natsd-js/store/find/find.h"
 
 /*

@@ -27,7 +27,7 @@
 #include "common/base/buf.h"
 #include "common/base/cursor.h"
 #include "common/base/str.h"
-#include "natsd-js/store/base/discard.h"
+#include "natsd-js/store/base/deferred_free.h"
 
 #define IDS_ENTRY_BYTES 32u
 #define IDS_PAGE_SLOTS 64u /* read from a file and checked together; the smallest part has as many */

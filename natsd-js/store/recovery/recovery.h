@@ -67,7 +67,7 @@ int format_lower(struct store *, struct err *);
 int restore_replay(struct store *, struct stream *, const struct journal_entry *, struct err *);
 void store_forget_hidden(struct store *);
 
-/* revival.c */
+/* offline_probe.c */
 void revival_tend(struct store *, struct mono now);
 
 /* payloads.c */

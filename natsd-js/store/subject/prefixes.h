@@ -14,7 +14,7 @@
 
 #include "common/base/id_table.h"
 #include "common/base/str.h"
-#include "natsd-js/store/base/discard.h"
+#include "natsd-js/store/base/deferred_free.h"
 
 #define PREFIX_TOKENS_MAX 12u /* bounds the groups that one subject can make */
 

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "natsd-front/image/image.h"
-#include "natsd-front/mqtt/core/handover.h"
+#include "natsd-front/mqtt/core/broker_pack.h"
 #include "natsd-front/mqtt/core/inherit.h"
 #include "tests/sim/mqtt/sim.h"
 

@@ -2,7 +2,7 @@
 #include "config.h"
 
 #include "common/subject/subject.h"
-#include "natsd-front/mqtt/core/handover.h"
+#include "natsd-front/mqtt/core/broker_pack.h"
 #include "natsd-front/mqtt/core/inherit.h"
 #include "tests/sim/mqtt/sim.h"
 

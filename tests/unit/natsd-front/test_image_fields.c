@@ -15,7 +15,7 @@
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/loop/pack.h"
 #include "natsd-front/loop/unpack.h"
-#include "natsd-front/request/census.h"
+#include "natsd-front/request/server_reports.h"
 #include "tests/unit/natsd-front/front_rig.h"
 #include "tests/unit/natsd-front/image_sample.h"
 #include "tests/unit/unit.h"

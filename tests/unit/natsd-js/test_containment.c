@@ -13,7 +13,7 @@
 #include "common/hub/spill.h"
 #include "common/subject/subject.h"
 #include "natsd-js/api/overlap.h"
-#include "natsd-js/dispatch/share.h"
+#include "natsd-js/dispatch/commit_share.h"
 #include "tests/unit/seed.h"
 #include "tests/unit/unit.h"
 

@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "common/base/mono.h"
-#include "natsd-js/schedule/pattern.h"
+#include "natsd-js/schedule/schedule_pattern.h"
 #include "natsd-js/stream/headers.h"
 #include "tests/unit/unit.h"
 

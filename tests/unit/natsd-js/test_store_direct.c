@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/disk/direct.h"
+#include "common/disk/direct_io.h"
 #include "natsd-js/store/store.h"
 #include "tests/unit/natsd-js/journal_rig.h"
 #include "tests/unit/natsd-js/store_dir.h"
