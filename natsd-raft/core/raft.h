@@ -10,6 +10,9 @@
  * A message that depends on a record is held back until raft_synced() covers the record.  Logs are
  * kept in memory from the last snapshot on.  Callers write only the members that say so.
  * Running out of memory is fatal.  One thread.  docs/internals/raft.md explains the protocol.
+ *
+ * A group's *owner* is the code that applies its entries and makes its snapshots: natsd-js.  An
+ * *open* group admits any server; only the meta group, which assigns the streams, is open.
  */
 #ifndef RAFT_CORE_RAFT_H
 #define RAFT_CORE_RAFT_H
@@ -22,9 +25,11 @@
 #include "natsd-raft/core/wire.h"
 
 #define RAFT_SNAPSHOT_MAX ((size_t)1 << 30)
-#define RAFT_CONGESTION_MS 1500 /* and up to a heartbeat more; clients give up after 5 s */
-#define RAFT_LOG_LIMIT ((size_t)128 << 20)     /* the highest credit of one log */
-#define RAFT_MEMORY_BUDGET (4 * RAFT_LOG_LIMIT) /* of all */
+/* How long new messages wait for room in the logs before the leader refuses them, plus up to one
+ * heartbeat.  Clients give up after 5 s. */
+#define RAFT_CONGESTION_MS 1500
+#define RAFT_LOG_LIMIT ((size_t)128 << 20)     /* bytes that one log may use at most */
+#define RAFT_MEMORY_BUDGET (4 * RAFT_LOG_LIMIT) /* default bytes for all logs together */
 
 struct raft;
 
@@ -47,7 +52,8 @@ struct raft_env {
 	void (*read)(void *ctx, struct raft *, uint64_t token, uint64_t index);
 	/* elected - this server begins to lead, and has sent no message of its term yet.  May be NULL. */
 	void (*elected)(void *ctx, struct raft *);
-	/* foreign - a heartbeat of an open group's namesake, which was founded apart.  leader 0: it has none.  May be NULL. */
+	/* foreign - a message came from a separately founded meta group of the same name.  `leader`
+	 * is that group's leader, or 0.  May be NULL. */
 	void (*foreign)(void *ctx, struct raft *, uint64_t leader, const struct wire_credentials *);
 };
 
@@ -56,51 +62,61 @@ struct raft_host {
 	void *ctx;
 	uint64_t id;
 	struct str name;
-	uint32_t account; /* of signals: that of the open group */
-	struct raft *open_group; /* NULL: none has started */
+	uint32_t account; /* for signals between natsd servers; the meta group's account */
+	struct raft *open_group; /* the meta group; NULL until it is started */
 	bool mixed;	  /* some server is down or not natsd */
 	uint64_t random;
 	int64_t now; /* all times are milliseconds above 0; the caller keeps it up to date */
-	uint64_t reserve_bytes; /* likewise: that the log can still write on a full disk */
-	int64_t clock; /* the same moment on the server's clock (server_clock.h); the caller keeps it up to date */
+	/* Bytes that the log can still write on a full disk; the caller keeps it up to date. */
+	uint64_t reserve_bytes;
+	/* `now` on the server's clock (server_clock.h), in ns; the caller keeps it up to date. */
+	int64_t clock;
 	int64_t pulse_at;
-	unsigned patience; /* that its pulses ask for; 0: it is shutting down */
+	/* How many pulse periods of our silence the other servers are asked to tolerate.  0: this
+	 * server is shutting down. */
+	unsigned patience;
 	struct wheel *timers;
-	struct id_table groups;	 /* the started ones, by raft_key() */
+	struct id_table groups;	 /* the started groups, by raft_key() */
 	struct id_table remotes; /* by server id */
 	TAILQ_HEAD(, raft) touched, unsynced;
-	uint64_t written, synced; /* positions */
+	uint64_t written, synced; /* byte positions of the last queued and last durable record */
 	bool disk_failed; /* no sync is expected; the caller keeps it up to date */
 	struct buf held; /* messages that wait for the disk */
 	struct buf scratch;
-	size_t log_bytes, snapshot_bytes; /* of all groups */
-	uint64_t memory_budget; /* for all logs; the caller may lower it */
-	uint64_t free_bytes;   /* on the disk; the caller keeps it up to date */
-	uint64_t free_as_of;   /* `synced` when that was measured */
-	uint64_t spared_bytes; /* of the free ones, a follower takes these only when its leader needs it */
+	size_t log_bytes, snapshot_bytes; /* totals over all groups */
+	uint64_t memory_budget; /* bytes for all logs; the caller may lower it */
+	uint64_t free_bytes;   /* free disk space; the caller keeps it up to date */
+	uint64_t free_as_of;   /* the value of `synced` when free_bytes was measured */
+	/* Free disk space kept for natsd-js.  A follower with an oversized log uses it only when
+	 * the leader cannot commit without that follower. */
+	uint64_t spared_bytes;
 };
 
 enum raft_resource { RESOURCE_NONE, RESOURCE_DISK, RESOURCE_MEMORY };
 
-struct raft_shortage { /* why a leader has no credit for new messages */
+struct raft_shortage { /* why a leader has no room for new messages */
 	enum raft_resource resource;
-	uint64_t peer; /* the needed member whose log lacks it; 0: the leader keeps its log until more copies are complete */
+	/* The member that lacks the resource and is needed for a majority.  0: the leader cannot
+	 * compact its own log until more members have stored all messages. */
+	uint64_t peer;
 };
 
 struct raft_remote { /* another server, shared by all groups that know it */
 	uint64_t id;
-	uint64_t sent, received; /* serial numbers of signals */
+	uint64_t sent, received; /* serial numbers of the last signals to and from the server */
 	int64_t heard;
-	unsigned patience; /* pulse periods left; 0: it is down, or not natsd */
-	bool vouched;	   /* it is known to run and to be reachable, however late its pulse; the caller may set it */
-	bool said_full;	   /* since its last pulse */
-	bool is_full;	   /* its disk, as of its last pulse */
+	/* Pulse periods until the server counts as down; 0: it is down, or is not natsd. */
+	unsigned patience;
+	/* Set by the caller in tests: the server counts as running however late its pulse is. */
+	bool vouched;
+	bool said_full;	   /* the server's last signal was SIGNAL_FULL */
+	bool is_full;	   /* the server's disk was full at its last pulse */
 	unsigned references;
-	struct { /* of our clock to its clock, in ns */
-		int64_t least, most; /* by its last pulse */
+	struct { /* by how much our clock is ahead of that server's, in ns */
+		int64_t least, most; /* bounds derived from the last pulse */
 		int64_t estimate;
 	} offset;
-	char name[256]; /* from its pulse */
+	char name[256]; /* the server's name; empty until its first pulse arrives */
 };
 
 enum raft_support { SUPPORT_NONE, SUPPORT_DOUBTFUL, SUPPORT_FULL };
@@ -109,25 +125,28 @@ struct raft_peer { /* a member, this server, or another server that takes part w
 	struct raft_peer *next;
 	uint64_t id;
 	struct raft_remote *remote; /* NULL for this server */
-	int64_t heard, removed;	    /* when; 0: never */
+	int64_t heard, removed; /* when last heard, and when removed from the group; 0: never */
 	enum raft_support pre_vote, vote;
 	bool member;
-	bool refutes; /* it has committed an entry that this candidate lacks */
+	/* The peer has committed an entry that we lack, so we do not count its vote. */
+	bool refutes;
 
 	/* Kept by the leader, for its term. */
 	bool doubt;
-	enum raft_resource lacks; /* its log is overfull */
-	uint64_t match; /* its log durably equals ours up to here */
-	uint64_t complete; /* up to here it also has all that its snapshot describes */
-	uint64_t goal;	/* it has caught up once match is here */
-	uint64_t round; /* the latest that it answered */
+	enum raft_resource lacks; /* the resource of which the peer's log uses too much */
+	uint64_t match; /* the peer's log durably equals ours up to this index */
+	/* Like `match`, but 0 while the peer has yet to fetch the messages that its snapshot
+	 * covers. */
+	uint64_t complete;
+	uint64_t goal;	/* the peer has caught up once `match` reaches this index */
+	uint64_t round; /* the latest heartbeat round that the peer answered */
 	uint64_t vouch_round;
-	struct raft_feed *feed; /* its catch-up; NULL: none */
+	struct raft_feed *feed; /* the catch-up that we are sending to the peer; NULL: none */
 };
 
 struct raft_entry {
 	uint64_t term;
-	uint64_t position; /* of its record */
+	uint64_t position; /* the entry is durable once host->synced reaches this */
 	uint32_t size;
 	bool control;
 	uint8_t bytes[]; /* as broadcast: head, items, one zero */
@@ -137,7 +156,7 @@ struct raft_snapshot {
 	struct wire_point at;
 	uint64_t position;
 	unsigned references;
-	struct str members, data; /* within bytes */
+	struct str members, data; /* both point into bytes[] */
 	size_t size;
 	uint8_t bytes[]; /* as stored, and as sent in chunks */
 };
@@ -145,15 +164,17 @@ struct raft_snapshot {
 struct raft_log {
 	struct raft_entry **entries; /* base.index + 1 to last.index */
 	size_t room, bytes;
-	struct wire_point base, last; /* base is before the snapshot while a catch-up needs it */
+	/* The point before the first entry held, and the last entry.  `base` is older than the
+	 * snapshot while a follower's catch-up needs those entries. */
+	struct wire_point base, last;
 	uint64_t durable;
 };
 
 struct raft_telling { /* what a leader tells its followers of the commit index */
-	uint64_t shown, sent; /* in the next append; in the last */
-	uint64_t awaited;     /* up to here each commit is shown at once */
-	size_t bytes;	      /* proposed since then */
-	int64_t next_at;      /* other commits are not shown before */
+	uint64_t shown, sent; /* the commit index for the next append, and in the last one */
+	uint64_t awaited;     /* commits up to this index are announced at once */
+	size_t bytes; /* counts unawaited proposals; at WITHHELD_BYTES one is treated as awaited */
+	int64_t next_at;      /* commits beyond `awaited` are not announced before this time */
 };
 
 enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER };
@@ -161,20 +182,26 @@ enum raft_role { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER };
 struct raft_mode {
 	bool open;	/* any server that answers is made a member: the meta group */
 	bool observer;	/* votes and stores, but does not campaign */
-	bool successor; /* the group has a log somewhere: an empty one gets no vote, not even our own */
-	bool in_memory; /* its entries take no space on the disk */
-	bool has_lineage; /* its leaders record their terms, so that a fork is found after a compaction too */
-	uint32_t account; /* of its messages */
+	/* This server replaces a member, so the group has a log somewhere.  A candidate with an
+	 * empty log gets no vote, not even our own. */
+	bool successor;
+	bool in_memory; /* the group's entries are not written to disk */
+	/* Leaders record where their terms begin, so that diverged logs are detected even after a
+	 * compaction (lineage.c). */
+	bool has_lineage;
+	uint32_t account; /* the account in which the group's messages travel */
 };
 
-struct raft_history { /* of an open group; see history.c */
-	uint64_t id;	    /* as of the last entry; 0: none */
-	uint64_t vacant_at; /* the owner has no assets as of this index */
-	uint64_t leader_id; /* from the leader's last broadcast, like the next */
+struct raft_history { /* tells separately founded meta groups apart; see history.c */
+	uint64_t id;	    /* the group's random identity as of the last entry; 0: none */
+	uint64_t vacant_at; /* an applied index at which no stream was assigned */
+	uint64_t leader_id; /* the identity in the leader's last broadcast */
 	bool leader_has_assets;
-	bool abandoned; /* it has no assets, and gives way to another history */
+	bool abandoned; /* the log assigns no stream, and is given up to join another meta group */
 	int64_t announced, reported;
-	int64_t foreign_heard, foreign_since; /* the leader of another; since when without a leader of our own */
+	/* When another meta group's leader was last heard, and since when it has been heard while
+	 * we had no leader. */
+	int64_t foreign_heard, foreign_since;
 };
 
 struct raft {
@@ -189,73 +216,94 @@ struct raft {
 	uint64_t term, vote; /* the vote goes to the term's leader as soon as we follow one */
 	uint64_t commit; /* saved lazily */
 	bool doubt;	 /* we may have lost something that we acknowledged */
-	bool term_unsure; /* in doubt: even a term or a vote */
-	uint64_t floor;	 /* in doubt: an index known to be committed */
+	bool term_unsure; /* with `doubt`: a term or a vote may have been lost too */
+	/* With `doubt`: a committed index that our log must reach before we campaign. */
+	uint64_t floor;
 	bool suspended;	 /* we were leading at an orderly stop */
-	bool incomplete; /* the snapshot is a leader's, and the owner has made none since */
-	struct raft_snapshot *snapshot; /* a new group's has index 0 and the first members */
+	/* The snapshot came from a leader, and natsd-js may not yet have fetched the messages that
+	 * it covers. */
+	bool incomplete;
+	struct raft_snapshot *snapshot; /* in a new group: index 0 and the first members */
 	struct raft_log log;
 	uint64_t written, saved_commit;
 
-	uint64_t secured; /* no member compacts beyond it; at most the leader's commit index */
-	struct raft_snapshot *postponed[2]; /* the oldest and the newest of the owner's that are beyond it */
+	/* The index up to which enough members keep every message, so that logs may be compacted
+	 * (compaction.c).  At most the leader's commit index. */
+	uint64_t secured;
+	/* The oldest and the newest snapshot from natsd-js that wait for `secured` to
+	 * reach them. */
+	struct raft_snapshot *postponed[2];
 
 	/* Membership as of the last entry. */
 	struct raft_peer *peers, *self;
 	uint32_t size, members;
-	uint64_t change_index; /* of the last entry that set it */
+	uint64_t change_index; /* the last entry that may have changed the membership */
 	uint32_t rescue_quorum;
 	int64_t rescue_until;
 	struct raft_history history;
 	struct wire_lineage lineage;
 	struct {
-		uint64_t term;	   /* whose leader has confirmed that its log continues ours; 0: none */
-		uint64_t snapshot; /* index of the last one that such a leader has sent */
+		/* The term whose leader has confirmed that its log continues ours; 0: none. */
+		uint64_t term;
+		uint64_t snapshot; /* index of the last snapshot received after that confirmation */
 	} kinship;
 
 	enum raft_role role;
 	uint64_t leader;
 	bool asleep;
-	bool said_overfull; /* to the leader, which may be waiting for that to end */
-	enum raft_resource skipped_for; /* it has ignored entries since the owner last made a snapshot */
+	/* We told the leader that our log is too large, and must wake it when that ends. */
+	bool said_overfull;
+	/* The shortage for which this follower has ignored entries since natsd-js last made a
+	 * snapshot. */
+	enum raft_resource skipped_for;
 	bool diverged; /* a leader contradicts what is committed here; we no longer follow */
-	bool log_elsewhere; /* an open group: some server has shown that it has a log */
-	int64_t leader_since; /* of the last one; 0: it has had none */
+	bool log_elsewhere; /* meta group only: another server has shown that it has a log */
+	int64_t leader_since; /* when the latest leader became known here; 0: none yet */
 	uint64_t term_start; /* the leader's first index, or its last when we first heard it */
-	uint64_t leader_commit;	  /* of the leader's last broadcast, even an ignored one ... */
-	int64_t leader_commit_at; /* ... and when that index last changed */
+	/* The commit index in the leader's last broadcast, even if we ignored its entry. */
+	uint64_t leader_commit;
+	int64_t leader_commit_at; /* when leader_commit last changed */
 
 	struct {
-		uint64_t token; /* of the running pre-vote; 0: none */
+		uint64_t token; /* identifies replies to the running pre-vote; 0: none runs */
 		unsigned attempts;
-		int64_t foreign_from; /* from then on any reply of a nats-server is a pre-vote */
-		int64_t founding_at;  /* of an open group, unless a log shows up before; 0: not planned */
+		/* From this time on, a reply from a nats-server, which knows no pre-votes, counts
+		 * as consent. */
+		int64_t foreign_from;
+		/* When to found a new meta group, unless a server with a log appears first; 0: not
+		 * planned. */
+		int64_t founding_at;
 	} election;
 
-	struct { /* in doubt, but sure of the term */
-		uint64_t term, leader; /* of the last entries that may be lost */
-		uint64_t token;	       /* tells answers to this process from older ones */
-		struct wire_point end; /* a log that holds it lacks nothing; index 0: not known */
+	struct { /* used while entries may have been lost, but term and vote are intact */
+		uint64_t term, leader; /* term and leader of the newest entries that may be lost */
+		uint64_t token;	       /* random; matches a SIGNAL_END to this process's request */
+		/* The end of the leader's log; once we hold it, the loss is repaired.  Index 0: not
+		 * known. */
+		struct wire_point end;
 	} loss;
 
 	struct {
-		uint64_t token; /* of the running catch-up; 0: none */
+		uint64_t token; /* identifies the running catch-up; 0: none runs */
 		uint64_t target;
 		int64_t progress_at, snapshot_asked;
 		struct raft_download *download;
 	} catchup;
 
 	struct {
-		struct raft_entry *batch; /* being filled */
+		struct raft_entry *batch; /* the next entry, still collecting proposals */
 		size_t batch_room;
 		uint16_t batch_count;
 		bool heartbeat_due, busy;
-		uint64_t first_round, round; /* appends carry the round in their reply subject */
+		/* The term's first heartbeat round and the current one.  An append has the round in
+		 * its reply subject, so a reply shows which round it answers. */
+		uint64_t first_round, round;
 		struct raft_telling commit;
 		int64_t synced_at;
-		struct raft_shortage shortage; /* why the logs have no room for new messages ... */
-		int64_t congested_at;		/* ... and since when; 0: they have */
-		bool snapshot_wanted; /* by a follower, and newer than the last one */
+		struct raft_shortage shortage; /* why the logs have no room for new messages */
+		int64_t congested_at;		/* when the shortage began; 0: there is none */
+		/* A follower has asked for a snapshot, and ours is older than the commit index. */
+		bool snapshot_wanted;
 		uint64_t successor;
 		int64_t transfer_until;
 		struct buf reads;
@@ -269,7 +317,7 @@ struct raft {
 /* raft_host_new - the server's name stays the caller's. */
 struct raft_host *raft_host_new(const struct raft_env *, void *ctx, struct str name, uint64_t seed,
     int64_t now);
-void raft_host_free(struct raft_host *); /* after its groups */
+void raft_host_free(struct raft_host *); /* free its groups first */
 
 void raft_receive(struct raft_host *, const struct raft_message *);
 void raft_synced(struct raft_host *, uint64_t position);
@@ -277,7 +325,8 @@ void raft_synced(struct raft_host *, uint64_t position);
 /* raft_flush - runs timers, sends proposals, reports changes.  Returns when it is next due. */
 int64_t raft_flush(struct raft_host *);
 
-/* raft_host_leave - tells the other servers that we are back in seconds, or that we are gone.  A host that runs on waits as long for them. */
+/* raft_host_leave - tells the other servers that we pause for a few seconds (`returning`) or shut
+ * down.  During a pause we also tolerate their silence. */
 void raft_host_leave(struct raft_host *, bool returning);
 
 /* ---- a group: raft_new, then raft_create or raft_restore, then raft_start ---- */
@@ -286,7 +335,7 @@ uint64_t raft_key(struct str name);
 struct raft *raft_new(struct raft_host *, struct str name, void *owner);
 void raft_free(struct raft *); /* sends and writes nothing; NULL is fine */
 
-/* raft_awaits_log - its group is known to have a log, of which it has not yet received any. */
+/* raft_awaits_log - whether our log is empty although another server is known to have one. */
 bool raft_awaits_log(const struct raft *);
 
 /* raft_create - an empty log.  doubt: the group may have existed on this server before. */
@@ -318,7 +367,7 @@ void raft_interrupted(struct raft *);
 void raft_start(struct raft *, struct raft_mode);
 void raft_stop(struct raft *);
 void raft_set_mode(struct raft *, struct raft_mode);
-void raft_touch(struct raft *); /* changed() follows */
+void raft_touch(struct raft *); /* the next raft_flush() calls changed() for the group */
 
 /* ---- requests; those that return text return NULL, or why they were refused ---- */
 
@@ -326,7 +375,7 @@ void raft_touch(struct raft *); /* changed() follows */
  * proposal of that term is refused too.  Followers may hear of an unawaited item's commit up to 40 ms later. */
 uint64_t raft_propose(struct raft *, const struct wire_item *);
 uint64_t raft_propose_unawaited(struct raft *, const struct wire_item *);
-void raft_forward(struct raft *, struct str proposal); /* to the leader */
+void raft_forward(struct raft *, struct str proposal); /* sends the proposal to the leader */
 
 /* raft_read - asks for an index from which on the applied state is linearizable.  There is no
  * result unless we lead and a quorum confirms it, nor after raft_forget_reads. */
@@ -335,44 +384,57 @@ void raft_forget_reads(struct raft *);
 
 const char *raft_add(struct raft *, uint64_t id);
 const char *raft_remove(struct raft *, uint64_t id);
-void raft_assign(struct raft *, const struct wire_members *); /* for a server in doubt whose log is still empty */
+/* raft_assign - sets the members, but only if our log is empty and may have been lost. */
+void raft_assign(struct raft *, const struct wire_members *);
 
-/* raft_log_is_expendable - it is in memory and cannot win, as a learner's.  Such a server votes for an empty log as if it had none.
- * It has then `diverged`, and its owner creates the group anew.  So it is with an abandoned history. */
+/*
+ * raft_log_is_expendable - whether the log may be discarded: it is in memory and cannot win an
+ * election, or its meta group was given up for another.  The server then votes for a candidate with
+ * an empty log and sets `diverged`, and natsd-js creates the group anew.
+ */
 bool raft_log_is_expendable(const struct raft *);
 
 void raft_campaign(struct raft *);
-void raft_transfer(struct raft *, uint64_t preferred); /* 0: to any member */
-void raft_resign(struct raft *);		       /* the same, without waiting for the proposals in flight */
+/* raft_transfer - hands leadership to `preferred`, or with 0 to any member. */
+void raft_transfer(struct raft *, uint64_t preferred);
+void raft_resign(struct raft *); /* hands leadership over without waiting for commits */
 
 /* raft_compact - data is the durable state at a committed index.  The log up to it is dropped as soon as no member
  * can lose a needed copy of a message by that snapshot; compaction.c has the rule. */
 void raft_compact(struct raft *, uint64_t index, struct str data);
 
-/* raft_vacate - the state of an open group at this applied index has no assets.  Without later entries, the group gives way to
- * a namesake that was founded apart. */
+/* raft_vacate - notes that the meta group assigns no stream at this applied index.  Unless later
+ * entries follow, the server may discard its log to join a separately founded meta group. */
 void raft_vacate(struct raft *, uint64_t index);
 
-/* raft_resize - corrects the guessed size of an open group. */
+/* raft_resize - corrects the guessed number of servers in the meta group. */
 void raft_resize(struct raft *, uint32_t size);
 
-/* An operator's ways out when a majority is gone for good.  Both can lose committed entries.
- * heir: no other server takes part any more, so a learner becomes the only member. */
+/*
+ * An operator's remedies when a majority is gone for good: lower the quorum for five minutes, or
+ * remove the lost members.  Both can lose committed entries.  heir: no other server takes part any
+ * more, so this one becomes the only member even if it had no vote.
+ */
 const char *raft_rescue(struct raft *, uint32_t quorum);
 const char *raft_evict(struct raft *, const struct wire_members *gone, bool heir);
 
 /* ---- state ---- */
 
-void raft_check(const struct raft *); /* its invariants, after a flush; a violation is fatal */
+void raft_check(const struct raft *); /* checks invariants after a flush; a violation is fatal */
 uint64_t raft_applicable(const struct raft *); /* entries up to here may be applied */
 const struct raft_entry *raft_entry(const struct raft *, uint64_t index); /* NULL: not held */
 struct str raft_entry_items(const struct raft_entry *);
 uint32_t raft_quorum(const struct raft *);
-int64_t raft_heard(const struct raft *, const struct raft_peer *); /* when; 0: never */
-enum raft_resource raft_exhausted(const struct raft *); /* of which its log has used up its credit (space.c) */
-uint64_t raft_budget(const struct raft_host *);		 /* bytes for all logs, of the scarcer resource */
-bool raft_wants_snapshot(const struct raft *); /* the owner should compact at its first opportunity */
-bool raft_may_elect_another(const struct raft *); /* it has no leader, and enough members are running */
+/* Returns when the peer was last heard from; 0: never. */
+int64_t raft_heard(const struct raft *, const struct raft_peer *);
+/* raft_exhausted - the resource of which this log uses more than its share (space.c), if any. */
+enum raft_resource raft_exhausted(const struct raft *);
+/* raft_budget - the bytes that all logs may use: the smaller of the memory and disk budgets. */
+uint64_t raft_budget(const struct raft_host *);
+bool raft_wants_snapshot(const struct raft *); /* whether natsd-js should compact the log soon */
+/* raft_may_elect_another - whether the group has lost its leader, and enough members run to elect
+ * another with our vote. */
+bool raft_may_elect_another(const struct raft *);
 bool raft_is_live(const struct raft *, const struct raft_peer *);
 bool raft_is_current(const struct raft *, const struct raft_peer *);
 

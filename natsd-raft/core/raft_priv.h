@@ -7,20 +7,22 @@
 #include "natsd-raft/core/raft.h"
 
 #define HEARTBEAT_MS 1000
-#define ELECTION_MS 4000 /* without a heartbeat, plus up to ELECTION_JITTER_MS */
+/* A follower campaigns after this long without a heartbeat, plus up to ELECTION_JITTER_MS. */
+#define ELECTION_MS 4000
 #define ELECTION_JITTER_MS 5000
 #define RECENT_MS 3000 /* a peer heard within this time is taken to be running */
-#define EXCUSED_MS 5000 /* the same during an announced pause */
+#define EXCUSED_MS 5000 /* replaces RECENT_MS while a server has announced a pause */
 #define QUORUM_MS 8000
 #define PATIENCE 5u /* pulse periods, after which a silent server counts as down */
-#define STALL_MS 2000 /* of a catch-up */
-#define QUARANTINE_MS 300000 /* before a removed server may join an open group again */
+#define STALL_MS 2000 /* a catch-up without progress for this long has stalled */
+#define QUARANTINE_MS 300000 /* time before a removed server may rejoin the meta group */
 
-/* Bytes of one log.  Normally its owner compacts it long before. */
-#define LOG_BYTES_LEAD ((size_t)512 << 20) /* a leader steps down */
-#define LOG_BYTES_MAX ((size_t)1 << 30)	   /* a follower stops storing */
+/* Hard limits on the bytes of one log.  Normally natsd-js compacts it long before. */
+#define LOG_BYTES_LEAD ((size_t)512 << 20) /* above this a leader steps down */
+#define LOG_BYTES_MAX ((size_t)1 << 30)	   /* above this a follower stops storing */
 
-/* The token in an append's reply subject: the round, and above it by how much the secured index lags the commit index. */
+/* The token in an append's reply subject has the heartbeat round in its low bits.  The high bits
+ * say how far `secured`, the limit for compaction, lags the commit index. */
 #define ROUND_BITS 50
 #define LAG_UNKNOWN (UINT64_MAX >> ROUND_BITS)
 
@@ -30,7 +32,7 @@ struct raft_feed {
 	char inbox[WIRE_SUBJECT_MAX];
 	uint64_t token;
 	uint64_t acked, sent;
-	size_t in_flight; /* bytes */
+	size_t in_flight; /* bytes sent and not yet acknowledged */
 	int64_t active;
 	struct raft_snapshot *snapshot; /* being sent in chunks; NULL: entries are being sent */
 };
@@ -41,7 +43,7 @@ struct wr host_scratch(struct raft_host *, size_t);
 void host_arm(struct raft *, int64_t after, int64_t jitter);
 uint64_t host_write(struct raft *, uint16_t type, struct str record);
 void host_send(struct raft *, struct str subject, struct str reply, struct str payload);
-/* host_send_synced - once all that the group has written so far is durable. */
+/* host_send_synced - sends once all that the group has written so far is durable. */
 void host_send_synced(struct raft *, struct str subject, struct str reply, struct str payload);
 struct str host_subject(const struct raft *, enum wire_channel, uint64_t token,
     char to[WIRE_SUBJECT_MAX]);
@@ -49,8 +51,10 @@ struct str host_subject(const struct raft *, enum wire_channel, uint64_t token,
 /* pulse.c */
 struct raft_remote *remote_hold(struct raft_host *, uint64_t id);
 void remote_release(struct raft_host *, struct raft_remote *);
-bool remote_is_up(const struct raft_peer *); /* it is natsd, and its pulse arrives */
-bool remote_is_excused(const struct raft *, const struct raft_peer *); /* it is vouched for, or either has announced a pause; NULL: no */
+bool remote_is_up(const struct raft_peer *); /* the peer is a natsd whose pulses arrive */
+/* Whether the peer may stay silent for longer than usual: it or this server has announced a pause,
+ * or a test says that it runs.  False for NULL. */
+bool remote_is_excused(const struct raft *, const struct raft_peer *);
 void remote_heard(struct raft_host *, struct raft_remote *);
 void remote_pulse(struct raft_host *);
 void remote_receive(struct raft_host *, const struct wire_signal *);
@@ -58,11 +62,11 @@ void remote_signal(struct raft *, const struct raft_peer *, struct wire_signal);
 void remote_signal_all(struct raft *, struct wire_signal);
 
 /* entries.c */
-uint64_t entries_term(const struct raft *, uint64_t index); /* from base to last */
+uint64_t entries_term(const struct raft *, uint64_t index); /* index: log.base to log.last */
 bool entries_have(const struct raft *, struct wire_point);
 struct raft_entry *entries_copy(const struct wire_append *);
-void entries_append(struct raft *, struct raft_entry *); /* takes it over; writes nothing */
-void entries_store(struct raft *, struct raft_entry *);	 /* the same, and writes it */
+void entries_append(struct raft *, struct raft_entry *); /* takes ownership; in memory only */
+void entries_store(struct raft *, struct raft_entry *);	 /* entries_append(), and writes to disk */
 void entries_truncate(struct raft *, uint64_t last);
 void entries_trim(struct raft *); /* drops what neither the snapshot nor a catch-up needs */
 void entries_reset(struct raft *, struct wire_point);
@@ -70,13 +74,15 @@ void entries_synced(struct raft *);
 
 /* state.c */
 void state_write(struct raft *);
-void state_write_commit(struct raft *); /* nothing waits for it */
+void state_write_commit(struct raft *); /* saves the commit index; no message awaits the sync */
 
 /* members.c */
 typedef enum raft_support support_fn(const struct raft *, const struct raft_peer *, uint64_t);
 bool members_agree(const struct raft *, support_fn *, uint64_t argument);
 struct raft_peer *members_find(const struct raft *, uint64_t id);
-struct raft_peer *members_hear(struct raft *, uint64_t id); /* NULL: us, or too many strangers */
+/* Notes that a server was heard, and returns its peer, which may be new.  NULL: the id is 0 or
+ * ours, or there are too many non-members. */
+struct raft_peer *members_hear(struct raft *, uint64_t id);
 bool members_incomplete(const struct raft *);
 void members_now(const struct raft *, struct wire_members *);
 uint64_t members_at(const struct raft *, uint64_t index, struct wire_members *);
@@ -86,27 +92,32 @@ void members_announce(struct raft *, const struct wire_members *);
 void members_prune(struct raft *);
 void members_free(struct raft *);
 
-/* history.c, for open groups */
-uint64_t history_draw(struct raft *); /* a new identity */
-void history_review(struct raft *);   /* the leader gives the log one, if it has none and that is safe */
-struct str history_sign(struct raft *, struct str append); /* with the credentials; in the host's scratch */
-void history_announce(struct raft *); /* if that is due */
+/* history.c, for the meta group */
+uint64_t history_draw(struct raft *); /* returns a new random identity for the group */
+/* On the leader: gives the group an identity if it has none, once that is safe. */
+void history_review(struct raft *);
+/* Returns the append followed by our struct wire_credentials, in the host's scratch buffer. */
+struct str history_sign(struct raft *, struct str append);
+void history_announce(struct raft *); /* without a leader, periodically sends our identity */
 void history_take_announcement(struct raft *, const struct raft_message *);
-uint64_t history_ballot_token(const struct raft *);	   /* any group's */
+/* Returns the token for the reply subject of a vote request; valid for any group. */
+uint64_t history_ballot_token(const struct raft *);
 bool history_admits_ballot(const struct raft *, const struct wire_ballot *, struct str reply);
 bool history_admits_append(struct raft *, const struct wire_append *);
 
 /* lineage.c */
-void lineage_extend(struct raft *, struct wire_lineage *); /* by the term that this leader begins */
-void lineage_tell(struct raft *, const struct raft_peer *); /* a candidate or leader; NULL is fine */
+/* Adds the term that this leader begins to the list of recent terms. */
+void lineage_extend(struct raft *, struct wire_lineage *);
+/* Sends a candidate or leader the nonce of the term at our commit index; the peer may be NULL. */
+void lineage_tell(struct raft *, const struct raft_peer *);
 void lineage_compare(struct raft *, const struct wire_signal *);
 
 /* election.c */
-void election_follow(struct raft *, uint64_t term); /* as a follower without a leader */
+void election_follow(struct raft *, uint64_t term); /* becomes a follower without a leader */
 void election_leader_lost(struct raft *);
 void election_soon(struct raft *);
 void election_timeout(struct raft *);
-void election_start(struct raft *); /* without a pre-vote */
+void election_start(struct raft *); /* starts an election without a pre-vote */
 void election_count(struct raft *);
 void election_ballot(struct raft *, const struct raft_message *);
 void election_vote(struct raft *, const struct raft_message *);
@@ -124,8 +135,9 @@ void follower_wake(struct raft *);
 /* leader.c */
 void leader_begin(struct raft *);
 void leader_end(struct raft *);
-void leader_append(struct raft *, const struct wire_item *); /* as an entry of its own */
-void leader_wake(struct raft *);			     /* a heartbeat follows */
+/* Appends the item as an entry of its own. */
+void leader_append(struct raft *, const struct wire_item *);
+void leader_wake(struct raft *); /* ends the group's sleep and schedules a heartbeat */
 void leader_timeout(struct raft *);
 void leader_seal(struct raft *); /* the waiting proposals become an entry */
 void leader_flush(struct raft *);
@@ -152,22 +164,30 @@ struct raft_snapshot *snapshot_new(struct wire_point, struct str members, struct
 struct raft_snapshot *snapshot_decode(struct str); /* NULL: malformed */
 void snapshot_release(struct raft_snapshot *);	   /* NULL is fine */
 void snapshot_drop(struct raft *);
-void snapshot_adopt(struct raft *, struct raft_snapshot *); /* takes it over; writes nothing */
-void snapshot_install(struct raft *, struct raft_snapshot *); /* the same, and writes it, unless it is outdated */
-void snapshot_catch_up(struct raft *, struct raft_snapshot *); /* takes it over; a log that reaches it stays */
+/* Makes this the group's snapshot, in memory only.  Takes ownership. */
+void snapshot_adopt(struct raft *, struct raft_snapshot *);
+/* Adopts the snapshot and writes it to disk, unless it is outdated.  Takes ownership. */
+void snapshot_install(struct raft *, struct raft_snapshot *);
+/* Installs the leader's snapshot, or only advances the commit index if our log already reaches it.
+ * Takes ownership. */
+void snapshot_catch_up(struct raft *, struct raft_snapshot *);
 void snapshot_send(struct raft *, struct str inbox);
-bool snapshot_receive(const struct wire_append *, struct raft_snapshot **); /* false: it holds none; NULL: malformed */
+/* Extracts a snapshot from an append; false if there is none.  A malformed one yields NULL. */
+bool snapshot_receive(const struct wire_append *, struct raft_snapshot **);
 void snapshot_upload(struct raft *, struct raft_peer *);
 void snapshot_chunks_asked(struct raft *, struct raft_peer *, const struct wire_signal *);
 void snapshot_chunk(struct raft *, struct raft_peer *leader, const struct wire_signal *);
-bool snapshot_ask_again(struct raft *, struct raft_peer *leader); /* false: already tried */
+/* Repeats the request for snapshot chunks.  false: no download runs, or it was already repeated. */
+bool snapshot_ask_again(struct raft *, struct raft_peer *leader);
 void snapshot_end_download(struct raft *);
 
 /* compaction.c */
-void compaction_secure(struct raft *, uint64_t index); /* installs the postponed snapshots up to there */
-void compaction_take_foreign(struct raft *, struct raft_snapshot *); /* installs the leader's, and takes it over */
+/* Allows compaction up to `index`, and installs the snapshots that waited for that. */
+void compaction_secure(struct raft *, uint64_t index);
+/* Installs a snapshot that came from the leader.  Takes ownership. */
+void compaction_take_foreign(struct raft *, struct raft_snapshot *);
 void compaction_forget(struct raft *);
-void compaction_review(struct raft *); /* the leader advances the secured index */
+void compaction_review(struct raft *); /* on the leader: advances the limit for compaction */
 
 static inline struct str
 bytes_of(const uint8_t *p, size_t n)
@@ -182,12 +202,18 @@ is_within(const struct raft *g, int64_t then, int64_t ms)
 }
 
 /* space.c */
-bool space_skips(struct raft *, const struct wire_append *); /* a follower ignores this broadcast */
-bool space_refuses(const struct raft *, const struct wire_append *); /* the same for an entry of a catch-up */
-enum raft_resource space_lacking(const struct raft *); /* a follower asks its leader not to rely on it for new messages */
-bool space_is_full(const struct raft_host *); /* its disk has no room for new messages, however short its logs are */
-bool space_is_half_used(const struct raft *); /* of its credit */
-void space_freed(struct raft *);  /* after a compaction */
-void space_review(struct raft *); /* the leader looks for a shortage */
+/* Whether this follower ignores a broadcast append for lack of memory or disk space. */
+bool space_skips(struct raft *, const struct wire_append *);
+/* Whether this follower ignores an entry of a catch-up for lack of memory or disk space. */
+bool space_refuses(const struct raft *, const struct wire_append *);
+/* The shortage that this follower reports, so that its leader does not rely on it for new
+ * messages. */
+enum raft_resource space_lacking(const struct raft *);
+/* Whether the disk has no room for new messages, however short the logs are. */
+bool space_is_full(const struct raft_host *);
+/* Whether the log uses more than half of its share of memory or disk space. */
+bool space_is_half_used(const struct raft *);
+void space_freed(struct raft *);  /* after a compaction: tells the leader that we have room */
+void space_review(struct raft *); /* on the leader: updates lead.shortage */
 
 #endif

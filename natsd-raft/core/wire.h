@@ -10,8 +10,8 @@
 
 #include "common/message/group_frame.h"
 
-#define WIRE_SUBJECT_MAX 160u /* with the terminator */
-#define WIRE_NUMBER_MAX (UINT64_C(1) << 62) /* of a term or an index */
+#define WIRE_SUBJECT_MAX 160u /* bytes, including the NUL */
+#define WIRE_NUMBER_MAX (UINT64_C(1) << 62) /* the highest valid term or index */
 
 bool wire_group_valid(struct str name);
 
@@ -24,7 +24,7 @@ struct wire_point {
 
 #define WIRE_APPEND_HEAD 42u
 
-/* Beside those of enum group_item_type. */
+/* Item types that only natsd-raft uses, in addition to enum group_item_type. */
 #define ITEM_MEMBERS 2
 #define ITEM_TRANSFER 5
 
@@ -34,17 +34,21 @@ struct wire_item {
 };
 
 struct wire_append {
-	uint64_t leader, term, commit; /* when the entry was made */
+	uint64_t leader, term, commit; /* their values when the entry was made */
 	struct wire_point previous;
 	uint16_t count;
 	struct str items;
-	uint64_t sender_term; /* a varint behind the items, where 0 stands for `term` */
-	struct str trailer;   /* behind that; nats-server and earlier releases ignore it */
+	/* The sender's current term; encoded as a varint after the items, where 0 stands for
+	 * `term`. */
+	uint64_t sender_term;
+	/* The bytes after sender_term; nats-server and earlier releases ignore them. */
+	struct str trailer;
 	bool control;	      /* an item concerns membership or leadership */
 };
 
 int wire_append_decode(struct str, struct wire_append *);
-void wire_append_head(struct wr *, const struct wire_append *); /* up to and including count */
+/* Writes the fixed fields, up to and including `count`. */
+void wire_append_head(struct wr *, const struct wire_append *);
 void wire_item_encode(struct wr *, const struct wire_item *);
 
 /* ---- the reply to an append ---- */
@@ -55,9 +59,10 @@ enum {
 	ACK_STORED = 1,
 	ACK_DOUBT = 2,	  /* only sent to natsd: the sender may have lost earlier entries */
 	ACK_SNAPSHOT = 4, /* a request for a newer snapshot, encoded by omitting the flags */
-	ACK_OVERFULL = 8, /* only sent to natsd: its log has used up its credit of disk space ... */
-	ACK_MEMORY = 64,  /* ... or, with this, of memory */
-	ACK_INCOMPLETE = 32, /* only sent to natsd: the owner may lack what the sender's snapshot describes */
+	ACK_OVERFULL = 8, /* only sent to natsd: the sender's log exceeds its share of space */
+	ACK_MEMORY = 64,  /* with ACK_OVERFULL: memory is short, not disk space */
+	/* Only sent to natsd: the sender may lack messages that its snapshot covers. */
+	ACK_INCOMPLETE = 32,
 };
 
 struct wire_ack {
@@ -82,10 +87,14 @@ struct wire_ballot { /* a vote request; with term 0, a pre-vote */
 
 enum {
 	VOTE_GRANTED = 1,
-	VOTE_EMPTY = 2, /* counts only if every member grants its vote */
+	/* The voter's log is empty or may have lost entries, so the vote counts only if every
+	 * member grants its vote. */
+	VOTE_EMPTY = 2,
 	VOTE_PRE = 4,	/* the sender understood the request as a pre-vote */
 	/* Only sent to natsd. */
-	VOTE_COVERED = 8,  /* with VOTE_EMPTY: unless it is in doubt, the candidate has all that the sender lost */
+	/* With VOTE_EMPTY: the candidate has all that the voter lost, unless it has lost data
+	 * itself. */
+	VOTE_COVERED = 8,
 	VOTE_HAS_LOG = 16, /* with VOTE_PRE: the sender's log is not empty */
 };
 
@@ -113,26 +122,28 @@ struct wire_lineage { /* the most recent terms, oldest first */
 };
 
 struct wire_members {
-	uint32_t size; /* above count while the meta group has not met all its servers */
+	/* The expected number of members; above `count` while the meta group has not met all its
+	 * servers. */
+	uint32_t size;
 	uint32_t count;
 	uint64_t ids[GROUP_PEERS_MAX];
 	/* nats-server and releases up to 1.1.0 ignore these. */
-	uint64_t history; /* the identity of an open group; 0: none */
+	uint64_t history; /* the meta group's random identity (history.c); 0: none */
 	struct wire_lineage lineage;
 };
 
 int wire_members_decode(struct str, struct wire_members *);
 struct str wire_members_encode(uint8_t to[WIRE_MEMBERS_BYTES], const struct wire_members *);
 bool wire_members_has(const struct wire_members *, uint64_t id);
-void wire_members_add(struct wire_members *, uint64_t id);    /* leaves size alone */
-void wire_members_remove(struct wire_members *, uint64_t id); /* likewise */
+void wire_members_add(struct wire_members *, uint64_t id);    /* does not change `size` */
+void wire_members_remove(struct wire_members *, uint64_t id); /* does not change `size` */
 
-/* ---- the trailer of an open group's broadcasts ---- */
+/* ---- the trailer of the meta group's broadcasts ---- */
 
 #define WIRE_CREDENTIALS_BYTES (1u + WIRE_MEMBERS_BYTES)
 
 struct wire_credentials {
-	bool has_assets; /* the log may assign a stream */
+	bool has_assets; /* the sender's meta log may contain a stream assignment */
 	struct wire_members members;
 };
 
@@ -144,21 +155,33 @@ void wire_credentials_encode(struct wr *, const struct wire_credentials *);
 #define WIRE_SIGNAL_HEAD 41u
 
 enum {
-	/* value: periods until the sender counts as down; data: its name; index: its clock, or 0;
-	 * term: SERVER_CLOCK_MAX plus the upper bound of its offset to the receiver */
+	/*
+	 * The sender is alive.  value: pulse periods of silence until it counts as down; data: its
+	 * name; index: its clock, or 0; term: SERVER_CLOCK_MAX plus the most by which its clock is
+	 * ahead of the receiver's.
+	 */
 	SIGNAL_PULSE = 1,
-	SIGNAL_SLEEP = 2,     /* leader: index is last and committed, heartbeats stop */
-	SIGNAL_WAKE = 3,      /* member: asks for heartbeats */
+	/* From the leader: the log ends at `index` and is committed, so heartbeats stop. */
+	SIGNAL_SLEEP = 2,
+	SIGNAL_WAKE = 3,      /* a member asks the leader for heartbeats */
 	SIGNAL_RESIGN = 4,    /* the sender no longer leads */
-	SIGNAL_DOUBT = 5,     /* leader: the receiver once acknowledged index */
-	SIGNAL_VOUCH = 6,     /* leader: a log that reaches index lacks nothing */
-	SIGNAL_CHUNK = 7,     /* leader: data is part of snapshot index, at offset value */
-	SIGNAL_CHUNK_ASK = 8, /* follower: continue snapshot index at offset value */
-	SIGNAL_END_ASK = 9,   /* follower: where does the log end?  value: a token, or its commit index */
-	SIGNAL_END = 10,      /* leader: at index, as of the question with the token value */
-	SIGNAL_LINEAGE = 11,  /* follower or voter: index is committed, in the term with the nonce value, or 0 */
-	SIGNAL_FORKED = 12,   /* leader: its own log has another term there */
-	SIGNAL_KIN = 13,      /* leader of an open group: it has the same */
+	/* From the leader: the receiver once acknowledged `index`, and has lost data if it lacks
+	 * that entry. */
+	SIGNAL_DOUBT = 5,
+	/* From the leader: a receiver whose log reaches `index` has recovered all that it lost. */
+	SIGNAL_VOUCH = 6,
+	/* From the leader: `data` is the part at offset `value` of the snapshot at `index`. */
+	SIGNAL_CHUNK = 7,
+	/* A follower asks for the snapshot at `index`, from offset `value` on. */
+	SIGNAL_CHUNK_ASK = 8,
+	/* A follower asks where the leader's log ends.  value: a token, or its commit index. */
+	SIGNAL_END_ASK = 9,
+	SIGNAL_END = 10,      /* reply to END_ASK: the log ends at `index`; `value` is echoed */
+	/* From a follower or voter: `index` is its commit index, and `value` the nonce of that
+	 * entry's term (lineage.c), or 0. */
+	SIGNAL_LINEAGE = 11,
+	SIGNAL_FORKED = 12, /* reply to LINEAGE: the leader's nonce differs, so the logs diverged */
+	SIGNAL_KIN = 13,      /* reply to LINEAGE: the meta leader has the same nonce */
 	SIGNAL_FULL = 14,     /* before each pulse, while the sender's disk has no room for new messages */
 };
 
@@ -181,7 +204,7 @@ enum wire_channel {
 	CHANNEL_BALLOT,
 	CHANNEL_PROPOSE,
 	CHANNEL_REMOVE,
-	CHANNEL_CREDENTIALS, /* only natsd's */
+	CHANNEL_CREDENTIALS, /* natsd only: identity of a meta group without a leader */
 	/* $NRG.<class>.<server>.<group>.<token>; nats-server uses them only to reply to */
 	CHANNEL_ACK,
 	CHANNEL_VOTE,
