@@ -1,11 +1,14 @@
 /*
- * When the owner's snapshots may shorten the log.
+ * Decides when a snapshot from natsd-js may shorten the log.
  *
- * A stream's snapshot has no messages.  A member that installs one discards the entries that its owner has not applied,
- * and is *incomplete* until the owner has fetched the messages.  It still counts for commits.  But no member compacts
- * beyond the *secured* index, which a majority of complete members has acknowledged, or else all members.  So a
- * snapshot reaches past a member's log only if a majority without that member keeps every message, whoever sends it,
- * and a complete member installs no other.  The clause of all members serves a group that grows from fewer copies.
+ * A stream's snapshot has no messages.  A member that installs its leader's discards the entries
+ * that natsd-js has not applied, and is *incomplete* until natsd-js has fetched the messages.  It
+ * still counts for commits.  So that a majority keeps every message, no member compacts beyond the
+ * *secured* index, which a majority of complete members has acknowledged, and a complete member
+ * installs only snapshots beyond the end of its log.
+ *
+ * An index that all members have acknowledged is secured too, because a group that has just grown
+ * may have no complete majority yet.
  */
 #include "config.h"
 
@@ -19,7 +22,8 @@ newest_index(const struct raft *g)
 	return (MAX(g->snapshot->at.index, s != NULL ? s->at.index : 0));
 }
 
-/* The oldest stays, or a secured index that always lags a little would reach none. */
+/* Keeps a snapshot until g->secured reaches it.  The oldest waiting snapshot is never replaced;
+ * otherwise a g->secured that always lags a little would never reach one. */
 static void
 postpone(struct raft *g, uint64_t index, struct str data)
 {
@@ -64,7 +68,7 @@ raft_compact(struct raft *g, uint64_t index, struct str data)
 	raft_touch(g);
 }
 
-/* The flag precedes the snapshot on the disk. */
+/* `incomplete` is written first, so that a crash cannot leave the snapshot without the flag. */
 void
 compaction_take_foreign(struct raft *g, struct raft_snapshot *s)
 {

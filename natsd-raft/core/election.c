@@ -10,11 +10,13 @@
 #include "natsd-raft/core/raft_priv.h"
 
 #define SOON_MS 100
-#define RETRY_MS 50	/* of a pre-vote; doubles with each attempt */
-#define VOTING_MS 300	/* added to that for the disk syncs of a real election */
-#define FOUNDING_MS 300 /* in which a server with a log can object to a new open group */
+#define RETRY_MS 50	/* before a pre-vote is repeated; doubles with each attempt */
+#define VOTING_MS 300	/* extra wait for the disk syncs of a real election */
+#define FOUNDING_MS 300 /* time for a server with a log to object to a new meta group */
 #define DOUBLINGS_MAX 5u
-#define DOUBLINGS_OPEN 3u /* an open group may not know whose pulse to watch for */
+/* Retries back off less while the meta group does not know all its servers, because it cannot
+ * notice an unknown server starting. */
+#define DOUBLINGS_OPEN 3u
 
 void
 election_follow(struct raft *g, uint64_t term)
@@ -113,7 +115,8 @@ voted(const struct raft *g, const struct raft_peer *p, uint64_t channel)
 	return (p->refutes ? SUPPORT_NONE : channel == CHANNEL_PRE_VOTE ? p->pre_vote : p->vote);
 }
 
-/* The size of a new open group is a guess, so empty servers may agree while others have its log. */
+/* The size of a new meta group is a guess, so servers with empty logs may form a majority while
+ * others already have a log.  They wait FOUNDING_MS to hear of such a log. */
 static bool
 has_won_pre_vote(struct raft *g)
 {
@@ -192,7 +195,8 @@ raft_campaign(struct raft *g)
 	election_timeout(g);
 }
 
-/* A nats-server sends no pulse, and so has no name here. */
+/* A peer without a name has never sent a pulse, like a nats-server, so it is judged by its last
+ * message in this group. */
 bool
 raft_may_elect_another(const struct raft *g)
 {
@@ -227,7 +231,8 @@ presumed_support(const struct raft *g, const struct wire_vote *v)
 	return (SUPPORT_FULL);
 }
 
-/* The sender, unless the reply is malformed or shows that we have missed a term. */
+/* Decodes a vote and returns its sender.  NULL: it is malformed, it shows that we have missed a
+ * term, or we already have a leader. */
 static struct raft_peer *
 voter(struct raft *g, const struct raft_message *m, struct wire_vote *v)
 {
@@ -303,7 +308,8 @@ grant_pre_vote(struct raft *g, const struct wire_ballot *b)
 	leader = members_find(g, g->leader);
 	if ((leader != NULL && raft_is_live(g, leader)) || !is_up_to_date(g, b->last))
 		return (false);
-	/* Of two that ask at the same moment one gives way, or they would split the vote. */
+	/* If two servers ask for pre-votes at once, the higher id yields, or they would split the
+	 * vote. */
 	if (g->leader == 0 && g->election.attempts <= 2 &&
 	    (g->election.token == 0 || b->candidate < g->host->id)) {
 		g->election.token = 0;
@@ -334,7 +340,8 @@ grant_vote(struct raft *g, const struct wire_ballot *b)
 	return (true);
 }
 
-/* The leader whose entries we have lost has them all; so has a log with an entry of a later leader. */
+/* Whether the candidate is sure to have the entries that we may have lost: it is the leader that
+ * sent them, or its log has an entry of a later term. */
 static bool
 covers_loss(const struct raft *g, const struct wire_ballot *b)
 {
@@ -363,7 +370,9 @@ election_ballot(struct raft *g, const struct raft_message *m)
 		v.flags = grant_pre_vote(g, &b) ? VOTE_PRE | VOTE_GRANTED : VOTE_PRE;
 	else if (grant_vote(g, &b))
 		v.flags = VOTE_GRANTED;
-	g->diverged = yields && v.flags == VOTE_GRANTED; /* the pre-vote has shown that no member has a log */
+	/* A vote for an empty log gives up ours: the pre-vote has shown that no member has
+	 * a log. */
+	g->diverged = yields && v.flags == VOTE_GRANTED;
 	if (g->doubt || yields || (v.flags == 0 && g->log.last.index == 0))
 		v.flags |= VOTE_EMPTY;
 	if (pre_vote && g->log.last.index > 0)

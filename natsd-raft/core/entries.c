@@ -36,7 +36,8 @@ entries_term(const struct raft *g, uint64_t index)
 	return (e == NULL ? g->log.base.term : e->term);
 }
 
-/* What a snapshot covers is committed, and so the same in every leader's log.  A later term there is of another history. */
+/* Whether our log contains this point.  Entries under the snapshot are committed and so match every
+ * leader's, unless the point has a later term than the snapshot: then the logs diverged. */
 bool
 entries_have(const struct raft *g, struct wire_point at)
 {
@@ -156,7 +157,8 @@ entries_synced(struct raft *g)
 		g->log.durable++;
 }
 
-/* Under a nats-server, the log of a group that grew from one server lacks the earlier state until the leader adds us. */
+/* A non-member applies nothing under a nats-server leader: if the group grew from one server, the
+ * log lacks the earlier state until the leader adds us. */
 uint64_t
 raft_applicable(const struct raft *g)
 {

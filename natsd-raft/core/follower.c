@@ -1,13 +1,16 @@
 /*
- * Following.  The leader broadcasts each entry once.  A follower whose log it does not continue
- * names an inbox and a place, and the leader sends everything after that place there.
+ * The follower.  The leader broadcasts each entry once.  A follower that has missed entries asks
+ * for a *catch-up*: it names a reply subject and an index, and the leader sends all later entries
+ * to that subject.
  */
 #include "config.h"
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define ASK_AGAIN_MS 900 /* just under the period of the heartbeats that prompt it */
-#define UNSYNCED_PART 8u /* of the memory budget may wait for the disk */
+/* Delay before a request for a catch-up or snapshot is repeated; just under the heartbeat period,
+ * since heartbeats trigger the requests. */
+#define ASK_AGAIN_MS 900
+#define UNSYNCED_PART 8u /* unsynced records may take 1/8 of the memory budget */
 #define UNSYNCED_LEAST ((uint64_t)8 << 20)
 
 static struct str
@@ -56,7 +59,8 @@ diverge(struct raft *g)
 	election_follow(g, g->term);
 }
 
-/* Servers that start from older disks can elect a leader for a term that has had one. */
+/* Whether we have different bytes under the same term and index.  That can happen when servers
+ * restored from older disks elect a second leader for a term. */
 static bool
 holds_other_entry(const struct raft *g, const struct wire_append *a)
 {
@@ -96,8 +100,9 @@ follower_end_doubt(struct raft *g)
 }
 
 /*
- * With our term intact we follow no deposed leader, so this one has all that we acknowledged and that
- * counts.  No quorum is needed: we lack nothing once we hold its log as it was after our start.
+ * Clears `doubt` (entries may have been lost) once we hold the leader's log as it was at some time
+ * after our start.  No quorum has to confirm the leader: our term is intact, so we follow no
+ * deposed one, and it has every acknowledged entry that matters.
  */
 static void
 end_doubt_if_refilled(struct raft *g, struct raft_peer *leader)
@@ -119,7 +124,8 @@ follower_end_catchup(struct raft *g)
 	snapshot_end_download(g);
 }
 
-/* natsd sends until we are level; nats-server stops at what it had when we asked. */
+/* A natsd leader (`native`) sends until we have its whole log; nats-server stops at the entry that
+ * was its last when we asked. */
 static bool
 catchup_is_running(struct raft *g, struct raft_peer *leader, bool native)
 {
@@ -131,7 +137,8 @@ catchup_is_running(struct raft *g, struct raft_peer *leader, bool native)
 	    snapshot_ask_again(g, leader));
 }
 
-/* Entries of this term are the leader's; of older ones only the committed are sure to be. */
+/* Asks for the entries after the last one that surely matches the leader's log: our last entry if
+ * it is of this term, else the last committed one. */
 static void
 ask_catchup(struct raft *g, const struct wire_append *a, struct str to)
 {
@@ -140,7 +147,8 @@ ask_catchup(struct raft *g, const struct wire_append *a, struct str to)
 	uint8_t bytes[WIRE_ACK_BYTES];
 	char inbox[WIRE_SUBJECT_MAX];
 
-	/* An old part of the log may name so few members that we could elect ourselves. */
+	/* Do not campaign before reaching the leader's commit index: an old part of the log may
+	 * name so few members that we could elect ourselves. */
 	if (g->doubt && a->commit > g->floor) {
 		g->floor = a->commit;
 		state_write(g);
@@ -186,7 +194,7 @@ follower_catchup(struct raft *g, uint64_t token, const struct raft_message *m)
 		g->catchup.target = 0;
 }
 
-/* Our owner is not applying entries, so only the leader's snapshot can shorten the log. */
+/* For when natsd-js is not applying entries: only the leader's snapshot can shorten the log. */
 static void
 ask_snapshot(struct raft *g, struct str to)
 {
@@ -202,7 +210,8 @@ ask_snapshot(struct raft *g, struct str to)
 	    wire_ack_encode(bytes, &request));
 }
 
-/* The entries of an incomplete member have secured no index, so it may discard them. */
+/* Handles the reply to ask_snapshot().  A member that still lacks messages (`incomplete`) was not
+ * counted as a copy of its entries, so it may discard them for the snapshot. */
 void
 follower_snapshot(struct raft *g, const struct raft_message *m)
 {
@@ -230,9 +239,13 @@ follow(struct raft *g, const struct raft_peer *leader, const struct wire_append 
 		g->election.attempts = 0;
 		FOR_PEERS(p, g)
 			p->refutes = false;
-		lineage_tell(g, leader); /* ahead of a request to catch up, so the answer precedes a snapshot */
+		/* This precedes any catch-up request, so the leader's answer arrives before a
+		 * snapshot. */
+		lineage_tell(g, leader);
 	}
-	if (g->vote != g->leader) { /* after a loss it tells whose entries we had, and no vote is left */
+	/* Record the leader as our vote.  If we lose the log, that tells whose entries we had, and
+	 * prevents another vote in this term. */
+	if (g->vote != g->leader) {
 		g->vote = g->leader;
 		state_write(g);
 	}
@@ -245,7 +258,11 @@ follow(struct raft *g, const struct raft_peer *leader, const struct wire_append 
 	host_arm(g, ELECTION_MS, ELECTION_JITTER_MS);
 }
 
-/* The owner can compact only what is committed, and nothing if its store is full or the log ends inside a batch. */
+/*
+ * After an append was skipped for lack of space: advances the commit index, so that natsd-js can
+ * compact.  Also asks for the leader's snapshot, since natsd-js cannot compact if its store is full
+ * or the log ends inside a batch.
+ */
 static void
 shorten_log(struct raft *g, const struct wire_append *skipped, struct str leader)
 {
@@ -278,25 +295,28 @@ follower_append(struct raft *g, const struct raft_message *m)
 	if (lag < MIN(LAG_UNKNOWN, a.commit))
 		compaction_secure(g, a.commit - lag);
 	if (g->host->written > g->host->synced + MAX(g->host->memory_budget / UNSYNCED_PART, UNSYNCED_LEAST))
-		return; /* the majority is faster than our disk; a catch-up has flow control */
+		return; /* our disk lags: drop the entry and catch up later, with flow control */
 	if (space_skips(g, &a)) {
 		shorten_log(g, &a, m->reply);
 		return;
 	}
-	if (g->incomplete && space_is_half_used(g)) /* early, so that it need not hold the leader back */
+	/* Ask before the log is full, so that the leader need not hold messages back for us. */
+	if (g->incomplete && space_is_half_used(g))
 		ask_snapshot(g, m->reply);
 	if (!store(g, &a)) {
 		if (!g->diverged && m->reply.n > 0 && !catchup_is_running(g, leader, native))
 			ask_catchup(g, &a, m->reply);
 		return;
 	}
-	if (end_of(&a).index < g->commit) { /* it is late, or the leader lacks committed entries */
+	/* Either the append was delayed, or the leader lacks committed entries. */
+	if (end_of(&a).index < g->commit) {
 		if (native)
 			remote_signal(g, leader, (struct wire_signal){ .type = SIGNAL_END_ASK, .value = g->commit });
 		return;
 	}
 	follower_end_catchup(g);
-	if (g->doubt && !native) /* nats-server does not vouch */
+	/* nats-server sends no SIGNAL_VOUCH, so having caught up must suffice. */
+	if (g->doubt && !native)
 		follower_end_doubt(g);
 	end_doubt_if_refilled(g, leader);
 	acknowledge(g, m->reply, end_of(&a), ACK_STORED);
@@ -324,7 +344,7 @@ fall_asleep(struct raft *g, uint64_t last)
 	if (g->log.last.term != g->term || g->log.last.index != last || g->doubt)
 		return;
 	g->commit = last;
-	compaction_secure(g, last); /* all members have it */
+	compaction_secure(g, last); /* a group sleeps only when all members have `last` */
 	state_write_commit(g);
 	wheel_stop(g->host->timers, &g->timer);
 	g->asleep = true;

@@ -1,23 +1,29 @@
 /*
- * Keeps open groups of the same name apart if they were founded apart.
+ * Keeps separately founded meta groups from mixing their logs; all have the same name.
  *
- * A history has a random identity, which is part of the list of members and so of the log.  A leader of another make, or of
- * release 1.1.0 or earlier, lists none.  The next leader draws a new one only when every member has stored a list without
- * it, so two members of one history never have different ones.
+ * Each such group, or *history*, has a random identity, stored with the list of members in the log.
+ * A leader that is a nats-server, or natsd 1.1.0 or earlier, writes lists without one.  The next
+ * leader draws a new identity only when every member has stored such a list, so two members of one
+ * history never have different identities.
  *
- * A leader sends its credentials behind each broadcast, and a server without one sends its own alone.  A candidate has its
- * identity in the token of its reply subject.
+ * A leader appends its *credentials* (identity, members, whether it has streams) to each broadcast.
+ * A server without a leader sends its credentials as a message of their own.  A candidate puts the
+ * identity into the token of its reply subject.
  */
 #include "config.h"
 
 #include "natsd-raft/core/raft_priv.h"
 
-#define NONCE_BITS 24 /* of a candidate's token, below the identity */
-#define IDENTITY_MARK (UINT64_C(1) << (63 - NONCE_BITS)) /* set in each; no plain token is that high */
-#define REPEAT_MS 500 /* of an announcement, and of a report while entries take the place of heartbeats */
-#define OWN_LEADER_MS (2 * HEARTBEAT_MS) /* in which a follower would have heard its own leader */
+#define NONCE_BITS 24 /* random low bits of a candidate's token; the identity is above them */
+/* This bit is set in every identity; a token without an identity never reaches it. */
+#define IDENTITY_MARK (UINT64_C(1) << (63 - NONCE_BITS))
+/* Least time between announcements of our identity, and between reports of another meta group that
+ * its entries trigger. */
+#define REPEAT_MS 500
+/* How long a server waits for a leader of its own before it joins another meta group. */
+#define OWN_LEADER_MS (2 * HEARTBEAT_MS)
 
-/* 0 while an entry that changes it may still be cut. */
+/* Returns the group's identity, or 0 while an entry that changes it is uncommitted. */
 static uint64_t
 identity_of_log(const struct raft *g)
 {
@@ -100,7 +106,8 @@ history_sign(struct raft *g, struct str append)
 
 /* ---- without a leader ---- */
 
-/* Its clients' requests reach the other group too, which has to know that they are not meant for it. */
+/* A server without a leader announces its identity and members itself.  Its clients' requests also
+ * reach any other connected meta group, which has to know that they are not meant for it. */
 void
 history_announce(struct raft *g)
 {
@@ -142,7 +149,11 @@ is_member(const struct raft *g, uint64_t id)
 	return (p != NULL && p->member);
 }
 
-/* Without identities, each election of one group would otherwise depose the leader of the other. */
+/*
+ * Whether a vote request is from our own meta group.  If an identity is missing, a non-member's
+ * request is ignored while we have a leader, or each election in one group would depose the leader
+ * of the other.
+ */
 bool
 history_admits_ballot(const struct raft *g, const struct wire_ballot *b, struct str reply)
 {
@@ -158,7 +169,8 @@ history_admits_ballot(const struct raft *g, const struct wire_ballot *b, struct 
 
 /* ---- broadcasts ---- */
 
-/* Without two identities, a leader is foreign if neither list of members names the other server. */
+/* Whether a leader belongs to another meta group.  If either identity is unknown, it does when
+ * neither server's list of members names the other server. */
 static bool
 is_foreign(const struct raft *g, uint64_t leader, const struct wire_credentials *c)
 {
@@ -169,7 +181,8 @@ is_foreign(const struct raft *g, uint64_t leader, const struct wire_credentials 
 	return (g->log.last.index > 0 && leader != g->leader && !is_member(g, leader) && !wire_members_has(&c->members, g->host->id));
 }
 
-/* Of two groups without assets, the one with the lower identity goes on. */
+/* Whether our meta group, which has no streams, yields to the other one.  If both have a leader and
+ * neither has streams, the lower identity survives. */
 static bool
 gives_way(struct raft *g, uint64_t leader, const struct wire_credentials *c)
 {

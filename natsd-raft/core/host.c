@@ -5,7 +5,8 @@
 #include "common/base/mix.h"
 #include "natsd-raft/core/raft_priv.h"
 
-#define HELD_MAX ((size_t)16 << 20) /* further messages are lost, as on a network */
+/* Bytes of messages that may wait for a sync; further ones are dropped, as on a network. */
+#define HELD_MAX ((size_t)16 << 20)
 #define SCRATCH_KEEP ((size_t)1 << 20)
 
 struct wr
@@ -111,7 +112,9 @@ raft_flush(struct raft_host *h)
 		entries_synced(g);
 		if (g->role == RAFT_LEADER)
 			leader_flush(g);
-		if (g->mode.open) /* a server that restarts alone still knows all assignments */
+		/* Save the meta group's commit index, so that a server that restarts alone still
+		 * knows all stream assignments. */
+		if (g->mode.open)
 			state_write_commit(g);
 		TAILQ_REMOVE(&h->touched, g, touched_link);
 		g->touched = false;

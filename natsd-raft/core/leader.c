@@ -8,7 +8,9 @@
 
 #define BATCH_BYTES (256u << 10)
 #define BATCH_ITEMS 4096u
-#define WITHHELD_MS 20 /* for so long, and for so many bytes, followers need not hear of commits that nobody awaits */
+/* The leader may delay announcing commits that no reader awaits by this time, or by WITHHELD_BYTES
+ * of proposals. */
+#define WITHHELD_MS 20
 #define WITHHELD_BYTES (64u << 10)
 #define TELL_AT_TIMEOUT INT64_MAX
 
@@ -114,7 +116,8 @@ is_all_native(const struct raft *g)
 	return (!g->mode.open && !g->host->mixed);
 }
 
-/* One that only announces a commit needs no reply, but nats-server always sends one. */
+/* A heartbeat that only announces a commit needs no reply.  It still gets a reply subject if a
+ * nats-server may be listening, since that always replies. */
 static void
 send_heartbeat(struct raft *g)
 {
@@ -235,7 +238,8 @@ holds(const struct raft *g, const struct raft_peer *p, uint64_t index)
 	return (p->match >= index ? leader_weight(g, p) : SUPPORT_NONE);
 }
 
-/* In a quick succession of unawaited commits, one timeout stands for all: followers then apply them together. */
+/* Decides when the followers learn the commit index.  Commits that no reader awaits and that follow
+ * each other closely are announced together by a timer, and so applied in one batch. */
 static void
 show_commit(struct raft *g)
 {
@@ -252,7 +256,7 @@ show_commit(struct raft *g)
 	}
 }
 
-/* Entries of earlier terms commit only through one of ours. */
+/* Entries of earlier terms commit only together with an entry of the current term. */
 static void
 advance_commit(struct raft *g)
 {
@@ -288,7 +292,8 @@ leader_flush(struct raft *g)
 		admit_newcomers(g);
 		history_review(g);
 	}
-	if (raft_quorum(g) == 1) /* no reply or sync may follow */
+	/* With a quorum of one, no reply or sync may come to trigger the commit. */
+	if (raft_quorum(g) == 1)
 		advance_commit(g);
 	if (g->lead.heartbeat_due || g->lead.commit.shown > g->lead.commit.sent)
 		send_heartbeat(g);
@@ -361,7 +366,8 @@ leader_ack(struct raft *g, uint64_t token, const struct raft_message *m)
 
 /* ---- once a second ---- */
 
-/* With the weight that it has for a commit: a leader that cannot commit must step down. */
+/* A recently heard peer counts as much as it does for a commit, because a leader that cannot commit
+ * must step down. */
 static enum raft_support
 is_reachable(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 {
@@ -373,7 +379,8 @@ is_reachable(const struct raft *g, const struct raft_peer *p, uint64_t unused)
 	return (is_within(g, heard, QUORUM_MS) ? leader_weight(g, p) : SUPPORT_NONE);
 }
 
-/* Every peer must have answered the last heartbeat, which began a round.  An append with an untold commit would wake them. */
+/* Whether an idle group may stop its heartbeats.  Every peer must have answered the last one, and
+ * have been sent the final commit index, since announcing that later would wake the peers. */
 static bool
 may_sleep(const struct raft *g)
 {

@@ -1,10 +1,12 @@
 /*
- * Finds a fork that compaction has hidden.
+ * Detects diverged logs even when the differing entries have been compacted away.
  *
- * Members that are restored from older disks give out indexes again, and often terms too.  So the list of members also names the
- * first index of each recent term, with a random number.  A member tells each candidate and each new leader the number
- * that covers its commit index.  In one history a leader has the same there, or none: a leader of another make ends the list.
- * A candidate with another number does without that vote, so the majority's history prevails whatever the terms are.
+ * Members that are restored from older disks reuse indexes, and often terms too.  So the list of
+ * members also holds the *lineage*: the first index of each recent term, with a random nonce.  A
+ * member tells each candidate and each new leader the nonce at its commit index.  If the logs
+ * agree, the receiver has the same nonce there, or none, since a nats-server leader drops the
+ * lineage.  A candidate with a different nonce does not count that member's vote, so the majority's
+ * log prevails whatever the terms are.
  */
 #include "config.h"
 
@@ -20,7 +22,7 @@ lineage_extend(struct raft *g, struct wire_lineage *l)
 	l->terms[l->count++] = (struct wire_term_start){ g->term_start, (uint32_t)host_token(g->host) | 1 };
 }
 
-/* 0: the list does not reach back to this index. */
+/* The nonce of the term that contains `index`; 0: the list does not reach back that far. */
 static uint32_t
 nonce_in(const struct wire_lineage *l, uint64_t index)
 {
@@ -30,7 +32,7 @@ nonce_in(const struct wire_lineage *l, uint64_t index)
 	return (0);
 }
 
-/* The log has the earlier lists, back to its snapshot's. */
+/* Like nonce_in(), but falls back on the older lists of terms in the log and its snapshot. */
 static uint32_t
 nonce_at(const struct raft *g, uint64_t index)
 {

@@ -101,7 +101,9 @@ raft_is_live(const struct raft *g, const struct raft_peer *p)
 bool
 raft_is_current(const struct raft *g, const struct raft_peer *p)
 {
-	if (p == g->self) /* a follower that ignores entries asks for no catch-up */
+	/* Compare the commit index too: a follower that skips entries for lack of space is behind
+	 * without a running catch-up. */
+	if (p == g->self)
 		return (g->catchup.token == 0 && !g->doubt && !g->diverged &&
 		    (g->role != RAFT_FOLLOWER || g->commit >= g->leader_commit));
 	if (!raft_is_live(g, p))
@@ -125,7 +127,8 @@ members_incomplete(const struct raft *g)
 	return (g->mode.open && g->members < g->size);
 }
 
-/* Members in doubt count only when all agree: then no member can know better. */
+/* Whether a quorum gives its support.  Members that may have lost data (SUPPORT_DOUBTFUL) count
+ * only when all members agree, since then no other member can have what was lost. */
 bool
 members_agree(const struct raft *g, support_fn *support, uint64_t argument)
 {
@@ -196,7 +199,8 @@ items_of(const struct raft_entry *e)
 	return (rd_of(items.p, items.n));
 }
 
-/* Returns the index of the last entry that may have changed them. */
+/* Fills in the members as of `index`.  Returns the index of the last entry that may have changed
+ * them. */
 uint64_t
 members_at(const struct raft *g, uint64_t index, struct wire_members *m)
 {

@@ -12,7 +12,8 @@
 
 #define NO_GROUP STR("~") /* no group has this name */
 #define PULSE_MS 200
-/* Patience is counted in our own pulses, so that a pause of this process makes no other server look dead. */
+/* Pulse periods of silence that a restarting server asks the others to tolerate.  Each server
+ * counts the pulses that it sends, not time, so that its own stall makes no other look dead. */
 #define PATIENCE_RESTART 25u
 
 struct raft_remote *
@@ -92,7 +93,8 @@ send_pulse(struct raft_host *h, struct raft_remote *r)
 	send_signal(h, r, NO_GROUP, &pulse);
 }
 
-/* The server went down or came up, some of its signals were lost, or its disk has filled or has room again. */
+/* Wakes the groups shared with a server that went down or came up, whose signals were lost, or
+ * whose disk has filled or has room again. */
 static void
 alert_groups(struct raft_host *h, const struct raft_remote *r)
 {
@@ -156,7 +158,8 @@ raft_host_leave(struct raft_host *h, bool returning)
 		send_pulse(h, r);
 }
 
-/* On a congested route the pulse queues behind entries, which show just as well that it runs. */
+/* Counts any message as a sign that the server runs, because on a congested route its pulses queue
+ * behind entries. */
 void
 remote_heard(struct raft_host *h, struct raft_remote *r)
 {

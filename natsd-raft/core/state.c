@@ -1,4 +1,4 @@
-/* Creating, saving, restoring, starting and stopping a group.  ../log/FORMAT draws the records. */
+/* Creating, saving, restoring, starting and stopping a group.  Record layouts: ../log/FORMAT. */
 #include "config.h"
 
 #include "common/base/checksum.h"
@@ -6,7 +6,7 @@
 
 #define STATE_BYTES 33u
 #define READS_MAX ((size_t)4 << 20)
-#define FIRST_ELECTION_MS 1500 /* leaves a new group to its preferred leader */
+#define FIRST_ELECTION_MS 1500 /* delay that lets a new group's preferred leader campaign first */
 
 enum { STATE_DOUBT = 1, STATE_SUSPENDED = 2, STATE_TERM_SURE = 4, STATE_INCOMPLETE = 8 };
 
@@ -192,7 +192,8 @@ raft_forget(struct raft *g)
 	snapshot_drop(g);
 	compaction_forget(g);
 	g->doubt = true;
-	g->term_unsure |= g->history.abandoned; /* its terms were those of another history */
+	/* The terms of an abandoned meta group mean nothing in the one that we join. */
+	g->term_unsure |= g->history.abandoned;
 	g->history = (struct raft_history){ .id = 0 };
 	g->kinship.term = g->kinship.snapshot = 0;
 	g->suspended = g->diverged = g->log_elsewhere = false;

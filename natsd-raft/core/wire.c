@@ -215,7 +215,7 @@ wire_members_remove(struct wire_members *m, uint64_t id)
 			m->ids[i] = m->ids[--m->count];
 }
 
-/* A malformed one is empty. */
+/* A malformed lineage is read as an empty list. */
 static void
 rd_lineage(struct rd *in, struct wire_lineage *l)
 {
