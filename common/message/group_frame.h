@@ -15,8 +15,9 @@
  * `id` names a group in all frames after its OPEN; a frame with an unknown id is dropped.  Each OPEN
  * of a name replaces the id that it had.  Ids stay valid across a restart of natsd-js.
  *
- * A client can hear of a new leader, and its request reach natsd-js, before the STATUS does.  So before any other server
- * can know of an election that it has won, natsd-raft makes the time of that election the notice of its ring (hub_set_notice).
+ * A client's request to a new leader can reach natsd-js before the STATUS that reports the
+ * election.  So natsd-raft publishes the time of an election that it has won in the ring's shared
+ * memory (hub_set_notice), before any other server can know the result.
  *
  * An upgrade replaces one process after the other, so no layout changes.  Unknown verbs and bits are ignored.
  */
@@ -28,9 +29,11 @@
 
 #define GROUP_NAME_MAX	   64u
 #define GROUP_PEERS_MAX	   1024u
-#define GROUP_ID_LIFE_SHIFT 44 /* above it, a group's id has the number of the natsd-js process */
+/* The bits of a group's id from this one up hold the life number of the natsd-js that opened it. */
+#define GROUP_ID_LIFE_SHIFT 44
 #define GROUP_CREDIT_BYTES ((uint64_t)1 << 20)
-#define GROUP_RESERVE_BYTES ((uint64_t)2 << 20) /* that natsd-raft keeps at least for a full disk */
+/* The least disk space that natsd-raft reserves, so that it can still write on a full disk. */
+#define GROUP_RESERVE_BYTES ((uint64_t)2 << 20)
 
 /* A peer id is the hash of a server's name: its eight characters, read as a little-endian number.
  * 0 is nobody. */
@@ -41,7 +44,7 @@ struct peer_text {
 };
 
 uint64_t peer_of_name(struct str server_name);
-uint64_t peer_of_text(struct str); /* 0: it is no peer id.  Any other is safe in a subject */
+uint64_t peer_of_text(struct str); /* 0: malformed.  A valid id is safe in a subject */
 struct peer_text peer_text(uint64_t); /* empty for 0 */
 
 static inline unsigned
@@ -59,7 +62,7 @@ enum group_verb {
 	 * the end of the log counts as 0.
 	 */
 	GROUP_OPEN = 1,
-	/* data: the name, also of a group that is only stored.  A leader hands over first. */
+	/* data: the group's name; the group need not be open.  A leader hands over first. */
 	GROUP_DELETE,
 	/*
 	 * data: items of the types NORMAL and SNAPSHOT.  All are appended, in order and with nothing
@@ -83,11 +86,15 @@ enum group_verb {
 
 	/* These have no answer but the STATUS that follows from them, and are ignored when the rules
 	 * of the protocol refuse them.  index: a peer id. */
-	GROUP_STEP_DOWN, /* 0: to any member */
+	GROUP_STEP_DOWN, /* hands leadership to that peer; 0: to any member */
 	GROUP_ADD_PEER,
 	GROUP_REMOVE_PEER,
-	GROUP_EVICT,  /* data: peer ids; of a managed group without a leader.  index: 1 if no other server is assigned */
-	GROUP_JOINED, /* data: the assigned peers, which count until a log names the members.  GROUP_JOINING ends */
+	/* Removes lost members from a GROUP_MANAGED group without a leader.  data: their ids;
+	 * index: 1 if no other server is assigned. */
+	GROUP_EVICT,
+	/* Ends GROUP_JOINING.  data: the assigned peers, which count as the members until a log
+	 * names them. */
+	GROUP_JOINED,
 	GROUP_RESCUE, /* index: the quorum for the next five minutes */
 	GROUP_RESIZE, /* index: the expected size of a meta group that does not know all peers yet */
 
@@ -115,27 +122,33 @@ enum group_verb {
 	GROUP_CONTACTS,
 
 	/* ---- more from natsd-js ---- */
-	/* Deletes each group that has no id from `index` up and is not named in data (str16 each).
-	 * It is sent after either process has started, since a DELETE may have been lost. */
+	/*
+	 * Deletes all groups except those named in data (str16 each) and those opened with an id of
+	 * at least `index`.  Sent after either process has started, since a DELETE may have been
+	 * lost.
+	 */
 	GROUP_PRUNE,
 	/* data: the bytes of one NORMAL item, for the leader on another server.  It may get lost. */
 	GROUP_FORWARD,
 
 	/* Data above group_piece_bytes() travels in pieces; index: the offset of this one.  A frame without
 	 * data follows and stands for them all.  Other frames may come in between. */
-	GROUP_STATE_PIECE, /* before COMPACT */
-	GROUP_ITEMS_PIECE, /* before PROPOSE and, from natsd-raft, before COMMITTED */
+	GROUP_STATE_PIECE, /* part of the data of the next COMPACT */
+	GROUP_ITEMS_PIECE, /* part of the data of the next PROPOSE or COMMITTED */
 
-	GROUP_FOREIGN, /* from natsd-raft, in place of the first STATUS: see GROUP_UNPROVEN */
+	/* From natsd-raft, in place of the first STATUS: the stored log is another server's (see
+	 * GROUP_UNPROVEN). */
+	GROUP_FOREIGN,
 	/* From natsd-raft, with CONTACTS.  index: the budget of all logs, in bytes.  term: coding_keys_id() if all its files
 	 * have that key, else 0.  data: for each server, its peer id u64,
 	 * and a lower bound and the estimate of the offset to its clock, i64 each (server_clock.h). */
 	GROUP_MEASURES,
 
-	/* From natsd-js: the meta group assigns no stream as of the applied `index`.  Such a group gives way to another history. */
+	/* From natsd-js: the meta group assigns no stream as of the applied `index`, so the server
+	 * may discard its log to join a separately founded meta group. */
 	GROUP_VACANT,
-	/* From natsd-raft, about once a second: a meta group was founded apart.  index: its leader, or 0; term: 1 if it has streams;
-	 * data: its members. */
+	/* From natsd-raft, about once a second while a separately founded meta group is heard.
+	 * index: its leader, or 0; term: 1 if it has streams; data: its members. */
 	GROUP_OTHER_HISTORY,
 	/* From natsd-raft, before a leader's snapshot of this `index`: that leader's log is proven to continue the one that was here. */
 	GROUP_CONTINUED,
@@ -170,18 +183,21 @@ bool group_item_next(struct rd *, unsigned *type, struct str *bytes);
 enum group_option {
 	GROUP_MANAGED = 1,   /* members are added only by ADD_PEER: all but the meta group */
 	GROUP_VOLATILE = 2,  /* log and snapshot are in memory, and survive only restart-raft */
-	GROUP_NEW = 4,	     /* the asset is being created: an empty log has lost nothing */
-	GROUP_PREFERRED = 8, /* it campaigns at once if the group never had a term */
-	GROUP_JOINING = 16,  /* not a member yet: a learner until the leader adds it */
+	GROUP_NEW = 4,	     /* the stream or consumer is new: an empty log has lost nothing */
+	GROUP_PREFERRED = 8, /* this server campaigns at once if the group never had a term */
+	GROUP_JOINING = 16,  /* this server replicates without a vote until the leader adds it */
 	GROUP_OBSERVER = 32,
-	GROUP_SUCCESSOR = 64, /* it replaces a member: the group has a log, and is not founded anew */
-	GROUP_UNPROVEN = 128, /* a stored log that does not name this server is another's, and is not started */
+	/* This server replaces a member, so the group has a log and must not be founded anew. */
+	GROUP_SUCCESSOR = 64,
+	/* The store may be another server's: a stored log that does not name this server is not
+	 * started. */
+	GROUP_UNPROVEN = 128,
 };
 
 struct group_open {
 	struct str name;
-	struct str account;	  /* of the asset, for /raftz */
-	uint32_t traffic_account; /* in which its subjects are */
+	struct str account;	  /* the stream's or consumer's account, for /raftz */
+	uint32_t traffic_account; /* the account in which the Raft messages travel */
 	uint32_t options;
 	uint32_t size;	  /* expected members, at least as many as there are peers */
 	struct str peers; /* PEER_ID_BYTES each, this server among them */
@@ -194,26 +210,34 @@ enum group_state { /* bits */
 	GROUP_CATCHING_UP = 2,
 	GROUP_LEARNER = 4, /* this server is not among the members */
 	GROUP_RESCUED = 8,
-	GROUP_FAILED = 16,   /* its log cannot be written or read ... */
-	GROUP_DIVERGED = 32, /* ... or contradicts the leader's.  Without GROUP_FAILED, the next OPEN discards it */
-	GROUP_IN_DOUBT = 64, /* it may have lost entries that it acknowledged */
-	GROUP_WANTS_SNAPSHOT = 128, /* the log has used up its credit, or begins with a leader's snapshot */
-	GROUP_CONGESTED = 256,	    /* a log that the leader needs has no credit, so new messages should wait ... */
-	GROUP_REFUSES = 512,	    /* ... or, when that has lasted, be refused */
-	GROUP_LACKS_MEMORY = 1024,  /* that credit is of memory, not of disk space */
-	GROUP_LEAVING = 2048,	    /* the server is shutting down, so its owner is to answer its clients and send STEP_DOWN */
+	GROUP_FAILED = 16,   /* the log cannot be written, or the group has stopped here */
+	/* The log contradicts the leader's, or was given up.  Without GROUP_FAILED, the next OPEN
+	 * discards it. */
+	GROUP_DIVERGED = 32,
+	GROUP_IN_DOUBT = 64, /* this server may have lost entries that it acknowledged */
+	/* natsd-js should send COMPACT: the log is too large or begins with a leader's snapshot, or
+	 * a follower needs a newer snapshot. */
+	GROUP_WANTS_SNAPSHOT = 128,
+	/* A member that the leader needs has no room in its log, so new messages should wait. */
+	GROUP_CONGESTED = 256,
+	GROUP_REFUSES = 512, /* the congestion has lasted, so new messages should be refused */
+	GROUP_LACKS_MEMORY = 1024,  /* the congestion is for lack of memory, not of disk space */
+	/* The server is shutting down, so natsd-js should answer its clients and send STEP_DOWN. */
+	GROUP_LEAVING = 2048,
 };
 
 enum group_peer_state { /* bits; a follower knows only PEER_MEMBER, and PEER_LIVE of its leader */
-	PEER_MEMBER = 1,  /* else a learner that has answered */
-	PEER_LIVE = 2,	  /* it answers in this group, and did within 3 s */
+	PEER_MEMBER = 1,  /* the peer has a vote; without this bit it only replicates */
+	PEER_LIVE = 2,	  /* the peer was heard in this group within the last 3 s */
 	PEER_CURRENT = 4, /* live, and not being caught up */
-	PEER_LACKS_CREDIT = 8, /* it congests the group.  Without such a peer, the leader keeps its log until more copies are complete */
+	/* This peer's lack of room congests the group.  If no peer has the bit, the cause is that
+	 * the leader cannot compact until more members have stored all messages. */
+	PEER_LACKS_CREDIT = 8,
 };
 
 struct group_peer {
 	uint64_t id;
-	uint64_t match; /* its last index, as the leader knows it */
+	uint64_t match; /* the peer's last index, as the leader knows it */
 	uint32_t state;
 };
 #define GROUP_PEER_BYTES 20u
@@ -221,8 +245,8 @@ struct group_peer {
 struct group_status {
 	uint64_t term, leader;
 	uint64_t commit;
-	uint64_t last;	   /* the last index, behind every proposal that was accepted so far */
-	uint64_t snapshot; /* index of the last one; 0: none */
+	uint64_t last;	   /* the last index, counting every proposal accepted so far */
+	uint64_t snapshot; /* index of the latest snapshot; 0: none */
 	uint32_t size, quorum;
 	uint32_t state;
 	struct str peers; /* group_peer_encode for each, this server included */
@@ -230,7 +254,7 @@ struct group_status {
 
 /* The encoders write the fixed fields and then `peers`, to which the caller may append.  The decoders
  * borrow from `data`.  0; -1: malformed. */
-#define GROUP_OPEN_HEAD	  16u /* and the two names */
+#define GROUP_OPEN_HEAD	  16u /* bytes, not counting the group's and the account's name */
 #define GROUP_STATUS_HEAD 52u
 void group_open_encode(struct wr *, const struct group_open *);
 int group_open_decode(struct str data, struct group_open *);

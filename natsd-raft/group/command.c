@@ -26,7 +26,9 @@ find_or_create(struct groups *gs, const struct group_open *o)
 		if (old->raft->history.abandoned)
 			log_info("JetStream has no streams, and joins a cluster that was founded apart from its own");
 		else
-			joining = true; /* its copy may be older than the candidate's */
+			/* Rejoin without a vote: our copy of the data may be older than the
+			 * candidate's. */
+			joining = true;
 		raft_stop(old->raft);
 		raft_forget(old->raft);
 	}
@@ -90,15 +92,17 @@ run(struct groups *gs, struct group *g, const struct group_open *o)
 }
 
 /*
- * natsd-js applies only what is durable here, so a log that ends before that has lost synced records, although the
- * journal seemed to end in order.  All groups share the journal.
+ * natsd-js applies only entries that are durable here.  So a log that ends before `applied` has
+ * lost synced records, even if the journal looked intact.  All groups share the journal, so all are
+ * marked as having possibly lost data.
  */
 static void
 doubt_if_shortened(struct groups *gs, const struct stored_group *opened, uint64_t applied)
 {
 	const struct raft *r = opened->raft;
 
-	/* A group without any log is in doubt by itself, and may just have been deleted. */
+	/* A group without any log is marked already.  It may just have been deleted, so it proves
+	 * no damage. */
 	if (applied <= r->log.last.index || opened->in_memory || r->started || (r->doubt && r->term_unsure))
 		return;
 	log_error("Raft log has lost its end, groups will catch up from their peers: %s ends at %" PRIu64 ", and %" PRIu64
@@ -133,7 +137,9 @@ open_group(struct groups *gs, const struct frame_group *f)
 		return;
 	}
 	g = stored->user != NULL ? stored->user : group_new(gs, stored, o.account);
-	if (g->id != f->id) /* A new natsd-js numbers its reads anew, and would take an old answer for theirs. */
+	/* A restarted natsd-js reuses read tokens, and would mistake an old answer for a
+	 * new one. */
+	if (g->id != f->id)
 		raft_forget_reads(g->raft);
 	release_id(gs, g);
 	must(id_table_put(&gs->by_id, f->id, g));
@@ -149,7 +155,9 @@ open_group(struct groups *gs, const struct frame_group *f)
 	doubt_if_shortened(gs, stored, f->index);
 	run(gs, g, &o);
 	g->delivered = f->index <= g->raft->log.last.index ? f->index : 0;
-	report_group(gs, g, false); /* before the log grows: natsd-js makes the same comparison */
+	/* Report before the log grows: natsd-js also compares its applied index with the
+	 * log's end. */
+	report_group(gs, g, false);
 }
 
 static void
@@ -205,7 +213,7 @@ propose(struct raft *raft, struct str items, bool unawaited)
 			(void)raft_propose(raft, &item);
 }
 
-/* Returns why it was refused, or NULL. */
+/* Returns why the membership change was refused, or NULL. */
 static const char *
 change_members(struct raft *raft, const struct frame_group *f)
 {

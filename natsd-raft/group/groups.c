@@ -14,14 +14,18 @@
 #define LOG_MEMORY_PARTS 8u
 #define WINDOW_BYTES ((uint64_t)8 << 20)
 #define WINDOW_MEMORY_PARTS 128u
-#define SPARED_SEGMENTS 6u /* natsd-js needs about so much to rewrite a block */
-#define STEP_DOWN_MS 1200 /* that natsd-js has for its groups when the server leaves */
+/* Disk space left to natsd-js for rewriting a block of messages, in journal segments. */
+#define SPARED_SEGMENTS 6u
+/* Time that natsd-js gets to hand over its groups at a shutdown or in lame duck mode. */
+#define STEP_DOWN_MS 1200
 #define SPACE_MS 100
-#define SPACE_PART 64u /* of the free space may be written until it is measured again */
-#define VOLUME_MIN ((uint64_t)32 << 20) /* a fuller disk gets no smaller sizes */
+#define SPACE_PART 64u /* measure the free space again once 1/64 of it was written */
+/* The journal is sized as if at least this many bytes were free. */
+#define VOLUME_MIN ((uint64_t)32 << 20)
 #define DISK_HUNG_MS 5000
-#define SID_INBOX (UINT64_C(1) << 32) /* plus the account */
-#define SID_GROUP (UINT64_C(1) << 63) /* or'ed to the key */
+/* Subscription id for replies: this plus the account's number. */
+#define SID_INBOX (UINT64_C(1) << 32)
+#define SID_GROUP (UINT64_C(1) << 63) /* a group's subscription id: this | raft_key() */
 
 void
 groups_read_clock(struct groups *gs)
@@ -76,7 +80,8 @@ groups_subscribe(struct groups *gs)
 
 /* ---- the core's outputs ---- */
 
-/* All take one ring, to stay in order.  Outside $NRG the front accepts only replies to requests. */
+/* Raft messages all go through worker 0's ring, to stay in order.  Outside $NRG the front accepts
+ * only replies, so such a message is sent as the reply to the current request. */
 static void
 on_send(void *ctx, const struct raft_message *m)
 {
@@ -173,7 +178,8 @@ check_reopening(struct groups *gs)
 		}
 }
 
-/* An idle group would notice a disk that hangs only after its own next entry. */
+/* Whether no sync has completed for DISK_HUNG_MS.  Checked for the whole server, because an idle
+ * group would notice only after its own next entry. */
 static bool
 disk_hangs(struct groups *gs, struct err *e)
 {
@@ -186,7 +192,8 @@ disk_hangs(struct groups *gs, struct err *e)
 	return (true);
 }
 
-/* natsd-js first answers its clients, and then hands over the groups that it leads. */
+/* At a shutdown or in lame duck mode, natsd-js gets STEP_DOWN_MS to answer its clients and hand
+ * over the groups that it leads.  After that natsd-raft hands them over itself. */
 static void
 check_leaving(struct groups *gs)
 {
@@ -256,7 +263,8 @@ groups_turn(struct groups *gs)
 	vouch_review(gs->vouched, gs->host);
 	core_due = raft_flush(gs->host);
 	report_due = report_turn(gs);
-	(void)hub_flush(gs->hub); /* the followers' way to their disks is longer than ours */
+	/* Send before our own sync: the followers need a network trip as well as a sync. */
+	(void)hub_flush(gs->hub);
 	raft_store_submit(gs->store);
 	if (gs->blocked && hub_sibling(gs->hub) != NULL && !hub_is_held(hub_sibling(gs->hub)))
 		return (0);
@@ -314,14 +322,15 @@ groups_open(void *groups, struct err *e)
 	TAILQ_INIT(&gs->deferred);
 	gs->host = raft_host_new(&env, gs, str_of(gs->server_name), seed, mono_now().ns / NS_PER_MS);
 	if (open_store(gs, e) != 0)
-		return (-1); /* the process ends */
+		return (-1); /* no clean-up: the process exits */
 	gs->js_seen = gs->disk_seen = mono_now().ns / NS_PER_MS;
 	return (0);
 }
 
 /*
- * A member of a group in memory returns without its log, and its vote then counts only for the leader that it last
- * followed.  So it must have followed its successor.
+ * A member of an in-memory group restarts without its log, and its vote then counts only for the
+ * leader that it last followed.  So a leader that shuts down waits until it has followed its
+ * successor.
  */
 bool
 groups_await_successors(void *groups)

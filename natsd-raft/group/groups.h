@@ -15,21 +15,25 @@ struct group {
 	struct raft *raft;
 	uint64_t id;
 	char *account;
-	bool observer; /* by the wish of natsd-js */
-	bool deferred; /* natsd-js has not been told everything */
+	bool observer; /* natsd-js has asked that this server not lead the group */
+	bool deferred; /* in the list of groups with reports still to send to natsd-js */
 	bool failed;
 
 	uint64_t delivered, unconsumed;
-	struct {	    /* of the entry or snapshot that goes to natsd-js in pieces */
+	struct {	    /* progress of the entry or snapshot that goes to natsd-js in pieces */
 		uint64_t index;
 		bool snapshot;
 		size_t sent;
 	} pieces;
-	struct buf state, items; /* pieces from natsd-js */
-	uint64_t read_token, read_term; /* confirmed but not reported; term 0: none */
+	struct buf state, items; /* a snapshot and a proposal that arrive in pieces */
+	/* A GROUP_READ that a quorum has confirmed and whose READ_OK is still to be sent; term 0:
+	 * none. */
+	uint64_t read_token, read_term;
 	struct {
 		uint64_t term;
-		uint64_t urgent, all; /* digests; 0: none since OPEN */
+		/* Hashes of the last STATUS sent, without and with the fields that change with each
+		 * entry; 0: none since OPEN. */
+		uint64_t urgent, all;
 	} reported;
 	uint64_t led_term; /* the last term that this server has led */
 };
@@ -40,7 +44,9 @@ stored_of(const struct group *g)
 	return (g->raft->owner);
 }
 
-enum leaving { /* in lame duck mode or at a shutdown.  No group campaigns then */
+/* How far the server is in giving up its leaderships, in lame duck mode or at a shutdown.  No group
+ * campaigns then. */
+enum leaving {
 	LEAVING_NO,
 	LEAVING_BY_OWNERS, /* natsd-js is asked to step down */
 	LEAVING_AT_ONCE,
@@ -52,25 +58,29 @@ struct groups { /* the caller zeroes it and sets `hub` */
 	struct raft_host *host;
 	struct raft_store *store; /* NULL: JetStream is not clustered */
 	char *server_name;
-	int vouched; /* the file of vouch.h; the caller sets it */
+	int vouched; /* descriptor from vouch_open(), or -1; the caller sets it */
 	TAILQ_HEAD(, group) all, deferred;
 	struct id_table by_id;
 	uint8_t inboxes[ACCOUNTS_MAX / 8 + 1]; /* bits: accounts with our reply subscription */
-	const struct hub_request *request; /* being handled */
-	uint64_t serial;		   /* the highest of natsd-js */
+	const struct hub_request *request; /* the message being handled, or NULL */
+	uint64_t serial; /* the highest frame serial from natsd-js, to drop repeats */
 	uint64_t window;		   /* committed bytes of a group that natsd-js may have unconsumed */
 	int64_t js_seen, statuses_at, contacts_at;
 	int64_t clock_base;
-	int64_t pinged;	 /* the latest takeover for which the front has pinged its routes */
-	uint64_t key_id; /* with which the store was opened */
-	int64_t disk_seen;    /* when the disk last was idle, or had got further ... */
-	uint64_t disk_synced; /* ... than this position */
+	/* The latest time of becoming leader (monotonic ns) for which the front was asked to ping
+	 * its routes. */
+	int64_t pinged;
+	uint64_t key_id; /* identifies the encryption key with which the store was opened */
+	int64_t disk_seen;    /* when the disk was last seen idle or making progress */
+	uint64_t disk_synced; /* host->synced at the previous check for a hung disk */
 	int64_t space_at;	/* when the free space was last measured */
-	uint64_t js_life;   /* of the newest natsd-js that has opened a group */
-	int64_t reopen_end; /* by then it has opened those that it serves; 0: that is over */
+	uint64_t js_life;   /* life number of the newest natsd-js that has opened a group */
+	/* Deadline for a restarted natsd-js to reopen its groups, after which this server does not
+	 * lead the rest; 0: none. */
+	int64_t reopen_end;
 	bool announced;	 /* READY was sent */
 	bool blocked;	 /* the ring to natsd-js was full */
-	bool standing_by; /* no group may lead */
+	bool standing_by; /* the disk fails or natsd-js is down, so this server leads no group */
 	enum leaving leaving;
 	int64_t leaving_since;
 };
@@ -96,7 +106,8 @@ int groups_turn(struct groups *); /* as turn() of struct hub_role */
 void groups_read_clock(struct groups *);
 void groups_listen(struct groups *, const struct group *, uint32_t account);
 void groups_unlisten(struct groups *, const struct group *);
-bool groups_awaits_step_down(const struct groups *, const struct group *); /* its status has GROUP_LEAVING */
+/* Whether the server is leaving and waits for natsd-js to hand over this group's leadership. */
+bool groups_awaits_step_down(const struct groups *, const struct group *);
 void groups_apply_mode(const struct groups *, struct group *);
 
 /* command.c */

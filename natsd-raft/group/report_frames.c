@@ -158,7 +158,7 @@ send_status(struct groups *gs, struct group *g, bool due)
 
 /* ---- COMMITTED ---- */
 
-/* The next frame of an entry or a snapshot, whose bytes are `head` and `body`. */
+/* Sends the next frame of an entry or a snapshot, whose bytes are `head` and then `body`. */
 static void
 send_committed(struct groups *gs, struct group *g, struct wire_point at, struct str head, struct str body)
 {
@@ -214,7 +214,11 @@ deliver(struct groups *gs, struct group *g)
 	}
 }
 
-/* natsd-js drops what a route brings before its PONG.  The subject has no subscriber. */
+/*
+ * Has the front ping its routes after we became leader at `time`.  natsd-js drops requests that a
+ * route delivers before its PONG, since they may predate the election.  The PUB only carries
+ * tail.pinged; its subject has no subscriber.
+ */
 static void
 ping_routes(struct groups *gs, int64_t time)
 {
@@ -225,7 +229,8 @@ ping_routes(struct groups *gs, int64_t time)
 		gs->pinged = time;
 }
 
-/* No other server has led between two consecutive terms.  A group that starts as the leader has kept its term. */
+/* Records when this server took over from another leader.  It is no takeover if we also led the
+ * previous term, or resume our term after a restart. */
 void
 report_election(struct groups *gs, struct group *g)
 {
@@ -239,7 +244,8 @@ report_election(struct groups *gs, struct group *g)
 	gs->contacts_at = 0; /* the first requests wait for CONTACTS, and need the other servers' clocks */
 }
 
-/* It is repeated with each heartbeat, so one may be dropped. */
+/* Tells natsd-js of a separately founded meta group.  The report recurs with each heartbeat of that
+ * group, so it is dropped if the ring is full. */
 void
 report_other_history(struct groups *gs, const struct group *g, uint64_t leader, const struct wire_credentials *c)
 {
@@ -257,7 +263,8 @@ report_other_history(struct groups *gs, const struct group *g, uint64_t leader, 
 void
 report_group(struct groups *gs, struct group *g, bool status_due)
 {
-	if (gs->leaving != LEAVING_NO && g->raft->role != RAFT_LEADER && !g->raft->mode.observer) /* it has handed over */
+	/* A leaving server that has handed the group over must not campaign again. */
+	if (gs->leaving != LEAVING_NO && g->raft->role != RAFT_LEADER && !g->raft->mode.observer)
 		groups_apply_mode(gs, g);
 	if (g->raft->role == RAFT_LEADER) /* there may have been no front at the election */
 		ping_routes(gs, stored_of(g)->took_over_at);

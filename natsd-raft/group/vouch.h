@@ -10,7 +10,8 @@
 
 #include "natsd-raft/core/raft.h"
 
-/* vouch_open - before the sandbox.  The file's descriptor; -1: there is none. */
+/* vouch_open - opens the list of servers; call it before entering the sandbox.  Returns the
+ * descriptor, or -1 if there is no list. */
 int vouch_open(void);
 
 /* vouch_review - before raft_flush().  Reads the file whenever a pulse is due, and sets `vouched` of each remote. */

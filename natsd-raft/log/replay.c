@@ -1,7 +1,8 @@
 /*
- * Reading the journal.  A complete image replaces its group; records of a group without one are
- * left over from a released generation.  After a gap in a group's records only its term and vote
- * are taken.  Damage does not tell whose records it hit, so it puts every group in doubt.
+ * Reads the journal at the start.  A complete *image*, the full copy of a group's state, replaces
+ * all earlier records of that group.  Records of a group without an image are obsolete and skipped.
+ * After a gap in a group's records only its term and vote are taken.  Damage does not tell whose
+ * records it hit, so every group is then marked as having possibly lost data.
  */
 #include "config.h"
 
@@ -13,8 +14,8 @@
 
 struct replay {
 	struct raft_store *store;
-	struct stored_group *image; /* being read */
-	struct buf record;	    /* the pieces so far */
+	struct stored_group *image; /* the group whose full copy is being read, or NULL */
+	struct buf record;	    /* the pieces of a split record that were read so far */
 	uint16_t last_type;
 	bool damaged, suspended;
 };
@@ -51,7 +52,8 @@ end_image(struct replay *r)
 static void
 restore(struct stored_group *g, uint16_t type, struct str record)
 {
-	bool only_votes = g->in_memory && g->raft->snapshot == NULL && type == RAFT_RECORD_STATE; /* were written */
+	/* For an in-memory group without a stored log, only term and vote are valid. */
+	bool only_votes = g->in_memory && g->raft->snapshot == NULL && type == RAFT_RECORD_STATE;
 
 	if (!only_votes && !g->has_gap && raft_restore(g->raft, type, record) != 0)
 		g->has_gap = true;
@@ -70,7 +72,8 @@ add_piece(struct replay *r, struct stored_group *g, uint16_t type, uint8_t flags
 		restore(g, type, flags == (PIECE_FIRST | PIECE_LAST) ? piece : buf_str(&r->record));
 }
 
-/* An earlier release has recorded only the latest takeover of all groups. */
+/* Restores when this server became the leader of each group.  Earlier releases write no
+ * RECORD_TAKEOVER, only one time for all groups in RECORD_SUSPENDED. */
 static void
 restore_takeovers(struct replay *r, uint16_t type, struct rd *in)
 {
@@ -88,7 +91,8 @@ restore_takeovers(struct replay *r, uint16_t type, struct rd *in)
 	r->last_type = type;
 }
 
-/* The field behind the time in a suspension; earlier releases do not write it. */
+/* Reads the key id that follows the time in RECORD_SUSPENDED; 0 if an earlier release wrote the
+ * record without it. */
 static uint64_t
 wiped_key_id(struct rd in)
 {

@@ -9,9 +9,11 @@
 
 #define WAIT_MS 2000
 #define REVIEW_MS 5000
-#define QUIET_BYTES ((uint64_t)256 << 10) /* between two reviews */
-#define IMAGE_FRAME 256u /* bytes beside snapshot and entries, roughly */
-#define IMAGES_AHEAD ((uint64_t)2 << 20) /* unsynced bytes of images that delay other records */
+/* The journal counts as idle if less than this is written in REVIEW_MS. */
+#define QUIET_BYTES ((uint64_t)256 << 10)
+#define IMAGE_FRAME 256u /* rough bytes of a saved group beside its snapshot and entries */
+/* Limit on unsynced bytes while the groups are rewritten, since other records queue behind them. */
+#define IMAGES_AHEAD ((uint64_t)2 << 20)
 
 /* ---- groups ---- */
 
@@ -169,14 +171,16 @@ held_bytes(const struct raft_store *s)
 	return (s->host->log_bytes + s->host->snapshot_bytes + s->by_key.count * IMAGE_FRAME);
 }
 
-/* The streams were admitted beside a small log, so the journal gives way to them near the end of the disk. */
+/* Whether the journal is large compared with the free space.  It should then shrink, because the
+ * streams' space was granted on the assumption of a small journal. */
 static bool
 crowds_disk(const struct raft_store *s)
 {
 	return (journal_bytes(s->spool.journal) > s->host->free_bytes / 2);
 }
 
-/* The reserve's pages come back when the segments of the earlier generation are removed. */
+/* Whether there is room to rewrite all groups.  The space reserved for a full disk may be used,
+ * since it is regained when the old segments are removed. */
 static bool
 has_room_for_images(const struct raft_store *s)
 {
@@ -184,9 +188,11 @@ has_room_for_images(const struct raft_store *s)
 }
 
 /*
- * Images are at most a third of what is written, or half on a crowded disk, and are put off while they would only copy a log that has grown.
- * Just after a compaction they may be nearly free, and an early generation keeps the journal short.
- * Each commit is padded to whole sectors.
+ * Whether to begin a new generation: write a full copy (image) of every group, and release the
+ * older records.  Images make up at most a third of all writes, or half on a nearly full disk, and
+ * are put off while they would only copy a log that has grown.  Just after a compaction they are
+ * small, so an early generation cheaply shortens the journal.  Each commit counts one extra sector
+ * for its padding.
  */
 static bool
 generation_is_due(const struct raft_store *s)
@@ -305,8 +311,9 @@ wait_for_disk(struct raft_store *s)
 /* ---- opening and closing ---- */
 
 /*
- * A suspension counts once, so its mark must be durably superseded before a leader resumes.  Images
- * of all groups precede any other record, because the replay may have dropped or changed some.
+ * RECORD_SUSPENDED lets leaders keep their terms for one restart only, so a later record must be
+ * durable before they resume.  All groups are then written in full before any other record, because
+ * the replay may have dropped or changed some records.
  */
 static void
 begin_writing(struct raft_store *s, bool suspended)
@@ -396,7 +403,7 @@ raft_store_stop(struct raft_store *s, bool restart)
 		suspend(s);
 	if (!wait_for_disk(s))
 		return;
-	/* Or the next start would still need the key of the previous generation. */
+	/* Release the old records now, or the next start would still need their encryption key. */
 	if (!s->generation.complete && !lacks_images(s))
 		continue_generation(s);
 	journal_settle(s->spool.journal);

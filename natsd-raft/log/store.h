@@ -3,7 +3,7 @@
  *
  * The journal is read only at the start.  Once it has grown by more than the groups hold, each
  * group writes an image of itself and everything before is released; so an idle group pins no old
- * segment.  FORMAT draws the bytes.  One thread, beside the journal's own.
+ * segment.  The file FORMAT gives the layout.  One thread, beside the journal's own.
  */
 #ifndef RAFT_LOG_STORE_H
 #define RAFT_LOG_STORE_H
@@ -18,28 +18,32 @@ struct stored_group { /* the owner of its struct raft */
 	struct raft *raft; /* without a snapshot, only term and vote were stored */
 	struct raft_store *store;
 	void *user;
-	int64_t took_over_at; /* see GROUP_STATUS; only an orderly restart keeps it */
+	/* When this server took over from another leader, in monotonic ns; only an orderly restart
+	 * keeps it. */
+	int64_t took_over_at;
 	uint64_t key;
-	uint64_t generation; /* of its last image */
-	uint32_t serial;     /* of its last journal record */
-	bool in_memory;	     /* entries and snapshots are written only for a restart */
-	bool has_gap;	     /* while replaying */
+	uint64_t generation; /* the journal generation in which it was last written in full */
+	uint32_t serial;     /* serial number of the group's last journal record */
+	bool in_memory;	     /* entries and snapshots are written only at an orderly restart */
+	bool has_gap;	     /* the replay found a record of the group missing or unusable */
 };
 
 struct raft_store_options {
-	const struct coding_keys *keys; /* NULL: none */
+	const struct coding_keys *keys; /* encryption keys; NULL: none */
 	const struct doorbell *bell;	/* rung after a sync; NULL: no thread, syncs block */
-	/* May be NULL.  true: the caller's thread runs fn, a short sync, after raft_store_submit. */
+	/* Offers a short sync, fn(arg), to the caller's thread.  Returns true if that thread will
+	 * run it after raft_store_submit().  May be NULL. */
 	bool (*adopt)(void *ctx, void (*fn)(void *), void *arg);
 	void *ctx;
 	uint64_t server_run;		/* differs after each start of the server */
 	uint32_t segment_bytes;
-	uint64_t generation_bytes; /* see FORMAT, section 3 */
+	/* Journal growth after which all groups are normally rewritten; see FORMAT, section 3. */
+	uint64_t generation_bytes;
 };
 
 /*
  * raft_store_open - restores all groups, without starting them.  The host's write() must lead to
- *	raft_store_write().  The disk stays the caller's.  NULL: the reason.
+ *	raft_store_write().  The disk stays the caller's.  Returns NULL and sets the error on failure.
  * raft_store_stop - waits for the disk, at most two seconds.  restart: the groups are suspended.
  * raft_store_free - frees the groups too; what is not durable may be lost.
  */
@@ -48,14 +52,17 @@ struct raft_store *raft_store_open(struct disk *, struct raft_host *,
 void raft_store_stop(struct raft_store *, bool restart);
 void raft_store_free(struct raft_store *);
 
-/* raft_store_create - a group without a log gets an empty one.  NULL: another name has its key. */
+/* raft_store_create - finds or creates the group, and gives it an empty log if it has none.  NULL:
+ * the name's hash collides with another group's. */
 struct stored_group *raft_store_create(struct raft_store *, struct str name,
     const struct wire_members *, bool doubt, bool in_memory);
-struct stored_group *raft_store_find(const struct raft_store *, struct str name); /* NULL */
-struct stored_group *raft_store_first(const struct raft_store *); /* NULL; the others by `link` */
+struct stored_group *raft_store_find(const struct raft_store *, struct str name); /* or NULL */
+/* raft_store_first - the first group, or NULL; follow `link` for the others. */
+struct stored_group *raft_store_first(const struct raft_store *);
 void raft_store_delete(struct stored_group *);
 
-uint64_t raft_store_write(void *ctx, struct raft *, uint16_t type, struct str record); /* of struct raft_env */
+/* raft_store_write - the write() callback of struct raft_env. */
+uint64_t raft_store_write(void *ctx, struct raft *, uint16_t type, struct str record);
 
 /* raft_store_submit - starts a sync of what was written; also call it after the bell.
  * raft_store_synced - the position for raft_synced(). */
@@ -63,11 +70,13 @@ void raft_store_submit(struct raft_store *);
 uint64_t raft_store_synced(struct raft_store *);
 
 /* raft_store_measure - sets the host's free_bytes and reserve_bytes.
- * raft_store_uses_reserve - a write has found the disk full.  Measuring then asks no disk. */
+ * raft_store_uses_reserve - a write has found the disk full.  Measuring then needs no disk access. */
 void raft_store_measure(struct raft_store *);
 bool raft_store_uses_reserve(struct raft_store *);
 
-bool raft_store_has_other_key(const struct raft_store *); /* some file still has a previous one */
+/* raft_store_has_other_key - whether a file may still hold records under a previous
+ * encryption key. */
+bool raft_store_has_other_key(const struct raft_store *);
 /* raft_store_error - true, with the reason, while syncs fail; they are retried. */
 bool raft_store_error(struct raft_store *, struct err *);
 

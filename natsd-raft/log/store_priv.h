@@ -17,13 +17,17 @@ struct spool {
 	struct journal *journal;
 	struct journal_writer *writer;
 	STAILQ_HEAD(, piece) waiting;
-	uint64_t written, staged; /* positions: bytes since the start */
-	uint64_t submitted[JOURNAL_STAGES]; /* the position behind each ticket */
+	/* Bytes accepted, and bytes passed to the journal, since the start. */
+	uint64_t written, staged;
+	/* The end position of each commit in flight, indexed by its journal ticket. */
+	uint64_t submitted[JOURNAL_STAGES];
 };
 
 void spool_free(struct spool *);
 uint64_t spool_write(struct spool *, uint16_t type, uint64_t owner, uint32_t *serial, struct str);
-void spool_submit(struct spool *, bool quietly); /* quietly: it is light, and journal_run_here follows */
+/* Commits the queued records.  quietly: the journal's thread is not woken, because the caller syncs
+ * with journal_run_here(). */
+void spool_submit(struct spool *, bool quietly);
 bool spool_is_light(struct spool *); /* one small commit is all that there is to sync */
 uint64_t spool_synced(struct spool *);
 
@@ -33,27 +37,32 @@ struct raft_store {
 	struct log_reserve reserve;
 	struct spool spool;
 	struct id_table by_key;
-	TAILQ_HEAD(, stored_group) groups; /* the oldest image first */
+	TAILQ_HEAD(, stored_group) groups; /* ordered by when each was last written in full */
 	bool suspending;
-	uint64_t key_id;       /* of the records that are written now; 0: no key is configured */
-	uint64_t wiped_key_id; /* The replayed suspension says that the files hold no other key; 0: unknown. */
-	int64_t review_at; /* of the journal's size */
-	uint64_t reviewed; /* the position then */
+	uint64_t key_id;       /* identifies the encryption key of new records; 0: none */
+	/* The only encryption key in the files, according to the replayed RECORD_SUSPENDED; 0:
+	 * unknown. */
+	uint64_t wiped_key_id;
+	int64_t review_at; /* when the journal's size is next checked */
+	uint64_t reviewed; /* spool.written at the last check of the journal's size */
 
 	struct {
 		uint64_t number;
-		uint64_t start, end;  /* positions of its images */
+		/* The byte positions between which this generation rewrote the groups. */
+		uint64_t start, end;
 		uint64_t image_bytes;
-		uint64_t releases; /* the last commit before it */
+		/* The last commit before this generation; the journal is released up to it once all
+		 * groups are rewritten. */
+		uint64_t releases;
 		bool complete;
 	} generation;
 };
 
 /* store.c */
 struct stored_group *store_group_new(struct raft_store *, struct str name);
-void store_group_free(struct stored_group *); /* one that is not listed; NULL is fine */
+void store_group_free(struct stored_group *); /* for a group not in the store's list, or NULL */
 void store_list(struct stored_group *);
-void store_drop(struct stored_group *); /* a listed one; NULL is fine */
+void store_drop(struct stored_group *); /* unlists and frees the group; NULL is fine */
 
 /* replay.c: opens the journal.  *suspended: its last record is that of an orderly restart. */
 struct journal *store_replay(struct raft_store *, struct disk *, bool *suspended, struct err *);
