@@ -10,7 +10,7 @@
  *
  * A queue group is served within the cluster if possible, else by a leaf node or hub, else through
  * the nearest gateway.  A message crosses a link once, with the names of the groups chosen for it.
- * A search for another member has rules of its own (trail.h).
+ * If the chosen member refuses, the search for another one follows other rules (trail.h).
  */
 #include "config.h"
 
@@ -23,9 +23,13 @@
 #include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
-#define QUEUES_MAX 49152u /* bytes of names in one message; the receiver limits its lines */
+/* Most bytes of queue group names in one message, since the other server limits its line length. */
+#define QUEUES_MAX 49152u
 
-struct chosen { /* in fan->chosen */
+/*
+ * A link, and optionally a queue group on it, that is to get the message.  Element of fan->chosen.
+ */
+struct chosen {
 	const struct import *via;
 	struct outlet outlet;
 	struct str queue;
@@ -40,9 +44,12 @@ delivery_sender(const struct delivery *d)
 	return (d->publisher);
 }
 
-/* ---- who may get it ---- */
+/* ---- which links may get a message ---- */
 
-/* Imports on both sides could otherwise pass a message between a leaf node and its hub for ever. */
+/*
+ * Whether both links may lead to the same hub cluster.  An imported message must not go back there:
+ * with imports on both sides, it would pass between leaf node and hub for ever.
+ */
 static bool
 may_be_same_hub(const struct server_link *a, const struct server_link *b)
 {
@@ -65,7 +72,10 @@ may_reach_leaf(const struct delivery *d, const struct server_link *to)
 	    (from->cluster.n == 0 || !str_eq(from->cluster, str_of(to->cluster))));
 }
 
-/* Routes and gateways subscribe in the exporting account, so a stream import does not lead there. */
+/*
+ * Whether the forwarding rules let the message go to this subscription's link.  Routes and gateways
+ * subscribe in the exporting account, so they get nothing through a stream import.
+ */
 bool
 remote_is_on_path(const struct delivery *d, const struct sub *s)
 {
@@ -123,7 +133,10 @@ remote_rank(const struct delivery *d, const struct sub *s)
 	return (d->msg->far && s->source == INTEREST_GATEWAY ? RANK(TIER_FAR, 0) : remote_tier(s));
 }
 
-/* An MQTT session's delivery is acknowledged, or its consumer would repeat it for ever. */
+/*
+ * Discards a message that the link's permissions deny.  A delivery to an MQTT session is
+ * acknowledged here, or its consumer would repeat it for ever.
+ */
 static void
 deny(const struct delivery *d, const struct sub *s)
 {
@@ -171,7 +184,7 @@ by_outlet(const void *a, const void *b)
 	    sizeof(struct outlet)));
 }
 
-/* Gateways come last, as a trace of nats-server numbers them. */
+/* Sorts gateways last, so that a message trace numbers its hops as nats-server does. */
 static int
 by_outlet_and_queue(const void *a, const void *b)
 {
@@ -192,7 +205,10 @@ add_queue(struct worker *w, struct str queue)
 		w->stats.dropped++;
 }
 
-/* The link has ended, or refuses what it was chosen for. */
+/*
+ * Looks for other members of the groups in d->queues, after the link chosen for them has closed or
+ * refused the message.
+ */
 static void
 choose_again(const struct delivery *d, struct outlet outlet)
 {
@@ -251,7 +267,11 @@ deliver_to_outlet(struct worker *w, struct account *a, const struct msg *m, stru
 {
 	struct delivery d;
 
-	w->links[outlet.worker].receivers = UINT64_MAX; /* a handle does not show its connection */
+	/*
+	 * The receiving connection is unknown here, so the slow-receiver check (stall.h) must
+	 * consider all connections of that worker.
+	 */
+	w->links[outlet.worker].receivers = UINT64_MAX;
 	delivery_begin(&d, w, a, m, publisher);
 	send_to(&d, outlet, false);
 	delivery_end(&d);

@@ -10,8 +10,13 @@
 #include "natsd-front/deliver/stall.h"
 #include "natsd-front/deliver/trail.h"
 
-#define MEMBERS_A_DRAW 4u /* so that draws in vain cost less than ranking all members */
-#define CLAIM_RANKED_MAX 16u /* links; of more, one is taken as a sample */
+/*
+ * guess_member() makes one random draw per this many members, so that failed draws cost less than
+ * ranking all members.
+ */
+#define MEMBERS_A_DRAW 4u
+/* With more members on links than this, queue_claim_of() samples them instead of ranking each. */
+#define CLAIM_RANKED_MAX 16u
 
 _Static_assert(PLACE_GATEWAY < TRIE_PLACES, "a match knows each place");
 
@@ -43,7 +48,10 @@ has_refused(const struct search *search, const struct sub *remote)
 	return (false);
 }
 
-/* Its place among the groups that the other server has chosen this one for; NULL: none. */
+/*
+ * Finds `name` among the queue groups that the sending server listed in the message.  NULL: it is
+ * not listed.
+ */
 static const struct str *
 find_listed(const struct msg_origin *from, struct str name)
 {
@@ -52,7 +60,10 @@ find_listed(const struct msg_origin *from, struct str name)
 
 /* ---- ranks ---- */
 
-/* A mapping adds the members that the other server could not know of.  It has chosen among the rest. */
+/*
+ * For a link's message whose subject was mapped here: whether this member also matches the original
+ * subject, but the sender did not list its group.  The sender has then chosen another member.
+ */
 static bool
 was_passed_over(const struct delivery *d, const struct sub *s)
 {
@@ -113,7 +124,10 @@ offer_to(struct delivery *d, struct sub *s)
 	return (OFFER_TAKEN);
 }
 
-/* One of the members of this rank.  One on another server stands for as many as it has announced. */
+/*
+ * Returns the index of a random member of this rank.  A subscription of another server is weighted
+ * by the number of members that it has announced.
+ */
 static uint32_t
 draw(struct worker *w, const struct group *g, const uint64_t *ranks, uint64_t rank)
 {
@@ -139,7 +153,10 @@ lowest(const uint64_t *ranks, uint32_t n)
 	return (rank);
 }
 
-/* Ranks are taken once, since other threads change what they depend on.  tried: a member that has refused, or NULL. */
+/*
+ * Offers the job to the members, best rank first, until one takes it.  Ranks are computed once,
+ * since other threads change what they depend on.  `tried` has already refused, or is NULL.
+ */
 static enum offer
 offer_by_rank(struct delivery *d, const struct group *g, const struct sub *tried)
 {
@@ -167,12 +184,15 @@ offer_by_rank(struct delivery *d, const struct group *g, const struct sub *tried
 	return (result);
 }
 
-struct span { /* of a group's members */
+struct span { /* a range of indexes into a group's members; `to` is exclusive */
 	uint32_t from, to;
-	uint64_t rank; /* no member has a better one */
+	uint64_t rank; /* the best rank that a member in the range can have */
 };
 
-/* The members that come first, unless they cannot have the job.  Empty: all lie behind gateways, which have one each. */
+/*
+ * Returns the range of the preferred members: those in the cluster, else those on our leaf
+ * connections, else those on other servers' leaf connections.  It is empty if only gateways remain.
+ */
 static struct span
 best_span(const struct delivery *d, const struct group *g)
 {
@@ -193,7 +213,7 @@ weight_before(const struct group *g, uint32_t i)
 	return (trie_weight_before(g->match, g->queue->first + i));
 }
 
-/* By weight.  The span is not empty. */
+/* Picks a random member of the span, by weight.  The span must not be empty. */
 static struct sub *
 draw_in(struct worker *w, const struct group *g, struct span s)
 {
@@ -214,8 +234,9 @@ draw_in(struct worker *w, const struct group *g, struct span s)
 }
 
 /*
- * A random member of the best span is nearly always of its rank, so a large group costs no more than a small one.
- * Drawing again after one that is not leaves the others their shares.  NULL: all members have to be ranked.
+ * Fast path for large groups: draws random members from best_span() until one has the span's rank,
+ * which the first nearly always has.  Each such member keeps its fair share.  NULL: the caller must
+ * rank all members.
  */
 static struct sub *
 guess_member(const struct delivery *d, const struct group *g)
@@ -249,8 +270,9 @@ queue_offer(struct delivery *d, const struct trie_result *r, const struct trie_q
 }
 
 /*
- * The members in the cluster are taken to be of the best rank, and so are those on many links if one of them is.
- * In a search the ranks change with each round, so all members count.
+ * To avoid ranking every member, this assumes that all members in the cluster have the best rank,
+ * and judges a large number of links by a sample.  In a search after a refusal, the ranks change
+ * with each round, so all members count alike.
  */
 struct queue_claim
 queue_claim_of(const struct delivery *d, const struct trie_result *r, const struct trie_queue *q)
@@ -276,7 +298,7 @@ queue_claim_of(const struct delivery *d, const struct trie_result *r, const stru
 	return (best);
 }
 
-/* ---- the rounds ---- */
+/* ---- the rounds of a search for another member (queue.h) ---- */
 
 static enum offer
 run_rounds(struct delivery *d, enum offer (*offer)(struct delivery *, const void *), const void *ctx)
@@ -316,7 +338,10 @@ queue_choose(struct delivery *d, struct str name, enum offer (*offer)(struct del
 		from->offered[listed - from->queues] = true;
 	if ((result = offer(d, ctx)) != OFFER_REFUSED)
 		return (result);
-	/* The other server chose this one, and may have members that a message from there cannot reach. */
+	/*
+	 * The sender chose this server for the group, but no member took the job.  Search the other
+	 * servers, including those to which the message would not normally be forwarded.
+	 */
 	search = (struct search){ .round = ROUND_LINKS, .queue = name };
 	d->search = &search;
 	result = run_rounds(d, offer, ctx);
@@ -350,7 +375,7 @@ queue_is_served(const struct delivery *d, struct str name)
 	return (from == NULL || from->all_queues || find_listed(from, name) != NULL);
 }
 
-/* ---- searches that begin with a match of their own ---- */
+/* ---- searches for a queue member that first match the subject again ---- */
 
 static enum offer
 offer_to_nobody(struct delivery *d, const void *ctx)

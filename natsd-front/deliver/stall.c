@@ -9,20 +9,35 @@
 #include "natsd-front/conn/server_link.h"
 
 #define MESSAGE_NS (2 * NS_PER_MS)
-#define READ_NS (10 * NS_PER_MS) /* for WORKER_READ_BYTES */
-#define CATCH_UP_NS (10 * NS_PER_S) /* after a link's pause, its publishers send what they have gathered */
+#define READ_NS (10 * NS_PER_MS) /* longest stall per WORKER_READ_BYTES published */
+/*
+ * How long after a link's pause (link/pause.h) it may still hold publishers, while their backlog
+ * drains.
+ */
+#define CATCH_UP_NS (10 * NS_PER_S)
 #define NOTABLE_NS (5 * NS_PER_MS) /* a stall that is worth a line in the log */
 
 struct hold {
 	struct local_source publisher;
-	struct handle receiver; /* its subscription with the longest backlog; HANDLE_NONE: none */
+	/*
+	 * A subscription of the slowest receiver that the publisher has sent to; HANDLE_NONE: none.
+	 */
+	struct handle receiver;
 	struct mono since;
-	uint64_t messages, bytes; /* that have met a receiver above the gate */
-	uint32_t pauses;	  /* its part of the publisher's conn->holds; 0: not announced yet */
-	bool holds_itself;	  /* a publisher of this worker, which is paused for another one at the end of the turn */
+	uint64_t messages, bytes; /* sent to receivers whose backlog is above stall_gate */
+	/*
+	 * How much this hold has added to the publisher's conn->holds; 0: the publisher is not
+	 * paused yet.
+	 */
+	uint32_t pauses;
+	/*
+	 * The publisher is on this worker, and is to be paused at the end of the turn because of a
+	 * receiver on another worker.
+	 */
+	bool holds_itself;
 };
 
-/* Makes one if there is none.  NULL: no memory. */
+/* Finds or adds the hold for this publisher.  NULL: no memory. */
 static struct hold *
 hold_of(struct worker *w, struct local_source publisher)
 {
@@ -87,7 +102,10 @@ stall_record(struct worker *w, const struct ring_rec *rec)
 	obey(w, (enum local_type)rec->type, &m);
 }
 
-/* It may finish its read, like a publisher on the receiver's worker: each part of a read would get a hold of its own. */
+/*
+ * Pauses the publisher at the end of the turn, so that it finishes the input already read.  If it
+ * were paused at once, each part of that input would be stalled separately.
+ */
 static void
 pause_after_turn(const struct delivery *d)
 {
@@ -111,7 +129,11 @@ pause_unless_released(struct worker *w, struct hold *h)
 		conn_pause(c, CONN_PAUSE_STALL, (struct mono){ 0 });
 }
 
-/* near_gate is read second: a receiver shows there before the bytes that took it so far leave on_their_way. */
+/*
+ * on_their_way (bytes in transit) must be accessed before near_gate (nearly full receivers).  The
+ * receiving worker sets near_gate before it subtracts the bytes, so one of the two checks sees
+ * them.
+ */
 void
 stall_count_out(const struct delivery *d, unsigned to, struct local_msg *head)
 {
@@ -136,7 +158,7 @@ stall_count_out(const struct delivery *d, unsigned to, struct local_msg *head)
 
 /* ---- the receiver's worker ---- */
 
-/* False: no memory. */
+/* Sends LOCAL_HOLD or LOCAL_RELEASE to the publisher's worker.  False: no memory. */
 static bool
 tell(struct worker *w, struct local_source publisher, enum local_type type, struct local_hold m)
 {
@@ -154,7 +176,7 @@ announce(struct worker *w, struct hold *h)
 		h->pauses = 1;
 }
 
-/* NULL: it is below the gate, or gone. */
+/* The slow receiver that causes the hold.  NULL: its backlog is below stall_gate, or it is gone. */
 static const struct conn *
 gated_receiver(const struct worker *w, const struct hold *h)
 {
@@ -164,8 +186,9 @@ gated_receiver(const struct worker *w, const struct hold *h)
 }
 
 /*
- * Until when the receiver's announced pause holds its publishers; in the past: it does not.
- * A leaf node can open any number of connections, so those of an account share their credit.
+ * Until when publishers to this link may be held because the other server has announced a pause
+ * (link/pause.h); a past time if not at all.  A leaf node can open any number of connections, so
+ * the leaf connections of an account share one time budget.
  */
 static struct mono
 held_for_pause(const struct conn *c)
@@ -230,9 +253,12 @@ stall_count_in(struct worker *w, const struct local_msg *head)
 }
 
 /*
- * A hold that a publisher on another worker gets late covers more than one read.
- * nats-server counts a batch of output until all of it is written, so a receiver that stays at the gate
- * has to read at least twice as fast as its held publishers send.  Half the time has the same effect.
+ * When the hold times out.  The time grows with the bytes sent, since a publisher on another worker
+ * may get several reads through before it is paused.
+ *
+ * The time is halved during a large batch of output, to match nats-server.  That counts a batch as
+ * pending until all of it is written, so a slow receiver must read twice as fast as publishers
+ * send.
  */
 static struct mono
 deadline(const struct hold *h, const struct conn *receiver)
@@ -248,7 +274,7 @@ deadline(const struct hold *h, const struct conn *receiver)
 	return (mono_add_ns(from, receiver->batch_bytes > receiver->worker->settings->max_pending / 2 ? ns / 2 : ns));
 }
 
-/* False: the hold is over. */
+/* Keeps the publisher paused, or releases it.  False: the hold is over. */
 static bool
 keep(struct worker *w, struct hold *h)
 {

@@ -1,33 +1,43 @@
 /*
  * stall - a client that publishes to a slow receiver is not read for a while.
  *
- * The receiver's worker decides, because only it knows the backlog.  When a client's message leaves a receiver above the
- * stall gate, that worker puts a hold on the publisher, wherever the publisher is.  The hold ends when the receiver is below
- * the gate or gone, and otherwise after nats-server's time: 2 ms for each message, but at most 10 ms for each read.
- * That time is halved once the receiver begins a batch of output with over half of max_pending waiting.
- * A receiver that is slower than its publishers even then reaches max_pending, and is closed.
- * While the server of a link pauses (link/pause.h), and while the link catches up afterwards, only base/hold_credit.h limits that time.
+ * The receiver's worker decides, because only it knows the backlog.  When a client's message takes
+ * a receiver's backlog above the gate (stall_gate, 3/4 of max_pending), that worker pauses the
+ * publisher (a "hold"), wherever the publisher is.  The hold ends when the receiver is below the
+ * gate or gone, and otherwise after nats-server's time: 2 ms for each message, but at most 10 ms
+ * for each read.  That time is halved once the receiver begins a batch of output with over half of
+ * max_pending waiting.  A receiver that is slower than its publishers even then reaches
+ * max_pending, and is closed.  While the server of a link pauses (link/pause.h), and while the link
+ * catches up afterwards, only base/hold_credit.h limits that time.
  *
- * A hold takes time to reach another worker, so a publisher also holds itself, and the receiving worker ends that hold like
- * its own.  It does so
+ * A hold takes time to reach another worker, so a publisher also holds itself, and the receiving
+ * worker ends that hold like its own.  It does so
  *
- *	at once			when the bytes that all clients have on their way to that worker exceed the window
- *	at the end of the turn	when it has sent to a receiver so near the gate that a window no longer fits below it
+ *	at once			if clients have over stall_window bytes in transit to that worker
+ *	at the end of the turn	if it has sent to a receiver within stall_window of the gate
  *
- * So what is on its way unheld fits below the gate.  Beyond the gate a publisher gets one read or one large message before it
- * waits, as on the receiver's own worker, whenever either thread runs.
+ * So the bytes in transit from publishers that are not held always fit below the gate.  Beyond the
+ * gate a publisher gets one read or one large message before it waits, as on the receiver's own
+ * worker, however the two threads are scheduled.
  */
 #ifndef FRONT_STALL_H
 #define FRONT_STALL_H
 
 #include "natsd-front/deliver/fan.h"
 
-#define STALL_COUNT_BYTES 16384u /* a worker adds to the shared count in steps of at least this */
+/* Bytes sent to another worker are added to its shared counter in steps of at least this size. */
+#define STALL_COUNT_BYTES 16384u
 
-/* stall_publisher - the message has left this subscription's connection above the gate. */
+/*
+ * stall_publisher - holds back the publisher, whose message has left the backlog of this
+ * subscription's connection above stall_gate.
+ */
 void stall_publisher(struct delivery *, struct sub *);
 
-/* stall_note_receiver - before a message is sent to the worker of this subscription, which is of a connection or a link. */
+/*
+ * stall_note_receiver - call before sending a message to the worker of a client's or link's
+ * subscription.  Records the receiver, so that stall_count_out() can check its backlog.
+ */
 static inline void
 stall_note_receiver(struct worker *w, const struct sub *s)
 {
@@ -35,17 +45,21 @@ stall_note_receiver(struct worker *w, const struct sub *s)
 }
 
 /*
- * stall_count_out - the record is about to go to that worker, and link->uncounted has reached a step.  Sets head->counted,
- *	and LOCAL_HELD if the publisher holds itself.
+ * stall_count_out - call before sending a record to worker `to`, once STALL_COUNT_BYTES have
+ *	accumulated.  Counts them as in transit (head->counted), and sets LOCAL_HELD if it pauses
+ *	the publisher.
  * stall_count_in - the receiving worker has delivered a record whose head->counted is not 0.
  */
 void stall_count_out(const struct delivery *, unsigned to, struct local_msg *head);
 void stall_count_in(struct worker *, const struct local_msg *head);
 
-/* stall_run - at the end of a turn in which w->nholds is not 0: announces new holds, ends old ones, and sets w->holds_due. */
+/*
+ * stall_run - call at the end of a turn if w->nholds is not 0.  Pauses newly stalled publishers,
+ * releases those whose stall is over, and sets w->holds_due to the next timeout.
+ */
 void stall_run(struct worker *);
 
-/* stall_record - HOLD or RELEASE from another worker. */
+/* stall_record - handles another worker's request to pause or resume a publisher. */
 void stall_record(struct worker *, const struct ring_rec *);
 
 #endif

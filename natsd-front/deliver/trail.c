@@ -17,7 +17,7 @@
 #define OPEN '+'
 #define CLOSED '-'
 
-/* The offset of that stop; trail.n: it is new. */
+/* The offset of a server's hash in the list of visited servers; trail.n if it is not listed. */
 static size_t
 find_stop(struct str trail, const char *stop)
 {
@@ -33,7 +33,10 @@ trail_of(const struct msg *m)
 	return (m->origin != NULL ? m->origin->trail : STR(""));
 }
 
-/* A leaf node may have been asked in the exporting account already. */
+/*
+ * The hash that stands for the link's server in the list of visited servers.  It differs behind a
+ * stream import, since the same leaf node may have been tried in the exporting account already.
+ */
 static const char *
 stop_of(const struct delivery *d, const struct server_link *to)
 {
@@ -46,7 +49,7 @@ find_way_back(const struct msg *m, struct way_back *way)
 	return (m->origin != NULL && way_back_read(m->origin->way_back, way));
 }
 
-/* ---- where to go ---- */
+/* ---- choosing the next server ---- */
 
 static bool
 leads_back(const struct msg *m, const struct server_link *to)
@@ -56,7 +59,9 @@ leads_back(const struct msg *m, const struct server_link *to)
 	return (find_way_back(m, &way) && str_eq(way.zone, str_of(to->zone)));
 }
 
-/* A job may always return on the link that it came by. */
+/*
+ * Whether leaf isolation keeps the job off this link.  It may always return on the link it came by.
+ */
 static bool
 is_isolated(const struct msg *m, const struct server_link *to)
 {
@@ -72,7 +77,7 @@ has_plain_interest(const struct trie_result *r, const struct conn *link)
 	return (false);
 }
 
-/* Whether a nats-server in our place would have sent the job there. */
+/* Whether nats-server, in our place, would have sent the job to this subscription's link. */
 static bool
 is_usual_way(const struct delivery *d, const struct sub *s)
 {
@@ -93,7 +98,11 @@ takes_headers(const struct sub *s)
 	return (s->source != INTEREST_GATEWAY ? s->link->takes_headers : (s->conn->flags & CONN_HEADERS) != 0);
 }
 
-/* A second copy for plain subscribers is the price of not losing more than nats-server does. */
+/*
+ * Ranks a member on a server that cannot continue a search (trail.h), such as nats-server.  Plain
+ * subscribers there would get the message twice.  That is accepted only where nats-server would
+ * have sent the job too, so that natsd loses no more jobs than it does.
+ */
 static uint64_t
 rank_without_trail(const struct delivery *d, const struct trie_result *r, const struct sub *s)
 {
@@ -143,7 +152,10 @@ trail_note_members(struct delivery *d, const struct trie_result *r, const struct
 
 /* ---- sending ---- */
 
-/* Adds the stop to the trail that begins at this offset.  A closed one stays closed.  0; -1: no memory. */
+/*
+ * Adds a server's hash to the list of visited servers that starts at offset `begin`, or updates its
+ * state.  CLOSED (no members left) is never undone.  0; -1: no memory.
+ */
 static int
 mark_stop(struct buf *words, size_t begin, const char *stop, char state)
 {
@@ -191,7 +203,7 @@ add_header(struct worker *w, struct msg *m)
 	return (msg_compose(m, w->mem.blobs, m->reply, buf_str(&w->headers), payload));
 }
 
-/* Begins the words of a job with its group.  NULL: no memory. */
+/* Starts the queue group list of the outgoing line, with the searched group.  NULL: no memory. */
 static struct buf *
 begin_words(const struct delivery *d)
 {
@@ -245,7 +257,7 @@ trail_send(struct delivery *d, const struct sub *s)
 	return (true);
 }
 
-/* ---- the way back ---- */
+/* ---- returning a job to the leaf connection that it came by (way_back.h) ---- */
 
 static int
 add_ticket(struct buf *words, struct str ticket)
@@ -279,7 +291,7 @@ send_back(struct delivery *d, const struct way_back *way, const struct server_li
 	return (taken);
 }
 
-/* NULL: it has ended. */
+/* The link of this outlet.  NULL: it has closed, or its server cannot continue a search. */
 static const struct server_link *
 link_behind(const struct worker *w, struct outlet outlet)
 {
@@ -296,7 +308,10 @@ enters_here(const struct worker *w, const struct way_back *way)
 	return (memcmp(way->entry.p + REPLY_SERVER_AT, name_hash(str_of(w->settings->o.server_id), self).p, REPLY_HASH_BYTES) == 0);
 }
 
-/* The outlet is the way's own, or leads towards its server. */
+/*
+ * Sends a job that nobody took one step back.  `outlet` is the leaf connection that the job came
+ * by, or a link towards the server that has that connection.  False: it was not sent.
+ */
 static bool
 return_by(struct delivery *d, const struct way_back *way, struct outlet outlet)
 {
@@ -336,9 +351,9 @@ trail_take(struct delivery *d, const struct sub *outlet)
 	return (find_way_back(d->msg, &way) && return_by(d, &way, sub_outlet(outlet)));
 }
 
-/* ---- echo ---- */
+/* ---- publishers that have turned echo off ---- */
 
-/* The hash has no key, since the job may return to the next front. */
+/* Identifies the publisher.  The hash is unkeyed, so that it is the same after a hand-over. */
 uint64_t
 trail_no_echo(const struct conn *c)
 {

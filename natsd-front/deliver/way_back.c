@@ -6,7 +6,9 @@
 #include "common/crypto/name_hash.h"
 #include "natsd-front/base/reply_path.h"
 
-/* For rd_str16(). */
+/*
+ * Appends a 16-bit length and the text, as rd_str16() reads them.  0; -1: too long, or no memory.
+ */
 static int
 put_text(struct buf *to, struct str text)
 {
@@ -15,7 +17,10 @@ put_text(struct buf *to, struct str text)
 	return (text.n > UINT16_MAX || buf_add(to, length, sizeof(length)) != 0 || (text.n != 0 && buf_add_str(to, text) != 0) ? -1 : 0);
 }
 
-/* The trail and the headers share the last text.  Release 1.1.0 passes it on, and ignores it if there is a ticket. */
+/*
+ * The last field holds `headers` if there is a ticket, and otherwise `trail`.  That is compatible
+ * with release 1.1.0, which forwards the field and ignores it if there is a ticket.
+ */
 int
 way_back_write(const struct way_back *way, struct buf *to)
 {

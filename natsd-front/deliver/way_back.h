@@ -1,11 +1,13 @@
 /*
  * way_back - how a job that nobody takes returns over the leaf connection that it came by.
  *
- * A search (trail.h) follows announced interest, under the job's present subject.  That does not lead back if the sender has
- * not announced all its members, if the subject may not be sent to it, or if an import or a mapping has changed the subject.
- * The server at which the job enters then notes a way back, which stays with the job on routes and gateways.  The search
- * begins anew there and keeps away from the sender's cluster.  When it has found nobody, the job goes to that server and back
- * over that connection, with the sender's ticket (leaf/ticket.h) if it came with one.
+ * A search for another queue member (trail.h) follows announced interest, under the job's present
+ * subject.  That does not lead back if the sender has not announced all its members, if the subject
+ * may not be sent to it, or if an import or a mapping has changed the subject.  The server at which
+ * the job enters then records that connection in a struct way_back, which stays with the job on
+ * routes and gateways.  The search begins anew there and keeps away from the sender's cluster.
+ * When it has found nobody, the job goes to that server and back over that connection, with the
+ * sender's ticket (a token that proves where the job came from, leaf/ticket.h) if it came with one.
  *
  * A ticket holds the way back that the job had before, so searches nest as the leaf connections do.
  */
@@ -15,30 +17,50 @@
 #include "common/base/buf.h"
 #include "natsd-front/base/slots.h"
 
-#define WAY_BACK_MARK "$NATSD.WAY."	 /* on routes and gateways: then msg_origin.way_back, in base64 */
-#define WAY_TICKET_MARK "$NATSD.TICKET." /* on a leaf connection: then a ticket, likewise; see leaf/ticket.h */
-#define WAY_RETURN_MARK "$NATSD.RETURN." /* the same ticket, on a job that returns */
+/* Prefix of a pseudo queue group on routes and gateways; msg_origin.way_back follows in base64. */
+#define WAY_BACK_MARK "$NATSD.WAY."
+/*
+ * Prefix of a pseudo queue group on leaf connections; a ticket (leaf/ticket.h) follows in base64.
+ */
+#define WAY_TICKET_MARK "$NATSD.TICKET."
+/* Replaces WAY_TICKET_MARK when the job is returned to the server that issued the ticket. */
+#define WAY_RETURN_MARK "$NATSD.RETURN."
 #define WAY_BACK_DEPTH_MAX 8u
 
 struct way_back {
-	struct str zone;      /* server_link.zone of the connection */
-	struct str entry;     /* names its server as a reply prefix does (base/reply_path.h) */
-	struct outlet outlet; /* there */
-	uint8_t depth;	      /* of nested searches */
-	struct str subject;   /* as it came */
-	struct str groups;    /* that the sender chose this connection for, with blanks between; only they return */
-	struct str ticket;    /* may be empty */
-	struct str trail;     /* without a ticket: as it came */
-	struct str headers;   /* with one: those that a link has dropped, since the ticket is not good without them */
+	struct str zone;      /* hash of the sender's cluster and our account (server_link.zone) */
+	/*
+	 * The server that has the leaf connection, in the form of a reply prefix
+	 * (base/reply_path.h).
+	 */
+	struct str entry;
+	struct outlet outlet; /* the leaf connection on that server */
+	uint8_t depth; /* number of leaf connections over which the job can be returned in turn */
+	struct str subject;   /* as received, before any mapping */
+	/*
+	 * The queue groups that the sender listed, separated by spaces.  Only their jobs are
+	 * returned.
+	 */
+	struct str groups;
+	struct str ticket;    /* the sender's token for a return (leaf/ticket.h); may be empty */
+	struct str trail;     /* only without a ticket: the list of visited servers, as received */
+	/*
+	 * Only with a ticket: message headers that a link has stripped.  The ticket is invalid
+	 * without them.
+	 */
+	struct str headers;
 };
 
-/* way_back_write - replaces the buffer's content.  0; -1: no memory, or too long. */
+/*
+ * way_back_write - encodes the struct, replacing the buffer's content.  0; -1: no memory, or a
+ * field is too long.
+ */
 int way_back_write(const struct way_back *, struct buf *);
 
-/* way_back_read - its texts lie in the bytes.  False: they are empty or malformed. */
+/* way_back_read - decodes `bytes`; the result points into them.  False: empty or malformed. */
 bool way_back_read(struct str bytes, struct way_back *);
 
-/* way_back_place - of a group among names with blanks between; -1: it is not there. */
+/* way_back_place - the index of `group` in the space-separated `names`; -1: it is not there. */
 int way_back_place(struct str names, struct str group);
 
 #endif
