@@ -1,6 +1,7 @@
 /*
- * gateway - what the files of this folder share, and what monitoring reads.  All connections and clusters are
- * ROUTE_WORKER's, and the two ways to them check that: gateways_own() and gateway_of().
+ * gateway - what the files of this folder share, and what monitoring reads.  All connections and
+ * clusters belong to ROUTE_WORKER, which the accessors gateways_own() and gateway_of() check.  The
+ * two ends of a connection exchange:
  *
  *	outbound			inbound
  *			<-- INFO
@@ -30,51 +31,69 @@
 #include "natsd-front/route/cluster.h"
 
 #define GATEWAY_URLS_MAX 32768u	 /* bytes of the addresses of one cluster */
-#define GATEWAY_RECENT_MAX 4096u /* new subscriptions of an account that are told from old ones */
+/*
+ * Most recent subscriptions tracked per account.  Beyond that, all its requests get a reply prefix.
+ */
+#define GATEWAY_RECENT_MAX 4096u
 
 enum gateway_command { GATEWAY_GOSSIP = 1, GATEWAY_SUBS_START, GATEWAY_SUBS_COMPLETE };
 
-/* Servers before 2.9 begin optimistic: they get every message until they turn its subject down. */
+/*
+ * nats-server before 2.9 starts in optimistic mode: it is sent every message until it refuses the
+ * subject.  In interest-only mode a server is sent only what it has subscribed to.
+ */
 enum gateway_mode { MODE_OPTIMISTIC, MODE_TRANSITIONING, MODE_INTEREST_ONLY };
 
-/* An account on one connection.  This server need not know it. */
+/* The state of an account on one gateway connection.  The account may be unknown to this server. */
 struct gateway_account MEMBERS(
 	KEPT(enum gateway_mode mode, mode.mode)
-	KEPT(bool declined, mode.is_declined) /* by A- */
-	KEPT(struct id_table unwanted, remote_sub) /* outbound and optimistic: the subjects turned down by RS- */
-	KEPT(struct id_table waiting, remote_sub) /* outbound: subscriptions, while the account is unknown here */
+	KEPT(bool declined, mode.is_declined) /* an A- line has refused the whole account */
+	/* Outbound, in optimistic mode: the subjects that the other server has refused with RS-. */
+	KEPT(struct id_table unwanted, remote_sub)
+	/*
+	 * Outbound: the other cluster's subscriptions, kept here while this server lacks the
+	 * account.
+	 */
+	KEPT(struct id_table waiting, remote_sub)
 	KEPT(char name[], mode.account)
 );
 
-/* Another cluster.  It stays until the end, because other workers read its round-trip time. */
+/* Another cluster.  It is freed only at shutdown, because other workers read its rtt_ns. */
 struct remote_cluster {
-	struct dial dial; /* first */
+	struct dial dial; /* must be first: pointers to it are cast to this struct */
 	struct gateways *all;
-	struct gateway *outbound; /* NULL: none, not even in its handshake */
+	struct gateway *outbound; /* NULL: no connection, not even one in its handshake */
 	struct buf discovered;	  /* URLs, each followed by a line feed */
-	struct server_url url;	  /* dialled last */
+	struct server_url url;	  /* the URL that was dialled last */
 	_Atomic int64_t rtt_ns;
-	int64_t failures, delay_ms; /* rounds through its URLs in vain; the last pause */
-	unsigned next_url, tried;   /* the latter in this round */
-	unsigned brief_links;	    /* in a row that ended before their first PONG */
+	int64_t failures, delay_ms; /* failed passes through all URLs; the delay before this pass */
+	unsigned next_url, tried;   /* position in the URL rotation; URLs tried in this pass */
+	unsigned brief_links;	    /* consecutive connections that ended before their first PONG */
 	bool configured, forgotten, was_connected;
 	char hash[NAME_HASH_CHARS + 1], name[LINK_NAME_MAX];
 };
 
 struct gateway MEMBERS(
-	KEPT(struct server_link link, link) /* first */
+	/* Must be first: pointers to it are cast to this struct. */
+	KEPT(struct server_link link, link)
 	DERIVED(LIST_ENTRY(gateway) entry)
 	DERIVED(struct gateways *all)
 	KEPT(struct remote_cluster *remote, gateway.cluster) /* NULL: inbound */
 	KEPT(struct name_list accounts, mode) /* struct gateway_account */
-	KEPT(struct buf connect, gateway.connect) /* inbound: its JSON, which the next front checks again */
+	/*
+	 * Inbound: the JSON of the CONNECT, kept so that the login can be checked after a
+	 * hand-over.
+	 */
+	KEPT(struct buf connect, gateway.connect)
 	KEPT(bool registered, gateway.is_registered)
-	KEPT(bool optimistic, gateway.is_optimistic) /* the mode in which accounts begin */
-	KEPT(char name[LINK_NAME_MAX], gateway.cluster) /* of the other cluster */
-	KEPT(char id[ROUTE_ID_MAX], gateway.server_id) /* of the other server */
+	/* Accounts start in MODE_OPTIMISTIC on this connection. */
+	KEPT(bool optimistic, gateway.is_optimistic)
+	KEPT(char name[LINK_NAME_MAX], gateway.cluster) /* the other cluster's name */
+	KEPT(char id[ROUTE_ID_MAX], gateway.server_id) /* the other server's id */
 );
 
-struct recent_subs { /* of the last REPLY_PATH_MS */
+/* Subscriptions of the last REPLY_PATH_MS, which other clusters may not know yet. */
+struct recent_subs {
 	struct id_table by_account;
 	TAILQ_HEAD(, recent_sub) by_age;
 	struct mono all_until; /* all subscriptions count as new until then */
@@ -90,12 +109,12 @@ struct gateways_own {
 struct gateways {
 	struct gateways_own unchecked_own;
 
-	/* Set when it is made. */
+	/* The members below do not change after gateways_new(). */
 	struct links *links;
 	struct interest_observer interest;
 	struct cluster_observer routes;
-	int64_t port;					       /* as advertised */
-	char host[SERVER_URL_PART_MAX], url[LINK_ADDRESS_MAX]; /* likewise */
+	int64_t port;					       /* advertised to other servers */
+	char host[SERVER_URL_PART_MAX], url[LINK_ADDRESS_MAX]; /* advertised to other servers */
 	char reply_prefix[REPLY_PREFIX_BYTES + 1];
 };
 
@@ -128,23 +147,31 @@ gateway_is_inbound(const struct gateway *g)
 
 /* ---- gateways.c ---- */
 
-void gateways_rank(struct gateways *); /* an outbound connection came, went or was measured */
+/*
+ * gateways_rank - publishes the names of the connected clusters, sorted by round-trip time.  Call
+ * when an outbound connection opens, closes or has a new round-trip time.
+ */
+void gateways_rank(struct gateways *);
 
 /* ---- gateway.c ---- */
 
 bool gateway_new(struct gateways *, const struct local_adopt *, struct remote_cluster *);
-void gateway_bind(struct gateway *, struct remote_cluster *); /* as its outbound connection */
+/* gateway_bind - makes the gateway the outbound connection to that cluster. */
+void gateway_bind(struct gateway *, struct remote_cluster *);
 
-/* gateway_account - finds or adds it.  NULL: the connection is closing. */
+/* gateway_account - finds or adds the account's state.  NULL: the connection is closing. */
 struct gateway_account *gateway_account(struct gateway *, struct str name);
 
-/* gateway_each_account - all that this server has. */
+/* gateway_each_account - calls the function for each account of this server. */
 void gateway_each_account(struct gateway *, void (*)(struct gateway *, struct account *));
 
 /* ---- greeting.c ---- */
 
 void gateway_greet(struct conn *);
-bool gateway_check_pins(struct gateway *); /* false: it is closed for its certificate */
+/*
+ * gateway_check_pins - false: the certificate is not among pinned_certs; the connection is closing.
+ */
+bool gateway_check_pins(struct gateway *);
 enum keeping gateway_keeping(const struct conn *);
 void gateway_on_connect(struct server_link *, struct str json);
 void gateway_on_info(struct server_link *, const struct link_info *);
@@ -161,17 +188,19 @@ void gateway_gossip_to_server(const struct cluster_server *, const struct remote
 
 void offer_begin(struct gateways *);
 void offer_queues(struct gateway *, struct account *);
-void offer_account(struct gateway *, struct account *); /* its other subscriptions, once */
+/* offer_account - announces the account's plain (non-queue) subscriptions, once per connection. */
+void offer_account(struct gateway *, struct account *);
 void offer_unknown_account(struct gateway *, struct str name);
 
-/* ---- wanted.c: their subscriptions, on outbound connections ---- */
+/* ---- wanted.c: the other cluster's subscriptions, on outbound connections ---- */
 
 void wanted_on_interest(struct server_link *, bool added, struct str line);
 void wanted_on_command(struct gateway *, const struct link_info *);
 void wanted_add_account(struct gateway *, struct account *);
 bool wanted_despite_refusals(const struct gateway *, const struct delivery *);
 void wanted_free(struct gateway_account *);
-void wanted_pack(const struct gateway_account *, struct image_out *); /* the lines that stand in no trie */
+/* wanted_pack - writes the account's `waiting` and `unwanted` sets to the hand-over image. */
+void wanted_pack(const struct gateway_account *, struct image_out *);
 void wanted_unpack(struct gateway *, const struct link_sub *);
 
 /* ---- remote.c ---- */
@@ -181,11 +210,18 @@ void remote_clusters_reload(struct gateways *, const struct options *old);
 void remote_clusters_free(struct gateways *);
 struct remote_cluster *remote_clusters_find(const struct gateways *, struct str name); /* NULL: unknown */
 void remote_clusters_discover(struct gateways *, struct str name, const struct json_strs *urls);
-struct remote_cluster *remote_clusters_inherit(struct gateways *, struct str name, struct str urls); /* NULL: not allowed */
+/*
+ * remote_clusters_inherit - restores a cluster after a hand-over.  NULL: not allowed, or no room.
+ */
+struct remote_cluster *remote_clusters_inherit(struct gateways *, struct str name, struct str urls);
 void remote_replace_urls(struct remote_cluster *, const struct json_strs *urls);
 void remote_link_ended(struct remote_cluster *, bool registered);
-struct tls_terms remote_tls_terms(const struct conn *); /* of an outbound connection */
-void remote_start_tls(struct remote_cluster *, struct conn *); /* or greets, without TLS */
+/* remote_tls_terms - the TLS context and options for an outbound connection. */
+struct tls_terms remote_tls_terms(const struct conn *);
+/*
+ * remote_start_tls - starts the TLS handshake, or calls gateway_greet() if TLS is not configured.
+ */
+void remote_start_tls(struct remote_cluster *, struct conn *);
 
 /* remote_write_urls - an array of "host:port", configured ones first. */
 void remote_write_urls(const struct remote_cluster *, struct json_out *);
@@ -195,6 +231,9 @@ void remote_write_urls(const struct remote_cluster *, struct json_out *);
 void reply_begin(struct gateways *);
 void reply_end(struct gateways *);
 void reply_note_subscription(struct gateways *, const struct interest_key *);
-struct str reply_prefix_for(struct gateways *, const struct delivery *); /* may be empty */
+/*
+ * reply_prefix_for - the "_GR_." prefix for the message's reply subject; empty if none is needed.
+ */
+struct str reply_prefix_for(struct gateways *, const struct delivery *);
 
 #endif

@@ -31,7 +31,10 @@ gateways_unpack(struct gateways *all, const struct image_neighbour *record, stru
 	return (0);
 }
 
-/* The image does not say which subscriptions are new, so for a moment every request gets a prefix. */
+/*
+ * After a hand-over it is unknown which subscriptions other clusters have yet to learn of.  So for
+ * REPLY_PATH_MS every request gets the reply prefix that leads its reply back here.
+ */
 void
 gateways_serve(struct gateways *all)
 {
@@ -77,7 +80,10 @@ unpack_outbound(struct gateway *g, const struct image_gateway *record, struct er
 	return (0);
 }
 
-/* A CONNECT starts the pings, but those of an inherited connection go on. */
+/*
+ * Checks the saved CONNECT again after a hand-over.  That would restart the ping timer, so the
+ * timer is saved and restored.
+ */
 static void
 repeat_connect(struct gateway *g, struct str connect)
 {

@@ -6,7 +6,7 @@
 #include "natsd-front/gateway/gateway.h"
 #include "natsd-front/tls/tls.h"
 
-/* The pins of the gateway block hold for remotes with a tls block of their own too. */
+/* pinned_certs of the gateway block also applies to remotes that have their own tls block. */
 bool
 gateway_check_pins(struct gateway *g)
 {
@@ -20,7 +20,10 @@ gateway_check_pins(struct gateway *g)
 	return (false);
 }
 
-/* A frozen server accepts connections, and must not keep a name's other addresses waiting until it is found stale. */
+/*
+ * Whether the short authentication timeout applies.  It does to inbound connections, and to a host
+ * name with several addresses: a frozen server still accepts, and would delay trying the others.
+ */
 static bool
 must_answer_soon(const struct gateway *g)
 {
@@ -39,7 +42,7 @@ gateway_greet(struct conn *c)
 		gateway_send_info(g);
 }
 
-/* Its URLs lie in the buffer. */
+/* The configured gateway login.  Its known_urls points into `urls`, which the caller frees. */
 static struct link_login
 login_of(const struct options *o, struct buf *urls)
 {

@@ -1,6 +1,7 @@
 /*
- * The subscriptions of our whole cluster, told on every inbound connection: the first and the last
- * of each subject and queue group.  Every account is interest-only from its start.
+ * Announces the subscriptions of our whole cluster on every inbound connection: RS+ for the first
+ * subscriber of a subject and queue group, RS- when the last one leaves.  Every account is switched
+ * to interest-only mode at once.
  */
 #include "config.h"
 
@@ -39,7 +40,10 @@ offer_queues(struct gateway *g, struct account *a)
 	interest_walk(g->all->links, a, write_if_queue, g);
 }
 
-/* False: that was done before. */
+/*
+ * Switches the account to interest-only mode and announces its plain subscriptions.  False: it was
+ * switched before, or the connection is closing.
+ */
 static bool
 switch_account(struct gateway *g, struct account *a)
 {

@@ -13,8 +13,12 @@
 
 #define PAUSE_MS 1000
 #define JITTER_MS 100
-#define URLS_A_LINE_MAX 256u /* the servers of a larger cluster are not all candidates */
-#define BRIEF_LINKS_MAX 5 /* then a discovered cluster gets the pause too */
+#define URLS_A_LINE_MAX 256u /* most URLs taken from one INFO; the rest are ignored */
+/*
+ * After this many short-lived connections in a row, a discovered cluster is redialled only after
+ * PAUSE_MS, like a configured one.
+ */
+#define BRIEF_LINKS_MAX 5
 
 /* ---- URLs ---- */
 
@@ -113,7 +117,11 @@ is_address(const char *host)
 	return (strchr(host, ':') != NULL || host[strspn(host, "0123456789.")] == '\0');
 }
 
-/* Gossip has addresses where certificates have names.  After a failure we try the other. */
+/*
+ * The name to verify in the certificate.  Discovered URLs have IP addresses, but certificates
+ * usually have host names.  So attempts alternate between a host name of the cluster and the
+ * address.
+ */
 static const char *
 tls_name(const struct remote_cluster *r, struct server_url *space)
 {
@@ -177,13 +185,19 @@ begin_round(struct remote_cluster *r, int64_t delay_ms)
 {
 	r->forgotten = false;
 	r->tried = 0;
-	if (r->failures == 0) /* or else the URL that has just failed could come first again */
+	/*
+	 * A retry continues the rotation: a random start could pick the URL that has just failed.
+	 */
+	if (r->failures == 0)
 		r->next_url = worker_random(r->all->links->w, INT32_MAX);
 	r->delay_ms = delay_ms;
 	dial_next(r, delay_ms);
 }
 
-/* Of natsd.gateway_backoff. */
+/*
+ * The delay before the next attempt under the option natsd.gateway_backoff: exponential, with
+ * jitter.
+ */
 static int64_t
 backoff_ms(const struct remote_cluster *r)
 {
@@ -266,7 +280,7 @@ remote_link_ended(struct remote_cluster *r, bool registered)
 	begin_round(r, gateways_options(r->all)->gateway_backoff ? backoff_ms(r) : ms);
 }
 
-/* ---- all of them ---- */
+/* ---- the set of remote clusters ---- */
 
 static struct remote_cluster *
 remote_new(struct gateways *all, struct str name)
@@ -296,7 +310,7 @@ remote_clusters_find(const struct gateways *all, struct str name)
 	return (r != NULL && !r->forgotten ? r : NULL);
 }
 
-/* Finds or adds it.  NULL: it is not allowed, or there is no room. */
+/* Finds or adds the cluster of that name.  NULL: it is not allowed, or there is no room. */
 static struct remote_cluster *
 admit(struct gateways *all, struct str name)
 {
@@ -373,7 +387,10 @@ lists(const char *urls, const struct server_url *wanted)
 	return (false);
 }
 
-/* The cluster may have moved if one of its URLs is gone, so a link to a discovered one is in doubt too. */
+/*
+ * Whether the outbound connection survives a reload that changes the URLs from `before` to `urls`.
+ * If a URL was removed, the cluster may have moved, so the URL in use must be among the new ones.
+ */
 static bool
 may_keep_link(const struct remote_cluster *r, const char *before, const char *urls)
 {

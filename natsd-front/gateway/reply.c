@@ -1,4 +1,7 @@
-/* Reply prefixes: put on for new subscriptions, and followed when the reply comes back. */
+/*
+ * Reply prefixes (base/reply_path.h).  A request gets one if its reply subscription is too new for
+ * other clusters to know, and the reply is routed by that prefix.
+ */
 #include "config.h"
 
 #include <stdio.h>
@@ -9,7 +12,11 @@
 struct recent_account {
 	struct filter_tree tree;
 	uint32_t count;
-	struct mono overflow_until; /* all its subscriptions count as new until then */
+	/*
+	 * A subscription could not be tracked, so all of the account's count as recent until this
+	 * time.
+	 */
+	struct mono overflow_until;
 };
 
 struct recent_sub {
@@ -67,7 +74,10 @@ reply_note_subscription(struct gateways *all, const struct interest_key *k)
 	TAILQ_INSERT_TAIL(&gateways_own(all)->recent.by_age, s, link);
 }
 
-/* An acknowledgement may come back through an import, where nats-server would keep the prefix. */
+/*
+ * $JS.ACK subjects get no prefix: the acknowledgement may come back through an import, where
+ * nats-server would not strip it.
+ */
 struct str
 reply_prefix_for(struct gateways *all, const struct delivery *d)
 {
@@ -85,7 +95,7 @@ reply_prefix_for(struct gateways *all, const struct delivery *d)
 	return (STR_NONE);
 }
 
-/* NULL: it is not known. */
+/* The cluster whose hash is in this reply prefix.  NULL: unknown. */
 static const struct remote_cluster *
 cluster_in(struct gateways *all, const char *prefix)
 {
@@ -144,7 +154,10 @@ deliver_without_prefix(struct worker *w, struct account *a, struct msg m)
 	return (deliver(w, a, &m, NULL) == DELIVER_TAKEN);
 }
 
-/* No subscriber has had the reply yet, so the last server on its path delivers it to everybody. */
+/*
+ * Forwards a reply towards the server that its prefix names.  No subscriber gets it on the way, so
+ * the last server strips the prefix and delivers it like a new message.
+ */
 static bool
 follow_prefix(struct worker *w, struct account *a, const struct msg *m)
 {

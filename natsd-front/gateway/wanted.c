@@ -1,8 +1,7 @@
 /*
- * What another cluster wants, as it says on our outbound connection.
- *
- * Its subscriptions stand in the accounts' tries.  An optimistic account has one for ">" there, and
- * the subjects that were turned down are held back when the message is written.
+ * The interest that another cluster announces on our outbound connection.  Its subscriptions go
+ * into the accounts' tries.  An account in optimistic mode (send everything unless refused) gets a
+ * subscription to ">", and refused subjects are filtered out when a message is written.
  */
 #include "config.h"
 
@@ -12,9 +11,10 @@
 #include "common/text/base64.h"
 #include "natsd-front/gateway/gateway.h"
 
-#define UNWANTED_MAX 2000u /* of an account; nats-server stops being optimistic at 1,000 */
+/* Most refused subjects kept per account.  nats-server leaves optimistic mode at 1,000. */
+#define UNWANTED_MAX 2000u
 
-/* ---- sets of lines that stand in no trie ---- */
+/* ---- sets of subscriptions that are kept outside the accounts' tries ---- */
 
 static void
 set_add(struct gateway *g, struct id_table *set, struct str key, const struct link_sub *line)
@@ -55,9 +55,12 @@ wanted_free(struct gateway_account *ga)
 	set_clear(&ga->waiting);
 }
 
-/* ---- optimistic accounts ---- */
+/* ---- accounts in optimistic mode: everything is sent unless refused ---- */
 
-/* Its key is the account's name alone, which no RS+ has. */
+/*
+ * Adds or removes the ">" subscription of an account in optimistic mode.  Its key is the bare
+ * account name, which cannot collide with the key of an RS+.
+ */
 static void
 update_catch_all(struct gateway *g, struct str name)
 {
@@ -151,7 +154,8 @@ take_subject_line(struct gateway *g, const struct link_sub *line)
 
 	if (ga == NULL || !subject_valid_sub(line->subject))
 		return;
-	if (ga->declined && line->weight != 0) /* no A+ follows a queue subscription */
+	/* A subscription implies A+, since the other server sends none for a queue subscription. */
+	if (ga->declined && line->weight != 0)
 		take_account_line(g, true, line->account_name);
 	if (g->optimistic && ga->mode == MODE_OPTIMISTIC && line->queue.n == 0)
 		take_refusal(g, ga, line);
@@ -198,7 +202,7 @@ wanted_on_command(struct gateway *g, const struct link_info *info)
 	}
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 void
 wanted_pack(const struct gateway_account *ga, struct image_out *out)
