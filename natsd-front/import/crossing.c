@@ -17,14 +17,14 @@
 #include "common/crypto/name_hash.h"
 #include "natsd-front/deliver/trace_request.h"
 
-/* A border that a request or a response has crossed. */
+/* One passage of a request or response from one account into another.  The chain detects loops. */
 struct hop {
 	const struct hop *before;
-	const struct delivery *origin; /* in the publisher's account */
+	const struct delivery *origin; /* the original delivery, in the publisher's account */
 	uint64_t export_id;
 	unsigned depth;
 	bool response;
-	struct requester requester; /* of a request */
+	struct requester requester; /* who sent the request; unused for a response */
 };
 
 /* The message as another account sees it. */
@@ -32,15 +32,20 @@ struct leg {
 	struct msg msg;
 	struct msg_origin origin;
 	struct delivery d;
-	struct blob *subject, *rest; /* what the message points into; NULL: nothing new */
+	/*
+	 * Memory for the rewritten subject, and for the rewritten reply and body; NULL: not
+	 * rewritten.
+	 */
+	struct blob *subject, *rest;
 };
 
 /* Work that waits in worker->crossings, which is a stack: an import, or a queue group. */
 struct step {
-	const struct import *import; /* of a group: the stream that leads to it; NULL: none */
+	/* The import to follow.  For a queue group, the stream import that leads to it, or NULL. */
+	const struct import *import;
 	struct str queue;
 	struct queue_claim claim;
-	uint32_t place; /* in its match, unless subscriptions have changed since */
+	uint32_t place; /* the group's index in its match result; a hint, as subscriptions change */
 };
 
 static bool follow(struct delivery *, const struct trie_result *, const struct hop *);
@@ -85,10 +90,13 @@ match(struct delivery *d)
 	return (r == NULL ? &nobody : r);
 }
 
-/* ---- legs ---- */
+/* ---- the message as another account sees it (struct leg) ---- */
 
-/* A message from a consumer is routed by `to`, and goes on showing the stream's subject.  A reply
- * path leads to a subscription of the account that the message leaves. */
+/*
+ * Prepares the message for delivery in account `a` under `subject`.  For a consumer's delivery only
+ * `to` changes, so subscribers still see the stream's subject.  The gateway reply path is dropped,
+ * since it leads to a subscription in the account that the message leaves.
+ */
 static void
 leg_begin(struct leg *l, const struct delivery *from, struct account *a, struct str subject)
 {
@@ -102,7 +110,11 @@ leg_begin(struct leg *l, const struct delivery *from, struct account *a, struct 
 	delivery_begin(&l->d, from->w, a, &l->msg, from->publisher);
 }
 
-/* Under another name, the state of MQTT would escape the checks of users and links.  Empty: the message does not cross. */
+/*
+ * The message's subject after the import; empty: the message must not cross.  With MQTT isolation,
+ * an import may not rename to or from MQTT's reserved subjects, since that would bypass the
+ * permission checks on them.
+ */
 static struct str
 subject_beyond(const struct delivery *from, const struct import *im, struct blob **memory)
 {
@@ -126,7 +138,11 @@ leg_through(struct leg *l, const struct delivery *from, const struct import *im)
 		return;
 	l->d.via = im;
 	l->d.exported = from;
-	if ((l->d.search = from->search) != NULL) { /* its publisher may be on another worker */
+	/*
+	 * A search for another queue member may run on another worker than the publisher's, so copy
+	 * what identifies the publisher.
+	 */
+	if ((l->d.search = from->search) != NULL) {
 		l->d.source = from->source;
 		l->d.cid = from->cid;
 		l->d.subs_made = from->subs_made;
@@ -158,7 +174,10 @@ leg_rewrite(struct leg *l, struct str reply, struct str headers)
 	return (true);
 }
 
-/* Ends the trace at this border unless it is allowed.  False: nothing but the trace was to cross. */
+/*
+ * Stops tracing the message in the other account unless `allowed`.  False: the message is
+ * trace-only, and must then not cross at all.
+ */
 static bool
 leg_pass_trace(struct leg *l, bool allowed)
 {
@@ -170,7 +189,7 @@ leg_pass_trace(struct leg *l, bool allowed)
 	return (true);
 }
 
-/* ---- streams ---- */
+/* ---- stream imports ---- */
 
 static bool
 stream_to_plain(struct delivery *from, const struct import *im)
@@ -251,7 +270,10 @@ struct namesakes {
 	size_t n;
 };
 
-/* To one of the groups of one name, which are sorted by rank.  All their members of the best rank have the same chance. */
+/*
+ * Offers the job to one of the same-named queue groups of several accounts, which are sorted by
+ * rank.  Every member of the best rank has the same chance, whichever its account.
+ */
 static enum offer
 to_one_of(struct delivery *d, const void *ctx)
 {
@@ -300,7 +322,10 @@ to_groups(struct delivery *d, struct step *groups, size_t n)
 
 /* ---- requests and responses ---- */
 
-/* False: the message has passed this export before, or too many. */
+/*
+ * Extends the chain of crossed exports.  False: the message is discarded, because it has crossed
+ * this export before or more than IMPORT_CHAIN_MAX in all.
+ */
 static bool
 hop_begin(struct hop *hop, const struct hop *before, const struct delivery *from, uint64_t export_id)
 {
@@ -321,7 +346,8 @@ arrive(struct leg *l, const struct hop *hop)
 	bool taken = l->d.w->mqtt != NULL && l->d.w->hooks->mqtt_imported(hop->origin, &l->d);
 	const struct trie_result *r = match(&l->d);
 
-	if (l->msg.origin != NULL) { /* no other server has seen it in this account */
+	/* No other server has seen the message in this account, so all queue groups are served. */
+	if (l->msg.origin != NULL) {
 		l->origin = (struct msg_origin){ .link = l->msg.origin->link, .all_queues = true,
 			.imported = true, .relayed = msg_is_routed(&l->msg),
 			.shows_denied = l->msg.origin->shows_denied, .no_echo = l->msg.origin->no_echo };
@@ -336,7 +362,10 @@ arrive(struct leg *l, const struct hop *hop)
 	return (taken);
 }
 
-/* Acknowledgements find their way back by an import of their own. */
+/*
+ * Whether the reply subject must be replaced by one that leads back into the sender's account.
+ * JetStream acknowledgements need none: they have an import of their own.
+ */
 static bool
 needs_mapping(const struct msg *m)
 {
@@ -387,7 +416,11 @@ is_disguised_request(const struct delivery *from, const struct hop *hop, struct 
 		return (false);
 	if (str_starts(msg_to(sent), STR("_R_.")))
 		return (true);
-	if (c != NULL) /* only allow_responses can have let it through */
+	/*
+	 * If the client may not publish to the subject, allow_responses has let it through as a
+	 * reply.
+	 */
+	if (c != NULL)
 		return (c->permit != NULL && !permit_publish(c->permit, sent->subject));
 	return (sent->reply.n == 0 || str_starts(sent->reply, STR("$JS.")));
 }
@@ -400,7 +433,10 @@ shows_reply(const struct msg *m)
 	    str_starts(msg_to(m), STR("$JS.API.CONSUMER.MSG.NEXT.")));
 }
 
-/* The first import of a chain decides how much is told. */
+/*
+ * Fills in hop->requester, for the Nats-Request-Info header.  In a chain of imports, the `share`
+ * option of the first one decides whether the client's details are included.
+ */
 static void
 describe_requester(struct hop *hop, const struct delivery *from, const struct import *im,
     const struct msg *m)
@@ -435,8 +471,11 @@ request_headers(struct worker *w, const struct msg *m, const struct hop *hop, st
 	return (buf_str(&w->request_info));
 }
 
-/* Other servers send their trace events in the exporter's account, so these need a way back.
- * Empty: the header stays as it is. */
+/*
+ * The Nats-Trace-Dest header for a request that enters the exporter's account.  Other servers
+ * publish their trace events in that account, so the destination becomes a reply subject that leads
+ * back.  Empty: the header stays as it is.
+ */
 static struct str
 trace_dest_beyond(const struct delivery *from, const struct leg *l, struct reply *back)
 {
@@ -452,7 +491,10 @@ trace_dest_beyond(const struct delivery *from, const struct leg *l, struct reply
 						: STR(TRACE_DISABLED));
 }
 
-/* A leader drops a change that was sent before its election.  Empty: no memory. */
+/*
+ * Adds a header with the current time, so that a JetStream leader can drop a modifying request that
+ * was sent before its election.  Empty: no memory.
+ */
 static struct str
 with_sending_time(struct worker *w, struct str headers)
 {
@@ -471,7 +513,10 @@ send_request(struct delivery *from, const struct import *im, struct leg *l, cons
 	struct reply events;
 	struct str headers;
 
-	/* A consumer answers a reset in its own account. */
+	/*
+	 * CONSUMER.RESET gets no API timeout: the consumer replies in its own account, not through
+	 * this import.
+	 */
 	if (im->api && from->w->settings->o.api_forward_timeout > 0 &&
 	    !str_starts(msg_to(&l->msg), STR("$JS.API.CONSUMER.RESET."))) {
 		back.threshold_ns = from->w->settings->o.api_forward_timeout;
@@ -491,7 +536,10 @@ send_request(struct delivery *from, const struct import *im, struct leg *l, cons
 	return (headers.n != 0 && leg_rewrite(l, l->msg.reply, headers) && arrive(l, hop));
 }
 
-/* A stream or consumer subscribes to these by itself; without one there is no responder. */
+/*
+ * Whether a stream or consumer subscribes to this API subject itself.  Such a request bypasses the
+ * API import, so that it gets "no responders" if the stream or consumer does not exist.
+ */
 static bool
 is_for_an_asset(struct str subject)
 {
@@ -506,7 +554,10 @@ request(struct delivery *from, const struct import *im, const struct hop *before
 	struct leg l;
 	bool taken = false;
 
-	/* The requester chose the subject of a response, which would run in the responder's account. */
+	/*
+	 * A response must not reach the JetStream API: the requester chose its subject, but it
+	 * would run in the responder's account.
+	 */
 	if (im->api && before != NULL && before->response) {
 		discard(from->w, DISCARD_DISGUISED_REQUEST, from->account, msg_to(from->msg));
 		return (false);
@@ -567,7 +618,7 @@ respond(struct delivery *from, const struct hop *before)
 	return (taken);
 }
 
-/* ---- all that a match holds ---- */
+/* ---- following all imports and queue groups of a match ---- */
 
 static bool
 follow(struct delivery *d, const struct trie_result *r, const struct hop *before)
