@@ -4,7 +4,7 @@
 
 #include "common/base/keyed_hash.h"
 
-#define BYTES_MAX ((size_t)1 << 30) /* fits into a record of an image */
+#define BYTES_MAX ((size_t)1 << 30) /* so that the notes fit into one hand-over record */
 
 static int
 append(struct notes *n, struct str text)

@@ -1,12 +1,13 @@
 /*
- * notes - what the sender remembers of the jobs on one leaf connection, so that their tickets (seal.h)
- * need not hold it.  A text is stored once however often it is used, and is found by its place.
+ * notes - data about the jobs sent on one leaf connection, which is needed if a job is returned.
+ * Keeping it here shortens the token sent with each job (seal.h).  A text is stored once however
+ * often it is used, and is found by its place, a byte position.
  *
  *	| old | young |		places only rise
  *
- * Nobody says when a job is done, so notes expire by generations.  The old ones go once the other server
- * has read all their jobs and has had NOTES_GRACE_S to return them.  No note makes room for another.
- * Its connection's worker only.
+ * The other server does not report finished jobs, so notes expire by generations.  The old ones go
+ * once the other server has read all their jobs and has had NOTES_GRACE_S to return them.  A note
+ * is never evicted to make room.  Only the connection's worker may use the notes.
  */
 #ifndef FRONT_LEAF_NOTES_H
 #define FRONT_LEAF_NOTES_H
@@ -18,24 +19,36 @@
 #define NOTES_GRACE_S 60
 #define NOTES_FULL UINT64_MAX
 
-struct notes { /* zeroed, it has none */
+struct notes { /* a zeroed struct is empty and ready for use */
 	struct buf bytes;
-	uint64_t first;		/* the place of the first byte */
-	size_t old_bytes;	/* at the front */
-	struct mono closed;	/* no later job uses an old note */
-	struct id_table young;	/* by the hash of a text: its offset, plus one */
+	uint64_t first; /* position of the first byte of `bytes` among all bytes ever added */
+	size_t old_bytes;	/* size of the old generation, at the start of `bytes` */
+	struct mono closed;	/* when the old generation was closed; later jobs do not use it */
+	struct id_table young;	/* index of the young generation: hash of a text -> offset + 1 */
 };
 
-/* notes_add - the place of that text.  NOTES_FULL: the young ones would exceed `most` bytes, or no memory. */
+/*
+ * notes_add - stores the text, or finds a recent copy, and returns its position for notes_from().
+ * NOTES_FULL: the young generation would exceed `most` bytes, or no memory.
+ */
 uint64_t notes_add(struct notes *, struct str text, size_t most);
 
-/* notes_from - all bytes from that place on, until the next change.  Empty: it has expired. */
+/*
+ * notes_from - all bytes from a position that notes_add() returned; valid until the notes change.
+ * Empty: the note has expired.
+ */
 struct str notes_from(const struct notes *, uint64_t place);
 
-/* notes_age - the other server has read all that was sent before `read`. */
+/*
+ * notes_age - drops the old generation and starts a new one, if the grace period is over.  The
+ * other server has read everything that was sent before the time `read`.
+ */
 void notes_age(struct notes *, struct mono read, struct mono now);
 
-/* notes_inherit - those of an earlier front, as old ones, into zeroed notes.  0; -1: no memory. */
+/*
+ * notes_inherit - fills a zeroed struct with `bytes` as its old generation, as after a hand-over.
+ * 0; -1: no memory.
+ */
 int notes_inherit(struct notes *, uint64_t first, struct str bytes, struct mono now);
 
 void notes_free(struct notes *);

@@ -11,7 +11,7 @@
 #define HEAD_BYTES 4u
 #define SERIAL_MASK UINT64_C(0xffffff)
 #define TAG_BYTES 12u
-#define SHORT_BYTES 30u /* of a ticket: 40 in base64 */
+#define SHORT_BYTES 30u /* tickets up to this size (40 in base64) are not worth shortening */
 #define PACKED_PREFIX_BYTES ((size_t)2 * REPLY_HASH_BYTES)
 #define FORMER_HEAD_BYTES 9u
 #define FORMER_TAG_BYTES crypto_aead_chacha20poly1305_ABYTES
@@ -19,14 +19,17 @@
 #define HOP_LINE "\r\n" TRACE_HOP ":"
 #define BLOCK_END "\r\n\r\n"
 
-/* Which parts are hidden is a varint with a bit for each, so the rare ones come last. */
+/*
+ * The strings that a ticket can hold.  A varint has a presence bit for each, so the rare ones come
+ * last to keep it short.
+ */
 enum text { TEXT_SUBJECT, TEXT_REPLY, TEXT_WORDS, TEXT_CLUSTER, TEXT_WAY_BACK, TEXT_HEADERS, TEXTS };
 enum { IS_NOTED = 1, HAS_ACCOUNT = 2, HAS_REQUESTER = 4, FIRST_TEXT = 8, SHOWS_DENIED = FIRST_TEXT << TEXTS };
 enum { FORMER_IMPORTED = 1, FORMER_SHOWS_DENIED = 2 };
 
 struct hidden {
 	uint64_t account, requester;
-	uint64_t cut; /* in bytes of the carrier's subject */
+	uint64_t cut; /* leading bytes of the sent subject that TEXT_SUBJECT replaces on a return */
 	bool shows_denied;
 	struct str texts[TEXTS];
 };
@@ -37,7 +40,7 @@ bit_of(enum text t)
 	return ((unsigned)FIRST_TEXT << t);
 }
 
-/* ---- what stays the same on the way there and back ---- */
+/* ---- the parts of a message that other servers return unchanged ---- */
 
 static struct str
 tail(struct str s, size_t from)
@@ -53,7 +56,7 @@ bare_reply(struct str reply)
 	return (reply);
 }
 
-/* The offset of that text; s.n: it is not there. */
+/* The offset of `text` in `s`; s.n if it is not there. */
 static size_t
 find(struct str s, struct str text)
 {
@@ -62,7 +65,10 @@ find(struct str s, struct str text)
 	return (at != NULL ? (size_t)(at - s.p) : s.n);
 }
 
-/* A server that sets a header repairs a malformed block, and replaces the hop of a trace. */
+/*
+ * Malformed headers and a trace's hop header would not come back unchanged: a server that sets a
+ * header repairs the former and replaces the latter.
+ */
 bool
 seal_can_carry(struct str headers)
 {
@@ -116,7 +122,10 @@ apply_cipher(struct seal_key k, uint8_t *bytes, size_t n)
 		(void)crypto_stream_chacha20_xor_ic(bytes, bytes, n, nonce, 1, k.key);
 }
 
-/* `front` is the ticket without its tag.  The carrier has only what stays the same. */
+/*
+ * Computes the authentication tag over `front`, the ticket without its tag, and the message `c`.
+ * The caller has removed from `c` whatever other servers may change.
+ */
 static void
 make_tag(struct seal_key k, struct str front, const struct seal_carrier *c,
     uint8_t tag[crypto_shorthash_siphashx24_BYTES])
@@ -153,7 +162,10 @@ common_ending(struct str a, struct str b)
 	return (n);
 }
 
-/* One prefix of the usual form is reduced to its two hashes.  Any other text has another length. */
+/*
+ * Shortens a gateway reply prefix "_GR_.<cluster>.<server>." to its two hashes.  Any other prefix
+ * stays as it is, and unpack_prefix() tells them apart by length.
+ */
 static struct str
 pack_prefix(struct str prefix, struct wr *room)
 {
@@ -166,7 +178,10 @@ pack_prefix(struct str prefix, struct wr *room)
 	return ((struct str){ begin, PACKED_PREFIX_BYTES });
 }
 
-/* The carrier has only what stays the same.  `room` is for the prefix. */
+/*
+ * Collects the parts of the job that cannot be recovered from the sent message `c`, which must be
+ * without whatever other servers may change.  `room` receives the shortened reply prefix.
+ */
 static struct hidden
 hidden_of(const struct seal_job *job, const struct seal_carrier *c, struct wr *room)
 {
@@ -218,7 +233,10 @@ write_parts(struct wr *out, unsigned present, const struct hidden *h)
 		}
 }
 
-/* `out` has the head of the ticket.  False: the parts fit nowhere. */
+/*
+ * Appends the parts in `h` to the ticket's head in `out`.  If they are long, they are stored
+ * locally (notes.h) and only their position is appended.  False: they fit in neither place.
+ */
 static bool
 write_hidden(struct wr *out, const struct hidden *h, struct seal_space space)
 {
@@ -302,7 +320,7 @@ read_parts(struct rd in, uint64_t present, const struct notes *notes, struct hid
 	for (unsigned i = 0; i < TEXTS; i++)
 		if ((present & bit_of(i)) != 0)
 			h->texts[i] = rd_bytes(&in, rd_uvarint(&in));
-	(void)rd_bytes(&in, rd_left(&in)); /* later notes */
+	(void)rd_bytes(&in, rd_left(&in)); /* skip the notes of other tickets that follow */
 	return (rd_end(&in) == 0 && h->account <= UINT32_MAX && h->requester <= UINT32_MAX);
 }
 
@@ -321,7 +339,10 @@ unpack_prefix(struct str text, char out[REPLY_PREFIX_BYTES])
 	return ((struct str){ out, REPLY_PREFIX_BYTES });
 }
 
-/* The texts are copied, since the job's next ticket may move the notes.  False: no memory. */
+/*
+ * Rebuilds the original job from the ticket's parts and the returned message.  Strings are copied
+ * to `texts`, since issuing another ticket may reallocate the memory in `h`.  False: no memory.
+ */
 static bool
 make_job(const struct hidden *h, const struct seal_carrier *c, struct buf *texts, struct seal_job *job)
 {
@@ -372,7 +393,7 @@ seal_open(struct seal_key k, struct str ticket, const struct seal_carrier *retur
 	    make_job(&h, &c, &plain[1], job));
 }
 
-/* ---- release 1.1.0 ---- */
+/* ---- tickets in the format of release 1.1.0 ---- */
 
 uint64_t
 seal_former_serial(struct str ticket)

@@ -1,6 +1,7 @@
 /*
- * seal - the bytes of a ticket (ticket.h).  They authenticate the message that carries them, and
- * hold only what that message does not show of the job:
+ * seal - the encoding of a ticket, the token with which a job can be returned over a leaf
+ * connection (ticket.h).  A ticket authenticates the message that carries it, and holds only the
+ * parts of the original job that cannot be recovered from that message:
  *
  *	0       1        4
  *	| depth | serial | hidden, if any | tag, 12 bytes |
@@ -10,15 +11,16 @@
  *
  *	account		varint		before a stream import
  *	requester	varint
- *	subject		varint, text	so many bytes at its front were that text before the import
+ *	subject		varint, text	bytes of prefix that the import wrote; the original prefix
  *	reply		text		the prefix of a gateway, which other servers may change
- *	words		text		unless they are one group
+ *	words		text		the queue group list, unless it is a single name
  *	cluster		text
- *	way_back	text		a text is a varint and so many bytes
- *	headers		text		all, unless they return as they are; the message's then do not count
+ *	way_back	text		(each text is a varint length, then the bytes)
+ *	headers		text		only if the message would not bring them back unchanged
  *
- * and then the parts.  If the ticket would take more than 40 bytes of a line with them, they become
- * a note (notes.h), and the ticket has its place as a varint.  While the notes are full, it has the parts.
+ * and then the parts.  If the ticket would take more than 40 bytes of a line with them, the sender
+ * stores them (notes.h), and the ticket has their position as a varint.  While that store is full,
+ * the ticket holds the parts themselves.
  *
  * The tag is SipHash of Poly1305 of all that, with both keys from the first block of ChaCha20.
  * Poly1305 alone may not be cut short.  SECURITY.md says what a forger faces.
@@ -32,45 +34,57 @@
 
 #define SEAL_KEY_BYTES 32u
 
-struct seal_job { /* as it was before any import */
-	uint32_t account; /* 0: it has crossed none */
-	uint32_t requester; /* the account that its Nats-Request-Info names; 0: that is left as it is */
+struct seal_job { /* a job as it was before any stream import */
+	uint32_t account; /* the exporting account; 0: the job has crossed no import */
+	uint32_t requester; /* the account to restore in Nats-Request-Info; 0: none */
 	bool shows_denied;
 	struct str subject, reply, headers;
-	struct str words;	      /* the groups and marks that were sent */
-	struct str cluster, way_back; /* of its msg_origin */
+	struct str words; /* the queue group list as sent, including $NATSD.* pseudo groups */
+	struct str cluster, way_back; /* copied from the job's msg_origin */
 };
 
 struct seal_carrier { /* the message on the wire, in either direction */
 	struct str subject, reply, payload;
-	struct str headers; /* of one that is sent: the job's, or none */
-	struct str group; /* of one that returns */
+	struct str headers; /* when sending: the job's headers, or empty if the ticket holds them */
+	struct str group; /* only in a returned message: its queue group */
 };
 
 struct seal_key {
 	const uint8_t *key; /* [SEAL_KEY_BYTES] */
-	uint64_t serial;    /* is sealed only once under that key */
+	uint64_t serial;    /* the nonce; must never be used for two tickets under one key */
 };
 
-struct seal_space { /* for the hidden parts */
+struct seal_space { /* size limits for a ticket, and for the parts of it that are stored locally */
 	struct notes *notes;
 	size_t ticket_max;  /* bytes */
-	size_t sparing_max; /* bytes of young notes, if a note would only shorten the ticket */
-	size_t notes_max;   /* likewise, if no ticket could hold the parts */
+	size_t sparing_max; /* `most` for notes_add() if the parts would also fit into the ticket */
+	size_t notes_max;   /* `most` for notes_add() if the parts do not fit into the ticket */
 };
 
-/* seal_can_carry - whether these headers return as they are, but for a hop of a trace and the requester. */
+/*
+ * seal_can_carry - whether other servers would return these headers unchanged, apart from an added
+ * trace hop and the account in Nats-Request-Info.
+ */
 bool seal_can_carry(struct str headers);
 
-/* seal_write - replaces the content of `ticket`.  0; -1: no space, or no memory. */
+/*
+ * seal_write - encodes the job's ticket, replacing the content of `ticket`.  0; -1: it exceeds the
+ * limits in seal_space, or no memory.
+ */
 int seal_write(struct seal_key, uint8_t depth, const struct seal_job *, const struct seal_carrier *,
     struct seal_space, struct buf *ticket);
 
-/* seal_serial - the latest below `end` that this ticket can have.  UINT64_MAX: none. */
+/*
+ * seal_serial - the ticket's full serial number: the highest one below `end` with the 24 low bits
+ * that the ticket holds.  UINT64_MAX: there is none.
+ */
 uint64_t seal_serial(struct str ticket, uint64_t end);
 
-/* seal_open - the job's texts lie in the carrier and in the two buffers, which are empty before.
- * False: the ticket was not made for this message, its note has expired, or there is no memory. */
+/*
+ * seal_open - verifies a returned ticket and rebuilds the job, whose strings point into the message
+ * and into `plain`, two initially empty buffers.  False: the ticket was not made for this message,
+ * its locally stored part has expired, or there is no memory.
+ */
 bool seal_open(struct seal_key, struct str ticket, const struct seal_carrier *, const struct notes *,
     struct buf plain[2], struct seal_job *);
 

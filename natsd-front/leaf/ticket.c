@@ -13,16 +13,24 @@
 #include "natsd-front/deliver/way_back.h"
 #include "natsd-front/leaf/seal.h"
 
-#define WINDOW ((uint64_t)1 << 18) /* a job may return after so many later ones were sent, and one of them has returned */
-#define LINE_PART 4		   /* a ticket takes at most this part of a line's limit */
-#define SPARING_NOTES_BYTES ((size_t)4 << 20) /* of a connection's young notes that only shorten their tickets */
+/*
+ * Size of the replay window: a ticket is refused once a ticket whose serial number is at least this
+ * much higher has been returned.
+ */
+#define WINDOW ((uint64_t)1 << 18)
+#define LINE_PART 4		   /* a ticket may take 1/LINE_PART of the longest allowed line */
+/*
+ * Per connection and generation, most bytes stored locally (notes.h) only to make tickets shorter.
+ */
+#define SPARING_NOTES_BYTES ((size_t)4 << 20)
 #define FORMER_KEYS_MAX 16u
 #define FORMER_KEY_MS 30000
-#define SERIAL_MAX (UINT64_C(1) << 62) /* in an image, so that none wraps */
+/* Highest serial number accepted in a hand-over, so that the counters cannot wrap. */
+#define SERIAL_MAX (UINT64_C(1) << 62)
 
 struct former_key {
 	uint8_t key[SEAL_KEY_BYTES];
-	uint64_t end; /* behind its last serial */
+	uint64_t end; /* one more than the last serial number sealed with this key */
 	struct mono until;
 };
 
@@ -32,7 +40,10 @@ noted(const struct leaf *l)
 	return (leaf_own(l)->tickets.notes.bytes.len);
 }
 
-/* Follows each change of the notes, which had `before` bytes.  The sum wraps where they have shrunk. */
+/*
+ * Updates the account's total after the connection's notes have changed from `before` bytes.  If
+ * they have shrunk, the unsigned addition wraps and so subtracts.
+ */
 static void
 count_notes(const struct leaf *l, size_t before)
 {
@@ -85,8 +96,9 @@ payload_of(const struct msg *m)
 }
 
 /*
- * Other servers put their own account into Nats-Request-Info.  So the headers are sealed and checked with an empty one.
- * They then lie in `room`, which stays empty if there is no such header.  False: no memory.
+ * Empties the account name in the Nats-Request-Info header, if there is one; *headers then points
+ * into `room`.  Tickets authenticate the headers in this form, since other servers overwrite the
+ * name with their own.  False: no memory.
  */
 static bool
 blank_requester(struct str *headers, struct buf *room)
@@ -101,7 +113,10 @@ blank_requester(struct str *headers, struct buf *room)
 
 /* ---- sending a job ---- */
 
-/* See visible_sources() in interest.c. */
+/*
+ * Whether there may be queue members that we do not announce on this connection; see
+ * visible_sources() in interest.c.
+ */
 static bool
 hides_members(const struct leaf *l)
 {
@@ -140,7 +155,11 @@ job_of(const struct delivery *d, struct str reply)
 	    .cluster = from->cluster, .way_back = from->way_back });
 }
 
-/* Whether the message can show the job's headers.  If so, it notes the requester, which is blanked. */
+/*
+ * Whether a returned message will bring the job's headers back, so that the ticket need not hold
+ * them.  Saves the account of Nats-Request-Info in job->requester, since other servers overwrite
+ * it.
+ */
 static bool
 shows_headers(const struct leaf *l, struct seal_job *job)
 {
@@ -155,7 +174,10 @@ shows_headers(const struct leaf *l, struct seal_job *job)
 	return (job->requester != 0);
 }
 
-/* The size that the young notes may reach before those of the whole account have `most` bytes. */
+/*
+ * The limit for notes_add() on this connection that keeps the total of all the account's
+ * connections within `most` bytes.
+ */
 static size_t
 young_max(const struct leaf *l, size_t most)
 {
@@ -164,7 +186,10 @@ young_max(const struct leaf *l, size_t most)
 	return (noted(l) - leaf_own(l)->tickets.notes.old_bytes + (all < most ? most - all : 0));
 }
 
-/* One message can leave a note on each connection of the account, so they share their space. */
+/*
+ * The size limits for the next ticket.  One message can store data (notes.h) on every leaf
+ * connection of the account, so they share one budget of max_pending bytes.
+ */
 static struct seal_space
 space_of(struct leaf *l)
 {
@@ -174,7 +199,10 @@ space_of(struct leaf *l)
 	    .sparing_max = sparing < SPARING_NOTES_BYTES ? sparing : SPARING_NOTES_BYTES, .notes_max = young_max(l, most) });
 }
 
-/* A stream import changes only the subject, and drops a prefix of the reply. */
+/*
+ * Encodes the job's ticket.  The reply subject is taken from before any stream import, which drops
+ * its gateway prefix.  Apart from that, such an import changes only the subject.
+ */
 static bool
 write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
 {
@@ -192,7 +220,10 @@ write_ticket(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf
 	    seal_write((struct seal_key){ t->key, t->next }, depth, &job, &sent, space_of(l), ticket) == 0);
 }
 
-/* Each group has a serial of its own, so the next ticket's is greater by at least their number. */
+/*
+ * Writes the ticket, and reserves one serial number for each listed queue group, so that the job
+ * can be returned once per group.
+ */
 static bool
 seal(struct leaf *l, const struct delivery *d, uint8_t depth, struct buf *ticket)
 {
@@ -223,7 +254,7 @@ ticket_issue(struct leaf *l, const struct delivery *d, struct str *ticket)
 	return (true);
 }
 
-/* ---- receiving one ---- */
+/* ---- receiving a job ---- */
 
 static bool
 needs_way_back(const struct leaf *l, const struct link_msg *m)
@@ -256,9 +287,9 @@ ticket_note_way_back(struct leaf *l, struct link_msg *m)
 		m->origin.trail = STR(TRAIL_FRESH);
 }
 
-/* ---- its return ---- */
+/* ---- taking back a returned job ---- */
 
-/* NULL: it has expired. */
+/* The key that sealed the ticket with this serial number.  NULL: the key has expired. */
 static const uint8_t *
 key_for(const struct leaf *l, uint64_t serial)
 {
@@ -276,7 +307,10 @@ fits_a_line(struct str s)
 	return (s.n == 0 || (memchr(s.p, '\r', s.n) == NULL && memchr(s.p, '\n', s.n) == NULL));
 }
 
-/* What an earlier front has sealed is as hostile as its image. */
+/*
+ * Validates a job from a ticket that an earlier front issued, since that front may have been
+ * compromised.
+ */
 static bool
 is_well_formed(const struct leaf *l, const struct seal_job *c)
 {
@@ -285,7 +319,7 @@ is_well_formed(const struct leaf *l, const struct seal_job *c)
 	    fits_a_line(c->words));
 }
 
-/* False: it has expired, or was never drawn. */
+/* False: the key has expired, or no ticket with this serial number was issued. */
 static bool
 find_key(const struct leaf *l, uint64_t serial, struct seal_key *k)
 {
@@ -293,7 +327,7 @@ find_key(const struct leaf *l, uint64_t serial, struct seal_key *k)
 	return (k->key != NULL);
 }
 
-struct opening { /* holds the texts of a job that has returned, beside its message */
+struct opening { /* buffers for the strings of a returned job that are not in its message */
 	struct buf blanked, plain[2], headers;
 };
 
@@ -325,7 +359,10 @@ unseal(const struct leaf *l, const struct link_msg *m, struct opening *o, struct
 	    is_well_formed(l, job));
 }
 
-/* False: it was used before, or is too old to tell. */
+/*
+ * Marks the serial number as returned.  False: it was returned before, is too old to tell, or there
+ * is no memory.
+ */
 static bool
 use_serial(struct leaf_tickets *t, uint64_t serial)
 {
@@ -391,7 +428,7 @@ ticket_redeem(struct leaf *l, struct link_msg *m)
 	return (good);
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 struct str
 ticket_redeemed(const struct leaf *l)

@@ -12,10 +12,11 @@
 #include "natsd-front/leaf/leaf.h"
 #include "natsd-front/leaf/ticket.h"
 
-#define LARGE_ROOM 4096u /* for the JSON around a message */
+#define LARGE_ROOM 4096u /* bytes allowed for the JSON around a message in an API reply */
 
 #define NEW_LINK_NS (10 * NS_PER_S)
-#define LEARNED_NS (600 * NS_PER_S) /* for the other server to reconnect */
+/* How long a learned max_payload is remembered for the other server's next connection. */
+#define LEARNED_NS (600 * NS_PER_S)
 
 static bool
 require_established(struct leaf *l)
@@ -25,7 +26,10 @@ require_established(struct leaf *l)
 	return (leaf_shown(l)->home != NULL);
 }
 
-/* A spoke was told the rules, but a hub does not know a spoke's. */
+/*
+ * Closes the connection for a permission violation, unless the other server is the hub.  A leaf
+ * node was sent its permissions, but a hub does not know the leaf node's.
+ */
 static void
 violation(struct leaf *l, const char *action, struct str subject)
 {
@@ -41,7 +45,10 @@ violation(struct leaf *l, const char *action, struct str subject)
 	conn_close(leaf_conn(l), REASON_PROTOCOL);
 }
 
-/* nats-server and clients read a carriage return as a blank, so they would see other words. */
+/*
+ * Refuses a line with a carriage return.  nats-server and clients read that as a space, so they
+ * would split the forwarded line differently.
+ */
 static bool
 can_be_passed_on(struct conn *c, struct str words)
 {
@@ -72,8 +79,9 @@ other_announcer(const struct leaf *l, struct str subject)
 }
 
 /*
- * A loop subject that arrives on two connections shows a loop.  Passed on, it would make its owner
- * close whichever link it returns on, so the connection that has just closed the loop goes instead.
+ * A loop detection subject ($LDS) that arrives on two connections shows a loop.  Closes the newer
+ * of the two if it has just connected.  Otherwise the subject would travel on to the server that
+ * made it, which would close whichever link it arrives on.
  */
 static void
 break_loop(struct leaf *l, struct str subject)
@@ -141,7 +149,10 @@ leaf_on_interest(struct server_link *link, bool added, struct str line)
 
 /* ---- LMSG and HMSG ---- */
 
-/* MQTT stores a message with further headers, and JetStream's API returns one in base64. */
+/*
+ * The size limit for messages with LINK_LARGE_MARK.  It exceeds max_payload because MQTT adds
+ * headers to a stored message, and JetStream's API returns one in base64.
+ */
 static uint64_t
 large_limit(uint64_t max_payload)
 {
@@ -176,8 +187,10 @@ draw(void *w, uint32_t n)
 	return (worker_random(w, n));
 }
 
-/* The other server could not choose queue groups for a subject that it has never seen.
- * False: the message is lost. */
+/*
+ * Applies the account's mappings.  A mapped message goes to all queue groups, since the sender
+ * could not choose groups for the new subject.  False: the message is dropped.
+ */
 static bool
 map_subject(struct conn *c, struct link_msg *m)
 {
@@ -202,7 +215,10 @@ map_subject(struct conn *c, struct link_msg *m)
 	return (result != MAPPED_LOST);
 }
 
-/* Only a leaf node in the system account may say that a request is another account's. */
+/*
+ * Whether the request has a Nats-Request-Info whose account must be overwritten.  Only a leaf node
+ * in the system account may make requests on behalf of another account.
+ */
 static bool
 names_a_requester(const struct conn *c, const struct msg *m)
 {
@@ -210,7 +226,10 @@ names_a_requester(const struct conn *c, const struct msg *m)
 	    header_get((struct str){ m->body.p, m->hdr }, LEAF_REQUEST_INFO).p != NULL);
 }
 
-/* Makes the message a request of that account, with its new body in `body`.  0; -1. */
+/*
+ * Sets the account in the message's Nats-Request-Info header; the message then points into `body`.
+ * 0; -1: no memory.
+ */
 static int
 set_requester(struct msg *m, const char *account, struct buf *body)
 {
@@ -238,8 +257,11 @@ deliver_as_own_account(struct leaf *l, struct link_msg *arrived)
 	buf_free(&body);
 }
 
-/* nats-server does not look inside MQTT's wrappers, so sending this is no violation.
- * content empty: there is no wrapper. */
+/*
+ * Whether the leaf node may not publish to `content`, the subject embedded in an internal $MQTT
+ * subject (empty: there is none).  nats-server does not check this before sending, so it is no
+ * reason to close the connection.
+ */
 static bool
 is_denied_content(const struct leaf *l, struct str content)
 {
@@ -258,7 +280,7 @@ shows_denied_subject(struct leaf *l, struct str reply)
 	return (false);
 }
 
-/* DISCARD_REASONS: there is no reason. */
+/* Why the received message must be dropped; DISCARD_REASONS if it may be delivered. */
 static enum discard_reason
 reason_to_discard(const struct leaf *l, const struct msg *m, struct str words)
 {
@@ -292,7 +314,11 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 	why = reason_to_discard(l, &m.msg, p->subject);
 	if (why != DISCARD_UNFIT_FOR_LINK && !leaf_may_receive(l, m.msg.subject)) {
 		discard(c->worker, DISCARD_LINK_DENIED, c->account, m.msg.subject);
-		if (m.origin.trail.n == 0) /* or else it is a job that returns, and has got no ticket from us */
+		/*
+		 * A job that is passed back in search of a queue member (deliver/trail.h) is no
+		 * violation.
+		 */
+		if (m.origin.trail.n == 0)
 			violation(l, "Publish", m.msg.subject);
 		return;
 	}
@@ -310,11 +336,13 @@ leaf_on_msg(struct server_link *link, const struct parser_pub *p)
 		(void)link_deliver(link, c->account, &m);
 }
 
-/* ---- to the other server ---- */
+/* ---- sending messages to the other server ---- */
 
 static const struct link_form plain = { .verb = "LMSG" };
 
-/* The account's own connection must lead to the hub that is told the name.  NULL: it has none. */
+/*
+ * Finds a dialled connection of account `a` to the same hub cluster or server as `l`.  NULL: none.
+ */
 static const struct leaf *
 link_to_same_hub(const struct leaf *l, const struct account *a)
 {
@@ -332,7 +360,10 @@ link_to_same_hub(const struct leaf *l, const struct account *a)
 	return (other);
 }
 
-/* The hub's name for the account of the request's client.  NULL: it has no other. */
+/*
+ * The hub's name for the account in the Nats-Request-Info header.  NULL: unknown, or the same as
+ * ours.
+ */
 static const char *
 requester_at_hub(const struct leaf *l, const struct msg *m)
 {
@@ -343,7 +374,10 @@ requester_at_hub(const struct leaf *l, const struct msg *m)
 	if (a == NULL)
 		return (NULL);
 	links_lock(l->all->links);
-	other = link_to_same_hub(l, a); /* it is dialled too, and so this worker's */
+	/*
+	 * All dialled connections belong to this worker, so `other` stays valid after the unlock.
+	 */
+	other = link_to_same_hub(l, a);
 	links_unlock(l->all->links);
 	return (other != NULL && strcmp(leaf_shown(other)->remote_account, a->name) != 0
 	    ? leaf_shown(other)->remote_account : NULL);
@@ -368,7 +402,9 @@ write_as_account(struct leaf *l, const struct delivery *d, const char *account,
 	return (size);
 }
 
-/* A nats-server that has dialled does not tell its limit, and probably has ours. */
+/*
+ * The other server's max_payload.  A nats-server that dials us does not send it; ours is assumed.
+ */
 static uint64_t
 peer_limit(const struct leaf *l)
 {
@@ -420,7 +456,10 @@ leaf_recall_limit(struct leaf *l)
 		leaf_own(l)->peer_max_payload = known->max_payload;
 }
 
-/* No client could have published more than our own limit.  A delivery may have come by a route. */
+/*
+ * Whether a server, rather than a client, produced the message.  A consumer's delivery may have
+ * come by a route, so its reply subject is tested.  No client can exceed our own max_payload.
+ */
 static bool
 is_made_by_a_server(const struct leaf *l, const struct msg *m)
 {
@@ -429,7 +468,10 @@ is_made_by_a_server(const struct leaf *l, const struct msg *m)
 	    m->body.n > (uint64_t)leaf_options(l)->max_payload);
 }
 
-/* A job may have gained a header before it returns. */
+/*
+ * Whether the message may exceed the other server's max_payload, with LINK_LARGE_MARK.  That
+ * includes a job that is returned to its sender, since it may have gained a header here.
+ */
 static bool
 can_be_marked_large(const struct leaf *l, const struct delivery *d)
 {
@@ -446,7 +488,7 @@ is_api_reply(const struct msg *m)
 	    str_starts(payload, STR("{\"server\":{")));
 }
 
-/* The requester gets an error in place of the reply. */
+/* Sends the requester an error in place of an API reply that is too large for the connection. */
 static ssize_t
 refuse_reply(struct leaf *l, const struct delivery *d)
 {
@@ -459,8 +501,10 @@ refuse_reply(struct leaf *l, const struct delivery *d)
 	return (link_write_msg(leaf_link(l), &copy, &plain));
 }
 
-/* The other server would close the connection for it.  A consumer's delivery stays unacknowledged,
- * so the consumer repeats it until max_deliver. */
+/*
+ * Drops a message above the other server's max_payload, which would close the connection.  A
+ * consumer's delivery stays unacknowledged, so the consumer repeats it until max_deliver.
+ */
 static ssize_t
 refuse_large(struct leaf *l, const struct delivery *d)
 {
@@ -481,7 +525,10 @@ leaf_write_msg(struct delivery *d, struct sub *outlet)
 			return (refuse_large(l, d));
 		form.large = true;
 	}
-	/* A search that went on without a ticket could circle. */
+	/*
+	 * A job in search of another queue member is not sent without a ticket that it needs
+	 * (ticket.h), since it could then loop between servers.
+	 */
 	if (d->queues.n != 0 && !ticket_issue(l, d, &form.ticket) && d->search != NULL)
 		return (-1);
 	if (d->msg->body.n > leaf_own(l)->largest_sent)

@@ -25,7 +25,7 @@ leaf_connect_read(struct str json, struct leaf_connect *to, struct arena *arena,
 	return (json_record_take(json, &record, to, arena, false, why));
 }
 
-/* The name becomes a word of protocol lines on routes. */
+/* The name is sent as a field of protocol lines on routes, where "_" means no name. */
 const char *
 leaf_cluster_fault(struct str name)
 {
