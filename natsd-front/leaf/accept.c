@@ -1,4 +1,4 @@
-/* The greeting of a connection to our leaf port, or to /leafnode on the WebSocket port. */
+/* The handshake of a connection to our leaf port, or to /leafnode on the WebSocket port. */
 #include "config.h"
 
 #include "common/text/quote.h"
@@ -150,7 +150,10 @@ leaf_configured_account(const struct settings *s, const struct auth_user *u)
 	return (account.n != 0 ? account : STR("$G"));
 }
 
-/* Only a client's login has bound the connection already. */
+/*
+ * Binds the connection to the account that the leafnodes block gives it.  If the leaf node logged
+ * in as an ordinary client user, that login has bound it already.
+ */
 static bool
 bind_account(struct leaf *l)
 {
@@ -189,7 +192,9 @@ refuse_replaced(struct leaf *l)
 	link_refuse(leaf_link(l), REASON_DUPLICATE_LEAF, "%s", reason_text(REASON_DUPLICATE_LEAF));
 }
 
-/* True: the same server still has a connection, which is about to end. */
+/*
+ * Closes earlier connections of the same server and remote account.  True: one has not ended yet.
+ */
 static bool
 replace_former(struct leaf *l)
 {
@@ -213,8 +218,9 @@ replace_former(struct leaf *l)
 }
 
 /*
- * The former connection may be another worker's.  This one waits for its end, so that its messages come after
- * the former's, and it does not take the former's interest for a loop.
+ * Establishes the connection, once any earlier connection of the same server has ended, perhaps on
+ * another worker.  Waiting keeps the messages in order, and keeps the earlier connection's
+ * subscriptions from being mistaken for a loop.
  */
 void
 leaf_admit(struct leaf *l)

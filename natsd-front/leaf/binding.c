@@ -1,4 +1,7 @@
-/* The account of a connection that the configuration, rather than a client's login, gives it. */
+/*
+ * Binds a leaf connection to the account that the configuration names, and enforces the account's
+ * limit on leaf connections.
+ */
 #include "config.h"
 
 #include <stdlib.h>
@@ -9,7 +12,7 @@
 #include "natsd-front/worker/errand.h"
 
 struct load {
-	struct errand errand; /* first */
+	struct errand errand; /* must be first: pointers to it are cast to this struct */
 	char name[ACCOUNT_NAME_MAX + 1];
 };
 
@@ -19,14 +22,17 @@ needs_claims(const struct settings *s, struct str name)
 	return (options_operator_mode(&s->o) && !str_eq(name, STR("$G")));
 }
 
-/* A reference; NULL: the account has no valid JWT. */
+/* Returns the account's JWT claims, which the caller must release.  NULL: it has no valid JWT. */
 static struct claimed *
 valid_claims(struct worker *w, struct str name)
 {
 	const struct account *a = accounts_find(&w->shared->accounts, name);
 	struct claimed *c = a == NULL ? NULL : claimed_of(&w->shared->accounts, a);
 
-	/* The system account's JWT may be one that only the hub has. */
+	/*
+	 * The system account is exempt from these checks, since only the hub server may have its
+	 * JWT.
+	 */
 	if (c == NULL || a->id == ACCOUNT_SYSTEM ||
 	    (!claimed_expired(c) && claimed_operator(c, w->settings) != NULL))
 		return (c);
@@ -78,7 +84,10 @@ leaf_account_load(struct worker *w, struct str name)
 	return (false);
 }
 
-/* NULL: there is no such account.  It is looked for, so that the next attempt may find it. */
+/*
+ * The account's limits, from its JWT.  NULL: there is no valid JWT; a fetch is then started, so
+ * that the next connection attempt may succeed.
+ */
 static const struct account_settings *
 claimed_limits(struct leaf *l, struct str name)
 {
@@ -118,7 +127,10 @@ refuse_surplus(struct leaf *l)
 	    "maximum account active connections exceeded");
 }
 
-/* Older connections come first: the list begins with the newest. */
+/*
+ * Closes the connection if it exceeds the account's max_leafs.  Only older connections count
+ * against it; they follow it in the list, which begins with the newest.
+ */
 bool
 leaf_within_limit(struct leaf *l)
 {

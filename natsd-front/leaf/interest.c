@@ -1,6 +1,7 @@
 /*
- * The LS+ and LS- lines that we send.  A connection keeps no list of what it was told: that is the
- * account's interest, less the sources it may not see, less the share of its own cluster.
+ * The LS+ and LS- lines that we send.  A connection keeps no list of what was announced on it.
+ * That is computed: the account's interest, minus the kinds of source that the other server may not
+ * see, minus the subscriptions that came from its own cluster.
  */
 #include "config.h"
 
@@ -43,7 +44,11 @@ leaf_account_of(struct leaf *l)
 	return (home);
 }
 
-/* Each server of a leaf cluster has its own connection, so a spoke speaks only for itself. */
+/*
+ * The sources of interest (INTEREST_BITs) that are announced on this connection.  A leaf node does
+ * not announce its routes' interest to a hub, since each server of its cluster has its own
+ * connection.
+ */
 static unsigned
 visible_sources(const struct leaf *l, struct str subject)
 {
@@ -95,7 +100,10 @@ is_own_change(const struct leaf *l, const struct interest_change *change)
 	    (change->key.origin.n != 0 && str_eq(change->key.origin, str_of(leaf_peer(l)->cluster))));
 }
 
-/* shared: other leaf nodes than the one that changed may hold some of the interest. */
+/*
+ * Sends LS+ or LS- if the change alters what this connection should know.  `shared`: leaf
+ * connections other than the one that changed may also subscribe to the subject.
+ */
 static void
 announce_change(struct leaf *l, const struct interest_change *change, bool shared)
 {
@@ -131,7 +139,10 @@ leaf_interest_changed(void *ctx, const struct interest_change *change)
 static uint64_t
 visible_weight(struct leaf *l, const struct interest_key *key, const struct interest_counts *counts)
 {
-	/* Another hub's loop subject would close an older link of a loop instead of this one. */
+	/*
+	 * STR_NONE keeps the loop detection subject ($LDS) of one hub from being announced to
+	 * another here.  In a loop, that would close an older connection instead of this new one.
+	 */
 	unsigned sources = visible_sources(l, STR_NONE);
 
 	if (key->origin.n != 0)
@@ -150,7 +161,10 @@ announce_entry(void *l, const struct interest_key *key, const struct interest_co
 		announce(l, leaf_worker(l), key->subject, key->queue, weight);
 }
 
-/* A hub cannot tell whether a leaf node has an empty default_js_domain.  One that has not ignores this subscription. */
+/*
+ * Announces $JS.API.> for leaf nodes that use the hub's JetStream through an empty
+ * default_js_domain.  A hub cannot tell which ones do; the others ignore this subscription.
+ */
 static void
 offer_js_api(struct leaf *l)
 {
@@ -199,7 +213,7 @@ leaf_announce_difference(struct leaf *l, const struct permit *former_receive)
 	    &(struct review){ l, former_receive });
 }
 
-/* ---- mappings: like imported services, their sources take messages without a subscriber ---- */
+/* ---- mappings: their source subjects are announced even without a subscriber ---- */
 
 static void
 count_sources(struct worker *w, struct account *a, struct str sources, int delta)
@@ -212,14 +226,20 @@ count_sources(struct worker *w, struct account *a, struct str sources, int delta
 	}
 }
 
-/* Nothing answers in this server's JetStream domain until natsd-js has subscribed, and a leaf node cannot be made to wait. */
+/*
+ * Whether to announce a mapping's source subject.  $JS subjects wait until natsd-js has subscribed:
+ * nothing would answer before, and a leaf node's requests cannot be held back.
+ */
 static bool
 takes_messages(const struct leaf *l, struct str source)
 {
 	return (subject_valid(source) && (leaf_worker(l)->early == NULL || !str_starts(source, STR("$JS."))));
 }
 
-/* Takes the buffer.  Additions come first, so that a source that stays is never withdrawn. */
+/*
+ * Replaces the mapping sources that this worker counts as interest, and takes over the buffer.
+ * Additions come first, so that a source that stays is never withdrawn.
+ */
 static void
 replace_sources(struct worker *w, struct leaf_account *home, struct buf sources)
 {

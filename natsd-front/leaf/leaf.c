@@ -1,4 +1,4 @@
-/* One leaf connection, accepted or dialled: its tables, and its way from start to end. */
+/* One leaf connection, accepted or dialled: its callback tables, setup, reload and teardown. */
 #include "config.h"
 
 #include <stdlib.h>
@@ -18,7 +18,7 @@
 
 #define VERSION_PENALTY_S 5
 
-/* ---- what the other server says of itself ---- */
+/* ---- names and capabilities of the other server ---- */
 
 static bool
 keep_text(struct leaf *l, char **to, struct str text)
@@ -28,7 +28,7 @@ keep_text(struct leaf *l, char **to, struct str text)
 	return (!leaf_is_closing(l));
 }
 
-/* A CONNECT holds credentials. */
+/* Wipes the saved CONNECT or INFO before freeing it, since a CONNECT holds credentials. */
 static void
 forget_statement(struct leaf *l)
 {
@@ -86,7 +86,7 @@ leaf_own_compression(const struct leaf *l)
 				  : leaf_options(l)->leaf_compression);
 }
 
-/* ---- operations ---- */
+/* ---- handlers of protocol operations ---- */
 
 static void
 on_info(struct server_link *link, const struct link_info *info)
@@ -209,7 +209,7 @@ forget_greeting(struct leaf *l)
 	leaf_own(l)->greeting = NULL;
 }
 
-/* Permissions stay those of the greeting, whatever happens to the user. */
+/* Resets c->permit to the permissions of the handshake, which stay even if the user changes. */
 static void
 restore_permit(struct conn *c, const struct permit *from)
 {
@@ -217,7 +217,10 @@ restore_permit(struct conn *c, const struct permit *from)
 	c->permit = c->link == NULL || leaf_trusts_hub(leaf_of(c)) ? NULL : leaf_shown(leaf_of(c))->receive;
 }
 
-/* The list begins with the newest.  Inherited connections come in the order of their workers instead. */
+/*
+ * Adds the connection to its account's list, newest first.  In a hand-over, connections are
+ * restored worker by worker, so they are sorted in by cid.
+ */
 static void
 enter_list(struct leaf *l, struct leaf_account *home)
 {
@@ -273,7 +276,10 @@ leaf_establish(struct leaf *l)
 	peer_event(leaf_link(l), "LEAF");
 }
 
-/* It stays in its account's list until its interest is gone, which a successor would take for a loop. */
+/*
+ * Removes the connection from its account's list.  Its subscriptions must be gone by now: a new
+ * connection of the same server waits for this removal, and would mistake them for a loop.
+ */
 static void
 leave_account(struct leaf *l, struct worker *w)
 {
@@ -298,7 +304,7 @@ end(struct conn *c)
 {
 	struct leaf *l = leaf_of(c);
 
-	if (l == NULL) /* its TLS handshake was to come first */
+	if (l == NULL) /* closed during an initial TLS handshake, before leaf_new() */
 		return;
 	client_event_end(c);
 	if (leaf_own(l)->phase == LEAF_PROXY_TLS && c->reason == REASON_TLS_HANDSHAKE)
@@ -323,7 +329,7 @@ end(struct conn *c)
 	c->permit = NULL;
 }
 
-/* ---- as one of the worker's connections ---- */
+/* ---- callbacks of struct conn_kind ---- */
 
 static void
 opened(struct conn *c)
@@ -371,7 +377,8 @@ reloaded(struct conn *c)
 
 	if (l == NULL)
 		return;
-	if (leaf_own(l)->phase == LEAF_SUCCESSION) /* its login is no longer valid */
+	/* A connection that still waits for admission has logged in under the old settings. */
+	if (leaf_own(l)->phase == LEAF_SUCCESSION)
 		conn_close(c, REASON_CLIENT_CLOSED);
 	if (c->state == CONN_CLOSING || !leaf_is_established(c))
 		return;
@@ -392,7 +399,7 @@ lame_duck(struct conn *c)
 		conn_close(c, REASON_SHUTDOWN);
 }
 
-/* max_connections is for clients. */
+/* Does nothing: max_connections applies only to clients. */
 static void
 never_refuse(struct conn *c)
 {

@@ -9,7 +9,8 @@
  * The end that accepted is the hub and the other the spoke, unless the remote says `hub: true`.
  * Only an established connection carries interest and messages.
  *
- * Each structure has a part for each owner (base/owner_check.h).  Its other members are atomic, or set when it is made.
+ * Each structure is split into parts by which thread may access them, and macros check the access
+ * (base/owner_check.h).  Its other members are atomic, or constant after creation.
  */
 #ifndef FRONT_LEAF_LEAF_H
 #define FRONT_LEAF_LEAF_H
@@ -31,17 +32,17 @@
 
 #define LEAF_LOOP_PREFIX "$LDS."
 #define LEAF_LOOP_CHARS 22
-#define LEAF_PENALTY_S 30 /* before a remote is dialled after a configuration error */
+#define LEAF_PENALTY_S 30 /* extra seconds before redialling after a configuration error */
 #define LEAF_LEARNED_MAX 256u
 #define LEAF_SAME_CLUSTER "remote leafnode has same cluster name"
 #define LEAF_TOO_OLD "connection rejected since minimum version required is"
 
 /* What a connection waits for. */
 enum leaf_phase {
-	LEAF_CONNECT, /* accepted */
+	LEAF_CONNECT, /* this phase and the next two are for accepted connections */
 	LEAF_LOGIN,
-	LEAF_SUCCESSION, /* the end of the same server's former connection */
-	LEAF_PROXY_TLS, /* dialled */
+	LEAF_SUCCESSION, /* waits until the same server's previous connection has ended */
+	LEAF_PROXY_TLS, /* the phases from here to LEAF_ADMISSION are for dialled connections */
 	LEAF_PROXY_RESPONSE,
 	LEAF_FIRST_TLS,
 	LEAF_UPGRADE_RESPONSE,
@@ -55,21 +56,35 @@ enum leaf_phase {
 /* What is needed only until the connection is established. */
 struct leaf_greeting {
 	struct arena arena;
-	struct leaf_connect connect; /* accepted */
+	struct leaf_connect connect; /* the CONNECT of an accepted connection */
 	struct str nonce, compression, domain;
-	bool info_on_connect, encrypted; /* as far as the hub */
-	size_t head_seen, head_end; /* bytes of an HTTP response */
+	/*
+	 * The hub answers CONNECT with an INFO; TLS is established with the hub, not just with a
+	 * proxy.
+	 */
+	bool info_on_connect, encrypted;
+	/*
+	 * Bytes of an HTTP response scanned so far; the length of its header, or 0 while
+	 * incomplete.
+	 */
+	size_t head_seen, head_end;
 	struct ws_offer offer;
 };
 
-struct leaf_tickets MEMBERS( /* ticket.c */
+/* State for tickets, the tokens with which the other server can return a job (ticket.h). */
+struct leaf_tickets MEMBERS(
 	KEPT(uint8_t key[32], ticket_key.key)
-	KEPT(struct former_key *former, ticket_key) /* those of earlier fronts, oldest first */
+	/* Keys of the fronts that this one has replaced, oldest first. */
+	KEPT(struct former_key *former, ticket_key)
 	DERIVED(uint32_t nformer)
-	DERIVED(uint64_t first) /* with the next, the serials of `key` */
+	DERIVED(uint64_t first) /* `key` has sealed the serial numbers from `first` to `next` - 1 */
 	KEPT(uint64_t next, leaf.next_ticket)
-	KEPT(uint64_t redeemed_end, leaf.redeemed_end) /* behind the greatest serial that has returned */
-	KEPT(uint8_t *redeemed, leaf.redeemed) /* bits, for the serials before that; NULL: none yet */
+	/* One more than the highest serial number of a returned ticket. */
+	KEPT(uint64_t redeemed_end, leaf.redeemed_end)
+	/*
+	 * Bitmap of the recent serial numbers that were returned, against replay; NULL: none yet.
+	 */
+	KEPT(uint8_t *redeemed, leaf.redeemed)
 	KEPT(struct notes notes, ticket_notes)
 	DERIVED(char entry[REPLY_PREFIX_BYTES + 1])
 );
@@ -77,52 +92,66 @@ struct leaf_tickets MEMBERS( /* ticket.c */
 struct leaf;
 typedef void leaf_fn(struct leaf *);
 
-struct leaf_post { /* post.c */
+/* Work that any worker has queued for the connection's own worker (post.c). */
+struct leaf_post {
 	LIST_ENTRY(leaf) entry;
 	bool is_listed;
-	bool urls;	  /* have changed */
-	leaf_fn *verdict; /* closes it; NULL: it stays */
-	struct buf subs;  /* to announce */
+	bool urls;	  /* the cluster's URLs have changed, so an INFO is due */
+	leaf_fn *verdict; /* function to call to close the connection; NULL: it stays open */
+	struct buf subs;  /* subscriptions to announce (struct posted_sub) */
 };
 
-/* Its worker's. */
+/* The part of a leaf connection that only its own worker may access. */
 struct leaf_own MEMBERS(
-	KEPT(struct server_link link, link) /* first; see leaf_peer() */
+	KEPT(struct server_link link, link) /* must be first; other workers use leaf_peer() */
 	TRANSIENT(struct leaf_greeting *greeting) /* NULL once it is established */
 	KEPT(struct remote *remote, remote) /* NULL: it was accepted, or is closing */
 	DERIVED(enum leaf_phase phase)
 	KEPT(enum compression compression, leaf.compression)
-	KEPT(char *domain, leaf.domain) /* of the other server's JetStream; NULL: none */
-	/* for the next front: its CONNECT, or the hub's last INFO with permissions */
+	KEPT(char *domain, leaf.domain) /* the other server's JetStream domain; NULL: none */
+	/*
+	 * JSON kept for a hand-over: the other server's CONNECT or, if we dialled, its last INFO
+	 * with permissions.
+	 */
 	KEPT(struct buf statement, leaf.statement)
-	KEPT(int64_t peer_max_payload, leaf.max_payload) /* 0: not told */
-	KEPT(bool peer_takes_large, leaf.takes_large) /* it knows LINK_LARGE_MARK */
-	KEPT(size_t largest_sent, leaf.largest_sent) /* bytes of a message */
+	KEPT(int64_t peer_max_payload, leaf.max_payload) /* bytes; 0: unknown */
+	/* The other server accepts messages above max_payload if they carry LINK_LARGE_MARK. */
+	KEPT(bool peer_takes_large, leaf.takes_large)
+	KEPT(size_t largest_sent, leaf.largest_sent) /* bytes of the largest message sent */
 
-	DERIVED(struct claimed *claimed) /* held if the account has a JWT and the user has none */
+	/*
+	 * A reference to the account's JWT claims, if the account has a JWT and the user has none.
+	 */
+	DERIVED(struct claimed *claimed)
 	DERIVED(struct account_settings claimed_limits)
 
-	DERIVED(bool takes_short_tickets) /* as its statement says */
-	DERIVED(int64_t peer_line_max) /* likewise; 0: not told */
+	DERIVED(bool takes_short_tickets) /* the other server has announced natsd_short_tickets */
+	DERIVED(int64_t peer_line_max) /* longest line that the other server accepts; 0: unknown */
 	KEPT(struct leaf_tickets tickets, ticket_key)
-	DERIVED(uint64_t user_digest) /* of the permissions that an accepted one was told */
-	DERIVED(uint64_t granted_digest) /* leaf_granted_digest() at that time */
-	DERIVED(uint64_t proof_digest) /* of the hash or key that its credentials have fitted */
+	DERIVED(uint64_t user_digest) /* hash of the permissions sent to an accepted leaf node */
+	DERIVED(uint64_t granted_digest) /* leaf_granted_digest() when the leaf node was admitted */
+	/* Digest of the password hash or key that the leaf node's credentials matched. */
+	DERIVED(uint64_t proof_digest)
 );
 
-/* Other workers read these under the lock, so its worker takes that to change them once it is established. */
+/*
+ * The part of a leaf connection that other workers may read under links_lock().  Once the
+ * connection is established, its own worker takes that lock to change it.
+ */
 struct leaf_shown MEMBERS(
 	DERIVED(struct leaf_account *home) /* NULL unless it is established */
 	KEPT(bool is_dialled, conn.listener)
-	KEPT(char *remote_account, leaf.remote_account) /* NULL: not named */
-	DERIVED(struct permit *receive) /* NULL: everything */
+	/* The account's name on the other server; NULL: it has sent none. */
+	KEPT(char *remote_account, leaf.remote_account)
+	DERIVED(struct permit *receive) /* subjects that the other server may send; NULL: all */
 );
 
 struct leaf MEMBERS(
-	KEPT(struct leaf_own unchecked_own, link) /* first */
+	/* Must be first: pointers to it are cast to this struct. */
+	KEPT(struct leaf_own unchecked_own, link)
 	KEPT(struct leaf_shown unchecked_shown, leaf.remote_account)
-	TRANSIENT(struct leaf_post unchecked_post) /* under the lock */
-	DERIVED(LIST_ENTRY(leaf) in_account) /* belongs to the account's roster */
+	TRANSIENT(struct leaf_post unchecked_post) /* guarded by links_lock() */
+	DERIVED(LIST_ENTRY(leaf) in_account) /* entry in leaf_roster.leaves */
 	TRANSIENT(struct qsbr_head retire)
 	DERIVED(struct leaves *all)
 	KEPT(unsigned worker, conn.worker)
@@ -138,32 +167,43 @@ struct leaf MEMBERS(
 #define leaf_shown(l) OWNED_SHOWN((l)->worker, (l)->unchecked_shown)
 #define leaf_shown_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_shown)
 
-/* The same rule holds for what its link says of the other server: names, source, isolation and filter. */
+/*
+ * Access to the link's facts about the other server: names, source, isolation and filter.  Other
+ * workers read them under links_lock(), so an established connection changes them only under it.
+ */
 #define leaf_peer(l) OWNED_SHOWN((l)->worker, (l)->unchecked_own.link)
 #define leaf_peer_to_change(l) OWNED(LEAF_MAY_CHANGE(l), (l)->unchecked_own.link)
 
-/* And for its connection's cid, start and subscriptions, but only until leaf_has_left(). */
+/*
+ * Read access to the connection's cid, start time and subscriptions.  Other workers need
+ * links_lock(), and may use it only while leaf_has_left() is false.
+ */
 #define leaf_shown_conn(l) \
 	OWNED_CONST(owner_is((l)->worker) || (owner_has_lock() && (l)->unchecked_post.verdict == NULL), \
 	    *(l)->unchecked_own.link.conn)
 
-/* Workers take on new mappings at different times, so each counts those that it knows into the interest set. */
+/*
+ * The source subjects of an account's mappings that one worker has added as interest.  Each worker
+ * keeps its own list, since workers apply a reload at different times.
+ */
 struct leaf_mappings {
-	unsigned leaves;    /* the account's connections on that worker */
-	struct buf sources; /* one per line; none without a connection */
+	unsigned leaves;    /* number of the account's leaf connections on this worker */
+	struct buf sources; /* subjects, one per line; empty while `leaves` is 0 */
 };
 
-struct leaf_roster { /* under the lock */
+struct leaf_roster { /* an account's established leaf connections; guarded by links_lock() */
 	LIST_HEAD(, leaf) leaves;
-	int64_t max_leafs; /* as its connections last saw it */
+	int64_t max_leafs; /* the account's limit when it was last checked; negative: none */
 };
 
 /* An account that has had a leaf connection. */
 struct leaf_account {
 	struct account *account;
 	struct leaf_roster unchecked_roster;
-	_Atomic unsigned spokes; /* among its connections */
-	_Atomic size_t noted;	 /* bytes in the notes of all its connections (ticket.c) */
+	/* Number of its connections on which the other server is the hub. */
+	_Atomic unsigned spokes;
+	/* Bytes that all its connections keep about jobs that may be returned (notes.h). */
+	_Atomic size_t noted;
 	char loop_subject[sizeof(LEAF_LOOP_PREFIX) + LEAF_LOOP_CHARS];
 	struct leaf_mappings unchecked_mapped[]; /* by worker */
 };
@@ -173,50 +213,56 @@ struct leaf_account {
 
 /* A configured remote that is not disabled. */
 struct remote {
-	struct dial dial; /* first */
+	struct dial dial; /* must be first: pointers to it are cast to this struct */
 	struct leaves *all;
-	const struct leaf_remote *config; /* in the worker's settings */
+	const struct leaf_remote *config; /* points into ROUTE_WORKER's settings */
 	struct leaf *leaf;		  /* NULL: it is being dialled */
 	struct tls_context *tls, *proxy_tls; /* made when first needed */
 	struct buf discovered;		     /* host:port, one per line */
-	uint32_t turn;			     /* counts through configured and discovered URLs */
+	uint32_t turn; /* position in the rotation of configured and discovered URLs */
 	int64_t failures, penalty_s;
 	struct mono failing_since;
 	bool was_connected, awaits_account, tls_required;
-	enum { CREDS_STALE, CREDS_AWAITED, CREDS_FRESH } creds_state; /* for the next attempt */
+	/* Whether the credentials file has been read again for the next attempt. */
+	enum { CREDS_STALE, CREDS_AWAITED, CREDS_FRESH } creds_state;
 	char *creds; /* "<JWT> LF <seed>" as last read; NULL: as in `config` */
 
-	/* Of the present attempt. */
+	/* Where the current connection attempt goes: */
 	struct server_url url;
-	uint32_t url_index; /* of the configured URL that gives scheme and path */
+	uint32_t url_index; /* index of the configured URL that gives scheme and path */
 	char address[LINK_ADDRESS_MAX], tls_name[SERVER_URL_PART_MAX];
 };
 
-/* An upper bound on the max_payload of a server that has closed its connection for a message. */
+/*
+ * An upper bound on the max_payload of a server that has refused one of our messages as too large.
+ */
 struct learned_limit {
-	uint64_t peer; /* hash of its name and account */
+	uint64_t peer; /* hash of the server's name, plus our account's number */
 	int64_t max_payload;
 	struct mono until;
 };
 
-struct leaves_books { /* ROUTE_WORKER's */
+struct leaves_books { /* the state that only ROUTE_WORKER may access */
 	struct id_table remotes; /* by their index in the configuration, plus one */
 	struct tls_context *default_tls;
 	bool stopped;
 };
 
-struct leaves_shared { /* under the lock */
+struct leaves_shared { /* guarded by links_lock() */
 	struct id_table accounts; /* struct leaf_account, by account number */
-	struct buf other_urls;	  /* of the cluster's other servers, one per line */
-	struct buf sid;		  /* scratch */
-	struct learned_limit learned[LEAF_LEARNED_MAX]; /* by peer; the newer of two takes the place */
-	LIST_HEAD(, leaf) posted[SHARED_WORKERS_MAX];	/* by worker: those that have post */
+	struct buf other_urls;	  /* leaf addresses of the cluster's other servers, one per line */
+	struct buf sid;		  /* scratch space for building a subscription's key */
+	/* Indexed by learned_limit.peer modulo the size; a collision overwrites the older entry. */
+	struct learned_limit learned[LEAF_LEARNED_MAX];
+	/* For each worker, its connections that have queued work (struct leaf_post). */
+	LIST_HEAD(, leaf) posted[SHARED_WORKERS_MAX];
 };
 
 struct leaves {
-	struct worker *w; /* ROUTE_WORKER */
+	struct worker *w; /* the worker with index ROUTE_WORKER */
 	struct links *links;
-	char host[SERVER_URL_PART_MAX], address[LINK_ADDRESS_MAX]; /* advertised */
+	/* Our leaf listener, as advertised to other servers. */
+	char host[SERVER_URL_PART_MAX], address[LINK_ADDRESS_MAX];
 	int64_t port;
 	struct interest_observer interest;
 	struct cluster_observer cluster;
@@ -259,7 +305,10 @@ leaf_worker(const struct leaf *l)
 	return (leaf_conn(l)->worker);
 }
 
-/* leaf_has_left - an established one is closing, as far as this worker can know.  Under the lock. */
+/*
+ * leaf_has_left - whether an established connection is closing, as far as worker `w` can know.  The
+ * caller holds links_lock().
+ */
 static inline bool
 leaf_has_left(const struct leaf *l, const struct worker *w)
 {
@@ -272,27 +321,37 @@ leaf_options(const struct leaf *l)
 	return (&leaf_worker(l)->settings->o);
 }
 
-/* Where a function below returns false or NULL for a connection, that is closing. */
+/* Where a function below fails with false or NULL, it has begun to close the connection. */
 
 /* ---- leaves.c ---- */
 
 void leaf_write_urls(const struct leaf *, struct json_out *);
 
-/* ---- post.c: for an established connection of any worker.  The caller, `by`, holds the lock ---- */
+/* ---- post.c: queues work for any worker's connection; `by` holds links_lock() ---- */
 
 void leaf_post_sub(struct leaf *, const struct worker *by, struct str subject, struct str queue, uint64_t weight);
 void leaf_post_urls(struct leaf *, const struct worker *by);
-void leaf_dismiss(struct leaf *, const struct worker *by, leaf_fn *verdict); /* the first verdict counts */
+/*
+ * leaf_dismiss - has the connection's worker call `verdict` to close it.  Only the first call
+ * counts.
+ */
+void leaf_dismiss(struct leaf *, const struct worker *by, leaf_fn *verdict);
 
-leaf_fn leaf_close_for_memory; /* such a verdict */
+leaf_fn leaf_close_for_memory; /* for leaf_dismiss(): closes the connection for lack of memory */
 
-/* leaf_post_end - on its worker: it has left, and gets no more.  leaf_post_collect - for interest_observer. */
+/*
+ * These two take the lock themselves.
+ * leaf_post_end - on the worker of a closed connection: drops its queued work and refuses more.
+ * leaf_post_collect - does the work queued for this worker's connections
+ *	(interest_observer.collect).
+ */
 void leaf_post_end(struct leaf *);
 void leaf_post_collect(void *leaves, struct worker *);
 
 /* ---- leaf.c ---- */
 
-extern const struct conn_kind leaf_http_kind; /* while an HTTP response is awaited */
+/* Replaces leaf_kind while an HTTP response is awaited. */
+extern const struct conn_kind leaf_http_kind;
 
 struct leaf *leaf_new(struct conn *);
 void leaf_set_timing(struct leaf *);
@@ -302,8 +361,16 @@ bool leaf_take_names(struct leaf *, struct str server, struct str cluster);
 bool leaf_take_remote_account(struct leaf *, struct str);
 void leaf_take_abilities(struct leaf *, bool headers, int64_t protocol);
 const char *leaf_own_compression(const struct leaf *);
-void leaf_establish(struct leaf *); /* under the lock, held since leaf_within_limit() */
-bool leaf_join(struct leaf *, struct leaf_account *); /* the part of it that tells nobody, once the link is open */
+/*
+ * leaf_establish - ends the handshake and announces our interest.  The caller has held links_lock()
+ * since leaf_within_limit().
+ */
+void leaf_establish(struct leaf *);
+/*
+ * leaf_join - adds an open link to its account, without sending it our interest.  Used by
+ * leaf_establish() and in a hand-over.
+ */
+bool leaf_join(struct leaf *, struct leaf_account *);
 void leaf_loop_detected(struct leaf *);
 
 /* ---- accept.c ---- */
@@ -312,30 +379,45 @@ void leaf_greet(struct conn *);
 void leaf_on_peer_info(struct leaf *, const struct link_info *);
 void leaf_on_connect(struct server_link *, struct str json);
 void leaf_logged_in(struct conn *);
-void leaf_admit(struct leaf *); /* again, in LEAF_SUCCESSION */
+/* leaf_admit - establishes a logged-in connection.  A timer calls it again in LEAF_SUCCESSION. */
+void leaf_admit(struct leaf *);
 void leaf_send_urls(struct leaf *);
-bool leaf_take_connect(struct leaf *); /* after the login: binds it, and checks and applies greeting->connect */
+/* leaf_take_connect - after the login: binds the account, and checks and applies the CONNECT. */
+bool leaf_take_connect(struct leaf *);
 
-/* leaf_configured_account - the one that the leafnodes block gives this user.  Empty: a client's login decides. */
+/*
+ * leaf_configured_account - the account that the leafnodes block gives this user.  Empty: leaf
+ * nodes log in as client users, whose account applies.
+ */
 struct str leaf_configured_account(const struct settings *, const struct auth_user *);
 
 /* ---- binding.c ---- */
 
 bool leaf_account_is_ready(struct leaves *, struct str name);
-bool leaf_account_load(struct worker *, struct str name); /* then, on ROUTE_WORKER, remotes_account_loaded() */
+/*
+ * leaf_account_load - starts to fetch the account's JWT.  On ROUTE_WORKER, completion calls
+ * remotes_account_loaded().  False: the fetch could not be started.
+ */
+bool leaf_account_load(struct worker *, struct str name);
 bool leaf_bind(struct leaf *, struct str account);
-bool leaf_within_limit(struct leaf *); /* under the lock */
+bool leaf_within_limit(struct leaf *); /* enforces max_leafs; the caller holds links_lock() */
 
 /* ---- remote.c ---- */
 
-void remotes_configure(struct leaves *); /* while the settings they knew are still valid */
+/*
+ * remotes_configure - adds and removes remotes to match the settings.  In a reload, the old
+ * settings must still be valid.
+ */
+void remotes_configure(struct leaves *);
 void remotes_account_loaded(struct leaves *, struct str name);
 void remotes_free(struct leaves *);
 void remote_discover(struct remote *, const struct link_info *);
-void remote_login(const struct remote *, struct str *jwt, struct str *seed); /* may be empty */
+/* remote_login - the remote's user JWT and nkey seed; either may be empty. */
+void remote_login(const struct remote *, struct str *jwt, struct str *seed);
 void remote_lost(struct remote *);
 void remote_pack(const struct remote *, struct image_out *);
-int remote_unpack(struct leaf *, const struct image_remote *, struct err *); /* 0; -1: the reason */
+/* remote_unpack - attaches a handed-over connection to its remote.  0; -1: err has the reason. */
+int remote_unpack(struct leaf *, const struct image_remote *, struct err *);
 struct server_url_parts remote_url_parts(const struct remote *);
 
 /* ---- transport.c, solicit.c ---- */
@@ -346,7 +428,10 @@ void leaf_tls_done(struct leaf *);
 size_t leaf_feed_http(struct conn *, const uint8_t *, size_t n, enum parser_end *);
 void leaf_on_hub_info(struct leaf *, const struct link_info *);
 void leaf_answer_first_info(struct leaf *);
-bool leaf_take_remote(struct leaf *, struct str remote_account); /* binds it, and applies its remote's options */
+/*
+ * leaf_take_remote - binds a dialled connection to its account, and applies the remote's options.
+ */
+bool leaf_take_remote(struct leaf *, struct str remote_account);
 struct tls_terms leaf_dial_terms(const struct conn *);
 enum keeping leaf_transport_keeping(const struct leaf *);
 
@@ -354,24 +439,39 @@ enum keeping leaf_transport_keeping(const struct leaf *);
 
 bool leaf_permit_accepted(struct leaf *);
 bool leaf_permit_dialled(struct leaf *, const struct link_info *);
-void leaf_permit_again(struct leaf *, const struct link_info *); /* a later INFO of the hub */
-bool leaf_fence_is_current(const struct leaf *); /* a new connection would get the same JetStream fence */
+/*
+ * leaf_permit_again - applies new permissions that the hub has sent on an established connection.
+ */
+void leaf_permit_again(struct leaf *, const struct link_info *);
+/*
+ * leaf_fence_is_current - whether the current settings would block the same JetStream and MQTT
+ * subjects on this connection as its handshake did.
+ */
+bool leaf_fence_is_current(const struct leaf *);
 void leaf_write_permissions(const struct leaf *, struct json_out *);
-uint64_t leaf_user_digest(const struct auth_user *); /* NULL: nobody of a list */
-uint64_t leaf_granted_digest(const struct conn *, const struct auth_user *); /* without an account JWT's callout */
+/* leaf_user_digest - a hash of the user's permissions.  A NULL user counts as unrestricted. */
+uint64_t leaf_user_digest(const struct auth_user *);
+/*
+ * leaf_granted_digest - like leaf_user_digest(), but without the restrictions that the auth callout
+ * of an account JWT adds.
+ */
+uint64_t leaf_granted_digest(const struct conn *, const struct auth_user *);
 bool leaf_may_announce(const struct leaf *, const struct permit *receive, struct str subject,
     struct str queue);
 bool leaf_may_receive(struct leaf *, struct str subject);
 bool leaf_is_control_subject(struct str);
 
-/* ---- interest.c: under the lock ---- */
+/* ---- interest.c: the caller holds links_lock() ---- */
 
 struct leaf_account *leaf_account_of(struct leaf *);
 void leaf_interest_changed(void *leaves, const struct interest_change *);
 void leaf_announce_all(struct leaf *);
 void leaf_announce_difference(struct leaf *, const struct permit *former_receive);
 void leaf_announce_mappings(struct leaf *, struct leaf_account *);
-void leaf_withdraw_mappings(struct worker *, struct leaf_account *); /* its last connection there has ended */
+/*
+ * leaf_withdraw_mappings - call when the account's last leaf connection on this worker has ended.
+ */
+void leaf_withdraw_mappings(struct worker *, struct leaf_account *);
 
 /* ---- traffic.c ---- */
 
@@ -379,11 +479,15 @@ bool leaf_denies_sub(const struct leaf *, struct str subject);
 void leaf_on_interest(struct server_link *, bool added, struct str line);
 void leaf_on_msg_line(struct server_link *, const struct parser_pub *);
 void leaf_on_msg(struct server_link *, const struct parser_pub *);
-uint32_t leaf_line_max(const struct leaf *); /* bytes that both servers accept, as far as that is known */
+/* leaf_line_max - bytes of the longest protocol line that both servers accept, as far as known. */
+uint32_t leaf_line_max(const struct leaf *);
 ssize_t leaf_write_msg(struct delivery *, struct sub *outlet);
 
-/* leaf_learn_limit - the other server has refused one of the messages for its size.
- * leaf_recall_limit - applies that to its next connection, once it is established; under the lock. */
+/*
+ * leaf_learn_limit - the other server has refused a message as too large: remembers a bound.
+ * leaf_recall_limit - applies that bound to the server's next connection, once it is established.
+ *	The caller holds links_lock().
+ */
 void leaf_learn_limit(struct leaf *);
 void leaf_recall_limit(struct leaf *);
 

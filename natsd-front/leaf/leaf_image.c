@@ -11,9 +11,13 @@
 #include "natsd-front/leaf/ticket.h"
 #include "natsd-front/link/link_image.h"
 
-/* ---- packing ---- */
+/* ---- writing the hand-over image ---- */
 
-/* A leaf node keeps its login and permissions when its user changes, but the successor knows only the present user. */
+/*
+ * Whether an accepted connection can survive a hand-over.  It keeps its login and permissions when
+ * a reload changes its user, but the next front derives them from the current user, so they must
+ * match.
+ */
 static enum keeping
 judge_user(const struct leaf *l)
 {
@@ -36,13 +40,18 @@ judge_user(const struct leaf *l)
 	return (leaf_granted_digest(c, u) == leaf_own(l)->granted_digest ? KEEP_IT : UNKEPT_LEAF_PERMISSIONS);
 }
 
-/* Neither side would repeat the interest that a former fence has held back.  A cluster that is renamed keeps its leaf nodes. */
+/*
+ * Whether the connection can survive a hand-over.  It cannot if the blocked JetStream subjects
+ * would change, since neither side would announce the interest that was held back.  Nor can it if
+ * our cluster has since taken the name of the leaf node's cluster, which the next front would
+ * refuse.
+ */
 enum keeping
 leaf_keeping(const struct conn *c)
 {
 	const struct leaf *l = leaf_of(c);
 
-	if (c->state != CONN_OPEN) /* a reload has its login checked again */
+	if (c->state != CONN_OPEN) /* its login is being checked again after a reload */
 		return (UNKEPT_LOGIN);
 	if (!leaf_fence_is_current(l))
 		return (UNKEPT_LEAF_SETTINGS);
@@ -79,7 +88,7 @@ leaf_pack(const struct conn *c, struct image_out *out)
 	conn_pack_input(c, out);
 }
 
-/* ---- unpacking ---- */
+/* ---- reading the hand-over image ---- */
 
 int
 leaf_inherit(struct conn *c, struct err *e)
@@ -105,7 +114,10 @@ on_login(struct leaf *l, const struct image_login *r, struct err *e)
 	return (auth_unpack(leaf_conn(l), r, e));
 }
 
-/* These two return false if the statement cannot be read, or the connection is closing. */
+/*
+ * Applies the saved CONNECT of an accepted connection.  False: it cannot be parsed, or the
+ * connection is closing.
+ */
 static bool
 greet_accepted(struct leaf *l, const struct image_leaf *r)
 {
@@ -117,7 +129,10 @@ greet_accepted(struct leaf *l, const struct image_leaf *r)
 	    leaf_keep_statement(l, r->statement) && leaf_take_connect(l) && leaf_permit_accepted(l));
 }
 
-/* A hub without info_on_connect has made no statement. */
+/*
+ * Applies the hub's saved INFO (r->statement), which is empty if the hub lacks info_on_connect.
+ * False: it cannot be parsed, or the connection is closing.
+ */
 static bool
 greet_dialled(struct leaf *l, const struct image_leaf *r)
 {
@@ -134,7 +149,10 @@ greet_dialled(struct leaf *l, const struct image_leaf *r)
 	    leaf_take_remote(l, r->remote_account) && leaf_permit_dialled(l, &info));
 }
 
-/* Other servers hold the account's loop subject, so its first connection brings that along. */
+/*
+ * Adds a handed-over connection to its account.  The first one restores the account's loop
+ * detection subject, since other servers still have the subscription to it.
+ */
 static bool
 join(struct leaf *l, struct str loop_subject)
 {
@@ -172,7 +190,10 @@ on_leaf(struct leaf *l, const struct image_leaf *r, struct err *e)
 	return (joined ? ticket_unpack(l, r, e) : 0);
 }
 
-/* As in a reload, it stays although a limit or the hub's permissions have shrunk.  Each message still passes the link's filter. */
+/*
+ * Restores a subscription of the other server.  As in a reload, it stays even if a limit or the
+ * hub's permissions have shrunk.  Each message is still checked by the link's filter.
+ */
 static int
 on_sub(struct leaf *l, const struct image_remote_sub *r, struct err *e)
 {
@@ -182,7 +203,11 @@ on_sub(struct leaf *l, const struct image_remote_sub *r, struct err *e)
 	if (link_unpack_sub(leaf_link(l), r, 0, &s, e) != 0)
 		return (-1);
 	is_denied = !leaf_shown(l)->is_dialled && leaf_denies_sub(l, s.subject);
-	if (is_denied && leaf_own(l)->user_digest != leaf_own(l)->granted_digest) /* by an auth callout, which may have come after the login */
+	/*
+	 * An auth callout denies the subject, perhaps only since the login: skip it without an
+	 * error.
+	 */
+	if (is_denied && leaf_own(l)->user_digest != leaf_own(l)->granted_digest)
 		return (0);
 	if (is_denied || memchr(s.key.p, '\r', s.key.n) != NULL || str_eq(s.subject, str_of(leaf_shown(l)->home->loop_subject)))
 		return (err_set(e, "no leaf connection could have made it"));

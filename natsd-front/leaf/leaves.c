@@ -78,7 +78,10 @@ write_route_info(void *ctx, struct json_out *j)
 		write_url_list(all, &leaves_settings(all)->o, j, STR_NONE);
 }
 
-/* Several servers may advertise one load balancer. */
+/*
+ * Finds another server with the same leaf URL as `s`, in the list that starts at `from`.  Several
+ * servers may advertise one load balancer.
+ */
 static const struct cluster_server *
 namesake(const struct cluster_server *from, const struct cluster_server *s)
 {
@@ -87,7 +90,10 @@ namesake(const struct cluster_server *from, const struct cluster_server *s)
 	return (from);
 }
 
-/* Without memory for an address, leaf nodes do not learn it. */
+/*
+ * Collects the other servers' leaf URLs, without duplicates.  If memory runs out, a URL is left
+ * out.
+ */
 static void
 list_other_urls(struct leaves *all)
 {
@@ -115,7 +121,7 @@ server_changed(void *ctx, const struct cluster_server *s, bool joined)
 	links_unlock(all->links);
 }
 
-/* Hubs learn the name from CONNECT only. */
+/* Reconnects the dialled connections, since hubs learn our cluster's name only from CONNECT. */
 static void
 cluster_renamed(void *ctx)
 {
@@ -170,7 +176,7 @@ reload_compression(struct leaf *l)
 		    leaf_own(l)->compression);
 }
 
-/* The two sides have agreed at their greeting on what JetStream traffic may cross. */
+/* Forces a reconnect, since only the handshake decides which JetStream traffic may cross. */
 static void
 greet_anew(struct leaf *l)
 {

@@ -1,6 +1,7 @@
 /*
  * What may cross a leaf connection.  The accepting side tells the other the permissions of its
- * user, and both enforce them, together with the remote's deny lists and the JetStream fence.
+ * user, and both enforce them, together with the remote's deny lists and the block on JetStream
+ * subjects (enum js_fence).
  *
  *			sends					receives
  *	accepted	subscribe list, less deny_imports	publish list
@@ -76,7 +77,10 @@ add_hub_lists(struct direction *d, const struct link_subjects *told)
 		deny(d, entry_of(told->deny.list[i]));
 }
 
-/* Account functions are read as the dialling side means them. */
+/*
+ * Adds an entry of a remote's deny_imports or deny_exports.  Placeholders for account names in it
+ * are expanded from the dialling side's point of view.
+ */
 static void
 add_remote_denial(struct direction *d, struct str entry)
 {
@@ -99,7 +103,7 @@ take_list(struct access_list *to, const struct buf *entries)
 	to->given |= to->n != 0;
 }
 
-/* NULL: everything is allowed, or the connection is closing. */
+/* Compiles and frees the lists.  NULL: everything is allowed, or the connection is closing. */
 static struct permit *
 direction_end(struct direction *d)
 {
@@ -119,7 +123,10 @@ direction_end(struct direction *d)
 	return (permit);
 }
 
-/* Within one domain, API requests and Raft cross in the system account, as they do on routes. */
+/*
+ * Which JetStream subjects are blocked on a connection of the system account.  Within one domain
+ * none are: API requests and Raft cross as they do on routes.
+ */
 static enum js_fence
 system_fence(const struct options *o, struct str domain)
 {
@@ -130,7 +137,10 @@ system_fence(const struct options *o, struct str domain)
 	return (takes_part && str_eq(str_of(o->js_domain), domain) && !has_empty_default ? JS_FENCE_NONE : JS_FENCE_SERVERS_TOO);
 }
 
-/* `domain` is the other server's.  An empty default_js_domain lets an account use the JetStream of the other side as its own. */
+/*
+ * Which JetStream subjects are blocked on this connection; `domain` is the other server's.  An
+ * empty default_js_domain lets an account use the JetStream of the other side as its own.
+ */
 static enum js_fence
 fence_for(const struct leaf *l, struct str domain)
 {
@@ -151,7 +161,10 @@ maps_js_api(const struct access_account *account)
 	return (false);
 }
 
-/* Only a spoke can tell: a hub does not know whether its leaf nodes use its MQTT streams. */
+/*
+ * Whether this server keeps MQTT's state in its own JetStream domain rather than the hub's.  Always
+ * false on a hub, which does not know whether its leaf nodes use its MQTT streams.
+ */
 static bool
 has_own_mqtt_state(const struct leaf *l, struct str domain)
 {
@@ -355,7 +368,7 @@ leaf_granted_digest(const struct conn *c, const struct auth_user *u)
 	return (u != NULL && auth_jwt_login(c) != NULL ? digest_of(&c->jwt->terms->granted) : leaf_user_digest(u));
 }
 
-/* ---- decisions ---- */
+/* ---- permission checks ---- */
 
 bool
 leaf_is_control_subject(struct str s)
@@ -374,7 +387,10 @@ leaf_may_announce(const struct leaf *l, const struct permit *receive, struct str
 	    (permit_publish_some(receive, subject) && permit_subscribe(receive, subject, queue)));
 }
 
-/* A hub takes JetStream requests from a leaf node that chooses to send them. */
+/*
+ * Whether the other server may send us this subject.  Only the leaf node's side blocks incoming
+ * JetStream subjects; a hub accepts the requests that a leaf node chooses to send.
+ */
 bool
 leaf_may_receive(struct leaf *l, struct str on_wire)
 {

@@ -1,9 +1,16 @@
-/* What other workers leave for a leaf connection: subscriptions to announce, news, or a reason to close. */
+/*
+ * Work that any worker can queue for a leaf connection's own worker: announcing subscriptions,
+ * sending new URLs, or closing the connection.
+ */
 #include "config.h"
 
 #include "natsd-front/leaf/leaf.h"
 
-#define SUBS_BYTES_MAX ((size_t)128 << 20) /* like the output that a link may have pending */
+/*
+ * Most bytes of queued subscriptions per connection; comparable to a link's limit on pending
+ * output.
+ */
+#define SUBS_BYTES_MAX ((size_t)128 << 20)
 
 struct posted_sub { /* followed by subject and queue; not aligned */
 	uint32_t weight, subject_n, queue_n;
@@ -66,9 +73,9 @@ leaf_post_urls(struct leaf *l, const struct worker *by)
 	notify(l, by);
 }
 
-/* ---- its own worker ---- */
+/* ---- on the connection's own worker ---- */
 
-/* The verdict stays, since it says that the connection has left. */
+/* Removes and returns the queued work.  `verdict` stays set, since leaf_has_left() tests it. */
 static struct leaf_post
 take(struct leaf *l)
 {
@@ -105,7 +112,10 @@ obey(struct leaf *l, const struct leaf_post *post)
 		post->verdict(l);
 }
 
-/* Post that comes meanwhile for one that is served already waits for the next call, so others cannot keep this worker here. */
+/*
+ * Handles each connection at most once per call, so that other workers cannot keep this one busy by
+ * queueing more work.
+ */
 void
 leaf_post_collect(void *leaves, struct worker *w)
 {

@@ -50,7 +50,10 @@ is_ip(const char *host)
 	return (inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1);
 }
 
-/* The host goes into HTTP requests. */
+/*
+ * Parses a "host:port" from the hub.  Spaces and control characters are refused, since the host
+ * goes into HTTP requests.
+ */
 static bool
 read_address(struct str text, struct server_url *to)
 {
@@ -61,7 +64,7 @@ read_address(struct str text, struct server_url *to)
 	    address_number(digits, &port, NULL) != 0 || host.n == 0 || port < 1 || port > UINT16_MAX)
 		return (false);
 	if (strncasecmp(host.p, "fe80:", strlen("fe80:")) == 0)
-		host = str_cut(&host, '%'); /* the hub's interface; ours is in the configured URL */
+		host = str_cut(&host, '%'); /* drop the hub's IPv6 zone; keep our configured one */
 	else
 		memset(to->zone, 0, sizeof(to->zone));
 	str_terminate(to->host, sizeof(to->host), host);
@@ -100,7 +103,10 @@ remote_discover(struct remote *r, const struct link_info *info)
 		add_discovered(r, urls.list[i]);
 }
 
-/* An address without a login, or without a name to verify, borrows the first configured one. */
+/*
+ * If r->url has no login, takes the first one among the configured URLs.  With name_too, an IP
+ * address is likewise verified in TLS under the first configured host name.
+ */
 static void
 borrow_missing(struct remote *r, bool name_too)
 {
@@ -119,7 +125,10 @@ borrow_missing(struct remote *r, bool name_too)
 	explicit_bzero(&other, sizeof(other));
 }
 
-/* A certificate may name the host or only its IP address, so the rounds try one and the other. */
+/*
+ * Picks the next URL.  A certificate may have the host name or only the IP address, so successive
+ * passes through the URLs alternate between verifying the one and the other.
+ */
 static void
 choose_url(struct remote *r)
 {
@@ -151,7 +160,8 @@ attempt(struct remote *r, int64_t delay_ms)
 	choose_url(r);
 	if (r->config->proxy_url.n != 0 && server_url_parse(r->config->proxy_url, &proxy, NULL) == 0)
 		first_hop = &proxy;
-	r->dial.timeout_ms = r->config->proxy_timeout / NS_PER_MS + 1; /* or else dial_timeout */
+	/* Without a timeout for a proxy, proxy_timeout holds the value of dial_timeout. */
+	r->dial.timeout_ms = r->config->proxy_timeout / NS_PER_MS + 1;
 	dial_start(&r->dial, r->all->w->shared->links, first_hop, delay_ms);
 }
 
@@ -161,7 +171,10 @@ reconnect_ms(const struct remote *r)
 	return (leaves_settings(r->all)->o.leaf_reconnect / NS_PER_MS + 1);
 }
 
-/* With jetstream_cluster_migrate, a server that is cut off leaves leading to the others. */
+/*
+ * Tells natsd-js whether the remote is connected.  With jetstream_cluster_migrate, a server that is
+ * cut off from its hub gives up leading the account's streams and consumers.
+ */
 static void
 tell_jetstream(const struct remote *r, uint32_t what)
 {
@@ -227,7 +240,7 @@ is_prepared(struct dial *d)
 
 	if (has_account(r) && has_credentials(r))
 		return (true);
-	r->turn--; /* the same address is next */
+	r->turn--; /* the postponed attempt is to use the same address */
 	return (false);
 }
 
@@ -247,7 +260,10 @@ forget_credentials(struct remote *r)
 	r->creds = NULL;
 }
 
-/* If the file is unusable, the attempt is made with its earlier contents. */
+/*
+ * Continues the attempt once the credentials file has been read.  If the file is unusable, its
+ * earlier contents are used.
+ */
 static void
 resume_with(struct remote *r, struct str creds)
 {
@@ -329,7 +345,7 @@ dialled(struct dial *d, const struct local_adopt *socket, const char *why)
 	leaf_transport_begin(r->leaf);
 }
 
-/* ---- in an image ---- */
+/* ---- saving and restoring in a hand-over ---- */
 
 void
 remote_pack(const struct remote *r, struct image_out *out)
@@ -339,7 +355,11 @@ remote_pack(const struct remote *r, struct image_out *out)
 	    .tls_required = r->tls_required });
 }
 
-/* An attempt could have gone to this address, and asked for this name.  A hub may have withdrawn an address that is in use. */
+/*
+ * Restores the address of a handed-over connection.  False: this remote could not have dialled that
+ * address, or verified that TLS name.  The address need not be in r->discovered, since a hub may
+ * stop advertising one that is in use.
+ */
 static bool
 take_address(struct remote *r, struct str address, const struct tls *tls)
 {
@@ -417,7 +437,10 @@ add(struct leaves *all, uint64_t id, const struct leaf_remote *config)
 	attempt(r, 0);
 }
 
-/* A credentials file that has become unreadable does not end a connection. */
+/*
+ * In a reload, points the remote at its new configuration, or frees it if it is removed or
+ * disabled.  A credentials file that has become unreadable does not end its connection.
+ */
 static void
 keep_or_free(struct remote *r, const struct leaf_options *o)
 {

@@ -1,4 +1,4 @@
-/* The greeting of a dialled connection, from the hub's first INFO on. */
+/* The handshake of a dialled connection, from the hub's first INFO on. */
 #include "config.h"
 
 #include "common/crypto/nkey.h"
@@ -9,11 +9,12 @@
 #include "natsd-front/event/client_event.h"
 #include "natsd-front/leaf/leaf.h"
 
-#define ADMISSION_NS (10 * NS_PER_S) /* the hub may have to ask a resolver or an auth callout */
+/* Time for the hub to accept our CONNECT.  It may have to ask a resolver or an auth callout. */
+#define ADMISSION_NS (10 * NS_PER_S)
 
-/* ---- the end of it ---- */
+/* ---- the end of the handshake ---- */
 
-/* A cluster cannot be both above and below us in one account. */
+/* Whether the hub's cluster is also connected as a leaf node of ours, in the same account. */
 static bool
 closes_a_loop(struct leaf *l)
 {
@@ -55,7 +56,8 @@ static void
 on_admission(struct leaf *l, const struct link_info *info)
 {
 	leaf_own(l)->peer_max_payload = info->max_payload;
-	leaf_own(l)->peer_takes_large = info->go.n == 0; /* only nats-server names a release of Go */
+	/* Only natsd accepts oversized messages, and it sends an empty Go version. */
+	leaf_own(l)->peer_takes_large = info->go.n == 0;
 	leaf_own(l)->takes_short_tickets = info->natsd_short_tickets;
 	leaf_own(l)->peer_line_max = info->natsd_line_max;
 	if (info->natsd_trails)

@@ -1,4 +1,4 @@
-/* What a dialled connection passes before the hub's INFO: an HTTP proxy, TLS, a WebSocket upgrade. */
+/* The steps of a dialled connection before the hub's INFO: HTTP proxy, TLS, WebSocket upgrade. */
 #include "config.h"
 
 #include "common/text/base64.h"
@@ -27,7 +27,7 @@ wait_for(struct leaf *l, enum leaf_phase phase, int64_t ns)
 	link_deadline(leaf_link(l), ns);
 }
 
-/* made: 0 if the request is whole. */
+/* Sends and frees the request.  `made` is the result of building it: not 0 if memory ran out. */
 static void
 send_request(struct leaf *l, struct buf *request, int made)
 {
@@ -38,14 +38,14 @@ send_request(struct leaf *l, struct buf *request, int made)
 	buf_free(request);
 }
 
-/* A zone means nothing to the other end. */
+/* The value of the Host header.  It omits the IPv6 zone, which means nothing to the other end. */
 static const char *
 http_host(const struct remote *r, char out[LINK_ADDRESS_MAX])
 {
 	return (link_address(out, str_of(r->url.host), r->url.port));
 }
 
-/* ---- the steps, last one first ---- */
+/* ---- the steps of connecting, in reverse order: WebSocket, TLS, proxy ---- */
 
 static void
 after_tls(struct leaf *l)
@@ -123,7 +123,10 @@ leaf_transport_begin(struct leaf *l)
 
 /* ---- TLS ---- */
 
-/* Without a context: the reason. */
+/*
+ * The TLS context and options for the hub or the proxy.  If the context is NULL, `e` has the
+ * reason.
+ */
 static struct tls_terms
 terms_of(struct remote *r, bool to_proxy, struct err *e)
 {
@@ -159,7 +162,7 @@ leaf_start_tls(struct leaf *l, enum leaf_phase phase)
 		opening_start_tls(leaf_conn(l), terms.context, terms.options, to_proxy ? proxy.host : r->tls_name);
 }
 
-/* The pinned certificates of the leaf port hold for hubs too. */
+/* pinned_certs of our leaf listener also applies to the hubs that we dial. */
 static bool
 is_unpinned(const struct leaf *l)
 {
@@ -173,14 +176,17 @@ leaf_dial_terms(const struct conn *c)
 {
 	struct remote *r = leaf_own(leaf_of(c))->remote;
 	struct str scheme = remote_url_parts(r).scheme;
-	struct err unused; /* without a context, no certificate passes */
+	struct err unused; /* on failure the context is NULL, which rejects every certificate */
 
 	if (c->tls == NULL && r->config->tls == NULL && !str_eq(scheme, STR("tls")) && !str_eq(scheme, STR("wss")))
 		return ((struct tls_terms){ NULL, NULL });
 	return (terms_of(r, false, &unused));
 }
 
-/* An image holds one layer of TLS, which is judged as the hub's. */
+/*
+ * Whether a dialled connection's transport can survive a hand-over.  Only one TLS session per
+ * connection is saved, and it is verified as the hub's, so an HTTPS proxy rules that out.
+ */
 enum keeping
 leaf_transport_keeping(const struct leaf *l)
 {
@@ -241,8 +247,9 @@ on_upgrade_response(struct leaf *l, struct str head, struct str frames)
 }
 
 /*
- * A response changes how the bytes behind it are read.  So the parser first pauses at a whole one,
- * which moves the rest of that read out of the layers below, and takes it at the next call.
+ * Reads the HTTP response of a proxy or a WebSocket upgrade.  The bytes after it need other
+ * decoding (TLS, WebSocket frames).  So a complete response first pauses the parser, which moves
+ * the rest of the read out of the lower layers, and is handled in the next call.
  */
 size_t
 leaf_feed_http(struct conn *c, const uint8_t *p, size_t n, enum parser_end *end)
