@@ -13,11 +13,15 @@
 #define STAPLES_POLL_MS 20
 #define RETRY_MS 1000
 #define BACKOFF_MAX_MS 30000
-#define LOOKUP_NS (120 * NS_PER_S) /* the resolver has shorter timeouts of its own */
+/* Last-resort timeout for a name lookup; the resolver has shorter ones of its own. */
+#define LOOKUP_NS (120 * NS_PER_S)
 
 static void try_next(struct dial *, int error);
 
-/* The start of a turn applies reloads, which can cancel or free the dial.  If they do not, the event comes again. */
+/*
+ * Runs the next step, but only inside a turn.  Starting a turn applies reloads, which can cancel or
+ * free the dial.  So the event is re-activated first, and fires again only if the dial survives.
+ */
 static void
 on_event(evutil_socket_t fd, short what, void *arg)
 {
@@ -62,7 +66,10 @@ after_hold(struct dial *d, short what)
 	on_connected(d, EV_WRITE);
 }
 
-/* A front that has counted its connections for a restart gets no new one, unless the restart is cancelled. */
+/*
+ * connect(2) has finished or timed out.  While the front prepares to be replaced, it takes no new
+ * connection, so the socket waits in case the restart is cancelled.
+ */
 static void
 on_connected(struct dial *d, short what)
 {
@@ -91,7 +98,7 @@ timeout_ms(const struct dial *d)
 	return (d->timeout_ms > 0 ? d->timeout_ms : CONNECT_MS);
 }
 
-/* Takes over the socket, if there is one.  Returns the error. */
+/* Takes over `fd` and waits for it to connect, or closes it if `error` is set.  Returns `error`. */
 static int
 await_connection(struct dial *d, int fd, int error)
 {
@@ -166,7 +173,10 @@ connect_to(struct dial *d, const uint8_t *address)
 	return (await_connection(d, fd, error));
 }
 
-/* Any fixed order could run in step with the rotation of URLs, or with that of a name server. */
+/*
+ * Removes a random address from d->untried.  A fixed order could run in step with the rotation of
+ * URLs or of DNS answers, and always pick the same address.
+ */
 static void
 take_random(struct dial *d, uint8_t out[LOOKUP_ADDRESS_BYTES])
 {
@@ -202,7 +212,7 @@ keep_addresses(struct dial *d, struct str addresses)
 	(void)buf_add_str(&d->untried, addresses);
 }
 
-/* ---- the name ---- */
+/* ---- resolving the host name ---- */
 
 static void
 after_lookup(struct dial *d, short what)
@@ -221,7 +231,7 @@ after_lookup(struct dial *d, short what)
 		try_next(d, ENOMEM);
 }
 
-/* This may run outside a turn. */
+/* The lookup may complete outside a turn, so the next step is left to an event. */
 static void
 on_resolved(void *arg, const struct lookup_result *r)
 {

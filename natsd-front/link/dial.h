@@ -10,11 +10,18 @@
 #include "natsd-front/link/links.h"
 
 struct dial {
-	/* Set by the owner.  `socket` is the owner's; NULL: `why` has the reason.  `done` is never
-	 * called from within dial_start(), and may start or free the dial. */
+	/*
+	 * The owner sets these four members.  `done` takes over `socket`; if that is NULL, `why`
+	 * has the reason.  `done` is never called from within dial_start(), and may restart or free
+	 * the dial.
+	 */
 	void (*done)(struct dial *, const struct local_adopt *socket, const char *why);
 	bool (*wanted)(struct dial *); /* optional, after the delay; false ends the attempt */
-	void (*resolved)(struct dial *); /* optional; may shorten `untried`.  If it leaves nothing, `why` is NULL too */
+	/*
+	 * Optional, called after the name lookup; may remove addresses from `untried`.  If it
+	 * removes all, `done` gets NULL for both `socket` and `why`.
+	 */
+	void (*resolved)(struct dial *);
 	int64_t timeout_ms;	       /* for each address; 0: a second */
 
 	struct links *links;
@@ -23,23 +30,26 @@ struct dial {
 	struct lookup *lookup; /* NULL: none under way */
 	struct err lookup_failure;
 	struct buf untried;    /* encoded addresses */
-	uint8_t address[LOOKUP_ADDRESS_BYTES]; /* tried last */
+	uint8_t address[LOOKUP_ADDRESS_BYTES]; /* the address that was tried last */
 	struct local_adopt socket;
-	uint64_t token; /* of the socket that the supervisor has been asked for; 0: none */
+	uint64_t token; /* id of the pending request to the supervisor for a socket; 0: none */
 	bool connecting;
-	unsigned addresses; /* that the name had last */
+	unsigned addresses; /* number of addresses that the host last resolved to */
 	uint16_t port;
 	char host[SERVER_URL_HOST_MAX];
 };
 
 void dial_start(struct dial *, struct links *, const struct server_url *, int64_t delay_ms);
-void dial_cancel(struct dial *); /* also of one that is over or never began */
+void dial_cancel(struct dial *); /* safe even if the attempt is over or never began */
 
-/* dial_take_socket - the supervisor's answer. */
+/* dial_take_socket - continues an attempt with the socket that the supervisor has opened for it. */
 void dial_take_socket(struct links *, const struct local_dial *);
 
-/* dial_retry_ms - after so many failures in a row: a second, with back-off doubled up to 30.
- * dial_reports - whether this failure is to be logged as an error. */
+/*
+ * dial_retry_ms - the delay after that many failures in a row: 1 s, or with `backoff` doubling up
+ *	to 30 s.
+ * dial_reports - whether this failure is to be logged as an error.
+ */
 int64_t dial_retry_ms(int64_t failures, bool backoff);
 bool dial_reports(const struct options *, int64_t failures, bool reconnecting);
 

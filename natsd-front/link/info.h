@@ -16,12 +16,12 @@ struct link_subjects {
 
 extern const struct json_record link_subjects_record;
 
-struct link_info { /* by key; absent texts are empty */
-	struct str json; /* all of it */
+struct link_info { /* members are named after the JSON keys; absent strings are empty */
+	struct str json; /* the whole JSON text */
 	struct str server_id, server_name, version, go, host, ip, nonce, cluster, domain, compression;
 	struct str route_account, route_acc_add_reqid, remote_account;
-	struct str gateway, gateway_url, gateway_cmd_payload; /* the last in base64 */
-	struct str name, user, pass, lang;		      /* CONNECT */
+	struct str gateway, gateway_url, gateway_cmd_payload; /* gateway_cmd_payload is in base64 */
+	struct str name, user, pass, lang;		      /* only in CONNECT */
 	struct json_strs connect_urls, ws_connect_urls, gateway_urls, leafnode_urls;
 	struct link_subjects *import, *export; /* NULL: absent */
 	int64_t proto, port, max_payload, api_lvl, route_pool_size, route_pool_idx, gossip_mode;
@@ -30,13 +30,17 @@ struct link_info { /* by key; absent texts are empty */
 	bool headers, auth_required, tls_required, tls_verify, jetstream, cluster_dynamic, ldm;
 	bool lnoc, lnocu, ln, gateway_nrp, gateway_iom, connect_info, info_on_connect, acc_is_sys;
 	bool natsd_trails, natsd_short_tickets;
-	int64_t natsd_line_max; /* bytes of a line that it accepts on a leaf connection */
+	/* Bytes of the longest line the sender accepts on a leaf connection. */
+	int64_t natsd_line_max;
 };
 
-/* link_parse_info - the result lies in the JSON and the arena.  0; -1: `why` has the reason. */
+/* link_parse_info - the result points into `json` and the arena.  0; -1: `why` has the reason. */
 int link_parse_info(struct str json, struct link_info *, struct arena *, char why[JSON_RECORD_WHY_MAX]);
 
-/* link_read_info - calls `take`, during which the result is valid, or closes the link. */
+/*
+ * link_read_info - parses the JSON and passes it to `take`; the result is valid only during that
+ * call.  Invalid JSON closes the link.
+ */
 void link_read_info(struct server_link *, struct str json,
     void (*take)(struct server_link *, const struct link_info *));
 
@@ -45,8 +49,12 @@ struct link_line {
 	struct json_out j;
 };
 
-/* link_line_begin - an open object.  link_line_send - "<verb> {...}\r\n", and frees the line.
- * link_line_end - for who sends it in another way: the JSON, in line->text.  Empty: no memory. */
+/*
+ * link_line_begin - starts a JSON object, to which the caller adds members.
+ * link_line_send - sends "<verb> {...}\r\n", and frees the line.
+ * link_line_end - returns the JSON without sending it; the caller frees line->text.  Empty: no
+ *	memory.
+ */
 struct json_out *link_line_begin(struct link_line *);
 struct str link_line_end(struct link_line *);
 void link_line_send(struct link_line *, struct server_link *, const char *verb);

@@ -9,18 +9,22 @@
 #include "natsd-front/link/interest_set.h"
 #include "natsd-front/link/link_image.h"
 
-#define DIRECT_SOURCES (INTEREST_HUB + 1u) /* whose subscriptions follow imports on this server */
-#define RECORDS_A_HOLD 256u		   /* of the sub_log, before others may have the lock */
+/*
+ * The interest sources below this value, clients and leaf connections, also cause interest in the
+ * accounts from which theirs imports streams.
+ */
+#define DIRECT_SOURCES (INTEREST_HUB + 1u)
+#define RECORDS_A_HOLD 256u /* most changes applied from the sub_log per hold of links_lock() */
 
 struct entry {
 	struct entry *next; /* with the same hash */
 	struct interest_counts counts;
-	uint64_t direct[DIRECT_SOURCES]; /* of those, the ones made in this very account */
+	uint64_t direct[DIRECT_SOURCES]; /* the part of `counts` that is not derived from imports */
 	uint32_t origin_n, subject_n, queue_n;
-	char text[]; /* those three */
+	char text[]; /* origin, subject and queue, concatenated */
 };
 
-struct derived { /* a change that follows from imports */
+struct derived { /* a change of interest that an import causes */
 	struct links *links;
 	struct interest_change change;
 };
@@ -47,7 +51,7 @@ hash_of(const struct interest_key *k)
 	return (keyed_hash(k->subject) + 31 * keyed_hash(k->queue) + 61 * keyed_hash(k->origin));
 }
 
-/* The pointer to its entry, or the last one of the chain. */
+/* Returns the chain pointer to the entry for `k`, or to the NULL that ends the chain. */
 static struct entry **
 find(struct entry **at, const struct interest_key *k)
 {
@@ -113,7 +117,7 @@ remove_entry(struct id_table *set, const struct interest_key *k, struct entry *e
 	free(e);
 	id_table_remove(set, hash);
 	if (first != NULL)
-		(void)id_table_put(set, hash, first); /* into the room just made */
+		(void)id_table_put(set, hash, first); /* cannot fail: a slot was just freed */
 	if (set->count == 0)
 		id_table_free(set);
 }
@@ -147,7 +151,10 @@ count(struct links *all, const struct interest_key *k, const struct interest_cha
 
 /* ---- observers ---- */
 
-/* is_anywhere: those with `collect`, or else the others. */
+/*
+ * Reports a change to observers.  is_anywhere selects those that may be called on any worker (they
+ * have `collect`); otherwise those that run only on ROUTE_WORKER.
+ */
 static void
 tell(const struct links *all, const struct interest_change *c, bool is_anywhere)
 {
@@ -327,7 +334,7 @@ interest_swap_imports(struct worker *w, struct account *importer, const struct i
 	links_unlock(all);
 }
 
-/* ---- changes and questions ---- */
+/* ---- updates and queries ---- */
 
 void
 interest_observe(struct links *all, struct interest_observer *o)
@@ -368,7 +375,10 @@ read_record(struct worker *w, struct rd *in)
 	return (c);
 }
 
-/* The next ones of the batch.  A run of equal records is one change. */
+/*
+ * Applies up to RECORDS_A_HOLD subscription changes of the current batch.  Consecutive records with
+ * the same key, source and sign are merged into one change.
+ */
 static void
 apply_records(struct links *all, struct worker *w)
 {
@@ -391,7 +401,10 @@ apply_records(struct links *all, struct worker *w)
 	links_interest(all)->batch_at = links_interest(all)->batch.len - rd_left(&in);
 }
 
-/* False: all batches up to that number are applied. */
+/*
+ * Applies one more part of the logged subscription changes.  False: all batches up to number `last`
+ * are applied already.
+ */
 static bool
 apply_some(struct links *all, struct worker *w, uint64_t last)
 {
@@ -429,7 +442,10 @@ apply_log(struct links *all, struct worker *w)
 	links_unlock(all);
 }
 
-/* A change passes these three flags in this order, and each is set before the one before it is cleared. */
+/*
+ * A subscription change moves through the flags `waiting`, `applying` and `has_post`, and each is
+ * set before the previous one is cleared.  Testing them in this order therefore misses no change.
+ */
 void
 interest_update(struct worker *w)
 {
@@ -532,7 +548,10 @@ interest_set_free(struct links *all)
 
 /* ---- through a hand-over ---- */
 
-/* The counts of leaf nodes are taken from the entries with an origin, of which the one without has only the sum. */
+/*
+ * Whether an entry with this origin is the one that holds the count for source `s`.  Leaf interest
+ * is counted per origin cluster; the entry without an origin only repeats the sum.
+ */
 static bool
 is_counted_at(enum interest_source s, struct str origin)
 {
@@ -573,7 +592,10 @@ interest_set_pack(struct links *all, struct image_out *out)
 	links_unlock(all);
 }
 
-/* What is no word could not be withdrawn by a line. */
+/*
+ * Restores one count of the interest that the previous front had announced.  Names that are not
+ * valid fields of a protocol line are skipped, since no line could withdraw them.
+ */
 int
 interest_set_unpack(struct links *all, const struct image_announced *r, struct err *e)
 {
@@ -594,11 +616,15 @@ interest_set_unpack(struct links *all, const struct image_announced *r, struct e
 struct difference {
 	struct links *all;
 	const struct id_table *other;
-	struct id_table surplus; /* like links->sets: by how much the counts of one side exceed those of the other */
+	/* By how much each count exceeds that in `other`; laid out like links_interest.sets. */
+	struct id_table surplus;
 	int64_t sign;
 };
 
-/* A link with wrong interest would miss messages unnoticed.  An entry stays at 0, so that it keeps its direct counts. */
+/*
+ * Adjusts a count, or exits for lack of memory: a link with wrong interest would miss messages
+ * unnoticed.  An entry that reaches 0 is not removed, so that it keeps its `direct` counts.
+ */
 static void
 must_adjust(struct id_table *sets, const struct interest_key *k, enum interest_source s, int64_t delta)
 {
@@ -639,7 +665,12 @@ redo(void *difference, struct interest_change *c)
 	apply(d->all, c, false);
 }
 
-/* The set goes back to what was announced, and then forward by ordinary changes.  Additions come first, as in a reload. */
+/*
+ * After a hand-over, sends the links the difference between the current interest and what the
+ * previous front announced.  The counts are reset to the announced ones, and the differences
+ * applied as ordinary changes.  Additions come first, so that interest that stays is never
+ * withdrawn.
+ */
 void
 interest_set_serve(struct links *all)
 {

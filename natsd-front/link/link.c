@@ -10,7 +10,7 @@
 #include "natsd-front/link/link.h"
 #include "natsd-front/link/pause.h"
 
-#define LINE_FACTOR 16u /* times max_control_line */
+#define LINE_FACTOR 16u /* a link's lines may be this many times max_control_line */
 #define PUT_BYTES 4096u
 #define MESSAGE_MAX_LEAST (64u << 20)
 #define DEADLINE_MAX_NS (3600 * NS_PER_S)
@@ -37,7 +37,7 @@ link_refuse(struct server_link *l, enum reason reason, const char *fmt, ...)
 	conn_close(l->conn, reason);
 }
 
-/* ---- operations ---- */
+/* ---- handlers of protocol operations ---- */
 
 static enum parser_next
 next(const struct conn *c)

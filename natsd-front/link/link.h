@@ -1,9 +1,9 @@
 /*
  * link - a connection with another server, of any kind: parsing, pings, subscriptions, messages.
  *
- * A kind fills in two tables.  Its struct conn_kind has ops = &link_ops, ping_due = link_ping_due,
- * and its own name, source, verbs, opened (after TLS), write_msg, slow and end.  Its struct
- * link_kind gets the lines that differ between kinds.
+ * Each kind (route, gateway, leaf) fills in two tables.  Its struct conn_kind has ops = &link_ops,
+ * ping_due = link_ping_due, and its own name, source, verbs, opened (after TLS), write_msg, slow
+ * and end.  Its struct link_kind gets the lines that differ between kinds.  The order of calls is:
  *
  *	link_adopt, [opening_start_tls], CONNECT and INFO, link_open, link_start_pings, ..., link_end
  *
@@ -18,19 +18,23 @@
 #include "natsd-front/link/links.h"
 
 struct link_kind {
-	const char *name;	      /* in "Route Error ..." */
-	int64_t ping_interval_max_ns; /* 0: none */
-	void (*connect)(struct server_link *, struct str json); /* clears parser.connect_only */
+	const char *name;	      /* for the log, as in "Route Error ..." */
+	int64_t ping_interval_max_ns; /* upper limit of the ping interval; 0: none */
+	/* Handles CONNECT, and clears parser.connect_only to admit other operations. */
+	void (*connect)(struct server_link *, struct str json);
 	void (*info)(struct server_link *, const struct link_info *);
 	/* RS+, LS+, A+ and their opposites; parser_letter() tells which. */
 	void (*interest)(struct server_link *, bool added, struct str line);
 	/* RMSG, HMSG and LMSG; the subject of the parser_pub holds all words before the sizes. */
 	void (*msg)(struct server_link *, const struct parser_pub *);
-	/* Optional: */
-	void (*msg_line)(struct server_link *, const struct parser_pub *); /* before the payload */
-	bool (*holds_msg)(struct server_link *, const struct parser_pub *); /* true: paused; `msg` gets it later */
-	void (*error)(struct server_link *, struct str text);		   /* NULL: close */
-	void (*pong)(struct server_link *);				   /* conn->rtt_ns is new */
+	/* The callbacks below may be NULL. */
+	/* Called with a message's control line, before the payload is read. */
+	void (*msg_line)(struct server_link *, const struct parser_pub *);
+	/* Returns true if it has paused the link; the message is then passed to `msg` later. */
+	bool (*holds_msg)(struct server_link *, const struct parser_pub *);
+	/* Handles -ERR; NULL: the link is closed. */
+	void (*error)(struct server_link *, struct str text);
+	void (*pong)(struct server_link *); /* called on PONG, after conn->rtt_ns is updated */
 };
 
 extern const struct parser_ops link_ops;
@@ -38,10 +42,11 @@ extern const struct parser_ops link_ops;
 /*
  * link_adopt - makes the connection for a socket whose kind and listener are filled in.  It is not
  *	among worker->conns.  An accepted one must send CONNECT first.  False: the socket is closed.
- * link_attach - the same for a connection that began like a client's.
- * link_open - makes the outlet; needed for subscriptions.  False: the connection is closing.
- * link_shut - undoes that, and drops its subscriptions.
- * link_end - from conn_kind.end: logs, and withdraws its subscriptions.  `host` may be NULL.
+ * link_attach - makes a link of a connection that exists already.
+ * link_open - makes l->outlet, the pseudo subscription through which messages reach the link.  Call
+ *	it before adding subscriptions.  False: the connection is closing.
+ * link_shut - undoes link_open(), and drops the link's subscriptions.
+ * link_end - for conn_kind.end: logs the close and calls link_shut().  `host` may be NULL.
  */
 bool link_adopt(struct links *, struct server_link *, const struct link_kind *,
     const struct local_adopt *, bool accepted);
@@ -50,17 +55,28 @@ bool link_open(struct server_link *);
 void link_shut(struct server_link *);
 void link_end(struct server_link *, const char *host);
 
-/* link_deadline - unless pings start by then, the link ends with "Authentication Timeout" (before
- * CONNECT) or "Stale Connection".  ns 0, as after link_adopt: as long as pings could go unanswered. */
+/*
+ * link_deadline - unless link_start_pings() is called within `ns`, the link ends with
+ * "Authentication Timeout" (before CONNECT) or "Stale Connection".  0 selects the default: the ping
+ * interval times (ping_max + 1).
+ */
 void link_deadline(struct server_link *, int64_t ns);
 void link_start_pings(struct server_link *);
-void link_ping(struct server_link *); /* now */
-void link_ping_since(struct server_link *, int64_t time); /* unless one has left since; it does not count for ping_max */
-struct mono link_send_ping(struct server_link *, struct str line); /* nor does this one; returns its time */
+void link_ping(struct server_link *); /* sends a PING now, which counts towards ping_max */
+/*
+ * link_ping_since - sends a PING unless one was sent since `time` (monotonic ns).  It does not
+ * count towards ping_max.
+ */
+void link_ping_since(struct server_link *, int64_t time);
+/*
+ * link_send_ping - sends this PING line, not counted towards ping_max.  Returns the time of
+ * sending.
+ */
+struct mono link_send_ping(struct server_link *, struct str line);
 void link_ping_due(struct conn *);
 void link_count_slow(struct conn *); /* for conn_kind.slow */
 
-void link_put(struct server_link *, struct str); /* of any length */
+void link_put(struct server_link *, struct str); /* appends text of any length to the output */
 
 /* link_refuse - sends -ERR, logs the text and closes. */
 void link_refuse(struct server_link *, enum reason, const char *fmt, ...)
@@ -69,21 +85,28 @@ void link_refuse(struct server_link *, enum reason, const char *fmt, ...)
 /* ---- traffic.c ---- */
 
 struct link_sub {
-	struct str origin, account_name; /* empty: not on the line */
+	struct str origin, account_name; /* leaf cluster and account; empty if the line has none */
 	struct str subject, queue;
-	uint64_t weight; /* 0: withdrawn */
-	struct str key;	 /* account, subject and queue: without an origin, its sid */
-	bool any_origin; /* of a leaf node, and the other server withdraws it without the origin */
+	uint64_t weight; /* number of queue members, or 1 without a queue; 0: unsubscribe */
+	/* "[account] subject [queue]"; with `origin`, identifies the subscription. */
+	struct str key;
+	/*
+	 * `origin` is not part of the subscription's identity, since the other server omits it in
+	 * LS-.
+	 */
+	bool any_origin;
 };
 
-enum link_words { LINK_ORIGIN = 1, LINK_ACCOUNT = 2 }; /* that stand before the subject */
+/* Flags for the optional fields that precede the subject in a protocol line. */
+enum link_words { LINK_ORIGIN = 1, LINK_ACCOUNT = 2 };
 
 /*
- * link_read_sub - false: a wrong number of words; the link is closing.
- * link_apply_sub - adds, reweights or removes it, in the account's trie and the interest set.  On a
- *	route, one with an origin is INTEREST_ROUTED_LEAF.
- * link_drop_subs - removes those for which `unwanted` is true; NULL: all.
- * link_write_sub - verb is "RS" or "LS"; the weight gives the sign, and is capped.
+ * link_read_sub - parses the arguments of RS+, RS-, LS+ or LS-.  False: malformed; the link is
+ *	closing.
+ * link_apply_sub - adds, reweights or removes the subscription, in the account's trie and the
+ *	interest set.  On a route, one with an origin is INTEREST_ROUTED_LEAF.
+ * link_drop_subs - removes the subscriptions for which `unwanted` is true; NULL: all.
+ * link_write_sub - sends `verb` ("RS" or "LS") with "+", or with "-" if the weight is 0.
  */
 bool link_read_sub(struct server_link *, bool added, struct str line, unsigned words,
     struct link_sub *);
@@ -91,8 +114,12 @@ void link_apply_sub(struct server_link *, struct account *, const struct link_su
 void link_drop_subs(struct server_link *, bool (*unwanted)(const struct sub *, void *), void *);
 void link_write_sub(struct server_link *, const char *verb, const struct link_sub *);
 
-/* The parts of link_write_sub, for a line that another thread makes.  link_sub_bytes - at most; if that exceeds the
- * parser's line_max, the line is not sent and link_warn_of_long_sub() is due.  link_format_sub - returns its length. */
+/*
+ * The steps of link_write_sub(), for a line that another thread formats.
+ * link_sub_bytes - an upper bound on the line's length.  If it exceeds the parser's line_max, call
+ *	link_warn_of_long_sub() instead of sending the line.
+ * link_format_sub - writes the line and returns its length.
+ */
 size_t link_sub_bytes(const struct link_sub *);
 size_t link_format_sub(char *to, const char *verb, const struct link_sub *);
 void link_warn_of_long_sub(const struct server_link *);
@@ -108,52 +135,73 @@ struct link_msg {
 	struct str account_name;
 	struct str received_as; /* its subject on the wire */
 	struct str groups;	/* the words on the wire from its first queue group to its last */
-	struct str ticket;	/* leaf/ticket.h; may be empty */
-	bool returns;		/* that ticket is one of ours */
+	struct str ticket;	/* token for returning the job (leaf/ticket.h); may be empty */
+	bool returns; /* the message is a job that comes back with a ticket that we issued */
 };
 
-/* link_read_msg - and counts it.  False: malformed; the link is closing.
- * link_deliver - subject, reply and origin may have been changed since.  False: nobody took it. */
+/*
+ * link_read_msg - parses a message, and counts it in the statistics.  False: malformed; the link is
+ *	closing.
+ * link_deliver - delivers a parsed message, whose subject, reply and origin the caller may have
+ *	changed.  False: nobody took it.
+ */
 bool link_read_msg(struct server_link *, const struct parser_pub *, unsigned words,
     struct link_msg *);
 bool link_deliver(struct server_link *, struct account *, struct link_msg *);
 
-/* link_read_queues - the groups and marks of a message, as link_read_msg() reads them.  False: the link is closing. */
+/*
+ * link_read_queues - parses a message's queue group list, including the $NATSD.* pseudo groups.
+ * False: the link is closing.
+ */
 bool link_read_queues(struct server_link *, struct str words, struct link_msg *);
 
 /* link_put_reply - the reply subject as a link carries it, in place of the buffer's content.  0; -1: no memory. */
 int link_put_reply(struct buf *, const struct msg *);
 
-/* It stands among the queue groups, where other servers ignore it. */
+/*
+ * Marks a message that may exceed max_payload.  It is sent as a queue group name, which servers
+ * that do not know it ignore.
+ */
 #define LINK_LARGE_MARK "$NATSD.LARGE"
 
 struct link_form {
 	const char *verb;	    /* without headers: "RMSG" or "LMSG" */
-	struct str origin, account; /* may be empty; an origin makes it the LMSG of routes */
+	/*
+	 * Leaf cluster and account for the line; either may be empty.  With an origin, the verb is
+	 * LMSG.
+	 */
+	struct str origin, account;
 	struct str reply_prefix;
-	struct str ticket; /* on a leaf connection; may be empty */
-	uint32_t line_max; /* bytes; 0: what this server accepts */
-	bool is_ticket_short; /* it follows the "+" or "|", without a mark */
-	bool large; /* a server has made it, and it may exceed max_payload */
+	/* Leaf only: token for returning the job (leaf/ticket.h); may be empty. */
+	struct str ticket;
+	uint32_t line_max; /* longest allowed line in bytes; 0: the limit of our own parser */
+	bool is_ticket_short; /* append the ticket to the "+" or "|", without WAY_TICKET_MARK */
+	bool large; /* add LINK_LARGE_MARK, which lets the message exceed max_payload */
 };
 
 /* link_write_msg - for conn_kind.write_msg.  Changes of interest are sent first, so that the
  * subscription for a reply is never behind its request. */
 ssize_t link_write_msg(struct server_link *, struct delivery *, const struct link_form *);
 
-/* ---- login.c: the one user of routes and of gateways ---- */
+/* ---- login.c: authentication of routes and gateways, which have one configured user each ---- */
 
 struct link_login {
 	struct str user, password; /* configured; the password may be a bcrypt hash */
 	struct str known_urls;	   /* one per line, for verify_cert_and_check_known_urls */
 };
 
-/* link_log_in - checks CONNECT and, by the listener's tls block, the certificate.  False: refused.
- * A bcrypt hash is checked on a helper: the result is true, and no more is read unless it fits.
- * An inherited link is read meanwhile, like a client during its audit. */
+/*
+ * link_log_in - checks CONNECT and, by the listener's tls block, the certificate.  False: refused.
+ * A bcrypt hash is checked on a helper thread: the result is then true, and input is paused until
+ * the password has matched.  A link from a hand-over is not paused for that check.
+ */
 bool link_log_in(struct server_link *, const struct link_login *, const struct link_info *);
 
-/* link_would_log_in - it is dialled, or link_log_in() would take this CONNECT now.  A reload does not repeat every login. */
+/*
+ * link_would_log_in - true if we dialled the link, or if link_log_in() would accept this CONNECT
+ * under the current settings.  An open link may fail this, since a reload does not repeat every
+ * login.
+ */
 bool link_would_log_in(const struct conn *, const struct link_login *, struct str connect);
 
 #endif

@@ -1,9 +1,10 @@
 /*
- * links - what routes, leaf nodes and gateways share in one server: shared->links, which is NULL
- * in a server that has none of them.
+ * links - what routes, leaf nodes and gateways share in one server: shared->links, which is NULL in
+ * a server that has none of them.
  *
- * Its lock guards the interest set, and what routes and leaf connections know of each other.  A worker may take it again while it
- * holds it.  The holder touches no connection of another worker; it leaves post, and calls links_wake().
+ * Its lock guards the interest set, and what routes and leaf connections know of each other.  A
+ * worker may take it again while it holds it.  The holder touches no connection of another worker;
+ * it queues work for that worker ("post"), and calls links_wake().
  */
 #ifndef FRONT_LINK_LINKS_H
 #define FRONT_LINK_LINKS_H
@@ -19,54 +20,91 @@
 #define LINK_ADDRESS_MAX (SERVER_URL_HOST_MAX + 16)
 #define LINKS_RECENT_ACCOUNTS 1024u
 
-/* For subjects with a reply prefix (base/reply_path.h).  Any worker. */
+/*
+ * Routing of subjects with a gateway reply prefix (base/reply_path.h).  Any worker may call these.
+ */
 struct gateway_hooks {
-	struct outlet (*outlet)(struct worker *, const char *prefix); /* to its cluster, or none */
+	/* Returns the gateway to the cluster that the prefix names, or OUTLET_NONE. */
+	struct outlet (*outlet)(struct worker *, const char *prefix);
 	bool (*deliver)(struct worker *, struct account *, const struct msg *);
 };
 
-struct link_room { /* of one worker */
-	_Alignas(64) atomic_bool has_post; /* written under the lock */
+struct link_room { /* one worker's flags and scratch buffers for links */
+	/* Link work is queued for this worker.  Written under links_lock(). */
+	_Alignas(64) atomic_bool has_post;
 	atomic_bool routes_are_due;	   /* cluster_turn() has work */
-	bool routes_are_fenced;		   /* or may have, in each turn until they have passed (route/fence.c) */
+	/*
+	 * A route has yet to finish the flush that route/fence.c asked for, so cluster_turn()
+	 * retries in each turn.
+	 */
+	bool routes_are_fenced;
 	unsigned nwaking;
 	uint8_t waking[SHARED_WORKERS_MAX]; /* the workers that links_ring() is to wake */
-	struct buf queues;		   /* of the message being delivered: an array of struct str */
-	struct buf offered, arrived_ticket, way_back; /* of the same message */
-	struct buf ticket, sealed_reply, sealed_headers, sent_way_back; /* of the one being sent */
-	struct account *recent[LINKS_RECENT_ACCOUNTS]; /* by the hash of the name */
+	struct buf queues; /* queue groups of the message being delivered: an array of struct str */
+	/*
+	 * For the message being delivered: storage for origin.offered, link_msg.ticket and
+	 * origin.way_back.
+	 */
+	struct buf offered, arrived_ticket, way_back;
+	/*
+	 * Scratch space for the message being sent, to encode how it can be returned
+	 * (leaf/ticket.h).
+	 */
+	struct buf ticket, sealed_reply, sealed_headers, sent_way_back;
+	/* Cache of links_account(), indexed by the hash of the name. */
+	struct account *recent[LINKS_RECENT_ACCOUNTS];
 };
 
-struct links_books { /* ROUTE_WORKER's */
+struct links_books { /* the state that only ROUTE_WORKER may access */
 	struct event *log_event;
 	struct lookup_link *hosts;
-	uint64_t last_id;      /* of a request in `asking` */
-	bool may_not_connect;  /* made by a reload, inside the sandbox; the supervisor connects for us */
-	struct id_table asking; /* dial.c: those that wait for its socket, by token */
+	uint64_t last_id;      /* the last token given to a request in `asking` */
+	/*
+	 * Links were first configured by a reload, so the sandbox forbids connect(2) and the
+	 * supervisor connects for us.
+	 */
+	bool may_not_connect;
+	/* Each struct dial that awaits a socket from the supervisor, by token. */
+	struct id_table asking;
 };
 
-struct links_interest { /* interest_set.c, under the lock */
-	struct id_table sets; /* by account number */
-	const struct imports *imports, **claimed_imports; /* those of ROUTE_WORKER, which the set follows */
-	struct buf batch;    /* taken from the sub_log */
-	size_t batch_at;     /* what is applied of it */
-	uint64_t batches;    /* how many were taken */
+struct links_interest { /* the state of interest_set.c; guarded by links_lock() */
+	struct id_table sets; /* by account number: a hash table of subscription counts */
+	/*
+	 * The imports that the counts reflect, which are ROUTE_WORKER's: those of the
+	 * configuration, and those of account JWTs by account number.
+	 */
+	const struct imports *imports, **claimed_imports;
+	struct buf batch;    /* subscription changes taken from the sub_log, being applied */
+	size_t batch_at;     /* bytes of `batch` that are applied already */
+	uint64_t batches;    /* number of batches taken so far */
 	struct buf deferred; /* changes that the observers on ROUTE_WORKER have not seen */
 };
 
 struct links {
-	struct worker *w;	 /* ROUTE_WORKER */
+	struct worker *w;	 /* the worker with index ROUTE_WORKER */
 	struct link_room *rooms; /* [nworkers] */
 	const struct gateway_hooks *gateway_hooks; /* NULL: no gateways */
 	struct buf interfaces; /* this machine's public addresses, each followed by a line feed */
-	atomic_bool applying;  /* interest_set.c: a part of the sub_log is taken and not applied yet */
+	atomic_bool applying;  /* links_interest.batch has changes that are not applied yet */
 
-	bool is_inheriting;	/* an image is being unpacked, so no worker runs and the links are told nothing */
-	struct id_table former; /* meanwhile: like `sets`, what the previous front had told them */
-	atomic_uint unconfirmed, lost; /* inherited links (pause.h) */
+	/*
+	 * The state of a hand-over is being restored: no worker runs, and no interest is announced.
+	 */
+	bool is_inheriting;
+	/*
+	 * While is_inheriting: the interest that the previous front announced, laid out like
+	 * links_interest.sets.
+	 */
+	struct id_table former;
+	/*
+	 * Numbers of handed-over links that have yet to answer a PING, and that closed instead
+	 * (pause.h).
+	 */
+	atomic_uint unconfirmed, lost;
 
 	struct interest_observer *_Atomic observers;
-	atomic_uint observed; /* the sources of all observers */
+	atomic_uint observed; /* INTEREST_BITs: the union of all observers' `sources` */
 	pthread_mutex_t lock;
 	struct links_books unchecked_books;
 	struct links_interest unchecked_interest;
@@ -75,8 +113,12 @@ struct links {
 #define links_books(all) OWNED(owner_is(ROUTE_WORKER), (all)->unchecked_books)
 #define links_interest(all) OWNED(owner_has_lock(), (all)->unchecked_interest)
 
-/* links_new - before the sandbox and the threads, or on its worker.  NULL: the reason.
- * links_free - after routes, leaf nodes and gateways, and before the worker.  NULL is fine. */
+/*
+ * links_new - call at startup before the sandbox and the threads, or later on ROUTE_WORKER.  NULL:
+ *	err has the reason.
+ * links_free - call after freeing routes, leaf nodes and gateways, and before freeing the worker.
+ *	Accepts NULL.
+ */
 struct links *links_new(struct worker *, struct err *);
 void links_free(struct links *);
 
@@ -89,16 +131,23 @@ links_room(const struct worker *w)
 void links_lock(struct links *);
 void links_unlock(struct links *);
 
-/* links_wake - under the lock: that worker has post.  links_ring - wakes those, once for many changes. */
+/*
+ * links_wake - notes that work is queued for `worker`.  The caller holds links_lock().
+ * links_ring - rings the bells of the workers so noted, once for many changes.
+ */
 void links_wake(const struct worker *by, unsigned worker);
 void links_ring(const struct worker *by);
 
-/* links_account - by name; NULL: unknown.  links_account_for_interest - with operators, an account
- * that is not loaded yet is made empty, so that it keeps the subscriptions of other servers. */
+/*
+ * links_account - finds an account by name; NULL: unknown.
+ * links_account_for_interest - the same, but in operator mode an account that is not loaded yet is
+ *	created empty, so that it keeps the subscriptions of other servers.
+ */
 struct account *links_account(struct worker *, struct str name);
 struct account *links_account_for_interest(struct worker *, struct str name);
 
 const char *link_address(char out[LINK_ADDRESS_MAX], struct str host, int64_t port); /* host:port */
-const char *link_url_address(char out[LINK_ADDRESS_MAX], const struct server_url *); /* with its zone */
+/* link_url_address - formats the URL's host:port, including an IPv6 zone. */
+const char *link_url_address(char out[LINK_ADDRESS_MAX], const struct server_url *);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "natsd-front/link/link.h"
 
-/* ---- our own ---- */
+/* ---- the hand-over of our own front ---- */
 
 static bool
 is_natsd(const struct server_link *l)
@@ -21,7 +21,10 @@ link_pause_announce(struct server_link *l)
 		(void)link_send_ping(l, STR("PING pause\r\n"));
 }
 
-/* The end of a link shows at once, or waits behind input that has filled the socket. */
+/*
+ * Whether the socket is readable.  A close by the other server may hide behind unread input, so any
+ * readable socket may have been closed.
+ */
 static bool
 may_have_ended(const struct server_link *l)
 {
@@ -68,7 +71,7 @@ link_pause_closed(struct server_link *l)
 	end_doubt(l);
 }
 
-/* ---- the other server's ---- */
+/* ---- the hand-over of the other server's front ---- */
 
 void
 link_pause_hear(struct server_link *l, char remark)

@@ -20,7 +20,7 @@
 #include "common/text/header.h"
 #include "natsd-front/role/peer.h"
 
-#define ACK_DOTS 8 /* at least, in a JetStream acknowledgement subject */
+#define ACK_DOTS 8 /* least number of dots in a JetStream acknowledgement subject */
 #define WEIGHT_MAX 999999999u
 
 /* Carries msg_origin.shows_denied to the next server, in the form of a queue group that does not
@@ -145,7 +145,10 @@ reweigh(const struct server_link *l, struct sub *s, uint64_t weight)
 	report(l, s, delta);
 }
 
-/* A line feed, which no key holds, separates an origin from the key.  Empty: no memory. */
+/*
+ * The key of the subscription in conn->subs: line->key, preceded by the origin and a line feed if
+ * it has an origin.  No key contains a line feed.  Empty: no memory.
+ */
 static struct str
 sid_of(struct worker *w, const struct link_sub *line)
 {
@@ -271,7 +274,7 @@ read_subjects(struct msg *m, struct str *words, struct str *ticket)
 	return (true);
 }
 
-/* Takes the mark off the word if it begins so. */
+/* Removes the prefix `mark` from the word.  False: the word does not start with it. */
 static bool
 cut_mark(struct str *word, struct str mark)
 {
@@ -281,7 +284,7 @@ cut_mark(struct str *word, struct str mark)
 	return (true);
 }
 
-/* Empty: it is malformed, or there is no memory. */
+/* Decodes base64 into the free space of `room`.  Empty: it is malformed, or there is no memory. */
 static struct str
 decode_mark(struct str text, struct buf *room)
 {
@@ -290,7 +293,10 @@ decode_mark(struct str text, struct buf *room)
 	return (n == SIZE_MAX ? STR_NONE : (struct str){ (const char *)room->data + room->len, n });
 }
 
-/* Any other server would pass on a client's group that has the name of a mark. */
+/*
+ * Interprets a $NATSD.* pseudo queue group.  Most are trusted only from a server with natsd_trails,
+ * since any other would forward a client's queue group of such a name.
+ */
 static void
 read_mark(const struct server_link *l, struct str word, struct link_msg *m)
 {
@@ -376,7 +382,10 @@ link_read_msg(struct server_link *l, const struct parser_pub *p, unsigned words,
 	return (rest.n == 0 || link_read_queues(l, rest, m));
 }
 
-/* A JetStream delivery carries the subject that its receiver sees behind the reply and an '@'. */
+/*
+ * On a link, a JetStream delivery has the reply "<ack subject>@<stream subject>".  Splits that, so
+ * that the subscriber sees the stream subject while the message is routed by m->to.
+ */
 static void
 restore_stream_subject(struct msg *m)
 {
@@ -395,7 +404,11 @@ restore_stream_subject(struct msg *m)
 	}
 }
 
-/* Behind a leaf connection, the way to the gateway is the way that the request came, unless a search has turned it round. */
+/*
+ * Moves the gateway prefix of the reply subject into reply_path, and chooses the link for the
+ * reply.  A request from a leaf connection is answered over that connection, unless it is a job
+ * that was rerouted (origin.trail) and so may have come from the opposite direction.
+ */
 static void
 take_reply_prefix(const struct server_link *l, struct link_msg *arrived)
 {
@@ -415,7 +428,10 @@ take_reply_prefix(const struct server_link *l, struct link_msg *arrived)
 	m->reply_path = path;
 }
 
-/* A group may have lost its last member here, while the job has others behind its way back. */
+/*
+ * Delivers a job that can be returned to its sender (deliver/way_back.h).  If a listed group has
+ * lost its last member here, looks for one elsewhere, and finally returns the job.
+ */
 static bool
 deliver_or_return(struct worker *w, struct account *a, struct link_msg *arrived)
 {
@@ -513,7 +529,10 @@ link_put_reply(struct buf *to, const struct msg *m)
 	return (0);
 }
 
-/* Empty: the way back needs none, or there is no memory. */
+/*
+ * Encodes `way_back` again with the headers that the link strips, since its ticket is invalid
+ * without them.  Empty: it has no ticket, or there is no memory.
+ */
 static struct str
 with_headers(struct worker *w, struct str way_back, struct str headers)
 {
@@ -526,7 +545,11 @@ with_headers(struct worker *w, struct str way_back, struct str headers)
 	return (way_back_write(&way, room) == 0 ? buf_str(room) : STR_NONE);
 }
 
-/* What lets a job return: a ticket on a leaf connection, and else its way back.  May be empty. */
+/*
+ * The data to send along so that the job can be returned if no member takes it: a ticket on a leaf
+ * connection, otherwise origin.way_back.  `dropped` are headers that the link strips.  May be
+ * empty.
+ */
 static struct str
 means_of_return(const struct server_link *l, const struct delivery *d, const struct link_form *f, struct str dropped)
 {
@@ -590,13 +613,16 @@ write_msg(struct server_link *l, struct delivery *d, const struct link_form *f)
 		discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m->subject);
 		return (-1);
 	}
-	/* Without Nats-Request-Info it would pass for a request of the system account itself. */
+	/*
+	 * The link strips headers.  Without Nats-Request-Info, an API request would pass for one of
+	 * the system account itself.
+	 */
 	if (skipped != 0 && d->account->id == ACCOUNT_SYSTEM &&
 	    str_starts(msg_to(m), STR("$JS.API."))) {
 		discard(d->w, DISCARD_UNFIT_FOR_LINK, d->account, m->subject);
 		return (-1);
 	}
-	interest_update(d->w); /* its post may close it */
+	interest_update(d->w); /* runs queued work, which may close this connection */
 	if (c->state == CONN_CLOSING || (start = (char *)conn_room(c, line_max + (shared ? 0 : size + 2))) == NULL)
 		return (-1);
 	p = put_line(start, d, f, means, m->hdr - skipped, size);
